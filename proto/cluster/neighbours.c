@@ -1,71 +1,36 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* neighbours.c: chooses the members to which this node keeps a connection (p2pos.md section 5).
  *
- * Up to mesh.full_limit members, it connects to all. Beyond that, it chooses mesh.degree members by rendezvous hashing
- * of both peer ids. Both ends compute the same hash, so their choices mostly agree. It also connects to members for
- * which it has a request. Other connections, such as the one through which it joined or those from a smaller cluster,
- * are closed by the side that dialled them. Neither end counts that as a loss.
+ * Up to mesh.full_limit members, it connects to all. Beyond that, it chooses mesh.degree members
+ * (proto/mesh/rendezvous.h). It also connects to members for which it has a request. Other connections, such as the one
+ * through which it joined or those from a smaller cluster, are closed by the side that dialled them. Neither end counts
+ * that as a loss.
  *
  * The neighbours are effectively a random sample. A node that loses nearly all of them at once is cut off from nearly
  * all members, and no flooded suspicion (flood.c) can reach it. It then stops counting the heartbeats that were
  * forwarded to it before. */
 #include "proto/cluster/core_parts.h"
 
-#include <sodium.h>
+#include "proto/mesh/rendezvous.h"
 
 #define CUT_OFF_LOST 3     /* recently lost neighbours for each remaining one */
 #define FORMING_MS   30000 /* after a start or an addition, missing members are expected for this long */
 
 /* ---- selection ---- */
 
-static uint64_t pair_score(const struct core *c, const struct peer *p)
-{
-	static const uint8_t key[crypto_shorthash_KEYBYTES] = "p2pos mesh rdv.";
-	bool first = peer_id_cmp(&c->self, &p->id) < 0;
-	struct peer_id pair[2] = {first ? c->self : p->id, first ? p->id : c->self};
-	uint8_t hash[crypto_shorthash_BYTES];
-	uint64_t v;
-
-	crypto_shorthash(hash, (const uint8_t *)pair, sizeof(pair), key);
-	memcpy(&v, hash, sizeof(v));
-	return v;
-}
-
-/* The score that exactly `degree` members reach. */
-static uint64_t lowest_chosen_score(const struct core *c)
-{
-	uint64_t *best = xcalloc(c->degree, sizeof(*best)), least;
-	size_t n = 0;
-
-	assert(c->degree > 0);
-	for (const struct peer *p = c->peers; p; p = p->hh.next) {
-		uint64_t v;
-		size_t i;
-
-		if (!p->is_member || p->is_self)
-			continue;
-		v = pair_score(c, p);
-		if (n == c->degree && v <= best[n - 1])
-			continue;
-		i = n < c->degree ? n++ : n - 1;
-		for (; i > 0 && best[i - 1] < v; i--)
-			best[i] = best[i - 1];
-		best[i] = v;
-	}
-	least = n == c->degree ? best[n - 1] : 0;
-	free(best);
-	return least;
-}
-
 void neighbours_choose(struct core *c)
 {
 	bool full = !c->members.has_held || core_is_mesh(c);
-	uint64_t least = full ? 0 : lowest_chosen_score(c);
+	struct rendezvous choice;
 
+	rendezvous_init(&choice, &c->self, c->degree);
+	for (const struct peer *p = full ? NULL : c->peers; p; p = p->hh.next)
+		if (p->is_member && !p->is_self)
+			rendezvous_add(&choice, &p->id);
 	c->target_count = c->target_linked = c->needed_count = 0;
 	for (struct peer *p = c->peers; p; p = p->hh.next) {
 		bool is_other = c->configured && p->is_member && !p->is_self;
-		bool is_chosen = is_other && (full || pair_score(c, p) >= least);
+		bool is_chosen = is_other && (full || rendezvous_is_chosen(&choice, &p->id));
 
 		p->is_needed &= is_other && !is_chosen;
 		p->target = is_chosen || p->is_needed;
@@ -73,6 +38,7 @@ void neighbours_choose(struct core *c)
 		c->target_count += p->target;
 		c->target_linked += p->target && p->link;
 	}
+	rendezvous_deinit(&choice);
 	assert(c->target_linked <= c->target_count);
 }
 
