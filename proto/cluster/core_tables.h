@@ -27,6 +27,7 @@
 #include "proto/mesh/addrs.h"
 #include "proto/mesh/duplicates.h"
 #include "proto/mesh/failures.h"
+#include "proto/mesh/second_path.h"
 #include "proto/mesh/sources.h"
 
 #include <assert.h>
@@ -65,7 +66,6 @@ struct peer {
 	bool target;              /* the mesh needs a connection to it */
 	bool is_needed;           /* it is a target only because of core_need() */
 	uint8_t dialling;         /* dials in progress */
-	uint8_t upgrades;         /* attempts to replace TCP by QUIC since the last QUIC connection */
 	uint8_t stalls;           /* connections in a row that stalled, up to NARROW_STALLS (narrow.h) */
 	bool is_relay;            /* it is known to have relayed for members (relays.h) */
 	bool was_member;          /* it was a member during this run, so it is told of its removal when it connects */
@@ -101,7 +101,7 @@ struct peer {
 	mono_t urged_at;                   /* when a suspicion was last forwarded to the member itself */
 
 	struct addrs addrs;
-	mono_t upgraded_at;       /* the last attempt to replace TCP by QUIC */
+	struct upgrade upgrade;
 	mono_t needed_at;         /* the last core_need() */
 	mono_t dial_from;         /* the earliest next dial, whatever the backoff of its addresses */
 	struct place *seen_at;    /* owned; last remote address, may be NULL */

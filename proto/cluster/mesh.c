@@ -24,8 +24,6 @@
 #define SEEDS_AT_ONCE  8
 #define RESOLVE_MS     60000  /* while something is missing (P-048) */
 #define RESOLVE_MS_MET 600000 /* while nothing is */
-#define UPGRADE_MS     6000   /* a conn over TCP is this old before QUIC is tried beside it … */
-#define UPGRADE_TRIES  4      /* … then after 4, 16, 64, 256 times that, and so on */
 #define SPARE_BURST    16     /* members whose other addresses are dialled at once, further ones … */
 #define SPARE_LATER_MS 400 /* the larger ID leaves it to the smaller one for so long, which hears of it from others, too */
 #define SPARE_EACH_MS  50     /* … one each: half of a cluster may have vanished */
@@ -71,65 +69,31 @@ static bool wants_conn(const struct core *c, const struct peer *p)
 
 /* ---- when ---- */
 
-/* Members that met over TCP, by an address of the configuration or because UDP was lost at the time,
- * come to use QUIC: the address of that kind at which the conn ends already. NULL: there is none, or
- * no need. */
-static struct addr *quic_beside(const struct peer *p)
+/* Whether a second connection may be dialled (proto/mesh/second_path.h). */
+static bool may_dial_second(const struct peer *p)
 {
-	const struct link *l = p->link;
-	struct maddr remote, a;
-
-	if (!p->target || !link_is_member(l) || l->silent || p->rival || p->dialling)
-		return NULL;
-	remote = place_get(l->remote);
-	if (maddr_kind(&remote) == MADDR_QUIC)
-		return NULL;
-	for (size_t i = 0; i < p->addrs.count; i++) {
-		addr_copy(p->addrs.list[i], &a);
-		if (maddr_kind(&a) == MADDR_QUIC && maddr_is_same_host(&a, &remote))
-			return p->addrs.list[i];
-	}
-	return NULL;
+	return p->target && link_is_member(p->link) && !p->link->silent && !p->rival && !p->dialling;
 }
 
 static mono_t upgrade_at(const struct core *c, const struct peer *p)
 {
-	const struct addr *a = quic_beside(p);
-	unsigned tries = p->upgrades < UPGRADE_TRIES ? p->upgrades : UPGRADE_TRIES;
-	/* Half of the peers leave it to the other side at first: one dial is enough. */
-	int64_t first = peer_id_cmp(&c->self, &p->id) < 0 ? UPGRADE_MS : 2 * UPGRADE_MS;
+	struct maddr remote;
 
-	if (!a)
+	if (!may_dial_second(p))
 		return MONO_NEVER;
-	return mono_max(a->free_at,
-		mono_max(mono_add_ms(p->link->up, first),
-			mono_add_ms(p->upgraded_at, UPGRADE_MS << (2 * tries))));
-}
-
-/* Would a conn to there take another way than the one that stands? */
-static bool is_other_way(const struct addr *a, const struct maddr *remote)
-{
-	struct maddr to;
-
-	addr_copy(a, &to);
-	return maddr_kind(&to) != maddr_kind(remote) || !maddr_is_same_host(&to, remote);
+	remote = place_get(p->link->remote);
+	return upgrade_due_at(&p->upgrade, &p->addrs, &remote, p->link->up, peer_id_cmp(&c->self, &p->id) < 0);
 }
 
 /* When the other addresses of a member that does not answer are dialled. */
 static mono_t spare_at(const struct peer *p)
 {
-	const struct link *l = p->link;
-	mono_t at = MONO_NEVER;
 	struct maddr remote;
 
-	if (!p->target || !link_is_member(l) || l->silent || l->spare_from.ns == MONO_ZERO.ns || p->rival || p->dialling)
-		return at;
-	remote = place_get(l->remote);
-	for (size_t i = 0; i < p->addrs.count; i++)
-		if (!p->addrs.list[i]->busy && is_other_way(p->addrs.list[i], &remote))
-			at = mono_min(at, p->addrs.list[i]->free_at);
-	/* Of conns that are younger than that, each side may keep another one. */
-	return mono_is_never(at) ? at : mono_max(at, mono_max(l->spare_from, mono_add_ms(l->up, UPGRADE_MS)));
+	if (!may_dial_second(p) || p->link->spare_from.ns == MONO_ZERO.ns)
+		return MONO_NEVER;
+	remote = place_get(p->link->remote);
+	return mono_max(backup_due_at(&p->addrs, &remote, p->link->up), p->link->spare_from);
 }
 
 void mesh_spare(struct core *c, struct peer *p, mono_t now)
@@ -235,13 +199,9 @@ static bool begin_any(
 static void upgrade(struct core *c, struct dial *d, struct peer *p, mono_t now)
 {
 	struct core_dial *what = xcalloc(1, sizeof(*what));
-	struct addr *a = quic_beside(p);
+	struct maddr remote = place_get(p->link->remote);
 
-	assert(a && !a->busy);
-	p->upgrades += p->upgrades < UPGRADE_TRIES;
-	p->upgraded_at = now;
-	a->busy = number_of(c, d);
-	addr_copy(a, &what->addrs[0]);
+	upgrade_take(&p->upgrade, &p->addrs, &remote, number_of(c, d), &what->addrs[0], now);
 	what->count = 1;
 	begin(c, d, p, what);
 }
@@ -251,14 +211,7 @@ static void dial_spare(struct core *c, struct dial *d, struct peer *p, mono_t no
 	struct maddr remote = place_get(p->link->remote);
 	struct core_dial *what = xcalloc(1, sizeof(*what));
 
-	for (size_t i = 0; i < p->addrs.count && what->count < CORE_DIAL_ADDRS_MAX; i++) {
-		struct addr *a = (struct addr *)addrs_best(&p->addrs, i);
-
-		if (a->busy || !mono_reached(a->free_at, now) || !is_other_way(a, &remote))
-			continue;
-		a->busy = number_of(c, d);
-		addr_copy(a, &what->addrs[what->count++]);
-	}
+	what->count = backup_take(&p->addrs, &remote, number_of(c, d), what->addrs, CORE_DIAL_ADDRS_MAX, now);
 	begin(c, d, p, what);
 	d->is_spare = true;
 }
@@ -365,7 +318,7 @@ void mesh_reached(struct core *c, uint64_t dial, struct link *l, wall_t wall)
 		addr_good(a, wall);
 	place_set(&p->reached_at, &remote);
 	if (l->is_quic)
-		p->upgrades = 0;
+		upgrade_note_success(&p->upgrade);
 }
 
 void mesh_reached_self(struct core *c, uint64_t dial, wall_t wall, mono_t now)
