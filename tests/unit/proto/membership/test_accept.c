@@ -288,6 +288,53 @@ static void a_rejected_snapshot_shows_whether_its_sender_excludes_this_node(void
 	stop_node(&n);
 }
 
+static void each_request_for_one_snapshot_gets_one_verdict(void **state)
+{
+	struct node n;
+
+	(void)state;
+	start_node(&n, MEMBERSHIP_ROLE_MEMBER);
+	(void)push(&n, FIRST, 3);
+	(void)push(&n, FIRST, 3);
+	(void)finish_store(&n);
+	assert_true(n.count[MEMBERSHIP_VERDICT] == 2 && n.verdict.unchanged);
+	(void)push(&n, FIRST, 3);
+	assert_int_equal(n.count[MEMBERSHIP_VERDICT], 1);
+	stop_node(&n);
+}
+
+static void an_unconfirmed_snapshot_waits_until_a_newer_one_is_applied(void **state)
+{
+	struct node n;
+
+	(void)state;
+	start_node(&n, MEMBERSHIP_ROLE_MEMBER);
+	n.wall = at("2027-06-01T00:00:00Z");
+	pull(&n, 1, SECOND);
+	n.wall = at("2026-06-01T13:00:00Z");
+	(void)push(&n, FIRST, 3);
+	(void)finish_store(&n);
+	assert_true(accept_needs_sources(&n.a));
+	(void)push(&n, THIRD, 3);
+	(void)finish_store(&n);
+	assert_false(accept_needs_sources(&n.a));
+	stop_node(&n);
+}
+
+static void an_admin_proof_is_valid_only_for_its_holder(void **state)
+{
+	struct admin_proof proof =
+		proof_for("prod", GOLDEN_ADMIN_SEED, GOLDEN_SYSTEM_SEED, FIRST, "2026-07-01T00:00:00Z");
+	enum admin_proof_reason reason;
+	struct node n;
+
+	(void)state;
+	start_node(&n, MEMBERSHIP_ROLE_GUEST);
+	assert_ok(accept_check_proof(&n.a, &proof, &proof.peer, n.wall, &reason));
+	assert_err(accept_check_proof(&n.a, &proof, &n.peer[0], n.wall, &reason), P2P_ERR_REFUSED);
+	stop_node(&n);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -299,6 +346,9 @@ int main(void)
 		cmocka_unit_test(a_guest_can_prove_that_it_was_a_member_once),
 		cmocka_unit_test(the_issuer_of_a_new_snapshot_is_reported_as_an_admin),
 		cmocka_unit_test(a_rejected_snapshot_shows_whether_its_sender_excludes_this_node),
+		cmocka_unit_test(each_request_for_one_snapshot_gets_one_verdict),
+		cmocka_unit_test(an_unconfirmed_snapshot_waits_until_a_newer_one_is_applied),
+		cmocka_unit_test(an_admin_proof_is_valid_only_for_its_holder),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

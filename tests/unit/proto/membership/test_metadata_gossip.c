@@ -210,6 +210,45 @@ static void stored_notes_restore_records_and_names(void **state)
 	stop_node(&after);
 }
 
+static void a_change_stores_and_reports_only_what_has_changed(void **state)
+{
+	struct metadata what = {.name = BYTES_LIT("db1"), .drained_sec = noon.sec};
+	struct node a;
+
+	(void)state;
+	start_node(&a, 1);
+	assert_true(publish(&a, "db1"));
+	assert_int_equal(count_events(&a, MEMBERSHIP_DRAINED), 0);
+	assert_true(gossip_publish(&a.g, &what, noon, t0));
+	assert_int_equal(count_events(&a, MEMBERSHIP_DRAINED), 1);
+	what.leaves = true;
+	assert_true(gossip_publish(&a.g, &what, noon, t0));
+	assert_int_equal(count_events(&a, MEMBERSHIP_STORE_NOTE), 1);
+	assert_string_equal(gossip_find_label(&a.g, &a.id), "db1");
+	assert_true(publish(&a, "db2"));
+	assert_int_equal(count_events(&a, MEMBERSHIP_STORE_NOTE), 3); /* the record and both names */
+	stop_node(&a);
+}
+
+static void a_record_from_a_forgotten_run_is_superseded(void **state)
+{
+	struct node before, after, b;
+
+	(void)state;
+	start_node(&before, 1);
+	start_node(&after, 1);
+	start_node(&b, 2);
+	assert_true(publish(&before, "db0") && publish(&before, "db1") && publish(&after, "db2"));
+	(void)flush(&before, true, false, &b);
+	(void)compare(&after, &b);
+	assert_string_equal(gossip_find_label(&b.g, &after.id), "db1");
+	assert_int_equal(flush(&after, true, false, &b), GOSSIP_TO_ALL);
+	assert_string_equal(gossip_find_label(&b.g, &after.id), "db2");
+	stop_node(&before);
+	stop_node(&after);
+	stop_node(&b);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -218,6 +257,8 @@ int main(void)
 		cmocka_unit_test(only_members_have_records),
 		cmocka_unit_test(a_name_is_contested_until_the_operator_assigns_it),
 		cmocka_unit_test(stored_notes_restore_records_and_names),
+		cmocka_unit_test(a_change_stores_and_reports_only_what_has_changed),
+		cmocka_unit_test(a_record_from_a_forgotten_run_is_superseded),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

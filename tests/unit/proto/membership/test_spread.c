@@ -100,6 +100,7 @@ static void each_snapshot_is_pushed_to_a_peer_once(void **state)
 	assert_started(&n, 0, 1);
 	assert_false(spread_has_current(&n.s, &n.state[0]));
 	assert_int_equal(spread_push_done(&n.s, &n.conn[0], APPLIED, 0), SPREAD_PUSH_APPLIED);
+	assert_false(spread_status(&n.state[0]).was_interrupted);
 	assert_true(spread_has_current(&n.s, &n.state[0]));
 	stop_node(&n);
 }
@@ -168,8 +169,9 @@ static void the_dialer_pulls_at_a_limited_rate(void **state)
 	}
 	assert_started(&n, 8, 0);
 	assert_int_equal(n.timers, 1);
-	spread_pulls(&n.s, mono_add_ms(t0, 300));
-	assert_started(&n, 1, 0);
+	spread_queue_pull(&n.s, &n.conn[9]);
+	spread_pulls(&n.s, mono_add_ms(t0, 600));
+	assert_started(&n, 2, 0);
 	assert_int_equal(n.timers, 0);
 	stop_node(&n);
 }
@@ -227,6 +229,24 @@ static void a_member_that_refuses_a_pull_and_a_push_excludes_this_node(void **st
 	stop_node(&n);
 }
 
+static void only_a_member_can_exclude_this_node_by_its_snapshot(void **state)
+{
+	struct snapshot with = snapshot_of("2026-06-01T12:01:00Z", 2), without = snapshot_of("2026-06-01T12:01:00Z", 1);
+	struct node n;
+
+	(void)state;
+	start_node(&n, 3);
+	spread_init(&n.s, &n.members, &n.peer, &n.rng.rng, &n.events); /* as the second member */
+	n.conn[1].role = MEMBERSHIP_ROLE_GUEST;
+	assert_false(spread_left_out(&n.s, &n.conn[1], &without));
+	assert_false(spread_left_out(&n.s, &n.conn[0], &with));
+	assert_true(spread_left_out(&n.s, &n.conn[0], &without));
+	assert_true(spread_status(&n.state[0]).may_exclude_us);
+	snapshot_deinit(&with);
+	snapshot_deinit(&without);
+	stop_node(&n);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -238,6 +258,7 @@ int main(void)
 		cmocka_unit_test(a_joining_node_asks_a_few_peers_at_once_and_retries_soon),
 		cmocka_unit_test(a_sync_skips_members_that_have_the_current_snapshot),
 		cmocka_unit_test(a_member_that_refuses_a_pull_and_a_push_excludes_this_node),
+		cmocka_unit_test(only_a_member_can_exclude_this_node_by_its_snapshot),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

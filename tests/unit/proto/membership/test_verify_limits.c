@@ -111,6 +111,15 @@ static void parsing_is_limited_by_size(void **state)
 	assert_int_equal(verify_take_read(&conn, 1, mono_add_ms(t0, VERIFY_READ_MS)), 0);
 }
 
+static void a_connection_gets_one_claim(void **state)
+{
+	struct verify_conn conn = {0};
+
+	(void)state;
+	assert_true(verify_take_claim(&conn));
+	assert_false(verify_take_claim(&conn));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -119,6 +128,7 @@ int main(void)
 		cmocka_unit_test(other_addresses_do_not_reset_a_count),
 		cmocka_unit_test(invalid_signatures_block_only_their_connection),
 		cmocka_unit_test(parsing_is_limited_by_size),
+		cmocka_unit_test(a_connection_gets_one_claim),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
