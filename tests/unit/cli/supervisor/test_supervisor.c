@@ -146,8 +146,9 @@ static void a_detached_grandchild_gets_sigterm_and_outlasts_its_wrapper(void **s
 	long wrapper;
 
 	(void)state;
+	/* The script polls, because a signal just before a blocking `read` does not run the trap. */
 	start(&s, options("setsid sh -c \"trap 'echo 1 >&8; read x <&9; echo 2 >&8; exit' TERM; "
-			  "echo $$ >&8; read x <&9\"; true"));
+			  "echo $$ >&8; while :; do sleep 0.01; done\"; true"));
 	wrapper = read_number();
 	supervisor_stop(&s);
 	assert_int_equal(read_number(), 1);
