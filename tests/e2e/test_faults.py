@@ -33,6 +33,7 @@ class Faults(unittest.TestCase):
     def test_thirty_percent_loss_and_nobody_is_declared_dead(self):
         with Net(5) as net, self.cluster(net) as c:
             c.form()
+            c.wait_mesh()
             net.loss(30)
             began = time.monotonic()
             while time.monotonic() - began < LOSS_SECONDS:
@@ -52,6 +53,7 @@ class Faults(unittest.TestCase):
     def test_partition_two_and_three_and_heal(self):
         with Net(5) as net, self.cluster(net) as c:
             c.form()
+            c.wait_mesh()
             few, many = c.nodes[:2], c.nodes[2:]
             began = time.monotonic()
             net.split([0, 1], [2, 3, 4])
