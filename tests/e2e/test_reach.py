@@ -39,6 +39,7 @@ uuid=2a0e50cd-fc0c-42de-99c2-6f2a6da30327
 allow 1024-65535 0.0.0.0/0 1024-65535
 """
 UDP, TCP = "/udp/4100/quic-v1", "/tcp/4100"
+PCP_PORT, SSDP_PORT = 5351, 1900
 
 
 @contextlib.contextmanager
@@ -63,6 +64,9 @@ def real_router(world: World, i: int, directory: pathlib.Path, also_pcp: bool = 
     with subprocess.Popen(["ip", "netns", "exec", router, "miniupnpd", "-d", "-f", config, "-P", directory / "miniupnpd.pid"],
                           stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as box:
         try:
+            # A node whose PCP request is refused changes to UPnP and stays with it.
+            port = PCP_PORT if also_pcp else SSDP_PORT
+            wait_until("miniupnpd listens", lambda: run(["ss", "-Hlun", f"sport = :{port}"], netns=router).out)
             yield
         finally:
             box.kill()
@@ -83,9 +87,15 @@ class Outside(unittest.TestCase):
             open_, _, no_udp, closed = c
             net.rules(no_udp.netns, 'iifname "eth0" meta l4proto udp ct state new reject')
             net.rules(closed.netns, 'iifname "eth0" ct state new reject')
-            c.form()
+            join = open_.init()["join"]
+            open_.start().wait_state("healthy")
+            for n in c.nodes[1:]:
+                n.join(join)
+                n.start()
             with Line(closed) as line:
-                line.ask("events.subscribe", types=["reachability"])
+                line.ask("events.subscribe", types=["reachability"])  # probing begins soon after the approval
+                c.approve(*(n.peer_id for n in c.nodes[1:]))
+                c.wait_full()
                 settle(open_, udp="public", tcp="public")
                 settle(no_udp, udp="private", tcp="public")
                 settle(closed, udp="private", tcp="private")
@@ -202,8 +212,8 @@ class FirstNode(unittest.TestCase):
             self.assertIsNone(home.status()["reachability"]["mapping"], "the default must not ask the router")
             desk.follow(said(INIT, made))
             desk.follow(said(MAPPING_PENDING, desk.type("p2posctl node join-string")))
+            self.assertEqual(home.stop(), 0)  # while it is searching for a router
             with real_router(world, 0, c.dir, also_pcp=True):
-                self.assertEqual(home.stop(), 0)  # while it is searching for a router
                 home.start()
                 wait_until("its ports are forwarded", lambda: "forwards /ip4/45.9.1.1/tcp/4100 to this node (PCP)" in home.ctl("status").out)
                 string = home.ctl("node", "join-string")
