@@ -4,6 +4,7 @@ import contextlib
 import os
 import pathlib
 import sqlite3
+import time
 import unittest
 
 from p2pos import Cluster, Node, strangers, wait_until
@@ -12,7 +13,8 @@ from test_durability import SYNC, Faults, died
 from test_membership import held, publish, stamp
 from tools import offline_reports, run_in_background, slowest_response, small_disk
 
-SLOW = 6  # ACT_SLOW in tests/e2e/fault.c: a delay of five seconds
+SLOW = 6  # ACT_SLOW in tests/e2e/fault.c
+SLOW_S = 5  # the delay that it causes
 LOCKED_S = 6  # longer than a single wait for the database lock
 
 
@@ -110,13 +112,15 @@ class SlowDisk(unittest.TestCase):
             slow.start()
             c.wait_full()
             began = {n: len(n.log()) for n in c}
+            ordered_at = time.monotonic()
             faults.order(SLOW, SYNC, 1)
-            publishing = run_in_background(lambda: publish_snapshot(slow, 1))
+            publishing = run_in_background(lambda: (publish_snapshot(slow, 1), time.monotonic()))
             wait_until("it syncs", lambda: faults.seen)
             self.assertLess(slowest_response(slow, 4), 3)
-            self.assertFalse(publishing.done(), "it was acknowledged before it was synced")
             faults.off()
-            self.assertEqual(publishing.result(), held(slow))
+            published, acknowledged_at = publishing.result()
+            self.assertGreaterEqual(acknowledged_at - ordered_at, SLOW_S, "it was acknowledged before it was synced")
+            self.assertEqual(published, held(slow))
             self.assertNotIn("member_offline", "".join(n.log()[at:] for n, at in began.items()), offline_reports(c))
 
 
