@@ -35,7 +35,7 @@ test('each finding and each cause of a bad state has a Chinese diagnosis', () =>
 });
 
 test('each alert has Chinese text', () => {
-	const alerts = find(read('proto/', 'daemon/'), /news_alert\(\s*\w+,\s*"(\w+)"/g, /alerts_note\([^,]+,\s*"(\w+)"/g, /add_alert\([^"();]*"(\w+)"/g);
+	const alerts = find(read('proto/', 'daemon/'), /(?:news|membership)_alert\([^,]+,\s*"(\w+)"/g, /alerts_note\([^,]+,\s*"(\w+)"/g, /add_alert\([^"();]*"(\w+)"/g);
 	assertCovered([...alerts, ...find(read('daemon/control/alerts.c'), /\badd\(list,\s*"(\w+)"/g)], 20, d.alerts, d.findings);
 });
 
