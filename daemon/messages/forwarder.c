@@ -12,7 +12,9 @@
 #include "proto/messages/prekey_stock.h"
 #include "proto/messages/prekeys.h"
 
-#define RESTOCK_MS 5000 /* a request for keys waits this long for a connected member to send a new batch */
+#define RESTOCK_MS    5000  /* a request for keys waits this long for a connected member to send a new batch */
+#define GAP_WAIT_MS   3000  /* copies whose predecessor is missing are refused for this long, and then discarded */
+#define GAP_FORGET_MS 60000 /* a later gap counts as a new one; a mailbox node retries sooner than this */
 
 /* The prekeys of another member. */
 struct key_set {
@@ -37,6 +39,7 @@ struct forwarder {
 	struct key_set *lent;  /* of offline members to which this node sends messages */
 	struct secrets *secrets;
 	bool is_loading; /* `stock` is being read from disk */
+	mono_t gap_at;   /* when a predecessor was first missed; MONO_ZERO once a copy has been stored */
 };
 
 static mono_t now(const struct forwarder *b)
@@ -375,14 +378,26 @@ static enum message_refusal handle_hold(void *arg, const struct message *m, msgd
 	return MESSAGE_NONE;
 }
 
+/* A missing predecessor may only be late: it was refused while this node was starting, or a mailbox node of an earlier
+ * release sends it out of order. */
+static bool may_await_predecessor(struct forwarder *b)
+{
+	if (!b->gap_at.ns || mono_since_ms(now(b), b->gap_at) > GAP_FORGET_MS)
+		b->gap_at = now(b);
+	return mono_since_ms(now(b), b->gap_at) < GAP_WAIT_MS;
+}
+
 static void on_opened(void *arg, const struct msgdb_result *a)
 {
 	struct pending_ack *w = arg;
 	struct msgdb_result outcome = *a;
 
-	/* Its predecessor is missing. The copy is discarded, and the sender delivers both in order when it connects. */
+	/* Without its predecessor, the copy is refused so that it comes again. If the gap remains, it is discarded, and
+	 * the sender delivers both in order when it connects. */
 	if (a->err == P2P_ERR_NOT_FOUND)
-		outcome.err = 0;
+		outcome.err = may_await_predecessor(w->b) ? P2P_ERR_FULL : 0;
+	else if (!a->err)
+		w->b->gap_at = MONO_ZERO;
 	if (!outcome.err && w->has_key)
 		secrets_consume(w->b->secrets, &w->key);
 	w->fn(w->arg, &outcome);
