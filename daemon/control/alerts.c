@@ -12,9 +12,9 @@
 /* The view says whether clocks are still off, and whether a key is still used twice. */
 static bool is_over(const struct alert *x, const struct core_view *view, wall_t now)
 {
-	if (strcmp(x->kind, "identity_conflict") == 0)
+	if (x->code == ALERT_IDENTITY_CONFLICT)
 		return view->duplicates == 0;
-	if (strcmp(x->kind, "clock_skew") == 0 && !view->clocks_off)
+	if (x->code == ALERT_CLOCK_SKEW && !view->clocks_off)
 		return true;
 	return now.sec - x->at.sec >= ALERTS_SHOWN_SEC;
 }
@@ -33,6 +33,7 @@ void alerts_note(struct alerts *a, const char *kind, const char *text, wall_t at
 		memmove(&a->kept[drop], &a->kept[drop + 1],
 			(a->count - drop) * sizeof(a->kept[0]));
 	}
+	a->kept[a->count].code = alert_code_parse(kind);
 	(void)text_copy(a->kept[a->count].kind, sizeof(a->kept[0].kind), bytes_str(kind));
 	(void)text_copy(a->kept[a->count].text, sizeof(a->kept[0].text), bytes_str(text));
 	a->kept[a->count++].at = at;
@@ -107,8 +108,7 @@ const char *alerts_text(const struct alerts *a, const struct core_view *view, wa
 		return NULL;
 	one = &a->kept[a->count - 1 - i];
 	/* A clock that is off at this moment is explained with its present numbers. */
-	if (is_over(one, view, now) ||
-		(view->has_skew && strcmp(one->kind, "clock_skew") == 0))
+	if (is_over(one, view, now) || (view->has_skew && one->code == ALERT_CLOCK_SKEW))
 		return "";
 	return one->text;
 }

@@ -28,7 +28,7 @@ static void look_at_alerts(const struct control *c, struct around *a)
 	for (size_t i = 0; i < n; i++) {
 		const struct alert *x = &c->alerts.kept[n - 1 - i];
 
-		a->alerts[i] = (struct core_alert){x->kind, x->text, x->at};
+		a->alerts[i] = (struct core_alert){x->code, x->text, x->at};
 	}
 	a->facts.alerts = a->alerts;
 	a->facts.alert_count = n;
@@ -83,7 +83,7 @@ void around_look(struct control *c, struct around *ret)
 
 void around_add_alerts(const struct control *c, const struct around *a, json_t *list)
 {
-	static const char *const kinds[] = {"disk_full", "no_descriptors", "udp_blocked"};
+	static const enum cause_id kinds[] = {CAUSE_DISK_FULL, CAUSE_NO_DESCRIPTORS, CAUSE_UDP_BLOCKED};
 	wall_t wall = loop_wall(c->loop);
 	mono_t now = loop_now(c->loop);
 	struct findings *f = xcalloc(1, sizeof(*f));
@@ -93,8 +93,8 @@ void around_add_alerts(const struct control *c, const struct around *a, json_t *
 	findings_make(c->node->core, &v, &a->facts, wall, now, f);
 	for (size_t i = 0; i < f->count; i++)
 		for (size_t k = 0; k < sizeof(kinds) / sizeof(kinds[0]); k++)
-			if (strcmp(f->list[i].cause, kinds[k]) == 0)
-				json_array_append_new(list, json_pack("{s:s, s:s, s:n}", "type", kinds[k],
+			if (f->list[i].id == kinds[k])
+				json_array_append_new(list, json_pack("{s:s, s:s, s:n}", "type", f->list[i].cause,
 								    "text", f->list[i].text, "since"));
 	free(f);
 }

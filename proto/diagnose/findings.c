@@ -44,6 +44,7 @@ void finding_name(struct findings *f, enum cause_id id, uint32_t signs, const st
 		return;
 	assert(f->count < FINDINGS_MAX);
 	x = &f->list[f->count++];
+	x->id = id;
 	x->cause = cause->word;
 	cause_format(x->text, sizeof(x->text), cause->text, w);
 	named.i = f->self;
@@ -69,11 +70,10 @@ static void look_at_machine(
 /* ---- what others sent ---- */
 
 static const struct core_alert *newest(
-	const struct core_surroundings *a, const char *kind, int64_t within_sec, wall_t wall)
+	const struct core_surroundings *a, enum alert_code code, int64_t within_sec, wall_t wall)
 {
 	for (size_t i = 0; i < a->alert_count; i++)
-		if (strcmp(a->alerts[i].kind, kind) == 0 &&
-			wall_diff_ms(wall, a->alerts[i].at) < within_sec * 1000)
+		if (a->alerts[i].code == code && wall_diff_ms(wall, a->alerts[i].at) < within_sec * 1000)
 			return &a->alerts[i];
 	return NULL;
 }
@@ -87,12 +87,12 @@ static void name_alert(struct findings *f, enum cause_id id, uint32_t signs, con
 static void look_at_alerts(const struct core_view *v, const struct core_surroundings *a, uint32_t signs,
 	wall_t wall, struct findings *f)
 {
-	const struct core_alert *refused = newest(a, "list_refused", REFUSAL_SEC, wall),
-				*lost = newest(a, "change_lost", EVENT_SEC, wall);
+	const struct core_alert *refused = newest(a, ALERT_LIST_REFUSED, REFUSAL_SEC, wall),
+				*lost = newest(a, ALERT_CHANGE_LOST, EVENT_SEC, wall);
 
 	if (v->duplicates > 0)
-		name_alert(f, CAUSE_IDENTITY_CONFLICT, signs, newest(a, "identity_conflict", EVENT_SEC, wall));
-	name_alert(f, CAUSE_EQUIVOCATION, signs, newest(a, "equivocation", EVENT_SEC, wall));
+		name_alert(f, CAUSE_IDENTITY_CONFLICT, signs, newest(a, ALERT_IDENTITY_CONFLICT, EVENT_SEC, wall));
+	name_alert(f, CAUSE_EQUIVOCATION, signs, newest(a, ALERT_EQUIVOCATION, EVENT_SEC, wall));
 	/* With the next list it was seen, or is history. */
 	if (lost && wall_cmp(lost->at, v->applied_at) >= 0)
 		name_alert(f, CAUSE_CHANGE_LOST, signs, lost);

@@ -5,10 +5,13 @@
 #define P2POS_DIAGNOSE_FINDINGS_H
 
 #include "proto/cluster/core.h"
+#include "proto/diagnose/alert_code.h"
+#include "proto/diagnose/causes.h"
 
 /* What only the owner can see. All zero: nothing is known of it. */
 struct core_alert {
-	const char *kind, *text; /* of a CORE_ALERT */
+	enum alert_code code;
+	const char *text; /* of a CORE_ALERT */
 	wall_t at;
 };
 struct core_network {
@@ -33,6 +36,7 @@ struct core_surroundings {
 #define FINDING_TEXT_SIZE 448 /* a longer sentence is cut */
 
 struct finding {
+	enum cause_id id;
 	const char *cause;              /* a fixed word for scripts; static */
 	char text[FINDING_TEXT_SIZE];   /* a clause without a full stop */
 	char remedy[FINDING_TEXT_SIZE]; /* "" = none */
