@@ -8,6 +8,7 @@
 #include "daemon/net/quic_ports.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
+#include "proto/mesh/close_reason.h"
 #include "proto/multi/ip.h"
 
 struct dial_attempt *attempt_told(const struct attempt *a)
@@ -123,12 +124,11 @@ static void tell_unreached(struct attempt *a, uint64_t conn)
 
 /* A strict listener takes the handshake message that came behind a proposal it refused for words, and
  * closes. It is dialled anew with the next security. True when there is one. */
-static bool propose_next(struct attempt *a, const char *why)
+static bool propose_next(struct attempt *a, enum close_reason reason)
 {
 	struct dial *dial = a->dial;
 
-	if (strcmp(why, "select_refused") != 0 ||
-		a->security_from + 1u >= swarm_security_count(dial->dialer->swarm))
+	if (reason != CLOSE_SELECT_REFUSED || a->security_from + 1u >= swarm_security_count(dial->dialer->swarm))
 		return false;
 	a->security_from++;
 	attempt_enter(a, DIAL_WAITING);
@@ -152,7 +152,7 @@ static void on_settled(void *arg, uint64_t conn, int err, const char *why,
 		a->dial->who = *peer;
 	tell_unreached(a, conn);
 	a->conn = 0; /* the swarm has let go of it */
-	if (!propose_next(a, why))
+	if (!propose_next(a, close_reason_parse(why)))
 		fail(a, err, why);
 }
 

@@ -9,6 +9,7 @@
 #include "daemon/net/slots.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
+#include "proto/mesh/close_reason.h"
 #include "proto/tls/web_cert.h"
 
 #define ANY_PORT_TRIES 8 /* for a port number that is free for both, where any will do */
@@ -153,12 +154,11 @@ static const struct tcp_listen_handler tcp_door = {on_knock, on_accept, on_starv
 static const struct tcp_listen_handler wss_door = {on_knock, on_wss_accept, on_starved};
 static const struct quic_door quic_door = {on_quic_knock, on_quic_accept};
 
-static void punish_churn(struct listener *l, const struct swarm_conn *c, const char *why)
+static void punish_churn(struct listener *l, const struct swarm_conn *c, enum close_reason reason)
 {
 	struct maddr_ip ip;
 
-	if ((strcmp(why, "yamux_churn") == 0 || strcmp(why, "quic_churn") == 0) &&
-		maddr_to_ip(&c->remote, &ip) == 0)
+	if ((reason == CLOSE_YAMUX_CHURN || reason == CLOSE_QUIC_CHURN) && maddr_to_ip(&c->remote, &ip) == 0)
 		listener_punish(l, &ip, LISTEN_CHURN_MS);
 }
 
@@ -167,7 +167,7 @@ static void on_gone(void *arg, const struct swarm_conn *c, enum swarm_end how, i
 {
 	(void)how;
 	(void)err;
-	punish_churn(arg, c, why);
+	punish_churn(arg, c, close_reason_parse(why));
 }
 
 struct listener *listener_new(const struct listener_opts *opts)

@@ -9,6 +9,7 @@
 
 #include "daemon/net/swarm_private.h"
 #include "proto/base/err.h"
+#include "proto/mesh/close_reason.h"
 
 #define KEEP_BYTES      (16 * 1024) /* of each shared buffer, between turns */
 
@@ -336,7 +337,7 @@ static enum swarm_end end_of(const struct swarm_entry *e)
 {
 	if (e->is_ours)
 		return SWARM_END_OURS;
-	if (e->why && (strncmp(e->why, "remote_", 7) == 0 || strcmp(e->why, "transport_failed") == 0))
+	if (close_reason_is_remote(close_reason_parse(e->why)))
 		return SWARM_END_REMOTE;
 	return SWARM_END_ERROR;
 }

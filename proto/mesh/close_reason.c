@@ -24,3 +24,8 @@ enum close_reason close_reason_parse(const char *name)
 			return (enum close_reason)i;
 	return CLOSE_NONE;
 }
+
+bool close_reason_is_remote(enum close_reason reason)
+{
+	return reason >= CLOSE_REMOTE_CLOSE && reason <= CLOSE_TRANSPORT_FAILED;
+}

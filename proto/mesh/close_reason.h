@@ -1,21 +1,34 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* close_reason.h: why a connection was closed or refused.
  *
- * The transports report a reason code as text, for logs and metrics. The cluster parses it once, when the connection
- * ends, and branches on the enum. The names are released log and metric values. */
+ * The transports report a reason code as text, for logs and metrics. The cluster and daemon/net parse it when the
+ * connection ends, and branch on the enum. The names are released log and metric values. */
 #ifndef P2POS_MESH_CLOSE_REASON_H
 #define P2POS_MESH_CLOSE_REASON_H
 
+#include <stdbool.h>
+
 #define CLOSE_REASONS(X)                                                                                     \
-	/* Reported by a transport. */                                                                       \
+	/* Reported by a transport: the peer ended it. close_reason_is_remote() tests for this range. */     \
 	X(REMOTE_CLOSE, "remote_close")             /* a running process closed the connection */            \
 	X(REMOTE_EOF, "remote_eof")                 /* the stream ended without a graceful close */          \
 	X(REMOTE_IDLE, "remote_idle")               /* the peer no longer needs the connection */            \
 	X(REMOTE_SHUTDOWN, "remote_shutdown")       /* the peer is shutting down */                          \
 	X(REMOTE_SUPPLANTED, "remote_supplanted")   /* the peer prefers another connection with our key */   \
 	X(REMOTE_UNREACHABLE, "remote_unreachable") /* the peer's kernel reports that the port is closed */  \
+	X(REMOTE_ERROR, "remote_error")                                                                      \
+	X(REMOTE_GATED, "remote_gated")                                                                      \
+	X(REMOTE_INTERNAL, "remote_internal")                                                                \
+	X(REMOTE_LIMIT, "remote_limit")                                                                      \
+	X(REMOTE_PROTOCOL, "remote_protocol")                                                                \
+	X(REMOTE_RATE, "remote_rate")                                                                        \
+	X(REMOTE_VIOLATION, "remote_violation")                                                              \
 	X(TRANSPORT_FAILED, "transport_failed")                                                              \
+	/* Reported by a transport, which gave up. */                                                        \
 	X(PATH_TOO_NARROW, "path_too_narrow")       /* the path's MTU is too small for QUIC */               \
+	X(SELECT_REFUSED, "select_refused")         /* the peer closed after refusing a security protocol */ \
+	X(YAMUX_CHURN, "yamux_churn")               /* the peer opens or resets streams too fast */          \
+	X(QUIC_CHURN, "quic_churn")                 /* the same over QUIC */                                 \
 	/* Decided by this node, for one of two connections to the same peer. */                             \
 	X(DUPLICATE, "duplicate")                                                                            \
 	X(REPLACED, "replaced")                                                                              \
@@ -47,5 +60,8 @@ const char *close_reason_name(enum close_reason reason);
 
 /* Returns CLOSE_NONE for NULL and for any name that is not listed above. */
 enum close_reason close_reason_parse(const char *name);
+
+/* Returns whether the peer or its host ended the connection. A transport's new `remote_` code must be listed above. */
+bool close_reason_is_remote(enum close_reason reason);
 
 #endif

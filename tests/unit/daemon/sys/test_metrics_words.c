@@ -129,6 +129,18 @@ static void no_series_waits_for_a_reason_that_nobody_gives(void **state)
 		assert_that(is_found(w), w);
 }
 
+/* The failure detector treats a connection that the peer ended differently from one that failed here. */
+static void exactly_the_remote_reasons_are_classified_as_remote(void **state)
+{
+	(void)state;
+	for (size_t i = 0; i + 1 < metric_word_count(METRIC_LABEL_CONN_REASON); i++) {
+		const char *w = metric_word(METRIC_LABEL_CONN_REASON, i);
+		bool is_remote = strncmp(w, "remote_", strlen("remote_")) == 0 || strcmp(w, "transport_failed") == 0;
+
+		assert_that(close_reason_is_remote(close_reason_parse(w)) == is_remote, w);
+	}
+}
+
 static const char *print(struct buf *text)
 {
 	buf_reset(text);
@@ -227,6 +239,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(each_reason_of_a_connection_has_a_series),
 		cmocka_unit_test(no_series_waits_for_a_reason_that_nobody_gives),
+		cmocka_unit_test(exactly_the_remote_reasons_are_classified_as_remote),
 		cmocka_unit_test(reasons_that_are_listed_are_all_known),
 		cmocka_unit_test(each_literal_label_value_is_listed),
 		cmocka_unit_test(each_metric_is_set_somewhere),
