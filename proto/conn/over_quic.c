@@ -76,11 +76,11 @@ static void why_quic_closed(const struct quic_event *ev, struct mux_event *e)
 	e->why = ev->why;
 	e->detail = ev->detail;
 	e->tells_peer = true; /* when there is anything left to tell */
-	if (strcmp(ev->why, "local") == 0) {
+	if (ev->end_kind == QUIC_END_LOCAL) {
 		e->why = NULL;
-	} else if (strcmp(ev->why, "remote_close") == 0) {
+	} else if (ev->end_kind == QUIC_END_REMOTE_CLOSE) {
 		e->why = goodbye_word(ev->code);
-	} else if (strcmp(ev->why, "remote_error") == 0 && ev->code == APPLICATION_ERROR) {
+	} else if (ev->end_kind == QUIC_END_REMOTE_ERROR && ev->code == APPLICATION_ERROR) {
 		e->err = P2P_ERR_CLOSED;
 		e->why = goodbye_word(0);
 	}

@@ -236,6 +236,7 @@ static bool next_closed(struct quic_conn *q, struct quic_event *ret)
 	quic_stream_drop_all(q);
 	ret->kind = QUIC_CLOSED;
 	ret->err = q->end.err;
+	ret->end_kind = q->end.kind;
 	ret->why = q->end.why;
 	ret->detail = q->end.detail;
 	ret->code = q->end.code;

@@ -27,6 +27,7 @@ struct quic_end {
 	int err;
 	const char *why, *detail;
 	uint64_t code;
+	enum quic_end_kind kind;
 };
 
 /* A datagram that did not fit the train at hand: it begins the next one. */

@@ -6,7 +6,7 @@
 static void note_end(
 	struct quic_conn *q, int err, const char *why, const char *detail, uint64_t code)
 {
-	q->end = (struct quic_end){err, why, detail, code};
+	q->end = (struct quic_end){err, why, detail, code, QUIC_END_OTHER};
 	q->pong_noted = false;
 	q->pings_wanted = 0;
 }
@@ -41,23 +41,35 @@ int quic_fault(struct quic_conn *q, const char *why, const char *detail, uint64_
 {
 	/* The first one counts. ngtcp2 returns, and quic_failed() carries it out. */
 	if (!q->end.why)
-		q->end = (struct quic_end){P2P_ERR_PROTOCOL, why, detail, code};
+		q->end = (struct quic_end){P2P_ERR_PROTOCOL, why, detail, code, QUIC_END_OTHER};
 	return NGTCP2_ERR_CALLBACK_FAILURE;
 }
 
 /* ---- The peer's end ---- */
 
+static void end_by_remote_close(struct quic_conn *q, uint64_t code)
+{
+	quic_end(q, P2P_ERR_CLOSED, "remote_close", NULL, code);
+	q->end.kind = QUIC_END_REMOTE_CLOSE;
+}
+
+static void end_by_remote_error(struct quic_conn *q, uint64_t code)
+{
+	quic_end(q, P2P_ERR_RESET, "remote_error", NULL, code);
+	q->end.kind = QUIC_END_REMOTE_ERROR;
+}
+
 static void by_transport(struct quic_conn *q, uint64_t code)
 {
 	if (code == NGTCP2_NO_ERROR)
-		quic_end(q, P2P_ERR_CLOSED, "remote_close", NULL, code);
+		end_by_remote_close(q, code);
 	else if (code == NGTCP2_CONNECTION_REFUSED || code == NGTCP2_INVALID_TOKEN)
 		quic_end(q, P2P_ERR_REFUSED, "quic_refused", NULL, code);
 	else if (code >= NGTCP2_CRYPTO_ERROR && code < NGTCP2_CRYPTO_ERROR + 0x100)
 		quic_end(q, P2P_ERR_REFUSED, "tls_alert_received", quic_alert_name((uint8_t)code),
 			code);
 	else
-		quic_end(q, P2P_ERR_RESET, "remote_error", NULL, code);
+		end_by_remote_error(q, code);
 }
 
 static void by_peer(struct quic_conn *q)
@@ -68,7 +80,7 @@ static void by_peer(struct quic_conn *q)
 	if (q->is_reset)
 		quic_end(q, P2P_ERR_RESET, "quic_reset", NULL, 0);
 	else if (theirs->type == NGTCP2_CCERR_TYPE_APPLICATION)
-		quic_end(q, P2P_ERR_CLOSED, "remote_close", NULL, theirs->error_code);
+		end_by_remote_close(q, theirs->error_code);
 	else
 		by_transport(q, theirs->error_code);
 }
@@ -81,7 +93,7 @@ static void by_fault(struct quic_conn *q)
 
 	if (!end.why)
 		end = (struct quic_end){
-			P2P_ERR_PROTOCOL, "quic_protocol", NULL, NGTCP2_INTERNAL_ERROR};
+			P2P_ERR_PROTOCOL, "quic_protocol", NULL, NGTCP2_INTERNAL_ERROR, QUIC_END_OTHER};
 	quic_fail(q, end.err, end.why, end.detail, end.code);
 }
 
@@ -127,6 +139,7 @@ void quic_close(struct quic_conn *q, uint64_t code, mono_t now)
 	quic_set_now(q, now);
 	sm_move(&q->state, QUIC_CLOSING);
 	note_end(q, P2P_ERR_CLOSED, "local", NULL, code);
+	q->end.kind = QUIC_END_LOCAL;
 	ngtcp2_ccerr_set_application_error(&q->ccerr, code, NULL, 0);
 	q->close_owed = true;
 	q->may_send = true;

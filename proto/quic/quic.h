@@ -171,6 +171,14 @@ enum quic_event_kind {
 	QUIC_CLOSED,   /* the last event: `err`, `why`, `detail`, `code` */
 };
 
+/* The ends of a connection that its owner tells apart. `why` is more detailed, and is meant for logs and metrics. */
+enum quic_end_kind {
+	QUIC_END_OTHER,
+	QUIC_END_LOCAL,        /* quic_close() */
+	QUIC_END_REMOTE_CLOSE, /* the peer closed it, with an application's `code` or without an error */
+	QUIC_END_REMOTE_ERROR, /* the peer closed it with the transport error `code` */
+};
+
 struct quic_event {
 	enum quic_event_kind kind;
 	uint32_t stream;
@@ -181,6 +189,7 @@ struct quic_event {
 	int err;            /* CLOSED: P2P_ERR_CLOSED for a plain end, else what failed */
 	const char *why;    /* fixed reason word */
 	const char *detail; /* fixed text that says more, for a log; may be NULL */
+	enum quic_end_kind end_kind; /* CLOSED */
 };
 
 /* Frees at once, whatever its state. When a close was handed out, the endpoint goes on answering

@@ -226,7 +226,7 @@ static void put_close(struct quic_conn *q, struct train *t)
 	}
 	/* Without keys there is nobody to tell. */
 	q->close_owed = false;
-	q->closed_noted = q->closed_noted || strcmp(q->end.why, "local") == 0;
+	q->closed_noted = q->closed_noted || q->end.kind == QUIC_END_LOCAL;
 	sm_move(&q->state, QUIC_OVER);
 }
 
