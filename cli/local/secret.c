@@ -79,7 +79,7 @@ int secret_read(struct cli *c, const char *what, const char *where, enum secret_
 	if (flaw.line)
 		return out_fail(c, CLI_DATAERR, "save it as UTF-8", "%s (%s): line %zu %s", name, what, flaw.line,
 			flaw.what);
-	return out_fail(c, CLI_DATAERR, strcmp(flaw.what, "is empty") == 0 ? NULL : "save it as UTF-8",
+	return out_fail(c, CLI_DATAERR, flaw.is_empty ? NULL : "save it as UTF-8",
 		"%s (%s) %s", name, what, flaw.what);
 }
 

@@ -66,7 +66,7 @@ static bool is_utf16(struct bytes in)
 
 static int reject(struct plain_error *ret, const char *what, size_t line)
 {
-	*ret = (struct plain_error){what, line};
+	*ret = (struct plain_error){.what = what, .line = line};
 	return P2P_ERR_INVALID;
 }
 
@@ -96,8 +96,10 @@ int plain_text(struct bytes in, struct bytes *ret, struct plain_error *ret_error
 	if (err)
 		return err;
 	text = trim_blanks(in);
-	if (text_trim(text).len == 0)
-		return reject(ret_error, "is empty", 0);
+	if (text_trim(text).len == 0) {
+		*ret_error = (struct plain_error){.what = "is empty", .is_empty = true};
+		return P2P_ERR_INVALID;
+	}
 	*ret = text;
 	return 0;
 }

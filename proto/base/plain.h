@@ -13,6 +13,7 @@
 struct plain_error {
 	const char *what; /* static; completes a sentence about the text: "is empty" */
 	size_t line;      /* starts at 1; 0 means the whole text */
+	bool is_empty;    /* otherwise the encoding is wrong */
 };
 
 /* Strips the byte order mark and surrounding white space, including non-breaking and invisible characters. Leading line

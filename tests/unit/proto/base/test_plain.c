@@ -50,6 +50,7 @@ static void invalid_text_is_reported_with_its_line(void **state)
 		assert_err(plain_text(cases[i].in, &got, &flaw), P2P_ERR_INVALID);
 		assert_that(strstr(flaw.what, cases[i].what) != NULL, flaw.what);
 		assert_int_equal(flaw.line, cases[i].line);
+		assert_int_equal(flaw.is_empty, strcmp(cases[i].what, "is empty") == 0);
 	}
 }
 
