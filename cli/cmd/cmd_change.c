@@ -17,6 +17,7 @@
 #include "cli/ui/out.h"
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
+#include "proto/membership/publish_check.h"
 #include "proto/multi/maddr.h"
 
 #define PUBLISH_MS 30000 /* the node waits 10 s for members that do not answer */
@@ -112,32 +113,48 @@ static int refuse_lock_out(struct cli *c, const json_t *warning)
 		"the change would cause a lockout: %s", out_text(warning, "text"));
 }
 
-/* What a clock signs that differs from the others' would come too early or too late among what
- * other admins sign, and the latest prevails (N-15). The daemon's clock is ours. */
-static int check_clock(struct cli *c, const json_t *plan)
+/* Returns the warning that the daemon's clock, which is also ours, differs from the other members'; NULL if none. */
+static const json_t *find_skew_warning(const json_t *plan)
 {
 	const json_t *w;
 	size_t i;
 
-	if (cli_given(c, "force"))
-		return CLI_OK;
 	json_array_foreach(json_object_get(plan, "warnings"), i, w)
 		if (strcmp(out_text(w, "type"), "clock_skew") == 0)
-			return out_fail_reason(c, CLI_FAILED, 0, "clock_skew",
-				"correct the clock, or sign on another machine; to sign anyway: --force",
-				NULL, "nothing was signed: %s", out_text(w, "text"));
-	return CLI_OK;
+			return w;
+	return NULL;
+}
+
+static struct signing_facts collect_signing_facts(struct cli *c, const json_t *plan)
+{
+	return (struct signing_facts){.has_clock_skew = find_skew_warning(plan) != NULL,
+		.locks_out = locks_out(plan) != NULL,
+		.is_forced = cli_given(c, "force"),
+		.is_confirmed = c->yes};
+}
+
+static int check_clock(struct cli *c, const json_t *plan)
+{
+	const struct signing_facts facts = collect_signing_facts(c, plan);
+
+	if (signing_allows_clock(&facts))
+		return CLI_OK;
+	return out_fail_reason(c, CLI_FAILED, 0, "clock_skew",
+		"correct the clock, or sign on another machine; to sign anyway: --force",
+		NULL, "nothing was signed: %s", out_text(find_skew_warning(plan), "text"));
 }
 
 /* Confirmed in proportion: y for a change, the cluster's name for one that could lock people out. */
 static int confirm(struct cli *c, const json_t *plan)
 {
 	const char *cluster = out_text(json_object_get(plan, "draft"), "cluster_id");
-	const json_t *dangerous = cli_given(c, "force") ? NULL : locks_out(plan);
+	const struct signing_facts facts = collect_signing_facts(c, plan);
+	const enum signing_prompt prompt = signing_choose_prompt(&facts);
+	const json_t *dangerous = prompt == SIGNING_PROMPT_CLUSTER_NAME ? locks_out(plan) : NULL;
 	bool asked, yes;
 	char question[160];
 
-	if (!dangerous && c->yes)
+	if (prompt == SIGNING_PROMPT_NONE)
 		return CLI_OK;
 	if (!c->json && !c->quiet)
 		show_plan(stderr, plan);

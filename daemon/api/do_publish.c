@@ -17,6 +17,7 @@
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "proto/base/rfc3339.h"
+#include "proto/membership/publish_check.h"
 
 #define PUBLISH_MS     10000 /* a push has 8 s; who has not answered then is listed as failed */
 #define LOOK_MS        200   /* so often it is looked whether others brought it to those who have not answered */
@@ -236,12 +237,10 @@ static struct answer *check_expected(struct call *c, const struct snapshot *held
 }
 
 /* Somebody else changed the list that this one was made from: that change would be lost. */
-static struct answer *check_base(struct call *c, const struct snapshot *s, const struct snapshot *held)
+static struct answer *refuse_changed_base(struct call *c, const struct snapshot *held)
 {
 	char issuer[PEER_ID_TEXT_SIZE], at[RFC3339_SIZE];
 
-	if (!held || !snapshot_is_unaware(s, held))
-		return NULL;
 	return call_fail_with(c, RPC_ERR_SNAPSHOT_STALE,
 		json_pack("{s:s, s:o, s:o, s:o}", "detail", "base_changed", "current_issued_at",
 			shape_stamp(held->issued_at), "current_hash", shape_hash(held->hash), "current_issuer",
@@ -285,22 +284,9 @@ static struct effect find_effect(const struct control_node *n, const struct snap
 /* Would it leave the cluster worse off than its operator may want? If not, `warnings` may still say something. */
 static struct answer *check_effect(struct call *c, const struct snapshot *s, json_t *warnings)
 {
-	const struct control_node *n = call_node(c);
-	struct peer_id self;
-	struct core_view view;
-	struct effect e;
-	json_t *found;
+	const struct effect e = find_effect(call_node(c), s);
+	json_t *found = effect_warnings(&e);
 
-	core_view(n->core, loop_wall(n->loop), loop_now(n->loop), &view);
-	key_pair_peer_id(n->identity, &self);
-	if (view.state == CORE_UNCONFIGURED && !snapshot_has_member(s, &self))
-		return call_fail(c, RPC_ERR_UNCONFIGURED,
-			"this node is not in a cluster, and the snapshot does not include it");
-	if (view.state == CORE_DEGRADED)
-		return call_fail(c, RPC_ERR_NO_QUORUM, "no quorum: %zu of %zu members are online, %zu are needed",
-			view.online, view.members, view.needed);
-	e = find_effect(n, s);
-	found = effect_warnings(&e);
 	json_array_extend(warnings, found);
 	json_decref(found);
 	if (!effect_lock_out(&e))
@@ -315,18 +301,32 @@ static struct answer *check_effect(struct call *c, const struct snapshot *s, jso
 static struct answer *check_snapshot(struct call *c, const struct snapshot *s,
 	const struct snapshot *held, json_t *warnings)
 {
-	enum snapshot_reason reason = rules_judge(call_node(c), s);
-	struct answer *changed;
+	static const enum change_outcome states[] = {[CORE_UNCONFIGURED] = CHANGE_NOT_MEMBER,
+		[CORE_DEGRADED] = CHANGE_NO_QUORUM,
+		[CORE_HEALTHY] = CHANGE_QUORUM};
+	const struct control_node *n = call_node(c);
+	struct publish_facts facts = {.next = s, .current = held, .is_forced = call_flag(c, "force")};
+	enum snapshot_reason reason = rules_judge(n, s);
+	struct core_view view;
 
 	if (reason != SNAPSHOT_OK)
 		return refuse_rule(c, reason, s);
-	/* Another one of the same instant goes on, though it may lose: it is evidence (p2pos.md 3.5). */
-	if (held && s->reset.number <= held->reset.number && wall_cmp(s->issued_at, held->issued_at) < 0)
-		return refuse_stale(c, held, "the node already has a newer snapshot");
-	if (call_flag(c, "force") || (held && memcmp(s->hash, held->hash, sizeof(s->hash)) == 0))
-		return NULL;
-	changed = check_base(c, s, held);
-	return changed ? changed : check_effect(c, s, warnings);
+	core_view(n->core, loop_wall(n->loop), loop_now(n->loop), &view);
+	facts.state = states[view.state];
+	key_pair_peer_id(n->identity, &facts.self);
+	switch (publish_check(&facts)) {
+	case PUBLISH_ALLOWED: break;
+	case PUBLISH_CHECK_EFFECT: return check_effect(c, s, warnings);
+	case PUBLISH_STALE: return refuse_stale(c, held, "the node already has a newer snapshot");
+	case PUBLISH_BASE_CHANGED: return refuse_changed_base(c, held);
+	case PUBLISH_UNCONFIGURED:
+		return call_fail(c, RPC_ERR_UNCONFIGURED,
+			"this node is not in a cluster, and the snapshot does not include it");
+	case PUBLISH_NO_QUORUM:
+		return call_fail(c, RPC_ERR_NO_QUORUM, "no quorum: %zu of %zu members are online, %zu are needed",
+			view.online, view.members, view.needed);
+	}
+	return NULL;
 }
 
 struct answer *do_MEMBER_PUBLISH(struct call *c)

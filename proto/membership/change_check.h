@@ -43,11 +43,11 @@ struct change_facts {
 	bool has_seeds; /* it is configured to look for other nodes */
 };
 
-/* The state of this node after the change. */
+/* The state of this node before or after a change. */
 enum change_outcome { CHANGE_NOT_MEMBER, CHANGE_NO_QUORUM, CHANGE_QUORUM };
 
 struct change_effect {
-	enum change_outcome outcome;
+	enum change_outcome outcome;    /* after the change */
 	size_t members, quorum, online; /* after the change */
 	size_t cut_off;                 /* present now, but not counted in `online` */
 	bool tolerates_no_failure;      /* the outcome is quorum, but one more failure would lose it */
