@@ -5,12 +5,13 @@
 
 #include "proto/base/err.h"
 #include "proto/keys/pb.h"
+#include "proto/keys/signed_record.h"
 
 /* The words that deployed peers sign; RFC 0003 prints another domain (spec, section 8). */
 #define DOMAIN       BYTES_LIT("libp2p-peer-record")
 #define PAYLOAD_TYPE BYTES_LIT("\x03\x01")
 
-enum { RECORD_PEER = 1, RECORD_SEQ = 2, RECORD_ADDRESS = 3 };
+enum { RECORD_ADDRESS = 3 };
 enum { ADDRESS_MULTIADDR = 1 };
 
 #define ADDRESS_BYTES_MAX (8 + MADDR_BYTES_MAX) /* an AddressInfo as we write it */
@@ -19,9 +20,9 @@ static int put_record(struct buf *out, const struct peer_record *rec)
 {
 	int err;
 
-	err = pb_put_bytes(out, RECORD_PEER, peer_id_bytes(&rec->peer));
+	err = pb_put_bytes(out, SIGNED_RECORD_PEER, peer_id_bytes(&rec->peer));
 	if (!err)
-		err = pb_put_uint(out, RECORD_SEQ, rec->seq);
+		err = pb_put_uint(out, SIGNED_RECORD_SEQ, rec->seq);
 	for (size_t i = 0; !err && i < rec->addr_count; i++) {
 		struct buf info = BUF_WITH_MAX(ADDRESS_BYTES_MAX);
 
@@ -80,73 +81,35 @@ static void add_address(struct peer_record *rec, struct bytes info)
 		rec->addrs[rec->addr_count++] = a;
 }
 
-/* Peer and sequence first: what an address may name depends on the peer, and nothing says that the
- * fields come in order. */
-static int read_head(struct bytes payload, struct peer_record *rec)
+static void read_fields(const struct signed_record *from, struct peer_record *ret)
 {
-	struct pb_reader r = pb_begin(payload);
-	bool has_peer = false, has_seq = false;
-	struct pb_field f;
-
-	while (pb_next(&r, &f)) {
-		if (pb_is(&f, RECORD_PEER, PB_BYTES)) {
-			if (has_peer || peer_id_from_bytes(f.data, &rec->peer))
-				return P2P_ERR_INVALID;
-			has_peer = true;
-		} else if (pb_is(&f, RECORD_SEQ, PB_VARINT)) {
-			if (has_seq)
-				return P2P_ERR_INVALID;
-			has_seq = true;
-			rec->seq = f.value;
-		}
-	}
-	return r.err || !has_peer ? P2P_ERR_INVALID : 0;
-}
-
-static void read_addresses(struct bytes payload, struct peer_record *rec)
-{
-	struct pb_reader r = pb_begin(payload);
+	struct peer_record rec = {.peer = from->peer, .seq = from->seq};
+	struct pb_reader r = pb_begin(from->payload);
 	struct pb_field f;
 
 	while (pb_next(&r, &f))
 		if (pb_is(&f, RECORD_ADDRESS, PB_BYTES))
-			add_address(rec, f.data);
-}
-
-static int read_payload(struct bytes payload, struct peer_record *ret)
-{
-	struct peer_record rec = {0};
-	int err = read_head(payload, &rec);
-
-	if (err)
-		return err;
-	read_addresses(payload, &rec);
+			add_address(&rec, f.data);
 	*ret = rec;
-	return 0;
 }
 
 int peer_record_read(struct bytes in, struct peer_record *ret)
 {
-	return in.len > PEER_RECORD_BYTES_MAX ? P2P_ERR_TOO_LARGE : read_payload(envelope_payload(in), ret);
+	struct signed_record rec;
+	int err = in.len > PEER_RECORD_BYTES_MAX ? P2P_ERR_TOO_LARGE : signed_record_read(in, &rec);
+
+	if (!err)
+		read_fields(&rec, ret);
+	return err;
 }
 
 int peer_record_open(struct bytes in, struct peer_record *ret)
 {
-	struct peer_record rec;
-	struct peer_id signer;
-	struct envelope e;
-	int err;
+	struct signed_record rec;
+	int err = in.len > PEER_RECORD_BYTES_MAX ? P2P_ERR_TOO_LARGE
+						 : signed_record_open(in, DOMAIN, PAYLOAD_TYPE, &rec);
 
-	if (in.len > PEER_RECORD_BYTES_MAX)
-		return P2P_ERR_TOO_LARGE;
-	err = envelope_open(in, DOMAIN, PAYLOAD_TYPE, &e);
 	if (!err)
-		err = read_payload(e.payload, &rec);
-	if (err)
-		return err;
-	key_peer_id(&e.signer, &signer);
-	if (!peer_id_eq(&signer, &rec.peer))
-		return P2P_ERR_MISMATCH;
-	*ret = rec;
-	return 0;
+		read_fields(&rec, ret);
+	return err;
 }

@@ -6,11 +6,12 @@
 
 #include "proto/base/err.h"
 #include "proto/keys/pb.h"
+#include "proto/keys/signed_record.h"
 
 #define DOMAIN       BYTES_LIT("p2pos-card")
 #define PAYLOAD_TYPE BYTES_LIT("/p2pos/card")
 
-enum { FIELD_PEER = 1, FIELD_SEQ, FIELD_NAME, FIELD_TAG, FIELD_VERSION, FIELD_DRAINED, FIELD_LEAVES };
+enum { FIELD_NAME = 3, FIELD_TAG, FIELD_VERSION, FIELD_DRAINED, FIELD_LEAVES };
 enum { TAG_KEY = 1, TAG_VALUE };
 
 static bool is_alnum(uint8_t b)
@@ -81,10 +82,10 @@ static int put_tag(struct buf *out, const struct metadata_tag *t)
 
 static int put_payload(struct buf *out, const struct metadata *c)
 {
-	int err = pb_put_bytes(out, FIELD_PEER, peer_id_bytes(&c->peer));
+	int err = pb_put_bytes(out, SIGNED_RECORD_PEER, peer_id_bytes(&c->peer));
 
 	if (!err)
-		err = pb_put_uint(out, FIELD_SEQ, c->seq);
+		err = pb_put_uint(out, SIGNED_RECORD_SEQ, c->seq);
 	if (!err && c->name.len)
 		err = pb_put_bytes(out, FIELD_NAME, c->name);
 	for (size_t i = 0; !err && i < c->tag_count; i++)
@@ -132,25 +133,14 @@ static void read_tag(struct bytes in, struct metadata *c)
 		c->tags[c->tag_count++] = t;
 }
 
-/* The peer id and the sequence number identify and order the record, so a duplicate of either makes it invalid. */
-static int read_payload(struct bytes payload, struct metadata *ret)
+static void read_fields(const struct signed_record *from, struct metadata *ret)
 {
-	struct pb_reader r = pb_begin(payload);
-	bool has_peer = false, has_seq = false;
-	struct metadata c = {0};
+	struct metadata c = {.peer = from->peer, .seq = from->seq};
+	struct pb_reader r = pb_begin(from->payload);
 	struct pb_field f;
 
 	while (pb_next(&r, &f)) {
-		if (pb_is(&f, FIELD_PEER, PB_BYTES)) {
-			if (has_peer || peer_id_from_bytes(f.data, &c.peer))
-				return P2P_ERR_INVALID;
-			has_peer = true;
-		} else if (pb_is(&f, FIELD_SEQ, PB_VARINT)) {
-			if (has_seq)
-				return P2P_ERR_INVALID;
-			has_seq = true;
-			c.seq = f.value;
-		} else if (pb_is(&f, FIELD_NAME, PB_BYTES)) {
+		if (pb_is(&f, FIELD_NAME, PB_BYTES)) {
 			c.name = metadata_name_is_valid(f.data) ? f.data : BYTES_NONE;
 		} else if (pb_is(&f, FIELD_TAG, PB_BYTES)) {
 			read_tag(f.data, &c);
@@ -162,35 +152,25 @@ static int read_payload(struct bytes payload, struct metadata *ret)
 			c.leaves = f.value != 0;
 		}
 	}
-	if (r.err || !has_peer)
-		return P2P_ERR_INVALID;
 	*ret = c;
-	return 0;
 }
 
 int metadata_open(struct bytes sealed, struct metadata *ret)
 {
-	struct peer_id signer;
-	struct envelope e;
-	struct metadata c;
-	int err;
+	struct signed_record rec;
+	int err = sealed.len > METADATA_BYTES_MAX ? P2P_ERR_TOO_LARGE
+						  : signed_record_open(sealed, DOMAIN, PAYLOAD_TYPE, &rec);
 
-	if (sealed.len > METADATA_BYTES_MAX)
-		return P2P_ERR_TOO_LARGE;
-	err = envelope_open(sealed, DOMAIN, PAYLOAD_TYPE, &e);
 	if (!err)
-		err = read_payload(e.payload, &c);
-	if (err)
-		return err;
-	key_peer_id(&e.signer, &signer);
-	if (!peer_id_eq(&signer, &c.peer))
-		return P2P_ERR_MISMATCH;
-	*ret = c;
-	return 0;
+		read_fields(&rec, ret);
+	return err;
 }
 
 void metadata_read(struct bytes sealed, struct metadata *ret)
 {
+	struct signed_record rec;
+
 	*ret = (struct metadata){0};
-	(void)read_payload(envelope_payload(sealed), ret); /* metadata_open() has validated it */
+	if (signed_record_read(sealed, &rec) == 0)
+		read_fields(&rec, ret);
 }
