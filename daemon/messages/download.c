@@ -297,7 +297,9 @@ static int handle_write_result(struct download *c, const struct piece_write *w)
 {
 	if (w->err != P2P_ERR_MISMATCH || peer_id_eq(&w->from, download_sender(c)))
 		return w->err;
-	log_info("MESSAGE", "file_piece_wrong", kv_peer("peer_id", &w->from), kv_text("name", c->offer.name));
+	/* `name` is a released key. It has the file's name only if the peer has none. */
+	log_info("MESSAGE", "file_piece_wrong", kv_peer("peer_id", &w->from), kv_text("name", c->offer.name),
+		kv_text("file_name", c->offer.name));
 	c->pieces[w->piece].needs_sender = true;
 	source_exclude(c, &w->from);
 	return 0;

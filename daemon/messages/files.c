@@ -123,8 +123,9 @@ void files_refuse(struct files *f, const struct message_id *id, const struct pee
 {
 	const struct files_event event = {.kind = FILES_REFUSED, .id = id, .peer = from, .offer = offer, .why = why};
 
+	/* `name` is a released key. It has the file's name only if the peer has none. */
 	log_info("MESSAGE", "file_refused", kv_peer("peer_id", from), kv_text("name", offer->name),
-		kv_text("reason", why));
+		kv_text("file_name", offer->name), kv_text("reason", why));
 	close_message(f, id, false, from);
 	files_clear_accepted(f, id);
 	files_send_reason(f, id, from, why);

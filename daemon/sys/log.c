@@ -187,6 +187,17 @@ struct names {
 	char keys[LOG_KEYS_MAX][NAME_KEY_SIZE];
 };
 
+/* Adds a key, or replaces the value of one that the line already has. */
+static void record_set(struct log_record *r, const struct kv *kv)
+{
+	for (size_t i = 0; i < r->count; i++)
+		if (strcmp(r->kvs[i]->key, kv->key) == 0) {
+			r->kvs[i] = kv;
+			return;
+		}
+	record_add(r, kv);
+}
+
 static void add_names(struct log_record *r, struct names *to)
 {
 	to->count = 0;
@@ -204,7 +215,7 @@ static void add_names(struct log_record *r, struct names *to)
 		to->kvs[to->count++] = kv_text(key, name);
 	}
 	for (size_t i = 0; i < to->count; i++)
-		record_add(r, &to->kvs[i]);
+		record_set(r, &to->kvs[i]);
 }
 
 /* Gives the line to the sink; false = it is lost. */

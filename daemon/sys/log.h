@@ -121,7 +121,7 @@ void log_set_cluster(const char *cluster_id);
 
 /* Who knows the names of peers: each line that has an id (kv_peer) then has the name beside it, as
  * `name` for `peer_id` and as `KEY_name` for any other key. `name_of` gives NULL for a peer without one;
- * NULL ends it. */
+ * NULL ends it. The name replaces a value that the line has under the same key. */
 void log_set_names(const char *(*name_of)(void *arg, const struct peer_id *peer), void *arg);
 
 /* A printed line, for `log tail`. Borrowed during the call. */

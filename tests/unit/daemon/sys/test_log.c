@@ -492,6 +492,22 @@ static void a_name_stands_beside_an_id(void **state)
 	assert_string_equal(printed(), want);
 }
 
+static void the_name_of_a_peer_does_not_duplicate_a_key(void **state)
+{
+	struct peer_id known = peer(1), other = peer(2);
+	char a[PEER_ID_TEXT_SIZE], b[PEER_ID_TEXT_SIZE], want[512];
+
+	(void)state;
+	open_as(LOG_TEXT);
+	log_set_names(name_of, "fra1-b");
+	log_info("NODE", "start", kv_peer("peer_id", &known), kv_text("name", "a.txt"));
+	log_info("NODE", "start", kv_peer("peer_id", &other), kv_text("name", "a.txt"));
+	(void)snprintf(want, sizeof(want),
+		"[NODE] action=start name=fra1-b peer_id=%s\n[NODE] action=start name=a.txt peer_id=%s\n",
+		peer_id_text(&known, a), peer_id_text(&other, b));
+	assert_string_equal(printed(), want);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -513,6 +529,7 @@ int main(void)
 		TEST(the_environment_decides_the_form),
 		TEST(a_listener_hears_each_line_once),
 		TEST(a_name_stands_beside_an_id),
+		TEST(the_name_of_a_peer_does_not_duplicate_a_key),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
