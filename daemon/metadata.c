@@ -65,7 +65,7 @@ void node_note_removed(struct node *n)
 void node_publish_metadata(struct node *n)
 {
 	const struct config_tags *tags = &n->config->node.tags;
-	struct metadata card = {.version = BYTES_LIT(P2POS_VERSION), .leaves = n->leaves,
+	struct metadata meta = {.version = BYTES_LIT(P2POS_VERSION), .leaves = n->leaves,
 		.drained_sec = wall_is_zero(n->drain.since) ? 0 : n->drain.since.sec};
 	char name[NODE_NAME_SIZE] = "";
 
@@ -74,9 +74,9 @@ void node_publish_metadata(struct node *n)
 	else
 		make_default_name(n, name);
 	memcpy(n->name, name, sizeof(n->name));
-	card.name = bytes_str(n->name);
-	for (; card.tag_count < tags->count; card.tag_count++)
-		card.tags[card.tag_count] = (struct metadata_tag){bytes_str(tags->at[card.tag_count].key),
-			bytes_str(tags->at[card.tag_count].value)};
-	drive_describe(n->drive, &card);
+	meta.name = bytes_str(n->name);
+	for (; meta.tag_count < tags->count; meta.tag_count++)
+		meta.tags[meta.tag_count] = (struct metadata_tag){bytes_str(tags->at[meta.tag_count].key),
+			bytes_str(tags->at[meta.tag_count].value)};
+	drive_describe(n->drive, &meta);
 }

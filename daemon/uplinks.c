@@ -50,7 +50,7 @@ static size_t count_conns(const struct node *n, const char *const *kind)
 }
 
 /* Members and contacts belong to the core, even if they also are relays. */
-static bool is_stranger(const struct node *n, const struct peer_id *peer)
+static bool is_unknown_peer(const struct node *n, const struct peer_id *peer)
 {
 	return !core_is_member(n->core, peer) &&
 		(!n->contacts || contacts_get_status(n->contacts, peer) == CONTACTS_UNKNOWN);
@@ -196,7 +196,7 @@ static void start_sweeping(struct node *n)
 
 bool uplinks_expects(const struct node *n, const struct swarm_conn *c, struct swarm_grant *ret_grant)
 {
-	if (c->dial != DIAL_ID_UPLINK || !is_stranger(n, &c->peer))
+	if (c->dial != DIAL_ID_UPLINK || !is_unknown_peer(n, &c->peer))
 		return false;
 	*ret_grant = make_grant(uplink_protocols);
 	return true;
@@ -266,7 +266,7 @@ static void review_conns(struct node *n)
 	for (uint64_t id = 0; (id = swarm_next(n->swarm, id)) != 0;) {
 		if (!swarm_get(n->swarm, id, &c) || !is_supervised(&c))
 			continue;
-		if (!is_stranger(n, &c.peer))
+		if (!is_unknown_peer(n, &c.peer))
 			swarm_close(n->swarm, id, "replaced");
 		else if (c.told == client_protocols && ++clients > n->config->relay.clients)
 			swarm_close(n->swarm, id, "limit");

@@ -48,7 +48,7 @@ static void close_fd(int *fd)
 	*fd = -1;
 }
 
-/* Writes what the pipe takes; closes it after the last byte, or when nobody reads. */
+/* Writes what the pipe takes; closes it after the last byte, or when the reader has closed it. */
 static void feed(int *to, struct bytes *left)
 {
 	ssize_t n = write(*to, left->at, left->len);

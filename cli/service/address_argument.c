@@ -101,7 +101,7 @@ static bool choose_interface(struct mnl_socket *requests, struct address_argumen
 	if (a->interface[0] && !link.index)
 		return address_refuse(
 			ret, CLI_CONFIG, "", "--address %s: interface %s does not exist", text, a->interface);
-	if (!a->interface[0] && s.rival_index)
+	if (!a->interface[0] && s.tied_index)
 		return address_refuse(ret, CLI_CONFIG, "name the interface: ADDRESS/PREFIX@INTERFACE",
 			"--address %s: more than one interface is on its subnet", text);
 	if (!a->interface[0] && (!s.subnet_index || !if_indextoname(s.subnet_index, a->interface)))

@@ -179,9 +179,9 @@ static int parse_address(const struct nlmsghdr *h, void *arg)
 	if (!found->subnet_index || info->ifa_prefixlen > found->subnet_prefix) {
 		found->subnet_index = info->ifa_index;
 		found->subnet_prefix = info->ifa_prefixlen;
-		found->rival_index = 0;
+		found->tied_index = 0;
 	} else if (info->ifa_prefixlen == found->subnet_prefix && info->ifa_index != found->subnet_index) {
-		found->rival_index = info->ifa_index;
+		found->tied_index = info->ifa_index;
 	}
 	return MNL_CB_OK;
 }

@@ -41,7 +41,7 @@ struct address_survey {
 	unsigned virtual_index; /* an interface that has it with the mark; 0: none */
 	unsigned subnet_index;  /* the interface with the narrowest subnet that contains it; 0: none */
 	unsigned subnet_prefix;
-	unsigned rival_index; /* another interface with an equally narrow subnet; 0: none */
+	unsigned tied_index;  /* another interface with an equally narrow subnet; 0: none */
 };
 
 /* A socket for the requests below. NULL with errno on failure. */

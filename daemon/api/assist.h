@@ -10,7 +10,7 @@
 
 struct assist_request {
 	const json_t *params;         /* an object; only "peer" and "addresses" select the target */
-	const struct peer_id *asker;  /* the client; none: it is not a peer */
+	const struct peer_id *client;  /* the client; none: it is not a peer */
 	const struct maddr_ip *from;  /* the client's address; NULL: a local request */
 };
 

@@ -80,7 +80,7 @@ static int add_client_addrs(const struct assist_request *q, struct targets *t)
 		if (!json_is_string(v) || maddr_parse(bytes_str(json_string_value(v)), &addr))
 			return P2P_ERR_INVALID;
 		(void)maddr_split_peer(&addr, NULL);
-		if (peer_id_is_none(q->asker) || !q->from || maddr_to_ip(&addr, &ip) || ip.family != q->from->family ||
+		if (peer_id_is_none(q->client) || !q->from || maddr_to_ip(&addr, &ip) || ip.family != q->from->family ||
 			memcmp(ip.ip, q->from->ip, sizeof(ip.ip)) != 0)
 			return P2P_ERR_DENIED;
 		add_target(t, &addr, 0);
@@ -141,24 +141,24 @@ static json_t *list_unsupported(const json_t *params)
 }
 
 /* True for a token, the control socket, a member and an admin. A contact must learn nothing about other members. */
-static bool may_see_members(const struct control_node *n, const struct peer_id *asker)
+static bool may_see_members(const struct control_node *n, const struct peer_id *client)
 {
 	for (size_t i = 0; i < n->config->admin_peer_count; i++)
-		if (peer_id_eq(&n->config->admin_peers[i], asker))
+		if (peer_id_eq(&n->config->admin_peers[i], client))
 			return true;
-	return peer_id_is_none(asker) || core_is_member(n->core, asker);
+	return peer_id_is_none(client) || core_is_member(n->core, client);
 }
 
 /* Accepts what the CLI accepts for one member: a name, a peer id or a prefix of one, or a tag. A contact may give
  * only the full ID of this node. */
-static int find_member(const struct control_node *n, const struct peer_id *asker, const char *typed,
+static int find_member(const struct control_node *n, const struct peer_id *client, const char *typed,
 	struct peer_id *ret)
 {
 	struct known_choice choice;
 	struct known known;
 	int err = 0;
 
-	if (!may_see_members(n, asker))
+	if (!may_see_members(n, client))
 		return known_parse(typed, ret) == 0 && peer_id_eq(ret, swarm_self(n->swarm)) ? 0 : P2P_ERR_NOT_FOUND;
 	known_init(&known, n);
 	known_choose(&known, typed, &choice);
@@ -179,12 +179,12 @@ int assist_start(const struct control_node *n, const struct assist_request *q, a
 	struct peer_id peer = *swarm_self(n->swarm);
 	struct targets t = {.count = 0};
 	struct assist *a;
-	int err = typed && !json_object_get(q->params, "addresses") ? find_member(n, q->asker, typed, &peer) : 0;
+	int err = typed && !json_object_get(q->params, "addresses") ? find_member(n, q->client, typed, &peer) : 0;
 
 	if (err)
 		return err;
 	if (json_object_get(q->params, "addresses")) {
-		peer = *q->asker;
+		peer = *q->client;
 		err = add_client_addrs(q, &t);
 	} else if (json_object_get(q->params, "peer") && !typed) {
 		err = P2P_ERR_NOT_FOUND;
@@ -200,7 +200,7 @@ int assist_start(const struct control_node *n, const struct assist_request *q, a
 	a = xcalloc(1, sizeof(*a));
 	*a = (struct assist){
 		.n = n, .peer = peer, .unsupported = list_unsupported(q->params), .on_done = on_done, .arg = arg};
-	a->shows_members = may_see_members(n, q->asker);
+	a->shows_members = may_see_members(n, q->client);
 	err = path_probe_start(n->paths, &peer, t.at, t.count, on_measured, a);
 	if (err) {
 		json_decref(a->unsupported);
@@ -231,7 +231,7 @@ struct answer *do_ASSIST_GET(struct call *c)
 		return answer;
 	params = json_pack("{s:s}", "peer", peer_id_text(&peer, text));
 	answer = call_later(c, &t);
-	err = assist_start(n, &(struct assist_request){.params = params, .asker = &no_peer}, on_answer, t);
+	err = assist_start(n, &(struct assist_request){.params = params, .client = &no_peer}, on_answer, t);
 	json_decref(params);
 	if (err == P2P_ERR_FULL)
 		ticket_fail(t, RPC_ERR_BUSY, NULL);

@@ -40,10 +40,10 @@ static json_t *shape_node(const struct control_node *n, const struct history_rep
 {
 	struct core_member m = {.since = WALL_ZERO, .last_seen = WALL_ZERO};
 	bool is_self = peer_id_eq(&x->peer, swarm_self(n->swarm)), told = x->err == 0;
-	struct metadata card = {0};
+	struct metadata meta = {0};
 	json_t *o;
 
-	(void)core_card(n->core, &x->peer, &card); /* the last known metadata, for an offline member */
+	(void)core_card(n->core, &x->peer, &meta); /* the last known metadata, for an offline member */
 	(void)core_member_get(n->core, &x->peer, loop_wall(n->loop), loop_now(n->loop), &m);
 	o = json_pack("{s:o, s:o, s:s, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "peer_id",
 		shape_peer(&x->peer), "name", is_self ? shape_text(n->name) : json_null(), "seen",
@@ -54,7 +54,7 @@ static json_t *shape_node(const struct control_node *n, const struct history_rep
 		told ? json_null() : json_string(x->err == P2P_ERR_CLOSED ? "not_connected" : err_name(x->err)),
 		"state", shape_text(x->self.state), "state_since", shape_since(x), "state_reason",
 		shape_text(x->self.reason), "version",
-		x->self.version[0] ? shape_text(x->self.version) : shape_bytes(card.version), "uptime_s",
+		x->self.version[0] ? shape_text(x->self.version) : shape_bytes(meta.version), "uptime_s",
 		told ? json_integer((json_int_t)x->self.uptime_s) : json_null(), "snapshot",
 		told ? shape_snapshot(&x->self) : json_null(), "clock_ahead_ms",
 		told                 ? shape_offset_ms(x->ahead_ns)

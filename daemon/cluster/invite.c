@@ -164,8 +164,8 @@ static void put_own(struct invite_drive *d, struct invite *i, struct buf *out)
 	const struct invite *list = i;
 	struct metadata own;
 
-	if (i->knock_count == 1 && core_card(d->o.core, swarm_self(d->o.swarm), &own))
-		(void)text_copy(i->knocks[0].name, sizeof(i->knocks[0].name), own.name); /* the same size */
+	if (i->request_count == 1 && core_card(d->o.core, swarm_self(d->o.swarm), &own))
+		(void)text_copy(i->requests[0].name, sizeof(i->requests[0].name), own.name); /* the same size */
 	(void)invite_list_print(out, &list, 1); /* a larger file would not have been read */
 }
 
@@ -337,7 +337,7 @@ static void pump(void *arg)
 		store_invite(d, &n);
 		if (!peer_id_is_none(&n.newcomer) && invites_of(d->table, &n.newcomer, NULL))
 			report_newcomer(d, &n);
-		if (n.tell != INVITES_NOBODY)
+		if (n.tell != INVITES_NONE)
 			send_to_members(d, n.invite, n.tell);
 	}
 }
@@ -389,9 +389,9 @@ static void load_invites(struct invite_drive *d, struct bytes kept)
 	}
 	for (size_t i = 0; i < l.count; i++) {
 		invites_load(d->table, &l.at[i], wall(d));
-		for (size_t k = 0; k < l.at[i].knock_count; k++)
-			if (invites_of(d->table, &l.at[i].knocks[k].peer, NULL))
-				core_knock_heard(d->o.core, &l.at[i].knocks[k].peer, l.at[i].knocks[k].at);
+		for (size_t k = 0; k < l.at[i].request_count; k++)
+			if (invites_of(d->table, &l.at[i].requests[k].peer, NULL))
+				core_knock_heard(d->o.core, &l.at[i].requests[k].peer, l.at[i].requests[k].at);
 	}
 	invite_list_deinit(&l);
 }

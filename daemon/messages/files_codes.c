@@ -182,14 +182,14 @@ static struct guesser *get_guesser(struct files *f, const struct peer_id *peer)
 }
 
 static const struct code *find_by_proof(
-	const struct files *f, const struct file_hash *proof, const struct peer_id *asker)
+	const struct files *f, const struct file_hash *proof, const struct peer_id *requester)
 {
 	struct file_hash right;
 
 	for (const struct list *n = f->codes->all.next; n != &f->codes->all; n = n->next) {
 		const struct code *c = list_entry(n, struct code, node);
 
-		file_code_proof(&c->code, asker, swarm_self(f->o.swarm), &right);
+		file_code_proof(&c->code, requester, swarm_self(f->o.swarm), &right);
 		if (sodium_memcmp(right.at, proof->at, sizeof(right.at)) == 0 && c->expires_ms > files_unix_ms(f))
 			return c;
 	}
@@ -220,22 +220,22 @@ static void on_offered(void *arg, int err, const struct message_id *id)
 	free(s);
 }
 
-void codes_redeem(
-	struct files *f, const struct file_hash *proof, const struct peer_id *asker, codes_redeemed_fn *fn, void *arg)
+void codes_redeem(struct files *f, const struct file_hash *proof, const struct peer_id *requester,
+	codes_redeemed_fn *fn, void *arg)
 {
-	struct guesser *g = get_guesser(f, asker);
-	const struct code *c = g && g->wrong < GUESSES_MAX ? find_by_proof(f, proof, asker) : NULL;
-	struct message m = {.to = *asker, .topic = BYTES_LIT(FILE_TOPIC), .wants_receipt = true};
+	struct guesser *g = get_guesser(f, requester);
+	const struct code *c = g && g->wrong < GUESSES_MAX ? find_by_proof(f, proof, requester) : NULL;
+	struct message m = {.to = *requester, .topic = BYTES_LIT(FILE_TOPIC), .wants_receipt = true};
 	char type[MESSAGE_TYPE_MAX + 1];
 	struct redemption *s;
 
-	if (!core_is_member(f->o.core, asker))
+	if (!core_is_member(f->o.core, requester))
 		c = NULL; /* codes are for members */
 	if (!c) {
 		bool is_throttled = !g || g->wrong >= GUESSES_MAX;
 
 		if (g && !is_throttled && ++g->wrong == GUESSES_MAX)
-			log_warn("MESSAGE", "file_codes_guessed", kv_peer("peer_id", asker));
+			log_warn("MESSAGE", "file_codes_guessed", kv_peer("peer_id", requester));
 		fn(arg, &(struct file_response){.is_gone = true, .is_throttled = is_throttled});
 		return;
 	}

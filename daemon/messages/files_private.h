@@ -81,7 +81,8 @@ bool download_find_piece(const struct files *f, const struct file_request *w, st
 /* referrals.c. Recipients report the pieces that they have, and other recipients are referred to them. */
 void referral_record(struct files *f, const struct file_request *w, const struct peer_id *from);
 /* Returns another connected member that has the requested piece, or NULL. */
-const struct peer_id *referral_find(const struct files *f, const struct file_request *w, const struct peer_id *asker);
+const struct peer_id *referral_find(
+	const struct files *f, const struct file_request *w, const struct peer_id *requester);
 void referrals_free(struct files *f);
 
 /* spool.c */
@@ -96,10 +97,10 @@ void codes_load(struct files *f, struct bytes value); /* `value` is a MSGDB_RECO
 bool codes_refer_to(const struct files *f, const struct file_hash *root);
 /* Returns true while this node is sending a code to `peer`. */
 bool codes_is_claiming(const struct files *f, const struct peer_id *peer);
-/* Offers the file to `asker` if `proof` matches a code. `fn` gets the response, possibly before this returns. */
+/* Offers the file to `requester` if `proof` matches a code. `fn` gets the response, possibly before this returns. */
 typedef void codes_redeemed_fn(void *arg, const struct file_response *answer);
-void codes_redeem(
-	struct files *f, const struct file_hash *proof, const struct peer_id *asker, codes_redeemed_fn *fn, void *arg);
+void codes_redeem(struct files *f, const struct file_hash *proof, const struct peer_id *requester,
+	codes_redeemed_fn *fn, void *arg);
 
 /* uploader.c */
 bool uploader_accept_stream(void *arg, struct stream *s);

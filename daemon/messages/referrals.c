@@ -82,13 +82,15 @@ void referral_record(struct files *f, const struct file_request *w, const struct
 		s->by[w->new_piece - 1] = by;
 }
 
-const struct peer_id *referral_find(const struct files *f, const struct file_request *w, const struct peer_id *asker)
+const struct peer_id *referral_find(
+	const struct files *f, const struct file_request *w, const struct peer_id *requester)
 {
 	const struct availability *s = w->number ? find_file(f, &w->root) : NULL;
 	const struct peer_id *peer =
 		s && w->number <= s->count && s->by[w->number - 1] ? &s->peers[s->by[w->number - 1] - 1] : NULL;
 
-	return peer && !peer_id_eq(peer, asker) && core_is_member(f->o.core, asker) && files_find_member_conn(f, peer)
+	return peer && !peer_id_eq(peer, requester) && core_is_member(f->o.core, requester) &&
+			       files_find_member_conn(f, peer)
 		       ? peer
 		       : NULL;
 }

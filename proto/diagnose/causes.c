@@ -140,7 +140,7 @@ static const struct cause causes[CAUSE_COUNT] = {
 		.text = "no reply from the bootstrap address %a: a firewall drops TCP, or the host is down",
 		.where = ON_SELF,
 		.fix = "check that the host is up and the port is open: p2posctl peer trace %a"},
-	[CAUSE_ENTRY_AWAY] = {.word = "away",
+	[CAUSE_ENTRY_UNREACHABLE] = {.word = "away",
 		.symptoms = SYMPTOM_NO_ROUTE,
 		.against = INSIDE,
 		.text = "the host at the bootstrap address %a is unreachable",
@@ -202,7 +202,7 @@ static const struct cause causes[CAUSE_COUNT] = {
 		.where = ON_PEER,
 		.fix = "start p2posd: systemctl start p2posd; find out why it exited: journalctl -u p2posd "
 		       "-n 30"},
-	[CAUSE_AWAY] = {.word = "away",
+	[CAUSE_HOST_UNREACHABLE] = {.word = "away",
 		.symptoms = SYMPTOM_NO_ROUTE,
 		.against = SYMPTOM_LINKED,
 		.text = "the host of %p%m is powered off, suspended or on another network: %a is unreachable"},

@@ -79,7 +79,7 @@ static void find_reason(struct leases *l, struct want *w, mono_t now)
 		}
 	}
 	w->has_quorum = answers >= quorum;
-	w->had_rival |= !peer_id_is_none(&w->holder);
+	w->was_contended |= !peer_id_is_none(&w->holder);
 	if (!lease_is_member(l, &l->self))
 		w->why = LEASES_WHY_NO_VOTE;
 	else if (!peer_id_is_none(&w->holder))

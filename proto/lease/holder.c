@@ -37,7 +37,7 @@ static void update_backoff(struct wants *wants, const struct want *w, mono_t now
 			wants->backoffs[i] = (struct prefer_backoff){0};
 		return;
 	}
-	if (!w->how.prefer || !w->had_rival || w->was_asked_to_go)
+	if (!w->how.prefer || !w->was_contended || w->was_asked_to_go)
 		return;
 	if (i == LEASES_WANTS_MAX) {
 		i = 0;

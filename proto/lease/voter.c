@@ -264,7 +264,7 @@ static bool is_token_acceptable(const struct leases *l, const struct lease_name 
 
 	if (a->token < n->granted || a->token <= n->released)
 		return false;
-	/* A rival's failed attempt with a larger token must not lock the holder out. */
+	/* Another node's failed attempt with a larger token must not lock the holder out. */
 	if (a->holding || (renews && promise_is_live(&n->promise, now)))
 		return true;
 	if (a->token <= n->withdrawn || a->token < n->token)

@@ -69,7 +69,7 @@ struct want {
 	bool is_abandoned;    /* it is freed when it has expired */
 	bool is_pinned;       /* an operator moved it here, so it does not yield to a preferred node */
 	bool was_resumed;
-	bool had_rival;       /* another node held it while this one waited */
+	bool was_contended;   /* another node held it while this one waited */
 	bool was_asked_to_go; /* LEASES_WANTED has been reported */
 	struct peer_id transfer_to;
 

@@ -89,8 +89,8 @@ unsigned invites_used(const struct invite *i)
 {
 	unsigned used = 0;
 
-	for (size_t k = 0; k < i->knock_count; k++)
-		used += i->knocks[k].admitted;
+	for (size_t k = 0; k < i->request_count; k++)
+		used += i->requests[k].admitted;
 	return used;
 }
 
@@ -105,9 +105,9 @@ enum invites_state invites_state(const struct invite *i, wall_t now)
 
 static struct invite_request *find_request(const struct invite *i, const struct peer_id *peer)
 {
-	for (size_t k = 0; k < i->knock_count; k++)
-		if (peer_id_eq(&i->knocks[k].peer, peer))
-			return &i->knocks[k];
+	for (size_t k = 0; k < i->request_count; k++)
+		if (peer_id_eq(&i->requests[k].peer, peer))
+			return &i->requests[k];
 	return NULL;
 }
 
@@ -179,8 +179,8 @@ static struct entry *add_entry(struct invites *b, const struct invite *i, wall_t
 		return NULL;
 	e = &b->at[b->count++];
 	*e = (struct entry){.invite = *i};
-	e->invite.knocks = NULL;
-	e->invite.knock_count = 0;
+	e->invite.requests = NULL;
+	e->invite.request_count = 0;
 	invite_id(&i->key, e->id);
 	return e;
 }
@@ -190,7 +190,7 @@ static size_t count_requests(const struct invites *b)
 	size_t n = 0;
 
 	for (size_t i = 0; i < b->count; i++)
-		n += b->at[i].invite.knock_count;
+		n += b->at[i].invite.request_count;
 	return n;
 }
 
@@ -205,10 +205,10 @@ static bool add_request(struct invites *b, struct entry *e, const struct invite_
 {
 	struct invite *i = &e->invite;
 
-	if (i->knock_count >= i->uses + INVITES_EXTRA || count_requests(b) >= INVITES_REQUESTS_MAX)
+	if (i->request_count >= i->uses + INVITES_EXTRA || count_requests(b) >= INVITES_REQUESTS_MAX)
 		return false;
-	i->knocks = xrealloc(i->knocks, (i->knock_count + 1) * sizeof(*i->knocks));
-	i->knocks[i->knock_count++] = *k;
+	i->requests = xrealloc(i->requests, (i->request_count + 1) * sizeof(*i->requests));
+	i->requests[i->request_count++] = *k;
 	mark_changed(e, reach);
 	return true;
 }
@@ -218,11 +218,11 @@ void invites_load(struct invites *b, const struct invite *i, wall_t now)
 	struct entry *e =
 		strcmp(i->cluster_id, b->cluster_id) == 0 && !find_entry(b, &i->key) ? add_entry(b, i, now) : NULL;
 
-	for (size_t k = 0; e && k < i->knock_count; k++)
-		(void)add_request(b, e, &i->knocks[k], INVITES_NOBODY); /* it fitted when it was stored */
+	for (size_t k = 0; e && k < i->request_count; k++)
+		(void)add_request(b, e, &i->requests[k], INVITES_NONE); /* it fitted when it was stored */
 	if (e) {
 		e->unsaved = false;
-		e->reported_requests = e->invite.knock_count;
+		e->reported_requests = e->invite.request_count;
 	}
 }
 
@@ -254,9 +254,9 @@ void invites_set_membership(struct invites *b, const struct snapshot *held, wall
 		struct entry *e = &b->at[n];
 
 		/* Every member sees this in the snapshot, so nothing is sent. */
-		for (size_t k = 0; k < e->invite.knock_count; k++)
-			if (!e->invite.knocks[k].admitted && snapshot_has_member(held, &e->invite.knocks[k].peer))
-				e->invite.knocks[k].admitted = e->unsaved = true;
+		for (size_t k = 0; k < e->invite.request_count; k++)
+			if (!e->invite.requests[k].admitted && snapshot_has_member(held, &e->invite.requests[k].peer))
+				e->invite.requests[k].admitted = e->unsaved = true;
 		if (!e->invite.revoked && !snapshot_has_member(held, &e->invite.by))
 			e->invite.revoked = e->unsaved = true;
 	}
@@ -323,8 +323,8 @@ static void merge_entry(struct invites *b, struct entry *e, const struct invite 
 	else if (e->invite.revoked && !i->revoked)
 		e->unsent = INVITES_ALL; /* the sender does not know, and others may not either */
 	e->invite.revoked |= i->revoked;
-	for (size_t n = 0; n < i->knock_count; n++) {
-		struct invite_request k = i->knocks[n], *known = find_request(&e->invite, &k.peer);
+	for (size_t n = 0; n < i->request_count; n++) {
+		struct invite_request k = i->requests[n], *known = find_request(&e->invite, &k.peer);
 
 		k.admitted |= snapshot_has_member(held, &k.peer);
 		if (known && k.admitted && !known->admitted)
@@ -363,14 +363,14 @@ bool invites_next(struct invites *b, wall_t now, struct invites_action *ret)
 			continue;
 		memcpy(ret->id, e->id, sizeof(ret->id));
 		ret->invite = &e->invite;
-		if (e->reported_requests < e->invite.knock_count) {
-			ret->newcomer = e->invite.knocks[e->reported_requests++].peer;
-			if (e->reported_requests < e->invite.knock_count)
+		if (e->reported_requests < e->invite.request_count) {
+			ret->newcomer = e->invite.requests[e->reported_requests++].peer;
+			if (e->reported_requests < e->invite.request_count)
 				return true; /* the rest follows in the next call; the last one sends */
 		}
 		ret->tell = e->unsent;
 		e->unsaved = false;
-		e->unsent = INVITES_NOBODY;
+		e->unsent = INVITES_NONE;
 		return true;
 	}
 	return false;

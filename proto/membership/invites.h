@@ -81,7 +81,7 @@ const char *invites_state_name(enum invites_state s); /* "open", "used_up", "exp
 
 /* A change that comes from a joining node or an operator is sent to all connected members. One that comes from a member
  * is forwarded to a few, in case they are not connected to that member. */
-enum invites_fanout { INVITES_NOBODY, INVITES_FEW, INVITES_ALL };
+enum invites_fanout { INVITES_NONE, INVITES_FEW, INVITES_ALL };
 
 /* The next action. invites_next() returns false if there is none. */
 struct invites_action {

@@ -216,14 +216,14 @@ int gossip_accept_name(struct gossip *g, struct bytes name, const struct peer_id
 
 /* ---- receiving ---- */
 
-static void replace_record(struct gossip *g, struct gossip_peer *p, struct bytes sealed, const struct metadata *card,
+static void replace_record(struct gossip *g, struct gossip_peer *p, struct bytes sealed, const struct metadata *meta,
 	bool is_new, wall_t wall)
 {
-	struct held_metadata *h = held_metadata_new(sealed, card), *old = p->metadata;
-	bool renamed = !old || !bytes_eq(held_metadata_name(old), card->name);
+	struct held_metadata *h = held_metadata_new(sealed, meta), *old = p->metadata;
+	bool renamed = !old || !bytes_eq(held_metadata_name(old), meta->name);
 
 	if (is_new && wall_cmp(held_metadata_drained_at(old), held_metadata_drained_at(h)) != 0)
-		membership_emit(g->events, MEMBERSHIP_DRAINED, &p->id)->u.is_drained = card->drained_sec != 0;
+		membership_emit(g->events, MEMBERSHIP_DRAINED, &p->id)->u.is_drained = meta->drained_sec != 0;
 	g->checksum += held_metadata_checksum(h) - held_metadata_checksum(old);
 	if (old && renamed)
 		release_name(g, p, wall);
@@ -231,8 +231,8 @@ static void replace_record(struct gossip *g, struct gossip_peer *p, struct bytes
 		held_metadata_set_name(h, held_metadata_name(old), held_metadata_is_contested(old));
 	p->metadata = h;
 	free(old);
-	if (renamed && card->name.len)
-		claim_name(g, p, card->name, is_new, wall);
+	if (renamed && meta->name.len)
+		claim_name(g, p, meta->name, is_new, wall);
 }
 
 void gossip_add_member(struct gossip *g, const struct peer_id *id)
@@ -335,27 +335,27 @@ static bool is_held(const struct gossip *g, struct bytes sealed)
 
 static int accept_record(struct gossip *g, struct bytes sealed, bool is_new, wall_t wall, mono_t now)
 {
-	struct metadata card;
+	struct metadata meta;
 	struct gossip_peer *p;
 	int err;
 
 	if (is_held(g, sealed))
 		return P2P_ERR_STALE;
-	err = metadata_open(sealed, &card);
+	err = metadata_open(sealed, &meta);
 	if (err)
 		return err;
-	p = find_peer(g, &card.peer);
+	p = find_peer(g, &meta.peer);
 	if (p == g->self && is_new) {
-		supersede_own(g, card.seq, wall, now);
+		supersede_own(g, meta.seq, wall, now);
 		return 0;
 	}
 	if (!p || (!p->is_member && p != g->self))
 		return P2P_ERR_REFUSED;
-	if (!held_metadata_is_replaced_by(p->metadata, &card, sealed))
+	if (!held_metadata_is_replaced_by(p->metadata, &meta, sealed))
 		return P2P_ERR_STALE;
 	if (is_new && !bucket_take(&p->change_rate, CHANGE_BURST, CHANGE_EACH_MS, now))
 		return P2P_ERR_FULL;
-	replace_record(g, p, sealed, &card, is_new, wall);
+	replace_record(g, p, sealed, &meta, is_new, wall);
 	if (is_new) {
 		store_record(g, p, sealed);
 		schedule_send(g, p, now);
@@ -385,10 +385,10 @@ void gossip_load_record(struct gossip *g, const char *key, struct bytes value, w
 
 /* ---- sending ---- */
 
-static bool may_broadcast(struct gossip *g, size_t cards, mono_t now)
+static bool may_broadcast(struct gossip *g, size_t records, mono_t now)
 {
-	return cards > 0 && cards <= BROADCAST_BURST &&
-	       bucket_take_many(&g->broadcast_rate, (unsigned)cards, BROADCAST_BURST, BROADCAST_EACH_MS, now);
+	return records > 0 && records <= BROADCAST_BURST &&
+	       bucket_take_many(&g->broadcast_rate, (unsigned)records, BROADCAST_BURST, BROADCAST_EACH_MS, now);
 }
 
 enum gossip_audience gossip_flush(struct gossip *g, bool is_mesh, bool is_forming, struct buf *out, mono_t now)

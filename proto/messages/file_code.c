@@ -104,7 +104,7 @@ bool file_code_matches_node(const struct file_code *c, const struct peer_id *hol
 }
 
 void file_code_proof(
-	const struct file_code *c, const struct peer_id *asker, const struct peer_id *holder, struct file_hash *ret)
+	const struct file_code *c, const struct peer_id *requester, const struct peer_id *holder, struct file_hash *ret)
 {
 	static const char domain[] = "p2pos/file-code";
 	crypto_generichash_state h;
@@ -112,8 +112,8 @@ void file_code_proof(
 	(void)crypto_generichash_init(&h, NULL, 0, sizeof(ret->at));
 	(void)crypto_generichash_update(&h, (const uint8_t *)domain, sizeof(domain));
 	(void)crypto_generichash_update(&h, c->secret, sizeof(c->secret));
-	(void)crypto_generichash_update(&h, &asker->len, 1);
-	(void)crypto_generichash_update(&h, asker->at, asker->len);
+	(void)crypto_generichash_update(&h, &requester->len, 1);
+	(void)crypto_generichash_update(&h, requester->at, requester->len);
 	(void)crypto_generichash_update(&h, holder->at, holder->len);
 	(void)crypto_generichash_final(&h, ret->at, sizeof(ret->at));
 }

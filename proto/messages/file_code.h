@@ -25,9 +25,9 @@ int file_code_parse(struct bytes text, struct file_code *ret);
 
 /* Returns true if `holder` may have issued the code. */
 bool file_code_matches_node(const struct file_code *c, const struct peer_id *holder);
-/* Computes the proof that `asker` sends to `holder` instead of the secret. It is useless for any other pair of
+/* Computes the proof that `requester` sends to `holder` instead of the secret. It is useless for any other pair of
  * nodes. */
 void file_code_proof(
-	const struct file_code *c, const struct peer_id *asker, const struct peer_id *holder, struct file_hash *ret);
+	const struct file_code *c, const struct peer_id *requester, const struct peer_id *holder, struct file_hash *ret);
 
 #endif

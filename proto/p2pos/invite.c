@@ -13,16 +13,16 @@
 
 void invite_deinit(struct invite *i)
 {
-	free(i->knocks);
+	free(i->requests);
 	*i = (struct invite){0};
 }
 
 void invite_copy(struct invite *ret, const struct invite *from)
 {
 	*ret = *from;
-	ret->knocks = from->knock_count ? xcalloc(from->knock_count, sizeof(*ret->knocks)) : NULL;
-	if (from->knock_count)
-		memcpy(ret->knocks, from->knocks, from->knock_count * sizeof(*ret->knocks));
+	ret->requests = from->request_count ? xcalloc(from->request_count, sizeof(*ret->requests)) : NULL;
+	if (from->request_count)
+		memcpy(ret->requests, from->requests, from->request_count * sizeof(*ret->requests));
 }
 
 /* ---- tags ---- */
@@ -142,13 +142,13 @@ int invite_request_sign(struct invite *i, const struct peer_id *peer, wall_t at,
 	struct invite_request k = {.peer = *peer, .at = at};
 	struct buf text = BUF_INIT;
 
-	if (i->knock_count == INVITE_REQUESTS_MAX)
+	if (i->request_count == INVITE_REQUESTS_MAX)
 		return P2P_ERR_FULL;
 	put_request_text(&text, i->cluster_id, &k);
 	signature_make(secret, buf_bytes(&text), &k.sig);
 	buf_deinit(&text);
-	i->knocks = xrealloc(i->knocks, (i->knock_count + 1) * sizeof(*i->knocks));
-	i->knocks[i->knock_count++] = k;
+	i->requests = xrealloc(i->requests, (i->request_count + 1) * sizeof(*i->requests));
+	i->requests[i->request_count++] = k;
 	return 0;
 }
 
@@ -195,12 +195,12 @@ int invite_print(struct buf *out, const struct invite *i)
 	size_t start = out->len;
 	int err = put_statement(out, i);
 
-	if (!err && i->knock_count)
+	if (!err && i->request_count)
 		err = buf_put_str(out, ",\"knocks\":[");
-	for (size_t k = 0; !err && k < i->knock_count; k++)
-		err = (k && buf_put_u8(out, ',')) || put_request(out, &i->knocks[k]) ? P2P_ERR_TOO_LARGE : 0;
+	for (size_t k = 0; !err && k < i->request_count; k++)
+		err = (k && buf_put_u8(out, ',')) || put_request(out, &i->requests[k]) ? P2P_ERR_TOO_LARGE : 0;
 	if (!err)
-		err = buf_put_str(out, i->knock_count ? "]}" : "}");
+		err = buf_put_str(out, i->request_count ? "]}" : "}");
 	if (err)
 		buf_truncate(out, start);
 	return err;
@@ -245,9 +245,9 @@ static int read_requests(const json_t *list, struct invite *i)
 		return 0;
 	if (!json_is_array(list) || count > INVITE_REQUESTS_MAX)
 		return P2P_ERR_INVALID;
-	i->knocks = count ? xcalloc(count, sizeof(*i->knocks)) : NULL;
-	for (; i->knock_count < count; i->knock_count++)
-		if (read_request(json_array_get(list, i->knock_count), &i->knocks[i->knock_count]))
+	i->requests = count ? xcalloc(count, sizeof(*i->requests)) : NULL;
+	for (; i->request_count < count; i->request_count++)
+		if (read_request(json_array_get(list, i->request_count), &i->requests[i->request_count]))
 			return P2P_ERR_INVALID;
 	return 0;
 }

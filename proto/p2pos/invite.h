@@ -53,8 +53,8 @@ struct invite {
 	struct peer_id by;
 	struct signature sig;
 	bool revoked; /* gossiped between members; not signed */
-	size_t knock_count;
-	struct invite_request *knocks; /* owned */
+	size_t request_count;
+	struct invite_request *requests; /* owned */
 };
 
 void invite_deinit(struct invite *i);

@@ -226,7 +226,7 @@ static int read_invite(const json_t *o, struct join_token *t)
 		return P2P_ERR_INVALID;
 	key_public_of(&t->secret, &key);
 	return memcmp(&key, &t->invite.key, sizeof(key)) == 0 && strcmp(t->invite.cluster_id, t->cluster_id) == 0 &&
-			       wall_cmp(t->invite.until, t->expires) == 0 && t->invite.knock_count == 0
+			       wall_cmp(t->invite.until, t->expires) == 0 && t->invite.request_count == 0
 		       ? invite_verify(&t->invite)
 		       : P2P_ERR_INVALID;
 }

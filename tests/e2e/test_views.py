@@ -76,15 +76,15 @@ class Tables(Formed):
         self.assertRegex(other.ctl("file", "list").out, r"(?s) SIZE +NAME +NODE_NAME\n.* web1\n\Z")
 
     def test_the_column_of_names_has_one_heading(self) -> None:
-        stranger = self.cluster.add()
-        stranger.join(self.cluster.join_string)
-        stranger.start()
+        joiner = self.cluster.add()
+        joiner.join(self.cluster.join_string)
+        joiner.start()
         wait_until("it asks to join", lambda: self.node.json("member", "pending")["pending"])
         for words, piped in (("member list", "MEMBER"), ("peer list", "PEER"), ("status --cluster", "MEMBER"),
                              ("member pending", "PEER")):
             self.assertRegex(show(self.node, *words.split()), r"\ANODE ")
             self.assertEqual(self.node.ctl(*words.split()).out.split()[0], piped)
-        self.assertIn(f" {stranger.peer_id}", show(self.node, "member", "pending"))
+        self.assertIn(f" {joiner.peer_id}", show(self.node, "member", "pending"))
 
 
 class Servers(unittest.TestCase):

@@ -35,7 +35,7 @@ enum place { NOWHERE, WAITS, HELD, DELIVERED, DEAD };
 
 /* One message, and where it is on the two disks. Behind the MESSAGES that were written come, for each node, as many places
  * for what it keeps for others: the copy of `n` at node `k` is MESSAGES * (1 + k) + n. */
-struct letter_of {
+struct message_state {
 	uint8_t from, to;
 	unsigned tries;
 	enum place out;      /* on the sender's */
@@ -62,18 +62,18 @@ struct event {
 
 struct node {
 	struct delivery *post;
-	struct mailbox_routes *detours;
+	struct mailbox_routes *routes;
 	bool is_cut;
 	unsigned life;
 };
 
-struct town {
+struct sim {
 	struct rng_seeded rng;
 	enum flaw flaw;
 	int64_t ms;
 	uint64_t seq;
 	struct node nodes[NODES];
-	struct letter_of *letters;
+	struct message_state *messages;
 	struct event *heap;
 	size_t count, cap;
 	struct peer_id ids[NODES];
@@ -86,7 +86,7 @@ static bool sooner(const struct event *a, const struct event *b)
 	return a->ms != b->ms ? a->ms < b->ms : a->seq < b->seq;
 }
 
-static void later(struct town *t, int64_t ms, struct event e)
+static void later(struct sim *t, int64_t ms, struct event e)
 {
 	size_t i = t->count++;
 
@@ -100,7 +100,7 @@ static void later(struct town *t, int64_t ms, struct event e)
 	t->heap[i] = e;
 }
 
-static struct event next(struct town *t)
+static struct event next(struct sim *t)
 {
 	struct event first = t->heap[0], last = t->heap[--t->count];
 	size_t i = 0, child;
@@ -117,29 +117,29 @@ static struct event next(struct town *t)
 	return first;
 }
 
-static int64_t below(struct town *t, int64_t n)
+static int64_t below(struct sim *t, int64_t n)
 {
 	return (int64_t)rng_below(&t->rng.rng, (uint64_t)n);
 }
 
-static mono_t now(const struct town *t)
+static mono_t now(const struct sim *t)
 {
 	return (mono_t){NS_PER_SEC + t->ms * NS_PER_MS};
 }
 
-static bool is_calm(const struct town *t)
+static bool is_calm(const struct sim *t)
 {
 	return t->ms >= HOUR_MS;
 }
 
-static bool is_lost(struct town *t)
+static bool is_lost(struct sim *t)
 {
 	return !is_calm(t) && below(t, LOSS) == 0;
 }
 
 /* ---- a node ---- */
 
-static struct delivery_message letter(unsigned n, unsigned tries)
+static struct delivery_message make_message(unsigned n, unsigned tries)
 {
 	struct delivery_message l = {.tries = tries, .raw = BYTES_LIT("body")};
 
@@ -155,7 +155,7 @@ static unsigned number_of(const struct message_id *id)
 	return n;
 }
 
-static unsigned node_of(const struct town *t, const struct peer_id *id)
+static unsigned node_of(const struct sim *t, const struct peer_id *id)
 {
 	unsigned i = 0;
 
@@ -165,50 +165,51 @@ static unsigned node_of(const struct town *t, const struct peer_id *id)
 }
 
 /* Marks are written within a second, and lost with a process that dies before. */
-static void mark(struct town *t, uint8_t who, unsigned n, enum place place, unsigned tries)
+static void mark(struct sim *t, uint8_t who, unsigned n, enum place place, unsigned tries)
 {
 	later(t, below(t, LAZY_MS), (struct event){.what = EV_MARKED, .who = who, .n = n, .place = place, .tries = tries});
 }
 
-static bool reach(const struct town *t, unsigned a, unsigned b)
+static bool reach(const struct sim *t, unsigned a, unsigned b)
 {
 	return !t->nodes[a].is_cut && !t->nodes[b].is_cut;
 }
 
-static void send(struct town *t, uint8_t who, unsigned to, unsigned n)
+static void send(struct sim *t, uint8_t who, unsigned to, unsigned n)
 {
-	const struct peer_id *keeper = mailbox_routes_get_node(t->nodes[who].detours, &t->ids[to]);
+	const struct peer_id *mailbox = mailbox_routes_get_node(t->nodes[who].routes, &t->ids[to]);
 	struct event e = {.what = EV_FRAME, .who = (uint8_t)to, .from = who, .n = n};
 
-	if (!reach(t, who, to) && keeper) {
+	if (!reach(t, who, to) && mailbox) {
 		e.what = EV_HOLD;
-		e.who = (uint8_t)node_of(t, keeper);
+		e.who = (uint8_t)node_of(t, mailbox);
 	}
 	if (!is_lost(t) && reach(t, who, e.who))
 		later(t, 1 + below(t, 40), e);
 }
 
 /* Over whom the way goes when there is no straight one. */
-static void turn(struct town *t, uint8_t who)
+static void turn(struct sim *t, uint8_t who)
 {
 	struct node *n = &t->nodes[who];
-	struct peer_id keepers[MAILBOX_NODES_MAX];
+	struct peer_id mailboxes[MAILBOX_NODES_MAX];
 	struct mailbox_route_decision x;
 
-	while (mailbox_routes_next(n->detours, &x)) {
-		size_t found = 0, count = x.what == MAILBOX_ROUTE_CHOOSE ? mailbox_rank_nodes(&x.to, t->ids, NODES, keepers) : 0;
+	while (mailbox_routes_next(n->routes, &x)) {
+		size_t found = 0;
+		size_t count = x.what == MAILBOX_ROUTE_CHOOSE ? mailbox_rank_nodes(&x.to, t->ids, NODES, mailboxes) : 0;
 
 		for (size_t i = 0; i < count; i++)
-			if (node_of(t, &keepers[i]) != who && reach(t, who, node_of(t, &keepers[i])))
-				keepers[found++] = keepers[i];
+			if (node_of(t, &mailboxes[i]) != who && reach(t, who, node_of(t, &mailboxes[i])))
+				mailboxes[found++] = mailboxes[i];
 		if (x.what == MAILBOX_ROUTE_CHOOSE)
-			mailbox_routes_set_candidates(n->detours, &x.to, keepers, found, now(t));
+			mailbox_routes_set_candidates(n->routes, &x.to, mailboxes, found, now(t));
 		else if (x.what != MAILBOX_ROUTE_REQUEST_KEYS)
 			delivery_set_mailbox_route(n->post, &x.to, x.what == MAILBOX_ROUTE_OPEN, now(t));
 	}
 }
 
-static void obey(struct town *t, uint8_t who)
+static void obey(struct sim *t, uint8_t who)
 {
 	struct delivery_decision d;
 
@@ -234,7 +235,7 @@ static void obey(struct town *t, uint8_t who)
 	}
 }
 
-static void see(struct town *t)
+static void see(struct sim *t)
 {
 	for (uint8_t a = 0; a < NODES; a++) {
 		struct node *n = &t->nodes[a];
@@ -244,30 +245,30 @@ static void see(struct town *t)
 				continue;
 			delivery_set_reachable(n->post, &t->ids[b], reach(t, a, b), now(t));
 			if (reach(t, a, b))
-				mailbox_routes_on_recipient_up(n->detours, &t->ids[b]);
+				mailbox_routes_on_recipient_up(n->routes, &t->ids[b]);
 			else
-				mailbox_routes_on_node_down(n->detours, &t->ids[b]);
+				mailbox_routes_on_node_down(n->routes, &t->ids[b]);
 			if (!reach(t, a, b) && delivery_is_pending(n->post, &t->ids[b], NULL))
-				mailbox_routes_request(n->detours, &t->ids[b], now(t));
+				mailbox_routes_request(n->routes, &t->ids[b], now(t));
 		}
-		mailbox_routes_on_node_up(n->detours);
+		mailbox_routes_on_node_up(n->routes);
 		obey(t, a);
 	}
 }
 
-static void be_born(struct town *t, uint8_t who)
+static void be_born(struct sim *t, uint8_t who)
 {
 	struct node *n = &t->nodes[who];
 	bool waits[NODES] = {false}, held[NODES] = {false};
 
 	delivery_free(n->post);
 	n->post = delivery_new(&t->rng.rng);
-	mailbox_routes_free(n->detours);
-	n->detours = mailbox_routes_new();
+	mailbox_routes_free(n->routes);
+	n->routes = mailbox_routes_new();
 	n->life++;
 	for (unsigned i = 0; i < PLACES; i++) {
-		waits[t->letters[i].to] |= t->letters[i].from == who && t->letters[i].out == WAITS;
-		held[t->letters[i].to] |= t->letters[i].from == who && t->letters[i].out == HELD;
+		waits[t->messages[i].to] |= t->messages[i].from == who && t->messages[i].out == WAITS;
+		held[t->messages[i].to] |= t->messages[i].from == who && t->messages[i].out == HELD;
 	}
 	for (uint8_t i = 0; i < NODES; i++) {
 		if (held[i])
@@ -278,7 +279,7 @@ static void be_born(struct town *t, uint8_t who)
 }
 
 /* As the store would: the oldest that wait, after all that was marked before. */
-static void fetched(struct town *t, uint8_t who, unsigned to, enum delivery_selection which, size_t limit)
+static void fetched(struct sim *t, uint8_t who, unsigned to, enum delivery_selection which, size_t limit)
 {
 	struct delivery_message found[DELIVERY_BATCH_MAX];
 	size_t count = 0;
@@ -288,23 +289,23 @@ static void fetched(struct town *t, uint8_t who, unsigned to, enum delivery_sele
 		const struct event *e = &t->heap[i];
 
 		if (e->what == EV_MARKED && e->who == who && e->life == t->nodes[who].life)
-			t->letters[e->n].out = e->place;
+			t->messages[e->n].out = e->place;
 	}
 	for (unsigned i = 0; i < (which == DELIVERY_SELECT_OWN ? MESSAGES : PLACES) && !more; i++) {
-		const struct letter_of *l = &t->letters[i];
+		const struct message_state *l = &t->messages[i];
 
 		if (l->from != who || l->to != to || l->out != (which == DELIVERY_SELECT_HELD ? HELD : WAITS))
 			continue;
 		more = count == limit;
 		if (!more)
-			found[count++] = letter(i, l->tries);
+			found[count++] = make_message(i, l->tries);
 	}
 	delivery_on_fetched(t->nodes[who].post, &t->ids[to], found, count, more, now(t));
 }
 
-static void arrived(struct town *t, const struct event *e)
+static void arrived(struct sim *t, const struct event *e)
 {
-	struct letter_of *l = &t->letters[e->n % MESSAGES];
+	struct message_state *l = &t->messages[e->n % MESSAGES];
 
 	l->over |= !l->in && e->n >= MESSAGES;
 	l->handed += !l->in || t->flaw == FLAW_NO_MEMORY;
@@ -313,11 +314,11 @@ static void arrived(struct town *t, const struct event *e)
 		later(t, 1 + below(t, 40), (struct event){.what = EV_ANSWER, .who = e->from, .from = e->who, .n = e->n});
 }
 
-static void happen(struct town *t, const struct event *e)
+static void happen(struct sim *t, const struct event *e)
 {
 	struct node *n = &t->nodes[e->who];
-	struct letter_of *l = &t->letters[e->n], *copy;
-	const struct delivery_message p = letter(e->n, 0);
+	struct message_state *l = &t->messages[e->n], *copy;
+	const struct delivery_message p = make_message(e->n, 0);
 	const struct message_ack v = {.id = p.id};
 
 	if (e->life != n->life && e->what != EV_JOIN && e->what != EV_CUT && e->what != EV_DIE && e->what != EV_WRITE && e->what != EV_FRAME && e->what != EV_HOLD)
@@ -331,15 +332,15 @@ static void happen(struct town *t, const struct event *e)
 		l->promised = true;
 		delivery_on_stored(n->post, &t->ids[l->to], &p, now(t));
 		if (!reach(t, e->who, l->to))
-			mailbox_routes_request(n->detours, &t->ids[l->to], now(t));
+			mailbox_routes_request(n->routes, &t->ids[l->to], now(t));
 		break;
 	case EV_HOLD: /* somebody who is away for its sender may be there for others */
 		later(t, below(t, COMMIT_MS), (struct event){.what = EV_TAKEN, .who = e->who, .from = e->from, .n = e->n});
 		return;
 	case EV_TAKEN:
-		copy = &t->letters[MESSAGES * (1u + e->who) + e->n];
+		copy = &t->messages[MESSAGES * (1u + e->who) + e->n];
 		if (copy->out == NOWHERE) {
-			*copy = (struct letter_of){.from = e->who, .to = l->to, .out = WAITS};
+			*copy = (struct message_state){.from = e->who, .to = l->to, .out = WAITS};
 			delivery_on_backlog(n->post, &t->ids[l->to], now(t));
 		}
 		if (!is_lost(t) && reach(t, e->who, e->from))
@@ -374,11 +375,11 @@ static void happen(struct town *t, const struct event *e)
 
 /* ---- an hour ---- */
 
-static void plan(struct town *t)
+static void plan(struct sim *t)
 {
-	t->letters = xcalloc(PLACES, sizeof(*t->letters));
+	t->messages = xcalloc(PLACES, sizeof(*t->messages));
 	for (unsigned i = 0; i < MESSAGES; i++) {
-		struct letter_of *l = &t->letters[i];
+		struct message_state *l = &t->messages[i];
 
 		l->from = (uint8_t)below(t, NODES);
 		l->to = (uint8_t)((l->from + 1 + below(t, NODES - 1)) % NODES);
@@ -395,11 +396,11 @@ static void plan(struct town *t)
 	}
 }
 
-static void tick(struct town *t)
+static void tick(struct sim *t)
 {
 	for (uint8_t i = 0; i < NODES; i++) {
-		if (mono_reached(mailbox_routes_deadline(t->nodes[i].detours), now(t))) {
-			mailbox_routes_tick(t->nodes[i].detours, now(t));
+		if (mono_reached(mailbox_routes_deadline(t->nodes[i].routes), now(t))) {
+			mailbox_routes_tick(t->nodes[i].routes, now(t));
 			obey(t, i);
 		}
 		if (mono_reached(delivery_deadline(t->nodes[i].post), now(t))) {
@@ -409,12 +410,12 @@ static void tick(struct town *t)
 	}
 }
 
-static int64_t next_ms(const struct town *t)
+static int64_t next_ms(const struct sim *t)
 {
 	int64_t ms = t->count ? t->heap[0].ms : INT64_MAX;
 
 	for (unsigned i = 0; i < NODES; i++) {
-		mono_t due = mono_min(delivery_deadline(t->nodes[i].post), mailbox_routes_deadline(t->nodes[i].detours));
+		mono_t due = mono_min(delivery_deadline(t->nodes[i].post), mailbox_routes_deadline(t->nodes[i].routes));
 		int64_t at = mono_is_never(due) ? INT64_MAX : (due.ns - NS_PER_SEC + NS_PER_MS - 1) / NS_PER_MS;
 
 		ms = at < ms ? at : ms;
@@ -428,7 +429,7 @@ struct tally {
 
 static struct tally live(uint64_t seed, enum flaw flaw)
 {
-	struct town *t = xcalloc(1, sizeof(*t));
+	struct sim *t = xcalloc(1, sizeof(*t));
 	struct tally all = {0};
 
 	t->flaw = flaw;
@@ -436,7 +437,7 @@ static struct tally live(uint64_t seed, enum flaw flaw)
 	for (uint8_t i = 0; i < NODES; i++) {
 		t->ids[i] = person_id((uint8_t)(0x11 + i));
 		t->nodes[i].post = delivery_new(&t->rng.rng);
-		t->nodes[i].detours = mailbox_routes_new();
+		t->nodes[i].routes = mailbox_routes_new();
 	}
 	plan(t);
 	see(t);
@@ -449,7 +450,7 @@ static struct tally live(uint64_t seed, enum flaw flaw)
 		tick(t);
 	}
 	for (unsigned i = 0; i < MESSAGES; i++) {
-		const struct letter_of *l = &t->letters[i];
+		const struct message_state *l = &t->messages[i];
 
 		all.promised += l->promised;
 		all.delivered += l->in;
@@ -460,9 +461,9 @@ static struct tally live(uint64_t seed, enum flaw flaw)
 	}
 	for (unsigned i = 0; i < NODES; i++) {
 		delivery_free(t->nodes[i].post);
-		mailbox_routes_free(t->nodes[i].detours);
+		mailbox_routes_free(t->nodes[i].routes);
 	}
-	free(t->letters);
+	free(t->messages);
 	free(t->heap);
 	free(t);
 	return all;

@@ -12,11 +12,11 @@
 static struct key_pair key;
 static struct rng_seeded rng;
 static struct control_node node;
-static struct peer_id self, stranger;
+static struct peer_id self, non_member;
 
 static int make_node(void **state)
 {
-	const struct metadata card = {.name = BYTES_LIT("fra1-b")};
+	const struct metadata meta = {.name = BYTES_LIT("fra1-b")};
 	struct core_opts opts = {.identity = &key, .cluster_id = "c", .heartbeat_interval_ms = 30000,
 		.heartbeat_timeout_ms = 90000, .dead_after_ms = 4000, .rng = &rng.rng};
 	struct key_pair other;
@@ -26,9 +26,9 @@ static int make_node(void **state)
 	key_generate(&rng.rng, &key);
 	key_generate(&rng.rng, &other);
 	key_pair_peer_id(&key, &self);
-	key_pair_peer_id(&other, &stranger);
+	key_pair_peer_id(&other, &non_member);
 	node.core = core_new(&opts, (wall_t){1766000000, 0}, t0);
-	core_describe(node.core, &card, (wall_t){1766000000, 0}, t0);
+	core_describe(node.core, &meta, (wall_t){1766000000, 0}, t0);
 	return 0;
 }
 
@@ -109,7 +109,7 @@ static void assert_equals_tree(const struct message *m)
 static struct message some_message(struct bytes body)
 {
 	struct message m = {.from = self,
-		.to = stranger,
+		.to = non_member,
 		.created_ms = 1766000000000 + (int64_t)rng_below(&rng.rng, 1 << 30),
 		.body = body};
 
@@ -153,7 +153,7 @@ static void a_peer_id_in_the_body_gets_a_name(void **state)
 	(void)state;
 	m = some_message(bytes_str(peer_id_text(&self, id)));
 	assert_equals_tree(&m);
-	m = some_message(bytes_str(peer_id_text(&stranger, id)));
+	m = some_message(bytes_str(peer_id_text(&non_member, id)));
 	assert_equals_tree(&m);
 }
 

@@ -10,7 +10,7 @@ static char id[PEER_ID_TEXT_SIZE];
 
 static int make_node(void **state)
 {
-	const struct metadata card = {.name = BYTES_LIT("fra1-b")};
+	const struct metadata meta = {.name = BYTES_LIT("fra1-b")};
 	struct core_opts opts = {.identity = &key, .cluster_id = "c", .heartbeat_interval_ms = 30000,
 		.heartbeat_timeout_ms = 90000, .dead_after_ms = 4000, .rng = &rng.rng};
 	struct peer_id self;
@@ -21,7 +21,7 @@ static int make_node(void **state)
 	key_pair_peer_id(&key, &self);
 	(void)peer_id_text(&self, id);
 	node.core = core_new(&opts, (wall_t){1766000000, 0}, t0);
-	core_describe(node.core, &card, (wall_t){1766000000, 0}, t0);
+	core_describe(node.core, &meta, (wall_t){1766000000, 0}, t0);
 	return 0;
 }
 

@@ -14,7 +14,7 @@
 /* SELF looks up THIRD by querying FRIEND. */
 static struct loop *l;
 static struct node a, b, x;
-static struct rig asker, asked; /* the cluster state of the two nodes */
+static struct rig client_rig, server_rig; /* the cluster state of the two nodes */
 static struct config *config;
 static struct dht *of_a, *of_b;
 
@@ -52,8 +52,8 @@ static int teardown(void **state)
 	dht_free(of_a);
 	dht_free(of_b);
 	of_a = of_b = NULL;
-	rig_end(&asker);
-	rig_end(&asked);
+	rig_end(&client_rig);
+	rig_end(&server_rig);
 	node_deinit(&a);
 	node_deinit(&b);
 	node_deinit(&x);
@@ -68,18 +68,19 @@ static void learn(const struct node *where)
 	struct maddr m = node_maddr(where);
 
 	(void)maddr_split_peer(&m, NULL);
-	(void)rig_up_from(&asked, 9, THIRD, "/ip4/127.0.0.1/tcp/9"); /* a local source may give a loopback address */
-	core_addrs(asked.c, &x.id, &m, 1, CORE_ADDR_RECORD, asked.wall, asked.now);
+	/* A local source may give a loopback address. */
+	(void)rig_up_from(&server_rig, 9, THIRD, "/ip4/127.0.0.1/tcp/9");
+	core_addrs(server_rig.c, &x.id, &m, 1, CORE_ADDR_RECORD, server_rig.wall, server_rig.now);
 }
 
 static void a_moved_member_is_found_through_another_member(void **state)
 {
 	(void)state;
-	rig_begin(&asker, 3);
-	rig_begin(&asked, 3);
+	rig_begin(&client_rig, 3);
+	rig_begin(&server_rig, 3);
 	learn(&x);
-	of_a = open_dht(&a, &asker, CLUSTER_PROTOCOL);
-	of_b = open_dht(&b, &asked, CLUSTER_PROTOCOL);
+	of_a = open_dht(&a, &client_rig, CLUSTER_PROTOCOL);
+	of_b = open_dht(&b, &server_rig, CLUSTER_PROTOCOL);
 	(void)nodes_connect(&a, &b);
 	dht_find(of_a, &x.id);
 	dht_find(of_a, &x.id); /* the lookup is already running */
@@ -89,11 +90,11 @@ static void a_moved_member_is_found_through_another_member(void **state)
 static void a_non_member_is_found_only_through_configured_servers(void **state)
 {
 	(void)state;
-	rig_begin(&asker, 2); /* THIRD is a contact in this test */
-	rig_begin(&asked, 3);
+	rig_begin(&client_rig, 2); /* THIRD is a contact in this test */
+	rig_begin(&server_rig, 3);
 	learn(&x);
-	of_a = open_dht(&a, &asker, CLUSTER_PROTOCOL);
-	of_b = open_dht(&b, &asked, KAD_PROTOCOL);
+	of_a = open_dht(&a, &client_rig, CLUSTER_PROTOCOL);
+	of_b = open_dht(&b, &server_rig, KAD_PROTOCOL);
 	dht_find(of_a, &x.id);
 	turn_times(l, 20);
 	assert_int_equal(b.ups, 0); /* no server is configured yet */
@@ -109,11 +110,11 @@ static void a_wrong_address_is_rejected(void **state)
 	struct dialer_stats st;
 
 	(void)state;
-	rig_begin(&asker, 3);
-	rig_begin(&asked, 3);
+	rig_begin(&client_rig, 3);
+	rig_begin(&server_rig, 3);
 	learn(&b);
-	of_a = open_dht(&a, &asker, CLUSTER_PROTOCOL);
-	of_b = open_dht(&b, &asked, CLUSTER_PROTOCOL);
+	of_a = open_dht(&a, &client_rig, CLUSTER_PROTOCOL);
+	of_b = open_dht(&b, &server_rig, CLUSTER_PROTOCOL);
 	(void)nodes_connect(&a, &b);
 	dht_find(of_a, &x.id);
 	do {

@@ -84,7 +84,7 @@ struct client {
 };
 
 static struct {
-	struct tcp_listener *door;
+	struct tcp_listener *listener;
 	struct maddr_ip at;
 	const char *answer; /* NULL: the server never responds */
 	enum ending ending;
@@ -131,7 +131,7 @@ static void on_end(void *arg, int err)
 	v->flow = NULL;
 }
 
-static bool on_knock(void *arg, const struct maddr_ip *remote)
+static bool may_accept(void *arg, const struct maddr_ip *remote)
 {
 	(void)arg;
 	(void)remote;
@@ -171,7 +171,7 @@ static struct web_cert *authorities(void *arg)
 
 static int setup(void **state)
 {
-	static const struct tcp_listen_handler handler = {.on_knock = on_knock, .on_accept = on_accept};
+	static const struct tcp_listen_handler handler = {.on_knock = may_accept, .on_accept = on_accept};
 
 	(void)state;
 	memset(&server, 0, sizeof(server));
@@ -181,8 +181,8 @@ static int setup(void **state)
 	assert_ok(tls_global_init());
 	assert_ok(loop_new(&l));
 	open_names();
-	assert_ok(tcp_listen(l, &server.at, &handler, NULL, &server.door));
-	tcp_listener_addr(server.door, &server.at);
+	assert_ok(tcp_listen(l, &server.at, &handler, NULL, &server.listener));
+	tcp_listener_addr(server.listener, &server.at);
 	authority_init(&ca);
 	assert_ok(web_cert_client(buf_bytes(&ca.pem), &trusted));
 	set_server_cert("web.test,127.0.0.1");
@@ -199,7 +199,7 @@ static int teardown(void **state)
 		web_deinit(&server.clients[i].web);
 		buf_deinit(&server.clients[i].said);
 	}
-	tcp_listener_close(server.door);
+	tcp_listener_close(server.listener);
 	dns_free(dns);
 	fd_watch_close(names_watch);
 	close(names_fd);

@@ -45,7 +45,7 @@ static const struct flow_handler handler = {on_data, on_room, on_end};
 
 struct door_log {
 	struct end accepted;
-	int knocks, accepts, starved;
+	int requests, accepts, starved;
 	bool refuses;
 	struct maddr_ip remote;
 };
@@ -54,7 +54,7 @@ static bool on_knock(void *arg, const struct maddr_ip *remote)
 {
 	struct door_log *d = arg;
 
-	d->knocks++;
+	d->requests++;
 	d->remote = *remote;
 	return !d->refuses;
 }
@@ -137,7 +137,7 @@ static void connect_pair(struct door_log *door, struct tcp_listener **t, struct 
 
 static void bytes_travel_both_ways(void **state)
 {
-	struct door_log door = {.knocks = 0};
+	struct door_log door = {.requests = 0};
 	struct dialled d = {.err = 0};
 	struct tcp_listener *t;
 	struct maddr_ip local, remote, far_local, far_remote;
@@ -165,7 +165,7 @@ static void bytes_travel_both_ways(void **state)
 
 static void what_the_kernel_does_not_take_is_kept_and_sent_later(void **state)
 {
-	struct door_log door = {.knocks = 0};
+	struct door_log door = {.requests = 0};
 	struct dialled d = {.err = 0};
 	struct tcp_listener *t;
 	size_t total = 8 * 1024 * 1024;
@@ -195,7 +195,7 @@ static void what_the_kernel_does_not_take_is_kept_and_sent_later(void **state)
 
 static void a_queue_has_a_bound(void **state)
 {
-	struct door_log door = {.knocks = 0};
+	struct door_log door = {.requests = 0};
 	struct dialled d = {.err = 0};
 	struct tcp_listener *t;
 	uint8_t *data = calloc(1, FLOW_QUEUE_BYTES_MAX);
@@ -216,7 +216,7 @@ static void a_queue_has_a_bound(void **state)
 
 static void closing_after_writing_lets_the_last_bytes_leave(void **state)
 {
-	struct door_log door = {.knocks = 0};
+	struct door_log door = {.requests = 0};
 	struct dialled d = {.err = 0};
 	struct tcp_listener *t;
 	size_t total = 4 * 1024 * 1024;
@@ -241,7 +241,7 @@ static void closing_after_writing_lets_the_last_bytes_leave(void **state)
 
 static void lingering_ends_when_its_time_is_over_or_the_loop_goes(void **state)
 {
-	struct door_log door = {.knocks = 0};
+	struct door_log door = {.requests = 0};
 	struct dialled d = {.err = 0};
 	struct tcp_listener *t;
 	size_t total = 8 * 1024 * 1024;
@@ -281,7 +281,7 @@ static int open_fds(void)
 
 static void lingering_ends_when_the_other_side_is_gone(void **state)
 {
-	struct door_log door = {.knocks = 0};
+	struct door_log door = {.requests = 0};
 	struct dialled d = {.err = 0};
 	struct tcp_listener *t;
 	size_t total = 8 * 1024 * 1024;
@@ -302,7 +302,7 @@ static void lingering_ends_when_the_other_side_is_gone(void **state)
 
 static void writing_to_a_dead_connection_is_told_once_and_later(void **state)
 {
-	struct door_log door = {.knocks = 0};
+	struct door_log door = {.requests = 0};
 	struct dialled d = {.err = 0};
 	struct tcp_listener *t;
 
@@ -329,7 +329,7 @@ static void a_refused_knock_costs_no_flow(void **state)
 	tcp_listener_addr(t, &addr);
 	assert_ok(tcp_dial(l, &addr, 5000, on_dialled, &d, &dial));
 	turn_until(l, d.is_done && (d.err || d.end.is_over));
-	assert_int_equal(door.knocks, 1);
+	assert_int_equal(door.requests, 1);
 	assert_int_equal(door.accepts, 0);
 	end_deinit(&d.end);
 	tcp_listener_close(t);
@@ -337,7 +337,7 @@ static void a_refused_knock_costs_no_flow(void **state)
 
 static void a_port_in_use_is_busy(void **state)
 {
-	struct door_log door = {.knocks = 0};
+	struct door_log door = {.requests = 0};
 	struct maddr_ip addr = loopback4();
 	struct tcp_listener *t, *second;
 
@@ -350,7 +350,7 @@ static void a_port_in_use_is_busy(void **state)
 
 static void an_address_may_come_later(void **state)
 {
-	struct door_log door = {.knocks = 0};
+	struct door_log door = {.requests = 0};
 	struct maddr_ip foreign[] = {{.family = 4, .ip = {203, 0, 113, 7}},
 		{.family = 6, .ip = {0x20, 0x01, 0x0d, 0xb8, [15] = 7}}};
 
@@ -372,7 +372,7 @@ static void an_address_may_come_later(void **state)
 
 static void both_families_share_a_port(void **state)
 {
-	struct door_log door = {.knocks = 0};
+	struct door_log door = {.requests = 0};
 	struct maddr_ip v6 = {.family = 6}, v4 = {.family = 4};
 	struct tcp_listener *six, *four;
 
@@ -388,7 +388,7 @@ static void both_families_share_a_port(void **state)
 
 static void a_dial_fails_with_the_reason(void **state)
 {
-	struct door_log door = {.knocks = 0};
+	struct door_log door = {.requests = 0};
 	struct dialled d = {.err = 0};
 	struct maddr_ip addr = loopback4();
 	struct tcp_listener *t;
@@ -444,7 +444,7 @@ static void a_dial_that_nobody_answers_times_out(void **state)
 
 static void out_of_descriptors_newcomers_are_closed_and_the_rest_goes_on(void **state)
 {
-	struct door_log door = {.knocks = 0};
+	struct door_log door = {.requests = 0};
 	struct dialled d = {.err = 0}, second = {.err = 0};
 	struct tcp_listener *t;
 	struct tcp_dial *dial;

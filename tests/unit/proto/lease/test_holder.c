@@ -295,7 +295,7 @@ static void why_it_waits_is_told_when_that_changes(void **state)
 	}
 }
 
-static void what_a_node_with_a_twin_says_counts_for_nobody(void **state)
+static void answers_of_a_duplicate_identity_do_not_count(void **state)
 {
 	(void)state;
 	leases_set_duplicate(node, &ids[2], true, wall(), now());
@@ -777,7 +777,7 @@ int main(void)
 		TEST(those_who_came_first_go_first),
 		TEST(it_looks_again_when_a_majority_may_be_free),
 		TEST(why_it_waits_is_told_when_that_changes),
-		TEST(what_a_node_with_a_twin_says_counts_for_nobody),
+		TEST(answers_of_a_duplicate_identity_do_not_count),
 		TEST(who_can_get_no_majority_gives_back_what_it_got),
 		TEST(promises_are_collected_for_ten_seconds),
 		TEST(a_long_term_that_it_did_not_tell_of_spoils_the_round),

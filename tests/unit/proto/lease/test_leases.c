@@ -11,16 +11,16 @@
 #include <string.h>
 
 #define NODES   5
-#define POST    512
+#define IN_FLIGHT_MAX    512
 #define STEP_MS 1
 
-struct letter {
+struct packet {
 	int64_t at; /* 0: none */
 	unsigned from, to;
 	struct leases_decision d;
 };
 
-struct seat {
+struct node_state {
 	struct leases *l;
 	struct rng_seeded rng;
 	bool is_cut;
@@ -32,8 +32,8 @@ struct seat {
 	uint64_t token;
 };
 
-static struct seat seats[NODES];
-static struct letter post[POST];
+static struct node_state nodes[NODES];
+static struct packet in_flight[IN_FLIGHT_MAX];
 static struct key_pair keys[NODES];
 static struct peer_id ids[NODES];
 static struct snapshot list;
@@ -49,12 +49,12 @@ static wall_t wall(void)
 	return wall_add_ns(at("2026-06-01T13:00:00Z"), ms * NS_PER_MS);
 }
 
-static unsigned seat_of(const struct peer_id *id)
+static unsigned find_node(const struct peer_id *id)
 {
 	for (unsigned i = 0; i < NODES; i++)
 		if (peer_id_eq(&ids[i], id))
 			return i;
-	fail_msg("a letter to nobody");
+	fail_msg("a packet to an unknown node");
 	return 0;
 }
 
@@ -77,15 +77,15 @@ static struct leases_decision through_codec(const struct leases_decision *d)
 
 static void send(unsigned from, unsigned to, const struct leases_decision *d)
 {
-	for (size_t i = 0; i < POST; i++)
-		if (post[i].at == 0) {
-			post[i] = (struct letter){ms + 1, from, to, through_codec(d)};
+	for (size_t i = 0; i < IN_FLIGHT_MAX; i++)
+		if (in_flight[i].at == 0) {
+			in_flight[i] = (struct packet){ms + 1, from, to, through_codec(d)};
 			return;
 		}
 	fail_msg("the post is full");
 }
 
-static void keep(struct seat *s, const struct leases_kept *k)
+static void keep(struct node_state *s, const struct leases_kept *k)
 {
 	size_t i = 0;
 
@@ -100,31 +100,31 @@ static void pump(unsigned i)
 {
 	struct leases_decision d;
 
-	while (leases_next(seats[i].l, &d))
+	while (leases_next(nodes[i].l, &d))
 		if (d.kind == LEASES_ASK) {
-			send(i, seat_of(&d.peer), &d);
+			send(i, find_node(&d.peer), &d);
 		} else if (d.kind == LEASES_ANSWER) {
 			send(i, (unsigned)(d.id >> 32), &d);
 		} else if (d.kind == LEASES_STORE) {
-			keep(&seats[i], &d.kept);
+			keep(&nodes[i], &d.kept);
 			send(i, i, &d);
 		} else if (d.kind >= LEASES_TAKEN) {
-			seats[i].told = d.kind;
-			seats[i].about = d.peer;
-			seats[i].told_at = ms;
+			nodes[i].told = d.kind;
+			nodes[i].about = d.peer;
+			nodes[i].told_at = ms;
 			if (d.token)
-				seats[i].token = d.token;
+				nodes[i].token = d.token;
 		}
 }
 
-static void deliver(const struct letter *m)
+static void deliver(const struct packet *m)
 {
-	struct seat *to = &seats[m->to];
+	struct node_state *to = &nodes[m->to];
 
 	if (m->d.kind == LEASES_STORE) {
 		if (to->l)
 			leases_stored(to->l, m->d.id, true, wall(), now());
-	} else if (!to->l || to->is_cut || seats[m->from].is_cut) {
+	} else if (!to->l || to->is_cut || nodes[m->from].is_cut) {
 		return;
 	} else if (m->d.kind == LEASES_ASK) {
 		leases_asked(to->l, (uint64_t)m->from << 32 | m->d.id, &ids[m->from], &m->d.ask, wall(), now());
@@ -138,16 +138,16 @@ static void deliver(const struct letter *m)
 static void pass(int64_t for_ms)
 {
 	for (int64_t end = ms + for_ms; ms < end; ms += STEP_MS) {
-		for (size_t i = 0; i < POST; i++)
-			if (post[i].at && post[i].at <= ms) {
-				struct letter m = post[i];
+		for (size_t i = 0; i < IN_FLIGHT_MAX; i++)
+			if (in_flight[i].at && in_flight[i].at <= ms) {
+				struct packet m = in_flight[i];
 
-				post[i].at = 0;
+				in_flight[i].at = 0;
 				deliver(&m);
 			}
 		for (unsigned i = 0; i < NODES; i++)
-			if (seats[i].l && mono_reached(leases_deadline(seats[i].l), now())) {
-				leases_tick(seats[i].l, wall(), now());
+			if (nodes[i].l && mono_reached(leases_deadline(nodes[i].l), now())) {
+				leases_tick(nodes[i].l, wall(), now());
 				pump(i);
 			}
 	}
@@ -155,19 +155,19 @@ static void pass(int64_t for_ms)
 
 static void sit(unsigned i)
 {
-	struct leases_opts o = {.identity = &keys[i], .rng = &seats[i].rng.rng, .kept = seats[i].disk,
-		.kept_count = seats[i].kept};
+	struct leases_opts o = {.identity = &keys[i], .rng = &nodes[i].rng.rng, .kept = nodes[i].disk,
+		.kept_count = nodes[i].kept};
 
-	rng_seed(&seats[i].rng, i + 1);
-	seats[i].l = leases_new(&o, wall(), now());
-	leases_list(seats[i].l, &list, wall(), now());
+	rng_seed(&nodes[i].rng, i + 1);
+	nodes[i].l = leases_new(&o, wall(), now());
+	leases_list(nodes[i].l, &list, wall(), now());
 	pump(i);
 }
 
 static void leave_table(unsigned i)
 {
-	leases_free(seats[i].l);
-	seats[i].l = NULL;
+	leases_free(nodes[i].l);
+	nodes[i].l = NULL;
 }
 
 static int set_up(void **state)
@@ -177,8 +177,8 @@ static int set_up(void **state)
 	struct admin_proof proof = proof_for("prod", 9, 8, "2026-01-01T00:00:00Z", "2027-01-01T00:00:00Z");
 
 	(void)state;
-	memset(seats, 0, sizeof(seats));
-	memset(post, 0, sizeof(post));
+	memset(nodes, 0, sizeof(nodes));
+	memset(in_flight, 0, sizeof(in_flight));
 	ms = 0;
 	for (unsigned i = 0; i < NODES; i++) {
 		keys[i] = person((uint8_t)(0x40 + i));
@@ -206,19 +206,19 @@ static void want(unsigned i, bool prefer)
 {
 	const struct leases_want w = {.term_ms = LEASE_TERM_MS, .margin_ms = 3000, .prefer = prefer};
 
-	assert_ok(leases_take(seats[i].l, "db", &w, wall(), now()));
+	assert_ok(leases_take(nodes[i].l, "db", &w, wall(), now()));
 	pump(i);
 }
 
 static void give(unsigned i, const struct peer_id *next)
 {
-	assert_ok(leases_leave(seats[i].l, "db", next, wall(), now()));
+	assert_ok(leases_leave(nodes[i].l, "db", next, wall(), now()));
 	pump(i);
 }
 
 static bool holds(unsigned i)
 {
-	return seats[i].l && leases_holds(seats[i].l, "db", now());
+	return nodes[i].l && leases_holds(nodes[i].l, "db", now());
 }
 
 /* Runs until node `i` holds it; how long that took. */
@@ -248,7 +248,7 @@ static void a_clean_hand_over_takes_moments(void **state)
 	(void)state;
 	want(0, false);
 	(void)until_held(0, 11000);
-	token = seats[0].token;
+	token = nodes[0].token;
 	want(1, false);
 	pass(10);
 	want(2, false);
@@ -256,7 +256,7 @@ static void a_clean_hand_over_takes_moments(void **state)
 	assert_true(holds(0) && !holds(1) && !holds(2));
 	give(0, NULL);
 	assert_in_range(until_held(1, 100), 0, 20); /* it waited longest */
-	assert_true(seats[1].token > token);
+	assert_true(nodes[1].token > token);
 	give(1, &ids[2]);
 	assert_in_range(until_held(2, 100), 0, 20);
 }
@@ -275,25 +275,25 @@ static void a_dead_holder_is_followed_within_its_term(void **state)
 	assert_false(holds(2));
 }
 
-static void whoever_is_cut_off_stops_before_another_begins(void **state)
+static void a_partitioned_holder_stops_before_another_starts(void **state)
 {
 	(void)state;
 	want(0, false);
 	(void)until_held(0, 11000);
 	want(1, false);
 	pass(5000);
-	seats[0].is_cut = true;
+	nodes[0].is_cut = true;
 	while (holds(0)) {
 		assert_false(holds(1));
-		if (seats[0].told == LEASES_LOST) /* and it was told in time */
-			assert_in_range(ms - seats[0].told_at, 0, 3000);
+		if (nodes[0].told == LEASES_LOST) /* and it was told in time */
+			assert_in_range(ms - nodes[0].told_at, 0, 3000);
 		pass(1);
 	}
-	assert_int_equal(seats[0].told, LEASES_LOST);
+	assert_int_equal(nodes[0].told, LEASES_LOST);
 	(void)until_held(1, 3000);
 }
 
-static void restarts_one_after_the_other_cost_nobody_a_lease(void **state)
+static void a_rolling_restart_loses_no_lease(void **state)
 {
 	(void)state;
 	want(0, false);
@@ -307,7 +307,7 @@ static void restarts_one_after_the_other_cost_nobody_a_lease(void **state)
 	}
 	pass(20000);
 	assert_true(holds(0));
-	assert_int_equal(seats[0].told, LEASES_TAKEN);
+	assert_int_equal(nodes[0].told, LEASES_TAKEN);
 }
 
 static void a_holder_goes_on_after_its_own_restart(void **state)
@@ -320,17 +320,17 @@ static void a_holder_goes_on_after_its_own_restart(void **state)
 	want(0, false);
 	(void)until_held(0, 11000);
 	pass(4000);
-	token = seats[0].token;
-	assert_true(leases_get(seats[0].l, "db", now(), &v));
+	token = nodes[0].token;
+	assert_true(leases_get(nodes[0].l, "db", now(), &v));
 	leave_table(0);
 	pass(1000);
 	sit(0);
 	again.token = token;
 	again.own = v.own;
-	assert_ok(leases_take(seats[0].l, "db", &again, wall(), now()));
+	assert_ok(leases_take(nodes[0].l, "db", &again, wall(), now()));
 	pump(0);
 	assert_in_range(until_held(0, 500), 0, 300);
-	assert_int_equal(seats[0].token, token);
+	assert_int_equal(nodes[0].token, token);
 }
 
 static void a_preferred_node_is_made_room_for(void **state)
@@ -340,8 +340,8 @@ static void a_preferred_node_is_made_room_for(void **state)
 	(void)until_held(0, 11000);
 	want(1, true);
 	pass(5000);
-	assert_int_equal(seats[0].told, LEASES_WANTED);
-	assert_true(peer_id_eq(&seats[0].about, &ids[1]));
+	assert_int_equal(nodes[0].told, LEASES_WANTED);
+	assert_true(peer_id_eq(&nodes[0].about, &ids[1]));
 	give(0, &ids[1]);
 	(void)until_held(1, 50);
 }
@@ -370,24 +370,24 @@ static void a_drained_node_gives_and_takes_nothing(void **state)
 	pass(10);
 	want(2, false);
 	pass(10);
-	leases_drain(seats[1].l, true, wall(), now());
+	leases_drain(nodes[1].l, true, wall(), now());
 	pump(1);
 	pass(10);
-	leases_drain(seats[0].l, true, wall(), now());
+	leases_drain(nodes[0].l, true, wall(), now());
 	pump(0);
 	pass(10);
-	assert_int_equal(seats[0].told, LEASES_WANTED);
-	assert_true(peer_id_eq(&seats[0].about, &ids[2]));
-	assert_int_equal(leases_held(seats[0].l), 1);
+	assert_int_equal(nodes[0].told, LEASES_WANTED);
+	assert_true(peer_id_eq(&nodes[0].about, &ids[2]));
+	assert_int_equal(leases_held(nodes[0].l), 1);
 	give(0, NULL);
-	assert_int_equal(leases_held(seats[0].l), 0);
+	assert_int_equal(leases_held(nodes[0].l), 0);
 	assert_in_range(until_held(2, 100), 0, 20);
-	/* Whoever waits there has to wait for longer, also when nobody else is left. */
+	/* A client on that node has to wait longer, even if no other candidate is left. */
 	want(0, false);
 	give(2, &ids[0]);
 	pass(15000);
 	assert_false(holds(0) || holds(1));
-	leases_drain(seats[1].l, false, wall(), now());
+	leases_drain(nodes[1].l, false, wall(), now());
 	pump(1);
 	assert_in_range(until_held(1, 100), 0, 60);
 }
@@ -397,13 +397,13 @@ static void a_drained_node_may_still_be_the_one_that_restarts(void **state)
 	const struct leases_want w = {.term_ms = LEASE_TERM_MS, .margin_ms = 3000};
 
 	(void)state;
-	leases_drain(seats[0].l, true, wall(), now());
-	assert_ok(leases_take(seats[0].l, LEASE_RESTART, &w, wall(), now()));
+	leases_drain(nodes[0].l, true, wall(), now());
+	assert_ok(leases_take(nodes[0].l, LEASE_RESTART, &w, wall(), now()));
 	pump(0);
 	pass(LEASE_TERM_MS + 300);
-	assert_true(leases_holds(seats[0].l, LEASE_RESTART, now()));
-	assert_int_equal(seats[0].told, LEASES_TAKEN);
-	assert_int_equal(leases_held(seats[0].l), 0);
+	assert_true(leases_holds(nodes[0].l, LEASE_RESTART, now()));
+	assert_int_equal(nodes[0].told, LEASES_TAKEN);
+	assert_int_equal(leases_held(nodes[0].l), 0);
 }
 
 static void what_was_abandoned_comes_back_when_it_is_over(void **state)
@@ -413,19 +413,19 @@ static void what_was_abandoned_comes_back_when_it_is_over(void **state)
 	(void)state;
 	want(0, false);
 	(void)until_held(0, 11000);
-	leases_abandon(seats[0].l, "db", wall(), now());
-	assert_err(leases_take(seats[0].l, "db", &w, wall(), now()), P2P_ERR_EXISTS);
+	leases_abandon(nodes[0].l, "db", wall(), now());
+	assert_err(leases_take(nodes[0].l, "db", &w, wall(), now()), P2P_ERR_EXISTS);
 	pass(LEASE_TERM_MS);
 	want(0, false);
 	(void)until_held(0, 1000);
 }
 
-static void two_machines_with_one_key_vote_for_nobody(void **state)
+static void votes_of_a_duplicate_identity_do_not_count(void **state)
 {
 	(void)state;
 	for (unsigned i = 0; i < NODES; i++)
-		for (unsigned twin = 2; twin < NODES; twin++)
-			leases_set_duplicate(seats[i].l, &ids[twin], true, wall(), now());
+		for (unsigned duplicate = 2; duplicate < NODES; duplicate++)
+			leases_set_duplicate(nodes[i].l, &ids[duplicate], true, wall(), now());
 	want(0, false);
 	pass(30000);
 	assert_false(holds(0)); /* two votes of five */
@@ -435,11 +435,11 @@ static void a_minority_takes_nothing(void **state)
 {
 	(void)state;
 	for (unsigned i = 2; i < NODES; i++)
-		seats[i].is_cut = true;
+		nodes[i].is_cut = true;
 	want(0, false);
 	pass(30000);
 	assert_false(holds(0));
-	seats[2].is_cut = false;
+	nodes[2].is_cut = false;
 	(void)until_held(0, 5000);
 }
 
@@ -453,13 +453,13 @@ static void numbers_out_of_range_are_refused(void **state)
 
 	(void)state;
 	for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++)
-		assert_err(leases_take(seats[0].l, "db", &bad[i], wall(), now()), P2P_ERR_INVALID);
-	assert_err(leases_take(seats[0].l, "d b", &w, wall(), now()), P2P_ERR_INVALID);
+		assert_err(leases_take(nodes[0].l, "db", &bad[i], wall(), now()), P2P_ERR_INVALID);
+	assert_err(leases_take(nodes[0].l, "d b", &w, wall(), now()), P2P_ERR_INVALID);
 	for (int i = 0; i < LEASES_WANTS_MAX; i++) {
 		(void)snprintf(name, sizeof(name), "n%d", i);
-		assert_ok(leases_take(seats[0].l, name, &w, wall(), now()));
+		assert_ok(leases_take(nodes[0].l, name, &w, wall(), now()));
 	}
-	assert_err(leases_take(seats[0].l, "one-more", &w, wall(), now()), P2P_ERR_FULL);
+	assert_err(leases_take(nodes[0].l, "one-more", &w, wall(), now()), P2P_ERR_FULL);
 }
 
 static void a_long_term_counts_when_all_know_of_it(void **state)
@@ -468,22 +468,22 @@ static void a_long_term_counts_when_all_know_of_it(void **state)
 	struct leases_view v;
 
 	(void)state;
-	seats[4].is_cut = true;
-	assert_ok(leases_take(seats[0].l, "db", &w, wall(), now()));
+	nodes[4].is_cut = true;
+	assert_ok(leases_take(nodes[0].l, "db", &w, wall(), now()));
 	pump(0);
 	(void)until_held(0, 61000);
 	pass(20000);
-	(void)leases_get(seats[0].l, "db", now(), &v);
+	(void)leases_get(nodes[0].l, "db", now(), &v);
 	assert_in_range(v.hard_ms, 1, LEASE_TERM_MS); /* one might forget it */
-	seats[4].is_cut = false;
+	nodes[4].is_cut = false;
 	pass(61000); /* its voter was fresh for as long as it had to be */
-	(void)leases_get(seats[0].l, "db", now(), &v);
+	(void)leases_get(nodes[0].l, "db", now(), &v);
 	assert_in_range(v.hard_ms, LEASE_TERM_MS + 1, 60000);
 }
 
 static bool used(unsigned i)
 {
-	return leases_are_used(seats[i].l, now());
+	return leases_are_used(nodes[i].l, now());
 }
 
 static void every_voter_knows_whether_leases_are_used(void **state)
@@ -510,15 +510,15 @@ int main(void)
 		TEST(the_first_waits_one_term_after_the_start),
 		TEST(a_clean_hand_over_takes_moments),
 		TEST(a_dead_holder_is_followed_within_its_term),
-		TEST(whoever_is_cut_off_stops_before_another_begins),
-		TEST(restarts_one_after_the_other_cost_nobody_a_lease),
+		TEST(a_partitioned_holder_stops_before_another_starts),
+		TEST(a_rolling_restart_loses_no_lease),
 		TEST(a_holder_goes_on_after_its_own_restart),
 		TEST(a_preferred_node_is_made_room_for),
 		TEST(who_waits_no_more_is_not_waited_for),
 		TEST(a_drained_node_gives_and_takes_nothing),
 		TEST(a_drained_node_may_still_be_the_one_that_restarts),
 		TEST(what_was_abandoned_comes_back_when_it_is_over),
-		TEST(two_machines_with_one_key_vote_for_nobody),
+		TEST(votes_of_a_duplicate_identity_do_not_count),
 		TEST(a_minority_takes_nothing),
 		TEST(numbers_out_of_range_are_refused),
 		TEST(a_long_term_counts_when_all_know_of_it),

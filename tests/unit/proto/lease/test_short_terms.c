@@ -95,7 +95,7 @@ static void a_successor_without_a_direct_link_hears_of_its_turn(void **state)
 	assert_int_equal(sim_holder(s, VIP), 2);
 }
 
-static void the_highest_priority_comes_next_and_evicts_nobody(void **state)
+static void the_highest_priority_comes_next_and_does_not_preempt(void **state)
 {
 	struct leases_want important = one_second;
 
@@ -147,7 +147,7 @@ int main(void)
 		TEST(waiting_costs_less_than_holding),
 		TEST(a_dead_successor_delays_the_next_for_half_a_term),
 		TEST(a_successor_without_a_direct_link_hears_of_its_turn),
-		TEST(the_highest_priority_comes_next_and_evicts_nobody),
+		TEST(the_highest_priority_comes_next_and_does_not_preempt),
 		TEST(a_short_term_waits_until_the_last_node_is_upgraded),
 		TEST(a_membership_change_does_not_interrupt_the_holder),
 	};

@@ -15,7 +15,7 @@ enum disk { DISK_QUICK, DISK_SLOW, DISK_BROKEN };
 
 static struct leases *voter;
 static struct snapshot list, other_list;
-static struct peer_id ids[MEMBERS + 1]; /* the last is no member */
+static struct peer_id ids[MEMBERS + 1]; /* the last is not a member */
 static struct rng_seeded rng;
 static enum disk disk;
 static struct leases_kept kept[LEASES_NAMES_MAX]; /* what the disk has */
@@ -156,7 +156,7 @@ static int tear_down(void **state)
 	return 0;
 }
 
-static void after_a_start_it_votes_for_nobody_for_one_term(void **state)
+static void after_a_start_it_does_not_vote_for_one_term(void **state)
 {
 	struct lease_answer a;
 
@@ -234,7 +234,7 @@ static void the_next_one_has_a_second(void **state)
 	assert_int_equal(TAKE(3, .token = 6).vote, LEASE_YES);
 	GIVE(3, .token = 6, .next = ids[2]);
 	assert_int_equal(TAKE(2, .token = 7).vote, LEASE_YES);
-	GIVE(2, .token = 7); /* now nobody comes first */
+	GIVE(2, .token = 7); /* now no node has precedence */
 	assert_int_equal(TAKE(1, .token = 8).vote, LEASE_YES);
 }
 
@@ -350,7 +350,7 @@ static void a_long_term_is_known_after_the_next_start(void **state)
 	assert_int_equal(a.vote, LEASE_FRESH);
 	assert_int_equal(a.longest_ms, 60000);
 	ms++;
-	/* Nobody used it for as long: it is forgotten, on the disk, too. */
+	/* After it has been unused for as long, it is deleted, also from the disk. */
 	assert_int_equal(leases_deadline(voter).ns, now().ns);
 	leases_tick(voter, wall(), now());
 	(void)hear(0, &a);
@@ -480,7 +480,7 @@ static void the_oldest_free_name_makes_room(void **state)
 		assert_int_equal(v.token, 1000 - i);
 	}
 	ms += TERM;
-	assert_int_equal(LOOK(2, .name = "n249").vote, LEASE_YES); /* the oldest, 745: somebody waits for it */
+	assert_int_equal(LOOK(2, .name = "n249").vote, LEASE_YES); /* the oldest, 745: a node waits for it */
 	/* The evicted name's token, 746, becomes the floor. */
 	assert_int_equal(TAKE(1, .token = 746, .name = "one-more").vote, LEASE_TOKEN);
 	assert_int_equal(TAKE(1, .token = 747, .name = "one-more").vote, LEASE_YES);
@@ -528,7 +528,7 @@ static void a_name_on_the_disk_that_is_none_is_left_out(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		TEST(after_a_start_it_votes_for_nobody_for_one_term),
+		TEST(after_a_start_it_does_not_vote_for_one_term),
 		TEST(a_promise_is_for_one_and_for_its_time),
 		TEST(a_token_is_never_of_two),
 		TEST(what_is_given_back_is_free_at_once),

@@ -148,15 +148,15 @@ static void a_change_is_detected_but_one_failure_is_tolerated(void **state)
 static void an_inbound_connection_proves_reachability_without_a_request(void **state)
 {
 	static struct world w;
-	struct peer_id visitor = nth(77);
+	struct peer_id prober = nth(77);
 	struct maddr other = addr_of(70);
 
 	(void)state;
 	world_init(&w, 1, 3);
-	assert_true(dialable_record_result(&w.d, &w.addrs[0], &visitor, AUTONAT_REACHED, WALL_ZERO, w.now));
-	assert_false(dialable_record_result(&w.d, &other, &visitor, AUTONAT_REACHED, WALL_ZERO, w.now));
+	assert_true(dialable_record_result(&w.d, &w.addrs[0], &prober, AUTONAT_REACHED, WALL_ZERO, w.now));
+	assert_false(dialable_record_result(&w.d, &other, &prober, AUTONAT_REACHED, WALL_ZERO, w.now));
 	assert_int_equal(dialable_get_state(&w.d), REACH_PUBLIC);
-	assert_true(peer_id_eq(&dialable_newest(&w.d.at[0])->by, &visitor));
+	assert_true(peer_id_eq(&dialable_newest(&w.d.at[0])->by, &prober));
 	run(&w, 59 * MINUTE_MS);
 	assert_int_equal(w.asked, 0);
 }

@@ -58,7 +58,7 @@ static unsigned told(struct invites *b)
 	unsigned count = 0;
 
 	while (invites_next(b, now, &n))
-		count += n.tell != INVITES_NOBODY;
+		count += n.tell != INVITES_NONE;
 	return count;
 }
 
@@ -92,7 +92,7 @@ static void a_request_of_another_peer_cannot_be_replayed(void **state)
 
 	assert_ok(invite_request_sign(&i, &newcomer, now, &secret));
 	assert_int_equal(invites_add_request(*state, &i, &thief, &held, now), INVITES_FORGED);
-	i.knocks[0].peer = thief;
+	i.requests[0].peer = thief;
 	assert_int_equal(invites_add_request(*state, &i, &thief, &held, now), INVITES_FORGED);
 	assert_null(invites_of(*state, &thief, NULL));
 	invite_deinit(&i);
@@ -159,7 +159,7 @@ static void a_stolen_invitation_is_visible_and_displaces_no_request(void **state
 	for (uint8_t n = 0; n <= INVITES_EXTRA; n++)
 		assert_int_equal(comes(*state, &i, (uint8_t)(0x40 + n)), INVITES_TAKEN);
 	assert_int_equal(comes(*state, &i, 0x50), INVITES_CROWDED);
-	assert_int_equal(invites_at(*state, 0)->knock_count, 1 + INVITES_EXTRA);
+	assert_int_equal(invites_at(*state, 0)->request_count, 1 + INVITES_EXTRA);
 }
 
 static void the_number_of_requests_is_limited(void **state)
@@ -221,7 +221,7 @@ static void members_exchange_their_invitations(void **state)
 	assert_int_equal(told(*state), 1);
 	tell(other, *state);
 	assert_int_equal(told(*state), 1); /* the other one did not know that it is revoked */
-	assert_int_equal(invites_at(*state, 0)->knock_count, 1);
+	assert_int_equal(invites_at(*state, 0)->request_count, 1);
 	tell(*state, other);
 	assert_null(invites_of(other, &newcomer, NULL));
 	assert_int_equal(comes(other, &i, 0x13), INVITES_REVOKED);
@@ -242,9 +242,9 @@ static void members_cannot_forge_requests(void **state)
 	assert_null(invites_at(*state, 0));
 	i = made(0x11, 0x31, 1);
 	assert_ok(invite_request_sign(&i, &id, now, &secret));
-	i.knocks[0].peer = person_id(0x15);
+	i.requests[0].peer = person_id(0x15);
 	invites_merge(*state, &i, &held, now);
-	assert_int_equal(invites_at(*state, 0)->knock_count, 0);
+	assert_int_equal(invites_at(*state, 0)->request_count, 0);
 	assert_true(invites_next(*state, now, &n));
 	assert_int_equal(n.tell, INVITES_FEW); /* who said it has told all others */
 	invite_deinit(&i);

@@ -7,7 +7,7 @@
 #include "tests/lib/p2ptest.h"
 
 #define HOLDER "12D3KooWD3eckifWpRn9wQpMG9R9hX3sD158z7EqHWmweQAJU5SA"
-#define ASKER  "12D3KooWDpJ7As7BWAwRMfu1VU2WCqNjvq387JEYKDBj4kx6nXTN"
+#define REQUESTER  "12D3KooWDpJ7As7BWAwRMfu1VU2WCqNjvq387JEYKDBj4kx6nXTN"
 
 /* Calculated with Python: hashlib.blake2b(digest_size=32), and the bits in base 32. */
 static void a_code_matches_the_specification(void **state)
@@ -75,7 +75,7 @@ static void a_proof_is_bound_to_both_nodes(void **state)
 	struct peer_id a, b;
 
 	(void)state;
-	assert_ok(peer_id_parse(BYTES_LIT(ASKER), &a));
+	assert_ok(peer_id_parse(BYTES_LIT(REQUESTER), &a));
 	assert_ok(peer_id_parse(BYTES_LIT(HOLDER), &b));
 	file_code_proof(&c, &a, &b, &one);
 	file_code_proof(&c, &b, &a, &two);

@@ -53,15 +53,15 @@ static void indirect_probe(struct rng *rng, struct texts *t)
 static void suspicion(struct rng *rng, struct texts *t)
 {
 	struct peer_id v = any_peer(rng), w;
-	struct maddr twin = MADDR_NONE, twin_read;
+	struct maddr duplicate = MADDR_NONE, duplicate_read;
 	bool proven = coin(rng), proven_read;
 
 	if (coin(rng))
-		assert_ok(maddr_parse(bytes_str("/ip4/192.0.2.7/udp/4100/quic-v1"), &twin));
-	assert_ok(suspect_print_twin(&t->meant, &v, &twin, proven));
-	assert_ok(suspect_parse(buf_bytes(&t->meant), &w, &twin_read, &proven_read));
-	assert_true(peer_id_eq(&v, &w) && proven == proven_read && maddr_eq(&twin, &twin_read));
-	assert_ok(suspect_print_twin(&t->read, &w, &twin_read, proven_read));
+		assert_ok(maddr_parse(bytes_str("/ip4/192.0.2.7/udp/4100/quic-v1"), &duplicate));
+	assert_ok(suspect_print_twin(&t->meant, &v, &duplicate, proven));
+	assert_ok(suspect_parse(buf_bytes(&t->meant), &w, &duplicate_read, &proven_read));
+	assert_true(peer_id_eq(&v, &w) && proven == proven_read && maddr_eq(&duplicate, &duplicate_read));
+	assert_ok(suspect_print_twin(&t->read, &w, &duplicate_read, proven_read));
 }
 
 static void restart(struct rng *rng, struct texts *t)
@@ -365,10 +365,10 @@ static void peer_records(struct rng *rng, struct texts *t)
 
 static void invitation(struct rng *rng, struct texts *t)
 {
-	struct invite_request knocks[3];
+	struct invite_request requests[3];
 	struct invite v = {.key = person_public((uint8_t)rng_below(rng, 256)), .from = any_time(rng),
 		.uses = 1 + (unsigned)rng_below(rng, INVITE_USES_MAX), .by = any_peer(rng), .revoked = coin(rng),
-		.knock_count = rng_below(rng, 4), .knocks = knocks};
+		.request_count = rng_below(rng, 4), .requests = requests};
 	const struct invite *at = &v, *read;
 	struct invite_list w;
 
@@ -379,13 +379,14 @@ static void invitation(struct rng *rng, struct texts *t)
 	any_word(rng, v.cluster_id, CLUSTER_ID_MAX);
 	if (coin(rng))
 		strcpy(v.tags, "role=db,zone=fra1");
-	for (size_t i = 0; i < v.knock_count; i++) {
-		knocks[i] = (struct invite_request){.peer = any_peer(rng), .at = any_time(rng), .sig = v.sig, .admitted = coin(rng)};
-		any_name(rng, knocks[i].name, 20);
-		assert_filled(knocks[i], FIELD(peer), FIELD(at), FIELD(sig), FIELD(name), FIELD(admitted));
+	for (size_t i = 0; i < v.request_count; i++) {
+		requests[i] = (struct invite_request){
+			.peer = any_peer(rng), .at = any_time(rng), .sig = v.sig, .admitted = coin(rng)};
+		any_name(rng, requests[i].name, 20);
+		assert_filled(requests[i], FIELD(peer), FIELD(at), FIELD(sig), FIELD(name), FIELD(admitted));
 	}
 	assert_filled(v, FIELD(cluster_id), FIELD(key), FIELD(from), FIELD(until), FIELD(uses), FIELD(tags),
-		FIELD(by), FIELD(sig), FIELD(revoked), FIELD(knock_count), FIELD(knocks));
+		FIELD(by), FIELD(sig), FIELD(revoked), FIELD(request_count), FIELD(requests));
 	assert_ok(invite_list_print(&t->meant, &at, 1));
 	assert_ok(invite_list_parse(buf_bytes(&t->meant), &w));
 	assert_int_equal(w.count, 1);
@@ -393,15 +394,16 @@ static void invitation(struct rng *rng, struct texts *t)
 	assert_string_equal(v.cluster_id, read->cluster_id);
 	assert_string_equal(v.tags, read->tags);
 	assert_true(is_same_time(v.from, read->from) && is_same_time(v.until, read->until) && v.uses == read->uses &&
-		    peer_id_eq(&v.by, &read->by) && v.revoked == read->revoked && v.knock_count == read->knock_count);
+		    peer_id_eq(&v.by, &read->by) && v.revoked == read->revoked &&
+		    v.request_count == read->request_count);
 	assert_memory_equal(&v.key, &read->key, sizeof(v.key));
 	assert_true(is_same_signature(&v.sig, &read->sig));
-	for (size_t i = 0; i < v.knock_count; i++) {
-		const struct invite_request *k = &read->knocks[i];
+	for (size_t i = 0; i < v.request_count; i++) {
+		const struct invite_request *k = &read->requests[i];
 
-		assert_string_equal(knocks[i].name, k->name);
-		assert_true(peer_id_eq(&knocks[i].peer, &k->peer) && is_same_time(knocks[i].at, k->at) &&
-			    is_same_signature(&knocks[i].sig, &k->sig) && knocks[i].admitted == k->admitted);
+		assert_string_equal(requests[i].name, k->name);
+		assert_true(peer_id_eq(&requests[i].peer, &k->peer) && is_same_time(requests[i].at, k->at) &&
+			    is_same_signature(&requests[i].sig, &k->sig) && requests[i].admitted == k->admitted);
 	}
 	assert_ok(invite_list_print(&t->read, &read, 1));
 	invite_list_deinit(&w);

@@ -34,10 +34,10 @@ static void the_golden_invitation_round_trips_and_verifies(void **state)
 	assert_int_equal(i.uses, 1);
 	assert_int_equal(wall_cmp(i.until, at("2026-06-01T13:00:00Z")), 0);
 	assert_true(peer_id_eq(&i.by, &by));
-	assert_int_equal(i.knock_count, 1);
-	assert_true(peer_id_eq(&i.knocks[0].peer, &newcomer));
+	assert_int_equal(i.request_count, 1);
+	assert_true(peer_id_eq(&i.requests[0].peer, &newcomer));
 	assert_ok(invite_verify(&i));
-	assert_ok(invite_request_verify(&i, &i.knocks[0]));
+	assert_ok(invite_request_verify(&i, &i.requests[0]));
 	assert_ok(invite_print(&out, &i));
 	assert_bytes(buf_bytes(&out), BYTES_LIT(GOLDEN_INVITE));
 	buf_deinit(&out);
@@ -93,16 +93,16 @@ static void every_term_is_covered_by_the_signature(void **state)
 static void a_join_request_is_bound_to_its_peer_and_invitation(void **state)
 {
 	struct invite i = golden();
-	struct invite_request k = i.knocks[0];
+	struct invite_request k = i.requests[0];
 
 	(void)state;
 	k.peer = person_id(GOLDEN_N3_SEED);
 	assert_err(invite_request_verify(&i, &k), P2P_ERR_SIGNATURE);
-	k = i.knocks[0];
+	k = i.requests[0];
 	k.at.sec++;
 	assert_err(invite_request_verify(&i, &k), P2P_ERR_SIGNATURE);
 	i.key = person_public(0x32);
-	assert_err(invite_request_verify(&i, &i.knocks[0]), P2P_ERR_SIGNATURE);
+	assert_err(invite_request_verify(&i, &i.requests[0]), P2P_ERR_SIGNATURE);
 	invite_deinit(&i);
 }
 
@@ -157,7 +157,7 @@ static void a_message_can_hold_several_invitations(void **state)
 	assert_ok(invite_list_print(&out, two, 2));
 	assert_ok(invite_list_parse(buf_bytes(&out), &l));
 	assert_int_equal(l.count, 2);
-	assert_ok(invite_request_verify(&l.at[1], &l.at[1].knocks[0]));
+	assert_ok(invite_request_verify(&l.at[1], &l.at[1].requests[0]));
 	invite_list_deinit(&l);
 	for (size_t len = 0; len < out.len - 2; len++)
 		assert_err(invite_list_parse(bytes_of(out.data, len), &l), P2P_ERR_TRUNCATED);
