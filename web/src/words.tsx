@@ -116,7 +116,7 @@ const en = {
 	isAway: (who: Text): Text => <>{who} <i class="degraded">is offline.</i></>,
 	isLetGo: (who: Text): Text => <>{who} was drained by an operator.</>,
 	isThis: (who: Text): Text => <>{who} is this server.</>,
-	isStranger: (who: Text): Text => <>{who} is not a member.</>,
+	notAMember: (who: Text): Text => <>{who} is not a member.</>,
 
 	letIn: (who: Text): Text => <>Add {who}?</>,
 	putOut: (who: Text): Text => <>Remove {who}?</>,
@@ -350,7 +350,7 @@ const zh: Words = {
 	isAway: (who) => <>{who} <i class="degraded">离线。</i></>,
 	isLetGo: (who) => <>{who} 已被运维人员排空。</>,
 	isThis: (who) => <>{who} 就是本服务器。</>,
-	isStranger: (who) => <>{who} 不是成员。</>,
+	notAMember: (who) => <>{who} 不是成员。</>,
 
 	letIn: (who) => <>添加 {who}？</>,
 	putOut: (who) => <>移除 {who}？</>,

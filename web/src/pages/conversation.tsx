@@ -235,7 +235,7 @@ function Head({ id, messaging, status }: { id: Id; messaging: Messaging; status:
 		const lead = contact.blocked ? w.talk.blocked : { connected: null, away: w.talk.contactAway, unknown: w.talk.contactUnknown }[contact.status];
 		return <><h1>{w.talk.isContact(name)}</h1>{lead ? <p class="lead">{lead}</p> : null}</>;
 	}
-	if (!m) return <><h1>{w.isStranger(name)}</h1><p class="lead">{w.talk.gone}</p></>;
+	if (!m) return <><h1>{w.notAMember(name)}</h1><p class="lead">{w.talk.gone}</p></>;
 	return (
 		<>
 			<h1>{m.state === 'self' ? w.isThis(name) : m.state === 'online' ? w.isUp(name) : m.drained_at ? w.isLetGo(name) : w.isAway(name)}</h1>

@@ -93,7 +93,7 @@ export function MemberPage({ status, id }: { status: Status; id: Id }): JSX.Elem
 	const events = history.events.filter((e) => (e.kind === 'state' ? e.by[0] === id : e.peer_id === id || e.previous === id));
 	const to = Date.parse(status.generated_at), { from } = history;
 
-	if (!m) return <><h1>{w.isStranger(<b>{nameOf(id)}</b>)}</h1><p class="lead"><code>{id}</code></p></>;
+	if (!m) return <><h1>{w.notAMember(<b>{nameOf(id)}</b>)}</h1><p class="lead"><code>{id}</code></p></>;
 	const name = displayName(m), say = m.drained_at ? w.isLetGo : m.state === 'self' ? w.isThis : m.state === 'online' ? w.isUp : w.isAway;
 	const facts = [
 		[w.id, <code>{m.peer_id}</code>],

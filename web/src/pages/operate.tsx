@@ -116,7 +116,7 @@ export function DrainPage({ status, id, verb }: { status: Status; id: Id; verb: 
 	const w = useWords();
 	const member = status.members.find((m) => m.peer_id === id), text = w.ops.draining[verb];
 	const held = predictImpact(useWorkloads(), [id]).map((x) => x.name);
-	if (!member) return <Outcome>{w.isStranger(nameOf(id))}</Outcome>;
+	if (!member) return <Outcome>{w.notAMember(nameOf(id))}</Outcome>;
 	const name = displayName(member), { quorum } = status.cluster;
 	if (Boolean(member.drained_at) === (verb === 'drain')) return <Outcome lead={verb === 'drain' ? w.ops.stillHolds(held) : ''}>{text.done(name)}</Outcome>;
 	// Other drained servers may stop at any time, so they do not count.
