@@ -62,7 +62,7 @@ enum lease_do {
 	X(LIST, "list", "the voters have a different membership than this node")                                       \
 	X(NO_VOTE, "no_vote", "this node is not a member, or another machine uses its key")                            \
 	X(FULL, "full", "the cluster already has its maximum of 256 leases")                                           \
-	X(BUSY, "busy", "other nodes request it at the same moment, or the voters' disks are slow")                    \
+	X(BUSY, "busy", "the voters are busy with competing requests, a membership change or a slow disk")             \
 	X(DRAINED, "drained", "this node is drained")                                                                  \
 	X(LARGE, "large", "leases are not available in a cluster of more than 512 members")                            \
 	X(DISK, "disk", "too many voters cannot write to their disks")                                                 \
