@@ -348,6 +348,18 @@ class Line:
         self.close()
 
 
+def read_status(socket_path):
+    """Returns the result of node.status without starting a process."""
+    with socket.socket(socket.AF_UNIX) as s, s.makefile("rb") as replies:
+        s.connect(str(socket_path))
+        s.settimeout(PATIENCE)
+        s.sendall(b'{"jsonrpc":"2.0","id":1,"method":"node.status"}\n')
+        line = replies.readline()
+    if not line or "result" not in (reply := json.loads(line)):
+        raise Failed(f"no status from {socket_path}: {line!r}")
+    return reply["result"]
+
+
 class Cluster:
     """N nodes in a temporary directory; nothing of it is left afterwards."""
 
@@ -390,7 +402,7 @@ class Cluster:
             raise Failed(reports) from exc
 
     def form(self):
-        """init, join, start, approve all at once, and wait until everybody is healthy."""
+        """init, join, start, approve all at once, and wait until everybody is healthy and votes."""
         first = self.nodes[0]
         made = first.init(self.cluster_id)
         self.join_string = made["join"]
@@ -402,7 +414,17 @@ class Cluster:
         if self.nodes[1:]:
             self.approve(*[n.peer_id for n in self.nodes[1:]])
         self.wait_full()
+        self.wait_voters()
+        if not any(n.netns for n in self.nodes):  # on loopback, every node can reach every other
+            self.wait_mesh()
         return self
+
+    def wait_voters(self):
+        """Waits until the lease voters have followed the membership. A node that stops earlier can block the change."""
+        def phases():
+            return {(read_status(n.socket).get("lease_status") or {}).get("phase") for n in self.nodes}
+        if None not in phases():  # a cluster that contains the previous release has no agreed voter set
+            wait_until("the voters are agreed", lambda: phases() == {"agreed"})
 
     @property
     def admin_key(self):
