@@ -17,15 +17,18 @@ import tempfile
 import termios
 import time
 from fcntl import ioctl
-from typing import Self
+from typing import Any, Self
 
-from p2pos import P2POSCTL, P2POSD, PATIENCE, Failed, Net, run, wait_until
+from p2pos import P2POSCTL, P2POSD, PATIENCE, Failed, Net, read_status, run, wait_until
 
 # The directories that are private to each server.
 OWN = ("/etc", "/var/lib", "/run", "/root", "/usr/local/bin")
 ETC = ("passwd", "group", "nsswitch.conf", "hosts", "alternatives", "ld.so.cache", "ld.so.conf", "ld.so.conf.d", "ssl")
 UID = 61234  # the service user
 PROMPT = "<<<$?>>>"
+SETTLE_S = PATIENCE / 3
+# Commands that take a voter away or use a lease. Others do not wait for the voters, whose recovery takes a whole term.
+NEEDS_VOTERS = re.compile(r"\b(stop|disable|restart|kill|drain|remove|leave|lease|lease_status|once|service)\b")
 
 SUDO = '#!/bin/sh\nexec "$@"\n'
 SCP = """#!/bin/sh
@@ -152,6 +155,33 @@ class Server:
     def id_of(self, key: str) -> str:
         return self.do(f"p2posctl key show-id @{key} --field peer_id").strip()
 
+    def read_status(self) -> dict[str, Any] | None:
+        """Returns None if p2posd is not running."""
+        try:
+            status: dict[str, Any] = read_status(self.path("/run/p2pos/p2posd.sock"))
+        except (FileNotFoundError, ConnectionError):
+            return None
+        return status
+
+
+def find_pending_change(status: dict[str, Any], running: dict[str, dict[str, Any]], with_voters: bool) -> str | None:
+    """Describes what a node has not caught up with yet. `running` has the status of each running node by peer ID."""
+    members = {member["peer_id"]: member for member in status["members"]}
+    if not members.pop(status["node"]["peer_id"], None):
+        return None
+    for peer_id, member in members.items():
+        other = running.get(peer_id)
+        if (member["state"] == "online") != bool(other):
+            return f"{peer_id} is shown as {member['state']}"
+        if other and (other["cluster"]["snapshot"] or {}).get("hash") != status["cluster"]["snapshot"]["hash"]:
+            return f"{peer_id} has a different snapshot"
+        if other and not (member["transport"] and member["version"]):  # the version arrives with the name
+            return f"the connection to {peer_id} or its metadata is missing"
+    phase = status["lease_status"]["phase"]
+    needed = len(members) + 1 if phase == "legacy" else status["cluster"]["quorum"]  # the first voter set needs all
+    can_agree = len(members.keys() & running.keys()) + 1 >= needed
+    return f"the voters are in phase {phase}" if with_voters and can_agree and phase != "agreed" else None
+
 
 class Site:
     """The servers web1, web2 and so on, on one network."""
@@ -183,6 +213,7 @@ class Site:
 
     def type(self, name: str, line: str, fails: bool = False) -> str:
         """Runs a command line from the manual and returns its output."""
+        self.settle(with_voters=bool(NEEDS_VOTERS.search(line)))
         line = self.fill_in(line)
         if approval := re.match(r"(.*p2posctl .*)member approve ((?:(?:12D3KooW|web)\w+ )+)", line):
             for applicant in approval[2].split():  # a person would type slowly enough for the request to arrive
@@ -200,6 +231,24 @@ class Site:
         """Repeats a command until it succeeds."""
         wait_until(f"{name}$ {line}", lambda: self[name].type(line)[0] == 0)
 
+    def settle(self, with_voters: bool = True) -> None:
+        """Waits for what happens while a person types the next command: the running members get the same snapshot,
+        connect to each other, notice stopped members and agree on the lease voters.
+
+        A procedure may pass through a state that cannot settle, so the next command decides whether the test fails.
+        """
+        pending: list[str] = []
+
+        def is_settled() -> bool:
+            running = {s["node"]["peer_id"]: s for server in self.servers.values() if (s := server.read_status())}
+            pending[:] = [f"{s['node']['name']}: {change}" for s in running.values()
+                          if (change := find_pending_change(s, running, with_voters))]
+            return not pending
+        try:
+            wait_until("the cluster has settled", is_settled, SETTLE_S)
+        except Failed:
+            print(f"the cluster has not settled after {SETTLE_S:.0f} s: {pending}")
+
     def form(self, cluster: str, size: int) -> str:
         """Forms a cluster of the first `size` servers and returns its join string."""
         first, *others = list(self.servers.values())[:size]
@@ -212,5 +261,6 @@ class Site:
             first.do(f"p2posctl member add {ids} --admin-key @/root/p2pos-{cluster}/admin.key --force --yes")
         for server in (first, *others):
             self.wait(server.name, f"p2posctl --json status | grep -q '\"online\":{size},'")
+        self.settle()
         return self.joined
 

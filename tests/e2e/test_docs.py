@@ -277,10 +277,11 @@ STAGES: dict[tuple[str, str], Callable[[Site], None]] = {
     ("troubleshooting.md", "Reconstruct an incident"): one_was_restarted,
     ("witness.md", "Add the witness"): two_members,
 }
-# The events that happen while a reader types the next command. Maps a page and a command to a server and a condition.
+# The events that happen while a reader types the next command, beyond those of Site.settle(). Maps a page and a command
+# to a server and a condition.
 PRECONDITIONS = {
     ("operations.md", "sudo p2posctl peer ping fra1-b --count 1"): ("web1", "p2posctl --json member show fra1-b | grep -q '\"role\":\"db\"'"),
-    ("witness.md", "sudo systemctl stop p2posd"): ("web2", "p2posctl peer list | grep -q web3"),
+    ("membership.md", "sudo p2posctl invite reissue 48075a597e72"): ("web2", "p2posctl invite list | grep -q 48075a597e72"),
 }
 
 
@@ -296,7 +297,7 @@ class Docs(unittest.TestCase):
                 if command.line.removeprefix("sudo ").startswith(tuple(ELSEWHERE)):
                     continue
                 if precondition := PRECONDITIONS.get((section.page, command.line)):
-                    site.wait(*precondition)
+                    site.wait(precondition[0], site.fill_in(precondition[1]))
                 fails = any(line.startswith("p2posctl: ") for line in command.answer)
                 answer = site.type(command.server, as_reader_types(command), fails)
                 self.assertIsNone(missing(command.answer, answer), f"{command.server}$ {command.line}\n{answer}")
