@@ -8,7 +8,7 @@ import unittest
 
 from advice import Desk, runs
 from nat import SYMMETRIC, World
-from p2pos import Cluster, Node, wait_until
+from p2pos import Cluster, Line, Node, wait_until
 from test_lease import Run, leases, wait_settled, wait_shown
 
 SIZE = 5
@@ -141,6 +141,11 @@ class Drain(unittest.TestCase):
         self.run_lease(a, "stuck").wait_held()
         second = self.run_lease(b, "stuck")
         wait_until("b waits", lambda: leases(a)["stuck"]["waiting"] == [b.peer_id])
+        # The drain accepts a restart lease that its node already holds, so its timeout covers only the handover.
+        client = self.enterContext(Line(a))
+        client.ask("lease.take", lease="restart")
+        self.addCleanup(client.ask, "lease.leave", lease="restart")
+        wait_until("a holds the restart lease", lambda: leases(a)["restart"]["here"] == "held")
         self.addCleanup(self.cluster.wait_full)
         self.addCleanup(b.proc.send_signal, signal.SIGCONT)
         b.proc.send_signal(signal.SIGSTOP)
