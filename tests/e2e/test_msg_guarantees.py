@@ -84,7 +84,9 @@ class Mailbox(unittest.TestCase):
             copies = envelopes(mailbox)
             keys = [copy[2:34] for copy in copies]
             once = [key for key in keys if key in one_time]
-            self.assertGreaterEqual(len(once), 100)
+            # A copy whose acknowledgement is late is sealed again, with another key.
+            (repeated,), = query(sender, "SELECT total(tries) FROM messages WHERE topic='secret'")
+            self.assertGreaterEqual(len(once) + repeated, 100)
             self.assertEqual(len(once), len(set(once)))
             self.assertEqual(set(keys[len(once):]), set(fallback))
             used, ciphertexts = [one_time[key] for key in once], [copy[-32:] for copy in copies]
