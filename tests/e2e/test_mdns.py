@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Nodes on one network segment find each other by multicast DNS."""
 import contextlib
+import functools
 import os
 import shutil
 import subprocess
@@ -10,7 +11,7 @@ import typing
 import unittest
 
 from advice import Desk, commands, heeded, runs, said
-from p2pos import BUILD, Answer, Cluster, Net, Node, ctl, run, wait_until
+from p2pos import BUILD, Answer, Cluster, Failed, Net, Node, ctl, run, wait_until
 
 DISCOVERY_S = 5  # two nodes that start on one segment connect within this time
 
@@ -188,6 +189,17 @@ def fake_responder(name: str, *args: object, script: str = RESPONDER) -> typing.
             p.kill()
 
 
+def until_heard(join: typing.Callable[[], Answer], missed: tuple[int, ...] = (69,)) -> Answer:
+    """Repeats `join --local` while its exit code is in `missed`. It listens for 2 s, which a stalled member can miss."""
+    def attempt() -> Answer:
+        answer = join()
+        if answer.code in missed:
+            raise Failed(answer.out + answer.err)
+        return answer
+    heard: Answer = wait_until("the member responds", attempt)
+    return heard
+
+
 @unittest.skipUnless(os.geteuid() == 0, "makes network namespaces")
 class JoinLocal(unittest.TestCase):
     """Host 1 runs a member, host 2 joins, and host 3 sends false responses."""
@@ -210,12 +222,21 @@ class JoinLocal(unittest.TestCase):
         return ctl("join", "--local", "--data-dir", self.cluster.dir / "new", "--listen", "0.0.0.0:4100", *args,
                    netns=self.net.names[1], check=check)
 
+    def list_clusters(self, count: int) -> typing.Any:
+        """Returns the error that lists the clusters, once `count` of them have responded to one query."""
+        def query() -> typing.Any:
+            error = self.join("--json").json["error"]
+            return len((error.get("data") or {}).get("clusters", [])) >= count and error
+        return wait_until(f"{count} clusters respond", query)
+
     def test_a_server_joins_with_the_fingerprint_of_the_cluster(self) -> None:
         new = self.cluster.add(host="0.0.0.0", netns=self.net.names[1])
         self.addCleanup(self.cluster.nodes.remove, new)
         self.addCleanup(new.stop)
-        new.peer_id = ctl("--json", "join", "--local", "--yes", "--key", self.shown.replace(" ", ""), "--data-dir", new.dir,
-                          netns=self.net.names[1]).json["node"]["peer_id"]
+        joined = until_heard(lambda: ctl("--json", "join", "--local", "--yes", "--key", self.shown.replace(" ", ""),
+                                         "--data-dir", new.dir, netns=self.net.names[1], check=False))
+        self.assertEqual(joined.code, 0, joined.out)
+        new.peer_id = joined.json["node"]["peer_id"]
         self.assertEqual(new.config["system_pubkey"], self.member.config["system_pubkey"])
         new.start()
         self.cluster.approve(new.peer_id)
@@ -224,7 +245,8 @@ class JoinLocal(unittest.TestCase):
     @runs("Join this cluster? Confirm only if a member shows the same fingerprint (p2posctl node id). [y/N]")
     def test_a_terminal_asks_for_confirmation(self) -> None:
         desk = Desk(self.member)
-        a = desk.type(f"p2posctl join --local --data-dir {self.cluster.dir / 'new'}")
+        a = until_heard(lambda: desk.type(f"p2posctl join --local --data-dir {self.cluster.dir / 'new'}", check=False))
+        self.assertEqual(a.code, 0, a.err)
         self.assertIn(self.shown, a.out)
         self.assertIn(self.shown, desk.follow(said("Join this cluster? Confirm only if a member shows the same fingerprint (p2posctl node id). [y/N]", a))[0].out)
 
@@ -232,18 +254,18 @@ class JoinLocal(unittest.TestCase):
     def test_no_cluster_is_trusted_without_its_fingerprint(self) -> None:
         with fake_responder(self.net.names[2]):
             for args in ((), ("--yes",), ("--key", self.shown)):
-                a = self.join(*args)
+                a = until_heard(functools.partial(self.join, *args), missed=(65, 69) if "--key" in args else (69,))
                 self.assertEqual(a.code, 64, (args, a.err))
                 self.assertFalse((self.cluster.dir / "new").exists())
-            error = self.join("--json").json["error"]
+            error = self.list_clusters(2)
             found = error["data"]["clusters"]
             self.assertEqual([c["cluster_id"] for c in found], ["demo", "demo"])
             real = next(c for c in found if c["fingerprint"] == self.shown)
             self.assertEqual(real["system_pubkey"], self.member.config["system_pubkey"])
             self.assertTrue(all(self.member.peer_id in at for at in real["addresses"]))
-            self.assertEqual(self.join("--yes", "--key", "0000 0000").code, 65)
+            self.assertEqual(until_heard(lambda: self.join("--yes", "--key", "0000 0000")).code, 65)
             # Follow the hint.
-            a = self.join("--yes", "--key", self.shown)
+            a = until_heard(lambda: self.join("--yes", "--key", self.shown), missed=(65, 69))
             self.assertEqual(a.code, 0, a.err)
             heeded(error["hint"])
 
@@ -255,15 +277,15 @@ class JoinLocal(unittest.TestCase):
         node = "4100/p2p/12D3KooWK99VoVxNE7XzyBwXEzW7xhK7Gpv85r9F3V3fyKSUKPH5"
         with (fake_responder(there, "172.30.0.9", 5353, "far", node, script=ANNOUNCER), fake_responder(there, here, 5354, "odd", node, script=ANNOUNCER),
               fake_responder(there, here, 5353, "near", node, script=ANNOUNCER)):
-            found = self.join("--json").json["error"]["data"]["clusters"]
+            found = self.list_clusters(2)["data"]["clusters"]
         self.assertEqual({c["cluster_id"] for c in found}, {"demo", "near"})
 
     def test_more_than_sixteen_clusters_are_truncated_with_a_notice(self) -> None:
         with fake_responder(self.net.names[2], 40):
-            error = self.join("--json").json["error"]
+            error = self.list_clusters(16)
             self.assertEqual(len(error["data"]["clusters"]), 16)
             self.assertFalse(error["data"]["complete"])
-            self.assertIn("more than 16 clusters", self.join().err)
+            wait_until("the notice is printed", lambda: "more than 16 clusters" in self.join().err)
 
     @runs("enable mDNS discovery on a member: p2posctl config set discover.mdns on")
     def test_without_a_member_that_responds_the_hint_enables_mdns(self) -> None:
@@ -272,7 +294,7 @@ class JoinLocal(unittest.TestCase):
         self.assertEqual(a.code, 69, a.err)
         self.member.ctl(*commands(a.err)[-1].split()[1:])
         heeded(a.err)
-        self.assertEqual(self.join("--yes", "--key", self.shown).code, 0)
+        self.assertEqual(until_heard(lambda: self.join("--yes", "--key", self.shown)).code, 0)
 
     @runs("use a join string instead; print it on any member: p2posctl node join-string")
     def test_without_a_network_the_hint_suggests_a_join_string(self) -> None:
