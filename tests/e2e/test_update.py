@@ -280,6 +280,7 @@ class Updates(unittest.TestCase):
 
         # After a membership change, the voters wait for one term.
         wait_until("n2 has the lease", lambda: m.type("p2posctl --socket /root/n2/p2posd.sock can restart --hold 20s").code == 0)
+        wait_until("this node knows the holder", lambda: m.do("p2posctl lease show restart --field holder || true").startswith("12D3"))
         refused("holds the restart lease")
         m.do("p2posctl lease release restart; kill -STOP $(cat /root/n3.pid)")
         wait_until("two are there", lambda: m.do("p2posctl can restart || true").startswith("no"))
