@@ -38,8 +38,10 @@ DECIDE = {
                    "p2pos/admin_proof", "p2pos/reset", "p2pos/snapshot_check"],
     "propagation": ["cluster/snapshots", "membership/lost_change", "membership/metadata_gossip", "membership/spread"],
     "state": ["cluster/state"],
-    "evidence": ["liveness/alive", "cluster/beat", "cluster/probe", "cluster/probe_response", "cluster/restart", "cluster/indirect",
-                 "liveness/challenges", "liveness/local_health", "liveness/reporters", "liveness/rtt"],
+    "evidence": ["cluster/beat", "cluster/indirect", "cluster/liveness", "cluster/probe", "cluster/restart",
+                 "cluster/rumour"],
+    "detector": ["liveness/challenges", "liveness/detector", "liveness/local_health", "liveness/machine",
+                 "liveness/rotation", "liveness/rtt", "liveness/timeouts"],
     "time": ["cluster/clocks", "liveness/skew"],
     "floor": ["membership/members"],
     "safety": ["lease/change", "lease/drain", "membership/change_check", "membership/publish_check",
@@ -126,14 +128,17 @@ def tests_for(file: str, only_units: bool) -> list[str]:
     units = letters if "/messages/" in file else rules if file.split("/")[1] in CLUSTER else words + rules
     if file.startswith(("proto/lease/", "proto/service/")):
         units = tests_of(f"tests/unit/{pathlib.Path(file).parent}") + units
-    units.sort(key=lambda t: not t.split("/")[-1].startswith(f"test_{pathlib.Path(file).stem}"))
+    own = tuple(test.split("/")[-1] for test in own_tests_of(file))
+    units.sort(key=lambda t: not t.split("/")[-1].startswith(own))
     return units + ([] if only_units else sims)
 
 
-def own_test_of(file: str) -> str:
-    """The unit test that mirrors a source file."""
+def own_tests_of(file: str) -> list[str]:
+    """The unit test that mirrors a source file. The two files of the failure detector share several."""
     path = pathlib.Path(file)
-    return f"tests/unit/{path.parent}/test_{path.stem}"
+    if file in ("proto/liveness/detector.c", "proto/liveness/machine.c"):
+        return [test for test in tests_of("tests/unit/proto/liveness") if "/test_detector" in test]
+    return [f"tests/unit/{path.parent}/test_{path.stem}"]
 
 
 def fault_of(file: str, text: str, seeds: str) -> str | None:
@@ -188,7 +193,7 @@ def main() -> int:
         found = [m for f in of for m in mutants_of(f) if str(m) not in same]
         chosen += found if o.all else random.Random(o.seed).sample(found, min(o.count, len(found)))
     before = {f: (ROOT / f).read_text().splitlines() for of in files.values() for f in of}  # whatever is edited meanwhile
-    tests = {f: [own_test_of(f)] if o.own else tests_for(f, o.unit) for f in before}
+    tests = {f: own_tests_of(f) if o.own else tests_for(f, o.unit) for f in before}
     for first in list(before) if o.own else [of[0] for of in files.values()]:
         by = noticed_by(tests[first]) if compiled("\n".join(before[first]) + "\n") else COMPILER
         if by:

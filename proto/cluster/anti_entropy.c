@@ -7,8 +7,7 @@
  * missed while the node was down, arrives with the next response. The number of nodes that have a heartbeat doubles in
  * each round: 200 members take 7 rounds and 16,384 take 13, well before the previous heartbeat expires.
  *
- * Neighbours whose release lacks this exchange are sent heartbeats without a request (rumour.c), and are asked for
- * overdue ones (flood.c). */
+ * Neighbours whose release lacks this exchange are sent heartbeats without a request (heartbeat_push.c). */
 #include "proto/cluster/core_parts.h"
 
 #include "proto/p2pos/heartbeat_sync.h"
@@ -20,7 +19,7 @@
 #define AGAIN_MS       100 /* the delay after a full response, and while there has been no response */
 #define REQUEST_BURST  8   /* requests of one neighbour; beyond it, four per round, and the rest is refused */
 
-bool anti_entropy_is_working(const struct core *c, mono_t now)
+static bool is_working(const struct core *c, mono_t now)
 {
 	return c->synced_at.ns != MONO_ZERO.ns && mono_since_ms(now, c->synced_at) < c->beat_ms / 3;
 }
@@ -49,10 +48,10 @@ static struct link *pick_neighbour(const struct core *c)
 {
 	struct link *best = NULL;
 
-	list_each (node, &c->by_heard) {
+	list_each (node, &c->member_links) {
 		struct link *l = list_entry(node, struct link, order);
 
-		if ((l->speaks & CORE_SPEAKS_ROLL) && l->peer->link == l && !l->silent && !l->suspected &&
+		if ((l->speaks & CORE_SPEAKS_ROLL) && l->peer->link == l && !link_is_late(l) &&
 			(!best || mono_before(l->synced_at, best->synced_at)))
 			best = l;
 	}
@@ -63,7 +62,7 @@ static struct link *pick_neighbour(const struct core *c)
  * fall into the same step, and would not be recognized as newer. */
 static bool has_stalled_timestamps(const struct core *c, const struct peer *p, wall_t wall, mono_t now)
 {
-	return mono_since_ms(now, p->alive.signed_at) > c->beat_ms &&
+	return mono_since_ms(now, p->beat_signed_at) > c->beat_ms &&
 	       wall_diff_ms(wall, p->beat->ts) < c->beat_ms * 3 / 4;
 }
 
@@ -80,7 +79,7 @@ static void send_request(struct core *c, struct link *l, wall_t wall, mono_t now
 	(void)heartbeat_sync_encode(&news_link(c, CORE_CALL_ROLL, l, NULL)->bytes, &r);
 	heartbeat_sync_deinit(&r);
 	l->synced_at = now;
-	probe_ask(c, l, now); /* the probe shares the packet */
+	detector_request_probe(&c->detector, &l->peer->liveness, now, now); /* the probe shares the packet */
 }
 
 void anti_entropy_timer(struct core *c, wall_t wall, mono_t now)
@@ -99,7 +98,7 @@ void anti_entropy_timer(struct core *c, wall_t wall, mono_t now)
 void anti_entropy_schedule(struct core *c, mono_t now)
 {
 	if (c->configured && !core_is_mesh(c) && (!timer_is_armed(&c->global[TIMER_ANTI_ENTROPY]) ||
-		(!anti_entropy_is_working(c, now) && !probe_is_overloaded(c, now))))
+		(!is_working(c, now) && !detector_is_overloaded(&c->detector, now))))
 		core_arm_by(c, TIMER_ANTI_ENTROPY, mono_add_ms(now, AGAIN_MS));
 }
 
@@ -135,6 +134,7 @@ int core_roll_told(struct core *c, uint64_t conn, struct bytes json, wall_t wall
 		err = apply_response(c, l, &r, wall, now);
 		c->synced_at = now;
 	}
+	liveness_run(c, wall, now);
 	if (c->online > online && heartbeat_sync_count(&r) == HEARTBEAT_SYNC_ENTRIES_MAX)
 		core_arm_by(c, TIMER_ANTI_ENTROPY, mono_add_ms(now, AGAIN_MS));
 	heartbeat_sync_deinit(&r);

@@ -48,7 +48,8 @@ static void add_members(struct core *c, struct diff *d)
 		assert(c->stranger_count > 0);
 		p->is_member = true;
 		gossip_add_member(&c->gossip, &p->id);
-		p->outside = false;
+		if (!p->is_self)
+			detector_add(&c->detector, &p->liveness);
 		c->stranger_count--;
 		d->added[d->added_count++] = p->id;
 	}
@@ -64,7 +65,7 @@ static void remove_members(struct core *c, const struct snapshot *old, struct di
 			continue;
 		p->is_member = false;
 		p->was_member = true;
-		p->wished_at = MONO_ZERO;
+		detector_remove(&c->detector, &p->liveness);
 		c->stranger_count++;
 		buf_deinit(&p->record);
 		gossip_remove_member(&c->gossip, &p->id, wall);
@@ -73,28 +74,19 @@ static void remove_members(struct core *c, const struct snapshot *old, struct di
 	news_from_membership(c);
 }
 
-/* Who is no member asks nobody for a sign of life: conns of that time may have been dead for long. */
-static void ask_old_conns(struct core *c, mono_t now)
+/* A connection that is open already is evidence, as of its last data. But a node that is not a member sends no probes,
+ * so its own connections of that time may have been dead for long. */
+static void adopt_links(struct core *c, bool has_joined, mono_t now)
 {
 	for (struct peer *p = c->peers; p; p = p->hh.next) {
-		if (!link_is_member(p->link))
+		if (!p->is_member || !p->link || !(has_joined || p->liveness.path == PATH_NONE))
 			continue;
-		probe_ask(c, p->link, now);
-		if (mono_since_ms(now, p->link->heard) < c->dead_ms / 2)
-			continue;
-		probe_first(c, p->link);
-		alive_part(&p->alive);
-		p->dial_from = mono_add_ms(now, c->dead_ms / 4); /* its answer comes sooner */
-	}
-}
-
-/* Counts everyone anew; conns that are open already are evidence, as of the last byte heard. */
-static void recount_all(struct core *c, wall_t wall, mono_t now)
-{
-	for (struct peer *p = c->peers; p; p = p->hh.next) {
-		if (p->is_member && p->link && !p->link->silent && !p->outside)
-			alive_note(&p->alive, ALIVE_BYTES, p->link->heard);
-		core_recount(c, p, wall, now);
+		if (has_joined && mono_since_ms(now, p->link->heard) >= c->dead_ms / 2) {
+			p->link->is_unproven = true;
+			p->dial_from = mono_add_ms(now, c->dead_ms / 4); /* its answer comes sooner */
+			detector_note_disconnect(&c->detector, &p->liveness, LOSS_EXPIRED, MONO_ZERO, now);
+		}
+		liveness_adopt_link(c, p->link, now);
 	}
 }
 
@@ -145,15 +137,12 @@ static void note_removal_of_self(struct core *c)
 /* Those that joined the conns of members meet them now. */
 static void meet_members(struct core *c, mono_t now, wall_t wall)
 {
-	list_each (node, &c->by_heard) {
+	list_each (node, &c->member_links) {
 		struct link *l = list_entry(node, struct link, order);
 
 		if (!l->identified)
 			continue;
 		beat_to(c, l, wall, now);
-		rumour_greet(c, l, now);
-		flood_request_all(c, l, now);
-		indirect_note_conn(c, l, now);
 		lookup_note_conn(c, l, now);
 		metadata_compare(c, l);
 	}
@@ -198,10 +187,11 @@ void apply_held(struct core *c, const struct snapshot *old, wall_t wall, mono_t 
 		(void)snprintf(c->trigger, sizeof(c->trigger), "membership_changed");
 	neighbours_choose(c);
 	gate_review(c, wall, now);
-	if (c->configured && !was_configured)
-		ask_old_conns(c, now);
-	recount_all(c, wall, now);
-	probe_review(c, wall, now);
+	liveness_configure(c, now);
+	adopt_links(c, c->configured && !was_configured, now);
+	for (struct peer *p = c->peers; p; p = p->hh.next)
+		liveness_count(c, p, wall, now);
+	indirect_probe_missing(c, now);
 	tell(c, &d);
 	tell_revoked(c, old);
 	mesh_plan_all(c, now);

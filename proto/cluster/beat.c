@@ -9,10 +9,9 @@
 
 #define BEAT_PERCENT      10
 #define BEAT_REUSE_MS     1000 /* one this young need not be signed anew for a conn that comes up */
-#define REFUTE_MS         1000 /* suspicions of us are answered at most so often */
-#define REFUTE_SOON_MS    250  /* …where all wait for it (flood.c) */
-#define REFUTE_STARVED_MS 4000 /* …and there, while we are starved (probe.c) */
-#define REFUTE_TO_ALL_MAX 16   /* conns; with more, only who passed the suspicion on is answered */
+#define REFUTE_MS         250  /* flooded suspicions of this node are refuted at most so often … */
+#define REFUTE_STARVED_MS 4000 /* …and so often while it is overloaded */
+#define RECIPIENTS        12   /* of a regular heartbeat in a full mesh, on average; see is_its_turn() */
 #define MARK_MS           60000
 #define BACKLOG_MS                                                                                 \
 	1000 /* what is read after a stall was sent long before: no clock is told by it */
@@ -51,18 +50,38 @@ static bool wants_beats(const struct core *c, const struct link *l)
 	return c->configured && link_is_member(l) && (l->speaks & CORE_SPEAKS_HEARTBEAT);
 }
 
-void beat_to_all(struct core *c, wall_t wall, mono_t now)
+/* In a full mesh, heartbeats would be most of the idle traffic. A peer with indirect probes does not need them as
+ * evidence, only to compare clocks and snapshots, so such peers take turns. */
+static bool is_its_turn(const struct core *c, const struct link *l)
+{
+	size_t period = (c->class_count[CORE_MEMBER] + RECIPIENTS - 1) / RECIPIENTS;
+
+	return !core_is_mesh(c) || !(l->speaks & CORE_SPEAKS_THROUGH) || (c->beat_round + l->peer->listed_at) % period == 0;
+}
+
+static void send_round(struct core *c, bool is_regular, wall_t wall, mono_t now)
 {
 	core_arm(c, TIMER_BEAT, mono_add_ms(now, rng_jitter(c->rng, c->beat_ms, BEAT_PERCENT)));
-	if (!c->configured || list_is_empty(&c->by_heard))
+	if (!c->configured || list_is_empty(&c->member_links))
 		return;
 	renew(c, wall, now);
-	list_each (node, &c->by_heard) {
+	list_each (node, &c->member_links) {
 		struct link *l = list_entry(node, struct link, order);
 
-		if (wants_beats(c, l))
+		if (wants_beats(c, l) && (!is_regular || is_its_turn(c, l)))
 			link_want(c, l, WANT_BEAT);
 	}
+}
+
+void beat_timer(struct core *c, wall_t wall, mono_t now)
+{
+	c->beat_round++;
+	send_round(c, true, wall, now);
+}
+
+void beat_to_all(struct core *c, wall_t wall, mono_t now)
+{
+	send_round(c, false, wall, now);
 }
 
 void beat_to(struct core *c, struct link *l, wall_t wall, mono_t now)
@@ -77,18 +96,11 @@ void beat_to(struct core *c, struct link *l, wall_t wall, mono_t now)
 	link_want(c, l, WANT_BEAT);
 }
 
-void beat_refute(struct core *c, struct link *to, wall_t wall, mono_t now)
+void beat_refute(struct core *c, wall_t wall, mono_t now)
 {
-	bool is_mesh = core_is_mesh(c);
-	int64_t each_ms = is_mesh ? REFUTE_MS : probe_is_overloaded(c, now) ? REFUTE_STARVED_MS : REFUTE_SOON_MS;
+	int64_t each_ms = detector_is_overloaded(&c->detector, now) ? REFUTE_STARVED_MS : REFUTE_MS;
 
-	if (!c->configured)
-		return;
-	/* In a large mesh who passed the suspicion on passes the answer on too; in a small one
-	 * more ways cost little. */
-	if (is_mesh && c->class_count[CORE_MEMBER] > REFUTE_TO_ALL_MAX)
-		beat_to(c, to, wall, now);
-	else if (bucket_take(&c->refute_rate, 1, each_ms, now))
+	if (bucket_take(&c->refute_rate, 1, each_ms, now))
 		beat_to_all(c, wall, now);
 	else
 		core_arm_by(c, TIMER_REFUTE, bucket_ready(&c->refute_rate, 1, each_ms));
@@ -98,10 +110,12 @@ void beat_refute(struct core *c, struct link *to, wall_t wall, mono_t now)
 
 /* On a conn that fell silent it counts as little as all else that is heard there, until a question is answered:
  * a kernel may hand on late what was said long ago. */
-static void note_direct(struct peer *p, const struct link *from, mono_t now)
+static void note_direct(struct core *c, const struct link *from, mono_t now)
 {
-	if (!from->silent)
-		alive_note(&p->alive, ALIVE_HEARTBEAT, now);
+	if (link_is_broken(from))
+		return;
+	liveness_note_data(c, from, ALIVE_HEARTBEAT, now);
+	detector_note_heartbeat(&c->detector, &from->peer->liveness, ALIVE_HEARTBEAT, now, now);
 }
 
 /* What an earlier run has seen counts for what comes from the member itself. A heartbeat that others pass on proves life at
@@ -131,39 +145,42 @@ static void accept(struct core *c, struct peer *p, const struct heartbeat *h, st
 	p->beat->instance = 0;
 	if (!core_is_mesh(c) && !p->link)
 		peer_clock_forget(&p->clock); /* nothing would tell us that its clock was set */
+	p->beat_signed_at = relayed ? peer_clock_to_mono(&p->clock, h->ts, wall, now) : now;
 	if (relayed)
-		alive_note(&p->alive, ALIVE_RELAYED, peer_clock_to_mono(&p->clock, h->ts, wall, now));
+		detector_note_heartbeat(&c->detector, &p->liveness, ALIVE_RELAYED, p->beat_signed_at, now);
 	else
-		note_direct(p, from, now);
-	core_recount(c, p, wall, now);
-	if (!p->online)
-		indirect_start(c, p, now); /* others reach it: so may we, through them */
+		note_direct(c, from, now);
+	if (!detector_is_online(&p->liveness)) /* others reach it: so may we, through them */
+		detector_request_probe(&c->detector, &p->liveness, now, now);
 	store_mark(c, p, wall, now);
-	rumour_beat(c, p, from, now);
+	if (p->beat_suspected)
+		flood_note_refutation(c, p, now);
+	else
+		heartbeat_push_enqueue(c, p, now);
 }
 
 /* Its first arrival from the peer itself, of a heartbeat that went round faster than straight: no
  * replay, and nobody's fault. There is nothing newer in it to pass on, but that the peer lives is
  * as true as of any other that comes from it. */
 static void accept_overtaken(struct core *c, struct peer *p, const struct heartbeat *h,
-	const struct link *from, wall_t wall, mono_t now)
+	const struct link *from, mono_t now)
 {
 	assert(wall_cmp(h->ts, p->direct_ts) > 0 && wall_cmp(h->ts, p->beat_ts) <= 0);
 	p->direct_ts = h->ts;
-	note_direct(p, from, now);
-	core_recount(c, p, wall, now);
+	note_direct(c, from, now);
 }
 
 /* Not one that may have waited: here, or beyond a full mesh at its signer, for a conn to come up (beat_to()). */
 static bool tells_time(const struct core *c, struct link *l, const struct heartbeat *h, wall_t wall, mono_t now)
 {
-	bool may_be_old = (!l->has_beaten && !core_is_mesh(c)) || probe_is_overloaded(c, now);
+	bool may_be_old = (!l->has_beaten && !core_is_mesh(c)) || detector_is_overloaded(&c->detector, now);
 	int64_t age_ms = wall_diff_ms(wall, h->ts);
+	mono_t resumed_at = detector_resumed_at(&c->detector);
 
 	l->has_beaten = true;
 	if (may_be_old && age_ms > 0 && age_ms < 2 * c->beat_ms)
 		return false;
-	return c->doubt_from.ns == MONO_ZERO.ns || mono_since_ms(now, c->doubt_from) > BACKLOG_MS;
+	return resumed_at.ns == MONO_ZERO.ns || mono_since_ms(now, resumed_at) > BACKLOG_MS;
 }
 
 enum heartbeat_reason core_heartbeat_in(
@@ -204,15 +221,15 @@ enum heartbeat_reason core_heartbeat_in(
 	if (heartbeat_check(&h, &rules, &reason)) {
 		/* Whatever its clock says, it sends one to those alone whom it takes for members. */
 		if (reason == HEARTBEAT_TIMESTAMP && link_is_member(l)) {
-			snapshots_note_included(c, l, wall, now);
+			snapshots_note_included(c, l, now);
 			core_settle(c, wall, now);
 		}
 		return reason;
 	}
 	snapshots_note_mark(c, l, h.list);
-	snapshots_note_included(c, l, wall, now);
+	snapshots_note_included(c, l, now);
 	if (overtaken)
-		accept_overtaken(c, p, &h, l, wall, now);
+		accept_overtaken(c, p, &h, l, now);
 	else
 		accept(c, p, &h, l, wall, now);
 	core_settle(c, wall, now);
@@ -257,10 +274,8 @@ int core_digest_in(struct core *c, uint64_t conn, struct bytes json, wall_t wall
 			continue;
 		err = beat_passed_on(c, p, &d.beats[i], l, wall, now);
 		if (d.doubted && !err)
-			flood_receive(c, p, d.beats[i].ts, l, &answer, wall, now);
+			flood_receive(c, p, d.beats[i].ts, &answer, wall, now);
 	}
-	if (d.doubted && d.count == 0 && d.skipped == 0)
-		flood_send_all(c, l, now);
 	flood_send_reply(c, l, &answer);
 	digest_deinit(&d);
 	core_settle(c, wall, now);

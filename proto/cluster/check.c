@@ -20,7 +20,8 @@ static void check_peers(const struct core *c)
 		assert(!p->link || p->link->peer == p);
 		assert(!p->rival || (p->link && p->rival != p->link && p->rival->peer == p));
 		assert(wall_cmp(p->direct_ts, p->beat_ts) <= 0);
-		assert(!p->reports || p->reports->received.count <= REPORTERS_MAX);
+		assert(p->is_self || p->online == detector_is_online(&p->liveness));
+		assert((p->liveness.path != PATH_NONE) == (p->is_member && p->link));
 	}
 	assert(members == c->member_peers);
 	assert(online == c->online);
@@ -39,26 +40,23 @@ static void check_link(const struct link *l)
 	assert(list_is_linked(&l->order) == !l->closing);
 	assert(!l->closing || (!transfers.is_pulling && !transfers.is_pushing && !l->wants));
 	assert(l->klass != CORE_MEMBER || l->peer->is_member);
-	assert(!l->suspected || l->asked);
 	assert(l->wants == 0 || list_is_linked(&l->dirty));
 	assert(l->rtt.late <= l->rtt.responses && l->rtt.responses <= RTT_WINDOW);
 }
 
 static void check_links(const struct core *c)
 {
-	size_t classes[CORE_MEMBER + 1] = {0}, pulls = 0, pushes = 0, suspected = 0;
+	size_t classes[CORE_MEMBER + 1] = {0}, pulls = 0, pushes = 0;
 
 	for (const struct link *l = c->links; l; l = l->hh.next) {
 		check_link(l);
 		classes[l->klass]++;
 		pulls += spread_status(&l->spread).is_pulling;
 		pushes += spread_status(&l->spread).is_pushing;
-		suspected += l->suspected;
 	}
 	for (unsigned k = CORE_GUEST; k <= CORE_MEMBER; k++)
 		assert(classes[k] == c->class_count[k]);
 	spread_check(&c->spread, pulls, pushes);
-	assert(suspected == c->suspected);
 }
 
 void core_check(const struct core *c)
@@ -69,6 +67,7 @@ void core_check(const struct core *c)
 		.online = c->online};
 
 	accept_check(&c->accept);
+	detector_check(&c->detector);
 	gossip_check(&c->gossip);
 	assert(membership_events_is_empty(&c->events));
 	check_peers(c);

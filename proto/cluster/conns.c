@@ -50,7 +50,7 @@ bool core_knock_reject(struct core *c, const struct peer_id *peer)
 }
 
 /* From now on this conn stands for its peer. */
-static void promote(struct core *c, struct link *l)
+static void promote(struct core *c, struct link *l, mono_t now)
 {
 	struct peer *p = l->peer;
 
@@ -62,6 +62,7 @@ static void promote(struct core *c, struct link *l)
 	if (p->target)
 		c->target_linked++;
 	gate_arm(c, l);
+	detector_note_connect(&c->detector, &p->liveness, !l->is_unproven, now);
 }
 
 static bool is_relayed(const struct link *l)
@@ -84,63 +85,80 @@ static bool is_upgrade(const struct link *old, const struct link *fresh)
 	       maddr_is_same_host(&was, &is);
 }
 
+/* Without a goodbye the end of a relayed conn tells of its way, not of its peer: the relay went down, or lost the
+ * other half. So the peer counts for as long as if it had fallen silent; meanwhile another way is sought, and it is
+ * asked through others (indirect.c). */
+static bool only_the_way_is_gone(const struct link *l, enum alive_loss loss, enum close_reason reason)
+{
+	return loss != LOSS_OURS && is_relayed(l) && (reason == CLOSE_REMOTE_EOF || reason == CLOSE_TRANSPORT_FAILED);
+}
+
+/* How long the peer stays online after its last connection has ended. */
+static mono_t grace_until(const struct core *c, const struct link *l, enum alive_loss loss, mono_t now)
+{
+	if (only_the_way_is_gone(l, loss, l->peer->down_reason))
+		return mono_add_ms(l->heard, c->dead_ms);
+	/* A running process closed it, perhaps because it missed this node on a bad path. One side will redial. */
+	if (loss == LOSS_REMOTE && l->peer->down_reason == CLOSE_REMOTE_CLOSE)
+		return mono_add_ms(now, COME_BACK_MS);
+	return MONO_ZERO;
+}
+
+/* Tells the failure detector that the peer's last connection has ended, and tells other members if they cannot know. */
+static void note_last_close(struct core *c, struct peer *p, enum alive_loss loss, mono_t grace, bool was_quic,
+	wall_t wall, mono_t now)
+{
+	bool is_process_gone = loss == LOSS_REMOTE && p->down_reason != CLOSE_REMOTE_CLOSE;
+	bool is_first_to_know = p->liveness.confirmations == 0;
+
+	if (!core_is_mesh(c) && !is_process_gone) { /* its heartbeats count, unless it fails to refute the suspicion */
+		detector_note_disconnect(&c->detector, &p->liveness, LOSS_NONE, MONO_ZERO, now);
+		flood_suspect(c, p, now);
+		return;
+	}
+	detector_note_disconnect(&c->detector, &p->liveness, loss, grace, now);
+	/* A kernel closes all TCP connections of a killed process, but over QUIC only the node that sent something learns
+	 * of it. */
+	if (p->is_member && (loss == LOSS_REMOTE || loss == LOSS_ERROR) && !detector_is_online(&p->liveness))
+		rumour_report(c, p, was_quic && is_first_to_know && p->down_reason != CLOSE_REMOTE_SHUTDOWN, wall, now);
+}
+
 /* What follows from the end of a conn, whoever ended it. It is detached then, not freed. */
-static void part(
-	struct core *c, struct link *l, enum alive_loss loss, mono_t lost, wall_t wall, mono_t now)
+static void part(struct core *c, struct link *l, enum alive_loss loss, wall_t wall, mono_t now)
 {
 	struct peer *p = l->peer;
-	bool stood = p->link == l, was_member = l->klass == CORE_MEMBER;
-	/* Over TCP a kernel tells everyone of an end; of silence all have to find out. */
-	bool untold = loss == LOSS_SILENCE || (l->is_quic && loss == LOSS_REMOTE);
+	bool stood = p->link == l;
+	mono_t grace = grace_until(c, l, loss, now);
 
 	if (stood && loss != LOSS_NONE && !(p->rival && is_upgrade(l, p->rival))) {
 		peer_note_close(c, p, l, loss, now);
 		narrow_note_conn_end(c, l, loss, now);
 	}
 	link_detach(c, l);
-	if (!stood) {
-		/* It proved what the silent one does not; that ends with it. We end one for another. */
-		if (loss != LOSS_OURS && p->link && p->link->silent && !p->rival) {
-			alive_lose(&p->alive, p->alive.loss, p->alive.lost, now);
-			core_recount(c, p, wall, now);
-		}
-		return;
+	if (stood && p->rival) {
+		promote(c, p->rival, now);
+		detector_request_probe(&c->detector, &p->liveness, now, now); /* it has not been probed so far */
 	}
-	if (p->rival) {
-		promote(c, p->rival);
-		probe_ask(c, p->link, now); /* nobody did so far */
-		/* Of one that was not asked, silence says nothing: what counts is what came on it since. */
-		if (loss == LOSS_SILENCE) {
-			flood_note_loss(c, p, loss, lost, lost, now);
-			core_recount(c, p, wall, now);
-		}
+	if (p->link) {
+		mesh_plan(c, p, now); /* no better connection was sought while there were two */
 		return;
 	}
 	if (loss == LOSS_NONE) {
-		alive_part(&p->alive);
-		core_recount(c, p, wall, now);
+		detector_note_disconnect(&c->detector, &p->liveness, LOSS_NONE, MONO_ZERO, now);
 		mesh_plan(c, p, now);
 		return;
 	}
 	/* Whom we send away comes again soon; who goes by itself may be gone for good. */
 	join_requests_note_close(&c->joins, &p->id, loss != LOSS_OURS, wall);
-	flood_note_loss(c, p, loss, lost, now, now);
-	core_recount(c, p, wall, now);
+	note_last_close(c, p, loss, grace, l->is_quic, wall, now);
+	neighbours_note_loss(c, p, now);
 	mesh_lost(c, p, now);
 	if (loss == LOSS_REMOTE)
 		identity_note_close(c, p, now);
-	indirect_start(c, p, now);
-	/* Perhaps only our way to it is gone: then its own signature will come round. */
-	if (!was_member || !p->is_member)
-		return;
-	if (untold)
-		rumour_end(c, p, now);
-	else if (loss == LOSS_REMOTE || loss == LOSS_ERROR)
-		rumour_ask(c, p, false, now);
 }
 
-void conn_give_up(struct core *c, struct link *l, enum close_reason why, enum alive_loss loss,
-	mono_t lost, wall_t wall, mono_t now)
+void conn_give_up(struct core *c, struct link *l, enum close_reason why, enum alive_loss loss, wall_t wall,
+	mono_t now)
 {
 	struct peer *p = l->peer;
 
@@ -148,13 +166,13 @@ void conn_give_up(struct core *c, struct link *l, enum close_reason why, enum al
 	news_link(c, CORE_CLOSE, l, close_reason_name(why))->d.u.close = why;
 	p->down_reason = why;
 	(void)text_copy(p->down_detail, sizeof(p->down_detail), bytes_str(close_reason_name(why)));
-	part(c, l, loss, lost, wall, now);
+	part(c, l, loss, wall, now);
 	peer_let_go(c, p);
 }
 
 static void settle(struct core *c, struct link *loser, enum close_reason why, wall_t wall, mono_t now)
 {
-	conn_give_up(c, loser, why, LOSS_OURS, now, wall, now);
+	conn_give_up(c, loser, why, LOSS_OURS, wall, now);
 }
 
 /* Both sides keep the one that the smaller ID dialled (p2pos.md section 6). */
@@ -190,12 +208,12 @@ void conn_sure(struct core *c, struct link *winner, wall_t wall, mono_t now)
  * told why, or it would ask there first. */
 static void settle_spare(struct core *c, struct peer *p, struct link *old, struct link *fresh, wall_t wall, mono_t now)
 {
-	if (!old->suspected) {
+	if (!link_is_late(old)) {
 		settle(c, fresh, CLOSE_DUPLICATE, wall, now);
 		return;
 	}
 	if (old->speaks & CORE_SPEAKS_SUSPECT)
-		rumour_complain(c, fresh);
+		rumour_send(c, fresh, p);
 	settle_when_sure(c, p, fresh, old, wall, now);
 }
 
@@ -219,7 +237,7 @@ static void begin_rivalry(
 		settle_spare(c, p, old, fresh, wall, now);
 		return;
 	}
-	if (is_relayed(old) != is_relayed(fresh) && !old->silent && mono_since_ms(now, old->up) < YOUNG_MS) {
+	if (is_relayed(old) != is_relayed(fresh) && !link_is_broken(old) && mono_since_ms(now, old->up) < YOUNG_MS) {
 		settle_when_sure(c, p, is_relayed(old) ? fresh : old, is_relayed(old) ? old : fresh, wall, now);
 		return;
 	}
@@ -325,7 +343,7 @@ void conn_rival_timer(struct core *c, struct link *fresh, wall_t wall, mono_t no
 	}
 	/* The other side had its time to judge; if nothing comes from there, neither of the two may count
 	 * for long, and only the one that stands is asked. */
-	if (fresh->side == CONN_LISTENER || old->silent) {
+	if (fresh->side == CONN_LISTENER || link_is_broken(old)) {
 		settle(c, old, CLOSE_REPLACED, wall, now);
 		return;
 	}
@@ -348,7 +366,7 @@ static enum close_reason refusal(const struct core *c, const struct peer *p, enu
 }
 
 static void came_up(
-	struct core *c, struct link *l, const struct maddr *remote, wall_t wall, mono_t now)
+	struct core *c, struct link *l, const struct maddr *remote, mono_t since, wall_t wall, mono_t now)
 {
 	struct peer *p = l->peer;
 
@@ -356,24 +374,25 @@ static void came_up(
 	narrow_note_conn_up(p, remote);
 	if (p->is_member) {
 		sources_note(&c->sources, remote, false, wall);
-		if (mono_since_ms(now, l->met) >= SLOW_MS) {
-			probe_first(c, l);
+		l->is_unproven = mono_since_ms(now, since) >= SLOW_MS;
+		if (l->is_unproven) {
+			link_want(c, l, WANT_PING);
 			p->dial_from = mono_add_ms(now, c->dead_ms); /* another one would hardly be faster */
-		} else if (!p->outside) {
-			alive_note(&p->alive, ALIVE_HANDSHAKE, now);
 		}
-		core_recount(c, p, wall, now);
 	}
+	if (!p->link)
+		promote(c, l, now);
+	if (!l->is_unproven)
+		detector_note_proof(&c->detector, &p->liveness, ALIVE_HANDSHAKE, mono_min(since, now), now);
+	if (p->link == l)
+		return;
 	if (p->rival && p->rival->side != kept_side(c, p)) {
 		settle(c, p->rival, CLOSE_DUPLICATE, wall, now);
 	} else if (p->rival) {
 		settle(c, l, CLOSE_DUPLICATE, wall, now);
 		return;
 	}
-	if (p->link)
-		begin_rivalry(c, p, l, wall, now);
-	else
-		promote(c, l);
+	begin_rivalry(c, p, l, wall, now);
 }
 
 enum core_class core_conn_up(struct core *c, uint64_t conn, const struct peer_id *peer,
@@ -415,24 +434,15 @@ enum core_class core_conn_up(struct core *c, uint64_t conn, const struct peer_id
 	l->is_quic = maddr_kind(remote) == MADDR_QUIC;
 	place_set(&l->remote, remote);
 	l->up = l->heard = now;
-	l->met = since;
 	l->up_wall = wall;
 	l->proven_until = WALL_ZERO;
 	link_set_class(c, l, klass);
 	mesh_reached(c, dial, l, wall);
-	came_up(c, l, remote, wall, now);
+	came_up(c, l, remote, since, wall, now);
 	core_settle(c, wall, now);
 	/* A simultaneous dial may have been decided against it already. */
 	l = link_find(c, conn);
 	return l ? l->klass : klass;
-}
-
-/* Without a goodbye the end of a relayed conn tells of its way, not of its peer: the relay went down, or lost the
- * other half. So the peer counts for as long as if it had fallen silent; meanwhile another way is sought, and it is
- * asked through others (indirect.c). */
-static bool only_the_way_is_gone(const struct link *l, enum alive_loss loss, enum close_reason reason)
-{
-	return loss != LOSS_OURS && is_relayed(l) && (reason == CLOSE_REMOTE_EOF || reason == CLOSE_TRANSPORT_FAILED);
 }
 
 void core_conn_down(struct core *c, uint64_t conn, enum core_down why, const char *detail,
@@ -450,23 +460,14 @@ void core_conn_down(struct core *c, uint64_t conn, enum core_down why, const cha
 		return;
 	p = l->peer;
 	if (!l->closing) {
-		/* One that did not answer was lost when it fell silent, not when that was
-		 * confirmed. */
-		mono_t lost = l->asked && l->suspected ? l->asked_at : now;
-
-		if (!core_is_mesh(c) && link_is_member(l) && !p->rival && reason == CLOSE_REMOTE_IDLE) {
+		if (!core_is_mesh(c) && link_is_member(l) && !p->rival && reason == CLOSE_REMOTE_IDLE)
 			loss = LOSS_NONE; /* it has other neighbours */
-		} else if (only_the_way_is_gone(l, loss, reason)) {
+		else if (only_the_way_is_gone(l, loss, reason))
 			loss = LOSS_ERROR;
-			alive_excuse_way(&p->alive, mono_add_ms(l->heard, c->dead_ms));
-		} else if (loss == LOSS_REMOTE && reason == CLOSE_REMOTE_CLOSE) {
-			/* A process that lives said goodbye, as when it missed us on a bad line: it comes back, or we do. */
-			alive_excuse_way(&p->alive, mono_min(mono_add_ms(now, COME_BACK_MS), mono_add_ms(l->met, c->dead_ms)));
-		}
 		p->down_reason = reason;
 		(void)text_copy(
 			p->down_detail, sizeof(p->down_detail), bytes_str(detail ? detail : ""));
-		part(c, l, loss, lost, wall, now);
+		part(c, l, loss, wall, now);
 	}
 	link_free(c, l);
 	if (p)

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* core.c: the face: begins, remembers, keeps time, counts who is online, and tells the state. */
+/* core.c: the face: begins, remembers, keeps time, and tells the state. */
 #include "proto/cluster/core_parts.h"
 #include "proto/cluster/state.h"
 
@@ -62,9 +62,10 @@ struct core *core_new(const struct core_opts *opts, wall_t wall, mono_t now)
 	}
 	init_membership(c);
 	take_opts(c, opts);
-	list_init(&c->by_heard);
+	detector_init(&c->detector);
+	liveness_configure(c, now);
+	list_init(&c->member_links);
 	list_init(&c->others);
-	list_init(&c->quic_links);
 	list_init(&c->dirty_links);
 	list_init(&c->dirty_peers);
 	list_init(&c->fresh_beats);
@@ -80,7 +81,6 @@ struct core *core_new(const struct core_opts *opts, wall_t wall, mono_t now)
 	c->state_dirty = true;
 	core_arm(c, TIMER_PROBE, mono_add_ms(now, (int64_t)rng_below(c->rng, 1000)));
 	core_arm(c, TIMER_BEAT, mono_add_ms(now, rng_jitter(c->rng, c->beat_ms, 10)));
-	core_arm(c, TIMER_WISH, mono_add_ms(now, rng_jitter(c->rng, c->beat_ms, 10)));
 	core_arm(c, TIMER_SYNC, mono_add_ms(now, rng_jitter(c->rng, FIRST_SYNC_MS, 50)));
 	core_arm(c, TIMER_RESOLVE, now);
 	core_arm(c, TIMER_REVIEW, mono_add_ms(now, REVIEW_MS));
@@ -97,6 +97,7 @@ void core_free(struct core *c)
 		peer_free(c, c->peers);
 	news_free_all(c);
 	timers_deinit(&c->timers);
+	detector_deinit(&c->detector);
 	members_deinit(&c->members);
 	lost_change_deinit(&c->lost);
 	verify_limits_deinit(&c->verify);
@@ -125,8 +126,8 @@ void core_configure(struct core *c, const struct core_opts *opts, wall_t wall, m
 	anti_entropy_schedule(c, now);
 	core_arm(c, TIMER_BEAT, mono_add_ms(now, rng_jitter(c->rng, c->beat_ms, 10)));
 	core_arm(c, TIMER_RESOLVE, now);
-	for (struct peer *p = c->peers; p; p = p->hh.next)
-		core_recount(c, p, wall, now);
+	liveness_configure(c, now);
+	indirect_probe_missing(c, now);
 	core_settle(c, wall, now);
 }
 
@@ -175,109 +176,13 @@ void core_load(struct core *c, const struct core_memory *m, wall_t wall, mono_t 
 	core_settle(c, wall, now);
 }
 
-/* ---- who is online ---- */
+/* ---- connections ---- */
 
-struct alive_terms core_terms(const struct core *c)
-{
-	/* Where everybody knows everybody, nothing but life itself proves life. */
-	bool full = core_is_mesh(c);
-
-	return (struct alive_terms){.open_ms = c->timeout_ms,
-		.carried_ms = c->dead_ms,
-		.relayed_ms = full ? 0 : 2 * c->beat_ms,
-		.relayed_from = c->cut_off_at};
-}
-
-/* Does it count on nothing but the time that it gets beyond the usual? */
-static bool is_overdue(const struct core *c, const struct peer *p, mono_t now)
-{
-	if (p->is_self || mono_since_ms(now, p->alive.carried) <= c->dead_ms)
-		return false;
-	return p->link ? probe_is_overdue(c, p->link, now) : core_is_mesh(c) || p->beat_suspected;
-}
-
-bool core_is_close(const struct core *c, mono_t now)
-{
-	size_t sure = 0;
-
-	if (!core_is_mesh(c) && neighbours_are_overdue(c, now))
-		return true;
-	/* One that a new list has put out may not have been counted anew yet. */
-	for (const struct peer *p = c->peers; p; p = p->hh.next)
-		sure += p->is_member && p->online && !is_overdue(c, p, now);
-	return 2 * sure <= c->members.held.member_count;
-}
-
-/* Answers through others take long on bad lines: while it does not matter they count for twice as long
- * (docs/p2pos.md: online). */
-static bool has_more_time(const struct core *c, const struct peer *p, mono_t now)
-{
-	struct alive_terms terms = core_terms(c);
-
-	terms.carried_ms *= 2;
-	return alive_is_online(&p->alive, &terms, now) && !core_is_close(c, now);
-}
-
-/* Later evidence moves nothing: the timer looks again when it fires. An excused end comes sooner.
- */
-static void arm_expiry(struct core *c, struct peer *p, const struct alive_terms *terms, mono_t now)
-{
-	mono_t at = mono_add_ns(alive_until(&p->alive, terms), 1);
-
-	if (mono_reached(at, now))
-		at = mono_add_ms(now, CORE_CLOSE_LOOK_MS);
-
-	if (!timer_is_armed(&p->expiry) || mono_before(at, p->expiry.at))
-		timer_arm(&c->timers, &p->expiry, at);
-}
-
-void core_recount(struct core *c, struct peer *p, wall_t wall, mono_t now)
-{
-	const struct alive_terms terms = core_terms(c);
-	bool on = p->is_member && (p->is_self || alive_is_online(&p->alive, &terms, now) ||
-					  has_more_time(c, p, now));
-	char id[PEER_ID_TEXT_SIZE];
-
-	if (on && !p->is_self)
-		arm_expiry(c, p, &terms, now);
-	if (on == p->online)
-		return;
-	assert(on || c->online > 0);
-	p->online = on;
-	if (on)
-		c->online++;
-	else
-		c->online--;
-	p->changed_at = wall;
-	c->state_dirty = true;
-	if (!p->is_self && !list_is_linked(&p->dirty))
-		list_append(&c->dirty_peers, &p->dirty);
-	if (!on && p->is_member) {
-		(void)snprintf(c->trigger, sizeof(c->trigger), "%s:%s", alive_end_name(&p->alive),
-			peer_id_text(&p->id, id));
-		c->trigger_is_removal = false;
-		if (c->cut_off_at.ns == MONO_ZERO.ns || p->target) /* else nothing speaks against this one */
-			flood_suspect(c, p, now);
-	} else if (on && !p->is_self && !p->link) {
-		/* It is back, and others reach it: its addresses may be tried at once. */
-		addrs_wake(&p->addrs, now);
-		p->dial_from = now;
-		mesh_plan(c, p, now);
-	}
-}
-
-static void heard(struct core *c, struct link *l, enum alive_kind kind, wall_t wall, mono_t now)
+static void heard(struct core *c, struct link *l, wall_t wall, mono_t now)
 {
 	link_heard(c, l, now);
-	probe_heard(c, l);
 	if (l->wins)
 		conn_sure(c, l, wall, now);
-	/* Who does not hear us is not there for us, however well we hear it. */
-	if (!l->peer->is_member || l->peer->outside || l->one_way)
-		return;
-	alive_note(&l->peer->alive, kind, now);
-	if (!l->peer->online)
-		core_recount(c, l->peer, wall, now);
 }
 
 void core_heard(struct core *c, uint64_t conn, wall_t wall, mono_t now)
@@ -286,7 +191,8 @@ void core_heard(struct core *c, uint64_t conn, wall_t wall, mono_t now)
 
 	if (!l)
 		return;
-	heard(c, l, ALIVE_BYTES, wall, now);
+	heard(c, l, wall, now);
+	liveness_note_data(c, l, ALIVE_BYTES, now);
 	core_settle(c, wall, now);
 }
 
@@ -296,8 +202,8 @@ void core_pong(struct core *c, uint64_t conn, int64_t rtt_ns, wall_t wall, mono_
 
 	if (!l)
 		return;
-	probe_pong(c, l, rtt_ns, wall, now);
-	heard(c, l, ALIVE_PONG, wall, now);
+	liveness_note_pong(c, l, rtt_ns, wall, now);
+	heard(c, l, wall, now);
 	if (l->peer && l->peer->rival)
 		conn_rival_answered(c, l, mono_add_ns(now, rtt_ns > 0 ? -rtt_ns : 0), wall, now);
 	core_settle(c, wall, now);
@@ -322,10 +228,9 @@ void core_protocols(struct core *c, uint64_t conn, unsigned speaks, wall_t wall,
 		snapshots_note_conn(c, l, now);
 	if (first && link_is_member(l)) {
 		beat_to(c, l, wall, now);
-		rumour_greet(c, l, now);
 		anti_entropy_schedule(c, now);
-		flood_request_all(c, l, now);
-		indirect_note_conn(c, l, now);
+		if (l->speaks & CORE_SPEAKS_THROUGH)
+			indirect_probe_missing(c, now);
 		lookup_note_conn(c, l, now);
 	}
 	if (met && l->side == CONN_DIALER)
@@ -346,7 +251,7 @@ void core_unsupported(struct core *c, uint64_t conn, unsigned speaks)
 
 void core_stalled(struct core *c, int64_t ms, wall_t wall, mono_t now)
 {
-	probe_stalled(c, ms, now);
+	detector_note_stall(&c->detector, ms, now);
 	core_settle(c, wall, now);
 }
 
@@ -442,7 +347,7 @@ static void evaluate(struct core *c, wall_t wall)
 
 void core_settle(struct core *c, wall_t wall, mono_t now)
 {
-	(void)now;
+	liveness_run(c, wall, now);
 	if (!c->state_dirty)
 		return;
 	c->state_dirty = false;
@@ -498,8 +403,6 @@ static void ring_link(struct core *c, struct link *l, wall_t wall, mono_t now)
 {
 	if (l->peer->rival == l)
 		conn_rival_timer(c, l, wall, now);
-	else if (l->klass == CORE_MEMBER)
-		probe_timer(c, l, wall, now);
 	else
 		gate_timer(c, l, wall, now);
 }
@@ -508,7 +411,7 @@ static void ring(struct core *c, struct timer *t, wall_t wall, mono_t now)
 {
 	switch ((enum core_timer)t->kind) {
 	case TIMER_PROBE: probe_next(c, wall, now); break;
-	case TIMER_BEAT: beat_to_all(c, wall, now); break;
+	case TIMER_BEAT: beat_timer(c, wall, now); break;
 	case TIMER_REFUTE: beat_to_all(c, wall, now); break;
 	case TIMER_SYNC: snapshots_sync(c, false, now); break;
 	case TIMER_PULLS: snapshots_start_pulls(c, now); break;
@@ -517,20 +420,16 @@ static void ring(struct core *c, struct timer *t, wall_t wall, mono_t now)
 	case TIMER_SEEDS: mesh_seeds(c, now); break;
 	case TIMER_JOIN: snapshots_review(c, true, now); break;
 	case TIMER_APPLY: snapshots_store_next(c, now); break;
-	case TIMER_WISH: rumour_wishes(c, now); break;
 	case TIMER_ANTI_ENTROPY: anti_entropy_timer(c, wall, now); break;
-	case TIMER_FLUSH: rumour_flush(c, now); break;
+	case TIMER_PUSH_BEATS: heartbeat_push_timer(c, now); break;
 	case TIMER_FLOOD: flood_timer(c, now); break;
-	case TIMER_CUT_OFF: neighbours_review(c, wall, now); break;
+	case TIMER_CUT_OFF: neighbours_review(c, now); break;
 	case TIMER_METADATA: metadata_flush(c, now); break;
 	case TIMER_SPREAD: snapshots_offer_to_members(c); break;
 	case TIMER_REVIEW: review(c, wall, now); break;
 	case TIMER_DUPLICATES: identity_expire_marks(c, now); break;
 	case TIMER_LINK: ring_link(c, t->of, wall, now); break;
-	case TIMER_PONG: probe_pong_missing(c, t->of, wall, now); break;
 	case TIMER_DIAL: mesh_dial_timer(c, t->of, now); break;
-	case TIMER_EXPIRY: core_recount(c, t->of, wall, now); break;
-	case TIMER_INDIRECT: indirect_timer(c, t->of, now); break;
 	case TIMER_GLOBAL_COUNT: assert(false);
 	}
 }
@@ -539,14 +438,19 @@ void core_tick(struct core *c, wall_t wall, mono_t now)
 {
 	struct timer *t;
 
-	while ((t = timers_due(&c->timers, now)))
-		ring(c, t, wall, now);
+	/* Each side can set a deadline of the other to `now`. */
+	while (mono_reached(core_deadline(c), now)) {
+		detector_tick(&c->detector, now);
+		liveness_run(c, wall, now);
+		if ((t = timers_due(&c->timers, now)))
+			ring(c, t, wall, now);
+	}
 	core_settle(c, wall, now);
 }
 
 mono_t core_deadline(const struct core *c)
 {
-	return timers_next(&c->timers);
+	return mono_min(timers_next(&c->timers), detector_deadline(&c->detector));
 }
 
 void core_bootstrap_now(struct core *c, wall_t wall, mono_t now)

@@ -31,7 +31,7 @@ void link_set_class(struct core *c, struct link *l, enum core_class klass);
 void link_detach(struct core *c, struct link *l);
 void link_free(struct core *c, struct link *l);
 void link_want(struct core *c, struct link *l, enum link_want what);
-/* Bytes came: moves it to the end of its list. */
+/* Bytes came. One that is not of a member moves to the end of its list. */
 void link_heard(struct core *c, struct link *l, mono_t now);
 
 /* A member whose conn answers for it: class member, and not given up. */
@@ -40,10 +40,20 @@ static inline bool link_is_member(const struct link *l)
 	return l && !l->closing && l->klass == CORE_MEMBER;
 }
 
-/* Is it of a version that calls no roll, and waits for heartbeats to be passed on unasked? */
-static inline bool link_needs_digests(const struct link *l)
+/* Is it a member's primary connection whose ping is late, or that does not count any more (enum path_state)? */
+static inline bool link_is_late(const struct link *l)
 {
-	return (l->speaks & (CORE_SPEAKS_DIGEST | CORE_SPEAKS_ROLL)) == CORE_SPEAKS_DIGEST;
+	return l->peer && l->peer->link == l && l->peer->liveness.path >= PATH_LATE;
+}
+
+static inline bool link_is_broken(const struct link *l)
+{
+	return link_is_late(l) && l->peer->liveness.path == PATH_BROKEN;
+}
+
+static inline struct peer *peer_of_member(struct detector_member *m)
+{
+	return (struct peer *)((char *)m - offsetof(struct peer, liveness));
 }
 
 /* Picks up to `max` links of members that speak `speaks`, evenly, none of them of `but`. */
@@ -112,8 +122,8 @@ void identity_note_close(struct core *c, struct peer *p, mono_t now);
  * does not. */
 void conn_knock(struct core *c, const struct link *l, wall_t wall);
 /* Says CORE_CLOSE, and draws the conclusions as if it were closed already. LOSS_NONE: both ends go on counting each other. */
-void conn_give_up(struct core *c, struct link *l, enum close_reason why, enum alive_loss loss,
-	mono_t lost, wall_t wall, mono_t now);
+void conn_give_up(struct core *c, struct link *l, enum close_reason why, enum alive_loss loss, wall_t wall,
+	mono_t now);
 /* One of the two conns of a peer answered a ping that was sent at `asked`. */
 void conn_rival_answered(struct core *c, struct link *l, mono_t asked, wall_t wall, mono_t now);
 /* Something was heard on the one of two that is to stay. */
@@ -124,65 +134,30 @@ void conn_complained(struct core *c, struct link *l, wall_t wall, mono_t now);
 void conn_instance_named(struct core *c, struct link *l, uint32_t instance, wall_t wall, mono_t now);
 void conn_rival_timer(struct core *c, struct link *fresh, wall_t wall, mono_t now);
 
+/* ---- liveness.c: the failure detector ----------------------------------------------------- */
+
+void liveness_configure(struct core *c, mono_t now); /* after a reload or a new snapshot */
+/* The peer of this primary connection has become a member, or this node has. */
+void liveness_adopt_link(struct core *c, struct link *l, mono_t now);
+void liveness_note_data(struct core *c, const struct link *l, enum alive_kind kind, mono_t now);
+void liveness_note_pong(struct core *c, struct link *l, int64_t rtt_ns, wall_t wall, mono_t now);
+/* Updates `p->online` and `c->online`. Only a change of the membership needs to call it. */
+void liveness_count(struct core *c, struct peer *p, wall_t wall, mono_t now);
+/* Carries out the detector's events. It may close connections. core_settle() calls it. */
+void liveness_run(struct core *c, wall_t wall, mono_t now);
+
 /* ---- probe.c ------------------------------------------------------------------------------ */
 
-void probe_next(struct core *c, wall_t wall, mono_t now); /* TIMER_PROBE (probe_schedule.c) */
-bool probe_may_ask(const struct core *c, const struct link *l); /* nothing is open there */
-/* Where there are enough members, each is asked by one other in a second, and poked by a few, without a word about
- * it. Whom we ask (`nth` 0) and poke, of `of` in all; NULL: nobody, or there are too few. */
-struct link *probe_in_turn(const struct core *c, size_t nth, size_t of, wall_t wall);
-/* Has this node to wait for a processor, again and again, in a cluster of more than a few? */
-bool probe_is_overloaded(const struct core *c, mono_t now);
-bool probe_just_stalled(const struct core *c, mono_t now); /* and not everybody has been heard since */
-void probe_fell_silent(struct core *c, struct link *l, mono_t lost, mono_t ended, wall_t wall, mono_t now);
-void probe_first(struct core *c, struct link *l); /* it counts as soon as it answers, not before */
-void probe_heard(struct core *c, struct link *l);
-void probe_pong(struct core *c, struct link *l, int64_t rtt_ns, wall_t wall, mono_t now);
-void probe_timer(struct core *c, struct link *l, wall_t wall, mono_t now);
-/* The majority is another one: it may depend on who was given more time. */
-void probe_review(struct core *c, wall_t wall, mono_t now);
-void probe_ask(struct core *c, struct link *l, mono_t now);
-void probe_stalled(struct core *c, int64_t ms, mono_t now);
-void probe_urged(struct core *c, struct link *l, mono_t now); /* it does not hear us: is it so? */
-void probe_pong_missing(struct core *c, struct link *l, wall_t wall, mono_t now);
-void probe_doubted(struct core *c, mono_t now);    /* somebody does not hear us: whom do we? */
-void probe_forget(struct core *c, struct link *l); /* it is closed or no member any more */
-/* Has it left a question open for longer than an answer takes, though it may be heard? */
-bool probe_is_unanswered(const struct core *c, const struct link *l, mono_t now);
-/* Has it left a question open for a while, on a line that loses packets? */
-bool probe_is_late(const struct link *l, mono_t now);
-/* Has it been silent, or left a question open, for as long as it may where the majority depends on it? */
-bool probe_is_overdue(const struct core *c, const struct link *l, mono_t now);
-/* Does the member live, and its conn not carry anything for a while? Then it is not shown as one.
- */
-bool probe_is_broken(const struct core *c, const struct link *l, mono_t now);
-/* NULL, or why this node accuses nobody at the moment. */
-const char *probe_doubt(const struct core *c, mono_t now);
-size_t probe_witnesses(const struct core *c, const struct peer *p, mono_t now);
-size_t probe_witnesses_needed(const struct core *c);
-
-/* ---- probe_response.c, which also has probe_pong(), probe_pong_missing(), probe_urged() and probe_is_unanswered() ---- */
-
-void response_request(struct core *c, struct link *l, mono_t now);
-void response_reset(struct core *c, struct link *l); /* it hears us, or is none of our business any more */
-bool response_is_overdue(const struct core *c, const struct link *l, mono_t now); /* if the majority depends on it */
-/* Others have a moment to bring the answer of one that does not hear us, but no more time in all than one that is silent. */
-mono_t response_grace_until(const struct core *c, const struct link *l, mono_t now);
-
-/* ---- poke.c ------------------------------------------------------------------------------- */
-
-void poke_some(struct core *c, size_t pokes, wall_t wall);
+void probe_next(struct core *c, wall_t wall, mono_t now); /* TIMER_PROBE */
+/* Returns the nodes that take part in the rotation, in the order of the snapshot. The caller frees the array. */
+struct peer **probe_list_ring(const struct core *c, mono_t now, struct rotation *ret);
 
 /* ---- indirect.c ---------------------------------------------------------------------------- */
 
-/* Something speaks against it, or for it: if it cannot be reached directly it is asked now. */
-void indirect_start(struct core *c, struct peer *p, mono_t now);
-/* It is still so, and there is no news of it: it is asked as often as one that answers. */
-void indirect_continue(struct core *c, struct peer *p, mono_t now);
-/* A member connected that may reach others. */
-void indirect_note_conn(struct core *c, const struct link *l, mono_t now);
-void indirect_timer(struct core *c, struct peer *p, mono_t now); /* TIMER_INDIRECT */
-void indirect_stop(struct core *c, struct peer *p);
+void indirect_probe_member(struct core *c, struct peer *p, mono_t now);
+/* Probes the offline members soon, because there is a new forwarder or a new member. */
+void indirect_probe_missing(struct core *c, mono_t now);
+void indirect_forget(struct peer *p);
 
 /* Is everybody to be connected to everybody? Beyond mesh.full_limit each has some neighbours. */
 static inline bool core_is_mesh(const struct core *c)
@@ -194,53 +169,43 @@ static inline bool core_is_mesh(const struct core *c)
  * starved? What can wait does so then. */
 bool core_is_forming(const struct core *c, mono_t now);
 
-/* ---- rumour.c: suspicions and relayed heartbeats ------------------------------------------- */
+/* ---- rumour.c: suspicions in a full mesh --------------------------------------------------- */
 
-/* `is_sure`: silence is rare there, so many are told. */
-void rumour_ask(struct core *c, struct peer *about, bool is_sure, mono_t now);
-void rumour_complain(struct core *c, const struct link *to); /* …that it does not answer on its other conn */
-/* It is gone for us, and no kernel told the others: they should ask it now. */
-void rumour_end(struct core *c, struct peer *about, mono_t now); /* tell up to three, and itself */
-void rumour_wishes(struct core *c, mono_t now);                  /* TIMER_WISH */
-void rumour_beat_to(struct core *c, const struct peer *about, const struct link *to); /* the newest that is known of it */
-void rumour_beat(struct core *c, struct peer *about, const struct link *from, mono_t now); /* a newer one of it came */
-void rumour_flush(struct core *c, mono_t now);                 /* TIMER_FLUSH */
-void rumour_greet(struct core *c, struct link *l, mono_t now); /* ask a new one what it knows */
+void rumour_send(struct core *c, const struct link *to, const struct peer *about);
+/* Tells a few members or all of them, and the suspected member. */
+void rumour_report(struct core *c, struct peer *about, bool to_all, wall_t wall, mono_t now);
+
+/* ---- heartbeat_push.c: heartbeats for nodes of build 2af065a ------------------------------- */
+
+void heartbeat_push_enqueue(struct core *c, struct peer *about, mono_t now);
+void heartbeat_push_timer(struct core *c, mono_t now); /* TIMER_PUSH_BEATS */
 
 /* ---- anti_entropy.c: heartbeats of members that are no neighbours ---------------------------------- */
 
 void anti_entropy_timer(struct core *c, wall_t wall, mono_t now); /* TIMER_ANTI_ENTROPY */
 void anti_entropy_schedule(struct core *c, mono_t now);  /* they may be wanted from now on, or there is a first one to ask */
-bool anti_entropy_is_working(const struct core *c, mono_t now);
 
 /* ---- flood.c: who is missed where not everybody is connected to everybody ------------------- */
 
 void flood_suspect(struct core *c, struct peer *about, mono_t now); /* it does not answer us */
-/* alive_lose(); but where its heartbeats count, a conn that fails is only a reason to doubt the newest one. */
-void flood_note_loss(struct core *c, struct peer *p, enum alive_loss loss, mono_t lost, mono_t ended, mono_t now);
 uint32_t flood_checksum(const struct heartbeat *h, bool doubted);
 void flood_timer(struct core *c, mono_t now); /* TIMER_FLOOD */
-/* A newcomer that lacks many asks this neighbour for all signatures that it has … */
-void flood_request_all(struct core *c, const struct link *l, mono_t now);
-/* …and is told. */
-void flood_send_all(struct core *c, const struct link *to, mono_t now);
 /* It does not answer somebody, who knows nothing newer of it than what it signed at `ts`. What we have gets into `answer`,
  * which flood_send_reply() sends. */
-void flood_receive(struct core *c, struct peer *about, wall_t ts, struct link *from, struct buf *answer, wall_t wall, mono_t now);
+void flood_receive(struct core *c, struct peer *about, wall_t ts, struct buf *answer, wall_t wall, mono_t now);
 void flood_send_reply(struct core *c, const struct link *to, struct buf *take_answer);
-/* Asks for what did not come round: a few neighbours, and again in a third of the interval. */
-void flood_refresh(struct core *c, mono_t now);
 /* A newer heartbeat came than the one that was doubted. */
 void flood_note_refutation(struct core *c, struct peer *about, mono_t now);
 
 /* ---- beat.c ------------------------------------------------------------------------------- */
 
-void beat_to_all(struct core *c, wall_t wall, mono_t now); /* TIMER_BEAT, TIMER_REFUTE */
+void beat_timer(struct core *c, wall_t wall, mono_t now);  /* TIMER_BEAT */
+void beat_to_all(struct core *c, wall_t wall, mono_t now); /* TIMER_REFUTE, and after a new snapshot */
 void beat_to(struct core *c, struct link *l, wall_t wall, mono_t now);
 /* `from` passes on a heartbeat of the member `p`. An error: it is forged. */
 int beat_passed_on(struct core *c, struct peer *p, const struct heartbeat *h, struct link *from, wall_t wall, mono_t now);
-/* Somebody who is linked by `to` doubts us: shows that we live, not too often. */
-void beat_refute(struct core *c, struct link *to, wall_t wall, mono_t now);
+/* Refutes a flooded suspicion of this node with a new heartbeat, at a limited rate. */
+void beat_refute(struct core *c, wall_t wall, mono_t now);
 
 /* ---- clocks.c ----------------------------------------------------------------------------- */
 
@@ -252,8 +217,8 @@ void clocks_review(struct core *c, wall_t wall, mono_t now);
 /* ---- neighbours.c ------------------------------------------------------------------------- */
 
 void neighbours_choose(struct core *c); /* a list came into force */
-bool neighbours_are_overdue(const struct core *c, mono_t now); /* half of them: as may be half of all members */
-void neighbours_review(struct core *c, wall_t wall, mono_t now); /* TIMER_CUT_OFF */
+void neighbours_note_loss(struct core *c, struct peer *p, mono_t now); /* its connection has failed */
+void neighbours_review(struct core *c, mono_t now); /* TIMER_CUT_OFF */
 
 /* ---- mesh.c ------------------------------------------------------------------------------- */
 
@@ -302,7 +267,7 @@ void snapshots_forward_lost(struct core *c, struct link *l);
 /* The peer's heartbeat carried this mark of its snapshot; 0 = none. */
 void snapshots_note_mark(struct core *c, struct link *l, uint32_t mark);
 /* The peer has shown that it counts this node as a member. */
-void snapshots_note_included(struct core *c, struct link *l, wall_t wall, mono_t now);
+void snapshots_note_included(struct core *c, struct link *l, mono_t now);
 /* Lets a snapshot that waits for further sources proceed. `time_is_up` is set for TIMER_JOIN. */
 void snapshots_review(struct core *c, bool time_is_up, mono_t now);
 void snapshots_store_next(struct core *c, mono_t now);            /* TIMER_APPLY */
@@ -318,16 +283,6 @@ void apply_held(struct core *c, const struct snapshot *old, wall_t wall, mono_t 
 
 /* ---- core.c ------------------------------------------------------------------------------- */
 
-/* For how long what proves that a member lives. */
-struct alive_terms core_terms(const struct core *c);
-/* Would the majority go with everybody who is overdue? No node may be healthy for much longer
- * than net.dead_after without one. So a member on a bad line gets more time than that, but only while it
- * does not matter, and whoever got it is looked at each CORE_CLOSE_LOOK_MS. */
-bool core_is_close(const struct core *c, mono_t now);
-#define CORE_FEW_MEMBERS   16 /* each is asked by all others within seconds */
-#define CORE_CLOSE_LOOK_MS 250
-/* Evidence changed: counts it anew. Call after every change of p->alive. */
-void core_recount(struct core *c, struct peer *p, wall_t wall, mono_t now);
 void core_settle(struct core *c, wall_t wall, mono_t now);
 
 static inline void core_arm(struct core *c, enum core_timer t, mono_t at)

@@ -11,10 +11,9 @@
 #include "proto/cluster/core.h"
 #include "proto/cluster/inspect.h"
 #include "proto/cluster/timer.h"
-#include "proto/liveness/alive.h"
 #include "proto/liveness/challenges.h"
-#include "proto/liveness/local_health.h"
-#include "proto/liveness/reporters.h"
+#include "proto/liveness/detector.h"
+#include "proto/liveness/rotation.h"
 #include "proto/liveness/rtt.h"
 #include "proto/liveness/skew.h"
 #include "proto/membership/accept.h"
@@ -41,17 +40,8 @@
 
 struct link;
 
-/* The suspicions about one member that were exchanged with others (rumour.c). */
-struct suspicion_reports {
-	struct reporters received; /* they confirm our own suspicion, and are sent the member's next heartbeats */
-	struct reporters sent;
-};
-
 /* The indirect probes to one member (indirect.c). */
 struct indirect_probing {
-	struct timer timer;
-	mono_t asked_at;          /* the last probe; MONO_ZERO = none yet */
-	int64_t wait_ms;          /* the interval after the next probe */
 	bool has_forwarder;       /* a response has been forwarded */
 	struct peer_id forwarder; /* the member that forwarded the last one */
 	struct challenges challenges;
@@ -70,8 +60,6 @@ struct peer {
 	bool is_relay;            /* it is known to have relayed for members (relays.h) */
 	bool was_member;          /* it was a member during this run, so it is told of its removal when it connects */
 	bool beat_suspected;      /* its newest heartbeat was flooded as suspected (flood.c) */
-	bool has_long_timeout;    /* it has dead_after to refute that suspicion */
-	bool outside;             /* its snapshot excludes this node, so its traffic is no evidence */
 	uint64_t serial;          /* never used twice */
 	uint64_t list_generation; /* of the last snapshot that listed it */
 	size_t listed_at;         /* its first index in that snapshot */
@@ -79,7 +67,7 @@ struct peer {
 	struct link *link;  /* its primary connection */
 	struct link *rival; /* a second connection, until one of the two is closed */
 
-	struct alive alive;
+	struct detector_member liveness; /* in core.detector while it is a member other than this node */
 	wall_t seen_before; /* the newest evidence from an earlier run; WALL_ZERO = none */
 	wall_t changed_at;  /* when `online` last changed */
 	struct failures failures;
@@ -89,16 +77,13 @@ struct peer {
 	wall_t beat_ts;         /* of the last accepted heartbeat (own: the last acceptable one); WALL_ZERO = none */
 	wall_t direct_ts;       /* of the last one that came directly; never above beat_ts */
 	struct heartbeat *beat; /* owned; the newest accepted heartbeat, for forwarding; may be NULL */
+	mono_t beat_signed_at;  /* its time on this node's clock */
 	struct peer_clock clock;
 	mono_t marked_at; /* last CORE_STORE_MARK; MONO_ZERO = never */
 
 	mono_t restart_at;                 /* when it last announced a restart; MONO_ZERO = never */
-	struct suspicion_reports *reports; /* owned, may be NULL */
 	struct indirect_probing *indirect; /* owned; NULL while it can be reached directly */
-	mono_t wished_at;                  /* when a suspicion about it was last sent */
-	mono_t beat_suspected_at;          /* when `beat_suspected` became true */
-	mono_t told_wide;                  /* when a suspicion about it was last sent to many members */
-	mono_t urged_at;                   /* when a suspicion was last forwarded to the member itself */
+	mono_t path_lost_at;               /* when its connection last failed (neighbours.c); MONO_ZERO = never */
 
 	struct addrs addrs;
 	struct upgrade upgrade;
@@ -108,7 +93,7 @@ struct peer {
 	struct place *reached_at; /* owned; last address that a dial reached, may be NULL */
 	struct buf record;        /* its sealed peer record */
 	uint64_t record_seq;
-	struct timer dial_timer, expiry;
+	struct timer dial_timer;
 	struct list dirty; /* in core.dirty_peers */
 	struct list fresh; /* in core.fresh_beats or core.flood_queue */
 	UT_hash_handle hh;
@@ -151,28 +136,17 @@ struct link {
 	bool is_quic;           /* no kernel closes a QUIC connection for a killed process */
 	bool answered_as_rival; /* it answered a ping sent after the second connection came up */
 	bool is_clone;          /* proven; it stays open until its timer fires, so that it receives the report */
-	struct list quic_links; /* in core.quic_links while it is a QUIC connection to a member */
 	struct place *remote;   /* owned */
 	wall_t up_wall;
 	mono_t up, heard;
 	wall_t proven_until; /* the expiry of the admin proof that it has shown; WALL_ZERO = none */
 
-	/* liveness (probe.c) */
-	bool asked;            /* a probe is unanswered */
-	bool suspected;        /* the probe has exceeded the soft timeout */
-	bool silent;           /* the connection no longer counts, and a replacement is dialled */
-	bool one_way;          /* it delivers data, but does not count until it answers a probe */
-	bool has_beaten;       /* the peer's own heartbeat has arrived on it */
-	bool has_instance;     /* a heartbeat came on it, valid or not, so `instance` is known */
-	mono_t asked_at;       /* the time of the first unanswered probe */
-	mono_t told_at;        /* when the suspicion was last reported to others */
-	mono_t met;            /* when the last answered ping was sent */
-	mono_t pinged;         /* the first ping since then without a response; MONO_ZERO = none */
-	mono_t pinged_last;    /* the last ping */
-	mono_t urged_at;       /* its first complaint about missing responses since its last one; MONO_ZERO = none */
-	mono_t urged_again_at; /* its last complaint */
-	mono_t spare_from;     /* since when a backup connection is dialled; MONO_ZERO = it is not */
-	struct timer pong_timer;
+	/* liveness */
+	bool is_unproven;         /* it may have been dead for long, and does not count until it answers a ping */
+	bool has_beaten;          /* the peer's own heartbeat has arrived on it */
+	bool has_instance;        /* a heartbeat came on it, valid or not, so `instance` is known */
+	mono_t spare_from;        /* since when a backup connection is dialled; MONO_ZERO = it is not */
+	mono_t wants_beats_until; /* see heartbeat_push.c */
 	struct rtt rtt;
 	uint32_t digest_marks; /* the sum of flood_checksum() over its last digest, which is not sent back */
 	wall_t pong_at;
@@ -190,7 +164,7 @@ struct link {
 	uint8_t wants;     /* enum link_want */
 	uint32_t instance; /* of the process at the other end; 0: its release has none */
 	struct timer timer;
-	struct list order;    /* in core.by_heard for a member, otherwise in core.others */
+	struct list order;    /* in core.member_links for a member, otherwise in core.others */
 	struct list dirty;    /* in core.dirty_links */
 	UT_hash_handle hh;
 };
@@ -216,9 +190,8 @@ enum core_timer {
 	TIMER_SEEDS,        /* dial a bootstrap address without ID */
 	TIMER_JOIN,         /* stop waiting for further sources of the first snapshot */
 	TIMER_APPLY,        /* the issuer's rate limit allows the next snapshot */
-	TIMER_WISH,         /* ask about unreachable members */
 	TIMER_ANTI_ENTROPY, /* ask a neighbour for newer heartbeats */
-	TIMER_FLUSH,        /* forward new heartbeats to neighbours without anti-entropy */
+	TIMER_PUSH_BEATS,   /* forward new heartbeats to neighbours without anti-entropy */
 	TIMER_FLOOD,        /* flood suspicions and refutations */
 	TIMER_CUT_OFF,      /* check whether this node is isolated */
 	TIMER_METADATA,     /* send changed metadata */
@@ -226,11 +199,8 @@ enum core_timer {
 	TIMER_REVIEW,       /* check expiry dates and clocks */
 	TIMER_DUPLICATES,   /* the mark of a duplicate identity may have expired */
 	TIMER_GLOBAL_COUNT,
-	TIMER_LINK,     /* of one connection */
-	TIMER_PONG,     /* of one connection that waits for a response */
-	TIMER_DIAL,     /* of one peer */
-	TIMER_EXPIRY,   /* of one peer's evidence */
-	TIMER_INDIRECT, /* of one peer that is probed indirectly */
+	TIMER_LINK, /* of one connection */
+	TIMER_DIAL, /* of one peer */
 };
 
 struct core {
@@ -258,11 +228,10 @@ struct core {
 	uint64_t serials;
 	size_t stranger_count; /* peers that are not members */
 	size_t class_count[CORE_MEMBER + 1];
-	struct list quic_links; /* QUIC connections to members, in the order of their next port probe */
-	size_t quic_count;      /* the length of that list */
+	size_t quic_count; /* QUIC connections to members */
 	size_t accepted_open;
-	struct list by_heard; /* connections to members, the quietest first */
-	struct list others;   /* all other connections, the quietest first */
+	struct list member_links; /* connections to members */
+	struct list others;       /* all other connections, the quietest first */
 	struct list dirty_links, dirty_peers, fresh_beats;
 	struct list flood_queue; /* members whose heartbeats are about to be flooded */
 	mono_t flooded_at;       /* when the last batch was flooded */
@@ -291,7 +260,7 @@ struct core {
 	/* mesh */
 	struct dial dials[CORE_DIALS_MAX];
 	size_t dial_count, target_count, target_linked, needed_count;
-	mono_t cut_off_at; /* since when nearly all neighbours are lost; MONO_ZERO = they are not */
+	bool is_isolated; /* nearly all neighbours are lost */
 	uint64_t dial_ids;
 	struct addrs seeds;
 	bool resolved_once;
@@ -300,21 +269,16 @@ struct core {
 	size_t records_lacked;                    /* at the last lookup_prefetch() */
 
 	/* liveness */
-	size_t suspected;               /* the number of suspected connections to members */
-	mono_t doubt_from, doubt_until; /* after a stall (N-09) */
-	struct local_health health;
-	mono_t died_at;      /* when a member was last declared dead for silence */
-	mono_t round_at;     /* the last round of extra probes */
-	bool round_was_wide; /* that round included all members */
-	struct bucket refute_rate, greet_rate, peers_rate, ask_rate, indirect_rate, spare_rate,
-		wide_rate, flood_rate, flood_all_rate, starved_rate,
-		catch_up_rate, send_all_rate;
+	struct detector detector;
+	struct bucket refute_rate, peers_rate, ask_rate, indirect_rate, spare_rate, announce_rate, flood_rate,
+		flood_all_rate;
 	mono_t born;
 	mono_t grown; /* when members were last added; MONO_ZERO = never */
 
 	/* heartbeats */
 	struct buf beat_json; /* this node's newest heartbeat, encoded */
 	mono_t beat_at;
+	size_t beat_round;        /* counts the regular heartbeats */
 	mono_t neighbour_lost_at; /* beyond a full mesh; MONO_ZERO = never */
 	mono_t synced_at;         /* the last anti-entropy response for the same snapshot; MONO_ZERO = never */
 	struct skew skew;

@@ -49,7 +49,7 @@ static bool make_room(struct core *c, enum core_class klass, wall_t wall, mono_t
 			return false; /* the rest was heard of later still */
 		if (l->klass != klass || (klass == CORE_OPEN && l->side == CONN_DIALER))
 			continue;
-		conn_give_up(c, l, CLOSE_MADE_ROOM, LOSS_OURS, now, wall, now);
+		conn_give_up(c, l, CLOSE_MADE_ROOM, LOSS_OURS, wall, now);
 		return true;
 	}
 	return false;
@@ -68,7 +68,7 @@ static bool contact_makes_room(struct core *c, wall_t wall, mono_t now)
 	}
 	if (!oldest || mono_since_ms(now, oldest->up) < CORE_CONTACT_MS)
 		return false;
-	conn_give_up(c, oldest, CLOSE_MADE_ROOM, LOSS_OURS, now, wall, now);
+	conn_give_up(c, oldest, CLOSE_MADE_ROOM, LOSS_OURS, wall, now);
 	return true;
 }
 
@@ -124,7 +124,7 @@ void gate_timer(struct core *c, struct link *l, wall_t wall, mono_t now)
 		}
 		why = CLOSE_SILENCE;
 	}
-	conn_give_up(c, l, why, LOSS_OURS, now, wall, now);
+	conn_give_up(c, l, why, LOSS_OURS, wall, now);
 }
 
 static void grant(struct core *c, struct link *l, enum core_class klass)
@@ -189,12 +189,12 @@ static void review_link(struct core *c, struct link *l, wall_t wall, mono_t now)
 	}
 	if (klass == CORE_MEMBER && l->klass == CORE_CONTACT) {
 		/* What the two told each other is not what members have to know. */
-		conn_give_up(c, l, CLOSE_REPLACED, LOSS_OURS, now, wall, now);
+		conn_give_up(c, l, CLOSE_REPLACED, LOSS_OURS, wall, now);
 		return;
 	}
 	klass = gate_room(c, klass, l->side, &why, wall, now);
 	if (klass == CORE_REFUSED) {
-		conn_give_up(c, l, why, LOSS_OURS, now, wall, now);
+		conn_give_up(c, l, why, LOSS_OURS, wall, now);
 		return;
 	}
 	/* Its time as a guest begins when it becomes one. */

@@ -71,7 +71,7 @@ static void report_duplicate(struct core *c, const struct peer *p, bool is_prove
 		send_report(c, p->rival, p, p->link, is_proven);
 	if (!duplicate_take_report(d, now))
 		return;
-	list_each (node, &c->by_heard) {
+	list_each (node, &c->member_links) {
 		const struct link *l = list_entry(node, struct link, order);
 
 		if ((l->speaks & CORE_SPEAKS_SUSPECT) && l->peer->link == l)

@@ -33,9 +33,9 @@ static bool view_peer(const struct core *c, const struct peer *p, mono_t now, st
 		.is_member = p->is_member,
 		.is_online = p->online,
 		.is_drained = !wall_is_zero(peer_drained_at(c, p)),
-		.is_restarting = alive_is_excused(&p->alive, now),
-		.was_unresponsive = p->alive.loss == LOSS_SILENCE || p->alive.loss == LOSS_DEAF,
-		.heard_at = p->alive.direct,
+		.is_restarting = detector_is_restarting(&p->liveness),
+		.was_unresponsive = p->liveness.loss == LOSS_SILENCE,
+		.heard_at = p->liveness.heard_at,
 		.close_detail = p->down_detail,
 		.addrs = &p->addrs,
 		.failures = &p->failures,
@@ -47,10 +47,10 @@ static bool view_peer(const struct core *c, const struct peer *p, mono_t now, st
 		return true;
 	assert(l->klass != CORE_REFUSED);
 	ret->conn.klass = l->klass;
-	ret->conn.is_silent = l->silent;
+	ret->conn.is_silent = link_is_broken(l);
 	ret->conn.has_snapshot = spread_has_current(&c->spread, &l->spread);
 	ret->conn.age_ms = mono_since_ms(now, l->up);
-	ret->conn.unanswered_ms = l->suspected ? mono_since_ms(now, l->asked_at) : 0;
+	ret->conn.unanswered_ms = link_is_late(l) ? mono_since_ms(now, p->liveness.pinged_since) : 0;
 	return true;
 }
 
@@ -85,7 +85,7 @@ static bool view_conn(const struct core *c, const struct list *node, struct core
 	const struct link *l;
 	struct maddr remote;
 
-	if (node == &c->by_heard)
+	if (node == &c->member_links)
 		return false;
 	l = list_entry(node, struct link, order);
 	remote = place_get(l->remote);
@@ -103,7 +103,7 @@ static bool view_conn(const struct core *c, const struct list *node, struct core
 
 bool core_member_conn_first(const struct core *c, struct core_conn *ret)
 {
-	return view_conn(c, c->by_heard.next, ret);
+	return view_conn(c, c->member_links.next, ret);
 }
 
 bool core_member_conn_next(const struct core *c, struct core_conn *conn)

@@ -21,7 +21,7 @@
 
 static bool is_missing(const struct peer *p)
 {
-	return p->target && (!p->link || p->link->silent);
+	return p->target && (!p->link || link_is_broken(p->link));
 }
 
 static bool is_lost(const struct peer *p)
@@ -54,7 +54,7 @@ void lookup_schedule(struct core *c, mono_t now)
  * missing neighbour matters little, and all records are late when all nodes start at once. */
 static bool should_escalate(const struct core *c, mono_t now)
 {
-	bool can_wait = (!core_is_mesh(c) || probe_is_overloaded(c, now)) && c->class_count[CORE_MEMBER] > 0;
+	bool can_wait = (!core_is_mesh(c) || detector_is_overloaded(&c->detector, now)) && c->class_count[CORE_MEMBER] > 0;
 
 	return c->peers_wait_ms > (can_wait ? WAIT_MS_LARGE : WAIT_MS);
 }
@@ -97,7 +97,7 @@ static struct link *pick_member(const struct core *c, mono_t now)
 {
 	struct link *best = NULL;
 
-	list_each (node, &c->by_heard) {
+	list_each (node, &c->member_links) {
 		struct link *l = list_entry(node, struct link, order);
 
 		if (!(l->speaks & (CORE_SPEAKS_PEERS | CORE_SPEAKS_STATUS)) || l->peer->link != l)

@@ -14,7 +14,7 @@
 #define FIRST_MS       50   /* the first dial of the smaller ID comes within this */
 #define LATER_MS       300  /* …and of the larger one after this */
 #define REDIAL_MS      100  /* after a loss, give or take half */
-#define REDIAL_STARVED_MS 10000 /* …or so late where a handshake takes others their turn (probe.c) … */
+#define REDIAL_STARVED_MS 10000 /* …or so late where a handshake takes others their turn … */
 #define DIALS_STARVED  4    /* …and so few are under way at once */
 #define FIRST_LINKS    4    /* while a large cluster comes together; further dials, as those for a better conn, … */
 #define PUT_OFF_MS     10000 /* … wait for up to twice as long, again and again */
@@ -35,10 +35,10 @@ bool mesh_needs(const struct core *c)
 	if (!c->configured || c->target_linked < c->target_count)
 		return true;
 	/* A silent conn stays until there is a better one. */
-	list_each (node, &c->by_heard) {
+	list_each (node, &c->member_links) {
 		const struct link *l = list_entry(node, struct link, order);
 
-		if (l->silent && l->peer->target)
+		if (link_is_broken(l) && l->peer->target)
 			return true;
 	}
 	return false;
@@ -58,7 +58,7 @@ static bool wants_conn(const struct core *c, const struct peer *p)
 {
 	if (p->is_self || p->addrs.count == 0 || addrs_busy(&p->addrs) >= CORE_DIAL_ADDRS_MAX)
 		return false;
-	if (p->link && (!p->link->silent || p->rival))
+	if (p->link && (!link_is_broken(p->link) || p->rival))
 		return false;
 	if (c->configured)
 		return p->target;
@@ -72,7 +72,7 @@ static bool wants_conn(const struct core *c, const struct peer *p)
 /* Whether a second connection may be dialled (proto/mesh/second_path.h). */
 static bool may_dial_second(const struct peer *p)
 {
-	return p->target && link_is_member(p->link) && !p->link->silent && !p->rival && !p->dialling;
+	return p->target && link_is_member(p->link) && !link_is_broken(p->link) && !p->rival && !p->dialling;
 }
 
 static mono_t upgrade_at(const struct core *c, const struct peer *p)
@@ -127,7 +127,7 @@ void mesh_plan_all(struct core *c, mono_t now)
 
 void mesh_lost(struct core *c, struct peer *p, mono_t now)
 {
-	int64_t wait = rng_jitter(c->rng, probe_is_overloaded(c, now) ? REDIAL_STARVED_MS : REDIAL_MS, 50);
+	int64_t wait = rng_jitter(c->rng, detector_is_overloaded(&c->detector, now) ? REDIAL_STARVED_MS : REDIAL_MS, 50);
 
 	if (peer_id_cmp(&c->self, &p->id) > 0)
 		wait += LATER_MS;
@@ -140,7 +140,7 @@ void mesh_lost(struct core *c, struct peer *p, mono_t now)
 
 static struct dial *free_dial(struct core *c, mono_t now)
 {
-	if (c->dial_count >= DIALS_STARVED && probe_is_overloaded(c, now))
+	if (c->dial_count >= DIALS_STARVED && detector_is_overloaded(&c->detector, now))
 		return NULL;
 	for (size_t i = 0; i < CORE_DIALS_MAX; i++)
 		if (!c->dials[i].id)
@@ -232,7 +232,7 @@ void mesh_dial_timer(struct core *c, struct peer *p, mono_t now)
 
 	if (!wanted && !spare && !mono_reached(upgrade_at(c, p), now))
 		return;
-	if ((!wanted && !spare && probe_is_overloaded(c, now)) || can_wait(c, p, now))
+	if ((!wanted && !spare && detector_is_overloaded(&c->detector, now)) || can_wait(c, p, now))
 		timer_arm(&c->timers, &p->dial_timer, mono_add_ms(now, rng_jitter(c->rng, PUT_OFF_MS, 100)));
 	else if (!d)
 		timer_arm(&c->timers, &p->dial_timer,
@@ -351,7 +351,7 @@ void core_dial_failed(struct core *c, uint64_t dial, const struct maddr *addr, i
 		addr_failed(a, err, stage, c->rng, wall, now);
 	if (err != P2P_ERR_MISMATCH && d->peer)
 		relays_limit_backoff(c, d->peer, a, now);
-	if (d->peer && d->peer->link && !d->peer->link->silent && !d->peer->link->suspected)
+	if (d->peer && d->peer->link && !link_is_late(d->peer->link))
 		addrs_clear_recent_failures(&d->peer->addrs); /* the dial only looked for a better path */
 }
 

@@ -30,7 +30,7 @@ void metadata_flush(struct core *c, mono_t now)
 			send_metadata(c, to[n - 1], &json, false);
 		break;
 	case GOSSIP_TO_ALL:
-		list_each (node, &c->by_heard)
+		list_each (node, &c->member_links)
 			send_metadata(c, list_entry(node, struct link, order), &json, true);
 		break;
 	}
@@ -95,7 +95,7 @@ size_t core_card_known(const struct core *c, size_t *ret_members)
 	*ret_members = 0;
 	if (!gossip_find(&c->gossip, &c->self))
 		return 0;
-	list_each (node, &c->by_heard) {
+	list_each (node, &c->member_links) {
 		const struct link *l = list_entry(node, struct link, order);
 
 		if (!accepts_metadata(l))

@@ -29,7 +29,7 @@ void narrow_note_conn_end(const struct core *c, const struct link *l, enum alive
 	/* The side whose large packets are lost may still hear the other one, and sees only that it gives up. */
 	bool was_given_up = loss == LOSS_REMOTE && p->down_reason == CLOSE_REMOTE_CLOSE &&
 			    mono_since_ms(now, l->up) >= c->dead_ms * 3 / 4;
-	bool is_stall = l->klass == CORE_MEMBER && (loss == LOSS_SILENCE || l->silent || l->suspected || was_given_up);
+	bool is_stall = l->klass == CORE_MEMBER && (loss == LOSS_SILENCE || link_is_late(l) || was_given_up);
 
 	if (narrow_is_suspected(p) || is_relayed(l))
 		return;
@@ -59,7 +59,7 @@ bool core_needs_small_segments(const struct core *c, const struct peer_id *peer)
 	if (!p)
 		return false;
 	/* A silent connection is counted only when its replacement is up, which would be too late. */
-	if (p->stalls + (p->link && p->link->silent) >= NARROW_STALLS)
+	if (p->stalls + (p->link && link_is_broken(p->link)) >= NARROW_STALLS)
 		return true;
 	/* On a very narrow path, the security handshake already stalls. */
 	return peer_dial_failure(p, DIALS_ALL, &a) == DIAL_STUCK;

@@ -14,6 +14,7 @@
 #include "proto/mesh/rendezvous.h"
 
 #define CUT_OFF_LOST 3     /* recently lost neighbours for each remaining one */
+#define REVIEW_MS    250   /* while it is isolated, a node checks so often whether that has ended */
 #define FORMING_MS   30000 /* after a start or an addition, missing members are expected for this long */
 
 /* ---- selection ---- */
@@ -44,7 +45,7 @@ void neighbours_choose(struct core *c)
 
 bool core_is_forming(const struct core *c, mono_t now)
 {
-	return !core_is_mesh(c) && (probe_is_overloaded(c, now) || (8 * c->online < 7 * c->members.held.member_count &&
+	return !core_is_mesh(c) && (detector_is_overloaded(&c->detector, now) || (8 * c->online < 7 * c->members.held.member_count &&
 		mono_since_ms(now, mono_max(c->born, c->grown)) < FORMING_MS));
 }
 
@@ -93,39 +94,44 @@ void core_conn_idle(struct core *c, uint64_t conn, wall_t wall, mono_t now)
 	if (p->target || l->side != CONN_DIALER || 4 * c->target_linked < 3 * c->target_count ||
 		!(l->speaks & CORE_SPEAKS_ROLL))
 		return;
-	conn_give_up(c, l, CLOSE_IDLE, LOSS_NONE, now, wall, now);
+	conn_give_up(c, l, CLOSE_IDLE, LOSS_NONE, wall, now);
 	core_settle(c, wall, now);
 }
 
 /* ---- isolation ---- */
 
-bool neighbours_are_overdue(const struct core *c, mono_t now)
+void neighbours_note_loss(struct core *c, struct peer *p, mono_t now)
 {
-	size_t overdue = 0;
-
-	list_each (node, &c->by_heard)
-		overdue += probe_is_overdue(c, list_entry(node, struct link, order), now);
-	return 2 * overdue >= c->class_count[CORE_MEMBER];
+	if (core_is_mesh(c) || !p->is_member)
+		return;
+	p->path_lost_at = c->neighbour_lost_at = now;
+	core_arm_by(c, TIMER_CUT_OFF, now);
 }
 
-void neighbours_review(struct core *c, wall_t wall, mono_t now)
+/* Has its connection failed within the lifetime of a heartbeat, without a heartbeat since? */
+static bool is_lost(const struct core *c, const struct peer *p, mono_t now)
+{
+	return p->is_member && p->path_lost_at.ns != MONO_ZERO.ns && !mono_before(p->path_lost_at, p->beat_signed_at) &&
+	       mono_since_ms(now, p->path_lost_at) <= 2 * c->beat_ms;
+}
+
+void neighbours_review(struct core *c, mono_t now)
 {
 	size_t left = 0, lost = 0;
-	bool was_cut_off = c->cut_off_at.ns != MONO_ZERO.ns, is_cut_off;
+	bool is_isolated;
 
 	for (const struct peer *p = core_is_mesh(c) ? NULL : c->peers; p; p = p->hh.next) {
-		if (link_is_member(p->link) && !p->link->silent)
+		if (link_is_member(p->link) && !link_is_broken(p->link))
 			left++;
-		else if (p->is_member && p->alive.loss != LOSS_NONE && !mono_before(p->alive.ended, p->alive.signed_at))
-			lost += mono_since_ms(now, p->alive.ended) <= 2 * c->beat_ms; /* the lifetime of a heartbeat */
+		else
+			lost += is_lost(c, p, now);
 	}
 	/* New connections to other isolated nodes do not end the isolation. */
-	is_cut_off = lost > 0 && (was_cut_off ? CUT_OFF_LOST * lost > left : lost >= CUT_OFF_LOST * left);
-	if (is_cut_off)
-		core_arm(c, TIMER_CUT_OFF, mono_add_ms(now, CORE_CLOSE_LOOK_MS));
-	if (is_cut_off == was_cut_off)
+	is_isolated = lost > 0 && (c->is_isolated ? CUT_OFF_LOST * lost > left : lost >= CUT_OFF_LOST * left);
+	if (is_isolated)
+		core_arm(c, TIMER_CUT_OFF, mono_add_ms(now, REVIEW_MS));
+	if (is_isolated == c->is_isolated)
 		return;
-	c->cut_off_at = is_cut_off ? now : MONO_ZERO;
-	for (struct peer *p = c->peers; p; p = p->hh.next)
-		core_recount(c, p, wall, now);
+	c->is_isolated = is_isolated;
+	detector_set_isolated(&c->detector, is_isolated, now);
 }

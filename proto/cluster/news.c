@@ -125,7 +125,7 @@ static void translate_event(struct core *c, struct membership_event *e)
 	case MEMBERSHIP_EQUIVOCATION: (void)add_from_event(c, CORE_EQUIVOCATION, e); break;
 	case MEMBERSHIP_CHANGE_LOST: (void)add_from_event(c, CORE_CHANGE_LOST, e); break;
 	case MEMBERSHIP_FORWARD_LOST:
-		list_each (node, &c->by_heard)
+		list_each (node, &c->member_links)
 			snapshots_forward_lost(c, list_entry(node, struct link, order));
 		break;
 	case MEMBERSHIP_PULL: (void)news_link(c, CORE_PULL, l, NULL); break;
@@ -224,11 +224,11 @@ static bool next_of_peer(const struct core *c, struct peer *p, struct core_decis
 	*ret = (struct core_decision){.peer = p->id, .conn = p->link ? p->link->conn : 0};
 	ret->kind = p->online ? CORE_MEMBER_UP : CORE_MEMBER_DOWN;
 	if (p->online)
-		ret->why = alive_kind_name(p->alive.kind);
+		ret->why = alive_kind_name(p->liveness.evidence);
 	else if (!p->is_member)
 		ret->why = "removed";
 	else
-		ret->why = wall_is_zero(peer_drained_at(c, p)) ? alive_end_name(&p->alive) : "drained";
+		ret->why = wall_is_zero(peer_drained_at(c, p)) ? alive_loss_name(p->liveness.loss) : "drained";
 	return true;
 }
 

@@ -52,7 +52,6 @@ struct peer *peer_get(struct core *c, const struct peer_id *id)
 	p->beat_ts = WALL_ZERO;
 	p->direct_ts = WALL_ZERO;
 	p->dial_timer = (struct timer){.kind = TIMER_DIAL, .of = p};
-	p->expiry = (struct timer){.kind = TIMER_EXPIRY, .of = p};
 	HASH_ADD(hh, c->peers, id, sizeof(p->id), p);
 	gossip_add_peer(&c->gossip, id);
 	c->stranger_count++;
@@ -78,7 +77,7 @@ void peer_free(struct core *c, struct peer *p)
 {
 	assert(!p->link && !p->rival);
 	timer_stop(&c->timers, &p->dial_timer);
-	timer_stop(&c->timers, &p->expiry);
+	detector_remove(&c->detector, &p->liveness);
 	list_remove(&p->dirty);
 	list_remove(&p->fresh);
 	if (p->dialling)
@@ -92,8 +91,7 @@ void peer_free(struct core *c, struct peer *p)
 	buf_deinit(&p->record);
 	gossip_remove_peer(&c->gossip, &p->id);
 	free(p->beat);
-	free(p->reports);
-	indirect_stop(c, p);
+	indirect_forget(p);
 	free(p->seen_at);
 	free(p->reached_at);
 	free(p);
@@ -152,7 +150,6 @@ struct link *link_new(struct core *c, uint64_t conn, struct peer *p)
 	l->klass = CORE_REFUSED;
 	l->pong_at = WALL_ZERO;
 	l->timer = (struct timer){.kind = TIMER_LINK, .of = l};
-	l->pong_timer = (struct timer){.kind = TIMER_PONG, .of = l};
 	HASH_ADD(hh, c->links, conn, sizeof(l->conn), l);
 	return l;
 }
@@ -166,32 +163,27 @@ void link_set_class(struct core *c, struct link *l, enum core_class klass)
 		c->class_count[l->klass]--;
 	if (l->klass == CORE_OPEN && l->side == CONN_LISTENER)
 		c->accepted_open--;
-	if (l->klass == CORE_MEMBER) {
-		probe_forget(c, l);
+	if (l->klass == CORE_MEMBER)
 		c->quic_count -= l->is_quic;
-		list_remove(&l->quic_links);
-	}
 	list_remove(&l->order);
 	l->klass = klass;
 	if (klass == CORE_REFUSED)
 		return;
 	c->class_count[klass]++;
-	if (klass == CORE_MEMBER && l->is_quic) {
-		c->quic_count++;
-		list_append(&c->quic_links, &l->quic_links);
-	}
+	if (klass == CORE_MEMBER)
+		c->quic_count += l->is_quic;
 	if (klass == CORE_OPEN && l->side == CONN_LISTENER)
 		c->accepted_open++;
-	list_append(klass == CORE_MEMBER ? &c->by_heard : &c->others, &l->order);
+	list_append(klass == CORE_MEMBER ? &c->member_links : &c->others, &l->order);
 }
 
 void link_heard(struct core *c, struct link *l, mono_t now)
 {
 	l->heard = now;
-	if (l->klass == CORE_REFUSED)
+	if (l->klass == CORE_REFUSED || l->klass == CORE_MEMBER)
 		return;
 	list_remove(&l->order);
-	list_append(l->klass == CORE_MEMBER ? &c->by_heard : &c->others, &l->order);
+	list_append(&c->others, &l->order);
 }
 
 void link_detach(struct core *c, struct link *l)
@@ -240,12 +232,11 @@ size_t links_pick(
 	size_t seen = 0;
 
 	/* One pass with a reservoir: everyone has the same chance, nothing is allocated. */
-	list_each (node, &c->by_heard) {
+	list_each (node, &c->member_links) {
 		struct link *l = list_entry(node, struct link, order);
 		size_t at;
 
-		if ((l->speaks & speaks) != speaks || l->peer == but || l->peer->link != l ||
-			l->silent || l->suspected)
+		if ((l->speaks & speaks) != speaks || l->peer == but || l->peer->link != l || link_is_late(l))
 			continue;
 		at = seen < max ? seen : rng_below(c->rng, seen + 1);
 		if (at < max)

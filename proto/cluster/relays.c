@@ -5,7 +5,7 @@
 
 static bool is_usable(const struct peer *relay)
 {
-	return relay && (relay->is_self || (relay->link && !relay->link->silent));
+	return relay && (relay->is_self || (relay->link && !link_is_broken(relay->link)));
 }
 
 static void mark_relay(struct core *c, const struct peer_id *id)

@@ -19,7 +19,7 @@ size_t core_restarting(struct core *c, wall_t wall, mono_t now)
 	if (!c->configured)
 		return 0;
 	restart_sign(&notice, c->cluster_id, wall, RESTART_MS_MAX, c->identity);
-	list_each (node, &c->by_heard) {
+	list_each (node, &c->member_links) {
 		struct link *l = list_entry(node, struct link, order);
 
 		if (!link_is_member(l) || !(l->speaks & CORE_SPEAKS_RESTART))
@@ -50,8 +50,8 @@ int core_restart_in(struct core *c, uint64_t conn, struct bytes json, wall_t wal
 		return err;
 	l->peer->restart_at = now;
 	/* It may have been long on its way. */
-	alive_excuse(&l->peer->alive, mono_add_ms(peer_clock_to_mono(&l->peer->clock, n.ts, wall, now),
-					      ms < c->dead_ms ? ms : c->dead_ms));
+	detector_note_restart(&l->peer->liveness,
+		mono_add_ms(peer_clock_to_mono(&l->peer->clock, n.ts, wall, now), ms < c->dead_ms ? ms : c->dead_ms));
 	core_settle(c, wall, now);
 	return 0;
 }

@@ -43,24 +43,19 @@ static struct membership_conn describe_link(struct link *l)
 
 /* ---- members that exclude this node ---- */
 
-static void mark_excluding(struct core *c, struct link *l, wall_t wall, mono_t now)
+static void mark_excluding(struct core *c, const struct link *l, mono_t now)
 {
-	if (l->peer->outside || !link_is_member(l))
-		return;
-	l->peer->outside = true;
-	alive_lose(&l->peer->alive, LOSS_OUTSIDE, now, now);
-	alive_part(&l->peer->alive); /* otherwise it would get a member's grace period when it closes the connection */
-	core_recount(c, l->peer, wall, now);
+	if (link_is_member(l))
+		detector_set_excluded(&c->detector, &l->peer->liveness, true, now);
 }
 
-void snapshots_note_included(struct core *c, struct link *l, wall_t wall, mono_t now)
+void snapshots_note_included(struct core *c, struct link *l, mono_t now)
 {
 	spread_welcomed(&l->spread);
-	if (!l->peer->outside)
+	if (!l->peer->liveness.is_excluded)
 		return;
-	l->peer->outside = false;
-	alive_note(&l->peer->alive, ALIVE_BYTES, now);
-	core_recount(c, l->peer, wall, now);
+	detector_set_excluded(&c->detector, &l->peer->liveness, false, now);
+	liveness_note_data(c, l, ALIVE_BYTES, now);
 }
 
 /* ---- connections ---- */
@@ -124,7 +119,7 @@ void core_snapshot_in(struct core *c, uint64_t token, enum snapshot_source sourc
 	result = accept_pushed(&c->accept, token, source, l ? &from : NULL, json, wall, now);
 	news_from_membership(c);
 	if (l && result == ACCEPT_EXCLUDES_US)
-		mark_excluding(c, l, wall, now);
+		mark_excluding(c, l, now);
 	if (result != ACCEPT_UNREAD)
 		snapshots_review(c, false, now);
 	core_settle(c, wall, now);
@@ -167,7 +162,7 @@ static void offer_to_all(struct core *c, struct list *links)
 
 void snapshots_offer_to_members(struct core *c)
 {
-	offer_to_all(c, &c->by_heard);
+	offer_to_all(c, &c->member_links);
 }
 
 void snapshots_announce(struct core *c, wall_t wall, mono_t now)
@@ -201,11 +196,11 @@ void core_push_done(struct core *c, uint64_t conn, struct bytes json, int err, w
 	case SPREAD_PUSH_APPLIED:
 		if (may_exclude_us)
 			l->speaks |= CORE_SPEAKS_PULL; /* it had refused that protocol to a non-member */
-		snapshots_note_included(c, l, wall, now);
+		snapshots_note_included(c, l, now);
 		break;
 	case SPREAD_PUSH_REFUSED:
 		if (may_exclude_us)
-			mark_excluding(c, l, wall, now);
+			mark_excluding(c, l, now);
 		break;
 	case SPREAD_PUSH_FAILED: break;
 	}
@@ -278,9 +273,9 @@ void core_pull_done(struct core *c, uint64_t conn, struct bytes json, int err, w
 		excludes_us = true;
 	news_from_membership(c);
 	if (excludes_us)
-		mark_excluding(c, l, wall, now);
+		mark_excluding(c, l, now);
 	if (err == P2P_ERR_TIMEOUT && !c->configured && mono_since_ms(now, l->heard) >= SILENT_DEAD_AFTERS * c->dead_ms)
-		conn_give_up(c, l, CLOSE_SILENCE, LOSS_SILENCE, l->heard, wall, now);
+		conn_give_up(c, l, CLOSE_SILENCE, LOSS_SILENCE, wall, now);
 	snapshots_start_pulls(c, now);
 	snapshots_review(c, false, now);
 	core_settle(c, wall, now);

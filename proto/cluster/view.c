@@ -21,13 +21,12 @@ static int64_t ms_until(mono_t at, mono_t now)
 
 static void count_by_others(const struct core *c, mono_t now, struct core_view *to)
 {
-	const struct alive_terms terms = core_terms(c);
 	mono_t oldest = now;
 
 	for (const struct peer *p = c->peers; p; p = p->hh.next)
-		if (p->online && !p->is_self && alive_is_by_others(&p->alive, &terms, now)) {
+		if (detector_is_indirect(&p->liveness)) {
 			to->relayed++;
-			oldest = mono_min(oldest, p->alive.seen);
+			oldest = mono_min(oldest, p->liveness.seen_at);
 		}
 	to->relayed_age_ms = mono_since_ms(now, oldest);
 }
@@ -35,7 +34,8 @@ static void count_by_others(const struct core *c, mono_t now, struct core_view *
 void core_view(const struct core *c, wall_t wall, mono_t now, struct core_view *ret)
 {
 	const struct members *m = &c->members;
-	const char *doubt = probe_doubt(c, now);
+	bool just_stalled = detector_has_just_resumed(&c->detector, now);
+	const char *doubt = just_stalled ? "stalled" : detector_sees_mass_failure(&c->detector) ? "many_links_silent" : NULL;
 
 	*ret = (struct core_view){
 		.self = c->self,
@@ -51,7 +51,7 @@ void core_view(const struct core *c, wall_t wall, mono_t now, struct core_view *
 		.single_source = m->single_source,
 		.self_doubt = doubt != NULL,
 		.self_doubt_why = doubt,
-		.just_stalled = probe_just_stalled(c, now),
+		.just_stalled = just_stalled,
 		.has_skew = c->skew.is_known,
 		.clocks_off = c->clocks_off,
 		.duplicates = c->duplicates.count,
@@ -93,44 +93,43 @@ static wall_t wall_at(mono_t at, wall_t wall, mono_t now)
 static void put_evidence(const struct core *c, const struct peer *p, wall_t wall, mono_t now,
 	struct core_member *ret)
 {
-	const struct alive *a = &p->alive;
+	const struct detector_member *a = &p->liveness;
 
 	(void)c;
 	ret->since = p->changed_at;
-	ret->last_seen = a->kind == ALIVE_NEVER ? p->seen_before : wall_at(a->seen, wall, now);
-	ret->relayed = a->kind == ALIVE_RELAYED || a->kind == ALIVE_CARRIED;
+	ret->last_seen = a->evidence == ALIVE_NEVER ? p->seen_before : wall_at(a->seen_at, wall, now);
+	ret->relayed = a->evidence == ALIVE_RELAYED || a->evidence == ALIVE_CARRIED;
 	if (ret->relayed && p->indirect && p->indirect->has_forwarder)
 		ret->carrier = p->indirect->forwarder;
 	if (p->is_self) {
 		ret->why = "self";
 		ret->last_seen = wall;
-	} else if (p->online && alive_is_excused(a, now)) {
+	} else if (detector_is_restarting(a)) {
 		ret->why = "restarting";
 		ret->is_restarting = true;
 	} else if (!p->online && !wall_is_zero(ret->drained_at)) {
 		ret->why = "drained";
-	} else if (p->online || a->kind == ALIVE_NEVER) {
-		ret->why = alive_kind_name(a->kind);
+	} else if (p->online || a->evidence == ALIVE_NEVER) {
+		ret->why = alive_kind_name(a->evidence);
 	} else {
-		ret->why = alive_end_name(a);
+		ret->why = alive_loss_name(a->loss);
 	}
 }
 
-static void put_conn(
-	const struct core *c, const struct peer *p, mono_t now, struct core_member *ret)
+static void put_conn(const struct core *c, const struct peer *p, struct core_member *ret)
 {
 	const struct link *l = p->link;
 
-	ret->addr = place_get(p->seen_at ? p->seen_at : p->reached_at);
+	ret->addr = place_get(l ? l->remote : p->seen_at ? p->seen_at : p->reached_at);
 	if (!l)
 		return;
 	ret->has_rtt = l->rtt.is_known;
 	ret->rtt_ns = l->rtt.smoothed_ns;
 	ret->last_pong = l->pong_at;
-	ret->suspected = l->suspected;
-	ret->witnesses = l->suspected ? probe_witnesses(c, p, now) : 0;
+	ret->suspected = link_is_late(l);
+	ret->witnesses = link_is_late(l) ? p->liveness.confirmations : 0;
 	ret->speaks = l->speaks;
-	if (probe_is_broken(c, l, now))
+	if (link_is_broken(l))
 		return;
 	ret->conn = l->conn;
 	ret->side = l->side;
@@ -173,7 +172,7 @@ static void fill(const struct core *c, const struct peer *p, wall_t wall, mono_t
 	ret->online = p->online;
 	ret->drained_at = peer_drained_at(c, p);
 	put_evidence(c, p, wall, now, ret);
-	put_conn(c, p, now, ret);
+	put_conn(c, p, ret);
 	put_dials(p, now, ret);
 	put_skew(p, wall, now, ret);
 }

@@ -1,42 +1,28 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* local_health.h: signs that this node or its network is slow, rather than that a member has failed.
+/* local_health.h: the local health score of Lifeguard. It estimates how likely a missing response is the fault of this
+ * node or its network, rather than of the member.
  *
- * The idea is the local health of Lifeguard. Instead of one score there are four conditions, and the failure detector
- * reacts to each with longer timeouts or fewer messages:
- *
- *   condition   begins with                                   ends
- *   loss        one retransmitted response                    30 s after the last one
- *   congested   more than 3 slow responses, or 1 in 5 s       30 s later; 60 s after an overload
- *   overloaded  3 stalls of the event loop, each within 10 s  10 s after the last stall
- *   mistaken    more than 3 refuted suspicions, or 1 in 5 s   30 s later */
+ * Zero is healthy. Each sign of trouble raises the score, and it falls by one point every five seconds. Fractions are
+ * dropped, so a single late response has no effect. */
 #ifndef P2POS_LIVENESS_LOCAL_HEALTH_H
 #define P2POS_LIVENESS_LOCAL_HEALTH_H
 
-#include "proto/base/bucket.h"
-#include "proto/liveness/rtt.h"
+#include "proto/base/clock.h"
 
-/* Zero is healthy. The fields are private. */
+#define LOCAL_HEALTH_DELAY_MAX 4 /* the highest score from delays alone; it doubles net.dead_after (timeouts.h) */
+#define LOCAL_HEALTH_MAX       8 /* only stalls lead above LOCAL_HEALTH_DELAY_MAX */
+
+/* A zeroed struct is healthy. The fields are private. */
 struct local_health {
-	mono_t stalled_at; /* the last stall */
-	unsigned stalls;   /* consecutive ones */
-	mono_t late_at;    /* the last retransmitted response on any connection; MONO_ZERO = never */
-	mono_t slow_at;    /* the last slow response that was counted */
-	mono_t congested_until, mistaken_until;
-	struct bucket slow_rate, refuted_rate;
+	mono_t recovers_at;   /* when the score will have fallen to zero */
+	mono_t next_delay_at; /* an earlier delay has the same cause as the last one */
 };
 
-/* Records a response on any connection, as classified by rtt_add_response(). */
-void local_health_note_response(struct local_health *h, enum rtt_response response, mono_t now);
-/* Records a stall of the event loop. */
+/* Records a late response or a refuted suspicion: one point, at most once per second. */
+void local_health_note_delay(struct local_health *h, mono_t now);
+/* Records a stall of the event loop: two points. */
 void local_health_note_stall(struct local_health *h, mono_t now);
-/* Records that the node postpones work because it is overloaded. Catching up counts as congestion. */
-void local_health_note_backlog(struct local_health *h, mono_t now);
-/* Records a suspicion that its member refuted in time. */
-void local_health_note_refutation(struct local_health *h, mono_t now);
 
-bool local_health_sees_loss(const struct local_health *h, mono_t now);
-bool local_health_is_congested(const struct local_health *h, mono_t now);
-bool local_health_is_overloaded(const struct local_health *h, mono_t now);
-bool local_health_is_mistaken(const struct local_health *h, mono_t now);
+unsigned local_health_score(const struct local_health *h, mono_t now);
 
 #endif

@@ -3,9 +3,9 @@
 
 #include <assert.h>
 
-#define INITIAL_TIMEOUT_MS 1000
-#define LATE_QUIC_MS       22  /* QUIC retransmits after the acknowledgement delay at the earliest, which is 25 ms */
-#define LATE_TCP_MS        180 /* TCP retransmits after 200 ms at the earliest */
+#define LATE_QUIC_MS 22  /* QUIC retransmits after the acknowledgement delay at the earliest, which is 25 ms */
+#define LATE_TCP_MS  180 /* TCP retransmits after 200 ms at the earliest */
+#define SLOW_MS      100 /* more than the jitter of an idle host and network */
 
 _Static_assert(RTT_WINDOW == 8 * sizeof(((struct rtt *)0)->late_bits), "one bit for each response in the window");
 
@@ -14,7 +14,6 @@ void rtt_add_sample(struct rtt *r, int64_t rtt_ns)
 	int64_t deviation;
 
 	assert(rtt_ns >= 0);
-	r->last_ns = rtt_ns;
 	if (!r->is_known) {
 		r->is_known = true;
 		r->smoothed_ns = rtt_ns;
@@ -47,35 +46,11 @@ enum rtt_response rtt_add_response(struct rtt *r, int64_t response_ns, int64_t r
 	assert(r->late <= r->responses);
 	if (is_late)
 		return RTT_LATE;
-	return response_ns - r->min_response_ns > RTT_FAST_MS * NS_PER_MS ? RTT_SLOW : RTT_ON_TIME;
+	return response_ns - r->min_response_ns > SLOW_MS * NS_PER_MS ? RTT_SLOW : RTT_ON_TIME;
 }
 
-static int64_t timeout_ns(const struct rtt *r)
+int64_t rtt_timeout_ms(const struct rtt *r)
 {
-	return r->smoothed_ns + 4 * r->variation_ns;
-}
-
-int64_t rtt_timeout_ms(const struct rtt *r, int64_t min_ms, int64_t max_ms)
-{
-	int64_t ms = r->is_known ? timeout_ns(r) / NS_PER_MS : INITIAL_TIMEOUT_MS;
-
-	if (ms < min_ms)
-		ms = min_ms;
-	return ms < max_ms ? ms : max_ms;
-}
-
-bool rtt_is_fast(const struct rtt *r)
-{
-	return r->is_known && r->late == 0 && timeout_ns(r) < RTT_FAST_MS * NS_PER_MS;
-}
-
-bool rtt_is_lossy(const struct rtt *r)
-{
-	return r->late > 1;
-}
-
-bool rtt_last_was_delayed(const struct rtt *r, int64_t dead_ms)
-{
-	return (r->min_response_ns > 0 && r->last_ns - r->min_response_ns > dead_ms / 4 * NS_PER_MS) ||
-	       r->last_ns > dead_ms * 3 / 8 * NS_PER_MS;
+	assert(r->is_known);
+	return (r->smoothed_ns + 4 * r->variation_ns) / NS_PER_MS;
 }

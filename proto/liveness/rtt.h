@@ -9,12 +9,11 @@
 
 #include "proto/base/clock.h"
 
-#define RTT_WINDOW  16  /* the number of recent responses among which late ones are counted */
-#define RTT_FAST_MS 100 /* a fast path responds within this time, including its variation */
+#define RTT_WINDOW 16 /* the number of recent responses among which late ones are counted */
 
 /* Zero means that nothing was measured. Other modules may read the fields; only the functions below change them. */
 struct rtt {
-	int64_t smoothed_ns, variation_ns, last_ns;
+	int64_t smoothed_ns, variation_ns;
 	int64_t min_response_ns; /* what the path achieves without loss; 0 = unknown */
 	uint16_t late_bits;      /* one bit for each response in the window; the lowest is the newest */
 	uint8_t responses, late; /* in the window: all responses, and the late ones */
@@ -23,7 +22,7 @@ struct rtt {
 
 enum rtt_response {
 	RTT_ON_TIME, /* or not measured */
-	RTT_SLOW,    /* more than RTT_FAST_MS above the minimum, as on a busy host or behind a long queue */
+	RTT_SLOW,    /* more than 100 ms above the minimum, as on a busy host or behind a long queue */
 	RTT_LATE,    /* probably retransmitted */
 };
 
@@ -33,17 +32,7 @@ void rtt_add_sample(struct rtt *r, int64_t rtt_ns);
 /* Classifies and counts a response. It is ignored if `response_ns` is not positive or `rtt_ns` is negative. */
 enum rtt_response rtt_add_response(struct rtt *r, int64_t response_ns, int64_t rtt_ns, bool is_quic);
 
-/* The time to wait for a response: the retransmission timeout of RFC 6298, or 1 s before the first sample. The result
- * is raised to `min_ms` and then limited to `max_ms`. */
-int64_t rtt_timeout_ms(const struct rtt *r, int64_t min_ms, int64_t max_ms);
-
-/* Whether no response in the window was late, and the timeout is below RTT_FAST_MS. */
-bool rtt_is_fast(const struct rtt *r);
-
-/* Whether more than one response in the window was late. */
-bool rtt_is_lossy(const struct rtt *r);
-
-/* Whether the last round trip took so long, compared with `dead_ms`, that other received data may be stale too. */
-bool rtt_last_was_delayed(const struct rtt *r, int64_t dead_ms);
+/* The retransmission timeout of RFC 6298, without its lower bound. There must be a sample. */
+int64_t rtt_timeout_ms(const struct rtt *r);
 
 #endif

@@ -433,6 +433,8 @@ static void note_down(struct town *t, struct node *n, const struct core_decision
 	if (!other || !other->up || net_is_frozen(t->net, other->index) ||
 		strcmp(d->why, "removed") == 0 || !town_lists(t, other->index, n->index) || town_is_liar(t, n->index) || town_is_liar(t, other->index))
 		return;
+	if (!town_lists(t, n->index, n->index)) /* a removed node sends no probes and gets no heartbeats */
+		return;
 	if (mono_reached(town_now(t), n->taken_in) || mono_before(calm, other->trouble) || mono_before(calm, n->trouble) ||
 		mono_before(calm, *town_pair(t, n->index, other->index)))
 		return;

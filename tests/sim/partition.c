@@ -263,12 +263,29 @@ static void who_is_taken_in_again_counts_nobody_by_conns_that_were_cut(void **st
 	town_free(t);
 }
 
+static void a_new_member_is_reached_through_others(void **state)
+{
+	struct town *t = town_new(&(struct town_opts){.nodes = 4, .members = 3, .seed = 1, .bootstraps = 3});
+	struct snapshot s;
+	unsigned four = 4;
+
+	(void)state;
+	town_cut(t, 0, 3, true);
+	town_run(t, 20000);
+	s = town_list(t, 0x0f, 0, 0);
+	(void)town_publish(t, 1, &s);
+	snapshot_deinit(&s);
+	assert_true(town_run_until(t, all_see_all, &four, 10000));
+	town_free(t);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(who_is_taken_in_again_counts_nobody_by_conns_that_were_cut),
 		cmocka_unit_test(a_split_is_noticed_in_five_seconds_and_healed_in_ten),
 		cmocka_unit_test(in_a_ring_answers_come_by_way_of_one_neighbour),
+		cmocka_unit_test(a_new_member_is_reached_through_others),
 		cmocka_unit_test(a_bridge_node_joins_two_halves),
 		cmocka_unit_test(a_one_way_cut_is_agreed_on_and_does_not_flap),
 		cmocka_unit_test(random_partitions_always_heal),

@@ -120,10 +120,10 @@ static void a_heartbeat_counts_for_a_minute_from_its_own_time_however_often_it_c
 
 	(void)state;
 	assert_ok(tell(place_of(FAR), h, true));
-	pass(10000);
+	pass(9999);
 	assert_ok(tell(place_of(FAR), h, true));
 	core_view(r.c, r.wall, r.now, &v);
-	assert_true(v.relayed == 1 && v.relayed_age_ms == 60000);
+	assert_true(v.relayed == 1 && v.relayed_age_ms == 59999);
 	pass(1);
 	assert_false(counts(FAR));
 }
@@ -188,7 +188,7 @@ static void an_old_suspicion_is_refuted_only_for_an_online_member(void **state)
 	rig_look(&r);
 	assert_int_equal(r.said[CORE_SEND_DIGEST], 1);
 	doubt(last);
-	pass(1001);
+	pass(1100);
 	assert_false(counts(FAR));
 	rig_look(&r);
 	doubt(old);
@@ -207,41 +207,30 @@ static void a_failed_connection_is_a_suspicion_and_a_killed_process_is_dead(void
 	core_conn_down(r.c, 3, CORE_DOWN_ERROR, "quic_protocol", r.wall, r.now);
 	core_conn_down(r.c, 4, CORE_DOWN_REMOTE, "remote_unreachable", r.wall, r.now);
 	assert_false(counts(FAR + 1));
-	pass(1000);
+	pass(1099);
 	assert_true(counts(FAR));
 	pass(1);
 	assert_false(counts(FAR));
 }
 
-/* To how many neighbours goes the answer to a doubt about that member? */
-static unsigned answer_goes_to(uint8_t who)
-{
-	rig_look(&r);
-	doubt(beat_of(who, r.wall));
-	pass(100);
-	rig_look(&r);
-	assert_int_equal(r.said[CORE_SEND_DIGEST], NEIGHBOURS_MAX - 1); /* not back to who told us */
-	assert_ok(tell(place_of(who), beat_of(who, r.wall), true));
-	pass(100);
-	rig_look(&r);
-	return r.said[CORE_SEND_DIGEST];
-}
-
-static void false_suspicions_reduce_the_fanout_for_half_a_minute(void **state)
+static void a_suspicion_and_its_refutation_go_to_all_neighbours(void **state)
 {
 	(void)state;
 	for (uint8_t conn = 3; conn <= NEIGHBOURS_MAX; conn++)
 		(void)rig_up(&r, conn, THIRD + conn);
 	for (uint64_t conn = 1; conn <= NEIGHBOURS_MAX; conn++)
 		core_protocols(r.c, conn, CORE_SPEAKS_DIGEST | CORE_SPEAKS_ROLL, r.wall, r.now);
-	for (uint8_t who = FAR + 6; who < SELF + MEMBERS; who++) /* so that the majority depends on none */
-		assert_ok(tell(place_of(who), beat_of(who, r.wall), true));
-	for (uint8_t i = 0; i < 4; i++)
-		assert_int_equal(answer_goes_to(FAR + i), NEIGHBOURS_MAX);
-	pass(29000);
-	assert_int_equal(answer_goes_to(FAR + 4), 6);
-	pass(1000);
-	assert_int_equal(answer_goes_to(FAR + 5), NEIGHBOURS_MAX);
+	rig_look(&r);
+	doubt(beat_of(FAR, r.wall));
+	pass(100);
+	rig_look(&r);
+	assert_int_equal(r.said[CORE_SEND_DIGEST], NEIGHBOURS_MAX - 1); /* not back to the sender */
+	assert_ok(tell(place_of(FAR), beat_of(FAR, r.wall), true));
+	pass(100);
+	rig_look(&r);
+	assert_int_equal(r.said[CORE_SEND_DIGEST], NEIGHBOURS_MAX);
+	pass(5000);
+	assert_true(counts(FAR));
 }
 
 /* It may have been signed long before the conn came up. */
@@ -268,7 +257,7 @@ int main(void)
 		TEST(the_response_has_newer_heartbeats_that_are_not_suspected),
 		TEST(an_old_suspicion_is_refuted_only_for_an_online_member),
 		TEST(a_failed_connection_is_a_suspicion_and_a_killed_process_is_dead),
-		TEST(false_suspicions_reduce_the_fanout_for_half_a_minute),
+		TEST(a_suspicion_and_its_refutation_go_to_all_neighbours),
 		TEST(the_first_heartbeat_on_a_connection_shows_no_slow_clock),
 	};
 

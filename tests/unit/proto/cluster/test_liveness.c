@@ -426,6 +426,7 @@ static void heard_for(struct rig *r, int64_t ms, bool complains)
 		core_heard(r->c, 1, r->wall, r->now);
 		if (!complains)
 			core_pong(r->c, 1, NS_PER_MS, r->wall, r->now);
+		core_pong(r->c, 2, NS_PER_MS, r->wall, r->now); /* if there is one */
 		rig_look(r);
 	}
 	buf_deinit(&json);
@@ -442,11 +443,10 @@ static void one_that_we_hear_and_that_does_not_hear_us_is_not_connected(void **s
 	core_protocols(r.c, 1, 0xff, r.wall, r.now);
 	heard_for(&r, 5000, false);
 	assert_true(conn_of_friend(&r) == 1);
-	heard_for(&r, 2000, true);
+	heard_for(&r, 3900, true);
 	assert_true(conn_of_friend(&r) == 1);
-	heard_for(&r, 1200, true);
-	assert_true(conn_of_friend(&r) == 0);
 	heard_for(&r, 500, true);
+	assert_true(conn_of_friend(&r) == 0);
 	assert_int_equal(r.state, CORE_DEGRADED); /* it lives, but neither has the other */
 	/* A heartbeat there proves no more: its machine may hand on late what it said before it stood still. */
 	assert_int_equal(core_heartbeat_in(r.c, 1, rig_beat(&beat, FRIEND, r.wall), r.wall, r.now), HEARTBEAT_OK);
@@ -466,7 +466,7 @@ static void what_others_brought_since_it_complained_goes_on_counting(void **stat
 	struct indirect_probe a;
 	struct core_member m;
 	struct rig r;
-	int64_t ms;
+	int64_t ms, connected_ms = 0;
 
 	(void)state;
 	rig_begin(&r, 3);
@@ -476,7 +476,9 @@ static void what_others_brought_since_it_complained_goes_on_counting(void **stat
 	core_protocols(r.c, 2, CORE_SPEAKS_THROUGH, r.wall, r.now);
 	heard_for(&r, 5000, false);
 	assert_ok(suspect_print(&json, &self));
-	for (ms = 0; ms < 5000 && conn_of_friend(&r); ms += 100) {
+	for (ms = 0; ms < 3000; ms += 100) {
+		if (conn_of_friend(&r))
+			connected_ms = ms;
 		if (ms % 1000 == 0)
 			assert_ok(core_suspect_in(r.c, 1, buf_bytes(&json), r.wall, r.now));
 		rig_pass(&r, 100);
@@ -487,7 +489,7 @@ static void what_others_brought_since_it_complained_goes_on_counting(void **stat
 			assert_ok(through_in(&r, 2, &a));
 		}
 	}
-	assert_in_range(ms, 3000, 3200);
+	assert_in_range(connected_ms, 1000, 1400); /* the indirect response shows that the connection is at fault */
 	rig_pass(&r, 500); /* nobody had time for another question */
 	assert_true(core_member_get(r.c, &friend, r.wall, r.now, &m) && m.online);
 	assert_string_equal(m.why, "carried");
@@ -551,8 +553,8 @@ static void members_over_quic_are_poked_and_few_of_them_asked_more_often(void **
 	assert_int_equal(pokes[1] + pokes[2], 0);
 	core_conn_down(r.c, 2, CORE_DOWN_OURS, "test", r.wall, r.now);
 	assert_int_equal(rig_up_from(&r, 3, THIRD, "/ip4/10.0.0.3/udp/4100/quic-v1"), CORE_MEMBER);
-	assert_in_range(questions_in_a_minute(&r, pokes, 5), 135, 168);
-	assert_in_range(pokes[3], 67, 84); /* when it is not asked */
+	assert_in_range(questions_in_a_minute(&r, pokes, 5), 116, 124);
+	assert_in_range(pokes[3], 58, 62); /* when it is not asked */
 	assert_int_equal(pokes[1], 0);
 	core_conn_down(r.c, 3, CORE_DOWN_OURS, "test", r.wall, r.now);
 	assert_int_equal(rig_up_from(&r, 4, THIRD, "/ip4/10.0.0.3/tcp/4100"), CORE_MEMBER);
@@ -655,7 +657,7 @@ static void an_announcement_that_was_long_on_its_way_excuses_no_longer(void **st
 	assert_ok(core_restart_in(r.c, 1, buf_bytes(&out), r.wall, r.now));
 	buf_deinit(&out);
 	core_conn_down(r.c, 1, CORE_DOWN_REMOTE, "shutdown", r.wall, r.now);
-	rig_pass(&r, 2500);
+	rig_pass(&r, 2499);
 	rig_look(&r);
 	assert_int_equal(r.said[CORE_MEMBER_DOWN], 0);
 	rig_pass(&r, 1);

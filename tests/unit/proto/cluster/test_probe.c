@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The exact times at which a silent member is probed, suspected and declared dead. All other members respond. */
+/* The failure detector within the core: when a silent member is suspected and declared dead, and what is sent to whom. */
 #include "proto/p2pos/suspect.h"
 #include "tests/lib/core_rig.h"
 
@@ -74,33 +74,137 @@ static void a_silent_member_is_suspected_and_declared_dead_in_time(void **state)
 {
 	static const struct {
 		struct silence s;
-		int64_t suspected, offline; /* since it was asked; 0 = seven eighths of DEAD_MS since it was
-					     * heard, for the majority depends on it */
+		int64_t suspected, offline; /* since it was asked */
 	} rows[] = {
-		{{.members = 2}, 1000, 0},
-		{{.members = 5}, 1000, DEAD_MS}, /* others answer and do not miss it */
-		{{.members = 5, .witnesses = 2}, 1000, DEAD_MS}, /* three are needed, and what they said is old by now … */
-		{{.members = 5, .witnesses = 3}, 1000, DEAD_MS / 2}, /* … and then half of the time is enough */
-		{{.members = 4, .witnesses = 2}, 1000, DEAD_MS / 2},
-		{{.members = 5, .rtt_ms = 5}, 300, DEAD_MS}, /* a calm line */
-		{{.members = 5, .rtt_ms = 5, .witnesses = 3}, 300, DEAD_MS * 11 / 40},
-		{{.members = 5, .rtt_ms = 100}, 500, DEAD_MS},
+		{{.members = 5}, 1000, DEAD_MS}, /* no other member confirms it */
+		{{.members = 5, .witnesses = 3}, 1000, 1800},
+		{{.members = 4, .witnesses = 2}, 1000, 1800}, /* there are no more */
+		{{.members = 5, .rtt_ms = 5}, 300, DEAD_MS},
+		{{.members = 5, .rtt_ms = 5, .witnesses = 1}, 300, 3034},
+		{{.members = 5, .rtt_ms = 5, .witnesses = 2}, 300, 2067},
+		{{.members = 5, .rtt_ms = 5, .witnesses = 3}, 300, 1100},
 		{{.members = 5, .rtt_ms = 250}, 750, DEAD_MS}, /* srtt + 4 * srtt / 2 */
-		{{.members = 5, .rtt_ms = 1500}, 1000, DEAD_MS},
 	};
 
 	(void)state;
 	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
 		struct silence s = rows[i].s;
-		int64_t offline = rows[i].offline;
 
 		fall_silent(&s);
-		if (offline == 0)
-			offline = DEAD_MS * 7 / 8 - s.asked;
 		assert_in_range(s.asked, 0, 1100 * (s.members - 1)); /* one a second, in turn */
 		assert_int_equal(s.suspected, rows[i].suspected);
-		assert_int_equal(s.offline, offline);
+		assert_int_equal(s.offline, rows[i].offline);
 		assert_true(s.told > 0);
+	}
+}
+
+static void quorum_ends_4400_ms_after_the_last_proof(void **state)
+{
+	struct rig r;
+
+	(void)state;
+	rig_begin(&r, 2);
+	(void)rig_up(&r, 1, FRIEND);
+	for (unsigned ms = 0; ms < 4399; ms++) {
+		rig_pass(&r, 1);
+		core_heard(r.c, 1, r.wall, r.now); /* data is no proof */
+	}
+	rig_look(&r);
+	assert_int_equal(r.state, CORE_HEALTHY);
+	rig_pass(&r, 1);
+	rig_look(&r);
+	assert_int_equal(r.state, CORE_DEGRADED);
+	rig_end(&r);
+}
+
+/* Returns the number of reports that go to other members when conn 1 is first suspected. */
+static unsigned count_reports(bool was_reported)
+{
+	struct peer_id id = person_id(FRIEND);
+	struct core_member m = {0};
+	struct core_decision d;
+	unsigned reports = 0;
+	struct rig r;
+
+	rig_begin(&r, 12);
+	for (unsigned i = 1; i < 12; i++) {
+		(void)rig_up(&r, i, (uint8_t)(SELF + i));
+		core_protocols(r.c, i, CORE_SPEAKS_SUSPECT | CORE_SPEAKS_THROUGH, r.wall, r.now);
+	}
+	say_the_same(&r, &(struct silence){.witnesses = was_reported});
+	while (!m.suspected) {
+		rig_pass(&r, 10);
+		while (core_next(r.c, &d)) {
+			if (d.kind == CORE_PING && d.conn != 1)
+				core_pong(r.c, d.conn, NS_PER_MS, r.wall, r.now);
+			reports += d.kind == CORE_SEND_SUSPECT && d.conn != 1;
+		}
+		assert_true(core_member_get(r.c, &id, r.wall, r.now, &m) && m.online);
+	}
+	rig_end(&r);
+	return reports;
+}
+
+static void the_first_to_suspect_tells_all_and_the_others_tell_four(void **state)
+{
+	(void)state;
+	assert_int_equal(count_reports(false), 10);
+	assert_int_equal(count_reports(true), 4);
+}
+
+/* Returns the number of heartbeats that conn 1 gets in ten regular rounds. */
+static unsigned count_heartbeats(unsigned members, unsigned speaks)
+{
+	struct core_decision d;
+	unsigned beats = 0, rounds = 0;
+	struct rig r;
+
+	rig_begin(&r, members);
+	for (unsigned i = 1; i < members; i++)
+		(void)rig_up(&r, i, (uint8_t)(SELF + i));
+	core_protocols(r.c, 1, CORE_SPEAKS_HEARTBEAT | speaks, r.wall, r.now);
+	core_protocols(r.c, 2, CORE_SPEAKS_HEARTBEAT, r.wall, r.now);
+	rig_look(&r);
+	while (rounds < 10) {
+		rig_pass(&r, 100);
+		while (core_next(r.c, &d)) {
+			if (d.kind == CORE_PING)
+				core_pong(r.c, d.conn, NS_PER_MS, r.wall, r.now);
+			beats += d.kind == CORE_SEND_HEARTBEAT && d.conn == 1;
+			rounds += d.kind == CORE_SEND_HEARTBEAT && d.conn == 2;
+		}
+	}
+	rig_end(&r);
+	return beats;
+}
+
+static void more_than_twelve_peers_with_indirect_probes_get_heartbeats_in_turn(void **state)
+{
+	(void)state;
+	assert_int_equal(count_heartbeats(13, CORE_SPEAKS_THROUGH), 10);
+	assert_int_equal(count_heartbeats(14, CORE_SPEAKS_THROUGH), 5);
+	assert_int_equal(count_heartbeats(50, CORE_SPEAKS_THROUGH), 2);
+	assert_int_equal(count_heartbeats(50, 0), 10);
+}
+
+static void a_reporter_without_indirect_probes_gets_forwarded_heartbeats(void **state)
+{
+	(void)state;
+	for (unsigned is_old = 0; is_old <= 1; is_old++) {
+		struct buf beat = BUF_INIT;
+		struct rig r;
+
+		rig_begin(&r, 3);
+		(void)rig_up(&r, 1, FRIEND);
+		(void)rig_up(&r, 2, THIRD);
+		core_protocols(r.c, 2, CORE_SPEAKS_DIGEST | (is_old ? 0 : CORE_SPEAKS_THROUGH), r.wall, r.now);
+		say_the_same(&r, &(struct silence){.witnesses = 1});
+		assert_int_equal(core_heartbeat_in(r.c, 1, rig_beat(&beat, FRIEND, r.wall), r.wall, r.now), HEARTBEAT_OK);
+		rig_pass(&r, 100);
+		rig_look(&r);
+		assert_int_equal(r.said[CORE_SEND_DIGEST], is_old);
+		buf_deinit(&beat);
+		rig_end(&r);
 	}
 }
 
@@ -108,6 +212,10 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_silent_member_is_suspected_and_declared_dead_in_time),
+		cmocka_unit_test(quorum_ends_4400_ms_after_the_last_proof),
+		cmocka_unit_test(the_first_to_suspect_tells_all_and_the_others_tell_four),
+		cmocka_unit_test(more_than_twelve_peers_with_indirect_probes_get_heartbeats_in_turn),
+		cmocka_unit_test(a_reporter_without_indirect_probes_gets_forwarded_heartbeats),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -73,7 +73,7 @@ static void a_relay_failure_is_not_a_member_failure(void **state)
 		rig_begin(&r, 3);
 		assert_int_equal(rig_up_from(&r, 1, FRIEND, rows[i].from), CORE_MEMBER);
 		rig_pass(&r, 1000);
-		core_heard(r.c, 1, r.wall, r.now);
+		core_pong(r.c, 1, NS_PER_MS, r.wall, r.now);
 		rig_pass(&r, 1000);
 		core_conn_down(r.c, 1, CORE_DOWN_REMOTE, rows[i].detail, r.wall, r.now);
 		assert_that(member(&r, FRIEND).online == rows[i].stays, rows[i].detail);

@@ -35,7 +35,7 @@ static void an_announced_restart_has_a_grace_period(void **state)
 	(void)rig_up(&r, 1, FRIEND);
 	assert_ok(tell(&r, 1, FRIEND));
 	core_conn_down(r.c, 1, CORE_DOWN_REMOTE, "bye", r.wall, r.now);
-	rig_pass(&r, 4000); /* net.dead_after, however long it said */
+	rig_pass(&r, 3999); /* net.dead_after, however long it said */
 	assert_int_equal(online(&r), 2);
 	rig_pass(&r, 1);
 	assert_int_equal(online(&r), 1);

@@ -5,72 +5,69 @@
 
 static mono_t at(int64_t ms)
 {
-	return mono_add_ms((mono_t){1000 * NS_PER_SEC}, ms);
+	return mono_add_ms(t0, ms);
 }
 
-static void one_late_response_means_loss_for_30_seconds(void **state)
+static void a_single_delay_has_no_effect(void **state)
 {
 	struct local_health h = {0};
 
 	(void)state;
-	local_health_note_response(&h, RTT_SLOW, at(0));
-	assert_false(local_health_sees_loss(&h, at(0)));
-	local_health_note_response(&h, RTT_LATE, at(1));
-	assert_true(local_health_sees_loss(&h, at(30000)));
-	assert_false(local_health_sees_loss(&h, at(30001)));
+	assert_int_equal(local_health_score(&h, at(0)), 0);
+	local_health_note_delay(&h, at(0));
+	assert_int_equal(local_health_score(&h, at(0)), 0);
 }
 
-static void the_fourth_separate_slow_response_means_congestion(void **state)
+static void delays_count_at_most_once_per_second(void **state)
 {
 	struct local_health h = {0};
 
 	(void)state;
-	for (int64_t ms = 0; ms < 2700; ms += 100)
-		local_health_note_response(&h, RTT_SLOW, at(ms));
-	local_health_note_response(&h, RTT_ON_TIME, at(2700));
-	assert_false(local_health_is_congested(&h, at(2700)));
-	local_health_note_response(&h, RTT_SLOW, at(2700));
-	assert_true(local_health_is_congested(&h, at(32699)));
-	assert_false(local_health_is_congested(&h, at(32700)));
+	local_health_note_delay(&h, at(0));
+	local_health_note_delay(&h, at(999));
+	assert_int_equal(local_health_score(&h, at(999)), 0);
+	local_health_note_delay(&h, at(1000));
+	assert_int_equal(local_health_score(&h, at(1000)), 1);
 }
 
-static void three_consecutive_stalls_mean_overload(void **state)
+static void the_score_falls_by_one_point_every_five_seconds(void **state)
 {
 	struct local_health h = {0};
 
 	(void)state;
 	local_health_note_stall(&h, at(0));
-	local_health_note_stall(&h, at(10000)); /* begins a new series */
-	local_health_note_stall(&h, at(19999));
-	assert_false(local_health_is_overloaded(&h, at(19999)));
-	local_health_note_stall(&h, at(20000));
-	local_health_note_backlog(&h, at(20000));
-	assert_true(local_health_is_overloaded(&h, at(29999)));
-	assert_false(local_health_is_overloaded(&h, at(30000)));
-	assert_true(local_health_is_congested(&h, at(79999)));
-	assert_false(local_health_is_congested(&h, at(80000)));
+	assert_int_equal(local_health_score(&h, at(0)), 1);
+	local_health_note_stall(&h, at(0));
+	assert_int_equal(local_health_score(&h, at(4999)), 3);
+	assert_int_equal(local_health_score(&h, at(5000)), 2);
+	assert_int_equal(local_health_score(&h, at(14999)), 1);
+	assert_int_equal(local_health_score(&h, at(15000)), 0);
+	assert_int_equal(local_health_score(&h, at(20000)), 0);
 }
 
-static void the_fourth_refutation_means_false_suspicions(void **state)
+static void only_stalls_raise_the_score_above_the_limit_for_delays(void **state)
 {
 	struct local_health h = {0};
 
 	(void)state;
-	for (int i = 0; i < 4; i++) {
-		assert_false(local_health_is_mistaken(&h, at(0)));
-		local_health_note_refutation(&h, at(0));
-	}
-	assert_true(local_health_is_mistaken(&h, at(29999)));
-	assert_false(local_health_is_mistaken(&h, at(30000)));
+	for (int64_t ms = 0; ms <= 60000; ms += 1000)
+		local_health_note_delay(&h, at(ms));
+	assert_int_equal(local_health_score(&h, at(60000)), LOCAL_HEALTH_DELAY_MAX);
+	for (unsigned i = 0; i < 10; i++)
+		local_health_note_stall(&h, at(60000));
+	assert_int_equal(local_health_score(&h, at(60000)), LOCAL_HEALTH_MAX);
+	local_health_note_delay(&h, at(61000)); /* it neither raises nor lowers such a score */
+	assert_int_equal(local_health_score(&h, at(64999)), LOCAL_HEALTH_MAX);
+	assert_int_equal(local_health_score(&h, at(65000)), LOCAL_HEALTH_MAX - 1);
 }
 
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(one_late_response_means_loss_for_30_seconds),
-		cmocka_unit_test(the_fourth_separate_slow_response_means_congestion),
-		cmocka_unit_test(three_consecutive_stalls_mean_overload),
-		cmocka_unit_test(the_fourth_refutation_means_false_suspicions),
+		cmocka_unit_test(a_single_delay_has_no_effect),
+		cmocka_unit_test(delays_count_at_most_once_per_second),
+		cmocka_unit_test(the_score_falls_by_one_point_every_five_seconds),
+		cmocka_unit_test(only_stalls_raise_the_score_above_the_limit_for_delays),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

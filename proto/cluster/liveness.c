@@ -1,0 +1,122 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* liveness.c: connects the failure detector (proto/liveness/detector.h) to the peers and connections. It passes inputs
+ * to the detector, carries out its events, and counts the online members. */
+#include "proto/cluster/core_parts.h"
+
+#include <stdio.h>
+
+/* ---- inputs ---- */
+
+void liveness_configure(struct core *c, mono_t now)
+{
+	const struct detector_config config = {.is_active = c->configured,
+		.members = c->members.held.member_count,
+		.dead_ms = c->dead_ms,
+		.idle_ms = c->timeout_ms,
+		.backoff_ms_max = c->beat_ms,
+		.heartbeat_ms = core_is_mesh(c) ? 0 : 2 * c->beat_ms}; /* so that one heartbeat may be late */
+
+	detector_configure(&c->detector, &config, now);
+}
+
+/* A relay acknowledges data itself, but stops reading when the other half of the circuit does. */
+void liveness_note_data(struct core *c, const struct link *l, enum alive_kind kind, mono_t now)
+{
+	if (l->peer->link == l)
+		detector_note_data(&c->detector, &l->peer->liveness, kind, !l->is_quic, now, now);
+}
+
+void liveness_adopt_link(struct core *c, struct link *l, mono_t now)
+{
+	struct detector_member *m = &l->peer->liveness;
+
+	detector_note_connect(&c->detector, m, !l->is_unproven, now);
+	detector_note_data(&c->detector, m, ALIVE_BYTES, false, l->heard, now);
+	detector_request_probe(&c->detector, m, now, now);
+}
+
+void liveness_note_pong(struct core *c, struct link *l, int64_t rtt_ns, wall_t wall, mono_t now)
+{
+	struct detector_member *m = &l->peer->liveness;
+	enum rtt_response response = RTT_ON_TIME;
+	mono_t sent_at;
+
+	if (rtt_ns < 0)
+		rtt_ns = 0;
+	sent_at = mono_add_ns(now, -rtt_ns);
+	l->pong_at = wall;
+	l->is_unproven = false;
+	rtt_add_sample(&l->rtt, rtt_ns);
+	if (l->peer->link != l) {
+		detector_note_proof(&c->detector, m, ALIVE_PONG, sent_at, now);
+		return;
+	}
+	if (m->pinged_since.ns != MONO_ZERO.ns) /* otherwise the ping compared two connections */
+		response = rtt_add_response(
+			&l->rtt, mono_since_ns(now, mono_min(m->pinged_since, sent_at)), rtt_ns, l->is_quic);
+	detector_note_pong(&c->detector, m, sent_at, rtt_timeout_ms(&l->rtt), response != RTT_ON_TIME, now);
+}
+
+/* ---- events ---- */
+
+void liveness_count(struct core *c, struct peer *p, wall_t wall, mono_t now)
+{
+	bool is_online = p->is_member && (p->is_self || detector_is_online(&p->liveness));
+	char id[PEER_ID_TEXT_SIZE];
+
+	if (is_online == p->online)
+		return;
+	assert(is_online || c->online > 0);
+	p->online = is_online;
+	c->online = is_online ? c->online + 1 : c->online - 1;
+	p->changed_at = wall;
+	c->state_dirty = true;
+	if (p->is_self)
+		return;
+	if (!list_is_linked(&p->dirty))
+		list_append(&c->dirty_peers, &p->dirty);
+	if (!is_online && p->is_member) {
+		(void)snprintf(c->trigger, sizeof(c->trigger), "%s:%s", alive_loss_name(p->liveness.loss),
+			peer_id_text(&p->id, id));
+		c->trigger_is_removal = false;
+		if (!c->is_isolated || p->target) /* otherwise there is no evidence against this member */
+			flood_suspect(c, p, now);
+	} else if (is_online && !p->link) {
+		/* Others reach it again, so its addresses are worth trying at once. */
+		addrs_wake(&p->addrs, now);
+		p->dial_from = now;
+		mesh_plan(c, p, now);
+	}
+}
+
+static void carry_out(struct core *c, enum detector_event_kind kind, struct peer *p, wall_t wall, mono_t now)
+{
+	switch (kind) {
+	case DETECTOR_CHANGED: liveness_count(c, p, wall, now); break;
+	case DETECTOR_CLOSE: conn_give_up(c, p->link, CLOSE_SILENCE, LOSS_SILENCE, wall, now); break;
+	case DETECTOR_PATH_BROKEN:
+		neighbours_note_loss(c, p, now);
+		mesh_lost(c, p, now);
+		break;
+	case DETECTOR_PATH_RECOVERED:
+		p->link->spare_from = MONO_ZERO;
+		indirect_forget(p);
+		break;
+	case DETECTOR_TRY_BACKUP: mesh_spare(c, p, now); break;
+	case DETECTOR_PING: link_want(c, p->link, WANT_PING); break;
+	case DETECTOR_PROBE_INDIRECTLY: indirect_probe_member(c, p, now); break;
+	case DETECTOR_ANNOUNCE:
+		flood_suspect(c, p, now);
+		rumour_report(c, p, true, wall, now);
+		break;
+	case DETECTOR_REPORT: rumour_report(c, p, false, wall, now); break;
+	}
+}
+
+void liveness_run(struct core *c, wall_t wall, mono_t now)
+{
+	struct detector_event e;
+
+	while (detector_next(&c->detector, &e))
+		carry_out(c, e.kind, peer_of_member(e.member), wall, now);
+}
