@@ -26,7 +26,7 @@ from p2pos import Cluster, Failed, Net, Node, wait_until  # noqa: E402
 SIZES = [5, 50, 200]
 ROUNDS = int(os.environ.get("ROUNDS", "5"))
 IDLE_S = 30
-LOSS_S = 60
+LOSS_S = int(os.environ.get("LOSS_S", "600"))
 SERF_EACH_CORE = 50  # with 100 agents per core, each declares all others dead once a minute, and they never settle
 
 
