@@ -7,7 +7,6 @@
 #include "daemon/sys/metrics.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
-#include "proto/cluster/narrow.h"
 #include "proto/p2pos/evidence.h"
 #include "proto/p2pos/protocols.h"
 

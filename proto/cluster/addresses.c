@@ -4,48 +4,13 @@
 
 #include "proto/p2pos/peers.h"
 
-/* The bare address; false when it speaks of another peer. */
-static bool bare(struct maddr *a, const struct peer_id *peer)
-{
-	struct peer_id id;
-
-	return !maddr_split_peer(a, &id) || !peer || peer_id_eq(&id, peer);
-}
-
-/* Strangers' words about themselves: loopback and link-local only where they really are, or where
- * whoever passed them on is: several nodes on one machine find each other that way. */
-static bool is_plausible(const struct peer *p, const struct maddr *a, enum maddr_reach teller)
-{
-	enum maddr_reach reach = maddr_reach(a);
-	struct maddr seen;
-
-	if (reach == MADDR_REACH_PRIVATE || reach == MADDR_REACH_PUBLIC)
-		return true;
-	if (reach == MADDR_REACH_NONE)
-		return false;
-	seen = place_get(p->seen_at);
-	return reach == teller || maddr_reach(&seen) == reach;
-}
-
-void address_learn(struct peer *p, const struct maddr *given, enum core_addr_from from,
-	enum maddr_reach teller, mono_t now)
-{
-	struct maddr a = *given;
-	bool told_by_us =
-		from == CORE_ADDR_CONFIG || from == CORE_ADDR_DNS || from == CORE_ADDR_SEEN;
-
-	if (!bare(&a, &p->id) || (!told_by_us && !is_plausible(p, &a, teller)))
-		return;
-	(void)addrs_add(&p->addrs, &a, from, now); /* a known one is as good */
-}
-
 /* Anybody on the segment may say anything: strangers are not looked for on such a word, and it costs
  * few dials. */
 static bool is_worth_a_try(struct core *c, const struct peer *p, const struct maddr *a, mono_t now)
 {
-	if (!p || p->is_self || (!p->is_member && !peer_is_told_by_us(p)))
+	if (!p || p->is_self || (!p->is_member && !address_book_is_configured(&p->book)))
 		return false;
-	return !addrs_find(&p->addrs, a) && bucket_take(&c->loose_rate, CORE_LOOSE_BURST, CORE_LOOSE_MS, now);
+	return scheduler_allow_unauthenticated(&c->scheduler, &p->dialing, a, now);
 }
 
 void core_addrs(struct core *c, const struct peer_id *peer, const struct maddr *addrs, size_t count,
@@ -68,9 +33,9 @@ void core_addrs(struct core *c, const struct peer_id *peer, const struct maddr *
 		if (from == CORE_ADDR_CONFIG)
 			sources_note(&c->sources, &a, true, wall);
 		if (p)
-			address_learn(p, &a, from, MADDR_REACH_NONE, now);
-		else if (bare(&a, NULL) && c->seeds.count < CORE_SEEDS_MAX)
-			(void)addrs_add(&c->seeds, &a, from, now);
+			address_book_learn(&p->book, &p->id, &a, from, MADDR_REACH_NONE, now);
+		else
+			scheduler_add_seed(&c->scheduler, &a, from, now);
 	}
 	if (p) {
 		mesh_plan(c, p, now);
@@ -84,13 +49,10 @@ void core_addrs(struct core *c, const struct peer_id *peer, const struct maddr *
 void core_addr_gone(struct core *c, const struct peer_id *peer, const struct maddr *addr)
 {
 	struct peer *p = peer_id_is_none(peer) ? NULL : peer_find(c, peer);
-	struct addrs *as = p ? &p->addrs : &c->seeds;
-	struct addr *a = p || peer_id_is_none(peer) ? addrs_find(as, addr) : NULL;
 
-	if (!a || a->busy || (a->from != CORE_ADDR_CONFIG && a->from != CORE_ADDR_DNS))
-		return;
-	addrs_drop(as, addr);
-	if (p)
+	if (peer_id_is_none(peer))
+		(void)scheduler_withdraw_address(&c->scheduler, NULL, addr);
+	else if (p && scheduler_withdraw_address(&c->scheduler, &p->dialing, addr))
 		peer_let_go(c, p);
 }
 
@@ -98,9 +60,9 @@ void core_addr_gone(struct core *c, const struct peer_id *peer, const struct mad
 static void take_record(struct core *c, struct peer *p, const struct peer_record *r,
 	struct bytes sealed, enum maddr_reach teller, mono_t now)
 {
-	addrs_drop_from(&p->addrs, CORE_ADDR_RECORD);
+	addrs_drop_from(&p->book.addrs, CORE_ADDR_RECORD);
 	for (size_t i = 0; i < r->addr_count; i++) {
-		address_learn(p, &r->addrs[i], CORE_ADDR_RECORD, teller, now);
+		address_book_learn(&p->book, &p->id, &r->addrs[i], CORE_ADDR_RECORD, teller, now);
 		relays_note_address(c, &r->addrs[i]);
 	}
 	buf_reset(&p->record);
@@ -174,7 +136,7 @@ static bool can_wait(const struct core *c, struct bytes sealed, mono_t now)
 	const struct peer *p =
 		core_is_forming(c, now) && peers_envelope_author(sealed, &author) ? peer_find(c, &author) : NULL;
 
-	return p && !p->target && !p->link;
+	return p && !p->target.is_wanted && !p->link;
 }
 
 int core_peers_in(struct core *c, uint64_t conn, struct bytes json, wall_t wall, mono_t now)
@@ -224,7 +186,7 @@ bool core_is_known_source(const struct core *c, const struct maddr_ip *ip, wall_
 bool core_addr_at(const struct core *c, const struct peer_id *peer, size_t i, struct core_addr *ret)
 {
 	const struct peer *p = peer_find(c, peer);
-	const struct addr *a = p ? addrs_best(&p->addrs, i) : NULL;
+	const struct addr *a = p ? addrs_best(&p->book.addrs, i) : NULL;
 
 	if (!a)
 		return false;

@@ -83,7 +83,7 @@ static void adopt_links(struct core *c, bool has_joined, mono_t now)
 			continue;
 		if (has_joined && mono_since_ms(now, p->link->heard) >= c->dead_ms / 2) {
 			p->link->is_unproven = true;
-			p->dial_from = mono_add_ms(now, c->dead_ms / 4); /* its answer comes sooner */
+			scheduler_set_earliest(&p->dialing, mono_add_ms(now, c->dead_ms / 4)); /* it answers sooner */
 			detector_note_disconnect(&c->detector, &p->liveness, LOSS_EXPIRED, MONO_ZERO, now);
 		}
 		liveness_adopt_link(c, p->link, now);
@@ -204,7 +204,7 @@ void apply_held(struct core *c, const struct snapshot *old, wall_t wall, mono_t 
 		core_arm(c, TIMER_BEAT, mono_add_ms(now, rng_jitter(c->rng, c->beat_ms, 10)));
 	}
 	if (mesh_needs(c)) {
-		core_arm_by(c, TIMER_RESOLVE, mono_add_ms(now, 60000));
+		core_arm_by(c, TIMER_RESOLVE, mono_add_ms(now, SCHEDULER_SEARCH_MS));
 		lookup_schedule(c, now);
 	}
 	c->state_dirty = true;

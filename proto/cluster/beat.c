@@ -29,7 +29,7 @@ static void store_mark(struct core *c, struct peer *p, wall_t wall, mono_t now)
 	n->d.peer = p->id;
 	n->d.u.mark = (struct core_stored_mark){
 		.peer = p->id, .heartbeat_ts = p->beat_ts, .last_seen = wall};
-	n->d.u.mark.addr = place_get(p->reached_at);
+	n->d.u.mark.addr = place_get(p->book.reached_at);
 }
 
 static void renew(struct core *c, wall_t wall, mono_t now)

@@ -12,8 +12,8 @@ static void check_peers(const struct core *c)
 		members += p->is_member;
 		strangers += !p->is_member;
 		online += p->online;
-		targets += p->target;
-		linked += p->target && p->link;
+		targets += p->target.is_wanted;
+		linked += p->target.is_wanted && p->link;
 		assert(!p->online || p->is_member);
 		assert(p->is_self == (p == c->me));
 		assert(p->is_member || p->record.len == 0);
@@ -26,7 +26,7 @@ static void check_peers(const struct core *c)
 	assert(members == c->member_peers);
 	assert(online == c->online);
 	assert(strangers == c->stranger_count);
-	assert(targets == c->target_count && linked == c->target_linked);
+	targets_check(&c->targets, targets, linked);
 	assert(c->configured == c->me->is_member);
 	assert(c->member_peers <= c->members.held.member_count);
 }
@@ -72,6 +72,6 @@ void core_check(const struct core *c)
 	assert(membership_events_is_empty(&c->events));
 	check_peers(c);
 	check_links(c);
-	assert(c->dial_count <= CORE_DIALS_MAX && c->joins.count <= JOIN_REQUESTS_MAX);
+	assert(c->scheduler.dial_count <= CORE_DIALS_MAX && c->joins.count <= JOIN_REQUESTS_MAX);
 	assert(c->state_dirty || !c->started || c->state == state_of(&f));
 }

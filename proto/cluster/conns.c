@@ -56,11 +56,10 @@ static void promote(struct core *c, struct link *l, mono_t now)
 
 	assert(!p->link);
 	p->link = l;
-	addrs_clear_recent_failures(&p->addrs);
+	addrs_clear_recent_failures(&p->book.addrs);
 	if (p->rival == l)
 		p->rival = NULL;
-	if (p->target)
-		c->target_linked++;
+	targets_set_connected(&c->targets, &p->target, true);
 	gate_arm(c, l);
 	detector_note_connect(&c->detector, &p->liveness, !l->is_unproven, now);
 }
@@ -130,10 +129,8 @@ static void part(struct core *c, struct link *l, enum alive_loss loss, wall_t wa
 	bool stood = p->link == l;
 	mono_t grace = grace_until(c, l, loss, now);
 
-	if (stood && loss != LOSS_NONE && !(p->rival && is_upgrade(l, p->rival))) {
+	if (stood && loss != LOSS_NONE && !(p->rival && is_upgrade(l, p->rival)))
 		peer_note_close(c, p, l, loss, now);
-		narrow_note_conn_end(c, l, loss, now);
-	}
 	link_detach(c, l);
 	if (stood && p->rival) {
 		promote(c, p->rival, now);
@@ -370,14 +367,15 @@ static void came_up(
 {
 	struct peer *p = l->peer;
 
-	place_set(&p->seen_at, remote);
-	narrow_note_conn_up(p, remote);
+	address_book_note_seen(&p->book, remote);
+	mtu_fallback_note_connect(&p->mtu, maddr_kind(remote));
 	if (p->is_member) {
 		sources_note(&c->sources, remote, false, wall);
 		l->is_unproven = mono_since_ms(now, since) >= SLOW_MS;
 		if (l->is_unproven) {
 			link_want(c, l, WANT_PING);
-			p->dial_from = mono_add_ms(now, c->dead_ms); /* another one would hardly be faster */
+			/* Another one would hardly be faster. */
+			scheduler_set_earliest(&p->dialing, mono_add_ms(now, c->dead_ms));
 		}
 	}
 	if (!p->link)
@@ -406,7 +404,7 @@ enum core_class core_conn_up(struct core *c, uint64_t conn, const struct peer_id
 
 	*ret_why = close_reason_name(CLOSE_SELF);
 	if (peer_id_eq(peer, &c->self)) {
-		mesh_reached_self(c, dial, wall, now);
+		scheduler_note_self(&c->scheduler, dial, wall, now);
 		return CORE_REFUSED;
 	}
 	*ret_why = close_reason_name(CLOSE_CONNECTIONS_FULL);
@@ -437,7 +435,8 @@ enum core_class core_conn_up(struct core *c, uint64_t conn, const struct peer_id
 	l->up_wall = wall;
 	l->proven_until = WALL_ZERO;
 	link_set_class(c, l, klass);
-	mesh_reached(c, dial, l, wall);
+	if (side == CONN_DIALER)
+		l->is_spare = scheduler_note_success(&c->scheduler, dial, &p->dialing, remote, wall, now);
 	came_up(c, l, remote, since, wall, now);
 	core_settle(c, wall, now);
 	/* A simultaneous dial may have been decided against it already. */

@@ -62,6 +62,7 @@ struct core *core_new(const struct core_opts *opts, wall_t wall, mono_t now)
 	}
 	init_membership(c);
 	take_opts(c, opts);
+	scheduler_init(&c->scheduler, &c->self, c->rng);
 	detector_init(&c->detector);
 	liveness_configure(c, now);
 	list_init(&c->member_links);
@@ -104,8 +105,7 @@ void core_free(struct core *c)
 	sources_deinit(&c->sources);
 	gossip_deinit(&c->gossip);
 	membership_events_deinit(&c->events);
-	addrs_deinit(&c->seeds);
-	free(c->mismatch_at);
+	scheduler_deinit(&c->scheduler);
 	duplicates_deinit(&c->duplicates);
 	join_requests_deinit(&c->joins);
 	buf_deinit(&c->beat_json);
@@ -117,9 +117,9 @@ void core_configure(struct core *c, const struct core_opts *opts, wall_t wall, m
 {
 	take_opts(c, opts);
 	/* Entries of the configuration come anew; those that are gone are not dialled any more. */
-	addrs_drop_from(&c->seeds, CORE_ADDR_CONFIG);
+	scheduler_drop_configured_seeds(&c->scheduler);
 	for (struct peer *p = c->peers; p; p = p->hh.next)
-		addrs_drop_from(&p->addrs, CORE_ADDR_CONFIG);
+		addrs_drop_from(&p->book.addrs, CORE_ADDR_CONFIG);
 	neighbours_choose(c);
 	gate_review(c, wall, now);
 	mesh_plan_all(c, now);
@@ -151,9 +151,7 @@ static void load_mark(
 	p->direct_ts = p->beat_ts;
 	if (k->addr.len == 0)
 		return;
-	place_set(&p->reached_at, &k->addr);
-	if (addrs_add(&p->addrs, &k->addr, CORE_ADDR_SEEN, now) && !wall_is_zero(k->last_seen)) /* one that fits */
-		p->addrs.list[p->addrs.count - 1]->worked = k->last_seen.sec;
+	address_book_restore(&p->book, &k->addr, k->last_seen, now);
 	sources_note(&c->sources, &k->addr, false, k->last_seen);
 }
 
@@ -455,7 +453,7 @@ mono_t core_deadline(const struct core *c)
 
 void core_bootstrap_now(struct core *c, wall_t wall, mono_t now)
 {
-	c->resolved_once = false;
+	scheduler_force_resolve(&c->scheduler);
 	mesh_resolve(c, now);
 	core_settle(c, wall, now);
 }

@@ -27,9 +27,6 @@
 #include "proto/p2pos/metadata.h"
 #include "proto/p2pos/snapshot.h"
 
-#define CORE_DIAL_ADDRS_MAX 8     /* of one dial */
-#define CORE_DIALS_MAX      64    /* under way at once; further peers wait for their turn */
-#define CORE_SEEDS_MAX      128   /* bootstrap addresses without /p2p; further ones are dropped */
 #define CORE_STRANGERS_MAX  1024  /* non-members with addresses; one that is not connected makes room */
 #define CORE_ADMINS_MAX     8     /* admin sessions; the next stays a guest */
 #define CORE_OPEN_MAX       64    /* accepted conns while unconfigured; the oldest makes room */
@@ -148,7 +145,6 @@ void core_pong(struct core *c, uint64_t conn, int64_t rtt_ns, wall_t wall, mono_
 
 /* Beyond mesh.full_limit members: there is something to say to this one. It is dialled until a conn has stood for
  * CORE_IDLE_MS without that being said again. At most three quarters of connections_max are; others have to wait. */
-#define CORE_IDLE_MS 30000
 void core_need(struct core *c, const struct peer_id *member, mono_t now);
 /* Is it online, and not connected just because it is no neighbour? Then core_need() brings a conn in a moment. */
 bool core_is_on_call(const struct core *c, const struct peer_id *member);
@@ -175,9 +171,6 @@ void core_protocols(struct core *c, uint64_t conn, unsigned speaks, wall_t wall,
 void core_unsupported(struct core *c, uint64_t conn, unsigned speaks);
 
 /* ---- addresses and dials ------------------------------------------------------------------ */
-
-#define CORE_LOOSE_BURST     30   /* new ones of all peers together, and then … */
-#define CORE_LOOSE_MS        2000 /* … one in this time; further ones are dropped */
 
 /* Addresses where `peer` may be (a trailing /p2p of the peer is cut off, of another drops the
  * address). NULL or none as peer: bootstrap addresses without an ID, dialled while a need is open.
@@ -242,6 +235,9 @@ void core_dial_failed(struct core *c, uint64_t dial, const struct maddr *addr, i
 /* A dial is over, whether core_conn_up() came of it or not. Addresses that were not tried are
  * free to be tried again at once. */
 void core_dial_done(struct core *c, uint64_t dial, wall_t wall, mono_t now);
+
+/* Whether the next TCP connection to `peer` should use small segments (proto/mesh/mtu_fallback.h). */
+bool core_needs_small_segments(const struct core *c, const struct peer_id *peer);
 
 /* May a new connection from there use the slots reserved for known members? */
 bool core_is_known_source(const struct core *c, const struct maddr_ip *ip, wall_t wall);
@@ -361,13 +357,6 @@ enum core_decision_kind {
 	CORE_NAME_CONFLICT, /* peer calls itself `text`, which is u.old's */
 	CORE_DUPLICATE,    /* peer, perhaps this node; u.is_duplicate: two processes use its key, or no longer do */
 	CORE_ALERT,        /* why = kind word, text; peer or none */
-};
-
-struct core_dial {
-	uint64_t id;
-	struct peer_id peer; /* who must answer; none = anybody */
-	size_t count;
-	struct maddr addrs[CORE_DIAL_ADDRS_MAX]; /* best first, without /p2p */
 };
 
 struct core_store {

@@ -16,8 +16,6 @@ struct peer *peer_find(const struct core *c, const struct peer_id *id);
 struct peer *peer_get(struct core *c, const struct peer_id *id);
 /* Forgets a stranger that nothing holds on to. */
 void peer_let_go(struct core *c, struct peer *p);
-/* Does the configuration name it, or DNS? */
-bool peer_is_told_by_us(const struct peer *p);
 /* All peers from any one on, so that what has no room in one message has it in another. NULL after the last. */
 const struct peer *peer_any(const struct core *c);
 const struct peer *peer_after(const struct core *c, const struct peer *p, const struct peer *first);
@@ -220,19 +218,17 @@ void neighbours_choose(struct core *c); /* a list came into force */
 void neighbours_note_loss(struct core *c, struct peer *p, mono_t now); /* its connection has failed */
 void neighbours_review(struct core *c, mono_t now); /* TIMER_CUT_OFF */
 
-/* ---- mesh.c ------------------------------------------------------------------------------- */
+/* ---- mesh.c: the dial scheduler ----------------------------------------------------------- */
 
-void mesh_plan(struct core *c, struct peer *p, mono_t now);
+void mesh_plan(struct core *c, struct peer *p, mono_t now); /* a fact about the peer has changed */
 void mesh_plan_all(struct core *c, mono_t now);
-void mesh_lost(struct core *c, struct peer *p, mono_t now); /* quick redial */
-/* Its conn does not answer: perhaps another way to it does. */
+void mesh_lost(struct core *c, struct peer *p, mono_t now); /* its connection has ended or is broken */
+/* Its connection does not respond, but another path may. */
 void mesh_spare(struct core *c, struct peer *p, mono_t now);
-void mesh_dial_timer(struct core *c, struct peer *p, mono_t now);
-void mesh_seeds(struct core *c, mono_t now);
-void mesh_resolve(struct core *c, mono_t now);   /* TIMER_RESOLVE */
-bool mesh_needs(const struct core *c);
-void mesh_reached(struct core *c, uint64_t dial, struct link *l, wall_t wall);
-void mesh_reached_self(struct core *c, uint64_t dial, wall_t wall, mono_t now);
+void mesh_dial_timer(struct core *c, struct peer *p, mono_t now); /* TIMER_DIAL */
+void mesh_seeds(struct core *c, mono_t now);                      /* TIMER_SEEDS */
+void mesh_resolve(struct core *c, mono_t now);                    /* TIMER_RESOLVE */
+bool mesh_needs(const struct core *c);                            /* is this node still searching for peers? */
 
 /* ---- lookup.c: who knows where missing members are? ------------------------------------------ */
 
@@ -243,9 +239,6 @@ void lookup_timer(struct core *c, mono_t now);               /* TIMER_PEERS */
 
 /* ---- addresses.c -------------------------------------------------------------------------- */
 
-/* Takes one address of it, if it is plausible from that source. */
-void address_learn(struct peer *p, const struct maddr *given, enum core_addr_from from,
-	enum maddr_reach teller, mono_t now);
 /* core_record(); `store`: it is news, not memory. */
 /* `teller`: where the one is who passed it on; NONE = the peer itself. */
 int record_learn(
@@ -301,23 +294,14 @@ static inline void core_arm_by(struct core *c, enum core_timer t, mono_t at)
 
 /* The peer's primary connection has ended. */
 void peer_note_close(const struct core *c, struct peer *p, const struct link *l, enum alive_loss loss, mono_t now);
-/* A dial to the peer has failed. */
+/* A dial has failed, and the peer has no connection. */
 void peer_note_failed_dial(struct peer *p, mono_t now);
-/* failures_classify_dials() for the peer's addresses. */
-enum dial_failure peer_dial_failure(const struct peer *p, enum dial_scope scope, const struct addr **ret_example);
 
 /* ---- relays (relays.c) -------------------------------------------------------------------- */
 
 /* Marks the relay that a circuit address names. Other addresses are ignored. */
 void relays_note_address(struct core *c, const struct maddr *addr);
-/* Shortens the backoff of `a`, which has just failed, if this node is waiting for `p` as a relay. */
-void relays_limit_backoff(struct core *c, const struct peer *p, struct addr *a, mono_t now);
-
-/* ---- narrow paths (narrow.c) -------------------------------------------------------------- */
-
-void narrow_note_conn_up(struct peer *p, const struct maddr *remote);
-void narrow_note_conn_end(const struct core *c, const struct link *l, enum alive_loss loss, mono_t now);
-void narrow_note_failed_dial(struct peer *p);
-bool narrow_is_suspected(const struct peer *p);
+/* Whether `p` is an unreachable relay at which this node wants a reservation. */
+bool relays_is_awaited(const struct core *c, const struct peer *p);
 
 #endif

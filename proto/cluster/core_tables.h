@@ -23,11 +23,15 @@
 #include "proto/membership/metadata_gossip.h"
 #include "proto/membership/spread.h"
 #include "proto/membership/verify_limits.h"
-#include "proto/mesh/addrs.h"
+#include "proto/mesh/address_book.h"
 #include "proto/mesh/duplicates.h"
 #include "proto/mesh/failures.h"
-#include "proto/mesh/second_path.h"
+#include "proto/mesh/lookup_backoff.h"
+#include "proto/mesh/mtu_fallback.h"
+#include "proto/mesh/relay_state.h"
+#include "proto/mesh/scheduler.h"
 #include "proto/mesh/sources.h"
+#include "proto/mesh/targets.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -53,10 +57,6 @@ struct peer {
 	bool is_contact;          /* see core_contact() */
 	bool online;              /* counted in core.online */
 	bool told_online;         /* the state that was last reported to the driver */
-	bool target;              /* the mesh needs a connection to it */
-	bool is_needed;           /* it is a target only because of core_need() */
-	uint8_t dialling;         /* dials in progress */
-	uint8_t stalls;           /* connections in a row that stalled, up to NARROW_STALLS (narrow.h) */
 	bool is_relay;            /* it is known to have relayed for members (relays.h) */
 	bool was_member;          /* it was a member during this run, so it is told of its removal when it connects */
 	bool beat_suspected;      /* its newest heartbeat was flooded as suspected (flood.c) */
@@ -85,30 +85,19 @@ struct peer {
 	struct indirect_probing *indirect; /* owned; NULL while it can be reached directly */
 	mono_t path_lost_at;               /* when its connection last failed (neighbours.c); MONO_ZERO = never */
 
-	struct addrs addrs;
-	struct upgrade upgrade;
-	mono_t needed_at;         /* the last core_need() */
-	mono_t dial_from;         /* the earliest next dial, whatever the backoff of its addresses */
-	struct place *seen_at;    /* owned; last remote address, may be NULL */
-	struct place *reached_at; /* owned; last address that a dial reached, may be NULL */
-	struct buf record;        /* its sealed peer record */
+	/* the state that proto/mesh keeps for it */
+	struct address_book book;
+	struct scheduler_peer dialing;
+	struct target target;
+	struct mtu_fallback mtu;
+
+	struct buf record; /* its sealed peer record */
 	uint64_t record_seq;
 	struct timer dial_timer;
 	struct list dirty; /* in core.dirty_peers */
 	struct list fresh; /* in core.fresh_beats or core.flood_queue */
 	UT_hash_handle hh;
 };
-
-/* An address without unused bytes, because two are stored for every member. */
-struct place {
-	uint16_t len;
-	uint8_t at[];
-};
-
-/* Replaces `*at` with a copy of `a`, and frees the old value. */
-void place_set(struct place **at, const struct maddr *a);
-/* MADDR_NONE for NULL. */
-struct maddr place_get(const struct place *p);
 
 enum link_want { /* the pending decisions for a connection; each at most once */
 	WANT_PING = 1 << 0,
@@ -145,7 +134,6 @@ struct link {
 	bool is_unproven;         /* it may have been dead for long, and does not count until it answers a ping */
 	bool has_beaten;          /* the peer's own heartbeat has arrived on it */
 	bool has_instance;        /* a heartbeat came on it, valid or not, so `instance` is known */
-	mono_t spare_from;        /* since when a backup connection is dialled; MONO_ZERO = it is not */
 	mono_t wants_beats_until; /* see heartbeat_push.c */
 	struct rtt rtt;
 	uint32_t digest_marks; /* the sum of flood_checksum() over its last digest, which is not sent back */
@@ -167,14 +155,6 @@ struct link {
 	struct list order;    /* in core.member_links for a member, otherwise in core.others */
 	struct list dirty;    /* in core.dirty_links */
 	UT_hash_handle hh;
-};
-
-struct dial {
-	uint64_t id;       /* 0 = free slot */
-	struct peer *peer; /* NULL = a bootstrap address without ID */
-	struct maddr seed; /* that address */
-	bool reached;      /* it has produced a connection */
-	bool is_spare;     /* a backup for a connection that does not respond */
 };
 
 struct news;
@@ -236,7 +216,6 @@ struct core {
 	struct list flood_queue; /* members whose heartbeats are about to be flooded */
 	mono_t flooded_at;       /* when the last batch was flooded */
 	struct sources sources;
-	struct bucket loose_rate; /* CORE_LOOSE_BURST */
 	struct join_requests joins;
 	struct duplicates duplicates;
 
@@ -253,25 +232,17 @@ struct core {
 	size_t member_peers;  /* entries of `peers` that are members */
 	size_t online;        /* online members, including this node if it is one */
 	wall_t guests_full_at;            /* when a guest was last refused; WALL_ZERO = never */
-	struct place *mismatch_at;        /* owned; the address at which another peer than `mismatched` answered */
-	struct peer_id mismatched;
-	wall_t mismatched_at;
 
 	/* mesh */
-	struct dial dials[CORE_DIALS_MAX];
-	size_t dial_count, target_count, target_linked, needed_count;
+	struct scheduler scheduler;
+	struct targets targets;
+	struct relay_state relays;
+	struct lookup_backoff lookup;
 	bool is_isolated; /* nearly all neighbours are lost */
-	uint64_t dial_ids;
-	struct addrs seeds;
-	bool resolved_once;
-	int64_t peers_wait_ms;
-	size_t reservations, reservations_wanted; /* of this node, at relays */
-	size_t records_lacked;                    /* at the last lookup_prefetch() */
 
 	/* liveness */
 	struct detector detector;
-	struct bucket refute_rate, peers_rate, ask_rate, indirect_rate, spare_rate, announce_rate, flood_rate,
-		flood_all_rate;
+	struct bucket refute_rate, ask_rate, indirect_rate, announce_rate, flood_rate, flood_all_rate;
 	mono_t born;
 	mono_t grown; /* when members were last added; MONO_ZERO = never */
 

@@ -119,6 +119,7 @@ void identity_note_close(struct core *c, struct peer *p, mono_t now)
 {
 	if (p->down_reason != CLOSE_REMOTE_SUPPLANTED)
 		return;
-	p->dial_from = mono_add_ms(now, duplicate_hints_note_rejection(&p->duplicate_hints, c->rng, now));
+	scheduler_set_earliest(
+		&p->dialing, mono_add_ms(now, duplicate_hints_note_rejection(&p->duplicate_hints, c->rng, now)));
 	mesh_plan(c, p, now);
 }

@@ -11,11 +11,13 @@ void core_inspect(const struct core *c, mono_t now, struct core_details *ret)
 		.accepts_any_issuer = c->insecure,
 		.has_unconfirmed_snapshot = c->members.late != NULL,
 		.uptime_ms = mono_since_ms(now, c->born),
-		.seeds = &c->seeds,
+		.seeds = &c->scheduler.seeds,
 		.rejection = accept_last_rejection(&c->accept),
 		.guests_max = c->guests_max,
 		.guests_full_at = c->guests_full_at,
-		.mismatch = {.addr = place_get(c->mismatch_at), .expected = c->mismatched, .at = c->mismatched_at},
+		.mismatch = {.addr = place_get(c->scheduler.mismatch.addr),
+			.expected = c->scheduler.mismatch.expected,
+			.at = c->scheduler.mismatch.at},
 	};
 }
 
@@ -37,7 +39,7 @@ static bool view_peer(const struct core *c, const struct peer *p, mono_t now, st
 		.was_unresponsive = p->liveness.loss == LOSS_SILENCE,
 		.heard_at = p->liveness.heard_at,
 		.close_detail = p->down_detail,
-		.addrs = &p->addrs,
+		.addrs = &p->book.addrs,
 		.failures = &p->failures,
 		.conn.klass = CORE_REFUSED,
 		.next = p->hh.next,
@@ -75,7 +77,7 @@ enum dial_failure core_peer_dial_failure(const struct core *c, const struct peer
 	const struct peer *p = peer_find(c, id);
 
 	assert(p);
-	return peer_dial_failure(p, DIALS_RECENT, ret_example);
+	return address_book_classify_dials(&p->book, DIALS_RECENT, ret_example);
 }
 
 /* ---- connections ---- */
@@ -91,11 +93,11 @@ static bool view_conn(const struct core *c, const struct list *node, struct core
 	remote = place_get(l->remote);
 	*ret = (struct core_conn){
 		.peer = &l->peer->id,
-		.peer_addrs = &l->peer->addrs,
+		.peer_addrs = &l->peer->book.addrs,
 		.transport = maddr_kind(&remote),
 		.up_since = l->up_wall,
 		.rtt = &l->rtt,
-		.is_path_narrow = narrow_is_suspected(l->peer),
+		.is_path_narrow = mtu_fallback_is_active(&l->peer->mtu),
 		.next = node->next,
 	};
 	return true;

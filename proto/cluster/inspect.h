@@ -67,7 +67,7 @@ struct core_conn {
 	enum maddr_kind transport;
 	wall_t up_since;
 	const struct rtt *rtt;
-	bool is_path_narrow; /* the fallback of narrow.h is active for the peer */
+	bool is_path_narrow; /* the fallback of proto/mesh/mtu_fallback.h is active for the peer */
 	const void *next;    /* private */
 };
 

@@ -79,12 +79,11 @@ void liveness_count(struct core *c, struct peer *p, wall_t wall, mono_t now)
 		(void)snprintf(c->trigger, sizeof(c->trigger), "%s:%s", alive_loss_name(p->liveness.loss),
 			peer_id_text(&p->id, id));
 		c->trigger_is_removal = false;
-		if (!c->is_isolated || p->target) /* otherwise there is no evidence against this member */
+		if (!c->is_isolated || p->target.is_wanted) /* otherwise there is no evidence against this member */
 			flood_suspect(c, p, now);
 	} else if (is_online && !p->link) {
 		/* Others reach it again, so its addresses are worth trying at once. */
-		addrs_wake(&p->addrs, now);
-		p->dial_from = now;
+		scheduler_wake(&p->dialing, now);
 		mesh_plan(c, p, now);
 	}
 }
@@ -99,7 +98,7 @@ static void carry_out(struct core *c, enum detector_event_kind kind, struct peer
 		mesh_lost(c, p, now);
 		break;
 	case DETECTOR_PATH_RECOVERED:
-		p->link->spare_from = MONO_ZERO;
+		scheduler_cancel_backup(&p->dialing);
 		indirect_forget(p);
 		break;
 	case DETECTOR_TRY_BACKUP: mesh_spare(c, p, now); break;

@@ -3,30 +3,21 @@
  * (docs/p2pos.md; R-36, R-38).
  *
  * A known address may no longer work. A member therefore counts as lost when each of its addresses has failed or is
- * being dialled without a response. Each round then queries the two members that were queried least recently, with a
- * backoff from 1 s to ten minutes. They return signed peer records, and their status shows where they last saw the
- * member. The Go implementation provides only the status. */
+ * being dialled without a response. Each round then queries the two members that were queried least recently, at the
+ * times that proto/mesh/lookup_backoff.h chooses. They return signed peer records, and their status shows where they
+ * last saw the member. The Go implementation provides only the status. */
 #include "proto/cluster/core_parts.h"
 
-#define WAIT_MS       1000
-#define WAIT_MS_LARGE 30000
-#define WAIT_MS_MAX   600000
-#define RETRY_ONE_IN  10
-#define FANOUT        2
-#define BURST         8      /* rate limit for resetting the backoff, because a member may flap forever */
-#define EACH_MS       10000
-#define PORTS_MAX     4      /* ports that are tried at the IP address of a hint */
-#define PORT_DEFAULT  4100
-#define PORT_OUTGOING 32768  /* the start of the ephemeral port range */
+#define FANOUT 2
 
 static bool is_missing(const struct peer *p)
 {
-	return p->target && (!p->link || link_is_broken(p->link));
+	return p->target.is_wanted && (!p->link || link_is_broken(p->link));
 }
 
 static bool is_lost(const struct peer *p)
 {
-	return is_missing(p) && !addrs_has_hope(&p->addrs);
+	return is_missing(p) && !addrs_has_hope(&p->book.addrs);
 }
 
 static bool any_peer(const struct core *c, bool (*what)(const struct peer *p))
@@ -40,23 +31,18 @@ static bool any_peer(const struct core *c, bool (*what)(const struct peer *p))
 void lookup_schedule(struct core *c, mono_t now)
 {
 	const struct timer *t = &c->global[TIMER_PEERS];
-	int64_t wait;
+	mono_t scheduled_at = timer_is_armed(t) ? t->at : MONO_NEVER;
 
-	if (timer_is_armed(t) && mono_before(t->at, mono_add_ms(now, WAIT_MS)))
-		return; /* already scheduled */
-	wait = bucket_take(&c->peers_rate, BURST, EACH_MS, now) ? WAIT_MS : EACH_MS;
-	if (c->peers_wait_ms == 0 || c->peers_wait_ms > wait)
-		c->peers_wait_ms = wait;
-	core_arm_by(c, TIMER_PEERS, mono_add_ms(now, rng_jitter(c->rng, wait, 25)));
+	core_arm_by(c, TIMER_PEERS, lookup_backoff_note_loss(&c->lookup, scheduled_at, c->rng, now));
 }
 
-/* Whether peer records have failed for long enough to justify more expensive lookups. A large cluster waits longer: one
- * missing neighbour matters little, and all records are late when all nodes start at once. */
+/* A large cluster waits longer before it escalates: one missing neighbour matters little, and all records are late when
+ * all nodes start at once. */
 static bool should_escalate(const struct core *c, mono_t now)
 {
 	bool can_wait = (!core_is_mesh(c) || detector_is_overloaded(&c->detector, now)) && c->class_count[CORE_MEMBER] > 0;
 
-	return c->peers_wait_ms > (can_wait ? WAIT_MS_LARGE : WAIT_MS);
+	return lookup_backoff_should_escalate(&c->lookup, can_wait);
 }
 
 static void query_member(struct core *c, struct link *l, mono_t now)
@@ -74,7 +60,7 @@ void lookup_note_conn(struct core *c, struct link *l, mono_t now)
 {
 	if (!any_peer(c, is_missing))
 		return;
-	if (any_peer(c, is_lost) && bucket_take(&c->peers_rate, BURST, EACH_MS, now))
+	if (any_peer(c, is_lost) && lookup_backoff_take_extra(&c->lookup, now))
 		query_member(c, l, now);
 	lookup_schedule(c, now);
 }
@@ -87,10 +73,8 @@ void lookup_prefetch(struct core *c, struct link *l, mono_t now)
 		return;
 	for (const struct peer *p = c->peers; p; p = p->hh.next)
 		lacked += p->online && !p->is_self && p->record.len == 0;
-	/* Some members may have no record, so a request that did not help is repeated less often. */
-	if (lacked > 0 && (lacked != c->records_lacked || rng_below(c->rng, RETRY_ONE_IN) == 0))
+	if (lookup_backoff_take_prefetch(&c->lookup, lacked, c->rng))
 		link_want(c, l, WANT_PEERS);
-	c->records_lacked = lacked;
 }
 
 static struct link *pick_member(const struct core *c, mono_t now)
@@ -130,7 +114,7 @@ void lookup_timer(struct core *c, mono_t now)
 	struct link *l;
 
 	if (!any_peer(c, is_missing)) {
-		c->peers_wait_ms = 0;
+		lookup_backoff_stop(&c->lookup);
 		return;
 	}
 	for (unsigned i = 0; i < FANOUT && any_peer(c, is_lost); i++)
@@ -138,49 +122,24 @@ void lookup_timer(struct core *c, mono_t now)
 			query_member(c, l, now);
 	if (should_escalate(c, now))
 		request_dht_lookups(c);
-	c->peers_wait_ms = c->peers_wait_ms * 2 < WAIT_MS_MAX ? c->peers_wait_ms * 2 : WAIT_MS_MAX;
-	core_arm(c, TIMER_PEERS, mono_add_ms(now, rng_jitter(c->rng, c->peers_wait_ms, 25)));
+	core_arm(c, TIMER_PEERS, lookup_backoff_end_round(&c->lookup, c->rng, now));
 }
 
 /* ---- hints ---- */
 
-struct ports {
-	uint16_t at[PORTS_MAX];
-	size_t count;
-};
-
-static void note_port(struct ports *ports, uint16_t port)
-{
-	for (size_t i = 0; i < ports->count; i++)
-		if (ports->at[i] == port)
-			return;
-	if (ports->count < PORTS_MAX)
-		ports->at[ports->count++] = port;
-}
-
-static void note_ports(struct ports *ports, const struct peer *p)
-{
-	for (size_t i = 0; i < p->addrs.count; i++) {
-		struct maddr_ip ip;
-		struct maddr a;
-
-		addr_copy(p->addrs.list[i], &a);
-		if (p->addrs.list[i]->from != CORE_ADDR_HINT && !maddr_to_ip(&a, &ip))
-			note_port(ports, ip.port);
-	}
-}
-
 /* The ports on which the member has listened. If none is known, the default port and those of the other members. */
-static void ports_of(const struct core *c, const struct peer *p, struct ports *ret)
+static struct hint_ports collect_ports(const struct core *c, const struct peer *p)
 {
-	*ret = (struct ports){0};
-	note_ports(ret, p);
-	if (ret->count)
-		return;
-	note_port(ret, PORT_DEFAULT);
-	for (const struct peer *o = c->peers; o && ret->count < PORTS_MAX; o = o->hh.next)
+	struct hint_ports ports = {0};
+
+	hint_ports_add_known(&ports, &p->book);
+	if (ports.count > 0)
+		return ports;
+	hint_ports_add_default(&ports);
+	for (const struct peer *o = c->peers; o && ports.count < HINT_PORTS_MAX; o = o->hh.next)
 		if (o->is_member)
-			note_ports(ret, o);
+			hint_ports_add_known(&ports, &o->book);
+	return ports;
 }
 
 void core_hint(struct core *c, uint64_t conn, const struct peer_id *peer, const struct maddr *addr,
@@ -188,23 +147,16 @@ void core_hint(struct core *c, uint64_t conn, const struct peer_id *peer, const 
 {
 	struct link *l = link_find(c, conn);
 	struct peer *p = peer_find(c, peer);
-	struct maddr remote, a = *addr;
-	struct maddr_ip ip;
-	struct ports ports;
+	struct hint_ports ports;
+	struct maddr remote;
 
-	if (!link_is_member(l) || !p || !is_lost(p) || maddr_to_ip(addr, &ip))
+	if (!link_is_member(l) || !p || !is_lost(p))
 		return;
 	remote = place_get(l->remote);
-	if (maddr_kind(&a) == MADDR_QUIC || ip.port < PORT_OUTGOING)
-		address_learn(p, &a, CORE_ADDR_HINT, maddr_reach(&remote), now);
-	ports_of(c, p, &ports);
-	for (size_t i = 0; i < ports.count; i++) {
-		ip.port = ports.at[i];
-		maddr_from_ip_quic(&ip, &a);
-		address_learn(p, &a, CORE_ADDR_HINT, maddr_reach(&remote), now);
-		maddr_from_ip_tcp(&ip, &a);
-		address_learn(p, &a, CORE_ADDR_HINT, maddr_reach(&remote), now);
-	}
+	if (!address_book_learn_hint(&p->book, &p->id, addr, maddr_reach(&remote), now))
+		return;
+	ports = collect_ports(c, p);
+	address_book_guess_ports(&p->book, &p->id, addr, &ports, maddr_reach(&remote), now);
 	mesh_plan(c, p, now);
 	core_settle(c, wall, now);
 }

@@ -28,19 +28,13 @@ void neighbours_choose(struct core *c)
 	for (const struct peer *p = full ? NULL : c->peers; p; p = p->hh.next)
 		if (p->is_member && !p->is_self)
 			rendezvous_add(&choice, &p->id);
-	c->target_count = c->target_linked = c->needed_count = 0;
 	for (struct peer *p = c->peers; p; p = p->hh.next) {
 		bool is_other = c->configured && p->is_member && !p->is_self;
 		bool is_chosen = is_other && (full || rendezvous_is_chosen(&choice, &p->id));
 
-		p->is_needed &= is_other && !is_chosen;
-		p->target = is_chosen || p->is_needed;
-		c->needed_count += p->is_needed;
-		c->target_count += p->target;
-		c->target_linked += p->target && p->link;
+		targets_set_role(&c->targets, &p->target, is_chosen ? ROLE_NEIGHBOUR : is_other ? ROLE_DISTANT : ROLE_NONE);
 	}
 	rendezvous_deinit(&choice);
-	assert(c->target_linked <= c->target_count);
 }
 
 bool core_is_forming(const struct core *c, mono_t now)
@@ -55,25 +49,21 @@ void core_need(struct core *c, const struct peer_id *member, mono_t now)
 
 	if (!p || !p->is_member || p->is_self)
 		return;
-	p->needed_at = now;
-	if (p->target && !p->link)
+	if (targets_request(&c->targets, &p->target, c->conns_max, now)) {
+		scheduler_set_earliest(&p->dialing, now);
+		mesh_plan(c, p, now);
+		lookup_schedule(c, now);
+	} else if (p->target.is_wanted && !p->link) {
 		mesh_plan(c, p, now); /* its dial may have been postponed */
-	if (p->target || c->needed_count >= c->conns_max / 4 * 3)
-		return;
-	p->target = p->is_needed = true;
-	c->needed_count++;
-	c->target_count++;
-	c->target_linked += p->link != NULL;
-	p->dial_from = now;
-	mesh_plan(c, p, now);
-	lookup_schedule(c, now);
+	}
 }
 
 bool core_is_on_call(const struct core *c, const struct peer_id *member)
 {
 	const struct peer *p = core_is_mesh(c) ? NULL : peer_find(c, member);
 
-	return p && p->online && (!p->link || !p->link->identified) && (p->dialling || !addrs_last_failure(&p->addrs));
+	return p && p->online && (!p->link || !p->link->identified) &&
+	       (p->dialing.dial_count || !addrs_last_failure(&p->book.addrs));
 }
 
 void core_conn_idle(struct core *c, uint64_t conn, wall_t wall, mono_t now)
@@ -81,18 +71,9 @@ void core_conn_idle(struct core *c, uint64_t conn, wall_t wall, mono_t now)
 	struct link *l = link_find(c, conn);
 	struct peer *p = link_is_member(l) ? l->peer : NULL;
 
-	if (!p || core_is_mesh(c) || p->rival || mono_since_ms(now, mono_max(l->up, p->needed_at)) < CORE_IDLE_MS)
+	if (!p || core_is_mesh(c) || p->rival || !targets_release_idle(&c->targets, &p->target, l->up, now))
 		return;
-	if (p->is_needed) {
-		p->target = p->is_needed = false;
-		c->needed_count--;
-		c->target_count--;
-		c->target_linked--;
-	}
-	/* If the chosen neighbours are unreachable, the other connections hold the cluster together. Older releases
-	 * would take the close for a failure. */
-	if (p->target || l->side != CONN_DIALER || 4 * c->target_linked < 3 * c->target_count ||
-		!(l->speaks & CORE_SPEAKS_ROLL))
+	if (l->side != CONN_DIALER || !(l->speaks & CORE_SPEAKS_ROLL)) /* older releases take the close for a failure */
 		return;
 	conn_give_up(c, l, CLOSE_IDLE, LOSS_NONE, wall, now);
 	core_settle(c, wall, now);

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* peer_failures.c: records closed connections and failed dials in a peer's failure history (proto/mesh/failures.h). */
+/* peer_failures.c: reports closed connections and failed dials to a peer's failure history (proto/mesh/failures.h) and
+ * to its fallback for paths with a small MTU (proto/mesh/mtu_fallback.h). */
 #include "proto/cluster/core_parts.h"
 
 #define LARGE_SNAPSHOT_BYTES 1100 /* a smaller snapshot fits into a packet that passes every path */
@@ -20,24 +21,43 @@ static bool lost_snapshot(const struct core *c, const struct link *l, enum alive
 	return ended_late && l->side == CONN_LISTENER && !transfers.has && l->peer->failures.lost_snapshots > 0;
 }
 
+/* The side whose large packets are lost may still hear the other one, and sees only that it gives up. */
+static bool has_stalled(const struct core *c, const struct link *l, enum alive_loss loss, mono_t now)
+{
+	bool was_given_up = loss == LOSS_REMOTE && l->peer->down_reason == CLOSE_REMOTE_CLOSE &&
+			    mono_since_ms(now, l->up) >= c->dead_ms * 3 / 4;
+
+	return l->klass == CORE_MEMBER && (loss == LOSS_SILENCE || link_is_late(l) || was_given_up);
+}
+
 void peer_note_close(const struct core *c, struct peer *p, const struct link *l, enum alive_loss loss, mono_t now)
 {
+	const struct maddr remote = place_get(l->remote);
+	const struct mtu_fallback_close end = {.transport = maddr_kind(&remote),
+		.reason = p->down_reason,
+		.age_ms = mono_since_ms(now, l->up),
+		.has_stalled = has_stalled(c, l, loss, now)};
+
 	if (loss != LOSS_OURS)
 		failures_note_close(&p->failures, p->down_reason, loss == LOSS_SILENCE, lost_snapshot(c, l, loss, now),
 			now);
+	mtu_fallback_note_close(&p->mtu, &end);
 }
 
 void peer_note_failed_dial(struct peer *p, mono_t now)
 {
 	const struct addr *example;
 
-	if (!p->link) /* otherwise the dial only looked for a better path */
-		failures_note_dial(&p->failures, peer_dial_failure(p, DIALS_RECENT, &example), now);
+	assert(!p->link);
+	failures_note_dial(&p->failures, address_book_classify_dials(&p->book, DIALS_RECENT, &example), now);
+	mtu_fallback_note_failed_dial(&p->mtu, address_book_classify_dials(&p->book, DIALS_ALL, &example));
 }
 
-enum dial_failure peer_dial_failure(const struct peer *p, enum dial_scope scope, const struct addr **ret_example)
+bool core_needs_small_segments(const struct core *c, const struct peer_id *peer)
 {
-	const struct maddr seen[] = {place_get(p->seen_at), place_get(p->reached_at)};
+	const struct peer *p = peer_find(c, peer);
+	const struct addr *example;
 
-	return failures_classify_dials(&p->addrs, scope, seen, sizeof(seen) / sizeof(seen[0]), ret_example);
+	return p && mtu_fallback_needs_small_segments(&p->mtu, p->link && link_is_broken(p->link),
+			    address_book_classify_dials(&p->book, DIALS_ALL, &example));
 }

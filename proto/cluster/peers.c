@@ -16,19 +16,12 @@ struct peer *peer_find(const struct core *c, const struct peer_id *id)
 	return p;
 }
 
-bool peer_is_told_by_us(const struct peer *p)
-{
-	for (size_t i = 0; i < p->addrs.count; i++)
-		if (p->addrs.list[i]->from == CORE_ADDR_CONFIG || p->addrs.list[i]->from == CORE_ADDR_DNS)
-			return true;
-	return false;
-}
-
 /* Of the strangers who are not here the first one that was met, unless the configuration speaks of it. */
 static bool forget_one(struct core *c)
 {
 	for (struct peer *p = c->peers; p; p = p->hh.next) {
-		if (p->is_member || p->is_self || p->link || p->rival || p->dialling || list_is_linked(&p->dirty) || peer_is_told_by_us(p))
+		if (p->is_member || p->is_self || p->link || p->rival || p->dialing.dial_count ||
+			list_is_linked(&p->dirty) || address_book_is_configured(&p->book))
 			continue;
 		peer_free(c, p);
 		return true;
@@ -52,6 +45,7 @@ struct peer *peer_get(struct core *c, const struct peer_id *id)
 	p->beat_ts = WALL_ZERO;
 	p->direct_ts = WALL_ZERO;
 	p->dial_timer = (struct timer){.kind = TIMER_DIAL, .of = p};
+	scheduler_peer_init(&p->dialing, &p->id, &p->book);
 	HASH_ADD(hh, c->peers, id, sizeof(p->id), p);
 	gossip_add_peer(&c->gossip, id);
 	c->stranger_count++;
@@ -80,20 +74,14 @@ void peer_free(struct core *c, struct peer *p)
 	detector_remove(&c->detector, &p->liveness);
 	list_remove(&p->dirty);
 	list_remove(&p->fresh);
-	if (p->dialling)
-		for (size_t i = 0; i < CORE_DIALS_MAX; i++)
-			if (c->dials[i].id && c->dials[i].peer == p)
-				c->dials[i].peer = NULL;
 	if (!p->is_member)
 		c->stranger_count--;
 	HASH_DEL(c->peers, p);
-	addrs_deinit(&p->addrs);
+	address_book_deinit(&p->book);
 	buf_deinit(&p->record);
 	gossip_remove_peer(&c->gossip, &p->id);
 	free(p->beat);
 	indirect_forget(p);
-	free(p->seen_at);
-	free(p->reached_at);
 	free(p);
 }
 
@@ -102,33 +90,10 @@ void peer_let_go(struct core *c, struct peer *p)
 	/* A stranger with addresses may be a bootstrap node, or a member to be: bounded by
 	 * CORE_STRANGERS_MAX, and worth keeping. One that still has a member_down to tell stays
 	 * until it is told. */
-	if (p->is_member || p->is_self || p->link || p->rival || p->dialling || p->addrs.count ||
+	if (p->is_member || p->is_self || p->link || p->rival || p->dialing.dial_count || p->book.addrs.count ||
 		list_is_linked(&p->dirty))
 		return;
 	peer_free(c, p);
-}
-
-/* ---- places ---- */
-
-void place_set(struct place **at, const struct maddr *a)
-{
-	struct place *p = xmalloc(sizeof(*p) + a->len);
-
-	p->len = a->len;
-	memcpy(p->at, a->at, a->len);
-	free(*at);
-	*at = p;
-}
-
-struct maddr place_get(const struct place *p)
-{
-	struct maddr a = MADDR_NONE;
-
-	if (!p)
-		return a;
-	a.len = p->len;
-	memcpy(a.at, p->at, p->len);
-	return a;
 }
 
 /* ---- links ---- */
@@ -201,9 +166,8 @@ void link_detach(struct core *c, struct link *l)
 	if (!p)
 		return;
 	if (p->link == l) {
-		assert(!p->target || c->target_linked > 0);
-		if (p->target)
-			c->target_linked--;
+		targets_set_connected(&c->targets, &p->target, false);
+		scheduler_cancel_backup(&p->dialing);
 		p->link = NULL;
 	}
 	if (p->rival == l)

@@ -1,26 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* relays.h: what the core knows about circuit relays (nat.md 3.5).
+/* relays.h: what the core knows about circuit relays. The rules are in proto/mesh/relay_state.h.
  *
- * A relay cannot dial a node behind NAT, so after a restart it has to wait for that node. A node that lacks a
- * reservation therefore retries known relays with a short backoff, however long they have been down. A member is a
- * known relay if this node has had a reservation there, or if a peer record has named it in a circuit address. */
+ * A member is a known relay if this node has had a reservation there, or if a peer record has named it in a circuit
+ * address. */
 #ifndef P2POS_CLUSTER_RELAYS_H
 #define P2POS_CLUSTER_RELAYS_H
 
 #include "proto/cluster/core.h"
-
-/* The longest backoff for the address of such a relay, before 25 % jitter. Together with the longest pause within one
- * dial, it must stay below the 10 s in which reservations return. */
-#define RELAYS_BACKOFF_MS_MAX 2000
+#include "proto/mesh/relay_state.h"
 
 /* Reports the `count` relays at which this node has a reservation, and how many reservations it wants: 0 if it is
  * publicly reachable. */
 void core_set_reservations(struct core *c, const struct peer_id *relays, size_t count, size_t wanted);
 
-struct relay_outage {
-	struct peer_id relay; /* one of the relays that are unreachable */
-	bool is_one_of_several;
-};
 /* Whether this node needs a relay to reach `peer`, and is connected to none of the relays of `peer`. */
 bool core_find_relay_outage(const struct core *c, const struct peer_id *peer, struct relay_outage *ret);
 /* Whether this node needs a reservation, and is connected to none of the known relays. */

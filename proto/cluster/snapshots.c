@@ -89,7 +89,8 @@ void snapshots_note_mark(struct core *c, struct link *l, uint32_t mark)
 void snapshots_review(struct core *c, bool time_is_up, mono_t now)
 {
 	/* Without a snapshot, the table keeps only peers that have a connection or an address, and this node. */
-	struct snapshot_sources sources = {.dials = c->dial_count, .known = c->seeds.count + HASH_COUNT(c->peers) - 1};
+	struct snapshot_sources sources = {.dials = c->scheduler.dial_count,
+		.known = c->scheduler.seeds.count + HASH_COUNT(c->peers) - 1};
 	struct membership_conn *conns;
 
 	if (!accept_needs_sources(&c->accept))

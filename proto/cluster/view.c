@@ -67,7 +67,7 @@ void core_view(const struct core *c, wall_t wall, mono_t now, struct core_view *
 		.conns_contact = c->class_count[CORE_CONTACT],
 		.pending = c->joins.count,
 		.pulls = spread_count_pulls(&c->spread),
-		.dials = c->dial_count,
+		.dials = c->scheduler.dial_count,
 		.strangers = c->stranger_count,
 		.sources = c->sources.known_count,
 		.news_dropped = c->news_dropped,
@@ -120,7 +120,7 @@ static void put_conn(const struct core *c, const struct peer *p, struct core_mem
 {
 	const struct link *l = p->link;
 
-	ret->addr = place_get(l ? l->remote : p->seen_at ? p->seen_at : p->reached_at);
+	ret->addr = place_get(l ? l->remote : p->book.seen_at ? p->book.seen_at : p->book.reached_at);
 	if (!l)
 		return;
 	ret->has_rtt = l->rtt.is_known;
@@ -142,10 +142,10 @@ static void put_conn(const struct core *c, const struct peer *p, struct core_mem
 
 static void put_dials(const struct peer *p, mono_t now, struct core_member *ret)
 {
-	const struct addr *failed = addrs_last_failure(&p->addrs);
+	const struct addr *failed = addrs_last_failure(&p->book.addrs);
 
-	ret->addr_count = p->addrs.count;
-	ret->dialling = p->dialling;
+	ret->addr_count = p->book.addrs.count;
+	ret->dialling = p->dialing.dial_count > 0;
 	if (timer_is_armed(&p->dial_timer))
 		ret->dial_in_ms = ms_until(p->dial_timer.at, now);
 	if (!failed)
@@ -238,8 +238,8 @@ static bool is_known_node(const struct peer *p)
 	if (p->link && p->link->speaks & CORE_SPEAKS_NODE)
 		return true;
 	/* Where it was reached before counts for as much as where it should be. */
-	for (size_t i = 0; i < p->addrs.count; i++)
-		if (p->addrs.list[i]->from <= CORE_ADDR_CONFIG || p->addrs.list[i]->from == CORE_ADDR_DNS)
+	for (size_t i = 0; i < p->book.addrs.count; i++)
+		if (p->book.addrs.list[i]->from <= CORE_ADDR_CONFIG || p->book.addrs.list[i]->from == CORE_ADDR_DNS)
 			return true;
 	return false;
 }

@@ -2,7 +2,6 @@
 /* From symptoms to causes: each symptom by itself, on one core driven by hand. The faults
  * themselves are made in tests/e2e/explain_score.py. */
 #include "proto/cluster/core_parts.h"
-#include "proto/cluster/narrow.h"
 #include "proto/cluster/relays.h"
 #include "proto/diagnose/findings.h"
 
@@ -124,7 +123,7 @@ static void failures_from_before_the_last_connection_are_ignored(void **state)
 	for (int i = 0; i < 3; i++)
 		dial_fails(&p.r, THIRD, addr, P2P_ERR_REFUSED, CORE_AT_CONNECT);
 	assert_string_equal(first(&p), "peer_down");
-	a = peer_find(p.r.c, &id)->addrs.list[0];
+	a = peer_find(p.r.c, &id)->book.addrs.list[0];
 	up(&p, 2, THIRD);
 	for (int i = 0; i < 610; i++) {
 		rig_pass(&p.r, 100);
@@ -235,7 +234,7 @@ static const char *with_udp(int err, int64_t after_ms)
 	up(&p, 1, FRIEND);
 	assert_ok(maddr_parse(bytes_str(at), &m));
 	core_addrs(p.r.c, &id, &m, 1, CORE_ADDR_RECORD, p.r.wall, p.r.now);
-	a = addrs_find(&peer_find(p.r.c, &id)->addrs, &m);
+	a = addrs_find(&peer_find(p.r.c, &id)->book.addrs, &m);
 	addr_failed(a, err, CORE_AT_CONNECT, &p.r.rng.rng, wall_add_ns(p.r.wall, after_ms * NS_PER_MS), p.r.now);
 	word = first(&p);
 	rig_end(&p.r);
@@ -444,7 +443,7 @@ static int64_t backoff_after_an_hour_ms(bool is_relay, size_t wanted)
 	core_set_reservations(p.r.c, &id, is_relay, wanted);
 	core_set_reservations(p.r.c, NULL, 0, wanted);
 	dial_fails(&p.r, FRIEND, RELAY_AT, P2P_ERR_REFUSED, CORE_AT_CONNECT);
-	a = peer_find(p.r.c, &id)->addrs.list[0];
+	a = peer_find(p.r.c, &id)->book.addrs.list[0];
 	a->failed_at = mono_add_ms(a->failed_at, -3600000);
 	dial_fails(&p.r, FRIEND, RELAY_AT, P2P_ERR_REFUSED, CORE_AT_CONNECT);
 	ms = mono_since_ms(a->free_at, p.r.now);
@@ -500,8 +499,8 @@ static void a_narrow_path_is_reported_until_quic_works_again(void **state)
 	/* A later attempt to return to QUIC times out. */
 	third = peer_find(p.r.c, &id);
 	assert_ok(maddr_parse(bytes_str(quic), &at));
-	assert_true(addrs_add(&third->addrs, &at, CORE_ADDR_RECORD, p.r.now));
-	addr_failed(addrs_find(&third->addrs, &at), P2P_ERR_TIMEOUT, CORE_AT_CONNECT, p.r.c->rng,
+	assert_true(addrs_add(&third->book.addrs, &at, CORE_ADDR_RECORD, p.r.now));
+	addr_failed(addrs_find(&third->book.addrs, &at), P2P_ERR_TIMEOUT, CORE_AT_CONNECT, p.r.c->rng,
 		wall_add_sec(p.r.wall, 20), p.r.now);
 	assert_string_equal(first(&p), "mtu_hole");
 	assert_int_equal(p.f.count, 1); /* not udp_blocked */
