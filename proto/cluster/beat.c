@@ -200,7 +200,7 @@ enum heartbeat_reason core_heartbeat_in(
 	p = l->peer;
 	/* Before the checks of its time: the connection proves the sender, and a clone's clock may be behind. */
 	if (link_is_member(l) && peer_id_eq(&h.peer, &p->id)) {
-		conn_instance_named(c, l, h.instance, wall, now);
+		second_conn_note_instance(c, l, h.instance, wall, now);
 		core_settle(c, wall, now);
 		if (l->closing)
 			return HEARTBEAT_REPLAY; /* it was a duplicate conn, and the same one comes on the other */

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* conns.c: connections come and go; of two to one peer, one is kept. */
+/* conns.c: connections come and go; of two to one peer, second_conn.c keeps one. */
 #include "proto/base/mem.h"
 #include "proto/cluster/core_parts.h"
 
@@ -7,10 +7,8 @@
 
 #include "proto/base/text.h"
 
-#define YOUNG_MS          5000 /* two conns this young came of a simultaneous dial */
 #define SLOW_MS           1000 /* a handshake that took so long may have been answered long ago, or only by now */
 #define COME_BACK_MS      1000 /* for a member that closed its conn, and lives, to be connected again */
-#define RIVAL_WAIT_MS     3000 /* the side that dialled it lets the other judge, and then asks both */
 
 void conn_knock(struct core *c, const struct link *l, wall_t wall)
 {
@@ -71,17 +69,11 @@ static bool is_relayed(const struct link *l)
 	return maddr_kind(&remote) == MADDR_CIRCUIT;
 }
 
-/* QUIC to where a conn over TCP ends already: the same host came to use the better of the two. Or the first one that
- * needs no relay. */
 static bool is_upgrade(const struct link *old, const struct link *fresh)
 {
 	struct maddr was = place_get(old->remote), is = place_get(fresh->remote);
 
-	if (is_relayed(old) != is_relayed(fresh))
-		return is_relayed(old);
-
-	return maddr_kind(&was) != MADDR_QUIC && maddr_kind(&is) == MADDR_QUIC &&
-	       maddr_is_same_host(&was, &is);
+	return choice_is_upgrade(&was, &is);
 }
 
 /* Without a goodbye the end of a relayed conn tells of its way, not of its peer: the relay went down, or lost the
@@ -167,193 +159,11 @@ void conn_give_up(struct core *c, struct link *l, enum close_reason why, enum al
 	peer_let_go(c, p);
 }
 
-static void settle(struct core *c, struct link *loser, enum close_reason why, wall_t wall, mono_t now)
-{
-	conn_give_up(c, loser, why, LOSS_OURS, wall, now);
-}
-
-/* Both sides keep the one that the smaller ID dialled (p2pos.md section 6). */
-static enum conn_side kept_side(const struct core *c, const struct peer *p)
-{
-	return peer_id_cmp(&c->self, &p->id) < 0 ? CONN_DIALER : CONN_LISTENER;
-}
-
-/* A conn that we dialled is up here before it is there: only when something was heard on it may
- * the other one be closed, or the peer would be without any for a moment, and call that a loss. */
-static void settle_when_sure(struct core *c, struct peer *p, struct link *winner,
-	struct link *loser, wall_t wall, mono_t now)
-{
-	if (winner->side == CONN_LISTENER || mono_before(winner->up, winner->heard)) {
-		settle(c, loser, CLOSE_DUPLICATE, wall, now);
-		return;
-	}
-	winner->wins = true;
-	timer_arm(&c->timers, &p->rival->timer, mono_add_ms(now, RIVAL_WAIT_MS));
-}
-
-void conn_sure(struct core *c, struct link *winner, wall_t wall, mono_t now)
-{
-	struct peer *p = winner->peer;
-	struct link *loser = p->link == winner ? p->rival : p->link;
-
-	winner->wins = false;
-	if (loser)
-		settle(c, loser, CLOSE_DUPLICATE, wall, now);
-}
-
-/* It was dialled for want of an answer on the old one. If none has come since, the old one goes, and the peer is
- * told why, or it would ask there first. */
-static void settle_spare(struct core *c, struct peer *p, struct link *old, struct link *fresh, wall_t wall, mono_t now)
-{
-	if (!link_is_late(old)) {
-		settle(c, fresh, CLOSE_DUPLICATE, wall, now);
-		return;
-	}
-	if (old->speaks & CORE_SPEAKS_SUSPECT)
-		rumour_send(c, fresh, p);
-	settle_when_sure(c, p, fresh, old, wall, now);
-}
-
-void conn_complained(struct core *c, struct link *l, wall_t wall, mono_t now)
-{
-	struct peer *p = l->peer;
-
-	if (p->rival == l && l->side == CONN_LISTENER)
-		settle(c, p->link, CLOSE_REPLACED, wall, now);
-}
-
-static void begin_rivalry(
-	struct core *c, struct peer *p, struct link *fresh, wall_t wall, mono_t now)
-{
-	struct link *old = p->link;
-
-	assert(old && old != fresh && !p->rival); /* never more than two */
-	p->rival = fresh;
-	old->answered_as_rival = false;
-	if (fresh->is_spare && mono_since_ms(now, old->up) >= YOUNG_MS) { /* else the peer had the same idea */
-		settle_spare(c, p, old, fresh, wall, now);
-		return;
-	}
-	if (is_relayed(old) != is_relayed(fresh) && !link_is_broken(old) && mono_since_ms(now, old->up) < YOUNG_MS) {
-		settle_when_sure(c, p, is_relayed(old) ? fresh : old, is_relayed(old) ? old : fresh, wall, now);
-		return;
-	}
-	if (old->side != fresh->side && mono_since_ms(now, old->up) < YOUNG_MS) {
-		if (old->side == kept_side(c, p))
-			settle_when_sure(c, p, old, fresh, wall, now);
-		else
-			settle_when_sure(c, p, fresh, old, wall, now);
-		return;
-	}
-	/* The side that accepts it judges, so that the other has it already when the old one ends. */
-	if (fresh->side == CONN_LISTENER && is_upgrade(old, fresh)) {
-		settle(c, old, CLOSE_REPLACED, wall, now);
-		return;
-	}
-	link_want(c, old, WANT_PING);
-	timer_arm(&c->timers, &fresh->timer,
-		mono_add_ms(now, fresh->side == CONN_LISTENER ? CORE_RIVAL_MS : RIVAL_WAIT_MS));
-}
-
-/* Which one stays, now that the peer has answered on `l` long after it could judge? What answers is
- * what it kept; or it did not judge, because both dialled: then both come to the same by the rule.
- */
-static struct link *kept_by_both(const struct core *c, const struct peer *p, struct link *l)
-{
-	if (p->link->side == p->rival->side ||
-		mono_since_ms(p->rival->up, p->link->up) >= 2 * YOUNG_MS)
-		return l;
-	return p->link->side == kept_side(c, p) ? p->link : p->rival;
-}
-
-/* The old conn answered, so the accepted one goes. Before that it has CORE_RIVAL_MS to show which process it is from. */
-static void judge_rival(struct core *c, struct peer *p, wall_t wall, mono_t now)
-{
-	struct link *fresh = p->rival;
-
-	if (fresh->is_clone)
-		return;
-	switch (identity_compare(c, p, now)) {
-	case IDENTITY_UNDECIDED: break;
-	case IDENTITY_SAME_PROCESS: settle(c, fresh, CLOSE_DUPLICATE, wall, now); break; /* no reason for a backoff */
-	case IDENTITY_OTHER_HOST: settle(c, fresh, CLOSE_SUPPLANTED, wall, now); break;
-	case IDENTITY_DUPLICATE: fresh->is_clone = true; break;
-	}
-}
-
-static void accepted_rival_answered(struct core *c, struct link *l, wall_t wall, mono_t now)
-{
-	struct peer *p = l->peer;
-
-	if (l->answered_as_rival)
-		return;
-	l->answered_as_rival = true;
-	if (l == p->link) {
-		if (!link_is_member(l) || !l->has_instance) { /* there is nothing to compare with */
-			settle(c, p->rival, CLOSE_SUPPLANTED, wall, now);
-			return;
-		}
-		link_want(c, p->rival, WANT_PING);
-		timer_arm(&c->timers, &p->rival->timer, mono_add_ms(now, CORE_RIVAL_MS));
-	}
-	judge_rival(c, p, wall, now);
-}
-
-void conn_instance_named(struct core *c, struct link *l, uint32_t instance, wall_t wall, mono_t now)
-{
-	if (l->has_instance)
-		return;
-	l->has_instance = true;
-	l->instance = instance;
-	if (l->peer->rival && l->peer->rival->side == CONN_LISTENER)
-		judge_rival(c, l->peer, wall, now);
-}
-
-void conn_rival_answered(struct core *c, struct link *l, mono_t asked, wall_t wall, mono_t now)
-{
-	struct peer *p = l->peer;
-	struct link *fresh = p->rival;
-
-	assert(fresh && (l == fresh || l == p->link));
-	if (mono_before(asked, fresh->up))
-		return;
-	if (fresh->side == CONN_LISTENER) {
-		accepted_rival_answered(c, l, wall, now);
-	} else if (mono_since_ms(asked, fresh->up) >= RIVAL_WAIT_MS) {
-		/* The end of what the peer closed may take long to arrive; an answer does not lie.
-		 */
-		if (kept_by_both(c, p, l) == fresh)
-			settle(c, p->link, CLOSE_REPLACED, wall, now);
-		else
-			settle(c, fresh, CLOSE_DUPLICATE, wall, now);
-	}
-}
-
-void conn_rival_timer(struct core *c, struct link *fresh, wall_t wall, mono_t now)
-{
-	struct link *old = fresh->peer->link;
-
-	assert(old && old != fresh && fresh->peer->rival == fresh);
-	if (fresh->side == CONN_LISTENER && old->answered_as_rival) {
-		settle(c, fresh, CLOSE_SUPPLANTED, wall, now);
-		return;
-	}
-	/* The other side had its time to judge; if nothing comes from there, neither of the two may count
-	 * for long, and only the one that stands is asked. */
-	if (fresh->side == CONN_LISTENER || link_is_broken(old)) {
-		settle(c, old, CLOSE_REPLACED, wall, now);
-		return;
-	}
-	link_want(c, old, WANT_PING);
-	link_want(c, fresh, WANT_PING);
-	timer_arm(&c->timers, &fresh->timer, mono_add_ms(now, RIVAL_WAIT_MS));
-}
-
 /* CLOSE_NONE, or why it is not taken. */
 static enum close_reason refusal(const struct core *c, const struct peer *p, enum core_class wish,
 	enum conn_side side)
 {
-	if (p->rival && p->rival->side == side)
+	if (second_conn_is_refused(c, p, side))
 		return CLOSE_DUPLICATE;
 	if (wish == CORE_GUEST && side == CONN_DIALER)
 		return CLOSE_NOT_A_MEMBER;
@@ -382,15 +192,8 @@ static void came_up(
 		promote(c, l, now);
 	if (!l->is_unproven)
 		detector_note_proof(&c->detector, &p->liveness, ALIVE_HANDSHAKE, mono_min(since, now), now);
-	if (p->link == l)
-		return;
-	if (p->rival && p->rival->side != kept_side(c, p)) {
-		settle(c, p->rival, CLOSE_DUPLICATE, wall, now);
-	} else if (p->rival) {
-		settle(c, l, CLOSE_DUPLICATE, wall, now);
-		return;
-	}
-	begin_rivalry(c, p, l, wall, now);
+	if (p->link != l)
+		second_conn_begin(c, l, wall, now);
 }
 
 enum core_class core_conn_up(struct core *c, uint64_t conn, const struct peer_id *peer,
@@ -436,7 +239,7 @@ enum core_class core_conn_up(struct core *c, uint64_t conn, const struct peer_id
 	l->proven_until = WALL_ZERO;
 	link_set_class(c, l, klass);
 	if (side == CONN_DIALER)
-		l->is_spare = scheduler_note_success(&c->scheduler, dial, &p->dialing, remote, wall, now);
+		l->choice.is_backup = scheduler_note_success(&c->scheduler, dial, &p->dialing, remote, wall, now);
 	came_up(c, l, remote, since, wall, now);
 	core_settle(c, wall, now);
 	/* A simultaneous dial may have been decided against it already. */

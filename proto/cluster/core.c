@@ -179,8 +179,7 @@ void core_load(struct core *c, const struct core_memory *m, wall_t wall, mono_t 
 static void heard(struct core *c, struct link *l, wall_t wall, mono_t now)
 {
 	link_heard(c, l, now);
-	if (l->wins)
-		conn_sure(c, l, wall, now);
+	second_conn_note_data(c, l, wall, now);
 }
 
 void core_heard(struct core *c, uint64_t conn, wall_t wall, mono_t now)
@@ -202,8 +201,8 @@ void core_pong(struct core *c, uint64_t conn, int64_t rtt_ns, wall_t wall, mono_
 		return;
 	liveness_note_pong(c, l, rtt_ns, wall, now);
 	heard(c, l, wall, now);
-	if (l->peer && l->peer->rival)
-		conn_rival_answered(c, l, mono_add_ns(now, rtt_ns > 0 ? -rtt_ns : 0), wall, now);
+	if (l->peer)
+		second_conn_note_pong(c, l, mono_add_ns(now, rtt_ns > 0 ? -rtt_ns : 0), wall, now);
 	core_settle(c, wall, now);
 }
 
@@ -400,7 +399,7 @@ static void review(struct core *c, wall_t wall, mono_t now)
 static void ring_link(struct core *c, struct link *l, wall_t wall, mono_t now)
 {
 	if (l->peer->rival == l)
-		conn_rival_timer(c, l, wall, now);
+		second_conn_timer(c, l->peer, wall, now);
 	else
 		gate_timer(c, l, wall, now);
 }

@@ -21,6 +21,7 @@
 #include "proto/conn/conn.h"
 #include "proto/membership/join_requests.h"
 #include "proto/mesh/close_reason.h"
+#include "proto/mesh/conn_choice.h"
 #include "proto/mesh/dial.h"
 #include "proto/multi/maddr.h"
 #include "proto/p2pos/heartbeat.h"
@@ -30,7 +31,6 @@
 #define CORE_STRANGERS_MAX  1024  /* non-members with addresses; one that is not connected makes room */
 #define CORE_ADMINS_MAX     8     /* admin sessions; the next stays a guest */
 #define CORE_OPEN_MAX       64    /* accepted conns while unconfigured; the oldest makes room */
-#define CORE_RIVAL_MS       1000  /* for the older of two conns to answer, at the side that accepted the new */
 #define CORE_GUEST_MS       60000 /* a guest's time */
 #define CORE_GUEST_YIELD_MS 10000 /* only a guest idle for this long makes room */
 #define CORE_ADMIN_MS       600000 /* an admin session's time (P-066) */

@@ -99,12 +99,6 @@ void gate_timer(struct core *c, struct link *l, wall_t wall, mono_t now);
 
 /* ---- identity_conflict.c ------------------------------------------------------------------------------ */
 
-enum identity_verdict {
-	IDENTITY_UNDECIDED,    /* an answer or a heartbeat is still missing */
-	IDENTITY_SAME_PROCESS, /* one host, one instance id */
-	IDENTITY_OTHER_HOST,   /* two hosts, but no proof of two processes */
-	IDENTITY_DUPLICATE,
-};
 /* Compares the two conns of `p`. A duplicate identity is marked and reported. */
 enum identity_verdict identity_compare(struct core *c, struct peer *p, mono_t now);
 /* The member `from` has proof that two processes use the key of `p`, which may be this node. */
@@ -122,15 +116,21 @@ void conn_knock(struct core *c, const struct link *l, wall_t wall);
 /* Says CORE_CLOSE, and draws the conclusions as if it were closed already. LOSS_NONE: both ends go on counting each other. */
 void conn_give_up(struct core *c, struct link *l, enum close_reason why, enum alive_loss loss, wall_t wall,
 	mono_t now);
-/* One of the two conns of a peer answered a ping that was sent at `asked`. */
-void conn_rival_answered(struct core *c, struct link *l, mono_t asked, wall_t wall, mono_t now);
-/* Something was heard on the one of two that is to stay. */
-void conn_sure(struct core *c, struct link *winner, wall_t wall, mono_t now);
-/* On `l` its peer says that we do not answer it. If that is a second conn, the first one is useless to it. */
-void conn_complained(struct core *c, struct link *l, wall_t wall, mono_t now);
-/* A heartbeat on `l` named the instance id of the process at its other end. May close `l` or its rival. */
-void conn_instance_named(struct core *c, struct link *l, uint32_t instance, wall_t wall, mono_t now);
-void conn_rival_timer(struct core *c, struct link *fresh, wall_t wall, mono_t now);
+
+/* ---- second_conn.c: the choice between two connections to one peer ------------------------ */
+
+/* Whether a new connection from that side must be refused, because the peer has two already. */
+bool second_conn_is_refused(const struct core *c, const struct peer *p, enum conn_side side);
+/* `l` has come up, and its peer has a primary connection already. It may be closed at once. */
+void second_conn_begin(struct core *c, struct link *l, wall_t wall, mono_t now);
+/* The next four take any open connection, and may close it or the other one of its peer. */
+void second_conn_note_data(struct core *c, struct link *l, wall_t wall, mono_t now);
+void second_conn_note_pong(struct core *c, struct link *l, mono_t sent_at, wall_t wall, mono_t now);
+/* The peer reports on `l` that this node does not answer it. */
+void second_conn_note_complaint(struct core *c, struct link *l, wall_t wall, mono_t now);
+/* A heartbeat on `l` named the instance id of the process at its other end. */
+void second_conn_note_instance(struct core *c, struct link *l, uint32_t instance, wall_t wall, mono_t now);
+void second_conn_timer(struct core *c, struct peer *p, wall_t wall, mono_t now); /* TIMER_LINK of `p->rival` */
 
 /* ---- liveness.c: the failure detector ----------------------------------------------------- */
 

@@ -119,12 +119,8 @@ struct link {
 	unsigned lacks;         /* those that it refused although identify lists them */
 	bool closing;           /* CORE_CLOSE was issued; it waits for core_conn_down() */
 	bool identified;        /* core_protocols() was called */
-	bool wins;              /* it replaces the other connection once the peer is known to have it too */
 	bool leaving;           /* its peer was removed; it is closed after the new snapshot is sent */
-	bool is_spare;          /* dialled as a backup, because the primary connection did not respond */
 	bool is_quic;           /* no kernel closes a QUIC connection for a killed process */
-	bool answered_as_rival; /* it answered a ping sent after the second connection came up */
-	bool is_clone;          /* proven; it stays open until its timer fires, so that it receives the report */
 	struct place *remote;   /* owned */
 	wall_t up_wall;
 	mono_t up, heard;
@@ -138,6 +134,9 @@ struct link {
 	struct rtt rtt;
 	uint32_t digest_marks; /* the sum of flood_checksum() over its last digest, which is not sent back */
 	wall_t pong_at;
+
+	/* the state that proto/mesh keeps for it */
+	struct choice_state choice;
 
 	/* the state that proto/membership keeps for it */
 	struct spread_conn spread;

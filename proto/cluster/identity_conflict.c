@@ -84,7 +84,7 @@ enum identity_verdict identity_compare(struct core *c, struct peer *p, mono_t no
 	const struct link *old = p->link, *fresh = p->rival;
 	struct maddr one = place_get(old->remote), other = place_get(fresh->remote);
 
-	if (!old->answered_as_rival || !fresh->answered_as_rival || !old->has_instance || !fresh->has_instance)
+	if (!old->choice.has_answered || !fresh->choice.has_answered || !old->has_instance || !fresh->has_instance)
 		return IDENTITY_UNDECIDED;
 	if (old->instance != fresh->instance) {
 		report_duplicate(c, p, true, now);

@@ -68,7 +68,7 @@ void rumour_report(struct core *c, struct peer *about, bool to_all, wall_t wall,
 
 static void handle_own_suspicion(struct core *c, struct link *from, wall_t wall, mono_t now)
 {
-	conn_complained(c, from, wall, now);
+	second_conn_note_complaint(c, from, wall, now);
 	beat_to(c, from, wall, now);
 	detector_request_probe(&c->detector, &from->peer->liveness, now, now);
 }
