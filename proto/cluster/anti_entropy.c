@@ -84,7 +84,7 @@ static void send_request(struct core *c, struct link *l, wall_t wall, mono_t now
 
 void anti_entropy_timer(struct core *c, wall_t wall, mono_t now)
 {
-	bool is_far = c->members.held.member_count > MANY_MEMBERS || c->class_count[CORE_MEMBER] < FEW_NEIGHBOURS;
+	bool is_far = c->members.held.member_count > MANY_MEMBERS || c->admission.count[CORE_MEMBER] < FEW_NEIGHBOURS;
 	struct link *l = pick_neighbour(c);
 
 	if (!c->configured || core_is_mesh(c))

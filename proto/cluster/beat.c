@@ -54,7 +54,7 @@ static bool wants_beats(const struct core *c, const struct link *l)
  * evidence, only to compare clocks and snapshots, so such peers take turns. */
 static bool is_its_turn(const struct core *c, const struct link *l)
 {
-	size_t period = (c->class_count[CORE_MEMBER] + RECIPIENTS - 1) / RECIPIENTS;
+	size_t period = (c->admission.count[CORE_MEMBER] + RECIPIENTS - 1) / RECIPIENTS;
 
 	return !core_is_mesh(c) || !(l->speaks & CORE_SPEAKS_THROUGH) || (c->beat_round + l->peer->listed_at) % period == 0;
 }

@@ -36,10 +36,11 @@ static void check_link(const struct link *l)
 	struct spread_status transfers = spread_status(&l->spread);
 
 	assert(l->closing == !l->peer);
-	assert(l->closing == (l->klass == CORE_REFUSED));
-	assert(list_is_linked(&l->order) == !l->closing);
+	assert(l->closing == (l->admission.klass == CORE_REFUSED));
+	assert(list_is_linked(&l->order) == link_is_member(l));
+	assert(list_is_linked(&l->admission.in_order) == (!l->closing && !link_is_member(l)));
 	assert(!l->closing || (!transfers.is_pulling && !transfers.is_pushing && !l->wants));
-	assert(l->klass != CORE_MEMBER || l->peer->is_member);
+	assert(l->admission.klass != CORE_MEMBER || l->peer->is_member);
 	assert(l->wants == 0 || list_is_linked(&l->dirty));
 	assert(l->rtt.late <= l->rtt.responses && l->rtt.responses <= RTT_WINDOW);
 }
@@ -50,12 +51,12 @@ static void check_links(const struct core *c)
 
 	for (const struct link *l = c->links; l; l = l->hh.next) {
 		check_link(l);
-		classes[l->klass]++;
+		classes[l->admission.klass]++;
 		pulls += spread_status(&l->spread).is_pulling;
 		pushes += spread_status(&l->spread).is_pushing;
 	}
 	for (unsigned k = CORE_GUEST; k <= CORE_MEMBER; k++)
-		assert(classes[k] == c->class_count[k]);
+		assert(classes[k] == c->admission.count[k]);
 	spread_check(&c->spread, pulls, pushes);
 }
 

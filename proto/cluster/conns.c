@@ -31,7 +31,7 @@ void core_knock_named(struct core *c, uint64_t conn, struct bytes name, wall_t w
 	if (!l || !l->peer || !metadata_name_is_valid(name))
 		return;
 	/* The name can arrive before identify has finished. The request is counted as a try only then. */
-	if (!l->identified && l->klass == CORE_GUEST && !join_requests_find(&c->joins, &l->peer->id))
+	if (!l->identified && l->admission.klass == CORE_GUEST && !join_requests_find(&c->joins, &l->peer->id))
 		join_requests_add(&c->joins, &(struct join_request){.peer = l->peer->id, .from = place_get(l->remote),
 						     .first_seen = wall, .last_seen = wall});
 	join_requests_set_name(&c->joins, &l->peer->id, name);
@@ -165,11 +165,7 @@ static enum close_reason refusal(const struct core *c, const struct peer *p, enu
 {
 	if (second_conn_is_refused(c, p, side))
 		return CLOSE_DUPLICATE;
-	if (wish == CORE_GUEST && side == CONN_DIALER)
-		return CLOSE_NOT_A_MEMBER;
-	if (wish != CORE_MEMBER && HASH_COUNT(c->links) >= c->conns_max)
-		return CLOSE_CONNECTIONS_FULL;
-	return CLOSE_NONE;
+	return admission_screen(&c->admission, wish, side, HASH_COUNT(c->links));
 }
 
 static void came_up(
@@ -222,21 +218,17 @@ enum core_class core_conn_up(struct core *c, uint64_t conn, const struct peer_id
 	/* Making room may have closed the last conn of this very peer, and forgotten it. */
 	p = peer_get(c, peer);
 	if (why != CLOSE_NONE || !p) {
-		if (why == CLOSE_GUESTS_FULL)
-			c->guests_full_at = wall;
+		admission_note_refusal(&c->admission, why, wall);
 		if (p)
 			peer_let_go(c, p);
 		core_settle(c, wall, now);
 		return CORE_REFUSED;
 	}
 	assert(conn && !link_find(c, conn)); /* numbers are never used twice */
-	l = link_new(c, conn, p);
-	l->side = side;
+	l = link_new(c, conn, p, side, now);
 	l->is_quic = maddr_kind(remote) == MADDR_QUIC;
 	place_set(&l->remote, remote);
-	l->up = l->heard = now;
 	l->up_wall = wall;
-	l->proven_until = WALL_ZERO;
 	link_set_class(c, l, klass);
 	if (side == CONN_DIALER)
 		l->choice.is_backup = scheduler_note_success(&c->scheduler, dial, &p->dialing, remote, wall, now);
@@ -244,7 +236,7 @@ enum core_class core_conn_up(struct core *c, uint64_t conn, const struct peer_id
 	core_settle(c, wall, now);
 	/* A simultaneous dial may have been decided against it already. */
 	l = link_find(c, conn);
-	return l ? l->klass : klass;
+	return l ? l->admission.klass : klass;
 }
 
 void core_conn_down(struct core *c, uint64_t conn, enum core_down why, const char *detail,
@@ -281,13 +273,13 @@ enum core_class core_conn_class(const struct core *c, uint64_t conn)
 {
 	const struct link *l = link_find(c, conn);
 
-	return l ? l->klass : CORE_REFUSED;
+	return l ? l->admission.klass : CORE_REFUSED;
 }
 
 bool core_conn_is_proven(const struct core *c, uint64_t conn, wall_t wall)
 {
 	const struct link *l = link_find(c, conn);
 
-	return l && !members_is_revoked(&c->members, &l->peer->id) && !wall_is_zero(l->proven_until) &&
-	       wall_cmp(wall, wall_add_sec(l->proven_until, ADMIN_PROOF_SLACK_SEC)) <= 0;
+	return l && !members_is_revoked(&c->members, &l->peer->id) && !wall_is_zero(l->admission.proven_until) &&
+	       wall_cmp(wall, wall_add_sec(l->admission.proven_until, ADMIN_PROOF_SLACK_SEC)) <= 0;
 }

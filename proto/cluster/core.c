@@ -14,19 +14,20 @@
 
 static void take_opts(struct core *c, const struct core_opts *o)
 {
+	const struct admission_config admission = {.guests_max = o->guests_max,
+		.connections_max = o->connections_max,
+		.admins = o->admin_peers,
+		.admin_count = o->admin_peer_count};
+
 	c->beat_ms = o->heartbeat_interval_ms;
 	c->timeout_ms = o->heartbeat_timeout_ms;
 	c->dead_ms = o->dead_after_ms < 1000 ? 1000 : o->dead_after_ms;
 	c->full_limit = o->mesh_full_limit;
 	c->degree = o->mesh_degree ? o->mesh_degree : 1;
-	c->guests_max = o->guests_max;
-	c->conns_max = o->connections_max;
 	assert(c->beat_ms > 0 && c->timeout_ms > 0);
 	c->insecure = o->insecure_accept_any_issuer;
 	accept_allow_any_issuer(&c->accept, c->insecure);
-	c->admin_count = 0;
-	for (size_t i = 0; i < o->admin_peer_count && i < CORE_ADMINS_MAX; i++)
-		c->admins[c->admin_count++] = o->admin_peers[i];
+	admission_configure(&c->admission, &admission);
 }
 
 static void init_membership(struct core *c)
@@ -61,12 +62,12 @@ struct core *core_new(const struct core_opts *opts, wall_t wall, mono_t now)
 		c->system = *opts->system;
 	}
 	init_membership(c);
+	admission_init(&c->admission);
 	take_opts(c, opts);
 	scheduler_init(&c->scheduler, &c->self, c->rng);
 	detector_init(&c->detector);
 	liveness_configure(c, now);
 	list_init(&c->member_links);
-	list_init(&c->others);
 	list_init(&c->dirty_links);
 	list_init(&c->dirty_peers);
 	list_init(&c->fresh_beats);
@@ -78,7 +79,6 @@ struct core *core_new(const struct core_opts *opts, wall_t wall, mono_t now)
 	c->me->is_self = true;
 	c->born = now;
 	c->state_since = wall;
-	c->guests_full_at = WALL_ZERO;
 	c->state_dirty = true;
 	core_arm(c, TIMER_PROBE, mono_add_ms(now, (int64_t)rng_below(c->rng, 1000)));
 	core_arm(c, TIMER_BEAT, mono_add_ms(now, rng_jitter(c->rng, c->beat_ms, 10)));
@@ -178,7 +178,8 @@ void core_load(struct core *c, const struct core_memory *m, wall_t wall, mono_t 
 
 static void heard(struct core *c, struct link *l, wall_t wall, mono_t now)
 {
-	link_heard(c, l, now);
+	l->heard = now;
+	admission_note_data(&c->admission, &l->admission, now);
 	second_conn_note_data(c, l, wall, now);
 }
 
@@ -219,7 +220,8 @@ void core_protocols(struct core *c, uint64_t conn, unsigned speaks, wall_t wall,
 	l->speaks = speaks & ~l->lacks;
 	/* A contact may ask to join, too; one that takes us for a contact speaks less. */
 	if (first && speaks & CORE_SPEAKS_NODE &&
-		(l->klass == CORE_GUEST || (l->klass == CORE_CONTACT && l->side == CONN_LISTENER)))
+		(l->admission.klass == CORE_GUEST ||
+			(l->admission.klass == CORE_CONTACT && l->side == CONN_LISTENER)))
 		conn_knock(c, l, wall);
 	if (first || !(speaks & CORE_SPEAKS_PULL))
 		snapshots_note_conn(c, l, now);

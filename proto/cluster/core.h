@@ -20,6 +20,7 @@
 
 #include "proto/conn/conn.h"
 #include "proto/membership/join_requests.h"
+#include "proto/mesh/admission.h"
 #include "proto/mesh/close_reason.h"
 #include "proto/mesh/conn_choice.h"
 #include "proto/mesh/dial.h"
@@ -29,14 +30,6 @@
 #include "proto/p2pos/snapshot.h"
 
 #define CORE_STRANGERS_MAX  1024  /* non-members with addresses; one that is not connected makes room */
-#define CORE_ADMINS_MAX     8     /* admin sessions; the next stays a guest */
-#define CORE_OPEN_MAX       64    /* accepted conns while unconfigured; the oldest makes room */
-#define CORE_GUEST_MS       60000 /* a guest's time */
-#define CORE_GUEST_YIELD_MS 10000 /* only a guest idle for this long makes room */
-#define CORE_ADMIN_MS       600000 /* an admin session's time (P-066) */
-#define CORE_CONTACTS_MAX   100    /* conns of contacts; the one that is there for longest makes room … */
-#define CORE_CONTACT_MS     600000 /* …after this; before, the next is refused */
-#define CORE_CONTACT_PING_MS 10000 /* a contact is asked whether it lives; silent for three times that, it is gone */
 #define CORE_NEWS_MAX                                                                              \
 	4096 /* decisions waiting to be pulled; beyond, alerts are dropped and                     \
 	      * counted, all others are state that the core keeps itself */
@@ -102,16 +95,6 @@ struct core_memory {
 void core_load(struct core *c, const struct core_memory *m, wall_t wall, mono_t now);
 
 /* ---- connections -------------------------------------------------------------------------- */
-
-enum core_class {
-	CORE_REFUSED, /* close it */
-	CORE_GUEST,   /* identify, ping, membership-push, admin, invite; R-25 */
-	CORE_ADMIN,   /* as a guest, and membership (pull) and status */
-	CORE_OPEN,    /* anyone, while this node is unconfigured: as an admin session */
-	CORE_CONTACT, /* as a guest, and messages; no evidence of anything (core_contact()) */
-	CORE_MEMBER,  /* everything */
-};
-const char *core_class_name(enum core_class k); /* "refused", "guest", "admin", "open", "contact", "member" */
 
 /* An authenticated conn is there, whose handshake began at `since`. `dial` is the dial that it answers, 0 when it was
  * accepted.

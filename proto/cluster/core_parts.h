@@ -22,20 +22,18 @@ const struct peer *peer_after(const struct core *c, const struct peer *p, const 
 void peer_free(struct core *c, struct peer *p);
 
 struct link *link_find(const struct core *c, uint64_t conn); /* none that is closing */
-struct link *link_new(struct core *c, uint64_t conn, struct peer *p);
+struct link *link_new(struct core *c, uint64_t conn, struct peer *p, enum conn_side side, mono_t now);
 /* Takes it out of the lists and counts of its class, and into those of `klass`. */
 void link_set_class(struct core *c, struct link *l, enum core_class klass);
 /* Forgets that it stands for its peer; it stays only to be closed. */
 void link_detach(struct core *c, struct link *l);
 void link_free(struct core *c, struct link *l);
 void link_want(struct core *c, struct link *l, enum link_want what);
-/* Bytes came. One that is not of a member moves to the end of its list. */
-void link_heard(struct core *c, struct link *l, mono_t now);
 
 /* A member whose conn answers for it: class member, and not given up. */
 static inline bool link_is_member(const struct link *l)
 {
-	return l && !l->closing && l->klass == CORE_MEMBER;
+	return l && !l->closing && l->admission.klass == CORE_MEMBER;
 }
 
 /* Is it a member's primary connection whose ping is late, or that does not count any more (enum path_state)? */
@@ -52,6 +50,17 @@ static inline bool link_is_broken(const struct link *l)
 static inline struct peer *peer_of_member(struct detector_member *m)
 {
 	return (struct peer *)((char *)m - offsetof(struct peer, liveness));
+}
+
+static inline struct link *link_of_admission(struct admission_conn *conn)
+{
+	return (struct link *)((char *)conn - offsetof(struct link, admission));
+}
+
+/* `node` is in core.admission.non_members. */
+static inline struct link *link_of_non_member(struct list *node)
+{
+	return link_of_admission(list_entry(node, struct admission_conn, in_order));
 }
 
 /* Picks up to `max` links of members that speak `speaks`, evenly, none of them of `but`. */
@@ -79,7 +88,7 @@ void news_alert(struct core *c, const char *kind, const struct peer_id *peer, co
 void news_from_membership(struct core *c);
 void news_free_all(struct core *c);
 
-/* ---- gate.c ------------------------------------------------------------------------------- */
+/* ---- gate.c: admission -------------------------------------------------------------------- */
 
 /* What a peer may do now, not looking at numbers. */
 enum core_class gate_class(const struct core *c, const struct peer *p);

@@ -88,7 +88,7 @@ struct peer {
 	/* the state that proto/mesh keeps for it */
 	struct address_book book;
 	struct scheduler_peer dialing;
-	struct target target;
+	struct target_state target;
 	struct mtu_fallback mtu;
 
 	struct buf record; /* its sealed peer record */
@@ -113,18 +113,15 @@ _Static_assert(WANT_LOST <= UINT8_MAX, "the last of them fits into link.wants");
 struct link {
 	uint64_t conn;     /* key of core.links */
 	struct peer *peer; /* NULL once it is closing */
-	enum core_class klass;
 	enum conn_side side;
 	unsigned speaks;        /* CORE_SPEAKS_… of identify */
 	unsigned lacks;         /* those that it refused although identify lists them */
 	bool closing;           /* CORE_CLOSE was issued; it waits for core_conn_down() */
 	bool identified;        /* core_protocols() was called */
-	bool leaving;           /* its peer was removed; it is closed after the new snapshot is sent */
 	bool is_quic;           /* no kernel closes a QUIC connection for a killed process */
 	struct place *remote;   /* owned */
 	wall_t up_wall;
 	mono_t up, heard;
-	wall_t proven_until; /* the expiry of the admin proof that it has shown; WALL_ZERO = none */
 
 	/* liveness */
 	bool is_unproven;         /* it may have been dead for long, and does not count until it answers a ping */
@@ -136,6 +133,7 @@ struct link {
 	wall_t pong_at;
 
 	/* the state that proto/mesh keeps for it */
+	struct admission_conn admission;
 	struct choice_state choice;
 
 	/* the state that proto/membership keeps for it */
@@ -151,7 +149,7 @@ struct link {
 	uint8_t wants;     /* enum link_want */
 	uint32_t instance; /* of the process at the other end; 0: its release has none */
 	struct timer timer;
-	struct list order;    /* in core.member_links for a member, otherwise in core.others */
+	struct list order;    /* in core.member_links for a member */
 	struct list dirty;    /* in core.dirty_links */
 	UT_hash_handle hh;
 };
@@ -193,9 +191,7 @@ struct core {
 	struct key_public system;
 	bool insecure;
 	int64_t beat_ms, timeout_ms, dead_ms;
-	unsigned full_limit, degree, guests_max, conns_max;
-	struct peer_id admins[CORE_ADMINS_MAX];
-	size_t admin_count;
+	unsigned full_limit, degree;
 
 	struct timers timers;
 	struct timer global[TIMER_GLOBAL_COUNT];
@@ -206,11 +202,8 @@ struct core {
 	struct peer *me; /* our own entry */
 	uint64_t serials;
 	size_t stranger_count; /* peers that are not members */
-	size_t class_count[CORE_MEMBER + 1];
 	size_t quic_count; /* QUIC connections to members */
-	size_t accepted_open;
 	struct list member_links; /* connections to members */
-	struct list others;       /* all other connections, the quietest first */
 	struct list dirty_links, dirty_peers, fresh_beats;
 	struct list flood_queue; /* members whose heartbeats are about to be flooded */
 	mono_t flooded_at;       /* when the last batch was flooded */
@@ -230,9 +223,9 @@ struct core {
 	uint64_t list_generation;
 	size_t member_peers;  /* entries of `peers` that are members */
 	size_t online;        /* online members, including this node if it is one */
-	wall_t guests_full_at;            /* when a guest was last refused; WALL_ZERO = never */
 
 	/* mesh */
+	struct admission admission;
 	struct scheduler scheduler;
 	struct targets targets;
 	struct relay_state relays;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* gate.c: member, guest, admin session, contact: who may stay, how long, with what (p2pos.md section 4;
- * R-25; features.md P-016, P-066, P-074). */
+/* gate.c: carries out the decisions of proto/mesh/admission.h, and checks the proofs of admin sessions (p2pos.md
+ * section 4; R-25; features.md P-016, P-066, P-074). */
 #include "proto/cluster/core_parts.h"
 
 #include <assert.h>
@@ -8,130 +8,64 @@
 
 #include "proto/p2pos/exchange.h"
 
-#define LEAVE_MS 800 /* for the list that removes a member to reach it before it is closed */
-
-/* Is this peer an admin without showing a proof? */
-static bool known_admin(const struct core *c, const struct peer_id *peer)
-{
-	if (members_is_revoked(&c->members, peer))
-		return false;
-	if (c->members.has_held && peer_id_eq(peer, &c->members.held.issuer))
-		return true;
-	for (size_t i = 0; i < c->admin_count; i++)
-		if (peer_id_eq(peer, &c->admins[i]))
-			return true;
-	return false;
-}
-
 bool gate_is_standalone(const struct core *c)
 {
 	return !c->configured && !c->has_system && !c->insecure;
 }
 
+/* `p` is NULL for a peer that is not in the table. */
+static struct admission_facts collect_facts(const struct core *c, const struct peer_id *id, const struct peer *p)
+{
+	return (struct admission_facts){.is_self_member = c->configured,
+		.is_self_standalone = gate_is_standalone(c),
+		.id = id,
+		.is_member = p && p->is_member,
+		.was_member = p && p->was_member,
+		.is_contact = p && p->is_contact,
+		.is_issuer = c->members.has_held && peer_id_eq(id, &c->members.held.issuer),
+		.is_revoked = members_is_revoked(&c->members, id)};
+}
+
 enum core_class gate_class(const struct core *c, const struct peer *p)
 {
-	if (!c->configured) /* a node that waits to join may need its contact's snapshot */
-		return p->is_contact && gate_is_standalone(c) ? CORE_CONTACT : CORE_OPEN;
-	if (p->is_member)
-		return CORE_MEMBER;
-	if (known_admin(c, &p->id))
-		return CORE_ADMIN;
-	return p->is_contact ? CORE_CONTACT : CORE_GUEST;
-}
+	const struct admission_facts facts = collect_facts(c, &p->id, p);
 
-/* Closes the stranger of that class that was idle for longest, if that was long enough. */
-static bool make_room(struct core *c, enum core_class klass, wall_t wall, mono_t now)
-{
-	list_each (node, &c->others) {
-		struct link *l = list_entry(node, struct link, order);
-
-		if (mono_since_ms(now, l->heard) < CORE_GUEST_YIELD_MS)
-			return false; /* the rest was heard of later still */
-		if (l->klass != klass || (klass == CORE_OPEN && l->side == CONN_DIALER))
-			continue;
-		conn_give_up(c, l, CLOSE_MADE_ROOM, LOSS_OURS, wall, now);
-		return true;
-	}
-	return false;
-}
-
-/* What a contact has to say is kept and sent again, so the one that is there for longest loses nothing. */
-static bool contact_makes_room(struct core *c, wall_t wall, mono_t now)
-{
-	struct link *oldest = NULL;
-
-	list_each (node, &c->others) {
-		struct link *l = list_entry(node, struct link, order);
-
-		if (l->klass == CORE_CONTACT && (!oldest || mono_before(l->up, oldest->up)))
-			oldest = l;
-	}
-	if (!oldest || mono_since_ms(now, oldest->up) < CORE_CONTACT_MS)
-		return false;
-	conn_give_up(c, oldest, CLOSE_MADE_ROOM, LOSS_OURS, wall, now);
-	return true;
+	return admission_classify(&c->admission, &facts);
 }
 
 enum core_class gate_room(struct core *c, enum core_class wish, enum conn_side side,
 	enum close_reason *ret_why, wall_t wall, mono_t now)
 {
-	if (wish == CORE_MEMBER || wish == CORE_REFUSED)
-		return wish;
-	if (wish == CORE_ADMIN && c->class_count[CORE_ADMIN] < CORE_ADMINS_MAX)
-		return CORE_ADMIN;
-	if (wish == CORE_OPEN) {
-		if (side == CONN_DIALER || c->accepted_open < CORE_OPEN_MAX ||
-			make_room(c, CORE_OPEN, wall, now))
-			return CORE_OPEN;
-		*ret_why = CLOSE_GUESTS_FULL;
-		return CORE_REFUSED;
-	}
-	if (wish == CORE_CONTACT) {
-		if (c->class_count[CORE_CONTACT] < CORE_CONTACTS_MAX || contact_makes_room(c, wall, now))
-			return CORE_CONTACT;
-		*ret_why = CLOSE_CONTACTS_FULL;
-		return CORE_REFUSED;
-	}
-	if (c->class_count[CORE_GUEST] < c->guests_max || make_room(c, CORE_GUEST, wall, now))
-		return CORE_GUEST;
-	*ret_why = wish == CORE_ADMIN ? CLOSE_ADMINS_FULL : CLOSE_GUESTS_FULL;
-	return CORE_REFUSED;
+	const struct admission_room room = admission_find_room(&c->admission, wish, side, now);
+
+	if (room.evict)
+		conn_give_up(c, link_of_admission(room.evict), CLOSE_MADE_ROOM, LOSS_OURS, wall, now);
+	*ret_why = room.refusal;
+	return room.klass;
 }
 
 void gate_arm(struct core *c, struct link *l)
 {
-	switch (l->klass) {
-	case CORE_GUEST: timer_arm(&c->timers, &l->timer, mono_add_ms(l->up, CORE_GUEST_MS)); break;
-	case CORE_ADMIN: timer_arm(&c->timers, &l->timer, mono_add_ms(l->up, CORE_ADMIN_MS)); break;
-	case CORE_CONTACT: timer_arm(&c->timers, &l->timer, mono_add_ms(l->up, CORE_CONTACT_PING_MS)); break;
-	case CORE_REFUSED:
-	case CORE_OPEN:
-	case CORE_MEMBER: timer_stop(&c->timers, &l->timer); break;
-	}
+	timer_arm(&c->timers, &l->timer, admission_deadline(&l->admission));
 }
 
 void gate_timer(struct core *c, struct link *l, wall_t wall, mono_t now)
 {
-	enum close_reason why = l->leaving               ? CLOSE_REMOVED
-				: l->klass == CORE_ADMIN ? CLOSE_ADMIN_TIME_OVER
-							 : CLOSE_GUEST_TIME_OVER;
+	enum close_reason why = admission_note_timeout(&l->admission, now);
 
-	if (l->klass == CORE_CONTACT) {
-		if (mono_since_ms(now, l->heard) < 3 * CORE_CONTACT_PING_MS) {
-			link_want(c, l, WANT_PING);
-			timer_arm(&c->timers, &l->timer, mono_add_ms(now, CORE_CONTACT_PING_MS));
-			return;
-		}
-		why = CLOSE_SILENCE;
+	if (why != CLOSE_NONE) {
+		conn_give_up(c, l, why, LOSS_OURS, wall, now);
+		return;
 	}
-	conn_give_up(c, l, why, LOSS_OURS, wall, now);
+	link_want(c, l, WANT_PING);
+	timer_arm(&c->timers, &l->timer, mono_add_ms(now, CORE_CONTACT_PING_MS));
 }
 
 static void grant(struct core *c, struct link *l, enum core_class klass)
 {
 	struct news *n;
 
-	if (l->klass == klass)
+	if (l->admission.klass == klass)
 		return;
 	link_set_class(c, l, klass);
 	n = news_link(c, CORE_GRANT, l, NULL);
@@ -143,18 +77,20 @@ static void forget_knocks(struct core *c, const struct peer_id *admin)
 {
 	for (size_t i = c->joins.count; i-- > 0;) {
 		struct peer_id id = join_requests_at(&c->joins, i)->peer;
+		const struct admission_facts facts = collect_facts(c, &id, peer_find(c, &id));
 
-		if (core_is_member(c, &id) || known_admin(c, &id) || (admin && peer_id_eq(&id, admin)))
+		if (facts.is_member || admission_is_known_admin(&c->admission, &facts) ||
+			(admin && peer_id_eq(&id, admin)))
 			join_requests_remove(&c->joins, &id);
 	}
 }
 
 bool gate_admin(struct core *c, struct link *l, mono_t now)
 {
-	if (l->klass != CORE_GUEST && l->klass != CORE_CONTACT)
-		return true; /* it may do that already */
-	if (c->class_count[CORE_ADMIN] >= CORE_ADMINS_MAX)
-		return false;
+	enum admin_session session = admission_request_session(&c->admission, &l->admission);
+
+	if (session != SESSION_GRANTED)
+		return session == SESSION_NOT_NEEDED;
 	grant(c, l, CORE_ADMIN);
 	forget_knocks(c, &l->peer->id);
 	if (l->peer->rival != l)
@@ -162,49 +98,37 @@ bool gate_admin(struct core *c, struct link *l, mono_t now)
 	return true;
 }
 
-/* A member was removed: it gets the list that says so, if it is quick, and goes. */
-static void dismiss(struct core *c, struct link *l, mono_t now)
+static void reclassify(struct core *c, struct link *l, wall_t wall, mono_t now)
 {
-	assert(l->klass != CORE_REFUSED && !l->peer->is_member);
-	l->leaving = true;
-	grant(c, l, CORE_GUEST);
-	timer_arm(&c->timers, &l->timer, mono_add_ms(now, LEAVE_MS));
-}
+	enum close_reason why;
+	enum core_class klass = gate_room(c, gate_class(c, l->peer), l->side, &why, wall, now);
 
-static void review_link(struct core *c, struct link *l, wall_t wall, mono_t now)
-{
-	bool was_member = l->klass == CORE_MEMBER;
-	enum close_reason why = CLOSE_NONE;
-	enum core_class klass = gate_class(c, l->peer);
-
-	if ((klass == CORE_GUEST || klass == CORE_CONTACT) && l->klass == CORE_ADMIN && !wall_is_zero(l->proven_until) &&
-		!members_is_revoked(&c->members, &l->peer->id))
-		return; /* his proof counts, whoever signed the list */
-	l->leaving &= klass != CORE_MEMBER; /* it is taken in again before it has gone */
-	if (klass == l->klass || l->leaving)
-		return;
-	if ((klass == CORE_GUEST && (was_member || l->peer->was_member)) || (klass == CORE_CONTACT && was_member)) {
-		dismiss(c, l, now);
-		return;
-	}
-	if (klass == CORE_MEMBER && l->klass == CORE_CONTACT) {
-		/* What the two told each other is not what members have to know. */
-		conn_give_up(c, l, CLOSE_REPLACED, LOSS_OURS, wall, now);
-		return;
-	}
-	klass = gate_room(c, klass, l->side, &why, wall, now);
 	if (klass == CORE_REFUSED) {
 		conn_give_up(c, l, why, LOSS_OURS, wall, now);
 		return;
 	}
-	/* Its time as a guest begins when it becomes one. */
-	if (klass != CORE_MEMBER && klass != CORE_OPEN)
+	if (admission_restart_age(&l->admission, klass, now))
 		l->up = now;
 	grant(c, l, klass);
 	if (klass == CORE_MEMBER && l->identified)
 		beat_to(c, l, wall, now); /* so that it knows that we take it for one */
 	if (l->peer->rival != l)
 		gate_arm(c, l);
+}
+
+static void review_link(struct core *c, struct link *l, wall_t wall, mono_t now)
+{
+	const struct admission_facts facts = collect_facts(c, &l->peer->id, l->peer);
+
+	switch (admission_review(&c->admission, &l->admission, &facts)) {
+	case REVIEW_KEEP: break;
+	case REVIEW_DISMISS:
+		grant(c, l, CORE_GUEST);
+		timer_arm(&c->timers, &l->timer, mono_add_ms(now, ADMISSION_LEAVE_MS));
+		break;
+	case REVIEW_RECONNECT: conn_give_up(c, l, CLOSE_REPLACED, LOSS_OURS, wall, now); break;
+	case REVIEW_RECLASSIFY: reclassify(c, l, wall, now); break;
+	}
 }
 
 void core_contact(struct core *c, const struct peer_id *peer, bool is_contact, wall_t wall, mono_t now)
@@ -268,7 +192,7 @@ int core_admin_in(struct core *c, uint64_t conn, struct bytes json, struct buf *
 	if (!err && !gate_admin(c, l, now))
 		err = P2P_ERR_FULL;
 	if (!err)
-		l->proven_until = proof.valid_to;
+		admission_note_proof(&l->admission, proof.valid_to);
 	a.ok = !err;
 	if (busy)
 		(void)snprintf(a.error, sizeof(a.error), VERIFY_BUSY_TEXT, (long long)(busy + 999) / 1000);

@@ -13,8 +13,8 @@ void core_inspect(const struct core *c, mono_t now, struct core_details *ret)
 		.uptime_ms = mono_since_ms(now, c->born),
 		.seeds = &c->scheduler.seeds,
 		.rejection = accept_last_rejection(&c->accept),
-		.guests_max = c->guests_max,
-		.guests_full_at = c->guests_full_at,
+		.guests_max = c->admission.guests_max,
+		.guests_full_at = c->admission.guests_full_at,
 		.mismatch = {.addr = place_get(c->scheduler.mismatch.addr),
 			.expected = c->scheduler.mismatch.expected,
 			.at = c->scheduler.mismatch.at},
@@ -47,8 +47,8 @@ static bool view_peer(const struct core *c, const struct peer *p, mono_t now, st
 	l = p->link;
 	if (!l)
 		return true;
-	assert(l->klass != CORE_REFUSED);
-	ret->conn.klass = l->klass;
+	assert(l->admission.klass != CORE_REFUSED);
+	ret->conn.klass = l->admission.klass;
 	ret->conn.is_silent = link_is_broken(l);
 	ret->conn.has_snapshot = spread_has_current(&c->spread, &l->spread);
 	ret->conn.age_ms = mono_since_ms(now, l->up);

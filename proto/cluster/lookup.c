@@ -40,7 +40,8 @@ void lookup_schedule(struct core *c, mono_t now)
  * all nodes start at once. */
 static bool should_escalate(const struct core *c, mono_t now)
 {
-	bool can_wait = (!core_is_mesh(c) || detector_is_overloaded(&c->detector, now)) && c->class_count[CORE_MEMBER] > 0;
+	bool can_wait = (!core_is_mesh(c) || detector_is_overloaded(&c->detector, now)) &&
+			c->admission.count[CORE_MEMBER] > 0;
 
 	return lookup_backoff_should_escalate(&c->lookup, can_wait);
 }

@@ -32,7 +32,8 @@ void neighbours_choose(struct core *c)
 		bool is_other = c->configured && p->is_member && !p->is_self;
 		bool is_chosen = is_other && (full || rendezvous_is_chosen(&choice, &p->id));
 
-		targets_set_role(&c->targets, &p->target, is_chosen ? ROLE_NEIGHBOUR : is_other ? ROLE_DISTANT : ROLE_NONE);
+		targets_set_role(&c->targets, &p->target,
+			is_chosen ? ROLE_NEIGHBOUR : is_other ? ROLE_DISTANT : ROLE_NONE);
 	}
 	rendezvous_deinit(&choice);
 }
@@ -49,7 +50,7 @@ void core_need(struct core *c, const struct peer_id *member, mono_t now)
 
 	if (!p || !p->is_member || p->is_self)
 		return;
-	if (targets_request(&c->targets, &p->target, c->conns_max, now)) {
+	if (targets_request(&c->targets, &p->target, c->admission.connections_max, now)) {
 		scheduler_set_earliest(&p->dialing, now);
 		mesh_plan(c, p, now);
 		lookup_schedule(c, now);

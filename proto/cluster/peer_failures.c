@@ -27,7 +27,7 @@ static bool has_stalled(const struct core *c, const struct link *l, enum alive_l
 	bool was_given_up = loss == LOSS_REMOTE && l->peer->down_reason == CLOSE_REMOTE_CLOSE &&
 			    mono_since_ms(now, l->up) >= c->dead_ms * 3 / 4;
 
-	return l->klass == CORE_MEMBER && (loss == LOSS_SILENCE || link_is_late(l) || was_given_up);
+	return l->admission.klass == CORE_MEMBER && (loss == LOSS_SILENCE || link_is_late(l) || was_given_up);
 }
 
 void peer_note_close(const struct core *c, struct peer *p, const struct link *l, enum alive_loss loss, mono_t now)

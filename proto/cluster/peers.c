@@ -106,13 +106,15 @@ struct link *link_find(const struct core *c, uint64_t conn)
 	return l && !l->closing ? l : NULL;
 }
 
-struct link *link_new(struct core *c, uint64_t conn, struct peer *p)
+struct link *link_new(struct core *c, uint64_t conn, struct peer *p, enum conn_side side, mono_t now)
 {
 	struct link *l = xcalloc(1, sizeof(*l));
 
 	l->conn = conn;
 	l->peer = p;
-	l->klass = CORE_REFUSED;
+	l->side = side;
+	l->up = l->heard = now;
+	admission_conn_init(&l->admission, side, now);
 	l->pong_at = WALL_ZERO;
 	l->timer = (struct timer){.kind = TIMER_LINK, .of = l};
 	HASH_ADD(hh, c->links, conn, sizeof(l->conn), l);
@@ -121,34 +123,16 @@ struct link *link_new(struct core *c, uint64_t conn, struct peer *p)
 
 void link_set_class(struct core *c, struct link *l, enum core_class klass)
 {
-	if (l->klass == klass)
+	if (l->admission.klass == klass)
 		return;
-	assert(l->klass == CORE_REFUSED || c->class_count[l->klass] > 0);
-	if (l->klass != CORE_REFUSED)
-		c->class_count[l->klass]--;
-	if (l->klass == CORE_OPEN && l->side == CONN_LISTENER)
-		c->accepted_open--;
-	if (l->klass == CORE_MEMBER)
+	if (l->admission.klass == CORE_MEMBER)
 		c->quic_count -= l->is_quic;
 	list_remove(&l->order);
-	l->klass = klass;
-	if (klass == CORE_REFUSED)
+	admission_set_class(&c->admission, &l->admission, klass);
+	if (klass != CORE_MEMBER)
 		return;
-	c->class_count[klass]++;
-	if (klass == CORE_MEMBER)
-		c->quic_count += l->is_quic;
-	if (klass == CORE_OPEN && l->side == CONN_LISTENER)
-		c->accepted_open++;
-	list_append(klass == CORE_MEMBER ? &c->member_links : &c->others, &l->order);
-}
-
-void link_heard(struct core *c, struct link *l, mono_t now)
-{
-	l->heard = now;
-	if (l->klass == CORE_REFUSED || l->klass == CORE_MEMBER)
-		return;
-	list_remove(&l->order);
-	list_append(&c->others, &l->order);
+	c->quic_count += l->is_quic;
+	list_append(&c->member_links, &l->order);
 }
 
 void link_detach(struct core *c, struct link *l)
@@ -208,19 +192,6 @@ size_t links_pick(
 		seen++;
 	}
 	return seen < max ? seen : max;
-}
-
-const char *core_class_name(enum core_class k)
-{
-	switch (k) {
-	case CORE_REFUSED: return "refused";
-	case CORE_GUEST: return "guest";
-	case CORE_ADMIN: return "admin";
-	case CORE_OPEN: return "open";
-	case CORE_CONTACT: return "contact";
-	case CORE_MEMBER: return "member";
-	}
-	return "refused";
 }
 
 unsigned core_speaks_of(struct bytes protocol)

@@ -20,7 +20,7 @@ static int compare_positions(const void *a, const void *b)
 /* Members without a working connection are left out. Otherwise nobody would probe their targets in their turns. */
 struct peer **probe_list_ring(const struct core *c, mono_t now, struct rotation *ret)
 {
-	struct peer **ring = xcalloc(c->class_count[CORE_MEMBER] + 1, sizeof(struct peer *));
+	struct peer **ring = xcalloc(c->admission.count[CORE_MEMBER] + 1, sizeof(struct peer *));
 	/* Few QUIC peers cannot send each other enough port probes in one turn per second. */
 	bool is_fast = (c->quic_count > 0 && c->quic_count <= PORT_PROBES) || detector_needs_fresh_proofs(&c->detector, now);
 

@@ -13,7 +13,7 @@
 
 static enum membership_role role_of(const struct link *l)
 {
-	switch (l->klass) {
+	switch (l->admission.klass) {
 	case CORE_GUEST: return MEMBERSHIP_ROLE_GUEST;
 	case CORE_CONTACT: return MEMBERSHIP_ROLE_CONTACT;
 	case CORE_ADMIN: return MEMBERSHIP_ROLE_ADMIN;
@@ -35,7 +35,7 @@ static struct membership_conn describe_link(struct link *l)
 		.is_identified = l->identified,
 		.speaks_pull = l->speaks & CORE_SPEAKS_PULL,
 		.speaks_push = l->speaks & CORE_SPEAKS_PUSH,
-		.is_leaving = l->leaving,
+		.is_leaving = l->admission.is_leaving,
 		.was_member = l->peer->was_member,
 		.spread = &l->spread,
 		.verify = &l->verify};
@@ -151,24 +151,25 @@ void core_stored(struct core *c, uint64_t token, bool ok, wall_t wall, mono_t no
 
 /* ---- pushing ---- */
 
-static void offer_to_all(struct core *c, struct list *links)
+static void offer_to(struct core *c, struct link *l)
 {
-	list_each (node, links) {
-		struct membership_conn conn = describe_link(list_entry(node, struct link, order));
+	struct membership_conn conn = describe_link(l);
 
-		spread_offer(&c->spread, &conn);
-	}
-	news_from_membership(c);
+	spread_offer(&c->spread, &conn);
 }
 
 void snapshots_offer_to_members(struct core *c)
 {
-	offer_to_all(c, &c->member_links);
+	list_each (node, &c->member_links)
+		offer_to(c, list_entry(node, struct link, order));
+	news_from_membership(c);
 }
 
 void snapshots_announce(struct core *c, wall_t wall, mono_t now)
 {
-	offer_to_all(c, &c->others);
+	list_each (node, &c->admission.non_members)
+		offer_to(c, link_of_non_member(node));
+	news_from_membership(c);
 	if (!spread_should_defer(&c->spread)) {
 		snapshots_offer_to_members(c);
 		return;
@@ -205,7 +206,7 @@ void core_push_done(struct core *c, uint64_t conn, struct bytes json, int err, w
 		break;
 	case SPREAD_PUSH_FAILED: break;
 	}
-	if (l->leaving)
+	if (l->admission.is_leaving)
 		timer_arm(&c->timers, &l->timer, now); /* the connection was kept only for this push */
 	snapshots_start_pulls(c, now);
 	core_settle(c, wall, now);
@@ -222,8 +223,8 @@ void snapshots_start_pulls(struct core *c, mono_t now)
 /* Until a snapshot lists this node, all connected peers are asked (P-050). */
 static void pull_from_all(struct core *c, mono_t now)
 {
-	list_each (node, &c->others) {
-		struct membership_conn conn = describe_link(list_entry(node, struct link, order));
+	list_each (node, &c->admission.non_members) {
+		struct membership_conn conn = describe_link(link_of_non_member(node));
 
 		spread_queue_pull(&c->spread, &conn);
 	}

@@ -60,11 +60,11 @@ void core_view(const struct core *c, wall_t wall, mono_t now, struct core_view *
 		.resolve_in_ms = timer_is_armed(&c->global[TIMER_RESOLVE])
 					 ? ms_until(c->global[TIMER_RESOLVE].at, now)
 					 : -1,
-		.conns_member = c->class_count[CORE_MEMBER],
-		.conns_guest = c->class_count[CORE_GUEST],
-		.conns_admin = c->class_count[CORE_ADMIN],
-		.conns_open = c->class_count[CORE_OPEN],
-		.conns_contact = c->class_count[CORE_CONTACT],
+		.conns_member = c->admission.count[CORE_MEMBER],
+		.conns_guest = c->admission.count[CORE_GUEST],
+		.conns_admin = c->admission.count[CORE_ADMIN],
+		.conns_open = c->admission.count[CORE_OPEN],
+		.conns_contact = c->admission.count[CORE_CONTACT],
 		.pending = c->joins.count,
 		.pulls = spread_count_pulls(&c->spread),
 		.dials = c->scheduler.dial_count,

@@ -104,8 +104,8 @@ static struct choice note_pong_as_listener(const struct choice_pair *pair, const
  * other has not arrived. After a simultaneous dial it may not have decided, and both ends apply the same rule. */
 static struct choice note_pong_as_dialer(const struct choice_pair *pair, const struct choice_conn *on)
 {
-	bool was_simultaneous =
-		pair->old.side != pair->fresh.side && mono_since_ms(pair->fresh.up, pair->old.up) < 2 * (int64_t)YOUNG_MS;
+	bool was_simultaneous = pair->old.side != pair->fresh.side &&
+				mono_since_ms(pair->fresh.up, pair->old.up) < 2 * (int64_t)YOUNG_MS;
 	bool keeps_old = was_simultaneous ? is_old_preferred(pair) : on == &pair->old;
 
 	return keeps_old ? close_new(CLOSE_DUPLICATE) : close_old(CLOSE_REPLACED);

@@ -38,7 +38,7 @@ void mtu_fallback_note_failed_dial(struct mtu_fallback *f, enum dial_failure out
 
 bool mtu_fallback_needs_small_segments(const struct mtu_fallback *f, bool is_stalled, enum dial_failure outcome)
 {
-	/* A stalled connection is closed only when its replacement is up, which would be too late to count it. On a very
-	 * narrow path, the security handshake already stalls. */
+	/* A stalled connection is closed only when its replacement is up, which would be too late to count it. On a
+	 * very narrow path, the security handshake already stalls. */
 	return f->stalls + is_stalled >= MTU_FALLBACK_STALLS || outcome == DIAL_STUCK;
 }

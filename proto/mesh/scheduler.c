@@ -188,8 +188,8 @@ static struct core_dial *begin_second(struct scheduler *s, struct scheduler_dial
 	return order;
 }
 
-struct core_dial *scheduler_take_dial(
-	struct scheduler *s, struct scheduler_peer *p, const struct scheduler_facts *f, mono_t now, mono_t *ret_retry_at)
+struct core_dial *scheduler_take_dial(struct scheduler *s, struct scheduler_peer *p, const struct scheduler_facts *f,
+	mono_t now, mono_t *ret_retry_at)
 {
 	struct scheduler_dial *d = find_free_slot(s, f->is_overloaded);
 	bool is_primary = wants_primary(p, f);

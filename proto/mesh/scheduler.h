@@ -30,7 +30,7 @@ struct scheduler_peer {
 	const struct peer_id *id;
 	struct address_book *book;
 	struct upgrade upgrade;
-	mono_t earliest;    /* of the next primary dial, whatever the backoff of its addresses; MONO_ZERO = not chosen */
+	mono_t earliest;    /* of the next primary dial, apart from any backoff; MONO_ZERO = not chosen yet */
 	mono_t backup_from; /* MONO_ZERO = no backup is requested */
 };
 
@@ -92,8 +92,8 @@ void scheduler_peer_init(struct scheduler_peer *p, const struct peer_id *id, str
 mono_t scheduler_plan(struct scheduler *s, struct scheduler_peer *p, const struct scheduler_facts *f, mono_t now);
 /* Begins the dial that is due, which the caller frees, or returns NULL. `*ret_retry_at` is always written: it is the
  * time of the next call if the dial was postponed, and otherwise MONO_NEVER. */
-struct core_dial *scheduler_take_dial(
-	struct scheduler *s, struct scheduler_peer *p, const struct scheduler_facts *f, mono_t now, mono_t *ret_retry_at);
+struct core_dial *scheduler_take_dial(struct scheduler *s, struct scheduler_peer *p, const struct scheduler_facts *f,
+	mono_t now, mono_t *ret_retry_at);
 
 /* The peer's connection has ended or is broken. It is dialled again after a short random delay. */
 void scheduler_note_loss(struct scheduler *s, struct scheduler_peer *p, bool is_overloaded, mono_t now);

@@ -4,7 +4,7 @@
 #include <assert.h>
 
 /* Replaces the state of `t`, and keeps the counts in step. */
-static void update(struct targets *ts, struct target *t, bool is_wanted, bool is_on_demand, bool is_connected)
+static void update(struct targets *ts, struct target_state *t, bool is_wanted, bool is_on_demand, bool is_connected)
 {
 	assert(is_wanted || !is_on_demand);
 	assert(ts->count >= t->is_wanted && ts->on_demand_count >= t->is_on_demand);
@@ -20,19 +20,19 @@ static void update(struct targets *ts, struct target *t, bool is_wanted, bool is
 	assert(ts->connected_count <= ts->count && ts->on_demand_count <= ts->count);
 }
 
-void targets_set_role(struct targets *ts, struct target *t, enum target_role role)
+void targets_set_role(struct targets *ts, struct target_state *t, enum target_role role)
 {
 	bool is_on_demand = t->is_on_demand && role == ROLE_DISTANT;
 
 	update(ts, t, is_on_demand || role == ROLE_NEIGHBOUR, is_on_demand, t->is_connected);
 }
 
-void targets_set_connected(struct targets *ts, struct target *t, bool is_connected)
+void targets_set_connected(struct targets *ts, struct target_state *t, bool is_connected)
 {
 	update(ts, t, t->is_wanted, t->is_on_demand, is_connected);
 }
 
-bool targets_request(struct targets *ts, struct target *t, unsigned connections_max, mono_t now)
+bool targets_request(struct targets *ts, struct target_state *t, unsigned connections_max, mono_t now)
 {
 	t->requested_at = now;
 	if (t->is_wanted || ts->on_demand_count >= connections_max / 4 * 3)
@@ -41,12 +41,12 @@ bool targets_request(struct targets *ts, struct target *t, unsigned connections_
 	return true;
 }
 
-bool target_is_requested(const struct target *t, mono_t now)
+bool target_is_requested(const struct target_state *t, mono_t now)
 {
 	return t->requested_at.ns != MONO_ZERO.ns && mono_since_ms(now, t->requested_at) < CORE_IDLE_MS;
 }
 
-bool targets_release_idle(struct targets *ts, struct target *t, mono_t up, mono_t now)
+bool targets_release_idle(struct targets *ts, struct target_state *t, mono_t up, mono_t now)
 {
 	assert(t->is_connected);
 	if (mono_since_ms(now, mono_max(up, t->requested_at)) < CORE_IDLE_MS)

@@ -17,7 +17,7 @@ enum target_role {
 };
 
 /* The state of one peer; zero is the initial state. Only a peer with ROLE_NONE may be freed. */
-struct target {
+struct target_state {
 	bool is_wanted; /* it is a target; other modules may read this */
 
 	/* Private. */
@@ -31,17 +31,17 @@ struct targets {
 };
 
 /* Call it for every peer when the membership or the configuration has changed. */
-void targets_set_role(struct targets *ts, struct target *t, enum target_role role);
-void targets_set_connected(struct targets *ts, struct target *t, bool is_connected);
+void targets_set_role(struct targets *ts, struct target_state *t, enum target_role role);
+void targets_set_connected(struct targets *ts, struct target_state *t, bool is_connected);
 
 /* Records a request for a member, and returns whether that made it a new target. On-demand targets may use three
  * quarters of `connections_max`; a further request has no effect, and has to be repeated. */
-bool targets_request(struct targets *ts, struct target *t, unsigned connections_max, mono_t now);
+bool targets_request(struct targets *ts, struct target_state *t, unsigned connections_max, mono_t now);
 /* Whether it was requested within the last CORE_IDLE_MS. */
-bool target_is_requested(const struct target *t, mono_t now);
+bool target_is_requested(const struct target_state *t, mono_t now);
 /* The member's connection, which came up at `up`, is not in use. Releases an on-demand target if it is time, and
  * returns whether the mesh can do without the connection. */
-bool targets_release_idle(struct targets *ts, struct target *t, mono_t up, mono_t now);
+bool targets_release_idle(struct targets *ts, struct target_state *t, mono_t up, mono_t now);
 
 bool targets_are_all_connected(const struct targets *ts);
 /* Asserts that the counts match those that the caller has found in its table of peers. */
