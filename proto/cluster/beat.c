@@ -108,14 +108,18 @@ void beat_refute(struct core *c, wall_t wall, mono_t now)
 
 /* ---- theirs ---- */
 
-/* On a conn that fell silent it counts as little as all else that is heard there, until a question is answered:
- * a kernel may hand on late what was said long ago. */
-static void note_direct(struct core *c, const struct link *from, mono_t now)
+/* A broken connection may deliver data that was sent long ago, so a heartbeat on it counts like a forwarded one: from
+ * when it was signed. Returns the time from which it counts. */
+static mono_t note_heartbeat(
+	struct core *c, struct peer *p, const struct heartbeat *h, const struct link *from, wall_t wall, mono_t now)
 {
-	if (link_is_broken(from))
-		return;
-	liveness_note_data(c, from, ALIVE_HEARTBEAT, now);
-	detector_note_heartbeat(&c->detector, &from->peer->liveness, ALIVE_HEARTBEAT, now, now);
+	bool is_direct = from->peer == p && !link_is_broken(from);
+	mono_t at = is_direct ? now : peer_clock_to_mono(&p->clock, h->ts, wall, now);
+
+	if (is_direct)
+		liveness_note_data(c, from, ALIVE_HEARTBEAT, now);
+	detector_note_heartbeat(&c->detector, &p->liveness, is_direct ? ALIVE_HEARTBEAT : ALIVE_RELAYED, at, now);
+	return at;
 }
 
 /* What an earlier run has seen counts for what comes from the member itself. A heartbeat that others pass on proves life at
@@ -145,11 +149,7 @@ static void accept(struct core *c, struct peer *p, const struct heartbeat *h, st
 	p->beat->instance = 0;
 	if (!core_is_mesh(c) && !p->link)
 		peer_clock_forget(&p->clock); /* nothing would tell us that its clock was set */
-	p->beat_signed_at = relayed ? peer_clock_to_mono(&p->clock, h->ts, wall, now) : now;
-	if (relayed)
-		detector_note_heartbeat(&c->detector, &p->liveness, ALIVE_RELAYED, p->beat_signed_at, now);
-	else
-		note_direct(c, from, now);
+	p->beat_signed_at = note_heartbeat(c, p, h, from, wall, now);
 	if (!detector_is_online(&p->liveness)) /* others reach it: so may we, through them */
 		detector_request_probe(&c->detector, &p->liveness, now, now);
 	store_mark(c, p, wall, now);
@@ -167,7 +167,7 @@ static void accept_overtaken(struct core *c, struct peer *p, const struct heartb
 {
 	assert(wall_cmp(h->ts, p->direct_ts) > 0 && wall_cmp(h->ts, p->beat_ts) <= 0);
 	p->direct_ts = h->ts;
-	note_direct(c, from, now);
+	liveness_note_data(c, from, ALIVE_HEARTBEAT, now);
 }
 
 /* Not one that may have waited: here, or beyond a full mesh at its signer, for a conn to come up (beat_to()). */

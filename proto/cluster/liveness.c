@@ -54,7 +54,7 @@ void liveness_note_pong(struct core *c, struct link *l, int64_t rtt_ns, wall_t w
 	if (m->pinged_since.ns != MONO_ZERO.ns) /* otherwise the ping compared two connections */
 		response = rtt_add_response(
 			&l->rtt, mono_since_ns(now, mono_min(m->pinged_since, sent_at)), rtt_ns, l->is_quic);
-	detector_note_pong(&c->detector, m, sent_at, rtt_timeout_ms(&l->rtt), response != RTT_ON_TIME, now);
+	detector_note_pong(&c->detector, m, sent_at, rtt_timeout_ms(&l->rtt), response, now);
 }
 
 /* ---- events ---- */

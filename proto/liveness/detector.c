@@ -210,14 +210,16 @@ void detector_note_proof(
 	settle(d, m, now);
 }
 
-void detector_note_pong(
-	struct detector *d, struct detector_member *m, mono_t sent_at, int64_t rto_ms, bool is_late, mono_t now)
+void detector_note_pong(struct detector *d, struct detector_member *m, mono_t sent_at, int64_t rto_ms,
+	enum rtt_response response, mono_t now)
 {
 	bool needs_another = is_stale(d, sent_at, now) && d->config.is_active;
 
 	if (m->path == PATH_NONE)
 		return;
-	if (is_late)
+	if (response == RTT_LATE)
+		local_health_note_loss(&d->health, now);
+	else if (response == RTT_SLOW)
 		local_health_note_delay(&d->health, now);
 	m->rto_ms = rto_ms;
 	m->path_silent_since = now;
@@ -264,7 +266,7 @@ void detector_note_heartbeat(
 		return;
 	}
 	if (m->is_flooded)
-		local_health_note_delay(&d->health, now);
+		local_health_note_loss(&d->health, now);
 	if (m->is_flooded || !time_is_set(m->waiting_since) || mono_before(m->waiting_since, signed_at)) {
 		machine_refute(d, m, now);
 		m->waiting_since = MONO_ZERO;

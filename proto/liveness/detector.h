@@ -38,6 +38,7 @@
 #include "proto/base/list.h"
 #include "proto/liveness/alive.h"
 #include "proto/liveness/local_health.h"
+#include "proto/liveness/rtt.h"
 
 /* So many reports give the shortest timeout, as in Lifeguard. Further ones are not counted. */
 #define DETECTOR_CONFIRMATIONS 3
@@ -154,9 +155,10 @@ void detector_note_restart(struct detector_member *m, mono_t until);
 /* A proof for a request that was sent at `sent_at`, on any route. */
 void detector_note_proof(
 	struct detector *d, struct detector_member *m, enum alive_kind kind, mono_t sent_at, mono_t now);
-/* A proof on the primary connection. `rto_ms` is that of the path, and `is_late` counts against local health. */
-void detector_note_pong(
-	struct detector *d, struct detector_member *m, mono_t sent_at, int64_t rto_ms, bool is_late, mono_t now);
+/* A proof on the primary connection. `rto_ms` is that of the path, and a slow or late `response` lowers local
+ * health. */
+void detector_note_pong(struct detector *d, struct detector_member *m, mono_t sent_at, int64_t rto_ms,
+	enum rtt_response response, mono_t now);
 /* Data arrived on the primary connection at `at`. `is_stream` says that the sender would stop without acknowledgements,
  * so that the data also shows that the path works in both directions. */
 void detector_note_data(

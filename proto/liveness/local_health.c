@@ -11,12 +11,17 @@ static void add_points(struct local_health *h, int64_t points, int64_t max, mono
 	h->recovers_at = mono_max(h->recovers_at, mono_min(raised, mono_add_ms(now, (max + 1) * POINT_MS)));
 }
 
+void local_health_note_loss(struct local_health *h, mono_t now)
+{
+	add_points(h, 1, LOCAL_HEALTH_DELAY_MAX, now);
+}
+
 void local_health_note_delay(struct local_health *h, mono_t now)
 {
 	if (mono_before(now, h->next_delay_at))
 		return;
 	h->next_delay_at = mono_add_ms(now, SAME_CAUSE_MS);
-	add_points(h, 1, LOCAL_HEALTH_DELAY_MAX, now);
+	local_health_note_loss(h, now);
 }
 
 void local_health_note_stall(struct local_health *h, mono_t now)

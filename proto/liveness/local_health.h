@@ -9,7 +9,7 @@
 
 #include "proto/base/clock.h"
 
-#define LOCAL_HEALTH_DELAY_MAX 4 /* the highest score from delays alone; it doubles net.dead_after (timeouts.h) */
+#define LOCAL_HEALTH_DELAY_MAX 4 /* the highest score without stalls; it doubles net.dead_after (timeouts.h) */
 #define LOCAL_HEALTH_MAX       8 /* only stalls lead above LOCAL_HEALTH_DELAY_MAX */
 
 /* A zeroed struct is healthy. The fields are private. */
@@ -18,7 +18,9 @@ struct local_health {
 	mono_t next_delay_at; /* an earlier delay has the same cause as the last one */
 };
 
-/* Records a late response or a refuted suspicion: one point, at most once per second. */
+/* Records a response that needed a retransmission, or a refuted suspicion: one point. */
+void local_health_note_loss(struct local_health *h, mono_t now);
+/* Records a slow response: one point, at most once per second. */
 void local_health_note_delay(struct local_health *h, mono_t now);
 /* Records a stall of the event loop: two points. */
 void local_health_note_stall(struct local_health *h, mono_t now);

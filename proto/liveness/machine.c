@@ -230,7 +230,10 @@ static void give_up(struct detector *d, struct detector_member *m, mono_t now)
  * half of the members are unreachable, so a sample finds more of them, and each of those enlarges the sample. */
 static void probe_sample(struct detector *d, const struct detector_member *silent, mono_t now)
 {
-	size_t left = detector_is_overloaded(d, now) ? DETECTOR_CONFIRMATIONS : DETECTOR_SAMPLE;
+	/* If one response in 16 is late anyway, full samples would trigger each other without end. Without a full mesh, the
+	 * guaranteed limit comes from the age of the heartbeats, so the sample can shrink at the first sign of trouble. */
+	bool is_cautious = machine_is_full_mesh(d) ? detector_is_overloaded(d, now) : local_health_score(&d->health, now) > 0;
+	size_t left = is_cautious ? DETECTOR_CONFIRMATIONS : DETECTOR_SAMPLE;
 
 	list_each (node, &d->connected) {
 		struct detector_member *m = list_entry(node, struct detector_member, in_connected);

@@ -57,7 +57,7 @@ void drig_configure(struct drig *r)
 void drig_meet(struct drig *r, unsigned i)
 {
 	drig_input(r, detector_note_connect, i, true);
-	drig_input(r, detector_note_pong, i, r->now, RTO_MS, false);
+	drig_input(r, detector_note_pong, i, r->now, RTO_MS, RTT_ON_TIME);
 	drig_clear_log(r, i);
 }
 
@@ -125,7 +125,7 @@ void drig_settle(struct drig *r)
 		if (e.kind == DETECTOR_CLOSE)
 			detector_note_disconnect(&r->d, e.member, LOSS_SILENCE, MONO_ZERO, r->now);
 		else if (e.kind == DETECTOR_PING && !p->is_silent)
-			detector_note_pong(&r->d, e.member, r->now, RTO_MS, false, r->now);
+			detector_note_pong(&r->d, e.member, r->now, RTO_MS, RTT_ON_TIME, r->now);
 		else if (e.kind == DETECTOR_PROBE_INDIRECTLY && p->answers_indirectly)
 			detector_note_proof(&r->d, e.member, ALIVE_CARRIED, r->now, r->now);
 		detector_check(&r->d);

@@ -246,6 +246,23 @@ static void the_first_heartbeat_on_a_connection_shows_no_slow_clock(void **state
 	}
 }
 
+static void a_refutation_on_a_broken_connection_counts(void **state)
+{
+	const uint64_t conn = NEIGHBOURS_MAX + 1; /* it answers no ping */
+	struct peer_id id = person_id(FAR);
+	const char *why;
+	struct maddr a;
+
+	(void)state;
+	assert_ok(maddr_parse(BYTES_LIT("/ip4/192.0.2.7/tcp/4100"), &a));
+	(void)core_conn_up(r.c, conn, &id, CONN_LISTENER, &a, 0, mono_add_ms(r.now, -1000), &why, r.wall, r.now);
+	doubt(beat_of(FAR, r.wall));
+	pass(100);
+	assert_int_equal(core_heartbeat_in(r.c, conn, rig_beat(&text, FAR, r.wall), r.wall, r.now), HEARTBEAT_OK);
+	pass(3000);
+	assert_true(counts(FAR));
+}
+
 #define TEST(f) cmocka_unit_test_setup_teardown(f, set_up, tear_down)
 
 int main(void)
@@ -258,6 +275,7 @@ int main(void)
 		TEST(an_old_suspicion_is_refuted_only_for_an_online_member),
 		TEST(a_failed_connection_is_a_suspicion_and_a_killed_process_is_dead),
 		TEST(a_suspicion_and_its_refutation_go_to_all_neighbours),
+		TEST(a_refutation_on_a_broken_connection_counts),
 		TEST(the_first_heartbeat_on_a_connection_shows_no_slow_clock),
 	};
 

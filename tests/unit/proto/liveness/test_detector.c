@@ -163,7 +163,7 @@ static void a_response_discards_the_reports(void **state)
 	for (unsigned k = 0; k < 3; k++)
 		drig_input(&r, detector_note_report, 0, k);
 	drig_run(&r, 1099);
-	drig_input(&r, detector_note_pong, 0, drig_at(300), 1, false);
+	drig_input(&r, detector_note_pong, 0, drig_at(300), 1, RTT_ON_TIME);
 	assert_true(r.m[0].state == MEMBER_ALIVE && r.m[0].confirmations == 0);
 	drig_clear_log(&r, 0);
 	drig_probe(&r, 0);
@@ -317,7 +317,7 @@ static void a_node_that_is_no_member_sends_no_probes_and_suspects_no_member(void
 	drig_silence(&r, 0);
 	drig_input(&r, detector_note_report, 0, 1);
 	drig_input(&r, detector_note_flood, 0, true);
-	drig_input(&r, detector_note_pong, 1, drig_at(-2000), 1, false);
+	drig_input(&r, detector_note_pong, 1, drig_at(-2000), 1, RTT_ON_TIME);
 	drig_run(&r, 10000);
 	drig_expect(&r, 0, "");
 	drig_expect(&r, 1, "");

@@ -285,6 +285,28 @@ static void a_member_with_data_but_without_responses_dies_when_its_data_stops(vo
 	drig_end(&r);
 }
 
+static void two_retransmitted_responses_shrink_the_sample(void **state)
+{
+	(void)state;
+	for (unsigned late = 1; late <= 2; late++) {
+		unsigned pinged = 0;
+		struct drig r;
+
+		drig_begin_connected(&r, 12);
+		r.config.heartbeat_ms = DRIG_HEARTBEAT_MS;
+		drig_configure(&r);
+		for (unsigned i = 0; i < late; i++)
+			drig_input(&r, detector_note_pong, 1, r.now, 1, RTT_LATE);
+		drig_run(&r, 1000);
+		drig_silence(&r, 0);
+		drig_run(&r, 1700);
+		for (unsigned i = 1; i < r.count; i++)
+			pinged += strstr(r.peer[i].log, "ping") != NULL;
+		assert_int_equal(pinged, late == 1 ? 10 : 3);
+		drig_end(&r);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -303,6 +325,7 @@ int main(void)
 		cmocka_unit_test(after_a_change_to_a_full_mesh_a_member_with_only_a_heartbeat_is_dead),
 		cmocka_unit_test(a_heartbeat_from_before_the_ping_does_not_end_the_probing),
 		cmocka_unit_test(a_member_with_data_but_without_responses_dies_when_its_data_stops),
+		cmocka_unit_test(two_retransmitted_responses_shrink_the_sample),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -150,7 +150,7 @@ static void the_sample_skips_members_that_are_being_pinged_or_have_just_answered
 	drig_silence(&r, 0);
 	drig_run(&r, 100);
 	drig_probe(&r, 1);
-	drig_input(&r, detector_note_pong, 2, drig_at(0), 900, false);
+	drig_input(&r, detector_note_pong, 2, drig_at(0), 900, RTT_ON_TIME);
 	drig_silence(&r, 2);
 	drig_run(&r, 999);
 	drig_expect(&r, 1, "100 ping");
@@ -231,11 +231,11 @@ static void repeated_late_responses_raise_the_local_health_score(void **state)
 
 	(void)state;
 	drig_begin_connected(&r, 3);
-	drig_input(&r, detector_note_pong, 0, r.now, 1, true);
+	drig_input(&r, detector_note_pong, 0, r.now, 1, RTT_SLOW);
 	drig_run(&r, 1000);
-	drig_input(&r, detector_note_pong, 0, r.now, 1, false);
+	drig_input(&r, detector_note_pong, 0, r.now, 1, RTT_ON_TIME);
 	assert_false(detector_needs_fresh_proofs(&r.d, r.now));
-	drig_input(&r, detector_note_pong, 0, r.now, 1, true);
+	drig_input(&r, detector_note_pong, 0, r.now, 1, RTT_SLOW);
 	assert_true(detector_needs_fresh_proofs(&r.d, r.now));
 	drig_end(&r);
 }

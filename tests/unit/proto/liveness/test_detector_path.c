@@ -16,7 +16,7 @@ static void the_probe_timeout_is_that_of_the_path_and_unknown_for_a_new_connecti
 
 	(void)state;
 	drig_begin_connected(&r, 5);
-	drig_input(&r, detector_note_pong, 0, r.now, 700, false);
+	drig_input(&r, detector_note_pong, 0, r.now, 700, RTT_ON_TIME);
 	drig_silence(&r, 0);
 	drig_input(&r, detector_note_connect, 1, true);
 	drig_silence(&r, 1);
@@ -55,7 +55,7 @@ static void a_response_restores_a_late_or_broken_path(void **state)
 		begin_bypassed(&r);
 		drig_run(&r, ms);
 		drig_clear_log(&r, 0);
-		drig_input(&r, detector_note_pong, 0, drig_at(ms - 200), 1, false);
+		drig_input(&r, detector_note_pong, 0, drig_at(ms - 200), 1, RTT_ON_TIME);
 		drig_run(&r, 10000);
 		drig_expect(&r, 0, ms == 500 ? "500 recovered" : "1500 recovered");
 		assert_true(r.m[0].path == PATH_OK && r.m[0].pinged_since.ns == MONO_ZERO.ns);
@@ -83,8 +83,8 @@ static void a_response_that_took_a_second_is_followed_by_another_ping(void **sta
 	(void)state;
 	drig_begin_connected(&r, 5);
 	drig_run(&r, 2000);
-	drig_input(&r, detector_note_pong, 0, drig_at(1001), 1, false);
-	drig_input(&r, detector_note_pong, 1, drig_at(1000), 1, false);
+	drig_input(&r, detector_note_pong, 0, drig_at(1001), 1, RTT_ON_TIME);
+	drig_input(&r, detector_note_pong, 1, drig_at(1000), 1, RTT_ON_TIME);
 	drig_run(&r, 10000);
 	drig_expect(&r, 0, "");
 	drig_expect(&r, 1, "2000 ping");
@@ -132,7 +132,7 @@ static void an_untrusted_connection_is_broken_until_it_answers_a_ping(void **sta
 	drig_input(&r, detector_note_data, 0, ALIVE_BYTES, true, r.now);
 	drig_expect(&r, 0, "0 ping indirect");
 	assert_true(r.m[0].state == MEMBER_DEAD && r.m[0].path == PATH_BROKEN);
-	drig_input(&r, detector_note_pong, 0, r.now, 1, false);
+	drig_input(&r, detector_note_pong, 0, r.now, 1, RTT_ON_TIME);
 	drig_expect(&r, 0, "0 online recovered");
 	drig_end(&r);
 }
@@ -172,7 +172,7 @@ static void a_disconnect_drops_the_pending_events_of_the_path(void **state)
 	drig_begin_connected(&r, 3);
 	detector_request_probe(&r.d, &r.m[0], r.now, r.now);
 	drig_input(&r, detector_note_disconnect, 0, LOSS_REMOTE, MONO_ZERO);
-	drig_input(&r, detector_note_pong, 0, r.now, 1, false);
+	drig_input(&r, detector_note_pong, 0, r.now, 1, RTT_ON_TIME);
 	drig_input(&r, detector_note_data, 0, ALIVE_BYTES, true, r.now);
 	drig_expect(&r, 0, "0 offline");
 	drig_end(&r);
