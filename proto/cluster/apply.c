@@ -129,7 +129,7 @@ static void note_removal_of_self(struct core *c)
 {
 	char id[PEER_ID_TEXT_SIZE], at[RFC3339_SIZE];
 
-	(void)snprintf(c->trigger, sizeof(c->trigger), "removed_by %s at %s",
+	(void)snprintf(c->status.trigger, sizeof(c->status.trigger), "removed_by %s at %s",
 		peer_id_text(&c->members.held.issuer, id),
 		rfc3339_text(c->members.held.issued_at, at));
 }
@@ -180,11 +180,11 @@ void apply_held(struct core *c, const struct snapshot *old, wall_t wall, mono_t 
 	c->configured = c->me->is_member;
 	if (d.added_count > 0 && c->members.held_source != SNAPSHOT_STORED)
 		c->grown = now;
-	c->trigger_is_removal = was_configured && !c->configured;
-	if (c->trigger_is_removal)
+	c->status.trigger_is_removal = was_configured && !c->configured;
+	if (c->status.trigger_is_removal)
 		note_removal_of_self(c);
 	else
-		(void)snprintf(c->trigger, sizeof(c->trigger), "membership_changed");
+		(void)snprintf(c->status.trigger, sizeof(c->status.trigger), "membership_changed");
 	neighbours_choose(c);
 	gate_review(c, wall, now);
 	liveness_configure(c, now);
@@ -207,6 +207,6 @@ void apply_held(struct core *c, const struct snapshot *old, wall_t wall, mono_t 
 		core_arm_by(c, TIMER_RESOLVE, mono_add_ms(now, SCHEDULER_SEARCH_MS));
 		lookup_schedule(c, now);
 	}
-	c->state_dirty = true;
+	c->status.is_dirty = true;
 	sweep(c, &d);
 }

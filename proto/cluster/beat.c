@@ -39,9 +39,9 @@ static void renew(struct core *c, wall_t wall, mono_t now)
 	heartbeat_sign(&h, c->cluster_id, clocks_next_ts(c, wall, now), c->identity);
 	h.list = spread_say(&c->spread);
 	h.instance = c->instance;
-	buf_reset(&c->beat_json);
-	(void)heartbeat_print(&c->beat_json, &h); /* no maximum, cannot fail */
-	c->beat_at = now;
+	buf_reset(&c->beat.json);
+	(void)heartbeat_print(&c->beat.json, &h); /* no maximum, cannot fail */
+	c->beat.signed_at = now;
 	store_mark(c, c->me, wall, now);
 }
 
@@ -56,7 +56,8 @@ static bool is_its_turn(const struct core *c, const struct link *l)
 {
 	size_t period = (c->admission.count[CORE_MEMBER] + RECIPIENTS - 1) / RECIPIENTS;
 
-	return !core_is_mesh(c) || !(l->speaks & CORE_SPEAKS_THROUGH) || (c->beat_round + l->peer->listed_at) % period == 0;
+	return !core_is_mesh(c) || !(l->speaks & CORE_SPEAKS_THROUGH) ||
+	       (c->beat.round + l->peer->listed_at) % period == 0;
 }
 
 static void send_round(struct core *c, bool is_regular, wall_t wall, mono_t now)
@@ -75,7 +76,7 @@ static void send_round(struct core *c, bool is_regular, wall_t wall, mono_t now)
 
 void beat_timer(struct core *c, wall_t wall, mono_t now)
 {
-	c->beat_round++;
+	c->beat.round++;
 	send_round(c, true, wall, now);
 }
 
@@ -87,11 +88,12 @@ void beat_to_all(struct core *c, wall_t wall, mono_t now)
 void beat_to(struct core *c, struct link *l, wall_t wall, mono_t now)
 {
 	/* Beyond a full mesh everybody would verify it: there the last one does, unless who lost us doubts it. */
-	int64_t reuse_ms = core_is_mesh(c) || mono_before(c->beat_at, c->neighbour_lost_at) ? BEAT_REUSE_MS : c->beat_ms;
+	int64_t reuse_ms =
+		core_is_mesh(c) || mono_before(c->beat.signed_at, c->neighbours.lost_at) ? BEAT_REUSE_MS : c->beat_ms;
 
 	if (!wants_beats(c, l))
 		return;
-	if (c->beat_json.len == 0 || mono_since_ms(now, c->beat_at) > reuse_ms)
+	if (c->beat.json.len == 0 || mono_since_ms(now, c->beat.signed_at) > reuse_ms)
 		renew(c, wall, now);
 	link_want(c, l, WANT_BEAT);
 }
@@ -100,10 +102,10 @@ void beat_refute(struct core *c, wall_t wall, mono_t now)
 {
 	int64_t each_ms = detector_is_overloaded(&c->detector, now) ? REFUTE_STARVED_MS : REFUTE_MS;
 
-	if (bucket_take(&c->refute_rate, 1, each_ms, now))
+	if (bucket_take(&c->beat.refute_rate, 1, each_ms, now))
 		beat_to_all(c, wall, now);
 	else
-		core_arm_by(c, TIMER_REFUTE, bucket_ready(&c->refute_rate, 1, each_ms));
+		core_arm_by(c, TIMER_REFUTE, bucket_ready(&c->beat.refute_rate, 1, each_ms));
 }
 
 /* ---- theirs ---- */
@@ -244,7 +246,7 @@ int beat_passed_on(struct core *c, struct peer *p, const struct heartbeat *h, st
 
 	if (p->is_self || !is_newer(p, h, from))
 		return 0;
-	if (!core_is_mesh(c) && skew_is_in_future(&c->skew, h->ts, wall, now))
+	if (!core_is_mesh(c) && skew_is_in_future(&c->clocks.skew, h->ts, wall, now))
 		return 0;
 	err = heartbeat_check(h, &rules, &reason);
 	if (!err)

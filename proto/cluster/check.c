@@ -74,5 +74,5 @@ void core_check(const struct core *c)
 	check_peers(c);
 	check_links(c);
 	assert(c->scheduler.dial_count <= CORE_DIALS_MAX && c->joins.count <= JOIN_REQUESTS_MAX);
-	assert(c->state_dirty || !c->started || c->state == state_of(&f));
+	assert(c->status.is_dirty || !c->status.has_started || c->status.state == state_of(&f));
 }

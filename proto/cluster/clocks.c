@@ -19,7 +19,7 @@ static size_t measure_skew(const struct core *c, struct skew *skew, wall_t wall,
 
 wall_t clocks_next_ts(struct core *c, wall_t wall, mono_t now)
 {
-	struct skew current = {0}; /* c->skew is only as recent as the last review */
+	struct skew current = {0}; /* c->clocks.skew is only as recent as the last review */
 
 	(void)measure_skew(c, &current, wall, now);
 	return skew_next_timestamp(&current, &c->me->beat_ts, wall, now);
@@ -32,12 +32,13 @@ static double abs_seconds(int64_t ms)
 
 void clocks_review(struct core *c, wall_t wall, mono_t now)
 {
-	size_t n = measure_skew(c, &c->skew, wall, now);
+	size_t n = measure_skew(c, &c->clocks.skew, wall, now);
 
-	if (skew_take_own_alert(&c->skew))
+	if (skew_take_own_alert(&c->clocks.skew))
 		news_alert(c, "clock_skew", &c->self, "this node's clock is %.1f s %s the median of %zu other%s",
-			abs_seconds(c->skew.own_ms), c->skew.own_ms < 0 ? "behind" : "ahead of", n, n == 1 ? "" : "s");
-	c->clocks_off = c->skew.is_known && c->skew.is_alerted;
+			abs_seconds(c->clocks.skew.own_ms), c->clocks.skew.own_ms < 0 ? "behind" : "ahead of", n,
+			n == 1 ? "" : "s");
+	c->clocks.are_off = c->clocks.skew.is_known && c->clocks.skew.is_alerted;
 	/* With two nodes it is unknown whose clock is wrong, so each node reports only its own. */
 	if (n < 2)
 		return;
@@ -46,9 +47,9 @@ void clocks_review(struct core *c, wall_t wall, mono_t now)
 
 		if (!p->is_member || !p->online || !p->clock.is_known)
 			continue;
-		if (skew_take_peer_alert(&c->skew, &p->clock, wall, now, &ms))
+		if (skew_take_peer_alert(&c->clocks.skew, &p->clock, wall, now, &ms))
 			news_alert(c, "clock_skew", &p->id, "the peer's clock is %.1f s %s the other members",
 				abs_seconds(ms), ms < 0 ? "behind" : "ahead of");
-		c->clocks_off |= p->clock.is_alerted;
+		c->clocks.are_off |= p->clock.is_alerted;
 	}
 }

@@ -68,18 +68,18 @@ struct core *core_new(const struct core_opts *opts, wall_t wall, mono_t now)
 	detector_init(&c->detector);
 	liveness_configure(c, now);
 	list_init(&c->member_links);
-	list_init(&c->dirty_links);
-	list_init(&c->dirty_peers);
+	list_init(&c->news.dirty_links);
+	list_init(&c->news.dirty_peers);
 	list_init(&c->fresh_beats);
-	list_init(&c->flood_queue);
-	list_init(&c->news);
+	list_init(&c->flood.queue);
+	list_init(&c->news.items);
 	for (unsigned i = 0; i < TIMER_GLOBAL_COUNT; i++)
 		c->global[i] = (struct timer){.kind = i};
 	c->me = peer_get(c, &c->self);
 	c->me->is_self = true;
 	c->born = now;
-	c->state_since = wall;
-	c->state_dirty = true;
+	c->status.since = wall;
+	c->status.is_dirty = true;
 	core_arm(c, TIMER_PROBE, mono_add_ms(now, (int64_t)rng_below(c->rng, 1000)));
 	core_arm(c, TIMER_BEAT, mono_add_ms(now, rng_jitter(c->rng, c->beat_ms, 10)));
 	core_arm(c, TIMER_SYNC, mono_add_ms(now, rng_jitter(c->rng, FIRST_SYNC_MS, 50)));
@@ -108,8 +108,8 @@ void core_free(struct core *c)
 	scheduler_deinit(&c->scheduler);
 	duplicates_deinit(&c->duplicates);
 	join_requests_deinit(&c->joins);
-	buf_deinit(&c->beat_json);
-	buf_deinit(&c->scratch);
+	buf_deinit(&c->beat.json);
+	buf_deinit(&c->news.scratch);
 	free(c);
 }
 
@@ -267,30 +267,31 @@ static bool reason_of(struct core *c, enum core_state next, char *to, size_t siz
 			why = "no_system_pubkey";
 		else if (!c->members.has_held)
 			why = c->members.floor.issued_at.sec ? "list_lost" : "no_snapshot";
-		else if (c->state != CORE_UNCONFIGURED && c->trigger_is_removal)
-			why = c->trigger;
-		else if (c->reason_is_removal)
-			why = c->reason; /* still so */
+		else if (c->status.state != CORE_UNCONFIGURED && c->status.trigger_is_removal)
+			why = c->status.trigger;
+		else if (c->status.reason_is_removal)
+			why = c->status.reason; /* still so */
 		else
 			why = "not_a_member";
 		break;
 	case CORE_DEGRADED:
-		if (c->state == CORE_DEGRADED)
-			why = c->reason;
-		else if (c->state == CORE_HEALTHY && c->trigger[0])
-			why = c->trigger;
+		if (c->status.state == CORE_DEGRADED)
+			why = c->status.reason;
+		else if (c->status.state == CORE_HEALTHY && c->status.trigger[0])
+			why = c->status.trigger;
 		else
 			why = "too_few_online";
 		break;
 	case CORE_HEALTHY:
-		if (c->proof_expired)
+		if (c->status.proof_expired)
 			why = "admin_proof_expired";
 		else if (c->members.single_source)
 			why = "single_source";
 		break;
 	}
 	(void)snprintf(to, size, "%s", why);
-	return why == c->trigger ? c->trigger_is_removal : why == c->reason && c->reason_is_removal;
+	return why == c->status.trigger ? c->status.trigger_is_removal
+					: why == c->status.reason && c->status.reason_is_removal;
 }
 
 static size_t missing_members(const struct core *c, struct peer_id *to, size_t max)
@@ -308,7 +309,7 @@ static void tell_state(struct core *c, enum core_state next, const char *reason)
 	struct news *n = news_add(c, CORE_STATE);
 	struct core_state_change *s = &n->d.u.state;
 
-	*s = (struct core_state_change){.prev = c->state, .next = next};
+	*s = (struct core_state_change){.prev = c->status.state, .next = next};
 	if (c->members.has_held) {
 		s->members = c->members.held.member_count;
 		s->online = c->online;
@@ -328,31 +329,31 @@ static void evaluate(struct core *c, wall_t wall)
 		.members = c->members.has_held ? c->members.held.member_count : 0,
 		.online = c->online};
 	enum core_state next = state_of(&f);
-	char reason[sizeof(c->reason)];
+	char reason[sizeof(c->status.reason)];
 	bool is_removal = reason_of(c, next, reason, sizeof(reason));
 
-	if (next == c->state && strcmp(reason, c->reason) == 0 && c->started)
+	if (next == c->status.state && strcmp(reason, c->status.reason) == 0 && c->status.has_started)
 		return;
 	/* What everybody relies on, whatever led here: with half of the members, or outside, nobody is. */
 	assert(next != CORE_HEALTHY || (c->configured && 2 * c->online > c->members.held.member_count));
 	tell_state(c, next, reason);
-	if (next != c->state || !c->started)
-		c->state_since = wall;
-	c->started = true;
-	c->state = next;
-	memcpy(c->reason, reason, sizeof(c->reason));
-	c->reason_is_removal = is_removal;
+	if (next != c->status.state || !c->status.has_started)
+		c->status.since = wall;
+	c->status.has_started = true;
+	c->status.state = next;
+	memcpy(c->status.reason, reason, sizeof(c->status.reason));
+	c->status.reason_is_removal = is_removal;
 }
 
 void core_settle(struct core *c, wall_t wall, mono_t now)
 {
 	liveness_run(c, wall, now);
-	if (!c->state_dirty)
+	if (!c->status.is_dirty)
 		return;
-	c->state_dirty = false;
+	c->status.is_dirty = false;
 	evaluate(c, wall);
-	c->trigger[0] = '\0';
-	c->trigger_is_removal = false;
+	c->status.trigger[0] = '\0';
+	c->status.trigger_is_removal = false;
 }
 
 /* ---- time ---- */
@@ -365,14 +366,14 @@ static void warn_of_expiry(struct core *c, wall_t wall)
 	for (size_t i = 0; i < 3; i++) {
 		if (left <= 0 || left > days[i] * INT64_C(86400))
 			continue;
-		if (c->proof_warned_days == 0 || days[i] < c->proof_warned_days)
+		if (c->status.proof_warned_days == 0 || days[i] < c->status.proof_warned_days)
 			news_alert(c, "admin_proof_expiring", &c->members.held.issuer,
 				"the admin proof of the current snapshot expires within %d day%s",
 				days[i], days[i] == 1 ? "" : "s");
-		c->proof_warned_days = days[i];
+		c->status.proof_warned_days = days[i];
 		return;
 	}
-	c->proof_warned_days = 0;
+	c->status.proof_warned_days = 0;
 }
 
 static void review(struct core *c, wall_t wall, mono_t now)
@@ -386,9 +387,9 @@ static void review(struct core *c, wall_t wall, mono_t now)
 	if (!c->members.has_held || !c->has_system)
 		return;
 	expired_now = snapshot_proof_now(&c->members.held, wall) == ADMIN_PROOF_EXPIRED;
-	if (expired_now != c->proof_expired) {
-		c->proof_expired = expired_now;
-		c->state_dirty = true;
+	if (expired_now != c->status.proof_expired) {
+		c->status.proof_expired = expired_now;
+		c->status.is_dirty = true;
 		if (expired_now)
 			news_alert(c, "admin_proof_expired", &c->members.held.issuer,
 				"the admin proof of the current snapshot has expired; the membership stays valid "

@@ -94,8 +94,8 @@ struct peer {
 	struct buf record; /* its sealed peer record */
 	uint64_t record_seq;
 	struct timer dial_timer;
-	struct list dirty; /* in core.dirty_peers */
-	struct list fresh; /* in core.fresh_beats or core.flood_queue */
+	struct list dirty; /* in core.news.dirty_peers */
+	struct list fresh; /* in core.fresh_beats or core.flood.queue */
 	UT_hash_handle hh;
 };
 
@@ -150,7 +150,7 @@ struct link {
 	uint32_t instance; /* of the process at the other end; 0: its release has none */
 	struct timer timer;
 	struct list order;    /* in core.member_links for a member */
-	struct list dirty;    /* in core.dirty_links */
+	struct list dirty;    /* in core.news.dirty_links */
 	UT_hash_handle hh;
 };
 
@@ -180,6 +180,62 @@ enum core_timer {
 	TIMER_DIAL, /* of one peer */
 };
 
+/* The following structs each belong to one file. Other files may read them; exceptions are noted. */
+
+/* beat.c */
+struct beat_state {
+	struct buf json; /* this node's newest heartbeat, encoded */
+	mono_t signed_at;
+	size_t round; /* counts the regular heartbeats */
+	struct bucket refute_rate;
+};
+
+/* flood.c */
+struct flood_state {
+	struct list queue; /* members whose heartbeats are about to be flooded */
+	mono_t sent_at;    /* when the last batch was flooded */
+	struct bucket rate, all_rate;
+};
+
+/* indirect.c */
+struct indirect_state {
+	struct bucket probe_rate, forward_rate;
+};
+
+/* clocks.c */
+struct clock_state {
+	struct skew skew;
+	bool are_off; /* ours, or that of an online member */
+};
+
+/* neighbours.c */
+struct neighbour_state {
+	bool is_isolated; /* nearly all neighbours are lost */
+	mono_t lost_at;   /* when one was last lost, beyond a full mesh; MONO_ZERO = never */
+};
+
+/* core.c. A file that changes an input of the state sets `is_dirty`, and may name the trigger. */
+struct node_status {
+	enum core_state state;
+	wall_t since;
+	char reason[CORE_REASON_SIZE];
+	char trigger[CORE_REASON_SIZE];             /* what may have caused the next change */
+	bool reason_is_removal, trigger_is_removal; /* the text describes the removal of this node */
+	bool is_dirty, has_started;
+	bool proof_expired;    /* of the current snapshot, at the last review */
+	int proof_warned_days; /* the smallest warning given: 30, 7, 1 days before (P-078) */
+};
+
+/* news.c. Any file may append to the two lists of pending work. */
+struct news_queue {
+	struct list items; /* of struct news */
+	size_t count;
+	uint64_t dropped;
+	struct list dirty_links, dirty_peers;
+	struct news *current; /* the decision that the driver is processing; freed with the next */
+	struct buf scratch;   /* the bytes of a decision that is built on demand */
+};
+
 struct core {
 	/* configuration */
 	const struct key_pair *identity;
@@ -201,15 +257,9 @@ struct core {
 	struct link *links;
 	struct peer *me; /* our own entry */
 	uint64_t serials;
-	size_t stranger_count; /* peers that are not members */
-	size_t quic_count; /* QUIC connections to members */
+	size_t stranger_count;    /* peers that are not members */
+	size_t quic_count;        /* QUIC connections to members */
 	struct list member_links; /* connections to members */
-	struct list dirty_links, dirty_peers, fresh_beats;
-	struct list flood_queue; /* members whose heartbeats are about to be flooded */
-	mono_t flooded_at;       /* when the last batch was flooded */
-	struct sources sources;
-	struct join_requests joins;
-	struct duplicates duplicates;
 
 	/* membership */
 	struct membership_events events;
@@ -219,10 +269,12 @@ struct core {
 	struct lost_change lost;
 	struct verify_limits verify;
 	struct gossip gossip;
+	struct join_requests joins;
 	bool configured; /* the current snapshot lists this node */
 	uint64_t list_generation;
-	size_t member_peers;  /* entries of `peers` that are members */
-	size_t online;        /* online members, including this node if it is one */
+	size_t member_peers; /* entries of `peers` that are members */
+	size_t online;       /* online members, including this node if it is one */
+	mono_t grown;        /* when members were last added; MONO_ZERO = never */
 
 	/* mesh */
 	struct admission admission;
@@ -230,39 +282,23 @@ struct core {
 	struct targets targets;
 	struct relay_state relays;
 	struct lookup_backoff lookup;
-	bool is_isolated; /* nearly all neighbours are lost */
+	struct sources sources;
+	struct duplicates duplicates;
 
 	/* liveness */
 	struct detector detector;
-	struct bucket refute_rate, ask_rate, indirect_rate, announce_rate, flood_rate, flood_all_rate;
+	struct beat_state beat;
+	struct flood_state flood;
+	struct indirect_state indirect;
+	struct clock_state clocks;
+	struct neighbour_state neighbours;
+	struct bucket announce_rate; /* rumour.c */
+	struct list fresh_beats;     /* heartbeat_push.c: members with a heartbeat to forward */
+	mono_t synced_at;            /* anti_entropy.c: the last response for the same snapshot; MONO_ZERO = never */
+
 	mono_t born;
-	mono_t grown; /* when members were last added; MONO_ZERO = never */
-
-	/* heartbeats */
-	struct buf beat_json; /* this node's newest heartbeat, encoded */
-	mono_t beat_at;
-	size_t beat_round;        /* counts the regular heartbeats */
-	mono_t neighbour_lost_at; /* beyond a full mesh; MONO_ZERO = never */
-	mono_t synced_at;         /* the last anti-entropy response for the same snapshot; MONO_ZERO = never */
-	struct skew skew;
-	bool clocks_off; /* ours, or that of an online member */
-
-	/* state */
-	enum core_state state;
-	char reason[CORE_REASON_SIZE];
-	char trigger[CORE_REASON_SIZE];             /* what may have caused the next change */
-	bool reason_is_removal, trigger_is_removal; /* the text describes the removal of this node */
-	wall_t state_since;
-	bool state_dirty, started;
-	bool proof_expired;    /* of the current snapshot, at the last review */
-	int proof_warned_days; /* the smallest warning given: 30, 7, 1 days before (P-078) */
-
-	/* decisions */
-	struct list news; /* of struct news */
-	size_t news_count;
-	uint64_t news_dropped;
-	struct news *told;  /* the decision that the driver is processing; freed with the next */
-	struct buf scratch; /* the bytes of a decision that is built on demand */
+	struct node_status status;
+	struct news_queue news;
 };
 
 #endif

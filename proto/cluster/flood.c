@@ -43,7 +43,7 @@ static void send_batch(struct core *c, bool doubted, mono_t now)
 	bool to_all;
 
 	(void)digest_begin(&json); /* no maximum */
-	list_each (node, &c->flood_queue) {
+	list_each (node, &c->flood.queue) {
 		const struct peer *p = list_entry(node, struct peer, fresh);
 
 		if (p->beat_suspected != doubted)
@@ -56,7 +56,7 @@ static void send_batch(struct core *c, bool doubted, mono_t now)
 	}
 	(void)(doubted ? digest_end_doubted : digest_end)(&json);
 	to_all = count > 0 && count <= BURST && !core_is_forming(c, now) &&
-		 bucket_take_many(&c->flood_all_rate, count, BURST, EACH_MS, now);
+		 bucket_take_many(&c->flood.all_rate, count, BURST, EACH_MS, now);
 	if (count > 0 && !to_all)
 		left = links_pick(c, few, FANOUT, CORE_SPEAKS_DIGEST, NULL);
 	while (left-- > 0)
@@ -72,19 +72,19 @@ static void send_batch(struct core *c, bool doubted, mono_t now)
 
 void flood_timer(struct core *c, mono_t now)
 {
-	c->flooded_at = now;
+	c->flood.sent_at = now;
 	send_batch(c, true, now);
 	send_batch(c, false, now);
-	if (!list_is_empty(&c->flood_queue))
+	if (!list_is_empty(&c->flood.queue))
 		core_arm_by(c, TIMER_FLOOD, mono_add_ms(now, BATCH_MS));
 }
 
 static void enqueue(struct core *c, struct peer *about, mono_t now)
 {
 	list_remove(&about->fresh);
-	list_append(&c->flood_queue, &about->fresh);
+	list_append(&c->flood.queue, &about->fresh);
 	core_arm_by(c, TIMER_FLOOD,
-		mono_max(now, mono_add_ms(c->flooded_at, core_is_forming(c, now) ? BATCH_BUSY_MS : BATCH_MS)));
+		mono_max(now, mono_add_ms(c->flood.sent_at, core_is_forming(c, now) ? BATCH_BUSY_MS : BATCH_MS)));
 }
 
 void flood_suspect(struct core *c, struct peer *about, mono_t now)
@@ -92,7 +92,7 @@ void flood_suspect(struct core *c, struct peer *about, mono_t now)
 	unsigned members = (unsigned)c->members.held.member_count, most = members > BURST ? members : BURST;
 
 	if (core_is_mesh(c) || !about->is_member || !about->beat || about->beat_suspected ||
-		!bucket_take(&c->flood_rate, most, (AGAIN_MS + most - 1) / most, now))
+		!bucket_take(&c->flood.rate, most, (AGAIN_MS + most - 1) / most, now))
 		return;
 	about->beat_suspected = true;
 	detector_note_flood(&c->detector, &about->liveness, !core_is_forming(c, now), now);

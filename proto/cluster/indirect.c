@@ -71,7 +71,7 @@ void indirect_probe_member(struct core *c, struct peer *p, mono_t now)
 	assert(n <= FORWARDERS);
 	if (n == 0)
 		return;
-	if (!bucket_take_many(&c->ask_rate, cost, PROBES_BURST, PROBES_EACH_MS, now)) {
+	if (!bucket_take_many(&c->indirect.probe_rate, cost, PROBES_BURST, PROBES_EACH_MS, now)) {
 		/* The jitter keeps the same members from being last every time. */
 		detector_request_probe(&c->detector, &p->liveness, mono_add_ms(now, rng_jitter(c->rng, RETRY_MS, 50)), now);
 		return;
@@ -151,7 +151,7 @@ int core_through_in(struct core *c, uint64_t conn, struct bytes json, wall_t wal
 	if (!link_is_member(l) || !c->configured)
 		return P2P_ERR_DENIED;
 	if (!bucket_take(&l->indirect_rate, LINK_BURST, LINK_EACH_MS, now) ||
-		!bucket_take(&c->indirect_rate, TOTAL_BURST, TOTAL_EACH_MS, now))
+		!bucket_take(&c->indirect.forward_rate, TOTAL_BURST, TOTAL_EACH_MS, now))
 		return P2P_ERR_FULL;
 	err = indirect_probe_parse(json, &a);
 	if (err)

@@ -70,16 +70,17 @@ void liveness_count(struct core *c, struct peer *p, wall_t wall, mono_t now)
 	p->online = is_online;
 	c->online = is_online ? c->online + 1 : c->online - 1;
 	p->changed_at = wall;
-	c->state_dirty = true;
+	c->status.is_dirty = true;
 	if (p->is_self)
 		return;
 	if (!list_is_linked(&p->dirty))
-		list_append(&c->dirty_peers, &p->dirty);
+		list_append(&c->news.dirty_peers, &p->dirty);
 	if (!is_online && p->is_member) {
-		(void)snprintf(c->trigger, sizeof(c->trigger), "%s:%s", alive_loss_name(p->liveness.loss),
+		(void)snprintf(c->status.trigger, sizeof(c->status.trigger), "%s:%s", alive_loss_name(p->liveness.loss),
 			peer_id_text(&p->id, id));
-		c->trigger_is_removal = false;
-		if (!c->is_isolated || p->target.is_wanted) /* otherwise there is no evidence against this member */
+		c->status.trigger_is_removal = false;
+		/* An isolated node has evidence only against its own neighbours. */
+		if (!c->neighbours.is_isolated || p->target.is_wanted)
 			flood_suspect(c, p, now);
 	} else if (is_online && !p->link) {
 		/* Others reach it again, so its addresses are worth trying at once. */

@@ -86,7 +86,7 @@ void neighbours_note_loss(struct core *c, struct peer *p, mono_t now)
 {
 	if (core_is_mesh(c) || !p->is_member)
 		return;
-	p->path_lost_at = c->neighbour_lost_at = now;
+	p->path_lost_at = c->neighbours.lost_at = now;
 	core_arm_by(c, TIMER_CUT_OFF, now);
 }
 
@@ -109,11 +109,12 @@ void neighbours_review(struct core *c, mono_t now)
 			lost += is_lost(c, p, now);
 	}
 	/* New connections to other isolated nodes do not end the isolation. */
-	is_isolated = lost > 0 && (c->is_isolated ? CUT_OFF_LOST * lost > left : lost >= CUT_OFF_LOST * left);
+	is_isolated = lost > 0 &&
+		      (c->neighbours.is_isolated ? CUT_OFF_LOST * lost > left : lost >= CUT_OFF_LOST * left);
 	if (is_isolated)
 		core_arm(c, TIMER_CUT_OFF, mono_add_ms(now, REVIEW_MS));
-	if (is_isolated == c->is_isolated)
+	if (is_isolated == c->neighbours.is_isolated)
 		return;
-	c->is_isolated = is_isolated;
+	c->neighbours.is_isolated = is_isolated;
 	detector_set_isolated(&c->detector, is_isolated, now);
 }

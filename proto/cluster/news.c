@@ -14,14 +14,14 @@ struct news *news_add(struct core *c, enum core_decision_kind kind)
 {
 	struct news *n;
 
-	if (kind == CORE_ALERT && c->news_count >= CORE_NEWS_MAX) {
-		c->news_dropped++;
+	if (kind == CORE_ALERT && c->news.count >= CORE_NEWS_MAX) {
+		c->news.dropped++;
 		return NULL;
 	}
 	n = xcalloc(1, sizeof(*n));
 	n->d.kind = kind;
-	list_append(&c->news, &n->node);
-	c->news_count++;
+	list_append(&c->news.items, &n->node);
+	c->news.count++;
 	return n;
 }
 
@@ -116,7 +116,7 @@ static void translate_event(struct core *c, struct membership_event *e)
 	case MEMBERSHIP_PULL_REFUSED:
 		news_link(c, CORE_PULL_REFUSED, l, snapshot_reason_name(e->u.reason))->d.u.reason = e->u.reason;
 		break;
-	case MEMBERSHIP_CONFIRMED: c->state_dirty = true; break;
+	case MEMBERSHIP_CONFIRMED: c->status.is_dirty = true; break;
 	case MEMBERSHIP_SENDER_IS_ADMIN: (void)gate_admin(c, l, e->u.since); break; /* if there is room for a session */
 	case MEMBERSHIP_SENDER_WAS_MEMBER:
 		assert(l);
@@ -174,11 +174,11 @@ static void news_free(struct news *n)
 
 void news_free_all(struct core *c)
 {
-	list_each (node, &c->news)
+	list_each (node, &c->news.items)
 		news_free(list_entry(node, struct news, node));
-	list_init(&c->news);
-	news_free(c->told);
-	c->told = NULL;
+	list_init(&c->news.items);
+	news_free(c->news.current);
+	c->news.current = NULL;
 }
 
 /* What a conn waits for, one thing at a time. */
@@ -196,13 +196,13 @@ static bool next_of_link(struct core *c, struct link *l, struct core_decision *r
 	case WANT_PING: ret->kind = CORE_PING; return true;
 	case WANT_BEAT:
 		ret->kind = CORE_SEND_HEARTBEAT;
-		ret->json = buf_bytes(&c->beat_json);
+		ret->json = buf_bytes(&c->beat.json);
 		return ret->json.len > 0;
 	case WANT_URGE:
 		ret->kind = CORE_SEND_SUSPECT;
-		buf_reset(&c->scratch);
-		(void)suspect_print(&c->scratch, &l->peer->id); /* no maximum, cannot fail */
-		ret->json = buf_bytes(&c->scratch);
+		buf_reset(&c->news.scratch);
+		(void)suspect_print(&c->news.scratch, &l->peer->id); /* no maximum, cannot fail */
+		ret->json = buf_bytes(&c->news.scratch);
 		return true;
 	case WANT_PEERS: ret->kind = CORE_ASK_PEERS; return true;
 	case WANT_STATUS: ret->kind = CORE_ASK_STATUS; return true;
@@ -234,25 +234,25 @@ static bool next_of_peer(const struct core *c, struct peer *p, struct core_decis
 
 bool core_next(struct core *c, struct core_decision *ret)
 {
-	struct list *node = list_first(&c->news);
+	struct list *node = list_first(&c->news.items);
 
-	news_free(c->told);
-	c->told = NULL;
+	news_free(c->news.current);
+	c->news.current = NULL;
 	if (node) {
 		struct news *n = list_entry(node, struct news, node);
 
-		assert(c->news_count > 0);
+		assert(c->news.count > 0);
 		list_remove(node);
-		c->news_count--;
+		c->news.count--;
 		n->d.json = n->d.json.len ? n->d.json : buf_bytes(&n->bytes);
-		c->told = n;
+		c->news.current = n;
 		*ret = n->d;
 		return true;
 	}
-	while ((node = list_first(&c->dirty_links)))
+	while ((node = list_first(&c->news.dirty_links)))
 		if (next_of_link(c, list_entry(node, struct link, dirty), ret))
 			return true;
-	while ((node = list_first(&c->dirty_peers)))
+	while ((node = list_first(&c->news.dirty_peers)))
 		if (next_of_peer(c, list_entry(node, struct peer, dirty), ret))
 			return true;
 	return false;

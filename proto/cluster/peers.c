@@ -171,7 +171,7 @@ void link_want(struct core *c, struct link *l, enum link_want what)
 	assert(!l->closing);
 	l->wants |= (uint8_t)what;
 	if (!list_is_linked(&l->dirty))
-		list_append(&c->dirty_links, &l->dirty);
+		list_append(&c->news.dirty_links, &l->dirty);
 }
 
 size_t links_pick(

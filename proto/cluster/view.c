@@ -39,10 +39,10 @@ void core_view(const struct core *c, wall_t wall, mono_t now, struct core_view *
 
 	*ret = (struct core_view){
 		.self = c->self,
-		.state = c->state,
-		.reason = c->reason,
-		.was_removed = c->reason_is_removal,
-		.state_since = c->state_since,
+		.state = c->status.state,
+		.reason = c->status.reason,
+		.was_removed = c->status.reason_is_removal,
+		.state_since = c->status.since,
 		.is_member = c->configured,
 		.floor = m->floor,
 		.source = m->held_source,
@@ -52,10 +52,10 @@ void core_view(const struct core *c, wall_t wall, mono_t now, struct core_view *
 		.self_doubt = doubt != NULL,
 		.self_doubt_why = doubt,
 		.just_stalled = just_stalled,
-		.has_skew = c->skew.is_known,
-		.clocks_off = c->clocks_off,
+		.has_skew = c->clocks.skew.is_known,
+		.clocks_off = c->clocks.are_off,
 		.duplicates = c->duplicates.count,
-		.skew_ms = c->skew.own_ms,
+		.skew_ms = c->clocks.skew.own_ms,
 		.need_open = mesh_needs(c),
 		.resolve_in_ms = timer_is_armed(&c->global[TIMER_RESOLVE])
 					 ? ms_until(c->global[TIMER_RESOLVE].at, now)
@@ -70,7 +70,7 @@ void core_view(const struct core *c, wall_t wall, mono_t now, struct core_view *
 		.dials = c->scheduler.dial_count,
 		.strangers = c->stranger_count,
 		.sources = c->sources.known_count,
-		.news_dropped = c->news_dropped,
+		.news_dropped = c->news.dropped,
 	};
 	ret->conns = ret->conns_member + ret->conns_guest + ret->conns_admin + ret->conns_open + ret->conns_contact;
 	if (!m->has_held)
