@@ -42,6 +42,8 @@ DECIDE = {
                  "cluster/rumour"],
     "detector": ["liveness/challenges", "liveness/detector", "liveness/local_health", "liveness/machine",
                  "liveness/rotation", "liveness/rtt", "liveness/timeouts"],
+    "mesh": ["mesh/address_book", "mesh/admission", "mesh/conn_choice", "mesh/lookup_backoff", "mesh/mtu_fallback",
+             "mesh/relay_state", "mesh/scheduler", "mesh/targets"],
     "time": ["cluster/clocks", "liveness/skew"],
     "floor": ["membership/members"],
     "safety": ["lease/change", "lease/drain", "membership/change_check", "membership/publish_check",
