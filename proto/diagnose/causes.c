@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "proto/base/text.h"
+#include "proto/liveness/alive.h"
 
 /* A node that is a member, or has a connection, has found the cluster. */
 #define INSIDE (SYMPTOM_CONFIGURED | SYMPTOM_CONNECTED)
@@ -305,23 +306,26 @@ void cause_format(char *to, size_t size, const char *text, const struct cause_ar
 	buf_deinit(&out);
 }
 
+static const char *describe_loss(enum alive_loss loss)
+{
+	switch (loss) {
+	case LOSS_NONE: break;
+	case LOSS_REMOTE: return "the connection was lost";
+	case LOSS_OURS: return "this node closed the connection";
+	case LOSS_ERROR: return "the connection failed";
+	case LOSS_SILENCE: return "it did not answer probes";
+	case LOSS_OUTSIDE: return "it has a different snapshot, in which this node is not a member";
+	case LOSS_EXPIRED: return "no heartbeat arrived within heartbeat.timeout";
+	case LOSS_UNREACHABLE: return "it does not answer direct or indirect probes";
+	}
+	return NULL;
+}
+
 const char *cause_describe_loss(const char *why)
 {
-	static const struct {
-		const char *word, *text;
-	} texts[] = {
-		{"remote_close", "the connection was lost"},
-		{"our_close", "this node closed the connection"},
-		{"conn_error", "the connection failed"},
-		{"silence", "it did not answer probes"},
-		{"no_member_there", "it has a different snapshot, in which this node is not a member"},
-		{"out_of_reach", "it does not answer direct or indirect probes"},
-		{"heartbeat_expired", "no heartbeat arrived within heartbeat.timeout"},
-		{"never", "it has not been seen since this node started"},
-	};
+	const char *text = describe_loss(alive_loss_parse(why));
 
-	for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++)
-		if (strcmp(why, texts[i].word) == 0)
-			return texts[i].text;
-	return why;
+	if (strcmp(why, alive_kind_name(ALIVE_NEVER)) == 0)
+		return "it has not been seen since this node started";
+	return text ? text : why;
 }

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "proto/liveness/alive.h"
 
+#include <string.h>
+
 const char *alive_kind_name(enum alive_kind kind)
 {
 	switch (kind) {
@@ -28,4 +30,12 @@ const char *alive_loss_name(enum alive_loss loss)
 	case LOSS_UNREACHABLE: return "out_of_reach";
 	}
 	return "none";
+}
+
+enum alive_loss alive_loss_parse(const char *name)
+{
+	for (enum alive_loss loss = LOSS_REMOTE; loss <= LOSS_UNREACHABLE; loss++)
+		if (strcmp(name, alive_loss_name(loss)) == 0)
+			return loss;
+	return LOSS_NONE;
 }

@@ -21,10 +21,12 @@ enum alive_loss {
 	LOSS_SILENCE,     /* probes on the connection went unanswered */
 	LOSS_OUTSIDE,     /* the member's snapshot does not list this node */
 	LOSS_EXPIRED,     /* nothing arrived on the connection for heartbeat.timeout */
-	LOSS_UNREACHABLE, /* there is no connection, and no evidence through other members */
+	LOSS_UNREACHABLE, /* there is no connection, and no evidence through other members; the last value */
 };
 
 const char *alive_kind_name(enum alive_kind kind);
 const char *alive_loss_name(enum alive_loss loss);
+/* Returns LOSS_NONE for an unknown name. */
+enum alive_loss alive_loss_parse(const char *name);
 
 #endif

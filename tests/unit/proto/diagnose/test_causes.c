@@ -61,6 +61,15 @@ static void texts_are_formatted_with_their_arguments(void **state)
 		assert_true(cause_get(id)->word && strlen(cause_get(id)->text) > 10);
 }
 
+static void a_known_reason_for_a_loss_becomes_a_sentence(void **state)
+{
+	(void)state;
+	assert_string_equal(cause_describe_loss("remote_close"), "the connection was lost");
+	assert_string_equal(cause_describe_loss("out_of_reach"), "it does not answer direct or indirect probes");
+	assert_string_equal(cause_describe_loss("never"), "it has not been seen since this node started");
+	assert_string_equal(cause_describe_loss("from_a_later_release"), "from_a_later_release");
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -68,6 +77,7 @@ int main(void)
 		cmocka_unit_test(one_contrary_symptom_excludes_a_cause),
 		cmocka_unit_test(no_cause_is_selected_if_none_applies),
 		cmocka_unit_test(texts_are_formatted_with_their_arguments),
+		cmocka_unit_test(a_known_reason_for_a_loss_becomes_a_sentence),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
