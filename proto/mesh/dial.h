@@ -9,7 +9,6 @@
 #define CORE_PEER_ADDRS_MAX 24    /* addresses of one peer; beyond it, the one that failed most is evicted */
 #define CORE_DIAL_ADDRS_MAX 8     /* addresses in one dial; further ones wait for the next dial */
 #define CORE_DIALS_MAX      64    /* concurrent dials; further peers wait */
-#define CORE_SEEDS_MAX      128   /* bootstrap addresses without /p2p; further ones are dropped */
 #define CORE_IDLE_MS        30000 /* how long a connection that was requested on demand stays open without use */
 
 enum core_addr_from {     /* in order of trust; a better source replaces a worse one */

@@ -262,8 +262,7 @@ void scheduler_add_seed(struct scheduler *s, const struct maddr *addr, enum core
 	struct peer_id ignored;
 
 	(void)maddr_split_peer(&a, &ignored);
-	if (s->seeds.count < CORE_SEEDS_MAX)
-		(void)addrs_add(&s->seeds, &a, from, now); /* it may be known already */
+	(void)addrs_add(&s->seeds, &a, from, now); /* it may be known already */
 }
 
 void scheduler_drop_configured_seeds(struct scheduler *s)

@@ -111,7 +111,7 @@ bool scheduler_allow_unauthenticated(
 
 /* ---- seeds ---- */
 
-/* A trailing /p2p is removed. */
+/* A trailing /p2p is removed. Beyond CORE_PEER_ADDRS_MAX seeds, the one that failed most is evicted. */
 void scheduler_add_seed(struct scheduler *s, const struct maddr *addr, enum core_addr_from from, mono_t now);
 /* Forgets the seeds that the configuration lists, before a reload adds them again. */
 void scheduler_drop_configured_seeds(struct scheduler *s);
