@@ -150,6 +150,7 @@ static void the_oldest_contact_is_evicted_even_if_it_is_active(void **state)
 	for (int64_t i = 1; i <= CORE_CONTACTS_MAX; i++)
 		(void)admit(CORE_CONTACT, CONN_LISTENER, i);
 	admission_note_data(&a, &conns[1], at_ms(CORE_CONTACT_MS));
+	admission_note_data(&a, &conns[2], at_ms(CORE_CONTACT_MS));
 	assert_int_equal(find_room(CORE_CONTACT, CORE_CONTACT_MS).refusal, CLOSE_CONTACTS_FULL);
 	assert_ptr_equal(find_room(CORE_CONTACT, CORE_CONTACT_MS + 1).evict, &conns[1]);
 }

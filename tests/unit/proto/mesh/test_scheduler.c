@@ -198,6 +198,16 @@ static void at_most_eight_addresses_of_a_peer_are_dialled_at_once(void **state)
 	assert_int_equal(scheduler_end_dial(&s, 0, t0), SCHEDULER_UNKNOWN_DIAL);
 }
 
+static void a_dial_that_connected_is_not_followed_by_a_pause(void **state)
+{
+	(void)state;
+	scheduler_set_earliest(&peers[1].state, t0);
+	assert_true(dial(1, 0));
+	assert_false(scheduler_note_success(&s, last.id, &peers[1].state, &last.addrs[0], wall, t0));
+	assert_int_equal(scheduler_end_dial(&s, last.id, t0), SCHEDULER_CONNECTED);
+	assert_int_equal(plan(1), 0);
+}
+
 static void the_number_of_dials_is_limited(void **state)
 {
 	(void)state;
@@ -396,6 +406,7 @@ int main(void)
 		TEST(a_member_dials_targets_without_a_working_connection),
 		TEST(a_non_member_dials_any_peer_until_it_has_sixteen_connections),
 		TEST(at_most_eight_addresses_of_a_peer_are_dialled_at_once),
+		TEST(a_dial_that_connected_is_not_followed_by_a_pause),
 		TEST(the_number_of_dials_is_limited),
 		TEST(while_a_cluster_forms_four_connections_suffice),
 		TEST(an_upgrade_waits_for_a_settled_connection_and_an_idle_host),
