@@ -7,7 +7,7 @@
 All nodes start at once and join through the first. Traffic is measured at the interface, including the Ethernet, IP
 and UDP headers. Each round kills, freezes or disconnects a different member. A detection time is the median over the
 rounds of the time until the last other member has logged the failure. Serf (`apt install serf`) is skipped if it is
-missing or the host has too few cores. A full run takes 40 minutes, and 200 members need two idle cores.
+missing or the host has too few cores. A full run takes an hour, and 200 members need two idle cores.
 """
 import os
 import pathlib
@@ -26,7 +26,6 @@ from p2pos import Cluster, Failed, Net, Node, wait_until  # noqa: E402
 SIZES = [5, 50, 200]
 ROUNDS = int(os.environ.get("ROUNDS", "5"))
 IDLE_S = 30
-LOSS_S = int(os.environ.get("LOSS_S", "600"))
 SERF_EACH_CORE = 50  # with 100 agents per core, each declares all others dead once a minute, and they never settle
 
 
@@ -34,6 +33,7 @@ class Ours:
     name = "p2posd"
     settle_s = 120  # a node sends extra requests just after it has joined
     rest_s = 10  # between two failures, because a series of them extends the timeouts
+    loss_s = 600
     gone = re.compile(r"action=member_offline .*?peer_id=(\w+)")
     back = re.compile(r"action=member_online .*?peer_id=(\w+)")
 
@@ -59,6 +59,7 @@ class Ours:
 class Serf(Ours):
     name = "Serf"
     settle_s, rest_s = 30, 2
+    loss_s = 60  # it has false positives within a minute
     gone = re.compile(r"EventMemberFailed: (\w+)")
     back = re.compile(r"EventMemberJoin: (\w+)")
 
@@ -165,8 +166,9 @@ def measure(kind: type[Ours], net: Net) -> dict[str, float]:
         nodes = [n for n in nodes if n.running]
         logs = Logs(program, nodes)
         net.loss(30)
-        time.sleep(LOSS_S)
-        figures[f"30 % loss for {LOSS_S} s: members missed"] = len({who for node in nodes for who in logs.offline_peers(node)})
+        time.sleep(program.loss_s)
+        figures["30 % loss: duration, s"] = program.loss_s
+        figures["30 % loss: members missed"] = len({who for node in nodes for who in logs.offline_peers(node)})
         for node in nodes:
             node.kill()
         net.heal()
