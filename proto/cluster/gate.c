@@ -103,6 +103,8 @@ static void reclassify(struct core *c, struct link *l, wall_t wall, mono_t now)
 	enum close_reason why;
 	enum core_class klass = gate_room(c, gate_class(c, l->peer), l->side, &why, wall, now);
 
+	if (l->closing) /* it was itself the idle guest that had to make room */
+		return;
 	if (klass == CORE_REFUSED) {
 		conn_give_up(c, l, why, LOSS_OURS, wall, now);
 		return;

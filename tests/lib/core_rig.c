@@ -36,17 +36,9 @@ void rig_look(struct rig *r)
 	}
 }
 
-void rig_begin(struct rig *r, unsigned members)
+struct core_opts rig_opts(struct rig *r)
 {
-	struct core_opts o;
-	struct core_memory m = {0};
-	struct snapshot s = snapshot_of("2026-06-01T12:00:00Z", members ? members : 1);
-
-	*r = (struct rig){.now = t0, .wall = at("2026-06-01T13:00:00Z")};
-	r->key = person(SELF);
-	r->system = person_public(GOLDEN_SYSTEM_SEED);
-	rng_seed(&r->rng, 1);
-	o = (struct core_opts){.identity = &r->key,
+	return (struct core_opts){.identity = &r->key,
 		.cluster_id = "prod",
 		.system = &r->system,
 		.heartbeat_interval_ms = 30000,
@@ -57,6 +49,19 @@ void rig_begin(struct rig *r, unsigned members)
 		.guests_max = RIG_GUESTS_MAX,
 		.connections_max = 64,
 		.rng = &r->rng.rng};
+}
+
+void rig_begin(struct rig *r, unsigned members)
+{
+	struct core_opts o;
+	struct core_memory m = {0};
+	struct snapshot s = snapshot_of("2026-06-01T12:00:00Z", members ? members : 1);
+
+	*r = (struct rig){.now = t0, .wall = at("2026-06-01T13:00:00Z")};
+	r->key = person(SELF);
+	r->system = person_public(GOLDEN_SYSTEM_SEED);
+	rng_seed(&r->rng, 1);
+	o = rig_opts(r);
 	r->c = core_new(&o, r->wall, r->now);
 	if (members)
 		m.snapshot = buf_bytes(&s.raw);

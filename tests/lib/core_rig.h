@@ -45,6 +45,8 @@ struct rig {
 /* A core that holds a list of so many members, or none (0), at 13:00 of the day on which it was issued. */
 void rig_begin(struct rig *r, unsigned members);
 void rig_end(struct rig *r);
+/* The options with which it began. */
+struct core_opts rig_opts(struct rig *r);
 
 /* Pulls every decision and writes it down, over those of the last look. */
 void rig_look(struct rig *r);

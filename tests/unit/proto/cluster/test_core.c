@@ -86,6 +86,36 @@ static void guests_are_few_and_stay_a_minute(void **state)
 	rig_end(&r);
 }
 
+static void a_guest_that_becomes_an_admin_can_be_the_one_that_makes_room(void **state)
+{
+	struct peer_id admins[CORE_ADMINS_MAX];
+	struct core_opts o;
+	struct rig r;
+
+	(void)state;
+	rig_begin(&r, 3);
+	for (uint8_t i = 0; i < CORE_ADMINS_MAX; i++)
+		admins[i] = person_id(0x80 + i);
+	o = rig_opts(&r);
+	o.admin_peers = admins;
+	o.admin_peer_count = CORE_ADMINS_MAX - 1;
+	core_configure(r.c, &o, r.wall, r.now);
+	assert_int_equal(rig_up(&r, 1, 0x80 + CORE_ADMINS_MAX - 1), CORE_GUEST);
+	for (uint8_t i = 1; i < RIG_GUESTS_MAX; i++)
+		assert_int_equal(rig_up(&r, 1 + i, STRANGER + i), CORE_GUEST);
+	assert_int_equal(rig_up(&r, 20, GOLDEN_ADMIN_SEED), CORE_ADMIN);
+	for (uint8_t i = 0; i < CORE_ADMINS_MAX - 1; i++)
+		assert_int_equal(rig_up(&r, 21 + i, 0x80 + i), CORE_ADMIN);
+	rig_pass(&r, 10000);
+	rig_look(&r);
+	o.admin_peer_count = CORE_ADMINS_MAX;
+	core_configure(r.c, &o, r.wall, r.now);
+	rig_look(&r);
+	assert_int_equal(r.closed, 1);
+	assert_string_equal(r.why, "made_room");
+	rig_end(&r);
+}
+
 static void only_nodes_ask_to_join(void **state)
 {
 	struct rig r;
@@ -649,6 +679,7 @@ int main(int argc, char **argv)
 		cmocka_unit_test(members_strangers_and_ourselves_are_told_apart),
 		cmocka_unit_test(an_unconfigured_node_talks_to_anyone),
 		cmocka_unit_test(guests_are_few_and_stay_a_minute),
+		cmocka_unit_test(a_guest_that_becomes_an_admin_can_be_the_one_that_makes_room),
 		cmocka_unit_test(only_nodes_ask_to_join),
 		cmocka_unit_test(pending_keeps_the_newest_of_many),
 		cmocka_unit_test(nothing_is_acknowledged_before_it_is_stored),
