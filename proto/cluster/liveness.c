@@ -82,8 +82,8 @@ void liveness_count(struct core *c, struct peer *p, wall_t wall, mono_t now)
 		/* An isolated node has evidence only against its own neighbours. */
 		if (!c->neighbours.is_isolated || p->target.is_wanted)
 			flood_suspect(c, p, now);
-	} else if (is_online && !p->link) {
-		/* Others reach it again, so its addresses are worth trying at once. */
+	} else if (is_online) {
+		/* It is back, so its addresses are worth trying at once. */
 		scheduler_wake(&p->dialing, now);
 		mesh_plan(c, p, now);
 	}
