@@ -81,7 +81,7 @@ const struct config_key config_keys[] = {
 	{"mesh.degree", &kind_uint, FIELD(mesh.degree), 4, 512, NULL, "24", KEY_LIVE,
 		"Number of neighbours per node in clusters larger than mesh.full_limit"},
 	{"net.dead_after", &kind_duration, FIELD(net.dead_after_ms), SECOND, MINUTE, NULL, "\"4s\"",
-		KEY_LIVE, "Time without a response to a probe after which the connection is closed"},
+		KEY_LIVE, "Time without a response to a probe after which a member is offline"},
 	{"net.transports", &kind_order, FIELD(net.transports), 0, 0, "quic-v1|tcp",
 		"[\"quic-v1\",\"tcp\"]", 0,
 		"Enabled transports in order of preference; the first gets a 250 ms head start when dialling"},

@@ -89,7 +89,7 @@ static void add_standing(json_t *list, const struct core_view *view, wall_t now)
 	if (view->self_doubt)
 		add(list, "self_doubt",
 			view->just_stalled
-				? "this node recently stalled, so it temporarily does not declare members dead"
+				? "this node recently stalled, so it waits longer before it declares a member dead"
 				: "many connections stopped responding at once: the problem may be on this node",
 			WALL_ZERO);
 	if (view->has_skew && (view->skew_ms > 2000 || view->skew_ms < -2000)) {

@@ -216,8 +216,7 @@ static void say_doubts(const struct core_view *v, wall_t wall, struct explain *e
 {
 	if (v->self_doubt)
 		NOTE(e,
-			"this node suspects a local problem (%s) and does not declare members dead until it has "
-			"probed them again\n",
+			"this node suspects a local problem (%s) and waits longer before it declares a member dead\n",
 			v->self_doubt_why);
 	if (v->single_source)
 		NOTE(e, "only one source has provided this snapshot so far\n");
