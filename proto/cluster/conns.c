@@ -128,10 +128,8 @@ static void part(struct core *c, struct link *l, enum alive_loss loss, wall_t wa
 		promote(c, p->rival, now);
 		detector_request_probe(&c->detector, &p->liveness, now, now); /* it has not been probed so far */
 	}
-	if (p->link) {
-		mesh_plan(c, p, now); /* no better connection was sought while there were two */
+	if (p->link)
 		return;
-	}
 	if (loss == LOSS_NONE) {
 		detector_note_disconnect(&c->detector, &p->liveness, LOSS_NONE, MONO_ZERO, now);
 		mesh_plan(c, p, now);
