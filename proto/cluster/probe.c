@@ -49,6 +49,7 @@ static void probe_turn(struct core *c, struct peer **ring, const struct rotation
 			link_want(c, p->link, WANT_POKE);
 	}
 	detector_request_probe(&c->detector, &pinged->liveness, now, now);
+	detector_protect_quorum(&c->detector, now);
 }
 
 void probe_next(struct core *c, wall_t wall, mono_t now)

@@ -11,6 +11,10 @@
  * limit on `healthy`. */
 #define LONG_STALL_MS 1000
 
+/* The margin of quorum is thin if the loss of so many members would end it. A larger failure is unlikely to escape both
+ * this node's regular probes and those of the members that still reach it. */
+#define THIN_MARGIN 2
+
 /* Before any heartbeat. One that was signed before this host booted has a negative time. */
 #define LONG_AGO ((mono_t){INT64_MIN / 2})
 
@@ -114,6 +118,20 @@ void detector_request_probe(struct detector *d, struct detector_member *m, mono_
 	if (!time_is_set(m->pinged_since)) /* otherwise the ping is repeated anyway */
 		m->probe_at = mono_min(m->probe_at, at);
 	settle(d, m, now);
+}
+
+void detector_protect_quorum(struct detector *d, mono_t now)
+{
+	size_t responding = d->config.is_active + d->online_count;
+
+	if (!machine_is_full_mesh(d) || 2 * responding > d->config.members + 2 * (THIN_MARGIN + d->silent_path_count))
+		return;
+	each_member (node, d) {
+		struct detector_member *m = member_at(node);
+
+		if (detector_is_online(m) && m->path == PATH_OK)
+			detector_request_probe(d, m, mono_add_ms(m->proof_ends_at, -timeout_overdue_ms(d->config.dead_ms)), now);
+	}
 }
 
 /* ---- connections ---- */

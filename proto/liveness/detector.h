@@ -143,6 +143,10 @@ void detector_tick(struct detector *d, mono_t now);
 /* Requests a probe at `at` or soon after, and resets the backoff of a dead member. */
 void detector_request_probe(struct detector *d, struct detector_member *m, mono_t at, mono_t now);
 
+/* Call it in each turn of the regular probes. If the loss of two more members would end quorum, it schedules a probe of
+ * each member early enough for the hard limit to hold exactly. */
+void detector_protect_quorum(struct detector *d, mono_t now);
+
 /* The member has a new primary connection. One that is not `is_trusted` is BROKEN until it answers a ping. */
 void detector_note_connect(struct detector *d, struct detector_member *m, bool is_trusted, mono_t now);
 /* Its last connection has ended. The member is dead, unless it responds on another route, has announced a restart, or

@@ -307,9 +307,35 @@ static void a_node_has_recovered_from_a_stall_once_it_has_heard_from_all_its_con
 	drig_end(&r);
 }
 
+static void a_thin_margin_makes_every_member_overdue_when_its_proof_ends(void **state)
+{
+	static const struct {
+		unsigned members, connected, silent;
+		bool is_thin;
+	} rows[] = {{5, 4, 0, false}, {5, 3, 0, true}, {5, 4, 1, true}, {6, 5, 0, false}, {6, 4, 0, true}, {4, 3, 0, true}};
+
+	(void)state;
+	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+		struct drig r;
+
+		drig_begin(&r, rows[i].members);
+		for (unsigned k = 0; k < rows[i].connected; k++)
+			drig_meet(&r, k);
+		if (rows[i].silent)
+			drig_silence(&r, 1);
+		drig_run(&r, 1000);
+		drig_meet(&r, 0);
+		detector_protect_quorum(&r.d, r.now);
+		drig_run(&r, 4500);
+		drig_expect(&r, 0, rows[i].is_thin ? "4067 ping" : "");
+		drig_end(&r);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(a_thin_margin_makes_every_member_overdue_when_its_proof_ends),
 		cmocka_unit_test(overdue_members_are_dead_at_once_only_if_quorum_depends_on_them),
 		cmocka_unit_test(a_member_with_an_old_proof_is_overdue_1333_ms_after_a_probe_and_keeps_its_path),
 		cmocka_unit_test(data_does_not_extend_the_hard_limit),
