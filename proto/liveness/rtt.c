@@ -14,6 +14,7 @@ void rtt_add_sample(struct rtt *r, int64_t rtt_ns)
 	int64_t deviation;
 
 	assert(rtt_ns >= 0);
+	r->last_ns = rtt_ns;
 	if (!r->is_known) {
 		r->is_known = true;
 		r->smoothed_ns = rtt_ns;
@@ -51,6 +52,8 @@ enum rtt_response rtt_add_response(struct rtt *r, int64_t response_ns, int64_t r
 
 int64_t rtt_timeout_ms(const struct rtt *r)
 {
+	int64_t smoothed_ns = r->smoothed_ns + 4 * r->variation_ns, fresh_ns = 3 * r->last_ns;
+
 	assert(r->is_known);
-	return (r->smoothed_ns + 4 * r->variation_ns) / NS_PER_MS;
+	return (smoothed_ns < fresh_ns ? smoothed_ns : fresh_ns) / NS_PER_MS;
 }

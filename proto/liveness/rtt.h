@@ -13,7 +13,7 @@
 
 /* Zero means that nothing was measured. Other modules may read the fields; only the functions below change them. */
 struct rtt {
-	int64_t smoothed_ns, variation_ns;
+	int64_t smoothed_ns, variation_ns, last_ns;
 	int64_t min_response_ns; /* what the path achieves without loss; 0 = unknown */
 	uint16_t late_bits;      /* one bit for each response in the window; the lowest is the newest */
 	uint8_t responses, late; /* in the window: all responses, and the late ones */
@@ -32,7 +32,10 @@ void rtt_add_sample(struct rtt *r, int64_t rtt_ns);
 /* Classifies and counts a response. It is ignored if `response_ns` is not positive or `rtt_ns` is negative. */
 enum rtt_response rtt_add_response(struct rtt *r, int64_t response_ns, int64_t rtt_ns, bool is_quic);
 
-/* The retransmission timeout of RFC 6298, without its lower bound. There must be a sample. */
+/* The retransmission timeout of RFC 6298, without its lower bound. There must be a sample.
+ *
+ * It is at most what the newest sample alone would give. In a large mesh, a connection gets one sample per minute, so a
+ * single slow response would otherwise delay failure detection for a quarter of an hour. */
 int64_t rtt_timeout_ms(const struct rtt *r);
 
 #endif

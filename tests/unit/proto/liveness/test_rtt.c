@@ -18,6 +18,7 @@ static void round_trips_are_smoothed_as_in_tcp(void **state)
 	assert_int_equal(rtt_timeout_ms(&r), 340);
 	rtt_add_sample(&r, 30 * MS);
 	assert_true(r.smoothed_ns == 100 * MS && r.variation_ns == 63125000);
+	assert_int_equal(rtt_timeout_ms(&r), 90); /* the newest sample limits it */
 }
 
 static void a_round_trip_of_zero_is_a_sample_but_a_response_is_not(void **state)
