@@ -26,6 +26,7 @@ void core_inspect(const struct core *c, mono_t now, struct core_details *ret)
 static bool view_peer(const struct core *c, const struct peer *p, mono_t now, struct core_peer *ret)
 {
 	const struct link *l;
+	bool is_late;
 
 	if (!p)
 		return false;
@@ -49,10 +50,12 @@ static bool view_peer(const struct core *c, const struct peer *p, mono_t now, st
 		return true;
 	assert(l->admission.klass != CORE_REFUSED);
 	ret->conn.klass = l->admission.klass;
-	ret->conn.is_silent = link_is_broken(l);
+	/* A peer that has just opened a second connection is not silent. That one will soon replace the first. */
+	is_late = link_is_late(l) && !(p->rival && p->online);
+	ret->conn.is_silent = is_late && link_is_broken(l);
 	ret->conn.has_snapshot = spread_has_current(&c->spread, &l->spread);
 	ret->conn.age_ms = mono_since_ms(now, l->up);
-	ret->conn.unanswered_ms = link_is_late(l) ? mono_since_ms(now, p->liveness.pinged_since) : 0;
+	ret->conn.unanswered_ms = is_late ? mono_since_ms(now, p->liveness.pinged_since) : 0;
 	return true;
 }
 

@@ -173,6 +173,25 @@ static void lists_that_get_stuck_again_and_again_are_an_mtu_hole(void **state)
 	rig_end(&p.r);
 }
 
+static void a_member_that_replaces_its_dead_connection_is_not_silent(void **state)
+{
+	struct patient p;
+
+	(void)state;
+	begin(&p, 3);
+	up(&p, 1, FRIEND);
+	up(&p, 2, THIRD);
+	for (int i = 0; i < 100 && strcmp(first(&p), "silent") != 0; i++) {
+		rig_pass(&p.r, 100);
+		core_pong(p.r.c, 1, NS_PER_MS, p.r.wall, p.r.now);
+	}
+	assert_string_equal(first(&p), "silent");
+	up(&p, 3, THIRD);
+	assert_int_not_equal(core_conn_class(p.r.c, 2), CORE_REFUSED);
+	assert_string_equal(first(&p), "");
+	rig_end(&p.r);
+}
+
 static void silence_alone_is_no_mtu_hole(void **state)
 {
 	struct patient p;
@@ -518,6 +537,7 @@ int main(void)
 		cmocka_unit_test(failures_from_before_the_last_connection_are_ignored),
 		cmocka_unit_test(over_quic_a_silent_process_looks_like_a_silent_machine),
 		cmocka_unit_test(lists_that_get_stuck_again_and_again_are_an_mtu_hole),
+		cmocka_unit_test(a_member_that_replaces_its_dead_connection_is_not_silent),
 		cmocka_unit_test(silence_alone_is_no_mtu_hole),
 		cmocka_unit_test(a_member_behind_a_dead_relay_is_not_reported_as_stopped),
 		cmocka_unit_test(the_loss_of_the_last_relay_is_reported_while_direct_connections_remain),
