@@ -57,7 +57,8 @@ test('each state of a candidate and each cause of a failover has text', () => {
 });
 
 test('each reason for being offline has text', () => {
-	for (const w of [en, zh]) assertCovered(find(read('proto/diagnose/causes.c'), /^\t\t\{"(\w+)", "/gm), 8, w.reasons);
+	const losses = find(read('proto/liveness/alive.c'), /case LOSS_(?!NONE)\w+: return "(\w+)"/g);
+	for (const w of [en, zh]) assertCovered([...losses, 'never'], 8, w.reasons);
 });
 
 test('each RPC error has Chinese text', () => {
