@@ -3,7 +3,17 @@
  * to its fallback for paths with a small MTU (proto/mesh/mtu_fallback.h). */
 #include "proto/cluster/core_parts.h"
 
+#include "proto/liveness/timeouts.h"
+
 #define LARGE_SNAPSHOT_BYTES 1100 /* a smaller snapshot fits into a packet that passes every path */
+
+/* Whether a ping is stuck. The peer's own pings can still arrive meanwhile, so the connection need not look silent. */
+static bool is_stuck(const struct link *l, mono_t now)
+{
+	mono_t since = l->peer->liveness.pinged_since;
+
+	return since.ns != MONO_ZERO.ns && mono_since_ms(now, since) >= TIMEOUT_RESPONSE_MS_MIN;
+}
 
 /* On a path that drops large packets, the connection comes up and then stalls on the snapshot. The side that receives
  * nothing detects silence; the other side sees the connection being closed. The dialer requests the snapshot first, so
@@ -17,8 +27,9 @@ static bool lost_snapshot(const struct core *c, const struct link *l, enum alive
 	if (c->members.held.raw.len < LARGE_SNAPSHOT_BYTES)
 		return false;
 	if (transfers.was_interrupted || transfers.is_pushing || transfers.is_pulling)
-		return loss == LOSS_SILENCE || ended_late;
-	return ended_late && l->side == CONN_LISTENER && !transfers.has && l->peer->failures.lost_snapshots > 0;
+		return loss == LOSS_SILENCE || ended_late || is_stuck(l, now);
+	return (ended_late || is_stuck(l, now)) && l->side == CONN_LISTENER && !transfers.has &&
+	       l->peer->failures.lost_snapshots > 0;
 }
 
 /* The side whose large packets are lost may still hear the other one, and sees only that it gives up. */
@@ -37,10 +48,11 @@ void peer_note_close(const struct core *c, struct peer *p, const struct link *l,
 		.reason = p->down_reason,
 		.age_ms = mono_since_ms(now, l->up),
 		.has_stalled = has_stalled(c, l, loss, now)};
+	bool has_lost_snapshot = lost_snapshot(c, l, loss, now);
 
-	if (loss != LOSS_OURS)
-		failures_note_close(&p->failures, p->down_reason, loss == LOSS_SILENCE, lost_snapshot(c, l, loss, now),
-			now);
+	if (loss != LOSS_OURS || has_lost_snapshot) /* a stuck connection is often replaced before it times out */
+		failures_note_close(
+			&p->failures, p->down_reason, loss == LOSS_SILENCE || loss == LOSS_OURS, has_lost_snapshot, now);
 	mtu_fallback_note_close(&p->mtu, &end);
 }
 
