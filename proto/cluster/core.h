@@ -276,7 +276,7 @@ int core_check_proof(const struct core *c, const struct admin_proof *proof, wall
 /* ---- time, self and operator -------------------------------------------------------------- */
 
 /* Our own loop stood still for so long (tell it when that was 500 ms or more, before any other
- * fact of that turn): from 1 s on the node accuses nobody for a while (N-09). */
+ * fact of that turn): from 1 s on, the stall does not count towards any probe timeout (N-09). */
 void core_stalled(struct core *c, int64_t ms, wall_t wall, mono_t now);
 
 /* To be called when core_deadline() has come; earlier does no harm. */
@@ -423,7 +423,7 @@ struct core_view {
 	bool insecure;                     /* snapshots of any issuer are taken (P-060) */
 	bool single_source;                /* only one source confirmed the first list */
 	enum admin_proof_reason proof_now; /* of the snapshot in force, at this moment */
-	bool self_doubt;                   /* accuses nobody at the moment (N-09) */
+	bool self_doubt;                   /* it suspects a local fault, and ignores confirmations (N-09) */
 	const char *self_doubt_why;        /* "stalled", "many_links_silent"; NULL = none */
 	bool just_stalled;                 /* the reason is "stalled" */
 	bool has_skew;                     /* against the median of the peers (N-15) */

@@ -8,6 +8,8 @@
 #define REPEAT_MS  1000  /* between the probes of a member that is silent, or that has no connection */
 #define REPLACE_MS 30000 /* a live member keeps a broken path this long, because a close would look like our death */
 
+#define SMALL_SAMPLE 3 /* replaces DETECTOR_SAMPLE when more probes would cause more false suspicions */
+
 #define PATH_EVENTS                                                                                                    \
 	(1u << DETECTOR_CLOSE | 1u << DETECTOR_PATH_BROKEN | 1u << DETECTOR_PATH_RECOVERED | 1u << DETECTOR_TRY_BACKUP |    \
 		1u << DETECTOR_PING)
@@ -233,7 +235,7 @@ static void probe_sample(struct detector *d, const struct detector_member *silen
 	/* If one response in 16 is late anyway, full samples would trigger each other without end. Without a full mesh, the
 	 * guaranteed limit comes from the age of the heartbeats, so the sample can shrink at the first sign of trouble. */
 	bool is_cautious = machine_is_full_mesh(d) ? detector_is_overloaded(d, now) : local_health_score(&d->health, now) > 0;
-	size_t left = is_cautious ? DETECTOR_CONFIRMATIONS : DETECTOR_SAMPLE;
+	size_t left = is_cautious ? SMALL_SAMPLE : DETECTOR_SAMPLE;
 
 	list_each (node, &d->connected) {
 		struct detector_member *m = list_entry(node, struct detector_member, in_connected);
