@@ -12,7 +12,7 @@ void node_restore_drain(struct node *n)
 	struct metadata own;
 
 	n->drain.since = WALL_ZERO;
-	if (!core_card(n->core, &n->key.id, &own) || !own.drained_sec)
+	if (!core_metadata(n->core, &n->key.id, &own) || !own.drained_sec)
 		return;
 	n->drain.since = (wall_t){own.drained_sec, 0};
 	lease_drive_drain(n->leases, true);
@@ -29,7 +29,7 @@ static void finish_drain(struct node *n, size_t members, size_t known)
 static void on_poll(void *arg, mono_t now)
 {
 	struct node *n = arg;
-	size_t members, known = core_card_known(n->core, &members);
+	size_t members, known = core_count_metadata_acks(n->core, &members);
 	struct store_figures disk;
 
 	store_figures(n->store, &disk);

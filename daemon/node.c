@@ -189,7 +189,7 @@ static int build(struct node *n)
 	node_build_net(n);
 	node_build_cluster(n);
 	wiring_log(n);
-	n->leaves = core_card(n->core, &n->key.id, &before) && before.leaves;
+	n->leaves = core_metadata(n->core, &n->key.id, &before) && before.leaves;
 	node_restore_drain(n);
 	node_publish_metadata(n);
 	code = node_open_listener(n);

@@ -253,7 +253,7 @@ void wiring_addr_gone(void *arg, const struct peer_id *peer, const struct maddr 
 {
 	struct node *n = arg;
 
-	core_addr_gone(n->core, peer, addr);
+	core_withdraw_addr(n->core, peer, addr);
 }
 
 /* ---- the swarm's and identify's ---- */

@@ -43,7 +43,7 @@ static json_t *shape_node(const struct control_node *n, const struct history_rep
 	struct metadata meta = {0};
 	json_t *o;
 
-	(void)core_card(n->core, &x->peer, &meta); /* the last known metadata, for an offline member */
+	(void)core_metadata(n->core, &x->peer, &meta); /* the last known metadata, for an offline member */
 	(void)core_member_get(n->core, &x->peer, loop_wall(n->loop), loop_now(n->loop), &m);
 	o = json_pack("{s:o, s:o, s:s, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "peer_id",
 		shape_peer(&x->peer), "name", is_self ? shape_text(n->name) : json_null(), "seen",

@@ -82,7 +82,7 @@ static json_t *leaving(const struct control_node *n)
 	struct metadata card;
 
 	for (size_t i = 0; core_member_at(n->core, i, loop_wall(n->loop), loop_now(n->loop), &m); i++)
-		if (core_card(n->core, &m.peer, &card) && card.leaves)
+		if (core_metadata(n->core, &m.peer, &card) && card.leaves)
 			json_array_append_new(list, json_pack("{s:o}", "peer_id", shape_peer(&m.peer)));
 	return list;
 }
@@ -107,7 +107,7 @@ struct answer *do_MEMBER_REJECT(struct call *c)
 
 	if (refused)
 		return refused;
-	if (!core_knock_reject(n->core, &peer))
+	if (!core_join_request_reject(n->core, &peer))
 		return call_fail_with(c, RPC_ERR_NOT_FOUND, NULL, "list the join requests: p2posctl member pending",
 			"that peer has no pending join request");
 	return call_ok(c, json_pack("{s:o}", "peer_id", shape_peer(&peer)));
@@ -120,7 +120,7 @@ struct answer *do_MEMBER_PENDING(struct call *c)
 	struct join_request k;
 
 	for (size_t i = 0; core_pending_at(n->core, i, &k); i++)
-		json_array_append_new(list, shape_knock(n, &k));
+		json_array_append_new(list, shape_join_request(n, &k));
 	return call_ok(c, json_pack("{s:o, s:o}", "pending", list, "leaving", leaving(n)));
 }
 

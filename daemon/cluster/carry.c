@@ -303,7 +303,7 @@ void carry_out(struct drive *d, const struct core_decision *x)
 	case CORE_PULL: pull_ask(d, x->conn); break;
 	case CORE_PUSH: push_send(d, x->conn); break;
 	case CORE_ASK_PEERS: peers_ask(d, x->conn); break;
-	case CORE_TELL_CARDS: peers_tell(d, x->conn, x->json); break;
+	case CORE_SEND_METADATA: peers_send_metadata(d, x->conn, x->json); break;
 	case CORE_ASK_STATUS: status_ask(d, x->conn); break;
 	case CORE_SEND_HEARTBEAT:
 		question_send(d, x->conn, PROTOCOL_HEARTBEAT, x->json, NULL, SEND_MS, on_heartbeat_sent);
@@ -311,13 +311,13 @@ void carry_out(struct drive *d, const struct core_decision *x)
 	case CORE_SEND_DIGEST:
 		question_send(d, x->conn, PROTOCOL_HEARTBEAT_DIGEST, x->json, NULL, SEND_MS, on_sent);
 		break;
-	case CORE_CALL_ROLL: heartbeat_call_roll(d, x->conn, x->json); break;
+	case CORE_SYNC_BEATS: heartbeat_request_sync(d, x->conn, x->json); break;
 	case CORE_SEND_SUSPECT:
 		question_send(d, x->conn, PROTOCOL_SUSPECT, x->json, NULL, SEND_MS, on_sent);
 		break;
 	case CORE_SEND_RESTART: restart_send(d, x->conn, x->json); break;
-	case CORE_SEND_ASK:
-		question_send(d, x->conn, PROTOCOL_ASK_THROUGH, x->json, NULL, SEND_MS, on_sent);
+	case CORE_SEND_INDIRECT:
+		question_send(d, x->conn, PROTOCOL_INDIRECT_PROBE, x->json, NULL, SEND_MS, on_sent);
 		break;
 	case CORE_STORE_SNAPSHOT: store_snapshot(d, &x->u.store); break;
 	case CORE_STORE_RECORD: store_record(d, x); break;

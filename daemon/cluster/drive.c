@@ -213,7 +213,7 @@ void drive_release(struct drive *d, uint64_t conn)
 
 void drive_need(struct drive *d, const struct peer_id *member)
 {
-	core_need(d->o.core, member, drive_now(d));
+	core_request_conn(d->o.core, member, drive_now(d));
 	drive_wake(d);
 }
 
@@ -238,7 +238,7 @@ void drive_configure(struct drive *d, const struct core_opts *opts)
 
 void drive_describe(struct drive *d, const struct metadata *what)
 {
-	core_describe(d->o.core, what, drive_wall(d), drive_now(d));
+	core_set_metadata(d->o.core, what, drive_wall(d), drive_now(d));
 	drive_wake(d);
 }
 

@@ -93,7 +93,7 @@ unsigned drive_sync_now(struct drive *d);
  * P2P_ERR_BUSY while an earlier call is under way. */
 int drive_restarting(struct drive *d, void (*on_done)(void *arg, size_t members, size_t told), void *arg);
 void drive_stalled(struct drive *d, int64_t ms);
-/* core_need(), core_conn_idle() */
+/* core_request_conn(), core_conn_idle() */
 void drive_need(struct drive *d, const struct peer_id *member);
 void drive_conn_idle(struct drive *d, uint64_t conn);
 /* who_is() says something else of `peer` from now on. */
@@ -103,7 +103,7 @@ void drive_release(struct drive *d, uint64_t conn);
 /* The core's options after a reload. */
 void drive_configure(struct drive *d, const struct core_opts *opts);
 
-/* core_describe() and core_accept_name(). */
+/* core_set_metadata() and core_accept_name(). */
 void drive_describe(struct drive *d, const struct metadata *what);
 int drive_accept_name(struct drive *d, const char *name, const struct peer_id *peer);
 

@@ -82,10 +82,10 @@ void lost_send(struct drive *d, uint64_t conn, struct bytes json);
 void push_verdict(struct drive *d, const struct core_verdict *v);
 void push_deinit(struct drive *d);
 void heartbeat_serve(struct drive *d);
-void heartbeat_call_roll(struct drive *d, uint64_t conn, struct bytes json);
+void heartbeat_request_sync(struct drive *d, uint64_t conn, struct bytes json);
 void peers_serve(struct drive *d);
 void peers_ask(struct drive *d, uint64_t conn);
-void peers_tell(struct drive *d, uint64_t conn, struct bytes json); /* about cards */
+void peers_send_metadata(struct drive *d, uint64_t conn, struct bytes json); /* about cards */
 void restart_serve(struct drive *d);
 void restart_send(struct drive *d, uint64_t conn, struct bytes json);
 void restart_deinit(struct drive *d); /* tells of an announcement that is under way how far it came */

@@ -51,15 +51,15 @@ static void on_digest(void *arg, struct ask_call *call, int err, struct bytes js
 	drive_wake(d);
 }
 
-static const struct json_limits roll_limits = HEARTBEAT_SYNC_LIMITS;
+static const struct json_limits sync_limits = HEARTBEAT_SYNC_LIMITS;
 
-static void on_roll(void *arg, struct ask_call *call, int err, struct bytes json)
+static void on_sync_request(void *arg, struct ask_call *call, int err, struct bytes json)
 {
 	struct drive *d = arg;
-	struct buf out = BUF_WITH_MAX(roll_limits.bytes_max);
+	struct buf out = BUF_WITH_MAX(sync_limits.bytes_max);
 
 	(void)err;
-	err = core_roll_in(d->o.core, ask_call_conn(call), json, &out, drive_now(d));
+	err = core_beat_sync_request(d->o.core, ask_call_conn(call), json, &out, drive_now(d));
 	log_refused("roll", call, err);
 	if (err)
 		ask_refuse(call);
@@ -68,20 +68,20 @@ static void on_roll(void *arg, struct ask_call *call, int err, struct bytes json
 	buf_deinit(&out);
 }
 
-static void on_roll_told(struct question *q, int err, struct bytes json)
+static void on_sync_response(struct question *q, int err, struct bytes json)
 {
 	struct drive *d = q->d;
 
 	if (!err)
-		err = core_roll_told(d->o.core, q->conn, json, drive_wall(d), drive_now(d));
+		err = core_beat_sync_response(d->o.core, q->conn, json, drive_wall(d), drive_now(d));
 	if (err)
 		log_debug("NETWORK", "send_failed", kv_peer("peer_id", &q->peer), kv_err("error", err));
 	drive_wake(d);
 }
 
-void heartbeat_call_roll(struct drive *d, uint64_t conn, struct bytes json)
+void heartbeat_request_sync(struct drive *d, uint64_t conn, struct bytes json)
 {
-	question_send(d, conn, PROTOCOL_ROLL, json, &roll_limits, PEERS_MS, on_roll_told);
+	question_send(d, conn, PROTOCOL_HEARTBEAT_SYNC, json, &sync_limits, PEERS_MS, on_sync_response);
 }
 
 static void on_suspect(void *arg, struct ask_call *call, int err, struct bytes json)
@@ -95,12 +95,12 @@ static void on_suspect(void *arg, struct ask_call *call, int err, struct bytes j
 	drive_wake(d);
 }
 
-static void on_ask_through(void *arg, struct ask_call *call, int err, struct bytes json)
+static void on_indirect_probe(void *arg, struct ask_call *call, int err, struct bytes json)
 {
 	struct drive *d = arg;
 
 	(void)err;
-	err = core_through_in(d->o.core, ask_call_conn(call), json, drive_wall(d), drive_now(d));
+	err = core_indirect_in(d->o.core, ask_call_conn(call), json, drive_wall(d), drive_now(d));
 	log_refused("ask-through", call, err);
 	ask_answer(call, BYTES_NONE);
 	drive_wake(d);
@@ -138,11 +138,11 @@ void heartbeat_serve(struct drive *d)
 			.on_question = on_heartbeat, .arg = d},
 		{.protocol = PROTOCOL_HEARTBEAT_DIGEST, .limits = &digest, .is_silent = true,
 			.on_question = on_digest, .arg = d},
-		{.protocol = PROTOCOL_ROLL, .limits = &roll_limits, .on_question = on_roll, .arg = d},
+		{.protocol = PROTOCOL_HEARTBEAT_SYNC, .limits = &sync_limits, .on_question = on_sync_request, .arg = d},
 		{.protocol = PROTOCOL_SUSPECT, .limits = &suspect, .is_silent = true,
 			.on_question = on_suspect, .arg = d},
-		{.protocol = PROTOCOL_ASK_THROUGH, .limits = &through, .is_silent = true,
-			.on_question = on_ask_through, .arg = d},
+		{.protocol = PROTOCOL_INDIRECT_PROBE, .limits = &through, .is_silent = true,
+			.on_question = on_indirect_probe, .arg = d},
 		{.protocol = PROTOCOL_ADMIN, .limits = &admin, .on_question = on_admin, .arg = d},
 	};
 
@@ -184,7 +184,7 @@ static void on_peers(void *arg, struct ask_call *call, int err, struct bytes jso
 	(void)err;
 	err = core_peers_in(d->o.core, ask_call_conn(call), json, drive_wall(d), drive_now(d));
 	log_refused("peers", call, err);
-	if (err == 0 && (core_cards_answer(d->o.core, ask_call_conn(call), &out, drive_now(d)) ||
+	if (err == 0 && (core_metadata_reply(d->o.core, ask_call_conn(call), &out, drive_now(d)) ||
 				print_records(d, ask_call_conn(call), true, &out) == 0))
 		ask_answer(call, buf_bytes(&out));
 	else
@@ -222,18 +222,18 @@ void peers_ask(struct drive *d, uint64_t conn)
 	buf_deinit(&out);
 }
 
-static void on_cards(struct question *q, int err, struct bytes json)
+static void on_metadata_response(struct question *q, int err, struct bytes json)
 {
 	struct drive *d = q->d;
 
 	if (err)
 		log_debug("NETWORK", "peers_failed", kv_peer("peer_id", &q->peer), kv_err("reason", err));
 	else
-		core_cards_told(d->o.core, q->conn, json, drive_wall(d), drive_now(d));
+		core_metadata_response(d->o.core, q->conn, json, drive_wall(d), drive_now(d));
 	drive_wake(d);
 }
 
-void peers_tell(struct drive *d, uint64_t conn, struct bytes json)
+void peers_send_metadata(struct drive *d, uint64_t conn, struct bytes json)
 {
-	question_send(d, conn, PROTOCOL_PEERS, json, &peers_limits, PEERS_MS, on_cards);
+	question_send(d, conn, PROTOCOL_PEERS, json, &peers_limits, PEERS_MS, on_metadata_response);
 }

@@ -164,7 +164,7 @@ static void put_own(struct invite_drive *d, struct invite *i, struct buf *out)
 	const struct invite *list = i;
 	struct metadata own;
 
-	if (i->request_count == 1 && core_card(d->o.core, swarm_self(d->o.swarm), &own))
+	if (i->request_count == 1 && core_metadata(d->o.core, swarm_self(d->o.swarm), &own))
 		(void)text_copy(i->requests[0].name, sizeof(i->requests[0].name), own.name); /* the same size */
 	(void)invite_list_print(out, &list, 1); /* a larger file would not have been read */
 }
@@ -214,7 +214,7 @@ static void present_own(struct invite_drive *d, const struct identify_news *news
 	struct metadata own;
 
 	read_own(d, &text);
-	if (!text.len && core_card(d->o.core, swarm_self(d->o.swarm), &own) && own.name.len)
+	if (!text.len && core_metadata(d->o.core, swarm_self(d->o.swarm), &own) && own.name.len)
 		(void)invite_name_print(&text, own.name); /* far below the limit */
 	if (text.len)
 		send_request(d, news->peer, news->conn, buf_bytes(&text), d->own.id);
@@ -256,7 +256,7 @@ static enum invites_verdict handle_guest(
 	if (l.count == 1)
 		v = invites_add_request(d->table, &l.at[0], guest, core_snapshot(d->o.core), wall(d));
 	if (l.count == 0 && invite_name_parse(json, name) == 0) {
-		core_knock_named(d->o.core, conn, bytes_str(name), wall(d));
+		core_join_request_set_name(d->o.core, conn, bytes_str(name), wall(d));
 		v = INVITES_TAKEN;
 	}
 	invite_list_deinit(&l);
@@ -323,7 +323,7 @@ static void report_newcomer(struct invite_drive *d, const struct invites_action 
 {
 	log_info("MEMBERSHIP", "join_pending", kv_peer("peer_id", &n->newcomer), kv_text("invitation", n->id),
 		kv_text("tags", n->invite->tags));
-	core_knock_heard(d->o.core, &n->newcomer, wall(d));
+	core_join_request_add(d->o.core, &n->newcomer, wall(d));
 	if (d->o.on_newcomer)
 		d->o.on_newcomer(d->o.arg, &n->newcomer);
 }
@@ -391,7 +391,7 @@ static void load_invites(struct invite_drive *d, struct bytes kept)
 		invites_load(d->table, &l.at[i], wall(d));
 		for (size_t k = 0; k < l.at[i].request_count; k++)
 			if (invites_of(d->table, &l.at[i].requests[k].peer, NULL))
-				core_knock_heard(d->o.core, &l.at[i].requests[k].peer, l.at[i].requests[k].at);
+				core_join_request_add(d->o.core, &l.at[i].requests[k].peer, l.at[i].requests[k].at);
 	}
 	invite_list_deinit(&l);
 }

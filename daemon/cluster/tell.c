@@ -179,17 +179,17 @@ void tell(struct drive *d, const struct core_decision *x)
 	case CORE_PULL:
 	case CORE_PUSH:
 	case CORE_ASK_PEERS:
-	case CORE_TELL_CARDS:
+	case CORE_SEND_METADATA:
 	case CORE_ASK_STATUS:
 	case CORE_FIND:
 	case CORE_SEND_HEARTBEAT:
 	case CORE_SEND_DIGEST:
-	case CORE_CALL_ROLL:
+	case CORE_SYNC_BEATS:
 	case CORE_SEND_SUSPECT:
 	case CORE_SEND_RESTART:
 	case CORE_SEND_LOST:
 	case CORE_CHANGE_LOST: /* an alert comes with it */
-	case CORE_SEND_ASK:
+	case CORE_SEND_INDIRECT:
 	case CORE_STORE_SNAPSHOT:
 	case CORE_STORE_RECORD:
 	case CORE_STORE_MARK:

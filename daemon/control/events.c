@@ -210,16 +210,16 @@ void control_hear_decision(struct control *c, const struct core_decision *d)
 	case CORE_PULL:
 	case CORE_PUSH:
 	case CORE_ASK_PEERS:
-	case CORE_TELL_CARDS:
+	case CORE_SEND_METADATA:
 	case CORE_ASK_STATUS:
 	case CORE_FIND:
 	case CORE_SEND_HEARTBEAT:
 	case CORE_SEND_DIGEST:
-	case CORE_CALL_ROLL:
+	case CORE_SYNC_BEATS:
 	case CORE_SEND_SUSPECT:
 	case CORE_SEND_RESTART:
 	case CORE_SEND_LOST:
-	case CORE_SEND_ASK:
+	case CORE_SEND_INDIRECT:
 	case CORE_STORE_SNAPSHOT:
 	case CORE_STORE_RECORD:
 	case CORE_STORE_MARK:
@@ -262,7 +262,7 @@ static void tell_pending(struct control *c, const struct peer_id *peer)
 
 	for (size_t i = 0; core_pending_at(c->node->core, i, &k); i++)
 		if (peer_id_eq(&k.peer, peer)) {
-			events_send(c, EVENT_PENDING, shape_knock(c->node, &k));
+			events_send(c, EVENT_PENDING, shape_join_request(c->node, &k));
 			return;
 		}
 }

@@ -149,7 +149,7 @@ static bool has_tag(const struct known *k, const struct peer_id *peer, struct by
 {
 	struct metadata card;
 
-	if (!core_card(k->node->core, peer, &card))
+	if (!core_metadata(k->node->core, peer, &card))
 		return false;
 	for (size_t i = 0; i < card.tag_count; i++)
 		if (bytes_eq(card.tags[i].key, key) && bytes_eq(card.tags[i].value, value))

@@ -178,7 +178,7 @@ json_t *shape_member(const struct control_node *n, const struct core_member *m)
 	struct swarm_conn conn = {0};
 	bool connected = m->conn != 0 && n->swarm && swarm_get(n->swarm, m->conn, &conn);
 
-	(void)core_card(n->core, &m->peer, &card); /* it may have none */
+	(void)core_metadata(n->core, &m->peer, &card); /* it may have none */
 	return json_pack("{s:o, s:o, s:s, s:o, s:b, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "peer_id", member_id(m), "name",
 		m->self ? shape_text(n->name) : json_null(), "state", member_state(m), "drained_at",
 		shape_time(m->drained_at), "restarting",
@@ -255,7 +255,7 @@ json_t *shape_conn(const struct control_node *n, const struct swarm_conn *c)
 		core_is_member(n->core, &c->peer) ? 1 : 0);
 }
 
-json_t *shape_knock(const struct control_node *n, const struct join_request *k)
+json_t *shape_join_request(const struct control_node *n, const struct join_request *k)
 {
 	const char *name = NULL;
 	const struct invite *by = invites_of(invite_drive_table(n->invites), &k->peer, &name);

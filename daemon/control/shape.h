@@ -39,7 +39,7 @@ json_t *shape_members(const struct control_node *n, const struct core_view *view
 json_t *shape_conn(const struct control_node *n, const struct swarm_conn *c);
 
 /* PENDING. */
-json_t *shape_knock(const struct control_node *n, const struct join_request *k);
+json_t *shape_join_request(const struct control_node *n, const struct join_request *k);
 
 /* FAILED. */
 json_t *shape_failed(const struct peer_id *peer, int err);

@@ -179,8 +179,8 @@ size_t forwarder_find_mailboxes(
 	found = core_is_member(b->m->o.core, to) ? mailbox_rank_nodes(to, members, count, ret) : 0;
 	free(members);
 	if (found && core_member_get(b->m->o.core, to, loop_wall(b->m->o.loop), now(b), &m) && m.online &&
-		messenger_can_reach(b->m, &m.carrier))
-		found = mailbox_prefer_node(&m.carrier, ret, found);
+		messenger_can_reach(b->m, &m.forwarder))
+		found = mailbox_prefer_node(&m.forwarder, ret, found);
 	for (size_t i = 0; i < found; i++)
 		if (!peer_id_eq(&ret[i], get_self(b)) && messenger_can_reach(b->m, &ret[i]))
 			ret[reached++] = ret[i];

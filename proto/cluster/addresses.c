@@ -46,7 +46,7 @@ void core_addrs(struct core *c, const struct peer_id *peer, const struct maddr *
 	core_settle(c, wall, now);
 }
 
-void core_addr_gone(struct core *c, const struct peer_id *peer, const struct maddr *addr)
+void core_withdraw_addr(struct core *c, const struct peer_id *peer, const struct maddr *addr)
 {
 	struct peer *p = peer_id_is_none(peer) ? NULL : peer_find(c, peer);
 

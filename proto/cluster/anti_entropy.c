@@ -51,7 +51,7 @@ static struct link *pick_neighbour(const struct core *c)
 	list_each (node, &c->member_links) {
 		struct link *l = list_entry(node, struct link, order);
 
-		if ((l->speaks & CORE_SPEAKS_ROLL) && l->peer->link == l && !link_is_late(l) &&
+		if ((l->speaks & CORE_SPEAKS_BEAT_SYNC) && l->peer->link == l && !link_is_late(l) &&
 			(!best || mono_before(l->synced_at, best->synced_at)))
 			best = l;
 	}
@@ -76,7 +76,7 @@ static void send_request(struct core *c, struct link *l, wall_t wall, mono_t now
 	for (const struct peer *p = c->peers; p; p = p->hh.next)
 		if (has_trusted_beat(p) && !has_stalled_timestamps(c, p, wall, now))
 			have[p->listed_at] = heartbeat_sync_stamp(p->beat->ts, r.step_ms);
-	(void)heartbeat_sync_encode(&news_link(c, CORE_CALL_ROLL, l, NULL)->bytes, &r);
+	(void)heartbeat_sync_encode(&news_link(c, CORE_SYNC_BEATS, l, NULL)->bytes, &r);
 	heartbeat_sync_deinit(&r);
 	l->synced_at = now;
 	detector_request_probe(&c->detector, &l->peer->liveness, now, now); /* the probe shares the packet */
@@ -114,12 +114,12 @@ static int apply_response(struct core *c, struct link *from, const struct heartb
 		if (!p)
 			return P2P_ERR_INVALID;
 		h.peer = p->id;
-		err = beat_passed_on(c, p, &h, from, wall, now);
+		err = beat_receive_forwarded(c, p, &h, from, wall, now);
 	}
 	return err;
 }
 
-int core_roll_told(struct core *c, uint64_t conn, struct bytes json, wall_t wall, mono_t now)
+int core_beat_sync_response(struct core *c, uint64_t conn, struct bytes json, wall_t wall, mono_t now)
 {
 	struct link *l = link_find(c, conn);
 	size_t online = c->online;
@@ -155,10 +155,10 @@ static void add_newer(const struct core *c, const struct peer *requester, const 
 			heartbeat_sync_add(to, p->listed_at, p->beat);
 }
 
-int core_roll_in(struct core *c, uint64_t conn, struct bytes json, struct buf *answer, mono_t now)
+int core_beat_sync_request(struct core *c, uint64_t conn, struct bytes json, struct buf *answer, mono_t now)
 {
 	struct link *l = link_find(c, conn);
-	struct heartbeat_sync request, told = {0};
+	struct heartbeat_sync request, response = {0};
 	int err;
 
 	if (!link_is_member(l) || !c->configured)
@@ -168,14 +168,14 @@ int core_roll_in(struct core *c, uint64_t conn, struct bytes json, struct buf *a
 	err = heartbeat_sync_parse(json, &request);
 	if (err)
 		return err;
-	memcpy(told.list, c->members.held.hash, sizeof(told.list));
+	memcpy(response.list, c->members.held.hash, sizeof(response.list));
 	if (!request.step_ms || (has_same_snapshot(c, &request) && request.bytes.len != c->members.held.member_count))
 		err = P2P_ERR_INVALID;
 	else if (has_same_snapshot(c, &request))
-		add_newer(c, l->peer, &request, &told);
+		add_newer(c, l->peer, &request, &response);
 	if (!err)
-		err = heartbeat_sync_encode(answer, &told);
+		err = heartbeat_sync_encode(answer, &response);
 	heartbeat_sync_deinit(&request);
-	heartbeat_sync_deinit(&told);
+	heartbeat_sync_deinit(&response);
 	return err;
 }

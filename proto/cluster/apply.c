@@ -112,7 +112,7 @@ static void tell(struct core *c, struct diff *d)
 }
 
 /* Once: a list of an earlier run was told about then. */
-static void tell_revoked(struct core *c, const struct snapshot *old)
+static void notify_revoked(struct core *c, const struct snapshot *old)
 {
 	const struct members *m = &c->members;
 	char id[PEER_ID_TEXT_SIZE];
@@ -193,7 +193,7 @@ void apply_held(struct core *c, const struct snapshot *old, wall_t wall, mono_t 
 		liveness_count(c, p, wall, now);
 	indirect_probe_missing(c, now);
 	tell(c, &d);
-	tell_revoked(c, old);
+	notify_revoked(c, old);
 	mesh_plan_all(c, now);
 	anti_entropy_schedule(c, now);
 	snapshots_announce(c, wall, now);

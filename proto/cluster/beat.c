@@ -56,7 +56,7 @@ static bool is_its_turn(const struct core *c, const struct link *l)
 {
 	size_t period = (c->admission.count[CORE_MEMBER] + RECIPIENTS - 1) / RECIPIENTS;
 
-	return !core_is_mesh(c) || !(l->speaks & CORE_SPEAKS_THROUGH) ||
+	return !core_is_mesh(c) || !(l->speaks & CORE_SPEAKS_INDIRECT) ||
 	       (c->beat.round + l->peer->listed_at) % period == 0;
 }
 
@@ -238,7 +238,8 @@ enum heartbeat_reason core_heartbeat_in(
 	return overtaken ? HEARTBEAT_OVERTAKEN : HEARTBEAT_OK;
 }
 
-int beat_passed_on(struct core *c, struct peer *p, const struct heartbeat *h, struct link *from, wall_t wall, mono_t now)
+int beat_receive_forwarded(struct core *c, struct peer *p, const struct heartbeat *h, struct link *from, wall_t wall,
+	mono_t now)
 {
 	struct heartbeat_rules rules = {.cluster_id = c->cluster_id, .is_member = true, .now = wall};
 	enum heartbeat_reason reason;
@@ -271,11 +272,11 @@ int core_digest_in(struct core *c, uint64_t conn, struct bytes json, wall_t wall
 	for (size_t i = 0; i < d.count && !err; i++) {
 		struct peer *p = peer_find(c, &d.beats[i].peer);
 
-		l->digest_marks += flood_checksum(&d.beats[i], d.doubted);
+		l->digest_marks += flood_checksum(&d.beats[i], d.is_suspicion);
 		if (!p || !p->is_member)
 			continue;
-		err = beat_passed_on(c, p, &d.beats[i], l, wall, now);
-		if (d.doubted && !err)
+		err = beat_receive_forwarded(c, p, &d.beats[i], l, wall, now);
+		if (d.is_suspicion && !err)
 			flood_receive(c, p, d.beats[i].ts, &answer, wall, now);
 	}
 	flood_send_reply(c, l, &answer);

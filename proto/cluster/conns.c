@@ -10,13 +10,13 @@
 #define SLOW_MS           1000 /* a handshake that took so long may have been answered long ago, or only by now */
 #define COME_BACK_MS      1000 /* for a member that closed its conn, and lives, to be connected again */
 
-void conn_knock(struct core *c, const struct link *l, wall_t wall)
+void conn_note_join_request(struct core *c, const struct link *l, wall_t wall)
 {
 	join_requests_add(&c->joins, &(struct join_request){.peer = l->peer->id, .from = place_get(l->remote),
 					     .first_seen = wall, .last_seen = wall, .tries = 1});
 }
 
-void core_knock_heard(struct core *c, const struct peer_id *peer, wall_t at)
+void core_join_request_add(struct core *c, const struct peer_id *peer, wall_t at)
 {
 	const struct peer *p = peer_find(c, peer);
 
@@ -24,7 +24,7 @@ void core_knock_heard(struct core *c, const struct peer_id *peer, wall_t at)
 		join_requests_add(&c->joins, &(struct join_request){.peer = *peer, .first_seen = at, .last_seen = at});
 }
 
-void core_knock_named(struct core *c, uint64_t conn, struct bytes name, wall_t wall)
+void core_join_request_set_name(struct core *c, uint64_t conn, struct bytes name, wall_t wall)
 {
 	const struct link *l = link_find(c, conn);
 
@@ -42,7 +42,7 @@ bool core_is_rejected(const struct core *c, const struct peer_id *peer)
 	return join_requests_is_rejected(&c->joins, peer);
 }
 
-bool core_knock_reject(struct core *c, const struct peer_id *peer)
+bool core_join_request_reject(struct core *c, const struct peer_id *peer)
 {
 	return join_requests_reject(&c->joins, peer);
 }
@@ -79,7 +79,7 @@ static bool is_upgrade(const struct link *old, const struct link *fresh)
 /* Without a goodbye the end of a relayed conn tells of its way, not of its peer: the relay went down, or lost the
  * other half. So the peer counts for as long as if it had fallen silent; meanwhile another way is sought, and it is
  * asked through others (indirect.c). */
-static bool only_the_way_is_gone(const struct link *l, enum alive_loss loss, enum close_reason reason)
+static bool is_path_failure(const struct link *l, enum alive_loss loss, enum close_reason reason)
 {
 	return loss != LOSS_OURS && is_relayed(l) && (reason == CLOSE_REMOTE_EOF || reason == CLOSE_TRANSPORT_FAILED);
 }
@@ -87,7 +87,7 @@ static bool only_the_way_is_gone(const struct link *l, enum alive_loss loss, enu
 /* How long the peer stays online after its last connection has ended. */
 static mono_t grace_until(const struct core *c, const struct link *l, enum alive_loss loss, mono_t now)
 {
-	if (only_the_way_is_gone(l, loss, l->peer->down_reason))
+	if (is_path_failure(l, loss, l->peer->down_reason))
 		return mono_add_ms(l->heard, c->dead_ms);
 	/* A running process closed it, perhaps because it missed this node on a bad path. One side will redial. */
 	if (loss == LOSS_REMOTE && l->peer->down_reason == CLOSE_REMOTE_CLOSE)
@@ -111,7 +111,8 @@ static void note_last_close(struct core *c, struct peer *p, enum alive_loss loss
 	/* A kernel closes all TCP connections of a killed process, but over QUIC only the node that sent something learns
 	 * of it. */
 	if (p->is_member && (loss == LOSS_REMOTE || loss == LOSS_ERROR) && !detector_is_online(&p->liveness))
-		rumour_report(c, p, was_quic && is_first_to_know && p->down_reason != CLOSE_REMOTE_SHUTDOWN, wall, now);
+		suspicion_report(c, p, was_quic && is_first_to_know && p->down_reason != CLOSE_REMOTE_SHUTDOWN,
+			wall, now);
 }
 
 /* What follows from the end of a conn, whoever ended it. It is detached then, not freed. */
@@ -254,7 +255,7 @@ void core_conn_down(struct core *c, uint64_t conn, enum core_down why, const cha
 	if (!l->closing) {
 		if (!core_is_mesh(c) && link_is_member(l) && !p->rival && reason == CLOSE_REMOTE_IDLE)
 			loss = LOSS_NONE; /* it has other neighbours */
-		else if (only_the_way_is_gone(l, loss, reason))
+		else if (is_path_failure(l, loss, reason))
 			loss = LOSS_ERROR;
 		p->down_reason = reason;
 		(void)text_copy(

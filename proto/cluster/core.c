@@ -222,13 +222,13 @@ void core_protocols(struct core *c, uint64_t conn, unsigned speaks, wall_t wall,
 	if (first && speaks & CORE_SPEAKS_NODE &&
 		(l->admission.klass == CORE_GUEST ||
 			(l->admission.klass == CORE_CONTACT && l->side == CONN_LISTENER)))
-		conn_knock(c, l, wall);
+		conn_note_join_request(c, l, wall);
 	if (first || !(speaks & CORE_SPEAKS_PULL))
 		snapshots_note_conn(c, l, now);
 	if (first && link_is_member(l)) {
 		beat_to(c, l, wall, now);
 		anti_entropy_schedule(c, now);
-		if (l->speaks & CORE_SPEAKS_THROUGH)
+		if (l->speaks & CORE_SPEAKS_INDIRECT)
 			indirect_probe_missing(c, now);
 		lookup_note_conn(c, l, now);
 	}

@@ -128,9 +128,9 @@ void core_pong(struct core *c, uint64_t conn, int64_t rtt_ns, wall_t wall, mono_
 
 /* Beyond mesh.full_limit members: there is something to say to this one. It is dialled until a conn has stood for
  * CORE_IDLE_MS without that being said again. At most three quarters of connections_max are; others have to wait. */
-void core_need(struct core *c, const struct peer_id *member, mono_t now);
-/* Is it online, and not connected just because it is no neighbour? Then core_need() brings a conn in a moment. */
-bool core_is_on_call(const struct core *c, const struct peer_id *member);
+void core_request_conn(struct core *c, const struct peer_id *member, mono_t now);
+/* Is it online, and not connected just because it is no neighbour? Then core_request_conn() brings a conn in a moment. */
+bool core_is_dialable(const struct core *c, const struct peer_id *member);
 /* Nothing of the owner's goes on or depends on this conn: CORE_CLOSE follows if the cluster can do without it. */
 void core_conn_idle(struct core *c, uint64_t conn, wall_t wall, mono_t now);
 
@@ -144,8 +144,8 @@ void core_conn_idle(struct core *c, uint64_t conn, wall_t wall, mono_t now);
 #define CORE_SPEAKS_SUSPECT   (1u << 6)
 #define CORE_SPEAKS_DIGEST    (1u << 7)
 #define CORE_SPEAKS_RESTART   (1u << 8)
-#define CORE_SPEAKS_THROUGH   (1u << 9)
-#define CORE_SPEAKS_ROLL      (1u << 10)
+#define CORE_SPEAKS_INDIRECT  (1u << 9)
+#define CORE_SPEAKS_BEAT_SYNC (1u << 10)
 /* The bit of a protocol name, 0 for others. */
 unsigned core_speaks_of(struct bytes protocol);
 void core_protocols(struct core *c, uint64_t conn, unsigned speaks, wall_t wall, mono_t now);
@@ -164,7 +164,7 @@ void core_addrs(struct core *c, const struct peer_id *peer, const struct maddr *
 
 /* No entry of the configuration speaks of that address any more: it is forgotten, unless somebody else told
  * it, or it worked. */
-void core_addr_gone(struct core *c, const struct peer_id *peer, const struct maddr *addr);
+void core_withdraw_addr(struct core *c, const struct peer_id *peer, const struct maddr *addr);
 
 /* The member at `conn` says that `peer` was at `addr` once (status records, P-095). Hearsay, so it is
  * tried only while nothing that is known of that peer works. The port may be that of an outgoing
@@ -186,18 +186,18 @@ int core_peers_print(const struct core *c, struct bytes own, struct buf *out);
 
 /* What this node says of itself; `peer` and `seq` are filled in here. Does nothing when it is what it
  * said before; else all members hear of it at once. */
-void core_describe(struct core *c, const struct metadata *what, wall_t wall, mono_t now);
+void core_set_metadata(struct core *c, const struct metadata *what, wall_t wall, mono_t now);
 
 /* The name of a peer, for people: this node's, a member's. NULL when none is known. It ends in '?' while
  * the name is contested: another member bore it within 30 days (names.h). Borrowed until the next fact. */
 const char *core_name(const struct core *c, const struct peer_id *peer);
 /* All that it says of itself; false when nothing is known. Borrowed likewise. */
-bool core_card(const struct core *c, const struct peer_id *peer, struct metadata *ret);
-/* Our own, sealed (metadata_open() reads it); BYTES_NONE before core_describe(). */
-struct bytes core_own_card(const struct core *c);
+bool core_metadata(const struct core *c, const struct peer_id *peer, struct metadata *ret);
+/* Our own, sealed (metadata_open() reads it); BYTES_NONE before core_set_metadata(). */
+struct bytes core_own_metadata(const struct core *c);
 
 /* How many connected members have our newest card, of those that care for cards. */
-size_t core_card_known(const struct core *c, size_t *ret_members);
+size_t core_count_metadata_acks(const struct core *c, size_t *ret_members);
 
 /* Who bears that name: up to `max` of them into `ret`. */
 size_t core_named(const struct core *c, struct bytes name, struct peer_id *ret, size_t max);
@@ -208,9 +208,9 @@ int core_accept_name(struct core *c, struct bytes name, const struct peer_id *pe
 
 /* The answer to a message that core_peers_in() just took from `conn`, if it was about cards; else false,
  * and core_peers_print() has it. `out` is empty. */
-bool core_cards_answer(struct core *c, uint64_t conn, struct buf *out, mono_t now);
-/* The answer to CORE_TELL_CARDS. */
-void core_cards_told(struct core *c, uint64_t conn, struct bytes json, wall_t wall, mono_t now);
+bool core_metadata_reply(struct core *c, uint64_t conn, struct buf *out, mono_t now);
+/* The answer to CORE_SEND_METADATA. */
+void core_metadata_response(struct core *c, uint64_t conn, struct bytes json, wall_t wall, mono_t now);
 
 /* One address of a dial failed. P2P_ERR_MISMATCH (another peer answered) drops the address. */
 void core_dial_failed(struct core *c, uint64_t dial, const struct maddr *addr, int err,
@@ -255,16 +255,16 @@ enum heartbeat_reason core_heartbeat_in(
 /* /p2pos/heartbeat-digest/1.0.0. 0, P2P_ERR_DENIED (not from a member), or what parsing gives. */
 int core_digest_in(struct core *c, uint64_t conn, struct bytes json, wall_t wall, mono_t now);
 /* /p2pos/roll/1.0.0. Appends the answer to send. As above, and P2P_ERR_FULL when the sender is over its rate. */
-int core_roll_in(struct core *c, uint64_t conn, struct bytes json, struct buf *answer, mono_t now);
-/* The answer to CORE_CALL_ROLL. */
-int core_roll_told(struct core *c, uint64_t conn, struct bytes json, wall_t wall, mono_t now);
+int core_beat_sync_request(struct core *c, uint64_t conn, struct bytes json, struct buf *answer, mono_t now);
+/* The answer to CORE_SYNC_BEATS. */
+int core_beat_sync_response(struct core *c, uint64_t conn, struct bytes json, wall_t wall, mono_t now);
 /* /p2pos/suspect/1.0.0. As above, and P2P_ERR_FULL when the sender is over its rate. */
 int core_suspect_in(struct core *c, uint64_t conn, struct bytes json, wall_t wall, mono_t now);
 /* /p2pos/restart/1.0.0: the sender restarts. As above, P2P_ERR_FULL within a minute of the last. */
 int core_restart_in(struct core *c, uint64_t conn, struct bytes json, wall_t wall, mono_t now);
 /* /p2pos/ask-through/1.0.0: a question or an answer, for us or to be passed on. As above, P2P_ERR_FULL
  * over the sender's rate, P2P_ERR_REFUSED when it came by way of more than one member. */
-int core_through_in(struct core *c, uint64_t conn, struct bytes json, wall_t wall, mono_t now);
+int core_indirect_in(struct core *c, uint64_t conn, struct bytes json, wall_t wall, mono_t now);
 /* /p2pos/admin/1.0.0. Appends the answer to send (admin_answer_print()); on success CORE_GRANT
  * follows. Returns 0 or the error, for the log. */
 int core_admin_in(struct core *c, uint64_t conn, struct bytes json, struct buf *answer, wall_t wall,
@@ -311,13 +311,13 @@ enum core_decision_kind {
 	CORE_FIND,      /* peer: a member at none of whose addresses anybody answers, and whom those that we asked
 			 * did not know either: look for it further off */
 	CORE_ASK_STATUS, /* conn: ask for its status records; core_hint() for each address in them */
-	CORE_TELL_CARDS, /* conn, json, on PROTOCOL_PEERS; answered by core_cards_told() or not */
+	CORE_SEND_METADATA, /* conn, json, on PROTOCOL_PEERS; answered by core_metadata_response() or not */
 	CORE_SEND_HEARTBEAT, /* conn, json (whole message with newline, as the next two) */
 	CORE_SEND_DIGEST,    /* conn, json */
-	CORE_CALL_ROLL,      /* conn, json; an answer goes to core_roll_told() */
+	CORE_SYNC_BEATS,      /* conn, json; an answer goes to core_beat_sync_response() */
 	CORE_SEND_SUSPECT,   /* conn, json; u.peer is the suspect */
 	CORE_SEND_RESTART,   /* conn, json */
-	CORE_SEND_ASK,       /* conn, json: a question to a third member, or its answer */
+	CORE_SEND_INDIRECT,       /* conn, json: a question to a third member, or its answer */
 	CORE_SEND_LOST,      /* conn, json: a list, pushed; its answer means nothing */
 	CORE_STORE_SNAPSHOT, /* u.store: commit durably, then core_stored(). One at a time */
 	/* Remember these; they are lost without harm. */
@@ -465,7 +465,7 @@ struct core_member {
 	wall_t drained_at; /* its operator drained it: while it is away nobody misses it; WALL_ZERO = no */
 	wall_t last_seen; /* newest evidence; WALL_ZERO = never */
 	bool relayed;     /* what is known of it came through others … */
-	struct peer_id carrier; /* … of whom this one carried its last answer; none: nobody did */
+	struct peer_id forwarder; /* … of whom this one carried its last answer; none: nobody did */
 	uint64_t conn;    /* 0 = not connected (a silent conn that is being replaced is not) */
 	enum conn_side side;
 	wall_t connected_since;
@@ -514,12 +514,12 @@ bool core_pending_at(const struct core *c, size_t i, struct join_request *ret);
 
 /* Another member says that `peer` knocked there, by an invitation. Nothing changes for one who knocked here
  * already, or who need not. */
-void core_knock_heard(struct core *c, const struct peer_id *peer, wall_t at);
+void core_join_request_add(struct core *c, const struct peer_id *peer, wall_t at);
 /* The non-member on `conn` states its name. An invalid name is ignored. */
-void core_knock_named(struct core *c, uint64_t conn, struct bytes name, wall_t wall);
+void core_join_request_set_name(struct core *c, uint64_t conn, struct bytes name, wall_t wall);
 /* Drops the join request of `peer` and ignores its further ones for as long as this core lives. False if it has no
  * pending request. A rejection does not prevent an admin from adding the peer by its ID. */
-bool core_knock_reject(struct core *c, const struct peer_id *peer);
+bool core_join_request_reject(struct core *c, const struct peer_id *peer);
 bool core_is_rejected(const struct core *c, const struct peer_id *peer);
 
 /* Other nodes that this one is or was connected to, or was told to look for by the

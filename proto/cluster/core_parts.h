@@ -121,7 +121,7 @@ void identity_note_close(struct core *c, struct peer *p, mono_t now);
 
 /* A guest that speaks the protocols of a node asks to join. Who only brings a list, or is an admin,
  * does not. */
-void conn_knock(struct core *c, const struct link *l, wall_t wall);
+void conn_note_join_request(struct core *c, const struct link *l, wall_t wall);
 /* Says CORE_CLOSE, and draws the conclusions as if it were closed already. LOSS_NONE: both ends go on counting each other. */
 void conn_give_up(struct core *c, struct link *l, enum close_reason why, enum alive_loss loss, wall_t wall,
 	mono_t now);
@@ -178,9 +178,9 @@ bool core_is_forming(const struct core *c, mono_t now);
 
 /* ---- rumour.c: suspicions in a full mesh --------------------------------------------------- */
 
-void rumour_send(struct core *c, const struct link *to, const struct peer *about);
+void suspicion_send(struct core *c, const struct link *to, const struct peer *about);
 /* Tells a few members or all of them, and the suspected member. */
-void rumour_report(struct core *c, struct peer *about, bool to_all, wall_t wall, mono_t now);
+void suspicion_report(struct core *c, struct peer *about, bool to_all, wall_t wall, mono_t now);
 
 /* ---- heartbeat_push.c: heartbeats for nodes of build 2af065a ------------------------------- */
 
@@ -195,7 +195,7 @@ void anti_entropy_schedule(struct core *c, mono_t now);  /* they may be wanted f
 /* ---- flood.c: who is missed where not everybody is connected to everybody ------------------- */
 
 void flood_suspect(struct core *c, struct peer *about, mono_t now); /* it does not answer us */
-uint32_t flood_checksum(const struct heartbeat *h, bool doubted);
+uint32_t flood_checksum(const struct heartbeat *h, bool is_suspicion);
 void flood_timer(struct core *c, mono_t now); /* TIMER_FLOOD */
 /* It does not answer somebody, who knows nothing newer of it than what it signed at `ts`. What we have gets into `answer`,
  * which flood_send_reply() sends. */
@@ -210,7 +210,8 @@ void beat_timer(struct core *c, wall_t wall, mono_t now);  /* TIMER_BEAT */
 void beat_to_all(struct core *c, wall_t wall, mono_t now); /* TIMER_REFUTE, and after a new snapshot */
 void beat_to(struct core *c, struct link *l, wall_t wall, mono_t now);
 /* `from` passes on a heartbeat of the member `p`. An error: it is forged. */
-int beat_passed_on(struct core *c, struct peer *p, const struct heartbeat *h, struct link *from, wall_t wall, mono_t now);
+int beat_receive_forwarded(struct core *c, struct peer *p, const struct heartbeat *h, struct link *from, wall_t wall,
+	mono_t now);
 /* Refutes a flooded suspicion of this node with a new heartbeat, at a limited rate. */
 void beat_refute(struct core *c, wall_t wall, mono_t now);
 
@@ -233,7 +234,7 @@ void mesh_plan(struct core *c, struct peer *p, mono_t now); /* a fact about the 
 void mesh_plan_all(struct core *c, mono_t now);
 void mesh_lost(struct core *c, struct peer *p, mono_t now); /* its connection has ended or is broken */
 /* Its connection does not respond, but another path may. */
-void mesh_spare(struct core *c, struct peer *p, mono_t now);
+void mesh_request_backup(struct core *c, struct peer *p, mono_t now);
 void mesh_dial_timer(struct core *c, struct peer *p, mono_t now); /* TIMER_DIAL */
 void mesh_seeds(struct core *c, mono_t now);                      /* TIMER_SEEDS */
 void mesh_resolve(struct core *c, mono_t now);                    /* TIMER_RESOLVE */

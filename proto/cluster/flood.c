@@ -24,16 +24,16 @@ static void send_digest(struct core *c, const struct link *to, const struct buf 
 	(void)buf_put(&news_link(c, CORE_SEND_DIGEST, to, NULL)->bytes, buf_bytes(json));
 }
 
-uint32_t flood_checksum(const struct heartbeat *h, bool doubted)
+uint32_t flood_checksum(const struct heartbeat *h, bool is_suspicion)
 {
 	uint32_t mark;
 
 	memcpy(&mark, h->sig.at, sizeof(mark)); /* the signature serves as a hash */
-	return mark + doubted;
+	return mark + is_suspicion;
 }
 
 /* Sends the newest heartbeats of the queued members: either of the suspected ones, or of those that have refuted. */
-static void send_batch(struct core *c, bool doubted, mono_t now)
+static void send_batch(struct core *c, bool is_suspicion, mono_t now)
 {
 	struct buf json = BUF_INIT;
 	struct link *few[FANOUT];
@@ -46,15 +46,15 @@ static void send_batch(struct core *c, bool doubted, mono_t now)
 	list_each (node, &c->flood.queue) {
 		const struct peer *p = list_entry(node, struct peer, fresh);
 
-		if (p->beat_suspected != doubted)
+		if (p->beat_suspected != is_suspicion)
 			continue;
 		if (p->beat && digest_add(&json, p->beat, c->members.held.member_count))
 			break; /* the rest goes in the next message */
 		count += p->beat != NULL;
-		marks += p->beat ? flood_checksum(p->beat, doubted) : 0;
+		marks += p->beat ? flood_checksum(p->beat, is_suspicion) : 0;
 		list_remove(node);
 	}
-	(void)(doubted ? digest_end_doubted : digest_end)(&json);
+	(void)(is_suspicion ? digest_end_suspected : digest_end)(&json);
 	to_all = count > 0 && count <= BURST && !core_is_forming(c, now) &&
 		 bucket_take_many(&c->flood.all_rate, count, BURST, EACH_MS, now);
 	if (count > 0 && !to_all)

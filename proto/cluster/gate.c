@@ -73,7 +73,7 @@ static void grant(struct core *c, struct link *l, enum core_class klass)
 }
 
 /* Members need not ask any more, and admins never did. */
-static void forget_knocks(struct core *c, const struct peer_id *admin)
+static void drop_join_requests(struct core *c, const struct peer_id *admin)
 {
 	for (size_t i = c->joins.count; i-- > 0;) {
 		struct peer_id id = join_requests_at(&c->joins, i)->peer;
@@ -92,7 +92,7 @@ bool gate_admin(struct core *c, struct link *l, mono_t now)
 	if (session != SESSION_GRANTED)
 		return session == SESSION_NOT_NEEDED;
 	grant(c, l, CORE_ADMIN);
-	forget_knocks(c, &l->peer->id);
+	drop_join_requests(c, &l->peer->id);
 	if (l->peer->rival != l)
 		timer_arm(&c->timers, &l->timer, mono_add_ms(now, CORE_ADMIN_MS));
 	return true;
@@ -162,7 +162,7 @@ void gate_review(struct core *c, wall_t wall, mono_t now)
 			review_link(c, l, wall, now);
 	}
 	free(conns);
-	forget_knocks(c, NULL);
+	drop_join_requests(c, NULL);
 }
 
 /* ---- admin sessions ---- */

@@ -12,7 +12,7 @@
 
 static bool needs_push(const struct core *c, const struct link *l, mono_t now)
 {
-	return (l->speaks & (CORE_SPEAKS_DIGEST | CORE_SPEAKS_ROLL)) == CORE_SPEAKS_DIGEST &&
+	return (l->speaks & (CORE_SPEAKS_DIGEST | CORE_SPEAKS_BEAT_SYNC)) == CORE_SPEAKS_DIGEST &&
 	       (!core_is_mesh(c) || mono_before(now, l->wants_beats_until));
 }
 

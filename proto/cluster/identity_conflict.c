@@ -54,7 +54,7 @@ static void send_report(struct core *c, const struct link *to, const struct peer
 	struct maddr where = place_get(other->remote);
 
 	n->d.peer = about->id;
-	(void)suspect_print_twin(&n->bytes, &about->id, &where, is_proven); /* no maximum, cannot fail */
+	(void)suspect_print_duplicate(&n->bytes, &about->id, &where, is_proven); /* no maximum, cannot fail */
 }
 
 static void report_duplicate(struct core *c, const struct peer *p, bool is_proven, mono_t now)

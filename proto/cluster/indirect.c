@@ -32,14 +32,14 @@ void indirect_forget(struct peer *p)
 
 static bool can_forward(const struct link *l, const struct peer *about)
 {
-	return link_is_member(l) && (l->speaks & CORE_SPEAKS_THROUGH) && !link_is_broken(l) && l->peer != about;
+	return link_is_member(l) && (l->speaks & CORE_SPEAKS_INDIRECT) && !link_is_broken(l) && l->peer != about;
 }
 
 /* Picks random forwarders, and includes the one that delivered the last response. */
 static size_t pick_forwarders(struct core *c, const struct peer *about, struct link *ret[FORWARDERS])
 {
 	const struct peer *last = about->indirect->has_forwarder ? peer_find(c, &about->indirect->forwarder) : NULL;
-	size_t n = links_pick(c, ret, FORWARDERS, CORE_SPEAKS_THROUGH, about);
+	size_t n = links_pick(c, ret, FORWARDERS, CORE_SPEAKS_INDIRECT, about);
 
 	if (!last || !can_forward(last->link, about))
 		return n;
@@ -55,7 +55,7 @@ static size_t pick_forwarders(struct core *c, const struct peer *about, struct l
 static void send_message(struct core *c, const struct link *to, const struct indirect_probe *what)
 {
 	/* No maximum, cannot fail. */
-	(void)indirect_probe_encode(&news_link(c, CORE_SEND_ASK, to, NULL)->bytes, what);
+	(void)indirect_probe_encode(&news_link(c, CORE_SEND_INDIRECT, to, NULL)->bytes, what);
 }
 
 void indirect_probe_member(struct core *c, struct peer *p, mono_t now)
@@ -138,11 +138,11 @@ static int accept_response(struct core *c, const struct link *from, const struct
 		return err;
 	a->has_forwarder = true;
 	a->forwarder = from->peer->id;
-	detector_note_proof(&c->detector, &p->liveness, ALIVE_CARRIED, challenge_complete(challenge, now), now);
+	detector_note_proof(&c->detector, &p->liveness, ALIVE_INDIRECT, challenge_complete(challenge, now), now);
 	return 0;
 }
 
-int core_through_in(struct core *c, uint64_t conn, struct bytes json, wall_t wall, mono_t now)
+int core_indirect_in(struct core *c, uint64_t conn, struct bytes json, wall_t wall, mono_t now)
 {
 	struct link *l = link_find(c, conn);
 	struct indirect_probe a;

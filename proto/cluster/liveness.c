@@ -102,14 +102,14 @@ static void carry_out(struct core *c, enum detector_event_kind kind, struct peer
 		scheduler_cancel_backup(&p->dialing);
 		indirect_forget(p);
 		break;
-	case DETECTOR_TRY_BACKUP: mesh_spare(c, p, now); break;
+	case DETECTOR_TRY_BACKUP: mesh_request_backup(c, p, now); break;
 	case DETECTOR_PING: link_want(c, p->link, WANT_PING); break;
 	case DETECTOR_PROBE_INDIRECTLY: indirect_probe_member(c, p, now); break;
 	case DETECTOR_ANNOUNCE:
 		flood_suspect(c, p, now);
-		rumour_report(c, p, true, wall, now);
+		suspicion_report(c, p, true, wall, now);
 		break;
-	case DETECTOR_REPORT: rumour_report(c, p, false, wall, now); break;
+	case DETECTOR_REPORT: suspicion_report(c, p, false, wall, now); break;
 	}
 }
 

@@ -69,7 +69,7 @@ void mesh_plan_all(struct core *c, mono_t now)
 	mesh_seeds(c, now);
 }
 
-void mesh_spare(struct core *c, struct peer *p, mono_t now)
+void mesh_request_backup(struct core *c, struct peer *p, mono_t now)
 {
 	if (scheduler_request_backup(&c->scheduler, &p->dialing, now))
 		mesh_plan(c, p, now);

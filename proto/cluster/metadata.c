@@ -11,7 +11,7 @@ static void send_metadata(struct core *c, struct link *l, const struct buf *json
 {
 	if (!accepts_metadata(l))
 		return;
-	(void)buf_put(&news_link(c, CORE_TELL_CARDS, l, NULL)->bytes, buf_bytes(json));
+	(void)buf_put(&news_link(c, CORE_SEND_METADATA, l, NULL)->bytes, buf_bytes(json));
 	if (has_own)
 		gossip_note_sent(&c->gossip, &l->gossip);
 }
@@ -55,7 +55,7 @@ void metadata_load(struct core *c, const struct core_note *notes, size_t count, 
 	news_from_membership(c);
 }
 
-void core_describe(struct core *c, const struct metadata *what, wall_t wall, mono_t now)
+void core_set_metadata(struct core *c, const struct metadata *what, wall_t wall, mono_t now)
 {
 	if (!gossip_publish(&c->gossip, what, wall, now))
 		return;
@@ -71,14 +71,14 @@ int core_accept_name(struct core *c, struct bytes name, const struct peer_id *pe
 	return err;
 }
 
-bool core_cards_answer(struct core *c, uint64_t conn, struct buf *out, mono_t now)
+bool core_metadata_reply(struct core *c, uint64_t conn, struct buf *out, mono_t now)
 {
 	const struct link *l = link_find(c, conn);
 
 	return l && gossip_encode_response(&c->gossip, &l->gossip, core_is_forming(c, now), out, now);
 }
 
-void core_cards_told(struct core *c, uint64_t conn, struct bytes json, wall_t wall, mono_t now)
+void core_metadata_response(struct core *c, uint64_t conn, struct bytes json, wall_t wall, mono_t now)
 {
 	struct link *l = link_find(c, conn);
 
@@ -88,7 +88,7 @@ void core_cards_told(struct core *c, uint64_t conn, struct bytes json, wall_t wa
 
 /* ---- queries ---- */
 
-size_t core_card_known(const struct core *c, size_t *ret_members)
+size_t core_count_metadata_acks(const struct core *c, size_t *ret_members)
 {
 	size_t known = 0;
 
@@ -124,7 +124,7 @@ const char *core_display_name(const struct core *c, const struct peer_id *id, ch
 	return has_name ? held_metadata_label(h) : peer_id_text(id, to);
 }
 
-bool core_card(const struct core *c, const struct peer_id *peer, struct metadata *ret)
+bool core_metadata(const struct core *c, const struct peer_id *peer, struct metadata *ret)
 {
 	const struct held_metadata *h = gossip_find(&c->gossip, peer);
 
@@ -134,7 +134,7 @@ bool core_card(const struct core *c, const struct peer_id *peer, struct metadata
 	return true;
 }
 
-struct bytes core_own_card(const struct core *c)
+struct bytes core_own_metadata(const struct core *c)
 {
 	const struct held_metadata *h = gossip_find(&c->gossip, &c->self);
 

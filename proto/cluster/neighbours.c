@@ -44,7 +44,7 @@ bool core_is_forming(const struct core *c, mono_t now)
 		mono_since_ms(now, mono_max(c->born, c->grown)) < FORMING_MS));
 }
 
-void core_need(struct core *c, const struct peer_id *member, mono_t now)
+void core_request_conn(struct core *c, const struct peer_id *member, mono_t now)
 {
 	struct peer *p = core_is_mesh(c) || !c->configured ? NULL : peer_find(c, member);
 
@@ -59,7 +59,7 @@ void core_need(struct core *c, const struct peer_id *member, mono_t now)
 	}
 }
 
-bool core_is_on_call(const struct core *c, const struct peer_id *member)
+bool core_is_dialable(const struct core *c, const struct peer_id *member)
 {
 	const struct peer *p = core_is_mesh(c) ? NULL : peer_find(c, member);
 
@@ -74,7 +74,8 @@ void core_conn_idle(struct core *c, uint64_t conn, wall_t wall, mono_t now)
 
 	if (!p || core_is_mesh(c) || p->rival || !targets_release_idle(&c->targets, &p->target, l->up, now))
 		return;
-	if (l->side != CONN_DIALER || !(l->speaks & CORE_SPEAKS_ROLL)) /* older releases take the close for a failure */
+	/* Older releases take the close for a failure. */
+	if (l->side != CONN_DIALER || !(l->speaks & CORE_SPEAKS_BEAT_SYNC))
 		return;
 	conn_give_up(c, l, CLOSE_IDLE, LOSS_NONE, wall, now);
 	core_settle(c, wall, now);

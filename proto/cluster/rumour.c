@@ -13,7 +13,7 @@
 #define SUSPECT_BURST    64  /* rate limit for reports from one member; further ones are refused */
 #define SUSPECT_EACH_MS  100
 
-void rumour_send(struct core *c, const struct link *to, const struct peer *about)
+void suspicion_send(struct core *c, const struct link *to, const struct peer *about)
 {
 	struct news *n = news_link(c, CORE_SEND_SUSPECT, to, NULL);
 
@@ -33,7 +33,7 @@ static bool can_confirm(const struct peer *p, const struct peer *about)
 
 /* All nodes choose by the rotation, so each receives as many confirmations as it sends. Random choices would leave some
  * nodes with too few, and the slowest node determines when the cluster agrees. */
-static void tell_few(struct core *c, const struct peer *about, wall_t wall, mono_t now)
+static void report_to_few(struct core *c, const struct peer *about, wall_t wall, mono_t now)
 {
 	struct rotation r;
 	struct peer **ring = probe_list_ring(c, now, &r);
@@ -44,26 +44,26 @@ static void tell_few(struct core *c, const struct peer *about, wall_t wall, mono
 		const struct peer *p = ring[rotation_target(&r, i, others, wall)];
 
 		if (can_confirm(p, about)) {
-			rumour_send(c, p->link, about);
+			suspicion_send(c, p->link, about);
 			told++;
 		}
 	}
 	free((void *)ring);
 }
 
-void rumour_report(struct core *c, struct peer *about, bool to_all, wall_t wall, mono_t now)
+void suspicion_report(struct core *c, struct peer *about, bool to_all, wall_t wall, mono_t now)
 {
 	if (!c->configured || !core_is_mesh(c))
 		return;
 	if (takes_reports(about))
 		link_want(c, about->link, WANT_URGE);
 	if (!to_all || !bucket_take(&c->announce_rate, ANNOUNCE_BURST, ANNOUNCE_EACH_MS, now)) {
-		tell_few(c, about, wall, now);
+		report_to_few(c, about, wall, now);
 		return;
 	}
 	for (const struct peer *p = c->peers; p; p = p->hh.next)
 		if (can_confirm(p, about))
-			rumour_send(c, p->link, about);
+			suspicion_send(c, p->link, about);
 }
 
 static void handle_own_suspicion(struct core *c, struct link *from, wall_t wall, mono_t now)
@@ -77,7 +77,7 @@ static void handle_report(struct core *c, struct peer *about, struct link *from,
 {
 	detector_note_report(&c->detector, &about->liveness, from->peer->serial, now);
 	/* A node of build 2af065a has no indirect probes, and counts forwarded heartbeats instead. */
-	if (!(from->speaks & CORE_SPEAKS_THROUGH)) {
+	if (!(from->speaks & CORE_SPEAKS_INDIRECT)) {
 		from->wants_beats_until = mono_add_ms(now, c->timeout_ms);
 		heartbeat_push_enqueue(c, about, now);
 	}
@@ -88,7 +88,7 @@ int core_suspect_in(struct core *c, uint64_t conn, struct bytes json, wall_t wal
 	struct link *l = link_find(c, conn);
 	struct peer_id id;
 	struct peer *about;
-	struct maddr twin;
+	struct maddr duplicate;
 	bool is_proven;
 	int err;
 
@@ -96,13 +96,13 @@ int core_suspect_in(struct core *c, uint64_t conn, struct bytes json, wall_t wal
 		return P2P_ERR_DENIED;
 	if (!bucket_take(&l->suspect_rate, SUSPECT_BURST, SUSPECT_EACH_MS, now))
 		return P2P_ERR_FULL;
-	err = suspect_parse(json, &id, &twin, &is_proven);
+	err = suspect_parse(json, &id, &duplicate, &is_proven);
 	if (err)
 		return err;
 	about = peer_find(c, &id);
-	if (twin.len) {
+	if (duplicate.len) {
 		if (is_proven && about && (about->is_self || about->is_member))
-			identity_note_report(c, about, l->peer, &twin, now);
+			identity_note_report(c, about, l->peer, &duplicate, now);
 	} else if (about && about->is_self) {
 		handle_own_suspicion(c, l, wall, now);
 	} else if (about && about->is_member && about != l->peer) {

@@ -45,7 +45,7 @@ static void carry_out(
 	struct core *c, struct peer *p, const struct choice_pair *pair, struct choice choice, wall_t wall, mono_t now)
 {
 	if (choice.complain_first && (p->link->speaks & CORE_SPEAKS_SUSPECT))
-		rumour_send(c, p->rival, p);
+		suspicion_send(c, p->rival, p);
 	apply_action(c, p, &choice, wall, now);
 	if (!choice.compare_next)
 		return;

@@ -98,9 +98,9 @@ static void put_evidence(const struct core *c, const struct peer *p, wall_t wall
 	(void)c;
 	ret->since = p->changed_at;
 	ret->last_seen = a->evidence == ALIVE_NEVER ? p->seen_before : wall_at(a->seen_at, wall, now);
-	ret->relayed = a->evidence == ALIVE_RELAYED || a->evidence == ALIVE_CARRIED;
+	ret->relayed = a->evidence == ALIVE_RELAYED || a->evidence == ALIVE_INDIRECT;
 	if (ret->relayed && p->indirect && p->indirect->has_forwarder)
-		ret->carrier = p->indirect->forwarder;
+		ret->forwarder = p->indirect->forwarder;
 	if (p->is_self) {
 		ret->why = "self";
 		ret->last_seen = wall;

@@ -12,7 +12,7 @@ const char *alive_kind_name(enum alive_kind kind)
 	case ALIVE_PONG: return "pong";
 	case ALIVE_HEARTBEAT: return "heartbeat";
 	case ALIVE_RELAYED: return "relayed";
-	case ALIVE_CARRIED: return "carried";
+	case ALIVE_INDIRECT: return "carried";
 	}
 	return "never";
 }

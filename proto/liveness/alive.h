@@ -10,7 +10,7 @@ enum alive_kind {
 	ALIVE_PONG,
 	ALIVE_HEARTBEAT,
 	ALIVE_RELAYED, /* a heartbeat that came through another member */
-	ALIVE_CARRIED, /* its response to an indirect probe */
+	ALIVE_INDIRECT, /* its response to an indirect probe */
 };
 
 enum alive_loss {

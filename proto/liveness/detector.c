@@ -210,7 +210,7 @@ static bool is_stale(const struct detector *d, mono_t sent_at, mono_t now)
 void detector_note_proof(
 	struct detector *d, struct detector_member *m, enum alive_kind kind, mono_t sent_at, mono_t now)
 {
-	bool is_direct = kind != ALIVE_CARRIED;
+	bool is_direct = kind != ALIVE_INDIRECT;
 
 	assert(!mono_before(now, sent_at));
 	if (!is_added(m))

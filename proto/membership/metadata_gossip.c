@@ -365,10 +365,10 @@ static int accept_record(struct gossip *g, struct bytes sealed, bool is_new, wal
 
 void gossip_receive(struct gossip *g, struct gossip_conn *conn, const struct peers *m, wall_t wall, mono_t now)
 {
-	for (size_t i = 0; i < m->card_count; i++)
+	for (size_t i = 0; i < m->metadata_count; i++)
 		(void)accept_record(g, peers_at(m, m->count + i), true, wall, now); /* independently */
-	conn->is_request = m->about_cards;
-	conn->differs = m->about_cards && m->held != g->checksum;
+	conn->is_request = m->has_metadata;
+	conn->differs = m->has_metadata && m->held != g->checksum;
 }
 
 void gossip_load_name(struct gossip *g, const char *key, struct bytes value, wall_t wall)
@@ -401,7 +401,7 @@ enum gossip_audience gossip_flush(struct gossip *g, bool is_mesh, bool is_formin
 			g->events, MEMBERSHIP_TIMER_METADATA, mono_add_ms(now, rng_jitter(g->rng, DEFER_MS, 50)));
 		return GOSSIP_TO_NONE;
 	}
-	(void)peers_begin_cards(out); /* fits */
+	(void)peers_begin_metadata(out); /* fits */
 	for (struct gossip_peer *p = g->peers; p; p = p->hh.next) {
 		if (!p->metadata || !held_metadata_is_unsent(p->metadata))
 			continue;
@@ -412,7 +412,7 @@ enum gossip_audience gossip_flush(struct gossip *g, bool is_mesh, bool is_formin
 		held_metadata_set_unsent(p->metadata, false);
 		count++;
 	}
-	(void)peers_end_cards(out, g->checksum); /* peers_add() leaves room for it */
+	(void)peers_end_metadata(out, g->checksum); /* peers_add() leaves room for it */
 	if (!g->self->is_member)
 		return GOSSIP_TO_NONE;
 	return own || (!is_mesh && may_broadcast(g, count, now)) ? GOSSIP_TO_ALL : GOSSIP_TO_SOME;
@@ -422,9 +422,9 @@ bool gossip_encode_comparison(const struct gossip *g, struct buf *out)
 {
 	if (!g->self->is_member || !g->self->metadata)
 		return false;
-	(void)peers_begin_cards(out); /* there is room for one */
+	(void)peers_begin_metadata(out); /* there is room for one */
 	(void)peers_add(out, held_metadata_sealed(g->self->metadata));
-	(void)peers_end_cards(out, g->checksum);
+	(void)peers_end_metadata(out, g->checksum);
 	return true;
 }
 
@@ -459,12 +459,12 @@ bool gossip_encode_response(struct gossip *g, const struct gossip_conn *conn, bo
 {
 	if (!conn->is_request)
 		return false;
-	(void)peers_begin_cards(out); /* `out` is empty, and has room for one */
+	(void)peers_begin_metadata(out); /* `out` is empty, and has room for one */
 	if (conn->differs && !is_forming && bucket_take(&g->all_rate, ALL_BURST, ALL_EACH_MS, now))
 		add_all(g, out);
 	else if (conn->differs && g->self->metadata)
 		(void)peers_add(out, held_metadata_sealed(g->self->metadata));
-	(void)peers_end_cards(out, g->checksum);
+	(void)peers_end_metadata(out, g->checksum);
 	return true;
 }
 

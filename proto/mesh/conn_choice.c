@@ -81,7 +81,7 @@ struct choice choice_begin(const struct choice_pair *pair, mono_t now)
 	/* The accepting end decides, because the dialling end certainly has the new connection by then. */
 	if (choice_is_upgrade(&old->remote, &fresh->remote))
 		return close_old(CLOSE_REPLACED);
-	return (struct choice){.action = CHOICE_PING_OLD, .wait_ms = CORE_RIVAL_MS};
+	return (struct choice){.action = CHOICE_PING_OLD, .wait_ms = CHOICE_WAIT_MS};
 }
 
 static struct choice note_pong_as_listener(const struct choice_pair *pair, const struct choice_conn *on)
@@ -96,7 +96,7 @@ static struct choice note_pong_as_listener(const struct choice_pair *pair, const
 	if (!pair->is_old_identified) /* there is nothing to compare the new one with */
 		return close_new(CLOSE_SUPPLANTED);
 	choice.action = CHOICE_PING_NEW;
-	choice.wait_ms = CORE_RIVAL_MS;
+	choice.wait_ms = CHOICE_WAIT_MS;
 	return choice;
 }
 

@@ -15,7 +15,7 @@
  * A winner that this node has dialled may not be up at the other end yet. The loser is therefore closed only when data
  * has arrived on the winner.
  *
- * Accepting end: if the old connection does not answer within CORE_RIVAL_MS, the new one replaces it. If it answers,
+ * Accepting end: if the old connection does not answer within CHOICE_WAIT_MS, the new one replaces it. If it answers,
  * the new one is closed, but first gets the same time to show whether it belongs to another process (duplicates.h).
  *
  * Dialling end: the other end normally closes one of the two. If that has not happened after 3 s, both are pinged, and
@@ -29,7 +29,7 @@
 #include "proto/mesh/close_reason.h"
 #include "proto/multi/maddr.h"
 
-#define CORE_RIVAL_MS 1000 /* for the old connection to answer, at the end that accepted the new one */
+#define CHOICE_WAIT_MS 1000 /* for the old connection to answer, at the end that accepted the new one */
 
 /* The state of one connection, for its whole life. Zero is the initial state. */
 struct choice_state {

@@ -11,9 +11,9 @@
 #define FRAME_BYTES 64 /* what stands around the entries, with room */
 #define BEGINNING   "{\"heartbeats\":["
 #define ENDING      "]}\n"
-#define DOUBTED     "],\"doubted\":true}\n"
+#define END_SUSPECTED "],\"doubted\":true}\n"
 
-_Static_assert(FRAME_BYTES >= sizeof(BEGINNING) + sizeof(DOUBTED), "a digest of nobody fits");
+_Static_assert(FRAME_BYTES >= sizeof(BEGINNING) + sizeof(END_SUSPECTED), "a digest of nobody fits");
 
 struct json_limits digest_limits(size_t members)
 {
@@ -35,7 +35,7 @@ int digest_begin(struct buf *out)
 
 int digest_add(struct buf *out, const struct heartbeat *h, size_t members)
 {
-	size_t start = out->len, limit = digest_limits(members).bytes_max - strlen(DOUBTED);
+	size_t start = out->len, limit = digest_limits(members).bytes_max - strlen(END_SUSPECTED);
 	bool first;
 
 	assert(out->len >= strlen(BEGINNING)); /* begun */
@@ -53,10 +53,10 @@ int digest_end(struct buf *out)
 	return buf_put_str(out, ENDING);
 }
 
-int digest_end_doubted(struct buf *out)
+int digest_end_suspected(struct buf *out)
 {
 	assert(out->len >= strlen(BEGINNING));
-	return buf_put_str(out, DOUBTED);
+	return buf_put_str(out, END_SUSPECTED);
 }
 
 void digest_deinit(struct digest *d)
@@ -68,7 +68,7 @@ void digest_deinit(struct digest *d)
 static int from_json(const json_t *o, struct digest *ret)
 {
 	const json_t *list = json_object_get(o, "heartbeats"), *v;
-	struct digest d = {.doubted = json_is_true(json_object_get(o, "doubted"))};
+	struct digest d = {.is_suspicion = json_is_true(json_object_get(o, "doubted"))};
 	size_t i, room = json_array_size(list);
 
 	if (!json_is_array(list))

@@ -27,14 +27,14 @@ int digest_begin(struct buf *out);
  * digest and begin another. */
 int digest_add(struct buf *out, const struct heartbeat *h, size_t members);
 int digest_end(struct buf *out);
-int digest_end_doubted(struct buf *out);
+int digest_end_suspected(struct buf *out);
 
 /* A parsed one. Entries that are not well-formed are skipped alone. */
 struct digest {
 	size_t count;
 	struct heartbeat *beats; /* owned */
 	size_t skipped;
-	bool doubted;
+	bool is_suspicion;
 };
 
 void digest_deinit(struct digest *d);

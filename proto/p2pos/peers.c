@@ -44,12 +44,12 @@ int peers_end(struct buf *out)
 	return buf_put_str(out, ENDING);
 }
 
-int peers_begin_cards(struct buf *out)
+int peers_begin_metadata(struct buf *out)
 {
 	return buf_put_str(out, CARDS);
 }
 
-int peers_end_cards(struct buf *out, uint64_t held)
+int peers_end_metadata(struct buf *out, uint64_t held)
 {
 	return buf_printf(out, "],\"held\":\"%016llx\"}\n", (unsigned long long)held);
 }
@@ -64,7 +64,7 @@ void peers_deinit(struct peers *p)
 /* Takes the envelopes of a list in; returns how many those were. */
 static size_t take(struct peers *p, const json_t *list)
 {
-	size_t before = p->count + p->card_count, at = before, i;
+	size_t before = p->count + p->metadata_count, at = before, i;
 	const json_t *v;
 
 	json_array_foreach(list, i, v) {
@@ -81,7 +81,7 @@ static size_t take(struct peers *p, const json_t *list)
 static int from_json(const json_t *o, struct peers *ret)
 {
 	const json_t *records = json_object_get(o, "records"), *cards = json_object_get(o, "cards");
-	struct peers p = {.bytes = BUF_WITH_MAX(PEERS_BYTES_MAX), .about_cards = json_is_array(cards)};
+	struct peers p = {.bytes = BUF_WITH_MAX(PEERS_BYTES_MAX), .has_metadata = json_is_array(cards)};
 	const char *held = json_string_value(json_object_get(o, "held"));
 	size_t most = json_array_size(records) + json_array_size(cards);
 
@@ -90,7 +90,7 @@ static int from_json(const json_t *o, struct peers *ret)
 	if (most)
 		p.ends = xcalloc(most, sizeof(*p.ends));
 	p.count = take(&p, records);
-	p.card_count = take(&p, cards);
+	p.metadata_count = take(&p, cards);
 	p.held = held ? strtoull(held, NULL, 16) : 0; /* anything else is another sum than ours */
 	*ret = p;
 	return 0;
@@ -112,7 +112,7 @@ struct bytes peers_at(const struct peers *p, size_t i)
 {
 	size_t from = i ? p->ends[i - 1] : 0;
 
-	assert(i < p->count + p->card_count && from <= p->ends[i]);
+	assert(i < p->count + p->metadata_count && from <= p->ends[i]);
 	return bytes_of(p->bytes.data + from, p->ends[i] - from);
 }
 

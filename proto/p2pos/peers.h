@@ -28,14 +28,14 @@ int peers_begin(struct buf *out);
 int peers_add(struct buf *out, struct bytes envelope);
 int peers_end(struct buf *out);
 /* The same of a message about cards: peers_add() between them. */
-int peers_begin_cards(struct buf *out);
-int peers_end_cards(struct buf *out, uint64_t held);
+int peers_begin_metadata(struct buf *out);
+int peers_end_metadata(struct buf *out, uint64_t held);
 
 /* The envelopes of a message, decoded but not opened. */
 struct peers {
 	size_t count;     /* peer records, and behind them … */
-	size_t card_count; /* … cards */
-	bool about_cards; /* the sender knows them */
+	size_t metadata_count; /* … cards */
+	bool has_metadata; /* the sender knows them */
 	uint64_t held;
 	size_t *ends;     /* owned; where each ends in `bytes` */
 	struct buf bytes;
@@ -47,7 +47,7 @@ void peers_deinit(struct peers *p);
 /* P2P_ERR_JSON, P2P_ERR_TRUNCATED, P2P_ERR_TOO_LARGE, P2P_ERR_INVALID (no array). */
 int peers_parse(struct bytes json, struct peers *ret);
 
-/* Envelope `i` < count + card_count, borrowed. */
+/* Envelope `i` < count + metadata_count, borrowed. */
 struct bytes peers_at(const struct peers *p, size_t i);
 
 /* The peer whose key an envelope begins with, without verifying it. Returns false if it begins with no key. */

@@ -14,10 +14,10 @@
 #define SUSPECT_LIMITS ((struct json_limits){256, 8, 256})
 
 int suspect_print(struct buf *out, const struct peer_id *peer);
-int suspect_print_twin(struct buf *out, const struct peer_id *peer, const struct maddr *twin, bool is_proven);
+int suspect_print_duplicate(struct buf *out, const struct peer_id *peer, const struct maddr *duplicate, bool is_proven);
 
-/* P2P_ERR_JSON, P2P_ERR_TRUNCATED, P2P_ERR_TOO_LARGE, P2P_ERR_INVALID (no peer ID in it). `*ret_twin` is
+/* P2P_ERR_JSON, P2P_ERR_TRUNCATED, P2P_ERR_TOO_LARGE, P2P_ERR_INVALID (no peer ID in it). `*ret_duplicate` is
  * MADDR_NONE where there is no address in it. */
-int suspect_parse(struct bytes json, struct peer_id *ret, struct maddr *ret_twin, bool *ret_is_proven);
+int suspect_parse(struct bytes json, struct peer_id *ret, struct maddr *ret_duplicate, bool *ret_is_proven);
 
 #endif

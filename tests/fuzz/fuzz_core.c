@@ -39,14 +39,14 @@ static void says(struct rig *r, uint64_t conn, unsigned what, struct bytes text)
 		(void)core_restart_in(r->c, conn, text, r->wall, r->now);
 		break;
 	case 4:
-		(void)core_through_in(r->c, conn, text, r->wall, r->now);
+		(void)core_indirect_in(r->c, conn, text, r->wall, r->now);
 		break;
 	case 5:
 		(void)core_admin_in(r->c, conn, text, &answer, r->wall, r->now);
 		break;
 	case 6:
 		(void)core_peers_in(r->c, conn, text, r->wall, r->now);
-		(void)core_cards_answer(r->c, conn, &answer, r->now);
+		(void)core_metadata_reply(r->c, conn, &answer, r->now);
 		break;
 	case 7:
 		core_snapshot_in(r->c, 1, SNAPSHOT_PUSHED, conn, text, r->wall, r->now);

@@ -74,13 +74,13 @@ int LLVMFuzzerTestOneInput(const uint8_t *at, size_t len)
 {
 	struct bytes text = bytes_of(at, len);
 	struct peer_id suspect;
-	struct maddr twin;
+	struct maddr duplicate;
 	bool is_proven;
 
 	check_digest(text);
 	check_roll(text);
 	check_peers(text);
-	if (!suspect_parse(text, &suspect, &twin, &is_proven))
+	if (!suspect_parse(text, &suspect, &duplicate, &is_proven))
 		assert(!peer_id_is_none(&suspect));
 	return 0;
 }

@@ -127,7 +127,7 @@ void drig_settle(struct drig *r)
 		else if (e.kind == DETECTOR_PING && !p->is_silent)
 			detector_note_pong(&r->d, e.member, r->now, RTO_MS, RTT_ON_TIME, r->now);
 		else if (e.kind == DETECTOR_PROBE_INDIRECTLY && p->answers_indirectly)
-			detector_note_proof(&r->d, e.member, ALIVE_CARRIED, r->now, r->now);
+			detector_note_proof(&r->d, e.member, ALIVE_INDIRECT, r->now, r->now);
 		detector_check(&r->d);
 	}
 	assert_false(mono_before(detector_deadline(&r->d), r->now));

@@ -494,7 +494,7 @@ void town_call(struct town *t, unsigned node, const char *name)
 	struct metadata card = {.name = bytes_str(name)};
 	struct node *n = &t->nodes[node];
 
-	core_describe(n->core, &card, town_wall(t, node), town_now(t));
+	core_set_metadata(n->core, &card, town_wall(t, node), town_now(t));
 	town_drain(t, n);
 }
 
@@ -511,7 +511,7 @@ void town_tidy(struct town *t)
 
 void town_need(struct town *t, unsigned node, unsigned other)
 {
-	core_need(t->nodes[node].core, &t->nodes[other].id, town_now(t));
+	core_request_conn(t->nodes[node].core, &t->nodes[other].id, town_now(t));
 	town_drain(t, &t->nodes[node]);
 }
 

@@ -74,7 +74,7 @@ void town_renumber(struct town *t, unsigned node);
 void town_freeze(struct town *t, unsigned node);
 void town_thaw(struct town *t, unsigned node);
 void town_tidy(struct town *t); /* each node offers its conns as idle, as the daemon does once a minute */
-void town_need(struct town *t, unsigned node, unsigned other); /* core_need() */
+void town_need(struct town *t, unsigned node, unsigned other); /* core_request_conn() */
 void town_call(struct town *t, unsigned node, const char *name); /* it says so of itself */
 void town_skew(struct town *t, unsigned node, int64_t ms); /* its clock is ahead by that now */
 /* The disk of this node dies or the node is killed, at the n-th store from now: before the write

@@ -80,7 +80,8 @@ static void show(struct town *t, const struct node *n, const struct core_decisio
 {
 	static const char *const names[CORE_ALERT + 1] = {[CORE_DIAL] = "dials", [CORE_CLOSE] = "closes", [CORE_GRANT] = "regrants",
 		[CORE_PING] = "pings", [CORE_PULL] = "pulls from", [CORE_PUSH] = "pushes to", [CORE_SEND_HEARTBEAT] = "beats to",
-		[CORE_SEND_DIGEST] = "passes heartbeats to", [CORE_SEND_SUSPECT] = "suspects", [CORE_SEND_ASK] = "asks through",
+		[CORE_SEND_DIGEST] = "passes heartbeats to", [CORE_SEND_SUSPECT] = "suspects",
+		[CORE_SEND_INDIRECT] = "asks through",
 		[CORE_SEND_LOST] = "shows a lost list to", [CORE_STATE] = "is", [CORE_MEMBER_UP] = "counts", [CORE_MEMBER_DOWN] = "misses",
 		[CORE_MEMBERSHIP] = "has a list from", [CORE_PUSH_FAILED] = "has failed to push to", [CORE_PULL_REFUSED] = "refuses the list of"};
 

@@ -104,7 +104,7 @@ static void suspect(struct town *t, struct node *n, struct wire *w, const struct
 	struct buf m = BUF_INIT;
 
 	(void)liar;
-	(void)suspect_print_twin(&m, &whom->id, below(t, 4) ? NULL : &at, true);
+	(void)suspect_print_duplicate(&m, &whom->id, below(t, 4) ? NULL : &at, true);
 	town_hear(t, n, w, SUSPECT, buf_bytes(&m));
 	buf_deinit(&m);
 }

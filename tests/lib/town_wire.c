@@ -180,7 +180,7 @@ static unsigned speaks(const struct town *t, unsigned node)
 {
 	if (is_plain(t, node))
 		return SPEAKS_PLAIN;
-	return node < 64 && (t->o.no_rolls >> node & 1) ? SPEAKS_ALL & ~CORE_SPEAKS_ROLL : SPEAKS_ALL;
+	return node < 64 && (t->o.no_rolls >> node & 1) ? SPEAKS_ALL & ~CORE_SPEAKS_BEAT_SYNC : SPEAKS_ALL;
 }
 
 static void identified(struct town *t, struct node *n, struct wire *w, struct bytes record)
@@ -255,7 +255,7 @@ static void answer_cards(struct town *t, struct node *n, struct wire *w, struct 
 	struct buf b = BUF_INIT;
 
 	if (core_peers_in(n->core, w->id, m, NOW(t, n)) == 0 &&
-		core_cards_answer(n->core, w->id, &b, town_now(t)))
+		core_metadata_reply(n->core, w->id, &b, town_now(t)))
 		say(w, CARDS_ANSWER, buf_bytes(&b));
 	buf_deinit(&b);
 }
@@ -264,7 +264,7 @@ static void answer_roll(struct town *t, struct node *n, struct wire *w, struct b
 {
 	struct buf b = BUF_INIT;
 
-	if (core_roll_in(n->core, w->id, m, &b, town_now(t)) == 0)
+	if (core_beat_sync_request(n->core, w->id, m, &b, town_now(t)) == 0)
 		say(w, ROLL_ANSWER, buf_bytes(&b));
 	buf_deinit(&b);
 }
@@ -341,10 +341,10 @@ void town_hear(struct town *t, struct node *n, struct wire *w, enum word word, s
 	case DIGEST: (void)core_digest_in(n->core, w->id, m, NOW(t, n)); break;
 	case IDLE: w->was_idle = true; break;
 	case ROLL: answer_roll(t, n, w, m); break;
-	case ROLL_ANSWER: (void)core_roll_told(n->core, w->id, m, NOW(t, n)); break;
+	case ROLL_ANSWER: (void)core_beat_sync_response(n->core, w->id, m, NOW(t, n)); break;
 	case SUSPECT: (void)core_suspect_in(n->core, w->id, m, NOW(t, n)); break;
 	case RESTART: (void)core_restart_in(n->core, w->id, m, NOW(t, n)); break;
-	case ASK: (void)core_through_in(n->core, w->id, m, NOW(t, n)); break;
+	case ASK: (void)core_indirect_in(n->core, w->id, m, NOW(t, n)); break;
 	case PULL: answer_pull(n, w); break;
 	case PULL_ANSWER: pull_over(t, n, w, m, 0); break;
 	case PULL_REFUSED: pull_over(t, n, w, BYTES_NONE, P2P_ERR_UNSUPPORTED); break;
@@ -358,7 +358,7 @@ void town_hear(struct town *t, struct node *n, struct wire *w, enum word word, s
 		break;
 	case PEERS: answer_peers(n, w); break;
 	case CARDS: answer_cards(t, n, w, m); break;
-	case CARDS_ANSWER: core_cards_told(n->core, w->id, m, NOW(t, n)); break;
+	case CARDS_ANSWER: core_metadata_response(n->core, w->id, m, NOW(t, n)); break;
 	case PEERS_ANSWER: (void)core_peers_in(n->core, w->id, m, NOW(t, n)); break;
 	case STATUS: answer_status(t, n, w); break;
 	case STATUS_ANSWER: got_status(t, n, w, m); break;
@@ -516,7 +516,7 @@ static void carry_out(struct town *t, struct node *n, const struct core_decision
 		if (w)
 			say(w, PEERS, BYTES_NONE);
 		break;
-	case CORE_TELL_CARDS:
+	case CORE_SEND_METADATA:
 		if (w)
 			say(w, CARDS, d->json);
 		break;
@@ -535,7 +535,7 @@ static void carry_out(struct town *t, struct node *n, const struct core_decision
 		if (w)
 			say(w, DIGEST, d->json);
 		break;
-	case CORE_CALL_ROLL:
+	case CORE_SYNC_BEATS:
 		if (w)
 			say(w, ROLL, d->json);
 		break;
@@ -552,7 +552,7 @@ static void carry_out(struct town *t, struct node *n, const struct core_decision
 		if (w)
 			say(w, LOST, d->json);
 		break;
-	case CORE_SEND_ASK:
+	case CORE_SEND_INDIRECT:
 		t->count.asks++;
 		if (w)
 			say(w, ASK, d->json);

@@ -159,8 +159,8 @@ static void hear_digest(struct crowd *w, uint64_t conn, struct bytes json)
 	struct digest d;
 
 	assert_ok(digest_parse(json, w->count, &d));
-	w->passed += d.doubted ? 0 : d.count;
-	for (unsigned i = 0; i < w->neighbour_count && d.doubted; i++)
+	w->passed += d.is_suspicion ? 0 : d.count;
+	for (unsigned i = 0; i < w->neighbour_count && d.is_suspicion; i++)
 		if (w->neighbours[i].conn == conn)
 			answer(w, i, &d);
 	digest_deinit(&d);
@@ -190,7 +190,7 @@ static void answer_roll(struct crowd *w, uint64_t conn, struct bytes json)
 	assert_ok(heartbeat_sync_encode(&text, &told));
 	w->bytes += text.len; /* it answers as many as it asks */
 	w->passed += heartbeat_sync_count(&told);
-	CORE(w, assert_ok(core_roll_told(w->c, conn, buf_bytes(&text), NOW(w))));
+	CORE(w, assert_ok(core_beat_sync_response(w->c, conn, buf_bytes(&text), NOW(w))));
 	heartbeat_sync_deinit(&asked);
 	heartbeat_sync_deinit(&told);
 	buf_deinit(&text);
@@ -215,7 +215,7 @@ static void dial(struct crowd *w, const struct core_dial *d)
 	w->neighbours[w->neighbour_count++] = (struct neighbour){conn, who};
 	CORE(w, assert_int_equal(core_conn_up(w->c, conn, &d->peer, CONN_DIALER, &d->addrs[0], d->id, w->now, &why, NOW(w)), CORE_MEMBER));
 	CORE(w, core_protocols(w->c, conn, CORE_SPEAKS_PULL | CORE_SPEAKS_PUSH | CORE_SPEAKS_HEARTBEAT | CORE_SPEAKS_SUSPECT | CORE_SPEAKS_DIGEST |
-		(w->calls_rolls ? CORE_SPEAKS_ROLL : 0), NOW(w)));
+		(w->calls_rolls ? CORE_SPEAKS_BEAT_SYNC : 0), NOW(w)));
 	CORE(w, core_dial_done(w->c, d->id, NOW(w)));
 }
 
@@ -231,7 +231,7 @@ static void carry_out(struct crowd *w, const struct core_decision *d)
 		CORE(w, core_pong(w->c, d->conn, NS_PER_MS, NOW(w)));
 	else if (d->kind == CORE_SEND_DIGEST)
 		hear_digest(w, d->conn, d->json);
-	else if (d->kind == CORE_CALL_ROLL)
+	else if (d->kind == CORE_SYNC_BEATS)
 		answer_roll(w, d->conn, d->json);
 	else if (d->kind == CORE_STORE_SNAPSHOT)
 		CORE(w, core_stored(w->c, d->u.store.token, true, NOW(w)));
@@ -382,7 +382,7 @@ static void doubt(struct crowd *w, unsigned who)
 
 	assert_ok(digest_begin(&json));
 	add_beat(w, &json, who, signed_at(&w->all[who], second(w)));
-	tell(w, 0, &json, digest_end_doubted);
+	tell(w, 0, &json, digest_end_suspected);
 	buf_deinit(&json);
 }
 

@@ -21,7 +21,7 @@ static int make_node(void **state)
 	key_pair_peer_id(&key, &self);
 	(void)peer_id_text(&self, id);
 	node.core = core_new(&opts, (wall_t){1766000000, 0}, t0);
-	core_describe(node.core, &meta, (wall_t){1766000000, 0}, t0);
+	core_set_metadata(node.core, &meta, (wall_t){1766000000, 0}, t0);
 	return 0;
 }
 

@@ -83,7 +83,7 @@ static int tell(size_t place, struct heartbeat h, bool of_our_list)
 	struct heartbeat_sync answer = {0};
 
 	heartbeat_sync_add(&answer, place, &h);
-	return core_roll_told(r.c, 1, printed(&answer, of_our_list), r.wall, r.now);
+	return core_beat_sync_response(r.c, 1, printed(&answer, of_our_list), r.wall, r.now);
 }
 
 /* How many heartbeats one gets who has that of so many members; or the error. */
@@ -94,7 +94,7 @@ static int ask(uint8_t age, size_t members, bool of_our_list)
 	int got;
 
 	memset(buf_grow(&roll.bytes, members), age, members);
-	got = core_roll_in(r.c, 2, printed(&roll, of_our_list), &answer, r.now);
+	got = core_beat_sync_request(r.c, 2, printed(&roll, of_our_list), &answer, r.now);
 	if (got == 0) {
 		assert_ok(heartbeat_sync_parse(buf_bytes(&answer), &roll));
 		got = (int)heartbeat_sync_count(&roll);
@@ -109,7 +109,7 @@ static void doubt(struct heartbeat h)
 	buf_reset(&text);
 	assert_ok(digest_begin(&text));
 	assert_ok(digest_add(&text, &h, MEMBERS));
-	assert_ok(digest_end_doubted(&text));
+	assert_ok(digest_end_suspected(&text));
 	assert_ok(core_digest_in(r.c, 1, buf_bytes(&text), r.wall, r.now));
 }
 
@@ -219,7 +219,7 @@ static void a_suspicion_and_its_refutation_go_to_all_neighbours(void **state)
 	for (uint8_t conn = 3; conn <= NEIGHBOURS_MAX; conn++)
 		(void)rig_up(&r, conn, THIRD + conn);
 	for (uint64_t conn = 1; conn <= NEIGHBOURS_MAX; conn++)
-		core_protocols(r.c, conn, CORE_SPEAKS_DIGEST | CORE_SPEAKS_ROLL, r.wall, r.now);
+		core_protocols(r.c, conn, CORE_SPEAKS_DIGEST | CORE_SPEAKS_BEAT_SYNC, r.wall, r.now);
 	rig_look(&r);
 	doubt(beat_of(FAR, r.wall));
 	pass(100);

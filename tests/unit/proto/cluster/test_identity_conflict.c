@@ -33,7 +33,7 @@ static struct outcome collect(struct rig *r)
 
 	while (core_next(r->c, &d)) {
 		struct peer_id id;
-		struct maddr twin;
+		struct maddr duplicate;
 		bool is_proven;
 
 		if (d.kind == CORE_DUPLICATE) {
@@ -46,7 +46,8 @@ static struct outcome collect(struct rig *r)
 		} else if (d.kind == CORE_CLOSE) {
 			o.closed = d.conn;
 			o.why = d.why;
-		} else if (d.kind == CORE_SEND_SUSPECT && !suspect_parse(d.json, &id, &twin, &is_proven) && twin.len) {
+		} else if (d.kind == CORE_SEND_SUSPECT && !suspect_parse(d.json, &id, &duplicate, &is_proven) &&
+			   duplicate.len) {
 			o.reports++;
 			o.proven_reports += is_proven;
 		}
@@ -114,7 +115,7 @@ static struct outcome visit(struct rig *r, uint64_t conn, const char *from, uint
 	answer_ping(r, FIRST_CONN);
 	answer_ping(r, conn);
 	send_heartbeat(r, conn, instance);
-	pass_time(r, CORE_RIVAL_MS);
+	pass_time(r, CHOICE_WAIT_MS);
 	o = collect(r);
 	assert_int_equal(o.closed, conn);
 	core_conn_down(r->c, conn, CORE_DOWN_OURS, o.why, r->wall, r->now);
@@ -179,7 +180,7 @@ static void a_late_answer_of_a_restarted_process_proves_nothing(void **state)
 	answer_ping(&r, 2);
 	send_heartbeat(&r, 2, CLONE);
 	core_pong(r.c, FIRST_CONN, 500 * NS_PER_MS, r.wall, r.now); /* asked before the second conn came up */
-	r.now = mono_add_ms(r.now, CORE_RIVAL_MS);
+	r.now = mono_add_ms(r.now, CHOICE_WAIT_MS);
 	core_tick(r.c, r.wall, r.now);
 	o = collect(&r);
 	assert_int_equal(o.begun, 0);
@@ -196,7 +197,7 @@ static void a_late_handshake_of_an_ended_process_proves_nothing(void **state)
 	begin(&r, ORIGINAL);
 	assert_int_equal(rig_up_from(&r, 2, FRIEND, HERE), CORE_MEMBER);
 	send_heartbeat(&r, 2, CLONE);
-	pass_time(&r, 2 * (int64_t)CORE_RIVAL_MS); /* only the first conn answers */
+	pass_time(&r, 2 * (int64_t)CHOICE_WAIT_MS); /* only the first conn answers */
 	o = collect(&r);
 	assert_int_equal(o.begun, 0);
 	assert_int_equal(o.closed, 2);
@@ -243,10 +244,10 @@ static struct outcome receive_report(struct rig *r, uint8_t about, bool is_prove
 {
 	struct peer_id id = person_id(about);
 	struct buf json = BUF_INIT;
-	struct maddr twin;
+	struct maddr duplicate;
 
-	assert_ok(maddr_parse(BYTES_LIT(THERE), &twin));
-	assert_ok(suspect_print_twin(&json, &id, &twin, is_proven));
+	assert_ok(maddr_parse(BYTES_LIT(THERE), &duplicate));
+	assert_ok(suspect_print_duplicate(&json, &id, &duplicate, is_proven));
 	assert_ok(core_suspect_in(r->c, FIRST_CONN, buf_bytes(&json), r->wall, r->now));
 	buf_deinit(&json);
 	return collect(r);

@@ -69,7 +69,7 @@ static void beyond_a_full_mesh_a_neighbour_that_others_doubt_is_asked(void **sta
 	rig_look(&r);
 	rig_look(&r);
 	assert_int_equal(r.said[CORE_PING], 0);
-	take(&r, 1, THIRD, r.wall, digest_end_doubted);
+	take(&r, 1, THIRD, r.wall, digest_end_suspected);
 	rig_look(&r);
 	assert_int_equal(r.said[CORE_PING], 1);
 	buf_deinit(&b);
@@ -203,7 +203,7 @@ static bool asked(struct rig *r, struct indirect_probe *ret)
 	while (core_next(r->c, &d)) {
 		if (d.kind == CORE_STATE)
 			r->state = d.u.state.next;
-		if (d.kind != CORE_SEND_ASK)
+		if (d.kind != CORE_SEND_INDIRECT)
 			continue;
 		assert_ok(indirect_probe_parse(d.json, ret));
 		any = true;
@@ -217,7 +217,7 @@ static int through_in(struct rig *r, uint64_t conn, const struct indirect_probe 
 	int err;
 
 	assert_ok(indirect_probe_encode(&json, a));
-	err = core_through_in(r->c, conn, buf_bytes(&json), r->wall, r->now);
+	err = core_indirect_in(r->c, conn, buf_bytes(&json), r->wall, r->now);
 	buf_deinit(&json);
 	return err;
 }
@@ -235,7 +235,7 @@ static void who_answers_through_others_is_online_as_long_as_it_does(void **state
 	(void)state;
 	rig_begin(&r, 3);
 	assert_int_equal(rig_up(&r, 1, FRIEND), CORE_MEMBER);
-	core_protocols(r.c, 1, CORE_SPEAKS_THROUGH, r.wall, r.now);
+	core_protocols(r.c, 1, CORE_SPEAKS_INDIRECT, r.wall, r.now);
 	for (unsigned tenth = 0; tenth < 100; tenth++) {
 		rig_pass(&r, 100);
 		core_heard(r.c, 1, r.wall, r.now);
@@ -248,7 +248,7 @@ static void who_answers_through_others_is_online_as_long_as_it_does(void **state
 		assert_ok(through_in(&r, 1, &a));
 		assert_true(core_member_get(r.c, &third, r.wall, r.now, &m) && m.online);
 		assert_string_equal(m.why, "carried");
-		assert_true(m.relayed && m.conn == 0 && peer_id_eq(&m.carrier, &friend));
+		assert_true(m.relayed && m.conn == 0 && peer_id_eq(&m.forwarder, &friend));
 		core_view(r.c, r.wall, r.now, &view);
 		assert_int_equal(view.relayed, 1);
 	}
@@ -273,7 +273,7 @@ static void who_answers_through_others_is_online_as_long_as_it_does(void **state
 	rig_end(&r);
 }
 
-/* What others' questions and answers come to: CORE_SEND_ASK on `ret_conn`, 0 for none. */
+/* What others' questions and answers come to: CORE_SEND_INDIRECT on `ret_conn`, 0 for none. */
 static int carried(struct rig *r, uint64_t conn, const struct indirect_probe *a, uint64_t *ret_conn)
 {
 	struct core_decision d;
@@ -281,7 +281,7 @@ static int carried(struct rig *r, uint64_t conn, const struct indirect_probe *a,
 
 	*ret_conn = 0;
 	while (core_next(r->c, &d))
-		if (d.kind == CORE_SEND_ASK)
+		if (d.kind == CORE_SEND_INDIRECT)
 			*ret_conn = d.conn;
 	return err;
 }
@@ -301,7 +301,7 @@ static void questions_and_answers_of_others_go_on_once(void **state)
 	assert_int_equal(rig_up(&r, 3, THIRD + 1), CORE_MEMBER);
 	assert_int_equal(rig_up(&r, 4, STRANGER), CORE_GUEST);
 	for (uint64_t i = 1; i <= 4; i++)
-		core_protocols(r.c, i, CORE_SPEAKS_THROUGH, r.wall, r.now);
+		core_protocols(r.c, i, CORE_SPEAKS_INDIRECT, r.wall, r.now);
 	assert_ok(carried(&r, 1, &a, &to));
 	assert_int_equal(to, 2);
 	assert_err(carried(&r, 3, &a, &to), P2P_ERR_REFUSED); /* it has come one way already */
@@ -473,7 +473,7 @@ static void what_others_brought_since_it_complained_goes_on_counting(void **stat
 	assert_int_equal(rig_up_from(&r, 1, FRIEND, "/ip4/10.0.0.2/udp/4100/quic-v1"), CORE_MEMBER);
 	assert_int_equal(rig_up_from(&r, 2, THIRD, "/ip4/10.0.0.3/udp/4100/quic-v1"), CORE_MEMBER);
 	core_protocols(r.c, 1, 0xff, r.wall, r.now);
-	core_protocols(r.c, 2, CORE_SPEAKS_THROUGH, r.wall, r.now);
+	core_protocols(r.c, 2, CORE_SPEAKS_INDIRECT, r.wall, r.now);
 	heard_for(&r, 5000, false);
 	assert_ok(suspect_print(&json, &self));
 	for (ms = 0; ms < 3000; ms += 100) {

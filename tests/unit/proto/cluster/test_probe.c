@@ -129,7 +129,7 @@ static unsigned count_reports(bool was_reported)
 	rig_begin(&r, 12);
 	for (unsigned i = 1; i < 12; i++) {
 		(void)rig_up(&r, i, (uint8_t)(SELF + i));
-		core_protocols(r.c, i, CORE_SPEAKS_SUSPECT | CORE_SPEAKS_THROUGH, r.wall, r.now);
+		core_protocols(r.c, i, CORE_SPEAKS_SUSPECT | CORE_SPEAKS_INDIRECT, r.wall, r.now);
 	}
 	say_the_same(&r, &(struct silence){.witnesses = was_reported});
 	while (!m.suspected) {
@@ -181,9 +181,9 @@ static unsigned count_heartbeats(unsigned members, unsigned speaks)
 static void more_than_twelve_peers_with_indirect_probes_get_heartbeats_in_turn(void **state)
 {
 	(void)state;
-	assert_int_equal(count_heartbeats(13, CORE_SPEAKS_THROUGH), 10);
-	assert_int_equal(count_heartbeats(14, CORE_SPEAKS_THROUGH), 5);
-	assert_int_equal(count_heartbeats(50, CORE_SPEAKS_THROUGH), 2);
+	assert_int_equal(count_heartbeats(13, CORE_SPEAKS_INDIRECT), 10);
+	assert_int_equal(count_heartbeats(14, CORE_SPEAKS_INDIRECT), 5);
+	assert_int_equal(count_heartbeats(50, CORE_SPEAKS_INDIRECT), 2);
 	assert_int_equal(count_heartbeats(50, 0), 10);
 }
 
@@ -197,7 +197,7 @@ static void a_reporter_without_indirect_probes_gets_forwarded_heartbeats(void **
 		rig_begin(&r, 3);
 		(void)rig_up(&r, 1, FRIEND);
 		(void)rig_up(&r, 2, THIRD);
-		core_protocols(r.c, 2, CORE_SPEAKS_DIGEST | (is_old ? 0 : CORE_SPEAKS_THROUGH), r.wall, r.now);
+		core_protocols(r.c, 2, CORE_SPEAKS_DIGEST | (is_old ? 0 : CORE_SPEAKS_INDIRECT), r.wall, r.now);
 		say_the_same(&r, &(struct silence){.witnesses = 1});
 		assert_int_equal(core_heartbeat_in(r.c, 1, rig_beat(&beat, FRIEND, r.wall), r.wall, r.now), HEARTBEAT_OK);
 		rig_pass(&r, 100);

@@ -12,7 +12,7 @@ static void the_released_names_of_evidence_do_not_change(void **state)
 	assert_string_equal(alive_kind_name(ALIVE_PONG), "pong");
 	assert_string_equal(alive_kind_name(ALIVE_HEARTBEAT), "heartbeat");
 	assert_string_equal(alive_kind_name(ALIVE_RELAYED), "relayed");
-	assert_string_equal(alive_kind_name(ALIVE_CARRIED), "carried");
+	assert_string_equal(alive_kind_name(ALIVE_INDIRECT), "carried");
 }
 
 static void the_released_names_of_losses_do_not_change(void **state)

@@ -241,10 +241,10 @@ static void a_proof_counts_only_within_4400_ms_of_its_request(void **state)
 
 	(void)state;
 	drig_begin(&r, 3);
-	drig_input(&r, detector_note_proof, 0, ALIVE_CARRIED, drig_at(-4400));
+	drig_input(&r, detector_note_proof, 0, ALIVE_INDIRECT, drig_at(-4400));
 	assert_true(r.m[0].state == MEMBER_DEAD && r.m[0].evidence == ALIVE_NEVER);
-	drig_input(&r, detector_note_proof, 0, ALIVE_CARRIED, drig_at(-4399));
-	assert_true(r.m[0].state == MEMBER_ALIVE && r.m[0].evidence == ALIVE_CARRIED);
+	drig_input(&r, detector_note_proof, 0, ALIVE_INDIRECT, drig_at(-4399));
+	assert_true(r.m[0].state == MEMBER_ALIVE && r.m[0].evidence == ALIVE_INDIRECT);
 	assert_int_equal(drig_ms(r.m[0].seen_at), -4399);
 	assert_int_equal(r.m[0].heard_at.ns, MONO_ZERO.ns);
 	drig_end(&r);
@@ -258,9 +258,9 @@ static void a_signature_revives_a_silent_member_only_if_it_is_newer_than_the_fir
 	drig_begin_connected(&r, 5);
 	drig_silence(&r, 0);
 	drig_run(&r, 4000);
-	drig_input(&r, detector_note_proof, 0, ALIVE_CARRIED, drig_at(0));
+	drig_input(&r, detector_note_proof, 0, ALIVE_INDIRECT, drig_at(0));
 	assert_int_equal(r.m[0].state, MEMBER_DEAD);
-	drig_input(&r, detector_note_proof, 0, ALIVE_CARRIED, drig_at(1));
+	drig_input(&r, detector_note_proof, 0, ALIVE_INDIRECT, drig_at(1));
 	assert_int_equal(r.m[0].state, MEMBER_ALIVE);
 	drig_end(&r);
 }

@@ -237,9 +237,9 @@ static void after_a_change_to_a_full_mesh_a_member_with_only_a_heartbeat_is_dead
 
 	(void)state;
 	begin(&r);
-	drig_input(&r, detector_note_proof, 5, ALIVE_CARRIED, r.now);
+	drig_input(&r, detector_note_proof, 5, ALIVE_INDIRECT, r.now);
 	drig_run(&r, 1);
-	drig_input(&r, detector_note_proof, 6, ALIVE_CARRIED, r.now);
+	drig_input(&r, detector_note_proof, 6, ALIVE_INDIRECT, r.now);
 	r.config.heartbeat_ms = 0;
 	drig_configure(&r);
 	drig_expect(&r, 4, "1 offline indirect");

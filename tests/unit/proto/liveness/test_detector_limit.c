@@ -76,7 +76,7 @@ static void a_stale_proof_supports_quorum_from_when_it_was_requested(void **stat
 
 	(void)state;
 	drig_begin(&r, 2);
-	drig_input(&r, detector_note_proof, 0, ALIVE_CARRIED, drig_at(-4000));
+	drig_input(&r, detector_note_proof, 0, ALIVE_INDIRECT, drig_at(-4000));
 	drig_expect_change(&r, 400, r.m[0].state, MEMBER_DEAD);
 	drig_end(&r);
 }

@@ -189,9 +189,9 @@ static void a_closed_connection_makes_its_member_dead_until_a_later_signature(vo
 	drig_expect(&r, 0, "500 offline indirect");
 	assert_int_equal(r.m[0].loss, LOSS_ERROR);
 	drig_run(&r, 600);
-	drig_input(&r, detector_note_proof, 0, ALIVE_CARRIED, drig_at(500));
+	drig_input(&r, detector_note_proof, 0, ALIVE_INDIRECT, drig_at(500));
 	drig_expect(&r, 0, "");
-	drig_input(&r, detector_note_proof, 0, ALIVE_CARRIED, drig_at(501));
+	drig_input(&r, detector_note_proof, 0, ALIVE_INDIRECT, drig_at(501));
 	drig_expect(&r, 0, "600 online");
 	drig_end(&r);
 }
@@ -219,7 +219,7 @@ static void a_signature_from_after_the_path_fell_silent_outlasts_the_disconnect(
 	drig_run(&r, 500);
 	drig_input(&r, detector_note_disconnect, 0, LOSS_ERROR, MONO_ZERO);
 	assert_int_equal(r.m[0].state, MEMBER_DEAD);
-	drig_input(&r, detector_note_proof, 0, ALIVE_CARRIED, drig_at(300));
+	drig_input(&r, detector_note_proof, 0, ALIVE_INDIRECT, drig_at(300));
 	assert_int_equal(r.m[0].state, MEMBER_ALIVE);
 	drig_end(&r);
 }

@@ -27,7 +27,7 @@ static void give_evidence(struct drig *r, unsigned i)
 	bool flag = pick(2);
 
 	switch (pick(4)) {
-	case 0: drig_input(r, detector_note_proof, i, flag ? ALIVE_HANDSHAKE : ALIVE_CARRIED, at); break;
+	case 0: drig_input(r, detector_note_proof, i, flag ? ALIVE_HANDSHAKE : ALIVE_INDIRECT, at); break;
 	case 1: drig_input(r, detector_note_pong, i, at, pick(1500), (enum rtt_response)pick(3)); break;
 	case 2: drig_input(r, detector_note_data, i, ALIVE_BYTES, flag, r->now); break;
 	default: drig_input(r, detector_note_heartbeat, i, ALIVE_RELAYED, at); break;

@@ -66,7 +66,7 @@ static size_t deliver(struct node *to, struct buf *take_json)
 
 	assert_ok(peers_parse(buf_bytes(take_json), &m));
 	gossip_receive(&to->g, &to->conn, &m, noon, t0);
-	count = m.card_count;
+	count = m.metadata_count;
 	peers_deinit(&m);
 	buf_deinit(take_json);
 	return count;

@@ -97,7 +97,7 @@ static void a_direct_connection_beats_a_relayed_one_unless_it_is_broken(void **s
 	p.fresh.remote = parse(RELAYED);
 	assert_choice(begin(&p), CHOICE_CLOSE_NEW, CLOSE_DUPLICATE);
 	p.is_old_late = p.is_old_broken = true;
-	assert_choice(begin(&p), CHOICE_PING_OLD, CORE_RIVAL_MS);
+	assert_choice(begin(&p), CHOICE_PING_OLD, CHOICE_WAIT_MS);
 	p = make_pair(IN, IN, YOUNG_MS);
 	p.old.remote = parse(RELAYED);
 	assert_choice(begin(&p), CHOICE_CLOSE_OLD, CLOSE_DUPLICATE);
@@ -112,7 +112,7 @@ static void the_accepting_end_completes_an_upgrade(void **state)
 
 	(void)state;
 	p.fresh.remote = parse(OTHER_QUIC);
-	assert_choice(begin(&p), CHOICE_PING_OLD, CORE_RIVAL_MS);
+	assert_choice(begin(&p), CHOICE_PING_OLD, CHOICE_WAIT_MS);
 	p.fresh.remote = parse(QUIC);
 	assert_choice(begin(&p), CHOICE_CLOSE_OLD, CLOSE_REPLACED);
 	assert_false(choice_is_upgrade(&p.fresh.remote, &p.fresh.remote));
@@ -127,11 +127,11 @@ static void the_accepting_end_keeps_an_old_connection_that_answers(void **state)
 
 	(void)state;
 	old_state.has_answered = true; /* for an earlier pair */
-	assert_choice(begin(&p), CHOICE_PING_OLD, CORE_RIVAL_MS);
+	assert_choice(begin(&p), CHOICE_PING_OLD, CHOICE_WAIT_MS);
 	assert_choice(choice_note_pong(&p, &p.old, mono_add_ms(p.fresh.up, -1)), CHOICE_NONE, CLOSE_NONE);
 	assert_choice(choice_note_timeout(&p), CHOICE_CLOSE_OLD, CLOSE_REPLACED);
 	c = choice_note_pong(&p, &p.old, p.fresh.up);
-	assert_choice(c, CHOICE_PING_NEW, CORE_RIVAL_MS);
+	assert_choice(c, CHOICE_PING_NEW, CHOICE_WAIT_MS);
 	assert_true(c.compare_next);
 	assert_choice(choice_note_pong(&p, &p.old, p.fresh.up), CHOICE_NONE, CLOSE_NONE);
 	c = choice_note_pong(&p, &p.fresh, p.fresh.up);

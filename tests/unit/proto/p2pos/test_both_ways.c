@@ -58,10 +58,10 @@ static void suspicion(struct rng *rng, struct texts *t)
 
 	if (coin(rng))
 		assert_ok(maddr_parse(bytes_str("/ip4/192.0.2.7/udp/4100/quic-v1"), &duplicate));
-	assert_ok(suspect_print_twin(&t->meant, &v, &duplicate, proven));
+	assert_ok(suspect_print_duplicate(&t->meant, &v, &duplicate, proven));
 	assert_ok(suspect_parse(buf_bytes(&t->meant), &w, &duplicate_read, &proven_read));
 	assert_true(peer_id_eq(&v, &w) && proven == proven_read && maddr_eq(&duplicate, &duplicate_read));
-	assert_ok(suspect_print_twin(&t->read, &w, &duplicate_read, proven_read));
+	assert_ok(suspect_print_duplicate(&t->read, &w, &duplicate_read, proven_read));
 }
 
 static void restart(struct rng *rng, struct texts *t)
@@ -280,20 +280,20 @@ static void put_digest(struct buf *out, const struct digest *d)
 	assert_ok(digest_begin(out));
 	for (size_t i = 0; i < d->count; i++)
 		assert_ok(digest_add(out, &d->beats[i], 100));
-	assert_ok(d->doubted ? digest_end_doubted(out) : digest_end(out));
+	assert_ok(d->is_suspicion ? digest_end_suspected(out) : digest_end(out));
 }
 
 static void digest(struct rng *rng, struct texts *t)
 {
 	struct heartbeat beats[8] = {0};
-	struct digest v = {.count = rng_below(rng, 9), .beats = beats, .doubted = coin(rng)}, w;
+	struct digest v = {.count = rng_below(rng, 9), .beats = beats, .is_suspicion = coin(rng)}, w;
 
 	for (size_t i = 0; i < v.count; i++)
 		beats[i] = any_heartbeat(rng);
-	assert_filled(v, FIELD(count), FIELD(beats), FIELD(doubted), LOCAL_FIELD(skipped));
+	assert_filled(v, FIELD(count), FIELD(beats), FIELD(is_suspicion), LOCAL_FIELD(skipped));
 	put_digest(&t->meant, &v);
 	assert_ok(digest_parse(buf_bytes(&t->meant), 100, &w));
-	assert_true(w.count == v.count && w.skipped == 0 && w.doubted == v.doubted);
+	assert_true(w.count == v.count && w.skipped == 0 && w.is_suspicion == v.is_suspicion);
 	for (size_t i = 0; i < v.count; i++)
 		assert_same_heartbeat(&beats[i], &w.beats[i]);
 	put_digest(&t->read, &w);
@@ -330,32 +330,33 @@ static void metadata(struct rng *rng, struct texts *t)
 
 static void put_peers(struct buf *out, const struct peers *p)
 {
-	assert_ok(p->about_cards ? peers_begin_cards(out) : peers_begin(out));
-	for (size_t i = 0; i < p->count + p->card_count; i++)
+	assert_ok(p->has_metadata ? peers_begin_metadata(out) : peers_begin(out));
+	for (size_t i = 0; i < p->count + p->metadata_count; i++)
 		assert_ok(peers_add(out, peers_at(p, i)));
-	assert_ok(p->about_cards ? peers_end_cards(out, p->held) : peers_end(out));
+	assert_ok(p->has_metadata ? peers_end_metadata(out, p->held) : peers_end(out));
 }
 
 static void peer_records(struct rng *rng, struct texts *t)
 {
 	uint8_t envelopes[10][200];
 	size_t ends[10];
-	struct peers v = {.about_cards = coin(rng), .ends = ends}, w;
+	struct peers v = {.has_metadata = coin(rng), .ends = ends}, w;
 
-	*(v.about_cards ? &v.card_count : &v.count) = rng_below(rng, 11);
-	v.held = v.about_cards ? rng_u64(rng) : 0;
+	*(v.has_metadata ? &v.metadata_count : &v.count) = rng_below(rng, 11);
+	v.held = v.has_metadata ? rng_u64(rng) : 0;
 	rng_fill(rng, envelopes, sizeof(envelopes));
-	for (size_t i = 0; i < v.count + v.card_count; i++) {
+	for (size_t i = 0; i < v.count + v.metadata_count; i++) {
 		size_t len = PEERS_ENVELOPE_BYTES_MIN + rng_below(rng, 100);
 
 		assert_ok(buf_put(&v.bytes, bytes_of(envelopes[i], len)));
 		ends[i] = v.bytes.len;
 	}
-	assert_filled(v, FIELD(count), FIELD(card_count), FIELD(about_cards), FIELD(held), FIELD(ends),
+	assert_filled(v, FIELD(count), FIELD(metadata_count), FIELD(has_metadata), FIELD(held), FIELD(ends),
 		FIELD(bytes), LOCAL_FIELD(skipped));
 	put_peers(&t->meant, &v);
 	assert_ok(peers_parse(buf_bytes(&t->meant), &w));
-	assert_true(w.count == v.count && w.card_count == v.card_count && w.about_cards == v.about_cards && w.held == v.held &&
+	assert_true(w.count == v.count && w.metadata_count == v.metadata_count &&
+		w.has_metadata == v.has_metadata && w.held == v.held &&
 		    w.skipped == 0);
 	assert_bytes(buf_bytes(&v.bytes), buf_bytes(&w.bytes));
 	put_peers(&t->read, &w);

@@ -115,15 +115,15 @@ static void doubts_are_read_as_such(void **state)
 	struct digest d;
 
 	(void)state;
-	for (int doubted = 0; doubted < 2; doubted++) {
+	for (int is_suspicion = 0; is_suspicion < 2; is_suspicion++) {
 		struct buf out = BUF_INIT;
 
 		assert_ok(digest_begin(&out));
 		assert_ok(digest_add(&out, &h, 1));
-		assert_ok(doubted ? digest_end_doubted(&out) : digest_end(&out));
+		assert_ok(is_suspicion ? digest_end_suspected(&out) : digest_end(&out));
 		assert_ok(digest_parse(buf_bytes(&out), 1, &d));
 		assert_int_equal(d.count, 1);
-		assert_int_equal(d.doubted, doubted);
+		assert_int_equal(d.is_suspicion, is_suspicion);
 		digest_deinit(&d);
 		buf_deinit(&out);
 	}

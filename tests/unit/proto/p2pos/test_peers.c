@@ -157,33 +157,34 @@ static void a_suspicion_names_one_peer(void **state)
 {
 	struct peer_id n1 = person_id(GOLDEN_N1_SEED), back;
 	struct buf out = BUF_INIT;
-	struct maddr twin, at;
+	struct maddr duplicate, at;
 	bool proven;
 
 	(void)state;
 	assert_ok(suspect_print(&out, &n1));
 	assert_bytes(buf_bytes(&out), BYTES_LIT("{\"peer_id\":\"" GOLDEN_N1 "\"}\n"));
-	assert_ok(suspect_parse(buf_bytes(&out), &back, &twin, &proven));
+	assert_ok(suspect_parse(buf_bytes(&out), &back, &duplicate, &proven));
 	assert_true(peer_id_eq(&n1, &back));
 	for (size_t len = 0; len + 1 < out.len; len++)
-		assert_err(suspect_parse(bytes_of(out.data, len), &back, &twin, &proven), P2P_ERR_TRUNCATED);
-	assert_err(suspect_parse(BYTES_LIT("{}"), &back, &twin, &proven), P2P_ERR_INVALID);
-	assert_err(suspect_parse(BYTES_LIT("{\"peer_id\":\"x\"}"), &back, &twin, &proven), P2P_ERR_INVALID);
-	assert_err(suspect_parse(BYTES_LIT("{\"peer_id\":\"\",\"a\":[1,2,3,4,5]}"), &back, &twin, &proven),
+		assert_err(suspect_parse(bytes_of(out.data, len), &back, &duplicate, &proven), P2P_ERR_TRUNCATED);
+	assert_err(suspect_parse(BYTES_LIT("{}"), &back, &duplicate, &proven), P2P_ERR_INVALID);
+	assert_err(suspect_parse(BYTES_LIT("{\"peer_id\":\"x\"}"), &back, &duplicate, &proven), P2P_ERR_INVALID);
+	assert_err(suspect_parse(BYTES_LIT("{\"peer_id\":\"\",\"a\":[1,2,3,4,5]}"), &back, &duplicate, &proven),
 		P2P_ERR_INVALID);
-	assert_err(suspect_parse(BYTES_LIT("{\"peer_id\":\"\",\"a\":[1,2,3,4,5,6]}"), &back, &twin, &proven),
+	assert_err(suspect_parse(BYTES_LIT("{\"peer_id\":\"\",\"a\":[1,2,3,4,5,6]}"), &back, &duplicate, &proven),
 		P2P_ERR_TOO_LARGE);
 
 	/* Where another one with its key is. */
 	assert_ok(maddr_parse(BYTES_LIT("/ip4/10.0.0.4/udp/4100/quic-v1"), &at));
 	buf_reset(&out);
-	assert_ok(suspect_print_twin(&out, &n1, &at, false));
+	assert_ok(suspect_print_duplicate(&out, &n1, &at, false));
 	assert_bytes(buf_bytes(&out),
 		BYTES_LIT("{\"peer_id\":\"" GOLDEN_N1 "\",\"twin\":\"/ip4/10.0.0.4/udp/4100/quic-v1\"}\n"));
-	assert_ok(suspect_parse(buf_bytes(&out), &back, &twin, &proven));
-	assert_true(maddr_eq(&twin, &at) && !proven);
-	assert_ok(suspect_parse(BYTES_LIT("{\"peer_id\":\"" GOLDEN_N1 "\",\"twin\":\"there\"}"), &back, &twin, &proven));
-	assert_int_equal(twin.len, 0);
+	assert_ok(suspect_parse(buf_bytes(&out), &back, &duplicate, &proven));
+	assert_true(maddr_eq(&duplicate, &at) && !proven);
+	assert_ok(suspect_parse(BYTES_LIT("{\"peer_id\":\"" GOLDEN_N1 "\",\"twin\":\"there\"}"), &back,
+		&duplicate, &proven));
+	assert_int_equal(duplicate.len, 0);
 	buf_deinit(&out);
 }
 
@@ -194,22 +195,22 @@ static void cards_travel_beside_records(void **state)
 	struct peers p;
 
 	(void)state;
-	assert_ok(peers_begin_cards(&out));
+	assert_ok(peers_begin_metadata(&out));
 	assert_ok(peers_add(&out, bytes_of(card, sizeof(card))));
 	assert_ok(peers_add(&out, bytes_of(card, sizeof(card) - 1)));
-	assert_ok(peers_end_cards(&out, UINT64_C(0xfedcba9876543210)));
+	assert_ok(peers_end_metadata(&out, UINT64_C(0xfedcba9876543210)));
 	assert_ok(peers_parse(buf_bytes(&out), &p));
 	assert_int_equal(p.count, 0);
-	assert_int_equal(p.card_count, 2);
-	assert_true(p.about_cards && p.held == UINT64_C(0xfedcba9876543210));
+	assert_int_equal(p.metadata_count, 2);
+	assert_true(p.has_metadata && p.held == UINT64_C(0xfedcba9876543210));
 	assert_bytes(peers_at(&p, 0), bytes_of(card, sizeof(card)));
 	assert_bytes(peers_at(&p, 1), bytes_of(card, sizeof(card) - 1));
 	peers_deinit(&p);
 	assert_ok(peers_parse(BYTES_LIT("{\"records\":[],\"cards\":[7,\"!\"],\"held\":[]}"), &p));
-	assert_true(p.about_cards && p.card_count == 0 && p.skipped == 2 && p.held == 0);
+	assert_true(p.has_metadata && p.metadata_count == 0 && p.skipped == 2 && p.held == 0);
 	peers_deinit(&p);
 	assert_ok(peers_parse(BYTES_LIT("{\"records\":[],\"cards\":7}"), &p));
-	assert_false(p.about_cards);
+	assert_false(p.has_metadata);
 	peers_deinit(&p);
 	buf_deinit(&out);
 }
