@@ -15,6 +15,7 @@
 #include "proto/messages/message.h"
 
 #define IDLE_TIMEOUT_MS 60000 /* after this long without progress, the daemon continues alone */
+#define RECHECK_MS      100   /* while the daemon is identifying a recipient */
 #define PATHS_MAX       100   /* per command; a recipient refuses more pending files than this from one sender */
 
 struct transfer {
@@ -133,23 +134,29 @@ static void handle_event(struct transfer *s, const json_t *e)
 		finish_recipient(s, m, "dead", out_text(e, "reason"));
 }
 
-/* Offline recipients are reported at once and not waited for. */
-static void finish_offline_recipients(struct transfer *s)
+/* Offline recipients are reported at once and not waited for. On a new connection, the daemon cannot deliver until
+ * libp2p identify has finished. With `may_wait`, such a recipient stays outstanding. Returns the time at which to call
+ * this again, or INT64_MAX. */
+static int64_t finish_offline_recipients(struct transfer *s, bool may_wait)
 {
+	int64_t recheck_at = INT64_MAX;
 	json_t *r, *p, *m;
 	char reason[32];
 	size_t i;
 
 	if (rpc_try(s->c, "msg.queue", NULL, 0, &r, reason))
-		return;
+		return recheck_at;
 	json_array_foreach(json_object_get(r, "peers"), i, p) {
 		m = json_is_false(json_object_get(p, "reached"))
 			    ? find_outstanding(s, "peer_id", out_text(p, "peer_id"))
 			    : NULL;
-		if (m)
+		if (m && may_wait && json_is_true(json_object_get(p, "identifying")))
+			recheck_at = cli_clock_ms() + RECHECK_MS;
+		else if (m)
 			finish_recipient(s, m, "pending", NULL);
 	}
 	json_decref(r);
+	return recheck_at;
 }
 
 static void draw_progress(struct transfer *s)
@@ -169,6 +176,7 @@ static void draw_progress(struct transfer *s)
 static int wait_for_recipients(struct transfer *s)
 {
 	int64_t timeout_ms = s->c->timeout_ms ? s->c->timeout_ms : IDLE_TIMEOUT_MS, until = cli_clock_ms() + timeout_ms;
+	int64_t recheck_at = 0;
 	json_t *e, *m;
 	int code = 0;
 	bool all_ok = json_array_size(json_object_get(s->result, "failed")) == 0;
@@ -176,9 +184,14 @@ static int wait_for_recipients(struct transfer *s)
 
 	progress_begin(&s->progress, s->c);
 	s->outstanding = json_array_size(json_object_get(s->result, "messages"));
-	finish_offline_recipients(s);
-	while (s->outstanding > 0 && cli_clock_ms() < until) {
-		code = rpc_next_event(s->c, until - cli_clock_ms(), &e);
+	for (int64_t now = cli_clock_ms(); s->outstanding > 0 && now < until; now = cli_clock_ms()) {
+		if (now >= recheck_at) {
+			recheck_at = finish_offline_recipients(s, true);
+			continue;
+		}
+		code = rpc_next_event(s->c, (recheck_at < until ? recheck_at : until) - now, &e);
+		if (code == CLI_TEMPFAIL)
+			continue;
 		if (code)
 			break;
 		if (!s->c->timeout_ms)
@@ -190,6 +203,8 @@ static int wait_for_recipients(struct transfer *s)
 	progress_clear(&s->progress);
 	if (code && code != CLI_TEMPFAIL)
 		return code;
+	if (s->outstanding > 0 && recheck_at != INT64_MAX)
+		(void)finish_offline_recipients(s, false);
 	json_array_foreach(json_object_get(s->result, "messages"), i, m) {
 		if (is_outstanding(m))
 			finish_recipient(s, m, "delivered", "transfer incomplete; it continues in the background");

@@ -351,7 +351,8 @@ static void decide_offer(struct decision_call *d, const struct message *m, const
 	d->result = json_pack("{s:b, s:s, s:o, s:s, s:o, s:I, s:b}", "changed", 1, "id", message_id_text(&m->id, id),
 		"peer_id", shape_peer(&m->from), "root", file_hash_text(&o->root, root), "name",
 		shape_file_name(o->name), "size", (json_int_t)o->size, "reached",
-		messenger_can_reach(n->messenger, &m->from) || core_is_dialable(n->core, &m->from));
+		messenger_can_reach(n->messenger, &m->from) || core_is_dialable(n->core, &m->from) ||
+			identify_is_pending(n->identify, swarm_find(n->swarm, &m->from)));
 	if (files_accept(n->files, &m->id, on_accepted, d) == 0)
 		return;
 	json_decref(d->result);

@@ -477,8 +477,10 @@ static void on_counted(void *arg, const struct msgdb_result *a)
 		const struct msgdb_backlog *x = &a->backlogs[i];
 
 		json_array_append_new(peers,
-			json_pack("{s:o, s:b, s:b, s:I, s:I, s:I, s:I}", "peer_id", shape_peer(&x->peer), "reached",
+			json_pack("{s:o, s:b, s:b, s:b, s:I, s:I, s:I, s:I}", "peer_id", shape_peer(&x->peer),
+				"reached",
 				messenger_can_reach(n->messenger, &x->peer) || core_is_dialable(n->core, &x->peer),
+				"identifying", identify_is_pending(n->identify, swarm_find(n->swarm, &x->peer)),
 				"receiver_full", messenger_is_peer_full(n->messenger, &x->peer),
 				"waiting", (json_int_t)x->out, "waiting_bytes", (json_int_t)x->out_bytes,
 				"unread", (json_int_t)x->in, "unread_bytes", (json_int_t)x->in_bytes));

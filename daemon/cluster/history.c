@@ -495,7 +495,8 @@ static void query_member(struct source *t)
 
 	if (t->conn)
 		copy_version(d, t);
-	if (t->conn && supports_history(d, t->conn)) {
+	/* Before identify has finished, only the request itself can show that the member lacks the protocol. */
+	if (t->conn && (supports_history(d, t->conn) || identify_is_pending(d->o.identify, t->conn))) {
 		request_page(t);
 		return;
 	}

@@ -376,6 +376,11 @@ static bool on_open_push(void *arg, struct stream *s)
 	return true;
 }
 
+bool identify_is_pending(const struct identify_service *i, uint64_t conn)
+{
+	return has_job(i, conn, JOB_ASK);
+}
+
 const char *identify_agent(const struct identify_service *i, uint64_t conn)
 {
 	const struct acquaintance *a = acquaintance(i, conn);

@@ -30,8 +30,8 @@ def root(data: bytes) -> str:
 
 
 def wait_identified(nodes: typing.Iterable[Node]) -> None:
-    """Waits until the nodes have identified each other. Before that, `file send` and `file accept` report the other
-    node as offline and do not wait for the transfer.
+    """Waits until the nodes have identified each other. Without a connection, `file send` and `file accept` report the
+    other node as offline and do not wait for the transfer.
     """
     for node, peer in itertools.permutations(nodes, 2):
         with Line(node) as line:
