@@ -29,7 +29,7 @@
 #include "proto/p2pos/metadata.h"
 #include "proto/p2pos/snapshot.h"
 
-#define CORE_STRANGERS_MAX  1024  /* non-members with addresses; one that is not connected makes room */
+#define CORE_STRANGERS_MAX  1024  /* non-members with addresses; a disconnected one is evicted first */
 #define CORE_NEWS_MAX                                                                              \
 	4096 /* decisions waiting to be pulled; beyond, alerts are dropped and                     \
 	      * counted, all others are state that the core keeps itself */
@@ -59,7 +59,7 @@ struct core_opts {
 /* Never NULL. */
 struct core *core_new(const struct core_opts *opts, wall_t wall, mono_t now);
 void core_free(struct core *c);
-/* Asserts what must hold between two facts; for tests, because it looks at everything. */
+/* Asserts the invariants that hold between two calls. It visits every peer and connection, so only tests use it. */
 void core_check(const struct core *c);
 
 /* Takes new values after a reload; identity, cluster_id, system and rng must be as they were. */
@@ -73,7 +73,7 @@ struct core_stored_mark {
 	struct maddr
 		addr; /* where it was reached by a dial; MADDR_NONE = never. Is dialled again */
 };
-/* What a CORE_STORE_NOTE said. */
+/* A record that was stored for CORE_STORE_NOTE. */
 struct core_note {
 	const char *key;
 	struct bytes value;
@@ -106,8 +106,7 @@ enum core_class core_conn_up(struct core *c, uint64_t conn, const struct peer_id
 	enum conn_side side, const struct maddr *remote, uint64_t dial, mono_t since, const char **ret_why,
 	wall_t wall, mono_t now);
 
-/* Whether people here know `peer`, who belongs to no cluster of ours: to be said before core_conn_up(), and when it
- * changes. */
+/* States whether `peer`, a non-member, is a contact of this node. Call it before core_conn_up(), and on each change. */
 void core_contact(struct core *c, const struct peer_id *peer, bool is_contact, wall_t wall, mono_t now);
 
 enum core_down {
@@ -126,12 +125,14 @@ void core_heard(struct core *c, uint64_t conn, wall_t wall, mono_t now);
 /* A CORE_PING was answered. Counts as heard. */
 void core_pong(struct core *c, uint64_t conn, int64_t rtt_ns, wall_t wall, mono_t now);
 
-/* Beyond mesh.full_limit members: there is something to say to this one. It is dialled until a conn has stood for
- * CORE_IDLE_MS without that being said again. At most three quarters of connections_max are; others have to wait. */
+/* Requests a connection to a member in a cluster beyond mesh.full_limit. The member is dialled until it has been
+ * connected for CORE_IDLE_MS without another request. Such members use at most three quarters of connections_max;
+ * further ones wait. */
 void core_request_conn(struct core *c, const struct peer_id *member, mono_t now);
-/* Is it online, and not connected just because it is no neighbour? Then core_request_conn() brings a conn in a moment. */
+/* Whether the member is online, and unconnected only because it is not a neighbour. core_request_conn() then connects
+ * to it shortly. */
 bool core_is_dialable(const struct core *c, const struct peer_id *member);
-/* Nothing of the owner's goes on or depends on this conn: CORE_CLOSE follows if the cluster can do without it. */
+/* Reports that the driver no longer uses this connection. CORE_CLOSE follows if the core does not need it either. */
 void core_conn_idle(struct core *c, uint64_t conn, wall_t wall, mono_t now);
 
 /* What the peer's identify lists. Nothing optional is sent before. */
@@ -162,13 +163,12 @@ void core_unsupported(struct core *c, uint64_t conn, unsigned speaks);
 void core_addrs(struct core *c, const struct peer_id *peer, const struct maddr *addrs, size_t count,
 	enum core_addr_from from, wall_t wall, mono_t now);
 
-/* No entry of the configuration speaks of that address any more: it is forgotten, unless somebody else told
- * it, or it worked. */
+/* The configuration no longer lists this address. It is forgotten, unless it has worked or has another source. */
 void core_withdraw_addr(struct core *c, const struct peer_id *peer, const struct maddr *addr);
 
-/* The member at `conn` says that `peer` was at `addr` once (status records, P-095). Hearsay, so it is
- * tried only while nothing that is known of that peer works. The port may be that of an outgoing
- * connection: the same IP is tried with ports where the peer, or others, are known to listen. */
+/* The member on `conn` reports a former address of `peer` (status records, P-095). It is unverified, so it is tried
+ * only while no known address works. Its port may be that of an outgoing connection, so the IP address is also tried
+ * with the ports on which this peer or others are known to listen. */
 void core_hint(struct core *c, uint64_t conn, const struct peer_id *peer, const struct maddr *addr,
 	wall_t wall, mono_t now);
 
@@ -176,7 +176,7 @@ void core_hint(struct core *c, uint64_t conn, const struct peer_id *peer, const 
  * P2P_ERR_STALE. A new one leads to CORE_STORE_RECORD. */
 int core_record(struct core *c, struct bytes sealed, wall_t wall, mono_t now);
 
-/* The message of /p2pos/peers/1.0.0, from a member: the same for each that is genuine, and the cards in it. Takes
+/* The message of /p2pos/peers/1.0.0, from a member: the same for each that is genuine, and the metadata in it. Takes
  * at most PEERS_RECORDS_MAX. 0 or what peers_parse() gives. */
 int core_peers_in(struct core *c, uint64_t conn, struct bytes json, wall_t wall, mono_t now);
 /* Our side of it: appends the records of members (and `own`, our sealed record; may be empty). */
@@ -184,32 +184,32 @@ int core_peers_print(const struct core *c, struct bytes own, struct buf *out);
 
 /* ---- names and tags ----------------------------------------------------------------------- */
 
-/* What this node says of itself; `peer` and `seq` are filled in here. Does nothing when it is what it
- * said before; else all members hear of it at once. */
+/* Sets this node's metadata; `peer` and `seq` are filled in here. A change is sent to all members at once. */
 void core_set_metadata(struct core *c, const struct metadata *what, wall_t wall, mono_t now);
 
-/* The name of a peer, for people: this node's, a member's. NULL when none is known. It ends in '?' while
- * the name is contested: another member bore it within 30 days (names.h). Borrowed until the next fact. */
+/* The display name of this node or of a member, or NULL if it is unknown. It ends in '?' while it is contested: another
+ * member has used it within 30 days (names.h). It is borrowed until the next call that changes the core. */
 const char *core_name(const struct core *c, const struct peer_id *peer);
-/* All that it says of itself; false when nothing is known. Borrowed likewise. */
+/* The peer's metadata, borrowed likewise. Returns false if there is none. */
 bool core_metadata(const struct core *c, const struct peer_id *peer, struct metadata *ret);
-/* Our own, sealed (metadata_open() reads it); BYTES_NONE before core_set_metadata(). */
+/* This node's signed metadata, which metadata_open() reads. It is BYTES_NONE before core_set_metadata(). */
 struct bytes core_own_metadata(const struct core *c);
 
-/* How many connected members have our newest card, of those that care for cards. */
+/* Counts the connected members that have this node's newest metadata. `*ret_members` counts those that support
+ * metadata. */
 size_t core_count_metadata_acks(const struct core *c, size_t *ret_members);
 
-/* Who bears that name: up to `max` of them into `ret`. */
+/* Writes up to `max` peers that use this name to `ret`. */
 size_t core_named(const struct core *c, struct bytes name, struct peer_id *ret, size_t max);
-/* Whose it is, perhaps no member any more; false: nobody's. */
+/* Finds the name's owner, which may be a former member. Returns false if it has none. */
 bool core_name_owner(const struct core *c, struct bytes name, wall_t wall, struct peer_id *ret);
-/* The operator: it is this peer's from now on. P2P_ERR_NOT_FOUND: it does not call itself so. */
+/* Assigns the name to `peer`, at the operator's request. P2P_ERR_NOT_FOUND: the peer does not use that name. */
 int core_accept_name(struct core *c, struct bytes name, const struct peer_id *peer, wall_t wall);
 
-/* The answer to a message that core_peers_in() just took from `conn`, if it was about cards; else false,
- * and core_peers_print() has it. `out` is empty. */
+/* Writes the response to the message that core_peers_in() has just received on `conn` into the empty `out`, if that
+ * message was a metadata exchange. Otherwise it returns false, and core_peers_print() gives the response. */
 bool core_metadata_reply(struct core *c, uint64_t conn, struct buf *out, mono_t now);
-/* The answer to CORE_SEND_METADATA. */
+/* Receives the response to CORE_SEND_METADATA. */
 void core_metadata_response(struct core *c, uint64_t conn, struct bytes json, wall_t wall, mono_t now);
 
 /* One address of a dial failed. P2P_ERR_MISMATCH (another peer answered) drops the address. */
@@ -254,23 +254,25 @@ enum heartbeat_reason core_heartbeat_in(
 	struct core *c, uint64_t conn, struct bytes json, wall_t wall, mono_t now);
 /* /p2pos/heartbeat-digest/1.0.0. 0, P2P_ERR_DENIED (not from a member), or what parsing gives. */
 int core_digest_in(struct core *c, uint64_t conn, struct bytes json, wall_t wall, mono_t now);
-/* /p2pos/roll/1.0.0. Appends the answer to send. As above, and P2P_ERR_FULL when the sender is over its rate. */
+/* Receives a request on /p2pos/roll/1.0.0 (heartbeat sync) and appends the response. The errors are as above, and
+ * P2P_ERR_FULL if the sender exceeds its rate limit. */
 int core_beat_sync_request(struct core *c, uint64_t conn, struct bytes json, struct buf *answer, mono_t now);
-/* The answer to CORE_SYNC_BEATS. */
+/* Receives the response to CORE_SYNC_BEATS. */
 int core_beat_sync_response(struct core *c, uint64_t conn, struct bytes json, wall_t wall, mono_t now);
 /* /p2pos/suspect/1.0.0. As above, and P2P_ERR_FULL when the sender is over its rate. */
 int core_suspect_in(struct core *c, uint64_t conn, struct bytes json, wall_t wall, mono_t now);
 /* /p2pos/restart/1.0.0: the sender restarts. As above, P2P_ERR_FULL within a minute of the last. */
 int core_restart_in(struct core *c, uint64_t conn, struct bytes json, wall_t wall, mono_t now);
-/* /p2pos/ask-through/1.0.0: a question or an answer, for us or to be passed on. As above, P2P_ERR_FULL
- * over the sender's rate, P2P_ERR_REFUSED when it came by way of more than one member. */
+/* Receives an indirect probe or its response on /p2pos/ask-through/1.0.0, for this node or to be forwarded. The errors
+ * are as above, P2P_ERR_FULL if the sender exceeds its rate limit, and P2P_ERR_REFUSED if more than one member has
+ * forwarded it. */
 int core_indirect_in(struct core *c, uint64_t conn, struct bytes json, wall_t wall, mono_t now);
 /* /p2pos/admin/1.0.0. Appends the answer to send (admin_answer_print()); on success CORE_GRANT
  * follows. Returns 0 or the error, for the log. */
 int core_admin_in(struct core *c, uint64_t conn, struct bytes json, struct buf *answer, wall_t wall,
 	mono_t now);
-/* Is the one of whom the proof speaks an admin of this cluster now? 0, P2P_ERR_REFUSED or P2P_ERR_SIGNATURE;
- * `ret_reason` is written always. */
+/* Checks that the subject of the proof is currently an admin of this cluster. Returns 0, P2P_ERR_REFUSED or
+ * P2P_ERR_SIGNATURE. `ret_reason` is always written. */
 int core_check_proof(const struct core *c, const struct admin_proof *proof, wall_t wall, enum admin_proof_reason *ret_reason);
 
 /* ---- time, self and operator -------------------------------------------------------------- */
@@ -308,26 +310,24 @@ enum core_decision_kind {
 	CORE_PULL,      /* conn: ask for its snapshot (5 s); answered by core_pull_done() */
 	CORE_PUSH,      /* conn: send core_snapshot()->raw (8 s); answered by core_push_done() */
 	CORE_ASK_PEERS, /* conn: ask for its peer records; answered by core_peers_in() or not */
-	CORE_FIND,      /* peer: a member at none of whose addresses anybody answers, and whom those that we asked
-			 * did not know either: look for it further off */
-	CORE_ASK_STATUS, /* conn: ask for its status records; core_hint() for each address in them */
+	CORE_FIND,      /* peer: an unreachable member whose address no other member knows; search the DHT */
+	CORE_ASK_STATUS, /* conn: request its status records, and pass their addresses to core_hint() */
 	CORE_SEND_METADATA, /* conn, json, on PROTOCOL_PEERS; answered by core_metadata_response() or not */
 	CORE_SEND_HEARTBEAT, /* conn, json (whole message with newline, as the next two) */
 	CORE_SEND_DIGEST,    /* conn, json */
 	CORE_SYNC_BEATS,      /* conn, json; an answer goes to core_beat_sync_response() */
 	CORE_SEND_SUSPECT,   /* conn, json; u.peer is the suspect */
 	CORE_SEND_RESTART,   /* conn, json */
-	CORE_SEND_INDIRECT,       /* conn, json: a question to a third member, or its answer */
-	CORE_SEND_LOST,      /* conn, json: a list, pushed; its answer means nothing */
+	CORE_SEND_INDIRECT,  /* conn, json: an indirect probe, or its response */
+	CORE_SEND_LOST,      /* conn, json: a snapshot to push; the response is ignored */
 	CORE_STORE_SNAPSHOT, /* u.store: commit durably, then core_stored(). One at a time */
 	/* Remember these; they are lost without harm. */
 	CORE_STORE_RECORD, /* peer, json = the sealed record, u.seq */
 	CORE_STORE_MARK,   /* peer, u.mark: at most once a minute and peer */
-	CORE_STORE_NOTE,   /* text = key, json = value; an empty one is forgotten; peer = whose card it is, if it is one.
-			    * Our own one has what our operator said: it goes to the disk at once */
+	CORE_STORE_NOTE,   /* text = key, json = value (empty: delete); peer = its owner, if it is metadata.
+			    * This node's own metadata holds operator settings, so it must be written at once. */
 	CORE_EQUIVOCATION, /* json = evidence file (p2pos/evidence.h); peer = issuer that lost */
-	CORE_CHANGE_LOST,  /* json = a list that another one took the place of, which does not know of it;
-			    * peer = its issuer */
+	CORE_CHANGE_LOST,  /* json = a snapshot whose change a newer one has undone unknowingly; peer = its issuer */
 	/* Answer and tell these. */
 	CORE_VERDICT,      /* u.verdict: answers core_snapshot_in() */
 	CORE_STATE,        /* u.state: exactly one for each change of state or its reason's word */
@@ -337,7 +337,7 @@ enum core_decision_kind {
 	CORE_PUSH_FAILED,  /* peer, conn, why: word for the log (P-072) */
 	CORE_PULL_REFUSED, /* peer, conn, u.reason: what it gave is no snapshot that may be taken */
 	CORE_MEMBER_DRAINED, /* peer, perhaps this node; u.is_drained; why is "drained" or "undrained" */
-	CORE_NAME_CONFLICT, /* peer calls itself `text`, which is u.old's */
+	CORE_NAME_CONFLICT, /* peer uses the name `text`, which belongs to u.old */
 	CORE_DUPLICATE,    /* peer, perhaps this node; u.is_duplicate: two processes use its key, or no longer do */
 	CORE_ALERT,        /* why = kind word, text; peer or none */
 };
@@ -412,9 +412,9 @@ struct core_view {
 	bool was_removed;   /* the reason is that an admin removed this node */
 	wall_t state_since;
 	size_t members, online, needed;  /* N, k, majority; 0 without a list */
-	size_t relayed; /* of k: known to live only through others */
-	int64_t relayed_age_ms; /* since the one of those was seen who was seen longest ago */
-	size_t drained;                  /* members that are away after their operators drained them */
+	size_t relayed; /* the online members that are known only through others */
+	int64_t relayed_age_ms; /* the age of the oldest evidence among those */
+	size_t drained;                  /* drained members that are offline */
 	bool is_member;                  /* this node is in the list in force */
 	const struct snapshot *snapshot; /* in force; NULL = none. Borrowed */
 	enum snapshot_source source;
@@ -427,15 +427,15 @@ struct core_view {
 	const char *self_doubt_why;        /* "stalled", "many_links_silent"; NULL = none */
 	bool just_stalled;                 /* the reason is "stalled" */
 	bool has_skew;                     /* against the median of the peers (N-15) */
-	bool clocks_off;                   /* ours, or that of a member that is online */
+	bool clocks_off;                   /* this node's clock is wrong, or that of an online member */
 	int64_t skew_ms;                   /* positive: this node's clock is ahead */
 	bool need_open;                    /* it still looks for peers */
 	int64_t resolve_in_ms;             /* when the bootstrap entries are asked next */
 	size_t conns, conns_member, conns_guest, conns_admin, conns_open, conns_contact;
 	size_t pending;
 	size_t duplicates; /* peers whose key two processes use at present (CORE_DUPLICATE) */
-	size_t strangers; /* non-members of whom something is known; CORE_STRANGERS_MAX */
-	size_t sources; /* from where members came lately; SOURCES_KNOWN_MAX */
+	size_t strangers; /* known non-members; at most CORE_STRANGERS_MAX */
+	size_t sources; /* recent source addresses of members; at most SOURCES_KNOWN_MAX */
 	size_t pulls; /* under way */
 	size_t dials;
 	uint64_t news_dropped; /* beyond CORE_NEWS_MAX */
@@ -450,8 +450,8 @@ bool core_is_member(const struct core *c, const struct peer_id *peer);
 /* The class of a conn; CORE_REFUSED when it is unknown. */
 enum core_class core_conn_class(const struct core *c, uint64_t conn);
 
-/* Has the peer shown an admin proof on this conn that holds now? Being the issuer of the list, or in admin_peers, is
- * not enough. */
+/* Whether the peer has presented a currently valid admin proof on this connection. It is not enough to be the
+ * snapshot's issuer or to be listed in admin_peers. */
 bool core_conn_is_proven(const struct core *c, uint64_t conn, wall_t wall);
 
 struct core_member {
@@ -462,10 +462,10 @@ struct core_member {
 	const char *why;  /* the newest evidence or what ended it: "handshake", "heartbeat",
 			   * "carried", "bytes", "remote_close", "silence", "never", … */
 	wall_t since;     /* online or offline since; WALL_ZERO = before this start, never */
-	wall_t drained_at; /* its operator drained it: while it is away nobody misses it; WALL_ZERO = no */
+	wall_t drained_at; /* when its operator drained it; WALL_ZERO = it is not drained */
 	wall_t last_seen; /* newest evidence; WALL_ZERO = never */
-	bool relayed;     /* what is known of it came through others … */
-	struct peer_id forwarder; /* … of whom this one carried its last answer; none: nobody did */
+	bool relayed;     /* its evidence came through other members */
+	struct peer_id forwarder; /* the member that forwarded its last response, if any */
 	uint64_t conn;    /* 0 = not connected (a silent conn that is being replaced is not) */
 	enum conn_side side;
 	wall_t connected_since;
@@ -479,7 +479,7 @@ struct core_member {
 	bool has_skew;
 	int64_t skew_ms;   /* its clock against ours; positive: ahead */
 	bool has_snapshot; /* known to hold the one in force */
-	bool has_other;    /* known to hold another one */
+	bool has_other;    /* known to hold a different snapshot */
 	size_t addr_count; /* addresses known */
 	bool dialling;
 	int64_t dial_in_ms;     /* next dial; -1 = none planned */
@@ -504,7 +504,7 @@ struct core_addr {
 	unsigned failures;
 	int err;      /* of the last try; 0 = none failed */
 	wall_t tried; /* WALL_ZERO = never */
-	wall_t worked; /* last; to the second. WALL_ZERO = never */
+	wall_t worked; /* when it last worked, to the second; WALL_ZERO = never */
 };
 bool core_addr_at(
 	const struct core *c, const struct peer_id *peer, size_t i, struct core_addr *ret);
@@ -512,8 +512,8 @@ bool core_addr_at(
 /* Nodes that were connected as guests, newest first (`member pending`). */
 bool core_pending_at(const struct core *c, size_t i, struct join_request *ret);
 
-/* Another member says that `peer` knocked there, by an invitation. Nothing changes for one who knocked here
- * already, or who need not. */
+/* Adds a join request with an invitation that another member has received. It does nothing if `peer` has a request here
+ * already, or needs none. */
 void core_join_request_add(struct core *c, const struct peer_id *peer, wall_t at);
 /* The non-member on `conn` states its name. An invalid name is ignored. */
 void core_join_request_set_name(struct core *c, uint64_t conn, struct bytes name, wall_t wall);
@@ -522,8 +522,8 @@ void core_join_request_set_name(struct core *c, uint64_t conn, struct bytes name
 bool core_join_request_reject(struct core *c, const struct peer_id *peer);
 bool core_is_rejected(const struct core *c, const struct peer_id *peer);
 
-/* Other nodes that this one is or was connected to, or was told to look for by the
- * configuration or DNS: up to `max` of them into `ret`; returns how many. */
+/* Lists the other nodes that this one is or was connected to, or that the configuration or DNS names. Writes up to
+ * `max` of them to `ret`, and returns their number. */
 size_t core_nodes_known(const struct core *c, struct peer_id *ret, size_t max);
 
 #endif

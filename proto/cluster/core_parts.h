@@ -16,7 +16,8 @@ struct peer *peer_find(const struct core *c, const struct peer_id *id);
 struct peer *peer_get(struct core *c, const struct peer_id *id);
 /* Forgets a stranger that nothing holds on to. */
 void peer_let_go(struct core *c, struct peer *p);
-/* All peers from any one on, so that what has no room in one message has it in another. NULL after the last. */
+/* Iterates over all peers from a random start, so that a peer that does not fit into one message fits into a later one.
+ * Returns NULL after the last. */
 const struct peer *peer_any(const struct core *c);
 const struct peer *peer_after(const struct core *c, const struct peer *p, const struct peer *first);
 void peer_free(struct core *c, struct peer *p);
@@ -98,7 +99,7 @@ bool gate_is_standalone(const struct core *c);
  * idle stranger to make room. */
 enum core_class gate_room(struct core *c, enum core_class wish, enum conn_side side,
 	enum close_reason *ret_why, wall_t wall, mono_t now);
-/* Gives an admin session; false when there are too many. */
+/* Grants an admin session. Returns false if there are too many. */
 bool gate_admin(struct core *c, struct link *l, mono_t now);
 /* A list came into force: everyone gets the class that it gives. */
 void gate_review(struct core *c, wall_t wall, mono_t now);
@@ -114,15 +115,15 @@ enum identity_verdict identity_compare(struct core *c, struct peer *p, mono_t no
 void identity_note_report(struct core *c, const struct peer *p, const struct peer *from, const struct maddr *where,
 	mono_t now);
 void identity_expire_marks(struct core *c, mono_t now); /* TIMER_DUPLICATES */
-/* The last conn to it has ended: perhaps because it has another one with our peer id. */
+/* The last connection to `p` has ended, possibly because `p` is connected to a duplicate of this node. */
 void identity_note_close(struct core *c, struct peer *p, mono_t now);
 
 /* ---- conns.c ------------------------------------------------------------------------------ */
 
-/* A guest that speaks the protocols of a node asks to join. Who only brings a list, or is an admin,
- * does not. */
+/* Records a join request if the guest supports the protocols of a node. An admin, or a client that only pushes a
+ * snapshot, makes no request. */
 void conn_note_join_request(struct core *c, const struct link *l, wall_t wall);
-/* Says CORE_CLOSE, and draws the conclusions as if it were closed already. LOSS_NONE: both ends go on counting each other. */
+/* Emits CORE_CLOSE, and treats the connection as closed. With LOSS_NONE, both ends keep each other online. */
 void conn_give_up(struct core *c, struct link *l, enum close_reason why, enum alive_loss loss, wall_t wall,
 	mono_t now);
 
@@ -166,14 +167,14 @@ void indirect_probe_member(struct core *c, struct peer *p, mono_t now);
 void indirect_probe_missing(struct core *c, mono_t now);
 void indirect_forget(struct peer *p);
 
-/* Is everybody to be connected to everybody? Beyond mesh.full_limit each has some neighbours. */
+/* Whether all members connect to each other. Beyond mesh.full_limit, each connects only to its neighbours. */
 static inline bool core_is_mesh(const struct core *c)
 {
 	return c->members.held.member_count <= c->full_limit;
 }
 
-/* Does a cluster beyond a full mesh come together, with many handshakes and signatures for everybody, or is this node
- * starved? What can wait does so then. */
+/* Whether a cluster beyond a full mesh is still forming, which takes many handshakes and signatures, or this node is
+ * overloaded. Work that can wait is postponed meanwhile. */
 bool core_is_forming(const struct core *c, mono_t now);
 
 /* ---- rumour.c: suspicions in a full mesh --------------------------------------------------- */
@@ -187,21 +188,21 @@ void suspicion_report(struct core *c, struct peer *about, bool to_all, wall_t wa
 void heartbeat_push_enqueue(struct core *c, struct peer *about, mono_t now);
 void heartbeat_push_timer(struct core *c, mono_t now); /* TIMER_PUSH_BEATS */
 
-/* ---- anti_entropy.c: heartbeats of members that are no neighbours ---------------------------------- */
+/* ---- anti_entropy.c: heartbeats of members that are not neighbours ------------------------ */
 
 void anti_entropy_timer(struct core *c, wall_t wall, mono_t now); /* TIMER_ANTI_ENTROPY */
-void anti_entropy_schedule(struct core *c, mono_t now);  /* they may be wanted from now on, or there is a first one to ask */
+void anti_entropy_schedule(struct core *c, mono_t now);  /* after a new snapshot or a new neighbour */
 
-/* ---- flood.c: who is missed where not everybody is connected to everybody ------------------- */
+/* ---- flood.c: suspicions beyond a full mesh ----------------------------------------------- */
 
-void flood_suspect(struct core *c, struct peer *about, mono_t now); /* it does not answer us */
+void flood_suspect(struct core *c, struct peer *about, mono_t now); /* this node suspects it */
 uint32_t flood_checksum(const struct heartbeat *h, bool is_suspicion);
 void flood_timer(struct core *c, mono_t now); /* TIMER_FLOOD */
-/* It does not answer somebody, who knows nothing newer of it than what it signed at `ts`. What we have gets into `answer`,
+/* Another member suspects `about`, whose newest heartbeat there is from `ts`. A newer heartbeat is added to `answer`,
  * which flood_send_reply() sends. */
 void flood_receive(struct core *c, struct peer *about, wall_t ts, struct buf *answer, wall_t wall, mono_t now);
 void flood_send_reply(struct core *c, const struct link *to, struct buf *take_answer);
-/* A newer heartbeat came than the one that was doubted. */
+/* A heartbeat has arrived that is newer than the suspected one. */
 void flood_note_refutation(struct core *c, struct peer *about, mono_t now);
 
 /* ---- beat.c ------------------------------------------------------------------------------- */
@@ -209,7 +210,7 @@ void flood_note_refutation(struct core *c, struct peer *about, mono_t now);
 void beat_timer(struct core *c, wall_t wall, mono_t now);  /* TIMER_BEAT */
 void beat_to_all(struct core *c, wall_t wall, mono_t now); /* TIMER_REFUTE, and after a new snapshot */
 void beat_to(struct core *c, struct link *l, wall_t wall, mono_t now);
-/* `from` passes on a heartbeat of the member `p`. An error: it is forged. */
+/* Receives a heartbeat of the member `p` that `from` has forwarded. Returns an error if it is forged. */
 int beat_receive_forwarded(struct core *c, struct peer *p, const struct heartbeat *h, struct link *from, wall_t wall,
 	mono_t now);
 /* Refutes a flooded suspicion of this node with a new heartbeat, at a limited rate. */
@@ -217,9 +218,9 @@ void beat_refute(struct core *c, wall_t wall, mono_t now);
 
 /* ---- clocks.c ----------------------------------------------------------------------------- */
 
-/* The time that our next heartbeat bears; it is remembered unless nobody will take it. */
+/* Returns the timestamp for this node's next heartbeat. It is remembered unless the other members will reject it. */
 wall_t clocks_next_ts(struct core *c, wall_t wall, mono_t now);
-/* Tells of clocks that are wrong. */
+/* Raises alerts about wrong clocks. */
 void clocks_review(struct core *c, wall_t wall, mono_t now);
 
 /* ---- neighbours.c ------------------------------------------------------------------------- */
@@ -240,11 +241,11 @@ void mesh_seeds(struct core *c, mono_t now);                      /* TIMER_SEEDS
 void mesh_resolve(struct core *c, mono_t now);                    /* TIMER_RESOLVE */
 bool mesh_needs(const struct core *c);                            /* is this node still searching for peers? */
 
-/* ---- lookup.c: who knows where missing members are? ------------------------------------------ */
+/* ---- lookup.c: asks other members for the addresses of missing members -------------------- */
 
-void lookup_schedule(struct core *c, mono_t now);                /* one was lost */
-void lookup_note_conn(struct core *c, struct link *l, mono_t now); /* this one can be asked from now on */
-void lookup_prefetch(struct core *c, struct link *l, mono_t now); /* of members that are no neighbours, before they are needed */
+void lookup_schedule(struct core *c, mono_t now);                /* a member was lost */
+void lookup_note_conn(struct core *c, struct link *l, mono_t now); /* it can now receive lookups */
+void lookup_prefetch(struct core *c, struct link *l, mono_t now); /* addresses of non-neighbours, in advance */
 void lookup_timer(struct core *c, mono_t now);               /* TIMER_PEERS */
 
 /* ---- addresses.c -------------------------------------------------------------------------- */

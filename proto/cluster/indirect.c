@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* indirect.c: probes a member through other members when it cannot be reached directly (docs/p2pos.md 3.7).
+/* indirect.c: probes a member through other members when it cannot be reached directly (docs/internals/p2pos.md 3.7).
  *
  * This is the indirect probe of SWIM, except that the response is signed. The failure detector decides when to send one.
  * Each has a new challenge, and goes through two forwarders.

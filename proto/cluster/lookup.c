@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* lookup.c: asks other members for the addresses of a member that cannot be reached, until it is found or removed
- * (docs/p2pos.md; R-36, R-38).
+ * (docs/internals/p2pos.md; R-36, R-38).
  *
  * A known address may no longer work. A member therefore counts as lost when each of its addresses has failed or is
  * being dialled without a response. Each round then queries the two members that were queried least recently, at the

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* metadata_gossip.h: receives, stores and gossips the metadata of members, and tracks who owns the names in it
- * (docs/p2pos.md 3.9). On the wire and in the database, a metadata record is called a card.
+ * (docs/internals/p2pos.md 3.9). On the wire and in the database, a metadata record is called a card.
  *
  * A node sends its changed record to all connected members. Each node that receives a new record forwards it, so that
  * it reaches members to which its author is not connected. Lost records are found by comparing checksums: on each new

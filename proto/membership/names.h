@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* names.h: the ownership of node names (docs/p2pos.md 3.9).
+/* names.h: the ownership of node names (docs/internals/p2pos.md 3.9).
  *
  * A node can claim any name. A name therefore belongs to the first peer that used it, and stays reserved for 30 days
  * after that peer stops using it. A new host that calls itself "db1" does not take the place of last week's "db1" until

@@ -5,8 +5,8 @@
  * whoever passes it on can neither invent nor refresh one (R-15). A receiver checks each with
  * heartbeat_check() and no sender; it proves life at its own ts, never "now".
  *
- * {"heartbeats":[HEARTBEAT,…],"doubted":true}: these members do not answer. Is there anything newer of them?
- * Of nobody, that asks for all that the other has. */
+ * {"heartbeats":[HEARTBEAT,…],"doubted":true} is a suspicion: these members do not respond, and the receiver
+ * should answer with any newer heartbeats of them. */
 #ifndef P2POS_P2POS_DIGEST_H
 #define P2POS_P2POS_DIGEST_H
 

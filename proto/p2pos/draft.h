@@ -73,12 +73,12 @@ void member_diff_deinit(struct member_diff *d);
 void member_diff_make(const struct snapshot *base, const struct member_list *after,
 	struct member_diff *ret);
 
-/* Could a majority of before and one of after have no member in common? Then two nodes could hold one lease
- * until all have the list (rule L-04). Never so for one member more or less. */
+/* Whether a quorum before the change and one after it can be disjoint. Two nodes could then hold one lease until all
+ * have the snapshot (rule L-04). Adding or removing a single member is always safe. */
 bool member_diff_may_split(const struct member_diff *d);
 
-/* What `one` made of `base` and `other` has not: so much is lost where `other` stands in its place, and
- * is to be done to `other` to merge the two. The numbers are those of `other`, before and after that. */
+/* Computes the changes that `one` made to `base` and that `other` lacks. They are lost if `other` replaces `one`, and
+ * applying them to `other` merges the two. The counts are those of `other`, before and after the merge. */
 void member_diff_missing(const struct snapshot *base, const struct snapshot *one, const struct snapshot *other,
 	struct member_diff *ret);
 

@@ -40,7 +40,7 @@ int pull_answer_parse(struct bytes json, struct pull_answer *ret, enum snapshot_
 int push_request_print(struct buf *out, const struct snapshot *s);
 
 #define PUSH_RESULT_UNCHANGED "unchanged" /* applied, because it is the one already held */
-#define PUSH_RESULT_BUSY      "busy"      /* not looked at; `error` says when to come again */
+#define PUSH_RESULT_BUSY      "busy"      /* not validated; `error` says when to retry */
 
 struct push_answer {
 	bool applied;

@@ -28,10 +28,10 @@ struct heartbeat {
 	uint32_t instance;                /* random for each process; 0 when not there */
 	wall_t ts;                        /* WALL_ZERO when not there */
 	struct signature sig;
-	uint32_t list;                    /* heartbeat_list_mark() of what the sender holds; 0 when not there */
+	uint32_t list;                    /* heartbeat_list_mark() of the sender's snapshot; 0 if absent */
 };
 
-/* What stands for the text of a list. Never 0. */
+/* Returns a short hash of a snapshot's text, which is never 0. */
 uint32_t heartbeat_list_mark(struct bytes snapshot_text);
 
 #define HEARTBEAT_REASONS(X)                                                                       \

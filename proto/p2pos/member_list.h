@@ -32,8 +32,8 @@ int member_list_add(struct member_list *l, const struct peer_id *peer);
 /* Takes one out. P2P_ERR_NOT_FOUND. */
 int member_list_remove(struct member_list *l, const struct peer_id *peer);
 
-/* The same of many at once, in one pass whatever their order, which changes: those that are there, or
- * not there, already make no difference. Each must have an Ed25519 key. P2P_ERR_FULL: nothing was added. */
+/* Adds or removes many peers in one pass, and reorders `peers`. Peers that are already present, or absent, are ignored.
+ * Each must have an Ed25519 key. After P2P_ERR_FULL nothing has been added. */
 int member_list_add_all(struct member_list *l, struct peer_id *peers, size_t count);
 void member_list_remove_all(struct member_list *l, struct peer_id *peers, size_t count);
 

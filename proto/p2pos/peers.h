@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* peers.h: signed peer records in exchange (p2pos.md section 3.7; rule R-36), and signed cards.
+/* peers.h: signed peer records in exchange (p2pos.md section 3.7; rule R-36), and signed metadata.
  *
  * JSON both ways: {"records":["base64 of an envelope",…]} and a newline. Each envelope proves
  * itself (keys/peer_record.h); who may be spoken of is the caller's to judge.
  *
- * Who talks about cards (p2pos/metadata.h) sends {"records":[],"cards":[…],"held":"16 hex digits"}, and is
- * answered likewise. `held` is a sum over all cards that the sender has, so that two who have the same
- * need not tell each other. Nodes that know no cards pass over both fields. */
+ * A metadata exchange (p2pos/metadata.h) has the form {"records":[],"cards":[…],"held":"16 hex digits"} in both
+ * directions. `held` is a checksum of all metadata that the sender has, so two nodes that agree exchange no records.
+ * Releases without metadata ignore both fields. */
 #ifndef P2POS_P2POS_PEERS_H
 #define P2POS_P2POS_PEERS_H
 
@@ -27,15 +27,15 @@ int peers_begin(struct buf *out);
  * PEER_RECORD_BYTES_MAX, P2P_ERR_INVALID below PEERS_ENVELOPE_BYTES_MIN. */
 int peers_add(struct buf *out, struct bytes envelope);
 int peers_end(struct buf *out);
-/* The same of a message about cards: peers_add() between them. */
+/* The same for a metadata exchange. Call peers_add() between the two. */
 int peers_begin_metadata(struct buf *out);
 int peers_end_metadata(struct buf *out, uint64_t held);
 
 /* The envelopes of a message, decoded but not opened. */
 struct peers {
-	size_t count;     /* peer records, and behind them … */
-	size_t metadata_count; /* … cards */
-	bool has_metadata; /* the sender knows them */
+	size_t count;     /* the number of peer records, which come first */
+	size_t metadata_count; /* the number of metadata records */
+	bool has_metadata; /* the sender supports metadata */
 	uint64_t held;
 	size_t *ends;     /* owned; where each ends in `bytes` */
 	struct buf bytes;

@@ -34,9 +34,9 @@ int signature_verify(const struct key_public *k, struct bytes message, const str
 int signature_verify_peer(const struct peer_id *peer, struct bytes message,
 	const struct signature *sig);
 
-/* What is signed begins with `purpose`, so that it can be nothing else that the same key signs. */
+/* Signs `purpose` followed by `message`, so that the signature is valid for no other use of the key. */
 void signature_make_as(const struct key_pair *k, const char *purpose, struct bytes message, struct signature *ret);
-/* `sig`: its bytes alone. As signature_verify_peer(); P2P_ERR_INVALID when there are too few or too many. */
+/* Like signature_verify_peer(), but `sig` is the raw signature. P2P_ERR_INVALID if its length is wrong. */
 int signature_verify_as(const struct peer_id *peer, const char *purpose, struct bytes message, struct bytes sig);
 
 #endif

@@ -28,7 +28,7 @@
 /* After which reset it was issued, when, and the SHA-256 of its signed text: all that orders
  * snapshots, and what a node keeps as its floor (R-11). Zero comes before every real one. */
 struct snapshot_stamp {
-	int64_t reset; /* its number; 0 = none ever was */
+	int64_t reset; /* the number of its reset; 0 = none */
 	wall_t issued_at;
 	uint8_t hash[SNAPSHOT_HASH_BYTES];
 };
@@ -49,8 +49,8 @@ struct snapshot {
 	size_t odd_count;                 /* of these: no peer ID, or a second spelling: an alert */
 	struct admin_proof proof;
 	struct signature sig;
-	struct reset reset; /* that it comes with; covered by no signature but its own */
-	struct chain chain; /* likewise; may be none, and verifies by snapshot_check_chain() alone */
+	struct reset reset; /* the attached reset, which only its own signature covers */
+	struct chain chain; /* likewise; optional, and verified only by snapshot_check_chain() */
 	uint8_t hash[SNAPSHOT_HASH_BYTES]; /* SHA-256 of the signed text */
 	struct buf raw;                    /* the JSON as received (or built), for the database */
 	struct buf texts;                  /* owned storage behind members[].text */
@@ -110,27 +110,26 @@ int snapshot_parse(struct bytes json, struct snapshot *ret, enum snapshot_reason
 int snapshot_from_json(const struct json_t *o, struct snapshot *ret,
 	enum snapshot_reason *ret_reason);
 
-/* Puts a reset beside it, also into `raw`. P2P_ERR_TOO_LARGE when there is no room: then it is as
- * before. */
+/* Attaches a reset, also to `raw`. After P2P_ERR_TOO_LARGE the snapshot is unchanged. */
 int snapshot_put_reset(struct snapshot *s, const struct reset *r);
 
-/* The same of a chain, which the issuer has signed. */
+/* The same for a chain that the issuer has signed. */
 int snapshot_put_chain(struct snapshot *s, const struct chain *ch);
 
-/* Signs the chain (of chain_after()) of one that snapshot_build() made, and puts it beside it. Without
- * room for it the list goes without. */
+/* Signs a chain from chain_after() and attaches it to a snapshot from snapshot_build(). A chain that does not fit is
+ * omitted. */
 void snapshot_link(struct snapshot *s, struct chain ch, const struct key_pair *admin);
 
-/* Takes a chain away that its issuer did not sign, also out of `raw`: anybody may have put it there,
- * and the list is as good without. False when it did. */
+/* Removes a chain that the issuer did not sign, also from `raw`. Any peer could have attached it, and the snapshot is
+ * valid without it. Returns false if it removed one. */
 bool snapshot_check_chain(struct snapshot *s);
 
-/* Does `s` say that whoever made it did not know `held`, or made it from a list that was taken back since? False
- * for one that says nothing, and for one that `held` was made from. */
+/* Whether the chain of `s` shows that its issuer did not know `held`, or started from a snapshot that has been voided
+ * since. False if `s` has no chain, or is an ancestor of `held`. */
 bool snapshot_is_unaware(const struct snapshot *s, const struct snapshot *held);
 
-/* Was the change that `lost` made left out when `s` was made? Both are from one list, and `lost` is
- * none of those before `s`. False also when that cannot be known. */
+/* Whether `s` omits the change that `lost` made: both have a common ancestor, and `lost` is not an ancestor of `s`.
+ * False if the chains do not show it. */
 bool snapshot_left_out(const struct snapshot *s, const struct snapshot *lost);
 
 /* Appends the JSON of the known fields, without a newline: what is forwarded (P-053). */
@@ -163,7 +162,7 @@ enum snapshot_source {
 	SNAPSHOT_LOCAL,  /* handed in on the control socket; judged like a pushed one */
 };
 
-/* "stored", "sync", "push", "local": in the log, the database, metrics and answers alike. */
+/* Returns "stored", "sync", "push" or "local", as used in the log, the database, metrics and RPC results. */
 const char *snapshot_source_name(enum snapshot_source source);
 
 struct snapshot_rules {

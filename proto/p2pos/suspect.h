@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* suspect.h: "this member did not answer me" (p2pos.md section 3.7): {"peer_id"} and a newline.
  *
- * A reason to probe it oneself, never a verdict. {"peer_id","twin"} says that another machine uses the same key, and
- * where that one is; who does not know the word takes it for a doubt, and answers or asks. "proven":true
+ * A reason to probe it oneself, never a verdict. {"peer_id","twin"} says that another host uses the same key, and
+ * gives its address. Releases that do not know the field treat the message as a suspicion. "proven":true
  * adds that the sender saw both processes alive at once; releases that leave it out report on mere suspicion. */
 #ifndef P2POS_P2POS_SUSPECT_H
 #define P2POS_P2POS_SUSPECT_H

@@ -35,9 +35,9 @@ struct join_token {
 	wall_t expires; /* optional field "exp"; zero = never, which is what p2pos.md's form says */
 	size_t bootstrap_count;
 	char *bootstrap[JOIN_BOOTSTRAP_MAX]; /* owned */
-	bool is_invitation;      /* else the two below are empty */
-	struct invite invite;    /* as signed, nobody came by it; its end is `expires` */
-	struct key_pair secret;  /* the pair of invite.key */
+	bool is_invitation;      /* otherwise the next two fields are empty */
+	struct invite invite;    /* as signed, without join requests; it expires at `expires` */
+	struct key_pair secret;  /* the key pair of invite.key */
 };
 
 /* Wipes. */
@@ -46,7 +46,8 @@ void join_token_deinit(struct join_token *t);
 /* Adds a copy. P2P_ERR_INVALID, P2P_ERR_FULL. */
 int join_token_add_bootstrap(struct join_token *t, struct bytes text);
 
-/* Do its addresses lead nowhere but into the network of whoever made it? Not those that are this machine's alone. */
+/* Whether the token has a private address and no public one, so that it works only in its creator's network. Loopback
+ * addresses do not count. */
 bool join_token_is_local(const struct join_token *t);
 
 /* Appends the string, without a newline; give a secret buffer for an invitation. P2P_ERR_INVALID (no
@@ -79,7 +80,7 @@ void admin_bundle_deinit(struct admin_bundle *b);
  * not for this key and cluster, P2P_ERR_TOO_LARGE. */
 int admin_bundle_print(struct buf *out, const struct admin_bundle *b);
 
-/* The same under a passphrase. Takes a moment, and the errors of locked_put(), too. */
+/* The same, encrypted with a passphrase. Key derivation is slow. It can also return the errors of locked_put(). */
 int admin_bundle_seal(struct buf *out, const struct admin_bundle *b, struct bytes passphrase, struct rng *rng);
 
 /* P2P_ERR_INVALID whatever is wrong, also when the key, the proof and the cluster do not belong
@@ -87,7 +88,7 @@ int admin_bundle_seal(struct buf *out, const struct admin_bundle *b, struct byte
  * that a passphrase opens, P2P_ERR_UNSUPPORTED for a later version. */
 int admin_bundle_parse(struct bytes text, struct admin_bundle *ret);
 
-/* One that a passphrase opens. P2P_ERR_CRYPTO when it is another one; the errors of locked_open(). */
+/* Parses an encrypted bundle. Returns P2P_ERR_CRYPTO for a wrong passphrase, or an error of locked_open(). */
 int admin_bundle_unseal(struct bytes text, struct bytes passphrase, struct admin_bundle *ret);
 
 #endif

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* authority.h: a certificate authority for the length of a test, and what it signs for hosts. */
+/* authority.h: a temporary certificate authority that signs host certificates for tests. */
 #ifndef P2POS_TESTS_LIB_AUTHORITY_H
 #define P2POS_TESTS_LIB_AUTHORITY_H
 
@@ -14,12 +14,12 @@ struct authority {
 	struct buf pem; /* its certificate */
 };
 
-/* After gnutls's start (tls_global_init()). Fails the test when something goes wrong. */
+/* Call tls_global_init() first. An error fails the test. */
 void authority_init(struct authority *a);
 void authority_deinit(struct authority *a);
 
-/* Signs a certificate for `names` (with commas between them; one that is an IPv4 address counts as such)
- * that is valid from yesterday for `days`; appends it and its key as PEM. */
+/* Signs a certificate for `names`, a comma-separated list of host names and IPv4 addresses. It is valid from yesterday
+ * for `days`. Appends the certificate and its key as PEM. */
 void authority_sign(struct authority *a, const char *names, int days, struct buf *ret_cert, struct buf *ret_key);
 
 #endif

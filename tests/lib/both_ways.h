@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* both_ways.h: a codec reads what it printed as it was meant, and prints what it read as it was.
+/* both_ways.h: round-trip tests: decoding restores the value, and encoding it again gives the same bytes.
  *
  * A kind is a function that makes any value, prints it to `meant`, reads that, compares, and prints what it read to
  * `read`. Values are drawn by a seed; SEED=n and SEEDS=n as in seeds.h.
@@ -32,7 +32,7 @@ static inline bool coin(struct rng *rng)
 
 static inline wall_t any_time(struct rng *rng)
 {
-	/* With every number of digits behind the point. */
+	/* Covers every number of fractional digits. */
 	static const int32_t steps[] = {1, 10, 1000, 1000000, 100000000, 1000000000};
 	int32_t step = steps[rng_below(rng, 6)];
 
@@ -63,7 +63,7 @@ static inline void any_word(struct rng *rng, char *to, size_t len_max)
 	to[len] = '\0';
 }
 
-/* As people name things. */
+/* Generates a plausible name. */
 static inline void any_name(struct rng *rng, char *to, size_t len_max)
 {
 	any_word(rng, to, len_max);
@@ -72,7 +72,7 @@ static inline void any_name(struct rng *rng, char *to, size_t len_max)
 	to[0] = 'n';
 }
 
-/* Anything that is UTF-8, with what JSON has to escape. */
+/* Generates UTF-8 text, including characters that JSON must escape. */
 static inline void any_text(struct rng *rng, char *to, size_t size)
 {
 	static const char *const pieces[] = {"a", " ", "\"", "\\", "/", "\n", "\x01", "\x7f", "é", "€", "😀", "{", "]"};

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* cheap_keys.c: signatures that cost nothing, for whole clusters in one process.
+/* cheap_keys.c: fast fake signatures, for simulating whole clusters in one process.
  *
- * Two thirds of a simulation's time went into Ed25519, which decides nothing there: who may sign what is up to the
- * simulation. The linker puts these two in the place of libsodium's in the programs of tests/sim alone; they hold a
- * signature to its key and to every byte of its message likewise. SIGNATURES=real keeps the real ones. */
+ * Ed25519 would take two thirds of a simulation's time, although the simulation itself controls which key signs what.
+ * In the programs of tests/sim, the linker substitutes these two functions for libsodium's. A fake signature still
+ * depends on the key and on every byte of the message. SIGNATURES=real selects real signatures. */
 #include "tests/lib/cheap_keys.h"
 
 #include <sodium.h>
@@ -11,7 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* As the linker's --wrap names them. */
+/* These names are required by the linker's --wrap option. */
 int __real_crypto_sign_detached(unsigned char *sig, unsigned long long *len, const unsigned char *m,
 	unsigned long long m_len, const unsigned char *secret);
 int __real_crypto_sign_verify_detached(

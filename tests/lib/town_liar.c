@@ -13,7 +13,7 @@
 
 #include <stdlib.h>
 
-#define LIES_EACH 4 /* one in so many messages */
+#define LIES_EACH 4 /* one lie per this many messages */
 
 static unsigned below(struct town *t, unsigned n)
 {
@@ -53,7 +53,7 @@ bool town_overhears(struct town *t, enum word word, struct bytes m)
 	case ASK:
 	case PUSH:
 		keep(t, word, m);
-		return below(t, 2); /* passed on, taken: or not */
+		return below(t, 2); /* half of them are dropped */
 	case HELLO_1:
 	case HELLO_2:
 	case HELLO_3:
@@ -140,7 +140,7 @@ static void restart_of_another(struct town *t, struct node *n, struct wire *w, c
 	buf_deinit(&m);
 }
 
-/* Of the liar and the one it tells, signed by itself under the proof of an admin. */
+/* Pushes a snapshot of the liar and the recipient. The liar signs it, but attaches an admin's proof. */
 static void sign_a_list(struct town *t, struct node *n, struct wire *w, const struct node *liar)
 {
 	struct member_list l = {0};

@@ -12,32 +12,32 @@
 #include <stdlib.h>
 
 #define SILENT_MS 4500  /* cut off, frozen, without power, or restarting as announced */
-#define KILLED_MS 1000  /* its process ended, and the way to it is whole */
-#define DIGEST_MS 60000 /* beyond a full mesh: two intervals of heartbeats */
-#define SLACK_MS  1     /* a timer rings after its instant */
+#define KILLED_MS 1000  /* its process ended, and the network path to it works */
+#define DIGEST_MS 60000 /* beyond a full mesh: two heartbeat intervals */
+#define SLACK_MS  1     /* a timer fires just after its deadline */
 #define NEVER_MET ((mono_t){INT64_MIN / 2})
-#define LARGE     128  /* nodes; in such a town … */
-#define LARGE_MS  1000 /* … reach is looked at once in that time, and known by so much later */
+#define LARGE     128  /* above this number of nodes, reachability is recomputed at intervals */
+#define LARGE_MS  1000 /* that interval, which delays the check by as much */
 #define ROW       ((NET_HOSTS_MAX + 63) / 64)
 
 struct pair {
 	bool reach;
-	bool meets;   /* the network lets both through, whatever they hold of each other */
-	bool met;     /* …and there was a conn since */
-	bool listed;  /* the list that the first holds names both */
-	bool killed;  /* because its process ended, and that was to be noticed at once */
-	mono_t until; /* the last instant at which they did, while they do not */
+	bool meets;   /* the network connects them, whatever their snapshots say */
+	bool met;     /* and they have had a connection since */
+	bool listed;  /* the first node's snapshot lists both */
+	bool killed;  /* the second node's process ended, which must be detected quickly */
+	mono_t until; /* while they do not reach each other: the last time that they did */
 };
 
 struct town_reach {
 	bool dirty;
 	struct pair *pairs; /* nodes x nodes */
-	uint64_t (*direct)[ROW]; /* by node, a bit a node */
-	uint64_t (*far)[ROW];    /* the same; beyond a full mesh by way of any number of others */
+	uint64_t (*direct)[ROW]; /* for each node, a bitmap of the nodes that it reaches directly */
+	uint64_t (*far)[ROW];    /* the same; beyond a full mesh, through any number of other nodes */
 	mono_t looked;
-	mono_t *ends;       /* by node: not healthy after this */
+	mono_t *ends;       /* for each node, the time after which it must not be healthy */
 	mono_t first_end;
-	mono_t *times; /* room for sorting */
+	mono_t *times; /* scratch space for sorting */
 };
 
 void town_reach_begin(struct town *t)
@@ -79,7 +79,7 @@ void town_reach_anew(struct town *t, unsigned node)
 	t->reach->dirty = true;
 }
 
-/* Nobody finds it by a conn of before, nor does a kernel's word of a killed process. */
+/* After an address change, the old connections are useless, and a kernel cannot report a killed process. */
 void town_reach_moved(struct town *t, unsigned node)
 {
 	unsigned n = t->o.nodes;
@@ -97,7 +97,7 @@ static bool runs(const struct town *t, unsigned i)
 	return t->nodes[i].up && !net_is_frozen(t->net, i);
 }
 
-/* Who was removed is told over the first conn that there is, which may take a few dials. */
+/* A removed node learns of its removal on the first connection, which may take a few dials. */
 void town_reach_met(struct town *t, unsigned node, unsigned other)
 {
 	struct pair *p = &t->reach->pairs[node * t->o.nodes + other];
@@ -106,10 +106,10 @@ void town_reach_met(struct town *t, unsigned node, unsigned other)
 		return;
 	p->met = true;
 	p->until = town_now(t);
-	t->reach->dirty |= !p->reach; /* else it moves nobody's end */
+	t->reach->dirty |= !p->reach; /* otherwise no deadline changes */
 }
 
-/* Who holds a list without it is none of its cluster; who holds none is still to be told. */
+/* A node whose snapshot omits `who` does not accept it. A node without a snapshot does. */
 static bool is_known_to(const struct town *t, unsigned who, unsigned to)
 {
 	return !core_snapshot(t->nodes[to].core) || core_is_member(t->nodes[to].core, &t->nodes[who].id);
@@ -133,7 +133,8 @@ static void see_direct(struct town *t)
 				      core_is_member(t->nodes[a].core, &t->nodes[b].id);
 
 			p->met &= meets && p->meets && (p->listed || !listed);
-			/* Who was removed has to be told first. Who is taken in looks whom it reaches. */
+			/* The time limit restarts, because a removed node must first be notified and an added one must
+			 * connect. */
 			if ((meets && !p->meets) || (listed && !p->listed))
 				p->until = town_now(t);
 			p->meets = meets;
@@ -146,7 +147,7 @@ static bool is_direct(const struct town *t, unsigned a, unsigned b)
 	return t->reach->direct[a][b / 64] >> b % 64 & 1;
 }
 
-/* Beyond a full mesh heartbeats go on as far as there are ways. */
+/* Beyond a full mesh, heartbeats are forwarded over any number of hops. */
 static void see_far(struct town *t)
 {
 	for (unsigned by = 0; by < t->o.nodes; by++)
@@ -165,7 +166,7 @@ static bool is_reached(const struct town *t, unsigned a, unsigned b)
 	return false;
 }
 
-/* A kernel's goodbye comes at once, unless it has to queue behind what a cut has held up. */
+/* The kernel reports a killed process at once, unless its packet queues behind data that a partition has delayed. */
 static bool is_quickly_told(struct town *t, unsigned a, unsigned b)
 {
 	mono_t calm = mono_add_ms(town_now(t), -15000);
@@ -188,7 +189,7 @@ static void see_pairs(struct town *t)
 				p->until = town_now(t);
 				p->killed = is_quickly_told(t, a, b);
 			}
-			/* Cut off at once, its machine cannot tell. */
+			/* A host that is partitioned at the same time cannot report it. */
 			p->killed = p->killed && net_is_good(t->net) && !net_is_cut(t->net, a, b) &&
 				    !net_is_cut(t->net, b, a);
 			p->reach = reach;
@@ -207,7 +208,7 @@ static mono_t pair_end(const struct town *t, unsigned a, unsigned b, bool digest
 
 	if (a == b || p->reach)
 		return MONO_NEVER;
-	/* While it stood still itself it said nothing. */
+	/* A frozen node reports no state, so the time counts from when it resumed. */
 	return mono_add_ms(
 		mono_max(p->until, t->nodes[a].thawed), ms + SLACK_MS + net_slowest_ms(t->net));
 }
@@ -226,7 +227,7 @@ static mono_t healthy_end(struct town *t, unsigned node)
 	}
 	if (!s || count <= s->member_count / 2)
 		return MONO_ZERO;
-	/* As long as one more than half of them count. */
+	/* The node may be healthy as long as more than half of the members count. */
 	qsort(t->reach->times, count, sizeof(mono_t), latest_first);
 	return t->reach->times[s->member_count / 2];
 }
@@ -264,13 +265,13 @@ bool town_has_majority(struct town *t, unsigned node)
 	return 2 * count > s->member_count;
 }
 
-/* Whom it counts, and until when it may. */
+/* Prints which members the node counts, and when it last reached each. */
 static void print_pairs(struct town *t, unsigned node)
 {
 	for (unsigned i = 0; i < t->o.nodes; i++)
 		if (core_is_member(t->nodes[node].core, &t->nodes[i].id))
 			print_message("node %u %s node %u, reached until %.3f s\n", node,
-				town_sees(t, node, i) ? "counts" : "misses", i,
+				town_sees(t, node, i) ? "counts" : "does not count", i,
 				(double)(t->reach->pairs[node * t->o.nodes + i].reach || i == node
 						? town_now(t)
 						: t->reach->pairs[node * t->o.nodes + i].until)
@@ -295,7 +296,7 @@ void town_reach_check(struct town *t, mono_t next)
 		return;
 	if (r->dirty && (t->o.nodes <= LARGE || mono_since_ms(town_now(t), r->looked) >= LARGE_MS))
 		update(t);
-	if (r->dirty) /* what was seen last is of another town */
+	if (r->dirty) /* the cached deadlines are outdated */
 		return;
 	if (!mono_before(r->first_end, next))
 		return;

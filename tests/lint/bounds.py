@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""`p2posctl debug memory` lists each bound.
+"""Checks that `p2posctl debug memory` lists every limit.
 
     tests/lint/bounds.py
 
@@ -12,9 +12,9 @@ import sys
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 TABLE = ROOT / "daemon/api/bounds.c"
-# Rules that say what is done, and rules whose figure is another one's.
+# Rules that have no figure, or that share the figure of another rule.
 WITHOUT_FIGURE = {"R-11", "R-12", "R-19", "R-35", "R-40", "R-50", "R-51", "R-62", "R-63"}
-# No bound, or the same one in another place.
+# Constants that are not limits, or that repeat a listed one.
 OTHERS = {"UNCLEAN_SEC", "VERSION_MIN", "CONN_STALL_MS_MAX", "YAMUX_NO_PROGRESS_MS", "QUIC_NO_PROGRESS_MS"}
 
 CONSTANT = re.compile(r"^#define (\w+)[ \t][^\n]*?/\*((?:[^*]|\*(?!/))*)\*/", re.MULTILINE)

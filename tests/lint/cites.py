@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What comments, help texts, manual pages and documents cite is there.
+"""Checks that the citations in comments, help texts, manual pages and documents have a target.
 
     tests/lint/cites.py
 
@@ -15,7 +15,7 @@ import sys
 from collections.abc import Iterator
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-# Words of others: where known vectors come from, and what a browser's engine is called.
+# Third-party text, whose citations are not checked.
 FOREIGN = ("tests/vectors/", "tests/interop/js/package", "LICENSE")
 NUMBERED = {"R": "reliability", "FM": "reliability", "TA": "reliability", "G": "reliability",
             "P": "features", "N": "features", "B": "performance"}
@@ -40,7 +40,7 @@ def anchor(heading: str) -> str:
 
 
 def flowing(text: str) -> str:
-    """Comments as one line each, so that a citation may be broken anywhere; as long as `text`."""
+    """Joins the lines of each comment, so that a citation may span lines. The result is as long as `text`."""
     return re.sub(r"\n[ \t]*(?:\*(?!/)|//!?|#)?[ \t]*", lambda m: " " + "\0" * (len(m[0]) - 1), text)
 
 
@@ -54,7 +54,7 @@ class Cites:
         return any(re.match(rf"{re.escape(number)}[. ]", h + " ") for h in self.pages[page])
 
     def behind(self, page: str, rest: str) -> Iterator[str]:
-        """What is wrong with the words behind the name of a page."""
+        """Checks the section or heading that follows the name of a page."""
         if m := SECTIONS.match(rest):
             for number in re.findall(NUMBER, m[1]):
                 if not self.section(page, number):

@@ -1,8 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Formats the C lines that differ from the last commit, and no others: `make format`.
 
-clang-format takes a whole statement at a time, and a table is one. What it makes of lines that stand as they
-were committed is left out.
+clang-format reformats whole statements, and a table is one statement. Its changes to unmodified lines are discarded.
 """
 import difflib
 import re

@@ -1,8 +1,8 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# newer.sh PATTERN…: names the files that match and came after the commit below: those are held to
-# clang-tidy, ruff and mypy. Files that stood then are not, also under another name. Where that commit is
-# not to be had, nobody can tell: none are named, and that is said.
+# newer.sh PATTERN…: lists the matching files that were added after the commit below. They must pass clang-tidy, ruff
+# and mypy. Older files are exempt, also after a move. If the clone lacks that commit, the script lists no file and
+# prints a warning.
 set -eu
 cd "$(dirname "$0")/../.."
 SINCE=2af065aa3bff32b0f32dbe487de8bc6ef8c5d3c5

@@ -8,7 +8,8 @@
 #define MEMBERS 5
 #define ALL     ((1u << MEMBERS) - 1)
 
-/* `plain_one` knows no chains, and passes lists on without; MEMBERS: nobody does. */
+/* Node `plain_one` does not support chains, and forwards snapshots without them. MEMBERS means that all support
+ * them. */
 static void split_and_heal(uint64_t seed, unsigned plain_one)
 {
 	uint64_t plain = plain_one < MEMBERS ? 1u << plain_one : 0;
@@ -17,7 +18,7 @@ static void split_and_heal(uint64_t seed, unsigned plain_one)
 		.nodes = MEMBERS + 2, .members = MEMBERS, .seed = seed, .plain = plain});
 	struct snapshot base, ann, bob;
 
-	town_kill(t, MEMBERS); /* who is let in comes much later */
+	town_kill(t, MEMBERS); /* the added nodes start much later */
 	town_kill(t, MEMBERS + 1);
 	town_run(t, 20000);
 	base = town_list(t, ALL, 0, 0);
@@ -35,10 +36,11 @@ static void split_and_heal(uint64_t seed, unsigned plain_one)
 	town_link(t, &bob, &base, 1);
 	while (there < MEMBERS && (town_holds(t, there, &ann) || plain >> there & 1))
 		there++;
-	/* Where that half has nobody else, the one without chains takes it, and nobody ever sees Bob's. */
+	/* If that side has no other node, the one without chain support gets the snapshot, and Bob's chain is never
+	 * seen. */
 	(void)town_publish(t, there < MEMBERS ? there : plain_one, &bob);
 	town_run(t, 20000);
-	assert_int_equal(town_count(t).lost_changes, 0); /* nobody has seen both */
+	assert_int_equal(town_count(t).lost_changes, 0); /* no node has seen both */
 	town_heal(t);
 	town_run(t, 120000);
 	for (unsigned i = 0; i < MEMBERS; i++) {

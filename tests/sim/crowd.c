@@ -21,10 +21,10 @@
 
 #define MEMBERS    10000
 #define BEAT_S     30
-#define NEIGHBOURS 64 /* more than any core has */
-#define PASSED_TO  4  /* of its neighbours, by each */
-#define ROUND_S    5  /* until a heartbeat is everywhere */
-#define ROLLS_S    13 /* the same by roll calls */
+#define NEIGHBOURS 64 /* more than a core ever has */
+#define PASSED_TO  4  /* each node forwards a heartbeat to this many neighbours */
+#define ROUND_S    5  /* the time until a forwarded heartbeat has reached all nodes */
+#define ROLLS_S    13 /* the same with anti-entropy */
 #define CALM_S     120
 #define LOOK_S     120
 
@@ -32,14 +32,14 @@ struct somebody {
 	struct key_pair key;
 	struct peer_id id;
 	unsigned phase; /* its heartbeats are signed at this second, and every BEAT_S from there */
-	int dead_at;    /* second; INT_MAX: it lives */
+	int dead_at;    /* the second of its death; INT32_MAX while it is alive */
 };
 
 struct crowd {
 	unsigned count;
-	struct somebody *all; /* 0 is the core's */
+	struct somebody *all; /* entry 0 is the real node */
 	bool calls_rolls;
-	struct somebody **listed; /* the same in the order of lists */
+	struct somebody **listed; /* the same in snapshot order */
 	struct core *c;
 	struct key_pair system, admin;
 	struct admin_proof proof;
@@ -76,7 +76,7 @@ static int64_t cpu_ns(void)
 	return at.tv_sec * NS_PER_SEC + at.tv_nsec;
 }
 
-/* Does it, and counts what it takes. */
+/* Runs the statement, and accounts for its CPU time. */
 #define CORE(w, ...)                                                                                                   \
 	do {                                                                                                           \
 		int64_t from_ = cpu_ns();                                                                              \
@@ -84,9 +84,9 @@ static int64_t cpu_ns(void)
 		(w)->busy_ns += cpu_ns() - from_;                                                                      \
 	} while (0)
 
-/* ---- what goes round ---- */
+/* ---- heartbeats ---- */
 
-/* When its newest heartbeat was signed, as of that second; before the beginning for those who have not begun. */
+/* Returns when its newest heartbeat was signed, as of second `at`. The result is negative before its first one. */
 static int signed_at(const struct somebody *s, int at)
 {
 	int last = at < s->dead_at ? at : s->dead_at - 1;
@@ -94,7 +94,7 @@ static int signed_at(const struct somebody *s, int at)
 	return last - (last - (int)s->phase + 10 * BEAT_S) % BEAT_S;
 }
 
-/* So long it took from there to that neighbour. */
+/* Returns the heartbeat's delay on its way to that neighbour. */
 static int way_s(const struct crowd *w, unsigned of, unsigned neighbour, int signed_s)
 {
 	return (int)((of * 2654435761u ^ w->neighbours[neighbour].who * 40503u ^ (unsigned)signed_s * 97u) % ROUND_S);
@@ -116,7 +116,7 @@ static void tell(struct crowd *w, unsigned neighbour, struct buf *json, int (*en
 	assert_ok(digest_begin(json));
 }
 
-/* What has come to that neighbour in this second. */
+/* Forwards the heartbeats that have reached that neighbour in this second. */
 static void pass_round(struct crowd *w, unsigned neighbour)
 {
 	struct buf json = BUF_INIT;
@@ -131,7 +131,7 @@ static void pass_round(struct crowd *w, unsigned neighbour)
 	buf_deinit(&json);
 }
 
-/* The core asks a neighbour whether it knows anything newer. */
+/* Answers the core's suspicions with any newer heartbeats. */
 static void answer(struct crowd *w, unsigned neighbour, const struct digest *d)
 {
 	struct buf json = BUF_INIT;
@@ -180,7 +180,7 @@ static void answer_roll(struct crowd *w, uint64_t conn, struct bytes json)
 		struct heartbeat h;
 
 		if (!peer_id_eq(&s->id, &core_snapshot(w->c)->members[place].peer))
-			continue; /* it is still to be let in */
+			continue; /* it has not been added yet */
 		if (s != w->all && lives(s) && heartbeat_sync_is_newer(heartbeat_sync_stamp(ts, asked.step_ms), asked.bytes.data[place])) {
 			heartbeat_sign(&h, "crowd", ts, &s->key);
 			heartbeat_sync_add(&told, place, &h);
@@ -188,7 +188,7 @@ static void answer_roll(struct crowd *w, uint64_t conn, struct bytes json)
 		place++;
 	}
 	assert_ok(heartbeat_sync_encode(&text, &told));
-	w->bytes += text.len; /* it answers as many as it asks */
+	w->bytes += text.len; /* it sends as many responses as it receives */
 	w->passed += heartbeat_sync_count(&told);
 	CORE(w, assert_ok(core_beat_sync_response(w->c, conn, buf_bytes(&text), NOW(w))));
 	heartbeat_sync_deinit(&asked);
@@ -196,7 +196,7 @@ static void answer_roll(struct crowd *w, uint64_t conn, struct bytes json)
 	buf_deinit(&text);
 }
 
-/* ---- the core's hands ---- */
+/* ---- the driver ---- */
 
 static void dial(struct crowd *w, const struct core_dial *d)
 {
@@ -236,7 +236,7 @@ static void carry_out(struct crowd *w, const struct core_decision *d)
 	else if (d->kind == CORE_STORE_SNAPSHOT)
 		CORE(w, core_stored(w->c, d->u.store.token, true, NOW(w)));
 	else if (d->kind == CORE_PULL) {
-		assert_ok(core_pull_print(w->c, &json)); /* they hold the same */
+		assert_ok(core_pull_print(w->c, &json)); /* the neighbours hold the same snapshot */
 		CORE(w, core_pull_done(w->c, d->conn, buf_bytes(&json), 0, NOW(w)));
 	} else if (d->kind == CORE_PUSH)
 		CORE(w, core_push_done(w->c, d->conn, BYTES_LIT("{\"applied\":true}"), 0, NOW(w)));
@@ -286,7 +286,7 @@ static void run(struct crowd *w, int seconds)
 	}
 }
 
-/* ---- the beginning ---- */
+/* ---- setup ---- */
 
 static void make_key(unsigned who, struct key_pair *ret)
 {
@@ -375,7 +375,7 @@ static struct core_view view(const struct crowd *w)
 	return v;
 }
 
-/* Its neighbours miss it, and say so. */
+/* Floods a suspicion of the member, as its neighbours would. */
 static void doubt(struct crowd *w, unsigned who)
 {
 	struct buf json = BUF_INIT;
@@ -386,7 +386,7 @@ static void doubt(struct crowd *w, unsigned who)
 	buf_deinit(&json);
 }
 
-/* A line breaks, and more than half are on its other side, among them half of the neighbours. */
+/* Partitions the network, with more than half of the members and about half of the neighbours on the other side. */
 static void lose_more_than_half(struct crowd *w)
 {
 	unsigned kept = 0;
@@ -422,16 +422,17 @@ static void live(bool calls_rolls)
 	assert_int_equal(view(&w).state, CORE_HEALTHY);
 	was = w;
 	run(&w, LOOK_S);
-	print_message("a second: %.2f ms of processor time, %.1f messages, %.0f bytes, %.0f heartbeats passed on; %llu missed for nothing\n",
+	print_message("per second: %.2f ms of CPU time, %.1f messages, %.0f bytes, %.0f heartbeats forwarded; "
+		      "%llu false deaths\n",
 		(double)(w.busy_ns - was.busy_ns) / 1e6 / LOOK_S, (double)(w.messages - was.messages) / LOOK_S,
 		(double)(w.bytes - was.bytes) / LOOK_S, (double)(w.passed - was.passed) / LOOK_S, (unsigned long long)(w.downs - was.downs));
 	assert_int_equal(view(&w).online, w.count - 1);
 	assert_int_equal(w.downs, was.downs);
-	/* What comes in goes on. */
+	/* Every heartbeat is forwarded. */
 	assert_true((w.passed - was.passed) / LOOK_S > (uint64_t)w.count / BEAT_S * (calls_rolls ? 1 : PASSED_TO) * 19 / 20);
 	assert_true(!calls_rolls || (w.bytes - was.bytes) * BEAT_S / LOOK_S / w.count <= 200); /* N-04 */
 
-	/* Somebody it is not connected to dies, and two seconds later the doubt comes round. */
+	/* A member that is not a neighbour dies, and the suspicion arrives two seconds later. */
 	for (gone = w.count / 2; core_member_get(w.c, &w.all[gone].id, NOW(&w), &m) && m.conn; gone++)
 		;
 	w.all[gone].dead_at = second(&w);
@@ -441,7 +442,7 @@ static void live(bool calls_rolls)
 	assert_true(core_member_get(w.c, &w.all[gone].id, NOW(&w), &m));
 	assert_false(m.online);
 
-	/* One more is let in. */
+	/* Another member is added. */
 	s = list_of(&w, w.count);
 	core_snapshot_in(w.c, 7, SNAPSHOT_LOCAL, 0, buf_bytes(&s.raw), NOW(&w));
 	drain(&w);

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* growth.c: what a node costs as its cluster grows, over QUIC (docs/internals/performance.md section 3).
+/* growth.c: the cost per node as a cluster grows, over QUIC (docs/internals/performance.md section 3).
  *
- * `growth 16 32 64` prints a line of JSON for each of these sizes, which tests/bench/growth.py plots and
- * judges. Without a size it is a test of the laws over a few small ones. */
+ * `growth 16 32 64` prints a line of JSON for each size, which tests/bench/growth.py plots and checks. Without
+ * arguments it tests the growth rates on small clusters. */
 #include "tests/lib/p2ptest.h"
 #include "tests/lib/town.h"
 
@@ -10,17 +10,17 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define CALM_MS   210000 /* who joined asks around for a while */
+#define CALM_MS   210000 /* new members look up addresses for a while */
 #define LOOK_MS   60000  /* two rounds of heartbeats */
-#define STEP_MS   20     /* between two looks at who knows */
+#define STEP_MS   20     /* the polling interval while a failure spreads */
 #define DEATHS    7
-#define REST_MS   35000  /* who slept is careful with everybody for half a minute */
+#define REST_MS   35000  /* a node that was frozen extends its timeouts for half a minute */
 #define KNOWN_MS  90000  /* beyond a full mesh an old signature counts for 60 s */
 
 struct cost {
 	unsigned nodes;
-	double conns, messages, bytes, cpu_us; /* of one node; the last three a second */
-	double list_bytes;                     /* that a node sends because the list changed */
+	double conns, messages, bytes, cpu_us; /* per node; the last three per second */
+	double list_bytes;                     /* the bytes that a node sends for one membership change */
 	double killed_ms, frozen_ms;           /* until all others know, median */
 };
 
@@ -119,7 +119,7 @@ static void print(const struct cost *c)
 	(void)fflush(stdout);
 }
 
-/* y grows as x to the power of this, between two sizes. */
+/* Returns the exponent with which y grows between two cluster sizes. */
 static double exponent(const struct cost *a, const struct cost *b, double ya, double yb)
 {
 	return log(yb / ya) / log((double)b->nodes / a->nodes);
@@ -132,7 +132,8 @@ static void the_laws_hold_for_small_clusters(void **state)
 	(void)state;
 	print(&few);
 	print(&many);
-	/* A node asks one member a second and sends each a heartbeat in 30 s, and a death is told by who finds it. */
+	/* A node probes one member per second and sends each a heartbeat every 30 s. The node that detects a death
+	 * reports it. */
 	assert_true(exponent(&few, &many, few.messages, many.messages) < 0.6);
 	assert_true(exponent(&few, &many, few.frozen_ms, many.frozen_ms) < 0.4);
 	assert_true(exponent(&few, &many, few.list_bytes, many.list_bytes) < 1.4);

@@ -15,22 +15,22 @@
 #define TOWNS 6
 #define HOUR  3600000
 
-/* Those of the first `n` who are honest, but for `dead`. */
+/* Checks the honest nodes among the first `n`, except `dead`. */
 static void all_is_as_it_was(struct town *t, unsigned n, uint64_t liars, unsigned dead, const struct snapshot *s)
 {
 	for (unsigned i = 0; i < n; i++) {
 		if (i == dead || liars >> i & 1)
 			continue;
 		if (!town_holds(t, i, s))
-			town_fail(t, i, "holds another list");
+			town_fail(t, i, "holds another snapshot");
 		if (town_state(t, i) != CORE_HEALTHY)
 			town_fail(t, i, "is not healthy any more");
 		for (unsigned k = 0; k < n; k++)
 			if (town_sees(t, i, k) != (k != dead))
-				town_fail(t, i, k == dead ? "counts one that is dead" : "misses one that lives");
+				town_fail(t, i, k == dead ? "counts a dead member" : "does not count a live member");
 	}
 	if (town_false_downs(t))
-		town_fail(t, 0, "somebody missed a member that lives");
+		town_fail(t, 0, "a live member was declared dead");
 }
 
 static uint64_t live(uint64_t seed)

@@ -16,33 +16,33 @@
 #define MESSAGES    4000
 #define PLACES      (MESSAGES * (1 + NODES))
 #define HOUR_MS     3600000
-#define SETTLE_MS   600000 /* afterwards nothing is lost any more, and all must come to an end */
-#define LOSS        20     /* one frame in so many */
+#define SETTLE_MS   600000 /* a final period without loss, in which every message must be settled */
+#define LOSS        20     /* one frame in this many is lost */
 #define COMMIT_MS   8      /* at most */
 #define LAZY_MS     1000
 #define TOWNS       20
-#define FLAWED      200 /* hours in which each broken rule must show */
+#define FLAWED      200 /* the simulated hours within which each seeded bug must be detected */
 
 enum flaw {
 	FLAW_NONE,
-	FLAW_EARLY_ANSWER, /* a receiver confirms before it has written */
-	FLAW_NO_MEMORY,    /* and forgets whose messages it has */
-	FLAW_EARLY_DONE,   /* a sender takes what it sent for delivered */
+	FLAW_EARLY_ANSWER, /* a receiver acknowledges before it has written */
+	FLAW_NO_MEMORY,    /* a receiver does not recognize duplicates */
+	FLAW_EARLY_DONE,   /* a sender treats a sent message as delivered */
 	FLAW_COUNT,
 };
 
 enum place { NOWHERE, WAITS, HELD, DELIVERED, DEAD };
 
-/* One message, and where it is on the two disks. Behind the MESSAGES that were written come, for each node, as many places
- * for what it keeps for others: the copy of `n` at node `k` is MESSAGES * (1 + k) + n. */
+/* The state of one message on both disks. The MESSAGES originals are followed by as many slots per node for the copies
+ * that it holds as a mailbox node: the copy of `n` at node `k` is MESSAGES * (1 + k) + n. */
 struct message_state {
 	uint8_t from, to;
 	unsigned tries;
-	enum place out;      /* on the sender's */
-	bool promised;       /* its sender was told that it is kept */
-	bool in;             /* on the receiver's */
-	unsigned handed;     /* how often its receiver took it for new */
-	bool over;           /* it came over another node first */
+	enum place out;      /* on the sender's disk */
+	bool promised;       /* the sender has confirmed to its client that it is stored */
+	bool in;             /* it is on the receiver's disk */
+	unsigned handed;     /* how often the receiver accepted it as new */
+	bool over;           /* it first arrived through a mailbox node */
 };
 
 enum what { EV_WRITE, EV_KEPT, EV_FETCHED, EV_MARKED, EV_FRAME, EV_ARRIVED, EV_ANSWER, EV_HOLD, EV_TAKEN, EV_HELD, EV_CUT, EV_JOIN, EV_DIE };
@@ -51,9 +51,9 @@ struct event {
 	int64_t ms;
 	uint64_t seq;
 	enum what what;
-	uint8_t who, from;  /* whose turn it is; who sent a frame */
-	unsigned life;      /* of `who`: what was meant for an earlier one is lost with it */
-	unsigned n;         /* the message; of EV_FETCHED the receiver */
+	uint8_t who, from;  /* the node that handles the event; the sender of a frame */
+	unsigned life;      /* the incarnation of `who`; events for an earlier one are dropped */
+	unsigned n;         /* the message; for EV_FETCHED, the receiver */
 	enum place place;   /* of a mark */
 	enum delivery_selection which; /* of EV_FETCHED */
 	size_t limit; /* … too */
@@ -164,7 +164,7 @@ static unsigned node_of(const struct sim *t, const struct peer_id *id)
 	return i;
 }
 
-/* Marks are written within a second, and lost with a process that dies before. */
+/* A state change is written within a second, and is lost if the process dies first. */
 static void mark(struct sim *t, uint8_t who, unsigned n, enum place place, unsigned tries)
 {
 	later(t, below(t, LAZY_MS), (struct event){.what = EV_MARKED, .who = who, .n = n, .place = place, .tries = tries});
@@ -188,7 +188,7 @@ static void send(struct sim *t, uint8_t who, unsigned to, unsigned n)
 		later(t, 1 + below(t, 40), e);
 }
 
-/* Over whom the way goes when there is no straight one. */
+/* Carries out the decisions about mailbox nodes for unreachable recipients. */
 static void turn(struct sim *t, uint8_t who)
 {
 	struct node *n = &t->nodes[who];
@@ -278,14 +278,14 @@ static void be_born(struct sim *t, uint8_t who)
 	}
 }
 
-/* As the store would: the oldest that wait, after all that was marked before. */
+/* Returns the oldest pending messages as the store would, after all earlier state changes. */
 static void fetched(struct sim *t, uint8_t who, unsigned to, enum delivery_selection which, size_t limit)
 {
 	struct delivery_message found[DELIVERY_BATCH_MAX];
 	size_t count = 0;
 	bool more = false;
 
-	for (size_t i = 0; i < t->count; i++) { /* what was marked before the question is written before it */
+	for (size_t i = 0; i < t->count; i++) { /* earlier state changes are written first */
 		const struct event *e = &t->heap[i];
 
 		if (e->what == EV_MARKED && e->who == who && e->life == t->nodes[who].life)
@@ -324,7 +324,7 @@ static void happen(struct sim *t, const struct event *e)
 	if (e->life != n->life && e->what != EV_JOIN && e->what != EV_CUT && e->what != EV_DIE && e->what != EV_WRITE && e->what != EV_FRAME && e->what != EV_HOLD)
 		return; /* its process died meanwhile */
 	switch (e->what) {
-	case EV_WRITE: /* somebody types it; it is promised once it is on the disk */
+	case EV_WRITE: /* a client submits it; it is confirmed once it is stored */
 		later(t, below(t, COMMIT_MS), (struct event){.what = EV_KEPT, .who = e->who, .n = e->n});
 		return;
 	case EV_KEPT:
@@ -334,7 +334,7 @@ static void happen(struct sim *t, const struct event *e)
 		if (!reach(t, e->who, l->to))
 			mailbox_routes_request(n->routes, &t->ids[l->to], now(t));
 		break;
-	case EV_HOLD: /* somebody who is away for its sender may be there for others */
+	case EV_HOLD: /* a recipient that the sender cannot reach may be reachable for others */
 		later(t, below(t, COMMIT_MS), (struct event){.what = EV_TAKEN, .who = e->who, .from = e->from, .n = e->n});
 		return;
 	case EV_TAKEN:

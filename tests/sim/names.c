@@ -6,7 +6,7 @@
 #include "tests/lib/p2ptest.h"
 #include "tests/lib/town.h"
 
-/* What all but the nodes of `but` (a bit a node) call `who`; NULL = nothing. */
+/* The name by which all nodes, except those in the bitmap `but`, know `who`; NULL = none. */
 struct called {
 	unsigned nodes, who;
 	const char *name;
@@ -47,7 +47,7 @@ static void a_new_name_is_everywhere_in_two_seconds(void **state)
 {
 	static const struct town_opts sizes[] = {{.nodes = 3, .members = 3, .seed = 1},
 		{.nodes = 30, .members = 30, .seed = 2, .loss_percent = 5},
-		/* Nobody is connected to everybody. */
+		/* This cluster is beyond a full mesh. */
 		{.nodes = 90, .members = 90, .seed = 3, .full_limit = 50, .degree = 10}};
 
 	(void)state;
@@ -116,7 +116,7 @@ static void the_first_owner_keeps_a_name_on_every_node(void **state)
 	town_run(t, 10000);
 	town_call(t, 4, "n1");
 	assert_true(town_run_until(t, all_call, &thief, 2000));
-	assert_int_equal(town_count(t).conflicts, 5); /* each node tells it once */
+	assert_int_equal(town_count(t).conflicts, 5); /* each node reports it once */
 	town_run(t, 60000);
 	assert_int_equal(town_count(t).conflicts, 5);
 	assert_string_equal(name_at(t, 2, 1), "n1");

@@ -29,12 +29,12 @@ static void becomes_whole(struct town *t, int64_t within_ms)
 {
 	for (int64_t ms = 0; !is_whole(t); ms += STEP_MS) {
 		if (ms >= within_ms)
-			town_fail(t, 0, "not everybody counts everybody");
+			town_fail(t, 0, "not all members are online on every node");
 		town_run(t, STEP_MS);
 	}
 }
 
-/* All join by one member, and have names. */
+/* Returns a cluster of named nodes that have all joined through one member. */
 static struct town *settled(uint64_t seed, uint64_t no_rolls)
 {
 	struct town *t = town_new(&(struct town_opts){.nodes = nodes, .members = nodes, .seed = seed, .quic = true,
@@ -94,7 +94,7 @@ static void a_connection_to_a_non_neighbour_lasts_while_it_is_needed(void **stat
 	unsigned far = 2;
 
 	(void)state;
-	assert_in_range(view(t, 0).conns_member, degree, 2 * degree); /* by which all have joined */
+	assert_in_range(view(t, 0).conns_member, degree, 2 * degree); /* the node through which all joined */
 	while (town_is_linked(t, 1, far))
 		far++;
 	for (unsigned i = 0; i < 3; i++) {
@@ -110,7 +110,7 @@ static void a_connection_to_a_non_neighbour_lasts_while_it_is_needed(void **stat
 	town_run(t, 5000);
 	assert_false(town_is_linked(t, 1, far));
 	assert_int_equal(town_count(t).downs, 0);
-	town_crash(t, far); /* what was heard on that conn keeps nobody alive */
+	town_crash(t, far); /* data from that connection must not keep it online */
 	town_run(t, 3000);
 	assert_false(town_sees(t, 1, far));
 	town_free(t);
@@ -135,7 +135,7 @@ static void a_part_that_is_cut_off_knows_it_however_small(void **state)
 					town_run(t, STEP_MS);
 			print_message("%u of %u: degraded after %lld ms\n", parts[k], nodes, (long long)mono_since_ms(town_now(t), from));
 			assert_in_range(mono_since_ms(town_now(t), from), 0, 4500);
-			for (unsigned s = 0; s < 40; s++) { /* who lost most neighbours by chance counts the others as they sign */
+			for (unsigned s = 0; s < 40; s++) { /* a node that was isolated by chance must not recover */
 				town_run(t, 1000);
 				for (unsigned i = 0; i < parts[k]; i++)
 					assert_int_equal(town_state(t, i), CORE_DEGRADED);

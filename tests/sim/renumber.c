@@ -22,13 +22,13 @@ static int64_t until_whole(struct town *t, unsigned nodes)
 {
 	mono_t from = town_now(t);
 
-	town_run(t, 10); /* until it shows that something happened */
+	town_run(t, 10); /* until the failure is detected */
 	assert_true(town_run_until(t, is_full_mesh, &nodes, 20 * WHOLE_MS));
 	return mono_since_ms(town_now(t), from);
 }
 
-/* `moved` of `nodes` get new addresses within the same second. The conns to those that stayed are up
- * again when silence was noticed; what they know of each other comes from there. */
+/* `moved` of `nodes` get new addresses within one second. They reconnect to the other nodes after the timeout, and
+ * learn each other's addresses from those. */
 static void moves(unsigned nodes, unsigned moved, bool quic)
 {
 	int64_t worst = 0;
@@ -47,7 +47,7 @@ static void moves(unsigned nodes, unsigned moved, bool quic)
 		town_run(t, 6000); /* all have noticed */
 		ms = 6000 + until_whole(t, nodes);
 		worst = ms > worst ? ms : worst;
-		/* Whoever dies now, the others are a majority that sees itself. */
+		/* After any further failure, the remaining nodes must still have quorum. */
 		town_vanish(t, 0);
 		town_run(t, 6000);
 		assert_int_equal(town_all(t, CORE_HEALTHY), true);
@@ -71,8 +71,7 @@ static void three_of_five_machines_are_renumbered(void **state)
 	moves(5, 3, true);
 }
 
-/* The entry point of all is one node that tells no records; the others met it before they were
- * members. */
+/* All nodes bootstrap from one that does not exchange peer records, and connected to it before they were members. */
 static void one_plain_hub_is_enough_to_find_each_other(void **state)
 {
 	int64_t worst = 0;
@@ -98,7 +97,7 @@ static void one_plain_hub_is_enough_to_find_each_other(void **state)
 
 #define TWO_WAYS 5 /* nodes with a second address each */
 
-/* Do all others reach this one by its second address? */
+/* Whether all other nodes reach this one at its second address. */
 static bool is_reached_by_the_other(struct town *t, void *of)
 {
 	unsigned who = *(unsigned *)of;
@@ -114,7 +113,7 @@ static bool is_reached_by_the_other(struct town *t, void *of)
 	return true;
 }
 
-/* A machine in two networks loses the one that its conns take. */
+/* A host in two networks loses the one that its connections use. */
 static void loses_a_network(bool quic, int64_t mean_max, int64_t worst_max)
 {
 	int64_t sum = 0, worst = 0, runs = 0, mean;
@@ -166,7 +165,7 @@ static bool all_over_quic(struct town *t, void *of)
 	return true;
 }
 
-/* A configuration in the manner of the original names TCP addresses alone. */
+/* A configuration written for the Go implementation lists only TCP addresses. */
 static void a_tcp_connection_is_upgraded_to_quic(void **state)
 {
 	(void)state;
@@ -183,7 +182,7 @@ static void a_tcp_connection_is_upgraded_to_quic(void **state)
 		assert_true(town_run_until(t, all_over_quic, &n, 30000));
 		town_run(t, 600000);
 		assert_true(all_over_quic(t, &n));
-		/* Nobody was missed for it, and one dial of each pair was enough. */
+		/* No member went offline, and each pair needed one dial. */
 		assert_int_equal(town_count(t).downs, before.downs);
 		assert_int_equal(town_count(t).states, before.states);
 		assert_in_range(town_count(t).dials - before.dials, 1, n * (n - 1) / 2);

@@ -27,7 +27,7 @@ static struct snapshot copy_of(const struct snapshot *s)
 	return copy;
 }
 
-/* What the thief signs now is taken by nobody. */
+/* No node accepts a snapshot that the stolen key signs now. */
 static void thief_is_refused(struct town *t)
 {
 	struct snapshot s = town_list(t, 0x3, 0, 0);
@@ -77,7 +77,7 @@ static void a_revocation_reaches_both_sides_of_a_partition_and_offline_nodes(voi
 	}
 }
 
-/* Who revokes cannot know of it; it is later than the list that stands there. */
+/* The revoking admin cannot know of this change, which is newer than the snapshot on that side. */
 static void an_honest_change_behind_a_partition_survives(void **state)
 {
 	(void)state;

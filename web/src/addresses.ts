@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Pure functions that derive the addresses a browser can dial from bundles and DNS (docs/p2pos.md, section 5;
- * docs/websocket.md). */
+/** Pure functions that derive the addresses a browser can dial from bundles and DNS (p2pos.md, section 5;
+ * websocket.md). */
 import { keyOf } from './canon';
 
 const DEPTH_MAX = 4, RECORDS_MAX = 100; // the same limits as in p2posd

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The canonical encodings of keys, peer IDs, times and signatures in signed text (docs/p2pos.md, section 2). */
+/** The canonical encodings of keys, peer IDs, times and signatures in signed text (p2pos.md, section 2). */
 import { ed25519 } from '@noble/curves/ed25519.js';
 import { bytesToHex, hexToBytes } from '@noble/hashes/utils.js';
 import { sha256 } from '@noble/hashes/sha2.js';

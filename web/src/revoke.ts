@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Plans and signs the revocation of an admin key, as `p2posctl admin revoke` does (docs/reliability.md, R-16). The
+/** Plans and signs the revocation of an admin key, as `p2posctl admin revoke` does (reliability.md, R-16). The
  * functions are pure. */
 import { bytesToHex } from '@noble/hashes/utils.js';
 import type { StoredSnapshot, Id } from './answers';

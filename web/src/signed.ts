@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Signs and verifies admin proofs, bundles and snapshots (docs/p2pos.md, section 3.5 and 10). The rules are those
+/** Signs and verifies admin proofs, bundles and snapshots (p2pos.md, section 3.5 and 10). The rules are those
  * of proto/p2pos, because the page trusts no node and signs by itself. The functions are pure: the time is an
  * argument. */
 import { bytesToHex, hexToBytes } from '@noble/hashes/utils.js';

@@ -135,7 +135,7 @@ static void the_written_text_equals_the_json_tree(void **state)
 
 		buf_reset(&body);
 		for (uint64_t n = rng_below(&rng.rng, 12); n > 0;
-			n--) /* the last but one is no text, and comes seldom */
+			n--) /* the second to last is not text, and is rare */
 			(void)buf_put_str(&body, pieces[rng_below(&rng.rng, rng_below(&rng.rng, 4) ? 10 : 12)]);
 		if (rng_below(&rng.rng, 20) == 0)
 			(void)buf_put_u8(&body, '\0');

@@ -63,7 +63,8 @@ static void a_spooled_file_is_identified_by_its_hashes(void **state)
 	for (int is_nonblocking = 0; is_nonblocking < 2; is_nonblocking++) {
 		int err = file_disk_read(fd, size, 2, is_nonblocking, got);
 
-		assert_true(!err || (is_nonblocking && err == P2P_ERR_AGAIN)); /* where the file system does not know how */
+		/* if the file system does not support it */
+		assert_true(!err || (is_nonblocking && err == P2P_ERR_AGAIN));
 		if (!err)
 			assert_memory_equal(got, data + FILE_PIECE_BYTES, 100);
 	}

@@ -114,7 +114,7 @@ int fdatasync(int fildes)
 
 	if (mode == RECORD && fstat(fildes, &st) == 0)
 		record_io((struct io_record){.kind = S_ISDIR(st.st_mode) ? NOTE_SYNC_DIR : NOTE_SYNC, .file = file_of(fildes)}, NULL);
-	return 0; /* the disk of this machine is not what is tested */
+	return 0; /* the host's disk is not under test */
 }
 
 int fsync(int fd)
@@ -157,7 +157,7 @@ struct disk_file {
 	uint8_t data[FILE_MAX];
 	uint64_t len;
 	bool exists;
-	bool is_new;  /* the next write begins a file under a name that was free */
+	bool is_new;  /* the next write creates a file under an unused name */
 	bool is_lost; /* its directory entry was lost: its writes vanish, or the previous file remains */
 };
 static struct disk_file disk[FILES];

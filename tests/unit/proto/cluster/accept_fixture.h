@@ -9,7 +9,7 @@
 
 #include <stdio.h>
 
-#define MEMBER(n) ((uint8_t)(SELF + (n))) /* of the list, from 0; 1 is FRIEND */
+#define MEMBER(n) ((uint8_t)(SELF + (n))) /* the snapshot's member n, from 0; 1 is FRIEND */
 
 static inline struct snapshot issued_by(uint8_t who, const char *proof_until, const char *issued_at, unsigned count)
 {
@@ -28,13 +28,13 @@ static inline struct snapshot issued_by(uint8_t who, const char *proof_until, co
 	return s;
 }
 
-/* Signed under a proof that ended at 12:45. */
+/* Returns a snapshot whose admin proof expired at 12:45. */
 static inline struct snapshot expired_of(const char *issued_at, unsigned count)
 {
 	return issued_by(GOLDEN_ADMIN_SEED, "2026-06-01T12:45:00Z", issued_at, count);
 }
 
-/* Conns 1 … count, of members 1 … count, each asked for its list. */
+/* Connects members 1 to `count` on the connections of the same numbers, and pulls the snapshot from each. */
 static inline void ask(struct rig *r, unsigned count)
 {
 	for (unsigned i = 1; i <= count; i++) {
@@ -45,7 +45,7 @@ static inline void ask(struct rig *r, unsigned count)
 	rig_look(r);
 }
 
-/* One answers; NULL: it has none. */
+/* Answers the pull on `conn` with `s`, or with no snapshot if it is NULL. */
 static inline void give(struct rig *r, uint64_t conn, const struct snapshot *s)
 {
 	struct buf json = BUF_INIT;
@@ -74,7 +74,7 @@ static inline void stored(struct rig *r)
 	rig_look(r);
 }
 
-/* How many members the list has that is being stored now; it is stored then. 0: none is. */
+/* Completes the pending write and returns the snapshot's member count, or 0 if no write is pending. */
 static inline size_t taken(struct rig *r)
 {
 	if (!r->said[CORE_STORE_SNAPSHOT])

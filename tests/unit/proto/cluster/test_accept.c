@@ -14,14 +14,14 @@ static void only_forgeries_count_against_the_sender(void **state)
 	push_from(&r, 1, &early);
 	assert_int_equal(r.verdict.reason, SNAPSHOT_FUTURE);
 	assert_string_equal(r.alerts, "snapshot_from_future ");
-	assert_int_equal(r.said[CORE_PULL_REFUSED], 0); /* it was not asked */
+	assert_int_equal(r.said[CORE_PULL_REFUSED], 0); /* there was no pull */
 	forged.proof.sig.at[0] ^= 1;
 	assert_ok(snapshot_print(&json, &forged));
 	core_snapshot_in(r.c, 6, SNAPSHOT_PUSHED, 1, buf_bytes(&json), r.wall, r.now);
 	rig_look(&r);
 	assert_int_equal(r.verdict.reason, SNAPSHOT_PROOF_SIGNATURE);
 	assert_string_equal(r.alerts, "bad_signature ");
-	/* Its conn is gone: it is judged all the same, and nobody is blamed. */
+	/* The sender's connection has closed. The snapshot is still validated, and no peer is penalized. */
 	core_snapshot_in(r.c, 7, SNAPSHOT_PUSHED, 99, buf_bytes(&json), r.wall, r.now);
 	rig_look(&r);
 	assert_int_equal(r.verdict.reason, SNAPSHOT_PROOF_SIGNATURE);
@@ -34,7 +34,7 @@ static void only_forgeries_count_against_the_sender(void **state)
 
 static void snapshots_from_a_guest_are_rate_limited(void **state)
 {
-	struct buf large = BUF_INIT; /* no list, which is seen at its end alone */
+	struct buf large = BUF_INIT; /* invalid, which only its end reveals */
 	struct rig r;
 
 	(void)state;
@@ -51,7 +51,7 @@ static void snapshots_from_a_guest_are_rate_limited(void **state)
 		rig_look(&r);
 		assert_int_equal(r.verdict.reason, SNAPSHOT_MALFORMED);
 	}
-	/* It was told when to come again. */
+	/* The response said when to retry. */
 	rig_pass(&r, 50000);
 	core_snapshot_in(r.c, 6, SNAPSHOT_PUSHED, 1, buf_bytes(&large), r.wall, r.now);
 	rig_look(&r);
@@ -77,7 +77,7 @@ static void pulled_snapshots_do_not_count_against_the_sender(void **state)
 		give(&r, 1, &s);
 		assert_int_equal(taken(&r), 4);
 		snapshot_deinit(&s);
-		rig_pass(&r, 1000); /* the issuer's own rate */
+		rig_pass(&r, 1000); /* the issuer's rate limit */
 		core_pong(r.c, 1, 1000000, r.wall, r.now);
 		rig_look(&r);
 	}
@@ -119,14 +119,14 @@ static void only_the_newest_snapshot_waits_during_a_write(void **state)
 	assert_int_equal(r.said[CORE_STORE_SNAPSHOT], 1);
 	push(&r, 11, &s[1]);
 	assert_int_equal(r.said[CORE_STORE_SNAPSHOT] + r.said[CORE_VERDICT], 0);
-	push(&r, 12, &s[1]); /* the same, by somebody else */
+	push(&r, 12, &s[1]); /* the same snapshot from another client */
 	assert_int_equal(r.said[CORE_VERDICT], 0);
 	push(&r, 13, &s[2]);
 	assert_int_equal(r.said[CORE_VERDICT], 2); /* 11 and 12 */
 	assert_int_equal(r.verdict.reason, SNAPSHOT_STALE);
 	assert_int_equal(r.verdict.token, 12);
 	assert_false(r.verdict.applied || r.verdict.unchanged);
-	core_stored(r.c, r.store_token + 1, true, r.wall, r.now); /* of no store that is under way */
+	core_stored(r.c, r.store_token + 1, true, r.wall, r.now); /* no write has this token */
 	rig_look(&r);
 	assert_int_equal(r.said[CORE_VERDICT], 0);
 	assert_int_equal(core_snapshot(r.c)->member_count, 3);
@@ -186,7 +186,7 @@ static void an_issuer_is_limited_to_one_change_per_second(void **state)
 	assert_int_equal(taken(&r), 0);
 	rig_pass(&r, 1);
 	rig_look(&r);
-	assert_int_equal(taken(&r), 10); /* the newest; the sixth never was in force */
+	assert_int_equal(taken(&r), 10); /* the newest; the sixth was never applied */
 	rig_end(&r);
 }
 
@@ -207,7 +207,7 @@ static void a_superseded_snapshot_is_dropped(void **state)
 	}
 	rig_end(&r);
 
-	/* Not even while the newer one is on its way to the disk. */
+	/* The same holds while the newer snapshot is being written. */
 	rig_begin(&r, 5);
 	ask(&r, 4);
 	give(&r, 1, &late);
@@ -220,7 +220,7 @@ static void a_superseded_snapshot_is_dropped(void **state)
 	assert_int_equal(core_snapshot(r.c)->member_count, 5);
 	rig_end(&r);
 
-	/* One that is newer still waits for the others' word. */
+	/* A newer snapshot still waits for confirmations. */
 	snapshot_deinit(&live);
 	live = snapshot_of("2026-06-01T12:20:00Z", 5);
 	rig_begin(&r, 5);
@@ -300,8 +300,8 @@ static void a_snapshot_from_the_future_is_reported(void **state)
 	rig_end(&r);
 }
 
-/* Our clock is an hour slow: the list that leaves us out cannot come into force, but who holds it is none
- * of ours. */
+/* This node's clock is an hour slow, so it cannot apply the snapshot that excludes it. A member that holds that
+ * snapshot must still not count as online. */
 static void a_member_whose_snapshot_excludes_us_is_not_online(void **state)
 {
 	struct key_pair admin = person(GOLDEN_ADMIN_SEED);

@@ -18,10 +18,10 @@ static void the_newest_snapshot_is_applied_once_all_sources_have_answered(void *
 	assert_int_equal(taken(&r), 0);
 	give(&r, 3, NULL);
 	assert_int_equal(taken(&r), 5);
-	assert_true(single_source(&r)); /* the other one says something else */
+	assert_true(single_source(&r)); /* the other source has a different snapshot */
 	rig_end(&r);
 
-	/* In whatever order they come. */
+	/* The order of the responses does not matter. */
 	rig_begin(&r, 0);
 	ask(&r, 2);
 	give(&r, 1, &old);
@@ -119,7 +119,7 @@ static void a_silent_source_is_awaited_for_ten_seconds(void **state)
 	rig_look(&r);
 	assert_int_equal(taken(&r), 5);
 	assert_true(single_source(&r));
-	/* The second one agrees after all. */
+	/* The second source then agrees. */
 	give(&r, 2, &s);
 	assert_false(single_source(&r));
 	snapshot_deinit(&s);
@@ -134,7 +134,7 @@ static void a_new_connection_may_have_a_newer_snapshot(void **state)
 	(void)state;
 	rig_begin(&r, 0);
 	ask(&r, 1);
-	(void)rig_up(&r, 2, MEMBER(2)); /* it has not said what it speaks */
+	(void)rig_up(&r, 2, MEMBER(2)); /* its protocols are not known yet */
 	give(&r, 1, &s);
 	assert_int_equal(taken(&r), 0);
 	core_protocols(r.c, 2, 0, r.wall, r.now);
@@ -142,7 +142,7 @@ static void a_new_connection_may_have_a_newer_snapshot(void **state)
 	assert_int_equal(taken(&r), 5);
 	rig_end(&r);
 
-	/* Who has not said it for ten seconds is not waited for. */
+	/* A peer whose protocols are still unknown after ten seconds is not awaited. */
 	for (unsigned ms = 9999; ms <= 10000; ms++) {
 		rig_begin(&r, 0);
 		(void)rig_up(&r, 2, MEMBER(2));
@@ -159,7 +159,8 @@ static void a_new_connection_may_have_a_newer_snapshot(void **state)
 	snapshot_deinit(&s);
 }
 
-/* What several sources say of a list whose proof has ended, and whether it is taken after 10 s. */
+/* Several sources answer with snapshots whose proof has expired. Returns the size of the one applied after 10 s, or
+ * 0. */
 static size_t joined_late(unsigned asked, const struct snapshot *one, const struct snapshot *other)
 {
 	size_t count;
@@ -171,7 +172,7 @@ static size_t joined_late(unsigned asked, const struct snapshot *one, const stru
 	assert_int_equal(taken(&r), 0);
 	if (asked > 1 && other)
 		give(&r, 2, other);
-	if (asked > 1 && other != one && taken(&r)) { /* a list that needs nobody's word */
+	if (asked > 1 && other != one && taken(&r)) { /* this snapshot needs no confirmation */
 		count = core_snapshot(r.c)->member_count;
 		rig_end(&r);
 		return count;
@@ -192,7 +193,7 @@ static void an_expired_proof_needs_all_sources_to_agree(void **state)
 			live = snapshot_of("2026-06-01T12:10:00Z", 6);
 
 	(void)state;
-	assert_int_equal(joined_late(1, &late, NULL), 4); /* nobody else is known */
+	assert_int_equal(joined_late(1, &late, NULL), 4); /* no other node is known */
 	assert_int_equal(joined_late(2, &late, &late), 4);
 	assert_int_equal(joined_late(2, &late, NULL), 0);
 	assert_int_equal(joined_late(2, &late, &other), 0);
@@ -202,7 +203,7 @@ static void an_expired_proof_needs_all_sources_to_agree(void **state)
 	snapshot_deinit(&live);
 }
 
-/* How many of so many connected members must give a late one before it is taken. */
+/* Returns how many of the connected members must confirm a snapshot with an expired proof before it is applied. */
 static unsigned confirmations(unsigned members, unsigned connected)
 {
 	struct snapshot late = expired_of("2026-06-01T12:30:00Z", members + 1);
@@ -227,7 +228,7 @@ static void a_majority_of_connected_members_confirms_a_late_snapshot(void **stat
 {
 	(void)state;
 	assert_int_equal(confirmations(2, 1), 1);
-	assert_int_equal(confirmations(3, 1), 0); /* one alone convinces nobody of three */
+	assert_int_equal(confirmations(3, 1), 0); /* one source is not enough in a cluster of three */
 	assert_int_equal(confirmations(3, 2), 2);
 	assert_int_equal(confirmations(5, 2), 2);
 	assert_int_equal(confirmations(5, 3), 2);
@@ -248,13 +249,13 @@ static void a_newer_late_snapshot_replaces_an_older_one(void **state)
 	assert_int_equal(taken(&r), 6);
 	rig_end(&r);
 
-	/* An older one changes nothing, and is no reason to ask around. */
+	/* An older snapshot changes nothing, and triggers no pulls. */
 	rig_begin(&r, 5);
 	ask(&r, 3);
 	give(&r, 1, &new);
 	rig_pass(&r, 0);
 	rig_look(&r);
-	assert_true(r.said[CORE_PULL] > 0); /* who else has it? */
+	assert_true(r.said[CORE_PULL] > 0); /* it looks for further sources */
 	give(&r, 2, &old);
 	rig_pass(&r, 0);
 	rig_look(&r);

@@ -6,7 +6,7 @@
 #include "tests/lib/core_rig.h"
 
 #define MEMBERS 130
-#define FAR     0x20 /* a member to which there is no conn */
+#define FAR     0x20 /* a member without a connection */
 #define STEP_MS 1000
 #define NEIGHBOURS_MAX 10
 
@@ -32,7 +32,7 @@ static int tear_down(void **state)
 	return 0;
 }
 
-/* The neighbours answer meanwhile. */
+/* Advances the time while the neighbours answer pings. */
 static void pass(int64_t ms)
 {
 	for (; ms > 0; ms -= 100) {
@@ -86,7 +86,8 @@ static int tell(size_t place, struct heartbeat h, bool of_our_list)
 	return core_beat_sync_response(r.c, 1, printed(&answer, of_our_list), r.wall, r.now);
 }
 
-/* How many heartbeats one gets who has that of so many members; or the error. */
+/* Sends a sync request that states this age for `members` members. Returns the number of heartbeats in the response, or
+ * the error. */
 static int ask(uint8_t age, size_t members, bool of_our_list)
 {
 	struct heartbeat_sync roll = {.step_ms = STEP_MS};
@@ -233,7 +234,7 @@ static void a_suspicion_and_its_refutation_go_to_all_neighbours(void **state)
 	assert_true(counts(FAR));
 }
 
-/* It may have been signed long before the conn came up. */
+/* It may have been signed long before the connection was opened. */
 static void the_first_heartbeat_on_a_connection_shows_no_slow_clock(void **state)
 {
 	(void)state;

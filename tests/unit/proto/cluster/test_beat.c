@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* When our own heartbeat is signed anew. */
+/* When this node signs a new heartbeat, and when it reuses the last one. */
 #include "tests/lib/core_rig.h"
 
-/* A member comes and takes heartbeats: when was the one signed that it gets? */
+/* Connects a member, and returns the timestamp of the heartbeat that it is sent. */
 static wall_t greets(struct rig *r, uint64_t conn, uint8_t who)
 {
 	struct core_decision d;

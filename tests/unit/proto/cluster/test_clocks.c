@@ -7,7 +7,7 @@
 
 static char words[200]; /* of the last alert about a clock */
 
-/* Members that are connected and send a heartbeat now; each one's clock is off by so many seconds. */
+/* Connects `count` members that each send a heartbeat. `off` is the error of each one's clock, in seconds. */
 static void meet(struct rig *r, size_t count, const int64_t *off)
 {
 	struct buf b = BUF_INIT;
@@ -22,13 +22,13 @@ static void meet(struct rig *r, size_t count, const int64_t *off)
 	buf_deinit(&b);
 }
 
-/* Who is said to have a wrong clock, as bits: 1 for this node, 2 for FRIEND, 4 for THIRD … */
+/* Returns the nodes that the alerts name, as bits: 1 for this node, 2 for FRIEND, 4 for THIRD, and so on. */
 static unsigned blamed(struct rig *r)
 {
 	struct core_decision d;
 	unsigned who = 0;
 
-	/* The clocks are looked at every 15 s; a connection that nobody answers for lives for 4. */
+	/* Clocks are reviewed every 15 s, but a connection whose pings are unanswered lasts only 4 s. */
 	for (unsigned s = 0; s < 16; s++) {
 		rig_pass(r, 1000);
 		for (uint64_t conn = 1; conn <= 4; conn++)
@@ -53,17 +53,17 @@ static void only_the_wrong_clock_is_reported(void **state)
 		int64_t off[4];
 	} rows[] = {
 		{3, 0, {0, 0}},
-		{3, 4, {0, 60}}, /* seen from a right one … */
+		{3, 4, {0, 60}}, /* this node's clock is right */
 		{3, 4, {0, -60}},
-		{3, 1, {60, 60}}, /* … and from the wrong one */
+		{3, 1, {60, 60}}, /* this node's clock is the wrong one */
 		{3, 1, {-60, -60}},
 		{4, 8, {0, 0, 60}},
 		{4, 1, {60, 60, 60}},
 		{5, 16, {0, 0, 0, -60}},
 		{5, 24, {0, 0, 60, 60}},
 		{5, 24, {0, 0, 60, -60}},
-		{2, 1, {60}}, /* of two, nobody knows whose it is */
-		{3, 0, {2, 2}}, /* two seconds are nothing */
+		{2, 1, {60}}, /* two nodes cannot tell which clock is wrong */
+		{3, 0, {2, 2}}, /* two seconds are tolerated */
 	};
 
 	(void)state;
@@ -126,8 +126,8 @@ static void the_alert_states_size_and_direction(void **state)
 	}
 }
 
-/* Hears one that was signed `ms` after the first, and took `late_ms` longer than that; returns by how much its clock is
- * now taken to be behind what the first one said. */
+/* Receives a heartbeat that was signed `ms` after the first and delayed by `late_ms`. Returns how far the estimate of
+ * the peer's clock is now behind the first estimate. */
 static int64_t learn(struct peer *p, int64_t ms, int64_t late_ms)
 {
 	peer_clock_update(&p->clock, wall_add_ns((wall_t){1000, 0}, ms * NS_PER_MS), mono_add_ms((mono_t){5 * NS_PER_SEC}, ms + late_ms));
@@ -140,16 +140,16 @@ static void the_fastest_heartbeat_sets_the_offset(void **state)
 
 	(void)state;
 	assert_int_equal(learn(&p, 0, 0), 0);
-	assert_int_equal(learn(&p, 1000, 160), 10 * NS_PER_MS); /* a sixteenth of what is new */
+	assert_int_equal(learn(&p, 1000, 160), 10 * NS_PER_MS); /* a sixteenth of the difference */
 	assert_int_equal(learn(&p, 2000, -5), -5 * NS_PER_MS);
-	assert_int_equal(learn(&p, 3000, 10000), -5 * NS_PER_MS); /* its clock was set back, or this one was slow … */
-	assert_int_equal(learn(&p, 4000, 10000), 10 * NS_PER_SEC); /* … it was set */
+	assert_int_equal(learn(&p, 3000, 10000), -5 * NS_PER_MS); /* a clock step, or a delayed heartbeat */
+	assert_int_equal(learn(&p, 4000, 10000), 10 * NS_PER_SEC); /* confirmed: a clock step */
 	assert_int_equal(learn(&p, 5000, 30000), 10 * NS_PER_SEC);
 	assert_int_equal(learn(&p, 6000, 10000), 10 * NS_PER_SEC);
-	assert_int_equal(learn(&p, 7000, 30000), 10 * NS_PER_SEC); /* twice in a row */
+	assert_int_equal(learn(&p, 7000, 30000), 10 * NS_PER_SEC); /* the two samples must be consecutive */
 }
 
-/* Of 400 members, whose clocks are right, some are enough to tell. */
+/* The cluster has 400 members with correct clocks, of which a sample is enough. */
 static void timestamps_fall_back_only_behind_rejected_ones(void **state)
 {
 	static const struct {

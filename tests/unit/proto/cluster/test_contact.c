@@ -106,7 +106,7 @@ static void the_oldest_contact_is_evicted(void **state)
 		assert_int_equal(contact_up(&r, 1 + i, (uint8_t)(0x60 + i)), CORE_CONTACT);
 	assert_int_equal(contact_up(&r, 200, 0xf0), CORE_REFUSED);
 	assert_string_equal(r.why, "contacts_full");
-	assert_int_equal(rig_up(&r, 201, 0xf1), CORE_GUEST); /* others have places of their own */
+	assert_int_equal(rig_up(&r, 201, 0xf1), CORE_GUEST); /* guests have a separate limit */
 	for (unsigned t = 0; t < CORE_CONTACT_MS; t += 10000) {
 		rig_pass(&r, 10000);
 		for (uint8_t i = 0; i < CORE_CONTACTS_MAX; i++)
@@ -120,7 +120,7 @@ static void the_oldest_contact_is_evicted(void **state)
 	rig_end(&r);
 }
 
-/* Each leaves its addresses behind; the next one has to find room all the same. */
+/* The addresses of each contact stay in the peer table, which must not lock out later contacts. */
 static void thousands_of_contacts_connect_in_sequence(void **state)
 {
 	struct peer_id id = person_id(STRANGER);

@@ -64,7 +64,7 @@ static void a_node_that_applied_a_lost_change_reports_and_forwards_it(void **sta
 	assert_int_equal(r.said[CORE_CHANGE_LOST], 1);
 	assert_int_equal(r.said[CORE_SEND_LOST], 1);
 	assert_string_equal(r.alerts, "change_lost ");
-	in(&r, &l.ann, SNAPSHOT_PUSHED, 1); /* back from somebody: told already */
+	in(&r, &l.ann, SNAPSHOT_PUSHED, 1); /* it was reported already */
 	assert_int_equal(r.verdict.reason, SNAPSHOT_STALE);
 	assert_int_equal(r.said[CORE_CHANGE_LOST], 0);
 	rig_end(&r);
@@ -110,7 +110,7 @@ static void identical_changes_are_not_lost(void **state)
 	take(&r, &same);
 	assert_int_equal(r.said[CORE_CHANGE_LOST], 0);
 	rig_end(&r);
-	/* Nor when the later admin knew what he took back. */
+	/* Nor is a change lost if the later admin reverted it knowingly. */
 	rig_begin(&r, 3);
 	take(&r, &l.base);
 	take(&r, &l.ann);
@@ -138,7 +138,7 @@ static void a_snapshot_adopts_a_chain_received_later(void **state)
 	take(&r, &poor);
 	in(&r, &forged, SNAPSHOT_PUSHED, 1);
 	assert_int_equal(r.said[CORE_STORE_SNAPSHOT], 0);
-	in(&r, &rich, SNAPSHOT_PUSHED, 2); /* who is no member is not worth a signature */
+	in(&r, &rich, SNAPSHOT_PUSHED, 2); /* a non-member's snapshot is not verified */
 	assert_int_equal(r.said[CORE_STORE_SNAPSHOT], 0);
 	in(&r, &rich, SNAPSHOT_PUSHED, 1);
 	assert_true(r.verdict.unchanged);

@@ -6,12 +6,12 @@
 #define DEAD_MS 4000 /* dead_after of the rig */
 
 struct silence {
-	unsigned members;   /* of the list, all connected; conn 1 falls silent at once */
-	unsigned witnesses; /* others that say the same as soon as they are told of it */
-	int64_t rtt_ms;     /* of the silent one, measured before; 0 = never */
-	/* found: since it was asked first, -1 = never */
-	int64_t asked, suspected, offline; /* `asked` since it was heard last */
-	unsigned told; /* others, before it was given up */
+	unsigned members;   /* all are connected; connection 1 falls silent at once */
+	unsigned witnesses; /* members that confirm the suspicion immediately */
+	int64_t rtt_ms;     /* the silent member's earlier round-trip time; 0 = unknown */
+	/* The results, in milliseconds since the first ping; -1 = never. */
+	int64_t asked, suspected, offline; /* `asked` counts from the last data received */
+	unsigned told; /* the number of suspicions sent before it was declared dead */
 };
 
 static void answer(struct rig *r, struct silence *s, mono_t since)
@@ -91,7 +91,7 @@ static void a_silent_member_is_suspected_and_declared_dead_in_time(void **state)
 		struct silence s = rows[i].s;
 
 		fall_silent(&s);
-		assert_in_range(s.asked, 0, 1100 * (s.members - 1)); /* one a second, in turn */
+		assert_in_range(s.asked, 0, 1100 * (s.members - 1)); /* one member per second, round-robin */
 		assert_int_equal(s.suspected, rows[i].suspected);
 		assert_int_equal(s.offline, rows[i].offline);
 		assert_true(s.told > 0);

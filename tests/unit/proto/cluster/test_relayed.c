@@ -53,7 +53,7 @@ static void a_relayed_one_does_not_replace_a_direct_one_that_answers(void **stat
 	rig_end(&r);
 }
 
-/* Nobody is called dead because a third one went down: its silence counts, from when it was heard last. */
+/* A member is not declared dead because its relay failed. The usual timeout applies, from when it was last heard. */
 static void a_relay_failure_is_not_a_member_failure(void **state)
 {
 	static const struct {
@@ -62,7 +62,7 @@ static void a_relay_failure_is_not_a_member_failure(void **state)
 	} rows[] = {
 		{RELAYED, "remote_eof", true},
 		{RELAYED, "transport_failed", true},
-		{RELAYED, "remote_shutdown", false}, /* its own goodbye */
+		{RELAYED, "remote_shutdown", false}, /* the member itself closed gracefully */
 		{DIRECT, "remote_eof", false},
 	};
 

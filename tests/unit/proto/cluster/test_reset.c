@@ -30,7 +30,7 @@ static int drop(void **state)
 	return 0;
 }
 
-/* Holds the list that is ahead, as after a restart. */
+/* Starts a core with the future-dated snapshot, as after a restart. */
 static void stuck(struct rig *r)
 {
 	struct core_memory m = {.snapshot = buf_bytes(&ahead.raw), .floor = snapshot_stamp(&ahead)};
@@ -53,7 +53,7 @@ static void a_snapshot_with_a_reset_replaces_a_future_one(void **state)
 	assert_int_equal(core_snapshot(r.c)->member_count, 4);
 	core_view(r.c, r.wall, r.now, &v);
 	assert_int_equal(v.floor.reset, 1);
-	/* The old one has no chance any more, not even in its hour with the reset beside it. */
+	/* The old snapshot stays rejected, even with the reset attached. */
 	assert_int_equal(rig_push(&r, 1, &ahead), SNAPSHOT_STALE);
 	assert_int_equal(rig_push(&r, 0, &ahead), SNAPSHOT_STALE);
 	r.wall = at(AHEAD);
@@ -64,7 +64,8 @@ static void a_snapshot_with_a_reset_replaces_a_future_one(void **state)
 	rig_end(&r);
 }
 
-/* Who recovered had never seen the list that is ahead, so it is not named; it is not of today all the same. */
+/* The admin who recovered never saw the future-dated snapshot, so the reset does not name it. Its date still voids
+ * it. */
 static void a_future_snapshot_is_replaced_without_being_named(void **state)
 {
 	const struct reset none = {0};
@@ -102,7 +103,7 @@ static void a_foreign_reset_has_no_effect(void **state)
 	rig_end(&r);
 }
 
-/* Tools and nodes that know nothing of resets leave it out. */
+/* Tools and nodes that do not support resets omit them. */
 static void a_snapshot_without_the_reset_needs_its_issuer_or_a_later_date(void **state)
 {
 	struct snapshot next = snapshot_of("2026-06-01T13:00:10Z", 5), later = snapshot_of("2026-06-01T14:00:01Z", 6),
@@ -114,14 +115,14 @@ static void a_snapshot_without_the_reset_needs_its_issuer_or_a_later_date(void *
 	assert_int_equal(rig_up(&r, 1, FRIEND), CORE_MEMBER);
 	assert_int_equal(rig_up(&r, 2, GOLDEN_ADMIN_SEED), CORE_ADMIN);
 	assert_int_equal(rig_push(&r, 1, &fresh), SNAPSHOT_OK);
-	assert_int_equal(rig_push(&r, 1, &bare), SNAPSHOT_OK); /* the same, passed on without it */
+	assert_int_equal(rig_push(&r, 1, &bare), SNAPSHOT_OK); /* the same snapshot without the reset */
 	assert_true(r.verdict.unchanged);
-	/* From somebody else it could as well be one more that was ahead. */
+	/* From another peer, it could be another future-dated snapshot. */
 	assert_int_equal(rig_push(&r, 1, &next), SNAPSHOT_STALE);
 	assert_int_equal(rig_push(&r, 2, &next), SNAPSHOT_OK);
 	assert_int_equal(core_snapshot(r.c)->member_count, 5);
 	assert_int_equal(core_snapshot(r.c)->reset.number, 1);
-	/* Now a member that passed it on without the reset says the same. */
+	/* Now a member that forwards it without the reset agrees. */
 	assert_int_equal(rig_push(&r, 1, &next), SNAPSHOT_OK);
 	assert_true(r.verdict.unchanged);
 	r.wall = at("2026-06-01T14:00:00Z");

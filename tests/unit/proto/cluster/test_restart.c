@@ -35,7 +35,7 @@ static void an_announced_restart_has_a_grace_period(void **state)
 	(void)rig_up(&r, 1, FRIEND);
 	assert_ok(tell(&r, 1, FRIEND));
 	core_conn_down(r.c, 1, CORE_DOWN_REMOTE, "bye", r.wall, r.now);
-	rig_pass(&r, 3999); /* net.dead_after, however long it said */
+	rig_pass(&r, 3999); /* net.dead_after limits the announced time */
 	assert_int_equal(online(&r), 2);
 	rig_pass(&r, 1);
 	assert_int_equal(online(&r), 1);
@@ -74,7 +74,7 @@ static void restart_notices_pass_only_between_members(void **state)
 	assert_err(tell(&r, 1, STRANGER), P2P_ERR_DENIED);
 	assert_err(tell(&r, 3, FRIEND), P2P_ERR_DENIED); /* no such conn */
 	assert_err(tell(&r, 2, THIRD), P2P_ERR_MISMATCH);
-	assert_ok(tell(&r, 2, FRIEND)); /* what was refused did not count */
+	assert_ok(tell(&r, 2, FRIEND)); /* the refused notices did not count */
 	rig_look(&r);
 	rig_end(&r);
 	rig_begin(&r, 0);
@@ -104,7 +104,7 @@ static void a_restart_is_announced_to_members_that_support_it(void **state)
 	rig_end(&r);
 }
 
-/* Whom it saw a moment before its own restart proves nothing after it. */
+/* Evidence from before the node's own restart does not count afterwards. */
 static void a_restarted_node_counts_only_itself(void **state)
 {
 	struct snapshot s = snapshot_of("2026-06-01T12:00:00Z", 3);

@@ -48,7 +48,7 @@ static void a_revoked_key_loses_its_snapshots_and_cannot_sign(void **state)
 	(void)state;
 	hold(&r, &evil);
 	assert_int_equal(rig_up(&r, 1, FRIEND), CORE_MEMBER);
-	assert_int_equal(rig_up(&r, 2, GOLDEN_ADMIN_SEED), CORE_ADMIN); /* he signed the list in force */
+	assert_int_equal(rig_up(&r, 2, GOLDEN_ADMIN_SEED), CORE_ADMIN); /* the issuer of the current snapshot */
 	assert_int_equal(rig_push(&r, 1, &good), SNAPSHOT_OK);
 	assert_string_equal(r.alerts, "admin_revoked ");
 	assert_int_equal(core_snapshot(r.c)->member_count, 4);
@@ -57,7 +57,7 @@ static void a_revoked_key_loses_its_snapshots_and_cannot_sign(void **state)
 		assert_int_equal(rig_push(&r, conn, &evil), SNAPSHOT_ISSUER_REVOKED);
 		assert_int_equal(rig_push(&r, conn, &later), SNAPSHOT_ISSUER_REVOKED);
 	}
-	/* Nor with the word of the system key beside it. */
+	/* It is also rejected with the reset attached. */
 	assert_ok(snapshot_put_reset(&later, &reset));
 	assert_int_equal(rig_push(&r, 2, &later), SNAPSHOT_ISSUER_REVOKED);
 	assert_int_equal(core_snapshot(r.c)->member_count, 4);
@@ -97,7 +97,7 @@ static void a_revoked_proof_neither_opens_nor_keeps_a_session(void **state)
 	assert_ok(show_proof(&r, 2, &answer));
 	assert_int_equal(core_conn_class(r.c, 2), CORE_ADMIN);
 	assert_true(core_conn_is_proven(r.c, 2, r.wall));
-	/* The list in force is later and not his: it stays, with the reset beside it. */
+	/* The current snapshot is newer and has another issuer, so it stays and the reset is attached to it. */
 	assert_int_equal(rig_push(&r, 0, &good), SNAPSHOT_OK);
 	assert_memory_equal(core_snapshot(r.c)->hash, by_other.hash, sizeof(by_other.hash));
 	assert_int_equal(core_snapshot(r.c)->reset.number, 1);
@@ -127,7 +127,7 @@ static void a_proven_admin_need_not_be_the_issuer(void **state)
 	for (int shown = 0; shown < 2; shown++) {
 		hold(&r, &evil);
 		assert_int_equal(rig_up(&r, 1, FRIEND), CORE_MEMBER);
-		assert_int_equal(rig_up(&r, 2, GOLDEN_ADMIN_SEED), CORE_ADMIN); /* he signed the list in force */
+		assert_int_equal(rig_up(&r, 2, GOLDEN_ADMIN_SEED), CORE_ADMIN); /* the issuer of the current snapshot */
 		if (shown)
 			assert_ok(show_proof(&r, 2, &answer));
 		assert_int_equal(rig_push(&r, 1, &by_other), SNAPSHOT_OK);
@@ -138,7 +138,7 @@ static void a_proven_admin_need_not_be_the_issuer(void **state)
 	snapshot_deinit(&by_other);
 }
 
-/* A version that knew no revocations took it. Without any list the node would be worse off. */
+/* A release without revocations has stored it. The node keeps it, because having no snapshot would be worse. */
 static void a_stored_revoked_snapshot_stays_until_the_next(void **state)
 {
 	struct rig r;

@@ -36,12 +36,12 @@ static void no_cause_is_selected_if_none_applies(void **state)
 	assert_int_equal(cause_select(CAUSE_MEMBER_FIRST, CAUSE_MEMBER_LAST, SYMPTOM_LINKED | SYMPTOM_STEADY | SYMPTOM_HAS_SNAPSHOT),
 		CAUSE_NONE);
 	assert_int_equal(cause_select(CAUSE_MEMBER_FIRST, CAUSE_MEMBER_LAST, SYMPTOM_REFUSED | SYMPTOM_RESTARTS), CAUSE_NONE);
-	/* Its own process is no witness of the network. */
+	/* A crashing process explains lost snapshots better than the network does. */
 	assert_int_equal(cause_select(CAUSE_MEMBER_FIRST, CAUSE_MEMBER_LAST, SYMPTOM_SNAPSHOTS_LOST | SYMPTOM_CRASHES),
 		CAUSE_KEEPS_ENDING);
 	assert_int_equal(cause_select(CAUSE_MEMBER_FIRST, CAUSE_MEMBER_LAST, SYMPTOM_SNAPSHOTS_LOST | SYMPTOM_REFUSED),
 		CAUSE_PEER_DOWN);
-	/* Who is in the cluster has found the way. */
+	/* A node that is in the cluster has evidently reached it. */
 	assert_int_equal(cause_select(CAUSE_ENTRY_FIRST, CAUSE_ENTRY_LAST, SYMPTOM_REFUSED | SYMPTOM_CONNECTED), CAUSE_NONE);
 }
 

@@ -9,7 +9,7 @@
 #define SEC    1000000
 #define EVENTS 16
 
-/* What several nodes wrote down; times in milliseconds of their own clocks. */
+/* The histories of several nodes. Times are in milliseconds on each node's own clock. */
 struct tale {
 	struct timeline_node nodes[3];
 	struct timeline_event events[EVENTS];
@@ -62,7 +62,7 @@ static void state_became(struct tale *t, size_t node, int64_t ms, const char *to
 	e->reason = reason;
 }
 
-/* `order`: the items with blanks between, `~` in front of what may have come before the one above. */
+/* `order` lists the expected items, separated by spaces. `~` marks an item that may have preceded the previous one. */
 static void assert_told(struct tale *t, const char *order)
 {
 	char got[512] = "";
@@ -106,7 +106,7 @@ static void the_state_follows_what_led_to_it(void **state)
 	presence(&t, 0, 1001, "up", 1, "handshake");
 	presence(&t, 0, 1001, "down", 2, "silence");
 	state_became(&t, 0, 2000, "healthy", "quorum");
-	presence(&t, 0, 2500, "up", 2, "handshake"); /* too late to be the reason */
+	presence(&t, 0, 2500, "up", 2, "handshake"); /* too late to be the cause */
 	assert_told(&t, "up down degraded healthy up");
 }
 
@@ -163,7 +163,7 @@ static void a_clock_may_differ_before_a_restart(void **state)
 	(void)state;
 	begin(&t);
 	list(&t, 0, 100000, "local");
-	list(&t, 1, 40000, "push"); /* a minute slow, and set right while it was down */
+	list(&t, 1, 40000, "push"); /* a minute slow, and corrected while it was down */
 	presence(&t, 1, 41000, "stopped", 1, "");
 	presence(&t, 1, 120000, "started", 1, "");
 	assert_told(&t, "local push stopped started");
@@ -186,7 +186,7 @@ static void a_clock_that_was_set_is_followed_back(void **state)
 	presence(&t, 1, 14000, "addr_change", 2, "");
 	assert_told(&t, "down up clock_jump addr_change");
 	assert_int_equal(told_ms(&t, 0), 11000);
-	/* Set back by half a second: 13.4 comes twice, and the numbers say which is which. */
+	/* The clock was set back by half a second, so 13.4 occurs twice. The sequence numbers give the order. */
 	begin(&t);
 	presence(&t, 1, 13000, "clock_jump", 1, back);
 	presence(&t, 1, 13300, "up", 2, "handshake");
@@ -208,7 +208,7 @@ static void a_cause_must_have_the_same_subject(void **state)
 	(void)state;
 	begin(&t);
 	t.nodes[0].within_us = t.nodes[1].within_us = t.nodes[2].within_us = 5000;
-	/* Another lease, another node that starts, another list: all a little later, and no reason for anything. */
+	/* Another lease, another starting node and another snapshot follow shortly, but are not causes. */
 	presence(&t, 0, 1000, "lease_taken", 0, "db");
 	presence(&t, 1, 1002, "lease_lost", 1, "ip");
 	presence(&t, 0, 2000, "up", 1, "handshake");
@@ -234,7 +234,7 @@ static void the_latest_preceding_cause_is_chosen(void **state)
 	presence(&t, 1, 1900, "started", 1, "");
 	presence(&t, 1, 2501, "stopped", 1, "");
 	presence(&t, 1, 2900, "started", 1, "");
-	/* Without a cause, the last loss would be in doubt beside the stop. */
+	/* Without a cause, the order of the last loss and the stop would be uncertain. */
 	assert_told(&t, "stopped down started up stopped down started");
 }
 
@@ -245,7 +245,7 @@ static void what_is_written_together_stays_together(void **state)
 	(void)state;
 	begin(&t);
 	for (int i = 0; i < 9; i++)
-		presence(&t, 0, i, "addr_change", 2, "9 s"); /* no clock was set, whatever the reason looks like */
+		presence(&t, 0, i, "addr_change", 2, "9 s"); /* not a clock step, although the reason looks like one */
 	state_became(&t, 0, 1000, "healthy", "quorum");
 	state_became(&t, 0, 1001, "degraded", "stalled");
 	presence(&t, 0, 1002, "addr_change", 2, "quorum");
@@ -270,7 +270,7 @@ static void with_two_unmeasured_clocks_the_effect_moves(void **state)
 	assert_told(&t, "local push");
 	assert_int_equal(told_ms(&t, 0), 100000);
 	assert_int_equal(told_ms(&t, 1), 100000);
-	/* Without such a reason a time stays what it was, long ago, too. */
+	/* Without a clock step, old timestamps stay unchanged. */
 	begin(&t);
 	presence(&t, 0, 0, "up", 1, "");
 	t.events[0].e.at = at("1970-01-01T00:00:00.25Z");

@@ -31,7 +31,7 @@ static struct ui_request ask(struct ui_access *d, const char *text)
 	return q;
 }
 
-/* A question of the page itself. */
+/* Builds a request from the page itself. */
 static struct ui_request post(struct ui_access *d, const char *target, const char *key, const char *body)
 {
 	static char text[1024];

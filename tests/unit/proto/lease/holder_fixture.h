@@ -14,7 +14,7 @@
 #define VOTERS 5 /* the first is the node itself */
 #define TERM   LEASE_TERM_MS
 #define MARGIN 3000
-#define COUNTS (TERM - TERM / 100) /* so much of a term, for clocks that run unevenly */
+#define COUNTS (TERM - TERM / 100) /* the usable part of a term, after the allowance for clock drift */
 
 static struct leases *node;
 static struct rng_seeded rng;
@@ -22,11 +22,11 @@ static struct peer_id ids[VOTERS + 1];
 static struct snapshot list, longer;
 static int64_t ms;
 
-/* What it said last. */
-static struct lease_ask ask[VOTERS + 1]; /* to each */
+/* The node's most recent output. */
+static struct lease_ask ask[VOTERS + 1]; /* the last request to each voter */
 static uint64_t id[VOTERS + 1];          /* 0: answered, or none */
-static unsigned asks, syncs, losses;     /* in all */
-static struct leases_decision news;      /* of those that are for people */
+static unsigned asks, syncs, losses;     /* totals */
+static struct leases_decision news;      /* the last event for clients */
 
 static inline mono_t now(void)
 {
@@ -116,7 +116,7 @@ static inline void want(int64_t term_ms, bool prefer)
 	hear();
 }
 
-/* The node has it, by its own vote and those of two others. */
+/* Acquires the lease with the node's own vote and two others. */
 static inline void held(void)
 {
 	want(TERM, false);

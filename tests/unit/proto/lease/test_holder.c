@@ -28,7 +28,7 @@ static void it_looks_and_takes_with_a_majority(void **state)
 	assert_int_equal(news.kind, LEASES_TAKEN);
 	assert_int_equal(news.token, ask[3].token);
 	assert_int_equal(view().yes, 3);
-	assert_int_equal(view().hard_ms, COUNTS - 100); /* since it asked */
+	assert_int_equal(view().hard_ms, COUNTS - 100); /* counted from the request */
 	assert_int_equal(view().left_ms, COUNTS - 100 - MARGIN);
 }
 
@@ -42,7 +42,7 @@ static void the_token_is_larger_than_all_that_were_seen(void **state)
 	SAY(2, .vote = LEASE_YES, .token = 7);
 	assert_int_equal(ask[1].what, LEASE_TAKE);
 	assert_int_equal(ask[1].token, large + 1);
-	assert_false(ask[1].prefer); /* that is for those who wait */
+	assert_false(ask[1].prefer); /* only polls carry the preference */
 }
 
 static void those_who_came_first_go_first(void **state)
@@ -59,7 +59,7 @@ static void those_who_came_first_go_first(void **state)
 	assert_int_equal(ask[3].what, LEASE_TAKE);
 }
 
-/* When it looks again, after these answers: votes and what is left, of voters 1 to 4; no vote = none comes. */
+/* Returns the delay until the next poll after these responses of voters 1 to 4. LEASE_VOTE_COUNT means no response. */
 static int64_t next_look(const struct lease_answer answers[4])
 {
 	int64_t from;
@@ -91,9 +91,9 @@ static void it_looks_again_when_a_majority_may_be_free(void **state)
 			 {.vote = LEASE_HELD, .left_ms = 5}, {.vote = LEASE_HELD, .left_ms = 5}}, 20},
 		{{{.vote = LEASE_HELD, .left_ms = 9000}, {.vote = LEASE_HELD, .left_ms = 9000},
 			 {.vote = LEASE_HELD, .left_ms = 9000}, {.vote = LEASE_HELD, .left_ms = 9000}}, TERM / 3},
-		/* Nothing that a majority says: it is asked soon. */
+		/* No quorum gives a usable response, so it retries soon. */
 		{{{.vote = LEASE_LIST}, {.vote = LEASE_LIST}, {.vote = LEASE_LIST}, {.vote = LEASE_YES}}, 400},
-		/* Those that say nothing are waited for, for two seconds in all. */
+		/* It waits for silent voters for two seconds in total. */
 		{{{.vote = LEASE_YES}, {.vote = LEASE_BUSY}, {.vote = LEASE_BUSY}, {.vote = LEASE_VOTE_COUNT}},
 			2000 - 10 + 400},
 	};
@@ -143,7 +143,7 @@ static void answers_of_a_duplicate_identity_do_not_count(void **state)
 	assert_int_equal(view().yes, 2);
 	SAY(3, .vote = LEASE_YES);
 	assert_true(holds());
-	/* One is found out later: what it says extends nothing any more. */
+	/* A voter is found to be a duplicate later. Its votes no longer extend the lease. */
 	leases_set_duplicate(node, &ids[3], true, wall(), now());
 	pass(4000);
 	for (unsigned i = 1; i <= 3; i++)
@@ -161,7 +161,7 @@ static void who_can_get_no_majority_gives_back_what_it_got(void **state)
 	SAY(1, .vote = LEASE_YES);
 	SAY(2, .vote = LEASE_TOKEN);
 	SAY(3, .vote = LEASE_HELD, .left_ms = 5000);
-	assert_int_equal(ask[1].what, LEASE_TAKE); /* the fourth may say yes */
+	assert_int_equal(ask[1].what, LEASE_TAKE); /* the fourth voter may still grant it */
 	SAY(4, .vote = LEASE_HELD, .left_ms = 5000);
 	for (unsigned i = 1; i < VOTERS; i++)
 		assert_int_equal(ask[i].what, LEASE_GIVE);
@@ -197,7 +197,7 @@ static void a_long_term_that_it_did_not_tell_of_spoils_the_round(void **state)
 	assert_int_equal(ask[1].what, LEASE_GIVE);
 	pass(270);
 	assert_int_equal(ask[1].what, LEASE_LOOK);
-	assert_int_equal(ask[1].longest_ms, 60000); /* now everybody hears of it */
+	assert_int_equal(ask[1].longest_ms, 60000); /* it now announces the longer term */
 }
 
 static void with_a_new_list_it_looks_again_at_once(void **state)
@@ -239,7 +239,7 @@ static void who_is_named_next_insists_for_a_second(void **state)
 	leases_asked(node, 1, &ids[1], &give, wall(), now());
 	hear();
 	assert_int_equal(ask[2].what, LEASE_TAKE);
-	for (unsigned i = 0; i < 10; i++) { /* they have not heard of it yet */
+	for (unsigned i = 0; i < 10; i++) { /* the voters have not seen the handover yet */
 		SAY(2, .vote = LEASE_HELD, .left_ms = 5000);
 		asks = 0;
 		pass(19);
@@ -256,7 +256,7 @@ static void who_is_named_next_insists_for_a_second(void **state)
 static void it_names_who_has_it_or_what_most_say(void **state)
 {
 	static const struct {
-		struct lease_answer a[4]; /* in any order; no vote = none comes */
+		struct lease_answer a[4]; /* in any order; LEASE_VOTE_COUNT means no response */
 		enum leases_why why;
 		bool has_holder;
 	} rows[] = {
@@ -291,7 +291,7 @@ static void it_names_who_has_it_or_what_most_say(void **state)
 	}
 }
 
-/* The list has its two entries over and over, which count for the majority all the same. */
+/* The snapshot repeats two entries, which all count towards its size. */
 static void of_too_many_members_that_is_the_reason(void **state)
 {
 	struct snapshot many = list_of("2026-06-01T12:30:00Z", 2), two = many;
@@ -325,14 +325,14 @@ static void the_token_is_larger_than_what_its_own_voter_promised(void **state)
 	assert_int_equal(ask[3].token, take.token + 1);
 }
 
-/* What it gave back may still be on its way to a voter, and would take the new promise with it. */
+/* The release may still be in transit to a voter, where it would cancel a new promise with the same token. */
 static void a_token_that_was_given_back_is_not_used_again(void **state)
 {
 	const struct lease_ask other = {.what = LEASE_TAKE, .name = "db", .token = 5, .term_ms = TERM, .list = lease_list_of(&list)};
 	uint64_t large = wall_ms() + 100000, first = 0;
 
 	(void)state;
-	leases_asked(node, 1, &ids[1], &other, wall(), now()); /* our own voter promises nothing to us */
+	leases_asked(node, 1, &ids[1], &other, wall(), now()); /* the node's own voter is now promised to another */
 	hear();
 	want(TERM, false);
 	for (unsigned round = 0; round < 2; round++) {

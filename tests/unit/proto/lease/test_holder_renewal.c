@@ -2,7 +2,7 @@
 /* A node that holds a lease: renewal, expiry, release and drain. */
 #include "tests/unit/proto/lease/holder_fixture.h"
 
-/* Until it asks again for what it holds: everybody at once. */
+/* Returns the time until the next renewal, which goes to all voters at once. */
 static int64_t next_beat(void)
 {
 	int64_t from = ms;
@@ -71,7 +71,7 @@ static void promises_hold_when_the_list_changes(void **state)
 	hear();
 	assert_int_equal(view().yes, 4); /* of six */
 	assert_true(holds());
-	assert_int_equal(ask[VOTERS].what, LEASE_TAKE); /* the new one is asked, too */
+	assert_int_equal(ask[VOTERS].what, LEASE_TAKE); /* the new member is asked too */
 	assert_int_equal(ask[VOTERS].token, ask[1].token);
 }
 
@@ -102,7 +102,7 @@ static void who_leaves_gives_back_what_it_has(void **state)
 	(void)set_up(state);
 	held();
 	token = news.token;
-	pass(TERM); /* lost, and over */
+	pass(TERM); /* lost and expired */
 	assert_int_equal(news.kind, LEASES_LOST);
 	assert_int_equal(
 		leases_take(node, "db", &(struct leases_want){.term_ms = TERM}, wall(), now()), P2P_ERR_EXISTS);
@@ -116,7 +116,7 @@ static void who_leaves_gives_back_what_it_has(void **state)
 	want(TERM, false);
 	assert_ok(leases_leave(node, "db", NULL, wall(), now()));
 	hear();
-	assert_int_not_equal(news.kind, LEASES_GIVEN); /* it had nothing */
+	assert_int_not_equal(news.kind, LEASES_GIVEN); /* it held no lease */
 	assert_true(ask[1].what == LEASE_GIVE && ask[1].token == 1);
 }
 
@@ -187,7 +187,7 @@ static void a_drained_node_takes_nothing_and_ends_what_it_holds(void **state)
 	assert_int_equal(view().state, LEASES_ENDING);
 	leases_drain(node, true, wall(), now());
 	hear();
-	assert_int_equal(view().state, LEASES_ENDING); /* until it is left */
+	assert_int_equal(view().state, LEASES_ENDING); /* until the client releases it */
 	assert_int_equal(ask[1].what, LEASE_TAKE);
 
 	(void)tear_down(state);
@@ -195,7 +195,7 @@ static void a_drained_node_takes_nothing_and_ends_what_it_holds(void **state)
 	assert_ok(leases_take(node, "db", &(struct leases_want){.term_ms = TERM, .token = token}, wall(), now()));
 	leases_drain(node, true, wall(), now());
 	hear();
-	assert_true(ask[1].what == LEASE_TAKE && ask[1].token == token); /* an earlier run had it */
+	assert_true(ask[1].what == LEASE_TAKE && ask[1].token == token); /* an earlier run held it */
 }
 
 static void a_voter_that_connects_again_is_asked_at_once(void **state)

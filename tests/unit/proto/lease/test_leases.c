@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A few members on a table: questions take a millisecond each way, the disk one. What must never
- * happen under any fault is searched for in tests/sim/leases.c; here is what people wait for. */
+/* The timing of leases among a few members, where each message and each disk write takes a millisecond.
+ * tests/sim/leases.c checks safety under faults. */
 #include "proto/lease/leases.h"
 
 #include "tests/lib/p2ptest.h"
@@ -26,7 +26,7 @@ struct node_state {
 	bool is_cut;
 	struct leases_kept disk[8];
 	size_t kept;
-	enum leases_decision_kind told; /* the newest news, 0 (an ASK) = none */
+	enum leases_decision_kind told; /* the last event for clients; 0 (LEASES_ASK) = none */
 	struct peer_id about;
 	int64_t told_at;
 	uint64_t token;
@@ -221,7 +221,7 @@ static bool holds(unsigned i)
 	return nodes[i].l && leases_holds(nodes[i].l, "db", now());
 }
 
-/* Runs until node `i` holds it; how long that took. */
+/* Runs until node `i` holds the lease, and returns the elapsed time. */
 static int64_t until_held(unsigned i, int64_t most_ms)
 {
 	int64_t from = ms;
@@ -285,7 +285,7 @@ static void a_partitioned_holder_stops_before_another_starts(void **state)
 	nodes[0].is_cut = true;
 	while (holds(0)) {
 		assert_false(holds(1));
-		if (nodes[0].told == LEASES_LOST) /* and it was told in time */
+		if (nodes[0].told == LEASES_LOST) /* it was notified in time */
 			assert_in_range(ms - nodes[0].told_at, 0, 3000);
 		pass(1);
 	}
@@ -474,9 +474,9 @@ static void a_long_term_counts_when_all_know_of_it(void **state)
 	(void)until_held(0, 61000);
 	pass(20000);
 	(void)leases_get(nodes[0].l, "db", now(), &v);
-	assert_in_range(v.hard_ms, 1, LEASE_TERM_MS); /* one might forget it */
+	assert_in_range(v.hard_ms, 1, LEASE_TERM_MS); /* a voter might forget the longer term */
 	nodes[4].is_cut = false;
-	pass(61000); /* its voter was fresh for as long as it had to be */
+	pass(61000); /* its voter has abstained for long enough */
 	(void)leases_get(nodes[0].l, "db", now(), &v);
 	assert_in_range(v.hard_ms, LEASE_TERM_MS + 1, 60000);
 }
@@ -494,7 +494,7 @@ static void every_voter_knows_whether_leases_are_used(void **state)
 	want(0, false);
 	(void)until_held(0, 11000);
 	assert_true(used(0) && used(3));
-	leave_table(3); /* it does not know who has it, but that it had promised something */
+	leave_table(3); /* after a restart it remembers only that it made a promise */
 	sit(3);
 	assert_true(used(3));
 	give(0, NULL);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* One voter, asked by members of its list: what it promises, to whom, and until which millisecond. */
+/* One voter that receives requests from members: what it promises, to which node, and until when. */
 #include "proto/lease/leases.h"
 
 #include "tests/lib/p2ptest.h"
@@ -18,11 +18,11 @@ static struct snapshot list, other_list;
 static struct peer_id ids[MEMBERS + 1]; /* the last is not a member */
 static struct rng_seeded rng;
 static enum disk disk;
-static struct leases_kept kept[LEASES_NAMES_MAX]; /* what the disk has */
+static struct leases_kept kept[LEASES_NAMES_MAX]; /* the contents of the disk */
 static size_t kept_count;
-static uint64_t stores[LEASES_LATER_MAX + 8]; /* under way on a slow disk */
-static size_t store_count, store_told, syncs, yes; /* told so far */
-static int64_t ms, set_ms;                         /* by so much the clock on the wall was set */
+static uint64_t stores[LEASES_LATER_MAX + 8]; /* writes in progress on a slow disk */
+static size_t store_count, store_told, syncs, yes; /* counters */
+static int64_t ms, set_ms;                         /* `set_ms` is the step of the wall clock */
 static uint64_t refs;
 
 static mono_t now(void)
@@ -44,11 +44,11 @@ static void write_down(const struct leases_kept *k)
 	assert_true(i < LEASES_NAMES_MAX);
 	kept[i] = *k;
 	kept_count += i == kept_count;
-	if (k->token == 0) /* it is forgotten */
+	if (k->token == 0) /* the record is deleted */
 		kept[i] = kept[--kept_count];
 }
 
-/* Everything that the voter has to say; true when `ref` was answered. */
+/* Processes all output of the voter. Returns true if the request `ref` was answered. */
 static bool hear(uint64_t ref, struct lease_answer *ret)
 {
 	struct leases_decision d;
@@ -183,7 +183,7 @@ static void a_promise_is_for_one_and_for_its_time(void **state)
 	assert_held_by(TAKE(2, .token = 6), 1, TERM - 1000 + 1);
 	assert_held_by(LOOK(2), 1, TERM - 1000 + 1);
 	assert_int_equal(LOOK(1).vote, LEASE_YES);
-	assert_int_equal(TAKE(1, .token = 5, .term_ms = LEASE_TERM_MS_MIN).vote, LEASE_YES); /* no shorter by that */
+	assert_int_equal(TAKE(1, .token = 5, .term_ms = LEASE_TERM_MS_MIN).vote, LEASE_YES); /* does not shorten it */
 	assert_held_by(TAKE(2, .token = 6), 1, TERM - 1000 + 1);
 	assert_true(leases_get(voter, "db", now(), &v));
 	assert_int_equal(v.left_ms, TERM - 1000);
@@ -201,8 +201,8 @@ static void a_token_is_never_of_two(void **state)
 	assert_int_equal(TAKE(1, .token = 4).vote, LEASE_TOKEN);
 	ms += TERM;
 	assert_int_equal(TAKE(2, .token = 4).vote, LEASE_TOKEN);
-	assert_int_equal(TAKE(2, .token = 5).vote, LEASE_TOKEN); /* that was the first one's … */
-	assert_int_equal(TAKE(1, .token = 5).vote, LEASE_YES);   /* … which goes on with it */
+	assert_int_equal(TAKE(2, .token = 5).vote, LEASE_TOKEN); /* the token belongs to node 1 */
+	assert_int_equal(TAKE(1, .token = 5).vote, LEASE_YES);   /* which may keep using it */
 	ms += TERM;
 	assert_int_equal(TAKE(2, .token = 6).vote, LEASE_YES);
 }
@@ -211,13 +211,13 @@ static void what_is_given_back_is_free_at_once(void **state)
 {
 	(void)state;
 	assert_int_equal(TAKE(1, .token = 5).vote, LEASE_YES);
-	GIVE(2, .token = 5); /* it has nothing to give */
-	GIVE(1, .token = 4); /* of an earlier time */
+	GIVE(2, .token = 5); /* node 2 is not the holder */
+	GIVE(1, .token = 4); /* an outdated token */
 	assert_int_equal(TAKE(2, .token = 6).vote, LEASE_HELD);
 	GIVE(1, .token = 5);
-	assert_int_equal(TAKE(1, .token = 5).vote, LEASE_TOKEN); /* a renewal that the gift has overtaken */
+	assert_int_equal(TAKE(1, .token = 5).vote, LEASE_TOKEN); /* a renewal that the release has overtaken */
 	assert_int_equal(TAKE(2, .token = 6).vote, LEASE_YES);
-	GIVE(1, .token = 7); /* long after its time */
+	GIVE(1, .token = 7); /* a very late release */
 	assert_held_by(LOOK(3), 2, TERM + 1);
 }
 
@@ -246,10 +246,10 @@ static void who_waited_longest_comes_first(void **state)
 	assert_int_equal(LOOK(3, .waited_ms = 150).ahead, 1);
 	assert_int_equal(LOOK(4).ahead, 3);
 	assert_int_equal(LOOK(5, .prefer = true).ahead, 0);
-	assert_int_equal(LOOK(2, .waited_ms = 200).ahead, 1); /* itself aside */
-	/* Of two that came at once the smaller id does. */
+	assert_int_equal(LOOK(2, .waited_ms = 200).ahead, 1); /* the requester itself does not count */
+	/* Of two simultaneous waiters, the one with the smaller id is first. */
 	assert_int_equal(LOOK(6).ahead + LOOK(4).ahead, peer_id_cmp(&ids[4], &ids[6]) < 0 ? 5 + 4 : 4 + 5);
-	/* Who has it waits no longer, and who says nothing for a term neither. */
+	/* A node leaves the queue when it acquires the lease, or after a term of silence. */
 	assert_int_equal(TAKE(5, .token = 5).vote, LEASE_YES);
 	assert_int_equal(LOOK(4).ahead, 3);
 	ms += TERM - 1;
@@ -301,7 +301,7 @@ static void a_yes_waits_for_the_disk(void **state)
 	assert_false(try_ask(1, &take, &a));
 	assert_int_equal(store_count, 1);
 	assert_int_equal(LOOK(2).vote, LEASE_HELD); /* a refusal does not */
-	assert_false(try_ask(1, &take, &a));        /* the same once more: one store is enough */
+	assert_false(try_ask(1, &take, &a));        /* a repeated request needs no second write */
 	assert_int_equal(store_count, 1);
 	assert_false(try_ask(1, &again, &a));
 	assert_int_equal(store_count, 2);
@@ -312,7 +312,7 @@ static void a_yes_waits_for_the_disk(void **state)
 	leases_stored(voter, stores[1], true, wall(), now());
 	assert_true(hear(refs, &a));
 	assert_int_equal(yes, 3);
-	assert_int_equal(TAKE(1, .token = 6).vote, LEASE_YES); /* it is there: at once */
+	assert_int_equal(TAKE(1, .token = 6).vote, LEASE_YES); /* already stored, so it is granted at once */
 	assert_int_equal(store_count, 2);
 }
 
@@ -328,7 +328,7 @@ static void without_a_disk_there_is_no_yes(void **state)
 	disk = DISK_SLOW;
 	for (unsigned i = 0; i < LEASES_LATER_MAX; i++)
 		assert_false(try_ask(1, &(struct lease_ask){.what = LEASE_TAKE, .token = 6}, &a));
-	assert_int_equal(TAKE(1, .token = 6).vote, LEASE_BUSY); /* no room to remember one more */
+	assert_int_equal(TAKE(1, .token = 6).vote, LEASE_BUSY); /* the table of pending writes is full */
 	assert_int_equal(store_count, 1);
 }
 
@@ -486,7 +486,7 @@ static void the_oldest_free_name_makes_room(void **state)
 	assert_int_equal(TAKE(1, .token = 747, .name = "one-more").vote, LEASE_YES);
 	(void)leases_get(voter, "n249", now(), &v);
 	assert_int_equal(v.token, 745);
-	(void)leases_get(voter, "n242", now(), &v); /* so the next oldest went, from the disk, too */
+	(void)leases_get(voter, "n242", now(), &v); /* the next oldest was evicted, also from the disk */
 	assert_int_equal(v.token, 0);
 	assert_int_equal(kept_count, LEASES_NAMES_MAX);
 	for (size_t i = 0; i < kept_count; i++)

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Persons 0x11 and 0x12 are members, others are not; 0x11 invites. */
+/* Invitations. Keys 0x11 and 0x12 are members, and 0x11 creates the invitations. */
 #include "proto/membership/invites.h"
 
 #include <string.h>
@@ -27,7 +27,7 @@ static int tear_down(void **state)
 	return 0;
 }
 
-/* An invitation by `maker` for an hour, whose key is person `key`. */
+/* Returns an invitation from `maker` that is valid for an hour and uses test key `key`. */
 static struct invite made(uint8_t maker, uint8_t key, unsigned uses)
 {
 	struct key_pair k = person(maker);
@@ -38,7 +38,7 @@ static struct invite made(uint8_t maker, uint8_t key, unsigned uses)
 	return i;
 }
 
-/* `peer` comes by it and shows it. */
+/* Submits a join request from `peer` with this invitation. */
 static enum invites_verdict comes(struct invites *b, const struct invite *by, uint8_t peer)
 {
 	struct peer_id id = person_id(peer);
@@ -51,7 +51,7 @@ static enum invites_verdict comes(struct invites *b, const struct invite *by, ui
 	return v;
 }
 
-/* Everything that follows; how often members are told. */
+/* Processes all pending actions, and returns how many of them notify members. */
 static unsigned told(struct invites *b)
 {
 	struct invites_action n;
@@ -131,7 +131,7 @@ static void an_invitation_expires(void **state)
 	assert_non_null(invites_of(*state, &newcomer, NULL));
 	now.sec++;
 	assert_true(invites_next(*state, now, &n));
-	assert_null(n.invite); /* its row goes, too */
+	assert_null(n.invite); /* its database row is deleted too */
 	assert_null(invites_of(*state, &newcomer, NULL));
 	assert_int_equal(comes(*state, &i, 0x13), INVITES_EXPIRED);
 }
@@ -144,7 +144,7 @@ static void an_approved_request_consumes_a_use_permanently(void **state)
 	assert_int_equal(comes(*state, &i, 0x13), INVITES_TAKEN);
 	(void)told(*state);
 	let_in(*state, 3);
-	assert_int_equal(told(*state), 0); /* all members see it by themselves */
+	assert_int_equal(told(*state), 0); /* each member detects the expiry itself */
 	assert_int_equal(invites_state(invites_at(*state, 0), now), INVITES_IS_USED_UP);
 	assert_int_equal(comes(*state, &i, 0x14), INVITES_USED_UP);
 	let_in(*state, 2);
@@ -201,7 +201,7 @@ static void invitations_of_a_removed_member_are_invalid(void **state)
 	assert_int_equal(comes(*state, &i, 0x14), INVITES_REVOKED);
 }
 
-/* What one book says, another one hears. */
+/* Sends the invitations of one node to another. */
 static void tell(struct invites *from, struct invites *to)
 {
 	for (size_t i = 0; invites_at(from, i); i++)
@@ -220,7 +220,7 @@ static void members_exchange_their_invitations(void **state)
 	assert_false(invites_revoke(*state, &i));
 	assert_int_equal(told(*state), 1);
 	tell(other, *state);
-	assert_int_equal(told(*state), 1); /* the other one did not know that it is revoked */
+	assert_int_equal(told(*state), 1); /* the other node did not know of the revocation */
 	assert_int_equal(invites_at(*state, 0)->request_count, 1);
 	tell(*state, other);
 	assert_null(invites_of(other, &newcomer, NULL));
@@ -228,7 +228,7 @@ static void members_exchange_their_invitations(void **state)
 	(void)told(other);
 	tell(*state, other);
 	tell(other, *state);
-	assert_int_equal(told(other) + told(*state), 0); /* and there it ends */
+	assert_int_equal(told(other) + told(*state), 0); /* and the exchange ends */
 	invites_free(other);
 }
 
@@ -238,7 +238,7 @@ static void members_cannot_forge_requests(void **state)
 	struct peer_id id = person_id(0x14);
 	struct invites_action n;
 
-	invites_merge(*state, &i, &held, now); /* no member made it */
+	invites_merge(*state, &i, &held, now); /* its creator is not a member */
 	assert_null(invites_at(*state, 0));
 	i = made(0x11, 0x31, 1);
 	assert_ok(invite_request_sign(&i, &id, now, &secret));
@@ -246,7 +246,7 @@ static void members_cannot_forge_requests(void **state)
 	invites_merge(*state, &i, &held, now);
 	assert_int_equal(invites_at(*state, 0)->request_count, 0);
 	assert_true(invites_next(*state, now, &n));
-	assert_int_equal(n.tell, INVITES_FEW); /* who said it has told all others */
+	assert_int_equal(n.tell, INVITES_FEW); /* the sender has notified all others */
 	invite_deinit(&i);
 }
 

@@ -88,7 +88,7 @@ static void a_peer_keeps_a_limited_number_of_former_names(void **state)
 	assert_true(peer_id_is_none(&forgotten.peer));
 	assert_false(names_owner(&n, BYTES_LIT("n0"), day, &o));
 	assert_true(names_owner(&n, BYTES_LIT("n1"), day, &o));
-	assert_true(names_owner(&n, WEB, day, &o)); /* another's, and older */
+	assert_true(names_owner(&n, WEB, day, &o)); /* an older claim by another node */
 	names_deinit(&n);
 }
 

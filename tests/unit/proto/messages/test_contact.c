@@ -42,7 +42,7 @@ static void both_address_forms_are_parsed(void **state)
 	assert_int_equal(contact_address_parse(BYTES_LIT("bob@/ip4/192.0.2.7/tcp/4100"), &a, &peer), P2P_ERR_INVALID);
 	assert_int_equal(contact_address_parse(BYTES_LIT("@"), &a, &peer), P2P_ERR_INVALID);
 	assert_int_equal(contact_address_parse(BYTES_NONE, &a, &peer), P2P_ERR_INVALID);
-	/* Two ids, and not the same. */
+	/* Two different ids. */
 	(void)snprintf(typed, sizeof(typed), "%s@/ip4/192.0.2.7/tcp/4100/p2p/12D3KooWQYhTNQdmr3ArTeUHRYzFg94BKyTkoWBDWez9kSCVe2Xo", id);
 	assert_int_equal(contact_address_parse(bytes_str(typed), &a, &peer), P2P_ERR_INVALID);
 }

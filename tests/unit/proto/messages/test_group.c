@@ -48,7 +48,7 @@ static void only_the_creator_can_sign_a_list(void **state)
 	assert_int_equal(group_parse(buf_bytes(&raw), &back), P2P_ERR_SIGNATURE);
 	buf_deinit(&raw);
 	raw = encode_list(&g, 1);
-	assert_ok(pb_put_uint(&raw, 4, 9)); /* a number behind the signature */
+	assert_ok(pb_put_uint(&raw, 4, 9)); /* a field after the signature */
 	assert_int_equal(group_parse(buf_bytes(&raw), &back), P2P_ERR_INVALID);
 	buf_deinit(&raw);
 	raw = encode_list(&g, 1);
@@ -76,7 +76,7 @@ static void invalid_lists_are_rejected(void **state)
 	assert_int_equal(group_parse(buf_bytes(&raw), &back), P2P_ERR_INVALID);
 	buf_deinit(&raw);
 	g = sample();
-	g.count = 0; /* it has ended */
+	g.count = 0; /* the group is dissolved */
 	raw = encode_list(&g, 1);
 	assert_ok(group_parse(buf_bytes(&raw), &back));
 	buf_deinit(&raw);
