@@ -122,7 +122,7 @@ static int on_granted(void *arg, uint64_t token)
 	if (code)
 		return code;
 	o->run = job_find_run(&o->runs, &o->invocation, wall_ms());
-	verdict = job_judge(o->run, &o->invocation);
+	verdict = job_decide(o->run, &o->invocation);
 	if (verdict == JOB_OUTCOME_UNKNOWN && o->run->state == JOB_STARTED) {
 		o->run->state = JOB_UNKNOWN;
 		(void)store_runs(o); /* for monitoring; the next invocation comes to the same verdict without it */
@@ -149,7 +149,7 @@ static int on_ended(void *arg, int code, bool was_interrupted)
 	is_stored = store_runs(o) == 0;
 	if (!is_stored)
 		out_note(o->c, "warning: the result of job '%s' was not recorded, so it may run again", o->name);
-	o->must_retry = is_stored && job_judge(o->run, &o->invocation) == JOB_RUN;
+	o->must_retry = is_stored && job_decide(o->run, &o->invocation) == JOB_RUN;
 	return code;
 }
 

@@ -32,7 +32,7 @@ struct record {
 	mono_t killed_at; /* MONO_NEVER: the daemon has not had to kill anything */
 	bool is_stuck;
 
-	mono_t told_until;     /* the end of the lease, as the client last read it */
+	mono_t reported_until;     /* the end of the lease, as the client last read it */
 	struct ticket *ticket; /* a lease.get that waits for a later end; may be NULL */
 	mono_t asked_at, answer_by;
 };
@@ -58,7 +58,7 @@ static struct record *find_own_record(const struct client *client, const char *n
 static void note_progress(struct record *r, const struct leases_view *v, mono_t now)
 {
 	lease_client_note_progress(&r->rules, v, now);
-	r->told_until = mono_add_ms(now, v->hard_ms);
+	r->reported_until = mono_add_ms(now, v->hard_ms);
 }
 
 /* The waiting time is rounded down, and taken before the lease is read, because the client adds the two. */
@@ -74,7 +74,7 @@ static void answer_waiting_get(struct record *r)
 
 static bool has_news(const struct record *r, const struct leases_view *v, mono_t now)
 {
-	return v->state != LEASES_HELD || mono_since_ms(mono_add_ms(now, v->hard_ms), r->told_until) >= RENEWED_MS;
+	return v->state != LEASES_HELD || mono_since_ms(mono_add_ms(now, v->hard_ms), r->reported_until) >= RENEWED_MS;
 }
 
 static void free_record(struct record *r)

@@ -56,7 +56,7 @@ static void carry_out(
 
 bool second_conn_is_refused(const struct core *c, const struct peer *p, enum conn_side side)
 {
-	return p->rival && choice_judge_third(p->rival->side, side, has_smaller_id(c, p)) == THIRD_REFUSE;
+	return p->rival && choice_decide_third(p->rival->side, side, has_smaller_id(c, p)) == THIRD_REFUSE;
 }
 
 void second_conn_begin(struct core *c, struct link *l, wall_t wall, mono_t now)
@@ -64,7 +64,7 @@ void second_conn_begin(struct core *c, struct link *l, wall_t wall, mono_t now)
 	struct peer *p = l->peer;
 	struct choice_pair pair;
 
-	if (p->rival && choice_judge_third(p->rival->side, l->side, has_smaller_id(c, p)) != THIRD_REPLACE_SECOND) {
+	if (p->rival && choice_decide_third(p->rival->side, l->side, has_smaller_id(c, p)) != THIRD_REPLACE_SECOND) {
 		conn_give_up(c, l, CLOSE_DUPLICATE, LOSS_OURS, wall, now);
 		return;
 	}

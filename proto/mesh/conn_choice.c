@@ -52,7 +52,7 @@ static struct choice declare_winner(const struct choice_pair *pair, bool is_old)
 	return (struct choice){.action = CHOICE_WAIT, .wait_ms = DIALER_WAIT_MS};
 }
 
-static struct choice judge_backup(const struct choice_pair *pair)
+static struct choice decide_backup(const struct choice_pair *pair)
 {
 	struct choice choice;
 
@@ -71,7 +71,7 @@ struct choice choice_begin(const struct choice_pair *pair, mono_t now)
 	assert(old->state != fresh->state && (pair->is_old_late || !pair->is_old_broken));
 	old->state->has_answered = false;
 	if (fresh->state->is_backup && !is_young) /* a young one is the peer's own backup */
-		return judge_backup(pair);
+		return decide_backup(pair);
 	if (is_young && is_relayed(&old->remote) != is_relayed(&fresh->remote) && !pair->is_old_broken)
 		return declare_winner(pair, is_relayed(&fresh->remote));
 	if (is_young && old->side != fresh->side)
@@ -161,7 +161,7 @@ bool choice_note_data(struct choice_state *state)
 	return wins;
 }
 
-enum third_action choice_judge_third(enum conn_side second, enum conn_side third, bool has_smaller_id)
+enum third_action choice_decide_third(enum conn_side second, enum conn_side third, bool has_smaller_id)
 {
 	if (second == third)
 		return THIRD_REFUSE;

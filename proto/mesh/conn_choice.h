@@ -100,7 +100,7 @@ enum third_action {
 	THIRD_CLOSE,          /* after it has counted as evidence of life */
 	THIRD_REPLACE_SECOND, /* close the second one, and call choice_begin() */
 };
-enum third_action choice_judge_third(enum conn_side second, enum conn_side third, bool has_smaller_id);
+enum third_action choice_decide_third(enum conn_side second, enum conn_side third, bool has_smaller_id);
 
 /* Whether `to` is a better path than `from`: direct instead of relayed, or QUIC instead of TCP to the same host. */
 bool choice_is_upgrade(const struct maddr *from, const struct maddr *to);

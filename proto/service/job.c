@@ -111,7 +111,7 @@ struct job_run *job_find_run(struct job_runs *runs, const struct job_invocation 
 	return NULL;
 }
 
-enum job_verdict job_judge(const struct job_run *run, const struct job_invocation *i)
+enum job_verdict job_decide(const struct job_run *run, const struct job_invocation *i)
 {
 	if (!run)
 		return JOB_RUN;

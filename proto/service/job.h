@@ -58,7 +58,7 @@ void job_runs_print(struct buf *out, const struct job_runs *runs);
 /* The run that the invocation belongs to; NULL if it needs a new one. */
 struct job_run *job_find_run(struct job_runs *runs, const struct job_invocation *i, int64_t now_ms);
 /* `run` may be NULL. Only the holder of the lease can tell that a started run has died. */
-enum job_verdict job_judge(const struct job_run *run, const struct job_invocation *i);
+enum job_verdict job_decide(const struct job_run *run, const struct job_invocation *i);
 /* Records an attempt in `run`, or in a new run if that is NULL. Returns the run. */
 struct job_run *job_start(struct job_runs *runs, struct job_run *run, const struct job_invocation *i,
 	const struct peer_id *node, int64_t now_ms);

@@ -356,15 +356,15 @@ void registry_explain_failover(
 	const struct record *old = registry_find_record(s, RECORD_CANDIDATE, &last->peer);
 	const struct registry_link *link = registry_find_link(r, &last->peer);
 	bool was_seen = s->running_token == last->token;
-	bool said_nothing = old && old->report.state == REPORT_RUNNING && old->report.token == last->token;
+	bool reported_no_stop = old && old->report.state == REPORT_RUNNING && old->report.token == last->token;
 	mono_t stopped_at = s->stopped_at;
 
 	f->cause = registry_find_cause(s, last);
 	if (f->cause == REPORT_CAUSE_NONE && link &&
-		(!link->member.is_online || (was_seen && said_nothing && fell_silent(s, &link->member)))) {
+		(!link->member.is_online || (was_seen && reported_no_stop && fell_silent(s, &link->member)))) {
 		f->cause = REPORT_CAUSE_OFFLINE;
 		stopped_at = mono_min(stopped_at, mono_max(s->renewed_at, link->member.heard_at));
-	} else if (f->cause == REPORT_CAUSE_NONE && said_nothing) {
+	} else if (f->cause == REPORT_CAUSE_NONE && reported_no_stop) {
 		f->cause = REPORT_CAUSE_LEASE_LOST;
 	}
 	f->gap_ms = was_seen ? mono_since_ms(now, stopped_at) : -1;

@@ -30,7 +30,7 @@ ROWS = {
         sim.restart.killed_at_any_store_it_catches_up
         sim.restart.killed_at_random_moments_nothing_is_lost"""),
     2: row("power failure", """
-        unit.daemon.store.test_power.nothing_acknowledged_is_lost_whatever_the_disk_kept"""),
+        unit.daemon.store.test_power.no_acknowledged_write_is_lost_in_a_power_failure"""),
     3: row("fsync fails", """
         test_durability.FailedSync.test_one_failure_is_mended_and_nothing_acknowledged_is_lost
         test_durability.FailedSync.test_one_that_lasts_ends_the_node_with_73_and_no_acknowledgement
@@ -59,7 +59,7 @@ ROWS = {
         sim.restart.without_its_disk_it_joins_anew"""),
     8: row("torn write to the floor file", """
         unit.daemon.store.test_floor.a_torn_slot_costs_only_itself
-        unit.daemon.store.test_power.nothing_acknowledged_is_lost_whatever_the_disk_kept"""),
+        unit.daemon.store.test_power.no_acknowledged_write_is_lost_in_a_power_failure"""),
     9: row("another process locks the database", """
         test_config.Start.test_a_second_daemon_on_one_directory_is_73
         test_disk.LockedDatabase.test_the_node_waits_for_the_lock_of_another_process

@@ -32,7 +32,7 @@ struct town_opts {
 	bool spare; /* each has a second address, which town_renumber() leaves as it is */
 	bool both; /* TCP and QUIC are spoken; the configuration knows TCP alone */
 	uint64_t plain; /* a bit a node: speaks what the original does, and nothing else */
-	uint64_t no_rolls; /* a bit a node: is of a version that calls no roll */
+	uint64_t no_beat_sync; /* bitmap of the nodes whose release has no heartbeat sync */
 	uint64_t liars; /* a bit a node: lies whenever it can (town_liar.c) */
 };
 

@@ -42,14 +42,14 @@ bool town_overhears(struct town *t, enum word word, struct bytes m)
 	case PULL_ANSWER: keep(t, PUSH, m); break;
 	case BEAT:
 	case DIGEST:
-	case ROLL:
-	case ROLL_ANSWER:
+	case BEAT_SYNC:
+	case BEAT_SYNC_ANSWER:
 	case SUSPECT:
 	case RESTART:
 	case LOST:
 	case PEERS_ANSWER:
-	case CARDS:
-	case CARDS_ANSWER: keep(t, word, m); break;
+	case METADATA:
+	case METADATA_ANSWER: keep(t, word, m); break;
 	case ASK:
 	case PUSH:
 		keep(t, word, m);
@@ -74,7 +74,7 @@ bool town_overhears(struct town *t, enum word word, struct bytes m)
 
 /* ---- lies ---- */
 
-static void say_again(struct town *t, struct node *n, struct wire *w, const struct node *liar)
+static void replay_message(struct town *t, struct node *n, struct wire *w, const struct node *liar)
 {
 	const struct heard *h = &t->heard[below(t, TOWN_HEARD_MAX)];
 	struct buf m = BUF_INIT;
@@ -92,14 +92,14 @@ static void say_again(struct town *t, struct node *n, struct wire *w, const stru
 	buf_deinit(&m);
 }
 
-static const struct node *somebody(struct town *t)
+static const struct node *pick_node(struct town *t)
 {
 	return &t->nodes[below(t, t->o.nodes)];
 }
 
 static void suspect(struct town *t, struct node *n, struct wire *w, const struct node *liar)
 {
-	const struct node *whom = somebody(t);
+	const struct node *whom = pick_node(t);
 	struct maddr at = town_addr(t, below(t, t->o.nodes), 4100, t->o.quic);
 	struct buf m = BUF_INIT;
 
@@ -115,7 +115,7 @@ static void beat_for_another(struct town *t, struct node *n, struct wire *w, con
 	struct buf m = BUF_INIT;
 
 	heartbeat_sign(&h, "town", town_true_wall(t), &liar->key);
-	h.peer = somebody(t)->id;
+	h.peer = pick_node(t)->id;
 	if (below(t, 2)) {
 		(void)heartbeat_print(&m, &h);
 		town_hear(t, n, w, BEAT, buf_bytes(&m));
@@ -134,14 +134,14 @@ static void restart_of_another(struct town *t, struct node *n, struct wire *w, c
 	struct buf m = BUF_INIT;
 
 	restart_sign(&r, "town", town_true_wall(t), RESTART_MS_MAX, &liar->key);
-	r.peer = somebody(t)->id;
+	r.peer = pick_node(t)->id;
 	(void)restart_print(&m, &r);
 	town_hear(t, n, w, RESTART, buf_bytes(&m));
 	buf_deinit(&m);
 }
 
 /* Pushes a snapshot of the liar and the recipient. The liar signs it, but attaches an admin's proof. */
-static void sign_a_list(struct town *t, struct node *n, struct wire *w, const struct node *liar)
+static void forge_snapshot(struct town *t, struct node *n, struct wire *w, const struct node *liar)
 {
 	struct member_list l = {0};
 	struct snapshot s = {0};
@@ -159,13 +159,13 @@ static void mislead(struct town *t, struct node *n, struct wire *w, const struct
 	struct maddr at = town_addr(t, below(t, t->o.nodes), 4100 + below(t, 2), t->o.quic);
 
 	(void)liar;
-	core_hint(n->core, w->id, &somebody(t)->id, &at, NOW(t, n));
+	core_hint(n->core, w->id, &pick_node(t)->id, &at, NOW(t, n));
 }
 
 static void lie(struct town *t, struct node *n, struct wire *w)
 {
-	static void (*const lies[])(struct town *, struct node *, struct wire *, const struct node *) = {say_again, say_again,
-		say_again, suspect, beat_for_another, restart_of_another, sign_a_list, mislead};
+	static void (*const lies[])(struct town *, struct node *, struct wire *, const struct node *) = {replay_message,
+		replay_message, replay_message, suspect, beat_for_another, restart_of_another, forge_snapshot, mislead};
 
 	t->count.lies++;
 	lies[below(t, sizeof(lies) / sizeof(lies[0]))](t, n, w, &t->nodes[w->other]);

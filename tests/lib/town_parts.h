@@ -19,8 +19,8 @@ enum word {
 	PONG,
 	BEAT,
 	DIGEST,
-	ROLL,
-	ROLL_ANSWER,
+	BEAT_SYNC,
+	BEAT_SYNC_ANSWER,
 	IDLE, /* the reason of the goodbye that follows */
 	SUSPECT,
 	RESTART,
@@ -33,8 +33,8 @@ enum word {
 	LOST,
 	PEERS,
 	PEERS_ANSWER,
-	CARDS,
-	CARDS_ANSWER,
+	METADATA,
+	METADATA_ANSWER,
 	STATUS,
 	STATUS_ANSWER,
 };

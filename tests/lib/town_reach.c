@@ -115,7 +115,7 @@ static bool is_known_to(const struct town *t, unsigned who, unsigned to)
 	return !core_snapshot(t->nodes[to].core) || core_is_member(t->nodes[to].core, &t->nodes[who].id);
 }
 
-static void see_direct(struct town *t)
+static void update_direct(struct town *t)
 {
 	unsigned n = t->o.nodes;
 
@@ -148,7 +148,7 @@ static bool is_direct(const struct town *t, unsigned a, unsigned b)
 }
 
 /* Beyond a full mesh, heartbeats are forwarded over any number of hops. */
-static void see_far(struct town *t)
+static void update_far(struct town *t)
 {
 	for (unsigned by = 0; by < t->o.nodes; by++)
 		for (unsigned a = 0; a < t->o.nodes; a++)
@@ -167,16 +167,16 @@ static bool is_reached(const struct town *t, unsigned a, unsigned b)
 }
 
 /* The kernel reports a killed process at once, unless its packet queues behind data that a partition has delayed. */
-static bool is_quickly_told(struct town *t, unsigned a, unsigned b)
+static bool is_kill_reported(struct town *t, unsigned a, unsigned b)
 {
-	mono_t calm = mono_add_ms(town_now(t), -15000);
+	mono_t settled_at = mono_add_ms(town_now(t), -15000);
 
 	/* A liar may have announced a restart. */
 	return runs(t, a) && t->nodes[b].killed && !town_is_liar(t, b) && net_is_good(t->net) && town_is_linked(t, a, b) &&
-	       mono_before(*town_pair(t, a, b), calm);
+	       mono_before(*town_pair(t, a, b), settled_at);
 }
 
-static void see_pairs(struct town *t)
+static void update_pairs(struct town *t)
 {
 	unsigned n = t->o.nodes;
 
@@ -187,7 +187,7 @@ static void see_pairs(struct town *t)
 
 			if (p->reach && !reach) {
 				p->until = town_now(t);
-				p->killed = is_quickly_told(t, a, b);
+				p->killed = is_kill_reported(t, a, b);
 			}
 			/* A host that is partitioned at the same time cannot report it. */
 			p->killed = p->killed && net_is_good(t->net) && !net_is_cut(t->net, a, b) &&
@@ -238,11 +238,11 @@ static void update(struct town *t)
 
 	r->dirty = false;
 	r->looked = town_now(t);
-	see_direct(t);
+	update_direct(t);
 	memcpy(r->far, r->direct, t->o.nodes * sizeof(*r->far));
 	if (t->o.nodes > (t->o.full_limit ? t->o.full_limit : 128))
-		see_far(t);
-	see_pairs(t);
+		update_far(t);
+	update_pairs(t);
 	r->first_end = MONO_NEVER;
 	for (unsigned i = 0; i < t->o.nodes; i++) {
 		r->ends[i] = runs(t, i) ? healthy_end(t, i) : MONO_NEVER;
@@ -278,7 +278,7 @@ static void print_pairs(struct town *t, unsigned node)
 						.ns / 1e9);
 }
 
-static void look(struct town *t, unsigned i, mono_t at)
+static void check_node(struct town *t, unsigned i, mono_t at)
 {
 	if (!runs(t, i) || t->nodes[i].state != CORE_HEALTHY || !t->nodes[i].state_known ||
 		!mono_before(t->reach->ends[i], at))
@@ -301,5 +301,5 @@ void town_reach_check(struct town *t, mono_t next)
 	if (!mono_before(r->first_end, next))
 		return;
 	for (unsigned i = 0; i < t->o.nodes; i++)
-		look(t, i, next);
+		check_node(t, i, next);
 }

@@ -180,7 +180,7 @@ static unsigned speaks(const struct town *t, unsigned node)
 {
 	if (is_plain(t, node))
 		return SPEAKS_PLAIN;
-	return node < 64 && (t->o.no_rolls >> node & 1) ? SPEAKS_ALL & ~CORE_SPEAKS_BEAT_SYNC : SPEAKS_ALL;
+	return node < 64 && (t->o.no_beat_sync >> node & 1) ? SPEAKS_ALL & ~CORE_SPEAKS_BEAT_SYNC : SPEAKS_ALL;
 }
 
 static void identified(struct town *t, struct node *n, struct wire *w, struct bytes record)
@@ -250,22 +250,22 @@ static void answer_peers(struct node *n, struct wire *w)
 	buf_deinit(&b);
 }
 
-static void answer_cards(struct town *t, struct node *n, struct wire *w, struct bytes m)
+static void answer_metadata(struct town *t, struct node *n, struct wire *w, struct bytes m)
 {
 	struct buf b = BUF_INIT;
 
 	if (core_peers_in(n->core, w->id, m, NOW(t, n)) == 0 &&
 		core_metadata_reply(n->core, w->id, &b, town_now(t)))
-		say(w, CARDS_ANSWER, buf_bytes(&b));
+		say(w, METADATA_ANSWER, buf_bytes(&b));
 	buf_deinit(&b);
 }
 
-static void answer_roll(struct town *t, struct node *n, struct wire *w, struct bytes m)
+static void answer_beat_sync(struct town *t, struct node *n, struct wire *w, struct bytes m)
 {
 	struct buf b = BUF_INIT;
 
 	if (core_beat_sync_request(n->core, w->id, m, &b, town_now(t)) == 0)
-		say(w, ROLL_ANSWER, buf_bytes(&b));
+		say(w, BEAT_SYNC_ANSWER, buf_bytes(&b));
 	buf_deinit(&b);
 }
 
@@ -340,8 +340,8 @@ void town_hear(struct town *t, struct node *n, struct wire *w, enum word word, s
 	case BEAT: (void)core_heartbeat_in(n->core, w->id, m, NOW(t, n)); break;
 	case DIGEST: (void)core_digest_in(n->core, w->id, m, NOW(t, n)); break;
 	case IDLE: w->was_idle = true; break;
-	case ROLL: answer_roll(t, n, w, m); break;
-	case ROLL_ANSWER: (void)core_beat_sync_response(n->core, w->id, m, NOW(t, n)); break;
+	case BEAT_SYNC: answer_beat_sync(t, n, w, m); break;
+	case BEAT_SYNC_ANSWER: (void)core_beat_sync_response(n->core, w->id, m, NOW(t, n)); break;
 	case SUSPECT: (void)core_suspect_in(n->core, w->id, m, NOW(t, n)); break;
 	case RESTART: (void)core_restart_in(n->core, w->id, m, NOW(t, n)); break;
 	case ASK: (void)core_indirect_in(n->core, w->id, m, NOW(t, n)); break;
@@ -357,8 +357,8 @@ void town_hear(struct town *t, struct node *n, struct wire *w, enum word word, s
 		core_snapshot_in(n->core, 0, SNAPSHOT_PUSHED, w->id, m, NOW(t, n));
 		break;
 	case PEERS: answer_peers(n, w); break;
-	case CARDS: answer_cards(t, n, w, m); break;
-	case CARDS_ANSWER: core_metadata_response(n->core, w->id, m, NOW(t, n)); break;
+	case METADATA: answer_metadata(t, n, w, m); break;
+	case METADATA_ANSWER: core_metadata_response(n->core, w->id, m, NOW(t, n)); break;
 	case PEERS_ANSWER: (void)core_peers_in(n->core, w->id, m, NOW(t, n)); break;
 	case STATUS: answer_status(t, n, w); break;
 	case STATUS_ANSWER: got_status(t, n, w, m); break;
@@ -518,7 +518,7 @@ static void carry_out(struct town *t, struct node *n, const struct core_decision
 		break;
 	case CORE_SEND_METADATA:
 		if (w)
-			say(w, CARDS, d->json);
+			say(w, METADATA, d->json);
 		break;
 	case CORE_FIND: break; /* there is no DHT in this town */
 	case CORE_ASK_STATUS:
@@ -537,7 +537,7 @@ static void carry_out(struct town *t, struct node *n, const struct core_decision
 		break;
 	case CORE_SYNC_BEATS:
 		if (w)
-			say(w, ROLL, d->json);
+			say(w, BEAT_SYNC, d->json);
 		break;
 	case CORE_SEND_SUSPECT:
 		t->count.suspects++;

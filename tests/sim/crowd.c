@@ -24,11 +24,11 @@
 #define NEIGHBOURS 64 /* more than a core ever has */
 #define PASSED_TO  4  /* each node forwards a heartbeat to this many neighbours */
 #define ROUND_S    5  /* the time until a forwarded heartbeat has reached all nodes */
-#define ROLLS_S    13 /* the same with anti-entropy */
-#define CALM_S     120
-#define LOOK_S     120
+#define SYNC_S     13 /* the same with anti-entropy */
+#define WARMUP_S   120
+#define MEASURE_S  120
 
-struct somebody {
+struct sim_member {
 	struct key_pair key;
 	struct peer_id id;
 	unsigned phase; /* its heartbeats are signed at this second, and every BEAT_S from there */
@@ -37,9 +37,9 @@ struct somebody {
 
 struct crowd {
 	unsigned count;
-	struct somebody *all; /* entry 0 is the real node */
-	bool calls_rolls;
-	struct somebody **listed; /* the same in snapshot order */
+	struct sim_member *all; /* entry 0 is the real node */
+	bool uses_beat_sync;
+	struct sim_member **listed; /* the same in snapshot order */
 	struct core *c;
 	struct key_pair system, admin;
 	struct admin_proof proof;
@@ -58,7 +58,7 @@ struct crowd {
 
 #define NOW(w) wall_add_ns((w)->began, (w)->now.ns), (w)->now
 
-static bool lives(const struct somebody *s)
+static bool lives(const struct sim_member *s)
 {
 	return s->dead_at == INT32_MAX;
 }
@@ -87,7 +87,7 @@ static int64_t cpu_ns(void)
 /* ---- heartbeats ---- */
 
 /* Returns when its newest heartbeat was signed, as of second `at`. The result is negative before its first one. */
-static int signed_at(const struct somebody *s, int at)
+static int signed_at(const struct sim_member *s, int at)
 {
 	int last = at < s->dead_at ? at : s->dead_at - 1;
 
@@ -108,7 +108,7 @@ static void add_beat(const struct crowd *w, struct buf *json, unsigned of, int s
 	assert_ok(digest_add(json, &h, w->count));
 }
 
-static void tell(struct crowd *w, unsigned neighbour, struct buf *json, int (*end)(struct buf *))
+static void send_digest(struct crowd *w, unsigned neighbour, struct buf *json, int (*end)(struct buf *))
 {
 	assert_ok(end(json));
 	CORE(w, assert_ok(core_digest_in(w->c, w->neighbours[neighbour].conn, buf_bytes(json), NOW(w))));
@@ -127,7 +127,7 @@ static void pass_round(struct crowd *w, unsigned neighbour)
 		for (int way = 0; way < ROUND_S; way++)
 			if (signed_at(&w->all[i], now) == now - way && way_s(w, i, neighbour, now - way) == way)
 				add_beat(w, &json, i, now - way);
-	tell(w, neighbour, &json, digest_end);
+	send_digest(w, neighbour, &json, digest_end);
 	buf_deinit(&json);
 }
 
@@ -150,7 +150,7 @@ static void answer(struct crowd *w, unsigned neighbour, const struct digest *d)
 				break;
 			}
 	if (n > 0)
-		tell(w, neighbour, &json, digest_end);
+		send_digest(w, neighbour, &json, digest_end);
 	buf_deinit(&json);
 }
 
@@ -166,7 +166,7 @@ static void hear_digest(struct crowd *w, uint64_t conn, struct bytes json)
 	digest_deinit(&d);
 }
 
-static void answer_roll(struct crowd *w, uint64_t conn, struct bytes json)
+static void answer_beat_sync(struct crowd *w, uint64_t conn, struct bytes json)
 {
 	struct heartbeat_sync asked, told = {0};
 	struct buf text = BUF_INIT;
@@ -175,8 +175,8 @@ static void answer_roll(struct crowd *w, uint64_t conn, struct bytes json)
 	assert_ok(heartbeat_sync_parse(json, &asked));
 	memcpy(told.list, asked.list, sizeof(told.list));
 	for (unsigned i = 0; i < w->count && place < asked.bytes.len && heartbeat_sync_count(&told) < HEARTBEAT_SYNC_ENTRIES_MAX; i++) {
-		const struct somebody *s = w->listed[i];
-		wall_t ts = wall_add_sec(w->began, signed_at(s, second(w) - ROLLS_S));
+		const struct sim_member *s = w->listed[i];
+		wall_t ts = wall_add_sec(w->began, signed_at(s, second(w) - SYNC_S));
 		struct heartbeat h;
 
 		if (!peer_id_eq(&s->id, &core_snapshot(w->c)->members[place].peer))
@@ -215,7 +215,7 @@ static void dial(struct crowd *w, const struct core_dial *d)
 	w->neighbours[w->neighbour_count++] = (struct neighbour){conn, who};
 	CORE(w, assert_int_equal(core_conn_up(w->c, conn, &d->peer, CONN_DIALER, &d->addrs[0], d->id, w->now, &why, NOW(w)), CORE_MEMBER));
 	CORE(w, core_protocols(w->c, conn, CORE_SPEAKS_PULL | CORE_SPEAKS_PUSH | CORE_SPEAKS_HEARTBEAT | CORE_SPEAKS_SUSPECT | CORE_SPEAKS_DIGEST |
-		(w->calls_rolls ? CORE_SPEAKS_BEAT_SYNC : 0), NOW(w)));
+		(w->uses_beat_sync ? CORE_SPEAKS_BEAT_SYNC : 0), NOW(w)));
 	CORE(w, core_dial_done(w->c, d->id, NOW(w)));
 }
 
@@ -232,7 +232,7 @@ static void carry_out(struct crowd *w, const struct core_decision *d)
 	else if (d->kind == CORE_SEND_DIGEST)
 		hear_digest(w, d->conn, d->json);
 	else if (d->kind == CORE_SYNC_BEATS)
-		answer_roll(w, d->conn, d->json);
+		answer_beat_sync(w, d->conn, d->json);
 	else if (d->kind == CORE_STORE_SNAPSHOT)
 		CORE(w, core_stored(w->c, d->u.store.token, true, NOW(w)));
 	else if (d->kind == CORE_PULL) {
@@ -279,7 +279,7 @@ static void run(struct crowd *w, int seconds)
 		w->now = next;
 		for (unsigned i = 0; i < w->neighbour_count; i++) {
 			beat_directly(w, i);
-			if (!w->calls_rolls && rng_below(&w->rng.rng, w->neighbour_count) < PASSED_TO)
+			if (!w->uses_beat_sync && rng_below(&w->rng.rng, w->neighbour_count) < PASSED_TO)
 				pass_round(w, i);
 			drain(w);
 		}
@@ -314,10 +314,10 @@ static struct snapshot list_of(struct crowd *w, unsigned count)
 
 static int by_id(const void *a, const void *b)
 {
-	return peer_id_cmp(&(*(struct somebody *const *)a)->id, &(*(struct somebody *const *)b)->id);
+	return peer_id_cmp(&(*(struct sim_member *const *)a)->id, &(*(struct sim_member *const *)b)->id);
 }
 
-static void make_people(struct crowd *w)
+static void make_members(struct crowd *w)
 {
 	make_key(1000001, &w->system);
 	make_key(1000002, &w->admin);
@@ -326,7 +326,7 @@ static void make_people(struct crowd *w)
 	key_pair_peer_id(&w->admin, &w->proof.peer);
 	assert_ok(admin_proof_sign(&w->proof, &w->system));
 	w->all = xcalloc(w->count, sizeof(*w->all));
-	w->listed = xcalloc(w->count, sizeof(struct somebody *));
+	w->listed = xcalloc(w->count, sizeof(struct sim_member *));
 	for (unsigned i = 0; i < w->count; i++) {
 		make_key(i, &w->all[i].key);
 		key_pair_peer_id(&w->all[i].key, &w->all[i].id);
@@ -334,10 +334,10 @@ static void make_people(struct crowd *w)
 		w->all[i].dead_at = INT32_MAX;
 		w->listed[i] = &w->all[i];
 	}
-	qsort(w->listed, w->count, sizeof(struct somebody *), by_id);
+	qsort(w->listed, w->count, sizeof(struct sim_member *), by_id);
 }
 
-static void begin(struct crowd *w, unsigned count, bool calls_rolls)
+static void begin(struct crowd *w, unsigned count, bool uses_beat_sync)
 {
 	struct key_public system;
 	struct core_memory m = {0};
@@ -345,9 +345,9 @@ static void begin(struct crowd *w, unsigned count, bool calls_rolls)
 	struct snapshot s;
 
 	cheap_keys_begin();
-	*w = (struct crowd){.count = count, .calls_rolls = calls_rolls, .began = {INT64_C(1780272000), 0}};
+	*w = (struct crowd){.count = count, .uses_beat_sync = uses_beat_sync, .began = {INT64_C(1780272000), 0}};
 	rng_seed(&w->rng, 1);
-	make_people(w);
+	make_members(w);
 	key_public_of(&w->system, &system);
 	o = (struct core_opts){.identity = &w->all[0].key, .cluster_id = "crowd", .system = &system, .heartbeat_interval_ms = BEAT_S * 1000,
 		.heartbeat_timeout_ms = 90000, .dead_after_ms = 4000, .mesh_full_limit = 128, .mesh_degree = 24, .guests_max = 16,
@@ -376,13 +376,13 @@ static struct core_view view(const struct crowd *w)
 }
 
 /* Floods a suspicion of the member, as its neighbours would. */
-static void doubt(struct crowd *w, unsigned who)
+static void send_suspicion(struct crowd *w, unsigned who)
 {
 	struct buf json = BUF_INIT;
 
 	assert_ok(digest_begin(&json));
 	add_beat(w, &json, who, signed_at(&w->all[who], second(w)));
-	tell(w, 0, &json, digest_end_suspected);
+	send_digest(w, 0, &json, digest_end_suspected);
 	buf_deinit(&json);
 }
 
@@ -402,12 +402,12 @@ static void lose_more_than_half(struct crowd *w)
 	w->neighbour_count = kept;
 	for (unsigned i = 1; i < w->count; i++)
 		if (!lives(&w->all[i])) {
-			doubt(w, i);
+			send_suspicion(w, i);
 			drain(w);
 		}
 }
 
-static void live(bool calls_rolls)
+static void live(bool uses_beat_sync)
 {
 	unsigned count = (unsigned)strtoul(getenv("MEMBERS") ? getenv("MEMBERS") : "0", NULL, 10), gone;
 	size_t before = mallinfo2().uordblks;
@@ -415,29 +415,31 @@ static void live(bool calls_rolls)
 	struct crowd w, was;
 	struct snapshot s;
 
-	begin(&w, count ? count : sample_count(MEMBERS), calls_rolls);
-	run(&w, CALM_S);
-	print_message("%u members: %zu online after %d s, %.1f MB, %u neighbours\n", w.count - 1, view(&w).online, CALM_S,
-		(double)(mallinfo2().uordblks - before) / 1e6, w.neighbour_count);
+	begin(&w, count ? count : sample_count(MEMBERS), uses_beat_sync);
+	run(&w, WARMUP_S);
+	print_message("%u members: %zu online after %d s, %.1f MB, %u neighbours\n", w.count - 1, view(&w).online,
+		WARMUP_S, (double)(mallinfo2().uordblks - before) / 1e6, w.neighbour_count);
 	assert_int_equal(view(&w).state, CORE_HEALTHY);
 	was = w;
-	run(&w, LOOK_S);
+	run(&w, MEASURE_S);
 	print_message("per second: %.2f ms of CPU time, %.1f messages, %.0f bytes, %.0f heartbeats forwarded; "
 		      "%llu false deaths\n",
-		(double)(w.busy_ns - was.busy_ns) / 1e6 / LOOK_S, (double)(w.messages - was.messages) / LOOK_S,
-		(double)(w.bytes - was.bytes) / LOOK_S, (double)(w.passed - was.passed) / LOOK_S, (unsigned long long)(w.downs - was.downs));
+		(double)(w.busy_ns - was.busy_ns) / 1e6 / MEASURE_S, (double)(w.messages - was.messages) / MEASURE_S,
+		(double)(w.bytes - was.bytes) / MEASURE_S, (double)(w.passed - was.passed) / MEASURE_S,
+		(unsigned long long)(w.downs - was.downs));
 	assert_int_equal(view(&w).online, w.count - 1);
 	assert_int_equal(w.downs, was.downs);
 	/* Every heartbeat is forwarded. */
-	assert_true((w.passed - was.passed) / LOOK_S > (uint64_t)w.count / BEAT_S * (calls_rolls ? 1 : PASSED_TO) * 19 / 20);
-	assert_true(!calls_rolls || (w.bytes - was.bytes) * BEAT_S / LOOK_S / w.count <= 200); /* N-04 */
+	assert_true((w.passed - was.passed) / MEASURE_S >
+		    (uint64_t)w.count / BEAT_S * (uses_beat_sync ? 1 : PASSED_TO) * 19 / 20);
+	assert_true(!uses_beat_sync || (w.bytes - was.bytes) * BEAT_S / MEASURE_S / w.count <= 200); /* N-04 */
 
 	/* A member that is not a neighbour dies, and the suspicion arrives two seconds later. */
 	for (gone = w.count / 2; core_member_get(w.c, &w.all[gone].id, NOW(&w), &m) && m.conn; gone++)
 		;
 	w.all[gone].dead_at = second(&w);
 	run(&w, 2);
-	doubt(&w, gone);
+	send_suspicion(&w, gone);
 	run(&w, 2);
 	assert_true(core_member_get(w.c, &w.all[gone].id, NOW(&w), &m));
 	assert_false(m.online);
@@ -460,7 +462,7 @@ static void live(bool calls_rolls)
 	free(w.listed);
 }
 
-static void one_of_ten_thousand(void **state)
+static void one_node_among_ten_thousand_members(void **state)
 {
 	(void)state;
 	live(true);
@@ -474,7 +476,10 @@ static void among_releases_without_anti_entropy(void **state)
 
 int main(void)
 {
-	const struct CMUnitTest tests[] = {cmocka_unit_test(one_of_ten_thousand), cmocka_unit_test(among_releases_without_anti_entropy)};
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(one_node_among_ten_thousand_members),
+		cmocka_unit_test(among_releases_without_anti_entropy),
+	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

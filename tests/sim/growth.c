@@ -10,8 +10,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define CALM_MS   210000 /* new members look up addresses for a while */
-#define LOOK_MS   60000  /* two rounds of heartbeats */
+#define WARMUP_MS 210000 /* new members look up addresses for a while */
+#define MEASURE_MS 60000  /* two rounds of heartbeats */
 #define STEP_MS   20     /* the polling interval while a failure spreads */
 #define DEATHS    7
 #define REST_MS   35000  /* a node that was frozen extends its timeouts for half a minute */
@@ -40,8 +40,8 @@ static int by_value(const void *a, const void *b)
 	return (x > y) - (x < y);
 }
 
-static double known_after(struct town *t, unsigned nodes, int64_t rest_ms, void (*strike)(struct town *, unsigned),
-	void (*restore)(struct town *, unsigned))
+static double measure_detection_ms(struct town *t, unsigned nodes, int64_t rest_ms,
+	void (*strike)(struct town *, unsigned), void (*restore)(struct town *, unsigned))
 {
 	double ms[DEATHS];
 
@@ -63,12 +63,12 @@ static double known_after(struct town *t, unsigned nodes, int64_t rest_ms, void 
 	return ms[DEATHS / 2];
 }
 
-static void look_at_idle(struct town *t, struct cost *c)
+static void measure_idle(struct town *t, struct cost *c)
 {
 	double messages = (double)net_messages(town_net(t)), bytes = (double)net_bytes_sent(town_net(t));
-	double busy = (double)town_busy_ns(t), seconds = LOOK_MS / 1000.0 * c->nodes;
+	double busy = (double)town_busy_ns(t), seconds = MEASURE_MS / 1000.0 * c->nodes;
 
-	town_run(t, LOOK_MS);
+	town_run(t, MEASURE_MS);
 	c->messages = ((double)net_messages(town_net(t)) - messages) / seconds;
 	c->bytes = ((double)net_bytes_sent(town_net(t)) - bytes) / seconds;
 	c->cpu_us = ((double)town_busy_ns(t) - busy) / 1000 / seconds;
@@ -80,7 +80,7 @@ static void look_at_idle(struct town *t, struct cost *c)
 	}
 }
 
-static void change_the_list(struct town *t, struct cost *c)
+static void measure_change(struct town *t, struct cost *c)
 {
 	struct snapshot s = town_list_of(t, c->nodes, 0, 0);
 	double bytes = (double)net_bytes_sent(town_net(t));
@@ -100,13 +100,13 @@ static struct cost cost_of(unsigned nodes)
 		.nodes = nodes, .members = nodes, .seed = nodes, .quic = true, .bootstraps = 3, .unchecked = true});
 	struct cost c = {.nodes = nodes};
 
-	town_run(t, CALM_MS);
+	town_run(t, WARMUP_MS);
 	town_tidy(t);
 	assert_true(town_all(t, CORE_HEALTHY));
-	look_at_idle(t, &c);
-	change_the_list(t, &c);
-	c.killed_ms = known_after(t, nodes, 0, town_crash, town_start);
-	c.frozen_ms = known_after(t, nodes, REST_MS, town_freeze, town_thaw);
+	measure_idle(t, &c);
+	measure_change(t, &c);
+	c.killed_ms = measure_detection_ms(t, nodes, 0, town_crash, town_start);
+	c.frozen_ms = measure_detection_ms(t, nodes, REST_MS, town_freeze, town_thaw);
 	town_free(t);
 	return c;
 }
@@ -125,7 +125,7 @@ static double exponent(const struct cost *a, const struct cost *b, double ya, do
 	return log(yb / ya) / log((double)b->nodes / a->nodes);
 }
 
-static void the_laws_hold_for_small_clusters(void **state)
+static void costs_grow_as_expected_in_small_clusters(void **state)
 {
 	struct cost few = cost_of(6), many = cost_of(24);
 
@@ -141,7 +141,7 @@ static void the_laws_hold_for_small_clusters(void **state)
 
 int main(int argc, char **argv)
 {
-	const struct CMUnitTest tests[] = {cmocka_unit_test(the_laws_hold_for_small_clusters)};
+	const struct CMUnitTest tests[] = {cmocka_unit_test(costs_grow_as_expected_in_small_clusters)};
 
 	for (int i = 1; i < argc; i++) {
 		struct cost c = cost_of((unsigned)strtoul(argv[i], NULL, 10));

@@ -12,11 +12,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define TOWNS 6
+#define CLUSTERS 6
 #define HOUR  3600000
 
 /* Checks the honest nodes among the first `n`, except `dead`. */
-static void all_is_as_it_was(struct town *t, unsigned n, uint64_t liars, unsigned dead, const struct snapshot *s)
+static void assert_unaffected(struct town *t, unsigned n, uint64_t liars, unsigned dead, const struct snapshot *s)
 {
 	for (unsigned i = 0; i < n; i++) {
 		if (i == dead || liars >> i & 1)
@@ -47,12 +47,12 @@ static uint64_t live(uint64_t seed)
 	town_run(t, 10000);
 	for (unsigned i = 0; i < 6; i++) {
 		town_run(t, HOUR / 12);
-		all_is_as_it_was(t, n, liars, UINT_MAX, &s);
+		assert_unaffected(t, n, liars, UINT_MAX, &s);
 	}
 	town_vanish(t, dead);
 	for (unsigned i = 0; i < 6; i++) {
 		town_run(t, HOUR / 12);
-		all_is_as_it_was(t, n, liars, dead, &s);
+		assert_unaffected(t, n, liars, dead, &s);
 	}
 	told = town_count(t).lies;
 	snapshot_deinit(&s);
@@ -66,7 +66,7 @@ static void lies_change_nothing(void **state)
 	uint64_t least = many ? strtoull(many, NULL, 10) : 0, told = 0;
 
 	(void)state;
-	for (uint64_t seed = seeds_first(); seed < seeds_end(TOWNS) || told < least; seed++)
+	for (uint64_t seed = seeds_first(); seed < seeds_end(CLUSTERS) || told < least; seed++)
 		told += live(seed);
 	printf("%llu lies\n", (unsigned long long)told);
 	assert_true(told > 0);

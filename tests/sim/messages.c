@@ -20,7 +20,7 @@
 #define LOSS        20     /* one frame in this many is lost */
 #define COMMIT_MS   8      /* at most */
 #define LAZY_MS     1000
-#define TOWNS       20
+#define CLUSTERS    20
 #define FLAWED      200 /* the simulated hours within which each seeded bug must be detected */
 
 enum flaw {
@@ -127,14 +127,14 @@ static mono_t now(const struct sim *t)
 	return (mono_t){NS_PER_SEC + t->ms * NS_PER_MS};
 }
 
-static bool is_calm(const struct sim *t)
+static bool is_settling(const struct sim *t)
 {
 	return t->ms >= HOUR_MS;
 }
 
 static bool is_lost(struct sim *t)
 {
-	return !is_calm(t) && below(t, LOSS) == 0;
+	return !is_settling(t) && below(t, LOSS) == 0;
 }
 
 /* ---- a node ---- */
@@ -209,7 +209,7 @@ static void turn(struct sim *t, uint8_t who)
 	}
 }
 
-static void obey(struct sim *t, uint8_t who)
+static void run_decisions(struct sim *t, uint8_t who)
 {
 	struct delivery_decision d;
 
@@ -252,11 +252,11 @@ static void see(struct sim *t)
 				mailbox_routes_request(n->routes, &t->ids[b], now(t));
 		}
 		mailbox_routes_on_node_up(n->routes);
-		obey(t, a);
+		run_decisions(t, a);
 	}
 }
 
-static void be_born(struct sim *t, uint8_t who)
+static void start_node(struct sim *t, uint8_t who)
 {
 	struct node *n = &t->nodes[who];
 	bool waits[NODES] = {false}, held[NODES] = {false};
@@ -314,7 +314,7 @@ static void arrived(struct sim *t, const struct event *e)
 		later(t, 1 + below(t, 40), (struct event){.what = EV_ANSWER, .who = e->from, .from = e->who, .n = e->n});
 }
 
-static void happen(struct sim *t, const struct event *e)
+static void handle_event(struct sim *t, const struct event *e)
 {
 	struct node *n = &t->nodes[e->who];
 	struct message_state *l = &t->messages[e->n], *copy;
@@ -361,16 +361,16 @@ static void happen(struct sim *t, const struct event *e)
 	case EV_ANSWER: delivery_on_ack(n->post, &t->ids[e->from], &v, now(t)); break;
 	case EV_CUT:
 	case EV_JOIN:
-		n->is_cut = e->what == EV_CUT && !is_calm(t);
+		n->is_cut = e->what == EV_CUT && !is_settling(t);
 		see(t);
 		return;
 	case EV_DIE:
-		if (!is_calm(t))
-			be_born(t, e->who);
+		if (!is_settling(t))
+			start_node(t, e->who);
 		see(t);
 		return;
 	}
-	obey(t, e->who);
+	run_decisions(t, e->who);
 }
 
 /* ---- an hour ---- */
@@ -401,11 +401,11 @@ static void tick(struct sim *t)
 	for (uint8_t i = 0; i < NODES; i++) {
 		if (mono_reached(mailbox_routes_deadline(t->nodes[i].routes), now(t))) {
 			mailbox_routes_tick(t->nodes[i].routes, now(t));
-			obey(t, i);
+			run_decisions(t, i);
 		}
 		if (mono_reached(delivery_deadline(t->nodes[i].post), now(t))) {
 			delivery_tick(t->nodes[i].post, now(t));
-			obey(t, i);
+			run_decisions(t, i);
 		}
 	}
 }
@@ -445,7 +445,7 @@ static struct tally live(uint64_t seed, enum flaw flaw)
 		if (t->count && t->heap[0].ms <= t->ms) {
 			struct event e = next(t);
 
-			happen(t, &e);
+			handle_event(t, &e);
 		}
 		tick(t);
 	}
@@ -469,10 +469,10 @@ static struct tally live(uint64_t seed, enum flaw flaw)
 	return all;
 }
 
-static void everything_promised_arrives_once(void **state)
+static void every_accepted_message_arrives_once(void **state)
 {
 	(void)state;
-	for (uint64_t seed = seeds_first(); seed < seeds_end(TOWNS); seed++) {
+	for (uint64_t seed = seeds_first(); seed < seeds_end(CLUSTERS); seed++) {
 		struct tally all = live(seed, FLAW_NONE);
 
 		printf("SEED=%llu: %u promised, %u delivered, %u of them over another node, %u dead\n", (unsigned long long)seed, all.promised,
@@ -485,7 +485,7 @@ static void everything_promised_arrives_once(void **state)
 	}
 }
 
-static void a_broken_rule_is_noticed(void **state)
+static void seeded_bugs_are_detected(void **state)
 {
 	(void)state;
 	for (enum flaw flaw = FLAW_NONE + 1; flaw < FLAW_COUNT; flaw++) {
@@ -504,8 +504,8 @@ static void a_broken_rule_is_noticed(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(everything_promised_arrives_once),
-		cmocka_unit_test(a_broken_rule_is_noticed),
+		cmocka_unit_test(every_accepted_message_arrives_once),
+		cmocka_unit_test(seeded_bugs_are_detected),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

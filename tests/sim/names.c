@@ -43,7 +43,7 @@ static void name_all(struct town *t, unsigned nodes)
 	}
 }
 
-static void a_new_name_is_everywhere_in_two_seconds(void **state)
+static void a_new_name_reaches_all_nodes_in_two_seconds(void **state)
 {
 	static const struct town_opts sizes[] = {{.nodes = 3, .members = 3, .seed = 1},
 		{.nodes = 30, .members = 30, .seed = 2, .loss_percent = 5},
@@ -149,7 +149,7 @@ static void the_name_of_a_removed_member_stays_reserved(void **state)
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
-		cmocka_unit_test(a_new_name_is_everywhere_in_two_seconds),
+		cmocka_unit_test(a_new_name_reaches_all_nodes_in_two_seconds),
 		cmocka_unit_test(metadata_reaches_a_member_indirectly),
 		cmocka_unit_test(a_partitioned_node_learns_the_name_of_an_offline_member),
 		cmocka_unit_test(the_first_owner_keeps_a_name_on_every_node),

@@ -17,7 +17,7 @@ static struct core_view view(struct town *t, unsigned node)
 	return v;
 }
 
-static bool is_whole(struct town *t)
+static bool is_converged(struct town *t)
 {
 	for (unsigned i = 0; i < nodes; i++)
 		if (view(t, i).online != nodes)
@@ -25,9 +25,9 @@ static bool is_whole(struct town *t)
 	return true;
 }
 
-static void becomes_whole(struct town *t, int64_t within_ms)
+static void await_convergence(struct town *t, int64_t within_ms)
 {
-	for (int64_t ms = 0; !is_whole(t); ms += STEP_MS) {
+	for (int64_t ms = 0; !is_converged(t); ms += STEP_MS) {
 		if (ms >= within_ms)
 			town_fail(t, 0, "not all members are online on every node");
 		town_run(t, STEP_MS);
@@ -35,10 +35,10 @@ static void becomes_whole(struct town *t, int64_t within_ms)
 }
 
 /* Returns a cluster of named nodes that have all joined through one member. */
-static struct town *settled(uint64_t seed, uint64_t no_rolls)
+static struct town *settled(uint64_t seed, uint64_t no_beat_sync)
 {
 	struct town *t = town_new(&(struct town_opts){.nodes = nodes, .members = nodes, .seed = seed, .quic = true,
-		.full_limit = 20, .degree = degree, .bootstraps = 1, .no_rolls = no_rolls});
+		.full_limit = 20, .degree = degree, .bootstraps = 1, .no_beat_sync = no_beat_sync});
 	char name[16];
 
 	for (unsigned i = 0; i < nodes; i++) {
@@ -48,12 +48,12 @@ static struct town *settled(uint64_t seed, uint64_t no_rolls)
 	town_run(t, 70000);
 	town_tidy(t);
 	town_run(t, 5000);
-	assert_true(is_whole(t));
+	assert_true(is_converged(t));
 	assert_int_equal(town_count(t).downs, 0);
 	return t;
 }
 
-static void each_member_costs_a_node_some_hundred_bytes_in_half_a_minute(void **state)
+static void each_member_costs_a_few_hundred_bytes_per_heartbeat_interval(void **state)
 {
 	struct town *t = settled(seeds_first(), 0);
 	uint64_t bytes = net_bytes_sent(town_net(t)), digests = town_count(t).digests;
@@ -116,7 +116,7 @@ static void a_connection_to_a_non_neighbour_lasts_while_it_is_needed(void **stat
 	town_free(t);
 }
 
-static void a_part_that_is_cut_off_knows_it_however_small(void **state)
+static void a_partitioned_minority_of_any_size_becomes_degraded(void **state)
 {
 	const unsigned parts[] = {1, 2, nodes / 10, nodes / 4, nodes * 2 / 5};
 
@@ -143,7 +143,7 @@ static void a_part_that_is_cut_off_knows_it_however_small(void **state)
 			for (unsigned i = parts[k]; i < nodes; i++)
 				assert_int_equal(town_state(t, i), CORE_HEALTHY);
 			town_heal(t);
-			becomes_whole(t, 20000);
+			await_convergence(t, 20000);
 			town_run(t, 40000);
 		}
 		town_free(t);
@@ -166,10 +166,10 @@ static void no_false_deaths_at_30_percent_loss(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(each_member_costs_a_node_some_hundred_bytes_in_half_a_minute),
+		cmocka_unit_test(each_member_costs_a_few_hundred_bytes_per_heartbeat_interval),
 		cmocka_unit_test(releases_without_anti_entropy_share_the_cluster),
 		cmocka_unit_test(a_connection_to_a_non_neighbour_lasts_while_it_is_needed),
-		cmocka_unit_test(a_part_that_is_cut_off_knows_it_however_small),
+		cmocka_unit_test(a_partitioned_minority_of_any_size_becomes_degraded),
 		cmocka_unit_test(no_false_deaths_at_30_percent_loss),
 	};
 	const char *many = getenv("NODES");

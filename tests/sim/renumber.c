@@ -18,7 +18,7 @@ static bool is_full_mesh(struct town *t, void *of)
 	return true;
 }
 
-static int64_t until_whole(struct town *t, unsigned nodes)
+static int64_t await_full_mesh(struct town *t, unsigned nodes)
 {
 	mono_t from = town_now(t);
 
@@ -45,7 +45,7 @@ static void moves(unsigned nodes, unsigned moved, bool quic)
 			town_renumber(t, i);
 		}
 		town_run(t, 6000); /* all have noticed */
-		ms = 6000 + until_whole(t, nodes);
+		ms = 6000 + await_full_mesh(t, nodes);
 		worst = ms > worst ? ms : worst;
 		/* After any further failure, the remaining nodes must still have quorum. */
 		town_vanish(t, 0);
@@ -72,7 +72,7 @@ static void three_of_five_machines_are_renumbered(void **state)
 }
 
 /* All nodes bootstrap from one that does not exchange peer records, and connected to it before they were members. */
-static void one_plain_hub_is_enough_to_find_each_other(void **state)
+static void members_find_each_other_through_a_hub_without_peer_records(void **state)
 {
 	int64_t worst = 0;
 
@@ -86,7 +86,7 @@ static void one_plain_hub_is_enough_to_find_each_other(void **state)
 		town_run(t, 5000);
 		s = town_list_of(t, 5, 0, 0);
 		(void)town_publish(t, 0, &s);
-		ms = until_whole(t, 5);
+		ms = await_full_mesh(t, 5);
 		worst = ms > worst ? ms : worst;
 		snapshot_deinit(&s);
 		town_free(t);
@@ -195,7 +195,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(two_of_three_machines_are_renumbered),
 		cmocka_unit_test(three_of_five_machines_are_renumbered),
-		cmocka_unit_test(one_plain_hub_is_enough_to_find_each_other),
+		cmocka_unit_test(members_find_each_other_through_a_hub_without_peer_records),
 		cmocka_unit_test(a_second_network_takes_over_at_once),
 		cmocka_unit_test(a_tcp_connection_is_upgraded_to_quic),
 	};

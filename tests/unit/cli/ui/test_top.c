@@ -204,7 +204,7 @@ static void a_large_screen_has_more_of_each_plot(void **state)
 			   "refused\n");
 }
 
-static void a_member_without_a_name_has_its_short_id(void **state)
+static void an_unnamed_member_is_shown_by_its_short_id(void **state)
 {
 	json_t *s = status(0.5), *web3 = json_array_get(json_object_get(s, "members"), 2);
 
@@ -456,7 +456,7 @@ int main(void)
 		cmocka_unit_test_setup_teardown(problems_come_first, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(a_small_screen_shows_problems_and_members, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(a_large_screen_has_more_of_each_plot, set_up, tear_down),
-		cmocka_unit_test_setup_teardown(a_member_without_a_name_has_its_short_id, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(an_unnamed_member_is_shown_by_its_short_id, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(every_size_works, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(two_hundred_members_are_scrolled, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(members_are_sorted_as_asked, set_up, tear_down),

@@ -61,7 +61,7 @@ static void skipped_messages_are_not_returned(void **state)
 	assert_false(answer.more);
 }
 
-static void states_go_forward_only(void **state)
+static void states_only_advance(void **state)
 {
 	(void)state;
 	assert_ok(put(1, true, &bob, ""));
@@ -291,7 +291,7 @@ int main(void)
 		TEST(pending_messages_are_ordered_and_survive_a_restart),
 		TEST(a_duplicate_is_stored_once),
 		TEST(skipped_messages_are_not_returned),
-		TEST(states_go_forward_only),
+		TEST(states_only_advance),
 		TEST(a_mark_can_require_a_peer),
 		TEST(counts_are_right_after_a_restart_too),
 		TEST(batching_does_not_change_the_results),

@@ -285,7 +285,7 @@ static int by_value(const void *a, const void *b)
 	return (x > y) - (x < y);
 }
 
-static void nothing_acknowledged_is_lost_whatever_the_disk_kept(void **state)
+static void no_acknowledged_write_is_lost_in_a_power_failure(void **state)
 {
 	const char *many = getenv("IMAGES");
 	size_t images = many ? strtoul(many, NULL, 10) : IMAGES_FAST, distinct = 0;
@@ -326,7 +326,7 @@ static void nothing_acknowledged_is_lost_whatever_the_disk_kept(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(nothing_acknowledged_is_lost_whatever_the_disk_kept),
+		cmocka_unit_test(no_acknowledged_write_is_lost_in_a_power_failure),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

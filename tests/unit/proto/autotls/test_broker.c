@@ -142,7 +142,7 @@ static void an_authenticated_server_gets_the_request(void **state)
 	end(&r);
 }
 
-static void a_server_may_want_our_proof_first(void **state)
+static void a_server_may_require_authentication_first(void **state)
 {
 	struct buf field = BUF_INIT;
 	struct run r;
@@ -260,7 +260,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(an_authenticated_server_gets_the_request),
-		cmocka_unit_test(a_server_may_want_our_proof_first),
+		cmocka_unit_test(a_server_may_require_authentication_first),
 		cmocka_unit_test(a_server_with_an_invalid_signature_is_rejected),
 		cmocka_unit_test(server_errors_are_quoted),
 		cmocka_unit_test(a_success_without_authentication_is_a_failure),

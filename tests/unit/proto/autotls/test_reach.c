@@ -11,7 +11,7 @@ static struct maddr addr(const char *text)
 	return a;
 }
 
-static void only_a_public_peer_of_another_network_is_from_outside(void **state)
+static void only_a_public_peer_in_another_network_proves_reachability(void **state)
 {
 	static const struct {
 		const char *from, *at;
@@ -43,7 +43,7 @@ static void only_a_public_peer_of_another_network_is_from_outside(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(only_a_public_peer_of_another_network_is_from_outside),
+		cmocka_unit_test(only_a_public_peer_in_another_network_proves_reachability),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

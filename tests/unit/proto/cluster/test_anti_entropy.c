@@ -105,7 +105,7 @@ static int ask(uint8_t age, size_t members, bool of_our_list)
 	return got;
 }
 
-static void doubt(struct heartbeat h)
+static void send_suspicion(struct heartbeat h)
 {
 	buf_reset(&text);
 	assert_ok(digest_begin(&text));
@@ -171,7 +171,7 @@ static void the_response_has_newer_heartbeats_that_are_not_suspected(void **stat
 	assert_int_equal(ask(heartbeat_sync_stamp(r.wall, STEP_MS), MEMBERS, true), 0);
 	assert_int_equal(ask(HEARTBEAT_SYNC_NONE, 3, false), 0);
 	assert_err(ask(HEARTBEAT_SYNC_NONE, MEMBERS - 1, true), P2P_ERR_INVALID);
-	doubt(beat_of(FAR, r.wall));
+	send_suspicion(beat_of(FAR, r.wall));
 	for (unsigned i = 0; i < 3; i++)
 		assert_int_equal(ask(HEARTBEAT_SYNC_NONE, MEMBERS, true), 0);
 	assert_err(ask(HEARTBEAT_SYNC_NONE, MEMBERS, true), P2P_ERR_FULL);
@@ -185,14 +185,14 @@ static void an_old_suspicion_is_refuted_only_for_an_online_member(void **state)
 	core_protocols(r.c, 1, CORE_SPEAKS_DIGEST, r.wall, r.now);
 	assert_ok(tell(place_of(FAR), last, true));
 	rig_look(&r);
-	doubt(old);
+	send_suspicion(old);
 	rig_look(&r);
 	assert_int_equal(r.said[CORE_SEND_DIGEST], 1);
-	doubt(last);
+	send_suspicion(last);
 	pass(1100);
 	assert_false(counts(FAR));
 	rig_look(&r);
-	doubt(old);
+	send_suspicion(old);
 	rig_look(&r);
 	assert_int_equal(r.said[CORE_SEND_DIGEST], 0);
 }
@@ -222,7 +222,7 @@ static void a_suspicion_and_its_refutation_go_to_all_neighbours(void **state)
 	for (uint64_t conn = 1; conn <= NEIGHBOURS_MAX; conn++)
 		core_protocols(r.c, conn, CORE_SPEAKS_DIGEST | CORE_SPEAKS_BEAT_SYNC, r.wall, r.now);
 	rig_look(&r);
-	doubt(beat_of(FAR, r.wall));
+	send_suspicion(beat_of(FAR, r.wall));
 	pass(100);
 	rig_look(&r);
 	assert_int_equal(r.said[CORE_SEND_DIGEST], NEIGHBOURS_MAX - 1); /* not back to the sender */
@@ -257,7 +257,7 @@ static void a_refutation_on_a_broken_connection_counts(void **state)
 	(void)state;
 	assert_ok(maddr_parse(BYTES_LIT("/ip4/192.0.2.7/tcp/4100"), &a));
 	(void)core_conn_up(r.c, conn, &id, CONN_LISTENER, &a, 0, mono_add_ms(r.now, -1000), &why, r.wall, r.now);
-	doubt(beat_of(FAR, r.wall));
+	send_suspicion(beat_of(FAR, r.wall));
 	pass(100);
 	assert_int_equal(core_heartbeat_in(r.c, conn, rig_beat(&text, FAR, r.wall), r.wall, r.now), HEARTBEAT_OK);
 	pass(3000);

@@ -7,7 +7,7 @@
 
 struct silence {
 	unsigned members;   /* all are connected; connection 1 falls silent at once */
-	unsigned witnesses; /* members that confirm the suspicion immediately */
+	unsigned confirmers; /* members that confirm the suspicion immediately */
 	int64_t rtt_ms;     /* the silent member's earlier round-trip time; 0 = unknown */
 	/* The results, in milliseconds since the first ping; -1 = never. */
 	int64_t asked, suspected, offline; /* `asked` counts from the last data received */
@@ -30,13 +30,13 @@ static void answer(struct rig *r, struct silence *s, mono_t since)
 	}
 }
 
-static void say_the_same(struct rig *r, const struct silence *s)
+static void confirm_suspicion(struct rig *r, const struct silence *s)
 {
 	struct peer_id id = person_id(FRIEND);
 	struct buf json = BUF_INIT;
 
 	assert_ok(suspect_print(&json, &id));
-	for (unsigned i = 0; i < s->witnesses; i++)
+	for (unsigned i = 0; i < s->confirmers; i++)
 		(void)core_suspect_in(r->c, 2 + i, buf_bytes(&json), r->wall, r->now);
 	buf_deinit(&json);
 }
@@ -62,7 +62,7 @@ static void fall_silent(struct silence *s)
 		assert_true(core_member_get(r.c, &id, r.wall, r.now, &m));
 		if (m.suspected && s->suspected < 0) {
 			s->suspected = mono_since_ms(r.now, since) - s->asked;
-			say_the_same(&r, s);
+			confirm_suspicion(&r, s);
 		}
 		rig_pass(&r, 1);
 	}
@@ -77,12 +77,12 @@ static void a_silent_member_is_suspected_and_declared_dead_in_time(void **state)
 		int64_t suspected, offline; /* since it was asked */
 	} rows[] = {
 		{{.members = 5}, 1000, DEAD_MS}, /* no other member confirms it */
-		{{.members = 5, .witnesses = 3}, 1000, 1800},
-		{{.members = 4, .witnesses = 2}, 1000, 1800}, /* there are no more */
+		{{.members = 5, .confirmers = 3}, 1000, 1800},
+		{{.members = 4, .confirmers = 2}, 1000, 1800}, /* there are no more */
 		{{.members = 5, .rtt_ms = 5}, 300, DEAD_MS},
-		{{.members = 5, .rtt_ms = 5, .witnesses = 1}, 300, 3034},
-		{{.members = 5, .rtt_ms = 5, .witnesses = 2}, 300, 2067},
-		{{.members = 5, .rtt_ms = 5, .witnesses = 3}, 300, 1100},
+		{{.members = 5, .rtt_ms = 5, .confirmers = 1}, 300, 3034},
+		{{.members = 5, .rtt_ms = 5, .confirmers = 2}, 300, 2067},
+		{{.members = 5, .rtt_ms = 5, .confirmers = 3}, 300, 1100},
 		{{.members = 5, .rtt_ms = 250}, 750, DEAD_MS}, /* srtt + 4 * srtt / 2 */
 	};
 
@@ -131,7 +131,7 @@ static unsigned count_reports(bool was_reported)
 		(void)rig_up(&r, i, (uint8_t)(SELF + i));
 		core_protocols(r.c, i, CORE_SPEAKS_SUSPECT | CORE_SPEAKS_INDIRECT, r.wall, r.now);
 	}
-	say_the_same(&r, &(struct silence){.witnesses = was_reported});
+	confirm_suspicion(&r, &(struct silence){.confirmers = was_reported});
 	while (!m.suspected) {
 		rig_pass(&r, 10);
 		while (core_next(r.c, &d)) {
@@ -198,7 +198,7 @@ static void a_reporter_without_indirect_probes_gets_forwarded_heartbeats(void **
 		(void)rig_up(&r, 1, FRIEND);
 		(void)rig_up(&r, 2, THIRD);
 		core_protocols(r.c, 2, CORE_SPEAKS_DIGEST | (is_old ? 0 : CORE_SPEAKS_INDIRECT), r.wall, r.now);
-		say_the_same(&r, &(struct silence){.witnesses = 1});
+		confirm_suspicion(&r, &(struct silence){.confirmers = 1});
 		assert_int_equal(core_heartbeat_in(r.c, 1, rig_beat(&beat, FRIEND, r.wall), r.wall, r.now), HEARTBEAT_OK);
 		rig_pass(&r, 100);
 		rig_look(&r);

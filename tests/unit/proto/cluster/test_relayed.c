@@ -38,7 +38,7 @@ static void a_direct_connection_replaces_a_relayed_one(void **state)
 	}
 }
 
-static void a_relayed_one_does_not_replace_a_direct_one_that_answers(void **state)
+static void a_relayed_connection_does_not_replace_a_working_direct_one(void **state)
 {
 	struct rig r;
 
@@ -92,7 +92,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_direct_connection_replaces_a_relayed_one),
-		cmocka_unit_test(a_relayed_one_does_not_replace_a_direct_one_that_answers),
+		cmocka_unit_test(a_relayed_connection_does_not_replace_a_working_direct_one),
 		cmocka_unit_test(a_relay_failure_is_not_a_member_failure),
 	};
 

@@ -10,20 +10,20 @@
 #define EVENTS 16
 
 /* The histories of several nodes. Times are in milliseconds on each node's own clock. */
-struct tale {
+struct recording {
 	struct timeline_node nodes[3];
 	struct timeline_event events[EVENTS];
 	size_t count;
 };
 
-static void begin(struct tale *t)
+static void begin(struct recording *t)
 {
 	memset(t, 0, sizeof(*t));
 	for (uint8_t i = 0; i < 3; i++)
 		t->nodes[i] = (struct timeline_node){.id = person_id(i), .is_compared = true, .within_us = 1000};
 }
 
-static struct history_event *wrote(struct tale *t, size_t node, int64_t ms, const char *item)
+static struct history_event *wrote(struct recording *t, size_t node, int64_t ms, const char *item)
 {
 	struct timeline_event *x = &t->events[t->count++];
 
@@ -33,7 +33,7 @@ static struct history_event *wrote(struct tale *t, size_t node, int64_t ms, cons
 	return &x->e;
 }
 
-static void presence(struct tale *t, size_t node, int64_t ms, const char *what, uint8_t about, const char *reason)
+static void presence(struct recording *t, size_t node, int64_t ms, const char *what, uint8_t about, const char *reason)
 {
 	struct history_event *e = wrote(t, node, ms, what);
 
@@ -43,7 +43,7 @@ static void presence(struct tale *t, size_t node, int64_t ms, const char *what, 
 	e->reason = reason;
 }
 
-static void list(struct tale *t, size_t node, int64_t ms, const char *source)
+static void list(struct recording *t, size_t node, int64_t ms, const char *source)
 {
 	struct history_event *e = wrote(t, node, ms, source);
 
@@ -53,7 +53,7 @@ static void list(struct tale *t, size_t node, int64_t ms, const char *source)
 	e->source = source;
 }
 
-static void state_became(struct tale *t, size_t node, int64_t ms, const char *to, const char *reason)
+static void state_became(struct recording *t, size_t node, int64_t ms, const char *to, const char *reason)
 {
 	struct history_event *e = wrote(t, node, ms, to);
 
@@ -63,7 +63,7 @@ static void state_became(struct tale *t, size_t node, int64_t ms, const char *to
 }
 
 /* `order` lists the expected items, separated by spaces. `~` marks an item that may have preceded the previous one. */
-static void assert_told(struct tale *t, const char *order)
+static void assert_order(struct recording *t, const char *order)
 {
 	char got[512] = "";
 
@@ -74,14 +74,14 @@ static void assert_told(struct tale *t, const char *order)
 	assert_string_equal(got, order);
 }
 
-static int64_t told_ms(const struct tale *t, size_t i)
+static int64_t told_ms(const struct recording *t, size_t i)
 {
 	return wall_diff_ms(t->events[i].at, at("2026-02-21T02:00:00Z"));
 }
 
 static void a_clock_that_is_ahead_is_corrected(void **state)
 {
-	struct tale t;
+	struct recording t;
 
 	(void)state;
 	begin(&t);
@@ -89,15 +89,15 @@ static void a_clock_that_is_ahead_is_corrected(void **state)
 	presence(&t, 0, 1000, "up", 2, "handshake");
 	presence(&t, 0, 5000, "down", 2, "silence");
 	presence(&t, 1, 93000, "addr_change", 2, "");
-	assert_told(&t, "up addr_change down");
+	assert_order(&t, "up addr_change down");
 	assert_int_equal(told_ms(&t, 1), 3000);
 }
 
-static void the_state_follows_what_led_to_it(void **state)
+static void a_state_change_follows_its_cause(void **state)
 {
 	char reason[PEER_ID_TEXT_SIZE + 16], id[PEER_ID_TEXT_SIZE];
 	const struct peer_id two = person_id(2);
-	struct tale t;
+	struct recording t;
 
 	(void)state;
 	begin(&t);
@@ -107,12 +107,12 @@ static void the_state_follows_what_led_to_it(void **state)
 	presence(&t, 0, 1001, "down", 2, "silence");
 	state_became(&t, 0, 2000, "healthy", "quorum");
 	presence(&t, 0, 2500, "up", 2, "handshake"); /* too late to be the cause */
-	assert_told(&t, "up down degraded healthy up");
+	assert_order(&t, "up down degraded healthy up");
 }
 
 static void a_stop_precedes_the_loss_of_the_member(void **state)
 {
-	struct tale t;
+	struct recording t;
 
 	(void)state;
 	begin(&t);
@@ -122,12 +122,12 @@ static void a_stop_precedes_the_loss_of_the_member(void **state)
 	presence(&t, 1, 1004, "stopped", 1, "sigterm");
 	presence(&t, 1, 1005, "lease_lost", 1, "db");
 	presence(&t, 2, 1003, "lease_taken", 2, "db");
-	assert_told(&t, "stopped down addr_change ~lease_lost lease_taken");
+	assert_order(&t, "stopped down addr_change ~lease_lost lease_taken");
 }
 
-static void what_only_looks_like_a_cause_moves_nothing(void **state)
+static void unrelated_events_are_not_reordered(void **state)
 {
-	struct tale t;
+	struct recording t;
 
 	(void)state;
 	begin(&t);
@@ -135,13 +135,13 @@ static void what_only_looks_like_a_cause_moves_nothing(void **state)
 	presence(&t, 0, 1300, "down", 1, "silence");
 	presence(&t, 1, 1500, "started", 1, "");
 	presence(&t, 1, 1600, "stopped", 1, "");
-	assert_told(&t, "up down started stopped");
+	assert_order(&t, "up down started stopped");
 	assert_int_equal(told_ms(&t, 0), 1000);
 }
 
 static void a_snapshot_corrects_an_unmeasured_clock(void **state)
 {
-	struct tale t;
+	struct recording t;
 
 	(void)state;
 	begin(&t);
@@ -151,14 +151,14 @@ static void a_snapshot_corrects_an_unmeasured_clock(void **state)
 	presence(&t, 1, 9000, "started", 1, "");
 	list(&t, 1, 10000, "push");
 	presence(&t, 1, 14000, "stopped", 1, "");
-	assert_told(&t, "started ~local push ~up stopped");
+	assert_order(&t, "started ~local push ~up stopped");
 	assert_int_equal(told_ms(&t, 4), 104000);
 	assert_int_equal(t.events[4].within_us, TIMELINE_ASSUMED_ERROR_US);
 }
 
 static void a_clock_may_differ_before_a_restart(void **state)
 {
-	struct tale t;
+	struct recording t;
 
 	(void)state;
 	begin(&t);
@@ -166,15 +166,15 @@ static void a_clock_may_differ_before_a_restart(void **state)
 	list(&t, 1, 40000, "push"); /* a minute slow, and corrected while it was down */
 	presence(&t, 1, 41000, "stopped", 1, "");
 	presence(&t, 1, 120000, "started", 1, "");
-	assert_told(&t, "local push stopped started");
+	assert_order(&t, "local push stopped started");
 	assert_int_equal(told_ms(&t, 2), 101000);
 	assert_int_equal(told_ms(&t, 3), 120000);
 }
 
-static void a_clock_that_was_set_is_followed_back(void **state)
+static void times_before_a_clock_step_are_corrected(void **state)
 {
 	char ahead[32], back[32];
-	struct tale t;
+	struct recording t;
 
 	(void)state;
 	begin(&t);
@@ -184,7 +184,7 @@ static void a_clock_that_was_set_is_followed_back(void **state)
 	presence(&t, 1, -49000, "down", 2, "silence"); /* at 11,000 */
 	presence(&t, 1, 13000, "clock_jump", 1, ahead);
 	presence(&t, 1, 14000, "addr_change", 2, "");
-	assert_told(&t, "down up clock_jump addr_change");
+	assert_order(&t, "down up clock_jump addr_change");
 	assert_int_equal(told_ms(&t, 0), 11000);
 	/* The clock was set back by half a second, so 13.4 occurs twice. The sequence numbers give the order. */
 	begin(&t);
@@ -196,14 +196,14 @@ static void a_clock_that_was_set_is_followed_back(void **state)
 	t.events[0].e.seq = 2;
 	t.events[1].e.seq = 1;
 	t.events[3].e.seq = 3;
-	assert_told(&t, "up healthy clock_jump down degraded");
+	assert_order(&t, "up healthy clock_jump down degraded");
 	assert_int_equal(told_ms(&t, 0), 12800);
 	assert_int_equal(told_ms(&t, 3), 13400);
 }
 
 static void a_cause_must_have_the_same_subject(void **state)
 {
-	struct tale t;
+	struct recording t;
 
 	(void)state;
 	begin(&t);
@@ -218,12 +218,12 @@ static void a_cause_must_have_the_same_subject(void **state)
 	t.events[5].e.hash = "11";
 	presence(&t, 0, 4000, "down", 1, "silence");
 	presence(&t, 1, 4002, "stopped", 1, "");
-	assert_told(&t, "lease_taken ~lease_lost up ~started push ~local down ~stopped");
+	assert_order(&t, "lease_taken ~lease_lost up ~started push ~local down ~stopped");
 }
 
 static void the_latest_preceding_cause_is_chosen(void **state)
 {
-	struct tale t;
+	struct recording t;
 
 	(void)state;
 	begin(&t);
@@ -235,12 +235,12 @@ static void the_latest_preceding_cause_is_chosen(void **state)
 	presence(&t, 1, 2501, "stopped", 1, "");
 	presence(&t, 1, 2900, "started", 1, "");
 	/* Without a cause, the order of the last loss and the stop would be uncertain. */
-	assert_told(&t, "stopped down started up stopped down started");
+	assert_order(&t, "stopped down started up stopped down started");
 }
 
-static void what_is_written_together_stays_together(void **state)
+static void events_of_one_instant_stay_together(void **state)
 {
-	struct tale t;
+	struct recording t;
 
 	(void)state;
 	begin(&t);
@@ -251,7 +251,7 @@ static void what_is_written_together_stays_together(void **state)
 	presence(&t, 0, 1002, "addr_change", 2, "quorum");
 	presence(&t, 0, 1003, "up", 1, "handshake");
 	presence(&t, 0, 1004, "stopped", 0, "");
-	assert_told(&t, "addr_change addr_change addr_change addr_change addr_change addr_change addr_change addr_change "
+	assert_order(&t, "addr_change addr_change addr_change addr_change addr_change addr_change addr_change addr_change "
 			"addr_change degraded addr_change up healthy stopped");
 	assert_int_equal(told_ms(&t, 0), 0);
 	assert_int_equal(told_ms(&t, 12), 1003);
@@ -259,7 +259,7 @@ static void what_is_written_together_stays_together(void **state)
 
 static void with_two_unmeasured_clocks_the_effect_moves(void **state)
 {
-	struct tale t;
+	struct recording t;
 
 	(void)state;
 	begin(&t);
@@ -267,20 +267,20 @@ static void with_two_unmeasured_clocks_the_effect_moves(void **state)
 	list(&t, 0, 100000, "local");
 	list(&t, 1, 10000, "push");
 	t.events[1].e.at = at("1970-01-01T00:00:01Z");
-	assert_told(&t, "local push");
+	assert_order(&t, "local push");
 	assert_int_equal(told_ms(&t, 0), 100000);
 	assert_int_equal(told_ms(&t, 1), 100000);
 	/* Without a clock step, old timestamps stay unchanged. */
 	begin(&t);
 	presence(&t, 0, 0, "up", 1, "");
 	t.events[0].e.at = at("1970-01-01T00:00:00.25Z");
-	assert_told(&t, "up");
+	assert_order(&t, "up");
 	assert_int_equal(wall_cmp(t.events[0].at, at("1970-01-01T00:00:00.25Z")), 0);
 }
 
 static void invalid_events_are_tolerated(void **state)
 {
-	struct tale t;
+	struct recording t;
 
 	(void)state;
 	begin(&t);
@@ -298,7 +298,7 @@ static void invalid_events_are_tolerated(void **state)
 	timeline_merge(t.nodes, 3, t.events, 0);
 }
 
-static void assert_firsts(struct tale *t, const char *wanted)
+static void assert_firsts(struct recording *t, const char *wanted)
 {
 	char firsts[EVENTS + 1] = "";
 
@@ -311,7 +311,7 @@ static void assert_firsts(struct tale *t, const char *wanted)
 
 static void records_of_one_event_point_to_the_first(void **state)
 {
-	struct tale t;
+	struct recording t;
 
 	(void)state;
 	begin(&t);
@@ -326,7 +326,7 @@ static void records_of_one_event_point_to_the_first(void **state)
 
 static void a_second_loss_is_another_event(void **state)
 {
-	struct tale t;
+	struct recording t;
 
 	(void)state;
 	begin(&t);
@@ -341,7 +341,7 @@ static void a_second_loss_is_another_event(void **state)
 
 static void a_failover_is_identified_by_its_name_and_token(void **state)
 {
-	struct tale t;
+	struct recording t;
 
 	(void)state;
 	begin(&t);
@@ -356,15 +356,15 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_clock_that_is_ahead_is_corrected),
-		cmocka_unit_test(the_state_follows_what_led_to_it),
+		cmocka_unit_test(a_state_change_follows_its_cause),
 		cmocka_unit_test(a_stop_precedes_the_loss_of_the_member),
-		cmocka_unit_test(what_only_looks_like_a_cause_moves_nothing),
+		cmocka_unit_test(unrelated_events_are_not_reordered),
 		cmocka_unit_test(a_snapshot_corrects_an_unmeasured_clock),
 		cmocka_unit_test(a_clock_may_differ_before_a_restart),
-		cmocka_unit_test(a_clock_that_was_set_is_followed_back),
+		cmocka_unit_test(times_before_a_clock_step_are_corrected),
 		cmocka_unit_test(a_cause_must_have_the_same_subject),
 		cmocka_unit_test(the_latest_preceding_cause_is_chosen),
-		cmocka_unit_test(what_is_written_together_stays_together),
+		cmocka_unit_test(events_of_one_instant_stay_together),
 		cmocka_unit_test(with_two_unmeasured_clocks_the_effect_moves),
 		cmocka_unit_test(invalid_events_are_tolerated),
 		cmocka_unit_test(records_of_one_event_point_to_the_first),

@@ -14,7 +14,7 @@
 #define VOTERS 5 /* the first is the node itself */
 #define TERM   LEASE_TERM_MS
 #define MARGIN 3000
-#define COUNTS (TERM - TERM / 100) /* the usable part of a term, after the allowance for clock drift */
+#define USABLE_MS (TERM - TERM / 100) /* the usable part of a term, after the allowance for clock drift */
 
 static struct leases *node;
 static struct rng_seeded rng;
@@ -26,7 +26,7 @@ static int64_t ms;
 static struct lease_ask ask[VOTERS + 1]; /* the last request to each voter */
 static uint64_t id[VOTERS + 1];          /* 0: answered, or none */
 static unsigned asks, syncs, losses;     /* totals */
-static struct leases_decision news;      /* the last event for clients */
+static struct leases_decision last_event;      /* the last event for clients */
 
 static inline mono_t now(void)
 {
@@ -43,7 +43,7 @@ static inline uint64_t wall_ms(void)
 	return (uint64_t)wall().sec * 1000 + (uint64_t)wall().nsec / 1000000;
 }
 
-static inline void hear(void)
+static inline void drain_output(void)
 {
 	struct leases_decision d;
 
@@ -66,7 +66,7 @@ static inline void hear(void)
 		} else if (d.kind == LEASES_SYNC) {
 			syncs++;
 		} else if (d.kind >= LEASES_TAKEN) {
-			news = d;
+			last_event = d;
 			losses += d.kind == LEASES_LOST;
 		}
 	}
@@ -78,7 +78,7 @@ static inline void pass(int64_t for_ms)
 		ms++;
 		if (mono_reached(leases_deadline(node), now()))
 			leases_tick(node, wall(), now());
-		hear();
+		drain_output();
 	}
 }
 
@@ -90,7 +90,7 @@ static inline void say(unsigned who, struct lease_answer a)
 	id[who] = 0;
 	a.longest_ms = a.longest_ms ? a.longest_ms : TERM;
 	leases_answered(node, to, 0, &a, wall(), now());
-	hear();
+	drain_output();
 }
 
 #define SAY(who, ...) say(who, (struct lease_answer){__VA_ARGS__})
@@ -113,7 +113,7 @@ static inline void want(int64_t term_ms, bool prefer)
 	const struct leases_want w = {.term_ms = term_ms, .margin_ms = MARGIN < term_ms / 2 ? MARGIN : 0, .prefer = prefer};
 
 	assert_ok(leases_take(node, "db", &w, wall(), now()));
-	hear();
+	drain_output();
 }
 
 /* Acquires the lease with the node's own vote and two others. */
@@ -124,7 +124,7 @@ static inline void held(void)
 		SAY(i, .vote = LEASE_YES);
 	for (unsigned i = 1; i <= 2; i++)
 		SAY(i, .vote = LEASE_YES);
-	assert_int_equal(news.kind, LEASES_TAKEN);
+	assert_int_equal(last_event.kind, LEASES_TAKEN);
 	assert_true(holds());
 }
 
@@ -154,7 +154,7 @@ static inline int set_up(void **state)
 	longer = list_of("2026-06-01T12:30:00Z", VOTERS + 1);
 	memset(ask, 0, sizeof(ask));
 	memset(id, 0, sizeof(id));
-	news = (struct leases_decision){0};
+	last_event = (struct leases_decision){0};
 	asks = syncs = 0;
 	ms = 0;
 	rng_seed(&rng, 1);

@@ -2,7 +2,7 @@
 /* A node that acquires a lease: its requests, its fencing token, its retries and its reasons for waiting. */
 #include "tests/unit/proto/lease/holder_fixture.h"
 
-static void it_looks_and_takes_with_a_majority(void **state)
+static void a_lease_is_polled_and_then_acquired_with_a_quorum(void **state)
 {
 	(void)state;
 	want(TERM, false);
@@ -25,11 +25,11 @@ static void it_looks_and_takes_with_a_majority(void **state)
 	assert_false(holds());
 	SAY(2, .vote = LEASE_YES);
 	assert_true(holds());
-	assert_int_equal(news.kind, LEASES_TAKEN);
-	assert_int_equal(news.token, ask[3].token);
+	assert_int_equal(last_event.kind, LEASES_TAKEN);
+	assert_int_equal(last_event.token, ask[3].token);
 	assert_int_equal(view().yes, 3);
-	assert_int_equal(view().hard_ms, COUNTS - 100); /* counted from the request */
-	assert_int_equal(view().left_ms, COUNTS - 100 - MARGIN);
+	assert_int_equal(view().hard_ms, USABLE_MS - 100); /* counted from the request */
+	assert_int_equal(view().left_ms, USABLE_MS - 100 - MARGIN);
 }
 
 static void the_token_is_larger_than_all_that_were_seen(void **state)
@@ -45,7 +45,7 @@ static void the_token_is_larger_than_all_that_were_seen(void **state)
 	assert_false(ask[1].prefer); /* only polls carry the preference */
 }
 
-static void those_who_came_first_go_first(void **state)
+static void a_candidate_yields_to_earlier_waiters(void **state)
 {
 	(void)state;
 	want(TERM, false);
@@ -60,7 +60,7 @@ static void those_who_came_first_go_first(void **state)
 }
 
 /* Returns the delay until the next poll after these responses of voters 1 to 4. LEASE_VOTE_COUNT means no response. */
-static int64_t next_look(const struct lease_answer answers[4])
+static int64_t await_poll(const struct lease_answer answers[4])
 {
 	int64_t from;
 
@@ -77,7 +77,7 @@ static int64_t next_look(const struct lease_answer answers[4])
 	return ms - from;
 }
 
-static void it_looks_again_when_a_majority_may_be_free(void **state)
+static void the_next_poll_is_when_a_quorum_may_be_free(void **state)
 {
 	static const struct {
 		struct lease_answer a[4];
@@ -99,13 +99,13 @@ static void it_looks_again_when_a_majority_may_be_free(void **state)
 	};
 
 	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
-		assert_int_equal(next_look(rows[i].a), rows[i].after_ms);
+		assert_int_equal(await_poll(rows[i].a), rows[i].after_ms);
 		(void)tear_down(state);
 		(void)set_up(state);
 	}
 }
 
-static void why_it_waits_is_told_when_that_changes(void **state)
+static void the_reason_for_waiting_is_reported_when_it_changes(void **state)
 {
 	(void)state;
 	want(TERM, false);
@@ -115,13 +115,13 @@ static void why_it_waits_is_told_when_that_changes(void **state)
 		if (round >= 5)
 			a = (struct lease_answer){
 				.vote = LEASE_HELD, .left_ms = 1000, .holder = ids[round < 15 ? 3 : 4]};
-		news = (struct leases_decision){0};
+		last_event = (struct leases_decision){0};
 		for (unsigned i = 1; i < VOTERS; i++)
 			say(i, a);
-		assert_int_equal(news.kind == LEASES_REFUSED, round % 10 == 0); /* and not too often */
+		assert_int_equal(last_event.kind == LEASES_REFUSED, round % 10 == 0); /* and not too often */
 		if (round % 10 == 0) {
-			assert_int_equal(news.why, round ? LEASES_WHY_HELD : LEASES_WHY_LIST);
-			assert_true(peer_id_eq(&news.peer, round ? &a.holder : &PEER_ID_NONE));
+			assert_int_equal(last_event.why, round ? LEASES_WHY_HELD : LEASES_WHY_LIST);
+			assert_true(peer_id_eq(&last_event.peer, round ? &a.holder : &PEER_ID_NONE));
 		}
 		pass(1000);
 	}
@@ -148,11 +148,11 @@ static void answers_of_a_duplicate_identity_do_not_count(void **state)
 	pass(4000);
 	for (unsigned i = 1; i <= 3; i++)
 		SAY(i, .vote = LEASE_YES);
-	pass(COUNTS - MARGIN - 4000);
-	assert_int_equal(news.kind, LEASES_LOST);
+	pass(USABLE_MS - MARGIN - 4000);
+	assert_int_equal(last_event.kind, LEASES_LOST);
 }
 
-static void who_can_get_no_majority_gives_back_what_it_got(void **state)
+static void a_candidate_without_a_quorum_releases_its_promises(void **state)
 {
 	(void)state;
 	want(TERM, false);
@@ -185,7 +185,7 @@ static void promises_are_collected_for_ten_seconds(void **state)
 	assert_int_equal(ask[2].what, LEASE_GIVE);
 }
 
-static void a_long_term_that_it_did_not_tell_of_spoils_the_round(void **state)
+static void an_unannounced_longer_term_aborts_the_round(void **state)
 {
 	(void)state;
 	want(TERM, false);
@@ -200,7 +200,7 @@ static void a_long_term_that_it_did_not_tell_of_spoils_the_round(void **state)
 	assert_int_equal(ask[1].longest_ms, 60000); /* it now announces the longer term */
 }
 
-static void with_a_new_list_it_looks_again_at_once(void **state)
+static void a_new_snapshot_triggers_a_poll(void **state)
 {
 	(void)state;
 	want(TERM, false);
@@ -213,7 +213,7 @@ static void with_a_new_list_it_looks_again_at_once(void **state)
 	assert_int_equal(ask[VOTERS].what, LEASE_LOOK);
 }
 
-static void a_new_list_spoils_no_round(void **state)
+static void a_new_snapshot_does_not_abort_a_round(void **state)
 {
 	(void)state;
 	want(TERM, false);
@@ -228,7 +228,7 @@ static void a_new_list_spoils_no_round(void **state)
 	assert_true(holds());
 }
 
-static void who_is_named_next_insists_for_a_second(void **state)
+static void a_named_successor_retries_for_a_second(void **state)
 {
 	struct lease_ask give = {.what = LEASE_GIVE, .name = "db", .token = 5, .next = ids[0]};
 
@@ -237,7 +237,7 @@ static void who_is_named_next_insists_for_a_second(void **state)
 	for (unsigned i = 1; i < VOTERS; i++)
 		SAY(i, .vote = LEASE_HELD, .left_ms = 5000);
 	leases_asked(node, 1, &ids[1], &give, wall(), now());
-	hear();
+	drain_output();
 	assert_int_equal(ask[2].what, LEASE_TAKE);
 	for (unsigned i = 0; i < 10; i++) { /* the voters have not seen the handover yet */
 		SAY(2, .vote = LEASE_HELD, .left_ms = 5000);
@@ -253,7 +253,7 @@ static void who_is_named_next_insists_for_a_second(void **state)
 	assert_int_equal(ask[1].what, LEASE_GIVE);
 }
 
-static void it_names_who_has_it_or_what_most_say(void **state)
+static void a_refusal_names_the_holder_or_the_most_common_reason(void **state)
 {
 	static const struct {
 		struct lease_answer a[4]; /* in any order; LEASE_VOTE_COUNT means no response */
@@ -283,16 +283,16 @@ static void it_names_who_has_it_or_what_most_say(void **state)
 				say(k + 1, a);
 		}
 		pass(2000);
-		assert_int_equal(news.kind, LEASES_REFUSED);
-		assert_int_equal(news.why, rows[i / 4].why);
-		assert_int_equal(peer_id_eq(&news.peer, &ids[3]), rows[i / 4].has_holder);
+		assert_int_equal(last_event.kind, LEASES_REFUSED);
+		assert_int_equal(last_event.why, rows[i / 4].why);
+		assert_int_equal(peer_id_eq(&last_event.peer, &ids[3]), rows[i / 4].has_holder);
 		(void)tear_down(state);
 		(void)set_up(state);
 	}
 }
 
 /* The snapshot repeats two entries, which all count towards its size. */
-static void of_too_many_members_that_is_the_reason(void **state)
+static void a_refusal_says_that_the_cluster_is_too_large(void **state)
 {
 	struct snapshot many = list_of("2026-06-01T12:30:00Z", 2), two = many;
 	struct snapshot_member members[LEASES_MEMBERS_MAX + 1];
@@ -305,8 +305,8 @@ static void of_too_many_members_that_is_the_reason(void **state)
 	leases_list(node, &many, wall(), now());
 	want(TERM, false);
 	pass(2000);
-	assert_int_equal(news.kind, LEASES_REFUSED);
-	assert_int_equal(news.why, LEASES_WHY_LARGE);
+	assert_int_equal(last_event.kind, LEASES_REFUSED);
+	assert_int_equal(last_event.why, LEASES_WHY_LARGE);
 	snapshot_deinit(&two);
 }
 
@@ -318,7 +318,7 @@ static void the_token_is_larger_than_what_its_own_voter_promised(void **state)
 	take.token = wall_ms() + 100000;
 	want(TERM, false);
 	leases_asked(node, 1, &ids[1], &take, wall(), now()); /* after its own answer */
-	hear();
+	drain_output();
 	SAY(1, .vote = LEASE_YES, .token = take.token - 1);
 	SAY(2, .vote = LEASE_YES);
 	assert_int_equal(ask[3].what, LEASE_TAKE);
@@ -326,14 +326,14 @@ static void the_token_is_larger_than_what_its_own_voter_promised(void **state)
 }
 
 /* The release may still be in transit to a voter, where it would cancel a new promise with the same token. */
-static void a_token_that_was_given_back_is_not_used_again(void **state)
+static void a_released_token_is_not_reused(void **state)
 {
 	const struct lease_ask other = {.what = LEASE_TAKE, .name = "db", .token = 5, .term_ms = TERM, .list = lease_list_of(&list)};
 	uint64_t large = wall_ms() + 100000, first = 0;
 
 	(void)state;
 	leases_asked(node, 1, &ids[1], &other, wall(), now()); /* the node's own voter is now promised to another */
-	hear();
+	drain_output();
 	want(TERM, false);
 	for (unsigned round = 0; round < 2; round++) {
 		for (unsigned i = 1; i <= 3; i++)
@@ -348,7 +348,7 @@ static void a_token_that_was_given_back_is_not_used_again(void **state)
 	}
 }
 
-static void promises_that_are_nearly_over_are_renewed_first(void **state)
+static void nearly_expired_promises_are_renewed_first(void **state)
 {
 	(void)state;
 	want(TERM, false);
@@ -357,31 +357,31 @@ static void promises_that_are_nearly_over_are_renewed_first(void **state)
 	SAY(1, .vote = LEASE_YES);
 	pass(7000);
 	SAY(2, .vote = LEASE_YES);
-	assert_int_not_equal(news.kind, LEASES_TAKEN);
+	assert_int_not_equal(last_event.kind, LEASES_TAKEN);
 	pass(1);
 	SAY(1, .vote = LEASE_YES);
 	SAY(2, .vote = LEASE_YES);
-	assert_int_equal(news.kind, LEASES_TAKEN);
+	assert_int_equal(last_event.kind, LEASES_TAKEN);
 }
 
-static void offered_it_takes_at_once_what_it_waits_for(void **state)
+static void a_candidate_accepts_a_handover_at_once(void **state)
 {
 	struct lease_ask give = {.what = LEASE_GIVE, .name = "db", .token = 5, .next = ids[0]};
 
 	(void)state;
 	want(TERM, false);
 	leases_asked(node, 1, &ids[1], &give, wall(), now());
-	hear();
+	drain_output();
 	assert_int_equal(ask[1].what, LEASE_TAKE);
 	(void)tear_down(state);
 	(void)set_up(state);
 	held();
 	leases_asked(node, 1, &ids[1], &give, wall(), now());
-	hear();
+	drain_output();
 	assert_int_equal(view().state, LEASES_HELD);
 }
 
-static void another_list_is_fetched_from_who_has_it(void **state)
+static void a_different_snapshot_is_pulled_from_the_voter(void **state)
 {
 	(void)state;
 	want(TERM, false);
@@ -394,25 +394,25 @@ static void another_list_is_fetched_from_who_has_it(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		TEST(it_looks_and_takes_with_a_majority),
+		TEST(a_lease_is_polled_and_then_acquired_with_a_quorum),
 		TEST(the_token_is_larger_than_all_that_were_seen),
-		TEST(those_who_came_first_go_first),
-		TEST(it_looks_again_when_a_majority_may_be_free),
-		TEST(why_it_waits_is_told_when_that_changes),
+		TEST(a_candidate_yields_to_earlier_waiters),
+		TEST(the_next_poll_is_when_a_quorum_may_be_free),
+		TEST(the_reason_for_waiting_is_reported_when_it_changes),
 		TEST(answers_of_a_duplicate_identity_do_not_count),
-		TEST(who_can_get_no_majority_gives_back_what_it_got),
+		TEST(a_candidate_without_a_quorum_releases_its_promises),
 		TEST(promises_are_collected_for_ten_seconds),
-		TEST(a_long_term_that_it_did_not_tell_of_spoils_the_round),
-		TEST(with_a_new_list_it_looks_again_at_once),
-		TEST(a_new_list_spoils_no_round),
-		TEST(who_is_named_next_insists_for_a_second),
-		TEST(it_names_who_has_it_or_what_most_say),
-		TEST(of_too_many_members_that_is_the_reason),
+		TEST(an_unannounced_longer_term_aborts_the_round),
+		TEST(a_new_snapshot_triggers_a_poll),
+		TEST(a_new_snapshot_does_not_abort_a_round),
+		TEST(a_named_successor_retries_for_a_second),
+		TEST(a_refusal_names_the_holder_or_the_most_common_reason),
+		TEST(a_refusal_says_that_the_cluster_is_too_large),
 		TEST(the_token_is_larger_than_what_its_own_voter_promised),
-		TEST(a_token_that_was_given_back_is_not_used_again),
-		TEST(promises_that_are_nearly_over_are_renewed_first),
-		TEST(offered_it_takes_at_once_what_it_waits_for),
-		TEST(another_list_is_fetched_from_who_has_it),
+		TEST(a_released_token_is_not_reused),
+		TEST(nearly_expired_promises_are_renewed_first),
+		TEST(a_candidate_accepts_a_handover_at_once),
+		TEST(a_different_snapshot_is_pulled_from_the_voter),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -3,7 +3,7 @@
 #include "tests/unit/proto/lease/holder_fixture.h"
 
 /* Returns the time until the next renewal, which goes to all voters at once. */
-static int64_t next_beat(void)
+static int64_t await_renewal(void)
 {
 	int64_t from = ms;
 
@@ -13,15 +13,15 @@ static int64_t next_beat(void)
 	return ms - from;
 }
 
-static void it_ends_before_its_promises_do(void **state)
+static void a_lease_ends_before_its_promises_expire(void **state)
 {
 	(void)state;
 	held();
-	pass(COUNTS - MARGIN - next_beat() - 1);
-	assert_int_equal(news.kind, LEASES_TAKEN);
+	pass(USABLE_MS - MARGIN - await_renewal() - 1);
+	assert_int_equal(last_event.kind, LEASES_TAKEN);
 	assert_int_equal(view().state, LEASES_HELD);
 	pass(1);
-	assert_int_equal(news.kind, LEASES_LOST);
+	assert_int_equal(last_event.kind, LEASES_LOST);
 	assert_int_equal(view().state, LEASES_ENDING);
 	assert_true(holds()); /* within the margin */
 	pass(MARGIN - 1);
@@ -35,30 +35,30 @@ static void after_a_clock_step_it_asks_whether_it_is_superseded(void **state)
 	(void)state;
 	held();
 	leases_tick(node, wall_add_ns(wall(), 10000 * NS_PER_MS), now());
-	hear();
+	drain_output();
 	assert_true(holds());
 	assert_true(id[1] && id[2] && ask[1].what == LEASE_TAKE && ask[1].holding);
 	SAY(1, .vote = LEASE_TOKEN, .version = LEASE_WIRE_VERSION, .granted = view().token + 1);
-	assert_int_equal(news.kind, LEASES_LOST);
+	assert_int_equal(last_event.kind, LEASES_LOST);
 	assert_int_equal(view().hard_ms, 0);
 }
 
-static void renewed_it_goes_on(void **state)
+static void a_renewal_extends_the_lease(void **state)
 {
 	(void)state;
 	held();
-	assert_in_range(next_beat(), 1, TERM / 3);
+	assert_in_range(await_renewal(), 1, TERM / 3);
 	for (unsigned i = 0; i < 10; i++) {
 		if (i > 0)
-			assert_int_equal(next_beat(), TERM / 3);
+			assert_int_equal(await_renewal(), TERM / 3);
 		SAY(1, .vote = LEASE_YES);
 		SAY(2, .vote = LEASE_YES);
-		assert_int_equal(view().hard_ms, COUNTS);
+		assert_int_equal(view().hard_ms, USABLE_MS);
 	}
-	assert_int_equal(news.kind, LEASES_TAKEN);
+	assert_int_equal(last_event.kind, LEASES_TAKEN);
 }
 
-static void promises_hold_when_the_list_changes(void **state)
+static void promises_survive_a_membership_change(void **state)
 {
 	struct leases_view v;
 
@@ -68,14 +68,14 @@ static void promises_hold_when_the_list_changes(void **state)
 	leases_list(node, &longer, wall(), now());
 	v = view();
 	assert_true(peer_id_eq(&v.holder, &ids[0])); /* its own */
-	hear();
+	drain_output();
 	assert_int_equal(view().yes, 4); /* of six */
 	assert_true(holds());
 	assert_int_equal(ask[VOTERS].what, LEASE_TAKE); /* the new member is asked too */
 	assert_int_equal(ask[VOTERS].token, ask[1].token);
 }
 
-static void who_refuses_a_holder_is_asked_again_when_it_may_agree(void **state)
+static void a_refusing_voter_is_asked_again_when_its_promise_expires(void **state)
 {
 	(void)state;
 	held();
@@ -86,37 +86,38 @@ static void who_refuses_a_holder_is_asked_again_when_it_may_agree(void **state)
 	assert_true(id[3]);
 }
 
-static void who_leaves_gives_back_what_it_has(void **state)
+static void a_release_returns_the_promises(void **state)
 {
 	uint64_t token;
 
 	(void)state;
 	held();
-	token = news.token;
+	token = last_event.token;
 	assert_ok(leases_leave(node, "db", &ids[2], wall(), now()));
-	hear();
-	assert_true(news.kind == LEASES_GIVEN && news.token == token && peer_id_eq(&news.peer, &ids[2]));
+	drain_output();
+	assert_true(last_event.kind == LEASES_GIVEN && last_event.token == token &&
+		    peer_id_eq(&last_event.peer, &ids[2]));
 	assert_true(ask[1].what == LEASE_GIVE && ask[1].token == token && peer_id_eq(&ask[1].next, &ids[2]));
 
 	(void)tear_down(state);
 	(void)set_up(state);
 	held();
-	token = news.token;
+	token = last_event.token;
 	pass(TERM); /* lost and expired */
-	assert_int_equal(news.kind, LEASES_LOST);
+	assert_int_equal(last_event.kind, LEASES_LOST);
 	assert_int_equal(
 		leases_take(node, "db", &(struct leases_want){.term_ms = TERM}, wall(), now()), P2P_ERR_EXISTS);
 	assert_ok(leases_leave(node, "db", NULL, wall(), now()));
-	hear();
-	assert_int_equal(news.kind, LEASES_GIVEN);
+	drain_output();
+	assert_int_equal(last_event.kind, LEASES_GIVEN);
 	assert_true(ask[1].what == LEASE_GIVE && ask[1].token == token);
 
 	(void)tear_down(state);
 	(void)set_up(state);
 	want(TERM, false);
 	assert_ok(leases_leave(node, "db", NULL, wall(), now()));
-	hear();
-	assert_int_not_equal(news.kind, LEASES_GIVEN); /* it held no lease */
+	drain_output();
+	assert_int_not_equal(last_event.kind, LEASES_GIVEN); /* it held no lease */
 	assert_true(ask[1].what == LEASE_GIVE && ask[1].token == 1);
 }
 
@@ -131,17 +132,17 @@ static void a_release_just_before_the_margin_is_also_a_loss(void **state)
 	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
 		held();
 		losses = 0;
-		pass(COUNTS - MARGIN - rows[i].early_ms);
+		pass(USABLE_MS - MARGIN - rows[i].early_ms);
 		assert_ok(leases_leave(node, "db", NULL, wall(), now()));
-		hear();
+		drain_output();
 		assert_int_equal(losses, rows[i].losses);
-		assert_int_equal(news.kind, LEASES_GIVEN);
+		assert_int_equal(last_event.kind, LEASES_GIVEN);
 		(void)tear_down(state);
 		(void)set_up(state);
 	}
 }
 
-static void it_goes_to_who_still_waits(void **state)
+static void a_released_lease_goes_to_a_remaining_waiter(void **state)
 {
 	static const struct {
 		int64_t pass_ms;
@@ -159,9 +160,9 @@ static void it_goes_to_who_still_waits(void **state)
 			leases_asked(node, 2, &ids[3], &a, wall(), now());
 		pass(rows[i].pass_ms);
 		assert_ok(leases_leave(node, "db", NULL, wall(), now()));
-		hear();
-		assert_int_equal(news.kind, LEASES_GIVEN);
-		assert_int_equal(peer_id_eq(&news.peer, &ids[3]), rows[i].gets_it);
+		drain_output();
+		assert_int_equal(last_event.kind, LEASES_GIVEN);
+		assert_int_equal(peer_id_eq(&last_event.peer, &ids[3]), rows[i].gets_it);
 		(void)tear_down(state);
 		(void)set_up(state);
 	}
@@ -177,16 +178,16 @@ static void a_drained_node_takes_nothing_and_ends_what_it_holds(void **state)
 	SAY(2, .vote = LEASE_YES);
 	token = ask[1].token;
 	leases_drain(node, true, wall(), now());
-	hear();
+	drain_output();
 	assert_true(ask[1].what == LEASE_GIVE && ask[1].token == token);
 
 	(void)tear_down(state);
 	(void)set_up(state);
 	held();
-	pass(COUNTS - MARGIN);
+	pass(USABLE_MS - MARGIN);
 	assert_int_equal(view().state, LEASES_ENDING);
 	leases_drain(node, true, wall(), now());
-	hear();
+	drain_output();
 	assert_int_equal(view().state, LEASES_ENDING); /* until the client releases it */
 	assert_int_equal(ask[1].what, LEASE_TAKE);
 
@@ -194,7 +195,7 @@ static void a_drained_node_takes_nothing_and_ends_what_it_holds(void **state)
 	(void)set_up(state);
 	assert_ok(leases_take(node, "db", &(struct leases_want){.term_ms = TERM, .token = token}, wall(), now()));
 	leases_drain(node, true, wall(), now());
-	hear();
+	drain_output();
 	assert_true(ask[1].what == LEASE_TAKE && ask[1].token == token); /* an earlier run held it */
 }
 
@@ -203,7 +204,7 @@ static void a_voter_that_connects_again_is_asked_at_once(void **state)
 	(void)state;
 	held();
 	leases_met(node, &ids[2], wall(), now());
-	hear();
+	drain_output();
 	assert_true(id[2] && ask[2].what == LEASE_TAKE);
 	assert_false(id[1]);
 }
@@ -211,14 +212,14 @@ static void a_voter_that_connects_again_is_asked_at_once(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		TEST(it_ends_before_its_promises_do),
+		TEST(a_lease_ends_before_its_promises_expire),
 		TEST(after_a_clock_step_it_asks_whether_it_is_superseded),
-		TEST(renewed_it_goes_on),
-		TEST(promises_hold_when_the_list_changes),
-		TEST(who_refuses_a_holder_is_asked_again_when_it_may_agree),
-		TEST(who_leaves_gives_back_what_it_has),
+		TEST(a_renewal_extends_the_lease),
+		TEST(promises_survive_a_membership_change),
+		TEST(a_refusing_voter_is_asked_again_when_its_promise_expires),
+		TEST(a_release_returns_the_promises),
 		TEST(a_release_just_before_the_margin_is_also_a_loss),
-		TEST(it_goes_to_who_still_waits),
+		TEST(a_released_lease_goes_to_a_remaining_waiter),
 		TEST(a_drained_node_takes_nothing_and_ends_what_it_holds),
 		TEST(a_voter_that_connects_again_is_asked_at_once),
 	};

@@ -153,7 +153,7 @@ static void pass(int64_t for_ms)
 	}
 }
 
-static void sit(unsigned i)
+static void start_node(unsigned i)
 {
 	struct leases_opts o = {.identity = &keys[i], .rng = &nodes[i].rng.rng, .kept = nodes[i].disk,
 		.kept_count = nodes[i].kept};
@@ -164,7 +164,7 @@ static void sit(unsigned i)
 	pump(i);
 }
 
-static void leave_table(unsigned i)
+static void stop_node(unsigned i)
 {
 	leases_free(nodes[i].l);
 	nodes[i].l = NULL;
@@ -189,7 +189,7 @@ static int set_up(void **state)
 	member_list_deinit(&m);
 	list.reset.number = 1; /* as after `admin revoke` or `member recover` */
 	for (unsigned i = 0; i < NODES; i++)
-		sit(i);
+		start_node(i);
 	return 0;
 }
 
@@ -197,7 +197,7 @@ static int tear_down(void **state)
 {
 	(void)state;
 	for (unsigned i = 0; i < NODES; i++)
-		leave_table(i);
+		stop_node(i);
 	snapshot_deinit(&list);
 	return 0;
 }
@@ -232,7 +232,7 @@ static int64_t until_held(unsigned i, int64_t most_ms)
 	return ms - from;
 }
 
-static void the_first_waits_one_term_after_the_start(void **state)
+static void the_first_acquisition_waits_one_term_after_startup(void **state)
 {
 	(void)state;
 	want(0, false);
@@ -241,7 +241,7 @@ static void the_first_waits_one_term_after_the_start(void **state)
 	assert_in_range(until_held(0, 300), 0, 200);
 }
 
-static void a_clean_hand_over_takes_moments(void **state)
+static void a_clean_handover_takes_milliseconds(void **state)
 {
 	uint64_t token;
 
@@ -261,7 +261,7 @@ static void a_clean_hand_over_takes_moments(void **state)
 	assert_in_range(until_held(2, 100), 0, 20);
 }
 
-static void a_dead_holder_is_followed_within_its_term(void **state)
+static void a_dead_holder_is_replaced_within_its_term(void **state)
 {
 	(void)state;
 	want(0, false);
@@ -270,7 +270,7 @@ static void a_dead_holder_is_followed_within_its_term(void **state)
 	pass(10);
 	want(2, false);
 	pass(5000);
-	leave_table(0);
+	stop_node(0);
 	assert_in_range(until_held(1, 11000), LEASE_TERM_MS / 2, LEASE_TERM_MS + 500);
 	assert_false(holds(2));
 }
@@ -300,9 +300,9 @@ static void a_rolling_restart_loses_no_lease(void **state)
 	(void)until_held(0, 11000);
 	for (unsigned i = 1; i < NODES; i++) {
 		pass(1000);
-		leave_table(i);
+		stop_node(i);
 		pass(1500);
-		sit(i);
+		start_node(i);
 		assert_true(holds(0));
 	}
 	pass(20000);
@@ -310,7 +310,7 @@ static void a_rolling_restart_loses_no_lease(void **state)
 	assert_int_equal(nodes[0].told, LEASES_TAKEN);
 }
 
-static void a_holder_goes_on_after_its_own_restart(void **state)
+static void a_holder_keeps_its_lease_across_a_restart(void **state)
 {
 	struct leases_want again = {.term_ms = LEASE_TERM_MS, .margin_ms = 3000};
 	struct leases_view v;
@@ -322,9 +322,9 @@ static void a_holder_goes_on_after_its_own_restart(void **state)
 	pass(4000);
 	token = nodes[0].token;
 	assert_true(leases_get(nodes[0].l, "db", now(), &v));
-	leave_table(0);
+	stop_node(0);
 	pass(1000);
-	sit(0);
+	start_node(0);
 	again.token = token;
 	again.own = v.own;
 	assert_ok(leases_take(nodes[0].l, "db", &again, wall(), now()));
@@ -333,7 +333,7 @@ static void a_holder_goes_on_after_its_own_restart(void **state)
 	assert_int_equal(nodes[0].token, token);
 }
 
-static void a_preferred_node_is_made_room_for(void **state)
+static void a_holder_yields_to_a_preferred_node(void **state)
 {
 	(void)state;
 	want(0, false);
@@ -346,7 +346,7 @@ static void a_preferred_node_is_made_room_for(void **state)
 	(void)until_held(1, 50);
 }
 
-static void who_waits_no_more_is_not_waited_for(void **state)
+static void a_withdrawn_waiter_delays_no_other(void **state)
 {
 	(void)state;
 	want(0, false);
@@ -361,7 +361,7 @@ static void who_waits_no_more_is_not_waited_for(void **state)
 	assert_in_range(until_held(2, 100), 0, 20);
 }
 
-static void a_drained_node_gives_and_takes_nothing(void **state)
+static void a_drained_node_releases_its_leases_and_acquires_none(void **state)
 {
 	(void)state;
 	want(0, false);
@@ -392,7 +392,7 @@ static void a_drained_node_gives_and_takes_nothing(void **state)
 	assert_in_range(until_held(1, 100), 0, 60);
 }
 
-static void a_drained_node_may_still_be_the_one_that_restarts(void **state)
+static void a_drained_node_can_acquire_the_restart_lease(void **state)
 {
 	const struct leases_want w = {.term_ms = LEASE_TERM_MS, .margin_ms = 3000};
 
@@ -406,7 +406,7 @@ static void a_drained_node_may_still_be_the_one_that_restarts(void **state)
 	assert_int_equal(leases_held(nodes[0].l), 0);
 }
 
-static void what_was_abandoned_comes_back_when_it_is_over(void **state)
+static void an_abandoned_lease_is_free_after_its_term(void **state)
 {
 	const struct leases_want w = {.term_ms = LEASE_TERM_MS};
 
@@ -431,7 +431,7 @@ static void votes_of_a_duplicate_identity_do_not_count(void **state)
 	assert_false(holds(0)); /* two votes of five */
 }
 
-static void a_minority_takes_nothing(void **state)
+static void a_minority_acquires_no_lease(void **state)
 {
 	(void)state;
 	for (unsigned i = 2; i < NODES; i++)
@@ -462,7 +462,7 @@ static void numbers_out_of_range_are_refused(void **state)
 	assert_err(leases_take(nodes[0].l, "one-more", &w, wall(), now()), P2P_ERR_FULL);
 }
 
-static void a_long_term_counts_when_all_know_of_it(void **state)
+static void a_long_term_applies_once_all_voters_know_it(void **state)
 {
 	const struct leases_want w = {.term_ms = 60000};
 	struct leases_view v;
@@ -494,8 +494,8 @@ static void every_voter_knows_whether_leases_are_used(void **state)
 	want(0, false);
 	(void)until_held(0, 11000);
 	assert_true(used(0) && used(3));
-	leave_table(3); /* after a restart it remembers only that it made a promise */
-	sit(3);
+	stop_node(3); /* after a restart it remembers only that it made a promise */
+	start_node(3);
 	assert_true(used(3));
 	give(0, NULL);
 	pass(LEASE_TERM_MS + 1000);
@@ -507,21 +507,21 @@ static void every_voter_knows_whether_leases_are_used(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		TEST(the_first_waits_one_term_after_the_start),
-		TEST(a_clean_hand_over_takes_moments),
-		TEST(a_dead_holder_is_followed_within_its_term),
+		TEST(the_first_acquisition_waits_one_term_after_startup),
+		TEST(a_clean_handover_takes_milliseconds),
+		TEST(a_dead_holder_is_replaced_within_its_term),
 		TEST(a_partitioned_holder_stops_before_another_starts),
 		TEST(a_rolling_restart_loses_no_lease),
-		TEST(a_holder_goes_on_after_its_own_restart),
-		TEST(a_preferred_node_is_made_room_for),
-		TEST(who_waits_no_more_is_not_waited_for),
-		TEST(a_drained_node_gives_and_takes_nothing),
-		TEST(a_drained_node_may_still_be_the_one_that_restarts),
-		TEST(what_was_abandoned_comes_back_when_it_is_over),
+		TEST(a_holder_keeps_its_lease_across_a_restart),
+		TEST(a_holder_yields_to_a_preferred_node),
+		TEST(a_withdrawn_waiter_delays_no_other),
+		TEST(a_drained_node_releases_its_leases_and_acquires_none),
+		TEST(a_drained_node_can_acquire_the_restart_lease),
+		TEST(an_abandoned_lease_is_free_after_its_term),
 		TEST(votes_of_a_duplicate_identity_do_not_count),
-		TEST(a_minority_takes_nothing),
+		TEST(a_minority_acquires_no_lease),
 		TEST(numbers_out_of_range_are_refused),
-		TEST(a_long_term_counts_when_all_know_of_it),
+		TEST(a_long_term_applies_once_all_voters_know_it),
 		TEST(every_voter_knows_whether_leases_are_used),
 	};
 

@@ -35,7 +35,7 @@ static wall_t wall(void)
 	return wall_add_ns(at("2026-06-01T13:00:00Z"), (ms + set_ms) * NS_PER_MS);
 }
 
-static void write_down(const struct leases_kept *k)
+static void store_record(const struct leases_kept *k)
 {
 	size_t i = 0;
 
@@ -69,7 +69,7 @@ static bool hear(uint64_t ref, struct lease_answer *ret)
 			continue;
 		}
 		if (disk == DISK_QUICK)
-			write_down(&d.kept);
+			store_record(&d.kept);
 		leases_stored(voter, d.id, disk == DISK_QUICK, wall(), now());
 	}
 	return answered;
@@ -173,7 +173,7 @@ static void after_a_start_it_does_not_vote_for_one_term(void **state)
 	assert_int_equal(a.token, 5);
 }
 
-static void a_promise_is_for_one_and_for_its_time(void **state)
+static void a_promise_is_exclusive_for_its_term(void **state)
 {
 	struct leases_view v;
 
@@ -194,7 +194,7 @@ static void a_promise_is_for_one_and_for_its_time(void **state)
 	assert_held_by(TAKE(1, .token = 7), 2, TERM + 1);
 }
 
-static void a_token_is_never_of_two(void **state)
+static void two_nodes_never_get_the_same_token(void **state)
 {
 	(void)state;
 	assert_int_equal(TAKE(1, .token = 5).vote, LEASE_YES);
@@ -207,7 +207,7 @@ static void a_token_is_never_of_two(void **state)
 	assert_int_equal(TAKE(2, .token = 6).vote, LEASE_YES);
 }
 
-static void what_is_given_back_is_free_at_once(void **state)
+static void a_released_lease_is_free_at_once(void **state)
 {
 	(void)state;
 	assert_int_equal(TAKE(1, .token = 5).vote, LEASE_YES);
@@ -221,7 +221,7 @@ static void what_is_given_back_is_free_at_once(void **state)
 	assert_held_by(LOOK(3), 2, TERM + 1);
 }
 
-static void the_next_one_has_a_second(void **state)
+static void a_named_successor_has_precedence_for_a_second(void **state)
 {
 	(void)state;
 	assert_int_equal(TAKE(1, .token = 5).vote, LEASE_YES);
@@ -238,7 +238,7 @@ static void the_next_one_has_a_second(void **state)
 	assert_int_equal(TAKE(1, .token = 8).vote, LEASE_YES);
 }
 
-static void who_waited_longest_comes_first(void **state)
+static void the_longest_waiter_comes_first(void **state)
 {
 	(void)state;
 	assert_int_equal(LOOK(1, .waited_ms = 100).ahead, 0);
@@ -258,7 +258,7 @@ static void who_waited_longest_comes_first(void **state)
 	assert_int_equal(LOOK(8).ahead, 1);
 }
 
-static void waiters_have_an_order_that_all_can_see(void **state)
+static void the_queue_of_waiters_is_limited_and_visible(void **state)
 {
 	struct leases_view v;
 	struct peer_id id;
@@ -274,7 +274,7 @@ static void waiters_have_an_order_that_all_can_see(void **state)
 	assert_false(leases_waiter_at(voter, "db", LEASES_WAITERS_MAX, now(), &id));
 }
 
-static void others_have_no_vote_here(void **state)
+static void non_members_and_duplicates_get_no_vote(void **state)
 {
 	(void)state;
 	assert_int_equal(TAKE(MEMBERS, .token = 5).vote, LEASE_NO_VOTE);
@@ -291,7 +291,7 @@ static void others_have_no_vote_here(void **state)
 
 /* ---- the disk ---- */
 
-static void a_yes_waits_for_the_disk(void **state)
+static void a_grant_waits_for_the_disk(void **state)
 {
 	const struct lease_ask take = {.what = LEASE_TAKE, .token = 5}, again = {.what = LEASE_TAKE, .token = 6};
 	struct lease_answer a;
@@ -316,7 +316,7 @@ static void a_yes_waits_for_the_disk(void **state)
 	assert_int_equal(store_count, 2);
 }
 
-static void without_a_disk_there_is_no_yes(void **state)
+static void a_failed_write_prevents_a_grant(void **state)
 {
 	struct lease_answer a;
 
@@ -361,7 +361,7 @@ static void a_long_term_is_known_after_the_next_start(void **state)
 	assert_int_equal(a.longest_ms, TERM);
 }
 
-static void others_tell_of_terms_that_it_forgot(void **state)
+static void a_voter_learns_forgotten_terms_from_requests(void **state)
 {
 	(void)state;
 	leases_free(voter);
@@ -389,7 +389,7 @@ static void start_after_upgrade(void)
 	start();
 }
 
-static void the_holder_shows_what_was_promised(void **state)
+static void a_restarted_voter_renews_a_presented_promise(void **state)
 {
 	struct lease_promise promise = TAKE(1, .token = 5).promise, wrong = promise;
 
@@ -407,7 +407,7 @@ static void the_holder_shows_what_was_promised(void **state)
 	assert_held_by(LOOK(2), 1, TERM + 1);
 }
 
-static void a_promise_that_is_over_means_nothing(void **state)
+static void an_expired_promise_is_ignored(void **state)
 {
 	struct lease_promise promise = TAKE(1, .token = 5).promise;
 
@@ -420,7 +420,7 @@ static void a_promise_that_is_over_means_nothing(void **state)
 	}
 }
 
-static void a_promise_from_before_the_clock_was_set_means_nothing(void **state)
+static void a_promise_from_before_a_clock_step_is_ignored(void **state)
 {
 	static const struct {
 		int64_t set_ms;
@@ -437,7 +437,7 @@ static void a_promise_from_before_the_clock_was_set_means_nothing(void **state)
 	}
 }
 
-static void a_new_list_ends_no_promise(void **state)
+static void a_new_snapshot_ends_no_promise(void **state)
 {
 	const struct lease_ask look = {.what = LEASE_LOOK, .list = lease_list_of(&other_list)};
 
@@ -447,7 +447,7 @@ static void a_new_list_ends_no_promise(void **state)
 	assert_held_by(ask(2, &look), 1, TERM + 1);
 }
 
-static void what_was_given_back_stays_so(void **state)
+static void a_released_promise_stays_released(void **state)
 {
 	struct lease_promise promise = TAKE(1, .token = 5).promise;
 
@@ -459,7 +459,7 @@ static void what_was_given_back_stays_so(void **state)
 
 /* ---- many names ---- */
 
-static void the_oldest_free_name_makes_room(void **state)
+static void the_oldest_free_name_is_evicted(void **state)
 {
 	struct lease_answer a;
 	char name[LEASE_NAME_SIZE];
@@ -493,7 +493,7 @@ static void the_oldest_free_name_makes_room(void **state)
 		assert_string_not_equal(kept[i].name, "n242");
 }
 
-static void a_name_that_was_only_asked_for_is_not_on_the_disk(void **state)
+static void a_name_without_a_grant_is_not_stored(void **state)
 {
 	(void)state;
 	for (unsigned i = 0; i < LEASES_NAMES_MAX; i++) {
@@ -507,7 +507,7 @@ static void a_name_that_was_only_asked_for_is_not_on_the_disk(void **state)
 	assert_int_equal(store_told, 0);
 }
 
-static void a_name_on_the_disk_that_is_none_is_left_out(void **state)
+static void an_invalid_stored_name_is_ignored(void **state)
 {
 	struct leases_view v;
 
@@ -529,25 +529,25 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(after_a_start_it_does_not_vote_for_one_term),
-		TEST(a_promise_is_for_one_and_for_its_time),
-		TEST(a_token_is_never_of_two),
-		TEST(what_is_given_back_is_free_at_once),
-		TEST(the_next_one_has_a_second),
-		TEST(who_waited_longest_comes_first),
-		TEST(waiters_have_an_order_that_all_can_see),
-		TEST(others_have_no_vote_here),
-		TEST(a_yes_waits_for_the_disk),
-		TEST(without_a_disk_there_is_no_yes),
+		TEST(a_promise_is_exclusive_for_its_term),
+		TEST(two_nodes_never_get_the_same_token),
+		TEST(a_released_lease_is_free_at_once),
+		TEST(a_named_successor_has_precedence_for_a_second),
+		TEST(the_longest_waiter_comes_first),
+		TEST(the_queue_of_waiters_is_limited_and_visible),
+		TEST(non_members_and_duplicates_get_no_vote),
+		TEST(a_grant_waits_for_the_disk),
+		TEST(a_failed_write_prevents_a_grant),
 		TEST(a_long_term_is_known_after_the_next_start),
-		TEST(others_tell_of_terms_that_it_forgot),
-		TEST(the_holder_shows_what_was_promised),
-		TEST(a_promise_that_is_over_means_nothing),
-		TEST(a_promise_from_before_the_clock_was_set_means_nothing),
-		TEST(a_new_list_ends_no_promise),
-		TEST(what_was_given_back_stays_so),
-		TEST(the_oldest_free_name_makes_room),
-		TEST(a_name_that_was_only_asked_for_is_not_on_the_disk),
-		TEST(a_name_on_the_disk_that_is_none_is_left_out),
+		TEST(a_voter_learns_forgotten_terms_from_requests),
+		TEST(a_restarted_voter_renews_a_presented_promise),
+		TEST(an_expired_promise_is_ignored),
+		TEST(a_promise_from_before_a_clock_step_is_ignored),
+		TEST(a_new_snapshot_ends_no_promise),
+		TEST(a_released_promise_stays_released),
+		TEST(the_oldest_free_name_is_evicted),
+		TEST(a_name_without_a_grant_is_not_stored),
+		TEST(an_invalid_stored_name_is_ignored),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

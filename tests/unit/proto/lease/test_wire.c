@@ -24,7 +24,7 @@ static struct lease_ask full_ask(void)
 	return a;
 }
 
-static void what_is_printed_is_read_again(void **state)
+static void messages_survive_a_round_trip(void **state)
 {
 	struct lease_ask a = full_ask(), ask = {0};
 	struct lease_answer b = {.vote = LEASE_HELD,
@@ -72,7 +72,7 @@ static void names_are_short_and_plain(void **state)
 	assert_false(lease_name_is_valid(bytes_of(long_name, LEASE_NAME_SIZE)));
 }
 
-static void what_promises_nothing_is_refused(void **state)
+static void invalid_lease_messages_are_refused(void **state)
 {
 	static const char *const odd[] = {
 		"{\"do\":\"steal\",\"name\":\"a\"}",
@@ -99,9 +99,9 @@ static void what_promises_nothing_is_refused(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(what_is_printed_is_read_again),
+		cmocka_unit_test(messages_survive_a_round_trip),
 		cmocka_unit_test(names_are_short_and_plain),
-		cmocka_unit_test(what_promises_nothing_is_refused),
+		cmocka_unit_test(invalid_lease_messages_are_refused),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -69,7 +69,7 @@ static void let_in(struct invites *b, unsigned members)
 	invites_set_membership(b, &held, now);
 }
 
-static void any_member_knows_a_newcomer_by_its_invitation(void **state)
+static void any_member_recognizes_an_invited_node(void **state)
 {
 	struct peer_id newcomer = person_id(0x13), other = person_id(0x14);
 	struct invite i = made(0x11, 0x31, 1);
@@ -174,7 +174,7 @@ static void the_number_of_requests_is_limited(void **state)
 	}
 }
 
-static void a_clock_that_is_off_is_named(void **state)
+static void a_wrong_clock_is_reported(void **state)
 {
 	struct invite i = made(0x11, 0x31, 1);
 
@@ -295,14 +295,14 @@ static void every_verdict_has_a_name(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		CASE(any_member_knows_a_newcomer_by_its_invitation),
+		CASE(any_member_recognizes_an_invited_node),
 		CASE(a_request_of_another_peer_cannot_be_replayed),
 		CASE(only_members_invite_and_only_to_their_cluster),
 		CASE(an_invitation_expires),
 		CASE(an_approved_request_consumes_a_use_permanently),
 		CASE(a_stolen_invitation_is_visible_and_displaces_no_request),
 		CASE(the_number_of_requests_is_limited),
-		CASE(a_clock_that_is_off_is_named),
+		CASE(a_wrong_clock_is_reported),
 		CASE(invitations_of_a_removed_member_are_invalid),
 		CASE(members_exchange_their_invitations),
 		CASE(members_cannot_forge_requests),

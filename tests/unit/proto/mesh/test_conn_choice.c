@@ -185,10 +185,10 @@ static void the_dialling_end_waits_and_then_keeps_what_answers(void **state)
 static void of_a_second_and_a_third_the_one_dialled_by_the_smaller_id_stays(void **state)
 {
 	(void)state;
-	assert_int_equal(choice_judge_third(IN, IN, true), THIRD_REFUSE);
-	assert_int_equal(choice_judge_third(OUT, IN, true), THIRD_CLOSE);
-	assert_int_equal(choice_judge_third(IN, OUT, true), THIRD_REPLACE_SECOND);
-	assert_int_equal(choice_judge_third(IN, OUT, false), THIRD_CLOSE);
+	assert_int_equal(choice_decide_third(IN, IN, true), THIRD_REFUSE);
+	assert_int_equal(choice_decide_third(OUT, IN, true), THIRD_CLOSE);
+	assert_int_equal(choice_decide_third(IN, OUT, true), THIRD_REPLACE_SECOND);
+	assert_int_equal(choice_decide_third(IN, OUT, false), THIRD_CLOSE);
 }
 
 int main(void)

@@ -33,7 +33,7 @@ static struct buf encode_message(struct bytes body)
 	return raw;
 }
 
-static void opens_what_others_sealed(void **state)
+static void an_independently_sealed_message_opens(void **state)
 {
 	const json_t *v = vectors_group("parcel");
 	struct buf hex[6] = {{0}}, out = BUF_INIT;
@@ -170,7 +170,7 @@ static void a_fallback_key_cannot_pass_as_a_one_time_key(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(opens_what_others_sealed),
+		cmocka_unit_test(an_independently_sealed_message_opens),
 		cmocka_unit_test(only_the_recipient_can_open_it),
 		cmocka_unit_test(a_forged_sender_is_rejected),
 		cmocka_unit_test(an_oversized_message_is_rejected),

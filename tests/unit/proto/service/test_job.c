@@ -36,7 +36,7 @@ static struct job_invocation with_key(int number)
 static enum job_verdict invoke(struct job_invocation i, int64_t now_ms, int exit_code)
 {
 	struct job_run *run = job_find_run(&runs, &i, now_ms);
-	enum job_verdict verdict = job_judge(run, &i);
+	enum job_verdict verdict = job_decide(run, &i);
 	struct peer_id node = person_id(1);
 	struct buf text = BUF_WITH_MAX(LEASE_VALUE_BYTES_MAX);
 
