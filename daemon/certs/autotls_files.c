@@ -64,7 +64,7 @@ static void save_file(struct autotls *t, const char *name, struct bytes text)
 	if (mkdir(t->dir, DIR_MODE) != 0 && errno != EEXIST)
 		on_saved(NULL, errno == EACCES ? P2P_ERR_DENIED : P2P_ERR_IO);
 	else
-		(void)file_save(t->loop, path, text, FILE_MODE, on_saved, NULL);
+		file_save(t->loop, path, text, FILE_MODE, on_saved, NULL);
 	free(path);
 }
 

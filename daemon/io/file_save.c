@@ -14,7 +14,7 @@ struct file_save {
 	struct buf text;
 	mode_t mode;
 	int err;
-	file_saved_fn *on_done; /* NULL after file_save_forget() */
+	file_saved_fn *on_done; /* may be NULL */
 	void *arg;
 	struct file_save *next;
 };
@@ -52,8 +52,7 @@ static void on_written(uv_work_t *work, int status)
 	free(s);
 }
 
-struct file_save *file_save(struct loop *l, const char *path, struct bytes text, mode_t mode, file_saved_fn *on_done,
-	void *arg)
+void file_save(struct loop *l, const char *path, struct bytes text, mode_t mode, file_saved_fn *on_done, void *arg)
 {
 	struct file_save *s = xcalloc(1, sizeof(*s));
 
@@ -67,11 +66,4 @@ struct file_save *file_save(struct loop *l, const char *path, struct bytes text,
 	last = s;
 	if (first == s)
 		start_save(s);
-	return s;
-}
-
-void file_save_forget(struct file_save *s)
-{
-	if (s)
-		s->on_done = NULL;
 }

@@ -11,13 +11,7 @@
 /* `err` is the result of file_replace(). Called once, never from inside file_save(). */
 typedef void file_saved_fn(void *arg, int err);
 
-struct file_save;
-
-/* Copies `path` and `text`. Files are written one at a time, in the order of the calls. */
-struct file_save *file_save(struct loop *l, const char *path, struct bytes text, mode_t mode, file_saved_fn *on_done,
-	void *arg);
-
-/* Cancels the callback, but the file is still written. Must not be called after on_done. Accepts NULL. */
-void file_save_forget(struct file_save *s);
+/* Copies `path` and `text`. Files are written one at a time, in the order of the calls. `on_done` may be NULL. */
+void file_save(struct loop *l, const char *path, struct bytes text, mode_t mode, file_saved_fn *on_done, void *arg);
 
 #endif

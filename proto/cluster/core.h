@@ -192,8 +192,6 @@ void core_set_metadata(struct core *c, const struct metadata *what, wall_t wall,
 const char *core_name(const struct core *c, const struct peer_id *peer);
 /* The peer's metadata, borrowed likewise. Returns false if there is none. */
 bool core_metadata(const struct core *c, const struct peer_id *peer, struct metadata *ret);
-/* This node's signed metadata, which metadata_open() reads. It is BYTES_NONE before core_set_metadata(). */
-struct bytes core_own_metadata(const struct core *c);
 
 /* Counts the connected members that have this node's newest metadata. `*ret_members` counts those that support
  * metadata. */

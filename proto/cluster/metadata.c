@@ -134,13 +134,6 @@ bool core_metadata(const struct core *c, const struct peer_id *peer, struct meta
 	return true;
 }
 
-struct bytes core_own_metadata(const struct core *c)
-{
-	const struct held_metadata *h = gossip_find(&c->gossip, &c->self);
-
-	return h ? held_metadata_sealed(h) : BYTES_NONE;
-}
-
 size_t core_named(const struct core *c, struct bytes name, struct peer_id *ret, size_t max)
 {
 	return gossip_find_named(&c->gossip, name, ret, max);

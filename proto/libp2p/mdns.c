@@ -9,7 +9,6 @@
 #include "proto/base/err.h"
 
 #define SERVICE     "_p2p._udp.local"
-#define SERVICES    "_services._dns-sd._udp.local" /* the DNS-SD query that lists all services */
 #define ADDR_PREFIX "dnsaddr="
 
 #define HEADER_BYTES 12

@@ -38,19 +38,19 @@ static void files_are_replaced_in_order_and_the_callback_runs_later(void **state
 	tempdir_make(&dir);
 	assert_ok(loop_new(&l));
 	callbacks = 0;
-	(void)file_save(l, tempdir_path(&dir, "key"), BYTES_LIT("one"), 0600, on_done, NULL);
+	file_save(l, tempdir_path(&dir, "key"), BYTES_LIT("one"), 0600, on_done, NULL);
 	assert_int_equal(callbacks, 0);
 	turn_until(l, callbacks == 1);
 	assert_ok(result);
 	assert_holds(tempdir_path(&dir, "key"), "one");
 
-	(void)file_save(l, tempdir_path(&dir, "nowhere/key"), BYTES_LIT("one"), 0600, on_done, NULL);
+	file_save(l, tempdir_path(&dir, "nowhere/key"), BYTES_LIT("one"), 0600, on_done, NULL);
 	turn_until(l, callbacks == 2);
 	assert_int_not_equal(result, 0);
 
 	/* Pending files are written by loop_free() at the latest, even without a callback. */
 	for (const char *text = "abcdefghijklmnopqrstuvwxyz"; *text; text++)
-		file_save_forget(file_save(l, tempdir_path(&dir, "key"), bytes_of(text, 1), 0600, on_done, NULL));
+		file_save(l, tempdir_path(&dir, "key"), bytes_of(text, 1), 0600, NULL, NULL);
 	loop_free(l);
 	assert_int_equal(callbacks, 2);
 	assert_holds(tempdir_path(&dir, "key"), "z"); /* in order */
