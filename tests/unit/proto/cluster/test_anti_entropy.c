@@ -90,16 +90,16 @@ static int tell(size_t place, struct heartbeat h, bool of_our_list)
  * the error. */
 static int ask(uint8_t age, size_t members, bool of_our_list)
 {
-	struct heartbeat_sync roll = {.step_ms = STEP_MS};
+	struct heartbeat_sync sync_request = {.step_ms = STEP_MS};
 	struct buf answer = BUF_INIT;
 	int got;
 
-	memset(buf_grow(&roll.bytes, members), age, members);
-	got = core_beat_sync_request(r.c, 2, printed(&roll, of_our_list), &answer, r.now);
+	memset(buf_grow(&sync_request.bytes, members), age, members);
+	got = core_beat_sync_request(r.c, 2, printed(&sync_request, of_our_list), &answer, r.now);
 	if (got == 0) {
-		assert_ok(heartbeat_sync_parse(buf_bytes(&answer), &roll));
-		got = (int)heartbeat_sync_count(&roll);
-		heartbeat_sync_deinit(&roll);
+		assert_ok(heartbeat_sync_parse(buf_bytes(&answer), &sync_request));
+		got = (int)heartbeat_sync_count(&sync_request);
+		heartbeat_sync_deinit(&sync_request);
 	}
 	buf_deinit(&answer);
 	return got;
