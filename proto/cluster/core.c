@@ -429,6 +429,7 @@ static void ring(struct core *c, struct timer *t, wall_t wall, mono_t now)
 	case TIMER_REVIEW: review(c, wall, now); break;
 	case TIMER_DUPLICATES: identity_expire_marks(c, now); break;
 	case TIMER_LINK: ring_link(c, t->of, wall, now); break;
+	case TIMER_EXCLUSION: snapshots_exclusion_timer(c, t->of, now); break;
 	case TIMER_DIAL: mesh_dial_timer(c, t->of, now); break;
 	case TIMER_GLOBAL_COUNT: assert(false);
 	}

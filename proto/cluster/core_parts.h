@@ -272,6 +272,9 @@ void snapshots_forward_lost(struct core *c, struct link *l);
 void snapshots_note_mark(struct core *c, struct link *l, uint32_t mark);
 /* The peer has shown that it counts this node as a member. */
 void snapshots_note_included(struct core *c, struct link *l, mono_t now);
+/* Gives a member a short time to show that. The second function runs when the time is over. */
+void snapshots_await_inclusion(struct core *c, struct link *l, mono_t now);
+void snapshots_exclusion_timer(struct core *c, struct link *l, mono_t now);
 /* Lets a snapshot that waits for further sources proceed. `time_is_up` is set for TIMER_JOIN. */
 void snapshots_review(struct core *c, bool time_is_up, mono_t now);
 void snapshots_store_next(struct core *c, mono_t now);            /* TIMER_APPLY */

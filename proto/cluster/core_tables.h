@@ -148,7 +148,7 @@ struct link {
 
 	uint8_t wants;     /* enum link_want */
 	uint32_t instance; /* of the process at the other end; 0: its release has none */
-	struct timer timer;
+	struct timer timer, exclusion_timer;
 	struct list order;    /* in core.member_links for a member */
 	struct list dirty;    /* in core.news.dirty_links */
 	UT_hash_handle hh;
@@ -176,8 +176,9 @@ enum core_timer {
 	TIMER_REVIEW,       /* check expiry dates and clocks */
 	TIMER_DUPLICATES,   /* the mark of a duplicate identity may have expired */
 	TIMER_GLOBAL_COUNT,
-	TIMER_LINK, /* of one connection */
-	TIMER_DIAL, /* of one peer */
+	TIMER_LINK,      /* of one connection */
+	TIMER_EXCLUSION, /* of one connection: the member has not shown that it lists this node */
+	TIMER_DIAL,      /* of one peer */
 };
 
 /* The following structs each belong to one file. Other files may read them; exceptions are noted. */

@@ -112,16 +112,20 @@ static void reclassify(struct core *c, struct link *l, wall_t wall, mono_t now)
 	if (admission_restart_age(&l->admission, klass, now))
 		l->up = now;
 	grant(c, l, klass);
-	if (klass == CORE_MEMBER && l->identified)
+	if (klass == CORE_MEMBER && l->identified) {
 		beat_to(c, l, wall, now); /* so that it knows that we take it for one */
+		snapshots_await_inclusion(c, l, now);
+	}
 	if (l->peer->rival != l)
 		gate_arm(c, l);
 }
 
 static void review_link(struct core *c, struct link *l, wall_t wall, mono_t now)
 {
-	const struct admission_facts facts = collect_facts(c, &l->peer->id, l->peer);
+	struct admission_facts facts;
 
+	assert(l->peer); /* the connection is not closing */
+	facts = collect_facts(c, &l->peer->id, l->peer);
 	switch (admission_review(&c->admission, &l->admission, &facts)) {
 	case REVIEW_KEEP: break;
 	case REVIEW_DISMISS:

@@ -117,6 +117,7 @@ struct link *link_new(struct core *c, uint64_t conn, struct peer *p, enum conn_s
 	admission_conn_init(&l->admission, side, now);
 	l->pong_at = WALL_ZERO;
 	l->timer = (struct timer){.kind = TIMER_LINK, .of = l};
+	l->exclusion_timer = (struct timer){.kind = TIMER_EXCLUSION, .of = l};
 	HASH_ADD(hh, c->links, conn, sizeof(l->conn), l);
 	return l;
 }
@@ -143,6 +144,7 @@ void link_detach(struct core *c, struct link *l)
 	news_from_membership(c);
 	link_set_class(c, l, CORE_REFUSED);
 	timer_stop(&c->timers, &l->timer);
+	timer_stop(&c->timers, &l->exclusion_timer);
 	list_remove(&l->dirty);
 	l->wants = 0;
 	l->closing = true;

@@ -10,6 +10,9 @@
 /* A node that is not a member sends no probes, and TCP keeps a dead connection for a quarter of an hour. So a pull that
  * times out closes the connection if it has been silent for this many times dead_after. */
 #define SILENT_DEAD_AFTERS 4
+/* A member has dead_after divided by this to show that it lists this node. Two such waits and a pull must fit into the
+ * limit on `healthy`. */
+#define EXCLUSION_WAIT_DIVISOR 3
 
 static enum membership_role role_of(const struct link *l)
 {
@@ -41,7 +44,11 @@ static struct membership_conn describe_link(struct link *l)
 		.verify = &l->verify};
 }
 
-/* ---- members that exclude this node ---- */
+/* ---- members that exclude this node ----
+ *
+ * A peer responds to pings whether or not its snapshot lists this node. Only a heartbeat, an applied push or the
+ * current snapshot shows that it does. Usually one of these follows at once, or this node applies the snapshot that
+ * removes it. A timer covers the other cases, such as a failed disk or a wrong clock on either side. */
 
 static void mark_excluding(struct core *c, const struct link *l, mono_t now)
 {
@@ -49,13 +56,54 @@ static void mark_excluding(struct core *c, const struct link *l, mono_t now)
 		detector_set_excluded(&c->detector, &l->peer->liveness, true, now);
 }
 
-void snapshots_note_included(struct core *c, struct link *l, mono_t now)
+static void end_wait(struct core *c, struct link *l)
 {
 	spread_welcomed(&l->spread);
+	timer_stop(&c->timers, &l->exclusion_timer);
+}
+
+void snapshots_note_included(struct core *c, struct link *l, mono_t now)
+{
+	end_wait(c, l);
 	if (!l->peer->liveness.is_excluded)
 		return;
 	detector_set_excluded(&c->detector, &l->peer->liveness, false, now);
 	liveness_note_data(c, l, ALIVE_BYTES, now);
+}
+
+void snapshots_await_inclusion(struct core *c, struct link *l, mono_t now)
+{
+	if (link_is_member(l) && !timer_is_armed(&l->exclusion_timer))
+		timer_arm(&c->timers, &l->exclusion_timer, mono_add_ms(now, c->dead_ms / EXCLUSION_WAIT_DIVISOR));
+}
+
+/* Called when the peer has sent a snapshot or responded to a pull. `is_certain` says that waiting would not help. */
+static void review_exclusion(struct core *c, struct link *l, bool is_certain, mono_t now)
+{
+	if (is_certain)
+		mark_excluding(c, l, now);
+	else if (link_is_member(l) && spread_has_current(&c->spread, &l->spread))
+		end_wait(c, l); /* anyone can send a copy of it, so that does not undo an exclusion */
+	else if (spread_status(&l->spread).may_exclude_us)
+		snapshots_await_inclusion(c, l, now);
+}
+
+void snapshots_exclusion_timer(struct core *c, struct link *l, mono_t now)
+{
+	struct spread_status status = spread_status(&l->spread);
+	struct membership_conn conn = describe_link(l);
+
+	if (!link_is_member(l) || spread_has_current(&c->spread, &l->spread))
+		return;
+	if (status.may_exclude_us) {
+		mark_excluding(c, l, now);
+	} else if (status.is_push_queued) { /* a pull would replace it, and slow down the propagation */
+		snapshots_await_inclusion(c, l, now);
+	} else if (!l->has_instance) { /* it has sent no heartbeat, not even a repeated one */
+		conn.speaks_pull = true; /* a peer does not announce that protocol to a contact, and will refuse it */
+		spread_queue_pull(&c->spread, &conn);
+		snapshots_start_pulls(c, now);
+	}
 }
 
 /* ---- connections ---- */
@@ -66,6 +114,7 @@ void snapshots_note_conn(struct core *c, struct link *l, mono_t now)
 
 	spread_met(&c->spread, &conn, now);
 	news_from_membership(c);
+	snapshots_await_inclusion(c, l, now);
 	if (lost_change_is_recent(&c->lost, now))
 		snapshots_forward_lost(c, l);
 }
@@ -119,8 +168,8 @@ void core_snapshot_in(struct core *c, uint64_t token, enum snapshot_source sourc
 	}
 	result = accept_pushed(&c->accept, token, source, l ? &from : NULL, json, wall, now);
 	news_from_membership(c);
-	if (l && result == ACCEPT_EXCLUDES_US)
-		mark_excluding(c, l, now);
+	if (l)
+		review_exclusion(c, l, result == ACCEPT_EXCLUDES_US, now);
 	if (result != ACCEPT_UNREAD)
 		snapshots_review(c, false, now);
 	core_settle(c, wall, now);
@@ -274,8 +323,7 @@ void core_pull_done(struct core *c, uint64_t conn, struct bytes json, int err, w
 	if (!err && accept_pulled(&c->accept, &from, json, wall, now) == ACCEPT_EXCLUDES_US)
 		excludes_us = true;
 	news_from_membership(c);
-	if (excludes_us)
-		mark_excluding(c, l, now);
+	review_exclusion(c, l, excludes_us, now);
 	if (err == P2P_ERR_TIMEOUT && !c->configured && mono_since_ms(now, l->heard) >= SILENT_DEAD_AFTERS * c->dead_ms)
 		conn_give_up(c, l, CLOSE_SILENCE, LOSS_SILENCE, wall, now);
 	snapshots_start_pulls(c, now);

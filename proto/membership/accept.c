@@ -517,8 +517,10 @@ static void note_sender_has(struct accept *a, const struct membership_conn *from
 {
 	struct snapshot_stamp stamp = snapshot_stamp(s);
 
-	if (from)
-		spread_knows(a->o.spread, from, &stamp);
+	if (!from)
+		return;
+	spread_knows(a->o.spread, from, &stamp);
+	(void)spread_left_out(a->o.spread, from, s); /* the owner waits a moment before it acts on that */
 }
 
 /* In a mesh everyone pushes a new list to everyone: after the first time its text is enough to

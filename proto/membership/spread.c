@@ -351,6 +351,7 @@ struct spread_status spread_status(const struct spread_conn *l)
 	return (struct spread_status){.has = l->has_stamp ? &l->has : NULL,
 		.is_pull_queued = l->pull_wanted,
 		.is_pulling = l->pulling,
+		.is_push_queued = l->push_wanted,
 		.is_pushing = l->pushing,
 		.has_answered_pull = l->pull_done,
 		.was_interrupted = l->list_cut,

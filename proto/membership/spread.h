@@ -102,8 +102,8 @@ void spread_sync_with(struct spread *s, const struct membership_conn *from, size
 
 /* ---- disagreement about the membership ---- */
 
-/* The peer holds a snapshot that this node cannot accept, for example because of a wrong clock. Returns true if the
- * peer is a member and that snapshot excludes this node. */
+/* The peer has sent this snapshot. If the peer is a member and that snapshot excludes this node, sets `may_exclude_us`
+ * and returns true. */
 bool spread_left_out(const struct spread *s, const struct membership_conn *l, const struct snapshot *theirs);
 /* The peer treats this node as a member after all. */
 void spread_welcomed(struct spread_conn *l);
@@ -112,7 +112,7 @@ void spread_welcomed(struct spread_conn *l);
 
 struct spread_status {
 	const struct snapshot_stamp *has; /* the newest snapshot that the peer is known to hold, or NULL */
-	bool is_pull_queued, is_pulling, is_pushing;
+	bool is_pull_queued, is_pulling, is_push_queued, is_pushing;
 	bool has_answered_pull;
 	bool was_interrupted; /* the last transfer ended with a timeout or a closed connection */
 	bool may_exclude_us;  /* a member that has refused a pull, or holds a snapshot without this node */

@@ -230,7 +230,9 @@ enum admission_review admission_review(
 		conn->is_leaving = false; /* it was added again before it had left */
 	if (wanted == conn->klass || conn->is_leaving)
 		return REVIEW_KEEP;
-	if ((is_below_admin(wanted) && conn->klass == CORE_MEMBER) || (wanted == CORE_GUEST && f->was_member)) {
+	/* A removed member is disconnected even if it may reconnect in another class. If the snapshot does not reach it,
+	 * nothing else tells it to stop counting this node. */
+	if ((conn->klass == CORE_MEMBER && !f->is_member) || (wanted == CORE_GUEST && f->was_member)) {
 		conn->is_leaving = true;
 		return REVIEW_DISMISS;
 	}

@@ -145,8 +145,14 @@ static void failures_from_before_the_last_connection_are_ignored(void **state)
 /* THIRD falls silent on a new conn, with a list on its way there or not; FRIEND lives all the time. */
 static void falls_silent(struct patient *p, uint64_t conn, bool with_list)
 {
+	struct buf beat = BUF_INIT;
+
 	up(p, conn, THIRD);
 	core_protocols(p->r.c, conn, with_list ? CORE_SPEAKS_PULL : 0, p->r.wall, p->r.now);
+	/* Without its first heartbeat, it would be asked for its snapshot in either case. */
+	assert_int_equal(
+		core_heartbeat_in(p->r.c, conn, rig_beat(&beat, THIRD, p->r.wall), p->r.wall, p->r.now), HEARTBEAT_OK);
+	buf_deinit(&beat);
 	core_sync_now(p->r.c, p->r.wall, p->r.now);
 	for (int i = 0; i < 60; i++) {
 		rig_pass(&p->r, 100);

@@ -1,0 +1,323 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A member whose snapshot does not list this node still responds to pings, but must not count towards quorum. Each test
+ * is one order of events in a cluster of three, in which FRIEND is the only member that this node reaches. */
+#include "proto/p2pos/exchange.h"
+#include "tests/lib/core_rig.h"
+
+#define CONN       1
+#define SPEAKS_ALL 0x1ff
+#define LIMIT_MS   4500 /* the documented limit on a wrong `healthy` */
+#define STEP_MS    100
+#define OLDER      "2026-06-01T11:00:00Z"
+#define NEWER      "2026-06-01T12:30:00Z"
+#define REFUSAL    BYTES_LIT("{\"applied\":false,\"error\":\"not stored: the database failed\"}")
+
+static struct rig r;
+static struct snapshot theirs; /* FRIEND's snapshot; if it is empty, FRIEND refuses pulls */
+static unsigned pulls;
+
+static int tear_down(void **state)
+{
+	(void)state;
+	snapshot_deinit(&theirs);
+	theirs = (struct snapshot){0};
+	pulls = 0;
+	rig_end(&r);
+	return 0;
+}
+
+/* A snapshot that lists THIRD and one other node. */
+static struct snapshot snapshot_with(uint8_t other, const char *issued_at)
+{
+	struct key_pair admin = person(GOLDEN_ADMIN_SEED);
+	struct peer_id ids[] = {person_id(other), person_id(THIRD)};
+	struct snapshot model = snapshot_of(issued_at, 1), s;
+	struct member_list members = {0};
+
+	for (size_t i = 0; i < 2; i++)
+		assert_ok(member_list_add(&members, &ids[i]));
+	assert_ok(snapshot_build(&s, "prod", model.issued_at, &members, &model.proof, &admin, NULL));
+	member_list_deinit(&members);
+	snapshot_deinit(&model);
+	return s;
+}
+
+static void connect_friend(unsigned speaks)
+{
+	rig_begin(&r, 3);
+	core_sync_now(r.c, r.wall, r.now); /* so that the next regular pull is 30 s away */
+	assert_int_equal(rig_up(&r, CONN, FRIEND), CORE_MEMBER);
+	core_protocols(r.c, CONN, speaks, r.wall, r.now);
+	rig_look(&r);
+	assert_int_equal(r.state, CORE_HEALTHY);
+}
+
+static void receive_heartbeat(void)
+{
+	struct buf beat = BUF_INIT;
+
+	assert_int_equal(core_heartbeat_in(r.c, CONN, rig_beat(&beat, FRIEND, r.wall), r.wall, r.now), HEARTBEAT_OK);
+	rig_look(&r);
+	buf_deinit(&beat);
+}
+
+static void answer_pull(void)
+{
+	struct buf answer = BUF_INIT;
+
+	pulls++;
+	if (theirs.member_count)
+		assert_ok(pull_answer_print(&answer, &theirs, NULL));
+	core_pull_done(r.c, CONN, buf_bytes(&answer), theirs.member_count ? 0 : P2P_ERR_UNSUPPORTED, r.wall, r.now);
+	rig_look(&r);
+	buf_deinit(&answer);
+}
+
+/* FRIEND responds to every ping and pull. This node's disk fails, and its pushes get no response. */
+static void run_for(int64_t ms)
+{
+	for (; ms > 0; ms -= STEP_MS) {
+		rig_pass(&r, STEP_MS);
+		core_pong(r.c, CONN, 1000, r.wall, r.now);
+		rig_look(&r);
+		if (r.said[CORE_PULL])
+			answer_pull();
+		if (r.said[CORE_STORE_SNAPSHOT])
+			core_stored(r.c, r.store_token, false, r.wall, r.now);
+	}
+}
+
+static void assert_excluded_in_time(void)
+{
+	struct peer_id friend = person_id(FRIEND);
+	struct core_member m;
+
+	run_for(LIMIT_MS);
+	assert_int_equal(r.state, CORE_DEGRADED);
+	assert_true(core_member_get(r.c, &friend, r.wall, r.now, &m));
+	assert_string_equal(m.why, "no_member_there");
+}
+
+static void assert_stays_healthy(void)
+{
+	for (int64_t ms = 0; ms < LIMIT_MS; ms += STEP_MS) {
+		run_for(STEP_MS);
+		assert_int_equal(r.state, CORE_HEALTHY);
+	}
+}
+
+/* ---- members that must stop counting ---- */
+
+/* Only the dialer pulls at once. A node that is not in its own snapshot dials any address that it knows. */
+static void a_member_that_dials_and_sends_no_heartbeat_is_asked_for_its_snapshot(void **state)
+{
+	(void)state;
+	theirs = snapshot_with(STRANGER, NEWER);
+	connect_friend(SPEAKS_ALL);
+	assert_excluded_in_time();
+	assert_int_equal(pulls, 1);
+}
+
+static void a_member_that_treats_this_node_as_a_contact_stops_counting(void **state)
+{
+	(void)state;
+	connect_friend(0);
+	assert_excluded_in_time();
+}
+
+static void a_copy_of_the_current_snapshot_does_not_undo_an_exclusion(void **state)
+{
+	(void)state;
+	connect_friend(SPEAKS_ALL);
+	assert_excluded_in_time();
+	assert_int_equal(rig_push(&r, CONN, core_snapshot(r.c)), SNAPSHOT_OK);
+	assert_excluded_in_time();
+}
+
+static void a_member_stops_counting_if_its_snapshot_cannot_be_stored(void **state)
+{
+	(void)state;
+	theirs = snapshot_with(STRANGER, NEWER);
+	connect_friend(SPEAKS_ALL);
+	receive_heartbeat();
+	core_snapshot_in(r.c, 1, SNAPSHOT_PUSHED, CONN, buf_bytes(&theirs.raw), r.wall, r.now);
+	rig_look(&r);
+	core_stored(r.c, r.store_token, false, r.wall, r.now);
+	assert_excluded_in_time();
+	receive_heartbeat(); /* it has added this node again */
+	assert_stays_healthy();
+}
+
+static void a_member_stops_counting_while_its_snapshot_waits_for_confirmation(void **state)
+{
+	(void)state;
+	theirs = snapshot_with(STRANGER, NEWER);
+	connect_friend(SPEAKS_ALL);
+	r.wall = at("2027-06-01T00:00:00Z"); /* the admin proof has expired */
+	receive_heartbeat();
+	core_sync_now(r.c, r.wall, r.now);
+	rig_look(&r);
+	answer_pull();
+	assert_int_equal(r.said[CORE_STORE_SNAPSHOT], 0);
+	assert_excluded_in_time();
+}
+
+static void a_member_that_keeps_an_older_snapshot_without_this_node_stops_counting(void **state)
+{
+	(void)state;
+	theirs = snapshot_with(STRANGER, OLDER);
+	connect_friend(SPEAKS_ALL);
+	receive_heartbeat();
+	core_sync_now(r.c, r.wall, r.now);
+	rig_look(&r);
+	answer_pull();
+	assert_int_equal(r.said[CORE_PUSH], 1);
+	core_push_done(r.c, CONN, REFUSAL, 0, r.wall, r.now);
+	assert_excluded_in_time();
+}
+
+static void a_member_that_refuses_a_pull_and_ignores_the_push_stops_counting(void **state)
+{
+	(void)state;
+	connect_friend(SPEAKS_ALL);
+	receive_heartbeat();
+	core_sync_now(r.c, r.wall, r.now);
+	rig_look(&r);
+	core_pull_done(r.c, CONN, BYTES_NONE, P2P_ERR_UNSUPPORTED, r.wall, r.now);
+	assert_excluded_in_time();
+}
+
+static void a_member_that_refused_a_pull_before_this_node_joined_is_asked_again(void **state)
+{
+	struct snapshot first = snapshot_of(NEWER, 3);
+
+	(void)state;
+	rig_begin(&r, 0);
+	assert_int_equal(rig_up(&r, CONN, FRIEND), CORE_OPEN);
+	core_protocols(r.c, CONN, SPEAKS_ALL, r.wall, r.now);
+	rig_look(&r);
+	core_pull_done(r.c, CONN, BYTES_NONE, P2P_ERR_UNSUPPORTED, r.wall, r.now);
+	assert_int_equal(rig_push(&r, 0, &first), SNAPSHOT_OK);
+	core_push_done(r.c, CONN, REFUSAL, 0, r.wall, r.now);
+	assert_excluded_in_time();
+	snapshot_deinit(&first);
+}
+
+/* The other side of the same problem. If the push is lost, only the closed connection tells the removed member. */
+static void a_node_that_is_removed_too_disconnects_a_removed_member(void **state)
+{
+	struct snapshot neither = snapshot_with(STRANGER, NEWER);
+
+	(void)state;
+	connect_friend(SPEAKS_ALL);
+	assert_int_equal(rig_up(&r, 2, THIRD), CORE_MEMBER);
+	assert_int_equal(rig_push(&r, 0, &neither), SNAPSHOT_OK);
+	assert_int_equal(r.said[CORE_PUSH], 1);
+	rig_pass(&r, 1000);
+	assert_int_equal(core_conn_class(r.c, CONN), CORE_REFUSED);
+	assert_int_equal(core_conn_class(r.c, 2), CORE_OPEN);
+	snapshot_deinit(&neither);
+}
+
+/* ---- members that must keep counting ---- */
+
+static void a_heartbeat_makes_the_pull_unnecessary(void **state)
+{
+	(void)state;
+	connect_friend(SPEAKS_ALL);
+	receive_heartbeat();
+	assert_stays_healthy();
+	assert_int_equal(pulls, 0);
+}
+
+static void a_queued_push_is_not_replaced_by_a_pull(void **state)
+{
+	struct snapshot first = snapshot_of(NEWER, 20);
+
+	(void)state;
+	rig_begin(&r, 0);
+	for (uint8_t i = 1; i < 20; i++) {
+		(void)rig_up(&r, i, SELF + i);
+		core_protocols(r.c, i, CORE_SPEAKS_PUSH, r.wall, r.now);
+	}
+	assert_int_equal(rig_push(&r, 0, &first), SNAPSHOT_OK);
+	assert_int_equal(r.said[CORE_PUSH], 16);
+	rig_pass(&r, 1500);
+	for (uint8_t i = 1; i < 20; i++)
+		core_push_done(r.c, i, BYTES_LIT("{\"applied\":true}"), 0, r.wall, r.now);
+	rig_look(&r);
+	assert_int_equal(r.said[CORE_PUSH], 3);
+	snapshot_deinit(&first);
+}
+
+static void a_member_without_heartbeats_counts_if_its_snapshot_lists_this_node(void **state)
+{
+	(void)state;
+	theirs = snapshot_of(OLDER, 3);
+	connect_friend(SPEAKS_ALL);
+	assert_stays_healthy();
+	assert_int_equal(pulls, 1);
+}
+
+static void a_member_that_is_only_a_moment_behind_counts(void **state)
+{
+	(void)state;
+	theirs = snapshot_with(FRIEND, OLDER);
+	connect_friend(SPEAKS_ALL);
+	core_sync_now(r.c, r.wall, r.now);
+	rig_look(&r);
+	answer_pull();
+	run_for(1000);
+	assert_int_equal(r.state, CORE_HEALTHY);
+	core_push_done(r.c, CONN, BYTES_LIT("{\"applied\":true}"), 0, r.wall, r.now);
+	assert_stays_healthy();
+}
+
+/* That is how members report a lost change. */
+static void a_member_with_the_current_snapshot_may_forward_one_without_this_node(void **state)
+{
+	struct snapshot lost = snapshot_with(FRIEND, OLDER);
+
+	(void)state;
+	connect_friend(SPEAKS_ALL);
+	assert_int_equal(rig_push(&r, CONN, core_snapshot(r.c)), SNAPSHOT_OK);
+	assert_int_equal(rig_push(&r, CONN, &lost), SNAPSHOT_STALE);
+	assert_stays_healthy();
+	snapshot_deinit(&lost);
+}
+
+static void an_ordinary_removal_does_not_pass_through_degraded(void **state)
+{
+	(void)state;
+	theirs = snapshot_with(FRIEND, NEWER);
+	connect_friend(SPEAKS_ALL);
+	core_snapshot_in(r.c, 1, SNAPSHOT_PUSHED, CONN, buf_bytes(&theirs.raw), r.wall, r.now);
+	rig_look(&r);
+	assert_int_equal(r.state, CORE_HEALTHY);
+	core_stored(r.c, r.store_token, true, r.wall, r.now);
+	rig_look(&r);
+	assert_int_equal(r.state, CORE_UNCONFIGURED);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test_teardown(a_member_that_dials_and_sends_no_heartbeat_is_asked_for_its_snapshot, tear_down),
+		cmocka_unit_test_teardown(a_member_that_treats_this_node_as_a_contact_stops_counting, tear_down),
+		cmocka_unit_test_teardown(a_copy_of_the_current_snapshot_does_not_undo_an_exclusion, tear_down),
+		cmocka_unit_test_teardown(a_member_stops_counting_if_its_snapshot_cannot_be_stored, tear_down),
+		cmocka_unit_test_teardown(a_member_stops_counting_while_its_snapshot_waits_for_confirmation, tear_down),
+		cmocka_unit_test_teardown(a_member_that_keeps_an_older_snapshot_without_this_node_stops_counting, tear_down),
+		cmocka_unit_test_teardown(a_member_that_refuses_a_pull_and_ignores_the_push_stops_counting, tear_down),
+		cmocka_unit_test_teardown(a_member_that_refused_a_pull_before_this_node_joined_is_asked_again, tear_down),
+		cmocka_unit_test_teardown(a_node_that_is_removed_too_disconnects_a_removed_member, tear_down),
+		cmocka_unit_test_teardown(a_heartbeat_makes_the_pull_unnecessary, tear_down),
+		cmocka_unit_test_teardown(a_queued_push_is_not_replaced_by_a_pull, tear_down),
+		cmocka_unit_test_teardown(a_member_without_heartbeats_counts_if_its_snapshot_lists_this_node, tear_down),
+		cmocka_unit_test_teardown(a_member_that_is_only_a_moment_behind_counts, tear_down),
+		cmocka_unit_test_teardown(a_member_with_the_current_snapshot_may_forward_one_without_this_node, tear_down),
+		cmocka_unit_test_teardown(an_ordinary_removal_does_not_pass_through_degraded, tear_down),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
