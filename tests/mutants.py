@@ -52,6 +52,11 @@ DECIDE = {
                "lease/table", "lease/voter", "lease/voters", "lease/want"],
     "messages": ["messages/mailbox_route", "messages/delivery"],
 }
+# The files whose cases need a whole core, and the tests of tests/unit/proto/cluster that have them.
+THROUGH_CORE = {
+    "proto/membership/accept.c": ["accept", "accept_sources", "reset", "lost_change", "revoke", "exclusion"],
+    "proto/cluster/snapshots.c": ["exclusion", "accept", "accept_sources", "lost_change", "peer_failures", "core"],
+}
 CLUSTER = ("cluster", "diagnose", "liveness", "membership", "mesh")  # their unit tests cover each other
 SWAPS = {"<": "<=", "<=": "<", ">": ">=", ">=": ">", "==": "!=", "!=": "==", "&&": "||", "||": "&&", "+": "-", "-": "+",
          "true": "false", "false": "true", "!": ""}
@@ -136,11 +141,14 @@ def tests_for(file: str, only_units: bool) -> list[str]:
 
 
 def own_tests_of(file: str) -> list[str]:
-    """The unit test that mirrors a source file. The two files of the failure detector share several."""
+    """The unit test that mirrors a source file. The two files of the failure detector share several, and so do
+    those of THROUGH_CORE."""
     path = pathlib.Path(file)
     if file in ("proto/liveness/detector.c", "proto/liveness/machine.c"):
         return [test for test in tests_of("tests/unit/proto/liveness") if "/test_detector" in test]
-    return [f"tests/unit/{path.parent}/test_{path.stem}"]
+    mirror = f"tests/unit/{path.parent}/test_{path.stem}"
+    shared = [f"tests/unit/proto/cluster/test_{name}" for name in THROUGH_CORE.get(file, [])]
+    return shared if shared and not (ROOT / f"{mirror}.c").exists() else [mirror, *shared]
 
 
 def fault_of(file: str, text: str, seeds: str) -> str | None:

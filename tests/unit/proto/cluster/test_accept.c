@@ -337,6 +337,26 @@ static void a_member_whose_snapshot_excludes_us_is_not_online(void **state)
 	rig_end(&r);
 }
 
+static void a_pull_is_answered_with_the_current_snapshot(void **state)
+{
+	(void)state;
+	for (unsigned members = 0; members <= 3; members += 3) {
+		struct pull_answer answer = {0};
+		enum snapshot_reason reason;
+		struct buf json = BUF_INIT;
+		struct rig r;
+
+		rig_begin(&r, members);
+		assert_ok(core_pull_print(r.c, &json));
+		assert_ok(pull_answer_parse(buf_bytes(&json), &answer, &reason));
+		assert_int_equal(answer.has_snapshot, members > 0);
+		assert_int_equal(answer.snapshot.member_count, members);
+		pull_answer_deinit(&answer);
+		buf_deinit(&json);
+		rig_end(&r);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -352,6 +372,7 @@ int main(void)
 		cmocka_unit_test(senders_beyond_the_limit_can_retry),
 		cmocka_unit_test(a_snapshot_from_the_future_is_reported),
 		cmocka_unit_test(a_member_whose_snapshot_excludes_us_is_not_online),
+		cmocka_unit_test(a_pull_is_answered_with_the_current_snapshot),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

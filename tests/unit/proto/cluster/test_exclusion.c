@@ -148,6 +148,18 @@ static void a_member_stops_counting_if_its_snapshot_cannot_be_stored(void **stat
 	assert_stays_healthy();
 }
 
+static void repeating_the_snapshot_does_not_extend_the_wait(void **state)
+{
+	(void)state;
+	theirs = snapshot_with(STRANGER, OLDER);
+	connect_friend(SPEAKS_ALL);
+	for (int64_t ms = 0; ms < LIMIT_MS; ms += 500) {
+		core_snapshot_in(r.c, 1, SNAPSHOT_PUSHED, CONN, buf_bytes(&theirs.raw), r.wall, r.now);
+		run_for(500);
+	}
+	assert_int_equal(r.state, CORE_DEGRADED);
+}
+
 static void a_member_stops_counting_while_its_snapshot_waits_for_confirmation(void **state)
 {
 	(void)state;
@@ -230,6 +242,22 @@ static void a_heartbeat_makes_the_pull_unnecessary(void **state)
 	assert_int_equal(pulls, 0);
 }
 
+static void the_member_that_sent_the_first_snapshot_counts(void **state)
+{
+	struct snapshot first = snapshot_of(NEWER, 3);
+
+	(void)state;
+	rig_begin(&r, 0);
+	core_sync_now(r.c, r.wall, r.now);
+	assert_int_equal(rig_up(&r, CONN, FRIEND), CORE_OPEN);
+	core_protocols(r.c, CONN, SPEAKS_ALL, r.wall, r.now);
+	answer_pull();
+	assert_int_equal(rig_push(&r, CONN, &first), SNAPSHOT_OK);
+	assert_stays_healthy();
+	assert_int_equal(pulls, 1);
+	snapshot_deinit(&first);
+}
+
 static void a_queued_push_is_not_replaced_by_a_pull(void **state)
 {
 	struct snapshot first = snapshot_of(NEWER, 20);
@@ -301,22 +329,25 @@ static void an_ordinary_removal_does_not_pass_through_degraded(void **state)
 
 int main(void)
 {
+#define CASE(f) cmocka_unit_test_teardown(f, tear_down)
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test_teardown(a_member_that_dials_and_sends_no_heartbeat_is_asked_for_its_snapshot, tear_down),
-		cmocka_unit_test_teardown(a_member_that_treats_this_node_as_a_contact_stops_counting, tear_down),
-		cmocka_unit_test_teardown(a_copy_of_the_current_snapshot_does_not_undo_an_exclusion, tear_down),
-		cmocka_unit_test_teardown(a_member_stops_counting_if_its_snapshot_cannot_be_stored, tear_down),
-		cmocka_unit_test_teardown(a_member_stops_counting_while_its_snapshot_waits_for_confirmation, tear_down),
-		cmocka_unit_test_teardown(a_member_that_keeps_an_older_snapshot_without_this_node_stops_counting, tear_down),
-		cmocka_unit_test_teardown(a_member_that_refuses_a_pull_and_ignores_the_push_stops_counting, tear_down),
-		cmocka_unit_test_teardown(a_member_that_refused_a_pull_before_this_node_joined_is_asked_again, tear_down),
-		cmocka_unit_test_teardown(a_node_that_is_removed_too_disconnects_a_removed_member, tear_down),
-		cmocka_unit_test_teardown(a_heartbeat_makes_the_pull_unnecessary, tear_down),
-		cmocka_unit_test_teardown(a_queued_push_is_not_replaced_by_a_pull, tear_down),
-		cmocka_unit_test_teardown(a_member_without_heartbeats_counts_if_its_snapshot_lists_this_node, tear_down),
-		cmocka_unit_test_teardown(a_member_that_is_only_a_moment_behind_counts, tear_down),
-		cmocka_unit_test_teardown(a_member_with_the_current_snapshot_may_forward_one_without_this_node, tear_down),
-		cmocka_unit_test_teardown(an_ordinary_removal_does_not_pass_through_degraded, tear_down),
+		CASE(a_member_that_dials_and_sends_no_heartbeat_is_asked_for_its_snapshot),
+		CASE(a_member_that_treats_this_node_as_a_contact_stops_counting),
+		CASE(a_copy_of_the_current_snapshot_does_not_undo_an_exclusion),
+		CASE(a_member_stops_counting_if_its_snapshot_cannot_be_stored),
+		CASE(repeating_the_snapshot_does_not_extend_the_wait),
+		CASE(a_member_stops_counting_while_its_snapshot_waits_for_confirmation),
+		CASE(a_member_that_keeps_an_older_snapshot_without_this_node_stops_counting),
+		CASE(a_member_that_refuses_a_pull_and_ignores_the_push_stops_counting),
+		CASE(a_member_that_refused_a_pull_before_this_node_joined_is_asked_again),
+		CASE(a_node_that_is_removed_too_disconnects_a_removed_member),
+		CASE(a_heartbeat_makes_the_pull_unnecessary),
+		CASE(the_member_that_sent_the_first_snapshot_counts),
+		CASE(a_queued_push_is_not_replaced_by_a_pull),
+		CASE(a_member_without_heartbeats_counts_if_its_snapshot_lists_this_node),
+		CASE(a_member_that_is_only_a_moment_behind_counts),
+		CASE(a_member_with_the_current_snapshot_may_forward_one_without_this_node),
+		CASE(an_ordinary_removal_does_not_pass_through_degraded),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

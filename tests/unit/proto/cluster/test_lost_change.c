@@ -67,6 +67,10 @@ static void a_node_that_applied_a_lost_change_reports_and_forwards_it(void **sta
 	in(&r, &l.ann, SNAPSHOT_PUSHED, 1); /* it was reported already */
 	assert_int_equal(r.verdict.reason, SNAPSHOT_STALE);
 	assert_int_equal(r.said[CORE_CHANGE_LOST], 0);
+	assert_int_equal(rig_up(&r, 2, STRANGER), CORE_GUEST);
+	core_protocols(r.c, 2, CORE_SPEAKS_PULL | CORE_SPEAKS_PUSH, r.wall, r.now);
+	rig_look(&r);
+	assert_int_equal(r.said[CORE_SEND_LOST], 0); /* only members get it */
 	rig_end(&r);
 	lists_end(&l);
 }

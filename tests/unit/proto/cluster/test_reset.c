@@ -103,6 +103,40 @@ static void a_foreign_reset_has_no_effect(void **state)
 	rig_end(&r);
 }
 
+/* The admin who recovered did not know the current snapshot. */
+static void a_snapshot_that_is_later_than_the_reset_stays(void **state)
+{
+	static const struct {
+		const char *held, *incoming;
+		bool stays;
+	} rows[] = {
+		{"2026-06-01T13:01:00Z", "2026-06-01T13:00:00Z", false}, /* the last instant that the reset covers */
+		{"2026-06-01T13:01:01Z", "2026-06-01T13:00:00Z", true},
+		{"2026-06-01T13:02:00Z", "2026-06-01T13:02:00Z", false},
+		{"2026-06-01T13:05:00Z", "2026-06-01T13:00:00Z", true}, /* as far ahead of the clock as is allowed */
+		{"2026-06-01T13:05:01Z", "2026-06-01T13:00:00Z", false},
+	};
+	struct reset brief = {.number = 1, .from = fresh.issued_at, .until = at("2026-06-01T13:01:00Z")};
+	struct key_pair system = person(GOLDEN_SYSTEM_SEED);
+
+	(void)state;
+	reset_sign(&brief, "prod", &system);
+	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+		struct snapshot held = snapshot_of(rows[i].held, 5), incoming = snapshot_of(rows[i].incoming, 4);
+		struct rig r;
+
+		assert_ok(snapshot_put_reset(&incoming, &brief));
+		rig_begin(&r, 0);
+		core_load(r.c, &(struct core_memory){.snapshot = buf_bytes(&held.raw)}, r.wall, r.now);
+		assert_int_equal(rig_push(&r, 0, &incoming), SNAPSHOT_OK);
+		assert_int_equal(core_snapshot(r.c)->member_count, rows[i].stays ? 5 : 4);
+		assert_int_equal(core_snapshot(r.c)->reset.number, 1);
+		snapshot_deinit(&held);
+		snapshot_deinit(&incoming);
+		rig_end(&r);
+	}
+}
+
 /* Tools and nodes that do not support resets omit them. */
 static void a_snapshot_without_the_reset_needs_its_issuer_or_a_later_date(void **state)
 {
@@ -182,6 +216,7 @@ int main(void)
 		CASE(a_snapshot_with_a_reset_replaces_a_future_one),
 		CASE(a_future_snapshot_is_replaced_without_being_named),
 		CASE(a_foreign_reset_has_no_effect),
+		CASE(a_snapshot_that_is_later_than_the_reset_stays),
 		CASE(a_snapshot_without_the_reset_needs_its_issuer_or_a_later_date),
 		CASE(a_local_snapshot_needs_no_reset),
 		CASE(an_offline_member_gets_the_reset_on_reconnect),

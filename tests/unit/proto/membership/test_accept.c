@@ -10,6 +10,8 @@
 #include "tests/lib/p2ptest.h"
 #include "tests/lib/people.h"
 
+#include <stdio.h>
+
 #define SELF  0x11 /* the first member of snapshot_of() */
 #define CONNS 3
 #define TOKEN 7
@@ -37,6 +39,7 @@ struct node {
 	/* Recorded by the last collect_events(). */
 	unsigned count[MEMBERSHIP_EVENT_KINDS];
 	struct membership_verdict verdict;
+	char verdict_text[64];
 	uint64_t store_token;
 };
 
@@ -47,8 +50,10 @@ static void collect_events(struct node *n)
 	memset(n->count, 0, sizeof(n->count));
 	while ((e = membership_events_next(&n->events))) {
 		n->count[e->kind]++;
-		if (e->kind == MEMBERSHIP_VERDICT)
+		if (e->kind == MEMBERSHIP_VERDICT) {
 			n->verdict = e->u.verdict;
+			(void)snprintf(n->verdict_text, sizeof(n->verdict_text), "%s", buf_cstr(&e->data));
+		}
 		if (e->kind == MEMBERSHIP_STORE_SNAPSHOT)
 			n->store_token = e->u.store.token;
 		membership_event_free(e);
@@ -217,6 +222,8 @@ static void a_joining_node_takes_the_newest_snapshot_of_its_sources(void **state
 	assert_true(n.members.single_source);
 	pull(&n, 0, SECOND);
 	assert_int_equal(n.count[MEMBERSHIP_CONFIRMED], 0);
+	pull(&n, 2, FIRST);
+	assert_int_equal(n.count[MEMBERSHIP_CONFIRMED], 0);
 	pull(&n, 2, SECOND);
 	assert_int_equal(n.count[MEMBERSHIP_CONFIRMED], 1);
 	stop_node(&n);
@@ -335,6 +342,47 @@ static void an_admin_proof_is_valid_only_for_its_holder(void **state)
 	stop_node(&n);
 }
 
+static void the_time_until_a_retry_is_rounded_up(void **state)
+{
+	struct node n;
+
+	(void)state;
+	start_node(&n, MEMBERSHIP_ROLE_OPEN);
+	for (unsigned i = 0; i <= VERIFY_SOURCE_BURST; i++)
+		(void)push(&n, "2026-06-01T14:00:00Z", 3);
+	assert_string_equal(n.verdict_text, "busy, try again in 1 s");
+	stop_node(&n);
+}
+
+/* Pushes one more new snapshot than a connection may forge, each with a chain that this key has signed. */
+static bool is_blocked_after_chains_of(uint8_t signer)
+{
+	struct key_pair key = person(signer);
+	bool is_blocked;
+	struct node n;
+
+	start_node(&n, MEMBERSHIP_ROLE_OPEN);
+	for (unsigned i = 0; i <= VERIFY_FORGED_BURST; i++) {
+		char issued_at[32];
+		struct snapshot s;
+
+		(void)snprintf(issued_at, sizeof(issued_at), "2026-06-01T12:00:%02uZ", i);
+		s = snapshot_of(issued_at, 3);
+		snapshot_link(&s, chain_after(NULL, NULL), &key);
+		(void)push_snapshot(&n, s);
+	}
+	is_blocked = n.verdict.reason == SNAPSHOT_RATE_LIMITED;
+	stop_node(&n);
+	return is_blocked;
+}
+
+static void a_forged_chain_counts_against_its_sender(void **state)
+{
+	(void)state;
+	assert_false(is_blocked_after_chains_of(GOLDEN_ADMIN_SEED));
+	assert_true(is_blocked_after_chains_of(0x60));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -349,6 +397,8 @@ int main(void)
 		cmocka_unit_test(each_request_for_one_snapshot_gets_one_verdict),
 		cmocka_unit_test(an_unconfirmed_snapshot_waits_until_a_newer_one_is_applied),
 		cmocka_unit_test(an_admin_proof_is_valid_only_for_its_holder),
+		cmocka_unit_test(the_time_until_a_retry_is_rounded_up),
+		cmocka_unit_test(a_forged_chain_counts_against_its_sender),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -10,7 +10,8 @@
 enum outcome { WAITS, TAKES_JOIN, TAKES_LATE };
 
 /* Each letter of `conns` is a connection. It has answered with the snapshot in `late` (l), the one in `join` (j) or
- * neither (o), or is still being asked (p), or is not identified yet (u). An upper-case letter is a member. */
+ * neither (o), or without a snapshot (n), or is still being asked (p), or is not identified yet (u) or after the
+ * timeout (t). An upper-case letter is a member. */
 static const struct row {
 	const char *what;
 	unsigned held_members; /* 0: the node is joining */
@@ -24,6 +25,8 @@ static const struct row {
 	{"two sources", 0, true, false, false, "jj", 2, TAKES_JOIN, false},
 	{"a pull is in progress", 0, true, false, false, "jjp", 3, WAITS, false},
 	{"a peer is not identified", 0, true, false, false, "ju", 2, WAITS, false},
+	{"a peer was not identified in time", 0, true, false, false, "jt", 2, TAKES_JOIN, true},
+	{"responses without a snapshot", 0, true, false, false, "jnnp", 4, WAITS, false},
 	{"three responses", 0, true, false, false, "joop", 4, TAKES_JOIN, true},
 	{"a slow source", 0, true, false, true, "jp", 2, TAKES_JOIN, true},
 	{"expired, before the timeout", 0, false, true, false, "ll", 2, WAITS, false},
@@ -63,13 +66,14 @@ static void check_row(const struct row *r)
 		const struct judged *has = letter == 'l' ? late : letter == 'j' ? join : NULL;
 
 		state[i].pulling = letter == 'p';
-		state[i].has_stamp = state[i].pull_done = has || letter == 'o';
+		state[i].has_stamp = has || letter == 'o';
+		state[i].pull_done = state[i].has_stamp || letter == 'n';
 		if (has)
 			state[i].has = snapshot_stamp(&has->s);
 		conns[i] = (struct membership_conn){.spread = &state[i],
 			.role = letter == r->conns[i] ? MEMBERSHIP_ROLE_GUEST : MEMBERSHIP_ROLE_MEMBER,
-			.is_identified = letter != 'u',
-			.up = t0};
+			.is_identified = letter != 'u' && letter != 't',
+			.up = letter == 't' ? mono_add_ms(t0, -MEMBERS_JOIN_MS) : t0};
 	}
 	taken = agreement_take(&m, &from, r->time_is_up, t0);
 	assert_that(taken == (r->outcome == TAKES_JOIN ? join : r->outcome == TAKES_LATE ? late : NULL), r->what);

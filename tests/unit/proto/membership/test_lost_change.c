@@ -123,12 +123,44 @@ static void a_chain_that_arrives_later_reveals_the_loss(void **state)
 	stop_node(&n);
 }
 
+static void a_change_is_not_described_if_its_base_is_unknown(void **state)
+{
+	struct node n;
+
+	(void)state;
+	start_node(&n, 2);
+	snapshot_deinit(&n.members.before);
+	n.members.before = snapshot_of("2026-06-01T12:29:00Z", 3);
+	lost_change_report(&n.lc, &n.second, &n.first);
+	collect_events(&n);
+	assert_int_equal(n.count[MEMBERSHIP_CHANGE_LOST], 1);
+	assert_null(strstr(n.alert, ": it "));
+	stop_node(&n);
+}
+
+static void a_lost_removal_is_described(void **state)
+{
+	struct node n;
+
+	(void)state;
+	start_node(&n, 4);
+	snapshot_deinit(&n.first);
+	n.first = snapshot_of("2026-06-01T12:31:00Z", 2);
+	link_to(&n.first, &n.members.before);
+	lost_change_report(&n.lc, &n.second, &n.first);
+	collect_events(&n);
+	assert_non_null(strstr(n.alert, ": it removed 12D3"));
+	stop_node(&n);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_lost_change_is_reported_once_and_forwarded_for_ten_minutes),
 		cmocka_unit_test(nothing_is_lost_if_both_admins_made_the_same_change),
 		cmocka_unit_test(a_chain_that_arrives_later_reveals_the_loss),
+		cmocka_unit_test(a_change_is_not_described_if_its_base_is_unknown),
+		cmocka_unit_test(a_lost_removal_is_described),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

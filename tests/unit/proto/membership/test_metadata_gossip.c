@@ -4,6 +4,8 @@
 #include "tests/lib/p2ptest.h"
 #include "tests/lib/people.h"
 
+#include <stdio.h>
+
 #define MEMBERS 3
 
 static const wall_t noon = {1780315200, 0};
@@ -249,6 +251,189 @@ static void a_record_from_a_forgotten_run_is_superseded(void **state)
 	stop_node(&b);
 }
 
+static void a_forgotten_record_with_the_same_sequence_number_is_superseded(void **state)
+{
+	struct node before, after;
+	uint64_t seq;
+
+	(void)state;
+	start_node(&before, 1);
+	start_node(&after, 1);
+	assert_true(publish(&before, "db1") && publish(&after, "db2"));
+	seq = held_metadata_seq(gossip_find(&before.g, &before.id));
+	assert_int_equal(held_metadata_seq(gossip_find(&after.g, &after.id)), seq);
+	(void)flush(&before, true, false, &after);
+	assert_int_equal(held_metadata_seq(gossip_find(&after.g, &after.id)), seq + 1);
+	assert_string_equal(gossip_find_label(&after.g, &after.id), "db2");
+	stop_node(&before);
+	stop_node(&after);
+}
+
+static void a_removed_peer_is_forgotten_unless_it_is_this_node(void **state)
+{
+	struct node a, b;
+
+	(void)state;
+	start_node(&a, 1);
+	start_node(&b, 2);
+	assert_true(publish(&a, "db1") && publish(&b, "db2"));
+	(void)flush(&b, true, false, &a);
+	gossip_remove_peer(&a.g, &b.id);
+	assert_null(gossip_find(&a.g, &b.id));
+	gossip_remove_peer(&a.g, &a.id);
+	assert_non_null(gossip_find(&a.g, &a.id));
+	stop_node(&a);
+	stop_node(&b);
+}
+
+/* Asserts that the next event deletes this key. */
+static void assert_deleted(struct node *n, const char *key)
+{
+	struct membership_event *e = membership_events_next(&n->events);
+
+	assert_non_null(e);
+	assert_int_equal(e->kind, MEMBERSHIP_STORE_NOTE);
+	assert_string_equal(buf_cstr(&e->key), key);
+	assert_int_equal(e->data.len, 0);
+	membership_event_free(e);
+}
+
+static void invalid_notes_are_deleted(void **state)
+{
+	struct peer_id owner;
+	struct node a;
+
+	(void)state;
+	start_node(&a, 1);
+	gossip_load_name(&a.g, "name:db", BYTES_LIT("invalid 0"), noon);
+	assert_deleted(&a, "name:db");
+	assert_false(gossip_find_owner(&a.g, BYTES_LIT("db"), noon, &owner));
+	gossip_load_record(&a.g, "card:x", BYTES_LIT("invalid"), noon, t0);
+	assert_deleted(&a, "card:x");
+	stop_node(&a);
+}
+
+static void a_stored_reservation_expires_and_the_name_goes_to_its_next_user(void **state)
+{
+	struct peer_id former = person_id(MEMBERS + 1);
+	char id[PEER_ID_TEXT_SIZE], text[PEER_ID_TEXT_SIZE + 24];
+	struct node a;
+
+	(void)state;
+	start_node(&a, 1);
+	/* The last two digits are not part of the value. */
+	(void)snprintf(text, sizeof(text), "%s %lld99", peer_id_text(&former, id), (long long)noon.sec);
+	gossip_load_name(&a.g, "name:db", bytes_of(text, strlen(text) - 2), noon);
+	assert_true(publish(&a, "db"));
+	gossip_review_names(&a.g, wall_add_sec(noon, 60));
+	assert_string_equal(gossip_find_label(&a.g, &a.id), "db?");
+	gossip_review_names(&a.g, wall_add_sec(noon, INT64_C(365) * 86400));
+	assert_string_equal(gossip_find_label(&a.g, &a.id), "db");
+	stop_node(&a);
+}
+
+static void a_drain_and_its_end_are_reported(void **state)
+{
+	struct node a;
+
+	(void)state;
+	start_node(&a, 1);
+	for (int is_drained = 1; is_drained >= 0; is_drained--) {
+		struct membership_event *e;
+
+		assert_true(gossip_publish(&a.g, &(struct metadata){.drained_sec = is_drained ? noon.sec : 0}, noon, t0));
+		e = membership_events_next(&a.events);
+		assert_int_equal(e->kind, MEMBERSHIP_DRAINED);
+		assert_int_equal(e->u.is_drained, is_drained);
+		membership_event_free(e);
+		assert_int_equal(count_events(&a, MEMBERSHIP_DRAINED), 0);
+	}
+	stop_node(&a);
+}
+
+static void a_conflict_is_reported_once_and_lasts_until_the_name_is_dropped(void **state)
+{
+	struct peer_id named[2];
+	struct node a, b;
+
+	(void)state;
+	start_node(&a, 1);
+	start_node(&b, 2);
+	assert_true(publish(&a, "db") && publish(&b, "db"));
+	(void)flush(&b, true, false, &a);
+	assert_int_equal(gossip_find_named(&a.g, BYTES_LIT("db"), named, 1), 1);
+	assert_true(
+		gossip_publish(&b.g, &(struct metadata){.name = BYTES_LIT("db"), .version = BYTES_LIT("2")}, noon, t0));
+	(void)flush(&b, true, false, &a);
+	assert_int_equal(count_events(&a, MEMBERSHIP_NAME_CONFLICT), 1);
+	assert_string_equal(gossip_find_label(&a.g, &b.id), "db?");
+	assert_true(publish(&b, ""));
+	(void)flush(&b, true, false, &a);
+	assert_null(gossip_find_label(&a.g, &b.id));
+	stop_node(&a);
+	stop_node(&b);
+}
+
+static void a_record_is_signed_again_only_if_a_tag_has_changed(void **state)
+{
+	struct metadata what = {.tag_count = 1, .tags = {{BYTES_LIT("site"), BYTES_LIT("a")}}};
+	struct node a;
+
+	(void)state;
+	start_node(&a, 1);
+	assert_true(gossip_publish(&a.g, &what, noon, t0));
+	what.tags[1].key = BYTES_LIT("unused");
+	assert_false(gossip_publish(&a.g, &what, noon, t0));
+	what.tags[0].value = BYTES_LIT("b");
+	assert_true(gossip_publish(&a.g, &what, noon, t0));
+	what.tags[0].key = BYTES_LIT("rack");
+	assert_true(gossip_publish(&a.g, &what, noon, t0));
+	stop_node(&a);
+}
+
+static void a_comparison_needs_a_member_with_a_record_and_a_response_needs_a_request(void **state)
+{
+	struct buf json = BUF_INIT;
+	struct node a;
+
+	(void)state;
+	start_node(&a, 1);
+	assert_false(gossip_encode_comparison(&a.g, &json));
+	assert_true(publish(&a, "db1"));
+	gossip_remove_member(&a.g, &a.id, noon);
+	assert_false(gossip_encode_comparison(&a.g, &json));
+	assert_false(gossip_encode_response(&a.g, &a.conn, false, &json, t0));
+	assert_int_equal(json.len, 0);
+	stop_node(&a);
+}
+
+/* The audience to which a node beyond a full mesh forwards the new records of so many other members. */
+static enum gossip_audience forward_records(uint8_t count)
+{
+	enum gossip_audience audience;
+	struct node a, other;
+
+	start_node(&a, 1);
+	for (uint8_t i = 0; i < count; i++) {
+		start_node(&other, 0x20 + i);
+		gossip_add_peer(&a.g, &other.id);
+		gossip_add_member(&a.g, &other.id);
+		assert_true(publish(&other, ""));
+		(void)flush(&other, true, false, &a);
+		stop_node(&other);
+	}
+	audience = flush(&a, false, false, &a);
+	stop_node(&a);
+	return audience;
+}
+
+static void at_most_eight_records_are_forwarded_to_all_neighbours(void **state)
+{
+	(void)state;
+	assert_int_equal(forward_records(8), GOSSIP_TO_ALL);
+	assert_int_equal(forward_records(9), GOSSIP_TO_SOME);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -259,6 +444,15 @@ int main(void)
 		cmocka_unit_test(stored_notes_restore_records_and_names),
 		cmocka_unit_test(a_change_stores_and_reports_only_what_has_changed),
 		cmocka_unit_test(a_record_from_a_forgotten_run_is_superseded),
+		cmocka_unit_test(a_forgotten_record_with_the_same_sequence_number_is_superseded),
+		cmocka_unit_test(a_removed_peer_is_forgotten_unless_it_is_this_node),
+		cmocka_unit_test(invalid_notes_are_deleted),
+		cmocka_unit_test(a_stored_reservation_expires_and_the_name_goes_to_its_next_user),
+		cmocka_unit_test(a_drain_and_its_end_are_reported),
+		cmocka_unit_test(a_conflict_is_reported_once_and_lasts_until_the_name_is_dropped),
+		cmocka_unit_test(a_record_is_signed_again_only_if_a_tag_has_changed),
+		cmocka_unit_test(a_comparison_needs_a_member_with_a_record_and_a_response_needs_a_request),
+		cmocka_unit_test(at_most_eight_records_are_forwarded_to_all_neighbours),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

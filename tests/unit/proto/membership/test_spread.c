@@ -247,6 +247,109 @@ static void only_a_member_can_exclude_this_node_by_its_snapshot(void **state)
 	stop_node(&n);
 }
 
+static void pulls_that_wait_for_a_slot_do_not_use_up_the_rate(void **state)
+{
+	struct node n;
+
+	(void)state;
+	start_node(&n, 3);
+	spread_sync_with(&n.s, n.conn, CONNS, true);
+	spread_pulls(&n.s, t0);
+	assert_started(&n, SPREAD_PULLS_MAX, 0);
+	for (unsigned i = CONNS - 3; i < CONNS; i++)
+		assert_false(spread_pull_done(&n.s, &n.conn[i], 0, t0));
+	spread_pulls(&n.s, t0);
+	assert_started(&n, 3, 0);
+	stop_node(&n);
+}
+
+static void a_former_member_gets_the_snapshot_on_connect_unless_it_is_a_member_again(void **state)
+{
+	struct node n;
+
+	(void)state;
+	start_node(&n, 3);
+	n.conn[0].was_member = n.conn[1].was_member = true;
+	spread_met(&n.s, &n.conn[0], t0);
+	assert_started(&n, 0, 0);
+	n.conn[1].role = MEMBERSHIP_ROLE_CONTACT;
+	spread_met(&n.s, &n.conn[1], t0);
+	assert_started(&n, 0, 1);
+	stop_node(&n);
+}
+
+static void a_mark_saves_the_push_only_if_it_is_that_of_the_current_snapshot(void **state)
+{
+	uint32_t old_mark, new_mark;
+	struct node n;
+
+	(void)state;
+	start_node(&n, 3);
+	apply(&n, "2026-06-01T12:01:00Z", 3);
+	new_mark = spread_say(&n.s);
+	apply(&n, "2026-06-01T12:00:00Z", 3);
+	old_mark = spread_say(&n.s);
+	spread_said(&n.s, &n.conn[0], new_mark); /* before this node has that snapshot */
+	spread_said(&n.s, &n.conn[1], old_mark);
+	assert_null(spread_status(&n.state[0]).has);
+	apply(&n, "2026-06-01T12:01:00Z", 3);
+	(void)spread_say(&n.s);
+	spread_offer(&n.s, &n.conn[0]);
+	assert_started(&n, 0, 0);
+	spread_offer(&n.s, &n.conn[1]);
+	assert_started(&n, 0, 1);
+	stop_node(&n);
+}
+
+static void a_deferred_push_waits_between_300_and_600_ms(void **state)
+{
+	struct node n;
+
+	(void)state;
+	start_node(&n, 3);
+	for (unsigned i = 0; i < 10; i++) {
+		struct membership_event *e;
+
+		spread_defer(&n.s, t0);
+		e = membership_events_next(&n.events);
+		assert_int_equal(e->u.timer.which, MEMBERSHIP_TIMER_SPREAD);
+		assert_in_range(mono_since_ms(e->u.timer.at, t0), 300, 599);
+		membership_event_free(e);
+	}
+	stop_node(&n);
+}
+
+static void a_member_does_not_repeat_a_pull_that_timed_out(void **state)
+{
+	struct node n;
+
+	(void)state;
+	start_node(&n, 3);
+	spread_sync_with(&n.s, n.conn, 1, true);
+	assert_false(spread_pull_done(&n.s, &n.conn[0], P2P_ERR_TIMEOUT, t0));
+	assert_started(&n, 1, 0);
+	assert_int_equal(n.timers, 0);
+	stop_node(&n);
+}
+
+static void a_newer_snapshot_follows_a_failed_push_unless_the_peer_is_leaving(void **state)
+{
+	struct node n;
+
+	(void)state;
+	start_node(&n, 3);
+	n.conn[1].is_leaving = true;
+	spread_offer(&n.s, &n.conn[0]);
+	spread_offer(&n.s, &n.conn[1]);
+	assert_started(&n, 0, 2);
+	apply(&n, "2026-06-01T12:01:00Z", 3);
+	(void)spread_push_done(&n.s, &n.conn[0], BYTES_NONE, P2P_ERR_TIMEOUT);
+	assert_started(&n, 0, 1);
+	(void)spread_push_done(&n.s, &n.conn[1], BYTES_NONE, P2P_ERR_TIMEOUT);
+	assert_started(&n, 0, 0);
+	stop_node(&n);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -259,6 +362,12 @@ int main(void)
 		cmocka_unit_test(a_sync_skips_members_that_have_the_current_snapshot),
 		cmocka_unit_test(a_member_that_refuses_a_pull_and_a_push_excludes_this_node),
 		cmocka_unit_test(only_a_member_can_exclude_this_node_by_its_snapshot),
+		cmocka_unit_test(pulls_that_wait_for_a_slot_do_not_use_up_the_rate),
+		cmocka_unit_test(a_former_member_gets_the_snapshot_on_connect_unless_it_is_a_member_again),
+		cmocka_unit_test(a_mark_saves_the_push_only_if_it_is_that_of_the_current_snapshot),
+		cmocka_unit_test(a_deferred_push_waits_between_300_and_600_ms),
+		cmocka_unit_test(a_member_does_not_repeat_a_pull_that_timed_out),
+		cmocka_unit_test(a_newer_snapshot_follows_a_failed_push_unless_the_peer_is_leaving),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

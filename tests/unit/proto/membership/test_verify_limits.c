@@ -36,7 +36,7 @@ static void one_address_gets_four_checks_per_second(void **state)
 	assert_int_equal(count_checks(&s, &a, now), 4);
 	assert_int_equal(count_checks(&s, &b, now), 16); /* all together get twenty per second */
 	wait = verify_take_check(&s, &honest, &a, now);
-	assert_in_range(wait, 1, 251);
+	assert_int_equal(wait, VERIFY_SOURCE_MS + 1);
 	/* The retry succeeds at the stated time, and not earlier. */
 	assert_int_not_equal(verify_take_check(&s, &honest, &a, mono_add_ms(now, wait - 2)), 0);
 	assert_int_equal(verify_take_check(&s, &honest, &a, mono_add_ms(now, wait)), 0);
