@@ -28,8 +28,10 @@ static struct admission_facts collect_facts(const struct core *c, const struct p
 
 enum core_class gate_class(const struct core *c, const struct peer *p)
 {
-	const struct admission_facts facts = collect_facts(c, &p->id, p);
+	struct admission_facts facts;
 
+	assert(p);
+	facts = collect_facts(c, &p->id, p);
 	return admission_classify(&c->admission, &facts);
 }
 
