@@ -59,6 +59,7 @@ bool town_overhears(struct town *t, enum word word, struct bytes m)
 	case HELLO_3:
 	case WHO:
 	case IDLE:
+	case GATED:
 	case IDENTIFY:
 	case PING:
 	case PONG:

@@ -21,7 +21,8 @@ enum word {
 	DIGEST,
 	BEAT_SYNC,
 	BEAT_SYNC_ANSWER,
-	IDLE, /* the reason of the goodbye that follows */
+	IDLE, /* this and the next are reasons for the close that follows */
+	GATED,
 	SUSPECT,
 	RESTART,
 	ASK,
@@ -41,7 +42,7 @@ enum word {
 
 /* One end of a connection, as a daemon would hold it. */
 struct wire {
-	bool was_idle; /* the other end said IDLE */
+	const char *close_reason; /* what the other end has announced; may be NULL */
 	struct wire *next; /* of the node */
 	uint64_t id;
 	struct net_pipe *pipe;

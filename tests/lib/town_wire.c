@@ -144,6 +144,7 @@ static void come_up(struct town *t, struct node *n, struct wire *w)
 		    NOW(t, n)) == CORE_REFUSED) {
 		if (!why)
 			town_broken(t, n, "refused without a reason");
+		say(w, GATED, BYTES_NONE);
 		drop_wire(n, w);
 	} else {
 		town_reach_met(t, n->index, w->other);
@@ -339,7 +340,8 @@ void town_hear(struct town *t, struct node *n, struct wire *w, enum word word, s
 	case PONG: got_pong(t, n, w, m); break;
 	case BEAT: (void)core_heartbeat_in(n->core, w->id, m, NOW(t, n)); break;
 	case DIGEST: (void)core_digest_in(n->core, w->id, m, NOW(t, n)); break;
-	case IDLE: w->was_idle = true; break;
+	case IDLE: w->close_reason = "remote_idle"; break;
+	case GATED: w->close_reason = "remote_gated"; break;
 	case BEAT_SYNC: answer_beat_sync(t, n, w, m); break;
 	case BEAT_SYNC_ANSWER: (void)core_beat_sync_response(n->core, w->id, m, NOW(t, n)); break;
 	case SUSPECT: (void)core_suspect_in(n->core, w->id, m, NOW(t, n)); break;
@@ -639,7 +641,7 @@ static void on_message(void *of, unsigned host, struct net_pipe *p, unsigned end
 static void wire_ended(struct town *t, struct node *n, struct wire *w, int err)
 {
 	uint64_t id = w->id, dial_id = w->up ? 0 : w->dial;
-	const char *why = w->was_idle ? "remote_idle" : t->nodes[w->other].up ? "remote_close" : "remote_eof";
+	const char *why = w->close_reason ? w->close_reason : t->nodes[w->other].up ? "remote_close" : "remote_eof";
 	bool up = w->up;
 
 	drop_wire(n, w);

@@ -233,6 +233,21 @@ static void a_node_that_is_removed_too_disconnects_a_removed_member(void **state
 
 /* ---- members that must keep counting ---- */
 
+static void a_member_that_refuses_each_connection_counts_only_until_the_refusal(void **state)
+{
+	(void)state;
+	rig_begin(&r, 3);
+	for (uint64_t conn = 1; conn <= 5; conn++) {
+		assert_int_equal(rig_up(&r, conn, FRIEND), CORE_MEMBER);
+		rig_look(&r);
+		assert_int_equal(r.state, CORE_HEALTHY);
+		core_conn_down(r.c, conn, CORE_DOWN_REMOTE, "remote_gated", r.wall, r.now);
+		rig_look(&r);
+		assert_int_equal(r.state, CORE_DEGRADED);
+		rig_pass(&r, 900);
+	}
+}
+
 static void a_heartbeat_makes_the_pull_unnecessary(void **state)
 {
 	(void)state;
@@ -341,6 +356,7 @@ int main(void)
 		CASE(a_member_that_refuses_a_pull_and_ignores_the_push_stops_counting),
 		CASE(a_member_that_refused_a_pull_before_this_node_joined_is_asked_again),
 		CASE(a_node_that_is_removed_too_disconnects_a_removed_member),
+		CASE(a_member_that_refuses_each_connection_counts_only_until_the_refusal),
 		CASE(a_heartbeat_makes_the_pull_unnecessary),
 		CASE(the_member_that_sent_the_first_snapshot_counts),
 		CASE(a_queued_push_is_not_replaced_by_a_pull),
