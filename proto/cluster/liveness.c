@@ -86,6 +86,8 @@ void liveness_count(struct core *c, struct peer *p, wall_t wall, mono_t now)
 		/* It is back, so its addresses are worth trying at once. */
 		scheduler_wake(&p->dialing, now);
 		mesh_plan(c, p, now);
+		if (!core_is_mesh(c) && p->target.is_wanted && !p->link)
+			lookup_schedule(c, now);
 	}
 }
 

@@ -5,25 +5,40 @@
  * A known address may no longer work. A member therefore counts as lost when each of its addresses has failed or is
  * being dialled without a response. Each round then queries the two members that were queried least recently, at the
  * times that proto/mesh/lookup_backoff.h chooses. They return signed peer records, and their status shows where they
- * last saw the member. The Go implementation provides only the status. */
+ * last saw the member. The Go implementation provides only the status.
+ *
+ * A large cluster needs fewer lookups, and cannot afford many: a response holds the records of hundreds of members, and
+ * all neighbours of a failed member would ask for one at once. See can_do_without(). */
 #include "proto/cluster/core_parts.h"
 
 #define FANOUT 2
 
-static bool is_missing(const struct peer *p)
+/* In a large cluster, one missing neighbour matters little. It is looked up later, and only while it is online: a member
+ * that had reached any other one from a new address would have its heartbeats forwarded. */
+static bool can_do_without(const struct core *c, const struct peer *p, mono_t now)
 {
-	return p->target.is_wanted && (!p->link || link_is_broken(p->link));
+	return !core_is_mesh(c) && targets_are_mostly_connected(&c->targets) && !target_is_requested(&p->target, now);
 }
 
-static bool is_lost(const struct peer *p)
+static bool is_missing(const struct core *c, const struct peer *p, mono_t now)
 {
-	return is_missing(p) && !addrs_has_hope(&p->book.addrs);
+	return p->target.is_wanted && (!p->link || link_is_broken(p->link)) && (p->online || !can_do_without(c, p, now));
 }
 
-static bool any_peer(const struct core *c, bool (*what)(const struct peer *p))
+static bool is_urgent(const struct core *c, const struct peer *p, mono_t now)
+{
+	return is_missing(c, p, now) && !can_do_without(c, p, now);
+}
+
+static bool is_lost(const struct core *c, const struct peer *p, mono_t now)
+{
+	return is_missing(c, p, now) && !addrs_has_hope(&p->book.addrs);
+}
+
+static bool any_peer(const struct core *c, bool (*what)(const struct core *, const struct peer *, mono_t), mono_t now)
 {
 	for (const struct peer *p = c->configured ? c->peers : NULL; p; p = p->hh.next)
-		if (what(p))
+		if (what(c, p, now))
 			return true;
 	return false;
 }
@@ -32,8 +47,9 @@ void lookup_schedule(struct core *c, mono_t now)
 {
 	const struct timer *t = &c->global[TIMER_PEERS];
 	mono_t scheduled_at = timer_is_armed(t) ? t->at : MONO_NEVER;
+	bool is_soon = core_is_mesh(c) || any_peer(c, is_urgent, now);
 
-	core_arm_by(c, TIMER_PEERS, lookup_backoff_note_loss(&c->lookup, scheduled_at, c->rng, now));
+	core_arm_by(c, TIMER_PEERS, lookup_backoff_note_loss(&c->lookup, is_soon, scheduled_at, c->rng, now));
 }
 
 /* A large cluster waits longer before it escalates: one missing neighbour matters little, and all records are late when
@@ -59,9 +75,9 @@ static void query_member(struct core *c, struct link *l, mono_t now)
 
 void lookup_note_conn(struct core *c, struct link *l, mono_t now)
 {
-	if (!any_peer(c, is_missing))
+	if (!any_peer(c, is_urgent, now))
 		return;
-	if (any_peer(c, is_lost) && lookup_backoff_take_extra(&c->lookup, now))
+	if (any_peer(c, is_lost, now) && lookup_backoff_take_extra(&c->lookup, now))
 		query_member(c, l, now);
 	lookup_schedule(c, now);
 }
@@ -94,15 +110,15 @@ static struct link *pick_member(const struct core *c, mono_t now)
 }
 
 /* Requests DHT lookups for up to FANOUT lost members, from a random position. */
-static void request_dht_lookups(struct core *c)
+static void request_dht_lookups(struct core *c, mono_t now)
 {
 	size_t lost = 0, told = 0, skip;
 
 	for (const struct peer *p = c->peers; p; p = p->hh.next)
-		lost += is_lost(p);
+		lost += is_lost(c, p, now);
 	skip = lost > FANOUT ? rng_below(c->rng, lost - FANOUT + 1) : 0;
 	for (const struct peer *p = c->peers; p && told < FANOUT; p = p->hh.next) {
-		if (!is_lost(p) || skip-- > 0)
+		if (!is_lost(c, p, now) || skip-- > 0)
 			continue;
 		skip = 0;
 		news_add(c, CORE_FIND)->d.peer = p->id;
@@ -114,15 +130,15 @@ void lookup_timer(struct core *c, mono_t now)
 {
 	struct link *l;
 
-	if (!any_peer(c, is_missing)) {
+	if (!any_peer(c, is_missing, now)) {
 		lookup_backoff_stop(&c->lookup);
 		return;
 	}
-	for (unsigned i = 0; i < FANOUT && any_peer(c, is_lost); i++)
+	for (unsigned i = 0; i < FANOUT && any_peer(c, is_lost, now); i++)
 		if ((l = pick_member(c, now)))
 			query_member(c, l, now);
 	if (should_escalate(c, now))
-		request_dht_lookups(c);
+		request_dht_lookups(c, now);
 	core_arm(c, TIMER_PEERS, lookup_backoff_end_round(&c->lookup, c->rng, now));
 }
 
@@ -151,7 +167,7 @@ void core_hint(struct core *c, uint64_t conn, const struct peer_id *peer, const 
 	struct hint_ports ports;
 	struct maddr remote;
 
-	if (!link_is_member(l) || !p || !is_lost(p))
+	if (!link_is_member(l) || !p || !is_lost(c, p, now))
 		return;
 	remote = place_get(l->remote);
 	if (!address_book_learn_hint(&p->book, &p->id, addr, maddr_reach(&remote), now))

@@ -8,13 +8,14 @@
 #define EACH_MS         10000
 #define RETRY_ONE_IN    10
 
-mono_t lookup_backoff_note_loss(struct lookup_backoff *b, mono_t scheduled_at, struct rng *rng, mono_t now)
+mono_t lookup_backoff_note_loss(
+	struct lookup_backoff *b, bool is_urgent, mono_t scheduled_at, struct rng *rng, mono_t now)
 {
 	int64_t wait_ms;
 
 	if (mono_before(scheduled_at, mono_add_ms(now, WAIT_MS)))
 		return scheduled_at;
-	wait_ms = bucket_take(&b->rate, BURST, EACH_MS, now) ? WAIT_MS : EACH_MS;
+	wait_ms = is_urgent && bucket_take(&b->rate, BURST, EACH_MS, now) ? WAIT_MS : EACH_MS;
 	if (b->wait_ms == 0 || b->wait_ms > wait_ms)
 		b->wait_ms = wait_ms;
 	return mono_min(scheduled_at, mono_add_ms(now, rng_jitter(rng, wait_ms, 25)));

@@ -17,8 +17,9 @@ struct lookup_backoff {
 };
 
 /* A member is missing. Returns the time of the next round, which is never later than `scheduled_at`, the time for which
- * it is scheduled already (MONO_NEVER if it is not). */
-mono_t lookup_backoff_note_loss(struct lookup_backoff *b, mono_t scheduled_at, struct rng *rng, mono_t now);
+ * it is scheduled already (MONO_NEVER if it is not). Unless the loss `is_urgent`, the backoff restarts at 10 s. */
+mono_t lookup_backoff_note_loss(
+	struct lookup_backoff *b, bool is_urgent, mono_t scheduled_at, struct rng *rng, mono_t now);
 /* A round has run. Returns the time of the next one. */
 mono_t lookup_backoff_end_round(struct lookup_backoff *b, struct rng *rng, mono_t now);
 /* No member is missing any more. */

@@ -54,7 +54,12 @@ bool targets_release_idle(struct targets *ts, struct target_state *t, mono_t up,
 	if (t->is_on_demand)
 		update(ts, t, false, false, true);
 	/* While more than a quarter of the targets are unreachable, the other connections hold the cluster together. */
-	return !t->is_wanted && 4 * ts->connected_count >= 3 * ts->count;
+	return !t->is_wanted && targets_are_mostly_connected(ts);
+}
+
+bool targets_are_mostly_connected(const struct targets *ts)
+{
+	return 4 * ts->connected_count >= 3 * ts->count;
 }
 
 bool targets_are_all_connected(const struct targets *ts)

@@ -43,6 +43,7 @@ bool target_is_requested(const struct target_state *t, mono_t now);
  * returns whether the mesh can do without the connection. */
 bool targets_release_idle(struct targets *ts, struct target_state *t, mono_t up, mono_t now);
 
+bool targets_are_mostly_connected(const struct targets *ts); /* three quarters or more */
 bool targets_are_all_connected(const struct targets *ts);
 /* Asserts that the counts match those that the caller has found in its table of peers. */
 void targets_check(const struct targets *ts, size_t count, size_t connected_count);

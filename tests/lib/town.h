@@ -128,6 +128,7 @@ struct town_count {
 	uint64_t ups, downs; /* CORE_MEMBER_UP, _DOWN, all nodes */
 	uint64_t states;     /* CORE_STATE */
 	uint64_t pings, pokes, asks, suspects, heartbeats, digests, pulls, pushes, dials, closes;
+	uint64_t lookups; /* CORE_ASK_PEERS, CORE_ASK_STATUS and CORE_FIND */
 	uint64_t equivocations, lost_changes, conflicts, duplicates, alerts, verdicts;
 	uint64_t events; /* facts told */
 	uint64_t lies;

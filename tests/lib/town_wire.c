@@ -515,6 +515,7 @@ static void carry_out(struct town *t, struct node *n, const struct core_decision
 		say(w, PUSH, buf_bytes(&core_snapshot(n->core)->raw));
 		break;
 	case CORE_ASK_PEERS:
+		t->count.lookups++;
 		if (w)
 			say(w, PEERS, BYTES_NONE);
 		break;
@@ -522,8 +523,9 @@ static void carry_out(struct town *t, struct node *n, const struct core_decision
 		if (w)
 			say(w, METADATA, d->json);
 		break;
-	case CORE_FIND: break; /* there is no DHT in this town */
+	case CORE_FIND: t->count.lookups++; break; /* there is no DHT in this town */
 	case CORE_ASK_STATUS:
+		t->count.lookups++;
 		if (w)
 			say(w, STATUS, BYTES_NONE);
 		break;

@@ -116,6 +116,40 @@ static void a_connection_to_a_non_neighbour_lasts_while_it_is_needed(void **stat
 	town_free(t);
 }
 
+static void a_dead_member_is_looked_up_only_on_request(void **state)
+{
+	struct town *t = settled(seeds_first(), 0);
+	uint64_t lookups;
+
+	(void)state;
+	town_run(t, 120000);
+	lookups = town_count(t).lookups;
+	town_vanish(t, 2);
+	town_run(t, 120000);
+	assert_in_range(town_count(t).lookups - lookups, 0, degree / 2); /* a few nodes still prefetch records */
+	lookups = town_count(t).lookups;
+	town_need(t, 1, 2);
+	town_run(t, 5000);
+	assert_true(town_count(t).lookups >= lookups + 2);
+	town_free(t);
+}
+
+/* Neither knows the new address of the other, but their other neighbours learn both. */
+static void two_neighbours_that_are_renumbered_at_once_find_each_other(void **state)
+{
+	struct town *t = settled(seeds_first(), 0);
+	unsigned near = 2;
+
+	(void)state;
+	while (!town_is_linked(t, 1, near))
+		near++;
+	town_renumber(t, 1);
+	town_renumber(t, near);
+	town_run(t, 90000);
+	assert_true(is_converged(t) && town_is_linked(t, 1, near));
+	town_free(t);
+}
+
 static void a_partitioned_minority_of_any_size_becomes_degraded(void **state)
 {
 	const unsigned parts[] = {1, 2, nodes / 10, nodes / 4, nodes * 2 / 5};
@@ -169,6 +203,8 @@ int main(void)
 		cmocka_unit_test(each_member_costs_a_few_hundred_bytes_per_heartbeat_interval),
 		cmocka_unit_test(releases_without_anti_entropy_share_the_cluster),
 		cmocka_unit_test(a_connection_to_a_non_neighbour_lasts_while_it_is_needed),
+		cmocka_unit_test(a_dead_member_is_looked_up_only_on_request),
+		cmocka_unit_test(two_neighbours_that_are_renumbered_at_once_find_each_other),
 		cmocka_unit_test(a_partitioned_minority_of_any_size_becomes_degraded),
 		cmocka_unit_test(no_false_deaths_at_30_percent_loss),
 	};

@@ -7,7 +7,7 @@ static struct rng_seeded seeded;
 
 static int64_t note_loss(struct lookup_backoff *b, mono_t scheduled_at)
 {
-	return mono_since_ms(lookup_backoff_note_loss(b, scheduled_at, &seeded.rng, t0), t0);
+	return mono_since_ms(lookup_backoff_note_loss(b, true, scheduled_at, &seeded.rng, t0), t0);
 }
 
 static int64_t end_round(struct lookup_backoff *b)
@@ -51,6 +51,19 @@ static void a_loss_resets_the_backoff_at_a_limited_rate(void **state)
 	assert_in_range(end_round(&b), 3000, 5000); /* a limited reset does not lengthen the backoff */
 }
 
+static void a_loss_that_is_not_urgent_starts_at_ten_seconds(void **state)
+{
+	struct lookup_backoff b = {0};
+
+	(void)state;
+	rng_seed(&seeded, 1);
+	for (unsigned i = 0; i < 10; i++) {
+		assert_in_range(mono_since_ms(lookup_backoff_note_loss(&b, false, MONO_NEVER, &seeded.rng, t0), t0), 7500, 12500);
+		assert_in_range(end_round(&b), 15000, 25000);
+	}
+	assert_in_range(note_loss(&b, MONO_NEVER), 750, 1250); /* the rate limit is untouched */
+}
+
 static void a_prefetch_that_did_not_help_is_seldom_repeated(void **state)
 {
 	struct lookup_backoff b = {0};
@@ -71,6 +84,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(rounds_back_off_to_ten_minutes_and_escalate),
 		cmocka_unit_test(a_loss_resets_the_backoff_at_a_limited_rate),
+		cmocka_unit_test(a_loss_that_is_not_urgent_starts_at_ten_seconds),
 		cmocka_unit_test(a_prefetch_that_did_not_help_is_seldom_repeated),
 	};
 
