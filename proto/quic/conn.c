@@ -300,6 +300,9 @@ int quic_ping(struct quic_conn *q)
 {
 	if (q->state.state != QUIC_LIVE)
 		return P2P_ERR_CLOSED;
+	/* Retransmissions back off exponentially, so further pings matter. The older ones still catch any response. */
+	if (q->pings_open == QUIC_PINGS_MAX)
+		q->pings_open--;
 	if (q->pings_open + q->pings_wanted >= QUIC_PINGS_MAX)
 		return P2P_ERR_AGAIN;
 	q->pings_wanted++;

@@ -67,7 +67,7 @@ struct tls_identity; /* proto/tls/tls.h */
 #define QUIC_GAPS_MAX          64    /* … and gaps in a stream … */
 #define QUIC_BYTES_PER_GAP     512   /* … beyond one for so many bytes that wait behind them */
 #define QUIC_SMALL_BYTES       2048  /* a stream may queue so much while others fill the queue */
-#define QUIC_PINGS_MAX         4     /* unanswered ones of ours; the next quic_ping() says AGAIN */
+#define QUIC_PINGS_MAX         4     /* tracked at once; beyond it, quic_ping() says AGAIN until all are sent */
 #define QUIC_NO_PROGRESS_MS    10000 /* output that waits so long ends the connection, … */
 #define QUIC_STALL_BYTES       (64 * 1024) /* … when it is so much: over TCP a kernel would hold less
                                             * for us. Of less only the idle time is the end: whether

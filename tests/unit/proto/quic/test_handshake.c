@@ -377,7 +377,15 @@ static void unanswered_pings_are_bounded(void **state)
 		assert_ok(quic_ping(p.side[QUIC_D].conn));
 		quic_pair_pass(&p, 10);
 	}
-	assert_err(quic_ping(p.side[QUIC_D].conn), P2P_ERR_AGAIN);
+	quic_pair_pass(&p, 5000); /* the retransmissions are seconds apart by now */
+	for (int i = 0; i < 3; i++) {
+		uint64_t sent = p.side[QUIC_D].datagrams;
+
+		assert_ok(quic_ping(p.side[QUIC_D].conn));
+		assert_err(quic_ping(p.side[QUIC_D].conn), P2P_ERR_AGAIN);
+		quic_pair_pass(&p, 10);
+		assert_int_equal(p.side[QUIC_D].datagrams, sent + 1);
+	}
 	p.side[QUIC_L].is_deaf = false;
 	quic_pair_pass(&p, 500);
 	assert_true(quic_pair_count(&p, QUIC_D, QUIC_PONG) >= 1);
