@@ -45,8 +45,9 @@ enum rtt_response rtt_add_response(struct rtt *r, int64_t response_ns, int64_t r
 	if (r->responses < RTT_WINDOW)
 		r->responses++;
 	assert(r->late <= r->responses);
+	/* A peer that waits for a CPU also causes a retransmission, but then the packet that got through is slow too. */
 	if (is_late)
-		return RTT_LATE;
+		return is_quic && rtt_ns - r->min_response_ns > LATE_QUIC_MS * NS_PER_MS ? RTT_SLOW : RTT_LATE;
 	return response_ns - r->min_response_ns > SLOW_MS * NS_PER_MS ? RTT_SLOW : RTT_ON_TIME;
 }
 

@@ -22,8 +22,8 @@ struct rtt {
 
 enum rtt_response {
 	RTT_ON_TIME, /* or not measured */
-	RTT_SLOW,    /* more than 100 ms above the minimum, as on a busy host or behind a long queue */
-	RTT_LATE,    /* probably retransmitted */
+	RTT_SLOW,    /* delayed by a busy host or a long queue: by over 100 ms, or enough to be retransmitted */
+	RTT_LATE,    /* probably lost and retransmitted */
 };
 
 /* Adds a round-trip time, which must not be negative. */

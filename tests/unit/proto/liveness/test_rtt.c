@@ -48,6 +48,8 @@ static void only_retransmitted_responses_are_late(void **state)
 		{5, 0, RTT_ON_TIME, true, 3, 1},
 		{105, 105, RTT_ON_TIME, true, 4, 1}, /* 100 ms above the minimum */
 		{106, 106, RTT_SLOW, true, 5, 1},
+		{53, 27, RTT_LATE, true, 6, 2},
+		{54, 28, RTT_SLOW, true, 7, 3}, /* the round trip is 23 ms above the minimum, which explains the retransmission */
 		{10, 10, RTT_ON_TIME, false, 1, 0}, /* with TCP, the fastest response is the baseline */
 		{190, 10, RTT_SLOW, false, 2, 0},
 		{191, 10, RTT_LATE, false, 3, 1},
