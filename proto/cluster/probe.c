@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* probe.c: the regular probes. In each turn of the rotation (proto/liveness/rotation.h), one member gets a ping and up
- * to three others get a port probe.
+ * to three others get a port probe. Without a full mesh, one of those gets a ping instead.
  *
  * A kernel closes the TCP connections of a killed process, but not its QUIC connections. A port probe is a meaningless
  * datagram, which a live peer ignores and the kernel of a dead one rejects. Anyone can forge that rejection, so the
@@ -40,15 +40,18 @@ struct peer **probe_list_ring(const struct core *c, mono_t now, struct rotation 
 
 static void probe_turn(struct core *c, struct peer **ring, const struct rotation *r, wall_t wall, mono_t now)
 {
-	struct peer *pinged = ring[rotation_target(r, 0, 1, wall)];
+	struct peer *first = ring[rotation_target(r, 0, 2, wall)];
+	struct peer *second = detector_needs_second_probe(&c->detector, now) ? ring[rotation_target(r, 1, 2, wall)] : first;
 
 	for (size_t i = 1; i <= PORT_PROBES; i++) {
 		struct peer *p = ring[rotation_target(r, i, PORT_PROBES + 1, wall)];
 
-		if (p != pinged && p->link->is_quic) /* a ping is rejected in the same way */
+		if (p != first && p != second && p->link->is_quic) /* a ping is rejected in the same way */
 			link_want(c, p->link, WANT_POKE);
 	}
-	detector_request_probe(&c->detector, &pinged->liveness, now, now);
+	detector_request_probe(&c->detector, &first->liveness, now, now);
+	if (second != first)
+		detector_request_probe(&c->detector, &second->liveness, now, now);
 	detector_protect_quorum(&c->detector, now);
 }
 

@@ -413,6 +413,11 @@ bool detector_needs_fresh_proofs(const struct detector *d, mono_t now)
 	return d->config.members <= DETECTOR_SAMPLE && local_health_score(&d->health, now) > 0;
 }
 
+bool detector_needs_second_probe(const struct detector *d, mono_t now)
+{
+	return !machine_is_full_mesh(d) && local_health_score(&d->health, now) == 0;
+}
+
 bool detector_is_overloaded(const struct detector *d, mono_t now)
 {
 	return d->config.members > DETECTOR_SAMPLE && local_health_score(&d->health, now) > LOCAL_HEALTH_DELAY_MAX;

@@ -203,6 +203,9 @@ bool detector_sees_mass_failure(const struct detector *d);
 /* Should the regular probes be more frequent? In a small cluster on a lossy network, two or three late responses could
  * otherwise cost the node its quorum. */
 bool detector_needs_fresh_proofs(const struct detector *d, mono_t now);
+/* Should a turn probe two members? Without a full mesh, each node has another ring, so one probe per turn would leave a
+ * third of the members unprobed. With a raised score the timeouts are long anyway, and the load matters more. */
+bool detector_needs_second_probe(const struct detector *d, mono_t now);
 /* Does this node keep waiting for a CPU, in a cluster that is large enough for its own messages to be the cause? */
 bool detector_is_overloaded(const struct detector *d, mono_t now);
 

@@ -233,8 +233,10 @@ static void give_up(struct detector *d, struct detector_member *m, mono_t now)
 static void probe_sample(struct detector *d, const struct detector_member *silent, mono_t now)
 {
 	/* If one response in 16 is late anyway, full samples would trigger each other without end. Without a full mesh, the
-	 * guaranteed limit comes from the age of the heartbeats, so the sample can shrink at the first sign of trouble. */
-	bool is_cautious = machine_is_full_mesh(d) ? detector_is_overloaded(d, now) : local_health_score(&d->health, now) > 0;
+	 * guaranteed limit comes from the age of the heartbeats, so the sample can shrink at the first sign of trouble.
+	 * It also shrinks after a flood, which makes all neighbours of the member take a sample at the same moment. */
+	bool is_cautious = machine_is_full_mesh(d) ? detector_is_overloaded(d, now)
+						   : silent->is_flooded || local_health_score(&d->health, now) > 0;
 	size_t left = is_cautious ? SMALL_SAMPLE : DETECTOR_SAMPLE;
 
 	list_each (node, &d->connected) {

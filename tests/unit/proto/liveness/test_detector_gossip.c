@@ -307,6 +307,40 @@ static void two_retransmitted_responses_shrink_the_sample(void **state)
 	}
 }
 
+static void a_flood_shrinks_the_sample(void **state)
+{
+	unsigned pinged = 0;
+	struct drig r;
+
+	(void)state;
+	drig_begin_connected(&r, 12);
+	r.config.heartbeat_ms = DRIG_HEARTBEAT_MS;
+	drig_configure(&r);
+	drig_run(&r, 1000);
+	drig_silence(&r, 0);
+	drig_input(&r, detector_note_flood, 0, true);
+	drig_run(&r, 1700);
+	for (unsigned i = 1; i < r.count; i++)
+		pinged += strstr(r.peer[i].log, "ping") != NULL;
+	assert_int_equal(pinged, 3);
+	drig_end(&r);
+}
+
+static void a_turn_has_a_second_probe_only_without_a_full_mesh_and_in_good_health(void **state)
+{
+	struct drig r;
+
+	(void)state;
+	drig_begin_connected(&r, 12);
+	assert_false(detector_needs_second_probe(&r.d, r.now));
+	r.config.heartbeat_ms = DRIG_HEARTBEAT_MS;
+	drig_configure(&r);
+	assert_true(detector_needs_second_probe(&r.d, r.now));
+	drig_starve(&r, 1);
+	assert_false(detector_needs_second_probe(&r.d, r.now));
+	drig_end(&r);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -326,6 +360,8 @@ int main(void)
 		cmocka_unit_test(a_heartbeat_from_before_the_ping_does_not_end_the_probing),
 		cmocka_unit_test(a_member_with_data_but_without_responses_dies_when_its_data_stops),
 		cmocka_unit_test(two_retransmitted_responses_shrink_the_sample),
+		cmocka_unit_test(a_flood_shrinks_the_sample),
+		cmocka_unit_test(a_turn_has_a_second_probe_only_without_a_full_mesh_and_in_good_health),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
