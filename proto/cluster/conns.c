@@ -95,11 +95,18 @@ static mono_t grace_until(const struct core *c, const struct link *l, enum alive
 	return MONO_ZERO;
 }
 
+/* Every other reason is sent by a process that keeps running, for example when it prefers another connection. */
+static bool shows_process_end(enum close_reason reason)
+{
+	return reason == CLOSE_REMOTE_EOF || reason == CLOSE_REMOTE_SHUTDOWN || reason == CLOSE_REMOTE_UNREACHABLE ||
+	       reason == CLOSE_TRANSPORT_FAILED;
+}
+
 /* Tells the failure detector that the peer's last connection has ended, and tells other members if they cannot know. */
 static void note_last_close(struct core *c, struct peer *p, enum alive_loss loss, mono_t grace, bool was_quic,
 	wall_t wall, mono_t now)
 {
-	bool is_process_gone = loss == LOSS_REMOTE && p->down_reason != CLOSE_REMOTE_CLOSE;
+	bool is_process_gone = loss == LOSS_REMOTE && shows_process_end(p->down_reason);
 	bool is_first_to_know = p->liveness.confirmations == 0;
 
 	if (!core_is_mesh(c) && !is_process_gone) { /* its heartbeats count, unless it fails to refute the suspicion */

@@ -214,6 +214,28 @@ static void a_failed_connection_is_a_suspicion_and_a_killed_process_is_dead(void
 	assert_false(counts(FAR));
 }
 
+static void a_close_by_a_running_process_is_only_a_suspicion(void **state)
+{
+	static const struct {
+		const char *reason;
+		bool is_alive;
+	} rows[] = {{"remote_close", true}, {"remote_gated", true}, {"remote_supplanted", true}, {"remote_eof", false},
+		{"remote_shutdown", false}, {"transport_failed", false}};
+
+	(void)state;
+	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+		uint8_t who = (uint8_t)(FAR + i);
+
+		(void)rig_up(&r, 3 + i, who);
+		(void)core_heartbeat_in(r.c, 3 + i, rig_beat(&text, who, r.wall), r.wall, r.now);
+		pass(10);
+		core_conn_down(r.c, 3 + i, CORE_DOWN_REMOTE, rows[i].reason, r.wall, r.now);
+		assert_int_equal(counts(who), rows[i].is_alive);
+		pass(1100);
+		assert_false(counts(who));
+	}
+}
+
 static void a_suspicion_and_its_refutation_go_to_all_neighbours(void **state)
 {
 	(void)state;
@@ -275,6 +297,7 @@ int main(void)
 		TEST(the_response_has_newer_heartbeats_that_are_not_suspected),
 		TEST(an_old_suspicion_is_refuted_only_for_an_online_member),
 		TEST(a_failed_connection_is_a_suspicion_and_a_killed_process_is_dead),
+		TEST(a_close_by_a_running_process_is_only_a_suspicion),
 		TEST(a_suspicion_and_its_refutation_go_to_all_neighbours),
 		TEST(a_refutation_on_a_broken_connection_counts),
 		TEST(the_first_heartbeat_on_a_connection_shows_no_slow_clock),
