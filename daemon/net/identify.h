@@ -52,9 +52,10 @@ void identify_listen(struct identify_service *i, identify_news_fn *fn, void *arg
 /* Asks a connected peer again; the news tell. P2P_ERR_CLOSED, P2P_ERR_BUSY (being asked), P2P_ERR_FULL. */
 int identify_ask(struct identify_service *i, uint64_t conn);
 
-/* What the peer of a connection said last. */
 /* Is the peer's answer outstanding? On a new connection, its protocols are unknown until then. `conn` may be 0. */
 bool identify_is_pending(const struct identify_service *i, uint64_t conn);
+
+/* What the peer of a connection said last. */
 const char *identify_agent(const struct identify_service *i, uint64_t conn); /* "" = unknown */
 /* The protocol behind `prev` (NULL: the first), NULL at the end. Borrowed until the next turn. */
 const char *identify_next(const struct identify_service *i, uint64_t conn, const char *prev);
