@@ -194,7 +194,7 @@ static void print_offline(const struct top *t, const json_t *m)
 		return;
 	}
 	(void)buf_printf(&text, " %s offline%s%s: %s.", since ? "went" : "is", since ? " " : "",
-		since ? out_age(since, age) : "", cause_describe_loss(out_text(m, "why")));
+		since ? out_age(since, age) : "", cause_describe_loss_code(out_text(m, "why")));
 	if (seen)
 		(void)buf_printf(&text, " It was last seen %s.", out_age(seen, age));
 	if (json_is_string(json_object_get(m, "dial_error")))

@@ -256,7 +256,7 @@ static void put_presence(const struct top *t, const json_t *e, const char *what,
 		(void)buf_printf(out, "%s came online", who);
 	else if (strcmp(what, "down") == 0 || strcmp(what, "offline") == 0)
 		(void)buf_printf(out, "%s went offline%s%s", who, reason ? ": " : "",
-			reason ? cause_describe_loss(reason) : "");
+			reason ? cause_describe_loss_code(reason) : "");
 	else if (strcmp(what, "addr_change") == 0)
 		(void)buf_printf(out, "%s has a new address: %s", who, out_text(e, "address"));
 	else if (strcmp(what, "started") == 0 && reason)

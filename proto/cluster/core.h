@@ -19,6 +19,7 @@
 #define P2POS_CLUSTER_CORE_H
 
 #include "proto/conn/conn.h"
+#include "proto/liveness/alive.h"
 #include "proto/membership/join_requests.h"
 #include "proto/mesh/admission.h"
 #include "proto/mesh/close_reason.h"
@@ -459,6 +460,7 @@ struct core_member {
 	bool is_restarting; /* online only because it announced a restart */
 	const char *why;  /* the newest evidence or what ended it: "handshake", "heartbeat",
 			   * "carried", "bytes", "remote_close", "silence", "never", … */
+	enum alive_loss loss; /* the loss that `why` names; LOSS_NONE if it names something else */
 	wall_t since;     /* online or offline since; WALL_ZERO = before this start, never */
 	wall_t drained_at; /* when its operator drained it; WALL_ZERO = it is not drained */
 	wall_t last_seen; /* newest evidence; WALL_ZERO = never */

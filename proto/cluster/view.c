@@ -101,6 +101,7 @@ static void put_evidence(const struct core *c, const struct peer *p, wall_t wall
 	ret->relayed = a->evidence == ALIVE_RELAYED || a->evidence == ALIVE_INDIRECT;
 	if (ret->relayed && p->indirect && p->indirect->has_forwarder)
 		ret->forwarder = p->indirect->forwarder;
+	ret->loss = LOSS_NONE;
 	if (p->is_self) {
 		ret->why = "self";
 		ret->last_seen = wall;
@@ -109,10 +110,11 @@ static void put_evidence(const struct core *c, const struct peer *p, wall_t wall
 		ret->is_restarting = true;
 	} else if (!p->online && !wall_is_zero(ret->drained_at)) {
 		ret->why = "drained";
-	} else if (p->online || a->evidence == ALIVE_NEVER) {
+	} else if (p->online) {
 		ret->why = alive_kind_name(a->evidence);
 	} else {
-		ret->why = alive_loss_name(a->loss);
+		ret->loss = a->evidence == ALIVE_NEVER ? LOSS_NEVER_SEEN : a->loss;
+		ret->why = alive_loss_name(ret->loss);
 	}
 }
 
@@ -179,7 +181,8 @@ static void fill(const struct core *c, const struct peer *p, wall_t wall, mono_t
 
 static void blank(struct core_member *ret)
 {
-	*ret = (struct core_member){.why = "never",
+	*ret = (struct core_member){.why = alive_loss_name(LOSS_NEVER_SEEN),
+		.loss = LOSS_NEVER_SEEN,
 		.since = WALL_ZERO,
 		.drained_at = WALL_ZERO,
 		.last_seen = WALL_ZERO,

@@ -2,10 +2,8 @@
 #include "proto/diagnose/causes.h"
 
 #include <assert.h>
-#include <string.h>
 
 #include "proto/base/text.h"
-#include "proto/liveness/alive.h"
 
 /* A node that is a member, or has a connection, has found the cluster. */
 #define INSIDE (SYMPTOM_CONFIGURED | SYMPTOM_CONNECTED)
@@ -306,7 +304,7 @@ void cause_format(char *to, size_t size, const char *text, const struct cause_ar
 	buf_deinit(&out);
 }
 
-static const char *describe_loss(enum alive_loss loss)
+const char *cause_describe_loss(enum alive_loss loss, const char *fallback)
 {
 	switch (loss) {
 	case LOSS_NONE: break;
@@ -317,15 +315,12 @@ static const char *describe_loss(enum alive_loss loss)
 	case LOSS_OUTSIDE: return "it has a different snapshot, in which this node is not a member";
 	case LOSS_EXPIRED: return "no heartbeat arrived within heartbeat.timeout";
 	case LOSS_UNREACHABLE: return "it does not answer direct or indirect probes";
+	case LOSS_NEVER_SEEN: return "it has not been seen since this node started";
 	}
-	return NULL;
+	return fallback;
 }
 
-const char *cause_describe_loss(const char *why)
+const char *cause_describe_loss_code(const char *code)
 {
-	const char *text = describe_loss(alive_loss_parse(why));
-
-	if (strcmp(why, alive_kind_name(ALIVE_NEVER)) == 0)
-		return "it has not been seen since this node started";
-	return text ? text : why;
+	return cause_describe_loss(alive_loss_parse(code), code);
 }

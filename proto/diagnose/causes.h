@@ -14,6 +14,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "proto/liveness/alive.h"
+
 enum symptom {
 	/* of this node */
 	SYMPTOM_CONFIGURED = 1 << 0,    /* a verified snapshot lists it */
@@ -127,7 +129,10 @@ struct cause_args {
 /* Formats a text with its arguments. The result is truncated to `size`. */
 void cause_format(char *to, size_t size, const char *text, const struct cause_args *w);
 
-/* Why a member counts as offline, as a clause. An unknown code is returned as it is. */
-const char *cause_describe_loss(const char *why);
+/* Why a member counts as offline, as a clause. Returns `fallback` for LOSS_NONE. */
+const char *cause_describe_loss(enum alive_loss loss, const char *fallback);
+/* The same for a code from an RPC result or a stored event, where the released format is text. The daemon may be of
+ * another release, so an unknown code is returned as it is. */
+const char *cause_describe_loss_code(const char *code);
 
 #endif

@@ -108,7 +108,7 @@ static void say_offline(struct explain *e, const struct core_member *m, wall_t w
 			rfc3339_text(m->drained_at, at));
 		return;
 	}
-	SAY(e, "  %s is offline: %s; last seen %s\n", m->text, cause_describe_loss(m->why),
+	SAY(e, "  %s is offline: %s; last seen %s\n", m->text, cause_describe_loss(m->loss, m->why),
 		ago(m->last_seen, wall, when, sizeof(when)));
 	say_dial(e, m, wall);
 }
@@ -342,7 +342,7 @@ static void explain_member(
 			rfc3339_text(m->drained_at, at));
 	e->cause = m->online ? (m->conn ? "online" : "online_relayed") : m->why;
 	if (!m->online)
-		SAY(e, "%s is offline: %s; last seen %s\n", id, cause_describe_loss(m->why),
+		SAY(e, "%s is offline: %s; last seen %s\n", id, cause_describe_loss(m->loss, m->why),
 			ago(m->last_seen, wall, seen, sizeof(seen)));
 	else if (m->conn)
 		SAY(e, "%s is online: came online %s, connected at %s, last seen %s (%s)\n", id,

@@ -28,13 +28,14 @@ const char *alive_loss_name(enum alive_loss loss)
 	case LOSS_OUTSIDE: return "no_member_there";
 	case LOSS_EXPIRED: return "heartbeat_expired";
 	case LOSS_UNREACHABLE: return "out_of_reach";
+	case LOSS_NEVER_SEEN: return "never";
 	}
 	return "none";
 }
 
 enum alive_loss alive_loss_parse(const char *name)
 {
-	for (enum alive_loss loss = LOSS_REMOTE; loss <= LOSS_UNREACHABLE; loss++)
+	for (enum alive_loss loss = LOSS_REMOTE; loss <= LOSS_NEVER_SEEN; loss++)
 		if (strcmp(name, alive_loss_name(loss)) == 0)
 			return loss;
 	return LOSS_NONE;

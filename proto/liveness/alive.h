@@ -21,7 +21,8 @@ enum alive_loss {
 	LOSS_SILENCE,     /* probes on the connection went unanswered */
 	LOSS_OUTSIDE,     /* the member's snapshot does not list this node */
 	LOSS_EXPIRED,     /* nothing arrived on the connection for heartbeat.timeout */
-	LOSS_UNREACHABLE, /* there is no connection, and no evidence through other members; the last value */
+	LOSS_UNREACHABLE, /* there is no connection, and no evidence through other members */
+	LOSS_NEVER_SEEN,  /* no evidence since this node started; only in struct core_member; the last value */
 };
 
 const char *alive_kind_name(enum alive_kind kind);

@@ -58,7 +58,7 @@ test('each state of a candidate and each cause of a failover has text', () => {
 
 test('each reason for being offline has text', () => {
 	const losses = find(read('proto/liveness/alive.c'), /case LOSS_(?!NONE)\w+: return "(\w+)"/g);
-	for (const w of [en, zh]) assertCovered([...losses, 'never'], 8, w.reasons);
+	for (const w of [en, zh]) assertCovered(losses, 8, w.reasons);
 });
 
 test('each RPC error has Chinese text', () => {

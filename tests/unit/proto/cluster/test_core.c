@@ -472,6 +472,7 @@ static void explain_names_the_cause_first(void **state)
 	explain_deinit(&e);
 	core_explain_peer(r.c, &third, r.wall, r.now, &e);
 	assert_string_equal(e.cause, "never");
+	assert_non_null(strstr(buf_cstr(&e.lines), "it has not been seen since this node started"));
 	explain_deinit(&e);
 	rig_end(&r);
 }

@@ -64,10 +64,10 @@ static void texts_are_formatted_with_their_arguments(void **state)
 static void a_known_reason_for_a_loss_becomes_a_sentence(void **state)
 {
 	(void)state;
-	assert_string_equal(cause_describe_loss("remote_close"), "the connection was lost");
-	assert_string_equal(cause_describe_loss("out_of_reach"), "it does not answer direct or indirect probes");
-	assert_string_equal(cause_describe_loss("never"), "it has not been seen since this node started");
-	assert_string_equal(cause_describe_loss("from_a_later_release"), "from_a_later_release");
+	assert_string_equal(cause_describe_loss_code("remote_close"), "the connection was lost");
+	assert_string_equal(cause_describe_loss_code("out_of_reach"), "it does not answer direct or indirect probes");
+	assert_string_equal(cause_describe_loss_code("never"), "it has not been seen since this node started");
+	assert_string_equal(cause_describe_loss_code("from_a_later_release"), "from_a_later_release");
 }
 
 int main(void)

@@ -26,6 +26,7 @@ static void the_released_names_of_losses_do_not_change(void **state)
 	assert_string_equal(alive_loss_name(LOSS_OUTSIDE), "no_member_there");
 	assert_string_equal(alive_loss_name(LOSS_EXPIRED), "heartbeat_expired");
 	assert_string_equal(alive_loss_name(LOSS_UNREACHABLE), "out_of_reach");
+	assert_string_equal(alive_loss_name(LOSS_NEVER_SEEN), "never");
 }
 
 int main(void)
