@@ -416,24 +416,16 @@ void timeline_merge(const struct timeline_node *nodes, size_t node_count, struct
 
 #define REPEAT_MS 30000 /* nodes notice a member's change within this time; a later record is another event */
 
-/* The length of "NAME token=N" in the reason of a service or lease change (history_change_text()), or else 0. */
-static size_t measure_change_key(const struct history_event *e)
-{
-	const char *token = e->reason ? strstr(e->reason, " token=") : NULL;
-
-	return token ? (size_t)(token + 1 - e->reason) + strcspn(token + 1, " ") : 0;
-}
-
 static bool has_same_subject(const struct history_event *a, const struct history_event *b)
 {
-	size_t key = measure_change_key(a);
+	size_t key = a->change_key_len;
 
 	if (a->kind != b->kind || a->kind == HISTORY_STATE || !is_same(a->what, b->what))
 		return false;
 	if (a->kind == HISTORY_SNAPSHOT)
 		return is_same(a->hash, b->hash);
 	if (key)
-		return key == measure_change_key(b) && memcmp(a->reason, b->reason, key) == 0;
+		return key == b->change_key_len && memcmp(a->reason, b->reason, key) == 0;
 	/* What a node records about itself, such as a start or a lease, has itself as the peer and so matches no other.
 	 */
 	return peer_id_eq(&a->peer, &b->peer);

@@ -10,6 +10,8 @@
 #include "proto/base/text.h"
 #include "proto/p2pos/json.h"
 
+#define TOKEN_PREFIX " token=" /* part of the released text of a change */
+
 static const char *const kinds[] = {
 	[HISTORY_STATE] = "state", [HISTORY_PRESENCE] = "presence", [HISTORY_SNAPSHOT] = "snapshot"};
 
@@ -79,7 +81,8 @@ static int read_uint(const json_t *o, const char *key, uint64_t *ret)
 const char *history_change_text(const struct history_change *c, char to[HISTORY_CHANGE_SIZE])
 {
 	char id[PEER_ID_TEXT_SIZE], gap[32] = "";
-	int len = snprintf(to, HISTORY_CHANGE_SIZE, "%.64s token=%llu", c->subject, (unsigned long long)c->token);
+	int len = snprintf(to, HISTORY_CHANGE_SIZE, "%.64s" TOKEN_PREFIX "%llu", c->subject,
+		(unsigned long long)c->token);
 
 	if (c->gap_ms >= 0)
 		(void)snprintf(gap, sizeof(gap), " gap_ms=%lld", (long long)c->gap_ms);
@@ -87,6 +90,13 @@ const char *history_change_text(const struct history_change *c, char to[HISTORY_
 		(void)snprintf(to + len, HISTORY_CHANGE_SIZE - (size_t)len, " from=%s cause=%s%s",
 			peer_id_text(&c->previous, id), c->cause, gap);
 	return to;
+}
+
+size_t history_measure_change_key(const char *reason)
+{
+	const char *token = reason ? strstr(reason, TOKEN_PREFIX) : NULL;
+
+	return token ? (size_t)(token + 1 - reason) + strcspn(token + 1, " ") : 0;
 }
 
 static json_t *change_field(const char *reason, const char *prefix, bool is_number)
@@ -110,9 +120,9 @@ static void add_change_fields(json_t *event)
 		return;
 	json_object_update_new(
 		event, json_pack("{s:o, s:o, s:o, s:o, s:o}", "subject", change_field(reason, "", false), "token",
-			       change_field(reason, " token=", true), "previous", change_field(reason, " from=", false),
-			       "cause", change_field(reason, " cause=", false), "gap_ms",
-			       change_field(reason, " gap_ms=", true)));
+			       change_field(reason, TOKEN_PREFIX, true), "previous",
+			       change_field(reason, " from=", false), "cause", change_field(reason, " cause=", false),
+			       "gap_ms", change_field(reason, " gap_ms=", true)));
 }
 
 json_t *history_event_json(const struct history_event *e, bool exact)
@@ -157,6 +167,7 @@ int history_event_read(const json_t *o, struct history_event *ret)
 	e.from = text_in(o, "from");
 	e.to = text_in(o, "to");
 	e.reason = text_in(o, "reason");
+	e.change_key_len = history_measure_change_key(e.reason);
 	e.what = text_in(o, e.kind == HISTORY_SNAPSHOT ? "action" : "what");
 	e.address = text_in(o, "address");
 	e.hash = text_in(o, "hash");

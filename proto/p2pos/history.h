@@ -34,6 +34,7 @@ struct history_event {
 	const char *from, *to;   /* state */
 	uint64_t online, members; /* state; `members` also for snapshot */
 	const char *reason;      /* state, presence */
+	size_t change_key_len;   /* history_measure_change_key() of `reason`; set by history_event_read() */
 	const char *what;        /* presence: "up", "stopped", …; snapshot: "applied", "evidence" */
 	struct peer_id peer;     /* presence: the member concerned; snapshot: the issuer */
 	const char *address;
@@ -62,6 +63,9 @@ struct history_change {
 };
 /* "SUBJECT token=N[ from=ID cause=WORD[ gap_ms=N]]". Returns `to`. */
 const char *history_change_text(const struct history_change *c, char to[HISTORY_CHANGE_SIZE]);
+/* Returns the length of "SUBJECT token=N" in such a text, which identifies the change on every node. Returns 0 for any
+ * other reason, and for NULL. The text has to be parsed because nodes store and exchange a change only in this form. */
+size_t history_measure_change_key(const char *reason);
 
 struct history_request {
 	wall_t since, until; /* WALL_ZERO means unbounded */

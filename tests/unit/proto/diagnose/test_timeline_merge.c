@@ -41,6 +41,7 @@ static void presence(struct recording *t, size_t node, int64_t ms, const char *w
 	e->peer = person_id(about);
 	e->what = what;
 	e->reason = reason;
+	e->change_key_len = history_measure_change_key(reason);
 }
 
 static void list(struct recording *t, size_t node, int64_t ms, const char *source)

@@ -164,9 +164,25 @@ static void a_full_page_of_long_events_fits(void **state)
 	buf_deinit(&out);
 }
 
+static void the_key_of_a_change_is_measured_when_the_event_is_read(void **state)
+{
+	const struct history_change change = {.subject = "web", .token = 71, .previous = person_id(1), .cause = "offline"};
+	char text[HISTORY_CHANGE_SIZE];
+	struct history_event e = {.kind = HISTORY_PRESENCE, .at = at("2026-02-21T11:11:01Z"), .what = "service_moved",
+		.reason = history_change_text(&change, text)};
+	json_t *o = history_event_json(&e, true);
+
+	(void)state;
+	assert_ok(history_event_read(o, &e));
+	assert_int_equal(e.change_key_len, strlen("web token=71"));
+	assert_int_equal(history_measure_change_key("silence"), 0);
+	json_decref(o);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(the_key_of_a_change_is_measured_when_the_event_is_read),
 		cmocka_unit_test(a_request_round_trips),
 		cmocka_unit_test(events_round_trip),
 		cmocka_unit_test(unknown_data_is_dropped_and_control_characters_are_escaped),
