@@ -18,6 +18,7 @@
 #include "daemon/sys/notify.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
+#include "proto/p2pos/history.h"
 #include "proto/p2pos/restart.h"
 
 #define FIRST_SNAPSHOT "first-snapshot.json" /* `p2posctl init` leaves it (p2pos.md section 10) */
@@ -64,7 +65,7 @@ static void note_own_life(struct node *n, enum store_presence_kind kind, const c
 static void note_start(struct node *n)
 {
 	note_own_life(n, STORE_STARTED,
-		n->start.is_new	     ? "first start"
+		n->start.is_new	     ? HISTORY_FIRST_START
 		: n->start.was_clean ? "after a clean shutdown"
 				     : "after an unclean shutdown (killed, crashed or lost power)");
 }

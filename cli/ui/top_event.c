@@ -7,6 +7,7 @@
 #include "cli/ui/top.h"
 #include "proto/base/rfc3339.h"
 #include "proto/diagnose/causes.h"
+#include "proto/p2pos/history.h"
 #include "proto/p2pos/short_id.h"
 #include "proto/service/report.h"
 
@@ -260,7 +261,8 @@ static void put_presence(const struct top *t, const json_t *e, const char *what,
 	else if (strcmp(what, "addr_change") == 0)
 		(void)buf_printf(out, "%s has a new address: %s", who, out_text(e, "address"));
 	else if (strcmp(what, "started") == 0 && reason)
-		(void)buf_printf(out, "%s started %s", who, strcmp(reason, "first start") ? reason : "for the first time");
+		(void)buf_printf(out, "%s started %s", who,
+			strcmp(reason, HISTORY_FIRST_START) == 0 ? "for the first time" : reason);
 	else if (strcmp(what, "stopped") == 0 && reason)
 		(void)buf_printf(out, "%s stopped (%s)", who, reason);
 	else if (strcmp(what, "clock_jump") == 0)

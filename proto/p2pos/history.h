@@ -27,6 +27,10 @@
 
 enum history_kind { HISTORY_STATE, HISTORY_PRESENCE, HISTORY_SNAPSHOT };
 
+/* The reason of the "started" event at a node's first start. The reason is stored and sent as text, and no other field
+ * marks a first start, so clients compare it with this value. It must not change. */
+#define HISTORY_FIRST_START "first start"
+
 /* One event. `kind` determines which fields apply. Strings are borrowed and may be NULL. */
 struct history_event {
 	enum history_kind kind;
