@@ -47,6 +47,7 @@ bool core_is_forming(const struct core *c, mono_t now)
 void core_request_conn(struct core *c, const struct peer_id *member, mono_t now)
 {
 	struct peer *p = core_is_mesh(c) || !c->configured ? NULL : peer_find(c, member);
+	bool was_requested = p && target_is_requested(&p->target, now);
 
 	if (!p || !p->is_member || p->is_self)
 		return;
@@ -56,6 +57,8 @@ void core_request_conn(struct core *c, const struct peer_id *member, mono_t now)
 		lookup_schedule(c, now);
 	} else if (p->target.is_wanted && !p->link) {
 		mesh_plan(c, p, now); /* its dial may have been postponed */
+		if (!was_requested)
+			lookup_schedule(c, now);
 	}
 }
 

@@ -119,16 +119,19 @@ static void a_connection_to_a_non_neighbour_lasts_while_it_is_needed(void **stat
 static void a_dead_member_is_looked_up_only_on_request(void **state)
 {
 	struct town *t = settled(seeds_first(), 0);
+	unsigned near = 3;
 	uint64_t lookups;
 
 	(void)state;
 	town_run(t, 120000);
+	while (!town_is_linked(t, near, 2))
+		near++;
 	lookups = town_count(t).lookups;
 	town_vanish(t, 2);
 	town_run(t, 120000);
 	assert_in_range(town_count(t).lookups - lookups, 0, degree / 2); /* a few nodes still prefetch records */
 	lookups = town_count(t).lookups;
-	town_need(t, 1, 2);
+	town_need(t, near, 2);
 	town_run(t, 5000);
 	assert_true(town_count(t).lookups >= lookups + 2);
 	town_free(t);
