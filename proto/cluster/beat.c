@@ -208,6 +208,10 @@ enum heartbeat_reason core_heartbeat_in(
 			return HEARTBEAT_REPLAY; /* it was a duplicate conn, and the same one comes on the other */
 	}
 	if (peer_id_eq(&h.peer, &p->id) && !wall_is_zero(h.ts)) {
+		if (wall_cmp(h.ts, p->direct_ts) == 0 && link_is_member(l)) { /* it is reused for a new connection */
+			snapshots_note_included(c, l, now);
+			core_settle(c, wall, now);
+		}
 		if (wall_cmp(h.ts, p->direct_ts) <= 0)
 			return HEARTBEAT_REPLAY;
 		overtaken = wall_cmp(h.ts, p->beat_ts) <= 0;

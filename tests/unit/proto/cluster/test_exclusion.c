@@ -316,6 +316,26 @@ static void a_member_that_is_only_a_moment_behind_counts(void **state)
 	assert_stays_healthy();
 }
 
+static void a_heartbeat_that_is_reused_for_a_new_connection_ends_the_wait(void **state)
+{
+	struct buf beat = BUF_INIT;
+
+	(void)state;
+	connect_friend(SPEAKS_ALL);
+	receive_heartbeat();
+	core_conn_down(r.c, CONN, CORE_DOWN_REMOTE, "remote_close", r.wall, r.now);
+	assert_int_equal(rig_up(&r, CONN + 1, FRIEND), CORE_MEMBER);
+	core_protocols(r.c, CONN + 1, SPEAKS_ALL, r.wall, r.now);
+	core_sync_now(r.c, r.wall, r.now);
+	rig_look(&r);
+	core_pull_done(r.c, CONN + 1, BYTES_NONE, P2P_ERR_UNSUPPORTED, r.wall, r.now);
+	assert_int_equal(core_heartbeat_in(r.c, CONN + 1, rig_beat(&beat, FRIEND, r.wall), r.wall, r.now), HEARTBEAT_REPLAY);
+	rig_pass(&r, 2000);
+	rig_look(&r);
+	assert_int_equal(r.state, CORE_HEALTHY);
+	buf_deinit(&beat);
+}
+
 /* That is how members report a lost change. */
 static void a_member_with_the_current_snapshot_may_forward_one_without_this_node(void **state)
 {
@@ -362,6 +382,7 @@ int main(void)
 		CASE(a_queued_push_is_not_replaced_by_a_pull),
 		CASE(a_member_without_heartbeats_counts_if_its_snapshot_lists_this_node),
 		CASE(a_member_that_is_only_a_moment_behind_counts),
+		CASE(a_heartbeat_that_is_reused_for_a_new_connection_ends_the_wait),
 		CASE(a_member_with_the_current_snapshot_may_forward_one_without_this_node),
 		CASE(an_ordinary_removal_does_not_pass_through_degraded),
 	};
