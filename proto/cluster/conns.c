@@ -95,21 +95,25 @@ static mono_t grace_until(const struct core *c, const struct link *l, enum alive
 	return MONO_ZERO;
 }
 
-/* Every other reason is sent by a process that keeps running, for example when it prefers another connection. */
-static bool shows_process_end(enum close_reason reason)
+/* In a large cluster: is a close by the member only a suspicion, which it can refute with a heartbeat? */
+static bool can_refute_close(const struct peer *p)
 {
-	return reason == CLOSE_REMOTE_EOF || reason == CLOSE_REMOTE_SHUTDOWN || reason == CLOSE_REMOTE_UNREACHABLE ||
-	       reason == CLOSE_TRANSPORT_FAILED;
+	enum close_reason reason = p->down_reason;
+
+	if (reason == CLOSE_REMOTE_EOF || reason == CLOSE_REMOTE_SHUTDOWN || reason == CLOSE_REMOTE_UNREACHABLE ||
+		reason == CLOSE_TRANSPORT_FAILED)
+		return false; /* its process has ended */
+	/* It may have preferred another connection. If it refuses all of them, the handshakes must not keep it online. */
+	return reason == CLOSE_REMOTE_CLOSE || (p->beat && !p->beat_suspected);
 }
 
 /* Tells the failure detector that the peer's last connection has ended, and tells other members if they cannot know. */
 static void note_last_close(struct core *c, struct peer *p, enum alive_loss loss, mono_t grace, bool was_quic,
 	wall_t wall, mono_t now)
 {
-	bool is_process_gone = loss == LOSS_REMOTE && shows_process_end(p->down_reason);
 	bool is_first_to_know = p->liveness.confirmations == 0;
 
-	if (!core_is_mesh(c) && !is_process_gone) { /* its heartbeats count, unless it fails to refute the suspicion */
+	if (!core_is_mesh(c) && (loss != LOSS_REMOTE || can_refute_close(p))) {
 		detector_note_disconnect(&c->detector, &p->liveness, LOSS_NONE, MONO_ZERO, now);
 		flood_suspect(c, p, now);
 		return;
@@ -138,6 +142,8 @@ static void part(struct core *c, struct link *l, enum alive_loss loss, wall_t wa
 	}
 	if (p->link)
 		return;
+	if (!core_is_mesh(c) && !p->target.is_wanted) /* it is not dialled again, so it could never show that it has caught up */
+		detector_set_excluded(&c->detector, &p->liveness, false, now);
 	if (loss == LOSS_NONE) {
 		detector_note_disconnect(&c->detector, &p->liveness, LOSS_NONE, MONO_ZERO, now);
 		mesh_plan(c, p, now);

@@ -236,6 +236,36 @@ static void a_close_by_a_running_process_is_only_a_suspicion(void **state)
 	}
 }
 
+static void a_member_that_refuses_a_second_connection_is_dead(void **state)
+{
+	(void)state;
+	assert_ok(tell(place_of(FAR), beat_of(FAR, r.wall), true));
+	for (uint64_t conn = 3; conn <= 5; conn++) {
+		pass(200);
+		(void)rig_up(&r, conn, FAR);
+		core_conn_down(r.c, conn, CORE_DOWN_REMOTE, "remote_gated", r.wall, r.now);
+		assert_int_equal(counts(FAR), conn == 3);
+	}
+}
+
+static void the_exclusion_of_a_member_that_is_no_neighbour_ends_with_its_connection(void **state)
+{
+	(void)state;
+	(void)rig_up(&r, 3, FAR);
+	core_protocols(r.c, 3, CORE_SPEAKS_PULL, r.wall, r.now);
+	pass(2000); /* without a heartbeat, it is asked for its snapshot */
+	rig_look(&r);
+	core_pull_done(r.c, 3, BYTES_NONE, P2P_ERR_UNSUPPORTED, r.wall, r.now);
+	pass(2000);
+	assert_ok(tell(place_of(FAR), beat_of(FAR, r.wall), true));
+	assert_false(counts(FAR));
+	core_conn_down(r.c, 3, CORE_DOWN_REMOTE, "remote_close", r.wall, r.now);
+	assert_false(counts(FAR));
+	pass(1000);
+	assert_ok(tell(place_of(FAR), beat_of(FAR, r.wall), true));
+	assert_true(counts(FAR));
+}
+
 static void a_suspicion_and_its_refutation_go_to_all_neighbours(void **state)
 {
 	(void)state;
@@ -298,6 +328,8 @@ int main(void)
 		TEST(an_old_suspicion_is_refuted_only_for_an_online_member),
 		TEST(a_failed_connection_is_a_suspicion_and_a_killed_process_is_dead),
 		TEST(a_close_by_a_running_process_is_only_a_suspicion),
+		TEST(a_member_that_refuses_a_second_connection_is_dead),
+		TEST(the_exclusion_of_a_member_that_is_no_neighbour_ends_with_its_connection),
 		TEST(a_suspicion_and_its_refutation_go_to_all_neighbours),
 		TEST(a_refutation_on_a_broken_connection_counts),
 		TEST(the_first_heartbeat_on_a_connection_shows_no_slow_clock),
