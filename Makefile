@@ -3,8 +3,8 @@
 # make check          unit tests and simulator        make check-asan   the same under ASan+UBSan
 # make check-e2e      clusters of real processes      make fuzz-smoke   every fuzz target for a moment
 # make fuzz           every fuzz target for ten minutes; FUZZ_SECONDS=60 TARGETS="yamux ws": two for one
-# make faults         the fault matrix, as a table    make mutants      changes operators, and lists what no test notices
-# make planted        breaks ten rules, each of which the simulator must find
+# make faults         the fault matrix, as a table    make mutants      mutation testing: lists the mutants that survive
+# make planted        seeds ten bugs, each of which the simulator must find
 # make lint           the rules of the tree           make bench        figures, as ratios of one run
 # make release        what is published               make deb          Debian packages
 # make web            the page of the Web Admin       make check-web    its types, rules and unit tests
