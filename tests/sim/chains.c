@@ -8,12 +8,12 @@
 #define MEMBERS 5
 #define ALL     ((1u << MEMBERS) - 1)
 
-/* Node `plain_one` does not support chains, and forwards snapshots without them. MEMBERS means that all support
+/* Node `legacy_node` does not support chains, and forwards snapshots without them. MEMBERS means that all support
  * them. */
-static void split_and_heal(uint64_t seed, unsigned plain_one)
+static void split_and_heal(uint64_t seed, unsigned legacy_node)
 {
-	uint64_t plain = plain_one < MEMBERS ? 1u << plain_one : 0;
-	unsigned there = 1;
+	uint64_t plain = legacy_node < MEMBERS ? 1u << legacy_node : 0;
+	unsigned other_side = 1;
 	struct town *t = town_new(&(struct town_opts){
 		.nodes = MEMBERS + 2, .members = MEMBERS, .seed = seed, .plain = plain});
 	struct snapshot base, ann, bob;
@@ -34,19 +34,19 @@ static void split_and_heal(uint64_t seed, unsigned plain_one)
 	town_run(t, 1000 + (int64_t)(seed % 7) * 1000);
 	bob = town_list(t, ALL | 2u << MEMBERS, 1, 0);
 	town_link(t, &bob, &base, 1);
-	while (there < MEMBERS && (town_holds(t, there, &ann) || plain >> there & 1))
-		there++;
+	while (other_side < MEMBERS && (town_holds(t, other_side, &ann) || plain >> other_side & 1))
+		other_side++;
 	/* If that side has no other node, the one without chain support gets the snapshot, and Bob's chain is never
 	 * seen. */
-	(void)town_publish(t, there < MEMBERS ? there : plain_one, &bob);
+	(void)town_publish(t, other_side < MEMBERS ? other_side : legacy_node, &bob);
 	town_run(t, 20000);
 	assert_int_equal(town_count(t).lost_changes, 0); /* no node has seen both */
 	town_heal(t);
 	town_run(t, 120000);
 	for (unsigned i = 0; i < MEMBERS; i++) {
 		assert_true(town_holds(t, i, &bob));
-		if (there < MEMBERS && !(plain >> i & 1) && !town_alerted(t, i, "change_lost"))
-			fail_msg("seed %llu: node %u does not know of it", (unsigned long long)seed, i);
+		if (other_side < MEMBERS && !(plain >> i & 1) && !town_alerted(t, i, "change_lost"))
+			fail_msg("seed %llu: node %u does not report the lost change", (unsigned long long)seed, i);
 	}
 	snapshot_deinit(&base);
 	snapshot_deinit(&ann);

@@ -22,7 +22,7 @@
 #define MEMBERS    10000
 #define BEAT_S     30
 #define NEIGHBOURS 64 /* more than a core ever has */
-#define PASSED_TO  4  /* each node forwards a heartbeat to this many neighbours */
+#define FANOUT  4  /* each node forwards a heartbeat to this many neighbours */
 #define ROUND_S    5  /* the time until a forwarded heartbeat has reached all nodes */
 #define SYNC_S     13 /* the same with anti-entropy */
 #define WARMUP_S   120
@@ -44,7 +44,7 @@ struct crowd {
 	struct key_pair system, admin;
 	struct admin_proof proof;
 	struct rng_seeded rng;
-	wall_t began;
+	wall_t epoch;
 	mono_t now;
 	uint64_t conns;
 	struct neighbour {
@@ -52,18 +52,18 @@ struct crowd {
 		unsigned who;
 	} neighbours[NEIGHBOURS];
 	unsigned neighbour_count;
-	uint64_t downs, passed, messages, bytes;
+	uint64_t downs, forwarded, messages, bytes;
 	int64_t busy_ns;
 };
 
-#define NOW(w) wall_add_ns((w)->began, (w)->now.ns), (w)->now
+#define NOW(w) wall_add_ns((w)->epoch, (w)->now.ns), (w)->now
 
-static bool lives(const struct sim_member *s)
+static bool is_alive(const struct sim_member *s)
 {
 	return s->dead_at == INT32_MAX;
 }
 
-static int second(const struct crowd *w)
+static int current_second(const struct crowd *w)
 {
 	return (int)(w->now.ns / NS_PER_SEC);
 }
@@ -95,7 +95,7 @@ static int signed_at(const struct sim_member *s, int at)
 }
 
 /* Returns the heartbeat's delay on its way to that neighbour. */
-static int way_s(const struct crowd *w, unsigned of, unsigned neighbour, int signed_s)
+static int path_delay_s(const struct crowd *w, unsigned of, unsigned neighbour, int signed_s)
 {
 	return (int)((of * 2654435761u ^ w->neighbours[neighbour].who * 40503u ^ (unsigned)signed_s * 97u) % ROUND_S);
 }
@@ -104,7 +104,7 @@ static void add_beat(const struct crowd *w, struct buf *json, unsigned of, int s
 {
 	struct heartbeat h;
 
-	heartbeat_sign(&h, "crowd", wall_add_sec(w->began, signed_s), &w->all[of].key);
+	heartbeat_sign(&h, "crowd", wall_add_sec(w->epoch, signed_s), &w->all[of].key);
 	assert_ok(digest_add(json, &h, w->count));
 }
 
@@ -117,22 +117,22 @@ static void send_digest(struct crowd *w, unsigned neighbour, struct buf *json, i
 }
 
 /* Forwards the heartbeats that have reached that neighbour in this second. */
-static void pass_round(struct crowd *w, unsigned neighbour)
+static void forward_heartbeats(struct crowd *w, unsigned neighbour)
 {
 	struct buf json = BUF_INIT;
-	int now = second(w);
+	int now = current_second(w);
 
 	assert_ok(digest_begin(&json));
 	for (unsigned i = 1; i < w->count; i++)
-		for (int way = 0; way < ROUND_S; way++)
-			if (signed_at(&w->all[i], now) == now - way && way_s(w, i, neighbour, now - way) == way)
-				add_beat(w, &json, i, now - way);
+		for (int delay = 0; delay < ROUND_S; delay++)
+			if (signed_at(&w->all[i], now) == now - delay && path_delay_s(w, i, neighbour, now - delay) == delay)
+				add_beat(w, &json, i, now - delay);
 	send_digest(w, neighbour, &json, digest_end);
 	buf_deinit(&json);
 }
 
 /* Answers the core's suspicions with any newer heartbeats. */
-static void answer(struct crowd *w, unsigned neighbour, const struct digest *d)
+static void answer_suspicions(struct crowd *w, unsigned neighbour, const struct digest *d)
 {
 	struct buf json = BUF_INIT;
 	size_t n = 0;
@@ -141,9 +141,9 @@ static void answer(struct crowd *w, unsigned neighbour, const struct digest *d)
 	for (size_t i = 0; i < d->count; i++)
 		for (unsigned k = 1; k < w->count; k++)
 			if (peer_id_eq(&w->all[k].id, &d->beats[i].peer)) {
-				int newest = signed_at(&w->all[k], second(w) - ROUND_S);
+				int newest = signed_at(&w->all[k], current_second(w) - ROUND_S);
 
-				if (wall_cmp(wall_add_sec(w->began, newest), d->beats[i].ts) > 0) {
+				if (wall_cmp(wall_add_sec(w->epoch, newest), d->beats[i].ts) > 0) {
 					add_beat(w, &json, k, newest);
 					n++;
 				}
@@ -154,45 +154,45 @@ static void answer(struct crowd *w, unsigned neighbour, const struct digest *d)
 	buf_deinit(&json);
 }
 
-static void hear_digest(struct crowd *w, uint64_t conn, struct bytes json)
+static void handle_digest(struct crowd *w, uint64_t conn, struct bytes json)
 {
 	struct digest d;
 
 	assert_ok(digest_parse(json, w->count, &d));
-	w->passed += d.is_suspicion ? 0 : d.count;
+	w->forwarded += d.is_suspicion ? 0 : d.count;
 	for (unsigned i = 0; i < w->neighbour_count && d.is_suspicion; i++)
 		if (w->neighbours[i].conn == conn)
-			answer(w, i, &d);
+			answer_suspicions(w, i, &d);
 	digest_deinit(&d);
 }
 
 static void answer_beat_sync(struct crowd *w, uint64_t conn, struct bytes json)
 {
-	struct heartbeat_sync asked, told = {0};
+	struct heartbeat_sync request, response = {0};
 	struct buf text = BUF_INIT;
 	size_t place = 0;
 
-	assert_ok(heartbeat_sync_parse(json, &asked));
-	memcpy(told.list, asked.list, sizeof(told.list));
-	for (unsigned i = 0; i < w->count && place < asked.bytes.len && heartbeat_sync_count(&told) < HEARTBEAT_SYNC_ENTRIES_MAX; i++) {
+	assert_ok(heartbeat_sync_parse(json, &request));
+	memcpy(response.list, request.list, sizeof(response.list));
+	for (unsigned i = 0; i < w->count && place < request.bytes.len && heartbeat_sync_count(&response) < HEARTBEAT_SYNC_ENTRIES_MAX; i++) {
 		const struct sim_member *s = w->listed[i];
-		wall_t ts = wall_add_sec(w->began, signed_at(s, second(w) - SYNC_S));
+		wall_t ts = wall_add_sec(w->epoch, signed_at(s, current_second(w) - SYNC_S));
 		struct heartbeat h;
 
 		if (!peer_id_eq(&s->id, &core_snapshot(w->c)->members[place].peer))
 			continue; /* it has not been added yet */
-		if (s != w->all && lives(s) && heartbeat_sync_is_newer(heartbeat_sync_stamp(ts, asked.step_ms), asked.bytes.data[place])) {
+		if (s != w->all && is_alive(s) && heartbeat_sync_is_newer(heartbeat_sync_stamp(ts, request.step_ms), request.bytes.data[place])) {
 			heartbeat_sign(&h, "crowd", ts, &s->key);
-			heartbeat_sync_add(&told, place, &h);
+			heartbeat_sync_add(&response, place, &h);
 		}
 		place++;
 	}
-	assert_ok(heartbeat_sync_encode(&text, &told));
+	assert_ok(heartbeat_sync_encode(&text, &response));
 	w->bytes += text.len; /* it sends as many responses as it receives */
-	w->passed += heartbeat_sync_count(&told);
+	w->forwarded += heartbeat_sync_count(&response);
 	CORE(w, assert_ok(core_beat_sync_response(w->c, conn, buf_bytes(&text), NOW(w))));
-	heartbeat_sync_deinit(&asked);
-	heartbeat_sync_deinit(&told);
+	heartbeat_sync_deinit(&request);
+	heartbeat_sync_deinit(&response);
 	buf_deinit(&text);
 }
 
@@ -207,7 +207,7 @@ static void dial(struct crowd *w, const struct core_dial *d)
 	while (who < w->count && !peer_id_eq(&w->all[who].id, &d->peer))
 		who++;
 	assert_true(who < w->count && w->neighbour_count < NEIGHBOURS);
-	if (!lives(&w->all[who])) {
+	if (!is_alive(&w->all[who])) {
 		CORE(w, core_dial_failed(w->c, d->id, &d->addrs[0], P2P_ERR_TIMEOUT, CORE_AT_CONNECT, NOW(w)));
 		CORE(w, core_dial_done(w->c, d->id, NOW(w)));
 		return;
@@ -219,7 +219,7 @@ static void dial(struct crowd *w, const struct core_dial *d)
 	CORE(w, core_dial_done(w->c, d->id, NOW(w)));
 }
 
-static void carry_out(struct crowd *w, const struct core_decision *d)
+static void execute_decision(struct crowd *w, const struct core_decision *d)
 {
 	struct buf json = BUF_INIT;
 
@@ -230,7 +230,7 @@ static void carry_out(struct crowd *w, const struct core_decision *d)
 	else if (d->kind == CORE_PING)
 		CORE(w, core_pong(w->c, d->conn, NS_PER_MS, NOW(w)));
 	else if (d->kind == CORE_SEND_DIGEST)
-		hear_digest(w, d->conn, d->json);
+		handle_digest(w, d->conn, d->json);
 	else if (d->kind == CORE_SYNC_BEATS)
 		answer_beat_sync(w, d->conn, d->json);
 	else if (d->kind == CORE_STORE_SNAPSHOT)
@@ -249,17 +249,17 @@ static void drain(struct crowd *w)
 	struct core_decision d;
 
 	while (core_next(w->c, &d))
-		carry_out(w, &d);
+		execute_decision(w, &d);
 }
 
-static void beat_directly(struct crowd *w, unsigned neighbour)
+static void send_own_heartbeat(struct crowd *w, unsigned neighbour)
 {
 	const struct neighbour *n = &w->neighbours[neighbour];
 	struct buf json = BUF_INIT;
 	struct heartbeat h;
 
-	if (signed_at(&w->all[n->who], second(w)) == second(w)) {
-		heartbeat_sign(&h, "crowd", wall_add_sec(w->began, second(w)), &w->all[n->who].key);
+	if (signed_at(&w->all[n->who], current_second(w)) == current_second(w)) {
+		heartbeat_sign(&h, "crowd", wall_add_sec(w->epoch, current_second(w)), &w->all[n->who].key);
 		assert_ok(heartbeat_print(&json, &h));
 		CORE(w, (void)core_heartbeat_in(w->c, n->conn, buf_bytes(&json), NOW(w)));
 	}
@@ -268,8 +268,8 @@ static void beat_directly(struct crowd *w, unsigned neighbour)
 
 static void run(struct crowd *w, int seconds)
 {
-	for (int end = second(w) + seconds; second(w) < end;) {
-		mono_t next = mono_add_ms((mono_t){second(w) * NS_PER_SEC}, 1000);
+	for (int end = current_second(w) + seconds; current_second(w) < end;) {
+		mono_t next = mono_add_ms((mono_t){current_second(w) * NS_PER_SEC}, 1000);
 
 		while (mono_before(core_deadline(w->c), next)) {
 			w->now = mono_max(w->now, core_deadline(w->c));
@@ -278,9 +278,9 @@ static void run(struct crowd *w, int seconds)
 		}
 		w->now = next;
 		for (unsigned i = 0; i < w->neighbour_count; i++) {
-			beat_directly(w, i);
-			if (!w->uses_beat_sync && rng_below(&w->rng.rng, w->neighbour_count) < PASSED_TO)
-				pass_round(w, i);
+			send_own_heartbeat(w, i);
+			if (!w->uses_beat_sync && rng_below(&w->rng.rng, w->neighbour_count) < FANOUT)
+				forward_heartbeats(w, i);
 			drain(w);
 		}
 	}
@@ -296,7 +296,7 @@ static void make_key(unsigned who, struct key_pair *ret)
 	key_from_seed(seed, ret);
 }
 
-static struct snapshot list_of(struct crowd *w, unsigned count)
+static struct snapshot build_snapshot(struct crowd *w, unsigned count)
 {
 	struct member_list l = {0};
 	struct peer_id *ids = xcalloc(count, sizeof(*ids));
@@ -306,13 +306,13 @@ static struct snapshot list_of(struct crowd *w, unsigned count)
 	for (unsigned i = 0; i < count; i++)
 		ids[i] = w->all[i].id;
 	assert_ok(member_list_add_all(&l, ids, count));
-	assert_ok(snapshot_build(&s, "crowd", wall_add_ns(w->began, w->now.ns - NS_PER_SEC), &l, &w->proof, &w->admin, &reason));
+	assert_ok(snapshot_build(&s, "crowd", wall_add_ns(w->epoch, w->now.ns - NS_PER_SEC), &l, &w->proof, &w->admin, &reason));
 	member_list_deinit(&l);
 	free(ids);
 	return s;
 }
 
-static int by_id(const void *a, const void *b)
+static int compare_ids(const void *a, const void *b)
 {
 	return peer_id_cmp(&(*(struct sim_member *const *)a)->id, &(*(struct sim_member *const *)b)->id);
 }
@@ -321,8 +321,8 @@ static void make_members(struct crowd *w)
 {
 	make_key(1000001, &w->system);
 	make_key(1000002, &w->admin);
-	w->proof = (struct admin_proof){.cluster_id = "crowd", .role = ADMIN_ROLE, .valid_from = wall_add_sec(w->began, -86400),
-		.valid_to = wall_add_sec(w->began, 86400)};
+	w->proof = (struct admin_proof){.cluster_id = "crowd", .role = ADMIN_ROLE, .valid_from = wall_add_sec(w->epoch, -86400),
+		.valid_to = wall_add_sec(w->epoch, 86400)};
 	key_pair_peer_id(&w->admin, &w->proof.peer);
 	assert_ok(admin_proof_sign(&w->proof, &w->system));
 	w->all = xcalloc(w->count, sizeof(*w->all));
@@ -334,10 +334,10 @@ static void make_members(struct crowd *w)
 		w->all[i].dead_at = INT32_MAX;
 		w->listed[i] = &w->all[i];
 	}
-	qsort(w->listed, w->count, sizeof(struct sim_member *), by_id);
+	qsort(w->listed, w->count, sizeof(struct sim_member *), compare_ids);
 }
 
-static void begin(struct crowd *w, unsigned count, bool uses_beat_sync)
+static void start_cluster(struct crowd *w, unsigned count, bool uses_beat_sync)
 {
 	struct key_public system;
 	struct core_memory m = {0};
@@ -345,14 +345,14 @@ static void begin(struct crowd *w, unsigned count, bool uses_beat_sync)
 	struct snapshot s;
 
 	cheap_keys_begin();
-	*w = (struct crowd){.count = count, .uses_beat_sync = uses_beat_sync, .began = {INT64_C(1780272000), 0}};
+	*w = (struct crowd){.count = count, .uses_beat_sync = uses_beat_sync, .epoch = {INT64_C(1780272000), 0}};
 	rng_seed(&w->rng, 1);
 	make_members(w);
 	key_public_of(&w->system, &system);
 	o = (struct core_opts){.identity = &w->all[0].key, .cluster_id = "crowd", .system = &system, .heartbeat_interval_ms = BEAT_S * 1000,
 		.heartbeat_timeout_ms = 90000, .dead_after_ms = 4000, .mesh_full_limit = 128, .mesh_degree = 24, .guests_max = 16,
 		.connections_max = 1024, .rng = &w->rng.rng};
-	s = list_of(w, count - 1);
+	s = build_snapshot(w, count - 1);
 	m.snapshot = buf_bytes(&s.raw);
 	w->c = core_new(&o, NOW(w));
 	core_load(w->c, &m, NOW(w));
@@ -381,7 +381,7 @@ static void send_suspicion(struct crowd *w, unsigned who)
 	struct buf json = BUF_INIT;
 
 	assert_ok(digest_begin(&json));
-	add_beat(w, &json, who, signed_at(&w->all[who], second(w)));
+	add_beat(w, &json, who, signed_at(&w->all[who], current_second(w)));
 	send_digest(w, 0, &json, digest_end_suspected);
 	buf_deinit(&json);
 }
@@ -392,60 +392,60 @@ static void lose_more_than_half(struct crowd *w)
 	unsigned kept = 0;
 
 	for (unsigned i = 1; i < w->count; i++)
-		if (i % 9 < 5 && lives(&w->all[i]))
-			w->all[i].dead_at = second(w);
+		if (i % 9 < 5 && is_alive(&w->all[i]))
+			w->all[i].dead_at = current_second(w);
 	for (unsigned i = 0; i < w->neighbour_count; i++)
-		if (lives(&w->all[w->neighbours[i].who]))
+		if (is_alive(&w->all[w->neighbours[i].who]))
 			w->neighbours[kept++] = w->neighbours[i];
 		else
 			CORE(w, core_conn_down(w->c, w->neighbours[i].conn, CORE_DOWN_REMOTE, "silence", NOW(w)));
 	w->neighbour_count = kept;
 	for (unsigned i = 1; i < w->count; i++)
-		if (!lives(&w->all[i])) {
+		if (!is_alive(&w->all[i])) {
 			send_suspicion(w, i);
 			drain(w);
 		}
 }
 
-static void live(bool uses_beat_sync)
+static void run_scenario(bool uses_beat_sync)
 {
-	unsigned count = (unsigned)strtoul(getenv("MEMBERS") ? getenv("MEMBERS") : "0", NULL, 10), gone;
+	unsigned count = (unsigned)strtoul(getenv("MEMBERS") ? getenv("MEMBERS") : "0", NULL, 10), victim;
 	size_t before = mallinfo2().uordblks;
 	struct core_member m;
-	struct crowd w, was;
+	struct crowd w, start;
 	struct snapshot s;
 
-	begin(&w, count ? count : sample_count(MEMBERS), uses_beat_sync);
+	start_cluster(&w, count ? count : sample_count(MEMBERS), uses_beat_sync);
 	run(&w, WARMUP_S);
 	print_message("%u members: %zu online after %d s, %.1f MB, %u neighbours\n", w.count - 1, view(&w).online,
 		WARMUP_S, (double)(mallinfo2().uordblks - before) / 1e6, w.neighbour_count);
 	assert_int_equal(view(&w).state, CORE_HEALTHY);
-	was = w;
+	start = w;
 	run(&w, MEASURE_S);
 	print_message("per second: %.2f ms of CPU time, %.1f messages, %.0f bytes, %.0f heartbeats forwarded; "
 		      "%llu false deaths\n",
-		(double)(w.busy_ns - was.busy_ns) / 1e6 / MEASURE_S, (double)(w.messages - was.messages) / MEASURE_S,
-		(double)(w.bytes - was.bytes) / MEASURE_S, (double)(w.passed - was.passed) / MEASURE_S,
-		(unsigned long long)(w.downs - was.downs));
+		(double)(w.busy_ns - start.busy_ns) / 1e6 / MEASURE_S, (double)(w.messages - start.messages) / MEASURE_S,
+		(double)(w.bytes - start.bytes) / MEASURE_S, (double)(w.forwarded - start.forwarded) / MEASURE_S,
+		(unsigned long long)(w.downs - start.downs));
 	assert_int_equal(view(&w).online, w.count - 1);
-	assert_int_equal(w.downs, was.downs);
+	assert_int_equal(w.downs, start.downs);
 	/* Every heartbeat is forwarded. */
-	assert_true((w.passed - was.passed) / MEASURE_S >
-		    (uint64_t)w.count / BEAT_S * (uses_beat_sync ? 1 : PASSED_TO) * 19 / 20);
-	assert_true(!uses_beat_sync || (w.bytes - was.bytes) * BEAT_S / MEASURE_S / w.count <= 200); /* N-04 */
+	assert_true((w.forwarded - start.forwarded) / MEASURE_S >
+		    (uint64_t)w.count / BEAT_S * (uses_beat_sync ? 1 : FANOUT) * 19 / 20);
+	assert_true(!uses_beat_sync || (w.bytes - start.bytes) * BEAT_S / MEASURE_S / w.count <= 200); /* N-04 */
 
 	/* A member that is not a neighbour dies, and the suspicion arrives two seconds later. */
-	for (gone = w.count / 2; core_member_get(w.c, &w.all[gone].id, NOW(&w), &m) && m.conn; gone++)
+	for (victim = w.count / 2; core_member_get(w.c, &w.all[victim].id, NOW(&w), &m) && m.conn; victim++)
 		;
-	w.all[gone].dead_at = second(&w);
+	w.all[victim].dead_at = current_second(&w);
 	run(&w, 2);
-	send_suspicion(&w, gone);
+	send_suspicion(&w, victim);
 	run(&w, 2);
-	assert_true(core_member_get(w.c, &w.all[gone].id, NOW(&w), &m));
+	assert_true(core_member_get(w.c, &w.all[victim].id, NOW(&w), &m));
 	assert_false(m.online);
 
 	/* Another member is added. */
-	s = list_of(&w, w.count);
+	s = build_snapshot(&w, w.count);
 	core_snapshot_in(w.c, 7, SNAPSHOT_LOCAL, 0, buf_bytes(&s.raw), NOW(&w));
 	drain(&w);
 	CORE(&w, core_tick(w.c, NOW(&w)));
@@ -465,13 +465,13 @@ static void live(bool uses_beat_sync)
 static void one_node_among_ten_thousand_members(void **state)
 {
 	(void)state;
-	live(true);
+	run_scenario(true);
 }
 
 static void among_releases_without_anti_entropy(void **state)
 {
 	(void)state;
-	live(false);
+	run_scenario(false);
 }
 
 int main(void)

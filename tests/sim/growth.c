@@ -15,7 +15,7 @@
 #define STEP_MS   20     /* the polling interval while a failure spreads */
 #define DEATHS    7
 #define REST_MS   35000  /* a node that was frozen extends its timeouts for half a minute */
-#define KNOWN_MS  90000  /* beyond a full mesh an old signature counts for 60 s */
+#define DETECT_MS  90000  /* beyond a full mesh an old signature counts for 60 s */
 
 struct cost {
 	unsigned nodes;
@@ -33,7 +33,7 @@ static unsigned count_missing(struct town *t, unsigned nodes, unsigned who)
 	return n;
 }
 
-static int by_value(const void *a, const void *b)
+static int compare_doubles(const void *a, const void *b)
 {
 	double x = *(const double *)a, y = *(const double *)b;
 
@@ -41,7 +41,7 @@ static int by_value(const void *a, const void *b)
 }
 
 static double measure_detection_ms(struct town *t, unsigned nodes, int64_t rest_ms,
-	void (*strike)(struct town *, unsigned), void (*restore)(struct town *, unsigned))
+	void (*inject_fault)(struct town *, unsigned), void (*restore)(struct town *, unsigned))
 {
 	double ms[DEATHS];
 
@@ -51,15 +51,15 @@ static double measure_detection_ms(struct town *t, unsigned nodes, int64_t rest_
 
 		town_run(t, rest_ms + (int64_t)rng_below(net_rng(town_net(t)), 5000));
 		from = town_now(t);
-		strike(t, who);
-		while (count_missing(t, nodes, who) < nodes - 1 && mono_since_ms(town_now(t), from) < KNOWN_MS)
+		inject_fault(t, who);
+		while (count_missing(t, nodes, who) < nodes - 1 && mono_since_ms(town_now(t), from) < DETECT_MS)
 			town_run(t, STEP_MS);
 		ms[i] = (double)mono_since_ms(town_now(t), from);
 		restore(t, who);
 		for (unsigned k = 0; k < 60 && count_missing(t, nodes, who) > 0; k++)
 			town_run(t, 1000);
 	}
-	qsort(ms, DEATHS, sizeof(ms[0]), by_value);
+	qsort(ms, DEATHS, sizeof(ms[0]), compare_doubles);
 	return ms[DEATHS / 2];
 }
 
@@ -94,7 +94,7 @@ static void measure_change(struct town *t, struct cost *c)
 	snapshot_deinit(&s);
 }
 
-static struct cost cost_of(unsigned nodes)
+static struct cost measure_cost(unsigned nodes)
 {
 	struct town *t = town_new(&(struct town_opts){
 		.nodes = nodes, .members = nodes, .seed = nodes, .quic = true, .bootstraps = 3, .unchecked = true});
@@ -111,7 +111,7 @@ static struct cost cost_of(unsigned nodes)
 	return c;
 }
 
-static void print(const struct cost *c)
+static void print_cost(const struct cost *c)
 {
 	printf("{\"nodes\":%u,\"connections\":%.1f,\"messages\":%.2f,\"bytes\":%.0f,\"cpu_us\":%.0f,"
 	       "\"list_bytes\":%.0f,\"killed_ms\":%.0f,\"frozen_ms\":%.0f}\n",
@@ -127,11 +127,11 @@ static double exponent(const struct cost *a, const struct cost *b, double ya, do
 
 static void costs_grow_as_expected_in_small_clusters(void **state)
 {
-	struct cost few = cost_of(6), many = cost_of(24);
+	struct cost few = measure_cost(6), many = measure_cost(24);
 
 	(void)state;
-	print(&few);
-	print(&many);
+	print_cost(&few);
+	print_cost(&many);
 	/* A node probes one member per second and sends each a heartbeat every 30 s. The node that detects a death
 	 * reports it. */
 	assert_true(exponent(&few, &many, few.messages, many.messages) < 0.6);
@@ -144,9 +144,9 @@ int main(int argc, char **argv)
 	const struct CMUnitTest tests[] = {cmocka_unit_test(costs_grow_as_expected_in_small_clusters)};
 
 	for (int i = 1; i < argc; i++) {
-		struct cost c = cost_of((unsigned)strtoul(argv[i], NULL, 10));
+		struct cost c = measure_cost((unsigned)strtoul(argv[i], NULL, 10));
 
-		print(&c);
+		print_cost(&c);
 	}
 	return argc > 1 ? 0 : cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -33,10 +33,10 @@ static void assert_unaffected(struct town *t, unsigned n, uint64_t liars, unsign
 		town_fail(t, 0, "a live member was declared dead");
 }
 
-static uint64_t live(uint64_t seed)
+static uint64_t run_cluster(uint64_t seed)
 {
 	unsigned n = 5 + (unsigned)(seed % 5), dead = (unsigned)(seed / 5 % n);
-	uint64_t liars = UINT64_C(1) << (dead + 1) % n | (n == 9 ? UINT64_C(1) << (dead + 2) % n : 0), told;
+	uint64_t liars = UINT64_C(1) << (dead + 1) % n | (n == 9 ? UINT64_C(1) << (dead + 2) % n : 0), lie_count;
 	struct town *t = town_new(
 		&(struct town_opts){.nodes = n, .members = n, .seed = seed, .quic = seed % 2, .bootstraps = n, .liars = liars});
 	struct snapshot s;
@@ -54,22 +54,22 @@ static uint64_t live(uint64_t seed)
 		town_run(t, HOUR / 12);
 		assert_unaffected(t, n, liars, dead, &s);
 	}
-	told = town_count(t).lies;
+	lie_count = town_count(t).lies;
 	snapshot_deinit(&s);
 	town_free(t);
-	return told;
+	return lie_count;
 }
 
 static void lies_change_nothing(void **state)
 {
-	const char *many = getenv("LIES");
-	uint64_t least = many ? strtoull(many, NULL, 10) : 0, told = 0;
+	const char *lies_env = getenv("LIES");
+	uint64_t lies_min = lies_env ? strtoull(lies_env, NULL, 10) : 0, lie_count = 0;
 
 	(void)state;
-	for (uint64_t seed = seeds_first(); seed < seeds_end(CLUSTERS) || told < least; seed++)
-		told += live(seed);
-	printf("%llu lies\n", (unsigned long long)told);
-	assert_true(told > 0);
+	for (uint64_t seed = seeds_first(); seed < seeds_end(CLUSTERS) || lie_count < lies_min; seed++)
+		lie_count += run_cluster(seed);
+	printf("%llu lies\n", (unsigned long long)lie_count);
+	assert_true(lie_count > 0);
 }
 
 int main(void)

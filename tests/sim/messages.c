@@ -14,62 +14,62 @@
 
 #define NODES       5
 #define MESSAGES    4000
-#define PLACES      (MESSAGES * (1 + NODES))
+#define SLOTS      (MESSAGES * (1 + NODES))
 #define HOUR_MS     3600000
 #define SETTLE_MS   600000 /* a final period without loss, in which every message must be settled */
 #define LOSS        20     /* one frame in this many is lost */
-#define COMMIT_MS   8      /* at most */
+#define COMMIT_MS   8      /* the longest time that a commit takes */
 #define LAZY_MS     1000
 #define CLUSTERS    20
-#define FLAWED      200 /* the simulated hours within which each seeded bug must be detected */
+#define BUG_SEEDS      200 /* the simulated hours within which each seeded bug must be detected */
 
-enum flaw {
-	FLAW_NONE,
-	FLAW_EARLY_ANSWER, /* a receiver acknowledges before it has written */
-	FLAW_NO_MEMORY,    /* a receiver does not recognize duplicates */
-	FLAW_EARLY_DONE,   /* a sender treats a sent message as delivered */
-	FLAW_COUNT,
+enum bug {
+	BUG_NONE,
+	BUG_EARLY_ACK, /* a receiver acknowledges before it has written */
+	BUG_NO_DEDUPLICATION,    /* a receiver does not recognize duplicates */
+	BUG_EARLY_DONE,   /* a sender treats a sent message as delivered */
+	BUG_COUNT,
 };
 
-enum place { NOWHERE, WAITS, HELD, DELIVERED, DEAD };
+enum status { ABSENT, PENDING, HELD, DELIVERED, DEAD };
 
 /* The state of one message on both disks. The MESSAGES originals are followed by as many slots per node for the copies
  * that it holds as a mailbox node: the copy of `n` at node `k` is MESSAGES * (1 + k) + n. */
 struct message_state {
 	uint8_t from, to;
 	unsigned tries;
-	enum place out;      /* on the sender's disk */
-	bool promised;       /* the sender has confirmed to its client that it is stored */
+	enum status out;      /* on the sender's disk */
+	bool accepted;       /* the sender has confirmed to its client that it is stored */
 	bool in;             /* it is on the receiver's disk */
-	unsigned handed;     /* how often the receiver accepted it as new */
-	bool over;           /* it first arrived through a mailbox node */
+	unsigned deliveries;     /* how often the receiver accepted it as new */
+	bool via_mailbox;           /* it first arrived through a mailbox node */
 };
 
-enum what { EV_WRITE, EV_KEPT, EV_FETCHED, EV_MARKED, EV_FRAME, EV_ARRIVED, EV_ANSWER, EV_HOLD, EV_TAKEN, EV_HELD, EV_CUT, EV_JOIN, EV_DIE };
+enum what { EV_WRITE, EV_STORED, EV_FETCHED, EV_MARKED, EV_FRAME, EV_ARRIVED, EV_ACK, EV_HOLD, EV_COPY_STORED, EV_HELD, EV_CUT, EV_HEAL, EV_CRASH };
 
 struct event {
 	int64_t ms;
 	uint64_t seq;
 	enum what what;
 	uint8_t who, from;  /* the node that handles the event; the sender of a frame */
-	unsigned life;      /* the incarnation of `who`; events for an earlier one are dropped */
+	unsigned incarnation;      /* the incarnation of `who`; events for an earlier one are dropped */
 	unsigned n;         /* the message; for EV_FETCHED, the receiver */
-	enum place place;   /* of a mark */
+	enum status status;   /* of EV_MARKED */
 	enum delivery_selection which; /* of EV_FETCHED */
-	size_t limit; /* … too */
+	size_t limit; /* of EV_FETCHED */
 	unsigned tries;
 };
 
 struct node {
-	struct delivery *post;
+	struct delivery *delivery;
 	struct mailbox_routes *routes;
 	bool is_cut;
-	unsigned life;
+	unsigned incarnation;
 };
 
 struct sim {
 	struct rng_seeded rng;
-	enum flaw flaw;
+	enum bug bug;
 	int64_t ms;
 	uint64_t seq;
 	struct node nodes[NODES];
@@ -81,12 +81,12 @@ struct sim {
 
 /* ---- events ---- */
 
-static bool sooner(const struct event *a, const struct event *b)
+static bool is_earlier(const struct event *a, const struct event *b)
 {
 	return a->ms != b->ms ? a->ms < b->ms : a->seq < b->seq;
 }
 
-static void later(struct sim *t, int64_t ms, struct event e)
+static void schedule(struct sim *t, int64_t ms, struct event e)
 {
 	size_t i = t->count++;
 
@@ -94,21 +94,21 @@ static void later(struct sim *t, int64_t ms, struct event e)
 		t->heap = xrealloc(t->heap, (t->cap = t->cap ? 2 * t->cap : 1024) * sizeof(*t->heap));
 	e.ms = t->ms + ms;
 	e.seq = ++t->seq;
-	e.life = t->nodes[e.who].life;
-	for (; i > 0 && sooner(&e, &t->heap[(i - 1) / 2]); i = (i - 1) / 2)
+	e.incarnation = t->nodes[e.who].incarnation;
+	for (; i > 0 && is_earlier(&e, &t->heap[(i - 1) / 2]); i = (i - 1) / 2)
 		t->heap[i] = t->heap[(i - 1) / 2];
 	t->heap[i] = e;
 }
 
-static struct event next(struct sim *t)
+static struct event pop_event(struct sim *t)
 {
 	struct event first = t->heap[0], last = t->heap[--t->count];
 	size_t i = 0, child;
 
 	while ((child = 2 * i + 1) < t->count) {
-		if (child + 1 < t->count && sooner(&t->heap[child + 1], &t->heap[child]))
+		if (child + 1 < t->count && is_earlier(&t->heap[child + 1], &t->heap[child]))
 			child++;
-		if (!sooner(&t->heap[child], &last))
+		if (!is_earlier(&t->heap[child], &last))
 			break;
 		t->heap[i] = t->heap[child];
 		i = child;
@@ -117,7 +117,7 @@ static struct event next(struct sim *t)
 	return first;
 }
 
-static int64_t below(struct sim *t, int64_t n)
+static int64_t random_below(struct sim *t, int64_t n)
 {
 	return (int64_t)rng_below(&t->rng.rng, (uint64_t)n);
 }
@@ -134,7 +134,7 @@ static bool is_settling(const struct sim *t)
 
 static bool is_lost(struct sim *t)
 {
-	return !is_settling(t) && below(t, LOSS) == 0;
+	return !is_settling(t) && random_below(t, LOSS) == 0;
 }
 
 /* ---- a node ---- */
@@ -147,7 +147,7 @@ static struct delivery_message make_message(unsigned n, unsigned tries)
 	return l;
 }
 
-static unsigned number_of(const struct message_id *id)
+static unsigned message_number(const struct message_id *id)
 {
 	unsigned n;
 
@@ -155,7 +155,7 @@ static unsigned number_of(const struct message_id *id)
 	return n;
 }
 
-static unsigned node_of(const struct sim *t, const struct peer_id *id)
+static unsigned find_node(const struct sim *t, const struct peer_id *id)
 {
 	unsigned i = 0;
 
@@ -165,31 +165,31 @@ static unsigned node_of(const struct sim *t, const struct peer_id *id)
 }
 
 /* A state change is written within a second, and is lost if the process dies first. */
-static void mark(struct sim *t, uint8_t who, unsigned n, enum place place, unsigned tries)
+static void store_status(struct sim *t, uint8_t who, unsigned n, enum status status, unsigned tries)
 {
-	later(t, below(t, LAZY_MS), (struct event){.what = EV_MARKED, .who = who, .n = n, .place = place, .tries = tries});
+	schedule(t, random_below(t, LAZY_MS), (struct event){.what = EV_MARKED, .who = who, .n = n, .status = status, .tries = tries});
 }
 
-static bool reach(const struct sim *t, unsigned a, unsigned b)
+static bool can_reach(const struct sim *t, unsigned a, unsigned b)
 {
 	return !t->nodes[a].is_cut && !t->nodes[b].is_cut;
 }
 
-static void send(struct sim *t, uint8_t who, unsigned to, unsigned n)
+static void send_frame(struct sim *t, uint8_t who, unsigned to, unsigned n)
 {
 	const struct peer_id *mailbox = mailbox_routes_get_node(t->nodes[who].routes, &t->ids[to]);
 	struct event e = {.what = EV_FRAME, .who = (uint8_t)to, .from = who, .n = n};
 
-	if (!reach(t, who, to) && mailbox) {
+	if (!can_reach(t, who, to) && mailbox) {
 		e.what = EV_HOLD;
-		e.who = (uint8_t)node_of(t, mailbox);
+		e.who = (uint8_t)find_node(t, mailbox);
 	}
-	if (!is_lost(t) && reach(t, who, e.who))
-		later(t, 1 + below(t, 40), e);
+	if (!is_lost(t) && can_reach(t, who, e.who))
+		schedule(t, 1 + random_below(t, 40), e);
 }
 
 /* Carries out the decisions about mailbox nodes for unreachable recipients. */
-static void turn(struct sim *t, uint8_t who)
+static void run_route_decisions(struct sim *t, uint8_t who)
 {
 	struct node *n = &t->nodes[who];
 	struct peer_id mailboxes[MAILBOX_NODES_MAX];
@@ -200,12 +200,12 @@ static void turn(struct sim *t, uint8_t who)
 		size_t count = x.what == MAILBOX_ROUTE_CHOOSE ? mailbox_rank_nodes(&x.to, t->ids, NODES, mailboxes) : 0;
 
 		for (size_t i = 0; i < count; i++)
-			if (node_of(t, &mailboxes[i]) != who && reach(t, who, node_of(t, &mailboxes[i])))
+			if (find_node(t, &mailboxes[i]) != who && can_reach(t, who, find_node(t, &mailboxes[i])))
 				mailboxes[found++] = mailboxes[i];
 		if (x.what == MAILBOX_ROUTE_CHOOSE)
 			mailbox_routes_set_candidates(n->routes, &x.to, mailboxes, found, now(t));
 		else if (x.what != MAILBOX_ROUTE_REQUEST_KEYS)
-			delivery_set_mailbox_route(n->post, &x.to, x.what == MAILBOX_ROUTE_OPEN, now(t));
+			delivery_set_mailbox_route(n->delivery, &x.to, x.what == MAILBOX_ROUTE_OPEN, now(t));
 	}
 }
 
@@ -213,29 +213,29 @@ static void run_decisions(struct sim *t, uint8_t who)
 {
 	struct delivery_decision d;
 
-	turn(t, who);
+	run_route_decisions(t, who);
 
-	while (delivery_next(t->nodes[who].post, now(t), &d)) {
-		unsigned n = number_of(&d.id), to = node_of(t, &d.peer);
+	while (delivery_next(t->nodes[who].delivery, now(t), &d)) {
+		unsigned n = message_number(&d.id), to = find_node(t, &d.peer);
 
 		switch (d.what) {
 		case DELIVERY_FETCH:
-			later(t, below(t, COMMIT_MS), (struct event){.what = EV_FETCHED, .who = who, .n = to, .which = d.which, .limit = d.limit});
+			schedule(t, random_below(t, COMMIT_MS), (struct event){.what = EV_FETCHED, .who = who, .n = to, .which = d.which, .limit = d.limit});
 			break;
 		case DELIVERY_SEND:
-			send(t, who, to, n);
-			if (t->flaw == FLAW_EARLY_DONE)
-				mark(t, who, n, DELIVERED, 0);
+			send_frame(t, who, to, n);
+			if (t->bug == BUG_EARLY_DONE)
+				store_status(t, who, n, DELIVERED, 0);
 			break;
-		case DELIVERY_HELD: mark(t, who, n, HELD, 0); break;
-		case DELIVERY_TRIED: mark(t, who, n, WAITS, d.tries); break;
-		case DELIVERY_DONE: mark(t, who, n, DELIVERED, 0); break;
-		case DELIVERY_DEAD: mark(t, who, n, DEAD, d.tries); break;
+		case DELIVERY_HELD: store_status(t, who, n, HELD, 0); break;
+		case DELIVERY_TRIED: store_status(t, who, n, PENDING, d.tries); break;
+		case DELIVERY_DONE: store_status(t, who, n, DELIVERED, 0); break;
+		case DELIVERY_DEAD: store_status(t, who, n, DEAD, d.tries); break;
 		}
 	}
 }
 
-static void see(struct sim *t)
+static void update_reachability(struct sim *t)
 {
 	for (uint8_t a = 0; a < NODES; a++) {
 		struct node *n = &t->nodes[a];
@@ -243,12 +243,12 @@ static void see(struct sim *t)
 		for (uint8_t b = 0; b < NODES; b++) {
 			if (a == b)
 				continue;
-			delivery_set_reachable(n->post, &t->ids[b], reach(t, a, b), now(t));
-			if (reach(t, a, b))
+			delivery_set_reachable(n->delivery, &t->ids[b], can_reach(t, a, b), now(t));
+			if (can_reach(t, a, b))
 				mailbox_routes_on_recipient_up(n->routes, &t->ids[b]);
 			else
 				mailbox_routes_on_node_down(n->routes, &t->ids[b]);
-			if (!reach(t, a, b) && delivery_is_pending(n->post, &t->ids[b], NULL))
+			if (!can_reach(t, a, b) && delivery_is_pending(n->delivery, &t->ids[b], NULL))
 				mailbox_routes_request(n->routes, &t->ids[b], now(t));
 		}
 		mailbox_routes_on_node_up(n->routes);
@@ -259,27 +259,27 @@ static void see(struct sim *t)
 static void start_node(struct sim *t, uint8_t who)
 {
 	struct node *n = &t->nodes[who];
-	bool waits[NODES] = {false}, held[NODES] = {false};
+	bool pending[NODES] = {false}, held[NODES] = {false};
 
-	delivery_free(n->post);
-	n->post = delivery_new(&t->rng.rng);
+	delivery_free(n->delivery);
+	n->delivery = delivery_new(&t->rng.rng);
 	mailbox_routes_free(n->routes);
 	n->routes = mailbox_routes_new();
-	n->life++;
-	for (unsigned i = 0; i < PLACES; i++) {
-		waits[t->messages[i].to] |= t->messages[i].from == who && t->messages[i].out == WAITS;
+	n->incarnation++;
+	for (unsigned i = 0; i < SLOTS; i++) {
+		pending[t->messages[i].to] |= t->messages[i].from == who && t->messages[i].out == PENDING;
 		held[t->messages[i].to] |= t->messages[i].from == who && t->messages[i].out == HELD;
 	}
 	for (uint8_t i = 0; i < NODES; i++) {
 		if (held[i])
-			delivery_on_held_backlog(n->post, &t->ids[i], now(t));
-		if (waits[i])
-			delivery_on_backlog(n->post, &t->ids[i], now(t));
+			delivery_on_held_backlog(n->delivery, &t->ids[i], now(t));
+		if (pending[i])
+			delivery_on_backlog(n->delivery, &t->ids[i], now(t));
 	}
 }
 
 /* Returns the oldest pending messages as the store would, after all earlier state changes. */
-static void fetched(struct sim *t, uint8_t who, unsigned to, enum delivery_selection which, size_t limit)
+static void handle_fetch(struct sim *t, uint8_t who, unsigned to, enum delivery_selection which, size_t limit)
 {
 	struct delivery_message found[DELIVERY_BATCH_MAX];
 	size_t count = 0;
@@ -288,30 +288,30 @@ static void fetched(struct sim *t, uint8_t who, unsigned to, enum delivery_selec
 	for (size_t i = 0; i < t->count; i++) { /* earlier state changes are written first */
 		const struct event *e = &t->heap[i];
 
-		if (e->what == EV_MARKED && e->who == who && e->life == t->nodes[who].life)
-			t->messages[e->n].out = e->place;
+		if (e->what == EV_MARKED && e->who == who && e->incarnation == t->nodes[who].incarnation)
+			t->messages[e->n].out = e->status;
 	}
-	for (unsigned i = 0; i < (which == DELIVERY_SELECT_OWN ? MESSAGES : PLACES) && !more; i++) {
+	for (unsigned i = 0; i < (which == DELIVERY_SELECT_OWN ? MESSAGES : SLOTS) && !more; i++) {
 		const struct message_state *l = &t->messages[i];
 
-		if (l->from != who || l->to != to || l->out != (which == DELIVERY_SELECT_HELD ? HELD : WAITS))
+		if (l->from != who || l->to != to || l->out != (which == DELIVERY_SELECT_HELD ? HELD : PENDING))
 			continue;
 		more = count == limit;
 		if (!more)
 			found[count++] = make_message(i, l->tries);
 	}
-	delivery_on_fetched(t->nodes[who].post, &t->ids[to], found, count, more, now(t));
+	delivery_on_fetched(t->nodes[who].delivery, &t->ids[to], found, count, more, now(t));
 }
 
-static void arrived(struct sim *t, const struct event *e)
+static void handle_arrival(struct sim *t, const struct event *e)
 {
 	struct message_state *l = &t->messages[e->n % MESSAGES];
 
-	l->over |= !l->in && e->n >= MESSAGES;
-	l->handed += !l->in || t->flaw == FLAW_NO_MEMORY;
+	l->via_mailbox |= !l->in && e->n >= MESSAGES;
+	l->deliveries += !l->in || t->bug == BUG_NO_DEDUPLICATION;
 	l->in = true;
-	if (t->flaw != FLAW_EARLY_ANSWER && !is_lost(t) && !t->nodes[e->who].is_cut && !t->nodes[e->from].is_cut)
-		later(t, 1 + below(t, 40), (struct event){.what = EV_ANSWER, .who = e->from, .from = e->who, .n = e->n});
+	if (t->bug != BUG_EARLY_ACK && !is_lost(t) && !t->nodes[e->who].is_cut && !t->nodes[e->from].is_cut)
+		schedule(t, 1 + random_below(t, 40), (struct event){.what = EV_ACK, .who = e->from, .from = e->who, .n = e->n});
 }
 
 static void handle_event(struct sim *t, const struct event *e)
@@ -321,78 +321,78 @@ static void handle_event(struct sim *t, const struct event *e)
 	const struct delivery_message p = make_message(e->n, 0);
 	const struct message_ack v = {.id = p.id};
 
-	if (e->life != n->life && e->what != EV_JOIN && e->what != EV_CUT && e->what != EV_DIE && e->what != EV_WRITE && e->what != EV_FRAME && e->what != EV_HOLD)
+	if (e->incarnation != n->incarnation && e->what != EV_HEAL && e->what != EV_CUT && e->what != EV_CRASH && e->what != EV_WRITE && e->what != EV_FRAME && e->what != EV_HOLD)
 		return; /* its process died meanwhile */
 	switch (e->what) {
 	case EV_WRITE: /* a client submits it; it is confirmed once it is stored */
-		later(t, below(t, COMMIT_MS), (struct event){.what = EV_KEPT, .who = e->who, .n = e->n});
+		schedule(t, random_below(t, COMMIT_MS), (struct event){.what = EV_STORED, .who = e->who, .n = e->n});
 		return;
-	case EV_KEPT:
-		l->out = WAITS;
-		l->promised = true;
-		delivery_on_stored(n->post, &t->ids[l->to], &p, now(t));
-		if (!reach(t, e->who, l->to))
+	case EV_STORED:
+		l->out = PENDING;
+		l->accepted = true;
+		delivery_on_stored(n->delivery, &t->ids[l->to], &p, now(t));
+		if (!can_reach(t, e->who, l->to))
 			mailbox_routes_request(n->routes, &t->ids[l->to], now(t));
 		break;
 	case EV_HOLD: /* a recipient that the sender cannot reach may be reachable for others */
-		later(t, below(t, COMMIT_MS), (struct event){.what = EV_TAKEN, .who = e->who, .from = e->from, .n = e->n});
+		schedule(t, random_below(t, COMMIT_MS), (struct event){.what = EV_COPY_STORED, .who = e->who, .from = e->from, .n = e->n});
 		return;
-	case EV_TAKEN:
+	case EV_COPY_STORED:
 		copy = &t->messages[MESSAGES * (1u + e->who) + e->n];
-		if (copy->out == NOWHERE) {
-			*copy = (struct message_state){.from = e->who, .to = l->to, .out = WAITS};
-			delivery_on_backlog(n->post, &t->ids[l->to], now(t));
+		if (copy->out == ABSENT) {
+			*copy = (struct message_state){.from = e->who, .to = l->to, .out = PENDING};
+			delivery_on_backlog(n->delivery, &t->ids[l->to], now(t));
 		}
-		if (!is_lost(t) && reach(t, e->who, e->from))
-			later(t, 1 + below(t, 40), (struct event){.what = EV_HELD, .who = e->from, .from = e->who, .n = e->n});
+		if (!is_lost(t) && can_reach(t, e->who, e->from))
+			schedule(t, 1 + random_below(t, 40), (struct event){.what = EV_HELD, .who = e->from, .from = e->who, .n = e->n});
 		break;
-	case EV_HELD: delivery_on_held(n->post, &t->ids[l->to], &p.id, now(t)); break;
-	case EV_FETCHED: fetched(t, e->who, e->n, e->which, e->limit); break;
+	case EV_HELD: delivery_on_held(n->delivery, &t->ids[l->to], &p.id, now(t)); break;
+	case EV_FETCHED: handle_fetch(t, e->who, e->n, e->which, e->limit); break;
 	case EV_MARKED:
-		l->out = l->out == WAITS || (l->out == HELD && e->place != WAITS) ? e->place : l->out;
+		l->out = l->out == PENDING || (l->out == HELD && e->status != PENDING) ? e->status : l->out;
 		l->tries = e->tries;
 		return;
 	case EV_FRAME:
-		if (t->flaw == FLAW_EARLY_ANSWER)
-			later(t, 1, (struct event){.what = EV_ANSWER, .who = e->from, .from = e->who, .n = e->n});
-		later(t, below(t, COMMIT_MS), (struct event){.what = EV_ARRIVED, .who = e->who, .from = e->from, .n = e->n});
+		if (t->bug == BUG_EARLY_ACK)
+			schedule(t, 1, (struct event){.what = EV_ACK, .who = e->from, .from = e->who, .n = e->n});
+		schedule(t, random_below(t, COMMIT_MS), (struct event){.what = EV_ARRIVED, .who = e->who, .from = e->from, .n = e->n});
 		return;
-	case EV_ARRIVED: arrived(t, e); return;
-	case EV_ANSWER: delivery_on_ack(n->post, &t->ids[e->from], &v, now(t)); break;
+	case EV_ARRIVED: handle_arrival(t, e); return;
+	case EV_ACK: delivery_on_ack(n->delivery, &t->ids[e->from], &v, now(t)); break;
 	case EV_CUT:
-	case EV_JOIN:
+	case EV_HEAL:
 		n->is_cut = e->what == EV_CUT && !is_settling(t);
-		see(t);
+		update_reachability(t);
 		return;
-	case EV_DIE:
+	case EV_CRASH:
 		if (!is_settling(t))
 			start_node(t, e->who);
-		see(t);
+		update_reachability(t);
 		return;
 	}
 	run_decisions(t, e->who);
 }
 
-/* ---- an hour ---- */
+/* ---- one simulated hour ---- */
 
-static void plan(struct sim *t)
+static void schedule_workload(struct sim *t)
 {
-	t->messages = xcalloc(PLACES, sizeof(*t->messages));
+	t->messages = xcalloc(SLOTS, sizeof(*t->messages));
 	for (unsigned i = 0; i < MESSAGES; i++) {
 		struct message_state *l = &t->messages[i];
 
-		l->from = (uint8_t)below(t, NODES);
-		l->to = (uint8_t)((l->from + 1 + below(t, NODES - 1)) % NODES);
-		later(t, below(t, HOUR_MS), (struct event){.what = EV_WRITE, .who = l->from, .n = i});
+		l->from = (uint8_t)random_below(t, NODES);
+		l->to = (uint8_t)((l->from + 1 + random_below(t, NODES - 1)) % NODES);
+		schedule(t, random_below(t, HOUR_MS), (struct event){.what = EV_WRITE, .who = l->from, .n = i});
 	}
 	for (uint8_t i = 0; i < NODES; i++) {
-		for (int64_t at = below(t, 600000); at < HOUR_MS; at += 300000 + below(t, 600000)) {
-			later(t, at, (struct event){.what = EV_CUT, .who = i});
-			later(t, at + 30000 + below(t, 60000), (struct event){.what = EV_JOIN, .who = i});
+		for (int64_t at = random_below(t, 600000); at < HOUR_MS; at += 300000 + random_below(t, 600000)) {
+			schedule(t, at, (struct event){.what = EV_CUT, .who = i});
+			schedule(t, at + 30000 + random_below(t, 60000), (struct event){.what = EV_HEAL, .who = i});
 		}
-		for (int64_t at = below(t, 300000); at < HOUR_MS; at += below(t, 300000))
-			later(t, at, (struct event){.what = EV_DIE, .who = i});
-		later(t, HOUR_MS, (struct event){.what = EV_JOIN, .who = i});
+		for (int64_t at = random_below(t, 300000); at < HOUR_MS; at += random_below(t, 300000))
+			schedule(t, at, (struct event){.what = EV_CRASH, .who = i});
+		schedule(t, HOUR_MS, (struct event){.what = EV_HEAL, .who = i});
 	}
 }
 
@@ -403,8 +403,8 @@ static void tick(struct sim *t)
 			mailbox_routes_tick(t->nodes[i].routes, now(t));
 			run_decisions(t, i);
 		}
-		if (mono_reached(delivery_deadline(t->nodes[i].post), now(t))) {
-			delivery_tick(t->nodes[i].post, now(t));
+		if (mono_reached(delivery_deadline(t->nodes[i].delivery), now(t))) {
+			delivery_tick(t->nodes[i].delivery, now(t));
 			run_decisions(t, i);
 		}
 	}
@@ -415,7 +415,7 @@ static int64_t next_ms(const struct sim *t)
 	int64_t ms = t->count ? t->heap[0].ms : INT64_MAX;
 
 	for (unsigned i = 0; i < NODES; i++) {
-		mono_t due = mono_min(delivery_deadline(t->nodes[i].post), mailbox_routes_deadline(t->nodes[i].routes));
+		mono_t due = mono_min(delivery_deadline(t->nodes[i].delivery), mailbox_routes_deadline(t->nodes[i].routes));
 		int64_t at = mono_is_never(due) ? INT64_MAX : (due.ns - NS_PER_SEC + NS_PER_MS - 1) / NS_PER_MS;
 
 		ms = at < ms ? at : ms;
@@ -424,26 +424,26 @@ static int64_t next_ms(const struct sim *t)
 }
 
 struct tally {
-	unsigned promised, delivered, dead, lost, twice, over;
+	unsigned accepted, delivered, dead, lost, duplicates, via_mailbox;
 };
 
-static struct tally live(uint64_t seed, enum flaw flaw)
+static struct tally run_cluster(uint64_t seed, enum bug bug)
 {
 	struct sim *t = xcalloc(1, sizeof(*t));
-	struct tally all = {0};
+	struct tally total = {0};
 
-	t->flaw = flaw;
+	t->bug = bug;
 	rng_seed(&t->rng, seed);
 	for (uint8_t i = 0; i < NODES; i++) {
 		t->ids[i] = person_id((uint8_t)(0x11 + i));
-		t->nodes[i].post = delivery_new(&t->rng.rng);
+		t->nodes[i].delivery = delivery_new(&t->rng.rng);
 		t->nodes[i].routes = mailbox_routes_new();
 	}
-	plan(t);
-	see(t);
+	schedule_workload(t);
+	update_reachability(t);
 	while ((t->ms = next_ms(t)) < HOUR_MS + SETTLE_MS) {
 		if (t->count && t->heap[0].ms <= t->ms) {
-			struct event e = next(t);
+			struct event e = pop_event(t);
 
 			handle_event(t, &e);
 		}
@@ -452,52 +452,52 @@ static struct tally live(uint64_t seed, enum flaw flaw)
 	for (unsigned i = 0; i < MESSAGES; i++) {
 		const struct message_state *l = &t->messages[i];
 
-		all.promised += l->promised;
-		all.delivered += l->in;
-		all.dead += l->out == DEAD;
-		all.lost += l->promised && !l->in && l->out != DEAD;
-		all.twice += l->handed > 1;
-		all.over += l->over;
+		total.accepted += l->accepted;
+		total.delivered += l->in;
+		total.dead += l->out == DEAD;
+		total.lost += l->accepted && !l->in && l->out != DEAD;
+		total.duplicates += l->deliveries > 1;
+		total.via_mailbox += l->via_mailbox;
 	}
 	for (unsigned i = 0; i < NODES; i++) {
-		delivery_free(t->nodes[i].post);
+		delivery_free(t->nodes[i].delivery);
 		mailbox_routes_free(t->nodes[i].routes);
 	}
 	free(t->messages);
 	free(t->heap);
 	free(t);
-	return all;
+	return total;
 }
 
 static void every_accepted_message_arrives_once(void **state)
 {
 	(void)state;
 	for (uint64_t seed = seeds_first(); seed < seeds_end(CLUSTERS); seed++) {
-		struct tally all = live(seed, FLAW_NONE);
+		struct tally total = run_cluster(seed, BUG_NONE);
 
-		printf("SEED=%llu: %u promised, %u delivered, %u of them over another node, %u dead\n", (unsigned long long)seed, all.promised,
-			all.delivered, all.over, all.dead);
-		assert_int_equal(all.lost, 0);
-		assert_int_equal(all.twice, 0);
-		assert_true(all.promised > MESSAGES * 9 / 10);
-		assert_true(all.dead < all.promised / 100);
-		assert_true(all.over > 0);
+		printf("SEED=%llu: %u accepted, %u delivered, %u of them through a mailbox node, %u dead\n",
+			(unsigned long long)seed, total.accepted, total.delivered, total.via_mailbox, total.dead);
+		assert_int_equal(total.lost, 0);
+		assert_int_equal(total.duplicates, 0);
+		assert_true(total.accepted > MESSAGES * 9 / 10);
+		assert_true(total.dead < total.accepted / 100);
+		assert_true(total.via_mailbox > 0);
 	}
 }
 
 static void seeded_bugs_are_detected(void **state)
 {
 	(void)state;
-	for (enum flaw flaw = FLAW_NONE + 1; flaw < FLAW_COUNT; flaw++) {
-		unsigned noticed = 0;
+	for (enum bug bug = BUG_NONE + 1; bug < BUG_COUNT; bug++) {
+		unsigned detected = 0;
 
-		for (uint64_t seed = 1; seed <= FLAWED && !noticed; seed++) {
-			struct tally all = live(seed, flaw);
+		for (uint64_t seed = 1; seed <= BUG_SEEDS && !detected; seed++) {
+			struct tally total = run_cluster(seed, bug);
 
-			noticed += all.lost + all.twice;
+			detected += total.lost + total.duplicates;
 		}
-		printf("broken rule %d: %s\n", flaw, noticed ? "noticed" : "NOT noticed");
-		assert_true(noticed > 0);
+		printf("seeded bug %d: %s\n", bug, detected ? "detected" : "NOT detected");
+		assert_true(detected > 0);
 	}
 }
 

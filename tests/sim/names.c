@@ -6,11 +6,11 @@
 #include "tests/lib/p2ptest.h"
 #include "tests/lib/town.h"
 
-/* The name by which all nodes, except those in the bitmap `but`, know `who`; NULL = none. */
-struct called {
+/* The name by which all nodes, except those in the bitmap `except`, know `who`; NULL = none. */
+struct expected_name {
 	unsigned nodes, who;
 	const char *name;
-	uint64_t but;
+	uint64_t except;
 };
 
 static const char *name_at(struct town *t, unsigned node, unsigned who)
@@ -20,12 +20,12 @@ static const char *name_at(struct town *t, unsigned node, unsigned who)
 	return core_name(town_core(t, node), &id);
 }
 
-static bool all_call(struct town *t, void *of)
+static bool all_know_name(struct town *t, void *of)
 {
-	const struct called *c = of;
+	const struct expected_name *c = of;
 
 	for (unsigned i = 0; i < c->nodes; i++) {
-		const char *name = (i < 64 && c->but >> i & 1) || !town_is_up(t, i) ? c->name : name_at(t, i, c->who);
+		const char *name = (i < 64 && c->except >> i & 1) || !town_is_up(t, i) ? c->name : name_at(t, i, c->who);
 
 		if (!name || strcmp(name, c->name) != 0)
 			return false;
@@ -52,7 +52,7 @@ static void a_new_name_reaches_all_nodes_in_two_seconds(void **state)
 
 	(void)state;
 	for (size_t i = 0; i < sizeof(sizes) / sizeof(sizes[0]); i++) {
-		struct called last = {.nodes = sizes[i].nodes, .who = sizes[i].nodes - 1, .name = "fra1-b"};
+		struct expected_name last = {.nodes = sizes[i].nodes, .who = sizes[i].nodes - 1, .name = "fra1-b"};
 		struct town *t = town_new(&sizes[i]);
 		mono_t from;
 
@@ -63,8 +63,8 @@ static void a_new_name_reaches_all_nodes_in_two_seconds(void **state)
 				assert_non_null(name_at(t, a, b));
 		from = town_now(t);
 		town_call(t, last.who, last.name);
-		assert_true(town_run_until(t, all_call, &last, 2000));
-		print_message("%u nodes: a name is everywhere after %lld ms\n", sizes[i].nodes,
+		assert_true(town_run_until(t, all_know_name, &last, 2000));
+		print_message("%u nodes: a new name reached all nodes after %lld ms\n", sizes[i].nodes,
 			(long long)mono_since_ms(town_now(t), from));
 		assert_int_equal(town_count(t).conflicts, 0);
 		town_free(t);
@@ -74,21 +74,21 @@ static void a_new_name_reaches_all_nodes_in_two_seconds(void **state)
 static void metadata_reaches_a_member_indirectly(void **state)
 {
 	struct town *t = town_new(&(struct town_opts){.nodes = 5, .members = 5, .seed = 4});
-	struct called b = {.nodes = 5, .who = 1, .name = "fra1-b"};
+	struct expected_name b = {.nodes = 5, .who = 1, .name = "fra1-b"};
 
 	(void)state;
 	name_all(t, 5);
 	town_cut(t, 0, 1, true);
 	town_run(t, 30000);
 	town_call(t, 1, b.name);
-	assert_true(town_run_until(t, all_call, &b, 2000));
+	assert_true(town_run_until(t, all_know_name, &b, 2000));
 	town_free(t);
 }
 
 static void a_partitioned_node_learns_the_name_of_an_offline_member(void **state)
 {
 	struct town *t = town_new(&(struct town_opts){.nodes = 5, .members = 5, .seed = 5});
-	struct called b = {.nodes = 5, .who = 1, .name = "fra1-b", .but = 1};
+	struct expected_name b = {.nodes = 5, .who = 1, .name = "fra1-b", .except = 1};
 
 	(void)state;
 	name_all(t, 5);
@@ -96,26 +96,26 @@ static void a_partitioned_node_learns_the_name_of_an_offline_member(void **state
 	town_split(t, 1);
 	town_run(t, 10000);
 	town_call(t, 1, b.name);
-	assert_true(town_run_until(t, all_call, &b, 2000));
+	assert_true(town_run_until(t, all_know_name, &b, 2000));
 	assert_string_equal(name_at(t, 0, 1), "n1");
 	town_kill(t, 1);
 	town_heal(t);
-	b.but = 0;
-	assert_true(town_run_until(t, all_call, &b, 60000));
+	b.except = 0;
+	assert_true(town_run_until(t, all_know_name, &b, 60000));
 	town_free(t);
 }
 
 static void the_first_owner_keeps_a_name_on_every_node(void **state)
 {
 	struct town *t = town_new(&(struct town_opts){.nodes = 5, .members = 5, .seed = 6});
-	struct called thief = {.nodes = 5, .who = 4, .name = "n1?"};
+	struct expected_name claimant = {.nodes = 5, .who = 4, .name = "n1?"};
 	struct peer_id id = town_id(t, 4);
 
 	(void)state;
 	name_all(t, 5);
 	town_run(t, 10000);
 	town_call(t, 4, "n1");
-	assert_true(town_run_until(t, all_call, &thief, 2000));
+	assert_true(town_run_until(t, all_know_name, &claimant, 2000));
 	assert_int_equal(town_count(t).conflicts, 5); /* each node reports it once */
 	town_run(t, 60000);
 	assert_int_equal(town_count(t).conflicts, 5);
@@ -130,7 +130,7 @@ static void the_first_owner_keeps_a_name_on_every_node(void **state)
 static void the_name_of_a_removed_member_stays_reserved(void **state)
 {
 	struct town *t = town_new(&(struct town_opts){.nodes = 4, .members = 4, .seed = 7});
-	struct called heir = {.nodes = 3, .who = 2, .name = "n3?"};
+	struct expected_name successor = {.nodes = 3, .who = 2, .name = "n3?"};
 	struct snapshot s;
 
 	(void)state;
@@ -141,7 +141,7 @@ static void the_name_of_a_removed_member_stays_reserved(void **state)
 	town_run(t, 10000);
 	assert_null(name_at(t, 0, 3));
 	town_call(t, 2, "n3");
-	assert_true(town_run_until(t, all_call, &heir, 2000));
+	assert_true(town_run_until(t, all_know_name, &successor, 2000));
 	snapshot_deinit(&s);
 	town_free(t);
 }

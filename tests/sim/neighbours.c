@@ -35,7 +35,7 @@ static void await_convergence(struct town *t, int64_t within_ms)
 }
 
 /* Returns a cluster of named nodes that have all joined through one member. */
-static struct town *settled(uint64_t seed, uint64_t no_beat_sync)
+static struct town *new_converged_cluster(uint64_t seed, uint64_t no_beat_sync)
 {
 	struct town *t = town_new(&(struct town_opts){.nodes = nodes, .members = nodes, .seed = seed, .quic = true,
 		.full_limit = 20, .degree = degree, .bootstraps = 1, .no_beat_sync = no_beat_sync});
@@ -55,7 +55,7 @@ static struct town *settled(uint64_t seed, uint64_t no_beat_sync)
 
 static void each_member_costs_a_few_hundred_bytes_per_heartbeat_interval(void **state)
 {
-	struct town *t = settled(seeds_first(), 0);
+	struct town *t = new_converged_cluster(seeds_first(), 0);
 	uint64_t bytes = net_bytes_sent(town_net(t)), digests = town_count(t).digests;
 
 	(void)state;
@@ -80,7 +80,7 @@ static void releases_without_anti_entropy_share_the_cluster(void **state)
 
 	(void)state;
 	for (size_t i = 0; i < sample_count(3); i++) {
-		struct town *t = settled(seeds_first(), older[i]);
+		struct town *t = new_converged_cluster(seeds_first(), older[i]);
 
 		town_run(t, 90000);
 		assert_int_equal(town_count(t).downs, 0);
@@ -90,7 +90,7 @@ static void releases_without_anti_entropy_share_the_cluster(void **state)
 
 static void a_connection_to_a_non_neighbour_lasts_while_it_is_needed(void **state)
 {
-	struct town *t = settled(seeds_first(), 0);
+	struct town *t = new_converged_cluster(seeds_first(), 0);
 	unsigned far = 2;
 
 	(void)state;
@@ -118,7 +118,7 @@ static void a_connection_to_a_non_neighbour_lasts_while_it_is_needed(void **stat
 
 static void a_dead_member_is_looked_up_only_on_request(void **state)
 {
-	struct town *t = settled(seeds_first(), 0);
+	struct town *t = new_converged_cluster(seeds_first(), 0);
 	unsigned near = 3;
 	uint64_t lookups;
 
@@ -140,7 +140,7 @@ static void a_dead_member_is_looked_up_only_on_request(void **state)
 /* Neither knows the new address of the other, but their other neighbours learn both. */
 static void two_neighbours_that_are_renumbered_at_once_find_each_other(void **state)
 {
-	struct town *t = settled(seeds_first(), 0);
+	struct town *t = new_converged_cluster(seeds_first(), 0);
 	unsigned near = 2;
 
 	(void)state;
@@ -159,7 +159,7 @@ static void a_partitioned_minority_of_any_size_becomes_degraded(void **state)
 
 	(void)state;
 	for (uint64_t seed = seeds_first(); seed < seeds_end(1); seed++) {
-		struct town *t = settled(seed, 0);
+		struct town *t = new_converged_cluster(seed, 0);
 
 		for (size_t k = 0; k < sample_count(sizeof(parts) / sizeof(parts[0])); k++) {
 			mono_t from = town_now(t);
@@ -191,7 +191,7 @@ static void no_false_deaths_at_30_percent_loss(void **state)
 {
 	(void)state;
 	for (uint64_t seed = seeds_first(); seed < seeds_end(1); seed++) {
-		struct town *t = settled(seed, 0);
+		struct town *t = new_converged_cluster(seed, 0);
 
 		net_loss(town_net(t), 30);
 		town_run(t, 120000);
@@ -211,10 +211,10 @@ int main(void)
 		cmocka_unit_test(a_partitioned_minority_of_any_size_becomes_degraded),
 		cmocka_unit_test(no_false_deaths_at_30_percent_loss),
 	};
-	const char *many = getenv("NODES");
+	const char *nodes_env = getenv("NODES");
 
-	if (many) {
-		nodes = (unsigned)strtoul(many, NULL, 10);
+	if (nodes_env) {
+		nodes = (unsigned)strtoul(nodes_env, NULL, 10);
 		degree = 24;
 	}
 	return cmocka_run_group_tests(tests, NULL, NULL);

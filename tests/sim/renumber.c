@@ -5,7 +5,7 @@
 #include "tests/lib/seeds.h"
 #include "tests/lib/town.h"
 
-#define WHOLE_MS 30000
+#define RECOVER_MS 30000
 
 static bool is_full_mesh(struct town *t, void *of)
 {
@@ -23,13 +23,13 @@ static int64_t await_full_mesh(struct town *t, unsigned nodes)
 	mono_t from = town_now(t);
 
 	town_run(t, 10); /* until the failure is detected */
-	assert_true(town_run_until(t, is_full_mesh, &nodes, 20 * WHOLE_MS));
+	assert_true(town_run_until(t, is_full_mesh, &nodes, 20 * RECOVER_MS));
 	return mono_since_ms(town_now(t), from);
 }
 
 /* `moved` of `nodes` get new addresses within one second. They reconnect to the other nodes after the timeout, and
  * learn each other's addresses from those. */
-static void moves(unsigned nodes, unsigned moved, bool quic)
+static void check_renumbering(unsigned nodes, unsigned moved, bool quic)
 {
 	int64_t worst = 0;
 
@@ -53,22 +53,22 @@ static void moves(unsigned nodes, unsigned moved, bool quic)
 		assert_int_equal(town_all(t, CORE_HEALTHY), true);
 		town_free(t);
 	}
-	print_message("%u of %u renumbered: whole after %lld ms at worst\n", moved, nodes, (long long)worst);
-	assert_in_range(worst, 0, WHOLE_MS);
+	print_message("%u of %u renumbered: full mesh after %lld ms at worst\n", moved, nodes, (long long)worst);
+	assert_in_range(worst, 0, RECOVER_MS);
 }
 
 static void two_of_three_machines_are_renumbered(void **state)
 {
 	(void)state;
-	moves(3, 2, false);
-	moves(3, 2, true);
+	check_renumbering(3, 2, false);
+	check_renumbering(3, 2, true);
 }
 
 static void three_of_five_machines_are_renumbered(void **state)
 {
 	(void)state;
-	moves(5, 3, false);
-	moves(5, 3, true);
+	check_renumbering(5, 3, false);
+	check_renumbering(5, 3, true);
 }
 
 /* All nodes bootstrap from one that does not exchange peer records, and connected to it before they were members. */
@@ -91,19 +91,19 @@ static void members_find_each_other_through_a_hub_without_peer_records(void **st
 		snapshot_deinit(&s);
 		town_free(t);
 	}
-	print_message("four around one hub: whole after %lld ms at worst\n", (long long)worst);
-	assert_in_range(worst, 0, WHOLE_MS);
+	print_message("four around one hub: full mesh after %lld ms at worst\n", (long long)worst);
+	assert_in_range(worst, 0, RECOVER_MS);
 }
 
-#define TWO_WAYS 5 /* nodes with a second address each */
+#define DUAL_HOMED 5 /* nodes with a second address each */
 
 /* Whether all other nodes reach this one at its second address. */
-static bool is_reached_by_the_other(struct town *t, void *of)
+static bool is_reached_at_second_address(struct town *t, void *of)
 {
 	unsigned who = *(unsigned *)of;
 	struct peer_id id = town_id(t, who);
 
-	for (unsigned i = 0; i < TWO_WAYS; i++) {
+	for (unsigned i = 0; i < DUAL_HOMED; i++) {
 		struct core_member m;
 
 		if (i != who && (!core_member_get(town_core(t, i), &id, town_wall(t, i), town_now(t), &m) ||
@@ -114,14 +114,14 @@ static bool is_reached_by_the_other(struct town *t, void *of)
 }
 
 /* A host in two networks loses the one that its connections use. */
-static void loses_a_network(bool quic, int64_t mean_max, int64_t worst_max)
+static void check_network_loss(bool quic, int64_t mean_max, int64_t worst_max)
 {
 	int64_t sum = 0, worst = 0, runs = 0, mean;
 
 	for (uint64_t seed = seeds_first(); seed < seeds_end(50); seed++, runs++) {
 		struct town *t = town_new(&(struct town_opts){
-			.nodes = TWO_WAYS, .members = TWO_WAYS, .seed = seed, .quic = quic, .spare = true});
-		unsigned who = (unsigned)(seed % TWO_WAYS);
+			.nodes = DUAL_HOMED, .members = DUAL_HOMED, .seed = seed, .quic = quic, .spare = true});
+		unsigned who = (unsigned)(seed % DUAL_HOMED);
 		struct town_count before;
 		mono_t from;
 		int64_t ms;
@@ -130,7 +130,7 @@ static void loses_a_network(bool quic, int64_t mean_max, int64_t worst_max)
 		before = town_count(t);
 		from = town_now(t);
 		town_renumber(t, who);
-		assert_true(town_run_until(t, is_reached_by_the_other, &who, 20000));
+		assert_true(town_run_until(t, is_reached_at_second_address, &who, 20000));
 		ms = mono_since_ms(town_now(t), from);
 		sum += ms;
 		worst = ms > worst ? ms : worst;
@@ -140,7 +140,7 @@ static void loses_a_network(bool quic, int64_t mean_max, int64_t worst_max)
 		town_free(t);
 	}
 	mean = runs ? sum / runs : 0;
-	print_message("%s: another network carries after %lld ms in the mean, %lld ms at worst\n",
+	print_message("%s: the second network takes over after %lld ms on average, %lld ms at worst\n",
 		quic ? "QUIC" : "TCP", (long long)mean, (long long)worst);
 	assert_in_range(mean, 1, mean_max);
 	assert_in_range(worst, 1, worst_max);
@@ -149,8 +149,8 @@ static void loses_a_network(bool quic, int64_t mean_max, int64_t worst_max)
 static void a_second_network_takes_over_at_once(void **state)
 {
 	(void)state;
-	loses_a_network(true, 1500, 2000);
-	loses_a_network(false, 2000, 2500);
+	check_network_loss(true, 1500, 2000);
+	check_network_loss(false, 2000, 2500);
 }
 
 static bool all_over_quic(struct town *t, void *of)

@@ -7,19 +7,19 @@
 
 #define ALL 0x1f /* five nodes */
 
-struct lists {
+struct expected_snapshot {
 	unsigned nodes;
 	const struct snapshot *s;
 };
 
 static bool all_hold(struct town *t, void *of)
 {
-	const struct lists *l = of;
+	const struct expected_snapshot *l = of;
 
 	return town_count_holding(t, l->s) == l->nodes;
 }
 
-static struct snapshot copy_of(const struct snapshot *s)
+static struct snapshot copy_snapshot(const struct snapshot *s)
 {
 	struct snapshot copy;
 
@@ -28,7 +28,7 @@ static struct snapshot copy_of(const struct snapshot *s)
 }
 
 /* No node accepts a snapshot that the stolen key signs now. */
-static void thief_is_refused(struct town *t)
+static void assert_stolen_key_is_rejected(struct town *t)
 {
 	struct snapshot s = town_list(t, 0x3, 0, 0);
 	uint64_t token[5];
@@ -47,32 +47,32 @@ static void a_revocation_reaches_both_sides_of_a_partition_and_offline_nodes(voi
 	(void)state;
 	for (uint64_t seed = seeds_first(); seed < seeds_end(15); seed++) {
 		struct town *t = town_new(&(struct town_opts){.nodes = 5, .members = 5, .seed = seed});
-		struct snapshot first, evil, worse;
+		struct snapshot first, forged, forged_later;
 
 		town_run(t, 20000);
-		first = copy_of(core_snapshot(town_core(t, 0)));
-		evil = town_list(t, 0x1b, 0, 0);
-		(void)town_publish(t, 1, &evil);
-		assert_true(town_run_until(t, all_hold, &(struct lists){5, &evil}, 20000));
+		first = copy_snapshot(core_snapshot(town_core(t, 0)));
+		forged = town_list(t, 0x1b, 0, 0);
+		(void)town_publish(t, 1, &forged);
+		assert_true(town_run_until(t, all_hold, &(struct expected_snapshot){5, &forged}, 20000));
 		town_kill(t, 4);
 		town_split(t, 0x3);
-		worse = town_list(t, 0x1c, 0, 0);
+		forged_later = town_list(t, 0x1c, 0, 0);
 		if (seed % 2)
-			(void)town_publish(t, 2, &worse);
-		town_revoke(t, &first, 0, &evil.reset);
+			(void)town_publish(t, 2, &forged_later);
+		town_revoke(t, &first, 0, &forged.reset);
 		(void)town_publish(t, 0, &first);
 		town_run(t, (int64_t)(seed * 977 % 20000));
 		town_heal(t);
-		assert_true(town_run_until(t, all_hold, &(struct lists){4, &first}, 90000));
+		assert_true(town_run_until(t, all_hold, &(struct expected_snapshot){4, &first}, 90000));
 		town_start(t, 4);
-		assert_true(town_run_until(t, all_hold, &(struct lists){5, &first}, 90000));
-		thief_is_refused(t);
+		assert_true(town_run_until(t, all_hold, &(struct expected_snapshot){5, &first}, 90000));
+		assert_stolen_key_is_rejected(t);
 		town_run(t, 60000);
 		assert_true(town_all(t, CORE_HEALTHY));
 		assert_int_equal(town_count_holding(t, &first), 5);
 		snapshot_deinit(&first);
-		snapshot_deinit(&evil);
-		snapshot_deinit(&worse);
+		snapshot_deinit(&forged);
+		snapshot_deinit(&forged_later);
 		town_free(t);
 	}
 }
@@ -86,7 +86,7 @@ static void an_honest_change_behind_a_partition_survives(void **state)
 		struct snapshot first, honest;
 
 		town_run(t, 20000);
-		first = copy_of(core_snapshot(town_core(t, 0)));
+		first = copy_snapshot(core_snapshot(town_core(t, 0)));
 		town_split(t, 0x3);
 		honest = town_list(t, ALL & ~0x2, 1, 0);
 		(void)town_publish(t, 3, &honest);
@@ -101,7 +101,7 @@ static void an_honest_change_behind_a_partition_survives(void **state)
 			assert_memory_equal(held->hash, honest.hash, sizeof(held->hash));
 			assert_int_equal(held->reset.number, 1);
 		}
-		thief_is_refused(t);
+		assert_stolen_key_is_rejected(t);
 		snapshot_deinit(&first);
 		snapshot_deinit(&honest);
 		town_free(t);
