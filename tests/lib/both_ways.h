@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* both_ways.h: round-trip tests: decoding restores the value, and encoding it again gives the same bytes.
  *
- * A kind is a function that makes any value, prints it to `meant`, reads that, compares, and prints what it read to
- * `read`. Values are drawn by a seed; SEED=n and SEEDS=n as in seeds.h.
+ * Each kind of value has a test function. It generates a random value, encodes it into `meant`, decodes that, compares
+ * the two values, and encodes the result into `read`. SEED=n and SEEDS=n select the seeds, as in seeds.h.
  *
  * A comparison proves nothing about a field that the test leaves zero. So each kind also lists the fields of its value:
  *
@@ -19,7 +19,7 @@
 #include "tests/lib/people.h"
 #include "tests/lib/seeds.h"
 
-#define BOTH_WAYS_ROUNDS 200 /* seeds, of each kind */
+#define BOTH_WAYS_ROUNDS 200 /* the number of seeds for each kind */
 
 struct texts {
 	struct buf meant, read;
@@ -170,12 +170,12 @@ static inline void both_ways(void (*kind)(struct rng *rng, struct texts *t))
 
 /* A test for each kind, named after it, and the main() that runs them. */
 #define BOTH_WAYS_TEST(kind)                                                                                \
-	static void kind##_reads_as_it_was_meant(void **state)                                                \
+	static void kind##_survives_a_round_trip(void **state)                                               \
 	{                                                                                                    \
 		(void)state;                                                                                 \
 		both_ways(kind);                                                                             \
 	}
-#define BOTH_WAYS_ROW(kind) cmocka_unit_test(kind##_reads_as_it_was_meant),
+#define BOTH_WAYS_ROW(kind) cmocka_unit_test(kind##_survives_a_round_trip),
 #define BOTH_WAYS_TESTS(KINDS)                                                                              \
 	KINDS(BOTH_WAYS_TEST)                                                                                \
 	int main(void)                                                                                       \

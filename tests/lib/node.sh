@@ -1,8 +1,8 @@
 # shellcheck shell=sh
 # SPDX-License-Identifier: Apache-2.0
-# use_node DIR MIN: puts a Node.js on PATH that is at least MIN (MAJOR.MINOR). Where that of the machine is older, as
-# that of Debian 12, npm has newer ones: one is installed into DIR. 1 where there is none for this machine, 2 when npm
-# does not bring it.
+# use_node DIR MIN: puts Node.js of at least version MIN (MAJOR.MINOR) on PATH. If the installed version is older, as on
+# Debian 12, a newer one is installed from npm into DIR. Returns 1 if there is no package for this architecture, and 2
+# if the installation fails.
 NODE_VERSION=22.23.3
 node_is() { node -e 'const [a, b] = process.argv[1].split("."), [c, d] = process.versions.node.split("."); process.exit(+c > +a || (c === a && +d >= +(b || 0)) ? 0 : 1)' "$1"; }
 use_node() {

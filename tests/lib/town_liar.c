@@ -13,9 +13,9 @@
 
 #include <stdlib.h>
 
-#define LIES_EACH 4 /* one lie per this many messages */
+#define MESSAGES_PER_LIE 4
 
-static unsigned below(struct town *t, unsigned n)
+static unsigned random_below(struct town *t, unsigned n)
 {
 	return (unsigned)rng_below(net_rng(t->net), n);
 }
@@ -25,9 +25,9 @@ bool town_is_liar(const struct town *t, unsigned node)
 	return node < 64 && (t->o.liars >> node & 1);
 }
 
-/* ---- what they know ---- */
+/* ---- recorded messages ---- */
 
-static void keep(struct town *t, enum word word, struct bytes m)
+static void record_message(struct town *t, enum word word, struct bytes m)
 {
 	struct heard *h = &t->heard[t->heard_count++ % TOWN_HEARD_MAX];
 
@@ -39,7 +39,7 @@ static void keep(struct town *t, enum word word, struct bytes m)
 bool town_overhears(struct town *t, enum word word, struct bytes m)
 {
 	switch (word) {
-	case PULL_ANSWER: keep(t, PUSH, m); break;
+	case PULL_ANSWER: record_message(t, PUSH, m); break;
 	case BEAT:
 	case DIGEST:
 	case BEAT_SYNC:
@@ -49,11 +49,11 @@ bool town_overhears(struct town *t, enum word word, struct bytes m)
 	case LOST:
 	case PEERS_ANSWER:
 	case METADATA:
-	case METADATA_ANSWER: keep(t, word, m); break;
+	case METADATA_ANSWER: record_message(t, word, m); break;
 	case ASK:
 	case PUSH:
-		keep(t, word, m);
-		return below(t, 2); /* half of them are dropped */
+		record_message(t, word, m);
+		return random_below(t, 2); /* half of them are dropped */
 	case HELLO_1:
 	case HELLO_2:
 	case HELLO_3:
@@ -77,15 +77,15 @@ bool town_overhears(struct town *t, enum word word, struct bytes m)
 
 static void replay_message(struct town *t, struct node *n, struct wire *w, const struct node *liar)
 {
-	const struct heard *h = &t->heard[below(t, TOWN_HEARD_MAX)];
+	const struct heard *h = &t->heard[random_below(t, TOWN_HEARD_MAX)];
 	struct buf m = BUF_INIT;
 
 	(void)liar;
 	if (!h->text.len)
 		return;
 	(void)buf_put(&m, buf_bytes(&h->text));
-	if (below(t, 2)) {
-		uint8_t *at = m.data + below(t, (unsigned)m.len);
+	if (random_below(t, 2)) {
+		uint8_t *at = m.data + random_below(t, (unsigned)m.len);
 
 		*at = (uint8_t)(*at == '9' || *at == 'z' || *at == 'Z' ? *at - 1 : *at + 1);
 	}
@@ -95,29 +95,29 @@ static void replay_message(struct town *t, struct node *n, struct wire *w, const
 
 static const struct node *pick_node(struct town *t)
 {
-	return &t->nodes[below(t, t->o.nodes)];
+	return &t->nodes[random_below(t, t->o.nodes)];
 }
 
-static void suspect(struct town *t, struct node *n, struct wire *w, const struct node *liar)
+static void send_false_suspicion(struct town *t, struct node *n, struct wire *w, const struct node *liar)
 {
-	const struct node *whom = pick_node(t);
-	struct maddr at = town_addr(t, below(t, t->o.nodes), 4100, t->o.quic);
+	const struct node *victim = pick_node(t);
+	struct maddr at = town_addr(t, random_below(t, t->o.nodes), 4100, t->o.quic);
 	struct buf m = BUF_INIT;
 
 	(void)liar;
-	(void)suspect_print_duplicate(&m, &whom->id, below(t, 4) ? NULL : &at, true);
+	(void)suspect_print_duplicate(&m, &victim->id, random_below(t, 4) ? NULL : &at, true);
 	town_hear(t, n, w, SUSPECT, buf_bytes(&m));
 	buf_deinit(&m);
 }
 
-static void beat_for_another(struct town *t, struct node *n, struct wire *w, const struct node *liar)
+static void forge_heartbeat(struct town *t, struct node *n, struct wire *w, const struct node *liar)
 {
 	struct heartbeat h;
 	struct buf m = BUF_INIT;
 
 	heartbeat_sign(&h, "town", town_true_wall(t), &liar->key);
 	h.peer = pick_node(t)->id;
-	if (below(t, 2)) {
+	if (random_below(t, 2)) {
 		(void)heartbeat_print(&m, &h);
 		town_hear(t, n, w, BEAT, buf_bytes(&m));
 	} else {
@@ -129,7 +129,7 @@ static void beat_for_another(struct town *t, struct node *n, struct wire *w, con
 	buf_deinit(&m);
 }
 
-static void restart_of_another(struct town *t, struct node *n, struct wire *w, const struct node *liar)
+static void forge_restart_notice(struct town *t, struct node *n, struct wire *w, const struct node *liar)
 {
 	struct restart_notice r;
 	struct buf m = BUF_INIT;
@@ -155,33 +155,34 @@ static void forge_snapshot(struct town *t, struct node *n, struct wire *w, const
 	member_list_deinit(&l);
 }
 
-static void mislead(struct town *t, struct node *n, struct wire *w, const struct node *liar)
+static void send_false_address(struct town *t, struct node *n, struct wire *w, const struct node *liar)
 {
-	struct maddr at = town_addr(t, below(t, t->o.nodes), 4100 + below(t, 2), t->o.quic);
+	struct maddr at = town_addr(t, random_below(t, t->o.nodes), 4100 + random_below(t, 2), t->o.quic);
 
 	(void)liar;
 	core_hint(n->core, w->id, &pick_node(t)->id, &at, NOW(t, n));
 }
 
-static void lie(struct town *t, struct node *n, struct wire *w)
+static void send_lie(struct town *t, struct node *n, struct wire *w)
 {
-	static void (*const lies[])(struct town *, struct node *, struct wire *, const struct node *) = {replay_message,
-		replay_message, replay_message, suspect, beat_for_another, restart_of_another, forge_snapshot, mislead};
+	static void (*const lies[])(struct town *, struct node *, struct wire *, const struct node *) = {
+		replay_message, replay_message, replay_message, send_false_suspicion, forge_heartbeat,
+		forge_restart_notice, forge_snapshot, send_false_address};
 
 	t->count.lies++;
-	lies[below(t, sizeof(lies) / sizeof(lies[0]))](t, n, w, &t->nodes[w->other]);
+	lies[random_below(t, sizeof(lies) / sizeof(lies[0]))](t, n, w, &t->nodes[w->other]);
 }
 
 void town_hear_liar(struct town *t, struct node *n, struct wire *w, enum word word, struct bytes m)
 {
 	uint64_t id = w->id;
 
-	if (w->up && word > HELLO_3 && !below(t, LIES_EACH)) {
-		lie(t, n, w);
+	if (w->up && word > HELLO_3 && !random_below(t, MESSAGES_PER_LIE)) {
+		send_lie(t, n, w);
 		town_drain(t, n);
 		w = n->up ? town_wire(n, id) : NULL;
 	}
 	if (w)
 		town_hear(t, n, w, word,
-			word == PULL_ANSWER && t->first.raw.len && below(t, 2) ? buf_bytes(&t->first.raw) : m);
+			word == PULL_ANSWER && t->first.raw.len && random_below(t, 2) ? buf_bytes(&t->first.raw) : m);
 }

@@ -15,15 +15,15 @@
 #define KILLED_MS 1000  /* its process ended, and the network path to it works */
 #define DIGEST_MS 60000 /* beyond a full mesh: two heartbeat intervals */
 #define SLACK_MS  1     /* a timer fires just after its deadline */
-#define NEVER_MET ((mono_t){INT64_MIN / 2})
+#define NEVER_REACHED ((mono_t){INT64_MIN / 2})
 #define LARGE     128  /* above this number of nodes, reachability is recomputed at intervals */
 #define LARGE_MS  1000 /* that interval, which delays the check by as much */
 #define ROW       ((NET_HOSTS_MAX + 63) / 64)
 
 struct pair {
 	bool reach;
-	bool meets;   /* the network connects them, whatever their snapshots say */
-	bool met;     /* and they have had a connection since */
+	bool has_path;   /* the network connects them, whatever their snapshots say */
+	bool has_connected;     /* and they have had a connection since */
 	bool listed;  /* the first node's snapshot lists both */
 	bool killed;  /* the second node's process ended, which must be detected quickly */
 	mono_t until; /* while they do not reach each other: the last time that they did */
@@ -33,10 +33,10 @@ struct town_reach {
 	bool dirty;
 	struct pair *pairs; /* nodes x nodes */
 	uint64_t (*direct)[ROW]; /* for each node, a bitmap of the nodes that it reaches directly */
-	uint64_t (*far)[ROW];    /* the same; beyond a full mesh, through any number of other nodes */
-	mono_t looked;
-	mono_t *ends;       /* for each node, the time after which it must not be healthy */
-	mono_t first_end;
+	uint64_t (*transitive)[ROW];    /* the same; beyond a full mesh, through any number of other nodes */
+	mono_t updated_at;
+	mono_t *deadlines;       /* for each node, the time after which it must not be healthy */
+	mono_t first_deadline;
 	mono_t *times; /* scratch space for sorting */
 };
 
@@ -47,13 +47,13 @@ void town_reach_begin(struct town *t)
 
 	r->pairs = xcalloc(n * n, sizeof(*r->pairs));
 	r->direct = xcalloc(n, sizeof(*r->direct));
-	r->far = xcalloc(n, sizeof(*r->far));
-	r->looked = NEVER_MET;
-	r->ends = xcalloc(n, sizeof(*r->ends));
+	r->transitive = xcalloc(n, sizeof(*r->transitive));
+	r->updated_at = NEVER_REACHED;
+	r->deadlines = xcalloc(n, sizeof(*r->deadlines));
 	r->times = xcalloc(n, sizeof(*r->times));
 	r->dirty = true;
 	for (size_t i = 0; i < n * n; i++)
-		r->pairs[i].until = NEVER_MET;
+		r->pairs[i].until = NEVER_REACHED;
 	t->reach = r;
 }
 
@@ -61,8 +61,8 @@ void town_reach_end(struct town *t)
 {
 	free(t->reach->pairs);
 	free(t->reach->direct);
-	free(t->reach->far);
-	free(t->reach->ends);
+	free(t->reach->transitive);
+	free(t->reach->deadlines);
 	free(t->reach->times);
 	free(t->reach);
 }
@@ -75,7 +75,7 @@ void town_reach_changed(struct town *t)
 void town_reach_anew(struct town *t, unsigned node)
 {
 	for (unsigned i = 0; i < t->o.nodes; i++)
-		t->reach->pairs[node * t->o.nodes + i].until = NEVER_MET;
+		t->reach->pairs[node * t->o.nodes + i].until = NEVER_REACHED;
 	t->reach->dirty = true;
 }
 
@@ -87,12 +87,12 @@ void town_reach_moved(struct town *t, unsigned node)
 	for (unsigned i = 0; i < n; i++) {
 		struct pair *from = &t->reach->pairs[node * n + i], *to = &t->reach->pairs[i * n + node];
 
-		from->met = from->killed = to->met = to->killed = false;
+		from->has_connected = from->killed = to->has_connected = to->killed = false;
 	}
 	t->reach->dirty = true;
 }
 
-static bool runs(const struct town *t, unsigned i)
+static bool is_running(const struct town *t, unsigned i)
 {
 	return t->nodes[i].up && !net_is_frozen(t->net, i);
 }
@@ -102,9 +102,9 @@ void town_reach_met(struct town *t, unsigned node, unsigned other)
 {
 	struct pair *p = &t->reach->pairs[node * t->o.nodes + other];
 
-	if (t->o.unchecked || p->met || !p->meets)
+	if (t->o.unchecked || p->has_connected || !p->has_path)
 		return;
-	p->met = true;
+	p->has_connected = true;
 	p->until = town_now(t);
 	t->reach->dirty |= !p->reach; /* otherwise no deadline changes */
 }
@@ -122,22 +122,22 @@ static void update_direct(struct town *t)
 	for (unsigned a = 0; a < n; a++)
 		for (unsigned b = 0; b < n; b++) {
 			struct pair *p = &t->reach->pairs[a * n + b];
-			bool meets = runs(t, a) && runs(t, b) && !net_is_cut(t->net, a, b) &&
+			bool has_path = is_running(t, a) && is_running(t, b) && !net_is_cut(t->net, a, b) &&
 				     !net_is_cut(t->net, b, a);
 
-			if (meets && is_known_to(t, a, b) && is_known_to(t, b, a))
+			if (has_path && is_known_to(t, a, b) && is_known_to(t, b, a))
 				t->reach->direct[a][b / 64] |= UINT64_C(1) << b % 64;
 			else
 				t->reach->direct[a][b / 64] &= ~(UINT64_C(1) << b % 64);
-			bool listed = runs(t, a) && core_is_member(t->nodes[a].core, &t->nodes[a].id) &&
+			bool listed = is_running(t, a) && core_is_member(t->nodes[a].core, &t->nodes[a].id) &&
 				      core_is_member(t->nodes[a].core, &t->nodes[b].id);
 
-			p->met &= meets && p->meets && (p->listed || !listed);
+			p->has_connected &= has_path && p->has_path && (p->listed || !listed);
 			/* The time limit restarts, because a removed node must first be notified and an added one must
 			 * connect. */
-			if ((meets && !p->meets) || (listed && !p->listed))
+			if ((has_path && !p->has_path) || (listed && !p->listed))
 				p->until = town_now(t);
-			p->meets = meets;
+			p->has_path = has_path;
 			p->listed = listed;
 		}
 }
@@ -148,17 +148,17 @@ static bool is_direct(const struct town *t, unsigned a, unsigned b)
 }
 
 /* Beyond a full mesh, heartbeats are forwarded over any number of hops. */
-static void update_far(struct town *t)
+static void update_transitive(struct town *t)
 {
 	for (unsigned by = 0; by < t->o.nodes; by++)
 		for (unsigned a = 0; a < t->o.nodes; a++)
-			for (unsigned k = 0; k * 64 < t->o.nodes && (t->reach->far[a][by / 64] >> by % 64 & 1); k++)
-				t->reach->far[a][k] |= t->reach->far[by][k];
+			for (unsigned k = 0; k * 64 < t->o.nodes && (t->reach->transitive[a][by / 64] >> by % 64 & 1); k++)
+				t->reach->transitive[a][k] |= t->reach->transitive[by][k];
 }
 
 static bool is_reached(const struct town *t, unsigned a, unsigned b)
 {
-	if (t->reach->far[a][b / 64] >> b % 64 & 1)
+	if (t->reach->transitive[a][b / 64] >> b % 64 & 1)
 		return true;
 	for (unsigned k = 0; k * 64 < t->o.nodes; k++)
 		if (t->reach->direct[a][k] & t->reach->direct[b][k])
@@ -172,7 +172,7 @@ static bool is_kill_reported(struct town *t, unsigned a, unsigned b)
 	mono_t settled_at = mono_add_ms(town_now(t), -15000);
 
 	/* A liar may have announced a restart. */
-	return runs(t, a) && t->nodes[b].killed && !town_is_liar(t, b) && net_is_good(t->net) && town_is_linked(t, a, b) &&
+	return is_running(t, a) && t->nodes[b].killed && !town_is_liar(t, b) && net_is_good(t->net) && town_is_linked(t, a, b) &&
 	       mono_before(*town_pair(t, a, b), settled_at);
 }
 
@@ -183,7 +183,7 @@ static void update_pairs(struct town *t)
 	for (unsigned a = 0; a < n; a++)
 		for (unsigned b = 0; b < n; b++) {
 			struct pair *p = &t->reach->pairs[a * n + b];
-			bool reach = a != b && runs(t, a) && runs(t, b) && is_reached(t, a, b);
+			bool reach = a != b && is_running(t, a) && is_running(t, b) && is_reached(t, a, b);
 
 			if (p->reach && !reach) {
 				p->until = town_now(t);
@@ -196,12 +196,12 @@ static void update_pairs(struct town *t)
 		}
 }
 
-static int latest_first(const void *a, const void *b)
+static int compare_latest_first(const void *a, const void *b)
 {
 	return mono_cmp(*(const mono_t *)b, *(const mono_t *)a);
 }
 
-static mono_t pair_end(const struct town *t, unsigned a, unsigned b, bool digests)
+static mono_t pair_deadline(const struct town *t, unsigned a, unsigned b, bool digests)
 {
 	const struct pair *p = &t->reach->pairs[a * t->o.nodes + b];
 	int64_t ms = digests ? DIGEST_MS : p->killed ? KILLED_MS : SILENT_MS;
@@ -213,7 +213,7 @@ static mono_t pair_end(const struct town *t, unsigned a, unsigned b, bool digest
 		mono_max(p->until, t->nodes[a].thawed), ms + SLACK_MS + net_slowest_ms(t->net));
 }
 
-static mono_t healthy_end(struct town *t, unsigned node)
+static mono_t healthy_deadline(struct town *t, unsigned node)
 {
 	const struct snapshot *s = core_snapshot(t->nodes[node].core);
 	size_t count = 0;
@@ -222,13 +222,13 @@ static mono_t healthy_end(struct town *t, unsigned node)
 		int other = town_index_of(t, &s->members[i].peer);
 
 		if (other >= 0)
-			t->reach->times[count++] = pair_end(t, node, (unsigned)other,
+			t->reach->times[count++] = pair_deadline(t, node, (unsigned)other,
 				s->member_count > (t->o.full_limit ? t->o.full_limit : 128));
 	}
 	if (!s || count <= s->member_count / 2)
 		return MONO_ZERO;
 	/* The node may be healthy as long as more than half of the members count. */
-	qsort(t->reach->times, count, sizeof(mono_t), latest_first);
+	qsort(t->reach->times, count, sizeof(mono_t), compare_latest_first);
 	return t->reach->times[s->member_count / 2];
 }
 
@@ -237,16 +237,16 @@ static void update(struct town *t)
 	struct town_reach *r = t->reach;
 
 	r->dirty = false;
-	r->looked = town_now(t);
+	r->updated_at = town_now(t);
 	update_direct(t);
-	memcpy(r->far, r->direct, t->o.nodes * sizeof(*r->far));
+	memcpy(r->transitive, r->direct, t->o.nodes * sizeof(*r->transitive));
 	if (t->o.nodes > (t->o.full_limit ? t->o.full_limit : 128))
-		update_far(t);
+		update_transitive(t);
 	update_pairs(t);
-	r->first_end = MONO_NEVER;
+	r->first_deadline = MONO_NEVER;
 	for (unsigned i = 0; i < t->o.nodes; i++) {
-		r->ends[i] = runs(t, i) ? healthy_end(t, i) : MONO_NEVER;
-		r->first_end = mono_min(r->first_end, r->ends[i]);
+		r->deadlines[i] = is_running(t, i) ? healthy_deadline(t, i) : MONO_NEVER;
+		r->first_deadline = mono_min(r->first_deadline, r->deadlines[i]);
 	}
 }
 
@@ -280,12 +280,12 @@ static void print_pairs(struct town *t, unsigned node)
 
 static void check_node(struct town *t, unsigned i, mono_t at)
 {
-	if (!runs(t, i) || t->nodes[i].state != CORE_HEALTHY || !t->nodes[i].state_known ||
-		!mono_before(t->reach->ends[i], at))
+	if (!is_running(t, i) || t->nodes[i].state != CORE_HEALTHY || !t->nodes[i].state_known ||
+		!mono_before(t->reach->deadlines[i], at))
 		return;
 	print_pairs(t, i);
-	town_broken(t, &t->nodes[i], "healthy, though it reached no majority for so long at %.3f s",
-		(double)t->reach->ends[i].ns / 1e9);
+	town_broken(t, &t->nodes[i], "still healthy without a quorum after the deadline at %.3f s",
+		(double)t->reach->deadlines[i].ns / 1e9);
 }
 
 void town_reach_check(struct town *t, mono_t next)
@@ -294,11 +294,11 @@ void town_reach_check(struct town *t, mono_t next)
 
 	if (t->o.unchecked)
 		return;
-	if (r->dirty && (t->o.nodes <= LARGE || mono_since_ms(town_now(t), r->looked) >= LARGE_MS))
+	if (r->dirty && (t->o.nodes <= LARGE || mono_since_ms(town_now(t), r->updated_at) >= LARGE_MS))
 		update(t);
 	if (r->dirty) /* the cached deadlines are outdated */
 		return;
-	if (!mono_before(r->first_end, next))
+	if (!mono_before(r->first_deadline, next))
 		return;
 	for (unsigned i = 0; i < t->o.nodes; i++)
 		check_node(t, i, next);
