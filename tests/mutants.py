@@ -97,7 +97,8 @@ def set_limits(seconds: int) -> None:
 
 def run(argv: list[str], text: str | None = None, kind: str = "sim") -> bool:
     try:
-        return subprocess.run(argv, cwd=ROOT, check=False, input=text and text.encode(), stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL,
+        return subprocess.run(argv, cwd=ROOT, check=False, input=text and text.encode(),
+                              stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL,
                               env=os.environ | MEMORY, preexec_fn=lambda: set_limits(CPU_LIMIT_S[kind]),
                               timeout=WALL_LIMIT_S if kind == "unit" else None).returncode == 0
     except subprocess.TimeoutExpired:
@@ -126,12 +127,14 @@ def select_tests(file: str, only_units: bool) -> list[str]:
     """Returns the file's own tests first, because they usually suffice, then related tests, then the simulations."""
     cluster_tests = [test for d in CLUSTER for test in list_tests(f"tests/unit/proto/{d}")]
     message_tests, format_tests = (list_tests(f"tests/unit/proto/{d}") for d in ("messages", "p2pos"))
-    sims = ["tests/sim/mixed", *(t for t in list_tests("tests/sim") if t.split("/")[-1] not in ("leases", "messages", "mixed"))]
+    sims = ["tests/sim/mixed",
+            *(t for t in list_tests("tests/sim") if t.split("/")[-1] not in ("leases", "messages", "mixed"))]
     if "/lease" in file:
         sims = ["tests/sim/leases"]
     if "/messages/" in file:
         sims = ["tests/sim/messages"]
-    units = message_tests if "/messages/" in file else cluster_tests if file.split("/")[1] in CLUSTER else format_tests + cluster_tests
+    units = (message_tests if "/messages/" in file
+             else cluster_tests if file.split("/")[1] in CLUSTER else format_tests + cluster_tests)
     if file.startswith(("proto/lease/", "proto/service/")):
         units = list_tests(f"tests/unit/{pathlib.Path(file).parent}") + units
     own = tuple(test.split("/")[-1] for test in select_own_tests(file))
@@ -155,7 +158,8 @@ def run_simulator(file: str, text: str, seeds: str) -> str | None:
     test = BUILD / "obj" / "tests" / "sim" / "mixed.o"
     if not compile_source(text) or not run([COMPILE[0], "-o", str(PROGRAM), str(test), str(OBJECT), *LINK]):
         return f"{file} does not compile"
-    done = subprocess.run([str(PROGRAM)], check=False, capture_output=True, text=True, env=os.environ | {"SEEDS": seeds}, preexec_fn=lambda: set_limits(CPU_LIMIT_S["sim"]))
+    done = subprocess.run([str(PROGRAM)], check=False, capture_output=True, text=True,
+                          env=os.environ | {"SEEDS": seeds}, preexec_fn=lambda: set_limits(CPU_LIMIT_S["sim"]))
     seed = re.search(r"SEED=(\d+)", done.stderr + done.stdout)
     error = re.search(r"(?:ERROR: |Assertion )(.*)", done.stderr + done.stdout)
     what = error[1] if error else f"exit status {done.returncode}"
@@ -184,7 +188,8 @@ def check_seeded_bugs() -> int:
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("what", nargs="*", default=list(MODULES), help=f"source files, or modules: {', '.join(MODULES)}")
+    parser.add_argument("what", nargs="*", default=list(MODULES),
+                        help=f"source files, or modules: {', '.join(MODULES)}")
     parser.add_argument("--planted", action="store_true", help="check the seeded bugs of tests/sim/planted")
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--count", type=int, default=8, help="the number of mutants per module or file")

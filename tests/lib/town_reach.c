@@ -152,7 +152,8 @@ static void update_transitive(struct town *t)
 {
 	for (unsigned by = 0; by < t->o.nodes; by++)
 		for (unsigned a = 0; a < t->o.nodes; a++)
-			for (unsigned k = 0; k * 64 < t->o.nodes && (t->reach->transitive[a][by / 64] >> by % 64 & 1); k++)
+			for (unsigned k = 0; k * 64 < t->o.nodes &&
+				(t->reach->transitive[a][by / 64] >> by % 64 & 1); k++)
 				t->reach->transitive[a][k] |= t->reach->transitive[by][k];
 }
 
@@ -172,7 +173,8 @@ static bool is_kill_reported(struct town *t, unsigned a, unsigned b)
 	mono_t settled_at = mono_add_ms(town_now(t), -15000);
 
 	/* A liar may have announced a restart. */
-	return is_running(t, a) && t->nodes[b].killed && !town_is_liar(t, b) && net_is_good(t->net) && town_is_linked(t, a, b) &&
+	return is_running(t, a) && t->nodes[b].killed && !town_is_liar(t, b) && net_is_good(t->net) &&
+		town_is_linked(t, a, b) &&
 	       mono_before(*town_pair(t, a, b), settled_at);
 }
 

@@ -125,7 +125,8 @@ static void forward_heartbeats(struct crowd *w, unsigned neighbour)
 	assert_ok(digest_begin(&json));
 	for (unsigned i = 1; i < w->count; i++)
 		for (int delay = 0; delay < ROUND_S; delay++)
-			if (signed_at(&w->all[i], now) == now - delay && path_delay_s(w, i, neighbour, now - delay) == delay)
+			if (signed_at(&w->all[i], now) == now - delay &&
+				path_delay_s(w, i, neighbour, now - delay) == delay)
 				add_beat(w, &json, i, now - delay);
 	send_digest(w, neighbour, &json, digest_end);
 	buf_deinit(&json);
@@ -174,14 +175,16 @@ static void answer_beat_sync(struct crowd *w, uint64_t conn, struct bytes json)
 
 	assert_ok(heartbeat_sync_parse(json, &request));
 	memcpy(response.list, request.list, sizeof(response.list));
-	for (unsigned i = 0; i < w->count && place < request.bytes.len && heartbeat_sync_count(&response) < HEARTBEAT_SYNC_ENTRIES_MAX; i++) {
+	for (unsigned i = 0; i < w->count && place < request.bytes.len &&
+		heartbeat_sync_count(&response) < HEARTBEAT_SYNC_ENTRIES_MAX; i++) {
 		const struct sim_member *s = w->listed[i];
 		wall_t ts = wall_add_sec(w->epoch, signed_at(s, current_second(w) - SYNC_S));
 		struct heartbeat h;
 
 		if (!peer_id_eq(&s->id, &core_snapshot(w->c)->members[place].peer))
 			continue; /* it has not been added yet */
-		if (s != w->all && is_alive(s) && heartbeat_sync_is_newer(heartbeat_sync_stamp(ts, request.step_ms), request.bytes.data[place])) {
+		if (s != w->all && is_alive(s) &&
+			heartbeat_sync_is_newer(heartbeat_sync_stamp(ts, request.step_ms), request.bytes.data[place])) {
 			heartbeat_sign(&h, "crowd", ts, &s->key);
 			heartbeat_sync_add(&response, place, &h);
 		}
@@ -213,8 +216,10 @@ static void dial(struct crowd *w, const struct core_dial *d)
 		return;
 	}
 	w->neighbours[w->neighbour_count++] = (struct neighbour){conn, who};
-	CORE(w, assert_int_equal(core_conn_up(w->c, conn, &d->peer, CONN_DIALER, &d->addrs[0], d->id, w->now, &why, NOW(w)), CORE_MEMBER));
-	CORE(w, core_protocols(w->c, conn, CORE_SPEAKS_PULL | CORE_SPEAKS_PUSH | CORE_SPEAKS_HEARTBEAT | CORE_SPEAKS_SUSPECT | CORE_SPEAKS_DIGEST |
+	CORE(w, assert_int_equal(core_conn_up(w->c, conn, &d->peer, CONN_DIALER, &d->addrs[0], d->id, w->now, &why,
+		NOW(w)), CORE_MEMBER));
+	CORE(w, core_protocols(w->c, conn, CORE_SPEAKS_PULL | CORE_SPEAKS_PUSH | CORE_SPEAKS_HEARTBEAT |
+		CORE_SPEAKS_SUSPECT | CORE_SPEAKS_DIGEST |
 		(w->uses_beat_sync ? CORE_SPEAKS_BEAT_SYNC : 0), NOW(w)));
 	CORE(w, core_dial_done(w->c, d->id, NOW(w)));
 }
@@ -306,7 +311,8 @@ static struct snapshot build_snapshot(struct crowd *w, unsigned count)
 	for (unsigned i = 0; i < count; i++)
 		ids[i] = w->all[i].id;
 	assert_ok(member_list_add_all(&l, ids, count));
-	assert_ok(snapshot_build(&s, "crowd", wall_add_ns(w->epoch, w->now.ns - NS_PER_SEC), &l, &w->proof, &w->admin, &reason));
+	assert_ok(snapshot_build(&s, "crowd", wall_add_ns(w->epoch, w->now.ns - NS_PER_SEC), &l, &w->proof, &w->admin,
+		&reason));
 	member_list_deinit(&l);
 	free(ids);
 	return s;
@@ -321,7 +327,8 @@ static void make_members(struct crowd *w)
 {
 	make_key(1000001, &w->system);
 	make_key(1000002, &w->admin);
-	w->proof = (struct admin_proof){.cluster_id = "crowd", .role = ADMIN_ROLE, .valid_from = wall_add_sec(w->epoch, -86400),
+	w->proof = (struct admin_proof){.cluster_id = "crowd", .role = ADMIN_ROLE, .valid_from = wall_add_sec(w->epoch,
+		-86400),
 		.valid_to = wall_add_sec(w->epoch, 86400)};
 	key_pair_peer_id(&w->admin, &w->proof.peer);
 	assert_ok(admin_proof_sign(&w->proof, &w->system));
@@ -350,7 +357,8 @@ static void start_cluster(struct crowd *w, unsigned count, bool uses_beat_sync)
 	make_members(w);
 	key_public_of(&w->system, &system);
 	o = (struct core_opts){.identity = &w->all[0].key, .cluster_id = "crowd", .system = &system, .heartbeat_interval_ms = BEAT_S * 1000,
-		.heartbeat_timeout_ms = 90000, .dead_after_ms = 4000, .mesh_full_limit = 128, .mesh_degree = 24, .guests_max = 16,
+		.heartbeat_timeout_ms = 90000, .dead_after_ms = 4000, .mesh_full_limit = 128, .mesh_degree = 24,
+			.guests_max = 16,
 		.connections_max = 1024, .rng = &w->rng.rng};
 	s = build_snapshot(w, count - 1);
 	m.snapshot = buf_bytes(&s.raw);
@@ -424,7 +432,8 @@ static void run_scenario(bool uses_beat_sync)
 	run(&w, MEASURE_S);
 	print_message("per second: %.2f ms of CPU time, %.1f messages, %.0f bytes, %.0f heartbeats forwarded; "
 		      "%llu false deaths\n",
-		(double)(w.busy_ns - start.busy_ns) / 1e6 / MEASURE_S, (double)(w.messages - start.messages) / MEASURE_S,
+		(double)(w.busy_ns - start.busy_ns) / 1e6 / MEASURE_S,
+			(double)(w.messages - start.messages) / MEASURE_S,
 		(double)(w.bytes - start.bytes) / MEASURE_S, (double)(w.forwarded - start.forwarded) / MEASURE_S,
 		(unsigned long long)(w.downs - start.downs));
 	assert_int_equal(view(&w).online, w.count - 1);

@@ -38,7 +38,8 @@ static uint64_t run_cluster(uint64_t seed)
 	unsigned n = 5 + (unsigned)(seed % 5), dead = (unsigned)(seed / 5 % n);
 	uint64_t liars = UINT64_C(1) << (dead + 1) % n | (n == 9 ? UINT64_C(1) << (dead + 2) % n : 0), lie_count;
 	struct town *t = town_new(
-		&(struct town_opts){.nodes = n, .members = n, .seed = seed, .quic = seed % 2, .bootstraps = n, .liars = liars});
+		&(struct town_opts){.nodes = n, .members = n, .seed = seed, .quic = seed % 2, .bootstraps = n,
+			.liars = liars});
 	struct snapshot s;
 
 	town_run(t, 20000);

@@ -45,7 +45,8 @@ struct message_state {
 	bool via_mailbox;           /* it first arrived through a mailbox node */
 };
 
-enum what { EV_WRITE, EV_STORED, EV_FETCHED, EV_MARKED, EV_FRAME, EV_ARRIVED, EV_ACK, EV_HOLD, EV_COPY_STORED, EV_HELD, EV_CUT, EV_HEAL, EV_CRASH };
+enum what { EV_WRITE, EV_STORED, EV_FETCHED, EV_MARKED, EV_FRAME, EV_ARRIVED, EV_ACK, EV_HOLD, EV_COPY_STORED, EV_HELD,
+	EV_CUT, EV_HEAL, EV_CRASH };
 
 struct event {
 	int64_t ms;
@@ -167,7 +168,8 @@ static unsigned find_node(const struct sim *t, const struct peer_id *id)
 /* A state change is written within a second, and is lost if the process dies first. */
 static void store_status(struct sim *t, uint8_t who, unsigned n, enum status status, unsigned tries)
 {
-	schedule(t, random_below(t, LAZY_MS), (struct event){.what = EV_MARKED, .who = who, .n = n, .status = status, .tries = tries});
+	schedule(t, random_below(t, LAZY_MS),
+		(struct event){.what = EV_MARKED, .who = who, .n = n, .status = status, .tries = tries});
 }
 
 static bool can_reach(const struct sim *t, unsigned a, unsigned b)
@@ -220,7 +222,9 @@ static void run_decisions(struct sim *t, uint8_t who)
 
 		switch (d.what) {
 		case DELIVERY_FETCH:
-			schedule(t, random_below(t, COMMIT_MS), (struct event){.what = EV_FETCHED, .who = who, .n = to, .which = d.which, .limit = d.limit});
+			schedule(t, random_below(t, COMMIT_MS),
+				(struct event){.what = EV_FETCHED, .who = who, .n = to, .which = d.which,
+				.limit = d.limit});
 			break;
 		case DELIVERY_SEND:
 			send_frame(t, who, to, n);
@@ -311,7 +315,8 @@ static void handle_arrival(struct sim *t, const struct event *e)
 	l->deliveries += !l->in || t->bug == BUG_NO_DEDUPLICATION;
 	l->in = true;
 	if (t->bug != BUG_EARLY_ACK && !is_lost(t) && !t->nodes[e->who].is_cut && !t->nodes[e->from].is_cut)
-		schedule(t, 1 + random_below(t, 40), (struct event){.what = EV_ACK, .who = e->from, .from = e->who, .n = e->n});
+		schedule(t, 1 + random_below(t, 40),
+			(struct event){.what = EV_ACK, .who = e->from, .from = e->who, .n = e->n});
 }
 
 static void handle_event(struct sim *t, const struct event *e)
@@ -321,7 +326,8 @@ static void handle_event(struct sim *t, const struct event *e)
 	const struct delivery_message p = make_message(e->n, 0);
 	const struct message_ack v = {.id = p.id};
 
-	if (e->incarnation != n->incarnation && e->what != EV_HEAL && e->what != EV_CUT && e->what != EV_CRASH && e->what != EV_WRITE && e->what != EV_FRAME && e->what != EV_HOLD)
+	if (e->incarnation != n->incarnation && e->what != EV_HEAL && e->what != EV_CUT && e->what != EV_CRASH &&
+		e->what != EV_WRITE && e->what != EV_FRAME && e->what != EV_HOLD)
 		return; /* its process died meanwhile */
 	switch (e->what) {
 	case EV_WRITE: /* a client submits it; it is confirmed once it is stored */
@@ -335,7 +341,8 @@ static void handle_event(struct sim *t, const struct event *e)
 			mailbox_routes_request(n->routes, &t->ids[l->to], now(t));
 		break;
 	case EV_HOLD: /* a recipient that the sender cannot reach may be reachable for others */
-		schedule(t, random_below(t, COMMIT_MS), (struct event){.what = EV_COPY_STORED, .who = e->who, .from = e->from, .n = e->n});
+		schedule(t, random_below(t, COMMIT_MS),
+			(struct event){.what = EV_COPY_STORED, .who = e->who, .from = e->from, .n = e->n});
 		return;
 	case EV_COPY_STORED:
 		copy = &t->messages[MESSAGES * (1u + e->who) + e->n];
@@ -344,7 +351,8 @@ static void handle_event(struct sim *t, const struct event *e)
 			delivery_on_backlog(n->delivery, &t->ids[l->to], now(t));
 		}
 		if (!is_lost(t) && can_reach(t, e->who, e->from))
-			schedule(t, 1 + random_below(t, 40), (struct event){.what = EV_HELD, .who = e->from, .from = e->who, .n = e->n});
+			schedule(t, 1 + random_below(t, 40),
+				(struct event){.what = EV_HELD, .who = e->from, .from = e->who, .n = e->n});
 		break;
 	case EV_HELD: delivery_on_held(n->delivery, &t->ids[l->to], &p.id, now(t)); break;
 	case EV_FETCHED: handle_fetch(t, e->who, e->n, e->which, e->limit); break;
@@ -355,7 +363,8 @@ static void handle_event(struct sim *t, const struct event *e)
 	case EV_FRAME:
 		if (t->bug == BUG_EARLY_ACK)
 			schedule(t, 1, (struct event){.what = EV_ACK, .who = e->from, .from = e->who, .n = e->n});
-		schedule(t, random_below(t, COMMIT_MS), (struct event){.what = EV_ARRIVED, .who = e->who, .from = e->from, .n = e->n});
+		schedule(t, random_below(t, COMMIT_MS),
+			(struct event){.what = EV_ARRIVED, .who = e->who, .from = e->from, .n = e->n});
 		return;
 	case EV_ARRIVED: handle_arrival(t, e); return;
 	case EV_ACK: delivery_on_ack(n->delivery, &t->ids[e->from], &v, now(t)); break;
@@ -415,7 +424,8 @@ static int64_t next_ms(const struct sim *t)
 	int64_t ms = t->count ? t->heap[0].ms : INT64_MAX;
 
 	for (unsigned i = 0; i < NODES; i++) {
-		mono_t due = mono_min(delivery_deadline(t->nodes[i].delivery), mailbox_routes_deadline(t->nodes[i].routes));
+		mono_t due = mono_min(delivery_deadline(t->nodes[i].delivery),
+			mailbox_routes_deadline(t->nodes[i].routes));
 		int64_t at = mono_is_never(due) ? INT64_MAX : (due.ns - NS_PER_SEC + NS_PER_MS - 1) / NS_PER_MS;
 
 		ms = at < ms ? at : ms;

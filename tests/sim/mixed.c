@@ -399,7 +399,8 @@ static void print_totals(void)
 
 	printf("%llu clusters, %.4f simulated years, %.1f nodes on average: %llu events, %llu lies, "
 	       "%.0f times real time\n",
-		(unsigned long long)totals.runs, totals.s / 31557600, totals.node_s / totals.s, (unsigned long long)totals.events,
+		(unsigned long long)totals.runs, totals.s / 31557600, totals.node_s / totals.s,
+			(unsigned long long)totals.events,
 		(unsigned long long)totals.lies, totals.s / cpu_s);
 	fflush(stdout);
 }

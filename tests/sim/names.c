@@ -25,7 +25,8 @@ static bool all_know_name(struct town *t, void *of)
 	const struct expected_name *c = of;
 
 	for (unsigned i = 0; i < c->nodes; i++) {
-		const char *name = (i < 64 && c->except >> i & 1) || !town_is_up(t, i) ? c->name : name_at(t, i, c->who);
+		const char *name = (i < 64 &&
+			c->except >> i & 1) || !town_is_up(t, i) ? c->name : name_at(t, i, c->who);
 
 		if (!name || strcmp(name, c->name) != 0)
 			return false;

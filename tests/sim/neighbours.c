@@ -170,7 +170,8 @@ static void a_partitioned_minority_of_any_size_becomes_degraded(void **state)
 			for (unsigned i = 0; i < parts[k]; i++)
 				while (town_state(t, i) == CORE_HEALTHY)
 					town_run(t, STEP_MS);
-			print_message("%u of %u: degraded after %lld ms\n", parts[k], nodes, (long long)mono_since_ms(town_now(t), from));
+			print_message("%u of %u: degraded after %lld ms\n", parts[k], nodes,
+				(long long)mono_since_ms(town_now(t), from));
 			assert_in_range(mono_since_ms(town_now(t), from), 0, 4500);
 			for (unsigned s = 0; s < 40; s++) { /* a node that was isolated by chance must not recover */
 				town_run(t, 1000);
