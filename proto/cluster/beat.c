@@ -227,6 +227,7 @@ enum heartbeat_reason core_heartbeat_in(
 	if (heartbeat_check(&h, &rules, &reason)) {
 		/* Whatever its clock says, it sends one to those alone whom it takes for members. */
 		if (reason == HEARTBEAT_TIMESTAMP && link_is_member(l)) {
+			snapshots_note_mark(c, l, h.list); /* an outdated mark would prevent the next pull */
 			snapshots_note_included(c, l, now);
 			core_settle(c, wall, now);
 		}

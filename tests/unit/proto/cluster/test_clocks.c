@@ -206,6 +206,35 @@ static void a_single_node_has_no_skew(void **state)
 	rig_end(&r);
 }
 
+static void a_heartbeat_with_a_rejected_time_still_announces_a_new_snapshot(void **state)
+{
+	struct key_pair key = person(FRIEND);
+	struct buf json = BUF_INIT;
+	struct rig r;
+
+	(void)state;
+	rig_begin(&r, 3);
+	assert_int_equal(rig_up(&r, 1, FRIEND), CORE_MEMBER);
+	core_protocols(r.c, 1, CORE_SPEAKS_PULL | CORE_SPEAKS_HEARTBEAT, r.wall, r.now);
+	rig_look(&r);
+	core_pull_done(r.c, 1, BYTES_NONE, P2P_ERR_TIMEOUT, r.wall, r.now);
+	for (unsigned is_new = 0; is_new < 2; is_new++) {
+		struct heartbeat h;
+
+		heartbeat_sign(&h, "prod", wall_add_sec(r.wall, is_new ? 3600 : 0), &key);
+		h.list = heartbeat_list_mark(buf_bytes(&core_snapshot(r.c)->raw)) + is_new;
+		buf_reset(&json);
+		assert_ok(heartbeat_print(&json, &h));
+		assert_int_equal(
+			core_heartbeat_in(r.c, 1, buf_bytes(&json), r.wall, r.now), is_new ? HEARTBEAT_TIMESTAMP : HEARTBEAT_OK);
+		snapshots_sync(r.c, false, r.now);
+		rig_look(&r);
+		assert_int_equal(r.said[CORE_PULL], is_new);
+	}
+	buf_deinit(&json);
+	rig_end(&r);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -216,6 +245,7 @@ int main(void)
 		cmocka_unit_test(timestamps_fall_back_only_behind_rejected_ones),
 		cmocka_unit_test(the_first_known_offset_is_not_trusted),
 		cmocka_unit_test(a_single_node_has_no_skew),
+		cmocka_unit_test(a_heartbeat_with_a_rejected_time_still_announces_a_new_snapshot),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
