@@ -26,6 +26,8 @@ struct pair {
 	bool has_connected;     /* and they have had a connection since */
 	bool listed;  /* the first node's snapshot lists both */
 	bool killed;  /* the second node's process ended, which must be detected quickly */
+	bool queues;  /* the second node is frozen, and requests of the first wait in its socket buffer */
+	mono_t queued_until; /* when that last ended */
 	mono_t until; /* while they do not reach each other: the last time that they did */
 };
 
@@ -53,7 +55,7 @@ void town_reach_begin(struct town *t)
 	r->times = xcalloc(n, sizeof(*r->times));
 	r->dirty = true;
 	for (size_t i = 0; i < n * n; i++)
-		r->pairs[i].until = NEVER_REACHED;
+		r->pairs[i].until = r->pairs[i].queued_until = NEVER_REACHED;
 	t->reach = r;
 }
 
@@ -115,6 +117,18 @@ static bool is_known_to(const struct town *t, unsigned who, unsigned to)
 	return !core_snapshot(t->nodes[to].core) || core_is_member(t->nodes[to].core, &t->nodes[who].id);
 }
 
+/* A node that resumes responds to the requests that arrived while it was frozen, even if later ones are cut off. */
+static void note_queued_requests(struct town *t, struct pair *p, unsigned a, unsigned b)
+{
+	bool queues = is_running(t, a) && t->nodes[b].up && !is_running(t, b) && !net_is_cut(t->net, a, b);
+
+	if (p->queues && !queues)
+		p->queued_until = town_now(t);
+	p->queues = queues;
+	if (is_running(t, b) && mono_cmp(t->nodes[b].thawed, town_now(t)) == 0 && !net_is_cut(t->net, b, a))
+		p->until = mono_max(p->until, p->queued_until);
+}
+
 static void update_direct(struct town *t)
 {
 	unsigned n = t->o.nodes;
@@ -132,6 +146,7 @@ static void update_direct(struct town *t)
 			bool listed = is_running(t, a) && core_is_member(t->nodes[a].core, &t->nodes[a].id) &&
 				      core_is_member(t->nodes[a].core, &t->nodes[b].id);
 
+			note_queued_requests(t, p, a, b);
 			p->has_connected &= has_path && p->has_path && (p->listed || !listed);
 			/* The time limit restarts, because a removed node must first be notified and an added one must
 			 * connect. */
