@@ -1,7 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* member recover: a snapshot that was signed with a clock set ahead blocks all later snapshots until its date. This
- * command voids such snapshots with the system key (reliability.md, R-11), and signs the same members again with
- * the current time. */
+/* member recover: voids snapshots that are dated in the future (proto/membership/recovery.h). */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -11,16 +9,18 @@
 #include "cli/local/secret.h"
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
+#include "proto/base/mem.h"
 #include "proto/base/rfc3339.h"
 #include "proto/base/text.h"
+#include "proto/membership/recovery.h"
 
 #define MEMBERS_CHECKED_MAX 32 /* a sample of this size is enough to find the majority */
 
-struct recovery {
+struct recover_command {
 	struct key_pair system;
 	struct admin admin;
 	struct snapshot current, fresh;
-	wall_t now;
+	struct recovery recovery;
 };
 
 static int fetch_current(struct cli *c, struct snapshot *ret)
@@ -36,14 +36,13 @@ static int fetch_current(struct cli *c, struct snapshot *ret)
 	return code;
 }
 
-/* If only this node was blocked, it has missed later changes. Recovery must then start from the other members'
- * snapshot. */
 static int check_others(struct cli *c)
 {
 	json_t *list, *r = NULL;
 	char reason[32];
 	const json_t *m;
-	size_t i, asked = 0, same = 0, other = 0;
+	struct recovery_poll poll = {0};
+	size_t i, asked = 0;
 	int code;
 
 	/* Refreshes which snapshot each member has. It fails harmlessly if no member is online. */
@@ -58,73 +57,74 @@ static int check_others(struct cli *c)
 		code = rpc_call(c, "member.get", json_pack("{s:s}", "peer", out_text(m, "peer_id")), 0, &r);
 		if (code)
 			break;
-		same += json_is_true(json_object_get(json_object_get(r, "member"), "has_snapshot"));
-		other += json_is_true(json_object_get(json_object_get(r, "member"), "has_other_snapshot"));
+		poll.same += json_is_true(json_object_get(json_object_get(r, "member"), "has_snapshot"));
+		poll.different += json_is_true(json_object_get(json_object_get(r, "member"), "has_other_snapshot"));
 		json_decref(r);
 	}
 	json_decref(list);
-	if (!code && other > same)
+	if (!code && !recovery_may_start_here(&poll))
 		code = out_fail(c, CLI_FAILED,
 			"run this on one of those members, so that this node follows them, with --force",
 			"%zu members have a different snapshot than this node, and only %zu have the same",
-			other, same);
+			poll.different, poll.same);
 	return code;
 }
 
-/* Adds every future-dated snapshot in this node's history to the reset. */
-static int void_future_snapshots(struct cli *c, const struct recovery *y, struct reset *r)
+static bool parse_stamp(const json_t *info, struct snapshot_stamp *ret)
 {
-	const json_t *one;
-	json_t *history;
+	struct buf hash = BUF_INIT;
+	bool is_valid = rfc3339_parse(bytes_str(out_text(info, "issued_at")), &ret->issued_at) == 0 &&
+			text_unhex(&hash, bytes_str(out_text(info, "hash"))) == 0 && hash.len == SNAPSHOT_HASH_BYTES;
+
+	if (is_valid)
+		memcpy(ret->hash, hash.data, SNAPSHOT_HASH_BYTES);
+	buf_deinit(&hash);
+	return is_valid;
+}
+
+/* Unreadable entries are skipped. The caller frees `*ret`. */
+static int fetch_history(struct cli *c, struct snapshot_stamp **ret, size_t *ret_count)
+{
+	const json_t *snapshots, *info;
+	json_t *r;
 	size_t i;
-	int code = rpc_call(c, "member.history", NULL, 0, &history);
+	int code = rpc_call(c, "member.history", NULL, 0, &r);
 
 	if (code)
 		return code;
-	json_array_foreach(json_object_get(history, "snapshots"), i, one) {
-		struct buf hash = BUF_INIT;
-		wall_t at;
-
-		if (rfc3339_parse(bytes_str(out_text(one, "issued_at")), &at) == 0 && wall_cmp(at, y->now) > 0 &&
-			text_unhex(&hash, bytes_str(out_text(one, "hash"))) == 0 && hash.len == SNAPSHOT_HASH_BYTES &&
-			reset_void(r, hash.data) && wall_cmp(at, r->until) > 0)
-			r->until = at;
-		buf_deinit(&hash);
-	}
-	json_decref(history);
+	snapshots = json_object_get(r, "snapshots");
+	*ret = xcalloc(json_array_size(snapshots) + 1, sizeof(**ret));
+	*ret_count = 0;
+	json_array_foreach(snapshots, i, info)
+		*ret_count += parse_stamp(info, &(*ret)[*ret_count]);
+	json_decref(r);
 	return 0;
 }
 
 /* The admin proof may have been issued with the same wrong clock. */
-static int ensure_valid_proof(struct cli *c, struct recovery *y)
+static int ensure_valid_proof(struct cli *c, struct recover_command *y)
 {
-	if (admin_proof_period(&y->admin.proof, y->now, 0) == ADMIN_PROOF_OK)
+	if (admin_proof_period(&y->admin.proof, y->recovery.now, 0) == ADMIN_PROOF_OK)
 		return 0;
 	return admin_renew_proof(c, &y->system, y->current.cluster_id, &y->admin);
 }
 
-static int sign_reset(struct cli *c, struct recovery *y)
+static int sign_snapshot(struct cli *c, struct recover_command *y)
 {
-	struct reset r = reset_after(&y->current.reset, y->now, NULL);
-	struct member_list members;
+	struct recovery r = y->recovery;
+	struct snapshot_stamp *history;
 	enum snapshot_reason why;
-	int code = void_future_snapshots(c, y, &r);
+	int code = fetch_history(c, &history, &r.history_count);
 
 	if (code)
 		return code;
-	reset_inherit_voided(&r, &y->current.reset);
-	reset_sign(&r, y->current.cluster_id, &y->system);
-	member_list_from_snapshot(&members, &y->current, NULL);
-	if (snapshot_build(&y->fresh, y->current.cluster_id, y->now, &members, &y->admin.proof, &y->admin.key, &why) ||
-		snapshot_put_reset(&y->fresh, &r))
-		code = out_fail(c, CLI_DATAERR, NULL, "cannot sign: %s", snapshot_reason_text(why));
-	else
-		snapshot_link(&y->fresh, chain_after(y->current.hash, &y->current.chain), &y->admin.key);
-	member_list_deinit(&members);
-	return code;
+	r.history = history;
+	why = recovery_sign(&r, &y->system, &y->admin.proof, &y->admin.key, &y->fresh);
+	free(history);
+	return why == SNAPSHOT_OK ? 0 : out_fail(c, CLI_DATAERR, NULL, "cannot sign: %s", snapshot_reason_text(why));
 }
 
-static int confirm_recovery(struct cli *c, const struct recovery *y)
+static int confirm_recovery(struct cli *c, const struct recover_command *y)
 {
 	char at[RFC3339_SIZE];
 	bool asked;
@@ -148,7 +148,7 @@ static void print_nothing_to_do(struct cli *c, json_t *r)
 		out_text(r, "issued_at"));
 }
 
-static int recover(struct cli *c, struct recovery *y)
+static int recover(struct cli *c, struct recover_command *y)
 {
 	char at[RFC3339_SIZE];
 	int code = fetch_current(c, &y->current);
@@ -156,7 +156,7 @@ static int recover(struct cli *c, struct recovery *y)
 	if (code)
 		return code;
 	if (!cli_given(c, "force")) {
-		if (wall_cmp(y->current.issued_at, y->now) <= 0)
+		if (!recovery_is_needed(&y->recovery))
 			return out_result(c, json_pack("{s:b,s:s}", "changed", 0, "issued_at",
 							 rfc3339_text(y->current.issued_at, at)), CLI_OK, print_nothing_to_do);
 		code = check_others(c);
@@ -168,7 +168,7 @@ static int recover(struct cli *c, struct recovery *y)
 	if (!code)
 		code = ensure_valid_proof(c, y);
 	if (!code)
-		code = sign_reset(c, y);
+		code = sign_snapshot(c, y);
 	if (!code)
 		code = publish_list(c, json_loadb((const char *)y->fresh.raw.data, y->fresh.raw.len, 0, NULL), NULL);
 	return code;
@@ -177,7 +177,7 @@ static int recover(struct cli *c, struct recovery *y)
 int cmd_member_recover(struct cli *c)
 {
 	const char *where = cli_value(c, "system-key");
-	struct recovery y = {.now = cli_now()};
+	struct recover_command y = {.recovery = {.current = &y.current, .now = cli_now()}};
 	int code;
 
 	if (!where)

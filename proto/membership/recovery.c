@@ -1,0 +1,50 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "proto/membership/recovery.h"
+
+bool recovery_is_needed(const struct recovery *r)
+{
+	return wall_cmp(r->current->issued_at, r->now) > 0;
+}
+
+bool recovery_may_start_here(const struct recovery_poll *poll)
+{
+	return poll->different <= poll->same;
+}
+
+/* Older snapshots need no entry, because they do not belong to the new epoch. */
+static struct reset build_reset(const struct recovery *r)
+{
+	struct reset reset = reset_after(&r->current->reset, r->now, NULL);
+
+	for (size_t i = 0; i < r->history_count; i++) {
+		const struct snapshot_stamp *s = &r->history[i];
+
+		if (wall_cmp(s->issued_at, r->now) <= 0 || !reset_void(&reset, s->hash))
+			continue;
+		if (wall_cmp(s->issued_at, reset.until) > 0)
+			reset.until = s->issued_at;
+	}
+	reset_inherit_voided(&reset, &r->current->reset);
+	return reset;
+}
+
+enum snapshot_reason recovery_sign(const struct recovery *r, const struct key_pair *system,
+	const struct admin_proof *proof, const struct key_pair *admin, struct snapshot *ret)
+{
+	const struct snapshot *current = r->current;
+	struct reset reset = build_reset(r);
+	struct member_list members;
+	enum snapshot_reason why;
+	int err;
+
+	reset_sign(&reset, current->cluster_id, system);
+	member_list_from_snapshot(&members, current, NULL);
+	err = snapshot_build(ret, current->cluster_id, r->now, &members, proof, admin, &why);
+	member_list_deinit(&members);
+	if (err)
+		return why;
+	if (snapshot_put_reset(ret, &reset))
+		return SNAPSHOT_TOO_LARGE;
+	snapshot_link(ret, chain_after(current->hash, &current->chain), admin);
+	return SNAPSHOT_OK;
+}
