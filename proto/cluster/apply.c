@@ -3,9 +3,7 @@
  * tables (features.md P-073 to P-075, P-180). */
 #include "proto/cluster/core_parts.h"
 
-#include "proto/base/rfc3339.h"
 #include <assert.h>
-#include <stdio.h>
 
 struct diff {
 	struct peer_id *added, *removed; /* owned */
@@ -125,15 +123,6 @@ static void notify_revoked(struct core *c, const struct snapshot *old)
 				peer_id_text(&admin, id));
 }
 
-static void note_removal_of_self(struct core *c)
-{
-	char id[PEER_ID_TEXT_SIZE], at[RFC3339_SIZE];
-
-	(void)snprintf(c->status.trigger, sizeof(c->status.trigger), "removed_by %s at %s",
-		peer_id_text(&c->members.held.issuer, id),
-		rfc3339_text(c->members.held.issued_at, at));
-}
-
 /* Those that joined the conns of members meet them now. */
 static void meet_members(struct core *c, mono_t now, wall_t wall)
 {
@@ -180,11 +169,7 @@ void apply_held(struct core *c, const struct snapshot *old, wall_t wall, mono_t 
 	c->configured = c->me->is_member;
 	if (d.added_count > 0 && c->members.held_source != SNAPSHOT_STORED)
 		c->grown = now;
-	c->status.trigger_is_removal = was_configured && !c->configured;
-	if (c->status.trigger_is_removal)
-		note_removal_of_self(c);
-	else
-		(void)snprintf(c->status.trigger, sizeof(c->status.trigger), "membership_changed");
+	state_note_snapshot(c, was_configured && !c->configured);
 	neighbours_choose(c);
 	gate_review(c, wall, now);
 	liveness_configure(c, now);
@@ -207,6 +192,5 @@ void apply_held(struct core *c, const struct snapshot *old, wall_t wall, mono_t 
 		core_arm_by(c, TIMER_RESOLVE, mono_add_ms(now, SCHEDULER_SEARCH_MS));
 		lookup_schedule(c, now);
 	}
-	c->status.is_dirty = true;
 	sweep(c, &d);
 }

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* core.c: the face: begins, remembers, keeps time, and tells the state. */
 #include "proto/cluster/core_parts.h"
-#include "proto/cluster/state.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -78,8 +77,7 @@ struct core *core_new(const struct core_opts *opts, wall_t wall, mono_t now)
 	c->me = peer_get(c, &c->self);
 	c->me->is_self = true;
 	c->born = now;
-	c->status.since = wall;
-	c->status.is_dirty = true;
+	state_init(c, wall);
 	core_arm(c, TIMER_PROBE, mono_add_ms(now, (int64_t)rng_below(c->rng, 1000)));
 	core_arm(c, TIMER_BEAT, mono_add_ms(now, rng_jitter(c->rng, c->beat_ms, 10)));
 	core_arm(c, TIMER_SYNC, mono_add_ms(now, rng_jitter(c->rng, FIRST_SYNC_MS, 50)));
@@ -254,149 +252,21 @@ void core_stalled(struct core *c, int64_t ms, wall_t wall, mono_t now)
 	core_settle(c, wall, now);
 }
 
-/* ---- the state ---- */
-
-/* Returns whether the reason is the removal of this node. */
-static bool reason_of(struct core *c, enum core_state next, char *to, size_t size)
-{
-	const char *why = "quorum";
-
-	switch (next) {
-	case CORE_UNCONFIGURED:
-		if (!c->has_system && !c->insecure)
-			why = "no_system_pubkey";
-		else if (!c->members.has_held)
-			why = c->members.floor.issued_at.sec ? "list_lost" : "no_snapshot";
-		else if (c->status.state != CORE_UNCONFIGURED && c->status.trigger_is_removal)
-			why = c->status.trigger;
-		else if (c->status.reason_is_removal)
-			why = c->status.reason; /* still so */
-		else
-			why = "not_a_member";
-		break;
-	case CORE_DEGRADED:
-		if (c->status.state == CORE_DEGRADED)
-			why = c->status.reason;
-		else if (c->status.state == CORE_HEALTHY && c->status.trigger[0])
-			why = c->status.trigger;
-		else
-			why = "too_few_online";
-		break;
-	case CORE_HEALTHY:
-		if (c->status.proof_expired)
-			why = "admin_proof_expired";
-		else if (c->members.single_source)
-			why = "single_source";
-		break;
-	}
-	(void)snprintf(to, size, "%s", why);
-	return why == c->status.trigger ? c->status.trigger_is_removal
-					: why == c->status.reason && c->status.reason_is_removal;
-}
-
-static size_t missing_members(const struct core *c, struct peer_id *to, size_t max)
-{
-	size_t n = 0;
-
-	for (const struct peer *p = c->peers; p && n < max; p = p->hh.next)
-		if (p->is_member && !p->online)
-			to[n++] = p->id;
-	return n;
-}
-
-static void tell_state(struct core *c, enum core_state next, const char *reason)
-{
-	struct news *n = news_add(c, CORE_STATE);
-	struct core_state_change *s = &n->d.u.state;
-
-	*s = (struct core_state_change){.prev = c->status.state, .next = next};
-	if (c->members.has_held) {
-		s->members = c->members.held.member_count;
-		s->online = c->online;
-		s->needed = members_quorum(s->members);
-	}
-	n->ids = xcalloc(CORE_MISSING_MAX, sizeof(*n->ids));
-	s->missing_count = missing_members(c, n->ids, CORE_MISSING_MAX);
-	s->missing = n->ids;
-	(void)buf_put_str(&n->bytes, reason); /* no maximum */
-	s->reason = buf_cstr(&n->bytes);
-}
-
-static void evaluate(struct core *c, wall_t wall)
-{
-	struct state_facts f = {.has_list = c->members.has_held,
-		.is_member = c->configured,
-		.members = c->members.has_held ? c->members.held.member_count : 0,
-		.online = c->online};
-	enum core_state next = state_of(&f);
-	char reason[sizeof(c->status.reason)];
-	bool is_removal = reason_of(c, next, reason, sizeof(reason));
-
-	if (next == c->status.state && strcmp(reason, c->status.reason) == 0 && c->status.has_started)
-		return;
-	/* What everybody relies on, whatever led here: with half of the members, or outside, nobody is. */
-	assert(next != CORE_HEALTHY || (c->configured && 2 * c->online > c->members.held.member_count));
-	tell_state(c, next, reason);
-	if (next != c->status.state || !c->status.has_started)
-		c->status.since = wall;
-	c->status.has_started = true;
-	c->status.state = next;
-	memcpy(c->status.reason, reason, sizeof(c->status.reason));
-	c->status.reason_is_removal = is_removal;
-}
-
 void core_settle(struct core *c, wall_t wall, mono_t now)
 {
 	liveness_run(c, wall, now);
-	if (!c->status.is_dirty)
-		return;
-	c->status.is_dirty = false;
-	evaluate(c, wall);
-	c->status.trigger[0] = '\0';
-	c->status.trigger_is_removal = false;
+	state_update(c, wall);
 }
 
 /* ---- time ---- */
 
-static void warn_of_expiry(struct core *c, wall_t wall)
-{
-	static const int days[] = {1, 7, 30};
-	int64_t left = wall_diff_ms(c->members.held.proof.valid_to, wall) / 1000;
-
-	for (size_t i = 0; i < 3; i++) {
-		if (left <= 0 || left > days[i] * INT64_C(86400))
-			continue;
-		if (c->status.proof_warned_days == 0 || days[i] < c->status.proof_warned_days)
-			news_alert(c, "admin_proof_expiring", &c->members.held.issuer,
-				"the admin proof of the current snapshot expires within %d day%s",
-				days[i], days[i] == 1 ? "" : "s");
-		c->status.proof_warned_days = days[i];
-		return;
-	}
-	c->status.proof_warned_days = 0;
-}
-
 static void review(struct core *c, wall_t wall, mono_t now)
 {
-	bool expired_now;
-
 	core_arm(c, TIMER_REVIEW, mono_add_ms(now, REVIEW_MS));
 	clocks_review(c, wall, now);
 	gossip_review_names(&c->gossip, wall);
 	news_from_membership(c);
-	if (!c->members.has_held || !c->has_system)
-		return;
-	expired_now = snapshot_proof_now(&c->members.held, wall) == ADMIN_PROOF_EXPIRED;
-	if (expired_now != c->status.proof_expired) {
-		c->status.proof_expired = expired_now;
-		c->status.is_dirty = true;
-		if (expired_now)
-			news_alert(c, "admin_proof_expired", &c->members.held.issuer,
-				"the admin proof of the current snapshot has expired; the membership stays valid "
-				"until a newer snapshot replaces it");
-	}
-	if (!expired_now)
-		warn_of_expiry(c, wall);
+	state_review_proof(c, wall);
 }
 
 static void ring_link(struct core *c, struct link *l, wall_t wall, mono_t now)

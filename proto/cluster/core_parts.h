@@ -288,6 +288,18 @@ void snapshots_sync(struct core *c, bool force, mono_t now);      /* TIMER_SYNC;
 /* The list in members.held is new; `old` is the one before (empty: none). */
 void apply_held(struct core *c, const struct snapshot *old, wall_t wall, mono_t now);
 
+/* ---- state.c: unconfigured, degraded or healthy ------------------------------------------- */
+
+void state_init(struct core *c, wall_t wall);
+/* An input of the state has changed. The next two functions also record the event as the reason of a change. */
+void state_invalidate(struct core *c);
+void state_note_loss(struct core *c, const struct peer *p); /* the member has gone offline */
+void state_note_snapshot(struct core *c, bool removes_self);
+/* Raises alerts before and when the admin proof of the current snapshot expires. */
+void state_review_proof(struct core *c, wall_t wall);
+/* Emits CORE_STATE if the state or its reason has changed. core_settle() calls it. */
+void state_update(struct core *c, wall_t wall);
+
 /* ---- core.c ------------------------------------------------------------------------------- */
 
 void core_settle(struct core *c, wall_t wall, mono_t now);

@@ -215,7 +215,7 @@ struct neighbour_state {
 	mono_t lost_at;   /* when one was last lost, beyond a full mesh; MONO_ZERO = never */
 };
 
-/* core.c. A file that changes an input of the state sets `is_dirty`, and may name the trigger. */
+/* state.c */
 struct node_status {
 	enum core_state state;
 	wall_t since;

@@ -3,8 +3,6 @@
  * to the detector, carries out its events, and counts the online members. */
 #include "proto/cluster/core_parts.h"
 
-#include <stdio.h>
-
 /* ---- inputs ---- */
 
 void liveness_configure(struct core *c, mono_t now)
@@ -62,7 +60,6 @@ void liveness_note_pong(struct core *c, struct link *l, int64_t rtt_ns, wall_t w
 void liveness_count(struct core *c, struct peer *p, wall_t wall, mono_t now)
 {
 	bool is_online = p->is_member && (p->is_self || detector_is_online(&p->liveness));
-	char id[PEER_ID_TEXT_SIZE];
 
 	if (is_online == p->online)
 		return;
@@ -70,15 +67,13 @@ void liveness_count(struct core *c, struct peer *p, wall_t wall, mono_t now)
 	p->online = is_online;
 	c->online = is_online ? c->online + 1 : c->online - 1;
 	p->changed_at = wall;
-	c->status.is_dirty = true;
+	state_invalidate(c);
 	if (p->is_self)
 		return;
 	if (!list_is_linked(&p->dirty))
 		list_append(&c->news.dirty_peers, &p->dirty);
 	if (!is_online && p->is_member) {
-		(void)snprintf(c->status.trigger, sizeof(c->status.trigger), "%s:%s", alive_loss_name(p->liveness.loss),
-			peer_id_text(&p->id, id));
-		c->status.trigger_is_removal = false;
+		state_note_loss(c, p);
 		/* An isolated node has evidence only against its own neighbours. */
 		if (!c->neighbours.is_isolated || p->target.is_wanted)
 			flood_suspect(c, p, now);

@@ -1,5 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* state.c: derives the node's state from the number of online members, and reports each change with its reason. */
 #include "proto/cluster/state.h"
+
+#include <stdio.h>
+
+#include "proto/base/rfc3339.h"
+#include "proto/cluster/core_parts.h"
 
 enum core_state state_of(const struct state_facts *f)
 {
@@ -16,4 +22,177 @@ const char *core_state_name(enum core_state s)
 	case CORE_HEALTHY: return "healthy";
 	}
 	return "unconfigured";
+}
+
+/* ---- inputs ---- */
+
+void state_init(struct core *c, wall_t wall)
+{
+	c->status = (struct node_status){.since = wall, .is_dirty = true};
+}
+
+void state_invalidate(struct core *c)
+{
+	c->status.is_dirty = true;
+}
+
+void state_note_loss(struct core *c, const struct peer *p)
+{
+	char id[PEER_ID_TEXT_SIZE];
+
+	(void)snprintf(c->status.trigger, sizeof(c->status.trigger), "%s:%s", alive_loss_name(p->liveness.loss),
+		peer_id_text(&p->id, id));
+	c->status.trigger_is_removal = false;
+	state_invalidate(c);
+}
+
+void state_note_snapshot(struct core *c, bool removes_self)
+{
+	char id[PEER_ID_TEXT_SIZE], at[RFC3339_SIZE];
+
+	if (removes_self)
+		(void)snprintf(c->status.trigger, sizeof(c->status.trigger), "removed_by %s at %s",
+			peer_id_text(&c->members.held.issuer, id), rfc3339_text(c->members.held.issued_at, at));
+	else
+		(void)snprintf(c->status.trigger, sizeof(c->status.trigger), "membership_changed");
+	c->status.trigger_is_removal = removes_self;
+	state_invalidate(c);
+}
+
+static void warn_of_expiry(struct core *c, wall_t wall)
+{
+	static const int days[] = {1, 7, 30};
+	int64_t left = wall_diff_ms(c->members.held.proof.valid_to, wall) / 1000;
+
+	for (size_t i = 0; i < 3; i++) {
+		if (left <= 0 || left > days[i] * INT64_C(86400))
+			continue;
+		if (c->status.proof_warned_days == 0 || days[i] < c->status.proof_warned_days)
+			news_alert(c, "admin_proof_expiring", &c->members.held.issuer,
+				"the admin proof of the current snapshot expires within %d day%s",
+				days[i], days[i] == 1 ? "" : "s");
+		c->status.proof_warned_days = days[i];
+		return;
+	}
+	c->status.proof_warned_days = 0;
+}
+
+void state_review_proof(struct core *c, wall_t wall)
+{
+	bool expired_now;
+
+	if (!c->members.has_held || !c->has_system)
+		return;
+	expired_now = snapshot_proof_now(&c->members.held, wall) == ADMIN_PROOF_EXPIRED;
+	if (expired_now != c->status.proof_expired) {
+		c->status.proof_expired = expired_now;
+		state_invalidate(c);
+		if (expired_now)
+			news_alert(c, "admin_proof_expired", &c->members.held.issuer,
+				"the admin proof of the current snapshot has expired; the membership stays valid "
+				"until a newer snapshot replaces it");
+	}
+	if (!expired_now)
+		warn_of_expiry(c, wall);
+}
+
+/* ---- the state and its reason ---- */
+
+/* Returns whether the reason is the removal of this node. */
+static bool reason_of(struct core *c, enum core_state next, char *to, size_t size)
+{
+	const char *why = "quorum";
+
+	switch (next) {
+	case CORE_UNCONFIGURED:
+		if (!c->has_system && !c->insecure)
+			why = "no_system_pubkey";
+		else if (!c->members.has_held)
+			why = c->members.floor.issued_at.sec ? "list_lost" : "no_snapshot";
+		else if (c->status.state != CORE_UNCONFIGURED && c->status.trigger_is_removal)
+			why = c->status.trigger;
+		else if (c->status.reason_is_removal)
+			why = c->status.reason; /* still so */
+		else
+			why = "not_a_member";
+		break;
+	case CORE_DEGRADED:
+		if (c->status.state == CORE_DEGRADED)
+			why = c->status.reason;
+		else if (c->status.state == CORE_HEALTHY && c->status.trigger[0])
+			why = c->status.trigger;
+		else
+			why = "too_few_online";
+		break;
+	case CORE_HEALTHY:
+		if (c->status.proof_expired)
+			why = "admin_proof_expired";
+		else if (c->members.single_source)
+			why = "single_source";
+		break;
+	}
+	(void)snprintf(to, size, "%s", why);
+	return why == c->status.trigger ? c->status.trigger_is_removal
+					: why == c->status.reason && c->status.reason_is_removal;
+}
+
+static size_t missing_members(const struct core *c, struct peer_id *to, size_t max)
+{
+	size_t n = 0;
+
+	for (const struct peer *p = c->peers; p && n < max; p = p->hh.next)
+		if (p->is_member && !p->online)
+			to[n++] = p->id;
+	return n;
+}
+
+static void tell_state(struct core *c, enum core_state next, const char *reason)
+{
+	struct news *n = news_add(c, CORE_STATE);
+	struct core_state_change *s = &n->d.u.state;
+
+	*s = (struct core_state_change){.prev = c->status.state, .next = next};
+	if (c->members.has_held) {
+		s->members = c->members.held.member_count;
+		s->online = c->online;
+		s->needed = members_quorum(s->members);
+	}
+	n->ids = xcalloc(CORE_MISSING_MAX, sizeof(*n->ids));
+	s->missing_count = missing_members(c, n->ids, CORE_MISSING_MAX);
+	s->missing = n->ids;
+	(void)buf_put_str(&n->bytes, reason); /* no maximum */
+	s->reason = buf_cstr(&n->bytes);
+}
+
+static void evaluate(struct core *c, wall_t wall)
+{
+	struct state_facts f = {.has_list = c->members.has_held,
+		.is_member = c->configured,
+		.members = c->members.has_held ? c->members.held.member_count : 0,
+		.online = c->online};
+	enum core_state next = state_of(&f);
+	char reason[sizeof(c->status.reason)];
+	bool is_removal = reason_of(c, next, reason, sizeof(reason));
+
+	if (next == c->status.state && strcmp(reason, c->status.reason) == 0 && c->status.has_started)
+		return;
+	/* What everybody relies on, whatever led here: with half of the members, or outside, nobody is. */
+	assert(next != CORE_HEALTHY || (c->configured && 2 * c->online > c->members.held.member_count));
+	tell_state(c, next, reason);
+	if (next != c->status.state || !c->status.has_started)
+		c->status.since = wall;
+	c->status.has_started = true;
+	c->status.state = next;
+	memcpy(c->status.reason, reason, sizeof(c->status.reason));
+	c->status.reason_is_removal = is_removal;
+}
+
+void state_update(struct core *c, wall_t wall)
+{
+	if (!c->status.is_dirty)
+		return;
+	c->status.is_dirty = false;
+	evaluate(c, wall);
+	c->status.trigger[0] = '\0';
+	c->status.trigger_is_removal = false;
 }
