@@ -66,6 +66,7 @@ static void send_round(struct core *c, bool is_regular, wall_t wall, mono_t now)
 	if (!c->configured || list_is_empty(&c->member_links))
 		return;
 	renew(c, wall, now);
+	c->beat.broadcast_ts = c->me->beat_ts;
 	list_each (node, &c->member_links) {
 		struct link *l = list_entry(node, struct link, order);
 

@@ -104,7 +104,8 @@ void flood_receive(struct core *c, struct peer *about, wall_t ts, struct buf *an
 	if (core_is_mesh(c))
 		return;
 	if (about->is_self) {
-		if (wall_cmp(ts, about->beat_ts) >= 0) /* otherwise the refutation is in transit */
+		/* A newer heartbeat refutes it only if all neighbours were sent that one, and not just a new connection. */
+		if (wall_cmp(ts, c->beat.broadcast_ts) >= 0)
 			beat_refute(c, wall, now);
 		return;
 	}

@@ -286,6 +286,65 @@ static void a_suspicion_and_its_refutation_go_to_all_neighbours(void **state)
 	assert_true(counts(FAR));
 }
 
+/* Returns how many neighbours were sent a heartbeat, and the heartbeat in `ret`. */
+static unsigned take_own_heartbeats(struct heartbeat *ret)
+{
+	struct core_decision d;
+	unsigned count = 0;
+
+	while (core_next(r.c, &d))
+		if (d.kind == CORE_SEND_HEARTBEAT) {
+			assert_ok(heartbeat_parse(d.json, ret, NULL));
+			count++;
+		}
+	return count;
+}
+
+/* Returns the next regular heartbeat, which both neighbours receive. */
+static struct heartbeat await_regular_heartbeat(void)
+{
+	struct heartbeat h;
+
+	core_protocols(r.c, 1, CORE_SPEAKS_HEARTBEAT, r.wall, r.now);
+	core_protocols(r.c, 2, CORE_SPEAKS_HEARTBEAT, r.wall, r.now);
+	rig_look(&r);
+	do
+		pass(100);
+	while (take_own_heartbeats(&h) == 0);
+	return h;
+}
+
+static void a_suspicion_of_this_node_is_refuted_once(void **state)
+{
+	struct heartbeat suspected = await_regular_heartbeat(), refutation;
+
+	(void)state;
+	pass(1000);
+	send_suspicion(suspected);
+	assert_int_equal(take_own_heartbeats(&refutation), 2);
+	assert_true(wall_cmp(refutation.ts, suspected.ts) > 0);
+	pass(1000);
+	send_suspicion(suspected);
+	assert_int_equal(take_own_heartbeats(&refutation), 0);
+}
+
+static void a_heartbeat_for_one_new_connection_is_no_refutation(void **state)
+{
+	struct heartbeat suspected = await_regular_heartbeat(), newer;
+
+	(void)state;
+	pass(2000);
+	(void)rig_up(&r, 3, FAR);
+	core_conn_down(r.c, 3, CORE_DOWN_ERROR, "quic_protocol", r.wall, r.now);
+	(void)rig_up(&r, 4, FAR);
+	core_protocols(r.c, 4, CORE_SPEAKS_HEARTBEAT, r.wall, r.now);
+	assert_int_equal(take_own_heartbeats(&newer), 1);
+	assert_true(wall_cmp(newer.ts, suspected.ts) > 0);
+	pass(100);
+	send_suspicion(suspected);
+	assert_int_equal(take_own_heartbeats(&newer), 3);
+}
+
 /* It may have been signed long before the connection was opened. */
 static void the_first_heartbeat_on_a_connection_shows_no_slow_clock(void **state)
 {
@@ -331,6 +390,8 @@ int main(void)
 		TEST(a_member_that_refuses_a_second_connection_is_dead),
 		TEST(the_exclusion_of_a_member_that_is_no_neighbour_ends_with_its_connection),
 		TEST(a_suspicion_and_its_refutation_go_to_all_neighbours),
+		TEST(a_suspicion_of_this_node_is_refuted_once),
+		TEST(a_heartbeat_for_one_new_connection_is_no_refutation),
 		TEST(a_refutation_on_a_broken_connection_counts),
 		TEST(the_first_heartbeat_on_a_connection_shows_no_slow_clock),
 	};
