@@ -220,7 +220,7 @@ static void a_close_by_a_running_process_is_only_a_suspicion(void **state)
 		const char *reason;
 		bool is_alive;
 	} rows[] = {{"remote_close", true}, {"remote_gated", true}, {"remote_supplanted", true}, {"remote_eof", false},
-		{"remote_shutdown", false}, {"transport_failed", false}};
+		{"remote_shutdown", false}, {"transport_failed", true}};
 
 	(void)state;
 	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
