@@ -37,8 +37,8 @@ MODULES = {
                    "p2pos/admin_proof", "p2pos/reset", "p2pos/snapshot_check"],
     "propagation": ["cluster/snapshots", "membership/lost_change", "membership/metadata_gossip", "membership/spread"],
     "state": ["cluster/state"],
-    "evidence": ["cluster/beat", "cluster/indirect", "cluster/liveness", "cluster/probe", "cluster/restart",
-                 "cluster/rumour"],
+    "evidence": ["cluster/anti_entropy", "cluster/beat", "cluster/flood", "cluster/indirect", "cluster/liveness",
+                 "cluster/probe", "cluster/restart", "cluster/rumour"],
     "detector": ["liveness/challenges", "liveness/detector", "liveness/local_health", "liveness/machine",
                  "liveness/rotation", "liveness/rtt", "liveness/timeouts"],
     "mesh": ["mesh/address_book", "mesh/admission", "mesh/conn_choice", "mesh/lookup_backoff", "mesh/mtu_fallback",
@@ -56,6 +56,15 @@ MODULES = {
 THROUGH_CORE = {
     "proto/membership/accept.c": ["accept", "accept_sources", "reset", "lost_change", "revoke", "exclusion"],
     "proto/cluster/snapshots.c": ["exclusion", "accept", "accept_sources", "lost_change", "peer_failures", "core"],
+    "proto/cluster/anti_entropy.c": ["sync_requests"],
+    "proto/cluster/beat.c": ["liveness", "anti_entropy", "probe", "clocks", "exclusion", "identity_conflict"],
+    "proto/cluster/flood.c": ["anti_entropy", "liveness"],
+    "proto/cluster/indirect.c": ["liveness"],
+    "proto/cluster/liveness.c": ["probe", "anti_entropy"],
+    "proto/cluster/probe.c": ["liveness"],
+    "proto/cluster/restart.c": ["liveness"],
+    "proto/cluster/rumour.c": ["probe", "liveness", "anti_entropy", "identity_conflict"],
+    "proto/cluster/state.c": ["state_changes"],
 }
 CLUSTER = ("cluster", "diagnose", "liveness", "membership", "mesh")  # their unit tests cover each other
 SWAPS = {"<": "<=", "<=": "<", ">": ">=", ">=": ">", "==": "!=", "!=": "==", "&&": "||", "||": "&&", "+": "-", "-": "+",

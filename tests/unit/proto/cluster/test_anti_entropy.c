@@ -308,9 +308,10 @@ static struct heartbeat await_regular_heartbeat(void)
 	core_protocols(r.c, 1, CORE_SPEAKS_HEARTBEAT, r.wall, r.now);
 	core_protocols(r.c, 2, CORE_SPEAKS_HEARTBEAT, r.wall, r.now);
 	rig_look(&r);
-	do
+	for (int64_t ms = 0; take_own_heartbeats(&h) == 0; ms += 100) {
+		assert_true(ms < 40000);
 		pass(100);
-	while (take_own_heartbeats(&h) == 0);
+	}
 	return h;
 }
 
@@ -375,6 +376,115 @@ static void a_refutation_on_a_broken_connection_counts(void **state)
 	assert_true(counts(FAR));
 }
 
+static void non_members_are_refused(void **state)
+{
+	const uint64_t conn = NEIGHBOURS_MAX + 1;
+	struct buf response = BUF_INIT;
+
+	(void)state;
+	assert_int_equal(rig_up(&r, conn, 0xf0), CORE_GUEST);
+	assert_err(core_beat_sync_request(r.c, conn, BYTES_LIT("{}"), &response, r.now), P2P_ERR_DENIED);
+	assert_err(core_beat_sync_response(r.c, conn, BYTES_LIT("{}"), r.wall, r.now), P2P_ERR_DENIED);
+	assert_err(core_suspect_in(r.c, conn, BYTES_LIT("{}"), r.wall, r.now), P2P_ERR_DENIED);
+}
+
+static void send_digest(struct heartbeat h)
+{
+	buf_reset(&text);
+	assert_ok(digest_begin(&text));
+	assert_ok(digest_add(&text, &h, MEMBERS));
+	assert_ok(digest_end(&text));
+	assert_ok(core_digest_in(r.c, 1, buf_bytes(&text), r.wall, r.now));
+}
+
+static void a_forwarded_heartbeat_is_no_suspicion_and_its_repetition_no_refutation(void **state)
+{
+	struct heartbeat h = beat_of(FAR, r.wall);
+
+	(void)state;
+	send_digest(h);
+	pass(5000);
+	assert_true(counts(FAR));
+	core_protocols(r.c, 2, CORE_SPEAKS_DIGEST | CORE_SPEAKS_BEAT_SYNC, r.wall, r.now);
+	send_suspicion(h);
+	pass(100);
+	rig_look(&r);
+	send_digest(h);
+	pass(1000);
+	rig_look(&r);
+	assert_int_equal(r.said[CORE_SEND_DIGEST], 0);
+	assert_false(counts(FAR));
+}
+
+static void an_expired_heartbeat_is_flooded_as_suspected(void **state)
+{
+	(void)state;
+	core_protocols(r.c, 2, CORE_SPEAKS_DIGEST | CORE_SPEAKS_BEAT_SYNC, r.wall, r.now);
+	for (uint8_t who = FAR; who < FAR + 10; who++) { /* most of them are not neighbours */
+		assert_ok(tell(place_of(who), beat_of(who, wall_add_sec(r.wall, -59)), true));
+		rig_look(&r);
+		pass(1100);
+		rig_look(&r);
+		assert_int_equal(r.said[CORE_SEND_DIGEST], 1);
+	}
+}
+
+static void simultaneous_suspicions_of_all_distant_members_are_all_flooded(void **state)
+{
+	struct core_decision d;
+	size_t flooded = 0;
+
+	(void)state;
+	core_protocols(r.c, 2, CORE_SPEAKS_DIGEST | CORE_SPEAKS_BEAT_SYNC, r.wall, r.now);
+	rig_look(&r);
+	for (unsigned i = 3; i < MEMBERS; i++)
+		send_suspicion(beat_of((uint8_t)(SELF + i), r.wall));
+	pass(500);
+	while (core_next(r.c, &d)) {
+		struct digest digest = {0};
+
+		if (d.kind != CORE_SEND_DIGEST)
+			continue;
+		assert_ok(digest_parse(d.json, MEMBERS, &digest));
+		flooded += digest.count;
+		digest_deinit(&digest);
+	}
+	assert_int_equal(flooded, MEMBERS - 3);
+}
+
+static void a_suspicion_is_not_reported_outside_a_full_mesh(void **state)
+{
+	const uint64_t conn = NEIGHBOURS_MAX + 1; /* it answers no ping */
+
+	(void)state;
+	core_protocols(r.c, 1, CORE_SPEAKS_SUSPECT, r.wall, r.now);
+	(void)rig_up(&r, conn, FAR);
+	pass(10000);
+	rig_look(&r);
+	assert_false(counts(FAR));
+	assert_int_equal(r.said[CORE_SEND_SUSPECT], 0);
+}
+
+static void a_neighbour_that_returns_without_a_connection_is_looked_up_soon(void **state)
+{
+	(void)state;
+	core_protocols(r.c, 1, CORE_SPEAKS_PEERS, r.wall, r.now);
+	pass(200000);
+	rig_look(&r);
+	for (r.said[CORE_ASK_PEERS] = 0; r.said[CORE_ASK_PEERS] == 0; rig_look(&r)) { /* the next round is then minutes away */
+		assert_true(mono_since_ms(r.now, t0) < 1000000);
+		pass(100);
+	}
+	pass(2000);
+	rig_look(&r);
+	assert_int_equal(r.said[CORE_ASK_PEERS], 0);
+	for (uint8_t who = FAR; who < FAR + 40; who++) /* some of them are neighbours */
+		assert_ok(tell(place_of(who), beat_of(who, r.wall), true));
+	pass(2000);
+	rig_look(&r);
+	assert_int_equal(r.said[CORE_ASK_PEERS], 1);
+}
+
 #define TEST(f) cmocka_unit_test_setup_teardown(f, set_up, tear_down)
 
 int main(void)
@@ -394,6 +504,12 @@ int main(void)
 		TEST(a_heartbeat_for_one_new_connection_is_no_refutation),
 		TEST(a_refutation_on_a_broken_connection_counts),
 		TEST(the_first_heartbeat_on_a_connection_shows_no_slow_clock),
+		TEST(non_members_are_refused),
+		TEST(a_forwarded_heartbeat_is_no_suspicion_and_its_repetition_no_refutation),
+		TEST(an_expired_heartbeat_is_flooded_as_suspected),
+		TEST(simultaneous_suspicions_of_all_distant_members_are_all_flooded),
+		TEST(a_suspicion_is_not_reported_outside_a_full_mesh),
+		TEST(a_neighbour_that_returns_without_a_connection_is_looked_up_soon),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -362,6 +362,32 @@ static void an_ordinary_removal_does_not_pass_through_degraded(void **state)
 	assert_int_equal(r.state, CORE_UNCONFIGURED);
 }
 
+static void an_old_or_foreign_heartbeat_does_not_end_an_exclusion(void **state)
+{
+	struct buf beat = BUF_INIT;
+	wall_t before;
+
+	(void)state;
+	connect_friend(SPEAKS_ALL);
+	before = wall_add_sec(r.wall, -1);
+	receive_heartbeat();
+	theirs = snapshot_with(FRIEND, OLDER);
+	core_sync_now(r.c, r.wall, r.now);
+	rig_look(&r);
+	answer_pull();
+	rig_pass(&r, 2000);
+	core_pong(r.c, CONN, NS_PER_MS, r.wall, r.now);
+	rig_look(&r);
+	assert_int_equal(r.state, CORE_DEGRADED);
+	assert_int_equal(core_heartbeat_in(r.c, CONN, rig_beat(&beat, FRIEND, before), r.wall, r.now), HEARTBEAT_REPLAY);
+	assert_int_equal(
+		core_heartbeat_in(r.c, CONN, rig_beat(&beat, THIRD, r.wall), r.wall, r.now), HEARTBEAT_SENDER_MISMATCH);
+	core_pong(r.c, CONN, NS_PER_MS, r.wall, r.now);
+	rig_look(&r);
+	assert_int_equal(r.state, CORE_DEGRADED);
+	buf_deinit(&beat);
+}
+
 int main(void)
 {
 #define CASE(f) cmocka_unit_test_teardown(f, tear_down)
@@ -385,6 +411,7 @@ int main(void)
 		CASE(a_heartbeat_that_is_reused_for_a_new_connection_ends_the_wait),
 		CASE(a_member_with_the_current_snapshot_may_forward_one_without_this_node),
 		CASE(an_ordinary_removal_does_not_pass_through_degraded),
+		cmocka_unit_test_teardown(an_old_or_foreign_heartbeat_does_not_end_an_exclusion, tear_down),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -320,6 +320,22 @@ static void a_rejected_node_backs_off_but_does_not_accuse_itself(void **state)
 	rig_end(&r);
 }
 
+static void the_instance_id_in_another_members_heartbeat_is_ignored(void **state)
+{
+	struct rig r;
+
+	(void)state;
+	begin(&r, ORIGINAL);
+	assert_int_equal(rig_up_from(&r, 2, THIRD, THERE), CORE_MEMBER);
+	send_heartbeat(&r, THIRD_CONN, ORIGINAL); /* FRIEND signs these */
+	send_heartbeat(&r, 2, CLONE);
+	answer_ping(&r, THIRD_CONN);
+	answer_ping(&r, 2);
+	pass_time(&r, CHOICE_WAIT_MS);
+	assert_int_equal(collect(&r).proven_reports, 0);
+	rig_end(&r);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -333,6 +349,7 @@ int main(void)
 		cmocka_unit_test(a_report_counts_only_with_proof),
 		cmocka_unit_test(a_full_table_clears_the_oldest_mark),
 		cmocka_unit_test(a_rejected_node_backs_off_but_does_not_accuse_itself),
+		cmocka_unit_test(the_instance_id_in_another_members_heartbeat_is_ignored),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -208,6 +208,76 @@ static void a_reporter_without_indirect_probes_gets_forwarded_heartbeats(void **
 	}
 }
 
+/* Returns the number of pings in ten seconds to `neighbours` QUIC peers that all respond. */
+static unsigned count_pings(unsigned members, unsigned neighbours)
+{
+	struct core_decision d;
+	unsigned pings = 0;
+	struct rig r;
+
+	rig_begin(&r, members);
+	for (unsigned i = 1; i <= neighbours; i++)
+		(void)rig_up_from(&r, i, (uint8_t)(SELF + i), "/ip4/10.0.0.2/udp/4100/quic-v1");
+	for (unsigned ms = 0; ms < 12000; ms += 10) {
+		rig_pass(&r, 10);
+		while (core_next(r.c, &d))
+			if (d.kind == CORE_PING) {
+				core_pong(r.c, d.conn, NS_PER_MS, r.wall, r.now);
+				pings += ms >= 2000;
+			}
+	}
+	rig_end(&r);
+	return pings;
+}
+
+static void pings_are_doubled_with_few_quic_peers_and_without_a_full_mesh(void **state)
+{
+	(void)state;
+	assert_int_equal(count_pings(4, 3), 20);
+	assert_int_equal(count_pings(5, 4), 10);
+	assert_int_equal(count_pings(130, 8), 20);
+}
+
+static void a_broken_connection_takes_no_turn_from_the_others(void **state)
+{
+	struct peer_id id = person_id(FRIEND);
+	struct core_decision d;
+	unsigned pings = 0;
+	const char *why;
+	struct maddr a;
+	struct rig r;
+
+	(void)state;
+	rig_begin(&r, 3);
+	assert_ok(maddr_parse(BYTES_LIT("/ip4/192.0.2.7/tcp/4100"), &a));
+	(void)core_conn_up(r.c, 1, &id, CONN_LISTENER, &a, 0, mono_add_ms(r.now, -1000), &why, r.wall, r.now); /* unproven */
+	(void)rig_up(&r, 2, THIRD);
+	for (unsigned ms = 0; ms < 4000; ms += 10) {
+		rig_pass(&r, 10);
+		while (core_next(r.c, &d))
+			if (d.kind == CORE_PING && d.conn == 2) {
+				core_pong(r.c, d.conn, NS_PER_MS, r.wall, r.now);
+				pings++;
+			}
+	}
+	assert_true(pings >= 4);
+	rig_end(&r);
+}
+
+static void a_connected_peer_counts_as_soon_as_it_becomes_a_member(void **state)
+{
+	struct snapshot s = snapshot_of("2026-06-01T12:30:00Z", 2);
+	struct rig r;
+
+	(void)state;
+	rig_begin(&r, 1);
+	assert_int_equal(rig_up(&r, 1, FRIEND), CORE_GUEST);
+	assert_int_equal(rig_push(&r, 0, &s), SNAPSHOT_OK);
+	assert_int_equal(r.state, CORE_HEALTHY);
+	snapshot_deinit(&s);
+	rig_end(&r);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -216,6 +286,9 @@ int main(void)
 		cmocka_unit_test(the_first_to_suspect_tells_all_and_the_others_tell_four),
 		cmocka_unit_test(more_than_twelve_peers_with_indirect_probes_get_heartbeats_in_turn),
 		cmocka_unit_test(a_reporter_without_indirect_probes_gets_forwarded_heartbeats),
+		cmocka_unit_test(pings_are_doubled_with_few_quic_peers_and_without_a_full_mesh),
+		cmocka_unit_test(a_broken_connection_takes_no_turn_from_the_others),
+		cmocka_unit_test(a_connected_peer_counts_as_soon_as_it_becomes_a_member),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
