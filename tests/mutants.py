@@ -163,13 +163,14 @@ def select_own_tests(file: str) -> list[str]:
     return shared if shared and not (ROOT / f"{mirror}.c").exists() else [mirror, *shared]
 
 
-def run_simulator(file: str, text: str, seeds: str) -> str | None:
+def run_simulator(file: str, text: str, seeds: str, nodes: str | None = None) -> str | None:
     """Runs mixed.c with `text` in place of `file`. Returns the failure that it reports, or None if it passes."""
     test = BUILD / "obj" / "tests" / "sim" / "mixed.o"
     if not compile_source(text) or not run([COMPILE[0], "-o", str(PROGRAM), str(test), str(OBJECT), *LINK]):
         return f"{file} does not compile"
+    env = os.environ | {"SEEDS": seeds} | ({"NODES": nodes} if nodes else {})
     done = subprocess.run([str(PROGRAM)], check=False, capture_output=True, text=True,
-                          env=os.environ | {"SEEDS": seeds}, preexec_fn=lambda: set_limits(CPU_LIMIT_S["sim"]))
+                          env=env, preexec_fn=lambda: set_limits(CPU_LIMIT_S["sim"]))
     seed = re.search(r"SEED=(\d+)", done.stderr + done.stdout)
     error = re.search(r"(?:ERROR: |Assertion )(.*)", done.stderr + done.stdout)
     what = error[1] if error else f"exit status {done.returncode}"
@@ -185,12 +186,12 @@ def check_seeded_bugs() -> int:
         return 1
     for name, text in re.findall(r"# (.*)\n(proto/.*\n- .*\n\+ .*)\n", SEEDED_BUGS.read_text()):
         head, before, after = text.splitlines()
-        file, seeds = head.split()
+        file, seeds, *nodes = head.split()
         source = (ROOT / file).read_text()
         if source.count(before[2:]) != 1:
             print(f"{file}: this line must occur exactly once: {before[2:]}")
             return 1
-        failure = run_simulator(file, source.replace(before[2:], after[2:]), seeds)
+        failure = run_simulator(file, source.replace(before[2:], after[2:]), seeds, *nodes)
         missed += failure is None
         print(f"{name}\n    {failure or f'NOT found within {seeds} seeds'}", flush=True)
     return 1 if missed else 0
