@@ -37,6 +37,8 @@ static void renew(struct core *c, wall_t wall, mono_t now)
 	struct heartbeat h;
 
 	heartbeat_sign(&h, c->cluster_id, clocks_next_ts(c, wall, now), c->identity);
+	if (wall_cmp(c->me->beat_ts, c->beat.broadcast_ts) < 0) /* the clock was corrected */
+		c->beat.broadcast_ts = c->me->beat_ts;
 	h.list = spread_say(&c->spread);
 	h.instance = c->instance;
 	buf_reset(&c->beat.json);

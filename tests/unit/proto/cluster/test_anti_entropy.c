@@ -315,6 +315,20 @@ static struct heartbeat await_regular_heartbeat(void)
 	return h;
 }
 
+/* Returns the heartbeat that is signed for the new connection alone. */
+static struct heartbeat reconnect_third_neighbour(void)
+{
+	struct heartbeat h;
+
+	pass(2000);
+	(void)rig_up(&r, 3, FAR);
+	core_conn_down(r.c, 3, CORE_DOWN_ERROR, "quic_protocol", r.wall, r.now);
+	(void)rig_up(&r, 4, FAR);
+	core_protocols(r.c, 4, CORE_SPEAKS_HEARTBEAT, r.wall, r.now);
+	assert_int_equal(take_own_heartbeats(&h), 1);
+	return h;
+}
+
 static void a_suspicion_of_this_node_is_refuted_once(void **state)
 {
 	struct heartbeat suspected = await_regular_heartbeat(), refutation;
@@ -334,12 +348,7 @@ static void a_heartbeat_for_one_new_connection_is_no_refutation(void **state)
 	struct heartbeat suspected = await_regular_heartbeat(), newer;
 
 	(void)state;
-	pass(2000);
-	(void)rig_up(&r, 3, FAR);
-	core_conn_down(r.c, 3, CORE_DOWN_ERROR, "quic_protocol", r.wall, r.now);
-	(void)rig_up(&r, 4, FAR);
-	core_protocols(r.c, 4, CORE_SPEAKS_HEARTBEAT, r.wall, r.now);
-	assert_int_equal(take_own_heartbeats(&newer), 1);
+	newer = reconnect_third_neighbour();
 	assert_true(wall_cmp(newer.ts, suspected.ts) > 0);
 	pass(100);
 	send_suspicion(suspected);
@@ -485,6 +494,20 @@ static void a_neighbour_that_returns_without_a_connection_is_looked_up_soon(void
 	assert_int_equal(r.said[CORE_ASK_PEERS], 1);
 }
 
+static void a_heartbeat_from_after_a_clock_correction_is_refuted(void **state)
+{
+	struct heartbeat ahead, corrected;
+
+	(void)state;
+	r.wall = wall_add_sec(r.wall, 3600);
+	ahead = await_regular_heartbeat();
+	r.wall = wall_add_sec(r.wall, -3600);
+	corrected = reconnect_third_neighbour();
+	assert_true(wall_cmp(corrected.ts, ahead.ts) < 0);
+	send_suspicion(corrected);
+	assert_int_equal(take_own_heartbeats(&corrected), 3);
+}
+
 #define TEST(f) cmocka_unit_test_setup_teardown(f, set_up, tear_down)
 
 int main(void)
@@ -510,6 +533,7 @@ int main(void)
 		TEST(simultaneous_suspicions_of_all_distant_members_are_all_flooded),
 		TEST(a_suspicion_is_not_reported_outside_a_full_mesh),
 		TEST(a_neighbour_that_returns_without_a_connection_is_looked_up_soon),
+		TEST(a_heartbeat_from_after_a_clock_correction_is_refuted),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
