@@ -101,8 +101,9 @@ static bool can_refute_close(const struct peer *p)
 	enum close_reason reason = p->down_reason;
 
 	if (reason == CLOSE_REMOTE_EOF || reason == CLOSE_REMOTE_SHUTDOWN || reason == CLOSE_REMOTE_UNREACHABLE)
-		return false; /* its process has ended; a TCP reset can also follow a close whose packets were lost */
-	/* It may have preferred another connection. If it refuses all of them, the handshakes must not keep it online. */
+		return false; /* its process has ended */
+	/* It may have preferred another connection, and a TCP reset can follow a close whose packets were lost. If it
+	 * refuses all connections, the handshakes must not keep it online. */
 	return reason == CLOSE_REMOTE_CLOSE || (p->beat && !p->beat_suspected);
 }
 

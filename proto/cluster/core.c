@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* core.c: the face: begins, remembers, keeps time, and tells the state. */
+/* core.c: creates and configures the core, loads its stored state, and runs its timers. */
 #include "proto/cluster/core_parts.h"
 
 #include <assert.h>
