@@ -7,6 +7,8 @@
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
 #include "proto/base/mem.h"
+#include "proto/base/rfc3339.h"
+#include "proto/base/text.h"
 #include "proto/rpc/errors.h"
 
 #define PLACE_DIGITS_MAX 3 /* more is the beginning of a hash */
@@ -99,6 +101,18 @@ int history_parse(struct cli *c, json_t *take_export, struct snapshot *ret)
 	free(text);
 	json_decref(take_export);
 	return code;
+}
+
+bool history_parse_stamp(const json_t *info, struct snapshot_stamp *ret)
+{
+	struct buf hash = BUF_INIT;
+	bool is_valid = rfc3339_parse(bytes_str(out_text(info, "issued_at")), &ret->issued_at) == 0 &&
+			text_unhex(&hash, bytes_str(out_text(info, "hash"))) == 0 && hash.len == SNAPSHOT_HASH_BYTES;
+
+	if (is_valid)
+		memcpy(ret->hash, hash.data, SNAPSHOT_HASH_BYTES);
+	buf_deinit(&hash);
+	return is_valid;
 }
 
 int history_fetch(struct cli *c, const char *which, struct snapshot *ret)

@@ -22,6 +22,9 @@ int history_find(struct cli *c, const char *which, json_t **ret_list, size_t *re
 /* The list in the result of member.export, which is freed. 0 with `ret`, or the exit code. */
 int history_parse(struct cli *c, json_t *take_export, struct snapshot *ret);
 
+/* Reads the time and the hash from an entry of member.history. Returns false if either is invalid. */
+bool history_parse_stamp(const json_t *info, struct snapshot_stamp *ret);
+
 /* The list itself. 0 with `ret`, or the exit code. */
 int history_fetch(struct cli *c, const char *which, struct snapshot *ret);
 

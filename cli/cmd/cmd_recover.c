@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cli/admin/history.h"
 #include "cli/cmd.h"
 #include "cli/cmd/sign.h"
 #include "cli/local/secret.h"
@@ -11,7 +12,6 @@
 #include "cli/ui/out.h"
 #include "proto/base/mem.h"
 #include "proto/base/rfc3339.h"
-#include "proto/base/text.h"
 #include "proto/membership/recovery.h"
 
 #define MEMBERS_CHECKED_MAX 32 /* a sample of this size is enough to find the majority */
@@ -70,18 +70,6 @@ static int check_others(struct cli *c)
 	return code;
 }
 
-static bool parse_stamp(const json_t *info, struct snapshot_stamp *ret)
-{
-	struct buf hash = BUF_INIT;
-	bool is_valid = rfc3339_parse(bytes_str(out_text(info, "issued_at")), &ret->issued_at) == 0 &&
-			text_unhex(&hash, bytes_str(out_text(info, "hash"))) == 0 && hash.len == SNAPSHOT_HASH_BYTES;
-
-	if (is_valid)
-		memcpy(ret->hash, hash.data, SNAPSHOT_HASH_BYTES);
-	buf_deinit(&hash);
-	return is_valid;
-}
-
 /* Unreadable entries are skipped. The caller frees `*ret`. */
 static int fetch_history(struct cli *c, struct snapshot_stamp **ret, size_t *ret_count)
 {
@@ -96,7 +84,7 @@ static int fetch_history(struct cli *c, struct snapshot_stamp **ret, size_t *ret
 	*ret = xcalloc(json_array_size(snapshots) + 1, sizeof(**ret));
 	*ret_count = 0;
 	json_array_foreach(snapshots, i, info)
-		*ret_count += parse_stamp(info, &(*ret)[*ret_count]);
+		*ret_count += history_parse_stamp(info, &(*ret)[*ret_count]);
 	json_decref(r);
 	return 0;
 }

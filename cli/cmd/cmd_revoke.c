@@ -128,15 +128,13 @@ static int select_admin(struct cli *c, struct revoke_command *v)
 
 static bool parse_entry(const json_t *info, struct revocation_entry *ret)
 {
-	struct buf hash = BUF_INIT;
-	bool is_valid = peer_id_parse(bytes_str(out_text(info, "issuer_peer_id")), &ret->issuer) == 0 &&
-			rfc3339_parse(bytes_str(out_text(info, "issued_at")), &ret->issued_at) == 0 &&
-			text_unhex(&hash, bytes_str(out_text(info, "hash"))) == 0 && hash.len == SNAPSHOT_HASH_BYTES;
+	struct snapshot_stamp stamp;
 
-	if (is_valid)
-		memcpy(ret->hash, hash.data, SNAPSHOT_HASH_BYTES);
-	buf_deinit(&hash);
-	return is_valid;
+	if (peer_id_parse(bytes_str(out_text(info, "issuer_peer_id")), &ret->issuer) || !history_parse_stamp(info, &stamp))
+		return false;
+	ret->issued_at = stamp.issued_at;
+	memcpy(ret->hash, stamp.hash, SNAPSHOT_HASH_BYTES);
+	return true;
 }
 
 /* Unreadable entries are removed from the JSON array, so that both arrays have the same indices. */
