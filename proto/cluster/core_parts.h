@@ -291,9 +291,10 @@ void apply_held(struct core *c, const struct snapshot *old, wall_t wall, mono_t 
 /* ---- state.c: unconfigured, degraded or healthy ------------------------------------------- */
 
 void state_init(struct core *c, wall_t wall);
-/* An input of the state has changed. The next two functions also record the event as the reason of a change. */
+/* Makes the next state_update() derive the state again. */
 void state_invalidate(struct core *c);
-void state_note_loss(struct core *c, const struct peer *p); /* the member has gone offline */
+/* Like state_invalidate(), and records the offline member or the new snapshot as the possible reason for a change. */
+void state_note_loss(struct core *c, const struct peer *p);
 void state_note_snapshot(struct core *c, bool removes_self);
 /* Raises alerts before and when the admin proof of the current snapshot expires. */
 void state_review_proof(struct core *c, wall_t wall);

@@ -187,7 +187,7 @@ enum core_timer {
 struct beat_state {
 	struct buf json; /* this node's newest heartbeat, encoded */
 	mono_t signed_at;
-	wall_t broadcast_ts; /* of the newest one that went to all neighbours; meaningless in a full mesh */
+	wall_t broadcast_ts; /* of the newest heartbeat sent to all neighbours; unused in a full mesh */
 	size_t round; /* counts the regular heartbeats */
 	struct bucket refute_rate;
 };

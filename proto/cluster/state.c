@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* state.c: derives the node's state from the number of online members, and reports each change with its reason. */
+/* state.c: derives the node's state from the number of online members, and reports each change with its reason.
+ * It also warns of an expiring admin proof, because an expired one becomes that reason. */
 #include "proto/cluster/state.h"
 
 #include <stdio.h>
@@ -112,7 +113,7 @@ static bool reason_of(struct core *c, enum core_state next, char *to, size_t siz
 		else if (c->status.state != CORE_UNCONFIGURED && c->status.trigger_is_removal)
 			why = c->status.trigger;
 		else if (c->status.reason_is_removal)
-			why = c->status.reason; /* still so */
+			why = c->status.reason; /* the earlier removal remains the reason */
 		else
 			why = "not_a_member";
 		break;
@@ -176,7 +177,7 @@ static void evaluate(struct core *c, wall_t wall)
 
 	if (next == c->status.state && strcmp(reason, c->status.reason) == 0 && c->status.has_started)
 		return;
-	/* What everybody relies on, whatever led here: with half of the members, or outside, nobody is. */
+	/* Only a member with quorum may be healthy. */
 	assert(next != CORE_HEALTHY || (c->configured && 2 * c->online > c->members.held.member_count));
 	tell_state(c, next, reason);
 	if (next != c->status.state || !c->status.has_started)
