@@ -109,6 +109,17 @@ enum core_class rig_up(struct rig *r, uint64_t conn, uint8_t who)
 	return rig_up_from(r, conn, who, "/ip4/192.0.2.7/tcp/50000");
 }
 
+void rig_up_unproven(struct rig *r, uint64_t conn, uint8_t who)
+{
+	struct peer_id id = person_id(who);
+	const char *why;
+	struct maddr a;
+
+	assert_ok(maddr_parse(BYTES_LIT("/ip4/192.0.2.7/tcp/4100"), &a));
+	assert_int_equal(core_conn_up(r->c, conn, &id, CONN_LISTENER, &a, 0, mono_add_ms(r->now, -1000), &why, r->wall, r->now),
+		CORE_MEMBER);
+}
+
 struct bytes rig_beat(struct buf *to, uint8_t who, wall_t ts)
 {
 	struct key_pair k = person(who);

@@ -59,6 +59,9 @@ enum core_class rig_up_from(struct rig *r, uint64_t conn, uint8_t who, const cha
 /* From an address of its own kind: TCP, of a documentation network. */
 enum core_class rig_up(struct rig *r, uint64_t conn, uint8_t who);
 
+/* Connects after a handshake of one second, so that the connection counts only once it answers a ping. */
+void rig_up_unproven(struct rig *r, uint64_t conn, uint8_t who);
+
 /* The JSON of somebody's heartbeat in `to`, which it stands in. */
 struct bytes rig_beat(struct buf *to, uint8_t who, wall_t ts);
 

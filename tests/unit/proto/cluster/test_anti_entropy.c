@@ -105,13 +105,18 @@ static int ask(uint8_t age, size_t members, bool of_our_list)
 	return got;
 }
 
-static void send_suspicion(struct heartbeat h)
+static void send_digest(struct heartbeat h, int (*end)(struct buf *json))
 {
 	buf_reset(&text);
 	assert_ok(digest_begin(&text));
 	assert_ok(digest_add(&text, &h, MEMBERS));
-	assert_ok(digest_end_suspected(&text));
+	assert_ok(end(&text));
 	assert_ok(core_digest_in(r.c, 1, buf_bytes(&text), r.wall, r.now));
+}
+
+static void send_suspicion(struct heartbeat h)
+{
+	send_digest(h, digest_end_suspected);
 }
 
 static void a_heartbeat_counts_for_a_minute_from_its_own_time_however_often_it_comes(void **state)
@@ -371,13 +376,9 @@ static void the_first_heartbeat_on_a_connection_shows_no_slow_clock(void **state
 static void a_refutation_on_a_broken_connection_counts(void **state)
 {
 	const uint64_t conn = NEIGHBOURS_MAX + 1; /* it answers no ping */
-	struct peer_id id = person_id(FAR);
-	const char *why;
-	struct maddr a;
 
 	(void)state;
-	assert_ok(maddr_parse(BYTES_LIT("/ip4/192.0.2.7/tcp/4100"), &a));
-	(void)core_conn_up(r.c, conn, &id, CONN_LISTENER, &a, 0, mono_add_ms(r.now, -1000), &why, r.wall, r.now);
+	rig_up_unproven(&r, conn, FAR);
 	send_suspicion(beat_of(FAR, r.wall));
 	pass(100);
 	assert_int_equal(core_heartbeat_in(r.c, conn, rig_beat(&text, FAR, r.wall), r.wall, r.now), HEARTBEAT_OK);
@@ -397,28 +398,19 @@ static void non_members_are_refused(void **state)
 	assert_err(core_suspect_in(r.c, conn, BYTES_LIT("{}"), r.wall, r.now), P2P_ERR_DENIED);
 }
 
-static void send_digest(struct heartbeat h)
-{
-	buf_reset(&text);
-	assert_ok(digest_begin(&text));
-	assert_ok(digest_add(&text, &h, MEMBERS));
-	assert_ok(digest_end(&text));
-	assert_ok(core_digest_in(r.c, 1, buf_bytes(&text), r.wall, r.now));
-}
-
 static void a_forwarded_heartbeat_is_no_suspicion_and_its_repetition_no_refutation(void **state)
 {
 	struct heartbeat h = beat_of(FAR, r.wall);
 
 	(void)state;
-	send_digest(h);
+	send_digest(h, digest_end);
 	pass(5000);
 	assert_true(counts(FAR));
 	core_protocols(r.c, 2, CORE_SPEAKS_DIGEST | CORE_SPEAKS_BEAT_SYNC, r.wall, r.now);
 	send_suspicion(h);
 	pass(100);
 	rig_look(&r);
-	send_digest(h);
+	send_digest(h, digest_end);
 	pass(1000);
 	rig_look(&r);
 	assert_int_equal(r.said[CORE_SEND_DIGEST], 0);

@@ -240,17 +240,13 @@ static void pings_are_doubled_with_few_quic_peers_and_without_a_full_mesh(void *
 
 static void a_broken_connection_takes_no_turn_from_the_others(void **state)
 {
-	struct peer_id id = person_id(FRIEND);
 	struct core_decision d;
 	unsigned pings = 0;
-	const char *why;
-	struct maddr a;
 	struct rig r;
 
 	(void)state;
 	rig_begin(&r, 3);
-	assert_ok(maddr_parse(BYTES_LIT("/ip4/192.0.2.7/tcp/4100"), &a));
-	(void)core_conn_up(r.c, 1, &id, CONN_LISTENER, &a, 0, mono_add_ms(r.now, -1000), &why, r.wall, r.now); /* unproven */
+	rig_up_unproven(&r, 1, FRIEND);
 	(void)rig_up(&r, 2, THIRD);
 	for (unsigned ms = 0; ms < 4000; ms += 10) {
 		rig_pass(&r, 10);

@@ -131,7 +131,7 @@ static void without_a_system_key_only_an_insecure_node_waits_for_a_snapshot(void
 /* Returns the number of offline members that are named when FRIEND's connection ends quorum. */
 static size_t count_missing(unsigned members)
 {
-	const struct peer_id self = person_id(SELF), stranger = person_id(0xf0);
+	const struct peer_id self = person_id(SELF), guest = person_id(0xf0);
 	struct core_decision d;
 	size_t count = 0;
 
@@ -143,7 +143,7 @@ static size_t count_missing(unsigned members)
 	core_conn_down(r.c, 1, CORE_DOWN_REMOTE, "remote_eof", r.wall, r.now);
 	while (core_next(r.c, &d))
 		for (size_t i = 0; d.kind == CORE_STATE && i < d.u.state.missing_count; i++, count++)
-			assert_false(peer_id_eq(&d.u.state.missing[i], &self) || peer_id_eq(&d.u.state.missing[i], &stranger));
+			assert_false(peer_id_eq(&d.u.state.missing[i], &self) || peer_id_eq(&d.u.state.missing[i], &guest));
 	return count;
 }
 
