@@ -538,10 +538,14 @@ class Units(Case):
         self.assertEqual(rival(), "alone")
 
     def test_a_run_in_the_foreground_leaves_nothing_behind(self):
-        self.machine.do(f"systemd-run -q -u foreground p2posctl service run {self.name} --unit app")
+        # The leak check is safe here: this supervisor waits for systemd before it exits, so SIGCONT comes first.
+        self.addCleanup(self.machine.shell, "systemctl stop foreground")
+        self.machine.do("systemd-run -q -u foreground -E ASAN_OPTIONS=detect_leaks=1 "
+                        f"p2posctl service run {self.name} --unit app")
         self.wait("the unit", lambda: self.state("app") == "active")
         self.assertIn("/run/systemd/system/part.service.d/", self.leftovers())
         self.machine.do("systemctl stop foreground")
+        self.assertEqual(self.state("foreground"), "inactive", self.machine.do("journalctl -o cat -u foreground"))
         self.assertEqual(self.state("app"), "inactive")
         self.assertEqual(self.leftovers() + self.machine.do("find /run -maxdepth 1 -name 'p2pos-guard-*'"), "")
 

@@ -30,6 +30,9 @@ FILES = {
     "etc/passwd": "root:x:0:0::/root:/bin/sh\nnobody:x:65534:65534::/:/bin/false\n",
     "etc/group": "root:x:0:\nnogroup:x:65534:\n",
     "etc/nginx/nginx.conf": "events {}\nhttp { server { listen 80; root /var/www/html; } }\n",
+    # systemd sends SIGCONT after SIGTERM. If a sanitized program is already checking for leaks by then, the signal
+    # cancels the checker's ptrace stop, and the program never exits.
+    "etc/systemd/system.conf": "[Manager]\nDefaultEnvironment=ASAN_OPTIONS=detect_leaks=0\n",
     "etc/systemd/system/nginx.service": "[Service]\nType=forking\nExecStart=/usr/sbin/nginx\n",
     "etc/systemd/system/tutorial.target": "[Unit]\nRequires=basic.target\nAfter=basic.target\n",
     "local/bin/sudo": SUDO,
