@@ -27,6 +27,7 @@ sys.path.insert(0, str(HERE))
 class Lines(unittest.TextTestResult):
     began = time.monotonic()  # for errors in setUpClass, which come before any startTest
     passed = 0
+    first_failure = ""
 
     def startTest(self, test):
         self.began = time.monotonic()
@@ -36,6 +37,10 @@ class Lines(unittest.TextTestResult):
         took = time.monotonic() - self.began
         self.stream.writeln(f"{word:7} {took:6.1f} s  {test.id()}")
         self.stream.flush()
+
+    def report_failure(self, word, test, traceback):
+        self.first_failure = self.first_failure or f"{test.id()}\n{traceback}"
+        self.report(word, test)
 
     def addSuccess(self, test):
         unittest.TestResult.addSuccess(self, test)
@@ -48,11 +53,11 @@ class Lines(unittest.TextTestResult):
 
     def addFailure(self, test, err):
         unittest.TestResult.addFailure(self, test, err)
-        self.report("FAILED", test)
+        self.report_failure("FAILED", test, self.failures[-1][1])
 
     def addError(self, test, err):
         unittest.TestResult.addError(self, test, err)
-        self.report("ERROR", test)
+        self.report_failure("ERROR", test, self.errors[-1][1])
 
 
 MAIN = ("test_lease", "test_cluster", "test_membership", "test_cli", "test_invite", "test_control")
@@ -114,6 +119,8 @@ def main():
     runner = unittest.TextTestRunner(stream=sys.stdout, resultclass=Lines, verbosity=0)
     result = runner.run(suite)
     bad = len(result.failures) + len(result.errors)
+    if bad > 1 and result.first_failure:  # it often causes the others, and CI keeps only the end of the output
+        print(f"The first failure again: {result.first_failure}")
     print(f"{result.passed} passed, {bad} failed")
     return 0 if bad == 0 and (result.testsRun or result.skipped) else 1
 
