@@ -50,7 +50,7 @@ MODULES = {
                "service/handover"],
     "leases": ["lease/candidate", "lease/holder", "lease/import", "lease/leases", "lease/proposer", "lease/rounds",
                "lease/table", "lease/voter", "lease/voters", "lease/want"],
-    "messages": ["messages/mailbox_route", "messages/delivery"],
+    "messages": ["messages/acceptance", "messages/mailbox_route", "messages/delivery"],
 }
 # The files that can only be tested through a whole core, and their tests in tests/unit/proto/cluster.
 THROUGH_CORE = {

@@ -9,6 +9,7 @@
 #include "daemon/messages/messenger_private.h"
 #include "daemon/sys/log.h"
 #include "proto/base/err.h"
+#include "proto/messages/acceptance.h"
 #include "proto/messages/prekey_stock.h"
 #include "proto/messages/prekeys.h"
 
@@ -364,14 +365,17 @@ static enum message_refusal handle_hold(void *arg, const struct message *m, msgd
 	struct message on = {.id = m->id, .topic = BYTES_LIT(SEALED_TOPIC)};
 	struct forwarder *b = arg;
 	int64_t life = m->expires_ms - messenger_unix_ms(b->m);
+	enum message_refusal refusal;
 
 	if (sealed_parse_hold(m->body, &on.to, &on.body) || !sealed_is_wrapped_id(&m->id))
 		return MESSAGE_INVALID;
-	if (b->m->o.limits.mailbox_bytes == 0 || peer_id_eq(&on.to, get_self(b)) ||
-		!core_is_member(b->m->o.core, &on.to))
-		return MESSAGE_DENIED;
-	if (life < MESSAGE_LIFE_MS_MIN)
-		return MESSAGE_EXPIRED;
+	refusal = acceptance_check_hold(&(struct acceptance_hold){.self = get_self(b),
+		.recipient = &on.to,
+		.life_ms = life,
+		.is_for_member = core_is_member(b->m->o.core, &on.to),
+		.has_mailbox = b->m->o.limits.mailbox_bytes > 0});
+	if (refusal)
+		return refusal;
 	if (messenger_send(b->m, &on, life < PREKEY_MAILBOX_MS ? life : PREKEY_MAILBOX_MS, false, on_held,
 		    new_pending_ack(b, on_stored, stored_arg)))
 		return MESSAGE_INVALID; /* impossible: it is shorter than the message that carried it */

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* inbound.c: validates incoming messages, stores them, and acknowledges each only when it is on disk. */
+/* inbound.c: receives messages, stores the accepted ones, and acknowledges each only when it is on disk. */
 #include <assert.h>
 #include <stdlib.h>
 
@@ -7,7 +7,7 @@
 #include "daemon/sys/log.h"
 #include "proto/base/err.h"
 #include "proto/base/text.h"
-#include "proto/messages/group.h"
+#include "proto/messages/acceptance.h"
 #include "proto/messages/sealed_message.h"
 
 #define IDLE_MS          300000      /* an idle stream is closed after this */
@@ -181,6 +181,14 @@ static const struct messenger_topic *find_topic(const struct messenger *m, struc
 	return t->name ? t : NULL;
 }
 
+static struct acceptance_context describe_arrival(const struct messenger *m, const struct message *msg)
+{
+	return (struct acceptance_context){.self = swarm_self(m->o.swarm),
+		.now_ms = messenger_unix_ms(m),
+		.is_from_member = core_is_member(m->o.core, &msg->from),
+		.is_control = find_topic(m, msg->topic) != NULL};
+}
+
 void messenger_register_topic(struct messenger *m, const char *topic, messenger_topic_fn *take, void *arg)
 {
 	size_t i = 0;
@@ -233,14 +241,12 @@ enum message_refusal messenger_receive_unsealed(struct messenger *m, const struc
 {
 	static const struct msgdb_result fine;
 	const struct messenger_topic *t = find_topic(m, msg->topic);
+	const struct acceptance_context context = describe_arrival(m, msg);
+	enum message_refusal refusal = acceptance_check_unsealed(&context, msg);
 	struct arrival *r;
 
-	if (!core_is_member(m->o.core, &msg->from))
-		return MESSAGE_DENIED;
-	if (msg->expires_ms <= messenger_unix_ms(m))
-		return MESSAGE_EXPIRED;
-	if (bytes_eq(msg->topic, BYTES_LIT(SEALED_TOPIC))) /* sealed messages must not be nested */
-		return MESSAGE_INVALID;
+	if (refusal)
+		return refusal;
 	if (t)
 		return t->take(t->arg, msg, then, then_arg);
 	if (msg->read.len) {
@@ -255,24 +261,26 @@ enum message_refusal messenger_receive_unsealed(struct messenger *m, const struc
 	return MESSAGE_NONE;
 }
 
+static enum message_refusal check_message(const struct inbound *i, const struct message *msg)
+{
+	const struct acceptance_context context = describe_arrival(i->m, msg);
+
+	return acceptance_check_direct(&context, msg, &i->peer);
+}
+
 /* Returns 0, or an error that ends the stream. */
 static int handle_frame(struct inbound *i, struct bytes raw)
 {
 	static const struct message_id none;
+	enum message_refusal refusal;
 	struct message msg;
 	int err = message_parse(raw, &msg);
 
 	if (err && message_id_eq(&msg.id, &none))
 		return err;
-	if (err)
-		queue_ack(i, &msg.id, MESSAGE_INVALID);
-	else if (!peer_id_eq(&msg.from, &i->peer) || !peer_id_eq(&msg.to, swarm_self(i->m->o.swarm)))
-		queue_ack(i, &msg.id, MESSAGE_DENIED);
-	else if (!core_is_member(i->m->o.core, &msg.from) && find_topic(i->m, msg.topic) &&
-		 !bytes_eq(msg.topic, BYTES_LIT(GROUP_TOPIC)))
-		queue_ack(i, &msg.id, MESSAGE_DENIED);
-	else if (msg.expires_ms <= messenger_unix_ms(i->m))
-		queue_ack(i, &msg.id, MESSAGE_EXPIRED);
+	refusal = err ? MESSAGE_INVALID : check_message(i, &msg);
+	if (refusal)
+		queue_ack(i, &msg.id, refusal);
 	else if (msg.read.len) {
 		apply_receipt(i->m, &msg);
 		queue_ack(i, &msg.id, MESSAGE_NONE);

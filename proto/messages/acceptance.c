@@ -1,0 +1,33 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "proto/messages/acceptance.h"
+
+#include "proto/messages/group.h"
+#include "proto/messages/sealed_message.h"
+
+enum message_refusal acceptance_check_direct(
+	const struct acceptance_context *c, const struct message *m, const struct peer_id *peer)
+{
+	if (!peer_id_eq(&m->from, peer) || !peer_id_eq(&m->to, c->self))
+		return MESSAGE_DENIED;
+	/* A contact may share a group with this node. The other control messages are for the cluster only. */
+	if (!c->is_from_member && c->is_control && !bytes_eq(m->topic, BYTES_LIT(GROUP_TOPIC)))
+		return MESSAGE_DENIED;
+	return m->expires_ms <= c->now_ms ? MESSAGE_EXPIRED : MESSAGE_NONE;
+}
+
+enum message_refusal acceptance_check_unsealed(const struct acceptance_context *c, const struct message *m)
+{
+	if (!c->is_from_member)
+		return MESSAGE_DENIED;
+	if (m->expires_ms <= c->now_ms)
+		return MESSAGE_EXPIRED;
+	/* Sealed messages must not be nested. */
+	return bytes_eq(m->topic, BYTES_LIT(SEALED_TOPIC)) ? MESSAGE_INVALID : MESSAGE_NONE;
+}
+
+enum message_refusal acceptance_check_hold(const struct acceptance_hold *h)
+{
+	if (!h->has_mailbox || peer_id_eq(h->recipient, h->self) || !h->is_for_member)
+		return MESSAGE_DENIED;
+	return h->life_ms < MESSAGE_LIFE_MS_MIN ? MESSAGE_EXPIRED : MESSAGE_NONE;
+}
