@@ -43,6 +43,8 @@ MODULES = {
                  "liveness/rotation", "liveness/rtt", "liveness/timeouts"],
     "mesh": ["mesh/address_book", "mesh/admission", "mesh/conn_choice", "mesh/lookup_backoff", "mesh/mtu_fallback",
              "mesh/relay_state", "mesh/scheduler", "mesh/targets"],
+    "connections": ["cluster/apply", "cluster/conns", "cluster/gate", "cluster/identity_conflict", "cluster/neighbours",
+                    "cluster/second_conn"],
     "time": ["cluster/clocks", "liveness/skew"],
     "floor": ["membership/members"],
     "safety": ["lease/change", "lease/drain", "membership/change_check", "membership/publish_check",

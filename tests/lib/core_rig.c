@@ -109,6 +109,25 @@ enum core_class rig_up(struct rig *r, uint64_t conn, uint8_t who)
 	return rig_up_from(r, conn, who, "/ip4/192.0.2.7/tcp/50000");
 }
 
+enum core_class rig_up_dialled(struct rig *r, uint64_t conn, uint8_t who)
+{
+	struct peer_id id = person_id(who);
+	const char *why;
+	struct maddr a;
+
+	assert_ok(maddr_parse(BYTES_LIT("/ip4/192.0.2.7/tcp/4100"), &a));
+	return core_conn_up(r->c, conn, &id, CONN_DIALER, &a, 0, r->now, &why, r->wall, r->now);
+}
+
+struct core_member rig_member(const struct rig *r, uint8_t who)
+{
+	struct peer_id id = person_id(who);
+	struct core_member m;
+
+	assert_true(core_member_get(r->c, &id, r->wall, r->now, &m));
+	return m;
+}
+
 void rig_up_unproven(struct rig *r, uint64_t conn, uint8_t who)
 {
 	struct peer_id id = person_id(who);

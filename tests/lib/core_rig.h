@@ -59,6 +59,12 @@ enum core_class rig_up_from(struct rig *r, uint64_t conn, uint8_t who, const cha
 /* From an address of its own kind: TCP, of a documentation network. */
 enum core_class rig_up(struct rig *r, uint64_t conn, uint8_t who);
 
+/* A connection that this node has dialled. */
+enum core_class rig_up_dialled(struct rig *r, uint64_t conn, uint8_t who);
+
+/* What the core knows about `who`, which must be a member. */
+struct core_member rig_member(const struct rig *r, uint8_t who);
+
 /* Connects after a handshake of one second, so that the connection counts only once it answers a ping. */
 void rig_up_unproven(struct rig *r, uint64_t conn, uint8_t who);
 

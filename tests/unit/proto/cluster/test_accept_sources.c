@@ -283,6 +283,22 @@ static void a_local_snapshot_with_an_expired_proof_is_rejected(void **state)
 	rig_end(&r);
 }
 
+static void a_push_can_be_the_second_source_of_an_expired_snapshot(void **state)
+{
+	struct snapshot s = expired_of("2026-06-01T12:30:00Z", 4);
+	struct rig r;
+
+	(void)state;
+	rig_begin(&r, 3);
+	ask(&r, 2);
+	give(&r, 1, &s);
+	assert_int_equal(taken(&r), 0);
+	push_from(&r, 2, &s);
+	assert_int_equal(taken(&r), 4);
+	snapshot_deinit(&s);
+	rig_end(&r);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -297,6 +313,7 @@ int main(void)
 		cmocka_unit_test(a_majority_of_connected_members_confirms_a_late_snapshot),
 		cmocka_unit_test(a_newer_late_snapshot_replaces_an_older_one),
 		cmocka_unit_test(a_local_snapshot_with_an_expired_proof_is_rejected),
+		cmocka_unit_test(a_push_can_be_the_second_source_of_an_expired_snapshot),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -144,6 +144,17 @@ static void two_live_instances_are_proof_at_the_first_visit(void **state)
 	rig_end(&r);
 }
 
+static void a_member_without_the_protocol_gets_no_report(void **state)
+{
+	struct rig r;
+
+	(void)state;
+	begin(&r, ORIGINAL);
+	core_unsupported(r.c, THIRD_CONN, CORE_SPEAKS_SUSPECT);
+	assert_int_equal(visit(&r, 2, THERE, CLONE).proven_reports, 2);
+	rig_end(&r);
+}
+
 static void a_clone_on_the_same_host_or_of_another_release_is_found(void **state)
 {
 	struct rig r;
@@ -340,6 +351,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(two_live_instances_are_proof_at_the_first_visit),
+		cmocka_unit_test(a_member_without_the_protocol_gets_no_report),
 		cmocka_unit_test(a_clone_on_the_same_host_or_of_another_release_is_found),
 		cmocka_unit_test(second_connections_of_one_process_prove_nothing),
 		cmocka_unit_test(a_late_answer_of_a_restarted_process_proves_nothing),
