@@ -130,8 +130,15 @@ stage_web() {
   }
   build all && make -s check-web && python3 tests/e2e/run.py web web_remote web_changes web_messages web_events
 }
-# The lock makes the interop stage wait for peers that are still being built.
-stage_peers() { mkdir -p build && flock --close build/peers.lock tests/interop/run --build; }
+# The lock makes the interop stage wait for peers that are still being built. At idle priority, a download can time out
+# while it waits for the CPU, so the build gets three attempts.
+stage_peers() {
+  mkdir -p build || return 1
+  for _ in 1 2 3; do
+    ! flock --close build/peers.lock tests/interop/run --build || return 0
+  done
+  return 1
+}
 stage_interop() { use_sanitizers && flock --close build/peers.lock tests/interop/run; }
 
 # ---- the long tier
