@@ -45,6 +45,7 @@ MODULES = {
              "mesh/relay_state", "mesh/scheduler", "mesh/targets"],
     "connections": ["cluster/apply", "cluster/conns", "cluster/gate", "cluster/identity_conflict", "cluster/neighbours",
                     "cluster/second_conn"],
+    "addresses": ["cluster/addresses", "cluster/lookup", "cluster/mesh"],
     "time": ["cluster/clocks", "liveness/skew"],
     "floor": ["membership/members"],
     "safety": ["lease/change", "lease/drain", "membership/change_check", "membership/publish_check",

@@ -112,10 +112,9 @@ enum core_class rig_up(struct rig *r, uint64_t conn, uint8_t who)
 enum core_class rig_up_dialled(struct rig *r, uint64_t conn, uint8_t who)
 {
 	struct peer_id id = person_id(who);
+	struct maddr a = rig_maddr("/ip4/192.0.2.7/tcp/4100");
 	const char *why;
-	struct maddr a;
 
-	assert_ok(maddr_parse(BYTES_LIT("/ip4/192.0.2.7/tcp/4100"), &a));
 	return core_conn_up(r->c, conn, &id, CONN_DIALER, &a, 0, r->now, &why, r->wall, r->now);
 }
 
@@ -126,6 +125,34 @@ struct core_member rig_member(const struct rig *r, uint8_t who)
 
 	assert_true(core_member_get(r->c, &id, r->wall, r->now, &m));
 	return m;
+}
+
+struct maddr rig_maddr(const char *text)
+{
+	struct maddr a;
+
+	assert_ok(maddr_parse(bytes_str(text), &a));
+	return a;
+}
+
+void rig_add_address(struct rig *r, uint8_t who, const char *address, enum core_addr_from from)
+{
+	struct peer_id id = person_id(who);
+	struct maddr a = rig_maddr(address);
+
+	core_addrs(r->c, &id, &a, 1, from, r->wall, r->now);
+}
+
+bool rig_has_address(const struct rig *r, uint8_t who, const char *address)
+{
+	struct peer_id id = person_id(who);
+	struct maddr a = rig_maddr(address);
+	struct core_addr known;
+
+	for (size_t i = 0; core_addr_at(r->c, &id, i, &known); i++)
+		if (maddr_eq(&known.addr, &a))
+			return true;
+	return false;
 }
 
 void rig_up_unproven(struct rig *r, uint64_t conn, uint8_t who)

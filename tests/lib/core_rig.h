@@ -65,6 +65,11 @@ enum core_class rig_up_dialled(struct rig *r, uint64_t conn, uint8_t who);
 /* What the core knows about `who`, which must be a member. */
 struct core_member rig_member(const struct rig *r, uint8_t who);
 
+/* Parses a multiaddr, which must be valid. */
+struct maddr rig_maddr(const char *text);
+void rig_add_address(struct rig *r, uint8_t who, const char *address, enum core_addr_from from);
+bool rig_has_address(const struct rig *r, uint8_t who, const char *address);
+
 /* Connects after a handshake of one second, so that the connection counts only once it answers a ping. */
 void rig_up_unproven(struct rig *r, uint64_t conn, uint8_t who);
 

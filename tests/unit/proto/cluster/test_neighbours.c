@@ -6,6 +6,7 @@
 #define MEMBERS    16
 #define DEGREE     4
 #define FORMING_MS 30000
+#define ADDRESS    "/ip4/10.0.0.9/tcp/4100"
 #define SPEAKS     (CORE_SPEAKS_PULL | CORE_SPEAKS_PEERS | CORE_SPEAKS_BEAT_SYNC)
 
 /* A member's connection has the member's number. */
@@ -83,16 +84,6 @@ static void visit(uint8_t who)
 	core_conn_down(r.c, who, CORE_DOWN_REMOTE, "remote_idle", r.wall, r.now);
 }
 
-static struct maddr add_address(uint8_t who)
-{
-	struct peer_id id = person_id(who);
-	struct maddr a;
-
-	assert_ok(maddr_parse(BYTES_LIT("/ip4/10.0.0.9/tcp/4100"), &a));
-	core_addrs(r.c, &id, &a, 1, CORE_ADDR_CONFIG, r.wall, r.now);
-	return a;
-}
-
 static void request_conn(uint8_t who)
 {
 	struct peer_id id = person_id(who);
@@ -135,7 +126,7 @@ static void non_members_do_not_displace_neighbours(void **state)
 {
 	(void)state;
 	for (uint8_t who = STRANGER; who < STRANGER + 100; who++)
-		(void)add_address(who);
+		rig_add_address(&r, who, ADDRESS, CORE_ADDR_CONFIG);
 	set_full_limit(MEMBERS - 2);
 	for (size_t i = 0; i < neighbour_count; i++)
 		assert_true(is_target(neighbours[i]));
@@ -194,7 +185,7 @@ static void a_distant_member_is_dialled_only_on_request(void **state)
 {
 	(void)state;
 	connect_neighbours();
-	(void)add_address(distant[0]);
+	rig_add_address(&r, distant[0], ADDRESS, CORE_ADDR_CONFIG);
 	assert_int_equal(await_dial(), 0);
 	request_conn(distant[0]);
 	assert_int_not_equal(await_dial(), 0);
@@ -204,7 +195,7 @@ static void a_request_for_a_non_member_or_for_this_node_is_ignored(void **state)
 {
 	(void)state;
 	request_conn(STRANGER);
-	(void)add_address(STRANGER);
+	rig_add_address(&r, STRANGER, ADDRESS, CORE_ADDR_CONFIG);
 	request_conn(STRANGER);
 	request_conn(SELF);
 	assert_false(is_target(STRANGER));
@@ -216,8 +207,10 @@ static void a_request_for_an_unreachable_neighbour_starts_a_lookup(void **state)
 	(void)state;
 	for (size_t i = 1; i < neighbour_count; i++)
 		connect_member(neighbours[i], CONN_DIALER, SPEAKS);
+	rig_look(&r);
 	pass_time(20000);
 	rig_look(&r);
+	assert_int_equal(r.said[CORE_ASK_PEERS], 0); /* the other neighbours suffice */
 	request_conn(neighbours[0]);
 	pass_time(1300);
 	rig_look(&r);
@@ -242,10 +235,11 @@ static void an_online_member_is_dialable_until_it_is_connected_and_identified(vo
 static void a_member_is_not_dialable_after_a_failed_dial(void **state)
 {
 	uint8_t who = distant[0];
-	struct maddr address = add_address(who);
+	struct maddr address = rig_maddr(ADDRESS);
 	uint64_t dial;
 
 	(void)state;
+	rig_add_address(&r, who, ADDRESS, CORE_ADDR_CONFIG);
 	connect_neighbours();
 	visit(who);
 	request_conn(who);
