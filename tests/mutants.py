@@ -64,6 +64,7 @@ THROUGH_CORE = {
     "proto/cluster/flood.c": ["anti_entropy", "liveness"],
     "proto/cluster/indirect.c": ["liveness"],
     "proto/cluster/liveness.c": ["probe", "anti_entropy"],
+    "proto/cluster/mesh.c": ["lookup", "conns", "neighbours"],
     "proto/cluster/probe.c": ["liveness"],
     "proto/cluster/restart.c": ["liveness"],
     "proto/cluster/rumour.c": ["probe", "liveness", "anti_entropy", "identity_conflict"],

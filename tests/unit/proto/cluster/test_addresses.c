@@ -220,6 +220,20 @@ static void a_forming_cluster_verifies_only_the_records_of_neighbours(void **sta
 	assert_int_equal(stored[0] + stored[1], members - 2);
 }
 
+static void a_large_cluster_requests_no_records_if_it_has_those_of_all_online_members(void **state)
+{
+	(void)state;
+	rig_end(&r);
+	rig_begin(&r, 130);
+	rig_pass(&r, 30000); /* it is no longer forming */
+	assert_int_equal(rig_up(&r, 1, FRIEND), CORE_MEMBER);
+	core_protocols(r.c, 1, CORE_SPEAKS_PULL | CORE_SPEAKS_PEERS, r.wall, r.now);
+	assert_ok(receive_record(FRIEND, 1, FIRST));
+	core_sync_now(r.c, r.wall, r.now);
+	rig_look(&r);
+	assert_int_equal(r.said[CORE_ASK_PEERS], 0);
+}
+
 int main(void)
 {
 #define CASE(f) cmocka_unit_test_setup_teardown(f, set_up, tear_down)
@@ -234,6 +248,7 @@ int main(void)
 		CASE(the_response_has_our_record_and_those_of_the_members),
 		CASE(the_response_leaves_out_a_record_that_does_not_fit),
 		CASE(a_forming_cluster_verifies_only_the_records_of_neighbours),
+		CASE(a_large_cluster_requests_no_records_if_it_has_those_of_all_online_members),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -86,6 +86,25 @@ static void a_running_member_that_closes_has_a_second_to_reconnect(void **state)
 	assert_false(rig_member(&r, FRIEND).online);
 }
 
+static void a_member_is_dialled_again_before_its_silent_connection_is_closed(void **state)
+{
+	const unsigned silent_from = 200; /* a new connection gets no backup */
+	unsigned dials = 0;
+
+	(void)state;
+	connect_members(TCP);
+	rig_add_address(&r, FRIEND, "/ip4/10.0.0.2/tcp/4100", CORE_ADDR_CONFIG);
+	for (unsigned step = 0; step < 600 && r.closed != 1; step++) {
+		dials += r.said[CORE_DIAL];
+		rig_pass(&r, 100);
+		for (uint64_t conn = step < silent_from ? 1 : 2; conn < MEMBERS; conn++)
+			core_pong(r.c, conn, NS_PER_MS, r.wall, r.now);
+		rig_look(&r);
+	}
+	assert_int_equal(r.closed, 1);
+	assert_int_not_equal(dials, 0);
+}
+
 int main(void)
 {
 #define CASE(f) cmocka_unit_test_teardown(f, tear_down)
@@ -93,6 +112,7 @@ int main(void)
 		CASE(a_loss_is_reported_to_all_only_if_they_cannot_see_it_themselves),
 		CASE(a_loss_that_another_member_has_announced_is_not_announced_again),
 		CASE(a_running_member_that_closes_has_a_second_to_reconnect),
+		CASE(a_member_is_dialled_again_before_its_silent_connection_is_closed),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

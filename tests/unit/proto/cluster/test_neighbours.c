@@ -135,9 +135,9 @@ static void non_members_do_not_displace_neighbours(void **state)
 static void the_cluster_is_forming_until_seven_of_eight_members_are_online(void **state)
 {
 	(void)state;
-	for (uint8_t who = FRIEND; who < SELF + MEMBERS / 8 * 7; who++) {
+	for (unsigned online = 1; online < MEMBERS / 8 * 7; online++) {
 		assert_true(core_is_forming(r.c, r.now));
-		connect_member(who, CONN_LISTENER, SPEAKS);
+		connect_member((uint8_t)(SELF + online), CONN_LISTENER, SPEAKS);
 	}
 	assert_false(core_is_forming(r.c, r.now));
 }
