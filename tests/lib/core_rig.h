@@ -21,6 +21,8 @@
 #define THIRD    0x13
 #define STRANGER 0x60
 
+#define NON_MEMBER 0x60 /* it and the following numbers are in no snapshot of up to 79 members */
+
 #define RIG_GUESTS_MAX 16 /* so many peers that are no members the core lets in */
 
 struct rig {

@@ -81,11 +81,11 @@ static void an_mdns_address_is_kept_only_for_members_and_configured_peers(void *
 	static const struct {
 		uint8_t who;
 		bool is_kept;
-	} rows[] = {{FRIEND, true}, {STRANGER, true}, {STRANGER + 1, false}, {STRANGER + 2, false}};
+	} rows[] = {{FRIEND, true}, {NON_MEMBER, true}, {NON_MEMBER + 1, false}, {NON_MEMBER + 2, false}};
 
 	(void)state;
-	rig_add_address(&r, STRANGER, FIRST, CORE_ADDR_CONFIG);
-	rig_add_address(&r, STRANGER + 1, FIRST, CORE_ADDR_IDENTIFY);
+	rig_add_address(&r, NON_MEMBER, FIRST, CORE_ADDR_CONFIG);
+	rig_add_address(&r, NON_MEMBER + 1, FIRST, CORE_ADDR_IDENTIFY);
 	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
 		rig_add_address(&r, rows[i].who, SECOND, CORE_ADDR_MDNS);
 		assert_int_equal(rig_has_address(&r, rows[i].who, SECOND), rows[i].is_kept);
@@ -105,7 +105,7 @@ static void a_withdrawn_address_is_forgotten(void **state)
 {
 	(void)state;
 	rig_add_address(&r, FRIEND, FIRST, CORE_ADDR_CONFIG);
-	withdraw_address(STRANGER, FIRST);
+	withdraw_address(NON_MEMBER, FIRST);
 	assert_true(rig_has_address(&r, FRIEND, FIRST));
 	withdraw_address(FRIEND, FIRST);
 	assert_false(rig_has_address(&r, FRIEND, FIRST));
@@ -139,9 +139,9 @@ static void only_the_records_of_other_members_are_kept(void **state)
 {
 	(void)state;
 	assert_err(receive_record(SELF, 1, FIRST), P2P_ERR_STALE);
-	assert_err(receive_record(STRANGER, 1, FIRST), P2P_ERR_REFUSED);
-	assert_int_equal(rig_up(&r, 1, STRANGER), CORE_GUEST);
-	assert_err(receive_record(STRANGER, 1, FIRST), P2P_ERR_REFUSED);
+	assert_err(receive_record(NON_MEMBER, 1, FIRST), P2P_ERR_REFUSED);
+	assert_int_equal(rig_up(&r, 1, NON_MEMBER), CORE_GUEST);
+	assert_err(receive_record(NON_MEMBER, 1, FIRST), P2P_ERR_REFUSED);
 	assert_err(core_record(r.c, BYTES_LIT("no record"), r.wall, r.now), P2P_ERR_INVALID);
 }
 
@@ -149,7 +149,7 @@ static void a_forwarded_record_needs_a_member_and_a_valid_signature(void **state
 {
 	(void)state;
 	assert_int_equal(rig_up(&r, 1, FRIEND), CORE_MEMBER);
-	assert_int_equal(rig_up(&r, 2, STRANGER), CORE_GUEST);
+	assert_int_equal(rig_up(&r, 2, NON_MEMBER), CORE_GUEST);
 	assert_err(forward_record(2, seal_record(THIRD, 1, FIRST)), P2P_ERR_DENIED);
 	sealed.data[sealed.len - 1] ^= 1;
 	assert_ok(forward_record(1, buf_bytes(&sealed)));

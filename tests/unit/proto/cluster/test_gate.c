@@ -3,9 +3,9 @@
 #include "proto/p2pos/exchange.h"
 #include "tests/lib/core_rig.h"
 
-#define OTHER_STRANGER (STRANGER + 1)
-#define PROOF_ENDS     "2027-01-01T00:00:00Z"
-#define SPEAKS_NODE    (CORE_SPEAKS_PULL | CORE_SPEAKS_PUSH | CORE_SPEAKS_HEARTBEAT | CORE_SPEAKS_STATUS)
+#define OTHER_GUEST (NON_MEMBER + 1)
+#define PROOF_ENDS  "2027-01-01T00:00:00Z"
+#define SPEAKS_NODE (CORE_SPEAKS_PULL | CORE_SPEAKS_PUSH | CORE_SPEAKS_HEARTBEAT | CORE_SPEAKS_STATUS)
 
 static struct rig r;
 
@@ -82,8 +82,8 @@ static void a_node_that_may_join_a_cluster_can_get_the_snapshot_from_a_contact(v
 		core_free(r.c);
 		r.c = core_new(&o, r.wall, r.now);
 		core_load(r.c, &(struct core_memory){0}, r.wall, r.now);
-		set_contact(STRANGER, true);
-		assert_int_equal(rig_up(&r, 1, STRANGER), rows[i].expected);
+		set_contact(NON_MEMBER, true);
+		assert_int_equal(rig_up(&r, 1, NON_MEMBER), rows[i].expected);
 	}
 }
 
@@ -91,11 +91,11 @@ static void a_former_contact_may_stay_as_long_as_a_new_guest(void **state)
 {
 	(void)state;
 	rig_begin(&r, 3);
-	set_contact(OTHER_STRANGER, false); /* it is unknown */
-	set_contact(STRANGER, true);
-	assert_int_equal(rig_up(&r, 1, STRANGER), CORE_CONTACT);
+	set_contact(OTHER_GUEST, false); /* it is unknown */
+	set_contact(NON_MEMBER, true);
+	assert_int_equal(rig_up(&r, 1, NON_MEMBER), CORE_CONTACT);
 	rig_pass(&r, 5000);
-	set_contact(STRANGER, false);
+	set_contact(NON_MEMBER, false);
 	rig_pass(&r, CORE_GUEST_MS - 1);
 	assert_int_equal(core_conn_class(r.c, 1), CORE_GUEST);
 	rig_pass(&r, 1);
@@ -107,8 +107,8 @@ static void an_admin_session_outlasts_the_limit_of_a_guest(void **state)
 {
 	(void)state;
 	rig_begin(&r, 3);
-	connect_guest(1, STRANGER);
-	show_admin_proof(1, STRANGER);
+	connect_guest(1, NON_MEMBER);
+	show_admin_proof(1, NON_MEMBER);
 	rig_pass(&r, CORE_ADMIN_MS - 1);
 	assert_int_equal(core_conn_class(r.c, 1), CORE_ADMIN);
 	rig_pass(&r, 1);
@@ -121,9 +121,9 @@ static void a_connection_is_proven_until_its_proof_expires(void **state)
 
 	(void)state;
 	rig_begin(&r, 3);
-	connect_guest(1, STRANGER);
+	connect_guest(1, NON_MEMBER);
 	assert_false(core_conn_is_proven(r.c, 1, r.wall));
-	show_admin_proof(1, STRANGER);
+	show_admin_proof(1, NON_MEMBER);
 	assert_true(core_conn_is_proven(r.c, 1, last));
 	assert_false(core_conn_is_proven(r.c, 1, wall_add_ns(last, 1)));
 }
@@ -147,15 +147,15 @@ static void a_guest_that_is_added_gets_no_request_before_it_has_named_its_protoc
 
 static void an_admin_proof_drops_only_the_request_of_that_admin(void **state)
 {
-	struct peer_id other = person_id(OTHER_STRANGER);
+	struct peer_id other = person_id(OTHER_GUEST);
 	struct join_request request;
 
 	(void)state;
 	rig_begin(&r, 3);
-	connect_guest(1, OTHER_STRANGER);
-	connect_guest(2, STRANGER);
+	connect_guest(1, OTHER_GUEST);
+	connect_guest(2, NON_MEMBER);
 	assert_int_equal(count_requests(), 2);
-	show_admin_proof(2, STRANGER);
+	show_admin_proof(2, NON_MEMBER);
 	assert_int_equal(count_requests(), 1);
 	request = newest_request();
 	assert_true(peer_id_eq(&request.peer, &other));
@@ -165,12 +165,12 @@ static void a_forwarded_request_is_listed_once(void **state)
 {
 	(void)state;
 	rig_begin(&r, 3);
-	forward_request(STRANGER);
-	forward_request(STRANGER);
+	forward_request(NON_MEMBER);
+	forward_request(NON_MEMBER);
 	assert_int_equal(count_requests(), 1);
 	assert_int_equal(newest_request().tries, 0);
-	assert_int_equal(rig_up(&r, 1, OTHER_STRANGER), CORE_GUEST); /* known, but without a request */
-	forward_request(OTHER_STRANGER);
+	assert_int_equal(rig_up(&r, 1, OTHER_GUEST), CORE_GUEST); /* known, but without a request */
+	forward_request(OTHER_GUEST);
 	assert_int_equal(count_requests(), 2);
 }
 
@@ -189,7 +189,7 @@ static void a_name_that_arrives_before_the_protocols_is_kept(void **state)
 
 	(void)state;
 	rig_begin(&r, 3);
-	assert_int_equal(rig_up(&r, 1, STRANGER), CORE_GUEST);
+	assert_int_equal(rig_up(&r, 1, NON_MEMBER), CORE_GUEST);
 	core_join_request_set_name(r.c, 1, BYTES_LIT("web3"), r.wall);
 	core_join_request_set_name(r.c, 1, BYTES_LIT("web4"), r.wall);
 	core_protocols(r.c, 1, SPEAKS_NODE, r.wall, r.now);
@@ -204,7 +204,7 @@ static void a_name_from_a_member_or_from_a_client_is_no_request(void **state)
 	(void)state;
 	rig_begin(&r, 3);
 	assert_int_equal(rig_up(&r, 1, FRIEND), CORE_MEMBER);
-	assert_int_equal(rig_up(&r, 2, STRANGER), CORE_GUEST);
+	assert_int_equal(rig_up(&r, 2, NON_MEMBER), CORE_GUEST);
 	core_protocols(r.c, 2, 0, r.wall, r.now);
 	for (uint64_t conn = 1; conn <= 3; conn++) /* the third does not exist */
 		core_join_request_set_name(r.c, conn, BYTES_LIT("web3"), r.wall);
@@ -215,10 +215,10 @@ static void a_request_shows_whether_the_guest_left_by_itself(void **state)
 {
 	(void)state;
 	rig_begin(&r, 3);
-	connect_guest(1, STRANGER);
+	connect_guest(1, NON_MEMBER);
 	core_conn_down(r.c, 1, CORE_DOWN_OURS, "guest_time_over", r.wall, r.now);
 	assert_false(newest_request().left);
-	connect_guest(2, STRANGER);
+	connect_guest(2, NON_MEMBER);
 	core_conn_down(r.c, 2, CORE_DOWN_REMOTE, "remote_close", r.wall, r.now);
 	assert_true(newest_request().left);
 }

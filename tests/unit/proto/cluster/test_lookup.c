@@ -160,13 +160,13 @@ static void a_hint_counts_only_from_a_member_and_for_a_lost_member(void **state)
 	(void)state;
 	rig_begin(&r, 3);
 	connect_member(1, FRIEND, 0);
-	assert_int_equal(rig_up(&r, 2, STRANGER), CORE_GUEST);
+	assert_int_equal(rig_up(&r, 2, NON_MEMBER), CORE_GUEST);
 	receive_hint(2, THIRD, SEED);
 	receive_hint(1, FRIEND, SEED);
-	receive_hint(1, STRANGER + 1, SEED);
+	receive_hint(1, NON_MEMBER + 1, SEED);
 	assert_false(rig_has_address(&r, THIRD, SEED));
 	assert_false(rig_has_address(&r, FRIEND, SEED));
-	assert_false(rig_has_address(&r, STRANGER + 1, SEED));
+	assert_false(rig_has_address(&r, NON_MEMBER + 1, SEED));
 }
 
 /* ---- bootstrap addresses ---- */

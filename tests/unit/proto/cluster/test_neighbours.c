@@ -125,7 +125,7 @@ static void a_full_mesh_ignores_the_degree(void **state)
 static void non_members_do_not_displace_neighbours(void **state)
 {
 	(void)state;
-	for (uint8_t who = STRANGER; who < STRANGER + 100; who++)
+	for (uint8_t who = NON_MEMBER; who < NON_MEMBER + 100; who++)
 		rig_add_address(&r, who, ADDRESS, CORE_ADDR_CONFIG);
 	set_full_limit(MEMBERS - 2);
 	for (size_t i = 0; i < neighbour_count; i++)
@@ -194,11 +194,11 @@ static void a_distant_member_is_dialled_only_on_request(void **state)
 static void a_request_for_a_non_member_or_for_this_node_is_ignored(void **state)
 {
 	(void)state;
-	request_conn(STRANGER);
-	rig_add_address(&r, STRANGER, ADDRESS, CORE_ADDR_CONFIG);
-	request_conn(STRANGER);
+	request_conn(NON_MEMBER);
+	rig_add_address(&r, NON_MEMBER, ADDRESS, CORE_ADDR_CONFIG);
+	request_conn(NON_MEMBER);
 	request_conn(SELF);
-	assert_false(is_target(STRANGER));
+	assert_false(is_target(NON_MEMBER));
 	assert_false(is_target(SELF));
 }
 
@@ -222,7 +222,7 @@ static void an_online_member_is_dialable_until_it_is_connected_and_identified(vo
 	uint8_t who = distant[0];
 
 	(void)state;
-	assert_false(is_dialable(STRANGER));
+	assert_false(is_dialable(NON_MEMBER));
 	assert_false(is_dialable(who));
 	visit(who);
 	assert_true(is_dialable(who));
