@@ -109,13 +109,22 @@ enum core_class rig_up(struct rig *r, uint64_t conn, uint8_t who)
 	return rig_up_from(r, conn, who, "/ip4/192.0.2.7/tcp/50000");
 }
 
-enum core_class rig_up_dialled(struct rig *r, uint64_t conn, uint8_t who)
+enum core_class rig_up_dialled(struct rig *r, uint64_t conn, uint8_t who, const char *address)
 {
 	struct peer_id id = person_id(who);
-	struct maddr a = rig_maddr("/ip4/192.0.2.7/tcp/4100");
+	struct maddr a = rig_maddr(address);
 	const char *why;
 
 	return core_conn_up(r->c, conn, &id, CONN_DIALER, &a, 0, r->now, &why, r->wall, r->now);
+}
+
+void rig_pass_responding(struct rig *r, int64_t ms, uint64_t last_conn)
+{
+	for (; ms > 0; ms -= 100) {
+		rig_pass(r, ms < 100 ? ms : 100);
+		for (uint64_t conn = 1; conn <= last_conn; conn++)
+			core_pong(r->c, conn, NS_PER_MS, r->wall, r->now);
+	}
 }
 
 struct core_member rig_member(const struct rig *r, uint8_t who)

@@ -61,8 +61,11 @@ enum core_class rig_up_from(struct rig *r, uint64_t conn, uint8_t who, const cha
 /* From an address of its own kind: TCP, of a documentation network. */
 enum core_class rig_up(struct rig *r, uint64_t conn, uint8_t who);
 
-/* A connection that this node has dialled. */
-enum core_class rig_up_dialled(struct rig *r, uint64_t conn, uint8_t who);
+/* Connects as the dialling end. Returns the class of the connection. */
+enum core_class rig_up_dialled(struct rig *r, uint64_t conn, uint8_t who, const char *address);
+
+/* Advances the time while connections 1 to `last_conn`, where they exist, answer pings. */
+void rig_pass_responding(struct rig *r, int64_t ms, uint64_t last_conn);
 
 /* What the core knows about `who`, which must be a member. */
 struct core_member rig_member(const struct rig *r, uint8_t who);

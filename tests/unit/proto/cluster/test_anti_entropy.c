@@ -35,11 +35,7 @@ static int tear_down(void **state)
 /* Advances the time while the neighbours answer pings. */
 static void pass(int64_t ms)
 {
-	for (; ms > 0; ms -= 100) {
-		rig_pass(&r, ms < 100 ? ms : 100);
-		for (uint64_t conn = 1; conn <= NEIGHBOURS_MAX; conn++)
-			core_pong(r.c, conn, NS_PER_MS, r.wall, r.now);
-	}
+	rig_pass_responding(&r, ms, NEIGHBOURS_MAX);
 }
 
 static size_t place_of(uint8_t who)

@@ -23,11 +23,7 @@ static void connect_member(uint64_t conn, uint8_t who, unsigned speaks)
 /* Advances the time while all connections answer pings, and then collects the decisions. */
 static void pass_time(int64_t ms)
 {
-	for (; ms > 0; ms -= 100) {
-		rig_pass(&r, 100);
-		for (uint64_t conn = 1; conn <= 3; conn++)
-			core_pong(r.c, conn, NS_PER_MS, r.wall, r.now);
-	}
+	rig_pass_responding(&r, ms, 3);
 	rig_look(&r);
 }
 
@@ -204,13 +200,9 @@ static void an_address_without_an_id_is_dialled_only_during_a_search(void **stat
 
 static void an_address_without_an_id_is_not_dialled_while_its_connection_is_open(void **state)
 {
-	struct peer_id friend = person_id(FRIEND);
-	struct maddr a = rig_maddr(SEED);
-	const char *why;
-
 	(void)state;
 	rig_begin(&r, 3);
-	assert_int_equal(core_conn_up(r.c, 1, &friend, CONN_DIALER, &a, 0, r.now, &why, r.wall, r.now), CORE_MEMBER);
+	assert_int_equal(rig_up_dialled(&r, 1, FRIEND, SEED), CORE_MEMBER);
 	add_seed();
 	rig_look(&r);
 	assert_int_equal(r.said[CORE_DIAL], 0);

@@ -6,7 +6,8 @@
 #define MEMBERS    16
 #define DEGREE     4
 #define FORMING_MS 30000
-#define ADDRESS    "/ip4/10.0.0.9/tcp/4100"
+#define REMOTE     "/ip4/192.0.2.7/tcp/4100" /* of the open connections */
+#define ADDRESS    "/ip4/10.0.0.9/tcp/4100"  /* for new dials */
 #define SPEAKS     (CORE_SPEAKS_PULL | CORE_SPEAKS_PEERS | CORE_SPEAKS_BEAT_SYNC)
 
 /* A member's connection has the member's number. */
@@ -54,18 +55,15 @@ static int set_up(void **state)
 /* Advances the time while all connections answer pings. */
 static void pass_time(int64_t ms)
 {
-	for (; ms > 0; ms -= 100) {
-		rig_pass(&r, ms < 100 ? ms : 100);
-		for (uint64_t conn = FRIEND; conn < SELF + MEMBERS; conn++)
-			core_pong(r.c, conn, NS_PER_MS, r.wall, r.now);
-	}
+	rig_pass_responding(&r, ms, SELF + MEMBERS);
 }
 
 static void connect_member(uint8_t who, enum conn_side side, unsigned speaks)
 {
 	struct buf beat = BUF_INIT;
 
-	assert_int_equal(side == CONN_DIALER ? rig_up_dialled(&r, who, who) : rig_up(&r, who, who), CORE_MEMBER);
+	assert_int_equal(
+		side == CONN_DIALER ? rig_up_dialled(&r, who, who, REMOTE) : rig_up(&r, who, who), CORE_MEMBER);
 	core_protocols(r.c, who, speaks, r.wall, r.now);
 	assert_int_equal(core_heartbeat_in(r.c, who, rig_beat(&beat, who, r.wall), r.wall, r.now), HEARTBEAT_OK);
 	buf_deinit(&beat);
@@ -226,7 +224,7 @@ static void an_online_member_is_dialable_until_it_is_connected_and_identified(vo
 	assert_false(is_dialable(who));
 	visit(who);
 	assert_true(is_dialable(who));
-	assert_int_equal(rig_up_dialled(&r, 1, who), CORE_MEMBER);
+	assert_int_equal(rig_up_dialled(&r, 1, who, REMOTE), CORE_MEMBER);
 	assert_true(is_dialable(who));
 	core_protocols(r.c, 1, SPEAKS, r.wall, r.now);
 	assert_false(is_dialable(who));

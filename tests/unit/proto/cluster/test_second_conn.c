@@ -6,6 +6,7 @@
 #define OLD     1
 #define SECOND  2
 #define LAST    3
+#define ADDRESS "/ip4/192.0.2.7/tcp/4100"
 
 static struct rig r;
 
@@ -86,7 +87,7 @@ static void a_third_connection_replaces_the_second_if_the_smaller_id_dialled_it(
 
 	(void)state;
 	accept_two(who);
-	assert_int_equal(rig_up_dialled(&r, LAST, who), CORE_MEMBER);
+	assert_int_equal(rig_up_dialled(&r, LAST, who, ADDRESS), CORE_MEMBER);
 	assert_true(is_open(LAST) && !is_open(SECOND));
 }
 
@@ -96,7 +97,7 @@ static void a_third_connection_is_closed_if_the_larger_id_dialled_it(void **stat
 
 	(void)state;
 	accept_two(who);
-	(void)rig_up_dialled(&r, LAST, who);
+	(void)rig_up_dialled(&r, LAST, who, ADDRESS);
 	assert_true(is_open(SECOND) && !is_open(LAST));
 }
 
@@ -106,7 +107,7 @@ static void the_loser_stays_open_until_data_arrives_on_the_dialled_winner(void *
 
 	(void)state;
 	assert_int_equal(rig_up(&r, OLD, who), CORE_MEMBER);
-	assert_int_equal(rig_up_dialled(&r, SECOND, who), CORE_MEMBER);
+	assert_int_equal(rig_up_dialled(&r, SECOND, who, ADDRESS), CORE_MEMBER);
 	core_heard(r.c, OLD, r.wall, r.now);
 	assert_true(is_open(OLD) && is_open(SECOND));
 	core_heard(r.c, SECOND, r.wall, r.now);
