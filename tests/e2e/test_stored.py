@@ -7,7 +7,9 @@ import time
 import unittest
 from typing import Any
 
-from p2pos import Cluster, Node, ctl, fault_library
+from p2pos import Cluster, Node, ctl, fault_library, wait_until
+from test_lease_voters import record
+from test_service_run import Supervisor
 
 STORED = pathlib.Path(__file__).resolve().parent / "stored"
 
@@ -51,6 +53,75 @@ class Stored(unittest.TestCase):
             # Since the revocation, the version that wrote the directory could not grant any lease.
             token = node.ctl("lease", "run", "db", "--", "sh", "-c", "echo $P2POS_LEASE_TOKEN").out
             self.assertGreater(int(token), expected["lease_token"])
+
+    def assert_contains(self, got: Any, expected: Any) -> None:
+        """Compares two JSON values. A later version may add fields."""
+        if isinstance(expected, dict):
+            for key, value in expected.items():
+                self.assertIn(key, got)
+                self.assert_contains(got[key], value)
+        elif isinstance(expected, list):
+            self.assertEqual(len(got), len(expected), got)
+            for pair in zip(got, expected, strict=True):
+                self.assert_contains(*pair)
+        else:
+            self.assertEqual(got, expected)
+
+    def test_format_3(self) -> None:
+        with Cluster() as c:
+            node, expected = self.open(c, "format3")
+            self.check_leases(node, expected)
+            self.check_jobs(node, expected)
+            self.check_service_records(node, expected["service"])
+            self.check_service_files(node, expected)
+
+    def check_leases(self, node: Node, expected: dict[str, Any]) -> None:
+        wait_until("the voters are agreed", lambda: node.status()["lease_status"]["phase"] == "agreed")
+        self.assertEqual(node.rpc("lease.get", lease="db")["token"], expected["lease_token"])
+        for value in expected["values"]:
+            self.assert_contains(node.rpc("lease.value", lease=value["lease"]), value)
+        token = node.ctl("lease", "run", "db", "--", "sh", "-c", "echo $P2POS_LEASE_TOKEN").out
+        self.assertGreater(int(token), expected["voters"]["highest_token"])
+        # A daemon that could not read the voter set would have started a new epoch.
+        self.assert_contains(record(node), {k: v for k, v in expected["voters"].items() if k != "highest_token"})
+
+    def check_jobs(self, node: Node, expected: dict[str, Any]) -> None:
+        listed = {job["job"]: job for job in node.json("once", "--list")["jobs"]}
+        self.assert_contains(listed, {job["job"]: {k: v for k, v in job.items() if k != "node_name"}
+                                      for job in expected["jobs"]})
+        for code, *args in ((0, "backup", "--within", "3650d"), (0, "invoices", "--key", "month-2"),
+                            (0, "invoices", "--key", "month-9"), (7, "report", "--key", "a", "--retries", "1"),
+                            (1, "deploy", "--key", "a", "--at-most-once")):
+            answer = node.ctl("once", *args, "--", "echo", "ran again", check=False, env=node.extra_env)
+            self.assertEqual((answer.code, answer.out), (code, ""), (args, answer.err))
+        self.assertEqual(node.ctl("once", "invoices", "--key", "month-10", "--", "echo", "ran").out, "ran\n")
+
+    def check_service_records(self, node: Node, expected: dict[str, Any]) -> None:
+        def pick(fields: dict[str, Any], keys: str) -> dict[str, Any]:
+            return {key: fields[key] for key in keys.split()}
+
+        self.assert_contains(node.rpc("service.get", service="app"), {
+            "paused": True, "summary": expected["summary"],
+            "failovers": [pick(f, "time token from to cause gap_ms") for f in expected["failovers"]],
+            "candidates": [pick(c, "peer_id state priority term_ms definition summary") for c in expected["candidates"]]})
+
+    def check_service_files(self, node: Node, expected: dict[str, Any]) -> None:
+        files = node.dir / "services"
+        self.assertFalse(node.json("service", "add", "app", "--dir", files, *expected["service_options"])["changed"])
+        node.ctl("service", "resume", "app")
+        supervisor = Supervisor(node, "app", ["--dir", files])
+        try:
+            supervisor.wait_log("running (fencing token")
+            [candidate], [stored] = node.rpc("service.get", service="app")["candidates"], expected["service"]["candidates"]
+            self.assertEqual(candidate["definition"], stored["definition"])
+        finally:
+            supervisor.end()
+        # These resources exist on no test machine. An error that names one shows that the whole file was accepted,
+        # because the parser refuses a field or a value that it does not know.
+        for name, resource in (("vip", "stored0"), ("agent", "stored/Dummy"), ("pg", "/srv/stored/main")):
+            answer = node.ctl("service", "run", name, "--dir", files, check=False)
+            self.assertIn(resource, answer.err)
+            self.assertNotIn(f"{name}.json", answer.err)
 
 
 if __name__ == "__main__":
