@@ -14,6 +14,7 @@
 #include <assert.h>
 #include <netdb.h>
 #include <netinet/in.h>
+#include <resolv.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -21,6 +22,7 @@
 #include "daemon/io/loop_private.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
+#include "proto/base/text.h"
 
 #define SERVER_TRY_MS  2000 /* patience with one server */
 #define SERVER_TRIES   3
@@ -337,24 +339,24 @@ static void on_idle(void *arg, mono_t now)
 
 /* ---- short names ---- */
 
-/* The system's search list. A channel that has one would also use it for names that are whole. */
+/* The system's search list. A channel that has one would also use it for names that are whole. It comes from the C
+ * library, because ares_save_options() of newer c-ares returns only the options that the caller has set. */
 static void read_search_list(struct servers *d)
 {
-	struct ares_options o = {0};
-	ares_channel c;
-	int mask = 0;
+	struct __res_state system = {0};
 
 	d->search_count = 0;
-	if (ares_init_options(&c, &o, 0) != ARES_SUCCESS)
+	if (res_ninit(&system) != 0)
 		return;
-	if (ares_save_options(c, &o, &mask) == ARES_SUCCESS) {
-		for (int i = 0; (mask & ARES_OPT_DOMAINS) && i < o.ndomains; i++)
-			if (d->search_count < SEARCHED_MAX && strlen(o.domains[i]) <= DNS_NAME_MAX)
-				memcpy(d->search[d->search_count++], o.domains[i],
-					strlen(o.domains[i]) + 1);
-		ares_destroy_options(&o);
+	for (char **domain = system.dnsrch; *domain && d->search_count < SEARCHED_MAX; domain++) {
+		struct bytes name = bytes_str(*domain);
+
+		if (name.len && name.at[name.len - 1] == '.') /* systemd-resolved writes "search ." for none */
+			name.len--;
+		if (name.len && text_copy(d->search[d->search_count], sizeof(d->search[0]), name))
+			d->search_count++;
 	}
-	ares_destroy(c);
+	res_nclose(&system);
 }
 
 bool servers_is_short(const char *name)

@@ -253,7 +253,8 @@ static void a_short_name_is_looked_for_in_the_search_list(void **state)
 	struct got g;
 
 	(void)state;
-	setenv("LOCALDOMAIN", "lab.test corp.test", 1); /* in place of resolv.conf's */
+	/* This replaces the list in resolv.conf. The C library reads it once, so no earlier test uses a short name. */
+	setenv("LOCALDOMAIN", "lab.test. . corp.test", 1);
 	server.script = SERVE_CORP;
 	(void)ask(DNS_ADDR, "node", &g);
 	turn_until(l, g.dones);
