@@ -47,7 +47,6 @@ static int make(struct quic_endpoint *ep, const struct datagram_path *path,
 	q->now = now;
 	q->limits = first_limits;
 	q->inbound_granted = QUIC_STREAMS_FIRST;
-	q->rx_newest = q->tx_newest = q->acked_newest = -1;
 	sm_init(&q->state, states, QUIC_SHAKING);
 	list_init(&q->routes);
 	list_init(&q->news);
@@ -106,24 +105,15 @@ static unsigned count_early(struct bytes in)
 
 static int read(struct quic_conn *q, const struct datagram *in, mono_t now)
 {
-	ngtcp2_pkt_info info = {.ecn = in->ecn};
-	ngtcp2_path_storage along;
-
-	quic_set_now(q, now);
-	q->may_send = true;
 	if (!q->is_dialer && q->state.state == QUIC_SHAKING)
 		q->ep->stats.early += count_early(in->data);
-	quic_path_set(&along, &in->path);
-	return ngtcp2_conn_read_pkt(
-		q->wire, &along.path, &info, in->data.at, in->data.len, quic_stamp(q->now));
+	return quic_read_datagram(q, in, now);
 }
 
 static void after_read(struct quic_conn *q, int liberr)
 {
 	if (liberr)
 		quic_failed(q, liberr);
-	else if (q->stop_seen)
-		quic_stream_stop_all(q);
 	/* What TLS had to do is done: its memory goes (performance.md D7). */
 	if (q->is_confirmed)
 		quic_shake_deinit(q);
@@ -203,6 +193,8 @@ mono_t quic_deadline(const struct quic_conn *q)
 
 	if (!quic_is_running(q))
 		return MONO_NEVER;
+	if (q->stop_seen)
+		return q->now;
 	expiry = ngtcp2_conn_get_expiry(q->wire);
 	at = expiry >= INT64_MAX ? MONO_NEVER : (mono_t){(int64_t)expiry};
 	return mono_min(at, stalled_at(q));
@@ -216,10 +208,18 @@ void quic_tick(struct quic_conn *q, mono_t now)
 		return;
 	quic_set_now(q, now);
 	q->may_send = true;
+	q->stop_seen = false;
 	if (mono_reached(stalled_at(q), now)) {
-		/* A farewell would wait just as long. */
-		quic_end(q, P2P_ERR_TIMEOUT, "send_stalled", NULL, 0);
-		return;
+		ngtcp2_conn_info info;
+
+		ngtcp2_conn_get_conn_info(q->wire, &info);
+		if (info.bytes_in_flight || q->unsent_bytes) {
+			/* A farewell would wait just as long. */
+			quic_end(q, P2P_ERR_TIMEOUT, "send_stalled", NULL, 0);
+			return;
+		}
+		/* The peer stopped a stream after our FIN. ngtcp2 discards its data without telling us. */
+		q->progress_at = now;
 	}
 	liberr = ngtcp2_conn_handle_expiry(q->wire, quic_stamp(q->now));
 	if (liberr)
@@ -288,6 +288,7 @@ void quic_set_limits(struct quic_conn *q, const struct quic_limits *limits)
 		return;
 	q->limits = *limits;
 	q->has_limits = true;
+	q->churn.is_exempt = limits->may_churn;
 	q->blocked_check = true;
 	if (limits->inbound_max <= q->inbound_granted || !quic_is_running(q))
 		return;
@@ -325,7 +326,7 @@ void quic_info(const struct quic_conn *q, struct quic_info *ret)
 	ngtcp2_conn_info wire;
 
 	*ret = (struct quic_info){
-		.is_proven = q->cipher != NULL,
+		.is_proven = q->is_proven,
 		.inbound = q->inbound,
 		.outbound = q->outbound,
 		.queued_bytes = q->queued_bytes,

@@ -7,12 +7,12 @@
 #include <ngtcp2/ngtcp2_crypto.h>
 
 #include "proto/base/sm.h"
-#include "proto/quic/churn.h"
 #include "proto/quic/endpoint.h"
 #include "proto/quic/mtu.h"
 #include "proto/quic/stream.h"
 #include "proto/tls/session_tickets.h"
 #include "proto/tls/peer.h"
+#include "proto/yamux/churn.h"
 
 #define QUIC_KEEP_ALIVE_MS   14000 /* and never more than half of the negotiated idle time */
 #define QUIC_GROWN_BYTES_MAX (4 * 1024 * 1024) /* growth of all windows; beyond it they stay */
@@ -56,23 +56,20 @@ struct quic_conn {
 	struct tls_peer peer;
 	int tls_code; /* of GnuTLS, when it failed */
 	uint32_t crypto_bytes;
-	bool is_confirmed, is_reset;
+	bool is_proven, is_confirmed, is_reset;
 	struct tls_ticket_skipper tickets;
 	uint32_t ticket_bytes; /* in all */
 
-	/* Once the peer is proven its packets are looked at on their way (keys.c, seen.c). */
-	void *cipher; /* what GnuTLS calls it */
-	int64_t rx_newest, tx_newest; /* packet numbers; -1: none */
-	uint64_t rx_seen[QUIC_SEEN_WORDS]; /* bits of the newest ones, by number modulo */
-	int64_t acked_newest;
-	unsigned strays; /* of the packet at hand: pieces of streams that do not exist yet */
+	/* The effect of the peer's datagrams (recv.c). */
+	size_t delivered_bytes, acked_bytes; /* stream data, by the current datagram */
 	mono_t heard_at;
+	mono_t waste_until; /* when the allowance of QUIC_WASTE_BYTES is whole again */
 	ngtcp2_duration keep_alive_ns;
-	struct quic_churn churn;
-	struct quic_mtu mtu, least; /* … of datagrams of QUIC_PAYLOAD_BYTES_MIN */
+	struct yamux_churn churn; /* opens and resets of streams */
+	struct quic_mtu mtu;
 
-	/* Pings of ours, oldest first: the number of a packet that went out no earlier. */
-	int64_t pings[QUIC_PINGS_MAX];
+	/* When our unanswered pings were sent, oldest first. */
+	mono_t pings[QUIC_PINGS_MAX];
 	uint8_t pings_open, pings_wanted;
 	bool pong_noted;
 
@@ -89,7 +86,7 @@ struct quic_conn {
 	uint32_t conn_grown_bytes; /* of the connection's window */
 	struct list news, sending, blocked;
 	bool blocked_check; /* one that waits for WRITABLE may have room */
-	bool stop_seen;     /* one is newly stopped by the peer */
+	bool stop_seen;     /* sending found one stopped by the peer, and the owner needs a tick to learn it */
 	mono_t progress_at; /* when something was last acknowledged, or first queued */
 
 	/* Sending. */
@@ -165,28 +162,9 @@ const char *quic_alert_name(uint8_t alert);
 int quic_on_crypto(ngtcp2_conn *wire, ngtcp2_encryption_level level, uint64_t offset,
 	const uint8_t *data, size_t len, void *arg);
 
-/* ---- keys.c: wraps the packet protection of ngtcp2's helper, and shows packets to seen.c ---- */
+/* ---- recv.c ---- */
 
-int quic_on_encrypt(uint8_t *to, const ngtcp2_crypto_aead *aead, const ngtcp2_crypto_aead_ctx *key,
-	const uint8_t *plain, size_t plain_len, const uint8_t *nonce, size_t nonce_len,
-	const uint8_t *head, size_t head_len);
-int quic_on_decrypt(uint8_t *to, const ngtcp2_crypto_aead *aead, const ngtcp2_crypto_aead_ctx *key,
-	const uint8_t *sealed, size_t sealed_len, const uint8_t *nonce, size_t nonce_len,
-	const uint8_t *head, size_t head_len);
-int quic_on_update_key(ngtcp2_conn *wire, uint8_t *rx_secret, uint8_t *tx_secret,
-	ngtcp2_crypto_aead_ctx *rx_key, uint8_t *rx_iv, ngtcp2_crypto_aead_ctx *tx_key,
-	uint8_t *tx_iv, const uint8_t *rx_now, const uint8_t *tx_now, size_t len, void *arg);
-
-/* From now on packets are shown. */
-void quic_keys_watch(struct quic_conn *q);
-
-/* ---- seen.c ---- */
-
-/* A packet of the peer was opened: what ngtcp2 is to be told. `head` is its header, without
- * protection. */
-int quic_seen_in(struct quic_conn *q, struct bytes head, struct bytes plain);
-
-/* A packet of ours is being sealed. */
-void quic_seen_out(struct quic_conn *q, struct bytes head, struct bytes plain);
+/* Processes one datagram. Returns 0 or ngtcp2's error. */
+int quic_read_datagram(struct quic_conn *q, const struct datagram *in, mono_t now);
 
 #endif

@@ -1,71 +1,45 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "proto/quic/mtu.h"
 
-#include <assert.h>
+#define FULL_BYTES (QUIC_PAYLOAD_BYTES_MIN - 64) /* a datagram of this size counts as full */
+#define DATA_BYTES 1000                          /* a full datagram carries at least this much stream data */
+#define PAUSE_NS   (25 * NS_PER_MS)              /* the usual max_ack_delay */
 
-#define PACKETS (QUIC_MTU_WORDS * 64)
-
-static bool is_large_packet(const struct quic_mtu *m, int64_t number)
+void quic_mtu_sent(struct quic_mtu *m, size_t len, mono_t now)
 {
-	return m->large[number / 64 % QUIC_MTU_WORDS] >> (number % 64) & 1;
-}
-
-void quic_mtu_sent(struct quic_mtu *m, int64_t number, bool is_large, mono_t now)
-{
-	uint64_t *word = &m->large[number / 64 % QUIC_MTU_WORDS];
-
-	assert(number >= 0);
-	*word &= ~(UINT64_C(1) << (number % 64));
-	if (!is_large)
-		return;
-	*word |= UINT64_C(1) << (number % 64);
-	if (m->waiting++ == 0) {
-		m->first = number;
+	if (len > QUIC_PAYLOAD_BYTES_MIN && m->large++ == 0)
 		m->since = now;
+	/* Large datagrams count too. If only they are lost, the hold gets data through before the last trial. */
+	if (len > FULL_BYTES && !m->is_on_trial && mono_reached(m->trial_at, now)) {
+		m->is_on_trial = true;
+		m->trial_at = now;
 	}
 }
 
-void quic_mtu_acked(struct quic_mtu *m, int64_t first, int64_t last, int64_t newest)
+bool quic_mtu_acked(struct quic_mtu *m, const struct quic_ack *ack, mono_t now)
 {
-	if (!m->waiting || last > newest)
-		return;
-	if (first < m->first)
-		first = m->first;
-	if (first <= newest - PACKETS)
-		first = newest - PACKETS + 1;
-	for (int64_t number = first; number <= last; number++) {
-		if (is_large_packet(m, number)) {
-			m->waiting = 0; /* they get through; the next one begins anew */
-			m->hold_ms = 0;
-			return;
-		}
+	if (ack->stream_bytes > QUIC_PAYLOAD_BYTES_MIN && m->large && !mono_before(ack->sent_at, m->since))
+		m->hold_ms = 0;
+	if (ack->stream_bytes >= DATA_BYTES || ack->is_complete) {
+		*m = (struct quic_mtu){.hold_ms = m->hold_ms, .held_until = m->held_until};
+	} else if (m->is_on_trial && mono_reached(m->trial_at, ack->sent_at)) {
+		/* A packet that is no older arrived. The pause keeps one burst of losses from failing several trials.
+		 * The probe timeout would be too long: ngtcp2 resets it to a second after persistent congestion. */
+		m->is_on_trial = false;
+		m->trial_at = mono_add_ns(now, 2 * ack->rtt_ns + PAUSE_NS);
+		m->failed_trials++;
 	}
+	return m->failed_trials < QUIC_MTU_NARROW;
 }
 
 bool quic_mtu_is_held(struct quic_mtu *m, int64_t pto_ns, mono_t now)
 {
-	if (m->waiting >= QUIC_MTU_LOST_MAX && mono_since_ns(now, m->since) > 3 * pto_ns) {
+	if (m->large >= QUIC_MTU_LOST_MAX && mono_since_ns(now, m->since) > 3 * pto_ns) {
 		if (!m->hold_ms)
 			m->hold_ms = QUIC_MTU_HELD_MS;
 		m->held_until = mono_add_ms(now, m->hold_ms);
 		m->hold_ms = m->hold_ms * 2 < QUIC_MTU_RAISE_MS ? m->hold_ms * 2 : QUIC_MTU_RAISE_MS;
-		m->waiting = 0;
+		m->large = 0;
 	}
 	return mono_before(now, m->held_until);
-}
-
-bool quic_mtu_is_narrow(const struct quic_mtu *m, int64_t acked, int64_t newest)
-{
-	unsigned vanished = 0;
-
-	/* Of those that were sent since then nothing can be known yet. */
-	if (m->waiting >= QUIC_MTU_NARROW && newest - m->first < PACKETS)
-		for (int64_t number = m->first; number < acked; number++)
-			vanished += is_large_packet(m, number);
-	return vanished >= QUIC_MTU_NARROW;
-}
-
-void quic_mtu_reset(struct quic_mtu *m)
-{
-	*m = (struct quic_mtu){0};
 }

@@ -60,12 +60,9 @@ struct tls_identity; /* proto/tls/tls.h */
 #define QUIC_CONN_WINDOW_BYTES (768 * 1024) /* of all streams at first */
 #define QUIC_STREAMS_FIRST     64    /* of the peer, before quic_set_limits() */
 #define QUIC_CIDS_MAX          4     /* of the peer's connection ids, that we keep at a time */
-#define QUIC_CHALLENGES_PER_10S 100  /* PATH_CHALLENGE; one more ends the connection, and so do … */
-#define QUIC_NEW_CIDS_PER_10S  64    /* … NEW_CONNECTION_ID and RETIRE_CONNECTION_ID, each, … */
-#define QUIC_IDLE_PER_10S      1000  /* … frames and packets that change nothing … */
-#define QUIC_BYTES_PER_IDLE    1024  /* … beyond one for so many bytes delivered, either way, … */
-#define QUIC_GAPS_MAX          64    /* … and gaps in a stream … */
-#define QUIC_BYTES_PER_GAP     512   /* … beyond one for so many bytes that wait behind them */
+#define QUIC_WASTE_BYTES       (8 * 1024 * 1024) /* traffic without effect in 10 s; more ends the connection */
+#define QUIC_LIBRARY_BYTES     (2 * 1024 * 1024) /* ngtcp2's memory for a connection; more ends it (recv.c) */
+#define QUIC_LIBRARY_STREAM_BYTES (48 * 1024)    /* added to that for each open stream */
 #define QUIC_SMALL_BYTES       2048  /* a stream may queue so much while others fill the queue */
 #define QUIC_PINGS_MAX         4     /* tracked at once; beyond it, quic_ping() says AGAIN until all are sent */
 #define QUIC_NO_PROGRESS_MS    10000 /* output that waits so long ends the connection, … */
@@ -101,7 +98,6 @@ struct quic_stats {
 	uint64_t tokens_bad;   /* Retry tokens that are forged, late or from elsewhere */
 	uint64_t unanswered;   /* would have been answered, but for QUIC_ANSWERS_PER_SEC */
 	uint64_t early;        /* 0-RTT packets in handshakes; none is ever opened */
-	uint64_t undecryptable; /* packets for a proven connection that were altered, or not its */
 	uint64_t lost;         /* packets of ours that carried bytes of streams and had to be sent again;
 	                        * counted when the stream ends */
 	uint32_t conns, closed; /* now */
@@ -158,6 +154,7 @@ struct quic_limits {
 	uint32_t queue_bytes_max;  /* written and not acknowledged, in all; quic_write() takes less */
 	uint32_t unread_bytes_max; /* kept for slow consumers; a stream that would pass it is reset */
 	uint32_t window_max;       /* a stream's receive window grows no further */
+	bool may_churn;            /* the peer may open and reset streams at any rate */
 };
 
 enum quic_event_kind {

@@ -69,13 +69,19 @@ static ngtcp2_ssize write_datagram(struct quic_conn *q, struct written *w)
 {
 	for (;;) {
 		struct quic_stream *s = first_to_send(q);
+		bool is_probe = s && !quic_stream_wants_send(s); /* of quic_stream_probe_stopped() */
 		ngtcp2_ssize n = fill(q, w, s);
 
+		if (is_probe) {
+			list_remove(&s->sending);
+			if (n == 0)
+				continue;
+		}
 		switch (n) { /* of many: these concern one stream */
 		case NGTCP2_ERR_WRITE_MORE: continue;
-		case NGTCP2_ERR_STREAM_SHUT_WR: /* stopped by the packet that opened it */
-			s->is_stopped = q->stop_seen = true;
-			list_remove(&s->sending);
+		case NGTCP2_ERR_STREAM_SHUT_WR:
+			quic_stream_stop(q, s);
+			q->stop_seen = true;
 			continue;
 		case NGTCP2_ERR_STREAM_DATA_BLOCKED:
 		case NGTCP2_ERR_STREAM_NOT_FOUND: list_remove(&s->sending); continue;
@@ -90,20 +96,22 @@ static ngtcp2_ssize write_datagram(struct quic_conn *q, struct written *w)
  * as short as the clock's step, which then has to be taken. */
 static ngtcp2_ssize write_pinging(struct quic_conn *q, struct written *w)
 {
-	int64_t before = q->tx_newest;
+	ngtcp2_conn_info before, after;
 	ngtcp2_ssize n;
 
 	if (!q->pings_wanted || q->state.state != QUIC_LIVE)
 		return write_datagram(q, w);
+	ngtcp2_conn_get_conn_info(q->wire, &before);
 	ngtcp2_conn_set_keep_alive_timeout(q->wire, 1);
 	q->now = mono_add_ns(q->now, 1);
 	n = write_datagram(q, w);
 	ngtcp2_conn_set_keep_alive_timeout(q->wire, q->keep_alive_ns);
-	if (n <= 0 || q->tx_newest == before)
+	ngtcp2_conn_get_conn_info(q->wire, &after);
+	if (after.bytes_in_flight <= before.bytes_in_flight) /* nothing was sent that the peer must acknowledge */
 		return n;
 	for (; q->pings_wanted; q->pings_wanted--) {
 		assert(q->pings_open < QUIC_PINGS_MAX);
-		q->pings[q->pings_open++] = q->tx_newest;
+		q->pings[q->pings_open++] = q->now;
 	}
 	return n;
 }
@@ -196,6 +204,9 @@ static int fill_train(struct quic_conn *q, struct train *t)
 		n = write_pinging(q, &w);
 		if (n < 0)
 			return (int)n;
+		/* A datagram above the known path MTU is a probe. */
+		if ((size_t)n <= ngtcp2_conn_get_path_max_tx_udp_payload_size(q->wire))
+			quic_mtu_sent(&q->mtu, (size_t)n, q->now);
 		if (n == 0 || !couple(q, t, &w, (size_t)n))
 			break;
 	}
@@ -266,8 +277,6 @@ bool quic_send(struct quic_conn *q, struct buf *out, size_t budget, mono_t now,
 		liberr = fill_train(q, &t);
 	if (liberr && quic_is_running(q))
 		quic_failed(q, liberr);
-	if (q->stop_seen && quic_is_running(q))
-		quic_stream_stop_all(q);
 	if (q->close_owed && !q->held.data.len && out->cap - out->len >= CLOSE_ROOM)
 		put_close(q, &t);
 	q->may_send = (t.count > 0 && quic_is_running(q)) || q->close_owed;

@@ -116,7 +116,6 @@ static void free_stream(struct quic_conn *q, struct quic_stream *s)
 	leave(q, s);
 	list_remove(&s->news); /* one that is gone may still wait to be told of */
 	cut(q, s);
-	quic_gaps_deinit(&s->gaps);
 	free(s);
 	q->stream_count--;
 }
@@ -184,8 +183,7 @@ size_t quic_stream_memory(const struct quic_conn *q)
 
 	for (size_t i = 0; q->buckets && i < QUIC_STREAM_BUCKETS; i++)
 		for (const struct quic_stream *s = q->buckets[i]; s; s = s->next)
-			sum += sizeof(*s) + s->rx.buf.cap + quic_tx_memory(&s->tx) +
-				s->gaps.cap * sizeof(s->gaps.at[0]);
+			sum += sizeof(*s) + s->rx.buf.cap + quic_tx_memory(&s->tx);
 	return sum + (q->buckets ? QUIC_STREAM_BUCKETS * sizeof(struct quic_stream *) : 0);
 }
 
@@ -217,8 +215,6 @@ static void overrun(struct quic_conn *q, struct quic_stream *s, size_t len)
 
 void quic_stream_take(struct quic_conn *q, struct quic_stream *s, struct bytes what)
 {
-	s->received += what.len;
-	quic_gaps_reached(&s->gaps, s->received);
 	if (what.len == 0)
 		return;
 	if (s->is_gone) {
@@ -247,20 +243,22 @@ void quic_stream_on_reset(struct quic_conn *q, struct quic_stream *s, uint64_t c
 	quic_stream_note(q, s, QUIC_NOTE_RESET);
 }
 
-void quic_stream_stop_all(struct quic_conn *q)
+void quic_stream_stop(struct quic_conn *q, struct quic_stream *s)
 {
-	q->stop_seen = false;
-	for (size_t i = 0; q->buckets && i < QUIC_STREAM_BUCKETS; i++) {
-		for (struct quic_stream *s = q->buckets[i]; s; s = s->next) {
-			if (!s->is_stopped || s->is_deaf || s->is_gone)
-				continue;
-			/* ngtcp2 has done that already if it took the frame. */
-			(void)ngtcp2_conn_shutdown_stream_write(q->wire, 0, s->id, QUIC_RESET_NONE);
-			s->is_deaf = true;
-			cut(q, s);
-			/* Who waits for room learns from its next write that there will be none. */
-		}
-	}
+	/* A blocked writer gets WRITABLE, and the error from its next write. */
+	s->is_deaf = true;
+	cut(q, s);
+}
+
+void quic_stream_probe_stopped(struct quic_conn *q)
+{
+	if (!q->queued_bytes && list_is_empty(&q->blocked))
+		return;
+	for (size_t i = 0; i < QUIC_STREAM_BUCKETS; i++)
+		for (struct quic_stream *s = q->buckets[i]; s; s = s->next)
+			if ((s->tx.queued || list_is_linked(&s->blocked)) && !s->fin_wanted && !s->is_deaf &&
+				!list_is_linked(&s->sending))
+				list_append(&q->sending, &s->sending);
 }
 
 /* ---- What the owner does ---- */

@@ -7,7 +7,6 @@
 #define P2POS_QUIC_STREAM_H
 
 #include "proto/base/list.h"
-#include "proto/quic/gaps.h"
 #include "proto/quic/quic.h"
 #include "proto/yamux/fifo.h"
 
@@ -53,14 +52,11 @@ struct quic_stream {
 	bool is_told;      /* the owner knows of it */
 	bool is_gone;      /* the owner knows it no more; kept until ngtcp2 has done with it */
 	bool is_ended;     /* ngtcp2 has done with it */
-	bool is_stopped;   /* the peer wants no more of ours (STOP_SENDING) … */
-	bool is_deaf;      /* … and that is carried out */
+	bool is_deaf;      /* the peer wants no more of ours (STOP_SENDING) */
 	bool fin_wanted, fin_sent, fin_received, fin_told;
 	uint32_t code;     /* of the RESET to tell */
 	uint32_t window, since_credit;
 	mono_t credit_at;  /* when half a window had been used, to see how fast that is */
-	uint64_t received; /* offset behind what has arrived in order */
-	struct quic_gaps gaps; /* what came ahead of that */
 	struct yamux_fifo rx;
 	struct quic_tx tx;
 };
@@ -115,8 +111,12 @@ void quic_stream_take(struct quic_conn *q, struct quic_stream *s, struct bytes w
 /* The peer has reset its side. */
 void quic_stream_on_reset(struct quic_conn *q, struct quic_stream *s, uint64_t code);
 
-/* Carries out what the peer has stopped. */
-void quic_stream_stop_all(struct quic_conn *q);
+/* ngtcp2 sends no more of this stream: frees the queued data and refuses further writes. */
+void quic_stream_stop(struct quic_conn *q, struct quic_stream *s);
+
+/* ngtcp2 reports STOP_SENDING only as the error of a write. This schedules an empty write for each stream that waits
+ * for the peer, and would therefore never write again. */
+void quic_stream_probe_stopped(struct quic_conn *q);
 
 /* It has something to send now, or has room again. */
 bool quic_stream_wants_send(const struct quic_stream *s);

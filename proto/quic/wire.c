@@ -14,7 +14,7 @@ static const uint16_t probes[] = {1452, 8900, 1404, 1372, 1280};
 
 #define PROBE_BYTES_MAX 8900
 
-/* ---- Memory: counted, so that it can be shown ---- */
+/* ---- Memory: counted, so that it can be shown and limited (recv.c) ---- */
 
 #define HEAD_BYTES 16 /* in front of each block: its size, and alignment kept */
 
@@ -126,7 +126,7 @@ static int on_stream_open(ngtcp2_conn *wire, int64_t id, void *arg)
 		return quic_fault(q, "quic_exhausted", "stream numbers", NGTCP2_NO_ERROR);
 	s = quic_stream_add(q, id);
 	(void)ngtcp2_conn_set_stream_user_data(wire, id, s); /* it exists */
-	if (!yamux_churn_open(&q->churn.streams, q->now, &s->open_number))
+	if (!yamux_churn_open(&q->churn, q->now, &s->open_number))
 		return quic_fault(
 			q, "quic_churn", "streams are opened too fast", NGTCP2_INTERNAL_ERROR);
 	quic_stream_note(q, s, QUIC_NOTE_OPENED);
@@ -144,7 +144,7 @@ static int on_stream_data(ngtcp2_conn *wire, uint32_t flags, int64_t id, uint64_
 	(void)offset;
 	if (!s) /* a stream always has its struct */
 		return NGTCP2_ERR_CALLBACK_FAILURE;
-	quic_churn_progress(&q->churn, len);
+	q->delivered_bytes += len;
 	quic_stream_take(q, s, bytes_of(data, len));
 	if (!(flags & NGTCP2_STREAM_DATA_FLAG_FIN))
 		return 0;
@@ -163,13 +163,13 @@ static int on_stream_acked(ngtcp2_conn *wire, int64_t id, uint64_t offset, uint6
 	(void)wire;
 	(void)id;
 	(void)offset;
+	q->acked_bytes += (size_t)len;
 	if (!s || s->is_deaf || s->is_gone)
 		return 0; /* not kept any more */
 	quic_tx_acked(&s->tx, (size_t)len);
 	q->queued_bytes -= (uint32_t)len;
 	q->progress_at = q->now;
 	q->blocked_check = true;
-	quic_churn_progress(&q->churn, (size_t)len);
 	return 0;
 }
 
@@ -185,6 +185,7 @@ static int on_stream_close(ngtcp2_conn *wire, uint32_t flags, int64_t id, uint64
 	if (!s)
 		return 0;
 	s->is_ended = true;
+	quic_stream_stop(q, s);
 	quic_stream_settle(q, s);
 	return 0;
 }
@@ -200,7 +201,7 @@ static int on_stream_reset(ngtcp2_conn *wire, int64_t id, uint64_t final_size, u
 	(void)final_size;
 	if (!s)
 		return 0;
-	if (s->is_inbound && !yamux_churn_reset(&q->churn.streams, s->open_number))
+	if (s->is_inbound && !yamux_churn_reset(&q->churn, s->open_number))
 		return quic_fault(
 			q, "quic_churn", "most streams are reset", NGTCP2_INTERNAL_ERROR);
 	quic_stream_on_reset(q, s, code);
@@ -231,13 +232,12 @@ static int on_handshake_completed(ngtcp2_conn *wire, void *arg)
 	ngtcp2_duration alive = QUIC_KEEP_ALIVE_MS * NGTCP2_MILLISECONDS;
 
 	sm_move(&q->state, QUIC_LIVE);
-	q->proven_noted = true;
+	q->is_proven = q->proven_noted = true;
 	q->heard_at = q->now;
 	if (theirs && theirs->max_idle_timeout && theirs->max_idle_timeout / 2 <= alive)
 		alive = theirs->max_idle_timeout / 2 - theirs->max_idle_timeout / 16;
 	q->keep_alive_ns = alive;
 	ngtcp2_conn_set_keep_alive_timeout(wire, alive);
-	quic_keys_watch(q);
 	/* A listener's handshake is confirmed with this. */
 	q->is_confirmed = !q->is_dialer;
 	return 0;
@@ -271,10 +271,8 @@ static int on_path_validated(ngtcp2_conn *wire, uint32_t flags, const ngtcp2_pat
 	(void)flags;
 	(void)path;
 	(void)old_path;
-	if (result == NGTCP2_PATH_VALIDATION_RESULT_SUCCESS) {
-		quic_mtu_reset(&q->mtu);
-		quic_mtu_reset(&q->least);
-	}
+	if (result == NGTCP2_PATH_VALIDATION_RESULT_SUCCESS)
+		q->mtu = (struct quic_mtu){0};
 	return 0;
 }
 
@@ -297,8 +295,8 @@ static const ngtcp2_callbacks callbacks = {
 	.recv_client_initial = ngtcp2_crypto_recv_client_initial_cb,
 	.recv_crypto_data = quic_on_crypto,
 	.handshake_completed = on_handshake_completed,
-	.encrypt = quic_on_encrypt,
-	.decrypt = quic_on_decrypt,
+	.encrypt = ngtcp2_crypto_encrypt_cb,
+	.decrypt = ngtcp2_crypto_decrypt_cb,
 	.hp_mask = ngtcp2_crypto_hp_mask_cb,
 	.recv_stream_data = on_stream_data,
 	.acked_stream_data_offset = on_stream_acked,
@@ -309,7 +307,7 @@ static const ngtcp2_callbacks callbacks = {
 	.rand = on_random,
 	.get_new_connection_id = on_new_cid,
 	.remove_connection_id = on_remove_cid,
-	.update_key = quic_on_update_key,
+	.update_key = ngtcp2_crypto_update_key_cb,
 	.path_validation = on_path_validated,
 	.stream_reset = on_stream_reset,
 	.extend_max_stream_data = on_stream_credit,

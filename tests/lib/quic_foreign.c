@@ -72,6 +72,8 @@ static int on_data(ngtcp2_conn *wire, uint32_t flags, int64_t id, uint64_t offse
 	(void)data;
 	(void)stream_arg;
 	((struct quic_foreign *)arg)->received += len;
+	if (((struct quic_foreign *)arg)->withholds_credit)
+		return 0;
 	(void)ngtcp2_conn_extend_max_stream_offset(wire, id, len);
 	ngtcp2_conn_extend_max_offset(wire, len);
 	return 0;
@@ -208,6 +210,7 @@ static void start(struct quic_foreign *f, const ngtcp2_pkt_hd *first)
 	params.initial_max_stream_data_bidi_remote = 256 * 1024;
 	params.initial_max_data = 1024 * 1024;
 	params.initial_max_streams_bidi = 100;
+	params.active_connection_id_limit = 8; /* the whole pool: a forged retirement must not make the peer exceed it */
 	params.max_idle_timeout = f->idle;
 	params.disable_active_migration = f->forbids_moves;
 	if (first) {

@@ -45,6 +45,7 @@ struct quic_foreign {
 	const struct quic_ticket *ticket; /* borrowed: a dialer offers it … */
 	struct bytes early;         /* … and says this before it is answered */
 	bool forbids_moves;         /* the peer is told to keep its address */
+	bool withholds_credit;      /* never extends a receive window */
 	bool is_deaf;               /* hears nothing; may be changed at any time */
 	ngtcp2_duration idle;       /* that it announces; 30 s */
 	size_t hello_bytes;         /* that its first message is longer than usual; 0 */

@@ -457,11 +457,12 @@ static void a_forged_report_only_makes_us_ask(void **state)
 
 	(void)state;
 	turn_times(l, 10);
+	e->rtt_ns = 500 * NS_PER_MS; /* the peer gets four round trips, and a busy host needs more than 10 ms */
 	swarm_port_unreachable(a.swarm, e->port, &b.addr, P2P_ERR_REFUSED);
 	assert_false(mono_is_never(e->nobody_by));
 	turn_until(l, a.pongs == 1);
 	assert_true(mono_is_never(e->nobody_by));
-	loop_skip_ms(l, 2 * SWARM_UNREACHABLE_MS);
+	loop_skip_ms(l, 5 * 500);
 	turn_times(l, 3);
 	assert_int_equal(a.gones, 0);
 }

@@ -1,10 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A proven peer that keeps to the handshake and to nothing else. */
-#include "proto/quic/churn.h"
+#include <stdlib.h>
+#include <time.h>
+
 #include "proto/quic/conn.h"
-#include "proto/quic/frames.h"
 #include "tests/lib/p2ptest.h"
 #include "tests/lib/quic_foreign.h"
+
+enum { FRAME_STOP_SENDING = 0x05, FRAME_CRYPTO = 0x06, FRAME_NEW_CONNECTION_ID = 0x18 };
 
 static struct quic_pair p;
 static struct quic_foreign f;
@@ -60,7 +63,7 @@ static void put_stream(uint64_t id, uint64_t offset, struct bytes data, bool fin
 
 static void put_stop(uint64_t id, uint64_t code)
 {
-	assert_ok(buf_put_u8(&frames, QUIC_FRAME_STOP_SENDING));
+	assert_ok(buf_put_u8(&frames, FRAME_STOP_SENDING));
 	quic_number(&frames, id);
 	quic_number(&frames, code);
 }
@@ -69,7 +72,7 @@ static void put_new_cid(uint64_t number, uint64_t retire, uint8_t salt)
 {
 	uint8_t id[8] = {1, 2, 3, 4, 5, 6, (uint8_t)number, salt}, token[16] = {(uint8_t)number, salt};
 
-	assert_ok(buf_put_u8(&frames, QUIC_FRAME_NEW_CONNECTION_ID));
+	assert_ok(buf_put_u8(&frames, FRAME_NEW_CONNECTION_ID));
 	quic_number(&frames, number);
 	quic_number(&frames, retire);
 	assert_ok(buf_put_u8(&frames, sizeof(id)));
@@ -79,7 +82,7 @@ static void put_new_cid(uint64_t number, uint64_t retire, uint8_t salt)
 
 static void put_crypto(uint64_t offset, struct bytes data)
 {
-	assert_ok(buf_put_u8(&frames, QUIC_FRAME_CRYPTO));
+	assert_ok(buf_put_u8(&frames, FRAME_CRYPTO));
 	quic_number(&frames, offset);
 	quic_number(&frames, data.len);
 	assert_ok(buf_put(&frames, data));
@@ -105,64 +108,209 @@ static void assert_churn(const char *detail)
 	assert_int_equal(f.heard_code, NGTCP2_INTERNAL_ERROR);
 }
 
-/* ---- Too much of it ---- */
-
-static void pings_are_answered_until_they_are_too_many(void **state)
-{
-	(void)state;
-	meet(1);
-	for (int round = 0; round < 3; round++) {
-		for (int i = 0; i < 980; i++) {
-			PUT("\x01");
-			if (frames.len == 490)
-				say();
-		}
-		assert_alive();
-		quic_pair_pass(&p, 10000);
-	}
-	for (int i = 0; i < 1010; i++)
-		PUT("\x01");
-	say();
-	assert_churn("too many frames without effect");
-	part();
-}
-
-static void path_challenges_are_bounded(void **state)
-{
-	(void)state;
-	meet(2);
-	for (int i = 0; i < 100; i++)
-		PUT("\x1a"
-		    "8 bytes.");
-	say();
-	assert_alive();
-	PUT("\x1a"
-	    "8 bytes.");
-	say();
-	/* 25 ms have passed, which is less than one is worth. */
-	assert_churn("too many path challenges");
-	part();
-}
+/* ---- Floods ---- */
 
 /* Its own library has used the numbers below this one, and would not understand the answers. */
 #define FIRST_NUMBER 8
 
-static void new_connection_ids_are_bounded(void **state)
+#define FLOOD_PACKETS    11000 /* every flood must have been ended by then */
+#define FLOOD_CPU_FACTOR 20    /* a flood may cost so many times the CPU time of as many packets of stream data */
+
+struct cost {
+	int64_t cpu_ns; /* of our side */
+	size_t memory;  /* at its peak */
+	unsigned packets;
+};
+
+static int64_t cpu_ns(void)
+{
+	struct timespec t;
+
+	assert_int_equal(clock_gettime(CLOCK_THREAD_CPUTIME_ID, &t), 0);
+	return t.tv_sec * NS_PER_SEC + t.tv_nsec;
+}
+
+/* Sends packets that `put_frames` fills until the connection ends. Like an event loop, it fires no timer between them. */
+static struct cost flood(void (*put_frames)(uint64_t packet), int64_t gap_ns)
+{
+	struct cost cost = {0};
+
+	/* The foreign peer's library takes each packet for stream data, and needs the credit for it. */
+	ngtcp2_conn_extend_max_offset(ours()->conn->wire, 1200 * FLOOD_PACKETS);
+	assert_ok(quic_ping(ours()->conn));
+	quic_pair_run(&p);
+	p.delay_ns = 0;
+	for (; cost.packets < FLOOD_PACKETS && !ours()->is_closed; cost.packets++) {
+		struct quic_pair_flight *fl;
+		struct quic_info info;
+		int64_t began;
+
+		put_frames(cost.packets);
+		quic_foreign_say(&f, buf_bytes(&frames));
+		buf_reset(&frames);
+		fl = p.flights;
+		p.flights = fl->next;
+		assert_int_equal(fl->to, QUIC_L);
+		p.now = mono_add_ns(p.now, gap_ns);
+		began = cpu_ns();
+		(void)quic_recv(ours()->conn, &(struct datagram){fl->path, fl->ecn, bytes_of(fl->data, fl->len)}, p.now);
+		quic_pair_send(&p);
+		cost.cpu_ns += cpu_ns() - began;
+		free(fl);
+		quic_info(ours()->conn, &info);
+		cost.memory = info.memory > cost.memory ? info.memory : cost.memory;
+		quic_pair_pass(&p, 0);
+	}
+	return cost;
+}
+
+static const uint8_t zeros[1000];
+
+static void put_data(uint64_t packet)
+{
+	put_stream(0, packet * sizeof(zeros), bytes_of(zeros, sizeof(zeros)), false);
+}
+
+static void put_padding(uint64_t packet)
+{
+	(void)packet;
+	PUT("\x01");
+}
+
+static void put_pings(uint64_t packet)
+{
+	(void)packet;
+	while (frames.len < 1000)
+		PUT("\x01");
+}
+
+static void put_pings_and_a_byte(uint64_t packet)
+{
+	put_stream(0, packet, BYTES_LIT("x"), false);
+	put_pings(packet);
+}
+
+static void put_challenges(uint64_t packet)
+{
+	(void)packet;
+	while (frames.len < 1000)
+		PUT("\x1a"
+		    "8 bytes.");
+}
+
+static void put_retired_cids(uint64_t packet)
+{
+	(void)packet;
+	while (frames.len < 1000)
+		PUT("\x19\x01");
+}
+
+static void put_empty_frames(uint64_t packet)
+{
+	(void)packet;
+	while (frames.len < 1000)
+		put_stream(0, 0, BYTES_NONE, false);
+}
+
+static void put_repeated_bytes(uint64_t packet)
+{
+	(void)packet;
+	while (frames.len < 1000)
+		put_stream(0, 0, BYTES_LIT("x"), false);
+}
+
+static void put_old_acks(uint64_t packet)
+{
+	put_padding(packet);
+	while (frames.len < 1000)
+		PUT("\x02\x00\x00\x00\x00");
+}
+
+/* Every other byte of 64 streams, which stays below ngtcp2's own limit on the gaps in one stream. */
+static void put_crumbs(uint64_t packet)
+{
+	for (uint64_t i = 1; i <= 100; i++)
+		put_stream(packet % 64 * 4, 2 * (packet / 64 * 100 + i), BYTES_LIT("x"), false);
+}
+
+static void floods_end_within_bounded_memory_and_cpu_time(void **state)
+{
+	static const char waste[] = "too much traffic without effect";
+	const struct {
+		const char *name;
+		void (*put_frames)(uint64_t packet);
+		const char *detail;
+		size_t memory_kib;
+	} floods[] = {
+		{"padding", put_padding, waste, 256},
+		{"pings", put_pings, waste, 256},
+		{"path challenges", put_challenges, waste, 256},
+		{"retired connection ids", put_retired_cids, waste, 256},
+		{"empty frames", put_empty_frames, waste, 256},
+		{"repeated bytes", put_repeated_bytes, waste, 256},
+		{"old acknowledgements", put_old_acks, waste, 256},
+		{"pings and a byte", put_pings_and_a_byte, waste, 256},
+		{"gaps", put_crumbs, "too much memory in use", 6400},
+	};
+	struct cost data;
+
+	(void)state;
+	meet(1);
+	ours()->keeps_no_data = true;
+	data = flood(put_data, 50000);
+	assert_alive();
+	assert_int_equal(ours()->received, FLOOD_PACKETS * sizeof(zeros));
+	part();
+	for (size_t i = 0; i < sizeof(floods) / sizeof(floods[0]); i++) {
+		struct cost cost;
+
+		meet(2);
+		cost = flood(floods[i].put_frames, 50000);
+		print_message("%s: %u packets, %zu KiB, %lld ms of CPU time (stream data: %lld ms)\n", floods[i].name,
+			cost.packets, cost.memory / 1024, (long long)(cost.cpu_ns / NS_PER_MS),
+			(long long)(data.cpu_ns / NS_PER_MS));
+		assert_churn(floods[i].detail);
+		assert_in_range(cost.memory, 1, floods[i].memory_kib * 1024);
+		assert_in_range(cost.cpu_ns, 1, FLOOD_CPU_FACTOR * data.cpu_ns);
+		part();
+	}
+}
+
+static void useless_packets_below_the_rate_are_tolerated(void **state)
 {
 	(void)state;
 	meet(3);
-	f.is_deaf = true;
-	for (int packet = 0; packet < 3; packet++) {
-		for (int i = 0; i < 20; i++)
-			put_new_cid(FIRST_NUMBER, FIRST_NUMBER, 0);
-		say();
-		assert_false(ours()->is_closed);
-	}
-	for (int i = 0; i < 10; i++)
-		put_new_cid(FIRST_NUMBER, FIRST_NUMBER, 0);
+	(void)flood(put_padding, 2 * NS_PER_MS);
+	assert_alive();
+	part();
+}
+
+/* As with spurious retransmissions on a bad path. */
+static void put_data_twice(uint64_t packet)
+{
+	put_data(packet / 2);
+}
+
+static void new_bytes_pay_for_repeated_ones(void **state)
+{
+	(void)state;
+	meet(7);
+	ours()->keeps_no_data = true;
+	(void)flood(put_data_twice, 50000);
+	assert_alive();
+	part();
+}
+
+static void new_connection_ids_are_limited_by_the_library(void **state)
+{
+	(void)state;
+	meet(3);
+	f.is_deaf = true; /* the retirements are never acknowledged */
+	for (uint64_t i = FIRST_NUMBER; i < FIRST_NUMBER + 30; i++)
+		put_new_cid(i, i, 0);
 	say();
-	quic_pair_assert_closed(&p, QUIC_L, P2P_ERR_PROTOCOL, "quic_churn");
-	assert_string_equal(ours()->end.detail, "too many connection ids");
+	quic_pair_assert_closed(&p, QUIC_L, P2P_ERR_PROTOCOL, "quic_protocol");
+	assert_int_equal(ours()->end.code, NGTCP2_CONNECTION_ID_LIMIT_ERROR);
 	part();
 }
 
@@ -200,117 +348,46 @@ static void another_connection_id_of_the_same_number_is_a_fault(void **state)
 	part();
 }
 
-static void empty_frames_are_bounded(void **state)
+/* Anyone on the path can send these, so they are no sign of life and do not count against the peer. */
+static void repeated_and_altered_packets_have_no_effect(void **state)
 {
-	(void)state;
-	meet(6);
-	put_stream(0, 0, BYTES_LIT("x"), false);
-	for (int i = 0; i < 240; i++)
-		put_stream(0, 1, BYTES_NONE, false);
-	say();
-	assert_alive();
-	for (int k = 0; k < 4; k++) {
-		for (int i = 0; i < 240; i++)
-			put_stream(0, 1, BYTES_NONE, false);
-		say();
-	}
-	assert_churn("too many frames without effect");
-	part();
-}
-
-static void repeated_bytes_are_bounded_but_paid_for_by_new_ones(void **state)
-{
-	static const uint8_t body[1000];
-	uint64_t offset = 0;
-
-	(void)state;
-	meet(7);
-	/* Half of all is said twice: as with needless repeats on a bad path. */
-	for (int i = 0; i < 200; i++) {
-		put_stream(0, offset, bytes_of(body, sizeof(body)), false);
-		say();
-		for (int k = 0; k < 3; k++) {
-			put_stream(0, offset, bytes_of(body, 100), false);
-			put_stream(0, offset + 100, bytes_of(body, 100), false);
-		}
-		say();
-		offset += sizeof(body);
-		assert_alive();
-	}
-	for (int k = 0; k < 12 && !ours()->is_closed; k++) {
-		for (int i = 0; i < 130; i++)
-			put_stream(0, 5, BYTES_LIT("x"), false);
-		quic_foreign_say(&f, buf_bytes(&frames));
-		buf_reset(&frames);
-		quic_pair_pass(&p, 1);
-	}
-	quic_pair_pass(&p, 100);
-	assert_churn("too many frames without effect");
-	part();
-}
-
-static void acknowledgements_of_nothing_new_are_bounded(void **state)
-{
-	(void)state;
-	meet(13);
-	for (int k = 0; k < 5; k++) {
-		for (int i = 0; i < 210; i++)
-			PUT("\x02\x00\x00\x00\x00");
-		say();
-	}
-	assert_churn("too many frames without effect");
-	part();
-}
-
-/* Some networks deliver everything twice and more; that is nobody's fault. */
-static void packets_that_the_path_repeats_count_once(void **state)
-{
+	struct quic_info info;
 	uint8_t copy[1500];
+	mono_t heard;
 	size_t len;
 
 	(void)state;
 	meet(14);
-	for (int i = 0; i < 600; i++)
-		PUT("\x01");
+	quic_pair_pass(&p, 1000);
+	PUT("\x01");
 	quic_foreign_say(&f, buf_bytes(&frames));
 	assert_non_null(p.flights);
 	len = p.flights->len;
 	memcpy(copy, p.flights->data, len);
-	for (int i = 0; i < 20; i++)
-		quic_pair_throw(&p, QUIC_D, bytes_of(copy, len));
-	quic_pair_pass(&p, 100);
+	heard = p.flights->at;
+	f.is_deaf = true;
+	for (int i = 0; i < 200; i++) {
+		for (int k = 0; k < 100; k++) {
+			copy[len - 1] ^= 1;
+			quic_pair_throw(&p, QUIC_D, bytes_of(copy, len));
+		}
+		quic_pair_pass(&p, 10);
+	}
 	assert_alive();
+	quic_info(ours()->conn, &info);
+	assert_int_equal(info.last_heard.ns, heard.ns);
 	part();
 }
 
-static void a_stream_of_crumbs_is_refused(void **state)
+static void gaps_in_one_stream_are_limited_by_the_library(void **state)
 {
 	(void)state;
 	meet(8);
-	put_stream(0, 0, BYTES_LIT("x"), false);
-	say();
-	for (uint64_t i = 1; i <= QUIC_GAPS_MAX; i++)
-		put_stream(0, 2 * i, BYTES_LIT("x"), false);
-	say();
-	assert_alive();
-	put_stream(0, 2 * (QUIC_GAPS_MAX + 1), BYTES_LIT("x"), false);
-	say();
-	assert_churn("a stream with too many gaps");
-	part();
-}
-
-static void crumbs_of_a_stream_that_is_not_there_yet_are_refused_too(void **state)
-{
-	(void)state;
-	meet(12);
-	for (uint64_t i = 1; i <= QUIC_GAPS_MAX; i++)
-		put_stream(0, 2 * i, BYTES_LIT("x"), false);
-	say();
-	assert_alive();
-	for (uint64_t i = 1; i <= QUIC_GAPS_MAX + 1; i++)
-		put_stream(4, 2 * i, BYTES_LIT("x"), false);
-	say();
-	assert_churn("a stream with too many gaps");
+	for (uint64_t packet = 0; packet < 60 && !ours()->is_closed; packet++) {
+		put_crumbs(64 * packet);
+		say();
+	}
+	quic_pair_assert_closed(&p, QUIC_L, P2P_ERR_PROTOCOL, "quic_protocol");
 	part();
 }
 
@@ -504,6 +581,9 @@ static void a_peer_that_stops_reading_can_still_be_read(void **state)
 	say();
 	put_stop(0, 0);
 	say();
+	/* ngtcp2 reports the stop with the next write. */
+	assert_int_equal(quic_write(ours()->conn, 1, BYTES_LIT("no")), 2);
+	quic_pair_run(&p);
 	assert_err(quic_write(ours()->conn, 1, BYTES_LIT("no")), P2P_ERR_CLOSED);
 	assert_int_equal(quic_room(ours()->conn, 1), 0);
 	put_stream(0, 8, BYTES_LIT(", and more"), true);
@@ -530,6 +610,54 @@ static void one_that_never_wanted_to_read_is_noticed_with_the_first_word(void **
 	quic_pair_pass(&p, 15000); /* and nothing of it stalls */
 	assert_alive();
 	part();
+}
+
+static void a_blocked_writer_learns_that_the_peer_stopped_reading(void **state)
+{
+	static const uint8_t much[QUIC_WINDOW_BYTES + 1];
+
+	(void)state;
+	meet(64);
+	f.withholds_credit = true;
+	put_stream(0, 0, BYTES_LIT("q"), false);
+	say();
+	assert_int_equal(quic_write(ours()->conn, 1, bytes_of(much, sizeof(much))), QUIC_WINDOW_BYTES);
+	quic_pair_run(&p);
+	assert_int_equal(quic_pair_count(&p, QUIC_L, QUIC_WRITABLE), 0);
+	put_stop(0, 0);
+	say();
+	quic_pair_run(&p);
+	assert_int_equal(quic_pair_count(&p, QUIC_L, QUIC_WRITABLE), 1);
+	assert_err(quic_write(ours()->conn, 1, BYTES_LIT("no")), P2P_ERR_CLOSED);
+	part();
+}
+
+static void data_that_the_peer_stopped_is_no_stall(void **state)
+{
+	static const uint8_t much[QUIC_STALL_BYTES];
+
+	(void)state;
+	for (int with_fin = 0; with_fin < 2; with_fin++) {
+		meet(65);
+		put_stream(0, 0, BYTES_LIT("q"), false);
+		say();
+		for (int i = 0; i < 3; i++) { /* opens the congestion window */
+			assert_int_equal(quic_write(ours()->conn, 1, bytes_of(much, sizeof(much))), sizeof(much));
+			quic_pair_run(&p);
+		}
+		f.is_deaf = true;
+		assert_int_equal(quic_write(ours()->conn, 1, bytes_of(much, sizeof(much))), sizeof(much));
+		if (with_fin)
+			assert_ok(quic_finish(ours()->conn, 1));
+		quic_pair_pass(&p, 40);
+		assert_int_equal(ours()->conn->unsent_bytes, 0);
+		put_stop(0, 0);
+		say();
+		f.is_deaf = false;
+		quic_pair_pass(&p, 2 * QUIC_NO_PROGRESS_MS);
+		assert_alive();
+		part();
+	}
 }
 
 static void a_peer_that_stops_reading_after_our_end_makes_no_fuss(void **state)
@@ -584,17 +712,14 @@ static void a_few_bytes_that_are_not_acknowledged_end_nothing_before_idle_time_d
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(pings_are_answered_until_they_are_too_many),
-		cmocka_unit_test(path_challenges_are_bounded),
-		cmocka_unit_test(new_connection_ids_are_bounded),
+		cmocka_unit_test(floods_end_within_bounded_memory_and_cpu_time),
+		cmocka_unit_test(useless_packets_below_the_rate_are_tolerated),
+		cmocka_unit_test(new_bytes_pay_for_repeated_ones),
+		cmocka_unit_test(new_connection_ids_are_limited_by_the_library),
 		cmocka_unit_test(a_connection_id_that_was_retired_may_be_named_again),
 		cmocka_unit_test(another_connection_id_of_the_same_number_is_a_fault),
-		cmocka_unit_test(empty_frames_are_bounded),
-		cmocka_unit_test(repeated_bytes_are_bounded_but_paid_for_by_new_ones),
-		cmocka_unit_test(acknowledgements_of_nothing_new_are_bounded),
-		cmocka_unit_test(packets_that_the_path_repeats_count_once),
-		cmocka_unit_test(a_stream_of_crumbs_is_refused),
-		cmocka_unit_test(crumbs_of_a_stream_that_is_not_there_yet_are_refused_too),
+		cmocka_unit_test(repeated_and_altered_packets_have_no_effect),
+		cmocka_unit_test(gaps_in_one_stream_are_limited_by_the_library),
 		cmocka_unit_test(large_pieces_may_leave_as_many_gaps_as_the_window_holds),
 		cmocka_unit_test(streams_that_come_and_go_are_bounded),
 		cmocka_unit_test(streams_opened_too_fast_end_it),
@@ -604,6 +729,8 @@ int main(void)
 		cmocka_unit_test(closes_of_the_peer_are_told_by_kind),
 		cmocka_unit_test(a_peer_that_stops_reading_can_still_be_read),
 		cmocka_unit_test(one_that_never_wanted_to_read_is_noticed_with_the_first_word),
+		cmocka_unit_test(a_blocked_writer_learns_that_the_peer_stopped_reading),
+		cmocka_unit_test(data_that_the_peer_stopped_is_no_stall),
 		cmocka_unit_test(a_peer_that_stops_reading_after_our_end_makes_no_fuss),
 		cmocka_unit_test(a_peer_that_acknowledges_nothing_stalls_and_is_left),
 		cmocka_unit_test(a_few_bytes_that_are_not_acknowledged_end_nothing_before_idle_time_does),

@@ -94,15 +94,27 @@ static void a_handshake_under_way_is_small_enough(void **state)
 	quic_pair_open(&p);
 	quic_pair_forget(&p);
 	before = in_use();
-	quic_pair_dial(&p);
-	quic_pair_pass(&p, 15);
-	assert_non_null(p.side[QUIC_L].conn);
-	each = (in_use() - before) / 2;
-	quic_info(p.side[QUIC_L].conn, &info);
+	/* One handshake would partly reuse blocks in malloc's cache, which already count as used. */
+	for (int i = 0; i < CONNS; i++) {
+		quic_pair_dial(&p);
+		quic_pair_pass(&p, 15);
+		for (int side = 0; side < 2; side++) {
+			assert_non_null(p.side[side].conn);
+			idle[side][i] = p.side[side].conn;
+			p.side[side].conn = NULL;
+		}
+		quic_pair_forget(&p);
+	}
+	each = (in_use() - before) / (2 * CONNS);
+	quic_info(idle[QUIC_L][0], &info);
 	print_message("a handshake owns %zu bytes; it says %zu\n", each, info.memory);
 	if (ALLOCATOR_IS_OURS) {
 		assert_true(each <= 96 * 1024);
 		assert_true(info.memory > each * 7 / 10 && info.memory < each * 13 / 10);
+	}
+	for (int i = 0; i < CONNS; i++) {
+		quic_free(idle[QUIC_D][i]);
+		quic_free(idle[QUIC_L][i]);
 	}
 	quic_pair_deinit(&p);
 }

@@ -144,6 +144,36 @@ static void a_lossy_path_is_not_taken_for_a_narrow_one_for_long(void **state)
 	quic_pair_deinit(&p);
 }
 
+/* Either limit would close the connection of an honest peer: the one on narrow paths, and those of R-42. */
+static void many_busy_streams_survive_heavy_loss(void **state)
+{
+	static uint32_t streams[2][QUIC_STREAMS_FIRST];
+
+	(void)state;
+	for (unsigned loss = 20; loss <= 300; loss += 140) {
+		quic_pair_init(&p, loss);
+		p.mtu = loss % 3 ? 1472 : QUIC_PAYLOAD_BYTES_MIN;
+		p.side[QUIC_D].keeps_no_data = p.side[QUIC_L].keeps_no_data = true;
+		quic_pair_open(&p);
+		p.loss = loss;
+		p.swap = p.repeat = 100;
+		for (int step = 0; step < 600; step++) {
+			for (int side = 0; side < 2; side++) {
+				for (size_t i = 0; i < QUIC_STREAMS_FIRST; i++) {
+					if (step == 0)
+						assert_ok(quic_open(p.side[side].conn, &streams[side][i]));
+					assert_true(quic_write(p.side[side].conn, streams[side][i], bytes_of(body, 3000)) >= 0);
+				}
+			}
+			quic_pair_pass(&p, 50);
+			for (int side = 0; side < 2; side++)
+				if (p.side[side].is_closed)
+					fail_msg("closed at a loss of %u in 1,000: %s", loss, p.side[side].end.why);
+		}
+		quic_pair_deinit(&p);
+	}
+}
+
 /* ---- Another address ---- */
 
 struct nat {
@@ -354,6 +384,7 @@ int main(void)
 		cmocka_unit_test(when_large_datagrams_begin_to_vanish_small_ones_do),
 		cmocka_unit_test(a_connection_ends_where_only_small_datagrams_get_through),
 		cmocka_unit_test(a_lossy_path_is_not_taken_for_a_narrow_one_for_long),
+		cmocka_unit_test(many_busy_streams_survive_heavy_loss),
 		cmocka_unit_test(a_peer_may_come_from_another_address),
 		cmocka_unit_test(a_copied_datagram_moves_nothing),
 		cmocka_unit_test(addresses_of_both_families_come_back_as_they_were),

@@ -42,8 +42,8 @@ static void an_honest_stranger_is_welcome(void **state)
 	}
 }
 
-/* The foreign side derives its next keys with ngtcp2's helper, and ours in keys.c. */
-static void updated_keys_match_those_of_the_stock_helper(void **state)
+/* Our TLS session is freed by then, and the helper must manage without it. */
+static void keys_are_updated_with_every_cipher(void **state)
 {
 	static const char *const priorities[] = {
 		"NORMAL:-VERS-ALL:+VERS-TLS1.3:-CIPHER-ALL:+AES-128-GCM:%DISABLE_TLS13_COMPAT_MODE",
@@ -307,7 +307,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(an_honest_stranger_is_welcome),
-		cmocka_unit_test(updated_keys_match_those_of_the_stock_helper),
+		cmocka_unit_test(keys_are_updated_with_every_cipher),
 		cmocka_unit_test(a_dialer_that_brings_a_token_of_somebody_else_is_welcome),
 		cmocka_unit_test(a_listener_that_wants_another_group_is_reached_all_the_same),
 		cmocka_unit_test(what_we_announce_is_what_the_rules_say),
