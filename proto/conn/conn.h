@@ -108,6 +108,7 @@ struct conn_grant {
 	uint32_t negotiating_max;    /* of these without an agreed protocol */
 	size_t send_bytes_max;       /* queued outgoing bytes; beyond: conn_write() takes less */
 	uint32_t window_bytes_max;   /* a stream's receive window may grow up to this */
+	bool may_churn;              /* it may open and reset streams at any rate */
 };
 
 /* Room for decrypted bytes between conn_recv() and the end of conn_next(), lent to one conn at a

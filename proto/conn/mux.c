@@ -130,6 +130,7 @@ static void set_yamux_grant(struct yamux *y, const struct conn_grant *g)
 		.window_max = (uint32_t)window,
 		.grown_bytes_max =
 			(uint32_t)(GROWN_WINDOWS_MAX * (window - YAMUX_INITIAL_WINDOW)),
+		.may_churn = g->may_churn,
 	};
 	yamux_set_limits(y, &limits);
 }

@@ -116,6 +116,7 @@ void over_quic_set_grant(struct quic_conn *q, const struct conn_grant *g)
 		/* Flow control bounds what comes before the peer is admitted, and what conn_took() leaves. */
 		.unread_bytes_max = UINT32_MAX,
 		.window_max = g->window_bytes_max,
+		.may_churn = g->may_churn,
 	};
 
 	if (limits.window_max < QUIC_WINDOW_BYTES)

@@ -27,7 +27,7 @@ static bool take_bit(struct yamux_churn *c, uint32_t number)
 
 bool yamux_churn_open(struct yamux_churn *c, mono_t now, uint32_t *ret_number)
 {
-	if (!take(&c->opens_full, now, YAMUX_OPENS_PER_SEC, YAMUX_OPENS_BURST))
+	if (!c->is_exempt && !take(&c->opens_full, now, YAMUX_OPENS_PER_SEC, YAMUX_OPENS_BURST))
 		return false;
 	/* The open of 200 opens ago leaves the view. */
 	if (take_bit(c, c->opens)) {
@@ -42,6 +42,8 @@ bool yamux_churn_reset(struct yamux_churn *c, uint32_t number)
 {
 	uint32_t at = number % YAMUX_OPENS_REMEMBERED;
 
+	if (c->is_exempt)
+		return true;
 	if (c->opens - number > YAMUX_OPENS_REMEMBERED)
 		return true; /* a long-lived stream: not churn */
 	if (!take_bit(c, number))
@@ -72,5 +74,5 @@ void yamux_churn_delivered(struct yamux_churn *c, uint32_t bytes)
 
 bool yamux_churn_idle_frame(struct yamux_churn *c, mono_t now)
 {
-	return take(&c->idle_full, now, YAMUX_IDLE_FRAMES_PER_SEC, YAMUX_IDLE_FRAMES_BURST);
+	return c->is_exempt || take(&c->idle_full, now, YAMUX_IDLE_FRAMES_PER_SEC, YAMUX_IDLE_FRAMES_BURST);
 }

@@ -32,6 +32,7 @@ struct yamux_churn {
 	int64_t update_debt;
 	uint32_t opens;  /* so far; the number of an open is what this was before it */
 	uint16_t resets; /* bits set below */
+	bool is_exempt;  /* from the limits on opens, resets and the idle frames that follow resets */
 	uint64_t reset[(YAMUX_OPENS_REMEMBERED + 63) / 64]; /* by number of the open, modulo */
 };
 

@@ -61,6 +61,7 @@ void yamux_set_limits(struct yamux *y, const struct yamux_limits *limits)
 {
 	assert_limits(limits);
 	y->limits = *limits;
+	y->churn.is_exempt = limits->may_churn;
 	y->blocked_check = true;
 }
 

@@ -55,6 +55,7 @@ struct yamux_limits {
 	uint32_t unread_bytes_max; /* kept for slow consumers; a stream that would pass it is reset */
 	uint32_t window_max;       /* a receive window grows no further; at least the initial one */
 	uint32_t grown_bytes_max;  /* growth of all windows together; beyond it they stay */
+	bool may_churn;            /* the peer may open and reset streams at any rate */
 };
 
 struct yamux_opts {

@@ -443,6 +443,20 @@ static void a_peer_that_only_opens_and_resets_is_closed(void **state)
 	pair_assert_closed(&p, PAIR_L, P2P_ERR_PROTOCOL, "yamux_churn");
 }
 
+static void a_peer_that_may_churn_stays_connected(void **state)
+{
+	(void)state;
+	p.side[PAIR_L].grant.may_churn = true;
+	start_foreign();
+	for (uint32_t id = 1; id < 2000; id += 2) {
+		foreign_frame(&f, YAMUX_FRAME_WINDOW, YAMUX_FLAG_SYN, id, 0);
+		foreign_frame(&f, YAMUX_FRAME_WINDOW, YAMUX_FLAG_RST, id, 0);
+		foreign_flush(&f, p.now);
+		on_foreign_event();
+		assert_false(p.side[PAIR_L].is_closed);
+	}
+}
+
 static void a_peer_that_makes_answers_pile_up_is_not_read_from(void **state)
 {
 	(void)state;
@@ -505,6 +519,7 @@ int main(void)
 		TEST(answers_to_our_proposal_are_told_apart),
 		TEST(a_broken_rule_ends_the_conn_with_a_go_away),
 		TEST(a_peer_that_only_opens_and_resets_is_closed),
+		TEST(a_peer_that_may_churn_stays_connected),
 		TEST(a_peer_that_makes_answers_pile_up_is_not_read_from),
 		TEST(sixteen_empty_messages_are_the_bound_in_a_conn_too),
 		TEST(a_go_away_ends_the_conn_whatever_follows),
