@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* wiring_leases.c: connects the lease and service drivers to the rest of the node. */
+/* wiring_leases.c: connects the lease, service and job drivers to the rest of the node. */
 #include <stdio.h>
 
 #include "daemon/api/lease_clients.h"
 #include "daemon/api/lease_status.h"
 #include "daemon/api/service_clients.h"
+#include "daemon/control/events.h"
+#include "daemon/control/shape.h"
 #include "daemon/node_private.h"
 #include "daemon/sys/log.h"
 #include "proto/p2pos/history.h"
@@ -29,7 +31,8 @@ static void on_lease(void *arg, const struct leases_decision *d)
 			peer_id_is_none(&d->peer) ? "" : " holds it");
 		row.reason = why;
 	}
-	if (d->kind != LEASES_WANTED)
+	/* An invocation may take the lease of a job only to read the result, so the timeline shows runs instead. */
+	if (d->kind != LEASES_WANTED && (d->kind == LEASES_LOST || !job_name_of(d->name)))
 		store_put_presence(n->store, &row);
 	if (n->control)
 		control_send_lease_event(n->control, d);
@@ -48,6 +51,8 @@ static void on_lease_problem(void *arg, const struct lease_problem_event *e)
 {
 	struct node *n = arg;
 
+	if (e->kind == LEASE_OUTAGE_ENDED)
+		job_drive_catch_up(n->jobs);
 	if (n->control)
 		lease_status_send_event(n->control, e);
 }
@@ -81,6 +86,13 @@ static void on_lease_change(void *arg, const struct holder_change *c)
 		lease_status_send_change(n->control, c);
 }
 
+static void on_lease_value(void *arg, const char *name)
+{
+	struct node *n = arg;
+
+	job_drive_note_value(n->jobs, name);
+}
+
 static void on_other_list(void *arg)
 {
 	struct node *n = arg;
@@ -102,7 +114,7 @@ void wiring_leases(struct node *n, struct lease_opts *ret)
 	*ret = (struct lease_opts){.loop = n->loop, .swarm = n->swarm, .streams = n->streams, .store = n->store,
 		.identity = n->key.pair, .arg = n, .on_news = on_lease, .on_other_list = on_other_list,
 		.on_voter = on_voter, .on_renewal = on_lease_renewal, .on_problem = on_lease_problem,
-		.on_change = on_lease_change, .core = n->core};
+		.on_change = on_lease_change, .on_value = on_lease_value, .core = n->core};
 }
 
 /* ---- services ---- */
@@ -115,9 +127,48 @@ static void on_service(void *arg, const struct registry_decision *d)
 		service_clients_notify(n->control, d);
 }
 
+void wiring_client_stall(void *arg, const char *lease)
+{
+	const struct node *n = arg;
+
+	service_drive_note_stall(n->services, lease);
+}
+
 void wiring_services(struct node *n, struct service_opts *ret)
 {
 	*ret = (struct service_opts){.loop = n->loop, .swarm = n->swarm, .streams = n->streams, .identify = n->identify,
 		.store = n->store, .core = n->core, .leases = n->leases, .start = &n->start, .on_event = on_service,
 		.arg = n};
+}
+
+/* ---- jobs ---- */
+
+static void on_job_result(void *arg, const char *job, const struct job_run *run, wall_t at)
+{
+	struct node *n = arg;
+	const struct history_run facts = {.job = job,
+		.started_ms = run->started_ms,
+		.has_result = run->state == JOB_ENDED,
+		.exit_code = run->exit_code,
+		.duration_ms = run->duration_ms};
+	char text[HISTORY_CHANGE_SIZE];
+	const struct store_presence row = {.at = at,
+		.peer = run->node,
+		.kind = STORE_JOB_RUN,
+		.rtt_ms = -1,
+		.reason = history_run_text(&facts, text)};
+	json_t *event;
+
+	chores_look_at_clock(n);
+	store_put_presence(n->store, &row);
+	if (!n->control)
+		return;
+	event = history_run_json(text);
+	json_object_set_new(event, "peer_id", shape_peer(&run->node));
+	events_send(n->control, EVENT_JOB, event);
+}
+
+void wiring_jobs(struct node *n, struct job_opts *ret)
+{
+	*ret = (struct job_opts){.loop = n->loop, .leases = n->leases, .on_result = on_job_result, .arg = n};
 }

@@ -186,6 +186,9 @@ json_t *control_shape_lease(const struct control *c, const char *name, bool is_m
 	lease = shape_lease(c, &v);
 	json_object_set_new(lease, "mine", json_boolean(is_mine));
 	json_object_set_new(lease, "waited_ms", json_integer(waited_ms));
+	json_object_set_new(lease, "unconfirmed", json_boolean(v.needs_confirmation));
+	if (c->node->is_stopping)
+		json_object_set_new(lease, "stopping", json_true());
 	return lease;
 }
 
@@ -201,6 +204,8 @@ struct answer *do_LEASE_GET(struct call *c)
 		answer = call_uint(c, "wait_ms", 0, WAIT_MS_MAX, 0, &wait_ms);
 	if (answer)
 		return answer;
+	if (call_flag(c, "confirm"))
+		lease_clients_confirm(client, name);
 	if (wait_ms > 0 && (answer = lease_clients_await_renewal(c, name, (int64_t)wait_ms)))
 		return answer;
 	is_mine = lease_clients_note_progress(client, name);
@@ -237,14 +242,33 @@ static struct answer *read_want_params(struct call *c, struct leases_want *ret)
 	return NULL;
 }
 
-static struct answer *refuse_second_client(struct call *c, const char *name)
+/* `err` is from lease_clients_add(). The client is expected to wait and ask again, unless the queue is full. */
+static struct answer *refuse_take(struct call *c, const char *name, int err)
 {
+	const char *hint = "list the leases: p2posctl lease list";
+	unsigned limit = lease_clients_enqueue(call_client(c), name);
 	struct leases_view v;
+	json_t *data;
 
 	(void)lease_drive_get(call_node(c)->leases, name, &v);
-	return call_fail_with(c, RPC_ERR_BUSY, json_pack("{s:I}", "free_in_ms", (json_int_t)v.hard_ms),
-		"list the leases: p2posctl lease list",
-		"another client on this node holds or waits for lease '%s'", name);
+	data = err == P2P_ERR_EXISTS ? json_pack("{s:I}", "free_in_ms", (json_int_t)v.hard_ms)
+				     : json_pack("{s:i}", "limit", LEASES_WANTS_MAX);
+	if (limit)
+		json_object_set_new(data, "queue_limit", json_integer(limit));
+	if (limit == CONTROL_JOB_QUEUED_MAX)
+		return call_fail_with(c, RPC_ERR_BUSY, data, hint,
+			"%u invocations of job '%s' are already queued on this node, which is the limit; a run may be "
+			"stuck",
+			limit, name + strlen(LEASE_JOB_PREFIX));
+	if (limit)
+		return call_fail_with(c, RPC_ERR_BUSY, data, hint,
+			"cannot wait for lease '%s': %u clients are already queued on this node, which is the limit",
+			name, limit);
+	if (err == P2P_ERR_EXISTS)
+		return call_fail_with(
+			c, RPC_ERR_BUSY, data, hint, "another client on this node holds or waits for lease '%s'", name);
+	return call_fail_with(c, RPC_ERR_BUSY, data, hint,
+		"this node already holds or waits for %d leases, which is the limit", LEASES_WANTS_MAX);
 }
 
 static struct answer *read_client_params(struct call *c, struct lease_client_opts *o)
@@ -299,12 +323,8 @@ struct answer *do_LEASE_TAKE(struct call *c)
 		return refused;
 	}
 	err = lease_clients_add(client, name, &want, &o);
-	if (err == P2P_ERR_EXISTS)
-		return refuse_second_client(c, name);
 	if (err)
-		return call_fail_with(c, RPC_ERR_BUSY, json_pack("{s:i}", "limit", LEASES_WANTS_MAX),
-			"list the leases: p2posctl lease list",
-			"this node already holds or waits for %d leases, which is the limit", LEASES_WANTS_MAX);
+		return refuse_take(c, name, err);
 	return call_ok(c, json_pack("{s:b}", "changed", 1));
 }
 

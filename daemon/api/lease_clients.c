@@ -31,6 +31,7 @@ struct record {
 	mono_t due;       /* of the timer */
 	mono_t killed_at; /* MONO_NEVER: the daemon has not had to kill anything */
 	bool is_stuck;
+	bool was_told_of_extension, has_read_extension;
 
 	mono_t reported_until;     /* the end of the lease, as the client last read it */
 	struct ticket *ticket; /* a lease.get that waits for a later end; may be NULL */
@@ -59,6 +60,7 @@ static void note_progress(struct record *r, const struct leases_view *v, mono_t 
 {
 	lease_client_note_progress(&r->rules, v, now);
 	r->reported_until = mono_add_ms(now, v->hard_ms);
+	r->has_read_extension = v->is_extended;
 }
 
 /* The waiting time is rounded down, and taken before the lease is read, because the client adds the two. */
@@ -148,6 +150,8 @@ static void review_record(struct record *r)
 		return;
 	case LEASE_CLIENT_STOP_RENEWING:
 		lease_drive_abandon(leases, r->name);
+		if (r->control->node->on_client_stall)
+			r->control->node->on_client_stall(r->control->node->arg, r->name);
 		log_warn("LEASE", "lease_client_stalled", kv_text("lease", r->name), kv_int("pid", r->client->who.pid));
 		return;
 	case LEASE_CLIENT_RELEASE:
@@ -191,6 +195,38 @@ static void displace_waiter(struct record *r)
 		client_doom(client, "lease_resumed", 0);
 }
 
+unsigned lease_clients_count_queued(const struct control *c, const char *name)
+{
+	unsigned count = 0;
+
+	list_each (node, &c->clients) {
+		const char *queued_for = list_entry(node, struct client, node)->queued_for;
+
+		count += queued_for[0] && (!name || strcmp(queued_for, name) == 0);
+	}
+	return count;
+}
+
+unsigned lease_clients_enqueue(struct client *client, const char *name)
+{
+	if (strcmp(client->queued_for, name) == 0)
+		return 0;
+	client->queued_for[0] = '\0';
+	if (bytes_starts(bytes_str(name), BYTES_LIT(LEASE_JOB_PREFIX)) &&
+		lease_clients_count_queued(client->control, name) >= CONTROL_JOB_QUEUED_MAX)
+		return CONTROL_JOB_QUEUED_MAX;
+	if (lease_clients_count_queued(client->control, NULL) >= CONTROL_QUEUED_MAX)
+		return CONTROL_QUEUED_MAX;
+	(void)text_copy(client->queued_for, sizeof(client->queued_for), bytes_str(name));
+	return 0;
+}
+
+static void dequeue(struct client *client, const char *name)
+{
+	if (strcmp(client->queued_for, name) == 0)
+		client->queued_for[0] = '\0';
+}
+
 int lease_clients_add(struct client *client, const char *name, const struct leases_want *want,
 	struct lease_client_opts *o)
 {
@@ -206,6 +242,7 @@ int lease_clients_add(struct client *client, const char *name, const struct leas
 		cgroup_files_close(&o->cgroup);
 		return err;
 	}
+	dequeue(client, name);
 	r = xcalloc(1, sizeof(*r));
 	*r = (struct record){.control = c, .client = client, .opts = *o, .next = PEER_ID_NONE, .killed_at = MONO_NEVER};
 	r->timer = TIMER(on_timer, r);
@@ -220,6 +257,7 @@ bool lease_clients_leave(struct client *client, const char *name, const struct p
 {
 	struct record *r = find_own_record(client, name);
 
+	dequeue(client, name);
 	if (!r)
 		return false;
 	r->client = NULL;
@@ -272,6 +310,33 @@ void lease_clients_check_renewals(struct control *c)
 		if (has_news(r, &v, loop_now(c->loop)))
 			schedule_review(r, loop_now(c->loop));
 	}
+}
+
+bool lease_clients_deliver_extensions(struct control *c)
+{
+	bool is_done = true;
+
+	list_each (node, &c->lease_clients) {
+		struct record *r = list_entry(node, struct record, node);
+		struct leases_view v;
+
+		(void)lease_drive_get(c->node->leases, r->name, &v);
+		if (!v.is_extended || !r->client)
+			continue;
+		is_done &= r->has_read_extension || !r->rules.progress_ms;
+		if (!r->was_told_of_extension && events_wanted(c, EVENT_LEASE))
+			events_send(c, EVENT_LEASE,
+				json_pack("{s:s, s:s, s:I, s:n, s:n}", "lease", r->name, "action", "extended", "token",
+					(json_int_t)v.token, "peer_id", "reason"));
+		r->was_told_of_extension = true;
+	}
+	return is_done;
+}
+
+void lease_clients_confirm(struct client *client, const char *name)
+{
+	if (find_own_record(client, name))
+		lease_drive_confirm(client->control->node->leases, name);
 }
 
 void lease_clients_report_stuck(struct client *client, const char *name)
@@ -335,7 +400,7 @@ unsigned lease_clients_connections(const struct control *c)
 
 		list_each (other, &c->lease_clients)
 			owns |= list_entry(other, struct record, node)->client == client;
-		count += owns;
+		count += owns && !client->queued_for[0];
 	}
-	return count < LEASES_WANTS_MAX ? count : LEASES_WANTS_MAX;
+	return (count < LEASES_WANTS_MAX ? count : LEASES_WANTS_MAX) + lease_clients_count_queued(c, NULL);
 }

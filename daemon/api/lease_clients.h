@@ -39,6 +39,12 @@ struct answer *lease_clients_await_renewal(struct call *c, const char *name, int
 /* A lease may have been renewed. */
 void lease_clients_check_renewals(struct control *c);
 
+/* Announces each extended lease to its client, once. Returns whether all clients that show progress have the deadlines
+ * of an extended lease. */
+bool lease_clients_deliver_extensions(struct control *c);
+/* Calls lease_drive_confirm(), if the client owns the name. */
+void lease_clients_confirm(struct client *client, const char *name);
+
 /* The client cannot kill its work: raises the alert, if it owns the name. */
 void lease_clients_report_stuck(struct client *client, const char *name);
 
@@ -54,7 +60,14 @@ void lease_clients_close(struct control *c);
 /* "cgroup", "subreaper" or NULL. */
 const char *lease_clients_supervision(const struct control *c, const char *name);
 
-/* The number of connections that own a lease; at most LEASES_WANTS_MAX. */
+/* Gives a client whose lease.take was refused a place in the queue, so that its wait takes no room from operators. The
+ * queue has no order. The client keeps its place until it takes or leaves the lease, or disconnects. Returns 0, or the
+ * limit that has been reached: CONTROL_JOB_QUEUED_MAX or CONTROL_QUEUED_MAX. */
+unsigned lease_clients_enqueue(struct client *client, const char *name);
+/* The number of queued clients for one lease, or for all if `name` is NULL. */
+unsigned lease_clients_count_queued(const struct control *c, const char *name);
+
+/* The number of connections that own a lease or are queued; at most LEASES_WANTS_MAX + CONTROL_QUEUED_MAX. */
 unsigned lease_clients_connections(const struct control *c);
 
 /* ---- do_lease.c ---- */

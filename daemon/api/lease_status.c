@@ -19,10 +19,20 @@ static json_t *list_voters(const struct lease_monitor *m)
 	struct peer_id voter;
 	bool is_online;
 
-	for (size_t i = 0; lease_monitor_voter_at(m, i, &voter, &is_online); i++)
-		json_array_append_new(list, json_pack("{s:o, s:b}", "peer_id", shape_peer(&voter), "online",
-			is_online));
+	for (size_t i = 0; lease_monitor_voter_at(m, i, &voter, &is_online); i++) {
+		json_t *entry = json_pack("{s:o, s:b}", "peer_id", shape_peer(&voter), "online", is_online);
+		struct metadata meta;
+
+		if (core_metadata(m->o.core, &voter, &meta) && meta.slow_sync_ms)
+			json_object_set_new(entry, "slow_fsync_ms", json_integer(meta.slow_sync_ms));
+		json_array_append_new(list, entry);
+	}
 	return list;
+}
+
+static const char *find_fix(const struct control_node *n)
+{
+	return lease_problems_fix(get_problems(n), lease_drive_monitor(n->leases)->o.leases);
 }
 
 static json_t *describe_outage(const struct control_node *n)
@@ -32,7 +42,7 @@ static json_t *describe_outage(const struct control_node *n)
 	if (p->outage == LEASE_OUTAGE_NONE)
 		return json_null();
 	return json_pack("{s:s, s:s, s:s?, s:o}", "reason_code", lease_outage_name(p->outage), "reason",
-		lease_outage_text(p->outage), "fix", lease_outage_fix(p->outage), "since",
+		lease_outage_text(p->outage), "fix", find_fix(n), "since",
 		shape_mono(n, p->outage_since));
 }
 
@@ -124,7 +134,7 @@ void lease_status_add_alerts(const struct control_node *n, json_t *alerts)
 
 void lease_status_explain(const struct control_node *n, json_t *result)
 {
-	const char *fix = n->leases ? lease_outage_fix(get_problems(n)->outage) : NULL;
+	const char *fix = n->leases ? find_fix(n) : NULL;
 	json_t *alerts = json_array(), *alert;
 	size_t i;
 

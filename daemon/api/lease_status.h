@@ -11,7 +11,7 @@
 
 #define LEASE_STATUS_VACANCIES_SHOWN 8 /* as alerts and notes; further ones are only counted there */
 
-/* LEASE_STATUS of proto/rpc/README.md; null on a node without the lease module. */
+/* LEASE_STATUS of rpc-methods.md; null on a node without the lease module. */
 json_t *lease_status_json(const struct control_node *n);
 
 /* Appends one alert of node.status for each problem. */

@@ -9,17 +9,19 @@
 #include "proto/libp2p/relay.h"
 #include "proto/p2pos/protocols.h"
 
+/* PROTOCOL_CONTACT is served only after `contact invite`. */
 #define GUEST_PROTOCOLS                                                                            \
 	IDENTIFY_PROTOCOL, IDENTIFY_PUSH_PROTOCOL, PING_PROTOCOL, PROTOCOL_MEMBERSHIP_PUSH,           \
-		PROTOCOL_ADMIN, PROTOCOL_INVITE
+		PROTOCOL_ADMIN, PROTOCOL_INVITE, PROTOCOL_CONTACT
 /* PROTOCOL_ASK wants an admin proof besides, of whichever class the asker is. */
 #define ADMIN_PROTOCOLS GUEST_PROTOCOLS, PROTOCOL_MEMBERSHIP, PROTOCOL_STATUS, PROTOCOL_ASK
+#define VOTER_PROTOCOLS PROTOCOL_LEASE, PROTOCOL_LEASE_VOTERS, PROTOCOL_LEASE_CHANNEL
 
 static const char *const guest_protocols[] = {GUEST_PROTOCOLS};
 /* A removed member votes on leases until the next voter set has taken over. The others see it as a guest, and it sees
  * them as an unconfigured node does. */
-static const char *const guest_voter_protocols[] = {GUEST_PROTOCOLS, PROTOCOL_LEASE, PROTOCOL_LEASE_VOTERS};
-static const char *const open_voter_protocols[] = {ADMIN_PROTOCOLS, PROTOCOL_LEASE, PROTOCOL_LEASE_VOTERS};
+static const char *const guest_voter_protocols[] = {GUEST_PROTOCOLS, VOTER_PROTOCOLS};
+static const char *const open_voter_protocols[] = {ADMIN_PROTOCOLS, VOTER_PROTOCOLS};
 static const char *const admin_protocols[] = {ADMIN_PROTOCOLS};
 static const char *const contact_protocols[] = {
 	GUEST_PROTOCOLS, PROTOCOL_MESSAGE, PROTOCOL_FILE, DCUTR_PROTOCOL, RELAY_STOP_PROTOCOL, RELAY_HOP_PROTOCOL,
@@ -39,8 +41,7 @@ static const char *const member_protocols[] = {
 	PROTOCOL_PEERS,
 	PROTOCOL_SUSPECT,
 	PROTOCOL_RESTART,
-	PROTOCOL_LEASE,
-	PROTOCOL_LEASE_VOTERS,
+	VOTER_PROTOCOLS,
 	PROTOCOL_LEASE_FORWARD,
 	PROTOCOL_LEASE_VALUE,
 	PROTOCOL_SERVICES,
@@ -61,13 +62,14 @@ static const char *const member_protocols[] = {
 #define COUNT(a) (sizeof(a) / sizeof((a)[0]))
 
 static const struct swarm_grant grants[] = {
-	[CORE_GUEST] = {.conn = {guest_protocols, COUNT(guest_protocols), DRIVE_GUEST_STREAMS, 4, 4, DRIVE_GUEST_BYTES, 256 * 1024}, .is_expendable = true},
-	[CORE_ADMIN] = {.conn = {admin_protocols, COUNT(admin_protocols), DRIVE_GUEST_STREAMS, 4, 4, DRIVE_MEMBER_BYTES, 256 * 1024}, .is_expendable = true},
-	[CORE_OPEN] = {.conn = {admin_protocols, COUNT(admin_protocols), 16, 8, 8, 1024 * 1024, 256 * 1024}, .is_expendable = true},
-	[CORE_CONTACT] = {.conn = {contact_protocols, COUNT(contact_protocols), DRIVE_CONTACT_STREAMS, 4, 8, DRIVE_MEMBER_BYTES, 256 * 1024},
+	[CORE_GUEST] = {.conn = {guest_protocols, COUNT(guest_protocols), DRIVE_GUEST_STREAMS, 4, 4, DRIVE_GUEST_BYTES, 256 * 1024, false}, .is_expendable = true},
+	[CORE_ADMIN] = {.conn = {admin_protocols, COUNT(admin_protocols), DRIVE_GUEST_STREAMS, 4, 4, DRIVE_MEMBER_BYTES, 256 * 1024, false}, .is_expendable = true},
+	[CORE_OPEN] = {.conn = {admin_protocols, COUNT(admin_protocols), 16, 8, 8, 1024 * 1024, 256 * 1024, false}, .is_expendable = true},
+	[CORE_CONTACT] = {.conn = {contact_protocols, COUNT(contact_protocols), DRIVE_CONTACT_STREAMS, 4, 8, DRIVE_MEMBER_BYTES, 256 * 1024, false},
 		.is_expendable = true, .told = told_contacts},
+	/* A member may open streams at any rate, because closing its connection would cost it its leases. */
 	[CORE_MEMBER] = {.conn = {member_protocols, COUNT(member_protocols), DRIVE_MEMBER_STREAMS, DRIVE_PROTOCOL_STREAMS, 32,
-		DRIVE_MEMBER_BYTES, 1024 * 1024}},
+		DRIVE_MEMBER_BYTES, 1024 * 1024, true}},
 };
 
 void grant_init(struct drive *d)

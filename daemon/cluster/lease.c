@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "daemon/cluster/lease_transport.h"
 #include "daemon/net/ask.h"
 #include "daemon/sys/log.h"
 #include "daemon/sys/metrics.h"
@@ -11,18 +12,16 @@
 #include "proto/base/mem.h"
 #include "proto/p2pos/protocols.h"
 
-#define ANSWER_MS    3000 /* a voter that takes longer is asked again */
 #define ASK_BYTES    1024
-#define CALLS_MAX    1024 /* requests of other nodes that wait for an answer; the next is refused */
 #define SYNC_MS      1000
 #define REFRESH_MS   60000
 #define REFRESH_MAX  16 /* values that one refresh reads */
 #define SPOKEN_MAX   256  /* connections that have negotiated the protocol; a collision costs one packet */
 
 static const struct json_limits limits = {ASK_BYTES, 24, 256};
-static const struct json_limits voters_limits = VOTERS_REQUEST_LIMITS, value_limits = LEASE_VALUE_LIMITS;
+static const struct json_limits value_limits = LEASE_VALUE_LIMITS;
 
-/* A request of this node that waits for its answer. */
+/* A request of this node that waits for its answer on a stream of its own. */
 struct request {
 	struct list node;
 	struct lease_drive *d;
@@ -32,13 +31,6 @@ struct request {
 	struct ask *ask;
 	void (*on_done)(void *arg, int err);
 	void *arg;
-};
-
-/* A request of another node that waits for its answer. */
-struct pending_call {
-	struct list node;
-	uint64_t ref;
-	struct ask_call *call;
 };
 
 /* A read or write of a stored value for a local client. */
@@ -52,16 +44,15 @@ struct value_call {
 struct lease_drive {
 	struct lease_opts o;
 	struct leases *leases;
+	struct lease_transport *transport;
 	struct lease_monitor monitor;
 	struct turn_end pump;
 	struct timer timer;
 	struct list requests; /* struct request */
-	struct list calls; /* struct pending_call */
 	struct list stores; /* struct pending_write */
 	struct list value_calls;
 	mono_t refresh_after;
 	size_t refresh_next; /* the index of a value */
-	size_t call_count;
 	uint64_t refs;
 	uint64_t spoken[SPOKEN_MAX];
 	mono_t synced; /* when on_other_list was called last */
@@ -115,35 +106,23 @@ static void on_answer(void *arg, int err, struct bytes json)
 	finish_request(arg, err, err ? NULL : &answer);
 }
 
-static void send_ask(struct lease_drive *d, const struct peer_id *to, const struct lease_ask *ask,
+static void send_alone(struct lease_drive *d, uint64_t conn, enum channel_kind kind, struct bytes text,
 	struct request *take_a)
 {
-	/* The previous release would ignore `to` and `origin` and vote, so these requests have a protocol that it lacks. */
-	bool is_forwarded = !peer_id_is_none(&ask->to) || !peer_id_is_none(&ask->origin);
-	struct buf text = BUF_WITH_MAX(ASK_BYTES);
-	struct ask_opts o = {.conn = swarm_find(d->o.swarm, to), .protocol = is_forwarded ? PROTOCOL_LEASE_FORWARD : PROTOCOL_LEASE,
-		.answer_limits = &limits, .timeout_ms = ANSWER_MS, .on_done = on_answer, .arg = take_a};
-	int err = o.conn ? lease_ask_print(&text, ask) : P2P_ERR_CLOSED;
+	/* Wire version 1 would ignore `to` and `origin` and vote, so these requests have a protocol that it lacks. */
+	bool is_forwarded = kind == CHANNEL_FORWARD;
+	struct ask_opts o = {.conn = conn, .protocol = is_forwarded ? PROTOCOL_LEASE_FORWARD : PROTOCOL_LEASE,
+		.question = text, .answer_limits = &limits, .timeout_ms = CHANNEL_ANSWER_MS, .on_done = on_answer,
+		.arg = take_a};
+	int err;
 
-	d->o.on_voter(d->o.arg, to);
 	take_a->d = d;
-	take_a->conn = is_forwarded ? 0 : o.conn;
-	o.is_spoken = take_a->conn && d->spoken[o.conn % SPOKEN_MAX] == o.conn;
+	take_a->conn = is_forwarded ? 0 : conn;
+	o.is_spoken = take_a->conn && d->spoken[conn % SPOKEN_MAX] == conn;
 	list_append(&d->requests, &take_a->node);
-	o.question = buf_bytes(&text);
-	if (!err)
-		err = ask_send(d->o.streams, &o, &take_a->ask);
-	buf_deinit(&text);
+	err = conn ? ask_send(d->o.streams, &o, &take_a->ask) : P2P_ERR_CLOSED;
 	if (err)
 		finish_request(take_a, err, NULL);
-}
-
-static void ask_voter(struct lease_drive *d, const struct leases_decision *x)
-{
-	struct request *a = xcalloc(1, sizeof(*a));
-
-	a->id = x->id;
-	send_ask(d, &x->peer, &x->ask, a);
 }
 
 static void on_text_answer(void *arg, int err, struct bytes json)
@@ -160,95 +139,100 @@ static void on_text_answer(void *arg, int err, struct bytes json)
 	wake(d);
 }
 
-static void send_text_request(struct lease_drive *d, const struct leases_decision *x)
+static void send_text_alone(struct lease_drive *d, uint64_t conn, uint64_t id, bool is_for_value, struct bytes text)
 {
 	struct request *a = xcalloc(1, sizeof(*a));
-	bool is_for_value = x->kind == LEASES_VALUE_ASK;
-	const struct ask_opts o = {.conn = swarm_find(d->o.swarm, &x->peer),
-		.protocol = is_for_value ? PROTOCOL_LEASE_VALUE : PROTOCOL_LEASE_VOTERS, .question = x->text,
-		.answer_limits = is_for_value ? &value_limits : &VOTERS_REPLY_LIMITS, .timeout_ms = ANSWER_MS,
+	const struct ask_opts o = {.conn = conn,
+		.protocol = is_for_value ? PROTOCOL_LEASE_VALUE : PROTOCOL_LEASE_VOTERS, .question = text,
+		.answer_limits = is_for_value ? &value_limits : &VOTERS_REPLY_LIMITS, .timeout_ms = CHANNEL_ANSWER_MS,
 		.on_done = on_text_answer, .arg = a};
 	int err;
 
 	a->d = d;
-	a->id = x->id;
+	a->id = id;
 	a->is_for_value = is_for_value;
 	list_append(&d->requests, &a->node);
-	/* A cluster that uses no leases does not connect beyond its mesh for them. */
-	if (is_for_value || leases_are_used(d->leases, now(d)))
-		d->o.on_voter(d->o.arg, &x->peer);
 	err = o.conn ? ask_send(d->o.streams, &o, &a->ask) : P2P_ERR_CLOSED;
 	if (err)
 		on_text_answer(a, err, BYTES_NONE);
 }
 
+/* These requests are rare and their replies large, so they do not use the channel. */
+static void send_voters_request(struct lease_drive *d, const struct leases_decision *x)
+{
+	/* A cluster that uses no leases does not connect beyond its mesh for them. */
+	if (leases_are_used(d->leases, now(d)))
+		d->o.on_voter(d->o.arg, &x->peer);
+	send_text_alone(d, swarm_find(d->o.swarm, &x->peer), x->id, false, x->text);
+}
+
+static void on_channel_decision(void *arg, const struct channel_decision *x)
+{
+	struct lease_drive *d = arg;
+	struct lease_answer answer;
+	struct request *a;
+
+	if (x->action == CHANNEL_SEND_ALONE && x->kind == CHANNEL_VALUE) {
+		send_text_alone(d, x->conn, x->id, true, x->text);
+	} else if (x->action == CHANNEL_SEND_ALONE) {
+		a = xcalloc(1, sizeof(*a));
+		a->id = x->id;
+		send_alone(d, x->conn, x->kind, x->text, a);
+	} else if (x->kind == CHANNEL_VALUE) {
+		leases_value_answered(d->leases, x->id, x->err, x->text, wall(d), now(d));
+	} else {
+		int err = x->err ? x->err : lease_answer_parse(x->text, &answer);
+
+		leases_answered(d->leases, x->id, err, err ? NULL : &answer, wall(d), now(d));
+	}
+	if (x->action == CHANNEL_DONE)
+		wake(d);
+}
+
+static void send_request(struct lease_drive *d, const struct leases_decision *x)
+{
+	struct buf text = BUF_INIT;
+	const struct channel_request r = channel_request_of(x, swarm_find(d->o.swarm, &x->peer), &text);
+
+	d->o.on_voter(d->o.arg, &x->peer);
+	if (r.conn)
+		lease_transport_send(d->transport, &r);
+	else
+		on_channel_decision(d,
+			&(struct channel_decision){.action = CHANNEL_DONE, .id = r.id, .kind = r.kind, .err = P2P_ERR_CLOSED});
+	buf_deinit(&text);
+}
+
 /* ---- requests of other nodes ---- */
 
-/* Returns the reference for the answer, or 0 if the request was refused. */
-static uint64_t open_call(struct lease_drive *d, struct ask_call *call, int err)
+static bool may_use_channel(void *arg, const struct peer_id *peer)
 {
-	struct pending_call *c;
+	const struct lease_drive *d = arg;
+	struct core_member member;
 
-	if (err || d->call_count == CALLS_MAX) {
-		log_info("LEASE", "message_refused", kv_peer("peer_id", ask_call_peer(call)),
-			kv_text("protocol", "lease"), kv_err("reason", err ? err : P2P_ERR_FULL));
-		ask_refuse(call);
-		return 0;
-	}
-	c = xcalloc(1, sizeof(*c));
-	c->ref = ++d->refs;
-	c->call = call;
-	list_append(&d->calls, &c->node);
-	d->call_count++;
-	wake(d);
-	return c->ref;
+	return leases_is_voter(d->leases, peer) || core_member_get(d->o.core, peer, wall(d), now(d), &member);
 }
 
-/* An empty text refuses the request. */
-static void close_call(struct lease_drive *d, uint64_t ref, struct bytes text)
-{
-	list_each(node, &d->calls) {
-		struct pending_call *c = list_entry(node, struct pending_call, node);
-
-		if (c->ref != ref)
-			continue;
-		if (text.len)
-			ask_answer(c->call, text);
-		else
-			ask_refuse(c->call);
-		list_remove(node);
-		free(c);
-		d->call_count--;
-		return;
-	}
-}
-
-static void on_request(void *arg, struct ask_call *call, int err, struct bytes json)
+static int on_request(void *arg, uint64_t ref, const struct peer_id *from, enum channel_kind kind, struct bytes text)
 {
 	struct lease_drive *d = arg;
 	struct lease_ask ask;
-	uint64_t ref = open_call(d, call, err ? err : lease_ask_parse(json, &ask));
+	int err = 0;
 
-	if (ref)
-		leases_asked(d->leases, ref, ask_call_peer(call), &ask, wall(d), now(d));
+	if (kind == CHANNEL_VALUE)
+		leases_value_asked(d->leases, ref, from, text, wall(d), now(d));
+	else if ((err = lease_ask_parse(text, &ask)) == 0)
+		leases_asked(d->leases, ref, from, &ask, wall(d), now(d));
+	wake(d);
+	return err;
 }
 
-static void on_voters_request(void *arg, struct ask_call *call, int err, struct bytes json)
+static void on_voters_request(void *arg, uint64_t ref, const struct peer_id *from, struct bytes text)
 {
 	struct lease_drive *d = arg;
-	uint64_t ref = open_call(d, call, err);
 
-	if (ref)
-		leases_voters_asked(d->leases, ref, ask_call_peer(call), json, wall(d), now(d));
-}
-
-static void on_value_request(void *arg, struct ask_call *call, int err, struct bytes json)
-{
-	struct lease_drive *d = arg;
-	uint64_t ref = open_call(d, call, err);
-
-	if (ref)
-		leases_value_asked(d->leases, ref, ask_call_peer(call), json, wall(d), now(d));
+	leases_voters_asked(d->leases, ref, from, text, wall(d), now(d));
+	wake(d);
 }
 
 static void send_answer(struct lease_drive *d, const struct leases_decision *x)
@@ -256,7 +240,7 @@ static void send_answer(struct lease_drive *d, const struct leases_decision *x)
 	struct buf text = BUF_WITH_MAX(ASK_BYTES);
 
 	(void)lease_answer_print(&text, &x->answer); /* on failure the text stays empty */
-	close_call(d, x->id, buf_bytes(&text));
+	lease_transport_answer(d->transport, x->id, buf_bytes(&text));
 	buf_deinit(&text);
 }
 
@@ -299,6 +283,8 @@ static void start_write(struct lease_drive *d, const struct leases_decision *x)
 		err = store_put_lease_voters(d->o.store, x->text, on_stored, s);
 	if (err)
 		on_stored(s, err);
+	if (x->kind == LEASES_STORE_VALUE)
+		d->o.on_value(d->o.arg, x->name);
 }
 
 /* ---- decisions ---- */
@@ -364,13 +350,13 @@ static void pump(void *arg)
 
 	while (leases_next(d->leases, &x))
 		switch (x.kind) {
-		case LEASES_ASK: ask_voter(d, &x); break;
+		case LEASES_ASK:
+		case LEASES_VALUE_ASK: send_request(d, &x); break;
 		case LEASES_ANSWER: send_answer(d, &x); break;
-		case LEASES_VALUE_ASK:
-		case LEASES_VOTERS_ASK: send_text_request(d, &x); break;
+		case LEASES_VOTERS_ASK: send_voters_request(d, &x); break;
 		case LEASES_VALUE_DONE: finish_value_calls(d, &x); break;
 		case LEASES_VALUE_ANSWER:
-		case LEASES_VOTERS_ANSWER: close_call(d, x.id, x.text); break;
+		case LEASES_VOTERS_ANSWER: lease_transport_answer(d->transport, x.id, x.text); break;
 		case LEASES_STORE:
 		case LEASES_STORE_VALUE:
 		case LEASES_STORE_VOTERS: start_write(d, &x); break;
@@ -381,6 +367,7 @@ static void pump(void *arg)
 		case LEASES_GIVEN:
 		case LEASES_WANTED: report_event(d, &x); break;
 		}
+	lease_transport_flush(d->transport);
 	loop_timer_set(d->o.loop, &d->timer, leases_deadline(d->leases));
 	d->o.on_renewal(d->o.arg);
 	lease_monitor_notify_or_check(&d->monitor);
@@ -533,6 +520,18 @@ void lease_drive_refresh_values(struct lease_drive *d, const char *prefix)
 		d->refresh_next = 0;
 }
 
+void lease_drive_extend(struct lease_drive *d)
+{
+	leases_extend(d->leases, wall(d), now(d));
+	wake(d);
+}
+
+void lease_drive_confirm(struct lease_drive *d, const char *name)
+{
+	leases_confirm(d->leases, name, wall(d), now(d));
+	wake(d);
+}
+
 void lease_drive_drain(struct lease_drive *d, bool on)
 {
 	leases_drain(d->leases, on, wall(d), now(d));
@@ -541,7 +540,7 @@ void lease_drive_drain(struct lease_drive *d, bool on)
 
 bool lease_drive_is_drained(const struct lease_drive *d)
 {
-	return leases_held(d->leases) == 0 && list_is_empty(&d->requests);
+	return leases_held(d->leases) == 0 && list_is_empty(&d->requests) && lease_transport_is_idle(d->transport);
 }
 
 /* Returns false if there is a direct connection to `to`, or none to any other voter. */
@@ -563,7 +562,8 @@ void lease_drive_move(struct lease_drive *d, const char *name, const struct peer
 {
 	struct leases_view v;
 	struct lease_ask ask = {.what = LEASE_MOVE, .next = *next};
-	struct peer_id forwarder;
+	struct buf text = BUF_INIT;
+	struct peer_id receiver;
 	struct request *a;
 
 	(void)leases_get(d->leases, name, now(d), &v);
@@ -581,9 +581,13 @@ void lease_drive_move(struct lease_drive *d, const char *name, const struct peer
 	a = xcalloc(1, sizeof(*a));
 	a->on_done = on_done;
 	a->arg = arg;
-	if (find_forwarder(d, &v.holder, &forwarder))
+	receiver = v.holder;
+	if (find_forwarder(d, &v.holder, &receiver))
 		ask.to = v.holder;
-	send_ask(d, peer_id_is_none(&ask.to) ? &v.holder : &forwarder, &ask, a);
+	(void)lease_ask_print(&text, &ask); /* the buffer has no maximum */
+	d->o.on_voter(d->o.arg, &receiver);
+	send_alone(d, swarm_find(d->o.swarm, &receiver), channel_kind_of(&ask), buf_bytes(&text), a);
+	buf_deinit(&text);
 }
 
 /* ---- life cycle ---- */
@@ -593,25 +597,19 @@ struct lease_drive *lease_drive_new(const struct lease_opts *o)
 	struct lease_drive *d = xcalloc(1, sizeof(*d));
 	const struct leases_opts opts = {.identity = o->identity, .rng = swarm_rng(o->swarm),
 		.kept = o->kept, .kept_count = o->kept_count, .record = o->record, .values = o->values, .origin = o->origin};
-	const struct ask_service services[] = {
-		{.protocol = PROTOCOL_LEASE, .limits = &limits, .on_question = on_request, .arg = d},
-		{.protocol = PROTOCOL_LEASE_FORWARD, .limits = &limits, .on_question = on_request, .arg = d},
-		{.protocol = PROTOCOL_LEASE_VOTERS, .limits = &voters_limits, .on_question = on_voters_request, .arg = d},
-		{.protocol = PROTOCOL_LEASE_VALUE, .limits = &value_limits, .on_question = on_value_request, .arg = d},
-	};
 
 	d->o = *o;
 	d->pump = (struct turn_end){.run = pump, .arg = d};
 	d->timer = TIMER(on_timer, d);
 	list_init(&d->requests);
-	list_init(&d->calls);
 	list_init(&d->stores);
 	list_init(&d->value_calls);
 	d->leases = leases_new(&opts, wall(d), now(d));
+	d->transport = lease_transport_new(&(struct lease_transport_opts){.streams = o->streams, .arg = d,
+		.on_decision = on_channel_decision, .is_allowed = may_use_channel, .on_request = on_request,
+		.on_voters_request = on_voters_request});
 	lease_monitor_init(&d->monitor, &(struct lease_monitor_opts){.loop = o->loop, .swarm = o->swarm, .core = o->core,
 		.leases = d->leases, .on_problem = o->on_problem, .on_change = o->on_change, .arg = o->arg});
-	for (size_t i = 0; i < sizeof(services) / sizeof(services[0]); i++)
-		(void)ask_serve(o->streams, &services[i]);
 	return d;
 }
 
@@ -632,17 +630,11 @@ void lease_drive_free(struct lease_drive *d)
 		list_remove(node);
 		free(a);
 	}
-	list_each(node, &d->calls) {
-		struct pending_call *c = list_entry(node, struct pending_call, node);
-
-		ask_refuse(c->call);
-		list_remove(node);
-		free(c);
-	}
 	list_each(node, &d->stores) {
 		list_entry(node, struct pending_write, node)->d = NULL;
 		list_remove(node);
 	}
+	lease_transport_free(d->transport);
 	lease_monitor_deinit(&d->monitor);
 	leases_free(d->leases);
 	free(d);

@@ -33,6 +33,8 @@ struct lease_opts {
 	void (*on_problem)(void *arg, const struct lease_problem_event *e);
 	/* A lease has moved to another node, or has expired without a successor. */
 	void (*on_change)(void *arg, const struct holder_change *c);
+	/* This node's copy of a stored value may have changed. */
+	void (*on_value)(void *arg, const char *name);
 	/* A member has a different membership than this node. Called at most once a second. */
 	void (*on_other_list)(void *arg);
 	/* A request is about to be sent to this voter, so a connection to it is needed. */
@@ -76,6 +78,10 @@ int lease_drive_use_value(struct lease_drive *d, const struct leases_value_op *o
 const struct lease_monitor *lease_drive_monitor(const struct lease_drive *d);
 /* See lease_holders_dismiss(). */
 void lease_drive_dismiss(struct lease_drive *d, const char *name, uint64_t token);
+
+/* See leases_extend() and leases_confirm(). */
+void lease_drive_extend(struct lease_drive *d);
+void lease_drive_confirm(struct lease_drive *d, const char *name);
 
 /* See leases_drain(). */
 void lease_drive_drain(struct lease_drive *d, bool on);

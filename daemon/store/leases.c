@@ -71,6 +71,13 @@ int rows_put_lease_value(struct db *db, const char *name, struct bytes record)
 	return put_text(db, key, record);
 }
 
+int rows_touch(struct db *db)
+{
+	int rc = put_text(db, "probe", BYTES_LIT("1"));
+
+	return rc == SQLITE_OK ? put_text(db, "probe", BYTES_NONE) : rc;
+}
+
 int rows_mark_backup(const char *path)
 {
 	sqlite3 *copy = NULL;

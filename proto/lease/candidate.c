@@ -3,7 +3,8 @@
 #include "proto/lease/internal.h"
 
 #define LOOK_MS      2000  /* the longest wait for the answers to a look */
-#define TAKE_MS      10000 /* the longest time to collect promises; disks may be slow */
+#define TAKE_MS      10000 /* the longest time to collect promises ... */
+#define SLOW_DISK_MS 30000 /* ... unless a voter says that it is still writing; then the round starts again */
 #define TURN_MS      60    /* the head start of each candidate that comes first */
 #define NO_QUORUM_MS 400   /* between two looks while no quorum says when the lease will be free */
 #define DISK_MS      1000  /* between two attempts while too many disks fail */
@@ -112,6 +113,21 @@ void candidate_withdraw(struct leases *l, struct want *w, mono_t now)
 
 /* ---- taking ---- */
 
+static mono_t round_ends_at(const struct want *w, mono_t now)
+{
+	return mono_add_ms(now, min_ms(TAKE_MS, 4 * w->how.term_ms));
+}
+
+void candidate_wait_for_disk(struct want *w, struct want_voter *v, mono_t now)
+{
+	if (w->state != WANT_TAKING)
+		return;
+	v->has_answered = false; /* an earlier refusal is outdated */
+	/* A voter that knows of a larger token can agree only in a new round. */
+	if (w->seen_token <= w->token)
+		w->at = mono_max(w->at, mono_min(round_ends_at(w, now), mono_add_ms(w->taking_since, SLOW_DISK_MS)));
+}
+
 static void start_taking(struct leases *l, struct want *w, wall_t wall, mono_t insists_until, mono_t now)
 {
 	const struct lease_name *n = table_find(l, w->name);
@@ -123,7 +139,8 @@ static void start_taking(struct leases *l, struct want *w, wall_t wall, mono_t i
 	w->state = WANT_TAKING;
 	w->is_spoiled = false;
 	w->insists_until = insists_until;
-	w->at = insists_until.ns ? insists_until : mono_add_ms(now, min_ms(TAKE_MS, 4 * w->how.term_ms));
+	w->taking_since = now;
+	w->at = round_ends_at(w, now);
 	for (size_t i = 0; i < w->voter_count; i++)
 		w->voters[i].receipt = (struct lease_promise){{0}};
 	want_ask_all(l, w, LEASE_TAKE, now);
@@ -150,12 +167,20 @@ void candidate_resume(struct leases *l, struct want *w, mono_t now)
 {
 	w->token = w->how.token;
 	w->was_resumed = true;
+	w->taking_since = now;
 	w->state = WANT_TAKING;
-	w->at = w->insists_until = mono_add_ms(now, w->how.term_ms);
+	w->may_be_extended = w->how.term_ms < LEASE_EXTENSION_MS;
+	/* The client stops its work by its own deadlines if this takes too long. */
+	w->at = w->insists_until = mono_add_ms(now, max_ms(w->how.term_ms, LEASE_EXTENSION_MS));
 	for (size_t i = 0; i < w->voter_count; i++)
 		if (peer_id_eq(&w->voters[i].peer, &l->self))
 			w->voters[i].receipt = w->how.own;
 	want_ask_all(l, w, LEASE_TAKE, now);
+}
+
+static bool has_refused(const struct want_voter *v)
+{
+	return v->has_answered && v->answer.vote != LEASE_YES;
 }
 
 /* A request that has been unanswered for a while does not keep a contested round open. */
@@ -165,12 +190,15 @@ static bool can_still_win(const struct leases *l, const struct want *w, mono_t n
 	bool is_contested = false;
 
 	for (size_t i = 0; i < w->voter_count; i++)
-		is_contested |= w->voters[i].has_answered && w->voters[i].answer.vote != LEASE_YES;
+		is_contested |= has_refused(&w->voters[i]);
 	for (size_t i = 0; i < w->voter_count; i++) {
 		const struct want_voter *v = &w->voters[i];
+		/* A yes may have taken so long that it has to be renewed before it counts. */
+		bool may_agree = v->has_answered && !v->is_unreachable
+					 ? !has_refused(v)
+					 : v->id != 0 && !has_refused(v) && !(is_contested && v->is_unreachable);
 
-		possible += !lease_is_duplicate(l, &v->peer) &&
-			    (mono_before(now, v->until) || (v->id != 0 && !(is_contested && v->is_unreachable)));
+		possible += !lease_is_duplicate(l, &v->peer) && (mono_before(now, v->until) || may_agree);
 	}
 	return possible >= lease_electorate(l).quorum;
 }
@@ -204,14 +232,16 @@ static void check_promises(struct leases *l, struct want *w, mono_t now)
 		holder_start(l, w, now);
 		return;
 	}
-	for (size_t i = 0; !w->is_spoiled && i < w->voter_count; i++) {
-		struct want_voter *v = &w->voters[i];
-
-		if (mono_reached(v->next, now) && (insists || v->until.ns))
-			want_ask(l, w, v, LEASE_TAKE, now);
-	}
-	if (w->is_spoiled || mono_reached(w->at, now) || (!insists && !can_still_win(l, w, now)))
+	if (!insists)
+		w->insists_until = MONO_ZERO;
+	if (w->is_spoiled || mono_reached(w->at, now) || (!insists && !can_still_win(l, w, now))) {
 		give_up(l, w, now);
+		return;
+	}
+	/* This also renews a promise that is still being written, which would otherwise expire before it counts. */
+	for (size_t i = 0; i < w->voter_count; i++)
+		if (mono_reached(w->voters[i].next, now))
+			want_ask(l, w, &w->voters[i], LEASE_TAKE, now);
 }
 
 /* ---- looking ---- */
@@ -289,12 +319,12 @@ static void check_answers(struct leases *l, struct want *w, wall_t wall, mono_t 
 static mono_t postpone_look(const struct leases *l, const struct want *w, mono_t now)
 {
 	const struct lease_name *n = table_find(l, w->name);
-	mono_t latest = mono_add_ms(w->looked_at, QUEUE_MS);
+	mono_t latest = mono_next_period(w->looked_at, QUEUE_MS); /* the looks of all leases share packets */
 
 	if (!lease_term_is_short(w->how.term_ms) || w->why != LEASES_WHY_HELD || !n || !name_shows_holder(n, now) ||
 		!peer_id_eq(&n->promise.holder, &w->holder) || mono_reached(latest, now))
 		return MONO_ZERO;
-	return mono_min(n->promise.end, latest);
+	return mono_min(mono_min(n->promise.end, latest), mono_add_ms(now, w->how.term_ms)); /* it may be shortened */
 }
 
 static void start_looking(struct leases *l, struct want *w, mono_t now)

@@ -98,9 +98,14 @@ void holder_tick(struct leases *l, struct want *w, mono_t now)
 		holder_lose(l, w);
 		return;
 	}
-	for (size_t i = 0; i < w->voter_count; i++)
-		if (mono_reached(w->voters[i].next, now))
-			want_ask(l, w, &w->voters[i], LEASE_TAKE, now);
+	for (size_t i = 0; i < w->voter_count; i++) {
+		struct want_voter *v = &w->voters[i];
+
+		if (mono_reached(v->next, now))
+			want_ask(l, w, v, LEASE_TAKE, now);
+		if (mono_reached(extension_due_at(l, w, v), now))
+			want_ask_to_extend(l, w, v, now);
+	}
 	/* A restart forgets the pin. A preferred node that was waiting before it shows that there was one. */
 	w->is_pinned |= w->was_resumed && first && first->prefer && mono_before(first->since, w->since);
 	if (!w->was_asked_to_go && (want_is_drained(l, w) || !lease_is_member(l, &l->self) ||

@@ -534,6 +534,24 @@ int leases_use_value(struct leases *l, const struct leases_value_op *op, wall_t 
 	return err;
 }
 
+void leases_extend(struct leases *l, wall_t wall, mono_t now)
+{
+	read_clocks(l, wall, now);
+	extension_start(l, now);
+	advance(l, wall, now);
+}
+
+void leases_confirm(struct leases *l, const char *name, wall_t wall, mono_t now)
+{
+	struct want *w = want_find(l, name);
+
+	if (!w)
+		return;
+	read_clocks(l, wall, now);
+	extension_confirm(w, now);
+	advance(l, wall, now);
+}
+
 void leases_drain(struct leases *l, bool on, wall_t wall, mono_t now)
 {
 	read_clocks(l, wall, now);

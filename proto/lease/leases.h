@@ -136,6 +136,13 @@ void leases_drain(struct leases *l, bool on, wall_t wall, mono_t now);
 /* The number of leases that this node would still have to hand over to be drained. */
 size_t leases_held(const struct leases *l);
 
+/* The daemon is about to restart. From now on, each lease that this node holds is extended until LEASE_EXTENSION_MS
+ * after this call; see leases_view.is_extended. A drain leaves an extended lease alone. */
+void leases_extend(struct leases *l, wall_t wall, mono_t now);
+/* The client of a resumed lease has replaced its deadlines with ones from this daemon, and relies on no earlier
+ * extension. The voters then drop that, so that a failover takes one term again. */
+void leases_confirm(struct leases *l, const char *name, wall_t wall, mono_t now);
+
 struct leases_value_op {
 	uint64_t id; /* the owner's, for LEASES_VALUE_DONE */
 	enum { LEASES_VALUE_READ, LEASES_VALUE_WRITE, LEASES_VALUE_DELETE } what;
@@ -220,6 +227,9 @@ struct leases_view {
 	size_t yes, answers; /* if it is wanted here: voters that have promised it, and that have answered */
 	size_t members, needed;   /* the number of voters, and their quorum */
 	bool is_pinned;           /* on the holder: an operator moved the lease here */
+	bool is_extended;         /* see leases_extend() */
+	bool is_resuming;         /* it is WAITING, and its work runs under the previous daemon's deadlines */
+	bool needs_confirmation;  /* see leases_confirm() */
 	struct lease_promise own; /* for leases_want.own */
 };
 

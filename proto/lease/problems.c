@@ -31,9 +31,17 @@ const char *lease_outage_text(enum lease_outage outage)
 	return texts[outage];
 }
 
-const char *lease_outage_fix(enum lease_outage outage)
+const char *lease_problems_fix(const struct lease_problems *p, const struct leases *l)
 {
-	switch (outage) {
+	bool needs_reset = p->outage == LEASE_OUTAGE_NO_QUORUM || p->outage == LEASE_OUTAGE_BLOCKED ||
+			   p->outage == LEASE_OUTAGE_RECOVERING;
+
+	if (needs_reset && l->voters.is_forced)
+		return "wait: the forced change is resetting the voters";
+	/* The change may have been forced on another node, whose reset takes a few seconds. */
+	if (p->outage == LEASE_OUTAGE_BLOCKED && mono_since_ms(p->updated_at, p->found_at) < LEASE_OUTAGE_AFTER_MS)
+		return NULL;
+	switch (p->outage) {
 	case LEASE_OUTAGE_DUPLICATE: return "stop the other machine that uses this node's key";
 	case LEASE_OUTAGE_NO_QUORUM:
 		return "bring the offline voters back; only if they are shut down for good, remove them all at once: "
@@ -189,11 +197,13 @@ static enum lease_outage find_outage(
 
 void lease_problems_update(struct lease_problems *p, const struct leases *l, const bool *is_online, mono_t now)
 {
-	bool had_outage = p->found != LEASE_OUTAGE_NONE;
+	enum lease_outage before = p->found;
 
 	find_vacancies(p, l, now);
 	p->found = find_outage(p, l, is_online, now);
-	if (!had_outage)
+	if (p->found != before)
+		p->found_at = now;
+	if (before == LEASE_OUTAGE_NONE)
 		p->outage_since = now;
 	p->updated_at = now;
 }

@@ -34,8 +34,6 @@ enum lease_outage {
 };
 const char *lease_outage_name(enum lease_outage outage);
 const char *lease_outage_text(enum lease_outage outage);
-/* What the operator can do; NULL if there is no general answer. */
-const char *lease_outage_fix(enum lease_outage outage);
 
 struct lease_vacancy {
 	char name[LEASE_NAME_SIZE];
@@ -55,7 +53,7 @@ struct lease_problems {
 
 	/* Private. */
 	enum lease_outage found;
-	mono_t updated_at;
+	mono_t found_at, updated_at;
 	size_t vacancy_count;
 	struct lease_vacancy *vacancies; /* owned; at most two for each name that the lease module knows */
 };
@@ -92,5 +90,8 @@ bool lease_problems_next(struct lease_problems *p, struct lease_problem_event *r
 /* The reported vacancy number `i`, from 0, oldest first; NULL beyond the last. Valid until the next update. */
 const struct lease_vacancy *lease_problems_vacancy_at(const struct lease_problems *p, size_t i);
 size_t lease_problems_count_vacancies(const struct lease_problems *p);
+
+/* What the operator can do about the reported outage; NULL if there is no general answer. */
+const char *lease_problems_fix(const struct lease_problems *p, const struct leases *l);
 
 #endif

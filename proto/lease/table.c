@@ -2,6 +2,8 @@
 /* table.c: the voter's table of lease names, and its copy on disk. */
 #include "proto/lease/internal.h"
 
+#define SUCCESSOR_MS 1000 /* the end of a promise is not written for so long if a successor is expected */
+
 /* The index of `name`, or the index at which it would be inserted. */
 static size_t find_index(const struct voter *v, const char *name, bool *ret_found)
 {
@@ -161,11 +163,28 @@ bool table_is_on_disk(const struct lease_name *n)
 	return covers(&n->kept, n) && (!n->store_id || (covers(&n->storing, n) && !n->writes_overlap));
 }
 
+/* The term for which a restart at this moment would keep the name's promise; 0 if it might forget it. */
+static int64_t durable_term_ms(const struct lease_name *n)
+{
+	const struct leases_kept *k = n->store_id ? &n->storing : &n->kept;
+
+	if (k->token < n->promise.token || k->promised_token != n->promise.token ||
+		!peer_id_eq(&k->holder, holder_to_store(&n->promise)))
+		return 0;
+	return n->store_id ? n->durable_ms : k->promised_ms;
+}
+
+bool table_covers_term(const struct lease_name *n, int64_t term_ms)
+{
+	return term_ms <= LEASE_TERM_MS && term_ms <= durable_term_ms(n); /* a long term needs its own record (L-03) */
+}
+
 uint64_t table_store(struct leases *l, struct lease_name *n)
 {
 	if (!is_current(n->store_id ? &n->storing : &n->kept, n)) {
 		struct leases_decision *d = queue_event(l, LEASES_STORE);
 
+		n->durable_ms = min_ms(durable_term_ms(n), n->promise.term_ms);
 		n->storing = (struct leases_kept){.token = n->token,
 			.term_ms = n->long_term_ms,
 			.is_detailed = true,
@@ -216,13 +235,19 @@ int64_t table_longest_stored_ms(const struct leases *l)
 	return ms;
 }
 
+/* On a slow disk, the successor's promise would have to wait for this write, which it makes unnecessary. */
+static mono_t written_at(const struct lease_name *n, mono_t end)
+{
+	return mono_add_ms(end, n->waiter_count > 0 ? SUCCESSOR_MS : 0);
+}
+
 /* What has expired is written, so that the next restart does not wait for it. */
 void table_tick(struct leases *l, mono_t now)
 {
 	for (size_t i = 0; i < l->voter.name_count; i++) {
 		struct lease_name *n = l->voter.names[i];
-		bool promise_ended = n->promise.term_ms && !promise_is_live(&n->promise, now);
-		bool long_term_ended = n->long_term_ms && mono_reached(n->long_term_until, now);
+		bool promise_ended = n->promise.term_ms && mono_reached(written_at(n, n->promise.end), now);
+		bool long_term_ended = n->long_term_ms && mono_reached(written_at(n, n->long_term_until), now);
 
 		if (promise_ended)
 			n->promise.term_ms = 0;
@@ -241,9 +266,9 @@ mono_t table_deadline(const struct leases *l)
 		const struct lease_name *n = l->voter.names[i];
 
 		if (n->promise.term_ms)
-			at = mono_min(at, n->promise.end);
+			at = mono_min(at, written_at(n, n->promise.end));
 		if (n->long_term_ms)
-			at = mono_min(at, n->long_term_until);
+			at = mono_min(at, written_at(n, n->long_term_until));
 	}
 	return at;
 }

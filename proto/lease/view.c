@@ -10,7 +10,7 @@ size_t leases_held(const struct leases *l)
 	list_each (node, &l->wants.all) {
 		const struct want *w = list_entry(node, struct want, node);
 
-		count += want_is_held(w) && strcmp(w->name, LEASE_RESTART) != 0;
+		count += want_is_held(w) && strcmp(w->name, LEASE_RESTART) != 0 && !extension_is_granted(l, w);
 	}
 	return count;
 }
@@ -60,6 +60,7 @@ static void view_as_client(const struct leases *l, const struct want *w, mono_t 
 			ret->own = w->voters[i].receipt;
 	}
 	ret->why = w->why;
+	ret->is_resuming = w->state == WANT_TAKING && w->how.token;
 	if (!want_is_held(w)) {
 		ret->state = LEASES_WAITING;
 		if (peer_id_is_none(&ret->holder) && has_heard_of_holder(l, w)) {
@@ -72,6 +73,8 @@ static void view_as_client(const struct leases *l, const struct want *w, mono_t 
 	ret->token = w->token;
 	ret->holder = l->self;
 	ret->is_pinned = w->is_pinned;
+	ret->is_extended = extension_is_granted(l, w);
+	ret->needs_confirmation = w->state == WANT_HELD && w->may_be_extended;
 	ret->hard_ms = mono_since_ms(w->until, now);
 	ret->left_ms = max_ms(ret->hard_ms - w->how.margin_ms, 0);
 }

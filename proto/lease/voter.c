@@ -171,17 +171,29 @@ static void send_answer(struct leases *l, uint64_t ref, const struct lease_answe
 	d->answer.disk_failed = l->voter.disk_failed;
 }
 
-static void send_answer_when_stored(struct leases *l, uint64_t ref, struct lease_answer *a, uint64_t store_id)
+/* A promise counts from the time of its request, so after a slow write only the newest request is worth a yes. The
+ * earlier one is answered now, which frees its stream and shows the sender that this voter is alive. */
+static void defer_answer(struct leases *l, struct deferred_answer x)
 {
 	struct voter *v = &l->voter;
 
-	if (store_id && v->deferred_count < LEASES_LATER_MAX) {
-		v->deferred[v->deferred_count++] = (struct deferred_answer){ref, store_id, *a};
+	for (size_t i = 0; i < v->deferred_count; i++) {
+		struct deferred_answer earlier = v->deferred[i];
+
+		if (earlier.store_id != x.store_id || earlier.term_ms != x.term_ms)
+			continue;
+		v->deferred[i] = x;
+		earlier.answer.vote = LEASE_BUSY;
+		earlier.answer.is_writing = true;
+		send_answer(l, earlier.ref, &earlier.answer);
 		return;
 	}
-	if (store_id)
-		a->vote = LEASE_BUSY;
-	send_answer(l, ref, a);
+	if (v->deferred_count < LEASES_LATER_MAX) {
+		v->deferred[v->deferred_count++] = x;
+		return;
+	}
+	x.answer.vote = LEASE_BUSY;
+	send_answer(l, x.ref, &x.answer);
 }
 
 void voter_handle_stored(struct leases *l, uint64_t id, bool ok)
@@ -272,6 +284,15 @@ static bool is_token_acceptable(const struct leases *l, const struct lease_name 
 	return a->token > max_u64(n->token, l->voter.token_floor) || renews || has_valid_receipt(l, from, a);
 }
 
+/* L-15. The receipt proves that the sender has seen the present end of the promise, so a delayed request cannot undo a
+ * later extension. */
+static bool may_shorten(
+	const struct leases *l, const struct promise *p, const struct peer_id *from, const struct lease_ask *a)
+{
+	return a->shorten && a->holding && memcmp(a->promise.at, &p->end.ns, sizeof(p->end.ns)) == 0 &&
+	       has_valid_receipt(l, from, a);
+}
+
 static void handle_take(struct leases *l, struct lease_name *n, const struct peer_id *from, const struct lease_ask *a,
 	mono_t now, struct lease_answer *ret)
 {
@@ -288,9 +309,12 @@ static void handle_take(struct leases *l, struct lease_name *n, const struct pee
 		ret->vote = LEASE_TOKEN;
 	if (ret->vote != LEASE_YES)
 		return;
-	if (promise_is_live(&n->promise, now) && is_own_promise(&n->promise, from, a)) { /* never shortened */
-		next.end = mono_max(next.end, n->promise.end);
-		next.term_ms = max_ms(next.term_ms, min_ms(n->promise.term_ms, mono_since_ms(next.end, now)));
+	if (!mono_before(n->promise.end, next.end) && is_own_promise(&n->promise, from, a) &&
+		!may_shorten(l, &n->promise, from, a)) {
+		/* An extension always moves the end, which outdates the earlier receipts. */
+		next.end = mono_add_ns(n->promise.end, a->holding && a->term_ms == LEASE_EXTENSION_MS);
+		/* The term stays as it is on disk. Following the remaining time would cost a write for each renewal. */
+		next.term_ms = max_ms(next.term_ms, n->promise.term_ms);
 	}
 	n->promise = next;
 	n->token = max_u64(n->token, a->token);
@@ -383,6 +407,9 @@ bool voter_handle_request(
 		answer.released = n->released;
 	}
 	/* Only a promise has to wait for the disk. */
-	send_answer_when_stored(l, ref, &answer, a->what == LEASE_TAKE && answer.vote == LEASE_YES ? store_id : 0);
+	if (store_id && a->what == LEASE_TAKE && answer.vote == LEASE_YES && !table_covers_term(n, a->term_ms))
+		defer_answer(l, (struct deferred_answer){ref, store_id, a->term_ms, answer});
+	else
+		send_answer(l, ref, &answer);
 	return may_ask;
 }

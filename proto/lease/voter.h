@@ -53,6 +53,7 @@ struct lease_name {
 	struct leases_kept storing; /* in the last write, if `store_id` is not 0 */
 	uint64_t store_id;
 	bool writes_overlap; /* an earlier write was under way when the last one began */
+	int64_t durable_ms;  /* the disk has the promise in `storing` with this term, whichever writes complete */
 
 	size_t waiter_count;
 	struct waiter waiters[LEASES_WAITERS_MAX];
@@ -61,6 +62,7 @@ struct lease_name {
 /* A yes that is sent when its promise is on disk. */
 struct deferred_answer {
 	uint64_t ref, store_id;
+	int64_t term_ms; /* of the request */
 	struct lease_answer answer;
 };
 
@@ -126,6 +128,8 @@ void table_drop_stale_waiters(struct lease_name *n, mono_t now);
 uint64_t table_store(struct leases *l, struct lease_name *n);
 void table_handle_stored(struct leases *l, uint64_t id, bool ok);
 bool table_is_on_disk(const struct lease_name *n);
+/* Would a restart keep the promise for this term, although the promise may be longer and writes are under way? */
+bool table_covers_term(const struct lease_name *n, int64_t term_ms);
 
 /* The longest term in use, at least LEASE_TERM_MS: as known, and as stored on disk. */
 int64_t table_longest_ms(const struct leases *l);

@@ -20,7 +20,7 @@ struct want *want_find(const struct leases *l, const char *name)
 
 bool want_is_drained(const struct leases *l, const struct want *w)
 {
-	return l->wants.is_drained && strcmp(w->name, LEASE_RESTART) != 0;
+	return l->wants.is_drained && strcmp(w->name, LEASE_RESTART) != 0 && !extension_is_granted(l, w);
 }
 
 bool want_is_held(const struct want *w)
@@ -52,7 +52,7 @@ static void follow_electorate(struct leases *l, struct want *w, bool is_new_epoc
 		voters[i].peer = e.ids[i];
 		voters[i].next = now;
 		if (is_new_epoch) {
-			voters[i].id = voters[i].late_id = 0;
+			voters[i].id = voters[i].late_id = voters[i].extension_id = 0;
 			voters[i].until = MONO_ZERO;
 			voters[i].has_answered = false;
 		}
@@ -193,11 +193,12 @@ static void note_failure(struct want_voter *v)
 }
 
 /* The last request is about to be replaced. One that is replaced at once has not had the time to fail. */
-static void give_up_request(const struct want *w, struct want_voter *v, mono_t now)
+static void give_up_request(const struct leases *l, const struct want *w, struct want_voter *v, mono_t now)
 {
 	bool has_failed = mono_since_ms(now, v->late_id ? v->late_asked_at : v->asked_at) >= 2 * want_retry_ms(w);
 
-	if (has_failed)
+	/* A voter with a slow disk answers the first request for a new promise only when it gets the second. */
+	if (has_failed && !peer_id_eq(&v->peer, &l->self) && (v->late_id || w->state != WANT_TAKING || w->how.token))
 		note_failure(v);
 	if (v->what == LEASE_TAKE && (!v->late_id || has_failed)) {
 		v->late_id = v->id;
@@ -205,26 +206,15 @@ static void give_up_request(const struct want *w, struct want_voter *v, mono_t n
 	}
 }
 
-static struct lease_ask *send_request(
-	struct leases *l, struct want *w, struct want_voter *v, enum lease_do what, mono_t now)
+static struct leases_decision *queue_ask(
+	struct leases *l, const struct want *w, struct want_voter *v, enum lease_do what)
 {
-	const struct peer_id *forwarder;
-	struct leases_decision *d;
-
-	if (v->id && !peer_id_eq(&v->peer, &l->self))
-		give_up_request(w, v, now);
-	forwarder = choose_forwarder(l, w, v);
-	d = queue_request(l, LEASES_ASK, forwarder ? forwarder : &v->peer);
-	v->id = d->id;
-	v->what = what;
-	v->was_holding = w->was_granted;
-	v->was_forwarded = forwarder != NULL;
-	v->longest_ms = longest_known_ms(l, w);
-	v->asked_at = now;
-	v->next = mono_add_ms(now, want_term_ms(w) / 6); /* unless it answers before */
+	const struct peer_id *forwarder = choose_forwarder(l, w, v);
+	struct leases_decision *d = queue_request(l, LEASES_ASK, forwarder ? forwarder : &v->peer);
+	int64_t longest_ms = longest_known_ms(l, w);
 
 	d->ask = (struct lease_ask){.what = what,
-		.longest_ms = v->longest_ms > LEASE_TERM_MS ? v->longest_ms : 0,
+		.longest_ms = longest_ms > LEASE_TERM_MS ? longest_ms : 0,
 		.list = l->list,
 		.version = LEASE_WIRE_VERSION,
 		.epoch = voters_are_agreed(l) ? l->voters.config.epoch : 0,
@@ -233,7 +223,36 @@ static struct lease_ask *send_request(
 		.to = forwarder ? v->peer : PEER_ID_NONE};
 	memcpy(d->ask.name, w->name, sizeof(w->name));
 	memcpy(d->name, w->name, sizeof(w->name));
+	return d;
+}
+
+static struct lease_ask *send_request(
+	struct leases *l, struct want *w, struct want_voter *v, enum lease_do what, mono_t now)
+{
+	struct leases_decision *d;
+
+	if (v->id)
+		give_up_request(l, w, v, now);
+	d = queue_ask(l, w, v, what);
+	v->id = d->id;
+	v->what = what;
+	v->was_holding = w->was_granted;
+	v->was_forwarded = !peer_id_is_none(&d->ask.to);
+	v->longest_ms = max_ms(d->ask.longest_ms, LEASE_TERM_MS);
+	v->asked_at = now;
+	/* Unless it answers before. A request that waits for a slow disk must be repeated before it times out. */
+	v->next = mono_add_ms(now, min_ms(want_term_ms(w), want_is_held(w) ? LEASE_TERM_MS_MAX : LEASE_TERM_MS) / 6);
 	return &d->ask;
+}
+
+void want_ask_to_extend(struct leases *l, struct want *w, struct want_voter *v, mono_t now)
+{
+	struct leases_decision *d = queue_ask(l, w, v, LEASE_TAKE);
+
+	d->ask.term_ms = LEASE_EXTENSION_MS;
+	d->ask.token = w->token;
+	v->extension_id = d->id;
+	v->extension_asked_at = now;
 }
 
 void want_ask(struct leases *l, struct want *w, struct want_voter *v, enum lease_do what, mono_t now)
@@ -245,6 +264,7 @@ void want_ask(struct leases *l, struct want *w, struct want_voter *v, enum lease
 		a->token = w->token;
 		a->promise = v->receipt;
 		a->resumed = w->how.token != 0;
+		a->shorten = w->shortens && !l->wants.is_extending;
 	} else {
 		a->waited_ms = mono_since_ms(now, w->since);
 		a->prefer = holder_may_evict(l, w, now);
@@ -313,10 +333,9 @@ static mono_t next_renewal(const struct leases *l, mono_t asked_at, int64_t term
 	return mono_add_ns(asked_at, period - (phase < 0 ? phase + period : phase));
 }
 
-static void count_promise(struct leases *l, struct want *w, struct want_voter *v, mono_t asked_at, mono_t now)
+static void count_promise(
+	struct leases *l, struct want *w, struct want_voter *v, mono_t asked_at, int64_t term_ms, mono_t now)
 {
-	int64_t term_ms = want_term_ms(w);
-
 	v->until = mono_max(v->until, mono_add_ms(asked_at, term_ms - term_ms / 100)); /* L-02 */
 	/* A lease that has run out is never revived: voters rely on a holder having held without a gap (L-07). */
 	if (w->state == WANT_TAKING)
@@ -330,7 +349,7 @@ static int64_t refusal_pause_ms(const struct want *w, const struct lease_answer 
 	if (a->disk_failed)
 		return DISK_RETRY_MS;
 	/* A successor can be faster than the release that names it. */
-	if (w->state == WANT_TAKING && a->vote == LEASE_HELD)
+	if (w->state == WANT_TAKING && w->insists_until.ns && a->vote == LEASE_HELD)
 		return want_soon_ms(w);
 	return max_ms(want_retry_ms(w), min_ms(a->left_ms, want_term_ms(w) / 3));
 }
@@ -358,9 +377,13 @@ static void record_answer(
 		voters_suspect_lag(l, &v->peer, now);
 
 	if (v->what == LEASE_TAKE && v->answer.vote == LEASE_YES) {
+		/* A request to shorten needs a receipt, and this may be the first one. */
+		bool can_shorten_now = w->shortens && !v->has_receipt;
+
 		v->receipt = a->promise;
-		v->next = next_renewal(l, v->asked_at, want_term_ms(w));
-		count_promise(l, w, v, v->asked_at, now);
+		v->has_receipt = true;
+		v->next = can_shorten_now ? now : next_renewal(l, v->asked_at, want_term_ms(w));
+		count_promise(l, w, v, v->asked_at, want_term_ms(w), now);
 	} else {
 		v->next = mono_add_ms(now, refusal_pause_ms(w, a));
 	}
@@ -389,10 +412,20 @@ void wants_handle_answer(struct leases *l, uint64_t id, int err, const struct le
 		for (size_t i = 0; i < w->voter_count; i++) {
 			struct want_voter *v = &w->voters[i];
 
+			if (v->extension_id == id) {
+				v->extension_id = 0;
+				if (!err && a->vote == LEASE_YES && a->version >= LEASE_WIRE_VERSION)
+					count_promise(l, w, v, v->extension_asked_at, LEASE_EXTENSION_MS, now);
+				return;
+			}
 			if (v->late_id == id) {
 				v->late_id = 0;
 				if (!err && a->vote == LEASE_YES && counts_late_promises(l, w))
-					count_promise(l, w, v, v->late_asked_at, now);
+					count_promise(l, w, v, v->late_asked_at, want_term_ms(w), now);
+				if (!err && a->is_writing) {
+					v->is_unreachable &= v->was_forwarded;
+					candidate_wait_for_disk(w, v, now);
+				}
 				return;
 			}
 			if (v->id != id)
@@ -425,16 +458,17 @@ void wants_tick(struct leases *l, wall_t wall, mono_t now)
 	}
 }
 
-static mono_t want_deadline(const struct want *w)
+static mono_t want_deadline(const struct leases *l, const struct want *w)
 {
 	mono_t at = w->state == WANT_HELD ? mono_add_ms(w->until, -w->how.margin_ms) : w->at;
 
 	if (w->state == WANT_LOST)
 		return w->is_abandoned ? w->until : MONO_NEVER;
+	if (w->state == WANT_TAKING && w->insists_until.ns)
+		at = mono_min(at, w->insists_until);
 	for (size_t i = 0; i < w->voter_count; i++)
-		if (w->state == WANT_HELD ||
-			(w->state == WANT_TAKING && (w->insists_until.ns || w->voters[i].until.ns)))
-			at = mono_min(at, w->voters[i].next);
+		if (w->state == WANT_HELD || w->state == WANT_TAKING)
+			at = mono_min(at, mono_min(w->voters[i].next, extension_due_at(l, w, &w->voters[i])));
 	return at;
 }
 
@@ -443,6 +477,6 @@ mono_t wants_deadline(const struct leases *l)
 	mono_t at = MONO_NEVER;
 
 	list_each (node, &l->wants.all)
-		at = mono_min(at, want_deadline(list_entry(node, struct want, node)));
+		at = mono_min(at, want_deadline(l, list_entry(node, struct want, node)));
 	return at;
 }

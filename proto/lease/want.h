@@ -31,6 +31,8 @@ struct want_voter {
 	 * voter answers, so that answer must count too. */
 	uint64_t late_id;
 	mono_t late_asked_at;
+	uint64_t extension_id; /* the request for an extension; 0 once it has an outcome */
+	mono_t extension_asked_at;
 
 	mono_t next;       /* it is not asked again before */
 	mono_t until;      /* its promise counts until then, on our clock */
@@ -39,6 +41,7 @@ struct want_voter {
 	mono_t answered_at;
 	int64_t stored_term_ms; /* the longest term that it has on disk */
 	struct lease_promise receipt;
+	bool has_receipt;    /* it has said yes since this daemon started */
 	bool is_unreachable; /* the last direct request got no answer */
 	bool is_successor;   /* the lease is being given to it */
 	unsigned forwards;   /* requests sent through other voters; chooses the next of them */
@@ -59,7 +62,8 @@ struct want {
 	bool takes_next;      /* READY: the next step is to take, not to look */
 	mono_t looked_at;     /* the start of the last look */
 	mono_t takes_after;   /* failing disks are not tried again before */
-	mono_t insists_until; /* TAKING: voters that refuse are asked again until then */
+	mono_t taking_since;
+	mono_t insists_until; /* TAKING: refusals do not end the round until then */
 	bool is_spoiled;      /* TAKING: this round's promises do not count */
 	bool has_quorum;      /* a quorum answered the last look */
 
@@ -69,6 +73,8 @@ struct want {
 	bool is_abandoned;    /* it is freed when it has expired */
 	bool is_pinned;       /* an operator moved it here, so it does not yield to a preferred node */
 	bool was_resumed;
+	bool may_be_extended; /* the client may still rely on an extension that the previous daemon obtained */
+	bool shortens;        /* it no longer does, so the renewals ask the voters to drop it */
 	bool was_contended;   /* another node held it while this one waited */
 	bool was_asked_to_go; /* LEASES_WANTED has been reported */
 	struct peer_id transfer_to;
@@ -95,6 +101,8 @@ struct wants {
 	struct list all;
 	size_t count;
 	bool is_drained;
+	bool is_extending;
+	mono_t extending_since;
 	uint64_t last_token;                              /* the largest that this node has asked for */
 	struct prefer_backoff backoffs[LEASES_WANTS_MAX]; /* a new name replaces the one whose pause ends first */
 };
@@ -115,6 +123,7 @@ int64_t want_soon_ms(const struct want *w);
 size_t want_count_promises(const struct leases *l, const struct want *w, mono_t now);
 
 void want_ask(struct leases *l, struct want *w, struct want_voter *v, enum lease_do what, mono_t now);
+void want_ask_to_extend(struct leases *l, struct want *w, struct want_voter *v, mono_t now);
 void want_ask_all(struct leases *l, struct want *w, enum lease_do what, mono_t now);
 /* `next` may be NULL. */
 void want_give_back(struct leases *l, struct want *w, const struct peer_id *next, mono_t now);
@@ -134,12 +143,22 @@ mono_t nth_latest(mono_t *times, size_t count, size_t rank);
 /* ---- candidate.c ---- */
 
 void candidate_tick(struct leases *l, struct want *w, wall_t wall, mono_t now);
+/* A voter is still writing its promise. */
+void candidate_wait_for_disk(struct want *w, struct want_voter *v, mono_t now);
 /* Continues a lease that the client held before this daemon started. */
 void candidate_resume(struct leases *l, struct want *w, mono_t now);
 /* Another node has given the lease back, and may have named this node. */
 void candidate_handle_release(struct leases *l, const struct lease_ask *give, wall_t wall, mono_t now);
 /* Leaves the voters' queues. */
 void candidate_withdraw(struct leases *l, struct want *w, mono_t now);
+
+/* ---- extension.c ---- */
+
+void extension_start(struct leases *l, mono_t now);
+/* The time at which this voter is to be asked for the extension; MONO_NEVER if it is not. */
+mono_t extension_due_at(const struct leases *l, const struct want *w, const struct want_voter *v);
+bool extension_is_granted(const struct leases *l, const struct want *w);
+void extension_confirm(struct want *w, mono_t now);
 
 /* ---- holder.c ---- */
 

@@ -107,7 +107,7 @@ int lease_ask_print(struct buf *out, const struct lease_ask *a)
 		field_put_number(out, "v", a->version) || field_put_number(out, "epoch", a->epoch) ||
 		field_put_number(out, "client", a->client) || field_put_flag(out, "holding", a->holding) ||
 		field_put_flag(out, "resumed", a->resumed) || field_put_flag(out, "pinned", a->pinned) ||
-		field_put_number(out, "priority", a->priority) ||
+		field_put_flag(out, "shorten", a->shorten) || field_put_number(out, "priority", a->priority) ||
 		(a->why != LEASES_WHY_NONE && buf_printf(out, ",\"why\":\"%s\"", why_names[a->why])) ||
 		field_put_peer(out, "to", &a->to) || field_put_peer(out, "origin", &a->origin) ||
 		buf_put_str(out, "}\n")) {
@@ -127,7 +127,7 @@ int lease_answer_print(struct buf *out, const struct lease_answer *a)
 		field_put_list(out, &a->list) || put_receipt(out, &a->promise) ||
 		field_put_number(out, "v", a->version) || field_put_number(out, "granted", a->granted) ||
 		field_put_number(out, "released", a->released) || field_put_flag(out, "disk_failed", a->disk_failed) ||
-		buf_put_str(out, "}\n")) {
+		field_put_flag(out, "writing", a->is_writing) || buf_put_str(out, "}\n")) {
 		buf_truncate(out, start);
 		return P2P_ERR_TOO_LARGE;
 	}
@@ -174,7 +174,8 @@ static int read_ask(const json_t *o, struct lease_ask *a)
 		message_peer(o, "next", &a->next) || get_receipt(o, &a->promise) ||
 		get_count(o, "v", VERSION_MAX, &a->version) || field_get_number(o, "epoch", &a->epoch) ||
 		field_get_number(o, "client", &a->client) || message_bool(o, "holding", false, &a->holding) ||
-		message_bool(o, "resumed", false, &a->resumed) || message_bool(o, "pinned", false, &a->pinned) ||
+		message_bool(o, "resumed", false, &a->resumed) ||
+		message_bool(o, "shorten", false, &a->shorten) || message_bool(o, "pinned", false, &a->pinned) ||
 		get_count(o, "priority", LEASE_PRIORITY_MAX, &a->priority) || message_peer(o, "to", &a->to) ||
 		message_peer(o, "origin", &a->origin))
 		return P2P_ERR_INVALID;
@@ -213,7 +214,8 @@ static int read_answer(const json_t *o, struct lease_answer *a)
 		field_get_ms(o, "longest_ms", LEASE_TERM_MS_MAX, &a->longest_ms) || field_get_list(o, &a->list) ||
 		get_receipt(o, &a->promise) || get_count(o, "v", VERSION_MAX, &a->version) ||
 		field_get_number(o, "granted", &a->granted) || field_get_number(o, "released", &a->released) ||
-		message_bool(o, "disk_failed", false, &a->disk_failed))
+		message_bool(o, "disk_failed", false, &a->disk_failed) ||
+		message_bool(o, "writing", false, &a->is_writing))
 		return P2P_ERR_INVALID;
 	a->vote = (enum lease_vote)vote;
 	return 0;

@@ -15,6 +15,7 @@
 #define LEASE_TERM_MS_SHORT 5000 /* wire version 1 refuses a term below this */
 #define LEASE_TERM_MS_MAX   300000
 #define LEASE_TERM_MS       10000 /* the default */
+#define LEASE_EXTENSION_MS  LEASE_TERM_MS /* for a restart; a voter that loses its disk waits so long anyway */
 #define LEASE_MARGIN_MS     3000  /* the default, if the term is long enough */
 #define LEASE_PRIORITY_MAX  1000
 #define LEASE_PROMISE_BYTES 36
@@ -102,6 +103,7 @@ struct lease_ask {
 	uint64_t client;       /* random; distinguishes two clients on one node */
 	bool holding;          /* the sender has been granted the lease under this token */
 	bool resumed;          /* it was granted before the sender restarted, and its work still runs */
+	bool shorten;          /* of a renewal: the sender no longer relies on more than `term_ms` */
 	unsigned priority;     /* of a look: the highest comes first in the queue */
 	bool pinned;           /* of a give: an operator chose `next` */
 	enum leases_why why;   /* of a look: why the sender is still waiting */
@@ -146,6 +148,7 @@ struct lease_answer {
 	uint64_t granted;  /* the largest token known to have been granted */
 	uint64_t released; /* the largest token that its holder gave back */
 	bool disk_failed;  /* the voter's last write failed */
+	bool is_writing;   /* of a BUSY: the promise is being written, and the sender's next request gets the answer */
 };
 
 bool lease_name_is_valid(struct bytes name);

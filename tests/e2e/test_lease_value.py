@@ -55,6 +55,25 @@ class Commands(unittest.TestCase):
         other.ctl("lease", "run", "db", "--", P2POSCTL, "--socket", other.socket, "lease", "value", "db", "--delete")
         self.assertIsNone(holder.json("lease", "value", "db")["value"])
 
+    def test_the_most_leases_and_their_values_share_one_stream_per_voter(self):
+        names = [f"many{i}" for i in range(64)]
+        with Cluster(3) as c:
+            c.form()
+            wait_voters(*c)
+            with Line(c[0]) as first, Line(c[1]) as second:
+                for node, line in ((c[0], first), (c[1], second)):
+                    for name in names:
+                        call(line, "lease.take", lease=name, term_ms=10000)
+                    for name in names if line is second else []:
+                        call(first, "lease.leave", lease=name)
+                    wait_until(f"{node.name} holds every lease",
+                               lambda line=line: all(call(line, "lease.get", lease=n)["here"] == "held" for n in names))
+                call(second, "lease.store", lease=names[0], value="x")
+            opened = [row for row in c[1].ctl("metrics").out.splitlines()
+                      if row.startswith("p2pos_streams_opened_total") and '"out",result="ok"' in row]
+            self.assertTrue([row for row in opened if "/p2pos/lease-channel/" in row])
+            self.assertLess(sum(float(row.split()[-1]) for row in opened if "/p2pos/lease" in row), len(names))
+
     def test_bad_values_are_refused(self):
         node = self.cluster[0]
         for args, text in ((["--set", "x" * 1025], "at most 1024 bytes"), (["--set", "\udcff"], "UTF-8"),

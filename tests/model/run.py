@@ -137,7 +137,7 @@ def list_checks(large: bool) -> list[Check]:
     checks = [make_check(name, words) for name, words in configurations.items()]
     for goal, base, more in GOALS:
         checks.append(make_check(goal, f"{CONFIGURATIONS[base]} {more} GOAL={goal}", "unreached"))
-    for switch, base, assertion, more in RULES:
+    for switch, base, assertion, more in RULES if large else []:
         checks.append(make_check(switch, f"{CONFIGURATIONS[base]} {more} {switch}", assertion))
     return checks
 
@@ -201,7 +201,7 @@ def run_check(check: Check, show_trace: bool) -> bool:
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("names", nargs="*", metavar="NAME", help="run only these configurations, goals or switches")
-    parser.add_argument("--large", action="store_true", help="also run the large configurations")
+    parser.add_argument("--large", action="store_true", help="also run the large configurations, and remove each rule")
     parser.add_argument("--trace", action="store_true", help="print the steps to each goal and expected violation")
     arguments = parser.parse_args()
 

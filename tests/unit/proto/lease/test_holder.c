@@ -247,6 +247,8 @@ static void a_named_successor_retries_for_a_second(void **state)
 		pass(1);
 		assert_int_equal(asks, 1);
 	}
+	SAY(1, .vote = LEASE_HELD, .left_ms = 5000);
+	SAY(3, .vote = LEASE_HELD, .left_ms = 5000);
 	pass(1000 - 200 - 1);
 	assert_int_equal(ask[1].what, LEASE_TAKE);
 	pass(1);
@@ -355,12 +357,19 @@ static void nearly_expired_promises_are_renewed_first(void **state)
 	SAY(1, .vote = LEASE_YES);
 	SAY(2, .vote = LEASE_YES);
 	SAY(1, .vote = LEASE_YES);
-	pass(7000);
-	SAY(2, .vote = LEASE_YES);
+	for (unsigned i = 0; i < 3700; i++) { /* voter 2 has a slow disk, and voter 1 answers no renewal */
+		uint64_t earlier = id[2];
+
+		pass(1);
+		if (id[2] != earlier)
+			leases_answered(node, earlier, 0,
+				&(struct lease_answer){.vote = LEASE_BUSY, .is_writing = true}, wall(), now());
+	}
+	for (id[1] = 0; !id[1]; pass(1))
+		if (id[2])
+			SAY(2, .vote = LEASE_YES);
 	assert_int_not_equal(last_event.kind, LEASES_TAKEN);
-	pass(1);
 	SAY(1, .vote = LEASE_YES);
-	SAY(2, .vote = LEASE_YES);
 	assert_int_equal(last_event.kind, LEASES_TAKEN);
 }
 

@@ -208,6 +208,31 @@ static void a_vacancy_ends_when_the_candidate_disappears(void **state)
 	assert_int_equal(seen[1].events[LEASE_VACANCY_ENDED], 1);
 }
 
+static bool advises(unsigned node, const char *text)
+{
+	const char *fix = lease_problems_fix(&seen[node].problems, s->nodes[node].leases);
+
+	return fix && strstr(fix, text);
+}
+
+static void no_node_advises_a_reset_while_one_is_under_way(void **state)
+{
+	(void)state;
+	form_with_holder(4);
+	sim_power_off(s, 2);
+	sim_power_off(s, 3);
+	run(SETTLE);
+	assert_true(advises(0, "member remove"));
+	sim_publish(s, 0, NODE(0) | NODE(1), 0, true);
+	run(STEP);
+	assert_true(advises(0, "wait"));
+	for (int64_t t = 0; t < SETTLE; t += STEP) {
+		assert_false(advises(0, "--force") || advises(1, "rollback"));
+		run(STEP);
+	}
+	assert_recovered(0);
+}
+
 static void a_blocked_change_is_reported_until_it_is_forced(void **state)
 {
 	(void)state;
@@ -218,6 +243,7 @@ static void a_blocked_change_is_reported_until_it_is_forced(void **state)
 	run(SETTLE);
 	assert_int_equal(seen[0].problems.outage, LEASE_OUTAGE_BLOCKED);
 	assert_int_equal(seen[3].problems.outage, LEASE_OUTAGE_BLOCKED);
+	assert_true(advises(0, "rollback"));
 	sim_publish(s, 0, NODE(0) | NODE(3), 0, true);
 	run(SETTLE);
 	assert_int_equal(sim_holder(s, DB), 0);
@@ -303,6 +329,7 @@ int main(void)
 		TEST(a_lost_quorum_is_reported_on_the_candidate_and_on_a_witness),
 		TEST(a_voter_that_cannot_see_the_holder_believes_the_candidate),
 		TEST(a_vacancy_ends_when_the_candidate_disappears),
+		TEST(no_node_advises_a_reset_while_one_is_under_way),
 		TEST(a_blocked_change_is_reported_until_it_is_forced),
 		TEST(a_recovery_that_cannot_finish_is_reported_on_both_nodes),
 		TEST(a_recovery_beside_a_working_quorum_is_not_reported),

@@ -168,11 +168,9 @@ static void a_failing_disk_does_not_cut_the_wait_for_slow_voters_short(void **st
 	(void)state;
 	form(3);
 	s->nodes[1].disk_fails = true;
+	s->nodes[2].disk_delay_ms = 400;
 	assert_ok(sim_use_value(s, 0, DB, true));
-	for (int i = 0; i < 8; i++) { /* each write of node 2 takes 400 ms */
-		s->nodes[2].disk_free_at = s->now + 400 * NS_PER_MS;
-		sim_run(s, 400);
-	}
+	sim_run(s, 3200);
 	assert_int_equal(s->histories[DB].writes, 1);
 }
 

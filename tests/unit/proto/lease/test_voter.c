@@ -308,10 +308,10 @@ static void a_grant_waits_for_the_disk(void **state)
 	assert_int_equal(yes, 0);
 	leases_stored(voter, stores[0], true, wall(), now());
 	assert_false(hear(refs, &a));
-	assert_int_equal(yes, 2);
+	assert_int_equal(yes, 1); /* only the newer of the two requests */
 	leases_stored(voter, stores[1], true, wall(), now());
 	assert_true(hear(refs, &a));
-	assert_int_equal(yes, 3);
+	assert_int_equal(yes, 2);
 	assert_int_equal(TAKE(1, .token = 6).vote, LEASE_YES); /* already stored, so it is granted at once */
 	assert_int_equal(store_count, 2);
 }
@@ -327,9 +327,28 @@ static void a_failed_write_prevents_a_grant(void **state)
 	assert_int_equal(store_told, 2);
 	disk = DISK_SLOW;
 	for (unsigned i = 0; i < LEASES_LATER_MAX; i++)
-		assert_false(try_ask(1, &(struct lease_ask){.what = LEASE_TAKE, .token = 6}, &a));
-	assert_int_equal(TAKE(1, .token = 6).vote, LEASE_BUSY); /* the table of pending writes is full */
+		assert_false(try_ask(1, &(struct lease_ask){.what = LEASE_TAKE, .token = 6, .term_ms = TERM - i}, &a));
+	/* The table of pending answers is full. */
+	assert_int_equal(TAKE(1, .token = 6, .term_ms = TERM - LEASES_LATER_MAX).vote, LEASE_BUSY);
 	assert_int_equal(store_count, 1);
+}
+
+static void a_delayed_request_cannot_undo_an_extension(void **state)
+{
+	struct lease_ask renew = {.what = LEASE_TAKE, .token = 5, .term_ms = 1000, .version = LEASE_WIRE_VERSION,
+		.client = 1, .holding = true};
+	struct lease_ask extend = renew, shorten = renew;
+
+	(void)state;
+	extend.term_ms = LEASE_EXTENSION_MS;
+	shorten.shorten = true;
+	shorten.promise = ask(1, &extend).promise;
+	assert_int_equal(ask(1, &extend).vote, LEASE_YES); /* for a second restart, at the same instant */
+	shorten.promise = ask(1, &shorten).promise;
+	assert_int_equal(ask(1, &renew).vote, LEASE_YES);
+	assert_true(LOOK(2).left_ms >= LEASE_EXTENSION_MS);
+	assert_int_equal(ask(1, &shorten).vote, LEASE_YES); /* now with the newest receipt */
+	assert_in_range(LOOK(2).left_ms, 1000, 1001);
 }
 
 static void a_long_term_is_known_after_the_next_start(void **state)
@@ -538,6 +557,7 @@ int main(void)
 		TEST(non_members_and_duplicates_get_no_vote),
 		TEST(a_grant_waits_for_the_disk),
 		TEST(a_failed_write_prevents_a_grant),
+		TEST(a_delayed_request_cannot_undo_an_extension),
 		TEST(a_long_term_is_known_after_the_next_start),
 		TEST(a_voter_learns_forgotten_terms_from_requests),
 		TEST(a_restarted_voter_renews_a_presented_promise),
