@@ -73,6 +73,12 @@ static inline mono_t mono_add_ns(mono_t t, int64_t ns)
 	return (mono_t){sum};
 }
 
+/* The first multiple of the period after `t`. Periodic work that waits for it shares one wakeup. */
+static inline mono_t mono_next_period(mono_t t, int64_t period_ms)
+{
+	return mono_add_ns(t, period_ms * NS_PER_MS - t.ns % (period_ms * NS_PER_MS));
+}
+
 static inline mono_t mono_add_ms(mono_t t, int64_t ms)
 {
 	int64_t ns;

@@ -1,11 +1,57 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "proto/base/jsontext.h"
 
+#include <stdio.h>
+
 #include "proto/base/err.h"
 
 json_t *jsontext_parse(struct bytes text)
 {
 	return json_loadb((const char *)text.at, text.len, JSON_REJECT_DUPLICATES, NULL);
+}
+
+static void replace_error(struct bytes text, size_t at, const char *what, json_error_t *error)
+{
+	error->line = error->column = 1;
+	for (size_t i = 0; i < at; i++) {
+		error->line += text.at[i] == '\n';
+		error->column = text.at[i] == '\n' ? 1 : error->column + ((text.at[i] & 0xc0) != 0x80);
+	}
+	(void)snprintf(error->text, sizeof(error->text), "JSON does not allow %s; remove it", what);
+}
+
+/* Only the text that jansson has read is searched, so an earlier error stands. */
+void jsontext_explain_error(struct bytes text, json_error_t *error)
+{
+	size_t comma = 0; /* the last token, if it is a comma */
+	bool is_quoted = false;
+
+	for (size_t i = 0; i < text.len && i < (size_t)error->position; i++) {
+		uint8_t c = text.at[i], next = i + 1 < text.len ? text.at[i + 1] : 0;
+
+		if (is_quoted) {
+			i += c == '\\';
+			is_quoted = c != '"';
+		} else if (c == '#' || (c == '/' && (next == '/' || next == '*'))) {
+			replace_error(text, i, "a comment", error);
+			return;
+		} else if (comma && (c == '}' || c == ']')) {
+			replace_error(text, comma, "a trailing comma", error);
+			return;
+		} else if (c > ' ') {
+			comma = c == ',' ? i : 0;
+			is_quoted = c == '"';
+		}
+	}
+}
+
+bool jsontext_is_quoted_number(const json_t *v)
+{
+	json_t *inner = json_is_string(v) ? json_loads(json_string_value(v), JSON_DECODE_ANY, NULL) : NULL;
+	bool is_number = json_is_number(inner);
+
+	json_decref(inner);
+	return is_number;
 }
 
 struct sink {

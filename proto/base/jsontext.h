@@ -11,6 +11,12 @@
  * Check the limits of untrusted text with jsonscan.h first. */
 json_t *jsontext_parse(struct bytes text);
 
+/* After jansson has refused a text that a person wrote: if the cause is a comment or a trailing comma, `error` then
+ * says so, and has its line and column. */
+void jsontext_explain_error(struct bytes text, json_error_t *error);
+/* Is it a string such as "10", where a number was meant? */
+bool jsontext_is_quoted_number(const json_t *v);
+
 /* Appends a value as compact JSON. Real numbers have at most 12 digits. Returns P2P_ERR_TOO_LARGE if `out` is full;
  * a part of the text may have been appended. */
 int jsontext_put(struct buf *out, const json_t *v);
