@@ -11,6 +11,12 @@
 
 static const char *const state_names[] = {[JOB_STARTED] = "started", [JOB_ENDED] = "ended", [JOB_UNKNOWN] = "unknown"};
 
+const char *job_name_of(const char *lease)
+{
+	return strncmp(lease, LEASE_JOB_PREFIX, strlen(LEASE_JOB_PREFIX)) == 0 ? lease + strlen(LEASE_JOB_PREFIX)
+									       : NULL;
+}
+
 void job_make_key(const char *text, char ret[JOB_KEY_SIZE])
 {
 	uint8_t hash[crypto_generichash_BYTES];
@@ -69,6 +75,7 @@ static bool parse_run(struct bytes line, struct job_run *ret)
 	ret->state = (enum job_state)state;
 	ret->exit_code = (int)exit_code;
 	ret->failures = (int)failures;
+	ret->will_retry = bytes_eq(cut(&line, ' '), BYTES_LIT("r"));
 	return true;
 }
 
@@ -87,9 +94,9 @@ void job_runs_print(struct buf *out, const struct job_runs *runs)
 		const struct job_run *r = &runs->at[i];
 		char node[PEER_ID_TEXT_SIZE];
 
-		(void)buf_printf(out, "%s%s %lld %s %lld %d %d %s", i ? "\n" : "", r->key, (long long)r->started_ms,
+		(void)buf_printf(out, "%s%s %lld %s %lld %d %d %s%s", i ? "\n" : "", r->key, (long long)r->started_ms,
 			state_names[r->state], (long long)r->duration_ms, r->exit_code, r->failures,
-			peer_id_text(&r->node, node));
+			peer_id_text(&r->node, node), r->will_retry ? " r" : "");
 	}
 }
 
@@ -109,6 +116,34 @@ struct job_run *job_find_run(struct job_runs *runs, const struct job_invocation 
 			return r;
 	}
 	return NULL;
+}
+
+/* Without an earlier read, only the clocks tell what happened during the wait. --at-most-once allows no eviction at
+ * all. Otherwise it is enough that the list reaches back to the invocation. */
+static bool is_first_read_too_late(const struct job_runs *runs, const struct job_invocation *i, int64_t now_ms)
+{
+	const struct job_run *run = &runs->at[i->is_at_most_once ? 0 : runs->count - 1];
+
+	return now_ms - i->invoked_ms > JOB_PROMPT_MS && run->started_ms >= i->invoked_ms;
+}
+
+/* If the newest run of the last read is still listed, so is every run that has started since. */
+bool job_may_have_missed_run(
+	struct job_watch *w, const struct job_runs *runs, const struct job_invocation *i, int64_t now_ms)
+{
+	const struct job_watch last = *w;
+	bool overlaps = false;
+
+	*w = (struct job_watch){.has_read = true};
+	if (runs->count > 0)
+		w->newest = runs->at[0];
+	for (const struct job_run *r = runs->at; r < runs->at + runs->count; r++) {
+		w->has_seen_key |= strcmp(r->key, i->key) == 0;
+		overlaps |= strcmp(r->key, last.newest.key) == 0 && r->started_ms == last.newest.started_ms;
+	}
+	if (!has_key(i->key) || w->has_seen_key || runs->count < JOB_RUNS_MAX)
+		return false;
+	return last.has_read ? last.has_seen_key || !overlaps : is_first_read_too_late(runs, i, now_ms);
 }
 
 enum job_verdict job_decide(const struct job_run *run, const struct job_invocation *i)
@@ -136,6 +171,7 @@ struct job_run *job_start(struct job_runs *runs, struct job_run *run, const stru
 	}
 	run->state = JOB_STARTED;
 	run->node = *node;
+	run->will_retry = false;
 	return run;
 }
 

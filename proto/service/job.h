@@ -3,7 +3,9 @@
  *
  * The last runs of the job NAME are the stored value of the lease job.NAME, one line each, newest first:
  *
- *   KEY STARTED_MS STATE DURATION_MS EXIT_CODE FAILURES NODE */
+ *   KEY STARTED_MS STATE DURATION_MS EXIT_CODE FAILURES NODE [r]
+ *
+ * The "r" marks a failure that will be retried. Earlier releases ignore it. */
 #ifndef P2POS_SERVICE_JOB_H
 #define P2POS_SERVICE_JOB_H
 
@@ -12,6 +14,7 @@
 #define JOB_RUNS_MAX     8
 #define JOB_RETRIES_MAX  100
 #define JOB_KEY_SIZE     17 /* a hash of --key in hex, or "-" for --within */
+#define JOB_PROMPT_MS    5000 /* a first read within this time shows the runs as they were at the invocation */
 
 enum job_state {
 	JOB_STARTED, /* if the lease is free, its runner has died */
@@ -26,6 +29,7 @@ struct job_run {
 	int64_t duration_ms; /* of its last attempt */
 	int exit_code, failures;
 	struct peer_id node;
+	bool will_retry;
 };
 
 struct job_runs {
@@ -40,12 +44,21 @@ struct job_invocation {
 	bool is_at_most_once;
 };
 
+/* What a waiting invocation remembers of its last read of the runs. It begins as all zeros. */
+struct job_watch {
+	bool has_read, has_seen_key;
+	struct job_run newest; /* its key is empty if there were no runs */
+};
+
 enum job_verdict {
 	JOB_RUN,
 	JOB_SUCCEEDED,
 	JOB_FAILED,
 	JOB_OUTCOME_UNKNOWN,
 };
+
+/* The name of the job that has this lease; NULL for any other lease. */
+const char *job_name_of(const char *lease);
 
 /* NULL gives the key of --within. */
 void job_make_key(const char *text, char ret[JOB_KEY_SIZE]);
@@ -57,6 +70,10 @@ void job_runs_print(struct buf *out, const struct job_runs *runs);
 
 /* The run that the invocation belongs to; NULL if it needs a new one. */
 struct job_run *job_find_run(struct job_runs *runs, const struct job_invocation *i, int64_t now_ms);
+/* Call it after every read of the runs. Returns true if a run of the invocation's key may have been evicted since the
+ * invocation was made. The invocation must then end without running the command. */
+bool job_may_have_missed_run(
+	struct job_watch *w, const struct job_runs *runs, const struct job_invocation *i, int64_t now_ms);
 /* `run` may be NULL. Only the holder of the lease can tell that a started run has died. */
 enum job_verdict job_decide(const struct job_run *run, const struct job_invocation *i);
 /* Records an attempt in `run`, or in a new run if that is NULL. Returns the run. */

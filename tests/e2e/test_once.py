@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """`p2posctl once`: the same line on every node runs the job on one of them. tests/e2e/fleet has systemd timers."""
+import contextlib
 import os
+import pathlib
 import re
 import shutil
 import signal
@@ -11,7 +13,7 @@ from datetime import datetime
 from typing import Any
 
 from advice import Desk, runs
-from p2pos import P2POSCTL, PATIENCE, ROOT, Cluster, Node, wait_until
+from p2pos import P2POSCTL, PATIENCE, ROOT, Cluster, Line, Node, wait_until
 from test_lease_voters import wait_voters
 
 
@@ -108,6 +110,59 @@ class Once(unittest.TestCase):
         self.assertEqual(codes, [75, 1, 1], "a stopped command has not succeeded, although it exits with 0")
         self.assertIn("outcome unknown", texts[1])
         self.assertEqual((self.runners(), self.listed()["outcome"]), ([self.cluster[0].name], "unknown"))
+
+    def test_a_drained_node_does_not_repeat_evicted_keys(self):
+        def queued() -> int:
+            return next(r["used"] for r in drained.rpc("debug.memory")["limits"] if r["name"] == "queued_for_leases")
+
+        active, _, drained = self.cluster
+        drained.ctl("node", "drain")
+        try:
+            awake = self.start(drained, "--key", "0", "--at-most-once")
+            wait_until("it waits", lambda: drained.rpc("lease.get", lease=f"job.{self.job}")["here"] == "waiting")
+            frozen = self.start(drained, "--key", "0", "--at-most-once")
+            wait_until("the second is queued", queued)
+            stat = pathlib.Path(f"/proc/{frozen.pid}/stat")
+            wait_until("it has requested the runs, and sleeps", lambda: stat.read_text().split()[2] == "S")
+            frozen.send_signal(signal.SIGSTOP)
+            drained.rpc("lease.value", lease=f"job.{self.job}")  # answered after that request
+            self.assertEqual(self.finish(self.start(active, "--key", "0"), awake), ([0, 0], ["", ""]))
+            for key in range(1, 9):
+                self.assertEqual(self.finish(self.start(active, "--key", str(key)))[0], [0])
+            frozen.send_signal(signal.SIGCONT)
+        finally:
+            drained.ctl("node", "undrain")
+        [code], [text] = self.finish(frozen)
+        self.assertEqual((code, self.runners()), (1, [active.name] * 9), text)
+        self.assertIn("outcome unknown", text)
+
+    def test_queued_invocations_are_limited_and_leave_room_for_operators(self):
+        def take(lease: str) -> Any:
+            clients.append(stack.enter_context(Line(node)))
+            return clients[-1].ask("lease.take", lease=lease).get("error", {}).get("data")
+
+        def assert_refused(text: str, *args: str) -> None:
+            answer = node.ctl(*args, "--", "touch", self.log, check=False)
+            self.assertEqual((answer.code, self.log.exists()), (75, False), answer.err)
+            self.assertIn(text, answer.err)
+
+        with Cluster(1) as cluster, contextlib.ExitStack() as stack:
+            node, clients = cluster.form()[0], []
+            for lease, count in (("job.hung", 16), ("plain", 48)):
+                self.assertIsNone(take(lease))
+                for _ in range(count):
+                    self.assertNotIn("queue_limit", take(lease))
+            assert_refused("16 invocations of job 'hung'", "once", "hung", "--within", "1s")
+            assert_refused("64 clients are already queued", "lease", "run", "plain")
+            self.assertEqual(node.ctl("once", "other", "--key", "a", "--", "echo", "ran").out, "ran\n")
+            self.assertNotIn("queue_limit", clients[1].ask("lease.take", lease="job.hung")["error"]["data"])
+            clients[1].ask("lease.leave", lease="job.hung")
+            self.assertNotIn("queue_limit", take("job.hung"))
+            for _ in range(63):  # the client that left the queue is the 64th
+                line = stack.enter_context(Line(node))
+                self.assertIn("result", line.ask("events.subscribe", types=["alert"]))
+            with Line(node) as last:
+                self.assertEqual(last.read()["error"]["data"]["reason"], "busy")
 
     @runs("see the options: p2posctl once --help")
     def test_bad_input_runs_nothing(self):

@@ -79,6 +79,61 @@ static void the_last_eight_keys_are_remembered(void **state)
 	assert_int_equal(invoke(with_key(0), NIGHT, 0), JOB_RUN);
 }
 
+static void run_keys(int first, int count, int64_t now_ms)
+{
+	for (int k = first; k < first + count; k++)
+		assert_int_equal(invoke(with_key(k), now_ms, 0), JOB_RUN);
+}
+
+static void a_waiting_key_may_run_only_if_it_has_seen_every_run(void **state)
+{
+	const struct job_invocation i = with_key(0), unkeyed = within_an_hour(NIGHT);
+	struct job_watch w = {0}, other = {0};
+
+	(void)state;
+	assert_false(job_may_have_missed_run(&w, &runs, &i, NIGHT));
+	assert_false(job_may_have_missed_run(&other, &runs, &unkeyed, NIGHT));
+	for (int round = 1; round <= 3; round++) {
+		run_keys(10 * round, JOB_RUNS_MAX - 1, NIGHT);
+		assert_false(job_may_have_missed_run(&w, &runs, &i, NIGHT + HOUR));
+	}
+	run_keys(100, JOB_RUNS_MAX, NIGHT);
+	assert_true(job_may_have_missed_run(&w, &runs, &i, NIGHT + HOUR));
+	assert_false(job_may_have_missed_run(&other, &runs, &unkeyed, NIGHT + HOUR));
+}
+
+static void a_key_that_was_listed_and_then_evicted_does_not_run(void **state)
+{
+	const struct job_invocation i = with_key(0);
+	struct job_watch w = {0}, copy;
+
+	(void)state;
+	(void)invoke(i, NIGHT, -1);
+	run_keys(1, JOB_RUNS_MAX - 1, NIGHT);
+	assert_false(job_may_have_missed_run(&w, &runs, &i, NIGHT));
+	copy = w;
+	assert_false(job_may_have_missed_run(&copy, &(struct job_runs){0}, &i, NIGHT)); /* --forget */
+	run_keys(100, 1, NIGHT);
+	assert_true(job_may_have_missed_run(&w, &runs, &i, NIGHT));
+}
+
+static void a_late_first_read_is_judged_by_the_clocks(void **state)
+{
+	const int64_t prompt = NIGHT + JOB_PROMPT_MS, late = prompt + 1;
+	struct job_invocation plain = with_key(0), strict = with_key(0);
+
+	(void)state;
+	strict.is_at_most_once = true;
+	run_keys(10, JOB_RUNS_MAX, NIGHT - 1);
+	assert_false(job_may_have_missed_run(&(struct job_watch){0}, &runs, &strict, late));
+	run_keys(20, JOB_RUNS_MAX - 1, NIGHT);
+	assert_true(job_may_have_missed_run(&(struct job_watch){0}, &runs, &strict, late));
+	assert_false(job_may_have_missed_run(&(struct job_watch){0}, &runs, &strict, prompt));
+	assert_false(job_may_have_missed_run(&(struct job_watch){0}, &runs, &plain, late));
+	run_keys(30, 1, NIGHT);
+	assert_true(job_may_have_missed_run(&(struct job_watch){0}, &runs, &plain, late));
+}
+
 static void failures_use_up_the_retries_and_deaths_do_not(void **state)
 {
 	struct job_invocation i = with_key(1);
@@ -173,6 +228,9 @@ int main(void)
 		TEST(the_window_counts_from_the_start_and_is_compared_with_the_invocation),
 		TEST(a_run_from_the_far_future_suppresses_nothing),
 		TEST(the_last_eight_keys_are_remembered),
+		TEST(a_waiting_key_may_run_only_if_it_has_seen_every_run),
+		TEST(a_key_that_was_listed_and_then_evicted_does_not_run),
+		TEST(a_late_first_read_is_judged_by_the_clocks),
 		TEST(failures_use_up_the_retries_and_deaths_do_not),
 		TEST(at_most_once_does_not_repeat_an_abandoned_run),
 		TEST(the_summary_has_the_last_outcomes_and_the_longest_gap),

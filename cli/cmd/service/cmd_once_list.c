@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* once --list: the last run of each job. */
+/* once --list: the last run of each job, or the recent runs of one. */
 #include <stdio.h>
 #include <string.h>
 
@@ -31,7 +31,7 @@ const char *once_describe_node(struct cli *c, const struct peer_id *node, char *
 	return to;
 }
 
-static const char *find_outcome(struct cli *c, const char *lease, const struct job_run *run)
+static const char *find_outcome(struct cli *c, const char *lease, const struct job_run *run, bool is_newest)
 {
 	char id[PEER_ID_TEXT_SIZE], reason[32];
 	json_t *l = NULL;
@@ -40,12 +40,12 @@ static const char *find_outcome(struct cli *c, const char *lease, const struct j
 	if (run->state != JOB_STARTED)
 		return run->state == JOB_UNKNOWN ? "unknown" : run->exit_code ? "failed" : "succeeded";
 	(void)rpc_try(c, "lease.get", json_pack("{s:s}", "lease", lease), 0, &l, reason);
-	is_running = strcmp(out_text(l, "holder"), peer_id_text(&run->node, id)) == 0;
+	is_running = is_newest && strcmp(out_text(l, "holder"), peer_id_text(&run->node, id)) == 0;
 	json_decref(l);
 	return is_running ? "running" : "unknown";
 }
 
-static json_t *describe_run(struct cli *c, const char *lease, const struct job_run *run)
+static json_t *describe_run(struct cli *c, const char *lease, const struct job_run *run, bool is_newest)
 {
 	wall_t started = wall_from_ms((uint64_t)run->started_ms);
 	json_t *job = identify_node(c, &run->node);
@@ -54,7 +54,7 @@ static json_t *describe_run(struct cli *c, const char *lease, const struct job_r
 
 	json_object_update_new(job,
 		json_pack("{s:s, s:s, s:s, s:o, s:o}", "job", lease + strlen(LEASE_JOB_PREFIX), "outcome",
-			find_outcome(c, lease, run), "started", rfc3339_text(started, time), "duration_ms",
+			find_outcome(c, lease, run, is_newest), "started", rfc3339_text(started, time), "duration_ms",
 			has_ended ? json_integer(run->duration_ms) : json_null(), "exit_code",
 			has_ended ? json_integer(run->exit_code) : json_null()));
 	return job;
@@ -69,8 +69,9 @@ static int add_job(struct cli *c, const char *lease, json_t *jobs)
 
 	if (code)
 		return code;
-	if (job_runs_parse(bytes_str(out_text(r, "value")), &runs) && runs.count > 0)
-		json_array_append_new(jobs, describe_run(c, lease, &runs.at[0]));
+	if (job_runs_parse(bytes_str(out_text(r, "value")), &runs))
+		for (size_t i = 0; i < runs.count && (i == 0 || c->argc > 0); i++)
+			json_array_append_new(jobs, describe_run(c, lease, &runs.at[i], i == 0));
 	json_decref(r);
 	return 0;
 }
@@ -101,6 +102,11 @@ static void print_jobs(struct cli *c, json_t *r)
 	out_table_print(t);
 }
 
+static bool is_selected(const struct cli *c, const char *job)
+{
+	return job && (c->argc == 0 || strcmp(job, c->argv[0]) == 0);
+}
+
 int once_list(struct cli *c)
 {
 	json_t *copies = NULL, *jobs = json_array(), *copy;
@@ -108,9 +114,12 @@ int once_list(struct cli *c)
 	size_t i;
 
 	json_array_foreach(json_object_get(copies, "values"), i, copy)
-		if (!code && strncmp(out_text(copy, "lease"), LEASE_JOB_PREFIX, strlen(LEASE_JOB_PREFIX)) == 0)
+		if (!code && is_selected(c, job_name_of(out_text(copy, "lease"))))
 			code = add_job(c, out_text(copy, "lease"), jobs);
 	json_decref(copies);
+	if (!code && c->argc > 0 && json_array_size(jobs) == 0)
+		code = out_fail(c, CLI_FAILED, "list the jobs: p2posctl once --list", "job '%s' has no recorded runs",
+			c->argv[0]);
 	if (code) {
 		json_decref(jobs);
 		return code;

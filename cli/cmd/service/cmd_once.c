@@ -1,14 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* once: runs a job on one node, however many nodes invoke it.
  *
- * Each invocation waits for the job's lease, and then finds the run in the stored value: finished, abandoned, or not
- * started yet. proto/service/job.h has the decisions, and cmd_once_list.c the listing. */
+ * Each invocation follows the stored value while it waits for the job's lease, and ends when its run has a result. If
+ * it gets the lease first, it starts the run, or finds it abandoned.
+ * proto/service/job.h has the decisions, and cmd_once_list.c the listing. */
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "cli/cmd.h"
-#include "cli/lease/lease_run.h"
+#include "cli/supervisor/lease/lease_run.h"
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
 #include "proto/service/job.h"
@@ -22,7 +23,7 @@
 
 struct once {
 	struct cli *c;
-	struct cli store; /* a second connection, for the stored value */
+	struct cli store; /* a second connection; open only while in use, because it counts as a control client */
 	const char *name;
 	char lease[LEASE_NAME_SIZE];
 	struct job_invocation invocation;
@@ -30,6 +31,7 @@ struct once {
 
 	uint64_t token;
 	struct job_runs runs;
+	struct job_watch watch;
 	struct job_run *run; /* in `runs`: the one that this process attempts */
 	int64_t began_ms;    /* that attempt, on the monotonic clock */
 	int faults_left;
@@ -86,6 +88,7 @@ static int store_runs(struct once *o)
 		&r);
 	json_decref(r);
 	buf_deinit(&text);
+	rpc_close(&o->store);
 	return code;
 }
 
@@ -108,6 +111,36 @@ static int report_outcome(struct once *o, enum job_verdict verdict, const struct
 	return CLI_OK;
 }
 
+/* Sets o->run from o->runs. Returns 0, or the exit code of an error that has been printed. */
+static int find_run(struct once *o)
+{
+	o->run = job_find_run(&o->runs, &o->invocation, wall_ms());
+	if (!job_may_have_missed_run(&o->watch, &o->runs, &o->invocation, wall_ms()))
+		return 0;
+	return out_fail(o->c, CLI_FAILED, LIST_HINT,
+		"job '%s': outcome unknown; the command was not run, because key '%s' may have run while this "
+		"invocation "
+		"waited, and only the last %d runs are recorded",
+		o->name, cli_value(o->c, "key"), JOB_RUNS_MAX);
+}
+
+static int on_value(void *arg, const char *value)
+{
+	struct once *o = arg;
+	enum job_verdict verdict;
+	int code;
+
+	if (cli_given(o->c, "forget") || !job_runs_parse(bytes_str(value), &o->runs))
+		return LEASE_RUN_GO_ON;
+	code = find_run(o);
+	if (code)
+		return code;
+	verdict = job_decide(o->run, &o->invocation);
+	if (verdict == JOB_RUN || o->run->state == JOB_STARTED)
+		return LEASE_RUN_GO_ON;
+	return report_outcome(o, verdict, o->run);
+}
+
 static int on_granted(void *arg, uint64_t token)
 {
 	struct once *o = arg;
@@ -115,13 +148,13 @@ static int on_granted(void *arg, uint64_t token)
 	int code;
 
 	o->token = token;
-	rpc_close(&o->store); /* the daemon may have restarted during the wait */
 	if (cli_given(o->c, "forget"))
 		return store_runs(o);
 	code = read_runs(o);
+	if (!code)
+		code = find_run(o);
 	if (code)
 		return code;
-	o->run = job_find_run(&o->runs, &o->invocation, wall_ms());
 	verdict = job_decide(o->run, &o->invocation);
 	if (verdict == JOB_OUTCOME_UNKNOWN && o->run->state == JOB_STARTED) {
 		o->run->state = JOB_UNKNOWN;
@@ -145,11 +178,11 @@ static int on_ended(void *arg, int code, bool was_interrupted)
 	if (was_interrupted)
 		return code ? code : CLI_TEMPFAIL;
 	job_end(o->run, code, cli_clock_ms() - o->began_ms);
-	rpc_close(&o->store);
+	o->run->will_retry = job_decide(o->run, &o->invocation) == JOB_RUN;
 	is_stored = store_runs(o) == 0;
 	if (!is_stored)
 		out_note(o->c, "warning: the result of job '%s' was not recorded, so it may run again", o->name);
-	o->must_retry = is_stored && job_decide(o->run, &o->invocation) == JOB_RUN;
+	o->must_retry = is_stored && o->run->will_retry;
 	return code;
 }
 
@@ -168,6 +201,7 @@ static int run_attempts(struct once *o, const struct lease_run_opts *opts)
 			return code;
 		(void)sigprocmask(SIG_SETMASK, &mask, NULL);
 		rpc_close(o->c);
+		rpc_close(&o->store);
 		cli_pause_ms(PAUSE_MS);
 		o->c->timeout_ms = timeout_ms;
 		o->c->wait_ms = RESTART_MS;
@@ -217,18 +251,23 @@ static int read_own_id(struct once *o)
 	if (peer_id_parse(bytes_str(out_text(r, "peer_id")), &o->self) != 0)
 		code = out_fail(o->c, CLI_PROTOCOL, NULL, "p2posd did not report its peer id");
 	json_decref(r);
+	rpc_close(&o->store);
 	return code;
 }
 
 int cmd_once(struct cli *c)
 {
 	struct once o = {.c = c, .store = *c, .faults_left = c->has_timeout ? 0 : FAULTS_MAX};
-	struct lease_run_opts opts = {.lease = o.lease, .first_argument = 1, .arg = &o, .on_granted = on_granted,
+	struct lease_run_opts opts = {.lease = o.lease,
+		.first_argument = 1,
+		.arg = &o,
+		.on_value = on_value,
+		.on_granted = on_granted,
 		.on_ended = on_ended};
 	int code;
 
 	if (cli_given(c, "list"))
-		return c->argc == 0 ? once_list(c) : out_fail(c, CLI_USAGE, OPTIONS_HINT, "--list takes no name");
+		return c->argc <= 1 ? once_list(c) : out_fail(c, CLI_USAGE, OPTIONS_HINT, "--list takes no command");
 	o.name = c->argc > 0 ? c->argv[0] : "";
 	if (!lease_name_is_valid(bytes_str(o.name)) ||
 		snprintf(o.lease, sizeof(o.lease), LEASE_JOB_PREFIX "%s", o.name) >= (int)sizeof(o.lease))
