@@ -12,6 +12,7 @@
 
 #define RECORD_FORMAT 1
 #define TIMELINE_MAX  (INT32_MAX - 1)
+#define HEX_DIGITS    "0123456789ABCDEF"
 #define BLANKS        " \t\r\n\f\v"
 /* A recorded position can lie inside a WAL record that a crash left incomplete, and replay stops before that record. */
 #define TORN_RECORD_BYTES (UINT64_C(1) << 20)
@@ -58,7 +59,7 @@ static bool add_name(struct pg_set *s, const struct pg_name *name)
 
 bool pg_lsn_parse(const char *text, uint64_t *ret)
 {
-	static const char digits[] = "0123456789ABCDEF";
+	static const char digits[] = HEX_DIGITS;
 	size_t high = strspn(text, digits), low = text[high] == '/' ? strspn(text + high + 1, digits) : 0;
 
 	if (high < 1 || high > 8 || low < 1 || low > 8 || text[high + 1 + low])
@@ -75,6 +76,11 @@ const char *pg_lsn_print(uint64_t lsn, char to[PG_LSN_SIZE])
 
 /* ---- the stored value ---- */
 
+bool pg_is_alone(const struct pg_record *r)
+{
+	return pg_set_has(&r->standbys, r->primary.text);
+}
+
 void pg_record_encode(struct buf *out, const struct pg_record *r)
 {
 	char fork[PG_LSN_SIZE], position[PG_LSN_SIZE];
@@ -87,7 +93,10 @@ void pg_record_encode(struct buf *out, const struct pg_record *r)
 		pg_lsn_print(r->position, position), r->is_stopped ? "true" : "false", r->quorum);
 	for (size_t i = 0; i < r->standbys.count; i++)
 		(void)buf_printf(out, "%s\"%s\"", i ? "," : "", r->standbys.at[i].text);
-	(void)buf_put_str(out, "]}");
+	(void)buf_put_str(out, r->has_slots ? "],\"slots\":true" : "]");
+	if (r->unarchived[0])
+		(void)buf_printf(out, ",\"unarchived\":\"%s\"", r->unarchived);
+	(void)buf_put_u8(out, '}');
 }
 
 /* Names end up in configuration files, so nothing but their own alphabet is accepted. */
@@ -106,7 +115,7 @@ int pg_record_decode(struct bytes text, struct pg_record *ret)
 	json_t *json = json_loadb(text.len ? (const char *)text.at : "", text.len, JSON_REJECT_DUPLICATES, NULL),
 	       *names;
 	json_int_t format, port, timeline, parent, quorum;
-	const char *primary, *system, *fork, *position;
+	const char *primary, *system, *fork, *position, *unarchived;
 	struct pg_record r = {0};
 	int is_stopped, err = P2P_ERR_INVALID;
 
@@ -127,6 +136,12 @@ int pg_record_decode(struct bytes text, struct pg_record *ret)
 			pg_set_has(&r.standbys, name.text) || !add_name(&r.standbys, &name))
 			goto out;
 	}
+	unarchived = json_string_value(json_object_get(json, "unarchived"));
+	if (unarchived && (strlen(unarchived) != PG_SEGMENT_SIZE - 1 || unarchived[strspn(unarchived, HEX_DIGITS)]))
+		goto out;
+	if (unarchived)
+		memcpy(r.unarchived, unarchived, PG_SEGMENT_SIZE);
+	r.has_slots = json_is_true(json_object_get(json, "slots"));
 	r.system = strtoull(system, NULL, 10);
 	r.port = (uint32_t)port;
 	r.timeline = (uint32_t)timeline;
@@ -177,13 +192,16 @@ bool pg_is_eligible(const struct pg_record *r, const struct pg_copy *c, uint64_t
 		/* The promotion was recorded, but did not happen. */
 		if (c->timeline == r->parent && r->position == r->fork && lag == 0)
 			return true;
-		if (c->timeline >= r->timeline && c->position >= r->fork && lag <= TORN_RECORD_BYTES)
+		/* The position at which it was adopted can lie inside a record too. */
+		if (c->timeline >= r->timeline && (c->position >= r->fork || r->parent == 0) && lag <= TORN_RECORD_BYTES)
 			return true;
 	}
 	if (c->timeline != r->timeline)
 		return refuse(ret_why,
 			"this copy is on timeline %" PRIu32 ", and the last primary on timeline %" PRIu32, c->timeline,
 			r->timeline);
+	if (pg_is_alone(r) && !r->is_stopped)
+		return refuse(ret_why, "the last primary committed without a standby, and this copy has not caught up");
 	if (lag > max_lag)
 		return refuse(ret_why,
 			"this copy is %" PRIu64 " bytes behind the last primary, and --max-lag is %" PRIu64, lag,
@@ -201,7 +219,7 @@ bool pg_is_eligible(const struct pg_record *r, const struct pg_copy *c, uint64_t
 bool pg_is_ready(const struct pg_record *r, const struct pg_copy *c, uint64_t max_lag, struct pg_reason *ret_why)
 {
 	return (r && !r->is_stopped && !c->is_writable && c->system == r->system && c->timeline == r->timeline &&
-		       pg_set_has(&r->standbys, c->name.text)) ||
+		       !pg_is_alone(r) && pg_set_has(&r->standbys, c->name.text)) ||
 	       pg_is_eligible(r, c, max_lag, ret_why);
 }
 
@@ -243,6 +261,19 @@ enum pg_verdict pg_judge_election(const struct pg_record *r, const struct pg_cop
 		"%zu of the %zu synchronous standbys answered, and %zu are needed to be sure that no commit is lost",
 		answered, r->standbys.count, r->standbys.count - r->quorum + 1);
 	return PG_NEED_ANSWERS;
+}
+
+const struct pg_answer *pg_find_donor(
+	const struct pg_record *r, const struct pg_copy *c, const struct pg_answer *answers, size_t count)
+{
+	const struct pg_answer *best = NULL;
+
+	if (!r || c->system != r->system || c->timeline != r->timeline || is_same(&c->name, &r->primary))
+		return NULL;
+	for (size_t i = 0; i < count; i++)
+		if (!best || answers[i].rank > best->rank || (answers[i].rank == best->rank && !answers[i].is_failing))
+			best = &answers[i];
+	return best && best->is_failing && best->rank > pg_rank(c) && best->rank != PG_RANK_FORCED ? best : NULL;
 }
 
 struct pg_record pg_record_promotion(const struct pg_record *r, const struct pg_copy *c, uint32_t port, uint32_t quorum)
@@ -307,14 +338,15 @@ static void forget_inactive(struct pg_sync *s, struct pg_record *r, const struct
 		r->standbys = s->active;
 }
 
-static void choose_active(struct pg_sync *s, struct pg_record *r, const struct pg_observation *o, uint64_t max_lag)
+/* Returns whether any standby works. */
+static bool choose_active(struct pg_sync *s, struct pg_record *r, const struct pg_observation *o, uint64_t max_lag)
 {
 	struct pg_set healthy = {0};
 
 	for (size_t i = 0; i < o->count; i++) {
 		const struct pg_sender *x = &o->senders[i];
 		/* A standby that lags is admitted only while commits would otherwise block. */
-		bool is_useful = pg_set_has(&s->active, x->name.text) || s->active.count < r->quorum ||
+		bool is_useful = pg_set_has(&s->active, x->name.text) || (s->active.count < r->quorum && !s->is_waived) ||
 				 x->flushed >= o->flushed || o->flushed - x->flushed <= max_lag;
 
 		if (is_following(r, x) && x->can_answer && is_useful && add_name(&r->standbys, &x->name)) {
@@ -326,23 +358,34 @@ static void choose_active(struct pg_sync *s, struct pg_record *r, const struct p
 		s->active = healthy;
 		s->barrier = 0;
 	}
+	return healthy.count > 0;
 }
 
 void pg_sync_step(struct pg_sync *s, struct pg_record *r, const struct pg_observation *o, uint64_t max_lag)
 {
-	uint64_t position = r->quorum ? quorum_position(&r->standbys, r, o) : o->flushed;
+	uint64_t position = r->quorum && !pg_is_alone(r) ? quorum_position(&r->standbys, r, o) : o->flushed;
 
 	if (position > r->position)
 		r->position = position;
 	if (r->quorum == 0)
 		return;
-	if (s->active.count < r->standbys.count)
+	if (s->active.count < r->standbys.count && !s->is_waived)
 		forget_inactive(s, r, o);
-	choose_active(s, r, o, max_lag);
+	if (choose_active(s, r, o, max_lag)) {
+		s->alone_at_ms = 0;
+		s->is_waived = false;
+	} else if (s->alone_at_ms == 0) {
+		s->alone_at_ms = o->now_ms + PG_ALONE_MS;
+	} else if (o->may_be_alone && o->now_ms >= s->alone_at_ms) {
+		*s = (struct pg_sync){.is_waived = true};
+		r->standbys = (struct pg_set){{r->primary}, 1};
+	}
 }
 
 void pg_sync_print(struct buf *out, const struct pg_sync *s, uint32_t quorum)
 {
+	if (s->is_waived)
+		return;
 	(void)buf_printf(out, "ANY %" PRIu32 " (%s", quorum, s->active.count ? "" : PG_NAME_PREFIX "none");
 	for (size_t i = 0; i < s->active.count; i++)
 		(void)buf_printf(out, "%s%s", i ? "," : "", s->active.at[i].text);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* postgres.h: the decisions of PostgreSQL failover. cli/service/postgres*.c carries them out.
+/* postgres.h: the decisions of PostgreSQL failover. cli/supervisor/postgres carries them out.
  *
  * The lease holder keeps a record in the lease's stored value. These rules make it safe to rely on:
  *
@@ -13,6 +13,8 @@
  * 4. A candidate answers an election after it has detached from the old primary, and stays detached until the elector
  *    has written a record. Any N - W + 1 answers of recorded standbys include one with every acknowledged commit, and
  *    leave the old primary too few standbys to acknowledge another.
+ * 5. A primary that commits without a standby first records itself as the only standby. Rule 4 then allows no other
+ *    copy to win, and rule 3 says when the primary may be forgotten again.
  *
  * Rules 3 and 4 are the read and write quorums of Patroni's quorum commit mode. Positions are WAL locations (LSNs). */
 #ifndef P2POS_SERVICE_PROTO_POSTGRES_H
@@ -24,6 +26,8 @@
 #define PG_NAME_SIZE    19
 #define PG_STANDBYS_MAX 16 /* further standbys replicate asynchronously */
 #define PG_LSN_SIZE     18
+#define PG_SEGMENT_SIZE 25   /* the name of a WAL segment */
+#define PG_ALONE_MS     3000 /* without a standby for so long, a primary may commit alone */
 #define PG_REASON_SIZE  256
 #define PG_RANK_FORCED  ((INT64_C(1) << 53) - 1) /* the largest number in JSON-RPC, above every position */
 
@@ -56,7 +60,12 @@ struct pg_record {
 	bool is_stopped;   /* the primary shut down cleanly, and only a copy that reached `position` has all its WAL */
 	uint32_t quorum;   /* W; 0: replication is asynchronous */
 	struct pg_set standbys;
+	bool has_slots;                   /* the standbys attach to their slots (postgres_slots.h) */
+	char unarchived[PG_SEGMENT_SIZE]; /* with `is_stopped`: the oldest segment that was not archived, or empty */
 };
+
+/* May the primary have acknowledged commits that no standby has (rule 5)? */
+bool pg_is_alone(const struct pg_record *r);
 
 /* One line of JSON, well below 1 KiB. Decoding ignores unknown fields, and returns 0 or P2P_ERR_INVALID. */
 void pg_record_encode(struct buf *out, const struct pg_record *r);
@@ -95,7 +104,7 @@ int64_t pg_rank(const struct pg_copy *c);
 struct pg_answer {
 	struct pg_name name;
 	int64_t rank;
-	bool is_failing; /* the service has just failed on that node */
+	bool is_failing; /* that node cannot take over: it is not ready, or the service has just failed there */
 };
 
 enum pg_verdict { PG_PROMOTE, PG_REFUSE, PG_NEED_ANSWERS };
@@ -103,6 +112,10 @@ enum pg_verdict { PG_PROMOTE, PG_REFUSE, PG_NEED_ANSWERS };
 /* May the lease holder's copy become the primary? `answers` are those of the other nodes to this holder's election. */
 enum pg_verdict pg_judge_election(const struct pg_record *r, const struct pg_copy *c, uint64_t max_lag,
 	const struct pg_answer *answers, size_t count, struct pg_reason *ret_why);
+
+/* The copy from which the lease holder should fetch WAL, because it has the most and cannot take over; or NULL. */
+const struct pg_answer *pg_find_donor(
+	const struct pg_record *r, const struct pg_copy *c, const struct pg_answer *answers, size_t count);
 
 /* The record to store before a standby is promoted. `c->position` is the end of its replay. */
 struct pg_record pg_record_promotion(
@@ -127,19 +140,24 @@ struct pg_observation {
 	const struct pg_sender *senders;
 	size_t count;
 	uint64_t flushed; /* by the primary, after the rows were read */
+	int64_t now_ms;   /* above 0 */
+	bool may_be_alone; /* --async-fallback; the quorum is 1 */
 };
 
 /* Zeroed at the promotion. */
 struct pg_sync {
 	struct pg_set active; /* the standbys that may acknowledge; a subset of the recorded ones */
 	uint64_t barrier;     /* no other standby has acknowledged a commit beyond this; 0: not known yet */
+	int64_t alone_at_ms;  /* when to stop waiting for a standby; 0: one follows */
+	bool is_waived;       /* commits wait for no standby */
 };
 
 /* Updates the record's position and standbys, and the active set. The caller then stores the record, and only after
  * that configures the active set. If storing fails, it must repeat that and not call this function. */
 void pg_sync_step(struct pg_sync *s, struct pg_record *r, const struct pg_observation *o, uint64_t max_lag);
 
-/* Appends the value of synchronous_standby_names. With fewer than `quorum` standbys it blocks commits. */
+/* Appends the value of synchronous_standby_names. With fewer than `quorum` standbys it blocks commits, unless waived.
+ */
 void pg_sync_print(struct buf *out, const struct pg_sync *s, uint32_t quorum);
 
 /* ---- primary_conninfo ---- */

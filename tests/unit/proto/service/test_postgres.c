@@ -48,7 +48,8 @@ static bool is_eligible(const struct pg_record *r, struct pg_copy c)
 static void the_largest_record_fits_and_reads_back(void **state)
 {
 	struct pg_record r = {pg_name_of_peer("12D3KooWEyopABCDEFGH"), UINT64_MAX, 65535, 2000000000, 1999999999,
-				 UINT64_MAX, UINT64_MAX, true, 8, {.count = PG_STANDBYS_MAX}},
+				 UINT64_MAX, UINT64_MAX, true, 8, {.count = PG_STANDBYS_MAX}, true,
+				 "0000000100000000000000AF"},
 			 back;
 	struct buf text = BUF_INIT;
 
@@ -60,6 +61,8 @@ static void the_largest_record_fits_and_reads_back(void **state)
 	assert_in_range(text.len, 500, 1024);
 	assert_int_equal(pg_record_decode(buf_bytes(&text), &back), 0);
 	assert_true(back.system == r.system && back.position == r.position && back.is_stopped && back.quorum == 8);
+	assert_true(back.has_slots);
+	assert_string_equal(back.unarchived, r.unarchived);
 	assert_memory_equal(&back.standbys, &r.standbys, sizeof(r.standbys));
 	buf_deinit(&text);
 }
@@ -143,6 +146,18 @@ static void only_the_recorded_primary_finishes_a_promotion(void **state)
 	assert_true(pg_may_have_diverged(&r, &(struct pg_copy){.timeline = 1, .position = 1}));
 }
 
+static void an_adopted_primary_returns_after_a_crash_inside_its_first_record(void **state)
+{
+	struct pg_record r = synchronous;
+
+	(void)state;
+	r.position = r.fork;
+	expect_refusal(&r, copy_of("p", 3, 4900), "has not received any WAL");
+	r.parent = 0;
+	assert_true(is_eligible(&r, copy_of("p", 3, 4900)));
+	expect_refusal(&r, copy_of("a", 3, 4900), "has not received any WAL");
+}
+
 static void a_rebuilt_primary_neither_wins_nor_answers(void **state)
 {
 	struct pg_copy c = copy_of("p", 3, 9000);
@@ -190,7 +205,7 @@ static void a_standby_on_the_old_timeline_never_acknowledges(void **state)
 {
 	struct pg_record r = synchronous;
 	struct pg_sender x = {{"a"}, r.fork, 20000, true, false, true};
-	struct pg_observation o = {true, &x, 1, 9000};
+	struct pg_observation o = {true, &x, 1, .flushed = 9000};
 	struct pg_sync sync = {0};
 	struct buf text = BUF_INIT;
 
@@ -209,7 +224,7 @@ static void a_standby_is_forgotten_after_the_others_have_its_commits(void **stat
 {
 	struct pg_record r = synchronous;
 	struct pg_sender x[] = {{{"a"}, 9000, 9000, true, true, true}, {{"b"}, 9000, 9000, true, true, false}};
-	struct pg_observation o = {true, x, 2, 9000};
+	struct pg_observation o = {true, x, 2, .flushed = 9000};
 	struct pg_sync sync = {.active = r.standbys};
 
 	(void)state;
@@ -233,6 +248,50 @@ static void a_standby_is_forgotten_after_the_others_have_its_commits(void **stat
 	o.count = 0; /* the last one stays, and commits block */
 	pg_sync_step(&sync, &r, &o, MAX_LAG);
 	assert_true(sync.active.count == 1 && r.standbys.count == 1);
+}
+
+static void a_primary_commits_alone_only_while_that_is_recorded(void **state)
+{
+	struct pg_record r = synchronous;
+	struct pg_sender x = {{"a"}, 9000, 9000, true, false, true};
+	struct pg_observation o = {true, &x, 0, 20000, 1, false};
+	struct pg_sync sync = {.active = r.standbys};
+
+	(void)state;
+	pg_sync_step(&sync, &r, &o, MAX_LAG);
+	o.now_ms += PG_ALONE_MS;
+	pg_sync_step(&sync, &r, &o, MAX_LAG);
+	assert_false(sync.is_waived || pg_is_alone(&r));
+	o.may_be_alone = true;
+	pg_sync_step(&sync, &r, &o, MAX_LAG);
+	assert_true(sync.is_waived && pg_is_alone(&r));
+	expect_refusal(&r, copy_of("a", 3, 20000), "without a standby");
+	assert_true(is_eligible(&r, copy_of("p", 3, 20000)));
+
+	o.count = 1; /* commits do not wait for a standby that is far behind */
+	pg_sync_step(&sync, &r, &o, MAX_LAG);
+	assert_true(sync.is_waived);
+	x.flushed = 19999;
+	pg_sync_step(&sync, &r, &o, MAX_LAG);
+	pg_sync_step(&sync, &r, &o, MAX_LAG);
+	assert_true(!sync.is_waived && pg_is_alone(&r));
+	x.flushed = 20000;
+	pg_sync_step(&sync, &r, &o, MAX_LAG);
+	assert_true(is_eligible(&r, copy_of("a", 3, 20000)));
+}
+
+static void wal_is_fetched_only_from_a_copy_that_cannot_take_over(void **state)
+{
+	struct pg_answer answers[] = {{{"b"}, 9500, true}, {{"c"}, 9500, false}};
+	struct pg_copy a = copy_of("a", 3, 9000), level = copy_of("a", 3, 9500), stale = copy_of("a", 2, 100);
+
+	(void)state;
+	assert_ptr_equal(pg_find_donor(&synchronous, &a, answers, 1), answers);
+	assert_null(pg_find_donor(&synchronous, &a, answers, 2));
+	assert_null(pg_find_donor(&synchronous, &level, answers, 1));
+	assert_null(pg_find_donor(&synchronous, &stale, answers, 1));
+	answers[0].rank = PG_RANK_FORCED;
+	assert_null(pg_find_donor(&synchronous, &a, answers, 1));
 }
 
 static void a_conninfo_keeps_everything_but_its_target(void **state)
@@ -273,7 +332,9 @@ struct world {
 	struct pg_set written, loaded; /* the setting in the file, and in the postmaster */
 	bool can_acknowledge[NODES];   /* each WAL sender reloads by itself */
 	uint64_t acknowledged;
-	unsigned failovers, removals, refusals;
+	bool may_be_alone, has_written_waiver, has_loaded_waiver;
+	int64_t now_ms;
+	unsigned failovers, removals, refusals, lone_commits;
 };
 
 static bool happens(struct world *w, unsigned one_in)
@@ -309,7 +370,10 @@ static void keep_record(struct world *w)
 	struct pg_observation o = {.senders = senders, .flushed = w->copies[w->primary].position};
 	size_t before = w->wanted.standbys.count;
 
-	o.has_setting = w->loaded.count == w->sync.active.count;
+	w->now_ms += PG_ALONE_MS;
+	o.now_ms = w->now_ms;
+	o.may_be_alone = w->may_be_alone;
+	o.has_setting = w->loaded.count == w->sync.active.count && w->has_loaded_waiver == w->sync.is_waived;
 	for (size_t i = 0; i < w->loaded.count; i++)
 		o.has_setting &= pg_set_has(&w->sync.active, w->loaded.at[i].text);
 	for (int i = 0; i < NODES; i++) {
@@ -326,8 +390,10 @@ static void keep_record(struct world *w)
 	w->must_store = happens(w, 8);
 	if (!w->must_store || happens(w, 2)) /* a store that timed out may have taken effect */
 		w->stored = w->wanted;
-	if (!w->must_store)
+	if (!w->must_store) {
 		w->written = w->sync.active;
+		w->has_written_waiver = w->sync.is_waived;
+	}
 }
 
 static void hold_election(struct world *w, int elector)
@@ -355,7 +421,7 @@ static void hold_election(struct world *w, int elector)
 	w->primary = elector;
 	w->sync = (struct pg_sync){0};
 	w->written = w->loaded = w->sync.active;
-	w->must_store = false;
+	w->must_store = w->has_written_waiver = w->has_loaded_waiver = false;
 	memset(w->is_connected, 0, sizeof(w->is_connected));
 }
 
@@ -370,10 +436,14 @@ static void take_step(struct world *w)
 		w->primary = -1;
 	} else if (choice < 25) {
 		w->copies[w->primary].position++;
+		if (w->has_loaded_waiver)
+			w->acknowledged = w->copies[w->primary].position;
+		w->lone_commits += w->has_loaded_waiver;
 	} else if (choice < 45) {
 		keep_record(w);
 	} else if (choice < 55) {
 		w->loaded = w->written;
+		w->has_loaded_waiver = w->has_written_waiver;
 	} else if (choice < 70 && i != w->primary) { /* a standby disconnects or connects, or its sender reloads */
 		w->is_connected[i] = !happens(w, 4);
 		w->can_acknowledge[i] = pg_set_has(&w->loaded, w->copies[i].name.text);
@@ -384,7 +454,7 @@ static void take_step(struct world *w)
 
 static void no_acknowledged_commit_is_lost(void **state)
 {
-	unsigned failovers = 0, removals = 0, refusals = 0, acknowledging = 0;
+	unsigned failovers = 0, removals = 0, refusals = 0, acknowledging = 0, lone_commits = 0;
 
 	(void)state;
 	for (uint64_t seed = 0; seed < SEEDS; seed++) {
@@ -392,6 +462,7 @@ static void no_acknowledged_commit_is_lost(void **state)
 
 		rng_seed(&w.random, seed);
 		w.wanted = w.stored;
+		w.may_be_alone = seed % 4 == 0;
 		for (int i = 0; i < NODES; i++)
 			w.copies[i] = copy_of((char[]){(char)('a' + i), '\0'}, 1, 0);
 		for (int step = 0; step < STEPS; step++)
@@ -399,10 +470,12 @@ static void no_acknowledged_commit_is_lost(void **state)
 		failovers += w.failovers;
 		removals += w.removals;
 		refusals += w.refusals;
+		lone_commits += w.lone_commits;
 		acknowledging += w.acknowledged > 0;
 	}
 	/* The run proves something only if all of this happened. */
 	assert_true(failovers > SEEDS && removals > SEEDS && refusals > SEEDS && acknowledging == SEEDS);
+	assert_true(lone_commits > SEEDS);
 }
 
 int main(void)
@@ -414,11 +487,14 @@ int main(void)
 		cmocka_unit_test(a_stale_copy_is_refused_unless_forced),
 		cmocka_unit_test(a_clean_shutdown_allows_no_lag_and_needs_no_quorum),
 		cmocka_unit_test(only_the_recorded_primary_finishes_a_promotion),
+		cmocka_unit_test(an_adopted_primary_returns_after_a_crash_inside_its_first_record),
 		cmocka_unit_test(a_rebuilt_primary_neither_wins_nor_answers),
 		cmocka_unit_test(wal_after_a_clean_shutdown_means_another_primary),
 		cmocka_unit_test(a_synchronous_failover_needs_enough_answers),
 		cmocka_unit_test(a_standby_on_the_old_timeline_never_acknowledges),
 		cmocka_unit_test(a_standby_is_forgotten_after_the_others_have_its_commits),
+		cmocka_unit_test(a_primary_commits_alone_only_while_that_is_recorded),
+		cmocka_unit_test(wal_is_fetched_only_from_a_copy_that_cannot_take_over),
 		cmocka_unit_test(a_conninfo_keeps_everything_but_its_target),
 		cmocka_unit_test(no_acknowledged_commit_is_lost),
 	};

@@ -1,0 +1,176 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "proto/service/postgres_status.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "proto/base/buf.h"
+
+#define LAG_MAX ((UINT64_C(1) << 53) - 1) /* the largest number in JSON-RPC; a larger lag is reported as this */
+
+const char *const pg_status_settings[PG_STATUS_SETTINGS] = {"max_connections", "max_worker_processes",
+	"max_wal_senders", "max_prepared_transactions", "max_locks_per_transaction"};
+
+static const char *const role_names[] = {[PG_STATUS_STOPPED] = "stopped",
+	[PG_STATUS_UNAVAILABLE] = "unavailable",
+	[PG_STATUS_STANDBY] = "standby",
+	[PG_STATUS_PRIMARY] = "primary",
+	[PG_STATUS_REBUILDING] = "rebuilding"};
+
+static const struct {
+	const char *code, *text;
+} problems[] = {
+#define X(id, code, text) {code, text},
+	PG_PROBLEMS(X)
+#undef X
+};
+
+const char *pg_problem_code(enum pg_problem problem)
+{
+	return problems[problem].code;
+}
+
+const char *pg_problem_text(enum pg_problem problem)
+{
+	return problems[problem].text;
+}
+
+/* ---- the line ---- */
+
+void pg_status_encode(const struct pg_status *s, char to[PG_STATUS_SIZE])
+{
+	struct buf line = BUF_INIT;
+	unsigned bits = 0;
+
+	for (unsigned i = 0; i < PG_PROBLEM_COUNT; i++)
+		bits |= (unsigned)s->has_problem[i] << i;
+	(void)buf_printf(&line, "%s t=%" PRIu32, role_names[s->role], s->timeline);
+	if (s->has_lag)
+		(void)buf_printf(&line, " lag=%" PRIu64, s->lag < LAG_MAX ? s->lag : LAG_MAX);
+	(void)buf_printf(&line, " sync=%d p=%u", s->is_synchronous, bits);
+	if (s->has_local_slots)
+		(void)buf_put_str(&line, " local=1");
+	for (size_t i = 0; s->settings[0] && i < PG_STATUS_SETTINGS; i++)
+		(void)buf_printf(&line, "%s%" PRIu32, i ? "," : " set=", s->settings[i]);
+	(void)snprintf(to, PG_STATUS_SIZE, "%s", buf_cstr(&line));
+	buf_deinit(&line);
+}
+
+/* Reads the first `count` numbers after `key` into `to`, which is zeroed. A missing key is no error. */
+static bool read_numbers(const char *line, const char *key, uint64_t max, uint64_t *to, size_t count)
+{
+	const char *at = strstr(line, key);
+
+	if (!at)
+		return true;
+	at += strlen(key);
+	for (size_t i = 0; i < count; i++) {
+		if ((i > 0 && *at++ != ',') || *at < '0' || *at > '9')
+			return false;
+		for (; *at >= '0' && *at <= '9'; at++) {
+			to[i] = to[i] * 10 + (uint64_t)(*at - '0');
+			if (to[i] > max)
+				return false;
+		}
+	}
+	return *at == '\0' || *at == ' ' || *at == ',';
+}
+
+static bool read_role(const char *line, enum pg_status_role *ret)
+{
+	for (size_t i = 0; i < sizeof(role_names) / sizeof(role_names[0]); i++)
+		if (bytes_eq(bytes_of(line, strcspn(line, " ")), bytes_str(role_names[i]))) {
+			*ret = (enum pg_status_role)i;
+			return true;
+		}
+	return false;
+}
+
+bool pg_status_decode(const char *text, struct pg_status *ret)
+{
+	uint64_t timeline = 0, sync = 0, bits = 0, settings[PG_STATUS_SETTINGS] = {0};
+	struct pg_status s = {0};
+
+	if (!text || !read_role(text, &s.role) || !read_numbers(text, " t=", UINT32_MAX, &timeline, 1) ||
+		!read_numbers(text, " lag=", LAG_MAX, &s.lag, 1) || !read_numbers(text, " sync=", 1, &sync, 1) ||
+		!read_numbers(text, " p=", UINT32_MAX, &bits, 1) ||
+		!read_numbers(text, " set=", UINT32_MAX, settings, PG_STATUS_SETTINGS))
+		return false;
+	s.timeline = (uint32_t)timeline;
+	s.has_lag = strstr(text, " lag=") != NULL;
+	s.is_synchronous = sync;
+	s.has_local_slots = strstr(text, " local=1") != NULL;
+	for (unsigned i = 0; i < PG_PROBLEM_COUNT; i++)
+		s.has_problem[i] = bits >> i & 1;
+	for (size_t i = 0; i < PG_STATUS_SETTINGS; i++)
+		s.settings[i] = (uint32_t)settings[i];
+	*ret = s;
+	return true;
+}
+
+static bool is_same_line(const struct pg_status *a, const struct pg_status *b)
+{
+	char x[PG_STATUS_SIZE], y[PG_STATUS_SIZE];
+
+	pg_status_encode(a, x);
+	pg_status_encode(b, y);
+	return strcmp(x, y) == 0;
+}
+
+mono_t pg_status_due(const struct pg_status *published, mono_t published_at, const struct pg_status *current)
+{
+	struct pg_status with_old_lag = *current;
+
+	if (is_same_line(published, current))
+		return MONO_NEVER;
+	with_old_lag.lag = published->lag;
+	return mono_add_ms(published_at, is_same_line(published, &with_old_lag) ? PG_STATUS_LAG_MS : 0);
+}
+
+/* ---- views ---- */
+
+static bool differs_in(const struct pg_status *s, const struct pg_status *primary, size_t setting)
+{
+	return s->settings[0] && primary->settings[0] && s->settings[setting] != primary->settings[setting];
+}
+
+void pg_status_compare(struct pg_status *s, const struct pg_status *primary)
+{
+	s->has_problem[PG_PROBLEM_SETTINGS_DIFFER] = false;
+	for (size_t i = 0; i < PG_STATUS_SETTINGS; i++)
+		s->has_problem[PG_PROBLEM_SETTINGS_DIFFER] |= differs_in(s, primary, i);
+}
+
+static json_t *describe_problem(const struct pg_status *s, const struct pg_status *primary, enum pg_problem problem)
+{
+	const char *separator = ":";
+	struct buf text = BUF_INIT;
+	json_t *object;
+
+	(void)buf_put_str(&text, problems[problem].text);
+	for (size_t i = 0; problem == PG_PROBLEM_SETTINGS_DIFFER && i < PG_STATUS_SETTINGS; i++)
+		if (differs_in(s, primary, i)) {
+			(void)buf_printf(&text, "%s %s is %" PRIu32 ", not %" PRIu32, separator, pg_status_settings[i],
+				s->settings[i], primary->settings[i]);
+			separator = ";";
+		}
+	object = json_pack("{s:s, s:s}", "code", problems[problem].code, "text", buf_cstr(&text));
+	buf_deinit(&text);
+	return object;
+}
+
+json_t *pg_status_describe(const struct pg_status *s, const struct pg_status *primary)
+{
+	json_t *list = json_array(), *settings = json_object();
+
+	for (enum pg_problem p = 0; p < PG_PROBLEM_COUNT; p++)
+		if (s->has_problem[p])
+			json_array_append_new(list, describe_problem(s, primary, p));
+	for (size_t i = 0; s->settings[0] && i < PG_STATUS_SETTINGS; i++)
+		json_object_set_new(settings, pg_status_settings[i], json_integer(s->settings[i]));
+	return json_pack("{s:s, s:o?, s:o?, s:b, s:b, s:o, s:o}", "role", role_names[s->role], "timeline",
+		s->timeline ? json_integer(s->timeline) : NULL, "lag_bytes",
+		s->has_lag ? json_integer((json_int_t)s->lag) : NULL, "synchronous", s->is_synchronous, "local_slots",
+		s->has_local_slots, "settings", settings, "problems", list);
+}

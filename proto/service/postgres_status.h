@@ -1,0 +1,79 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* postgres_status.h: what a supervisor says about its PostgreSQL copy. It is only displayed; no election depends on it.
+ *
+ * The status is one line in the `details` of a report, which daemons of every release store and pass on:
+ *
+ *     standby t=3 lag=4096 sync=1 p=2 set=100,8,10,0,64
+ *
+ * Readers skip words and problem bits that they do not know. Every report is flooded and written to every member's
+ * disk, so a change of the lag alone is published at a limited rate. */
+#ifndef P2POS_SERVICE_POSTGRES_STATUS_H
+#define P2POS_SERVICE_POSTGRES_STATUS_H
+
+#include <jansson.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "proto/base/clock.h"
+
+#define PG_STATUS_KEY    "postgres"
+#define PG_STATUS_SIZE   136   /* of the longest line, with the NUL */
+#define PG_STATUS_LAG_MS 10000 /* a new lag waits this long after the previous report */
+
+enum pg_status_role {
+	PG_STATUS_STOPPED,
+	PG_STATUS_UNAVAILABLE, /* the server starts, stops or does not answer */
+	PG_STATUS_STANDBY,
+	PG_STATUS_PRIMARY,
+	PG_STATUS_REBUILDING,
+};
+
+/* The position is the bit on the wire, so new ones go last. The text follows the name of the node. */
+#define PG_PROBLEMS(X)                                                                                                 \
+	X(COMMITS_BLOCKED, "commits_blocked", "blocks commits: too few synchronous standbys are streaming")            \
+	X(REPLAY_STOPPED, "replay_stopped", "has stopped replaying WAL")                                               \
+	X(WAL_MISSING, "wal_missing", "can never catch up: the primary has removed WAL that it needs")                 \
+	X(NEEDS_REBUILD, "needs_rebuild", "has a copy that cannot follow the primary")                                 \
+	X(ALONE, "alone", "commits without a synchronous standby, so no failover is possible")                         \
+	X(NOT_STREAMING, "not_streaming", "does not stream from the primary")                                          \
+	X(SETTINGS_DIFFER, "settings_differ", "has settings that differ from the primary's")
+enum pg_problem {
+#define X(id, code, text) PG_PROBLEM_##id,
+	PG_PROBLEMS(X)
+#undef X
+		PG_PROBLEM_COUNT
+};
+
+/* A standby stops its replay if one of these is lower than on the primary. */
+#define PG_STATUS_SETTINGS 5
+extern const char *const pg_status_settings[PG_STATUS_SETTINGS];
+
+/* Zero-initialized, it describes a stopped server of which nothing is known. */
+struct pg_status {
+	enum pg_status_role role;
+	uint32_t timeline; /* 0: unknown */
+	bool has_lag;
+	uint64_t lag;         /* bytes of the primary's WAL that a standby has not replayed */
+	bool is_synchronous;  /* a standby may acknowledge commits; a primary waits for that */
+	bool has_local_slots; /* the primary has logical slots that the next one will lack */
+	bool has_problem[PG_PROBLEM_COUNT];
+	uint32_t settings[PG_STATUS_SETTINGS]; /* of the running server; unknown if the first is 0 */
+};
+
+void pg_status_encode(const struct pg_status *s, char to[PG_STATUS_SIZE]);
+/* Returns false for NULL, an unknown role or a malformed number. */
+bool pg_status_decode(const char *text, struct pg_status *ret);
+
+/* When to publish `current`, if `published` went out at `published_at`. MONO_NEVER if they are equal. */
+mono_t pg_status_due(const struct pg_status *published, mono_t published_at, const struct pg_status *current);
+
+/* Sets PG_PROBLEM_SETTINGS_DIFFER, which only a reader of both reports can know. */
+void pg_status_compare(struct pg_status *s, const struct pg_status *primary);
+
+const char *pg_problem_code(enum pg_problem problem);
+const char *pg_problem_text(enum pg_problem problem);
+
+/* A new POSTGRES object (rpc-methods.md). `primary` is the status that `s` was compared with. */
+json_t *pg_status_describe(const struct pg_status *s, const struct pg_status *primary);
+
+#endif
