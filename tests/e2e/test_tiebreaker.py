@@ -1,0 +1,223 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A pair of servers with `--tiebreaker`, as their neighbors see it. Needs root.
+
+tests/sim/tiebreaker.c has the timing and the rare cases. Here the kernels report every change of the address, so that a
+gap of any length is noticed.
+"""
+import contextlib
+import os
+import select
+import socket
+import struct
+import tempfile
+import unittest
+
+import sites
+from advice import heeded, runs
+from namespaces import Prober, mac_of, open_socket
+from p2pos import P2POSCTL, Answer, Cluster, Net, run, wait_until
+from sites import Server
+from test_lease_voters import wait_voters
+
+TERM = ("--term", "4s")  # longer than the stalls of a busy test host
+ANSWER_S = 0.05  # a missed answer only repeats a wait
+RTMGRP_IFADDR, RTM_NEWADDR, RTM_DELADDR, SO_RCVBUFFORCE = 0x110, 20, 21, 33
+
+
+class Pair(unittest.TestCase):
+    """Two members, and a gateway that is also the client."""
+
+    VIP, CIDR, GATEWAY = "10.77.0.100", "10.77.0.100/16", "10.77.0.3"
+
+    def setUp(self):
+        self.net = self.enterContext(Net(3))
+        self.macs = [mac_of(name) for name in self.net.names]
+        self.cluster = self.enterContext(Cluster(2, hosts=self.net.hosts, netns=self.net.names))
+        self.cluster.form()
+        self.site = self.enterContext(sites.Site(self.net))
+        self.a, self.b = (Server(self.site, slot, node) for slot, node in enumerate(self.cluster))
+
+    def supervise(self, server: Server, *options: str):
+        server.start_program([P2POSCTL, "--socket", server.node.socket, "service", "run", "web", "--address", self.CIDR,
+                              "--tiebreaker", self.GATEWAY, *TERM, *options], server.node.dir / "web.log")
+
+    def start_pair(self, *options: str):
+        """`a` gets the lease, although `b` has the higher priority."""
+        self.supervise(self.a, *options)
+        self.wait_view(self.a, state="running", without_quorum=False)
+        wait_voters(*self.cluster)
+        self.supervise(self.b, "--priority", "10")
+        self.wait_view(self.a, state="running", without_quorum=False, standbys=1, holder=self.a.node.peer_id)
+        self.changes = [self.enterContext(open_socket(s.netns, socket.AF_NETLINK, socket.SOCK_RAW)) for s in (self.a, self.b)]
+        for s in self.changes:
+            s.setsockopt(socket.SOL_SOCKET, SO_RCVBUFFORCE, 1 << 24)  # every renewal is reported too
+            s.bind((0, RTMGRP_IFADDR))
+
+    def wait_view(self, server: Server, **fields: object) -> dict:
+        def matches() -> object:
+            view = next(iter(server.node.rpc("service.list")["services"]), None)
+            return view and fields.items() <= view.items() and view
+        return wait_until(f"{server} shows {fields}", matches, pause=0.1)
+
+    def count_changes(self, server: Server, kind: int) -> int:
+        """Since the last call for this server."""
+        s, count = self.changes[server.slot], 0
+        address = socket.inet_pton(socket.AF_INET6 if ":" in self.VIP else socket.AF_INET, self.VIP)
+        while select.select([s], [], [], 0)[0]:
+            message = s.recv(4096)
+            count += struct.unpack_from("IH", message)[1] == kind and address in message
+        return count
+
+    def wait_owners(self, *servers: Server):
+        def answerers() -> set[str]:
+            with contextlib.closing(Prober(self.net.names[2], self.VIP)) as prober:
+                prober.ask()
+                select.select([prober.socket], [], [], ANSWER_S)
+                return prober.read_answerers()
+        wait_until(f"{servers} answer", lambda: answerers() == {self.macs[s.slot] for s in servers}, pause=0.05)
+
+    def ctl(self, server: Server, *words: str) -> Answer:
+        return run([P2POSCTL, "--socket", server.node.socket, *words], netns=server.netns, check=False)
+
+    def assert_only_a_has_served_without_a_gap(self):
+        self.assertEqual(self.count_changes(self.a, RTM_DELADDR), 0)
+        self.assertEqual(self.count_changes(self.b, RTM_NEWADDR), 0)
+        self.wait_owners(self.a)
+
+
+class IPv4(Pair):
+    def test_the_standby_loses_power_and_returns_without_a_gap(self):
+        self.start_pair()
+        before = self.wait_view(self.a)["token"]
+        self.b.cut_power()
+        self.wait_view(self.a, state="running", without_quorum=True, level="warning", token=None, holder=self.a.node.peer_id)
+        wait_until("it has no quorum", lambda: self.ctl(self.a, "health").code != 0, pause=0.2)
+        for command in ("status", "service list", "service show web", "doctor", "service move web"):
+            answer = self.ctl(self.a, *command.split())
+            self.assertIn("running without quorum", answer.out + answer.err, command)
+            self.assertNotIn("only two voters", answer.out, command)
+        metrics = self.ctl(self.a, "metrics").out
+        for name in ("without_quorum", "up", "has_holder", "active"):
+            self.assertIn(f'p2pos_service_{name}{{service="web"}} 1', metrics)
+        self.assertIn("service web: running without quorum\n", (self.a.node.dir / "web.log").read_text())
+
+        self.b.restore_power()
+        self.b.node.start()
+        self.supervise(self.b, "--priority", "10")
+        view = self.wait_view(self.b, state="running", without_quorum=False, standbys=1, holder=self.a.node.peer_id)
+        self.assertGreater(view["token"], before)
+        self.assert_only_a_has_served_without_a_gap()
+
+    def test_blocked_cluster_traffic_leaves_one_owner_and_a_failed_check_still_moves_it(self):
+        broken = self.a.node.dir / "broken"
+        self.start_pair("--check", f"test ! -e {broken}", "--check-timeout", "1m")
+        self.site.cut_off(self.a)
+        self.wait_view(self.a, without_quorum=True)
+        view = self.wait_view(self.b, state="running", without_quorum=True, holder=None)
+        self.assertIn(self.macs[0], view["reason"])
+        self.assert_only_a_has_served_without_a_gap()
+
+        broken.touch()
+        self.wait_view(self.b, state="running", without_quorum=True, holder=self.b.node.peer_id)
+        self.wait_owners(self.b)
+        self.site.heal()
+        self.wait_view(self.a, state="running", without_quorum=False, holder=self.b.node.peer_id)
+        self.assertEqual(self.count_changes(self.b, RTM_DELADDR), 0)
+
+    def test_a_restarted_daemon_drops_the_extension_and_a_requirement_counts_without_quorum(self):
+        broken = self.a.node.dir / "broken"
+        self.start_pair("--require", f"test ! -e {broken}", "--check-timeout", "1m")
+        self.a.node.rpc("node.restarting")
+        self.a.node.stop()
+        self.a.node.start()
+        wait_until("the supervisor has confirmed its deadlines", lambda: (
+            lease := self.a.node.rpc("lease.get", lease="web"))["here"] == "held" and not lease["unconfirmed"])
+        self.assert_only_a_has_served_without_a_gap()
+
+        self.b.cut_power()
+        self.wait_view(self.a, state="running", without_quorum=True)
+        broken.touch()
+        self.wait_view(self.a, state="no_holder")
+        self.wait_owners()
+
+    def test_an_operator_restarts_the_address_and_stops_and_starts_it_without_quorum(self):
+        self.start_pair()
+        self.a.node.rpc("service.restart", service="web")
+        self.assertGreater(self.count_changes(self.a, RTM_DELADDR), 0)
+        self.b.cut_power()
+        self.wait_view(self.a, without_quorum=True)
+        wait_until("it has no quorum", lambda: self.ctl(self.a, "health").code != 0, pause=0.2)
+        self.assertIn("is offline and may still run it", self.ctl(self.a, "service", "stop", "web").err)
+        self.wait_view(self.a, state="stopped")
+        self.wait_owners()
+        self.a.node.rpc("service.start", service="web")
+        self.wait_owners(self.a)
+
+    def test_a_standby_refuses_a_used_address_and_takes_other_changes_without_the_tiebreaker(self):
+        def change(verb: str, *options: str) -> Answer:
+            return self.ctl(self.b, "service", verb, "web", "--dir", str(self.b.node.dir / "services"), *options)
+        self.start_pair()
+        self.assertEqual(change("add", "--address", self.CIDR, "--tiebreaker", self.GATEWAY, *TERM).code, 0)
+        run(["ip", "-n", self.net.names[2], "address", "add", "10.77.0.101/16", "dev", "eth0"])
+        self.assertIn(f"10.77.0.101 is already in use by {self.macs[2]}",
+                      change("set", "--address", self.CIDR, "--address", "10.77.0.101/16").err)
+        run(["ip", "-n", self.net.names[2], "address", "flush", "dev", "eth0"])
+        self.assertEqual(change("set", "--priority", "3").code, 0)
+
+    def test_a_server_whose_daemon_was_stopped_still_takes_over(self):
+        self.start_pair()
+        self.a.node.stop()
+        self.wait_owners(self.b)
+        self.b.cut_power()
+        self.wait_owners(self.a)
+
+    def test_a_holder_that_freezes_without_quorum_is_silenced(self):
+        self.start_pair()
+        self.site.cut_off(self.a)
+        self.wait_view(self.a, without_quorum=True)
+        self.a.freeze()
+        self.addCleanup(self.a.kill_processes)
+        # Only the fence can end this address.
+        run(["ip", "-n", self.a.netns, *f"address replace {self.VIP}/32 dev eth0 valid_lft 600 preferred_lft 0".split()])
+        self.wait_view(self.b, state="running", without_quorum=True, holder=self.b.node.peer_id)
+        self.wait_owners(self.b)
+
+    @runs("name another host on the network of the virtual IP, such as its gateway")
+    def test_an_unusable_tiebreaker_is_refused_and_leaves_nothing_behind(self):
+        directory = self.enterContext(tempfile.TemporaryDirectory())
+
+        def add(verb: str, tiebreaker: str) -> Answer:
+            return self.ctl(self.a, "service", verb, "web", "--dir", directory, "--address", self.CIDR, "--tiebreaker", tiebreaker)
+        for tiebreaker, error in ((self.VIP, "is a virtual IP of this service"), ("fe80::1", "of the same IP version"),
+                                  ("10.77.0.3/16", "without a prefix"), ("224.0.0.1", "address of another host")):
+            answer = add("run", tiebreaker)
+            self.assertEqual(answer.code, 64, answer.err)
+            self.assertIn(error, answer.err)
+        answer = add("add", "10.77.0.99")
+        self.assertEqual(answer.code, 78, answer.err)
+        self.assertIn("--tiebreaker 10.77.0.99 does not answer ARP on eth0", answer.err)
+        self.assertEqual((os.listdir(directory), self.a.node.rpc("service.list")["services"]), ([], []))
+        added = add("add", self.GATEWAY)
+        self.assertEqual((added.code, added.err), (0, ""))
+        added = self.ctl(self.a, "service", "add", "web", "--dir", directory, "--address", self.CIDR)
+        self.assertIn("--tiebreaker prevents that", added.err)
+        heeded(answer.err)
+
+
+class IPv6(Pair):
+    VIP, CIDR, GATEWAY = "fd00:77::100", "fd00:77::100/64", "fe80::3"
+
+    def test_the_holder_loses_power_and_the_address_then_depends_on_the_tiebreaker(self):
+        for name, address in zip(self.net.names, ("fd00:77::1/64", "fd00:77::2/64", "fe80::3/64")):
+            run(["ip", "-n", name, "address", "add", address, "dev", "eth0", "nodad"])
+        self.start_pair()
+        self.site.cut_off(self.a)
+        self.wait_view(self.b, without_quorum=True, holder=None)  # the notes pass in neighbor discovery too
+        self.a.cut_power()
+        self.wait_view(self.b, state="running", without_quorum=True, holder=self.b.node.peer_id)
+        self.wait_owners(self.b)
+        run(["ip", "-n", self.net.names[2], "address", "del", "fe80::3/64", "dev", "eth0"])
+        self.wait_view(self.b, state="no_holder", without_quorum=False)
+        self.wait_owners()
+        log = self.b.node.dir / "web.log"
+        wait_until("the log says why", lambda: "the tiebreaker fe80::3 does not answer on eth0" in log.read_text())

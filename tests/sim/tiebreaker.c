@@ -1,0 +1,668 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* tiebreaker.c: the tiebreaker and the failover policy on real leases, beside a simulated Ethernet segment.
+ *
+ * Checked after every step:
+ * - Two machines answer for the address only if frames between them were lost within the last term and a bit.
+ * - A machine answers only under a lease, or within a term of a reply from the tiebreaker.
+ * The scenarios add limits for gaps. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "proto/base/mem.h"
+#include "proto/service/tiebreaker.h"
+#include "tests/lib/lease_sim.h"
+#include "tests/lib/p2ptest.h"
+#include "tests/lib/seeds.h"
+
+#define SEEDS    12
+#define FAULTS   30 /* at each site */
+#define MACHINES 3
+#define TERM_MS  1000
+#define STEP_MS  10 /* also the delay of a frame */
+#define INBOX    64 /* a frozen supervisor's socket drops further frames */
+#define NODE(i)  (1u << (i))
+
+struct frame {
+	enum { FRAME_NOTE, FRAME_OWNER, FRAME_REPLY } kind;
+	uint8_t mac[TIEBREAKER_MAC_SIZE], note[TIEBREAKER_NOTE_SIZE];
+	int64_t sent_ms;
+};
+
+struct machine {
+	struct policy *policy; /* NULL while the machine is off */
+	struct tiebreaker *tiebreaker;
+	int priority;
+	bool has_lease, has_address;
+	struct policy_order order;
+	mono_t kill_at, lease_end;
+	int64_t reply_ms;
+	struct frame inbox[INBOX];
+	size_t frame_count;
+
+	unsigned side;    /* fault: frames pass only within a side of the segment */
+	bool fails_check; /* fault */
+};
+
+static struct site {
+	struct lease_sim *s;
+	uint64_t seed;
+	unsigned count;
+	struct machine machines[MACHINES];
+	int64_t now_ms, lost_ms[MACHINES][MACHINES];
+	int64_t gap_ms, overlap_ms; /* in total */
+	unsigned starts;
+
+	unsigned sides_with_tiebreaker; /* fault: a mask */
+	unsigned loss_percent;          /* fault */
+	bool strips_notes;              /* fault */
+} * w;
+
+static mono_t read_clock(unsigned i)
+{
+	return sim_mono(w->s, &w->s->nodes[i]);
+}
+
+static bool answers(unsigned i)
+{
+	return w->machines[i].has_address && mono_before(read_clock(i), w->machines[i].kill_at);
+}
+
+/* Returns -1 unless exactly one machine answers. */
+static int find_owner(void)
+{
+	int owner = -1, count = 0;
+
+	for (unsigned i = 0; i < w->count; i++)
+		if (answers(i)) {
+			owner = (int)i;
+			count++;
+		}
+	return count == 1 ? owner : -1;
+}
+
+/* ---- the segment ---- */
+
+static bool is_lost(void)
+{
+	return w->loss_percent && sim_random(w->s, 100) < w->loss_percent;
+}
+
+static bool send_frame(unsigned from, unsigned to, struct frame f)
+{
+	struct machine *m = &w->machines[to];
+
+	if (m->side != w->machines[from].side || is_lost()) {
+		w->lost_ms[from][to] = w->lost_ms[to][from] = w->now_ms;
+		return false;
+	}
+	f.mac[5] = (uint8_t)(from + 1);
+	f.sent_ms = w->now_ms;
+	if (m->policy && m->frame_count < INBOX)
+		m->inbox[m->frame_count++] = f;
+	return true;
+}
+
+static void send_round(unsigned i, const struct tiebreaker_note *note)
+{
+	struct frame f = {.kind = FRAME_NOTE};
+
+	if (w->s->traces)
+		printf("%lld ms: %u sends role %d\n", (long long)w->now_ms, i, note->role);
+	if (!w->strips_notes)
+		tiebreaker_encode_note(note, f.note);
+	for (unsigned k = 0; k < w->count; k++)
+		if (k != i && send_frame(i, k, f) && answers(k))
+			(void)send_frame(k, i, (struct frame){.kind = FRAME_OWNER});
+	if ((w->sides_with_tiebreaker & NODE(w->machines[i].side)) &&
+		send_frame(i, i, (struct frame){.kind = FRAME_REPLY}))
+		w->machines[i].reply_ms = w->now_ms;
+}
+
+static void receive_frames(unsigned i)
+{
+	struct machine *m = &w->machines[i];
+	struct tiebreaker_note note;
+	size_t n = 0;
+
+	for (const struct frame *f = m->inbox; n < m->frame_count && f->sent_ms < w->now_ms; n++, f++)
+		if (f->kind == FRAME_REPLY)
+			tiebreaker_hear_reply(m->tiebreaker);
+		else if (f->kind == FRAME_OWNER)
+			tiebreaker_hear_owner(m->tiebreaker, f->mac, read_clock(i));
+		else if (tiebreaker_decode_note(f->note, &note))
+			tiebreaker_hear_note(m->tiebreaker, f->mac, &note, read_clock(i));
+	m->frame_count -= n;
+	memmove(m->inbox, m->inbox + n, m->frame_count * sizeof(m->inbox[0]));
+}
+
+/* ---- one supervisor ---- */
+
+static void read_daemon(unsigned i)
+{
+	static struct policy_view view;
+	const struct sim_client *client = &w->s->nodes[i].clients[0];
+	struct machine *m = &w->machines[i];
+	struct leases_view lease = sim_view(w->s, i, 0);
+	mono_t now = read_clock(i);
+
+	view.count = 0;
+	view.order = m->order;
+	for (unsigned k = 0; k < w->count; k++)
+		if (k != i && w->machines[k].policy && w->s->nodes[k].leases && !w->s->cut[k][i])
+			view.peers[view.count++] = (struct policy_peer){.id = {(char)('0' + k)},
+				.state = policy_status(w->machines[k].policy)->state,
+				.is_holder = peer_id_eq(&w->s->nodes[k].id, &lease.holder),
+				.token = policy_status(w->machines[k].policy)->token};
+	tiebreaker_set_view(m->tiebreaker, &view);
+	if (client->state == CLIENT_RUNNING && lease.state == LEASES_HELD) {
+		m->has_lease = true;
+		m->lease_end = mono_add_ms(now, lease.hard_ms);
+		tiebreaker_hold_lease(m->tiebreaker, &(struct policy_grant){.token = client->want.token,
+							     .stop_at = mono_add_ms(now, lease.left_ms),
+							     .kill_at = m->lease_end});
+	} else if (client->state == CLIENT_WAITING) {
+		tiebreaker_await_lease(m->tiebreaker, mono_add_ms(now, lease.left_ms), lease.why == LEASES_WHY_DRAINED);
+	} else if (client->state != CLIENT_RUNNING && m->has_lease) {
+		tiebreaker_lose_lease(m->tiebreaker, m->lease_end, now);
+	} else if (client->state == CLIENT_STOPPING) {
+		sim_leave(w->s, i, 0);
+	}
+}
+
+static void release_lease(unsigned i)
+{
+	w->machines[i].has_lease = false;
+	w->machines[i].lease_end = MONO_ZERO;
+	sim_leave(w->s, i, 0);
+}
+
+static bool apply_tiebreaker(unsigned i)
+{
+	struct machine *m = &w->machines[i];
+	struct tiebreaker_decision d;
+	unsigned count = 0;
+
+	for (; tiebreaker_next(m->tiebreaker, read_clock(i), &d); count++) {
+		assert_true(count < 20);
+		if (d.kind == TIEBREAKER_SEND_ROUND)
+			send_round(i, &d.note);
+		else if (d.kind == TIEBREAKER_SET_DEADLINES)
+			m->kill_at = d.grant.kill_at;
+		else if (d.kind == TIEBREAKER_RELEASE_LEASE)
+			release_lease(i);
+	}
+	assert_true(mono_before(read_clock(i), tiebreaker_deadline(m->tiebreaker)));
+	return count > 0;
+}
+
+static void execute_decision(unsigned i, const struct policy_decision *d)
+{
+	struct machine *m = &w->machines[i];
+
+	if (d->kind == POLICY_START || d->kind == POLICY_STOP) {
+		m->has_address = d->kind == POLICY_START;
+		w->starts += m->has_address;
+		policy_set_resource(m->policy, 0, m->has_address ? RESOURCE_RUNNING : RESOURCE_STOPPED, true, "");
+	} else if (d->kind == POLICY_RUN_CHECK) {
+		policy_finish_check(m->policy, d->index, !m->fails_check, "fault");
+	} else if (d->kind == POLICY_RELEASE) {
+		release_lease(i);
+		tiebreaker_finish_release(m->tiebreaker, read_clock(i));
+	}
+}
+
+static void step_machine(unsigned i)
+{
+	struct machine *m = &w->machines[i];
+	const struct sim_client *client = &w->s->nodes[i].clients[0];
+	struct policy_decision d;
+	bool competes;
+
+	if (w->s->nodes[i].leases)
+		read_daemon(i);
+	else
+		tiebreaker_set_view(m->tiebreaker, &(struct policy_view){0});
+	receive_frames(i);
+	(void)apply_tiebreaker(i);
+	do
+		while (policy_next(m->policy, read_clock(i), &d))
+			execute_decision(i, &d);
+	while (apply_tiebreaker(i));
+	competes = policy_status(m->policy)->competes && !tiebreaker_status(m->tiebreaker)->abstains;
+	if (competes && w->s->nodes[i].leases && client->state == CLIENT_IDLE && !m->has_lease)
+		sim_take(w->s, i, 0, (struct leases_want){.term_ms = TERM_MS, .margin_ms = 10}, false);
+	else if (!competes && client->state == CLIENT_WAITING)
+		sim_leave(w->s, i, 0);
+}
+
+/* ---- the site ---- */
+
+static void check_invariants(void)
+{
+	unsigned owners = 0;
+
+	for (unsigned i = 0; i < w->count; i++) {
+		const struct machine *m = &w->machines[i];
+
+		if (!answers(i))
+			continue;
+		owners++;
+		if (mono_reached(m->lease_end, read_clock(i)) && w->now_ms - m->reply_ms > TERM_MS)
+			fail_msg("%lld ms: %u answers without a lease and without the tiebreaker", (long long)w->now_ms,
+				i);
+		for (unsigned k = 0; k < i; k++)
+			if (answers(k) && !w->strips_notes && w->now_ms - w->lost_ms[i][k] > TERM_MS * 13 / 10)
+				fail_msg("SEED=%llu, %lld ms: %u and %u answer, and hear each other",
+					(unsigned long long)w->seed, (long long)w->now_ms, k, i);
+	}
+	w->gap_ms += owners == 0 ? STEP_MS : 0;
+	w->overlap_ms += owners > 1 ? STEP_MS : 0;
+	assert_string_equal(w->s->violation, "");
+}
+
+static void run_for(int64_t ms)
+{
+	for (; ms > 0; ms -= STEP_MS) {
+		sim_run(w->s, STEP_MS);
+		w->now_ms += STEP_MS;
+		for (unsigned i = 0; i < w->count; i++)
+			if (w->machines[i].policy && !w->s->nodes[i].is_frozen)
+				step_machine(i);
+		check_invariants();
+	}
+}
+
+static void power_on(unsigned i)
+{
+	struct machine *m = &w->machines[i];
+
+	w->s->nodes[i].is_frozen = false;
+	sim_start(w->s, i);
+	w->s->nodes[i].clients[0].is_external = true;
+	if (m->policy)
+		return;
+	m->policy = policy_new(&(struct policy_opts){.resources = {{POLICY_ADDRESS, "address"}},
+		.checks = {{POLICY_EVERYWHERE, 0, "check"}},
+		.resource_count = 1,
+		.check_count = 1,
+		.health = {100, 2, 2},
+		.term_ms = TERM_MS,
+		.start_timeout_ms = 3000,
+		.priority = m->priority});
+	policy_set_resource(m->policy, 0, RESOURCE_STOPPED, true, "");
+	m->tiebreaker = tiebreaker_new(m->policy, TERM_MS, m->priority, read_clock(i));
+	tiebreaker_set_mac(m->tiebreaker, (const uint8_t[TIEBREAKER_MAC_SIZE]){[5] = (uint8_t)(i + 1)});
+}
+
+static void power_off(unsigned i)
+{
+	struct machine *m = &w->machines[i];
+
+	w->s->nodes[i].is_frozen = false;
+	sim_power_off(w->s, i);
+	sim_leave(w->s, i, 0);
+	tiebreaker_free(m->tiebreaker);
+	policy_free(m->policy);
+	*m = (struct machine){.priority = m->priority, .side = m->side};
+}
+
+static int end_site(void **state)
+{
+	(void)state;
+	if (!w)
+		return 0;
+	for (unsigned i = 0; i < w->count; i++) {
+		tiebreaker_free(w->machines[i].tiebreaker);
+		policy_free(w->machines[i].policy);
+	}
+	sim_free(w->s);
+	free(w);
+	w = NULL;
+	return 0;
+}
+
+static void reset_counts(void)
+{
+	w->gap_ms = w->overlap_ms = 0;
+	w->starts = 0;
+}
+
+static void expect_leased_owner(void)
+{
+	assert_true(find_owner() >= 0);
+	assert_true(policy_status(w->machines[find_owner()].policy)->token != 0);
+}
+
+/* Returns the owner. The priority of a machine is its number times `priority_step`. */
+static unsigned start_site(uint64_t seed, unsigned count, int priority_step)
+{
+	(void)end_site(NULL);
+	w = xcalloc(1, sizeof(*w));
+	w->s = sim_new(seed, NODE(count) - 1);
+	w->seed = seed;
+	w->count = count;
+	w->sides_with_tiebreaker = NODE(0);
+	sim_run(w->s, 3000);
+	for (unsigned i = 0; i < count; i++) {
+		w->machines[i].priority = (int)i * priority_step;
+		power_on(i);
+	}
+	run_for(2000 + (int64_t)sim_random(w->s, 1000));
+	expect_leased_owner();
+	reset_counts();
+	return (unsigned)find_owner();
+}
+
+static void cut_cluster(void)
+{
+	for (unsigned i = 0; i < w->count; i++)
+		sim_partition(w->s, NODE(i));
+}
+
+static void repair_site(void)
+{
+	sim_heal(w->s);
+	w->loss_percent = 0;
+	w->sides_with_tiebreaker = NODE(0);
+	for (unsigned i = 0; i < w->count; i++) {
+		w->machines[i].side = 0;
+		w->machines[i].fails_check = false;
+		power_on(i);
+	}
+}
+
+#define FOR_SEEDS(n) for (uint64_t seed = seeds_first(); seed < seeds_end(n); seed++)
+
+/* ---- random faults ---- */
+
+static void inject_fault(bool spares_segment)
+{
+	int owner = find_owner();
+	unsigned i = owner >= 0 && sim_random(w->s, 2) ? (unsigned)owner : (unsigned)sim_random(w->s, w->count);
+	uint64_t kind = sim_random(w->s, spares_segment ? 11 : 15);
+
+	if (w->s->traces)
+		printf("%lld ms: fault %llu on %u\n", (long long)w->now_ms, (unsigned long long)kind, i);
+	switch (kind) {
+	case 0: power_off(i); break;
+	case 1: sim_stop(w->s, i); break;
+	case 2: w->s->nodes[i].is_frozen = w->s->nodes[i].leases != NULL; break;
+	case 3: sim_partition(w->s, NODE(i)); break;
+	case 4: cut_cluster(); break;
+	case 5: w->machines[i].fails_check = true; break;
+	case 6: w->sides_with_tiebreaker = 0; break;
+	case 7: power_on(i); break;
+	case 8: sim_heal(w->s); break;
+	case 11:
+	case 12: w->machines[i].side = 1; break;
+	case 13: w->sides_with_tiebreaker = NODE(0) | NODE(1); break;
+	case 14: w->loss_percent = 20; break;
+	default: repair_site(); break;
+	}
+}
+
+static void two_owners_need_lost_frames_and_a_lease_returns_after_the_faults(void **state)
+{
+	(void)state;
+	FOR_SEEDS(SEEDS)
+	{
+		bool spares_segment = seed % 2;
+
+		(void)start_site(seed, 2 + seed / 2 % 2, (int)(seed / 4 % 2));
+		for (int k = 0; k < FAULTS; k++) {
+			inject_fault(spares_segment);
+			run_for((int64_t)sim_random(w->s, sim_random(w->s, 2) ? 3000 : 300));
+		}
+		if (spares_segment && w->overlap_ms)
+			fail_msg("SEED=%llu: two owners for %lld ms", (unsigned long long)seed,
+				(long long)w->overlap_ms);
+		repair_site();
+		run_for(15000);
+		expect_leased_owner();
+	}
+}
+
+static void a_pair_has_no_gap_whatever_happens_to_the_standby_and_the_cluster(void **state)
+{
+	(void)state;
+	FOR_SEEDS(SEEDS / 2)
+	{
+		unsigned owner = start_site(seed, 2, 1), standby = 1 - owner;
+
+		for (int k = 0; k < FAULTS; k++) {
+			uint64_t kind = sim_random(w->s, 8);
+
+			if (w->s->traces)
+				printf("%lld ms: fault %llu\n", (long long)w->now_ms, (unsigned long long)kind);
+			switch (kind) {
+			case 0: power_off(standby); break;
+			case 1: sim_stop(w->s, (unsigned)sim_random(w->s, 2)); break;
+			case 2: cut_cluster(); break;
+			case 3: w->s->nodes[standby].is_frozen = w->s->nodes[standby].leases != NULL; break;
+			case 4: w->machines[standby].fails_check = true; break;
+			default: repair_site(); break;
+			}
+			run_for((int64_t)sim_random(w->s, 3000));
+		}
+		repair_site();
+		run_for(8000);
+		expect_leased_owner();
+		if (find_owner() != (int)owner || w->gap_ms || w->overlap_ms || w->starts)
+			fail_msg("SEED=%llu: a gap of %lld ms", (unsigned long long)seed, (long long)w->gap_ms);
+	}
+}
+
+/* ---- scenarios ---- */
+
+static void the_standby_of_a_pair_takes_over_after_one_term(void **state)
+{
+	(void)state;
+	FOR_SEEDS(SEEDS / 2)
+	{
+		unsigned owner = start_site(seed, 2, 0);
+
+		if (seed % 2) {
+			power_off(owner);
+		} else { /* it runs on, but its cable leads nowhere */
+			cut_cluster();
+			w->machines[owner].side = 1;
+		}
+		run_for(TERM_MS - 2 * STEP_MS);
+		assert_false(answers(1 - owner));
+		run_for(TERM_MS / 4 + 6 * STEP_MS);
+		assert_int_equal(find_owner(), 1 - owner);
+		assert_int_equal(policy_status(w->machines[1 - owner].policy)->token, 0);
+		assert_int_equal(w->overlap_ms, 0);
+	}
+}
+
+static void nothing_runs_without_quorum_and_without_the_tiebreaker(void **state)
+{
+	unsigned owner = start_site(seeds_first(), 2, 0);
+
+	(void)state;
+	w->sides_with_tiebreaker = 0;
+	run_for(3000);
+	assert_int_equal(w->gap_ms, 0); /* the lease does not need it */
+	assert_true(tiebreaker_status(w->machines[owner].tiebreaker)->is_unreachable);
+	cut_cluster();
+	run_for(TERM_MS);
+	reset_counts();
+	run_for(5000);
+	assert_int_equal(w->gap_ms, 5000);
+}
+
+static void priority_and_then_the_mac_address_order_the_standbys(void **state)
+{
+	(void)state;
+	for (int step = 0; step < 2; step++) {
+		unsigned owner = start_site(seeds_first(), 3, step);
+
+		cut_cluster();
+		power_off(owner);
+		run_for(3000);
+		assert_int_equal(find_owner(), step ? (owner == 2 ? 1 : 2) : (owner == 0 ? 1 : 0));
+		assert_int_equal(w->starts, 1);
+	}
+}
+
+static void a_split_segment_has_two_owners_until_it_heals(void **state)
+{
+	(void)state;
+	for (int step = 0; step < 2; step++) {
+		(void)start_site(seeds_first(), 2, step);
+		cut_cluster();
+		w->machines[1].side = 1;
+		w->sides_with_tiebreaker = NODE(0) | NODE(1);
+		run_for(3000);
+		assert_true(answers(0) && answers(1));
+		w->machines[1].side = 0;
+		run_for(TERM_MS / 4 + 3 * STEP_MS);
+		assert_int_equal(find_owner(), step);
+		run_for(3000);
+		assert_int_equal(find_owner(), step);
+		assert_int_equal(w->gap_ms, 0);
+	}
+}
+
+static void a_lease_wins_against_a_higher_priority(void **state)
+{
+	unsigned owner = start_site(seeds_first(), 3, 1), cut_off = owner == 2 ? 1 : 2;
+
+	(void)state;
+	sim_partition(w->s, NODE(cut_off));
+	w->machines[cut_off].side = 1;
+	w->sides_with_tiebreaker = NODE(0) | NODE(1);
+	run_for(3000);
+	assert_true(answers(owner) && answers(cut_off));
+	w->machines[cut_off].side = 0;
+	run_for(TERM_MS / 4 + 3 * STEP_MS);
+	assert_int_equal(find_owner(), owner);
+}
+
+static void the_majority_takes_over_from_a_holder_that_stays_cut_off(void **state)
+{
+	unsigned owner = start_site(seeds_first(), 3, 0);
+
+	(void)state;
+	sim_partition(w->s, NODE(owner));
+	run_for(9000);
+	expect_leased_owner();
+	assert_int_not_equal(find_owner(), owner);
+	assert_int_equal(w->overlap_ms, 0);
+	assert_true(w->gap_ms <= 3 * STEP_MS);
+}
+
+static void a_standby_that_hears_renewals_does_not_take_a_silent_address(void **state)
+{
+	unsigned owner = start_site(seeds_first(), 2, 0);
+
+	(void)state;
+	w->machines[owner].side = 1;
+	run_for(5000);
+	assert_int_equal(w->starts, 0);
+}
+
+static void a_failed_check_moves_the_address_only_to_a_healthy_standby(void **state)
+{
+	unsigned owner = start_site(seeds_first(), 2, 0);
+
+	(void)state;
+	cut_cluster();
+	w->machines[1 - owner].fails_check = true;
+	run_for(2000);
+	w->machines[owner].fails_check = true;
+	run_for(3000);
+	assert_int_equal(w->gap_ms, 0);
+	w->machines[1 - owner].fails_check = false;
+	run_for(2000);
+	assert_int_equal(find_owner(), 1 - owner);
+	power_off(1 - owner);
+	run_for(1500);
+	assert_int_equal(find_owner(), owner); /* as a last resort */
+	assert_int_equal(w->overlap_ms, 0);
+}
+
+static void a_standby_that_missed_a_stop_hears_of_it_on_the_segment(void **state)
+{
+	unsigned owner = start_site(seeds_first(), 2, 0);
+
+	(void)state;
+	cut_cluster();
+	run_for(2000);
+	w->machines[owner].order = (struct policy_order){.number = 1, .is_stopped = true};
+	run_for(10000);
+	assert_true(find_owner() < 0);
+	assert_int_equal(w->starts, 0);
+	w->machines[1 - owner].order = (struct policy_order){.number = 2}; /* a start that the other one misses */
+	run_for(3000);
+	assert_int_equal(find_owner(), 1 - owner);
+}
+
+static void a_drained_standby_does_not_take_over(void **state)
+{
+	unsigned owner = start_site(seeds_first(), 2, 0);
+
+	(void)state;
+	sim_drain(w->s, 1 - owner, true);
+	run_for(2000);
+	power_off(owner);
+	run_for(4000);
+	assert_int_equal(w->starts, 0);
+}
+
+static void candidates_whose_notes_are_stripped_settle_on_one_owner(void **state)
+{
+	(void)state;
+	FOR_SEEDS(SEEDS / 2)
+	{
+		(void)start_site(seed, 2, 0);
+		w->strips_notes = true;
+		cut_cluster();
+		w->machines[1].side = 1;
+		w->sides_with_tiebreaker = NODE(0) | NODE(1);
+		run_for(3000);
+		w->machines[1].side = 0;
+		reset_counts();
+		run_for(8000);
+		assert_true(find_owner() >= 0);
+		assert_true(w->overlap_ms < TERM_MS);
+	}
+}
+
+static void a_note_has_a_fixed_encoding(void **state)
+{
+	uint8_t bytes[TIEBREAKER_NOTE_SIZE];
+	struct tiebreaker_note note;
+
+	(void)state;
+	tiebreaker_encode_note(&(struct tiebreaker_note){TIEBREAKER_SERVING, true, 1000, 0x010203040506}, bytes);
+	assert_memory_equal(bytes, "p2TB\x04\x01\x03\xe8\1\2\3\4\5\6", sizeof(bytes));
+	assert_true(tiebreaker_decode_note(bytes, &note) && note.is_failing && note.priority == 1000);
+	assert_int_equal(note.stop, 0x010203040506);
+	assert_false(tiebreaker_decode_note((const uint8_t *)"p2TB\x06\x00\x00\x00\0\0\0\0\0", &note));
+	assert_false(tiebreaker_decode_note((const uint8_t *)"p2TB\x04\x00\x03\xe9\0\0\0\0\0", &note));
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(two_owners_need_lost_frames_and_a_lease_returns_after_the_faults),
+		cmocka_unit_test(a_pair_has_no_gap_whatever_happens_to_the_standby_and_the_cluster),
+		cmocka_unit_test(the_standby_of_a_pair_takes_over_after_one_term),
+		cmocka_unit_test(nothing_runs_without_quorum_and_without_the_tiebreaker),
+		cmocka_unit_test(priority_and_then_the_mac_address_order_the_standbys),
+		cmocka_unit_test(a_split_segment_has_two_owners_until_it_heals),
+		cmocka_unit_test(a_lease_wins_against_a_higher_priority),
+		cmocka_unit_test(the_majority_takes_over_from_a_holder_that_stays_cut_off),
+		cmocka_unit_test(a_standby_that_hears_renewals_does_not_take_a_silent_address),
+		cmocka_unit_test(a_failed_check_moves_the_address_only_to_a_healthy_standby),
+		cmocka_unit_test(a_standby_that_missed_a_stop_hears_of_it_on_the_segment),
+		cmocka_unit_test(a_drained_standby_does_not_take_over),
+		cmocka_unit_test(candidates_whose_notes_are_stripped_settle_on_one_owner),
+		cmocka_unit_test(a_note_has_a_fixed_encoding),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, end_site);
+}
