@@ -5,6 +5,7 @@
 #include "daemon/api/service_status.h"
 #include "daemon/cluster/services.h"
 #include "daemon/control/client.h"
+#include "daemon/control/events.h"
 #include "daemon/control/known.h"
 #include "proto/base/err.h"
 #include "proto/service/move.h"
@@ -141,12 +142,21 @@ struct answer *do_SERVICE_FORGET(struct call *c)
 	return call_ok(c, json_pack("{s:b}", "changed", err == 0));
 }
 
+static struct answer *refuse_outcome(struct call *c, const char *verb, const char *name, const struct move_outcome *o)
+{
+	bool has_peer = !peer_id_is_none(&o->peer);
+	char id[PEER_ID_TEXT_SIZE];
+
+	return call_fail_with(c, RPC_ERR_NOT_FOUND, NULL, LIST_HINT, "cannot %s service '%s': %s%s%s%s%s", verb, name,
+		has_peer ? service_status_name(call_node(c), &o->peer, id) : "", has_peer ? " " : "", o->problem,
+		o->detail[0] ? ": " : "", o->detail);
+}
+
 struct answer *do_SERVICE_MOVE(struct call *c)
 {
 	const struct control_node *n = call_node(c);
 	const struct registry *r = service_drive_read(n->services);
 	struct peer_id target = PEER_ID_NONE;
-	char id[PEER_ID_TEXT_SIZE];
 	struct registry_view v;
 	struct move_outcome o;
 	struct move move;
@@ -165,8 +175,56 @@ struct answer *do_SERVICE_MOVE(struct call *c)
 		return service_clients_move(c, &v, &target);
 	if (!o.problem)
 		return answer_change(c, name, false);
-	return call_fail_with(c, RPC_ERR_NOT_FOUND, NULL, LIST_HINT, "cannot move service '%s': %s%s%s%s%s", name,
-		peer_id_is_none(&o.peer) ? "" : service_status_name(n, &o.peer, id),
-		peer_id_is_none(&o.peer) ? "" : " ",
-		o.problem, o.detail[0] ? ": " : "", o.detail);
+	return refuse_outcome(c, "move", name, &o);
+}
+
+static struct answer *give_order(struct call *c, enum order_kind kind)
+{
+	const struct control_node *n = call_node(c);
+	const struct registry *r = service_drive_read(n->services);
+	struct registry_view v;
+	struct move_outcome o;
+	struct order order;
+	const char *name;
+	struct answer *refused = read_name(c, &name);
+
+	if (refused)
+		return refused;
+	if (!registry_get(r, name, loop_now(n->loop), &v))
+		return refuse_unknown(c, name);
+	order = order_begin(&v, kind);
+	o = order_validate(&order, r, loop_now(n->loop));
+	if (o.problem)
+		return refuse_outcome(c, order_kind_name(kind), name, &o);
+	if (service_drive_order(n->services, name, kind == ORDER_STOP, order.restart_token))
+		return refuse_limit(c, REGISTRY_RECORDS_MAX, "service records");
+	(void)registry_get(r, name, loop_now(n->loop), &v);
+	order.number = v.order;
+	return service_clients_await_order(c, &order);
+}
+
+struct answer *do_SERVICE_STOP(struct call *c)
+{
+	return give_order(c, ORDER_STOP);
+}
+
+struct answer *do_SERVICE_START(struct call *c)
+{
+	return give_order(c, ORDER_START);
+}
+
+struct answer *do_SERVICE_RESTART(struct call *c)
+{
+	return give_order(c, ORDER_RESTART);
+}
+
+/* The event carries no settings. The supervisor trusts only its own file. */
+struct answer *do_SERVICE_RELOAD(struct call *c)
+{
+	const char *name = call_text(c, "service");
+
+	if (service_drive_knows(call_node(c)->services, name))
+		events_send(call_client(c)->control, EVENT_SERVICE,
+			json_pack("{s:s, s:s}", "service", name, "action", "reload"));
+	return do_SERVICE_GET(c);
 }

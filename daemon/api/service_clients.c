@@ -65,14 +65,15 @@ void service_clients_disconnect(struct client *client)
 	}
 }
 
-/* ---- moves ---- */
+/* ---- moves and orders ---- */
 
 /* It is freed when the call has been answered and the request to the holder has ended. */
 struct waiting_move {
 	struct list node;      /* in control.service_moves */
 	struct ticket *ticket; /* NULL once it has been answered */
 	bool is_asking;
-	struct move move;
+	struct move move;   /* of an order, only the name */
+	struct order order; /* its number is 0 for a move */
 };
 
 static void release_move(struct waiting_move *m)
@@ -83,10 +84,20 @@ static void release_move(struct waiting_move *m)
 	free(m);
 }
 
+static bool has_quorum(const struct control_node *n)
+{
+	struct core_view view;
+
+	core_view(n->core, loop_wall(n->loop), loop_now(n->loop), &view);
+	return view.state == CORE_HEALTHY;
+}
+
 static void check_move(struct waiting_move *m, const struct control_node *n)
 {
 	const struct registry *r = service_drive_read(n->services);
-	struct move_outcome o = move_check(&m->move, r, loop_now(n->loop));
+	bool is_order = m->order.number != 0;
+	struct move_outcome o = is_order ? order_check(&m->order, r, has_quorum(n), loop_now(n->loop))
+					 : move_check(&m->move, r, loop_now(n->loop));
 	char name[PEER_ID_TEXT_SIZE];
 
 	if (o.is_pending && ticket_is_wanted(m->ticket))
@@ -95,11 +106,11 @@ static void check_move(struct waiting_move *m, const struct control_node *n)
 		ticket_fail(m->ticket, RPC_ERR_TIMEOUT, NULL);
 	else if (o.problem)
 		ticket_fail_with(m->ticket, RPC_ERR_NOT_FOUND, NULL, SHOW_HINT,
-			"the move of service '%s' failed: %s%s%s%s%s",
+			"the %s of service '%s' failed: %s%s%s%s%s", is_order ? order_kind_name(m->order.kind) : "move",
 			m->move.name, peer_id_is_none(&o.peer) ? "" : service_status_name(n, &o.peer, name),
 			peer_id_is_none(&o.peer) ? "" : " ", o.problem, o.detail[0] ? ": " : "", o.detail);
 	else
-		ticket_ok(m->ticket, json_pack("{s:b, s:o}", "changed", true, "service",
+		ticket_ok(m->ticket, json_pack("{s:b, s:o}", "changed", !is_order || m->order.is_change, "service",
 			service_status_get(n, m->move.name)));
 	m->ticket = NULL;
 	release_move(m);
@@ -120,9 +131,8 @@ static void on_holder_asked(void *arg, int err)
 	release_move(m);
 }
 
-struct answer *service_clients_move(struct call *c, const struct registry_view *from, const struct peer_id *target)
+static struct answer *begin_waiting(struct call *c, struct waiting_move *m)
 {
-	struct waiting_move *m = xcalloc(1, sizeof(*m));
 	struct answer *later = call_later(c, &m->ticket);
 
 	/* A holder that ignores the request causes no event, so abandoned calls end here. */
@@ -136,9 +146,27 @@ struct answer *service_clients_move(struct call *c, const struct registry_view *
 		}
 	}
 	ticket_limit(m->ticket, SERVICE_MOVE_MS);
+	list_append(&call_client(c)->control->service_moves, &m->node);
+	return later;
+}
+
+/* The new record causes an event, and with it the first check. */
+struct answer *service_clients_await_order(struct call *c, const struct order *order)
+{
+	struct waiting_move *m = xcalloc(1, sizeof(*m));
+
+	m->order = *order;
+	memcpy(m->move.name, order->name, sizeof(m->move.name));
+	return begin_waiting(c, m);
+}
+
+struct answer *service_clients_move(struct call *c, const struct registry_view *from, const struct peer_id *target)
+{
+	struct waiting_move *m = xcalloc(1, sizeof(*m));
+	struct answer *later = begin_waiting(c, m);
+
 	m->move = move_begin(from, target);
 	m->is_asking = true;
-	list_append(&call_client(c)->control->service_moves, &m->node);
 	lease_drive_move(call_node(c)->leases, from->name, target, on_holder_asked, m);
 	return later;
 }

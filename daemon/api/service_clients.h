@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* service_clients.h: which control connection reports for which service, and the calls that wait for a move. */
+/* service_clients.h: which control connection reports for which service, and the calls that wait for a move or
+ * an order. */
 #ifndef P2POS_API_SERVICE_CLIENTS_H
 #define P2POS_API_SERVICE_CLIENTS_H
 
 #include "daemon/control/call.h"
-#include "proto/service/registry.h"
+#include "proto/service/order.h"
 
 #define SERVICE_MOVE_MS 300000 /* for the stop and the start together; then the call fails with `timeout` */
 
@@ -18,6 +19,9 @@ void service_clients_disconnect(struct client *client);
 /* Asks the holder in `from` to hand over to `target` (none: to the first in the queue), and answers the call when the
  * service runs there or cannot. */
 struct answer *service_clients_move(struct call *c, const struct registry_view *from, const struct peer_id *target);
+
+/* Answers the call when the order, which is published, has succeeded or failed. */
+struct answer *service_clients_await_order(struct call *c, const struct order *order);
 
 /* Passes an event of the registry on to subscribers and to waiting moves. */
 void service_clients_notify(struct control *c, const struct registry_decision *d);

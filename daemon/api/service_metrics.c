@@ -17,15 +17,40 @@ static void measure_lease(const struct control_node *n, const struct leases_view
 	metric_named(NAMED_LEASE_WAITING, v->name, (double)v->waiting);
 }
 
+/* Each node exports its own copy, so the label `instance` tells the copies apart. */
+static void measure_copy(const struct control_node *n, const struct registry *r, const struct registry_view *v)
+{
+	struct registry_candidate self;
+	struct pg_status s;
+
+	if (!registry_find_candidate(r, v->name, swarm_self(n->swarm), loop_now(n->loop), &self) ||
+		!registry_read_copy(v, &self, &s))
+		return;
+	metric_named(NAMED_PG_PRIMARY, v->name, s.role == PG_STATUS_PRIMARY);
+	metric_named(NAMED_PG_STANDBY, v->name, s.role == PG_STATUS_STANDBY);
+	metric_named(NAMED_PG_SYNCHRONOUS, v->name, s.is_synchronous);
+	if (s.timeline)
+		metric_named(NAMED_PG_TIMELINE, v->name, s.timeline);
+	if (s.has_lag)
+		metric_named(NAMED_PG_LAG, v->name, (double)s.lag);
+	metric_named(NAMED_PG_BLOCKED, v->name, s.has_problem[PG_PROBLEM_COMMITS_BLOCKED]);
+	metric_named(NAMED_PG_REPLAY_STOPPED, v->name, s.has_problem[PG_PROBLEM_REPLAY_STOPPED]);
+	metric_named(NAMED_PG_NEEDS_REBUILD, v->name,
+		s.has_problem[PG_PROBLEM_WAL_MISSING] || s.has_problem[PG_PROBLEM_NEEDS_REBUILD]);
+	metric_named(NAMED_PG_SETTINGS_DIFFER, v->name, s.has_problem[PG_PROBLEM_SETTINGS_DIFFER]);
+}
+
 static void measure_service(const struct control_node *n, const struct registry_view *v)
 {
 	bool is_running = v->state == REGISTRY_STATE_RUNNING;
 
 	metric_named(NAMED_SERVICE_UP, v->name, is_running);
-	metric_named(NAMED_SERVICE_HAS_HOLDER, v->name, !peer_id_is_none(&v->holder));
+	metric_named(NAMED_SERVICE_HAS_HOLDER, v->name, !peer_id_is_none(&v->holder) || v->is_without_quorum);
+	metric_named(NAMED_SERVICE_WITHOUT_QUORUM, v->name, v->is_without_quorum);
 	metric_named(NAMED_SERVICE_ACTIVE, v->name, is_running && peer_id_eq(&v->holder, swarm_self(n->swarm)));
 	metric_named(NAMED_SERVICE_STANDBYS, v->name, (double)v->standby_count);
 	metric_named(NAMED_SERVICE_PAUSED, v->name, v->is_paused);
+	metric_named(NAMED_SERVICE_STOPPED, v->name, v->is_stopped);
 	metric_named(NAMED_SERVICE_DIFFERS, v->name, v->definitions_differ);
 	metric_named(NAMED_SERVICE_FAILOVERS, v->name, (double)v->failovers_seen);
 	if (v->failover_count > 0 && v->failovers[0].gap_ms >= 0)
@@ -74,8 +99,10 @@ void service_metrics_measure(const struct control_node *n)
 		return;
 	r = service_drive_read(n->services);
 	for (const char *name = ""; (name = registry_after(r, name)) != NULL;)
-		if (registry_get(r, name, loop_now(n->loop), &service))
+		if (registry_get(r, name, loop_now(n->loop), &service)) {
 			measure_service(n, &service);
+			measure_copy(n, r, &service);
+		}
 	for (char name[LEASE_NAME_SIZE] = ""; lease_status_after(n, name, &lease);
 		memcpy(name, lease.name, sizeof(name)))
 		measure_lease(n, &lease);

@@ -41,8 +41,9 @@ static json_t *shape_ip(const struct control_node *n, const struct peer_id *peer
 static json_t *shape_candidate(const struct control_node *n, const struct registry_candidate *c)
 {
 	const struct report *r = c->report;
+	bool waits = c->state == REPORT_BACKOFF || c->state == REPORT_FAILING;
 
-	return json_pack("{s:o, s:s?, s:b, s:o, s:b, s:s, s:o, s:I, s:I, s:I, s:o, s:o, s:o, s:o, s:o, s:o}", "peer_id",
+	return json_pack("{s:o, s:s?, s:b, s:o, s:b, s:s, s:o, s:I, s:I, s:I, s:o, s:o, s:o, s:o, s:o, s:o, s:I, s:o, s:o, s:b}", "peer_id",
 		shape_peer(&c->peer), "name", core_name(n->core, &c->peer), "self", c->is_self, "address",
 		shape_ip(n, &c->peer), "online", c->is_online, "state", report_state_name(c->state), "reason",
 		shape_text(c->reason), "priority", (json_int_t)r->priority, "term_ms", (json_int_t)r->term_ms,
@@ -51,7 +52,10 @@ static json_t *shape_candidate(const struct control_node *n, const struct regist
 		c->state == REPORT_STARTING ? r->token : 0),
 		"rank", r->has_rank ? json_integer(r->rank) : json_null(), "rank_token", shape_token(r->rank_token),
 		"definition", shape_text(r->definition), "summary", shape_text(r->summary), "details",
-		r->details ? json_deep_copy(r->details) : json_object());
+		r->details ? json_deep_copy(r->details) : json_object(), "backoff_ms",
+		(json_int_t)(waits ? report_read_backoff_ms(r, loop_wall(n->loop)) : 0), "order",
+		r->takes_orders ? json_integer((json_int_t)r->order) : json_null(), "reload_key",
+		shape_text(r->reload_key), "drained", c->is_drained);
 }
 
 static json_t *shape_failover(const struct control_node *n, const struct failover *f)
@@ -73,6 +77,8 @@ static json_t *shape_reason(const struct control_node *n, const struct registry_
 
 	if (!v->problem)
 		return json_null();
+	if (!peer_id_is_none(&v->copy))
+		return json_sprintf("%s %s", service_status_name(n, &v->copy, id), v->problem);
 	return json_sprintf("%s%s%s%s%s", v->names_holder ? service_status_name(n, &v->holder, id) : "",
 		v->names_holder ? " " : "", v->problem, v->detail ? ": " : "", v->detail ? v->detail : "");
 }
@@ -87,21 +93,28 @@ static json_t *shape_service(const struct control_node *n, const struct registry
 	if (!registry_get(r, name, now, &v))
 		return NULL;
 	candidates = json_array();
-	for (size_t i = 0; registry_candidate_at(r, name, i, now, &c); i++)
-		json_array_append_new(candidates, shape_candidate(n, &c));
+	for (size_t i = 0; registry_candidate_at(r, name, i, now, &c); i++) {
+		json_t *candidate = shape_candidate(n, &c);
+		struct pg_status copy;
+
+		json_object_set_new(candidate, "postgres",
+			registry_read_copy(&v, &c, &copy) ? pg_status_describe(&copy, &v.primary) : json_null());
+		json_array_append_new(candidates, candidate);
+	}
 	failovers = json_array();
 	for (size_t i = 0; i < v.failover_count; i++)
 		json_array_append_new(failovers, shape_failover(n, &v.failovers[i]));
-	return json_pack("{s:s, s:s, s:s, s:o, s:o, s:s?, s:o, s:o, s:b, s:b, s:I, s:o, s:o, s:o}", "service", v.name,
-		"state",
+	return json_pack("{s:s, s:s, s:s, s:o, s:o, s:s?, s:o, s:o, s:b, s:b, s:b, s:I, s:o, s:o, s:o, s:b, s:I, s:o, s:b}",
+		"service", v.name, "state",
 		registry_state_name(v.state), "level", registry_level_name(v.level), "reason", shape_reason(n, &v),
 		"holder",
 		shape_peer(&v.holder), "holder_name", peer_id_is_none(&v.holder) ? NULL : core_name(n->core, &v.holder),
 		"token",
 		shape_token(v.token), "since", shape_unix_ms(v.since_ms), "paused", v.is_paused, "definitions_differ",
-		v.definitions_differ, "standbys", (json_int_t)v.standby_count, "summary", shape_text(v.summary),
-		"candidates",
-		candidates, "failovers", failovers);
+		v.definitions_differ, "without_quorum", v.is_without_quorum, "standbys", (json_int_t)v.standby_count,
+		"summary", shape_text(v.summary), "candidates",
+		candidates, "failovers", failovers, "stopped", v.is_stopped, "order", (json_int_t)v.order,
+		"restart_token", shape_token(v.restart_token), "catching_up", registry_is_catching_up(r));
 }
 
 json_t *service_status_get(const struct control_node *n, const char *name)
@@ -128,7 +141,7 @@ void service_status_send_event(struct control *c, const struct registry_decision
 {
 	static const char *const actions[] = {[REGISTRY_CHANGED] = "changed", [REGISTRY_STARTED] = "started",
 		[REGISTRY_MOVED] = "moved", [REGISTRY_NO_HOLDER] = "no_holder", [REGISTRY_PAUSED] = "paused",
-		[REGISTRY_RESUMED] = "resumed"};
+		[REGISTRY_RESUMED] = "resumed", [REGISTRY_STOPPED] = "stopped", [REGISTRY_RESTARTED] = "restarted"};
 	json_t *event, *view;
 
 	if (!events_wanted(c, EVENT_SERVICE))

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* service_status.h: shows services in results and events. proto/rpc/README.md describes SERVICE. */
+/* service_status.h: shows services in results and events. rpc-methods.md describes SERVICE. */
 #ifndef P2POS_API_SERVICE_STATUS_H
 #define P2POS_API_SERVICE_STATUS_H
 

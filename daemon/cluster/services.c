@@ -229,6 +229,14 @@ static void execute(struct service_drive *d, const struct registry_decision *x)
 		log_info("SERVICE", "service_paused", kv_text("service", x->name), kv_peer("peer_id", &f->to));
 		add_to_timeline(d, STORE_SERVICE_PAUSED, x, &f->to);
 		break;
+	case REGISTRY_STOPPED:
+		log_info("SERVICE", "service_stopped", kv_text("service", x->name), kv_peer("peer_id", &f->to));
+		add_to_timeline(d, STORE_SERVICE_STOPPED, x, &f->to);
+		break;
+	case REGISTRY_RESTARTED:
+		log_info("SERVICE", "service_restarted", kv_text("service", x->name), kv_peer("peer_id", &f->to));
+		add_to_timeline(d, STORE_SERVICE_RESTARTED, x, &f->to);
+		break;
 	case REGISTRY_RESUMED:
 		log_info("SERVICE", "service_resumed", kv_text("service", x->name), kv_peer("peer_id", &f->to));
 		add_to_timeline(d, STORE_SERVICE_RESUMED, x, &f->to);
@@ -284,6 +292,12 @@ int service_drive_report(struct service_drive *d, const char *name, const struct
 	return err ? err : registry_report(d->registry, name, report, wall(d), now(d));
 }
 
+void service_drive_note_stall(struct service_drive *d, const char *name)
+{
+	registry_note_stall(d->registry, name, now(d));
+	wake(d);
+}
+
 void service_drive_detach(struct service_drive *d, const char *name)
 {
 	registry_detach(d->registry, name, now(d));
@@ -294,6 +308,12 @@ int service_drive_pause(struct service_drive *d, const char *name, bool on)
 {
 	wake(d);
 	return registry_pause(d->registry, name, on, wall(d), now(d));
+}
+
+int service_drive_order(struct service_drive *d, const char *name, bool stop, uint64_t restart_token)
+{
+	wake(d);
+	return registry_order(d->registry, name, stop, restart_token, wall(d), now(d));
 }
 
 int service_drive_forget(struct service_drive *d, const char *name, const struct peer_id *peer)
@@ -337,6 +357,8 @@ struct service_drive *service_drive_new(const struct service_opts *o)
 	d->started_at = now(d);
 	list_init(&d->pushes);
 	load_records(d, o->start);
+	if (o->start->has_crashed)
+		registry_note_crash(d->registry, o->start->alive_at);
 	(void)ask_serve(o->streams,
 		&(struct ask_service){.protocol = PROTOCOL_SERVICES, .limits = &message_limits,
 		.on_question = on_records, .arg = d});

@@ -40,8 +40,10 @@ bool service_drive_knows(const struct service_drive *d, const char *name);
 
 /* These call the matching functions of registry.h with the current time. */
 int service_drive_report(struct service_drive *d, const char *name, const struct report *report);
+void service_drive_note_stall(struct service_drive *d, const char *name);
 void service_drive_detach(struct service_drive *d, const char *name);
 int service_drive_pause(struct service_drive *d, const char *name, bool on);
+int service_drive_order(struct service_drive *d, const char *name, bool stop, uint64_t restart_token);
 int service_drive_forget(struct service_drive *d, const char *name, const struct peer_id *peer);
 int service_drive_dismiss(struct service_drive *d, const char *lease, uint64_t token);
 

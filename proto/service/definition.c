@@ -16,6 +16,7 @@
 #include "proto/base/quantity.h"
 #include "proto/base/text.h"
 #include "proto/lease/wire.h"
+#include "proto/service/settings.h"
 
 #define SECOND_MS          INT64_C(1000)
 #define HOUR_MS            (3600 * SECOND_MS)
@@ -43,6 +44,7 @@ static const struct field fields[] = {
 	{"resources", FIELD_RESOURCES, 0, 0, 0},
 	{"check", FIELD_CHECKS, AT(checks), 0, 0},
 	{"ready", FIELD_CHECKS, AT(ready), 0, 0},
+	{"require", FIELD_CHECKS, AT(required), 0, 0},
 	{"check_interval", FIELD_DURATION, AT(check_interval_ms), 10, HOUR_MS},
 	{"check_timeout", FIELD_DURATION, AT(check_timeout_ms), 10, HOUR_MS},
 	{"fall", FIELD_NUMBER, AT(fall), 1, 100},
@@ -52,6 +54,7 @@ static const struct field fields[] = {
 	{"priority", FIELD_NUMBER, AT(priority), 0, 1000},
 	{"failback", FIELD_DURATION, AT(failback_ms), SECOND_MS, 24 * HOUR_MS},
 	{"on_change", FIELD_TEXT, AT(on_change), 0, 0},
+	{"tiebreaker", FIELD_TEXT, AT(tiebreaker), 0, 0},
 	{"term", FIELD_DURATION, AT(term_ms), TERM_MS_MIN, LEASE_TERM_MS_MAX},
 	{"stop_margin", FIELD_DURATION, AT(margin_ms), 0, LEASE_TERM_MS / 2},
 	{"stop_timeout", FIELD_DURATION, AT(stop_timeout_ms), 0, 24 * HOUR_MS},
@@ -59,6 +62,9 @@ static const struct field fields[] = {
 	{"no_fencing", FIELD_BOOL, AT(no_fencing), 0, 0},
 	{"synchronous", FIELD_NUMBER, AT(synchronous), 0, 8},
 	{"max_lag", FIELD_SIZE, AT(max_lag), 0, INT64_MAX},
+	{"async_fallback", FIELD_BOOL, AT(async_fallback), 0, 0},
+	{"no_promote", FIELD_BOOL, AT(no_promote), 0, 0},
+	{"no_sync", FIELD_BOOL, AT(no_sync), 0, 0},
 };
 #define FIELD_COUNT (sizeof(fields) / sizeof(fields[0]))
 
@@ -86,7 +92,7 @@ struct name {
 
 const char *definition_kind_name(enum definition_kind kind)
 {
-	static const char *const names[DEFINITION_KINDS] = {"address", "unit", "ocf", "postgres", "command"};
+	static const char *const names[DEFINITION_KINDS] = {"address", "route", "unit", "ocf", "postgres", "command"};
 
 	return names[kind];
 }
@@ -246,7 +252,7 @@ static int read_resource(const struct reader *r, json_t *entry, struct definitio
 				 "{\"unit\": \"nginx.service\"}");
 	ret->kind = find_kind(key);
 	if (ret->kind == DEFINITION_KINDS)
-		return refuse(r, "unknown resource \"%s\"; use address, unit, ocf, postgres or command",
+		return refuse(r, "unknown resource \"%s\"; use address, route, unit, ocf, postgres or command",
 			escape_name(key).text);
 	if (ret->kind == DEFINITION_COMMAND)
 		return read_command(r, json_object_get(entry, key), ret);
@@ -255,10 +261,17 @@ static int read_resource(const struct reader *r, json_t *entry, struct definitio
 
 static int read_resources(struct reader *r, const json_t *list)
 {
+	size_t addresses = 0;
+
 	if (!json_is_array(list))
 		return refuse(r, "\"resources\" must be a list");
-	if (json_array_size(list) > DEFINITION_RESOURCES_MAX)
-		return refuse(r, "a service can have at most %d resources", DEFINITION_RESOURCES_MAX);
+	for (size_t i = 0; i < json_array_size(list); i++)
+		addresses += json_object_get(json_array_get(list, i), "address") != NULL;
+	if (addresses > DEFINITION_ADDRESSES_MAX)
+		return refuse(r, "a service can have at most %d addresses", DEFINITION_ADDRESSES_MAX);
+	if (json_array_size(list) - addresses > DEFINITION_OTHERS_MAX)
+		return refuse(
+			r, "a service can have at most %d resources besides its addresses", DEFINITION_OTHERS_MAX);
 	for (size_t i = 0; i < json_array_size(list); i++) {
 		struct definition_resource *one = &r->d.resources[r->d.resource_count++];
 		int err = read_resource(r, json_array_get(list, i), one);
@@ -291,6 +304,10 @@ static int read_field(struct reader *r, const struct field *f, const json_t *v)
 		break;
 	case FIELD_NUMBER:
 		*number = json_integer_value(v);
+		if (json_is_real(v))
+			return refuse(r, "%s must be a whole number, without a decimal point", name_of(r, f->key).text);
+		if (!r->has_options && jsontext_is_quoted_number(v))
+			return refuse(r, "%s is a quoted number; remove the quotes", name_of(r, f->key).text);
 		if (!json_is_integer(v) || *number < f->min || *number > f->max)
 			return refuse(r, "%s must be a whole number from %lld to %lld", name_of(r, f->key).text,
 				(long long)f->min, (long long)f->max);
@@ -317,13 +334,19 @@ size_t definition_count(const struct definition *d, enum definition_kind kind)
 
 static int check_combinations(const struct reader *r)
 {
-	static const char *const postgres_keys[] = {"synchronous", "max_lag"};
+	static const char *const postgres_keys[] = {
+		"synchronous", "max_lag", "async_fallback", "no_promote", "no_sync"};
 	const struct definition *d = &r->d;
 	size_t databases = definition_count(d, DEFINITION_POSTGRES);
 
 	if (d->resource_count == 0)
 		return refuse(r, r->has_options ? "a service needs --address, --unit, --ocf, --postgres or a command"
 						: "\"resources\" must list at least one resource");
+	for (const struct definition_resource *e = d->resources;
+		e < d->resources + d->resource_count && e->kind != DEFINITION_ADDRESS; e++)
+		if (e->kind == DEFINITION_ROUTE)
+			return refuse(r, "%s %s needs an %s before it, because routes follow a virtual IP",
+				name_of(r, "route").text, escape_name(e->argument).text, name_of(r, "address").text);
 	/* A process can supervise one command (cli/supervisor), and a database runs as one. */
 	if (databases + definition_count(d, DEFINITION_COMMAND) > 1)
 		return refuse(r, "a service can have one command or one %s; run further programs with %s",
@@ -333,14 +356,23 @@ static int check_combinations(const struct reader *r)
 			"%s needs %s, because an agent's effects outlast a frozen or killed supervisor; "
 			"%s accepts the risk of two active nodes",
 			name_of(r, "ocf").text, name_of(r, "watchdog").text, name_of(r, "no_fencing").text);
+	if (d->tiebreaker && !definition_has_only_addresses(d))
+		return refuse(r, "%s allows only addresses and routes, because other resources need a fencing token",
+			name_of(r, "tiebreaker").text);
+	if (d->tiebreaker && (d->rank || d->watchdog))
+		return refuse(r, "%s cannot be combined with %s, which needs the lease", name_of(r, "tiebreaker").text,
+			name_of(r, d->rank ? "rank" : "watchdog").text);
 	if (d->watchdog && d->no_fencing)
 		return refuse(r, "%s contradicts %s", name_of(r, "no_fencing").text, name_of(r, "watchdog").text);
 	if (databases && d->rank)
 		return refuse(r, "%s cannot be combined with %s, which ranks by replication position",
 			name_of(r, "rank").text, name_of(r, "postgres").text);
-	for (size_t i = 0; i < 2 && !databases; i++)
+	for (size_t i = 0; i < sizeof(postgres_keys) / sizeof(postgres_keys[0]) && !databases; i++)
 		if (json_object_get(d->json, postgres_keys[i]))
 			return refuse(r, "%s needs %s", name_of(r, postgres_keys[i]).text, name_of(r, "postgres").text);
+	if (d->async_fallback && d->synchronous != 1)
+		return refuse(r, "%s needs %s with one standby", name_of(r, "async_fallback").text,
+			name_of(r, "synchronous").text);
 	return 0;
 }
 
@@ -377,8 +409,7 @@ static int read_object(struct reader *r, json_t *take_json, struct definition *r
 
 	r->d = defaults;
 	r->d.json = take_json;
-	json_object_foreach(take_json, key, v)
-	{
+	json_object_foreach (take_json, key, v) {
 		const struct field *f = find_field(key);
 
 		err = f ? read_field(r, f, v) : refuse_unknown(r, key);
@@ -411,6 +442,7 @@ int definition_parse(struct bytes text, struct definition *ret, struct definitio
 				 : refuse(&r, "the file %s", flaw.what);
 	json = json_loadb((const char *)text.at, text.len, JSON_REJECT_DUPLICATES | JSON_DECODE_ANY, &error);
 	if (!json) {
+		jsontext_explain_error(text, &error);
 		copy_escaped(shown, sizeof(shown), error.text);
 		return refuse(&r, "invalid JSON in line %d, column %d: %s", error.line, error.column, shown);
 	}
@@ -455,19 +487,42 @@ static void add_option(json_t *json, const struct definition_option *o)
 	}
 }
 
-int definition_from_options(const struct definition_option *options, size_t count, char *const *command,
-	size_t word_count, struct definition *ret, struct definition_error *ret_error)
+static json_t *encode_options(const struct definition_edit *e)
 {
-	struct reader r = {.has_options = true, .error = ret_error};
 	json_t *json = json_pack("{s:[]}", "resources"), *words = json_array();
 
-	for (size_t i = 0; i < count; i++)
-		add_option(json, &options[i]);
-	for (size_t i = 0; i < word_count; i++)
-		json_array_append_new(words, json_string(command[i]));
-	if (word_count)
+	for (size_t i = 0; i < e->count; i++)
+		if (strcmp(e->options[i].name, "unset") != 0)
+			add_option(json, &e->options[i]);
+	for (size_t i = 0; i < e->word_count; i++)
+		json_array_append_new(words, json_string(e->command[i]));
+	if (e->word_count)
 		json_array_append_new(json_object_get(json, "resources"), json_pack("{s:O}", "command", words));
 	json_decref(words);
+	return json;
+}
+
+int definition_apply(const struct definition *base, const struct definition_edit *e, struct definition *ret,
+	struct definition_error *ret_error)
+{
+	struct reader r = {.has_options = true, .error = ret_error};
+	json_t *json = base ? json_deep_copy(base->json) : json_pack("{s:[]}", "resources");
+
+	for (size_t i = 0; i < e->count; i++) {
+		struct name key = escape_name(e->options[i].value + strspn(e->options[i].value, "-"));
+
+		if (strcmp(e->options[i].name, "unset") != 0)
+			continue;
+		replace_char(key.text, '-', '_');
+		if (find_kind(key.text) == DEFINITION_KINDS &&
+			(!find_field(key.text) || strcmp(key.text, "resources") == 0)) {
+			json_decref(json);
+			return refuse(
+				&r, "--unset: a service has no option '%s'", escape_name(e->options[i].value).text);
+		}
+		settings_remove(json, key.text);
+	}
+	settings_merge(json, encode_options(e));
 	if (json_dumpb(json, NULL, 0, JSON_INDENT(2)) < DEFINITION_BYTES_MAX)
 		return read_object(&r, json, ret);
 	json_decref(json);
@@ -499,6 +554,20 @@ static void put_setting(struct buf *b, const char *key, const char *text, size_t
 	(void)buf_printf(b, "%s %zu %.*s\n", key, len, (int)len, text);
 }
 
+/* Word by word, without the name of the interface. */
+static void put_route(struct buf *b, const char *text)
+{
+	bool is_interface = false;
+
+	while (*(text += strspn(text, " \t"))) {
+		size_t len = strcspn(text, " \t");
+
+		put_setting(b, "route", text, is_interface ? 0 : len);
+		is_interface = len == 3 && (memcmp(text, "dev", len) == 0 || memcmp(text, "oif", len) == 0);
+		text += len;
+	}
+}
+
 static void put_field(struct buf *b, const struct definition *d, const struct field *f)
 {
 	const void *at = (const char *)d + f->offset;
@@ -508,6 +577,10 @@ static void put_field(struct buf *b, const struct definition *d, const struct fi
 	switch (f->type) {
 	case FIELD_RESOURCES:
 		for (const struct definition_resource *r = d->resources; r < d->resources + d->resource_count; r++) {
+			if (r->kind == DEFINITION_ROUTE) {
+				put_route(b, r->argument);
+				continue;
+			}
 			put_setting(b, definition_kind_name(r->kind), r->argument,
 				r->kind == DEFINITION_POSTGRES ? 0 : strcspn(r->argument, r->kind == DEFINITION_ADDRESS ? "@" : ""));
 			if (r->words)
@@ -529,13 +602,35 @@ static void put_field(struct buf *b, const struct definition *d, const struct fi
 	}
 }
 
+/* Some fields may differ between nodes. One that older releases lack counts only if it is set. */
+static bool is_hashed(const struct definition *d, const struct field *f)
+{
+	return f->offset != AT(priority) && f->offset != AT(no_promote) && f->offset != AT(no_sync) &&
+	       (f->offset != AT(async_fallback) || d->async_fallback);
+}
+
 void definition_hash(const struct definition *d, char ret[DEFINITION_HASH_SIZE])
 {
 	uint8_t hash[crypto_hash_sha256_BYTES];
 	struct buf b = BUF_INIT;
 
 	for (size_t i = 0; i < FIELD_COUNT; i++)
-		if (fields[i].offset != AT(priority))
+		if (is_hashed(d, &fields[i]))
+			put_field(&b, d, &fields[i]);
+	crypto_hash_sha256(hash, b.data, b.len);
+	sodium_bin2hex(ret, DEFINITION_HASH_SIZE, hash, (DEFINITION_HASH_SIZE - 1) / 2);
+	buf_deinit(&b);
+}
+
+void definition_hash_fixed(const struct definition *d, const char *context, char ret[DEFINITION_HASH_SIZE])
+{
+	uint8_t hash[crypto_hash_sha256_BYTES];
+	struct buf b = BUF_INIT;
+
+	(void)buf_printf(&b, "%s\n%s\n", context, d->watchdog ? d->watchdog : "");
+	(void)jsontext_put(&b, json_object_get(d->json, "resources")); /* with the interfaces and paths */
+	for (size_t i = 0; i < FIELD_COUNT; i++)
+		if (!settings_is_reloadable(fields[i].key))
 			put_field(&b, d, &fields[i]);
 	crypto_hash_sha256(hash, b.data, b.len);
 	sodium_bin2hex(ret, DEFINITION_HASH_SIZE, hash, (DEFINITION_HASH_SIZE - 1) / 2);

@@ -3,7 +3,7 @@
  *
  * Both are the same JSON object: the option --check-interval is the field "check_interval", and the resources form an
  * ordered list. This module checks types, ranges and combinations, and fills in the defaults. The argument of a
- * resource or check is validated by its constructor in cli/service. docs/guides/services.md describes the format. */
+ * resource or check is validated by its constructor in cli/supervisor. docs/guides/services.md describes the format. */
 #ifndef P2POS_SERVICE_DEFINITION_H
 #define P2POS_SERVICE_DEFINITION_H
 
@@ -13,8 +13,10 @@
 
 /* A definition that exceeds one of these limits is refused. */
 #define DEFINITION_BYTES_MAX     65536
-#define DEFINITION_RESOURCES_MAX 16
-#define DEFINITION_CHECKS_MAX    8    /* of each of "check" and "ready" */
+#define DEFINITION_ADDRESSES_MAX 256
+#define DEFINITION_OTHERS_MAX    16 /* resources that are not addresses */
+#define DEFINITION_RESOURCES_MAX (DEFINITION_ADDRESSES_MAX + DEFINITION_OTHERS_MAX)
+#define DEFINITION_CHECKS_MAX    8    /* of each of "check", "ready" and "require" */
 #define DEFINITION_WORDS_MAX     256  /* of a command */
 #define DEFINITION_TEXT_MAX      4096 /* bytes of one string */
 
@@ -24,6 +26,7 @@
 
 enum definition_kind {
 	DEFINITION_ADDRESS,
+	DEFINITION_ROUTE,
 	DEFINITION_UNIT,
 	DEFINITION_OCF,
 	DEFINITION_POSTGRES,
@@ -49,8 +52,8 @@ struct definition {
 	json_t *json; /* owned; what was given, without the defaults */
 	struct definition_resource resources[DEFINITION_RESOURCES_MAX];
 	size_t resource_count;
-	struct definition_checks checks, ready;
-	const char *rank, *on_change, *watchdog;
+	struct definition_checks checks, ready, required;
+	const char *rank, *on_change, *watchdog, *tiebreaker;
 	int64_t term_ms, margin_ms, stop_timeout_ms;
 	int64_t check_interval_ms, check_timeout_ms, start_timeout_ms, fall, rise;
 	int64_t priority;
@@ -58,6 +61,8 @@ struct definition {
 	int64_t synchronous; /* standbys that must acknowledge a commit; 0: replication is asynchronous */
 	int64_t max_lag;     /* bytes */
 	bool no_fencing;
+	bool async_fallback;      /* a primary without a standby commits alone */
+	bool no_promote, no_sync; /* of this node's database */
 };
 
 /* One sentence that names the option or the field. */
@@ -71,13 +76,20 @@ struct definition_option {
 	const char *value; /* "" if it has none */
 };
 
+/* Options and a command that change a definition (settings.h). The option "unset" names one to remove. */
+struct definition_edit {
+	const struct definition_option *options;
+	size_t count;
+	char *const *command;
+	size_t word_count;
+};
+
 /* Why a service cannot have this name, as a phrase; NULL if it can. */
 const char *definition_check_name(const char *name);
 
-/* Each returns 0, or P2P_ERR_INVALID with `ret_error`. The options are in the order of the command line, and
- * `command` has `word_count` words, perhaps none. */
-int definition_from_options(const struct definition_option *options, size_t count, char *const *command,
-	size_t word_count, struct definition *ret, struct definition_error *ret_error);
+/* Each returns 0, or P2P_ERR_INVALID with `ret_error`. The options are in the order of the command line. */
+int definition_apply(const struct definition *base, const struct definition_edit *e, struct definition *ret,
+	struct definition_error *ret_error); /* `base` may be NULL */
 int definition_parse(struct bytes text, struct definition *ret, struct definition_error *ret_error);
 void definition_deinit(struct definition *d);
 
@@ -85,14 +97,17 @@ void definition_deinit(struct definition *d);
 int definition_print(struct buf *out, const struct definition *d);
 
 size_t definition_count(const struct definition *d, enum definition_kind kind);
+/* Routes count as a part of the addresses that they follow. */
 static inline bool definition_has_only_addresses(const struct definition *d)
 {
-	return definition_count(d, DEFINITION_ADDRESS) == d->resource_count;
+	return definition_count(d, DEFINITION_ADDRESS) + definition_count(d, DEFINITION_ROUTE) == d->resource_count;
 }
 
 /* Identifies the settings that must be equal on all nodes: all but the priority, the names of interfaces and the paths
  * of the watchdog and the data directory. A default counts as if it had been given. */
 void definition_hash(const struct definition *d, char ret[DEFINITION_HASH_SIZE]);
+/* Identifies the settings that a running supervisor cannot change, together with `context`. */
+void definition_hash_fixed(const struct definition *d, const char *context, char ret[DEFINITION_HASH_SIZE]);
 /* The resources as one line of printable ASCII: "address 192.0.2.10/24, unit nginx.service". A command's arguments and
  * an agent's parameters are left out, because every member can read the summary. */
 void definition_summarize(const struct definition *d, char ret[DEFINITION_SUMMARY_SIZE]);

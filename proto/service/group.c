@@ -12,6 +12,19 @@ void group_init(struct group *g, const struct policy_opts *o)
 	*g = (struct group){.o = o, .needs_ready_checks = true};
 }
 
+void group_replace_checks(struct group *g, const size_t *origins, bool is_running)
+{
+	struct group_check old[POLICY_CHECKS_MAX];
+	const struct group_check added = {.health = {.verdict = is_running ? HEALTH_PASSING : HEALTH_UNKNOWN}};
+
+	memcpy(old, g->checks, sizeof(old));
+	for (size_t k = 0; k < g->o->check_count; k++) {
+		g->checks[k] = origins[k] == POLICY_NEW_CHECK ? added : old[origins[k]];
+		g->checks[k].health.is_running = false;
+		g->checks[k].health.due = MONO_ZERO;
+	}
+}
+
 void group_set_resource(struct group *g, size_t index, enum resource_state state, bool is_ready, const char *reason)
 {
 	g->resources[index].state = state;
@@ -27,6 +40,8 @@ void group_finish_check(struct group *g, size_t index, bool passed, const char *
 	if (!passed)
 		(void)text_copy(c->reason, POLICY_TEXT_SIZE, bytes_str(reason));
 	health_finish(&c->health, &g->o->health, passed, kind == POLICY_SERVICE || kind == POLICY_RESOURCE);
+	if (kind == POLICY_RESOURCE)
+		g->resources[g->o->checks[index].resource].fails_check = c->health.verdict == HEALTH_FAILING;
 }
 
 /* ---- questions ---- */
@@ -90,6 +105,7 @@ static bool is_check_relevant(const struct group *g, size_t k)
 
 	switch (g->o->checks[k].kind) {
 	case POLICY_READY: return g->needs_ready_checks;
+	case POLICY_REQUIRED:
 	case POLICY_EVERYWHERE: return true;
 	case POLICY_SERVICE: return group_has_started(g);
 	case POLICY_RESOURCE: return i < g->target && g->resources[i].state == RESOURCE_RUNNING;
@@ -144,6 +160,16 @@ bool group_find_fault(const struct group *g, struct fault *ret)
 	return true;
 }
 
+mono_t group_find_first_failure(const struct group *g)
+{
+	mono_t first = MONO_NEVER;
+
+	for (size_t k = 0; k < g->o->check_count; k++)
+		if (g->checks[k].health.failed_at.ns)
+			first = mono_min(first, g->checks[k].health.failed_at);
+	return first;
+}
+
 bool group_is_up(const struct group *g)
 {
 	return group_has_started(g) && find_check(g, false, HEALTH_UNKNOWN) == g->o->check_count;
@@ -167,10 +193,22 @@ struct fault group_describe_timeout(const struct group *g)
 	return f;
 }
 
+bool group_fails_requirement(const struct group *g, char ret_reason[POLICY_TEXT_SIZE])
+{
+	for (size_t k = 0; k < g->o->check_count; k++)
+		if (g->o->checks[k].kind == POLICY_REQUIRED && g->checks[k].health.verdict == HEALTH_FAILING) {
+			describe(ret_reason, g->o->checks[k].label, "failed", g->checks[k].reason);
+			return true;
+		}
+	return false;
+}
+
 bool group_can_start(const struct group *g, char ret_reason[POLICY_TEXT_SIZE])
 {
 	size_t k = find_check(g, true, HEALTH_FAILING);
 
+	if (group_fails_requirement(g, ret_reason))
+		return false;
 	for (size_t i = 0; i < g->o->resource_count; i++) {
 		const struct group_resource *r = &g->resources[i];
 
@@ -228,7 +266,9 @@ bool group_stop_next(struct group *g, bool is_urgent, struct policy_decision *re
 		is_blocked = true;
 		if (r->order != GROUP_ORDER_STOP && r->state != RESOURCE_STOPPING && r->state != RESOURCE_STUCK) {
 			r->order = GROUP_ORDER_STOP;
-			return decide(ret, POLICY_STOP, i);
+			*ret = (struct policy_decision){POLICY_STOP, i, .is_unresponsive = r->fails_check};
+			r->fails_check = false;
+			return true;
 		}
 	}
 	return false;
@@ -250,12 +290,14 @@ bool group_step_checks(struct group *g, bool is_paused, bool is_ending, mono_t n
 	for (size_t k = 0; k < g->o->check_count; k++) {
 		struct health *h = &g->checks[k].health;
 		bool was_running = h->is_running;
+		bool can_pause = g->o->checks[k].kind != POLICY_READY && g->o->checks[k].kind != POLICY_REQUIRED;
 
 		if (!is_check_relevant(g, k) || is_ending) {
 			*h = (struct health){0};
 			g->checks[k].reason[0] = '\0';
-		} else if (is_paused && g->o->checks[k].kind != POLICY_READY && h->verdict != HEALTH_UNKNOWN) {
+		} else if (is_paused && can_pause && h->verdict != HEALTH_UNKNOWN) {
 			h->is_running = false;
+			h->failed_at = MONO_ZERO;
 		} else if (!h->is_running && mono_reached(h->due, now)) {
 			health_begin(h, now);
 			return decide(ret, POLICY_RUN_CHECK, k);

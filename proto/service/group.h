@@ -20,6 +20,7 @@ struct fault {
 struct group_resource {
 	enum resource_state state;
 	bool is_ready;
+	bool fails_check; /* its own one; unlike the verdict, this lasts until the resource is stopped */
 	enum { GROUP_ORDER_NONE, GROUP_ORDER_START, GROUP_ORDER_STOP } order; /* the last one, until it has stopped */
 	char reason[POLICY_TEXT_SIZE];
 };
@@ -44,10 +45,15 @@ struct group {
 
 /* `o` outlives the group. */
 void group_init(struct group *g, const struct policy_opts *o);
+/* The checks in the options have changed, as for policy_reconfigure(). With `is_running`, a new check counts as
+ * passing, so that it takes `fall` failures to end the service. */
+void group_replace_checks(struct group *g, const size_t *origins, bool is_running);
 void group_set_resource(struct group *g, size_t index, enum resource_state state, bool is_ready, const char *reason);
 void group_finish_check(struct group *g, size_t index, bool passed, const char *reason);
 
-/* Every resource is stopped and usable, and no --ready check fails. Otherwise `ret_reason` says what is wrong. */
+/* Does a --require check fail? `ret_reason` then says which. */
+bool group_fails_requirement(const struct group *g, char ret_reason[POLICY_TEXT_SIZE]);
+/* Every resource is stopped and usable, and no --ready or --require check fails. Otherwise `ret_reason` says why. */
 bool group_can_start(const struct group *g, char ret_reason[POLICY_TEXT_SIZE]);
 /* Every check that applies has a verdict. */
 bool group_has_verdicts(const struct group *g);
@@ -60,6 +66,8 @@ bool group_is_stopped_from(const struct group *g, size_t first);
 bool group_is_stuck(const struct group *g, char *ret_reason);
 /* A failed resource comes before an unusable one, and that before a failing --check. */
 bool group_find_fault(const struct group *g, struct fault *ret);
+/* The earliest `failed_at` of the checks; MONO_NEVER if the last run of each has passed. */
+mono_t group_find_first_failure(const struct group *g);
 /* What a start that is not up yet waits for. */
 struct fault group_describe_timeout(const struct group *g);
 

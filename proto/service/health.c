@@ -13,6 +13,8 @@ void health_finish(struct health *h, const struct health_opts *o, bool passed, b
 
 	h->is_running = false;
 	h->due = mono_add_ms(h->started_at, o->interval_ms);
+	if (passed || !h->failed_at.ns)
+		h->failed_at = passed ? MONO_ZERO : h->started_at;
 	if (h->verdict == HEALTH_UNKNOWN && awaits_start && !passed) {
 		h->retry_ms = h->retry_ms ? 2 * h->retry_ms : HEALTH_FIRST_RETRY_MS;
 		if (h->retry_ms > o->interval_ms)

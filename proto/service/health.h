@@ -23,6 +23,7 @@ struct health {
 	enum health_verdict verdict;
 	bool is_running;
 	mono_t due; /* of the next run */
+	mono_t failed_at; /* the start of the first run that has failed since the last success; MONO_ZERO if none has */
 
 	/* Private. */
 	unsigned streak; /* results in a row that contradict the verdict */

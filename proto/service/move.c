@@ -27,8 +27,12 @@ struct move_outcome move_validate(const struct move *m, const struct registry *r
 		return fail(NULL, "it has been removed", "");
 	if (peer_id_eq(&m->target, &v.holder) && v.state == REGISTRY_STATE_RUNNING)
 		return done;
+	if (v.is_stopped)
+		return fail(NULL, "it is stopped", "");
 	if (v.is_paused)
 		return fail(NULL, "it is paused", "");
+	if (v.is_without_quorum)
+		return fail(NULL, "it is running without quorum", "");
 	if (v.state == REGISTRY_STATE_NO_HOLDER)
 		return fail(NULL, "it has no holder", v.problem);
 	if (peer_id_is_none(&m->target))
@@ -57,6 +61,8 @@ struct move_outcome move_check(const struct move *m, const struct registry *r, m
 
 	if (!registry_get(r, m->name, now, &v))
 		return fail(NULL, "it has been removed", "");
+	if (v.is_stopped)
+		return fail(NULL, "it is stopped", "");
 	if (v.token > m->token && peer_id_is_none(next) && !peer_id_eq(&v.holder, &m->from))
 		next = &v.holder;
 	if (v.token > m->token && v.state == REGISTRY_STATE_RUNNING && peer_id_eq(next, &v.holder))

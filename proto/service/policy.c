@@ -9,9 +9,22 @@
 
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
+#include "proto/service/backoff.h"
+#include "proto/service/failback.h"
 #include "proto/service/group.h"
+#include "proto/service/peers.h"
 
-enum phase { PHASE_WAITING, PHASE_ELECTING, PHASE_STARTING, PHASE_RUNNING, PHASE_FAILING, PHASE_STOPPING };
+enum phase {
+	PHASE_WAITING,
+	PHASE_ELECTING,
+	PHASE_STARTING,
+	PHASE_RUNNING,
+	PHASE_FAILING,
+	PHASE_RESTARTING,
+	PHASE_STOPPING
+};
+
+static const char stopped_reason[] = "an operator stopped the service";
 
 struct policy {
 	struct policy_opts o;
@@ -23,23 +36,34 @@ struct policy {
 	bool has_view, is_shutting_down;
 	bool is_view_current; /* it arrived after the grant */
 	mono_t vacant_since;  /* no candidate has had the lease since then; MONO_NEVER: one has it */
+	mono_t failing_since; /* another candidate has been failing since then; MONO_NEVER: none is */
+	uint64_t running_token; /* under which another candidate runs the service; 0: none does */
+	mono_t running_since;
+	mono_t order_until; /* the others may not know of a stop or start until then */
 	char obstacle[POLICY_TEXT_SIZE], notice[POLICY_TEXT_SIZE];
 
 	enum phase phase;
 	mono_t phase_since;
 	struct policy_grant grant;
 	bool has_alerted;
+	bool is_established; /* a pause keeps the service here even if it fails */
+	bool is_leaving;     /* it stays out of the election that follows a move without a target */
 	char successor[POLICY_ID_SIZE];
 	char stop_reason[POLICY_TEXT_SIZE];
 
 	struct fault fault; /* the last one */
 	bool failed_in_pause;
-	int64_t backoff_ms;
-	mono_t failed_at, backoff_until;
-	mono_t keep_until; /* no handover before then, because the standbys did not take the last one */
+	struct backoff backoff;
+	struct failback failback;
+	/* The standbys that were ready at `offered_at` did not take over, and are passed over until `keep_until`. */
+	mono_t offered_at, keep_until;
+	int64_t keep_ms; /* 0 once another candidate has had the lease */
 
 	uint64_t ranking_token; /* the election for which the rank command last started */
+	mono_t preview_at;      /* it does not run for a failback before then */
 	mono_t unranked_until;  /* the rank command failed, and the node is not ready until then */
+	mono_t answer_at;       /* a node that is not ready does not run it before then */
+	bool ranks_unready;     /* it last started on such a node */
 	char rank_error[POLICY_TEXT_SIZE];
 	unsigned lost_elections;
 };
@@ -52,13 +76,19 @@ struct policy *policy_new(const struct policy_opts *o)
 	p->o = *o;
 	group_init(&p->group, &p->o);
 	p->status.state = REPORT_NOT_READY;
-	p->vacant_since = MONO_NEVER;
+	p->vacant_since = p->failing_since = MONO_NEVER;
 	return p;
 }
 
 void policy_free(struct policy *p)
 {
 	free(p);
+}
+
+void policy_reconfigure(struct policy *p, const struct policy_opts *o, const size_t *origins)
+{
+	p->o = *o;
+	group_replace_checks(&p->group, origins, p->phase == PHASE_RUNNING);
 }
 
 static void set_text(char to[POLICY_TEXT_SIZE], const char *text)
@@ -77,9 +107,19 @@ static bool is_due(struct policy *p, mono_t at)
 
 static void enter_phase(struct policy *p, enum phase phase)
 {
+	mono_t failed_at = mono_max(group_find_first_failure(&p->group), p->phase_since);
+
+	if (p->phase == PHASE_RUNNING || phase == PHASE_RUNNING)
+		p->status.detection_ms = phase == PHASE_RUNNING ? 0 : mono_since_ms(p->now, failed_at);
 	p->phase = phase;
 	p->phase_since = p->now;
 	p->group.needs_ready_checks = phase == PHASE_WAITING || phase == PHASE_ELECTING;
+}
+
+/* A pause is for maintenance on the holder. It does not apply to a standby, or to a holder that is taking over. */
+static bool is_in_maintenance(const struct policy *p)
+{
+	return p->view.is_paused && p->is_established;
 }
 
 /* ---- readiness ---- */
@@ -89,13 +129,21 @@ static bool is_eligible(struct policy *p, char ret_reason[POLICY_TEXT_SIZE])
 {
 	if (!group_can_start(&p->group, ret_reason))
 		return false;
-	if (!is_due(p, p->unranked_until))
+	if (p->view.order.is_stopped)
+		set_text(ret_reason, stopped_reason);
+	else if (!is_due(p, p->unranked_until))
 		(void)snprintf(ret_reason, POLICY_TEXT_SIZE, "the rank command failed: %.220s", p->rank_error);
 	else if (!p->has_view || !group_has_verdicts(&p->group))
 		set_text(ret_reason, "readiness is not known yet");
 	else
 		return true;
 	return false;
+}
+
+/* When the standbys should have taken over. A holder that keeps failing may not see them. */
+static mono_t find_takeover_deadline(const struct policy *p)
+{
+	return mono_min(mono_add_ms(p->vacant_since, p->o.term_ms), mono_add_ms(p->failing_since, POLICY_OVERDUE_MS));
 }
 
 /* The state of an eligible node without the lease. */
@@ -107,34 +155,46 @@ static enum report_state assess_standby(struct policy *p, char ret_reason[POLICY
 		set_text(ret_reason, f.text);
 		return REPORT_NOT_READY;
 	}
-	if (!is_due(p, p->backoff_until)) {
+	/* A fault that no restart repairs is one that a standby sees too. */
+	if (p->backoff.is_active &&
+		!is_due(p, backoff_find_end(&p->backoff, &p->view, p->fault.restart_from == GROUP_NO_RESTART,
+				   find_takeover_deadline(p)))) {
 		set_text(ret_reason, p->fault.text);
 		return REPORT_BACKOFF;
+	}
+	p->backoff.is_active = false;
+	if (p->is_leaving) {
+		set_text(ret_reason, "the service is moving to another node");
+		return REPORT_NOT_READY;
 	}
 	set_text(ret_reason, "");
 	return REPORT_STANDBY;
 }
 
-static bool is_peer_before(const struct policy_peer *a, const struct policy_peer *b)
-{
-	return !b ||
-	       (a->priority != b->priority ? a->priority > b->priority : mono_before(a->ready_since, b->ready_since));
-}
-
-static const struct policy_peer *find_best_standby(const struct policy *p)
-{
-	const struct policy_peer *best = NULL;
-
-	for (const struct policy_peer *c = p->view.peers; c < p->view.peers + p->view.count; c++)
-		if (c->state == REPORT_STANDBY && is_peer_before(c, best))
-			best = c;
-	return best;
-}
-
 /* A standby can look ready and still fail to get the lease: it may be frozen, or reach too few voters. */
 static bool is_takeover_overdue(struct policy *p)
 {
-	return is_due(p, mono_add_ms(p->vacant_since, p->o.term_ms + POLICY_OVERDUE_MS));
+	return is_due(p, mono_add_ms(p->vacant_since, (p->is_leaving ? 0 : p->o.term_ms) + POLICY_OVERDUE_MS));
+}
+
+/* After a start, the candidate that hears of it first must not win for that reason. */
+static bool defers_start(struct policy *p)
+{
+	const struct policy_peer *best = peers_find_best_standby(&p->view);
+
+	return !mono_is_never(p->vacant_since) && !is_due(p, p->order_until) &&
+	       (peers_lack_order(&p->view) || (best && best->priority > p->o.priority));
+}
+
+static void observe_holder(struct policy *p)
+{
+	const struct policy_peer *stable = NULL;
+
+	if (p->running_token && is_due(p, mono_add_ms(p->running_since, POLICY_STABLE_MS))) {
+		stable = peers_find_by_state(&p->view, REPORT_RUNNING);
+		p->backoff.has_had_turn = false;
+	}
+	failback_observe(&p->failback, &p->view, stable);
 }
 
 /* ---- phases ---- */
@@ -163,7 +223,7 @@ static bool has_work(const struct policy *p)
 
 static void accept_grant(struct policy *p)
 {
-	const struct policy_peer *standby = find_best_standby(p);
+	const struct policy_peer *standby = peers_find_best_standby(&p->view);
 	char reason[POLICY_TEXT_SIZE] = "";
 
 	if (p->is_shutting_down || !is_eligible(p, reason)) {
@@ -177,8 +237,13 @@ static void accept_grant(struct policy *p)
 			begin_stop(p, REPORT_CAUSE_NONE, standby, reason);
 			return;
 		}
-		p->keep_until = mono_add_ms(p->now, p->backoff_ms ? p->backoff_ms : POLICY_BACKOFF_MS);
+		/* Only a handover that was not taken lengthens the wait. The standbys may merely have lacked a quorum.
+		 */
+		p->keep_ms = backoff_double_ms(p->successor[0] ? p->keep_ms : 0);
+		p->keep_until = mono_add_ms(p->now, p->keep_ms);
+		p->offered_at = mono_add_ms(p->now, -POLICY_OVERDUE_MS);
 	}
+	p->is_leaving = false;
 	if (p->o.rank_timeout_ms)
 		enter_phase(p, PHASE_ELECTING);
 	else
@@ -188,24 +253,17 @@ static void accept_grant(struct policy *p)
 static void advance_election(struct policy *p)
 {
 	struct policy_peer self = {.rank = p->status.rank, .priority = p->o.priority};
-	const struct policy_peer *best = &self;
+	const struct policy_peer *best;
 	char reason[POLICY_TEXT_SIZE];
 	bool is_complete = p->is_view_current;
 
 	if (!is_eligible(p, reason)) {
-		begin_stop(p, REPORT_CAUSE_CHECK_FAILED, find_best_standby(p), reason);
+		begin_stop(p, REPORT_CAUSE_CHECK_FAILED, peers_find_best_standby(&p->view), reason);
 		return;
 	}
 	if (p->status.rank_token != p->grant.token)
 		return;
-	for (const struct policy_peer *c = p->view.peers; c < p->view.peers + p->view.count; c++) {
-		if (c->state != REPORT_STANDBY)
-			continue;
-		if (c->rank_token != p->grant.token)
-			is_complete = false;
-		else if (c->rank != best->rank ? c->rank > best->rank : is_peer_before(c, best))
-			best = c;
-	}
+	best = peers_find_best_rank(&p->view, &self, p->grant.token, &is_complete);
 	if (!is_complete && !is_due(p, mono_add_ms(p->phase_since, p->o.rank_timeout_ms + POLICY_ELECTION_MS)))
 		return;
 	/* An operator's choice wins. The ranks are still collected, because a database may need them to promote. */
@@ -223,21 +281,16 @@ static void begin_failing(struct policy *p, const struct fault *f)
 {
 	enter_phase(p, PHASE_FAILING);
 	p->fault = *f;
-	p->failed_in_pause = p->view.is_paused;
-	if (p->failed_in_pause)
-		return;
-	if (!p->backoff_ms || mono_since_ms(p->now, p->failed_at) > p->backoff_ms + POLICY_BACKOFF_MS_MAX)
-		p->backoff_ms = POLICY_BACKOFF_MS;
-	else
-		p->backoff_ms = 2 * p->backoff_ms < POLICY_BACKOFF_MS_MAX ? 2 * p->backoff_ms : POLICY_BACKOFF_MS_MAX;
-	p->failed_at = p->now;
-	p->backoff_until = mono_add_ms(p->now, p->backoff_ms);
+	p->failed_in_pause = is_in_maintenance(p);
+	if (!p->failed_in_pause)
+		backoff_count_failure(&p->backoff, p->now);
 }
 
 static void begin_running(struct policy *p)
 {
 	enter_phase(p, PHASE_RUNNING);
-	p->backoff_until = MONO_ZERO;
+	p->backoff.is_active = p->failback.has_rank = false;
+	p->preview_at = MONO_ZERO;
 }
 
 static void advance_start(struct policy *p)
@@ -257,29 +310,33 @@ static void advance_start(struct policy *p)
 
 static void advance_running(struct policy *p)
 {
-	const struct policy_peer *best = NULL;
+	const struct policy_peer *target;
 	struct fault f;
 
+	/* A command counts as running once it has been executed, so a start can still fail in this phase. */
+	if (!p->view.is_paused || is_due(p, mono_add_ms(p->phase_since, p->o.start_timeout_ms)))
+		p->is_established = true;
 	if (group_find_fault(&p->group, &f)) {
 		begin_failing(p, &f);
 		return;
 	}
-	if (!p->o.failback_ms || p->grant.is_pinned || p->view.is_paused)
+	if (p->grant.is_pinned)
 		return;
-	/* Also counted from this node's start, or a better candidate that loses every election would cause a loop. */
-	for (const struct policy_peer *c = p->view.peers; c < p->view.peers + p->view.count; c++)
-		if (c->state == REPORT_STANDBY && c->priority > p->o.priority && is_peer_before(c, best) &&
-			is_due(p, mono_add_ms(mono_max(c->ready_since, p->phase_since), p->o.failback_ms)))
-			best = c;
-	if (best)
-		begin_stop(p, REPORT_CAUSE_FAILBACK, best, "a candidate with a higher priority is ready");
+	target = failback_find_target(&p->failback, &p->o, &p->view, p->grant.token, p->phase_since, p->now);
+	p->deadline = mono_min(p->deadline, p->failback.deadline);
+	if (target) {
+		failback_count_attempt(&p->failback, target, p->now);
+		begin_stop(p, REPORT_CAUSE_FAILBACK, target, "a candidate with a higher priority is ready");
+	}
 }
 
 static void advance_failing(struct policy *p)
 {
-	const struct policy_peer *standby = find_best_standby(p);
+	const struct policy_peer *standby = is_due(p, p->keep_until) ? peers_find_best_standby(&p->view)
+								     : peers_find_new_standby(&p->view, p->offered_at);
 	struct fault f;
 
+	p->is_established |= !p->view.is_paused;
 	if (group_find_fault(&p->group, &f)) {
 		if (f.must_stop || group_has_started(&p->group))
 			p->fault = f;
@@ -288,19 +345,19 @@ static void advance_failing(struct policy *p)
 		return;
 	}
 	/* Even during a pause, nothing may run without its fence. */
-	if (p->fault.must_stop && (!p->view.is_paused || p->o.resources[p->fault.restart_from].kind == POLICY_FENCE))
+	if (p->fault.must_stop && (!is_in_maintenance(p) || p->o.resources[p->fault.restart_from].kind == POLICY_FENCE))
 		group_stop_from(&p->group, p->fault.restart_from);
-	if (p->view.is_paused)
+	if (is_in_maintenance(p))
 		return;
 	/* What an operator stopped during maintenance is no reason to move. It is started again in place. */
 	if (p->failed_in_pause && p->fault.restart_from == GROUP_NO_RESTART) {
 		f = p->fault;
 		begin_failing(p, &f);
 	}
-	if (!p->failed_in_pause && ((standby && is_due(p, p->keep_until)) || group_is_stuck(&p->group, NULL))) {
-		p->backoff_until = mono_add_ms(p->now, p->backoff_ms);
+	if (!p->failed_in_pause && (standby || group_is_stuck(&p->group, NULL))) {
+		backoff_begin(&p->backoff, p->now);
 		begin_stop(p, p->fault.cause, standby, p->fault.text);
-	} else if (p->fault.restart_from != GROUP_NO_RESTART && (p->failed_in_pause || is_due(p, p->backoff_until))) {
+	} else if (p->fault.restart_from != GROUP_NO_RESTART && (p->failed_in_pause || is_due(p, p->backoff.until))) {
 		group_stop_from(&p->group, p->fault.restart_from);
 		if (group_is_stopped_from(&p->group, p->group.target))
 			begin_start(p);
@@ -309,14 +366,29 @@ static void advance_failing(struct policy *p)
 	}
 }
 
+static void advance_restart(struct policy *p)
+{
+	group_stop_from(&p->group, p->o.resources[0].kind == POLICY_FENCE);
+	if (group_is_stopped_from(&p->group, p->group.target))
+		begin_start(p);
+	else if (group_is_stuck(&p->group, NULL))
+		begin_stop(p, REPORT_CAUSE_RESOURCE_FAILED, peers_find_best_standby(&p->view), "the restart failed");
+}
+
 static void advance_phase(struct policy *p)
 {
+	char reason[POLICY_TEXT_SIZE];
 	enum phase before;
 
 	if (has_work(p) && is_due(p, p->grant.stop_at))
 		begin_stop(p, REPORT_CAUSE_LEASE_LOST, NULL, "the lease was lost");
 	if (has_work(p) && p->is_shutting_down)
 		begin_stop(p, REPORT_CAUSE_STOPPED, NULL, "the supervisor was asked to stop");
+	if (has_work(p) && p->view.order.is_stopped)
+		begin_stop(p, REPORT_CAUSE_STOPPED, NULL, stopped_reason);
+	/* No backoff follows, because the check itself keeps the node out for as long as necessary. */
+	if (has_work(p) && group_fails_requirement(&p->group, reason))
+		begin_stop(p, REPORT_CAUSE_CHECK_FAILED, peers_find_best_standby(&p->view), reason);
 	do {
 		before = p->phase;
 		switch (p->phase) {
@@ -324,6 +396,7 @@ static void advance_phase(struct policy *p)
 		case PHASE_STARTING: advance_start(p); break;
 		case PHASE_RUNNING: advance_running(p); break;
 		case PHASE_FAILING: advance_failing(p); break;
+		case PHASE_RESTARTING: advance_restart(p); break;
 		case PHASE_WAITING:
 		case PHASE_STOPPING: break;
 		}
@@ -341,19 +414,34 @@ static bool is_time_running_out(struct policy *p)
 	       is_due(p, mono_min(g->kill_at, mono_add_ns(g->stop_at, mono_since_ns(g->kill_at, g->stop_at) / 2)));
 }
 
+/* The fencing token of the election that needs this node's rank; 0 if there is none. */
+static uint64_t find_election_token(const struct policy *p)
+{
+	bool cannot_win = p->status.state == REPORT_BACKOFF || p->status.state == REPORT_NOT_READY;
+
+	if (p->o.rank_timeout_ms && (p->status.state == REPORT_STANDBY || (p->o.needs_all_ranks && cannot_win)))
+		return peers_find_election(&p->view, p->o.needs_all_ranks);
+	return p->phase == PHASE_ELECTING ? p->grant.token : 0;
+}
+
+static uint64_t find_preview_token(const struct policy *p)
+{
+	if (p->phase == PHASE_RUNNING)
+		return p->failback.needs_rank && !p->grant.is_pinned ? p->grant.token : 0;
+	return p->status.state == REPORT_STANDBY ? failback_find_preview_token(&p->o, &p->view) : 0;
+}
+
 static bool step_rank(struct policy *p, struct policy_decision *ret)
 {
-	uint64_t token = p->phase == PHASE_ELECTING ? p->grant.token : 0;
+	uint64_t election = find_election_token(p), token = election ? election : find_preview_token(p);
 
-	if (p->o.rank_timeout_ms &&
-		(p->status.state == REPORT_STANDBY || (p->o.needs_all_ranks && p->status.state == REPORT_BACKOFF)))
-		for (const struct policy_peer *c = p->view.peers; c < p->view.peers + p->view.count; c++)
-			if ((c->state == REPORT_ELECTING || (p->o.needs_all_ranks && c->state == REPORT_STARTING)) &&
-				c->token > token)
-				token = c->token;
-	if (!token || token == p->ranking_token)
+	if (!token || (election ? token == p->ranking_token : !is_due(p, p->preview_at)))
 		return false;
+	if (p->status.state == REPORT_NOT_READY && !is_due(p, p->answer_at))
+		return false;
+	p->ranks_unready = p->status.state == REPORT_NOT_READY;
 	p->ranking_token = token;
+	p->preview_at = MONO_NEVER;
 	*ret = (struct policy_decision){.kind = POLICY_RUN_RANK, .token = token};
 	return true;
 }
@@ -368,7 +456,9 @@ static void update_waiting_status(struct policy *p)
 												  : REPORT_NOT_READY;
 	} else if (is_eligible(p, s->reason)) {
 		s->state = assess_standby(p, s->reason);
-		s->competes = s->state == REPORT_STANDBY || !find_best_standby(p) || is_takeover_overdue(p);
+		s->competes =
+			s->state == REPORT_STANDBY || !peers_find_best_standby(&p->view) || is_takeover_overdue(p);
+		s->competes = s->competes && !defers_start(p);
 	}
 	if (!s->competes) {
 		p->obstacle[0] = '\0'; /* only an attempt would tell whether it is still there */
@@ -383,6 +473,7 @@ static void update_status(struct policy *p)
 	struct policy_status *s = &p->status;
 
 	s->reason[0] = '\0';
+	s->order = p->view.order.number;
 	s->competes = p->phase != PHASE_WAITING;
 	s->token = p->phase == PHASE_WAITING ? 0 : p->grant.token;
 	switch (p->phase) {
@@ -397,6 +488,7 @@ static void update_status(struct policy *p)
 		s->state = REPORT_FAILING;
 		set_text(s->reason, p->fault.text);
 		break;
+	case PHASE_RESTARTING:
 	case PHASE_STOPPING:
 		s->state = REPORT_STOPPING;
 		set_text(s->reason, p->stop_reason);
@@ -404,19 +496,10 @@ static void update_status(struct policy *p)
 	}
 	if (group_is_stuck(&p->group, s->reason) && p->phase != PHASE_WAITING)
 		s->state = REPORT_STUCK;
-}
-
-/* A stop can take long, and the successor may have changed meanwhile. */
-static const char *confirm_successor(struct policy *p)
-{
-	const struct policy_peer *best = find_best_standby(p);
-
-	if (!p->successor[0])
-		return NULL;
-	for (const struct policy_peer *c = p->view.peers; c < p->view.peers + p->view.count; c++)
-		if (c->state == REPORT_STANDBY && strcmp(c->id, p->successor) == 0)
-			return c->id;
-	return best ? best->id : NULL;
+	s->backoff_until = MONO_ZERO;
+	if (s->state == REPORT_BACKOFF ||
+		(s->state == REPORT_FAILING && !is_in_maintenance(p) && p->fault.restart_from != GROUP_NO_RESTART))
+		s->backoff_until = p->backoff.until;
 }
 
 static bool step_lease(struct policy *p, struct policy_decision *ret)
@@ -430,12 +513,25 @@ static bool step_lease(struct policy *p, struct policy_decision *ret)
 	}
 	if (!group_is_stopped_from(&p->group, 0))
 		return false;
+	if (p->view.order.is_stopped && peers_lack_order(&p->view) && !is_due(p, p->order_until))
+		return false; /* that candidate would take over */
 	enter_phase(p, PHASE_WAITING);
-	p->has_alerted = false;
+	p->has_alerted = p->is_established = false;
 	p->vacant_since = p->now;
 	update_status(p);
-	*ret = (struct policy_decision){.kind = POLICY_RELEASE, .successor = confirm_successor(p)};
+	*ret = (struct policy_decision){
+		.kind = POLICY_RELEASE, .successor = peers_confirm_successor(&p->view, p->successor)};
 	return true;
+}
+
+static bool step_start(struct policy *p, struct policy_decision *ret)
+{
+	int64_t wait_ms = p->o.start_timeout_ms / 2 < POLICY_ORDER_MS ? p->o.start_timeout_ms / 2 : POLICY_ORDER_MS;
+
+	/* The lease can arrive before the news that the service was stopped while this node was offline. */
+	return p->phase == PHASE_STARTING &&
+	       (!p->view.is_catching_up || !p->grant.token || is_due(p, mono_add_ms(p->phase_since, wait_ms))) &&
+	       group_start_next(&p->group, ret);
 }
 
 bool policy_next(struct policy *p, mono_t now, struct policy_decision *ret)
@@ -444,17 +540,17 @@ bool policy_next(struct policy *p, mono_t now, struct policy_decision *ret)
 
 	p->now = now;
 	p->deadline = MONO_NEVER;
+	observe_holder(p);
 	do {
 		target = p->group.target;
 		group_forget_stopped(&p->group);
 		advance_phase(p);
 	} while (p->group.target != target);
 	update_status(p);
-	if (group_step_checks(&p->group, p->view.is_paused, p->is_shutting_down, now, ret))
+	if (group_step_checks(&p->group, is_in_maintenance(p), p->is_shutting_down, now, ret))
 		return true;
 	p->deadline = mono_min(p->deadline, p->group.next_check_at);
-	return group_stop_next(&p->group, is_time_running_out(p), ret) ||
-	       (p->phase == PHASE_STARTING && group_start_next(&p->group, ret)) || step_lease(p, ret) ||
+	return group_stop_next(&p->group, is_time_running_out(p), ret) || step_start(p, ret) || step_lease(p, ret) ||
 	       step_rank(p, ret);
 }
 
@@ -482,21 +578,47 @@ void policy_finish_check(struct policy *p, size_t index, bool passed, const char
 
 void policy_finish_rank(struct policy *p, int64_t rank, const char *error, mono_t now)
 {
-	if (error) {
+	p->preview_at = mono_add_ms(now, POLICY_PREVIEW_MS);
+	if (p->phase == PHASE_RUNNING) {
+		/* A holder whose command fails would lose the election. */
+		p->failback.rank = error ? INT64_MIN : rank;
+		p->failback.has_rank = true;
+	} else if (error) {
 		set_text(p->rank_error, error);
-		p->unranked_until = mono_add_ms(now, POLICY_BACKOFF_MS);
-		p->ranking_token = 0;
+		if (!p->ranks_unready) /* there a failure is expected, and must not delay the node's return */
+			p->unranked_until = mono_add_ms(now, POLICY_BACKOFF_MS);
+		p->answer_at = mono_add_ms(now, POLICY_ANSWER_MS);
+		p->ranking_token = p->status.rank_token = 0;
 	} else {
 		p->status.rank = rank;
 		p->status.rank_token = p->ranking_token;
 	}
 }
 
+static void accept_order(struct policy *p, const struct policy_order *o, mono_t now)
+{
+	p->now = now;
+	if (o->is_stopped != p->view.order.is_stopped) {
+		p->order_until = mono_add_ms(now, o->is_stopped ? POLICY_STOP_ORDER_MS : POLICY_ORDER_MS);
+		p->vacant_since = MONO_NEVER;
+		p->backoff = (struct backoff){0};
+	}
+	if (o->number != p->view.order.number && o->restart_token && o->restart_token == p->grant.token &&
+		has_work(p) && p->phase != PHASE_ELECTING) {
+		enter_phase(p, PHASE_RESTARTING);
+		set_text(p->stop_reason, "an operator restarts the service");
+	}
+	p->view.order = *o;
+}
+
 void policy_set_view(struct policy *p, const struct policy_view *v, mono_t now)
 {
+	const struct policy_peer *running = peers_find_by_state(v, REPORT_RUNNING);
 	bool is_held = false;
 
+	accept_order(p, &v->order, now);
 	p->view.is_paused = v->is_paused;
+	p->view.is_catching_up = v->is_catching_up;
 	p->view.count = v->count;
 	memcpy(p->view.peers, v->peers, v->count * sizeof(v->peers[0]));
 	p->has_view = p->is_view_current = true;
@@ -504,7 +626,15 @@ void policy_set_view(struct policy *p, const struct policy_view *v, mono_t now)
 		is_held |= c->is_holder;
 		if (c->state == REPORT_STARTING || c->state == REPORT_RUNNING)
 			p->lost_elections = 0;
+		if (c->state == REPORT_STARTING || c->state == REPORT_RUNNING || c->state == REPORT_FAILING)
+			p->is_leaving = false;
 	}
+	if (is_held)
+		p->keep_ms = 0;
+	if (running && running->token != p->running_token)
+		p->running_since = now;
+	p->running_token = running ? running->token : 0;
+	p->failing_since = peers_find_by_state(v, REPORT_FAILING) ? mono_min(p->failing_since, now) : MONO_NEVER;
 	p->vacant_since = is_held ? MONO_NEVER : mono_min(p->vacant_since, now);
 }
 
@@ -525,9 +655,10 @@ void policy_hold_lease(struct policy *p, const struct policy_grant *g, mono_t no
 	if (p->phase == PHASE_WAITING) {
 		p->grant = *g;
 		accept_grant(p);
-	} else if (g->token != p->grant.token) {
+	} else if (g->token != p->grant.token && !g->is_seamless) {
 		policy_lose_lease(p, now, now); /* another node may have held it in between */
 	} else {
+		p->grant.token = g->token;
 		p->grant.stop_at = g->stop_at;
 		p->grant.kill_at = g->kill_at;
 		p->grant.is_pinned |= g->is_pinned;
@@ -543,13 +674,16 @@ void policy_lose_lease(struct policy *p, mono_t kill_at, mono_t now)
 		begin_stop(p, REPORT_CAUSE_LEASE_LOST, NULL, "the lease was lost");
 }
 
-void policy_yield_lease(struct policy *p, enum report_cause cause)
+void policy_yield_lease(struct policy *p, enum report_cause cause, bool has_successor)
 {
-	if (has_work(p))
-		begin_stop(p, cause, NULL,
+	if (has_work(p)) {
+		begin_stop(p, cause, peers_find_best_standby(&p->view),
 			cause == REPORT_CAUSE_DRAINED ? "this node is being drained or shut down"
 						      : "an operator moves the service");
-	p->successor[0] = '\0';
+		p->is_leaving = cause == REPORT_CAUSE_MOVED && !has_successor && p->o.rank_timeout_ms;
+	}
+	if (has_successor)
+		p->successor[0] = '\0';
 }
 
 void policy_shut_down(struct policy *p)

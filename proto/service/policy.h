@@ -8,11 +8,15 @@
  *      |          v
  *      +------ STOPPING  <- any phase with the lease
  *
+ * An operator's restart leads from STARTING, RUNNING or FAILING through RESTARTING to STARTING, and keeps the lease.
+ *
  * Safety needs only two rules: a resource starts only under a valid lease, and the lease is given back only after every
  * resource is confirmed stopped. Everything else is about availability, and tolerates a stale view of the other nodes.
  *
- * A node that fails a --ready check never takes the service. A node that only fails --check, or is in backoff, takes it
- * as a last resort, so that a failing check does not take a service down everywhere.
+ * A node that fails a --ready check never takes the service, and one that fails a --require check never has it. A node
+ * that only fails --check, or is in backoff, takes it as a last resort, so that a failing check does not take a service
+ * down everywhere. backoff.h describes how the candidates take turns during an outage, and failback.h when a working
+ * holder hands over.
  *
  * The module is pure. The owner reports facts, calls policy_next() until it returns false, and arms one timer at
  * policy_deadline(). After a decision about a resource, it reports that resource's state before the next call. */
@@ -25,8 +29,8 @@
 #include "proto/service/report.h"
 #include "proto/service/resource_state.h"
 
-#define POLICY_RESOURCES_MAX 17 /* those of a definition, and a watchdog */
-#define POLICY_CHECKS_MAX    18 /* those of a definition, and two of a database */
+#define POLICY_RESOURCES_MAX 273 /* those of a definition, and a watchdog */
+#define POLICY_CHECKS_MAX    26 /* those of a definition, and two of a database */
 #define POLICY_PEERS_MAX     64 /* other candidates; further ones are not chosen as successors */
 #define POLICY_ID_SIZE       64
 #define POLICY_TEXT_SIZE     256
@@ -36,15 +40,22 @@
 #define POLICY_ELECTION_MS    1000   /* added to the rank's timeout, for the reports to arrive */
 #define POLICY_ELECTIONS_MAX  3      /* lost in a row without any node starting; this node then wins the next one */
 #define POLICY_OVERDUE_MS     2000   /* added to the term; a standby that has not taken over by then is ignored */
+#define POLICY_STABLE_MS      5000   /* a service that has run for so long has ended its outage */
+#define POLICY_ORDER_MS       2000   /* the longest wait for a start to reach the others, or a missed stop this node */
+#define POLICY_STOP_ORDER_MS  10000  /* the longest wait for a stop to reach the others, which costs no availability */
+#define POLICY_ANSWER_MS      1000   /* between two attempts to rank a node that is not ready */
+#define POLICY_PREVIEW_MS     3000   /* between two runs of the rank command for a failback */
 
 enum policy_resource_kind {
 	POLICY_WORK,    /* restarted when a check fails */
 	POLICY_ADDRESS, /* a restart would not help a failing check */
+	POLICY_ROUTE,   /* likewise */
 	POLICY_FENCE,   /* the first resource; it stops only after all others, even when time runs out */
 };
 
 enum policy_check_kind {
 	POLICY_READY,      /* on every candidate that runs nothing */
+	POLICY_REQUIRED,   /* on every candidate, always; a holder that fails it stops */
 	POLICY_EVERYWHERE, /* --check of a service that has only addresses */
 	POLICY_SERVICE,    /* on the holder, once all resources run */
 	POLICY_RESOURCE,   /* on the holder; the resource after `resource` starts only once it passes */
@@ -65,7 +76,8 @@ struct policy_opts {
 	struct health_opts health;
 	int64_t term_ms, start_timeout_ms;
 	int64_t rank_timeout_ms; /* 0: the service has no rank */
-	bool needs_all_ranks;    /* the work counts the ranks, so candidates also answer late and during a backoff */
+	bool needs_all_ranks;    /* the work counts the ranks, so candidates also answer late, and if they cannot win */
+	bool can_preview_rank;   /* the rank command may run while the service runs */
 	int64_t failback_ms;     /* 0: never */
 	int priority;
 };
@@ -77,12 +89,21 @@ struct policy_peer {
 	int priority;
 	mono_t ready_since;
 	bool is_holder; /* according to the lease; a report keeps its token after that has expired */
+	bool lacks_order; /* it has not seen the last order yet */
 	uint64_t token, rank_token;
 	int64_t rank;
 };
 
+/* The last stop, start or restart by an operator (order.h). */
+struct policy_order {
+	uint64_t number, restart_token; /* 0: none */
+	bool is_stopped;
+};
+
 struct policy_view {
 	bool is_paused;
+	bool is_catching_up; /* the daemon may have missed an order */
+	struct policy_order order;
 	struct policy_peer peers[POLICY_PEERS_MAX];
 	size_t count;
 };
@@ -93,10 +114,13 @@ struct policy_status {
 	char reason[POLICY_TEXT_SIZE]; /* may be empty */
 	bool competes;                 /* it wants the lease */
 	uint64_t token;                /* 0 without the lease */
+	uint64_t order;                /* the number of the last order that it has seen */
 	int64_t rank;
 	uint64_t rank_token; /* 0: no rank */
 	enum report_cause cause;
 	uint64_t cause_token; /* 0: no cause */
+	int64_t detection_ms; /* how long a check had been failing when the state last left `running` */
+	mono_t backoff_until; /* when the backoff is due to end; MONO_ZERO if the node does not wait for that */
 };
 
 enum policy_decision_kind {
@@ -114,12 +138,17 @@ struct policy_decision {
 	size_t index;
 	uint64_t token;        /* of the election that the rank is for */
 	const char *successor; /* NULL: the lease chooses; valid until the next call */
+	bool is_unresponsive; /* POLICY_STOP: the resource has failed its own check, and may not stop in order either */
 };
 
 struct policy;
 
 struct policy *policy_new(const struct policy_opts *o);
 void policy_free(struct policy *p);
+/* Changes the options, except for the resources. The owner has cancelled all runs of checks. `origins` has the former
+ * index of each check, or POLICY_NEW_CHECK. */
+#define POLICY_NEW_CHECK SIZE_MAX
+void policy_reconfigure(struct policy *p, const struct policy_opts *o, const size_t *origins);
 
 /* ---- facts ---- */
 
@@ -138,12 +167,13 @@ struct policy_grant {
 	uint64_t token;
 	bool is_pinned;          /* an operator moved the lease here */
 	mono_t stop_at, kill_at; /* the stop must begin, and be complete */
+	bool is_seamless;        /* it continues the last grant even if the token differs or is 0 (tiebreaker.h) */
 };
 /* The lease was granted or renewed. POLICY_RELEASE follows sooner or later. */
 void policy_hold_lease(struct policy *p, const struct policy_grant *g, mono_t now);
 void policy_lose_lease(struct policy *p, mono_t kill_at, mono_t now);
-/* An operator or a drain asks for the lease. */
-void policy_yield_lease(struct policy *p, enum report_cause cause);
+/* An operator or a drain asks for the lease. Without `has_successor`, the best standby gets it. */
+void policy_yield_lease(struct policy *p, enum report_cause cause, bool has_successor);
 /* Stops the service and hands it over. The state then becomes `stopped`. */
 void policy_shut_down(struct policy *p);
 

@@ -13,7 +13,7 @@
 
 static const char *const kind_names[] = {
 	[RECORD_CANDIDATE] = "candidate", [RECORD_PAUSE] = "pause", [RECORD_START] = "start",
-		[RECORD_DISMISS] = "dismiss"};
+		[RECORD_DISMISS] = "dismiss", [RECORD_ORDER] = "order"};
 
 const char *record_kind_name(enum record_kind kind)
 {
@@ -64,6 +64,9 @@ static bool read_body(const json_t *object, struct record *r)
 	case RECORD_CANDIDATE: return report_parse(object, true, &r->report, &error) == 0;
 	case RECORD_PAUSE: return message_bool(object, "paused", false, &r->is_paused) == 0;
 	case RECORD_START: return read_start(object, r);
+	case RECORD_ORDER:
+		return message_bool(object, "stopped", false, &r->is_stopped) == 0 &&
+		       read_number(object, "token", LEASE_NUMBER_MAX, &r->token);
 	case RECORD_DISMISS: return read_number(object, "token", LEASE_NUMBER_MAX, &r->token);
 	}
 	return false;
@@ -131,6 +134,7 @@ static json_t *encode_body(const struct record *r)
 	case RECORD_CANDIDATE: return report_encode(&r->report);
 	case RECORD_PAUSE: return json_pack("{s:b}", "paused", r->is_paused);
 	case RECORD_START: return encode_start(r);
+	case RECORD_ORDER: return json_pack("{s:b, s:I}", "stopped", r->is_stopped, "token", (json_int_t)r->token);
 	case RECORD_DISMISS: break;
 	}
 	return json_pack("{s:I}", "token", (json_int_t)r->token);

@@ -17,6 +17,7 @@ enum record_kind {
 	RECORD_PAUSE,     /* whether the service is paused; `peer` is the operator's node */
 	RECORD_START,     /* `peer` was the last node to start the service */
 	RECORD_DISMISS,   /* an operator dismissed a plain lease that has no holder */
+	RECORD_ORDER,     /* the last stop, start or restart; `peer` is the operator's node */
 };
 
 struct failover {
@@ -36,7 +37,8 @@ struct record {
 
 	struct report report; /* RECORD_CANDIDATE */
 	bool is_paused;       /* RECORD_PAUSE */
-	uint64_t token;       /* RECORD_START and RECORD_DISMISS */
+	bool is_stopped;      /* RECORD_ORDER */
+	uint64_t token;       /* RECORD_START and RECORD_DISMISS; for RECORD_ORDER, the holder to restart, or 0 */
 	uint64_t time_ms;     /* RECORD_START, as are the failovers */
 	size_t failover_count;
 	struct failover failovers[RECORD_FAILOVERS_MAX]; /* newest first */

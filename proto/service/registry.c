@@ -12,12 +12,26 @@
 
 /* ---- the table ---- */
 
+size_t registry_index_after(const struct registry *r, const char *name)
+{
+	size_t low = 0, high = r->service_count;
+
+	while (low < high) {
+		size_t mid = (low + high) / 2;
+
+		if (strcmp(r->services[mid]->name, name) <= 0)
+			low = mid + 1;
+		else
+			high = mid;
+	}
+	return low;
+}
+
 struct registry_service *registry_find_service(const struct registry *r, const char *name)
 {
-	for (size_t i = 0; i < r->service_count; i++)
-		if (strcmp(r->services[i]->name, name) == 0)
-			return r->services[i];
-	return NULL;
+	size_t i = registry_index_after(r, name);
+
+	return i > 0 && strcmp(r->services[i - 1]->name, name) == 0 ? r->services[i - 1] : NULL;
 }
 
 static int compare_key(const struct record *record, enum record_kind kind, const struct peer_id *peer)
@@ -93,7 +107,7 @@ static void queue_store(struct registry *r, const struct record *record, const c
 
 	(void)snprintf(d->key, sizeof(d->key), "%s:%s", record->name,
 		record->kind == RECORD_CANDIDATE ? peer_id_text(&record->peer, peer) : record_kind_name(record->kind));
-	d->is_urgent = record->kind == RECORD_PAUSE;
+	d->is_urgent = record->kind == RECORD_PAUSE || record->kind == RECORD_ORDER;
 	list_entry(d, struct registry_pending, decision)->text = text ? xstrdup(text) : NULL;
 }
 
@@ -217,6 +231,9 @@ static void queue_events(struct registry *r, const struct record *next)
 		queue_starts(r, old, next);
 	else if (next->kind == RECORD_DISMISS)
 		registry_queue(r, REGISTRY_DISMISSED, next->name)->failover.token = next->token;
+	else if (next->kind == RECORD_ORDER && (next->is_stopped ? !(old && old->is_stopped) : next->token != 0))
+		registry_queue(r, next->is_stopped ? REGISTRY_STOPPED : REGISTRY_RESTARTED, next->name)->failover =
+			(struct failover){.token = next->seq, .to = next->peer, .gap_ms = -1};
 	else if (next->kind == RECORD_PAUSE && next->is_paused != (old && old->is_paused))
 		registry_queue(r, next->is_paused ? REGISTRY_PAUSED : REGISTRY_RESUMED, next->name)->failover =
 			(struct failover){.token = next->seq, .to = next->peer, .gap_ms = -1};
@@ -345,6 +362,7 @@ int registry_load(struct registry *r, struct bytes text, wall_t wall, mono_t now
 	e = insert_record(r, &record, now);
 	if (!e)
 		return P2P_ERR_FULL;
+	r->was_loaded |= !is_tombstone(&e->record);
 	if (has_expired(&e->record, wall))
 		delete_entry(r, e);
 	else if (registry_is_candidate(e) && peer_id_eq(&e->record.peer, &r->self))
@@ -386,7 +404,8 @@ static void note_start(struct registry *r, struct registry_service *s, uint64_t 
 		return;
 	s->start = (struct failover){.token = token, .time_ms = wall_to_unsigned_ms(wall), .to = r->self};
 	s->start_by = now;
-	if (!last || peer_id_eq(&last->peer, &r->self))
+	s->running_before = s->running_token;
+	if (!last || peer_id_eq(&last->peer, &r->self) || last->token == s->ordered_token)
 		return;
 	s->start.from = last->peer;
 	registry_explain_failover(r, s, last, now, &s->start);
@@ -405,8 +424,7 @@ static void publish_start(struct registry *r, struct registry_service *s, mono_t
 	if (s->start.token == 0 || (cause == REPORT_CAUSE_NONE && mono_before(now, s->start_by)))
 		return;
 	memcpy(draft.name, s->name, sizeof(draft.name));
-	if (cause != REPORT_CAUSE_NONE)
-		s->start.cause = cause;
+	registry_finish_failover(r, s, last, &s->start);
 	if (!peer_id_is_none(&s->start.from))
 		draft.failovers[draft.failover_count++] = s->start;
 	for (size_t i = 0; last && i < last->failover_count && draft.failover_count < RECORD_FAILOVERS_MAX; i++)
@@ -432,7 +450,9 @@ int registry_report(struct registry *r, const char *name, const struct report *r
 		publish_start(r, s, now);
 	}
 	draft.report = *report;
-	if (!old || !is_same_report(&old->report, report))
+	if (old)
+		registry_complete_cause(r, find_same_key(r, &draft), &draft.report);
+	if (!old || !is_same_report(&old->report, &draft.report))
 		err = publish(r, draft, now, now);
 	if (err)
 		return err;
@@ -453,11 +473,26 @@ void registry_detach(struct registry *r, const char *name, mono_t now)
 	if (!e)
 		return;
 	e->is_attached = false;
+	draft = e->record;
+	draft.report.token = 0;
+	registry_complete_cause(r, e, &draft.report);
 	e->resume_by = MONO_NEVER;
 	if (e->record.is_removed || e->record.report.state == REPORT_STOPPED)
 		return;
-	draft = e->record;
 	mark_stopped(&draft.report);
+	(void)publish(r, draft, now, now); /* it replaces a record of about the same size */
+}
+
+void registry_note_stall(struct registry *r, const char *name, mono_t now)
+{
+	const struct record *own = registry_find_record(registry_find_service(r, name), RECORD_CANDIDATE, &r->self);
+	struct record draft;
+
+	if (!own || own->report.token <= own->report.cause_token)
+		return;
+	draft = *own;
+	draft.report.cause = REPORT_CAUSE_STALLED;
+	draft.report.cause_token = own->report.token;
 	(void)publish(r, draft, now, now); /* it replaces a record of about the same size */
 }
 
@@ -473,6 +508,16 @@ int registry_pause(struct registry *r, const char *name, bool on, wall_t wall, m
 		return P2P_ERR_EXISTS;
 	draft.is_paused = on;
 	return publish(r, draft, now, now);
+}
+
+int registry_order(struct registry *r, const char *name, bool stop, uint64_t restart_token, wall_t wall, mono_t now)
+{
+	struct record draft = draft_record(r, RECORD_ORDER, name, wall);
+
+	draft.is_stopped = stop;
+	draft.token = restart_token;
+	return registry_count_candidates(registry_find_service(r, name)) ? publish(r, draft, now, now)
+									 : P2P_ERR_NOT_FOUND;
 }
 
 static void publish_tombstone(struct registry *r, const struct record *old, wall_t wall, mono_t now)
@@ -502,6 +547,7 @@ int registry_forget(struct registry *r, const char *name, const struct peer_id *
 	publish_tombstone(r, &e->record, wall, now);
 	if (registry_count_candidates(s) == 0) {
 		publish_tombstone(r, registry_find_record(s, RECORD_PAUSE, NULL), wall, now);
+		publish_tombstone(r, registry_find_record(s, RECORD_ORDER, NULL), wall, now);
 		publish_tombstone(r, registry_find_record(s, RECORD_START, NULL), wall, now);
 	}
 	return 0;

@@ -14,6 +14,7 @@
 #ifndef P2POS_SERVICE_REGISTRY_H
 #define P2POS_SERVICE_REGISTRY_H
 
+#include "proto/service/postgres_status.h"
 #include "proto/service/record.h"
 
 #define REGISTRY_SERVICES_MAX   64   /* in the cluster; the first report of one more is refused */
@@ -39,6 +40,11 @@ bool registry_is_empty(const struct registry *r);
 
 /* Restores the text of a REGISTRY_STORE. Returns 0, or the reason why it is unreadable. */
 int registry_load(struct registry *r, struct bytes text, wall_t wall, mono_t now);
+
+/* This node has started after an unclean shutdown, and was last known to run at `alive_at`. */
+void registry_note_crash(struct registry *r, wall_t alive_at);
+/* The lease of this node's supervisor is no longer renewed, because the supervisor shows no progress. */
+void registry_note_stall(struct registry *r, const char *name, mono_t now);
 
 struct registry_member {
 	struct peer_id peer;
@@ -83,6 +89,9 @@ void registry_detach(struct registry *r, const char *name, mono_t now);
 
 /* Each returns 0, P2P_ERR_NOT_FOUND, P2P_ERR_EXISTS if nothing changes, or P2P_ERR_FULL. */
 int registry_pause(struct registry *r, const char *name, bool on, wall_t wall, mono_t now);
+/* Publishes a stop, or else a start, which with `restart_token` is a restart of that holder (order.h). It is written
+ * even if nothing changes, so that it wins over an earlier order that has not arrived yet. */
+int registry_order(struct registry *r, const char *name, bool stop, uint64_t restart_token, wall_t wall, mono_t now);
 /* Also P2P_ERR_BUSY while the candidate's supervisor runs. The service disappears with its last candidate. */
 int registry_forget(struct registry *r, const char *name, const struct peer_id *peer, wall_t wall, mono_t now);
 
@@ -102,6 +111,8 @@ enum registry_decision_kind {
 	REGISTRY_NO_HOLDER, /* `failover.from` and `failover.token` are those of the last holder, if there was one */
 	REGISTRY_PAUSED,    /* `failover.to` is the operator's node, and `failover.token` identifies the change */
 	REGISTRY_RESUMED,
+	REGISTRY_STOPPED, /* by an operator; the fields of these two are as for a pause */
+	REGISTRY_RESTARTED,
 	REGISTRY_DISMISSED, /* the plain lease that expired with `failover.token` */
 };
 
@@ -120,7 +131,7 @@ bool registry_next(struct registry *r, mono_t now, struct registry_decision *ret
 /* ---- views ---- */
 
 enum registry_state { REGISTRY_STATE_NO_HOLDER, REGISTRY_STATE_STARTING, REGISTRY_STATE_RUNNING,
-	REGISTRY_STATE_FAILING };
+	REGISTRY_STATE_FAILING, REGISTRY_STATE_STOPPED };
 enum registry_level { REGISTRY_LEVEL_OK, REGISTRY_LEVEL_WARNING, REGISTRY_LEVEL_CRITICAL };
 const char *registry_state_name(enum registry_state state);
 const char *registry_level_name(enum registry_level level);
@@ -133,10 +144,16 @@ struct registry_view {
 	/* Why the level is not ok: the name of the holder if `names_holder`, then `problem`, then `detail`. */
 	bool names_holder;
 	const char *problem, *detail; /* either may be NULL */
+	struct peer_id copy;      /* if set, the problem is about this node's PostgreSQL copy, and follows its name */
+	struct pg_status primary; /* of the holder; zero if it reports none */
 	struct peer_id holder;
 	uint64_t token;    /* 0 without a holder */
 	uint64_t since_ms; /* Unix time at which the holder started the service; 0 if it has not */
 	bool is_paused, definitions_differ;
+	bool is_stopped;               /* by an operator; the state follows once the service has no holder */
+	uint64_t order, restart_token; /* the number of the last order, and the holder that it restarts; 0: none */
+	/* A tiebreaker decides. There is no token, and no holder if this node cannot reach the one that serves. */
+	bool is_without_quorum;
 	size_t candidate_count, standby_count;
 	const char *summary;
 	size_t failover_count;
@@ -146,13 +163,16 @@ struct registry_view {
 
 struct registry_candidate {
 	struct peer_id peer;
-	bool is_self, is_online;
+	bool is_self, is_online, is_drained;
 	enum report_state state; /* as reported, but corrected by the lease and by the node's liveness */
 	const char *reason;      /* may be empty */
 	int64_t ready_ms;        /* how long this node has seen it as a standby */
 	const struct report *report;
 };
 
+/* May this node have missed an order? True after a restart or a partition, until enough members have sent their
+ * records. */
+bool registry_is_catching_up(const struct registry *r);
 /* Returns false if the service has no candidate. */
 bool registry_get(const struct registry *r, const char *name, mono_t now, struct registry_view *ret);
 /* The name of the next service after `name` in byte order ("" for the first); NULL after the last. */
@@ -163,5 +183,7 @@ bool registry_candidate_at(const struct registry *r, const char *name, size_t i,
 bool registry_find_candidate(
 	const struct registry *r, const char *name, const struct peer_id *peer, mono_t now,
 	struct registry_candidate *ret);
+/* Its PostgreSQL copy, compared with the primary. Returns false if it reports none, or if its report is outdated. */
+bool registry_read_copy(const struct registry_view *v, const struct registry_candidate *c, struct pg_status *ret);
 
 #endif

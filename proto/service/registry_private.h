@@ -27,10 +27,12 @@ struct registry_service {
 	uint64_t failovers_seen;
 	struct failover start; /* this node's start that is not published yet, unless its token is 0 */
 	mono_t start_by;
+	uint64_t running_before; /* `running_token` before that start */
 
 	struct registry_lease lease;
 	mono_t lease_until, unsure_until;
 	uint64_t running_token; /* under which it was last seen running; 0 if it was not */
+	uint64_t ordered_token; /* of the last start that an operator's stop has ended */
 	bool is_running;
 	mono_t renewed_at; /* the last renewal under `running_token` */
 	mono_t stopped_at; /* when it stopped running under `running_token`, or its lease was found to have ended */
@@ -45,6 +47,7 @@ struct registry_link {
 	bool is_busy;
 	mono_t retry_at;
 	int64_t backoff_ms;
+	bool is_behind;    /* it may have records that this node has missed */
 	bool has_skipped;  /* a record from it was dropped because its author was not a member yet */
 	bool wants_resend; /* the next message asks it for all records */
 	bool is_asking;    /* the message in flight does */
@@ -58,11 +61,13 @@ struct registry_pending {
 
 struct registry {
 	struct peer_id self;
+	uint64_t crashed_ms; /* this node's last sign of life before an unclean shutdown; 0 after a clean one */
 	size_t service_count;
 	struct registry_service **services; /* in byte order */
 	struct list changes;                /* struct registry_entry, oldest change first */
 	size_t entry_count;
 	uint64_t last_change;
+	bool was_loaded; /* it has records from the disk */
 	size_t link_count;
 	struct registry_link *links; /* one for each member, in the order of peer ids */
 	struct list pending;         /* struct registry_pending; emptied after every fact */
@@ -71,6 +76,8 @@ struct registry {
 
 /* ---- registry.c ---- */
 
+/* The index of the first service whose name sorts after `name`. */
+size_t registry_index_after(const struct registry *r, const char *name);
 struct registry_service *registry_find_service(const struct registry *r, const char *name);
 /* `peer` matters only for RECORD_CANDIDATE. `s` may be NULL. */
 struct registry_entry *registry_find_entry(const struct registry_service *s, enum record_kind kind,
@@ -95,11 +102,19 @@ mono_t registry_send_deadline(const struct registry *r);
 
 /* Follows a change of the records, the lease or the members. */
 void registry_track(struct registry *r, struct registry_service *s, mono_t now);
+
+/* ---- registry_failover.c ---- */
+
+/* Adds what only the daemon knows about the end of the last lease to the report that replaces `own`. */
+void registry_complete_cause(const struct registry *r, const struct registry_entry *own, struct report *next);
 /* The cause that the holder in `last` has reported for giving up the service, if any. `last` may be NULL. */
 enum report_cause registry_find_cause(const struct registry_service *s, const struct record *last);
 /* Fills in the cause and the gap of a failover away from the holder in `last`. */
 void registry_explain_failover(
 	const struct registry *r, const struct registry_service *s, const struct record *last, mono_t now,
 	struct failover *f);
+/* Corrects both with the old holder's last report, which may have arrived since. `last` may be NULL. */
+void registry_finish_failover(
+	const struct registry *r, const struct registry_service *s, const struct record *last, struct failover *f);
 
 #endif

@@ -13,6 +13,7 @@
 
 #define FIRST_RETRY_MS   100 /* doubles with each failure, for as long as the connection lasts */
 #define LONGEST_RETRY_MS 10000
+#define SOURCES_MAX      2 /* members to catch up with; a large cluster has no connections between most of them */
 
 /* ---- members ---- */
 
@@ -33,10 +34,19 @@ static void mark_changed(struct registry *r, const struct peer_id *peer)
 		r->services[i]->has_changed |= registry_find_record(r->services[i], RECORD_CANDIDATE, peer) != NULL;
 }
 
+bool registry_is_catching_up(const struct registry *r)
+{
+	size_t sources = 0;
+
+	for (size_t i = 0; i < r->link_count && sources < SOURCES_MAX; i++)
+		sources += !r->links[i].is_behind && !peer_id_eq(&r->links[i].member.peer, &r->self);
+	return sources < SOURCES_MAX && sources < r->link_count / 2;
+}
+
 void registry_set_members(struct registry *r, const struct registry_member *members, size_t count, mono_t now)
 {
 	struct registry_link *links = xcalloc(count + 1, sizeof(*links));
-	bool has_grown = false;
+	bool has_grown = false, was_catching_up = registry_is_catching_up(r);
 
 	for (size_t i = 0; i < count; i++) {
 		const struct registry_member *m = &members[i];
@@ -49,6 +59,8 @@ void registry_set_members(struct registry *r, const struct registry_member *memb
 		if (!old || old->member.is_online != m->is_online || old->member.is_drained != m->is_drained ||
 			old->member.conn != m->conn)
 			mark_changed(r, &m->peer);
+		links[i].is_behind =
+			old ? old->is_behind || (old->member.conn && !m->conn && r->service_count > 0) : r->was_loaded;
 		links[i].member = *m;
 		has_grown |= !old;
 	}
@@ -60,6 +72,8 @@ void registry_set_members(struct registry *r, const struct registry_member *memb
 		links[i].wants_resend |= links[i].has_skipped;
 		links[i].has_skipped = false;
 	}
+	if (was_catching_up != registry_is_catching_up(r))
+		mark_changed(r, &r->self);
 	registry_drop_former_members(r);
 	for (size_t i = 0; i < r->service_count; i++)
 		registry_track(r, r->services[i], now);
@@ -91,6 +105,11 @@ int registry_receive(
 			continue;
 		}
 		registry_merge(r, &record, conn, wall, now);
+	}
+	if (link->is_behind && !json_is_true(json_object_get(message, "more"))) {
+		if (registry_is_catching_up(r))
+			mark_changed(r, &r->self);
+		link->is_behind = false;
 	}
 	json_decref(message);
 	return 0;
@@ -128,7 +147,7 @@ static mono_t find_send_time(const struct registry *r, const struct registry_lin
 /* The buffer has no maximum, so appending cannot fail. */
 static void write_message(struct registry *r, struct registry_link *link)
 {
-	const char *separator = "";
+	const char *separator = "", *end = "]}";
 
 	(void)buf_put_str(&r->text, link->wants_resend ? "{\"resend\":true,\"records\":[" : "{\"records\":[");
 	link->sending = link->acknowledged;
@@ -136,14 +155,16 @@ static void write_message(struct registry *r, struct registry_link *link)
 		const struct registry_entry *e = entry_of(node);
 
 		if (e->source != link->member.conn) {
-			if (r->text.len + strlen(e->record.text) > REGISTRY_MESSAGE_BYTES)
+			if (r->text.len + strlen(e->record.text) > REGISTRY_MESSAGE_BYTES) {
+				end = "],\"more\":true}";
 				break;
+			}
 			(void)buf_printf(&r->text, "%s%s", separator, e->record.text);
 			separator = ",";
 		}
 		link->sending = e->change;
 	}
-	(void)buf_put_str(&r->text, "]}");
+	(void)buf_put_str(&r->text, end);
 }
 
 bool registry_next_send(struct registry *r, mono_t now, struct registry_decision *ret)

@@ -2,7 +2,8 @@
 /* registry_view.c: combines the reports with the lease and with the liveness of the members.
  *
  * A report may be arbitrarily old: its node may have died right after sending it. So a service counts as running only
- * while the lease names an online holder whose report says `running` under the same fencing token. */
+ * while the lease names an online holder whose report says `running` under the same fencing token.
+ * The exception is a service with a tiebreaker, which may run without any lease. */
 #include <string.h>
 
 #include "proto/service/registry_private.h"
@@ -13,7 +14,9 @@ const char *registry_state_name(enum registry_state state)
 {
 	static const char *const names[] = {[REGISTRY_STATE_NO_HOLDER] = "no_holder",
 		[REGISTRY_STATE_STARTING] = "starting",
-		[REGISTRY_STATE_RUNNING] = "running", [REGISTRY_STATE_FAILING] = "failing"};
+		[REGISTRY_STATE_RUNNING] = "running",
+		[REGISTRY_STATE_FAILING] = "failing",
+		[REGISTRY_STATE_STOPPED] = "stopped"};
 
 	return names[state];
 }
@@ -56,15 +59,18 @@ static struct registry_candidate describe_candidate(const struct registry *r, co
 	const struct report *report = &e->record.report;
 	struct registry_candidate c = {.peer = e->record.peer, .is_self = peer_id_eq(&e->record.peer, &r->self),
 		.is_online = is_online(r, &e->record.peer), .state = report->state, .reason = report->reason,
-		.ready_ms = mono_since_ms(now, e->ready_since), .report = report};
+		.ready_ms = mono_since_ms(now, e->ready_since), .report = report,
+		.is_drained = link && link->member.is_drained};
 	bool holds = peer_id_eq(&lease->holder, &c.peer) && lease->token == report->token;
 
 	if (!c.is_online)
 		correct_state(&c, REPORT_STOPPED, "the node is offline");
 	else if (c.is_self && !e->is_attached && c.state != REPORT_STOPPED)
 		correct_state(&c, REPORT_NOT_READY, "its supervisor has not reconnected yet");
-	else if (c.state == REPORT_STANDBY && link && link->member.is_drained)
+	else if (c.state == REPORT_STANDBY && c.is_drained)
 		correct_state(&c, REPORT_NOT_READY, "the node is drained");
+	else if (report_is_without_quorum(report))
+		return c;
 	else if (claims_lease(c.state) && !holds && report->token <= lease->token)
 		correct_state(&c, REPORT_NOT_READY, "this node knows of no valid lease for it");
 	else if (c.state == REPORT_RUNNING && !holds) /* the report has overtaken the news of the lease */
@@ -94,6 +100,15 @@ bool registry_find_candidate(
 	if (!e || !registry_is_candidate(e))
 		return false;
 	*ret = describe_candidate(r, e, now);
+	return true;
+}
+
+bool registry_read_copy(const struct registry_view *v, const struct registry_candidate *c, struct pg_status *ret)
+{
+	if (c->state == REPORT_STOPPED ||
+		!pg_status_decode(json_string_value(json_object_get(c->report->details, PG_STATUS_KEY)), ret))
+		return false;
+	pg_status_compare(ret, &v->primary);
 	return true;
 }
 
@@ -200,6 +215,21 @@ static bool has_distant_holder(const struct registry *r, const struct registry_s
 	return false;
 }
 
+/* The reason of one candidate stands for all, because a service that runs nowhere usually has one cause. */
+static const char *find_unready_reason(const struct registry *r, const struct registry_service *s, mono_t now)
+{
+	for (size_t i = 0; i < s->entry_count; i++) {
+		struct registry_candidate c;
+
+		if (!registry_is_candidate(s->entries[i]))
+			continue;
+		c = describe_candidate(r, s->entries[i], now);
+		if (c.state == REPORT_NOT_READY && c.report->state == REPORT_NOT_READY && c.reason[0])
+			return c.reason;
+	}
+	return NULL;
+}
+
 static void describe_vacancy(const struct registry *r, const struct registry_service *s, mono_t now,
 	struct registry_view *v)
 {
@@ -214,9 +244,94 @@ static void describe_vacancy(const struct registry *r, const struct registry_ser
 	} else if (s->lease.why) {
 		set_state(v, REGISTRY_STATE_NO_HOLDER, "the lease cannot be granted", s->lease.why);
 	} else if (v->standby_count == 0) {
-		set_state(v, REGISTRY_STATE_NO_HOLDER, "no candidate is ready", NULL);
+		set_state(v, REGISTRY_STATE_NO_HOLDER, "no candidate is ready", find_unready_reason(r, s, now));
 	} else {
 		set_state(v, REGISTRY_STATE_NO_HOLDER, "no standby has taken over yet", NULL);
+	}
+}
+
+/* A report about this node itself counts most, and one about a third node least. */
+static void describe_tiebreak(
+	const struct registry *r, const struct registry_service *s, mono_t now, struct registry_view *v)
+{
+	for (size_t i = 0; i < s->entry_count; i++) {
+		struct registry_candidate c;
+		const char *mac;
+
+		if (!registry_is_candidate(s->entries[i]))
+			continue;
+		c = describe_candidate(r, s->entries[i], now);
+		mac = json_string_value(json_object_get(c.report->details, REPORT_SERVED_BY_KEY));
+		if (c.state != c.report->state)
+			continue;
+		if (report_is_without_quorum(c.report) && (c.is_self || !v->is_without_quorum || !v->names_holder)) {
+			if (c.state == REPORT_FAILING)
+				set_state(v, REGISTRY_STATE_FAILING, "is running without quorum, but it is failing",
+					c.reason);
+			else
+				set_state(v, REGISTRY_STATE_RUNNING, "is running without quorum", c.reason);
+			v->holder = c.peer;
+		} else if (mac && v->state == REGISTRY_STATE_NO_HOLDER) {
+			set_state(v, REGISTRY_STATE_RUNNING,
+				"running without quorum on the server with this MAC address", mac);
+			v->names_holder = false;
+		} else {
+			continue;
+		}
+		v->is_without_quorum = true;
+		v->token = 0;
+		if (v->state == REGISTRY_STATE_RUNNING)
+			v->level = REGISTRY_LEVEL_WARNING;
+	}
+}
+
+static void describe_order(const struct record *order, struct registry_view *v)
+{
+	if (!order)
+		return;
+	v->order = order->seq;
+	v->restart_token = order->token;
+	v->is_stopped = order->is_stopped;
+	if (!v->is_stopped)
+		return;
+	if (v->state == REGISTRY_STATE_NO_HOLDER)
+		set_state(v, REGISTRY_STATE_STOPPED, "stopped by an operator", NULL);
+	else if (v->state == REGISTRY_STATE_RUNNING)
+		set_state(v, REGISTRY_STATE_RUNNING, "still running, although an operator stopped it", NULL);
+	else
+		return;
+	v->names_holder = false;
+	v->level = REGISTRY_LEVEL_WARNING;
+}
+
+/* Blocked commits are an outage. Any other problem of a copy is the reason only if the service has no other. */
+static void describe_copies(
+	const struct registry *r, const struct registry_service *s, mono_t now, struct registry_view *v)
+{
+	enum pg_problem worst = PG_PROBLEM_COUNT;
+	struct registry_candidate c;
+	struct pg_status copy;
+
+	if (!registry_find_candidate(r, s->name, &v->holder, now, &c) || !registry_read_copy(v, &c, &copy))
+		return;
+	v->primary = copy;
+	if (copy.has_problem[PG_PROBLEM_COMMITS_BLOCKED]) {
+		v->level = REGISTRY_LEVEL_CRITICAL;
+		v->copy = v->holder;
+		v->problem = pg_problem_text(PG_PROBLEM_COMMITS_BLOCKED);
+	}
+	if (v->problem)
+		return;
+	for (size_t i = 0; registry_candidate_at(r, s->name, i, now, &c); i++) {
+		if (!registry_read_copy(v, &c, &copy))
+			continue;
+		for (enum pg_problem p = 0; p < worst; p++)
+			if (copy.has_problem[p]) {
+				worst = p;
+				v->level = REGISTRY_LEVEL_WARNING;
+				v->copy = c.peer;
+				v->problem = pg_problem_text(p);
+			}
 	}
 }
 
@@ -236,6 +351,11 @@ static void describe_service(const struct registry *r, const struct registry_ser
 		v->token = s->lease.token;
 		describe_holder(r, s, now, v);
 	}
+	if (v->state != REGISTRY_STATE_RUNNING)
+		describe_tiebreak(r, s, now, v);
+	describe_order(registry_find_record(s, RECORD_ORDER, NULL), v);
+	if (v->state == REGISTRY_STATE_RUNNING)
+		describe_copies(r, s, now, v);
 	if (!start)
 		return;
 	v->since_ms = start->token == v->token ? start->time_ms : 0;
@@ -255,8 +375,8 @@ bool registry_get(const struct registry *r, const char *name, mono_t now, struct
 
 const char *registry_after(const struct registry *r, const char *name)
 {
-	for (size_t i = 0; i < r->service_count; i++)
-		if (strcmp(r->services[i]->name, name) > 0 && registry_count_candidates(r->services[i]) > 0)
+	for (size_t i = registry_index_after(r, name); i < r->service_count; i++)
+		if (registry_count_candidates(r->services[i]) > 0)
 			return r->services[i]->name;
 	return NULL;
 }
@@ -295,19 +415,32 @@ static void track_vacancy(struct registry *r, struct registry_service *s, const 
 	}
 }
 
+/* A stalled supervisor cannot report that its resources stop, and the voters keep its lease for the rest of the term.
+ */
+static bool is_serving(const struct registry_service *s, const struct registry_view *v)
+{
+	const struct record *holder = registry_find_record(s, RECORD_CANDIDATE, &v->holder);
+
+	return v->state == REGISTRY_STATE_RUNNING &&
+	       !(holder && holder->report.cause == REPORT_CAUSE_STALLED && holder->report.cause_token == v->token);
+}
+
 void registry_track(struct registry *r, struct registry_service *s, mono_t now)
 {
+	const struct record *start = registry_find_record(s, RECORD_START, NULL);
 	struct registry_view v;
 
 	track_readiness(r, s, now);
 	describe_service(r, s, now, &v);
+	if (start && v.state == REGISTRY_STATE_STOPPED)
+		s->ordered_token = start->token;
 	if (v.state == REGISTRY_STATE_RUNNING && v.token != s->running_token) {
 		s->running_token = v.token;
 		s->renewed_at = now;
 	}
-	if (s->is_running && v.state != REGISTRY_STATE_RUNNING)
+	if (s->is_running && !is_serving(s, &v))
 		s->stopped_at = now;
-	s->is_running = v.state == REGISTRY_STATE_RUNNING;
+	s->is_running = is_serving(s, &v);
 	if (v.candidate_count == 0)
 		s->lease_until = MONO_NEVER; /* its lease is no longer reported */
 	track_vacancy(r, s, &v, now);
@@ -333,39 +466,4 @@ void registry_set_lease(struct registry *r, const char *name, const struct regis
 	s->has_changed |= has_changed;
 	if (has_changed)
 		registry_track(r, s, now);
-}
-
-/* A short lease expires before the failure detector declares its holder dead. A holder whose daemon still runs answers
- * the candidates throughout the term, whereas a dead one is last heard before it misses a renewal. */
-static bool fell_silent(const struct registry_service *s, const struct registry_member *m)
-{
-	return mono_before(m->heard_at, mono_add_ms(s->renewed_at, mono_since_ms(s->stopped_at, s->renewed_at) / 2));
-}
-
-enum report_cause registry_find_cause(const struct registry_service *s, const struct record *last)
-{
-	const struct record *old = last ? registry_find_record(s, RECORD_CANDIDATE, &last->peer) : NULL;
-
-	return old && old->report.cause_token >= last->token ? old->report.cause : REPORT_CAUSE_NONE;
-}
-
-void registry_explain_failover(
-	const struct registry *r, const struct registry_service *s, const struct record *last, mono_t now,
-	struct failover *f)
-{
-	const struct record *old = registry_find_record(s, RECORD_CANDIDATE, &last->peer);
-	const struct registry_link *link = registry_find_link(r, &last->peer);
-	bool was_seen = s->running_token == last->token;
-	bool reported_no_stop = old && old->report.state == REPORT_RUNNING && old->report.token == last->token;
-	mono_t stopped_at = s->stopped_at;
-
-	f->cause = registry_find_cause(s, last);
-	if (f->cause == REPORT_CAUSE_NONE && link &&
-		(!link->member.is_online || (was_seen && reported_no_stop && fell_silent(s, &link->member)))) {
-		f->cause = REPORT_CAUSE_OFFLINE;
-		stopped_at = mono_min(stopped_at, mono_max(s->renewed_at, link->member.heard_at));
-	} else if (f->cause == REPORT_CAUSE_NONE && reported_no_stop) {
-		f->cause = REPORT_CAUSE_LEASE_LOST;
-	}
-	f->gap_ms = was_seen ? mono_since_ms(now, stopped_at) : -1;
 }

@@ -1,11 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "proto/service/report.h"
 
+#include <inttypes.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "proto/base/err.h"
 #include "proto/lease/wire.h"
 #include "proto/p2pos/json.h"
+
+#define BACKOFF_KEY "backoff_until_ms" /* Unix time */
+#define DETECTION_KEY "detection_ms"
 
 static const char *const state_names[] = {
 #define X(id, name) name,
@@ -105,6 +110,11 @@ static int read_numbers(const json_t *object, struct report *r, struct report_er
 		return refuse(error, "rank_token", not_a_token);
 	if (!read_number(object, "cause_token", LEASE_NUMBER_MAX, &r->cause_token))
 		return refuse(error, "cause_token", not_a_token);
+	if (!read_number(object, "order", LEASE_NUMBER_MAX, &r->order))
+		return refuse(error, "order", "must be the number of an order");
+	r->takes_orders = get_field(object, "order") != NULL;
+	if (!read_number(object, "crashed_ms", LEASE_NUMBER_MAX, &r->crashed_ms))
+		return refuse(error, "crashed_ms", "must be a Unix time");
 	if (rank && !json_is_integer(rank))
 		return refuse(error, "rank", "must be an integer");
 	r->has_rank = rank != NULL;
@@ -112,7 +122,7 @@ static int read_numbers(const json_t *object, struct report *r, struct report_er
 	return 0;
 }
 
-static bool are_valid_details(json_t *details)
+bool report_accepts_details(json_t *details)
 {
 	const char *key;
 	json_t *value;
@@ -141,11 +151,12 @@ int report_parse(const json_t *object, bool is_lenient, struct report *ret, stru
 			"must be moved, drained, check_failed, resource_failed, failback, outranked, stopped or lease_lost");
 	if (json_string_length(get_field(object, "definition")) >= sizeof(r.definition))
 		return refuse(ret_error, "definition", "must be at most 128 bytes");
-	if (r.details && !are_valid_details(r.details))
+	if (r.details && !report_accepts_details(r.details))
 		return refuse(ret_error, "details", "must be an object of at most 8 strings and 512 bytes");
 	if (read_line(object, "reason", r.reason, sizeof(r.reason), ret_error) ||
 		read_line(object, "summary", r.summary, sizeof(r.summary), ret_error) ||
 		read_line(object, "definition", r.definition, sizeof(r.definition), ret_error) ||
+		read_line(object, "reload_key", r.reload_key, sizeof(r.reload_key), ret_error) ||
 		read_numbers(object, &r, ret_error))
 		return P2P_ERR_INVALID;
 	*ret = r;
@@ -159,11 +170,58 @@ static json_t *encode_number(uint64_t value)
 
 json_t *report_encode(const struct report *r)
 {
-	return json_pack("{s:s, s:s*, s:s*, s:s*, s:o*, s:o*, s:o*, s:o*, s:o*, s:s*, s:o*, s:o*}", "state",
+	json_t *object = json_pack("{s:s, s:s*, s:s*, s:s*, s:o*, s:o*, s:o*, s:o*, s:o*, s:s*, s:o*, s:o*, s:o*}", "state",
 		report_state_name(r->state), "reason", r->reason[0] ? r->reason : NULL, "summary",
 		r->summary[0] ? r->summary : NULL, "definition", r->definition[0] ? r->definition : NULL, "priority",
 		encode_number(r->priority), "term_ms", encode_number(r->term_ms), "token", encode_number(r->token),
 		"rank", r->has_rank ? json_integer(r->rank) : NULL, "rank_token", encode_number(r->rank_token), "cause",
 		r->cause == REPORT_CAUSE_NONE ? NULL : report_cause_name(r->cause), "cause_token",
-		encode_number(r->cause_token), "details", json_deep_copy(r->details));
+		encode_number(r->cause_token), "crashed_ms", encode_number(r->crashed_ms), "details",
+		json_deep_copy(r->details));
+
+	if (r->takes_orders)
+		json_object_set_new(object, "order", json_integer((json_int_t)r->order));
+	if (r->reload_key[0])
+		json_object_set_new(object, "reload_key", json_string(r->reload_key));
+	return object;
+}
+
+json_t *report_encode_backoff(wall_t until)
+{
+	return json_pack("{s:o}", BACKOFF_KEY, json_sprintf("%" PRIu64, wall_to_unsigned_ms(until)));
+}
+
+int64_t report_read_backoff_ms(const struct report *r, wall_t now)
+{
+	const char *text = json_string_value(json_object_get(r->details, BACKOFF_KEY));
+	int64_t until_ms = text ? strtoll(text, NULL, 10) : 0, now_ms = (int64_t)wall_to_unsigned_ms(now);
+
+	return until_ms > now_ms ? until_ms - now_ms : 0;
+}
+
+void report_add_detection(json_t *object, int64_t ms)
+{
+	json_t *details;
+
+	if (ms == 0)
+		return;
+	details = json_pack("{s:o}", DETECTION_KEY, json_sprintf("%" PRId64, ms));
+	json_object_update(details, json_object_get(object, "details"));
+	if (report_accepts_details(details))
+		json_object_set(object, "details", details);
+	json_decref(details);
+}
+
+int64_t report_read_detection_ms(const struct report *r)
+{
+	const char *text = json_string_value(json_object_get(r->details, DETECTION_KEY));
+	int64_t ms = text ? strtoll(text, NULL, 10) : 0;
+
+	return ms > 0 && ms <= INT32_MAX ? ms : 0;
+}
+
+bool report_is_without_quorum(const struct report *r)
+{
+	return r->token == 0 && json_object_get(r->details, REPORT_TIEBREAKER_KEY) &&
+	       (r->state == REPORT_STARTING || r->state == REPORT_RUNNING || r->state == REPORT_FAILING);
 }

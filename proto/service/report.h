@@ -9,8 +9,11 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "proto/base/clock.h"
+
 #define REPORT_TEXT_SIZE       256 /* of the reason and the summary, with the NUL; longer ones are cut */
 #define REPORT_DEFINITION_SIZE 129 /* a longer one is refused */
+#define REPORT_RELOAD_KEY_SIZE 33  /* a longer one is cut */
 #define REPORT_DETAILS_MAX     8   /* keys; more are refused */
 #define REPORT_DETAILS_BYTES   512 /* of all keys and values; more are refused */
 #define REPORT_PRIORITY_MAX    1000
@@ -43,6 +46,9 @@ enum report_state {
 	X(OUTRANKED, "outranked", "handed over to a node with a higher rank")                                          \
 	X(STOPPED, "stopped", "stopped the service")                                                                   \
 	X(LEASE_LOST, "lease_lost", "lost the lease")                                                                  \
+	X(STALLED, "stalled", "had a stalled supervisor")                                                              \
+	X(CRASHED, "crashed", "lost power or crashed")                                                                 \
+	X(OUTAGE, "outage", "and other servers lost power or crashed")                                                 \
 	X(OFFLINE, "offline", "went offline")
 enum report_cause {
 #define X(id, name, text) REPORT_CAUSE_##id,
@@ -63,11 +69,15 @@ struct report {
 	char definition[REPORT_DEFINITION_SIZE];
 	uint64_t priority, term_ms;
 	uint64_t token; /* 0 unless the node has the lease */
+	bool takes_orders; /* a supervisor of an earlier release does not */
+	uint64_t order;    /* the last one that it has seen (order.h) */
+	char reload_key[REPORT_RELOAD_KEY_SIZE];
 	bool has_rank;
 	int64_t rank;
 	uint64_t rank_token; /* the election that `rank` answers */
 	enum report_cause cause;
 	uint64_t cause_token; /* the lease that `cause` ended */
+	uint64_t crashed_ms;  /* for REPORT_CAUSE_CRASHED: the Unix time of the last sign of life; set by the daemon */
 	json_t *details;      /* borrowed from the parsed object; may be NULL */
 };
 
@@ -79,7 +89,26 @@ struct report_error {
  * as not_ready or as no cause. Returns 0, or P2P_ERR_INVALID with `ret_error`. */
 int report_parse(const json_t *object, bool is_lenient, struct report *ret, struct report_error *ret_error);
 
+/* Are they within the limits? A report with other details is refused as a whole. */
+bool report_accepts_details(json_t *details);
+
 /* A new object with the fields that are set. */
 json_t *report_encode(const struct report *r);
+
+/* The end of a backoff travels in `details`, which daemons of every release accept and pass on. Returns new details. */
+json_t *report_encode_backoff(wall_t until);
+/* The time that is left at `now`; 0 if the report names no end, or if that has passed. */
+int64_t report_read_backoff_ms(const struct report *r, wall_t now);
+
+/* So does the time that the checks took to detect a failure, which belongs to the downtime. `object` is an encoded
+ * report. A time of 0 is left out, and so is one for which the details have no room. */
+void report_add_detection(json_t *object, int64_t ms);
+int64_t report_read_detection_ms(const struct report *r);
+
+/* Further details: the address of the tiebreaker, and the MAC address of another node that serves without a lease. */
+#define REPORT_TIEBREAKER_KEY "tiebreaker"
+#define REPORT_SERVED_BY_KEY  "served_by"
+/* Does the node have the service by its tiebreaker, without a lease? */
+bool report_is_without_quorum(const struct report *r);
 
 #endif

@@ -1,20 +1,33 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* verdict.h: answers "are my services running, and can I lose another server?" for every operator view.
  *
- * The inputs are the documented results of node.status and service.list (proto/rpc/README.md). p2posctl can therefore
+ * The inputs are the documented results of node.status and service.list (rpc-methods.md). p2posctl can therefore
  * derive the same verdict for a daemon of an earlier release, which reports neither a verdict nor services. */
 #ifndef P2POS_SERVICE_VERDICT_H
 #define P2POS_SERVICE_VERDICT_H
 
 #include <jansson.h>
+#include <stdbool.h>
 
-/* Returns a new VERDICT object. Of `status`, it reads node.state, the counts in `cluster`, and lease_status.
- * `services` is an array of service views, or NULL. */
+/* Returns a new VERDICT object. Of `status`, it reads node.state, the counts in `cluster`, lease_status and
+ * failed_jobs. `services` is an array of service views, or NULL. */
 json_t *verdict_decide(const json_t *status, const json_t *services);
 
 /* Appends one piece of advice to `advice` for each candidate that keeps the service from being fully available.
  * Each names its server. Offline candidates are left out, because the diagnosis of the member covers them. */
 void verdict_advise(const json_t *service, json_t *advice);
+
+/* Are there exactly two voters, so that the failure of either stops every service? `status` is as above. */
+bool verdict_needs_witness(const json_t *status);
+
+/* What the commands say in that case, if there is a service. */
+#define VERDICT_WITNESS_PROBLEM "the cluster has only two voters, so services stop if either server fails, even a standby"
+#define VERDICT_TIEBREAKER_PROBLEM VERDICT_WITNESS_PROBLEM " (--tiebreaker prevents that for a virtual IP)"
+#define VERDICT_WITNESS_ADVICE \
+	"add a witness, a third member that runs no service, and join it with the string from: p2posctl node join-string"
+
+/* The problem to state for these service views; NULL if there are not two voters, or every service has a tiebreaker. */
+const char *verdict_find_witness_problem(const json_t *status, const json_t *services);
 
 #define VERDICT_ADVICE_MAX 4 /* pieces for one service; further candidates are not mentioned */
 

@@ -6,6 +6,7 @@
 #include "tests/lib/p2ptest.h"
 
 #define ADDRESS "\"resources\": [{\"address\": \"192.0.2.10/24\"}]"
+#define ROUTE(text) "\"resources\": [{\"address\": \"192.0.2.10/24\"}, {\"route\": \"" text "\"}]"
 #define UNIT    "\"resources\": [{\"unit\": \"a\"}]"
 
 static struct definition parse(const char *text)
@@ -44,6 +45,8 @@ static void the_default_times_depend_on_the_resources(void **state)
 	(void)state;
 	expect_times("{" ADDRESS "}", 1000, 10, 10);
 	expect_times("{" ADDRESS ", \"watchdog\": \"/dev/watchdog\"}", 10000, 3000, 3000);
+	expect_times("{" ROUTE("default via 192.0.2.1") "}", 1000, 10, 10);
+	expect_times("{" ROUTE("default via 192.0.2.1") ", \"tiebreaker\": \"192.0.2.1\"}", 1000, 10, 10);
 	expect_times("{" UNIT "}", 10000, 3000, 3000);
 	expect_times("{" UNIT ", \"term\": \"5s\"}", 5000, 2500, 2500);
 	expect_times("{" UNIT ", \"term\": \"2s\"}", 2000, 600, 600);
@@ -62,7 +65,7 @@ static void options_keep_their_order_and_survive_the_file(void **state)
 	struct buf text = BUF_INIT;
 
 	(void)state;
-	assert_ok(definition_from_options(options, 8, command, 2, &given, &error));
+	assert_ok(definition_apply(NULL, &(struct definition_edit){options, 8, command, 2}, &given, &error));
 	assert_ok(definition_print(&text, &given));
 	read = parse(buf_cstr(&text));
 	definition_summarize(&read, summary);
@@ -84,7 +87,7 @@ static void synchronous_without_a_number_means_one_standby(void **state)
 	struct definition d;
 
 	(void)state;
-	assert_ok(definition_from_options(options, 3, NULL, 0, &d, &error));
+	assert_ok(definition_apply(NULL, &(struct definition_edit){options, 3, NULL, 0}, &d, &error));
 	assert_int_equal(d.synchronous, 1);
 	assert_int_equal(d.max_lag, 2048);
 	definition_deinit(&d);
@@ -98,8 +101,11 @@ static void the_hash_covers_what_must_be_equal(void **state)
 	assert_true(has_same_hash("{" ADDRESS "}", "{\"resources\": [{\"address\": \"192.0.2.10/24@eth1\"}]}"));
 	assert_true(has_same_hash("{" UNIT ", \"check\": \"x\"}", "{\"check\": [\"x\"], " UNIT "}"));
 	assert_true(has_same_hash("{" UNIT ", \"watchdog\": \"/a\"}", "{" UNIT ", \"watchdog\": \"/b\"}"));
+	assert_true(has_same_hash("{" ROUTE("default dev a metric 1") "}", "{" ROUTE("default  dev b metric 1") "}"));
+	assert_false(has_same_hash("{" ROUTE("default dev a metric 1") "}", "{" ROUTE("default dev a metric 2") "}"));
 	assert_false(has_same_hash("{" UNIT "}", "{" UNIT ", \"watchdog\": \"/a\"}"));
 	assert_false(has_same_hash("{" ADDRESS "}", "{" ADDRESS ", \"term\": \"2s\"}"));
+	assert_false(has_same_hash("{" UNIT ", \"require\": \"x\"}", "{" UNIT ", \"ready\": \"x\"}"));
 	assert_false(has_same_hash("{" UNIT ", \"check\": \"x\"}", "{" UNIT ", \"ready\": \"x\"}"));
 	assert_false(has_same_hash("{\"resources\": [{\"unit\": \"a\"}, {\"unit\": \"b\"}]}",
 		"{\"resources\": [{\"unit\": \"b\"}, {\"unit\": \"a\"}]}"));
@@ -107,12 +113,43 @@ static void the_hash_covers_what_must_be_equal(void **state)
 		"{\"resources\": [{\"command\": [\"a\", \"c\"]}]}"));
 }
 
+static void an_edit_keeps_the_other_settings_and_the_start_order(void **state)
+{
+	static const struct definition_option options[] = {
+		{"unit", "x"}, {"route", "r"}, {"unit", "y"}, {"unit", "z"}, {"unset", "check-interval"}};
+	struct definition d,
+		base = parse("{\"resources\": [{\"unit\": \"a\"}, {\"address\": \"b\"}, {\"unit\": \"c\"}],"
+			     "\"fall\": 7, \"check_interval\": \"1s\"}");
+	struct definition_error error;
+	char summary[DEFINITION_SUMMARY_SIZE];
+
+	(void)state;
+	assert_ok(definition_apply(&base, &(struct definition_edit){options, 5, NULL, 0}, &d, &error));
+	definition_summarize(&d, summary);
+	assert_string_equal(summary, "unit x, address b, unit y, unit z, route r");
+	assert_int_equal(d.fall, 7);
+	assert_int_equal(d.check_interval_ms, 500);
+	definition_deinit(&d);
+	assert_ok(definition_apply(&base, &(struct definition_edit){options, 1, NULL, 0}, &d, &error));
+	definition_summarize(&d, summary);
+	assert_string_equal(summary, "unit x, address b");
+	definition_deinit(&d);
+	definition_deinit(&base);
+}
+
 static void an_error_in_a_file_names_the_field(void **state)
 {
 	static const char *const cases[][2] = {
 		{"", "the file is empty"},
 		{"[]", "must contain a JSON object"},
-		{"{\n" UNIT ",\n}", "invalid JSON in line 3"},
+		{"{\n" UNIT ",\n}", "line 2, column 29: JSON does not allow a trailing comma"},
+		{"{\"check\": [\"http://a/#\\\",]\", ]}", "column 28: JSON does not allow a trailing comma"},
+		{"// web\n{" UNIT "}", "line 1, column 1: JSON does not allow a comment"},
+		{"{" UNIT ", /* web */ \"fall\": 1}", "a comment"},
+		{"{" UNIT "}\n# web", "line 2, column 1: JSON does not allow a comment"},
+		{"{\"fall\" 1 # web\n}", "':' expected"},
+		{"{" UNIT ", \"fall\": \"3\"}", "\"fall\" is a quoted number"},
+		{"{" UNIT ", \"fall\": 3.0}", "without a decimal point"},
 		{"{" UNIT ", " UNIT "}", "duplicate"},
 		{"{}", "\"resources\" must list at least one"},
 		{"{\"unit\": \"a\"}", "\"unit\" belongs in the list \"resources\""},
@@ -120,6 +157,7 @@ static void an_error_in_a_file_names_the_field(void **state)
 		{"{\"resources\": [{\"vip\\u001b\": \"a\"}]}", "unknown resource \"vip\\x1b\""},
 		{"{\"resources\": [{\"unit\": \" \"}]}", "\"unit\" must not be empty"},
 		{"{\"resources\": [{\"unit\": \"a\"}, {\"unit\": \"a\"}]}", "\"unit\" a is given twice"},
+		{"{\"resources\": [{\"route\": \"a\"}, {\"address\": \"b\"}]}", "\"route\" a needs an \"address\" before"},
 		{"{\"resources\": [{\"command\": \"a b\"}]}", "\"command\" must be a list"},
 		{"{\"resources\": [{\"command\": [\"a\", 1]}]}", "each word of \"command\""},
 		{"{\"resources\": [{\"postgres\": \"/db\"}, {\"command\": [\"a\"]}]}",
@@ -133,9 +171,15 @@ static void an_error_in_a_file_names_the_field(void **state)
 		{"{" UNIT ", \"stop_timeout\": \"1s\"}", "\"stop_timeout\" must be at least the stop margin"},
 		{"{" UNIT ", \"fall\": 0}", "\"fall\" must be a whole number from 1 to 100"},
 		{"{" UNIT ", \"check\": true}", "\"check\" must be a string or a list"},
+		{"{" UNIT ", \"tiebreaker\": \"192.0.2.1\"}", "\"tiebreaker\" allows only addresses and routes"},
+		{"{" ADDRESS ", \"tiebreaker\": \"192.0.2.1\", \"rank\": \"x\"}", "cannot be combined with \"rank\""},
+		{"{" ADDRESS ", \"tiebreaker\": \"192.0.2.1\", \"watchdog\": \"/a\"}", "combined with \"watchdog\""},
 		{"{" UNIT ", \"no_fencing\": 1}", "\"no_fencing\" must be true or false"},
 		{"{" UNIT ", \"max_lag\": -1}", "\"max_lag\" must be a size"},
 		{"{" UNIT ", \"synchronous\": 1}", "\"synchronous\" needs \"postgres\""},
+		{"{" UNIT ", \"no_sync\": true}", "\"no_sync\" needs \"postgres\""},
+		{"{\"resources\": [{\"postgres\": \"/a\"}], \"async_fallback\": true}",
+			"needs \"synchronous\" with one"},
 	};
 
 	(void)state;
@@ -164,7 +208,8 @@ static void an_error_in_an_option_names_the_option(void **state)
 		struct definition_error error = {""};
 		struct definition d;
 
-		assert_int_not_equal(definition_from_options(options, 2, NULL, 0, &d, &error), 0);
+		assert_int_not_equal(
+			definition_apply(NULL, &(struct definition_edit){options, 2, NULL, 0}, &d, &error), 0);
 		assert_string_equal(error.text, cases[i][2]);
 	}
 }
@@ -179,6 +224,33 @@ static void names_of_paths_and_of_reserved_leases_are_refused(void **state)
 		assert_that(definition_check_name(names[i]) != NULL, names[i]);
 }
 
+/* Returns the error, which is empty if the file is accepted. */
+static struct definition_error parse_resources(int addresses, int units)
+{
+	struct definition_error error = {""};
+	struct definition d = {0};
+	struct buf text = BUF_INIT;
+
+	for (int i = 0; i < addresses + units; i++)
+		assert_ok(buf_printf(&text, "%s{\"%s\": \"2001:db8:1111:2222:3333:4444:5555:%x/64\"}",
+			i ? ", " : "{\"resources\": [", i < addresses ? "address" : "unit", i));
+	assert_ok(buf_printf(&text, "]}"));
+	if (definition_parse(buf_bytes(&text), &d, &error) == 0)
+		assert_int_equal(d.resource_count, addresses + units);
+	definition_deinit(&d);
+	buf_deinit(&text);
+	return error;
+}
+
+static void a_service_has_up_to_256_addresses_and_16_other_resources(void **state)
+{
+	(void)state;
+	assert_string_equal(parse_resources(256, 16).text, "");
+	assert_string_equal(parse_resources(257, 0).text, "a service can have at most 256 addresses");
+	assert_string_equal(
+		parse_resources(1, 17).text, "a service can have at most 16 resources besides its addresses");
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -186,8 +258,10 @@ int main(void)
 		cmocka_unit_test(options_keep_their_order_and_survive_the_file),
 		cmocka_unit_test(synchronous_without_a_number_means_one_standby),
 		cmocka_unit_test(the_hash_covers_what_must_be_equal),
+		cmocka_unit_test(an_edit_keeps_the_other_settings_and_the_start_order),
 		cmocka_unit_test(an_error_in_a_file_names_the_field),
 		cmocka_unit_test(an_error_in_an_option_names_the_option),
+		cmocka_unit_test(a_service_has_up_to_256_addresses_and_16_other_resources),
 		cmocka_unit_test(names_of_paths_and_of_reserved_leases_are_refused),
 	};
 

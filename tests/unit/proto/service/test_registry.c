@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "proto/base/err.h"
-#include "proto/service/move.h"
+#include "proto/service/order.h"
 #include "tests/lib/p2ptest.h"
 
 #define NODES     5
@@ -400,6 +400,61 @@ static void a_report_that_overtakes_the_membership_is_asked_for_again(void **sta
 	assert_int_equal(candidate_at(2, 0).state, REPORT_STANDBY);
 }
 
+static void a_stop_needs_every_running_candidate_and_survives_a_restart(void **state)
+{
+	struct registry_view v;
+	struct order o;
+
+	(void)state;
+	start_service();
+	v = view_at(3);
+	o = order_begin(&v, ORDER_STOP);
+	assert_non_null(strstr(order_validate(&o, nodes[3].r, now).problem, "earlier release"));
+	assert_ok(registry_order(nodes[3].r, "web", true, 0, wall_of(3), now));
+	o.number = view_at(3).order;
+	REPORT(0, .state = REPORT_NOT_READY, .takes_orders = true, .order = o.number);
+	REPORT(1, .state = REPORT_NOT_READY, .takes_orders = true);
+	set_lease(NODES, 10, 0);
+	run_for(10000);
+	assert_true(order_check(&o, nodes[3].r, true, now).is_pending);
+	nodes[1].is_online = false;
+	announce_members();
+	assert_false(order_check(&o, nodes[3].r, true, now).is_pending);
+	assert_null(order_check(&o, nodes[3].r, true, now).problem);
+	assert_non_null(strstr(order_check(&o, nodes[3].r, false, now).problem, "no quorum"));
+	assert_int_equal(nodes[2].events[REGISTRY_STOPPED], 1);
+	assert_int_equal(nodes[2].events[REGISTRY_NO_HOLDER], 0);
+	assert_false(registry_is_catching_up(nodes[2].r));
+	restart(2, true);
+	assert_int_equal(view_at(2).state, REGISTRY_STATE_STOPPED);
+	assert_int_equal(view_at(2).level, REGISTRY_LEVEL_WARNING);
+	assert_true(registry_is_catching_up(nodes[2].r));
+	run_for(1000);
+	assert_false(registry_is_catching_up(nodes[2].r));
+}
+
+static void a_start_elsewhere_after_a_stop_is_no_failover(void **state)
+{
+	(void)state;
+	start_service();
+	assert_ok(registry_order(nodes[3].r, "web", true, 0, wall_of(3), now));
+	REPORT(0, .state = REPORT_NOT_READY);
+	set_lease(NODES, 10, 0);
+	run_for(100000);
+	assert_ok(registry_order(nodes[3].r, "web", false, 0, wall_of(3), now));
+	run_for(1000);
+	set_lease(1, 11, 0);
+	REPORT(1, .state = REPORT_RUNNING, .token = 11);
+	run_for(10000);
+	assert_int_equal(nodes[4].events[REGISTRY_STARTED], 2);
+	assert_int_equal(nodes[4].events[REGISTRY_MOVED], 0);
+
+	set_lease(0, 12, 0);
+	REPORT(0, .state = REPORT_RUNNING, .token = 12);
+	run_for(10000);
+	assert_int_equal(nodes[4].events[REGISTRY_MOVED], 1);
+}
+
 static void a_service_ends_with_its_last_candidate(void **state)
 {
 	(void)state;
@@ -513,9 +568,104 @@ static void a_move_ends_when_the_target_runs_or_another_node_does(void **state)
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
+static struct failover take_over(void)
+{
+	run_for(0); /* delivers the reports */
+	set_lease(1, 20, 0);
+	REPORT(1, .state = REPORT_RUNNING, .token = 20);
+	run_for(2000);
+	assert_int_equal(view_at(4).failover_count, 1);
+	return view_at(4).failovers[0];
+}
+
+/* The first `count` nodes are off for a minute. */
+static void cut_power(size_t count)
+{
+	wall_t alive_at = wall_of(0);
+
+	now = mono_add_ms(now, 60000);
+	for (size_t i = 0; i < count; i++) {
+		restart(i, true);
+		registry_note_crash(nodes[i].r, alive_at);
+	}
+}
+
+static void the_downtime_includes_the_detection(void **state)
+{
+	json_t *o = json_object();
+
+	(void)state;
+	start_service();
+	report_add_detection(o, 1500);
+	REPORT(0, .state = REPORT_BACKOFF, .cause = REPORT_CAUSE_CHECK_FAILED, .cause_token = 10,
+		.details = json_object_get(o, "details"));
+	json_decref(o);
+	run_for(12);
+	assert_int_equal(take_over().gap_ms, 1512);
+}
+
+static void a_stall_stays_the_cause_when_the_supervisor_continues_or_restarts(void **state)
+{
+	(void)state;
+	start_service();
+	registry_note_stall(nodes[0].r, "web", now);
+	run_for(5000);
+	REPORT(0, .state = REPORT_STANDBY, .cause = REPORT_CAUSE_LEASE_LOST, .cause_token = 10);
+	registry_detach(nodes[0].r, "web", now);
+	REPORT(0, .state = REPORT_STANDBY);
+	assert_int_equal(take_over().cause, REPORT_CAUSE_STALLED);
+	assert_int_equal(view_at(4).failovers[0].gap_ms, 5000);
+}
+
+static void a_total_power_cut_is_an_outage_with_its_length(void **state)
+{
+	(void)state;
+	start_service();
+	cut_power(NODES);
+	REPORT(0, .state = REPORT_STANDBY);
+	assert_int_equal(take_over().cause, REPORT_CAUSE_OUTAGE);
+	assert_int_equal(view_at(4).failovers[0].gap_ms, 60000);
+}
+
+static void a_power_cut_of_the_holder_alone_is_a_crash(void **state)
+{
+	(void)state;
+	start_service();
+	cut_power(1);
+	run_for(REGISTRY_RESUME_MS);
+	assert_int_equal(take_over().cause, REPORT_CAUSE_CRASHED);
+}
+
+static void a_supervisor_that_reconnects_with_its_lease_has_not_stopped(void **state)
+{
+	(void)state;
+	start_service();
+	registry_detach(nodes[0].r, "web", now);
+	REPORT(0, .state = REPORT_RUNNING, .token = 10);
+	cut_power(1);
+	run_for(REGISTRY_RESUME_MS);
+	assert_int_equal(take_over().cause, REPORT_CAUSE_CRASHED);
+}
+
+static void a_crash_that_the_supervisor_survives_is_no_cause(void **state)
+{
+	(void)state;
+	start_service();
+	cut_power(1);
+	REPORT(0, .state = REPORT_RUNNING, .token = 10);
+	registry_detach(nodes[0].r, "web", now);
+	assert_int_equal(take_over().cause, REPORT_CAUSE_STOPPED);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		TEST(the_downtime_includes_the_detection),
+		TEST(a_stall_stays_the_cause_when_the_supervisor_continues_or_restarts),
+		TEST(a_total_power_cut_is_an_outage_with_its_length),
+		TEST(a_power_cut_of_the_holder_alone_is_a_crash),
+		TEST(a_supervisor_that_reconnects_with_its_lease_has_not_stopped),
+		TEST(a_crash_that_the_supervisor_survives_is_no_cause),
 		TEST(there_is_no_traffic_without_a_change),
 		TEST(reports_cross_a_chain_of_lossy_links),
 		TEST(a_restarted_node_waits_for_its_supervisor),
@@ -527,6 +677,8 @@ int main(void)
 		TEST(a_cause_that_arrives_after_the_lease_is_used),
 		TEST(a_node_that_was_down_learns_each_failover_once),
 		TEST(a_report_that_overtakes_the_membership_is_asked_for_again),
+		TEST(a_stop_needs_every_running_candidate_and_survives_a_restart),
+		TEST(a_start_elsewhere_after_a_stop_is_no_failover),
 		TEST(a_service_ends_with_its_last_candidate),
 		TEST(the_limit_of_services_is_enforced_and_all_of_them_spread),
 		TEST(the_limit_of_candidates_is_enforced),

@@ -67,6 +67,18 @@ static void standbys_limit_the_tolerance(void **state)
 		"quorum tolerates 1 more failure, service web none");
 }
 
+static void a_service_that_runs_without_quorum_is_named(void **state)
+{
+	static const char services[] = "[" SERVICE("web", "running", 0, ",'without_quorum':true") "]";
+
+	(void)state;
+	assert_string_equal(decide("degraded", 1, 2, "null", services),
+		"critical no_quorum 0: this server has no quorum; service web is running without quorum; "
+		"1 more server must come online");
+	assert_string_equal(decide("healthy", 2, 2, "null", services),
+		"warning without_quorum 0: service web is running without quorum; tolerates no more failures");
+}
+
 static void the_most_serious_problem_is_the_verdict(void **state)
 {
 	static const char services[] = "[" SERVICE("a", "starting", 1, "") "," SERVICE("b", "no_holder", 1, "") ","
@@ -102,14 +114,59 @@ static void the_voters_may_tolerate_less_than_the_members(void **state)
 		"warning no_tolerance 0: service web is running, but no server may fail; tolerates no more failures");
 }
 
+static bool needs_witness(const char *text)
+{
+	json_t *status = parse(text);
+	bool needs = verdict_needs_witness(status);
+
+	json_decref(status);
+	return needs;
+}
+
+static void exactly_two_voters_need_a_witness(void **state)
+{
+	(void)state;
+	assert_true(needs_witness("{'cluster':{'members':2}}"));
+	assert_true(needs_witness("{'cluster':{'members':3},'lease_status':{'voters':[{},{}]}}"));
+	assert_false(needs_witness("{'cluster':{'members':3,'online':2},'lease_status':{'voters':[{},{},{}]}}"));
+	assert_false(needs_witness("{'cluster':{'members':1},'lease_status':{'voters':[]}}"));
+	assert_false(needs_witness("null"));
+}
+
+static const char *find_witness_problem(const char *summary, const char *second_details)
+{
+	json_t *status = parse("{'cluster':{'members':2}}");
+	json_t *services = json_pack("[{s:s, s:[o, {s:o}]}]", "summary", summary, "candidates",
+		parse("{'details':{'tiebreaker':'192.0.2.1'}}"), "details", parse(second_details));
+	const char *problem = verdict_find_witness_problem(status, services);
+
+	json_decref(status);
+	json_decref(services);
+	return problem;
+}
+
+static void a_tiebreaker_on_every_candidate_replaces_the_witness(void **state)
+{
+	(void)state;
+	assert_null(find_witness_problem("address 192.0.2.10/24", "{'tiebreaker':'192.0.2.1'}"));
+	assert_string_equal(
+		find_witness_problem("address 192.0.2.10, route default", "{}"), VERDICT_TIEBREAKER_PROBLEM);
+	assert_string_equal(find_witness_problem("address 192.0.2.10, unit a", "{}"), VERDICT_WITNESS_PROBLEM);
+	assert_string_equal(find_witness_problem("address 192.0.2.10, address 1...", "{}"), VERDICT_WITNESS_PROBLEM);
+	assert_string_equal(find_witness_problem("", "{}"), VERDICT_WITNESS_PROBLEM);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(without_services_the_quorum_decides),
 		cmocka_unit_test(standbys_limit_the_tolerance),
+		cmocka_unit_test(a_service_that_runs_without_quorum_is_named),
 		cmocka_unit_test(the_most_serious_problem_is_the_verdict),
 		cmocka_unit_test(lease_problems_are_critical_on_a_healthy_node),
 		cmocka_unit_test(the_voters_may_tolerate_less_than_the_members),
+		cmocka_unit_test(exactly_two_voters_need_a_witness),
+		cmocka_unit_test(a_tiebreaker_on_every_candidate_replaces_the_witness),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

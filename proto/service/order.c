@@ -1,0 +1,131 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "proto/service/order.h"
+
+#include <string.h>
+
+static const struct move_outcome pending = {.is_pending = true, .detail = ""}, done = {.detail = ""};
+static const char too_old[] = "runs an earlier release, which would ignore that; upgrade it and restart its supervisor";
+
+static struct move_outcome fail(const struct peer_id *peer, const char *problem, const char *detail)
+{
+	return (struct move_outcome){.peer = peer ? *peer : PEER_ID_NONE, .problem = problem, .detail = detail};
+}
+
+const char *order_kind_name(enum order_kind kind)
+{
+	static const char *const names[] = {
+		[ORDER_STOP] = "stop", [ORDER_START] = "start", [ORDER_RESTART] = "restart"};
+
+	return names[kind];
+}
+
+struct order order_begin(const struct registry_view *v, enum order_kind kind)
+{
+	struct order o = {.kind = kind == ORDER_RESTART && v->is_stopped ? ORDER_START : kind, .holder = v->holder};
+
+	memcpy(o.name, v->name, sizeof(o.name));
+	o.is_change = kind == ORDER_RESTART || v->is_stopped != (kind == ORDER_STOP);
+	o.restart_token = o.kind == ORDER_RESTART ? v->token : 0;
+	return o;
+}
+
+struct move_outcome order_validate(const struct order *o, const struct registry *r, mono_t now)
+{
+	struct registry_candidate c;
+
+	if (o->kind == ORDER_RESTART) {
+		if (!o->restart_token || !registry_find_candidate(r, o->name, &o->holder, now, &c))
+			return fail(NULL, "no candidate holds its lease", "");
+		if (c.state != REPORT_RUNNING && c.state != REPORT_FAILING && c.state != REPORT_STARTING)
+			return fail(&c.peer, "does not run it", c.reason);
+		return c.report->takes_orders ? pending : fail(&c.peer, too_old, "");
+	}
+	for (size_t i = 0; o->kind == ORDER_STOP && registry_candidate_at(r, o->name, i, now, &c); i++)
+		if (c.state != REPORT_STOPPED && !c.report->takes_orders)
+			return fail(&c.peer, too_old, "");
+	return pending;
+}
+
+static bool has_seen(const struct order *o, const struct registry_candidate *c)
+{
+	return c->report->order >= o->number;
+}
+
+static struct move_outcome check_stop(
+	const struct order *o, const struct registry *r, const struct registry_view *v, bool has_quorum, mono_t now)
+{
+	struct move_outcome outcome = done;
+	bool is_pending = !peer_id_is_none(&v->holder);
+	struct registry_candidate c;
+
+	if (v->state != REGISTRY_STATE_STOPPED)
+		outcome = fail(NULL, "a server that this node cannot reach still runs it", "");
+	for (size_t i = 0; registry_candidate_at(r, o->name, i, now, &c); i++) {
+		if (c.state == REPORT_STUCK)
+			return fail(&c.peer, "cannot stop it", c.reason);
+		if (!c.is_online && !has_quorum)
+			outcome = fail(&c.peer, "is offline and may still run it, because this node has no quorum",
+				"it stays stopped on the reachable servers");
+		if (c.state != REPORT_STOPPED)
+			is_pending |= !has_seen(o, &c) || c.report->state != REPORT_NOT_READY;
+	}
+	return is_pending || (has_quorum && outcome.problem) ? pending : outcome;
+}
+
+static struct move_outcome check_start(
+	const struct order *o, const struct registry *r, const struct registry_view *v, mono_t now)
+{
+	struct move_outcome outcome = fail(NULL, "no supervisor is running", "");
+	struct registry_candidate c;
+
+	if (v->state == REGISTRY_STATE_RUNNING) /* an earlier stop may be about to take effect */
+		return registry_find_candidate(r, o->name, &v->holder, now, &c) && c.report->takes_orders &&
+				       !has_seen(o, &c)
+			       ? pending
+			       : done;
+	for (size_t i = 0; registry_candidate_at(r, o->name, i, now, &c); i++) {
+		enum report_state state = c.report->state;
+
+		if (c.state == REPORT_STOPPED)
+			continue;
+		if (c.report->takes_orders && !has_seen(o, &c))
+			return pending;
+		if (state != REPORT_NOT_READY && state != REPORT_BACKOFF && state != REPORT_FAILING &&
+			state != REPORT_STUCK)
+			return pending;
+		/* Candidates that are not ready may become so, for example once their first checks have run. */
+		if (state == REPORT_FAILING || state == REPORT_STUCK)
+			outcome = fail(&c.peer, "could not start it", c.reason);
+		else if (peer_id_is_none(&outcome.peer))
+			outcome = pending;
+	}
+	return outcome;
+}
+
+static struct move_outcome check_restart(
+	const struct order *o, const struct registry *r, const struct registry_view *v, mono_t now)
+{
+	struct registry_candidate c = {.reason = ""};
+
+	if (!registry_find_candidate(r, o->name, &o->holder, now, &c) || v->token != o->restart_token)
+		return fail(&o->holder, "has given it up", c.reason);
+	if (!has_seen(o, &c) || c.state == REPORT_STOPPING || c.state == REPORT_STARTING)
+		return pending;
+	return c.state == REPORT_RUNNING ? done : fail(&c.peer, "could not restart it", c.reason);
+}
+
+struct move_outcome order_check(const struct order *o, const struct registry *r, bool has_quorum, mono_t now)
+{
+	struct registry_view v;
+
+	if (!registry_get(r, o->name, now, &v))
+		return fail(NULL, "it has been removed", "");
+	if (v.is_stopped != (o->kind == ORDER_STOP) || (o->restart_token && v.restart_token != o->restart_token))
+		return fail(NULL, "a later request has replaced this one", "");
+	switch (o->kind) {
+	case ORDER_STOP: return check_stop(o, r, &v, has_quorum, now);
+	case ORDER_START: return check_start(o, r, &v, now);
+	case ORDER_RESTART: break;
+	}
+	return check_restart(o, r, &v, now);
+}
