@@ -7,14 +7,15 @@
  * and it kills the process tree if the caller dies. The caller waits only for its own helpers, and needs no SIGCHLD.
  * The command gets /dev/null as input, no other descriptor of the caller, default signal handling and umask 022.
  *
- * Poll `fd` for POLLIN until `wakeup`, then call child_step(). Times are on the clock of supervisor_now(). */
-#ifndef P2POS_SERVICE_CHILD_H
-#define P2POS_SERVICE_CHILD_H
+ * Poll `fd` for POLLIN until `wakeup`, then call child_step(). Times are on the clock of process_now(). */
+#ifndef P2POS_SUPERVISOR_PROCESS_CHILD_H
+#define P2POS_SUPERVISOR_PROCESS_CHILD_H
 
 #include <sys/types.h>
 
-#include "cli/service/resource.h"
+#include "cli/supervisor/process/process.h"
 
+#define CHILD_REASON_SIZE 256
 #define CHILD_OUTPUT_SIZE 1024          /* of standard output that is kept, with a NUL */
 #define CHILD_FLOOD_BYTES (1024 * 1024) /* of all output; see `may_daemonize` */
 #define CHILD_UNKILLED_MAX 16           /* commands that survive SIGKILL; beyond it, checks fail without running */
@@ -37,7 +38,7 @@ struct child_opts {
 struct child_result {
 	int code; /* the exit code; -1 if the command timed out, was killed or could not be started */
 	/* Unless the code is 0: a phrase in printable ASCII, such as "exited with code 1: no such table". */
-	char reason[RESOURCE_TEXT_SIZE];
+	char reason[CHILD_REASON_SIZE];
 	char output[CHILD_OUTPUT_SIZE]; /* the beginning of standard output, as it was printed */
 	size_t output_len;
 	char errors[CHILD_OUTPUT_SIZE]; /* the end of standard error, as it was printed */
@@ -53,7 +54,7 @@ struct child {
 	/* Private. */
 	pid_t helper;
 	int64_t timeout_ms;
-	bool may_daemonize, has_result;
+	bool may_daemonize, has_result, is_aborted;
 };
 
 #define CHILD_INIT ((struct child){.fd = -1, .wakeup = INT64_MAX})
@@ -69,10 +70,19 @@ void child_abort(struct child *c);
 /* Blocks until the result is valid. For constructors. */
 void child_wait(struct child *c);
 
-/* Appends ": " and the line to `reason`, in printable ASCII and cut to fit. Does nothing for an empty line. */
-void child_quote_line(char reason[RESOURCE_TEXT_SIZE], const char *line, size_t len);
+/* Runs `work` in a new process that has all signals blocked, and no descriptor of the caller. The two are connected by
+ * a SOCK_SEQPACKET socket. Returns the process ID, or -1 with errno. */
+pid_t child_start_worker(void (*work)(void *arg, int fd), void *arg, int *ret_fd);
+/* Closes the socket and kills the process, without waiting for it. */
+void child_stop_worker(pid_t pid, int fd);
 
-/* Did this module start the process? For supervisor_opts.is_foreign_child. */
+/* Appends ": " and the line to `reason`, in printable ASCII and cut to fit. Does nothing for an empty line. */
+void child_quote_line(char reason[CHILD_REASON_SIZE], const char *line, size_t len);
+
+/* Takes over a helper that stays only to reap processes, and reaps it in turn. */
+void child_adopt_helper(pid_t pid);
+
+/* Did this module start the process? For process_opts.is_foreign_child. */
 bool child_is_helper(pid_t pid);
 
 /* Reads the result of a --rank command: one decimal integer up to 2^53. If it returns false, `result.reason` says why. */

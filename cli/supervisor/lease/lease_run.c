@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* lease_run.c: one poll loop for signals, the supervisor and the link to the daemon. */
-#include "cli/lease/lease_run.h"
+#include "cli/supervisor/lease/lease_run.h"
 
 #include <errno.h>
 #include <poll.h>
@@ -14,7 +14,7 @@
 
 #include "cli/cmd.h"
 #include "cli/commands.h"
-#include "cli/lease/lease_link.h"
+#include "cli/supervisor/lease/lease_link.h"
 #include "cli/ui/out.h"
 #include "proto/base/mem.h"
 #include "proto/lease/wire.h"
@@ -22,6 +22,7 @@
 
 #define STOP_MS_MAX (24 * 3600 * INT64_C(1000))
 #define TRY_ONCE_MS 5000 /* --timeout 0: the longest wait for the first vote */
+#define VALUE_MS    1000 /* between two reads of the stored value, if no event prompts one */
 
 struct run {
 	struct cli *c;
@@ -29,9 +30,11 @@ struct run {
 	bool try_once;
 	int64_t give_up_at; /* --timeout; on the supervisor's clock */
 	int signal_fd;
-	struct supervisor supervisor;
+	struct process supervisor;
 	struct lease_link *link;
 	uint64_t approved_token; /* for which on_granted has been called */
+	long long value_request; /* the id of the lease.value that awaits its reply; 0: none */
+	int64_t read_value_at;
 
 	bool has_started;
 	bool was_interrupted; /* by Ctrl-C */
@@ -78,6 +81,8 @@ static int handle_refusal(struct run *r, const struct lease_link_event *e)
 
 	if (e->reason != reply->message)
 		return out_fail_error(r->c, RPC_ERR_UNSUPPORTED, NULL, NULL, "%s", e->reason);
+	if (json_object_get(reply->data, "queue_limit"))
+		return rpc_fail(r->c, reply);
 	if (reply->code != RPC_ERR_BUSY && reply->code != RPC_ERR_NOT_READY && reply->code != RPC_ERR_SHUTTING_DOWN)
 		return rpc_fail(r->c, reply);
 	/* This wait may never end by itself, so it is also reported without a terminal. */
@@ -88,6 +93,42 @@ static int handle_refusal(struct run *r, const struct lease_link_event *e)
 	return r->try_once ? fail_timeout(r) : LEASE_RUN_GO_ON;
 }
 
+/* ---- the stored value ---- */
+
+static int64_t next_value_read_at(const struct run *r)
+{
+	bool may_read = r->o->on_value && !r->approved_token && !r->value_request && rpc_fd(r->c) >= 0;
+
+	return may_read ? r->read_value_at : INT64_MAX;
+}
+
+/* It does not wait for the reply: without a quorum that takes seconds, in which this client must show progress. */
+static void request_value(struct run *r)
+{
+	if (process_now() < next_value_read_at(r))
+		return;
+	r->read_value_at = process_now() + VALUE_MS * NS_PER_MS;
+	(void)rpc_ask(r->c, "lease.value", json_pack("{s:s}", "lease", r->o->lease), &r->value_request);
+}
+
+static int handle_other_reply(struct run *r, const struct rpc_reply *reply)
+{
+	const char *value;
+
+	if (reply->kind == RPC_REPLY_NOTIFICATION) {
+		if (strcmp(out_text(reply->params, "lease"), r->o->lease) == 0)
+			r->read_value_at = 0;
+		return LEASE_RUN_GO_ON;
+	}
+	if (!r->value_request || reply->id != r->value_request)
+		return LEASE_RUN_GO_ON;
+	r->value_request = 0;
+	if (reply->kind != RPC_REPLY_RESULT || r->approved_token)
+		return LEASE_RUN_GO_ON;
+	value = json_string_value(json_object_get(reply->result, "value"));
+	return r->o->on_value(r->o->arg, value ? value : "");
+}
+
 /* ---- holding ---- */
 
 static int fail_start(struct run *r, int err)
@@ -96,7 +137,7 @@ static int fail_start(struct run *r, int err)
 		"cannot start the command: %s", strerror(err));
 }
 
-static int start_command(struct run *r, struct supervisor_deadlines d)
+static int start_command(struct run *r, struct process_deadlines d)
 {
 	uint64_t token = lease_link_token(r->link);
 	int code = LEASE_RUN_GO_ON, err;
@@ -105,7 +146,7 @@ static int start_command(struct run *r, struct supervisor_deadlines d)
 	if (r->o->on_granted && r->approved_token != token)
 		code = r->o->on_granted(r->o->arg, token);
 	r->approved_token = token;
-	if (code != LEASE_RUN_GO_ON || supervisor_now() >= d.term_at) /* the next renewal brings later deadlines */
+	if (code != LEASE_RUN_GO_ON || process_now() >= d.term_at) /* the next renewal brings later deadlines */
 		return code;
 	(void)snprintf(text, sizeof(text), "%llu", (unsigned long long)token);
 	(void)setenv("P2POS_LEASE_NAME", r->o->lease, 1);
@@ -114,7 +155,7 @@ static int start_command(struct run *r, struct supervisor_deadlines d)
 		out_note(r->c, "acquired lease '%s'", r->o->lease);
 	lease_link_begin_work(r->link);
 	r->has_started = true;
-	err = supervisor_start(&r->supervisor, d);
+	err = process_start(&r->supervisor, d);
 	return err ? fail_start(r, err) : LEASE_RUN_GO_ON;
 }
 
@@ -122,20 +163,24 @@ static int handle_link_event(struct run *r, const struct lease_link_event *e)
 {
 	switch (e->kind) {
 	case LEASE_LINK_NOTHING:
-	case LEASE_LINK_CONNECTED:
-	case LEASE_LINK_OTHER: break;
-	case LEASE_LINK_DISCONNECTED: set_reason(r, e->reason); break;
+	case LEASE_LINK_CONNECTED: break;
+	case LEASE_LINK_OTHER: return handle_other_reply(r, e->reply);
+	case LEASE_LINK_DISCONNECTED:
+		r->value_request = 0;
+		set_reason(r, e->reason);
+		break;
 	case LEASE_LINK_WAITING: return keep_waiting(r, e);
 	case LEASE_LINK_REFUSED: return handle_refusal(r, e);
 	case LEASE_LINK_HELD:
 	case LEASE_LINK_LOST:
 		if (!r->has_started)
 			return start_command(r, e->deadlines);
-		supervisor_set_deadlines(&r->supervisor, e->deadlines);
+		process_set_deadlines(&r->supervisor, e->deadlines);
+		lease_link_confirm_deadlines(r->link);
 		break;
 	case LEASE_LINK_WANTED:
 		r->is_wanted = true;
-		supervisor_stop(&r->supervisor);
+		process_stop(&r->supervisor);
 		break;
 	}
 	return LEASE_RUN_GO_ON;
@@ -148,6 +193,8 @@ static int read_link(struct run *r)
 
 	while (code == LEASE_RUN_GO_ON && lease_link_next(r->link, &e) != LEASE_LINK_NOTHING)
 		code = handle_link_event(r, &e);
+	if (code == LEASE_RUN_GO_ON)
+		request_value(r);
 	return code;
 }
 
@@ -191,9 +238,9 @@ static int read_signals(struct run *r)
 				return 128 + signum;
 		} else if (signum == SIGTERM) {
 			r->was_signalled = true;
-			supervisor_stop(&r->supervisor);
+			process_stop(&r->supervisor);
 		} else {
-			supervisor_forward(&r->supervisor, signum, info.ssi_code);
+			process_forward(&r->supervisor, signum, info.ssi_code);
 		}
 	}
 	return LEASE_RUN_GO_ON;
@@ -201,8 +248,8 @@ static int read_signals(struct run *r)
 
 static int finish_command(struct run *r)
 {
-	const struct supervisor_result *result = &r->supervisor.result;
-	int code = supervisor_exit_code(&r->supervisor);
+	const struct process_result *result = &r->supervisor.result;
+	int code = process_exit_code(&r->supervisor);
 	/* The daemon kills the cgroup of a lost lease, and may do so before this process has heard of the loss. */
 	bool is_lost = result->was_killed ? !result->helper_died && lease_link_ask_if_lost(r->link)
 					  : result->was_stopped && !r->was_signalled && !r->is_wanted;
@@ -221,14 +268,14 @@ static int finish_command(struct run *r)
 static int read_supervisor(struct run *r)
 {
 	for (;;)
-		switch (supervisor_next(&r->supervisor)) {
-		case SUPERVISOR_NOTHING: return LEASE_RUN_GO_ON;
-		case SUPERVISOR_DONE: return finish_command(r);
-		case SUPERVISOR_LEFTOVERS:
+		switch (process_next(&r->supervisor)) {
+		case PROCESS_NOTHING: return LEASE_RUN_GO_ON;
+		case PROCESS_DONE: return finish_command(r);
+		case PROCESS_LEFTOVERS:
 			out_note(r->c, "warning: the command exited and left processes running; stopping them. "
 				       "A command under a lease must stay in the foreground.");
 			break;
-		case SUPERVISOR_STUCK:
+		case PROCESS_STUCK:
 			lease_link_report_stuck(r->link);
 			out_note(r->c, "warning: cannot kill the command; lease '%s' is not released until it ends",
 				r->o->lease);
@@ -240,11 +287,13 @@ static int read_supervisor(struct run *r)
 
 static int poll_timeout_ms(const struct run *r)
 {
-	int64_t at = r->supervisor.is_running ? supervisor_wakeup(&r->supervisor) : r->give_up_at, ms;
+	int64_t at = r->supervisor.is_running ? process_wakeup(&r->supervisor) : r->give_up_at, ms;
 
 	if (lease_link_wakeup(r->link) < at)
 		at = lease_link_wakeup(r->link);
-	ms = (at - supervisor_now()) / NS_PER_MS + 1;
+	if (next_value_read_at(r) < at)
+		at = next_value_read_at(r);
+	ms = (at - process_now()) / NS_PER_MS + 1;
 	return ms < 0 ? 0 : ms > INT32_MAX ? INT32_MAX : (int)ms;
 }
 
@@ -259,12 +308,12 @@ static int run_turn(struct run *r)
 		code = read_supervisor(r);
 	if (code == LEASE_RUN_GO_ON)
 		code = read_link(r);
-	if (code == LEASE_RUN_GO_ON && !r->supervisor.is_running && supervisor_now() >= r->give_up_at)
+	if (code == LEASE_RUN_GO_ON && !r->supervisor.is_running && process_now() >= r->give_up_at)
 		return fail_timeout(r);
 	return code;
 }
 
-static int supervise(struct run *r, struct supervisor_opts *o)
+static int supervise(struct run *r, struct process_opts *o)
 {
 	const char *obstacle;
 	int code;
@@ -274,8 +323,8 @@ static int supervise(struct run *r, struct supervisor_opts *o)
 		lease_link_close(r->link, false);
 		return fail_start(r, errno);
 	}
-	supervisor_init(&r->supervisor, o);
-	obstacle = supervisor_kill_obstacle(&r->supervisor);
+	process_init(&r->supervisor, o);
+	obstacle = process_kill_obstacle(&r->supervisor);
 	if (obstacle) {
 		code = out_fail(r->c, CLI_NOPERM, NULL,
 			"refusing to run %s, because it could not be killed when the lease is lost: %s. "
@@ -288,7 +337,7 @@ static int supervise(struct run *r, struct supervisor_opts *o)
 	/* A killed command could not undo its effects, such as an address with a lifetime or a started unit. Letting the
 	 * lease expire gives them time to end. */
 	lease_link_close(r->link, !r->supervisor.result.was_killed);
-	supervisor_deinit(&r->supervisor);
+	process_deinit(&r->supervisor);
 	close(r->signal_fd);
 	return code;
 }
@@ -309,9 +358,9 @@ int lease_run(struct cli *c, const struct lease_run_opts *o)
 	struct run r = {.c = c, .o = o, .try_once = c->has_timeout && c->timeout_ms == 0, .give_up_at = INT64_MAX};
 	const struct lease_link_opts link = {.c = c, .lease = o->lease, .term_ms = o->term_ms, .margin_ms = o->margin_ms,
 		.prefer = o->prefer, .cgroup = &r.supervisor.cgroup};
-	struct supervisor_opts supervisor = {.name = o->lease, .stop_ns = o->stop_ms * NS_PER_MS,
+	struct process_opts supervisor = {.name = o->lease, .stop_ns = o->stop_ms * NS_PER_MS,
 		.umask = c->caller_umask, .ignores_sigpipe = c->caller_ignores_sigpipe};
-	int64_t timeout_ms = r.try_once ? TRY_ONCE_MS : c->timeout_ms, began = supervisor_now();
+	int64_t timeout_ms = r.try_once ? TRY_ONCE_MS : c->timeout_ms, began = process_now();
 	size_t count = (size_t)(c->argc - o->first_argument);
 	char **argv;
 	int code;

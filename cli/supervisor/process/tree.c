@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/supervisor/tree.h"
+#include "cli/supervisor/process/tree.h"
 
 #include <dirent.h>
 #include <fcntl.h>
@@ -14,7 +14,7 @@
 
 #define FIELDS_TO_THREADS 15 /* in /proc/PID/stat, from the field after pgrp to num_threads */
 
-static bool read_process(pid_t pid, struct process *ret)
+static bool read_process(pid_t pid, struct tree_entry *ret)
 {
 	char path[40], text[512], *at;
 	long threads = 0;
@@ -81,22 +81,17 @@ static bool contains(const struct tree *t, pid_t pid)
 	return false;
 }
 
-struct tree tree_scan(const struct tree *except)
-{
-	return tree_scan_except(except, NULL);
-}
-
-struct tree tree_scan_except(const struct tree *except, bool (*is_excepted)(pid_t pid))
+static struct tree scan(pid_t root, const struct tree *except, bool (*is_excepted)(pid_t pid))
 {
 	struct tree t = read_all_processes();
 	size_t found = 0, live = 0;
 
 	/* Breadth-first search in place: descendants move to the front of the array. */
 	for (size_t visited = 0; visited <= found; visited++) {
-		pid_t parent = visited == 0 ? getpid() : t.at[visited - 1].pid;
+		pid_t parent = visited == 0 ? root : t.at[visited - 1].pid;
 
 		for (size_t i = found; i < t.count; i++) {
-			struct process p = t.at[i];
+			struct tree_entry p = t.at[i];
 
 			if (p.parent == parent && !contains(except, p.pid) && !(is_excepted && is_excepted(p.pid))) {
 				t.at[i] = t.at[found];
@@ -109,6 +104,21 @@ struct tree tree_scan_except(const struct tree *except, bool (*is_excepted)(pid_
 			t.at[live++] = t.at[i];
 	t.count = live;
 	return t;
+}
+
+struct tree tree_scan(const struct tree *except)
+{
+	return tree_scan_except(except, NULL);
+}
+
+struct tree tree_scan_except(const struct tree *except, bool (*is_excepted)(pid_t pid))
+{
+	return scan(getpid(), except, is_excepted);
+}
+
+struct tree tree_scan_below(pid_t root)
+{
+	return scan(root, NULL, NULL);
 }
 
 void tree_signal(const struct tree *t, pid_t group, int signum)

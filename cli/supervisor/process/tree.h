@@ -3,21 +3,21 @@
  *
  * The caller is a child subreaper, so a process that detaches itself (setsid, double fork) stays its descendant. This
  * also reaches processes that left the command's cgroup, as those started by su or sudo can. */
-#ifndef P2POS_SUPERVISOR_TREE_H
-#define P2POS_SUPERVISOR_TREE_H
+#ifndef P2POS_SUPERVISOR_PROCESS_TREE_H
+#define P2POS_SUPERVISOR_PROCESS_TREE_H
 
 #include <stdbool.h>
 #include <stddef.h>
 #include <sys/types.h>
 
-struct process {
+struct tree_entry {
 	pid_t pid, parent, group;
 	char state; /* as in /proc/PID/stat */
 };
 
 /* Zeroed is empty. */
 struct tree {
-	struct process *at; /* owned; parents come before their children */
+	struct tree_entry *at; /* owned; parents come before their children */
 	size_t count;
 };
 
@@ -26,6 +26,8 @@ struct tree {
 struct tree tree_scan(const struct tree *except);
 /* Also leaves out the processes that `is_excepted` (may be NULL) names, and their descendants. */
 struct tree tree_scan_except(const struct tree *except, bool (*is_excepted)(pid_t pid));
+/* The descendants of another process. */
+struct tree tree_scan_below(pid_t root);
 
 /* Sends the signal once to each process. `group`, if not 0, is a process group that contains only descendants. It is
  * signalled as a whole, which includes members that were forked after the scan. */

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/supervisor/cgroup.h"
+#include "cli/supervisor/process/cgroup.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -16,9 +16,11 @@
 #include <sys/vfs.h>
 #include <unistd.h>
 
+#include "cli/supervisor/process/tree.h"
 #include "proto/base/mem.h"
 
-#define PREFIX "p2pos-lease-"
+#define PREFIX       "p2pos-lease-"
+#define ADOPT_PASSES 8 /* a tree that still forks outside the cgroup after so many is not adopted */
 
 static bool join_path(char ret[PATH_MAX], const char *dir, const char *name)
 {
@@ -32,8 +34,7 @@ static int open_file(const char *dir, const char *name, int flags)
 	return join_path(path, dir, name) ? open(path, flags | O_CLOEXEC) : -1;
 }
 
-/* In a container, the mount and /proc/self/cgroup can have different roots. The path then names a foreign cgroup. */
-static bool contains_this_process(const char *dir)
+static bool contains_process(const char *dir, pid_t pid)
 {
 	char path[PATH_MAX], line[32];
 	FILE *f = join_path(path, dir, "cgroup.procs") ? fopen(path, "re") : NULL;
@@ -42,11 +43,12 @@ static bool contains_this_process(const char *dir)
 	if (!f)
 		return false;
 	while (!found && fgets(line, sizeof(line), f))
-		found = strtol(line, NULL, 10) == getpid();
+		found = strtol(line, NULL, 10) == pid;
 	(void)fclose(f);
 	return found;
 }
 
+/* In a container, the mount and /proc/self/cgroup can have different roots. The path then names a foreign cgroup. */
 static bool find_own_cgroup(char ret[PATH_MAX])
 {
 	static const char *const mounts[] = {"/sys/fs/cgroup", "/sys/fs/cgroup/unified"};
@@ -65,7 +67,7 @@ static bool find_own_cgroup(char ret[PATH_MAX])
 	line[strcspn(line, "\n")] = '\0';
 	for (size_t i = 0; i < sizeof(mounts) / sizeof(mounts[0]); i++)
 		if (statfs(mounts[i], &fs) == 0 && fs.f_type == CGROUP2_SUPER_MAGIC)
-			return join_path(ret, mounts[i], line + 4) && contains_this_process(ret);
+			return join_path(ret, mounts[i], line + 4) && contains_process(ret, getpid());
 	return false;
 }
 
@@ -163,10 +165,53 @@ int cgroup_add(const struct cgroup *g, pid_t pid)
 	return err;
 }
 
+static bool has_name(const char *path, const char *name)
+{
+	const char *base = strrchr(path, '/') + 1;
+	const char *dash = strncmp(base, PREFIX, strlen(PREFIX)) == 0 ? strchr(base + strlen(PREFIX), '-') : NULL;
+
+	return dash && strcmp(dash + 1, name) == 0;
+}
+
+/* A new process starts in the cgroup of its parent. So the tree is complete after a pass that had nothing to move. */
+bool cgroup_adopt(const char *name, pid_t pid)
+{
+	char path[PATH_MAX];
+	struct cgroup own = {path, -1, -1};
+	bool is_complete = false;
+
+	if (!find_own_cgroup(path) || !has_name(path, name) || cgroup_add(&own, pid))
+		return false;
+	for (int pass = 0; pass < ADOPT_PASSES && !is_complete; pass++) {
+		struct tree t = tree_scan_below(pid);
+
+		is_complete = true;
+		for (size_t i = 0; i < t.count; i++)
+			if (!contains_process(path, t.at[i].pid) && cgroup_add(&own, t.at[i].pid) != ESRCH)
+				is_complete = false;
+		tree_deinit(&t);
+	}
+	return is_complete;
+}
+
 void cgroup_kill(const struct cgroup *g)
 {
 	if (g->path)
 		(void)!write(g->kill_fd, "1", 1); /* cgroup_is_populated() shows whether it worked */
+}
+
+void cgroup_evict_killed(const struct cgroup *g)
+{
+	char path[PATH_MAX], line[32];
+	FILE *f = g->path && join_path(path, g->path, "cgroup.procs") ? fopen(path, "re") : NULL;
+
+	if (!f)
+		return;
+	/* The kill follows each read, so that no process leaves without it. */
+	if (join_path(path, g->path, ".."))
+		while (fgets(line, sizeof(line), f) && write(g->kill_fd, "1", 1) == 1)
+			(void)cgroup_add(&(struct cgroup){path, -1, -1}, (pid_t)strtol(line, NULL, 10));
+	(void)fclose(f);
 }
 
 bool cgroup_is_populated(const struct cgroup *g)

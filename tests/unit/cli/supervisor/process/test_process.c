@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/lib/p2ptest.h"
 
-#include "cli/supervisor/supervisor.h"
+#include "cli/supervisor/process/process.h"
 #include "proto/base/clock.h"
 
 #include <errno.h>
@@ -65,44 +65,44 @@ static long read_number(void)
 	return strtol(line, NULL, 10);
 }
 
-static struct supervisor_opts options(const char *script)
+static struct process_opts options(const char *script)
 {
 	static char *argv[] = {(char *)"sh", (char *)"-c", NULL, NULL};
-	struct supervisor_opts o = {.argv = argv, .stop_ns = LATER, .umask = 027};
+	struct process_opts o = {.argv = argv, .stop_ns = LATER, .umask = 027};
 
 	argv[2] = (char *)script;
 	sigemptyset(&o.signal_mask);
 	return o;
 }
 
-static struct supervisor_deadlines far_away(void)
+static struct process_deadlines far_away(void)
 {
-	return (struct supervisor_deadlines){supervisor_now() + LATER, supervisor_now() + LATER};
+	return (struct process_deadlines){process_now() + LATER, process_now() + LATER};
 }
 
-static void start(struct supervisor *s, struct supervisor_opts o)
+static void start(struct process *s, struct process_opts o)
 {
-	supervisor_init(s, &o);
-	assert_int_equal(supervisor_start(s, far_away()), 0);
+	process_init(s, &o);
+	assert_int_equal(process_start(s, far_away()), 0);
 }
 
-static enum supervisor_event await_event(struct supervisor *s)
+static enum process_event await_event(struct process *s)
 {
-	enum supervisor_event e;
+	enum process_event e;
 
-	while ((e = supervisor_next(s)) == SUPERVISOR_NOTHING) {
-		int64_t ms = (supervisor_wakeup(s) - supervisor_now()) / NS_PER_MS;
+	while ((e = process_next(s)) == PROCESS_NOTHING) {
+		int64_t ms = (process_wakeup(s) - process_now()) / NS_PER_MS;
 
 		(void)poll(&(struct pollfd){s->fd, POLLIN, 0}, 1, ms > 0 ? (int)ms : 0);
 	}
 	return e;
 }
 
-static int finish(struct supervisor *s)
+static int finish(struct process *s)
 {
-	assert_int_equal(await_event(s), SUPERVISOR_DONE);
-	supervisor_deinit(s);
-	return supervisor_exit_code(s);
+	assert_int_equal(await_event(s), PROCESS_DONE);
+	process_deinit(s);
+	return process_exit_code(s);
 }
 
 static bool exists(long pid)
@@ -112,7 +112,7 @@ static bool exists(long pid)
 
 static void the_exit_code_and_the_umask_are_the_commands(void **state)
 {
-	struct supervisor s;
+	struct process s;
 
 	(void)state;
 	start(&s, options("exit $(($(umask)))"));
@@ -122,7 +122,7 @@ static void the_exit_code_and_the_umask_are_the_commands(void **state)
 
 static void the_deadline_sends_one_sigterm(void **state)
 {
-	struct supervisor s;
+	struct process s;
 	char terms[8];
 	int ends[2];
 
@@ -132,8 +132,8 @@ static void the_deadline_sends_one_sigterm(void **state)
 	start(&s, options("exec sleep 1000"));
 	term_log = -1;
 	close(ends[1]);
-	supervisor_set_deadlines(&s, (struct supervisor_deadlines){0, supervisor_now() + LATER});
-	supervisor_stop(&s);
+	process_set_deadlines(&s, (struct process_deadlines){0, process_now() + LATER});
+	process_stop(&s);
 	assert_int_equal(finish(&s), 128 + SIGTERM);
 	assert_true(s.result.was_stopped);
 	assert_int_equal(read(ends[0], terms, sizeof(terms)), 1);
@@ -142,7 +142,7 @@ static void the_deadline_sends_one_sigterm(void **state)
 
 static void a_detached_grandchild_gets_sigterm_and_outlasts_its_wrapper(void **state)
 {
-	struct supervisor s;
+	struct process s;
 	long wrapper;
 
 	(void)state;
@@ -150,12 +150,12 @@ static void a_detached_grandchild_gets_sigterm_and_outlasts_its_wrapper(void **s
 	start(&s, options("setsid sh -c \"trap 'echo 1 >&8; read x <&9; echo 2 >&8; exit' TERM; "
 			  "echo $$ >&8; while :; do sleep 0.01; done\"; true"));
 	wrapper = read_number();
-	supervisor_stop(&s);
+	process_stop(&s);
 	assert_int_equal(read_number(), 1);
 	while (exists(wrapper))
 		(void)poll(NULL, 0, 1);
-	supervisor_set_deadlines(&s, far_away()); /* does not undo the stop */
-	assert_int_equal(supervisor_next(&s), SUPERVISOR_NOTHING);
+	process_set_deadlines(&s, far_away()); /* does not undo the stop */
+	assert_int_equal(process_next(&s), PROCESS_NOTHING);
 	assert_int_equal(write(to_script, "\n", 1), 1);
 	assert_int_equal(read_number(), 2);
 	assert_int_equal(finish(&s), 128 + SIGTERM);
@@ -164,36 +164,36 @@ static void a_detached_grandchild_gets_sigterm_and_outlasts_its_wrapper(void **s
 
 static void a_command_that_ignores_sigterm_is_killed_while_the_lease_lasts(void **state)
 {
-	struct supervisor_opts o = options("trap '' TERM; echo 0 >&8; sleep 1000");
-	struct supervisor s;
+	struct process_opts o = options("trap '' TERM; echo 0 >&8; sleep 1000");
+	struct process s;
 
 	(void)state;
 	o.stop_ns = 10 * NS_PER_MS;
 	start(&s, o);
 	(void)read_number();
-	supervisor_stop(&s);
+	process_stop(&s);
 	assert_int_equal(finish(&s), 128 + SIGKILL);
 	assert_false(s.result.was_killed);
 }
 
 static void an_expired_lease_gets_sigkill_without_sigterm(void **state)
 {
-	struct supervisor s;
+	struct process s;
 
 	(void)state;
 	start(&s, options("exec sleep 1000"));
 	assert_int_equal(kill(s.helper, SIGSTOP), 0); /* not even a stopped helper prevents it */
-	supervisor_set_deadlines(&s, (struct supervisor_deadlines){0, 0});
+	process_set_deadlines(&s, (struct process_deadlines){0, 0});
 	assert_int_equal(finish(&s), 128 + SIGKILL);
 }
 
 static void leftover_processes_are_reported_and_stopped(void **state)
 {
-	struct supervisor s;
+	struct process s;
 
 	(void)state;
 	start(&s, options("sleep 1000 & echo $! >&8; exit 3"));
-	assert_int_equal(await_event(&s), SUPERVISOR_LEFTOVERS);
+	assert_int_equal(await_event(&s), PROCESS_LEFTOVERS);
 	assert_int_equal(finish(&s), 3);
 	assert_false(exists(read_number()));
 	assert_false(s.result.was_stopped);
@@ -202,7 +202,7 @@ static void leftover_processes_are_reported_and_stopped(void **state)
 static void a_dead_helper_is_replaced_and_foreign_children_are_spared(void **state)
 {
 	pid_t foreign = fork();
-	struct supervisor s;
+	struct process s;
 	long server;
 
 	(void)state;
@@ -222,18 +222,18 @@ static void a_dead_helper_is_replaced_and_foreign_children_are_spared(void **sta
 
 static void a_signal_is_forwarded(void **state)
 {
-	struct supervisor s;
+	struct process s;
 
 	(void)state;
 	start(&s, options("trap 'exit 5' USR1; echo 0 >&8; while :; do sleep 0.01; done"));
 	(void)read_number();
-	supervisor_forward(&s, SIGUSR1, SI_USER);
+	process_forward(&s, SIGUSR1, SI_USER);
 	assert_int_equal(finish(&s), 5);
 }
 
 static void work_that_survives_sigkill_is_reported_and_awaited(void **state)
 {
-	struct supervisor s;
+	struct process s;
 	int allow[2];
 
 	(void)state;
@@ -241,8 +241,8 @@ static void work_that_survives_sigkill_is_reported_and_awaited(void **state)
 	deny_kill = allow[0];
 	start(&s, options("exec sleep 1000"));
 	deny_kill = -1;
-	supervisor_set_deadlines(&s, (struct supervisor_deadlines){0, 0});
-	assert_int_equal(await_event(&s), SUPERVISOR_STUCK);
+	process_set_deadlines(&s, (struct process_deadlines){0, 0});
+	assert_int_equal(await_event(&s), PROCESS_STUCK);
 	assert_true(s.is_running);
 	assert_int_equal(write(allow[1], "", 1), 1);
 	assert_int_equal(finish(&s), 128 + SIGKILL);
@@ -252,23 +252,23 @@ static void work_that_survives_sigkill_is_reported_and_awaited(void **state)
 
 static void the_cgroup_kills_what_signals_cannot(void **state)
 {
-	struct supervisor_opts o = options("exec sleep 1000");
-	struct supervisor s;
+	struct process_opts o = options("exec sleep 1000");
+	struct process s;
 	char path[4096];
 	int never[2];
 
 	(void)state;
 	o.name = "test";
-	supervisor_init(&s, &o);
+	process_init(&s, &o);
 	if (!s.cgroup.path)
 		skip();
 	(void)snprintf(path, sizeof(path), "%s", s.cgroup.path);
 	open_pipe(never);
 	deny_kill = never[0];
-	assert_int_equal(supervisor_start(&s, far_away()), 0);
+	assert_int_equal(process_start(&s, far_away()), 0);
 	deny_kill = -1;
 	assert_true(cgroup_is_populated(&s.cgroup));
-	supervisor_set_deadlines(&s, (struct supervisor_deadlines){0, 0});
+	process_set_deadlines(&s, (struct process_deadlines){0, 0});
 	assert_int_equal(finish(&s), 128 + SIGKILL);
 	assert_int_equal(access(path, F_OK), -1);
 	close(never[0]);

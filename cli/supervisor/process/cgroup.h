@@ -4,8 +4,8 @@
  * It is created below the caller's own cgroup, so a systemd unit still owns, limits and stops the command. Writing to
  * cgroup.kill (Linux 5.14) kills every process in it, whatever user it runs as. The kernel checks permissions when the
  * file is opened, so the open descriptor also works in the sandboxed daemon. */
-#ifndef P2POS_SUPERVISOR_CGROUP_H
-#define P2POS_SUPERVISOR_CGROUP_H
+#ifndef P2POS_SUPERVISOR_PROCESS_CGROUP_H
+#define P2POS_SUPERVISOR_PROCESS_CGROUP_H
 
 #include <stdbool.h>
 #include <sys/types.h>
@@ -25,7 +25,13 @@ struct cgroup cgroup_create(const char *name);
 /* Moves a process into it. Returns 0 or an errno value. */
 int cgroup_add(const struct cgroup *g, pid_t pid);
 
+/* For a supervised command: moves a running process and its descendants into the command's own cgroup, so that they
+ * are killed with it. Returns false if there is no such cgroup, or if any of them may have stayed outside. */
+bool cgroup_adopt(const char *name, pid_t pid);
+
 void cgroup_kill(const struct cgroup *g);
+/* Kills its processes, and moves those that are blocked in the kernel to the parent cgroup. They die when they wake. */
+void cgroup_evict_killed(const struct cgroup *g);
 bool cgroup_is_populated(const struct cgroup *g);
 
 /* Removes the cgroup if it is empty, closes the descriptors and leaves CGROUP_NONE. */

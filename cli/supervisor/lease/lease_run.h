@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* lease_run.h: waits for a lease, and runs a command for as long as this client holds it. */
-#ifndef P2POS_CLI_LEASE_LEASE_RUN_H
-#define P2POS_CLI_LEASE_LEASE_RUN_H
+#ifndef P2POS_SUPERVISOR_LEASE_LEASE_RUN_H
+#define P2POS_SUPERVISOR_LEASE_LEASE_RUN_H
 
 #include "cli/cli.h"
 
@@ -14,8 +14,11 @@ struct lease_run_opts {
 	bool prefer;
 	int first_argument; /* of c->argv: the command */
 
-	/* Both hooks are optional. They may block for a few seconds, and must not use the connection of `c`. */
+	/* The hooks are optional. They may block for a few seconds, and must not use the connection of `c`. */
 	void *arg;
+	/* Gets the lease's stored value ("" if it has none) when the wait begins, after each event of the lease, and
+	 * once a second, while a quorum answers. Returns LEASE_RUN_GO_ON to keep waiting, or an exit code. */
+	int (*on_value)(void *arg, const char *value);
 	/* The lease has been granted. Returns LEASE_RUN_GO_ON to start the command, or an exit code. */
 	int (*on_granted)(void *arg, uint64_t token);
 	/* The command has ended with `code`, and the lease has not been given back yet. `was_interrupted` means that it

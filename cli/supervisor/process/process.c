@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/supervisor/supervisor.h"
+#include "cli/supervisor/process/process.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -16,11 +16,9 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "cli/supervisor/helper_process.h"
+#include "cli/supervisor/process/subreaper.h"
 
-#define OWN_FILES_MAX 128 /* more than any caller has open at once */
-
-int64_t supervisor_now(void)
+int64_t process_now(void)
 {
 	struct timespec t;
 
@@ -37,13 +35,13 @@ static bool has_terminal(void)
 	return fd >= 0;
 }
 
-void supervisor_init(struct supervisor *s, const struct supervisor_opts *o)
+void process_init(struct process *s, const struct process_opts *o)
 {
-	*s = (struct supervisor){.opts = *o, .fd = -1, .stop_by = INT64_MAX, .shares_group = has_terminal()};
+	*s = (struct process){.opts = *o, .fd = -1, .stop_by = INT64_MAX, .shares_group = has_terminal()};
 	s->cgroup = o->name ? cgroup_create(o->name) : CGROUP_NONE;
 }
 
-void supervisor_deinit(struct supervisor *s)
+void process_deinit(struct process *s)
 {
 	cgroup_remove(&s->cgroup);
 	tree_deinit(&s->foreign);
@@ -79,14 +77,14 @@ static bool stat_program(const char *name, struct stat *ret)
 	}
 }
 
-bool supervisor_finds_program(const char *name)
+bool process_finds_program(const char *name)
 {
 	struct stat st;
 
 	return stat_program(name, &st) && S_ISREG(st.st_mode) && (!strchr(name, '/') || access(name, X_OK) == 0);
 }
 
-const char *supervisor_kill_obstacle(const struct supervisor *s)
+const char *process_kill_obstacle(const struct process *s)
 {
 	struct stat st;
 
@@ -102,7 +100,7 @@ const char *supervisor_kill_obstacle(const struct supervisor *s)
 /* ---- start ---- */
 
 /* A shell that executes us can leave us children, such as the reader of `2> >(logger)`. They are not our work. */
-static void note_foreign_children(struct supervisor *s)
+static void note_foreign_children(struct process *s)
 {
 	siginfo_t info;
 
@@ -111,59 +109,61 @@ static void note_foreign_children(struct supervisor *s)
 		s->foreign = tree_scan(NULL);
 }
 
-/* The helper outlives a killed caller, and must not keep the caller's connections open. */
-static void close_private_sockets(int except)
+static void exec_command(const void *arg)
 {
-	struct stat st;
+	const struct process *s = arg;
+	int err;
 
-	/* Descriptors are allocated from the lowest free number. `except` is the newest, but may have filled a gap. */
-	for (int fd = 0; fd < except + OWN_FILES_MAX; fd++)
-		if (fd != except && fstat(fd, &st) == 0 && S_ISSOCK(st.st_mode) && (fcntl(fd, F_GETFD) & FD_CLOEXEC))
-			close(fd);
+	umask(s->opts.umask);
+	(void)signal(SIGPIPE, s->opts.ignores_sigpipe ? SIG_IGN : SIG_DFL);
+	(void)signal(SIGCHLD, s->ignores_sigchld ? SIG_IGN : SIG_DFL);
+	(void)sigprocmask(SIG_SETMASK, &s->opts.signal_mask, NULL);
+	execvp(s->opts.argv[0], s->opts.argv);
+	err = errno;
+	fprintf(stderr, "p2posctl: cannot run %s: %s\n", s->opts.argv[0], strerror(err));
+	_exit(err == ENOENT ? 127 : 126);
 }
 
-int supervisor_start(struct supervisor *s, struct supervisor_deadlines d)
+int process_start(struct process *s, struct process_deadlines d)
 {
+	struct helper_opts o = {.exec = exec_command,
+		.arg = s,
+		.deadlines = d,
+		.stop_ns = s->opts.stop_ns,
+		.stuck_ns = PROCESS_STUCK_MS * NS_PER_MS,
+		.cgroup = s->cgroup,
+		.shares_group = s->shares_group,
+		.trusts_kill = s->opts.trusts_kill,
+		.terminates_command_only = s->opts.terminates_command_only};
 	struct helper_report report = {0};
-	sigset_t all, before;
-	int pair[2], err;
+	int fd;
 
-	if (prctl(PR_SET_CHILD_SUBREAPER, 1) || socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair))
+	if (prctl(PR_SET_CHILD_SUBREAPER, 1))
 		return errno;
 	s->deadlines = d;
-	s->stop_by = INT64_MAX;
+	s->stop_by = s->kill_by = INT64_MAX;
 	s->killed_at = 0;
+	s->adopted = (struct adopted){0};
 	s->has_result = s->reported_stuck = false;
 	s->ignores_sigchld = signal(SIGCHLD, SIG_DFL) == SIG_IGN; /* ignoring it would discard exit statuses */
 	note_foreign_children(s);
-	(void)fflush(NULL);
-	sigfillset(&all);
-	(void)sigprocmask(SIG_SETMASK, &all, &before);
-	s->helper = fork();
-	if (s->helper == 0) {
-		close_private_sockets(pair[1]);
-		helper_run(s, pair[1]);
-	}
-	err = s->helper < 0 ? errno : 0;
-	(void)sigprocmask(SIG_SETMASK, &before, NULL);
-	close(pair[1]);
-	/* If the helper dies without a report, the command may be running. supervisor_next() handles that. */
-	if (!err && recv(pair[0], &report, sizeof(report), 0) == sizeof(report) && report.error) {
-		err = report.error;
+	s->helper = helper_start(&o, &fd);
+	if (s->helper < 0)
+		return errno;
+	/* If the helper dies without a report, the command may be running. process_next() handles that. */
+	if (recv(fd, &report, sizeof(report), 0) == sizeof(report) && report.error) {
 		(void)waitpid(s->helper, NULL, 0);
+		close(fd);
+		return report.error;
 	}
-	if (err) {
-		close(pair[0]);
-		return err;
-	}
-	s->fd = pair[0];
+	s->fd = fd;
 	s->is_running = true;
 	return 0;
 }
 
 /* ---- while the command runs ---- */
 
-static void send_order(const struct supervisor *s, int signum)
+static void send_order(const struct process *s, int signum)
 {
 	struct helper_order order;
 
@@ -172,27 +172,35 @@ static void send_order(const struct supervisor *s, int signum)
 	order.signum = signum;
 	if (s->stop_by != INT64_MAX)
 		order.deadlines.term_at = 0;
+	if (s->kill_by < order.deadlines.kill_at)
+		order.deadlines.kill_at = s->kill_by;
 	if (!s->helper)
 		return;
-	/* This fails if the helper has just exited, which supervisor_next() finds out. */
+	/* This fails if the helper has just exited, which process_next() finds out. */
 	(void)send(s->fd, &order, sizeof(order), MSG_NOSIGNAL | MSG_DONTWAIT);
 	(void)kill(s->helper, SIGCONT); /* in case it was stopped */
 }
 
-void supervisor_set_deadlines(struct supervisor *s, struct supervisor_deadlines d)
+void process_set_deadlines(struct process *s, struct process_deadlines d)
 {
 	s->deadlines = d;
 	send_order(s, 0);
 }
 
-void supervisor_stop(struct supervisor *s)
+void process_stop(struct process *s)
 {
 	if (s->stop_by == INT64_MAX)
-		s->stop_by = supervisor_now() + s->opts.stop_ns;
+		s->stop_by = process_now() + s->opts.stop_ns;
 	send_order(s, 0);
 }
 
-void supervisor_forward(struct supervisor *s, int signum, int code)
+void process_limit_stop(struct process *s, int64_t ns)
+{
+	s->kill_by = process_now() + ns;
+	send_order(s, 0);
+}
+
+void process_forward(struct process *s, int signum, int code)
 {
 	/* The terminal signals the whole foreground group, except that a hangup may reach only the session leader. */
 	if (code != SI_KERNEL || !s->shares_group || signum == SIGHUP || signum == SIGALRM)
@@ -200,7 +208,7 @@ void supervisor_forward(struct supervisor *s, int signum, int code)
 }
 
 /* Reaps what the dead helper left to us, and kills the rest. Returns whether processes are left. */
-static bool kill_orphans(struct supervisor *s)
+static bool kill_orphans(struct process *s)
 {
 	struct tree t;
 	bool is_alive;
@@ -214,10 +222,10 @@ static bool kill_orphans(struct supervisor *s)
 	/* waitpid() also sees children that /proc hides, but cannot tell them from foreign ones. */
 	is_alive = s->foreign.count || s->opts.is_foreign_child ? t.count > 0 : pid == 0;
 	tree_deinit(&t);
-	return is_alive || cgroup_is_populated(&s->cgroup);
+	return adopted_signal(&s->adopted, SIGKILL) || is_alive || cgroup_is_populated(&s->cgroup);
 }
 
-static void reap_helper(struct supervisor *s)
+static void reap_helper(struct process *s)
 {
 	close(s->fd);
 	s->fd = -1;
@@ -225,10 +233,21 @@ static void reap_helper(struct supervisor *s)
 		;
 	s->helper = 0;
 	if (!s->has_result)
-		s->result = (struct supervisor_result){.status = SIGKILL, .was_killed = true, .helper_died = true};
+		s->result = (struct process_result){.status = SIGKILL, .was_killed = true, .helper_died = true};
 }
 
-static enum supervisor_event read_reports(struct supervisor *s)
+/* It stays for killed processes that are blocked in the kernel. */
+static void leave_helper(struct process *s, struct process_result result)
+{
+	child_adopt_helper(s->helper);
+	close(s->fd);
+	s->fd = -1;
+	s->helper = 0;
+	s->result = result;
+	s->has_result = true;
+}
+
+static enum process_event read_reports(struct process *s)
 {
 	struct helper_report r;
 
@@ -245,44 +264,46 @@ static enum supervisor_event read_reports(struct supervisor *s)
 		}
 		switch (r.kind) {
 		case HELPER_STARTED: break;
-		case HELPER_LEFTOVERS: return SUPERVISOR_LEFTOVERS;
-		case HELPER_STUCK: s->reported_stuck = true; return SUPERVISOR_STUCK;
+		case HELPER_ADOPTED: s->adopted = r.adopted; break;
+		case HELPER_DAEMONIZED: leave_helper(s, r.result); break;
+		case HELPER_LEFTOVERS: return PROCESS_LEFTOVERS;
+		case HELPER_STUCK: s->reported_stuck = true; return PROCESS_STUCK;
 		case HELPER_DONE:
 			s->result = r.result;
 			s->has_result = true;
 			break;
 		}
 	}
-	return SUPERVISOR_NOTHING;
+	return PROCESS_NOTHING;
 }
 
-enum supervisor_event supervisor_next(struct supervisor *s)
+enum process_event process_next(struct process *s)
 {
-	enum supervisor_event e = s->is_running ? read_reports(s) : SUPERVISOR_NOTHING;
-	int64_t now = supervisor_now();
+	enum process_event e = s->is_running ? read_reports(s) : PROCESS_NOTHING;
+	int64_t now = process_now();
 
-	if (e != SUPERVISOR_NOTHING || !s->is_running)
+	if (e != PROCESS_NOTHING || !s->is_running)
 		return e;
 	if (s->helper) {
 		if (now >= s->deadlines.kill_at || now >= s->stop_by)
 			send_order(s, 0); /* wakes a helper that was stopped */
-		return SUPERVISOR_NOTHING;
+		return PROCESS_NOTHING;
 	}
 	if (s->has_result || !kill_orphans(s)) {
 		s->is_running = false;
-		return SUPERVISOR_DONE;
+		return PROCESS_DONE;
 	}
 	if (!s->killed_at)
 		s->killed_at = now;
-	if (s->reported_stuck || now - s->killed_at < SUPERVISOR_STUCK_MS * NS_PER_MS)
-		return SUPERVISOR_NOTHING;
+	if (s->reported_stuck || now - s->killed_at < PROCESS_STUCK_MS * NS_PER_MS)
+		return PROCESS_NOTHING;
 	s->reported_stuck = true;
-	return SUPERVISOR_STUCK;
+	return PROCESS_STUCK;
 }
 
-int64_t supervisor_wakeup(const struct supervisor *s)
+int64_t process_wakeup(const struct process *s)
 {
-	int64_t now = supervisor_now(), at = s->stop_by < s->deadlines.kill_at ? s->stop_by : s->deadlines.kill_at;
+	int64_t now = process_now(), at = s->stop_by < s->deadlines.kill_at ? s->stop_by : s->deadlines.kill_at;
 
 	if (!s->is_running)
 		return INT64_MAX;
@@ -291,7 +312,7 @@ int64_t supervisor_wakeup(const struct supervisor *s)
 	return now + (s->reported_stuck ? KILL_STUCK_NS : KILL_AGAIN_NS);
 }
 
-int supervisor_exit_code(const struct supervisor *s)
+int process_exit_code(const struct process *s)
 {
 	int status = s->result.status;
 

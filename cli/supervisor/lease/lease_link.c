@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/lease/lease_link.h"
+#include "cli/supervisor/lease/lease_link.h"
 
 #include <poll.h>
 #include <stdio.h>
@@ -31,11 +31,13 @@ struct lease_link {
 	struct lease_link_opts o;
 	enum link_state state;
 	bool is_old_daemon; /* it rejects the parameters for supervision */
+	bool filters_events; /* the daemon leaves out the events of other leases; older ones cannot */
 	bool competes, has_work, must_leave;
 	bool is_granted; /* the last reply showed the lease as held */
 	bool is_wanted;  /* the lease is to be handed over ... */
 	char *successor; /* ... to this peer; NULL: to the first in the queue */
 	bool is_stuck, needs_alert;
+	bool confirms; /* the next lease.get confirms the deadlines of the last reply */
 	json_t *held; /* the last reply to lease.get in which this client held the lease; may be NULL */
 
 	enum request request; /* the one that awaits its reply */
@@ -67,7 +69,7 @@ static int64_t retry_ms(const struct lease_link *l)
 
 static void send_in(struct lease_link *l, int64_t ms)
 {
-	l->send_at = supervisor_now() + ms * NS_PER_MS;
+	l->send_at = process_now() + ms * NS_PER_MS;
 }
 
 static void set_successor(struct lease_link *l, const char *peer)
@@ -88,7 +90,8 @@ static void forget_grant(struct lease_link *l)
 
 static json_t *make_subscribe_params(const struct lease_link *l)
 {
-	return json_pack("{s:[s, s*]}", "types", "lease", l->o.event_type);
+	return json_pack("{s:[s, s*], s:s*}", "types", "lease", l->o.event_type, "lease",
+		l->filters_events ? l->o.lease : NULL);
 }
 
 static bool has_cgroup(const struct lease_link *l)
@@ -122,6 +125,8 @@ static json_t *make_get_params(const struct lease_link *l)
 
 	if (l->is_granted && has_short_term(l))
 		json_object_set_new(p, "wait_ms", json_integer(l->o.term_ms));
+	if (l->is_granted && l->confirms)
+		json_object_set_new(p, "confirm", json_true());
 	return p;
 }
 
@@ -183,7 +188,7 @@ static void send_request(struct lease_link *l)
 		return;
 	}
 	l->request = choose_request(l);
-	l->sent_at = supervisor_now();
+	l->sent_at = process_now();
 	l->is_outdated = false;
 	switch (l->request) {
 	case REQUEST_NONE: break;
@@ -216,12 +221,12 @@ static int64_t next_request_at(const struct lease_link *l)
 /* ---- replies ---- */
 
 /* Counted from the time of the request, so a slow reply can only shorten the lease. */
-static struct supervisor_deadlines deadlines_of(const struct lease_link *l, const json_t *lease)
+static struct process_deadlines deadlines_of(const struct lease_link *l, const json_t *lease)
 {
 	int64_t early_ms = l->o.term_ms / 20 < EARLY_MS ? l->o.term_ms / 20 : EARLY_MS;
 	int64_t from = l->sent_at + (out_number(lease, "waited_ms") - early_ms) * NS_PER_MS;
 
-	return (struct supervisor_deadlines){.term_at = from + out_number(lease, "left_ms") * NS_PER_MS,
+	return (struct process_deadlines){.term_at = from + out_number(lease, "left_ms") * NS_PER_MS,
 		.kill_at = from + out_number(lease, "hard_ms") * NS_PER_MS};
 }
 
@@ -239,7 +244,10 @@ static void report_waiting(struct lease_link *l, const json_t *lease, struct lea
 		e->reason = l->reason;
 	}
 	/* "busy" passes within moments, and without an event. */
-	send_in(l, !e->reason || strcmp(out_text(lease, "reason_code"), "busy") == 0 ? RETRY_MS : WAITING_MS);
+	if (!e->reason || strcmp(out_text(lease, "reason_code"), "busy") == 0)
+		send_in(l, RETRY_MS);
+	else
+		l->send_at = mono_next_period((mono_t){process_now()}, WAITING_MS).ns;
 }
 
 static void report_held(struct lease_link *l, json_t *lease, struct lease_link_event *e)
@@ -253,9 +261,10 @@ static void report_held(struct lease_link *l, json_t *lease, struct lease_link_e
 	if (!has_short_term(l))
 		l->send_at = l->sent_at + (ms > POLL_MS_MIN ? ms : POLL_MS_MIN) * NS_PER_MS;
 	l->is_granted = true;
+	l->confirms = false;
 	e->deadlines = deadlines_of(l, lease);
 	/* The reply is stale if this process was paused. */
-	if (l->has_work || (!l->is_wanted && !l->must_leave && supervisor_now() < e->deadlines.term_at))
+	if (l->has_work || (!l->is_wanted && !l->must_leave && process_now() < e->deadlines.term_at))
 		e->kind = LEASE_LINK_HELD;
 }
 
@@ -324,6 +333,8 @@ static void handle_reply(struct lease_link *l, const struct rpc_reply *reply, st
 
 	l->request = REQUEST_NONE;
 	l->send_at = 0;
+	if (failed && request == REQUEST_SUBSCRIBE && reply->code == RPC_ERR_PARAMS)
+		l->filters_events = false;
 	if (failed && (request == REQUEST_SUBSCRIBE || request == REQUEST_LEAVE)) {
 		disconnect(l);
 	} else if (failed && request == REQUEST_TAKE) {
@@ -398,7 +409,7 @@ enum lease_link_event_kind lease_link_next(struct lease_link *l, struct lease_li
 {
 	do {
 		drop_reply(l);
-		if (!l->pending && next_request_at(l) <= supervisor_now())
+		if (!l->pending && next_request_at(l) <= process_now())
 			send_request(l);
 		*ret = (struct lease_link_event){.kind = l->pending};
 		l->pending = LEASE_LINK_NOTHING;
@@ -420,9 +431,28 @@ void lease_link_compete(struct lease_link *l, bool competes)
 	l->competes = competes;
 }
 
+void lease_link_set_priority(struct lease_link *l, int priority)
+{
+	if (priority != l->o.priority && !l->has_work && (l->state == LINK_REGISTERED || l->request == REQUEST_TAKE))
+		l->must_leave = true;
+	l->o.priority = priority;
+}
+
+void lease_link_refresh(struct lease_link *l)
+{
+	l->is_outdated |= l->state == LINK_REGISTERED;
+}
+
 void lease_link_begin_work(struct lease_link *l)
 {
 	l->has_work = true;
+}
+
+void lease_link_confirm_deadlines(struct lease_link *l)
+{
+	l->confirms = json_is_true(json_object_get(l->held, "unconfirmed"));
+	if (l->confirms)
+		l->send_at = 0;
 }
 
 void lease_link_release(struct lease_link *l, const char *successor)
@@ -473,10 +503,15 @@ int lease_link_open(const struct lease_link_opts *o, struct lease_link **ret)
 {
 	struct lease_link *l = xcalloc(1, sizeof(*l));
 	json_t *result = NULL;
-	int code;
+	char reason[32];
+	int code = 0;
 
 	l->o = *o;
-	code = rpc_call(o->c, "events.subscribe", make_subscribe_params(l), 0, &result);
+	l->filters_events = o->event_type != NULL;
+	if (l->filters_events && rpc_try(o->c, "events.subscribe", make_subscribe_params(l), 0, &result, reason))
+		l->filters_events = false;
+	if (!l->filters_events)
+		code = rpc_call(o->c, "events.subscribe", make_subscribe_params(l), 0, &result);
 	json_decref(result);
 	if (code) {
 		free(l);

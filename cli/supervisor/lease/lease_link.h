@@ -4,12 +4,12 @@
  * The link never waits for the daemon, so a stalled daemon cannot delay a stop. Each renewal moves the owner's
  * deadlines; without renewals the owner stops its work before the lease expires. After a daemon restart the link
  * reconnects, and resumes the lease if work is running. It uses the connection of `struct cli`, on which the owner may
- * send its own requests with rpc_ask(). Times are on the clock of supervisor_now(). */
-#ifndef P2POS_CLI_LEASE_LEASE_LINK_H
-#define P2POS_CLI_LEASE_LEASE_LINK_H
+ * send its own requests with rpc_ask(). Times are on the clock of process_now(). */
+#ifndef P2POS_SUPERVISOR_LEASE_LEASE_LINK_H
+#define P2POS_SUPERVISOR_LEASE_LEASE_LINK_H
 
 #include "cli/rpc.h"
-#include "cli/supervisor/supervisor.h"
+#include "cli/supervisor/process/process.h"
 
 struct lease_link_opts {
 	struct cli *c;
@@ -36,7 +36,7 @@ enum lease_link_event_kind {
 /* Its pointers are valid until the next call of lease_link_next(). */
 struct lease_link_event {
 	enum lease_link_event_kind kind;
-	struct supervisor_deadlines deadlines;
+	struct process_deadlines deadlines;
 	const json_t *lease; /* the reply to lease.get; NULL unless the event comes from one */
 	const char *reason;  /* for people; may be NULL */
 	const struct rpc_reply *reply;
@@ -51,8 +51,15 @@ void lease_link_close(struct lease_link *l, bool may_release);
 
 /* Starts or stops competing for the lease. The link begins without competing. A lease that is held stays held. */
 void lease_link_compete(struct lease_link *l, bool competes);
+/* A waiting client leaves the queue and joins it again. A lease that is held stays held. */
+void lease_link_set_priority(struct lease_link *l, int priority);
+/* Asks for the state of the lease now, unless a request is under way. */
+void lease_link_refresh(struct lease_link *l);
 /* Call it before any work starts, and only in response to LEASE_LINK_HELD or while its deadlines last. */
 void lease_link_begin_work(struct lease_link *l);
+/* Everything that enforces the deadlines has those of the last LEASE_LINK_HELD. After a restart of the daemon, the
+ * voters may then drop the extension for that restart. */
+void lease_link_confirm_deadlines(struct lease_link *l);
 /* The work is confirmed dead, or never began. Gives the lease to `successor` (a peer id); NULL means the one that
  * LEASE_LINK_WANTED asked for, or else the first in the queue. The link then waits again if it competes. */
 void lease_link_release(struct lease_link *l, const char *successor);
