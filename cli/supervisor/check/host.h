@@ -1,14 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* check_host.h: the addresses of the host of a network check. Private to check.c.
+/* host.h: the addresses of the host of a network check. Private to this folder.
  *
  * getaddrinfo() blocks, so it runs in a child process. Its answer is used until a newer one arrives, so an outage of
  * the name server does not fail a check that has already worked. */
-#ifndef P2POS_SERVICE_CHECK_HOST_H
-#define P2POS_SERVICE_CHECK_HOST_H
+#ifndef P2POS_SUPERVISOR_CHECK_HOST_H
+#define P2POS_SUPERVISOR_CHECK_HOST_H
 
 #include <netinet/in.h>
 
-#include "cli/service/child.h"
+#include "cli/supervisor/process/child.h"
+#include "cli/supervisor/resource.h"
 #include "proto/http/url.h"
 
 #define CHECK_HOST_ADDRESSES_MAX 8 /* further ones are ignored */

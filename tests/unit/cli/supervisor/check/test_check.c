@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/lib/p2ptest.h"
 
-#include "cli/service/check.h"
+#include "cli/supervisor/check/check.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/wait.h>
@@ -29,8 +30,8 @@ static void assert_no_children(void)
 /* Waits for one event of the check, or for `other_fd`. */
 static enum check_result step_check(struct check *c, int other_fd)
 {
-	struct pollfd p[] = {check_pollfd(c), {other_fd, POLLIN, 0}};
-	int64_t left_ms = (check_wakeup(c) - supervisor_now()) / NS_PER_MS + 1;
+	struct pollfd p[] = {{check_fd(c), POLLIN, 0}, {other_fd, POLLIN, 0}};
+	int64_t left_ms = (check_wakeup(c) - process_now()) / NS_PER_MS + 1;
 
 	assert_true(left_ms < 2 * LONG_MS);
 	(void)poll(p, 2, left_ms > 0 ? (int)left_ms : 0);
@@ -42,8 +43,8 @@ static enum check_result finish_check(struct check *c)
 	enum check_result result;
 
 	while (!(result = step_check(c, -1)))
-		assert_true(check_is_running(c));
-	assert_false(check_is_running(c));
+		assert_true(check_wakeup(c) < INT64_MAX);
+	assert_true(check_fd(c) < 0);
 	assert_int_equal(check_step(c), CHECK_NOTHING);
 	return result;
 }
@@ -218,7 +219,6 @@ static void expect_response(const char *format, const char *response, const char
 		assert_int_equal(step_check(c, client), CHECK_NOTHING);
 	if (strstr(url, "http:"))
 		assert_contains(request, "GET /up?x=1 HTTP/1.1\r\nHost: 127.0.0.1:");
-	assert_no_children();
 	for (const char *at = response; *at; at++) /* in pieces, though TCP may join them */
 		assert_int_equal(send(client, at, 1, MSG_NOSIGNAL), 1);
 	(void)shutdown(client, SHUT_WR);
@@ -227,7 +227,7 @@ static void expect_response(const char *format, const char *response, const char
 	close(server);
 }
 
-static void an_http_check_passes_on_2xx_and_3xx_without_a_process(void **state)
+static void an_http_check_passes_on_2xx_and_3xx(void **state)
 {
 	static const char *const cases[][2] = {
 		{"HTTP/1.1 200 OK\r\n\r\nbody", NULL},
@@ -257,7 +257,6 @@ static void a_server_that_does_not_answer_fails_http_but_passes_tcp(void **state
 	expect_result(start_check(url, LONG_MS), "connection refused");
 	assert_int_equal(listen(server, 8), 0);
 	expect_result(start_check(url, LONG_MS), NULL);
-	assert_no_children();
 
 	/* To url_parse() this is a name; getaddrinfo() resolves it without a name server. */
 	(void)snprintf(url, sizeof(url), "tcp://127.1:%s", port);
@@ -269,6 +268,129 @@ static void a_server_that_does_not_answer_fails_http_but_passes_tcp(void **state
 	(void)snprintf(url, sizeof(url), "http://127.0.0.1:%s", port);
 	expect_result(start_check(url, SHORT_MS), "timed out after 0.1 s while waiting for the response");
 	close(server);
+}
+
+/* Returns the text after `name` in a file of /proc/PID, up to the end of the line. */
+static const char *read_proc_field(pid_t pid, const char *file, const char *name)
+{
+	static char text[4096];
+	char path[64], *at;
+	int fd;
+
+	(void)snprintf(path, sizeof(path), "/proc/%d/%s", pid, file);
+	fd = open(path, O_RDONLY | O_CLOEXEC);
+	memset(text, 0, sizeof(text));
+	assert_true(read(fd, text, sizeof(text) - 1) > 0);
+	close(fd);
+	at = strstr(text, name);
+	assert_non_null(at);
+	at[strcspn(at + 1, "\n") + 1] = '\0';
+	return at + strlen(name);
+}
+
+/* The kernel names the process that sent a message. */
+static pid_t run_and_find_worker(struct check *c)
+{
+	union {
+		struct cmsghdr header;
+		char bytes[CMSG_SPACE(sizeof(struct ucred))];
+	} control;
+	struct msghdr message = {.msg_control = &control, .msg_controllen = sizeof(control)};
+	struct ucred sender;
+
+	check_start(c, NULL);
+	assert_int_equal(setsockopt(check_fd(c), SOL_SOCKET, SO_PASSCRED, &(int){1}, sizeof(int)), 0);
+	assert_int_equal(finish_check(c), CHECK_PASSED);
+	check_start(c, NULL);
+	assert_int_equal(poll(&(struct pollfd){check_fd(c), POLLIN, 0}, 1, LONG_MS), 1);
+	assert_true(recvmsg(check_fd(c), &message, MSG_PEEK) >= 0);
+	memcpy(&sender, CMSG_DATA(&control.header), sizeof(sender));
+	assert_int_equal(finish_check(c), CHECK_PASSED);
+	return sender.pid;
+}
+
+static struct check *make_tcp_check(int64_t timeout_ms, int *ret_server)
+{
+	char url[80];
+
+	*ret_server = bind_loopback("tcp://127.0.0.1:%d", url);
+	assert_int_equal(listen(*ret_server, 64), 0);
+	return check_new("--check", url, timeout_ms, &(struct resource_error){0});
+}
+
+static void a_network_check_has_one_process_without_privileges(void **state)
+{
+	int server;
+	struct check *c = make_tcp_check(LONG_MS, &server);
+	pid_t worker = run_and_find_worker(c);
+
+	(void)state;
+	assert_int_equal(run_and_find_worker(c), worker);
+	assert_null(strstr(read_proc_field(worker, "status", "\nUid:"), "\t0"));
+	assert_string_equal(read_proc_field(worker, "status", "\nCapPrm:\t"), "0000000000000000");
+	assert_string_equal(read_proc_field(worker, "status", "\nNoNewPrivs:\t"), "1");
+	check_free(c);
+	close(server);
+}
+
+static void a_process_that_dies_or_hangs_is_replaced(void **state)
+{
+	int server;
+	struct check *c = make_tcp_check(SHORT_MS, &server);
+	pid_t worker = run_and_find_worker(c);
+	siginfo_t info;
+
+	(void)state;
+	assert_int_equal(kill(worker, SIGKILL), 0);
+	assert_int_equal(waitid(P_PID, (id_t)worker, &info, WEXITED | WNOWAIT), 0);
+	worker = run_and_find_worker(c); /* between runs, that is no failure */
+
+	for (int is_killed = 0; is_killed <= 1; is_killed++) {
+		assert_int_equal(kill(worker, SIGSTOP), 0);
+		assert_int_equal(waitid(P_PID, (id_t)worker, &info, WSTOPPED | WNOWAIT), 0);
+		check_start(c, NULL);
+		assert_int_equal(kill(worker, is_killed ? SIGKILL : 0), 0);
+		assert_int_equal(finish_check(c), CHECK_FAILED);
+		assert_string_equal(check_reason(c), is_killed ? "its process died" : "its process does not respond");
+		worker = run_and_find_worker(c);
+	}
+	check_free(c);
+	close(server);
+}
+
+static void blanks_around_a_url_do_not_make_it_a_command(void **state)
+{
+	static const char *const urls[] = {" http://a/", "\thttp://a/ ", "\xc2\xa0tcp://a:1\n"};
+
+	(void)state;
+	for (size_t i = 0; i < sizeof(urls) / sizeof(urls[0]); i++) {
+		struct check *c = check_new("--check", urls[i], LONG_MS, &(struct resource_error){0});
+
+		assert_true(c && check_is_network(c));
+		check_free(c);
+	}
+}
+
+static void a_check_knows_which_address_it_names(void **state)
+{
+	static const struct {
+		const char *text, *address;
+		bool is_named;
+	} cases[] = {
+		{"http://10.0.0.1:8080/", "10.0.0.1", true},
+		{"http://10.0.0.10/10.0.0.1", "10.0.0.1", false},
+		{"tcp://[FD00:0::1]:80", "fd00::1", true},
+		{"curl -f http://10.0.0.1:80/", "10.0.0.1", true},
+		{"ping 10.0.0.12 110.0.0.1", "10.0.0.1", false},
+	};
+
+	(void)state;
+	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+		struct check *c = check_new("--check", cases[i].text, LONG_MS, &(struct resource_error){0});
+
+		assert_int_equal(check_targets_address(c, cases[i].address), cases[i].is_named);
+		check_free(c);
+	}
 }
 
 static void a_malformed_check_is_refused_by_its_option(void **state)
@@ -301,8 +423,12 @@ int main(void)
 		cmocka_unit_test(a_hook_may_leave_a_daemon_which_is_reaped_later),
 		cmocka_unit_test(a_cancelled_command_is_killed_and_other_children_are_not_reaped),
 		cmocka_unit_test(a_rank_is_one_whole_number),
-		cmocka_unit_test(an_http_check_passes_on_2xx_and_3xx_without_a_process),
+		cmocka_unit_test(an_http_check_passes_on_2xx_and_3xx),
 		cmocka_unit_test(a_server_that_does_not_answer_fails_http_but_passes_tcp),
+		cmocka_unit_test(a_network_check_has_one_process_without_privileges),
+		cmocka_unit_test(a_process_that_dies_or_hangs_is_replaced),
+		cmocka_unit_test(blanks_around_a_url_do_not_make_it_a_command),
+		cmocka_unit_test(a_check_knows_which_address_it_names),
 		cmocka_unit_test(a_malformed_check_is_refused_by_its_option),
 		cmocka_unit_test(a_command_that_hangs_or_floods_is_killed),
 	};

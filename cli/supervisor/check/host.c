@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/service/check_host.h"
+#include "cli/supervisor/check/host.h"
 
 #include <netdb.h>
 #include <stdio.h>
@@ -64,7 +64,7 @@ static int look_up(const void *arg)
 
 void check_host_refresh(struct check_host *h, bool has_failed, int64_t timeout_ms)
 {
-	int64_t now = supervisor_now();
+	int64_t now = process_now();
 
 	if (h->is_fixed || h->lookup.is_running)
 		return;

@@ -6,14 +6,13 @@
  *   tcp://HOST:PORT              passes if the connection is accepted
  *   anything else                a shell command; passes if it exits with 0
  *
- * Network checks create no process, except to look up a host name now and then. --rank and --on-change commands use
- * child.h directly. Times are on the clock of supervisor_now(). */
-#ifndef P2POS_SERVICE_CHECK_H
-#define P2POS_SERVICE_CHECK_H
+ * A network check has one process without privileges (network.h), which serves all its runs. --rank and --on-change
+ * commands use child.h directly. Times are on the clock of process_now(). */
+#ifndef P2POS_SUPERVISOR_CHECK_CHECK_H
+#define P2POS_SUPERVISOR_CHECK_CHECK_H
 
-#include <poll.h>
-
-#include "cli/service/child.h"
+#include "cli/supervisor/process/child.h"
+#include "cli/supervisor/resource.h"
 
 enum check_result {
 	CHECK_NOTHING, /* no run is in progress, or it has not finished */
@@ -27,17 +26,25 @@ struct check;
 struct check *check_new(const char *option, const char *text, int64_t timeout_ms, struct resource_error *ret);
 /* A command that needs no shell. `argv` is borrowed until check_free(). */
 struct check *check_new_command(char *const *argv, int64_t timeout_ms);
+/* For such a command, from its next run. */
+void check_set_timeout(struct check *c, int64_t timeout_ms);
 /* NULL is allowed. */
 void check_free(struct check *c);
+
+/* Without leading white space; NULL for check_new_command(). */
+const char *check_text(const struct check *c);
+bool check_is_network(const struct check *c);
+/* Does the check name this IP address, or did its host name lead to it in the last run? `address` is as inet_ntop()
+ * writes it. */
+bool check_targets_address(const struct check *c, const char *address);
 
 /* Begins a run, and cancels one that is in progress. `env` is as in struct child_opts. */
 void check_start(struct check *c, char *const *env);
 void check_cancel(struct check *c);
-bool check_is_running(const struct check *c);
 
-/* Poll check_pollfd() until check_wakeup(), also between runs, and then call check_step(). Both may change with any
- * call, and the descriptor may be -1. check_step() returns each result once, and may be called at any time. */
-struct pollfd check_pollfd(const struct check *c);
+/* Poll check_fd() for POLLIN until check_wakeup(), and then call check_step(). Both may change with any call, and the
+ * descriptor may be -1. check_step() returns each result once, and may be called at any time. */
+int check_fd(const struct check *c);
 int64_t check_wakeup(const struct check *c);
 enum check_result check_step(struct check *c);
 
