@@ -13,18 +13,18 @@ import re
 import select
 import signal
 import socket
-import subprocess
+import struct
 import sys
 import time
 import unittest
 from collections.abc import Iterable
 
+import sites
 from advice import heeded, runs
 from namespaces import Prober, mac_of, open_socket
 from p2pos import P2POSCTL, PATIENCE, Cluster, Net, run, wait_until
+from sites import Process, Server
 from test_lease_voters import wait_voters
-
-Process = subprocess.Popen[bytes]
 
 V4, V6 = "10.77.0.100", "fd00:77::100"
 CIDR = {V4: f"{V4}/16", V6: f"{V6}/64"}
@@ -32,6 +32,9 @@ BOTH = ("--address", CIDR[V4], "--address", CIDR[V6])
 LONG_TERM = ("--term", "20s")  # no stall of a busy test host ends the lease
 SHORT_TERM = ("--term", "2s")
 ANSWER_S = 0.05  # a missed answer only repeats a wait
+# Too many for a service's summary, of both families, and with V4 and V6 at the end.
+MANY = [*(f"10.77.1.{i}" for i in range(200)), *(f"fd00:77::1:{i}" for i in range(1, 55)), V4, V6]
+NETLINK_NETFILTER, NFT_GETGEN, NLM_F_REQUEST = 12, 10 << 8 | 16, 1
 SYS_SOCKET = {"x86_64": 41, "aarch64": 198}
 # Runs a command as on a kernel without nftables: a seccomp filter fails socket(AF_NETLINK, *, NETLINK_NETFILTER).
 WITHOUT_NFTABLES = f"""
@@ -44,7 +47,11 @@ os.execv(sys.argv[1], sys.argv[1:])
 """
 
 
-class Site(unittest.TestCase):
+def name_addresses(addresses: Iterable[str]) -> list[str]:
+    return [f"--address={address}" for address in addresses]
+
+
+class Case(unittest.TestCase):
     """SERVERS members and a client. The cluster uses eth1, so that the tests may break eth0."""
 
     SERVERS = 1
@@ -62,7 +69,8 @@ class Site(unittest.TestCase):
 
     def setUp(self):
         self.service = f"s{sorted(dir(self)).index(self._testMethodName)}"  # an earlier test's lease may not have expired
-        self.addCleanup(self.assert_no_sanitizer_report)
+        site = self.enterContext(sites.Site(self.net))
+        self.servers = [Server(site, slot, node) for slot, node in enumerate(self.cluster)]
 
     def ip(self, server: int, line: str) -> str:
         return run(["ip", "-n", self.net.names[server], *line.split()]).out
@@ -70,13 +78,18 @@ class Site(unittest.TestCase):
     def nft(self, server: int, line: str) -> str:
         return run(["nft", line], netns=self.net.names[server]).out
 
+    def read_generation(self, server: int) -> int:
+        """Each nftables transaction increments it."""
+        with open_socket(self.net.names[server], socket.AF_NETLINK, socket.SOCK_RAW, NETLINK_NETFILTER) as s:
+            s.send(struct.pack("IHHIII", 20, NFT_GETGEN, NLM_F_REQUEST, 0, 0, 0))
+            return struct.unpack_from("!I", s.recv(4096), 24)[0]
+
     def command(self, server: int, *options: str, service: str = "") -> list[object]:
         return [P2POSCTL, "--socket", self.cluster[server].socket, "service", "run", service or self.service, *options]
 
     def supervise(self, server: int, *options: str, through: Iterable[str] = ()) -> Process:
-        argv = ["ip", "netns", "exec", self.net.names[server], *through, *self.command(server, *options)]
-        with open(self.cluster[server].dir / f"{self.service}.log", "ab") as log:
-            process = subprocess.Popen(argv, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+        process = self.servers[server].start_program([*through, *self.command(server, *options)],
+                                                     self.cluster[server].dir / f"{self.service}.log")
         self.addCleanup(self.end, process)
         return process
 
@@ -88,10 +101,6 @@ class Site(unittest.TestCase):
     def log(self, server: int) -> str:
         path = self.cluster[server].dir / f"{self.service}.log"
         return path.read_text() if path.exists() else ""
-
-    def assert_no_sanitizer_report(self):
-        for server in range(self.SERVERS):
-            self.assertNotRegex(self.log(server), "Sanitizer|runtime error:")
 
     def wait_candidate(self, server: int, state: str, reason: str = ""):
         node = self.cluster[server]
@@ -146,7 +155,7 @@ class Site(unittest.TestCase):
         process.wait()
 
 
-class OneServer(Site):
+class OneServer(Case):
     def refusal(self, *options: str, through: Iterable[str] = (), service: str = "") -> tuple[int, str]:
         answer = run([*through, *self.command(0, *options, service=service)], netns=self.net.names[0], check=False)
         return answer.code, answer.err
@@ -178,7 +187,8 @@ class OneServer(Site):
         self.supervise(0, *BOTH, "--term", "300ms")
         self.wait_served(0)
         self.nft(0, "flush ruleset")
-        wait_until("all six tables are back", lambda: self.nft(0, "list tables").count("p2pos") == 6)
+        wait_until("all four tables are back", lambda: self.nft(0, "list tables").count("p2pos") == 4)
+        generation = self.read_generation(0)
         receiver = self.enterContext(open_socket(self.net.names[0], socket.AF_INET, socket.SOCK_DGRAM))
         sender = self.enterContext(open_socket(self.client, socket.AF_INET, socket.SOCK_DGRAM))
         receiver.bind(("", 0))
@@ -194,6 +204,69 @@ class OneServer(Site):
                 return True
             return False
         wait_until("every packet arrives", passes_three_renewals)
+        self.assertEqual(self.read_generation(0), generation, "a renewal has changed the ruleset")
+        run(["nft", "-f", "-"], netns=self.client, stdin=self.nft(0, "list table inet p2pos_10_77_0_100"))
+        self.nft(-1, "delete table inet p2pos_10_77_0_100")
+
+    def test_a_renewal_that_arrives_after_its_ticket_has_expired_is_ignored(self):
+        supervisor = self.supervise(0, *BOTH, *SHORT_TERM)
+        self.wait_served(0)
+        self.kill(supervisor)
+        self.prolong_addresses(0)
+        wait_until("the address is silent", lambda: not self.answerers(V4))
+        table = "arp p2pos_10_77_0_100"
+        fence = socket.inet_aton(re.search(r"saddr ip ([\d.]+) jump", self.nft(0, f"list table {table}"))[1])
+        loopback = self.enterContext(open_socket(self.net.names[0], socket.AF_PACKET, socket.SOCK_DGRAM))
+        ticket, renewal = 100, 216
+
+        def answers_after(*commands: int) -> list[int]:
+            for command in commands:
+                loopback.sendto(struct.pack("!HHBBH6x4s6x4s", 1, 0x0800, 6, 4, command, fence, b"\x7f\xff\xff\xfe"),
+                                ("lo", 0x0806, 0, 0, bytes(6)))
+            return self.answerers(V4)
+        answers_after(ticket)
+        wait_until("the ticket has expired", lambda: "elements" not in self.nft(0, f"list set {table} tickets"))
+        self.assertEqual(answers_after(renewal), [])
+        wait_until("a renewal in time is accepted", lambda: answers_after(ticket, renewal))
+
+    def test_the_tables_of_an_earlier_version_are_removed(self):
+        self.addCleanup(self.remove_leftovers, 0)
+        self.nft(0, f"table ip p2pos_10_77_0_100 {{ chain c {{ type filter hook input priority 0; ip daddr {V4} drop; }}; }}; "
+                    "table arp p2pos_10_77_0_100; table ip6 p2pos_fd00_77__100; table ip p2pos_10_77_0_101")
+        supervisor = self.supervise(0, *name_addresses([V6, V4]), *LONG_TERM)
+        self.wait_served(0)
+        self.end(supervisor)
+        self.assertEqual(self.nft(0, "list tables"), "table ip p2pos_10_77_0_101\n")
+
+    def test_a_service_has_up_to_256_addresses(self):
+        code, error = self.refusal(*name_addresses([*MANY, "10.77.2.1"]))
+        self.assertEqual(code, 64, error)
+        self.assertIn("--address can be given at most 256 times", error)
+        code, error = self.refusal(*name_addresses([V4, CIDR[V4]]))
+        self.assertEqual(code, 64, error)
+        self.assertIn(f"--address {V4} is given twice", error)
+        supervisor = self.supervise(0, *name_addresses(MANY), *LONG_TERM)
+        self.wait_served(0)
+        for address in MANY:
+            wait_until(f"{address} is served", lambda a=address: self.accepts_traffic(a))
+        self.assertEqual(self.nft(0, "list tables").count("p2pos"), 4)
+        code, error = self.refusal(*name_addresses(["10.77.2.1", V6]), service="other")
+        self.assertEqual(code, 75, error)
+        self.assertIn(f"{V6}: another service on this server already manages", error)
+        self.kill(supervisor)
+        self.wait_candidate(0, "stopped")
+        supervisor = self.supervise(0, "--address", V4, *LONG_TERM, "--ready", "false")
+        wait_until("all addresses have gone with their fence", lambda: "deprecated" not in self.ip(0, "address"))
+        self.end(supervisor)
+        self.assert_nothing_is_left(0)
+
+    def test_the_fence_needs_the_loopback_interface(self):
+        self.addCleanup(self.ip, 0, "link set lo up")
+        self.ip(0, "link set lo down")
+        code, error = self.refusal(*BOTH, "--term", "1s")
+        self.assertEqual(code, 64, error)
+        self.assertIn("the interface lo is down", error)
+        self.assert_nothing_is_left(0)
 
     def test_the_servers_own_address_stays_primary_and_the_source(self):
         run(["sysctl", "-qw", "net.ipv4.conf.all.promote_secondaries=0", "net.ipv4.conf.eth0.promote_secondaries=0"],
@@ -248,8 +321,11 @@ class OneServer(Site):
         self.prolong_addresses(0)
         self.wait_candidate(0, "stopped")
         edit("add", "--address", CIDR[V6])
-        self.assertEqual(self.configured(0), [V6])
-        self.assertNotIn("p2pos_10_", self.nft(0, "list tables"))
+        self.assert_nothing_is_left(0)  # the two addresses had one fence
+        supervisor = self.supervise(0, "--address", CIDR[V6], *LONG_TERM)
+        wait_until("it has installed its fence", lambda: "p2pos" in self.nft(0, "list tables"))
+        self.kill(supervisor)
+        self.wait_candidate(0, "stopped")
         edit("remove")
         self.assert_nothing_is_left(0)
 
@@ -353,7 +429,7 @@ class OneServer(Site):
         self.assert_nothing_is_left(0)
 
 
-class ThreeServers(Site):
+class ThreeServers(Case):
     """The third server is a witness."""
 
     SERVERS = 3
@@ -399,6 +475,44 @@ class ThreeServers(Site):
         self.wait_served(1)
         for address in (V4, V6):
             wait_until("the former holder reaches it", lambda a=address: self.accepts_traffic(a, self.net.names[0]))
+
+    def test_a_check_of_the_virtual_ip_does_not_disable_the_standby(self):
+        listeners = [self.enterContext(open_socket(name, socket.AF_INET, socket.SOCK_STREAM)) for name in self.net.names[:2]]
+        for listener in listeners:
+            listener.bind(("", 8080))
+            listener.listen(4096)
+        self.start_pair(*LONG_TERM, "--check", f"tcp://{V4}:8080")
+        listeners[0].close()
+        self.wait_served(1)
+        self.assertNotIn("not ready: check", self.log(1))
+        refused = run(self.command(2, *BOTH, "--ready", f"tcp://{V4}:8080"), netns=self.net.names[2], check=False)
+        self.assertEqual(refused.code, 64, refused.err)
+        self.assertIn("names the virtual IP", refused.err)
+
+    def test_an_address_that_a_running_service_gains_is_probed(self):
+        """The holder's summary lists all of its addresses in the first case, and is cut in the second."""
+        gained = "10.77.2.1"
+        reason = f"{gained} is already in use by {self.macs[-1]} on eth0"
+        self.addCleanup(self.ip, -1, f"address flush to {gained}")
+        for held in (name_addresses([V4, V6]), name_addresses(MANY[-20:][::-1])):
+            self.service += "-next"
+            self.ip(-1, f"address add {gained}/16 dev eth0")
+            holder = self.supervise(0, *held, *LONG_TERM)
+            self.wait_served(0)
+            wait_until("the second server knows the holder", lambda: "running" == self.cluster[1].rpc(
+                "service.get", service=self.service)["state"])
+            add = [P2POSCTL, "service", "add", self.service, *held, "--address", gained, "--dir", self.cluster.dir]
+            for server in (0, 1):
+                refused = run([*add, "--socket", self.cluster[server].socket], netns=self.net.names[server], check=False)
+                self.assertEqual(refused.code, 78, refused.err)
+                self.assertIn(reason, refused.err)
+            standby = self.supervise(1, *held, "--address", gained, *LONG_TERM)
+            self.wait_candidate(1, "not_ready", reason)
+            self.ip(-1, f"address flush to {gained}")
+            self.wait_candidate(1, "standby")
+            run([*add, "--socket", self.cluster[1].socket], netns=self.net.names[1])
+            self.end(standby)
+            self.end(holder)
 
     def test_the_address_leaves_an_interface_without_carrier(self):
         self.start_pair(*LONG_TERM)

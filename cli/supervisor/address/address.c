@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/service/address.h"
+#include "cli/supervisor/address/address.h"
 
 #include <errno.h>
 #include <libmnl/libmnl.h>
@@ -10,15 +10,12 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#include "cli/service/address_argument.h"
-#include "cli/service/address_neighbor.h"
-#include "cli/service/fence.h"
+#include "cli/supervisor/address/group.h"
+#include "cli/supervisor/address/leftovers.h"
+#include "cli/supervisor/address/neighbor.h"
 #include "proto/base/mem.h"
 
-#define PROBE_COUNT       4 /* unanswered in a row, after which the address counts as unused */
-#define PROBE_INTERVAL_MS 50
-#define PROBE_PAUSE_MS    250 /* after an answer */
-#define RETRY_MS          100 /* of a removal or a survey that failed */
+#define RETRY_MS 100 /* of a removal that failed */
 /* The kernel removes an expired address up to a second late, and its timers are up to an eighth too long. */
 #define LIFETIME_DELAY_MS 1100
 
@@ -30,26 +27,21 @@ struct address {
 	const struct resource_context *context;
 	struct vip ip;
 	char interface[IF_NAMESIZE];
-	struct mnl_socket *requests, *events;
-	struct fence *fence; /* NULL without nftables, and before the claim */
-	int announcer;       /* socket */
+	struct address_group *group;
+	size_t index; /* in the group */
+	const struct conflict *conflict;
 
+	/* Copied from the group's survey of this number. */
 	struct link_state link;
 	struct address_survey survey;
-	int64_t survey_at; /* INT64_MAX unless the last survey failed */
-
-	bool is_unused;  /* no foreign host has the address */
-	int listener;    /* socket for answers to probes; -1 unless probing */
-	int probes_sent; /* since the last answer */
-	int answers;
-	uint8_t answerer[ETH_ALEN];
-	int64_t probe_at;
+	uint64_t survey_count;
 
 	int64_t kill_at;
 	unsigned set_index;   /* the interface on which the address was set; 0: none */
 	int64_t lifetime_end; /* as requested from the kernel */
 	size_t announcements;
 	int64_t announce_at;
+	uint32_t carrier_changes; /* when the link last worked; a count shows even a flap that is already over */
 };
 
 static void fail(struct address *a, const char *action, int error)
@@ -60,7 +52,7 @@ static void fail(struct address *a, const char *action, int error)
 
 static void describe_answerer(const struct address *a, char ret[RESOURCE_TEXT_SIZE])
 {
-	const uint8_t *m = a->answerer;
+	const uint8_t *m = a->conflict->answerer;
 
 	snprintf(ret, RESOURCE_TEXT_SIZE, "%s is already in use by %02x:%02x:%02x:%02x:%02x:%02x on %s", a->ip.text,
 		m[0], m[1], m[2], m[3], m[4], m[5], a->interface);
@@ -70,7 +62,7 @@ static void describe_answerer(const struct address *a, char ret[RESOURCE_TEXT_SI
 
 static bool has_strict_lifetime(const struct address *a)
 {
-	return !a->fence || a->context->term_ms >= ADDRESS_LIFETIME_TERM_MS;
+	return !a->group->fence || a->context->term_ms >= ADDRESS_LIFETIME_TERM_MS;
 }
 
 /* With a long term the lifetime ends before `kill_at`, and is 0 if that is impossible. With a short term it can only
@@ -94,11 +86,11 @@ static int remove_address(struct address *a)
 
 	if (!a->set_index)
 		return 0;
-	error = link_remove_address(a->requests, &a->ip, a->set_index);
+	error = link_remove_address(a->group->requests, &a->ip, a->set_index);
 	if (error)
 		return error;
 	if (a->ip.family == AF_INET6)
-		link_remove_route(a->requests, &a->ip, a->set_index);
+		link_remove_route(a->group->requests, &a->ip, a->set_index);
 	a->set_index = 0;
 	return 0;
 }
@@ -112,7 +104,7 @@ static void begin_announcing(struct address *a)
 /* Adds the address or renews its lifetime. */
 static void set_address(struct address *a)
 {
-	int64_t now = supervisor_now(), lifetime_s = choose_lifetime_s(a, now);
+	int64_t now = process_now(), lifetime_s = choose_lifetime_s(a, now);
 	int error;
 
 	if (lifetime_s == 0 || a->set_index != a->link.index) {
@@ -125,14 +117,15 @@ static void set_address(struct address *a)
 	}
 	if (lifetime_s == 0 || !a->link.index)
 		return;
-	error = link_set_address(a->requests, &a->ip, a->link.index, (uint32_t)lifetime_s);
+	error = link_set_address(a->group->requests, &a->ip, a->link.index, (uint32_t)lifetime_s);
 	if (error) {
 		fail(a, "add the address", error);
 		return;
 	}
+	a->base.was_restored |= !a->set_index;
 	a->set_index = a->link.index;
 	a->lifetime_end = now + lifetime_s * NS_PER_SEC;
-	error = needs_route(a) ? link_set_route(a->requests, &a->ip, a->link.index, (uint32_t)lifetime_s) : 0;
+	error = needs_route(a) ? link_set_route(a->group->requests, &a->ip, a->link.index, (uint32_t)lifetime_s) : 0;
 	/* These two mean that the link or the address has just gone again, so an event follows. */
 	if (error && error != ENETDOWN && error != EINVAL)
 		fail(a, "add the route to its subnet", error);
@@ -141,12 +134,12 @@ static void set_address(struct address *a)
 static void announce_address(struct address *a)
 {
 	const size_t last = MNL_ARRAY_SIZE(announce_pauses_ms) - 1;
-	int64_t now = supervisor_now();
+	int64_t now = process_now();
 
 	if (now < a->announce_at || now >= a->kill_at)
 		return;
 	if (a->set_index && a->link.has_carrier && a->link.has_neighbors)
-		neighbor_announce(a->announcer, &a->ip, &a->link, a->interface);
+		neighbor_announce(a->group->sender, &a->ip, &a->link, a->interface);
 	a->announce_at = now + announce_pauses_ms[a->announcements] * NS_PER_MS;
 	if (a->announcements < last)
 		a->announcements++;
@@ -154,61 +147,28 @@ static void announce_address(struct address *a)
 
 /* Watching the interface and the network */
 
-static void stop_probing(struct address *a)
+/* Returns whether the group has surveyed the server since the last call. */
+static bool read_survey(struct address *a)
 {
-	if (a->listener >= 0)
-		close(a->listener);
-	a->listener = -1;
-	a->probes_sent = 0;
-}
+	const struct address_group *g = a->group;
+	const struct link_state *link = &g->links[a->index];
 
-static bool is_probing(const struct address *a)
-{
-	return !a->is_unused && a->link.has_carrier;
-}
-
-static void probe_network(struct address *a)
-{
-	int64_t now = supervisor_now();
-
-	if (a->context->runs_elsewhere || (a->link.has_carrier && !a->link.has_neighbors))
-		a->is_unused = true;
-	if (!is_probing(a)) {
-		stop_probing(a);
-		return;
-	}
-	if (now < a->probe_at)
-		return;
-	a->probe_at = now + PROBE_INTERVAL_MS * NS_PER_MS;
-	if (a->listener < 0)
-		a->listener = neighbor_open_listener(&a->ip, a->link.index);
-	if (a->listener < 0)
-		return;
-	if (neighbor_read_claim(a->listener, a->answerer)) {
-		a->answers += a->answers < 2;
-		a->probes_sent = 0;
-		a->probe_at = now + PROBE_PAUSE_MS * NS_PER_MS;
-	} else if (a->probes_sent == PROBE_COUNT) {
-		a->is_unused = true;
-		stop_probing(a);
-	} else {
-		a->probes_sent += neighbor_probe(a->listener, &a->ip, &a->link);
-	}
-}
-
-static int survey_server(struct address *a)
-{
-	struct link_state before = a->link;
-	int error = link_read_state(a->requests, a->interface, &a->link);
-
-	if (!error)
-		error = link_survey_addresses(a->requests, &a->ip, a->link.index, &a->survey);
-	a->survey_at = error ? supervisor_now() + RETRY_MS * NS_PER_MS : INT64_MAX;
-	if (a->link.index != before.index)
-		stop_probing(a);
-	if (a->link.has_carrier != before.has_carrier || memcmp(a->link.mac, before.mac, ETH_ALEN) != 0)
+	if (a->survey_count == g->survey_count)
+		return false;
+	if (link->has_carrier != a->link.has_carrier || memcmp(link->mac, a->link.mac, ETH_ALEN) != 0)
 		begin_announcing(a);
-	return error;
+	a->link = *link;
+	a->survey = g->surveys[a->index];
+	a->survey_count = g->survey_count;
+	return true;
+}
+
+static void check_fence(struct address *a)
+{
+	int error = a->group->fence ? fence_error(a->group->fence) : 0;
+
+	if (error && a->base.state == RESOURCE_RUNNING)
+		fail(a, "renew the nftables fence", error);
 }
 
 static bool find_obstacle(const struct address *a, char ret[RESOURCE_TEXT_SIZE])
@@ -221,9 +181,9 @@ static bool find_obstacle(const struct address *a, char ret[RESOURCE_TEXT_SIZE])
 		snprintf(ret, RESOURCE_TEXT_SIZE, "another program has configured %s on this server", a->ip.text);
 	else if (a->base.state == RESOURCE_RUNNING && !a->set_index) /* the next renewal restores it */
 		snprintf(ret, RESOURCE_TEXT_SIZE, "too little of the lease remains to keep the address");
-	else if (!a->is_unused && a->answers >= 2) /* the first may come from a holder that is not known here yet */
+	else if (!a->conflict->is_unused && a->conflict->foreign_answers >= 2) /* the first may be a new holder's */
 		describe_answerer(a, ret);
-	else if (!a->is_unused)
+	else if (!a->conflict->is_unused)
 		snprintf(ret, RESOURCE_TEXT_SIZE, "checking that no other host uses %s", a->ip.text);
 	else
 		return false;
@@ -244,13 +204,11 @@ static void publish_state(struct address *a)
 	r->is_ready = !find_obstacle(a, obstacle);
 	if (r->state != RESOURCE_FAILED && r->state != RESOURCE_STUCK)
 		memcpy(r->reason, obstacle, sizeof(obstacle));
-	r->wakeup = a->survey_at;
-	if (is_probing(a))
-		r->wakeup = earlier(r->wakeup, a->probe_at);
+	r->wakeup = a->survey_count == a->group->survey_count ? address_group_wakeup(a->group) : 0;
 	if (r->state == RESOURCE_RUNNING)
 		r->wakeup = earlier(r->wakeup, earlier(a->announce_at, a->kill_at));
 	if (r->state == RESOURCE_STUCK)
-		r->wakeup = earlier(r->wakeup, supervisor_now() + RETRY_MS * NS_PER_MS);
+		r->wakeup = earlier(r->wakeup, process_now() + RETRY_MS * NS_PER_MS);
 }
 
 /* Operations */
@@ -258,43 +216,35 @@ static void publish_state(struct address *a)
 static bool claim_address(struct resource *r, struct resource_error *ret)
 {
 	struct address *a = (struct address *)r;
-	int error = r->min_term_ms ? 0 : fence_new(&a->ip, &a->fence);
+	int error;
 
 	if (a->context->term_ms < r->min_term_ms)
 		return address_refuse(ret, CLI_USAGE, "", "%s", r->warning);
-	if (error == EBUSY)
-		return address_refuse(ret, CLI_TEMPFAIL, "",
-			"--address %s: another service on this server already manages this address", a->ip.text);
-	if (error)
-		return address_refuse(ret, CLI_FAILED, "", "--address %s: cannot install its nftables rules: %s",
-			a->ip.text, strerror(error));
-	a->events = link_open_events(a->ip.family);
-	error = a->events ? survey_server(a) : errno;
-	if (!error) {
-		a->set_index = a->survey.virtual_index; /* left by a supervisor that was killed */
-		error = remove_address(a);
-	}
+	if (!address_group_claim(a->group, ret))
+		return false;
+	(void)read_survey(a);
+	a->set_index = a->survey.virtual_index; /* left by a supervisor that was killed */
+	error = remove_address(a);
 	if (error)
 		return address_refuse(ret, CLI_FAILED, "", "--address %s: cannot manage the addresses of %s: %s",
 			a->ip.text, a->interface, strerror(error));
-	r->fd = mnl_socket_get_fd(a->events);
-	probe_network(a);
+	if (a->index == 0) /* its step wakes the others */
+		r->fd = mnl_socket_get_fd(a->group->events);
 	publish_state(a);
 	return true;
 }
 
-static void move_deadline(struct resource *r, struct supervisor_deadlines d)
+static void move_deadline(struct resource *r, struct process_deadlines d)
 {
 	struct address *a = (struct address *)r;
 	bool is_shorter = d.kill_at < a->kill_at;
-	int error;
 
 	if (d.kill_at == a->kill_at || (r->state != RESOURCE_RUNNING && !is_shorter))
 		return;
 	a->kill_at = d.kill_at;
-	error = a->fence ? fence_allow_until(a->fence, a->kill_at) : 0;
-	if (error && r->state == RESOURCE_RUNNING)
-		fail(a, "update the nftables rules", error);
+	if (a->group->fence)
+		fence_allow_until(a->group->fence, a->kill_at);
+	check_fence(a);
 	if (r->state != RESOURCE_RUNNING)
 		(void)remove_address(a); /* the stop tries again */
 	else if (!a->set_index || is_shorter || a->lifetime_end < a->kill_at)
@@ -304,15 +254,15 @@ static void move_deadline(struct resource *r, struct supervisor_deadlines d)
 	publish_state(a);
 }
 
-static void start_address(struct resource *r, uint64_t token, struct supervisor_deadlines d)
+static void start_address(struct resource *r, uint64_t token, struct process_deadlines d)
 {
 	struct address *a = (struct address *)r;
 
 	(void)token;
 	/* Setting an address that is the server's own would give it our lifetime, and later remove it. */
-	if (link_drain_events(a->events))
-		(void)survey_server(a);
-	if (a->survey.own_index || !a->is_unused) {
+	address_group_step(a->group);
+	(void)read_survey(a);
+	if (a->survey.own_index || !a->conflict->is_unused) {
 		(void)find_obstacle(a, r->reason);
 		r->state = RESOURCE_FAILED;
 		publish_state(a);
@@ -321,6 +271,8 @@ static void start_address(struct resource *r, uint64_t token, struct supervisor_
 	r->state = RESOURCE_RUNNING;
 	a->kill_at = INT64_MIN;
 	move_deadline(r, d);
+	r->was_restored = false;
+	a->carrier_changes = a->link.carrier_changes;
 }
 
 static void stop_address(struct resource *r)
@@ -328,25 +280,25 @@ static void stop_address(struct resource *r)
 	struct address *a = (struct address *)r;
 	int error = remove_address(a);
 
-	/* Without the address, the rules only hold back what open IPv6 connections still send. */
-	if (a->fence)
-		(void)fence_block(a->fence);
 	if (error)
 		fail(a, "remove the address", error);
 	r->state = error ? RESOURCE_STUCK : RESOURCE_STOPPED;
+	/* Without the address, the rules only hold back what open IPv6 connections still send. */
+	address_group_block_if_idle(a->group);
 	publish_state(a);
 }
 
 static void step_address(struct resource *r)
 {
 	struct address *a = (struct address *)r;
-	bool has_changed = link_drain_events(a->events) || supervisor_now() >= a->survey_at;
+	bool has_changed;
 
-	if (has_changed)
-		(void)survey_server(a);
+	address_group_step(a->group);
+	has_changed = read_survey(a);
+	check_fence(a);
 	if (r->state == RESOURCE_STUCK)
 		stop_address(r);
-	if (r->state == RESOURCE_RUNNING && supervisor_now() >= a->kill_at) {
+	if (r->state == RESOURCE_RUNNING && process_now() >= a->kill_at) {
 		(void)remove_address(a);
 		r->state = RESOURCE_FAILED;
 		snprintf(r->reason, sizeof(r->reason), "the lease was not renewed in time");
@@ -354,6 +306,10 @@ static void step_address(struct resource *r)
 	if (r->state == RESOURCE_RUNNING && has_changed) {
 		bool is_missing = a->survey.virtual_index != a->link.index;
 
+		if (a->link.has_carrier) {
+			r->was_restored |= is_missing || a->carrier_changes != a->link.carrier_changes;
+			a->carrier_changes = a->link.carrier_changes;
+		}
 		if (is_missing)
 			begin_announcing(a);
 		if (is_missing || needs_route(a))
@@ -361,7 +317,6 @@ static void step_address(struct resource *r)
 	}
 	if (r->state == RESOURCE_RUNNING)
 		announce_address(a);
-	probe_network(a);
 	publish_state(a);
 }
 
@@ -369,14 +324,7 @@ static void free_address(struct resource *r)
 {
 	struct address *a = (struct address *)r;
 
-	fence_free(a->fence, remove_address(a) != 0);
-	stop_probing(a);
-	if (a->announcer >= 0)
-		close(a->announcer);
-	if (a->events)
-		mnl_socket_close(a->events);
-	if (a->requests)
-		mnl_socket_close(a->requests);
+	a->group->keeps_rules |= remove_address(a) != 0;
 	free(a);
 }
 
@@ -391,98 +339,114 @@ static const struct resource_ops address_ops = {
 
 /* Construction */
 
-static bool read_argument(struct address *a, const char *argument, struct resource_error *ret)
+static bool read_argument(
+	struct address_group *g, const char *argument, struct address_argument *ret, struct resource_error *ret_error)
 {
-	struct address_argument resolved;
-
-	a->requests = link_open();
-	if (!a->requests)
+	if (!g->requests)
+		g->requests = link_open();
+	if (!g->requests)
 		return address_refuse(
-			ret, CLI_FAILED, "", "--address: cannot open a netlink socket: %s", strerror(errno));
-	if (!address_resolve(a->requests, argument, &resolved, ret))
+			ret_error, CLI_FAILED, "", "--address: cannot open a netlink socket: %s", strerror(errno));
+	if (!address_resolve(g->requests, argument, ret, ret_error))
 		return false;
-	a->ip = resolved.ip;
-	memcpy(a->interface, resolved.interface, sizeof(a->interface));
+	for (size_t i = 0; i < g->count; i++)
+		if (strcmp(g->ips[i].text, ret->ip.text) == 0)
+			return address_refuse(ret_error, CLI_USAGE, "", "--address %s is given twice", ret->ip.text);
 	return true;
 }
 
-static bool check_privileges(struct address *a, struct resource_error *ret)
+static bool open_sender(struct address_group *g, const struct vip *ip, struct resource_error *ret)
 {
 	struct __user_cap_header_struct header = {.version = _LINUX_CAPABILITY_VERSION_3};
 	struct __user_cap_data_struct sets[_LINUX_CAPABILITY_U32S_3] = {0};
 	bool is_admin = syscall(SYS_capget, &header, sets) == 0 && (sets[0].effective & CAP_TO_MASK(CAP_NET_ADMIN));
 
-	a->announcer = is_admin ? neighbor_open() : -1;
-	if (!is_admin || (a->announcer < 0 && errno == EPERM))
+	g->sender = is_admin ? neighbor_open() : -1;
+	if (!is_admin || (g->sender < 0 && errno == EPERM))
 		return address_refuse(ret, CLI_NOPERM, "run the command as root",
-			"--address %s: a virtual IP needs the capabilities CAP_NET_ADMIN and CAP_NET_RAW", a->ip.text);
-	if (a->announcer < 0)
-		return address_refuse(ret, CLI_FAILED, "", "--address %s: cannot open a packet socket: %s", a->ip.text,
+			"--address %s: a virtual IP needs the capabilities CAP_NET_ADMIN and CAP_NET_RAW", ip->text);
+	if (g->sender < 0)
+		return address_refuse(ret, CLI_FAILED, "", "--address %s: cannot open a packet socket: %s", ip->text,
 			strerror(errno));
 	return true;
 }
 
+/* One warning stands for all addresses of the service. */
+static void check_fence_support(struct address *a)
+{
+	struct address_group *g = a->group;
+	bool has_warned = g->fence_support[0] > 0 || g->fence_support[1] > 0;
+	int error = address_group_check_fence(g, &a->ip);
+
+	if (!error || has_warned)
+		return;
+	a->base.min_term_ms = ADDRESS_LIFETIME_TERM_MS;
+	snprintf(a->base.warning, sizeof(a->base.warning),
+		"--address %s: nftables is not available (%s), so only the lifetime of the address ends it, "
+		"and the term must be at least 5s",
+		a->ip.text, error == ENETDOWN ? "the interface lo is down" : strerror(error));
+}
+
 struct resource *address_new(const struct resource_context *context, const char *argument, struct resource_error *ret)
 {
-	struct address *a = xmalloc(sizeof(*a));
-	struct resource *r = &a->base;
-	int error;
+	struct address_group *g = context->addresses;
+	struct address_argument resolved = {0};
+	struct address *a;
 
+	if (!read_argument(g, argument, &resolved, ret) || (g->sender < 0 && !open_sender(g, &resolved.ip, ret)))
+		return NULL;
+	a = xmalloc(sizeof(*a));
 	*a = (struct address){.base = {.ops = &address_ops, .fd = -1, .wakeup = INT64_MAX},
 		.context = context,
-		.announcer = -1,
-		.listener = -1,
-		.survey_at = INT64_MAX};
-	if (!read_argument(a, argument, ret) || !check_privileges(a, ret)) {
-		free_address(r);
-		return NULL;
-	}
-	snprintf(r->label, sizeof(r->label), "address %s", argument);
-	error = fence_check_support(&a->ip);
-	if (error) {
-		r->min_term_ms = ADDRESS_LIFETIME_TERM_MS;
-		snprintf(r->warning, sizeof(r->warning),
-			"--address %s: nftables is not available (%s), so only the lifetime of the address ends it, "
-			"and the term must be at least 5s",
-			a->ip.text, strerror(error));
-	}
-	return r;
+		.ip = resolved.ip,
+		.group = g};
+	memcpy(a->interface, resolved.interface, sizeof(a->interface));
+	a->index = address_group_add(g, &a->base, &resolved);
+	a->conflict = &g->conflicts[a->index];
+	snprintf(a->base.label, sizeof(a->base.label), "address %s", argument);
+	check_fence_support(a);
+	return &a->base;
+}
+
+const char *address_text(const struct resource *r)
+{
+	return ((const struct address *)r)->ip.text;
+}
+
+void address_announce_again(struct resource *r)
+{
+	if (r->ops != &address_ops || r->state != RESOURCE_RUNNING)
+		return;
+	begin_announcing((struct address *)r);
+	r->wakeup = 0;
 }
 
 bool address_check_unused(struct resource *r, struct resource_error *ret)
 {
-	struct address *a = (struct address *)r;
+	struct address_group *g = ((struct address *)r)->group;
 	char text[RESOURCE_TEXT_SIZE];
 
-	(void)survey_server(a);
-	for (int i = 0; i <= PROBE_COUNT && is_probing(a) && !a->answers; i++) {
-		if (i > 0)
-			cli_pause_ms(PROBE_INTERVAL_MS);
-		a->probe_at = 0;
-		probe_network(a);
+	(void)address_group_survey(g);
+	for (size_t i = 0; i < g->count; i++) /* this server is the holder of those that it has */
+		g->conflicts[i] = (struct conflict){.is_unused = g->surveys[i].virtual_index != 0};
+	for (int round = 0; round <= CONFLICT_PROBES && conflict_probe_all(&g->check); round++) {
+		for (size_t i = 0; i < g->count; i++) {
+			if (g->conflicts[i].is_unused || !g->conflicts[i].foreign_answers)
+				continue;
+			describe_answerer((struct address *)g->resources[i], text);
+			return address_refuse(ret, CLI_CONFIG,
+				"choose an unused address, or remove this one from that host", "--address %.200s",
+				text);
+		}
+		cli_pause_ms(CONFLICT_INTERVAL_MS);
 	}
-	if (!a->answers)
-		return true;
-	describe_answerer(a, text);
-	return address_refuse(ret, CLI_CONFIG, "choose an unused address, or remove this one from that host",
-		"--address %.200s", text);
+	return true;
 }
 
 void address_remove_leftovers(const char *argument)
 {
 	struct address_argument parsed = {0};
-	struct resource_error error;
-	struct address a = {0};
-	bool is_gone;
 
-	if (!address_parse(argument, &parsed, &error) || fence_new(&parsed.ip, &a.fence) != 0)
-		return;
-	a.ip = parsed.ip;
-	a.requests = link_open();
-	is_gone = a.requests && link_survey_addresses(a.requests, &a.ip, 0, &a.survey) == 0;
-	a.set_index = a.survey.virtual_index;
-	is_gone = is_gone && remove_address(&a) == 0;
-	fence_free(a.fence, !is_gone);
-	if (a.requests)
-		mnl_socket_close(a.requests);
+	if (address_parse(argument, &parsed, &(struct resource_error){0}))
+		(void)leftovers_remove(&parsed.ip);
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/service/address_neighbor.h"
+#include "cli/supervisor/address/neighbor.h"
 
 #include <errno.h>
 #include <linux/filter.h>
@@ -9,10 +9,13 @@
 #include <netpacket/packet.h>
 #include <stddef.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
-#define CLAIMS_MAX 256 /* read per call */
+#include "proto/base/mem.h"
+
+#define BUFFER_SIZE (1 << 19) /* for a packet per address at once; the kernel may grant less */
 
 /* A solicitation has the same layout as an advertisement, and is sent without the option. */
 struct discovery_packet {
@@ -24,73 +27,84 @@ struct discovery_packet {
 
 int neighbor_open(void)
 {
-	return socket(AF_PACKET, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-}
+	int fd = socket(AF_PACKET, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
 
-struct filter {
-	struct sock_filter code[19]; /* six comparisons and the verdict */
-	unsigned short count;
-};
-
-static void require_value(struct filter *f, uint16_t width, size_t offset, uint32_t value)
-{
-	f->code[f->count++] = (struct sock_filter)BPF_STMT(BPF_LD | width | BPF_ABS, (uint32_t)offset);
-	f->code[f->count++] = (struct sock_filter)BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, value, 1, 0);
-	f->code[f->count++] = (struct sock_filter)BPF_STMT(BPF_RET | BPF_K, 0);
-}
-
-/* The kernel selects the packets, and only their sender is used, so nothing from the network is parsed here. */
-int neighbor_open_listener(const struct vip *ip, unsigned index)
-{
-	const struct sockaddr_ll at = {.sll_family = AF_PACKET, .sll_ifindex = (int)index,
-		.sll_protocol = htons(ip->family == AF_INET ? ETH_P_ARP : ETH_P_IPV6)};
-	size_t offset = offsetof(struct ether_arp, arp_spa);
-	struct filter f = {0};
-	struct sock_fprog program = {.filter = f.code};
-	int fd = neighbor_open(), error;
-
-	if (fd < 0)
-		return -1;
-	if (ip->family == AF_INET6) {
-		require_value(&f, BPF_B, offsetof(struct ip6_hdr, ip6_nxt), IPPROTO_ICMPV6);
-		require_value(&f, BPF_B, offsetof(struct discovery_packet, message), ND_NEIGHBOR_ADVERT);
-		offset = offsetof(struct discovery_packet, message.nd_na_target);
+	if (fd >= 0) {
+		(void)setsockopt(fd, SOL_SOCKET, SO_SNDBUF, &(int){BUFFER_SIZE}, sizeof(int));
+		(void)setsockopt(fd, SOL_SOCKET, SO_RCVBUF, &(int){BUFFER_SIZE}, sizeof(int));
 	}
-	for (unsigned i = 0; i < ip->size; i += 4) {
+	return fd;
+}
+
+static size_t find_claim_offset(int family)
+{
+	return family == AF_INET ? offsetof(struct ether_arp, arp_spa)
+				 : offsetof(struct discovery_packet, message.nd_na_target);
+}
+
+static void add_code(struct sock_fprog *p, uint16_t code, size_t value, uint8_t skip_if_true, uint8_t skip_if_false)
+{
+	p->filter[p->len++] = (struct sock_filter){code, skip_if_true, skip_if_false, (uint32_t)value};
+}
+
+static void require_byte(struct sock_fprog *p, size_t offset, uint8_t value)
+{
+	add_code(p, BPF_LD | BPF_B | BPF_ABS, offset, 0, 0);
+	add_code(p, BPF_JMP | BPF_JEQ | BPF_K, value, 1, 0);
+	add_code(p, BPF_RET | BPF_K, 0, 0, 0);
+}
+
+/* The filter compares the last four bytes of the address, so a packet that passes contains all of it. */
+int neighbor_open_listener(int family, const struct vip *ips, size_t count)
+{
+	const struct sockaddr_ll at = {
+		.sll_family = AF_PACKET, .sll_protocol = htons(family == AF_INET ? ETH_P_ARP : ETH_P_IPV6)};
+	const size_t last_word = family == AF_INET ? 0 : 12;
+	struct sock_fprog program = {.filter = xcalloc(2 * count + 8, sizeof(struct sock_filter))};
+	int fd, error;
+
+	if (family == AF_INET6) {
+		require_byte(&program, offsetof(struct ip6_hdr, ip6_nxt), IPPROTO_ICMPV6);
+		require_byte(&program, offsetof(struct discovery_packet, message), ND_NEIGHBOR_ADVERT);
+	}
+	add_code(&program, BPF_LD | BPF_W | BPF_ABS, find_claim_offset(family) + last_word, 0, 0);
+	for (const struct vip *ip = ips; ip < ips + count; ip++) {
 		uint32_t word;
 
-		memcpy(&word, ip->bytes + i, sizeof(word));
-		require_value(&f, BPF_W, offset + i, ntohl(word));
+		if (ip->family != family)
+			continue;
+		memcpy(&word, ip->bytes + last_word, sizeof(word));
+		add_code(&program, BPF_JMP | BPF_JEQ | BPF_K, ntohl(word), 0, 1);
+		add_code(&program, BPF_RET | BPF_K, sizeof(struct discovery_packet), 0, 0);
 	}
-	f.code[f.count++] = (struct sock_filter)BPF_STMT(BPF_RET | BPF_K, 1);
-	program.len = f.count;
-	if (setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, &program, sizeof(program)) == 0 &&
-		bind(fd, (const struct sockaddr *)&at, sizeof(at)) == 0)
-		return fd;
-	error = errno;
-	close(fd);
-	errno = error;
-	return -1;
+	add_code(&program, BPF_RET | BPF_K, 0, 0, 0);
+	fd = neighbor_open();
+	if (fd >= 0 && (setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, &program, sizeof(program)) != 0 ||
+			       bind(fd, (const struct sockaddr *)&at, sizeof(at)) != 0)) {
+		error = errno;
+		close(fd);
+		errno = error;
+		fd = -1;
+	}
+	free(program.filter);
+	return fd;
 }
 
-bool neighbor_read_claim(int fd, uint8_t ret_mac[ETH_ALEN])
+bool neighbor_read_claim(int fd, int family, struct neighbor_claim *ret)
 {
-	bool found = false;
+	uint8_t packet[sizeof(struct discovery_packet)] = {0};
+	struct sockaddr_ll from = {0};
+	socklen_t size = sizeof(from);
 
-	for (int i = 0; i < CLAIMS_MAX; i++) {
-		struct sockaddr_ll from = {0};
-		socklen_t size = sizeof(from);
-		char byte;
-
-		if (recvfrom(fd, &byte, 1, 0, (struct sockaddr *)&from, &size) < 0)
-			break;
-		/* Frames of a VLAN that is not configured here arrive as if they were for another host. */
-		if (from.sll_pkttype == PACKET_OTHERHOST)
-			continue;
-		memcpy(ret_mac, from.sll_addr, ETH_ALEN);
-		found = true;
-	}
-	return found;
+	if (recvfrom(fd, packet, sizeof(packet), 0, (struct sockaddr *)&from, &size) < 0)
+		return false;
+	*ret = (struct neighbor_claim){.ip = {.family = family, .size = family == AF_INET ? 4 : 16}};
+	memcpy(ret->ip.bytes, packet + find_claim_offset(family), ret->ip.size);
+	memcpy(ret->mac, from.sll_addr, ETH_ALEN);
+	/* Frames of a VLAN that is not configured here arrive as if they were for another host. */
+	if (from.sll_pkttype != PACKET_OTHERHOST)
+		ret->index = (unsigned)from.sll_ifindex;
+	return true;
 }
 
 static bool send_arp_request(int fd, const struct vip *ip, const struct link_state *link, bool claims)

@@ -5,12 +5,13 @@
  * at `kill_at` without help from this process (fence.h), and removes it when its lifetime ends.
  *
  * It is ready if its interface has a carrier, nothing else has configured the address on this server, and no foreign
- * host uses it. The last is checked once, after `claim`, so that a failover never waits for it. The check ends when
- * the probes go unanswered or when the context says that the service runs elsewhere. */
-#ifndef P2POS_SERVICE_ADDRESS_H
-#define P2POS_SERVICE_ADDRESS_H
+ * host uses it. The last is checked once (conflict.h), after `claim`, so that a failover never waits for it.
+ *
+ * The addresses of a service share the `addresses` of their context (group.h). */
+#ifndef P2POS_SUPERVISOR_ADDRESS_ADDRESS_H
+#define P2POS_SUPERVISOR_ADDRESS_ADDRESS_H
 
-#include "cli/service/resource.h"
+#include "cli/supervisor/resource.h"
 
 /* From this term on, the lifetime of the address ends before the lease does. It is the minimum without nftables. */
 #define ADDRESS_LIFETIME_TERM_MS 5000
@@ -19,8 +20,14 @@
  * Without nftables it sets `min_term_ms` and `warning`. */
 struct resource *address_new(const struct resource_context *context, const char *argument, struct resource_error *ret);
 
-/* Probes the network, which blocks for a fraction of a second. Returns false and fills `ret` if another host answers
- * for the address. The holder of the service answers too, so call it only if there is none. */
+/* The IP address without the prefix, as inet_ntop() writes it. */
+const char *address_text(const struct resource *r);
+
+/* Repeats the announcements that follow a start. Does nothing for a resource of another kind. */
+void address_announce_again(struct resource *r);
+
+/* Probes all addresses of the service, which blocks for a fraction of a second. Returns false and fills `ret` if a
+ * foreign host answers for one. The context must say whether the service runs elsewhere. */
 bool address_check_unused(struct resource *r, struct resource_error *ret);
 
 /* Removes the address and the nftables tables that a killed supervisor has left. Does nothing while a supervisor

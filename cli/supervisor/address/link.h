@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* address_link.h: reads interfaces and sets a virtual IP over rtnetlink.
+/* link.h: reads interfaces and sets a virtual IP over rtnetlink.
  *
  * A virtual IP is a host address (/32 or /128) that is deprecated and has a limited lifetime:
  *
@@ -9,13 +9,14 @@
  * - p2posd recognizes this mark without privileges, and does not advertise the address (daemon/io/interfaces.h).
  *
  * The kernel handles a request within the system call, so nothing here waits. Functions return 0 or an errno value. */
-#ifndef P2POS_SERVICE_ADDRESS_LINK_H
-#define P2POS_SERVICE_ADDRESS_LINK_H
+#ifndef P2POS_SUPERVISOR_ADDRESS_LINK_H
+#define P2POS_SUPERVISOR_ADDRESS_LINK_H
 
 #include <net/ethernet.h>
 #include <net/if.h>
 #include <netinet/in.h>
 #include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
 
 struct mnl_socket;
@@ -31,6 +32,7 @@ struct vip {
 struct link_state {
 	unsigned index; /* 0: there is no such interface */
 	bool is_up, has_carrier;
+	uint32_t carrier_changes;
 	bool has_neighbors; /* Ethernet with ARP and neighbor discovery */
 	uint8_t mac[ETH_ALEN];
 };
@@ -44,6 +46,9 @@ struct address_survey {
 	unsigned tied_index;  /* another interface with an equally narrow subnet; 0: none */
 };
 
+/* The family of all the addresses, or AF_UNSPEC if they differ. */
+int link_find_family(const struct vip *ips, size_t count);
+
 /* A socket for the requests below. NULL with errno on failure. */
 struct mnl_socket *link_open(void);
 /* A socket that becomes readable when an interface or an address changes, but not when a virtual IP is renewed. */
@@ -54,6 +59,9 @@ bool link_drain_events(struct mnl_socket *events);
 int link_read_state(struct mnl_socket *s, const char *name, struct link_state *ret);
 /* With `index` other than 0, only subnets of that interface count. */
 int link_survey_addresses(struct mnl_socket *s, const struct vip *ip, unsigned index, struct address_survey *ret);
+/* The same for `count` addresses, each on its interface in `links`, with one request. */
+int link_survey_all(struct mnl_socket *s, const struct vip *ips, const struct link_state *links, size_t count,
+	struct address_survey *ret);
 
 /* Adds the address, or replaces its lifetime. */
 int link_set_address(struct mnl_socket *s, const struct vip *ip, unsigned index, uint32_t lifetime_s);
@@ -63,5 +71,10 @@ int link_remove_address(struct mnl_socket *s, const struct vip *ip, unsigned ind
 /* The route to the subnet, for an interface that has no address of its own there. It ends with the address. */
 int link_set_route(struct mnl_socket *s, const struct vip *ip, unsigned index, uint32_t lifetime_s);
 void link_remove_route(struct mnl_socket *s, const struct vip *ip, unsigned index);
+
+/* Lists the gateway that replies from `ip` would use on the interface, if any, and then the neighbors of its family that
+ * were confirmed last. Returns their number, at most REACH_HOSTS_MAX. What cannot be read is left out. */
+struct reach_host;
+size_t link_list_hosts(struct mnl_socket *s, const struct vip *ip, unsigned index, struct reach_host *ret);
 
 #endif

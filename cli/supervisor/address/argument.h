@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* address_argument.h: parses the argument of --address and checks it against the interfaces of this server. */
-#ifndef P2POS_SERVICE_ADDRESS_ARGUMENT_H
-#define P2POS_SERVICE_ADDRESS_ARGUMENT_H
+/* argument.h: parses the argument of --address and checks it against the interfaces of this server. */
+#ifndef P2POS_SUPERVISOR_ADDRESS_ARGUMENT_H
+#define P2POS_SUPERVISOR_ADDRESS_ARGUMENT_H
 
-#include "cli/service/address_link.h"
-#include "cli/service/resource.h"
+#include "cli/supervisor/address/link.h"
+#include "cli/supervisor/resource.h"
 
 struct address_argument {
 	struct vip ip;

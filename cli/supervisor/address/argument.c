@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/service/address_argument.h"
+#include "cli/supervisor/address/argument.h"
 
 #include <arpa/inet.h>
 #include <stdarg.h>

@@ -1,0 +1,55 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* fence.h: silences the virtual IPs of a service at a deadline, even if this process is frozen or dead.
+ *
+ * nftables rules (ruleset.h) drop the traffic of the addresses unless a set element with a timeout exists. A packet on
+ * the loopback interface refreshes that element, so a renewal neither changes the ruleset nor waits for its lock.
+ *
+ * The timeout is relative, and a packet can be late. Therefore the rules accept a renewal only with a ticket, which
+ * lasts for 20 ms. This process reads the clock after it has seen the ticket in the kernel, and asks for 20 ms less
+ * than remains. However long it is stalled, the element ends by the deadline.
+ *
+ *   IDLE -> TICKET_SENT -> COMMAND_SENT -> IDLE       usually within one call; an unconfirmed packet starts it again
+ *
+ * Each table exists twice. The copy named "..._owned" belongs to this process's socket: it survives
+ * `nft flush ruleset`, but not the process. The other copy survives the process, but not a flush. A renewal that finds
+ * it missing has a thread create it again.
+ *
+ * Only fence_check_support(), fence_new() and fence_free() can block. Functions return 0 or an errno value. Times are
+ * on the clock of process_now(). */
+#ifndef P2POS_SUPERVISOR_ADDRESS_FENCE_H
+#define P2POS_SUPERVISOR_ADDRESS_FENCE_H
+
+#include <stddef.h>
+
+#include "cli/supervisor/address/link.h"
+
+struct fence;
+
+struct fence_opts {
+	const struct vip *ips; /* borrowed for the life of the fence */
+	size_t count;
+	int64_t term_ms;
+	struct mnl_socket *requests; /* from link_open() */
+	int sender;                  /* from neighbor_open(); borrowed for the life of the fence */
+};
+
+/* Checks that the kernel accepts the rules, without installing them. ENETDOWN: the loopback interface is down. */
+int fence_check_support(struct mnl_socket *requests, const struct vip *ip);
+
+/* Installs the rules, which block the addresses, in place of any that a dead process left. Fails with EBUSY if a living
+ * process has a fence for one of them, and may then set `ret_busy` to its index. */
+int fence_new(const struct fence_opts *o, struct fence **ret, size_t *ret_busy);
+/* With `keep_rules`, the copy that survives the process stays. */
+void fence_free(struct fence *f, bool keep_rules);
+
+/* Lets traffic pass until `deadline`, or up to 20 ms and a sixteenth of the term less. */
+void fence_allow_until(struct fence *f, int64_t deadline);
+void fence_block(struct fence *f);
+
+/* Continues what these two have begun. Does nothing before fence_wakeup(), which is INT64_MAX if nothing is left. */
+void fence_step(struct fence *f);
+int64_t fence_wakeup(const struct fence *f);
+/* Why the rules could not be renewed or restored, or 0. The first fence_allow_until() after a block resets it. */
+int fence_error(const struct fence *f);
+
+#endif

@@ -1,0 +1,58 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* group.h: what the virtual IPs of one service share: the sockets, the survey of the server, the check for conflicts
+ * and the fence. So 256 addresses need as many sockets, tables and waits as one.
+ *
+ * Only address.c uses the fields. Functions return 0 or an errno value. */
+#ifndef P2POS_SUPERVISOR_ADDRESS_GROUP_H
+#define P2POS_SUPERVISOR_ADDRESS_GROUP_H
+
+#include "cli/supervisor/address/argument.h"
+#include "cli/supervisor/address/conflict.h"
+#include "cli/supervisor/address/fence.h"
+#include "proto/service/definition.h"
+
+struct address_group {
+	struct mnl_socket *requests;
+	struct mnl_socket *events; /* NULL before the claim */
+	int sender;                /* packet socket; -1 until the first address is added */
+	struct fence *fence;       /* NULL without nftables, and before the claim */
+	int fence_support[2];      /* the result of fence_check_support() for IPv4 and IPv6; -1 until it is known */
+
+	/* One element per address. After a survey or a round of probes, each resource is due. */
+	struct resource *resources[DEFINITION_ADDRESSES_MAX];
+	struct vip ips[DEFINITION_ADDRESSES_MAX];
+	char interfaces[DEFINITION_ADDRESSES_MAX][IF_NAMESIZE];
+	struct link_state links[DEFINITION_ADDRESSES_MAX];
+	struct address_survey surveys[DEFINITION_ADDRESSES_MAX];
+	struct conflict conflicts[DEFINITION_ADDRESSES_MAX];
+	size_t count;
+
+	uint64_t survey_count;
+	int64_t survey_at; /* INT64_MAX unless the last survey failed */
+	struct conflict_check check;
+	int64_t probe_at; /* INT64_MAX unless an address is being probed */
+	bool keeps_rules; /* an address could not be removed at the end */
+};
+
+/* Opens nothing. `context` outlives the group, and the group outlives its addresses. */
+struct address_group *address_group_new(const struct resource_context *context);
+void address_group_free(struct address_group *g);
+
+/* Returns the index of the address. All are added before the claim. */
+size_t address_group_add(struct address_group *g, struct resource *r, const struct address_argument *a);
+/* The result of fence_check_support() for this kind of address. */
+int address_group_check_fence(struct address_group *g, const struct vip *ip);
+
+/* Installs the fence and begins to watch the interfaces, unless that has been done. */
+bool address_group_claim(struct address_group *g, struct resource_error *ret);
+/* Reads the interfaces and their addresses. */
+int address_group_survey(struct address_group *g);
+
+/* Surveys the server if something has changed, and continues the probes and the fence. */
+void address_group_step(struct address_group *g);
+int64_t address_group_wakeup(const struct address_group *g);
+
+/* Blocks the fence unless an address is running. */
+void address_group_block_if_idle(struct address_group *g);
+
+#endif

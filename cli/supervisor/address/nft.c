@@ -1,0 +1,282 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/supervisor/address/nft.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <libmnl/libmnl.h>
+#include <libnftnl/chain.h>
+#include <libnftnl/rule.h>
+#include <libnftnl/set.h>
+#include <libnftnl/table.h>
+#include <linux/netfilter.h>
+#include <linux/netfilter/nf_tables.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "proto/base/mem.h"
+
+#define BATCH_SIZE   196608 /* four times the largest fence, and below the default send buffer */
+#define MESSAGE_SIZE 16384  /* the largest message has the elements of a set */
+#define QUERY_SIZE   512
+#define REPLY_SIZE   32768 /* the largest message of a dump */
+#define DUMP_TRIES   100   /* a dump that concurrent transactions interrupt this often fails with EINTR */
+
+struct nft_batch {
+	size_t size;
+	_Alignas(struct nlmsghdr) char bytes[BATCH_SIZE];
+};
+
+struct query {
+	_Alignas(struct nlmsghdr) char bytes[QUERY_SIZE];
+};
+
+struct mnl_socket *nft_open(void)
+{
+	struct mnl_socket *s = mnl_socket_open2(NETLINK_NETFILTER, SOCK_CLOEXEC | SOCK_NONBLOCK);
+
+	/* Errors that quote their requests could overflow the receive buffer. */
+	if (s)
+		(void)mnl_socket_setsockopt(s, NETLINK_CAP_ACK, &(int){1}, sizeof(int));
+	return s;
+}
+
+void *nft_require(void *object)
+{
+	if (!object)
+		mem_is_out();
+	return object;
+}
+
+/* The kernel replies within the system calls. This reads until the socket is empty, and returns the first error. */
+static int exchange(struct mnl_socket *s, const void *request, size_t request_size, mnl_cb_t on_reply, void *arg)
+{
+	_Alignas(struct nlmsghdr) char reply[REPLY_SIZE];
+	ssize_t size;
+	int error = 0;
+
+	if (mnl_socket_sendto(s, request, request_size) < 0)
+		return errno;
+	while ((size = mnl_socket_recvfrom(s, reply, sizeof(reply))) > 0)
+		if (!error && mnl_cb_run(reply, (size_t)size, 0, 0, on_reply, arg) == MNL_CB_ERROR)
+			error = errno;
+	return error || size == 0 || errno == EAGAIN ? error : errno;
+}
+
+/* Transactions */
+
+static struct nlmsghdr *begin_message(struct nft_batch *b, const struct nft_table *t, uint16_t type, uint16_t flags)
+{
+	assert(b->size + MESSAGE_SIZE <= sizeof(b->bytes));
+	return nftnl_nlmsg_build_hdr(b->bytes + b->size, type, t->family, flags, 0);
+}
+
+static void end_message(struct nft_batch *b)
+{
+	b->size += NLMSG_ALIGN(((const struct nlmsghdr *)(b->bytes + b->size))->nlmsg_len);
+}
+
+struct nft_batch *nft_batch_new(void)
+{
+	struct nft_batch *b = xcalloc(1, sizeof(*b)); /* libmnl leaves padding as it is */
+
+	nftnl_batch_begin(b->bytes, 0);
+	end_message(b);
+	return b;
+}
+
+static void put_table_message(struct nft_batch *b, const struct nft_table *t, uint16_t type, uint16_t flags)
+{
+	struct nftnl_table *table = nft_require(nftnl_table_alloc());
+
+	nftnl_table_set_str(table, NFTNL_TABLE_NAME, t->name);
+	if (t->is_owned)
+		nftnl_table_set_u32(table, NFTNL_TABLE_FLAGS, NFT_TABLE_F_OWNER);
+	nftnl_table_nlmsg_build_payload(begin_message(b, t, type, flags), table);
+	nftnl_table_free(table);
+	end_message(b);
+}
+
+void nft_put_table(struct nft_batch *b, const struct nft_table *t)
+{
+	put_table_message(b, t, NFT_MSG_NEWTABLE, NLM_F_CREATE | NLM_F_EXCL);
+}
+
+void nft_put_table_removal(struct nft_batch *b, const struct nft_table *t)
+{
+	if (!t->is_owned) /* deleting a missing table is an error */
+		put_table_message(b, t, NFT_MSG_NEWTABLE, NLM_F_CREATE);
+	put_table_message(b, t, NFT_MSG_DELTABLE, 0);
+}
+
+void nft_put_chain(struct nft_batch *b, const struct nft_table *t, struct nftnl_chain *take_chain)
+{
+	nftnl_chain_set_str(take_chain, NFTNL_CHAIN_TABLE, t->name);
+	nftnl_chain_nlmsg_build_payload(begin_message(b, t, NFT_MSG_NEWCHAIN, NLM_F_CREATE), take_chain);
+	nftnl_chain_free(take_chain);
+	end_message(b);
+}
+
+void nft_put_rule(struct nft_batch *b, const struct nft_table *t, struct nftnl_rule *take_rule)
+{
+	nftnl_rule_set_str(take_rule, NFTNL_RULE_TABLE, t->name);
+	nftnl_rule_nlmsg_build_payload(begin_message(b, t, NFT_MSG_NEWRULE, NLM_F_CREATE | NLM_F_APPEND), take_rule);
+	nftnl_rule_free(take_rule);
+	end_message(b);
+}
+
+static int count_element(struct nftnl_set_elem *element, void *count)
+{
+	(void)element;
+	++*(size_t *)count;
+	return 0;
+}
+
+void nft_put_set(struct nft_batch *b, const struct nft_table *t, struct nftnl_set *take_set)
+{
+	size_t count = 0;
+
+	nftnl_set_set_str(take_set, NFTNL_SET_TABLE, t->name);
+	nftnl_set_set_u32(take_set, NFTNL_SET_ID, (uint32_t)b->size); /* required, and unique within the batch */
+	nftnl_set_nlmsg_build_payload(begin_message(b, t, NFT_MSG_NEWSET, NLM_F_CREATE), take_set);
+	end_message(b);
+	(void)nftnl_set_elem_foreach(take_set, count_element, &count);
+	if (count > 0) {
+		nftnl_set_elems_nlmsg_build_payload(begin_message(b, t, NFT_MSG_NEWSETELEM, NLM_F_CREATE), take_set);
+		end_message(b);
+	}
+	nftnl_set_free(take_set);
+}
+
+/* The kernel rolls back a batch that has no end. */
+int nft_try_batch(struct mnl_socket *s, struct nft_batch *b)
+{
+	return exchange(s, b->bytes, b->size, NULL, NULL);
+}
+
+int nft_commit_batch(struct mnl_socket *s, struct nft_batch *b)
+{
+	nftnl_batch_end(b->bytes + b->size, 0);
+	end_message(b);
+	return exchange(s, b->bytes, b->size, NULL, NULL);
+}
+
+/* Queries */
+
+static int parse_elements(const struct nlmsghdr *h, void *set)
+{
+	return nftnl_set_elems_nlmsg_parse(h, set) < 0 ? MNL_CB_ERROR : MNL_CB_OK;
+}
+
+/* Without `key`, all elements are read. */
+static int visit_elements(struct mnl_socket *s, const struct nft_table *t, const char *name, const uint32_t *key,
+	int (*visit)(struct nftnl_set_elem *element, void *arg), void *arg)
+{
+	struct nftnl_set *wanted = nft_require(nftnl_set_alloc()), *found = nft_require(nftnl_set_alloc());
+	struct query q = {0};
+	struct nlmsghdr *h = nftnl_nlmsg_build_hdr(q.bytes, NFT_MSG_GETSETELEM, t->family, key ? 0 : NLM_F_DUMP, 0);
+	int error;
+
+	nftnl_set_set_str(wanted, NFTNL_SET_TABLE, t->name);
+	nftnl_set_set_str(wanted, NFTNL_SET_NAME, name);
+	if (key) {
+		struct nftnl_set_elem *element = nft_require(nftnl_set_elem_alloc());
+
+		nftnl_set_elem_set(element, NFTNL_SET_ELEM_KEY, key, sizeof(*key));
+		nftnl_set_elem_add(wanted, element);
+	}
+	nftnl_set_elems_nlmsg_build_payload(h, wanted);
+	error = exchange(s, h, h->nlmsg_len, parse_elements, found);
+	if (!error)
+		(void)nftnl_set_elem_foreach(found, visit, arg);
+	nftnl_set_free(wanted);
+	nftnl_set_free(found);
+	return error;
+}
+
+static int read_expiration(struct nftnl_set_elem *element, void *ms)
+{
+	if (nftnl_set_elem_is_set(element, NFTNL_SET_ELEM_EXPIRATION))
+		*(int64_t *)ms = (int64_t)nftnl_set_elem_get_u64(element, NFTNL_SET_ELEM_EXPIRATION);
+	return 0;
+}
+
+int nft_read_element(struct mnl_socket *s, const struct nft_table *t, const char *set, uint32_t key, int64_t *ret_ms)
+{
+	int64_t ms = 0;
+	int error = visit_elements(s, t, set, &key, read_expiration, &ms);
+
+	if (!error)
+		*ret_ms = ms;
+	return error;
+}
+
+struct key_visitor {
+	void (*visit)(const void *key, size_t size, void *arg);
+	void *arg;
+};
+
+static int visit_key(struct nftnl_set_elem *element, void *arg)
+{
+	const struct key_visitor *v = arg;
+	uint32_t size = 0;
+	const void *key = nftnl_set_elem_get(element, NFTNL_SET_ELEM_KEY, &size);
+
+	if (key)
+		v->visit(key, size, v->arg);
+	return 0;
+}
+
+int nft_list_elements(struct mnl_socket *s, const struct nft_table *t, const char *set,
+	void (*visit)(const void *key, size_t size, void *arg), void *arg)
+{
+	int error = EINTR;
+
+	for (int i = 0; i < DUMP_TRIES && error == EINTR; i++)
+		error = visit_elements(s, t, set, NULL, visit_key, &(struct key_visitor){visit, arg});
+	return error == ENOENT ? 0 : error;
+}
+
+struct table_list {
+	const char *prefix;
+	struct nft_table *tables;
+	size_t count;
+};
+
+static int parse_table(const struct nlmsghdr *h, void *arg)
+{
+	struct nftnl_table *table = nft_require(nftnl_table_alloc());
+	const char *name = nftnl_table_nlmsg_parse(h, table) < 0 ? NULL : nftnl_table_get_str(table, NFTNL_TABLE_NAME);
+	struct table_list *list = arg;
+
+	if (name && strncmp(name, list->prefix, strlen(list->prefix)) == 0 && strlen(name) < NFT_NAME_SIZE) {
+		struct nft_table t = {.family = (uint16_t)nftnl_table_get_u32(table, NFTNL_TABLE_FAMILY),
+			.is_owned = nftnl_table_get_u32(table, NFTNL_TABLE_FLAGS) & NFT_TABLE_F_OWNER};
+
+		snprintf(t.name, sizeof(t.name), "%s", name);
+		list->tables = xrealloc(list->tables, (list->count + 1) * sizeof(t));
+		list->tables[list->count++] = t;
+	}
+	nftnl_table_free(table);
+	return MNL_CB_OK;
+}
+
+int nft_list_tables(struct mnl_socket *s, const char *prefix, struct nft_table **ret, size_t *ret_count)
+{
+	struct query q = {0};
+	struct nlmsghdr *h = nftnl_nlmsg_build_hdr(q.bytes, NFT_MSG_GETTABLE, NFPROTO_UNSPEC, NLM_F_DUMP, 0);
+	struct table_list list = {.prefix = prefix};
+	int error = EINTR;
+
+	for (int i = 0; i < DUMP_TRIES && error == EINTR; i++) {
+		list.count = 0;
+		error = exchange(s, h, h->nlmsg_len, parse_table, &list);
+	}
+	if (error) {
+		free(list.tables);
+		return error;
+	}
+	*ret = list.tables;
+	*ret_count = list.count;
+	return 0;
+}

@@ -1,0 +1,60 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* nft.h: nftables transactions and queries over netlink.
+ *
+ * A transaction waits for the lock of the ruleset, which a large reload holds for seconds, and it makes every running
+ * nft or iptables command read the ruleset again. Closing a socket waits for that lock too. A query does neither.
+ *
+ * Functions return 0 or an errno value. */
+#ifndef P2POS_SUPERVISOR_ADDRESS_NFT_H
+#define P2POS_SUPERVISOR_ADDRESS_NFT_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#define NFT_NAME_SIZE 64
+
+struct mnl_socket;
+struct nftnl_chain;
+struct nftnl_rule;
+struct nftnl_set;
+
+struct nft_table {
+	uint16_t family;
+	bool is_owned; /* only the socket that created it can change it, and it ends with that socket */
+	char name[NFT_NAME_SIZE];
+};
+
+/* NULL with errno on failure. */
+struct mnl_socket *nft_open(void);
+
+/* Returns the object that libnftnl has allocated, and ends the process if there was no memory. */
+void *nft_require(void *object);
+
+/* One transaction. The kernel applies all of its messages or none. Release it with free(). */
+struct nft_batch;
+struct nft_batch *nft_batch_new(void);
+
+void nft_put_table(struct nft_batch *b, const struct nft_table *t);
+/* A table that is not owned may be missing. */
+void nft_put_table_removal(struct nft_batch *b, const struct nft_table *t);
+void nft_put_chain(struct nft_batch *b, const struct nft_table *t, struct nftnl_chain *take_chain);
+void nft_put_rule(struct nft_batch *b, const struct nft_table *t, struct nftnl_rule *take_rule);
+/* Creates the set with its elements. */
+void nft_put_set(struct nft_batch *b, const struct nft_table *t, struct nftnl_set *take_set);
+
+/* Each may be called once for a batch. The first validates it and changes nothing. */
+int nft_try_batch(struct mnl_socket *s, struct nft_batch *b);
+int nft_commit_batch(struct mnl_socket *s, struct nft_batch *b);
+
+/* Reads how long a 4-byte element has left. Fails with ENOENT if it has expired, or if its table is missing. */
+int nft_read_element(struct mnl_socket *s, const struct nft_table *t, const char *set, uint32_t key, int64_t *ret_ms);
+
+/* Lists the tables whose names begin with `prefix`. The caller frees `ret`. */
+int nft_list_tables(struct mnl_socket *s, const char *prefix, struct nft_table **ret, size_t *ret_count);
+
+/* Calls `visit`, which must not use the socket, for each element. A missing set is empty. */
+int nft_list_elements(struct mnl_socket *s, const struct nft_table *t, const char *set,
+	void (*visit)(const void *key, size_t size, void *arg), void *arg);
+
+#endif
