@@ -5,29 +5,31 @@ The agents are those of Debian's resource-agents, in private network and mount n
 fault_watchdog.c. The units run in a container with a real systemd. Where a test needs a second candidate, it is a
 `lease run` on another node, which notes what it finds when it gets the lease.
 """
+import contextlib
+import fcntl
 import http.server
 import os
 import pathlib
-import shutil
 import signal
 import ssl
 import subprocess
 import tempfile
 import threading
 import unittest
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 
 import advice
 from certificates import Authority
-from p2pos import (BUILD, P2POSCTL, PATIENCE, ROOT, Cluster, Failed, Net, fault_library, find_sanitizer_report, run,
-                   wait_until)
+from p2pos import (P2POSCTL, PATIENCE, ROOT, Cluster, Failed, Net, fault_library, find_sanitizer_report,
+                   install_programs, run, wait_until)
 from test_tutorial import Container
 
 # An agent whose actions obey files in the directory `dir`, and which logs them there.
 AGENT = """#!/bin/sh
 [ "$1" != meta-data ] || { echo '<parameters><parameter unique="1" name="dir"/><parameter name="note"/>'; exit 0; }
 cd "$OCF_RESKEY_dir" || exit 6
-echo "$1 $OCF_RESKEY_note" >>actions
+echo "$1 $OCF_RESKEY_note$OCF_CHECK_LEVEL" >>actions
+[ ! -e "exit-$1" ] || exit "$(cat "exit-$1")"
 [ ! -e "hang-$1" ] || { echo $$ >pid; exec sleep 600; }
 [ ! -e "fail-$1" ] || { echo "ocf-exit-reason:target is busy" >&2; echo noise >&2; exit 1; }
 """
@@ -192,6 +194,7 @@ class Agents(Case):
                 (64, "'noatime' is not KEY=VALUE", f"{agent},note=ro,noatime"),
                 (64, "no parameter 'di'; it has dir note", f"{agent},di=1"),
                 (64, "stop.timeout=soon must be a duration", f"{agent},stop.timeout=soon"),
+                (64, "OCF_CHECK_LEVEL=deep must be a number", f"{agent},OCF_CHECK_LEVEL=deep"),
                 (69, "validate-all exited with code 6 (not configured)", "test:Files,dir=/nonexistent")):
             with self.subTest(argument):
                 self.assert_refused(code, text, "--ocf", argument, "--no-fencing")
@@ -210,6 +213,37 @@ class Agents(Case):
         self.assertEqual(self.cluster[0].json("lease", "show", self.name)["here"], "held")
         (self.tmp / "fail-stop").unlink()
         self.assertEqual(self.supervisor.wait(PATIENCE), 0)
+
+    def test_not_running_is_accepted_from_a_probe_but_not_from_a_stop(self):
+        for action in ("stop", "monitor"):
+            (self.tmp / f"exit-{action}").write_text("7")
+        self.start("--ocf", self.install_agent() + ",monitor.interval=1h", "--no-fencing")
+        self.wait_running()
+        self.assertEqual(self.actions(), ["validate-all", "stop", "monitor", "start"])
+        self.supervisor.terminate()
+        self.wait_log("stop exited with code 7 (not running)")
+        self.assertEqual(self.cluster[0].json("lease", "show", self.name)["here"], "held")
+        (self.tmp / "exit-stop").unlink()
+        self.assertEqual(self.supervisor.wait(PATIENCE), 0)
+
+    def test_a_later_agent_is_validated_once_the_earlier_ones_run(self):
+        agent, later = self.install_agent(), self.tmp / "later"
+        later.mkdir()
+        (later / "exit-validate-all").write_text("5")
+        self.start("--ocf", agent, "--ocf", f"test:Files,dir={later}", "--no-fencing")
+        self.wait_log("failed: validate-all exited with code 5")
+        self.assertIn("is validated again once the earlier resources run", self.log())
+        self.assertIn("start", self.actions())
+        self.assertNotIn("start", (later / "actions").read_text())
+        (later / "exit-validate-all").unlink()
+        self.wait_running()
+        self.stop()
+
+    def test_only_the_monitor_gets_the_check_level(self):
+        self.start("--ocf", self.install_agent() + ",OCF_CHECK_LEVEL=10,monitor.interval=100ms", "--no-fencing")
+        self.wait("the monitor", lambda: "monitor" in self.actions())
+        self.stop()
+        self.assertEqual({line for line in (self.tmp / "actions").read_text().splitlines() if "10" in line}, {"monitor 10"})
 
     def test_a_start_that_hangs_is_killed_before_the_stop(self):
         (self.tmp / "hang-start").touch()
@@ -358,16 +392,32 @@ UNITS = {
                    "[Install]\nWantedBy=multi-user.target\n",
     "part.service": "[Unit]\nPartOf=app.service\n[Service]\nKillMode=process\n"
                     "ExecStart=sh -c 'trap \"\" TERM; flock /lock sleep 600 & trap - TERM; exec sleep 600'\n",
-    "slow.service": "[Service]\nExecStart=flock /lock sleep 600\nExecStop=sleep 600\nTimeoutStopSec=1h\nRestart=always\n",
+    "slow.service": "[Service]\nExecStart=flock /lock sleep 600\nExecStop=flock /stop-gate true\nTimeoutStopSec=1h\nRestart=always\n",
     "late@.service": "[Unit]\nPartOf=app.service\n[Service]\nExecStart=sleep 600\n",
     "many@.target": "[Unit]\nPartOf=app.service\n",
     "broken.service": "[Service]\nType=oneshot\nExecStart=false\n",
     "effect.service": "[Service]\nType=oneshot\nRemainAfterExit=yes\nExecStart=true\nExecStop=false\n",
+    "failing.service": "[Service]\nExecStart=sleep 600\nExecStop=false\n",
+    "hanging.service": "[Service]\nExecStart=sleep 600\nExecStop=sleep 600\nTimeoutStopSec=100ms\n",
+    "cleanup.service": "[Service]\nExecStart=sleep 600\nExecStopPost=false\n",
+    "optional.service": "[Service]\nExecStart=sh -c 'trap \"exit 1\" TERM; sleep 600 & wait'\nExecStop=-false\n",
+    "gated.service": "[Service]\nType=oneshot\nRemainAfterExit=yes\nExecStart=flock /lock true\nExecStop=touch /undone\n",
+    "unready.service": "[Service]\nType=notify\nExecStart=sleep 600\nExecStop=true\nRestart=always\nRestartSec=1h\n",
+    "lenient.service": "[Service]\nType=oneshot\nRemainAfterExit=yes\nExecStart=-sleep 600\nExecStart=-sleep 600\n"
+                       "ExecStop=touch /lenient\n",
+    "job.timer": "[Timer]\nOnActiveSec=1ms\nAccuracySec=1ms\n",
+    "job.service": "[Service]\nExecStart=sleep 600\n",
+    "loose.target": "[Unit]\nWants=network-online.target job.service\n",
+    "whole.target": "[Unit]\nWants=network-online.target missing.service piece.timer\n",
+    "piece.timer": "[Unit]\nPartOf=whole.target\n[Timer]\nOnActiveSec=1ms\nAccuracySec=1ms\nUnit=job.service\n",
+    "each.socket": "[Socket]\nListenStream=/run/each\nAccept=yes\n",
+    "disk.mount": "[Mount]\nWhat=tmpfs\nWhere=/disk\nType=tmpfs\n",
+    "lazy.mount": "[Mount]\nWhat=tmpfs\nWhere=/lazy\nType=tmpfs\nLazyUnmount=yes\n",
     "manual.service": "[Unit]\nRefuseManualStop=yes\n[Service]\nExecStart=sleep 600\n",
 }
 
 
-class Units(Case):
+class Booted(Case):
     """The cluster runs outside the container, and its directory is the container's root."""
     NODES = 3
     root: pathlib.Path
@@ -380,9 +430,8 @@ class Units(Case):
         cls.root = cls.cluster.dir
         cls.root.chmod(0o755)
         tmp = pathlib.Path(cls.enterClassContext(tempfile.TemporaryDirectory(prefix="p2pos-units-")))
-        (tmp / "bin").mkdir()
         (tmp / "lib/systemd/system").mkdir(parents=True)
-        shutil.copy(BUILD / "p2posctl", tmp / "bin")
+        install_programs(tmp)
         template = (ROOT / "packaging/systemd/p2pos-service@.service.in").read_text()
         (tmp / "lib/systemd/system/p2pos-service@.service").write_text(
             template.replace("@bindir@", "/usr/local/bin").replace("@docdir@", "/usr/local/share/doc"))
@@ -408,7 +457,7 @@ class Units(Case):
         self.assertEqual(self.leftovers(), "")
 
     def leftovers(self) -> str:
-        return self.machine.do("find /etc/systemd/system /run/systemd/system -name 'p2pos-*.conf'")
+        return self.machine.do(f"find /etc/systemd/system /run/systemd/system -name 'p2pos-{self.name}@*.conf'")
 
     def log(self) -> str:
         return self.machine.do(f"journalctl --no-pager -o cat -u {self.unit} -u 'p2pos-guard-{self.name}-*'")
@@ -422,11 +471,45 @@ class Units(Case):
     def is_locked(self) -> bool:
         return run(["flock", "-n", self.root / "lock", "true"], check=False).code != 0
 
+    @contextlib.contextmanager
+    def next_holder(self) -> Iterator[None]:
+        """The second node waits for the lease, and keeps it until the end of the block."""
+        with open(self.tmp / "gate", "w") as gate:
+            fcntl.flock(gate, fcntl.LOCK_EX)
+            rival = self.start_rival(f"flock {gate.name} true")
+            yield
+        rival()
+
     def start_rival_of(self, unit: str) -> Callable[[], str]:
         self.add(f"--unit {unit}")
         self.wait_running()
         self.wait("the unit has the lock", self.is_locked)
         return self.start_rival(f"flock -n {self.root}/lock echo alone || echo overlap")
+
+    def block_slow_stop(self) -> None:
+        """The block ends before the service is removed, because the node may have won the lease again by then."""
+        fcntl.flock(self.enterContext(open(self.root / "stop-gate", "w")), fcntl.LOCK_EX)
+
+
+class Units(Booted):
+    def test_a_unit_keeps_running_through_a_new_check_and_obeys_restart_and_stop(self):
+        def invocation() -> str:
+            return self.machine.do("systemctl show --value -p InvocationID app")
+        self.add("--unit app --term 1m")
+        self.wait_running()
+        first = invocation()
+        self.machine.do(f"p2posctl service set {self.name} --check true --check-timeout 1m")
+        self.assertIn("add --yes", self.machine.shell(f"p2posctl service set {self.name} --term 2m").err)
+        unanswered = self.machine.shell(f"p2posctl --socket /run/absent.sock service set {self.name} --rise 3")
+        self.assertIn("p2posd does not answer, so this change would restart", unanswered.err)
+        self.assertRegex(self.machine.do(f"p2posctl service show {self.name}"), "term +1m")
+        self.assertEqual(invocation(), first)
+        self.machine.do(f"p2posctl service restart {self.name}")
+        self.assertNotEqual(invocation(), first)
+        self.assertIn("was restarted", self.machine.do(f"p2posctl service set {self.name} --term 2m --yes"))
+        self.wait_running()
+        self.machine.do(f"p2posctl service stop {self.name}")
+        self.assertFalse(self.is_locked())
 
     def test_bad_units_name_the_cause(self):
         for code, text, options in (
@@ -434,6 +517,10 @@ class Units(Case):
                 (64, "must name a unit", "--unit late@.service"),
                 (64, "must name a unit", "--unit 'a b'"),
                 (78, "RefuseManualStop=", "--unit manual"),
+                (78, "job.service would keep running after a stop; add PartOf=loose.target", "--unit loose.target"),
+                (78, "each.socket has Accept=yes", "--unit each.socket"),
+                (78, "disk.mount needs --watchdog", "--unit disk.mount"),
+                (78, "lazy.mount has LazyUnmount=yes", "--unit lazy.mount --no-fencing"),
                 (64, "--stop-margin of at least 1s", "--unit app --term 1s")):
             with self.subTest(options):
                 answer = self.machine.shell(f"p2posctl service add {self.name} {options}")
@@ -479,6 +566,16 @@ class Units(Case):
         self.machine.do("systemctl kill -s KILL app")
         self.wait_log("app.service ended, and systemd restart")
 
+    def test_only_the_supervisor_and_the_guard_have_priority(self):
+        self.add("--unit app --term 1m --on-change 'nice >/nice.new; mv /nice.new /hook.nice'")
+        self.wait_running()
+        self.machine.wait("test -e /hook.nice")
+        values = [int(self.machine.do(f"ps -o nice= -p $(systemctl show --value -p MainPID '{unit}')"))
+                  for unit in (self.unit, f"p2pos-guard-{self.name}-*", "app")]
+        self.assertEqual(values[:2], [-7, -7])
+        self.assertGreaterEqual(values[2], 0)
+        self.assertEqual(self.machine.do("cat /hook.nice"), "0\n")
+
     def test_a_unit_that_does_not_start_is_reported(self):
         self.add("--unit broken")
         self.wait_log("broken.service failed (result: exit-code)")
@@ -501,6 +598,78 @@ class Units(Case):
         advice.heeded(self.log())
         self.wait("the supervisor has ended", lambda: self.state(self.unit) == "inactive")
 
+    def assert_stop_needs_confirmation(self, unit: str, cause: str) -> None:
+        self.addCleanup(self.machine.shell, f"systemctl reset-failed {unit}")
+        self.wait_log(f"{cause}; clean up by hand, then run systemctl reset-failed {unit}.service")
+        self.assertEqual(self.cluster[0].json("lease", "show", self.name)["here"], "held")
+        self.machine.do(f"systemctl reset-failed {unit}")
+
+    def test_the_stop_commands_of_a_running_unit_must_succeed_unless_they_are_optional(self):
+        self.add("--unit optional --unit cleanup --unit hanging --unit failing --term 1m")
+        self.wait_running()
+        self.machine.do(f"systemctl stop --no-block {self.unit}")
+        self.assert_stop_needs_confirmation("failing", "a stop command failed")
+        self.assert_stop_needs_confirmation("hanging", "a stop command was killed")
+        self.assert_stop_needs_confirmation("cleanup", "a stop command failed")
+        self.wait("the supervisor has ended", lambda: self.state(self.unit) == "inactive")
+
+    def test_a_crash_needs_no_stop_command(self):
+        for crashes, name in enumerate(("KILL", "TERM"), 1):  # systemd skips ExecStop= after the first, and runs it after the second
+            self.add("--unit failing --term 1m")
+            self.wait("the unit", lambda: self.state("failing") == "active")
+            self.machine.do(f"systemctl kill -s {name} failing")
+            self.wait("the crash", lambda crashes=crashes: self.log().count("failing.service failed") >= crashes)
+            self.machine.do(f"systemctl stop {self.unit}")
+        self.assertNotIn("stuck", self.log())
+
+    def test_a_stop_waits_for_the_start_so_that_the_stop_command_runs(self):
+        with open(self.root / "lock") as gate:
+            fcntl.flock(gate, fcntl.LOCK_EX)
+            self.add("--unit gated --term 1m --start-timeout 10m")
+            self.wait("the start", lambda: self.state("gated") == "activating")
+            self.machine.do(f"systemctl stop --no-block {self.unit}")
+            self.wait_log("stopping")
+        self.wait("the supervisor has ended", lambda: self.state(self.unit) == "inactive")
+        self.assertTrue((self.root / "undone").exists())
+
+    def test_a_start_that_has_to_be_interrupted_needs_confirmation(self):
+        # The unit is stopped while it waits for its restart. That leaves it inactive, and systemd could unload it.
+        self.add("--unit unready --term 1m --start-timeout 1s")
+        self.wait_log("systemd skipped ExecStop=")
+        self.machine.do(f"systemctl stop --no-block {self.unit}")
+        self.assert_stop_needs_confirmation("unready", "systemd skipped ExecStop=")
+        self.wait("the supervisor has ended", lambda: self.state(self.unit) == "inactive")
+
+    def test_an_interrupted_start_whose_commands_are_optional_still_gets_its_stop_command(self):
+        self.add("--unit lenient --term 1m --start-timeout 1s")
+        self.wait("the stop command", (self.root / "lenient").exists)
+
+    def test_the_job_of_a_timer_in_a_target_stops_too(self):
+        self.add("--unit whole.target --term 1m")
+        self.wait("the job", lambda: self.state("job") == "active")
+        self.machine.do(f"systemctl stop {self.unit}")
+        self.assertEqual(self.state("job"), "inactive")
+        self.assertIn("Assertion failed", self.machine.shell("systemctl start job").err)
+
+    def test_an_existing_service_file_with_an_unfenced_mount_only_gets_a_warning(self):
+        self.machine.write(f"etc/p2pos/services/{self.name}.json", '{"resources": [{"unit": "disk.mount"}]}')
+        self.machine.do(f"systemctl start {self.unit}")
+        self.wait_running()
+        self.assertIn("warning: unit disk.mount: disk.mount needs --watchdog", self.log())
+
+    def test_maintenance_of_systemd_neither_stops_the_unit_nor_fills_the_journal(self):
+        self.add("--unit app --term 1m")
+        self.wait_running()
+        for kind in ("guard", "order"):
+            self.assertIn("Operation refused", self.machine.shell(f"systemctl restart 'p2pos-{kind}-{self.name}-*'").err)
+        self.machine.do("systemctl daemon-reexec && systemctl daemon-reload")
+        self.assertEqual(self.state("app"), "active")
+        with self.next_holder():
+            self.cluster[0].json("lease", "transfer", self.name, self.cluster[1].peer_id)
+        self.wait("the service is back", lambda: self.log().count(": running") == 2)
+        errors = self.machine.do("journalctl --no-pager -o cat").count(f"transient/p2pos-guard-{self.name}-")
+        self.assertLessEqual(errors, 1, "only the next start may look for the guard's old file")
+
     def test_systemd_stops_the_units_if_every_p2pos_process_is_frozen(self):
         rival = self.start_rival_of("app")
         guard = f"'p2pos-guard-{self.name}-*'"
@@ -512,6 +681,7 @@ class Units(Case):
         self.assertNotEqual(self.machine.shell("systemctl start app").code, 0)
 
     def test_systemd_stops_the_units_if_the_supervisor_is_killed(self):
+        self.block_slow_stop()
         rival = self.start_rival_of("slow")
         # Without its file, the supervisor does not come back to stop the unit itself.
         file = f"/etc/p2pos/services/{self.name}.json"
@@ -520,10 +690,12 @@ class Units(Case):
         self.assertEqual(rival(), "alone", self.log())
 
     def test_a_unit_that_does_not_stop_is_killed_when_the_lease_is_lost(self):
+        self.block_slow_stop()
         rival = self.start_rival_of("slow")
         self.cluster[0].freeze()
         self.addCleanup(self.cluster[0].thaw)
         self.assertEqual(rival(), "alone", self.log())
+        self.wait("no confirmation is needed", lambda: "standby" in self.log().rpartition(": running")[2])
 
     def test_without_the_bus_the_unit_stops_and_the_lease_stays_until_that_is_confirmed(self):
         rival = self.start_rival_of("app")
@@ -548,6 +720,40 @@ class Units(Case):
         self.assertEqual(self.state("foreground"), "inactive", self.machine.do("journalctl -o cat -u foreground"))
         self.assertEqual(self.state("app"), "inactive")
         self.assertEqual(self.leftovers() + self.machine.do("find /run -maxdepth 1 -name 'p2pos-guard-*'"), "")
+
+
+class Needrestart(unittest.TestCase):
+    def test_only_the_daemon_and_the_web_ui_are_restarted_unattended(self):
+        units = [path.stem.replace("@", "@x") for path in (ROOT / "packaging/systemd").glob("*.service.in")]
+        script = 'do shift or $@ and die $@; for $u (@ARGV) { print "$u\\n" unless grep { $u =~ $_ } keys %{$nrconf{override_rc}} }'
+        answer = run(["perl", "-e", script, ROOT / "packaging/needrestart/p2pos.conf", "p2pos-guard-x-01234567.service", *units])
+        self.assertEqual(sorted(answer.out.split()), ["p2pos-web.service", "p2posd.service"])
+
+
+class Shutdown(Booted):
+    def setUp(self):
+        Case.setUp(self)  # no machine remains for a cleanup
+        self.unit = f"p2pos-service@{self.name}"
+
+    def test_resources_stop_in_reverse_order_and_before_what_agents_depend_on(self):
+        # Each takes longer than the one that must follow it, so a parallel stop would reverse the order.
+        for name, seconds in (("storage", 0), ("db", 0.2), ("web", 0.6)):
+            self.machine.write(f"etc/systemd/system/{name}.service",
+                               "[Service]\nExecStart=sleep 600\n"
+                               f"ExecStop=sh -c 'sleep {seconds}; echo {name} >>/stopped'\n")
+        self.machine.write("etc/systemd/system/resource-agents-deps.target.d/storage.conf", "[Unit]\nAfter=storage.service\n")
+        # This keeps systemd from signalling the supervisor before the unit has stopped.
+        self.machine.write("etc/systemd/system/web.service.d/late.conf", f"[Unit]\nAfter={self.unit}.service\n")
+        self.machine.write("etc/systemd/system/p2pos-service@.service.d/ocf.conf", "[Service]\nEnvironment=OCF_ROOT=/ocf\n")
+        self.machine.write("ocf/resource.d/test/Disk", '#!/bin/sh\n[ "$1" != stop ] || { sleep 0.4; echo agent >>/stopped; }\n')
+        self.machine.do("chmod +x /ocf/resource.d/test/Disk && systemctl daemon-reload && systemctl start storage && "
+                        f"OCF_ROOT=/ocf p2posctl service add {self.name} --no-fencing --term 1m "
+                        "--unit db --ocf test:Disk --unit web")
+        self.wait_running()
+        self.machine.do("rm /stopped && systemctl daemon-reload")
+        self.machine.shell("systemctl poweroff --no-block")
+        self.machine.nspawn.wait(PATIENCE)
+        self.assertEqual((self.root / "stopped").read_text().split(), ["web", "agent", "db", "storage"])
 
 
 if __name__ == "__main__":

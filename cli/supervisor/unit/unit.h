@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* unit.h: a systemd unit as a resource, controlled over the system bus.
  *
- * The resource includes every unit that systemd stops together with this one (unit_group.h). It has stopped when none
- * of them is active or has a process. systemd itself keeps them from starting without the lease, and stops them if the
- * supervisor dies or freezes (unit_guard.h). */
-#ifndef P2POS_SERVICE_UNIT_H
-#define P2POS_SERVICE_UNIT_H
+ * The resource includes every unit that systemd stops together with this one, and what they trigger (group.h). It has
+ * stopped when none of them is active or has a process, and their stop commands have succeeded (proof.h). systemd
+ * itself keeps them from starting without the lease, and stops them if the supervisor dies or freezes (guard.h). */
+#ifndef P2POS_SUPERVISOR_UNIT_UNIT_H
+#define P2POS_SUPERVISOR_UNIT_UNIT_H
 
-#include "cli/service/resource.h"
+#include "cli/supervisor/resource.h"
 
 struct definition;
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/service/unit.h"
+#include "cli/supervisor/unit/unit.h"
 
 #include <errno.h>
 #include <poll.h>
@@ -7,8 +7,9 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "cli/service/refuse.h"
-#include "cli/service/unit_guard.h"
+#include "cli/supervisor/resource.h"
+#include "cli/supervisor/unit/guard.h"
+#include "cli/supervisor/unit/validate.h"
 #include "proto/base/mem.h"
 #include "proto/service/definition.h"
 
@@ -21,7 +22,7 @@
 #define SOON_NS           (5 * NS_PER_MS)   /* for what cannot be polled with `fd` */
 #define KILL_EARLY_NS     (500 * NS_PER_MS) /* before the deadline, because the kill goes through systemd */
 #define STOP_AGAIN_NS     NS_PER_SEC
-#define STUCK_NS          (SUPERVISOR_STUCK_MS * NS_PER_MS)
+#define STUCK_NS          (PROCESS_STUCK_MS * NS_PER_MS)
 
 enum phase {
 	PHASE_IDLE,
@@ -44,8 +45,9 @@ struct unit {
 	int64_t unreachable_since; /* 0: the last reading was complete */
 
 	int64_t kill_at;
-	int64_t stop_sent_at, killed_at; /* 0: not yet */
-	bool has_new_expiry;             /* the guard has not been told */
+	int64_t interrupt_at;                            /* until then, a stop waits for members that are starting */
+	int64_t interrupted_at, stop_sent_at, killed_at; /* 0: not yet */
+	bool has_new_expiry;                             /* the guard has not been told */
 };
 
 static int64_t earliest(int64_t a, int64_t b)
@@ -55,7 +57,7 @@ static int64_t earliest(int64_t a, int64_t b)
 
 static void read_within(struct unit *u, int64_t delay_ns)
 {
-	u->read_at = earliest(u->read_at, supervisor_now() + delay_ns);
+	u->read_at = earliest(u->read_at, process_now() + delay_ns);
 }
 
 static bool is_starting_or_running(const struct unit *u)
@@ -133,6 +135,8 @@ static void process_bus(struct unit *u)
 		return;
 	u->bus = sd_bus_close_unref(u->bus);
 	u->group.pending = 0;
+	for (size_t i = 0; i < u->group.count; i++)
+		u->group.members[i].is_pinned = false;
 	resource_format(u->group.error, "lost the connection to systemd: %s", strerror(-err));
 	u->is_reading = true;
 }
@@ -169,7 +173,7 @@ static void update_guard(struct unit *u)
 	}
 	if (u->has_new_expiry) {
 		err = unit_guard_set_expiry(&u->guard, u->kill_at - u->context->margin_ms * NS_PER_MS);
-		u->has_new_expiry = err == EAGAIN;
+		u->r.lags_deadlines = u->has_new_expiry = err == EAGAIN;
 		if (err && err != EAGAIN)
 			fail(u, "cannot extend its guard: ", err == EPERM ? "CAP_SYS_ADMIN is missing" : strerror(err));
 	}
@@ -242,12 +246,71 @@ static const struct unit_member *find_live_member(const struct unit *u, bool cou
 	return NULL;
 }
 
+static void mark_stuck(struct unit *u, const char *what, const char *detail)
+{
+	if (u->r.state != RESOURCE_STOPPED)
+		u->r.state = RESOURCE_STUCK;
+	resource_format(u->r.reason, "%s%s", what, detail);
+}
+
 /* An irreversible job cannot be cancelled by `systemctl start` or a timer. */
 static void send_stop(struct unit *u)
 {
+	unit_guard_allow_stop(&u->guard);
 	for (size_t i = 0; i < u->group.count; i++)
 		CALL_MANAGER(u, ignore_reply, "StopUnit", "ss", u->group.members[i].name, "replace-irreversibly");
-	u->stop_sent_at = supervisor_now();
+	u->stop_sent_at = process_now();
+}
+
+/* systemd unloads an inactive unit that nothing refers to, and forgets its result. A failed unit is inactive if it was
+ * stopped while it waited for Restart=, so its failure would look like a clean stop. */
+static void set_pinned(struct unit *u, struct unit_member *m, bool is_pinned)
+{
+	if (m->is_pinned != is_pinned)
+		CALL_MANAGER(u, ignore_reply, is_pinned ? "RefUnit" : "UnrefUnit", "s", m->name);
+	m->is_pinned = is_pinned;
+}
+
+/* A stop job would skip ExecStop=, and its SIGTERM could leave the result "success", which the operator cannot reset.
+ * After SIGKILL, the start either fails, or completes because the killed command was optional. Returns whether the
+ * stop has to wait for that. */
+static bool interrupt_starts(struct unit *u)
+{
+	int64_t now = process_now();
+	bool has_killed = false;
+
+	for (size_t i = 0; i < u->group.count; i++) {
+		struct unit_member *m = &u->group.members[i];
+
+		if (!unit_member_is_starting(m) || !m->proof.stop.are_required)
+			continue;
+		if (!u->interrupted_at)
+			u->interrupted_at = now;
+		if (now - u->interrupted_at >= STUCK_NS)
+			mark_stuck(u, m->name, " is still starting after SIGKILL");
+		m->proof.expects_stop = has_killed = true;
+		CALL_MANAGER(u, ignore_reply, "KillUnit", "ssi", m->name, "all", SIGKILL);
+		u->read_at = now + (u->r.state == RESOURCE_STUCK ? READ_BUSY_NS : READ_KILLING_NS);
+	}
+	return has_killed && !u->killed_at;
+}
+
+/* Needs a current reading. It lets starts and reloads finish first, so that systemd runs ExecStop=. */
+static void request_stop(struct unit *u)
+{
+	bool may_wait = !u->killed_at && process_now() < u->interrupt_at, must_wait = false;
+
+	for (size_t i = 0; i < u->group.count; i++) {
+		struct unit_member *m = &u->group.members[i];
+
+		set_pinned(u, m, m->proof.stop.are_required || m->proof.cleanup.are_required);
+		must_wait |= may_wait && unit_member_is_starting(m) && m->proof.stop.exist;
+	}
+	if (must_wait || interrupt_starts(u))
+		return;
+	for (size_t i = 0; i < u->group.count; i++)
+		u->group.members[i].proof.expects_stop |= strcmp(u->group.members[i].state, "active") == 0;
+	send_stop(u);
 }
 
 static void send_kill(struct unit *u)
@@ -255,22 +318,16 @@ static void send_kill(struct unit *u)
 	for (size_t i = 0; i < u->group.count; i++)
 		CALL_MANAGER(u, ignore_reply, "KillUnit", "ssi", u->group.members[i].name, "all", SIGKILL);
 	if (!u->killed_at)
-		u->killed_at = supervisor_now();
+		u->killed_at = process_now();
 }
 
 static void begin_stop(struct unit *u)
 {
 	u->phase = PHASE_STOPPING;
-	u->killed_at = 0;
+	u->interrupted_at = u->stop_sent_at = u->killed_at = 0;
+	u->interrupt_at = process_now() + u->context->start_timeout_ms * NS_PER_MS;
 	unit_guard_forbid_start(&u->guard);
-	send_stop(u);
-}
-
-static void mark_stuck(struct unit *u, const char *what, const char *detail)
-{
-	if (u->r.state != RESOURCE_STOPPED)
-		u->r.state = RESOURCE_STUCK;
-	resource_format(u->r.reason, "%s%s", what, detail);
+	note_change(u, 0);
 }
 
 static bool are_all_down(const struct unit *u)
@@ -281,40 +338,67 @@ static bool are_all_down(const struct unit *u)
 	return true;
 }
 
-/* With all members down, one that still has effects is "failed". Its empty cgroup proves nothing, and systemd does not
- * run its ExecStop= again, so only the operator can confirm the stop. */
+/* A stop that was only cut short by the end of the lease no longer counts once the lease has expired: the watchdog has
+ * had its chance, and otherwise each loss of quorum would need an operator. A unit without a process gets no such
+ * benefit. */
+static bool has_expired(const struct unit *u, const struct unit_proof *p)
+{
+	return p->fault != UNIT_FAULT_FAILED && !p->remains_after_exit && process_now() >= u->kill_at &&
+	       p->fault_at >= u->kill_at - u->context->margin_ms * NS_PER_MS;
+}
+
 static bool report_failed_stop(struct unit *u)
 {
+	static const char *const causes[] = {[UNIT_FAULT_FAILED] = "a stop command failed; ",
+		[UNIT_FAULT_KILLED] = "a stop command was killed; ",
+		[UNIT_FAULT_SKIPPED] = "systemd skipped ExecStop=; "};
 	char detail[RESOURCE_TEXT_SIZE];
 
 	for (size_t i = 0; i < u->group.count; i++) {
 		const struct unit_member *m = &u->group.members[i];
 
-		if (!m->has_effects)
+		if (!m->proof.fault || has_expired(u, &m->proof))
 			continue;
 		resource_format(detail, "clean up by hand, then run systemctl reset-failed %s", m->name);
-		mark_stuck(u, "a stop command failed; ", detail);
+		mark_stuck(u, causes[m->proof.fault], detail);
 		return true;
 	}
 	return false;
 }
 
+static bool has_ended(const struct unit_member *m)
+{
+	return unit_member_is_down(m) && !m->has_job;
+}
+
+static void finish_stop(struct unit *u)
+{
+	for (size_t i = 0; i < u->group.count; i++) {
+		unit_proof_close(&u->group.members[i].proof);
+		set_pinned(u, &u->group.members[i], false);
+	}
+	unit_guard_end(&u->guard, true);
+	/* The next start needs their names. */
+	if (!has_ended(&u->group.guard) || !has_ended(&u->group.order))
+		return;
+	unit_guard_remove_directory(&u->guard);
+	u->phase = PHASE_IDLE;
+	u->r.state = RESOURCE_STOPPED;
+	u->r.is_ready = true;
+}
+
 static void check_stopping(struct unit *u)
 {
 	const struct unit_member *m = find_live_member(u, true);
-	int64_t now = supervisor_now();
+	int64_t now = process_now();
 
-	if (!m && report_failed_stop(u))
+	if (!u->stop_sent_at) {
+		request_stop(u);
 		return;
+	}
 	if (!m) {
-		/* The next start needs the guard's name. */
-		unit_guard_end(&u->guard, true);
-		if (unit_member_is_down(&u->group.guard) && !u->group.guard.has_job) {
-			unit_guard_remove_directory(&u->guard);
-			u->phase = PHASE_IDLE;
-			u->r.state = RESOURCE_STOPPED;
-			u->r.is_ready = true;
-		}
+		if (!report_failed_stop(u))
+			finish_stop(u);
 		return;
 	}
 	if (u->killed_at && now - u->killed_at >= STUCK_NS)
@@ -339,7 +423,7 @@ static void check_idle(struct unit *u)
 	if (!m)
 		return;
 	resource_format(u->r.reason, "%s runs without the lease, and is being stopped", m->name);
-	u->kill_at = supervisor_now() + u->context->margin_ms * NS_PER_MS;
+	u->kill_at = process_now() + u->context->margin_ms * NS_PER_MS;
 	begin_stop(u);
 }
 
@@ -347,7 +431,7 @@ static void check_idle(struct unit *u)
 
 static void note_unreachable(struct unit *u, const char *gap)
 {
-	int64_t now = supervisor_now();
+	int64_t now = process_now();
 
 	u->read_at = now + READ_BUSY_NS;
 	if (!u->unreachable_since)
@@ -370,6 +454,8 @@ static void finish_reading(struct unit *u)
 	const char *gap = unit_group_find_gap(&u->group);
 
 	u->is_reading = false;
+	if (gap && !u->group.error[0] && u->phase == PHASE_STOPPING && !u->stop_sent_at && !u->is_stale)
+		request_stop(u);
 	/* The known members can show a failure, but only all members can confirm a stop. */
 	if (u->group.error[0] || (gap && u->phase != PHASE_STARTED)) {
 		note_unreachable(u, gap);
@@ -379,14 +465,14 @@ static void finish_reading(struct unit *u)
 	if (gap)
 		resource_format(u->r.notice, "%s is only partly supervised: %s", u->r.label, gap);
 	if (u->unreachable_since && u->phase == PHASE_STOPPING)
-		send_stop(u);
+		u->stop_sent_at = 0;
 	u->unreachable_since = 0;
 	if (u->is_stale)
 		return;
 	switch (u->phase) {
 	case PHASE_IDLE: check_idle(u); break;
 	case PHASE_GUARDING:
-		if (unit_member_is_down(&u->group.guard) && !u->group.guard.has_job)
+		if (has_ended(&u->group.guard))
 			fail(u, "its guard did not start: ", u->guard.name);
 		break;
 	case PHASE_STARTED: check_running(u); break;
@@ -407,7 +493,7 @@ static int64_t find_kill_time(const struct unit *u)
 
 static void update_poll(struct unit *u)
 {
-	int64_t now = supervisor_now();
+	int64_t now = process_now();
 	int64_t reading_at = u->group.pending ? now + NS_PER_SEC : now; /* calls time out in sd_bus_process() */
 	int64_t at = earliest(find_kill_time(u), u->is_reading ? reading_at : u->read_at);
 	uint64_t timeout_us = UINT64_MAX;
@@ -432,18 +518,18 @@ static void step(struct resource *r)
 	if (awaits_guard(u) && unit_guard_is_running(&u->guard))
 		start_members(u);
 	update_guard(u);
-	if (supervisor_now() >= find_kill_time(u))
+	if (process_now() >= find_kill_time(u))
 		send_kill(u);
-	if (!u->is_reading && supervisor_now() >= u->read_at)
+	if (!u->is_reading && process_now() >= u->read_at)
 		begin_reading(u);
 	update_poll(u);
 }
 
-static void start(struct resource *r, uint64_t token, struct supervisor_deadlines d)
+static void start(struct resource *r, uint64_t token, struct process_deadlines d)
 {
 	struct unit *u = (struct unit *)r;
 	int64_t margin_ms = u->context->margin_ms;
-	sd_bus_message *call = NULL;
+	sd_bus_message *call = NULL, *order = NULL;
 	int err = -ENOTCONN;
 
 	(void)token;
@@ -455,12 +541,17 @@ static void start(struct resource *r, uint64_t token, struct supervisor_deadline
 			&call);
 	if (err >= 0)
 		err = sd_bus_call_async(u->bus, NULL, call, on_start_reply, u, 0);
+	if (err >= 0)
+		err = unit_guard_prepare_order(&u->guard, u->bus, &u->group, &order);
+	if (err >= 0)
+		err = sd_bus_call_async(u->bus, NULL, order, on_start_reply, u, 0);
 	sd_bus_message_unref(call);
+	sd_bus_message_unref(order);
 	note_change(u, err);
 	update_poll(u);
 }
 
-static void set_deadlines(struct resource *r, struct supervisor_deadlines d)
+static void set_deadlines(struct resource *r, struct process_deadlines d)
 {
 	struct unit *u = (struct unit *)r;
 
@@ -552,18 +643,18 @@ void unit_unbind(const char *service, const struct definition *keep)
 
 /* ---- construction ---- */
 
-static bool parse_name(const char *argument, char ret[UNIT_NAME_SIZE])
+/* Refusing a service file would leave the service without any candidate after an upgrade. */
+static bool check_escapes(struct unit *u, struct resource_error *ret)
 {
-	static const char *const types[] = {
-		".service", ".target", ".mount", ".automount", ".socket", ".timer", ".path", ".swap"};
-	const char *suffix = strrchr(argument, '.');
-	size_t len = strspn(argument, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789:-_.\\@");
-	bool has_type = false;
+	char reason[RESOURCE_TEXT_SIZE];
 
-	for (size_t i = 0; suffix && i < sizeof(types) / sizeof(types[0]); i++)
-		has_type |= strcmp(suffix, types[i]) == 0;
-	resource_format(ret, "%s%s", argument, has_type ? "" : ".service");
-	return len > 0 && !argument[len] && len < UNIT_NAME_SIZE - sizeof(".service") && !strstr(ret, "@.");
+	if (!unit_group_find_escape(&u->group, u->bus, u->context->has_fencing, reason))
+		return true;
+	if (u->context->is_from_file)
+		resource_format(u->r.warning, "%s: %s", u->r.label, reason);
+	else
+		resource_refuse(ret, CLI_CONFIG, "--%s: %s", u->r.label, reason);
+	return u->context->is_from_file;
 }
 
 static bool connect_and_validate(struct unit *u, const char *name, struct resource_error *ret)
@@ -580,7 +671,7 @@ static bool connect_and_validate(struct unit *u, const char *name, struct resour
 		resource_refuse(ret, CLI_UNAVAILABLE, "--unit %s: cannot connect to the system bus (package dbus): %s",
 			name, strerror(-err));
 	else
-		return unit_group_validate(&u->group, u->bus, ret);
+		return unit_group_validate(&u->group, u->bus, ret) && check_escapes(u, ret);
 	return false;
 }
 
@@ -590,7 +681,7 @@ struct resource *unit_new(const struct resource_context *context, const char *ar
 	char name[UNIT_NAME_SIZE];
 	struct unit *u;
 
-	if (!parse_name(argument, name)) {
+	if (!unit_parse_name(argument, name)) {
 		resource_refuse(ret, CLI_USAGE, "--unit must name a unit or an instance of a template, not '%s'",
 			argument);
 		return NULL;
@@ -601,7 +692,7 @@ struct resource *unit_new(const struct resource_context *context, const char *ar
 	u->context = context;
 	u->kill_at = u->read_at = INT64_MAX;
 	unit_guard_init(&u->guard, context->service, argument);
-	unit_group_init(&u->group, name, u->guard.name);
+	unit_group_init(&u->group, name, u->guard.name, u->guard.order_name);
 	if (connect_and_validate(u, name, ret))
 		return &u->r;
 	free_unit(&u->r);

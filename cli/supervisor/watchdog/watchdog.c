@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/service/watchdog.h"
+#include "cli/supervisor/watchdog/watchdog.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -11,7 +11,7 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
-#include "cli/service/refuse.h"
+#include "cli/supervisor/resource.h"
 #include "proto/base/mem.h"
 #include "proto/lease/wire.h"
 
@@ -162,7 +162,7 @@ static bool probe_device(struct watchdog *w)
 static void open_device(struct watchdog *w)
 {
 	w->r.is_ready = false;
-	w->r.wakeup = supervisor_now() + RETRY_NS;
+	w->r.wakeup = process_now() + RETRY_NS;
 	if (!is_safe_to_open(w))
 		return;
 	w->device = open(w->path, O_WRONLY | O_CLOEXEC);
@@ -201,7 +201,7 @@ static void restart_timer(struct watchdog *w, int timeout, int64_t now)
 
 static void feed(struct watchdog *w)
 {
-	int64_t now = supervisor_now(), last_chance;
+	int64_t now = process_now(), last_chance;
 	int timeout = watchdog_choose_timeout(w->timeouts, w->kill_at - now);
 
 	if (timeout && now + timeout * NS_PER_SEC > w->reset_at)
@@ -212,7 +212,7 @@ static void feed(struct watchdog *w)
 		w->r.wakeup = last_chance;
 }
 
-static void start(struct resource *r, uint64_t token, struct supervisor_deadlines d)
+static void start(struct resource *r, uint64_t token, struct process_deadlines d)
 {
 	struct watchdog *w = (struct watchdog *)r;
 
@@ -231,14 +231,14 @@ static void start(struct resource *r, uint64_t token, struct supervisor_deadline
 	w->is_armed = true;
 	if (!set_option(w, WDIOS_ENABLECARD))
 		fail(w, "the device cannot be armed");
-	else if (supervisor_now() >= w->reset_at) /* enabling started the timer, later than it was computed for */
+	else if (process_now() >= w->reset_at) /* enabling started the timer, later than it was computed for */
 		fail(w, "the supervisor was paused while it armed the watchdog");
 }
 
-static void set_deadlines(struct resource *r, struct supervisor_deadlines d)
+static void set_deadlines(struct resource *r, struct process_deadlines d)
 {
 	struct watchdog *w = (struct watchdog *)r;
-	int64_t now = supervisor_now();
+	int64_t now = process_now();
 	int shorter;
 
 	w->kill_at = d.kill_at;
@@ -272,7 +272,7 @@ static void step(struct resource *r)
 {
 	struct watchdog *w = (struct watchdog *)r;
 
-	if (supervisor_now() < r->wakeup)
+	if (process_now() < r->wakeup)
 		return;
 	if (r->state == RESOURCE_STUCK)
 		stop(r);

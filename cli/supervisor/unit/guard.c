@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/service/unit_guard.h"
+#include "cli/supervisor/unit/guard.h"
 
 #include <errno.h>
 #include <glob.h>
@@ -12,11 +12,13 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "cli/service/refuse.h"
+#include "cli/supervisor/resource.h"
+#include "config/protection.h"
 #include "proto/base/text.h"
 
 #define DROP_IN_SUFFIX_LEN (sizeof("01234567.conf") - 1)
 #define KILL_FOR_US        (30 * UINT64_C(1000000)) /* then the guard gives up on processes that survive SIGKILL */
+#define WAIT_FOR_US        (600 * UINT64_C(1000000)) /* TimeoutStopSec= of p2pos-service@ */
 #define PAUSED_NS          (50 * NS_PER_MS)
 
 /* The scripts are files in the guard's directory, because a reload of systemd 252 loses transient commands that
@@ -28,15 +30,24 @@ static const char start_script[] = "cd \"$RUNTIME_DIRECTORY\" && : >held && echo
  * commands of the members, and processes that KillMode= spares. */
 static const char stop_script[] =
 	"set -f\n"
-	"cd \"$RUNTIME_DIRECTORY\" && rm -f held && [ -e units ] && units=$(cat units) || exit 0\n"
+	"cd \"$RUNTIME_DIRECTORY\" && rm -f held wait && [ -e units ] && units=$(cat units) || exit 0\n"
 	"echo \"the supervisor no longer confirms the lease: stopping $units\" >&2\n"
-	"ctl=systemctl\n"
-	"timeout \"$1\" $ctl stop --job-mode=replace-irreversibly -- $units\n"
+	"timeout \"$1\" systemctl stop --job-mode=replace-irreversibly -- $units\n"
 	"while\n"
-	"  $ctl kill --signal=KILL -- $units 2>/dev/null\n"
-	"  $ctl show --value -p ActiveState -- $units | grep -qvxE 'inactive|failed|'\n"
+	"  systemctl kill --signal=KILL -- $units 2>/dev/null\n"
+	"  systemctl show --value -p ActiveState -- $units | grep -qvxE 'inactive|failed|'\n"
 	"do\n"
-	"  $ctl stop --job-mode=replace-irreversibly --no-block -- $units\n"
+	"  systemctl stop --job-mode=replace-irreversibly --no-block -- $units\n"
+	"  sleep 0.05\n"
+	"done\n";
+
+/* It waits for its own removal. $1 is the supervisor's unit and $2 its process. systemd does not signal the supervisor
+ * if a member has to stop first, as with After=multi-user.target, so the script does that after a second. */
+static const char wait_script[] =
+	"n=0\n"
+	"while [ -e \"$0\" ]; do\n"
+	"  n=$((n + 1))\n"
+	"  [ $n != 20 ] || [ \"$(systemctl show --value -p ActiveState \"$1\")\" = deactivating ] || kill \"$2\"\n"
 	"  sleep 0.05\n"
 	"done\n";
 
@@ -45,6 +56,7 @@ void unit_guard_init(struct unit_guard *g, const char *service, const char *argu
 	*g = (struct unit_guard){.service = service, .hash = resource_hash(argument), .fd = -1};
 	resource_format(g->directory, "p2pos-guard-%s-%08" PRIx32, service, g->hash);
 	resource_format(g->name, "%s.service", g->directory);
+	resource_format(g->order_name, "p2pos-order-%s-%08" PRIx32 ".service", service, g->hash);
 }
 
 /* ---- files ---- */
@@ -162,6 +174,8 @@ static int create_directory(const struct unit_guard *g, const struct unit_group 
 	err = write_runtime_file(g, "start", start_script);
 	if (!err)
 		err = write_runtime_file(g, "stop", stop_script);
+	if (!err)
+		err = write_runtime_file(g, "wait", wait_script);
 	return err ? err : unit_guard_set_members(g, group);
 }
 
@@ -171,6 +185,7 @@ void unit_guard_remove_directory(const struct unit_guard *g)
 
 	remove_runtime_file(g, "start");
 	remove_runtime_file(g, "stop");
+	remove_runtime_file(g, "wait");
 	remove_runtime_file(g, "units");
 	(void)snprintf(path, sizeof(path), "/run/%s", g->directory);
 	(void)rmdir(path);
@@ -181,7 +196,12 @@ void unit_guard_forbid_start(const struct unit_guard *g)
 	remove_runtime_file(g, "held");
 }
 
-/* ---- the transient service ---- */
+void unit_guard_allow_stop(const struct unit_guard *g)
+{
+	remove_runtime_file(g, "wait");
+}
+
+/* ---- the transient services ---- */
 
 /* At least 1, because 0 turns the timer off. */
 static uint64_t microseconds_until(int64_t at, int64_t now)
@@ -209,18 +229,23 @@ int unit_guard_prepare(struct unit_guard *g, sd_bus *bus, const struct unit_grou
 	(void)snprintf(grace, sizeof(grace), "%" PRId64 ".%03d", grace_ms / 1000, (int)(grace_ms % 1000));
 	err = sd_bus_message_new_method_call(bus, &m, SYSTEMD_NAME, SYSTEMD_PATH, SYSTEMD_MANAGER,
 		"StartTransientUnit");
-	/* Without default dependencies, a shutdown leaves it running until the supervisor has stopped the members. */
+	/* Without default dependencies, a shutdown leaves it running until the supervisor has stopped the members.
+	 * A restart, as by needrestart, would kill the members although the lease is held, so it is refused. */
 	if (err >= 0)
-		err = sd_bus_message_append(m, "ssa(sv)a(sa(sv))", g->name, "fail", 13,
+		err = sd_bus_message_append(m, "ssa(sv)a(sa(sv))", g->name, "fail", 17,
 			"Description", "s", description,
 			"DefaultDependencies", "b", 0,
 			"IgnoreOnIsolate", "b", 1,
+			"RefuseManualStop", "b", 1,
 			"CollectMode", "s", "inactive-or-failed",
 			"RuntimeDirectory", "as", 1, g->directory,
 			"StandardInputFileDescriptor", "h", pair[1],
 			"StandardError", "s", "journal",
+			"Nice", "i", PROTECTION_NICE,
+			"CPUWeight", "t", (uint64_t)PROTECTION_CPU_WEIGHT,
+			"OOMScoreAdjust", "i", PROTECTION_OOM_SCORE,
 			"NotifyAccess", "s", "main",
-			"WatchdogUSec", "t", microseconds_until(expires_at, supervisor_now()),
+			"WatchdogUSec", "t", microseconds_until(expires_at, process_now()),
 			"WatchdogSignal", "i", SIGKILL,
 			"TimeoutStopUSec", "t", (uint64_t)margin_ms * 1000 + KILL_FOR_US,
 			"ExecStart", "a(sasb)", 1, "/bin/sh", 2, "/bin/sh", start, 0,
@@ -233,6 +258,47 @@ int unit_guard_prepare(struct unit_guard *g, sd_bus *bus, const struct unit_grou
 		return err;
 	}
 	g->fd = pair[0];
+	*ret = m;
+	return 0;
+}
+
+int unit_guard_prepare_order(
+	const struct unit_guard *g, sd_bus *bus, const struct unit_group *group, sd_bus_message **ret)
+{
+	char description[RESOURCE_TEXT_SIZE], command[4 * RESOURCE_TEXT_SIZE];
+	sd_bus_message *m = NULL;
+	int err = sd_bus_message_new_method_call(
+		bus, &m, SYSTEMD_NAME, SYSTEMD_PATH, SYSTEMD_MANAGER, "StartTransientUnit");
+
+	resource_format(
+		description, "Shutdown order of %s in the p2pos service %s", group->members[0].name, g->service);
+	(void)snprintf(command, sizeof(command),
+		"test ! -e /run/%s/wait || exec sh /run/%s/wait p2pos-service@%s.service %ld", g->directory,
+		g->directory, g->service, (long)getpid());
+	if (err >= 0)
+		err = sd_bus_message_append(m, "ss", g->order_name, "fail");
+	if (err >= 0)
+		err = sd_bus_message_open_container(m, 'a', "(sv)");
+	if (err >= 0)
+		err = sd_bus_message_append(m, "(sv)(sv)(sv)(sv)(sv)(sv)(sv)(sv)",
+			"Description", "s", description,
+			"BindsTo", "as", 1, g->name,
+			"RefuseManualStop", "b", 1,
+			"CollectMode", "s", "inactive-or-failed",
+			"Type", "s", "oneshot",
+			"RemainAfterExit", "b", 1,
+			"TimeoutStopUSec", "t", WAIT_FOR_US,
+			"ExecStop", "a(sasb)", 1, "/bin/sh", 3, "/bin/sh", "-c", command, 1);
+	for (size_t i = 0; i < group->count && err >= 0; i++)
+		err = sd_bus_message_append(m, "(sv)", "After", "as", 1, group->members[i].name);
+	if (err >= 0)
+		err = sd_bus_message_close_container(m);
+	if (err >= 0)
+		err = sd_bus_message_append(m, "a(sa(sv))", 0);
+	if (err < 0) {
+		sd_bus_message_unref(m);
+		return err;
+	}
 	*ret = m;
 	return 0;
 }
@@ -282,10 +348,10 @@ int unit_guard_set_expiry(const struct unit_guard *g, int64_t expires_at)
 	int err;
 
 	do { /* the time is relative, so it is wrong if this process was paused before it sent it */
-		now = supervisor_now();
+		now = process_now();
 		(void)snprintf(text, sizeof(text), "WATCHDOG_USEC=%" PRIu64, microseconds_until(expires_at, now));
 		err = notify_as_guard(g, text);
-	} while (!err && supervisor_now() - now > PAUSED_NS);
+	} while (!err && process_now() - now > PAUSED_NS);
 	return err;
 }
 

@@ -7,10 +7,10 @@
  * The kernel restarts the timer once more when the last descriptor of an armed watchdog is closed, and a supervisor
  * can be killed at any time before the reset. So the timer is set to T seconds only while 2 T remain until the
  * deadline. T shrinks as the deadline approaches, which leaves most of the stop margin for an orderly stop. */
-#ifndef P2POS_SERVICE_WATCHDOG_H
-#define P2POS_SERVICE_WATCHDOG_H
+#ifndef P2POS_SUPERVISOR_WATCHDOG_WATCHDOG_H
+#define P2POS_SUPERVISOR_WATCHDOG_WATCHDOG_H
 
-#include "cli/service/resource.h"
+#include "cli/supervisor/resource.h"
 
 #define WATCHDOG_SLACK_MS  250 /* for the inaccuracy of the device */
 #define WATCHDOG_TIMEOUT_MAX 60  /* seconds; longer timeouts are not used */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/lib/p2ptest.h"
 
-#include "cli/service/watchdog.h"
+#include "cli/supervisor/watchdog/watchdog.h"
 
 #define ALL_TIMEOUTS (~UINT64_C(1))
 

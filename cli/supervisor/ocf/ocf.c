@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/service/ocf.h"
+#include "cli/supervisor/ocf/ocf.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -8,14 +8,15 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "cli/service/child.h"
-#include "cli/service/refuse.h"
+#include "cli/supervisor/process/child.h"
+#include "cli/supervisor/resource.h"
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
 
 #define ROOT_DEFAULT  "/usr/lib/ocf"
 #define REASON_PREFIX "ocf-exit-reason:"
 #define LETTERS       "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_"
+#define LEVEL_KEY     "OCF_CHECK_LEVEL="
 #define FIXED_ENV_MAX 16
 #define STOP_AGAIN_NS NS_PER_SEC
 
@@ -23,12 +24,13 @@ enum ocf_code {
 	OCF_SUCCESS = 0,
 	OCF_ERR_UNIMPLEMENTED = 3,
 	OCF_ERR_PERM = 4,
+	OCF_ERR_INSTALLED = 5,
 	OCF_NOT_RUNNING = 7,
 	OCF_DEGRADED = 190,
 };
 
-enum action { ACTION_NONE, ACTION_START, ACTION_MONITOR, ACTION_STOP, ACTION_VALIDATE };
-static const char *const action_names[] = {"", "start", "monitor", "stop", "validate-all"};
+enum action { ACTION_NONE, ACTION_START, ACTION_MONITOR, ACTION_STOP, ACTION_VALIDATE, ACTION_PROBE };
+static const char *const action_names[] = {"", "start", "monitor", "stop", "validate-all", "monitor"};
 
 struct ocf {
 	struct resource r;
@@ -37,7 +39,10 @@ struct ocf {
 	char *env[OCF_PARAMETERS_MAX + FIXED_ENV_MAX];
 	size_t env_count, parameter_count; /* the parameters come first */
 	int64_t monitor_interval_ms, monitor_timeout_ms, stop_timeout_ms;
-	uint64_t token;
+	char check_level[32]; /* the variable for `monitor`; may be empty */
+	bool validates_at_start;
+	bool may_be_active; /* since the claim or a `start`, no stop has been confirmed */
+	uint64_t token;     /* 0 until this supervisor starts it */
 
 	struct child child;
 	enum action action;
@@ -48,21 +53,29 @@ struct ocf {
 
 static void run_action(struct ocf *o, enum action action, int64_t timeout_ms)
 {
-	char timeout[64], interval[64], token[64];
+	char timeout[64], interval[64], token[64], level[64];
 	char **more = o->env + o->env_count;
 
 	(void)snprintf(timeout, sizeof(timeout), "OCF_RESKEY_CRM_meta_timeout=%" PRId64, timeout_ms);
 	(void)snprintf(interval, sizeof(interval), "OCF_RESKEY_CRM_meta_interval=%" PRId64,
 		action == ACTION_MONITOR ? o->monitor_interval_ms : 0);
 	(void)snprintf(token, sizeof(token), "P2POS_LEASE_TOKEN=%" PRIu64, o->token);
-	more[0] = timeout;
-	more[1] = interval;
-	more[2] = o->token ? token : NULL;
+	(void)snprintf(level, sizeof(level), "OCF_RESKEY_%s", o->check_level);
+	*more++ = timeout;
+	*more++ = interval;
+	if (o->token)
+		*more++ = token;
+	if (action == ACTION_MONITOR && o->check_level[0]) { /* agents read either name */
+		*more++ = o->check_level;
+		*more++ = level;
+	}
+	*more = NULL;
+	o->may_be_active |= action == ACTION_START;
 	o->action = action;
 	o->due_at = INT64_MAX;
 	child_start(&o->child, &(struct child_opts){.argv = (char *[]){o->agent, (char *)action_names[action], NULL},
 				       .env = o->env, .timeout_ms = timeout_ms, .may_daemonize = true});
-	more[0] = more[1] = more[2] = NULL;
+	o->env[o->env_count] = NULL;
 }
 
 static void describe_failure(const struct ocf *o, enum action action, char ret[RESOURCE_TEXT_SIZE])
@@ -84,6 +97,48 @@ static void describe_failure(const struct ocf *o, enum action action, char ret[R
 		child_quote_line(ret, reason, strcspn(reason, "\n"));
 }
 
+static bool has_validated(const struct ocf *o)
+{
+	return o->child.result.code == OCF_SUCCESS || o->child.result.code == OCF_ERR_UNIMPLEMENTED;
+}
+
+static void mark_stopped(struct ocf *o)
+{
+	o->r.state = RESOURCE_STOPPED;
+	o->may_be_active = false;
+	o->token = 0;
+}
+
+static void mark_stuck(struct ocf *o)
+{
+	o->r.state = RESOURCE_STUCK;
+	o->due_at = process_now() + STOP_AGAIN_NS;
+}
+
+static void begin_stop(struct ocf *o)
+{
+	if (o->may_be_active)
+		run_action(o, ACTION_STOP, o->stop_timeout_ms);
+	else
+		mark_stopped(o);
+}
+
+/* Only 0 confirms a stop: agents for cloud addresses exit with 7 when the provider's call fails. The stop after the
+ * claim is a precaution, and may fail because the agent's files are on a disk that is not mounted. A probe then
+ * decides. */
+static void finish_stop(struct ocf *o)
+{
+	if (o->child.result.code == OCF_SUCCESS) {
+		mark_stopped(o);
+		return;
+	}
+	describe_failure(o, ACTION_STOP, o->r.reason);
+	if (o->token)
+		mark_stuck(o);
+	else
+		run_action(o, ACTION_PROBE, o->monitor_timeout_ms);
+}
+
 static void finish_action(struct ocf *o)
 {
 	enum action action = o->action;
@@ -91,18 +146,19 @@ static void finish_action(struct ocf *o)
 
 	o->action = ACTION_NONE;
 	o->due_at = INT64_MAX;
-	if (action == ACTION_STOP && (code == OCF_SUCCESS || code == OCF_NOT_RUNNING)) {
-		o->r.state = RESOURCE_STOPPED;
-		o->token = 0;
-	} else if (action == ACTION_STOP) {
-		o->r.state = RESOURCE_STUCK;
-		describe_failure(o, action, o->r.reason);
-		o->due_at = supervisor_now() + STOP_AGAIN_NS;
+	if (action == ACTION_STOP) {
+		finish_stop(o);
+	} else if (action == ACTION_PROBE && (code == OCF_NOT_RUNNING || code == OCF_ERR_INSTALLED)) {
+		mark_stopped(o);
+	} else if (action == ACTION_PROBE) {
+		mark_stuck(o);
 	} else if (o->r.state == RESOURCE_STOPPING || o->r.state == RESOURCE_STUCK) {
-		run_action(o, ACTION_STOP, o->stop_timeout_ms);
+		begin_stop(o);
+	} else if (action == ACTION_VALIDATE && has_validated(o)) {
+		run_action(o, ACTION_START, o->context->start_timeout_ms);
 	} else if (code == OCF_SUCCESS || (action == ACTION_MONITOR && code == OCF_DEGRADED)) {
 		o->r.state = RESOURCE_RUNNING;
-		o->due_at = supervisor_now() + o->monitor_interval_ms * NS_PER_MS;
+		o->due_at = process_now() + o->monitor_interval_ms * NS_PER_MS;
 	} else {
 		o->r.state = RESOURCE_FAILED;
 		describe_failure(o, action, o->r.reason);
@@ -121,7 +177,7 @@ static void step(struct resource *r)
 
 	if (child_step(&o->child))
 		finish_action(o);
-	if (supervisor_now() >= o->due_at) {
+	if (process_now() >= o->due_at) {
 		o->due_at = INT64_MAX;
 		if (o->action) {
 			r->state = RESOURCE_STUCK;
@@ -135,18 +191,18 @@ static void step(struct resource *r)
 	update_poll(o);
 }
 
-static void start(struct resource *r, uint64_t token, struct supervisor_deadlines d)
+static void start(struct resource *r, uint64_t token, struct process_deadlines d)
 {
 	struct ocf *o = (struct ocf *)r;
 
 	(void)d;
 	o->token = token;
 	r->state = RESOURCE_STARTING;
-	run_action(o, ACTION_START, o->context->start_timeout_ms);
+	run_action(o, o->validates_at_start ? ACTION_VALIDATE : ACTION_START, o->context->start_timeout_ms);
 	update_poll(o);
 }
 
-static void set_deadlines(struct resource *r, struct supervisor_deadlines d)
+static void set_deadlines(struct resource *r, struct process_deadlines d)
 {
 	(void)r;
 	(void)d;
@@ -161,9 +217,9 @@ static void stop(struct resource *r)
 	r->state = RESOURCE_STOPPING;
 	if (o->action) { /* a start that is still running could undo the stop */
 		child_abort(&o->child);
-		o->due_at = supervisor_now() + SUPERVISOR_STUCK_MS * NS_PER_MS;
+		o->due_at = process_now() + PROCESS_STUCK_MS * NS_PER_MS;
 	} else {
-		run_action(o, ACTION_STOP, o->stop_timeout_ms);
+		begin_stop(o);
 	}
 	update_poll(o);
 }
@@ -174,6 +230,7 @@ static bool claim(struct resource *r, struct resource_error *ret)
 	/* The agents keep their state here, and expect the cluster manager or tmpfiles.d to create it. */
 	if (!getenv("HA_RSCTMP"))
 		(void)mkdir("/run/resource-agents", 0755);
+	((struct ocf *)r)->may_be_active = true;
 	r->state = RESOURCE_FAILED;
 	return true;
 }
@@ -215,6 +272,19 @@ static char *split_field(char **rest)
 	return field;
 }
 
+static bool parse_check_level(struct ocf *o, const char *field, struct resource_error *ret)
+{
+	const char *value = field + strlen(LEVEL_KEY);
+	size_t digits = strspn(value, "0123456789");
+
+	if (digits == 0 || digits > 2 || value[digits]) {
+		resource_refuse(ret, CLI_USAGE, "--%s: %s must be a number from 0 to 99", o->r.label, field);
+		return false;
+	}
+	(void)text_copy(o->check_level, sizeof(o->check_level), bytes_str(field));
+	return true;
+}
+
 static bool parse_parameter(struct ocf *o, const char *field, struct resource_error *ret)
 {
 	const struct {
@@ -234,6 +304,8 @@ static bool parse_parameter(struct ocf *o, const char *field, struct resource_er
 		resource_refuse(ret, CLI_USAGE, "--%s: %s must be a duration from 100ms to 24h", o->r.label, field);
 		return false;
 	}
+	if (bytes_starts(bytes_str(field), bytes_str(LEVEL_KEY)))
+		return parse_check_level(o, field, ret);
 	if (len == 0 || field[len] != '=') {
 		resource_refuse(ret, CLI_USAGE, "--%s: '%s' is not KEY=VALUE (a comma in a value is written as \\,)",
 			o->r.label, field);
@@ -331,7 +403,7 @@ static bool check_parameter_names(struct ocf *o, struct resource_error *ret)
 	return true;
 }
 
-static bool validate(struct ocf *o, struct resource_error *ret)
+static bool validate(struct ocf *o, bool is_first, struct resource_error *ret)
 {
 	char reason[RESOURCE_TEXT_SIZE];
 	int code;
@@ -340,15 +412,22 @@ static bool validate(struct ocf *o, struct resource_error *ret)
 	child_wait(&o->child);
 	o->action = ACTION_NONE;
 	code = o->child.result.code;
-	if (code == OCF_SUCCESS || code == OCF_ERR_UNIMPLEMENTED)
+	if (has_validated(o))
 		return true;
 	describe_failure(o, ACTION_VALIDATE, reason);
+	if (!is_first) {
+		o->validates_at_start = true;
+		resource_format(
+			o->r.warning, "%s is validated again once the earlier resources run: %s", o->r.label, reason);
+		return true;
+	}
 	/* Not CLI_CONFIG, after which systemd gives up: the agent may only be missing a device that appears later. */
 	resource_refuse(ret, code == OCF_ERR_PERM ? CLI_NOPERM : CLI_UNAVAILABLE, "--%s: %s", o->r.label, reason);
 	return false;
 }
 
-struct resource *ocf_new(const struct resource_context *context, const char *argument, struct resource_error *ret)
+struct resource *ocf_new(
+	const struct resource_context *context, const char *argument, bool is_first, struct resource_error *ret)
 {
 	static const struct resource_ops ops = {claim, start, set_deadlines, stop, step, free_ocf};
 	struct ocf *o = xcalloc(1, sizeof(*o));
@@ -358,7 +437,7 @@ struct resource *ocf_new(const struct resource_context *context, const char *arg
 	*o = (struct ocf){.r = {.ops = &ops, .is_ready = true, .fd = -1, .wakeup = INT64_MAX}, .context = context,
 		.monitor_interval_ms = 10000, .monitor_timeout_ms = 20000, .stop_timeout_ms = 60000,
 		.child = CHILD_INIT, .due_at = INT64_MAX};
-	is_valid = parse_argument(o, copy, ret) && check_parameter_names(o, ret) && validate(o, ret);
+	is_valid = parse_argument(o, copy, ret) && check_parameter_names(o, ret) && validate(o, is_first, ret);
 	free(copy);
 	if (is_valid)
 		return &o->r;

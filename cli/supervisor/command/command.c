@@ -1,20 +1,20 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/service/command.h"
+#include "cli/supervisor/command/command.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/wait.h>
 
-#include "cli/service/child.h"
+#include "cli/supervisor/process/child.h"
 #include "proto/base/mem.h"
 
 struct command {
 	struct resource base;
-	struct supervisor supervisor;
+	struct process supervisor;
 };
 
-static struct supervisor *supervisor_of(struct resource *r)
+static struct process *supervisor_of(struct resource *r)
 {
 	return &((struct command *)r)->supervisor;
 }
@@ -22,17 +22,17 @@ static struct supervisor *supervisor_of(struct resource *r)
 static void update_wakeup(struct resource *r)
 {
 	r->fd = supervisor_of(r)->fd;
-	r->wakeup = supervisor_wakeup(supervisor_of(r));
+	r->wakeup = process_wakeup(supervisor_of(r));
 }
 
 static bool claim_command(struct resource *r, struct resource_error *ret)
 {
-	struct supervisor *s = supervisor_of(r);
-	struct supervisor_opts o = s->opts;
+	struct process *s = supervisor_of(r);
+	struct process_opts o = s->opts;
 	const char *obstacle;
 
-	supervisor_init(s, &o);
-	obstacle = supervisor_kill_obstacle(s);
+	process_init(s, &o);
+	obstacle = process_kill_obstacle(s);
 	if (!obstacle)
 		return true;
 	*ret = (struct resource_error){.code = CLI_NOPERM};
@@ -42,9 +42,9 @@ static bool claim_command(struct resource *r, struct resource_error *ret)
 	return false;
 }
 
-static void start_command(struct resource *r, uint64_t token, struct supervisor_deadlines d)
+static void start_command(struct resource *r, uint64_t token, struct process_deadlines d)
 {
-	int err = supervisor_start(supervisor_of(r), d);
+	int err = process_start(supervisor_of(r), d);
 
 	(void)token; /* it is in the environment */
 	r->state = err ? RESOURCE_FAILED : RESOURCE_RUNNING;
@@ -52,26 +52,26 @@ static void start_command(struct resource *r, uint64_t token, struct supervisor_
 	update_wakeup(r);
 }
 
-static void set_command_deadlines(struct resource *r, struct supervisor_deadlines d)
+static void set_command_deadlines(struct resource *r, struct process_deadlines d)
 {
 	if (supervisor_of(r)->is_running)
-		supervisor_set_deadlines(supervisor_of(r), d);
+		process_set_deadlines(supervisor_of(r), d);
 	update_wakeup(r);
 }
 
 static void stop_command(struct resource *r)
 {
-	struct supervisor *s = supervisor_of(r);
+	struct process *s = supervisor_of(r);
 
 	r->state = s->is_running ? RESOURCE_STOPPING : RESOURCE_STOPPED;
 	if (s->is_running)
-		supervisor_stop(s);
+		process_stop(s);
 	update_wakeup(r);
 }
 
 static void finish_command(struct resource *r)
 {
-	const struct supervisor_result *result = &supervisor_of(r)->result;
+	const struct process_result *result = &supervisor_of(r)->result;
 
 	if (r->state == RESOURCE_STOPPING || r->state == RESOURCE_STUCK)
 		r->state = RESOURCE_STOPPED;
@@ -88,12 +88,12 @@ static void finish_command(struct resource *r)
 
 static void step_command(struct resource *r)
 {
-	enum supervisor_event e;
+	enum process_event e;
 
-	while ((e = supervisor_next(supervisor_of(r))) != SUPERVISOR_NOTHING) {
-		if (e == SUPERVISOR_DONE) {
+	while ((e = process_next(supervisor_of(r))) != PROCESS_NOTHING) {
+		if (e == PROCESS_DONE) {
 			finish_command(r);
-		} else if (e == SUPERVISOR_STUCK) {
+		} else if (e == PROCESS_STUCK) {
 			r->state = RESOURCE_STUCK;
 			(void)snprintf(r->reason, sizeof(r->reason), "its processes survive SIGKILL");
 		} else if (r->state == RESOURCE_RUNNING) {
@@ -107,11 +107,11 @@ static void step_command(struct resource *r)
 
 static void free_command(struct resource *r)
 {
-	supervisor_deinit(supervisor_of(r));
+	process_deinit(supervisor_of(r));
 	free(r);
 }
 
-struct resource *command_new(const struct supervisor_opts *o, struct resource_error *ret)
+struct resource *command_new(const struct process_opts *o, struct resource_error *ret)
 {
 	static const struct resource_ops ops = {.claim = claim_command,
 		.start = start_command,
@@ -121,7 +121,7 @@ struct resource *command_new(const struct supervisor_opts *o, struct resource_er
 		.free = free_command};
 	struct command *c;
 
-	if (!supervisor_finds_program(o->argv[0])) {
+	if (!process_finds_program(o->argv[0])) {
 		*ret = (struct resource_error){.code = CLI_NOINPUT};
 		(void)snprintf(ret->message, sizeof(ret->message),
 			"the command '%.150s' was not found or is not executable", o->argv[0]);
@@ -129,10 +129,16 @@ struct resource *command_new(const struct supervisor_opts *o, struct resource_er
 	}
 	c = xcalloc(1, sizeof(*c));
 	c->base = (struct resource){.ops = &ops, .is_ready = true, .fd = -1, .wakeup = INT64_MAX};
-	c->supervisor = (struct supervisor){.opts = *o, .cgroup = CGROUP_NONE, .fd = -1};
+	c->supervisor = (struct process){.opts = *o, .cgroup = CGROUP_NONE, .fd = -1};
 	c->supervisor.opts.is_foreign_child = child_is_helper;
 	(void)snprintf(c->base.label, sizeof(c->base.label), "command %s", o->argv[0]);
 	return &c->base;
+}
+
+void command_limit_stop(struct resource *r, int64_t ns)
+{
+	if (supervisor_of(r)->is_running)
+		process_limit_stop(supervisor_of(r), ns);
 }
 
 const struct cgroup *command_cgroup(const struct resource *r)

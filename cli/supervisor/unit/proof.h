@@ -1,0 +1,57 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* proof.h: decides whether the stop commands of a unit have done their job. Private to cli/supervisor/unit.
+ *
+ * An empty cgroup does not prove a stop, because ExecStart= may start work elsewhere, such as a container. So the
+ * commands of ExecStop= and ExecStopPost= must have succeeded too, unless they have the prefix "-". systemd skips
+ * ExecStop= after a crash or a failed start. That is accepted, or no such failure would lead to a failover.
+ *
+ * systemd does not repeat a stop command. A fault therefore lasts until the unit is active again, or until the operator
+ * confirms the stop with `systemctl reset-failed`. */
+#ifndef P2POS_SUPERVISOR_UNIT_PROOF_H
+#define P2POS_SUPERVISOR_UNIT_PROOF_H
+
+#include <stdbool.h>
+#include <stdint.h>
+#include <systemd/sd-bus.h>
+
+enum unit_fault {
+	UNIT_FAULT_NONE,
+	UNIT_FAULT_FAILED,  /* a stop command exited with an error */
+	UNIT_FAULT_KILLED,  /* a stop command timed out or was killed */
+	UNIT_FAULT_SKIPPED, /* ExecStop= did not run, because a start or a reload was interrupted */
+};
+
+/* The commands of one or more Exec…= settings, in the unit's latest run. */
+struct unit_commands {
+	bool exist, were_terminated;
+	uint64_t started_us; /* of the first that ran; 0: none did */
+	/* Only commands without the prefix "-" count for these. */
+	bool are_required, have_failed, were_killed, are_unfinished;
+};
+
+struct unit_proof {
+	/* From the last reading. The times are systemd's, and 0 stands for never. */
+	struct unit_commands start, stop, cleanup;
+	uint64_t run_us, active_us, active_exit_us, main_exit_us;
+	bool remains_after_exit;
+
+	bool was_read;
+	uint64_t closed_run_us; /* the run that needs no proof any more */
+	bool was_exited;        /* it was "active (exited)", so any failure is one of its stop */
+	bool expects_stop;      /* it had not ended when its stop was requested; the owner sets this */
+	enum unit_fault fault;
+	int64_t fault_at; /* on the clock of process_now() */
+};
+
+struct unit_member;
+
+/* A reading calls the first, then the second for each property that it does not use itself, then the third. The second
+ * consumes the value, and returns a negative errno value on an error. */
+void unit_proof_begin_reading(struct unit_proof *p);
+int unit_proof_read_property(struct unit_proof *p, sd_bus_message *reply, const char *key);
+void unit_proof_update(struct unit_member *m);
+
+/* Accepts the latest run as stopped. */
+void unit_proof_close(struct unit_proof *p);
+
+#endif

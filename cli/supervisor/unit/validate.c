@@ -1,0 +1,283 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/supervisor/unit/validate.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "proto/base/mem.h"
+#include "proto/base/text.h"
+
+#define ANCESTORS_MAX    256 /* further units are not searched for a start at boot */
+#define TARGET_DEPTH_MAX 4   /* a target that is nested deeper counts as work that does not stop */
+
+static const char *const boot_targets[] = {"sysinit.target", "basic.target", "multi-user.target", "graphical.target",
+	"local-fs.target", "remote-fs.target", "sockets.target", "timers.target", "paths.target", NULL};
+
+static bool has_type(const char *unit, const char *suffix)
+{
+	const char *found = strrchr(unit, '.');
+
+	return found && strcmp(found, suffix) == 0;
+}
+
+static bool is_p2pos_unit(const char *unit)
+{
+	return strcmp(unit, "p2posd.service") == 0 || bytes_starts(bytes_str(unit), bytes_str("p2pos-service@"));
+}
+
+/* Returns NULL on an error. The caller frees the reply, which is positioned at the value. */
+static sd_bus_message *get_property(
+	sd_bus *bus, const char *unit, const char *interface, const char *key, const char *type)
+{
+	sd_bus_message *reply = NULL;
+	char *path = NULL;
+
+	if (sd_bus_path_encode(SYSTEMD_PATH "/unit", unit, &path) >= 0)
+		(void)sd_bus_get_property(bus, SYSTEMD_NAME, path, interface, key, NULL, &reply, type);
+	free(path);
+	return reply;
+}
+
+/* Returns a list of dependencies for next_name(). Older versions of systemd lack some keys. */
+static sd_bus_message *get_names(sd_bus *bus, const char *unit, const char *key)
+{
+	sd_bus_message *list = get_property(bus, unit, SYSTEMD_NAME ".Unit", key, "as");
+
+	return list && sd_bus_message_enter_container(list, 'a', "s") < 0 ? sd_bus_message_unref(list) : list;
+}
+
+static const char *next_name(sd_bus_message *list)
+{
+	const char *name = NULL;
+
+	return list && sd_bus_message_read(list, "s", &name) > 0 ? name : NULL;
+}
+
+/* ---- starts at boot ---- */
+
+struct ancestors {
+	struct {
+		char *name;
+		size_t child; /* through which it starts the group; its own index for a member */
+	} at[ANCESTORS_MAX];
+	size_t count;
+};
+
+static void add_ancestor(struct ancestors *a, const char *name, size_t child)
+{
+	for (size_t i = 0; i < a->count; i++)
+		if (strcmp(a->at[i].name, name) == 0)
+			return;
+	if (a->count == ANCESTORS_MAX)
+		return;
+	a->at[a->count].name = xstrdup(name);
+	a->at[a->count++].child = child;
+}
+
+static void add_parents(struct ancestors *a, sd_bus *bus, size_t child)
+{
+	static const char *const keys[] = {"WantedBy", "RequiredBy", "BoundBy", "UpheldBy"};
+
+	for (size_t k = 0; k < sizeof(keys) / sizeof(keys[0]); k++) {
+		sd_bus_message *list = get_names(bus, a->at[child].name, keys[k]);
+
+		for (const char *name; (name = next_name(list));)
+			add_ancestor(a, name, child);
+		sd_bus_message_unref(list);
+	}
+}
+
+static void free_ancestors(struct ancestors *a)
+{
+	for (size_t i = 0; i < a->count; i++)
+		free(a->at[i].name);
+}
+
+/* Finds the unit through which a boot starts a member. */
+static bool find_start_at_boot(const struct unit_group *g, sd_bus *bus, char ret[UNIT_NAME_SIZE])
+{
+	struct ancestors a = {.count = 0};
+	bool found = false;
+
+	add_ancestor(&a, g->members[0].name, 0);
+	for (size_t i = 1; i < g->count; i++)
+		if (!unit_is_one_of(g->members[i].name, boot_targets))
+			add_ancestor(&a, g->members[i].name, a.count);
+	for (size_t i = 0; i < a.count && !found; i++) {
+		found = unit_is_one_of(a.at[i].name, boot_targets);
+		if (found)
+			(void)text_copy(ret, UNIT_NAME_SIZE, bytes_str(a.at[a.at[i].child].name));
+		else
+			add_parents(&a, bus, i);
+	}
+	free_ancestors(&a);
+	return found;
+}
+
+/* ---- control ---- */
+
+static bool wait_for_reading(struct unit_group *g, sd_bus *bus)
+{
+	int err = 0;
+
+	while (g->pending && err >= 0)
+		if ((err = sd_bus_process(bus, NULL)) == 0)
+			err = sd_bus_wait(bus, UINT64_MAX); /* every call has a timeout */
+	if (err < 0)
+		resource_format(g->error, "cannot reach systemd: %s", strerror(-err));
+	return !unit_group_find_gap(g);
+}
+
+static bool check_members(const struct unit_group *g, struct resource_error *ret)
+{
+	const struct unit_member *unit = &g->members[0];
+
+	if (strcmp(unit->load_state, "not-found") == 0)
+		resource_refuse(ret, CLI_NOINPUT, "--unit %s: no such unit", unit->name);
+	else if (strcmp(unit->load_state, "loaded") != 0)
+		resource_refuse(ret, CLI_CONFIG, "--unit %s cannot be started: its load state is '%s'", unit->name,
+			unit->load_state);
+	else if (unit->refuses_control)
+		resource_refuse(ret, CLI_CONFIG, "--unit %s has RefuseManualStart= or RefuseManualStop=", unit->name);
+	else
+		ret->code = CLI_OK;
+	for (size_t i = 0; i < g->count && !ret->code; i++)
+		if (is_p2pos_unit(g->members[i].name))
+			resource_refuse(ret, CLI_CONFIG, "--unit %s: stopping it would stop %s", unit->name,
+				g->members[i].name);
+	return ret->code == CLI_OK;
+}
+
+bool unit_group_validate(struct unit_group *g, sd_bus *bus, struct resource_error *ret)
+{
+	const char *unit = g->members[0].name;
+	char enabled[UNIT_NAME_SIZE];
+	int has_watchdogs = 1;
+
+	unit_group_read(g, bus);
+	if (!wait_for_reading(g, bus)) {
+		resource_refuse(ret, CLI_UNAVAILABLE, "--unit %s: %s", unit, unit_group_find_gap(g));
+		return false;
+	}
+	if (!check_members(g, ret))
+		return false;
+	if (find_start_at_boot(g, bus, enabled)) {
+		resource_refuse(ret, CLI_CONFIG, "--unit %s: %s starts at boot, but only the lease holder may start it",
+			unit, enabled);
+		if (strstr(enabled, ".mount"))
+			resource_refuse(ret, CLI_CONFIG,
+				"--unit %s: %s is mounted at boot; it must be disabled, or have noauto in /etc/fstab",
+				unit, enabled);
+		else
+			(void)snprintf(
+				ret->hint, sizeof(ret->hint), "disable it: sudo systemctl disable %.200s", enabled);
+		return false;
+	}
+	(void)sd_bus_get_property_trivial(
+		bus, SYSTEMD_NAME, SYSTEMD_PATH, SYSTEMD_MANAGER, "ServiceWatchdogs", NULL, 'b', &has_watchdogs);
+	if (!has_watchdogs)
+		resource_refuse(
+			ret, CLI_CONFIG, "--unit %s needs systemd's service watchdogs, which are turned off", unit);
+	return has_watchdogs;
+}
+
+/* ---- work that outlasts a stop ---- */
+
+static bool has_flag(sd_bus *bus, const char *unit, const char *interface, const char *key)
+{
+	sd_bus_message *reply = get_property(bus, unit, interface, key, "b");
+	int flag = 0;
+
+	if (reply)
+		(void)sd_bus_message_read(reply, "b", &flag);
+	sd_bus_message_unref(reply);
+	return flag;
+}
+
+static bool can_start(sd_bus *bus, const char *unit)
+{
+	return !has_type(unit, ".slice") && has_flag(bus, unit, SYSTEMD_NAME ".Unit", "CanStart");
+}
+
+/* A unit that runs on every server anyway, such as network-online.target, is no work of the service. */
+static bool is_shared(sd_bus *bus, const char *unit)
+{
+	struct ancestors a = {.count = 0};
+	bool found = false;
+
+	add_ancestor(&a, unit, 0);
+	for (size_t i = 0; i < a.count && !found; i++) {
+		found = unit_is_one_of(a.at[i].name, boot_targets) || is_p2pos_unit(a.at[i].name);
+		if (!found)
+			add_parents(&a, bus, i);
+	}
+	free_ancestors(&a);
+	return found;
+}
+
+/* Finds a unit that the target starts, and that does not stop with the group. */
+static bool find_loose_unit(
+	const struct unit_group *g, sd_bus *bus, const char *target, int depth, char ret[UNIT_NAME_SIZE])
+{
+	static const char *const keys[] = {"Wants", "Requires", "BindsTo", "Upholds"};
+	bool found = false;
+
+	for (size_t k = 0; k < sizeof(keys) / sizeof(keys[0]) && !found; k++) {
+		sd_bus_message *list = get_names(bus, target, keys[k]);
+
+		for (const char *name; !found && (name = next_name(list));) {
+			if (unit_group_find(g, name) || !can_start(bus, name) || is_shared(bus, name))
+				continue;
+			(void)text_copy(ret, UNIT_NAME_SIZE, bytes_str(name));
+			found = !has_type(name, ".target") || depth == TARGET_DEPTH_MAX ||
+				find_loose_unit(g, bus, name, depth + 1, ret);
+		}
+		sd_bus_message_unref(list);
+	}
+	return found;
+}
+
+bool unit_group_find_escape(
+	const struct unit_group *g, sd_bus *bus, bool has_fencing, char ret_reason[RESOURCE_TEXT_SIZE])
+{
+	char loose[UNIT_NAME_SIZE];
+
+	for (size_t i = 0; i < g->count; i++) {
+		const char *name = g->members[i].name;
+
+		if (!g->members[i].is_work)
+			continue;
+		if (has_type(name, ".target") && find_loose_unit(g, bus, name, 1, loose))
+			resource_format(
+				ret_reason, "%s would keep running after a stop; add PartOf=%s to it", loose, name);
+		else if (has_type(name, ".socket") && has_flag(bus, name, SYSTEMD_NAME ".Socket", "Accept"))
+			resource_format(ret_reason, "%s has Accept=yes, so its connections would outlast a stop", name);
+		else if (has_type(name, ".mount") && has_flag(bus, name, SYSTEMD_NAME ".Mount", "LazyUnmount"))
+			resource_format(
+				ret_reason, "%s has LazyUnmount=yes, so it could stay in use after a stop", name);
+		else if ((has_type(name, ".mount") || has_type(name, ".swap")) && !has_fencing)
+			resource_format(ret_reason,
+				"%s needs --watchdog, because a device that is busy cannot be released in time; "
+				"--no-fencing accepts the risk of two active nodes",
+				name);
+		else
+			continue;
+		return true;
+	}
+	return false;
+}
+
+bool unit_parse_name(const char *argument, char ret[UNIT_NAME_SIZE])
+{
+	static const char *const types[] = {
+		".service", ".target", ".mount", ".automount", ".socket", ".timer", ".path", ".swap"};
+	const char *suffix = strrchr(argument, '.');
+	size_t len = strspn(argument, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789:-_.\\@");
+	bool has_type = false;
+
+	for (size_t i = 0; suffix && i < sizeof(types) / sizeof(types[0]); i++)
+		has_type |= strcmp(suffix, types[i]) == 0;
+	resource_format(ret, "%s%s", argument, has_type ? "" : ".service");
+	return len > 0 && !argument[len] && len < UNIT_NAME_SIZE - sizeof(".service") && !strstr(ret, "@.");
+}

@@ -1,0 +1,19 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* validate.h: checks that p2pos can control a group of units. Private to unit.c. Both functions block. */
+#ifndef P2POS_SUPERVISOR_UNIT_VALIDATE_H
+#define P2POS_SUPERVISOR_UNIT_VALIDATE_H
+
+#include "cli/supervisor/unit/group.h"
+
+/* Reads the group, and checks that only p2pos starts it, and that p2pos may stop it. */
+bool unit_group_validate(struct unit_group *g, sd_bus *bus, struct resource_error *ret);
+
+/* Looks for work of a validated group that could outlast its stop or the lease. If it returns true, `ret_reason` says
+ * which, and what to change. */
+bool unit_group_find_escape(
+	const struct unit_group *g, sd_bus *bus, bool has_fencing, char ret_reason[RESOURCE_TEXT_SIZE]);
+
+/* Adds ".service" to a name without a type. Returns false if it is no name of a unit or of an instance. */
+bool unit_parse_name(const char *argument, char ret[UNIT_NAME_SIZE]);
+
+#endif
