@@ -9,14 +9,14 @@ import shutil
 import signal
 import socket
 import struct
-import subprocess
 import tempfile
 import threading
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from typing import Any
 
-from p2pos import P2POSCTL, PATIENCE, Cluster, Failed, Node, find_sanitizer_report, free_port, run, wait_until
+import sites
+from p2pos import P2POSCTL, PATIENCE, Cluster, Failed, Net, free_port, run, wait_until
 
 BIN = max(pathlib.Path("/usr/lib/postgresql").glob("*/bin"), key=lambda p: int(p.parent.name), default=None)
 AS_POSTGRES = ("setpriv", "--reuid=postgres", "--regid=postgres", "--init-groups")
@@ -132,10 +132,30 @@ def kill_processes_in(directory: pathlib.Path) -> None:
             run(["ipcrm", "-m", *line.split()[1:]], check=False)
 
 
+def list_processes_naming(directory: pathlib.Path) -> Iterator[int]:
+    """A supervisor's helpers and checks, and a server that is still starting, have the directory in their arguments."""
+    for entry in pathlib.Path("/proc").glob("[0-9]*"):
+        with contextlib.suppress(OSError):
+            if os.fsencode(directory) + b"/" in (entry / "cmdline").read_bytes():
+                yield int(entry.name)
+
+
+def wait_unused(directory: pathlib.Path) -> None:
+    """The processes of a killed supervisor outlive it for a moment, in which they can create files or start a server."""
+    def is_unused() -> bool:
+        pids = list(list_processes_naming(directory))
+        sites.send_signal(pids, signal.SIGCONT)
+        kill_processes_in(directory)
+        if pids:
+            raise Failed(f"processes {pids}")
+        return True
+    wait_until(f"no process uses {directory}", is_unused)
+
+
 def make_directory(stack: contextlib.ExitStack) -> pathlib.Path:
     base = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="p2pos-pg-")))
     shutil.chown(base, "postgres")
-    stack.callback(kill_processes_in, base)
+    stack.callback(wait_unused, base)
     return base
 
 
@@ -147,15 +167,16 @@ def make_template() -> tempfile.TemporaryDirectory[str]:
     return base
 
 
-class Copy:
-    """One data directory, and the `service run` that manages it."""
+class Copy(sites.Server):
+    """A server with one data directory, and the `service run` that manages it."""
 
-    def __init__(self, base: pathlib.Path, node: Node, settings: str) -> None:
-        self.base, self.node = base, node
-        self.dir = base / node.name
+    def __init__(self, site: "PostgresSite", slot: int, settings: str) -> None:
+        node, base = site.cluster[slot], site.base
+        super().__init__(site, slot, node, f"p2pos_{node.peer_id[-12:].lower()}")  # its application_name as a standby
+        self.base, self.dir = base, base / node.name
         self.port = free_port()
         self.log_path = base / f"{node.name}-service.log"
-        self.supervisor: subprocess.Popen[bytes] | None = None
+        self.supervisor: sites.Process | None = None
         self.settings = (f"listen_addresses = '{node.host}'\nport = {self.port}\nunix_socket_directories = '{base}'\n"
                          f"wal_log_hints = on\nwal_keep_size = 128MB\ndynamic_shared_memory_type = mmap\n{settings}")
 
@@ -173,18 +194,19 @@ class Copy:
                          "-D", self.dir)
         (self.dir / "postgresql.conf").write_text(self.settings)
 
-    def start_service(self, *options: str) -> None:
-        enter = ["nsenter", f"--net=/run/netns/{self.node.netns}"] if self.node.netns else []
-        with open(self.log_path, "ab") as log:
-            self.supervisor = subprocess.Popen(
-                [*enter, P2POSCTL, "--socket", self.node.socket, "service", "run", "db", "--postgres", self.dir, *options],
-                stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True)
+    def start_service(self, *options: str, program: Sequence[object] = (P2POSCTL,)) -> None:
+        self.supervisor = self.start_program(
+            [*program, "--socket", self.node.socket, "service", "run", "db", "--postgres", self.dir, *options],
+            self.log_path, start_new_session=True)
 
     def stop_service(self, signum: int = signal.SIGKILL) -> None:
         if self.supervisor:
             self.supervisor.send_signal(signum)
             self.supervisor.wait(PATIENCE)
             self.supervisor = None
+
+    def find_postmaster(self) -> int:
+        return int((self.dir / "postmaster.pid").read_text().split()[0])
 
     def connect(self) -> contextlib.closing[Session]:
         return contextlib.closing(Session(self.base, self.port))
@@ -193,28 +215,27 @@ class Copy:
         with self.connect() as session:
             return session.query(sql)
 
-    @property
-    def name(self) -> str:
-        return f"p2pos_{self.node.peer_id[-12:].lower()}"
-
     def log(self) -> str:
         return self.log_path.read_text(errors="replace") if self.log_path.exists() else ""
 
 
-class Site:
+class PostgresSite(sites.Site):
     """The first copy is the primary. Leaving `stack` removes everything."""
 
-    def __init__(self, stack: contextlib.ExitStack, cluster: Cluster, settings: str = "") -> None:
+    def __init__(self, stack: contextlib.ExitStack, cluster: Cluster, settings: str = "", net: Net | None = None) -> None:
+        super().__init__(net)
         self.cluster = cluster
         self.base = make_directory(stack)
-        self.copies = [Copy(self.base, node, settings) for node in cluster]
-        stack.push(self.close)
+        self.copies = [Copy(self, slot, settings) for slot in range(len(cluster.nodes))]
+        stack.enter_context(self)
+        stack.callback(self.add_server_logs)
         first = self.copies[0]
         run(["cp", "-a", f"{make_template().name}/data", first.dir])
         (first.dir / "pg_hba.conf").write_text(
             "local all all trust\nhost replication repl all scram-sha-256\nhost postgres repl all scram-sha-256\n")
         first.start_postgres()
-        first.query(f"create role repl login replication password $${PASSWORD}$$; {REWIND_GRANT};"
+        first.query("set password_encryption = 'scram-sha-256';"  # not the default in version 13
+                    f"create role repl login replication password $${PASSWORD}$$; {REWIND_GRANT};"
                     "create table log (x bigint)")
         quoted = PASSWORD.replace("'", "\\'")
         first.query(f"alter system set primary_conninfo = $$user=repl password='{quoted}'$$")
@@ -222,14 +243,8 @@ class Site:
             copy.clone(first)
             copy.start_postgres()
 
-    def close(self, failure: object, *_: object) -> None:
-        for copy in self.copies:
-            copy.stop_service()
-        reports = [report for copy in self.copies if (report := find_sanitizer_report(copy.log()))]
-        for path in sorted([*self.base.glob("*.log"), *self.base.glob("*.p2pos/*.log")]) if failure or reports else ():
-            print(f"--- {path}\n{path.read_text(errors='replace')[-4000:]}")
-        if reports:
-            raise Failed("\n".join(reports))
+    def add_server_logs(self) -> None:
+        self.logs.update(self.base.glob("*.log"), self.base.glob("*.p2pos/*.log"))
 
     def read_view(self, observer: Copy) -> dict[str, Any]:
         return dict(observer.node.rpc("service.get", service="db"))

@@ -4,6 +4,7 @@ import contextlib
 import fcntl
 import functools
 import os
+import pathlib
 import select
 import shutil
 import signal
@@ -11,11 +12,16 @@ import unittest
 
 from advice import Test, heeded, runs
 from p2pos import P2POSCTL, PATIENCE, Cluster, Failed, ctl, run, wait_until
-from postgres_site import BIN, REWIND_GRANT, Copy, Site, Writer, count_overlaps, list_processes_in, make_directory, make_template
+from postgres_site import BIN, REWIND_GRANT, Copy, Writer, count_overlaps, list_processes_in, make_directory, make_template
+from postgres_site import PostgresSite as Site
+from sites import list_tree, send_signal
 
 SMALL = "shared_buffers = 4MB\nmax_connections = 20\nfsync = off\nautovacuum = off\nwal_sender_timeout = 0\n"
+SMALL += "wal_receiver_timeout = 0\n"  # a stalled standby must not connect again
 # A slow machine must not fail a check.
 OPTIONS = ("--check-timeout", "60s", "--check-interval", "2s", "--rise", "1", "--fall", "1")
+WITHOUT_CGROUPS = ("unshare", "-m", "sh", "-c", 'mount -t tmpfs none /sys/fs/cgroup && exec "$@"', "-", P2POSCTL)
+OLDER = os.environ.get("P2POS_OLDER")
 long_test = unittest.skipUnless(os.environ.get("P2POS_LONG"), "P2POS_LONG=1")
 
 
@@ -58,6 +64,275 @@ class Postgres(unittest.TestCase):
     def wait_rows(self, copy: Copy, count: int) -> None:
         wait_until(f"{copy.node.name} has {count} rows", lambda: copy.query("select count(*) from log") == [str(count)],
                    pause=0.1)
+
+    def move(self, primary: Copy, target: Copy) -> None:
+        primary.node.ctl("service", "move", "db", target.node.peer_id, "--timeout", "100s")
+        self.site.wait_state(target, "running")
+
+    def wait_restarted(self, copy: Copy, postmaster: int) -> None:
+        wait_until("another server accepts writes", lambda: postmaster not in list_processes_in(copy.dir)
+                   and copy.query("select pg_is_in_recovery()") == ["f"], pause=0.1)
+        wait_until("it would start as a standby", lambda: (copy.dir / "standby.signal").exists()
+                   and "hba_file" not in (copy.dir / "postmaster.opts").read_text())
+
+    def promote_in_place(self, *options: str, program: tuple[object, ...] = (P2POSCTL,)) -> tuple[Copy, Copy]:
+        """Returns the new primary and its standby."""
+        a, b = self.make_site(2)
+        for copy in (a, b):
+            copy.start_service(*OPTIONS, *options, program=program)
+        self.site.wait_settled(a, [b])
+        with b.connect() as reader:
+            self.move(a, b)
+            self.assertEqual(reader.query("select pg_is_in_recovery()"), ["f"])
+        return b, a
+
+    def check_kill_on_time(self, program: tuple[object, ...]) -> None:
+        primary, _ = self.promote_in_place(program=program)
+        frozen = [primary.supervisor.pid, primary.find_postmaster()]
+        with primary.connect() as session:
+            self.stack.callback(primary.node.kill)
+            self.stack.callback(primary.stop_service)
+            send_signal(frozen, signal.SIGSTOP)
+            primary.node.freeze()
+            self.wait_down(primary)
+            self.assertRaises(Failed, session.query, "insert into log values (1)")
+
+    @with_stack
+    def test_a_promoted_standby_is_killed_although_everything_is_frozen(self):
+        self.check_kill_on_time((P2POSCTL,))
+
+    @with_stack
+    def test_a_promoted_standby_is_killed_without_a_cgroup(self):
+        self.check_kill_on_time(WITHOUT_CGROUPS)
+
+    @long_test
+    @with_stack
+    def test_a_promoted_standby_stops_if_all_of_the_service_is_killed(self):
+        primary, _ = self.promote_in_place(program=WITHOUT_CGROUPS)
+        pids = list_tree(primary.supervisor.pid)
+        self.assertNotIn(primary.find_postmaster(), pids)
+        send_signal(pids, signal.SIGSTOP)
+        send_signal(pids, signal.SIGKILL)
+        self.wait_down(primary)
+
+    @with_stack
+    def test_the_primary_recovers_and_restarts_on_its_timeline(self):
+        b, a = self.promote_in_place()
+        self.site.wait_settled(b, [a])
+        token, postmaster = self.site.read_view(b)["token"], b.find_postmaster()
+        b.node.ctl("service", "pause", "db")  # PostgreSQL alone would recover from this crash too
+        with b.connect() as session:
+            backend, = session.query("insert into log values (1) returning pg_backend_pid()")
+            os.kill(int(backend), signal.SIGKILL)
+            self.wait_restarted(b, postmaster)
+        b.node.ctl("service", "resume", "db")
+
+        postmaster = b.find_postmaster()
+        b.query("create unlogged table cache as select 1")
+        b.query("alter system set max_connections = 19")
+        os.kill(postmaster, signal.SIGTERM)  # a smart shutdown, which the service's sessions must not block
+        self.wait_restarted(b, postmaster)
+        self.assertEqual(b.query("show max_connections; table cache"), ["19", "1"])
+        postmaster = b.find_postmaster()
+        b.node.ctl("service", "restart", "db", "--timeout", "100s")
+        self.wait_restarted(b, postmaster)
+        b.query("insert into log values (2)")
+        self.wait_rows(a, 2)
+        self.assertEqual((self.site.read_view(b)["token"], self.site.read_record(b)["timeline"]), (token, 2))
+
+    @long_test
+    @with_stack
+    def test_a_primary_that_is_killed_while_it_restarts_does_not_start_by_hand(self):
+        a, = self.start_site(1)
+        with open(a.dir / "postmaster.opts") as held:  # a file lease blocks the next server at its start
+            fcntl.fcntl(held, fcntl.F_SETSIG, signal.SIGURG)
+            fcntl.fcntl(held, fcntl.F_SETLEASE, fcntl.F_RDLCK)
+            os.kill(a.find_postmaster(), signal.SIGQUIT)
+            wait_until("the server starts", lambda: fcntl.fcntl(held, fcntl.F_GETLEASE) == fcntl.F_UNLCK)
+            a.stop_service()
+            self.wait_down(a)
+        self.assertFalse((a.dir / "standby.signal").exists())
+        self.assertRaises(Failed, a.start_postgres)
+        self.assertIn("only p2pos may start this server", (a.base / f"{a.node.name}.log").read_text())
+        a.start_service(*OPTIONS)
+        self.wait_promoted(a, 2)
+
+    @long_test
+    @with_stack
+    def test_a_frozen_postmaster_is_replaced_and_a_full_one_is_not(self):
+        a, b = self.make_site(2)
+        for copy in (a, b):
+            copy.start_service()
+        self.site.wait_settled(a, [b])
+        settled = len(a.log())
+        with contextlib.ExitStack() as clients:
+            session = clients.enter_context(a.connect())
+            with self.assertRaisesRegex(Failed, "too many clients"):
+                for _ in range(20):
+                    clients.enter_context(a.connect())
+            session.query("select pg_sleep(12); insert into log values (1)")
+        self.assertNotIn("fail", a.log()[settled:])
+        os.kill(a.find_postmaster(), signal.SIGSTOP)
+        self.site.wait_settled(b, [a])
+
+    @with_stack
+    def test_an_invalid_value_does_not_prevent_a_failover_and_an_unknown_name_is_reported(self):
+        a, b = self.start_site(2)
+        (b.dir / "postgresql.conf").write_text("shared_bufers = 8MB\n" + b.settings)
+        self.site.wait_state(b, "not_ready", "cannot be reloaded: unrecognized configuration parameter in ")
+        (b.dir / "postgresql.conf").write_text(b.settings + "shared_buffers = '1 gig'\n")
+        self.site.wait_settled(a, [b])
+        a.stop_service()
+        self.wait_promoted(b, 2)
+        b.query("insert into log values (1)")
+
+    @long_test
+    @with_stack
+    def test_a_move_survives_lower_settings_and_leaves_no_gap_in_the_archive(self):
+        archive = make_directory(self.stack)
+        a, b = self.start_site(2, settings=f"archive_mode = on\narchive_command = 'test ! -e {archive}/down && "
+                               f"test ! -e {archive}/%f && cp %p {archive}/%f'\n")
+        (archive / "down").touch()
+        segments = [a.query("insert into log values (1); select pg_walfile_name(pg_switch_wal())")[0] for _ in range(3)]
+        for copy in (a, b):
+            copy.query("alter system set max_connections = 15")
+        self.move(a, b)
+        self.site.wait_settled(b, [a])
+        (archive / "down").unlink()
+        segments += b.query("insert into log values (1); select pg_walfile_name(pg_switch_wal())")
+        wait_until("the archive is complete", lambda: all((archive / name).exists() for name in segments))
+        wait_until("the old primary has no backlog", lambda: not (a.dir / f"pg_wal/archive_status/{segments[0]}.ready").exists())
+
+    @with_stack
+    def test_a_standby_that_may_not_win_gives_its_commits_to_the_winner(self):
+        a, b, c = self.make_site()
+        b.run_program("pg_ctl", "stop", "-s", "-D", b.dir)
+        b.port, b.base = c.port, make_directory(self.stack)  # the same port, as on two machines
+        b.settings += f"listen_addresses = ''\nport = {b.port}\nunix_socket_directories = '{b.base}'\n"
+        b.start_postgres()
+        for copy in (a, b, c):
+            copy.start_service(*OPTIONS, "--synchronous", *(["--no-promote"] if copy is c else []))
+        wait_until("both standbys are synchronous", lambda: a.query(
+            "select count(*) from pg_stat_replication where sync_state = 'quorum'") == ["2"], pause=0.2)
+        self.site.wait_state(b, "standby")
+        self.site.wait_state(c, "not_ready", "--no-promote")
+        self.assertFalse(self.site.read_view(a)["definitions_differ"])
+        self.stall(a, b)
+        a.query("insert into log values (1)")
+        a.stop_service()
+        self.wait_promoted(b, 2)
+        self.assertIn("fetching WAL from the standby", b.log())
+        self.assertEqual(b.query("table log"), ["1"])
+
+    @with_stack
+    def test_only_a_real_candidate_is_synchronous(self):
+        a, b, c = self.make_site()
+        c.run_program("pg_ctl", "stop", "-s", "-D", c.dir)
+        for copy in (a, b):
+            copy.start_service(*OPTIONS, "--synchronous")
+        self.site.wait_settled(a, [b], is_synchronous=True)
+        b.query("alter system set work_mem = '5MB'")  # this copies the name into postgresql.auto.conf
+        wait_until("the name is gone", lambda: b.name not in (b.dir / "postgresql.auto.conf").read_text())
+        shutil.rmtree(c.dir)
+        c.run_program("pg_basebackup", "-N", "-c", "fast", "-h", b.node.host, "-p", b.port, "-U", "repl", "-D", c.dir)
+        c.start_postgres()
+        others = "select application_name from pg_stat_replication where state = 'streaming' and sync_state = 'async'"
+        wait_until("the restored backup streams", lambda: a.query(others) == ["p2pos-backup"], pause=0.1)
+        c.start_service(*OPTIONS, "--synchronous", "--no-sync")
+        wait_until("it streams as a candidate", lambda: a.query(others) == [f"{c.name}_async"], pause=0.1)
+        self.site.wait_state(c, "standby")
+        self.assertEqual(self.site.read_record(a)["standbys"], [b.name])
+
+    @long_test
+    @with_stack
+    def test_no_standby_replaces_a_primary_that_has_committed_alone(self):
+        options = ("--synchronous", "--async-fallback")
+        a, b = self.start_site(2, *options)
+        b.stop_service(signal.SIGTERM)
+        b.run_program("pg_ctl", "stop", "-s", "-D", b.dir)
+        a.query("insert into log values (1)")
+        self.assertEqual(self.site.read_record(b)["standbys"], [a.name])
+        a.stop_service()
+        self.wait_down(a)
+        b.start_service(*OPTIONS, *options)
+        self.site.wait_state(b, "not_ready", "committed without a standby")
+        b.stop_service(signal.SIGTERM)
+        a.start_service(*OPTIONS, *options)
+        self.wait_promoted(a, 2)
+        a.query("insert into log values (2)")
+        b.start_service(*OPTIONS, *options)
+        wait_until("the standby has caught up", lambda: self.site.read_record(b)["standbys"] == [b.name], pause=0.2)
+        a.stop_service()
+        self.wait_promoted(b, 3)
+        b.query("insert into log values (3)")
+        self.assertEqual(b.query("table log"), ["1", "2", "3"])
+
+    @long_test
+    @with_stack
+    def test_copies_that_restart_during_a_transaction_with_many_savepoints_are_promoted_by_hand(self):
+        a, b = self.start_site(2, "--synchronous")
+        with a.connect() as session:
+            session.query("begin;" + "savepoint s; insert into log values (0);" * 100)
+            a.query("checkpoint")
+            a.query("insert into log values (1)")
+            self.wait_rows(b, 1)
+            b.query("checkpoint")
+            b.stop_service()
+            b.run_program("pg_ctl", "stop", "-s", "-m", "immediate", "-D", b.dir)
+            a.stop_service()
+            self.wait_down(a)
+        for copy in (a, b):
+            copy.start_service(*OPTIONS, "--synchronous")
+        for copy in (a, b):
+            log = pathlib.Path(f"{copy.dir}.p2pos/postgresql.log")
+            wait_until("it has replayed", lambda log=log: log.exists() and "consistent recovery state" in log.read_text())
+            self.site.wait_state(copy, "not_ready", "PostgreSQL is starting")
+        a.node.ctl("service", "pause", "db")
+        a.run_program("pg_ctl", "promote", "-s", "-D", a.dir)
+        ctl("service", "postgres", "force", a.dir, "--yes")
+        self.site.wait_state(a, "running")
+        a.node.ctl("service", "resume", "db")
+        self.site.wait_settled(a, [b], is_synchronous=True)
+        self.assertEqual(a.query("table log"), ["1"])
+
+    @long_test
+    @with_stack
+    def test_a_standby_with_paused_replay_is_the_last_resort(self):
+        a, b = self.start_site(2, "--synchronous")
+        b.query("select pg_wal_replay_pause()")
+        a.query("insert into log values (1)")
+        self.site.wait_state(b, "not_ready", "replay is paused")
+        a.stop_service()
+        self.wait_promoted(b, 2)
+        self.assertEqual(b.query("table log"), ["1"])
+
+    @long_test
+    @unittest.skipUnless(OLDER, "P2POS_OLDER is not set")
+    @with_stack
+    def test_a_running_service_is_upgraded_with_one_move(self):
+        a, b, c = self.make_site()
+        options = (*OPTIONS, "--synchronous")
+        installed = pathlib.Path(shutil.copy(f"{OLDER}/p2posctl", a.base))
+        for copy in (a, b, c):
+            copy.start_service(*options, program=("env", f"PATH={BIN}:{os.environ['PATH']}", installed))
+        self.site.wait_settled(a, [b, c], is_synchronous=True)
+        writers = [Writer(copy.base, copy.port, i + 1, 0.02) for i, copy in enumerate((a, b))]
+        for writer in writers:
+            self.stack.callback(writer.stop)
+        (a.base / "new").symlink_to(P2POSCTL)
+        (a.base / "new").replace(installed)  # the old supervisors run the new checks from now on
+        for copy, primary in ((b, a), (c, a), (a, b)):
+            if copy is a:
+                self.move(a, b)
+            copy.stop_service(signal.SIGTERM)
+            copy.start_service(*options)
+            self.site.wait_state(copy, "standby")
+            self.site.wait_settled(primary, [x for x in (a, b, c) if x is not primary], is_synchronous=True)
+        wait_until("the new primary commits", lambda: writers[1].commits)
+        for writer in writers:
+            writer.stop()
+        self.assertLessEqual({str(row) for w in writers for row, *_ in w.commits}, set(b.query("table log")))
+        self.assertEqual((count_overlaps(writers), self.site.read_record(b)["timeline"]), (0, 2))
 
     @with_stack
     def test_the_most_advanced_standby_wins_and_the_old_primary_is_rewound(self):
@@ -167,7 +442,7 @@ class Postgres(unittest.TestCase):
         wait_until("the promotion is refused", lambda: "1 of the 2 synchronous standbys answered" in b.log(), pause=0.1)
         self.assertEqual(b.query("select pg_is_in_recovery()"), ["t"])
         c.start_service(*options)
-        self.site.wait_settled(c, [b], is_synchronous=True)
+        self.site.wait_settled(c, [b], is_synchronous=True)  # b cannot fetch the commit, because the ports differ
         c.query("insert into log values (3)")
         self.assertEqual(c.query("select x from log order by x"), ["1", "2", "3"])
 
@@ -260,7 +535,7 @@ class Postgres(unittest.TestCase):
     @with_stack
     def test_a_stop_just_before_the_promotion_stores_no_timeline(self):
         a, b = self.start_site(2)
-        draft = b.dir / "global" / "pgsql_tmp.p2pos"  # the last file that is written before the record
+        draft = b.dir / "global" / "pgsql_tmp.pgsql_tmp.p2pos-primary.new"  # the last file before the record
         draft.touch()
         shutil.chown(draft, "postgres")
         with open(draft) as held:  # a file lease blocks the writer
@@ -308,7 +583,8 @@ class Postgres(unittest.TestCase):
         verify = ("service", "postgres", "verify", a.dir, "--synchronous")
         answer = ctl(*verify, check=False)
         self.assertEqual(answer.code, 78)
-        self.assertIn("does not meet 4 prerequisites", answer.err)
+        has_checksums = a.query("show data_checksums") == ["on"]  # the default of version 18, which needs no hints
+        self.assertIn(f"does not meet {3 if has_checksums else 4} prerequisites", answer.err)
         for line in answer.err.splitlines():
             if "ALTER SYSTEM" in line or "GRANT" in line:
                 a.query(line.split(": ")[-1].split(";")[0].replace("TO USER", "TO repl"))

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/service/postgres.h"
+#include "cli/supervisor/postgres/postgres.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -8,10 +8,37 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "cli/cmd.h"
-#include "cli/service/postgres_node.h"
+#include "cli/supervisor/postgres/monitor.h"
+#include "cli/supervisor/postgres/node.h"
+#include "cli/supervisor/postgres/rebuild.h"
 #include "cli/ui/out.h"
 #include "proto/base/mem.h"
+
+#define SETTINGS_VARIABLE "P2POS_POSTGRES"
+
+void postgres_export_settings(const struct definition *d)
+{
+	char text[160];
+
+	(void)snprintf(text, sizeof(text),
+		"{\"check_ms\":%" PRId64 ",\"start_ms\":%" PRId64 ",\"fallback\":%d,\"no_promote\":%d,\"no_sync\":%d}",
+		d->check_timeout_ms, d->start_timeout_ms, d->async_fallback, d->no_promote, d->no_sync);
+	(void)setenv(SETTINGS_VARIABLE, text, 1);
+}
+
+/* A supervisor of an earlier release runs this program after a package upgrade, and exports nothing. */
+static void import_settings(struct pg_node *n)
+{
+	const char *text = getenv(SETTINGS_VARIABLE);
+	json_t *settings = json_loads(text ? text : "{\"check_ms\":2000,\"start_ms\":60000}", 0, NULL);
+
+	n->check_timeout_ms = out_number(settings, "check_ms");
+	n->start_timeout_ms = out_number(settings, "start_ms");
+	n->async_fallback = out_number(settings, "fallback") > 0;
+	n->no_promote = out_number(settings, "no_promote") > 0;
+	n->no_sync = out_number(settings, "no_sync") > 0;
+	json_decref(settings);
+}
 
 static bool check_datadir(const char *datadir, struct resource_error *ret)
 {
@@ -44,15 +71,17 @@ struct postgres_commands *postgres_expand(const struct definition *d, const char
 	p = xcalloc(1, sizeof(*p));
 	/* The path, and not /proc/self/exe itself, which would give the processes the name "exe". */
 	if (readlink("/proc/self/exe", p->program, sizeof(p->program) - 1) < 0)
-		(void)snprintf(p->program, sizeof(p->program), "p2posctl");
+		(void)snprintf(p->program, sizeof(p->program), "p2pos-supervisor");
 	(void)snprintf(p->datadir, sizeof(p->datadir), "%s", datadir);
 	(void)snprintf(p->synchronous, sizeof(p->synchronous), "--synchronous=%" PRId64, d->synchronous);
 	(void)snprintf(p->max_lag, sizeof(p->max_lag), "--max-lag=%" PRId64, d->max_lag);
+	postgres_export_settings(d);
 	fill_command(p, p->ready, "ready");
 	fill_command(p, p->rank, "rank");
 	fill_command(p, p->follow, "follow");
 	fill_command(p, p->check, "check");
 	fill_command(p, p->primary, "primary");
+	fill_command(p, p->monitor, "monitor");
 	return p;
 }
 
@@ -79,6 +108,7 @@ static const struct action {
 	{"follow", pg_do_follow, true, false},
 	{"check", pg_do_check, true, true},
 	{"primary", pg_do_primary, true, true},
+	{"monitor", pg_do_monitor, true, false},
 	{"force", allow_promotion, false, false},
 };
 
@@ -94,6 +124,7 @@ static int read_options(struct cli *c, struct pg_node *n)
 		return out_fail(c, CLI_USAGE, NULL, "--max-lag must be a size such as 1MiB, not '%s'", max_lag);
 	n->quorum = !quorum ? 0 : quorum[0] ? (uint32_t)(quorum[0] - '0') : 1;
 	n->max_lag = (uint64_t)bytes;
+	import_settings(n);
 	n->service = getenv("P2POS_SERVICE");
 	n->token = token ? strtoull(token, NULL, 10) : 0;
 	return 0;
@@ -108,6 +139,8 @@ int cmd_service_postgres(struct cli *c)
 
 	if (code)
 		return code;
+	if (strcmp(c->argv[0], "rebuild") == 0)
+		return postgres_rebuild(c, c->argv[1]);
 	if (strcmp(c->argv[0], "verify") == 0) {
 		code = postgres_verify(c, c->argv[1], n.quorum);
 		if (code == 0)
@@ -118,7 +151,7 @@ int cmd_service_postgres(struct cli *c)
 		if (strcmp(c->argv[0], actions[i].name) == 0)
 			action = &actions[i];
 	if (!action)
-		return out_fail(c, CLI_USAGE, NULL, "unknown action '%s'; use verify or force", c->argv[0]);
+		return out_fail(c, CLI_USAGE, NULL, "unknown action '%s'; use verify, rebuild or force", c->argv[0]);
 	if ((action->needs_service && !n.service) || (action->needs_token && !n.token))
 		return out_fail(c, CLI_USAGE, NULL, "only a service with --postgres can run '%s': %s is not set",
 			action->name, n.service ? "P2POS_LEASE_TOKEN" : "P2POS_SERVICE");

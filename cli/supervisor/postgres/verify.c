@@ -8,8 +8,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cli/service/postgres.h"
-#include "cli/service/postgres_server.h"
+#include "cli/supervisor/postgres/postgres.h"
+#include "cli/supervisor/postgres/server.h"
 #include "cli/ui/out.h"
 
 #define ADDRESSES_MAX 8 /* of this machine that are tried */
@@ -60,8 +60,6 @@ static void verify_settings(struct verifier *v, bool is_synchronous)
 		{"recovery_target_timeline", "latest",
 			"recovery_target_timeline keeps a standby from following a new primary"},
 		{"recovery_min_apply_delay", "0", "a delayed standby cannot take over"},
-		{"primary_slot_name", "",
-			"primary_slot_name is set, but replication slots do not move to a new primary"},
 	};
 	struct pg_server *s = &v->server;
 	const char *names;
@@ -81,6 +79,10 @@ static void verify_settings(struct verifier *v, bool is_synchronous)
 		!has_value(v, "synchronous_commit", "remote_apply"))
 		add_problem(v, "synchronous_commit does not wait for a standby's disk, as --synchronous requires",
 			"ALTER SYSTEM SET synchronous_commit = on; SELECT pg_reload_conf();");
+	names = get_setting(v, "primary_slot_name");
+	if (names[0] && strncmp(names, PG_NAME_PREFIX, strlen(PG_NAME_PREFIX)) != 0)
+		add_problem(v, "primary_slot_name is set, but that slot does not move to a new primary",
+			"ALTER SYSTEM SET primary_slot_name = ''; then restart PostgreSQL");
 	names = get_setting(v, "synchronous_standby_names");
 	if (!is_synchronous && names[0] && !strstr(names, PG_NAME_PREFIX))
 		add_problem(v, "synchronous_standby_names is set, but the service renames the standbys",

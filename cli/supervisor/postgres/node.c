@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/service/postgres_node.h"
+#include "cli/supervisor/postgres/node.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -10,9 +10,13 @@
 #include <unistd.h>
 
 #include "cli/rpc.h"
+#include "cli/supervisor/postgres/rebuild.h"
 #include "cli/ui/out.h"
 
 #define CALL_MS      5000
+#define DETACH_MS       10000
+#define ADDRESS_LETTERS "0123456789abcdefghijklmnopqrstuvwxyzABCDEF.:%-_"
+#define BACKUP_NAME     "p2pos-backup" /* the application_name of a restored backup of a standby */
 #define PRIMARY_MARK "pgsql_tmp.p2pos-primary"
 
 /* ---- the cluster ---- */
@@ -42,8 +46,9 @@ bool pg_load_view(struct pg_node *n)
 	json_decref(n->view);
 	n->view = view;
 	n->self = NULL;
-	json_array_foreach(json_object_get(view, "candidates"), i,
-		candidate) if (json_is_true(json_object_get(candidate, "self"))) n->self = candidate;
+	json_array_foreach (json_object_get(view, "candidates"), i, candidate)
+		if (json_is_true(json_object_get(candidate, "self")))
+			n->self = candidate;
 	return n->self || pg_fail(&n->server, "this node is not a candidate of the service '%s'", n->service);
 }
 
@@ -83,6 +88,22 @@ bool pg_store_record(struct pg_node *n, int timeout_ms)
 	return ok;
 }
 
+const char *pg_find_address(const struct pg_node *n, const struct pg_name *name)
+{
+	const json_t *candidate;
+	size_t i;
+
+	json_array_foreach (json_object_get(n->view, "candidates"), i, candidate) {
+		const char *address = json_string_value(json_object_get(candidate, "address"));
+
+		if (candidate != n->self && json_is_true(json_object_get(candidate, "online")) && address &&
+			address[0] && !address[strspn(address, ADDRESS_LETTERS)] &&
+			strcmp(pg_name_of_peer(out_text(candidate, "peer_id")).text, name->text) == 0)
+			return address;
+	}
+	return NULL;
+}
+
 /* ---- the local copy ---- */
 
 /* A copy that accepted writes outside the service is on a timeline whose number the service uses too, or will. The
@@ -107,6 +128,11 @@ static bool has_mark(struct pg_server *s, uint32_t timeline)
 	return pg_read_file(s, s->datadir, m.file, &s->output) && strstr(buf_cstr(&s->output), m.line);
 }
 
+bool pg_has_own_writes(struct pg_server *s)
+{
+	return has_mark(s, pg_read_timeline(s));
+}
+
 static bool write_mark(struct pg_server *s, uint32_t timeline)
 {
 	struct mark m = make_mark(timeline);
@@ -122,18 +148,24 @@ bool pg_mark_primary(struct pg_node *n)
 {
 	struct pg_server *s = &n->server;
 
-	return n->copy.was_primary ||
-	       pg_write_file(s, pg_path_in(s->datadir, "global").text, PRIMARY_MARK, bytes_str(n->copy.name.text));
+	if (!n->copy.was_primary)
+		n->copy.was_primary = pg_write_file(
+			s, pg_path_in(s->datadir, "global").text, PRIMARY_MARK, bytes_str(n->copy.name.text));
+	return n->copy.was_primary;
 }
 
 bool pg_load_copy(struct pg_node *n)
 {
 	struct pg_server *s = &n->server;
 
+	if (pg_has_file(s->statedir, PG_REBUILDING_FILE))
+		return pg_is_locked(n, "rebuild") ? pg_fail(s, "this copy is being rebuilt")
+						  : pg_advise_rebuild(s, "a rebuild was interrupted");
 	if (pg_has_file(s->datadir, "recovery.signal"))
 		return pg_fail(s, "%s is being restored from a backup: it has recovery.signal", s->datadir);
 	if (pg_has_file(s->statedir, "rewinding"))
-		return pg_fail(s, "pg_rewind has not finished");
+		return pg_is_locked(n, "lock") ? pg_fail(s, "pg_rewind has not finished")
+					       : pg_advise_rebuild(s, "pg_rewind has not finished");
 	n->copy = (struct pg_copy){.name = pg_name_of_peer(out_text(n->self, "peer_id")),
 		.timeline = pg_read_timeline(s),
 		.is_writable = !pg_has_file(s->datadir, "standby.signal"),
@@ -141,7 +173,7 @@ bool pg_load_copy(struct pg_node *n)
 	n->copy.was_primary = pg_read_file(s, s->datadir, "global/" PRIMARY_MARK, &s->output) &&
 			      strcmp(buf_cstr(&s->output), n->copy.name.text) == 0;
 	if (!n->copy.is_forced && has_mark(s, n->copy.timeline))
-		return pg_fail(s, "this copy accepted writes outside the service; replace it with a new pg_basebackup");
+		return pg_advise_rebuild(s, "this copy accepted writes outside the service");
 	return pg_read_system(s, &n->copy.system);
 }
 
@@ -153,8 +185,8 @@ bool pg_load_recovery(struct pg_node *n, struct pg_recovery *ret)
 		"and wait_event in ('RecoveryRetrieveRetryInterval', 'RecoveryWalStream')), "
 		"(select status from pg_stat_get_wal_receiver()), coalesce(pg_last_wal_receive_lsn(), '0/0'), "
 		"coalesce(pg_last_wal_replay_lsn(), '0/0'), current_setting('" PG_TIMELINE_SETTING "') <> 'latest', "
-		"current_setting('primary_conninfo')";
-	enum { IS_STANDBY, IS_IDLE, RECEIVER, RECEIVED, REPLAYED, IS_PINNED, COLUMNS };
+		"case when pg_is_in_recovery() then pg_is_wal_replay_paused() end, current_setting('primary_conninfo')";
+	enum { IS_STANDBY, IS_IDLE, RECEIVER, RECEIVED, REPLAYED, IS_PINNED, IS_PAUSED, COLUMNS };
 	struct pg_server *s = &n->server;
 	const char *columns[COLUMNS];
 	struct pg_recovery r;
@@ -172,6 +204,7 @@ bool pg_load_recovery(struct pg_node *n, struct pg_recovery *ret)
 		.has_receiver = columns[RECEIVER][0] != '\0',
 		.is_streaming = strcmp(columns[RECEIVER], "streaming") == 0,
 		.is_pinned = columns[IS_PINNED][0] == 't',
+		.is_paused = columns[IS_PAUSED][0] == 't',
 		.conninfo = rest};
 	if (!rest || !pg_lsn_parse(columns[RECEIVED], &r.received) || !pg_lsn_parse(columns[REPLAYED], &r.replayed))
 		return pg_fail(s, "cannot understand PostgreSQL's report on its recovery");
@@ -199,7 +232,12 @@ int pg_lock(struct pg_node *n, const char *name)
 
 bool pg_is_primary_running(const struct pg_node *n)
 {
-	int fd = open(pg_path_in(n->server.statedir, "primary").text, O_RDONLY | O_CLOEXEC);
+	return pg_is_locked(n, "primary");
+}
+
+bool pg_is_locked(const struct pg_node *n, const char *name)
+{
+	int fd = open(pg_path_in(n->server.statedir, name).text, O_RDONLY | O_CLOEXEC);
 	bool is_locked = fd >= 0 && flock(fd, LOCK_SH | LOCK_NB) && errno == EWOULDBLOCK;
 
 	if (fd >= 0)
@@ -207,18 +245,49 @@ bool pg_is_primary_running(const struct pg_node *n)
 	return is_locked;
 }
 
-bool pg_redirect(struct pg_node *n, const char *host, uint32_t port)
+/* With --no-sync the name is not that of a candidate, so no primary makes this copy synchronous. */
+static bool make_conninfo(const struct pg_node *n, struct buf *out, const char *from, const char *host, uint32_t port)
+{
+	char name[PG_NAME_SIZE + 8];
+
+	(void)snprintf(name, sizeof(name), "%s%s", n->copy.name.text, n->no_sync ? "_async" : "");
+	return pg_conninfo_redirect(out, NULL, from, host, port, name) == 0;
+}
+
+bool pg_points_at(const struct pg_node *n, const char *conninfo, const char *host, uint32_t port)
+{
+	struct buf wanted = BUF_SECRET(0);
+	bool is_equal = make_conninfo(n, &wanted, conninfo, host, port) && strcmp(buf_cstr(&wanted), conninfo) == 0;
+
+	buf_deinit(&wanted);
+	return is_equal;
+}
+
+static bool write_upstream(struct pg_node *n, const char *host, uint32_t port, const char *slot)
 {
 	struct pg_server *s = &n->server;
-	struct buf wanted = BUF_SECRET(0);
-	bool ok = pg_read_setting(s, "primary_conninfo");
+	struct buf own = BUF_SECRET(0), copied = BUF_SECRET(0);
+	bool ok = pg_read_reloadable(s, "primary_conninfo");
 
-	if (ok && pg_conninfo_redirect(&wanted, NULL, buf_cstr(&s->output), host, port, n->copy.name.text))
+	if (ok && (!make_conninfo(n, &own, buf_cstr(&s->output), host, port) ||
+			  pg_conninfo_redirect(&copied, NULL, buf_cstr(&s->output), host, port, BACKUP_NAME)))
 		ok = pg_fail(s, "primary_conninfo is not a list of keyword=value pairs");
-	if (ok && !bytes_eq(buf_bytes(&wanted), buf_bytes(&s->output)))
-		ok = pg_write_setting(s, "primary_conninfo", buf_cstr(&wanted));
-	buf_deinit(&wanted);
+	ok = ok && pg_write_upstream(s, buf_cstr(&own), slot, buf_cstr(&copied));
+	buf_deinit(&own);
+	buf_deinit(&copied);
 	return ok;
+}
+
+bool pg_redirect_to_standby(struct pg_node *n, const char *host, uint32_t port)
+{
+	return write_upstream(n, host, port, "");
+}
+
+/* A standby ignores synchronous_standby_names. Setting it now saves a restartpoint before a promotion (promote.c). */
+bool pg_redirect(struct pg_node *n, const char *host, uint32_t port)
+{
+	return write_upstream(n, host, port, n->last && n->last->has_slots ? n->copy.name.text : "") &&
+	       (n->quorum == 0 || pg_write_standbys(n, &(struct pg_sync){0}));
 }
 
 /* A socket directory that does not exist keeps the user and the password in place, which an empty setting would not. */
@@ -228,7 +297,34 @@ bool pg_detach(struct pg_node *n)
 
 	(void)snprintf(token, sizeof(token), "%" PRIu64, n->token);
 	return pg_write_file(&n->server, n->server.statedir, "election", bytes_str(token)) &&
-	       pg_redirect(n, PG_DETACHED_HOST, 1);
+	       write_upstream(n, PG_DETACHED_HOST, 1, "");
+}
+
+bool pg_await_detached(struct pg_node *n)
+{
+	for (int64_t until = cli_clock_ms() + DETACH_MS; cli_clock_ms() < until; cli_pause_ms(PG_POLL_MS)) {
+		struct pg_recovery r;
+
+		if (!pg_load_recovery(n, &r))
+			return false;
+		if (!r.is_standby ||
+			(pg_points_at(n, r.conninfo, PG_DETACHED_HOST, 1) && !r.has_receiver &&
+				(r.received || r.is_idle) && n->copy.timeline == pg_read_timeline(&n->server)))
+			return true;
+	}
+	return pg_fail(&n->server, "the standby did not detach from the old primary within %d s", DETACH_MS / 1000);
+}
+
+bool pg_write_standbys(struct pg_node *n, const struct pg_sync *sync)
+{
+	struct buf names = BUF_INIT;
+	bool ok;
+
+	if (n->quorum)
+		pg_sync_print(&names, sync, n->quorum);
+	ok = pg_write_setting(&n->server, PG_SYNC_SETTING, buf_cstr(&names));
+	buf_deinit(&names);
+	return ok;
 }
 
 bool pg_demote(struct pg_node *n)
@@ -246,5 +342,5 @@ bool pg_demote(struct pg_node *n)
 		return false;
 	if (n->last && !is_recorded && pg_read_timeline(s) >= n->last->timeline && !write_mark(s, pg_read_timeline(s)))
 		return false;
-	return pg_write_file(s, s->datadir, "standby.signal", bytes_str("")) && pg_load_copy(n);
+	return pg_make_standby(s) && pg_load_copy(n);
 }

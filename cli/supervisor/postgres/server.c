@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/service/postgres_server.h"
+#include "cli/supervisor/postgres/server.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -20,13 +20,12 @@
 #include <unistd.h>
 
 #include "cli/cli.h"
+#include "proto/base/mem.h"
 #include "proto/base/text.h"
 
-#define AUTO_CONF       "postgresql.auto.conf"
 #define SEGMENT_DIGITS  24
 #define TIMELINE_DIGITS 8
 #define STOP_POLL_MS    10
-#define PSQL            "psql", "-XAtqw", "-v", "ON_ERROR_STOP=1"
 
 bool pg_fail(struct pg_server *s, const char *fmt, ...)
 {
@@ -95,10 +94,13 @@ static bool sync_directory(const char *dir)
 
 bool pg_write_file(struct pg_server *s, const char *dir, const char *name, struct bytes content)
 {
-	struct pg_path draft = pg_path_in(dir, "pgsql_tmp.p2pos"); /* pg_basebackup skips this prefix */
-	int fd = open(draft.text, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+	struct pg_path draft;
 	bool ok;
+	int fd;
 
+	/* pg_basebackup skips this prefix. */
+	(void)snprintf(draft.text, sizeof(draft.text), "%.3000s/pgsql_tmp.%.1000s.new", dir, basename(name));
+	fd = open(draft.text, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
 	if (fd >= 0)
 		errno = ENOSPC; /* the cause of a short write */
 	ok = fd >= 0 && (content.len == 0 || write(fd, content.at, content.len) == (ssize_t)content.len) &&
@@ -288,6 +290,16 @@ static bool find_programs(struct pg_server *s)
 	return pg_fail(s, "the programs of PostgreSQL %s are not installed, or not in PATH", s->version);
 }
 
+/* With these, libpq and PostgreSQL's programs would use another server. */
+static void clear_environment(void)
+{
+	static const char *const unwanted[] = {"PGHOST", "PGHOSTADDR", "PGPORT", "PGUSER", "PGSERVICE", "PGOPTIONS",
+		"PGDATABASE", "PGDATA", "PGPASSWORD", "PGTARGETSESSIONATTRS"};
+
+	for (size_t i = 0; i < sizeof(unwanted) / sizeof(unwanted[0]); i++)
+		(void)unsetenv(unwanted[i]);
+}
+
 bool pg_server_open(struct pg_server *s, const char *datadir)
 {
 	char path[PATH_MAX];
@@ -295,6 +307,7 @@ bool pg_server_open(struct pg_server *s, const char *datadir)
 	struct stat st;
 
 	*s = (struct pg_server){.output = BUF_SECRET(PG_FILE_MAX), .errors = BUF_WITH_MAX(PG_FILE_MAX)};
+	clear_environment();
 	if (!realpath(datadir, path) || stat(path, &st))
 		return pg_fail(s, "%s: %s", datadir, strerror(errno));
 	if (!text_copy(s->datadir, sizeof(s->datadir), bytes_str(path)))
@@ -321,6 +334,7 @@ bool pg_server_open(struct pg_server *s, const char *datadir)
 
 void pg_server_close(struct pg_server *s)
 {
+	pg_disconnect(s);
 	pg_act_as_owner(s, false);
 	buf_deinit(&s->output);
 	buf_deinit(&s->errors);
@@ -328,12 +342,28 @@ void pg_server_close(struct pg_server *s)
 
 /* ---- programs ---- */
 
+/* PostgreSQL's programs find themselves, each other and their libraries through argv[0]. They would look for a bare
+ * name in PATH, which on Debian has none of them, or those of another version. Returns only on failure. */
+static void exec_from_bindir(const struct pg_server *s, const char *const *argv)
+{
+	struct pg_path path = pg_path_in(s->bindir, argv[0]);
+	size_t count = 1;
+	char **copy;
+
+	while (argv[count])
+		count++;
+	copy = xcalloc(count + 1, sizeof(*copy));
+	memcpy(copy, argv, count * sizeof(*copy));
+	copy[0] = path.text;
+	execv(path.text, copy);
+	free(copy);
+}
+
 static _Noreturn void exec_program(
 	const struct pg_server *s, const struct pg_program *p, int out, int err, pid_t parent)
 {
-	/* PostgreSQL would report to systemd in the supervisor's name, and libpq would connect somewhere else. */
-	static const char *const unwanted[] = {"NOTIFY_SOCKET", "PGHOST", "PGHOSTADDR", "PGPORT", "PGUSER", "PGSERVICE",
-		"PGOPTIONS", "PGDATABASE", "PGDATA", "PGPASSWORD", "LC_ALL", "LANGUAGE"};
+	/* PostgreSQL would report to systemd in the supervisor's name, and its messages could not be parsed. */
+	static const char *const unwanted[] = {"NOTIFY_SOCKET", "LC_ALL", "LANGUAGE"};
 	int null = open("/dev/null", O_RDONLY | O_CLOEXEC);
 	sigset_t none;
 
@@ -354,9 +384,17 @@ static _Noreturn void exec_program(
 	(void)setenv("LC_MESSAGES", "C", 1);
 	if (p->password && p->password[0])
 		(void)setenv("PGPASSWORD", p->password, 1);
-	if (!p->is_system)
+	if (p->is_system) {
+		execvp(p->argv[0], (char *const *)p->argv);
+	} else {
 		(void)setenv("HOME", s->home, 1);
-	execvp(p->is_system ? p->argv[0] : pg_path_in(s->bindir, p->argv[0]).text, (char *const *)p->argv);
+		/* Without exec, it would keep the connection to p2posd and the locks. */
+		if (p->function) {
+			closefrom(STDERR_FILENO + 1);
+			_exit(p->function(p->argv));
+		}
+		exec_from_bindir(s, p->argv);
+	}
 	fprintf(stderr, "cannot run %s: %s\n", p->argv[0], strerror(errno));
 	_exit(127);
 }
@@ -457,52 +495,6 @@ bool pg_run(struct pg_server *s, const struct pg_program *p)
 	return status == 0 || fail_with_output(s, p->argv[0]);
 }
 
-/* Runs the query if `ret_pid` is NULL, and otherwise only starts it. */
-static bool query_locally(struct pg_server *s, const char *sql, int timeout_ms, pid_t *ret_pid)
-{
-	struct pg_postmaster m = pg_find_postmaster(s);
-	char port[16];
-	/* The options keep a role's or a database's own settings from changing or cancelling the query. */
-	const char *argv[] = {PSQL, "-h", m.host[0] ? m.host : "localhost", "-p", port, "-d",
-		"dbname=postgres application_name=p2pos options='-csearch_path=pg_catalog -cstatement_timeout=0'", "-c",
-		sql, NULL};
-
-	if (!m.accepts_connections)
-		return pg_fail(s, m.pid ? "PostgreSQL is starting or shutting down" : "PostgreSQL is not running");
-	(void)snprintf(port, sizeof(port), "%" PRIu32, m.port);
-	if (!ret_pid)
-		return pg_run(s, &(struct pg_program){.argv = argv, .timeout_ms = timeout_ms});
-	*ret_pid = pg_spawn(s, argv);
-	return *ret_pid > 0;
-}
-
-bool pg_query(struct pg_server *s, const char *sql, int timeout_ms)
-{
-	return query_locally(s, sql, timeout_ms, NULL);
-}
-
-pid_t pg_spawn_query(struct pg_server *s, const char *sql)
-{
-	pid_t pid = -1;
-
-	return query_locally(s, sql, PG_NO_TIMEOUT, &pid) ? pid : -1;
-}
-
-bool pg_query_remote(struct pg_server *s, const char *host, uint32_t port, const char *options, const char *sql)
-{
-	struct buf conninfo = BUF_INIT, password = BUF_SECRET(0);
-	bool ok = pg_read_setting(s, "primary_conninfo") &&
-		  (pg_conninfo_redirect(&conninfo, &password, buf_cstr(&s->output), host, port, "p2pos") == 0 ||
-			  pg_fail(s, "primary_conninfo is not a list of keyword=value pairs"));
-
-	(void)buf_printf(&conninfo, " connect_timeout=3 dbname=postgres %s", options);
-	ok = ok && pg_run(s, &(struct pg_program){(const char *[]){PSQL, "-d", buf_cstr(&conninfo), "-c", sql, NULL},
-				     .password = buf_cstr(&password), .timeout_ms = PG_QUERY_MS});
-	buf_deinit(&conninfo);
-	buf_deinit(&password);
-	return ok;
-}
-
 bool pg_read_setting(struct pg_server *s, const char *name)
 {
 	char config[PATH_MAX + 16];
@@ -530,38 +522,10 @@ bool pg_read_control(struct pg_server *s, const char *label)
 	return true;
 }
 
-/* ALTER SYSTEM would need a running server, and would put a password into its log. */
-bool pg_write_setting(struct pg_server *s, const char *name, const char *value)
-{
-	struct buf before = BUF_SECRET(0), after = BUF_SECRET(0);
-	bool ok = !pg_has_file(s->datadir, AUTO_CONF) || pg_read_file(s, s->datadir, AUTO_CONF, &before);
-	char *rest = (char *)buf_cstr(&before), *line;
-	size_t len = strlen(name);
-	pid_t pid;
-
-	while (before.len && (line = strsep(&rest, "\n")))
-		if (line[0] && (strncasecmp(line, name, len) != 0 || !strchr(" \t=", line[len])))
-			(void)buf_printf(&after, "%s\n", line);
-	(void)buf_printf(&after, "%s = '", name);
-	for (const char *p = value; *p; p++) {
-		if (*p == '\'' || *p == '\\' || *p == '\n')
-			(void)buf_put_u8(&after, *p == '\'' ? '\'' : '\\');
-		(void)buf_put_u8(&after, *p == '\n' ? 'n' : (uint8_t)*p);
-	}
-	(void)buf_put_str(&after, "'\n");
-	ok = ok && pg_write_file(s, s->datadir, AUTO_CONF, buf_bytes(&after));
-	pid = ok ? pg_find_postmaster(s).pid : 0;
-	if (pid)
-		(void)kill(pid, SIGHUP);
-	buf_deinit(&before);
-	buf_deinit(&after);
-	return ok;
-}
-
 /* ---- the server ---- */
 
 /* After a crash the pid file stays, and its number may belong to a zombie or to another process. */
-static bool is_postmaster(const struct pg_server *s, long pid)
+bool pg_has_process(const struct pg_server *s, long pid)
 {
 	char cwd[64];
 
@@ -579,27 +543,49 @@ struct pg_postmaster pg_find_postmaster(const struct pg_server *s)
 
 	for (int i = 0; i < LINES; i++)
 		lines[i] = rest && text.len ? strsep(&rest, "\n") : "";
-	if (is_postmaster(s, strtol(lines[PID], NULL, 10))) {
+	if (pg_has_process(s, strtol(lines[PID], NULL, 10))) {
 		m.pid = (pid_t)strtol(lines[PID], NULL, 10);
 		m.port = (uint32_t)strtoul(lines[PORT], NULL, 10);
 		(void)text_copy(m.host, sizeof(m.host), bytes_str(lines[SOCKET_DIR]));
 		m.accepts_connections = strncmp(lines[STATUS], "ready", strlen("ready")) == 0;
+		m.is_stopping = strncmp(lines[STATUS], "stopping", strlen("stopping")) == 0;
 	}
 	buf_deinit(&text);
 	return m;
 }
 
+void pg_reload(const struct pg_server *s)
+{
+	pid_t pid = pg_find_postmaster(s).pid;
+
+	if (pid)
+		(void)kill(pid, SIGHUP);
+}
+
 static bool start_standby(struct pg_server *s)
 {
-	const char *debian[] = {"pg_ctlcluster", s->version, s->cluster, "start", NULL};
-	const char *plain[] = {"pg_ctl", "start", "-s", "-D", s->datadir, "-l", s->log.text, NULL};
+	enum { DEBIAN_WORDS = 4, PLAIN_WORDS = 7, WORDS_MAX = PLAIN_WORDS + 2 * PG_MINIMUMS + 1 };
+	const char *debian[WORDS_MAX] = {"pg_ctlcluster", s->version, s->cluster, "start"};
+	const char *plain[WORDS_MAX] = {"pg_ctl", "start", "-s", "-D", s->datadir, "-l", s->log.text};
+	const char **next = s->cluster[0] ? debian + DEBIAN_WORDS : plain + PLAIN_WORDS;
+	struct pg_program start = {s->cluster[0] ? debian : plain, .is_system = s->cluster[0] != '\0'};
+	struct pg_minimums minimums;
 
 	/* Everything else relies on this: only `service postgres primary` starts a server that accepts writes. */
 	if (!pg_has_file(s->datadir, "standby.signal"))
 		return pg_fail(s, "%s has no standby.signal", s->datadir);
+	if (!pg_make_standby(s))
+		return false;
 	pg_forget_unused_timelines(s);
-	return pg_run(s, &(struct pg_program){s->cluster[0] ? debian : plain, .is_system = s->cluster[0] != '\0'}) ||
-	       pg_find_postmaster(s).pid || pg_fail(s, "the standby did not start (%s); see %s", s->error, s->log.text);
+	if (pg_run(s, &start) || pg_find_postmaster(s).pid)
+		return true;
+	minimums = pg_find_minimums(s);
+	for (size_t i = 0; i < minimums.count; i++) {
+		*next++ = "-o";
+		*next++ = minimums.options[i];
+	}
+	return (minimums.count && (pg_run(s, &start) || pg_find_postmaster(s).pid)) ||
+	       pg_fail(s, "the standby did not start (%s); see %s", s->error, s->log.text);
 }
 
 /* With restore_command, a starting standby finds the newest timeline in the archive. If it has diverged from that, it
@@ -636,12 +622,13 @@ bool pg_stop(struct pg_server *s)
 {
 	pid_t pid = pg_find_postmaster(s).pid;
 
+	pg_disconnect(s);
 	if (!pid)
 		return true;
 	stop_unit(s, pid);
-	if (is_postmaster(s, pid) && kill(pid, SIGINT) && errno != ESRCH)
+	if (pg_has_process(s, pid) && kill(pid, SIGINT) && errno != ESRCH)
 		return pg_fail(s, "cannot stop PostgreSQL: %s", strerror(errno));
-	while (is_postmaster(s, pid))
+	while (pg_has_process(s, pid))
 		cli_pause_ms(STOP_POLL_MS);
 	return true;
 }

@@ -1,23 +1,24 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* postgres_standby.c: `service postgres ready`, `rank` and `follow`. */
+/* standby.c: `service postgres ready`, `rank` and `follow`. */
 #include <dirent.h>
 #include <inttypes.h>
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "cli/service/postgres_node.h"
+#include "cli/supervisor/postgres/archive.h"
+#include "cli/supervisor/postgres/heartbeat.h"
+#include "cli/supervisor/postgres/monitor.h"
+#include "cli/supervisor/postgres/node.h"
+#include "cli/supervisor/postgres/rebuild.h"
 #include "cli/ui/out.h"
 #include "proto/base/text.h"
 
-#define DETACH_MS        10000
 #define FOLLOW_MS        10000 /* `follow` waits this long for a new primary; it runs again while `ready` fails */
-#define FOLLOW_POLL_MS   100
+#define FOLLOW_POLL_MS   50
 #define REWIND_RETRY_SEC 10
-#define ADDRESS_LETTERS  "0123456789abcdefghijklmnopqrstuvwxyzABCDEF.:%-_"
 
 static uint64_t read_election(struct pg_server *s)
 {
@@ -28,36 +29,13 @@ static uint64_t read_election(struct pg_server *s)
 	return token;
 }
 
-/* The address of the primary that this copy should follow now; NULL if there is none. */
-static const char *find_upstream(struct pg_node *n)
+const char *pg_find_upstream(struct pg_node *n)
 {
-	const json_t *candidate;
-	size_t i;
-
 	if (!n->last || n->last->is_stopped || n->last->system != n->copy.system ||
 		n->record_token != (uint64_t)out_number(n->view, "token") ||
 		n->record_token < read_election(&n->server))
 		return NULL;
-	json_array_foreach(json_object_get(n->view, "candidates"), i, candidate)
-	{
-		const char *address = json_string_value(json_object_get(candidate, "address"));
-
-		if (candidate != n->self && json_is_true(json_object_get(candidate, "online")) && address &&
-			address[0] && !address[strspn(address, ADDRESS_LETTERS)] &&
-			strcmp(pg_name_of_peer(out_text(candidate, "peer_id")).text, n->last->primary.text) == 0)
-			return address;
-	}
-	return NULL;
-}
-
-static bool points_at(const struct pg_node *n, const char *conninfo, const char *host, uint32_t port)
-{
-	struct buf wanted = BUF_SECRET(0);
-	bool is_equal = pg_conninfo_redirect(&wanted, NULL, conninfo, host, port, n->copy.name.text) == 0 &&
-			strcmp(buf_cstr(&wanted), conninfo) == 0;
-
-	buf_deinit(&wanted);
-	return is_equal;
+	return pg_find_address(n, &n->last->primary);
 }
 
 /* ---- ready and rank ---- */
@@ -71,7 +49,7 @@ static bool check_ready(struct pg_node *n)
 		return true;
 	if (pg_is_recent(s->statedir, "rewind-failed", 2 * REWIND_RETRY_SEC) &&
 		pg_read_file(s, s->statedir, "rewind-failed", &s->output))
-		return pg_fail(s, "%s", buf_cstr(&s->output));
+		return pg_advise_rebuild(s, buf_cstr(&s->output));
 	return pg_fail(s, "%s", why.text);
 }
 
@@ -89,41 +67,49 @@ static bool streams_from_primary(struct pg_server *s)
 	       strcmp(buf_cstr(&s->output), "f") == 0;
 }
 
+/* ALTER SYSTEM is routine, so the copy stays ready. An election may have begun since `upstream` was found. */
+static void hide_upstream(struct pg_node *n, const char *upstream)
+{
+	int lock = pg_lock(n, "lock");
+
+	if (lock < 0)
+		return;
+	if (!pg_is_primary_running(n) && !pg_has_file(n->server.statedir, PG_REBUILDING_FILE) && pg_find_upstream(n))
+		(void)pg_redirect(n, upstream, n->last->port);
+	close(lock);
+}
+
 bool pg_do_ready(struct pg_node *n)
 {
 	struct pg_recovery r;
 	const char *upstream;
 
 	if (pg_is_primary_running(n))
-		return true;
+		return !pg_heartbeat_has_expired(n) || pg_fail(&n->server, "the former primary does not respond");
 	if (!pg_load_view(n) || !pg_load_copy(n) || !pg_load_record(n))
 		return false;
 	if (n->copy.is_writable)
 		return check_ready(n);
-	if (!pg_load_recovery(n, &r))
+	/* An election detaches the standby by a reload. */
+	if (!pg_can_reload(&n->server) || !pg_load_recovery(n, &r))
 		return false;
-	upstream = find_upstream(n);
-	if (upstream && n->copy.timeline == n->last->timeline && !points_at(n, r.conninfo, upstream, n->last->port))
+	upstream = pg_find_upstream(n);
+	if (upstream && n->copy.timeline == n->last->timeline && !pg_points_at(n, r.conninfo, upstream, n->last->port))
 		return pg_fail(&n->server, "this copy does not follow the primary at %s yet", upstream);
 	if (n->last && n->last->is_stopped && r.is_streaming && !n->copy.is_forced && streams_from_primary(&n->server))
 		return pg_fail(&n->server, PG_RUNS_OUTSIDE);
-	return check_ready(n);
-}
-
-/* Afterwards the position is final: nothing more is received, and no local WAL is still to be discovered. */
-static bool wait_until_detached(struct pg_node *n)
-{
-	for (int64_t until = cli_clock_ms() + DETACH_MS; cli_clock_ms() < until; cli_pause_ms(PG_POLL_MS)) {
-		struct pg_recovery r;
-
-		if (!pg_load_recovery(n, &r))
-			return false;
-		if (!r.is_standby ||
-			(points_at(n, r.conninfo, PG_DETACHED_HOST, 1) && !r.has_receiver &&
-				(r.received || r.is_idle) && n->copy.timeline == pg_read_timeline(&n->server)))
-			return true;
-	}
-	return pg_fail(&n->server, "the standby did not detach from the old primary within %d s", DETACH_MS / 1000);
+	if (upstream && !pg_hides_upstream(&n->server))
+		hide_upstream(n, upstream);
+	if (!n->copy.is_forced && pg_lacks_wal(n))
+		return pg_advise_rebuild(&n->server, "the primary has removed WAL that this copy needs");
+	/* Without a primary it is a last resort, and its promotion resumes the replay. */
+	if (upstream && r.is_paused)
+		return pg_fail(
+			&n->server, "replay is paused, by hand or by a setting that is lower than the primary's");
+	if (!check_ready(n))
+		return false;
+	return !n->no_promote || n->copy.is_forced || pg_is_recorded_primary(n->last, &n->copy) ||
+	       pg_fail(&n->server, "this server has --no-promote");
 }
 
 bool pg_do_rank(struct pg_node *n)
@@ -137,7 +123,7 @@ bool pg_do_rank(struct pg_node *n)
 	if (ok && !n->copy.is_writable && n->last && n->record_token == n->token)
 		ok = pg_load_recovery(n, &(struct pg_recovery){0});
 	else if (ok && !n->copy.is_writable && (n->copy.is_forced || (n->last && n->last->system == n->copy.system)))
-		ok = pg_detach(n) && wait_until_detached(n);
+		ok = pg_detach(n) && pg_await_detached(n);
 	ok = ok && check_ready(n);
 	if (ok)
 		printf("%" PRId64 "\n", pg_rank(&n->copy));
@@ -148,7 +134,7 @@ bool pg_do_rank(struct pg_node *n)
 
 /* ---- rewind ---- */
 
-static bool is_configuration(const char *name)
+bool pg_is_configuration(const char *name)
 {
 	const char *dot = strrchr(name, '.');
 
@@ -162,7 +148,7 @@ static bool copy_configuration(struct pg_server *s, const char *from, const char
 	bool ok = dir || pg_fail(s, "cannot list %s", from);
 
 	for (struct dirent *e; dir && ok && (e = readdir(dir));) {
-		if (!is_configuration(e->d_name) || e->d_type == DT_DIR || e->d_type == DT_LNK)
+		if (!pg_is_configuration(e->d_name) || e->d_type == DT_DIR || e->d_type == DT_LNK)
 			continue;
 		if (to)
 			ok = pg_read_file(s, from, e->d_name, &s->output) &&
@@ -197,7 +183,7 @@ static bool finish_rewind(struct pg_server *s)
 	     pg_read_file(s, s->datadir, "global/pg_control", &s->output);
 	if (ok && (bytes_eq(buf_bytes(&before), buf_bytes(&s->output)) ||
 			  (!pg_has_file(s->statedir, "rewound") && !is_replaced(s))))
-		ok = pg_fail(s, "pg_rewind was interrupted; replace %s with a new copy from pg_basebackup", s->datadir);
+		ok = pg_advise_rebuild(s, "pg_rewind was interrupted");
 	if (ok && pg_read_file(s, s->datadir, "backup_label", &before) && strstr(buf_cstr(&before), "pg_rewind"))
 		ok = copy_configuration(s, s->statedir, s->datadir) &&
 		     pg_write_file(s, s->datadir, "standby.signal", bytes_str(""));
@@ -216,9 +202,7 @@ static bool run_rewind(struct pg_node *n, const char *upstream, bool is_dry)
 	bool ok = pg_read_setting(s, "primary_conninfo");
 
 	(void)pg_conninfo_redirect(&source, &password, buf_cstr(&s->output), upstream, n->last->port, "p2pos");
-	/* A primary that loses power must not leave pg_rewind waiting for hours. */
-	(void)buf_put_str(&source, " dbname=postgres connect_timeout=5 keepalives_idle=10 keepalives_interval=5 "
-				   "keepalives_count=4 tcp_user_timeout=30000");
+	(void)buf_put_str(&source, " dbname=postgres" PG_TRANSFER_OPTIONS);
 	ok = ok &&
 	     pg_run(s, &(struct pg_program){(const char *[]){"pg_rewind", "-D", s->datadir, "--no-ensure-shutdown",
 						    "--source-server", buf_cstr(&source), is_dry ? "-n" : NULL, NULL},
@@ -254,7 +238,7 @@ static bool rewind_copy(struct pg_node *n, const char *upstream)
 	       pg_read_file(s, s->datadir, "global/pg_control", &s->output) &&
 	       pg_write_file(s, s->statedir, "rewinding", buf_bytes(&s->output)) && run_rewind(n, upstream, false) &&
 	       pg_write_file(s, s->statedir, "rewound", bytes_str("")) && finish_rewind(s) &&
-	       pg_start_standby(s, false);
+	       pg_redirect(n, upstream, n->last->port) && pg_start_standby(s, false);
 }
 
 /* pg_rewind reads the primary's timeline from its last checkpoint, and would find nothing to do before that. */
@@ -266,6 +250,15 @@ static bool has_checkpoint(struct pg_node *n, const char *upstream)
 		       "select timeline_id from pg_control_checkpoint() where not pg_is_in_recovery()") &&
 	       (strtoul(buf_cstr(&s->output), NULL, 10) == n->last->timeline ||
 		       pg_fail(s, "the primary has not finished its first checkpoint"));
+}
+
+bool pg_needs_rebuild(struct pg_node *n)
+{
+	struct pg_server *s = &n->server;
+
+	return pg_has_own_writes(s) || (pg_has_file(s->statedir, "rewinding") && !pg_is_locked(n, "lock")) ||
+	       (n->last && pg_read_timeline(s) != n->last->timeline &&
+		       pg_is_recent(s->statedir, "rewind-failed", 2 * REWIND_RETRY_SEC));
 }
 
 /* ---- follow ---- */
@@ -280,11 +273,8 @@ static enum progress join_timeline(struct pg_node *n, const char *upstream)
 	if (!pg_load_recovery(n, &r))
 		return FOLLOW_WAITING;
 	/* An earlier run may have died between writing the setting and the reload. */
-	if (!points_at(n, r.conninfo, upstream, n->last->port)) {
-		pid_t pid = pg_find_postmaster(s).pid;
-
-		if (pid)
-			(void)kill(pid, SIGHUP);
+	if (!pg_points_at(n, r.conninfo, upstream, n->last->port)) {
+		pg_reload(s);
 		(void)pg_fail(s, "the standby does not load primary_conninfo from its configuration files");
 		return FOLLOW_WAITING;
 	}
@@ -323,7 +313,7 @@ static enum progress follow_in_pause(struct pg_node *n)
 
 	if (!pg_find_postmaster(s).pid || !pg_load_copy(n) || n->copy.is_writable)
 		return FOLLOW_DONE;
-	upstream = find_upstream(n);
+	upstream = pg_find_upstream(n);
 	if (upstream)
 		return pg_redirect(n, upstream, n->last->port) ? FOLLOW_DONE : FOLLOW_FAILED;
 	s->error[0] = '\0';
@@ -338,6 +328,8 @@ static enum progress follow_once(struct pg_node *n, bool has_record)
 	const char *upstream;
 	bool is_outdated;
 
+	if (pg_has_file(s->statedir, PG_REBUILDING_FILE))
+		return FOLLOW_DONE;
 	if (json_is_true(json_object_get(n->view, "paused")))
 		return has_record ? follow_in_pause(n) : FOLLOW_DONE;
 	if (!finish_rewind(s) || !pg_load_copy(n))
@@ -348,7 +340,7 @@ static enum progress follow_once(struct pg_node *n, bool has_record)
 		return FOLLOW_DONE;
 	if (n->copy.is_writable && !pg_demote(n))
 		return FOLLOW_FAILED;
-	upstream = has_record ? find_upstream(n) : NULL;
+	upstream = has_record ? pg_find_upstream(n) : NULL;
 	if (upstream && !pg_has_file(s->statedir, "election") &&
 		!pg_write_file(s, s->statedir, "election", bytes_str("0")))
 		return FOLLOW_FAILED;
@@ -356,8 +348,10 @@ static enum progress follow_once(struct pg_node *n, bool has_record)
 	if ((upstream && !pg_redirect(n, upstream, n->last->port)) ||
 		(!pg_find_postmaster(s).pid && !pg_start_standby(s, is_outdated)))
 		return FOLLOW_FAILED;
-	if (upstream)
+	if (upstream) {
+		pg_archive_drop_backlog(s);
 		return join_timeline(n, upstream);
+	}
 	s->error[0] = '\0';
 	return has_record && is_record_due(n) ? FOLLOW_WAITING : FOLLOW_DONE;
 }

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* postgres_server.h: one PostgreSQL data directory, its files and its server. Everything here blocks.
+/* server.h: one PostgreSQL data directory, its files and its server. Everything here blocks.
  *
  * The owner of the directory controls the paths in it. So a root process takes the owner's effective user id while
  * the server is open, and PostgreSQL's programs run as the owner. Our own files are in DATADIR.p2pos, where pg_rewind
  * and pg_basebackup neither copy nor delete them.
  *
  * A function that returns false has written `error`. */
-#ifndef P2POS_SERVICE_POSTGRES_SERVER_H
-#define P2POS_SERVICE_POSTGRES_SERVER_H
+#ifndef P2POS_SUPERVISOR_POSTGRES_SERVER_H
+#define P2POS_SUPERVISOR_POSTGRES_SERVER_H
 
 #include <limits.h>
 #include <sys/types.h>
@@ -21,6 +21,12 @@
 #define PG_QUERY_MS    10000
 
 #define PG_TIMELINE_SETTING "recovery_target_timeline"
+#define PG_SYNC_SETTING     "synchronous_standby_names"
+#define PG_CRASH_SETTING    "restart_after_crash"
+
+/* A primary that loses power must not leave pg_rewind or pg_basebackup waiting for hours. */
+#define PG_TRANSFER_OPTIONS                                                                                            \
+	" connect_timeout=5 keepalives_idle=10 keepalives_interval=5 keepalives_count=4 tcp_user_timeout=30000"
 
 struct pg_path {
 	char text[PATH_MAX];
@@ -35,6 +41,8 @@ struct pg_server {
 	uid_t uid;
 	gid_t gid;
 	bool is_root;
+	struct pg_conn *session, *checkpoint; /* libpq's connections; NULL: none */
+	pid_t only_pid;                       /* queries go to this postmaster or fail; 0: to any */
 	struct buf output; /* standard output of the last program, without the final line break */
 	struct buf errors; /* its standard error */
 	char error[2 * PG_REASON_SIZE];
@@ -57,6 +65,8 @@ bool pg_write_file(struct pg_server *s, const char *dir, const char *name, struc
 void pg_remove_file(const char *dir, const char *name);
 /* Was it written in the last `seconds`? */
 bool pg_is_recent(const char *dir, const char *name, int seconds);
+/* Does a server keep its own file of this name when it is rewound or rebuilt? */
+bool pg_is_configuration(const char *name);
 bool pg_create_statedir(struct pg_server *s);
 
 bool pg_read_system(struct pg_server *s, uint64_t *ret);
@@ -71,6 +81,8 @@ struct pg_program {
 	bool is_system;          /* found in PATH, and run as the user who started this process */
 	const char *password;    /* for PGPASSWORD; may be NULL */
 	int timeout_ms;
+	int (*function)(
+		const char *const *argv); /* if set, it runs in place of the program, and returns the exit code */
 };
 
 /* Runs it to its end. The error quotes what it printed. */
@@ -79,16 +91,52 @@ bool pg_run(struct pg_server *s, const struct pg_program *p);
  * process id, or -1 with `error`. */
 pid_t pg_spawn(struct pg_server *s, const char *const *argv);
 
-/* These leave their result in `output`. Columns are separated by '|'. */
-bool pg_query(struct pg_server *s, const char *sql, int timeout_ms);
-pid_t pg_spawn_query(struct pg_server *s, const char *sql);
-/* Connects to `host` with the credentials of primary_conninfo and the further `options`. */
-bool pg_query_remote(struct pg_server *s, const char *host, uint32_t port, const char *options, const char *sql);
+/* These leave their result in `output`. */
 bool pg_read_setting(struct pg_server *s, const char *name);  /* from the configuration files */
 bool pg_read_control(struct pg_server *s, const char *label); /* a line of pg_controldata */
 
-/* Sets it in postgresql.auto.conf, and has a running server reload. */
+/* ---- session.c ---- */
+
+/* The connection stays open. The result is in `output`, with a line for each row and '|' between the columns. */
+bool pg_query(struct pg_server *s, const char *sql, int timeout_ms);
+/* Connects to `host` with the credentials of primary_conninfo and the further `options`. */
+bool pg_query_remote(struct pg_server *s, const char *host, uint32_t port, const char *options, const char *sql);
+/* Reads a row of `count` integers. */
+bool pg_parse_numbers(struct pg_server *s, const char *row, uint64_t *to, size_t count);
+/* Does the postmaster answer a new connection? A refusal for too many clients is an answer. */
+bool pg_ping(struct pg_server *s);
+/* Requests a checkpoint on a second connection, unless it has done so. Returns true once, when that has completed. */
+bool pg_poll_checkpoint(struct pg_server *s);
+void pg_forget_checkpoint(struct pg_server *s);
+/* Pauses until the server closes the connection, a signal arrives or the time is over. */
+void pg_await_close(const struct pg_server *s, int timeout_ms);
+void pg_disconnect(struct pg_server *s);
+
+/* ---- settings.c ---- */
+
+/* As pg_read_setting(), but asks the running server if an invalid value makes the files unusable for a start. */
+bool pg_read_reloadable(struct pg_server *s, const char *name);
+/* Fails if the running server would ignore a reload, as it does after a syntax error or an unknown name. */
+bool pg_can_reload(struct pg_server *s);
+/* Sets it in postgresql.auto.conf, or removes it if `value` is NULL. After a change, a running server reloads. */
 bool pg_write_setting(struct pg_server *s, const char *name, const char *value);
+/* Sets primary_conninfo to `own` and primary_slot_name to `slot`. A backup of this copy gets `copied` and no slot. */
+bool pg_write_upstream(struct pg_server *s, const char *own, const char *slot, const char *copied);
+/* False after ALTER SYSTEM has undone that separation. */
+bool pg_hides_upstream(struct pg_server *s);
+/* Call it before standby.signal is removed. A server then starts only with hba_file on its command line. */
+bool pg_block_start(struct pg_server *s);
+bool pg_unblock_start(struct pg_server *s);
+/* Creates standby.signal, and undoes pg_block_start(). */
+bool pg_make_standby(struct pg_server *s);
+
+/* A standby does not start with a lower max_connections, for example, than its last primary had. */
+#define PG_MINIMUMS 5
+struct pg_minimums {
+	char options[PG_MINIMUMS][64]; /* for the command line of a server whose settings are too low */
+	size_t count;
+};
+struct pg_minimums pg_find_minimums(struct pg_server *s);
 
 /* ---- the server ---- */
 
@@ -96,10 +144,14 @@ struct pg_postmaster {
 	pid_t pid; /* 0: it does not run */
 	uint32_t port;
 	char host[PG_PATH_SIZE];
-	bool accepts_connections;
+	bool accepts_connections, is_stopping;
 };
 
 struct pg_postmaster pg_find_postmaster(const struct pg_server *s);
+/* Is this a live process of the server? */
+bool pg_has_process(const struct pg_server *s, long pid);
+/* Has a running server read its configuration files again. */
+void pg_reload(const struct pg_server *s);
 /* Call it before a standby starts. */
 void pg_forget_unused_timelines(const struct pg_server *s);
 /* Outside the supervised process tree: with pg_ctlcluster, which uses systemd, or with pg_ctl. A copy that

@@ -1,16 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* postgres.h: what --postgres stands for, and its prerequisites.
  *
- * The option expands to five commands, each of them `p2posctl service postgres ACTION DATADIR`. They use only
- * service.get, lease.value and lease.store, and read P2POS_SERVICE, P2POS_SOCKET and P2POS_LEASE_TOKEN. The decisions
- * are in proto/service/postgres.h. */
-#ifndef P2POS_SERVICE_POSTGRES_H
-#define P2POS_SERVICE_POSTGRES_H
+ * The option expands to six commands, each of them `p2posctl service postgres ACTION DATADIR`. They use only
+ * service.get, lease.value and lease.store, and read P2POS_SERVICE, P2POS_SOCKET, P2POS_LEASE_TOKEN and
+ * P2POS_POSTGRES, which has further settings of the definition. The decisions are in proto/service/postgres.h. */
+#ifndef P2POS_SUPERVISOR_POSTGRES_POSTGRES_H
+#define P2POS_SUPERVISOR_POSTGRES_POSTGRES_H
 
-#include "cli/service/resource.h"
+#include "cli/supervisor/resource.h"
 #include "proto/service/definition.h"
 
 #define POSTGRES_WORDS             10
+#define POSTGRES_HUNG_STOP_MS      500 /* for a primary that has failed its check */
 #define POSTGRES_FOLLOW_RETRY_MS   1000
 #define POSTGRES_FOLLOW_TIMEOUT_MS (24 * 3600 * INT64_C(1000)) /* pg_rewind may have to copy a whole database */
 
@@ -29,16 +30,24 @@ struct postgres_commands {
 	char *check[POSTGRES_WORDS];
 	/* A foreground command. Run it with `terminates_command_only` (supervisor.h). */
 	char *primary[POSTGRES_WORDS];
+	/* For monitor_link.h. */
+	char *monitor[POSTGRES_WORDS];
 
 	/* Private. */
 	char program[DEFINITION_TEXT_MAX], datadir[DEFINITION_TEXT_MAX + 1], synchronous[40], max_lag[40];
 };
 
-/* Validates `datadir` and changes nothing. Free the result with free(). Returns NULL on an error. */
+/* Validates `datadir` and sets P2POS_POSTGRES. Free the result with free(). Returns NULL on an error. */
 struct postgres_commands *postgres_expand(const struct definition *d, const char *datadir, struct resource_error *ret);
+
+/* Sets P2POS_POSTGRES again, for the commands that start from now on. */
+void postgres_export_settings(const struct definition *d);
 
 /* For `service add`: prints each prerequisite that is not met, with its fix. Blocks for a few seconds at most.
  * Returns 0, or the exit code of an error that has been printed. */
 int postgres_verify(struct cli *c, const char *datadir, int64_t synchronous);
+
+/* `service postgres`. Returns the exit code. */
+int cmd_service_postgres(struct cli *c);
 
 #endif

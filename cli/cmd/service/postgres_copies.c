@@ -1,0 +1,88 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/cmd/service/postgres_copies.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "cli/rpc.h"
+#include "cli/ui/out.h"
+#include "cli/ui/progress.h"
+#include "cli/ui/wrap.h"
+
+static const char *name_candidate(const struct cli *c, const json_t *candidate, char to[OUT_WHO_SIZE])
+{
+	const char *name = out_name(candidate, "peer_id");
+
+	return name ? name : out_peer(c, out_text(candidate, "peer_id"), to);
+}
+
+static const char *format_number(const json_t *copy, const char *key, bool has_unit, char to[32])
+{
+	if (!json_is_integer(json_object_get(copy, key)))
+		return "-";
+	if (has_unit)
+		return progress_format_bytes((uint64_t)out_number(copy, key), to);
+	(void)snprintf(to, 32, "%lld", out_number(copy, key));
+	return to;
+}
+
+/* The service's own reason has been printed above. */
+static void print_problems(struct cli *c, const json_t *candidate, const char *reason)
+{
+	const json_t *problem;
+	size_t i;
+
+	json_array_foreach (json_object_get(json_object_get(candidate, "postgres"), "problems"), i, problem) {
+		struct buf text = BUF_INIT;
+		char node[OUT_WHO_SIZE];
+
+		(void)buf_printf(&text, "%s %s", name_candidate(c, candidate, node), out_text(problem, "text"));
+		if (strcmp(buf_cstr(&text), reason) != 0)
+			wrap_print("! ", buf_cstr(&text));
+		buf_deinit(&text);
+	}
+}
+
+void postgres_print_copies(struct cli *c, const json_t *service)
+{
+	static const char *const headings[] = {"COPY", "ROLE", "TIMELINE", "LAG", "SYNCHRONOUS", NULL};
+	const json_t *candidates = json_object_get(service, "candidates"), *candidate;
+	struct out_table *t = NULL;
+	size_t i;
+
+	json_array_foreach (candidates, i, candidate) {
+		const json_t *copy = json_object_get(candidate, "postgres");
+		char node[OUT_WHO_SIZE], timeline[32], lag[32];
+
+		if (!json_is_object(copy))
+			continue;
+		t = t ? t : out_table_new(c, headings);
+		out_table_row(t, (const char *const[]){name_candidate(c, candidate, node), out_text(copy, "role"),
+					 format_number(copy, "timeline", false, timeline),
+					 format_number(copy, "lag_bytes", c->tty, lag),
+					 json_is_true(json_object_get(copy, "synchronous")) ? "yes" : "no"});
+	}
+	if (!t)
+		return;
+	putchar('\n');
+	out_table_print(t);
+	json_array_foreach (candidates, i, candidate)
+		print_problems(c, candidate, out_text(service, "reason"));
+}
+
+void postgres_warn_of_move(struct cli *c, const char *name)
+{
+	json_t *service, *candidate;
+	char error[32], node[OUT_WHO_SIZE];
+	size_t i;
+
+	if (rpc_try(c, "service.get", json_pack("{s:s}", "service", name), 0, &service, error))
+		return; /* the move reports it */
+	json_array_foreach (json_object_get(service, "candidates"), i, candidate)
+		if (json_is_true(json_object_get(json_object_get(candidate, "postgres"), "local_slots")))
+			out_note(c,
+				"warning: the logical replication slots on %s do not move, so their subscribers will "
+				"stop",
+				name_candidate(c, candidate, node));
+	json_decref(service);
+}

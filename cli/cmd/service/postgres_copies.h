@@ -1,0 +1,15 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* postgres_copies.h: what `service show` and `service move` say about the copies of a PostgreSQL service. */
+#ifndef P2POS_CLI_CMD_SERVICE_POSTGRES_COPIES_H
+#define P2POS_CLI_CMD_SERVICE_POSTGRES_COPIES_H
+
+#include <jansson.h>
+
+#include "cli/cli.h"
+
+/* Prints a table and the problems. Prints nothing if no candidate of `service` reports a copy. */
+void postgres_print_copies(struct cli *c, const json_t *service);
+/* Warns if a move of this service would stop a logical subscriber. */
+void postgres_warn_of_move(struct cli *c, const char *name);
+
+#endif

@@ -1,0 +1,20 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* archive.h: hands the backlog of the WAL archiver to the next primary.
+ *
+ * A standby marks each segment as archived when it receives it, and a former primary archives nothing. So the segments
+ * that wait at the time of a move would never reach the archive. */
+#ifndef P2POS_SUPERVISOR_POSTGRES_ARCHIVE_H
+#define P2POS_SUPERVISOR_POSTGRES_ARCHIVE_H
+
+#include "cli/supervisor/postgres/server.h"
+
+/* The oldest segment that a stopped primary has not archived, or "". */
+void pg_archive_find_backlog(struct pg_server *s, char ret[PG_SEGMENT_SIZE]);
+/* Notes that the record has passed the segments from `first` on to the next primary. */
+void pg_archive_offer_backlog(struct pg_server *s, const char *first);
+/* Once there is a next primary: marks them as archived here, because many archive commands fail if the file exists. */
+void pg_archive_drop_backlog(struct pg_server *s);
+/* Marks the segments from `first` on as waiting. Returns false if this copy no longer has `first`. */
+bool pg_archive_take_backlog(const struct pg_server *s, const char *first);
+
+#endif

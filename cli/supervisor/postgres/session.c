@@ -1,0 +1,265 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* session.c: queries through libpq. The library is loaded on first use, so other services do not need it. */
+#include <dlfcn.h>
+#include <inttypes.h>
+#include <libpq-fe.h>
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "cli/cli.h"
+#include "cli/local/service_file.h"
+#include "cli/supervisor/postgres/server.h"
+#include "proto/base/text.h"
+
+#define LIBRARY "libpq.so.5"
+/* clang-format off */
+#define FUNCTIONS(X) \
+	X(PQclear) X(PQconnectdb) X(PQconnectdbParams) X(PQconsumeInput) X(PQerrorMessage) X(PQexec) X(PQfinish) \
+	X(PQgetResult) X(PQgetvalue) X(PQisBusy) X(PQnfields) X(PQntuples) X(PQpingParams) X(PQresultStatus) \
+	X(PQsendQuery) X(PQsetNoticeProcessor) X(PQsocket) X(PQstatus)
+/* clang-format on */
+#define DECLARE(name) __typeof__(name) *(name);
+#define RESOLVE(name) missing += (pq.name = (__typeof__(pq.name))dlsym(library, #name)) == NULL;
+
+static struct {
+	bool is_loaded;
+	FUNCTIONS(DECLARE)
+} pq;
+
+static bool load_library(struct pg_server *s)
+{
+	char bundled[PATH_MAX], flaw[SERVICE_FILE_ERROR_SIZE];
+	unsigned missing = 0;
+	void *library = NULL;
+
+	if (pq.is_loaded)
+		return true;
+	/* An older library rejects the keywords that pg_basebackup writes, so the one beside the server comes first.
+	 * Root does not run code that another user can replace. */
+	pg_act_as_owner(s, false);
+	if (realpath(pg_path_in(s->bindir, "../lib/" LIBRARY).text, bundled) &&
+		(!s->is_root || service_file_check_access(bundled, flaw) == CLI_OK))
+		library = dlopen(bundled, RTLD_NOW);
+	pg_act_as_owner(s, true);
+	if (!library)
+		library = dlopen(LIBRARY, RTLD_NOW);
+	if (!library)
+		return pg_fail(s, "cannot load PostgreSQL's client library: %s", dlerror());
+	FUNCTIONS(RESOLVE)
+	pq.is_loaded = missing == 0;
+	return pq.is_loaded || pg_fail(s, LIBRARY " lacks %u of the functions that are needed", missing);
+}
+
+static void close_connection(PGconn **conn)
+{
+	if (*conn)
+		pq.PQfinish(*conn);
+	*conn = NULL;
+}
+
+void pg_forget_checkpoint(struct pg_server *s)
+{
+	close_connection(&s->checkpoint);
+}
+
+void pg_disconnect(struct pg_server *s)
+{
+	close_connection(&s->session);
+	close_connection(&s->checkpoint);
+}
+
+static bool fail_with_message(struct pg_server *s, const PGconn *conn)
+{
+	const char *all = pq.PQerrorMessage(conn), *fatal = strstr(all, "FATAL:"), *text = fatal ? fatal : all;
+	struct buf line = BUF_INIT;
+
+	(void)text_escape(&line, bytes_of(text, strcspn(text, "\n")), PG_REASON_SIZE);
+	(void)pg_fail(s, "the query failed: %s", buf_cstr(&line));
+	buf_deinit(&line);
+	return false;
+}
+
+/* ---- connecting ---- */
+
+static const char *const keywords[] = {
+	"host", "port", "passfile", "dbname", "application_name", "connect_timeout", "options", NULL};
+
+struct target {
+	struct pg_postmaster postmaster;
+	struct pg_path passfile;
+	char port[16];
+	const char *values[sizeof(keywords) / sizeof(keywords[0])];
+};
+
+static bool find_target(struct pg_server *s, struct target *t)
+{
+	struct pg_postmaster m = pg_find_postmaster(s);
+
+	/* The options keep a role's or a database's own settings from changing or cancelling a query. */
+	*t = (struct target){m, pg_path_in(s->home, ".pgpass"), "",
+		{m.host[0] ? t->postmaster.host : "localhost", t->port, t->passfile.text, "postgres", "p2pos", "10",
+			"-csearch_path=pg_catalog -cstatement_timeout=0 -csynchronous_commit=local"}};
+	(void)snprintf(t->port, sizeof(t->port), "%" PRIu32, m.port);
+	if (!m.accepts_connections)
+		return pg_fail(s, m.pid ? "PostgreSQL is starting or shutting down" : "PostgreSQL is not running");
+	return load_library(s);
+}
+
+static void ignore_notice(void *arg, const char *message)
+{
+	(void)arg;
+	(void)message;
+}
+
+static PGconn *open_connection(struct pg_server *s)
+{
+	struct target t;
+	PGconn *conn;
+
+	if (!find_target(s, &t))
+		return NULL;
+	conn = pq.PQconnectdbParams(keywords, t.values, 0);
+	(void)pq.PQsetNoticeProcessor(conn, ignore_notice, NULL);
+	if (pq.PQstatus(conn) != CONNECTION_OK)
+		(void)fail_with_message(s, conn);
+	else if (s->only_pid && pg_find_postmaster(s).pid != s->only_pid)
+		(void)pg_fail(s, "PostgreSQL was restarted outside the service");
+	else
+		return conn;
+	pq.PQfinish(conn);
+	return NULL;
+}
+
+bool pg_ping(struct pg_server *s)
+{
+	struct target t;
+
+	return find_target(s, &t) && (pq.PQpingParams(keywords, t.values, 0) == PQPING_OK ||
+					     pg_fail(s, "PostgreSQL does not accept connections"));
+}
+
+static bool await_input(const PGconn *conn, int timeout_ms)
+{
+	return poll(&(struct pollfd){conn ? pq.PQsocket(conn) : -1, POLLIN, 0}, 1, timeout_ms) > 0;
+}
+
+void pg_await_close(const struct pg_server *s, int timeout_ms)
+{
+	(void)await_input(s->session, timeout_ms);
+}
+
+/* ---- queries ---- */
+
+/* Returns false for an error. */
+static bool append_rows(struct buf *out, PGresult *take_result)
+{
+	ExecStatusType status = pq.PQresultStatus(take_result);
+
+	for (int row = 0; row < pq.PQntuples(take_result); row++)
+		for (int i = 0, count = pq.PQnfields(take_result); i < count; i++)
+			(void)buf_printf(out, "%s%c", pq.PQgetvalue(take_result, row, i), i + 1 < count ? '|' : '\n');
+	pq.PQclear(take_result);
+	return status == PGRES_TUPLES_OK || status == PGRES_COMMAND_OK;
+}
+
+static bool await_result(struct pg_server *s, int64_t until)
+{
+	while (pq.PQisBusy(s->session)) {
+		int64_t left = until - cli_clock_ms();
+
+		if (left <= 0)
+			return pg_fail(s, "PostgreSQL did not answer a query in time");
+		if (await_input(s->session, left > INT_MAX ? -1 : (int)left) && !pq.PQconsumeInput(s->session))
+			return fail_with_message(s, s->session);
+	}
+	return true;
+}
+
+bool pg_query(struct pg_server *s, const char *sql, int timeout_ms)
+{
+	int64_t until = timeout_ms == PG_NO_TIMEOUT ? INT64_MAX : cli_clock_ms() + timeout_ms;
+	bool is_sent, ok = true;
+
+	/* An idle session gets input only when the server ends it. */
+	if (await_input(s->session, 0))
+		close_connection(&s->session);
+	if (!s->session)
+		s->session = open_connection(s);
+	if (!s->session)
+		return false;
+	is_sent = pq.PQsendQuery(s->session, sql) || fail_with_message(s, s->session);
+	buf_reset(&s->output);
+	while (is_sent && await_result(s, until)) {
+		PGresult *result = pq.PQgetResult(s->session);
+
+		if (!result) {
+			buf_truncate(&s->output, s->output.len ? s->output.len - 1 : 0);
+			return ok;
+		}
+		if (!append_rows(&s->output, result))
+			ok = fail_with_message(s, s->session);
+	}
+	close_connection(&s->session);
+	return false;
+}
+
+bool pg_parse_numbers(struct pg_server *s, const char *row, uint64_t *to, size_t count)
+{
+	for (size_t i = 0; i < count; i++) {
+		char *end;
+
+		to[i] = strtoull(row, &end, 10);
+		if (end == row || *end != (i + 1 < count ? '|' : '\0'))
+			return pg_fail(s, "cannot understand column %zu of PostgreSQL's answer", i + 1);
+		row = end + 1;
+	}
+	return true;
+}
+
+bool pg_poll_checkpoint(struct pg_server *s)
+{
+	bool ok;
+
+	if (!s->checkpoint) {
+		s->checkpoint = open_connection(s);
+		if (s->checkpoint && !pq.PQsendQuery(s->checkpoint, "checkpoint"))
+			close_connection(&s->checkpoint);
+		return false;
+	}
+	ok = pq.PQconsumeInput(s->checkpoint);
+	if (ok && pq.PQisBusy(s->checkpoint))
+		return false;
+	ok = ok && append_rows(&s->output, pq.PQgetResult(s->checkpoint));
+	close_connection(&s->checkpoint);
+	return ok;
+}
+
+static int print_remote_rows(const char *const *argv)
+{
+	PGconn *conn = pq.PQconnectdb(argv[1]);
+	struct buf rows = BUF_INIT;
+	bool ok = pq.PQstatus(conn) == CONNECTION_OK && append_rows(&rows, pq.PQexec(conn, argv[2]));
+
+	(void)dprintf(ok ? STDOUT_FILENO : STDERR_FILENO, "%s", ok ? buf_cstr(&rows) : pq.PQerrorMessage(conn));
+	buf_deinit(&rows);
+	pq.PQfinish(conn);
+	return !ok;
+}
+
+/* The owner chooses primary_conninfo, which can make libpq load code. So a process without privileges connects. */
+bool pg_query_remote(struct pg_server *s, const char *host, uint32_t port, const char *options, const char *sql)
+{
+	struct buf conninfo = BUF_SECRET(0);
+	bool ok = load_library(s) && pg_read_setting(s, "primary_conninfo") &&
+		  (pg_conninfo_redirect(&conninfo, NULL, buf_cstr(&s->output), host, port, "p2pos") == 0 ||
+			  pg_fail(s, "primary_conninfo is not a list of keyword=value pairs"));
+
+	(void)buf_printf(&conninfo, " connect_timeout=3 dbname=postgres %s", options);
+	ok = ok && pg_run(s, &(struct pg_program){(const char *[]){"the query", buf_cstr(&conninfo), sql, NULL},
+				     .function = print_remote_rows, .timeout_ms = PG_QUERY_MS});
+	buf_deinit(&conninfo);
+	return ok;
+}

@@ -1,0 +1,165 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* settings.c: what the service changes in the configuration of a copy.
+ *
+ * It edits postgresql.auto.conf. ALTER SYSTEM would need a running server, and would put a password into its log. */
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/file.h>
+#include <unistd.h>
+
+#include "cli/supervisor/postgres/server.h"
+
+#define AUTO_CONF "postgresql.auto.conf"
+/* Backups leave out files with this prefix. A restored copy with a standby's name would acknowledge commits. */
+#define OWN_CONF     "global/pgsql_tmp.p2pos-standby"
+#define INCLUDE_LINE "include_if_exists = '" OWN_CONF "'"
+/* PostgreSQL exits with an error that quotes the path. */
+#define BLOCK_LINE "hba_file = '/only p2pos may start this server'"
+
+bool pg_read_reloadable(struct pg_server *s, const char *name)
+{
+	char sql[128];
+
+	if (pg_read_setting(s, name))
+		return true;
+	(void)snprintf(sql, sizeof(sql), "show %s", name);
+	return pg_find_postmaster(s).accepts_connections && pg_query(s, sql, PG_QUERY_MS);
+}
+
+bool pg_can_reload(struct pg_server *s)
+{
+	static const char sql[] =
+		"select min(error || coalesce(' in ' || sourcefile || ', line ' || sourceline, '')) "
+		"from pg_file_settings having not bool_or(applied)";
+
+	return pg_query(s, sql, PG_QUERY_MS) &&
+	       (s->output.len == 0 || pg_fail(s, "the configuration cannot be reloaded: %s", buf_cstr(&s->output)));
+}
+
+static void put_setting(struct buf *out, const char *name, const char *value)
+{
+	(void)buf_printf(out, "%s = '", name);
+	for (const char *p = value; *p; p++) {
+		if (*p == '\'' || *p == '\\' || *p == '\n')
+			(void)buf_put_u8(out, *p == '\'' ? '\'' : '\\');
+		(void)buf_put_u8(out, *p == '\n' ? 'n' : (uint8_t)*p);
+	}
+	(void)buf_put_str(out, "'\n");
+}
+
+static bool begins_with_any(const char *line, const char *const *names)
+{
+	for (; *names; names++)
+		if (strncasecmp(line, *names, strlen(*names)) == 0 && strchr(" \t=", line[strlen(*names)]))
+			return true;
+	return false;
+}
+
+/* Replaces the lines that begin with one of `names` by `lines`. Sets `has_changed` if they differed. */
+static bool replace_lines(
+	struct pg_server *s, const char *file, const char *const *names, const char *lines, bool *has_changed)
+{
+	struct buf before = BUF_SECRET(0), kept = BUF_SECRET(0), replaced = BUF_SECRET(0);
+	int lock = open(pg_path_in(s->datadir, "PG_VERSION").text, O_RDWR | O_CLOEXEC); /* against other actions */
+	bool ok = ((lock >= 0 && flock(lock, LOCK_EX) == 0) || pg_fail(s, "cannot lock %s/PG_VERSION", s->datadir)) &&
+		  (!pg_has_file(s->datadir, file) || pg_read_file(s, s->datadir, file, &before));
+	char *rest = (char *)buf_cstr(&before), *line;
+
+	while (before.len && (line = strsep(&rest, "\n")))
+		if (line[0])
+			(void)buf_printf(begins_with_any(line, names) ? &replaced : &kept, "%s\n", line);
+	if (ok && strcmp(buf_cstr(&replaced), lines) != 0) {
+		struct pg_path dir = pg_path_in(s->datadir, file);
+		char *slash = strrchr(dir.text, '/');
+
+		*slash = '\0';
+		(void)buf_put_str(&kept, lines);
+		ok = pg_write_file(s, dir.text, slash + 1, buf_bytes(&kept));
+		*has_changed = true;
+	}
+	if (lock >= 0)
+		close(lock);
+	buf_deinit(&before);
+	buf_deinit(&kept);
+	buf_deinit(&replaced);
+	return ok;
+}
+
+bool pg_write_setting(struct pg_server *s, const char *name, const char *value)
+{
+	struct buf line = BUF_SECRET(0);
+	bool has_changed = false, ok;
+
+	if (value)
+		put_setting(&line, name, value);
+	ok = replace_lines(s, AUTO_CONF, (const char *[]){name, NULL}, buf_cstr(&line), &has_changed);
+	if (has_changed)
+		pg_reload(s);
+	buf_deinit(&line);
+	return ok;
+}
+
+bool pg_write_upstream(struct pg_server *s, const char *own, const char *slot, const char *copied)
+{
+	static const char include[] = INCLUDE_LINE;
+	static const char *const names[] = {"primary_conninfo", "primary_slot_name", include, NULL};
+	struct buf hidden = BUF_SECRET(0), visible = BUF_SECRET(0);
+	bool has_changed = false, ok;
+
+	put_setting(&hidden, "primary_conninfo", own);
+	put_setting(&hidden, "primary_slot_name", slot);
+	put_setting(&visible, "primary_conninfo", copied);
+	(void)buf_put_str(&visible, INCLUDE_LINE "\n");
+	ok = replace_lines(s, OWN_CONF, names, buf_cstr(&hidden), &has_changed) &&
+	     replace_lines(s, AUTO_CONF, names, buf_cstr(&visible), &has_changed);
+	if (has_changed)
+		pg_reload(s);
+	buf_deinit(&hidden);
+	buf_deinit(&visible);
+	return ok;
+}
+
+bool pg_hides_upstream(struct pg_server *s)
+{
+	return pg_read_file(s, s->datadir, AUTO_CONF, &s->output) && strstr(buf_cstr(&s->output), INCLUDE_LINE);
+}
+
+bool pg_block_start(struct pg_server *s)
+{
+	return replace_lines(s, AUTO_CONF, (const char *[]){BLOCK_LINE, NULL}, BLOCK_LINE "\n", &(bool){false});
+}
+
+bool pg_unblock_start(struct pg_server *s)
+{
+	return replace_lines(s, AUTO_CONF, (const char *[]){BLOCK_LINE, NULL}, "", &(bool){false});
+}
+
+bool pg_make_standby(struct pg_server *s)
+{
+	return (pg_has_file(s->datadir, "standby.signal") ||
+		       pg_write_file(s, s->datadir, "standby.signal", bytes_str(""))) &&
+	       pg_unblock_start(s);
+}
+
+struct pg_minimums pg_find_minimums(struct pg_server *s)
+{
+	static const struct {
+		const char *name, *label;
+	} settings[PG_MINIMUMS] = {{"max_connections", "max_connections setting"},
+		{"max_worker_processes", "max_worker_processes setting"},
+		{"max_wal_senders", "max_wal_senders setting"},
+		{"max_prepared_transactions", "max_prepared_xacts setting"},
+		{"max_locks_per_transaction", "max_locks_per_xact setting"}};
+	struct pg_minimums m = {0};
+
+	for (size_t i = 0; i < PG_MINIMUMS && pg_read_control(s, settings[i].label); i++) {
+		long minimum = strtol(buf_cstr(&s->output), NULL, 10);
+
+		if (pg_read_setting(s, settings[i].name) && strtol(buf_cstr(&s->output), NULL, 10) < minimum)
+			(void)snprintf(
+				m.options[m.count++], sizeof(m.options[0]), "-c%s=%ld", settings[i].name, minimum);
+	}
+	return m;
+}

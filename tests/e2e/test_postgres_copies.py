@@ -1,0 +1,249 @@
+# SPDX-License-Identifier: Apache-2.0
+"""docs/guides/postgresql-copies.md with real PostgreSQL servers: status, `service postgres rebuild`, and slots."""
+import os
+import pathlib
+import shutil
+import signal
+import unittest
+from typing import Any
+
+from advice import Desk, runs
+from p2pos import P2POSCTL, PATIENCE, Answer, Cluster, Failed, run, wait_until
+from postgres_site import AS_POSTGRES, BIN, PASSWORD, Copy, PostgresSite
+from test_service_postgres import OPTIONS, SMALL, long_test, with_stack
+
+# A slot keeps 16 MB.
+LITTLE_WAL = "wal_keep_size = 2MB\nmin_wal_size = 2MB\nmax_wal_size = 4MB\n"
+
+
+def rebuild(copy: Copy, *options: object) -> Answer:
+    return copy.node.ctl("service", "postgres", "rebuild", copy.dir, *options, check=False)
+
+
+def stop_postgres(copy: Copy) -> None:
+    copy.run_program("pg_ctl", "stop", "-s", "-D", copy.dir)
+
+
+def write_wal(primary: Copy, megabytes: int) -> None:
+    primary.query("set synchronous_commit = local; select pg_logical_emit_message(true, 'x', repeat('x', 1000000)) "
+                  f"from generate_series(1, {megabytes})")
+
+
+def wait_rows(copy: Copy, sql: str, *rows: str) -> None:
+    wait_until(f"{sql} gives {rows}", lambda: sorted(copy.query(sql)) == sorted(rows), pause=0.2)
+
+
+def list_leftovers(copy: Copy) -> list[str]:
+    return [p.name for p in pathlib.Path(f"{copy.dir}.p2pos").iterdir() if p.is_dir() or p.name == "rebuilding"]
+
+
+@unittest.skipUnless(os.geteuid() == 0 and BIN, "needs root and PostgreSQL")
+class Copies(unittest.TestCase):
+    def make_site(self, settings: str = "") -> list[Copy]:
+        self.site = PostgresSite(self.stack, self.stack.enter_context(Cluster(2)).form(), SMALL + settings)
+        return self.site.copies
+
+    def start_services(self, *options: str) -> None:
+        a, b = self.site.copies
+        for copy in a, b:
+            copy.start_service(*OPTIONS, *options)
+        self.site.wait_settled(a, [b], "--synchronous" in options)
+
+    def wait_status(self, copy: Copy, *problems: str, **fields: Any) -> None:
+        """Until every node shows it."""
+        def is_shown() -> bool:
+            for observer in self.site.copies:
+                status, = (x["postgres"] for x in self.site.read_view(observer)["candidates"]
+                           if x["peer_id"] == copy.node.peer_id)
+                if not status or status | fields != status or tuple(p["code"] for p in status["problems"]) != problems:
+                    raise Failed(str(status))
+            return True
+        wait_until(f"{copy.node.name} has {problems} and {fields}", is_shown, pause=0.3)
+
+    def assert_refused(self, answer: Answer, text: str) -> None:
+        self.assertNotEqual(answer.code, 0)
+        self.assertIn(text, answer.err)
+
+    @runs("%.100s; replace it: p2posctl service postgres rebuild %s")
+    @with_stack
+    def test_a_standby_outlasts_its_slot_and_is_rebuilt(self):
+        a, b = self.make_site(LITTLE_WAL)
+        self.start_services("--synchronous")
+        self.wait_status(a, role="primary", timeline=1, synchronous=True)
+        self.wait_status(b, role="standby", timeline=1, synchronous=True, lag_bytes=0)
+        self.assertRegex(a.node.ctl("service", "show", "db").out, r"standby\s+1\s+\d+\s+yes")
+        self.assert_refused(rebuild(a, "--yes"), "is the primary")
+        a.query("insert into log values (1)")
+        position, = a.query("select pg_current_wal_flush_lsn()")
+        wait_rows(a, f"select slot_name from pg_replication_slots where restart_lsn >= '{position}'", b.name)
+
+        b.stop_service(signal.SIGTERM)
+        stop_postgres(b)
+        segment = a.dir / "pg_wal" / a.query("select pg_walfile_name(pg_current_wal_flush_lsn())")[0]
+        write_wal(a, 8)
+        a.query("checkpoint")
+        self.assertTrue(segment.exists())
+        self.wait_status(a, "commits_blocked")
+        self.assertEqual(self.site.read_view(b)["level"], "critical")
+        self.assertEqual(b.node.rpc("node.status")["verdict"]["text"], "service db cannot commit")
+        self.assertIn('p2pos_postgres_commits_blocked{service="db"} 1', a.node.ctl("metrics").out)
+        write_wal(a, 12)
+        wait_until("the slot gives up", lambda: a.query("checkpoint") or not segment.exists(), pause=0.5)
+
+        b.start_service(*OPTIONS, "--synchronous")
+        self.wait_status(b, "wal_missing")
+        self.site.wait_state(b, "not_ready", "rebuild")
+        Desk(b.node).follow(self.site.read_candidate(b)["reason"])
+        self.site.wait_settled(a, [b], is_synchronous=True)
+        self.wait_status(a)
+        self.assertEqual((b.query("table log"), list_leftovers(b)), (["1"], []))
+
+    @with_stack
+    def test_a_new_server_becomes_a_standby_and_a_failure_keeps_its_data(self):
+        a, b = self.make_site()
+        source, wal = ("--from", a.node.host, "--port", a.port), b.base / "wal"
+        self.assert_refused(rebuild(a, "--yes", *source), "runs as a primary")
+        self.assert_refused(rebuild(a, "--yes", "--from", b.node.host, "--port", b.port), "is a standby")
+        stop_postgres(b)
+        shutil.rmtree(b.dir)
+        wait_rows(a, "select pid from pg_stat_replication")
+        self.assert_refused(rebuild(a, "--yes", *source), "runs as a primary")
+        b.run_program("initdb", "-D", b.dir, "-N", "--no-locale", "--waldir", wal)
+        b.settings += f"primary_conninfo = 'user=repl passfile={b.base}/pgpass'\n"
+        run([*AS_POSTGRES, "install", "-m", "600", "/dev/null", b.base / "pgpass"])
+        (b.base / "pgpass").write_text(f"*:*:*:repl:{PASSWORD}\n")
+        b.start_postgres()
+        b.query("create table own as select 7")
+        self.assert_refused(rebuild(b, "--yes"), "name it with --from")
+        self.assert_refused(rebuild(b, "--port", "65536"), "--port must be")
+        self.assert_refused(rebuild(b, *source), "confirm with --yes")
+        with (sparse := a.dir / "base/1/99999").open("w") as file:
+            file.truncate(shutil.disk_usage(b.dir).total)
+        self.assert_refused(rebuild(b, *source), "not enough disk space")
+        sparse.unlink()
+
+        (b.dir / "postgresql.conf").write_text(b.settings + "shared_preload_libraries = missing\n")
+        self.assert_refused(rebuild(b, "--yes", *source), "the old data is in place, and its server is stopped")
+        b.start_postgres()
+        self.assertEqual((b.query("table own"), list_leftovers(b)), (["7"], []))
+
+        answer = rebuild(b, "--yes", *source, "--field", "old_data")
+        self.assertEqual(answer.code, 0, answer.err)
+        a.query("select pg_switch_wal(); insert into log values (1)")
+        wait_rows(b, "table log", "1")
+        self.assertEqual(((b.dir / "pg_wal").readlink(), wal.is_symlink()), (wal, False))
+        stop_postgres(b)
+        b.dir = pathlib.Path(answer.out.strip())
+        b.start_postgres()
+        self.assertEqual(b.query("table own"), ["7"])
+
+    @with_stack
+    def test_a_wal_directory_that_is_a_mount_point_is_refused(self):
+        a, b = self.make_site()
+        mounted = ("unshare", "-m", "sh", "-c", f'mount -t tmpfs none {b.dir}/pg_wal && exec "$@"', "-")
+        self.assert_refused(run([*mounted, P2POSCTL, "service", "postgres", "rebuild", b.dir, "--yes", "--from", a.node.host,
+                                 "--port", a.port], check=False), "pg_wal is a mount point")
+
+    @long_test
+    @with_stack
+    def test_a_killed_rebuild_keeps_the_copy_out_until_the_old_data_is_back(self):
+        a, b = self.make_site()
+        self.start_services("--synchronous")
+        a.query("insert into log values (1)")
+        inode = b.dir.stat().st_ino
+        (b.dir / "postgresql.conf").write_text(b.settings + "hot_standby = off\n")  # the new copy never answers
+        command = b.start_program([P2POSCTL, "--socket", b.node.socket, "service", "postgres", "rebuild", b.dir, "--yes"],
+                                  b.base / "rebuild.log")
+        wait_until("the exchange", lambda: b.dir.stat().st_ino != inode)
+        wait_rows(a, "select sync_state from pg_stat_replication", "async")
+        self.assert_refused(rebuild(b, "--yes"), "another rebuild is running")
+        command.kill()
+        command.wait(PATIENCE)
+        self.wait_status(b, role="rebuilding")
+        self.site.wait_state(b, "not_ready", "rebuild")
+        a.stop_service()
+        wait_until("the lease ends", lambda: not self.site.read_view(b)["holder"], pause=0.3)
+        pathlib.Path(f"{b.dir}.p2pos/staging/postgresql.conf").write_text(b.settings)
+        (b.dir / "standby.signal").rename(b.dir / "hidden")
+        self.assert_refused(rebuild(b, "--yes"), "was promoted during a rebuild")
+        (b.dir / "hidden").rename(b.dir / "standby.signal")
+        moved = pathlib.Path(f"{b.dir}.p2pos/staging").rename(b.base / "moved")
+        self.assert_refused(rebuild(b, "--yes"), "no other server is the primary")
+        self.assertEqual(list_leftovers(b), ["rebuilding"])
+        moved.rename(f"{b.dir}.p2pos/staging")
+        self.assert_refused(rebuild(b, "--yes"), "no other server is the primary")
+        self.site.wait_state(b, "running")
+        self.assertEqual((b.dir.stat().st_ino, b.query("table log")), (inode, ["1"]))
+
+    @long_test
+    @with_stack
+    def test_the_backup_is_kept_if_the_primary_is_gone(self):
+        a, b = self.make_site()
+        (b.dir / "postgresql.conf").write_text(b.settings + "hot_standby = off\n")
+        command = b.start_program([P2POSCTL, "service", "postgres", "rebuild", b.dir, "--yes", "--from", a.node.host,
+                                   "--port", a.port], b.log_path)
+        wait_until("the exchange", lambda: "starting the new copy" in b.log())
+        stop_postgres(a)
+        command.terminate()
+        self.assertEqual((command.wait(PATIENCE), list_leftovers(b)), (1, ["staging"]))
+        self.assertIn("the base backup is kept", b.log())
+
+    @long_test
+    @with_stack
+    def test_each_problem_of_a_standby_is_named(self):
+        a, b = self.make_site()
+        self.start_services()
+        b.query("select pg_wal_replay_pause()")
+        write_wal(a, 1)
+        self.wait_status(b, "replay_stopped")
+        wait_until("the lag is shown", lambda: self.site.read_candidate(b)["postgres"]["lag_bytes"] > 10**6, pause=0.3)
+        b.query("select pg_wal_replay_resume()")
+        a.query("alter role repl nologin")
+        a.query("select pg_terminate_backend(pid) from pg_stat_replication")
+        self.wait_status(b, "not_streaming")
+        a.query("alter role repl login")
+        b.query("alter system set max_connections = 30")
+        b.run_program("pg_ctl", "stop", "-sW", "-D", b.dir)
+        self.wait_status(b, "settings_differ")
+        self.assertIn("max_connections is 30, not 20", " ".join(a.node.ctl("service", "show", "db").out.split()))
+        b.query("select pg_promote(false)")
+        self.wait_status(b, "needs_rebuild")
+        answer = rebuild(b, "--yes")
+        self.assertIn("The old data is kept", answer.out, answer.err)
+        self.site.wait_settled(a, [b])
+
+    @long_test
+    @with_stack
+    def test_a_move_warns_of_a_logical_slot_and_leaves_none_behind(self):
+        a, b = self.make_site("wal_level = logical\n")
+        self.start_services()
+        a.query("select pg_create_logical_replication_slot('feed', 'pgoutput')")
+        self.wait_status(a, local_slots=True)
+        self.assertIn("subscribers will stop", b.node.ctl("service", "move", "db").err)
+        wait_rows(a, "select slot_name from pg_replication_slots")
+        wait_rows(b, "select slot_name from pg_replication_slots", a.name)
+        wait_until("it is logged", lambda: "former primary: feed" in a.log())
+
+    @long_test
+    @with_stack
+    def test_a_failover_slot_survives_two_moves(self):
+        if int(run([f"{BIN}/postgres", "-V"]).out.split()[2].split(".")[0]) < 17:
+            self.skipTest("needs PostgreSQL 17")
+        a, b = self.make_site("wal_level = logical\nsync_replication_slots = on\nhot_standby_feedback = on\n")
+        for copy in a, b:
+            copy.query(f"alter system set primary_conninfo = $${copy.query('show primary_conninfo')[0]} user=repl "
+                       "password='it\\'s secret' dbname=postgres$$")
+        self.start_services()
+        a.query("select pg_create_logical_replication_slot('feed', 'test_decoding', failover => true)")
+        changes = "select data from pg_logical_slot_get_changes('feed', null, null)"
+        for row, (old, new) in enumerate([(a, b), (b, a)]):
+            wait_rows(old, "show synchronized_standby_slots", new.name)
+
+            def is_copied(old: Copy = old, new: Copy = new) -> bool:
+                old.query(f"select pg_log_standby_snapshot(); {changes}")
+                return new.query("select slot_name from pg_replication_slots where synced and not temporary") == ["feed"]
+            wait_until("the standby has the slot", is_copied, 3 * PATIENCE, 0.5)
+            old.query(f"insert into log values ({row})")
+            self.assertNotIn("subscribers", new.node.ctl("service", "move", "db").err)
+            self.site.wait_settled(new, [old])
+            self.assertIn(f"table public.log: INSERT: x[bigint]:{row}", new.query(changes))
