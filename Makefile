@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# make                build/p2posd and build/p2posctl
+# make                the programs, in build/
 # make check          unit tests and simulator        make check-asan   the same under ASan+UBSan
 # make check-e2e      clusters of real processes      make fuzz-smoke   every fuzz target for a moment
 # make fuzz           every fuzz target for ten minutes; FUZZ_SECONDS=60 TARGETS="yamux ws": two for one
@@ -29,7 +29,10 @@ REVISION := $(shell grep -v Format packaging/REVISION || git rev-parse --short H
 
 PKGS        := libuv libsodium sqlite3 libcares jansson miniupnpc gnutls libngtcp2 libngtcp2_crypto_gnutls
 # The last three come with proto/conn, by which p2posctl publishes straight to a node.
-CLI_PKGS    := libsodium jansson smartcols zlib libmnl libnftnl libsystemd gnutls libngtcp2 libngtcp2_crypto_gnutls
+CLI_PKGS    := libsodium jansson smartcols zlib gnutls libngtcp2 libngtcp2_crypto_gnutls
+SUPERVISOR_PKGS := libsodium jansson libmnl libnftnl libsystemd gnutls
+# Only the headers are used. The library is loaded at run time, on the nodes that need it.
+LOADED_PKGS := libpq
 
 # An older ngtcp2 can be aborted by any peer (rule R-40).
 NGTCP2_MIN := 1.11
@@ -48,7 +51,7 @@ ifneq ($(SAN),)
 HARDEN   := -fPIE
 endif
 CFLAGS_  := -std=gnu11 $(OPT) $(WARN) $(HARDEN) $(SAN) -I. -I$(BUILD)/gen \
-            -D_GNU_SOURCE -DP2POS_VERSION='"$(VERSION)"' $(shell $(PKG_CONFIG) --cflags $(PKGS) $(CLI_PKGS)) $(CFLAGS)
+            -D_GNU_SOURCE -DP2POS_VERSION='"$(VERSION)"' $(shell $(PKG_CONFIG) --cflags $(PKGS) $(CLI_PKGS) $(SUPERVISOR_PKGS) $(LOADED_PKGS)) $(CFLAGS)
 LDFLAGS_ := -pie -Wl,-z,relro,-z,now -Wl,--as-needed -Wl,--gc-sections $(SAN) $(LDFLAGS)
 CFLAGS_  += -ffunction-sections -fdata-sections
 # Hundreds of test programs are linked, and gold does that in half the time.
@@ -58,8 +61,12 @@ FAST_LINKER := $(if $(shell command -v ld.gold),-fuse-ld=gold)
 # has another name in each release of Debian.
 ngtcp2_libs  = $(if $(filter static,$(NGTCP2)),-l:libngtcp2_crypto_gnutls.a -l:libngtcp2.a \
 	$(patsubst -lminiupnpc,-l:libminiupnpc.a,$(filter-out -lngtcp2%,$(1))),$(1))
-DAEMON_LIBS := $(call ngtcp2_libs,$(shell $(PKG_CONFIG) --libs $(PKGS))) -lpthread -lm
-CLI_LIBS    := $(call ngtcp2_libs,$(shell $(PKG_CONFIG) --libs $(CLI_PKGS))) -lm
+# libunistring has no pkg-config file. With NGTCP2=static it is linked in as well, because its name also differs
+# between the releases of Debian.
+UNISTRING_LIBS := $(if $(filter static,$(NGTCP2)),-l:libunistring.a,-lunistring)
+DAEMON_LIBS := $(call ngtcp2_libs,$(shell $(PKG_CONFIG) --libs $(PKGS))) $(UNISTRING_LIBS) -lpthread -lm
+CLI_LIBS    := $(call ngtcp2_libs,$(shell $(PKG_CONFIG) --libs $(CLI_PKGS))) $(UNISTRING_LIBS) -lm
+SUPERVISOR_LIBS := $(shell $(PKG_CONFIG) --libs $(SUPERVISOR_PKGS)) -lm
 
 ifdef ONLY
 LIB_DIRS := $(ONLY)
@@ -91,14 +98,14 @@ REPLAY_BIN := $(patsubst tests/fuzz/%.c,$(BUILD)/replay/%,$(FUZZ_SRC))
 
 .PHONY: all check check-unit check-sim check-asan check-e2e fuzz-smoke lint format bench measure \
         install clean
-all: $(BUILD)/p2posd $(BUILD)/p2posctl $(BUILD)/p2pos-state
+all: $(BUILD)/p2posd $(BUILD)/p2posctl $(BUILD)/p2pos-supervisor $(BUILD)/p2pos-state
 
 # The one thing that changes with each commit is compiled where it is shown.
-$(BUILD)/gen/daemon/sys/revision.h: LINE = P2POS_REVISION "$(REVISION)"
-$(BUILD)/gen/daemon/sys/revision.h: FORCE
+$(BUILD)/gen/config/revision.h: LINE = P2POS_REVISION "$(REVISION)"
+$(BUILD)/gen/config/revision.h: FORCE
 	@mkdir -p $(@D)
 	@echo '#define $(LINE)' | cmp -s - $@ || echo '#define $(LINE)' >$@
-$(call obj,daemon/sys/metrics.c daemon/sys/metrics_process.c): $(BUILD)/gen/daemon/sys/revision.h
+$(call obj,$(shell grep -rl --include='*.c' config/revision.h daemon cli)): $(BUILD)/gen/config/revision.h
 
 # So does the version, which they get by the command line.
 $(call obj,$(shell grep -rl --include='*.c' P2POS_VERSION proto config daemon cli tests)): VERSION
@@ -126,12 +133,13 @@ $(BUILD)/p2posd: $(BUILD)/obj/daemon/main.o $(BUILD)/libdaemon.a $(BUILD)/libcon
 	$(Q)$(CC) $(LDFLAGS_) -o $@ $^ $(DAEMON_LIBS)
 $(BUILD)/p2posctl: $(BUILD)/obj/cli/main.o $(BUILD)/libcli.a $(BUILD)/libconfig.a $(BUILD)/libproto.a
 	$(Q)$(CC) $(LDFLAGS_) -o $@ $^ $(CLI_LIBS)
-
+$(BUILD)/p2pos-supervisor: $(BUILD)/obj/cli/supervisor/main.o $(BUILD)/libcli.a $(BUILD)/libconfig.a $(BUILD)/libproto.a
+	$(Q)$(CC) $(LDFLAGS_) -o $@ $^ $(SUPERVISOR_LIBS)
 $(BUILD)/p2pos-state: $(BUILD)/obj/cli/state/main.o $(BUILD)/libcli.a $(BUILD)/libproto.a
 	$(Q)$(CC) $(LDFLAGS_) -o $@ $^ $(CLI_LIBS)
 
 # A test program sees everything; the linker takes what it calls.
-TEST_LIBS := $(FAST_LINKER) $(DAEMON_LIBS) $(CLI_LIBS) -lcmocka
+TEST_LIBS := $(FAST_LINKER) $(DAEMON_LIBS) $(CLI_LIBS) $(SUPERVISOR_LIBS) -lcmocka
 $(BUILD)/tests/%: $(BUILD)/obj/tests/unit/%.o $(BUILD)/libtest.a $(ARCHIVES)
 	@mkdir -p $(@D)
 	$(Q)$(CC) $(LDFLAGS_) -o $@ $< -Wl,--start-group $(BUILD)/libtest.a $(ARCHIVES) -Wl,--end-group $(TEST_LIBS)
@@ -148,6 +156,10 @@ check-unit: $(TEST_BIN)
 	@tests/lib/run-programs "$(BUILD)/tests" $(TEST_BIN)
 check-sim: $(SIM_BIN)
 	@tests/lib/run-programs "$(BUILD)/sim" $(SIM_ORDER)
+# Without the simulations of large clusters, which take most of the time.
+check-sim-small: $(filter-out %/crowd %/liveness %/neighbours %/scale,$(SIM_BIN))
+	@tests/lib/run-programs "$(BUILD)/sim" $^
+.PHONY: check-sim-small
 # -g1 is enough for stack traces with line numbers. A program without relocations and with one copy of the sanitizer
 # runtime starts and ends faster; Clang links the runtime statically by default.
 ASAN_LINK  := -no-pie $(if $(findstring clang,$(CC)),,$(FAST_LINKER) -static-libasan -static-libubsan)
@@ -232,6 +244,9 @@ lint-quick: $(BUILD)/p2posctl
 	tests/lint/docs.sh $(BUILD)/p2posctl
 	python3 tests/lint/cites.py
 	python3 tests/lint/bounds.py
+# Clang's warnings for the code that the fuzz build does not compile.
+lint-clang: $(BUILD)/gen/config/revision.h
+	$(Q)find daemon cli -name '*.c' | xargs -n 20 -P "$$(nproc)" clang $(CFLAGS_) -fsyntax-only
 lint-new:
 	@$(MAKE) --no-print-directory -k $(if $(filter -j%,$(MAKEFLAGS)),,-j$(shell nproc)) lint-c lint-python \
 		NEW_C="$(shell tests/lint/newer.sh '*.c')" NEW_PYTHON="$(shell tests/lint/newer.sh '*.py' 2>/dev/null)"
@@ -246,16 +261,16 @@ lint-c:
 endif
 lint-python:
 	@tests/lint/python.sh $(NEW_PYTHON)
-# The analyzer explores each function up to this many states. Its default, 225000, takes five times as long. With fewer
+# The analyzer explores each function up to this many states. Its default, 225000, takes far longer. With fewer
 # states it sees some functions without their callers, so a run at the default depth must confirm a finding.
-ANALYZER_NODES ?= 20000
+ANALYZER_NODES ?= 5000
 TIDY = clang-tidy --quiet --config-file=tests/lint/clang-tidy.yml $*.c -- $(CFLAGS_) -Wno-error
 $(BUILD)/tidy/%: $(BUILD)/obj/%.o tests/lint/clang-tidy.yml
 	@mkdir -p $(@D)
 	@$(TIDY) -Xclang -analyzer-config -Xclang max-nodes=$(ANALYZER_NODES) >/dev/null 2>&1 || \
 		found=$$($(TIDY) 2>&1) || { echo "$$found"; exit 1; }
 	@touch $@
-.PHONY: lint-quick lint-new lint-c lint-python
+.PHONY: lint-quick lint-clang lint-new lint-c lint-python
 
 # Costs of the pure code as ratios of one run, and p2posd beside go- and rust-libp2p, some four minutes; what
 # whole nodes take, of real processes.
@@ -283,18 +298,20 @@ BINDIR     = $(PREFIX)/bin
 LIBEXECDIR = $(PREFIX)/libexec/p2pos
 UNITDIR    = $(PREFIX)/lib/systemd/system
 DOCDIR     = $(PREFIX)/share/doc/p2pos
-UNITS      := $(notdir $(basename $(wildcard packaging/systemd/*.in)))
+UNITS      := $(notdir $(basename $(wildcard packaging/systemd/*.in packaging/compat/*.in)))
+vpath %.in packaging/systemd packaging/compat
 
 # The units with the paths of this installation filled in; also for the test that looks at them.
 units: $(addprefix $(BUILD)/units/,$(UNITS))
-$(BUILD)/units/%: packaging/systemd/%.in FORCE
+$(BUILD)/units/%: %.in FORCE
 	@mkdir -p $(@D)
 	$(Q)sed 's|@bindir@|$(BINDIR)|g; s|@libexecdir@|$(LIBEXECDIR)|g; s|@docdir@|$(DOCDIR)|g' $< >$@
 FORCE:
 .PHONY: units FORCE
 
-MANUAL = $(wildcard docs/*.md $(addprefix docs/*/*.,md png svg proto))
+MANUAL = $(wildcard docs/*.md $(addprefix docs/*/*.,md png svg proto)) packaging/compat/README.md
 EXAMPLES = $(shell cd packaging && find examples -type f)
+ANSIBLE  = $(shell cd packaging && find ansible -name '*.yml' -o -name '*.j2' -o -name '*.py')
 
 # STRIP= keeps the symbols, for packages that split them off.
 STRIP ?= -s
@@ -302,18 +319,23 @@ install: all units
 	install -d $(addprefix $(DESTDIR),$(BINDIR) $(LIBEXECDIR) $(UNITDIR) $(DOCDIR)/docs \
 		$(addprefix $(PREFIX)/lib/,sysusers.d tmpfiles.d sysctl.d))
 	install $(STRIP) -m 0755 $(BUILD)/p2posd $(BUILD)/p2posctl $(DESTDIR)$(BINDIR)
-	install $(STRIP) -m 0755 $(BUILD)/p2pos-state $(DESTDIR)$(LIBEXECDIR)
-	install -m 0755 packaging/systemd/lease-units.sh $(DESTDIR)$(LIBEXECDIR)/p2pos-lease-units
+	install -m 0755 packaging/compat/lease-units.sh $(DESTDIR)$(LIBEXECDIR)/p2pos-lease-units
+	install $(STRIP) -m 0755 $(BUILD)/p2pos-supervisor $(BUILD)/p2pos-state $(DESTDIR)$(LIBEXECDIR)
 	install -m 0755 packaging/update.sh $(DESTDIR)$(LIBEXECDIR)/p2pos-update
+	install -m 0755 packaging/shell-handler.sh $(DESTDIR)$(LIBEXECDIR)/p2pos-shell-handler
+	install -m 0755 packaging/restart-standbys.sh $(DESTDIR)$(LIBEXECDIR)/p2pos-restart-standbys
 	install -m 0755 install.sh $(DESTDIR)$(LIBEXECDIR)
 	install -m 0644 $(addprefix $(BUILD)/units/,$(UNITS)) $(DESTDIR)$(UNITDIR)
 	install -m 0644 packaging/sysusers.d/p2pos.conf $(DESTDIR)$(PREFIX)/lib/sysusers.d
 	install -m 0644 packaging/tmpfiles.d/p2pos.conf $(DESTDIR)$(PREFIX)/lib/tmpfiles.d
 	install -m 0644 packaging/sysctl.d/00-p2pos.conf $(DESTDIR)$(PREFIX)/lib/sysctl.d
+	install -D -m 0644 packaging/needrestart/p2pos.conf $(SHAREDIR)/p2pos/needrestart.conf
 	install -m 0644 README.md LICENSE CHANGELOG.md config/config.example.json $(DESTDIR)$(DOCDIR)
 	for page in $(MANUAL); do install -D -m 0644 $$page $(DESTDIR)$(DOCDIR)/$$page || exit; done
 	for file in $(EXAMPLES); do install -D -m $$([ -x packaging/$$file ] && echo 0755 || echo 0644) packaging/$$file \
 		$(DESTDIR)$(DOCDIR)/$$file || exit; done
+	install -m 0755 packaging/compat/moving-address.sh packaging/compat/postgres-primary.sh $(DESTDIR)$(DOCDIR)/examples
+	for file in $(ANSIBLE); do install -D -m 0644 packaging/$$file $(SHAREDIR)/p2pos/$$file || exit; done
 	@$(MAKE) --no-print-directory install-reading install-web
 
 # What the tables of p2posctl print: completions, the schema, the manual pages where scdoc is; and what
@@ -355,7 +377,7 @@ deb: dist
 	@DEB_BUILD_OPTIONS="$(DEB_BUILD_OPTIONS)" packaging/build-deb.sh $(BUILD)/$(DIST).tar.xz $(BUILD)/deb
 
 # Everything that is published (docs/updates.md): TRUST is the file that says whom its installations trust, KEYS the
-# release keys that are here.
+# release keys that are here, and APT_KEY the gpg key that signs the APT repository.
 ARCHITECTURES ?= amd64 arm64
 release: dist $(BUILD)/p2posctl
 	@P2POSCTL=$(BUILD)/p2posctl packaging/release.sh $(BUILD)/$(DIST).tar.xz $(BUILD)/release "$(TRUST)" "$(ARCHITECTURES)" $(KEYS)

@@ -9,7 +9,6 @@
 
 #include "cli/cli.h"
 #include "cli/commands.h"
-#include "cli/help.h"
 #include "cli/ui/out.h"
 #include "proto/base/err.h"
 #include "proto/base/plain.h"
@@ -18,6 +17,22 @@
 #include "proto/base/text.h"
 
 #define WORD_SHOWN_MAX 80
+
+const struct cli_option cli_global_options[] = {
+	{"json", NULL, "print one JSON document on standard output, also for errors", 0, false},
+	{"field", "PATH", "print one field of the result, such as node.peer_id", 0, false},
+	{"socket", "PATH", "use this control socket (default: P2POS_SOCKET, or " CLI_SOCKET_DEFAULT ")", 0, false},
+	{"timeout", "TIME", "set the timeout of a request, such as 500ms or 30s", 0, false},
+	{"wait", "=60s", "wait up to this long for the daemon to become ready", 0, false},
+	{"no-input", NULL, "never prompt; implied by --json or when there is no terminal", 0, false},
+	{"yes", NULL, "answer yes to confirmation prompts", 'y', false},
+	{"color", "WHEN", "use color: auto, always or never", 0, false},
+	{"quiet", NULL, "print only errors", 'q', false},
+	{"verbose", NULL, "show progress", 'v', false},
+	{"help", NULL, "show help, in general or for the given command", 'h', false},
+	{"version", NULL, "show the version (use without a command)", 'V', false},
+	{0},
+};
 
 wall_t cli_now(void)
 {
@@ -68,7 +83,7 @@ const char *cli_value_at(const struct cli *c, const char *name, int n)
 {
 	int i = option_index(c->command, name, strlen(name), 0);
 
-	return i < 0 || n >= CLI_REPEATS_MAX ? NULL : c->values[i][n];
+	return i < 0 || n >= CLI_ADDRESSES_MAX ? NULL : c->values[i][n];
 }
 
 int cli_position_at(const struct cli *c, const char *name, int n)
@@ -133,7 +148,18 @@ static int set_global(struct cli *c, const struct cli_option *o, const char *val
 /* Does this word of the help stand for a path? Those are taken to the letter. */
 static bool is_path(const char *placeholder)
 {
-	return placeholder && (strstr(placeholder, "FILE") || strstr(placeholder, "DIR"));
+	static const char *const words[] = {"FILE", "DIR", "PATH", "DEVICE", "BUNDLE", "DRAFT", "MANIFEST", "PROOF"};
+
+	for (size_t i = 0; placeholder && i < sizeof(words) / sizeof(words[0]); i++)
+		if (strstr(placeholder, words[i]))
+			return true;
+	return false;
+}
+
+/* PATH stands for something to send. It never becomes JSON, so it may have any encoding. */
+static bool is_source(const char *placeholder)
+{
+	return placeholder && strncmp(placeholder, "PATH", strlen("PATH")) == 0;
 }
 
 /* A pasted word often brings a blank along, or the CR of a Windows file (proto/base/plain.h). */
@@ -152,13 +178,13 @@ static char *without_blanks(char *word)
 static int set_own(struct cli *c, int index, char *value, int position)
 {
 	const struct cli_option *o = &c->command->options[index];
-	int n = 0;
+	int n = 0, max = strcmp(o->name, "address") == 0 ? CLI_ADDRESSES_MAX : CLI_REPEATS_MAX;
 
-	while (n < CLI_REPEATS_MAX && c->values[index][n])
+	while (n < max && c->values[index][n])
 		n++;
 	if (n > 0 && !o->repeats)
 		return out_fail(c, CLI_USAGE, NULL, "--%s was given more than once", o->name);
-	if (n == CLI_REPEATS_MAX)
+	if (n == max)
 		return out_fail(c, CLI_USAGE, NULL, "--%s can be given at most %d times", o->name, n);
 	c->values[index][n] = is_path(o->value) ? value : without_blanks(value);
 	c->positions[index][n] = position;
@@ -175,7 +201,7 @@ static const struct cli_option *find_global(const char *name, size_t len, char l
 
 static int unknown_option(struct cli *c, const char *word)
 {
-	char hint[128] = "list the options: p2posctl --help";
+	char hint[128] = "list the options: p2posctl help options";
 
 	if (c->command)
 		snprintf(hint, sizeof(hint), "list the options: p2posctl %s --help", c->command->words);
@@ -212,16 +238,7 @@ static int parse_option(struct cli *c, char **argv, int argc, int *at)
 	return own >= 0 ? set_own(c, own, value, *at) : set_global(c, o, value);
 }
 
-static bool wants(int argc, char **argv, const char *name, const char *letter)
-{
-	for (int i = 1; i < argc && strcmp(argv[i], "--") != 0; i++)
-		if (strcmp(argv[i], name) == 0 || strcmp(argv[i], letter) == 0)
-			return true;
-	return false;
-}
-
-/* The first one or two words that are no options name the command. */
-static int find_command(struct cli *c, int argc, char **argv, const char *words[2])
+void cli_find_words(int argc, char **argv, const char *words[2])
 {
 	int n = 0;
 
@@ -240,9 +257,6 @@ static int find_command(struct cli *c, int argc, char **argv, const char *words[
 		}
 		words[n++] = w;
 	}
-	if (n)
-		c->command = cli_command_find(words[0], words[1]);
-	return n;
 }
 
 /* What is no text cannot be sent, nor be printed as JSON: refused here, no command has to look for it. */
@@ -258,10 +272,39 @@ static int refuse_encoding(struct cli *c, const char *word)
 	return code;
 }
 
-static const char *find_not_utf8(int argc, char **argv)
+/* In `PATH TO...`, the first argument is the path. With --to, all of them are. */
+static bool is_source_argument(const struct cli *c, int index)
 {
-	for (int i = 1; i < argc; i++)
-		if (!text_is_utf8(bytes_str(argv[i])))
+	return c->command && is_source(c->command->args) && (index == 0 || cli_given(c, "to"));
+}
+
+static bool is_source_option(const struct cli *c, int position)
+{
+	for (int i = 0; c->command && i < CLI_OPTIONS_MAX; i++)
+		if (is_source(c->command->options[i].value) && c->values[i][0] && c->positions[i][0] == position)
+			return true;
+	return false;
+}
+
+/* Trims the arguments that only look like paths, and returns one that must be UTF-8 and is not. */
+static const char *check_arguments(const struct cli *c)
+{
+	for (int i = 0; i < c->argc; i++) {
+		if (is_source_argument(c, i))
+			continue;
+		if (!text_is_utf8(bytes_str(c->argv[i])))
+			return c->argv[i];
+		if (is_source_argument(c, 0))
+			c->argv[i] = without_blanks(c->argv[i]);
+	}
+	return NULL;
+}
+
+/* Checks the words that one option took, from `first` to `last`. */
+static const char *check_option(const struct cli *c, char **argv, int first, int last)
+{
+	for (int i = first; i <= last; i++)
+		if (!text_is_utf8(bytes_str(argv[i])) && !is_source_option(c, i))
 			return argv[i];
 	return NULL;
 }
@@ -278,52 +321,40 @@ static int check_counts(struct cli *c)
 	return 0;
 }
 
-int cli_parse(struct cli *c, int argc, char **argv)
+int cli_read_arguments(struct cli *c, int argc, char **argv, bool has_words)
 {
-	const char *words[2] = {NULL, NULL};
-	const char *not_utf8 = find_not_utf8(argc, argv);
-	int found = find_command(c, argc, argv, words), skip, err = 0, out = 0;
+	const char *not_utf8 = NULL;
+	/* The words of the command are skipped when they come by. */
+	int skip = has_words && c->command ? 1 + (strchr(c->command->words, ' ') != NULL) : 0, err = 0, out = 0;
 	bool options = true;
 
-	if (wants(argc, argv, "--help", "-h")) {
-		if (words[0] && !c->command && (words[1] || !cli_is_noun(words[0])))
-			return help_unknown(c, words[0], words[1]);
-		help_show(c->command, words[0]);
-		return -1;
-	}
-	if (!found && wants(argc, argv, "--version", "-V"))
-		c->command = cli_command_find("version", NULL);
-	else if (!found && c->tty)
-		c->command = cli_command_find("status", NULL);
-	/* The words of the command are skipped when they come by. */
-	skip = !found ? 0 : c->command ? 1 + (strchr(c->command->words, ' ') != NULL) : 0;
 	for (int i = 1; i < argc && !err; i++) {
-		if (options && strcmp(argv[i], "--") == 0)
+		const int first = i;
+
+		if (options && strcmp(argv[i], "--") == 0) {
 			options = false;
-		else if (options && argv[i][0] == '-' && argv[i][1])
+		} else if (options && argv[i][0] == '-' && argv[i][1]) {
 			err = parse_option(c, argv, argc, &i);
-		else if (skip > 0)
+			not_utf8 = not_utf8 ? not_utf8 : check_option(c, argv, first, i);
+		} else if (skip > 0) {
 			skip--;
-		else
+		} else {
 			argv[1 + out++] = !options || (c->command && is_path(c->command->args))
 						   ? argv[i]
 						   : without_blanks(argv[i]);
+		}
 	}
 	if (err)
 		return err;
 	if (c->json || !isatty(STDIN_FILENO))
 		c->no_input = true;
-	if (not_utf8)
-		return refuse_encoding(c, not_utf8);
-	if (!c->command && words[0])
-		return help_unknown(c, words[0], words[1]);
-	if (!c->command) { /* options alone, or nothing */
-		help_show(NULL, NULL);
-		return -1;
-	}
 	c->argc = out;
 	c->argv = argv + 1;
-	return check_counts(c);
+	if (!not_utf8)
+		not_utf8 = check_arguments(c);
+	if (not_utf8)
+		return refuse_encoding(c, not_utf8);
+	return c->command ? check_counts(c) : 0;
 }
 
 int cli_time(struct cli *c, const char *name, wall_t *ret)

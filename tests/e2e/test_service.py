@@ -14,7 +14,7 @@ import tempfile
 import threading
 import unittest
 
-from p2pos import BUILD, P2POSCTL, P2POSD, PATIENCE, ROOT, Cluster, free_port, run, wait_until
+from p2pos import BUILD, P2POSCTL, P2POSD, PATIENCE, ROOT, Cluster, free_port, install_programs, run, wait_until
 
 ANALYZE = shutil.which("systemd-analyze")
 EXPOSURE_MAX = 1.1  # operator.md, "Files and unit"
@@ -49,10 +49,8 @@ class Units(unittest.TestCase):
         cls.tmp = tempfile.TemporaryDirectory(prefix="p2pos-e2e-")
         cls.prefix = pathlib.Path(cls.tmp.name) / "usr"
         # systemd looks whether the programs are there.
-        for name, folder in (("p2posd", "bin"), ("p2posctl", "bin"), ("p2pos-state", "libexec/p2pos")):
-            (cls.prefix / folder).mkdir(parents=True, exist_ok=True)
-            os.symlink(BUILD / name, cls.prefix / folder / name)
-        os.symlink(ROOT / "packaging/systemd/lease-units.sh", cls.prefix / "libexec/p2pos/p2pos-lease-units")
+        install_programs(cls.prefix, os.symlink)
+        os.symlink(ROOT / "packaging/compat/lease-units.sh", cls.prefix / "libexec/p2pos/p2pos-lease-units")
         os.symlink(ROOT / "packaging/update.sh", cls.prefix / "libexec/p2pos/p2pos-update")
         run(["make", "-s", "-C", ROOT, "units", f"BUILD={cls.tmp.name}", f"PREFIX={cls.prefix}"])
         cls.units = pathlib.Path(cls.tmp.name) / "units"
@@ -70,7 +68,7 @@ class Units(unittest.TestCase):
 
     def test_every_unit_is_there(self):
         self.assertEqual({p.name for p in self.units.iterdir()},
-                         {p.stem for p in (ROOT / "packaging/systemd").glob("*.in")})
+                         {p.stem for p in (ROOT / "packaging").glob("*/*.in")})
         self.assertIn("p2posd.service", {p.name for p in self.units.iterdir()})
 
     def test_verify_is_silent(self):

@@ -3,6 +3,7 @@
 import json
 import os
 import pathlib
+import re
 import signal
 import socket
 import subprocess
@@ -184,6 +185,36 @@ class Failover(unittest.TestCase):
         self.c.rpc("service.resume", service="paused")
         s.wait_starts(self.a, self.a)
 
+    def test_a_failover_during_a_pause_passes_over_a_standby_that_cannot_start(self):
+        s = Service(self, "broken")
+        options = ["--start-timeout", "1h"]
+        first = s.add(self.a, "running", *options)
+        second = s.add(self.b, "standby", *options, "--priority", "2", command="exit 1")
+        s.add(self.c, "standby", *options, "--priority", "1")
+        self.c.rpc("service.pause", service="broken")
+        second.wait_log("paused: ")
+        first.end()
+        s.wait_starts(self.a, self.c)
+        second.wait_log("backoff: command sh failed")
+
+    def test_the_remaining_backoff_is_shown(self):
+        s = Service(self, "waits")
+        s.run(self.a, command="exit 1")
+        wait_until("it is shown", lambda: re.search(r"failing .* [1-9]\d* s of backoff left; command sh failed",
+                                                    self.b.ctl("service", "show", "waits", check=False).out, re.S))
+
+    def test_a_higher_rank_prevents_a_failback_but_not_a_move(self):
+        s = Service(self, "lags")
+        options = ["--rank", "echo $NODE >>{dir}/ranked; cat {dir}/rank-$NODE", "--check-timeout", "30s", "--failback", "1s"]
+        (s.dir / "rank-n1").write_text("200\n")
+        (s.dir / "rank-n2").write_text("100\n")
+        s.add(self.a, "running", *options)
+        s.add(self.b, "standby", *options, "--priority", "9")
+        wait_until("the holder has compared the ranks twice", lambda: read_lines(s.dir / "ranked").count(["n1"]) > 2)
+        s.wait_starts(self.a)
+        self.c.rpc("service.move", service="lags")
+        s.wait_starts(self.a, self.b)
+
     def test_a_drained_node_hands_over_and_is_no_standby(self):
         s = Service(self, "drained")
         s.add(self.a, "running")
@@ -224,6 +255,13 @@ class Failover(unittest.TestCase):
             supervisor.wait_log(f"not ready: ready check {check.split()[0]}")
             self.assertIn(reason, supervisor.log())
             self.assertEqual(read_lines(s.dir / "starts"), [])
+
+    def test_a_check_with_pgrep_finds_the_application_and_not_itself(self):
+        s, name = Service(self, "pgrep"), f"app-{os.getpid()}"
+        supervisor = s.run(self.a, "--ready", f"pgrep -f {name}", "--check-interval", "100ms")
+        supervisor.wait_log("not ready: ready check pgrep")
+        with subprocess.Popen(["sh", "-c", "read line", name], stdin=subprocess.PIPE):
+            s.wait_starts(self.a)
 
     def test_a_command_that_detaches_or_never_passes_its_check_fails(self):
         Service(self, "detaches").run(self.a, command="sleep 1000 &").wait_log("a command must stay in the foreground")
@@ -350,3 +388,18 @@ class Files(Formed):
         self.refuses(78, f'{path}: unknown field "prority"; did you mean "priority"?', "run", "web")
         path.chmod(0o666)
         self.refuses(78, "other users can change it", "run", "web")
+
+    @unittest.skipUnless(os.geteuid() == 0, "changing an owner needs root")
+    def test_a_file_that_another_user_can_change_or_replace_is_refused(self):
+        (real := self.dir / "real").mkdir(parents=True)
+        path = real / "file"
+        path.write_text('{"resources": [{"command": ["true"]}]}')
+        (self.dir / "web.json").symlink_to(path)
+        for place in (path, real, self.dir):
+            for owner, group, mode, text in ((0, 100, 0o775, "is writable by its group"), (0, 0, 0o757, "is writable by everyone"),
+                                             (1000, 0, 0o755, "belongs to another user")):
+                os.chown(place, owner, group)
+                place.chmod(mode)
+                self.refuses(78, f"{place} {text}", "run", "web")
+            self.refuses(78, f"{place} belongs to another user", "add", "web", "--", "true")
+            os.chown(place, 0, 0)

@@ -1,18 +1,21 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* run_hooks.h: the environment of a service's commands, and the hooks that run when its holder changes.
+/* hooks.h: the environment of a service's commands, and the hooks that run when its holder changes.
  * The variables are set in this process, so that commands, checks and agents all inherit them. */
-#ifndef P2POS_SERVICE_RUN_HOOKS_H
-#define P2POS_SERVICE_RUN_HOOKS_H
+#ifndef P2POS_SUPERVISOR_HOOKS_H
+#define P2POS_SUPERVISOR_HOOKS_H
 
 #include <jansson.h>
 
-#include "cli/service/child.h"
+#include "cli/supervisor/process/child.h"
+
+#define HOOK_REPEATS_MAX 5 /* in a row that are requested during a run; the next request is refused */
 
 /* Runs of one hook never overlap. Changes during a run cause one more run, with the newest values. */
 struct hook {
 	struct child_opts opts; /* neither `shell` nor `argv`: the service has no such hook */
 	struct child child;
 	bool is_due;
+	unsigned repeats;
 };
 
 void hooks_init_environment(const char *service, const char *socket);
@@ -20,6 +23,8 @@ void hooks_init_environment(const char *service, const char *socket);
 bool hooks_set_holder(const json_t *holder, bool is_self, uint64_t token);
 
 void hook_init(struct hook *h, const struct child_opts *o);
+/* Requests another run with the same values. Returns false if the hook itself seems to cause these requests. */
+bool hook_repeat(struct hook *h);
 /* Starts a run if one is due. Returns why a run failed, if one has just failed; otherwise NULL. */
 const char *hook_step(struct hook *h);
 

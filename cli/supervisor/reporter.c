@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/service/run_report.h"
+#include "cli/supervisor/reporter.h"
 
 #include <poll.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "cli/ui/out.h"
@@ -9,6 +10,24 @@
 #include "proto/rpc/jsonrpc.h"
 
 #define RETRY_NS (500 * NS_PER_MS) /* after the daemon refused a request, as it does while it starts */
+
+static void add_detail(json_t *report, const char *key, const char *value)
+{
+	if (!json_object_get(report, "details"))
+		json_object_set_new(report, "details", json_object());
+	json_object_set_new(json_object_get(report, "details"), key, json_string(value));
+}
+
+/* The status is only displayed, so it gives way to the other details if there is no room. */
+static void add_postgres(json_t *report, const struct pg_status *status)
+{
+	char line[PG_STATUS_SIZE];
+
+	pg_status_encode(status, line);
+	add_detail(report, PG_STATUS_KEY, line);
+	if (!report_accepts_details(json_object_get(report, "details")))
+		json_object_del(json_object_get(report, "details"), PG_STATUS_KEY);
+}
 
 static json_t *make_report(const struct reporter *r, const struct policy_status *s)
 {
@@ -26,6 +45,10 @@ static json_t *make_report(const struct reporter *r, const struct policy_status 
 	buf_deinit(&reason);
 	if (s->token)
 		json_object_set_new(p, "token", json_integer((json_int_t)s->token));
+	if (r->has_orders)
+		json_object_set_new(p, "order", json_integer((json_int_t)s->order));
+	if (r->has_orders && plan->reload_key[0])
+		json_object_set_new(p, "reload_key", json_string(plan->reload_key));
 	if (s->rank_token) {
 		json_object_set_new(p, "rank", json_integer(s->rank));
 		json_object_set_new(p, "rank_token", json_integer((json_int_t)s->rank_token));
@@ -34,13 +57,28 @@ static json_t *make_report(const struct reporter *r, const struct policy_status 
 		json_object_set_new(p, "cause", json_string(report_cause_name(s->cause)));
 		json_object_set_new(p, "cause_token", json_integer((json_int_t)s->cause_token));
 	}
+	if (s->backoff_until.ns) {
+		int64_t left_ms = mono_since_ms(s->backoff_until, (mono_t){process_now()});
+
+		json_object_set_new(p, "details", report_encode_backoff(wall_add_ns(cli_now(), left_ms * NS_PER_MS)));
+	}
+	if (plan->definition.tiebreaker)
+		add_detail(p, REPORT_TIEBREAKER_KEY, plan->definition.tiebreaker);
+	if (r->served_by[0])
+		add_detail(p, REPORT_SERVED_BY_KEY, r->served_by);
+	if (r->details && json_object_update(json_object_get(p, "details"), r->details) != 0)
+		json_object_set_new(p, "details", json_copy(r->details));
+	report_add_detection(p, s->detection_ms);
+	if (r->has_postgres)
+		add_postgres(p, &r->postgres);
 	return p;
 }
 
 static bool is_same_status(const struct policy_status *a, const struct policy_status *b)
 {
 	return a->state == b->state && a->token == b->token && a->rank == b->rank && a->rank_token == b->rank_token &&
-	       a->cause_token == b->cause_token && strcmp(a->reason, b->reason) == 0;
+	       a->cause_token == b->cause_token && a->backoff_until.ns == b->backoff_until.ns &&
+	       a->order == b->order && strcmp(a->reason, b->reason) == 0;
 }
 
 int reporter_init(struct reporter *r, struct cli *c, const struct plan *plan)
@@ -54,42 +92,89 @@ int reporter_init(struct reporter *r, struct cli *c, const struct plan *plan)
 void reporter_deinit(struct reporter *r)
 {
 	json_decref(r->view);
-	r->view = NULL;
+	json_decref(r->details);
+	r->view = r->details = NULL;
+}
+
+void reporter_set_details(struct reporter *r, json_t *take_details)
+{
+	if (take_details != r->details && !json_equal(take_details, r->details))
+		r->has_sent = false;
+	json_decref(r->details);
+	r->details = take_details;
+}
+
+void reporter_note_reload(struct reporter *r)
+{
+	r->has_sent = false;
+}
+
+void reporter_set_postgres(struct reporter *r, const struct pg_status *status)
+{
+	r->has_sent &= r->has_postgres;
+	r->has_postgres = true;
+	r->postgres = *status;
+}
+
+static int64_t find_postgres_due(const struct reporter *r)
+{
+	return r->has_postgres && r->is_connected ? pg_status_due(&r->sent_postgres, r->sent_at, &r->postgres).ns
+						  : INT64_MAX;
 }
 
 void reporter_set_connected(struct reporter *r, bool is_connected)
 {
 	r->is_connected = is_connected;
+	r->has_orders = json_object_get(r->view, "order") != NULL;
 	r->has_sent = false;
 	r->request_id = 0;
 	r->retry_at = 0;
 }
 
+void reporter_set_served_by(struct reporter *r, const uint8_t *mac)
+{
+	char text[sizeof(r->served_by)] = "";
+
+	if (mac)
+		(void)snprintf(text, sizeof(text), "%02x:%02x:%02x:%02x:%02x:%02x", mac[0], mac[1], mac[2], mac[3],
+			mac[4], mac[5]);
+	r->has_sent &= strcmp(text, r->served_by) == 0;
+	memcpy(r->served_by, text, sizeof(text));
+}
+
 bool reporter_receive(struct reporter *r, const struct rpc_reply *reply)
 {
 	if (reply->kind == RPC_REPLY_NOTIFICATION) {
-		r->is_outdated |= strcmp(out_text(reply->params, "type"), "service") == 0 &&
+		bool is_ours = strcmp(out_text(reply->params, "type"), "service") == 0 &&
 				  strcmp(out_text(reply->params, "service"), r->plan->name) == 0;
+
+		r->is_outdated |= is_ours;
+		r->must_reload |= is_ours && strcmp(out_text(reply->params, "action"), "reload") == 0;
 		return false;
 	}
 	if (reply->id != r->request_id)
 		return false;
 	r->request_id = 0;
 	if (reply->kind == RPC_REPLY_ERROR) {
+		r->has_orders &= reply->code != RPC_ERR_PARAMS;
 		r->has_sent = false;
-		r->retry_at = supervisor_now() + RETRY_NS;
+		r->retry_at = process_now() + RETRY_NS;
 		return false;
 	}
 	json_decref(r->view);
 	r->view = json_incref(reply->result);
+	if (!r->has_orders && json_object_get(r->view, "order")) {
+		r->has_orders = true;
+		r->has_sent = false;
+	}
 	return true;
 }
 
 void reporter_send(struct reporter *r, const struct policy_status *status)
 {
-	bool is_new = !r->has_sent || !is_same_status(&r->sent, status);
+	bool is_new = !r->has_sent || !is_same_status(&r->sent, status) || find_postgres_due(r) <= process_now();
 
-	if (!r->is_connected || rpc_fd(r->c) < 0 || r->retry_at > supervisor_now())
+	if (!r->is_connected || rpc_fd(r->c) < 0 || r->retry_at > process_now())
 		return;
 	r->retry_at = 0;
 	/* A new state does not wait for the previous reply, so that the cause of a handover precedes the release. */
@@ -97,8 +182,12 @@ void reporter_send(struct reporter *r, const struct policy_status *status)
 		return;
 	/* Reports must not fill the socket of a frozen daemon, or sending would block. */
 	if (poll(&(struct pollfd){rpc_fd(r->c), POLLOUT, 0}, 1, 0) == 0) {
-		r->retry_at = supervisor_now() + RETRY_NS;
+		r->retry_at = process_now() + RETRY_NS;
 		return;
+	}
+	if (is_new) {
+		r->sent_postgres = r->postgres;
+		r->sent_at = (mono_t){process_now()};
 	}
 	r->sent = *status;
 	r->has_sent = true;
@@ -112,7 +201,7 @@ int64_t reporter_wakeup(const struct reporter *r)
 {
 	if (r->is_connected && rpc_fd(r->c) < 0)
 		return 0;
-	return r->retry_at ? r->retry_at : INT64_MAX;
+	return r->retry_at ? r->retry_at : find_postgres_due(r);
 }
 
 void reporter_read_peers(const struct reporter *r, mono_t now, struct policy_view *ret)
@@ -120,6 +209,10 @@ void reporter_read_peers(const struct reporter *r, mono_t now, struct policy_vie
 	const json_t *candidates = json_object_get(r->view, "candidates");
 
 	ret->is_paused = json_is_true(json_object_get(r->view, "paused"));
+	ret->is_catching_up = json_is_true(json_object_get(r->view, "catching_up"));
+	ret->order = (struct policy_order){.number = (uint64_t)out_number(r->view, "order"),
+		.restart_token = (uint64_t)out_number(r->view, "restart_token"),
+		.is_stopped = json_is_true(json_object_get(r->view, "stopped"))};
 	ret->count = 0;
 	for (size_t i = 0; i < json_array_size(candidates) && ret->count < POLICY_PEERS_MAX; i++) {
 		const json_t *c = json_array_get(candidates, i);
@@ -130,6 +223,7 @@ void reporter_read_peers(const struct reporter *r, mono_t now, struct policy_vie
 		*to = (struct policy_peer){.priority = (int)out_number(c, "priority"),
 			.ready_since = mono_add_ms(now, -out_number(c, "ready_ms")),
 			.is_holder = json_equal(json_object_get(c, "peer_id"), json_object_get(r->view, "holder")),
+			.lacks_order = (uint64_t)out_number(c, "order") < ret->order.number,
 			.token = (uint64_t)out_number(c, "token"),
 			.rank = out_number(c, "rank"),
 			.rank_token = (uint64_t)out_number(c, "rank_token")};

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/service/run_hooks.h"
+#include "cli/supervisor/hooks.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -46,6 +46,16 @@ void hook_init(struct hook *h, const struct child_opts *o)
 {
 	*h = (struct hook){.opts = *o, .child = CHILD_INIT, .is_due = true};
 	h->opts.may_daemonize = true;
+}
+
+bool hook_repeat(struct hook *h)
+{
+	if (!h->child.is_running)
+		h->repeats = 0;
+	else if (!h->is_due && h->repeats++ >= HOOK_REPEATS_MAX)
+		return false;
+	h->is_due = true;
+	return true;
 }
 
 const char *hook_step(struct hook *h)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* run_notify.h: reports readiness and status to systemd, and feeds its watchdog. Without systemd it does nothing. */
-#ifndef P2POS_SERVICE_RUN_NOTIFY_H
-#define P2POS_SERVICE_RUN_NOTIFY_H
+/* notify.h: reports readiness and status to systemd, and feeds its watchdog. Without systemd it does nothing. */
+#ifndef P2POS_SUPERVISOR_NOTIFY_H
+#define P2POS_SUPERVISOR_NOTIFY_H
 
 #include <stdint.h>
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/service/run_notify.h"
+#include "cli/supervisor/notify.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,22 +1,30 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* run_report.h: tells the daemon the state of this candidate, and keeps the daemon's view of the others.
+/* reporter.h: tells the daemon the state of this candidate, and keeps the daemon's view of the others.
  * It shares the connection of the lease link, and sends nothing while nothing changes. */
-#ifndef P2POS_SERVICE_RUN_REPORT_H
-#define P2POS_SERVICE_RUN_REPORT_H
+#ifndef P2POS_SUPERVISOR_REPORTER_H
+#define P2POS_SUPERVISOR_REPORTER_H
 
 #include "cli/rpc.h"
-#include "cli/service/plan.h"
+#include "cli/supervisor/plan.h"
+#include "proto/service/postgres_status.h"
 
 struct reporter {
 	json_t *view; /* the last reply to service.report or service.get */
+	bool must_reload; /* service.reload was called; the owner clears this */
 
 	/* Private. */
 	struct cli *c;
 	const struct plan *plan;
 	struct policy_status sent;
+	json_t *details;
 	bool is_connected, has_sent, is_outdated;
+	bool has_orders;      /* the daemon knows orders and reloads; an earlier release refuses their parameters */
 	long long request_id; /* 0: no request awaits its reply */
 	int64_t retry_at;
+	char served_by[18];
+	bool has_postgres;
+	struct pg_status postgres, sent_postgres;
+	mono_t sent_at;
 };
 
 /* Registers this candidate, and blocks for the reply. It fails if the service already has a supervisor on this node.
@@ -25,8 +33,16 @@ int reporter_init(struct reporter *r, struct cli *c, const struct plan *plan);
 void reporter_deinit(struct reporter *r);
 
 void reporter_set_connected(struct reporter *r, bool is_connected);
+/* The MAC address of another node that serves without a lease; NULL if none does. */
+void reporter_set_served_by(struct reporter *r, const uint8_t *mac);
 /* Takes an event or a reply from the lease link. Returns true if `view` is new. */
 bool reporter_receive(struct reporter *r, const struct rpc_reply *reply);
+/* Replaces the `details` of the next reports. `take_details` may be NULL. */
+void reporter_set_details(struct reporter *r, json_t *take_details);
+/* The plan has changed, so the next report is sent even if the status is the same. */
+void reporter_note_reload(struct reporter *r);
+/* May be called at any rate; pg_status_due() decides when the status is sent. */
+void reporter_set_postgres(struct reporter *r, const struct pg_status *status);
 /* Call it before every poll, and at reporter_wakeup(). */
 void reporter_send(struct reporter *r, const struct policy_status *status);
 int64_t reporter_wakeup(const struct reporter *r);

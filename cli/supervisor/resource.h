@@ -9,15 +9,17 @@
  *
  * Only a constructor and `free` may block. A constructor validates its argument and changes nothing, so `service add`
  * can use it too. The owner polls `fd`, calls `step` when that is readable or `wakeup` is due, and reads `state` after
- * every call. Times are on the clock of supervisor_now(). */
-#ifndef P2POS_SERVICE_RESOURCE_H
-#define P2POS_SERVICE_RESOURCE_H
+ * every call. Times are on the clock of process_now(). */
+#ifndef P2POS_SUPERVISOR_RESOURCE_H
+#define P2POS_SUPERVISOR_RESOURCE_H
 
 #include "cli/cli.h"
-#include "cli/supervisor/supervisor.h"
+#include "cli/supervisor/process/process.h"
 #include "proto/service/resource_state.h"
 
 #define RESOURCE_TEXT_SIZE 256
+
+struct address_group;
 
 /* What all resources of a service share. It outlives them. */
 struct resource_context {
@@ -26,6 +28,11 @@ struct resource_context {
 	int64_t check_interval_ms, check_timeout_ms, start_timeout_ms;
 	bool runs_elsewhere; /* another node holds the service now; the owner keeps this current */
 	bool is_installed;   /* it comes from a service file, so its units stay bound to it while no supervisor runs */
+	bool is_from_file;   /* an earlier release may have accepted it, so a newer requirement is only a warning */
+	bool has_fencing;    /* --watchdog is given, or --no-fencing waives it */
+	/* With `runs_elsewhere`: the summary of the holder's definition if that differs from ours, and otherwise "". */
+	char holder_summary[RESOURCE_TEXT_SIZE];
+	struct address_group *addresses;
 };
 
 /* Why a constructor refused. */
@@ -43,9 +50,9 @@ struct resource_ops {
 	 * and the owner stops it. Returns false if the resource cannot be used. May be NULL. */
 	bool (*claim)(struct resource *r, struct resource_error *ret);
 	/* The lease is held under `token`. The resource must have ended by `d.kill_at`, unless that is extended. */
-	void (*start)(struct resource *r, uint64_t token, struct supervisor_deadlines d);
+	void (*start)(struct resource *r, uint64_t token, struct process_deadlines d);
 	/* The deadlines have moved, in either direction. Called in every state but STOPPED. */
-	void (*set_deadlines)(struct resource *r, struct supervisor_deadlines d);
+	void (*set_deadlines)(struct resource *r, struct process_deadlines d);
 	void (*stop)(struct resource *r);
 	void (*step)(struct resource *r);
 	void (*free)(struct resource *r);
@@ -58,6 +65,8 @@ struct resource {
 	bool is_ready;                   /* it could start here; an address needs carrier, for example */
 	char reason[RESOURCE_TEXT_SIZE]; /* why it has FAILED, is STUCK or is not ready */
 	char notice[RESOURCE_TEXT_SIZE]; /* a problem while it is RUNNING that is no reason to move; usually empty */
+	bool was_restored;               /* after another program had removed it; the owner clears this */
+	bool lags_deadlines;             /* it could not pass its last deadlines on yet */
 	int fd;                          /* poll it for POLLIN; may be -1, and may change with any call */
 	int64_t wakeup;                  /* INT64_MAX: none */
 
@@ -65,5 +74,16 @@ struct resource {
 	int64_t min_term_ms; /* 0: any term is safe */
 	char warning[RESOURCE_TEXT_SIZE];
 };
+
+/* The next two cut their text to RESOURCE_TEXT_SIZE. */
+
+/* Sets the code, the message and a general hint. */
+void resource_refuse(struct resource_error *ret, enum cli_exit code, const char *format, ...)
+	__attribute__((format(printf, 3, 4)));
+
+void resource_format(char ret[RESOURCE_TEXT_SIZE], const char *format, ...) __attribute__((format(printf, 2, 3)));
+
+/* A short hash (FNV-1a) that turns an argument into a part of a file name. It must not change between versions. */
+uint32_t resource_hash(const char *text);
 
 #endif

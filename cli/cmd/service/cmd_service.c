@@ -1,13 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* service list, show, move, pause and resume. The commands that run a service are in cli/service. */
+/* service list, show, move, stop, start, restart, pause and resume. The others are in cli/supervisor. */
+#include <limits.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "cli/cmd.h"
+#include "cli/cmd/service/postgres_copies.h"
+#include "cli/commands.h"
+#include "cli/local/service_file.h"
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
 #include "cli/ui/wrap.h"
+#include "proto/base/jsontext.h"
 #include "proto/service/handover.h"
+#include "proto/service/report.h"
 
 #define MOVE_MS 120000 /* default of --timeout for move: a stop, and the default --start-timeout */
 
@@ -30,6 +36,8 @@ static const char *describe_state(const struct cli *c, const json_t *service)
 {
 	const char *state = out_text(service, "state");
 
+	if (c->tty && strcmp(state, "running") == 0 && json_is_true(json_object_get(service, "without_quorum")))
+		return "running without quorum";
 	return c->tty && strcmp(state, "no_holder") == 0 ? "NO HOLDER" : state;
 }
 
@@ -46,16 +54,10 @@ static const char *format_gap(const json_t *failover, char *to, size_t size)
 	return to;
 }
 
-/* The reason may quote a check on another node, so it is escaped. */
 static void note_reason(struct cli *c, const json_t *service)
 {
-	struct buf text = BUF_INIT;
-
-	if (!get_string(service, "reason"))
-		return;
-	wrap_escape(&text, get_string(service, "reason"));
-	out_note(c, "%s: %s", out_text(service, "service"), buf_cstr(&text));
-	buf_deinit(&text);
+	if (get_string(service, "reason"))
+		out_note(c, "%s: %s", out_text(service, "service"), out_text(service, "reason"));
 }
 
 /* ---- list and show ---- */
@@ -104,17 +106,21 @@ static void print_candidates(struct cli *c, const json_t *service)
 
 	json_array_foreach(json_object_get(service, "candidates"), i, candidate) {
 		bool is_online = json_is_true(json_object_get(candidate, "online"));
-		char node[OUT_WHO_SIZE], priority[24];
-		struct buf reason = BUF_INIT;
+		long long backoff_ms = out_number(candidate, "backoff_ms");
+		char node[OUT_WHO_SIZE], priority[24], backoff[48] = "", reason[sizeof(backoff) + REPORT_TEXT_SIZE];
 
-		wrap_escape(&reason, is_online ? out_text(candidate, "reason") : "-");
+		/* First, because a long reason is cut off at the edge of the terminal. */
+		if (backoff_ms > 0)
+			(void)snprintf(
+				backoff, sizeof(backoff), "%lld s of backoff left; ", (backoff_ms - 1) / 1000 + 1);
+		(void)snprintf(
+			reason, sizeof(reason), "%s%s", backoff, is_online ? out_text(candidate, "reason") : "-");
 		(void)snprintf(priority, sizeof(priority), "%lld", out_number(candidate, "priority"));
 		out_table_row(t, (const char *const[]){name_node(c, candidate, "peer_id", node),
 					 is_online ? out_text(candidate, "state") : "offline", priority,
 					 json_is_true(json_object_get(candidate, "self")) ? "self" : out_text(candidate,
 					"address"),
-					 buf_cstr(&reason)});
-		buf_deinit(&reason);
+					 reason});
 	}
 	putchar('\n');
 	out_table_print(t);
@@ -157,17 +163,56 @@ static void print_failovers(struct cli *c, const json_t *failovers)
 	out_table_print(t);
 }
 
+/* The name is that of the option, so that it can be given to `service set`. */
+static void print_setting(const char *key, const json_t *value)
+{
+	struct buf text = BUF_INIT;
+	char lead[32];
+
+	(void)snprintf(lead, sizeof(lead), "  %-15s ", key);
+	for (char *at = lead; (at = strchr(at, '_'));)
+		*at = '-';
+	if (!json_is_string(value))
+		(void)jsontext_put(&text, value);
+	wrap_print(lead, json_is_string(value) ? json_string_value(value) : buf_cstr(&text));
+	buf_deinit(&text);
+}
+
+static void print_local_definition(json_t *definition)
+{
+	const char *key;
+	json_t *value, *entry;
+	size_t i;
+
+	if (definition)
+		printf("\nDefinition on this server:\n");
+	json_object_foreach (definition, key, value) {
+		if (!json_is_array(value))
+			print_setting(key, value);
+		json_array_foreach (value, i, entry) {
+			void *resource = json_object_iter(entry);
+
+			print_setting(resource ? json_object_iter_key(resource) : key,
+				resource ? json_object_iter_value(resource) : entry);
+		}
+	}
+}
+
 static void print_service(struct cli *c, json_t *s)
 {
 	const char *since = get_string(s, "since");
 	char holder[OUT_WHO_SIZE], age[32];
 
-	if (get_string(s, "holder"))
+	if (json_is_true(json_object_get(s, "without_quorum")))
+		printf("%s: %s without quorum on %s, no fencing token\n", out_text(s, "service"), out_text(s, "state"),
+			get_string(s, "holder") ? name_node(c, s, "holder", holder) : "another server");
+	else if (get_string(s, "holder"))
 		printf("%s: %s on %s%s%s, fencing token %lld\n", out_text(s, "service"), out_text(s, "state"),
 			name_node(c, s, "holder", holder), since ? " since " : "", since ? out_age(since, age) : "",
 			out_number(s, "token"));
 	else
-		printf("%s: no holder\n", out_text(s, "service"));
+		printf("%s: %s\n", out_text(s, "service"),
+			strcmp(out_text(s, "state"), "stopped") == 0 ? "stopped" : "no holder");
 	if (get_string(s, "summary"))
 		wrap_print("Resources: ", get_string(s, "summary"));
 	if (get_string(s, "reason"))
@@ -175,10 +220,12 @@ static void print_service(struct cli *c, json_t *s)
 	if (json_is_true(json_object_get(s, "paused")) && strcmp(out_text(s, "state"), "running") != 0)
 		wrap_print("! ", "paused");
 	print_candidates(c, s);
+	postgres_print_copies(c, s);
 	if (json_is_true(json_object_get(s, "definitions_differ")))
 		print_definitions(c, s);
 	if (json_array_size(json_object_get(s, "failovers")) > 0)
 		print_failovers(c, json_object_get(s, "failovers"));
+	print_local_definition(json_object_get(s, "local_definition"));
 }
 
 static int call_service(struct cli *c, const char *method, int64_t timeout_ms, out_printer *print)
@@ -191,9 +238,34 @@ static int call_service(struct cli *c, const char *method, int64_t timeout_ms, o
 	return code ? code : out_result(c, r, CLI_OK, print);
 }
 
+/* The files of the system do not belong to a node with a socket of its own. */
+static void add_local_definition(struct cli *c, json_t *service)
+{
+	char path[PATH_MAX], error[SERVICE_FILE_ERROR_SIZE];
+	const char *dir = cli_value(c, "dir");
+	struct definition d = {0};
+	enum cli_exit code;
+
+	if (!dir && strcmp(rpc_socket_path(c), CLI_SOCKET_DEFAULT) != 0)
+		return;
+	(void)snprintf(path, sizeof(path), "%s/%s.json", dir ? dir : CLI_SERVICES_DEFAULT, c->argv[0]);
+	code = service_file_read(path, &d, error);
+	if (!code)
+		json_object_set(service, "local_definition", d.json);
+	else if (code == CLI_CONFIG)
+		out_note(c, "warning: %s", error);
+	definition_deinit(&d);
+}
+
 int cmd_service_show(struct cli *c)
 {
-	return call_service(c, "service.get", 0, print_service);
+	json_t *r;
+	int code = rpc_call(c, "service.get", json_pack("{s:s}", "service", c->argv[0]), 0, &r);
+
+	if (code)
+		return code;
+	add_local_definition(c, r);
+	return out_result(c, r, CLI_OK, print_service);
 }
 
 /* ---- move, pause and resume ---- */
@@ -213,6 +285,7 @@ static void print_move(struct cli *c, json_t *r)
 
 int cmd_service_move(struct cli *c)
 {
+	postgres_warn_of_move(c, c->argv[0]);
 	return call_service(c, "service.move", MOVE_MS, print_move);
 }
 
@@ -237,6 +310,54 @@ int cmd_service_resume(struct cli *c)
 	return call_service(c, "service.resume", 0, print_pause);
 }
 
+/* ---- stop, start and restart ---- */
+
+static void warn_of_absent_candidates(struct cli *c, const json_t *service)
+{
+	const json_t *x;
+	char node[OUT_WHO_SIZE];
+	size_t i;
+
+	json_array_foreach (json_object_get(service, "candidates"), i, x) {
+		if (!json_is_integer(json_object_get(x, "order")))
+			out_note(c, "warning: %s last ran an earlier release, which starts the service when it returns",
+				name_node(c, x, "peer_id", node));
+		else if (!json_is_true(json_object_get(x, "online")))
+			out_note(c, "%s is offline, and learns of the stop when it reconnects",
+				name_node(c, x, "peer_id", node));
+	}
+}
+
+static void print_order(struct cli *c, json_t *r)
+{
+	const json_t *s = json_object_get(r, "service");
+	bool has_changed = json_is_true(json_object_get(r, "changed"));
+	const char *done = out_number(s, "restart_token") ? "restarted" : "started";
+	char holder[OUT_WHO_SIZE];
+
+	if (json_is_true(json_object_get(s, "stopped"))) {
+		printf("%s: %sstopped on all servers until you start it\n", c->argv[0], has_changed ? "" : "already ");
+		(void)fflush(stdout);
+		warn_of_absent_candidates(c, s);
+	} else {
+		printf("%s: %s on %s\n", c->argv[0], has_changed ? done : "already running",
+			get_string(s, "holder") ? name_node(c, s, "holder", holder) : "another server");
+	}
+}
+
+int cmd_service_order(struct cli *c)
+{
+	int code = call_service(c, c->command->method, MOVE_MS, print_order);
+	json_t *service = NULL;
+	char error[32];
+
+	if (code == CLI_TEMPFAIL &&
+		rpc_try(c, "service.get", json_pack("{s:s}", "service", c->argv[0]), 0, &service, error) == 0)
+		note_reason(c, service);
+	json_decref(service);
+	return code;
+}
+
 /* ---- for can restart and node drain ---- */
 
 static struct handover_facts read_handover_facts(const json_t *service)
@@ -248,7 +369,7 @@ static struct handover_facts read_handover_facts(const json_t *service)
 		.standby_count = (size_t)out_number(service, "standbys")};
 	size_t i;
 
-	for (enum registry_state known = REGISTRY_STATE_NO_HOLDER; known <= REGISTRY_STATE_FAILING; known++)
+	for (enum registry_state known = REGISTRY_STATE_NO_HOLDER; known <= REGISTRY_STATE_STOPPED; known++)
 		if (strcmp(state, registry_state_name(known)) == 0)
 			facts.state = known;
 	json_array_foreach(candidates, i, candidate)

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/service/refuse.h"
+#include "cli/supervisor/resource.h"
 
 #include <stdarg.h>
 #include <stdio.h>

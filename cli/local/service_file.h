@@ -1,0 +1,18 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* service_file.h: reads a service file. It names commands that run as root, so only root and the calling user may be
+ * able to change or replace it. */
+#ifndef P2POS_CLI_LOCAL_SERVICE_FILE_H
+#define P2POS_CLI_LOCAL_SERVICE_FILE_H
+
+#include "cli/cli.h"
+#include "proto/service/definition.h"
+
+#define SERVICE_FILE_ERROR_SIZE 1024
+
+/* Returns CLI_OK, or an exit code and a sentence that names the file. */
+enum cli_exit service_file_read(const char *path, struct definition *ret, char ret_error[SERVICE_FILE_ERROR_SIZE]);
+
+/* Checks only who can change the file and the directories above it, as far as they exist. Returns as above. */
+enum cli_exit service_file_check_access(const char *path, char ret_error[SERVICE_FILE_ERROR_SIZE]);
+
+#endif

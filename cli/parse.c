@@ -1,0 +1,41 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Finds the command of a p2posctl command line in the table, or shows help. */
+#include <string.h>
+
+#include "cli/commands.h"
+#include "cli/help.h"
+
+static bool wants(int argc, char **argv, const char *name, const char *letter)
+{
+	for (int i = 1; i < argc && strcmp(argv[i], "--") != 0; i++)
+		if (strcmp(argv[i], name) == 0 || strcmp(argv[i], letter) == 0)
+			return true;
+	return false;
+}
+
+int cli_parse(struct cli *c, int argc, char **argv)
+{
+	const char *words[2] = {NULL, NULL};
+	int err;
+
+	cli_find_words(argc, argv, words);
+	if (words[0])
+		c->command = cli_command_find(words[0], words[1]);
+	if (wants(argc, argv, "--help", "-h")) {
+		if (words[0] && !c->command && (words[1] || !cli_is_noun(words[0])))
+			return help_unknown(c, words[0], words[1]);
+		help_show(c->command, words[0]);
+		return -1;
+	}
+	if (!words[0] && wants(argc, argv, "--version", "-V"))
+		c->command = cli_command_find("version", NULL);
+	else if (!words[0] && c->tty)
+		c->command = cli_command_find("status", NULL);
+	err = cli_read_arguments(c, argc, argv, words[0] != NULL);
+	if (err || c->command)
+		return err;
+	if (words[0])
+		return help_unknown(c, words[0], words[1]);
+	help_show(NULL, NULL); /* options alone, or nothing */
+	return -1;
+}

@@ -1,0 +1,482 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* service add, set, export and remove: manage a service file, and the instance of p2pos-service@ that runs it. */
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <systemd/sd-daemon.h>
+#include <unistd.h>
+
+#include "cli/local/service_file.h"
+#include "cli/rpc.h"
+#include "cli/supervisor/address/address.h"
+#include "cli/supervisor/commands.h"
+#include "cli/supervisor/plan.h"
+#include "cli/supervisor/route/route.h"
+#include "cli/supervisor/unit/unit.h"
+#include "cli/supervisor/update.h"
+#include "cli/ui/out.h"
+#include "config/file.h"
+#include "proto/base/err.h"
+#include "proto/lease/wire.h"
+#include "proto/service/verdict.h"
+
+#define UNIT_SIZE    (LEASE_NAME_SIZE + 32)
+#define SYSTEMCTL_MS (15 * 60 * 1000) /* longer than the unit's own timeouts */
+#define DAEMON_MS    5000
+
+static void name_unit(const char *service, char ret[UNIT_SIZE])
+{
+	(void)snprintf(ret, UNIT_SIZE, "p2pos-service@%s.service", service);
+}
+
+/* The unit reads only the default directory. */
+static bool manages_unit(const struct cli *c)
+{
+	return !cli_given(c, "dir") && sd_booted() > 0;
+}
+
+/* `option` may be NULL. */
+static struct child_result try_systemctl(const char *verb, const char *unit, const char *option)
+{
+	char *argv[] = {"systemctl", (char *)verb, (char *)unit, (char *)option, NULL};
+	struct child child = CHILD_INIT;
+
+	child_start(&child, &(struct child_opts){.argv = argv, .timeout_ms = SYSTEMCTL_MS});
+	child_wait(&child);
+	return child.result;
+}
+
+int run_systemctl(struct cli *c, const char *verb, const char *unit, const char *option)
+{
+	struct child_result r = try_systemctl(verb, unit, option);
+
+	return r.code ? out_fail(c, CLI_FAILED, NULL, "systemd could not %s %s: %s", verb, unit ? unit : "itself",
+				r.reason)
+		      : 0;
+}
+
+static int fail_write(struct cli *c, const char *verb, const char *path, bool is_denied, const char *reason)
+{
+	return out_fail(c, is_denied ? CLI_NOPERM : CLI_CANTCREAT, NULL, "cannot %s %s: %s", verb, path,
+		is_denied ? "permission denied; this command needs root" : reason);
+}
+
+static bool has_address(const struct definition *d, const char *argument)
+{
+	for (size_t i = 0; d && i < d->resource_count; i++)
+		if (d->resources[i].kind == DEFINITION_ADDRESS && strcmp(d->resources[i].argument, argument) == 0)
+			return true;
+	return false;
+}
+
+/* The fence of a killed supervisor would go on dropping an address that no later supervisor claims. `old` is the text
+ * of a service file, and `keep` may be NULL. */
+static void remove_old_addresses(struct bytes old, const struct definition *keep)
+{
+	struct definition_error error;
+	struct definition d = {0};
+
+	if (old.len == 0 || definition_parse(old, &d, &error))
+		return;
+	for (size_t i = 0; i < d.resource_count; i++)
+		if (d.resources[i].kind == DEFINITION_ROUTE)
+			route_remove_leftovers(d.resources[i].argument);
+	for (size_t i = 0; i < d.resource_count; i++)
+		if (d.resources[i].kind == DEFINITION_ADDRESS && !has_address(keep, d.resources[i].argument))
+			address_remove_leftovers(d.resources[i].argument);
+	definition_deinit(&d);
+}
+
+/* ---- add and set ---- */
+
+struct change {
+	struct buf old;  /* the text of the service file */
+	bool is_changed; /* the file */
+	bool is_up;      /* the daemon */
+	enum update_kind kind;
+};
+
+/* Tells the plan which other node holds the service. Returns false if that is unknown, as it is without the daemon. */
+static bool read_holder(struct cli *c, struct plan *p)
+{
+	bool is_known;
+	json_t *view = update_fetch_view(c, p->name, &is_known);
+	const json_t *candidates = json_object_get(view, "candidates"), *id = json_object_get(view, "holder");
+	const json_t *holder = NULL;
+
+	for (size_t i = 0; i < json_array_size(candidates); i++)
+		if (json_equal(json_object_get(json_array_get(candidates, i), "peer_id"), id))
+			holder = json_array_get(candidates, i);
+	is_known = is_known && (holder || !json_is_string(id));
+	plan_set_holder(p, json_is_true(json_object_get(holder, "self")) ? NULL : holder);
+	json_decref(view);
+	return is_known;
+}
+
+/* The second round is for a server that was set up at the same time, and has just taken the addresses. */
+static int verify_addresses(struct cli *c, struct plan *p)
+{
+	struct resource_error error = {0};
+	size_t i = 0;
+
+	while (i < p->policy.resource_count && p->policy.resources[i].kind != POLICY_ADDRESS)
+		i++;
+	for (int round = 0; round < 2; round++)
+		if (i == p->policy.resource_count || !read_holder(c, p) ||
+			address_check_unused(p->resources[i], &error))
+			return 0;
+	/* Without quorum, only the clients' network knows of a holder. */
+	return p->segment && !p->context.runs_elsewhere && segment_hears_owner(p->segment) ? 0 : plan_fail(c, &error);
+}
+
+static int verify_resources(struct cli *c, const struct plan *p)
+{
+	const struct definition *d = &p->definition;
+	size_t first = p->policy.resource_count - d->resource_count; /* after the watchdog */
+	struct resource_error error = {0};
+	int code = 0;
+
+	for (size_t i = 0; i < d->resource_count && !code; i++) {
+		const struct definition_resource *r = &d->resources[i];
+
+		if (r->kind == DEFINITION_ROUTE && !route_check_unused(p->resources[first + i], &error))
+			code = plan_fail(c, &error);
+		else if (r->kind == DEFINITION_POSTGRES)
+			code = postgres_verify(c, r->argument, d->synchronous);
+		else if (r->kind == DEFINITION_COMMAND && r->argument[0] != '/' && strchr(r->argument, '/'))
+			code = out_fail(c, CLI_USAGE, plan_hint,
+				"the command '%s' needs an absolute path, because the "
+				"service does not run in this directory",
+				r->argument);
+	}
+	for (size_t k = 0; k < p->policy.check_count && !code; k++)
+		if (p->policy.checks[k].kind == POLICY_EVERYWHERE && plan_find_target(p, p->checks[k]))
+			out_note(c, "warning: the %s names the virtual IP, so it cannot test a standby; use 127.0.0.1",
+				p->policy.checks[k].label);
+	return code;
+}
+
+/* `old` receives the text of the file, and stays empty if there is none. */
+static int compare_file(struct cli *c, const struct plan *p, struct buf *old, bool *ret_is_changed)
+{
+	struct definition_error error;
+	struct definition before = {0};
+	char flaw[SERVICE_FILE_ERROR_SIZE];
+
+	if (service_file_check_access(p->path, flaw))
+		return out_fail(c, CLI_CONFIG, plan_hint, "%s", flaw);
+	*ret_is_changed = file_read(p->path, old, NULL) || definition_parse(buf_bytes(old), &before, &error) ||
+			  !json_equal(before.json, p->definition.json);
+	definition_deinit(&before);
+	return 0;
+}
+
+static int write_file(struct cli *c, const struct plan *p)
+{
+	const char *dir = cli_given(c, "dir") ? cli_value(c, "dir") : CLI_SERVICES_DEFAULT;
+	struct buf text = BUF_INIT;
+	int err;
+
+	if (mkdir(dir, 0755) && errno != EEXIST)
+		return fail_write(c, "create", dir, errno == EACCES, strerror(errno));
+	(void)definition_print(&text, &p->definition);
+	err = file_replace(p->path, buf_bytes(&text), 0600); /* a command's arguments may be secret */
+	buf_deinit(&text);
+	return err ? fail_write(c, "write", p->path, err == P2P_ERR_DENIED, err_text(err)) : 0;
+}
+
+/* Otherwise systemd would retry a definition that cannot work for ever. The error has been printed. */
+static void undo_add(struct cli *c, const struct plan *p, const char *unit, struct bytes old)
+{
+	json_t *result = NULL;
+	char reason[32];
+
+	if (old.len > 0) {
+		if (file_replace(p->path, old, 0600) == 0)
+			(void)try_systemctl("restart", unit, "--no-block");
+		return;
+	}
+	(void)try_systemctl("disable", unit, "--now");
+	(void)try_systemctl("reset-failed", unit, NULL);
+	(void)unlink(p->path);
+	(void)sandbox_update(c, NULL, &(bool){false});
+	unit_unbind(p->name, NULL);
+	(void)rpc_try(c, "service.forget", json_pack("{s:s}", "service", p->name), DAEMON_MS, &result, reason);
+	json_decref(result);
+}
+
+/* A supervisor that cannot use a resource leaves the reason as the status of its unit. */
+static int fail_start(struct cli *c, const char *unit, const char *reason)
+{
+	struct child_result status = try_systemctl("show", unit, "--property=StatusText");
+	const char *text = strchr(status.output, '=');
+	int len = text ? (int)strcspn(++text, "\n") : 0;
+
+	if (len > 0)
+		return out_fail(c, CLI_FAILED, plan_hint, "%s did not start: %.*s", unit, len, text);
+	return out_fail(c, CLI_FAILED, NULL, "%s did not start: %s", unit, reason);
+}
+
+static int start_unit(struct cli *c, const struct plan *p, const char *unit, const struct change *change)
+{
+	struct bytes old = buf_bytes(&change->old);
+	bool must_restart = change->kind == UPDATE_RESTART || (change->kind == UPDATE_START && change->is_changed);
+	int code = run_systemctl(c, "enable", unit, NULL);
+	struct child_result start = {0};
+
+	if (!code && !change->is_up)
+		out_note(c, "warning: p2posd does not answer; the service starts when it does");
+	if (!code && must_restart)
+		code = run_systemctl(c, "stop", unit, NULL);
+	if (!code && must_restart) {
+		unit_unbind(p->name, &p->definition);
+		remove_old_addresses(old, &p->definition);
+	}
+	if (!code) /* a supervisor that keeps running gets it at its next start */
+		code = sandbox_update(c, &p->definition, &(bool){false});
+	if (!code)
+		start = try_systemctl("start", unit, change->is_up ? NULL : "--no-block");
+	if (start.code)
+		code = fail_start(c, unit, start.reason);
+	if (code && must_restart && change->is_changed)
+		undo_add(c, p, unit, old);
+	return code;
+}
+
+static void print_change(struct cli *c, json_t *r)
+{
+	bool is_dry = cli_given(c, "dry-run");
+	const char *wrote = is_dry ? "Would write" : "Wrote";
+
+	printf("Service %s: %s\n", out_text(r, "service"), out_text(r, "summary"));
+	printf("%s %s\n", json_is_true(json_object_get(r, "changed")) ? wrote : "No change to", out_text(r, "file"));
+	if (json_is_true(json_object_get(r, "reloaded")))
+		printf("The supervisor %s the change without a restart.\n", is_dry ? "would apply" : "applied");
+	if (json_is_true(json_object_get(r, "restarted")))
+		printf("The supervisor %s restarted.\n", is_dry ? "would be" : "was");
+	(void)fflush(stdout);
+}
+
+static void print_added(struct cli *c, json_t *r)
+{
+	print_change(c, r);
+	if (json_is_string(json_object_get(r, "unit")))
+		printf("%s is enabled. Add the service on every server that may run it.\n", out_text(r, "unit"));
+	else if (!cli_given(c, "dir"))
+		printf("Nothing was started, because systemd does not run here. Have your init system run "
+		       "'service run %s'.\n",
+			out_text(r, "service"));
+}
+
+static void warn_of_two_voters(struct cli *c, const struct definition *d)
+{
+	bool allows_tiebreaker = definition_has_only_addresses(d) && !d->rank && !d->watchdog;
+	json_t *status = NULL;
+	char reason[32];
+
+	if (rpc_try(c, "node.status", NULL, DAEMON_MS, &status, reason) == 0 && verdict_needs_witness(status)) {
+		out_note(c, "warning: %s", allows_tiebreaker ? VERDICT_TIEBREAKER_PROBLEM : VERDICT_WITNESS_PROBLEM);
+		out_note(c, "%s", VERDICT_WITNESS_ADVICE);
+	}
+	json_decref(status);
+}
+
+static void warn_of_difference(struct cli *c, const char *service)
+{
+	json_t *view = update_fetch_view(c, service, &(bool){false});
+
+	if (json_is_true(json_object_get(view, "definitions_differ")))
+		out_note(c, "the definitions differ; make the same change on the other servers");
+	json_decref(view);
+}
+
+static int apply_change(struct cli *c, const struct plan *p, const char *unit, const struct change *change)
+{
+	int code = change->is_changed ? write_file(c, p) : 0;
+
+	if (!code && change->kind == UPDATE_RELOAD)
+		code = update_reload(c, p);
+	if (!code && unit)
+		code = start_unit(c, p, unit, change);
+	else if (!code && (change->kind == UPDATE_START || change->kind == UPDATE_RESTART))
+		remove_old_addresses(buf_bytes(&change->old), &p->definition);
+	if (!code && !unit && change->kind == UPDATE_RESTART)
+		out_note(c, "warning: the running supervisor keeps its definition until you restart it");
+	return code;
+}
+
+static int install(struct cli *c, struct plan *p, enum plan_source source)
+{
+	struct change change = {.old = BUF_WITH_MAX(DEFINITION_BYTES_MAX)};
+	json_t *view = update_fetch_view(c, p->name, &change.is_up);
+	int code = compare_file(c, p, &change.old, &change.is_changed);
+	bool is_dry = cli_given(c, "dry-run"), protects_holder;
+	char name[UNIT_SIZE];
+	const char *unit = manages_unit(c) ? name : NULL;
+
+	name_unit(p->name, name);
+	change.kind = update_choose(p, view, change.is_changed);
+	/* `service set` does not start a supervisor that an operator has stopped. */
+	if (unit && source == PLAN_SET && change.kind == UPDATE_START && try_systemctl("is-active", unit, NULL).code)
+		unit = NULL;
+	/* It may be serving all the same: during a restart of the daemon, or through a tiebreaker. */
+	if (!code && unit && source == PLAN_SET && !change.is_up && change.is_changed && !c->yes && !is_dry)
+		code = out_fail(c, CLI_TEMPFAIL, NULL,
+			"p2posd does not answer, so this change would restart the supervisor; try again, or add --yes");
+	if (!code)
+		code = verify_addresses(c, p);
+	if (!code)
+		code = verify_resources(c, p);
+	/* Scripts rely on `service add` with options to replace the definition in any case. */
+	if (change.kind == UPDATE_RELOAD)
+		protects_holder = source == PLAN_SET || p->is_imported;
+	else
+		protects_holder = source == PLAN_SET && unit && !is_dry;
+	if (!code && protects_holder && !c->yes)
+		code = update_protect_holder(c, p, view, change.kind);
+	if (!code && !is_dry)
+		code = apply_change(c, p, unit, &change);
+	if (!code)
+		code = out_result(c,
+			json_pack("{s:s, s:s, s:s, s:b, s:s?, s:b, s:b}", "service", p->name, "summary", p->summary,
+				"file", p->path, "changed", change.is_changed, "unit", unit, "reloaded",
+				change.kind == UPDATE_RELOAD, "restarted", unit && change.kind == UPDATE_RESTART),
+			CLI_OK, source == PLAN_ADD && !is_dry ? print_added : print_change);
+	if (!code && json_is_true(json_object_get(view, "stopped")))
+		out_note(c, "the service stays stopped until you start it");
+	json_decref(view);
+	buf_deinit(&change.old);
+	return code;
+}
+
+static int define_service(struct cli *c, enum plan_source source)
+{
+	struct plan p;
+	int code = plan_init(&p, c, source);
+
+	if (!code)
+		code = plan_check_daemon(c);
+	if (!code)
+		code = install(c, &p, source);
+	if (!code && source == PLAN_ADD && !p.definition.tiebreaker)
+		warn_of_two_voters(c, &p.definition);
+	if (!code && source == PLAN_SET)
+		warn_of_difference(c, p.name);
+	plan_deinit(&p);
+	return code;
+}
+
+int cmd_service_add(struct cli *c)
+{
+	return define_service(c, PLAN_ADD);
+}
+
+int cmd_service_set(struct cli *c)
+{
+	return define_service(c, PLAN_SET);
+}
+
+/* ---- export ---- */
+
+int cmd_service_export(struct cli *c)
+{
+	struct definition d = {0};
+	struct buf text = BUF_INIT;
+	char *path = NULL;
+	int code = plan_find_file(c, &path);
+
+	if (!code)
+		code = plan_read_file(c, path, &d);
+	if (!code && (c->json || c->field))
+		code = out_result(c,
+			json_pack("{s:s, s:s, s:O}", "service", c->argv[0], "file", path, "definition", d.json), CLI_OK,
+			NULL);
+	else if (!code && definition_print(&text, &d) == 0)
+		(void)fputs(buf_cstr(&text), stdout);
+	buf_deinit(&text);
+	definition_deinit(&d);
+	free(path);
+	return code;
+}
+
+/* ---- remove ---- */
+
+static void print_removed(struct cli *c, json_t *r)
+{
+	(void)c;
+	if (json_is_true(json_object_get(r, "changed")))
+		printf("Removed service %s from this server.\n", out_text(r, "service"));
+	else
+		printf("Service %s is not defined on this server.\n", out_text(r, "service"));
+}
+
+/* Without this, the cluster would go on listing this node as a stopped candidate. */
+static int forget_candidate(struct cli *c, const char *service, bool *is_changed)
+{
+	json_t *result = NULL;
+	char reason[32] = "";
+
+	if (rpc_try(c, "service.forget", json_pack("{s:s}", "service", service), DAEMON_MS, &result, reason) == 0)
+		*is_changed |= json_is_true(json_object_get(result, "changed"));
+	else if (strcmp(reason, "busy") == 0)
+		return out_fail(c, CLI_FAILED, NULL,
+			"the service '%s' still has a supervisor on this server; stop "
+			"that process, then repeat this command",
+			service);
+	else if (strcmp(reason, "not_found") != 0)
+		out_note(c,
+			"warning: p2posd was not told (%s), so the cluster still lists this candidate; repeat "
+			"this command later",
+			reason);
+	json_decref(result);
+	return 0;
+}
+
+static void warn_of_handover(struct cli *c, const char *service)
+{
+	json_t *view = update_fetch_view(c, service, &(bool){false});
+
+	if (update_is_holder(view) && json_array_size(json_object_get(view, "candidates")) > 1) {
+		out_note(c, "warning: this server holds '%s', so another candidate starts it next", service);
+		out_note(c, "to remove it everywhere, stop it first: p2posctl service stop %s", service);
+	}
+	json_decref(view);
+}
+
+int cmd_service_remove(struct cli *c)
+{
+	const char *service = c->argv[0];
+	struct buf old = BUF_WITH_MAX(DEFINITION_BYTES_MAX);
+	char unit[UNIT_SIZE], *path = NULL;
+	bool is_changed = false;
+	int code = plan_find_file(c, &path);
+
+	name_unit(service, unit);
+	if (!code && manages_unit(c) && geteuid() != 0)
+		code = fail_write(c, "remove", path, true, "");
+	if (!code)
+		warn_of_handover(c, service);
+	if (!code && manages_unit(c))
+		code = run_systemctl(c, "disable", unit, "--now");
+	if (!code)
+		code = forget_candidate(c, service, &is_changed);
+	if (!code && file_read(path, &old, NULL) == 0)
+		remove_old_addresses(buf_bytes(&old), NULL);
+	if (!code && unlink(path) == 0)
+		is_changed = true;
+	else if (!code && errno != ENOENT)
+		code = fail_write(c, "remove", path, errno == EACCES, strerror(errno));
+	if (!code && manages_unit(c))
+		unit_unbind(service, NULL);
+	if (!code && manages_unit(c))
+		code = sandbox_update(c, NULL, &(bool){false});
+	if (!code)
+		code = out_result(c,
+			json_pack("{s:s, s:s, s:b}", "service", service, "file", path, "changed", is_changed), CLI_OK,
+			print_removed);
+	buf_deinit(&old);
+	free(path);
+	return code;
+}

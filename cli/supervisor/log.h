@@ -1,0 +1,13 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* log.h: the supervisor's log, on standard error. */
+#ifndef P2POS_SUPERVISOR_LOG_H
+#define P2POS_SUPERVISOR_LOG_H
+
+#include "cli/cli.h"
+
+#define SERVICE_LOG_LINE_SIZE 640 /* a longer line is truncated */
+
+/* Prints a line about the service that the command names. The text may quote a peer. */
+__attribute__((format(printf, 2, 3))) void service_log(const struct cli *c, const char *format, ...);
+
+#endif

@@ -1,0 +1,82 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* plan.h: turns the command line or a service file into resources, checks and the options of the policy.
+ * Building a plan validates all of them and changes nothing on the system. */
+#ifndef P2POS_SUPERVISOR_PLAN_H
+#define P2POS_SUPERVISOR_PLAN_H
+
+#include "cli/supervisor/address/segment.h"
+#include "cli/supervisor/check/check.h"
+#include "cli/supervisor/postgres/postgres.h"
+#include "proto/service/definition.h"
+#include "proto/service/policy.h"
+
+/* It points into itself, so it must not be copied. */
+struct plan {
+	const char *name;
+	char *path; /* of the service file */
+	struct definition definition;
+	char hash[DEFINITION_HASH_SIZE], summary[DEFINITION_SUMMARY_SIZE];
+	char reload_key[DEFINITION_HASH_SIZE]; /* empty unless the definition comes from the service file */
+	bool is_imported;                      /* it comes from @FILE or standard input */
+	struct resource_context context;
+
+	struct policy_opts policy; /* has the counts of the next two */
+	struct resource *resources[POLICY_RESOURCES_MAX];
+	struct check *checks[POLICY_CHECKS_MAX];
+	const struct cgroup *cgroup;        /* of the command; may be NULL */
+	struct postgres_commands *postgres; /* may be NULL */
+	struct segment *segment;            /* NULL without --tiebreaker */
+	struct resource_error error;        /* of the resource or check that was refused, if any */
+
+	/* Private. */
+	char *check_labels[POLICY_CHECKS_MAX];
+	char **argv;
+	json_t *first_json; /* after a reload: the resources still point into it */
+};
+
+/* The service file of the command's first argument. Returns 0 with a path that the caller frees, or the exit code of
+ * an error that has been printed. */
+int plan_find_file(struct cli *c, char **ret_path);
+
+/* Returns 0, or the exit code of an error that has been printed. */
+int plan_read_file(struct cli *c, const char *path, struct definition *ret);
+
+enum plan_source {
+	PLAN_RUN, /* the options, or without any the service file */
+	PLAN_ADD, /* the options, on top of @FILE or standard input if that is given */
+	PLAN_SET, /* the options, on top of the service file */
+};
+/* Returns 0, or the exit code of an error that has been printed. Call plan_deinit() in either case. */
+int plan_init(struct plan *p, struct cli *c, enum plan_source source);
+void plan_deinit(struct plan *p);
+
+/* Can a supervisor that reports this `reload_key` change to the plan without a restart? */
+bool plan_fits_supervisor(const struct plan *p, const char *reload_key);
+/* Reads the service file again, and cancels all runs of checks. `ret_origins` is for policy_reconfigure(). After a
+ * failure the plan is unchanged. */
+bool plan_reload(struct plan *p, size_t ret_origins[POLICY_CHECKS_MAX], struct resource_error *ret_error);
+
+/* Tells the resources which other node holds the service. `other` is its candidate in the daemon's view, or NULL. */
+void plan_set_holder(struct plan *p, const json_t *other);
+
+/* The first notice of a resource, if any. */
+const char *plan_find_notice(const struct plan *p);
+/* Have all resources passed their last deadlines on to whatever enforces them? */
+bool plan_enforces_deadlines(const struct plan *p);
+
+/* The virtual IP of the service to which the check connects, if any. */
+const struct resource *plan_find_target(const struct plan *p, const struct check *check);
+/* Is a --check, --ready, --require or --rank a shell command? */
+bool plan_has_shell_checks(const struct plan *p);
+
+/* A daemon of an earlier release may still run after an upgrade. Returns 0, also if no daemon answers, or the exit
+ * code of an error that has been printed. */
+int plan_check_daemon(struct cli *c);
+
+/* For an error in a definition. */
+extern const char plan_hint[];
+
+/* Prints a resource's error, and returns its exit code. */
+int plan_fail(struct cli *c, const struct resource_error *e);
+
+#endif

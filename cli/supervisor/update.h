@@ -1,0 +1,29 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* update.h: how `service add` and `service set` bring a new definition to the supervisor that is running. */
+#ifndef P2POS_SUPERVISOR_UPDATE_H
+#define P2POS_SUPERVISOR_UPDATE_H
+
+#include "cli/supervisor/plan.h"
+
+enum update_kind {
+	UPDATE_START,   /* the daemon knows of no running supervisor */
+	UPDATE_NOTHING, /* it has these settings */
+	UPDATE_RELOAD,  /* the service is not interrupted */
+	UPDATE_RESTART, /* a holder hands over */
+};
+
+/* Returns the view of the service, or NULL if it has none. `ret_is_up` says whether the daemon answered. */
+json_t *update_fetch_view(struct cli *c, const char *service, bool *ret_is_up);
+/* Does this node hold the service? Here and below, `view` may be NULL. */
+bool update_is_holder(const json_t *view);
+/* `is_changed`: the plan differs from the service file. */
+enum update_kind update_choose(const struct plan *p, const json_t *view, bool is_changed);
+
+/* The next two return 0, or the exit code of an error that has been printed. */
+
+/* Refuses a change that would take the service from this node. Runs the checks once. */
+int update_protect_holder(struct cli *c, const struct plan *p, const json_t *view, enum update_kind kind);
+/* The file has been written. Waits until the supervisor reports its settings. */
+int update_reload(struct cli *c, const struct plan *p);
+
+#endif

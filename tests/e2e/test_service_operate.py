@@ -1,0 +1,176 @@
+# SPDX-License-Identifier: Apache-2.0
+"""`service stop`, `start`, `restart`, `set` and `export`, with real daemons and supervisors. None of it needs root."""
+import json
+import os
+import signal
+import subprocess
+import unittest
+
+from advice import Desk, runs, said
+from p2pos import PATIENCE, Answer, Cluster, Node, run, wait_until
+from test_lease_run import is_alive
+from test_lease_voters import wait_voters
+from test_service_run import APPLICATION, Service, Supervisor, read_lines
+
+OLDER = os.environ.get("P2POS_OLDER")
+START_HINT = "start the service again: p2posctl service start %s"
+STOP_HINT = "to remove it everywhere, stop it first: p2posctl service stop %s"
+
+
+class Running(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.cluster = cls.enterClassContext(Cluster(3))
+        cls.a, cls.b, cls.c = cls.cluster.form()
+        wait_voters(*cls.cluster)
+
+    def local(self, node: Node, verb: str, name: str, *args: str, check: bool = True) -> Answer:
+        return node.ctl("service", verb, name, "--dir", str(node.dir / "services"), *args, check=check)
+
+    def deploy(self, name: str, *standbys: Node) -> Service:
+        """Defines the service on the first node, and copies it to the others through a pipe."""
+        s = Service(self, name)
+        self.local(self.a, "add", name, "--term", "30s", "--check-timeout", "1m", "--",
+                   "sh", "-c", APPLICATION.format(dir=s.dir, node="$NODE"))
+        for node in self.a, *standbys:
+            Desk(node).type(f"p2posctl service export {name} --dir {self.a.dir}/services | "
+                            f"p2posctl service add {name} - --dir $NODE/services --priority 1")
+            s.supervisors.append(Supervisor(node, name, ["--dir", node.dir / "services"], {"NODE": node.name}))
+            s.wait(node, "running" if node is self.a else "standby")
+        self.addCleanup(self.remove, s, self.a, *standbys)
+        return s
+
+    def remove(self, s: Service, *nodes: Node):
+        s.end()
+        for node in nodes:
+            wait_until("it is removed", lambda n=node: self.local(n, "remove", s.name, check=False).code == 0)
+        wait_until("the service is gone", lambda: not any(n.rpc("service.list")["services"] for n in self.cluster))
+
+    @runs(START_HINT, STOP_HINT)
+    def test_a_witness_restarts_stops_and_starts_a_service(self):
+        a, b, witness = self.cluster
+        s = self.deploy("web", b)
+        s.wait_starts(a)
+        self.assertIn("web: restarted on ", witness.ctl("service", "restart", "web").out)
+        pid = s.wait_starts(a, a)
+        self.assertEqual(len({token for _, token, _ in read_lines(s.dir / "starts")}), 1)
+
+        Desk(witness).follow(said(STOP_HINT, self.local(a, "remove", "web", check=False)))
+        self.assertFalse(is_alive(pid))
+        self.assertFalse(witness.json("service", "stop", "web")["changed"])
+        verdict = witness.rpc("node.status")["verdict"]
+        self.assertEqual((verdict["level"], verdict["code"]), ("warning", "service_stopped"))
+        self.assertIn('p2pos_service_stopped{service="web"} 1', witness.ctl("metrics").out)
+        self.assertIn("it is stopped", witness.ctl("service", "move", "web", check=False).err)
+        wait_until("the timeline has it", lambda: "service_stopped" in witness.ctl("--json", "timeline").out)
+
+        s.supervisors[0].end()
+        s.wait_starts(a, a)
+        Desk(witness).follow(said(START_HINT, witness.ctl("explain", check=False)))
+        s.wait_starts(a, a, b)
+        self.assertIn("already running", witness.ctl("service", "start", "web").out)
+
+    def test_checks_and_priorities_change_without_a_failover(self):
+        a, b, c = self.cluster
+        s = self.deploy("tuned", b, c)
+        pid, check = s.wait_starts(a), f"test ! -e {s.dir}/sick-$NODE"
+        self.assertFalse(s.view(a)["definitions_differ"])
+        self.assertIn("the check false fails", self.local(a, "set", "tuned", "--check", "false", check=False).err)
+        copied = s.dir / "copied.json"
+        copied.write_text(json.dumps(json.loads(self.local(a, "export", "tuned").out) | {"require": "false"}))
+        for options in [], ["--dry-run"]:
+            self.assertIn("required check false fails", self.local(a, "add", "tuned", f"@{copied}", *options, check=False).err)
+        self.assertFalse({"check", "require"} & json.loads(self.local(a, "export", "tuned").out).keys())
+        answer = self.local(a, "set", "tuned", "--check", check, "--check-interval", "200ms")
+        self.assertIn("without a restart", answer.out)
+        self.assertIn("the definitions differ", answer.err)
+        self.local(a, "set", "tuned", "--unset", "priority", "--on-change", f"touch {s.dir}/hook")
+        self.assertRegex(self.local(a, "show", "tuned").out, r"\n  check-interval +200ms\n")
+
+        path = c.dir / "services/tuned.json"
+        path.write_text(json.dumps(json.loads(path.read_text()) | {"priority": 9}))
+        self.assertTrue(self.local(c, "set", "tuned", "--json").json["reloaded"])
+        wait_until("the holder knows", lambda: sorted(x["priority"] for x in s.view(a)["candidates"]) == [0, 1, 9])
+
+        self.assertIn("until you restart it", self.local(a, "set", "tuned", "--term", "40s").err)
+        a.rpc("service.reload", service="tuned")
+        s.supervisors[0].wait_log("not reloaded: the changes need a restart")
+        self.assertTrue(is_alive(pid))
+        (s.dir / "sick-n1").touch()
+        s.wait_starts(a, c)
+        wait_until("the new hook runs", (s.dir / "hook").exists)
+
+    def test_a_bad_definition_and_a_dry_run_change_nothing(self):
+        path = self.a.dir / "input.json"
+        path.write_text('{"resources": [{"command": ["true"]}]}')
+        for args, is_changed in (["--dry-run"], True), ([], True), ([], False):
+            self.assertEqual(self.local(self.a, "add", "kept", f"@{path}", "--json", *args).json["changed"], is_changed)
+        before = self.local(self.a, "export", "kept").out
+        for text, error in ("", "is empty"), ('{"fall": 1,}', "trailing comma"), ('{"fall": "1"}', "quoted number"):
+            path.write_text(text)
+            answer = self.local(self.a, "add", "kept", f"@{path}", check=False)
+            self.assertEqual(answer.code, 65)
+            self.assertIn(error, answer.err)
+        for error, *args in (("no option 'chek'", "kept", "--unset", "chek"), ("is not defined", "other", "--fall", "1"),
+                             ("a service needs", "kept", "--unset", "command")):
+            self.assertIn(error, self.local(self.a, "set", *args, check=False).err)
+        self.assertEqual(self.local(self.a, "export", "kept").out, before)
+
+
+class Restarts(unittest.TestCase):
+    def setUp(self):
+        self.cluster = self.enterContext(Cluster(3))
+        wait_voters(*self.cluster.form())
+
+    def test_a_stop_survives_reboots_and_reaches_a_candidate_that_was_offline(self):
+        a, b, witness = self.cluster
+        s = Service(self, "web")
+        first = s.add(a, "running")
+        s.wait_starts(a)
+        s.add(b, "standby").end()
+        b.stop()
+        wait_until("it is offline", lambda: not all(x["online"] for x in s.view(witness)["candidates"]))
+        self.assertIn("learns of the stop when it reconnects", witness.ctl("service", "stop", "web").err)
+        first.end(signal.SIGKILL)
+        a.stop()
+        witness.stop()
+        b.start()
+        second = s.add(b, "standby")
+        self.assertTrue(s.view(b)["catching_up"])
+        second.end()  # its wait for the records is limited to 2 s, which test_policy_operator.c covers
+        a.start()
+        wait_until("it has learned of the stop", lambda: s.view(b)["stopped"])
+        for supervisor in s.run(a), s.run(b):
+            supervisor.wait_log("not ready: an operator stopped the service")
+        s.wait_starts(a)
+
+    @unittest.skipUnless(OLDER, "P2POS_OLDER is not set")
+    def test_an_older_member_prevents_a_stop_only_as_a_candidate(self):
+        a, b, old = self.cluster
+        old.stop()
+        old.runner = ["sh", "-c", f'shift; exec {OLDER}/p2posd "$@"', "-"]
+        old.start()
+        self.cluster.wait_full()
+        commands = run([f"{OLDER}/p2posctl", "help", "--reference"]).out
+        if "## service run" not in commands or "## service stop" in commands:
+            self.skipTest("that release has no services, or can stop them")
+        s = Service(self, "web")
+        s.add(a, "running")
+        pid = s.wait_starts(a)
+        supervisor = s.add(old, "standby")
+        self.assertIn("runs an earlier release", a.ctl("service", "stop", "web", check=False).err)
+        supervisor.end()
+        s.wait(old, "stopped")
+        process = subprocess.Popen([f"{OLDER}/p2posctl", "-q", "--socket", b.socket, "service", "run", "web", "--", "sleep", "1000"])
+        try:
+            s.wait(b, "standby")
+            self.assertIn("runs an earlier release", a.ctl("service", "stop", "web", check=False).err)
+        finally:
+            process.terminate()
+            process.wait(PATIENCE)
+        s.wait(b, "stopped")
+        self.assertTrue(is_alive(pid))
+        self.assertIn("last ran an earlier release", b.ctl("service", "stop", "web").err)
+        self.assertFalse(is_alive(pid))
+        b.ctl("service", "start", "web")
+        s.wait_starts(a, a)
