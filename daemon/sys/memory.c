@@ -3,6 +3,8 @@
 
 #include <malloc.h>
 
+#include "config/protection.h"
+
 #define KEPT_BYTES  (2 * 1024 * 1024)
 #define LARGE_BYTES (1024 * 1024) /* an allocation that is the kernel's alone, and goes back at once */
 
@@ -18,6 +20,8 @@ void memory_share(void)
 void memory_give_back(void)
 {
 #ifdef __GLIBC__
+	protection_unlock_memory();
 	(void)malloc_trim(0); /* whether there was something to give back does not matter */
+	protection_lock_memory();
 #endif
 }
