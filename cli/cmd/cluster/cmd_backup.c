@@ -1,0 +1,338 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* node backup: collects the files of a running node in one archive (cli/local/backup.h). */
+#include <dirent.h>
+#include <errno.h>
+#include <fnmatch.h>
+#include <glob.h>
+#include <grp.h>
+#include <libgen.h>
+#include <pwd.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "cli/cmd.h"
+#include "cli/cmd/cluster/backup_print.h"
+#include "cli/local/backup.h"
+#include "cli/local/place.h"
+#include "cli/local/secret.h"
+#include "cli/rpc.h"
+#include "cli/ui/out.h"
+#include "config/file.h"
+#include "proto/base/err.h"
+#include "proto/base/mem.h"
+#include "proto/base/rfc3339.h"
+
+#define COPY_MS (INT64_C(11) * 60000) /* the daemon gives up after ten minutes */
+
+struct collection {
+	struct cli *c;
+	struct place place;
+	struct backup backup;
+	size_t bytes;
+};
+
+static int fail_read(struct cli *c, const char *file, bool is_denied, const char *reason)
+{
+	return out_fail(c, is_denied ? CLI_NOPERM : CLI_NOINPUT, is_denied ? "use sudo" : NULL,
+		"no backup was written: cannot read %s: %s", file, reason);
+}
+
+static int fail_errno(struct cli *c, const char *file)
+{
+	int error = errno;
+
+	return fail_read(c, file, error == EACCES, strerror(error));
+}
+
+/* The files of a node with its own data directory would belong to root if it were restored as the system service. */
+static struct backup_entry *add_owned(struct collection *k, const char *path, const struct stat *st)
+{
+	const struct passwd *user = k->place.is_system ? getpwuid(st->st_uid) : NULL;
+	const struct group *group = k->place.is_system ? getgrgid(st->st_gid) : NULL;
+
+	return backup_add(
+		&k->backup, path, st->st_mode, user ? user->pw_name : "root", group ? group->gr_name : "root");
+}
+
+/* Adds one file or directory. A symbolic link is followed, because its target may be missing on the new machine. */
+static int add_file(struct collection *k, const char *file, const char *path)
+{
+	struct backup_entry *e;
+	struct stat st;
+	int err;
+
+	if (stat(file, &st))
+		return fail_errno(k->c, file);
+	if (!S_ISDIR(st.st_mode) && !S_ISREG(st.st_mode))
+		return fail_read(k->c, file, false, "it is not a regular file");
+	if (k->backup.count >= BACKUP_ENTRIES_MAX || k->bytes + (uint64_t)st.st_size > BACKUP_BYTES_MAX)
+		return out_fail(k->c, CLI_FAILED, NULL,
+			"no backup was written: %s exceeds the limit of %d files or %zu MiB", file, BACKUP_ENTRIES_MAX,
+			BACKUP_BYTES_MAX >> 20);
+	e = add_owned(k, path, &st);
+	e->is_directory = S_ISDIR(st.st_mode);
+	err = e->is_directory ? 0 : file_read(file, &e->content, NULL);
+	k->bytes += e->content.len;
+	return err ? fail_read(k->c, file, err == P2P_ERR_DENIED, err_text(err)) : 0;
+}
+
+/* Adds the entries of `dir` that match `pattern`, under the archive's directory `parent`. */
+static int add_children(struct collection *k, const char *dir, const char *parent, const char *pattern)
+{
+	struct dirent **list = NULL;
+	int count = scandir(dir, &list, NULL, alphasort);
+	int code = count < 0 && errno != ENOENT ? fail_errno(k->c, dir) : 0;
+
+	for (int i = 0; i < count; i++) {
+		const char *name = list[i]->d_name;
+		char *file = secret_path(dir, name), *path = secret_path(parent, name);
+
+		if (!code && strcmp(name, ".") != 0 && strcmp(name, "..") != 0 && fnmatch(pattern, name, 0) == 0)
+			code = add_file(k, file, path);
+		free(file);
+		free(path);
+		free(list[i]);
+	}
+	free((void *)list);
+	return code;
+}
+
+/* The same with everything below them, breadth first. */
+static int add_trees(struct collection *k, const char *dir, const char *parent, const char *pattern)
+{
+	size_t i = k->backup.count;
+	int code = add_children(k, dir, parent, pattern);
+
+	for (; !code && i < k->backup.count; i++) {
+		const char *path = k->backup.entries[i].path;
+		char *below = secret_path(dir, path + strlen(parent) + 1);
+
+		if (k->backup.entries[i].is_directory)
+			code = add_children(k, below, path, "*");
+		free(below);
+	}
+	return code;
+}
+
+/* The other drop-ins of these units belong to the application. */
+static int add_guards(struct collection *k)
+{
+	glob_t found = {0};
+	int code = 0;
+
+	(void)glob(BACKUP_SYSTEMD_DIR "/*.d/" BACKUP_GUARDS, 0, NULL, &found);
+	for (size_t i = 0; !code && i < found.gl_pathc; i++) {
+		char *file = found.gl_pathv[i], *path = secret_path("systemd", file + sizeof(BACKUP_SYSTEMD_DIR));
+		char *dir = xstrdup(file), *parent = xstrdup(path);
+
+		if (!backup_find(&k->backup, path)) {
+			code = add_file(k, dirname(dir), dirname(parent));
+			code = code ? code : add_file(k, file, path);
+		}
+		free(dir);
+		free(parent);
+		free(path);
+	}
+	globfree(&found);
+	return code;
+}
+
+static int add_configuration(struct collection *k)
+{
+	int code;
+
+	if (!k->place.is_system) {
+		code = add_file(k, k->place.config, BACKUP_CONFIG);
+		return code ? code : add_trees(k, k->place.dir, "etc", "services");
+	}
+	code = add_trees(k, BACKUP_ETC_DIR, "etc", "*");
+	if (!code)
+		code = add_trees(k, BACKUP_SYSTEMD_DIR, "systemd", "p2pos*.d");
+	return code ? code : add_guards(k);
+}
+
+static struct buf *add_state(struct collection *k, const char *path)
+{
+	return &backup_add(&k->backup, path, 0600, PLACE_SERVICE_USER, PLACE_SERVICE_USER)->content;
+}
+
+/* The daemon's user can write to this directory, so root must not follow a link there. */
+static int add_state_file(struct collection *k, const char *path)
+{
+	char *file = secret_path(k->place.dir, path + strlen(BACKUP_STATE));
+	struct buf content = BUF_SECRET(BACKUP_BYTES_MAX);
+	int err = file_read_nofollow(file, &content, NULL), code = 0;
+
+	if (!err)
+		buf_swap(add_state(k, path), &content);
+	else if (err != P2P_ERR_NOT_FOUND)
+		code = fail_read(k->c, file, err == P2P_ERR_DENIED, err_text(err));
+	buf_deinit(&content);
+	free(file);
+	return code;
+}
+
+static int add_database(struct collection *k, const char *path, json_t *take_params)
+{
+	json_t *r = NULL;
+	int code = rpc_call(k->c, "db.backup", take_params, COPY_MS, &r), fd;
+
+	if (code)
+		return code;
+	json_decref(r);
+	fd = rpc_take_file(k->c);
+	if (fd < 0)
+		return fail_read(k->c, "the database", false, "p2posd passed no copy");
+	code = secret_read_fd(k->c, fd, "the database", add_state(k, path));
+	close(fd);
+	return code;
+}
+
+/* The daemon marks its copy, so that the restored node recovers its voter state before it votes. */
+static int add_databases(struct collection *k)
+{
+	char *messages = secret_path(k->place.dir, &BACKUP_CONTACTS[strlen(BACKUP_STATE)]);
+	int code = add_database(k, BACKUP_DATABASE, NULL);
+
+	if (!code && access(messages, F_OK) == 0)
+		code = add_database(k, BACKUP_CONTACTS, json_pack("{s:b}", "contacts", 1));
+	free(messages);
+	return code;
+}
+
+static json_t *list_enabled_units(const struct place *p)
+{
+	json_t *units = json_array();
+	glob_t found = {0};
+
+	if (p->is_system && glob(BACKUP_SYSTEMD_DIR "/*.wants/p2pos*", 0, NULL, &found) == 0)
+		for (size_t i = 0; i < found.gl_pathc; i++)
+			json_array_append_new(units, json_string(strrchr(found.gl_pathv[i], '/') + 1));
+	globfree(&found);
+	return units;
+}
+
+/* Records what the configuration relies on and the backup does not contain. */
+static void note_left_out(struct collection *k, const json_t *config)
+{
+	static const char *const keys[] = {"cert", "key"};
+	json_t *files = json_array();
+
+	for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++) {
+		const char *file = json_string_value(json_object_get(json_object_get(config, "wss"), keys[i]));
+
+		if (file && *file &&
+			!(k->place.is_system && bytes_starts(bytes_str(file), BYTES_LIT(BACKUP_ETC_DIR "/"))))
+			json_array_append_new(files, json_string(file));
+	}
+	json_object_set_new(k->backup.node, "left_out", files);
+	json_object_set_new(k->backup.node, "external_key",
+		json_boolean(!backup_find(&k->backup, BACKUP_KEY) &&
+			     json_string_length(json_object_get(config, "node_private_key")) == 0));
+}
+
+static int describe_node(struct collection *k)
+{
+	json_t *id = NULL, *hello = NULL;
+	char now[RFC3339_SIZE];
+	int code = rpc_call(k->c, "node.id", NULL, 0, &id);
+	const char *name = out_name(id, "peer_id");
+
+	if (!code)
+		code = rpc_call(k->c, "rpc.hello", NULL, 0, &hello);
+	if (!code) /* a contested name ends in a question mark */
+		k->backup.node = json_pack("{s:s, s:o?, s:s, s:I, s:o}", "peer_id", out_text(id, "peer_id"), "name",
+			name ? json_stringn(name, strcspn(name, "?")) : NULL, "created_at",
+			rfc3339_text((wall_t){cli_now().sec, 0}, now), "data_format",
+			(json_int_t)out_number(hello, "data_format"), "units", list_enabled_units(&k->place));
+	json_decref(id);
+	json_decref(hello);
+	return code;
+}
+
+static int collect(struct collection *k)
+{
+	/* The floor is read before the database, so that it is not the newer of the two. */
+	static const char *const files[] = {BACKUP_KEY, BACKUP_FLOOR, BACKUP_INVITATION};
+	json_t *config = NULL;
+	int code = describe_node(k);
+
+	for (size_t i = 0; !code && i < sizeof(files) / sizeof(files[0]); i++)
+		code = add_state_file(k, files[i]);
+	if (!code)
+		code = add_databases(k);
+	if (!code)
+		code = add_configuration(k);
+	if (!code)
+		code = place_read_config(k->c, &k->place, &config);
+	if (!code)
+		note_left_out(k, config);
+	json_decref(config);
+	return code;
+}
+
+void backup_print(const struct cli *c, const json_t *result)
+{
+	const json_t *services = json_object_get(result, "services"), *v;
+	size_t i;
+
+	out_whole(c, "Node      ", result);
+	printf("Created   %s\nServices  %s", out_text(result, "created_at"), json_array_size(services) ? "" : "none");
+	json_array_foreach (services, i, v)
+		printf("%s%s", i ? ", " : "", json_string_value(v));
+	putchar('\n');
+	if (json_is_true(json_object_get(result, "external_key")))
+		out_note(c, "warning: the backup lacks the node key; copy the credential p2pos.node-key separately");
+	json_array_foreach (json_object_get(result, "left_out"), i, v)
+		if (json_is_string(v))
+			out_note(c, "warning: the backup lacks %s; copy it separately", json_string_value(v));
+}
+
+static void print_written(struct cli *c, json_t *r)
+{
+	backup_print(c, r);
+	printf("Wrote %s (%lld bytes). It contains secrets; keep it on another machine.\n", c->argv[0],
+		out_number(r, "bytes"));
+}
+
+static int write_archive(struct cli *c, const struct backup *b, struct bytes archive)
+{
+	int err = file_create(c->argv[0], archive, 0600);
+	json_t *r;
+
+	if (err)
+		return out_fail(c, CLI_CANTCREAT,
+			err == P2P_ERR_EXISTS ? "existing backups are never overwritten: choose another file name"
+					      : NULL,
+			"cannot create %s: %s", c->argv[0], strerror(err == P2P_ERR_EXISTS ? EEXIST : errno));
+	r = backup_describe(b);
+	json_object_set_new(r, "path", json_string(c->argv[0]));
+	json_object_set_new(r, "bytes", json_integer((json_int_t)archive.len));
+	return out_result(c, r, CLI_OK, print_written);
+}
+
+int cmd_node_backup(struct cli *c)
+{
+	struct buf archive = BUF_SECRET(BACKUP_BYTES_MAX);
+	struct collection k = {.c = c};
+	bool is_piped = strcmp(c->argv[0], "-") == 0;
+	int code;
+
+	if (is_piped && (c->tty || c->json || c->field))
+		return out_fail(
+			c, CLI_USAGE, NULL, "the archive cannot be written to a terminal or as JSON: name a file");
+	place_locate(c, &k.place);
+	code = collect(&k);
+	if (!code && !backup_encode(&k.backup, cli_now().sec, &archive))
+		code = out_fail(c, CLI_DATAERR, NULL, "no backup was written: %s", k.backup.error);
+	if (!code && is_piped)
+		(void)fwrite(archive.data, 1, archive.len, stdout); /* out_finish() reports a failure */
+	else if (!code)
+		code = write_archive(c, &k.backup, buf_bytes(&archive));
+	buf_deinit(&archive);
+	backup_deinit(&k.backup);
+	place_deinit(&k.place);
+	return code;
+}

@@ -1,0 +1,286 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* node restore: installs the files of a backup (cli/local/backup.h).
+ *
+ * Everything is checked before the first write. No file is overwritten, so a failure is undone by deleting what was
+ * created. Files that already have the right content are accepted, so an interrupted run can be repeated. */
+#include <errno.h>
+#include <grp.h>
+#include <pwd.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "cli/cmd.h"
+#include "cli/cmd/cluster/backup_print.h"
+#include "cli/local/backup.h"
+#include "cli/local/place.h"
+#include "cli/local/secret.h"
+#include "cli/supervisor/process/child.h"
+#include "cli/ui/out.h"
+#include "config/file.h"
+#include "proto/base/mem.h"
+
+#define SYSTEMCTL_MS 60000
+
+struct target {
+	const struct backup_entry *entry;
+	char *file; /* owned */
+	uid_t user;
+	gid_t group;
+	mode_t mode;
+	bool exists, is_created;
+};
+
+struct restore {
+	struct cli *c;
+	struct place place;
+	struct backup backup;
+	struct target *targets; /* owned; in the order in which they are written */
+	size_t count;
+};
+
+/* ---- planning ---- */
+
+/* Returns NULL for a drop-in, if the node is not the system service. */
+static char *find_file(const struct place *p, const struct backup_entry *e)
+{
+	const char *state = backup_path_below(e, BACKUP_STATE), *etc = backup_path_below(e, BACKUP_ETC);
+
+	if (state)
+		return secret_path(p->dir, state);
+	if (etc)
+		return secret_path(p->is_system ? BACKUP_ETC_DIR : p->dir, etc);
+	return p->is_system ? secret_path(BACKUP_SYSTEMD_DIR, backup_path_below(e, BACKUP_SYSTEMD)) : NULL;
+}
+
+static int find_owner(struct cli *c, struct target *t, const char *user_name, const char *group_name)
+{
+	const struct passwd *user = getpwnam(user_name);
+	const struct group *group = getgrnam(group_name);
+
+	if (!user || !group)
+		return out_fail(c, CLI_CANTCREAT, NULL,
+			"nothing was restored: %s needs the %s %s, which does not exist here", t->file,
+			user ? "group" : "user", user ? group_name : user_name);
+	t->user = user->pw_uid;
+	t->group = group->gr_gid;
+	return 0;
+}
+
+static bool has_same_content(const struct target *t)
+{
+	struct buf content = BUF_SECRET(t->entry->content.len + 1);
+	struct stat st;
+	bool is_same;
+
+	if (t->entry->is_directory)
+		return stat(t->file, &st) == 0 && S_ISDIR(st.st_mode);
+	is_same =
+		file_read(t->file, &content, NULL) == 0 && bytes_eq(buf_bytes(&content), buf_bytes(&t->entry->content));
+	buf_deinit(&content);
+	return is_same;
+}
+
+static int refuse_existing(struct cli *c, const char *file, const char *problem)
+{
+	return out_fail(c, CLI_CANTCREAT, "restore on a new machine, or stop p2posd and move the existing files away",
+		"nothing was restored: %s %s", file, problem);
+}
+
+static int plan_entry(struct restore *r, const struct backup_entry *e)
+{
+	struct target *t = &r->targets[r->count];
+	bool is_config = strcmp(e->path, BACKUP_CONFIG) == 0;
+	struct stat st;
+
+	*t = (struct target){.entry = e, .file = find_file(&r->place, e), .mode = e->mode};
+	if (!t->file)
+		return 0;
+	r->count++;
+	t->exists = lstat(t->file, &st) == 0;
+	if (t->exists && !has_same_content(t))
+		return refuse_existing(r->c, t->file, "exists and differs from the backup");
+	if (is_config)
+		t->mode = r->place.is_system ? 0640 : 0600;
+	if (!r->place.is_system)
+		return 0;
+	return is_config ? find_owner(r->c, t, "root", PLACE_SERVICE_USER) : find_owner(r->c, t, e->user, e->group);
+}
+
+static bool has_file(const struct place *p, const char *name)
+{
+	char *file = secret_path(p->dir, name);
+	bool exists = access(file, F_OK) == 0;
+
+	free(file);
+	return exists;
+}
+
+static int plan_targets(struct restore *r)
+{
+	const struct backup_entry *config = backup_find(&r->backup, BACKUP_CONFIG);
+	int code = 0;
+
+	/* A running daemon has these files. SQLite would also apply a stale one to the restored database. */
+	if (has_file(&r->place, "p2pos.db-wal") || has_file(&r->place, "messages.db-wal"))
+		return refuse_existing(r->c, r->place.dir, "already has a node's database");
+	r->targets = xcalloc(r->backup.count, sizeof(*r->targets));
+	for (size_t i = 0; !code && i < r->backup.count; i++)
+		if (&r->backup.entries[i] != config)
+			code = plan_entry(r, &r->backup.entries[i]);
+	/* The configuration comes last, because p2posd.service does not start without it. */
+	return code ? code : plan_entry(r, config);
+}
+
+/* ---- writing ---- */
+
+/* Returns false with errno set. */
+static bool write_target(const struct place *p, struct target *t)
+{
+	if (!t->exists && t->entry->is_directory) {
+		t->is_created = mkdir(t->file, 0700) == 0;
+		if (t->is_created ? chmod(t->file, t->mode) != 0 : errno != EEXIST) /* two guards can share one */
+			return false;
+	} else if (!t->exists) {
+		t->is_created = file_create(t->file, buf_bytes(&t->entry->content), t->mode) == 0;
+		if (!t->is_created)
+			return false;
+	}
+	return !p->is_system || lchown(t->file, t->user, t->group) == 0;
+}
+
+static int write_targets(struct restore *r)
+{
+	bool has_made_dir = !r->place.is_system && mkdir(r->place.dir, 0700) == 0;
+	int code = 0;
+
+	for (size_t i = 0; !code && i < r->count; i++)
+		if (!write_target(&r->place, &r->targets[i]))
+			code = out_fail(r->c, CLI_CANTCREAT, NULL, "nothing was restored: cannot write %s: %s",
+				r->targets[i].file, strerror(errno));
+	for (size_t i = r->count; code && i-- > 0;)
+		if (r->targets[i].is_created)
+			(void)remove(r->targets[i].file);
+	if (code && has_made_dir)
+		(void)rmdir(r->place.dir);
+	return code;
+}
+
+static bool switch_unit(struct cli *c, const char *unit, bool is_on)
+{
+	char *const enable[] = {"systemctl", "enable", (char *)unit, NULL};
+	char *const disable[] = {"systemctl", "disable", "--now", "--", (char *)unit, NULL};
+	struct child child = CHILD_INIT;
+	bool ok;
+
+	child_start(&child, &(struct child_opts){.argv = is_on ? enable : disable, .timeout_ms = SYSTEMCTL_MS});
+	child_wait(&child);
+	ok = child.result.code == 0;
+	if (!ok)
+		out_note(c, "warning: %s is not %s: the request to systemd %s", unit, is_on ? "enabled" : "disabled",
+			child.result.reason);
+	child_cancel(&child);
+	return ok;
+}
+
+/* Debian starts a unit when its package is installed. A failure usually means that it is not installed yet. */
+static void disable_service_units(const struct restore *r, const json_t *units)
+{
+	for (size_t i = 0; r->place.is_system && i < json_array_size(units); i++) {
+		const char *unit = json_string_value(json_array_get(units, i));
+
+		if (switch_unit(r->c, unit, false))
+			out_note(r->c, "stopped and disabled %s, which may run only on the holder", unit);
+	}
+}
+
+/* Returns the units that could not be enabled. Nothing is started, because the old machine may still be running. */
+static json_t *enable_units(const struct restore *r)
+{
+	json_t *failed = json_array(), *unit;
+	size_t i;
+
+	json_array_foreach (json_object_get(r->backup.node, "units"), i, unit)
+		if (r->place.is_system && !switch_unit(r->c, json_string_value(unit), true))
+			json_array_append(failed, unit);
+	return failed;
+}
+
+/* ---- the command ---- */
+
+static void print_valid(struct cli *c, json_t *r)
+{
+	backup_print(c, r);
+	printf("The backup is valid. Nothing was changed.\n");
+}
+
+static void print_restored(struct cli *c, json_t *r)
+{
+	struct buf units = BUF_INIT;
+	const json_t *v;
+	size_t i;
+
+	backup_print(c, r);
+	printf("Restored. Make sure that the old machine stays off, then start the node:\n");
+	json_array_foreach (json_object_get(r, "units"), i, v) {
+		const char *unit = json_string_value(v);
+
+		/* A hook must run only when the node enters its state. */
+		if (strcmp(unit, "p2posd.service") != 0 && !bytes_starts(bytes_str(unit), BYTES_LIT("p2pos-hook@")))
+			(void)buf_printf(&units, strchr(unit, '\\') ? " '%s'" : " %s", unit);
+	}
+	if (cli_given(c, "data-dir"))
+		printf("  p2posd --data-dir %s\n", cli_value(c, "data-dir"));
+	else
+		printf("  systemctl enable --now p2posd%s\n", buf_cstr(&units));
+	buf_deinit(&units);
+}
+
+static int restore_files(struct restore *r)
+{
+	bool is_changed = false;
+	json_t *result, *failed;
+	int code = 0;
+
+	if (cli_given(r->c, "data-dir"))
+		place_init(&r->place, cli_value(r->c, "data-dir"));
+	else
+		code = place_open(r->c, &r->place);
+	if (!code)
+		code = plan_targets(r);
+	if (!code)
+		code = write_targets(r);
+	if (code)
+		return code;
+	for (size_t i = 0; i < r->count; i++)
+		is_changed |= r->targets[i].is_created;
+	failed = enable_units(r);
+	code = json_array_size(failed) ? CLI_FAILED : CLI_OK;
+	result = backup_describe(&r->backup);
+	disable_service_units(r, json_object_get(result, "service_units"));
+	json_object_set_new(result, "changed", json_boolean(is_changed));
+	json_object_set_new(result, "not_enabled", failed);
+	return out_result(r->c, result, code, print_restored);
+}
+
+int cmd_node_restore(struct cli *c)
+{
+	struct buf archive = BUF_SECRET(BACKUP_BYTES_MAX);
+	struct restore r = {.c = c};
+	int code = secret_read_bytes(c, "the backup", c->argv[0], SECRET_PLAIN, &archive);
+
+	if (!code && !backup_decode(&r.backup, buf_bytes(&archive)))
+		code = out_fail(c, CLI_DATAERR, NULL, "cannot restore %s: %s", c->argv[0], r.backup.error);
+	buf_deinit(&archive);
+	if (!code && cli_given(c, "dry-run"))
+		code = out_result(c, backup_describe(&r.backup), CLI_OK, print_valid);
+	else if (!code)
+		code = restore_files(&r);
+	for (size_t i = 0; i < r.count; i++)
+		free(r.targets[i].file);
+	free(r.targets);
+	backup_deinit(&r.backup);
+	place_deinit(&r.place);
+	return code;
+}
