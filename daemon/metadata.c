@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* metadata.c: publishes this node's metadata to the members: name, tags, version, and the drain and leave flags. */
+/* metadata.c: publishes this node's metadata to the members: name, tags, version, the drain and leave flags, and
+ * whether its disk is slow. */
 #include <string.h>
 #include <unistd.h>
 
@@ -68,7 +69,10 @@ void node_publish_metadata(struct node *n)
 	struct metadata meta = {.version = BYTES_LIT(P2POS_VERSION), .leaves = n->leaves,
 		.drained_sec = wall_is_zero(n->drain.since) ? 0 : n->drain.since.sec};
 	char name[NODE_NAME_SIZE] = "";
+	struct store_figures disk;
 
+	store_figures(n->store, &disk);
+	meta.slow_sync_ms = disk.slow_sync_ms;
 	if (*n->config->node.name)
 		(void)text_copy(name, sizeof(name), bytes_str(n->config->node.name)); /* both have the same size */
 	else

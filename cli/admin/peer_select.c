@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cli/admin/peer_select.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
@@ -9,6 +10,7 @@
 #include "cli/ui/out.h"
 #include "proto/base/buf.h"
 #include "proto/base/mem.h"
+#include "proto/multi/peer_id.h"
 #include "proto/p2pos/short_id.h"
 
 #define CANDIDATES_MAX 8      /* listed in the error for an ambiguous argument */
@@ -19,7 +21,8 @@ static int by_text(const void *a, const void *b)
 	return strcmp(*(const char *const *)a, *(const char *const *)b);
 }
 
-static int refuse_ambiguous(struct cli *c, const char *arg, json_t *take_found)
+/* `advice` may be NULL. */
+static int refuse_ambiguous(struct cli *c, const char *arg, json_t *take_found, const char *advice)
 {
 	struct buf names = BUF_INIT;
 	const json_t *id;
@@ -28,7 +31,7 @@ static int refuse_ambiguous(struct cli *c, const char *arg, json_t *take_found)
 
 	json_array_foreach(take_found, i, id)
 		(void)buf_printf(&names, "%s%s", i ? ", " : "", json_string_value(id));
-	code = out_fail_reason(c, CLI_USAGE, 0, "ambiguous", "give a longer prefix, or the full ID",
+	code = out_fail_reason(c, CLI_USAGE, 0, "ambiguous", advice ? advice : "give a longer prefix, or the full ID",
 		json_pack("{s:o}", "candidates", take_found), "'%s' matches several peers: %s", arg, buf_cstr(&names));
 	buf_deinit(&names);
 	return code;
@@ -46,7 +49,7 @@ static int expand_id(struct cli *c, const char *arg, const char *const *ids, siz
 			if (short_id_fits(&s, ids[i]))
 				json_array_append_new(found, json_string(ids[i]));
 	if (json_array_size(found) > 1)
-		return refuse_ambiguous(c, arg, found);
+		return refuse_ambiguous(c, arg, found, NULL);
 	if (json_array_size(found))
 		json_array_extend(to, found);
 	else
@@ -124,8 +127,27 @@ static size_t find_named(const json_t *peers, const char *arg, json_t *ids)
 	return named;
 }
 
+const char *peer_select_advise_replacement(const json_t *members, const char *name, char to[PEER_SELECT_HINT_SIZE])
+{
+	const json_t *m;
+	size_t i;
+
+	json_array_foreach (members, i, m) {
+		const char *own = out_name(m, "peer_id");
+
+		if (!own || strcasecmp(own, name) != 0 || strcmp(out_text(m, "state"), "offline") != 0)
+			continue;
+		(void)snprintf(to, PEER_SELECT_HINT_SIZE,
+			"to replace the offline member: p2posctl member replace %s --admin-key @admin.key", own);
+		return to;
+	}
+	return NULL;
+}
+
 static int resolve_request(struct cli *c, const char *arg, const json_t *requests, const json_t *members, json_t *to)
 {
+	char text[PEER_SELECT_HINT_SIZE];
+	const char *advice = peer_select_advise_replacement(members, arg, text);
 	json_t *found = json_array();
 	const json_t *p;
 	size_t i;
@@ -144,7 +166,9 @@ static int resolve_request(struct cli *c, const char *arg, const json_t *request
 				json_string_value(json_array_get(found, 0)));
 	}
 	if (json_array_size(found) > 1)
-		return refuse_ambiguous(c, arg, found);
+		return refuse_ambiguous(c, arg, found, advice);
+	if (advice && !json_array_size(found))
+		out_note(c, "%s is a member, and no new server has asked to join under that name yet; %s", arg, advice);
 	json_array_append_new(to, json_array_size(found) ? json_incref(json_array_get(found, 0)) : json_string(arg));
 	json_decref(found);
 	return 0;
@@ -167,5 +191,57 @@ int peer_select_requests(struct cli *c, json_t **ret)
 		json_decref(ids);
 	else
 		*ret = ids;
+	return code;
+}
+
+/* Appends the full ID of a non-member. Anything else would turn the replacement into a removal. */
+static int find_successor(struct cli *c, const char *arg, json_t *to)
+{
+	json_t *pending = NULL, *member = NULL;
+	int code = rpc_call(c, "member.pending", NULL, 0, &pending);
+	struct peer_id peer;
+	char reason[32];
+	const char *id;
+
+	if (!code)
+		code = resolve_request(c, arg, json_object_get(pending, "pending"), NULL, to);
+	json_decref(pending);
+	if (code)
+		return code;
+	id = json_string_value(json_array_get(to, 0));
+	if (!id || peer_id_parse(bytes_str(id), &peer))
+		return out_fail_error(c, RPC_ERR_NOT_FOUND, "list the join requests: p2posctl member pending", NULL,
+			"no server has asked to join as %s", arg);
+	if (rpc_try(c, "member.get", json_pack("{s:s}", "peer", id), 0, &member, reason))
+		return 0;
+	json_decref(member);
+	return out_fail(c, CLI_FAILED, "list the join requests: p2posctl member pending", "%s is already a member", id);
+}
+
+int peer_select_replacement(struct cli *c, json_t **ret_removed, json_t **ret_added)
+{
+	json_t *r = NULL, *added;
+	const json_t *old;
+	const char *name;
+	int code = rpc_call(c, "member.get", json_pack("{s:s}", "peer", c->argv[0]), 0, &r);
+
+	if (code)
+		return code;
+	old = json_object_get(r, "member");
+	name = out_name(old, "peer_id");
+	added = json_array();
+	if (c->argc == 1 && (!name || strcmp(out_text(old, "state"), "offline") != 0))
+		code = out_fail(c, CLI_FAILED, "list the join requests: p2posctl member pending",
+			"%s %s; to replace it, give the new server's peer ID as the second argument", c->argv[0],
+			name ? "is online" : "has no known name");
+	else
+		code = find_successor(c, c->argc > 1 ? c->argv[1] : name, added);
+	if (code) {
+		json_decref(added);
+	} else {
+		*ret_removed = json_pack("[s]", out_text(old, "peer_id"));
+		*ret_added = added;
+	}
+	json_decref(r);
 	return code;
 }

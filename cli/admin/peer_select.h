@@ -18,5 +18,12 @@ int peer_select_from(struct cli *c, const json_t *peers, json_t **ret);
  * claim, so the ID that it stands for is printed. A name that matches several requests, or also a member, is
  * refused. */
 int peer_select_requests(struct cli *c, json_t **ret);
+/* Resolves the arguments of `member replace` to two arrays of one ID each. Without a second argument, the member must
+ * be offline, and exactly one join request must have its name. */
+int peer_select_replacement(struct cli *c, json_t **ret_removed, json_t **ret_added);
+
+/* Returns the command that replaces the offline member called `name`, as a hint in `to`; NULL if `members` has none. */
+#define PEER_SELECT_HINT_SIZE 192
+const char *peer_select_advise_replacement(const json_t *members, const char *name, char to[PEER_SELECT_HINT_SIZE]);
 
 #endif

@@ -11,6 +11,7 @@
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
+#include "proto/membership/join_reports.h"
 #include "proto/p2pos/exchange.h"
 #include "proto/p2pos/protocols.h"
 
@@ -20,11 +21,13 @@
 #define FANOUT       4
 #define GUESTS_BURST 16   /* rate limit for all guests together; a refused node retries */
 #define GUESTS_MS    250
+#define REPORT_MS    250 /* changed join requests wait this long, and then travel in one message */
 
 struct invite_drive {
 	struct invite_opts o;
 	struct invites *table;
 	struct turn_end pump;
+	struct timer report_timer;
 	struct list requests; /* struct request */
 	struct bucket guests;
 	struct invite_own own;
@@ -119,26 +122,83 @@ static bool is_recipient(struct invite_drive *d, uint64_t conn)
 	return core_conn_class(d->o.core, conn) == CORE_MEMBER && supports_invites(d, conn);
 }
 
-/* Sends the invitation to all connected members, or to FANOUT random ones. */
-static void send_to_members(struct invite_drive *d, const struct invite *i, enum invites_fanout reach)
+/* Sends the message to all connected members, or to FANOUT random ones. */
+static void send_to_members(struct invite_drive *d, struct bytes text, enum invites_fanout reach)
 {
-	struct buf text = BUF_WITH_MAX(INVITES_BYTES_MAX);
 	struct swarm_conn c;
 	uint32_t left = 0, wanted;
 
 	for (uint64_t id = swarm_next(d->o.swarm, 0); id; id = swarm_next(d->o.swarm, id))
 		left += is_recipient(d, id);
 	wanted = reach == INVITES_ALL || left < FANOUT ? left : FANOUT;
-	if (invite_list_print(&text, &i, 1))
-		wanted = 0; /* impossible, because the table is limited */
 	for (uint64_t id = swarm_next(d->o.swarm, 0); id && wanted; id = swarm_next(d->o.swarm, id)) {
 		if (!is_recipient(d, id) || rng_below(swarm_rng(d->o.swarm), left--) >= wanted)
 			continue;
 		wanted--;
 		if (swarm_get(d->o.swarm, id, &c) && c.is_up)
-			send_request(d, &c.peer, id, buf_bytes(&text), "");
+			send_request(d, &c.peer, id, text, "");
 	}
+}
+
+static void send_invite(struct invite_drive *d, const struct invite *i, enum invites_fanout reach)
+{
+	struct buf text = BUF_WITH_MAX(INVITES_BYTES_MAX);
+
+	if (invite_list_print(&text, &i, 1) == 0) /* it fits, because the table is limited */
+		send_to_members(d, buf_bytes(&text), reach);
 	buf_deinit(&text);
+}
+
+/* Encodes the recent join requests, or only the changed ones. Returns how far they are to be sent. */
+static enum invites_fanout put_reports(struct invite_drive *d, bool only_unsent, struct buf *out)
+{
+	enum invites_fanout reach = INVITES_FEW;
+	struct join_reports *reports = NULL;
+	struct join_request r;
+
+	for (size_t i = 0; core_pending_at(d->o.core, i, &r); i++) {
+		if (!join_request_is_reportable(&r, wall(d)) || (only_unsent && !r.is_unsent))
+			continue;
+		if (!reports)
+			reports = xcalloc(1, sizeof(*reports));
+		reports->at[reports->count++] = r;
+		if (!r.is_reported)
+			reach = INVITES_ALL;
+	}
+	if (!reports || !is_member(d) || join_reports_print(out, reports))
+		reach = INVITES_NONE;
+	free(reports);
+	return reach;
+}
+
+static void send_changed_reports(void *arg, mono_t now)
+{
+	struct invite_drive *d = arg;
+	struct buf text = BUF_WITH_MAX(INVITES_BYTES_MAX);
+	enum invites_fanout reach = put_reports(d, true, &text);
+
+	(void)now;
+	core_join_requests_mark_sent(d->o.core);
+	if (reach != INVITES_NONE)
+		send_to_members(d, buf_bytes(&text), reach);
+	buf_deinit(&text);
+}
+
+static void send_all_reports(struct invite_drive *d, const struct peer_id *member, uint64_t conn)
+{
+	struct buf text = BUF_WITH_MAX(INVITES_BYTES_MAX);
+
+	if (put_reports(d, false, &text) != INVITES_NONE)
+		send_request(d, member, conn, buf_bytes(&text), "");
+	buf_deinit(&text);
+}
+
+void invite_drive_review_requests(struct invite_drive *d)
+{
+	struct join_request any;
+
+	if (!timer_is_armed(&d->report_timer) && core_pending_at(d->o.core, 0, &any))
+		loop_timer_in_ms(d->o.loop, &d->report_timer, REPORT_MS);
 }
 
 /* Sends all invitations to a member that may have missed some. An empty list requests the member's invitations. A node
@@ -154,6 +214,7 @@ static void send_all(struct invite_drive *d, const struct peer_id *member, uint6
 	if (invite_list_print(&text, all, count) == 0)
 		send_request(d, member, conn, buf_bytes(&text), "");
 	buf_deinit(&text);
+	send_all_reports(d, member, conn);
 }
 
 /* ---- this node's own invitation ---- */
@@ -234,8 +295,11 @@ static void remove_own(struct invite_drive *d)
 
 void invite_drive_note_identify(struct invite_drive *d, const struct identify_news *news)
 {
+	invite_drive_review_requests(d);
 	if (news->err || news->is_push || !supports_invites(d, news->conn))
 		return;
+	if (core_conn_class(d->o.core, news->conn) == CORE_CONTACT)
+		return; /* a node without a cluster does not ask to join that of its contact */
 	if (!is_member(d))
 		present_own(d, news);
 	else if (core_conn_class(d->o.core, news->conn) == CORE_MEMBER)
@@ -263,6 +327,19 @@ static enum invites_verdict handle_guest(
 	return v;
 }
 
+/* Returns false if the message is not a list of join requests. */
+static bool merge_reports(struct invite_drive *d, struct bytes json)
+{
+	struct join_reports *reports = xmalloc(sizeof(*reports));
+	bool is_list = join_reports_parse(json, reports) == 0;
+
+	for (size_t i = is_list ? reports->count : 0; i-- > 0;) /* oldest first */
+		if (core_join_request_merge(d->o.core, &reports->at[i], wall(d)) && d->o.on_newcomer)
+			d->o.on_newcomer(d->o.arg, &reports->at[i].peer);
+	free(reports);
+	return is_list;
+}
+
 static void handle_member(struct invite_drive *d, const struct peer_id *member, uint64_t conn, struct bytes json)
 {
 	struct invite_list l;
@@ -275,8 +352,12 @@ static void handle_member(struct invite_drive *d, const struct peer_id *member, 
 	}
 	for (size_t i = 0; i < l.count && i < INVITES_MAX; i++)
 		invites_merge(d->table, &l.at[i], core_snapshot(d->o.core), wall(d));
-	if (l.count == 0 && invites_at(d->table, 0))
-		send_all(d, member, conn);
+	if (l.count == 0 && !merge_reports(d, json)) {
+		if (invites_at(d->table, 0))
+			send_all(d, member, conn);
+		else
+			send_all_reports(d, member, conn);
+	}
 	invite_list_deinit(&l);
 }
 
@@ -303,6 +384,7 @@ static void on_question(void *arg, struct ask_call *call, int err, struct bytes 
 	(void)admin_answer_print(&text, &answer); /* no limit of its own */
 	ask_answer(call, buf_bytes(&text));
 	buf_deinit(&text);
+	invite_drive_review_requests(d);
 	wake(d);
 }
 
@@ -338,7 +420,7 @@ static void pump(void *arg)
 		if (!peer_id_is_none(&n.newcomer) && invites_of(d->table, &n.newcomer, NULL))
 			report_newcomer(d, &n);
 		if (n.tell != INVITES_NONE)
-			send_to_members(d, n.invite, n.tell);
+			send_invite(d, n.invite, n.tell);
 	}
 }
 
@@ -406,6 +488,7 @@ struct invite_drive *invite_drive_new(const struct invite_opts *o)
 	d->o = *o;
 	d->own.verdict = INVITES_VERDICT_COUNT;
 	d->pump = (struct turn_end){.run = pump, .arg = d};
+	d->report_timer = TIMER(send_changed_reports, d);
 	list_init(&d->requests);
 	d->table = invites_new(o->cluster_id);
 	load_invites(d, o->kept);
@@ -419,6 +502,7 @@ void invite_drive_free(struct invite_drive *d)
 	if (!d)
 		return;
 	loop_turn_end_cancel(&d->pump);
+	loop_timer_stop(d->o.loop, &d->report_timer);
 	list_each (node, &d->requests) {
 		struct request *a = list_entry(node, struct request, node);
 

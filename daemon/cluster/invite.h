@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* invite.h: the driver of proto/membership/invites.h (features.md N-07). Joining nodes present their invitations, and
- * members exchange what they know about them.
+ * members exchange what they know about them, and about all join requests (proto/membership/join_requests.h).
  *
  * A node that is not a member yet has a file from `p2posctl join` with its invitation and its join request. It presents
  * that to every peer to which it connects. */
@@ -29,7 +29,7 @@ struct invite_opts {
 	const char *dir;   /* the data directory */
 	struct bytes kept; /* of store_start; borrowed for the call */
 	void *arg;
-	/* A peer has asked to join with an invitation. */
+	/* A peer has asked to join with an invitation, or through another member. */
 	void (*on_newcomer)(void *arg, const struct peer_id *peer);
 };
 
@@ -42,6 +42,8 @@ void invite_drive_free(struct invite_drive *d);
 void invite_drive_notify(struct invite_drive *d, const struct core_decision *x);
 /* Reports the result of identify. */
 void invite_drive_note_identify(struct invite_drive *d, const struct identify_news *news);
+/* Sends changed join requests to the members soon. Call it when a connection has closed. */
+void invite_drive_review_requests(struct invite_drive *d);
 
 /* The known invitations, for reading. */
 const struct invites *invite_drive_table(const struct invite_drive *d);

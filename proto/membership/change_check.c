@@ -6,9 +6,11 @@
 
 bool change_is_present(const struct change_node *node)
 {
+	int64_t valid_sec = node->is_connected_elsewhere ? CHANGE_JOIN_REPORT_SEC : CHANGE_JOIN_GAP_SEC;
+
 	if (node->is_member)
 		return node->is_online;
-	return node->is_connected || (node->has_join_request && node->join_request_age_sec <= CHANGE_JOIN_GAP_SEC);
+	return node->is_connected || (node->has_join_request && node->join_request_age_sec <= valid_sec);
 }
 
 static int compare_ids(const void *a, const void *b)

@@ -11,6 +11,8 @@
 /* A node that requests to join is disconnected after a minute and reconnects at once. It counts as present for this
  * long after it was last seen, which covers the gap. */
 #define CHANGE_JOIN_GAP_SEC 10
+/* Another member's report of such a connection is valid for this long, because that member may have failed since. */
+#define CHANGE_JOIN_REPORT_SEC (60 + CHANGE_JOIN_GAP_SEC)
 
 /* A snapshot that is signed with a larger clock skew may be ordered wrongly against those of other admins (N-15). */
 #define CHANGE_SKEW_MAX_MS 5000
@@ -20,6 +22,7 @@ struct change_node {
 	bool is_member; /* of the current membership */
 	bool is_online; /* according to the failure detector; only for a member */
 	bool is_connected;
+	bool is_connected_elsewhere; /* according to the last report of its join request */
 	bool has_join_request; /* one that the node did not end itself */
 	int64_t join_request_age_sec;
 };

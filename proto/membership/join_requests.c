@@ -46,6 +46,68 @@ void join_requests_add(struct join_requests *t, const struct join_request *reque
 	}
 	memmove(&t->pending[1], &t->pending[0], i * sizeof(r));
 	t->pending[0] = r;
+	t->pending[0].is_unsent = true;
+}
+
+bool join_request_is_reportable(const struct join_request *r, wall_t wall)
+{
+	return r->tries > 0 && llabs(wall.sec - r->last_seen.sec) <= JOIN_REPORT_SEC;
+}
+
+static bool is_connected_here(const struct join_request *r)
+{
+	return r->is_connected && !r->is_reported;
+}
+
+/* Returns the entry that makes room in a full table; NULL if none may. */
+static const struct join_request *find_oldest(const struct join_requests *t)
+{
+	const struct join_request *oldest = NULL;
+
+	for (const struct join_request *r = t->pending; r < t->pending + t->count; r++)
+		if (!is_connected_here(r) && (!oldest || wall_cmp(r->last_seen, oldest->last_seen) < 0))
+			oldest = r;
+	return oldest;
+}
+
+/* An entry without a try is known only from its invitation, and its time is not that of a connection. */
+static bool supersedes(const struct join_request *report, const struct join_request *old)
+{
+	return old && !is_connected_here(old) && (old->tries == 0 || wall_cmp(report->last_seen, old->last_seen) > 0);
+}
+
+bool join_requests_merge(struct join_requests *t, const struct join_request *report, wall_t wall)
+{
+	const struct join_request *known = join_requests_find(t, &report->peer);
+	struct join_request r = *report;
+
+	if (!join_request_is_reportable(&r, wall) || join_requests_is_rejected(t, &r.peer))
+		return false;
+	if (known && wall_cmp(known->first_seen, r.first_seen) < 0)
+		r.first_seen = known->first_seen;
+	if (known || t->count == JOIN_REQUESTS_MAX) {
+		const struct join_request *old = known ? known : find_oldest(t);
+
+		if (!supersedes(&r, old))
+			return false;
+		join_requests_remove(t, &old->peer);
+	}
+	r.is_reported = true;
+	join_requests_add(t, &r);
+	return !known;
+}
+
+void join_requests_mark_sent(struct join_requests *t)
+{
+	for (size_t i = 0; i < t->count; i++)
+		t->pending[i].is_unsent = false;
+}
+
+/* Two changes at the same instant must still be ordered for the other members. */
+static void note_change(struct join_request *r, wall_t wall)
+{
+	r->last_seen = wall_cmp(wall, r->last_seen) == 0 ? wall_add_ns(wall, 1) : wall;
+	r->is_unsent = true;
 }
 
 const struct join_request *join_requests_at(const struct join_requests *t, size_t i)
@@ -58,13 +120,15 @@ const struct join_request *join_requests_find(const struct join_requests *t, con
 	return join_requests_at(t, find_index(t, peer));
 }
 
-void join_requests_set_name(struct join_requests *t, const struct peer_id *peer, struct bytes name)
+void join_requests_set_name(struct join_requests *t, const struct peer_id *peer, struct bytes name, wall_t wall)
 {
 	size_t i = find_index(t, peer);
 
 	assert(name.len < NODE_NAME_SIZE);
-	if (i < t->count)
-		(void)text_copy(t->pending[i].name, sizeof(t->pending[i].name), name);
+	if (i == t->count || bytes_eq(bytes_str(t->pending[i].name), name))
+		return;
+	(void)text_copy(t->pending[i].name, sizeof(t->pending[i].name), name);
+	note_change(&t->pending[i], wall);
 }
 
 void join_requests_note_close(struct join_requests *t, const struct peer_id *peer, bool left, wall_t wall)
@@ -73,7 +137,8 @@ void join_requests_note_close(struct join_requests *t, const struct peer_id *pee
 
 	if (i == t->count)
 		return;
-	t->pending[i].last_seen = wall;
+	note_change(&t->pending[i], wall);
+	t->pending[i].is_connected = false;
 	t->pending[i].left = left;
 }
 

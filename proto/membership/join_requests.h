@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* join_requests.h: the non-members that have asked to join (`p2posctl member pending`), and the rejected ones.
  *
- * A request grants nothing. It only shows an admin whom to approve. Neither table is stored on disk. */
+ * A request grants nothing. It only shows an admin whom to approve. Neither table is stored on disk.
+ *
+ * A joining node knows only the members in its join string. Those report each of its connections and disconnections to
+ * the others (join_reports.h). The report with the later `last_seen` wins, and only a report that wins is forwarded. */
 #ifndef P2POS_MEMBERSHIP_JOIN_REQUESTS_H
 #define P2POS_MEMBERSHIP_JOIN_REQUESTS_H
 
@@ -11,14 +14,18 @@
 
 #define JOIN_REQUESTS_MAX   64  /* beyond it, the oldest request is evicted */
 #define JOIN_REJECTIONS_MAX 256 /* beyond it, the oldest rejection is forgotten */
+#define JOIN_REPORT_SEC     300 /* a report that is dated further from the local time is neither sent nor accepted */
 
 struct join_request {
 	struct peer_id peer;
-	struct maddr from; /* none if it has only connected to other members */
+	struct maddr from; /* as seen by the member to which it connected; none if that is unknown */
 	wall_t first_seen, last_seen;
 	unsigned tries;
 	bool left;                 /* its last connection was closed by the peer, or failed */
 	char name[NODE_NAME_SIZE]; /* as the peer states it, unverified; "" if it has not */
+	bool is_connected;         /* to this node, or to the member that reported it */
+	bool is_reported;          /* by another member */
+	bool is_unsent;            /* it has changed since join_requests_mark_sent() */
 };
 
 /* Zero is empty. The fields are private, except for `count`. */
@@ -35,12 +42,19 @@ void join_requests_deinit(struct join_requests *t);
  * `first_seen`, and counts one more try. */
 void join_requests_add(struct join_requests *t, const struct join_request *request);
 
+/* Takes another member's report, unless this node knows better. Returns true if the peer was not listed before. In a
+ * full table, a report replaces only an older request of a peer that is not connected to this node. */
+bool join_requests_merge(struct join_requests *t, const struct join_request *report, wall_t wall);
+/* Returns whether the request describes a connection, and is recent enough to be exchanged. */
+bool join_request_is_reportable(const struct join_request *r, wall_t wall);
+void join_requests_mark_sent(struct join_requests *t);
+
 /* These two return NULL if there is no such request. The result is borrowed until the table changes. */
 const struct join_request *join_requests_at(const struct join_requests *t, size_t i);
 const struct join_request *join_requests_find(const struct join_requests *t, const struct peer_id *peer);
 
 /* These three do nothing if the peer has no request. `name` must be valid (metadata_name_is_valid()). */
-void join_requests_set_name(struct join_requests *t, const struct peer_id *peer, struct bytes name);
+void join_requests_set_name(struct join_requests *t, const struct peer_id *peer, struct bytes name, wall_t wall);
 void join_requests_note_close(struct join_requests *t, const struct peer_id *peer, bool left, wall_t wall);
 void join_requests_remove(struct join_requests *t, const struct peer_id *peer);
 

@@ -258,6 +258,15 @@ void gossip_remove_member(struct gossip *g, const struct peer_id *id, wall_t wal
 	p->metadata = NULL;
 }
 
+void gossip_replace_member(struct gossip *g, const struct peer_id *old, const struct peer_id *successor, wall_t wall)
+{
+	struct name_owner changed;
+
+	while (names_transfer(&g->names, old, successor, &changed))
+		store_owner(g, &changed);
+	gossip_review_names(g, wall);
+}
+
 static void schedule_send(struct gossip *g, struct gossip_peer *p, mono_t now)
 {
 	held_metadata_set_unsent(p->metadata, true);
@@ -280,7 +289,7 @@ static bool has_same_content(const struct metadata *a, const struct metadata *b)
 {
 	bool same = bytes_eq(a->name, b->name) && bytes_eq(a->version, b->version) &&
 		    a->drained_sec == b->drained_sec && a->leaves == b->leaves &&
-		    a->tag_count == b->tag_count;
+		    a->slow_sync_ms == b->slow_sync_ms && a->tag_count == b->tag_count;
 
 	for (size_t i = 0; same && i < a->tag_count; i++)
 		same = bytes_eq(a->tags[i].key, b->tags[i].key) &&

@@ -56,6 +56,9 @@ void gossip_remove_peer(struct gossip *g, const struct peer_id *id);
  * name, unless it is this node. */
 void gossip_add_member(struct gossip *g, const struct peer_id *id);
 void gossip_remove_member(struct gossip *g, const struct peer_id *id, wall_t wall);
+/* After those calls, for a snapshot that exchanges exactly one member: the successor may use the names of the removed
+ * one. The admin's signature stands in for gossip_accept_name() on every node. */
+void gossip_replace_member(struct gossip *g, const struct peer_id *old, const struct peer_id *successor, wall_t wall);
 
 /* Restore the result of MEMBERSHIP_STORE_NOTE. Each function ignores the keys of the other. Add the members first, then
  * load all names, then all records. Entries that have expired or are invalid are deleted. */

@@ -148,3 +148,17 @@ bool names_release(struct names *n, struct bytes name, const struct peer_id *pee
 	evict_oldest(n, peer, ret_forgotten);
 	return true;
 }
+
+bool names_transfer(
+	struct names *n, const struct peer_id *from, const struct peer_id *to, struct name_owner *ret_changed)
+{
+	assert(!peer_id_eq(from, to));
+	for (struct name_row *row = n->rows; row; row = row->hh.next) {
+		if (!peer_id_eq(&row->o.peer, from) || wall_is_zero(row->o.left))
+			continue;
+		row->o.peer = *to;
+		*ret_changed = row->o;
+		return true;
+	}
+	return false;
+}

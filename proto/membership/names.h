@@ -3,7 +3,7 @@
  *
  * A node can claim any name. A name therefore belongs to the first peer that used it, and stays reserved for 30 days
  * after that peer stops using it. A new host that calls itself "db1" does not take the place of last week's "db1" until
- * an operator accepts it. Names are case-insensitive, like host names. */
+ * an operator accepts it, or an admin replaces the one by the other. Names are case-insensitive, like host names. */
 #ifndef P2POS_MEMBERSHIP_NAMES_H
 #define P2POS_MEMBERSHIP_NAMES_H
 
@@ -44,6 +44,11 @@ bool names_claim(struct names *n, struct bytes name, const struct peer_id *peer,
  * and in `ret_forgotten` an evicted one, which may be empty. */
 bool names_release(struct names *n, struct bytes name, const struct peer_id *peer, wall_t wall,
 	struct name_owner *ret_changed, struct name_owner *ret_forgotten);
+
+/* Passes one name that is reserved for `from` to `to`, for the rest of the reservation. Returns false if there is none;
+ * otherwise `ret_changed` is the entry to store. The two peers must differ. */
+bool names_transfer(
+	struct names *n, const struct peer_id *from, const struct peer_id *to, struct name_owner *ret_changed);
 
 /* Assigns the name to `peer`, replacing any previous owner. */
 void names_accept(struct names *n, struct bytes name, const struct peer_id *peer,

@@ -11,7 +11,7 @@ bool signing_allows_clock(const struct signing_facts *f)
 enum signing_prompt signing_choose_prompt(const struct signing_facts *f)
 {
 	if (f->locks_out && !f->is_forced)
-		return SIGNING_PROMPT_CLUSTER_NAME;
+		return f->is_confirmed ? SIGNING_PROMPT_REFUSE : SIGNING_PROMPT_CLUSTER_NAME;
 	return f->is_confirmed ? SIGNING_PROMPT_NONE : SIGNING_PROMPT_YES_NO;
 }
 

@@ -23,7 +23,8 @@ bool signing_allows_clock(const struct signing_facts *facts);
 enum signing_prompt {
 	SIGNING_PROMPT_NONE,
 	SIGNING_PROMPT_YES_NO,
-	SIGNING_PROMPT_CLUSTER_NAME, /* for a lockout, which --yes does not confirm */
+	SIGNING_PROMPT_CLUSTER_NAME, /* for a lockout */
+	SIGNING_PROMPT_REFUSE,       /* --yes does not confirm a lockout, and rules out a question */
 };
 
 /* Returns how the operator must confirm the change. */

@@ -11,7 +11,7 @@
 #define DOMAIN       BYTES_LIT("p2pos-card")
 #define PAYLOAD_TYPE BYTES_LIT("/p2pos/card")
 
-enum { FIELD_NAME = 3, FIELD_TAG, FIELD_VERSION, FIELD_DRAINED, FIELD_LEAVES };
+enum { FIELD_NAME = 3, FIELD_TAG, FIELD_VERSION, FIELD_DRAINED, FIELD_LEAVES, FIELD_SLOW_SYNC };
 enum { TAG_KEY = 1, TAG_VALUE };
 
 static bool is_alnum(uint8_t b)
@@ -96,6 +96,8 @@ static int put_payload(struct buf *out, const struct metadata *c)
 		err = pb_put_uint(out, FIELD_DRAINED, (uint64_t)c->drained_sec);
 	if (!err && c->leaves)
 		err = pb_put_uint(out, FIELD_LEAVES, 1);
+	if (!err && c->slow_sync_ms > 0)
+		err = pb_put_uint(out, FIELD_SLOW_SYNC, (uint64_t)c->slow_sync_ms);
 	return err;
 }
 
@@ -150,6 +152,8 @@ static void read_fields(const struct signed_record *from, struct metadata *ret)
 			c.drained_sec = f.value <= METADATA_SEC_MAX ? (int64_t)f.value : 0;
 		} else if (pb_is(&f, FIELD_LEAVES, PB_VARINT)) {
 			c.leaves = f.value != 0;
+		} else if (pb_is(&f, FIELD_SLOW_SYNC, PB_VARINT)) {
+			c.slow_sync_ms = f.value <= INT32_MAX ? (int64_t)f.value : 0;
 		}
 	}
 	*ret = c;

@@ -1,10 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Join requests by name, their rejection, and the restore of the first server at another address."""
+"""Join requests by name, their rejection, the replacement of a server, and the restore of the first server at another address."""
 import os
 import shutil
 import unittest
 
-from p2pos import Answer, Cluster, Net, Node, strangers, wait_until
+from advice import Desk, heeded, runs, said
+from p2pos import Answer, Cluster, Line, Net, Node, strangers, wait_until
+from test_lease_voters import wait_voters
+
+KEY_PATH = "give its full path, on a server that has it; init wrote it to /root/p2pos-CLUSTER on the first one"
+REPLACE = "to replace the offline member: p2posctl member replace %s --admin-key @admin.key"
 
 
 def requests(member: Node) -> dict[str, str | None]:
@@ -46,6 +51,16 @@ class Requests(unittest.TestCase):
         self.assertEqual(approve(c, "web2").code, 64, "a member already has this name")
         self.assertEqual(set(c[0].members()), {c[0].peer_id, real.peer_id})
 
+    @runs(KEY_PATH)
+    def test_the_printed_approval_works_in_a_directory_without_the_key(self) -> None:
+        first, node = self.c[0], ask_to_join(self.c, "web2")
+        printed = first.ctl("member", "pending").out.splitlines()[-1]
+        here, there = (Desk(n, admin=self.c.dir / "none") for n in (first, node))
+        self.assertIn(f"Using the admin key {first.admin_key}", here.follow(printed)[0].err)
+        node.wait_state("healthy")
+        heeded(said(KEY_PATH, there.type("p2posctl member rollback 0 --admin-key @admin.key", check=False)))
+        there.type(f"p2posctl member rollback 0 --admin-key {self.c.admin_key}")
+
     def test_a_name_that_looks_like_a_peer_id_is_not_taken_for_that_peer(self) -> None:
         name = f"12D3Koo..{strangers(1)[0][-7:]}"
         node = ask_to_join(self.c, name)
@@ -76,6 +91,66 @@ class Requests(unittest.TestCase):
         wait_until("the invitation is used", lambda: c[0].json("invite", "list")["invites"][0]["pending"])
         c[0].ctl("member", "reject", node.peer_id)
         self.assertEqual(approve(c, "--invite", made["invite"]["id"]).code, 75)
+
+
+class OtherMembers(unittest.TestCase):
+    def test_a_request_is_listed_and_approved_on_a_member_that_it_did_not_reach(self) -> None:
+        with Cluster(2) as c:
+            first, second = c.form()
+            c.join_string = second.json("node", "join-string")["join"]
+            gone, node = ask_to_join(c, "web3"), ask_to_join(c, "web4")
+            self.assertEqual([p["peer_id"] for p in first.ask("peer.list")["peers"]], [second.peer_id])
+
+            def count_online(new: Node) -> int:
+                return first.rpc("member.plan", add=[new.peer_id])["online"]["after"]
+            gone.stop()
+            wait_until("only the running one counts", lambda: (count_online(gone), count_online(node)) == (2, 3))
+            first.stop()
+            first.start().wait_state("healthy")
+            wait_until("a restarted member is told", lambda: node.peer_id in requests(first))
+            self.assertEqual(approve(c, "web4").code, 0)
+            c.wait_full([first, second, node])
+            self.assertEqual([node.peer_id in requests(n) for n in (first, second)], [False, False])
+
+
+class Replacement(unittest.TestCase):
+    @runs(REPLACE)
+    def test_one_command_replaces_a_dead_server_and_passes_its_name_on(self) -> None:
+        with Cluster(3) as c:
+            first, holder, old = c.form()
+            desk = Desk(first)
+
+            def wait_name(owner: Node, *nodes: Node) -> None:
+                for n in nodes:
+                    wait_until("the name is known", lambda n=n: n.json("member", "show", "web3")["member"]["peer_id"] == owner.peer_id)
+
+            def refuse(words: str) -> str:
+                answer = desk.type(f"p2posctl member {words} --admin-key @admin.key --yes", check=False)
+                self.assertEqual(answer.code, 1, answer.err)
+                return answer.err
+            old.ctl("config", "set", "node.name", "web3")
+            wait_name(old, first, holder)
+            self.enterContext(Line(holder)).ask("lease.take", lease="db", term_ms=60000, margin_ms=500)
+            held = wait_until("it is held", lambda: (x := holder.rpc("lease.get", lease="db"))["here"] == "held" and x)
+            self.assertIn("web3 is online", refuse("replace web3"))
+            old.kill()
+            wait_until("it is offline", lambda: all(n.members()[old.peer_id] == "offline" for n in (holder, first)))
+            self.assertIn("no server has asked to join as web3", refuse("replace web3"))
+            self.assertIn("is already a member", refuse(f"replace web3 {holder.peer_id}"))
+            self.assertIn("would cause a lockout", refuse(f"add {strangers(1)[0]}"), "--yes never prompts")
+            self.assertIn("no new server has asked", approve(c, "web3").err)
+
+            c.join_string = holder.json("node", "join-string")["join"]
+            new = ask_to_join(c, "web3")
+            advice = said(REPLACE, approve(c, "web3"))
+            self.assertIn(advice, first.ctl("member", "pending").out)
+            self.assertIn("Members 3 -> 3, quorum 2 -> 2", desk.follow(advice)[0].err)
+            wait_name(new, first, holder, new)
+            wait_voters(first, holder, new)
+            lease = holder.rpc("lease.get", lease="db")
+            self.assertEqual((lease["here"], lease["token"]), ("held", held["token"]))
+            first.stop()
+            wait_name(new, first.start())
 
 
 @unittest.skipUnless(os.geteuid() == 0, "needs network namespaces")

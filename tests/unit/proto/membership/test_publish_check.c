@@ -26,7 +26,7 @@ static void a_lockout_needs_the_cluster_name_unless_it_is_forced(void **state)
 		{{.is_confirmed = false}, SIGNING_PROMPT_YES_NO},
 		{{.is_confirmed = true}, SIGNING_PROMPT_NONE},
 		{{.locks_out = true}, SIGNING_PROMPT_CLUSTER_NAME},
-		{{.locks_out = true, .is_confirmed = true}, SIGNING_PROMPT_CLUSTER_NAME},
+		{{.locks_out = true, .is_confirmed = true}, SIGNING_PROMPT_REFUSE},
 		{{.locks_out = true, .is_forced = true}, SIGNING_PROMPT_YES_NO},
 		{{.locks_out = true, .is_forced = true, .is_confirmed = true}, SIGNING_PROMPT_NONE},
 	};

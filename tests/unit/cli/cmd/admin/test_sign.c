@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "cli/cmd/sign.h"
+#include "cli/cmd/admin/sign.h"
 #include "cli/commands.h"
 #include "cli/local/secret.h"
 #include "proto/base/text.h"

@@ -80,13 +80,14 @@ int cmd_admin_import(struct cli *c)
 
 static void print_rotated(struct cli *c, json_t *r)
 {
-	(void)c;
 	print_files(r);
 	printf("The old proof (%s) is valid until %s; until then, nodes accept snapshots from both keys.\n"
-		"Sign the current membership with the new key, then destroy the old key:\n"
-		"  p2posctl member rollback 0 --admin-key @%s\n",
+	       "Sign the current membership with the new key, then revoke the old key:\n"
+	       "  p2posctl member rollback 0 --admin-key @%s\n"
+	       "  p2posctl admin revoke %s --system-key %s\n",
 		out_text(r, "old_peer_id"), out_text(r, "old_valid_to"),
-		out_text(json_object_get(r, "files"), "admin_key"));
+		out_text(json_object_get(r, "files"), "admin_key"), out_text(r, "old_peer_id"),
+		cli_value(c, "system-key"));
 }
 
 /* A new key with a proof of its own, for the cluster of an old proof. */

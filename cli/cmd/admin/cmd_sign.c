@@ -9,7 +9,7 @@
 #include "cli/admin/history.h"
 #include "cli/admin/signer.h"
 #include "cli/cmd.h"
-#include "cli/cmd/sign.h"
+#include "cli/cmd/admin/sign.h"
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
 #include "proto/base/mem.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* member approve, add, remove, set, rollback, plan, publish: every change of the membership goes the
+/* member approve, add, replace, remove, set, rollback, plan, publish: every change of the membership goes the
  * same way: the node plans, a person looks, this process signs, the node publishes. */
 #include <stdio.h>
 #include <stdlib.h>
@@ -11,8 +11,8 @@
 #include "cli/admin/peer_select.h"
 #include "cli/admin/publish.h"
 #include "cli/cmd.h"
-#include "cli/cmd/invite.h"
-#include "cli/cmd/sign.h"
+#include "cli/cmd/admin/invite.h"
+#include "cli/cmd/admin/sign.h"
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
 #include "proto/base/mem.h"
@@ -158,6 +158,8 @@ static int confirm(struct cli *c, const json_t *plan)
 		return CLI_OK;
 	if (!c->json && !c->quiet)
 		show_plan(stderr, plan);
+	if (prompt == SIGNING_PROMPT_REFUSE)
+		return refuse_lock_out(c, locks_out(plan));
 	if (dangerous) {
 		snprintf(question, sizeof(question), "Type the cluster name (%.64s) to proceed anyway:", cluster);
 		yes = out_confirm_word(c, question, cluster, &asked);
@@ -444,10 +446,11 @@ static json_t *find_addresses(struct cli *c, const json_t *ids)
 	return found;
 }
 
-static int approve_peers(struct cli *c, json_t *take_ids)
+/* `take_removed` may be NULL. */
+static int approve_peers(struct cli *c, json_t *take_ids, json_t *take_removed)
 {
 	json_t *addrs = find_addresses(c, take_ids);
-	int code = change_members(c, json_pack("{s:o}", "add", take_ids));
+	int code = change_members(c, json_pack("{s:o,s:o*}", "add", take_ids, "remove", take_removed));
 
 	if (!code && !cli_given(c, "dry-run"))
 		config_add_bootstrap(c, addrs);
@@ -472,7 +475,16 @@ int cmd_member_approve(struct cli *c)
 			: "member approve needs an ID, or --invite ID");
 	code = invite ? invite_list_requests(c, invite, &ids) : peer_select_requests(c, &ids);
 
-	return code ? code : approve_peers(c, ids);
+	return code ? code : approve_peers(c, ids, NULL);
+}
+
+/* One snapshot makes both changes, so the quorum does not grow while the old member is offline. */
+int cmd_member_replace(struct cli *c)
+{
+	json_t *removed, *added;
+	int code = peer_select_replacement(c, &removed, &added);
+
+	return code ? code : approve_peers(c, added, removed);
 }
 
 int cmd_member_remove(struct cli *c)

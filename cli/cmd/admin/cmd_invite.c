@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* invite, invite list, invite revoke and invite reissue. An invitation is a join string that identifies its issuer. */
-#include "cli/cmd/invite.h"
+#include "cli/cmd/admin/invite.h"
 
 #include <stdio.h>
 #include <stdlib.h>

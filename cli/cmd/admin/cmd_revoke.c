@@ -9,7 +9,7 @@
 #include "cli/admin/history.h"
 #include "cli/admin/peer_select.h"
 #include "cli/cmd.h"
-#include "cli/cmd/sign.h"
+#include "cli/cmd/admin/sign.h"
 #include "cli/local/secret.h"
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
