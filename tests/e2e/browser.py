@@ -7,7 +7,7 @@ import os
 import subprocess
 import typing
 
-from p2pos import P2POSCTL, PATIENCE, ROOT, Failed, Node, strangers
+from p2pos import P2POSCTL, PATIENCE, ROOT, TOOLS_ENV, Failed, Node, strangers
 
 
 class Served:
@@ -35,7 +35,7 @@ class Served:
 def start_chromium() -> subprocess.Popen[str]:
     """Starts the driver once per process, because a start costs more than most tests."""
     proc = subprocess.Popen(["node", ROOT / "web/tests/drive.mjs"], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True,
-                            env={**os.environ, "P2POS_PATIENCE": str(PATIENCE)})
+                            env={**os.environ, **TOOLS_ENV, "P2POS_PATIENCE": str(PATIENCE)})
     atexit.register(proc.communicate)
     return proc
 

@@ -2,6 +2,7 @@
 """The web UI through `p2posctl web`: the local server, and the page in a real browser with real nodes."""
 import http.client
 import json
+import os
 import pathlib
 import re
 import shutil
@@ -13,7 +14,8 @@ import unittest
 from advice import Desk, heeded, runs, said
 from browser import Browser, Served
 from candidate import Candidate, get_service, wait_service
-from p2pos import BUILD, P2POSCTL, ROOT, Cluster, Net, Node, free_port, run, strangers, wait_until
+from p2pos import P2POSCTL, PROGRAMS, ROOT, TOOLS_ENV, Cluster, Net, Node, free_port, run, strangers, wait_until
+from test_service_run import Service
 from test_tutorial import Container
 
 NAMES = ("fra1-a", "fra1-b", "ams1-a", "sgp1-a")
@@ -101,8 +103,8 @@ class LocalServer(unittest.TestCase):
 
     def test_the_unit_serves_the_read_only_address_under_systemd(self):
         tmp = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(prefix="p2pos-web-")))
-        for program in ("p2posd", "p2posctl", "p2pos-state"):
-            (tmp / program).symlink_to(BUILD / program)
+        for program in PROGRAMS:
+            (tmp / program.name).symlink_to(program)
         run(["make", "-s", "-C", ROOT, "-o", "all", "install", "install-web", f"BUILD={tmp}", f"DESTDIR={tmp}", "PREFIX=/usr/local", "MAKE=true"])
         net = self.enterContext(Net(1))
         server = self.enterContext(Container("web1", net.names[0], tmp / "web1", tmp / "usr/local"))
@@ -138,7 +140,8 @@ class LocalServer(unittest.TestCase):
             alone = subprocess.run([program, "--socket", self.node.socket, "web"], capture_output=True, text=True, check=False)
             self.assertEqual(alone.returncode, 66)
             self.assertIn("make web", alone.stderr)
-            subprocess.run(["make", "-s", "-C", ROOT, f"BUILD={tmp}", "web"], check=True, capture_output=True)
+            subprocess.run(["make", "-s", "-C", ROOT, f"BUILD={tmp}", "web"], check=True, capture_output=True,
+                           env={**os.environ, **TOOLS_ENV})
             heeded(alone.stderr)
             served = subprocess.Popen([program, "--socket", self.node.socket, "web"], stdout=subprocess.PIPE, text=True)
             assert served.stdout
@@ -366,14 +369,9 @@ class Page(unittest.TestCase):
 class Services(unittest.TestCase):
     """Two candidates of a service and a witness, watched from the witness."""
 
-    @classmethod
-    def setUpClass(cls) -> None:
-        cls.cluster = cls.enterClassContext(Cluster())
-        form(cls.cluster, 3)
-
     def setUp(self) -> None:
-        self.cluster.wait_full()
-        self.cluster.wait_mesh()
+        self.cluster = self.enterContext(Cluster())  # a lease that an earlier test left would change the verdict
+        form(self.cluster, 3)
         self.browser = self.enterContext(Browser())
         self.browser.js("globalThis.wrong = []; page.on('console', (m) => wrong.push(m.text())); page.on('pageerror', (e) => wrong.push(e.message))")
 
@@ -386,9 +384,6 @@ class Services(unittest.TestCase):
         """Returns when the service runs on fra1-b and ams1-a is its standby."""
         candidates = []
         for standbys, node in enumerate(self.cluster.nodes[1:]):
-            self.addCleanup(self.cluster[0].rpc, "service.forget", service=name, peer=node.peer_id)
-            self.addCleanup(wait_until, "the candidate has stopped", lambda node=node: all(
-                c["state"] == "stopped" for c in get_service(self.cluster[0], name)["candidates"] if c["peer_id"] == node.peer_id))
             candidates.append(self.enterContext(Candidate(node, name, **fields)))
             wait_service([self.cluster[0]], name, state="running", standbys=standbys)
         return candidates
@@ -404,8 +399,6 @@ class Services(unittest.TestCase):
         b.sees("h1", "Healthy. The service is running. Tolerates 1 more failure.")
         b.sees(".services tr", markup)
         first.kill()
-        self.addCleanup(self.cluster.wait_full)  # an offline candidate counts as stopped only until its node is back
-        self.addCleanup(first.start)
         b.sees("h1", "At risk. db has no ready standby.")
         b.sees(".events li", "db moved from fra1-b to ams1-a: fra1-b went offline")
         self.assertEqual(b.js("return page.locator('.events li', { hasText: 'db moved' }).count()"), 1)
@@ -423,6 +416,18 @@ class Services(unittest.TestCase):
         b.sees(".services .critical", "no holder")
         self.assertEqual(b.js("return wrong"), [])
         self.assertIsNone(get_service(second, "db")["holder"])
+
+    def test_postgresql_copies_are_shown_with_their_problems(self):
+        b = self.browser
+        primary, standby = self.start_candidates("pg")
+        primary.report("running", details={"postgres": "primary t=3 sync=1 p=1 set=200,8,10,0,64"})
+        standby.report("standby", details={"postgres": "standby t=3 lag=24500000 p=2 set=100,8,10,0,64"})
+        self.open(self.cluster[0])
+        b.sees("h1", "pg cannot commit.")
+        b.js("await page.click('.services a[href$=\"service/pg\"]')")
+        for text in "Commits are blocked", "Replay has stopped", "max_connections 100 ≠ 200", "24.5 MB":
+            b.sees(".copies tr", text)
+        self.assertEqual(b.js("return wrong"), [])
 
     def test_move_pause_and_drain_by_button_and_by_command(self):
         b, (witness, first, second) = self.browser, list(self.cluster)
@@ -460,6 +465,24 @@ class Services(unittest.TestCase):
         b.sees("h2 small", "run it on ams1-a")
         self.assertEqual(b.js("return wrong"), [])
 
+    def test_restart_stop_and_start_by_button(self):
+        b, (witness, first, _) = self.browser, list(self.cluster)
+        s = Service(self, "app")
+        s.add(first, "running")
+        self.open(witness)
+        for before, starts, verb, done in (("app runs on", 1, "Restart", "app was restarted."),
+                                           ("app runs on", 2, "Stop", "app is stopped."),
+                                           ("Stopped. An operator stopped app.", 2, "Start", "app is running.")):
+            s.wait_starts(*[first] * starts)
+            b.go("service/app")
+            b.sees("h1", before)
+            b.js(f"await page.click('[aria-label=\"{verb}… app\"]')")
+            b.sees(".command", f"p2posctl service {verb.lower()} app")
+            b.js("await page.click('.go')")
+            b.sees("h1", done)
+        s.wait_starts(first, first, first)
+        self.assertEqual(b.js("return wrong"), [])
+
     def test_a_lease_is_moved_and_stays_listed_when_its_only_holder_dies(self):
         b, (witness, first, second) = self.browser, list(self.cluster)
         self.open(witness)
@@ -479,7 +502,6 @@ class Services(unittest.TestCase):
         b.go("")
         b.sees(".services tr", "ams1-a")
         second.kill()
-        self.addCleanup(second.start)
         b.sees("h1", "No holder. backup is not running.")
         b.sees(".services .critical", "no holder")
         b.sees(".events li", "backup moved from fra1-b to ams1-a")

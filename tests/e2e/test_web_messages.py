@@ -105,8 +105,10 @@ class Messages(unittest.TestCase):
     def test_a_group_is_created_used_and_left(self) -> None:
         b = self.browser
         first, here, offline = self.cluster
-        b.js("await page.click('nav a:has-text(\"Messages\")'); await page.click('text=New group…'); await page.fill('#name', 'ops')")
+        b.js("await page.click('nav a:has-text(\"Messages\")'); await page.click('text=New group…'); await page.fill('#name', 'a b')")
         b.js("await page.check('label:has-text(\"fra1-b\") input'); await page.click('text=Create group')")
+        b.sees(".alert", "letters in any script")
+        b.js("await page.fill('#name', 'Смена-值班'); await page.click('text=Create group')")
         b.sees(".lead", "You, fra1-b.")
         wait_until("the other hears of it", lambda: here.json("group", "list")["groups"])
         b.js("await page.click('text=Change…'); await page.check('label:has-text(\"ams1-a\") input'); await page.click('text=Save')")
@@ -117,15 +119,15 @@ class Messages(unittest.TestCase):
         self.write("the switch is changed at 22:00")
         b.sees(self.states("the switch"), "1 delivered, 1 queued")
         self.assertEqual(b.js("return page.locator('.pane li').count()"), 1)  # one entry for all recipients
-        here.ctl("msg", "send", "%ops", "fine with me")
+        here.ctl("msg", "send", "%Смена-值班", "fine with me")
         b.sees(".pane li", "fine with me")
         offline.start()
         b.sees(self.states("the switch"), "delivered")
-        offline.ctl("msg", "send", "%ops", "with me, too")
+        offline.ctl("msg", "send", "%Смена-值班", "with me, too")
         b.sees(".pane li:last-child", "ams1-a")
         b.js("await page.click('nav a:has-text(\"Messages\")')")
-        b.sees("tr", "%ops")
-        b.js("await page.click('th >> text=%ops'); await page.click('text=Change…'); await page.click('text=Leave the group…')")
+        b.sees("tr", "%Смена-值班")
+        b.js("await page.click('th >> text=%Смена-值班'); await page.click('text=Change…'); await page.click('text=Leave the group…')")
         b.sees(".ask", "This server created the group, so leaving deletes it for all members.")
         b.js("await page.click('text=Leave now')")
         wait_until("it is over", lambda: not first.json("group", "list")["groups"] + here.json("group", "list")["groups"])

@@ -18,7 +18,7 @@ import signing
 from advice import Desk
 from browser import Browser, Served
 from certificates import Authority
-from p2pos import BUILD, ROOT, Cluster, Node, free_port, join_string, strangers, wait_until
+from p2pos import BUILD, ROOT, Cluster, Node, find_tool, free_port, join_string, strangers, wait_until
 from test_web import form
 
 PAGE = pathlib.Path(BUILD) / "web" / "index.html"
@@ -71,7 +71,7 @@ class Peer:
     """A libp2p peer that sends scripted responses."""
 
     def __init__(self, **answers: typing.Any) -> None:
-        self.proc = subprocess.Popen(["node", ROOT / "web/tests/peer.mjs", json.dumps(answers)], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+        self.proc = subprocess.Popen([find_tool("node"), ROOT / "web/tests/peer.mjs", json.dumps(answers)], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
         assert self.proc.stdout
         self.addr = self.proc.stdout.readline().strip()
 

@@ -52,9 +52,10 @@ export interface Status {
 	members: Member[];
 	pending: number;
 	alerts: Alert[];
-	/** Absent on older releases, as the next one. */
+	/** Absent on older releases, as the next two. */
+	failed_jobs?: string[];
 	verdict?: { tolerates: number };
-	lease_status?: { used: boolean; problem: { reason_code: string } | null; without_holder: { lease: string; reason_code: string; since: Time }[] } | null;
+	lease_status?: { used: boolean; voters?: { online: boolean }[]; quorum?: number; problem: { reason_code: string } | null; without_holder: { lease: string; reason_code: string; since: Time }[] } | null;
 }
 
 export interface Away {
@@ -91,6 +92,17 @@ export interface Lease {
 
 export type Level = 'ok' | 'warning' | 'critical';
 
+/** A candidate's PostgreSQL data directory. */
+export interface PostgresCopy {
+	role: string;
+	timeline: number | null;
+	lag_bytes: number | null;
+	synchronous: boolean;
+	settings: Record<string, number>;
+	/** The text is in English. */
+	problems: { code: string; text: string }[];
+}
+
 /** A server that can run a service. */
 export interface Candidate {
 	peer_id: Id;
@@ -100,6 +112,8 @@ export interface Candidate {
 	reason: string | null;
 	priority: number;
 	summary: string | null;
+	/** Earlier releases leave it out. */
+	postgres?: PostgresCopy | null;
 }
 
 export interface Failover {
@@ -115,7 +129,7 @@ export interface Failover {
 
 export interface Service {
 	service: string;
-	state: 'running' | 'starting' | 'failing' | 'no_holder';
+	state: 'running' | 'starting' | 'failing' | 'no_holder' | 'stopped';
 	level: Level;
 	/** In English. */
 	reason: string | null;
@@ -123,7 +137,11 @@ export interface Service {
 	holder_name?: string | null;
 	since: Time | null;
 	paused: boolean;
+	/** Missing on a server that cannot stop services. */
+	stopped?: boolean;
 	definitions_differ: boolean;
+	/** Its tiebreaker decides. Earlier releases leave it out. */
+	without_quorum?: boolean;
 	standbys: number;
 	summary: string | null;
 	candidates: Candidate[];
@@ -149,6 +167,10 @@ export interface Event {
 	previous?: Id | null;
 	cause?: string | null;
 	gap_ms?: number | null;
+	/** Of a start after a power cut or crash: the time since the last sign of life. */
+	down_ms?: number;
+	/** Of a run of a job; null if it has no result. */
+	exit_code?: number | null;
 	action?: string;
 	members?: number;
 }
@@ -269,6 +291,9 @@ export interface Answers {
 	'rpc.hello': { role: 'reader' | 'admin' };
 	'service.list': { services: Service[] };
 	'service.move': object;
+	'service.stop': object;
+	'service.start': object;
+	'service.restart': object;
 	'service.pause': object;
 	'service.resume': object;
 	'lease.move': object;

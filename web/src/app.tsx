@@ -14,7 +14,7 @@ import { InvitePage } from './pages/invite';
 import { MemberPage, MembersPage } from './pages/members';
 import { MessagesPage } from './pages/messages';
 import { NewAdminPage } from './pages/new-admin';
-import { DismissPage, DrainPage, MovePage, PausePage, RejectPage } from './pages/operate';
+import { DismissPage, DrainPage, MovePage, OrderPage, PausePage, RejectPage } from './pages/operate';
 import { ServicePage } from './pages/services';
 import { ConversationPage } from './pages/conversation';
 import { RenewPage } from './pages/renew';
@@ -46,6 +46,9 @@ function Page({ route, status }: { route: string[]; status: Status }): JSX.Eleme
 		case 'service': return <ServicePage status={status} name={id} />;
 		case 'move': return <MovePage key={route.join()} status={status} name={id} to={route[2] ?? ''} />;
 		case 'dismiss': return <DismissPage key={id} status={status} name={id} />;
+		case 'stop':
+		case 'start':
+		case 'restart': return <OrderPage key={route.join()} status={status} name={id} verb={at} />;
 		case 'pause':
 		case 'resume': return <PausePage key={route.join()} status={status} name={id} verb={at} />;
 		case 'drain':

@@ -32,7 +32,9 @@ function extractObservations(node: Node, from: number, now: number): Map<Id, Obs
 		const at = Date.parse(e.at) - skew;
 		if (e.kind === 'presence' && e.peer_id) {
 			if (e.what === 'started' && e.peer_id === node.peer_id) {
-				for (const id of observations.keys()) if (id !== node.peer_id) record(id, last, null, null);
+				const ended = e.down_ms ? at - e.down_ms : last;
+				for (const id of observations.keys()) if (id !== node.peer_id) record(id, ended, null, null);
+				if (e.down_ms) record(node.peer_id, ended, false, true);
 				record(node.peer_id, at, true, null);
 				began = at;
 			} else if (e.what === 'stopped' && e.peer_id === node.peer_id) record(e.peer_id, at, false, true);

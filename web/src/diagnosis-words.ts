@@ -89,6 +89,7 @@ export const diagnosesZh: DiagnosisWords = {
 		admin_revoked: '一位管理员已被系统密钥撤销，不能再变更成员。',
 		bad_signature: '一个节点发来的快照未通过验证。',
 		insecure_accept_any_issuer: '已设置 insecure_accept_any_issuer：任何人签发的快照都会被接受。',
+		job_failed: '有定时任务的最近一次运行失败或没有结果。',
 		lease_stuck: '租约下的进程无法停止，因此该租约不会被释放。',
 		lease_vacant: '有租约没有已知的持有者。',
 		leases_unavailable: '本节点上的租约不可用。',

@@ -12,6 +12,8 @@ export interface ClusterEvent extends Event {
 	time: number;
 	/** The servers that recorded it, the earliest first. */
 	by: Id[];
+	/** Of the start that ends a total outage. */
+	outage?: { servers: number; ms: number };
 }
 
 function readTimeline(node: Pick<Node, 'peer_id' | 'clock_ahead_ms' | 'events'>): ClusterEvent[] {
@@ -34,10 +36,22 @@ function identify(e: ClusterEvent): { subject: string; outcome: string } | null 
 	return null;
 }
 
+/** As timeline_find_outages() in the C source: all servers that responded, a majority, were down after a crash. */
+function markOutages(events: ClusterEvent[], servers: number, members: number): ClusterEvent[] {
+	const downSince = new Map<Event['peer_id'], number>();
+	for (const e of events.filter(({ what }) => what === 'started').reverse()) {
+		downSince.set(e.peer_id, e.down_ms ? e.time - e.down_ms : Infinity);
+		const ms = e.time - Math.max(...downSince.values());
+		if (ms > 0 && downSince.size === servers && servers > Math.max(1, members / 2)) e.outage = { servers, ms };
+	}
+	return events;
+}
+
 /** Oldest first. The event of a failover replaces the holders' own records of acquiring and releasing the lease. */
-export function mergeEvents(nodes: Pick<Node, 'peer_id' | 'clock_ahead_ms' | 'events'>[], services: Pick<Service, 'service'>[]): ClusterEvent[] {
+export function mergeEvents(nodes: Pick<Node, 'peer_id' | 'clock_ahead_ms' | 'events'>[], services: Pick<Service, 'service'>[], members = nodes.length): ClusterEvent[] {
 	const latest = new Map<string, { outcome: string; event: ClusterEvent }>(), merged: ClusterEvent[] = [];
-	for (const e of nodes.flatMap(readTimeline).sort((a, b) => a.time - b.time)) {
+	for (const e of markOutages(nodes.flatMap(readTimeline).sort((a, b) => a.time - b.time), nodes.length, members)) {
+		if (e.down_ms) latest.delete(`presence ${e.peer_id ?? ''}`); // no server may have seen it go offline
 		const id = identify(e), known = id && latest.get(id.subject);
 		if (id && known?.outcome === id.outcome && !known.event.by.some((by) => e.by.includes(by)) && (e.kind === 'snapshot' || e.time - known.event.time < SAME_MS)) {
 			known.event.by.push(...e.by);

@@ -20,6 +20,7 @@ export interface History {
 	events: ClusterEvent[];
 	/** The number of servers whose timelines were read. */
 	sources: number;
+	isLoading: boolean;
 }
 
 export function useHistory(status: Status): History {
@@ -27,10 +28,11 @@ export function useHistory(status: Status): History {
 	const since = useMemo(() => new Date(Date.now() - DAY).toISOString(), []);
 	const isLarge = status.members.length > MESH_MAX, now = Date.parse(status.generated_at), self = status.node.peer_id;
 	// Collecting all timelines is expensive, so it is repeated early only when something has visibly changed.
-	const turn = JSON.stringify([status.cluster.online, status.cluster.snapshot?.hash, leases.map((l) => l.holder), services.map((s) => [s.holder, s.paused])]);
-	const all = usePolling('status.nodes', 30_000, isLarge ? null : { links: true, since, limit: EVENTS_MAX }, turn).data?.nodes;
+	const turn = JSON.stringify([status.cluster.online, status.cluster.snapshot?.hash, leases.map((l) => l.holder), services.map((s) => [s.holder, s.paused, s.state])]);
+	const remote = usePolling('status.nodes', 30_000, isLarge ? null : { links: true, since, limit: EVENTS_MAX }, turn), all = remote.data?.nodes;
 	// The own timeline arrives at once, even while status.nodes waits for an unresponsive member.
-	const own = usePolling('timeline.get', 5000, { since, limit: EVENTS_MAX }, turn).data?.events;
+	const timeline = usePolling('timeline.get', 5000, { since, limit: EVENTS_MAX }, turn), own = timeline.data?.events;
+	const isLoading = (!own && !timeline.refused) || (!isLarge && !all && !remote.refused);
 
 	const { nodes, known } = useMemo(() => {
 		const links = Object.fromEntries(status.members.filter((m) => m.state === 'online').map((m) => [m.peer_id, m.rtt_ms]));
@@ -39,7 +41,7 @@ export function useHistory(status: Status): History {
 		return { nodes: list, known: bands(list, now - DAY, now) };
 		// The status counts as it is when a timeline arrives.
 	}, [all, own]);
-	const events = useMemo(() => mergeEvents(nodes, services), [nodes, services]);
+	const events = useMemo(() => mergeEvents(nodes, services, status.members.length), [nodes, services, status.members.length]);
 	const spans = new Map(status.members.map((m) => [m.peer_id, extendSpans(m, known.get(m.peer_id) ?? [], now)]));
-	return { spans, from: findAxisStart([...spans.values()], now), events, sources: nodes.length };
+	return { spans, from: findAxisStart([...spans.values()], now), events, sources: nodes.length, isLoading };
 }

@@ -10,7 +10,7 @@ const s = (n: number): string => (n === 1 ? '' : 's');
 const seconds = (ms: number): string => (ms / 1000).toFixed(ms < 100 ? 2 : ms < 10_000 ? 1 : 0);
 
 export const operationsEn = {
-	levels: { ok: 'Healthy.', warning: 'At risk.', critical: 'Failing.', no_holder: 'No holder.' } satisfies Record<Level | 'no_holder', string>,
+	levels: { ok: 'Healthy.', warning: 'At risk.', critical: 'Failing.', no_holder: 'No holder.', stopped: 'Stopped.' } satisfies Record<Level | 'no_holder' | 'stopped', string>,
 	allRunning: (n: number): string => (n === 1 ? 'The service is running.' : n === 2 ? 'Both services are running.' : `All ${n} services are running.`),
 	notRunning: (names: string[]): string => (names.length > 3 ? `${names.length} services or leases are not running.` : `${names.join(', ')} ${names.length === 1 ? 'is' : 'are'} not running.`),
 	noTolerance: 'One more failure could stop a service.',
@@ -19,11 +19,27 @@ export const operationsEn = {
 		no_holder: (name) => `${name} is not running.`,
 		failing: (name) => `${name} is failing.`,
 		starting: (name) => `${name} is starting.`,
+		without_quorum: (name) => `${name} is running without quorum.`,
 		paused: (name) => `${name} is paused.`,
+		stopped: (name) => `An operator stopped ${name}.`,
 		no_standby: (name) => `${name} has no ready standby.`,
 		definitions_differ: (name) => `${name} is defined differently on its servers.`,
+		commits_blocked: (name) => `${name} cannot commit.`,
 		other: (name) => `${name} needs attention.`,
 	} as Record<ServiceProblem, (name: string) => string>,
+	copies: {
+		title: 'PostgreSQL copies', role: 'Role', timeline: 'Timeline', lag: 'Lag', synchronous: 'synchronous', asynchronous: 'asynchronous',
+		roles: { primary: 'primary', standby: 'standby', stopped: 'stopped', unavailable: 'unavailable', rebuilding: 'being rebuilt' } as Record<string, string>,
+		problems: {
+			commits_blocked: 'Commits are blocked: too few synchronous standbys are streaming.',
+			replay_stopped: 'Replay has stopped.',
+			wal_missing: 'The primary has removed WAL that this copy needs. Rebuild the copy.',
+			needs_rebuild: 'This copy cannot follow the primary. Rebuild it.',
+			alone: 'It commits without a synchronous standby, so no failover is possible.',
+			not_streaming: 'It does not stream from the primary.',
+			settings_differ: 'Settings differ from those of the primary:',
+		} as Record<string, string>,
+	},
 
 	services: 'Services',
 	servicesAndLeases: 'Services and leases',
@@ -34,7 +50,8 @@ export const operationsEn = {
 	holder: 'Holder',
 	standbys: 'Standbys',
 	lastFailover: 'Last failover',
-	states: { running: 'running', starting: 'starting', failing: 'failing', no_holder: 'no holder' } satisfies Record<Service['state'], string>,
+	states: { running: 'running', starting: 'starting', failing: 'failing', no_holder: 'no holder', stopped: 'stopped' } satisfies Record<Service['state'], string>,
+	withoutQuorum: 'running without quorum',
 	candidateStates: {
 		standby: 'ready standby', not_ready: 'not ready', backoff: 'backing off after a failure', electing: 'comparing ranks', starting: 'starting', running: 'running',
 		failing: 'failing', stopping: 'stopping', stuck: 'stuck: it cannot be stopped', stopped: 'stopped',
@@ -71,12 +88,21 @@ export const operationsEn = {
 		check_failed: (from) => `its health check failed on ${from}`, resource_failed: (from) => `a resource failed on ${from}`,
 		failback: () => 'a preferred server returned', outranked: () => 'another server ranked higher', stopped: (from) => `it was stopped on ${from}`,
 		lease_lost: (from) => `${from} lost the lease`, unknown: () => 'the cause is unknown',
+		stalled: (from) => `${from} had a stalled supervisor`, crashed: (from) => `${from} lost power or crashed`,
+		outage: (from) => `${from} and other servers lost power or crashed`,
 		released: (from) => `${from} released it`, expired: (from) => `${from} stopped renewing it`,
 	} as Record<string, (from: string) => string>,
 	failover: (name: Text, from: string | null, to: string, cause: string, gap: string, isService: boolean): Text =>
 		<>{name} {from === null ? `started on ${to}` : from === to ? `restarted on ${to}` : `moved from ${from} to ${to}`}{cause && `: ${cause}`}{gap && `, ${gap} ${isService ? 'of downtime' : 'without a holder'}`}</>,
+	afterCrash: (who: Text, span: string): Text => <>{who} started after a power cut or crash, and was down for up to {span}</>,
+	afterOutage: (who: Text, servers: number, span: string): Text => <>{who} started after a total outage of up to {span}: {servers} servers lost power or crashed</>,
+	jobRun: (job: Text, on: string, code: number | null): Text =>
+		<>Job {job} {code === null ? `started on ${on}, which recorded no result` : code ? `failed on ${on} with exit code ${code}` : `succeeded on ${on}`}</>,
+	jobFailed: (job: string): string => `Job ${job} has failed.`,
 	lostHolder: (name: Text): Text => <>{name} lost its holder</>,
 	wasPaused: (name: Text): Text => <>{name} was paused</>,
+	wasStopped: (name: Text): Text => <>{name} was stopped</>,
+	wasRestarted: (name: Text): Text => <>{name} was restarted</>,
 	wasResumed: (name: Text): Text => <>{name} was resumed</>,
 	eventsFrom: (n: number): string => `merged from ${n} servers`,
 	earlier: 'Show earlier events',
@@ -104,12 +130,27 @@ export const operationsEn = {
 	dismissQuestion: (name: string): string => `Stop listing the lease ${name}?`,
 	dismissEffect: 'All servers stop reporting that it has no holder. Nothing is started or stopped, and the lease can still be acquired.',
 	dismissed: (name: string): string => `${name} is no longer listed as expired.`,
+	staysStopped: 'It stays stopped until you start it.',
+	orders: {
+		stop: {
+			label: 'Stop', question: (name: string): string => `Stop ${name}?`, done: (name: string): string => `${name} is stopped.`,
+			effect: 'The service becomes unavailable, and no other server takes over. It stays stopped, also through reboots, until you start it.',
+		},
+		start: {
+			label: 'Start', question: (name: string): string => `Start ${name}?`, done: (name: string): string => `${name} is running.`,
+			effect: 'The best ready server starts the service, and failover applies again.',
+		},
+		restart: {
+			label: 'Restart', question: (name: string): string => `Restart ${name}?`, done: (name: string): string => `${name} was restarted.`,
+			effect: 'The holder stops the service and starts it again. It is unavailable in between, and moves only if that start fails.',
+		},
+	},
 	pause: 'Pause…',
 	resume: 'Resume…',
 	pausing: {
 		pause: {
 			label: 'Pause', question: (name: string): string => `Pause ${name}?`, done: (name: string): string => `${name} is paused.`,
-			effect: 'The service keeps running where it is. Health checks and voluntary moves are suspended on all servers until you resume it. It still fails over if its server dies. Quorum is not affected.',
+			effect: 'The service keeps running where it is. Its health checks there and voluntary moves are suspended until you resume it. It still fails over if its server dies. Quorum is not affected.',
 		},
 		resume: {
 			label: 'Resume', question: (name: string): string => `Resume ${name}?`, done: (name: string): string => `${name} is resumed.`,
@@ -167,7 +208,7 @@ export const operationsEn = {
 };
 
 export const operationsZh: typeof operationsEn = {
-	levels: { ok: '健康。', warning: '有风险。', critical: '故障。', no_holder: '无持有者。' },
+	levels: { ok: '健康。', warning: '有风险。', critical: '故障。', no_holder: '无持有者。', stopped: '已停止。' },
 	allRunning: (n) => (n === 1 ? '服务正在运行。' : `全部 ${n} 个服务正在运行。`),
 	notRunning: (names) => (names.length > 3 ? `${names.length} 个服务或租约未运行。` : `${names.join('、')} 未运行。`),
 	noTolerance: '再有一个故障就可能导致服务停止。',
@@ -176,10 +217,26 @@ export const operationsZh: typeof operationsEn = {
 		no_holder: (name) => `${name} 未运行。`,
 		failing: (name) => `${name} 出现故障。`,
 		starting: (name) => `${name} 正在启动。`,
+		without_quorum: (name) => `${name} 正在不足法定人数的情况下运行。`,
 		paused: (name) => `${name} 已暂停。`,
+		stopped: (name) => `运维人员停止了 ${name}。`,
 		no_standby: (name) => `${name} 没有就绪的备用服务器。`,
 		definitions_differ: (name) => `${name} 在各服务器上的定义不一致。`,
+		commits_blocked: (name) => `${name} 无法提交事务。`,
 		other: (name) => `${name} 需要检查。`,
+	},
+	copies: {
+		title: 'PostgreSQL 副本', role: '角色', timeline: '时间线', lag: '延迟', synchronous: '同步', asynchronous: '异步',
+		roles: { primary: '主库', standby: '备库', stopped: '已停止', unavailable: '不可用', rebuilding: '正在重建' },
+		problems: {
+			commits_blocked: '提交被阻塞：正在复制的同步备库不足。',
+			replay_stopped: 'WAL 回放已停止。',
+			wal_missing: '主库已删除此副本所需的 WAL。请重建此副本。',
+			needs_rebuild: '此副本无法跟随主库。请重建此副本。',
+			alone: '正在没有同步备库的情况下提交，因此无法故障转移。',
+			not_streaming: '未从主库进行流复制。',
+			settings_differ: '以下设置与主库不一致：',
+		},
 	},
 
 	services: '服务',
@@ -191,7 +248,8 @@ export const operationsZh: typeof operationsEn = {
 	holder: '持有者',
 	standbys: '备用',
 	lastFailover: '最近一次故障转移',
-	states: { running: '运行中', starting: '启动中', failing: '故障', no_holder: '无持有者' },
+	states: { running: '运行中', starting: '启动中', failing: '故障', no_holder: '无持有者', stopped: '已停止' },
+	withoutQuorum: '运行中（不足法定人数）',
 	candidateStates: {
 		standby: '备用就绪', not_ready: '未就绪', backoff: '故障后退避中', electing: '正在比较排名', starting: '启动中', running: '运行中',
 		failing: '故障', stopping: '停止中', stuck: '卡住：无法停止', stopped: '已停止',
@@ -228,12 +286,20 @@ export const operationsZh: typeof operationsEn = {
 		check_failed: (from) => `${from} 上的健康检查失败`, resource_failed: (from) => `${from} 上的资源故障`,
 		failback: () => '首选服务器已恢复', outranked: () => '另一台服务器排名更高', stopped: (from) => `在 ${from} 上被停止`,
 		lease_lost: (from) => `${from} 失去了租约`, unknown: () => '原因不明',
+		stalled: (from) => `${from} 的监管进程停止响应`, crashed: (from) => `${from} 断电或崩溃`,
+		outage: (from) => `${from} 和其他服务器断电或崩溃`,
 		released: (from) => `${from} 主动释放`, expired: (from) => `${from} 停止了续约`,
 	},
 	failover: (name, from, to, cause, gap, isService) =>
 		<>{name} {from === null ? `已在 ${to} 上启动` : from === to ? `已在 ${to} 上重启` : `从 ${from} 转移到 ${to}`}{cause && `：${cause}`}{gap && (isService ? `，中断 ${gap}` : `，${gap}无持有者`)}</>,
+	afterCrash: (who, span) => <>{who} 在断电或崩溃后启动，最长停机 {span}</>,
+	afterOutage: (who, servers, span) => <>{who} 在全面中断（最长 {span}）后启动：{servers} 台服务器断电或崩溃</>,
+	jobRun: (job, on, code) => <>任务 {job} 在 {on} 上{code === null ? '启动，但没有记录结果' : code ? `失败，退出码 ${code}` : '成功完成'}</>,
+	jobFailed: (job) => `任务 ${job} 失败。`,
 	lostHolder: (name) => <>{name} 失去了持有者</>,
 	wasPaused: (name) => <>{name} 已暂停</>,
+	wasStopped: (name) => <>{name} 已停止</>,
+	wasRestarted: (name) => <>{name} 已重启</>,
 	wasResumed: (name) => <>{name} 已恢复</>,
 	eventsFrom: (n) => `合并自 ${n} 台服务器`,
 	earlier: '显示更早的事件',
@@ -261,6 +327,21 @@ export const operationsZh: typeof operationsEn = {
 	dismissQuestion: (name) => `不再列出租约 ${name}？`,
 	dismissEffect: '所有服务器将不再报告它没有持有者。不会启动或停止任何程序，该租约仍可被获取。',
 	dismissed: (name) => `${name} 不再列为已过期。`,
+	staysStopped: '在您启动之前，它将保持停止。',
+	orders: {
+		stop: {
+			label: '停止', question: (name) => `停止 ${name}？`, done: (name) => `${name} 已停止。`,
+			effect: '服务将不可用，其他服务器也不会接管。在您启动之前，即使服务器重启，它也保持停止。',
+		},
+		start: {
+			label: '启动', question: (name) => `启动 ${name}？`, done: (name) => `${name} 正在运行。`,
+			effect: '最合适的就绪服务器将启动该服务，故障转移重新生效。',
+		},
+		restart: {
+			label: '重启', question: (name) => `重启 ${name}？`, done: (name) => `${name} 已重启。`,
+			effect: '持有者会停止服务并再次启动。其间服务不可用；只有启动失败时才会迁移。',
+		},
+	},
 	pause: '暂停…',
 	resume: '恢复…',
 	pausing: {

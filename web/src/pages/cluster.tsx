@@ -38,7 +38,8 @@ export function Headline({ status }: { status: Status }): JSX.Element {
 		case 'no_quorum': return line(w.state.degraded, w.up(online, members, quorum));
 		case 'no_holder': return line(w.ops.levels.no_holder, w.ops.notRunning(verdict.names));
 		case 'leases_unavailable': return line(w.ops.levels.critical, w.ops.leasesUnavailable);
-		case 'service': return line(w.ops.levels[verdict.level], w.ops.problems[verdict.problem](verdict.name));
+		case 'service': return line(w.ops.levels[verdict.problem === 'stopped' ? 'stopped' : verdict.level], w.ops.problems[verdict.problem](verdict.name));
+		case 'job': return line(w.ops.levels.warning, w.ops.jobFailed(verdict.name));
 		case 'tolerance': return line(w.ops.levels[verdict.level], workloads.services.length ? `${w.ops.allRunning(workloads.services.length)} ${tolerance(w, status)}` : w.up(online, members, quorum));
 	}
 }
@@ -171,7 +172,7 @@ export function ClusterPage({ status }: { status: Status }): JSX.Element {
 	const explain = usePolling('node.explain', 3000).data, history = useHistory(status), size = status.members.length;
 	const links = usePolling('status.nodes', 5000, size <= MESH_MAX ? { links: true } : null);
 
-	const newest = <Events events={history.events} sources={history.sources} status={status} limit={8} />;
+	const newest = <Events events={history.events} sources={history.sources} isLoading={history.isLoading} status={status} limit={8} />;
 	const reach = size > 1 && size <= MESH_MAX && !(links.refused && !links.data) ? <Reach status={status} nodes={links.data?.nodes} /> : null;
 	if (!size) return <><Headline status={status} /><Why status={status} explain={explain} /><FirstSnapshot status={status} />{newest}</>;
 	return (

@@ -20,7 +20,8 @@ function describeEvent(w: Words, e: ClusterEvent, sources: number): ComponentChi
 		case 'up': return w.event.up(who);
 		case 'down': return w.event.down(who, w.reasons[code] ?? '', e.by.length === 1 && sources > 2 ? by : null);
 		case 'addr_change': return w.event.moved(who, e.address ?? '');
-		case 'started': return w.event.started(who);
+		case 'started': return e.outage ? w.ops.afterOutage(who, e.outage.servers, w.span(e.outage.ms)) : e.down_ms ? w.ops.afterCrash(who, w.span(e.down_ms)) : w.event.started(who);
+		case 'job_run': return e.subject ? w.ops.jobRun(subject, nameOf(e.peer_id ?? ''), e.exit_code ?? null) : null;
 		case 'stopped': return w.event.stopped(who);
 		case 'clock_jump': return w.event.clock(<b>{by}</b>, e.reason ?? '');
 		case 'lease_taken': return w.event.taken(by, code);
@@ -28,10 +29,12 @@ function describeEvent(w: Words, e: ClusterEvent, sources: number): ComponentChi
 		case 'lease_given': return w.event.given(by, code);
 		case 'service_started':
 		case 'service_moved':
-		case 'lease_moved': return w.ops.failover(subject, previous, nameOf(e.peer_id ?? ''), w.ops.causes[e.cause ?? '']?.(previous ?? '') ?? '', typeof e.gap_ms === 'number' ? w.ops.gap(e.gap_ms) : '', e.what !== 'lease_moved');
+		case 'lease_moved': return w.ops.failover(subject, previous, nameOf(e.peer_id ?? ''), w.ops.causes[e.cause ?? '']?.(previous ?? '') ?? '', typeof e.gap_ms === 'number' ? `${e.cause === 'outage' ? '≤ ' : ''}${w.ops.gap(e.gap_ms)}` : '', e.what !== 'lease_moved');
 		case 'service_no_holder':
 		case 'lease_no_holder': return w.ops.lostHolder(subject);
 		case 'service_paused': return w.ops.wasPaused(subject);
+		case 'service_stopped': return w.ops.wasStopped(subject);
+		case 'service_restarted': return w.ops.wasRestarted(subject);
 		case 'service_resumed': return w.ops.wasResumed(subject);
 		default: return null;
 	}
@@ -41,11 +44,12 @@ interface Props {
 	events: ClusterEvent[];
 	/** The number of servers whose timelines were read. */
 	sources: number;
+	isLoading: boolean;
 	status: Status;
 	limit: number;
 }
 
-export function Events({ events, sources, status, limit }: Props): JSX.Element {
+export function Events({ events, sources, isLoading, status, limit }: Props): JSX.Element {
 	const w = useWords();
 	const [shown, setShown] = useState(limit);
 	const now = Date.parse(status.generated_at), lines: [ClusterEvent, ComponentChildren][] = [];
@@ -55,7 +59,7 @@ export function Events({ events, sources, status, limit }: Props): JSX.Element {
 	}
 	return (
 		<Section title={w.events} about={sources > 1 ? w.ops.eventsFrom(sources) : w.eventsBy(nameOf(status.node.peer_id))}>
-			{lines.length === 0 ? <p class="soft">{w.noEvents}</p> : (
+			{lines.length === 0 ? <p class="soft">{isLoading ? w.loading : w.noEvents}</p> : (
 				<ol class="events">
 					{lines.slice(0, shown).map(([e, text], i) => (
 						<li key={`${e.at} ${i}`}><time dateTime={e.at} title={e.at}>{w.ago(w.span(Math.max(0, now - e.time)))}</time><span>{text}</span></li>

@@ -25,6 +25,7 @@ export function GroupPage({ status, id }: { status: Status; id: Id }): JSX.Eleme
 		}
 		messaging.refresh();
 	};
+	// The node validates the name, which may use any script, and its refusal states the rule.
 	const save = async (): Promise<string> => {
 		if (!group) return `#/talk/${(await messaging.wire.ask('group.create', { name: name.trim(), to: members })).group.id}`;
 		const joins = members.filter((x) => !before.includes(x)), leaves = before.filter((x) => !members.includes(x));
@@ -40,7 +41,7 @@ export function GroupPage({ status, id }: { status: Status; id: Id }): JSX.Eleme
 		<form onSubmit={(e) => { e.preventDefault(); void act(save); }}>
 			<h1>{group ? w.talk.groupHead(nameOf(id)) : w.talk.newGroupHead}</h1>
 			<p class="lead">{isOurs ? w.talk.groupLead : w.talk.groupBy(nameOf(group.creator))}</p>
-			{group ? null : <p class="add"><label for="name">{w.talk.groupName}</label><input id="name" ref={focus} required maxLength={64} pattern="[a-z0-9._\-]+" autocomplete="off" spellcheck={false}
+			{group ? null : <p class="add"><label for="name">{w.talk.groupName}</label><input id="name" ref={focus} required maxLength={64} autocomplete="off" spellcheck={false}
 				placeholder="ops" value={name} onInput={(e) => { setName(e.currentTarget.value); }} /></p>}
 			<fieldset disabled={!isOurs}>{(isOurs ? others : others.filter((m) => members.includes(m.peer_id))).map((m) => (
 				<label key={m.peer_id}><input type="checkbox" checked={members.includes(m.peer_id)}

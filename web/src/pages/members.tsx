@@ -112,7 +112,7 @@ export function MemberPage({ status, id }: { status: Status; id: Id }): JSX.Elem
 			<Section title={w.availability}><Axis from={from} to={to} /><Band spans={history.spans.get(id) ?? []} from={from} to={to} /></Section>
 			<dl>{facts.map(([label, value]) => (value ? <div key={label}><dt>{label}</dt><dd>{value}</dd></div> : null))}</dl>
 			<p class="buttons"><DrainButton m={m} /><Action to={linkTo('remove', id)}>{w.remove}</Action></p>
-			<Events events={events} sources={history.sources} status={status} limit={30} />
+			<Events events={events} sources={history.sources} isLoading={history.isLoading} status={status} limit={30} />
 		</>
 	);
 }

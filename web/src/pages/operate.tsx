@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Move, pause, drain and reject. Each page first shows the change, its effect and the equivalent command. */
+/** Move, stop, pause, drain and reject. Each page first shows the change, its effect and the equivalent command. */
 import type { ComponentChildren, JSX } from 'preact';
 import { useContext, useState } from 'preact/hooks';
 import type { Id, Method, Params, Status } from '../answers';
@@ -96,6 +96,21 @@ export function PausePage({ status, name, verb }: { status: Status; name: string
 			<h1>{text.question(name)}</h1>
 			<p class="lead">{text.effect}</p>
 			<Confirm label={text.label} method={`service.${verb}`} params={{ service: name }} status={status} command={`p2posctl service ${verb} ${quote(name)}`} />
+		</>
+	);
+}
+
+export function OrderPage({ status, name, verb }: { status: Status; name: string; verb: 'stop' | 'start' | 'restart' }): JSX.Element {
+	const w = useWords();
+	const service = useWorkloads().services.find((s) => s.service === name), text = w.ops.orders[verb];
+	const [isDone, setDone] = useState(false);
+	if (!service) return <Outcome>{w.ops.unknownService(name)}</Outcome>;
+	if (isDone) return <Outcome>{text.done(name)}</Outcome>;
+	return (
+		<>
+			<h1>{text.question(name)}</h1>
+			<p class="lead">{text.effect}</p>
+			<Confirm label={text.label} method={`service.${verb}`} params={{ service: name }} status={status} command={`p2posctl service ${verb} ${quote(name)}`} onDone={() => { setDone(true); }} />
 		</>
 	);
 }

@@ -2,12 +2,13 @@
 /** The table of services and leases, and the page of one service with its candidates and failovers. */
 import type { JSX } from 'preact';
 import type { Candidate, Service, Status } from '../answers';
-import { findProblem, type LeaseRow, readyStandbys } from '../health';
+import { findProblem, lacksTolerance, type LeaseRow, readyStandbys } from '../health';
 import { displayName, nameOf } from '../names';
 import { Action, Section } from '../parts';
 import { compareText } from '../servers';
 import { useWords } from '../words';
 import { useWorkloads } from '../workloads';
+import { Copies } from './copies';
 
 const NAMES_MAX = 3; // standbys in a table cell; the rest is a number
 
@@ -15,10 +16,13 @@ const listNames = (names: string[]): string => [...names].sort(compareText).slic
 
 function Controls({ s, isSmall }: { s: Service; isSmall: boolean }): JSX.Element {
 	const w = useWords();
+	const order = (verb: keyof typeof w.ops.orders): JSX.Element => <Action to={`${verb}/${s.service}`} of={s.service} isSmall={isSmall}>{`${w.ops.orders[verb].label}…`}</Action>;
+	if (s.stopped) return order('start');
 	return (
 		<>
-			{s.holder && !s.paused && readyStandbys(s).length ? <Action to={`move/${s.service}`} of={s.service} isSmall={isSmall}>{w.ops.move}</Action> : null}{' '}
+			{s.holder && !s.paused && !s.without_quorum && readyStandbys(s).length ? <Action to={`move/${s.service}`} of={s.service} isSmall={isSmall}>{w.ops.move}</Action> : null}{' '}
 			<Action to={`${s.paused ? 'resume' : 'pause'}/${s.service}`} of={s.service} isSmall={isSmall}>{s.paused ? w.ops.resume : w.ops.pause}</Action>
+			{isSmall || s.stopped === undefined ? null : <>{' '}{s.holder && !s.without_quorum ? order('restart') : null}{' '}{order('stop')}</>}
 		</>
 	);
 }
@@ -29,7 +33,7 @@ function ServiceRow({ s, now }: { s: Service; now: number }): JSX.Element {
 	return (
 		<tr>
 			<th scope="row" class="wrap"><a href={`#/service/${s.service}`}><b>{s.service}</b></a>{s.summary ? <small class="hide"><bdi>{s.summary}</bdi></small> : null}</th>
-			<td class={`state ${s.level}`}>{w.ops.states[s.state]}{s.paused || problem === 'definitions_differ' ? <small>{s.paused ? w.ops.paused : w.ops.differ}</small> : null}</td>
+			<td class={`state ${s.level}`}>{problem === 'without_quorum' ? w.ops.withoutQuorum : w.ops.states[s.state]}{s.paused || problem === 'definitions_differ' ? <small>{s.paused ? w.ops.paused : w.ops.differ}</small> : null}</td>
 			<td>{s.holder ? s.holder_name ?? nameOf(s.holder) : '–'}{s.holder && s.since ? <small>{w.ops.heldFor(w.span(now - Date.parse(s.since)))}</small> : null}</td>
 			<td class={standbys.length ? 'wrap' : s.holder ? 'warning' : 'soft'}>{standbys.length ? listNames(standbys) : w.ops.noStandby}</td>
 			<td class="soft hide">{last ? <>{w.ago(w.span(now - Date.parse(last.time)))}<small>{w.ops.causes[last.cause ?? '']?.(last.from ? last.from_name ?? nameOf(last.from) : '')}</small></> : '–'}</td>
@@ -101,7 +105,7 @@ function Failovers({ s, now }: { s: Service; now: number }): JSX.Element {
 					<tr key={f.token}>
 						<th scope="row"><time dateTime={f.time} title={f.time}>{w.ago(w.span(now - Date.parse(f.time)))}</time></th>
 						<td class="wrap">{from} → {f.to_name ?? nameOf(f.to)}<small>{w.ops.causes[f.cause ?? '']?.(from)}</small></td>
-						<td class="n">{f.gap_ms === null ? '–' : w.ops.gap(f.gap_ms)}</td>
+						<td class="n">{f.cause === 'outage' && f.gap_ms !== null ? '≤ ' : ''}{f.gap_ms === null ? '–' : w.ops.gap(f.gap_ms)}</td>
 						<td class="n soft hide">{f.token}</td>
 					</tr>
 				);
@@ -115,13 +119,15 @@ export function ServicePage({ status, name }: { status: Status; name: string }):
 	const s = useWorkloads().services.find((x) => x.service === name), now = Date.parse(status.generated_at);
 	if (!s) return <h1>{w.ops.unknownService(name)}</h1>;
 	const problem = findProblem(s), isRunning = s.state === 'running' && s.holder;
+	const isAtRisk = lacksTolerance(status, s), level = isAtRisk ? 'warning' : s.level;
 	const cause = w.diagnoses ? w.ops.vacancies[status.lease_status?.without_holder.find((v) => v.lease === name)?.reason_code ?? ''] : s.reason && w.ops.because(s.reason);
 	const candidates = [...s.candidates].sort((a, b) => Number(b.peer_id === s.holder) - Number(a.peer_id === s.holder) || compareText(displayName(a), displayName(b)));
 	return (
 		<>
-			<h1><i class={s.level}>{w.ops.levels[s.state === 'no_holder' ? 'no_holder' : s.level]}</i> {isRunning ? w.ops.runsOn(name, s.holder_name ?? nameOf(isRunning)) : w.ops.problems[problem ?? 'other'](name)}</h1>
+			<h1><i class={level}>{w.ops.levels[s.state === 'no_holder' || s.state === 'stopped' ? s.state : level]}</i> {isRunning ? w.ops.runsOn(name, s.holder_name ?? nameOf(isRunning)) : w.ops.problems[problem ?? 'other'](name)}</h1>
 			<p class="lead">
-				{isRunning || !cause ? null : <><bdi>{cause}</bdi>{w.ops.fullStop}</>}{isRunning && problem ? w.ops.problems[problem](name) : w.ops.readyStandbys(s.standbys)}
+				{isRunning || s.state === 'stopped' || !cause ? null : <><bdi>{cause}</bdi>{w.ops.fullStop}</>}{isRunning && problem ? w.ops.problems[problem](name) : s.stopped ? w.ops.staysStopped : w.ops.readyStandbys(s.standbys)}
+				{isAtRisk ? <> {w.spare(0)}</> : null}
 				{s.summary ? <code class="line"><bdi>{s.summary}</bdi></code> : null}
 			</p>
 			<p class="buttons"><Controls s={s} isSmall={false} /></p>
@@ -131,6 +137,7 @@ export function ServicePage({ status, name }: { status: Status; name: string }):
 					<tbody>{candidates.map((c) => <CandidateRow key={c.peer_id} s={s} c={c} />)}</tbody>
 				</table>
 			</Section>
+			<Copies candidates={candidates} holder={s.holder} />
 			<Section title={w.ops.failovers}><Failovers s={s} now={now} /></Section>
 		</>
 	);

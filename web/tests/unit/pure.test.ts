@@ -39,6 +39,12 @@ test('the state is unknown before a member was first seen and while no node ran'
 	assert.equal(told([restarted], 'a'), '0-10+ 10-20- 20-60+');
 });
 
+test('all members are offline during a total power cut', () => {
+	const cut = (id: string, other: string): Node =>
+		node(id, [presence(1, id, 'started'), presence(1, other, 'up'), { ...presence(20, id, 'started'), down_ms: 600_000 }, presence(20, other, 'up')]);
+	assert.equal(told([cut('a', 'b'), cut('b', 'a')], 'a'), '1-10+ 10-20- 20-60+');
+});
+
 test('clock offsets are corrected, and unresponsive members are ignored', () => {
 	assert.equal(told([node('a', [presence(10, 'b', 'up')], { clock_ahead_ms: 300_000 })], 'b'), '5-60+');
 	assert.equal(told([node('b', [], { error: 'not_connected', uptime_s: null })], 'b'), '');

@@ -6,7 +6,7 @@ import { chooseTicks, DAY, extendSpans, findAxisStart } from '../../src/bands';
 import { hasPlaceholder, quote } from '../../src/commands';
 import { commandFor, needsForce } from '../../src/draft';
 import { mergeEvents } from '../../src/events';
-import { assessCluster, listLeases, predictImpact } from '../../src/health';
+import { assessCluster, lacksTolerance, listLeases, predictImpact } from '../../src/health';
 import { filterServers, sortServers } from '../../src/servers';
 
 const member = (name: string, more: Partial<Member> = {}): Member => ({ peer_id: name, name, state: 'online', tags: {}, drained_at: null, last_seen_at: null, ...more } as Member);
@@ -23,6 +23,18 @@ test('the verdict is the most severe problem', () => {
 	assert.equal(assess(3, service('app'), alone), 'warning service db no_standby');
 	assert.equal(assess(3, alone, down), 'critical no_holder web');
 	assert.equal(assess(1, down), 'critical no_quorum');
+	assert.equal(assess(3, service('vip', { level: 'warning', standbys: 0, without_quorum: true })), 'warning service vip without_quorum');
+});
+
+test('a failed job and a quorum that tolerates no failure are warnings', () => {
+	assert.deepEqual(assessCluster(status(3, { failed_jobs: ['backup'] }), { services: [], leases: [] }), { level: 'warning', kind: 'job', name: 'backup' });
+	assert.deepEqual([3, 2].map((online) => lacksTolerance(status(online), service('db'))), [false, true]);
+});
+
+test('the first start after all servers have crashed ends a total outage', () => {
+	const own = (peer_id: string, what: string, time: number): Event => ({ at: new Date(time).toISOString(), kind: 'presence', peer_id, what });
+	const nodes = ['a', 'b'].map((id, i) => ({ peer_id: id, clock_ahead_ms: 0, events: [{ ...own(id, 'started', 9001 + i), down_ms: 9001 }] }));
+	assert.deepEqual([3, 4].map((members) => mergeEvents(nodes, [], members).flatMap((e) => e.outage ?? [])), [[{ servers: 2, ms: 9000 }], []]);
 });
 
 test('leases without a holder come first, and those of services are left out', () => {
