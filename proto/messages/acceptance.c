@@ -1,13 +1,23 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "proto/messages/acceptance.h"
 
+#include "proto/messages/file.h"
 #include "proto/messages/group.h"
 #include "proto/messages/sealed_message.h"
+
+/* Receipts and the results of file offers name no group. They only change the state of an earlier message. */
+static bool is_report(const struct message *m)
+{
+	return m->read.len || bytes_eq(m->topic, BYTES_LIT(FILE_STORED_TOPIC)) ||
+	       (m->is_reply && bytes_eq(m->topic, BYTES_LIT(FILE_TOPIC)));
+}
 
 enum message_refusal acceptance_check_direct(
 	const struct acceptance_context *c, const struct message *m, const struct peer_id *peer)
 {
 	if (!peer_id_eq(&m->from, peer) || !peer_id_eq(&m->to, c->self))
+		return MESSAGE_DENIED;
+	if (c->is_from_participant && !c->is_in_shared_group && !is_report(m))
 		return MESSAGE_DENIED;
 	/* A contact may share a group with this node. The other control messages are for the cluster only. */
 	if (!c->is_from_member && c->is_control && !bytes_eq(m->topic, BYTES_LIT(GROUP_TOPIC)))

@@ -12,6 +12,8 @@ struct acceptance_context {
 	int64_t now_ms;      /* since 1970 */
 	bool is_from_member; /* its `from` field names a member, and not a contact */
 	bool is_control;     /* the daemon handles its topic itself */
+	bool is_from_participant; /* the sender is neither a member nor a contact (group.h) */
+	bool is_in_shared_group;  /* the message names a group in which the sender is a participant */
 };
 
 /* For a message that arrived on a connection to `peer`. */

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* archive.h: the format in which a directory is transferred.
  *
- * It is a subset of GNU tar, so that a node of an earlier release stores a usable NAME.tar: regular files and
- * directories, with their modification time and executable bit. There are no links, so a path that passes
- * archive_path_is_safe() cannot leave the directory into which it is unpacked.
+ * It is a subset of GNU tar, so that a node of an earlier release stores a usable NAME.tar: regular files, directories
+ * and symbolic links, with their modification time and executable bit. Neither a path nor a link can leave the
+ * directory into which it is unpacked, provided that no entry is created below a link.
  *
  * An archive is a sequence of entries, followed by ARCHIVE_END_BYTES zero bytes. Each entry is a header and the
  * content, padded with zeros to a multiple of ARCHIVE_BLOCK. A directory comes before its content. */
@@ -14,7 +14,7 @@
 
 #define ARCHIVE_BLOCK      512
 #define ARCHIVE_END_BYTES  1024
-#define ARCHIVE_HEADER_MAX 2048                  /* with a long path */
+#define ARCHIVE_HEADER_MAX 3584                  /* with a long path and a long link target */
 #define ARCHIVE_MTIME_MAX  INT64_C(077777777777) /* in the year 2242 */
 /* A directory beyond one of these limits is refused by the sender and by the recipient. */
 #define ARCHIVE_PATH_MAX    1023
@@ -23,13 +23,20 @@
 
 struct archive_entry {
 	char path[ARCHIVE_PATH_MAX + 1];
+	char target[ARCHIVE_PATH_MAX + 1]; /* not empty for a symbolic link, whose kind is FILE_REGULAR */
 	enum file_kind kind;
-	uint64_t size; /* less than FILE_BYTES_MAX; 0 for a directory */
+	uint64_t size; /* less than FILE_BYTES_MAX; 0 for a directory or a link */
 	int64_t mtime; /* seconds since 1970, 0 to ARCHIVE_MTIME_MAX */
 };
 
-/* True for a relative UTF-8 path within the limits, without control characters or empty, "." and ".." components. */
+/* The reason with which release 391946e4 refuses links and paths that are not UTF-8. */
+#define ARCHIVE_OLD_REFUSAL "the directory contains an entry that is not allowed"
+
+/* True for a relative path within the limits, without control characters or empty, "." and ".." components. */
 bool archive_path_is_safe(struct bytes path);
+/* True if a link at the safe path `path` stays inside the archive. Its target must be relative, and may have ".." only
+ * at its start: after a name, which can be another link, the meaning of ".." is not known. */
+bool archive_link_is_safe(struct bytes path, struct bytes target);
 
 /* The number of zero bytes that follow `size` bytes of content. */
 size_t archive_padding(uint64_t size);

@@ -7,6 +7,7 @@
 #include "proto/base/err.h"
 #include "proto/base/plain.h"
 #include "proto/base/text.h"
+#include "proto/base/unicode.h"
 #include "proto/keys/pb.h"
 
 /* A name beyond ASCII has its own field, because earlier releases reject the whole record for such a FIELD_NAME. */
@@ -18,7 +19,9 @@ enum {
 	FIELD_ADDED,
 	FIELD_SEEN,
 	FIELD_WIDE_NAME,
-	FIELD_LEARNED
+	FIELD_LEARNED,
+	FIELD_OWN_NAME,
+	FIELD_SECRET
 };
 enum { LEARNED_ADDRESS = 1 };
 enum { FLAG_BLOCKED = 1, FLAG_REMOVED = 2, FLAG_VERIFIED = 4 };
@@ -115,6 +118,10 @@ int contact_encode(struct buf *out, const struct contact *c)
 		err = pb_put_bytes(out, text_is_ascii(c->name) ? FIELD_NAME : FIELD_WIDE_NAME, c->name);
 	if (!err && c->learned.len)
 		err = pb_put_bytes(out, FIELD_LEARNED, c->learned);
+	if (!err && c->own_name.len)
+		err = pb_put_bytes(out, FIELD_OWN_NAME, c->own_name);
+	if (!err && c->secret.len)
+		err = pb_put_bytes(out, FIELD_SECRET, c->secret);
 	if (!err && c->notes.len)
 		err = pb_put_bytes(out, FIELD_NOTES, c->notes);
 	if (!err)
@@ -145,6 +152,8 @@ static int parse_field(const struct pb_field *f, struct contact *c)
 		case FIELD_LEARNED:
 			c->learned = f->data;
 			return f->data.len > CONTACT_LEARNED_BYTES_MAX ? P2P_ERR_INVALID : 0;
+		case FIELD_OWN_NAME: c->own_name = f->data; return contact_name_is_valid(f->data) ? 0 : P2P_ERR_INVALID;
+		case FIELD_SECRET: c->secret = f->data; return f->data.len == CONTACT_SECRET_BYTES ? 0 : P2P_ERR_INVALID;
 		case FIELD_ADDRESS: c->address = f->data; return 0;
 		case FIELD_NOTES: c->notes = f->data; return contact_notes_are_valid(f->data) ? 0 : P2P_ERR_INVALID;
 		default: return 0;
@@ -180,31 +189,21 @@ int contact_parse(struct bytes raw, struct contact *ret)
 
 /* ---- search ---- */
 
-static uint8_t to_lower(uint8_t c)
-{
-	return c >= 'A' && c <= 'Z' ? (uint8_t)(c + ('a' - 'A')) : c;
-}
-
-static bool contains_text(struct bytes in, struct bytes text)
-{
-	const uint8_t first = text.len ? to_lower(text.at[0]) : 0;
-
-	for (size_t i = 0; i + text.len <= in.len; i++) {
-		size_t k = 1;
-
-		if (text.len && to_lower(in.at[i]) != first)
-			continue;
-		while (k < text.len && to_lower(in.at[i + k]) == to_lower(text.at[k]))
-			k++;
-		if (k >= text.len)
-			return true;
-	}
-	return false;
-}
-
 bool contact_matches(const struct contact *c, struct bytes text)
 {
-	return contains_text(c->name, text) || contains_text(c->address, text) || contains_text(c->notes, text);
+	const struct bytes fields[] = {c->name, c->address, c->notes};
+	struct buf folded_text = BUF_INIT, folded_field = BUF_INIT;
+	const struct bytes wanted = unicode_fold(&folded_text, text);
+	bool is_found = wanted.len == 0;
+
+	for (size_t i = 0; i < sizeof(fields) / sizeof(fields[0]) && !is_found; i++) {
+		const struct bytes in = unicode_fold(&folded_field, fields[i]);
+
+		is_found = in.len && memmem(in.at, in.len, wanted.at, wanted.len);
+	}
+	buf_deinit(&folded_text);
+	buf_deinit(&folded_field);
+	return is_found;
 }
 
 /* ---- dialling ---- */

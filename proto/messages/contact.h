@@ -13,6 +13,7 @@
 #define CONTACT_BYTES_MAX         4096 /* of the stored record */
 #define CONTACT_LEARNED_MAX       8    /* remembered addresses; the oldest is dropped */
 #define CONTACT_LEARNED_BYTES_MAX 1536 /* likewise, of their encoding */
+#define CONTACT_SECRET_BYTES      16   /* of an invitation */
 #define CONTACT_RETRY_MS_MIN      1000
 #define CONTACT_RETRY_MS_MAX      900000
 
@@ -23,6 +24,9 @@ struct contact {
 	struct bytes address; /* the dial address, ending in /p2p/ID; only /p2p/ID if none was given */
 	struct bytes learned; /* addresses from authenticated connections, encoded by contact_learn() */
 	struct bytes notes;   /* free text from local users */
+	/* For this node's request to the contact (contact_invite.h). Either may be empty. */
+	struct bytes own_name;
+	struct bytes secret; /* of the contact's invitation, until the contact has answered */
 	bool is_blocked;
 	bool is_removed;           /* no longer a contact, but its name stays bound to its key */
 	bool is_verified;          /* a user has compared the fingerprints */
@@ -44,7 +48,7 @@ int contact_encode(struct buf *out, const struct contact *c);
 /* Returns 0 or P2P_ERR_INVALID. `ret` borrows from `raw`. */
 int contact_parse(struct bytes raw, struct contact *ret);
 
-/* Returns true if the name, address or notes contain `text`, ignoring the case of ASCII letters. */
+/* Returns true if the name, address or notes contain `text`, ignoring case. */
 bool contact_matches(const struct contact *c, struct bytes text);
 
 /* ---- dialling ---- */

@@ -338,6 +338,30 @@ void delivery_on_ack(struct delivery *p, const struct peer_id *from, const struc
 	free_queue_if_unused(p, queue);
 }
 
+bool delivery_withdraw(struct delivery *p, const struct peer_id *to, const struct message_id *id, mono_t now)
+{
+	struct peer_queue *queue = get_queue(p, to);
+	bool was_in_flight = false;
+
+	list_each (node, &queue->window)
+		if (message_id_eq(&list_entry(node, struct entry, node)->id, id)) {
+			free_entry(p, list_entry(node, struct entry, node));
+			was_in_flight = true;
+		}
+	/* Recording another try would make the dead message pending again. */
+	list_each (node, &p->results) {
+		struct result *e = list_entry(node, struct result, node);
+
+		if (e->d.what == DELIVERY_TRIED && message_id_eq(&e->d.id, id)) {
+			list_remove(node);
+			free(e);
+		}
+	}
+	schedule_fetch(p, queue, now);
+	free_queue_if_unused(p, queue);
+	return was_in_flight;
+}
+
 void delivery_on_denied(struct delivery *p, const struct peer_id *to, mono_t now)
 {
 	struct peer_queue *queue = get_queue(p, to);

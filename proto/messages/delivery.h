@@ -62,6 +62,9 @@ void delivery_on_fetched(struct delivery *p, const struct peer_id *to, const str
 void delivery_on_fetch_failed(struct delivery *p, const struct peer_id *to, mono_t now);
 void delivery_on_ack(struct delivery *p, const struct peer_id *from, const struct message_ack *v, mono_t now);
 
+/* Forgets the message `id`, which the caller marks as dead. Returns true if it was in flight. */
+bool delivery_withdraw(struct delivery *p, const struct peer_id *to, const struct message_id *id, mono_t now);
+
 /* Reports that `to` accepts no messages from this node. All messages in flight to it become dead. */
 void delivery_on_denied(struct delivery *p, const struct peer_id *to, mono_t now);
 

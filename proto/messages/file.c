@@ -43,6 +43,13 @@ int file_size_from_spooled(uint64_t kept, uint64_t *ret)
 	return file_pieces(*ret) == pieces ? 0 : P2P_ERR_INVALID;
 }
 
+bool file_fits_disk(uint64_t size, uint64_t available, uint64_t capacity, uint64_t reserve_max)
+{
+	const uint64_t reserve = capacity / 10 < reserve_max ? capacity / 10 : reserve_max;
+
+	return available >= size && available - size >= reserve;
+}
+
 void file_hash_piece(struct bytes piece, struct file_hash *ret)
 {
 	(void)crypto_generichash(ret->at, sizeof(ret->at), piece.at, piece.len, NULL, 0);

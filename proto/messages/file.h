@@ -52,6 +52,10 @@ size_t file_piece_len(uint64_t size, uint32_t piece);
  * P2P_ERR_INVALID. */
 int file_size_from_spooled(uint64_t kept, uint64_t *ret);
 
+/* Returns true if `size` more bytes leave the reserve of a disk free. The reserve is a tenth of `capacity`, but at most
+ * `reserve_max` (the setting file.reserve). All are in bytes. */
+bool file_fits_disk(uint64_t size, uint64_t available, uint64_t capacity, uint64_t reserve_max);
+
 void file_hash_piece(struct bytes piece, struct file_hash *ret);
 /* Computes the root hash from the `count` piece hashes. */
 void file_hash_list(uint64_t size, const struct file_hash *list, size_t count, struct file_hash *ret);

@@ -1,11 +1,31 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "proto/messages/group.h"
 
+#include <stdio.h>
+
 #include "proto/base/err.h"
 #include "proto/base/text.h"
 #include "proto/keys/pb.h"
 
-enum { FIELD_ID = 1, FIELD_CREATOR, FIELD_NAME, FIELD_NUMBER, FIELD_MEMBER, FIELD_SIGNATURE /* must be last */ };
+#define LIST_BYTES_MAX ((size_t)128 * 1024) /* a longer list is invalid; a full one has at most 80 KiB */
+
+/* The signature is written last. */
+enum {
+	FIELD_ID = 1,
+	FIELD_CREATOR,
+	FIELD_NAME,
+	FIELD_NUMBER,
+	FIELD_MEMBER,
+	FIELD_SIGNATURE,
+	FIELD_WIDE_NAME,
+	FIELD_INTRODUCTION
+};
+enum { INTRODUCED_PEER = 1, INTRODUCED_NAME, INTRODUCED_ADDRESSES };
+
+bool group_name_is_valid(struct bytes name)
+{
+	return message_topic_is_valid(name) || contact_name_is_valid(name);
+}
 
 static size_t find_member(const struct group_list *g, const struct peer_id *peer)
 {
@@ -52,17 +72,84 @@ int group_change(struct group_list *g, const struct peer_id *peers, size_t count
 	return 0;
 }
 
-void group_encode(struct buf *out, const struct group_list *g, const struct key_pair *creator)
+void group_introduce(struct buf *introductions, const struct contact *c)
+{
+	struct maddr known[1 + CONTACT_LEARNED_MAX], chosen[GROUP_ADDRS_MAX];
+	struct buf addresses = BUF_INIT, one = BUF_INIT; /* no maximum, cannot fail */
+	const size_t count = 1 + contact_learned(c, &known[1]);
+	size_t kept = 0;
+	struct peer_id peer;
+
+	(void)contact_address_parse(c->address, &known[0], &peer); /* it was validated when it was stored */
+	/* A relayed address works from every network, so the others must not displace it. */
+	for (int pass = 0; pass < 2; pass++)
+		for (size_t i = 0; i < count && kept < GROUP_ADDRS_MAX; i++)
+			if (known[i].len && (maddr_kind(&known[i]) == MADDR_CIRCUIT) == (pass == 0))
+				chosen[kept++] = known[i];
+	contact_learn(&addresses, &(struct contact){0}, chosen, kept);
+	(void)pb_put_bytes(&one, INTRODUCED_PEER, peer_id_bytes(&c->peer));
+	(void)pb_put_bytes(&one, INTRODUCED_NAME, c->name);
+	(void)pb_put_bytes(&one, INTRODUCED_ADDRESSES, buf_bytes(&addresses));
+	(void)pb_put_bytes(introductions, FIELD_INTRODUCTION, buf_bytes(&one));
+	buf_deinit(&addresses);
+	buf_deinit(&one);
+}
+
+static bool parse_introduction(struct bytes raw, const struct peer_id *peer, struct contact *ret)
+{
+	struct pb_reader pb = pb_begin(raw);
+	struct contact c = {.peer = *peer};
+	struct pb_field f;
+
+	if (!pb_next(&pb, &f) || !pb_is(&f, INTRODUCED_PEER, PB_BYTES) || !bytes_eq(f.data, peer_id_bytes(peer)))
+		return false;
+	while (pb_next(&pb, &f))
+		if (pb_is(&f, INTRODUCED_NAME, PB_BYTES) && contact_name_is_valid(f.data))
+			c.name = f.data;
+		else if (pb_is(&f, INTRODUCED_ADDRESSES, PB_BYTES) && f.data.len <= CONTACT_LEARNED_BYTES_MAX)
+			c.learned = f.data;
+	*ret = c;
+	return true;
+}
+
+bool group_find_introduction(struct bytes raw, const struct peer_id *peer, struct contact *ret)
+{
+	struct pb_reader pb = pb_begin(raw);
+	struct pb_field f;
+
+	while (pb_next(&pb, &f))
+		if (pb_is(&f, FIELD_INTRODUCTION, PB_BYTES) && parse_introduction(f.data, peer, ret))
+			return true;
+	return false;
+}
+
+bool group_admits(enum group_creator creator, bool is_introduced)
+{
+	/* A node that was removed from the cluster must not return through a group. A member introduces only its
+	 * contacts, so such a node has no introduction. */
+	return creator == GROUP_BY_CONTACT || (creator == GROUP_BY_MEMBER && is_introduced);
+}
+
+void group_encode(
+	struct buf *out, const struct group_list *g, struct bytes introductions, const struct key_pair *creator)
 {
 	struct buf list = BUF_INIT; /* no maximum, cannot fail */
+	const bool is_wide = !message_topic_is_valid(bytes_str(g->name));
+	char substitute[sizeof("group-01234567")];
 	struct signature sig;
 
+	/* Earlier releases reject a list unless FIELD_NAME has the syntax of a topic. */
+	(void)snprintf(substitute, sizeof(substitute), "group-%02x%02x%02x%02x", g->id.at[12], g->id.at[13],
+		g->id.at[14], g->id.at[15]);
 	(void)pb_put_bytes(&list, FIELD_ID, bytes_of(g->id.at, sizeof(g->id.at)));
 	(void)pb_put_bytes(&list, FIELD_CREATOR, peer_id_bytes(&g->creator));
-	(void)pb_put_bytes(&list, FIELD_NAME, bytes_str(g->name));
+	(void)pb_put_bytes(&list, FIELD_NAME, bytes_str(is_wide ? substitute : g->name));
 	(void)pb_put_uint(&list, FIELD_NUMBER, g->number);
 	for (size_t i = 0; i < g->count; i++)
 		(void)pb_put_bytes(&list, FIELD_MEMBER, peer_id_bytes(&g->members[i]));
+	if (is_wide)
+		(void)pb_put_bytes(&list, FIELD_WIDE_NAME, bytes_str(g->name));
+	(void)buf_put(&list, introductions);
 	signature_make_as(creator, "p2pos-group|", buf_bytes(&list), &sig);
 	(void)pb_put_bytes(&list, FIELD_SIGNATURE, bytes_of(sig.at, sizeof(sig.at)));
 	(void)buf_put(out, buf_bytes(&list));
@@ -96,6 +183,9 @@ static int parse_field(const struct pb_field *f, struct group_list *g, struct by
 		return message_topic_is_valid(f->data) && text_copy(g->name, sizeof(g->name), f->data)
 			       ? 0
 			       : P2P_ERR_INVALID;
+	case FIELD_WIDE_NAME:
+		return contact_name_is_valid(f->data) && text_copy(g->name, sizeof(g->name), f->data) ? 0
+												      : P2P_ERR_INVALID;
 	case FIELD_MEMBER: return parse_member(g, f->data);
 	case FIELD_SIGNATURE: *sig = f->data; return 0;
 	default: return 0; /* fields of later versions are ignored */
@@ -110,6 +200,8 @@ int group_parse(struct bytes raw, struct group_list *ret)
 	int err = 0;
 
 	*ret = (struct group_list){0};
+	if (raw.len > LIST_BYTES_MAX)
+		return P2P_ERR_INVALID;
 	for (size_t at = 0; !err && pb_next(&pb, &f); at = pb.in.pos) {
 		if (sig.len) /* nothing may be added to what is signed */
 			return P2P_ERR_INVALID;

@@ -86,7 +86,8 @@ static void check_archive(struct bytes in)
 	size_t len;
 
 	if (archive_parse_header(in, &back, &len) == 0)
-		CHECK(len <= in.len && archive_path_is_safe(bytes_str(back.path)));
+		CHECK(len <= in.len && archive_path_is_safe(bytes_str(back.path)) &&
+			(!back.target[0] || archive_link_is_safe(bytes_str(back.path), bytes_str(back.target))));
 	memcpy(e.path, in.at, in.len < ARCHIVE_PATH_MAX ? in.len : ARCHIVE_PATH_MAX);
 	len = archive_print_header(&e, header);
 	if (archive_parse_header(bytes_of(header, len), &back, &len) == 0)

@@ -13,6 +13,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	static const uint8_t seed[32] = {7};
 	struct buf raw = BUF_INIT, text = BUF_INIT;
 	struct group_list g, again;
+	struct contact introduced;
 	struct signature sig;
 	struct peer_id self;
 	struct key_pair key;
@@ -27,9 +28,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	signature_make(&key, buf_bytes(&text), &sig);
 	(void)pb_put_bytes(&raw, 6, bytes_of(sig.at, sizeof(sig.at)));
 	if (group_parse(buf_bytes(&raw), &g) == 0 && peer_id_eq(&g.creator, &self)) {
-		CHECK(g.count <= GROUP_MEMBERS_MAX && g.number && message_topic_is_valid(bytes_str(g.name)));
+		CHECK(g.count <= GROUP_MEMBERS_MAX && g.number && group_name_is_valid(bytes_str(g.name)));
+		if (group_find_introduction(buf_bytes(&raw), &self, &introduced))
+			CHECK(introduced.name.len == 0 || contact_name_is_valid(introduced.name));
 		buf_reset(&raw);
-		group_encode(&raw, &g, &key);
+		group_encode(&raw, &g, BYTES_NONE, &key);
 		CHECK(group_parse(buf_bytes(&raw), &again) == 0 && again.count == g.count && again.number == g.number);
 	}
 	buf_deinit(&raw);

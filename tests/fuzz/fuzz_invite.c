@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* fuzz_invite.c: the input is a list of invitations. Whatever parses must round-trip with the same verification
  * result. */
+#include "proto/membership/join_reports.h"
 #include "proto/p2pos/invite.h"
 
 #include <assert.h>
@@ -14,7 +15,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *at, size_t len)
 	struct invite_list l, again;
 	struct buf first = BUF_INIT, second = BUF_INIT;
 	static const struct invite *list[ENTRIES_MAX];
+	static struct join_reports reports;
 
+	if (join_reports_parse(bytes_of(at, len), &reports) == 0)
+		assert(reports.count <= JOIN_REQUESTS_MAX);
 	if (invite_list_parse(bytes_of(at, len), &l))
 		return 0;
 	assert(l.count <= ENTRIES_MAX);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "proto/messages/acceptance.h"
 
+#include "proto/messages/file.h"
 #include "proto/messages/group.h"
 #include "proto/messages/sealed_message.h"
 #include "tests/lib/p2ptest.h"
@@ -72,6 +73,22 @@ static void the_only_control_messages_of_a_contact_are_about_groups(void **state
 	}
 }
 
+static void a_participant_may_write_only_to_a_shared_group(void **state)
+{
+	(void)state;
+	context.is_from_member = false;
+	context.is_from_participant = true;
+	assert_int_equal(acceptance_check_direct(&context, &message, &sender), MESSAGE_DENIED);
+	message.topic = BYTES_LIT(FILE_TOPIC);
+	assert_int_equal(acceptance_check_direct(&context, &message, &sender), MESSAGE_DENIED);
+	message.is_reply = true; /* it declines an offer */
+	assert_int_equal(acceptance_check_direct(&context, &message, &sender), MESSAGE_NONE);
+	message.topic = BYTES_NONE;
+	assert_int_equal(acceptance_check_direct(&context, &message, &sender), MESSAGE_DENIED);
+	context.is_in_shared_group = true;
+	assert_int_equal(acceptance_check_direct(&context, &message, &sender), MESSAGE_NONE);
+}
+
 static void only_a_member_may_send_through_a_mailbox(void **state)
 {
 	(void)state;
@@ -112,6 +129,7 @@ int main(void)
 		CASE(a_peer_cannot_send_in_the_name_of_another),
 		CASE(a_message_for_another_node_is_denied),
 		CASE(the_only_control_messages_of_a_contact_are_about_groups),
+		CASE(a_participant_may_write_only_to_a_shared_group),
 		CASE(only_a_member_may_send_through_a_mailbox),
 		CASE(a_sealed_message_cannot_contain_another),
 		CASE(a_mailbox_holds_only_messages_for_other_members_with_time_left),

@@ -36,7 +36,7 @@ static void paths_of_every_length_survive(void **state)
 static void escaping_paths_are_refused(void **state)
 {
 	static const char *const bad[] = {"", "/a", "..", "../a", "a/../../b", "a/..", "a//b", "a/", ".", "./a", "a\nb",
-		"\xff", "a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a"};
+		"a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a"};
 	struct archive_entry e = {0}, back;
 
 	(void)state;
@@ -45,14 +45,50 @@ static void escaping_paths_are_refused(void **state)
 		assert_int_equal(parse_printed(&e, &back), P2P_ERR_INVALID);
 	}
 	assert_true(archive_path_is_safe(BYTES_LIT(".a/..b/c..")));
+	assert_true(archive_path_is_safe(BYTES_LIT("caf\xe9")));
 }
 
-static void links_and_setuid_bits_are_refused(void **state)
+static void links_of_every_length_survive(void **state)
+{
+	struct archive_entry e = {0}, back;
+
+	(void)state;
+	for (size_t len = 0; len < ARCHIVE_PATH_MAX; len++) {
+		e.path[len] = len % 200 == 199 ? '/' : 'a';
+		e.target[len] = 'b';
+		if (e.path[len] == '/')
+			continue;
+		assert_ok(parse_printed(&e, &back));
+		assert_string_equal(back.path, e.path);
+		assert_string_equal(back.target, e.target);
+	}
+}
+
+static void only_links_that_stay_inside_are_accepted(void **state)
+{
+	static const char *const good[] = {"x", ".", "..", "../..", "./../../x/y", "x//y/", "..x", "caf\xe9"};
+	static const char *const bad[] = {
+		"/", "/a/b", "../../..", "../../../a", "./.././../..", "x/..", "../x/../y", "x\ny"};
+	struct archive_entry e = {.path = "a/b/link"}, back;
+
+	(void)state;
+	for (size_t i = 0; i < sizeof(good) / sizeof(good[0]); i++) {
+		(void)snprintf(e.target, sizeof(e.target), "%s", good[i]);
+		assert_ok(parse_printed(&e, &back));
+	}
+	for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++) {
+		(void)snprintf(e.target, sizeof(e.target), "%s", bad[i]);
+		assert_int_equal(parse_printed(&e, &back), P2P_ERR_INVALID);
+	}
+	assert_false(archive_link_is_safe(BYTES_LIT("link"), BYTES_LIT("..")));
+}
+
+static void hard_links_and_setuid_bits_are_refused(void **state)
 {
 	static const struct {
 		size_t at;
 		uint8_t add;
-	} changes[] = {{156, 1 /* hard link */}, {156, 2 /* symbolic link */}, {156, 3 /* device */},
+	} changes[] = {{156, 1 /* hard link */}, {156, 2 /* link without a target */}, {156, 3 /* device */},
 		{103, 4 /* setuid */}};
 	struct archive_entry e = {.path = "z"};
 	uint8_t header[ARCHIVE_HEADER_MAX];
@@ -75,7 +111,9 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(paths_of_every_length_survive),
 		cmocka_unit_test(escaping_paths_are_refused),
-		cmocka_unit_test(links_and_setuid_bits_are_refused),
+		cmocka_unit_test(links_of_every_length_survive),
+		cmocka_unit_test(only_links_that_stay_inside_are_accepted),
+		cmocka_unit_test(hard_links_and_setuid_bits_are_refused),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -99,14 +99,20 @@ static void contact(struct rng *rng, struct texts *t)
 		v.notes = bytes_str(notes);
 	if (coin(rng))
 		v.learned = bytes_str(address); /* the codec does not look inside */
-	assert_filled(v, FIELD(peer), FIELD(name), FIELD(address), FIELD(learned), FIELD(notes), FIELD(is_blocked),
-		FIELD(is_removed), FIELD(is_verified), FIELD(added_ms), FIELD(seen_ms));
+	if (coin(rng))
+		v.own_name = bytes_str(name);
+	if (coin(rng))
+		v.secret = bytes_of(id, CONTACT_SECRET_BYTES);
+	assert_filled(v, FIELD(peer), FIELD(name), FIELD(address), FIELD(learned), FIELD(notes), FIELD(own_name),
+		FIELD(secret), FIELD(is_blocked), FIELD(is_removed), FIELD(is_verified), FIELD(added_ms), FIELD(seen_ms));
 	assert_ok(contact_encode(&t->meant, &v));
 	assert_ok(contact_parse(buf_bytes(&t->meant), &w));
 	assert_bytes(v.address, w.address);
 	assert_bytes(v.name, w.name);
 	assert_bytes(v.notes, w.notes);
 	assert_bytes(v.learned, w.learned);
+	assert_bytes(v.own_name, w.own_name);
+	assert_bytes(v.secret, w.secret);
 	assert_true(peer_id_eq(&v.peer, &w.peer) && v.is_blocked == w.is_blocked && v.is_removed == w.is_removed &&
 		    v.is_verified == w.is_verified && v.added_ms == w.added_ms && v.seen_ms == w.seen_ms);
 	assert_ok(contact_encode(&t->read, &w));
@@ -125,14 +131,14 @@ static void group(struct rng *rng, struct texts *t)
 		v.members[i] = person_id((uint8_t)(first + i));
 	assert_filled(v, FIELD(id), FIELD(creator), FIELD(name), FIELD(number), FIELD(count), FIELD(members),
 		LOCAL_FIELD(left));
-	group_encode(&t->meant, &v, &creator);
+	group_encode(&t->meant, &v, BYTES_NONE, &creator);
 	assert_ok(group_parse(buf_bytes(&t->meant), &w));
 	assert_string_equal(v.name, w.name);
 	assert_true(v.number == w.number && v.count == w.count && peer_id_eq(&v.creator, &w.creator));
 	assert_memory_equal(&v.id, &w.id, sizeof(v.id));
 	for (size_t i = 0; i < v.count; i++)
 		assert_true(peer_id_eq(&v.members[i], &w.members[i]));
-	group_encode(&t->read, &w, &creator);
+	group_encode(&t->read, &w, BYTES_NONE, &creator);
 }
 
 static void hold_request(struct rng *rng, struct texts *t)

@@ -165,6 +165,8 @@ static void search_matches_name_address_and_notes(void **state)
 	assert_true(contact_matches(&c, BYTES_LIT("mondays")));
 	assert_true(contact_matches(&c, BYTES_NONE));
 	assert_false(contact_matches(&c, BYTES_LIT("tuesday")));
+	c.name = BYTES_LIT("Борис");
+	assert_true(contact_matches(&c, BYTES_LIT("бОР")));
 }
 
 /* Calculated with Python's hashlib: blake2b(id, digest_size=16). The words must never change: the other side may be of

@@ -86,6 +86,22 @@ static void sends_at_once_to_a_reachable_peer(void **state)
 	assert_string_equal(decisions(*state), "done 1, dead 2");
 }
 
+static void a_withdrawn_message_is_not_tried_again(void **state)
+{
+	const struct message_id id = make_message(1).id;
+
+	delivery_set_reachable(*state, &bob, true, now);
+	stored(*state, 1);
+	stored(*state, 2);
+	assert_string_equal(decisions(*state), "send 1, send 2");
+	now = mono_add_ms(now, 3000);
+	delivery_tick(*state, now);
+	assert_true(delivery_withdraw(*state, &bob, &id, now));
+	assert_false(delivery_withdraw(*state, &bob, &id, now));
+	assert_false(delivery_withdraw(*state, &eve, &id, now));
+	assert_string_equal(decisions(*state), "tried 2, send 2");
+}
+
 static void keeps_nothing_in_memory_for_an_offline_peer(void **state)
 {
 	struct delivery_stats f;
@@ -532,6 +548,7 @@ int main(void)
 #define T(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 	const struct CMUnitTest tests[] = {
 		T(sends_at_once_to_a_reachable_peer),
+		T(a_withdrawn_message_is_not_tried_again),
 		T(keeps_nothing_in_memory_for_an_offline_peer),
 		T(the_next_batch_follows_the_last_ack),
 		T(the_batch_grows_while_all_are_acknowledged),

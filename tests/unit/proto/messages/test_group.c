@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "proto/messages/group.h"
 
+#include <stdio.h>
+
 #include "proto/base/err.h"
 #include "proto/keys/pb.h"
 #include "tests/lib/p2ptest.h"
@@ -20,7 +22,7 @@ static struct buf encode_list(const struct group_list *g, uint8_t signer)
 	struct key_pair key = person(signer);
 	struct buf raw = BUF_INIT;
 
-	group_encode(&raw, g, &key);
+	group_encode(&raw, g, BYTES_NONE, &key);
 	return raw;
 }
 
@@ -37,6 +39,59 @@ static void a_list_survives_encoding(void **state)
 	assert_int_equal(back.count, 3);
 	assert_true(group_has(&back, &g.members[2]));
 	buf_deinit(&raw);
+}
+
+static void a_name_in_any_script_has_a_substitute_for_earlier_releases(void **state)
+{
+	struct group_list g = sample(), back;
+	struct buf raw;
+
+	(void)state;
+	memcpy(g.name, "Семья", sizeof("Семья"));
+	raw = encode_list(&g, 1);
+	assert_ok(group_parse(buf_bytes(&raw), &back));
+	assert_string_equal(back.name, "Семья");
+	assert_non_null(memmem(raw.data, raw.len, "\x1a\x0egroup-42424242", 16)); /* field 3 */
+	buf_deinit(&raw);
+	memcpy(g.name, "a\033[2J", sizeof("a\033[2J"));
+	raw = encode_list(&g, 1);
+	assert_int_equal(group_parse(buf_bytes(&raw), &back), P2P_ERR_INVALID);
+	buf_deinit(&raw);
+}
+
+static void an_introduction_has_the_name_and_address_but_not_the_notes(void **state)
+{
+	char id[PEER_ID_TEXT_SIZE], text[MADDR_TEXT_MAX + 1];
+	struct group_list g = sample(), back;
+	struct contact bob = {.peer = g.members[1], .name = BYTES_LIT("bob"), .notes = BYTES_LIT("private")}, found;
+	struct buf introductions = BUF_INIT, raw = BUF_INIT;
+	struct maddr addrs[CONTACT_LEARNED_MAX];
+	struct key_pair key = person(1);
+
+	(void)state;
+	(void)snprintf(text, sizeof(text), "/ip4/10.0.0.7/tcp/4100/p2p/%s", peer_id_text(&bob.peer, id));
+	bob.address = bytes_str(text);
+	group_introduce(&introductions, &bob);
+	group_encode(&raw, &g, buf_bytes(&introductions), &key);
+	assert_ok(group_parse(buf_bytes(&raw), &back));
+	assert_null(memmem(raw.data, raw.len, "private", 7));
+	assert_false(group_find_introduction(buf_bytes(&raw), &g.members[2], &found));
+	assert_true(group_find_introduction(buf_bytes(&raw), &bob.peer, &found));
+	assert_bytes(found.name, bob.name);
+	assert_int_equal(contact_learned(&found, addrs), 1);
+	assert_string_equal(maddr_text(&addrs[0], text), "/ip4/10.0.0.7/tcp/4100");
+	buf_deinit(&introductions);
+	buf_deinit(&raw);
+}
+
+static void a_removed_member_does_not_become_a_participant(void **state)
+{
+	(void)state;
+	assert_true(group_admits(GROUP_BY_CONTACT, false));
+	assert_true(group_admits(GROUP_BY_MEMBER, true));
+	assert_false(group_admits(GROUP_BY_MEMBER, false));
+	assert_false(group_admits(GROUP_BY_SELF, true));
+	assert_false(group_admits(GROUP_BY_OTHER, true));
 }
 
 static void only_the_creator_can_sign_a_list(void **state)
@@ -120,6 +175,9 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_list_survives_encoding),
+		cmocka_unit_test(a_name_in_any_script_has_a_substitute_for_earlier_releases),
+		cmocka_unit_test(an_introduction_has_the_name_and_address_but_not_the_notes),
+		cmocka_unit_test(a_removed_member_does_not_become_a_participant),
 		cmocka_unit_test(only_the_creator_can_sign_a_list),
 		cmocka_unit_test(invalid_lists_are_rejected),
 		cmocka_unit_test(only_a_newer_list_of_the_same_creator_replaces_it),
