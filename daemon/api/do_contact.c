@@ -12,6 +12,7 @@
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
 
+#define INVITE_MS       86400000 /* the default validity of an invitation */
 #define LISTED_MAX 500
 #define FIND_LIMIT      100 /* the default for contact.find, which keeps a search fast */
 
@@ -36,7 +37,7 @@ static json_t *shape_learned(const struct contact *c)
 	return list;
 }
 
-/* Returns CONTACT of proto/rpc/README.md. */
+/* Returns CONTACT of rpc-methods.md. */
 static json_t *shape_contact(const struct control_node *n, const struct contact *c)
 {
 	struct swarm_conn conn;
@@ -46,7 +47,7 @@ static json_t *shape_contact(const struct control_node *n, const struct contact 
 	char groups[CONTACT_GROUPS_SIZE], words[CONTACT_WORDS_SIZE];
 
 	contact_fingerprint(&c->peer, groups, words);
-	return json_pack("{s:o, s:o, s:o, s:s, s:o, s:o, s:o, s:b, s:b, s:s, s:s, s:o, s:s?, s:o}", "peer_id",
+	return json_pack("{s:o, s:o, s:o, s:s, s:o, s:o, s:o, s:b, s:b, s:s, s:s, s:o, s:s?, s:o, s:s?}", "peer_id",
 		shape_peer(&c->peer), "name",
 		c->name.len ? json_stringn((const char *)c->name.at, c->name.len) : json_null(), "address",
 		shape_bytes(c->address), "status", status, "last_seen_at",
@@ -54,7 +55,8 @@ static json_t *shape_contact(const struct control_node *n, const struct contact 
 		c->notes.len ? json_stringn((const char *)c->notes.at, c->notes.len) : json_null(), "blocked",
 		c->is_blocked, "verified", c->is_verified, "fingerprint", groups, "words", words, "error",
 		is_connected ? json_null() : shape_err(contacts_error(n->contacts, &c->peer)), "transport",
-		is_connected ? conn.transport : NULL, "learned_addresses", shape_learned(c));
+		is_connected ? conn.transport : NULL, "learned_addresses", shape_learned(c), "answer",
+		contact_answer_name(contacts_get_answer(n->contacts, &c->peer)));
 }
 
 /* ---- queries ---- */
@@ -194,31 +196,36 @@ static struct answer *store_contact(
 	return later;
 }
 
-/* Reads the parameter `address`. `text` receives its canonical form. */
-static struct answer *read_address(struct call *c, char text[MADDR_TEXT_MAX + 1], struct peer_id *ret)
+/* Parses an address from the parameter `param`. `text` receives its canonical form. */
+static struct answer *parse_address(
+	struct call *c, const char *param, const char *typed, char text[MADDR_TEXT_MAX + 1], struct peer_id *ret)
 {
-	const char *typed = call_text(c, "address");
 	struct peer_id self;
 	struct maddr addr;
 	int err = contact_address_parse(bytes_str(typed), &addr, ret);
 
 	key_pair_peer_id(call_node(c)->identity, &self);
 	if (err == P2P_ERR_UNSUPPORTED)
-		return call_refuse_param(c, "address", "%s", maddr_fault(&addr) ? maddr_fault(&addr)
+		return call_refuse_param(c, param, "%s", maddr_fault(&addr) ? maddr_fault(&addr)
 			: "cannot be dialled");
 	if (!err)
 		err = maddr_append_peer(&addr, ret);
 	if (err)
-		return call_fail_with(c, RPC_ERR_PARAMS, json_pack("{s:s}", "param", "address"),
+		return call_fail_with(c, RPC_ERR_PARAMS, json_pack("{s:s}", "param", param),
 			"to print the address, run on that node: p2posctl node id --share",
 			"%.200s is not a node address such as /ip4/192.0.2.7/tcp/4100/p2p/ID or "
 			"ID@/ip4/192.0.2.7/tcp/4100, nor a peer ID", typed);
 	if (peer_id_eq(ret, &self))
-		return call_refuse_param(c, "address", "refers to this node");
+		return call_refuse_param(c, param, "refers to this node");
 	if (core_is_member(call_node(c)->core, ret))
-		return call_refuse_param(c, "address", "belongs to a member, which does not need to be a contact");
+		return call_refuse_param(c, param, "belongs to a member, which does not need to be a contact");
 	(void)maddr_text(&addr, text);
 	return NULL;
+}
+
+static struct answer *read_address(struct call *c, char text[MADDR_TEXT_MAX + 1], struct peer_id *ret)
+{
+	return parse_address(c, "address", call_text(c, "address"), text, ret);
 }
 
 /* A name stays pinned to the first key that was seen with it (M-35). */
@@ -239,10 +246,12 @@ static struct answer *refuse_key(
 		hint, "%s previously had a different key; the fingerprint words of the new key are %s", name, words);
 }
 
-static struct answer *read_name(struct call *c, const struct peer_id *peer, const char *address, struct bytes *ret)
+/* Reads the parameter `name`, which defaults to `proposed`. Without either, `ret` is unchanged. */
+static struct answer *read_name(
+	struct call *c, const char *proposed, const struct peer_id *peer, const char *address, struct bytes *ret)
 {
 	const struct control_node *n = call_node(c);
-	const char *name = call_text(c, "name");
+	const char *name = call_text(c, "name") ? call_text(c, "name") : proposed;
 	const struct contact *known;
 	struct peer_id member;
 
@@ -271,21 +280,40 @@ static json_t *own_address(struct call *c)
 	return shape_addr(&addr);
 }
 
-struct answer *do_CONTACT_ADD(struct call *c)
+/* Reads the parameter `own_name`, which defaults to `otherwise`. Without either, `ret` is unchanged. */
+static struct answer *read_own_name(struct call *c, const char *otherwise, struct bytes *ret)
+{
+	const char *name = call_text(c, "own_name");
+
+	if (name && !contact_claim_is_valid(bytes_str(name)))
+		return call_refuse_param(c, "own_name", CONTACT_CLAIM_RULE);
+	if (name || (otherwise && contact_claim_is_valid(bytes_str(otherwise))))
+		*ret = bytes_str(name ? name : otherwise);
+	return NULL;
+}
+
+static struct answer *require_contacts(struct call *c)
 {
 	struct answer *answer = call_require_messaging(c);
+	const struct control_node *n = call_node(c);
+
+	if (!answer && !core_is_member(n->core, swarm_self(n->swarm)) &&
+		(n->config->has_system_key || n->config->insecure_accept_any_issuer))
+		answer = call_fail(c, RPC_ERR_UNCONFIGURED,
+			"this node cannot have contacts while it waits to join a cluster");
+	return answer;
+}
+
+struct answer *do_CONTACT_ADD(struct call *c)
+{
+	struct answer *answer = require_contacts(c);
 	const struct control_node *n = call_node(c);
 	char address[MADDR_TEXT_MAX + 1];
 	const char *notes = call_text(c, "notes");
 	struct contact what = {0};
 	const struct contact *old;
-	struct peer_id peer, self;
+	struct peer_id peer;
 
-	key_pair_peer_id(n->identity, &self);
-	if (!answer && !core_is_member(n->core, &self) &&
-		(n->config->has_system_key || n->config->insecure_accept_any_issuer))
-		answer = call_fail(c, RPC_ERR_UNCONFIGURED,
-			"this node cannot have contacts while it waits to join a cluster");
 	if (!answer)
 		answer = read_address(c, address, &peer);
 	if (answer)
@@ -293,7 +321,9 @@ struct answer *do_CONTACT_ADD(struct call *c)
 	old = contacts_get(n->contacts, &peer);
 	if (old)
 		what = *old;
-	answer = read_name(c, &peer, address, &what.name);
+	answer = read_name(c, NULL, &peer, address, &what.name);
+	if (!answer)
+		answer = read_own_name(c, NULL, &what.own_name);
 	if (!answer && notes && !contact_notes_are_valid(bytes_str(notes)))
 		answer = call_refuse_param(c, "notes", "must be text of at most %d bytes", CONTACT_NOTES_MAX);
 	if (answer)
@@ -320,9 +350,40 @@ static struct answer *set_blocked(struct call *c, bool on)
 	return store_contact(c, &what, &contact->peer, json_pack("{s:b}", "changed", contact->is_blocked != on));
 }
 
+/* Finds a peer that is not a contact: a participant by its ~name, or any peer by its full ID. */
+static bool find_other_peer(const struct control_node *n, const char *word, struct peer_id *ret)
+{
+	const struct contact *participant;
+	size_t count = 0;
+
+	if (known_parse(word, ret) == 0)
+		return contacts_get_status(n->contacts, ret) == CONTACTS_UNKNOWN && !core_is_member(n->core, ret) &&
+		       !peer_id_eq(ret, swarm_self(n->swarm));
+	for (size_t i = 0; word[0] == '~' && (participant = contacts_at(groups_participants(n->groups), i)); i++)
+		if (participant->name.len && bytes_eq(participant->name, bytes_str(word + 1))) {
+			*ret = participant->peer;
+			count++;
+		}
+	return count == 1;
+}
+
 struct answer *do_CONTACT_BLOCK(struct call *c)
 {
-	return set_blocked(c, true);
+	const struct control_node *n = call_node(c);
+	char id[PEER_ID_TEXT_SIZE], address[sizeof("/p2p/") + PEER_ID_TEXT_SIZE];
+	const struct contact *removed;
+	struct contact what;
+	struct peer_id peer;
+
+	if (!n->contacts || !find_other_peer(n, call_text(c, "contact"), &peer))
+		return set_blocked(c, true);
+	(void)snprintf(address, sizeof(address), "/p2p/%s", peer_id_text(&peer, id));
+	removed = contacts_get(n->contacts, &peer);
+	what = removed ? *removed
+		       : (struct contact){.peer = peer, .address = bytes_str(address), .added_ms = unix_ms(n)};
+	what.is_removed = false;
+	what.is_blocked = true;
+	return store_contact(c, &what, &peer, json_pack("{s:b}", "changed", 1));
 }
 
 struct answer *do_CONTACT_UNBLOCK(struct call *c)
@@ -355,7 +416,7 @@ struct answer *do_CONTACT_VERIFY(struct call *c)
 	if (!peer_id_eq(&what.peer, &before)) {
 		what.added_ms = unix_ms(call_node(c));
 		what.seen_ms = 0;
-		what.learned = BYTES_NONE;
+		what.learned = what.secret = BYTES_NONE;
 	}
 	return store_contact(c, &what, &before, json_pack("{s:b}", "changed", changed));
 }
@@ -371,11 +432,174 @@ struct answer *do_CONTACT_REMOVE(struct call *c)
 		return refused;
 	what = *contact;
 	what.is_removed = true;
-	what.notes = BYTES_NONE;
+	what.notes = what.own_name = what.secret = BYTES_NONE;
 	if (!call_flag(c, "purge") && what.name.len)
 		return store_contact(c, &what, &contact->peer, json_pack("{s:b}", "changed", 1));
 	x = change_new(&what.peer, json_pack("{s:b}", "changed", 1));
 	refused = call_later(c, &x->ticket);
 	contacts_drop(call_node(c)->contacts, &x->peer, on_stored, x);
 	return refused;
+}
+
+/* ---- invitations and requests ---- */
+
+/* Answers with `take_result` through on_stored(). */
+static struct change *start_change(struct call *c, json_t *take_result, struct answer **ret_later)
+{
+	struct change *x = change_new(&PEER_ID_NONE, take_result);
+
+	*ret_later = call_later(c, &x->ticket);
+	return x;
+}
+
+struct answer *do_CONTACT_INVITE(struct call *c)
+{
+	struct answer *answer = require_contacts(c);
+	const struct control_node *n = call_node(c);
+	struct contact_invite invite = {0};
+	struct bytes name = BYTES_NONE;
+	struct buf text = BUF_INIT;
+	const char *only_here;
+	struct change *x;
+	uint64_t valid_ms;
+
+	if (!answer)
+		answer = call_uint(c, "valid_ms", CONTACT_INVITE_MS_MIN, CONTACT_INVITE_MS_MAX, INVITE_MS, &valid_ms);
+	if (!answer)
+		answer = read_own_name(c, n->name, &name);
+	if (answer)
+		return answer;
+	if (!name.len)
+		return call_refuse_param(c, "own_name", "is required (--as), because this node has no name");
+	if (!join_string_contact_address(c, &invite.address, &only_here) ||
+		maddr_append_peer(&invite.address, swarm_self(n->swarm)))
+		return call_fail(c, RPC_ERR_NOT_FOUND, "this node has no address and no relay to put into an invitation");
+	(void)text_copy(invite.name, sizeof(invite.name), name);
+	invite.expires_ms = unix_ms(n) + (int64_t)valid_ms;
+	x = start_change(c, json_pack("{s:s, s:o, s:s?}", "own_name", invite.name, "expires_at",
+		shape_unix_ms(invite.expires_ms), "only_here", only_here), &answer);
+	if (invitations_create(n->invitations, &invite, on_stored, x)) {
+		ticket_fail_with(x->ticket, RPC_ERR_QUEUE_FULL, NULL, "revoke them: p2posctl contact invite --revoke",
+			"the limit of %d unused invitations is reached", CONTACT_INVITES_MAX);
+		json_decref(x->result);
+		free(x);
+		return answer;
+	}
+	contact_invite_print(&text, &invite);
+	json_object_set_new(x->result, "invitation", json_string(buf_cstr(&text)));
+	buf_deinit(&text);
+	return answer;
+}
+
+struct answer *do_CONTACT_REVOKE(struct call *c)
+{
+	struct answer *answer = call_require_messaging(c);
+	struct invitations *v = call_node(c)->invitations;
+
+	if (answer)
+		return answer;
+	if (!invitations_get(v))
+		return call_ok(c, json_pack("{s:b}", "changed", 0));
+	invitations_revoke(v, on_stored, start_change(c, json_pack("{s:b}", "changed", 1), &answer));
+	return answer;
+}
+
+struct answer *do_CONTACT_REQUESTS(struct call *c)
+{
+	struct answer *answer = call_require_messaging(c);
+	const struct contact_invites *t = invitations_get(call_node(c)->invitations);
+	char groups[CONTACT_GROUPS_SIZE], words[CONTACT_WORDS_SIZE];
+	int unused = 0;
+	json_t *list;
+
+	if (answer)
+		return answer;
+	list = json_array();
+	for (size_t i = 0; t && i < t->request_count; i++) {
+		const struct contact_waiting_request *r = &t->requests[i];
+
+		contact_fingerprint(&r->peer, groups, words);
+		json_array_append_new(list, json_pack("{s:o, s:s?, s:o, s:s, s:s}", "peer_id", shape_peer(&r->peer),
+			"claimed_name", r->name[0] ? r->name : NULL, "received_at", shape_unix_ms(r->received_ms),
+			"fingerprint", groups, "words", words));
+	}
+	for (size_t i = 0; t && i < t->unused_count; i++)
+		unused += t->unused[i].expires_ms > unix_ms(call_node(c));
+	return call_ok(c, json_pack("{s:o, s:o, s:i}", "requests", list, "open_until",
+		shape_unix_ms(t ? t->open_until_ms : 0), "unused_invitations", unused));
+}
+
+/* Returns the inviter's relay if this node should use it, too. A member's relays are its operator's decision. */
+static json_t *suggest_relay(struct call *c, const struct contact_invite *invite)
+{
+	const struct control_node *n = call_node(c);
+	struct maddr relay, own;
+	const char *only_here;
+	struct peer_id id;
+
+	(void)join_string_contact_address(c, &own, &only_here);
+	if (!only_here || n->config->relay.via_count || core_is_member(n->core, swarm_self(n->swarm)) ||
+		!maddr_split_circuit(&invite->address, &relay, &id) || peer_id_eq(&id, swarm_self(n->swarm)))
+		return json_null();
+	(void)maddr_split_peer(&relay, NULL);
+	return maddr_append_peer(&relay, &id) ? json_null() : shape_addr(&relay);
+}
+
+/* Adds the node at `typed`. `invite` is NULL for a request. */
+static struct answer *accept_node(
+	struct call *c, const char *typed, const char *proposed, const struct contact_invite *invite)
+{
+	const struct control_node *n = call_node(c);
+	char address[MADDR_TEXT_MAX + 1];
+	const struct contact *old;
+	struct contact what;
+	struct peer_id peer;
+	struct answer *answer = parse_address(c, "from", typed, address, &peer);
+
+	if (answer)
+		return answer;
+	old = contacts_get(n->contacts, &peer);
+	what = old ? *old : (struct contact){.peer = peer, .added_ms = unix_ms(n)};
+	if (what.is_blocked && !what.is_removed)
+		return call_refuse_param(c, "from", "belongs to a blocked contact");
+	answer = read_name(c, what.name.len || !proposed[0] ? NULL : proposed, &peer, address, &what.name);
+	if (!answer && invite)
+		answer = read_own_name(c, n->name, &what.own_name);
+	if (answer)
+		return answer;
+	if (invite || !old)
+		what.address = bytes_str(address);
+	if (invite)
+		what.secret = bytes_of(invite->secret, sizeof(invite->secret));
+	what.is_removed = what.is_blocked = false;
+	return store_contact(c, &what, &peer, json_pack("{s:b, s:b, s:o}", "changed", 1, "invited", invite != NULL,
+		"relay", invite ? suggest_relay(c, invite) : json_null()));
+}
+
+struct answer *do_CONTACT_ACCEPT(struct call *c)
+{
+	struct answer *answer = require_contacts(c);
+	const struct control_node *n = call_node(c);
+	const struct contact_invites *t = invitations_get(n->invitations);
+	const char *from = call_text(c, "from");
+	const struct contact_waiting_request *request;
+	char text[MADDR_TEXT_MAX + 1];
+	struct contact_invite invite;
+	struct peer_id peer;
+
+	if (answer)
+		return answer;
+	if (strstr(from, "://")) {
+		if (contact_invite_parse(bytes_str(from), &invite))
+			return call_fail(c, RPC_ERR_PARAMS, CONTACT_INVITE_INVALID);
+		if (invite.expires_ms <= unix_ms(n))
+			return call_fail(c, RPC_ERR_NOT_FOUND, "the invitation has expired; ask %s for a new one",
+				invite.name);
+		return accept_node(c, maddr_text(&invite.address, text), invite.name, &invite);
+	}
+	request = t && known_parse(from, &peer) == 0 ? contact_invites_find_request(t, &peer) : NULL;
+	if (!request)
+		return call_fail_with(c, RPC_ERR_NOT_FOUND, NULL, "list the requests: p2posctl contact requests",
+			"that is neither an invitation nor the full peer ID of a contact request");
+	return accept_node(c, peer_id_text(&peer, text), request->name, NULL);
 }

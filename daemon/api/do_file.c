@@ -22,14 +22,15 @@ static void on_created(void *arg, int err, int take_fd, const char *name)
 	struct ticket *t = arg;
 
 	if (err == P2P_ERR_FULL)
-		ticket_fail(t, RPC_ERR_STORAGE, "not enough disk space: 10%% of the disk must stay free");
+		ticket_fail(t, RPC_ERR_STORAGE, "not enough disk space; free some, or lower file.reserve");
 	else if (err)
 		ticket_fail(t, RPC_ERR_STORAGE, NULL);
 	else if (ticket_give_file(t, take_fd) != 0)
 		ticket_fail(t, RPC_ERR_BUSY,
 			"cannot pass the file descriptor: the client has not read earlier responses");
 	else
-		ticket_ok(t, json_pack("{s:s}", "upload", name));
+		ticket_ok(t, json_pack("{s:s, s:I}", "upload", name, "reserve",
+				     (json_int_t)files_reserve(ticket_node(t)->files)));
 	if (take_fd >= 0)
 		close(take_fd);
 }
@@ -56,6 +57,7 @@ struct offering {
 	size_t count;
 	uint64_t life_s;
 	char type[MESSAGE_TYPE_MAX + 1];
+	json_t *left_out;
 	struct message m; /* the message, except for its body */
 };
 
@@ -73,10 +75,11 @@ static void on_spooled(void *arg, int err, const struct file_offer *offer)
 	} else {
 		(void)file_offer_print(&text, &whole); /* the name was validated */
 		o->m.body = buf_bytes(&text);
-		ticket_send_message(o->ticket, &o->m, o->to, o->count, o->life_s, false);
+		ticket_send_message(o->ticket, &o->m, o->to, o->count, o->left_out, o->life_s, false);
 		files_end_offering(ticket_node(o->ticket)->files);
 	}
 	buf_deinit(&text);
+	json_decref(o->left_out);
 	free(o->to);
 	free(o);
 }
@@ -135,7 +138,7 @@ struct answer *do_FILE_SEND(struct call *c)
 	o->life_s = life_s;
 	o->m = (struct message){.topic = BYTES_LIT(FILE_TOPIC), .wants_receipt = true};
 	o->m.type = file_attributes_print(&attributes, o->type);
-	call_address_to_group(c, &o->m, to, &o->count);
+	o->left_out = call_address_to_group(c, &o->m, &o->to, &o->count);
 	(void)text_copy(o->name, sizeof(o->name), bytes_str(name));
 	answer = call_later(c, &o->ticket);
 	ticket_limit(o->ticket, SPOOL_TIMEOUT_MS);
@@ -163,7 +166,7 @@ static const char *state_name(const struct control_node *n, const struct msgdb_r
 		return "there";
 	if (row->is_out)
 		return row->state == MSGDB_DELIVERED ? "offered" : "waits";
-	switch (files_stage(n->files, &m->id, ret_received)) {
+	switch (files_stage(n->files, m, ret_received)) {
 	case FILES_NEEDS_APPROVAL: return "offered";
 	case FILES_QUEUED: return "waits";
 	case FILES_ACTIVE: break;

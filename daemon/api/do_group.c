@@ -30,19 +30,22 @@ struct answer *call_group(struct call *c, const char *param, const struct group_
 
 static json_t *shape_group(const struct control_node *n, const struct group_list *g)
 {
-	json_t *members = json_array(), *unreachable = json_array();
+	json_t *members = json_array(), *strangers = json_array(), *left_out = json_array();
 	char id[MESSAGE_ID_TEXT_SIZE];
 
 	for (size_t i = 0; i < g->count; i++) {
 		if (!group_has(g, &g->members[i]))
 			continue;
 		json_array_append_new(members, shape_peer(&g->members[i]));
-		if (!groups_can_reach(n->groups, &g->members[i]))
-			json_array_append_new(unreachable, shape_peer(&g->members[i]));
+		if (groups_can_reach(n->groups, &g->members[i]))
+			continue;
+		json_array_append_new(strangers, shape_peer(&g->members[i]));
+		if (!groups_is_participant(n->groups, &g->members[i], &g->id))
+			json_array_append_new(left_out, shape_peer(&g->members[i]));
 	}
-	return json_pack("{s:s, s:s, s:o, s:I, s:o, s:o}", "id", message_id_text(&g->id, id), "name", g->name,
+	return json_pack("{s:s, s:s, s:o, s:I, s:o, s:o, s:o}", "id", message_id_text(&g->id, id), "name", g->name,
 		"creator", shape_peer(&g->creator), "number", (json_int_t)g->number, "members", members, "strangers",
-		unreachable);
+		strangers, "left_out", left_out);
 }
 
 struct answer *do_GROUP_LIST(struct call *c)
@@ -122,8 +125,9 @@ struct answer *do_GROUP_CREATE(struct call *c)
 	size_t count;
 
 	name += name[0] == '%';
-	if (!answer && !message_topic_is_valid(bytes_str(name)))
-		answer = call_refuse_param(c, "name", "must be 1 to 64 characters from a-z 0-9 . _ -");
+	if (!answer && !group_name_is_valid(bytes_str(name)))
+		answer = call_refuse_param(
+			c, "name", "must be 1 to 63 bytes of letters in any script, digits and . _ -");
 	if (!answer)
 		answer = call_receivers(c, "to", &to, &count);
 	if (answer)

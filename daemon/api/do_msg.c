@@ -1,12 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* do_msg.c: msg.send, msg.submit, msg.receivers, msg.talks, msg.get, msg.queue, msg.retry and msg.drop. */
+/* do_msg.c: msg.send, msg.submit, msg.talks, msg.get, msg.queue, msg.retry and msg.drop. */
 #include <stdlib.h>
 #include <string.h>
 
 #include "daemon/api/dispatch.h"
 #include "daemon/api/message_clients.h"
 #include "daemon/control/client.h"
-#include "daemon/control/known.h"
 #include "daemon/control/peer_names.h"
 #include "daemon/control/server.h"
 #include "daemon/control/shape.h"
@@ -14,6 +13,7 @@
 #include "proto/base/jsontext.h"
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
+#include "proto/p2pos/protocols.h"
 
 struct answer *call_require_messaging(struct call *c)
 {
@@ -21,125 +21,6 @@ struct answer *call_require_messaging(struct call *c)
 				  : call_fail_with(c, RPC_ERR_UNSUPPORTED, NULL,
 					    "enable messaging: p2posctl config set msg.mode on, then restart the node",
 					    "messaging is disabled on this node: msg.mode is off");
-}
-
-/* ---- recipients ---- */
-
-static void add_peer(struct peer_id **peers, size_t *count, const struct peer_id *peer)
-{
-	for (size_t i = 0; i < *count; i++)
-		if (peer_id_eq(&(*peers)[i], peer))
-			return;
-	*peers = xrealloc(*peers, (*count + 1) * sizeof(**peers));
-	(*peers)[(*count)++] = *peer;
-}
-
-static bool is_recipient(const struct control_node *n, const struct peer_id *peer)
-{
-	if (core_is_member(n->core, peer))
-		return true;
-	/* A node without a cluster is in its own groups. */
-	return n->contacts && (contacts_get_status(n->contacts, peer) == CONTACTS_KNOWN ||
-		(contacts_has_any(n->contacts) && peer_id_eq(peer, swarm_self(n->swarm))));
-}
-
-static struct answer *refuse_recipient(struct call *c, const char *word, const struct peer_id *peer)
-{
-	const struct control_node *n = call_node(c);
-
-	if (n->contacts && contacts_get_status(n->contacts, peer) == CONTACTS_BLOCKED)
-		return call_fail_with(c, RPC_ERR_NOT_FOUND, NULL, "unblock it: p2posctl contact unblock NAME",
-			"%.64s is blocked", word);
-	return call_fail_with(c, RPC_ERR_NOT_FOUND, NULL, "list the members: p2posctl member list",
-		"%.64s is neither a member nor a contact", word);
-}
-
-/* Adds the recipients that one selector matches. */
-static struct answer *add_selector(struct call *c, struct known *known, const char *param, const char *word,
-	struct peer_id **ret, size_t *ret_count)
-{
-	const struct control_node *n = call_node(c);
-	struct answer *refused;
-	struct known_choice ch;
-
-	known_choose(known, word, &ch);
-	refused = known_refuse(c, known, param, word, &ch);
-	for (size_t k = 0; k < ch.count && !refused; k++)
-		if (is_recipient(n, &ch.peers[k]))
-			add_peer(ret, ret_count, &ch.peers[k]);
-		else
-			refused = refuse_recipient(c, word, &ch.peers[k]);
-	known_choice_deinit(&ch);
-	return refused;
-}
-
-struct answer *call_receivers(struct call *c, const char *param, struct peer_id **ret, size_t *ret_count)
-{
-	const json_t *words = call_param(c, param), *word;
-	struct answer *refused = NULL;
-	struct known known = {0};
-	struct peer_id peer;
-	size_t i;
-
-	*ret = NULL;
-	*ret_count = 0;
-	json_array_foreach(words, i, word) {
-		/* Programs usually pass full IDs, which need no search. */
-		if (known_parse(json_string_value(word), &peer) == 0 && is_recipient(call_node(c), &peer)) {
-			add_peer(ret, ret_count, &peer);
-			continue;
-		}
-		if (!known.node)
-			known_init(&known, call_node(c));
-		refused = add_selector(c, &known, param, json_string_value(word), ret, ret_count);
-		if (refused)
-			break;
-	}
-	known_deinit(&known);
-	if (!refused && *ret_count == 0)
-		refused = call_refuse_param(c, param, "matches no node");
-	if (refused) {
-		free(*ret);
-		*ret = NULL;
-	}
-	return refused;
-}
-
-/* Returns the group if `to` is exactly one group, and otherwise NULL. */
-static const struct group_list *find_sole_group(struct call *c)
-{
-	const json_t *to = call_param(c, "to");
-	const char *word = json_string_value(json_array_get(to, 0));
-	const struct group_list *g;
-
-	return json_array_size(to) == 1 && word[0] == '%' &&
-			groups_find(call_node(c)->groups, bytes_str(word + 1), &g) == 0
-		? g
-		: NULL;
-}
-
-struct answer *do_MSG_RECEIVERS(struct call *c)
-{
-	struct answer *answer = call_require_messaging(c);
-	json_t *peers = json_array();
-	struct peer_id *to = NULL, self;
-	char id[MESSAGE_ID_TEXT_SIZE];
-	const struct group_list *g;
-	size_t count = 0;
-
-	if (!answer)
-		answer = call_receivers(c, "to", &to, &count);
-	for (size_t i = 0; i < count && !answer; i++)
-		json_array_append_new(peers, json_pack("{s:o}", "peer_id", shape_peer(&to[i])));
-	free(to);
-	if (answer) {
-		json_decref(peers);
-		return answer;
-	}
-	key_pair_peer_id(call_node(c)->identity, &self);
-	g = find_sole_group(c);
-	return call_ok(c, json_pack("{s:o, s:o, s:o}", "from", shape_peer(&self), "peers", peers, "group",
-				  g ? json_string(message_id_text(&g->id, id)) : json_null()));
 }
 
 /* ---- sending ---- */
@@ -257,11 +138,12 @@ static struct send_call *send_begin(struct ticket *take_ticket)
 }
 
 void ticket_send_message(struct ticket *take_ticket, struct message *m, const struct peer_id *to, size_t count,
-	uint64_t life_s, bool is_lazy)
+	json_t *left_out, uint64_t life_s, bool is_lazy)
 {
 	struct messenger *messenger = ticket_node(take_ticket)->messenger;
 	struct send_call *s = send_begin(take_ticket);
 
+	json_array_extend(s->failed, left_out);
 	s->open = count + 1; /* keeps the call open until the loop has ended */
 	/* The copies of a group message have the same ID, except for its last byte. */
 	if (m->has_group)
@@ -282,34 +164,13 @@ void ticket_send_message(struct ticket *take_ticket, struct message *m, const st
 	send_done(s);
 }
 
-/* The sender of a group message does not receive a copy. */
-static void leave_out_self(struct call *c, struct peer_id *to, size_t *count)
-{
-	struct peer_id self;
-
-	key_pair_peer_id(call_node(c)->identity, &self);
-	for (size_t i = 0; i < *count; i++)
-		if (peer_id_eq(&to[i], &self))
-			to[i--] = to[--*count];
-}
-
-void call_address_to_group(struct call *c, struct message *m, struct peer_id *to, size_t *count)
-{
-	const struct group_list *g = find_sole_group(c);
-
-	if (!g)
-		return;
-	m->has_group = true;
-	m->group = g->id;
-	leave_out_self(c, to, count);
-}
-
 struct answer *do_MSG_SEND(struct call *c)
 {
 	struct answer *answer = call_require_messaging(c);
 	struct message m = {0};
 	struct buf body = BUF_INIT;
 	struct peer_id *to = NULL;
+	json_t *left_out = NULL;
 	struct ticket *t;
 	uint64_t life_s;
 	size_t count;
@@ -322,13 +183,15 @@ struct answer *do_MSG_SEND(struct call *c)
 	if (!answer)
 		answer = call_receivers(c, "to", &to, &count);
 	if (!answer)
-		call_address_to_group(c, &m, to, &count);
+		left_out = call_address_to_group(c, &m, &to, &count);
 	if (!answer && count == 0)
-		answer = call_refuse_param(c, "to", "matches only this node");
+		answer = call_refuse_param(c, "to", "matches only this node%s",
+			json_array_size(left_out) ? " and nodes that are blocked or are not contacts" : "");
 	if (!answer) {
 		answer = call_later(c, &t);
-		ticket_send_message(t, &m, to, count, life_s, call_flag(c, "lazy"));
+		ticket_send_message(t, &m, to, count, left_out, life_s, call_flag(c, "lazy"));
 	}
+	json_decref(left_out);
 	buf_deinit(&body);
 	free(to);
 	return answer;
@@ -341,7 +204,7 @@ static struct answer *read_signed_message(struct call *c, const json_t *text, st
 
 	if (text_unbase64(ret, bytes_str(json_string_value(text))) || message_parse(buf_bytes(ret), &m))
 		return call_refuse_param(c, "messages", "contains an invalid message");
-	if (!is_recipient(call_node(c), &m.to))
+	if (!message_has_recipient(call_node(c), &m))
 		return call_refuse_param(c, "messages", "recipients must be members or contacts");
 	*ret_to = m.to;
 	return NULL;
@@ -467,6 +330,26 @@ struct answer *do_MSG_GET(struct call *c)
 	return answer;
 }
 
+bool has_messaging_off(const struct control_node *n, const struct peer_id *peer)
+{
+	const uint64_t conn = swarm_find(n->swarm, peer);
+	const char *protocol = conn ? identify_next(n->identify, conn, NULL) : NULL;
+	const bool is_identified = protocol != NULL;
+
+	while (protocol && strcmp(protocol, PROTOCOL_MESSAGE) != 0)
+		protocol = identify_next(n->identify, conn, protocol);
+	return is_identified && !protocol;
+}
+
+static bool is_online(const struct control_node *n, const struct peer_id *peer)
+{
+	struct core_member m;
+
+	if (core_member_get(n->core, peer, loop_wall(n->loop), loop_now(n->loop), &m))
+		return m.online;
+	return swarm_find(n->swarm, peer) != 0;
+}
+
 static void on_counted(void *arg, const struct msgdb_result *a)
 {
 	struct ticket *t = arg;
@@ -477,10 +360,11 @@ static void on_counted(void *arg, const struct msgdb_result *a)
 		const struct msgdb_backlog *x = &a->backlogs[i];
 
 		json_array_append_new(peers,
-			json_pack("{s:o, s:b, s:b, s:b, s:I, s:I, s:I, s:I}", "peer_id", shape_peer(&x->peer),
+			json_pack("{s:o, s:b, s:b, s:b, s:b, s:b, s:I, s:I, s:I, s:I}", "peer_id", shape_peer(&x->peer),
 				"reached",
 				messenger_can_reach(n->messenger, &x->peer) || core_is_dialable(n->core, &x->peer),
 				"identifying", identify_is_pending(n->identify, swarm_find(n->swarm, &x->peer)),
+				"online", is_online(n, &x->peer), "messaging_off", has_messaging_off(n, &x->peer),
 				"receiver_full", messenger_is_peer_full(n->messenger, &x->peer),
 				"waiting", (json_int_t)x->out, "waiting_bytes", (json_int_t)x->out_bytes,
 				"unread", (json_int_t)x->in, "unread_bytes", (json_int_t)x->in_bytes));

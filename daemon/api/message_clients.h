@@ -37,11 +37,14 @@ void message_clients_disconnect(struct control *c, const struct client *client);
 struct answer *call_require_messaging(struct call *c);
 /* Returns NULL, or the error response if `name` is not a valid file name. */
 struct answer *call_check_file_name(struct call *c, const char *name);
-/* If the parameter `to` is exactly one group, marks `m` as a group message and removes this node from `to`. */
-void call_address_to_group(struct call *c, struct message *m, struct peer_id *to, size_t *count);
-/* Queues the message for each recipient, and answers when all copies are stored. */
+/* If the parameter `to` is exactly one group, marks `m` as a group message, adds the group's participants to `to`, and
+ * removes this node. Returns a new array of the nodes that the named groups leave out, for ticket_send_message(). */
+json_t *call_address_to_group(struct call *c, struct message *m, struct peer_id **to, size_t *count);
+/* Returns true if this node may send `m` to its recipient. */
+bool message_has_recipient(const struct control_node *n, const struct message *m);
+/* Queues the message for each recipient, and answers when all copies are stored. `left_out` is added to `failed`. */
 void ticket_send_message(struct ticket *take_ticket, struct message *m, const struct peer_id *to, size_t count,
-	uint64_t life_s, bool is_lazy);
+	json_t *left_out, uint64_t life_s, bool is_lazy);
 
 /* Builds the query for a message ID or a local message number. Returns false if `word` is neither. */
 bool parse_message_ref(const char *word, struct msgdb_query *ret);
@@ -81,5 +84,8 @@ struct answer *call_group(struct call *c, const char *param, const struct group_
 /* Resolves the selectors in the parameter to distinct members and contacts. The caller frees `ret`. Returns NULL, or
  * the error response. */
 struct answer *call_receivers(struct call *c, const char *param, struct peer_id **ret, size_t *ret_count);
+
+/* Returns true if `peer` is connected and has listed its protocols without the one for messages. */
+bool has_messaging_off(const struct control_node *n, const struct peer_id *peer);
 
 #endif

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* message_json.c: serializes MESSAGE of proto/rpc/README.md. It writes text directly, because building a JSON tree is
+/* message_json.c: serializes MESSAGE of rpc-methods.md. It writes text directly, because building a JSON tree is
  * too slow for thousands of messages. A caller that needs a tree parses that text. */
 #include <stdlib.h>
 

@@ -8,19 +8,20 @@
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
+#include "proto/base/unicode.h"
 
 #define uthash_malloc(size) xmalloc(size)
 #include <uthash.h>
 
 #define SEEN_MS    60000 /* the precision with which `seen_ms` is stored */
-#define DIAL_ADDRS (1 + CONTACT_LEARNED_MAX + CONTACTS_HINTS_MAX)
+#define DIAL_ADDRS (1 + CONTACT_LEARNED_MAX + CONTACTS_HINTS_MAX + CONTACTS_RELAYS_MAX)
 #define STABLE_MS  90000 /* a connection that lasts so long ends the backoff; a mere guest is closed earlier */
 
 struct entry {
 	struct contacts *owner;
 	struct contact c; /* borrows from `raw` */
 	struct buf raw;
-	char name[NODE_NAME_SIZE];
+	char name[1 + NODE_NAME_SIZE];
 	struct dial *dial;        /* NULL unless a dial is in progress */
 	unsigned failures;        /* in a row */
 	int err;                  /* of the last dial */
@@ -29,6 +30,7 @@ struct entry {
 	mono_t dialled_at, up_at; /* MONO_ZERO: never; not connected */
 	struct maddr *hints;      /* owned, CONTACTS_HINTS_MAX; NULL before the first one */
 	size_t hint_count;        /* ever received */
+	enum contact_answer answer;
 	bool is_watched;
 	UT_hash_handle hh;
 };
@@ -140,7 +142,7 @@ static void watch(struct contacts *c, struct entry *e)
 {
 	if (e->is_watched || !is_active(e))
 		return;
-	if (c->watched_count == CONTACTS_WATCHED_MAX) {
+	if (c->watched_count == (c->o.is_for_participants ? CONTACTS_PARTICIPANTS_WATCHED_MAX : CONTACTS_WATCHED_MAX)) {
 		struct entry *oldest = c->watched[0];
 
 		for (size_t i = 1; i < c->watched_count; i++)
@@ -192,7 +194,8 @@ static struct entry *set_entry(struct contacts *c, struct buf *take_raw)
 	e->raw = *take_raw;
 	e->c = what;
 	e->stored_seen_ms = what.seen_ms;
-	(void)text_copy(e->name, sizeof(e->name), what.name);
+	e->name[0] = '~';
+	(void)text_copy(e->name + (c->o.is_for_participants && what.name.len), NODE_NAME_SIZE, what.name);
 	insert_in_order(c, e);
 	return e;
 }
@@ -213,7 +216,8 @@ const struct contact *contacts_get(const struct contacts *c, const struct peer_i
 	return e ? &e->c : NULL;
 }
 
-const struct contact *contacts_find_by_name(const struct contacts *c, struct bytes name)
+/* Ignores the case of ASCII letters only. Stored names can differ in nothing but the case of other letters. */
+static const struct contact *find_by_name(const struct contacts *c, struct bytes name)
 {
 	struct entry like = {0};
 	size_t at;
@@ -223,6 +227,21 @@ const struct contact *contacts_find_by_name(const struct contacts *c, struct byt
 	(void)text_copy(like.name, sizeof(like.name), name);
 	at = find_position(c, &like); /* an empty peer ID sorts before all others */
 	return at < c->count && strcasecmp(c->ordered[at]->name, like.name) == 0 ? &c->ordered[at]->c : NULL;
+}
+
+const struct contact *contacts_find_by_name(const struct contacts *c, struct bytes name)
+{
+	const struct contact *found = find_by_name(c, name);
+	size_t count = 0;
+
+	if (found || text_is_ascii(name))
+		return found;
+	for (size_t i = 0; i < c->count; i++)
+		if (!text_is_ascii(c->ordered[i]->c.name) && unicode_equals(c->ordered[i]->c.name, name)) {
+			found = &c->ordered[i]->c;
+			count++;
+		}
+	return count == 1 ? found : NULL;
 }
 
 const struct contact *contacts_at(const struct contacts *c, size_t i)
@@ -244,6 +263,21 @@ int contacts_error(const struct contacts *c, const struct peer_id *peer)
 	return e ? e->err : 0;
 }
 
+enum contact_answer contacts_get_answer(const struct contacts *c, const struct peer_id *peer)
+{
+	const struct entry *e = find_entry(c, peer);
+
+	return e ? e->answer : CONTACT_ANSWER_NONE;
+}
+
+void contacts_set_answer(struct contacts *c, const struct peer_id *peer, enum contact_answer answer)
+{
+	struct entry *e = find_entry(c, peer);
+
+	if (e)
+		e->answer = answer;
+}
+
 bool contacts_is_watched(const struct contacts *c, const struct peer_id *peer)
 {
 	const struct entry *e = find_entry(c, peer);
@@ -258,6 +292,13 @@ bool contacts_has_any(const struct contacts *c)
 
 /* ---- changes ---- */
 
+/* An empty `raw` deletes the record. */
+static void store_record(struct contacts *c, const struct peer_id *peer, struct bytes raw, msgdb_fn *fn, void *arg)
+{
+	if (!c->o.is_for_participants)
+		msgdb_put_record(c->o.msgdb, MSGDB_RECORD_CONTACT, peer_id_bytes(peer), raw, fn, arg);
+}
+
 int contacts_put(struct contacts *c, const struct contact *what, const struct peer_id *before, msgdb_fn *fn, void *arg)
 {
 	struct buf raw = BUF_INIT;
@@ -270,7 +311,7 @@ int contacts_put(struct contacts *c, const struct contact *what, const struct pe
 	}
 	/* The order matters. A power failure in between leaves two contacts with one name, which on_loaded()
 	 * resolves. */
-	msgdb_put_record(c->o.msgdb, MSGDB_RECORD_CONTACT, peer_id_bytes(&what->peer), buf_bytes(&raw), fn, arg);
+	store_record(c, &what->peer, buf_bytes(&raw), fn, arg);
 	if (!peer_id_eq(before, &what->peer))
 		contacts_drop(c, before, NULL, NULL);
 	e = set_entry(c, &raw); /* `what` may have borrowed from either entry, so it is invalid now */
@@ -281,6 +322,7 @@ int contacts_put(struct contacts *c, const struct contact *what, const struct pe
 		unwatch(c, e);
 		refill_watched(c);
 	}
+	e->answer = CONTACT_ANSWER_NONE;
 	e->failures = 0;
 	e->next_dial_at = MONO_ZERO;
 	c->o.on_changed(c->o.arg, &e->c.peer);
@@ -292,13 +334,16 @@ void contacts_drop(struct contacts *c, const struct peer_id *peer, msgdb_fn *fn,
 {
 	struct peer_id gone = *peer; /* `peer` may point into the entry */
 	struct entry *e = find_entry(c, peer);
+	bool was_watched;
 
-	msgdb_put_record(c->o.msgdb, MSGDB_RECORD_CONTACT, peer_id_bytes(&gone), BYTES_NONE, fn, arg);
+	store_record(c, &gone, BYTES_NONE, fn, arg);
 	if (!e)
 		return;
+	was_watched = e->is_watched;
 	remove_from_order(c, e);
 	entry_free(e);
-	refill_watched(c);
+	if (was_watched)
+		refill_watched(c);
 	c->o.on_changed(c->o.arg, &gone);
 }
 
@@ -314,7 +359,7 @@ static void store_seen_time(struct contacts *c, struct entry *e)
 		buf_deinit(&raw);
 		return;
 	}
-	msgdb_put_record(c->o.msgdb, MSGDB_RECORD_CONTACT, peer_id_bytes(&what.peer), buf_bytes(&raw), NULL, NULL);
+	store_record(c, &what.peer, buf_bytes(&raw), NULL, NULL);
 	(void)set_entry(c, &raw);
 }
 
@@ -337,8 +382,7 @@ void contacts_learn(struct contacts *c, const struct identify_news *news)
 	contact_learn(&learned, &what, fresh, count);
 	what.learned = buf_bytes(&learned);
 	if (!bytes_eq(what.learned, e->c.learned) && contact_encode(&raw, &what) == 0) {
-		msgdb_put_record(
-			c->o.msgdb, MSGDB_RECORD_CONTACT, peer_id_bytes(&what.peer), buf_bytes(&raw), NULL, NULL);
+		store_record(c, &what.peer, buf_bytes(&raw), NULL, NULL);
 		(void)set_entry(c, &raw);
 	} else {
 		buf_deinit(&raw);
@@ -398,6 +442,28 @@ static size_t add_address(const struct contacts *c, struct maddr *addrs, size_t 
 	return count + 1;
 }
 
+/* A contact that uses one of this node's relays can be reached there by its peer ID alone. */
+static size_t add_own_relays(const struct contacts *c, struct maddr *addrs, size_t count, const struct peer_id *peer)
+{
+	struct maddr relays[CONTACTS_RELAYS_MAX], circuit;
+	const size_t relay_count = c->o.list_relays(c->o.arg, relays);
+	struct peer_id relay;
+
+	for (size_t i = 0; i < relay_count; i++) {
+		struct peer_id named;
+		bool is_listed = false;
+
+		if (!maddr_split_peer(&relays[i], &relay) || peer_id_eq(&relay, peer) ||
+			!swarm_find(c->o.swarm, &relay))
+			continue;
+		for (size_t k = 0; k < count; k++)
+			is_listed |= maddr_split_circuit(&addrs[k], NULL, &named) && peer_id_eq(&named, &relay);
+		if (!is_listed && maddr_to_circuit(&relays[i], &relay, &circuit) == 0)
+			addrs[count++] = circuit;
+	}
+	return count;
+}
+
 /* A dial without addresses fails at once, which starts the discovery. */
 static void dial(struct contacts *c, struct entry *e)
 {
@@ -412,6 +478,7 @@ static void dial(struct contacts *c, struct entry *e)
 		req.addr_count = add_address(c, addrs, req.addr_count, &learned[i]);
 	for (size_t i = 0; i < e->hint_count && i < CONTACTS_HINTS_MAX; i++)
 		req.addr_count = add_address(c, addrs, req.addr_count, &e->hints[i]);
+	req.addr_count = add_own_relays(c, addrs, req.addr_count, &e->c.peer);
 	e->dialled_at = loop_now(c->o.loop);
 	e->next_dial_at =
 		mono_add_ms(e->dialled_at, rng_jitter(swarm_rng(c->o.swarm), contact_retry_ms(e->failures++), 20));
@@ -536,7 +603,7 @@ static void on_loaded(void *arg, const struct msgdb_result *a)
 
 		if (contact_parse(a->rows[i].raw, &what) || find_entry(c, &what.peer)) /* added while loading */
 			continue;
-		like = contacts_find_by_name(c, what.name);
+		like = find_by_name(c, what.name);
 		if (like && like->added_ms > what.added_ms)
 			continue;
 		if (like)
@@ -558,7 +625,7 @@ struct contacts *contacts_new(const struct contacts_opts *o)
 
 	c->o = *o;
 	c->timer = TIMER(on_timer, c);
-	if (msgdb_exists(o->msgdb))
+	if (!o->is_for_participants && msgdb_exists(o->msgdb))
 		msgdb_list_records(o->msgdb, MSGDB_RECORD_CONTACT, on_loaded, c);
 	return c;
 }

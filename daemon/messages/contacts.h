@@ -3,18 +3,22 @@
  * messages.db.
  *
  * The node stays connected to the most recently active contacts, so that it knows whether they are online. Any other
- * contact is dialled while messages wait for it. Failed dials are repeated with the backoff of contact_retry_ms(). */
+ * contact is dialled while messages wait for it. Failed dials are repeated with the backoff of contact_retry_ms().
+ *
+ * The participants of groups (groups.h) are dialled in the same way, by a second table that is not stored. */
 #ifndef P2POS_MESSAGES_CONTACTS_H
 #define P2POS_MESSAGES_CONTACTS_H
 
 #include "daemon/net/dialer.h"
 #include "daemon/store/msgdb.h"
 #include "proto/cluster/core.h"
-#include "proto/messages/contact.h"
+#include "proto/messages/contact_invite.h"
 
 #define CONTACTS_MAX           10000 /* including removed ones that keep their name; then P2P_ERR_FULL */
 #define CONTACTS_DIALS_MAX     4     /* at once, to leave the dialer room for members; others wait for their turn */
 #define CONTACTS_WATCHED_MAX   64    /* kept connected; the least recently active one is replaced */
+#define CONTACTS_PARTICIPANTS_WATCHED_MAX 32    /* the same for the participants of groups */
+#define CONTACTS_RELAYS_MAX               2 /* of this node's own relays, through which a contact is dialled as well */
 #define CONTACTS_HINTS_MAX     4     /* unverified addresses of one contact; the oldest is replaced */
 #define CONTACTS_REDIAL_MS_MIN 5000  /* a new message shortens a longer backoff to this */
 
@@ -28,11 +32,16 @@ struct contacts_opts {
 	struct dialer *dialer;
 	const struct core *core;
 	struct msgdb *msgdb;
+	bool is_for_participants; /* nothing is stored, and contacts_name() puts a ~ before each name */
 	void *arg;
 	/* Called when the result of contacts_get_status() for `peer` has changed. */
 	void (*on_changed)(void *arg, const struct peer_id *peer);
+	/* Takes the place of on_changed in the table of participants. */
+	void (*on_participant_changed)(void *arg, const struct peer_id *peer);
 	/* The stored contacts have been read. */
 	void (*on_loaded)(void *arg);
+	/* Writes the addresses of this node's relays, each ending in /p2p/ID, and returns their number. */
+	size_t (*list_relays)(void *arg, struct maddr ret[CONTACTS_RELAYS_MAX]);
 	/* Called when a dial has failed, so that discovery can look for another address. */
 	void (*on_lost)(void *arg, const struct peer_id *peer);
 };
@@ -56,6 +65,9 @@ const struct contact *contacts_at(const struct contacts *c, size_t i);
 const char *contacts_name(const struct contacts *c, const struct peer_id *peer);
 /* Returns the error of the last dial, or 0 if it succeeded or there was none. */
 int contacts_error(const struct contacts *c, const struct peer_id *peer);
+/* The contact's last answer to this node's request. It is not stored, and contacts_put() resets it. */
+enum contact_answer contacts_get_answer(const struct contacts *c, const struct peer_id *peer);
+void contacts_set_answer(struct contacts *c, const struct peer_id *peer, enum contact_answer answer);
 
 /* Returns true if the node tries to stay connected to `peer`. Only then does a missing connection mean that the
  * contact is offline. */

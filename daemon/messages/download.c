@@ -95,11 +95,15 @@ void download_refuse(struct download *c, const char *why)
 
 static void refuse_for_disk_error(struct download *c, int err)
 {
-	download_refuse(c, err == P2P_ERR_FULL     ? "not enough disk space: 10% of the recipient's disk must stay free"
-			   : err == P2P_ERR_EXISTS ? "the recipient's inbox holds too many files with this name"
-			   : err == P2P_ERR_INVALID && is_directory(c)
-				   ? "the directory contains an entry that is not allowed"
-				   : "the recipient cannot write it to disk");
+	const char *why = FILES_UNWRITABLE;
+
+	if (err == P2P_ERR_FULL)
+		why = "not enough disk space; the recipient can free some, or lower its file.reserve";
+	else if (err == P2P_ERR_EXISTS)
+		why = "the recipient's inbox holds too many files with this name";
+	else if (err == P2P_ERR_INVALID && is_directory(c)) /* this must differ from ARCHIVE_OLD_REFUSAL */
+		why = "the archive contains an entry that is not allowed";
+	download_refuse(c, why);
 }
 
 /* ---- completion ---- */
@@ -203,9 +207,10 @@ static void report_name(struct download *c)
 static void publish_file(void *arg)
 {
 	struct download *c = arg;
+	const size_t room = sizeof(c->final_path);
 
-	c->err = is_directory(c) ? file_disk_unpack(c->fd, c->part, &c->offer, c->final_path, sizeof(c->final_path))
-				 : file_disk_publish(c->fd, c->part, &c->offer, c->final_path, sizeof(c->final_path));
+	c->err = is_directory(c) ? file_disk_unpack(c->fd, c->part, &c->offer, c->reserve_max, c->final_path, room)
+				 : file_disk_publish(c->fd, c->part, &c->offer, c->final_path, room);
 }
 
 static void on_published(void *arg)
@@ -462,7 +467,7 @@ static void open_part_file(void *arg)
 {
 	struct download *c = arg;
 
-	c->err = file_disk_open(c->part, c->offer.size, &c->fd, &c->found);
+	c->err = file_disk_open(c->part, c->offer.size, c->reserve_max, &c->fd, &c->found);
 }
 
 static void on_open(void *arg)
@@ -490,6 +495,7 @@ void download_start(
 	c->sources[0].c = c;
 	c->sources[0].peer = *from;
 	c->offer = *offer;
+	c->reserve_max = f->reserve_max;
 	c->fd = -1;
 	c->timer = TIMER(on_retry, c);
 	c->reported_at = MONO_ZERO;

@@ -37,6 +37,7 @@ struct download {
 	struct message_id id;
 	struct file_offer offer;
 	char part[FILES_PATH_MAX]; /* the path of the file until it is complete */
+	uint64_t reserve_max;      /* a copy of the setting, for the thread pool */
 	int fd;
 	enum file_progress found;
 	uint32_t count, pieces_stored;

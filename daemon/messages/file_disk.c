@@ -13,8 +13,6 @@
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 
-#define FREE_SHARE 10 /* a tenth of the disk stays free */
-
 int file_disk_error(void)
 {
 	return errno == ENOENT ? P2P_ERR_NOT_FOUND : errno == ENOSPC || errno == EDQUOT ? P2P_ERR_FULL : P2P_ERR_IO;
@@ -51,22 +49,23 @@ int file_disk_write_at(int fd, struct bytes what, uint64_t at)
 	return 0;
 }
 
-int file_disk_check_room(int fd, uint64_t size)
+int file_disk_check_room(int fd, uint64_t size, uint64_t reserve_max)
 {
 	struct statvfs v;
 
 	if (fstatvfs(fd, &v) != 0)
 		return P2P_ERR_IO;
-	if ((uint64_t)v.f_bavail * v.f_frsize < size + (uint64_t)v.f_blocks * v.f_frsize / FREE_SHARE)
+	if (!file_fits_disk(size, (uint64_t)v.f_bavail * v.f_frsize, (uint64_t)v.f_blocks * v.f_frsize, reserve_max))
 		return P2P_ERR_FULL;
 	return 0;
 }
 
 /* ---- spooled files ---- */
 
-int file_disk_new(char *path, uint64_t size, int *ret_fd)
+int file_disk_new(char *path, uint64_t size, uint64_t reserve_max, int *ret_fd)
 {
-	int fd = mkostemp(path, O_CLOEXEC), err = fd < 0 ? file_disk_error() : file_disk_check_room(fd, size);
+	int fd = mkostemp(path, O_CLOEXEC);
+	int err = fd < 0 ? file_disk_error() : file_disk_check_room(fd, size, reserve_max);
 
 	if (err && fd >= 0) {
 		(void)unlink(path);
@@ -134,7 +133,7 @@ int file_disk_read(int fd, uint64_t size, uint32_t number, bool is_nonblocking, 
 
 /* ---- incoming files ---- */
 
-int file_disk_open(const char *path, uint64_t size, int *ret_fd, enum file_progress *ret)
+int file_disk_open(const char *path, uint64_t size, uint64_t reserve_max, int *ret_fd, enum file_progress *ret)
 {
 	int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0640), err = fd < 0 ? file_disk_error() : 0;
 	struct stat st = {0};
@@ -143,7 +142,7 @@ int file_disk_open(const char *path, uint64_t size, int *ret_fd, enum file_progr
 		err = P2P_ERR_IO;
 	*ret = st.st_nlink > 1 ? FILE_PUBLISHED : (uint64_t)st.st_size == size ? FILE_PARTIAL : FILE_NOT_STARTED;
 	if (!err && *ret == FILE_NOT_STARTED) {
-		err = file_disk_check_room(fd, size);
+		err = file_disk_check_room(fd, size, reserve_max);
 		if (!err && size && posix_fallocate(fd, 0, (off_t)size) != 0)
 			err = P2P_ERR_FULL;
 		if (!err && ftruncate(fd, (off_t)size) != 0)

@@ -9,7 +9,7 @@
 /* ---- spooled files: the content, followed by the hash list ---- */
 
 /* Creates an empty file after checking that `size` bytes fit. `path` is a template that ends in XXXXXX. */
-int file_disk_new(char *path, uint64_t size, int *ret_fd);
+int file_disk_new(char *path, uint64_t size, uint64_t reserve_max, int *ret_fd);
 /* Syncs a spooled file, and computes its size and root hash from its hash list. Returns 0, P2P_ERR_INVALID,
  * P2P_ERR_NOT_FOUND or P2P_ERR_IO. */
 int file_disk_finish_spooled(const char *path, struct file_offer *ret);
@@ -29,8 +29,8 @@ enum file_progress {
 	FILE_PARTIAL,   /* some pieces may be stored */
 	FILE_PUBLISHED, /* it is complete and already has its final name */
 };
-/* Opens or creates the part file. Returns P2P_ERR_FULL if less than a tenth of the disk would stay free. */
-int file_disk_open(const char *path, uint64_t size, int *ret_fd, enum file_progress *ret);
+/* Opens or creates the part file. Returns P2P_ERR_FULL as file_disk_check_room() does. */
+int file_disk_open(const char *path, uint64_t size, uint64_t reserve_max, int *ret_fd, enum file_progress *ret);
 /* Hashes every piece, to find those that are already stored. */
 int file_disk_check(int fd, uint64_t size, const struct file_hash *list, bool *ret_stored);
 /* Appends piece `number`, from 1, of a partial or published file. Returns P2P_ERR_MISMATCH if it has been modified. */
@@ -49,7 +49,8 @@ int file_disk_publish(int fd, const char *path, const struct file_offer *offer, 
 
 /* Like file_disk_publish(), for an archive: the directory appears complete or not at all. P2P_ERR_INVALID if the
  * archive is malformed or has an entry that is not allowed. */
-int file_disk_unpack(int fd, const char *path, const struct file_offer *offer, char *ret_path, size_t room);
+int file_disk_unpack(
+	int fd, const char *path, const struct file_offer *offer, uint64_t reserve_max, char *ret_path, size_t room);
 /* Removes what file_disk_unpack() keeps beside `path` for a restart. */
 void file_disk_unpack_clean(const char *path);
 
@@ -57,8 +58,8 @@ void file_disk_unpack_clean(const char *path);
 int file_disk_error(void); /* translates errno */
 int file_disk_read_at(int fd, uint8_t *to, size_t len, uint64_t from);
 int file_disk_write_at(int fd, struct bytes what, uint64_t at);
-/* P2P_ERR_FULL if `size` more bytes would leave less than a tenth of the disk free. */
-int file_disk_check_room(int fd, uint64_t size);
+/* P2P_ERR_FULL if `size` more bytes would not leave the reserve of file_fits_disk() free. */
+int file_disk_check_room(int fd, uint64_t size, uint64_t reserve_max);
 /* Sets the modification time and the executable bit. */
 int file_disk_set_attributes(int fd, const struct file_attributes *a);
 

@@ -21,7 +21,7 @@
 
 struct unpacking {
 	int archive;
-	uint64_t size;
+	uint64_t size, reserve_max;
 	int inbox, root;
 	char staging[FILES_PATH_MAX + 8], marker[FILES_PATH_MAX + 8];
 	char name[FILE_STORED_MAX + 1];
@@ -65,9 +65,9 @@ static int create_entry(struct unpacking *u, const struct archive_entry *e, uint
 {
 	const struct file_attributes a = {
 		.kind = e->kind, .has_mtime = true, .mtime_ns = (uint64_t)e->mtime * 1000000000};
-	int fd, err = file_disk_check_room(u->root, e->size);
+	int fd, err = file_disk_check_room(u->root, e->size, u->reserve_max);
 
-	if (err)
+	if (err || e->target[0])
 		return err;
 	if (e->kind == FILE_DIRECTORY)
 		return mkdirat(u->root, e->path, 0750) == 0 ? 0 : translate_create_error();
@@ -86,13 +86,39 @@ static int create_entry(struct unpacking *u, const struct archive_entry *e, uint
 	return close(fd) != 0 && !err ? file_disk_error() : err;
 }
 
-/* This needs its own pass, because creating an entry changes the time of its directory. */
-static int set_directory_time(struct unpacking *u, const struct archive_entry *e, uint64_t content_at)
+static bool is_below_directories(const struct unpacking *u, const char *path)
+{
+	char parent[ARCHIVE_PATH_MAX + 1];
+	struct stat st;
+
+	for (const char *slash = strchr(path, '/'); slash; slash = strchr(slash + 1, '/')) {
+		(void)snprintf(parent, sizeof(parent), "%.*s", (int)(slash - path), path);
+		if (fstatat(u->root, parent, &st, AT_SYMLINK_NOFOLLOW) != 0 || !S_ISDIR(st.st_mode))
+			return false;
+	}
+	return true;
+}
+
+/* Links are created last, so that no file is written through one. A link below another link would be at a different
+ * depth than its path says, and could then point outside. */
+static int create_link(struct unpacking *u, const struct archive_entry *e, uint64_t content_at)
+{
+	(void)content_at;
+	if (!e->target[0])
+		return 0;
+	if (!is_below_directories(u, e->path))
+		return P2P_ERR_INVALID;
+	return symlinkat(e->target, u->root, e->path) == 0 ? 0 : translate_create_error();
+}
+
+/* Sets the time of a directory or link. This needs its own pass, because creating an entry changes the time of its
+ * directory. */
+static int set_time(struct unpacking *u, const struct archive_entry *e, uint64_t content_at)
 {
 	const struct timespec times[2] = {{.tv_nsec = UTIME_OMIT}, {.tv_sec = (time_t)e->mtime}};
 
 	(void)content_at;
-	if (e->kind != FILE_DIRECTORY)
+	if (e->kind != FILE_DIRECTORY && !e->target[0])
 		return 0;
 	return utimensat(u->root, e->path, times, AT_SYMLINK_NOFOLLOW) == 0 ? 0 : file_disk_error();
 }
@@ -134,7 +160,9 @@ static int fill_staging(struct unpacking *u, const struct file_attributes *a)
 		return file_disk_error();
 	err = visit_entries(u, create_entry);
 	if (!err)
-		err = visit_entries(u, set_directory_time);
+		err = visit_entries(u, create_link);
+	if (!err)
+		err = visit_entries(u, set_time);
 	if (!err)
 		err = file_disk_set_attributes(u->root, a);
 	if (!err && syncfs(u->root) != 0) /* one flush instead of one for each file */
@@ -178,7 +206,8 @@ static int unpack_once(struct unpacking *u, const struct file_offer *offer)
 	return err;
 }
 
-int file_disk_unpack(int fd, const char *path, const struct file_offer *offer, char *ret_path, size_t room)
+int file_disk_unpack(
+	int fd, const char *path, const struct file_offer *offer, uint64_t reserve_max, char *ret_path, size_t room)
 {
 	const int dir_len = (int)(strrchr(path, '/') - path);
 	struct unpacking *u = unpacking_new(path);
@@ -186,6 +215,7 @@ int file_disk_unpack(int fd, const char *path, const struct file_offer *offer, c
 
 	u->archive = fd;
 	u->size = offer->size;
+	u->reserve_max = reserve_max;
 	(void)snprintf(ret_path, room, "%.*s/", dir_len, path);
 	u->inbox = open(ret_path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	err = u->inbox < 0 ? file_disk_error() : unpack_once(u, offer);

@@ -209,6 +209,12 @@ static bool reserve_quota(struct offer_scan *l, const struct peer_id *from, uint
 	return true;
 }
 
+static bool needs_approval(const struct files *f, const struct peer_id *from)
+{
+	return f->accept == FILE_ACCEPT_ASK ||
+	       (f->accept == FILE_ACCEPT_CONTACTS && f->o.is_participant(f->o.arg, from));
+}
+
 static void process_offer(struct offer_scan *l, const struct message *m)
 {
 	struct files *f = l->f;
@@ -228,15 +234,18 @@ static void process_offer(struct offer_scan *l, const struct message *m)
 	else if (download_exists(f, &m->id) || (!is_accepted && codes_is_claiming(f, &m->from)))
 		return;
 	else if (f->accept == FILE_ACCEPT_OFF && !is_accepted)
-		files_refuse(f, &m->id, &m->from, &offer, "the recipient does not accept files");
+		files_refuse(f, &m->id, &m->from, &offer,
+			"the recipient does not accept files; it can set file.accept to members, contacts or ask");
 	else if (f->accept == FILE_ACCEPT_MEMBERS && !is_accepted && !core_is_member(f->o.core, &m->from))
-		files_refuse(f, &m->id, &m->from, &offer, "the recipient accepts files only from cluster members");
-	else if ((f->accept == FILE_ACCEPT_ASK && !is_accepted) || f->download_count >= FILES_DOWNLOADS_MAX)
+		files_refuse(f, &m->id, &m->from, &offer,
+			"the recipient accepts files only from cluster members; "
+			"it can set file.accept to contacts or ask");
+	else if ((needs_approval(f, &m->from) && !is_accepted) || f->download_count >= FILES_DOWNLOADS_MAX)
 		return; /* a later scan starts it */
 	else if (!swarm_find(f->o.swarm, &m->from) && !is_ours)
 		f->o.on_wanted(f->o.arg, &m->from);
 	else if (files_make_dir(f->inbox))
-		files_refuse(f, &m->id, &m->from, &offer, "the recipient cannot write it to disk");
+		files_refuse(f, &m->id, &m->from, &offer, FILES_UNWRITABLE);
 	else
 		download_start(f, &m->id, &m->from, &offer);
 }
@@ -303,20 +312,23 @@ static void on_accepted(void *arg, const struct msgdb_result *a)
 	files_process_offers(f);
 }
 
-enum files_stage files_stage(const struct files *f, const struct message_id *id, uint64_t *ret_stored)
+enum files_stage files_stage(const struct files *f, const struct message *offer, uint64_t *ret_stored)
 {
+	const struct message_id *id = &offer->id;
+
 	if (download_exists(f, id)) {
 		*ret_stored = download_get_progress(f, id);
 		return FILES_ACTIVE;
 	}
-	return f->accept == FILE_ACCEPT_ASK && find_accepted(f, id) == f->accepted_count ? FILES_NEEDS_APPROVAL
+	return needs_approval(f, &offer->from) && find_accepted(f, id) == f->accepted_count ? FILES_NEEDS_APPROVAL
 											 : FILES_QUEUED;
 }
 
 /* ---- lifecycle ---- */
 
-void files_configure(struct files *f, enum file_accept accept, const char *inbox)
+void files_configure(struct files *f, enum file_accept accept, const char *inbox, uint32_t reserve_mib)
 {
+	f->reserve_max = (uint64_t)reserve_mib << 20;
 	f->accept = accept;
 	(void)snprintf(
 		f->inbox, sizeof(f->inbox), "%s%s%s", *inbox == '/' ? "" : f->o.dir, *inbox == '/' ? "" : "/", inbox);
@@ -328,6 +340,11 @@ void files_configure(struct files *f, enum file_accept accept, const char *inbox
 static bool is_report(const char *topic)
 {
 	return strcmp(topic, FILE_STORED_TOPIC) == 0 || strcmp(topic, OUTCOME_TOPIC) == 0;
+}
+
+uint64_t files_reserve(const struct files *f)
+{
+	return f->reserve_max;
 }
 
 const char *files_inbox(const struct files *f)
@@ -367,7 +384,7 @@ struct files *files_new(const struct files_opts *o)
 		f->jobs++;
 		msgdb_list_records(messenger_db(o->messenger), MSGDB_RECORD_FILE, on_accepted, f);
 	}
-	files_configure(f, o->accept, o->inbox);
+	files_configure(f, o->accept, o->inbox, o->reserve_mib);
 	spool_open(f);
 	return f;
 }

@@ -47,10 +47,13 @@ struct files_opts {
 	const char *dir; /* the data directory */
 	enum file_accept accept;
 	const char *inbox; /* copied */
+	uint32_t reserve_mib;
 	void *arg;
 	void (*on_news)(void *arg, const struct files_event *event);
 	/* Called when a download needs a connection to `from`. */
 	void (*on_wanted)(void *arg, const struct peer_id *from);
+	/* Returns true if this node knows `peer` only from a group. */
+	bool (*is_participant)(void *arg, const struct peer_id *peer);
 };
 
 /* Registers the protocol and resumes unfinished transfers. */
@@ -58,8 +61,11 @@ struct files *files_new(const struct files_opts *o);
 /* Call it before streams_free() and messenger_free(). Accepts NULL. */
 void files_free(struct files *f);
 
-/* Applies the settings file.accept and msg.inbox. A running download stays in the inbox in which it began. */
-void files_configure(struct files *f, enum file_accept accept, const char *inbox);
+/* Applies the settings file.accept, msg.inbox and file.reserve. A running download keeps its inbox and reserve. */
+void files_configure(struct files *f, enum file_accept accept, const char *inbox, uint32_t reserve_mib);
+
+/* The setting file.reserve, in bytes. */
+uint64_t files_reserve(const struct files *f);
 
 /* The path of the inbox; borrowed. */
 const char *files_inbox(const struct files *f);
@@ -110,6 +116,6 @@ enum files_stage {
 	FILES_QUEUED,         /* it waits for its sender or for a free download slot */
 	FILES_ACTIVE,
 };
-enum files_stage files_stage(const struct files *f, const struct message_id *id, uint64_t *ret_stored);
+enum files_stage files_stage(const struct files *f, const struct message *offer, uint64_t *ret_stored);
 
 #endif

@@ -165,20 +165,28 @@ static void switch_mailbox(struct forwarder *b, const struct peer_id *to, const 
 
 /* ---- routes ---- */
 
-/* If `to` is online but reachable only through another member, that member comes first, because it is the only one
- * that is known to reach `to`. */
-size_t forwarder_find_mailboxes(
+size_t forwarder_rank_mailboxes(
 	const struct forwarder *b, const struct peer_id *to, struct peer_id ret[MAILBOX_NODES_MAX])
 {
 	const struct snapshot *list = core_snapshot(b->m->o.core);
-	size_t count = list ? list->member_count : 0, found, reached = 0;
+	size_t count = list ? list->member_count : 0, found;
 	struct peer_id *members = xcalloc(count + 1, sizeof(*members));
-	struct core_member m = {0};
 
 	for (size_t i = 0; i < count; i++)
 		members[i] = list->members[i].peer;
 	found = core_is_member(b->m->o.core, to) ? mailbox_rank_nodes(to, members, count, ret) : 0;
 	free(members);
+	return found;
+}
+
+/* If `to` is online but reachable only through another member, that member comes first, because it is the only one
+ * that is known to reach `to`. */
+size_t forwarder_find_mailboxes(
+	const struct forwarder *b, const struct peer_id *to, struct peer_id ret[MAILBOX_NODES_MAX])
+{
+	size_t found = forwarder_rank_mailboxes(b, to, ret), reached = 0;
+	struct core_member m = {0};
+
 	if (found && core_member_get(b->m->o.core, to, loop_wall(b->m->o.loop), now(b), &m) && m.online &&
 		messenger_can_reach(b->m, &m.forwarder))
 		found = mailbox_prefer_node(&m.forwarder, ret, found);
@@ -367,6 +375,8 @@ static enum message_refusal handle_hold(void *arg, const struct message *m, msgd
 	int64_t life = m->expires_ms - messenger_unix_ms(b->m);
 	enum message_refusal refusal;
 
+	if (m->is_reply)
+		return withdrawal_handle_request(b->m, m, on_stored, stored_arg);
 	if (sealed_parse_hold(m->body, &on.to, &on.body) || !sealed_is_wrapped_id(&m->id))
 		return MESSAGE_INVALID;
 	refusal = acceptance_check_hold(&(struct acceptance_hold){.self = get_self(b),

@@ -7,6 +7,7 @@
 #include "daemon/sys/log.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
+#include "proto/base/unicode.h"
 
 #define LEFT_BYTES 8 /* the bit mask `left`, which precedes the signed list on disk */
 
@@ -19,7 +20,8 @@ struct groups {
 	struct messenger *messenger;
 	const struct key_pair *identity;
 	const struct core *core;
-	const struct contacts *contacts;
+	struct contacts *contacts;
+	struct contacts *participants; /* beyond CONTACTS_MAX, further ones are left out */
 	struct peer_id self;
 	struct stored_group *all;
 	size_t count;
@@ -55,7 +57,7 @@ static size_t find_named(const struct groups *g, struct bytes name, bool inside,
 	size_t found = 0;
 
 	for (size_t i = 0; i < g->count; i++)
-		if (bytes_eq(bytes_str(g->all[i].group.name), name) &&
+		if (unicode_equals(bytes_str(g->all[i].group.name), name) &&
 			is_in_cluster(g, &g->all[i].group.creator) == inside) {
 			*ret = &g->all[i].group;
 			found++;
@@ -75,6 +77,99 @@ int groups_find(const struct groups *g, struct bytes word, const struct group_li
 	if (!*ret) /* a contact cannot make the name of a cluster's group ambiguous */
 		found = find_named(g, word, false, ret);
 	return found > 1 ? P2P_ERR_EXISTS : *ret ? 0 : P2P_ERR_NOT_FOUND;
+}
+
+/* ---- participants ---- */
+
+static enum group_creator classify_creator(const struct groups *g, const struct peer_id *creator)
+{
+	if (peer_id_eq(creator, &g->self))
+		return GROUP_BY_SELF;
+	if (core_is_member(g->core, creator))
+		return GROUP_BY_MEMBER;
+	return contacts_get_status(g->contacts, creator) == CONTACTS_KNOWN ? GROUP_BY_CONTACT : GROUP_BY_OTHER;
+}
+
+/* Returns true if `peer` is a participant of `h`. Without an introduction, `ret` has only the peer ID. */
+static bool find_participant(
+	const struct groups *g, const struct stored_group *h, const struct peer_id *peer, struct contact *ret)
+{
+	*ret = (struct contact){.peer = *peer};
+	return group_has(&h->group, peer) && !is_in_cluster(g, peer) &&
+	       contacts_get_status(g->contacts, peer) == CONTACTS_UNKNOWN &&
+	       group_admits(
+		       classify_creator(g, &h->group.creator), group_find_introduction(buf_bytes(&h->list), peer, ret));
+}
+
+bool groups_is_participant(const struct groups *g, const struct peer_id *peer, const struct message_id *id)
+{
+	const struct stored_group *h;
+	struct contact unused;
+
+	if (!contacts_get(g->participants, peer))
+		return false;
+	h = id ? find_group(g, id) : NULL;
+	return !id || (h && find_participant(g, h, peer, &unused));
+}
+
+struct contacts *groups_participants(const struct groups *g)
+{
+	return g->participants;
+}
+
+struct contacts *groups_find_table(const struct groups *g, const struct peer_id *peer)
+{
+	return contacts_get(g->participants, peer) ? g->participants : g->contacts;
+}
+
+static void add_participant(struct groups *g, const struct contact *introduced)
+{
+	const struct contact *old = contacts_get(g->participants, &introduced->peer);
+	struct contact what = old ? *old : (struct contact){.peer = introduced->peer};
+	char id[PEER_ID_TEXT_SIZE], address[sizeof("/p2p/") + PEER_ID_TEXT_SIZE];
+	struct maddr addrs[CONTACT_LEARNED_MAX];
+	const size_t count = contact_learned(introduced, addrs);
+
+	(void)snprintf(address, sizeof(address), "/p2p/%s", peer_id_text(&introduced->peer, id));
+	what.address = bytes_str(address);
+	what.name = introduced->name;
+	/* The creator of another group cannot rename a participant. */
+	if (!old || (!old->name.len && what.name.len))
+		(void)contacts_put(g->participants, &what, &introduced->peer, NULL, NULL);
+	for (size_t i = 0; i < count && i < GROUP_ADDRS_MAX; i++)
+		contacts_add_hint(g->participants, &introduced->peer, &addrs[i]);
+}
+
+/* Adds, updates or removes one participant. */
+static void review_peer(struct groups *g, const struct peer_id *peer)
+{
+	struct contact introduced;
+	bool is_participant = false;
+
+	for (size_t i = 0; i < g->count; i++)
+		if (find_participant(g, &g->all[i], peer, &introduced)) {
+			add_participant(g, &introduced);
+			is_participant = true;
+		}
+	if (!is_participant && contacts_get(g->participants, peer))
+		contacts_drop(g->participants, peer, NULL, NULL);
+}
+
+/* `list` may be a former list, or that of a group that no longer exists. */
+static void review_list(struct groups *g, const struct group_list *list)
+{
+	for (size_t i = 0; i < list->count; i++)
+		if (contacts_get(g->participants, &list->members[i]) || !groups_can_reach(g, &list->members[i]))
+			review_peer(g, &list->members[i]);
+}
+
+void groups_review(struct groups *g, const struct peer_id *changed)
+{
+	for (size_t i = 0; i < g->count; i++)
+		if (!changed || peer_id_eq(changed, &g->all[i].group.creator))
+			review_list(g, &g->all[i].group);
+	if (changed)
+		review_peer(g, changed);
 }
 
 /* ---- storage ---- */
@@ -130,6 +225,7 @@ static void on_loaded(void *arg, const struct msgdb_result *a)
 			group.left |= (uint64_t)raw.at[k] << (8 * k);
 		(void)set_group(g, &group, bytes_from(raw, LEFT_BYTES));
 	}
+	groups_review(g, NULL);
 }
 
 /* ---- outgoing changes ---- */
@@ -164,12 +260,16 @@ static void notify_members(struct groups *g, const struct group_list *recipients
 static void publish_list(
 	struct groups *g, const struct group_list *was, struct group_list *next, msgdb_fn *fn, void *arg)
 {
-	struct buf list = BUF_INIT;
+	struct buf list = BUF_INIT, introductions = BUF_INIT;
 	struct message m = {0};
 	struct stored_group *h;
 
 	next->number++;
-	group_encode(&list, next, g->identity);
+	for (size_t i = 0; i < next->count; i++)
+		if (!is_in_cluster(g, &next->members[i]) && groups_can_reach(g, &next->members[i]))
+			group_introduce(&introductions, contacts_get(g->contacts, &next->members[i]));
+	group_encode(&list, next, buf_bytes(&introductions), g->identity);
+	buf_deinit(&introductions);
 	m.body = buf_bytes(&list);
 	h = set_group(g, next, m.body);
 	if (next->count)
@@ -229,6 +329,7 @@ void groups_leave(struct groups *g, const struct message_id *id, msgdb_fn *fn, v
 	}
 	delete_group(g, h, fn, arg);
 	notify_members(g, &was, NULL, &m);
+	review_list(g, &was); /* the participants learn of it from the creator's next list */
 }
 
 /* ---- incoming changes ---- */
@@ -258,6 +359,7 @@ static enum message_refusal handle_leave(
 		publish_list(g, &was, &next, on_stored, stored_arg);
 	} else {
 		store_group(g, h, on_stored, stored_arg);
+		review_peer(g, &m->from);
 	}
 	return MESSAGE_NONE;
 }
@@ -267,7 +369,7 @@ static bool accepts_from_contact(const struct groups *g, const struct peer_id *f
 {
 	size_t own = 0, outside = 0;
 
-	if (!peer_id_eq(from, &list->creator))
+	if (!peer_id_eq(from, &list->creator) || !groups_can_reach(g, from))
 		return false;
 	for (size_t i = 0; i < g->count; i++) {
 		own += peer_id_eq(&g->all[i].group.creator, from);
@@ -279,7 +381,7 @@ static bool accepts_from_contact(const struct groups *g, const struct peer_id *f
 static enum message_refusal handle_message(void *arg, const struct message *m, msgdb_fn *on_stored, void *stored_arg)
 {
 	struct groups *g = arg;
-	struct group_list next;
+	struct group_list next, was = {0};
 	struct stored_group *h;
 
 	if (!g->is_loaded)
@@ -295,21 +397,29 @@ static enum message_refusal handle_message(void *arg, const struct message *m, m
 		return acknowledge_now(on_stored, stored_arg);
 	if (!h && g->count == GROUPS_MAX)
 		return MESSAGE_DENIED;
+	if (h)
+		was = h->group;
 	h = set_group(g, &next, m->body);
 	if (group_has(&next, &g->self))
 		store_group(g, h, on_stored, stored_arg);
 	else
 		delete_group(g, h, on_stored, stored_arg);
+	review_list(g, &was);
+	review_list(g, &next);
 	return MESSAGE_NONE;
 }
 
 /* ---- lifecycle ---- */
 
 struct groups *groups_new(struct messenger *messenger, const struct key_pair *identity, const struct core *core,
-	const struct contacts *contacts)
+	struct contacts *contacts, const struct contacts_opts *dialling)
 {
 	struct groups *g = xcalloc(1, sizeof(*g));
+	struct contacts_opts o = *dialling;
 
+	o.is_for_participants = true;
+	o.on_changed = o.on_participant_changed;
+	g->participants = contacts_new(&o);
 	g->messenger = messenger;
 	g->identity = identity;
 	g->core = core;
@@ -328,6 +438,7 @@ void groups_free(struct groups *g)
 		return;
 	for (size_t i = 0; i < g->count; i++)
 		buf_deinit(&g->all[i].list);
+	contacts_free(g->participants);
 	free(g->all);
 	free(g);
 }

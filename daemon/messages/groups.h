@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* groups.h: the groups to which this node belongs (proto/messages/group.h). It stores their lists, and sends changes
- * to the other members. */
+ * to the other members. It keeps a table of the participants, which are the nodes that this node knows only from a
+ * group. */
 #ifndef P2POS_MESSAGES_GROUPS_H
 #define P2POS_MESSAGES_GROUPS_H
 
@@ -14,11 +15,18 @@
 
 struct groups;
 
-/* All arguments are borrowed. */
+/* All arguments are borrowed. `dialling` is copied for the table of participants. */
 struct groups *groups_new(struct messenger *messenger, const struct key_pair *identity, const struct core *core,
-	const struct contacts *contacts);
+	struct contacts *contacts, const struct contacts_opts *dialling);
 /* Returns true if `peer` is this node, a member, or a contact that is not blocked. */
 bool groups_can_reach(const struct groups *g, const struct peer_id *peer);
+/* Returns true if `peer` is a participant of the group `id`, or of any group if that is NULL. */
+bool groups_is_participant(const struct groups *g, const struct peer_id *peer, const struct message_id *id);
+struct contacts *groups_participants(const struct groups *g);
+/* Returns the table of participants if it has `peer`, and otherwise the table of contacts. */
+struct contacts *groups_find_table(const struct groups *g, const struct peer_id *peer);
+/* Updates the participants after the contact `changed`, or the membership if that is NULL, has changed. */
+void groups_review(struct groups *g, const struct peer_id *changed);
 /* Call it after messenger_free(), whose last callbacks use it. Accepts NULL. */
 void groups_free(struct groups *g);
 

@@ -114,7 +114,10 @@ static void on_stored(void *arg, const struct msgdb_result *a)
 	if (r->i) {
 		list_remove(&r->node);
 		r->i->arrival_count--;
-		queue_ack(r->i, &r->id, a->err ? MESSAGE_FULL : MESSAGE_NONE);
+		queue_ack(r->i, &r->id,
+			a->err == P2P_ERR_STALE ? MESSAGE_EXPIRED
+			: a->err                ? MESSAGE_FULL
+						: MESSAGE_NONE);
 	}
 	if (!a->err && a->is_new && !r->is_quiet)
 		r->m->o.on_news(r->m->o.arg, &event);
@@ -186,6 +189,8 @@ static struct acceptance_context describe_arrival(const struct messenger *m, con
 	return (struct acceptance_context){.self = swarm_self(m->o.swarm),
 		.now_ms = messenger_unix_ms(m),
 		.is_from_member = core_is_member(m->o.core, &msg->from),
+		.is_from_participant = m->o.is_participant(m->o.arg, &msg->from, NULL),
+		.is_in_shared_group = msg->has_group && m->o.is_participant(m->o.arg, &msg->from, &msg->group),
 		.is_control = find_topic(m, msg->topic) != NULL};
 }
 

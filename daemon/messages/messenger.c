@@ -91,6 +91,8 @@ static void report_outcome(
 	char text[MESSAGE_ID_TEXT_SIZE];
 
 	summaries_compare_later(m->summaries, peer);
+	if (withdrawal_on_answer(m, id, why))
+		return;
 	if (why)
 		log_info("MESSAGE", "message_dead", kv_text("id", message_id_text(id, text)), kv_peer("peer_id", peer),
 			kv_text("reason", message_refusal_name(why)));
@@ -421,6 +423,7 @@ struct messenger *messenger_new(const struct messenger_opts *o)
 	m->timer = TIMER(on_timer, m);
 	m->maintenance = TIMER(on_maintenance, m);
 	list_init(&m->inbounds);
+	list_init(&m->withdrawals);
 	(void)streams_serve(o->streams, PROTOCOL_MESSAGE, messenger_accept_stream, m);
 	m->forwarder = forwarder_new(m);
 	m->summaries = summaries_new(m);
@@ -438,6 +441,7 @@ void messenger_free(struct messenger *m)
 		return;
 	/* The database goes first, because its last callbacks use everything else. Requests that they make fail. */
 	msgdb_free(m->msgdb);
+	withdrawals_free(m);
 	messenger_free_outbounds(m);
 	messenger_free_inbounds(m);
 	loop_timer_stop(m->o.loop, &m->timer);

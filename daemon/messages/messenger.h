@@ -10,6 +10,7 @@
 #include "daemon/net/streams.h"
 #include "daemon/store/msgdb.h"
 #include "proto/cluster/core.h"
+#include "proto/messages/mailbox_route.h"
 
 /* Messages of one stream that wait for the disk. Beyond this the stream is reset, and the peer sends them again. */
 #define MESSENGER_ARRIVALS_MAX 1000
@@ -39,6 +40,10 @@ struct messenger_opts {
 	void (*on_news)(void *arg, const struct messenger_event *event);
 	/* Called when a message is queued for a peer that is not reachable. */
 	void (*on_waiting)(void *arg, const struct peer_id *to);
+	/* Returns true if `peer` is a participant (groups.h) of `group`, or of any group if that is NULL. */
+	bool (*is_participant)(void *arg, const struct peer_id *peer, const struct message_id *group);
+	/* Returns true if `peer` may be about to learn of this node, so that its first refusals are not final. */
+	bool (*is_being_introduced)(void *arg, const struct peer_id *peer);
 };
 
 /* Creates the messenger and registers its protocols. */
@@ -83,6 +88,24 @@ int messenger_send_signed(struct messenger *m, struct bytes made, messenger_stor
 void messenger_mark_read(struct messenger *m, const struct message_id *id, msgdb_fn *fn, void *arg);
 /* Queues a dead message again. P2P_ERR_STALE if it has expired or was cancelled, because it could never arrive. */
 void messenger_retry(struct messenger *m, const struct message_id *id, msgdb_fn *fn, void *arg);
+
+#define MESSENGER_WITHDRAW_MS 30000 /* a mailbox node that has not responded by then is reported as unconfirmed */
+
+/* The message will never arrive if neither `may_have_arrived` nor `unconfirmed_count` is set. */
+struct messenger_withdrawal {
+	/* 0, P2P_ERR_NOT_FOUND, P2P_ERR_STORAGE, P2P_ERR_STALE if the message is no longer queued, or P2P_ERR_INVALID
+	 * if it is an incoming message, a file offer or a control message. */
+	int err;
+	struct message_id id;
+	struct peer_id to;
+	bool may_have_arrived; /* it was sent without an acknowledgement, or a mailbox node has forwarded it */
+	struct peer_id unconfirmed[MAILBOX_NODES_MAX + 1]; /* mailbox nodes that may still have a copy */
+	size_t unconfirmed_count;
+};
+typedef void messenger_withdrawn_fn(void *arg, const struct messenger_withdrawal *result);
+/* Marks the queued message that `q` finds as cancelled, and asks the mailbox nodes to delete their copies. `fn` is
+ * called once. */
+void messenger_withdraw(struct messenger *m, const struct msgdb_query *q, messenger_withdrawn_fn *fn, void *arg);
 
 /* Returns the database, for queries and records. */
 struct msgdb *messenger_db(struct messenger *m);

@@ -33,6 +33,7 @@ struct messenger {
 	bool has_backlogs;          /* the backlog from before the start has been loaded */
 	struct outbound *outbounds; /* by peer: connected peers that support messages */
 	struct list inbounds;       /* struct inbound: streams that peers have opened */
+	struct list withdrawals;    /* struct withdrawal: those that wait for mailbox nodes */
 	struct forwarder *forwarder;
 	struct summaries *summaries;
 	struct inbound *own;   /* for messages from this node to itself; NULL until the first */
@@ -74,7 +75,18 @@ void forwarder_maintain(struct forwarder *b);
 /* Returns the number of connected mailbox nodes of `to`. */
 size_t forwarder_find_mailboxes(
 	const struct forwarder *b, const struct peer_id *to, struct peer_id ret[MAILBOX_NODES_MAX]);
+/* Returns the number of mailbox nodes of `to`, including this node and those that are not connected. */
+size_t forwarder_rank_mailboxes(
+	const struct forwarder *b, const struct peer_id *to, struct peer_id ret[MAILBOX_NODES_MAX]);
 void forwarder_send_keys(struct forwarder *b, const struct peer_id *to, const struct seal_keys *keys);
+
+/* withdrawal.c */
+/* Handles a request to delete a mailbox copy, like a messenger_topic_fn. */
+enum message_refusal withdrawal_handle_request(
+	struct messenger *m, const struct message *request, msgdb_fn *on_stored, void *stored_arg);
+/* Reports that the sent message `id` is delivered or dead. Returns true if it was such a request. */
+bool withdrawal_on_answer(struct messenger *m, const struct message_id *id, enum message_refusal why);
+void withdrawals_free(struct messenger *m);
 
 /* prekey_secrets.c */
 struct secrets *secrets_new(struct messenger *m);

@@ -11,6 +11,7 @@
 #define IDLE_MS      120000 /* an idle stream is closed; the next message opens another */
 #define RETRY_MS_MIN 100    /* the backoff after a stream fails; it quadruples with each failure */
 #define RETRY_MS_MAX 60000
+#define INTRODUCTION_RETRIES 4 /* 8.5 s; a peer that still does not know this node then denies the messages */
 
 /* A connected peer that supports the message protocol. */
 struct outbound {
@@ -166,12 +167,14 @@ static void on_gone(struct stream *s, int err)
 {
 	struct outbound *l = stream_user(s);
 	bool was_idle = l->unanswered == 0;
+	const bool may_retry = l->failures < INTRODUCTION_RETRIES && l->m->o.is_being_introduced(l->m->o.arg, &l->peer);
 
 	l->s = NULL;
 	reset_stream(l);
 	if (was_idle)
 		return;
-	if (err == P2P_ERR_UNSUPPORTED && !core_is_member(l->m->o.core, &l->peer)) { /* we are not its contact */
+	if (err == P2P_ERR_UNSUPPORTED && !may_retry && !core_is_member(l->m->o.core, &l->peer)) {
+		/* This node is not its contact. */
 		delivery_on_denied(l->m->delivery, &l->peer, loop_now(l->m->o.loop));
 		messenger_schedule_delivery(l->m);
 		return;

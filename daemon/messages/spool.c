@@ -17,7 +17,7 @@
 struct spool_job {
 	struct files *f;
 	char path[FILES_PATH_MAX], kept[FILES_PATH_MAX];
-	uint64_t size;
+	uint64_t size, reserve_max;
 	struct file_offer offer;
 	int fd, err;
 	files_created_fn *on_created;
@@ -29,7 +29,7 @@ static void create_file(void *arg)
 {
 	struct spool_job *m = arg;
 
-	m->err = file_disk_new(m->path, m->size, &m->fd);
+	m->err = file_disk_new(m->path, m->size, m->reserve_max, &m->fd);
 }
 
 static void on_created(void *arg)
@@ -56,6 +56,7 @@ void files_create(struct files *f, uint64_t size, files_created_fn *fn, void *ar
 	f->has_spool = true;
 	m->f = f;
 	m->size = size + file_pieces(size) * sizeof(struct file_hash);
+	m->reserve_max = f->reserve_max;
 	m->on_created = fn;
 	m->arg = arg;
 	(void)snprintf(m->path, sizeof(m->path), "%s/" FILES_SPOOL_DIR "/" NEW_NAME "XXXXXX", f->o.dir);

@@ -174,6 +174,7 @@ enum msgdb_record_kind {
 	MSGDB_RECORD_FILE,          /* an offer that a user has accepted, or a download code of this node */
 	MSGDB_RECORD_KEYS,          /* prekeys of another member, for which this node is a mailbox node */
 	MSGDB_RECORD_FALLBACK = 16, /* the secret of a fallback key of this node */
+	MSGDB_RECORD_INVITATIONS,   /* the invitations to become a contact of this node, in one record */
 };
 #define MSGDB_KEY_MAX 64
 /* Creates or replaces a record. An empty `value` deletes it, and `is_new` then says whether it existed. */

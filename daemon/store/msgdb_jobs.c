@@ -32,10 +32,13 @@ static const char version_2[] =
 	"CREATE TRIGGER messages_gone AFTER DELETE ON messages BEGIN DELETE FROM bodies WHERE number=old.number;END;"
 	"PRAGMA user_version=2;";
 
+#define CREATE_RECORDS                                                                                                 \
+	"CREATE TABLE IF NOT EXISTS records(kind INTEGER NOT NULL,key BLOB NOT NULL,value BLOB NOT NULL,"              \
+	"PRIMARY KEY(kind,key)) WITHOUT ROWID;"
+
 /* These additions need no new schema version, because earlier releases ignore them. */
 static const char additions[] =
-	"CREATE TABLE IF NOT EXISTS records(kind INTEGER NOT NULL,key BLOB NOT NULL,value BLOB NOT NULL,"
-	"PRIMARY KEY(kind,key)) WITHOUT ROWID;"
+	CREATE_RECORDS
 	/* The IDs of incoming messages that were deleted before they expired. */
 	"CREATE TABLE IF NOT EXISTS tombstones(id BLOB PRIMARY KEY,expires INTEGER NOT NULL) WITHOUT ROWID;"
 	"CREATE INDEX IF NOT EXISTS tombstones_by_expiry ON tombstones(expires);"
@@ -272,6 +275,30 @@ static int open_db(struct msgdb_conn *db, const char *path)
 	}
 	if (rc != SQLITE_OK)
 		msgdb_close_conn(db);
+	return rc;
+}
+
+int msgdb_copy_contacts(const char *from, const char *to)
+{
+	char *copy =
+		sqlite3_mprintf("ATTACH %Q AS live;INSERT INTO main.records SELECT kind,key,value FROM live.records "
+				"WHERE kind IN(%d,%d)",
+			from, MSGDB_RECORD_CONTACT, MSGDB_RECORD_GROUP);
+	char *create = sqlite3_mprintf(
+		"PRAGMA page_size=%d;PRAGMA journal_mode=OFF;PRAGMA synchronous=OFF;" CREATE_RECORDS, PAGE_BYTES);
+	sqlite3 *db = NULL;
+	struct stat st;
+	int rc = copy && create ? sqlite3_open(to, &db) : SQLITE_NOMEM;
+
+	if (rc == SQLITE_OK)
+		rc = sqlite3_exec(db, create, NULL, NULL, NULL);
+	if (rc == SQLITE_OK)
+		rc = sqlite3_busy_timeout(db, MSGDB_BUSY_MS);
+	if (rc == SQLITE_OK && stat(from, &st) == 0)
+		rc = sqlite3_exec(db, copy, NULL, NULL, NULL);
+	sqlite3_close(db);
+	sqlite3_free(create);
+	sqlite3_free(copy);
 	return rc;
 }
 

@@ -219,4 +219,8 @@ int msgdb_list_conversations(struct msgdb_conn *db, struct msgdb_job *j);
 void msgdb_release_caches(struct msgdb_conn *db);
 void msgdb_close_conn(struct msgdb_conn *db);
 
+/* Creates the message database `to` with only the contacts and groups of `from`, which need not exist. Messages and
+ * one-time keys must not outlive their deletion in a backup. Any thread may call it. Returns an SQLite code. */
+int msgdb_copy_contacts(const char *from, const char *to);
+
 #endif

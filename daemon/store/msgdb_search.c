@@ -5,6 +5,8 @@
 #include <strings.h>
 
 #include "daemon/store/msgdb_private.h"
+#include "proto/base/text.h"
+#include "proto/base/unicode.h"
 #include "proto/messages/file.h"
 #include "proto/messages/group.h"
 
@@ -19,6 +21,9 @@
 #define CONVERSATION "coalesce(grp,peer)"
 static const char conversation_index[] =
 	"CREATE INDEX IF NOT EXISTS messages_said ON messages(" CONVERSATION ",number) WHERE " IS_CHAT;
+
+/* Case folding is slow, so a query ends after this many bytes, as it does after MSGDB_SCAN_MAX rows. */
+#define FOLDED_BYTES_MAX ((size_t)512 * 1024)
 
 typedef uint8_t block_t __attribute__((vector_size(16)));
 #define STRIDE (2 * sizeof(block_t))
@@ -84,22 +89,45 @@ static bool contains_text(struct bytes in, const char *text, size_t len)
 	return has_candidate(&f, tail) && matches_at_any(tail, STRIDE, text, len);
 }
 
-/* Most messages do not match, and those are not parsed. */
-static bool body_contains(struct bytes raw, const char *text)
+/* The state of a search for a text that is not ASCII. */
+struct folding {
+	struct buf text, body; /* folded; `text` is empty in any other search */
+	size_t bytes;          /* of the bodies that were folded */
+};
+
+static bool folded_body_contains(struct folding *f, struct bytes raw, const char *text)
+{
+	struct message m;
+
+	if (message_parse(raw, &m))
+		return false;
+	if (contains_text(m.body, text, strlen(text))) /* this also works in a binary body */
+		return true;
+	if (!text_is_ascii(m.body)) {
+		f->bytes += m.body.len;
+		m.body = unicode_fold(&f->body, m.body);
+	}
+	return contains_text(m.body, buf_cstr(&f->text), f->text.len);
+}
+
+/* Most messages do not match an ASCII text, and those are not parsed. */
+static bool body_contains(struct folding *f, struct bytes raw, const char *text)
 {
 	size_t len = strlen(text);
 	struct message m;
 
+	if (f->text.len)
+		return folded_body_contains(f, raw, text);
 	return len == 0 ||
 	       (contains_text(raw, text, len) && message_parse(raw, &m) == 0 && contains_text(m.body, text, len));
 }
 
 /* Applies the conditions that SQL cannot check. */
-static bool matches_query(const struct msgdb_query *q, struct bytes raw)
+static bool matches_query(const struct msgdb_query *q, struct folding *f, struct bytes raw)
 {
 	struct message m;
 
-	if (q->text && !body_contains(raw, q->text))
+	if (q->text && !body_contains(f, raw, q->text))
 		return false;
 	return !q->in_group || (message_parse(raw, &m) == 0 && m.has_group && message_id_eq(&m.group, &q->id));
 }
@@ -117,11 +145,12 @@ static int add_match(struct msgdb_job *j, sqlite3_stmt *row)
 	return rc == SQLITE_ROW || rc == SQLITE_DONE ? SQLITE_OK : rc;
 }
 
-/* The statements of one search. */
+/* The state of one search. */
 struct search {
 	sqlite3_stmt *rows;   /* number, raw and creation time of the candidates, newest first */
 	sqlite3_stmt *bodies; /* follows `rows` through the table of large messages */
 	sqlite3_stmt *match;  /* the whole row of a match */
+	struct folding folding;
 };
 
 static int prepare_search(struct msgdb_conn *db, const struct msgdb_query *q, struct search *s)
@@ -183,7 +212,7 @@ static int read_body(sqlite3_stmt *bodies, int64_t number, struct bytes *ret)
 	return rc == SQLITE_ROW || rc == SQLITE_DONE ? SQLITE_OK : rc;
 }
 
-static int scan_rows(const struct search *s, struct msgdb_job *j)
+static int scan_rows(struct search *s, struct msgdb_job *j)
 {
 	const struct msgdb_query *q = &j->query;
 	size_t scanned = 0;
@@ -192,7 +221,8 @@ static int scan_rows(const struct search *s, struct msgdb_job *j)
 	while ((rc = sqlite3_step(s->rows)) == SQLITE_ROW) {
 		struct bytes raw;
 
-		if (j->result.count == q->limit || scanned++ == MSGDB_SCAN_MAX || j->bytes.len > MESSAGE_BYTES_MAX) {
+		if (j->result.count == q->limit || scanned++ == MSGDB_SCAN_MAX || j->bytes.len > MESSAGE_BYTES_MAX ||
+			s->folding.bytes > FOLDED_BYTES_MAX) {
 			j->result.more = true;
 			return SQLITE_OK;
 		}
@@ -201,7 +231,7 @@ static int scan_rows(const struct search *s, struct msgdb_job *j)
 			continue; /* a message that arrived late can lie between newer ones */
 		raw = read_blob(s->rows, 1);
 		rc = raw.len ? SQLITE_OK : read_body(s->bodies, j->result.last, &raw);
-		if (rc == SQLITE_OK && matches_query(q, raw))
+		if (rc == SQLITE_OK && matches_query(q, &s->folding, raw))
 			rc = add_match(j, s->match);
 		if (rc != SQLITE_OK)
 			return rc;
@@ -212,12 +242,16 @@ static int scan_rows(const struct search *s, struct msgdb_job *j)
 /* Returns matches newest first. It scans at most MSGDB_SCAN_MAX rows, and reports where it stopped. */
 int msgdb_search(struct msgdb_conn *db, struct msgdb_job *j)
 {
-	struct search s = {0};
+	struct search s = {.folding = {.text = BUF_INIT, .body = BUF_INIT}};
 	int rc = prepare_search(db, &j->query, &s);
 
 	j->rows = xcalloc(j->query.limit, sizeof(*j->rows));
+	if (j->query.text && !text_is_ascii(bytes_str(j->query.text)))
+		(void)unicode_fold(&s.folding.text, bytes_str(j->query.text));
 	if (rc == SQLITE_OK)
 		rc = scan_rows(&s, j);
+	buf_deinit(&s.folding.text);
+	buf_deinit(&s.folding.body);
 	sqlite3_finalize(s.match);
 	sqlite3_finalize(s.bodies);
 	sqlite3_finalize(s.rows);

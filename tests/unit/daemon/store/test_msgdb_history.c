@@ -57,6 +57,31 @@ static void search_finds_a_text_at_every_offset(void **state)
 	assert_int_equal(answer.count, 0);
 }
 
+static void search_ignores_case_in_every_script(void **state)
+{
+	static const char *const bodies[] = {"Привет, Welcome", "ПРИВЕТ", "\xff привет", "пока", "STRASSE", "Straße"};
+
+	(void)state;
+	for (unsigned i = 0; i < sizeof(bodies) / sizeof(bodies[0]); i++) {
+		struct message m = {.id = id_of(i),
+			.from = bob,
+			.to = eve,
+			.body = bytes_str(bodies[i]),
+			.created_ms = NOW_MS,
+			.expires_ms = NOW_MS + MESSAGE_LIFE_MS_MIN};
+		struct buf raw = BUF_INIT;
+
+		assert_ok(message_encode(&raw, &m));
+		msgdb_put(msgdb, true, &m, &raw, NOW_MS, true, NULL, NULL);
+	}
+	ask((struct msgdb_query){.what = MSGDB_FIND_HISTORY, .text = "привет"});
+	assert_int_equal(answer.count, 3);
+	ask((struct msgdb_query){.what = MSGDB_FIND_HISTORY, .text = "ВЕТ, wel"});
+	assert_int_equal(answer.count, 1);
+	ask((struct msgdb_query){.what = MSGDB_FIND_HISTORY, .text = "straße"});
+	assert_int_equal(answer.count, 2);
+}
+
 static void conversations_exclude_messages_with_a_topic(void **state)
 {
 	(void)state;
@@ -134,6 +159,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(history_has_pages),
 		TEST(search_finds_a_text_at_every_offset),
+		TEST(search_ignores_case_in_every_script),
 		TEST(conversations_exclude_messages_with_a_topic),
 		TEST(a_group_is_a_conversation_of_its_own),
 		TEST(receipts_are_queued_but_hidden_from_the_history),

@@ -1,0 +1,240 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* withdrawal.c: takes a message out of the sender's queue, and its copies out of the mailbox nodes.
+ *
+ * The sender does not record which mailbox node has a copy, so it asks all of them. The request has the topic of a
+ * copy, which makes an earlier release refuse it instead of storing it (docs/internals/messages.proto). */
+#include <stdlib.h>
+
+#include "daemon/messages/messenger_private.h"
+#include "proto/base/err.h"
+#include "proto/messages/file.h"
+#include "proto/messages/prekeys.h"
+
+#define REQUESTS_MAX (MAILBOX_NODES_MAX + 1) /* the ranked nodes, and a member that forwards to the recipient */
+
+struct withdrawal {
+	struct list node; /* in messenger.withdrawals */
+	struct messenger *m;
+	bool is_copy;   /* this node is the mailbox node */
+	bool was_held;  /* and no mailbox node has reported yet that it deleted the copy */
+	struct request {
+		struct message_id id;
+		struct peer_id to;
+	} awaited[REQUESTS_MAX];
+	size_t awaited_count;
+	struct timer timer;
+	struct messenger_withdrawal result;
+	messenger_withdrawn_fn *fn;
+	void *arg;
+};
+
+static void add_unconfirmed(struct withdrawal *w, const struct peer_id *mailbox)
+{
+	w->result.unconfirmed[w->result.unconfirmed_count++] = *mailbox;
+}
+
+static void finish(struct withdrawal *w, int err)
+{
+	for (size_t i = 0; i < w->awaited_count; i++)
+		add_unconfirmed(w, &w->awaited[i].to);
+	w->result.err = err;
+	w->result.may_have_arrived |= w->was_held;
+	loop_timer_stop(w->m->o.loop, &w->timer);
+	list_remove(&w->node);
+	w->fn(w->arg, &w->result);
+	free(w);
+}
+
+static void on_timeout(void *arg, mono_t now)
+{
+	(void)now;
+	finish(arg, 0);
+}
+
+/* ---- requests to the mailbox nodes ---- */
+
+static void on_request_stored(void *arg, int err, const struct message_id *id)
+{
+	if (err)
+		(void)withdrawal_on_answer(arg, id, MESSAGE_NOT_KEPT);
+}
+
+/* An offline mailbox node gets the request when it returns, which may be too late. */
+static void send_request(struct withdrawal *w, const struct peer_id *mailbox)
+{
+	struct message request = {.to = *mailbox,
+		.topic = BYTES_LIT(SEALED_HOLD_TOPIC),
+		.is_reply = true,
+		.in_reply_to = sealed_wrap_id(w->result.id),
+		.wants_receipt = messenger_can_reach(w->m, mailbox)};
+
+	messenger_new_id(w->m, &request.id);
+	if (messenger_send(w->m, &request, PREKEY_MAILBOX_MS, false, on_request_stored, w->m) == 0 &&
+		request.wants_receipt)
+		w->awaited[w->awaited_count++] = (struct request){request.id, *mailbox};
+	else
+		add_unconfirmed(w, mailbox);
+}
+
+static void send_requests(struct withdrawal *w)
+{
+	struct peer_id ranked[MAILBOX_NODES_MAX], connected[MAILBOX_NODES_MAX];
+	const size_t count = forwarder_rank_mailboxes(w->m->forwarder, &w->result.to, ranked);
+	/* Only the first connected node can be one that is not ranked. */
+	bool has_extra = forwarder_find_mailboxes(w->m->forwarder, &w->result.to, connected) > 0;
+
+	for (size_t i = 0; i < count; i++) {
+		has_extra = has_extra && !peer_id_eq(&ranked[i], &connected[0]);
+		if (!peer_id_eq(&ranked[i], swarm_self(w->m->o.swarm)))
+			send_request(w, &ranked[i]);
+	}
+	if (has_extra)
+		send_request(w, &connected[0]);
+}
+
+bool withdrawal_on_answer(struct messenger *m, const struct message_id *id, enum message_refusal why)
+{
+	list_each(node, &m->withdrawals) {
+		struct withdrawal *w = list_entry(node, struct withdrawal, node);
+
+		for (size_t i = 0; i < w->awaited_count; i++) {
+			if (!message_id_eq(&w->awaited[i].id, id))
+				continue;
+			if (why == MESSAGE_NONE)
+				w->was_held = false;
+			else
+				msgdb_delete_dead(m->msgdb, id, NULL, NULL);
+			if (why != MESSAGE_NONE && why != MESSAGE_EXPIRED)
+				add_unconfirmed(w, &w->awaited[i].to);
+			w->awaited[i] = w->awaited[--w->awaited_count];
+			if (w->awaited_count == 0)
+				finish(w, 0);
+			return true;
+		}
+	}
+	return false;
+}
+
+/* ---- the local queue ---- */
+
+static void stop_delivery(struct withdrawal *w)
+{
+	struct messenger *m = w->m;
+	const bool was_in_flight = delivery_withdraw(m->delivery, &w->result.to, &w->result.id, loop_now(m->o.loop));
+
+	if (messenger_can_reach(m, &w->result.to) && (was_in_flight || !messenger_is_peer_full(m, &w->result.to)))
+		w->result.may_have_arrived = true;
+	messenger_schedule_delivery(m);
+}
+
+static void on_marked(void *arg, const struct msgdb_result *a)
+{
+	struct withdrawal *w = arg;
+	struct messenger *m = w->m;
+	const struct messenger_event event = {
+		.kind = MESSENGER_DEAD, .id = w->result.id, .peer = w->result.to, .why = MESSAGE_CANCELLED};
+
+	if (a->err || !a->is_new) {
+		delivery_on_backlog(m->delivery, &w->result.to, loop_now(m->o.loop)); /* it may still be pending */
+		messenger_schedule_delivery(m);
+		finish(w, a->err ? P2P_ERR_STORAGE : P2P_ERR_STALE);
+		return;
+	}
+	stop_delivery(w); /* a fetch that preceded the mark may have returned it */
+	w->result.may_have_arrived |= a->rows[0].tries > 0;
+	w->was_held = a->rows[0].state == MSGDB_HELD;
+	if (!w->is_copy) {
+		m->o.on_news(m->o.arg, &event);
+		send_requests(w);
+	}
+	if (w->awaited_count == 0) {
+		finish(w, 0);
+		return;
+	}
+	list_append(&m->withdrawals, &w->node);
+	loop_timer_in_ms(m->o.loop, &w->timer, MESSENGER_WITHDRAW_MS);
+}
+
+static int check_row(const struct withdrawal *w, const struct msgdb_row *row, struct message *ret)
+{
+	if (!row->is_out || message_parse(row->raw, ret))
+		return P2P_ERR_INVALID;
+	if (w->is_copy ? !bytes_eq(ret->topic, BYTES_LIT(SEALED_TOPIC))
+		       : !summary_covers_topic(ret->topic) || bytes_eq(ret->topic, BYTES_LIT(FILE_TOPIC)))
+		return P2P_ERR_INVALID;
+	return row->state < MSGDB_DELIVERED ? 0 : P2P_ERR_STALE;
+}
+
+static void on_found(void *arg, const struct msgdb_result *a)
+{
+	struct withdrawal *w = arg;
+	struct msgdb_mark mark = {
+		.is_out = true, .state = MSGDB_DEAD, .why = MESSAGE_CANCELLED, .now_ms = messenger_unix_ms(w->m)};
+	struct message msg = {0};
+	int err = a->err ? a->err : check_row(w, &a->rows[0], &msg);
+
+	if (err) {
+		finish(w, err);
+		return;
+	}
+	w->result.id = mark.id = msg.id;
+	w->result.to = msg.to;
+	stop_delivery(w);
+	msgdb_mark(w->m->msgdb, &mark, on_marked, w);
+}
+
+static void start(struct messenger *m, const struct msgdb_query *q, bool is_copy, messenger_withdrawn_fn *fn, void *arg)
+{
+	struct withdrawal *w = xcalloc(1, sizeof(*w));
+
+	w->m = m;
+	w->is_copy = is_copy;
+	w->timer = TIMER(on_timeout, w);
+	w->fn = fn;
+	w->arg = arg;
+	msgdb_find(m->msgdb, q, on_found, w);
+}
+
+void messenger_withdraw(struct messenger *m, const struct msgdb_query *q, messenger_withdrawn_fn *fn, void *arg)
+{
+	start(m, q, false, fn, arg);
+}
+
+void withdrawals_free(struct messenger *m)
+{
+	list_each(node, &m->withdrawals)
+		finish(list_entry(node, struct withdrawal, node), 0);
+}
+
+/* ---- the mailbox node ---- */
+
+struct deletion {
+	bool is_awaited;
+	msgdb_fn *on_stored;
+	void *arg;
+};
+
+/* P2P_ERR_STALE is sent as MESSAGE_EXPIRED. A sender that is not waiting would only get a dead letter from that. */
+static void on_copy_deleted(void *arg, const struct messenger_withdrawal *result)
+{
+	struct deletion *d = arg;
+	struct msgdb_result a = {0};
+
+	if (result->err == P2P_ERR_STORAGE || result->err == P2P_ERR_FULL)
+		a.err = result->err;
+	else if (d->is_awaited && (result->err || result->may_have_arrived))
+		a.err = P2P_ERR_STALE;
+	d->on_stored(d->arg, &a);
+	free(d);
+}
+
+enum message_refusal withdrawal_handle_request(
+	struct messenger *m, const struct message *request, msgdb_fn *on_stored, void *stored_arg)
+{
+	const struct msgdb_query q = {.what = MSGDB_FIND_ONE, .id = request->in_reply_to, .has_id = true, .limit = 1};
+	struct deletion *d = xcalloc(1, sizeof(*d));
+
+	*d = (struct deletion){request->wants_receipt, on_stored, stored_arg};
+	start(m, &q, true, on_copy_deleted, d);
+	return MESSAGE_NONE;
+}
