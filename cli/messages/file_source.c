@@ -70,13 +70,20 @@ static bool is_supported(const struct stat *st)
 	return S_ISREG(st->st_mode) || S_ISDIR(st->st_mode);
 }
 
+static int read_link(struct tree_entry *e)
+{
+	if (readlinkat(e->parent, e->name, e->target, sizeof(e->target) - 1) < 0)
+		return errno == ENOENT || errno == EINVAL ? EAGAIN : errno;
+	return archive_link_is_safe(bytes_str(e->path), bytes_str(e->target)) ? 0 : EXDEV;
+}
+
 static int open_entry(struct tree_entry *e)
 {
 	if (!archive_path_is_safe(bytes_str(e->path)))
 		return EILSEQ;
 	/* Opening a device can have side effects, so the type is checked before as well as after. */
 	if (fstatat(e->parent, e->name, &e->st, AT_SYMLINK_NOFOLLOW) == 0 && !is_supported(&e->st))
-		return ENOTSUP;
+		return S_ISLNK(e->st.st_mode) ? read_link(e) : ENOTSUP;
 	e->fd = openat(e->parent, e->name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
 	if (e->fd < 0 || fstat(e->fd, &e->st) != 0)
 		return errno == ENOENT ? EAGAIN : errno;
@@ -133,11 +140,12 @@ struct pass {
 	struct buf hashes;
 };
 
-static bool is_disk_full(int fd)
+static bool is_disk_full(int fd, size_t size, uint64_t reserve_max)
 {
 	struct statvfs v;
 
-	return fstatvfs(fd, &v) == 0 && v.f_bavail < v.f_blocks / 10;
+	return fstatvfs(fd, &v) == 0 &&
+	       !file_fits_disk(size, (uint64_t)v.f_bavail * v.f_frsize, (uint64_t)v.f_blocks * v.f_frsize, reserve_max);
 }
 
 static int flush_piece(struct pass *p)
@@ -162,7 +170,9 @@ static int flush_piece(struct pass *p)
 		s->on_progress(s->arg, p->done);
 	if (p->copy < 0)
 		return 0;
-	return s->is_stream && is_disk_full(p->copy) ? ENOSPC : file_write_all(p->copy, piece);
+	if (s->is_stream && is_disk_full(p->copy, piece.len, s->reserve_max))
+		return ENOSPC;
+	return file_write_all(p->copy, piece);
 }
 
 static int add_bytes(struct pass *p, struct bytes data)
@@ -212,7 +222,9 @@ static int add_file(struct pass *p, int fd, uint64_t size)
 
 static enum file_kind get_kind(const struct stat *st)
 {
-	return S_ISDIR(st->st_mode) ? FILE_DIRECTORY : st->st_mode & S_IXUSR ? FILE_EXECUTABLE : FILE_REGULAR;
+	if (S_ISDIR(st->st_mode))
+		return FILE_DIRECTORY;
+	return S_ISREG(st->st_mode) && st->st_mode & S_IXUSR ? FILE_EXECUTABLE : FILE_REGULAR;
 }
 
 static int64_t clamp_mtime(const struct stat *st)
@@ -225,9 +237,10 @@ static int64_t clamp_mtime(const struct stat *st)
 static size_t print_header(const struct tree_entry *e, uint8_t to[ARCHIVE_HEADER_MAX], uint64_t *ret_size)
 {
 	struct archive_entry a = {.kind = get_kind(&e->st), .mtime = clamp_mtime(&e->st),
-		.size = S_ISDIR(e->st.st_mode) ? 0 : (uint64_t)e->st.st_size};
+		.size = S_ISREG(e->st.st_mode) ? (uint64_t)e->st.st_size : 0};
 
 	(void)text_copy(a.path, sizeof(a.path), bytes_str(e->path));
+	(void)text_copy(a.target, sizeof(a.target), bytes_str(e->target));
 	*ret_size = a.size;
 	return archive_print_header(&a, to);
 }
@@ -241,7 +254,7 @@ static int add_entry(void *arg, const struct tree_entry *e)
 	size_t len = print_header(e, header, &size);
 	int err = add_bytes(arg, bytes_of(header, len));
 
-	if (!err && !S_ISDIR(e->st.st_mode))
+	if (!err && S_ISREG(e->st.st_mode))
 		err = add_file(arg, e->fd, size);
 	return err ? err : add_bytes(arg, bytes_of(zeros, archive_padding(size)));
 }

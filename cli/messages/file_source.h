@@ -5,7 +5,8 @@
  * the same hash. Functions return 0 or an errno; these have a special meaning:
  *
  *     EAGAIN   the source changed while it was read
- *     ENOTSUP  an entry is neither a regular file nor a directory
+ *     ENOTSUP  an entry is not a regular file, a directory or a symbolic link
+ *     EXDEV    a symbolic link may point outside the directory
  *     EILSEQ   the path of an entry is not allowed
  *     EFBIG    the source exceeds FILE_BYTES_MAX
  *     E2BIG    the directory exceeds ARCHIVE_ENTRIES_MAX */
@@ -21,7 +22,8 @@ struct tree_entry {
 	const char *path; /* relative to the root */
 	int parent;       /* the directory that contains `name` */
 	const char *name;
-	int fd;           /* open for reading */
+	int fd;                            /* open for reading; -1 for a symbolic link */
+	char target[ARCHIVE_PATH_MAX + 2]; /* of a symbolic link; otherwise empty */
 	struct stat st;
 };
 
@@ -41,6 +43,7 @@ struct file_source {
 	bool is_stream;          /* it can be read only once, and its size is unknown until then */
 	struct file_offer offer; /* the name is left to the caller; the root is known after reading */
 	struct tree_walk walk;
+	uint64_t reserve_max;                           /* for file_fits_disk(), while a stream is copied */
 	void (*on_progress)(void *arg, uint64_t bytes); /* may be NULL */
 	void *arg;
 };
@@ -49,8 +52,8 @@ struct file_source {
 int file_source_init(struct file_source *s, int fd, bool is_stream);
 /* Computes the root. */
 int file_source_hash(struct file_source *s);
-/* Writes the content and its hash list to the empty file `to`, and computes the root. ENOSPC if a stream would leave
- * less than a tenth of the disk free. */
+/* Writes the content and its hash list to the empty file `to`, and computes the root. ENOSPC if a stream would use
+ * the reserve of the disk. */
 int file_source_copy(struct file_source *s, int to);
 
 /* Writes all of `data`. */

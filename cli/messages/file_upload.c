@@ -12,18 +12,22 @@
 #include "cli/ui/escape.h"
 #include "cli/ui/out.h"
 #include "cli/ui/progress.h"
+#include "proto/base/text.h"
 
 static int explain_error(struct cli *c, const char *path, int err, int code)
 {
 	if (err == EAGAIN)
 		return out_fail(c, CLI_TEMPFAIL, NULL, "%s changed while it was being read; it was not sent", path);
-	if (err == ENOTSUP)
+	if (err == ENOTSUP || err == EXDEV)
 		return out_fail(c, CLI_NOINPUT,
 			"to send links and special files, archive them first: tar -czf FILE DIRECTORY",
-			"%s is not a regular file or a directory", path);
+			"%s %s", path,
+			err == ENOTSUP ? "is not a regular file or a directory"
+				       : "is a link that may leave the directory: its target must be a relative path "
+					 "inside it, with '..' only at the start");
 	if (err == EILSEQ)
 		return out_fail(c, CLI_DATAERR, NULL,
-			"%s: a path must be UTF-8 without control characters, with at most %d bytes and %d levels",
+			"%s: a path must have no control characters, and at most %d bytes and %d levels",
 			path, ARCHIVE_PATH_MAX, ARCHIVE_DEPTH_MAX);
 	if (err == EFBIG)
 		return out_fail(c, CLI_DATAERR, "split it into parts: split -b 8G FILE",
@@ -31,7 +35,8 @@ static int explain_error(struct cli *c, const char *path, int err, int code)
 	if (err == E2BIG)
 		return out_fail(c, CLI_DATAERR, NULL, "%s has more than %d entries", path, ARCHIVE_ENTRIES_MAX);
 	if (err == ENOSPC)
-		return out_fail(c, CLI_IOERR, NULL, "cannot copy %s: 10%% of the disk must stay free", path);
+		return out_fail(c, CLI_IOERR, NULL,
+			"cannot copy %s: not enough disk space; free some, or lower file.reserve", path);
 	return out_fail(c, code, NULL, "cannot %s %s: %s", code == CLI_NOINPUT ? "read" : "copy", path, strerror(err));
 }
 
@@ -40,7 +45,7 @@ static int report_error(struct cli *c, const char *path, const struct file_sourc
 {
 	struct buf where = BUF_INIT;
 
-	(void)buf_put_str(&where, s->is_stream ? "standard input" : path);
+	escape_text(&where, bytes_str(s->is_stream ? "standard input" : path), false);
 	if (s->walk.path[0] && err != EFBIG && err != E2BIG) {
 		(void)buf_put_str(&where, "/");
 		escape_text(&where, bytes_str(s->walk.path), false);
@@ -50,22 +55,52 @@ static int report_error(struct cli *c, const char *path, const struct file_sourc
 	return code;
 }
 
+static struct bytes get_last_component(const char *path)
+{
+	struct bytes all = bytes_str(path);
+	const uint8_t *slash;
+
+	while (all.len > 1 && all.at[all.len - 1] == '/')
+		all.len--;
+	slash = memrchr(all.at, '/', all.len);
+	return slash ? bytes_from(all, (size_t)(slash + 1 - all.at)) : all;
+}
+
+/* Appends the name of what `path` refers to. Offers are UTF-8, so any other byte is percent-encoded. */
+static void derive_name(const char *path, struct buf *out)
+{
+	struct bytes name = get_last_component(path);
+	char *real = bytes_eq(name, BYTES_LIT(".")) || bytes_eq(name, BYTES_LIT("..")) ? realpath(path, NULL) : NULL;
+	size_t len;
+
+	if (real)
+		name = get_last_component(real);
+	for (; name.len; name = bytes_from(name, len))
+		if (escape_decode_char(name, &len) >= 0x80 && len == 1)
+			(void)buf_printf(out, "%%%02X", name.at[0]);
+		else
+			(void)buf_put(out, bytes_head(name, len));
+	free(real);
+}
+
 static int choose_name(struct cli *c, const char *path, const char *name, struct file_offer *offer)
 {
 	const char *suffix = offer->attributes.kind == FILE_DIRECTORY ? FILE_ARCHIVE_SUFFIX : "";
 	const size_t max = FILE_NAME_MAX - strlen(suffix);
-	struct bytes chosen = bytes_str(name ? name : path);
-	const uint8_t *slash;
+	struct buf chosen = BUF_INIT;
+	bool is_valid;
 
-	while (!name && chosen.len > 1 && chosen.at[chosen.len - 1] == '/')
-		chosen.len--;
-	slash = name ? NULL : memrchr(chosen.at, '/', chosen.len);
-	if (slash)
-		chosen = bytes_from(chosen, (size_t)(slash + 1 - chosen.at));
-	if (chosen.len > max || !file_name_is_safe(chosen))
+	if (name)
+		(void)buf_put_str(&chosen, name);
+	else
+		derive_name(path, &chosen);
+	is_valid = chosen.len <= max && file_name_is_safe(buf_bytes(&chosen));
+	if (is_valid)
+		(void)snprintf(offer->name, sizeof(offer->name), "%s%s", buf_cstr(&chosen), suffix);
+	buf_deinit(&chosen);
+	if (!is_valid)
 		return out_fail(c, CLI_USAGE, "send it under another name: --name NAME",
 			"invalid file name: it must be at most %zu bytes long and must not start with '.'", max);
-	(void)snprintf(offer->name, sizeof(offer->name), "%.*s%s", (int)chosen.len, (const char *)chosen.at, suffix);
 	return 0;
 }
 
@@ -139,12 +174,17 @@ static int fill_upload(struct cli *c, struct file_source *s)
 int file_upload(struct cli *c, const char *path, const char *name, struct file_offer *ret_offer, json_t **ret_params)
 {
 	const struct file_attributes *a = &ret_offer->attributes;
+	char sent_as[FILE_NAME_MAX + 1];
 	struct file_source s;
 	json_t *upload = NULL;
 	int code = open_source(c, path, name, &s), err;
 
 	if (!code)
 		code = rpc_call(c, "file.new", json_pack("{s:I}", "size", (json_int_t)s.offer.size), 0, &upload);
+	if (!code && !name && !text_is_utf8(get_last_component(path)))
+		out_note(c, "the name is not UTF-8, so it is sent as %s", file_offer_inbox_name(&s.offer, sent_as));
+	/* A daemon of an earlier release does not cap the reserve. */
+	s.reserve_max = json_object_get(upload, "reserve") ? (uint64_t)out_number(upload, "reserve") : UINT64_MAX;
 	err = code ? 0 : fill_upload(c, &s);
 	if (err)
 		code = report_error(c, path, &s, err, CLI_IOERR);

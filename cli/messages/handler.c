@@ -114,7 +114,8 @@ static void poll_command(const struct handler_opts *o, struct pollfd p[WATCHED],
 			close_fd(&p[EXIT].fd); /* the tick then notices the exit */
 		collect_output(p, output);
 	}
-	o->on_tick(o->arg);
+	if (o->on_tick)
+		o->on_tick(o->arg);
 }
 
 /* The grace period covers the whole group, because the shell often exits before its children have cleaned up. */

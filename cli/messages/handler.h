@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* handler.h: runs a command for one message. */
+/* handler.h: runs a command for one message or notification. */
 #ifndef P2POS_CLI_MESSAGES_HANDLER_H
 #define P2POS_CLI_MESSAGES_HANDLER_H
 
@@ -14,7 +14,7 @@ struct handler_opts {
 	struct bytes input;    /* its standard input */
 	unsigned umask;
 	int64_t timeout_ms;    /* 0: no time limit */
-	void (*on_tick)(void *arg); /* called at least once a second while it runs */
+	void (*on_tick)(void *arg); /* called at least once a second while it runs; may be NULL */
 	void *arg;
 };
 

@@ -85,14 +85,27 @@ void line_editor_draw(const struct line_editor *t, const char *label, int width,
 	buf_deinit(&text);
 }
 
+/* Chinese and Japanese have no spaces: a line may end before any wide character, except for closing punctuation. */
+static bool may_start_line(unsigned c)
+{
+	static const unsigned closing[] = {0x3001, 0x3002, 0x300d, 0xff01, 0xff09, 0xff0c, 0xff1a, 0xff1b, 0xff1f};
+
+	for (size_t i = 0; i < sizeof(closing) / sizeof(closing[0]); i++)
+		if (c == closing[i])
+			return false;
+	return escape_char_width(c) == 2;
+}
+
 /* Returns the leading word, run of spaces or line feed. */
 static struct bytes next_token(struct bytes text)
 {
-	size_t n = 1;
+	size_t n, len;
 
+	(void)escape_decode_char(text, &n);
 	if (text.at[0] != '\n')
-		while (n < text.len && text.at[n] != '\n' && (text.at[n] == ' ') == (text.at[0] == ' '))
-			n++;
+		while (n < text.len && text.at[n] != '\n' && (text.at[n] == ' ') == (text.at[0] == ' ') &&
+			!may_start_line(escape_decode_char(bytes_from(text, n), &len)))
+			n += len;
 	return bytes_head(text, n);
 }
 

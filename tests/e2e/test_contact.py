@@ -6,7 +6,8 @@ import json
 import unittest
 
 from advice import Desk, commands, heeded, runs, said
-from p2pos import Cluster, Line, Node, free_port, strangers, wait_until
+from p2pos import P2POSCTL, Cluster, Line, Node, free_port, strangers, wait_until
+from terminal import Terminal
 
 THERE = "Run this on the contact's node so that it accepts messages from this one:\n  p2posctl contact add %s\n"
 LISTED = "list the contacts: p2posctl contact list"
@@ -96,11 +97,29 @@ class Contacts(unittest.TestCase):
             self.assertIn(name, a.ctl("contact", "list").out)
             self.assertIn(name, a.ctl("msg", "send", name, "hello", "--wait", "delivered").out)
         self.assertEqual(b.json("msg", "watch", "--once", "--from", "李明")["name"], "李明")
+        b.ctl("contact", "add", a.addr, "--name", "Алиса")
+        a.ctl("group", "create", "Семья", "देवी")
+        wait_until("the group arrives", lambda: [g["name"] for g in b.json("group", "list")["groups"]] == ["Семья"])
+        for to in ("%семья", "АЛИСА"):
+            b.ctl("msg", "send", to, "Привет", "--wait", "delivered")
+        self.assertEqual(len(a.json("msg", "list", "--text", "пРИВЕТ")["messages"]), 2)
+        self.assertIn("Алиса", b.ctl("contact", "find", "алис").out)
+        self.assertIn("明" * 21 + " is not a contact", a.ctl("contact", "show", "明" * 30, check=False).err)
         for name in ("a\u202eb", "a b", "я" * 32, "%я"):
             self.assertEqual(a.ctl("contact", "add", b.addr, "--name", name, check=False).code, 64, name)
         a.stop()
         a.start()
         self.assertEqual(a.json("contact", "show", "देवी")["contact"]["peer_id"], b.peer_id)
+
+    def test_the_chat_cuts_a_name_by_its_width(self) -> None:
+        self.add_each_other()
+        self.b.ctl("msg", "send", "alice", "hello", "--wait", "delivered")
+        self.a.ctl("contact", "add", self.b.addr, "--name", "欧阳小明同学和朋友")
+        screen = Terminal([P2POSCTL, "--socket", self.a.socket, "msg", "chat", self.b.peer_id])
+        wait_until("the message is shown", lambda: screen.read() and "hello\n(online) >" in screen.text)
+        self.assertIn(" 欧阳小明同学和朋  hello", screen.text)
+        screen.press("\x04")
+        self.assertEqual(screen.end(), 0)
 
     def test_a_group_may_contain_contacts(self) -> None:
         a, b, c = self.a, self.b, self.node("elsewhere")
@@ -111,8 +130,33 @@ class Contacts(unittest.TestCase):
         wait_until("both have the group", lambda: all(n.json("group", "list")["groups"] for n in (b, c)))
         self.assertEqual(len(a.json("msg", "send", "%family", "dinner at 7", "--wait", "delivered")["messages"]), 2)
         self.assertEqual(b.json("group", "list")["groups"][0]["strangers"], [c.peer_id])
-        self.assertIn("neither a member nor a contact", b.ctl("group", "list").out)
-        self.assertEqual(len(b.json("msg", "send", "%family", "fine", "--wait", "delivered")["messages"]), 1)
+        told = b.json("msg", "send", "%family", "fine", "--wait", "delivered")
+        self.assertEqual({m["name"] for m in told["messages"]}, {"alice", "~carol"})
+        self.assertEqual(c.json("msg", "list", "--text", "fine")["messages"][0]["name"], "~bob")
+        self.assertEqual(len(c.json("contact", "list")["contacts"]), 1)
+
+        # The file of a participant needs approval.
+        c.ctl("config", "set", "file.accept", "contacts")
+        b.ctl("file", "send", b.dir / "config.json", "%family", "--no-wait")
+        offer = wait_until("it is offered", lambda: [m for m in c.json("file", "list")["messages"] if m["file"]["state"] == "offered"])
+        self.assertTrue(c.json("file", "accept", offer[0]["id"])["path"].endswith("/config.json"))
+
+        # Participants reach each other only within the group, also after a restart.
+        c.stop()
+        c.start()
+        self.assertIn("neither a member nor a contact", b.ctl("msg", "send", c.peer_id, "psst", check=False).err)
+        mixed = b.json("msg", "send", "%family", "alice", "hello", check=False)
+        self.assertEqual([(m["peer_id"], m["reason"]) for m in mixed["failed"]], [(c.peer_id, "not_a_contact")])
+        b.ctl("contact", "add", c.addr)
+        told = b.json("msg", "send", c.peer_id, "psst", "--wait", "delivered", check=False)
+        self.assertEqual(told["messages"][0]["reason"], "denied")
+        c.ctl("msg", "send", "%family", "still here", "--wait", "delivered")
+
+        c.ctl("contact", "block", "~bob")
+        refused = c.ctl("msg", "send", "%family", "without Bob", "--wait", "delivered", check=False)
+        self.assertEqual(refused.code, 1)
+        self.assertIn(f"NOT queued for {b.peer_id}: blocked", refused.out)
+        self.assertIn(f"{b.peer_id} is left out", c.ctl("group", "list").out)
         b.ctl("group", "leave", "family")
         wait_until("all know that Bob has left", lambda: len(c.json("group", "list")["groups"][0]["members"]) == 2)
 
@@ -211,7 +255,8 @@ class Contacts(unittest.TestCase):
         b.ctl("msg", "send", "alice", "ls", "--topic", "deploy", "--wait", "delivered")
         self.assertEqual(a.rpc("msg.take", topic="deploy", **{"from": ["bob"]})["messages"][0]["body"], "ls")
         told = b.json("file", "send", b.socket.parent / "config.json", "alice", check=False)
-        self.assertEqual(told["messages"][0]["reason"], "the recipient accepts files only from cluster members")
+        self.assertEqual(told["messages"][0]["reason"],
+                         "the recipient accepts files only from cluster members; it can set file.accept to contacts or ask")
         peer = a.json("peer", "identify", "bob")
         self.assertIn("/p2pos/message/1.0.0", peer["protocols"])
         self.assertTrue(a.rpc("peer.get", peer=b.peer_id)["peer"]["contact"])

@@ -43,6 +43,18 @@ class BehindRouters(unittest.TestCase):
                 relay.stop()
             a.ctl("msg", "send", "bob", "no relay is needed now", "--wait", "delivered")
 
+    def test_a_hole_is_punched_after_an_invitation(self) -> None:
+        with World(1, [PORT, PORT]) as w, Cluster() as c:
+            relay = start_home(c, netns=w.public[0], host=w.hosts[0], relay={"clients": 4})
+            a, b = (start_home(c, netns=name) for name in w.private)
+            self.assertIn("does not work from outside", a.ctl("contact", "invite", "--as", "alice").out)
+            invited = a.json("contact", "invite", "--as", "alice", "--relay", relay.addr)
+            self.assertIsNone(invited["only_here"])
+            b.ctl("contact", "accept", invited["invitation"], "--as", "bob", "--no-relay")
+            self.assertNotIn("via", b.config.get("relay", {}))
+            a.ctl("msg", "send", "bob", "hello", "--wait", "delivered")
+            wait_until("the connection is direct", lambda: transport(a, "bob") not in (None, "relay"))
+
     def test_symmetric_nats_chat_and_send_files_through_the_relay(self) -> None:
         with World(1, [SYMMETRIC, SYMMETRIC]) as w, Cluster() as c:
             relay = start_home(c, netns=w.public[0], host=w.hosts[0], relay={"clients": 4})
@@ -84,6 +96,16 @@ class BehindRouters(unittest.TestCase):
                     direct = f"{time.monotonic() - began:.1f} s"
                 print(f"{kinds[0]:>10} {kinds[1]:>10}  delivered {delivered:.1f} s, direct {direct}", flush=True)
                 self.assertLess(delivered, GOAL_S)
+
+
+class OnOneRelay(unittest.TestCase):
+    def test_contacts_find_each_other_by_peer_id(self) -> None:
+        with Cluster() as c:
+            relay = start_home(c, relay={"clients": 4})
+            a, b = (start_home(c, relay={"via": [relay.addr]}) for _ in range(2))
+            for node, other, name in ((a, b, "bob"), (b, a, "alice")):
+                node.ctl("contact", "add", other.peer_id, "--name", name)
+            a.ctl("msg", "send", "bob", "hello", "--wait", "delivered")
 
 
 class OnOneNetwork(unittest.TestCase):

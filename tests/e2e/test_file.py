@@ -324,7 +324,8 @@ class Accepting(Formed):
         path = self.cluster.dir / "refused"
         path.write_text("x")
         told = self.node.ctl("file", "send", path, self.other.peer_id, check=False)
-        self.assertEqual((told.code, told.out.split(": ")[1]), (1, "the recipient does not accept files\n"))
+        self.assertEqual((told.code, told.out.split(": ")[1]),
+                         (1, "the recipient does not accept files; it can set file.accept to members, contacts or ask\n"))
 
     def test_pending_offers_are_limited_per_sender(self) -> None:
         """One sender may have eight pending files of 8 GiB, or a hundred small ones."""

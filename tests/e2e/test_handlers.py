@@ -15,14 +15,18 @@ import tempfile
 import threading
 import unittest
 
-from p2pos import P2POSCTL, ROOT, Cluster, Line, Node, ctl, wait_until
+from advice import Desk, runs, said
+from p2pos import P2POSCTL, PROGRAMS, ROOT, Cluster, Line, Net, Node, ctl, run, wait_until
 from test_file import root, wait_identified
+from test_tutorial import Container
 
+WITHDRAW = "to withdraw it: p2posctl msg cancel %s"
 PAST_NS = 1_577_836_800_123_456_789
 
 
-def describe(top: pathlib.Path) -> dict[str, tuple[bytes | None, bool, int]]:
-    return {str(p.relative_to(top)): (p.read_bytes() if p.is_file() else None, bool(p.stat().st_mode & 0o100), int(p.stat().st_mtime))
+def describe(top: pathlib.Path) -> dict[str, tuple[object, bool, int]]:
+    return {str(p.relative_to(top)): (p.readlink() if p.is_symlink() else p.is_file() and p.read_bytes(),
+                                      bool(p.stat().st_mode & 0o100), int(p.lstat().st_mtime))
             for p in (top, *top.rglob("*"))}
 
 
@@ -178,6 +182,69 @@ class Commands(Base):
         self.assertEqual((stopped.code, [m.get("exit_code") for m in stopped.json["messages"]], len(stopped.json["skipped"])), (1, [3], 1))
 
 
+class Withdrawing(Base):
+    @runs(WITHDRAW)
+    def test_a_withdrawn_command_arrives_neither_from_the_sender_nor_from_a_mailbox(self) -> None:
+        a, b, c = self.cluster
+
+        def find(node: Node) -> dict[str, dict]:
+            return {m["preview"]: m for m in node.json("msg", "list", "--topic", "late")["messages"]}
+
+        c.stop()
+        wait_until("it is seen offline", lambda: a.members()[c.peer_id] == "offline")
+        waited = a.ctl("msg", "send", c.peer_id, "wrong", "--topic", "late", "--wait", "reply", "--timeout", "5s", check=False)
+        wrong = wait_until("a mailbox node has it", lambda: (m := find(a)["wrong"])["state"] == "held" and m)
+        self.assertRegex(waited.out, f"offline; the message is still queued.* until {wrong['expires_at']}")
+        # A mailbox node that was slow to respond looks like a recipient that did not acknowledge.
+        Desk(a).follow(said(WITHDRAW, waited), codes=[1 if wrong["tries"] else 0])
+        self.assertEqual([(m["id"], m["reason"]) for m in a.json("msg", "dead")["messages"]], [(wrong["id"], "cancelled")])
+        self.assertIn("no longer queued", a.ctl("msg", "cancel", wrong["id"], check=False).err)
+
+        b.stop()
+        wait_until("it is seen offline", lambda: a.members()[b.peer_id] == "offline")
+        unsure = a.ctl("--json", "msg", "cancel", a.json("msg", "send", c.peer_id, "unsure", "--topic", "late")["messages"][0]["id"], check=False)
+        self.assertEqual((unsure.code, [p["peer_id"] for p in unsure.json["unconfirmed"]]), (1, [b.peer_id]))
+
+        b.start()
+        c.start()
+        wait_identified(self.cluster)
+        for sender in (a, b):  # each delivers in order, so anything that it still had arrives first
+            sender.ctl("msg", "send", c.peer_id, "right", "--topic", "late", "--wait", "delivered")
+        self.assertEqual(list(find(c)), ["right"])
+
+
+class Shell(unittest.TestCase):
+    def test_the_shipped_unit_runs_a_signed_command_once_even_if_it_restarts_the_daemon(self) -> None:
+        net = self.enterContext(Net(1))
+        tmp = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(prefix="p2pos-shell-")))
+        for program in PROGRAMS:
+            (tmp / program.name).symlink_to(program)
+        run(["make", "-s", "-C", ROOT, "-o", "all", "install", f"BUILD={tmp}", f"DESTDIR={tmp}", "PREFIX=/usr/local", "MAKE=true"])
+        server = self.enterContext(Container("web1", net.names[0], tmp / "web1", tmp / "usr/local"))
+        server.wait_for_boot()
+        server.do("systemd-sysusers p2pos.conf && systemd-tmpfiles --create p2pos.conf && p2posctl init --cluster demo && "
+                  "systemctl enable --now p2posd && p2posctl health --wait-for healthy --timeout 2m")
+        self.assertEqual(server.shell("systemctl is-enabled p2pos-shell").out, "disabled\n")
+        server.do("systemctl enable --now p2pos-shell")
+
+        def send(command: str, key: str = "--admin-key @/root/p2pos-demo/admin.key") -> tuple[object, ...]:
+            sent = server.shell(f"p2posctl --json msg send @all '{command}' --topic shell --wait reply --timeout 2m {key}")
+            return tuple(sent.json["messages"][0].get(field) for field in ("outcome", "exit_code", "answer"))
+
+        self.assertEqual(send("echo restart >>/root/runs; systemctl restart p2posd; cat\necho upgraded"), ("ok", 0, "upgraded\n"))
+        self.assertEqual(send("echo failure >>/root/runs; exit 3"), ("failed", 3, ""))
+        self.assertEqual(send("echo unsigned >>/root/runs", key=""), ("failed", 126, "the command is not signed by an admin"))
+        self.assertEqual(server.do("cat /root/runs").split(), ["restart", "failure"])
+
+    def test_the_script_refuses_what_must_not_run(self) -> None:
+        valid = {"P2POS_MSG_SIGNED_BY": "admin", "P2POS_MSG_TYPE": "text/plain", "P2POS_MSG_EXPIRES_AT": "2999-01-01T00:00:00.000Z"}
+        for change, expected in (({}, (0, "ran\n")), ({"P2POS_MSG_SIGNED_BY": ""}, (126, "")),
+                                 ({"P2POS_MSG_TYPE": "application/vnd.p2pos.file"}, (126, "")),
+                                 ({"P2POS_MSG_EXPIRES_AT": "2020-01-01T00:00:00.000Z"}, (126, ""))):
+            answer = run([ROOT / "packaging/shell-handler.sh"], stdin="echo ran", env=valid | change, check=False)
+            self.assertEqual((answer.code, answer.out), expected, change)
+
+
 class Moving(unittest.TestCase):
     """`file accept NO DIR` with a mock daemon that names the source."""
 
@@ -229,6 +296,9 @@ class Files(Base):
         self.write(f"{name}/{'long' * 40}/{'ü' * 100}", os.urandom(300_000))
         top = self.cluster.dir / name
         (top / "empty").mkdir()
+        (top / "bin/hidden").symlink_to("../.hidden")
+        (top / "far").symlink_to(f"{'long' * 40}/{'ü' * 100}")
+        self.write(name + os.fsdecode(b"/caf\xe9"), b"latin")
         for path in (top / "bin", top):
             os.utime(path, ns=(PAST_NS, PAST_NS))
         return top
@@ -321,10 +391,46 @@ class Files(Base):
         wait_identified(self.cluster)
         self.assertEqual(describe(pathlib.Path(c.json("file", "get", code, c.dir)["path"])), describe(top))
         self.assertFalse((c.dir / "inbox/tree").exists())
-        (top / "link").symlink_to("bin")
+        (top / "link").symlink_to("../outside")
         refused = a.ctl("file", "send", top, b.peer_id, check=False)
         self.assertEqual(refused.code, 66)
-        self.assertIn("tree/link is not a regular file", refused.err)
+        self.assertIn("tree/link is a link that may leave the directory", refused.err)
+
+    def test_a_path_is_taken_literally(self) -> None:
+        a, b, _ = self.cluster
+        for name in ("report", "report ", " report", os.fsdecode(b"r\xe9sum\xe9"), "here/sub/file"):
+            self.write(name, os.fsencode(name))
+        top, inbox = self.cluster.dir, b.dir / "inbox"
+        for cwd, argv in ((top, ["file", "send", "report ", f" {b.peer_id}\r"]),
+                          (top, ["file", "send", b"r\xe9sum\xe9", b.peer_id]),
+                          (top, ["msg", "send", b.peer_id, "--topic", "literal", "--file", " report"]),
+                          (top / "here", ["file", "send", ".", "sub/../sub/.", "--to", b.peer_id])):
+            subprocess.run([P2POSCTL.resolve(), "--socket", a.socket, *argv], cwd=cwd, capture_output=True, check=True)  # noqa: S603
+        wait_until("the command's file has arrived", (inbox / " report").exists)
+        self.assertEqual([(inbox / name).read_bytes() for name in ("report ", " report", "r%E9sum%E9", "here/sub/file", "sub/file")],
+                         [b"report ", b" report", b"r\xe9sum\xe9", b"here/sub/file", b"here/sub/file"])
+        self.assertEqual(a.ctl("file", "send", top / "report", os.fsdecode(b"n\xe9"), check=False).code, 64)
+
+    def test_the_reserve_follows_the_setting(self) -> None:
+        _, b, _ = self.cluster
+        self.assertEqual(b.rpc("file.new", size=0)["reserve"], 1 << 30)
+        b.ctl("config", "set", "file.reserve", "5")
+        self.assertEqual(b.rpc("file.new", size=0)["reserve"], 5 << 20)
+
+    def test_a_member_that_accepts_no_messages_is_not_called_offline(self) -> None:
+        a, _, c = self.cluster
+
+        def restart(mode: str) -> None:
+            c.stop()
+            c.configure(msg={"mode": mode})
+            c.start()
+            wait_identified(self.cluster)
+
+        restart("off")
+        self.addCleanup(restart, "on")
+        for argv in (("msg", "send", c.peer_id, "x", "--wait", "delivered", "--timeout", "5s"),
+                     ("file", "send", self.write("unwanted", b"x"), c.peer_id), ("msg", "queue")):
+            self.assertIn("online, but it accepts no messages (msg.mode is off", a.ctl(*argv, check=False).out)
 
     def test_an_archive_with_an_escaping_path_is_refused(self) -> None:
         a, b, _ = self.cluster

@@ -141,7 +141,7 @@ class Mailbox(unittest.TestCase):
                 send(sender, recipient, "mixed", bodies)
                 wait_until("all are held", lambda n=sender: states(n, "mixed") == ["held"] * 12)
                 sender.stop()
-                if older == 1:  # that release sorts by time, and reorders copies that it stored in the same millisecond
+                if older == 1:  # release 96d1df0 sorts by time, and reorders copies that it stored in the same millisecond
                     query(mailbox, "UPDATE messages SET at=at+60000 WHERE number="
                                    "(SELECT min(number) FROM messages WHERE topic='p2pos.sealed')")
                 recipient.start()

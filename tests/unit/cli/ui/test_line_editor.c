@@ -98,6 +98,8 @@ static void text_is_wrapped_between_words(void **state)
 	assert_wrapped("a\nb", "a\n  b");
 	assert_wrapped("\xe4\xbd\xa0\xe5\xa5\xbd\xe4\xbd\xa0\xe5\xa5\xbd",
 		"\xe4\xbd\xa0\xe5\xa5\xbd\xe4\xbd\xa0\n  \xe5\xa5\xbd");
+	assert_wrapped("a 你好你好", "a 你好\n  你好");
+	assert_wrapped("你好你，好", "你好\n  你，好");
 	assert_wrapped("  a\n         12:00", "  a\n  12:00");
 	assert_wrapped("", "");
 }

@@ -60,6 +60,8 @@ static int create_entry(void *arg, const struct tree_entry *entry)
 
 	if (entry->st.st_uid != t->owner)
 		return EPERM;
+	if (S_ISLNK(entry->st.st_mode))
+		return symlinkat(entry->target, root, entry->path) == 0 ? 0 : errno;
 	if (S_ISDIR(entry->st.st_mode))
 		return mkdirat(root, entry->path, 0700) == 0 && fchmodat(root, entry->path, 0750, 0) == 0 ? 0 : errno;
 	to = openat(root, entry->path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
@@ -73,8 +75,9 @@ static int create_entry(void *arg, const struct tree_entry *entry)
 static int set_entry_time(void *arg, const struct tree_entry *entry)
 {
 	const struct timespec times[2] = {{.tv_nsec = UTIME_OMIT}, entry->st.st_mtim};
+	const struct tree_copy *t = arg;
 
-	return utimensat(((const struct tree_copy *)arg)->root, entry->path, times, 0) == 0 ? 0 : errno;
+	return utimensat(t->root, entry->path, times, AT_SYMLINK_NOFOLLOW) == 0 ? 0 : errno;
 }
 
 static int remove_entry(void *arg, const struct tree_entry *entry)

@@ -1,17 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* msg list, show, read, queue and dead: inspect received, sent and queued messages. */
+/* msg list, show, read, cancel, queue and dead: manage received, sent and queued messages. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "cli/cmd.h"
-#include "cli/cmd/msg.h"
+#include "cli/cmd/messages/msg.h"
 #include "cli/rpc.h"
 #include "cli/ui/escape.h"
 #include "cli/ui/out.h"
 #include "proto/base/rfc3339.h"
 #include "proto/base/text.h"
 
+#define CANCEL_MS      60000 /* the daemon waits for the mailbox nodes */
 #define EXPORT_ROWS    100 /* per request */
 #define LINE_BYTES_MAX 60  /* of a message in a table; `msg show` prints all of it */
 
@@ -199,6 +200,32 @@ int cmd_msg_read(struct cli *c)
 	return change_messages(c, "msg.read", 0, print_changed);
 }
 
+static void print_cancelled(struct cli *c, json_t *r)
+{
+	const json_t *mailbox;
+	char who[OUT_WHO_SIZE];
+	size_t i;
+
+	printf("%s: removed from the queue%s\n", out_who(c, r, "peer_id", who),
+		json_is_true(json_object_get(r, "may_have_arrived")) ? ", but it may still arrive or have arrived"
+								     : "");
+	json_array_foreach(json_object_get(r, "unconfirmed"), i, mailbox)
+		printf("%s may still deliver a copy: it is unreachable, or runs an earlier version\n",
+			out_who(c, mailbox, "peer_id", who));
+}
+
+int cmd_msg_cancel(struct cli *c)
+{
+	json_t *r;
+	int code = rpc_call(c, "msg.cancel", json_pack("{s:s}", "id", c->argv[0]), CANCEL_MS, &r);
+
+	if (code)
+		return code;
+	if (json_is_true(json_object_get(r, "may_have_arrived")) || json_array_size(json_object_get(r, "unconfirmed")))
+		code = CLI_FAILED;
+	return out_result(c, r, code, print_cancelled);
+}
+
 /* Prints every dead letter in full, as one JSON document per line. */
 static int export_dead(struct cli *c)
 {
@@ -275,6 +302,8 @@ static void print_queue(struct cli *c, json_t *r)
 		if (json_is_true(json_object_get(p, "receiver_full")))
 			printf("The queue of %s is full. Delivery resumes when it reads its messages or has room.\n",
 				out_who(c, p, "peer_id", who));
+		else if (json_is_true(json_object_get(p, "messaging_off")) && out_number(p, "waiting") > 0)
+			printf("%s is %s.\n", out_who(c, p, "peer_id", who), msg_explain_wait(p));
 	}
 }
 

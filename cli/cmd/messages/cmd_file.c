@@ -5,13 +5,13 @@
 #include <string.h>
 
 #include "cli/cmd.h"
-#include "cli/cmd/msg.h"
+#include "cli/cmd/messages/msg.h"
 #include "cli/messages/file_upload.h"
 #include "cli/rpc.h"
 #include "cli/ui/escape.h"
 #include "cli/ui/out.h"
 #include "cli/ui/progress.h"
-#include "proto/messages/file.h"
+#include "proto/messages/archive.h"
 #include "proto/messages/message.h"
 
 #define IDLE_TIMEOUT_MS 60000 /* after this long without progress, the daemon continues alone */
@@ -64,7 +64,7 @@ static void finish_recipient(struct transfer *s, json_t *m, const char *state, c
 	}
 	if (strcmp(state, "read") == 0)
 		describe_received(s, m, &why);
-	else if (strcmp(state, "pending") == 0)
+	else if (strcmp(state, "pending") == 0 && !reason)
 		(void)buf_put_str(&why, "offline; it will receive the file when it returns");
 	else if (reason)
 		escape_text(&why, bytes_str(reason), false);
@@ -93,8 +93,12 @@ static void handle_refusal(struct transfer *s, json_t *m, const char *id)
 {
 	struct buf body = BUF_INIT;
 
-	if (msg_fetch_body(s->c, id, &body))
+	if (msg_fetch_body(s->c, id, &body)) {
+		if (bytes_eq(buf_bytes(&body), BYTES_LIT(ARCHIVE_OLD_REFUSAL)))
+			(void)buf_put_str(&body, "; its version cannot unpack symbolic links or names that are not "
+						 "UTF-8, so upgrade it or send a tar archive");
 		finish_recipient(s, m, "refused", buf_cstr(&body));
+	}
 	buf_deinit(&body);
 }
 
@@ -134,6 +138,16 @@ static void handle_event(struct transfer *s, const json_t *e)
 		finish_recipient(s, m, "dead", out_text(e, "reason"));
 }
 
+static void finish_unreachable(struct transfer *s, json_t *m, const json_t *queue)
+{
+	const bool is_up =
+		json_is_true(json_object_get(queue, "online")) || json_is_true(json_object_get(queue, "messaging_off"));
+	char reason[160];
+
+	(void)snprintf(reason, sizeof(reason), "%s; the file stays queued", msg_explain_wait(queue));
+	finish_recipient(s, m, "pending", is_up ? reason : NULL);
+}
+
 /* Offline recipients are reported at once and not waited for. On a new connection, the daemon cannot deliver until
  * libp2p identify has finished. With `may_wait`, such a recipient stays outstanding. Returns the time at which to call
  * this again, or INT64_MAX. */
@@ -153,7 +167,7 @@ static int64_t finish_offline_recipients(struct transfer *s, bool may_wait)
 		if (m && may_wait && json_is_true(json_object_get(p, "identifying")))
 			recheck_at = cli_clock_ms() + RECHECK_MS;
 		else if (m)
-			finish_recipient(s, m, "pending", NULL);
+			finish_unreachable(s, m, p);
 	}
 	json_decref(r);
 	return recheck_at;

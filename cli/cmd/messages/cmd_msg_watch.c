@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "cli/cmd.h"
-#include "cli/cmd/msg.h"
+#include "cli/cmd/messages/msg.h"
 #include "cli/messages/file_source.h"
 #include "cli/messages/handler.h"
 #include "cli/rpc.h"
@@ -20,6 +20,7 @@
 #define KEEPALIVE_MS     60000 /* the daemon closes a connection that is idle for some minutes */
 #define FILE_POLL_MS_MIN 50    /* between checks for a file that is still arriving; it doubles */
 #define FILE_POLL_MS_MAX 2000
+#define RESTART_MS       3600000 /* a result waits this long for the daemon; then the attempt counts as interrupted */
 #define TIMEOUT_MS_MAX   MESSAGE_LIFE_MS_MAX
 
 /* One message and its handler. */
@@ -36,21 +37,25 @@ struct job {
 static void send_keepalive(void *arg)
 {
 	struct job *j = arg;
+	const int64_t wait_ms = j->c->wait_ms;
 	char reason[32];
 	json_t *r;
 
 	if (cli_clock_ms() < j->alive_at + KEEPALIVE_MS)
 		return;
 	j->alive_at = cli_clock_ms();
+	j->c->wait_ms = 0; /* the command may have stopped the daemon, and its output must still be read */
 	if (rpc_try(j->c, "rpc.hello", NULL, 0, &r, reason) == 0)
 		json_decref(r);
+	j->c->wait_ms = wait_ms;
 }
 
 static void export_message_env(const json_t *m)
 {
 	static const char *const names[][2] = {{"P2POS_MSG_ID", "id"}, {"P2POS_MSG_FROM", "peer_id"}, {"P2POS_MSG_FROM_NAME", "name"},
 		{"P2POS_MSG_TOPIC", "topic"}, {"P2POS_MSG_TYPE", "type"}, {"P2POS_MSG_CREATED_AT", "created_at"},
-		{"P2POS_MSG_IN_REPLY_TO", "in_reply_to"}, {"P2POS_MSG_SIGNED_BY", "signed_by"}};
+		{"P2POS_MSG_IN_REPLY_TO", "in_reply_to"}, {"P2POS_MSG_SIGNED_BY", "signed_by"},
+		{"P2POS_MSG_EXPIRES_AT", "expires_at"}};
 
 	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
 		const json_t *v = json_object_get(m, names[i][1]);
@@ -111,17 +116,19 @@ static const char *find_file(struct job *j, const json_t *file)
 
 /* ---- attempts ---- */
 
-/* Like rpc_call(), but `ret` stays NULL if an operator has marked the message as read meanwhile. */
-static int call_for_message(struct job *j, const char *method, json_t *take_params, json_t **ret)
+/* Like rpc_call(), but `ret` stays NULL if an operator has marked the message as read meanwhile. It waits up to
+ * `wait_ms` for a daemon that is restarting. */
+static int call_for_message(struct job *j, const char *method, json_t *take_params, int64_t wait_ms, json_t **ret)
 {
 	char reason[32] = "";
 	int code;
 
 	json_object_set(take_params, "number", json_object_get(j->message, "number"));
-	code = rpc_try(j->c, method, take_params, 0, ret, reason);
+	code = msg_call_across_restart(j->c, method, take_params, cli_clock_ms() + wait_ms, ret, reason);
 	if (!code || strcmp(reason, "not_found") == 0)
 		return 0;
-	return out_fail(j->c, code, NULL, "%s failed for message %s: %s", method, out_text(j->message, "id"), reason);
+	return out_fail(j->c, code, NULL, "%s failed for message %s: %s", method, out_text(j->message, "id"),
+		reason[0] ? reason : "p2posd does not respond");
 }
 
 /* Waits while the command's file is still arriving. Returns 0 or the exit code. */
@@ -132,7 +139,7 @@ static int start_attempt(struct job *j)
 
 		json_decref(j->start);
 		j->start = NULL;
-		code = call_for_message(j, "msg.start", json_object(), &j->start);
+		code = call_for_message(j, "msg.start", json_object(), 0, &j->start);
 		if (code || !j->start || out_number(j->start, "attempt") > 0)
 			return code;
 		cli_pause_ms(ms);
@@ -218,7 +225,7 @@ static int finish_attempt(struct job *j, int status, bool will_retry, struct han
 	(void)text_base64(&encoded, text);
 	code = call_for_message(j, "msg.finish",
 		json_pack("{s:i, s:s, s:b}", "exit_code", status, "output_base64", buf_cstr(&encoded),
-			"retry", will_retry), &r);
+			"retry", will_retry), RESTART_MS, &r);
 	json_decref(r);
 	buf_deinit(&failure);
 	buf_deinit(&encoded);

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "cli/cmd.h"
-#include "cli/cmd/msg.h"
+#include "cli/cmd/messages/msg.h"
 #include "cli/commands.h"
 #include "cli/rpc.h"
 #include "cli/ui/escape.h"
@@ -27,6 +27,19 @@ void msg_print_key(const json_t *o)
 		len += word[len] == ' ';
 	}
 	putchar('\n');
+}
+
+const char *msg_explain_only_here(const char *code)
+{
+	if (strcmp(code, "relay_unreachable") == 0)
+		return "No relay in relay.via is connected. Check the relay's address and that it is running.";
+	if (strcmp(code, "relay_refused") == 0)
+		return "No relay in relay.via has granted a reservation. A p2pos relay needs room in relay.clients.";
+	if (strcmp(code, "relay_private") == 0)
+		return "The relay in relay.via has a private address. Name a relay with a public one.";
+	if (strcmp(code, "port_blocked") == 0)
+		return "A firewall blocks this node's port. Open the port, or name a relay in relay.via.";
+	return "This node has no public address. Name a relay in relay.via, or set port_mapping to on.";
 }
 
 static const char *describe_state(const json_t *o)
@@ -147,7 +160,8 @@ static void print_added(struct cli *c, json_t *r)
 int cmd_contact_add(struct cli *c)
 {
 	return call_and_print(c, "contact.add",
-		json_pack("{s:s, s:s*, s:s*}", "address", c->argv[0], "name", cli_value(c, "name"), "notes", cli_value(c, "notes")),
+		json_pack("{s:s, s:s*, s:s*, s:s*}", "address", c->argv[0], "name", cli_value(c, "name"), "notes",
+			cli_value(c, "notes"), "own_name", cli_value(c, "as")),
 		print_added);
 }
 

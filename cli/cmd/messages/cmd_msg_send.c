@@ -5,7 +5,7 @@
 #include <unistd.h>
 
 #include "cli/cmd.h"
-#include "cli/cmd/msg.h"
+#include "cli/cmd/messages/msg.h"
 #include "cli/local/secret.h"
 #include "cli/messages/file_upload.h"
 #include "cli/rpc.h"
@@ -212,18 +212,19 @@ static int sign_all(struct cli *c, const json_t *who, struct message *m, const s
 
 static int send_signed(struct cli *c, const json_t *params, const struct admin *a, json_t **ret)
 {
-	json_t *who, *list = json_array();
+	json_t *who = NULL, *list = json_array();
 	struct buf body = BUF_INIT;
 	struct message m = build_message(params, &body);
 	int code = rpc_call(c, "msg.receivers", json_pack("{s:O}", "to", json_object_get(params, "to")), 0, &who);
 
-	if (!code) {
-		code = sign_all(c, who, &m, a, list);
-		json_decref(who);
-	}
-	buf_deinit(&body);
 	if (!code)
-		return rpc_call(c, "msg.submit", json_pack("{s:o}", "messages", list), 0, ret);
+		code = sign_all(c, who, &m, a, list);
+	if (!code)
+		code = rpc_call(c, "msg.submit", json_pack("{s:O}", "messages", list), 0, ret);
+	if (!code)
+		json_array_extend(json_object_get(*ret, "failed"), json_object_get(who, "left_out"));
+	buf_deinit(&body);
+	json_decref(who);
 	json_decref(list);
 	return code;
 }
@@ -397,32 +398,59 @@ static void handle_event(struct delivery *s, const json_t *e)
 /* After the timeout, reports the current state of each message that is still outstanding. */
 static void finish_remaining(struct delivery *s)
 {
-	json_t *m, *r;
+	json_t *m, *queues = NULL;
 	char reason[32];
 	size_t i;
 
+	if (s->outstanding > 0)
+		(void)rpc_try(s->c, "msg.queue", NULL, 0, &queues, reason); /* it only improves the explanations */
 	json_array_foreach(json_object_get(s->result, "messages"), i, m) {
-		bool is_full = false;
+		bool is_queued;
 
 		if (is_finished(s, m))
 			continue;
-		if (rpc_try(s->c, "msg.get", json_pack("{s:s}", "id", out_text(m, "id")), 0, &r, reason) == 0) {
-			json_object_set(m, "state", json_object_get(json_object_get(r, "message"), "state"));
-			is_full = json_object_get(json_object_get(r, "message"), "delayed") != NULL;
-			json_decref(r);
-		}
-		if (is_full)
-			json_object_set_new(m, "reason",
-				json_string("the recipient's queue is full; delivery will be retried"));
-		else if (!is_finished(s, m) && !has_outcome(m, "retrying"))
-			json_object_set_new(m, "reason", json_string(strcmp(out_text(m, "state"), "pending") == 0
-					? "not delivered yet; delivery will be retried"
-					: strcmp(out_text(m, "state"), "held") == 0
-					? "offline; another member stores the message until it returns"
-					: json_object_get(m, "answer") ? "no result yet"
+		is_queued = msg_update_state(s->c, m, queues);
+		if (!is_queued && !is_finished(s, m) && !has_outcome(m, "retrying"))
+			json_object_set_new(m, "reason", json_string(json_object_get(m, "answer") ? "no result yet"
 					: s->goal == GOAL_REPLY ? "no reply yet" : "not read yet"));
 		finish_recipient(s, m);
+		if (is_queued)
+			out_note(s->c, "to withdraw it: p2posctl msg cancel %s", out_text(m, "id"));
 	}
+	json_decref(queues);
+}
+
+static int subscribe(struct cli *c)
+{
+	json_t *r;
+	int code = rpc_call(c, "events.subscribe",
+		json_pack("{s:[s,s,s,s]}", "types", "msg.received", "msg.delivered", "msg.read", "msg.dead"), 0, &r);
+
+	if (!code)
+		json_decref(r);
+	return code;
+}
+
+/* A command to all nodes can restart the sender's own daemon. */
+static int resume_waiting(struct delivery *s, int64_t until)
+{
+	json_t *queues = NULL, *m, *e;
+	char reason[32];
+	size_t i, k;
+	int code;
+
+	rpc_close(s->c);
+	(void)msg_call_across_restart(s->c, "msg.queue", NULL, until, &queues, reason);
+	json_decref(queues);
+	code = subscribe(s->c); /* this reports a daemon that has not returned */
+	json_array_foreach (json_object_get(s->result, "messages"), i, m) {
+		json_t *missed = code || is_finished(s, m) ? NULL : msg_list_missed_events(s->c, m);
+
+		json_array_foreach (missed, k, e)
+			handle_event(s, e);
+		json_decref(missed);
+	}
+	return code;
 }
 
 static int wait_for_recipients(struct delivery *s)
@@ -434,11 +462,13 @@ static int wait_for_recipients(struct delivery *s)
 
 	s->outstanding = json_array_size(json_object_get(s->result, "messages"));
 	while (!code && s->outstanding > 0 && cli_clock_ms() < until) {
-		code = rpc_next_event(s->c, until - cli_clock_ms(), &e);
-		if (code)
-			break;
-		handle_event(s, e);
-		json_decref(e);
+		code = rpc_fd(s->c) < 0 ? CLI_UNAVAILABLE : rpc_poll_event(s->c, until - cli_clock_ms(), &e);
+		if (code == CLI_UNAVAILABLE) {
+			code = resume_waiting(s, until);
+		} else if (!code) {
+			handle_event(s, e);
+			json_decref(e);
+		}
 	}
 	if (code && code != CLI_TEMPFAIL)
 		return code;
@@ -465,17 +495,6 @@ static void print_queued(struct cli *c, json_t *r)
 		printf("%s: skipped: an earlier batch did not succeed\n", out_who(c, m, "peer_id", who));
 }
 
-static int subscribe(struct cli *c)
-{
-	json_t *r;
-	int code = rpc_call(c, "events.subscribe",
-		json_pack("{s:[s,s,s,s]}", "types", "msg.received", "msg.delivered", "msg.read", "msg.dead"), 0, &r);
-
-	if (!code)
-		json_decref(r);
-	return code;
-}
-
 /* Sends the message to the recipients in `params`, and waits as --wait says. `admin` may be NULL. */
 static int send_and_wait(struct delivery *s, json_t *params, const struct admin *admin)
 {
@@ -492,20 +511,25 @@ static int send_and_wait(struct delivery *s, json_t *params, const struct admin 
 /* A batch starts when all nodes of the previous one have succeeded. */
 static int send_in_batches(struct delivery *s, json_t *params, const struct admin *admin, size_t size)
 {
-	json_t *who, *peers, *peer;
+	json_t *who, *peers, *peer, *failed;
 	size_t next;
 	int code = rpc_call(s->c, "msg.receivers", json_pack("{s:O}", "to", json_object_get(params, "to")), 0, &who);
 
 	if (code)
 		return code;
 	peers = json_array();
-	/* As in msg.send, a group leaves out the sender. */
+	s->result = json_pack("{s:[], s:[], s:[]}", "messages", "failed", "skipped");
+	failed = json_object_get(s->result, "failed");
+	json_array_extend(failed, json_object_get(who, "left_out"));
+	/* A batch names no group, so participants would deny it. As in msg.send, a group leaves out the sender. */
 	json_array_foreach(json_object_get(who, "peers"), next, peer)
-		if (admin || !json_is_string(json_object_get(who, "group")) ||
+		if (json_is_true(json_object_get(peer, "participant")))
+			json_array_append_new(failed, json_pack("{s:s, s:s*, s:s}", "peer_id", out_text(peer, "peer_id"),
+				"name", out_name(peer, "peer_id"), "reason", "not_a_contact"));
+		else if (admin || !json_is_string(json_object_get(who, "group")) ||
 			strcmp(out_text(peer, "peer_id"), out_text(who, "from")) != 0)
 			json_array_append(peers, peer);
 	json_decref(who);
-	s->result = json_pack("{s:[], s:[], s:[]}", "messages", "failed", "skipped");
 	for (next = 0; next < json_array_size(peers) && !code;) {
 		struct delivery batch = {.c = s->c, .goal = s->goal};
 		json_t *to = json_array();
@@ -526,7 +550,7 @@ static int send_in_batches(struct delivery *s, json_t *params, const struct admi
 	while (s->result && next < json_array_size(peers))
 		json_array_append(json_object_get(s->result, "skipped"), json_array_get(peers, next++));
 	json_decref(peers);
-	return code;
+	return !code && json_array_size(failed) ? CLI_FAILED : code;
 }
 
 /* Offers --file to all recipients, and makes the offer the body of the command. An admin's signature then covers

@@ -13,9 +13,9 @@ static void print_members(struct cli *c, const json_t *group)
 	for (size_t i = 0; i < json_array_size(json_object_get(group, "members")); i++)
 		printf("%s%s", i ? ", " : "", out_who_at(c, group, "members", i, who));
 	putchar('\n');
-	for (size_t i = 0; i < json_array_size(json_object_get(group, "strangers")); i++)
-		printf("  %s is neither a member nor a contact, so it exchanges no messages with this node\n",
-			out_who_at(c, group, "strangers", i, who));
+	for (size_t i = 0; i < json_array_size(json_object_get(group, "left_out")); i++)
+		printf("  %s is left out: it is blocked, or no contact of this node has introduced it\n",
+			out_who_at(c, group, "left_out", i, who));
 }
 
 static void print_list(struct cli *c, json_t *r)

@@ -1,0 +1,106 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* msg_progress.c: asks the daemon what has become of sent messages, where no event says so. */
+#include <string.h>
+
+#include "cli/cmd/messages/msg.h"
+#include "cli/rpc.h"
+#include "cli/ui/out.h"
+
+#define RECONNECT_MS 200
+#define MISSED_MAX   100 /* of the newest messages from a recipient; an older reply is found only by `msg list` */
+
+const char *msg_explain_wait(const json_t *queue)
+{
+	if (json_is_true(json_object_get(queue, "receiver_full")))
+		return "the recipient's queue is full";
+	if (json_is_true(json_object_get(queue, "messaging_off")))
+		return "online, but it accepts no messages (msg.mode is off, or its version has none)";
+	return json_is_false(json_object_get(queue, "online")) ? "offline" : "not delivered yet";
+}
+
+static const json_t *find_queue(const json_t *queues, const char *peer)
+{
+	const json_t *queue;
+	size_t i;
+
+	json_array_foreach (json_object_get(queues, "peers"), i, queue)
+		if (strcmp(out_text(queue, "peer_id"), peer) == 0)
+			return queue;
+	return NULL;
+}
+
+bool msg_update_state(struct cli *c, json_t *m, const json_t *queues)
+{
+	char reason[32], time[32];
+	const json_t *stored;
+	bool is_held, is_queued;
+	json_t *r;
+
+	if (rpc_try(c, "msg.get", json_pack("{s:s}", "id", out_text(m, "id")), 0, &r, reason))
+		return false;
+	stored = json_object_get(r, "message");
+	is_held = strcmp(out_text(stored, "state"), "held") == 0;
+	is_queued = is_held || strcmp(out_text(stored, "state"), "pending") == 0;
+	json_object_set(m, "state", json_object_get(stored, "state"));
+	if (is_queued) {
+		json_object_set(m, "expires_at", json_object_get(stored, "expires_at"));
+		json_object_set_new(m, "reason",
+			json_sprintf("%s; the message is still queued%s until %s",
+				msg_explain_wait(find_queue(queues, out_text(m, "peer_id"))),
+				is_held ? ", also on another member," : "",
+				out_time(c, out_text(stored, "expires_at"), time)));
+	}
+	json_decref(r);
+	return is_queued;
+}
+
+/* A daemon that stops also fails the requests that are waiting for its database. */
+static bool is_daemon_away(int code, const char *reason)
+{
+	return code == CLI_UNAVAILABLE || code == CLI_TEMPFAIL || strcmp(reason, "storage") == 0;
+}
+
+int msg_call_across_restart(
+	struct cli *c, const char *method, json_t *take_params, int64_t until, json_t **ret, char *ret_reason)
+{
+	int code;
+
+	while ((code = rpc_try(c, method, json_incref(take_params), 0, ret, ret_reason)) != 0 &&
+		is_daemon_away(code, ret_reason) && cli_clock_ms() < until)
+		cli_pause_ms(RECONNECT_MS);
+	json_decref(take_params);
+	return code;
+}
+
+static void add_event(json_t *events, const json_t *message, const char *what)
+{
+	json_t *event = json_deep_copy(message);
+
+	json_object_set_new(event, "type", json_sprintf("msg.%s", what));
+	json_array_append_new(events, event);
+}
+
+json_t *msg_list_missed_events(struct cli *c, const json_t *m)
+{
+	json_t *events = json_array(), *got = NULL, *listed = NULL;
+	const json_t *sent, *history;
+	char reason[32];
+
+	if (rpc_try(c, "msg.get", json_pack("{s:s}", "id", out_text(m, "id")), 0, &got, reason))
+		return events;
+	sent = json_object_get(got, "message");
+	add_event(events, sent, out_text(sent, "state"));
+	(void)rpc_try(c, "msg.list", json_pack("{s:s, s:i}", "peer", out_text(m, "peer_id"), "limit", MISSED_MAX), 0,
+		&listed, reason);
+	history = json_object_get(listed, "messages");
+	for (size_t i = json_array_size(history); i > 0; i--) {
+		const json_t *one = json_array_get(history, i - 1);
+
+		if (strcmp(out_text(one, "direction"), "in") == 0 &&
+			out_number(one, "number") > out_number(sent, "number"))
+			add_event(events, one, "received");
+	}
+	json_decref(got);
+	json_decref(listed);
+	return events;
+}

@@ -1,0 +1,125 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Invitations and requests, with `p2posctl contact invite`, `accept` and `requests`."""
+import unittest
+
+from advice import Desk, heeded, runs, said
+from homes import start_home, transport
+from p2pos import Cluster, Node, wait_until
+
+SEND = ("Send it over a private channel. The other person runs, with their own name:\n"
+        "  p2posctl contact accept --as NAME %s\n")
+DECIDE = "To accept one: p2posctl contact accept ID\nTo refuse one: p2posctl contact block ID\n"
+LIST = "list the requests: p2posctl contact requests"
+REVOKE = "revoke them: p2posctl contact invite --revoke"
+
+
+def invite(node: Node, *options: str) -> str:
+    return node.json("contact", "invite", "--as", "alice", *options)["invitation"]
+
+
+def requests(node: Node) -> dict:
+    return {r["peer_id"]: r["claimed_name"] for r in node.json("contact", "requests")["requests"]}
+
+
+def names(node: Node) -> dict:
+    return {c["peer_id"]: c["name"] for c in node.json("contact", "list")["contacts"]}
+
+
+class Invitations(unittest.TestCase):
+    def setUp(self) -> None:
+        self.homes = self.enterContext(Cluster())
+
+    @runs(SEND)
+    def test_an_invitation_carries_the_relay_and_both_names(self) -> None:
+        relay = start_home(self.homes, relay={"clients": 8})
+        a, b, unknown = (start_home(self.homes) for _ in range(3))
+        printed = a.ctl("contact", "invite", "--as", "Алиса", "--relay", relay.addr)
+        Desk(b).follow(said(SEND, printed), words={"NAME": "小明"})
+        self.assertEqual((names(a), names(b)), ({b.peer_id: "小明"}, {a.peer_id: "Алиса"}))
+        self.assertEqual(b.config["relay"]["via"], [relay.addr])
+        b.ctl("msg", "send", "Алиса", "hello", "--wait", "delivered")
+        a.ctl("msg", "send", "小明", "hello", "--wait", "delivered")
+
+        through_relay = f"{relay.addr}/p2p-circuit/p2p/{a.peer_id}"
+        unknown.ctl("contact", "add", through_relay)
+        wait_until("the request is listed", lambda: requests(a) == {unknown.peer_id: None})
+        a.ctl("contact", "invite", "--revoke")
+        wait_until("the relayed connection is closed", lambda: transport(unknown, a.peer_id) != "relay")
+        start_home(self.homes).ctl("contact", "add", through_relay)
+        wait_until("the relay admits only contacts again", lambda: "not_a_member" in a.log())
+        self.assertEqual(requests(a), {})
+
+    @runs(DECIDE, LIST)
+    def test_a_used_invitation_makes_a_request(self) -> None:
+        cluster = self.enterContext(Cluster(1)).form()
+        a = cluster[0]
+        b, carol, other = (start_home(self.homes) for _ in range(3))
+        other.ctl("contact", "add", a.addr, "--name", "alice", "--as", "bob")
+        self.assertEqual(other.ctl("msg", "send", "alice", "hello", "--wait", "delivered", check=False).code, 1)
+        self.assertEqual((requests(a), a.json("contact", "requests")["open_until"]), ({}, None))
+
+        first, second = invite(a), invite(a)
+        b.ctl("contact", "accept", first, "--as", "bob")
+        late = carol.ctl("contact", "accept", first, "--as", "carol", check=False)
+        self.assertEqual(late.code, 1)
+        self.assertIn("Your request waits", late.out)
+        wait_until("both are listed", lambda: requests(a) == {carol.peer_id: "carol", other.peer_id: "bob"})
+        self.assertEqual(names(a), {b.peer_id: "bob"})
+        self.assertEqual(a.json("member", "pending")["pending"], [])
+        self.assertEqual(a.ctl("contact", "accept", other.peer_id, check=False).code, 76)  # the name is pinned
+
+        listed = a.ctl("contact", "requests")
+        a.ctl("contact", "accept", carol.peer_id)
+        a.ctl("contact", "block", other.peer_id)
+        heeded(said(DECIDE, listed))
+        self.assertEqual(requests(a), {})
+        carol.ctl("msg", "send", "alice", "thanks", "--wait", "delivered")
+        Desk(a).follow(said(LIST, a.ctl("contact", "accept", other.peer_id, check=False)))
+
+        a.ctl("contact", "remove", "carol", "--purge")
+        carol.ctl("contact", "accept", second, "--as", "BOB")
+        self.assertEqual(names(a)[carol.peer_id], f"BOB-{carol.peer_id[-7:]}")
+
+    def test_both_sides_may_restart_before_they_meet(self) -> None:
+        a, b = (start_home(self.homes) for _ in range(2))
+        invitation = invite(a)
+        a.stop()
+        self.assertEqual(b.ctl("contact", "accept", invitation, "--as", "bob", "--timeout", "1s", check=False).code, 75)
+        sent = b.json("msg", "send", "alice", "are you there?")
+        self.assertEqual(sent["failed"], [])
+        b.stop()
+        a.start()
+        b.start()
+        got = a.json("msg", "watch", "--once")
+        self.assertEqual((got["name"], got["body"]), ("bob", "are you there?"))
+        a.stop()
+        a.start()
+        self.assertEqual(a.json("contact", "requests")["unused_invitations"], 0)
+
+    def test_a_relay_invites_its_own_client(self) -> None:
+        a = start_home(self.homes, relay={"clients": 4})
+        b = start_home(self.homes, relay={"via": [a.addr]})
+        wait_until("it has a reservation", lambda: "/p2p-circuit/" in b.json("node", "id", "--share")["address"])
+        b.ctl("contact", "accept", invite(a), "--as", "bob")
+        a.ctl("msg", "send", "bob", "hello", "--wait", "delivered")
+
+    @runs(REVOKE)
+    def test_invalid_invitations_add_no_contact(self) -> None:
+        a, b = (start_home(self.homes) for _ in range(2))
+        brief = invite(a, "--valid", "1s")
+        wait_until("it has expired", lambda: a.json("contact", "requests")["open_until"] is None)
+        self.assertIn("has expired", b.ctl("contact", "accept", brief, check=False).err)
+        self.assertEqual(b.ctl("contact", "accept", brief[:-3], check=False).code, 65)
+        for options in (("--as", "a b"), ("--valid", "31d"), ("--revoke", "--as", "alice")):
+            self.assertEqual(a.ctl("contact", "invite", *options, check=False).code, 64)
+        self.assertEqual(names(b), {})
+
+        revoked = [a.rpc("contact.invite", own_name="alice")["invitation"] for _ in range(16)]
+        self.assertEqual(a.ctl("contact", "accept", revoked[0], check=False).code, 64)
+        Desk(a).follow(said(REVOKE, a.ctl("contact", "invite", "--as", "alice", check=False)))
+        refused = b.ctl("--json", "contact", "accept", revoked[0], check=False)
+        self.assertEqual((refused.code, refused.json["contact"]["answer"], names(a)), (1, "closed", {}))
+
+
+if __name__ == "__main__":
+    unittest.main()
