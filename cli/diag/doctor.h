@@ -35,6 +35,10 @@ void doctor_look_at_machine(struct doctor *d);
 void doctor_ask_node(struct doctor *d);
 /* Services, their files, and the systemd units of services and leases (service/doctor.c). */
 void doctor_check_services(struct doctor *d);
+/* Processes of this installation whose program an upgrade has replaced. Only root sees all of them. */
+void doctor_check_programs(struct doctor *d);
+/* `hello` is the daemon's result of rpc.hello. */
+void doctor_check_daemon_version(struct doctor *d, const json_t *hello);
 /* --peer ADDR: each step of a dial. */
 void doctor_try_peer(struct doctor *d, const char *address);
 

@@ -12,6 +12,7 @@
 #include "cli/ui/out.h"
 #include "cli/ui/overview.h"
 #include "proto/base/mem.h"
+#include "proto/multi/maddr.h"
 
 #define SKEW_MS_MAX      2000 /* P-138 */
 #define SKEW_MEMBERS_MAX 32   /* clocks asked for; the median of so many is good enough */
@@ -97,7 +98,7 @@ static void check_leases(struct doctor *d, const json_t *status)
 {
 	const json_t *problem = json_object_get(status, "problem");
 	const json_t *vacancies = json_object_get(status, "without_holder"), *v;
-	char voters[OVERVIEW_VOTERS_SIZE];
+	char voters[OVERVIEW_VOTERS_SIZE], who[OUT_WHO_SIZE];
 	size_t i;
 
 	if (!json_is_true(json_object_get(status, "used")))
@@ -110,6 +111,11 @@ static void check_leases(struct doctor *d, const json_t *status)
 	json_array_foreach(vacancies, i, v)
 		doctor_say(d, DOCTOR_WARN, "leases", NULL, "lease '%s' has no known holder: %s", out_text(v, "lease"),
 			out_text(v, "reason"));
+	json_array_foreach(json_object_get(status, "voters"), i, v)
+		if (number(v, "slow_fsync_ms") && json_is_true(json_object_get(v, "online")))
+			doctor_say(d, DOCTOR_WARN, "disk latency", NULL,
+				"the disk of %s is slow: fsync takes %.1f s, which delays a failover that needs its vote",
+				out_who(d->c, v, "peer_id", who), (double)number(v, "slow_fsync_ms") / 1000.0);
 }
 
 /* ---- clocks of others ---- */
@@ -209,12 +215,61 @@ static const char *own_record(const json_t *addresses, const char *peer_id, char
 	return fix;
 }
 
-static void judge_name(struct doctor *d, const json_t *n, const char *peer_id, const char *add)
+static bool parse_ip(const json_t *text, struct maddr_ip *ret)
+{
+	struct maddr addr;
+
+	return json_is_string(text) && maddr_parse(bytes_str(json_string_value(text)), &addr) == 0 &&
+	       maddr_to_ip(&addr, ret) == 0;
+}
+
+/* Behind NAT, the port that peers observe says nothing about a forwarded one, so only the IP address is compared. */
+static bool has_address(const json_t *addresses, const struct maddr_ip *ip)
+{
+	static const char *const lists[] = {"announce", "listen", "observed"};
+	struct maddr_ip own;
+	const json_t *v;
+	size_t i;
+
+	for (size_t k = 0; k < sizeof(lists) / sizeof(lists[0]); k++)
+		json_array_foreach (json_object_get(addresses, lists[k]), i, v)
+			if (parse_ip(json_is_object(v) ? json_object_get(v, "address") : v, &own) &&
+				own.family == ip->family && memcmp(own.ip, ip->ip, sizeof(own.ip)) == 0 &&
+				(own.port == ip->port || json_is_true(json_object_get(v, "translated"))))
+				return true;
+	return false;
+}
+
+/* Returns whether it warned. A record with a host name or a relay cannot be compared. */
+static bool warn_of_stale_records(
+	struct doctor *d, const json_t *n, const json_t *addresses, const char *peer_id, const char *add)
+{
+	bool has_warned = false;
+	struct maddr_ip ip;
+	const json_t *r;
+	size_t i;
+
+	json_array_foreach (json_object_get(n, "records"), i, r) {
+		const char *address = out_text(r, "address"), *end = strstr(address, "/p2p/");
+
+		if (!addresses || !strstr(out_text(r, "text"), peer_id) ||
+			!parse_ip(json_object_get(r, "address"), &ip) || has_address(addresses, &ip))
+			continue;
+		doctor_say(d, DOCTOR_WARN, "dns", *add ? add : NULL,
+			"_dnsaddr.%s lists this node at %.*s, which it neither listens on nor announces; delete that "
+			"record unless the address is forwarded to this node",
+			out_text(n, "name"), (int)(end ? (size_t)(end - address) : strlen(address)), address);
+		has_warned = true;
+	}
+	return has_warned;
+}
+
+static void judge_name(struct doctor *d, const json_t *n, const json_t *addresses, const char *peer_id, const char *add)
 {
 	const char *name = out_text(n, "name");
 	const json_t *records = json_object_get(n, "records"), *r;
 	size_t i, bad = 0;
-	bool names_us = false;
+	bool names_us = false, is_stale = warn_of_stale_records(d, n, addresses, peer_id, add);
 	const char *https = json_string_value(json_object_get(n, "doh_error"));
 
 	json_array_foreach(records, i, r) {
@@ -236,7 +291,7 @@ static void judge_name(struct doctor *d, const json_t *n, const char *peer_id, c
 	else if (!names_us) /* a few of the members are enough there */
 		doctor_say(d, DOCTOR_OK, "dns", NULL, "_dnsaddr.%s lists other nodes, %zu records", name,
 			json_array_size(records));
-	else
+	else if (!is_stale)
 		doctor_say(d, DOCTOR_OK, "dns", NULL, "_dnsaddr.%s lists this node, %zu records", name,
 			json_array_size(records));
 }
@@ -257,7 +312,7 @@ static void ask_dns(struct doctor *d, const json_t *addresses, const char *peer_
 			doctor_say(d, DOCTOR_FAIL, "dns", "check dns.servers and /etc/resolv.conf",
 				"the lookup of %s failed", out_text(e, "address"));
 		json_array_foreach(json_object_get(r, "names"), k, n)
-			judge_name(d, n, peer_id, add);
+			judge_name(d, n, addresses, peer_id, add);
 		json_decref(r);
 	}
 	if (list && entries == 0)
@@ -413,7 +468,10 @@ void doctor_ask_node(struct doctor *d)
 		json_decref(addresses);
 		return;
 	}
-	ask_state(d);
+	if (!d->is_first && strcmp(out_text(json_object_get(status, "node"), "state_reason"), "no_system_pubkey") == 0)
+		doctor_say(d, DOCTOR_OK, "state", NULL, "not in a cluster; contacts and relaying need none");
+	else
+		ask_state(d);
 	check_leases(d, json_object_get(status, "lease_status"));
 	ask_proof(d, status);
 	judge_certificate(d, json_object_get(status, "wss"));

@@ -50,16 +50,18 @@ static struct timeline_event *merge_events(const json_t *nodes, size_t *ret_coun
 	struct timeline_node *sources = xcalloc(json_array_size(nodes), sizeof(*sources));
 	struct timeline_event *events = xcalloc(count_events(nodes), sizeof(*events));
 	const json_t *n, *e;
-	size_t i, k, count = 0;
+	size_t i, k, count = 0, reporting = 0;
 
 	json_array_foreach(nodes, i, n) {
 		sources[i] = parse_node(n);
+		reporting += !json_is_string(json_object_get(n, "error"));
 		json_array_foreach(json_object_get(n, "events"), k, e) {
 			events[count] = (struct timeline_event){.node = i, .item = e};
 			count += history_event_read(e, &events[count].e) == 0;
 		}
 	}
 	timeline_merge(sources, json_array_size(nodes), events, count);
+	timeline_find_outages(events, count, json_array_size(nodes), reporting);
 	free(sources);
 	*ret_count = count;
 	return events;
@@ -92,6 +94,8 @@ static json_t *serialize_event(const struct timeline_event *e, const json_t *nod
 	json_object_set_new(o, "clock_at", clock);
 	json_object_set_new(o, "within_ms", json_real((double)e->within_us / 1000.0));
 	json_object_set_new(o, "unsure", json_boolean(e->is_unsure));
+	if (e->outage_nodes)
+		json_object_set_new(o, "outage", timeline_encode_outage(e));
 	json_decref(item);
 	return o;
 }
@@ -141,15 +145,18 @@ static void drop_shared_names(json_t *nodes)
 	json_decref(seen);
 }
 
-static json_t *build_result(json_t *nodes, const json_t *params)
+static json_t *build_result(json_t *nodes, const json_t *params, const struct timeline_filter *filter)
 {
-	size_t count, i;
+	size_t count, kept = 0, i;
 	struct timeline_event *events = merge_events(nodes, &count);
 	bool complete;
 	json_t *list, *n;
 
 	drop_shared_names(nodes);
-	list = select_events(events, count, nodes, params, &complete);
+	for (i = 0; i < count; i++)
+		if (timeline_passes(filter, events[i].item, json_array_get(nodes, events[i].node)))
+			events[kept++] = events[i];
+	list = select_events(events, kept, nodes, params, &complete);
 	json_array_foreach(nodes, i, n) {
 		if (!json_is_string(json_object_get(n, "error")) && json_is_false(json_object_get(n, "complete")))
 			complete = false;
@@ -160,25 +167,68 @@ static json_t *build_result(json_t *nodes, const json_t *params)
 	return json_pack("{s:o, s:b, s:O}", "events", list, "complete", complete ? 1 : 0, "nodes", nodes);
 }
 
+static int check_limit(struct cli *c, const json_t *params)
+{
+	if (out_number(params, "limit") >= 1 && out_number(params, "limit") <= TIMELINE_EVENTS_MAX)
+		return 0;
+	return out_fail(
+		c, CLI_USAGE, "use a number such as 100", "--limit must be between 1 and %d", TIMELINE_EVENTS_MAX);
+}
+
+static json_t *make_query(const struct cli *c, json_t *params)
+{
+	json_t *query = json_copy(params);
+
+	if (timeline_has_filter(c))
+		json_object_set_new(query, "limit", json_integer(TIMELINE_EVENTS_MAX));
+	return query;
+}
+
 int timeline_show(struct cli *c, json_t *take_params)
 {
-	const json_int_t limit = json_integer_value(json_object_get(take_params, "limit"));
 	json_t *answer = NULL, *nodes = NULL, *r = NULL;
-	int code;
+	struct timeline_filter filter;
+	int code = check_limit(c, take_params);
 
-	if (limit < 1 || limit > TIMELINE_EVENTS_MAX) {
-		code = out_fail(c, CLI_USAGE, "use a number such as 100",
-			"--limit must be between 1 and %d", TIMELINE_EVENTS_MAX);
-	} else if (c->argc > 0) {
+	if (!code && c->argc > 0) {
 		code = timeline_read_bundles(c, &nodes);
-	} else {
-		code = rpc_call(c, "status.nodes", json_incref(take_params), RESPONSE_TIMEOUT_MS, &answer);
+	} else if (!code) {
+		code = rpc_call(c, "status.nodes", make_query(c, take_params), RESPONSE_TIMEOUT_MS, &answer);
 		nodes = json_incref(json_object_get(answer, "nodes"));
 	}
 	if (!code)
-		r = build_result(nodes, take_params);
+		code = timeline_parse_filter(c, nodes, &filter);
+	if (!code)
+		r = build_result(nodes, take_params, &filter);
 	json_decref(nodes);
 	json_decref(answer);
 	json_decref(take_params);
 	return code ? code : out_result(c, r, CLI_OK, timeline_print);
+}
+
+int timeline_search_local(struct cli *c, json_t *take_params, json_t **ret)
+{
+	long long room = out_number(take_params, "limit");
+	json_t *status = NULL, *events;
+	struct timeline_filter filter;
+	int code = check_limit(c, take_params);
+
+	if (!code)
+		code = rpc_call(c, "node.status", NULL, 0, &status);
+	if (!code)
+		code = timeline_parse_filter(c, json_object_get(status, "members"), &filter);
+	if (!code)
+		code = rpc_call(c, "timeline.get", make_query(c, take_params), 0, ret);
+	if (code)
+		goto out;
+	events = json_object_get(*ret, "events");
+	for (size_t i = json_array_size(events); i-- > 0;)
+		if (!timeline_passes(&filter, json_array_get(events, i), json_object_get(status, "node")) || --room < 0)
+			json_array_remove(events, i);
+	if (room < 0)
+		json_object_set_new(*ret, "complete", json_false());
+out:
+	json_decref(status);
+	json_decref(take_params);
+	return code;
 }

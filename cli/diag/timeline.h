@@ -8,17 +8,32 @@
 
 #include "cli/cli.h"
 #include "cli/ui/top.h"
+#include "proto/multi/peer_id.h"
 
 #define TIMELINE_EVENTS_MAX 1000 /* default and maximum of --limit */
 
+/* A filter searches the newest TIMELINE_EVENTS_MAX events of each node, and --limit applies to the matches. */
+struct timeline_filter {
+	char peer[PEER_ID_TEXT_SIZE]; /* empty: any */
+	const char *service;          /* NULL: any */
+};
+bool timeline_has_filter(const struct cli *c);
+/* Looks --peer up in `nodes`, an array of objects with peer_id and name. Returns 0, or the exit code of a printed
+ * error. */
+int timeline_parse_filter(struct cli *c, const json_t *nodes, struct timeline_filter *ret);
+bool timeline_passes(const struct timeline_filter *f, const json_t *event, const json_t *recorder);
+
 /* Reads the bundles named in c->argv. The result is an array of NODE objects with events, as from `status.nodes`
- * (proto/rpc/README.md). Clock offsets are relative to the node of the first bundle. Returns 0, or the exit code after
+ * (rpc-methods.md). Clock offsets are relative to the node of the first bundle. Returns 0, or the exit code after
  * printing the error. */
 int timeline_read_bundles(struct cli *c, json_t **ret_nodes);
 
 /* Prints the merged timeline of the bundles named on the command line, or of all members if there are none.
  * `take_params` has since, until and limit as for `timeline.get`. Returns the exit code. */
 int timeline_show(struct cli *c, json_t *take_params);
+
+/* Returns the newest `limit` events of this node that pass the filter, like a result of `timeline.get`. */
+int timeline_search_local(struct cli *c, json_t *take_params, json_t **ret);
 
 /* Prints the result of timeline_show() as text. */
 void timeline_print(struct cli *c, json_t *result);

@@ -10,6 +10,7 @@
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
 #include "proto/p2pos/protocols.h"
+#include "proto/p2pos/versions.h"
 
 #define CLIENTS_MAX     64 /* members whose requests are counted; while all are active, others are refused */
 #define WINDOW_MS       10000              /* each may send WINDOW_REQUESTS in this time; further ones are refused */
@@ -73,6 +74,8 @@ struct history_event history_of_row(const struct store_row *r, char hash[2 * SNA
 static struct history_self self_of(struct drive *d)
 {
 	struct history_self s = {.version = P2POS_VERSION,
+		.protocol = CLUSTER_PROTOCOL_VERSION,
+		.data_format = DATA_FORMAT_VERSION,
 		.uptime_s = (uint64_t)(mono_since_ms(drive_now(d), d->histories->started) / 1000),
 		.issued_at = WALL_ZERO};
 	struct buf hex = BUF_INIT;

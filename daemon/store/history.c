@@ -206,10 +206,13 @@ const char *store_presence_name(enum store_presence_kind kind)
 	case STORE_SERVICE_STARTED: return "service_started";
 	case STORE_SERVICE_MOVED: return "service_moved";
 	case STORE_SERVICE_NO_HOLDER: return "service_no_holder";
+	case STORE_SERVICE_STOPPED: return "service_stopped";
+	case STORE_SERVICE_RESTARTED: return "service_restarted";
 	case STORE_SERVICE_PAUSED: return "service_paused";
 	case STORE_SERVICE_RESUMED: return "service_resumed";
 	case STORE_LEASE_MOVED: return "lease_moved";
 	case STORE_LEASE_NO_HOLDER: return "lease_no_holder";
+	case STORE_JOB_RUN: return "job_run";
 	}
 	return "unknown";
 }

@@ -36,7 +36,7 @@ groups:
           summary: "lease {{ $labels.lease }} has had no holder for 1 minute"
           description: "To find its last holder: p2posctl lease list; if it is no longer needed: p2posctl lease release NAME"
       - alert: P2posServiceWithoutHolder
-        expr: max without (instance) (p2pos_service_has_holder) == 0
+        expr: max without (instance) (p2pos_service_has_holder) == 0 unless max without (instance) (p2pos_service_stopped) == 1
         for: 30s
         labels:
           severity: critical
@@ -74,6 +74,22 @@ groups:
         annotations:
           summary: "the definition of service {{ $labels.service }} has differed between the nodes for 1 hour"
           description: "To compare them: p2posctl service show NAME"
+      - alert: P2posPostgresCommitsBlocked
+        expr: p2pos_postgres_commits_blocked == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "commits of {{ $labels.service }} wait for a synchronous standby"
+          description: "To find the cause: p2posctl service show NAME"
+      - alert: P2posPostgresCopyStuck
+        expr: p2pos_postgres_replay_stopped + p2pos_postgres_needs_rebuild > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "the copy of {{ $labels.service }} on {{ $labels.instance }} does not catch up"
+          description: "To find the cause: p2posctl service show NAME"
       - alert: P2posJobFailed
         expr: max without (instance) (p2pos_job_last_failure_timestamp_seconds) > max without (instance) (p2pos_job_last_success_timestamp_seconds)
         for: 2m

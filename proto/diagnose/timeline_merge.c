@@ -464,3 +464,34 @@ void timeline_find_repeats(struct timeline_event *events, size_t count)
 	for (size_t i = 0; i < count; i++)
 		events[i].first = find_first(events, i);
 }
+
+/* ---- total outages ---- */
+
+void timeline_find_outages(struct timeline_event *events, size_t count, size_t node_count, size_t reporting)
+{
+	int64_t *down_since = xcalloc(node_count + 1, sizeof(*down_since)); /* before each node's next start; or 0 */
+
+	for (size_t i = count; i-- > 0;) {
+		struct timeline_event *e = &events[i];
+		int64_t at = wall_to_ms(e->at), down_ms = history_read_down_ms(e->e.reason), latest = 0;
+		size_t down = 0;
+
+		if (!is_same(e->e.what, "started"))
+			continue;
+		down_since[e->node] = down_ms ? at - down_ms : 0;
+		for (size_t k = 0; down_ms && k < node_count; k++) {
+			down += down_since[k] && down_since[k] < at;
+			latest = down_since[k] > latest ? down_since[k] : latest;
+		}
+		if (down == reporting && down > 1 && down > node_count / 2) {
+			e->outage_nodes = down;
+			e->outage_ms = at - latest;
+		}
+	}
+	free(down_since);
+}
+
+json_t *timeline_encode_outage(const struct timeline_event *e)
+{
+	return json_pack("{s:I, s:I}", "servers", (json_int_t)e->outage_nodes, "ms", (json_int_t)e->outage_ms);
+}

@@ -32,6 +32,9 @@ struct timeline_event {
 	bool is_unsure; /* it may have happened before the preceding event */
 	/* Written by timeline_find_repeats(): */
 	size_t first; /* the index of the first record of the same event, which may be its own */
+	/* Written by timeline_find_outages(), for the start that ends an outage; otherwise 0: */
+	size_t outage_nodes;
+	int64_t outage_ms; /* an upper bound, because a crash is dated at the last stored sign of life */
 };
 
 /* Sorts the events. Those of one node must be passed in the order in which it recorded them. */
@@ -40,6 +43,12 @@ void timeline_merge(const struct timeline_node *nodes, size_t node_count, struct
 /* Several nodes record the same event, such as the loss of a member. This finds the records that repeat an earlier one
  * of another node. `events` are in the order of timeline_merge(). */
 void timeline_find_repeats(struct timeline_event *events, size_t count);
+
+/* Finds total outages: all `reporting` nodes, which are a majority of `node_count`, were down after a crash at the
+ * same time, as after a power cut. `events` are in the order of timeline_merge(). */
+void timeline_find_outages(struct timeline_event *events, size_t count, size_t node_count, size_t reporting);
+/* Returns a new object for the field `outage` of such a start. */
+json_t *timeline_encode_outage(const struct timeline_event *e);
 
 /* Formats the size of a clock step for the reason of a `clock_jump`, such as "+90.000 s". `to` has 32 bytes. */
 const char *timeline_format_jump(int64_t us, char *to);

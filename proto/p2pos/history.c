@@ -11,6 +11,9 @@
 #include "proto/p2pos/json.h"
 
 #define TOKEN_PREFIX " token=" /* part of the released text of a change */
+#define UNCLEAN      "after an unclean shutdown (killed, crashed or lost power)"
+#define DOWN_PREFIX  UNCLEAN ", down for up to "
+#define DOWN_MS_MAX  INT64_C(1000000000000) /* 31 years; a longer time comes from a wrong clock, and is ignored */
 
 static const char *const kinds[] = {
 	[HISTORY_STATE] = "state", [HISTORY_PRESENCE] = "presence", [HISTORY_SNAPSHOT] = "snapshot"};
@@ -78,6 +81,23 @@ static int read_uint(const json_t *o, const char *key, uint64_t *ret)
 
 /* ---- events ---- */
 
+const char *history_unclean_text(int64_t down_ms, char to[HISTORY_TEXT_MAX])
+{
+	if (down_ms > 0)
+		(void)snprintf(to, HISTORY_TEXT_MAX, DOWN_PREFIX "%lld ms", (long long)down_ms);
+	else
+		(void)snprintf(to, HISTORY_TEXT_MAX, UNCLEAN);
+	return to;
+}
+
+int64_t history_read_down_ms(const char *reason)
+{
+	const size_t len = strlen(DOWN_PREFIX);
+	int64_t ms = reason && strncmp(reason, DOWN_PREFIX, len) == 0 ? strtoll(reason + len, NULL, 10) : 0;
+
+	return ms > 0 && ms <= DOWN_MS_MAX ? ms : 0;
+}
+
 const char *history_change_text(const struct history_change *c, char to[HISTORY_CHANGE_SIZE])
 {
 	char id[PEER_ID_TEXT_SIZE], gap[32] = "";
@@ -109,11 +129,32 @@ static json_t *change_field(const char *reason, const char *prefix, bool is_numb
 	return is_number ? json_integer(strtoll(at, NULL, 10)) : json_stringn(at, strcspn(at, " "));
 }
 
+const char *history_run_text(const struct history_run *r, char to[HISTORY_CHANGE_SIZE])
+{
+	char result[80] = "unknown";
+
+	if (r->has_result)
+		(void)snprintf(result, sizeof(result), "%s exit_code=%d duration_ms=%lld",
+			r->exit_code ? "failed" : "succeeded", r->exit_code, (long long)r->duration_ms);
+	(void)snprintf(to, HISTORY_CHANGE_SIZE, "%.64s" TOKEN_PREFIX "%lld outcome=%s", r->job,
+		(long long)r->started_ms, result);
+	return to;
+}
+
+json_t *history_run_json(const char *text)
+{
+	return json_pack("{s:o, s:o, s:o, s:o, s:o}", "subject", change_field(text, "", false), "token",
+		change_field(text, TOKEN_PREFIX, true), "outcome", change_field(text, " outcome=", false), "exit_code",
+		change_field(text, " exit_code=", true), "duration_ms", change_field(text, " duration_ms=", true));
+}
+
 /* Reads the event's own `reason`, which is already safe to print. */
 static void add_change_fields(json_t *event)
 {
 	const char *what = text_in(event, "what"), *reason = text_in(event, "reason");
 
+	if (what && reason && strcmp(what, "job_run") == 0)
+		json_object_update_new(event, history_run_json(reason));
 	if (!what || !reason ||
 		(strncmp(what, "service_", 8) != 0 && strcmp(what, "lease_moved") != 0 &&
 			strcmp(what, "lease_no_holder") != 0))
@@ -140,6 +181,8 @@ json_t *history_event_json(const struct history_event *e, bool exact)
 			"rtt_ms", e->rtt_ms < 0 ? json_null() : json_real(e->rtt_ms), "reason",
 			text_value(e->reason));
 		add_change_fields(o);
+		if (history_read_down_ms(e->reason))
+			json_object_set_new(o, "down_ms", json_integer(history_read_down_ms(e->reason)));
 		if (e->seq)
 			json_object_set_new(o, "seq", json_integer((json_int_t)e->seq));
 		return o;
@@ -242,10 +285,11 @@ int history_request_parse(struct bytes json, struct history_request *ret)
 int history_response_encode(struct buf *out, const struct history_response *a)
 {
 	const struct history_self *s = &a->self;
-	json_t *o = json_pack("{s:o, s:{s:o, s:o, s:o, s:o, s:I, s:o, s:o}}", "now", time_value(a->now, true), "self",
-		"version", text_value(s->version), "state", text_value(s->state), "reason", text_value(s->reason),
-		"since", time_value(s->since, true), "uptime_s", (json_int_t)s->uptime_s, "issued_at",
-		time_value(s->issued_at, true), "hash", text_value(s->hash));
+	json_t *o = json_pack("{s:o, s:{s:o, s:o, s:o, s:o, s:I, s:o, s:o, s:I, s:I}}", "now",
+		time_value(a->now, true), "self", "version", text_value(s->version), "state", text_value(s->state),
+		"reason", text_value(s->reason), "since", time_value(s->since, true), "uptime_s",
+		(json_int_t)s->uptime_s, "issued_at", time_value(s->issued_at, true), "hash", text_value(s->hash),
+		"protocol", (json_int_t)s->protocol, "data_format", (json_int_t)s->data_format);
 
 	if (a->links)
 		json_object_set(o, "links", a->links);
@@ -302,7 +346,8 @@ static int read_self(const json_t *o, struct history_self *s)
 		read_word(o, "state", s->state, sizeof(s->state)) ||
 		read_word(o, "reason", s->reason, sizeof(s->reason)) || message_time(o, "since", &s->since) ||
 		read_uint(o, "uptime_s", &s->uptime_s) || message_time(o, "issued_at", &s->issued_at) ||
-		read_word(o, "hash", s->hash, sizeof(s->hash)))
+		read_word(o, "hash", s->hash, sizeof(s->hash)) || read_uint(o, "protocol", &s->protocol) ||
+		read_uint(o, "data_format", &s->data_format))
 		return P2P_ERR_INVALID;
 	return 0;
 }

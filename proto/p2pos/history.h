@@ -31,6 +31,12 @@ enum history_kind { HISTORY_STATE, HISTORY_PRESENCE, HISTORY_SNAPSHOT };
  * marks a first start, so clients compare it with this value. It must not change. */
 #define HISTORY_FIRST_START "first start"
 
+/* The reason of a start after an unclean shutdown. `down_ms` is the time since the last stored sign of life, and is
+ * left out unless it is positive. history_event_json() adds it as a field. Returns `to`. */
+const char *history_unclean_text(int64_t down_ms, char to[HISTORY_TEXT_MAX]);
+/* Returns that time, or 0 for any other reason and for NULL. */
+int64_t history_read_down_ms(const char *reason);
+
 /* One event. `kind` determines which fields apply. Strings are borrowed and may be NULL. */
 struct history_event {
 	enum history_kind kind;
@@ -71,6 +77,19 @@ const char *history_change_text(const struct history_change *c, char to[HISTORY_
  * other reason, and for NULL. The text has to be parsed because nodes store and exchange a change only in this form. */
 size_t history_measure_change_key(const char *reason);
 
+/* The facts of a `job_run` event, which are kept in the same way. The start serves as the token. */
+struct history_run {
+	const char *job;
+	int64_t started_ms;
+	bool has_result; /* otherwise the next two are left out */
+	int exit_code;
+	int64_t duration_ms;
+};
+/* "JOB token=N outcome=WORD[ exit_code=N duration_ms=N]". Returns `to`. */
+const char *history_run_text(const struct history_run *r, char to[HISTORY_CHANGE_SIZE]);
+/* Returns the fields of such a text as a new object. */
+json_t *history_run_json(const char *text);
+
 struct history_request {
 	wall_t since, until; /* WALL_ZERO means unbounded */
 	size_t limit;        /* maximum number of events; may be 0 */
@@ -84,6 +103,7 @@ int history_request_parse(struct bytes json, struct history_request *ret);
 struct history_self {
 	char version[64], state[16], reason[HISTORY_TEXT_MAX]; /* "" if unknown */
 	wall_t since;     /* when the node entered the state */
+	uint64_t protocol, data_format; /* see versions.h; 0 if unknown */
 	uint64_t uptime_s;
 	wall_t issued_at; /* of its current snapshot; WALL_ZERO if it has none */
 	char hash[65];    /* of that snapshot, in hex */

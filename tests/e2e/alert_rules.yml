@@ -37,6 +37,10 @@ tests:
         values: 0x70
       - series: 'p2pos_service_up{instance="a",service="paused"}'
         values: 0x70
+      - series: 'p2pos_service_has_holder{instance="a",service="stopped"}'
+        values: 0x70
+      - series: 'p2pos_service_stopped{instance="a",service="stopped"}'
+        values: 1x70
       - series: 'p2pos_service_paused{instance="a",service="paused"}'
         values: 1x70
       - series: 'p2pos_service_up{instance="a",service="alone"}'
@@ -46,6 +50,14 @@ tests:
       - series: 'p2pos_service_failovers_total{instance="a",service="flapping"}'
         values: 0x60 1 2 3 4x7
       - series: 'p2pos_service_definitions_differ{instance="a",service="mixed"}'
+        values: 1x70
+      - series: 'p2pos_postgres_commits_blocked{instance="a",service="db"}'
+        values: 1x70
+      - series: 'p2pos_postgres_commits_blocked{instance="b",service="db"}'
+        values: 0x70
+      - series: 'p2pos_postgres_replay_stopped{instance="b",service="db"}'
+        values: 0x70
+      - series: 'p2pos_postgres_needs_rebuild{instance="b",service="db"}'
         values: 1x70
       - series: 'p2pos_lease_has_holder{instance="a",lease="orphan"}'
         values: 0x70
@@ -66,6 +78,10 @@ tests:
           - labels: '{alertname="P2posServiceDown",service="failing"}'
             value: 1
           - labels: '{alertname="P2posServiceWithoutStandby",service="alone"}'
+            value: 1
+          - labels: '{alertname="P2posPostgresCommitsBlocked",instance="a",service="db"}'
+            value: 1
+          - labels: '{alertname="P2posPostgresCopyStuck",instance="b",service="db"}'
             value: 1
           - labels: '{alertname="P2posServiceFlapping",service="flapping"}'
             value: 1

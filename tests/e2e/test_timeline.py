@@ -68,6 +68,15 @@ class Timeline(unittest.TestCase):
         """Returns the nodes of `status --cluster` by peer ID."""
         return {n["peer_id"]: n for n in asked.json("status", "--cluster")["nodes"]}
 
+    def test_each_member_reports_its_protocol_and_format_versions(self) -> None:
+        self.settle()
+        node = self.cluster[0]
+        self.assertEqual([(n["protocol"], n["data_format"]) for n in self.nodes(node).values()], [(3, 3)] * 3)
+        heading, *rows = (line.split() for line in node.ctl("status", "--cluster").out.splitlines())
+        self.assertEqual(heading, ["MEMBER", "STATE", "UPTIME", "VERSION", "LIST", "NAME", "PROTOCOL", "FORMAT"])
+        self.assertEqual([row[-2:] for row in rows[:3]], [["3", "3"]] * 3)
+        self.assertRegex(node.ctl("version").out, r"\Ap2posctl \S+\np2posd   \S+\nprotocol 3\nformat   3\ncommit   \w+\n\Z")
+
     def test_a_long_history_arrives_complete(self) -> None:
         """The history takes several pages. No event is lost or repeated at a page boundary."""
         first, _, other = self.cluster

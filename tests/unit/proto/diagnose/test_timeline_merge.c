@@ -353,9 +353,31 @@ static void a_failover_is_identified_by_its_name_and_token(void **state)
 	assert_firsts(&t, "0103");
 }
 
+static void an_outage_is_total_only_while_every_reporting_node_is_down(void **state)
+{
+	char text[4][HISTORY_TEXT_MAX];
+	struct recording t;
+
+	(void)state;
+	begin(&t);
+	presence(&t, 0, 100, "started", 0, history_unclean_text(50, text[0]));
+	presence(&t, 1, 200, "started", 1, history_unclean_text(50, text[1]));
+	presence(&t, 0, 9000, "started", 0, history_unclean_text(8000, text[2]));
+	presence(&t, 1, 9500, "started", 1, history_unclean_text(7500, text[3]));
+	timeline_merge(t.nodes, 3, t.events, t.count);
+	timeline_find_outages(t.events, t.count, 3, 3);
+	timeline_find_outages(t.events, t.count, 4, 2);
+	assert_int_equal(t.events[2].outage_nodes, 0);
+	timeline_find_outages(t.events, t.count, 3, 2);
+	assert_int_equal(t.events[2].outage_nodes, 2);
+	assert_int_equal(t.events[2].outage_ms, 7000);
+	assert_int_equal(t.events[0].outage_nodes + t.events[1].outage_nodes + t.events[3].outage_nodes, 0);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(an_outage_is_total_only_while_every_reporting_node_is_down),
 		cmocka_unit_test(a_clock_that_is_ahead_is_corrected),
 		cmocka_unit_test(a_state_change_follows_its_cause),
 		cmocka_unit_test(a_stop_precedes_the_loss_of_the_member),

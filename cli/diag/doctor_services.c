@@ -7,18 +7,14 @@
 #include <unistd.h>
 
 #include "cli/diag/doctor.h"
+#include "cli/local/service_file.h"
 #include "cli/rpc.h"
-#include "cli/service/child.h"
-#include "cli/service/plan.h"
+#include "cli/supervisor/process/child.h"
 #include "cli/ui/out.h"
 #include "cli/ui/overview.h"
-#include "config/file.h"
-#include "proto/base/err.h"
-#include "proto/service/definition.h"
 #include "proto/service/verdict.h"
 
 #define ENABLED_UNITS "/etc/systemd/system/*.wants/"
-#define FILE_BYTES    (1024 * 1024) /* a larger file is reported as unreadable */
 #define NAME_SIZE     256           /* of a file */
 #define SYSTEMCTL_MS  10000
 
@@ -33,12 +29,49 @@ static const json_t *find_service(const json_t *list, const char *name)
 	return NULL;
 }
 
+static bool has_enabled_unit(const char *service)
+{
+	char pattern[sizeof(ENABLED_UNITS) + NAME_SIZE];
+	glob_t found = {0};
+	bool has_unit;
+
+	(void)snprintf(pattern, sizeof(pattern), ENABLED_UNITS "p2pos-service@%s.service", service);
+	has_unit = glob(pattern, 0, NULL, &found) == 0;
+	globfree(&found);
+	return has_unit;
+}
+
+/* The cluster remembers a candidate until `service remove`, also if the server has lost its disk. A running supervisor
+ * may have got its definition from the command line. Returns whether it reported a failure. */
+static bool check_lost_definition(struct doctor *d, const json_t *service)
+{
+	const char *name = out_text(service, "service");
+	char path[sizeof(CLI_SERVICES_DEFAULT) + NAME_SIZE], fix[NAME_SIZE + 128];
+	bool is_stopped = false;
+	const json_t *x;
+	size_t i;
+
+	json_array_foreach (json_object_get(service, "candidates"), i, x)
+		is_stopped |= json_is_true(json_object_get(x, "self")) && strcmp(out_text(x, "state"), "stopped") == 0;
+	(void)snprintf(path, sizeof(path), CLI_SERVICES_DEFAULT "/%s.json", name);
+	if (strcmp(d->data_dir, CLI_STATE_DEFAULT) != 0 || access(path, F_OK) == 0 || errno != ENOENT ||
+		!(is_stopped || has_enabled_unit(name)))
+		return false;
+	(void)snprintf(fix, sizeof(fix),
+		"add the service here again; or, if this server must not run it: p2posctl service remove %s", name);
+	doctor_say(d, DOCTOR_FAIL, "service file", fix,
+		"this server was a candidate for %s, but %s is missing; its application may run here without the lease",
+		name, path);
+	return true;
+}
+
 static void check_service(struct doctor *d, const json_t *row, const json_t *service)
 {
 	const char *level = out_text(row, "level");
 	json_t *advice = json_array();
 
-	verdict_advise(service, advice);
+	if (!check_lost_definition(d, service)) /* otherwise it would advise a start that cannot work */
+		verdict_advise(service, advice);
 	if (strcmp(level, "ok") == 0)
 		doctor_say(d, DOCTOR_OK, "service", NULL, "%s is running on %s; standbys: %s", out_text(row, "name"),
 			out_text(row, "holder"), out_text(row, "standbys"));
@@ -47,6 +80,17 @@ static void check_service(struct doctor *d, const json_t *row, const json_t *ser
 			json_string_value(json_array_get(advice, 0)), "%s: %s", out_text(row, "name"),
 			out_text(row, "reason"));
 	json_decref(advice);
+}
+
+static void check_jobs(struct doctor *d, const json_t *status)
+{
+	const json_t *alert;
+	size_t i;
+
+	json_array_foreach (json_object_get(status, "alerts"), i, alert)
+		if (strcmp(out_text(alert, "type"), "job_failed") == 0)
+			doctor_say(d, DOCTOR_WARN, "job", "list the jobs: p2posctl once --list", "%s",
+				out_text(alert, "text"));
 }
 
 /* ---- units ---- */
@@ -121,19 +165,14 @@ static void check_enabled_units(struct doctor *d)
 
 static void check_definition(struct doctor *d, const char *path)
 {
-	struct buf text = BUF_WITH_MAX(FILE_BYTES);
-	struct definition_error error = {0};
-	struct definition definition = {0};
-	int err = file_read(path, &text, NULL);
+	char error[SERVICE_FILE_ERROR_SIZE];
+	struct definition definition;
+	enum cli_exit code = service_file_read(path, &definition, error);
 
-	if (err)
-		doctor_say(d, err == P2P_ERR_DENIED ? DOCTOR_WARN : DOCTOR_FAIL, "service file", NULL,
-			"cannot read %s: %s", path, err_text(err));
-	else if (definition_parse(buf_bytes(&text), &definition, &error))
-		doctor_say(d, DOCTOR_FAIL, "service file", NULL, "%s: %s", path, error.text);
+	if (code)
+		doctor_say(d, code == CLI_NOPERM ? DOCTOR_WARN : DOCTOR_FAIL, "service file", NULL, "%s", error);
 	else
 		definition_deinit(&definition);
-	buf_deinit(&text);
 }
 
 static void check_file(struct doctor *d, const char *path, const json_t *list)
@@ -142,7 +181,7 @@ static void check_file(struct doctor *d, const char *path, const json_t *list)
 	const char *flaw = definition_check_name(get_stem(path, name));
 
 	if (flaw) {
-		doctor_say(d, DOCTOR_FAIL, "service file", NULL, "a file in %s has an invalid name: %s", PLAN_DIR, flaw);
+		doctor_say(d, DOCTOR_FAIL, "service file", NULL, "a file in %s has an invalid name: %s", CLI_SERVICES_DEFAULT, flaw);
 		return;
 	}
 	check_definition(d, path);
@@ -157,9 +196,9 @@ static void check_files(struct doctor *d, const json_t *list)
 {
 	glob_t found = {0};
 
-	if (access(PLAN_DIR, R_OK | X_OK) != 0 && errno == EACCES)
-		doctor_say(d, DOCTOR_WARN, "service file", "use sudo", "permission denied: cannot read %s", PLAN_DIR);
-	if (glob(PLAN_DIR "/*.json", 0, NULL, &found) == 0)
+	if (access(CLI_SERVICES_DEFAULT, R_OK | X_OK) != 0 && errno == EACCES)
+		doctor_say(d, DOCTOR_WARN, "service file", "use sudo", "permission denied: cannot read %s", CLI_SERVICES_DEFAULT);
+	if (glob(CLI_SERVICES_DEFAULT "/*.json", 0, NULL, &found) == 0)
 		for (size_t i = 0; i < found.gl_pathc; i++)
 			check_file(d, found.gl_pathv[i], list);
 	globfree(&found);
@@ -170,13 +209,18 @@ void doctor_check_services(struct doctor *d)
 	struct top t = {0};
 	char reason[32];
 	json_t *rows, *row;
+	const char *problem;
 	size_t i;
 
 	if (d->has_daemon && rpc_try(d->c, "service.list", NULL, 0, &t.services, reason) == 0)
-		(void)rpc_try(d->c, "node.status", NULL, 0, &t.status, reason); /* only for the names */
+		(void)rpc_try(d->c, "node.status", NULL, 0, &t.status, reason); /* for the names and the voters */
 	rows = overview_list_services(&t);
 	json_array_foreach(rows, i, row)
 		check_service(d, row, find_service(t.services, out_text(row, "name")));
+	check_jobs(d, t.status);
+	problem = verdict_find_witness_problem(t.status, json_object_get(t.services, "services"));
+	if (problem)
+		doctor_say(d, DOCTOR_WARN, "witness", VERDICT_WITNESS_ADVICE, "%s", problem);
 	/* The files and units of the system do not belong to a node that has a data directory of its own. */
 	if (strcmp(d->data_dir, CLI_STATE_DEFAULT) == 0) {
 		check_files(d, t.services);

@@ -67,6 +67,7 @@ static void find_daemon(struct doctor *d)
 	if (code == 0) {
 		doctor_say(d, DOCTOR_OK, "daemon", NULL, "p2posd %s is running, pid %lld", out_text(r, "version"),
 			(long long)json_integer_value(json_object_get(r, "pid")));
+		doctor_check_daemon_version(d, r);
 	} else if (code == CLI_UNAVAILABLE) {
 		absent_find(d->c, cause, &word, &hint);
 		doctor_say(d, DOCTOR_FAIL, "daemon", hint, "p2posd is not running: %s", cause);
@@ -96,6 +97,7 @@ int cmd_doctor(struct cli *c)
 	if (d.has_daemon)
 		doctor_ask_node(&d);
 	doctor_check_services(&d);
+	doctor_check_programs(&d);
 	if (d.has_daemon && peer)
 		doctor_try_peer(&d, peer);
 	r = json_pack("{s:b,s:i,s:i,s:o}", "ok", d.failures == 0, "failures", (int)d.failures, "warnings",

@@ -101,6 +101,8 @@ int cmd_events(struct cli *c)
 	int64_t until = c->timeout_ms ? cli_clock_ms() + c->timeout_ms : -1;
 	int code = check_pairs(c, "filter");
 
+	if (!code && (cli_given(c, "notify") || cli_given(c, "state")))
+		return events_notify(c);
 	if (!code)
 		code = check_pairs(c, "until");
 	if (!code)
@@ -174,6 +176,7 @@ int cmd_timeline(struct cli *c)
 	json_object_set_new(params, "limit", json_integer(limit ? strtoll(limit, NULL, 10) : TIMELINE_EVENTS_MAX));
 	if (cli_given(c, "cluster") || c->argc > 0)
 		return timeline_show(c, params);
-	code = rpc_call(c, "timeline.get", params, 0, &r);
+	code = timeline_has_filter(c) ? timeline_search_local(c, params, &r)
+				      : rpc_call(c, "timeline.get", params, 0, &r);
 	return code ? code : out_result(c, r, CLI_OK, print_timeline);
 }
