@@ -30,9 +30,11 @@ enum cli_exit {
 #define CLI_SOCKET_DEFAULT "/run/p2pos/p2posd.sock"
 #define CLI_CONFIG_DEFAULT "/etc/p2pos/config.json"
 #define CLI_STATE_DEFAULT  "/var/lib/p2pos"
+#define CLI_SERVICES_DEFAULT "/etc/p2pos/services"
 #define CLI_ARGS_MAX       16640 /* words after the command: every member of the largest cluster */
-#define CLI_OPTIONS_MAX    24    /* options of one command */
+#define CLI_OPTIONS_MAX      32    /* options of one command */
 #define CLI_REPEATS_MAX    8     /* of one option that may be given again */
+#define CLI_ADDRESSES_MAX    256   /* of --address, which is the exception */
 
 struct cli_command;
 struct rpc_client;
@@ -57,8 +59,8 @@ struct cli {
 	const struct cli_command *command;
 	int argc;
 	char **argv; /* words that are no options; borrowed from main() */
-	const char *values[CLI_OPTIONS_MAX][CLI_REPEATS_MAX]; /* of command->options, in its order */
-	int positions[CLI_OPTIONS_MAX][CLI_REPEATS_MAX];      /* of those values on the command line */
+	const char *values[CLI_OPTIONS_MAX][CLI_ADDRESSES_MAX]; /* of command->options, in its order */
+	int positions[CLI_OPTIONS_MAX][CLI_ADDRESSES_MAX];      /* of those values on the command line */
 
 	struct rpc_client *client; /* NULL until the first call */
 	struct rng *rng;
@@ -67,6 +69,7 @@ struct cli {
 	/* As inherited, before main() changed them. `lease run` passes them on to its command. */
 	unsigned caller_umask;
 	bool caller_ignores_sigpipe;
+	char **command_line; /* as main() got it; the parser works on a copy */
 };
 
 /* The value of an option of the command: NULL when it was not given, "" for one without a value.
@@ -84,6 +87,17 @@ static inline bool cli_given(const struct cli *c, const char *name)
 /* Reads the command line into `c`. 0, or an exit code after the message was printed;
  * -1 when help was asked for and shown. */
 int cli_parse(struct cli *c, int argc, char **argv);
+
+/* The two steps of cli_parse() that need no table of commands. The first finds up to two words that are not options.
+ * The second reads the options and arguments of `c->command`, and skips its words if the line `has_words`. */
+void cli_find_words(int argc, char **argv, const char *words[2]);
+int cli_read_arguments(struct cli *c, int argc, char **argv, bool has_words);
+
+/* Sets up the process, runs the command that `parse` finds, and returns the exit code of the program. */
+int cli_main(int argc, char **argv, int (*parse)(struct cli *c, int argc, char **argv));
+
+/* Erases the arguments from the command line that other processes see. */
+void cli_hide_arguments(const struct cli *c);
 
 /* UTC, now. */
 wall_t cli_now(void);

@@ -39,7 +39,6 @@ struct peer_id;
 /* Like out_who(); asks the daemon for the name. `to` has OUT_WHO_SIZE bytes. */
 const char *once_describe_node(struct cli *c, const struct peer_id *node, char *to);
 int lease_health(struct cli *c, const char *lease);
-int cmd_service_postgres(struct cli *c); /* service/postgres.c */
 int cmd_explain(struct cli *c);
 int cmd_version(struct cli *c);
 /* cmd_top.c */
@@ -47,10 +46,8 @@ int cmd_top(struct cli *c);
 /* Can the live view be shown? Then it asks the daemon so often, or when something happens. */
 bool top_is_possible(const struct cli *c);
 int top_run(struct cli *c, int64_t interval_ms);
-/* service/add.c, service/run.c */
-int cmd_service_add(struct cli *c);
-int cmd_service_remove(struct cli *c);
-int cmd_service_run(struct cli *c);
+/* cmd_supervisor.c: replaces this process with p2pos-supervisor. It returns only after an error. */
+int cmd_supervisor(struct cli *c);
 
 /* cmd_service.c */
 int cmd_service_list(struct cli *c);
@@ -58,6 +55,7 @@ int cmd_service_show(struct cli *c);
 int cmd_service_move(struct cli *c);
 int cmd_service_pause(struct cli *c);
 int cmd_service_resume(struct cli *c);
+int cmd_service_order(struct cli *c); /* stop, start and restart */
 /* Each returns true, with a sentence in `reason`, if it applies to a service of this node. */
 bool service_lacks_standby(struct cli *c, char *reason, size_t size);
 bool service_is_changing_holder(struct cli *c, char *reason, size_t size);
@@ -68,6 +66,9 @@ int cmd_release_verify(struct cli *c);
 int cmd_update(struct cli *c);
 /* cmd_web.c */
 int cmd_web(struct cli *c);
+/* cmd_events_notify.c */
+int events_notify(struct cli *c);
+
 /* cmd_events.c */
 int cmd_events(struct cli *c);
 int cmd_timeline(struct cli *c);
@@ -84,6 +85,11 @@ int cmd_contact_block(struct cli *c); /* and unblock */
 int cmd_contact_verify(struct cli *c);
 int cmd_contact_remove(struct cli *c);
 
+/* cmd_contact_invite.c */
+int cmd_contact_invite(struct cli *c);
+int cmd_contact_accept(struct cli *c);
+int cmd_contact_requests(struct cli *c);
+
 /* cmd_http.c */
 int cmd_http_token(struct cli *c);
 
@@ -92,6 +98,7 @@ int cmd_msg_send(struct cli *c);
 int cmd_msg_list(struct cli *c);
 int cmd_msg_show(struct cli *c);
 int cmd_msg_read(struct cli *c);
+int cmd_msg_cancel(struct cli *c);
 int cmd_msg_watch(struct cli *c);
 int cmd_msg_chat(struct cli *c);
 
@@ -119,12 +126,15 @@ int cmd_node_id(struct cli *c);
 int cmd_node_addresses(struct cli *c);
 int cmd_node_join_string(struct cli *c);
 int cmd_node_stop(struct cli *c);
+int cmd_node_backup(struct cli *c);
+int cmd_node_restore(struct cli *c);
 int cmd_node_reload(struct cli *c);
 int cmd_log_level(struct cli *c);
 int cmd_metrics(struct cli *c);
 /* cmd_member.c: asks */
 int cmd_member_list(struct cli *c);
 int cmd_member_show(struct cli *c);
+int cmd_member_replace(struct cli *c);
 int cmd_member_accept_name(struct cli *c);
 int cmd_member_pending(struct cli *c);
 int cmd_member_reject(struct cli *c);
@@ -182,6 +192,8 @@ int cmd_config_check(struct cli *c);
 int cmd_config_show(struct cli *c);
 int cmd_config_get(struct cli *c);
 int cmd_config_set(struct cli *c);
+/* Sets a key of the running node for another command, and prints only errors. Returns 0 or the exit code. */
+int config_set_silently(struct cli *c, const char *key, const char *value);
 int cmd_config_diff(struct cli *c);
 int cmd_config_apply(struct cli *c);
 int cmd_config_schema(struct cli *c);

@@ -9,24 +9,6 @@
 
 #define MANY CLI_ARGS_MAX
 
-const struct cli_option cli_global_options[] = {
-	{"json", NULL, "print one JSON document on standard output, also for errors", 0, false},
-	{"field", "PATH", "print one field of the result, such as node.peer_id", 0, false},
-	{"socket", "PATH", "use this control socket (default: P2POS_SOCKET, or " CLI_SOCKET_DEFAULT ")", 0, false},
-	{"timeout", "TIME", "set the timeout of a request, such as 500ms or 30s", 0, false},
-	{"wait", "=60s", "wait up to this long for the daemon to become ready", 0, false},
-	{"no-input", NULL, "never prompt; implied by --json or when there is no terminal", 0, false},
-	{"yes", NULL, "answer yes to confirmation prompts", 'y', false},
-	{"color", "WHEN", "use color: auto, always or never", 0, false},
-	{"quiet", NULL, "print only errors", 'q', false},
-	{"verbose", NULL, "show progress", 'v', false},
-	{"help", NULL, "show help, in general or for the given command", 'h', false},
-	{"version", NULL, "show the version (use without a command)", 'V', false},
-	{0},
-};
-
-#define OPT_ADMIN_KEY   {"admin-key", "@FILE", "sign locally with this admin private key or bundle", 0, false}
-#define OPT_ADMIN_PROOF {"admin-proof", "@FILE", "use this admin proof (default: the one next to the key)", 0, false}
 #define OPT_SIGNER      {"signer", "CMD", "sign with CMD, which reads the text and prints a base64 signature", 0, false}
 #define OPT_FORCE       {"force", NULL, "proceed despite lost quorum, a conflicting change or a lockout", 0, false}
 #define OPT_EXPECT      {"expect-hash", "HASH", "fail unless the current snapshot has this hash", 0, false}
@@ -44,7 +26,7 @@ const struct cli_option cli_global_options[] = {
 #define CHANGES         OPT_ADMIN_KEY, OPT_ADMIN_PROOF, OPT_SIGNER, OPT_EXPECT, OPT_FORCE, OPT_DRY_RUN
 #define CHANGE_OPTIONS  {CHANGES}
 
-static const struct cli_command commands[] = {
+static const struct cli_command operation[] = {
 	{"status", "", 0, 0, "node.status", "Show the state of this node and the cluster",
 		{"p2posctl status --cluster", "p2posctl status --field node.state"},
 		"p2posctl explain",
@@ -116,7 +98,10 @@ static const struct cli_command commands[] = {
 		{"p2posctl events", "p2posctl events --filter type=state --until to=healthy"},
 		"p2posctl timeline --since 1h",
 		{{"filter", "KEY=VALUE", "show only events that match", 0, true},
-			{"until", "KEY=VALUE", "exit after the first event that matches", 0, true}},
+			{"until", "KEY=VALUE", "exit after the first event that matches", 0, true},
+			{"notify", "CMD", "instead, run CMD once for each failover, failed job or lost quorum", 0,
+				false},
+			{"state", "FILE", "with --notify: remember in FILE what was sent, across restarts", 0, false}},
 		cmd_events},
 	{"http token", "[list | create [NAME] | revoke NAME]", 0, 2, "http.token_list", "List, create or revoke bearer tokens for the HTTP API",
 		{"p2posctl http token create --scope events --ttl 30d", "p2posctl http token create dashboard --scope events,assist"},
@@ -131,13 +116,15 @@ static const struct cli_command commands[] = {
 		{{"since", "TIME", "start at this time (a timestamp, or a duration ago such as 2h)", 0, false},
 			{"until", "TIME", "end at this time (same format as --since)", 0, false},
 			{"limit", "N", "show at most the N newest events (default 1000)", 0, false},
+			{"peer", "NODE", "show only events about this node", 0, false},
+			{"service", "NAME", "show only events about this service, lease or job", 0, false},
 			{"cluster", NULL, "merge the events of all members into one timeline", 0, false}},
 		cmd_timeline},
 	{"metrics", "", 0, 0, "metrics.get", "Print all metrics in the Prometheus text format",
 		{"p2posctl metrics", "p2posctl metrics --textfile >p2pos.prom"}, "p2posctl debug memory",
 		{{"textfile", NULL, "omit process_* metrics, for the node_exporter textfile collector", 0, false}},
 		cmd_metrics},
-	{"version", "", 0, 0, NULL, "Show the version of p2posctl and of the running daemon",
+	{"version", "", 0, 0, NULL, "Show the versions of p2posctl, the daemon, the protocol and the data format",
 		{"p2posctl version", "p2posctl version --daemon"},
 		"p2posctl status",
 		{{"daemon", NULL, "fail if the daemon does not respond", 0, false}}, cmd_version},
@@ -159,6 +146,14 @@ static const struct cli_command commands[] = {
 	{"node reload", "", 0, 0, "config.reload", "Reload the configuration and apply the settings that need no restart",
 		{"p2posctl node reload", "p2posctl --json node reload"},
 		"p2posctl config diff", {{0}}, cmd_node_reload},
+	{"node backup", "FILE|-", 1, 1, "db.backup",
+		"Save this node's key, configuration, services and database in one archive",
+		{"p2posctl node backup /root/web2.tar.gz", "p2posctl node backup - > backup.tar.gz"},
+		"p2posctl node restore FILE --dry-run", {{0}}, cmd_node_backup},
+	{"node restore", "FILE|-", 1, 1, NULL, "Restore a node from its backup, on a machine that has no node yet",
+		{"p2posctl node restore /root/web2.tar.gz", "p2posctl node restore /root/web2.tar.gz --dry-run"},
+		"p2posctl doctor", {OPT_DATA_DIR, {"dry-run", NULL, "only check the backup and describe it", 0, false}},
+		cmd_node_restore},
 
 	{"node drain", "", 0, 0, "node.drain", "Drain this node for maintenance: hand over its leases and acquire no new ones",
 		{"p2posctl node drain --wait && systemctl restart p2posd && p2posctl node undrain", "p2posctl node drain"},
@@ -175,24 +170,44 @@ static const struct cli_command commands[] = {
 		"p2posctl explain",
 		{{"hold", "TIME", "also hold the lease 'restart' for this long, so that other nodes must wait", 0, false}}, cmd_can},
 
-	{"service add", "NAME [-- CMD...]", 1, MANY, NULL, "Define a service that fails over, and start it with systemd",
+	{"service add", "NAME [@FILE|-] [-- CMD...]", 1, MANY, NULL,
+		"Define a service that fails over, and start it with systemd",
 		{"p2posctl service add web --address 192.0.2.10/24 --check http://127.0.0.1/",
 			"p2posctl service add app --address 192.0.2.11/24 --unit app.service"},
-		"p2posctl status", {OPTS_SERVICE}, cmd_service_add},
+		"p2posctl status", {OPTS_SERVICE_ADD}, cmd_supervisor},
+	{"service set", "NAME [-- CMD...]", 1, MANY, NULL, "Change single options of a service on this server",
+		{"p2posctl service set web --check http://127.0.0.1/health",
+			"p2posctl service set web --unset failback"},
+		"p2posctl service show NAME", {OPTS_SERVICE_SET}, cmd_supervisor},
+	{"service export", "NAME", 1, 1, NULL, "Print this server's definition of a service, for service add",
+		{"p2posctl service export web", "p2posctl service export web --field definition.priority"},
+		"p2posctl service show NAME", {OPT_SERVICE_DIR}, cmd_supervisor},
 	{"service run", "NAME [-- CMD...]", 1, MANY, "service.report", "Supervise a service in the foreground",
 		{"p2posctl service run web --address 192.0.2.10/24", "p2posctl service run app -- /usr/local/bin/server"},
-		"p2posctl status", {OPTS_SERVICE}, cmd_service_run},
+		"p2posctl status", {OPTS_SERVICE}, cmd_supervisor},
 	{"service remove", "NAME", 1, 1, "service.forget", "Stop a service on this server and delete its definition",
 		{"p2posctl service remove web", "p2posctl --json service remove web"},
-		"p2posctl status", {OPT_SERVICE_DIR}, cmd_service_remove},
+		"p2posctl status", {OPT_SERVICE_DIR}, cmd_supervisor},
+	{"service sandbox", "NAME", 1, 1, NULL, "Confine the unit of a deployed service file that runs no commands",
+		{"p2posctl service sandbox web", "p2posctl --json service sandbox web"}, "p2posctl status",
+		{{0}}, cmd_supervisor},
 	{"service list", "", 0, 0, "service.list", "List the services with their holders and standbys",
 		{"p2posctl service list", "p2posctl --json service list"}, "p2posctl service show NAME", {{0}}, cmd_service_list},
-	{"service show", "NAME", 1, 1, "service.get", "Show the candidates of a service and its recent failovers",
+	{"service show", "NAME", 1, 1, "service.get", "Show the candidates, failovers and local definition of a service",
 		{"p2posctl service show web", "p2posctl service show web --field holder"},
-		"p2posctl service move NAME NODE", {{0}}, cmd_service_show},
+		"p2posctl service move NAME NODE", {OPT_SERVICE_DIR}, cmd_service_show},
 	{"service move", "NAME [NODE]", 1, 2, "service.move", "Move a service to a ready standby and wait until it runs there",
 		{"p2posctl service move web", "p2posctl service move web web2"}, "p2posctl service list", {{0}}, cmd_service_move},
-	{"service pause", "NAME", 1, 1, "service.pause", "Suspend the checks and voluntary moves of a service on all nodes",
+	{"service stop", "NAME", 1, 1, "service.stop", "Stop a service on all servers, and keep it stopped",
+		{"p2posctl service stop web", "p2posctl --json service stop web"}, "p2posctl service start NAME", {{0}},
+		cmd_service_order},
+	{"service start", "NAME", 1, 1, "service.start", "Start a stopped service and wait until it runs",
+		{"p2posctl service start web", "p2posctl --json service start web"}, "p2posctl service list", {{0}},
+		cmd_service_order},
+	{"service restart", "NAME", 1, 1, "service.restart", "Restart a service on its holder, without a failover",
+		{"p2posctl service restart web", "p2posctl --json service restart web"},
+		"p2posctl service list", {{0}}, cmd_service_order},
+	{"service pause", "NAME", 1, 1, "service.pause", "Suspend the holder's checks and the voluntary moves of a service",
 		{"p2posctl service pause web", "p2posctl --json service pause web"},
 		"p2posctl service resume NAME", {{0}}, cmd_service_pause},
 	{"service resume", "NAME", 1, 1, "service.resume", "Resume the checks and voluntary moves of a paused service",
@@ -209,7 +224,7 @@ static const struct cli_command commands[] = {
 			{"term", "TIME", "takeover time if that node dies: 5s to 5m (default 10s)", 0, false},
 			{"stop-margin", "TIME", "time from SIGTERM to SIGKILL (default 3s)", 0, false},
 			{"stop-timeout", "TIME", "allow a longer stop while the lease is still held", 0, false},
-			{"list", NULL, "show the last run of each job", 0, false},
+			{"list", NULL, "show the last run of each job, or the recent runs of NAME", 0, false},
 			{"forget", NULL, "delete the recorded runs of NAME", 0, false}},
 		cmd_once},
 
@@ -240,89 +255,16 @@ static const struct cli_command commands[] = {
 	{"lease transfer", "NAME NODE", 2, 2, "lease.move", "Stop the holder's command and pass the lease to NODE",
 		{"p2posctl lease transfer db-primary 12D3KooWEyop", "p2posctl lease transfer ip 12D3KooWEyop"},
 		"p2posctl lease list", {{0}}, cmd_lease_release},
-	{"service postgres", "verify|force DATADIR", 2, 2, NULL,
-		"Check the prerequisites of --postgres, or allow the promotion of a copy that lacks data",
+	{"service postgres", "verify|rebuild|force DATADIR", 2, 2, NULL,
+		"Check a PostgreSQL copy, replace it from the primary, or promote it despite lost data",
 		{"p2posctl service postgres verify /var/lib/postgresql/15/main",
-			"sudo p2posctl service postgres force /var/lib/postgresql/15/main"},
+			"sudo p2posctl service postgres rebuild /var/lib/postgresql/15/main"},
 		"p2posctl service show NAME",
-		{{"synchronous", "=W", "also check what --synchronous needs", 0, false},
-			{"max-lag", "SIZE", "set by the service when it runs this command", 0, false}},
-		cmd_service_postgres},
+		{OPTS_SERVICE_POSTGRES},
+		cmd_supervisor},
+};
 
-	{"msg send", "TO... [TEXT|-|@FILE]", 1, MANY, "msg.send", "Send a message; offline nodes receive it when they return",
-		{"p2posctl msg send web2 \"the disk is full\"", "p2posctl msg send role=web @release.txt --topic deploy --wait reply"},
-		"p2posctl msg list",
-		{OPTS_MSG_SEND, OPT_ADMIN_KEY, OPT_ADMIN_PROOF}, cmd_msg_send},
-	{"msg list", "", 0, 0, "msg.list", "List sent and received messages, newest first",
-		{"p2posctl msg list --with web2", "p2posctl msg list --text disk --since 1d"}, "p2posctl msg show NO",
-		{{"with", "NODE", "show only those exchanged with this node", 0, false}, {"group", "NAME", "show only those sent to this group", 0, false}, {"topic", "NAME", "show only those with this topic", 0, false},
-			{"text", "TEXT", "show only those whose body contains TEXT", 0, false},
-			{"since", "TIME", "show only those since this time (a timestamp, or 1h, 2d)", 0, false},
-			{"before", "NO", "show only those older than this message", 0, false}, {"limit", "N", "show at most N messages (default 50)", 0, false}},
-		cmd_msg_list},
-	{"msg show", "NO|ID", 1, 1, "msg.get", "Show a message and its delivery state", {"p2posctl msg show 12", "p2posctl msg show 12 --field message.body"},
-		"p2posctl msg read NO", {{0}}, cmd_msg_show},
-	{"msg read", "NO|ID...", 1, MANY, "msg.read", "Mark messages as read",
-		{"p2posctl msg read 12", "p2posctl msg read 12 13 14"}, "p2posctl msg queue", {{0}}, cmd_msg_read},
-	{"msg watch", "", 0, 0, "msg.take", "Receive messages as they arrive; each goes to only one watcher",
-		{"p2posctl msg watch", "p2posctl msg watch --topic deploy --exec ./deploy.sh"}, "p2posctl msg queue",
-		{OPTS_MSG_WATCH}, cmd_msg_watch},
-	{"msg chat", "NODE|%GROUP", 1, 1, "msg.list", "Chat interactively with a node or a group",
-		{"p2posctl msg chat web2", "p2posctl msg chat %ops"}, "p2posctl msg list --with NODE", {{0}}, cmd_msg_chat},
-	{"msg queue", "", 0, 0, "msg.queue", "Show undelivered and unread message counts for each node",
-		{"p2posctl msg queue", "p2posctl --json msg queue"}, "p2posctl msg dead", {{0}}, cmd_msg_queue},
-	{"msg dead", "[list | retry NO... | drop NO... | export]", 0, MANY, "msg.list", "List, retry, drop or export messages that could not be delivered",
-		{"p2posctl msg dead retry 12", "p2posctl msg dead export >dead.jsonl"}, "p2posctl msg queue", {{0}}, cmd_msg_dead},
-
-	{"contact add", "ADDR", 1, 1, "contact.add", "Add a node outside the cluster by address or peer ID",
-		{"p2posctl contact add /dns4/bob.example/tcp/4100/p2p/12D3KooW... --name bob", "p2posctl contact add 12D3KooW...@/ip4/192.0.2.7/tcp/4100"},
-		"p2posctl msg send NAME TEXT",
-		{{"name", "NAME", "set the name used to address it and shown in tables", 0, false}, {"notes", "TEXT", "attach a local note", 0, false}},
-		cmd_contact_add},
-	{"contact list", "", 0, 0, "contact.list", "List contacts by name", {"p2posctl contact list", "p2posctl --json contact list"},
-		"p2posctl contact show NAME", {{0}}, cmd_contact_list},
-	{"contact find", "TEXT", 1, 1, "contact.find", "Search contacts by name, address, peer ID or notes",
-		{"p2posctl contact find bob", "p2posctl contact find 192.0.2."}, "p2posctl contact show NAME", {{0}}, cmd_contact_find},
-	{"contact show", "NAME", 1, 1, "contact.show", "Show a contact and its key fingerprint",
-		{"p2posctl contact show bob", "p2posctl contact show bob --field contact.words"}, "p2posctl contact verify NAME", {{0}},
-		cmd_contact_show},
-	{"contact block", "NAME", 1, 1, "contact.block", "Block all connections and messages from and to a contact",
-		{"p2posctl contact block bob", "p2posctl contact block 12D3KooWEyop"}, "p2posctl contact unblock NAME", {{0}}, cmd_contact_block},
-	{"contact unblock", "NAME", 1, 1, "contact.unblock", "Unblock a contact",
-		{"p2posctl contact unblock bob", "p2posctl contact unblock 12D3KooWEyop"}, "p2posctl contact show NAME", {{0}}, cmd_contact_block},
-	{"contact verify", "NAME [ADDR]", 1, 2, "contact.verify",
-		"Mark a contact's fingerprint as verified; with ADDR, replace its key",
-		{"p2posctl contact verify bob", "p2posctl contact verify bob /dns4/bob.example/tcp/4100/p2p/12D3KooW..."},
-		"p2posctl contact show NAME", {{0}}, cmd_contact_verify},
-	{"contact remove", "NAME", 1, 1, "contact.remove", "Remove a contact; its name stays reserved for its key",
-		{"p2posctl contact remove bob", "p2posctl contact remove bob --purge"}, "p2posctl contact list",
-		{{"purge", NULL, "also release the name", 0, false}}, cmd_contact_remove},
-
-	{"group create", "NAME TO...", 2, MANY, "group.create", "Create a group of nodes that can be addressed as %NAME",
-		{"p2posctl group create ops web1 web2 db1", "p2posctl group create web role=web"}, "p2posctl msg send %NAME TEXT", {{0}},
-		cmd_group_create},
-	{"group list", "", 0, 0, "group.list", "List the groups that this node belongs to",
-		{"p2posctl group list", "p2posctl --json group list"}, "p2posctl msg chat %NAME", {{0}}, cmd_group_list},
-	{"group add", "NAME TO...", 2, MANY, "group.add", "Add nodes to a group that this node created",
-		{"p2posctl group add ops db2", "p2posctl group add web role=web"}, "p2posctl group list", {{0}}, cmd_group_add},
-	{"group remove", "NAME TO...", 2, MANY, "group.remove", "Remove nodes from a group that this node created",
-		{"p2posctl group remove ops db2", "p2posctl group remove web web3"}, "p2posctl group list", {{0}}, cmd_group_remove},
-	{"group leave", "NAME", 1, 1, "group.leave", "Leave a group; if this node created it, dissolve it",
-		{"p2posctl group leave ops", "p2posctl --json group leave ops"}, "p2posctl group list", {{0}}, cmd_group_leave},
-
-	{"file send", "PATH TO...", 1, MANY, "file.send", "Send files or directories; offline nodes receive them when they return",
-		{"p2posctl file send release.tar.gz role=web", "p2posctl file send report.pdf --code"}, "p2posctl file list",
-		{OPTS_FILE_SEND}, cmd_file_send},
-	{"file list", "", 0, 0, "file.list", "List sent and received files, newest first", {"p2posctl file list", "p2posctl file list --with web2"},
-		"p2posctl file send PATH NODE", {{"with", "NODE", "show only those exchanged with this node", 0, false}}, cmd_file_list},
-	{"file get", "CODE [DIR]", 1, 2, "file.get", "Download a file using its code",
-		{"p2posctl file get a3c5h-r4rbv-67yr2-1haqs-nf2w0", "p2posctl file get a3c5h-r4rbv-67yr2-1haqs-nf2w0 /tmp"},
-		"p2posctl file send PATH --code", {{0}}, cmd_file_get},
-	{"file accept", "NO|ID [DIR]", 1, 2, "file.accept", "Accept an offered file, if file.accept requires confirmation",
-		{"p2posctl file accept 12", "p2posctl file accept 12 /srv/releases"}, "p2posctl file list", {{0}}, cmd_file_accept},
-	{"file cancel", "NO|ID|CODE", 1, 1, "file.cancel", "Cancel the unfinished transfers of a sent file, or decline an offered file",
-		{"p2posctl file cancel 12", "p2posctl --json file cancel 12"}, "p2posctl file list", {{0}}, cmd_file_cancel},
-
+static const struct cli_command administration[] = {
 	{"member list", "", 0, 0, "member.list", "List the members and their state",
 		{"p2posctl member list", "p2posctl --json member list"},
 		"p2posctl member show ID", {{0}}, cmd_member_list},
@@ -351,6 +293,11 @@ static const struct cli_command commands[] = {
 		{"p2posctl member remove 12D3KooWKnGd --admin-key @admin.key",
 			"p2posctl member remove 12D3KooWKnGd --admin-key @admin.key --dry-run"},
 		"p2posctl member list", CHANGE_OPTIONS, cmd_member_remove},
+	{"member replace", "OLD [NEW]", 1, 2, "member.plan",
+		"Replace a member with a new server, by default the one that asks to join under its name",
+		{"p2posctl member replace web3 --admin-key @admin.key",
+			"p2posctl member replace web3 12D3KooWSvQ2 --admin-key @admin.key --dry-run"},
+		"p2posctl member list", CHANGE_OPTIONS, cmd_member_replace},
 	{"member accept-name", "NAME ID", 2, 2, "member.accept_name",
 		"Allow a member to use a name that belonged to another member",
 		{"p2posctl member accept-name fra1-b 12D3KooWEyop", "p2posctl --json member accept-name fra1-b 12D3KooWEyop"},
@@ -642,45 +589,52 @@ static const struct cli_command commands[] = {
 		{"p2posctl completion bash > /usr/share/bash-completion/completions/p2posctl",
 			". <(p2posctl completion bash)"},
 		"p2posctl help", {{0}}, cmd_completion},
-	{"help", "[COMMAND]", 0, 2, NULL, "List the commands, or show help for one",
+	{"help", "[COMMAND]", 0, 2, NULL, "Show the overview, a group of commands, or help for one",
 		{"p2posctl help member", "p2posctl help --reference > docs/reference/p2posctl.md"},
 		"p2posctl status",
-		{{"reference", NULL, "print the full command reference as Markdown", 0, false},
+		{{"all", NULL, "list every command", 0, false},
+			{"reference", NULL, "print the full command reference as Markdown", 0, false},
 			{"man", "PART", "print a man page section: commands, config, methods or errors", 0, false}},
 		cmd_help},
 };
 
-#define COMMANDS (sizeof(commands) / sizeof(commands[0]))
-
 const struct cli_command *cli_command_at(unsigned index)
 {
-	return index < COMMANDS ? &commands[index] : NULL;
+	const struct cli_section sections[] = {CLI_SECTION(operation), cli_message_commands, CLI_SECTION(administration)};
+
+	for (size_t i = 0; i < sizeof(sections) / sizeof(sections[0]); i++) {
+		if (index < sections[i].count)
+			return &sections[i].rows[index];
+		index -= sections[i].count;
+	}
+	return NULL;
 }
 
 const struct cli_command *cli_command_find(const char *first, const char *second)
 {
-	const struct cli_command *one = NULL;
+	const struct cli_command *row, *one = NULL;
 
-	for (size_t i = 0; i < COMMANDS; i++) {
-		const char *w = commands[i].words;
+	for (unsigned i = 0; (row = cli_command_at(i)); i++) {
+		const char *w = row->words;
 		size_t len = strcspn(w, " ");
 
 		if (strlen(first) != len || strncmp(first, w, len) != 0)
 			continue;
 		if (!w[len])
-			one = &commands[i];
+			one = row;
 		else if (second && strcmp(second, w + len + 1) == 0)
-			return &commands[i];
+			return row;
 	}
 	return one;
 }
 
 bool cli_is_noun(const char *noun)
 {
+	const struct cli_command *row;
 	size_t len = strlen(noun);
 
-	for (size_t i = 0; i < COMMANDS; i++)
-		if (strncmp(commands[i].words, noun, len) == 0 && commands[i].words[len] == ' ')
+	for (unsigned i = 0; (row = cli_command_at(i)); i++)
+		if (strncmp(row->words, noun, len) == 0 && row->words[len] == ' ')
 			return true;
 	return false;
 }

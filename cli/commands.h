@@ -30,6 +30,16 @@ struct cli_command {
 	int (*run)(struct cli *c); /* returns the exit code */
 };
 
+#define OPT_ADMIN_KEY   {"admin-key", "@FILE", "sign locally with this admin private key or bundle", 0, false}
+#define OPT_ADMIN_PROOF {"admin-proof", "@FILE", "use this admin proof (default: the one next to the key)", 0, false}
+
+/* Consecutive rows of the table. */
+struct cli_section {
+	const struct cli_command *rows;
+	unsigned count;
+};
+#define CLI_SECTION(array) {(array), sizeof(array) / sizeof((array)[0])}
+
 extern const struct cli_option cli_global_options[];
 
 /* The commands in the order of help; NULL past the end. */

@@ -3,25 +3,131 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <strings.h>
 
 #include "cli/ui/out.h"
+#include "cli/ui/wrap.h"
 #include "proto/base/text.h"
+
+#define WIDTH       80
+#define LEFT_WIDTH  28 /* of the column of commands or options */
+#define SECTION_MAX 8  /* rows; the overview must fit one screen */
+
+struct row {
+	const char *words, *about;
+};
+
+static const struct row common_tasks[] = {
+	{"init --cluster ID", "Create a cluster on this server"},
+	{"join STRING", "Ask to join a cluster"},
+	{"member approve NAME", "Approve a join request with the admin key"},
+	{"service add NAME", "Fail over a virtual IP, unit or command"},
+	{"status", "Show the state of the cluster and its services"},
+	{"explain", "Find out what is wrong, and how to fix it"},
+};
+
+/* The first words of the commands, separated by ", ". The sections follow the folders of cli/cmd. */
+static const struct section {
+	const char *heading;
+	struct row rows[SECTION_MAX + 1];
+} sections[] = {
+	{"Cluster", {{"init, join, migrate", "Set up a node"},
+			    {"status, health, web", "Show the state in a terminal, script or browser"},
+			    {"member, invite", "List, add and remove members"},
+			    {"node, can", "Drain or stop a node; check if that is safe"},
+			    {"peer, bootstrap", "Manage connections and DNS discovery"},
+			    {"config, db, update", "Configure, back up and update a node"},
+			    {"rpc, http, autotls", "Use the APIs; manage tokens and certificates"}}},
+	{"Services",
+		{{"service", "Keep something running on one server"}, {"once", "Run a scheduled job on one server"},
+			{"lease", "Wrap a script in a cluster-wide lock"}}},
+	{"Messages", {{"msg, file", "Send messages, signed commands and files"},
+			     {"group, contact", "Manage groups, and peers outside the cluster"}}},
+	{"Administration", {{"admin", "Create, renew and revoke admin keys"},
+				   {"key, keygen, release", "Generate keys; sign and verify releases"}}},
+	{"Diagnosis", {{"explain, doctor", "Find the cause of a problem; check this host"},
+			      {"top, events, timeline", "Follow live events, or show past ones"},
+			      {"log, metrics, debug", "Read logs and metrics; create a support bundle"},
+			      {"version, help, completion", "Show versions, help or a completion script"}}},
+};
+
+#define SECTIONS (sizeof(sections) / sizeof(sections[0]))
+
+static void print_wrapped(const char *lead, const char *text)
+{
+	struct buf lines = BUF_INIT;
+
+	wrap_put(&lines, lead, text, WIDTH);
+	(void)fputs(buf_cstr(&lines), stdout);
+	buf_deinit(&lines);
+}
+
+/* A left side that is too wide for its column gets a line of its own. */
+static void print_row(const char *left, const char *about)
+{
+	char lead[LEFT_WIDTH + 4];
+	bool fits = strlen(left) < LEFT_WIDTH;
+
+	if (!fits)
+		printf("  %s\n", left);
+	(void)snprintf(lead, sizeof(lead), "  %-*s ", LEFT_WIDTH, fits ? left : "");
+	print_wrapped(lead, about);
+}
 
 static void option_line(const struct cli_option *o)
 {
-	char left[64];
+	char left[64], about[256];
 	const char *v = o->value;
 
 	snprintf(left, sizeof(left), "%s%c%s--%s%s%s%s", o->letter ? "-" : "", o->letter ? o->letter : ' ',
 		o->letter ? ", " : "   ", o->name, v ? (v[0] == '=' ? "[" : " ") : "", v ? v : "",
 		v && v[0] == '=' ? "]" : "");
-	printf("  %-28s %s%s\n", left, o->about, o->repeats ? " (repeatable)" : "");
+	snprintf(about, sizeof(about), "%s%s", o->about, o->repeats ? " (repeatable)" : "");
+	print_row(left, about);
+}
+
+/* Lists the commands whose first word is the first `len` bytes of `word`, except `skipped`. */
+static void list_commands(const char *word, size_t len, const struct cli_command *skipped)
+{
+	const struct cli_command *cmd;
+	char left[96];
+
+	for (unsigned i = 0; (cmd = cli_command_at(i)); i++) {
+		if (cmd == skipped || strcspn(cmd->words, " ") != len || strncmp(cmd->words, word, len) != 0)
+			continue;
+		snprintf(left, sizeof(left), "%s%s%s", cmd->words, *cmd->args ? " " : "", cmd->args);
+		print_row(left, cmd->about);
+	}
+}
+
+static void list_section(const struct section *s)
+{
+	printf("%s:\n", s->heading);
+	for (const struct row *r = s->rows; r->words; r++) {
+		for (const char *word = r->words; *word; word += strspn(word, ", ")) {
+			size_t len = strcspn(word, ",");
+
+			list_commands(word, len, NULL);
+			word += len;
+		}
+	}
+}
+
+static void list_global_options(void)
+{
+	printf("Global options:\n");
+	for (const struct cli_option *o = cli_global_options; o->name; o++)
+		option_line(o);
 }
 
 static void show_command(const struct cli_command *cmd)
 {
-	printf("%s.\n\nusage: p2posctl %s%s%s%s\n\n", cmd->about, cmd->words,
-		cmd->options[0].name ? " [options]" : "", *cmd->args ? " " : "", cmd->args);
+	char about[256];
+
+	snprintf(about, sizeof(about), "%s.", cmd->about);
+	print_wrapped("", about);
+	printf("\nusage: p2posctl %s%s%s%s\n\n", cmd->words, cmd->options[0].name ? " [options]" : "",
+		*cmd->args ? " " : "", cmd->args);
 	printf("examples:\n");
 	for (int i = 0; i < CLI_EXAMPLES; i++)
 		printf("  %s\n", cmd->examples[i]);
@@ -29,45 +135,75 @@ static void show_command(const struct cli_command *cmd)
 		printf("\noptions:\n");
 	for (int i = 0; i < CLI_OPTIONS_MAX && cmd->options[i].name; i++)
 		option_line(&cmd->options[i]);
-	printf("\nglobal options: p2posctl --help\n");
-	printf("exit codes: 0 success, 1 refused or failed, 64 usage error, 65 invalid data, 69 daemon unavailable,\n"
-		"            75 temporary failure, 77 permission denied, 78 invalid configuration\n");
+	if (cli_is_noun(cmd->words)) {
+		printf("\nsubcommands:\n");
+		list_commands(cmd->words, strlen(cmd->words), cmd);
+	}
+	printf("\nglobal options: p2posctl help options\n");
+	printf("exit codes: 0 success, 1 refused or failed, 64 usage error, 65 invalid data,\n"
+	       "            69 daemon unavailable, 75 temporary failure, 77 permission denied,\n"
+	       "            78 invalid configuration\n");
 	if (strcmp(cmd->words, "lease run") == 0 || strcmp(cmd->words, "once") == 0)
-		printf("            75 also if --timeout ends the wait for the lease; once CMD has run, its exit code\n");
+		printf("            75 also if --timeout ends the wait for the lease;\n"
+		       "            once CMD has run, its exit code\n");
 	printf("see also: %s\n", cmd->next);
 }
 
-static void command_line(const struct cli_command *cmd)
+static void show_overview(void)
 {
-	char left[96];
-
-	snprintf(left, sizeof(left), "%s%s%s", cmd->words, *cmd->args ? " " : "", cmd->args);
-	printf("  %-34s %s\n", left, cmd->about);
+	printf("p2posctl inspects and manages a p2posd node and its cluster.\n"
+	       "usage: p2posctl [options] COMMAND\n\nCommon tasks:\n");
+	for (size_t i = 0; i < sizeof(common_tasks) / sizeof(common_tasks[0]); i++)
+		print_row(common_tasks[i].words, common_tasks[i].about);
+	for (size_t i = 0; i < SECTIONS; i++) {
+		printf("\n%s:\n", sections[i].heading);
+		for (const struct row *r = sections[i].rows; r->words; r++)
+			print_row(r->words, r->about);
+	}
+	printf("\nMore help:\n");
+	print_row("p2posctl help WORD", "Show a command, or list a group or a heading");
+	print_row("p2posctl help options", "List --json, --field, --timeout, --yes and others");
+	print_row("p2posctl help --all", "List every command");
+	print_row("man p2pos", "Read an overview of p2pos");
 }
 
 void help_show(const struct cli_command *cmd, const char *noun)
 {
-	const struct cli_command *each;
-
 	if (cmd) {
 		show_command(cmd);
-		return;
+	} else if (noun) {
+		printf("usage: p2posctl [options] %s COMMAND\n\n", noun);
+		list_commands(noun, strlen(noun), NULL);
+		printf("\noptions and examples: p2posctl help %s COMMAND\n", noun);
+	} else {
+		show_overview();
 	}
-	printf("p2posctl inspects and manages a p2posd node and its cluster.\n\n"
-		"usage: p2posctl [options] COMMAND\n\n"
-		"examples:\n  p2posctl status\n  p2posctl member approve 12D3KooWSvQ2 --admin-key "
-		"@admin.key\n\ncommands:\n");
-	for (unsigned i = 0; (each = cli_command_at(i)); i++) {
-		size_t len = noun ? strlen(noun) : 0;
+}
 
-		if (noun && cli_is_noun(noun) &&
-			!(strncmp(each->words, noun, len) == 0 && each->words[len] == ' '))
-			continue;
-		command_line(each);
+void help_show_all(void)
+{
+	printf("usage: p2posctl [options] COMMAND\n\n");
+	for (size_t i = 0; i < SECTIONS; i++) {
+		list_section(&sections[i]);
+		putchar('\n');
 	}
-	printf("\noptions:\n");
-	for (const struct cli_option *o = cli_global_options; o->name; o++)
-		option_line(o);
+	list_global_options();
+}
+
+/* Returns false if `word` is neither a heading of the overview nor "options". */
+static bool show_topic(const char *word)
+{
+	if (strcmp(word, "options") == 0) {
+		list_global_options();
+		return true;
+	}
+	for (size_t i = 0; i < SECTIONS; i++) {
+		if (strcasecmp(word, sections[i].heading) == 0) {
+			list_section(&sections[i]);
+			return true;
+		}
+	}
+	return false;
 }
 
 int help_unknown(struct cli *c, const char *first, const char *second)
@@ -106,6 +242,8 @@ int help_about(struct cli *c, const char *first, const char *second)
 {
 	const struct cli_command *cmd = cli_command_find(first, second);
 
+	if (!second && show_topic(first))
+		return CLI_OK;
 	if (!cmd && (second || !cli_is_noun(first)))
 		return help_unknown(c, first, second);
 	help_show(cmd, first);

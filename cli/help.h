@@ -5,8 +5,11 @@
 
 #include "cli/commands.h"
 
-/* Prints the help of a command; of a noun when `cmd` is NULL and `noun` is one; else of all. */
+/* Prints the help of a command; of a noun when `cmd` is NULL and `noun` is one; else the overview. */
 void help_show(const struct cli_command *cmd, const char *noun);
+
+/* Lists every command under the headings of the overview, and the global options. */
+void help_show_all(void);
 
 /* What somebody asks about by one or two words (`second` may be NULL). The exit code. */
 int help_about(struct cli *c, const char *first, const char *second);

@@ -205,8 +205,8 @@ static void take_notification(struct cli *c, struct rpc_reply *r)
 		if (json_array_size(held) >= HELD_EVENTS_MAX)
 			json_array_remove(held, 0);
 		json_array_append(held, r->params);
-	} else if (strcmp(r->method, "progress") == 0 && c->verbose && !c->json) {
-		fprintf(stderr, "%s: %s\n", out_text(r->params, "stage"), out_text(r->params, "message"));
+	} else if (strcmp(r->method, "progress") == 0 && c->verbose) {
+		out_note(c, "%s: %s", out_text(r->params, "stage"), out_text(r->params, "message"));
 	}
 }
 

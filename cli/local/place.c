@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <ifaddrs.h>
+#include <libgen.h>
 #include <net/if.h>
 #include <netinet/in.h>
 #include <pwd.h>
@@ -24,16 +25,21 @@
 
 #define DEFAULT_PORT 4100
 
-int place_open(struct cli *c, struct place *ret)
+void place_init(struct place *ret, const char *dir)
 {
-	const char *dir = cli_value(c, "data-dir");
-
 	memset(ret, 0, sizeof(*ret));
 	ret->is_system = dir == NULL;
 	ret->dir = xstrdup(dir ? dir : CLI_STATE_DEFAULT);
 	ret->config = dir ? secret_path(dir, "config.json") : xstrdup(CLI_CONFIG_DEFAULT);
 	ret->node_key = secret_path(ret->dir, "node.key");
 	ret->first_snapshot = secret_path(ret->dir, PLACE_FIRST_SNAPSHOT);
+}
+
+int place_open(struct cli *c, struct place *ret)
+{
+	const char *dir = cli_value(c, "data-dir");
+
+	place_init(ret, dir);
 	if (dir)
 		return secret_mkdir(c, dir);
 	if (access(CLI_STATE_DEFAULT, W_OK) == 0)
@@ -73,6 +79,45 @@ char *place_config_beside(const char *socket_path)
 		return config;
 	free(config);
 	return NULL;
+}
+
+void place_locate(const struct cli *c, struct place *ret)
+{
+	const char *socket = c->socket ? c->socket : getenv("P2POS_SOCKET");
+	char *config = socket && *socket ? place_config_beside(socket) : NULL;
+
+	place_init(ret, config ? dirname(config) : NULL);
+	free(config);
+}
+
+char *place_keys_dir(const struct place *p, const char *cluster_id)
+{
+	char name[96];
+	const char *home = getenv("HOME");
+
+	if (!p->is_system)
+		return secret_path(p->dir, "admin");
+	snprintf(name, sizeof(name), "p2pos-%.64s", cluster_id);
+	return secret_path(home && *home ? home : "/root", name);
+}
+
+char *place_find_admin_key(const struct cli *c)
+{
+	struct buf where = BUF_INIT;
+	struct place p;
+	json_t *config;
+	char *dir, *found;
+
+	place_locate(c, &p);
+	config = json_load_file(p.config, 0, NULL);
+	dir = place_keys_dir(&p, out_text(config, "cluster_id"));
+	(void)buf_printf(&where, "@%s/admin.key", dir);
+	found = config && access(buf_cstr(&where) + 1, F_OK) == 0 ? xstrdup(buf_cstr(&where)) : NULL;
+	buf_deinit(&where);
+	free(dir);
+	json_decref(config);
+	place_deinit(&p);
+	return found;
 }
 
 int place_hand_over(struct cli *c, const struct place *p, const char *path)

@@ -23,6 +23,8 @@ struct place {
 	char *first_snapshot;
 };
 
+/* For a data directory, or for the system service if `dir` is NULL. Creates nothing. */
+void place_init(struct place *ret, const char *dir);
 /* From --data-dir; makes the directory. 0 or the exit code. */
 int place_open(struct cli *c, struct place *ret);
 void place_deinit(struct place *p);
@@ -30,6 +32,15 @@ void place_deinit(struct place *p);
 /* The configuration of a node of one's own, which has all its files beside its socket; NULL when none is
  * there. The caller frees it. */
 char *place_config_beside(const char *socket_path);
+
+/* The files of the node behind the control socket: those beside it, or else the system's. Creates nothing. */
+void place_locate(const struct cli *c, struct place *ret);
+
+/* The directory to which `init` writes the cluster's keys by default. The caller frees it. */
+char *place_keys_dir(const struct place *p, const char *cluster_id);
+/* "@PATH" of the admin key in that directory, for the node behind the control socket; NULL if it is not there. The
+ * caller frees it. */
+char *place_find_admin_key(const struct cli *c);
 
 /* This node's key: the one that is there, else a fresh one, written; the service's from now on. */
 int place_node_key(struct cli *c, const struct place *p, struct key_pair *ret);

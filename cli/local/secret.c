@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "cli/local/passphrase.h"
+#include "cli/local/place.h"
 #include "cli/ui/out.h"
 #include "config/file.h"
 #include "proto/base/err.h"
@@ -23,7 +24,7 @@
 #define PROOF_BACKDATE_SEC 300 /* a node whose clock is behind shall take it too */
 #define PROOF_VALID_MS_MIN 60000 /* a shorter one ends before it has gone round */
 
-static int read_fd(struct cli *c, int fd, const char *name, struct buf *out)
+int secret_read_fd(struct cli *c, int fd, const char *name, struct buf *out)
 {
 	for (;;) {
 		uint8_t chunk[4096];
@@ -48,7 +49,7 @@ int secret_read_bytes(struct cli *c, const char *what, const char *where, enum s
 	int fd, code;
 
 	if (strcmp(where, "-") == 0)
-		return read_fd(c, STDIN_FILENO, "standard input", out);
+		return secret_read_fd(c, STDIN_FILENO, "standard input", out);
 	if (where[0] != '@' && form == SECRET_MARKED)
 		return out_fail(c, CLI_USAGE, "use @FILE, or - for standard input",
 			"%s cannot be given directly on the command line", what);
@@ -56,7 +57,7 @@ int secret_read_bytes(struct cli *c, const char *what, const char *where, enum s
 	if (fd < 0)
 		return out_fail(c, errno == EACCES ? CLI_NOPERM : CLI_NOINPUT, NULL, "cannot open %s (%s): %s",
 			path, what, strerror(errno));
-	code = read_fd(c, fd, path, out);
+	code = secret_read_fd(c, fd, path, out);
 	close(fd);
 	return code;
 }
@@ -295,15 +296,14 @@ static int take_key_text(struct cli *c, const char *where, struct bytes text, st
 	return 0;
 }
 
-int admin_read(struct cli *c, const struct admin_proof *fallback, struct admin *ret)
+static int read_admin_at(struct cli *c, const char *where, const struct admin_proof *fallback, struct admin *ret)
 {
-	const char *where = cli_value(c, "admin-key"), *proof = cli_value(c, "admin-proof");
+	const char *proof = cli_value(c, "admin-proof");
 	struct buf text = BUF_SECRET(KEY_FILE_BYTES_MAX);
 	char *beside;
 	struct peer_id self;
 	int code;
 
-	memset(ret, 0, sizeof(*ret));
 	if (!where)
 		return out_fail_error(c, RPC_ERR_ADMIN_KEY_MISSING, "specify the key file: --admin-key @FILE",
 			NULL, "signing requires the admin key");
@@ -330,6 +330,29 @@ int admin_read(struct cli *c, const struct admin_proof *fallback, struct admin *
 			NULL, "no admin proof was found for this admin key");
 	if (code)
 		admin_deinit(ret);
+	return code;
+}
+
+int admin_read(struct cli *c, const struct admin_proof *fallback, struct admin *ret)
+{
+	const char *where = cli_value(c, "admin-key");
+	struct stat st;
+	char *found;
+	int code;
+
+	memset(ret, 0, sizeof(*ret));
+	if (!where || strcmp(where, "@admin.key") != 0 || lstat(where + 1, &st) == 0 || errno != ENOENT)
+		return read_admin_at(c, where, fallback, ret);
+	/* Hints name this file, because the daemon and the web UI cannot know where the key is kept. */
+	found = place_find_admin_key(c);
+	if (!found)
+		return out_fail(c, CLI_NOINPUT,
+			"give its full path, on a server that has it; init wrote it to /root/p2pos-CLUSTER on the "
+			"first one",
+			"cannot open admin.key (the admin key): %s", strerror(ENOENT));
+	out_note(c, "Using the admin key %s", found + 1);
+	code = read_admin_at(c, found, fallback, ret);
+	free(found);
 	return code;
 }
 

@@ -22,6 +22,8 @@ int secret_read(struct cli *c, const char *what, const char *where, enum secret_
 /* The same of what need not be text. */
 int secret_read_bytes(struct cli *c, const char *what, const char *where, enum secret_form form,
 	struct buf *out);
+/* The same from an open descriptor. `name` is for the error message. */
+int secret_read_fd(struct cli *c, int fd, const char *name, struct buf *out);
 
 /* Where a text stops being JSON, to follow "FILE is no ...": ": line 3, column 2: ...", or "" when it is. `to`
  * has JSON_FLAW_SIZE bytes. */
@@ -60,7 +62,8 @@ struct admin {
 
 /* --admin-key (a key or a bundle) and its proof: --admin-proof, else the file beside the key whose
  * name ends in .proof, else the bundle's own, else `fallback` (may be NULL) when it is for this
- * key. The passphrase of a bundle is asked for at the terminal. Returns 0 or the exit code. */
+ * key. The passphrase of a bundle is asked for at the terminal. "@admin.key" falls back to the key that `init`
+ * wrote, if the working directory has no such file. Returns 0 or the exit code. */
 int admin_read(struct cli *c, const struct admin_proof *fallback, struct admin *ret);
 /* The proof alone, for a key that is elsewhere: --admin-proof, else `fallback`. */
 int admin_read_proof(struct cli *c, const struct admin_proof *fallback, struct admin *ret);

@@ -2,7 +2,8 @@
 /* out.h: what a command prints: a document for programs, text for people, one error.
  *
  * A command hands its result (a JSON object) to out_result() together with the function that
- * prints it for people; --json prints exactly the result plus "api":1, --field one value of it. */
+ * prints it for people; --json prints exactly the result plus "api":1, --field one value of it.
+ * Errors, hints and notes may quote untrusted text: it is escaped when they are printed as text. */
 #ifndef P2POS_CLI_UI_OUT_H
 #define P2POS_CLI_UI_OUT_H
 

@@ -7,6 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "cli/ui/escape.h"
 #include "cli/ui/out.h"
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
@@ -132,6 +133,16 @@ static json_t *any_text(const char *text)
 	return v;
 }
 
+/* Every error, hint and note passes through here, because any of them may quote a peer or a file. */
+static void print_escaped(const char *lead, const char *text, bool keeps_lines)
+{
+	struct buf line = BUF_INIT;
+
+	escape_text(&line, bytes_str(text), keeps_lines);
+	fprintf(stderr, "%s%s\n", lead, buf_cstr(&line));
+	buf_deinit(&line);
+}
+
 static void print_error(struct cli *c, int code, long number, const char *reason, const char *message,
 	const char *hint, json_t *data)
 {
@@ -140,7 +151,9 @@ static void print_error(struct cli *c, int code, long number, const char *reason
 	if (!hint || !*hint)
 		hint = hint_of(code);
 	if (!c->json) {
-		fprintf(stderr, "p2posctl: %s\n  %s\n", message, hint);
+		/* An RPC error has one line, so that a peer's text in it cannot pose as the hint. */
+		print_escaped("p2posctl: ", message, number == 0);
+		print_escaped("  ", hint, number == 0);
 		return;
 	}
 	e = json_pack("{s:i,s:s,s:o,s:o}", "code", (int)(number ? number : code), "reason", reason, "message",
@@ -223,13 +236,15 @@ int out_fail_error(struct cli *c, enum rpc_error_code error, const char *hint, j
 void out_note(const struct cli *c, const char *fmt, ...)
 {
 	va_list ap;
+	char *text;
 
 	if (c->quiet || c->json)
 		return;
 	va_start(ap, fmt);
-	vfprintf(stderr, fmt, ap);
+	text = format(fmt, ap);
 	va_end(ap);
-	fputc('\n', stderr);
+	print_escaped("", text, true);
+	free(text);
 }
 
 int out_finish(int code)

@@ -110,8 +110,12 @@ static const char *describe_state(const json_t *service)
 {
 	if (has_text(service, "state", "no_holder"))
 		return has_text(service, "level", "warning") ? "unknown" : OVERVIEW_NO_HOLDER;
+	if (has_text(service, "state", "stopped"))
+		return "stopped";
 	if (has_text(service, "state", "failing"))
 		return "FAILING";
+	if (json_is_true(json_object_get(service, "without_quorum")))
+		return "running without quorum";
 	return json_is_true(json_object_get(service, "paused")) ? "paused" : out_text(service, "state");
 }
 
@@ -224,7 +228,8 @@ const char *overview_describe_voters(const struct cli *c, const json_t *status, 
 	char peer[OUT_WHO_SIZE];
 	size_t i, online = 0;
 
-	json_array_foreach(voters, i, voter) online += json_is_true(json_object_get(voter, "online"));
+	json_array_foreach (voters, i, voter)
+		online += json_is_true(json_object_get(voter, "online"));
 	(void)snprintf(to, OVERVIEW_VOTERS_SIZE, "%zu of %zu voters online, need %lld%s%s%s%s", online,
 		json_array_size(voters), out_number(status, "quorum"), is_agreed ? "" : "; ",
 		is_agreed ? "" : out_text(status, "phase_text"), has_old_node ? "; not upgraded yet: " : "",

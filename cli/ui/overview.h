@@ -9,7 +9,7 @@
 
 #define OVERVIEW_NO_HOLDER "NO HOLDER"
 
-/* Returns a new VERDICT (proto/rpc/README.md), also for a daemon that reports none. */
+/* Returns a new VERDICT (rpc-methods.md), also for a daemon that reports none. */
 json_t *overview_get_verdict(const struct top *t);
 
 /* "healthy", "at risk", "critical" or "unconfigured". */

@@ -8,6 +8,7 @@
 #include "cli/ui/screen.h"
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
+#include "proto/service/job.h"
 
 /* Members keep their relative order between responses, so the search for a member's previous index is limited. If more
  * members than this are removed at once, the plots of those after them restart. */
@@ -205,7 +206,7 @@ void top_take_event(struct top *t, json_t *take_event)
 	json_t *to = t->paused ? t->deferred : t->events;
 
 	/* These only ask for a refresh, and would push the events that are shown out of the list. */
-	if (strcmp(out_text(take_event, "action"), "changed") == 0) {
+	if (strcmp(out_text(take_event, "action"), "changed") == 0 || job_name_of(out_text(take_event, "lease"))) {
 		json_decref(take_event);
 		return;
 	}

@@ -168,8 +168,8 @@ static void put_move(const struct top *t, const json_t *e, const char *from, con
 	bool is_service = json_object_get(e, "service") || strcmp(out_text(e, "what"), "service_moved") == 0;
 	const char *kind = is_service ? "of downtime" : "without a holder";
 	const json_t *gap = json_object_get(e, "gap_ms");
-	char old[TOP_ID_SIZE], new[TOP_ID_SIZE];
-	enum report_cause cause;
+	char old[TOP_ID_SIZE], new[TOP_ID_SIZE], span[32];
+	enum report_cause cause = REPORT_CAUSE_NONE;
 
 	from = name_peer(t, from, old);
 	(void)buf_printf(out, " moved from %s to %s", from, name_peer(t, to, new));
@@ -179,7 +179,9 @@ static void put_move(const struct top *t, const json_t *e, const char *from, con
 		(void)buf_printf(out, ": %s released it", from);
 	else if (strcmp(out_text(e, "cause"), "expired") == 0)
 		(void)buf_printf(out, ": it expired on %s", from);
-	if (json_is_integer(gap) && json_integer_value(gap) < 100)
+	if (json_is_integer(gap) && cause == REPORT_CAUSE_OUTAGE)
+		(void)buf_printf(out, ", up to %s %s", out_span(json_integer_value(gap) / 1000 + 1, span), kind);
+	else if (json_is_integer(gap) && json_integer_value(gap) < 100)
 		(void)buf_printf(out, ", %lld ms %s", out_number(e, "gap_ms"), kind);
 	else if (json_is_integer(gap))
 		(void)buf_printf(out, ", %.1f s %s", json_number_value(gap) / 1000, kind);
@@ -219,6 +221,8 @@ static void put_lease(const struct top *t, const json_t *e, const char *lease, c
 		(void)buf_printf(out, "%s acquired lease %s", self, lease);
 	else if (strcmp(what, "lost") == 0)
 		(void)buf_printf(out, "%s lost lease %s", self, lease);
+	else if (strcmp(what, "extended") == 0)
+		(void)buf_printf(out, "%s extended lease %s for a restart", self, lease);
 	else if (strcmp(what, "given") == 0)
 		(void)buf_printf(out, "%s released lease %s", self, lease);
 	else if (strcmp(what, "refused") == 0 && peer)
@@ -243,14 +247,32 @@ static void put_lease(const struct top *t, const json_t *e, const char *lease, c
 		(void)buf_printf(out, "lease %s: %s", lease, what);
 }
 
+static void put_run(const struct top *t, const json_t *e, struct buf *out)
+{
+	char name[TOP_ID_SIZE], span[32];
+	const char *job = out_text(e, "subject"), *who = name_subject(t, e, name);
+
+	(void)out_span(out_number(e, "duration_ms") / 1000, span);
+	if (!json_is_integer(json_object_get(e, "exit_code")))
+		(void)buf_printf(out, "job %s started on %s, which recorded no result", job, who);
+	else if (out_number(e, "exit_code"))
+		(void)buf_printf(out, "job %s failed on %s with exit code %lld after %s", job, who,
+			out_number(e, "exit_code"), span);
+	else
+		(void)buf_printf(out, "job %s succeeded on %s after %s", job, who, span);
+}
+
 static void put_presence(const struct top *t, const json_t *e, const char *what, struct buf *out)
 {
 	const char *reason = json_string_value(json_object_get(e, "reason"));
-	char name[TOP_ID_SIZE];
+	const json_t *outage = json_object_get(e, "outage");
+	char name[TOP_ID_SIZE], span[32];
 	const char *who = name_subject(t, e, name);
 
 	if (strncmp(what, "service_", 8) == 0)
 		put_change(t, e, what + 8, out);
+	else if (strcmp(what, "job_run") == 0 && json_object_get(e, "subject"))
+		put_run(t, e, out);
 	else if (strncmp(what, "lease_", 6) == 0)
 		put_lease(t, e, out_text(e, "reason"), what + 6, out);
 	else if (strcmp(what, "up") == 0 || strcmp(what, "online") == 0)
@@ -260,6 +282,12 @@ static void put_presence(const struct top *t, const json_t *e, const char *what,
 			reason ? cause_describe_loss_code(reason) : "");
 	else if (strcmp(what, "addr_change") == 0)
 		(void)buf_printf(out, "%s has a new address: %s", who, out_text(e, "address"));
+	else if (outage)
+		(void)buf_printf(out, "%s started after a total outage of up to %s: %lld servers lost power or crashed",
+			who, out_span(out_number(outage, "ms") / 1000 + 1, span), out_number(outage, "servers"));
+	else if (history_read_down_ms(reason))
+		(void)buf_printf(out, "%s started after a power cut or crash, and was down for up to %s", who,
+			out_span(history_read_down_ms(reason) / 1000 + 1, span));
 	else if (strcmp(what, "started") == 0 && reason)
 		(void)buf_printf(out, "%s started %s", who,
 			strcmp(reason, HISTORY_FIRST_START) == 0 ? "for the first time" : reason);
@@ -324,6 +352,8 @@ bool top_put_event(const struct top *t, const json_t *e, struct buf *out)
 		put_lease(t, e, out_text(e, "lease"), out_text(e, "action"), out);
 	else if (strcmp(kind, "service") == 0)
 		put_change(t, e, out_text(e, "action"), out);
+	else if (strcmp(kind, "job") == 0)
+		put_run(t, e, out);
 	else if (strcmp(kind, "pending") == 0)
 		(void)buf_printf(out, "%s requests to join", name_subject(t, e, name));
 	else if (strcmp(kind, "alert") == 0)

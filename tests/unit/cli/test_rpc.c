@@ -10,7 +10,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "cli/lease/lease_link.h"
+#include "cli/supervisor/lease/lease_link.h"
 #include "proto/rpc/jsonrpc.h"
 
 struct daemon {

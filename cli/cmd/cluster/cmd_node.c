@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "cli/cmd.h"
-#include "cli/cmd/msg.h"
+#include "cli/cmd/messages/msg.h"
 #include "cli/local/place.h"
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
@@ -27,19 +27,6 @@ static void print_id(struct cli *c, json_t *r)
 		printf("Cluster key %s\n", out_text(r, "cluster_fingerprint"));
 }
 
-static const char *explain_only_here(const char *code)
-{
-	if (strcmp(code, "relay_unreachable") == 0)
-		return "No relay in relay.via is connected. Check the relay's address and that it is running.";
-	if (strcmp(code, "relay_refused") == 0)
-		return "No relay in relay.via has granted a reservation. A p2pos relay needs room in relay.clients.";
-	if (strcmp(code, "relay_private") == 0)
-		return "The relay in relay.via has a private address. Name a relay with a public one.";
-	if (strcmp(code, "port_blocked") == 0)
-		return "A firewall blocks this node's port. Open the port, or name a relay in relay.via.";
-	return "This node has no public address. Name a relay in relay.via, or set port_mapping to on.";
-}
-
 static void print_share(struct cli *c, json_t *r)
 {
 	const char *only_here = json_string_value(json_object_get(r, "only_here"));
@@ -48,7 +35,7 @@ static void print_share(struct cli *c, json_t *r)
 	printf("Address      %s\nor           %s\n", out_text(r, "address"), out_text(r, "address_at"));
 	msg_print_key(r);
 	if (only_here)
-		printf("\nThis address does not work from outside this network.\n%s\n", explain_only_here(only_here));
+		printf("\nThis address does not work from outside this network.\n%s\n", msg_explain_only_here(only_here));
 }
 
 int cmd_node_id(struct cli *c)

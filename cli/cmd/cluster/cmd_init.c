@@ -58,17 +58,6 @@ static void print_init(struct cli *c, json_t *r)
 		printf("\nWeb Admin bundle (a secret):\n  %s\n", out_text(r, "bundle"));
 }
 
-static char *default_out(const struct founding *f)
-{
-	char name[96];
-	const char *home = getenv("HOME");
-
-	if (!f->place.is_system)
-		return secret_path(f->place.dir, "admin");
-	snprintf(name, sizeof(name), "p2pos-%.64s", f->cluster_id);
-	return secret_path(home && *home ? home : "/root", name);
-}
-
 static int make_keys(struct cli *c, struct founding *f)
 {
 	char *system = secret_path(f->out, "system.key"), *admin = secret_path(f->out, "admin.key");
@@ -417,7 +406,7 @@ int cmd_init(struct cli *c)
 	if (!code && is_standalone) {
 		code = set_up_standalone(c, &f);
 	} else if (!code) {
-		f.out = out ? xstrdup(out) : default_out(&f);
+		f.out = out ? xstrdup(out) : place_keys_dir(&f.place, f.cluster_id);
 		code = found(c, &f);
 	}
 	key_pair_deinit(&f.system);

@@ -176,8 +176,11 @@ static void offer_argument(struct cli *c, const struct cli_command *cmd, const c
 		strcmp(w, "peer identify") == 0 || strcmp(w, "peer perf") == 0)
 		offer_ids(c, "peer.list", "peers", partial);
 	else if (strncmp(cmd->args, "ID", 2) == 0 || strncmp(cmd->args, "[PEER", 5) == 0 ||
-		strcmp(w, "lease transfer") == 0 || strcmp(w, "member accept-name") == 0)
+		 strcmp(w, "lease transfer") == 0 || strcmp(w, "member accept-name") == 0 ||
+		 strcmp(w, "member replace") == 0)
 		offer_ids(c, "member.list", "members", partial);
+	else if (strcmp(w, "contact accept") == 0)
+		offer_each(c, "contact.requests", "requests", "peer_id", partial);
 	else if (strncmp(w, "contact ", 8) == 0 && strncmp(cmd->args, "NAME", 4) == 0)
 		offer_ids(c, "contact.list", "contacts", partial);
 	else if (strcmp(w, "msg send") == 0 || strcmp(w, "msg chat") == 0)

@@ -75,6 +75,8 @@ int cmd_help(struct cli *c)
 		return CLI_OK;
 	if (cli_given(c, "reference"))
 		help_reference();
+	else if (!c->argc && cli_given(c, "all"))
+		help_show_all();
 	else if (!c->argc)
 		help_show(NULL, NULL);
 	else

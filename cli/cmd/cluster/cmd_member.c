@@ -118,6 +118,24 @@ int cmd_member_accept_name(struct cli *c)
 	return code ? code : out_result(c, r, CLI_OK, print_accepted);
 }
 
+/* Returns how many requests have the name of an offline member. */
+static size_t print_replacements(struct cli *c, const json_t *requests)
+{
+	char text[PEER_SELECT_HINT_SIZE], reason[32];
+	json_t *list = NULL;
+	const json_t *p;
+	size_t i, count = 0;
+
+	(void)rpc_try(c, "member.list", NULL, 0, &list, reason); /* only the advice depends on it */
+	json_array_foreach (requests, i, p)
+		if (peer_select_advise_replacement(json_object_get(list, "members"), out_text(p, "name"), text)) {
+			printf("The name %s is taken; %s\n", out_text(p, "name"), text);
+			count++;
+		}
+	json_decref(list);
+	return count;
+}
+
 static void print_pending(struct cli *c, json_t *r)
 {
 	static const char *const plain[] = {"PEER|PEER ID", "?FROM|ADDRESS", "?FIRST SEEN", "?TRIES", "^NAME|NODE",
@@ -149,6 +167,8 @@ static void print_pending(struct cli *c, json_t *r)
 						 out_text(p, "name")});
 	}
 	out_table_print(t);
+	if (print_replacements(c, list) == json_array_size(list))
+		return;
 	if (invitation)
 		printf("Approve by invitation: p2posctl member approve --invite %s --admin-key @admin.key\n",
 			invitation);

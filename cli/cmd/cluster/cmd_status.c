@@ -11,8 +11,11 @@
 #include "cli/ui/overview.h"
 #include "cli/ui/top.h"
 #include "cli/ui/wrap.h"
+#include "config/revision.h"
+#include "proto/service/verdict.h"
 #include "proto/base/rfc3339.h"
 #include "proto/base/text.h"
+#include "proto/p2pos/versions.h"
 
 /* ---- status ---- */
 
@@ -30,7 +33,8 @@ static void print_alerts(const json_t *r)
 	json_array_foreach(json_object_get(r, "alerts"), i, a)
 		printf("%s! %s: %s\n", i ? "" : "\n", out_text(a, "type"), out_text(a, "text"));
 	/* The other critical verdicts have an alert, or show in the state. */
-	if (strcmp(code, "no_holder") == 0 || strcmp(code, "service_failing") == 0)
+	if (strcmp(code, "no_holder") == 0 || strcmp(code, "service_failing") == 0 ||
+		out_number(verdict, "without_quorum") > 0)
 		printf("%s! %s: %s\n", i ? "" : "\n", code, out_text(verdict, "text"));
 }
 
@@ -215,6 +219,19 @@ void status_print_pending(const json_t *r, const char *before)
 		out_number(r, "pending") == 1 ? " is waiting" : "s are waiting");
 }
 
+static void advise_witness(struct cli *c, const json_t *status)
+{
+	json_t *list = NULL;
+	const char *problem;
+	char reason[32];
+
+	(void)rpc_try(c, "service.list", NULL, 0, &list, reason);
+	problem = verdict_find_witness_problem(status, json_object_get(list, "services"));
+	if (problem)
+		printf("\nWarning: %s\nFix: %s\n", problem, VERDICT_WITNESS_ADVICE);
+	json_decref(list);
+}
+
 static void print_status(struct cli *c, json_t *r)
 {
 	if (c->tty) {
@@ -225,6 +242,8 @@ static void print_status(struct cli *c, json_t *r)
 	status_print_members(c, json_object_get(r, "members"));
 	out_contested(json_object_get(r, "members"));
 	print_alerts(r);
+	if (out_number(json_object_get(r, "verdict"), "services") > 0 && verdict_needs_witness(r))
+		advise_witness(c, r);
 	status_print_pending(r, "\n");
 }
 
@@ -336,11 +355,18 @@ int cmd_health(struct cli *c)
 static void print_version(struct cli *c, json_t *r)
 {
 	const json_t *daemon = json_object_get(r, "daemon");
+	const json_t *node = json_is_object(daemon) ? daemon : r; /* the running daemon may be of another build */
 
 	(void)c;
 	printf("p2posctl %s\n", out_text(r, "version"));
 	if (json_is_object(daemon))
 		printf("p2posd   %s\n", out_text(daemon, "version"));
+	if (out_number(node, "protocol"))
+		printf("protocol %lld\nformat   %lld\n", out_number(node, "protocol"), out_number(node, "data_format"));
+	if (json_equal(json_object_get(node, "commit"), json_object_get(r, "commit")))
+		printf("commit   %s\n", out_text(r, "commit"));
+	else
+		printf("commit   %s (daemon: %s)\n", out_text(r, "commit"), out_text(node, "commit"));
 }
 
 int cmd_version(struct cli *c)
@@ -353,6 +379,7 @@ int cmd_version(struct cli *c)
 				      : rpc_try(c, "rpc.hello", NULL, 0, &hello, reason);
 	if (code && cli_given(c, "daemon"))
 		return code;
-	r = json_pack("{s:s,s:o}", "version", P2POS_VERSION, "daemon", hello ? hello : json_null());
+	r = json_pack("{s:s,s:o,s:i,s:i,s:s}", "version", P2POS_VERSION, "daemon", hello ? hello : json_null(),
+		"protocol", CLUSTER_PROTOCOL_VERSION, "data_format", DATA_FORMAT_VERSION, "commit", P2POS_REVISION);
 	return out_result(c, r, CLI_OK, print_version);
 }

@@ -10,24 +10,35 @@
 #include "cli/ui/top.h"
 
 #define RESPONSE_TIMEOUT_MS 12000 /* the daemon's own timeout is 8 s */
+#define NUMBER_SIZE         24
 
 static const char *hash_of(const json_t *node)
 {
 	return json_string_value(json_object_get(json_object_get(node, "snapshot"), "hash"));
 }
 
+static const char *format_version(const json_t *node, const char *key, char to[NUMBER_SIZE])
+{
+	(void)snprintf(to, NUMBER_SIZE, "%lld", out_number(node, key));
+	return out_number(node, key) ? to : "-";
+}
+
 static void add_row(struct cli *c, struct out_table *t, const json_t *n)
 {
 	const json_t *up = json_object_get(n, "uptime_s");
 	const char *hash = hash_of(n), *state = out_text(n, "state");
-	char first[OUT_WHO_SIZE], last[OUT_WHO_SIZE], span[32], list[16];
+	char first[OUT_WHO_SIZE], last[OUT_WHO_SIZE], span[32], list[16], numbers[2][NUMBER_SIZE];
+	const char *protocol = format_version(n, "protocol", numbers[0]);
+	const char *format = format_version(n, "data_format", numbers[1]);
+	const char *other = out_last(c, n, "peer_id", last);
 
 	if (json_is_string(json_object_get(n, "error")))
 		state = strcmp(out_text(n, "seen"), "offline") == 0 ? "OFFLINE" : "online";
 	snprintf(list, sizeof(list), "%.8s", hash ? hash : "-");
 	out_table_row(t, (const char *const[]){out_first(c, n, "peer_id", first), state,
 				 json_is_integer(up) ? out_span(json_integer_value(up), span) : "-",
-				 out_text(n, "version"), list, out_last(c, n, "peer_id", last)});
+				 out_text(n, "version"), list, c->tty ? protocol : other, c->tty ? format : protocol,
+				 c->tty ? other : format});
 }
 
 /* Explains why a node is not healthy. The table has no room for that. */
@@ -46,13 +57,16 @@ static void print_reason(const struct top *names, const json_t *n)
 
 static void print_nodes(struct cli *c, json_t *r)
 {
-	static const char *const headings[] = {"MEMBER|NODE", "STATE", "UPTIME", "VERSION", "LIST|SNAPSHOT",
-		OUT_LAST, NULL};
+	/* A narrow terminal drops the peer id first. In a pipe, the released columns keep their positions. */
+	static const char *const terminal[] = {
+		"NODE", "STATE", "UPTIME", "VERSION", "SNAPSHOT", "?PROTOCOL", "?FORMAT", OUT_LAST, NULL};
+	static const char *const piped[] = {
+		"MEMBER", "STATE", "UPTIME", "VERSION", "LIST", OUT_LAST, "PROTOCOL", "FORMAT", NULL};
 	const json_t *nodes = json_object_get(r, "nodes"), *n;
 	const char *first = hash_of(json_array_get(nodes, 0));
 	json_t *members = json_pack("{s:O}", "members", nodes);
 	const struct top names = {.status = members};
-	struct out_table *t = out_table_new(c, headings);
+	struct out_table *t = out_table_new(c, c->tty ? terminal : piped);
 	bool differ = false, all_healthy = true;
 	size_t i;
 

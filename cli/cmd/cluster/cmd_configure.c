@@ -409,6 +409,30 @@ int cmd_config_set(struct cli *c)
 	return code;
 }
 
+int config_set_silently(struct cli *c, const char *key, const char *value)
+{
+	struct config_report *report;
+	bool reloaded;
+	struct edit e;
+	json_t *r = NULL;
+	int code;
+
+	if (is_elsewhere(c)) {
+		code = rpc_call(c, "config.set", json_pack("{s:s,s:s}", "key", key, "value", value), 0, &r);
+		json_decref(r);
+		return code;
+	}
+	report = xcalloc(1, sizeof(*report));
+	code = edit_open(c, &e);
+	if (!code && config_set(buf_bytes(&e.before), key, bytes_str(value), &e.after, report))
+		code = fail_faults(c, key, report);
+	if (!code)
+		code = commit(c, &e, &reloaded);
+	edit_deinit(&e);
+	free(report);
+	return code;
+}
+
 /* ---- apply ---- */
 
 int cmd_config_apply(struct cli *c)

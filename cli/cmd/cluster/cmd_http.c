@@ -16,8 +16,8 @@ static void put_scopes(const json_t *token, struct buf *out)
 	const json_t *scope;
 	size_t i;
 
-	json_array_foreach(json_object_get(token, "scopes"), i, scope)(void)
-		buf_printf(out, "%s%s", i ? "," : "", json_string_value(scope));
+	json_array_foreach (json_object_get(token, "scopes"), i, scope)
+		(void)buf_printf(out, "%s%s", i ? "," : "", json_string_value(scope));
 }
 
 static void print_created(struct cli *c, json_t *r)

@@ -11,6 +11,7 @@
 #include "cli/ui/screen.h"
 #include "cli/ui/wrap.h"
 #include "proto/diagnose/causes.h"
+#include "proto/service/verdict.h"
 
 #define SERVERS_SHOWN_MAX 12 /* further ones are counted, so that the verdict stays on the screen */
 #define ROWS_SHOWN_MAX    20 /* of services, and of leases; likewise */
@@ -78,6 +79,7 @@ static void print_reasons(const json_t *rows)
 
 static void print_problems(const struct top *t)
 {
+	const char *problem = verdict_find_witness_problem(t->status, json_object_get(t->services, "services"));
 	const json_t *a;
 	struct buf text = BUF_INIT;
 	size_t i;
@@ -95,6 +97,10 @@ static void print_problems(const struct top *t)
 			wrap_print_advice("Fix: ", json_string_value(a));
 			break;
 		}
+	if (problem) {
+		wrap_print("! ", problem);
+		wrap_print_advice("Fix: ", VERDICT_WITNESS_ADVICE);
+	}
 }
 
 static void print_rows(struct cli *c, const char *heading, const json_t *rows)
