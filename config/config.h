@@ -152,6 +152,7 @@ struct config {
 	} msg;
 	struct {
 		enum file_accept accept; /* whose files come without a question */
+		uint32_t reserve_mib;
 	} file;
 	struct {
 		uint16_t server_count; /* 0 = those of the system */

@@ -132,6 +132,8 @@ const struct config_key config_keys[] = {
 	{"file.accept", &kind_word, FIELD(file.accept), 0, 0, "members|contacts|ask|off", "\"members\"", KEY_LIVE,
 		"Which files are accepted automatically: from members, also from contacts, none until p2posctl file "
 		"accept is run (ask), or none at all (off)"},
+	{"file.reserve", &kind_uint, FIELD(file.reserve_mib), 0, 1048576, NULL, "1024", KEY_LIVE,
+		"MiB of disk space that file transfers leave free; a tenth of the disk applies if that is less"},
 	{"dns.servers", &kind_servers, LIST(dns.server_count), 0, CONFIG_DNS_SERVERS_MAX, NULL,
 		"[]", 0, "Name servers as IP or IP:port; if empty, the system's name servers"},
 	{"dns.doh", &kind_word, FIELD(dns.doh), 0, 0, "off|fallback|prefer", "\"off\"", 0,

@@ -5,6 +5,7 @@
 #include "config/file.h"
 #include "proto/base/err.h"
 #include "proto/base/jsonscan.h"
+#include "proto/base/jsontext.h"
 #include "proto/base/mem.h"
 #include "proto/base/plain.h"
 #include "proto/base/text.h"
@@ -89,6 +90,7 @@ json_t *config_json(struct bytes text, struct config_report *r)
 	}
 	root = json_loadb((const char *)text.at, text.len, JSON_REJECT_DUPLICATES, &error);
 	if (!root) {
+		jsontext_explain_error(text, &error);
 		note_place(r, error.line, error.column, error.text);
 		return NULL;
 	}

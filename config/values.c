@@ -3,6 +3,7 @@
 #include "config/keys.h"
 
 #include "proto/base/err.h"
+#include "proto/base/jsontext.h"
 #include "proto/base/text.h"
 #include "proto/http/url.h"
 #include "proto/p2pos/cluster_id.h"
@@ -121,6 +122,8 @@ static bool set_uint(const struct config_key *k, const json_t *v, void *at,
 	json_int_t n = json_integer_value(v);
 	char what[64];
 
+	if (jsontext_is_quoted_number(v))
+		return key_wrong_type(k, -1, "an integer, not a quoted number; remove the quotes", r);
 	if (!json_is_integer(v))
 		return key_wrong_type(k, -1, "an integer", r);
 	if (n < (json_int_t)k->min || n > (json_int_t)k->max) {

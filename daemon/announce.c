@@ -52,8 +52,7 @@ void node_announce(struct node *n)
 	if (self_set_addrs(n->self, sockets, here, n->config->announce, n->config->announce_count)) {
 		identify_push_all(n->identify);
 		uplinks_announce(n);
-		if (n->contacts)
-			contacts_retry(n->contacts);
+		node_retry_contacts(n);
 	}
 	reach_set_listeners(n->reach, sockets, here, n->config->announce_count > 0);
 	node_update_port_mapping(n);

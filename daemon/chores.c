@@ -19,6 +19,7 @@
 
 #define MINUTE_MS             60000
 #define RETAIN_MINUTES        60
+#define PROBE_MINUTES         10
 #define CLOCK_JUMP_NS         (NS_PER_SEC / 2) /* less is slewed, or no matter */
 #define AWAY_NAMED_MAX        5 /* in the status line; the rest is counted */
 #define CALM_MS               2000  /* no connection has come or gone for so long */
@@ -191,6 +192,16 @@ static void offer_idle_conns(struct node *n)
 			drive_conn_idle(n->drive, id);
 }
 
+/* A voter writes only when a lease changes hands, which is too late to find out that its disk is slow. */
+static void probe_disk(struct node *n)
+{
+	struct store_figures f;
+
+	store_figures(n->store, &f);
+	if (f.slow_sync_ms || (n->chores.minutes % PROBE_MINUTES == 0 && lease_drive_is_used(n->leases)))
+		store_probe(n->store);
+}
+
 static void on_minute(void *arg, mono_t now)
 {
 	struct node *n = arg;
@@ -203,6 +214,8 @@ static void on_minute(void *arg, mono_t now)
 		mdns_discovery_scan_links(n->nearby);
 	node_refresh_certs(n);
 	offer_idle_conns(n);
+	probe_disk(n);
+	drive_store_own_row(n->drive);
 	warn_of_expiry(n);
 	if (n->config->insecure_accept_any_issuer && n->chores.minutes % RETAIN_MINUTES == 0)
 		log_warn("MEMBERSHIP", "insecure_accept_any_issuer",
@@ -398,4 +411,5 @@ void chores_measure(struct node *n)
 	store_figures(n->store, &f);
 	metric_set(M_DB_SIZE, (double)f.bytes);
 	metric_set_tally(M_DB_WRITE, &f.writes);
+	metric_set_tally(M_DB_FSYNC, &f.syncs);
 }

@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "config/protection.h"
 #include "daemon/io/clocks.h"
 #include "daemon/io/rng_sodium.h"
 #include "daemon/node.h"
@@ -237,6 +238,7 @@ int main(int argc, char **argv)
 		return code;
 	(void)privs_apply();
 	memory_share();
+	protection_init();
 	json_set_alloc_funcs(xmalloc, free); /* no half a document, and no assertion, where memory ends */
 	if (a.original)
 		return take_original(&a);

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "config/file.h"
+#include "daemon/api/lease_clients.h"
 #include "daemon/net/quic_ports.h"
 #include "daemon/node_private.h"
 #include "daemon/sys/handover.h"
@@ -64,10 +65,13 @@ static void note_own_life(struct node *n, enum store_presence_kind kind, const c
 
 static void note_start(struct node *n)
 {
+	int64_t down_ms = n->start.has_crashed ? wall_diff_ms(loop_wall(n->loop), n->start.alive_at) : 0;
+	char text[HISTORY_TEXT_MAX];
+
 	note_own_life(n, STORE_STARTED,
 		n->start.is_new	     ? HISTORY_FIRST_START
 		: n->start.was_clean ? "after a clean shutdown"
-				     : "after an unclean shutdown (killed, crashed or lost power)");
+				     : history_unclean_text(down_ms, text));
 }
 
 /* ---- stopping ---- */
@@ -100,8 +104,10 @@ static void say_goodbye(struct node *n)
 	drive_store_rows(n->drive);
 	note_own_life(n, STORE_STOPPED, n->stop_why);
 	uplinks_stop(n);
-	if (n->contacts)
+	if (n->contacts) {
 		contacts_stop(n->contacts);
+		contacts_stop(groups_participants(n->groups));
+	}
 	swarm_close_all(n->swarm, "shutdown");
 	n->started = loop_now(n->loop);
 	stop_step(n, on_goodbyes);
@@ -117,6 +123,46 @@ static void on_leases(void *arg, mono_t now)
 		stop_step(n, on_leases);
 }
 
+static void hand_over_leases(struct node *n)
+{
+	n->started = loop_now(n->loop);
+	lease_drive_drain(n->leases, true);
+	stop_step(n, on_leases);
+}
+
+/* Returns the number of leases whose work would not survive the restart. */
+static size_t review_extensions(struct node *n, bool logs)
+{
+	struct leases_view v;
+	size_t count = 0;
+
+	for (char name[LEASE_NAME_SIZE] = ""; lease_drive_after(n->leases, name, &v); memcpy(name, v.name, sizeof(name))) {
+		bool is_missing = (v.state == LEASES_HELD && !v.is_extended) || v.is_resuming;
+
+		count += is_missing;
+		if (logs && v.is_extended)
+			log_info("LEASE", "lease_extended", kv_text("lease", v.name), kv_int("left_ms", v.left_ms));
+		else if (logs && is_missing)
+			log_warn("LEASE", "lease_not_extended", kv_text("lease", v.name),
+				kv_text("text", "no quorum of the voters extended the lease for the restart, so it is handed "
+						"over; voters may be offline, have a slow or full disk, or need an upgrade"));
+	}
+	return count;
+}
+
+static void on_extensions(void *arg, mono_t now)
+{
+	struct node *n = arg;
+	bool is_done = lease_clients_deliver_extensions(n->control) && review_extensions(n, false) == 0;
+
+	if (!is_done && mono_since_ms(now, n->started) < NODE_EXTEND_MS)
+		stop_step(n, on_extensions);
+	else if (review_extensions(n, true) > 0)
+		hand_over_leases(n);
+	else
+		say_goodbye(n);
+}
+
 /* Who comes back in a moment keeps its leases: what runs under them goes on meanwhile. */
 static bool is_restarting(const struct node *n)
 {
@@ -128,19 +174,21 @@ void node_stop(struct node *n, const char *why)
 {
 	if (n->is_stopping)
 		return;
-	n->is_stopping = true;
+	n->is_stopping = n->face.is_stopping = true;
 	n->stop_why = why;
 	wss_stop(n->wss);
 	log_info("NODE", "stopping", kv_text("reason", why));
 	notify_stopping("stopping");
 	handover_stopping();
 	n->started = loop_now(n->loop);
-	if (is_restarting(n) || lease_drive_is_drained(n->leases)) {
+	if (is_restarting(n)) {
+		lease_drive_extend(n->leases);
+		on_extensions(n, n->started);
+	} else if (lease_drive_is_drained(n->leases)) {
 		say_goodbye(n);
-		return;
+	} else {
+		hand_over_leases(n);
 	}
-	lease_drive_drain(n->leases, true);
-	stop_step(n, on_leases);
 }
 
 static void on_signal(void *arg, int signum)
@@ -231,13 +279,18 @@ static void tear_down(struct node *n)
 	files_free(n->files);
 	n->files = NULL; /* what messenger_free() still has to tell is not for it */
 	messenger_free(n->messenger);
+	invitations_free(n->invitations);
+	n->invitations = NULL;
 	contacts_free(n->contacts);
 	n->contacts = NULL;
 	groups_free(n->groups);
+	n->groups = NULL;
 	invite_drive_free(n->invites);
+	n->invites = NULL;
 	service_drive_free(n->services);
 	n->services = NULL; /* connections still close */
 	lease_drive_free(n->leases);
+	job_drive_free(n->jobs);
 	dht_free(n->dht);
 	n->dht = NULL;
 	drive_free(n->drive);

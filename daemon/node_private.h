@@ -6,6 +6,7 @@
 #include "daemon/certs/autotls.h"
 #include "daemon/cluster/drive.h"
 #include "daemon/cluster/invite.h"
+#include "daemon/cluster/jobs.h"
 #include "daemon/cluster/lease.h"
 #include "daemon/cluster/services.h"
 #include "daemon/control/control.h"
@@ -31,6 +32,7 @@
 #include "proto/tls/web_cert.h"
 
 /* features.md P-001 allows 5 s for all of it. */
+#define NODE_EXTEND_MS 4000 /* before a restart, for a quorum to store the extensions; two writes of a slow disk */
 #define NODE_GIVE_MS 1800 /* what runs under leases has so long to end, so that others get them at once */
 #define NODE_TELL_MS 3000 /* members that do not hear by then that this node is drained hear of it later */
 #define NODE_STOP_MS 3000 /* goodbyes have so long */
@@ -113,10 +115,12 @@ struct node {
 	struct drive *drive;
 	struct lease_drive *leases;
 	struct service_drive *services;
+	struct job_drive *jobs;
 	struct invite_drive *invites;
 	struct messenger *messenger;
 	struct files *files;
 	struct contacts *contacts;
+	struct invitations *invitations;
 	struct groups *groups;
 	struct bootstrap *bootstrap;
 	char kad_protocol[DHT_PROTOCOL_SIZE];
@@ -252,9 +256,16 @@ void node_note_removed(struct node *n);
 struct drive_watch wiring_drive(struct node *n);
 void wiring_leases(struct node *n, struct lease_opts *ret);
 void wiring_services(struct node *n, struct service_opts *ret);
+void wiring_client_stall(void *arg, const char *lease);
+void wiring_jobs(struct node *n, struct job_opts *ret);
 void wiring_invites(struct node *n, struct invite_opts *ret);
 void wiring_mail(struct node *n, struct messenger_opts *ret);
 void wiring_contacts(struct node *n, struct contacts_opts *ret);
+void wiring_invitations(struct node *n, struct invitations_opts *ret);
+/* Whether the node refuses this connection unless the peer is a member or a contact. */
+bool node_refuses_stranger(const struct node *n, const struct swarm_conn *c);
+/* Ends the backoff of contacts and participants, because this node's connectivity has changed. */
+void node_retry_contacts(struct node *n);
 void wiring_files(struct node *n, struct files_opts *ret);
 void wiring_http(struct node *n, struct http_opts *ret);
 void wiring_face(struct node *n);

@@ -263,10 +263,12 @@ void node_build_cluster(struct node *n)
 	struct drive_opts drive;
 	struct lease_opts leases;
 	struct service_opts services;
+	struct job_opts jobs;
 	struct invite_opts invites;
 	struct messenger_opts messenger;
 	struct files_opts files;
 	struct contacts_opts contacts;
+	struct invitations_opts invitations;
 
 	node_core_opts(n, &opts);
 	opts.instance = 1 + (uint32_t)rng_below(opts.rng, UINT32_MAX);
@@ -291,6 +293,8 @@ void node_build_cluster(struct node *n)
 	lease_drive_set_membership(n->leases, core_snapshot(n->core));
 	wiring_services(n, &services);
 	n->services = service_drive_new(&services);
+	wiring_jobs(n, &jobs);
+	n->jobs = job_drive_new(&jobs);
 	wiring_invites(n, &invites);
 	n->invites = invite_drive_new(&invites);
 	if (n->config->msg.mode == MSG_MODE_ON) {
@@ -300,9 +304,13 @@ void node_build_cluster(struct node *n)
 		n->files = n->messenger ? files_new(&files) : NULL;
 		wiring_contacts(n, &contacts);
 		n->contacts = n->messenger ? contacts_new(&contacts) : NULL;
-		n->groups = n->messenger ? groups_new(n->messenger, n->key.pair, n->core, n->contacts) : NULL;
-		if (n->messenger)
+		n->groups =
+			n->messenger ? groups_new(n->messenger, n->key.pair, n->core, n->contacts, &contacts) : NULL;
+		if (n->messenger) {
+			wiring_invitations(n, &invitations);
+			n->invitations = invitations_new(&invitations);
 			msgdb_wait_idle(messenger_db(n->messenger));
+		}
 	}
 	n->bootstrap = bootstrap_new(&boot);
 	node_load_bootstrap_entries(n);

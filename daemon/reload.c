@@ -48,15 +48,14 @@ static int apply(struct node *n, struct config *fresh, struct config_report *rep
 	node_apply_bootstrap_entries(n);
 	(void)log_set_level(NULL, fresh->log.level); /* NULL is always known */
 	if (n->files)
-		files_configure(n->files, fresh->file.accept, fresh->msg.inbox);
+		files_configure(n->files, fresh->file.accept, fresh->msg.inbox, fresh->file.reserve_mib);
 	n->away = 0;                                 /* doors have other numbers */
 	node_announce(n);
 	uplinks_review(n);
 	node_update_relays(n);
 	wss_configure(n->wss);
 	node_configure_mdns(n);
-	if (n->contacts)
-		contacts_retry(n->contacts);
+	node_retry_contacts(n);
 	if (asks_anew)
 		node_configure_autotls(n, true);
 	node_publish_metadata(n);

@@ -11,6 +11,7 @@
 #include "proto/libp2p/ping.h"
 #include "proto/libp2p/relay.h"
 #include "proto/libp2p/uplink.h"
+#include "proto/p2pos/protocols.h"
 
 #define COUNT(a)            (sizeof(a) / sizeof((a)[0]))
 #define UPLINKS_MAX         128    /* beyond it, the oldest unused uplink is closed, or else the new one */
@@ -23,11 +24,14 @@ static const char *const uplink_protocols[] = {
 	IDENTIFY_PROTOCOL, IDENTIFY_PUSH_PROTOCOL, PING_PROTOCOL, RELAY_STOP_PROTOCOL, NULL};
 static const char *const client_protocols[] = {
 	IDENTIFY_PROTOCOL, IDENTIFY_PUSH_PROTOCOL, PING_PROTOCOL, RELAY_HOP_PROTOCOL, NULL};
+/* The operator of a relay may invite one of its clients. */
+static const char *const client_granted[] = {
+	IDENTIFY_PROTOCOL, IDENTIFY_PUSH_PROTOCOL, PING_PROTOCOL, RELAY_HOP_PROTOCOL, PROTOCOL_CONTACT, NULL};
 
-static struct swarm_grant make_grant(const char *const *protocols)
+static struct swarm_grant make_grant(const char *const *told, const char *const *protocols)
 {
-	struct swarm_grant grant = {.is_expendable = true, .told = protocols,
-		.conn = {protocols, 0, CLIENT_STREAMS, CLIENT_STREAMS, 8, DRIVE_MEMBER_BYTES, 256 * 1024}};
+	struct swarm_grant grant = {.is_expendable = true, .told = told,
+		.conn = {protocols, 0, CLIENT_STREAMS, CLIENT_STREAMS, 8, DRIVE_MEMBER_BYTES, 256 * 1024, false}};
 
 	while (protocols[grant.conn.protocol_count])
 		grant.conn.protocol_count++;
@@ -53,7 +57,7 @@ static size_t count_conns(const struct node *n, const char *const *kind)
 static bool is_unknown_peer(const struct node *n, const struct peer_id *peer)
 {
 	return !core_is_member(n->core, peer) &&
-		(!n->contacts || contacts_get_status(n->contacts, peer) == CONTACTS_UNKNOWN);
+	       (!n->contacts || contacts_get_status(groups_find_table(n->groups, peer), peer) == CONTACTS_UNKNOWN);
 }
 
 /* ---- the configured servers ---- */
@@ -198,17 +202,19 @@ bool uplinks_expects(const struct node *n, const struct swarm_conn *c, struct sw
 {
 	if (c->dial != DIAL_ID_UPLINK || !is_unknown_peer(n, &c->peer))
 		return false;
-	*ret_grant = make_grant(uplink_protocols);
+	*ret_grant = make_grant(uplink_protocols, uplink_protocols);
 	return true;
 }
 
 bool uplinks_admit_client(struct node *n, const struct swarm_conn *c)
 {
-	const struct swarm_grant grant = make_grant(client_protocols);
+	const struct swarm_grant grant = make_grant(client_protocols, client_granted);
 	enum core_class klass = core_conn_class(n->core, c->id);
 
 	if (!n->config->relay.clients)
 		return false;
+	if (klass == CORE_CONTACT && n->groups && groups_is_participant(n->groups, &c->peer, NULL))
+		return count_conns(n, client_protocols) < n->config->relay.clients;
 	if (c->told == client_protocols || klass == CORE_CONTACT)
 		return true;
 	if ((klass != CORE_GUEST && klass != CORE_OPEN) || count_conns(n, client_protocols) >= n->config->relay.clients)

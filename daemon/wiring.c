@@ -40,6 +40,8 @@ static void on_decision(void *arg, const struct core_decision *x)
 		node_note_removed(n);
 	if (x->kind == CORE_MEMBERSHIP) {
 		node_update_relays(n);
+		if (n->groups)
+			groups_review(n->groups, NULL);
 		uplinks_review(n);
 		loop_at_turn_end(n->loop, &n->outside);
 	}
@@ -88,7 +90,7 @@ static enum drive_stranger who_is(void *arg, const struct peer_id *peer)
 		[CONTACTS_UNKNOWN] = DRIVE_STRANGER, [CONTACTS_KNOWN] = DRIVE_CONTACT, [CONTACTS_BLOCKED] = DRIVE_BLOCKED};
 	const struct node *n = arg;
 
-	return n->contacts ? answers[contacts_get_status(n->contacts, peer)] : DRIVE_STRANGER;
+	return n->contacts ? answers[contacts_get_status(groups_find_table(n->groups, peer), peer)] : DRIVE_STRANGER;
 }
 
 static bool expects(void *arg, const struct swarm_conn *c, struct swarm_grant *ret_grant)
@@ -99,14 +101,19 @@ static bool expects(void *arg, const struct swarm_conn *c, struct swarm_grant *r
 }
 
 /* With relay.via, the cluster's relays let their clients call this node, too (wiring_relay.c). That must open it
- * to its contacts only, on every relay. A node that asks to join can ask the cluster's relay, which is a member. */
-static bool refuses_stranger(void *arg, const struct swarm_conn *c)
+ * to its contacts only, on every relay. A node that asks to join can ask the cluster's relay, which is a member.
+ * After `contact invite`, an unknown peer may be the invited one. */
+bool node_refuses_stranger(const struct node *n, const struct swarm_conn *c)
 {
-	const struct node *n = arg;
 	struct peer_id relay;
 
-	return n->config->relay.via_count > 0 && c->side == CONN_LISTENER &&
+	return n->config->relay.via_count > 0 && !invitations_get(n->invitations) && c->side == CONN_LISTENER &&
 	       maddr_split_circuit(&c->remote, NULL, &relay);
+}
+
+static bool refuses_stranger(void *arg, const struct swarm_conn *c)
+{
+	return node_refuses_stranger(arg, c);
 }
 
 static bool relays_for_guests(void *arg)
@@ -150,91 +157,6 @@ void wiring_invites(struct node *n, struct invite_opts *ret)
 		.on_newcomer = on_newcomer};
 }
 
-/* ---- messages ---- */
-
-static void on_mail(void *arg, const struct messenger_event *news)
-{
-	struct node *n = arg;
-
-	if (n->files)
-		files_on_message_event(n->files, news);
-	if (n->contacts && news->kind != MESSENGER_DEAD)
-		contacts_on_activity(n->contacts, &news->peer);
-	if (n->control)
-		control_send_message_event(n->control, news);
-}
-
-static void on_wanted(void *arg, const struct peer_id *peer)
-{
-	struct node *n = arg;
-
-	if (!n->is_stopping)
-		drive_need(n->drive, peer);
-}
-
-static void on_waiting(void *arg, const struct peer_id *to)
-{
-	struct node *n = arg;
-
-	if (n->contacts)
-		contacts_on_demand(n->contacts, to);
-	on_wanted(n, to);
-}
-
-static void on_contact(void *arg, const struct peer_id *peer)
-{
-	struct node *n = arg;
-
-	drive_contact(n->drive, peer);
-	uplinks_review(n);
-}
-
-static void on_contacts_loaded(void *arg)
-{
-	uplinks_review(arg);
-}
-
-static void on_file(void *arg, const struct files_event *news)
-{
-	struct node *n = arg;
-
-	if (n->control)
-		control_send_file_event(n->control, news);
-}
-
-static void on_lost(void *arg, const struct peer_id *peer)
-{
-	struct node *n = arg;
-
-	if (n->dht && !n->is_stopping)
-		dht_find(n->dht, peer);
-	if (n->nearby && !n->is_stopping)
-		mdns_discovery_query(n->nearby);
-}
-
-void wiring_mail(struct node *n, struct messenger_opts *ret)
-{
-	*ret = (struct messenger_opts){.loop = n->loop, .swarm = n->swarm, .streams = n->streams, .core = n->core, .identity = n->key.pair,
-		.limits = {.count = n->config->msg.limits.messages, .bytes = (size_t)n->config->msg.limits.receiver_mib << 20,
-			.total_bytes = (size_t)n->config->msg.limits.total_mib << 20,
-			.mailbox_bytes = (size_t)n->config->msg.mailbox_mib << 20},
-		.dir = n->paths.data_dir, .arg = n, .on_news = on_mail, .on_waiting = on_waiting};
-}
-
-void wiring_contacts(struct node *n, struct contacts_opts *ret)
-{
-	*ret = (struct contacts_opts){.loop = n->loop, .swarm = n->swarm, .dialer = n->dialer, .core = n->core,
-		.msgdb = n->messenger ? messenger_db(n->messenger) : NULL, .arg = n, .on_changed = on_contact,
-		.on_loaded = on_contacts_loaded, .on_lost = on_lost};
-}
-
-void wiring_files(struct node *n, struct files_opts *ret)
-{
-	*ret = (struct files_opts){.loop = n->loop, .swarm = n->swarm, .streams = n->streams, .core = n->core, .messenger = n->messenger,
-		.dir = n->paths.data_dir, .accept = n->config->file.accept, .inbox = n->config->msg.inbox, .arg = n, .on_news = on_file,
-		.on_wanted = on_wanted};
-}
-
 bool wiring_is_reached(void *arg, const struct peer_id *peer)
 {
 	const struct node *n = arg;
@@ -265,7 +187,7 @@ static void on_up(void *arg, const struct swarm_conn *c)
 	lease_drive_note_conn(n->leases, &c->peer);
 	uplinks_note_up(n, c);
 	if (n->contacts)
-		contacts_on_connection_change(n->contacts, &c->peer);
+		contacts_on_connection_change(groups_find_table(n->groups, &c->peer), &c->peer);
 	if (n->control)
 		control_hear_up(n->control, c);
 	chores_conns_changed(n);
@@ -282,9 +204,11 @@ static void on_gone(void *arg, const struct swarm_conn *c, enum swarm_end how, i
 	if (n->messenger)
 		messenger_on_disconnect(n->messenger, &c->peer);
 	if (n->contacts)
-		contacts_on_connection_change(n->contacts, &c->peer);
+		contacts_on_connection_change(groups_find_table(n->groups, &c->peer), &c->peer);
 	if (n->control)
 		control_hear_gone(n->control, c, why);
+	if (n->invites && !n->is_stopping)
+		invite_drive_review_requests(n->invites);
 	chores_conns_changed(n);
 }
 
@@ -299,7 +223,9 @@ static void on_identified(void *arg, const struct identify_news *news)
 		node_note_dialed_from_outside(n);
 	node_relays_on_identify(n, news);
 	if (n->contacts && !news->err)
-		contacts_learn(n->contacts, news);
+		contacts_learn(groups_find_table(n->groups, news->peer), news);
+	if (!n->is_stopping)
+		invitations_on_identify(n->invitations, news);
 	if (n->messenger)
 		messenger_on_identify(n->messenger, news);
 	if (n->files && !news->err)
@@ -327,6 +253,10 @@ void wiring_store_news(void *arg, const struct store_news *news)
 	case STORE_NEWS_DISK_FULL: metric_inc(M_DB_ERRORS, "full"); break;
 	case STORE_NEWS_DROPPED: metric_inc(M_DB_ERRORS, "dropped"); break;
 	case STORE_NEWS_DISK_OK: break;
+	case STORE_NEWS_DISK_SPEED:
+		if (n->core && !n->is_stopping) /* the store outlives the core */
+			node_publish_metadata(n);
+		break;
 	case STORE_NEWS_REPLACED:
 		metric_inc(M_DB_ERRORS, "corrupt");
 		drive_store_again(n->drive);
@@ -643,9 +573,11 @@ void wiring_face(struct node *n)
 
 	n->face = (struct control_node){.loop = n->loop, .core = n->core, .store = n->store, .swarm = n->swarm,
 		.streams = n->streams, .dialer = n->dialer, .pings = n->pings, .perfs = n->perfs, .reach = n->reach, .router = n->router, .identify = n->identify,
+		.on_client_stall = wiring_client_stall,
+		.jobs = n->jobs,
 		.self = n->self, .leases = n->leases, .services = n->services, .invites = n->invites, .messenger = n->messenger, .files = n->files, .contacts = n->contacts, .groups = n->groups, .listener = n->listener, .config = n->config,
 		.relay_server = n->relays.server, .relay_client = n->relays.client, .punches = n->relays.punches,
-		.named_relays = n->relays.named,
+		.named_relays = n->relays.named, .invitations = n->invitations,
 		.http = n->http, .paths = n->routes,
 		.identity = n->key.pair, .config_path = n->paths.config, .version = P2POS_VERSION,
 		.name = n->name, .started = n->started,

@@ -18,7 +18,7 @@ static void on_addr(void *arg, const struct peer_id *peer, const struct maddr *a
 
 	drive_addrs(n->drive, peer, addr, 1, CORE_ADDR_MDNS);
 	if (n->contacts)
-		contacts_add_hint(n->contacts, peer, addr);
+		contacts_add_hint(groups_find_table(n->groups, peer), peer, addr);
 }
 
 /* A node advertises its cluster only after it has become a member. */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* wiring_nat.c: reacts to changes in reachability with a log line, an event, a metric, new advertised addresses and
- * port mapping (nat.md; features.md P-036).
+ * port mapping (nat-protocol.md; features.md P-036).
  *
  * A router's address is advertised only while it is confirmed reachable. The host's own addresses are always
  * advertised, because members in the same network may reach them when others cannot. */

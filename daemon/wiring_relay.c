@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* wiring_relay.c: decides when this node serves as a relay and when it uses one (nat.md sections 1 and 3; features.md
- * P-034, P-035).
+/* wiring_relay.c: decides when this node serves as a relay and when it uses one (nat-protocol.md sections 1 and 3;
+ * features.md P-034, P-035).
  *
  * A node is public if the operator says so, if it was dialed from outside, or, while that is untested, if the host has
  * a public address. A public node relays for the members. Any other node requests reservations at them. In a cluster
@@ -122,8 +122,7 @@ static void on_named_changed(void *arg)
 	if (n->is_stopping || !relay_client_reservation_at(n->relays.named, 0, &relay, NULL))
 		return;
 	uplinks_announce(n);
-	if (n->contacts)
-		contacts_retry(n->contacts);
+	node_retry_contacts(n);
 }
 
 /* Gives up the reservations if one of them is at a relay that relay.via no longer lists. */

@@ -3,6 +3,7 @@
  * suffixes _bytes, _ms and _s of the names are units. */
 #include "daemon/api/bounds.h"
 
+#include "daemon/api/lease_clients.h"
 #include "daemon/control/client.h"
 #include "daemon/control/metrics_http.h"
 #include "daemon/control/server.h"
@@ -120,10 +121,9 @@ static const struct {
 	{"R-42", "stream_window_bytes", QUIC_WINDOW_BYTES, "closed"},
 	{"R-42", "quic_first_streams", QUIC_STREAMS_FIRST, "closed"},
 	{"R-42", "connection_ids", QUIC_CIDS_MAX, "closed"},
-	{"R-42", "path_challenges_in_10s", QUIC_CHALLENGES_PER_10S, "closed and blocked"},
-	{"R-42", "new_ids_in_10s", QUIC_NEW_CIDS_PER_10S, "closed and blocked"},
-	{"R-42", "empty_frames_in_10s", QUIC_IDLE_PER_10S, "closed and blocked"},
-	{"R-42", "gaps_in_stream", QUIC_GAPS_MAX, "closed and blocked"},
+	{"R-42", "quic_waste_in_10s_bytes", QUIC_WASTE_BYTES, "closed and blocked"},
+	{"R-42", "quic_library_bytes", QUIC_LIBRARY_BYTES, "closed and blocked"},
+	{"R-42", "quic_library_stream_bytes", QUIC_LIBRARY_STREAM_BYTES, "closed and blocked"},
 	{"R-43", "datagram_floor_bytes", QUIC_PAYLOAD_BYTES_MIN, "never reduced"},
 	{"R-43", "large_ones_lost", QUIC_MTU_LOST_MAX, "small datagrams for a while"},
 	{"R-44", "datagrams_a_turn", UDP_DATAGRAMS_PER_TURN, "deferred to the next turn"},
@@ -137,6 +137,7 @@ static const struct {
 	{"R-52", "disk_used_bytes", STORE_OWN_MAX, "history is pruned"},
 	{"R-52", "disk_reserve_bytes", STORE_RESERVE_BYTES, "released for a snapshot"},
 	{"R-60", "calls_of_client", CLIENT_CALLS_MAX, "busy error"},
+	{"R-60", "queued_for_job", CONTROL_JOB_QUEUED_MAX, "busy error"},
 	{"R-60", "line_ms", CLIENT_LINE_MS, "closed"},
 	{"R-60", "line_bytes", RPC_LINE_BYTES_MAX, "closed"},
 	{"R-60", "unread_by_client_bytes", CLIENT_BACKLOG_BYTES_MAX, "closed"},
@@ -144,6 +145,11 @@ static const struct {
 	{"R-61", "metrics_ms", METRICS_HTTP_MS, "closed"},
 	{"R-64", "late_turn_ms", NOTIFY_LATE_MS, "no watchdog notification"},
 	{"R-64", "slow_commit_ms", NOTIFY_COMMIT_MS, "no watchdog notification"},
+	{"R-69", "contact_invitations", CONTACT_INVITES_MAX, "refused"},
+	{"R-69", "contact_requests", CONTACT_REQUESTS_MAX, "busy answer"},
+	{"R-69", "requests_at_once", CONTACT_REQUESTS_BURST, "busy answer"},
+	{"R-69", "next_request_ms", CONTACT_REQUEST_MS, "busy answer"},
+	{"R-69", "contact_request_bytes", CONTACT_REQUEST_BYTES, "reset"},
 };
 
 static void add_row(json_t *list, const char *rule, const char *name, uint64_t used, uint64_t max, const char *past)
@@ -200,6 +206,8 @@ json_t *bounds_list_global(const struct control *c)
 	store_figures(n->store, &store);
 	add_row(list, "R-53", "store_queue", store.queued, STORE_QUEUE_MAX, "observations are dropped");
 	add_row(list, "R-60", "control_clients", server_counted_clients(c), CONTROL_CLIENTS_MAX, "busy error");
+	add_row(list, "R-60", "queued_for_leases", lease_clients_count_queued(c, NULL), CONTROL_QUEUED_MAX,
+		"busy error");
 	add_row(list, "R-60", "control_backlog_bytes", server_backlog(c), CONTROL_BACKLOG_BYTES_MAX, "the largest is closed");
 	add_row(list, "R-65", "http_readers", readers, HTTP_READERS_MAX, "told 503");
 	add_row(list, "R-65", "http_tokens", n->http ? http_tokens(n->http)->count : 0, TOKENS_MAX, "refused");

@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* do_cluster_status.c: status.nodes, which collects each member's own status and history. */
 #include <stdlib.h>
+#include <string.h>
 
 #include "daemon/api/dispatch.h"
 #include "daemon/control/shape.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
+#include "proto/p2pos/protocols.h"
 
 #define HEARTBEAT_PRECISION_NS NS_PER_SEC /* error of a clock offset that is estimated from heartbeats */
 
@@ -33,6 +35,28 @@ static json_t *shape_since(const struct history_report *x)
 {
 	return x->err || wall_is_zero(x->self.since) ? json_null()
 						     : shape_time(wall_add_ns(x->self.since, -x->ahead_ns));
+}
+
+static json_t *shape_version(uint64_t version)
+{
+	return version ? json_integer((json_int_t)version) : json_null();
+}
+
+/* A member that does not report its protocol version is recognized by the stream protocols that it offers.
+ * Returns 0 if it is not connected or offers no leases. */
+static uint64_t find_protocol_version(const struct control_node *n, const struct history_report *x)
+{
+	uint64_t conn = swarm_find(n->swarm, &x->peer), version = 0;
+
+	if (x->self.protocol)
+		return x->self.protocol;
+	for (const char *p = NULL; (p = identify_next(n->identify, conn, p));) {
+		if (strcmp(p, PROTOCOL_LEASE_VOTERS) == 0)
+			return 2;
+		if (strcmp(p, PROTOCOL_LEASE) == 0)
+			version = 1;
+	}
+	return version;
 }
 
 /* Combines the member's own report with what this node knows about it. */
@@ -64,6 +88,8 @@ static json_t *shape_node(const struct control_node *n, const struct history_rep
 		told                 ? shape_offset_ms(x->within_ns)
 			: m.has_skew ? shape_offset_ms(HEARTBEAT_PRECISION_NS)
 				     : json_null());
+	json_object_set_new(o, "protocol", shape_version(find_protocol_version(n, x)));
+	json_object_set_new(o, "data_format", shape_version(x->self.data_format));
 	if (a->with_links)
 		json_object_set_new(o, "links", x->links ? json_incref(x->links) : json_null());
 	if (a->with_events) {

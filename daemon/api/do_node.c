@@ -5,6 +5,7 @@
 #include "daemon/api/autotls_status.h"
 #include "daemon/api/dispatch.h"
 #include "daemon/api/join_string.h"
+#include "daemon/api/job_status.h"
 #include "daemon/api/lease_clients.h"
 #include "daemon/api/lease_status.h"
 #include "daemon/api/reachability_status.h"
@@ -114,6 +115,7 @@ struct answer *do_NODE_STATUS(struct call *c)
 			"reachability", reach_json(n), "update", "members",
 			shape_members(n, &view), "pending", (json_int_t)view.pending, "alerts",
 			alerts, "lease_status", lease_status_json(n));
+	job_status_add(n, status);
 	json_object_set_new(status, "verdict", verdict_decide(status, services));
 	json_decref(services);
 	return call_ok(c, status);

@@ -2,11 +2,14 @@
 /* rpc.* and events.*: the control socket about itself. */
 #include <unistd.h>
 
+#include "config/revision.h"
 #include "daemon/api/dispatch.h"
+#include "daemon/api/lease_clients.h"
 #include "daemon/control/client.h"
 #include "daemon/control/events.h"
 #include "daemon/control/server.h"
 #include "daemon/sys/log.h"
+#include "proto/p2pos/versions.h"
 
 struct answer *do_RPC_HELLO(struct call *c)
 {
@@ -15,9 +18,10 @@ struct answer *do_RPC_HELLO(struct call *c)
 	if (call_text(c, "version"))
 		log_debug("CONTROL", "hello", kv_bytes("version", bytes_str(call_text(c, "version"))));
 	return call_ok(c,
-		json_pack("{s:s, s:s, s:i, s:s, s:i, s:b}", "server", "p2posd", "version",
+		json_pack("{s:s, s:s, s:i, s:s, s:i, s:b, s:i, s:i, s:s}", "server", "p2posd", "version",
 			call_node(c)->version, "api", RPC_API, "role", rpc_role_name(client->role),
-			"pid", (int)getpid(), "ready", client->control->is_ready ? 1 : 0));
+			"pid", (int)getpid(), "ready", client->control->is_ready ? 1 : 0, "protocol",
+			CLUSTER_PROTOCOL_VERSION, "data_format", DATA_FORMAT_VERSION, "commit", P2POS_REVISION));
 }
 
 struct answer *do_RPC_LIST(struct call *c)
@@ -94,11 +98,14 @@ struct answer *do_EVENTS_SUBSCRIBE(struct call *c)
 {
 	json_t *words;
 	unsigned types, number;
+	const char *lease = "";
 	struct answer *refused = types_of(c, &types);
 
+	if (!refused && call_text(c, "lease"))
+		refused = control_lease_name_param(c, &lease);
 	if (refused)
 		return refused;
-	number = events_subscribe(call_client(c), types);
+	number = events_subscribe(call_client(c), types, lease);
 	if (number == 0)
 		return call_fail(c, RPC_ERR_BUSY, "this client has reached the limit of %d subscriptions",
 			CLIENT_SUBSCRIPTIONS_MAX);

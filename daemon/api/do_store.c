@@ -133,13 +133,13 @@ static void on_copied(void *arg, int err, const char *text, int fd)
 		close(fd);
 }
 
-static struct answer *hand_over_copy(struct call *c)
+static struct answer *hand_over_copy(struct call *c, enum store_chore which)
 {
 	struct ticket *t;
 	struct answer *answer = call_later(c, &t);
 
 	ticket_limit(t, DB_CHORE_MS);
-	if (store_copy(call_node(c)->store, on_copied, t) != 0)
+	if (store_copy(call_node(c)->store, which, on_copied, t) != 0)
 		ticket_fail(t, RPC_ERR_BUSY, NULL);
 	return answer;
 }
@@ -151,7 +151,9 @@ struct answer *do_DB_BACKUP(struct call *c)
 	struct backup *b;
 
 	if (!path)
-		return hand_over_copy(c);
+		return hand_over_copy(c, call_flag(c, "contacts") ? STORE_COPY_CONTACTS : STORE_COPY);
+	if (call_flag(c, "contacts"))
+		return call_refuse_param(c, "contacts", "cannot be combined with path");
 
 	/* Our own directory is another than the caller's: a relative path would surprise him. */
 	if (path[0] != '/' || strlen(path) >= CONFIG_PATH_SIZE)

@@ -8,7 +8,7 @@
 
 #include "daemon/control/control.h"
 
-/* Returns REACHABILITY of proto/rpc/README.md. */
+/* Returns REACHABILITY of rpc-methods.md. */
 json_t *reach_json(const struct control_node *n);
 
 /* Adds a note for each public address of this host that cannot be dialed from outside. */

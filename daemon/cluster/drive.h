@@ -124,5 +124,7 @@ void drive_store_again(struct drive *d);
 
 /* Writes the rows of all members, for a snapshot just stored and for a clean end. */
 void drive_store_rows(struct drive *d);
+/* Stores a sign of life, which dates a later crash even if no other member is online. */
+void drive_store_own_row(struct drive *d);
 
 #endif

@@ -34,6 +34,11 @@ void tell_row(struct drive *d, const struct peer_id *peer)
 	store_put_peer(d->o.store, &row);
 }
 
+void drive_store_own_row(struct drive *d)
+{
+	tell_row(d, swarm_self(d->o.swarm));
+}
+
 void drive_store_rows(struct drive *d)
 {
 	struct core_member m;

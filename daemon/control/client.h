@@ -11,6 +11,7 @@
 
 #include "daemon/control/call.h"
 #include "daemon/io/uv_pipe.h"
+#include "proto/lease/wire.h"
 #include "proto/rpc/jsonrpc.h"
 
 #define CLIENT_CALLS_MAX          16     /* unfinished calls; the next is answered `busy` */
@@ -27,6 +28,7 @@ struct subscription {
 	unsigned number; /* 0 = free */
 	unsigned types;  /* bits of enum event_type */
 	uint64_t seq;    /* of the last event, sent or left out */
+	char lease[LEASE_NAME_SIZE]; /* if not empty, it gets no events of other leases and services */
 };
 
 struct client {
@@ -47,6 +49,7 @@ struct client {
 	bool is_working;     /* its lines are being carried out */
 	struct subscription subs[CLIENT_SUBSCRIPTIONS_MAX];
 	unsigned subs_given; /* numbers handed out so far */
+	char queued_for[LEASE_NAME_SIZE]; /* the lease that it waits to take (lease_clients.h); "" = none */
 };
 
 /* Takes a flow that has been let in. */

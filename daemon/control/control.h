@@ -13,6 +13,8 @@
 #include "daemon/io/uv_pipe.h"
 
 #define CONTROL_CLIENTS_MAX       64 /* the next is told `busy` and closed */
+#define CONTROL_QUEUED_MAX        64 /* besides those, queued after a refused lease.take; the next is not queued */
+#define CONTROL_JOB_QUEUED_MAX    16                  /* of those, for the lease of one job */
 #define CONTROL_BACKLOG_BYTES_MAX (16u * 1024 * 1024) /* of all clients; beyond, the largest is closed */
 
 struct control;

@@ -25,6 +25,7 @@ static bool is_present(const struct control_node *n, const struct peer_id *peer)
 	for (size_t i = 0; core_pending_at(n->core, i, &k); i++)
 		if (peer_id_eq(&k.peer, peer)) {
 			node.has_join_request = !k.left;
+			node.is_connected_elsewhere = k.is_reported && k.is_connected;
 			node.join_request_age_sec = loop_wall(n->loop).sec - k.last_seen.sec;
 			break;
 		}

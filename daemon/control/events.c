@@ -11,6 +11,7 @@
 #include "daemon/http/http.h"
 #include "daemon/sys/log.h"
 #include "proto/base/err.h"
+#include "proto/base/text.h"
 #include "proto/lease/leases.h"
 
 /* ---- subscriptions ---- */
@@ -63,12 +64,13 @@ void control_want_log(struct control *c)
 	}
 }
 
-unsigned events_subscribe(struct client *c, unsigned types)
+unsigned events_subscribe(struct client *c, unsigned types, const char *lease)
 {
 	for (size_t i = 0; i < CLIENT_SUBSCRIPTIONS_MAX; i++) {
 		if (c->subs[i].number)
 			continue;
 		c->subs[i] = (struct subscription){.number = ++c->subs_given, .types = types};
+		(void)text_copy(c->subs[i].lease, sizeof(c->subs[i].lease), bytes_str(lease));
 		if (types & EVENT_BIT(EVENT_LOG))
 			control_want_log(c->control);
 		return c->subs[i].number;
@@ -103,8 +105,9 @@ static void send_one(struct client *c, struct subscription *s, enum event_type t
 
 void events_send(struct control *c, enum event_type type, json_t *take_fields)
 {
-	struct client *all[CONTROL_CLIENTS_MAX + LEASES_WANTS_MAX];
+	struct client *all[CONTROL_CLIENTS_MAX + CONTROL_QUEUED_MAX + LEASES_WANTS_MAX];
 	json_t *time = shape_time(loop_wall(c->loop));
+	const char *lease = json_string_value(json_object_get(take_fields, type == EVENT_SERVICE ? "service" : "lease"));
 	size_t count = 0;
 
 	peer_names_add(c->node, take_fields);
@@ -116,7 +119,8 @@ void events_send(struct control *c, enum event_type type, json_t *take_fields)
 		for (size_t j = 0; j < CLIENT_SUBSCRIPTIONS_MAX && all[i]->flow; j++) {
 			struct subscription *s = &all[i]->subs[j];
 
-			if (s->number && (s->types & EVENT_BIT(type)))
+			if (s->number && (s->types & EVENT_BIT(type)) &&
+				(!lease || !s->lease[0] || strcmp(s->lease, lease) == 0))
 				send_one(all[i], s, type, take_fields, time);
 		}
 	if (http_wants_event(c->node->http, type)) {

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* events.h: news for subscribers (features.md P-075; proto/rpc/README.md "Notifications").
+/* events.h: news for subscribers (features.md P-075; rpc-methods.md "Notifications").
  *
  * wiring.c passes on what the core decided and what the swarm, identify and the drive saw. A
  * subscriber that does not keep up misses events, and the gap in `seq` tells it how many. Without a
@@ -42,8 +42,8 @@ bool events_wanted(const struct control *c, enum event_type type);
 /* To all who do; `take_fields` is an object. */
 void events_send(struct control *c, enum event_type type, json_t *take_fields);
 
-/* The number of the new subscription, 0 when there is no room. */
-unsigned events_subscribe(struct client *c, unsigned types);
+/* The number of the new subscription, 0 when there is no room. `lease` may be empty. */
+unsigned events_subscribe(struct client *c, unsigned types, const char *lease);
 bool events_unsubscribe(struct client *c, unsigned number);
 
 #endif

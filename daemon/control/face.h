@@ -19,6 +19,7 @@
 #include "daemon/messages/contacts.h"
 #include "daemon/messages/files.h"
 #include "daemon/messages/groups.h"
+#include "daemon/messages/invitations.h"
 #include "daemon/messages/messenger.h"
 #include "daemon/nat/hole_punch.h"
 #include "daemon/nat/port_mapper.h"
@@ -96,10 +97,12 @@ struct control_node {
 	struct self *self;
 	struct lease_drive *leases;
 	struct service_drive *services;
+	struct job_drive *jobs;
 	struct invite_drive *invites;
 	struct messenger *messenger;              /* NULL: this node takes no messages */
 	struct files *files;            /* likewise */
 	struct contacts *contacts;      /* likewise */
+	struct invitations *invitations; /* likewise */
 	struct groups *groups;          /* likewise */
 	struct path_prober *paths;
 	struct http *http;              /* the HTTP door, maybe closed */
@@ -112,12 +115,16 @@ struct control_node {
 	const char *name;               /* for people; NULL = none */
 	mono_t started;
 	bool under_systemd;
+	bool is_stopping; /* the node hands its leases over, and ends */
 	enum network_mode network_mode; /* as decided, never auto */
 
 	void *arg; /* of all functions below */
 
 	/* Ends the node in good order; only begins it, nothing is torn down before this returns. */
 	void (*stop)(void *arg);
+
+	/* The client of this lease shows no progress, so the lease is no longer renewed. May be NULL. */
+	void (*on_client_stall)(void *arg, const char *lease);
 
 	/* Reads the file again. 0 with the keys that differ (CONFIG_CHANGES_MAX of them at most); else
 	 * P2P_ERR_CONFIG, _NOT_FOUND, _DENIED, _IO with the faults in `report`, and nothing changed. */

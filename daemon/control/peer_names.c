@@ -24,7 +24,7 @@ const char *peer_names_get(const struct control_node *n, const struct peer_id *p
 {
 	const char *name = n->core ? core_name(n->core, peer) : NULL;
 
-	return name || !n->contacts ? name : contacts_name(n->contacts, peer);
+	return name || !n->contacts ? name : contacts_name(groups_find_table(n->groups, peer), peer);
 }
 
 /* Checking the prefix first avoids decoding most strings. */

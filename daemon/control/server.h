@@ -53,7 +53,7 @@ void server_bury(struct control *c, struct client *client);
  * with the largest. Not at once, because somebody may be walking along the clients. */
 void server_mind_backlog(struct control *c);
 
-/* The clients that count against CONTROL_CLIENTS_MAX. Those that own a lease have their own limit. */
+/* The clients that count against CONTROL_CLIENTS_MAX. Those that own a lease or are queued have their own limits. */
 unsigned server_counted_clients(const struct control *c);
 
 /* The unread bytes of all clients. */

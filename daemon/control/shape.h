@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* shape.h: the shapes that several results share (proto/rpc/README.md), and the values in them. */
+/* shape.h: the shapes that several results share (rpc-methods.md), and the values in them. */
 #ifndef P2POS_CONTROL_SHAPE_H
 #define P2POS_CONTROL_SHAPE_H
 

@@ -467,7 +467,7 @@ void reader_handle_request(const struct api_call *call, struct http_conn *take_c
 	if (read_filter(call->request, &filter)) {
 		reply_send_error(take_conn, 400, call->fields, "filter",
 			"The filter is invalid: it has an unknown event type or is too long.",
-			"the event types are listed in proto/rpc/README.md");
+			"the event types are listed in docs/reference/rpc-methods.md");
 		return;
 	}
 	r = xcalloc(1, sizeof(*r));

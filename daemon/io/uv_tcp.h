@@ -56,7 +56,7 @@ int tcp_dial_small(struct loop *l, const struct maddr_ip *to, int64_t timeout_ms
 	struct tcp_dial **ret);
 
 /* The same from the port on which `from` listens: a router that keeps ports then has one mapping for both, and one who
- * dials us at the same moment meets us half-way (nat.md 4). */
+ * dials us at the same moment meets us half-way (nat-protocol.md 4). */
 int tcp_dial_from(struct tcp_listener *from, const struct maddr_ip *to, int64_t timeout_ms, tcp_dialled_fn *on_done,
 	void *arg, struct tcp_dial **ret);
 

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* hole_punch.h: upgrades relayed connections to direct ones by hole punching (nat.md section 4; proto/libp2p/dcutr.h).
+/* hole_punch.h: upgrades relayed connections to direct ones by hole punching (nat-protocol.md section 4;
+ * proto/libp2p/dcutr.h).
  *
  * The side that accepted the relayed connection starts. It dials the peer's listening addresses, and agrees with the
  * peer on a moment at which both dial each other. The result is an additional connection that passes the usual

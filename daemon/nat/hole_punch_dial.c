@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* hole_punch_dial.c: the packets that both sides send at the same moment (nat.md 4; quic.md 9).
+/* hole_punch_dial.c: the packets that both sides send at the same moment (nat-protocol.md 4; quic.md 9).
  *
  * With QUIC, the side that dialed the relayed connection dials, and the other side sends random packets to open its
  * NAT. With TCP, both connect from their listening ports, and simultaneous open yields one connection. */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* reachability.h: determines whether this node can be dialed from outside its own networks (nat.md; features.md P-035,
- * P-036).
+/* reachability.h: determines whether this node can be dialed from outside its own networks (nat-protocol.md;
+ * features.md P-035, P-036).
  *
  * An inbound connection from outside is proof. Without one, the node asks members in other networks to dial back
  * (AutoNAT v2), and it does the same for them. The rules are in proto/libp2p/dialable.h and autonat_server.h. */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* relay_client.h: the client side of circuit relay v2, for a node that cannot be dialed (nat.md 3.1, 3.2; features.md
- * P-034).
+/* relay_client.h: the client side of circuit relay v2, for a node that cannot be dialed (nat-protocol.md 3.1, 3.2;
+ * features.md P-034).
  *
  * While reservations are wanted, the client holds up to RELAY_SLOTS of them at connected peers that `may_ask` allows.
  * An inbound circuit becomes an ordinary connection, which passes the swarm's admission check after its handshake. */

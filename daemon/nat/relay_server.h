@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* relay_server.h: the server side of circuit relay v2. It forwards bytes between two peers, one of which cannot be
- * dialed (nat.md 3.2, 3.4; features.md P-035).
+ * dialed (nat-protocol.md 3.2, 3.4; features.md P-035).
  *
  * A peer with RELAY_HOP_PROTOCOL in its grant may send requests, unless `admits` refuses it. The limits are in
  * proto/libp2p/relay_table.h. Nothing is queued here: bytes that the receiver does not accept stay in the sender's

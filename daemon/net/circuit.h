@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* circuit.h: a connection that is carried by a stream to a relay (nat.md 3.2).
+/* circuit.h: a connection that is carried by a stream to a relay (nat-protocol.md 3.2).
  *
  * It is authenticated and encrypted end to end like any other, so the relay sees only what a network would see. Closing
  * the stream closes the connection, and vice versa. */

@@ -95,8 +95,11 @@ static bool on_open(void *arg, struct stream *s)
 	struct served *v;
 	unsigned same = 0;
 
-	list_each(node, &p->served)
-		same += stream_conn(list_entry(node, struct served, node)->stream) == stream_conn(s);
+	/* The peer may see the end of a stream, and open the next, before the first is gone here. */
+	list_each(node, &p->served) {
+		v = list_entry(node, struct served, node);
+		same += stream_conn(v->stream) == stream_conn(s) && !perf_server_is_done(&v->server);
+	}
 	if (same >= PERF_STREAMS_MAX)
 		return false;
 	v = xcalloc(1, sizeof(*v));

@@ -2,6 +2,7 @@
 /* chores.c: what an operator may ask for: check, backup, compact. */
 #include "daemon/store/parts.h"
 
+#include "daemon/store/msgdb_private.h"
 #include "proto/base/err.h"
 
 #include <fcntl.h>
@@ -42,12 +43,13 @@ static int copy_to(struct store *s, const char *path)
  * name, which the next one takes. */
 static void copy(struct store *s, struct job *j)
 {
-	char path[PATH_MAX];
+	char path[PATH_MAX], messages[PATH_MAX];
 	int rc;
 
 	open_path(s, STORE_COPY_NAME, path);
 	(void)unlink(path);
-	rc = copy_to(s, path);
+	open_path(s, MSGDB_FILE_NAME, messages);
+	rc = j->chore == STORE_COPY_CONTACTS ? msgdb_copy_contacts(messages, path) : copy_to(s, path);
 	if (rc == SQLITE_OK)
 		j->fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
 	(void)unlink(path);
@@ -101,6 +103,7 @@ void chore_run(struct store *s, struct job *j)
 	switch (j->chore) {
 	case STORE_CHECK: check(s, j); break;
 	case STORE_BACKUP: backup(s, j); break;
+	case STORE_COPY_CONTACTS:
 	case STORE_COPY: copy(s, j); break;
 	case STORE_COMPACT: compact(s, j); break;
 	}

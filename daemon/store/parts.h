@@ -38,6 +38,7 @@ enum job_kind {
 	JOB_INVITE,
 	JOB_NOTE_AT_ONCE,
 	JOB_RETAIN,
+	JOB_PROBE,
 	JOB_QUERY,
 	JOB_CHORE,
 	JOB_NEWS, /* from the writer to the loop only */
@@ -131,6 +132,8 @@ int rows_put_note(struct db *db, const struct store_note *row);
 /* The checksum of a snapshot row. */
 void rows_sum(struct bytes raw, const struct snapshot_stamp *stamp, uint8_t ret[32]);
 
+/* Changes a page and no content, so that the commit has to reach the disk. */
+int rows_touch(struct db *db);
 int meta_put_int(struct db *db, const char *key, int64_t v);
 int meta_get_int(struct db *db, const char *key, int64_t *ret); /* SQLITE_DONE: not there */
 int meta_put_floor(struct db *db, const struct snapshot_stamp *stamp);

@@ -310,6 +310,11 @@ void store_retain(struct store *s, wall_t now)
 	(void)enqueue(s, j); /* it comes again in an hour */
 }
 
+void store_probe(struct store *s)
+{
+	(void)enqueue(s, job_new(JOB_PROBE)); /* a full queue keeps the disk busy anyway */
+}
+
 /* ---- reading ---- */
 
 int store_query(struct store *s, const struct store_query *q, store_rows_fn *fn, void *arg)
@@ -338,11 +343,11 @@ int store_chore(struct store *s, enum store_chore chore, const char *path, store
 	return enqueue(s, j);
 }
 
-int store_copy(struct store *s, store_copy_fn *fn, void *arg)
+int store_copy(struct store *s, enum store_chore which, store_copy_fn *fn, void *arg)
 {
 	struct job *j = job_new(JOB_CHORE);
 
-	j->chore = STORE_COPY;
+	j->chore = which;
 	j->text = xcalloc(1, STORE_WHY_SIZE);
 	j->fd = -1;
 	j->on_copy = fn;
@@ -368,7 +373,7 @@ static void answer(struct store *s, struct job *j)
 		break;
 	case JOB_QUERY: j->on_rows(j->arg, j->err, j->rows, j->row_count); break;
 	case JOB_CHORE:
-		if (j->chore == STORE_COPY)
+		if (j->chore == STORE_COPY || j->chore == STORE_COPY_CONTACTS)
 			j->on_copy(j->arg, j->err, j->text, j->fd);
 		else
 			j->on_chore(j->arg, j->err, j->text);
@@ -380,6 +385,7 @@ static void answer(struct store *s, struct job *j)
 			s->opts.on_news(s->opts.arg, &j->news);
 		break;
 	case JOB_RETAIN:
+	case JOB_PROBE:
 	case JOB_PEER:
 	case JOB_MARK:
 	case JOB_RECORD:

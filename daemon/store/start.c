@@ -187,6 +187,16 @@ static void place_envelopes(struct store_start *st)
 	}
 }
 
+static int take_last_event(struct store_start *st, sqlite3_stmt *row)
+{
+	st->alive_at = db_wall(sqlite3_column_int64(row, 0));
+	st->has_crashed = !st->was_clean && !st->lacks_lease_state && st->alive_at.sec > 0;
+	for (size_t i = 0; i < st->peer_count; i++)
+		if (wall_cmp(st->peers[i].last_seen_at, st->alive_at) > 0)
+			st->alive_at = st->peers[i].last_seen_at;
+	return SQLITE_OK;
+}
+
 int start_load(struct db *db, bool was_clean, struct store_start *st)
 {
 	static const struct {
@@ -208,6 +218,9 @@ int start_load(struct db *db, bool was_clean, struct store_start *st)
 		{"SELECT '{\"invites\":['||group_concat(value,',')||']}' FROM meta WHERE key GLOB 'invite:*'",
 			take_invites},
 		{"SELECT substr(key,6),value FROM meta WHERE key GLOB 'note:*'", take_note},
+		{"SELECT max(at) FROM (SELECT max(at) AS at FROM presence_events UNION ALL "
+		 "SELECT max(at) FROM state_events UNION ALL SELECT max(received_at) FROM snapshots)",
+			take_last_event},
 	};
 	int rc = SQLITE_OK;
 

@@ -9,6 +9,7 @@
  *
  *  - A snapshot, a state change and evidence are committed at once, synchronous=FULL; a snapshot's
  *    floor goes to the side file too before its callback says 0. "Said 0" survives power loss.
+ *  - Lease records come before all other rows, and those that wait share one synchronous commit.
  *  - Presence events are committed within a second, refreshed peer rows, heartbeat marks and peer
  *    records within 20 s, or as soon as 50 changes wait; they are coalesced per peer. An idle
  *    cluster costs a few transactions a minute.
@@ -118,8 +119,11 @@ enum store_presence_kind {
 	STORE_SERVICE_NO_HOLDER,
 	STORE_SERVICE_PAUSED,
 	STORE_SERVICE_RESUMED,
+	STORE_SERVICE_STOPPED,
+	STORE_SERVICE_RESTARTED,
 	STORE_LEASE_MOVED,
 	STORE_LEASE_NO_HOLDER,
+	STORE_JOB_RUN, /* `reason` is a history_run_text() */
 };
 
 struct store_presence {
@@ -138,6 +142,7 @@ const char *store_presence_name(enum store_presence_kind kind); /* "up", "down",
 enum store_news_kind {
 	STORE_NEWS_DISK_FULL,  /* history stops; snapshots still fit into the reserve (FM-04) */
 	STORE_NEWS_DISK_OK,    /* and goes on again */
+	STORE_NEWS_DISK_SPEED, /* store_figures.slow_sync_ms has become 0, or is no longer 0 */
 	STORE_NEWS_REPLACED,   /* damaged, moved aside to `path`: hand over the snapshot in force again */
 	STORE_NEWS_DROPPED,    /* `count` observations were lost so far */
 	STORE_NEWS_FATAL,      /* storage failed three times: end with exit 73 (FM-03) */
@@ -172,6 +177,8 @@ struct store_start {
 	char moved_to[256];
 	bool is_new;              /* there was no database */
 	bool was_clean;           /* the last stop was orderly */
+	bool has_crashed;         /* it was not, and the database is neither new nor a backup */
+	wall_t alive_at;          /* the newest time that the last run has stored */
 	bool from_original;       /* it was a database of the Go implementation */
 	int migrated_from;        /* schema version before, -1 = none needed */
 	struct store_peer *peers; /* all offline (P-105); members whose text is no peer ID left out */
@@ -254,6 +261,9 @@ void store_put_note(struct store *s, const struct store_note *row);
 /* Retention (P-018, P-103) and the space guard, once an hour. */
 void store_retain(struct store *s, wall_t now);
 
+/* Measures the disk with a synchronous commit that changes nothing. */
+void store_probe(struct store *s);
+
 /* ---- reading, through the writer ---- */
 
 enum store_row_kind { STORE_ROW_STATE, STORE_ROW_PRESENCE, STORE_ROW_SNAPSHOT, STORE_ROW_EVIDENCE };
@@ -299,23 +309,28 @@ int store_query(struct store *s, const struct store_query *q, store_rows_fn *fn,
 
 /* Chores for `db check`, `db backup FILE`, `db compact`; `text` says what was found, one line.
  * Each may take seconds, and later writes wait for it. P2P_ERR_FULL as above. */
-enum store_chore { STORE_CHECK, STORE_BACKUP, STORE_COMPACT, STORE_COPY /* by store_copy() */ };
+enum store_chore { STORE_CHECK, STORE_BACKUP, STORE_COMPACT, /* by store_copy(): */ STORE_COPY, STORE_COPY_CONTACTS };
 typedef void store_chore_fn(void *arg, int err, const char *text);
 int store_chore(struct store *s, enum store_chore chore, const char *path, store_chore_fn *fn,
 	void *arg);
 
 /* A copy as by STORE_BACKUP, open for reading and without a name, for whoever may write where we may not.
+ * STORE_COPY_CONTACTS gives a message database with only the contacts and groups instead.
  * `fd` is the callee's, -1 with an error. P2P_ERR_FULL as above. */
 typedef void store_copy_fn(void *arg, int err, const char *text, int fd);
-int store_copy(struct store *s, store_copy_fn *fn, void *arg);
+int store_copy(struct store *s, enum store_chore which, store_copy_fn *fn, void *arg);
 
 /* ---- figures ---- */
+
+#define STORE_SLOW_SYNC_MS 1000 /* a disk is slow while its last synchronous commit took so long */
 
 struct store_figures {
 	size_t queued;             /* rows waiting now */
 	uint64_t dropped;          /* observations lost over the queue limit or a full disk */
 	uint64_t errors;
 	struct metric_tally writes; /* how long the transactions took */
+	struct metric_tally syncs;  /* the same for the synchronous ones, whose time is that of fsync */
+	int64_t slow_sync_ms;       /* the last of those; 0 unless the disk is slow */
 	uint64_t bytes;            /* of database, WAL and side files, after the last commit */
 	mono_t waiting_since;      /* of the oldest urgent row not yet committed, or of the transaction
 	                              in work if that is older; MONO_NEVER = none

@@ -54,6 +54,21 @@ static void count_write(struct store *s, int rc, mono_t began)
 	job_queue_unlock(&s->jobs);
 }
 
+static void count_sync(struct store *s, mono_t began)
+{
+	int64_t ns = mono_since_ns(now(s), began);
+	bool is_slow = ns >= STORE_SLOW_SYNC_MS * NS_PER_MS, was_slow;
+
+	job_queue_lock(&s->jobs);
+	metric_tally_add(&s->figures.syncs, (double)ns / (double)NS_PER_SEC);
+	was_slow = s->figures.slow_sync_ms > 0;
+	s->figures.slow_sync_ms = is_slow ? ns / NS_PER_MS : 0;
+	job_queue_unlock(&s->jobs);
+	if (is_slow != was_slow)
+		writer_news(s, STORE_NEWS_DISK_SPEED, NULL, 0,
+			is_slow ? "the disk is slow: fsync took more than a second" : "the disk is no longer slow");
+}
+
 static void count_dropped(struct store *s, uint64_t n)
 {
 	job_queue_lock(&s->jobs);
@@ -138,12 +153,10 @@ static void recover(struct store *s, int rc)
 
 /* ---- urgent rows ---- */
 
-static int write_urgent(struct store *s, const struct job *j)
+static int put_urgent(struct store *s, const struct job *j)
 {
-	int rc = s->db.handle ? db_begin(&s->db, true) : SQLITE_CANTOPEN;
+	int rc = SQLITE_MISUSE;
 
-	if (rc != SQLITE_OK)
-		return rc;
 	switch (j->kind) {
 	case JOB_SNAPSHOT: rc = rows_put_snapshot(&s->db, &j->snapshot); break;
 	case JOB_EVIDENCE: rc = rows_put_evidence(&s->db, &j->snapshot); break;
@@ -154,6 +167,7 @@ static int write_urgent(struct store *s, const struct job *j)
 	case JOB_INVITE: rc = rows_put_invite(&s->db, j->invite, buf_bytes(&j->bytes)); break;
 	case JOB_NOTE_AT_ONCE: rc = rows_put_note(&s->db, &j->note); break;
 	case JOB_RETAIN: rc = retain_run(s, j->now); break;
+	case JOB_PROBE: rc = rows_touch(&s->db); break;
 	case JOB_PEER:
 	case JOB_MARK:
 	case JOB_RECORD:
@@ -163,10 +177,26 @@ static int write_urgent(struct store *s, const struct job *j)
 	case JOB_CHORE:
 	case JOB_NEWS: assert(!"not an urgent row");
 	}
+	return rc;
+}
+
+static int write_urgent(struct store *s, const struct list *group, bool is_measured)
+{
+	int rc = s->db.handle ? db_begin(&s->db, true) : SQLITE_CANTOPEN;
+	mono_t began;
+
+	if (rc != SQLITE_OK)
+		return rc;
+	list_each(node, group)
+		if (rc == SQLITE_OK)
+			rc = put_urgent(s, list_entry(node, struct job, node));
+	began = now(s);
 	if (rc == SQLITE_OK)
 		rc = db_commit(&s->db);
 	if (rc != SQLITE_OK)
 		db_rollback(&s->db);
+	else if (is_measured)
+		count_sync(s, began);
 	return rc;
 }
 
@@ -190,8 +220,10 @@ static int raise_floor(struct store *s, const struct snapshot_stamp *stamp)
 	return P2P_ERR_STORAGE;
 }
 
-static void do_urgent(struct store *s, struct job *j)
+/* One transaction for `group`, which is a single job or lease records. */
+static void do_urgent(struct store *s, struct list *group)
 {
+	struct job *j = list_entry(list_first(group), struct job, node);
 	mono_t began = now(s);
 	int rc = SQLITE_IOERR;
 
@@ -200,12 +232,13 @@ static void do_urgent(struct store *s, struct job *j)
 		return;
 	}
 	for (int tries = 0; tries < STORE_TRIES_MAX && rc != SQLITE_OK; tries++) {
-		rc = write_urgent(s, j);
+		rc = write_urgent(s, group, j->kind != JOB_RETAIN); /* retention writes nothing, or very much */
 		if (rc != SQLITE_OK)
 			recover(s, rc);
 	}
 	count_write(s, rc, began);
-	j->err = rc == SQLITE_OK ? 0 : P2P_ERR_STORAGE;
+	list_each(node, group)
+		list_entry(node, struct job, node)->err = rc == SQLITE_OK ? 0 : P2P_ERR_STORAGE;
 	if (!j->err && j->kind == JOB_SNAPSHOT)
 		j->err = raise_floor(s, &j->snapshot.stamp);
 	/* Full and busy pass; whatever else fails three times will not mend by itself (FM-03). */
@@ -232,6 +265,7 @@ static int write_observation(struct store *s, const struct job *j, bool has_room
 	case JOB_INVITE:
 	case JOB_NOTE_AT_ONCE:
 	case JOB_RETAIN:
+	case JOB_PROBE:
 	case JOB_QUERY:
 	case JOB_CHORE:
 	case JOB_NEWS: break;
@@ -314,13 +348,53 @@ static void look_for_room(struct store *s)
 
 /* ---- the thread ---- */
 
-/* In the order in which it was put: observations gather until something urgent follows. */
+/* Returns the number of jobs that it moved. */
+static size_t move_lease_jobs(struct list *from, struct list *to)
+{
+	size_t count = 0;
+
+	list_each(node, from) {
+		enum job_kind kind = list_entry(node, struct job, node)->kind;
+
+		if (kind != JOB_LEASE && kind != JOB_LEASE_VOTERS && kind != JOB_LEASE_VALUE)
+			continue;
+		list_remove(node);
+		list_append(to, node);
+		count++;
+	}
+	return count;
+}
+
+/* A failover waits for these rows. One commit for all of them keeps that wait the same for any number of leases. */
+static void do_leases(struct store *s, struct list *work)
+{
+	LIST_HEAD(group);
+	size_t newer;
+
+	(void)move_lease_jobs(work, &group);
+	job_queue_lock(&s->jobs);
+	newer = move_lease_jobs(&s->jobs.pending, &group);
+	s->queued -= newer;
+	s->urgent -= newer;
+	job_queue_unlock(&s->jobs);
+	if (list_is_empty(&group))
+		return;
+	set_in_work(s, list_entry(list_first(&group), struct job, node)->since);
+	do_urgent(s, &group);
+	set_in_work(s, MONO_NEVER);
+	job_queue_complete_all(&s->jobs, &group);
+}
+
+/* Lease records first, and the rest in the order in which it was put: observations gather until something urgent
+ * follows. */
 static void do_all(struct store *s, struct list *work)
 {
 	LIST_HEAD(batch);
 
+	do_leases(s, work);
 	list_each(node, work) {
 		struct job *j = list_entry(node, struct job, node);
+		LIST_HEAD(single);
 
 		list_remove(node);
 		if (job_wait(j) != WAIT_NONE) {
@@ -329,14 +403,16 @@ static void do_all(struct store *s, struct list *work)
 		}
 		do_batch(s, &batch);
 		set_in_work(s, j->since);
+		list_append(&single, node);
 		if (j->kind == JOB_QUERY)
 			query_run(s, j);
 		else if (j->kind == JOB_CHORE)
 			chore_run(s, j);
 		else
-			do_urgent(s, j);
+			do_urgent(s, &single);
 		set_in_work(s, MONO_NEVER);
-		job_queue_complete(&s->jobs, &j->node);
+		job_queue_complete_all(&s->jobs, &single);
+		do_leases(s, &single); /* those that have arrived meanwhile */
 	}
 	do_batch(s, &batch);
 }

@@ -52,6 +52,8 @@
 	X(lease_lost, ALWAYS, "")                                                                  \
 	X(lease_given, ALWAYS, "")                                                                 \
 	X(lease_refused, FLOOD, "")                                                                \
+	X(lease_extended, ALWAYS, "")                                                              \
+	X(lease_not_extended, ALWAYS, "")                                                          \
 	X(lease_client_stalled, ALWAYS, "")                                                        \
 	X(lease_work_killed, ALWAYS, "")                                                           \
 	X(lease_stuck, ALWAYS, "")                                                                 \
@@ -65,11 +67,15 @@
 	X(service_started, ALWAYS, "")                                                             \
 	X(service_moved, ALWAYS, "")                                                               \
 	X(service_no_holder, ALWAYS, "")                                                           \
+	X(service_stopped, ALWAYS, "")                                                             \
+	X(service_restarted, ALWAYS, "")                                                           \
 	X(service_paused, ALWAYS, "")                                                              \
 	X(service_resumed, ALWAYS, "")                                                             \
 	X(service_record_unreadable, ALWAYS, "")                                                   \
 	X(message_dead, FLOOD, "")                                                                 \
 	X(contact_dialled, FLOOD, "")                                                              \
+	X(contact_requested, FLOOD, "")                                                            \
+	X(contact_invitation_used, ALWAYS, "")                                                     \
 	X(file_landed, FLOOD, "")                                                                  \
 	X(file_refused, FLOOD, "")                                                                 \
 	X(file_piece_wrong, FLOOD, "")                                                             \

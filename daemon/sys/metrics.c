@@ -2,9 +2,9 @@
 /* metrics.c: the table of series, and how a value gets into its cell. */
 #include "daemon/sys/metrics.h"
 
+#include "config/revision.h"
 #include "daemon/sys/metrics_parts.h"
 #include "daemon/sys/metrics_words.h"
-#include "daemon/sys/revision.h"
 #include "daemon/sys/metrics_named.h"
 #include "proto/base/mem.h"
 

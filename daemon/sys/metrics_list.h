@@ -70,6 +70,8 @@
 		"RPC request duration")                                                            \
 	X(DB_WRITE, "p2pos_db_write_duration_seconds", HISTOGRAM, NONE, NONE, NONE,                \
 		"Transactions")                                                                    \
+	X(DB_FSYNC, "p2pos_db_fsync_duration_seconds", HISTOGRAM, NONE, NONE, NONE,                \
+		"Synchronous commits, for which a new lease holder waits")                         \
 	X(DB_ERRORS, "p2pos_db_errors", COUNTER, DB_REASON, NONE, NONE, "Failed database operations") \
 	X(DB_SIZE, "p2pos_db_size_bytes", GAUGE, NONE, NONE, NONE, "Size of the database files")   \
 	X(UPDATE_AVAILABLE, "p2pos_update_available", GAUGE, NONE, NONE, NONE,                     \

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* metrics_process.c: what the kernel knows of this process, read when somebody asks. */
+#include "config/revision.h"
 #include "daemon/sys/log.h"
 #include "daemon/sys/metrics_parts.h"
-#include "daemon/sys/revision.h"
 
 #include <dirent.h>
 #include <stdio.h>

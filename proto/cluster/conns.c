@@ -13,7 +13,7 @@
 void conn_note_join_request(struct core *c, const struct link *l, wall_t wall)
 {
 	join_requests_add(&c->joins, &(struct join_request){.peer = l->peer->id, .from = place_get(l->remote),
-					     .first_seen = wall, .last_seen = wall, .tries = 1});
+					     .first_seen = wall, .last_seen = wall, .tries = 1, .is_connected = true});
 }
 
 void core_join_request_add(struct core *c, const struct peer_id *peer, wall_t at)
@@ -34,7 +34,12 @@ void core_join_request_set_name(struct core *c, uint64_t conn, struct bytes name
 	if (!l->identified && l->admission.klass == CORE_GUEST && !join_requests_find(&c->joins, &l->peer->id))
 		join_requests_add(&c->joins, &(struct join_request){.peer = l->peer->id, .from = place_get(l->remote),
 						     .first_seen = wall, .last_seen = wall});
-	join_requests_set_name(&c->joins, &l->peer->id, name);
+	join_requests_set_name(&c->joins, &l->peer->id, name, wall);
+}
+
+void core_join_requests_mark_sent(struct core *c)
+{
+	join_requests_mark_sent(&c->joins);
 }
 
 bool core_is_rejected(const struct core *c, const struct peer_id *peer)
@@ -135,6 +140,8 @@ static void part(struct core *c, struct link *l, enum alive_loss loss, wall_t wa
 
 	if (stood && loss != LOSS_NONE && !(p->rival && is_upgrade(l, p->rival)))
 		peer_note_close(c, p, l, loss, now);
+	if (stood)
+		snapshots_note_close(c, l, now);
 	link_detach(c, l);
 	if (stood && p->rival) {
 		promote(c, p->rival, now);

@@ -515,6 +515,9 @@ bool core_pending_at(const struct core *c, size_t i, struct join_request *ret);
 /* Adds a join request with an invitation that another member has received. It does nothing if `peer` has a request here
  * already, or needs none. */
 void core_join_request_add(struct core *c, const struct peer_id *peer, wall_t at);
+/* join_requests_merge(), for a peer that is neither a member nor an admin, and join_requests_mark_sent(). */
+bool core_join_request_merge(struct core *c, const struct join_request *report, wall_t wall);
+void core_join_requests_mark_sent(struct core *c);
 /* The non-member on `conn` states its name. An invalid name is ignored. */
 void core_join_request_set_name(struct core *c, uint64_t conn, struct bytes name, wall_t wall);
 /* Drops the join request of `peer` and ignores its further ones for as long as this core lives. False if it has no

@@ -275,6 +275,8 @@ void snapshots_note_included(struct core *c, struct link *l, mono_t now);
 /* Gives a member a short time to show that. The second function runs when the time is over. */
 void snapshots_await_inclusion(struct core *c, struct link *l, mono_t now);
 void snapshots_exclusion_timer(struct core *c, struct link *l, mono_t now);
+/* The peer's main connection is closing, which ends that time early. */
+void snapshots_note_close(struct core *c, struct link *l, mono_t now);
 /* Lets a snapshot that waits for further sources proceed. `time_is_up` is set for TIMER_JOIN. */
 void snapshots_review(struct core *c, bool time_is_up, mono_t now);
 void snapshots_store_next(struct core *c, mono_t now);            /* TIMER_APPLY */

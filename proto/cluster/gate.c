@@ -87,6 +87,14 @@ static void drop_join_requests(struct core *c, const struct peer_id *admin)
 	}
 }
 
+bool core_join_request_merge(struct core *c, const struct join_request *report, wall_t wall)
+{
+	const struct admission_facts facts = collect_facts(c, &report->peer, peer_find(c, &report->peer));
+
+	return !facts.is_member && !admission_is_known_admin(&c->admission, &facts) &&
+	       join_requests_merge(&c->joins, report, wall);
+}
+
 bool gate_admin(struct core *c, struct link *l, mono_t now)
 {
 	enum admin_session session = admission_request_session(&c->admission, &l->admission);

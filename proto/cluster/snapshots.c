@@ -119,6 +119,15 @@ void snapshots_note_conn(struct core *c, struct link *l, mono_t now)
 		snapshots_forward_lost(c, l);
 }
 
+/* The timer ends with the connection. Otherwise a member whose connections are shorter than the wait would count again
+ * after each handshake. */
+void snapshots_note_close(struct core *c, struct link *l, mono_t now)
+{
+	if (timer_is_armed(&l->exclusion_timer) && spread_status(&l->spread).may_exclude_us &&
+		!spread_has_current(&c->spread, &l->spread))
+		mark_excluding(c, l, now);
+}
+
 void snapshots_forward_lost(struct core *c, struct link *l)
 {
 	if (link_is_member(l) && (l->speaks & CORE_SPEAKS_PUSH))

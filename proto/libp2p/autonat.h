@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* autonat.h: the messages of AutoNAT (nat.md), with which a client asks a server to dial it back and report the result.
+/* autonat.h: the messages of AutoNAT (nat-protocol.md), with which a client asks a server to dial it back and report
+ * the result.
  *
  * Version 2 uses a stream that the client opens:
  *

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* autonat_server.h: the AutoNAT server and its dial policy (nat.md).
+/* autonat_server.h: the AutoNAT server and its dial policy (nat-protocol.md).
  *
  * A server that dials any requested address could be abused for port scans and amplification attacks. Therefore:
  *

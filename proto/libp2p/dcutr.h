@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* dcutr.h: Direct Connection Upgrade through Relay. Two peers with a relayed connection agree on when to dial each
- * other, in order to punch holes in their NATs (nat.md section 4).
+ * other, in order to punch holes in their NATs (nat-protocol.md section 4).
  *
  *   listener of the relayed connection             dialer of the relayed connection
  *   CONNECT (its addresses)               ──►

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* dialable.h: determines which of our addresses are reachable from outside (nat.md). It schedules AutoNAT requests and
- * evaluates their results.
+/* dialable.h: determines which of our addresses are reachable from outside (nat-protocol.md). It schedules AutoNAT
+ * requests and evaluates their results.
  *
  * An address is public if the latest attempt reached it. That attempt may be a member's dial-back or an unsolicited
  * inbound connection. An address is private after DIALABLE_FAILURES consecutive failed attempts, made by different

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* relay.h: the messages of Circuit Relay v2 (nat.md section 3).
+/* relay.h: the messages of Circuit Relay v2 (nat-protocol.md section 3).
  *
  *   unreachable peer  ── hop: RESERVE ──►  relay      the reservation lasts until it expires or the connection ends
  *   dialer            ── hop: CONNECT ──►  relay  ── stop: CONNECT ──►  the peer with the reservation

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* relay_selector.h: selects the relays at which an unreachable node keeps reservations (nat.md 3.1, 3.5; features.md
- * P-034).
+/* relay_selector.h: selects the relays at which an unreachable node keeps reservations (nat-protocol.md 3.1, 3.5;
+ * features.md P-034).
  *
  * The node keeps RELAY_SLOTS reservations, so that one relay may fail. The caller offers connected peers that advertise
  * the relay service. Relays are selected at random, which spreads the load. */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* relay_table.h: a relay's reservation table and its limits on circuits and bandwidth (nat.md 3.3, 3.4; features.md
- * P-035).
+/* relay_table.h: a relay's reservation table and its limits on circuits and bandwidth (nat-protocol.md 3.3, 3.4;
+ * features.md P-035).
  *
  * The caller authorizes peers before it uses the table. There is therefore no limit per IP address, which would get in
  * the way of the intended use: an office with twenty servers behind one router.

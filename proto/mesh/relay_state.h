@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* relay_state.h: this node's reservations at circuit relays, and the outages of relays (nat.md 3.5).
+/* relay_state.h: this node's reservations at circuit relays, and the outages of relays (nat-protocol.md 3.5).
  *
  * A relay cannot dial a node behind NAT, so after a restart it has to wait for that node. A node that lacks a
  * reservation therefore retries known relays with a short backoff, however long they have been down. */

@@ -17,6 +17,7 @@
 #define PROTOCOL_LEASE_VOTERS     "/p2pos/lease-voters/1.0.0"
 #define PROTOCOL_LEASE_VALUE      "/p2pos/lease-value/1.0.0"
 #define PROTOCOL_LEASE_FORWARD    "/p2pos/lease-forward/1.0.0"
+#define PROTOCOL_LEASE_CHANNEL    "/p2pos/lease-channel/1.0.0"
 #define PROTOCOL_SERVICES         "/p2pos/services/1.0.0"
 #define PROTOCOL_INVITE           "/p2pos/invite/1.0.0"
 #define PROTOCOL_HISTORY          "/p2pos/history/1.0.0"
@@ -25,6 +26,7 @@
 #define PROTOCOL_HEARTBEAT_SYNC   "/p2pos/roll/1.0.0"
 #define PROTOCOL_MESSAGE          "/p2pos/message/1.0.0"
 #define PROTOCOL_MESSAGE_SUMMARY  "/p2pos/message-summary/1.0.0"
+#define PROTOCOL_CONTACT          "/p2pos/contact/1.0.0"
 #define PROTOCOL_FILE             "/p2pos/file/1.0.0"
 
 #endif

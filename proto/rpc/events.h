@@ -21,6 +21,7 @@
 	X(PENDING, "pending")                                                                      \
 	X(LEASE, "lease")                                                                          \
 	X(SERVICE, "service")                                                                      \
+	X(JOB, "job")                                                                              \
 	X(DRAIN, "drain")                                                                          \
 	X(NAME_CONFLICT, "name_conflict")                                                          \
 	X(MSG_RECEIVED, "msg.received")                                                            \
@@ -46,7 +47,7 @@ const char *event_type_name(enum event_type type);
 /* Returns P2P_ERR_INVALID for an unknown name. */
 int event_type_parse(const char *word, enum event_type *ret);
 
-/* Returns the node name that accompanies the peer id in the field `key`, or NULL (proto/rpc/README.md). For "peer_id",
+/* Returns the node name that accompanies the peer id in the field `key`, or NULL (rpc-methods.md). For "peer_id",
  * this is "peer_name" if present, and otherwise "name". */
 const char *event_name(const json_t *event, const char *key);
 

@@ -186,12 +186,35 @@ json_t *rpc_answer_result(const json_t *id, json_t *take_result)
 	return doc;
 }
 
+/* Removes the first bytes of a character that a length limit has cut from the end of a word in another script. */
+static json_t *drop_cut_character(const char *text)
+{
+	struct buf whole = BUF_INIT;
+	json_t *s;
+
+	for (struct bytes rest = bytes_str(text); rest.len;) {
+		const size_t wanted = rest.at[0] >= 0xf0 ? 4 : rest.at[0] >= 0xe0 ? 3 : rest.at[0] >= 0xc2 ? 2 : 1;
+		size_t len = 1;
+
+		while (len < wanted && len < rest.len && (rest.at[len] & 0xc0) == 0x80)
+			len++;
+		if (len == wanted || !whole.len || whole.data[whole.len - 1] < 0x80)
+			(void)buf_put(&whole, bytes_head(rest, len)); /* no maximum */
+		rest = bytes_from(rest, len);
+	}
+	s = json_string(buf_cstr(&whole));
+	buf_deinit(&whole);
+	return s;
+}
+
 /* Text that may hold a stranger's bytes: never lets a whole answer fail for one bad byte. */
 static json_t *safe_text(const char *text)
 {
 	json_t *s = json_string(text);
 	struct buf escaped = BUF_INIT;
 
+	if (!s)
+		s = drop_cut_character(text);
 	if (s)
 		return s;
 	(void)text_escape(&escaped, bytes_str(text), strlen(text));

@@ -66,6 +66,7 @@ static const enum rpc_method_id for_pages[] = {
 static const enum rpc_method_id for_operators[] = {
 	METHOD_NODE_DRAIN, METHOD_NODE_UNDRAIN, METHOD_LEASE_MOVE, METHOD_MEMBER_REJECT, METHOD_INVITE_MAKE,
 	METHOD_SERVICE_MOVE, METHOD_SERVICE_PAUSE, METHOD_SERVICE_RESUME, METHOD_LEASE_DISMISS,
+	METHOD_SERVICE_STOP, METHOD_SERVICE_START, METHOD_SERVICE_RESTART,
 };
 
 static const enum rpc_method_id for_talk[] = {

@@ -37,18 +37,18 @@
 
 #define RPC_SERVICE_FIELDS                                                                         \
 	"service state level reason holder token since paused definitions_differ standbys summary " \
-	"candidates[] failovers[]"
+	"without_quorum stopped order restart_token catching_up candidates[] failovers[]"
 
 #define RPC_METHOD_LIST(X)                                                                         \
 	X(RPC_HELLO, "rpc.hello", READER, "Show the server's version and this client's role",      \
 		(P(version, TEXT, MAY, "the client's version, for the daemon's log")),             \
-		"server version api role pid ready", ())                                           \
+		"server version api role pid ready protocol data_format commit", ())               \
 	X(RPC_LIST, "rpc.list", READER, "List all methods", (), "methods[]", ())                   \
 	X(RPC_DESCRIBE, "rpc.describe", READER, "Describe a method: its role, parameters, result and errors", \
 		(P(method, TEXT, MUST, "the method name")), "name role about params[] result errors[]", \
 		(E(NOT_FOUND)))                                                                    \
 	X(NODE_STATUS, "node.status", READER, "Show a summary of this node and the cluster", (),   \
-		"generated_at complete node{} cluster{} wss{} autotls{} relay{} reachability{} update{} members[] pending alerts[] lease_status{} verdict{}", ()) \
+		"generated_at complete node{} cluster{} wss{} autotls{} relay{} reachability{} update{} members[] pending alerts[] lease_status{} failed_jobs[] verdict{}", ()) \
 	X(NODE_HEALTH, "node.health", READER, "Show the health state and the quorum", (),          \
 		"state healthy members online quorum since reason", ())                            \
 	X(NODE_ID, "node.id", READER, "Show this node's identity",                                 \
@@ -181,8 +181,9 @@
 		"leases[] lease_status{}", ())                                                     \
 	X(LEASE_GET, "lease.get", READER, "Show one lease as this node sees it; counts as progress of its client", \
 		(P(lease, TEXT, MUST, "the lease name")                                            \
-		 P(wait_ms, UINT, MAY, "for its holder: wait this long for a renewal or a loss; at most 30000")), \
-		"lease service last_holder vacant_since holder since token here mine pinned waited_ms reason reason_code supervision left_ms hard_ms fresh_ms waiting[] yes answers members needed promise", ()) \
+		 P(wait_ms, UINT, MAY, "for its holder: wait this long for a renewal or a loss; at most 30000") \
+		 P(confirm, BOOL, MAY, "for its holder: the last reply's deadlines have replaced all earlier ones")), \
+		"lease service last_holder vacant_since holder since token here mine pinned waited_ms unconfirmed reason reason_code supervision left_ms hard_ms fresh_ms waiting[] yes answers members needed promise", ()) \
 	X(LEASE_TAKE, "lease.take", ADMIN,                                                         \
 		"Wait for a lease and hold it until lease.leave or the end of this connection; events report changes", \
 		(P(lease, TEXT, MUST, "the lease name")                                            \
@@ -235,16 +236,26 @@
 		 P(cause, TEXT, MAY, "why this node gave up the lease: moved, drained, check_failed, " \
 			"resource_failed, failback, outranked, stopped or lease_lost")             \
 		 P(cause_token, UINT, MAY, "the fencing token of the lease that it gave up")       \
+		 P(order, UINT, MAY, "the last order of the service that this supervisor has seen") \
+		 P(reload_key, TEXT, MAY, "a hash of the settings that it cannot reload")          \
 		 P(details, OBJECT, MAY, "up to 8 strings for the other candidates, such as a port")), \
 		RPC_SERVICE_FIELDS, (E(BUSY)))                                                     \
 	X(SERVICE_MOVE, "service.move", ADMIN, "Move a service to another node and wait until it runs there", \
 		(P(service, TEXT, MUST, "the service name")                                        \
 		 P(peer, PEER, MAY, "a ready standby; default: the next one")),                    \
 		"changed service{}", (E(NOT_FOUND) E(NOT_CONNECTED) E(TIMEOUT)))                   \
-	X(SERVICE_PAUSE, "service.pause", ADMIN, "Suspend the checks and voluntary moves of a service on all nodes", \
+	X(SERVICE_PAUSE, "service.pause", ADMIN, "Suspend the holder's checks and the voluntary moves of a service", \
 		(P(service, TEXT, MUST, "the service name")), "changed service{}", (E(NOT_FOUND))) \
 	X(SERVICE_RESUME, "service.resume", ADMIN, "Resume a paused service",                      \
 		(P(service, TEXT, MUST, "the service name")), "changed service{}", (E(NOT_FOUND))) \
+	X(SERVICE_STOP, "service.stop", ADMIN, "Stop a service on all nodes, and keep it stopped", \
+		(P(service, TEXT, MUST, "the service name")), "changed service{}", (E(NOT_FOUND) E(TIMEOUT))) \
+	X(SERVICE_START, "service.start", ADMIN, "Start a stopped service and wait until it runs", \
+		(P(service, TEXT, MUST, "the service name")), "changed service{}", (E(NOT_FOUND) E(TIMEOUT))) \
+	X(SERVICE_RESTART, "service.restart", ADMIN, "Restart a service on its holder and wait until it runs", \
+		(P(service, TEXT, MUST, "the service name")), "changed service{}", (E(NOT_FOUND) E(TIMEOUT))) \
+	X(SERVICE_RELOAD, "service.reload", ADMIN, "Ask this node's supervisor to read its service file again", \
+		(P(service, TEXT, MUST, "the service name")), RPC_SERVICE_FIELDS, (E(NOT_FOUND)))  \
 	X(SERVICE_FORGET, "service.forget", ADMIN, "Remove a stopped or offline candidate from a service", \
 		(P(service, TEXT, MUST, "the service name")                                        \
 		 P(peer, PEER, MAY, "the candidate; default: this node")), "changed", (E(NOT_FOUND) E(BUSY))) \
@@ -291,7 +302,7 @@
 		"messages[] failed[]", (E(NOT_FOUND) E(QUEUE_FULL) E(STORAGE)))                    \
 	X(MSG_RECEIVERS, "msg.receivers", READER, "List the recipients that a message would have",  \
 		(P(to, TEXTS, MUST, "recipients, as for msg.send")),                               \
-		"from peers[] group", (E(NOT_FOUND)))                                                    \
+		"from peers[] left_out[] group", (E(NOT_FOUND)))                                         \
 	X(MSG_SUBMIT, "msg.submit", ADMIN, "Send messages that an admin signed elsewhere",          \
 		(P(messages, TEXTS, MUST, "base64, each in the format of messages.proto")), \
 		"messages[] failed[]", (E(QUEUE_FULL) E(STORAGE)))                                 \
@@ -345,6 +356,9 @@
 		(P(ids, TEXTS, MUST,                                                                               \
 			"the message IDs, or their numbers on this node")), "changed",                             \
 		(E(NOT_FOUND) E(UNSUPPORTED) E(STORAGE)))                                          \
+	X(MSG_CANCEL, "msg.cancel", ADMIN, "Withdraw a sent message that is still queued",         \
+		(P(id, TEXT, MUST, "the message ID, or its number on this node")),                 \
+		"changed id peer_id may_have_arrived unconfirmed[]", (E(NOT_FOUND) E(STORAGE)))    \
 	X(MSG_DROP, "msg.drop", ADMIN, "Delete messages whose delivery failed",                    \
 		(P(ids, TEXTS, MUST,                                                                               \
 			"the message IDs, or their numbers on this node")), "changed", (E(NOT_FOUND) E(STORAGE)))  \
@@ -352,8 +366,23 @@
 		"Add a contact: a node outside the cluster that can exchange messages with this one", \
 		(P(address, TEXT, MUST, "ADDR/p2p/ID, ID@ADDR or ID")                              \
 		 P(name, TEXT, MAY, "display name; it is bound to the first key that uses it")     \
+		 P(own_name, TEXT, MAY, "the name that this node proposes for itself")             \
 		 P(notes, TEXT, MAY, "at most 1000 bytes")),                                       \
 		"contact{} changed self", (E(QUEUE_FULL) E(PEER_ID_MISMATCH) E(STORAGE)))               \
+	X(CONTACT_INVITE, "contact.invite", ADMIN, "Create an invitation to become a contact",     \
+		(P(own_name, TEXT, MAY, "the name that this node proposes; default: its node name") \
+		 P(valid_ms, UINT, MAY, "1 second to 30 days; default: 1 day")),                   \
+		"invitation own_name expires_at only_here", (E(NOT_FOUND) E(QUEUE_FULL) E(STORAGE))) \
+	X(CONTACT_REVOKE, "contact.revoke", ADMIN, "Revoke all invitations and stop taking contact requests", \
+		(), "changed", (E(STORAGE)))                                                       \
+	X(CONTACT_REQUESTS, "contact.requests", ADMIN, "List the waiting contact requests", (),    \
+		"requests[] open_until unused_invitations", ())                                    \
+	X(CONTACT_ACCEPT, "contact.accept", ADMIN, "Accept an invitation or a contact request",    \
+		(P(from, TEXT, MUST, "the invitation, or the peer ID of the request")              \
+		 P(name, TEXT, MAY, "display name; default: the name that the other node proposes") \
+		 P(own_name, TEXT, MAY, "the name that this node proposes; default: its node name")), \
+		"contact{} changed invited relay",                                                 \
+		(E(NOT_FOUND) E(QUEUE_FULL) E(PEER_ID_MISMATCH) E(STORAGE)))                       \
 	X(CONTACT_LIST, "contact.list", ADMIN, "List the contacts by name",                       \
 		(P(from, UINT, MAY, "number of contacts to skip")                                  \
 		 P(limit, UINT, MAY, "1 to 500; default: 500")),                                   \
@@ -379,7 +408,7 @@
 		"changed", (E(NOT_FOUND) E(STORAGE)))                                              \
 	X(GROUP_LIST, "group.list", READER, "List the groups that this node belongs to", (), "groups[]", ()) \
 	X(GROUP_CREATE, "group.create", ADMIN, "Create a group of this node and others; messages address it as %NAME", \
-		(P(name, TEXT, MUST, "1 to 64 characters from a-z 0-9 . _ -")                      \
+		(P(name, TEXT, MUST, "1 to 63 bytes of letters in any script, digits and . _ -")   \
 		 P(to, TEXTS, MUST, "names, peer IDs, tags (role=db) or @all")),                   \
 		"changed group{}", (E(NOT_FOUND) E(STORAGE) E(BUSY)))                              \
 	X(GROUP_ADD, "group.add", ADMIN, "Add nodes to a group that this node created",            \
@@ -393,7 +422,7 @@
 		(P(group, TEXT, MUST, "the name or ID")), "changed", (E(NOT_FOUND) E(STORAGE)))    \
 	X(FILE_NEW, "file.new", ADMIN,                                                             \
 		"Start an upload; returns a file descriptor (SCM_RIGHTS) to fill with the content and its hash list",  \
-		(P(size, UINT, MUST, "file size in bytes, excluding the hash list")), "upload", (E(STORAGE))) \
+		(P(size, UINT, MUST, "file size in bytes, excluding the hash list")), "upload reserve", (E(STORAGE)))  \
 	X(FILE_SEND, "file.send", ADMIN,                                                                               \
 		"Offer an uploaded file to other nodes; each downloads it when it can and returns a receipt",          \
 		(P(upload, TEXT, MUST, "the upload ID from file.new")                              \
@@ -461,7 +490,8 @@
 	X(EVENTS_SUBSCRIBE, "events.subscribe", READER, "Subscribe to events",                     \
 		(P(types, TEXTS, MAY,                                                              \
 			"state, member, membership, peer, alert, log, pending; default: all except log and " \
-			"file.progress")),                                                         \
+			"file.progress")                                                           \
+			P(lease, TEXT, MAY, "leave out the events of other leases and services")), \
 		"subscription types[]", (E(BUSY)))                                                 \
 	X(EVENTS_UNSUBSCRIBE, "events.unsubscribe", READER, "Cancel a subscription",               \
 		(P(subscription, UINT, MUST, "the subscription number")), "changed", ())           \
@@ -488,7 +518,8 @@
 	X(DB_BACKUP, "db.backup", ADMIN, "Create a consistent backup of the database",             \
 		(P(path, TEXT, MAY,                                                                      \
 			"absolute path of a new file, as the daemon sees it; if omitted, the response carries a " \
-			"file descriptor (SCM_RIGHTS)")),                                                \
+			"file descriptor (SCM_RIGHTS)")                                                  \
+			P(contacts, BOOL, MAY, "copy the contacts and groups of messages.db instead")),  \
 		"changed path bytes", (E(STORAGE)))                                                \
 	X(DB_COMPACT, "db.compact", ADMIN, "Reclaim unused space in the database", (),            \
 		"changed bytes_before bytes_after", (E(STORAGE)))                                  \

@@ -149,7 +149,9 @@ static void four_keys_fall_back_with_a_warning(void **state)
 	assert_int_equal(report.warnings, 2);
 	assert_string_equal(cfg.cluster_id, "default");
 	/* A wrong type is an error all the same. */
-	assert_refused("{\"auto_tls\":{\"port\":\"4101\"}}", "/auto_tls/port", "an integer");
+	assert_refused("{\"auto_tls\":{\"port\":\"4101\"}}", "/auto_tls/port", "an integer, not a quoted number");
+	assert_refused("{\"auto_tls\":{\"port\":4101,}}", "", "a trailing comma");
+	assert_refused("{ // TLS\n\"auto_tls\":{}}", "", "a comment");
 	assert_refused("{\"network_mode\":7}", "/network_mode", "string");
 }
 

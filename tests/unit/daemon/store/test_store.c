@@ -356,6 +356,46 @@ static sqlite3 *block_writer(void)
 	return other;
 }
 
+static void lease_records_that_wait_share_one_commit(void **state)
+{
+	struct store_presence row = {.at = {1650000000, 0}, .peer = bench_peer(1), .kind = STORE_UP, .rtt_ms = -1};
+	struct store_figures figures;
+	sqlite3 *other;
+
+	(void)state;
+	assert_ok(bench_open(&b));
+	other = block_writer();
+	for (unsigned i = 0; i < 64; i++) {
+		struct leases_kept kept = {.token = i + 1};
+
+		snprintf(kept.name, sizeof(kept.name), "vip%u", i % 32);
+		assert_ok(store_put_lease(b.store, &kept, bench_done, &b));
+		store_put_presence(b.store, &row);
+	}
+	assert_int_equal(sqlite3_close(other), SQLITE_OK);
+	bench_wait(&b, 1 + 64);
+	assert_ok(b.last_err);
+	store_figures(b.store, &figures);
+	assert_int_equal(figures.syncs.count, 2);
+	assert_int_equal(bench_sql_int(&b, "SELECT count(*) FROM meta WHERE key LIKE 'lease:%' AND value + 0 > 32"), 32);
+}
+
+static void a_probe_reaches_the_disk_and_stores_nothing(void **state)
+{
+	struct stat before, after;
+	int64_t rows;
+
+	(void)state;
+	assert_ok(bench_open(&b));
+	rows = bench_sql_int(&b, "SELECT count(*) FROM meta");
+	assert_int_equal(stat(tempdir_path(&b.dir, "p2pos.db-wal"), &before), 0);
+	store_probe(b.store);
+	assert_ok(bench_query(&b, &(struct store_query){.limit = 1}));
+	assert_int_equal(stat(tempdir_path(&b.dir, "p2pos.db-wal"), &after), 0);
+	assert_true(after.st_size > before.st_size);
+	assert_int_equal(bench_sql_int(&b, "SELECT count(*) FROM meta"), rows);
+}
+
 /* The watchdog starves also when nothing urgent is among what the disk does not take. */
 static void observations_that_the_disk_does_not_take_are_waiting(void **state)
 {
@@ -613,6 +653,8 @@ int main(void)
 		TEST(sixty_four_snapshots_are_kept_and_evidence_apart),
 		TEST(observations_that_the_disk_does_not_take_are_waiting),
 		TEST(a_full_queue_drops_observations_and_keeps_room_for_snapshots),
+		TEST(lease_records_that_wait_share_one_commit),
+		TEST(a_probe_reaches_the_disk_and_stores_nothing),
 		TEST(a_second_daemon_is_told_who_has_the_directory),
 		TEST(urgent_rows_are_synced_fully_and_observations_are_not),
 		TEST(history_has_an_end),

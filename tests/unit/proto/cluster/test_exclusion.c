@@ -52,13 +52,18 @@ static void connect_friend(unsigned speaks)
 	assert_int_equal(r.state, CORE_HEALTHY);
 }
 
-static void receive_heartbeat(void)
+static void receive_heartbeat_on(uint64_t conn)
 {
 	struct buf beat = BUF_INIT;
 
-	assert_int_equal(core_heartbeat_in(r.c, CONN, rig_beat(&beat, FRIEND, r.wall), r.wall, r.now), HEARTBEAT_OK);
+	assert_int_equal(core_heartbeat_in(r.c, conn, rig_beat(&beat, FRIEND, r.wall), r.wall, r.now), HEARTBEAT_OK);
 	rig_look(&r);
 	buf_deinit(&beat);
+}
+
+static void receive_heartbeat(void)
+{
+	receive_heartbeat_on(CONN);
 }
 
 static void answer_pull(void)
@@ -146,6 +151,23 @@ static void a_member_stops_counting_if_its_snapshot_cannot_be_stored(void **stat
 	assert_excluded_in_time();
 	receive_heartbeat(); /* it has added this node again */
 	assert_stays_healthy();
+}
+
+static void a_new_connection_does_not_extend_the_wait(void **state)
+{
+	(void)state;
+	theirs = snapshot_with(STRANGER, NEWER);
+	connect_friend(SPEAKS_ALL);
+	core_snapshot_in(r.c, 1, SNAPSHOT_PUSHED, CONN, buf_bytes(&theirs.raw), r.wall, r.now);
+	rig_look(&r);
+	core_stored(r.c, r.store_token, false, r.wall, r.now);
+	run_for(500);
+	core_conn_down(r.c, CONN, CORE_DOWN_REMOTE, "remote_close", r.wall, r.now);
+	assert_int_equal(rig_up(&r, CONN + 1, FRIEND), CORE_MEMBER);
+	rig_look(&r);
+	assert_int_equal(r.state, CORE_DEGRADED);
+	receive_heartbeat_on(CONN + 1); /* it has added this node again */
+	assert_int_equal(r.state, CORE_HEALTHY);
 }
 
 static void repeating_the_snapshot_does_not_extend_the_wait(void **state)
@@ -396,6 +418,7 @@ int main(void)
 		CASE(a_member_that_treats_this_node_as_a_contact_stops_counting),
 		CASE(a_copy_of_the_current_snapshot_does_not_undo_an_exclusion),
 		CASE(a_member_stops_counting_if_its_snapshot_cannot_be_stored),
+		CASE(a_new_connection_does_not_extend_the_wait),
 		CASE(repeating_the_snapshot_does_not_extend_the_wait),
 		CASE(a_member_stops_counting_while_its_snapshot_waits_for_confirmation),
 		CASE(a_member_that_keeps_an_older_snapshot_without_this_node_stops_counting),

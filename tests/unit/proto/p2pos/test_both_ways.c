@@ -101,7 +101,7 @@ static void lease_question(struct rng *rng, struct texts *t)
 	struct lease_ask v = {.what = (enum lease_do)rng_below(rng, 4), .token = any_number(rng), .term_ms = any_term(rng),
 		.longest_ms = any_term(rng), .waited_ms = (int64_t)rng_below(rng, 1000000), .prefer = coin(rng),
 		.list = any_list(rng), .next = any_peer(rng), .version = LEASE_WIRE_VERSION, .epoch = any_number(rng),
-		.client = any_number(rng), .holding = coin(rng), .resumed = coin(rng), .pinned = coin(rng),
+		.client = any_number(rng), .holding = coin(rng), .resumed = coin(rng), .shorten = coin(rng), .pinned = coin(rng),
 		.priority = (unsigned)rng_below(rng, LEASE_PRIORITY_MAX + 1),
 		.why = (enum leases_why)rng_below(rng, LEASES_WHY_LEGACY + 1), .to = any_peer(rng), .origin = any_peer(rng)}, w;
 
@@ -113,7 +113,8 @@ static void lease_question(struct rng *rng, struct texts *t)
 	assert_true(v.what == w.what && v.token == w.token && v.term_ms == w.term_ms && v.longest_ms == w.longest_ms &&
 		    v.waited_ms == w.waited_ms && v.prefer == w.prefer && peer_id_eq(&v.next, &w.next));
 	assert_true(v.version == w.version && v.epoch == w.epoch && v.client == w.client && v.holding == w.holding &&
-		    v.resumed == w.resumed && v.pinned == w.pinned && v.why == w.why && peer_id_eq(&v.to, &w.to) &&
+		    v.resumed == w.resumed && v.shorten == w.shorten &&
+		    v.pinned == w.pinned && v.why == w.why && peer_id_eq(&v.to, &w.to) &&
 		    peer_id_eq(&v.origin, &w.origin) && v.priority == w.priority);
 	assert_true(lease_list_eq(&v.list, &w.list));
 	assert_memory_equal(&v.promise, &w.promise, sizeof(v.promise));
@@ -125,7 +126,7 @@ static void lease_vote(struct rng *rng, struct texts *t)
 	struct lease_answer v = {.vote = (enum lease_vote)rng_below(rng, LEASE_VOTE_COUNT), .token = any_number(rng),
 		.holder = any_peer(rng), .left_ms = any_term(rng), .ahead = (unsigned)rng_below(rng, 16),
 		.longest_ms = any_term(rng), .list = any_list(rng), .version = LEASE_WIRE_VERSION, .granted = any_number(rng),
-		.released = any_number(rng), .disk_failed = coin(rng)}, w;
+		.released = any_number(rng), .disk_failed = coin(rng), .is_writing = coin(rng)}, w;
 
 	rng_fill(rng, v.promise.at, sizeof(v.promise.at));
 	assert_ok(lease_answer_print(&t->meant, &v));
@@ -133,7 +134,7 @@ static void lease_vote(struct rng *rng, struct texts *t)
 	assert_true(v.vote == w.vote && v.token == w.token && v.left_ms == w.left_ms && v.ahead == w.ahead &&
 		    v.longest_ms == w.longest_ms && peer_id_eq(&v.holder, &w.holder));
 	assert_true(v.version == w.version && v.granted == w.granted && v.released == w.released &&
-		    v.disk_failed == w.disk_failed);
+		    v.disk_failed == w.disk_failed && v.is_writing == w.is_writing);
 	assert_true(lease_list_eq(&v.list, &w.list));
 	assert_memory_equal(&v.promise, &w.promise, sizeof(v.promise));
 	assert_ok(lease_answer_print(&t->read, &w));
@@ -306,7 +307,8 @@ static void metadata(struct rng *rng, struct texts *t)
 	struct key_pair key = person(who);
 	char name[20], value[20];
 	struct metadata v = {.peer = person_id(who), .seq = 1 + rng_below(rng, UINT64_C(1) << 62), .leaves = coin(rng),
-		.drained_sec = coin(rng) ? any_time(rng).sec : 0, .tag_count = coin(rng)}, w;
+		.drained_sec = coin(rng) ? any_time(rng).sec : 0, .slow_sync_ms = (int64_t)rng_below(rng, 30000),
+		.tag_count = coin(rng)}, w;
 
 	any_name(rng, name, sizeof(name) - 1);
 	any_word(rng, value, sizeof(value) - 1);
@@ -314,11 +316,11 @@ static void metadata(struct rng *rng, struct texts *t)
 	v.version = coin(rng) ? BYTES_LIT("1.2.3") : BYTES_NONE;
 	v.tags[0] = (struct metadata_tag){bytes_str(name), bytes_str(value)};
 	assert_filled(v, FIELD(peer), FIELD(seq), FIELD(name), FIELD(version), FIELD(drained_sec),
-		FIELD(leaves), FIELD(tag_count), FIELD(tags));
+		FIELD(leaves), FIELD(slow_sync_ms), FIELD(tag_count), FIELD(tags));
 	assert_ok(metadata_seal(&t->meant, &key, &v));
 	assert_ok(metadata_open(buf_bytes(&t->meant), &w));
 	assert_true(peer_id_eq(&v.peer, &w.peer) && v.seq == w.seq && v.drained_sec == w.drained_sec &&
-		    v.leaves == w.leaves && v.tag_count == w.tag_count);
+		    v.leaves == w.leaves && v.slow_sync_ms == w.slow_sync_ms && v.tag_count == w.tag_count);
 	assert_bytes(v.name, w.name);
 	assert_bytes(v.version, w.version);
 	for (size_t i = 0; i < v.tag_count; i++) {

@@ -115,11 +115,11 @@ static void a_slip_finds_the_method_that_was_meant(void **state)
 	assert_null(rpc_method_nearest("something.else.entirely"));
 }
 
-/* The manual beside the list names each method with each parameter. */
-static void the_readme_tells_every_method_and_parameter(void **state)
+/* The manual names each method with each parameter. */
+static void the_reference_names_every_method_and_parameter(void **state)
 {
 	static char text[64 * 1024];
-	FILE *f = fopen("proto/rpc/README.md", "r");
+	FILE *f = fopen("docs/reference/rpc-methods.md", "r");
 	const struct rpc_method *m;
 	char row[128];
 
@@ -256,7 +256,7 @@ int main(void)
 		cmocka_unit_test(changing_methods_are_for_admins),
 		cmocka_unit_test(pages_ask_and_get_no_secrets),
 		cmocka_unit_test(a_slip_finds_the_method_that_was_meant),
-		cmocka_unit_test(the_readme_tells_every_method_and_parameter),
+		cmocka_unit_test(the_reference_names_every_method_and_parameter),
 		cmocka_unit_test(good_parameters_pass),
 		cmocka_unit_test(positional_parameters_are_refused_and_the_names_listed),
 		cmocka_unit_test(unknown_missing_and_mistyped_ones_are_named),
