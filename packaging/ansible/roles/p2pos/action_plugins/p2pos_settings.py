@@ -1,0 +1,110 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Checks the variables of one server, on the control machine. p2posctl judges the values that it will get later."""
+import difflib
+import json
+import pathlib
+import re
+import shutil
+import subprocess
+import tempfile
+from typing import Any
+
+from ansible.errors import AnsibleActionFail
+from ansible.plugins.action import ActionBase
+
+SPECIFICATION = pathlib.Path(__file__).parents[1] / "meta/argument_specs.yml"
+SERVICE_NAME = re.compile(r"[A-Za-z0-9_][A-Za-z0-9._-]{0,63}")
+
+
+def run(subject: str, *argv: str, directory: str | None = None) -> str:
+    try:
+        done = subprocess.run(argv, cwd=directory, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
+    except OSError as error:
+        raise AnsibleActionFail(f"{subject}: {error}") from None
+    if done.returncode != 0:
+        cause = done.stderr.strip().partition("\n")[0].removeprefix("p2posctl: ")
+        raise AnsibleActionFail(f"{subject}: {cause}")
+    return done.stdout
+
+
+def check_names(names: list[str], known: list[str]) -> None:
+    for name in sorted(set(names) - set(known)):
+        similar = difflib.get_close_matches(name, known, n=1, cutoff=0.8)
+        raise AnsibleActionFail(f"{name} is not a variable of this role" + (f"; did you mean {similar[0]}?" if similar else ""))
+
+
+def check_values(args: dict[str, Any]) -> None:
+    """Ansible's own check also accepts what it could convert, but it does not convert the variable."""
+    for name, kind, text in (("listen", list, "a list"), ("removed_services", list, "a list"), ("services", dict, "a mapping"),
+                             ("cluster", str, "a string"), ("package", str, "a string"), ("repository", str, "a string")):
+        if not isinstance(args[name], kind):
+            raise AnsibleActionFail(f"p2pos_{name} must be {text}")
+    if int(args["timeout"]) < 1:
+        raise AnsibleActionFail("p2pos_timeout must be at least 1")
+    if args["package"] and args["repository"]:
+        raise AnsibleActionFail("set only one of p2pos_package and p2pos_repository")
+    for name in (*args["services"], *args["removed_services"]):
+        if not isinstance(name, str) or not SERVICE_NAME.fullmatch(name):
+            raise AnsibleActionFail(f"'{name}' is not a valid service name: use a string of A-Z a-z 0-9 . _ -")
+        if name in args["services"] and name in args["removed_services"]:
+            raise AnsibleActionFail(f"{name} is in both p2pos_services and p2pos_removed_services")
+
+
+def try_values(ctl: str, args: dict[str, Any]) -> None:
+    with tempfile.TemporaryDirectory() as scratch:
+        run("p2pos_cluster", ctl, "init", f"--cluster={args['cluster']}", "--data-dir=cluster", directory=scratch)
+        if args["listen"]:
+            run("p2pos_listen", ctl, "init", "--no-cluster", "--data-dir=node", *(f"--listen={a}" for a in args["listen"]),
+                directory=scratch)
+        for name, definition in args["services"].items():
+            file = pathlib.Path(scratch, f"{name}.json")
+            file.touch(0o600)
+            file.write_text(json.dumps(definition, default=str))  # str() decrypts a value from Ansible Vault
+            run(f"p2pos_services.{name}", ctl, "service", "export", name, "--dir=.", directory=scratch)
+
+
+def resolve(path: str) -> pathlib.Path:
+    return pathlib.Path(str(path)).expanduser().absolute()
+
+
+def read_package(path: pathlib.Path) -> dict[str, str]:
+    fields = run("p2pos_package", "dpkg-deb", "--show", "--showformat=${Package} ${Version} ${Architecture}", str(path))
+    name, version, architecture = fields.split()
+    if name != "p2pos":
+        raise AnsibleActionFail(f"p2pos_package: {path} is the package {name}")
+    return {"path": str(path), "version": version, "architecture": architecture}
+
+
+def read_repository_key(name: str) -> list[str]:
+    lines = resolve(name).read_text(errors="replace").strip().splitlines() if resolve(name).is_file() else []
+    if lines[:1] != ["-----BEGIN PGP PUBLIC KEY BLOCK-----"]:
+        raise AnsibleActionFail(f"p2pos_repository_key must name a copy of the repository's p2pos.asc, not '{name}'")
+    return lines
+
+
+def check_settings(args: dict[str, Any], specification: dict[str, Any]) -> dict[str, Any]:
+    check_names(args["names"], list(specification["argument_specs"]["main"]["options"]))
+    check_values(args)
+    found = shutil.which(args["ctl"])
+    if not found:
+        raise AnsibleActionFail(f"the control machine has no {args['ctl']}: install p2pos there, or set p2pos_ctl")
+    ctl = str(resolve(found))
+    try_values(ctl, args)
+    return {
+        "ctl": ctl,
+        "cluster": args["cluster"],
+        "keys_dir": str(resolve(args["keys_dir"])),
+        "has_services": bool(args["services"]),
+        "package": read_package(resolve(args["package"])) if args["package"] else {},
+        "repository_key": read_repository_key(args["repository_key"]) if args["repository"] else [],
+    }
+
+
+class ActionModule(ActionBase):
+    _requires_connection = False
+
+    def run(self, tmp: None = None, task_vars: Any = None) -> dict[str, Any]:
+        try:
+            return check_settings(self._task.args, self._loader.load_from_file(str(SPECIFICATION)))
+        except AnsibleActionFail as error:  # Ansible would present it as a crash
+            return {"failed": True, "msg": error.message}

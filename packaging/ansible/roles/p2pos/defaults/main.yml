@@ -1,0 +1,13 @@
+---
+# SPDX-License-Identifier: Apache-2.0
+p2pos_keys_dir: "~/p2pos-{{ p2pos_cluster | default('') }}"
+p2pos_ctl: p2posctl
+p2pos_package: ""
+p2pos_repository: ""
+p2pos_repository_key: ""
+p2pos_channel: stable
+p2pos_upgrade: false
+p2pos_listen: []
+p2pos_services: {}
+p2pos_removed_services: []
+p2pos_timeout: 300

@@ -1,0 +1,115 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Reads the state of p2pos on a server, and finds the version to install. It changes nothing."""
+import json
+import pathlib
+import shutil
+import socket
+import tempfile
+from typing import Any
+
+from ansible.module_utils.basic import AnsibleModule
+
+CONFIG = pathlib.Path("/etc/p2pos/config.json")
+
+
+def ask(module: AnsibleModule, *words: str) -> dict[str, Any]:
+    """Returns the result of a p2posctl command, which is empty if p2pos is not installed or does not run."""
+    if not shutil.which("p2posctl"):
+        return {}
+    code, out, _ = module.run_command(["p2posctl", "--json", *words])
+    return json.loads(out) if code == 0 else {}
+
+
+def is_supervised(module: AnsibleModule, service: str) -> bool:
+    return all(module.run_command(["systemctl", query, f"p2pos-service@{service}"])[0] == 0
+               for query in ("is-active", "is-enabled"))
+
+
+def read_node(module: AnsibleModule) -> dict[str, Any]:
+    try:
+        config = json.loads(CONFIG.read_bytes()) if CONFIG.exists() else {}
+    except (OSError, ValueError) as error:
+        module.fail_json(msg=f"cannot read {CONFIG}: {error}")
+    status = ask(module, "status")
+    node = status.get("node", {})
+    services = ask(module, "service", "list").get("services", [])
+    return {
+        "version": ask(module, "version").get("version", ""),
+        "cluster": config.get("cluster_id", "") if config.get("system_pubkey") else "",
+        "system_pubkey": config.get("system_pubkey") or "",
+        "name": node.get("name") or config.get("node", {}).get("name") or socket.gethostname(),
+        "peer_id": node.get("peer_id", ""),
+        "node_state": node.get("state", "stopped"),
+        "is_drained": bool(node.get("drained_at")),
+        "members": {member["peer_id"]: member["name"] or "" for member in status.get("members", [])},
+        "held": [s["service"] for s in services if s["holder"] == node.get("peer_id")],
+        "supervised": [s["service"] for s in services if is_supervised(module, s["service"])],
+    }
+
+
+def query_repository(module: AnsibleModule) -> str:
+    """Verifies the repository and returns its newest version, without touching the server's package lists."""
+    with tempfile.TemporaryDirectory() as directory:
+        top = pathlib.Path(directory)
+        top.chmod(0o755)  # apt downloads as its own user
+        (top / "lists/partial").mkdir(parents=True)
+        (top / "p2pos.sources").write_text(module.params["source"])
+        options = [f"-o{option}" for option in (
+            "Dir::Etc::SourceList=/dev/null", f"Dir::Etc::SourceParts={top}", f"Dir::State::Lists={top}/lists",
+            "Dir::State::status=/dev/null", f"Dir::Cache={top}", "APT::Update::Error-Mode=any")]
+        code, _, error = module.run_command(["apt-get", *options, "-qq", "update"])
+        if code != 0:
+            module.fail_json(msg=f"cannot use p2pos_repository with p2pos_repository_key: {error.strip()}")
+        rows = module.run_command(["apt-cache", *options, "madison", "p2pos"])[1]
+    if "|" not in rows:
+        module.fail_json(msg="p2pos_repository has no package for the architecture of this server")
+    return rows.split("|")[1].strip()
+
+
+def find_offered_version(module: AnsibleModule) -> str:
+    package = module.params["package"]
+    if not package and not module.params["source"]:
+        module.fail_json(msg="to install or upgrade p2pos, set p2pos_package or p2pos_repository")
+    if not shutil.which("apt-get"):
+        module.fail_json(msg="apt-get is missing: install p2pos with install.sh, and set no package or repository")
+    if not package:
+        return query_repository(module)
+    architecture = module.run_command(["dpkg", "--print-architecture"])[1].strip()
+    if package["architecture"] != architecture:
+        module.fail_json(msg=f"p2pos_package is for {package['architecture']}, but this server is {architecture}")
+    return package["version"]
+
+
+def is_upgrade(module: AnsibleModule, offered: str) -> bool:
+    code, installed, _ = module.run_command(["dpkg-query", "-W", "-f", "${Version}", "p2pos"], expand_user_and_vars=False)
+    if code != 0 or not installed:
+        module.fail_json(msg="p2pos_upgrade: p2pos was not installed from a package here; upgrade it with install.sh")
+    return module.run_command(["dpkg", "--compare-versions", offered, "gt", installed])[0] == 0
+
+
+def read_installation(module: AnsibleModule, is_installed: bool) -> dict[str, Any]:
+    source, file = module.params["source"].strip(), pathlib.Path(module.params["source_file"])
+    is_outdated = bool(source) and not (file.exists() and file.read_text().strip() == source)
+    offered = find_offered_version(module) if is_outdated or not is_installed or module.params["upgrade"] else ""
+    is_wanted = not is_installed or (module.params["upgrade"] and is_upgrade(module, offered))
+    return {
+        "is_source_outdated": is_outdated,
+        "new_version": offered if is_wanted else "",
+        "is_interrupted": pathlib.Path(module.params["drain_file"]).exists(),
+    }
+
+
+def main() -> None:
+    module = AnsibleModule(supports_check_mode=True, argument_spec={
+        "source": {"type": "str"}, "source_file": {"type": "path"}, "drain_file": {"type": "path"},
+        "package": {"type": "dict"}, "upgrade": {"type": "bool"}})
+    if not pathlib.Path("/run/systemd/system").is_dir():
+        module.fail_json(msg="systemd does not run on this server")
+    result = read_node(module)
+    if module.params["source_file"]:
+        result |= read_installation(module, bool(result["version"]))
+    module.exit_json(changed=False, **result)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,18 @@
+---
+# SPDX-License-Identifier: Apache-2.0
+argument_specs:
+  main:
+    short_description: Set up a p2pos cluster and its services
+    options:
+      p2pos_cluster: {type: str, required: true, description: The ID of the cluster.}
+      p2pos_keys_dir: {type: path, description: The directory of the cluster's keys on the control machine.}
+      p2pos_ctl: {type: str, description: The p2posctl of the control machine.}
+      p2pos_package: {type: path, description: A package file on the control machine.}
+      p2pos_repository: {type: str, description: The URL of an APT repository.}
+      p2pos_repository_key: {type: path, description: The repository's p2pos.asc on the control machine.}
+      p2pos_channel: {type: str, choices: [stable, develop], description: The suite of the repository.}
+      p2pos_upgrade: {type: bool, description: Upgrade servers that have an older version.}
+      p2pos_listen: {type: list, elements: str, description: The addresses on which a new node listens.}
+      p2pos_services: {type: dict, description: The service definitions by name.}
+      p2pos_removed_services: {type: list, elements: str, description: The services to remove.}
+      p2pos_timeout: {type: int, description: Seconds to wait for a drain or for a healthy node.}

@@ -1,0 +1,36 @@
+---
+# SPDX-License-Identifier: Apache-2.0
+- name: Check the variables
+  p2pos_settings:
+    names: "{{ query('ansible.builtin.varnames', '^p2pos_[^_]') }}"
+    cluster: "{{ p2pos_cluster }}"
+    keys_dir: "{{ p2pos_keys_dir }}"
+    ctl: "{{ p2pos_ctl }}"
+    package: "{{ p2pos_package }}"
+    repository: "{{ p2pos_repository }}"
+    repository_key: "{{ p2pos_repository_key }}"
+    listen: "{{ p2pos_listen }}"
+    services: "{{ p2pos_services }}"
+    removed_services: "{{ p2pos_removed_services }}"
+    timeout: "{{ p2pos_timeout }}"
+  register: p2pos__settings
+
+- name: Read the state of the server
+  p2pos_info:
+    source: "{{ p2pos__source }}"
+    source_file: "{{ p2pos__source_file }}"
+    drain_file: "{{ p2pos__drain_file }}"
+    package: "{{ p2pos__settings.package }}"
+    upgrade: "{{ p2pos_upgrade }}"
+  register: p2pos__server
+
+- name: Compare the servers with the inventory
+  p2pos_plan:
+  run_once: true # noqa: run-once[task]
+  register: p2pos__plan
+
+- name: Show the steps that check mode cannot try
+  ansible.builtin.debug:
+    msg: Would {{ p2pos__plan.steps[inventory_hostname] | join(', ') }}
+  changed_when: true
+  when: ansible_check_mode and p2pos__plan.steps[inventory_hostname] | length > 0

@@ -1,0 +1,36 @@
+---
+# SPDX-License-Identifier: Apache-2.0
+- name: Add the APT repository
+  ansible.builtin.template:
+    src: p2pos.sources.j2
+    dest: "{{ p2pos__source_file }}"
+    mode: "0644"
+  when: p2pos__server.is_source_outdated
+
+- name: Get the package
+  when: p2pos__server.new_version | length > 0 and not ansible_check_mode
+  block:
+    - name: Copy the package file
+      ansible.builtin.copy:
+        src: "{{ p2pos__settings.package.path }}"
+        dest: "{{ p2pos__package_file }}"
+        mode: "0644"
+      when: p2pos_package | length > 0
+
+    - name: Update the package lists
+      ansible.builtin.apt:
+        update_cache: true
+        lock_timeout: "{{ p2pos_timeout }}"
+
+    - name: Install the package on a new server
+      ansible.builtin.import_tasks: package.yml
+      when: not p2pos__server.version
+
+- name: Start a node that is set up
+  ansible.builtin.systemd:
+    name: p2posd
+    enabled: true
+    state: started
+  when:
+    - p2pos__server.cluster | length > 0
+    - p2pos__server.version | length > 0 or not ansible_check_mode

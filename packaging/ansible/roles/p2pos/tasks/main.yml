@@ -1,0 +1,34 @@
+---
+# SPDX-License-Identifier: Apache-2.0
+- name: Stop on all servers at the first failure
+  any_errors_fatal: true
+  block:
+    - name: Check the inventory and the servers
+      ansible.builtin.import_tasks: check.yml
+
+    - name: Install p2pos
+      ansible.builtin.import_tasks: install.yml
+
+    - name: Upgrade one server at a time
+      ansible.builtin.include_tasks: upgrade.yml
+      loop: "{{ p2pos__plan.upgrades }}"
+      loop_control:
+        loop_var: p2pos__turn
+      when: not ansible_check_mode
+
+    - name: Create the cluster
+      ansible.builtin.include_tasks: create.yml
+      when: p2pos__plan.is_new and not ansible_check_mode
+
+    - name: Add the new servers
+      ansible.builtin.include_tasks: join.yml
+      when: p2pos__plan.joiners | length > 0 and not ansible_check_mode
+
+    - name: Wait until the node is healthy
+      ansible.builtin.command: "{{ p2pos__ctl }} health --wait-for healthy"
+      changed_when: false
+
+    # In check mode, a server cannot try a definition before the steps above have been done.
+    - name: Deploy the services
+      ansible.builtin.import_tasks: services.yml
+      when: not ansible_check_mode or p2pos__plan.steps[inventory_hostname] | length == 0

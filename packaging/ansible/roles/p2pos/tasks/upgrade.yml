@@ -1,0 +1,40 @@
+---
+# SPDX-License-Identifier: Apache-2.0
+# Every server includes this file once per turn, which keeps the others waiting.
+- name: Take the turn of {{ p2pos__turn }}
+  when: inventory_hostname == p2pos__turn
+  any_errors_fatal: true
+  block:
+    - name: Read the size of the cluster
+      ansible.builtin.command: "{{ p2pos__ctl }} status --field cluster.members"
+      register: p2pos__size
+      changed_when: false
+      when: p2pos__server.cluster | length > 0
+
+    # One or two members have no quorum without this one, so the drain would never end.
+    - name: Drain the node
+      ansible.builtin.command: p2posctl node drain --wait --timeout {{ p2pos_timeout }}s
+      register: p2pos__drain
+      changed_when: not p2pos__server.is_drained
+      when: p2pos__size.stdout | default(0) | int > 2
+
+    - name: Record the drain for a run that resumes this one
+      ansible.builtin.file:
+        path: "{{ p2pos__drain_file }}"
+        state: touch
+        mode: "0644"
+      when: p2pos__drain is not skipped and not p2pos__server.is_drained
+
+    - name: Install the new version
+      ansible.builtin.import_tasks: package.yml
+      when: p2pos__server.new_version | length > 0
+
+    - name: Wait until the upgraded node is healthy
+      ansible.builtin.command: "{{ p2pos__ctl }} health --wait-for healthy"
+      changed_when: false
+      when: p2pos__size.stdout | default(0) | int > 0
+
+    - name: Undrain the node
+      ansible.builtin.shell:
+        cmd: "{{ p2pos__ctl }} node undrain && rm {{ p2pos__drain_file }}"
+        removes: "{{ p2pos__drain_file }}"
