@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The virtual IP and PostgreSQL scripts in packaging/examples, run under a lease on failing nodes."""
+"""The virtual IP and PostgreSQL scripts in packaging/compat, run under a lease on failing nodes."""
 import itertools
 import os
 import pathlib
@@ -15,7 +15,7 @@ import unittest
 from p2pos import P2POSCTL, PATIENCE, ROOT, Cluster, Net, Node, run, wait_until
 from test_lease import wait_settled
 
-EXAMPLES = pathlib.Path(ROOT) / "packaging" / "examples"
+EXAMPLES = pathlib.Path(ROOT) / "packaging" / "compat"
 ADDRESS = "10.98.7.7"
 POSTGRES = ("setpriv", "--reuid=postgres", "--regid=postgres", "--init-groups")
 PORTS = {"one": 55431, "two": 55432}

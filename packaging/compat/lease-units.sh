@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# p2pos-lease-units: starts and stops the units that are bound to p2pos-lease@NAME.target (docs/guides/lease-units.md).
+# p2pos-lease-units: starts and stops the units that are bound to p2pos-lease@NAME.target (packaging/compat/README.md).
 #
 #   [--patient] TARGET P2POSCTL LEASE   the command of `lease run`: keeps TARGET active until SIGTERM
 #   --backup TARGET                     its child: kills the units if the parent dies

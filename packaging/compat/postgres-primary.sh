@@ -1,7 +1,7 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 # postgres-primary.sh DATADIR: runs the PostgreSQL server of DATADIR as the primary for as long as the script runs.
-# Run it under a lease on the primary first, then on each streaming standby (docs/guides/lease-examples.md):
+# Run it under a lease on the primary first, then on each streaming standby (packaging/compat/README.md):
 #
 #   sudo p2posctl lease run pg -- setpriv --reuid=postgres --regid=postgres --init-groups \
 #     postgres-primary.sh /var/lib/postgresql/15/main

@@ -1,7 +1,7 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 # moving-address.sh ADDRESS/PREFIX INTERFACE: holds a virtual IP (IPv4 or IPv6) for as long as the script runs.
-# Run it under a lease on every server that may have the address (docs/guides/lease-examples.md):
+# Run it under a lease on every server that may have the address (packaging/compat/README.md):
 #
 #   p2posctl lease run vip -- moving-address.sh 192.0.2.10/24 eth0
 #
