@@ -41,8 +41,8 @@ LOG=/var/log/p2posd.log
 LOCK=/run/p2pos-install.lock
 NGTCP2_MIN=1.11 # as the Makefile says
 BUILD_PACKAGES="gcc make pkg-config libc6-dev libuv1-dev libsodium-dev libsqlite3-dev libc-ares-dev libminiupnpc-dev
-  libjansson-dev libgnutls28-dev libngtcp2-dev libngtcp2-crypto-gnutls-dev libsmartcols-dev
-  libmnl-dev libnftnl-dev libsystemd-dev uthash-dev scdoc zlib1g-dev"
+  libjansson-dev libgnutls28-dev libngtcp2-dev libngtcp2-crypto-gnutls-dev libsmartcols-dev libpq-dev
+  libmnl-dev libnftnl-dev libsystemd-dev libunistring-dev uthash-dev scdoc zlib1g-dev"
 
 HERE=
 SOURCE=    # checkout, archive (of sources), tarball (of programs) or deb
@@ -222,6 +222,7 @@ read_join() {
 # ---- what is here
 
 has_systemd() { [ -d /run/systemd/system ]; }
+has_program() { command -v "$1" >/dev/null 2>&1; }
 
 # The version of an installed package, or nothing.
 installed_version() {
@@ -232,12 +233,49 @@ installed_version() {
 
 missing_of() { # packages
   for package in "$@"; do
-    version=$(installed_version "$package")
-    case $package in
-      libngtcp2*-dev) [ -n "$version" ] && dpkg --compare-versions "$version" ge "$NGTCP2_MIN~" || printf ' %s' "$package" ;;
-      *) [ -n "$version" ] || printf ' %s' "$package" ;;
-    esac
+    need=$(requirement_of "$package")
+    case $need in
+      'program '*) has_program "${need#* }" ;;
+      'header '*) echo "#include <${need#* }>" | gcc -E - ;;
+      'library '*) pkg-config --exists "${need#* }" ;;
+      *) [ -n "$(installed_version "$package")" ] ;;
+    esac >/dev/null 2>&1 || printf ' %s' "$package"
   done
+}
+
+# What the build needs from a Debian package. Any other source of it will do. Libraries have their pkg-config names.
+requirement_of() { # package
+  case $1 in
+    gcc | make | pkg-config | scdoc) echo "program $1" ;;
+    xz-utils) echo "program xz" ;;
+    libc6-dev) echo "header gnu/libc-version.h" ;;
+    libunistring-dev) echo "header unicase.h" ;;
+    uthash-dev) echo "header uthash.h" ;;
+    libuv1-dev) echo "library libuv" ;;
+    libc-ares-dev) echo "library libcares" ;;
+    libgnutls28-dev) echo "library gnutls" ;;
+    zlib1g-dev) echo "library zlib" ;;
+    libngtcp2*-dev) echo "library ${1%-dev} >= $NGTCP2_MIN" | tr - _ ;;
+    libsodium-dev | libmnl-dev | libnftnl-dev | libpq-dev | libsystemd-dev) echo "library ${1%-dev}" ;;
+    libsqlite3-dev | libminiupnpc-dev | libjansson-dev | libsmartcols-dev) echo "${1%-dev}" | sed 's/^lib/library /' ;;
+    *) echo "package $1" ;;
+  esac
+}
+
+# The build works without scdoc, and leaves out the manual pages.
+describe_missing() { # packages
+  for package in $(missing_of "$@"); do
+    [ "$package" = scdoc ] || printf ', %s' "$(requirement_of "$package")"
+  done | cut -c 3-
+}
+
+check_programs() {
+  lacks=
+  for program in cmp find flock getent groupadd useradd ${OFFLINE:+gzip ldd sha256sum tar} \
+    $(has_systemd || [ "$START" = no ] || echo setpriv setsid); do
+    has_program "$program" || lacks="$lacks $program"
+  done
+  [ -z "$lacks" ] || die 69 "programs are missing from PATH:$lacks"
 }
 
 # Where an installed unit has its programs: whose they are, one of both must go before the other comes.
@@ -319,7 +357,8 @@ sources_in() { # directory
 find_material() {
   if [ -n "$OFFLINE" ]; then
     here=$(architecture)
-    if [ "$METHOD" != tarball ] && [ "$PREFIX_GIVEN" = no ]; then
+    [ "$METHOD" != deb ] || has_program apt-get || die 69 "--method deb needs apt-get, which is missing"
+    if [ "$METHOD" != tarball ] && [ "$PREFIX_GIVEN" = no ] && has_program apt-get; then
       try_material deb "$(newest "$OFFLINE"/p2pos_*_"$here".deb)"
     fi
     if [ "$METHOD" != deb ]; then
@@ -398,8 +437,11 @@ install_from_directory() { # packages
 
 install_packages() { # packages
   STEP="installing packages"
-  command -v apt-get >/dev/null 2>&1 ||
-    die 69 "apt-get not found (Debian 12 or later is required); on other systems, use --offline DIR with a tarball, or install the libraries listed in CONTRIBUTING.md and run 'make install'"
+  if ! has_program apt-get; then
+    lacks=$(describe_missing "$@")
+    [ -z "$lacks" ] || die 69 "missing: $lacks; install them, with their development files, and run install.sh again"
+    return
+  fi
   missing=$(missing_of "$@")
   [ -n "$missing" ] || return 0
   if [ -n "$OFFLINE" ]; then
@@ -410,7 +452,8 @@ install_packages() { # packages
   dry=
   [ "$DRY_RUN" = no ] || dry=--dry-run
   # shellcheck disable=SC2086 # lists of words
-  packaging/apt-packages.sh $dry "$@" </dev/null || die 69 "could not install the required packages (see above)"
+  packaging/apt-packages.sh $dry $missing </dev/null ||
+    die 69 "could not install the required packages (see above); missing: $(describe_missing $missing)"
   CHANGED=yes
 }
 
@@ -446,12 +489,13 @@ stage_tarball() {
   tar -xzf "$MATERIAL" -C "$TMP/stage$PREFIX" --no-same-owner || die 65 "$MATERIAL is not a valid binary archive"
   find "$TMP/stage$PREFIX/lib/systemd" -type f -exec sed -i "s|/usr/local/|$PREFIX/|g" {} +
   depends=$TMP/stage$PREFIX/share/doc/p2pos/depends
-  if [ -f "$depends" ] && command -v apt-get >/dev/null 2>&1; then
+  if [ -f "$depends" ] && has_program apt-get; then
     # shellcheck disable=SC2046 # a list of words
     install_packages $(cat "$depends")
   fi
-  lacks=$(find "$TMP/stage$PREFIX/bin" "$TMP/stage$PREFIX/libexec" -type f -exec ldd {} + 2>/dev/null |
-    sed -n 's/^[[:space:]]*\([^ ]*\) => not found/\1/p' | sort -u | tr '\n' ' ')
+  lacks=$(find "$TMP/stage$PREFIX/bin" "$TMP/stage$PREFIX/libexec" -type f -exec env LC_ALL=C ldd {} + 2>&1 |
+    sed -n 's/^[[:space:]]*\([^ ]*\) => not found/\1/p; s|.*/\([^/]*\): version .\(.*\). not found.*|\1(\2)|p' |
+    sort -u | tr '\n' ' ')
   [ "$DRY_RUN" = yes ] || [ -z "$lacks" ] || die 69 "libraries are missing: $lacks"
 }
 
@@ -463,6 +507,12 @@ move_system_files() {
     mkdir -p "$TMP/stage/usr/local/lib"
     mv "$TMP/stage$PREFIX/lib/$dir" "$TMP/stage/usr/local/lib/"
   done
+}
+
+# needrestart reads only /etc. The file is also placed if needrestart is missing, because it may be installed later.
+stage_needrestart() {
+  rules=$TMP/stage$PREFIX/share/p2pos/needrestart.conf
+  [ ! -f "$rules" ] || install -D -m 0644 "$rules" "$TMP/stage/etc/needrestart/conf.d/p2pos.conf"
 }
 
 # Puts one file in its place, whole or not at all.
@@ -540,6 +590,7 @@ install_programs() {
     tarball) stage_tarball ;;
   esac
   move_system_files
+  stage_needrestart
   copy_files
   [ -z "${SYSCTL:-}" ] || apply_sysctl "$SYSCTL"
 }
@@ -563,6 +614,10 @@ prepare_user() {
   fi
   if ! getent passwd p2pos >/dev/null; then
     run useradd --system --gid p2pos --home-dir "$STATE" --no-create-home --shell /usr/sbin/nologin p2pos
+    CHANGED=yes
+  fi
+  if ! getent passwd p2pos-check >/dev/null; then
+    run useradd --system --user-group --home-dir /nonexistent --no-create-home --shell /usr/sbin/nologin p2pos-check
     CHANGED=yes
   fi
   make_dir root "$(dirname "$CONFIG")"
@@ -668,6 +723,13 @@ start_daemon() {
   fi
 }
 
+# The updater relies on this step too. An older version, as after a rollback, has no such program.
+restart_standbys() {
+  STEP="restarting the supervisors of standbys"
+  program=$PREFIX/libexec/p2pos/p2pos-restart-standbys
+  [ "$RESTART" = no ] || [ ! -x "$program" ] || run "$program" || say "a supervisor did not start: see 'p2posctl doctor'"
+}
+
 show_status() {
   STEP="waiting for the daemon"
   [ "$START" = yes ] || return 0
@@ -722,6 +784,9 @@ stop_daemon() {
     for dropin in /etc/systemd/system/*.d/p2pos-*@????????.conf /run/systemd/system/*.d/p2pos-*@????????.conf; do
       [ ! -f "$dropin" ] || run rm -f "$dropin"
     done
+    for dropin in /etc/systemd/system/p2pos-service@*.d/50-sandbox.conf; do
+      [ "$PURGE" = no ] || [ ! -f "$dropin" ] || run rm -f "$dropin"
+    done
   elif [ -x "$PREFIX/bin/p2posctl" ] && is_answering; then
     stop_in_background
   fi
@@ -760,13 +825,13 @@ remove_programs() {
 purge() {
   STEP="removing data"
   id=$(cluster_here)
-  for path in "$(dirname "$CONFIG")" "$STATE" "$STATE-update" "$CACHE" "$RUN" "$RUN-readers" "$LOG" /etc/apt/preferences.d/p2pos-backports \
+  for path in "$(dirname "$CONFIG")" "$STATE" "$STATE-update" "$STATE-notify" "$CACHE" "$RUN" "$RUN-readers" "$LOG" /etc/apt/preferences.d/p2pos-backports \
     /etc/apt/sources.list.d/p2pos-backports.list /etc/apt/sources.list.d/p2pos-backports.sources; do
     [ -e "$path" ] || continue
     run rm -rf "$path"
     CHANGED=yes
   done
-  for user in p2pos p2pos-update; do
+  for user in p2pos p2pos-check p2pos-update; do
     getent passwd "$user" >/dev/null || continue
     run userdel "$user"
     CHANGED=yes
@@ -831,6 +896,7 @@ main() {
     lock
     uninstall
   else
+    [ "$(id -u)" -ne 0 ] || check_programs # the PATH of other users lacks sbin
     find_material
     check_machine
     lock
@@ -838,6 +904,7 @@ main() {
     prepare_user
     make_identity
     start_daemon
+    restart_standbys
     show_status
     show_path
   fi

@@ -187,9 +187,8 @@ TEXT
 
 enable_backports() {
   code=$(os_release VERSION_CODENAME)
-  if [ "$(os_release ID)" != debian ] || [ -z "$code" ]; then
-    die 1 "ngtcp2 >= $NGTCP2_MIN is not available from the configured apt sources, and backports can be enabled automatically only on Debian"
-  fi
+  [ -n "$code" ] ||
+    die 1 "the apt sources lack ngtcp2 >= $NGTCP2_MIN, and /etc/os-release has no VERSION_CODENAME to find backports by"
   preferences=$ROOT/etc/apt/preferences.d/p2pos-backports
   source=
   if [ -n "$(ls "$ROOT"/etc/apt/sources.list.d/p2pos-backports.* 2>/dev/null)" ]; then

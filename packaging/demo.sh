@@ -42,6 +42,12 @@ show() { # node, arguments
   ctl "$@"
 }
 
+# In a pipe, `status` does not list the services.
+show_status() { # node
+  show "$1" status
+  [ -t 1 ] || show "$1" service list
+}
+
 wait_for() { # what, command
   what=$1 deadline=$(($(date +%s) + PATIENCE))
   shift
@@ -159,7 +165,7 @@ main() {
   say "Starting three nodes on 127.0.0.1, with the service 'app' and a term of $LEASE_TERM"
   form_cluster
   start_service
-  show web1 status
+  show_status web1
   let_read 3
 
   old=$(get_holder)
@@ -173,7 +179,7 @@ main() {
   wait_for "$new to report the service" has_value "$new" services.0.state running rpc call service.list
   wait_for "$new to declare $old offline" has_value "$new" cluster.online 2 status
   say "The cluster reports what happened, and that no further server may fail"
-  show "$new" status
+  show_status "$new"
   let_read 2
 
   has_no_overlap || fail "the service ran on two nodes at once"

@@ -5,7 +5,7 @@
 # p2pos-update, the checksums, and a manifest signed with the keys.
 #
 # TRUST is the trust file for servers that install this release, with a line `url https://…` and lines `key PUBLIC-KEY`.
-# It may be "".
+# It may be "". With APT_KEY in the environment, DIR also becomes an APT repository that is signed with this gpg key.
 #
 # Each architecture is compiled once, by build-deb.sh, and all its packages contain the same programs. Timestamps are
 # taken from the version, so the same tarball gives the same bytes.
@@ -32,10 +32,12 @@ SOURCE_DATE_EPOCH=$(date -u -d "$time" +%s) || die "'$version' is not a valid ve
 export SOURCE_DATE_EPOCH
 export DEB_BUILD_OPTIONS="${DEB_BUILD_OPTIONS-nocheck}"
 "$here/apt-packages.sh" rpm xz-utils
+[ -z "${APT_KEY:-}" ] || gpg --list-secret-keys -- "$APT_KEY" >/dev/null ||
+  die "APT_KEY: gpg has no secret key '$APT_KEY'; GNUPGHOME selects another keyring"
 tmp=$(mktemp -d)
 trap 'rm -rf "$tmp"' EXIT
 
-# Extracts a Debian package, with all its files below usr.
+# Extracts a Debian package, and moves its lib below usr.
 unpack() { # package, tree
   rm -rf "$2"
   dpkg-deb -x "$1" "$2"
@@ -94,4 +96,9 @@ for architecture in $architectures; do
 done
 "$here/manifest.sh" "$out" "$@"
 (cd "$out" && sha256sum -- * >"$tmp/sums" && cp "$tmp/sums" SHA256SUMS)
+if [ -n "${APT_KEY:-}" ]; then
+  "$here/apt-repository.sh" "$out" "$APT_KEY"
+else
+  say "APT_KEY is not set; to add the APT repository: packaging/apt-repository.sh $out KEY"
+fi
 ls -l "$out"

@@ -194,7 +194,7 @@ abort_trial() {
 archive_previous() {
   rm -rf "$STATE/before.new"
   mkdir "$STATE/before.new"
-  { grep -v -e '/$' -e "^$PREFIX/share/p2pos/installed\$" "$PREFIX/share/p2pos/installed" && echo "$TRUST"; } | sort -u |
+  { grep -v -e '/$' -e '^/etc/' -e "^$PREFIX/share/p2pos/installed\$" "$PREFIX/share/p2pos/installed" && echo "$TRUST"; } | sort -u |
     tar -czPf "$STATE/before.new/p2pos-$(installed)-$SYSTEM.tar.gz" --transform "s|^$PREFIX/||S;s|^/usr/local/||S" -T -
   rm -rf "$STATE/before"
   mv "$STATE/before.new" "$STATE/before"

@@ -31,4 +31,4 @@ _/usr/share/p2pos/config.schema.json_
 
 # SEE ALSO
 
-*p2posd*(8), *p2posctl*(8)
+*p2pos*(7), *p2posd*(8), *p2posctl*(8)

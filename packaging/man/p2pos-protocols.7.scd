@@ -53,6 +53,9 @@ and so is the response. The message formats are in _docs/internals/p2pos.md_ in 
 */p2pos/lease-forward/1.0.0*
 	Forwards lease requests between members that have no direct connection.
 
+*/p2pos/lease-channel/1.0.0*
+	Carries many lease, forwarding and value requests over one long-lived stream.
+
 */p2pos/services/1.0.0*
 	Replicates the state of services to all members.
 
@@ -80,6 +83,9 @@ and so is the response. The message formats are in _docs/internals/p2pos.md_ in 
 */p2pos/message-summary/1.0.0*
 	Reports the state of messages to their sender.
 
+*/p2pos/contact/1.0.0*
+	Asks to become a contact. Any peer may use it, but only after *p2posctl contact invite*.
+
 # LIBP2P PROTOCOLS
 
 */multistream/1.0.0*, */noise*, */tls/1.0.0*, */yamux/1.0.0*, */ipfs/id/1.0.0*, */ipfs/id/push/1.0.0* and
@@ -102,4 +108,4 @@ acknowledged, unless the system key signs a reset.
 
 # SEE ALSO
 
-*p2posd*(8), *p2posctl*(8), *p2pos-rpc*(7)
+*p2pos*(7), *p2posd*(8), *p2posctl*(8), *p2pos-rpc*(7)

@@ -40,4 +40,4 @@ with the fields id, num, total, stage and message.
 
 # SEE ALSO
 
-*p2posd*(8), *p2posctl*(8)
+*p2pos*(7), *p2posd*(8), *p2posctl*(8)

@@ -85,4 +85,4 @@ _NO\_COLOR_
 
 # SEE ALSO
 
-*p2posd*(8), *p2pos-config*(5), *p2pos-rpc*(7), *p2pos-protocols*(7)
+*p2pos*(7), *p2posd*(8), *p2pos-config*(5), *p2pos-rpc*(7), *p2pos-protocols*(7)

@@ -92,4 +92,4 @@ unless _metrics.expose_ is true. A Grafana dashboard and alert rules are install
 
 # SEE ALSO
 
-*p2posctl*(8), *p2pos-config*(5), *p2pos-rpc*(7), *p2pos-protocols*(7)
+*p2pos*(7), *p2posctl*(8), *p2pos-config*(5), *p2pos-rpc*(7), *p2pos-protocols*(7)

@@ -21,6 +21,7 @@ cp -a %{tree}/. %{buildroot}
 %pre
 getent group p2pos >/dev/null || groupadd --system p2pos
 getent passwd p2pos >/dev/null || useradd --system --gid p2pos --home-dir /var/lib/p2pos --no-create-home --shell /sbin/nologin p2pos
+getent passwd p2pos-check >/dev/null || useradd --system --user-group --home-dir / --no-create-home --shell /sbin/nologin p2pos-check
 
 %post
 [ ! -d /run/systemd/system ] || { systemd-tmpfiles --create p2pos.conf; systemctl daemon-reload; }
@@ -31,10 +32,14 @@ getent passwd p2pos >/dev/null || useradd --system --gid p2pos --home-dir /var/l
 [ "$1" -gt 0 ] || systemctl stop 'p2pos-service@*.service' >/dev/null 2>&1 || :
 # These drop-ins would keep the units of a service from ever starting again.
 [ "$1" -gt 0 ] || rm -f /etc/systemd/system/*.d/p2pos-*@????????.conf /run/systemd/system/*.d/p2pos-*@????????.conf
-[ "$1" -gt 0 ] || systemctl disable --now p2posd.service p2pos-state.service p2pos-web.service >/dev/null 2>&1 || :
+[ "$1" -gt 0 ] || systemctl disable --now p2posd.service p2pos-state.service p2pos-web.service p2pos-shell.service >/dev/null 2>&1 || :
 
 %postun
 [ "$1" -eq 0 ] || [ ! -d /run/systemd/system ] || systemctl try-restart p2posd.service || :
 
+%posttrans
+/usr/libexec/p2pos/p2pos-restart-standbys || :
+
 %files
 /usr/*
+%config(noreplace) /etc/needrestart/conf.d/p2pos.conf

@@ -46,11 +46,12 @@ join_string() {
   says "Web Admin bundle (a secret):"
 }
 
-@test "the web UI, the examples and handlers.d are installed" {
+@test "the web UI, the examples, the rules for needrestart and handlers.d are installed" {
   offline --init demo
   holds "the committed page" test "$(shell 'cd /usr/local/share/p2pos/web && sha256sum index.html')" = \
     "$(cat "$BATS_TEST_DIRNAME/../../web/index.html.sha256")"
   holds "an example" inside test -x /usr/local/share/doc/p2pos/examples/handlers/disk.sh
+  holds "the rules for needrestart" inside grep -q override_rc /etc/needrestart/conf.d/p2pos.conf
   holds "handlers.d, for root alone" test "$(inside stat -c %U:%a /etc/p2pos/handlers.d)" = root:755
 }
 
@@ -348,5 +349,5 @@ TEXT
   run offline
   says "starting p2posd.service"
   holds "in order" diff <(printf '%s\n' "daemon-reload" "enable --quiet p2posd.service" "restart p2posd.service" "try-restart p2pos-state.service") \
-    <(inside grep -vE '^is-' /tmp/systemctl)
+    <(inside grep -vE '^(is-|list-units)' /tmp/systemctl)
 }

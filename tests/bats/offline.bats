@@ -32,6 +32,11 @@ make_p2pos_deb() { # version
     printf "Package: p2pos\nVersion: %s\nArchitecture: %s\nMaintainer: none <none@example.org>\nDescription: none\n" "$1" "$(dpkg --print-architecture)" >/tmp/d/DEBIAN/control
     dpkg-deb --root-owner-group -b /tmp/d "/mnt/p2pos_$1_$(dpkg --print-architecture).deb" >/dev/null; rm -r /tmp/d' "$1"
 }
+replace_programs_by_sources() {
+  shell 'mkdir -p /tmp/s/p2pos/programs && tar -xzf /mnt/p2pos-*.tar.gz -C /tmp/s/p2pos/programs && rm /mnt/p2pos-*.tar.gz
+    printf "%s\n" "all:" "install:" "	mkdir -p \$(DESTDIR)\$(PREFIX) && cp -a programs/. \$(DESTDIR)\$(PREFIX)" >/tmp/s/p2pos/Makefile
+    tar -C /tmp/s -cJf /mnt/p2pos-20261121-0000.tar.xz p2pos'
+}
 apt_state() { traces | awk '/ \/(var\/lib\/apt\/lists|etc\/apt)/'; }
 has_package() { [ "$(inside dpkg-query -W -f '${db:Status-Status} ${Version}' "$1" 2>/dev/null)" = "installed $2" ]; }
 
@@ -70,10 +75,11 @@ has_package() { [ "$(inside dpkg-query -W -f '${db:Status-Status} ${Version}' "$
   stub ldd <<'TEXT'
 #!/bin/sh
 echo "	libwanted.so.9 => not found"
+echo "p2posd: /lib/libc.so.6: version \`GLIBC_2.99' not found (required by p2posd)" >&2
 TEXT
   run offline
   exits 69
-  says "libraries are missing: libwanted.so.9"
+  says "libraries are missing: libc.so.6(GLIBC_2.99) libwanted.so.9"
   holds "no program yet" inside test ! -e /usr/local/bin/p2posd
 }
 
@@ -110,7 +116,7 @@ TEXT
 }
 
 @test "of several versions it takes the newest, or the one that is wanted" {
-  shell 'for version in 20240101-0000 20990101-0000; do cp /mnt/p2pos-2*-dev-linux-*.tar.gz "/mnt/p2pos-$version-linux-$(dpkg --print-architecture).tar.gz"; done'
+  shell 'built=$(ls /mnt/p2pos-*.tar.gz); for version in 20240101-0000 20990101-0000; do cp "$built" "/mnt/p2pos-$version-linux-$(dpkg --print-architecture).tar.gz"; done'
   sums
   run offline --dry-run
   says "installing p2pos 20990101-0000 from"
@@ -159,14 +165,31 @@ TEXT
 }
 
 @test "sources are built where no programs are" {
-  shell 'mkdir -p /tmp/s/p2pos/programs && tar -xzf /mnt/p2pos-*.tar.gz -C /tmp/s/p2pos/programs && rm /mnt/p2pos-*.tar.gz
-    printf "%s\n" "all:" "install:" "	mkdir -p \$(DESTDIR)\$(PREFIX) && cp -a programs/. \$(DESTDIR)\$(PREFIX)" >/tmp/s/p2pos/Makefile
-    tar -C /tmp/s -cJf /mnt/p2pos-20261121-0000.tar.xz p2pos'
+  replace_programs_by_sources
   sums
   run --separate-stderr offline --init demo --json
   exits 0
   holds "by sources" test "$(result method)" = archive
   holds "healthy" test "$(result state)" = healthy
+}
+
+@test "without apt, it names exactly what is missing, and builds once that is there" {
+  replace_programs_by_sources
+  shell 'touch "/mnt/p2pos_1_$(dpkg --print-architecture).deb"; rm /usr/bin/{apt-get,dpkg,dpkg-deb,dpkg-query}
+    mv /usr/sbin/useradd /usr/include/uthash.h "$(pkg-config --variable pcfiledir libnftnl)/libnftnl.pc" /tmp'
+  sums
+  before=$(traces)
+  run offline
+  exits 69
+  says "programs are missing from PATH: useradd"
+  inside mv /tmp/useradd /usr/sbin
+  run offline
+  exits 69
+  says "missing: library libnftnl, header uthash.h; install them"
+  holds "nothing is there" diff <(grep -v ' /run$' <<<"$before") <(traces | grep -v ' /run$')
+  run inside env PKG_CONFIG_PATH=/tmp CPATH=/tmp /mnt/install.sh --offline /mnt --init demo
+  exits 0
+  says "healthy  (1 of 1 members online"
 }
 
 @test "through a pipe it needs no file of its own, and a cut download does nothing" {

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The demo: it shows a failover, and leaves nothing behind, also when it is interrupted."""
 import contextlib
+import itertools
 import os
 import pathlib
 import shutil
@@ -10,7 +11,7 @@ import tempfile
 import unittest
 import xml.etree.ElementTree as ET
 
-from p2pos import BUILD, PATIENCE, ROOT, run, wait_until
+from p2pos import BUILD, PATIENCE, PROGRAMS, ROOT, run, wait_until
 
 DEMO = ROOT / "packaging/demo.sh"
 
@@ -45,7 +46,7 @@ class Demo(unittest.TestCase):
                              r".*\n\1 OFFLINE .*the service never ran on two nodes at once")
 
     def test_ctrl_c_cleans_up_and_no_root_is_needed(self) -> None:
-        for path in (DEMO, BUILD / "p2posd", BUILD / "p2posctl"):
+        for path in (DEMO, *PROGRAMS):
             shutil.copy(path, self.dir)
         self.dir.chmod(0o755)
         self.tmp.chmod(0o777)
@@ -53,7 +54,8 @@ class Demo(unittest.TestCase):
         with subprocess.Popen([*user, str(self.dir / "demo.sh"), str(self.dir)], env=os.environ | self.env, cwd=self.dir,
                               stdout=subprocess.PIPE, text=True, start_new_session=True) as demo:
             assert demo.stdout
-            self.assertTrue(any(line.startswith("Killing") for line in demo.stdout))
+            before = "".join(itertools.takewhile(lambda line: not line.startswith("Killing"), demo.stdout))
+            self.assertRegex(before, r"\napp +running .*web\d")  # the service is shown in a pipe too
             self.assertGreater(len(self.list_processes()), 4)
             os.killpg(demo.pid, signal.SIGINT)
             self.assertEqual(demo.wait(PATIENCE * 2), 130)

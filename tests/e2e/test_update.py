@@ -21,7 +21,7 @@ from typing import Self
 
 import advice
 from certificates import Authority
-from p2pos import P2POSCTL, P2POSD, PATIENCE, ROOT, Answer, Failed, run, wait_until
+from p2pos import LONG, P2POSCTL, P2POSD, PATIENCE, ROOT, Answer, Failed, run, wait_until
 
 SYSTEM = "linux-" + {"x86_64": "amd64", "aarch64": "arm64"}.get(platform.machine(), platform.machine())
 CURRENT = run([P2POSD, "--version"]).out.split()[1]
@@ -176,8 +176,8 @@ class Machine:
         return json.loads(self.do("p2posctl --json update status"))  # type: ignore[no-any-return]
 
 
-class Site:
-    """The publisher: creates three trusted keys and an untrusted one, and signs manifests."""
+class Publisher:
+    """Creates three trusted keys and an untrusted one, and signs manifests."""
 
     def __init__(self, directory: pathlib.Path) -> None:
         self.dir = directory
@@ -204,16 +204,16 @@ class Updates(unittest.TestCase):
     def setUpClass(cls) -> None:
         cls.dir = pathlib.Path(tempfile.mkdtemp(prefix="p2pos-release-"))
         cls.addClassCleanup(shutil.rmtree, cls.dir)
-        cls.site = Site(cls.dir)
+        cls.publisher = Publisher(cls.dir)
         cls.material = cls.dir / "material"
         cls.material.mkdir()
         authority = Authority(cls.dir)
         authority.sign(cls.material / "site.pem", cls.material / "site.key")
         for file in (authority.path, ROOT / "install.sh", ROOT / "tests/e2e/release_site.py"):
             shutil.copy(file, cls.material)
-        release(CURRENT, cls.material, cls.site.trust)
-        cls.new = release(NEW, cls.material, cls.site.trust)
-        cls.newer = release(NEWER, cls.material, cls.site.trust)
+        release(CURRENT, cls.material, cls.publisher.trust)
+        cls.new = release(NEW, cls.material, cls.publisher.trust)
+        cls.newer = release(NEWER, cls.material, cls.publisher.trust)
         sums = run(["sh", "-c", f"cd {cls.material} && sha256sum *"]).out
         (cls.material / "SHA256SUMS").write_text(sums)
 
@@ -234,7 +234,7 @@ class Updates(unittest.TestCase):
     @advice.runs("check the update state: p2posctl update status")
     def test_the_update_and_its_rollback_work(self) -> None:
         m = self.machine
-        self.publish(self.site.manifest(self.new, NEW))
+        self.publish(self.publisher.manifest(self.new, NEW))
         key = m.do("sha256sum /var/lib/p2pos/node.key")
         self.assertEqual(m.update("check").code, 0)
         self.assertEqual(m.status()["available"], NEW)
@@ -271,7 +271,7 @@ class Updates(unittest.TestCase):
         ids = " ".join(m.do(f"p2posctl --wait=60s --socket /root/n{n}/p2posd.sock --field peer_id node id").strip() for n in (2, 3))
         m.do(f"p2posctl member add {ids} --admin-key @/root/p2pos-demo/admin.key --force --yes")
         wait_until("three are there", lambda: m.do("p2posctl can restart || true").startswith("yes"))
-        self.publish(self.site.manifest(self.new, NEW))
+        self.publish(self.publisher.manifest(self.new, NEW))
 
         def refused(why: str) -> None:
             answer = m.update("apply")
@@ -293,7 +293,7 @@ class Updates(unittest.TestCase):
         self.assertEqual(m.do("p2posctl lease show restart --field holder || true").strip(), "", "others may go now")
 
     def test_untrusted_or_broken_releases_change_nothing(self) -> None:
-        m, site = self.machine, self.site
+        m, site = self.machine, self.publisher
         pid = m.do("cat /run/service/main")
 
         def refused(code: int, word: str, how: str = "", name: str = f"p2pos-{CHANNEL}.manifest") -> None:
@@ -345,8 +345,8 @@ class Updates(unittest.TestCase):
         spoil = "cd /var/lib/p2pos; [ -e p2pos.db.v9 ] || cp p2pos.db p2pos.db.v9; printf 'no database' >p2pos.db; "
         for version, how in ((NEW, "exit 1"), (NEWER, "exec sleep 1000")):
             with self.subTest(how), tempfile.TemporaryDirectory() as to:
-                file = release(version, pathlib.Path(to), self.site.trust, spoil + how)
-                self.publish(self.site.manifest(file, version))
+                file = release(version, pathlib.Path(to), self.publisher.trust, spoil + how)
+                self.publish(self.publisher.manifest(file, version))
                 subprocess.run(m.argv(f"cat >/mnt/{file.name}"), input=file.read_bytes(), check=True)
                 answer = m.type("PROBATION=3 p2posctl update apply --force")
                 self.assertEqual((answer.code, "did not come up" in answer.err), (1, True), answer.err)
@@ -358,14 +358,15 @@ class Updates(unittest.TestCase):
 
     def test_a_power_cut_at_any_step_leaves_a_working_node_that_can_update(self) -> None:
         m = self.machine
-        for name, what in (("tar", "-xzf"), ("mv", "trying"), ("mv", "/run/systemd/system"), ("tar", "-czPf"), ("mv", "installing"),
-                           ("mv", "/bin/p2posd"), ("mv", "share/p2pos/version"), ("rm", "trying"), ("rm", "p2pos-next")):
+        steps = (("tar", "-xzf"), ("mv", "trying"), ("mv", "/run/systemd/system"), ("tar", "-czPf"), ("mv", "installing"),
+                 ("mv", "/bin/p2posd"), ("mv", "share/p2pos/version"), ("rm", "trying"), ("rm", "p2pos-next"))
+        for name, what in steps if LONG else steps[2::3]:  # the trial, the installation and the clean-up
             with self.subTest(f"{name} {what}"):
                 here, there, file = (CURRENT, NEW, self.new) if m.running == CURRENT else (NEW, NEWER, self.newer)
                 if m.running == NEWER:
                     m.do(f"/mnt/install.sh --offline /mnt --version {CURRENT} --no-start; rm -rf /var/lib/p2pos-update; systemctl restart p2posd")
                     here, there, file = CURRENT, NEW, self.new
-                self.publish(self.site.manifest(file, there))
+                self.publish(self.publisher.manifest(file, there))
                 m.write(f"/usr/local/stubs/{name}", CUT.format(name=name, what=what))
                 self.assertNotEqual(m.update("apply --force").code, 0)
                 m.do(f"rm /usr/local/stubs/{name}; systemctl stop p2posd; rm -rf /run/systemd/system/*; systemctl start p2posd")
