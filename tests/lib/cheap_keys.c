@@ -11,10 +11,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* These names are required by the linker's --wrap option. */
-int __real_crypto_sign_detached(unsigned char *sig, unsigned long long *len, const unsigned char *m,
+/* These names are required by the linker's --wrap option. The first two are weak, so that unit tests can link the
+ * simulator without that option; they get real signatures. */
+__attribute__((weak)) int __real_crypto_sign_detached(unsigned char *sig, unsigned long long *len, const unsigned char *m,
 	unsigned long long m_len, const unsigned char *secret);
-int __real_crypto_sign_verify_detached(
+__attribute__((weak)) int __real_crypto_sign_verify_detached(
 	const unsigned char *sig, const unsigned char *m, unsigned long long m_len, const unsigned char *public);
 int __wrap_crypto_sign_detached(unsigned char *sig, unsigned long long *len, const unsigned char *m,
 	unsigned long long m_len, const unsigned char *secret);

@@ -6,9 +6,13 @@
 
 #include "proto/base/mem.h"
 #include "tests/lib/p2ptest.h"
-#include "tests/lib/people.h"
+#include "tests/lib/town_parts.h"
 
-const char *const sim_names[SIM_NAMES] = {"db", "vip"};
+#define SPREAD_MS 50 /* without cores, a snapshot spreads over one link in so long */
+#define TEN(x)    x "0", x "1", x "2", x "3", x "4", x "5", x "6", x "7", x "8", x "9"
+
+const char *const sim_names[SIM_NAMES_MAX] = {
+	"db", "vip", TEN("a"), TEN("b"), TEN("c"), TEN("d"), TEN("e"), TEN("f"), "g0", "g1"};
 
 uint64_t sim_random(struct lease_sim *s, uint64_t below)
 {
@@ -23,15 +27,103 @@ mono_t sim_mono(const struct lease_sim *s, const struct sim_node *n)
 wall_t sim_wall(const struct lease_sim *s, const struct sim_node *n)
 {
 	/* Follows the monotonic clock, so that only `wall_offset` makes a step. */
-	return wall_add_ns((wall_t){1800000000, 0}, (int64_t)((double)s->now * n->rate) + n->wall_offset);
+	return wall_add_ns(town_true_wall(s->town), (int64_t)((double)s->now * n->rate) - s->now + n->wall_offset);
+}
+
+void sim_read_clock(struct lease_sim *s)
+{
+	s->now = mono_since_ns(town_now(s->town), s->began);
+}
+
+unsigned sim_find_node(const struct lease_sim *s, const struct peer_id *id)
+{
+	int i = town_index_of(s->town, id);
+
+	assert_true(i >= 0);
+	return (unsigned)i;
+}
+
+static bool is_awake(const struct sim_node *n)
+{
+	return n->leases && !n->is_frozen;
+}
+
+/* ---- time and faults ---- */
+
+void sim_apply_faults(struct lease_sim *s)
+{
+	struct net *net = town_net(s->town);
+
+	if (s->is_running)
+		return;
+	net_loss(net, s->loss_percent);
+	net_latency(net, 100, 100 + s->delay_ms * 1000);
+	for (unsigned a = 0; a < SIM_NODES; a++) {
+		const struct sim_node *n = &s->nodes[a];
+
+		town_set_disk(s->town, a, n->disk_fails, n->disk_delay_ms);
+		town_skew(s->town, a, n->wall_offset / NS_PER_MS);
+		for (unsigned b = 0; b < SIM_NODES; b++) {
+			bool is_cut = s->cut[a][b] || n->is_powered_off || s->nodes[b].is_powered_off;
+
+			if (is_cut != net_is_cut(net, a, b))
+				town_cut_one_way(s->town, a, b, is_cut);
+		}
+	}
+	s->is_running = true; /* a node that resumes handles what has piled up */
+	for (unsigned i = 0; i < SIM_NODES; i++)
+		if (s->nodes[i].leases && s->nodes[i].is_frozen != net_is_frozen(net, i))
+			(s->nodes[i].is_frozen ? town_freeze : town_thaw)(s->town, i);
+	s->is_running = false;
+}
+
+static void set_list(struct lease_sim *s, unsigned node, int list)
+{
+	struct sim_node *n = &s->nodes[node];
+
+	n->list = list;
+	leases_list(n->leases, list < 0 ? NULL : &s->lists[list], CLOCKS(s, n));
+	sim_pump(s, node);
+}
+
+static void spread_lists(struct lease_sim *s)
+{
+	for (unsigned from = 0; from < SIM_NODES; from++)
+		for (unsigned to = 0; to < SIM_NODES; to++) {
+			int ours = s->nodes[from].list, theirs = s->nodes[to].list;
+
+			if (ours >= 0 && ours != theirs && is_awake(&s->nodes[from]) && is_awake(&s->nodes[to]) &&
+				!s->cut[from][to] && sim_random(s, 2) &&
+				(theirs < 0 || snapshot_cmp(&s->lists[ours], &s->lists[theirs]) > 0))
+				set_list(s, to, ours);
+		}
+}
+
+void sim_run(struct lease_sim *s, int64_t ms)
+{
+	int64_t end = s->now + ms * NS_PER_MS;
+
+	sim_apply_faults(s);
+	s->is_running = true;
+	while (s->now < end) {
+		if (!s->has_cores && s->now == s->spread_at) {
+			spread_lists(s);
+			s->spread_at += SPREAD_MS * NS_PER_MS;
+		}
+		town_run(s->town, ((s->has_cores || end < s->spread_at ? end : s->spread_at) - s->now) / NS_PER_MS);
+		sim_read_clock(s);
+	}
+	s->is_running = false;
 }
 
 /* ---- machines and links ---- */
 
+/* Cores connect by themselves. */
 static void connect_nodes(struct lease_sim *s, unsigned a, unsigned b)
 {
-	for (unsigned k = 0; k < 2 && a != b && !s->cut[a][b] &&
-		sim_is_awake(&s->nodes[a]) && sim_is_awake(&s->nodes[b]); k++) {
+	for (unsigned k = 0;
+		k < 2 && a != b && !s->has_cores && !s->cut[a][b] && is_awake(&s->nodes[a]) && is_awake(&s->nodes[b]);
+		k++) {
 		unsigned node = k ? a : b;
 
 		leases_met(s->nodes[node].leases, &s->nodes[k ? b : a].id, CLOCKS(s, &s->nodes[node]));
@@ -39,33 +131,53 @@ static void connect_nodes(struct lease_sim *s, unsigned a, unsigned b)
 	}
 }
 
-void sim_start(struct lease_sim *s, unsigned node)
+struct bytes sim_read_record(const struct lease_sim *s, unsigned node)
+{
+	return town_read_row(s->town, node, ROW_VOTERS);
+}
+
+static void load_leases(struct lease_sim *s, unsigned node)
 {
 	struct sim_node *n = &s->nodes[node];
-	struct leases_opts o = {.identity = &n->key,
+	struct leases_kept kept[SIM_NAMES_MAX + 1]; /* one more for the record that applies to all names */
+	struct leases_opts o = {.identity = &s->town->nodes[node].key,
 		.rng = &n->rng.rng,
-		.kept = n->disk.names,
-		.kept_count = n->disk.count,
-		.record = n->is_old ? BYTES_NONE : buf_bytes(&n->disk.record),
+		.kept = kept,
+		.record = n->is_old ? BYTES_NONE : sim_read_record(s, node),
 		.origin = n->is_old ? LEASES_ORIGIN_STORED : n->origin};
 	int64_t early_ms = s->bug == SIM_BUG_FORGETFUL_DISK ? LEASE_TERM_MS_MAX : 0;
 	struct buf values = BUF_INIT;
+	struct bytes row;
 
-	if (n->leases)
-		return;
-	for (unsigned name = 0; name < SIM_NAMES; name++)
-		assert_ok(buf_put(&values, buf_bytes(&n->disk.values[name])));
+	for (size_t i = 0; !early_ms && town_scan_rows(s->town, node, ROW_LEASE, &i, &row);) {
+		assert_true(o.kept_count <= SIM_NAMES_MAX);
+		memcpy(&kept[o.kept_count++], row.at, sizeof(*kept));
+	}
+	for (size_t i = 0; town_scan_rows(s->town, node, ROW_VALUE, &i, &row);)
+		assert_ok(buf_put(&values, row));
 	o.values = buf_bytes(&values);
-	if (early_ms)
-		o.kept_count = 0;
-	n->life = (n->life + 1) & 0xFFFF;
 	n->leases = leases_new(
 		&o, wall_add_ns(sim_wall(s, n), -early_ms * NS_PER_MS), mono_add_ms(sim_mono(s, n), -early_ms));
 	buf_deinit(&values);
+	n->channels = channels_new();
 	/* Until the record is written, the database is as empty as it was. */
 	n->origin = n->origin == LEASES_ORIGIN_NEW_KEY && !n->is_old ? LEASES_ORIGIN_LOST : o.origin;
-	sim_set_list(s, node, n->list);
-	for (unsigned name = 0; name < SIM_NAMES; name++) {
+}
+
+void sim_start(struct lease_sim *s, unsigned node)
+{
+	struct sim_node *n = &s->nodes[node];
+
+	if (n->leases)
+		return;
+	sim_apply_faults(s);
+	n->is_powered_off = false;
+	load_leases(s, node);
+	if (s->has_cores)
+		sim_start_registry(s, node);
+	town_start(s->town, node);
+	set_list(s, node, n->list);
+	for (unsigned name = 0; name < SIM_NAMES_MAX; name++) {
 		struct sim_client *c = &n->clients[name];
 
 		/* Work that has been asked to stop keeps its lease until that runs out. */
@@ -82,11 +194,11 @@ void sim_start(struct lease_sim *s, unsigned node)
 		connect_nodes(s, node, i);
 }
 
-void sim_stop(struct lease_sim *s, unsigned node)
+static void end_modules(struct lease_sim *s, unsigned node)
 {
 	struct sim_node *n = &s->nodes[node];
 
-	for (unsigned name = 0; n->leases && name < SIM_NAMES; name++) {
+	for (unsigned name = 0; n->leases && name < SIM_NAMES_MAX; name++) {
 		struct leases_view v = sim_view(s, node, name);
 
 		if (v.hard_ms > 0) {
@@ -95,14 +207,30 @@ void sim_stop(struct lease_sim *s, unsigned node)
 		}
 	}
 	leases_free(n->leases);
+	registry_free(n->registry);
+	channels_free(n->channels);
+	n->channels = NULL;
 	n->leases = NULL;
+	n->registry = NULL;
 	n->is_frozen = false;
+	memset(n->timer_at, 0, sizeof(n->timer_at));
+}
+
+void sim_stop(struct lease_sim *s, unsigned node)
+{
+	if (!s->nodes[node].leases)
+		return;
+	sim_apply_faults(s);
+	(s->is_quic ? town_crash : town_kill)(s->town, node);
+	end_modules(s, node);
 }
 
 void sim_power_off(struct lease_sim *s, unsigned node)
 {
-	sim_stop(s, node);
-	for (unsigned name = 0; name < SIM_NAMES; name++)
+	town_vanish(s->town, node);
+	end_modules(s, node);
+	s->nodes[node].is_powered_off = true;
+	for (unsigned name = 0; name < SIM_NAMES_MAX; name++)
 		s->nodes[node].clients[name].until = MONO_ZERO;
 	s->nodes[node].mono_offset = (int64_t)(1000 + sim_random(s, 1000)) * NS_PER_SEC;
 }
@@ -112,10 +240,7 @@ void sim_wipe(struct lease_sim *s, unsigned node)
 	struct sim_node *n = &s->nodes[node];
 
 	assert_null(n->leases);
-	n->disk.count = 0;
-	buf_truncate(&n->disk.record, 0);
-	for (unsigned name = 0; name < SIM_NAMES; name++)
-		buf_truncate(&n->disk.values[name], 0);
+	town_wipe(s->town, node);
 	n->origin = LEASES_ORIGIN_LOST;
 	n->list = -1;
 }
@@ -153,28 +278,30 @@ void sim_heal(struct lease_sim *s)
 
 /* ---- operators ---- */
 
-static int build_list(struct lease_sim *s, unsigned mask, int64_t reset)
+/* `base` is the snapshot from which it is made; NULL for the first. */
+static int build_list(struct lease_sim *s, unsigned mask, int64_t reset, const struct snapshot *base)
 {
-	struct admin_proof proof = proof_for("sim", 9, 8, "2020-01-01T00:00:00Z", "2120-01-01T00:00:00Z");
-	struct key_pair admin = person(9);
-	struct member_list members = {0};
 	struct snapshot *list = &s->lists[s->list_count];
 
 	assert_true(s->list_count < SIM_LISTS);
-	for (unsigned i = 0; i < SIM_NODES; i++)
-		if (mask >> i & 1)
-			assert_ok(member_list_add(&members, &s->nodes[i].id));
-	assert_ok(snapshot_build(list, "sim", (wall_t){1700000000 + s->list_count, 0}, &members, &proof, &admin, NULL));
-	member_list_deinit(&members);
+	*list = town_list(s->town, mask, 0, -s->list_count); /* each is newer than the last, even at one instant */
+	town_link(s->town, list, base, 0);
 	list->reset.number = reset;
-	list->chain = (struct chain){.is_given = true, .is_first = s->list_count == 0};
 	s->masks[s->list_count] = mask;
 	return s->list_count++;
 }
 
 void sim_publish(struct lease_sim *s, unsigned node, unsigned mask, int64_t reset, bool force)
 {
-	sim_set_list(s, node, build_list(s, mask, reset));
+	int list = build_list(s, mask, reset, &s->lists[s->nodes[node].list < 0 ? 0 : s->nodes[node].list]);
+
+	sim_apply_faults(s);
+	if (s->has_cores) {
+		assert_true(reset == 0 && !force);
+		(void)town_publish(s->town, node, &s->lists[list]);
+		return;
+	}
+	set_list(s, node, list);
 	if (force)
 		leases_force(s->nodes[node].leases, CLOCKS(s, &s->nodes[node]));
 	sim_pump(s, node);
@@ -183,6 +310,12 @@ void sim_publish(struct lease_sim *s, unsigned node, unsigned mask, int64_t rese
 void sim_drain(struct lease_sim *s, unsigned node, bool on)
 {
 	leases_drain(s->nodes[node].leases, on, CLOCKS(s, &s->nodes[node]));
+	sim_pump(s, node);
+}
+
+void sim_extend(struct lease_sim *s, unsigned node)
+{
+	leases_extend(s->nodes[node].leases, CLOCKS(s, &s->nodes[node]));
 	sim_pump(s, node);
 }
 
@@ -208,46 +341,67 @@ enum leases_phase sim_phase(const struct lease_sim *s, unsigned node)
 	return status.phase;
 }
 
-struct lease_sim *sim_new(uint64_t seed, unsigned mask)
+static struct lease_sim *create_cluster(uint64_t seed, unsigned mask, bool has_cores, bool is_quic)
 {
 	struct lease_sim *s = xcalloc(1, sizeof(*s));
 
-	rng_seed(&s->rng, seed);
+	sim_init_app(s);
+	s->town = town_new(&(struct town_opts){.nodes = SIM_NODES,
+		.seed = seed,
+		.bootstraps = SIM_NODES,
+		.dont_start = true,
+		.quic = is_quic,
+		.app = &s->app,
+		.coreless = !has_cores});
+	s->has_cores = has_cores;
+	s->is_quic = is_quic;
+	s->began = town_now(s->town);
+	rng_seed(&s->rng, ~seed); /* the network draws from `seed` */
 	s->delay_ms = 2;
 	s->traces = getenv("LEASE_TRACE") != NULL;
 	for (unsigned i = 0; i < SIM_NODES; i++) {
 		struct sim_node *n = &s->nodes[i];
 
-		n->key = person((uint8_t)(0x40 + i));
-		n->id = person_id((uint8_t)(0x40 + i));
+		n->id = town_id(s->town, i);
 		rng_seed(&n->rng, seed * SIM_NODES + i);
 		n->rate = 0.995 + (double)sim_random(s, 1000) / 100000;
 		n->mono_offset = (int64_t)(1000 + sim_random(s, 1000)) * NS_PER_SEC;
 		n->origin = LEASES_ORIGIN_NEW_KEY;
 	}
-	(void)build_list(s, mask, 0);
-	sim_schedule(s, 0, (struct sim_event){.kind = EVENT_GOSSIP});
-	for (unsigned i = 0; i < SIM_NODES; i++)
+	(void)build_list(s, mask, 0, NULL);
+	for (unsigned i = 0; i < SIM_NODES; i++) {
+		if (has_cores && !(mask >> i & 1)) {
+			s->nodes[i].list = -1;
+			continue;
+		}
+		if (has_cores)
+			town_give(s->town, i, &s->lists[0]);
 		sim_start(s, i);
+	}
 	return s;
+}
+
+struct lease_sim *sim_new(uint64_t seed, unsigned mask)
+{
+	return create_cluster(seed, mask, false, false);
+}
+
+struct lease_sim *sim_new_with_cores(uint64_t seed, unsigned mask, bool is_quic)
+{
+	return create_cluster(seed, mask, true, is_quic);
 }
 
 void sim_free(struct lease_sim *s)
 {
+	town_free(s->town);
 	for (unsigned i = 0; i < SIM_NODES; i++) {
 		leases_free(s->nodes[i].leases);
-		buf_deinit(&s->nodes[i].disk.record);
-		for (unsigned name = 0; name < SIM_NAMES; name++)
-			buf_deinit(&s->nodes[i].disk.values[name]);
+		registry_free(s->nodes[i].registry);
+		channels_free(s->nodes[i].channels);
 	}
 	for (unsigned name = 0; name < SIM_NAMES; name++)
 		free(s->histories[name].events);
 	for (int i = 0; i < s->list_count; i++)
 		snapshot_deinit(&s->lists[i]);
-	for (size_t i = 0; i < s->event_count; i++) {
-		buf_deinit(&s->events[i]->text);
-		free(s->events[i]);
-	}
-	free(s->events);
 	free(s);
 }

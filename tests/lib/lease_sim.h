@@ -1,18 +1,25 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* lease_sim.h: a simulated cluster that runs only the lease protocol, on encoded bytes.
+/* lease_sim.h: leases and services on the simulated cluster of town.h, with its network and disks.
  *
- * Each node has the daemon's lease module, clocks with their own rate, a disk, and clients that run work while they
- * hold a lease. Whenever work starts, the simulator checks that it runs nowhere else and that its fencing token has
- * grown. Tests inject faults by calling the functions below and by setting the fields marked "fault". */
+ * Each node has the daemon's lease module, clocks with their own rate, and clients that run work while they hold a
+ * lease. Whenever work starts, the simulator checks that it runs nowhere else and that its fencing token has grown.
+ * Tests inject faults by calling the functions below and by setting the fields marked "fault".
+ *
+ * With sim_new_with_cores(), each node also runs the cluster core and the service registry, and the daemon's stream
+ * limits apply. With sim_new(), the simulator spreads the snapshots itself, and messages are datagrams. That is much
+ * faster, and loses and reorders messages in more ways than a connection does. */
 #ifndef P2POS_TESTS_LIB_LEASE_SIM_H
 #define P2POS_TESTS_LIB_LEASE_SIM_H
 
-#include "proto/lease/leases.h"
+#include "proto/lease/channel.h"
+#include "proto/service/registry.h"
+#include "tests/lib/town_app.h"
 #include "tests/lib/value_history.h"
 
 #define SIM_NODES 7
-#define SIM_NAMES 2
+#define SIM_NAMES     2 /* that most tests use */
 #define SIM_LISTS 256
+#define SIM_NAMES_MAX LEASES_WANTS_MAX
 
 /* A seeded bug, to show that the simulator notices it. */
 enum sim_bug {
@@ -34,35 +41,40 @@ struct sim_client {
 	int64_t started_at;
 };
 
-struct sim_disk {
-	struct leases_kept names[SIM_NAMES + 1];
-	size_t count;
-	struct buf record;
-	struct buf values[SIM_NAMES];
-};
-
 struct sim_node {
 	struct leases *leases; /* NULL while the daemon is down */
-	struct key_pair key;
+	struct registry *registry; /* NULL also without cores */
+	struct channels *channels; /* NULL while the daemon is down */
 	struct peer_id id;
 	struct rng_seeded rng;
-	unsigned life, overdue_ticks;
+	unsigned overdue_ticks;
 	enum leases_origin origin; /* of its next start */
-	struct sim_disk disk;
-	int64_t disk_free_at, tick_at;
+	int64_t timer_at[3];       /* of the lease module, the registry and the channels; 0 = not set */
+	int64_t started_at, sync_after;
+	bool is_registry_due, is_powered_off;
 	int list; /* the snapshot that it holds; -1 = none */
-	struct sim_client clients[SIM_NAMES];
+	struct sim_client clients[SIM_NAMES_MAX];
 
 	double rate;         /* of its monotonic clock */
 	int64_t mono_offset; /* ns */
 	int64_t wall_offset; /* fault: ns */
 	bool is_frozen;      /* fault: it handles nothing, and its clocks go on */
-	bool disk_fails;     /* fault */
+	bool disk_fails;     /* fault: it is full */
+	int64_t disk_delay_ms; /* fault: added to each write */
 	bool is_old;         /* it sends and understands only wire version 1; set it while the daemon is down */
+	bool lacks_channels; /* it has one stream per request, as protocol version 2 does; set it before it runs */
+	uint64_t written_channel; /* the one that it wrote to last */
+	uint64_t stalled_channel; /* fault: what it writes to this one never arrives */
 };
 
 struct lease_sim {
+	struct town *town; /* for queries; faults go through this header */
+	struct town_app app;
+	bool has_cores, is_quic;
+	bool is_running; /* the network is delivering events, so the faults have been applied */
+	mono_t began;
 	int64_t now; /* true time, ns */
+	int64_t spread_at; /* without cores: when snapshots next spread */
 	struct rng_seeded rng;
 	enum sim_bug bug;
 	bool traces; /* prints every message; set by LEASE_TRACE=1 */
@@ -75,20 +87,18 @@ struct lease_sim {
 	unsigned masks[SIM_LISTS];
 	int list_count;
 
-	uint64_t last_token[SIM_NAMES];
+	uint64_t last_token[SIM_NAMES_MAX];
 	struct value_history histories[SIM_NAMES];
 	uint64_t grants, messages, voters_messages;
 	char violation[160]; /* the first; empty if there was none */
-
-	struct sim_event **events; /* a heap */
-	size_t event_count, event_size;
-	uint64_t event_serial;
 };
 
-extern const char *const sim_names[SIM_NAMES];
+extern const char *const sim_names[SIM_NAMES_MAX];
 
 /* All nodes are started with new keys. Those in `mask` are the first membership. */
 struct lease_sim *sim_new(uint64_t seed, unsigned mask);
+/* Only the nodes in `mask` are started. */
+struct lease_sim *sim_new_with_cores(uint64_t seed, unsigned mask, bool is_quic);
 void sim_free(struct lease_sim *s);
 uint64_t sim_random(struct lease_sim *s, uint64_t below);
 void sim_run(struct lease_sim *s, int64_t ms);
@@ -99,6 +109,8 @@ wall_t sim_wall(const struct lease_sim *s, const struct sim_node *n);
 void sim_start(struct lease_sim *s, unsigned node);
 /* Stops the daemon. Its clients' work goes on for as long as the lease allows. */
 void sim_stop(struct lease_sim *s, unsigned node);
+/* Begins to extend the leases, as the daemon does before it stops for a restart. */
+void sim_extend(struct lease_sim *s, unsigned node);
 /* Stops the daemon and the work. */
 void sim_power_off(struct lease_sim *s, unsigned node);
 /* The daemon must be down. */
@@ -113,7 +125,8 @@ void sim_heal(struct lease_sim *s);
 /* Sends a request that the node's own module did not make. Its answer is dropped. */
 void sim_send(struct lease_sim *s, unsigned from, unsigned to, bool is_voters, struct bytes text);
 
-/* Publishes a membership at one node, from which it spreads. `reset` is the number that revocations raise. */
+/* Publishes a membership at one node, from which it spreads. `reset` is the number that revocations raise.
+ * With cores, `reset` must be 0 and `force` false. */
 void sim_publish(struct lease_sim *s, unsigned node, unsigned mask, int64_t reset, bool force);
 
 void sim_take(struct lease_sim *s, unsigned node, unsigned name, struct leases_want want, bool restarts);
@@ -125,6 +138,12 @@ void sim_transfer(struct lease_sim *s, unsigned node, unsigned name, unsigned to
 /* Starts a read or a write of the stored value. Its outcome goes to `histories`. Returns as leases_use_value(). */
 int sim_use_value(struct lease_sim *s, unsigned node, unsigned name, bool is_write);
 
+/* With cores: publishes the report of a supervisor, and returns the up-to-date registry. The daemon must be running. */
+void sim_report(struct lease_sim *s, unsigned node, unsigned name, const struct report *report);
+const struct registry *sim_read_registry(struct lease_sim *s, unsigned node);
+
+/* The voter state on the node's disk; empty if there is none. */
+struct bytes sim_read_record(const struct lease_sim *s, unsigned node);
 /* The node on which the work runs; -1 if there is none. */
 int sim_holder(const struct lease_sim *s, unsigned name);
 /* Runs until there is a holder. Returns the time that took in ms, or -1 after `limit_ms`. */

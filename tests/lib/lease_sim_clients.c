@@ -45,8 +45,10 @@ static void start_work(struct lease_sim *s, unsigned node, unsigned name, uint64
 			(void)snprintf(s->violation, sizeof(s->violation), "at %.3f s: %s starts on %u and runs on %u",
 				(double)s->now / 1e9, sim_names[name], node, i);
 	c->until = MONO_ZERO;
-	if (is_resumed)
+	if (is_resumed) {
+		leases_confirm(s->nodes[node].leases, sim_names[name], CLOCKS(s, &s->nodes[node]));
 		return;
+	}
 	if (token <= s->last_token[name] && !s->violation[0])
 		(void)snprintf(s->violation, sizeof(s->violation), "at %.3f s: the token of %s does not grow on %u",
 			(double)s->now / 1e9, sim_names[name], node);
@@ -60,24 +62,35 @@ static void start_work(struct lease_sim *s, unsigned node, unsigned name, uint64
 static void stop_work(struct lease_sim *s, unsigned node, unsigned name)
 {
 	struct sim_client *c = &s->nodes[node].clients[name];
-	int64_t in_ns = (int64_t)sim_random(s, 20) * NS_PER_MS;
+	int64_t in_us = (int64_t)sim_random(s, 20) * 1000;
 
 	if (c->state != CLIENT_RUNNING)
 		return;
 	c->state = CLIENT_STOPPING;
 	if (!c->is_external)
-		sim_schedule(s, in_ns, (struct sim_event){.kind = EVENT_CLIENT, .to = node, .id = name});
+		town_set_timer(s->town, node, in_us, TIMER_STOPPED + name);
+}
+
+static unsigned find_name(const char *text)
+{
+	unsigned name = 0;
+
+	while (name < SIM_NAMES_MAX - 1 && strcmp(text, sim_names[name]) != 0)
+		name++;
+	assert_string_equal(text, sim_names[name]);
+	return name;
 }
 
 void sim_notify_client(struct lease_sim *s, unsigned node, const struct leases_decision *d)
 {
-	unsigned name = strcmp(d->name, sim_names[0]) != 0;
+	unsigned name = find_name(d->name);
 	struct sim_client *c = &s->nodes[node].clients[name];
 	const char *problem = d->kind == LEASES_VALUE_DONE ? value_history_end(&s->histories[name], d->id, d) : NULL;
 
 	if (problem && !s->violation[0])
 		(void)snprintf(s->violation, sizeof(s->violation), "at %.3f s: %s on %u: %s", (double)s->now / 1e9,
 			d->name, node, problem);
+	s->nodes[node].is_registry_due = true;
 	if (d->kind == LEASES_TAKEN)
 		start_work(s, node, name, d->token);
 	if (d->kind == LEASES_WANTED)

@@ -1,205 +1,350 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* lease_sim_io.c: the network and the disks of the lease simulator. */
+/* lease_sim_io.c: drives the lease module of a simulated node, as daemon/cluster/lease.c drives the real one. */
 #include "tests/lib/lease_sim_private.h"
 
+#include <stdio.h>
 #include <string.h>
 
+#include "proto/base/err.h"
 #include "tests/lib/p2ptest.h"
 
-#define ANSWER_MS 3000 /* the daemon gives a request up after so long */
+#define SYNC_MS 1000 /* the shortest interval between two pulls that the lease module causes */
 
-/* ---- the network ---- */
+/* ---- requests of this node ---- */
 
-static unsigned find_node(const struct lease_sim *s, const struct peer_id *id)
+static void count_message(struct lease_sim *s, bool is_voters)
 {
-	unsigned i = 0;
-
-	while (i < SIM_NODES && !peer_id_eq(&s->nodes[i].id, id))
-		i++;
-	assert_true(i < SIM_NODES);
-	return i;
-}
-
-static int64_t draw_delay(struct lease_sim *s)
-{
-	int64_t ns = 100000 + (int64_t)sim_random(s, (uint64_t)(s->delay_ms * NS_PER_MS));
-
-	return s->loss_percent && sim_random(s, 100) == 0 ? ns + (int64_t)sim_random(s, 2500) * NS_PER_MS : ns;
-}
-
-void sim_fail_request(struct lease_sim *s, const struct sim_event *request, unsigned sender, int err)
-{
-	sim_schedule(s, err == P2P_ERR_TIMEOUT ? ANSWER_MS * NS_PER_MS : NS_PER_MS,
-		(struct sim_event){.kind = EVENT_ANSWER,
-			.to = sender,
-			.life = request->life,
-			.id = request->id,
-			.is_voters = request->is_voters,
-			.is_value = request->is_value,
-			.err = err});
-}
-
-static void transmit(struct lease_sim *s, struct sim_event e, struct bytes text)
-{
-	unsigned sender = e.kind == EVENT_REQUEST ? e.from : e.to;
-
 	s->messages++;
-	s->voters_messages += e.is_voters;
-	if (s->cut[e.from][e.to] || sim_random(s, 100) < s->loss_percent)
-		sim_fail_request(s, &e, sender, P2P_ERR_TIMEOUT);
-	else if (text.len == 0)
-		sim_fail_request(s, &e, sender, P2P_ERR_RESET);
-	else
-		assert_ok(buf_put(&sim_schedule(s, draw_delay(s), e)->text, text));
+	s->voters_messages += is_voters;
 }
 
-static struct lease_ask as_version_1(struct lease_ask a)
+static void trace_message(const struct lease_sim *s, unsigned from, unsigned to, struct bytes text)
 {
-	memset(&a.version, 0, sizeof(a) - offsetof(struct lease_ask, version));
-	return a;
+	if (s->traces && text.len)
+		printf("%.3f %u>%u %.*s%s", (double)s->now / 1e9, from, to, (int)text.len, (const char *)text.at,
+			text.at[text.len - 1] == '\n' ? "" : "\n");
 }
 
-void sim_send_request(struct lease_sim *s, unsigned node, const struct leases_decision *d)
+void sim_deliver_answer(struct lease_sim *s, unsigned node, const struct town_request *r, int err)
 {
-	const struct sim_node *n = &s->nodes[node];
-	struct sim_event e = {.kind = EVENT_REQUEST,
-		.from = node,
-		.to = find_node(s, &d->peer),
-		.life = n->life,
-		.id = d->id,
-		.is_voters = d->kind == LEASES_VOTERS_ASK,
-		.is_value = d->kind == LEASES_VALUE_ASK};
-	bool needs_version_2 =
-		d->kind != LEASES_ASK || !peer_id_is_none(&d->ask.to) || !peer_id_is_none(&d->ask.origin);
-	struct lease_ask ask = n->is_old || s->nodes[e.to].is_old ? as_version_1(d->ask) : d->ask;
-	struct buf text = BUF_INIT;
+	struct sim_node *n = &s->nodes[node];
+	struct lease_answer answer;
 
-	if (needs_version_2 && (n->is_old || s->nodes[e.to].is_old)) {
-		sim_fail_request(s, &e, node, n->is_old || s->cut[node][e.to] ? P2P_ERR_TIMEOUT : P2P_ERR_UNSUPPORTED);
+	sim_read_clock(s);
+	if (!r->id) /* of sim_send() */
 		return;
+	trace_message(s, r->peer, node, r->text);
+	switch (r->protocol) {
+	case TOWN_LEASE:
+	case TOWN_LEASE_FORWARD:
+		if (!err)
+			assert_ok(lease_answer_parse(r->text, &answer));
+		leases_answered(n->leases, r->id, err, err ? NULL : &answer, CLOCKS(s, n));
+		break;
+	case TOWN_LEASE_VOTERS: leases_voters_answered(n->leases, r->id, err, r->text, CLOCKS(s, n)); break;
+	case TOWN_LEASE_VALUE: leases_value_answered(n->leases, r->id, err, r->text, CLOCKS(s, n)); break;
+	case TOWN_SERVICES:
+		registry_sent(n->registry, r->id, err == 0, sim_mono(s, n));
+		n->is_registry_due = true;
+		break;
+	case TOWN_CHANNEL: channels_closed(n->channels, r->id, err, sim_mono(s, n)); break;
 	}
+}
+
+static void on_response(void *arg, unsigned node, const struct town_request *r, int err)
+{
+	sim_deliver_answer(arg, node, r, err);
+}
+
+static enum town_protocol choose_protocol(const struct leases_decision *d)
+{
+	if (d->kind != LEASES_ASK)
+		return d->kind == LEASES_VOTERS_ASK ? TOWN_LEASE_VOTERS : TOWN_LEASE_VALUE;
+	return channel_kind_of(&d->ask) == CHANNEL_LEASE ? TOWN_LEASE : TOWN_LEASE_FORWARD;
+}
+
+/* Returns false if the request needs a stream of its own. */
+static bool send_on_channel(struct lease_sim *s, unsigned node, const struct leases_decision *d)
+{
+	unsigned peer = sim_find_node(s, &d->peer);
+	uint64_t conn = town_find_conn(s->town, node, peer);
+	struct buf text = BUF_INIT;
+	struct channel_request r;
+
+	/* Requests to wire version 1 lose their newer fields in send_request(). */
+	if (!conn || d->kind == LEASES_VOTERS_ASK || !sim_has_channels(s, node) || s->nodes[peer].is_old)
+		return false;
+	r = channel_request_of(d, conn, &text);
+	channels_send(s->nodes[node].channels, &r, sim_mono(s, &s->nodes[node]));
+	count_message(s, false);
+	buf_deinit(&text);
+	return true;
+}
+
+static void send_request(struct lease_sim *s, unsigned node, const struct leases_decision *d)
+{
+	struct town_request r = {.protocol = choose_protocol(d), .peer = sim_find_node(s, &d->peer), .id = d->id};
+	struct lease_ask ask = d->ask;
+	struct buf text = BUF_INIT;
+	int err;
+
+	if (send_on_channel(s, node, d))
+		return;
+	if (s->nodes[node].is_old || s->nodes[r.peer].is_old)
+		memset(&ask.version, 0, sizeof(ask) - offsetof(struct lease_ask, version));
 	if (d->kind == LEASES_ASK)
 		assert_ok(lease_ask_print(&text, &ask));
-	transmit(s, e, d->kind == LEASES_ASK ? buf_bytes(&text) : d->text);
+	r.text = d->kind == LEASES_ASK ? buf_bytes(&text) : d->text;
+	if (s->nodes[node].is_old && r.protocol != TOWN_LEASE)
+		r.peer = NET_NOWHERE;
+	else
+		count_message(s, r.protocol == TOWN_LEASE_VOTERS);
+	err = town_send_request(s->town, node, &r);
+	r.text = BYTES_NONE;
+	if (err)
+		on_response(s, node, &r, err);
 	buf_deinit(&text);
 }
 
-/* A reference holds the sender, its life and its request id. */
-static uint64_t make_ref(const struct sim_event *e)
+void sim_send(struct lease_sim *s, unsigned from, unsigned to, bool is_voters, struct bytes text)
 {
-	return (uint64_t)e->from << 56 | (uint64_t)e->life << 40 | e->id;
+	sim_apply_faults(s);
+	count_message(s, is_voters);
+	assert_ok(town_send_request(s->town, from,
+		&(struct town_request){
+			.protocol = is_voters ? TOWN_LEASE_VOTERS : TOWN_LEASE, .peer = to, .text = text}));
 }
 
-void sim_send_answer(struct lease_sim *s, unsigned node, const struct leases_decision *d)
+/* ---- requests of other nodes ---- */
+
+void sim_deliver_request(struct lease_sim *s, unsigned node, const struct town_request *r)
 {
-	const struct sim_event e = {.kind = EVENT_ANSWER,
-		.from = node,
-		.to = (unsigned)(d->id >> 56),
-		.life = (unsigned)(d->id >> 40) & 0xFFFF,
-		.id = d->id & ((UINT64_C(1) << 40) - 1),
-		.is_voters = d->kind == LEASES_VOTERS_ANSWER,
-		.is_value = d->kind == LEASES_VALUE_ANSWER};
+	struct sim_node *n = &s->nodes[node];
+	const struct peer_id *from = &s->nodes[r->peer].id;
+	uint64_t ref = r->id * SIM_NODES + r->peer; /* the answer depends on the sender's release */
+	struct lease_ask ask;
+
+	sim_read_clock(s);
+	trace_message(s, r->peer, node, r->text);
+	if (n->is_old && r->protocol != TOWN_LEASE) {
+		town_respond(s->town, node, r->id, P2P_ERR_UNSUPPORTED, BYTES_NONE);
+		return;
+	}
+	switch (r->protocol) {
+	case TOWN_LEASE:
+	case TOWN_LEASE_FORWARD:
+		assert_ok(lease_ask_parse(r->text, &ask));
+		leases_asked(n->leases, ref, from, &ask, CLOCKS(s, n));
+		break;
+	case TOWN_LEASE_VOTERS: leases_voters_asked(n->leases, ref, from, r->text, CLOCKS(s, n)); break;
+	case TOWN_LEASE_VALUE: leases_value_asked(n->leases, ref, from, r->text, CLOCKS(s, n)); break;
+	case TOWN_SERVICES: sim_receive_records(s, node, r); break;
+	case TOWN_CHANNEL: sim_accept_channel(s, node, r); break;
+	}
+}
+
+static void on_request(void *arg, unsigned node, const struct town_request *r)
+{
+	sim_deliver_request(arg, node, r);
+}
+
+static void send_answer(struct lease_sim *s, unsigned node, const struct leases_decision *d)
+{
+	bool is_voters = d->kind == LEASES_VOTERS_ANSWER;
 	struct lease_answer a = d->answer;
 	struct buf text = BUF_INIT;
 	struct voters_message *m;
 
-	if (s->nodes[node].is_old || s->nodes[e.to].is_old)
+	if (s->nodes[node].is_old || s->nodes[d->id % SIM_NODES].is_old)
 		memset(&a.version, 0, sizeof(a) - offsetof(struct lease_answer, version));
 	if (s->bug == SIM_BUG_DOUBLE_PROMISE && a.vote == LEASE_HELD)
 		a.vote = LEASE_YES;
 	if (d->kind == LEASES_ANSWER) {
 		assert_ok(lease_answer_print(&text, &a));
-	} else if (s->bug >= SIM_BUG_NO_IMPORT && e.is_voters && voters_message_parse(d->text, &m) == 0) {
+	} else if (s->bug >= SIM_BUG_NO_IMPORT && is_voters && voters_message_parse(d->text, &m) == 0) {
 		*(s->bug == SIM_BUG_NO_IMPORT ? &m->export_count : &m->value_count) = 0;
 		assert_ok(voters_message_print(&text, m));
 		voters_message_free(m);
 	} else {
 		assert_ok(buf_put(&text, d->text));
 	}
-	transmit(s, e, buf_bytes(&text));
+	count_message(s, is_voters);
+	if (d->id / SIM_NODES & SIM_CHANNEL_REF)
+		sim_answer_on_channel(s, node, d->id / SIM_NODES, buf_bytes(&text));
+	else
+		town_respond(s->town, node, d->id / SIM_NODES, text.len ? 0 : P2P_ERR_RESET, buf_bytes(&text));
 	buf_deinit(&text);
 }
 
-void sim_send(struct lease_sim *s, unsigned from, unsigned to, bool is_voters, struct bytes text)
-{
-	transmit(s, (struct sim_event){.kind = EVENT_REQUEST, .from = from, .to = to, .id = 1, .is_voters = is_voters},
-		text);
-}
+/* ---- the disk ---- */
 
-void sim_handle_request(struct lease_sim *s, const struct sim_event *e)
+static void start_write(struct lease_sim *s, unsigned node, const struct leases_decision *d)
 {
-	struct sim_node *n = &s->nodes[e->to];
-	struct lease_ask ask;
+	bool is_old = s->nodes[node].is_old;
+	uint64_t id = d->id << 1 | (d->kind == LEASES_STORE_VOTERS && !is_old); /* the last bit marks the voter state */
+	struct leases_kept kept = d->kept;
+	char key[TOWN_KEY_SIZE];
 
-	if (e->is_voters || e->is_value) {
-		(e->is_value ? leases_value_asked : leases_voters_asked)(
-			n->leases, make_ref(e), &s->nodes[e->from].id, buf_bytes(&e->text), CLOCKS(s, n));
-		return;
+	trace_message(s, node, node, d->text);
+	if (d->kind == LEASES_STORE_VOTERS) { /* the previous release neither writes nor reads this row */
+		town_write_row(s->town, node, is_old ? "unused" : ROW_VOTERS, d->text, id);
+	} else if (d->kind == LEASES_STORE_VALUE) {
+		(void)snprintf(key, sizeof(key), ROW_VALUE "%s", d->name);
+		town_write_row(s->town, node, key, d->text, id);
+	} else {
+		if (is_old)
+			memset(&kept.is_detailed, 0, sizeof(kept) - offsetof(struct leases_kept, is_detailed));
+		(void)snprintf(key, sizeof(key), ROW_LEASE "%s", kept.name);
+		town_write_row(s->town, node, key, kept.token ? bytes_of(&kept, sizeof(kept)) : BYTES_NONE, id);
 	}
-	assert_ok(lease_ask_parse(buf_bytes(&e->text), &ask));
-	leases_asked(n->leases, make_ref(e), &s->nodes[e->from].id, &ask, CLOCKS(s, n));
 }
 
-void sim_handle_answer(struct lease_sim *s, const struct sim_event *e)
+static void on_written(void *arg, unsigned node, uint64_t id, bool ok)
 {
-	struct sim_node *n = &s->nodes[e->to];
-	struct lease_answer answer;
+	struct lease_sim *s = arg;
+	struct sim_node *n = &s->nodes[node];
 
-	if (e->is_voters || e->is_value) {
-		(e->is_value ? leases_value_answered : leases_voters_answered)(
-			n->leases, e->id, e->err, buf_bytes(&e->text), CLOCKS(s, n));
-		return;
-	}
-	if (!e->err)
-		assert_ok(lease_answer_parse(buf_bytes(&e->text), &answer));
-	leases_answered(n->leases, e->id, e->err, e->err ? NULL : &answer, CLOCKS(s, n));
+	sim_read_clock(s);
+	if (ok && id & 1)
+		n->origin = LEASES_ORIGIN_STORED;
+	leases_stored(n->leases, id >> 1, ok, CLOCKS(s, n));
 }
 
-/* ---- disks ---- */
+/* ---- decisions and timers ---- */
 
-void sim_start_write(struct lease_sim *s, unsigned node, const struct leases_decision *d)
+/* Timers cannot be cancelled. So a new one is set only for an earlier deadline, and one that fires early sets the next.
+ */
+static void arm_timer(struct lease_sim *s, unsigned node, uint32_t what, mono_t at)
 {
 	struct sim_node *n = &s->nodes[node];
-	struct sim_event *e;
+	int64_t us;
 
-	n->disk_free_at =
-		(n->disk_free_at > s->now ? n->disk_free_at : s->now) + 50000 + (int64_t)sim_random(s, 4 * NS_PER_MS);
-	e = sim_schedule(s, n->disk_free_at - s->now,
-		(struct sim_event){.kind = EVENT_STORED,
-			.to = node,
-			.life = n->life,
-			.id = d->id,
-			.is_voters = d->kind == LEASES_STORE_VOTERS,
-			.is_value = d->kind == LEASES_STORE_VALUE,
-			.kept = d->kept});
-	memcpy(e->kept.name, e->is_value ? d->name : d->kept.name, sizeof(d->name));
-	assert_ok(buf_put(&e->text, d->text));
+	if (mono_is_never(at))
+		return;
+	us = ((int64_t)((double)(at.ns - n->mono_offset) / n->rate) - s->now) / 1000 + 2;
+	us = us < 1 ? 1 : us;
+	if (n->timer_at[what] && n->timer_at[what] <= s->now + us * 1000)
+		return;
+	n->timer_at[what] = s->now + us * 1000;
+	town_set_timer(s->town, node, us, what);
 }
 
-void sim_finish_write(struct lease_sim *s, const struct sim_event *e)
+static void on_timer(void *arg, unsigned node, uint32_t what)
 {
-	struct sim_node *n = &s->nodes[e->to];
-	struct sim_disk *disk = &n->disk;
-	size_t i = 0;
+	struct lease_sim *s = arg;
+	struct sim_node *n = &s->nodes[node];
 
-	if (!n->disk_fails && e->is_voters && !n->is_old) {
-		buf_truncate(&disk->record, 0);
-		assert_ok(buf_put(&disk->record, buf_bytes(&e->text)));
-		n->origin = LEASES_ORIGIN_STORED;
-	} else if (!n->disk_fails && e->is_value) {
-		struct buf *row = &disk->values[strcmp(e->kept.name, sim_names[0]) != 0];
-
-		buf_truncate(row, 0);
-		assert_ok(buf_put(row, buf_bytes(&e->text)));
-	} else if (!n->disk_fails && !e->is_voters) {
-		while (i < disk->count && strcmp(disk->names[i].name, e->kept.name) != 0)
-			i++;
-		assert_true(i <= SIM_NAMES);
-		disk->count += i == disk->count;
-		disk->names[i] = e->kept;
-		if (n->is_old)
-			memset(&disk->names[i].is_detailed, 0,
-				sizeof(e->kept) - offsetof(struct leases_kept, is_detailed));
+	sim_read_clock(s);
+	if (what >= TIMER_STOPPED) {
+		sim_finish_stop(s, node, what - TIMER_STOPPED);
+		return;
 	}
-	leases_stored(n->leases, e->id, !n->disk_fails, CLOCKS(s, n));
+	if (s->now < n->timer_at[what])
+		return;
+	n->timer_at[what] = 0;
+	if (what == TIMER_REGISTRY) {
+		n->is_registry_due = true;
+	} else if (what == TIMER_CHANNELS) {
+		channels_tick(n->channels, sim_mono(s, n));
+	} else if (mono_reached(leases_deadline(n->leases), sim_mono(s, n))) {
+		leases_tick(n->leases, CLOCKS(s, n));
+		/* A deadline that stays in the past would make the daemon spin. */
+		assert_true(++n->overdue_ticks < 20);
+	}
+}
+
+/* Returns whether the module has asked for a sync. */
+static bool execute_decisions(struct lease_sim *s, unsigned node)
+{
+	bool needs_sync = false;
+	struct leases_decision d;
+
+	while (leases_next(s->nodes[node].leases, &d))
+		if (d.kind == LEASES_ASK || d.kind == LEASES_VOTERS_ASK || d.kind == LEASES_VALUE_ASK)
+			send_request(s, node, &d);
+		else if (d.kind == LEASES_ANSWER || d.kind == LEASES_VOTERS_ANSWER || d.kind == LEASES_VALUE_ANSWER)
+			send_answer(s, node, &d);
+		else if (d.kind == LEASES_STORE || d.kind == LEASES_STORE_VOTERS || d.kind == LEASES_STORE_VALUE)
+			start_write(s, node, &d);
+		else if (d.kind == LEASES_SYNC)
+			needs_sync = true;
+		else
+			sim_notify_client(s, node, &d);
+	return needs_sync;
+}
+
+void sim_pump(struct lease_sim *s, unsigned node)
+{
+	struct sim_node *n = &s->nodes[node];
+	bool needs_sync = false;
+	mono_t at;
+
+	sim_apply_faults(s);
+	do
+		needs_sync |= execute_decisions(s, node);
+	while (sim_pump_channels(s, node));
+	arm_timer(s, node, TIMER_CHANNELS, channels_deadline(n->channels));
+	at = leases_deadline(n->leases);
+	if (mono_before(sim_mono(s, n), at))
+		n->overdue_ticks = 0;
+	arm_timer(s, node, TIMER_LEASES, at);
+	if (!s->has_cores)
+		return;
+	if (n->is_registry_due) {
+		sim_pump_registry(s, node);
+		arm_timer(s, node, TIMER_REGISTRY, registry_deadline(n->registry));
+	}
+	if (needs_sync && s->now >= n->sync_after) {
+		n->sync_after = s->now + SYNC_MS * NS_PER_MS;
+		town_sync(s->town, node);
+	}
+}
+
+static void on_turn_end(void *arg, unsigned node)
+{
+	sim_read_clock(arg);
+	sim_pump(arg, node);
+}
+
+/* ---- events of the cluster core, as daemon/wiring.c passes them on ---- */
+
+static void on_decision(void *arg, unsigned node, const struct core_decision *d)
+{
+	struct lease_sim *s = arg;
+	struct sim_node *n = &s->nodes[node];
+
+	sim_read_clock(s);
+	if (d->kind == CORE_MEMBERSHIP) {
+		for (int i = 0; i < s->list_count; i++)
+			if (snapshot_cmp(&s->lists[i], d->u.membership.snapshot) == 0)
+				n->list = i;
+		leases_list(n->leases, d->u.membership.snapshot, CLOCKS(s, n));
+	} else if (d->kind == CORE_DUPLICATE) {
+		leases_set_duplicate(n->leases, &d->peer, d->u.is_duplicate, CLOCKS(s, n));
+	}
+	if (d->kind == CORE_MEMBERSHIP || d->kind == CORE_MEMBER_UP || d->kind == CORE_MEMBER_DOWN)
+		n->is_registry_due = true;
+}
+
+static void on_conn(void *arg, unsigned node, unsigned peer)
+{
+	struct lease_sim *s = arg;
+	struct sim_node *n = &s->nodes[node];
+
+	sim_read_clock(s);
+	leases_met(n->leases, &s->nodes[peer].id, CLOCKS(s, n));
+	n->is_registry_due = true;
+}
+
+static bool is_voter(void *arg, unsigned node, unsigned peer)
+{
+	const struct lease_sim *s = arg;
+
+	return leases_is_voter(s->nodes[node].leases, &s->nodes[peer].id);
+}
+
+void sim_init_app(struct lease_sim *s)
+{
+	s->app = (struct town_app){s, on_decision, on_conn, is_voter, on_request, on_response, on_written, on_timer,
+		on_turn_end, sim_receive_channel_data};
 }

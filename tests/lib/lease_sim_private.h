@@ -4,42 +4,54 @@
 #define P2POS_TESTS_LIB_LEASE_SIM_PRIVATE_H
 
 #include "tests/lib/lease_sim.h"
+#include "tests/lib/town_app.h"
 
 #define CLOCKS(s, n) sim_wall(s, n), sim_mono(s, n)
 
-enum event_kind { EVENT_REQUEST, EVENT_ANSWER, EVENT_STORED, EVENT_GOSSIP, EVENT_CLIENT };
+/* Keys on the disk, or their prefixes. */
+#define ROW_LEASE   "lease:"
+#define ROW_VOTERS  "voters"
+#define ROW_VALUE   "value:"
+#define ROW_SERVICE "service:"
 
-struct sim_event {
-	int64_t at;
-	uint64_t serial;
-	enum event_kind kind;
-	unsigned from, to, life; /* `life` is that of the node which sent the request or the write */
-	uint64_t id;
-	bool is_voters, is_value; /* it belongs to one of these two protocols */
-	int err;
-	struct leases_kept kept;
-	struct buf text;
-};
+/* The number of a lease name is added to TIMER_STOPPED. */
+enum { TIMER_LEASES, TIMER_REGISTRY, TIMER_CHANNELS, TIMER_STOPPED };
 
-/* ---- lease_sim_events.c ---- */
+/* ---- lease_sim.c ---- */
 
-/* Returns the copy of the event that is in the queue. */
-struct sim_event *sim_schedule(struct lease_sim *s, int64_t in_ns, struct sim_event event);
-/* Executes the decisions of the node's lease module. Call it after every call into the module. */
-void sim_pump(struct lease_sim *s, unsigned node);
-/* Gives the node the snapshot with this index; -1 means none. */
-void sim_set_list(struct lease_sim *s, unsigned node, int list);
-bool sim_is_awake(const struct sim_node *n);
+unsigned sim_find_node(const struct lease_sim *s, const struct peer_id *id);
+/* Passes the fields that tests set to the network and the disks. */
+void sim_apply_faults(struct lease_sim *s);
+/* Sets `now` from the network's clock. */
+void sim_read_clock(struct lease_sim *s);
 
 /* ---- lease_sim_io.c ---- */
 
-void sim_send_request(struct lease_sim *s, unsigned node, const struct leases_decision *d);
-void sim_send_answer(struct lease_sim *s, unsigned node, const struct leases_decision *d);
-void sim_fail_request(struct lease_sim *s, const struct sim_event *request, unsigned sender, int err);
-void sim_handle_request(struct lease_sim *s, const struct sim_event *e);
-void sim_handle_answer(struct lease_sim *s, const struct sim_event *e);
-void sim_start_write(struct lease_sim *s, unsigned node, const struct leases_decision *d);
-void sim_finish_write(struct lease_sim *s, const struct sim_event *e);
+void sim_init_app(struct lease_sim *s);
+/* Executes the decisions of the node's modules. Call it after every call into them. */
+void sim_pump(struct lease_sim *s, unsigned node);
+
+/* Pass a request or an answer to the node's modules. The answer to a request with SIM_CHANNEL_REF in its id goes to
+ * sim_answer_on_channel(). */
+void sim_deliver_request(struct lease_sim *s, unsigned node, const struct town_request *r);
+void sim_deliver_answer(struct lease_sim *s, unsigned node, const struct town_request *r, int err);
+
+/* ---- lease_sim_channels.c ---- */
+
+#define SIM_CHANNEL_REF (UINT64_C(1) << 58)
+
+bool sim_has_channels(const struct lease_sim *s, unsigned node);
+void sim_accept_channel(struct lease_sim *s, unsigned node, const struct town_request *r);
+void sim_receive_channel_data(void *arg, unsigned node, const struct town_request *r, bool is_inbound);
+void sim_answer_on_channel(struct lease_sim *s, unsigned node, uint64_t id, struct bytes text);
+/* Executes the decisions of the node's channels. Returns whether there were any. */
+bool sim_pump_channels(struct lease_sim *s, unsigned node);
+
+/* ---- lease_sim_registry.c ---- */
+
+void sim_start_registry(struct lease_sim *s, unsigned node);
+void sim_receive_records(struct lease_sim *s, unsigned node, const struct town_request *r);
+void sim_pump_registry(struct lease_sim *s, unsigned node);
 
 /* ---- lease_sim_clients.c ---- */
 

@@ -10,6 +10,7 @@
 #define SYN_US     1000000 /* sent again after 1 s, 2 s, 4 s */
 #define SYN_TRIES  4
 #define CONNECT_US 10000000
+#define LATE_US    2500000 /* the longest additional delay of a datagram */
 
 /* ---- connecting ---- */
 
@@ -104,6 +105,10 @@ static void carry_out(struct net *n, struct event *e)
 			f->on_closed(f->of, e->host, e->pipe, e->end);
 		break;
 	case TELL_TIMER: f->on_timer(f->of, e->host, e->what); break;
+	case TELL_DATAGRAM:
+		f->on_datagram(f->of, e->host, (unsigned)e->what, bytes_of(e->seg->data, e->seg->len));
+		break;
+	case EVENT_DATAGRAM:
 	case EVENT_SYN:
 	case EVENT_SYN_ACK:
 	case EVENT_SYN_AGAIN:
@@ -340,6 +345,26 @@ void net_set_tag(struct net_pipe *p, unsigned end, void *tag)
 	p->end[end].tag = tag;
 }
 
+void net_send_datagram(struct net *n, unsigned from, unsigned to, struct bytes m)
+{
+	struct event *e;
+	int64_t us;
+
+	n->messages++;
+	n->bytes += m.len;
+	if (!net_passes(n, from, to))
+		return;
+	us = net_delay(n);
+	if (n->o.loss_percent && rng_below(&n->rng.rng, 100) == 0)
+		us += (int64_t)rng_below(&n->rng.rng, LATE_US);
+	e = net_plan(n, us, EVENT_DATAGRAM, NULL, 0);
+	e->host = to;
+	e->what = from;
+	e->seg = xmalloc(sizeof(*e->seg) + m.len);
+	e->seg->len = m.len;
+	memcpy(e->seg->data, m.at, m.len);
+}
+
 void net_after(struct net *n, unsigned host, int64_t us, uint64_t what)
 {
 	struct event *e = net_plan(n, us, EVENT_TIMER, NULL, 0);
@@ -408,6 +433,13 @@ void net_step(struct net *n)
 		if (n->hosts[e->host].up && n->hosts[e->host].epoch == e->epoch)
 			net_tell(n, e->host, TELL_TIMER, NULL, 0, e->what, 0, NULL);
 		break;
+	case EVENT_DATAGRAM:
+		if (n->hosts[e->host].up)
+			net_tell(n, e->host, TELL_DATAGRAM, NULL, 0, e->what, 0, e->seg);
+		else
+			free(e->seg);
+		break;
+	case TELL_DATAGRAM:
 	case TELL_OPEN:
 	case TELL_FAILED:
 	case TELL_MESSAGE:
@@ -455,6 +487,7 @@ void net_free(struct net *n)
 	while (n->count) {
 		struct event *e = net_heap_take(n);
 
+		free(e->seg);
 		net_event_free(e);
 	}
 	while (!list_is_empty(&n->pipes))

@@ -33,6 +33,7 @@ struct net_face {
 	/* The other side closed it, or a reset came. */
 	void (*on_closed)(void *of, unsigned host, struct net_pipe *p, unsigned end);
 	void (*on_timer)(void *of, unsigned host, uint64_t what);
+	void (*on_datagram)(void *of, unsigned host, unsigned from, struct bytes m);
 };
 
 struct net_opts {
@@ -94,6 +95,10 @@ unsigned net_peer_of(const struct net_pipe *p, unsigned end); /* the host at the
 uint64_t net_ref_of(const struct net_pipe *p);
 void *net_tag(const struct net_pipe *p, unsigned end);
 void net_set_tag(struct net_pipe *p, unsigned end, void *tag);
+
+/* Sends a message outside any pipe. It is not retransmitted and may overtake others. While the network loses packets,
+ * one datagram in a hundred is delayed by up to 2.5 s. */
+void net_send_datagram(struct net *n, unsigned from, unsigned to, struct bytes m);
 
 /* on_timer() after so long, if the process still lives then. */
 void net_after(struct net *n, unsigned host, int64_t us, uint64_t what);

@@ -64,12 +64,14 @@ enum event_kind {
 	EVENT_RESET,
 	EVENT_POKE,
 	EVENT_TIMER,
+	EVENT_DATAGRAM,
 	/* told to a host */
 	TELL_OPEN,
 	TELL_FAILED,
 	TELL_MESSAGE,
 	TELL_CLOSED,
 	TELL_TIMER,
+	TELL_DATAGRAM,
 };
 
 struct event {

@@ -194,6 +194,10 @@ static void make_node(struct town *t, unsigned i)
 	n->disk.marks = xcalloc(t->o.nodes, sizeof(*n->disk.marks));
 	n->disk.records = xcalloc(t->o.nodes, sizeof(*n->disk.records));
 	n->bytes_from = xcalloc(t->o.nodes, sizeof(*n->bytes_from));
+	n->blocked_until = xcalloc(t->o.nodes, sizeof(*n->blocked_until));
+	list_init(&n->requests);
+	list_init(&n->calls);
+	list_init(&n->disk.writes);
 	for (at = place_of(&n->id); t->by_id[at % PLACES]; at++)
 		;
 	t->by_id[at % PLACES] = (uint16_t)(i + 1);
@@ -284,8 +288,8 @@ void town_free(struct town *t)
 	for (unsigned i = 0; i < t->o.nodes; i++) {
 		struct node *n = &t->nodes[i];
 
-		if (n->up)
-			town_halt(t, n);
+		town_halt(t, n);
+		town_clear_rows(&n->disk);
 		for (unsigned k = 0; k < t->o.nodes; k++)
 			buf_deinit(&n->disk.records[k]);
 		buf_deinit(&n->disk.snapshot);
@@ -295,6 +299,7 @@ void town_free(struct town *t)
 		free(n->disk.marks);
 		free(n->disk.records);
 		free(n->bytes_from);
+		free(n->blocked_until);
 	}
 	for (unsigned i = 0; i < TOWN_HEARD_MAX; i++)
 		buf_deinit(&t->heard[i].text);
@@ -401,24 +406,8 @@ void town_start(struct town *t, unsigned node)
 	town_reach_anew(t, node);
 	t->nodes[node].killed = false;
 	net_start(t->net, node);
-	town_boot(t, &t->nodes[node]);
-}
-
-void town_wipe(struct town *t, unsigned node)
-{
-	struct disk *d = &t->nodes[node].disk;
-
-	assert(!t->nodes[node].up);
-	buf_reset(&d->snapshot);
-	d->floor = (struct snapshot_stamp){0};
-	d->unclean = false;
-	for (unsigned i = 0; i < t->o.nodes; i++) {
-		d->marks[i] = (struct core_stored_mark){
-			.peer = t->nodes[i].id, .heartbeat_ts = WALL_ZERO, .last_seen = WALL_ZERO};
-		buf_reset(&d->records[i]);
-	}
-	/* Without a disk there is nothing to hold it to. */
-	t->nodes[node].floor_seen = d->floor;
+	if (!t->o.coreless)
+		town_boot(t, &t->nodes[node]);
 }
 
 void town_kill(struct town *t, unsigned node)
@@ -484,7 +473,8 @@ void town_thaw(struct town *t, unsigned node)
 
 	trouble(t, node);
 	n->thawed = town_now(t);
-	core_stalled(n->core, ms, town_wall(t, node), town_now(t));
+	if (n->up)
+		core_stalled(n->core, ms, town_wall(t, node), town_now(t));
 	town_drain(t, n);
 	net_thaw_rest(t->net, node);
 }
@@ -513,6 +503,19 @@ void town_need(struct town *t, unsigned node, unsigned other)
 {
 	core_request_conn(t->nodes[node].core, &t->nodes[other].id, town_now(t));
 	town_drain(t, &t->nodes[node]);
+}
+
+void town_sync(struct town *t, unsigned node)
+{
+	struct node *n = &t->nodes[node];
+
+	core_sync_now(n->core, NOW(t, n));
+	town_drain(t, n);
+}
+
+void town_set_timer(struct town *t, unsigned node, int64_t us, uint32_t what)
+{
+	net_after(t->net, node, us, (uint64_t)AT_APP << 56 | what);
 }
 
 void town_skew(struct town *t, unsigned node, int64_t ms)

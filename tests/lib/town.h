@@ -16,6 +16,7 @@
 #define TOWN_ADMINS     2
 
 struct town;
+struct town_app;
 
 struct town_opts {
 	unsigned nodes;
@@ -34,6 +35,8 @@ struct town_opts {
 	uint64_t plain; /* a bit a node: speaks what the original does, and nothing else */
 	uint64_t no_beat_sync; /* bitmap of the nodes whose release has no heartbeat sync */
 	uint64_t liars; /* a bit a node: lies whenever it can (town_liar.c) */
+	const struct town_app *app; /* further modules on every node (town_app.h); borrowed; may be NULL */
+	bool coreless;              /* the nodes run only `app` */
 };
 
 /* What became of a snapshot that was handed in. */
@@ -80,6 +83,8 @@ void town_skew(struct town *t, unsigned node, int64_t ms); /* its clock is ahead
 /* The disk of this node dies or the node is killed, at the n-th store from now: before the write
  * (0), after it but before it is said (1), or the write fails (2). `nth` UINT_MAX: nothing of the kind. */
 void town_fail_store(struct town *t, unsigned node, unsigned nth, unsigned how);
+/* Every write fails while the disk is full, and takes `delay_ms` longer than usual. */
+void town_set_disk(struct town *t, unsigned node, bool is_full, int64_t delay_ms);
 
 bool town_is_up(const struct town *t, unsigned node);
 struct core *town_core(struct town *t, unsigned node); /* NULL when it is down */
@@ -132,6 +137,8 @@ struct town_count {
 	uint64_t equivocations, lost_changes, conflicts, duplicates, alerts, verdicts;
 	uint64_t events; /* facts told */
 	uint64_t lies;
+	uint64_t refused_streams; /* because too many were open */
+	uint64_t churn_excesses;  /* streams opened or reset too fast; this closes the connection of a non-member */
 };
 struct town_count town_count(const struct town *t);
 /* Processor time of all nodes so far, without that of the network and the checks; unchecked towns alone. */

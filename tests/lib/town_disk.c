@@ -6,7 +6,114 @@
 #include <assert.h>
 #include <stdlib.h>
 
+struct write {
+	struct list node;
+	struct row row;
+	uint64_t id;
+};
+
 /* ---- the disk ---- */
+
+/* Writes of snapshots and rows share one queue, and complete in order. As in the daemon, rows that wait for a slow disk
+ * share one commit. */
+static void queue_write(struct town *t, struct node *n, uint64_t what)
+{
+	int64_t us = 1000 + (int64_t)rng_below(net_rng(t->net), 4000) + n->disk.delay_ms * 1000;
+	mono_t begins_at = mono_max(n->disk.busy_until, town_now(t));
+	bool is_row = what >> 56 == AT_WRITTEN;
+
+	if (is_row && n->disk.delay_ms && mono_before(town_now(t), n->disk.rows_begin_at))
+		us = 1;
+	else
+		n->disk.rows_begin_at = is_row ? begins_at : MONO_ZERO;
+	n->disk.busy_until = mono_add_ns(begins_at, us * 1000);
+	net_after(t->net, n->index, mono_since_ns(n->disk.busy_until, town_now(t)) / 1000, what);
+}
+
+void town_set_disk(struct town *t, unsigned node, bool is_full, int64_t delay_ms)
+{
+	t->nodes[node].disk.is_full = is_full;
+	t->nodes[node].disk.delay_ms = delay_ms;
+}
+
+void town_write_row(struct town *t, unsigned node, const char *key, struct bytes value, uint64_t id)
+{
+	struct write *w = xcalloc(1, sizeof(*w));
+
+	assert(strlen(key) < sizeof(w->row.key));
+	memcpy(w->row.key, key, strlen(key));
+	(void)buf_put(&w->row.value, value);
+	w->id = id;
+	list_append(&t->nodes[node].disk.writes, &w->node);
+	queue_write(t, &t->nodes[node], (uint64_t)AT_WRITTEN << 56);
+}
+
+static void free_write(struct write *w)
+{
+	list_remove(&w->node);
+	buf_deinit(&w->row.value);
+	free(w);
+}
+
+static struct row *find_row(const struct disk *d, const char *key)
+{
+	for (size_t i = 0; i < d->row_count; i++)
+		if (strcmp(d->rows[i].key, key) == 0)
+			return &d->rows[i];
+	return NULL;
+}
+
+void town_finish_write(struct town *t, struct node *n)
+{
+	struct disk *d = &n->disk;
+	struct write *w = list_entry(list_first(&d->writes), struct write, node);
+	struct row *row = find_row(d, w->row.key);
+	uint64_t id = w->id;
+
+	if (!d->is_full) {
+		if (row) {
+			buf_deinit(&row->value);
+		} else {
+			d->rows = xrealloc(d->rows, ++d->row_count * sizeof(*d->rows));
+			row = &d->rows[d->row_count - 1];
+		}
+		*row = w->row;
+		w->row.value = (struct buf)BUF_INIT;
+	}
+	free_write(w);
+	if (id)
+		t->o.app->on_written(t->o.app->arg, n->index, id, !d->is_full);
+}
+
+struct bytes town_read_row(const struct town *t, unsigned node, const char *key)
+{
+	const struct row *row = find_row(&t->nodes[node].disk, key);
+
+	return row ? buf_bytes(&row->value) : BYTES_NONE;
+}
+
+bool town_scan_rows(const struct town *t, unsigned node, const char *prefix, size_t *cursor, struct bytes *ret)
+{
+	const struct disk *d = &t->nodes[node].disk;
+
+	while (*cursor < d->row_count) {
+		const struct row *row = &d->rows[(*cursor)++];
+
+		if (row->value.len && strncmp(row->key, prefix, strlen(prefix)) == 0) {
+			*ret = buf_bytes(&row->value);
+			return true;
+		}
+	}
+	return false;
+}
+
+void town_clear_rows(struct disk *d)
+{
+	while (d->row_count)
+		buf_deinit(&d->rows[--d->row_count].value);
+	free(d->rows);
+	d->rows = NULL;
+}
 
 void town_store(struct town *t, struct node *n, const struct core_store *s)
 {
@@ -21,8 +128,7 @@ void town_store(struct town *t, struct node *n, const struct core_store *s)
 	buf_reset(&n->store_json);
 	(void)buf_put(&n->store_json, buf_bytes(&s->snapshot->raw));
 	n->store_stamp = snapshot_stamp(s->snapshot);
-	net_after(t->net, n->index, 1000 + (int64_t)rng_below(net_rng(t->net), 4000),
-		(uint64_t)AT_STORED << 56 | s->token);
+	queue_write(t, n, (uint64_t)AT_STORED << 56 | s->token);
 }
 
 void town_stored(struct town *t, struct node *n, uint64_t token)
@@ -32,6 +138,10 @@ void town_stored(struct town *t, struct node *n, uint64_t token)
 	if (token != n->storing)
 		return;
 	n->storing = 0;
+	if (n->disk.is_full) {
+		core_stored(n->core, token, false, NOW(t, n));
+		return;
+	}
 	if (strike && n->fail_how == 0) {
 		(t->o.quic ? town_crash : town_kill)(t, n->index);
 		return;
@@ -60,6 +170,24 @@ void town_remember(struct town *t, struct node *n, const struct core_decision *d
 		buf_reset(&n->disk.records[i]);
 		(void)buf_put(&n->disk.records[i], d->json);
 	}
+}
+
+void town_wipe(struct town *t, unsigned node)
+{
+	struct disk *d = &t->nodes[node].disk;
+
+	assert(!t->nodes[node].up);
+	town_clear_rows(d);
+	buf_reset(&d->snapshot);
+	d->floor = (struct snapshot_stamp){0};
+	d->unclean = false;
+	for (unsigned i = 0; i < t->o.nodes; i++) {
+		d->marks[i] = (struct core_stored_mark){
+			.peer = t->nodes[i].id, .heartbeat_ts = WALL_ZERO, .last_seen = WALL_ZERO};
+		buf_reset(&d->records[i]);
+	}
+	/* Without a disk there is nothing to hold it to. */
+	t->nodes[node].floor_seen = d->floor;
 }
 
 void town_lose_list(struct town *t, unsigned node)
@@ -102,6 +230,11 @@ void town_halt(struct town *t, struct node *n)
 		n->wires = w->next;
 		free(w);
 	}
+	town_free_streams(n);
+	list_each (node, &n->disk.writes)
+		free_write(list_entry(node, struct write, node));
+	n->disk.busy_until = n->disk.rows_begin_at = MONO_ZERO;
+	memset(n->blocked_until, 0, t->o.nodes * sizeof(*n->blocked_until));
 	memset(n->dials, 0, sizeof(n->dials));
 	core_free(n->core);
 	n->core = NULL;

@@ -54,6 +54,7 @@ bool town_overhears(struct town *t, enum word word, struct bytes m)
 	case PUSH:
 		record_message(t, word, m);
 		return random_below(t, 2); /* half of them are dropped */
+	case STREAM:
 	case HELLO_1:
 	case HELLO_2:
 	case HELLO_3:

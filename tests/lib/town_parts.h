@@ -3,7 +3,9 @@
 #ifndef P2POS_TESTS_LIB_TOWN_PARTS_H
 #define P2POS_TESTS_LIB_TOWN_PARTS_H
 
-#include "tests/lib/town.h"
+#include "proto/base/list.h"
+#include "proto/yamux/churn.h"
+#include "tests/lib/town_app.h"
 
 #define TOWN_KINDS_MAX 16
 #define TOWN_HEARD_MAX 64
@@ -38,6 +40,7 @@ enum word {
 	METADATA_ANSWER,
 	STATUS,
 	STATUS_ANSWER,
+	STREAM, /* a frame of town_stream.c */
 };
 
 /* One end of a connection, as a daemon would hold it. */
@@ -53,6 +56,8 @@ struct wire {
 	mono_t since;
 	bool pulling, pushing;
 	uint64_t pull_turn, push_turn;
+	struct yamux_churn churn;
+	bool is_voter; /* the other node, when the connection last got its class */
 };
 
 struct plan {        /* a dial */
@@ -62,7 +67,19 @@ struct plan {        /* a dial */
 	struct maddr addrs[CORE_DIAL_ADDRS_MAX];
 };
 
+struct row {
+	char key[TOWN_KEY_SIZE];
+	struct buf value;
+};
+
 struct disk {
+	struct row *rows; /* of the application */
+	size_t row_count;
+	struct list writes; /* of rows, in progress */
+	mono_t busy_until;
+	mono_t rows_begin_at; /* of the last commit in the queue, if that is one of rows */
+	int64_t delay_ms;
+	bool is_full;
 	struct buf snapshot, older; /* `older`: what was there when the node last started */
 	struct snapshot_stamp floor, older_floor;
 	struct core_stored_mark *marks; /* by node */
@@ -83,6 +100,9 @@ struct node {
 	uint8_t street; /* changes when it is renumbered */
 	struct wire *wires;
 	struct plan dials[CORE_DIALS_MAX];
+	struct list requests, calls; /* town_stream.c: outbound and inbound streams, oldest first */
+	bool has_request_timer;
+	mono_t *blocked_until; /* by node: its connections are not accepted */
 	struct disk disk;
 	struct buf own_record;
 	uint64_t storing; /* token under way, 0 = none */
@@ -125,7 +145,7 @@ struct town {
 	struct key_public system_public;
 	struct admin_proof proofs[TOWN_ADMINS];
 	struct snapshot first; /* what the first members hold at the start */
-	uint64_t wire_ids, tokens;
+	uint64_t wire_ids, stream_ids, tokens;
 	uint32_t boots; /* numbers the processes, for their instance ids */
 	struct asked asked[TOWN_TOKENS_MAX]; /* ring by token */
 	mono_t *pair_trouble;                /* nodes x nodes: last cut or heal */
@@ -148,13 +168,15 @@ struct maddr town_addr(const struct town *t, unsigned node, unsigned port, bool 
 struct maddr town_spare_addr(const struct town *t, unsigned node, unsigned port, bool quic);
 
 /* What a timer of a node is for; in the upper byte of its number. */
-enum timer_what { AT_HANDSHAKE = 1, AT_PULL, AT_PUSH, AT_STORED };
+enum timer_what { AT_HANDSHAKE = 1, AT_PULL, AT_PUSH, AT_STORED, AT_WRITTEN, AT_REQUEST, AT_APP };
 
 #define NOW(t, n) town_wall((t), (n)->index), town_now(t)
 
 /* town_disk.c */
 void town_store(struct town *t, struct node *n, const struct core_store *s);
 void town_stored(struct town *t, struct node *n, uint64_t token);
+void town_finish_write(struct town *t, struct node *n);
+void town_clear_rows(struct disk *d);
 void town_remember(struct town *t, struct node *n, const struct core_decision *d);
 void town_boot(struct town *t, struct node *n);
 void town_halt(struct town *t, struct node *n);
@@ -164,9 +186,21 @@ void town_arm(struct town *t, const struct node *n);
 /* town_wire.c */
 void town_face(struct town *t, struct net_face *ret);
 void town_drain(struct town *t, struct node *n);
-struct wire *town_wire(struct node *n, uint64_t id); /* NULL: it is gone */
 /* `n` hears that at `w`. */
 void town_hear(struct town *t, struct node *n, struct wire *w, enum word word, struct bytes m);
+
+/* town_stream.c */
+struct wire *town_wire(struct node *n, uint64_t id); /* NULL: it is gone */
+void town_say(struct wire *w, enum word word, struct bytes what);
+void town_drop_wire(struct town *t, struct node *n, struct wire *w);
+/* Call it when the core has given the connection a class. */
+void town_grant_streams(struct town *t, struct node *n, struct wire *w);
+/* Counts a message of the core against the rate of new streams. Returns false if that has closed and freed `w`. */
+bool town_admit_message(struct town *t, struct node *n, struct wire *w, enum word word);
+/* `w` is NULL for a datagram, and may be freed. */
+void town_receive_frame(struct town *t, struct node *n, struct wire *w, unsigned from, struct bytes m);
+void town_expire_requests(struct town *t, struct node *n);
+void town_free_streams(struct node *n);
 
 /* town_liar.c */
 bool town_is_liar(const struct town *t, unsigned node);

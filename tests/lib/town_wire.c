@@ -24,28 +24,6 @@ struct seen { /* in a STATUS_ANSWER */
 	struct maddr at;
 };
 
-static void say(struct wire *w, enum word word, struct bytes what)
-{
-	uint8_t small[1024];
-	uint8_t *m = what.len < sizeof(small) ? small : xmalloc(what.len + 1);
-
-	m[0] = (uint8_t)word;
-	if (what.len)
-		memcpy(m + 1, what.at, what.len);
-	net_send(w->pipe, w->end, bytes_of(m, what.len + 1));
-	if (m != small)
-		free(m);
-}
-
-struct wire *town_wire(struct node *n, uint64_t id)
-{
-	struct wire *w = n->wires;
-
-	while (w && w->id != id)
-		w = w->next;
-	return w;
-}
-
 static struct wire *new_wire(struct town *t, struct node *n, struct net_pipe *p, unsigned end)
 {
 	struct wire *w = xcalloc(1, sizeof(*w));
@@ -60,17 +38,6 @@ static struct wire *new_wire(struct town *t, struct node *n, struct net_pipe *p,
 	net_set_tag(p, end, w);
 	net_after(t->net, n->index, HANDSHAKE_US, (uint64_t)AT_HANDSHAKE << 56 | w->id);
 	return w;
-}
-
-static void drop_wire(struct node *n, struct wire *w)
-{
-	struct wire **at = &n->wires;
-
-	while (*at != w)
-		at = &(*at)->next;
-	*at = w->next;
-	net_close(w->pipe, w->end);
-	free(w);
 }
 
 /* ---- dials ---- */
@@ -144,11 +111,14 @@ static void come_up(struct town *t, struct node *n, struct wire *w)
 		    NOW(t, n)) == CORE_REFUSED) {
 		if (!why)
 			town_broken(t, n, "refused without a reason");
-		say(w, GATED, BYTES_NONE);
-		drop_wire(n, w);
+		town_say(w, GATED, BYTES_NONE);
+		town_drop_wire(t, n, w);
 	} else {
 		town_reach_met(t, n->index, w->other);
-		say(w, IDENTIFY, buf_bytes(&n->own_record));
+		town_say(w, IDENTIFY, buf_bytes(&n->own_record));
+		town_grant_streams(t, n, w);
+		if (t->o.app)
+			t->o.app->on_conn(t->o.app->arg, n->index, w->other);
 	}
 }
 
@@ -158,15 +128,15 @@ static void dialled(struct town *t, struct node *n, struct wire *w)
 	uint64_t id = w->dial;
 
 	if (!p) {
-		drop_wire(n, w); /* the dial was given up meanwhile */
+		town_drop_wire(t, n, w); /* the dial was given up meanwhile */
 		return;
 	}
 	if (!peer_id_is_none(&p->peer) && !peer_id_eq(&p->peer, &t->nodes[w->other].id)) {
-		drop_wire(n, w);
+		town_drop_wire(t, n, w);
 		plan_failed(t, n, id, P2P_ERR_MISMATCH, CORE_AT_SECURE);
 		return;
 	}
-	say(w, HELLO_3, BYTES_NONE);
+	town_say(w, HELLO_3, BYTES_NONE);
 	come_up(t, n, w);
 	core_dial_done(n->core, id, NOW(t, n));
 	p->id = 0;
@@ -216,11 +186,11 @@ static void answer_pull(struct node *n, struct wire *w)
 	struct buf b = BUF_INIT;
 
 	if (k == CORE_GUEST) {
-		say(w, PULL_REFUSED, BYTES_NONE);
+		town_say(w, PULL_REFUSED, BYTES_NONE);
 		return;
 	}
 	(void)core_pull_print(n->core, &b);
-	say(w, PULL_ANSWER, buf_bytes(&b));
+	town_say(w, PULL_ANSWER, buf_bytes(&b));
 	buf_deinit(&b);
 }
 
@@ -247,7 +217,7 @@ static void answer_peers(struct node *n, struct wire *w)
 	if (core_conn_class(n->core, w->id) != CORE_MEMBER)
 		return;
 	(void)core_peers_print(n->core, buf_bytes(&n->own_record), &b);
-	say(w, PEERS_ANSWER, buf_bytes(&b));
+	town_say(w, PEERS_ANSWER, buf_bytes(&b));
 	buf_deinit(&b);
 }
 
@@ -257,7 +227,7 @@ static void answer_metadata(struct town *t, struct node *n, struct wire *w, stru
 
 	if (core_peers_in(n->core, w->id, m, NOW(t, n)) == 0 &&
 		core_metadata_reply(n->core, w->id, &b, town_now(t)))
-		say(w, METADATA_ANSWER, buf_bytes(&b));
+		town_say(w, METADATA_ANSWER, buf_bytes(&b));
 	buf_deinit(&b);
 }
 
@@ -266,7 +236,7 @@ static void answer_beat_sync(struct town *t, struct node *n, struct wire *w, str
 	struct buf b = BUF_INIT;
 
 	if (core_beat_sync_request(n->core, w->id, m, &b, town_now(t)) == 0)
-		say(w, BEAT_SYNC_ANSWER, buf_bytes(&b));
+		town_say(w, BEAT_SYNC_ANSWER, buf_bytes(&b));
 	buf_deinit(&b);
 }
 
@@ -281,7 +251,7 @@ static void answer_status(struct town *t, struct node *n, struct wire *w)
 		if (m.conn) /* the original knows no other addresses */
 			(void)buf_put(&b, bytes_of(&s, sizeof(s)));
 	}
-	say(w, STATUS_ANSWER, buf_bytes(&b));
+	town_say(w, STATUS_ANSWER, buf_bytes(&b));
 	buf_deinit(&b);
 }
 
@@ -330,13 +300,13 @@ void town_hear(struct town *t, struct node *n, struct wire *w, enum word word, s
 	case HELLO_1:
 		w->quic = m.at[0];
 		w->spare = m.at[1];
-		say(w, HELLO_2, BYTES_NONE);
+		town_say(w, HELLO_2, BYTES_NONE);
 		break;
 	case HELLO_2: dialled(t, n, w); break;
 	case HELLO_3: come_up(t, n, w); break;
-	case WHO: say(w, IDENTIFY, buf_bytes(&n->own_record)); break;
+	case WHO: town_say(w, IDENTIFY, buf_bytes(&n->own_record)); break;
 	case IDENTIFY: identified(t, n, w, m); break;
-	case PING: say(w, PONG, m); break;
+	case PING: town_say(w, PONG, m); break;
 	case PONG: got_pong(t, n, w, m); break;
 	case BEAT: (void)core_heartbeat_in(n->core, w->id, m, NOW(t, n)); break;
 	case DIGEST: (void)core_digest_in(n->core, w->id, m, NOW(t, n)); break;
@@ -364,6 +334,7 @@ void town_hear(struct town *t, struct node *n, struct wire *w, enum word word, s
 	case PEERS_ANSWER: (void)core_peers_in(n->core, w->id, m, NOW(t, n)); break;
 	case STATUS: answer_status(t, n, w); break;
 	case STATUS_ANSWER: got_status(t, n, w, m); break;
+	case STREAM: town_receive_frame(t, n, w, w->other, m); break;
 	}
 	/* As the daemon does it: what a message says comes first, that there was one last. */
 	if (word > HELLO_3)
@@ -376,6 +347,8 @@ static void hear_from(struct town *t, struct node *n, struct wire *w, enum word 
 	bool has_list = word == PUSH || word == PULL_ANSWER || word == LOST;
 
 	if (town_is_liar(t, n->index) && !town_overhears(t, word, m))
+		return;
+	if (!town_admit_message(t, n, w, word))
 		return;
 	if (has_list && is_plain(t, w->other))
 		m = without_chain(m, &text);
@@ -421,7 +394,7 @@ static void give_verdict(struct town *t, struct node *n, const struct core_verdi
 	if (v->unchanged)
 		(void)snprintf(p.result, sizeof(p.result), PUSH_RESULT_UNCHANGED);
 	(void)push_answer_print(&b, &p);
-	say(w, PUSH_ANSWER, buf_bytes(&b));
+	town_say(w, PUSH_ANSWER, buf_bytes(&b));
 	buf_deinit(&b);
 }
 
@@ -451,7 +424,7 @@ static void close_wire(struct town *t, struct node *n, uint64_t id)
 
 	t->count.closes++;
 	if (w)
-		drop_wire(n, w);
+		town_drop_wire(t, n, w);
 	core_conn_down(n->core, id, CORE_DOWN_OURS, "closed", NOW(t, n));
 }
 
@@ -460,7 +433,7 @@ static void ping(struct town *t, struct wire *w)
 	mono_t now = town_now(t);
 
 	t->count.pings++;
-	say(w, PING, bytes_of(&now, sizeof(now)));
+	town_say(w, PING, bytes_of(&now, sizeof(now)));
 }
 
 static void alert(struct town *t, struct node *n, const char *kind)
@@ -482,12 +455,14 @@ static void carry_out(struct town *t, struct node *n, const struct core_decision
 	case CORE_RESOLVE: resolve(t, n); break;
 	case CORE_CLOSE:
 		if (w && strcmp(d->why, "idle") == 0)
-			say(w, IDLE, BYTES_NONE);
+			town_say(w, IDLE, BYTES_NONE);
 		close_wire(t, n, d->conn);
 		break;
 	case CORE_GRANT:
+		if (w)
+			town_grant_streams(t, n, w);
 		if (w && d->klass == CORE_MEMBER)
-			say(w, WHO, BYTES_NONE);
+			town_say(w, WHO, BYTES_NONE);
 		break;
 	case CORE_PING:
 		if (w)
@@ -504,7 +479,7 @@ static void carry_out(struct town *t, struct node *n, const struct core_decision
 			break;
 		w->pulling = true;
 		net_after(t->net, n->index, PULL_US, (uint64_t)AT_PULL << 56 | w->id);
-		say(w, PULL, BYTES_NONE);
+		town_say(w, PULL, BYTES_NONE);
 		break;
 	case CORE_PUSH:
 		t->count.pushes++;
@@ -512,54 +487,54 @@ static void carry_out(struct town *t, struct node *n, const struct core_decision
 			break;
 		w->pushing = true;
 		net_after(t->net, n->index, PUSH_US, (uint64_t)AT_PUSH << 56 | w->id);
-		say(w, PUSH, buf_bytes(&core_snapshot(n->core)->raw));
+		town_say(w, PUSH, buf_bytes(&core_snapshot(n->core)->raw));
 		break;
 	case CORE_ASK_PEERS:
 		t->count.lookups++;
 		if (w)
-			say(w, PEERS, BYTES_NONE);
+			town_say(w, PEERS, BYTES_NONE);
 		break;
 	case CORE_SEND_METADATA:
 		if (w)
-			say(w, METADATA, d->json);
+			town_say(w, METADATA, d->json);
 		break;
 	case CORE_FIND: t->count.lookups++; break; /* there is no DHT in this town */
 	case CORE_ASK_STATUS:
 		t->count.lookups++;
 		if (w)
-			say(w, STATUS, BYTES_NONE);
+			town_say(w, STATUS, BYTES_NONE);
 		break;
 	case CORE_SEND_HEARTBEAT:
 		t->count.heartbeats++;
 		if (w)
-			say(w, BEAT, d->json);
+			town_say(w, BEAT, d->json);
 		break;
 	case CORE_SEND_DIGEST:
 		t->count.digests++;
 		if (w)
-			say(w, DIGEST, d->json);
+			town_say(w, DIGEST, d->json);
 		break;
 	case CORE_SYNC_BEATS:
 		if (w)
-			say(w, BEAT_SYNC, d->json);
+			town_say(w, BEAT_SYNC, d->json);
 		break;
 	case CORE_SEND_SUSPECT:
 		t->count.suspects++;
 		if (w)
-			say(w, SUSPECT, d->json);
+			town_say(w, SUSPECT, d->json);
 		break;
 	case CORE_SEND_RESTART:
 		if (w)
-			say(w, RESTART, d->json);
+			town_say(w, RESTART, d->json);
 		break;
 	case CORE_SEND_LOST:
 		if (w)
-			say(w, LOST, d->json);
+			town_say(w, LOST, d->json);
 		break;
 	case CORE_SEND_INDIRECT:
 		t->count.asks++;
 		if (w)
-			say(w, ASK, d->json);
+			town_say(w, ASK, d->json);
 		break;
 	case CORE_STORE_SNAPSHOT: town_store(t, n, &d->u.store); break;
 	case CORE_STORE_RECORD:
@@ -592,7 +567,11 @@ void town_drain(struct town *t, struct node *n)
 	while (n->up && core_next(n->core, &d)) {
 		town_check_decision(t, n, &d);
 		carry_out(t, n, &d);
+		if (t->o.app)
+			t->o.app->on_decision(t->o.app->arg, n->index, &d);
 	}
+	if (t->o.app)
+		t->o.app->on_turn_end(t->o.app->arg, n->index);
 	if (!n->up)
 		return;
 	town_arm(t, n);
@@ -607,7 +586,7 @@ static void on_open(void *of, unsigned host, struct net_pipe *p, unsigned end)
 	struct node *n = &t->nodes[host];
 	struct wire *w;
 
-	if (end == 0 && !find_plan(n, net_ref_of(p))) {
+	if (end == 0 ? !find_plan(n, net_ref_of(p)) : mono_before(town_now(t), n->blocked_until[net_peer_of(p, end)])) {
 		net_close(p, end);
 		return;
 	}
@@ -620,7 +599,7 @@ static void on_open(void *of, unsigned host, struct net_pipe *p, unsigned end)
 		w->spare = town_is_spare(&plan->addrs[plan->at]);
 		if (w->quic)
 			net_is_quic(w->pipe);
-		say(w, HELLO_1, bytes_of((uint8_t[]){w->quic, w->spare}, 2));
+		town_say(w, HELLO_1, bytes_of((uint8_t[]){w->quic, w->spare}, 2));
 	}
 }
 
@@ -640,13 +619,21 @@ static void on_message(void *of, unsigned host, struct net_pipe *p, unsigned end
 	town_drain(t, &t->nodes[host]);
 }
 
+static void on_datagram(void *of, unsigned host, unsigned from, struct bytes m)
+{
+	struct town *t = of;
+
+	town_receive_frame(t, &t->nodes[host], NULL, from, m);
+	town_drain(t, &t->nodes[host]);
+}
+
 static void wire_ended(struct town *t, struct node *n, struct wire *w, int err)
 {
 	uint64_t id = w->id, dial_id = w->up ? 0 : w->dial;
 	const char *why = w->close_reason ? w->close_reason : t->nodes[w->other].up ? "remote_close" : "remote_eof";
 	bool up = w->up;
 
-	drop_wire(n, w);
+	town_drop_wire(t, n, w);
 	if (up)
 		core_conn_down(n->core, id, CORE_DOWN_REMOTE, why, NOW(t, n));
 	plan_failed(t, n, dial_id, err, CORE_AT_SECURE);
@@ -681,11 +668,14 @@ static void on_timer(void *of, unsigned host, uint64_t what)
 			push_over(t, n, w, BYTES_NONE, P2P_ERR_TIMEOUT);
 		break;
 	case AT_STORED: town_stored(t, n, id); break;
+	case AT_WRITTEN: town_finish_write(t, n); break;
+	case AT_REQUEST: town_expire_requests(t, n); break;
+	case AT_APP: t->o.app->on_timer(t->o.app->arg, host, (uint32_t)id); break;
 	}
 	town_drain(t, n);
 }
 
 void town_face(struct town *t, struct net_face *ret)
 {
-	*ret = (struct net_face){t, on_open, on_failed, on_message, on_closed, on_timer};
+	*ret = (struct net_face){t, on_open, on_failed, on_message, on_closed, on_timer, on_datagram};
 }

@@ -66,6 +66,15 @@ static void wipe_disk(struct run *r, unsigned node)
 	r->wiped = (int)node;
 }
 
+static bool has_recovered(const struct lease_sim *s, unsigned node)
+{
+	static const char known[] = "\"standing\":\"known\"", amnesia[] = "amnesia";
+	struct bytes record = sim_read_record(s, node);
+
+	return record.len && memmem(record.at, record.len, known, strlen(known)) &&
+	       !memmem(record.at, record.len, amnesia, strlen(amnesia));
+}
+
 static void toggle_client(struct run *r, unsigned node)
 {
 	unsigned name = (unsigned)sim_random(r->s, SIM_NAMES);
@@ -83,6 +92,7 @@ static void toggle_client(struct run *r, unsigned node)
 static void repair_node(struct lease_sim *s, unsigned node)
 {
 	s->nodes[node].is_frozen = s->nodes[node].disk_fails = false;
+	s->nodes[node].disk_delay_ms = 0;
 	sim_start(s, node);
 	sim_drain(s, node, false);
 }
@@ -124,8 +134,12 @@ static void inject_fault(struct run *r)
 	case 0: sim_stop(s, node); break;
 	case 1: sim_power_off(s, node); break;
 	case 2:
+		if (is_up(s, node) && sim_random(s, 2)) { /* a planned restart */
+			sim_extend(s, node);
+			sim_run(s, (int64_t)sim_random(s, 100));
+		}
 		sim_stop(s, node);
-		sim_run(s, (int64_t)sim_random(s, 500));
+		sim_run(s, (int64_t)sim_random(s, sim_random(s, 4) ? 500 : 12000));
 		sim_start(s, node);
 		break;
 	case 3: wipe_disk(r, node); break;
@@ -138,7 +152,10 @@ static void inject_fault(struct run *r)
 		s->loss_percent = sim_random(s, 2) ? (unsigned)sim_random(s, 30) : 0;
 		s->delay_ms = 1 + (int64_t)sim_random(s, 80);
 		break;
-	case 10: n->disk_fails = true; break;
+	case 10:
+		n->disk_fails = sim_random(s, 2) != 0;
+		n->disk_delay_ms = n->disk_fails ? 0 : (int64_t)sim_random(s, sim_random(s, 2) ? 400 : 4000);
+		break;
 	case 11:
 		if (is_up(s, node))
 			sim_drain(s, node, true);
@@ -162,9 +179,7 @@ static void inject_fault(struct run *r)
 	}
 	/* Faults come in bursts, so that they hit the protocol in the middle of a round. */
 	sim_run(s, (int64_t)sim_random(s, (uint64_t[]){20, 300, 5000, 25000}[sim_random(s, 4)]));
-	if (r->wiped >= 0 && buf_bytes(&s->nodes[r->wiped].disk.record).len &&
-		strstr(buf_cstr(&s->nodes[r->wiped].disk.record), "\"standing\":\"known\"") &&
-		!strstr(buf_cstr(&s->nodes[r->wiped].disk.record), "amnesia"))
+	if (r->wiped >= 0 && has_recovered(s, (unsigned)r->wiped))
 		r->wiped = -1;
 	use_values(s);
 }
@@ -181,12 +196,27 @@ static bool knows_voters(const struct lease_sim *s, unsigned members)
 	return false;
 }
 
+/* Returns a member that cannot import because one of two previous voters has lost its disk; -1 if there is none. */
+static int find_blocked_importer(const struct run *r, unsigned members)
+{
+	const struct lease_sim *s = r->s;
+	bool was_in_pair = false;
+
+	for (int i = 0; r->wiped >= 0 && i < s->list_count; i++)
+		was_in_pair |= s->masks[i] >> r->wiped & 1 && __builtin_popcount(s->masks[i]) == 2;
+	for (unsigned i = 0; was_in_pair && i < SIM_NODES; i++)
+		if (members >> i & 1 && sim_phase(s, i) == LEASES_PHASE_BLOCKED)
+			return (int)i;
+	return -1;
+}
+
 /* Returns what is wrong, or NULL. */
 static const char *check_calm_cluster(struct run *r)
 {
 	struct lease_sim *s = r->s;
 	unsigned members;
 	uint64_t done;
+	int forcer;
 
 	s->loss_percent = 0;
 	s->delay_ms = 2;
@@ -197,9 +227,13 @@ static const char *check_calm_cluster(struct run *r)
 		sim_leave(s, i / SIM_NAMES, i % SIM_NAMES);
 	sim_run(s, 3 * (int64_t)(r->wants[0].term_ms + r->wants[1].term_ms + LEASE_TERM_MS));
 	members = s->masks[s->nodes[0].list];
-	/* If the only member that knew the voters has lost its disk, the operator has to force the membership. */
-	if (r->wiped >= 0 && members >> r->wiped & 1 && !knows_voters(s, members)) {
-		sim_publish(s, (unsigned)r->wiped, members, r->reset, true);
+	/* The operator has to force the membership if a lost disk blocks an import, or was that of the only member
+	 * that knew the voters. */
+	forcer = find_blocked_importer(r, members);
+	if (r->wiped >= 0 && members >> r->wiped & 1 && !knows_voters(s, members))
+		forcer = r->wiped;
+	if (forcer >= 0) {
+		sim_publish(s, (unsigned)forcer, members, r->reset, true);
 		s->histories[0].floor = 0;
 		sim_run(s, 2 * (int64_t)LEASE_TERM_MS + r->wants[0].term_ms + r->wants[1].term_ms);
 	}

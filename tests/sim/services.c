@@ -1,17 +1,20 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* services.c: the failover policy on the real lease module, under random faults. Resources never run on two nodes at
- * once, they start in order, and when the faults are over the service runs again.
+/* services.c: the failover policy on the real lease module, under random options and faults. Resources never run on two
+ * nodes at once, and they start in order. If a candidate could run the service, it runs within the time that
+ * docs/guides/services.md states. A working holder stops only for another node. A node that fails a required
+ * check does not have the service.
  *
  * Three of four members are candidates. Each sees the others' reports late, and keeps stale ones during a partition. */
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "proto/service/policy.h"
 #include "tests/lib/lease_sim.h"
 #include "tests/lib/p2ptest.h"
 #include "tests/lib/seeds.h"
 
-#define SEEDS       24
+#define SEEDS       16
 #define FAULTS      40 /* in each cluster */
 #define MEMBERS     4
 #define CANDIDATES  3
@@ -19,8 +22,13 @@
 #define STEP_MS     20
 #define OFFLINE_MS  3000 /* until a silent member is declared dead */
 #define RECOVERY_MS (POLICY_BACKOFF_MS_MAX + 60000)
+#define ACTION_MS   300  /* the longest start or stop of a resource */
+#define CRASH_MS    1000 /* the longest life of a resource that crashes */
+#define TURN_MS     5000 /* the constant in the manual's time for each candidate */
+#define NOTICE_MS   1100 /* two failed runs of a check, and the steps around them */
 
-enum { CHECK_HEALTH, CHECK_READY, CHECKS };
+enum { CHECK_HEALTH, CHECK_READY, CHECK_REQUIRED, CHECKS };
+enum start { START_WORKS, START_FAILS, START_CRASHES, START_HANGS };
 
 struct candidate {
 	struct policy *policy; /* NULL while the machine is off */
@@ -31,8 +39,15 @@ struct candidate {
 	struct policy_peer seen[CANDIDATES];
 	int64_t seen_at[CANDIDATES];
 
-	bool fails_check[CHECKS], cannot_start, cannot_stop, fails_rank; /* faults */
+	bool fails_check[CHECKS], cannot_stop, fails_rank, is_drained; /* faults */
+	int64_t barred_at; /* while the required check fails, nothing may run from then on */
+	enum start start;
 	int64_t rank;
+	int priority;
+
+	/* What the exceptions to the stated time depend on. */
+	bool sees_pause, is_established, has_had_turn;
+	int64_t saw_outage_at, running_since;
 };
 
 struct cluster {
@@ -41,7 +56,8 @@ struct cluster {
 	struct candidate nodes[CANDIDATES];
 	bool is_paused;
 	bool releases_early; /* a seeded bug: a resource reports that it has stopped before it has */
-	unsigned starts;
+	unsigned starts, restarts, outages; /* a restart is on the node of the previous start */
+	unsigned started_on;
 	const char *violation;
 };
 
@@ -63,7 +79,8 @@ static void set_state(struct cluster *c, unsigned i, size_t k, enum resource_sta
 	struct candidate *n = &c->nodes[i];
 
 	n->states[k] = state;
-	n->done_at[k] = c->s->now + (int64_t)sim_random(c->s, 300) * NS_PER_MS;
+	n->done_at[k] =
+		c->s->now + (int64_t)sim_random(c->s, state == RESOURCE_RUNNING ? CRASH_MS : ACTION_MS) * NS_PER_MS;
 	policy_set_resource(
 		n->policy, k, c->releases_early && state == RESOURCE_STOPPING ? RESOURCE_STOPPED : state, true, "");
 }
@@ -73,10 +90,44 @@ static void power_on(struct cluster *c, unsigned i)
 	sim_start(c->s, i);
 	if (i >= CANDIDATES || c->nodes[i].policy)
 		return;
-	c->opts.priority = (int)i;
-	c->nodes[i] = (struct candidate){.policy = policy_new(&c->opts), .rank = c->nodes[i].rank};
+	c->opts.priority = c->nodes[i].priority;
+	c->nodes[i] = (struct candidate){
+		.policy = policy_new(&c->opts), .rank = c->nodes[i].rank, .priority = c->opts.priority};
 	for (size_t k = 0; k < RESOURCES; k++)
 		set_state(c, i, k, RESOURCE_STOPPED);
+}
+
+/* Carries out the decisions of a policy that is not connected to the cluster. Every start fails. */
+static void run_alone(struct policy *p, mono_t now)
+{
+	struct policy_decision d;
+
+	policy_set_view(p, &(struct policy_view){0}, now);
+	while (policy_next(p, now, &d))
+		if (d.kind == POLICY_START || d.kind == POLICY_STOP)
+			policy_set_resource(
+				p, d.index, d.kind == POLICY_START ? RESOURCE_FAILED : RESOURCE_STOPPED, true, "");
+		else if (d.kind == POLICY_RUN_CHECK)
+			policy_finish_check(p, d.index, true, "");
+		else if (d.kind == POLICY_RUN_RANK)
+			policy_finish_rank(p, 0, NULL, now);
+}
+
+/* Gives a new candidate a long backoff, which would otherwise take minutes of simulated time. */
+static void add_past_failures(struct cluster *c, unsigned i, uint64_t count)
+{
+	struct policy *p = c->nodes[i].policy;
+	mono_t now = read_clock(c, i);
+
+	run_alone(p, now);
+	for (uint64_t token = 1; token <= count; token++) {
+		policy_hold_lease(p, &(struct policy_grant){token, false, MONO_NEVER, MONO_NEVER, false}, now);
+		run_alone(p, now);
+		policy_lose_lease(p, now, now);
+		run_alone(p, now);
+		assert_int_equal(policy_status(p)->state, REPORT_BACKOFF);
+		c->nodes[i].has_had_turn = true;
+	}
 }
 
 static void power_off(struct cluster *c, unsigned i)
@@ -95,6 +146,7 @@ static void update_view(struct cluster *c, unsigned i)
 {
 	struct candidate *n = &c->nodes[i];
 	struct policy_view view = {.is_paused = c->is_paused};
+	bool sees_running = false;
 
 	for (unsigned k = 0; k < CANDIDATES; k++) {
 		if (k != i && c->nodes[k].policy && !c->s->cut[k][i]) {
@@ -102,7 +154,7 @@ static void update_view(struct cluster *c, unsigned i)
 
 			n->seen[k] = (struct policy_peer){.id = {(char)('0' + k)},
 				.state = s->state,
-				.priority = (int)k,
+				.priority = c->nodes[k].priority,
 				.ready_since = s->state == n->seen[k].state ? n->seen[k].ready_since : read_clock(c, i),
 				.is_holder = s->token != 0,
 				.token = s->token,
@@ -114,6 +166,13 @@ static void update_view(struct cluster *c, unsigned i)
 			view.peers[view.count++] = n->seen[k];
 	}
 	policy_set_view(n->policy, &view, read_clock(c, i));
+	for (size_t k = 0; k < view.count; k++)
+		sees_running |= view.peers[k].state == REPORT_RUNNING;
+	if (!sees_running || policy_status(n->policy)->token)
+		n->saw_outage_at = c->s->now;
+	else if (c->s->now - n->saw_outage_at > (POLICY_STABLE_MS + 500) * NS_PER_MS)
+		n->has_had_turn = false;
+	n->sees_pause = c->is_paused;
 }
 
 static void update_lease(struct cluster *c, unsigned i)
@@ -132,10 +191,11 @@ static void update_lease(struct cluster *c, unsigned i)
 		n->has_lease = true;
 		policy_hold_lease(n->policy,
 			&(struct policy_grant){
-				client->want.token, v.is_pinned, mono_add_ms(now, v.left_ms), n->kill_at},
+				client->want.token, v.is_pinned, mono_add_ms(now, v.left_ms), n->kill_at, false},
 			now);
 		if (client->state == CLIENT_STOPPING)
-			policy_yield_lease(n->policy, REPORT_CAUSE_MOVED);
+			policy_yield_lease(n->policy, n->is_drained ? REPORT_CAUSE_DRAINED : REPORT_CAUSE_MOVED,
+				!peer_id_is_none(&client->successor));
 	} else if (n->has_lease) {
 		policy_lose_lease(n->policy, n->kill_at, now);
 	} else {
@@ -148,10 +208,14 @@ static void update_resources(struct cluster *c, unsigned i)
 	struct candidate *n = &c->nodes[i];
 
 	for (size_t k = 0; k < RESOURCES; k++) {
+		enum start start = k == 1 ? n->start : START_WORKS;
+
 		if (c->s->now < n->done_at[k])
 			continue;
-		if (n->states[k] == RESOURCE_STARTING)
-			set_state(c, i, k, n->cannot_start && k == 1 ? RESOURCE_FAILED : RESOURCE_RUNNING);
+		if (n->states[k] == RESOURCE_STARTING && start != START_HANGS)
+			set_state(c, i, k, start == START_FAILS ? RESOURCE_FAILED : RESOURCE_RUNNING);
+		else if (n->states[k] == RESOURCE_RUNNING && start != START_WORKS)
+			set_state(c, i, k, RESOURCE_FAILED);
 		else if (n->states[k] == RESOURCE_STOPPING || n->states[k] == RESOURCE_STUCK)
 			set_state(c, i, k, n->cannot_stop && k == 1 ? RESOURCE_STUCK : RESOURCE_STOPPED);
 	}
@@ -164,7 +228,10 @@ static void start_resource(struct cluster *c, unsigned i, size_t k)
 	for (unsigned other = 0; other < CANDIDATES; other++)
 		if (other != i && is_active(c, other))
 			c->violation = "the service starts while it runs elsewhere";
-	c->starts += k == 0;
+	if (k == 0) {
+		c->restarts += c->starts++ > 0 && c->started_on == i;
+		c->started_on = i;
+	}
 	set_state(c, i, k, RESOURCE_STARTING);
 }
 
@@ -190,9 +257,40 @@ static void execute_decision(struct cluster *c, unsigned i, const struct policy_
 	}
 }
 
+static void track_exceptions(struct cluster *c, struct candidate *n)
+{
+	const struct policy_status *s = policy_status(n->policy);
+	bool has_only_addresses = c->opts.checks[CHECK_HEALTH].kind == POLICY_EVERYWHERE;
+	bool has_failed = s->state == REPORT_FAILING ||
+			  (s->state == REPORT_STOPPING && s->cause_token == s->token &&
+				  (s->cause == REPORT_CAUSE_CHECK_FAILED || s->cause == REPORT_CAUSE_RESOURCE_FAILED));
+
+	has_failed &= strncmp(s->reason, "required", strlen("required")) != 0; /* it causes no backoff */
+	n->has_had_turn |= has_failed && (!has_only_addresses || n->states[1] != RESOURCE_RUNNING);
+	if (s->state != REPORT_RUNNING)
+		n->running_since = c->s->now;
+	if (!s->token)
+		n->is_established = false;
+	else if (s->state == REPORT_RUNNING || s->state == REPORT_FAILING)
+		n->is_established |=
+			!n->sees_pause || c->s->now - n->running_since > (c->opts.start_timeout_ms - 500) * NS_PER_MS;
+}
+
+/* The last resource that has not stopped must be stopping, because those before it wait for their turn. */
+static void check_requirement(struct cluster *c, const struct candidate *n)
+{
+	enum resource_state last = n->states[n->states[1] != RESOURCE_STOPPED];
+
+	if (n->fails_check[CHECK_REQUIRED] && c->s->now >= n->barred_at &&
+		(last == RESOURCE_STARTING || last == RESOURCE_RUNNING))
+		c->violation = "a node that fails a required check has the service";
+}
+
 static void step_candidate(struct cluster *c, unsigned i)
 {
-	struct leases_want want = {.term_ms = c->opts.term_ms, .margin_ms = c->opts.term_ms * 3 / 10, .priority = i};
+	struct leases_want want = {.term_ms = c->opts.term_ms,
+		.margin_ms = c->opts.term_ms * 3 / 10,
+		.priority = (unsigned)c->nodes[i].priority};
 	const struct sim_client *client = &c->s->nodes[i].clients[0];
 	struct candidate *n = &c->nodes[i];
 	struct policy_decision d;
@@ -204,8 +302,11 @@ static void step_candidate(struct cluster *c, unsigned i)
 	update_resources(c, i);
 	while (policy_next(n->policy, read_clock(c, i), &d)) {
 		assert_true(++decisions < 50);
+		track_exceptions(c, n);
 		execute_decision(c, i, &d);
 	}
+	track_exceptions(c, n);
+	check_requirement(c, n);
 	assert_true(mono_before(read_clock(c, i), policy_deadline(n->policy))); /* or the supervisor would spin */
 	if (policy_status(n->policy)->competes && client->state == CLIENT_IDLE)
 		sim_take(c->s, i, 0, want, false);
@@ -242,6 +343,78 @@ static int await_holder(struct cluster *c, enum report_state state)
 	return find_holder(c, state);
 }
 
+/* ---- the stated time ---- */
+
+static bool works(const struct candidate *n)
+{
+	return n->policy && n->start == START_WORKS && !n->fails_check[CHECK_HEALTH];
+}
+
+static unsigned count_reachable(const struct cluster *c, unsigned i)
+{
+	unsigned count = 0;
+
+	for (unsigned k = 0; k < MEMBERS; k++)
+		count += c->s->nodes[k].leases && !c->s->cut[i][k] && !c->s->cut[k][i];
+	return count;
+}
+
+static bool could_run(const struct cluster *c, unsigned i)
+{
+	const struct candidate *n = &c->nodes[i];
+
+	/* A failing holder hands over only to a node that it sees online. An isolated node cannot be the holder. */
+	for (unsigned k = 0; k < CANDIDATES; k++)
+		if (c->nodes[k].policy && c->s->cut[i][k] && count_reachable(c, k) > 1)
+			return false;
+	return works(n) && count_reachable(c, i) > MEMBERS / 2 && !c->s->loss_percent && !n->is_drained &&
+	       !n->fails_check[CHECK_READY] && !n->fails_check[CHECK_REQUIRED] &&
+	       !(n->fails_rank && c->opts.rank_timeout_ms);
+}
+
+/* The service works, or a pause or a resource that does not stop keeps it where it is. */
+static bool is_outage_over(const struct cluster *c)
+{
+	for (const struct candidate *n = c->nodes; n < c->nodes + CANDIDATES; n++)
+		if (n->policy && ((works(n) && policy_status(n->policy)->state == REPORT_RUNNING) ||
+					 (c->is_paused && n->is_established) || n->states[1] == RESOURCE_STUCK))
+			return true;
+	return false;
+}
+
+static int64_t find_stated_ms(const struct cluster *c)
+{
+	int64_t ms = 0;
+
+	for (const struct candidate *n = c->nodes; n < c->nodes + CANDIDATES; n++) {
+		bool times_out = n->start == START_HANGS ||
+				 (n->fails_check[CHECK_HEALTH] && c->opts.checks[CHECK_HEALTH].kind == POLICY_SERVICE);
+
+		ms += c->opts.term_ms + c->opts.rank_timeout_ms + RESOURCES * ACTION_MS + TURN_MS +
+		      (times_out ? c->opts.start_timeout_ms : RESOURCES * ACTION_MS + CRASH_MS);
+	}
+	return ms;
+}
+
+/* Lets the present faults last. Only with `awaits_backoff` does it wait for a candidate that has had its turn. */
+static void check_stated_time(struct cluster *c, bool awaits_backoff)
+{
+	int64_t limit_ms = -1, ms = 0;
+
+	for (unsigned i = 0; i < CANDIDATES; i++)
+		if (could_run(c, i) && !c->nodes[i].has_had_turn)
+			limit_ms = find_stated_ms(c);
+		else if (could_run(c, i) && awaits_backoff && limit_ms < 0)
+			limit_ms = find_stated_ms(c) + POLICY_BACKOFF_MS_MAX;
+	for (; ms <= limit_ms && !is_outage_over(c); ms += STEP_MS)
+		run_for(c, STEP_MS);
+	c->outages += ms > 0;
+	if (limit_ms >= 0 && ms > limit_ms && !c->violation)
+		c->violation = "a candidate could run the service, but it does not run within the stated time";
+}
+
+/* ---- faults ---- */
+
 static void repair_node(struct cluster *c, unsigned i)
 {
 	power_on(c, i);
@@ -249,9 +422,17 @@ static void repair_node(struct cluster *c, unsigned i)
 	if (i < CANDIDATES) {
 		struct candidate *n = &c->nodes[i];
 
-		n->fails_check[CHECK_HEALTH] = n->fails_check[CHECK_READY] = false;
-		n->cannot_start = n->cannot_stop = n->fails_rank = false;
+		n->fails_check[CHECK_HEALTH] = n->fails_check[CHECK_READY] = n->fails_check[CHECK_REQUIRED] = false;
+		n->cannot_stop = n->fails_rank = n->is_drained = false;
+		n->start = START_WORKS;
 	}
+}
+
+static void fail_requirement(struct cluster *c, struct candidate *n, int64_t notice_ms)
+{
+	if (!n->fails_check[CHECK_REQUIRED])
+		n->barred_at = c->s->now + notice_ms * NS_PER_MS;
+	n->fails_check[CHECK_REQUIRED] = true;
 }
 
 static void inject_fault(struct cluster *c)
@@ -261,7 +442,7 @@ static void inject_fault(struct cluster *c)
 	unsigned i = holder >= 0 && sim_random(s, 2) ? (unsigned)holder : (unsigned)sim_random(s, CANDIDATES);
 	struct candidate *n = &c->nodes[i];
 
-	switch (sim_random(s, 22)) {
+	switch (sim_random(s, 30)) {
 	case 0: power_off(c, i); break;
 	case 1: power_off(c, CANDIDATES); break;
 	case 2: sim_partition(s, 1u << i); break;
@@ -269,7 +450,9 @@ static void inject_fault(struct cluster *c)
 	case 4: s->loss_percent = (unsigned)sim_random(s, 2) * 15; break;
 	case 5: n->fails_check[CHECK_HEALTH] = true; break;
 	case 6: n->fails_check[CHECK_READY] = true; break;
-	case 7: n->cannot_start = true; break;
+	case 7:
+	case 17:
+	case 18: n->start = (enum start)(START_FAILS + sim_random(s, 3)); break;
 	case 8: n->cannot_stop = true; break;
 	case 9: n->fails_rank = true; break;
 	case 10: n->rank = (int64_t)sim_random(s, 3); break;
@@ -279,7 +462,8 @@ static void inject_fault(struct cluster *c)
 			set_state(c, i, 1, RESOURCE_FAILED);
 		break;
 	case 13:
-		if (n->policy)
+		n->is_drained = n->policy != NULL;
+		if (n->is_drained)
 			sim_drain(s, i, true);
 		break;
 	case 14:
@@ -288,28 +472,57 @@ static void inject_fault(struct cluster *c)
 		break;
 	case 15:
 	case 16: sim_heal(s); break;
+	case 19: fail_requirement(c, n, NOTICE_MS); break;
+	case 20: /* from the first result on */
+		power_off(c, i);
+		power_on(c, i);
+		fail_requirement(c, n, 0);
+		break;
 	default: repair_node(c, (unsigned)sim_random(s, MEMBERS)); break;
 	}
 }
 
-/* Odd seeds have only addresses. Every third has a rank, and every fourth fails back. */
-static void start_cluster(struct cluster *c, uint64_t seed)
+struct options {
+	bool has_only_addresses, has_rank, fails_back, has_short_term, starts_slowly;
+};
+
+static void start_cluster(struct cluster *c, struct options o)
 {
-	c->s = sim_new(seed, (1u << MEMBERS) - 1);
 	c->opts = (struct policy_opts){
-		.resources = {{POLICY_ADDRESS, "address"}, {seed % 2 ? POLICY_ADDRESS : POLICY_WORK, "work"}},
-		.checks = {{seed % 2 ? POLICY_EVERYWHERE : POLICY_SERVICE, 0, "check"}, {POLICY_READY, 0, "ready"}},
+		.resources = {{POLICY_ADDRESS, "address"}, {o.has_only_addresses ? POLICY_ADDRESS : POLICY_WORK, "work"}},
+		.checks = {{o.has_only_addresses ? POLICY_EVERYWHERE : POLICY_SERVICE, 0, "check"},
+			{POLICY_READY, 0, "ready"}, {POLICY_REQUIRED, 0, "required"}},
 		.resource_count = RESOURCES,
 		.check_count = CHECKS,
 		.health = {500, 2, 2},
-		.term_ms = seed % 5 ? 5000 : 1000,
-		.start_timeout_ms = 3000,
-		.rank_timeout_ms = seed % 3 ? 0 : 500,
-		.failback_ms = seed % 4 ? 0 : 2000};
+		.term_ms = o.has_short_term ? 1000 : 5000,
+		.start_timeout_ms = o.starts_slowly ? 20000 : 3000,
+		.rank_timeout_ms = o.has_rank ? 500 : 0,
+		.can_preview_rank = o.has_rank,
+		.failback_ms = o.fails_back ? 2000 : 0};
 	for (unsigned i = 0; i < MEMBERS; i++) {
 		c->s->nodes[i].clients[0].is_external = true;
 		power_on(c, i);
 	}
+}
+
+static struct lease_sim *make_sim(uint64_t seed)
+{
+	return sim_new(seed, (1u << MEMBERS) - 1);
+}
+
+static void start_random_cluster(struct cluster *c)
+{
+	uint64_t bits = sim_random(c->s, 256);
+
+	for (unsigned i = 0; i < CANDIDATES; i++) {
+		c->nodes[i].priority = (int)sim_random(c->s, 3);
+		c->nodes[i].rank = (int64_t)sim_random(c->s, 3);
+	}
+	start_cluster(c, (struct options){bits & 1, bits & 2, bits & 4, !(bits & 24), !(bits & 96)});
+	for (unsigned i = 0; i < CANDIDATES; i++)
+		add_past_failures(c, i, sim_random(c->s, 2) * sim_random(c->s, 8));
+	c->is_paused = bits & 128;
 }
 
 static void end_cluster(struct cluster *c)
@@ -319,69 +532,86 @@ static void end_cluster(struct cluster *c)
 	sim_free(c->s);
 }
 
-/* Returns what went wrong; NULL if nothing did. */
-static const char *run_cluster(uint64_t seed, bool releases_early, unsigned *starts)
+/* Without faults, the service leaves a node only to fail back or on request, and then another node takes over. */
+static void check_calm_cluster(struct cluster *c)
 {
-	struct cluster c = {.releases_early = releases_early};
-	unsigned settled;
+	unsigned starts = c->starts, restarts = c->restarts;
+	int holder;
 
-	start_cluster(&c, seed);
-	for (int k = 0; k < FAULTS && !c.violation; k++) {
-		run_for(&c, (int64_t)sim_random(c.s, 4000));
-		inject_fault(&c);
-	}
-	sim_heal(c.s);
-	c.s->loss_percent = 0;
-	c.is_paused = false;
-	for (unsigned i = 0; i < MEMBERS; i++)
-		repair_node(&c, i);
-	run_for(&c, 15000);
-	if (!c.violation && await_holder(&c, REPORT_RUNNING) < 0)
-		c.violation = "the service does not run after the faults have ended";
-	settled = c.starts;
-	run_for(&c, 10000);
-	if (!c.violation && !c.opts.failback_ms && c.starts != settled)
-		c.violation = "the service moves without a fault";
-	if (!c.violation && c.s->violation[0])
-		c.violation = "the lease has two holders";
-	*starts += c.starts;
-	end_cluster(&c);
-	return c.violation;
+	run_for(c, 8000);
+	if (!c->opts.failback_ms && c->starts != starts)
+		c->violation = "the service moves without a fault";
+	holder = await_holder(c, REPORT_RUNNING);
+	for (unsigned i = 0; holder >= 0 && i < CANDIDATES; i++)
+		if (c->nodes[holder].seen[i].state == REPORT_STANDBY)
+			policy_yield_lease(c->nodes[holder].policy, REPORT_CAUSE_MOVED, false);
+	run_for(c, 3000);
+	if (c->restarts != restarts)
+		c->violation = "a working holder stops, and no other node takes over";
 }
 
-static void never_two_running_and_running_again_after_the_faults(void **state)
+/* `c->violation` is NULL unless something went wrong. */
+static void run_cluster(struct cluster *c, uint64_t seed)
 {
-	unsigned starts = 0, clusters = 0;
+	c->s = make_sim(seed);
+	start_random_cluster(c);
+	for (int k = 0; k < FAULTS && !c->violation; k++) {
+		run_for(c, (int64_t)sim_random(c->s, 3000));
+		inject_fault(c);
+		if (sim_random(c->s, 2))
+			check_stated_time(c, false);
+	}
+	sim_heal(c->s);
+	c->s->loss_percent = 0;
+	c->is_paused = false;
+	for (unsigned i = 0; i < MEMBERS; i++)
+		repair_node(c, i);
+	run_for(c, 10000);
+	check_stated_time(c, true);
+	if (!c->violation)
+		check_calm_cluster(c);
+	if (!c->violation && c->s->violation[0])
+		c->violation = "the lease has two holders";
+	end_cluster(c);
+}
+
+static void it_runs_on_one_node_and_within_the_stated_time(void **state)
+{
+	unsigned starts = 0, outages = 0, clusters = 0;
 
 	(void)state;
 	for (uint64_t seed = seeds_first(); seed < seeds_end(SEEDS); seed++, clusters++) {
-		const char *violation = run_cluster(seed, false, &starts);
+		struct cluster c = {0};
 
-		if (violation)
-			fail_msg("%s; repeat with " SEEDS_AGAIN, violation, SEEDS_AGAIN_OF(seed));
+		run_cluster(&c, seed);
+		if (c.violation)
+			fail_msg("%s; repeat with " SEEDS_AGAIN, c.violation, SEEDS_AGAIN_OF(seed));
+		starts += c.starts;
+		outages += c.outages;
 	}
-	printf("%u clusters, %u starts\n", clusters, starts);
+	printf("%u clusters, %u starts, %u timed outages\n", clusters, starts, outages);
 	assert_true(starts >= clusters);
 }
 
 static void a_release_before_the_stop_is_found(void **state)
 {
-	unsigned starts = 0;
-	uint64_t seed = 1;
+	struct cluster c = {0};
 
 	(void)state;
-	while (seed <= 50 && !run_cluster(seed, true, &starts))
-		seed++;
-	assert_true(seed <= 50);
+	for (uint64_t seed = 1; seed <= 50 && !c.violation; seed++) {
+		c = (struct cluster){.releases_early = true};
+		run_cluster(&c, seed);
+	}
+	assert_non_null(c.violation);
 }
 
 static void an_address_stays_up_although_every_check_fails(void **state)
 {
-	struct cluster c = {0};
+	struct cluster c = {.s = make_sim(1)};
 	int first, second;
 
 	(void)state;
-	start_cluster(&c, 1);
+	start_cluster(&c, (struct options){.has_only_addresses = true});
 	for (unsigned i = 0; i < CANDIDATES; i++)
 		c.nodes[i].fails_check[CHECK_HEALTH] = true;
 	first = await_holder(&c, REPORT_FAILING);
@@ -401,10 +631,11 @@ static void an_address_stays_up_although_every_check_fails(void **state)
 
 static void the_highest_rank_takes_over_whatever_its_priority(void **state)
 {
-	struct cluster c = {.nodes = {{.rank = 20}, {.rank = 10}, {.rank = 30}}};
+	struct cluster c = {
+		.s = make_sim(6), .nodes = {{.rank = 20}, {.rank = 10, .priority = 1}, {.rank = 30, .priority = 2}}};
 
 	(void)state;
-	start_cluster(&c, 6);
+	start_cluster(&c, (struct options){.has_rank = true});
 	for (unsigned i = 0; i < 2; i++)
 		c.nodes[i].fails_check[CHECK_READY] = true;
 	assert_int_equal(await_holder(&c, REPORT_RUNNING), 2);
@@ -417,13 +648,30 @@ static void the_highest_rank_takes_over_whatever_its_priority(void **state)
 	end_cluster(&c);
 }
 
+static void two_starts_that_hang_do_not_keep_the_service_from_a_third_node(void **state)
+{
+	struct cluster c = {.s = make_sim(2), .nodes = {{.priority = 2}, {.priority = 1}}};
+
+	(void)state;
+	start_cluster(&c, (struct options){.starts_slowly = true});
+	c.nodes[0].start = c.nodes[1].start = START_HANGS;
+	c.nodes[2].fails_check[CHECK_READY] = true;
+	run_for(&c, 10000);
+	repair_node(&c, 2);
+	check_stated_time(&c, false);
+	assert_null(c.violation);
+	assert_int_equal(c.starts, 3);
+	end_cluster(&c);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(never_two_running_and_running_again_after_the_faults),
+		cmocka_unit_test(it_runs_on_one_node_and_within_the_stated_time),
 		cmocka_unit_test(a_release_before_the_stop_is_found),
 		cmocka_unit_test(an_address_stays_up_although_every_check_fails),
 		cmocka_unit_test(the_highest_rank_takes_over_whatever_its_priority),
+		cmocka_unit_test(two_starts_that_hang_do_not_keep_the_service_from_a_third_node),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

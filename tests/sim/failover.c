@@ -1,0 +1,563 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* failover.c: membership, failure detection, leases, the service registry and the failover policy together, on one
+ * network with the daemon's stream limits. A service never runs on two nodes at once. When the faults are over, it runs
+ * again and every member names its holder.
+ *
+ * Every machine is a candidate for every service. */
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "daemon/cluster/drive.h"
+#include "proto/base/mem.h"
+#include "proto/service/policy.h"
+#include "proto/yamux/churn.h"
+#include "tests/lib/lease_sim.h"
+#include "tests/lib/p2ptest.h"
+#include "tests/lib/seeds.h"
+#include "tests/lib/town_parts.h"
+
+#define SEEDS       8
+#define FAULTS      30 /* in each cluster */
+#define MACHINES    5
+#define STEP_MS     50
+#define RECOVERY_MS (POLICY_BACKOFF_MS_MAX + 60000)
+#define NODE(i)     (1u << (i))
+
+/* A supervisor with one address, which comes and goes at once. */
+struct supervisor {
+	struct policy *policy; /* NULL while the machine is off */
+	bool has_lease, has_address, has_reported;
+	mono_t kill_at; /* the fence removes the address then */
+	struct policy_status reported;
+};
+
+struct cluster {
+	struct lease_sim *s;
+	unsigned service_count, starts;
+	struct supervisor supervisors[MACHINES][SIM_NAMES_MAX];
+	bool fails_check[MACHINES]; /* fault */
+};
+
+static struct cluster *c;
+static unsigned without_channels; /* the machines of the next cluster that have protocol version 2 */
+
+/* The first service has the default term of a command, and the others that of an address. */
+static int64_t term_of(unsigned name)
+{
+	return name == 0 ? LEASE_TERM_MS : 1000;
+}
+
+static mono_t read_clock(unsigned i)
+{
+	return sim_mono(c->s, &c->s->nodes[i]);
+}
+
+static bool is_awake(unsigned i)
+{
+	return c->s->nodes[i].leases && !c->s->nodes[i].is_frozen;
+}
+
+/* Returns -1 if the service runs nowhere. */
+static int find_holder(unsigned name)
+{
+	for (int i = 0; i < MACHINES; i++) {
+		const struct supervisor *v = &c->supervisors[i][name];
+
+		if (v->has_address && mono_before(read_clock((unsigned)i), v->kill_at))
+			return i;
+	}
+	return -1;
+}
+
+/* ---- one supervisor ---- */
+
+static void update_view(unsigned i, unsigned name, const struct registry *r)
+{
+	static struct policy_view view;
+	struct registry_candidate peer;
+	struct registry_view service;
+
+	if (!registry_get(r, sim_names[name], read_clock(i), &service))
+		return;
+	view.count = 0;
+	for (unsigned k = 0; k < MACHINES; k++)
+		if (k != i && registry_find_candidate(r, sim_names[name], &c->s->nodes[k].id, read_clock(i), &peer) &&
+			peer.is_online)
+			view.peers[view.count++] = (struct policy_peer){.id = {(char)('0' + k)},
+				.state = peer.state,
+				.ready_since = mono_add_ms(read_clock(i), -peer.ready_ms),
+				.is_holder = peer_id_eq(&peer.peer, &service.holder),
+				.token = peer.report->token};
+	policy_set_view(c->supervisors[i][name].policy, &view, read_clock(i));
+}
+
+static void update_lease(unsigned i, unsigned name)
+{
+	const struct sim_client *client = &c->s->nodes[i].clients[name];
+	bool is_granted = client->state == CLIENT_RUNNING || client->state == CLIENT_STOPPING;
+	struct supervisor *v = &c->supervisors[i][name];
+	struct leases_view lease = sim_view(c->s, i, name);
+	mono_t now = read_clock(i);
+
+	if (is_granted && lease.state == LEASES_HELD) {
+		v->has_lease = true;
+		v->kill_at = mono_add_ms(now, lease.hard_ms);
+		policy_hold_lease(v->policy,
+			&(struct policy_grant){.token = client->want.token,
+				.stop_at = mono_add_ms(now, lease.left_ms),
+				.kill_at = v->kill_at},
+			now);
+		if (client->state == CLIENT_STOPPING)
+			policy_yield_lease(v->policy, REPORT_CAUSE_MOVED, !peer_id_is_none(&client->successor));
+	} else if (client->state == CLIENT_RUNNING) { /* a restarted daemon is still resuming the lease */
+		return;
+	} else if (v->has_lease) {
+		policy_lose_lease(v->policy, v->kill_at, now);
+	} else if (is_granted) {
+		sim_leave(c->s, i, name);
+	}
+}
+
+static void execute_decision(unsigned i, unsigned name, const struct policy_decision *d)
+{
+	struct supervisor *v = &c->supervisors[i][name];
+
+	if (d->kind == POLICY_START && find_holder(name) >= 0)
+		town_fail(c->s->town, i, "the service starts while it runs elsewhere");
+	if (d->kind == POLICY_START || d->kind == POLICY_STOP) {
+		v->has_address = d->kind == POLICY_START;
+		c->starts += v->has_address;
+		policy_set_resource(v->policy, 0, v->has_address ? RESOURCE_RUNNING : RESOURCE_STOPPED, true, "");
+	} else if (d->kind == POLICY_RUN_CHECK) {
+		policy_finish_check(v->policy, d->index, !c->fails_check[i], "fault");
+	} else if (d->kind == POLICY_RELEASE) {
+		if (d->successor)
+			c->s->nodes[i].clients[name].successor = c->s->nodes[d->successor[0] - '0'].id;
+		v->has_lease = false;
+		sim_leave(c->s, i, name);
+	}
+}
+
+static void report_status(unsigned i, unsigned name)
+{
+	const struct leases_want want = {.term_ms = term_of(name), .margin_ms = lease_default_margin_ms(term_of(name))};
+	const struct sim_client *client = &c->s->nodes[i].clients[name];
+	struct supervisor *v = &c->supervisors[i][name];
+	const struct policy_status *status = policy_status(v->policy);
+
+	if (status->competes && client->state == CLIENT_IDLE && !v->has_lease)
+		sim_take(c->s, i, name, want, false);
+	else if (!status->competes && client->state == CLIENT_WAITING)
+		sim_leave(c->s, i, name);
+	if (v->has_reported && status->state == v->reported.state && status->token == v->reported.token)
+		return;
+	v->has_reported = true;
+	v->reported = *status;
+	sim_report(c->s, i, name,
+		&(struct report){.state = status->state,
+			.term_ms = (uint64_t)want.term_ms,
+			.token = status->token,
+			.cause = status->cause,
+			.cause_token = status->cause_token});
+}
+
+static void step_machine(unsigned i)
+{
+	const struct registry *r = is_awake(i) ? sim_read_registry(c->s, i) : NULL;
+	struct policy_decision d;
+
+	for (unsigned name = 0; name < c->service_count; name++) {
+		struct supervisor *v = &c->supervisors[i][name];
+
+		if (r) {
+			update_view(i, name, r);
+			update_lease(i, name);
+		}
+		while (policy_next(v->policy, read_clock(i), &d))
+			execute_decision(i, name, &d);
+		if (r)
+			report_status(i, name);
+	}
+}
+
+/* ---- the cluster ---- */
+
+static void run_for(int64_t ms)
+{
+	for (; ms > 0; ms -= STEP_MS) {
+		sim_run(c->s, STEP_MS);
+		for (unsigned i = 0; i < MACHINES; i++)
+			if (c->supervisors[i][0].policy && !c->s->nodes[i].is_frozen)
+				step_machine(i);
+		if (c->s->violation[0])
+			town_fail(c->s->town, 0, c->s->violation);
+	}
+}
+
+static void power_on(unsigned i)
+{
+	bool was_down = !c->s->nodes[i].leases;
+
+	sim_start(c->s, i);
+	for (unsigned name = 0; name < c->service_count; name++) {
+		struct supervisor *v = &c->supervisors[i][name];
+
+		v->has_reported &= !was_down; /* a supervisor repeats its report when it reconnects */
+		if (v->policy)
+			continue;
+		v->policy = policy_new(&(struct policy_opts){.resources = {{POLICY_ADDRESS, "address"}},
+			.checks = {{POLICY_EVERYWHERE, 0, "check"}},
+			.resource_count = 1,
+			.check_count = 1,
+			.health = {500, 2, 2},
+			.term_ms = term_of(name),
+			.start_timeout_ms = 3000});
+		policy_set_resource(v->policy, 0, RESOURCE_STOPPED, true, "");
+		c->s->nodes[i].clients[name].is_external = true;
+	}
+}
+
+static void power_off(unsigned i)
+{
+	sim_power_off(c->s, i);
+	for (unsigned name = 0; name < c->service_count; name++) {
+		sim_leave(c->s, i, name);
+		policy_free(c->supervisors[i][name].policy);
+		c->supervisors[i][name] = (struct supervisor){0};
+	}
+}
+
+/* Returns what is not yet as it should be in a cluster of these members; NULL if everything is. */
+static const char *find_problem(unsigned members)
+{
+	struct registry_view view;
+
+	for (unsigned i = 0; i < MACHINES; i++) {
+		if (!(members & NODE(i)))
+			continue;
+		if (town_state(c->s->town, i) != CORE_HEALTHY)
+			return "a member is not healthy";
+		if (sim_phase(c->s, i) != LEASES_PHASE_AGREED)
+			return "the voters do not follow the membership";
+		for (unsigned name = 0; name < c->service_count; name++) {
+			int holder = find_holder(name);
+
+			if (holder < 0 || !(members & NODE(holder)))
+				return "a service does not run on a member";
+			if (!registry_get(c->s->nodes[i].registry, sim_names[name], read_clock(i), &view) ||
+				view.state != REGISTRY_STATE_RUNNING ||
+				!peer_id_eq(&view.holder, &c->s->nodes[holder].id))
+				return "a member does not know where a service runs";
+		}
+	}
+	return NULL;
+}
+
+static void print_views(unsigned members)
+{
+	struct registry_candidate candidate;
+	struct registry_view view;
+
+	for (unsigned name = 0; name < c->service_count; name++)
+		for (unsigned i = 0; i < MACHINES; i++) {
+			const struct registry *r = c->s->nodes[i].registry;
+
+			if (!(members & NODE(i)) || !registry_get(r, sim_names[name], read_clock(i), &view))
+				continue;
+			print_message("%s runs on %d; node %u sees it %s on %d with token %llu\n", sim_names[name],
+				find_holder(name), i, registry_state_name(view.state),
+				town_index_of(c->s->town, &view.holder), (unsigned long long)view.token);
+			for (size_t k = 0; registry_candidate_at(r, sim_names[name], k, read_clock(i), &candidate); k++)
+				print_message("  node %d is %s with token %llu %s\n",
+					town_index_of(c->s->town, &candidate.peer), report_state_name(candidate.state),
+					(unsigned long long)candidate.report->token, candidate.reason);
+		}
+}
+
+static void await_services(unsigned members, int64_t limit_ms)
+{
+	for (int64_t ms = 0; ms < limit_ms && find_problem(members); ms += STEP_MS)
+		run_for(STEP_MS);
+	if (!find_problem(members))
+		return;
+	print_views(members);
+	town_fail(c->s->town, 0, find_problem(members));
+}
+
+/* Three members. Odd seeds use QUIC, and even ones TCP. */
+static void start_cluster(uint64_t seed, unsigned service_count)
+{
+	c = xcalloc(1, sizeof(*c));
+	c->s = sim_new_with_cores(seed, NODE(3) - 1, seed % 2);
+	c->service_count = service_count;
+	for (unsigned i = 0; i < MACHINES; i++)
+		c->s->nodes[i].lacks_channels = without_channels & NODE(i);
+	sim_run(c->s, 3000);
+	for (unsigned i = 0; i < 3; i++)
+		power_on(i);
+}
+
+static int end_cluster(void **state)
+{
+	(void)state;
+	for (unsigned i = 0; c && i < MACHINES * SIM_NAMES_MAX; i++)
+		policy_free(c->supervisors[i / SIM_NAMES_MAX][i % SIM_NAMES_MAX].policy);
+	if (c)
+		sim_free(c->s);
+	free(c);
+	c = NULL;
+	without_channels = 0;
+	return 0;
+}
+
+/* ---- random faults ---- */
+
+/* Adds or removes one machine, and keeps at least three members. */
+static void change_members(unsigned i)
+{
+	struct lease_sim *s = c->s;
+	unsigned mask;
+
+	if (!is_awake(i) || s->nodes[i].list != s->list_count - 1)
+		return;
+	mask = s->masks[s->nodes[i].list];
+	if (!(mask & NODE(i)))
+		return;
+	mask ^= NODE((i + 1 + sim_random(s, MACHINES - 1)) % MACHINES);
+	if (__builtin_popcount(mask) >= 3)
+		sim_publish(s, i, mask, 0, false);
+}
+
+static void repair_machine(unsigned i)
+{
+	struct sim_node *n = &c->s->nodes[i];
+
+	n->is_frozen = n->disk_fails = c->fails_check[i] = false;
+	n->disk_delay_ms = 0;
+	power_on(i);
+}
+
+static void inject_fault(void)
+{
+	struct lease_sim *s = c->s;
+	int holder = find_holder((unsigned)sim_random(s, c->service_count));
+	unsigned i = holder >= 0 && sim_random(s, 2) ? (unsigned)holder : (unsigned)sim_random(s, MACHINES);
+	unsigned kind = (unsigned)sim_random(s, 20);
+
+	if (s->traces)
+		printf("%.3f fault %u on %u\n", (double)s->now / 1e9, kind, i);
+	switch (kind) {
+	case 0: power_off(i); break;
+	case 1: sim_stop(s, i); break;
+	case 2:
+		sim_stop(s, i);
+		run_for((int64_t)sim_random(s, 500));
+		power_on(i);
+		break;
+	case 3: s->nodes[i].is_frozen = s->nodes[i].leases != NULL; break;
+	case 4: sim_partition(s, NODE(i)); break;
+	case 5: s->cut[i][(i + 1 + sim_random(s, MACHINES - 1)) % MACHINES] = true; break;
+	case 6:
+		s->loss_percent = (unsigned)sim_random(s, 2) * 5;
+		s->delay_ms = 1 + (int64_t)sim_random(s, 40);
+		break;
+	case 7: s->nodes[i].disk_fails = true; break;
+	case 8: s->nodes[i].disk_delay_ms = (int64_t)sim_random(s, 300); break;
+	case 9: c->fails_check[i] = true; break;
+	case 10:
+	case 11:
+	case 12:
+	case 13: change_members(i); break;
+	default:
+		sim_heal(s);
+		for (unsigned k = 0; k < MACHINES; k++)
+			if (sim_random(s, 3))
+				repair_machine(k);
+		break;
+	}
+}
+
+static void never_two_running_and_all_agree_after_the_faults(void **state)
+{
+	unsigned clusters = 0, starts = 0, changes = 0;
+	uint64_t downs = 0;
+
+	for (uint64_t seed = seeds_first(); seed < seeds_end(SEEDS); seed++, clusters++) {
+		int newest = 0;
+
+		without_channels = seed % 4 == 3 ? NODE(1) | NODE(3) : 0;
+		start_cluster(seed, 2);
+		for (int k = 0; k < FAULTS; k++) {
+			run_for((int64_t)sim_random(c->s, sim_random(c->s, 2) ? 6000 : 300));
+			inject_fault();
+		}
+		sim_heal(c->s);
+		c->s->loss_percent = 0;
+		c->s->delay_ms = 2;
+		for (unsigned i = 0; i < MACHINES; i++)
+			repair_machine(i);
+		run_for(15000);
+		for (unsigned i = 0; i < MACHINES; i++) /* a full disk may have refused the last snapshot */
+			newest = c->s->nodes[i].list > newest ? c->s->nodes[i].list : newest;
+		await_services(c->s->masks[newest], RECOVERY_MS);
+		starts += c->starts;
+		changes += (unsigned)newest;
+		downs += town_count(c->s->town).downs;
+		(void)end_cluster(state);
+	}
+	printf("%u clusters, %u starts, %u membership changes, %llu members seen offline\n", clusters, starts, changes,
+		(unsigned long long)downs);
+	assert_true(clusters == 1 || (starts > 2 * clusters && changes > 0 && downs > 0));
+}
+
+/* ---- scenarios ---- */
+
+static void a_dead_holder_is_replaced_and_its_replacement_takes_over(void **state)
+{
+	unsigned first, second, third, starts;
+	struct registry_view view;
+
+	(void)state;
+	start_cluster(seeds_first(), 2);
+	await_services(NODE(3) - 1, 5000);
+	first = (unsigned)find_holder(1);
+
+	power_off(first);
+	run_for(term_of(1) + 200);
+	assert_true(find_holder(1) >= 0); /* the lease does not wait for the failure detector */
+	second = (unsigned)find_holder(1);
+	third = 3 - first - second;
+	run_for(4500); /* the limit of failure detection */
+	await_services(NODE(second) | NODE(third), term_of(0));
+	assert_false(town_sees(c->s->town, third, first));
+	assert_true(registry_get(sim_read_registry(c->s, third), sim_names[1], read_clock(third), &view));
+	assert_int_equal(view.failover_count, 1);
+	assert_true(peer_id_eq(&view.failovers[0].from, &c->s->nodes[first].id));
+
+	starts = c->starts;
+	power_on(3);
+	run_for(1000);
+	sim_publish(c->s, third, NODE(second) | NODE(third) | NODE(3), 0, false);
+	run_for(2000);
+	await_services(NODE(second) | NODE(third) | NODE(3), 10000);
+	assert_int_equal(c->starts, starts);
+
+	c->fails_check[third] = true;
+	run_for(2000);
+	power_off(second);
+	run_for(term_of(1) + 200);
+	assert_int_equal(find_holder(1), 3);
+}
+
+/* Machine 0 gets every service, because the checks of the others pass later. */
+static void start_all_on_one_machine(uint64_t seed, unsigned count)
+{
+	start_cluster(seed, count);
+	c->fails_check[1] = c->fails_check[2] = true;
+	await_services(NODE(3) - 1, 15000);
+	c->fails_check[1] = c->fails_check[2] = false;
+	run_for(3000);
+	for (unsigned name = 0; name < count; name++)
+		assert_int_equal(find_holder(name), 0);
+	assert_int_equal(c->starts, count);
+}
+
+static void the_most_services_fail_over_within_one_and_a_half_seconds(void **state)
+{
+	for (uint64_t seed = seeds_first(); seed < seeds_end(2); seed++) {
+		start_all_on_one_machine(seed, REGISTRY_SERVICES_MAX);
+		power_off(0);
+		run_for(1500);
+		for (unsigned name = 1; name < REGISTRY_SERVICES_MAX; name++) /* the first has a long term */
+			assert_true(find_holder(name) > 0);
+		await_services(NODE(1) | NODE(2), term_of(0));
+		assert_int_equal(c->starts, 2 * REGISTRY_SERVICES_MAX);
+		assert_int_equal(town_count(c->s->town).refused_streams, 0);
+		assert_int_equal(town_count(c->s->town).churn_excesses, 0);
+		(void)end_cluster(state);
+	}
+}
+
+static void a_stalled_channel_costs_no_lease(void **state)
+{
+	struct sim_node *holder;
+	uint64_t stalled;
+
+	(void)state;
+	start_all_on_one_machine(seeds_first(), 4);
+	power_off(2); /* every renewal now needs machine 1 */
+	run_for(8000);
+	holder = &c->s->nodes[0];
+	holder->written_channel = 0;
+	run_for(400);
+	stalled = holder->stalled_channel = holder->written_channel;
+	run_for(5000);
+	assert_true(stalled > 0 && holder->written_channel > stalled);
+	assert_int_equal(c->starts, 4);
+	assert_null(find_problem(NODE(0) | NODE(1)));
+}
+
+static void services_fail_over_between_nodes_with_and_without_channels(void **state)
+{
+	for (unsigned old = 0; old < 2; old++) {
+		without_channels = NODE(old);
+		start_all_on_one_machine(seeds_first(), 8);
+		power_off(0);
+		run_for(1500);
+		for (unsigned name = 1; name < 8; name++)
+			assert_true(find_holder(name) > 0);
+		assert_int_equal(town_count(c->s->town).churn_excesses, 0);
+		(void)end_cluster(state);
+	}
+}
+
+static void send_requests(unsigned count)
+{
+	struct lease_ask ask = {
+		.what = LEASE_LOOK, .name = "db", .term_ms = LEASE_TERM_MS, .version = LEASE_WIRE_VERSION};
+	struct buf text = BUF_INIT;
+
+	assert_ok(lease_ask_print(&text, &ask));
+	while (count--)
+		sim_send(c->s, 0, 1, false, buf_bytes(&text));
+	buf_deinit(&text);
+	sim_run(c->s, 10);
+}
+
+static void the_simulated_connections_have_the_limits_of_the_daemon(void **state)
+{
+	(void)state;
+	start_cluster(1, 0);
+	sim_run(c->s, 3000);
+	send_requests(CONN_STREAMS_OUT_MAX);
+	assert_int_equal(town_count(c->s->town).churn_excesses, 0);
+	send_requests(YAMUX_OPENS_BURST - CONN_STREAMS_OUT_MAX + 2);
+	assert_true(town_count(c->s->town).churn_excesses > 0);
+	assert_int_equal(town_count(c->s->town).refused_streams, 0);
+	(void)end_cluster(state);
+
+	/* Each new lease waits for the slow disk, and its stream stays open meanwhile. */
+	without_channels = NODE(0);
+	start_cluster(1, 0);
+	c->s->nodes[1].disk_delay_ms = 1000;
+	for (unsigned name = 0; name <= DRIVE_PROTOCOL_STREAMS; name++) {
+		assert_int_equal(town_count(c->s->town).refused_streams, 0);
+		sim_take(c->s, 0, name, (struct leases_want){.term_ms = LEASE_TERM_MS}, false);
+		sim_run(c->s, 30);
+	}
+	assert_true(town_count(c->s->town).refused_streams > 0);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test_teardown(never_two_running_and_all_agree_after_the_faults, end_cluster),
+		cmocka_unit_test_teardown(a_dead_holder_is_replaced_and_its_replacement_takes_over, end_cluster),
+		cmocka_unit_test_teardown(the_most_services_fail_over_within_one_and_a_half_seconds, end_cluster),
+		cmocka_unit_test_teardown(a_stalled_channel_costs_no_lease, end_cluster),
+		cmocka_unit_test_teardown(services_fail_over_between_nodes_with_and_without_channels, end_cluster),
+		cmocka_unit_test_teardown(the_simulated_connections_have_the_limits_of_the_daemon, end_cluster),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
