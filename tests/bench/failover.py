@@ -35,6 +35,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
 from measure import cpu_ms  # noqa: E402
 from namespaces import Prober, open_socket  # noqa: E402
 from p2pos import P2POSCTL, Cluster, Net, run, wait_until  # noqa: E402
+from sites import Server, Site  # noqa: E402
 
 SERVERS = 3
 VIP = "10.77.0.100"
@@ -117,27 +118,24 @@ class Client(threading.Thread):
         self.join()
 
 
-class Site:
+class FailoverSite(Site):
     """One network with the application on every server. Leaving `stack` removes all of it."""
 
     def __init__(self, stack: contextlib.ExitStack, contender: Contender) -> None:
+        super().__init__(stack.enter_context(Net(SERVERS + 2)))
         self.stack, self.contender = stack, contender
-        self.net = stack.enter_context(Net(SERVERS + 2))
         self.dir = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="p2pos-bench-")))
         self.applications = [Application(self.net.names[i], i) for i in range(SERVERS)]
         for application in self.applications:
             stack.callback(application.stop)
-        self.programs: list[subprocess.Popen[bytes]] = []
         if not contender.advert_s:
             self.cluster = stack.enter_context(Cluster(SERVERS, hosts=self.net.hosts, netns=self.net.names))
             self.cluster.form().wait_mesh()
+        for slot in range(SERVERS):
+            stack.callback(Server(self, slot, None if contender.advert_s else self.cluster[slot]).kill_processes)
 
     def start_program(self, server: int, *argv: object) -> None:
-        with open(self.dir / f"{server}.log", "ab") as log:
-            program = subprocess.Popen(["ip", "netns", "exec", self.net.names[server], *map(str, argv)], stdout=log,
-                                       stderr=log, stdin=subprocess.DEVNULL, process_group=0)
-        self.programs.append(program)
-        self.stack.callback(end_program, program)
+        self.servers[server].start_program(argv, self.dir / f"{server}.log", process_group=0)
 
     def start_keepalived(self, server: int) -> None:
         config = self.dir / f"{server}.conf"
@@ -183,36 +181,22 @@ class Site:
     def owners(self) -> list[int]:
         return [i for i in range(SERVERS) if run(["ip", "-n", self.net.names[i], "address", "show", "to", VIP]).out]
 
-    # The faults.
+    def end_application(self, server: Server) -> None:
+        self.applications[server.slot].stop()
 
-    def freeze(self, server: int) -> None:
-        os.killpg(self.programs[server].pid, signal.SIGSTOP)
-        if not self.contender.advert_s:
-            self.cluster[server].freeze()
-
-    def cut_power(self, server: int) -> None:
-        run(["ip", "-n", self.net.hub, "link", "set", f"v{server}", "down"])
-        self.freeze(server)
-
-    def end_application(self, server: int) -> None:
-        self.applications[server].stop()
-
-    def cut_off(self, server: int) -> None:
-        self.net.split([server], [i for i in range(SERVERS) if i != server])
-
-    def move(self, server: int) -> None:
+    def move(self, server: Server) -> None:
         if self.contender.advert_s:
-            self.programs[server].terminate()  # it resigns with an advertisement of priority 0
+            server.programs[0].terminate()  # it resigns with an advertisement of priority 0
         else:
-            self.cluster[server].rpc("service.move", service="web")
+            server.node.rpc("service.move", service="web")
 
 
-FAULTS: dict[str, Callable[[Site, int], None]] = {
-    "holder loses power": Site.cut_power,
-    "application dies": Site.end_application,
-    "holder is cut off from the other servers": Site.cut_off,
-    "failover software freezes": Site.freeze,
-    "planned move": Site.move,
+FAULTS: dict[str, Callable[[FailoverSite, Server], object]] = {
+    "holder loses power": lambda _, server: server.cut_power(),
+    "application dies": FailoverSite.end_application,
+    "holder is cut off from the other servers": FailoverSite.cut_off,
+    "failover software freezes": lambda _, server: server.freeze(),
+    "planned move": FailoverSite.move,
 }
 
 
@@ -225,14 +209,14 @@ def end_program(program: subprocess.Popen[bytes]) -> None:
 def measure_fault(contender: Contender, fault: str) -> tuple[float, float]:
     """The longest gap between replies and the time with two owners, in seconds."""
     with contextlib.ExitStack() as stack:
-        site = Site(stack, contender)
+        site = FailoverSite(stack, contender)
         site.start_failover(*CHECK)
         client = Client(*site.net.names[SERVERS:])
         stack.callback(client.stop)
         wait_until("the client gets replies", lambda: client.replies)
         time.sleep(2 + random.random())  # the fault comes at any point between two renewals or advertisements
         first, client.two_owners_s = len(client.replies) - 1, 0
-        FAULTS[fault](site, client.replies[first][1])
+        FAULTS[fault](site, site.servers[client.replies[first][1]])
         time.sleep(OBSERVE_S)
         client.stop()
         times = [at for at, _ in client.replies[first:]] + [time.monotonic()]
@@ -280,13 +264,13 @@ def read_memory_mb(pid: int, *fields: str) -> float:
 
 def measure_cost(contender: Contender, check: tuple[str, ...]) -> list[str]:
     with contextlib.ExitStack() as stack:
-        site = Site(stack, contender)
+        site = FailoverSite(stack, contender)
         daemons = [node.proc.pid for node in site.cluster]
         time.sleep(10)
         idle, = measure_cpu(daemons)
         site.start_failover(*check)
         time.sleep(6)  # until the first announcements are over
-        supervisors = [program.pid for program in site.programs]
+        supervisors = [server.programs[0].pid for server in site.servers]
         busy, own = measure_cpu(daemons, supervisors)
         holder = supervisors[site.owners()[0]]
         return [contender.name + (", TCP check" if check else ""), f"{busy - idle:.2f} ms/s", f"{own:.2f} ms/s",
@@ -301,7 +285,7 @@ def compare_costs() -> None:
             print_row(*row.result())
 
 
-def watch_address(site: Site, seconds: float) -> Iterator[tuple[int, bool]]:
+def watch_address(site: FailoverSite, seconds: float) -> Iterator[tuple[int, bool]]:
     """The server, and whether it has the virtual IP, for every change and renewal that the kernels report."""
     sockets = [site.stack.enter_context(open_socket(name, socket.AF_NETLINK, socket.SOCK_RAW))
                for name in site.net.names[:SERVERS]]
@@ -315,7 +299,7 @@ def watch_address(site: Site, seconds: float) -> Iterator[tuple[int, bool]]:
 
 def count_failovers(contender: Contender, seconds: float) -> list[object]:
     with contextlib.ExitStack() as stack:
-        site = Site(stack, contender)
+        site = FailoverSite(stack, contender)
         site.start_failover(*CHECK)
         holder = site.owners()[0]
         servers = site.net.names[:SERVERS]

@@ -69,7 +69,7 @@ class Command:
         return bool(pid) and pathlib.Path(f"/proc/{pid}").exists()
 
     def close(self) -> None:
-        for i in list(self.running):
+        for i in sorted(self.running, key=self.is_active):  # the holder last, or a successor would start meanwhile
             self.stop(i)
 
 

@@ -20,7 +20,7 @@ import tempfile
 import typing
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "e2e"))
-from p2pos import BUILD, ROOT, Cluster, free_port, wait_until
+from p2pos import BUILD, ROOT, TOOLS_ENV, Cluster, free_port, wait_until
 
 SIZES = (128, 1024)
 HERE = ROOT / "tests" / "bench" / "messages"
@@ -29,7 +29,7 @@ CLIENT, NATS = BUILD / "bench-messages", BUILD / "nats-server"
 
 def build() -> None:
     for what, to in ((".", CLIENT), ("github.com/nats-io/nats-server/v2", NATS)):
-        subprocess.run(["go", "build", "-o", to, what], cwd=HERE, check=True)
+        subprocess.run(["go", "build", "-o", to, what], cwd=HERE, check=True, env={**os.environ, **TOOLS_ENV})
 
 
 class Cost(typing.NamedTuple):

@@ -1,8 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """PostgreSQL failover on three servers in network namespaces. Needs root.
 
-    tests/bench/postgres.py compare [--rounds N]                 time until writes resume: p2pos and Patroni with etcd
-    tests/bench/postgres.py failovers [--count N] [--term TIME]  lost commits and double primaries with --synchronous
+    tests/bench/postgres.py compare [--case CASE]... [--rounds N]   time without commits: p2pos, and Patroni with etcd
+    tests/bench/postgres.py failovers [--count N] [--term TIME]     lost commits and double primaries with --synchronous
+    tests/bench/postgres.py random [--count N] [--seed N]           the same for random faults and actions of a DBA
 
 A client writes to each server over its Unix socket, so it also reaches a primary that is cut off from the network.
 A power cut takes the server's link down and kills all its processes. It does not drop the page cache.
@@ -10,43 +11,63 @@ A power cut takes the server's link down and kills all its processes. It does no
 import argparse
 import concurrent.futures
 import contextlib
+import dataclasses
 import functools
+import itertools
 import json
+import math
 import os
 import pathlib
 import random
+import shutil
 import signal
 import statistics
-import subprocess
 import sys
 import time
 from collections.abc import Callable
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
-from p2pos import Cluster, Net, run, wait_until  # noqa: E402
-from postgres_site import AS_POSTGRES, BIN, Session, Site, Writer, count_overlaps, make_directory, make_template  # noqa: E402
+from p2pos import P2POSCTL, Cluster, Failed, Net, run, wait_until  # noqa: E402
+from postgres_site import (  # noqa: E402
+    AS_POSTGRES,
+    BIN,
+    PASSWORD,
+    Copy,
+    PostgresSite,
+    Session,
+    Writer,
+    count_overlaps,
+    kill_processes_in,
+    make_directory,
+    make_template,
+)
+from sites import Server, Site, send_signal  # noqa: E402
 
 SERVERS = 3
 PAUSE_S = 0.01
 PATIENCE_S = 180
 PATRONI_PORT = 5432
+CASES = ("power-cut", "move", "move-subscriber", "frozen-postmaster", "hung-disk")
+# For both contenders. No checkpoint happens by itself during a round.
+SETTINGS = {"wal_level": "logical", "wal_log_hints": "on", "max_wal_size": "8GB", "checkpoint_timeout": "1h"}
 
 
-def kill_all(netns: str) -> None:
-    while pids := run(["ip", "netns", "pids", netns]).out.split():
-        for signum in (signal.SIGSTOP, signal.SIGKILL):  # no process gets to react to the death of another
-            for pid in pids:
-                with contextlib.suppress(ProcessLookupError):
-                    os.kill(int(pid), signum)
+@dataclasses.dataclass
+class Contender:
+    """Three running servers, of which the first is the primary."""
+    site: Site
+    sockets: list[tuple[pathlib.Path, int]]
+    move: Callable[[int, int], object]  # from one server to another
+    addresses: list[str]  # at which a subscriber reaches each server while it is the primary
 
+    def query(self, server: int, sql: str) -> list[str]:
+        with contextlib.closing(Session(*self.sockets[server], PATIENCE_S)) as session:
+            return list(session.query(sql))
 
-def set_link(net: Net, server: int, state: str) -> None:
-    run(["ip", "-n", net.hub, "link", "set", f"v{server}", state])
-
-
-def cut_power(net: Net, server: int) -> None:
-    set_link(net, server, "down")
-    kill_all(net.names[server])
+    def wait_replayed(self, primary: int) -> None:
+        position, = self.query(primary, "select pg_current_wal_flush_lsn()")
+        sql = f"select pid from pg_stat_replication where replay_lsn >= '{position}'"
+        wait_until("the standbys replay", lambda: len(self.query(primary, sql)) >= SERVERS - 1, PATIENCE_S, 0.2)
 
 
 def start_writers(stack: contextlib.ExitStack, sockets: list[tuple[pathlib.Path, int]]) -> list[Writer]:
@@ -56,40 +77,61 @@ def start_writers(stack: contextlib.ExitStack, sockets: list[tuple[pathlib.Path,
     return writers
 
 
-def wait_for_commit(writers: list[Writer], since: float) -> tuple[int, float]:
+def wait_for_commit(writers: list[Writer], since: float, limit_s: float = PATIENCE_S) -> tuple[int, float]:
     """The server and the time of the first acknowledged commit that began after `since`."""
     def find() -> list[tuple[int, float]]:
         return [(w.number, next(done for _, sent, done in w.commits if sent > since))
                 for w in writers if w.commits and w.commits[-1][1] > since]
-    found: list[tuple[int, float]] = wait_until("a commit", find, PATIENCE_S)
+    found: list[tuple[int, float]] = wait_until("a commit", find, limit_s)
     return found[0]
 
 
-def start_p2pos(stack: contextlib.ExitStack, net: Net, *options: str) -> tuple[Site, list[Writer]]:
+def start_site(stack: contextlib.ExitStack, net: Net, options: tuple[str, ...], settings: str = "",
+               disk: pathlib.Path | None = None) -> PostgresSite:
     cluster = stack.enter_context(Cluster(SERVERS, hosts=net.hosts, netns=net.names)).form()
-    site = Site(stack, cluster)
+    site = PostgresSite(stack, cluster, settings, net)
+    first = site.copies[0]
+    if disk:
+        first.run_program("pg_ctl", "stop", "-s", "-D", first.dir)
+        run(["mv", first.dir, disk])
+        first.dir = disk / first.dir.name
+        first.start_postgres()
     for copy in site.copies:
         copy.start_service(*options)
-    site.wait_settled(site.copies[0], site.copies[1:], "--synchronous" in options)
-    return site, start_writers(stack, [(copy.base, copy.port) for copy in site.copies])
+    site.wait_settled(first, site.copies[1:], "--synchronous" in options)
+    return site
 
 
-def start_patroni(stack: contextlib.ExitStack, net: Net) -> list[Writer]:
-    """Only addresses, paths and users are configured."""
+def start_p2pos(stack: contextlib.ExitStack, net: Net, disk: pathlib.Path | None) -> Contender:
+    address = f"{net.hosts[0].rpartition('.')[0]}.200"
+    settings = "".join(f"{key} = '{value}'\n" for key, value in (SETTINGS | {"listen_addresses": "*"}).items())
+    site = start_site(stack, net, ("--address", f"{address}/24"), settings, disk)
+
+    def move(old: int, new: int) -> None:
+        wait_until("the standbys are ready", lambda: site.read_view(site.copies[old])["standbys"] == SERVERS - 1, pause=0.2)
+        site.copies[old].node.ctl("service", "move", "db", site.copies[new].node.peer_id)
+    return Contender(site, [(copy.base, copy.port) for copy in site.copies], move, [address] * SERVERS)
+
+
+def start_patroni(stack: contextlib.ExitStack, net: Net, disk: pathlib.Path | None) -> Contender:
+    """Patroni's own settings are the defaults. PostgreSQL is configured as it is for p2pos."""
     base = make_directory(stack)
     peers = ",".join(f"s{i}=http://{host}:2380" for i, host in enumerate(net.hosts))
 
+    site = stack.enter_context(Site(net))
+    servers = [Server(site, slot) for slot in range(SERVERS)]
+
     def start(server: int, *argv: object) -> None:
-        with open(base / f"{server}.log", "ab") as log:
-            program = subprocess.Popen(["ip", "netns", "exec", net.names[server], *AS_POSTGRES, *map(str, argv)], cwd="/",
-                                       env={"PATH": "/usr/sbin:/usr/bin"}, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
-        stack.callback(program.wait)
-        stack.callback(program.kill)
+        servers[server].start_program([*AS_POSTGRES, *argv], base / f"{server}.log", cwd="/", env={"PATH": "/usr/sbin:/usr/bin"})
 
-    def query(server: int, sql: str) -> list[str]:
-        with contextlib.closing(Session(base / f"s{server}", PATRONI_PORT)) as session:
-            return list(session.query(sql))
+    def move(old: int, new: int) -> None:
+        """Patroni refuses until the standby has published its state."""
+        wait_until("Patroni switches over", lambda: "Successfully" in run(
+            ["patronictl", "-c", base / f"s{old}.yml", "switchover", "--candidate", f"s{new}", "--force"],
+            netns=net.names[old]).out, PATIENCE_S, 1)
 
+    contender = Contender(site, [(base / f"s{i}", PATRONI_PORT) for i in range(SERVERS)], move, net.hosts)
+    query = contender.query
     for i, host in enumerate(net.hosts):
         run([*AS_POSTGRES, "mkdir", base / f"s{i}"])
         start(i, "etcd", "--name", f"s{i}", "--data-dir", base / f"etcd{i}", "--initial-cluster", peers,
@@ -98,10 +140,11 @@ def start_patroni(stack: contextlib.ExitStack, net: Net) -> list[Writer]:
     for i, host in enumerate(net.hosts):
         (base / f"s{i}.yml").write_text(json.dumps({
             "scope": "db", "name": f"s{i}", "restapi": {"listen": f"{host}:8008", "connect_address": f"{host}:8008"},
-            "etcd3": {"hosts": [f"{h}:2379" for h in net.hosts]}, "bootstrap": {"dcs": {}},
+            "etcd3": {"hosts": [f"{h}:2379" for h in net.hosts]},
+            "bootstrap": {"dcs": {"postgresql": {"parameters": SETTINGS}}, "initdb": [{"wal-segsize": "1"}]},
             "postgresql": {
                 "listen": f"{host}:{PATRONI_PORT}", "connect_address": f"{host}:{PATRONI_PORT}", "bin_dir": str(BIN),
-                "data_dir": f"{base}/data{i}", "pgpass": f"{base}/pgpass{i}", "pg_hba": [
+                "data_dir": f"{disk if disk and i == 0 else base}/data{i}", "pgpass": f"{base}/pgpass{i}", "pg_hba": [
                     "local all all trust", "host all all all trust", "host replication all all trust"],
                 "parameters": {"unix_socket_directories": f"{base}/s{i}", "dynamic_shared_memory_type": "mmap"},
                 "authentication": {"superuser": {"username": "postgres"}, "replication": {"username": "repl"}}}}))
@@ -111,58 +154,127 @@ def start_patroni(stack: contextlib.ExitStack, net: Net) -> list[Writer]:
     wait_until("Patroni's standbys", lambda: query(0, "select count(*) from pg_stat_replication where state = 'streaming'")
                == [str(SERVERS - 1)], PATIENCE_S, 0.5)
     query(0, "create table log (x bigint)")
-    return start_writers(stack, [(base / f"s{i}", PATRONI_PORT) for i in range(SERVERS)])
+    return contender
 
 
-def measure_power_cut(contender: str) -> float:
+def make_disk(stack: contextlib.ExitStack) -> pathlib.Path:
+    """A file system of its own, which can be frozen."""
+    base: pathlib.Path = make_directory(stack)
+    disk = base / "disk"
+    disk.mkdir()
+    run(["mkfs.ext4", "-q", base / "image", "1G"])
+    run(["mount", "-o", "loop,noatime", base / "image", disk])
+    stack.callback(run, ["umount", "--lazy", disk])
+    stack.callback(kill_processes_in, disk)
+    shutil.chown(disk, "postgres")
+    return disk
+
+
+def write_wal(c: Contender, megabytes: int) -> None:
+    c.query(0, "create table ballast (x text)")
+    while int(c.query(0, "select pg_current_wal_lsn() - redo_lsn from pg_control_checkpoint()")[0]) < megabytes * 10**6:
+        c.query(0, "truncate ballast; insert into ballast select repeat('x', 1000) from generate_series(1, 20000)")
+    c.wait_replayed(0)
+
+
+def measure_fault(stack: contextlib.ExitStack, c: Contender, case: str, disk: pathlib.Path | None,
+                  args: argparse.Namespace) -> float:
+    """Until a new session commits, because sessions outlive a frozen postmaster."""
+    if case == "power-cut":
+        write_wal(c, args.wal)
+    wait_for_commit(start_writers(stack, c.sockets[:1]), time.monotonic())
+    time.sleep(10 + 10 * random.random())  # both have published their state, and are anywhere in a renewal period
+    postmaster = [int(c.query(0, "select pg_read_file('postmaster.pid')")[0].split()[0])]
+    began = time.monotonic()
+    if disk:
+        stack.callback(run, ["fsfreeze", "--unfreeze", disk])
+        run(["fsfreeze", "--freeze", disk])
+    elif case == "frozen-postmaster":
+        stack.callback(send_signal, postmaster, signal.SIGCONT)
+        send_signal(postmaster, signal.SIGSTOP)
+    else:
+        c.site.servers[0].cut_power()
+    try:
+        return wait_for_commit(start_writers(stack, c.sockets), began, args.limit)[1] - began
+    except Failed:
+        return math.inf
+
+
+def start_subscriber(c: Contender, primary: int, slot: str) -> None:
+    directory, port = c.sockets[primary]
+    c.query(primary, f"select pg_create_logical_replication_slot('{slot}', 'test_decoding')")
+    c.site.servers[primary - 1].start_program(
+        [f"{BIN}/pg_recvlogical", "-h", c.addresses[primary], "-p", port, "-U", "repl", "-d", "postgres", "-S", slot,
+         "--start", "--no-loop", "-s", 1, "-F", 1, "-f", directory / slot],
+        directory / "subscriber.log", env=os.environ | {"PGPASSWORD": PASSWORD})
+    wait_until("the subscriber receives", lambda: (directory / slot).exists() and (directory / slot).stat().st_size)
+
+
+def measure_move(c: Contender, writers: list[Writer], slot: str | None) -> float:
+    """The longest time between two commits."""
+    old, _ = wait_for_commit(writers, time.monotonic())
+    new = (old + 1) % SERVERS
+    c.wait_replayed(old)
+    if slot:
+        start_subscriber(c, old, slot)
+    _, began = wait_for_commit(writers, time.monotonic())
+    c.move(old, new)
+    wait_for_commit([writers[new]], began)
+    times: list[float] = sorted(done for w in writers for *_, done in w.commits if done >= began)
+    return max(later - earlier for earlier, later in itertools.pairwise(times))
+
+
+def measure_case(case: str, args: argparse.Namespace, name: str) -> list[float]:
+    """All moves happen on one site. A fault uses its site up, so it gives one time."""
     with contextlib.ExitStack() as stack:
         net = stack.enter_context(Net(SERVERS))
-        writers = start_patroni(stack, net) if contender == "Patroni" else start_p2pos(stack, net)[1]
-        time.sleep(10 + 10 * random.random())  # both have published their state, and are anywhere in a renewal period
-        primary, _ = wait_for_commit(writers, time.monotonic())
-        began = time.monotonic()
-        cut_power(net, primary)
-        return wait_for_commit([w for w in writers if w.number != primary], began)[1] - began
+        disk = make_disk(stack) if case == "hung-disk" else None
+        c = (start_patroni if name == "Patroni" else start_p2pos)(stack, net, disk)
+        if not case.startswith("move"):
+            return [measure_fault(stack, c, case, disk, args)]
+        writers = start_writers(stack, c.sockets)
+        return [measure_move(c, writers, None if case == "move" else f"feed{i}") for i in range(args.rounds)]
 
 
 def describe_times(times: list[float]) -> str:
     return f"{statistics.median(times):.1f} s ({min(times):.1f} to {max(times):.1f})"
 
 
-def compare(rounds: int) -> None:
+def compare(args: argparse.Namespace) -> None:
     contenders = ("p2pos", "Patroni")
     make_template()  # here, because a worker process would not remove it
+    print(f"Time without commits: median (range) of {args.rounds} rounds; inf: none within {args.limit} s. "
+          f"A power cut follows {args.wal} MB of WAL.\n| Case | {' | '.join(contenders)} |", flush=True)
     with concurrent.futures.ProcessPoolExecutor(len(contenders)) as pool:
-        results = []
-        for _ in range(rounds):
-            results.append(list(pool.map(measure_power_cut, contenders)))
-            print(*(f"{name} {s:.1f} s" for name, s in zip(contenders, results[-1])), sep=", ", flush=True)
-    print(f"\nFrom the power cut to the next commit: median (range) of {rounds} rounds.")
-    for i, name in enumerate(contenders):
-        print(f"| {name} | {describe_times([row[i] for row in results])} |")
+        for case in args.case or CASES:
+            results: list[list[float]] = [[] for _ in contenders]
+            while len(results[0]) < args.rounds:
+                for times, more in zip(results, pool.map(functools.partial(measure_case, case, args), contenders)):
+                    times.extend(more)
+            print(f"| {case} | {' | '.join(map(describe_times, results))} |", flush=True)
 
 
 class Faults:
     """Each method causes a fault at a server, and returns the function that repairs it."""
 
-    def __init__(self, site: Site, net: Net, options: tuple[str, ...]) -> None:
-        self.site, self.net, self.options = site, net, options
+    def __init__(self, site: PostgresSite, options: tuple[str, ...]) -> None:
+        self.site, self.options = site, options
 
     def boot(self, server: int) -> None:
         copy = self.site.copies[server]
-        set_link(self.net, server, "up")
+        copy.restore_power()
         copy.stop_service()
         copy.node.stop()
         copy.node.start()
         copy.start_service(*self.options)
 
     def cut_power(self, server: int) -> Callable[[], None]:
-        cut_power(self.net, server)
+        self.site.copies[server].cut_power()
         return functools.partial(self.boot, server)
 
     def cut_off(self, server: int) -> Callable[[], None]:
-        self.net.split([server], [i for i in range(SERVERS) if i != server])
-        return self.net.heal
+        self.site.cut_off(self.site.copies[server])
+        return self.site.heal
 
     def freeze(self, server: int) -> Callable[[], None]:
         copy = self.site.copies[server]
@@ -177,7 +289,7 @@ class Faults:
     def restart_postgres(self, server: int) -> Callable[[], None]:
         """The server is back during the failover, and its init system starts PostgreSQL without asking for the lease."""
         repair = self.cut_power(server)
-        set_link(self.net, server, "up")
+        self.site.copies[server].restore_power()
         wait_until("the old primary starts", lambda: self.site.copies[server].start_postgres() or True, pause=0.2)
         return repair
 
@@ -186,8 +298,9 @@ def run_failovers(count: int, term: str) -> bool:
     options = ("--synchronous", "--term", term)
     with contextlib.ExitStack() as stack:
         net = stack.enter_context(Net(SERVERS))
-        site, writers = start_p2pos(stack, net, *options)
-        faults = Faults(site, net, options)
+        site = start_site(stack, net, options)
+        writers = start_writers(stack, [(copy.base, copy.port) for copy in site.copies])
+        faults = Faults(site, options)
         kinds = {"power cut": faults.cut_power, "partition": faults.cut_off, "p2pos freezes": faults.freeze,
                  "returning primary": faults.restart_postgres}
         times: dict[str, list[float]] = {name: [] for name in kinds}
@@ -218,16 +331,107 @@ def run_failovers(count: int, term: str) -> bool:
         return not lost and not overlaps
 
 
+def kill_backend(copy: Copy) -> None:
+    with copy.connect() as session:
+        os.kill(int(session.query("select pg_backend_pid()")[0]), signal.SIGKILL)
+
+
+def kill_postmaster(copy: Copy) -> None:
+    os.kill(int((copy.dir / "postmaster.pid").read_text().split()[0]), signal.SIGKILL)
+
+
+def restart_for_setting(copy: Copy) -> None:
+    copy.query(f"alter system set shared_buffers = '{random.randrange(16, 64)}MB'")
+    with contextlib.suppress(Failed):  # the service may start the server first
+        copy.run_program("pg_ctl", "restart", "-s", "-D", copy.dir, "-l", copy.base / f"{copy.node.name}.log")
+
+
+def stop_immediately(copy: Copy) -> None:
+    copy.run_program("pg_ctl", "stop", "-sW", "-m", "immediate", "-D", copy.dir)
+
+
+def end_sessions(copy: Copy) -> None:
+    copy.query("select pg_terminate_backend(pid) from pg_stat_activity where pid <> pg_backend_pid() and usename <> ''")
+
+
+def move_here(copy: Copy) -> None:
+    copy.node.ctl("service", "move", "db", copy.node.peer_id, check=False)  # a refusal harms nothing
+
+
+def rebuild(copy: Copy) -> None:
+    answer = run([P2POSCTL, "--socket", copy.node.socket, "service", "postgres", "rebuild", copy.dir, "--yes"],
+                 netns=copy.netns, check=False)
+    if answer.code and "is the primary" not in answer.err:
+        raise Failed(answer.err)
+
+
+def settle(site: PostgresSite, writers: list[Writer], rebuilt: list[Copy]) -> set[str]:
+    """Returns the rows that were lost. The only repair is a rebuild that the service asks for."""
+    def find_lost() -> list[set[str]]:
+        for copy in site.copies:
+            if "postgres rebuild" in (site.read_candidate(copy)["reason"] or ""):
+                rebuild(copy)
+                rebuilt.append(copy)
+        primary = site.copies[wait_for_commit(writers, time.monotonic(), 2)[0]]
+        senders = primary.query("select pid from pg_stat_replication where sync_state = 'quorum'")
+        view = site.read_view(primary)
+        if view["state"] != "running" or not view["standbys"] == len(senders) == SERVERS - 1:
+            raise Failed(str([(x["state"], x["reason"]) for x in view["candidates"]]))
+        return [{str(row) for w in writers for row, *_ in w.commits} - set(primary.query("select x from log"))]
+    return set(wait_until("the service recovers", find_lost, PATIENCE_S, 0.2)[0])
+
+
+def run_random(count: int, term: str, seed: int) -> bool:
+    options, rng = ("--synchronous", "--term", term), random.Random(seed)
+    actions = (kill_backend, kill_postmaster, restart_for_setting, stop_immediately, end_sessions, move_here, rebuild)
+    lost: set[str] = set()
+    rebuilt: list[Copy] = []
+    print(f"Seed {seed}.")
+    with contextlib.ExitStack() as stack:
+        site = start_site(stack, stack.enter_context(Net(SERVERS)), options)
+        writers = start_writers(stack, [(copy.base, copy.port) for copy in site.copies])
+        f = Faults(site, options)
+        faults = (f.cut_power, f.cut_off, f.freeze, f.restart_postgres)
+        for number in range(count):
+            primary, began = wait_for_commit(writers, time.monotonic())
+            copy = site.copies[(primary + rng.choice((0, 0, 1, 2))) % SERVERS]
+            fault, action, is_fault = rng.choice(faults), rng.choice(actions), rng.random() < 0.4
+            print(f"{number + 1}: {(fault if is_fault else action).__name__} at server {copy.slot}, primary {primary}",
+                  end="; ", flush=True)
+            if is_fault:
+                term_s = site.read_candidate(copy)["term_ms"] / 1000
+                repair = fault(copy.slot)
+                time.sleep(rng.uniform(0, 2 * term_s))  # it ends before, during or after the failover
+                repair()
+            else:
+                action(copy)
+                time.sleep(0.5)  # for a signal to take effect
+            lost |= settle(site, writers, rebuilt)
+            print(f"all are back after {time.monotonic() - began:.1f} s; {len(lost)} commits lost", flush=True)
+        for writer in writers:
+            writer.stop()
+        overlaps = count_overlaps(writers)
+        print(f"\n{count} faults and actions with --term {term}: {len(lost)} of {sum(len(w.commits) for w in writers)} "
+              f"commits lost, {overlaps} writes accepted by a second primary, {len(rebuilt)} rebuilds needed.")
+        return not lost and not overlaps
+
+
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("mode", choices=("compare", "failovers"))
+    parser.add_argument("mode", choices=("compare", "failovers", "random"))
+    parser.add_argument("--case", action="append", choices=CASES, help="default: all")
+    parser.add_argument("--wal", type=int, default=1000, metavar="MB", help="written before a power cut")
+    parser.add_argument("--limit", type=int, default=60, metavar="SECONDS", help="to wait for a commit after a fault")
+    parser.add_argument("--seed", type=int, default=random.randrange(10**6))
     parser.add_argument("--rounds", type=int, default=5)
     parser.add_argument("--count", type=int, default=100)
     parser.add_argument("--term", default="10s")
     args = parser.parse_args()
     is_safe = True
     if args.mode == "compare":
-        compare(args.rounds)
+        compare(args)
+    elif args.mode == "random":
+        is_safe = run_random(args.count, args.term, args.seed)
     else:
         is_safe = run_failovers(args.count, args.term)
     print(f"\nLoad at the end: {os.getloadavg()[0]:.1f}, on {len(os.sched_getaffinity(0))} cores.")
