@@ -55,8 +55,8 @@ RETURNS = {"hint_of"}
 NAMES = {"fix", "hint"}
 PROGRAMS = r"(?:p2posctl|systemctl|journalctl|timedatectl|chronyc|sysctl|chmod|chown|usermod|sudo(?= )|ip(?= (?:-s )?link)|top(?= -b)|\./install\.sh)"
 # Help, usage and completion texts. Other tests check these against the command table.
-HELP = {"cli/commands.c", "cli/help.c", "cli/man.c", "cli/cmd/cmd_completion.c", "cli/main.c", "cli/state/main.c",
-        "daemon/main.c", "config/keys.c"}
+HELP = {"cli/commands.c", "cli/help.c", "cli/man.c", "cli/cmd/cluster/cmd_completion.c", "cli/main.c", "cli/state/main.c",
+        "cli/commands_messages.c", "daemon/main.c", "config/keys.c"}
 
 TOKEN = re.compile(r'/\*.*?\*/|//[^\n]*|"(?:\\.|[^"\\\n])*"|\'(?:\\.|[^\'\\])*\'|[A-Za-z_]\w*|\d[\w.]*|\\\n|\s+|.', re.DOTALL)
 ESCAPES = {"n": "\n", "t": "\t", '"': '"', "\\": "\\"}
@@ -103,7 +103,8 @@ def advice_in(path: pathlib.Path, name: str) -> typing.Iterator[str]:
             is_hint = is_hint or (function in RETURNS and last[-1] == "return")
             is_hint = is_hint or (last[-1] == "=" and any(w in NAMES for w in last[:-1]))
             text = plain(t)
-            if is_hint or (name not in HELP and re.search(rf"(?<!\w){PROGRAMS} (?:[\w@$-]|%s )", text)):
+            is_script = last[-3:] == ["[", "]", "="] and last[-4].endswith("_script")  # for a shell, not for the user
+            if is_hint or (name not in HELP and not is_script and re.search(rf"(?<!\w){PROGRAMS} (?:[\w@$-]|%s )", text)):
                 yield text
         if calls and not calls[-1][2] and t != "(":
             calls[-1][2] = t

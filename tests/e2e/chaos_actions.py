@@ -13,10 +13,12 @@ import signal
 import time
 from collections.abc import Iterator
 
-from chaos_site import EIO, ENOSPC, TERMS, Machine, Site, list_children, send_signal
+from chaos_site import EIO, ENOSPC, TERMS, ChaosSite as Site, Machine
 from p2pos import BUILD, PATIENCE, ctl, strangers
+from sites import list_children, send_signal
 
 STATELESS_WAIT_S = 10  # of a voter whose database was wiped or restored
+EXTENSION_S = 10  # of a lease, for a planned restart
 EXIT_STORAGE = 73
 REVOCATIONS_MAX = 8  # a cluster accepts no more
 
@@ -302,6 +304,8 @@ class Operations:
     def restart(self, m: Machine, healthy: list[Machine]) -> None:
         m.votes_from = math.inf
         m.restart()
+        # A fault may strike before the extension for the restart has been dropped, which older releases never do.
+        self.site.judge.restart_clock(time.monotonic() + EXTENSION_S - min(TERMS.values()))
         self.site.wait_connected(healthy)
 
     def drain_and_restart(self, healthy: list[Machine]) -> None:

@@ -18,8 +18,10 @@ import time
 from collections.abc import Callable
 from typing import Any
 
+import sites
 from chaos_judge import Judge
 from p2pos import BUILD, PATIENCE, Answer, Cluster, Failed, Net, fault_library, run, wait_until
+from sites import list_tree, send_signal
 
 MEMBERS = 5
 TERMS = {"short": 5, "long": 7}
@@ -46,30 +48,14 @@ class Orders:
         struct.pack_into("i", self.map, 16, seconds)
 
 
-def list_children(pid: int) -> list[int]:
-    try:
-        return [int(p) for p in pathlib.Path(f"/proc/{pid}/task/{pid}/children").read_text().split()]
-    except OSError:
-        return []
+class Machine(sites.Server):
+    """`build` is the release that is installed on it."""
 
+    site: "ChaosSite"
 
-def list_tree(pid: int) -> list[int]:
-    return [pid, *(p for child in list_children(pid) for p in list_tree(child))]
-
-
-def send_signal(pids: list[int], sig: int) -> None:
-    for pid in pids:
-        with contextlib.suppress(ProcessLookupError):
-            os.kill(pid, sig)
-
-
-class Machine:
-    """One server. `slot` is its network namespace; `build` is the release that is installed on it."""
-
-    def __init__(self, site: "Site", slot: int, build: pathlib.Path) -> None:
-        self.site, self.slot, self.build = site, slot, build
-        self.node = site.cluster.add(host=site.net.hosts[slot], netns=site.net.names[slot])
-        self.name = self.node.name
+    def __init__(self, site: "ChaosSite", slot: int, build: pathlib.Path) -> None:
+        super().__init__(site, slot, site.cluster.add(host=site.net.hosts[slot], netns=site.net.names[slot]))
+        self.build = build
         self.daemon_orders, self.client_orders = Orders(self.node.dir / "faults"), Orders(self.node.dir / "clock")
         self.node.extra_env = {**site.preload, **self.daemon_orders.env}
         self.clients: dict[str, subprocess.Popen[bytes]] = {}
@@ -77,9 +63,6 @@ class Machine:
         self.clients_due = dict.fromkeys(TERMS, 0.0)
         self.competes = False
         self.votes_from = math.inf  # when it is connected and may vote; infinite during a fault
-
-    def __repr__(self) -> str:
-        return self.name
 
     @property
     def id(self) -> str:
@@ -106,13 +89,11 @@ class Machine:
             if now < self.clients_due[name] or (name in self.clients and self.clients[name].poll() is None):
                 continue
             self.clients_due[name], self.client_builds[name] = now + RESTART_S, self.build
-            with (self.node.dir / "clients.log").open("ab") as log:
-                self.clients[name] = subprocess.Popen(
-                    [self.build / "p2posctl", "--socket", self.node.socket, "lease", "run", name, "--term", f"{term}s",
-                     "--stop-margin", "1s", "--", "env", "-u", "LD_PRELOAD", sys.executable, "-IS", WORKER,
-                     self.site.records, self.name],
-                    stdin=subprocess.DEVNULL, stdout=log, stderr=log,
-                    env={**os.environ, **self.site.preload, **self.client_orders.env})
+            self.clients[name] = self.start_program(
+                [self.build / "p2posctl", "--socket", self.node.socket, "lease", "run", name, "--term", f"{term}s",
+                 "--stop-margin", "1s", "--", "env", "-u", "LD_PRELOAD", sys.executable, "-IS", WORKER,
+                 self.site.records, self.name],
+                self.node.dir / "clients.log", env={**os.environ, **self.site.preload, **self.client_orders.env})
 
     def list_clients(self) -> list[int]:
         return [c.pid for c in list(self.clients.values()) if c.poll() is None]
@@ -131,23 +112,18 @@ class Machine:
                 raise Failed(f"`lease run` on {self.name} ignored SIGTERM") from None
 
     def cut_power(self) -> None:
-        """Every process stops before any of them can react to the end of another."""
+        """The link stays up, so that start() alone brings the machine back."""
         with self.site.lock:
             self.competes = False
-        pids = [self.node.proc.pid]
-        send_signal(pids, signal.SIGSTOP)
-        while fresh := [p for pid in self.list_clients() for p in list_tree(pid) if p not in pids]:
-            send_signal(fresh, signal.SIGSTOP)
-            pids += fresh
-        send_signal(pids[::-1], signal.SIGKILL)
-        self.node.kill()
+        self.kill_processes()
 
 
-class Site:
+class ChaosSite(sites.Site):
     """MEMBERS machines, and a free slot for one more."""
 
     def __init__(self, net: Net, cluster: Cluster, slack_s: float) -> None:
-        self.net, self.cluster, self.preload = net, cluster, fault_library()
+        super().__init__(net)
+        self.cluster, self.preload = cluster, fault_library()
         self.records = cluster.dir / "records"
         self.records.touch()
         self.began = time.monotonic()
@@ -156,8 +132,6 @@ class Site:
         self.machines: list[Machine] = []
         self.members: list[Machine] = []
         self.exposed: list[Machine] = []  # their faults have ended in this episode
-        self.deaf: dict[Machine, list[Machine]] = {}
-        self.loss_percent = 0
         self.is_judging = True
         self.is_over = threading.Event()
         self.monitor = threading.Thread(target=self.run_monitor)
@@ -200,17 +174,6 @@ class Site:
         """Repeats a refused change: the node may not have noticed a newcomer or a fault yet."""
         self.wait(f"{at} accepts `member {args[0]}`",
                   lambda: at.ctl("member", *args, "--admin-key", f"@{self.admin_dir}/admin.key", "--yes"), 0.3)
-
-    def set_deaf(self, deaf: dict[Machine, list[Machine]], loss_percent: int = 0) -> None:
-        """Replaces all network faults: each key of `deaf` stops receiving from the machines listed for it."""
-        self.deaf, self.loss_percent = deaf, loss_percent
-        for slot, netns in enumerate(self.net.names):
-            rules = [f"ip saddr {x.node.host} drop" for m, sources in deaf.items() if m.slot == slot for x in sources]
-            if loss_percent:
-                rules.append(f'iifname "eth0" numgen random mod 100 < {loss_percent} drop')
-            run(["nft", "-f", "-"], netns=netns, stdin="\n".join([
-                "table inet fault", "delete table inet fault", "table inet fault {", "chain input {",
-                "type filter hook input priority 0;", *rules, "}", "}", ""]))
 
     def put_beside(self, newcomer: Machine, member: Machine) -> None:
         """Gives a new machine the member's network faults. Otherwise it would bridge a partition by forwarding votes."""

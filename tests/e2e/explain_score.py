@@ -398,14 +398,16 @@ def judge(name):
     pattern, make = FAULTS[name]
     line = "(the fault could not be made)"
     began = time.monotonic()
+
+    def names_the_cause():
+        nonlocal line
+        line = first_line(node)
+        return re.search(pattern, line)
     try:
         with make() as node:
             began = time.monotonic()
-            while time.monotonic() - began < PATIENCE:
-                line = first_line(node)
-                if re.search(pattern, line):
-                    return True, line, time.monotonic() - began
-                time.sleep(0.1)
+            wait_until("the cause in the first line", names_the_cause, pause=0.1)
+            return True, line, time.monotonic() - began
     except (Failed, AssertionError, OSError, subprocess.SubprocessError) as e:
         line = f"{line}: {str(e).splitlines()[0] if str(e) else type(e).__name__}"
     return False, line, time.monotonic() - began

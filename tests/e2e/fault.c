@@ -30,8 +30,10 @@ enum act {
 	ACT_EIO,      /* that one and all later ones */
 	ACT_ENOSPC,
 	ACT_SLOW, /* that one and all later ones take SLOW_S longer */
+	ACT_LAG,  /* the same with LAG_NS */
 };
 #define SLOW_S 5
+#define LAG_NS 1500000000L
 
 enum call { CALL_WRITE = 1, CALL_SYNC = 2, CALL_TRUNCATE = 4, CALL_UNLINK = 8, CALL_RENAME = 16 };
 
@@ -87,7 +89,9 @@ static int judge(enum call kind, long (*half)(const void *arg), const void *arg)
 		return 0;
 	if (act == ACT_SLOW)
 		nanosleep(&(struct timespec){SLOW_S, 0}, NULL);
-	if (act == ACT_SLOW || (n > atomic_load(&orders->at) && act != ACT_EIO && act != ACT_ENOSPC))
+	if (act == ACT_LAG)
+		nanosleep(&(struct timespec){LAG_NS / 1000000000, LAG_NS % 1000000000}, NULL);
+	if (act == ACT_SLOW || act == ACT_LAG || (n > atomic_load(&orders->at) && act != ACT_EIO && act != ACT_ENOSPC))
 		return 0;
 	if (act == ACT_TEAR && half)
 		(void)half(arg);

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Clusters of real processes: nodes that are started, asked, frozen and killed by a test.
 
-A Node is one p2posd with a data directory of its own; p2posctl is the only way it is asked. A
+A Node is one p2posd with a data directory of its own; tests ask it with p2posctl. A
 Cluster makes N of them: `init` on the first, `join` and `member approve` for the rest. Every
 process that is started is remembered by its pid and ended with the test; waiting is for events
 (a line of p2posctl or of the log), never for a time to pass.
@@ -21,6 +21,7 @@ import signal
 import socket
 import subprocess
 import tempfile
+import threading
 import time
 import unittest
 
@@ -28,12 +29,22 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 BUILD = pathlib.Path(os.environ.get("P2POS_BUILD", ROOT / "build"))
 P2POSD = BUILD / "p2posd"
 P2POSCTL = BUILD / "p2posctl"
+# The programs of the build, and the directory below the prefix in which each is installed.
+PROGRAMS = {BUILD / name: folder for name, folder in (
+    ("p2posd", "bin"), ("p2posctl", "bin"), ("p2pos-state", "libexec/p2pos"), ("p2pos-supervisor", "libexec/p2pos"),
+)}
+# Every process that a test starts finds only the distribution's programs, as on a fresh system. The developer's PATH
+# remains for the tools that build and judge, such as Node.js and Go.
+TOOLS_ENV = {"PATH": os.environ.setdefault("P2POS_TOOLS_PATH", os.environ.get("PATH", os.defpath))}
+os.environ["PATH"] = "/usr/sbin:/usr/bin:/sbin:/bin"
 # Generous: a slow machine under the sanitizers must not fail a test that is only slow.
 PATIENCE = float(os.environ.get("P2POS_PATIENCE", "60"))
 # Each probe starts a process. When tests share the CPU, a long wait polls less often, down to once per this many seconds.
 POLL_MAX = float(os.environ.get("P2POS_POLL_MAX", "0"))
 # A p2posctl without sanitizers, which starts six times faster. See choose_ctl.
 PLAIN_CTL = os.environ.get("P2POS_PLAIN_CTL")
+# The long tier runs every variant of a test, and CI a representative one.
+LONG = bool(os.environ.get("P2POS_LONG"))
 SANITIZER_REPORT = re.compile(r"^.*(Sanitizer|runtime error:)", re.M)
 REPORT_LINES_MAX = 60
 
@@ -42,16 +53,38 @@ class Failed(AssertionError):
     """p2posctl or a node did not do what the test needed."""
 
 
+def find_tool(name):
+    """The path of a development tool, or None."""
+    return shutil.which(name, path=TOOLS_ENV["PATH"])
+
+
+def install_programs(prefix, copy=shutil.copy):
+    """Puts the programs of the build where `make install` would. `copy(source, target)` creates each file."""
+    for program, folder in PROGRAMS.items():
+        (prefix / folder).mkdir(parents=True, exist_ok=True)
+        copy(program, prefix / folder / program.name)
+
+
+class Polling(threading.local):
+    depth = 0  # of the calls of wait_until in this thread
+
+
+polling = Polling()
+
+
 def wait_until(what, probe, patience=None, pause=0.02):
     """Calls `probe` until it gives something true, which is returned. `what` names it on failure."""
     began = time.monotonic()
     deadline = began + (patience or PATIENCE)
     last = None
     while True:
+        polling.depth += 1
         try:
             last = probe()
         except Failed as e:
             last = e
+        finally:
+            polling.depth -= 1
         if last and not isinstance(last, Exception):
             return last
         if time.monotonic() > deadline:
@@ -80,8 +113,12 @@ def free_port(host="127.0.0.1"):
 
 @functools.cache
 def build_fault_library():
+    """Runs make once for this process and all that it starts, because make takes a second even with nothing to do."""
     path = BUILD / "libfault.so"
-    subprocess.run(["make", "-s", "-C", ROOT, f"BUILD={BUILD}", str(path)], check=True, capture_output=True)
+    if os.environ.get("P2POS_FAULT_LIBRARY") != str(path):
+        subprocess.run(["make", "-s", "-C", ROOT, f"BUILD={BUILD}", str(path)], check=True, capture_output=True,
+                       env={**os.environ, **TOOLS_ENV})
+        os.environ["P2POS_FAULT_LIBRARY"] = str(path)
     return path
 
 
@@ -123,20 +160,23 @@ def run(argv, netns=None, stdin=None, env=None, check=True, patience=None):
     return answer
 
 
-json_runs = collections.Counter()
+ctl_runs = collections.Counter()
+# What differs between two clusters without changing what p2posctl does.
+INCIDENTAL = re.compile(r"p2pos-e2e-\w+(/n\d+)?|\b12D3KooW[1-9A-HJ-NP-Za-km-z]{44}\b")
 
 
-def choose_ctl(args):
+def choose_ctl(args, key=None):
     """The program that runs these arguments.
 
-    Tests poll with the same few --json commands thousands of times, and p2posctl takes the same path each time. The
-    build under test gets runs 1, 2, 4, 8... of each such command line, and PLAIN_CTL gets the others.
+    Tests repeat the same few commands thousands of times, with --json or while they wait, and p2posctl takes the same
+    path each time. The build under test gets runs 1, 2, 4, 8... of each such command line, and PLAIN_CTL gets the
+    others. Command lines with the same `key` count as one.
     """
-    if not PLAIN_CTL or "--json" not in args:
+    if not PLAIN_CTL or ("--json" not in args and not polling.depth):
         return P2POSCTL
-    key = tuple(map(str, args))
-    json_runs[key] += 1
-    return P2POSCTL if json_runs[key].bit_count() == 1 else PLAIN_CTL
+    key = key or tuple(INCIDENTAL.sub("", str(arg)) for arg in args)
+    ctl_runs[key] += 1
+    return P2POSCTL if ctl_runs[key].bit_count() == 1 else PLAIN_CTL
 
 
 def find_sanitizer_report(text):
@@ -145,8 +185,8 @@ def find_sanitizer_report(text):
     return found and "\n".join(text[found.start():].splitlines()[:REPORT_LINES_MAX])
 
 
-def ctl(*args, socket_path=None, netns=None, stdin=None, check=True, env=None, patience=None):
-    argv = [choose_ctl(args)]
+def ctl(*args, socket_path=None, netns=None, stdin=None, check=True, env=None, patience=None, key=None):
+    argv = [choose_ctl(args, key)]
     if socket_path:
         argv += ["--socket", socket_path]
     return run(argv + list(args), netns=netns, stdin=stdin, check=check, env=env, patience=patience)
@@ -202,14 +242,14 @@ class Node:
 
     def init(self, cluster_id="demo", *more):
         a = ctl("--json", "init", "--cluster", cluster_id, "--data-dir", self.dir, "--listen",
-                self.listen, "--out", self.dir / "admin", *more, netns=self.netns).json
+                self.listen, "--out", self.dir / "admin", *more, netns=self.netns, key=("init", cluster_id, *more)).json
         self.peer_id = a["node"]["peer_id"]
         self.admin_key = self.dir / "admin" / "admin.key"
         return a
 
     def join(self, join_string, *more):
         a = ctl("--json", "join", join_string, "--data-dir", self.dir, "--listen", self.listen,
-                *more, netns=self.netns).json
+                *more, netns=self.netns, key=("join", *more)).json
         self.peer_id = a["node"]["peer_id"]
         return a
 
@@ -247,7 +287,7 @@ class Node:
         def ready():
             if not self.running:
                 raise AssertionError(f"{self.name} ended with {self.proc.returncode}:\n{self.log()}")
-            return self.ctl("--json", "rpc", "call", "rpc.hello", check=False).code == 0
+            return self.ask("rpc.hello")
         wait_until(f"{self.name} answers", ready)
 
     def log(self):
@@ -290,15 +330,22 @@ class Node:
     def rpc(self, method, **params):
         return self.json("rpc", "call", method, json.dumps(params))
 
+    def ask(self, method):
+        """For polling: a request costs a tenth of a start of p2posctl."""
+        try:
+            return call(self.socket, method)
+        except OSError as e:
+            raise Failed(f"{self.name} does not answer {method}: {e}") from e
+
     @property
     def state(self):
-        return self.json("status")["node"]["state"]
+        return self.ask("node.status")["node"]["state"]
 
     def status(self):
         return self.json("status")
 
     def members(self):
-        return {m["peer_id"]: m["state"] for m in self.json("member", "list")["members"]}
+        return {m["peer_id"]: m["state"] for m in self.ask("member.list")["members"]}
 
     def wait_state(self, state, patience=None):
         return wait_until(f"{self.name} {state}", lambda: self.state == state, patience)
@@ -348,16 +395,20 @@ class Line:
         self.close()
 
 
-def read_status(socket_path):
-    """Returns the result of node.status without starting a process."""
+def call(socket_path, method):
+    """Returns the result of a method without parameters. Raises OSError if the daemon is not running."""
     with socket.socket(socket.AF_UNIX) as s, s.makefile("rb") as replies:
         s.connect(str(socket_path))
         s.settimeout(PATIENCE)
-        s.sendall(b'{"jsonrpc":"2.0","id":1,"method":"node.status"}\n')
+        s.sendall(json.dumps({"jsonrpc": "2.0", "id": 1, "method": method}).encode() + b"\n")
         line = replies.readline()
-    if not line or "result" not in (reply := json.loads(line)):
-        raise Failed(f"no status from {socket_path}: {line!r}")
+    if not line.endswith(b"\n") or "result" not in (reply := json.loads(line)):
+        raise Failed(f"no result of {method} from {socket_path}: {line!r}")
     return reply["result"]
+
+
+def read_status(socket_path):
+    return call(socket_path, "node.status")
 
 
 class Cluster:
@@ -422,8 +473,8 @@ class Cluster:
     def wait_voters(self):
         """Waits until the lease voters have followed the membership. A node that stops earlier can block the change."""
         def phases():
-            return {(read_status(n.socket).get("lease_status") or {}).get("phase") for n in self.nodes}
-        if None not in phases():  # a cluster that contains the previous release has no agreed voter set
+            return {(n.ask("node.status").get("lease_status") or {}).get("phase") for n in self.nodes}
+        if None not in phases():  # a cluster that contains release 96d1df0 has no agreed voter set
             wait_until("the voters are agreed", lambda: phases() == {"agreed"})
 
     @property
@@ -437,11 +488,11 @@ class Cluster:
         running = {n.peer_id for n in self.nodes if n is not first and n.running} & set(peer_ids)
 
         def there():
-            seen = {p["peer_id"] for p in first.json("member", "pending")["pending"]}
-            seen |= {p["peer_id"] for p in first.json("peer", "list")["peers"]}
+            seen = {p["peer_id"] for p in first.ask("member.pending")["pending"]}
+            seen |= {p["peer_id"] for p in first.ask("peer.list")["peers"]}
             return running <= seen
         wait_until("all have knocked", there)
-        return self.nodes[0].json("member", "add", *peer_ids, "--admin-key", self.admin_key, "--yes")
+        return first.json("member", "add", *peer_ids, "--admin-key", self.admin_key, "--yes")
 
     def wait_all(self, state, nodes=None, patience=None):
         for n in nodes or self.nodes:
@@ -462,7 +513,7 @@ class Cluster:
         for n in nodes:
             ids = {x.peer_id for x in nodes if x is not n}
             wait_until(f"{n.name} is connected to all", lambda n=n, ids=ids: ids <= {
-                p["peer_id"] for p in n.json("peer", "list")["peers"]}, patience)
+                p["peer_id"] for p in n.ask("peer.list")["peers"]}, patience)
 
 
 class Formed(unittest.TestCase):
@@ -532,9 +583,10 @@ class Net:
         for name in [*self.names, self.hub]:
             run(["ip", "netns", "del", name], check=False)
 
-    def rules(self, name, *rules):
+    def rules(self, name, *rules, replace=False):
         """What this host does with packets that come in."""
         run(["nft", "-f", "-"], netns=name, stdin="\n".join([
+            *(["table inet fault", "delete table inet fault"] if replace else []),
             "table inet fault {", "chain input {", "type filter hook input priority 0;", *rules, "}", "}", ""]))
 
     def loss(self, percent, names=None):

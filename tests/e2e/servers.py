@@ -1,28 +1,27 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Simulated servers, each with its own network, /etc, /var/lib, /run and /root, and with p2pos installed.
+"""Simulated servers, each with its own network, /etc, /var/lib, /run, /root and /usr/local, and p2pos installed.
 
 Commands run as root in a shell on a terminal. A stub provides the parts of systemd that p2posd's unit needs. No
 traffic leaves the host. Needs root.
 """
-import contextlib
 import os
 import pathlib
 import pty
 import re
 import select
 import shutil
-import signal
 import struct
 import tempfile
 import termios
 import time
 from fcntl import ioctl
-from typing import Any, Self
+from typing import Any
 
-from p2pos import P2POSCTL, P2POSD, PATIENCE, Failed, Net, read_status, run, wait_until
+import sites
+from p2pos import PATIENCE, Failed, Net, ctl, install_programs, read_status, run, wait_until
 
 # The directories that are private to each server.
-OWN = ("/etc", "/var/lib", "/run", "/root", "/usr/local/bin")
+OWN = ("/etc", "/var/lib", "/run", "/root", "/usr/local")
 ETC = ("passwd", "group", "nsswitch.conf", "hosts", "alternatives", "ld.so.cache", "ld.so.conf", "ld.so.conf.d", "ssl")
 UID = 61234  # the service user
 PROMPT = "<<<$?>>>"
@@ -65,33 +64,43 @@ esac
 """
 
 
-class Server:
-    def __init__(self, name: str, netns: str, directory: pathlib.Path) -> None:
-        self.name, self.netns, self.dir = name, netns, directory
+def link_or_copy(source: pathlib.Path, target: pathlib.Path) -> None:
+    try:
+        os.link(source.resolve(), target)
+    except OSError:  # another file system
+        shutil.copy(source, target)
+
+
+class ShellServer(sites.Server):
+    """Its files are created when they are first needed, because most sections of the manual leave servers unused."""
+
+    def __init__(self, site: "ManualSite", slot: int) -> None:
+        super().__init__(site, slot, name=f"web{slot + 1}")
+        self.dir = site.dir / self.name
         self.shell: int | None = None
         self.pid = 0
+
+    def create_files(self) -> None:
+        self.dir.mkdir()
         for own in OWN:
             self.path(own).mkdir(parents=True)
-        for name_in_etc in ETC:
-            there = pathlib.Path("/etc", name_in_etc)
-            if there.is_dir():
-                shutil.copytree(there, self.path(f"/etc/{name_in_etc}"), symlinks=True)
-            elif there.exists():
-                shutil.copy(there, self.path("/etc"))
+        present = [path for name in ETC if (path := pathlib.Path("/etc", name)).exists()]
+        run(["cp", "-RH", "--preserve=mode", *present, self.path("/etc")])
         for file, line in (("passwd", f"p2pos:x:{UID}:{UID}::/var/lib/p2pos:/usr/sbin/nologin"), ("group", f"p2pos:x:{UID}:")):
             others = [row for row in self.path(f"/etc/{file}").read_text().splitlines() if not row.startswith("p2pos:")]
             self.path(f"/etc/{file}").write_text("\n".join([*others, line, ""]))
-        self.path("/etc/hostname").write_text(f"{name}\n")
-        for program in (P2POSD, P2POSCTL):
-            shutil.copy(program, self.path("/usr/local/bin"))
+        self.path("/etc/hostname").write_text(f"{self.name}\n")
+        install_programs(self.path("/usr/local"), link_or_copy)
         for made, mode in (("/etc/p2pos", 0o750), ("/var/lib/p2pos", 0o750)):  # as packaging/tmpfiles.d creates them
             self.path(made).mkdir(mode)
             os.chown(self.path(made), 0 if made == "/etc/p2pos" else UID, UID)
         self.script("/usr/local/bin/sudo", SUDO)
         self.script("/usr/local/bin/systemctl", SYSTEMCTL)
-        self.script("/usr/local/bin/scp", SCP.replace("SITE", str(directory.parent)))
+        self.script("/usr/local/bin/scp", SCP.replace("SITE", str(self.dir.parent)))
 
     def path(self, there: str) -> pathlib.Path:
+        if not self.dir.exists():
+            self.create_files()
         return self.dir / there.lstrip("/")
 
     def script(self, there: str, text: str) -> None:
@@ -140,11 +149,8 @@ class Server:
         return output
 
     def end(self) -> None:
-        """Kills every process in the server's network namespace."""
-        for pid in run(["ip", "netns", "pids", self.netns]).out.split():
-            with contextlib.suppress(ProcessLookupError):
-                os.kill(int(pid), signal.SIGKILL)
         if self.shell is not None:
+            self.kill_processes()
             os.close(self.shell)
             os.waitpid(self.pid, 0)
 
@@ -153,12 +159,12 @@ class Server:
         return log.read_text() if log.exists() else ""
 
     def id_of(self, key: str) -> str:
-        return self.do(f"p2posctl key show-id @{key} --field peer_id").strip()
+        return str(ctl("--json", "key", "show-id", f"@{self.path(key)}", key=("show-id",)).json["peer_id"])
 
     def read_status(self) -> dict[str, Any] | None:
         """Returns None if p2posd is not running."""
         try:
-            status: dict[str, Any] = read_status(self.path("/run/p2pos/p2posd.sock"))
+            status: dict[str, Any] = read_status(self.dir / "run/p2pos/p2posd.sock")
         except (FileNotFoundError, ConnectionError):
             return None
         return status
@@ -183,30 +189,32 @@ def find_pending_change(status: dict[str, Any], running: dict[str, dict[str, Any
     return f"the voters are in phase {phase}" if with_voters and can_agree and phase != "agreed" else None
 
 
-class Site:
+class ManualSite(sites.Site):
     """The servers web1, web2 and so on, on one network."""
 
+    servers: list[ShellServer]
+
     def __init__(self, net: Net) -> None:
-        self.net = net
+        super().__init__(net)
         self.dir = pathlib.Path(tempfile.mkdtemp(prefix="p2pos-site-"))
         self.joined = ""  # the most recently printed join string
+        self.contact_invitation = ""  # the most recently printed one
         self.invited = "48075a597e72"  # the most recently printed invitation ID
-        self.servers = {f"web{i + 1}": Server(f"web{i + 1}", ns, self.dir / f"web{i + 1}") for i, ns in enumerate(net.names)}
-
-    def __enter__(self) -> Self:
-        return self
+        for slot in range(len(net.names)):
+            ShellServer(self, slot)
 
     def __exit__(self, *_: object) -> None:
-        for server in self.servers.values():
+        for server in self.servers:
             server.end()
         shutil.rmtree(self.dir)
 
-    def __getitem__(self, name: str) -> Server:
-        return self.servers[name]
+    def __getitem__(self, name: str) -> ShellServer:
+        return {server.name: server for server in self.servers}[name]
 
     def fill_in(self, line: str) -> str:
         """Replaces the manual's placeholders for the join string, the invitation and the peer IDs."""
         line = line.replace("p2pos-join://…", self.joined).replace("48075a597e72", self.invited)
+        line = line.replace("p2pos-contact://…", self.contact_invitation)
         line = re.sub(r"12D3KooWadmin", lambda _: self["web1"].id_of("/root/p2pos-demo/admin.key"), line)
         line = re.sub(r"12D3KooW(n\d)", lambda m: self["web1"].id_of(f"/root/{m[1]}/node.key"), line)
         return re.sub(r"12D3KooW(web\d)", lambda m: self[m[1]].id_of("/var/lib/p2pos/node.key"), line)
@@ -225,6 +233,8 @@ class Site:
             self.invited = invitation[1]
         if join := re.search(r"p2pos-join://[\w-]+", output):
             self.joined = join[0]
+        if contact_invitation := re.search(r"p2pos-contact://[\w-]+", output):
+            self.contact_invitation = contact_invitation[0]
         return output
 
     def wait(self, name: str, line: str) -> None:
@@ -240,7 +250,7 @@ class Site:
         pending: list[str] = []
 
         def is_settled() -> bool:
-            running = {s["node"]["peer_id"]: s for server in self.servers.values() if (s := server.read_status())}
+            running = {s["node"]["peer_id"]: s for server in self.servers if (s := server.read_status())}
             pending[:] = [f"{s['node']['name']}: {change}" for s in running.values()
                           if (change := find_pending_change(s, running, with_voters))]
             return not pending
@@ -251,7 +261,7 @@ class Site:
 
     def form(self, cluster: str, size: int) -> str:
         """Forms a cluster of the first `size` servers and returns its join string."""
-        first, *others = list(self.servers.values())[:size]
+        first, *others = self.servers[:size]
         first.do(f"p2posctl init --cluster {cluster} && systemctl start p2posd")
         self.type("web1", f"p2posctl init --cluster {cluster}")
         for server in others:
@@ -260,7 +270,7 @@ class Site:
             ids = " ".join(server.id_of("/var/lib/p2pos/node.key") for server in others)
             first.do(f"p2posctl member add {ids} --admin-key @/root/p2pos-{cluster}/admin.key --force --yes")
         for server in (first, *others):
-            self.wait(server.name, f"p2posctl --json status | grep -q '\"online\":{size},'")
+            wait_until(f"{server} sees all", lambda s=server: (status := s.read_status()) and status["cluster"]["online"] == size)
         self.settle()
         return self.joined
 

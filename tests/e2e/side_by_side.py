@@ -11,6 +11,8 @@ import pathlib
 import subprocess
 import sys
 
+from p2pos import build_fault_library
+
 HERE = pathlib.Path(__file__).resolve().parent
 AT_ONCE = int(os.environ.get("P2POS_AT_ONCE", "0")) or 4 * (os.cpu_count() or 1)
 ALONE = ('ip link set lo up && exec "$@"', "-")
@@ -32,6 +34,7 @@ def run_one(module: str, name: str) -> tuple[bool, str, float]:
 def run_all(module: str, names: list[str]) -> int:
     """Prints a line for each case and returns the number that passed. List the slow cases first."""
     right = 0
+    build_fault_library()
     with concurrent.futures.ThreadPoolExecutor(AT_ONCE) as pool:
         jobs = {pool.submit(run_one, module, name): name for name in names}
         for job in concurrent.futures.as_completed(jobs):

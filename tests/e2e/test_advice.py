@@ -26,8 +26,8 @@ APPROVE = "Approve: p2posctl member approve %.20s --admin-key @admin.key\n"
 APPROVE_ELSEWHERE = "approve this node on an existing member: p2posctl member approve %s --admin-key @admin.key"
 RENEWED = "Sign the current membership with the renewed proof:\n  p2posctl member rollback 0 --admin-key @admin.key --admin-proof @%s"
 ROTATED = ("The old proof (%s) is valid until %s; until then, nodes accept snapshots from both keys.\nSign the "
-           "current membership with the new key, then destroy the old key:\n  p2posctl member rollback 0 "
-           "--admin-key @%s\n")
+           "current membership with the new key, then revoke the old key:\n  p2posctl member rollback 0 "
+           "--admin-key @%s\n  p2posctl admin revoke %s --system-key %s\n")
 AHEAD = "correct the clock, or sign on another machine; to sign anyway: --force"
 
 
@@ -252,7 +252,8 @@ class Admins(unittest.TestCase):
             self.assertEqual(self.read_signer(n), (who, False, []))
             a = desk.type("p2posctl admin rotate @admin.proof --system-key @system.key --out new")
             desk.follow(said(ROTATED, a))
-            self.assertEqual(self.read_signer(n), (Admin(desk.dir / "new").peer_id, False, []))
+            self.assertEqual(self.read_signer(n)[:2], (Admin(desk.dir / "new").peer_id, False))
+            self.assertIn("has been revoked", desk.type("p2posctl member rollback 0 --admin-key @admin.key", check=False).err)
             # Repeating the command changes nothing.
             self.assertIn("nothing to change", desk.type("p2posctl member rollback 0 --admin-key @new/admin.key").out)
 

@@ -48,7 +48,7 @@ WORDS = [
     Row("did you mean '%s'? List the commands: p2posctl --help", "p2posctl member lst", "p2posctl member list"),
     Row("did you mean '%.*s'? List the commands: p2posctl --help", "p2posctl memebr lst", "p2posctl member --help"),
     Row("%slist the commands: p2posctl --help", "p2posctl xyzzyxyzzy"),
-    Row("list the options: p2posctl --help", "p2posctl --nonsense"),
+    Row("list the options: p2posctl help options", "p2posctl --nonsense"),
     Row("list the options: p2posctl %s --help", "p2posctl member list --nonsense"),
     Row("list the commands: p2posctl --help; or show the options of one: p2posctl COMMAND --help", "p2posctl status --watch=2s --watch=3s",
         words={"COMMAND": "status"}),

@@ -100,6 +100,16 @@ class Doctor(Formed):
         desk.heed(Row("p2posctl explain", "p2posctl doctor | grep -A 1 ' state '"))
 
 
+class WithoutCluster(unittest.TestCase):
+    def test_a_node_without_a_cluster_passes_unless_it_should_be_the_first_of_one(self):
+        with Cluster(1) as c:
+            n = c[0]
+            n.ctl("init", "--no-cluster", "--data-dir", n.dir, "--listen", n.listen)
+            self.assertRegex(n.start().ctl("--wait", "status").out, "not in a cluster")
+            self.assertRegex(n.ctl("doctor").out, "ok +state +not in a cluster")
+            self.assertRegex(n.ctl("doctor", "--first-node", check=False).out, "FAIL +state")
+
+
 class Dns(unittest.TestCase):
     @runs(NAMES, RESOLVER, RECORD)
     def test_the_hints_about_dns_records_work(self):
@@ -116,8 +126,13 @@ class Dns(unittest.TestCase):
                 self.assertIn("nonsense", Desk(n).follow(checks(n, NAMES))[0].out)
             with Server([("_dnsaddr.init.test", f"dnsaddr={n.addr.replace(n.peer_id, strangers(1)[0])}")], port=port):
                 printed = checks(n, RECORD, "--first-node")
+            for stale in (n.addr.replace("127.0.0.1", "127.0.0.77"), n.addr.replace(f"/{n.port}/", "/1/")):
+                with Server([("_dnsaddr.init.test", f"dnsaddr={stale}")], port=port):
+                    report = n.ctl("doctor", "--first-node", check=False).out
+                self.assertRegex(report, f"WARN +dns .* at {stale.partition('/p2p/')[0]},")
+                self.assertNotRegex(report, "ok +dns")
             with Server([("_dnsaddr.init.test", printed.split()[-1])], port=port):
-                self.assertIn("lists this node", n.ctl("doctor", "--first-node", check=False).out)
+                self.assertIn("lists this node, 1 records", n.ctl("doctor", "--first-node", check=False).out)
             heeded(printed)
 
 

@@ -14,7 +14,7 @@ import unittest
 
 from chaos_actions import Faults, Operations, expose
 from chaos_judge import Judge
-from chaos_site import MEMBERS, TERMS, Site
+from chaos_site import MEMBERS, TERMS, ChaosSite as Site
 from p2pos import BUILD, Cluster, Net, find_sanitizer_report
 from test_lease_voters import record, wait_voters
 
@@ -31,7 +31,7 @@ OPERATIONS = ["approve_and_remove", "invite_and_leave", "replace_dead_member", "
 # These take two members or more, and get an episode of their own.
 LARGE_FAULTS = ["partition_two", "lose_quorum", "lose_packets"]
 LARGE_OPERATIONS = ["change_on_both_sides", "drain_and_restart"]
-# What the previous release survives. It takes a few network outages for a clone, so there is only one.
+# What release 96d1df0 survives. It takes a few network outages for a clone, so there is only one.
 OLDER_EPISODES = [("partition", None), ("kill_daemon", "release"), ("freeze_daemon", None), ("kill_client", "transfer"),
                   ("cut_power", None)]
 
@@ -160,10 +160,10 @@ class Chaos(unittest.TestCase):
         driver = Driver(site, seed)
         site.form(pathlib.Path(OLDER) if OLDER else BUILD)
         site.wait_held()
+        if not OLDER or record(site.members[0].node):  # release 96d1df0 has no voter sets
+            wait_voters(*(m.node for m in site.members))
         if OLDER:
             driver.upgrade()
-        else:
-            wait_voters(*(m.node for m in site.members))
         only = set(filter(None, os.environ.get("CHAOS_ONLY", "").split(",")))
         self.assertLessEqual(only, {*SMALL_FAULTS, *OPERATIONS, *LARGE_FAULTS, *LARGE_OPERATIONS}, "CHAOS_ONLY")
         while True:

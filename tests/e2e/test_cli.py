@@ -93,6 +93,32 @@ class EveryCommand(WithNode):
                 self.assertEqual(a.err, "")
 
 
+class Help(unittest.TestCase):
+    def listed(self, *args):
+        """Returns the commands that a help page lists, and checks its width."""
+        text = ctl(*args).out
+        self.assertLessEqual(max(map(len, text.splitlines())), 80, args)
+        return re.findall(r"^  ([a-z][a-z-]*(?: [a-z-]+)*)", text, re.M)
+
+    def test_the_overview_fits_one_screen_and_names_every_first_word(self):
+        text = ctl("--help").out
+        self.assertLessEqual(len(text.splitlines()), 50)
+        self.assertEqual(ctl("help").out, text)
+        self.assertIn("service add", self.listed("--help")[:6])
+        rows = re.findall(r"^  (\S.*?)  ", text[text.index("Cluster:"):text.index("More help:")], re.M)
+        self.assertCountEqual(", ".join(rows).split(", "), {words.split()[0] for words in commands()})
+
+    def test_all_lists_each_command_once_and_the_headings_divide_them(self):
+        self.assertCountEqual(self.listed("help", "--all"), commands())
+        headings = re.findall(r"^(\w+):$", ctl("--help").out, re.M)
+        self.assertCountEqual([c for heading in headings for c in self.listed("help", heading.lower())], commands())
+        self.assertIn("--json", ctl("help", "options").out)
+
+    def test_a_word_lists_its_group(self):
+        self.assertEqual(self.listed("help", "key"), ["key generate", "key show-id", "key convert"])
+        self.assertIn("invite revoke", self.listed("help", "invite"))  # a command and a group
+
+
 class Answers(WithNode):
     def test_field_prints_one_value_raw(self):
         n = self.node
@@ -431,7 +457,8 @@ class Identity(unittest.TestCase):
     def test_version_of_both_programs(self):
         version = (pathlib.Path(__file__).resolve().parents[2] / "VERSION").read_text().strip()
         self.assertIn(version, ctl("version").out)
-        self.assertIn(version, run([P2POSD, "--version"]).out)
+        daemon = run([P2POSD, "--version"])
+        self.assertEqual(daemon.out + daemon.err, f"p2posd {version}\n", "installed updaters compare the whole output")
 
 
 if __name__ == "__main__":

@@ -114,10 +114,11 @@ class Clock(unittest.TestCase):
             recover = "p2posctl member recover --system-key @system.key --admin-key @admin.key"
             asked = Desk(odd, admin=c[0].dir / "admin")
 
-            def refused():
-                a = asked.type(recover, check=False)
-                return OTHERS in a.err and a
-            printed = said(OTHERS, wait_until("it knows what they hold", refused))
+            def knows():
+                odd.rpc("member.sync")
+                return odd.rpc("member.get", peer=c[0].peer_id)["member"]["has_other_snapshot"]
+            wait_until("it knows what they hold", knows)
+            printed = said(OTHERS, asked.type(recover, check=False))
             self.assertEqual(len(odd.members()), 2)
             Desk(c[0]).follow(printed, after=recover)
             wait_until("it follows", lambda: len(odd.members()) == 4)

@@ -2,8 +2,9 @@
 """Runs every command in README.md, SECURITY.md and docs/ as written, on the server that its prompt names. The output
 shown on the page must appear in the real output.
 
-Each section gets its own cluster. Three placeholders are replaced: 'p2pos-join://…' by the join string, 48075a597e72
-by the invitation ID, and 12D3KooWweb2 and the like by that server's peer ID. A prompt without a name means web1.
+Each section gets its own cluster. Placeholders are replaced: 'p2pos-join://…' by the join string, 48075a597e72
+by the invitation ID, 'p2pos-contact://…' by the invitation for a contact, and 12D3KooWweb2 and the like by that
+server's peer ID. A prompt without a name means web1.
 When output is compared, all IDs, times and numbers are equal, and … matches anything. A p2posctl command without
 sudo runs as an unprivileged user.
 """
@@ -17,7 +18,7 @@ from typing import NamedTuple
 
 import go_node_files
 from p2pos import ROOT, Net, strangers
-from servers import Site
+from servers import ManualSite as Site
 
 GENERATED = "p2posctl.md"
 TUTORIAL = "first-failover.md"  # needs a real systemd: test_tutorial.py
@@ -189,6 +190,13 @@ def two_without_a_cluster(site: Site) -> None:
         site.wait(name, "p2posctl node id")
 
 
+def one_asks_to_be_a_contact(site: Site) -> None:
+    two_without_a_cluster(site)
+    site["web1"].do("p2posctl contact invite --as alice")
+    site["web5"].do(site.fill_in("p2posctl contact add /ip4/10.77.0.1/tcp/4100/p2p/12D3KooWweb1 --as carol"))
+    site.wait("web1", "p2posctl contact requests | grep -q carol")
+
+
 def one_relays_for_others(site: Site) -> None:
     two_without_a_cluster(site)
     site["web5"].do("p2posctl config set relay.clients 32")
@@ -243,7 +251,12 @@ def http_api_is_enabled(site: Site) -> None:
 
 def on_the_example_subnet(site: Site) -> None:
     site.form("demo", 3)
-    site["web1"].do("ip address add 192.0.2.1/24 dev $(ip -o -4 route show scope link | cut -d ' ' -f 3)")
+    site["web1"].do("ip address replace 192.0.2.1/24 dev eth0")
+
+
+def a_service_is_defined(site: Site) -> None:
+    on_the_example_subnet(site)
+    site["web1"].do("p2posctl service add web --address 192.0.2.10/24")
 
 
 def a_service_runs(site: Site) -> None:
@@ -254,11 +267,12 @@ def a_service_runs(site: Site) -> None:
 
 
 STAGES: dict[tuple[str, str], Callable[[Site], None]] = {
-    ("README.md", "Install and try it"): one_asks_to_join,
+    ("README.md", "Form a cluster"): one_asks_to_join,
     ("SECURITY.md", "A stolen admin key"): a_stolen_key_signed,
     ("backup.md", "Recover from permanent loss of quorum"): two_were_killed,
-    ("contacts.md", "Set up a node without a cluster"): lambda _: None,
-    ("contacts.md", "Add a contact"): two_without_a_cluster,
+    ("contacts.md", "Invite a contact"): lambda _: None,
+    ("contacts.md", "Requests"): one_asks_to_be_a_contact,
+    ("contacts.md", "Add a contact by address"): two_without_a_cluster,
     ("contacts.md", "Run a relay"): two_without_a_cluster,
     ("contacts.md", "Use a relay"): one_relays_for_others,
     ("http.md", "How a member is reached"): http_api_is_enabled,
@@ -266,13 +280,15 @@ STAGES: dict[tuple[str, str], Callable[[Site], None]] = {
     ("install.md", "Three nodes on one machine, without root"): in_a_checkout,
     ("membership.md", "Add a server"): one_asks_to_join,
     ("membership.md", "Audit changes"): one_was_removed,
+    ("membership.md", "Replace a server"): one_is_offline,
     ("membership.md", "Two admins"): another_admin_published_first,
     ("messages.md", "Files"): one_is_offline,
     ("migrate.md", "All at once"): three_go_nodes,
     ("migrate.md", "One server at a time"): one_go_node,
     ("monitoring.md", "Prometheus"): collects_metrics,
     ("services.md", "Add a service"): on_the_example_subnet,
-    ("services.md", "Move, pause and remove"): a_service_runs,
+    ("services.md", "Change a service"): a_service_is_defined,
+    ("services.md", "Move, stop, pause and remove"): a_service_runs,
     ("troubleshooting.md", "A node is not healthy"): two_were_killed,
     ("troubleshooting.md", "Reconstruct an incident"): one_was_restarted,
     ("witness.md", "Add the witness"): two_members,
@@ -280,6 +296,7 @@ STAGES: dict[tuple[str, str], Callable[[Site], None]] = {
 # The events that happen while a reader types the next command, beyond those of Site.settle(). Maps a page and a command
 # to a server and a condition.
 PRECONDITIONS = {
+    ("membership.md", f"sudo p2posctl member replace web3 {ADMIN}"): ("web1", "p2posctl member pending | grep -q 'replace web3'"),
     ("operations.md", "sudo p2posctl peer ping fra1-b --count 1"): ("web1", "p2posctl --json member show fra1-b | grep -q '\"role\":\"db\"'"),
     ("membership.md", "sudo p2posctl invite reissue 48075a597e72"): ("web2", "p2posctl invite list | grep -q 48075a597e72"),
 }

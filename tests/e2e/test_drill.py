@@ -23,12 +23,13 @@ import time
 import unittest
 from collections.abc import Callable
 
-from p2pos import BUILD, Cluster, Line, Net, Node, run, strangers, wait_until
+from p2pos import BUILD, LONG, Cluster, Line, Net, Node, run, strangers, wait_until
 from test_chain import older
 from test_hostile import descriptors, rss
 
 SIZE = 7
-SECONDS = float(os.environ.get("DRILL_S", "150"))
+WARM_S = 150  # in a shorter run, caches are still filling, so memory use cannot be judged
+SECONDS = float(os.environ.get("DRILL_S", WARM_S if LONG else 60))
 CUT_S, KILLED_S = 4.5, 1.0  # the longest time that a node may stay healthy without quorum
 SETTLED_S = 15  # time after the last partition until all nodes are connected again
 LONG_LIVED = {SIZE - 2, SIZE - 1}  # these nodes are never killed or restarted
@@ -336,7 +337,7 @@ class Drill(unittest.TestCase):
         for node, files, (was, now) in zip(size.nodes, size.files, size.grown(), strict=True):
             print(f"        {node.name}: resident memory from {was} to {now} KiB, {files} descriptors")
             wait_until("descriptors are free again", lambda node=node, files=files: descriptors(node) <= files + 2)
-            if "asan" not in pathlib.Path(BUILD).parts:  # the sanitizers keep freed memory for a while
+            if SECONDS >= WARM_S and "asan" not in pathlib.Path(BUILD).parts:  # the sanitizers keep freed memory for a while
                 self.assertLess(now - was, GROWN_KIB, size.kib)
 
 

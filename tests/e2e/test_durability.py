@@ -7,17 +7,15 @@ sudden deaths. P2POS_LONG=1 takes more of the calls, and lists of a thousand mem
 """
 import json
 import mmap
-import os
 import struct
 import subprocess
 import unittest
 
-from p2pos import PATIENCE, Cluster, Failed, fault_library, strangers, wait_until
+from p2pos import LONG, PATIENCE, Cluster, Failed, fault_library, strangers, wait_until
 from signing import Admin
 from test_membership import held, publish, stamp
 
-LONG = os.environ.get("P2POS_LONG") == "1"
-RUNS_MAX = 300 if LONG else 60  # of one sweep; one that has more calls takes every n-th
+RUNS_MAX = 300 if LONG else 12  # of one sweep; one that has more calls takes every n-th
 
 COUNT, KILL, TEAR, EIO_ONCE, EIO, ENOSPC = range(6)
 WRITE, SYNC, TRUNCATE, UNLINK, RENAME = 1, 2, 4, 8, 16

@@ -7,7 +7,7 @@ import unittest
 import explain_score
 import ordinary_score
 from advice import Desk, pattern, runs, said
-from p2pos import P2POSCTL, Cluster, Line, ctl, run, wait_until
+from p2pos import LONG, P2POSCTL, Cluster, Line, ctl, run, wait_until
 
 
 IN_NONE = ("system_pubkey is empty, so this node is not in a cluster; create a cluster: p2posctl init --cluster ID; "
@@ -125,15 +125,23 @@ class NoAnswer(unittest.TestCase):
 
 @unittest.skipUnless(os.geteuid() == 0, "network namespaces and file systems need root")
 class Score(unittest.TestCase):
+    """Without P2POS_LONG, only a sample runs. tests/unit/proto/diagnose selects every cause from its symptoms, and
+    test_advice_explain.py has every other fault on real nodes.
+    """
+
+    FAULTS = ["one_way_partition", "node_killed", "wrong_cluster_id", "proof_not_yet_valid", "stale_txt", "disk_full"]
+    SITUATIONS = ["fresh_cluster", "upgrade_one_by_one", "member_removed", "address_changed_by_dhcp", "bridge_for_containers",
+                  "neighbour_of_another_cluster"]
+
     def test_every_cause_stands_in_the_first_line(self):
         self.assertGreaterEqual(len(explain_score.FAULTS), 25)
-        right, _ = explain_score.main([])
-        self.assertGreaterEqual(right, explain_score.WANTED)
+        right, _ = explain_score.main([] if LONG else self.FAULTS)
+        self.assertGreaterEqual(right, explain_score.WANTED if LONG else len(self.FAULTS))
 
     def test_nothing_false_is_named_where_all_is_ordinary(self):
         self.assertGreaterEqual(len(ordinary_score.SITUATIONS), 25)
-        right, _ = ordinary_score.main([])
-        self.assertGreaterEqual(right, ordinary_score.WANTED)
+        right, _ = ordinary_score.main([] if LONG else self.SITUATIONS)
+        self.assertGreaterEqual(right, ordinary_score.WANTED if LONG else len(self.SITUATIONS))
 
 
 if __name__ == "__main__":

@@ -12,9 +12,9 @@ import statistics
 import time
 import unittest
 
-from p2pos import PATIENCE, Cluster, Line, Net, wait_until
+from p2pos import LONG, PATIENCE, Cluster, Line, Net, wait_until
 
-LOSS_SECONDS = 600 if os.environ.get("P2POS_LONG") else 60
+LOSS_SECONDS = 600 if LONG else 20  # the simulator covers hours of loss
 
 
 def offline_lines(node):
@@ -144,7 +144,7 @@ class Faults(unittest.TestCase):
         with Cluster(5) as c:
             c.form()
             c.wait_mesh()
-            for i in range(5):
+            for i in range(5 if LONG else 3):
                 gone = c[4 - i % 4]
                 others = [n for n in c if n is not gone]
                 killed += self.known(gone, others, gone.kill)

@@ -13,7 +13,7 @@ import unittest
 import go_node_files
 from advice import Desk, Row, heeded, runs, said
 from p2pos import P2POSCTL, Cluster, Net, Node, ctl, run, strangers
-from servers import UID, Site
+from servers import UID, ManualSite
 from test_docs import one_go_node
 
 ENABLED = "[Service]\nWorkingDirectory={}\nExecStart={}/p2pos-linux\n"
@@ -159,7 +159,7 @@ class Migrate(unittest.TestCase):
 class Service(unittest.TestCase):
     @runs("systemctl enable --now p2posd")
     def test_migrated_files_are_accessible_only_to_the_service(self) -> None:
-        with Net(3) as net, Site(net) as site:
+        with Net(3) as net, ManualSite(net) as site:
             one_go_node(site)
             server = site["web1"]
             last = server.do("p2posctl migrate /root/p2pos").strip().splitlines()[-1].strip()

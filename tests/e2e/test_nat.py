@@ -34,7 +34,7 @@ def read_traffic(node: Node) -> dict[str, tuple[str, int]]:
     return {p["peer_id"]: (p["since"], p["bytes_in"]) for p in node.json("peer", "list")["peers"]}
 
 
-class Site:
+class NatCluster:
     """A cluster of public relays and of members behind routers of the given kinds."""
 
     def __init__(self, test: unittest.TestCase, kinds: list[str], relays: int = RELAYS) -> None:
@@ -80,7 +80,7 @@ class Site:
 
 class BehindNat(unittest.TestCase):
     def test_members_behind_nat_connect_and_survive_the_loss_of_a_relay(self) -> None:
-        site = Site(self, [PORT, PORT, SYMMETRIC, SYMMETRIC])
+        site = NatCluster(self, [PORT, PORT, SYMMETRIC, SYMMETRIC])
         port, other, symmetric, other_symmetric = range(4)
         c, inside = site.cluster, site.inside
 
@@ -121,7 +121,7 @@ class BehindNat(unittest.TestCase):
 
     def test_members_beyond_the_relay_limit_are_seen_indirectly(self) -> None:
         """Each relay allows one circuit per member, so some pairs get no connection."""
-        site = Site(self, [SYMMETRIC] * 4)
+        site = NatCluster(self, [SYMMETRIC] * 4)
         c, inside = site.cluster, site.inside
         for relay in c.nodes[:RELAYS]:
             relay.ctl("config", "set", "relay.circuits", "1")
@@ -159,7 +159,7 @@ class OnlyRelay(unittest.TestCase):
     @runs(RESTORE_RELAY)
     def test_members_and_leases_recover_from_an_outage_of_the_only_relay(self) -> None:
         """Three of the four voters meet only at the relay, so every majority needs a relayed connection."""
-        site = Site(self, [SYMMETRIC] * 3, relays=1)
+        site = NatCluster(self, [SYMMETRIC] * 3, relays=1)
         relay, a, b, _ = site.cluster.nodes
         for pair in site.pairs():
             site.settle(pair, direct=False)
@@ -195,7 +195,7 @@ class OnlyRelay(unittest.TestCase):
 class Matrix(unittest.TestCase):
     def test_every_pair_of_nat_types_connects(self) -> None:
         kinds = [kind for kind in KINDS for _ in range(2)]
-        site = Site(self, kinds)
+        site = NatCluster(self, kinds)
         c, inside = site.cluster, site.inside
         pairs = site.pairs()
 

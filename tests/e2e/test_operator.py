@@ -17,7 +17,7 @@ import time
 import unittest
 
 import openmetrics
-from p2pos import P2POSCTL, Cluster, Formed, ctl, free_port, run, strangers, wait_until
+from p2pos import P2POSCTL, Cluster, Formed, ctl, find_tool, free_port, run, strangers, wait_until
 from terminal import Terminal
 from test_cli import commands
 
@@ -27,7 +27,7 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 
 def promtool(*words, text):
     """Its exit code and what it said; where it is not installed, and need not be, it has nothing to say."""
-    tool = shutil.which("promtool") or ROOT / "build" / "promtool"  # tests/lib/promtool puts it there
+    tool = find_tool("promtool") or ROOT / "build" / "promtool"  # tests/lib/promtool puts it there
     if not os.environ.get("CI") and not os.access(tool, os.X_OK):
         return 0, ""
     done = subprocess.run([tool, *words], input=text, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,

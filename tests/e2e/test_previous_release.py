@@ -49,11 +49,37 @@ class PreviousRelease(unittest.TestCase):
         c.wait_mesh()
         dialer.json("peer", "perf", listener.peer_id, "--up", str(BYTES), "--down", str(BYTES))
 
+    def test_the_protocol_version_of_a_member_that_does_not_report_it(self):
+        with Cluster(2) as c:
+            c[1].runner = ["sh", "-c", f'shift; exec {OLDER}/p2posd "$@"', "-"]
+            c.form()
+            c.wait_mesh()
+            protocol = 2 if "voters" in c[1].rpc("node.status").get("lease_status", {}) else 1
+            protocol = c[1].rpc("rpc.hello").get("protocol", protocol)
+            wait_until(f"it is shown with protocol {protocol}",
+                       lambda: [n["protocol"] for n in c[0].rpc("status.nodes")["nodes"]] == [3, protocol])
+
+    def test_a_lease_needs_the_vote_of_the_other_release(self):
+        with Cluster(2) as c:
+            current = c[0].runner
+            for node in c:
+                node.runner = ["sh", "-c", f'shift; exec {OLDER}/p2posd "$@"', "-"]
+            c.form()
+            c[1].ctl("lease", "run", "db", "--", "true")
+            c[0].stop()
+            (c[0].dir / "node.key.new").unlink(missing_ok=True)  # the p2posctl of 96d1df0 would not have written it
+            c[0].runner = current
+            c[0].start()
+            c.wait_full()
+            c.wait_mesh()
+            for node in c:
+                self.assertEqual(node.ctl("lease", "run", "db", "--", "echo", "held").out, "held\n")
+
     def test_quic(self):
         self.connect(QUIC, "udp/{}/quic-v1", transports=["quic-v1"])
 
     def test_tcp_with_noise(self):
-        """The previous release offers AES-GCM, and falls back to ChaCha20 when the offer is not returned."""
+        """Release 96d1df0 offers AES-GCM, and falls back to ChaCha20 when the offer is not returned."""
         self.connect(NOISE, "tcp/{}", transports=["tcp"], security=["noise"])
 
     def test_tcp_with_tls(self):

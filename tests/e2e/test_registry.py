@@ -20,6 +20,17 @@ def timeline(node: Node, what: str) -> list[dict[str, Any]]:
 
 
 class Registry(unittest.TestCase):
+    def test_a_subscription_can_leave_out_other_services(self):
+        with Cluster(1) as c:
+            node, = c.form()
+            with Line(node) as events, Line(node) as client:
+                self.assertIn("error", events.ask("events.subscribe", lease="no name"))
+                events.ask("events.subscribe", types=["service"], lease="web")
+                for name in "db", "web":
+                    self.assertIn("result", client.ask("service.report", service=name, state="standby"))
+                event = events.read()["params"]
+                self.assertEqual((event["service"], event["seq"]), ("web", 1))
+
     def test_moves_pauses_and_a_failover_are_known_everywhere(self):
         with Cluster(3) as c:
             c.form()
@@ -153,11 +164,15 @@ class Registry(unittest.TestCase):
                     a.rpc("service.move", service="web")
                 wait_until("it relays the timeline", lambda: "service_moved" in old.ctl("--json", "timeline", "--cluster").out)
                 self.assertNotIn("message_refused", old.log())
+                known = [a]
+                if old.ctl("rpc", "call", "service.list", check=False).code == 0:  # a release with services also stores b
+                    wait_until("it knows both", lambda: len(get_service(old)["candidates"]) == 2)
+                    known.append(b)
             for node in c:
                 node.stop()
             old.runner = current
             old.start()
-            self.assertEqual([x["peer_id"] for x in get_service(old)["candidates"]], [a.peer_id])
+            self.assertCountEqual([x["peer_id"] for x in get_service(old)["candidates"]], [n.peer_id for n in known])
 
 
 class PlainLeases(unittest.TestCase):

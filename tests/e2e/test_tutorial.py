@@ -6,6 +6,7 @@ route out, so two commands are replaced: install.sh (covered by tests/bats) by `
 `join`, and apt-get by starting the nginx of this machine. The service gets a longer term. Needs root.
 """
 import contextlib
+import json
 import os
 import pathlib
 import re
@@ -17,13 +18,14 @@ import unittest
 import uuid
 from typing import Self
 
-from p2pos import BUILD, PATIENCE, ROOT, Answer, Failed, Net, run, wait_until
+from p2pos import PATIENCE, PROGRAMS, ROOT, Answer, Failed, Net, run, wait_until
 from servers import SUDO
 from test_docs import TUTORIAL, missing, sections
 
 PAGE = ROOT / "docs" / "start" / TUTORIAL
 SERVERS = ("web1", "web2", "web3")
 VIP = "10.77.0.100"
+UNIT = "p2pos-service@web"
 CGROUP_ROOTS = [top for top in map(pathlib.Path, ("/sys/fs/cgroup/systemd", "/sys/fs/cgroup/unified", "/sys/fs/cgroup"))
                 if (top / "cgroup.procs").exists()]
 FILES = {
@@ -125,8 +127,8 @@ class Tutorial(unittest.TestCase):
     def setUp(self):
         self.net = self.enterContext(Net(len(SERVERS) + 1))
         tmp = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(prefix="p2pos-tutorial-")))
-        for program in ("p2posd", "p2posctl", "p2pos-state"):
-            (tmp / program).symlink_to(BUILD / program)
+        for program in PROGRAMS:
+            (tmp / program.name).symlink_to(program)
         # MAKE=true skips the manual pages and the web UI.
         run(["make", "-s", "-C", ROOT, "-o", "all", "install", f"BUILD={tmp}", f"DESTDIR={tmp}", "PREFIX=/usr/local", "MAKE=true"])
         self.servers = {name: self.enterContext(Container(name, netns, tmp / name, tmp / "usr/local"))
@@ -176,9 +178,38 @@ class Tutorial(unittest.TestCase):
                 self.assertIsNone(missing(command.answer, self.type(name, command.line)))
         self.assertEqual(served_by[:2], ["web1", "web2"])
         self.assertEqual(len(served_by), 4)
+        self.check_sandbox(self.servers["web1"])
         for server in self.servers.values():
-            server.do("p2posctl service remove web")
+            server.do(f"p2posctl service remove web && test ! -e /etc/systemd/system/{UNIT}.service.d")
         self.assertEqual(self.owners(), [])
+
+    def check_sandbox(self, server: Container):
+        def restart_is_confined() -> bool:
+            server.do(f"systemctl restart {UNIT}")
+            return "NoNewPrivs:\t1" in server.do(f"cat /proc/$(systemctl show --value -p MainPID {UNIT})/status")
+
+        exposure = re.search(r"Overall exposure level .*: ([\d.]+)", server.do(f"systemd-analyze security {UNIT}"))
+        self.assertLessEqual(float(exposure[1]), 4)
+        self.assertTrue(restart_is_confined())
+        inside = f"nsenter --mount --target $(systemctl show --value -p MainPID {UNIT})"
+        for allowed, denied in (("test -d /etc/p2pos", "touch /etc/p2pos/new"), ("ls /var/lib", "wc -c /var/lib/p2pos/node.key"),
+                                ("systemctl --version", "systemctl start nginx")):
+            server.do(f"{inside} {allowed} && ! {inside} {denied} && {denied} >/dev/null")
+        server.wait("pgrep -u p2pos-check -x p2pos-check")
+        self.assertIn("without a restart", server.do("p2posctl service set web --rise 3"))
+        self.assertIn("would be restarted", server.do("p2posctl service set web --check true --dry-run"))
+        # As configuration management would: add a command to the file, and later take it out again.
+        path = "/etc/p2pos/services/web.json"
+        original = server.do(f"cat {path}")
+        server.write(path, json.dumps({**json.loads(original), "on_change": "touch /root/changed"}))
+        self.assertFalse(restart_is_confined())
+        server.wait("test -e /root/changed")
+        self.assertIn("has no sandbox", server.do("p2posctl service sandbox web"))
+        server.write(path, original)
+        self.assertEqual([server.do("p2posctl service sandbox web --field changed") for _ in range(2)], ["true\n", "false\n"])
+        resources = [*json.loads(original)["resources"], {"route": "blackhole 203.0.113.0/24"}]
+        server.write(path, json.dumps({**json.loads(original), "resources": resources}))
+        self.assertTrue(restart_is_confined())
 
 
 if __name__ == "__main__":

@@ -15,6 +15,7 @@ OLDER = os.environ.get("P2POS_OLDER")
 MORE = "and %zu more; to list all: p2posctl member list\n"
 START = "on %s, start the supervisor of %s: systemctl start p2pos-service@%s"
 READ_LOG = "on %s, find out why %s cannot run there: journalctl -u p2pos-service@%s -n 30"
+UNDRAIN = "on %s, when its maintenance is over: p2posctl node undrain"
 ENABLE = "start it now and at every boot: systemctl enable --now %s"
 UNIT_LOG = "find out why it does not run: journalctl -u %s -n 30"
 # Answers `systemctl show` with what the test has written down for the unit.
@@ -160,7 +161,7 @@ class Servers(unittest.TestCase):
 
 
 class Services(unittest.TestCase):
-    @runs(START, READ_LOG)
+    @runs(START, READ_LOG, UNDRAIN)
     def test_a_failover_and_then_the_loss_of_the_last_holder(self) -> None:
         with Cluster(3) as c:
             c.form()
@@ -171,6 +172,12 @@ class Services(unittest.TestCase):
             wait_service(c, "db", state="running")
             self.assertRegex(show(witness, "status"), r"\AAt risk: service db has no ready standby.\n")
             standby = self.enterContext(Candidate(second, "db"))
+            wait_service(c, "db", level="ok")
+            second.ctl("node", "drain")
+            wait_service(c, "db", level="warning")
+            remedies = witness.json("explain")["remedies"]
+            self.assertNotIn("cannot run there", str(remedies))
+            Desk(second).follow(remedies[-1])
             wait_service(c, "db", level="ok")
             self.assertRegex(show(witness, "status"), r"\AHealthy: service db is running.\n.* tolerates 1 more failure.\n(.+\n)*\n"
                              r"SERVICE +STATE +HOLDER +STANDBYS +SINCE\ndb +running +web1 +web2 .*\n\nNODE ")

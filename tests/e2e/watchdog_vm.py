@@ -13,7 +13,7 @@ import subprocess
 import sys
 import tempfile
 
-from p2pos import P2POSCTL, P2POSD, run
+from p2pos import PROGRAMS, run
 
 INIT = """#!/bin/busybox sh
 /bin/busybox --install -s /bin
@@ -53,8 +53,8 @@ poweroff -f
 
 def build_initramfs(root: pathlib.Path, kernel: pathlib.Path) -> bytes:
     (root / "bin").mkdir()
-    for program in (P2POSD, P2POSCTL):
-        run(["strip", "-o", root / "bin" / pathlib.Path(program).name, program])
+    for program in PROGRAMS:
+        run(["strip", "-o", root / "bin" / program.name, program])
         for library in re.findall(r"/\S+", run(["ldd", program]).out):
             (root / library[1:]).parent.mkdir(parents=True, exist_ok=True)
             shutil.copy(library, root / library[1:])
