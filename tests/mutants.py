@@ -142,9 +142,11 @@ def select_tests(file: str, only_units: bool) -> list[str]:
     cluster_tests = [test for d in CLUSTER for test in list_tests(f"tests/unit/proto/{d}")]
     message_tests, format_tests = (list_tests(f"tests/unit/proto/{d}") for d in ("messages", "p2pos"))
     sims = ["tests/sim/mixed",
-            *(t for t in list_tests("tests/sim") if t.split("/")[-1] not in ("leases", "messages", "mixed"))]
+            *(t for t in list_tests("tests/sim") if t.split("/")[-1] not in ("failover", "leases", "messages", "mixed"))]
     if "/lease" in file:
-        sims = ["tests/sim/leases"]
+        sims = ["tests/sim/leases", "tests/sim/failover"]
+    if "/service/" in file:
+        sims = ["tests/sim/services", "tests/sim/failover"]
     if "/messages/" in file:
         sims = ["tests/sim/messages"]
     units = (message_tests if "/messages/" in file

@@ -71,7 +71,8 @@ def isolate(argv: list[str]) -> list[str]:
 def run(name: str, tests: list[str]) -> dict[str, Result]:
     """Runs these tests of one program. A test that its output does not mention has failed."""
     path = source(name)
-    env = {**os.environ, "PYTHONPATH": str(HERE)}
+    env = {**os.environ, "PYTHONPATH": str(HERE), "P2POS_FAULT_LIBRARY": str(BUILD / "libfault.so"),  # run_all has built it
+           "P2POS_POLL_MAX": "0.1"}
     if path.suffix == ".py":
         argv = isolate([sys.executable, str(TESTS / "e2e/run.py"), *tests])
         line = re.compile(r"^(ok|FAILED|ERROR) +([\d.]+) s  (\S+)", re.M)
@@ -122,7 +123,7 @@ def run_all(tests: set[str]) -> dict[str, Result]:
         if sys.stderr.isatty():
             print(f"\r{len(results)} of {len(tests)}: {name:50.50}", end="\r", file=sys.stderr)
 
-    with concurrent.futures.ThreadPoolExecutor((os.cpu_count() or 1) + 1) as pool:
+    with concurrent.futures.ThreadPoolExecutor(2 * (os.cpu_count() or 1) + 1) as pool:
         jobs = {pool.submit(run, name, parts[name]): name for name in parts if name not in MEASURE}
         for job in concurrent.futures.as_completed(jobs):
             take(jobs[job], job.result())

@@ -53,7 +53,9 @@ class ImpairedLinks(unittest.TestCase):
             set_net_all(c, transports=["tcp"])
             since = c[0].json("peer", "list")["peers"][0]["since"]
             wire.impairment = Impairment(changed=0.3)
-            wait_until("a changed byte has ended the connection", lambda: [p for p in c[0].json("peer", "list")["peers"] if p["since"] != since])
+            # Few handshakes survive this rate, so a new connection may have to wait for a clean link.
+            wait_until("a changed byte has ended the connection",
+                       lambda: since not in [p["since"] for p in c[0].json("peer", "list")["peers"]])
             wire.impairment = Impairment()
             c.wait_mesh()
             c.wait_all("healthy")

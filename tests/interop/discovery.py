@@ -5,7 +5,7 @@ import os
 from homes import start_home, transport
 from nat import PORT, SYMMETRIC, World
 from p2pos import Cluster, Net, Node, run, wait_until
-from peer import QUIC, TCP_NOISE, Peer, missing
+from peer import KINDS, QUIC, TCP_NOISE, Peer, missing
 from rows import chapter, check, row, skip
 
 def is_linked(node: Node, peer_id: str) -> bool:
@@ -52,15 +52,20 @@ def lookup() -> None:
 
 
 def homes() -> None:
-    """Two nodes without a cluster are behind NAT. Each knows only the other's peer ID and one go-libp2p server."""
+    """Two nodes without a cluster are behind NAT. Each knows only the other's peer ID and go-libp2p servers.
+
+    They use different relays, because contacts on the same relay find each other without the DHT.
+    """
     for kinds in ([PORT, PORT], [SYMMETRIC, SYMMETRIC]):
-        with World(1, kinds) as w, Cluster() as c, \
-                Peer("go", stacks=[QUIC, TCP_NOISE], relays=True, protocols=False, listen_on=w.hosts[0], netns=w.public[0]) as go:
+        with World(2, kinds) as w, Cluster() as c, \
+                Peer("go", stacks=[QUIC, TCP_NOISE], relays=True, protocols=False, listen_on=w.hosts[0], netns=w.public[0]) as go, \
+                Peer("go", stacks=[QUIC, TCP_NOISE], relays=True, protocols=False, listen_on=w.hosts[1], netns=w.public[1]) as second:
             go.do("relay")
+            second.do("relay")
             go.do("dht", prefix="/ipfs")
-            server = f"/ip4/{w.hosts[0]}/tcp/4001/p2p/{go.peer_id}"
-            a, b = (start_home(c, netns=name, relay={"via": [server]}, discover={"dht": [server]}, file={"accept": "contacts"})
-                    for name in w.private)
+            servers = [f"/ip4/{host}/tcp/4001/p2p/{peer.peer_id}" for host, peer in zip(w.hosts, (go, second))]
+            a, b = (start_home(c, netns=name, relay={"via": [relay]}, discover={"dht": servers[:1]}, file={"accept": "contacts"})
+                    for name, relay in zip(w.private, servers))
             with row("go <- p2posd", f"contacts behind {kinds[0]} NATs meet by peer ID through go's DHT and relay"):
                 a.ctl("contact", "add", b.peer_id, "--name", "bob")
                 b.ctl("contact", "add", a.peer_id, "--name", "alice")
@@ -102,7 +107,7 @@ def members() -> None:
 
 @chapter
 def discovery() -> None:
-    for kind in ("go", "rust", "js"):
+    for kind in KINDS:
         why = missing(kind) or (None if os.geteuid() == 0 else "makes network namespaces")
         if why:
             skip(f"{kind} <-> p2posd", "multicast DNS", why)

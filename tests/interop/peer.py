@@ -4,12 +4,11 @@ import json
 import os
 import pathlib
 import queue
-import shutil
 import subprocess
 import threading
 import time
 
-from p2pos import PATIENCE, ROOT, Failed
+from p2pos import PATIENCE, ROOT, Failed, find_tool
 
 HERE = pathlib.Path(__file__).resolve().parent
 # Where `run` builds those that have to be built.
@@ -17,11 +16,11 @@ PEERS = pathlib.Path(os.environ.get("P2POS_PEERS", ROOT / "build" / "peers"))
 
 TCP_NOISE, TCP_TLS, WS, QUIC = STACKS = ["tcp+noise+yamux", "tcp+tls+yamux", "ws+noise+yamux", "quic-v1"]
 WSS = "wss+noise+yamux"  # dialled by them alone, with a certificate of p2posd's
-KINDS = ("go", "rust", "js")
+KINDS = ("go", "js") if os.environ.get("P2POS_NO_RUST") else ("go", "rust", "js")
 COMMANDS = {
     "go": [str(PEERS / "go" / "peer")],
     "rust": [str(PEERS / "rust" / "debug" / "p2pos-interop")],
-    "js": ["node", str(HERE / "js" / "peer.mjs")],
+    "js": [find_tool("node") or "node", str(HERE / "js" / "peer.mjs")],
 }
 
 
@@ -56,7 +55,7 @@ def use_release():
 def missing(kind):
     """Why there is no such peer on this machine; None where there is one."""
     if kind == "js":
-        there = shutil.which("node") and (HERE / "js" / "node_modules").is_dir()
+        there = find_tool("node") and (HERE / "js" / "node_modules").is_dir()
     else:
         there = pathlib.Path(COMMANDS[kind][0]).exists()
     return None if there else f"no {kind} peer: its toolchain is missing"

@@ -6,7 +6,7 @@ import os
 
 from nat import PORT, SYMMETRIC, World
 from p2pos import Cluster, Failed, Node, wait_until
-from peer import QUIC, TCP_NOISE, Peer, missing
+from peer import KINDS, QUIC, TCP_NOISE, Peer, missing
 from rows import chapter, check, row, skip
 
 WHAT = "relays and hole punching"
@@ -51,6 +51,8 @@ def relay() -> None:
         c[0].ctl("member", "add", go.peer_id, third.peer_id, "--admin-key", c.admin_key, "--yes")
         wait_for_relays(c, go)
         go_rows(w, c, go, third)
+    if "rust" not in KINDS:
+        return
     if missing("rust"):
         skip("rust <-> p2posd", WHAT, missing("rust"))
         return

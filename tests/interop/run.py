@@ -33,6 +33,8 @@ def main(wanted):
     for f in chapters:
         if wanted and f.__name__ not in wanted:
             continue
+        if f is among.among and not wanted and not os.environ.get("P2POS_LONG"):  # it does not involve p2posd
+            continue
         print(f"        {f.__name__.upper()}", flush=True)
         if f.__module__ in (js_rows.__name__, messages.__name__, page.__name__) and missing("js"):
             skip("js <-> p2posd", f"all rows of '{f.__name__}'", missing("js"))

@@ -51,6 +51,10 @@ tree_inside() { # tree, line of shell
   return "$code"
 }
 
+# Keeps other processes from making or changing the trees of one suite.
+trees_lock() { mkdir -p "$(dirname "$1")" && exec 8>"$1.lock" && flock 8; } # base tree
+trees_unlock() { exec 8>&-; }
+
 # Makes the tree of a suite, once: a minimal system that boots, and git as the README asks for.
 base_tree() { # suite, directory
   [ ! -d "$2" ] || return 0
@@ -82,6 +86,16 @@ machine_make() { # name, trees…
   overlay "$(machine_root "$name")" "$machines_dir/$name/disk" "$@"
   echo "$name" >"$(machine_root "$name")/etc/hostname"
   printf '127.0.0.1 localhost\n127.0.1.1 %s\n' "$name" >"$(machine_root "$name")/etc/hosts"
+}
+# Prepares a machine that is not booted for installing packages: without a terminal, without waiting for the disk, and
+# without starting daemons. Remove its /usr/sbin/policy-rc.d before it boots.
+machine_prepare_apt() { # name
+  local root
+  root=$(machine_root "$1")
+  echo 'Dpkg::Use-Pty "0";' >"$root/etc/apt/apt.conf.d/99packages"
+  echo force-unsafe-io >"$root/etc/dpkg/dpkg.cfg.d/packages"
+  printf '#!/bin/sh\nexit 101\n' >"$root/usr/sbin/policy-rc.d"
+  chmod +x "$root/usr/sbin/policy-rc.d"
 }
 machine_wipe() { # name
   umount "$(machine_root "$1")"

@@ -5,13 +5,14 @@
 # shellcheck source=tests/lib/node.sh
 . tests/lib/node.sh
 
-PREVIOUS_RELEASE=96d1df0
+PREVIOUS_RELEASE=391946e4
+OLDEST_RELEASE=96d1df0 # from which a cluster can be upgraded one node at a time
 BUILD_PACKAGES="gcc make pkg-config libc6-dev git libuv1-dev libsodium-dev libsqlite3-dev libc-ares-dev libminiupnpc-dev
-  libjansson-dev libgnutls28-dev libngtcp2-dev libngtcp2-crypto-gnutls-dev libsmartcols-dev uthash-dev zlib1g-dev
-  libmnl-dev libnftnl-dev libsystemd-dev libcmocka-dev python3 procps util-linux"
+  libjansson-dev libgnutls28-dev libngtcp2-dev libngtcp2-crypto-gnutls-dev libsmartcols-dev libpq-dev uthash-dev zlib1g-dev
+  libmnl-dev libnftnl-dev libsystemd-dev libunistring-dev libcmocka-dev python3 procps util-linux"
 NETWORK_PACKAGES="iproute2 nftables sqlite3 openssl curl"
 E2E_PACKAGES="$NETWORK_PACKAGES iputils-arping cron postgresql miniupnpd dnsmasq-base nginx-light haproxy xz-utils rpm scdoc
-  debootstrap systemd-container dbus resource-agents e2fsprogs kmod psmisc"
+  debootstrap systemd-container dbus resource-agents e2fsprogs kmod psmisc apt-utils gpg gpg-agent"
 
 has() { command -v "$1" >/dev/null; }
 build() { echo "make $*" && make -s -j "$(nproc)" "$@"; }
@@ -19,14 +20,15 @@ build() { echo "make $*" && make -s -j "$(nproc)" "$@"; }
 list_packages() { # stage
   echo "$BUILD_PACKAGES"
   case $1 in
-    build | quick-lint | unit | corpus | planted | sanitizers | *asan-* | seeds | mutants) ;;
+    build | quick-lint | unit | sim | corpus | planted | sanitizers | *asan-* | seeds | mutants) ;;
     smoke) ! is_root || echo "$NETWORK_PACKAGES" ;;
     lint | tidy | deep-tidy) echo clang-tidy python3-pip ;;
-    clang | fuzz | long-fuzz) echo clang libclang-rt-dev ;;
+    clang* | fuzz | long-fuzz) echo clang libclang-rt-dev ;;
     model | large-model) echo spin ;;
     count) echo valgrind ;;
     watchdog) echo qemu-system-x86 busybox-static xz-utils ;;
-    shell) echo shellcheck ;;
+    shell) echo shellcheck ansible-lint ;;
+    debian) echo "$E2E_PACKAGES" openssh-client ;;
     installer) echo "$E2E_PACKAGES" bats ;;
     web) echo "$E2E_PACKAGES" chromium ;;
     *) echo "$E2E_PACKAGES" ;;
@@ -42,7 +44,7 @@ install_tools() { # stage
       ;;
     e2e) tests/lib/promtool build/promtool && { has go || tests/lib/install-packages golang-go; } ;;
     web) install_node ;;
-    peers | interop | long-faults) install_node && install_go ;;
+    peers | *interop) install_node && install_go ;;
   esac
 }
 install_node() { { has node && has npm; } || tests/lib/install-packages nodejs npm; }
@@ -75,39 +77,42 @@ stage_smoke() { build all build/libfault.so && P2POS_BUILD=$PWD/build python3 te
 
 stage_lint() { make -s lint; }
 stage_tidy() { make -s lint-new; }
-# Clang's warnings do not depend on optimization, and the fuzz stage runs its optimized code.
-stage_clang() { build CC=clang BUILD=build/clang OPT=-O0 all; }
+stage_clang() { make -s lint-clang; }
 stage_model() { python3 tests/model/run.py; }
 stage_count() { build build/bench && python3 tests/bench/fixed.py; }
 stage_sanitizers() { build check-asan; }
 stage_asan_unit() { build asan-programs && build check-asan-unit; }
-# The unit stage runs every seed without sanitizers, and long-asan-sim with them. At idle priority, a simulation may wait
-# for the CPU as long as the end-to-end tests run.
+# At idle priority, a simulation may wait for the CPU as long as the end-to-end tests run.
+stage_sim() { P2POS_PROGRAM_SECONDS=3600 build check-sim-small; }
 stage_asan_sim() { SAMPLE=1 P2POS_PROGRAM_SECONDS=3600 build check-asan-sim; }
-stage_fuzz() { build fuzz-build && FUZZ_SECONDS=${FUZZ_SECONDS:-4} make -s fuzz-smoke; }
+stage_fuzz() { build fuzz-build && FUZZ_SECONDS=${FUZZ_SECONDS:-1} make -s fuzz-smoke; }
 stage_shell() {
-  shellcheck install.sh .ci/run packaging/{.,man,examples,examples/handlers,systemd}/*.sh tests/{run,fresh-machine,packages} \
+  shellcheck install.sh .ci/run packaging/{.,man,examples,examples/handlers,compat}/*.sh tests/{run,fresh-machine,packages} \
     tests/lint/*.sh tests/lib/{*.sh,*.bash,install-packages,promtool,run-programs} tests/fuzz/smoke tests/shell/*-packages \
-    tests/bats/{*.ba*,machine-init} tests/e2e/{fleet,fleet-site,fleet-postgres} &&
+    tests/bats/{*.ba*,machine-init} tests/e2e/{fleet,fleet-site,fleet-postgres,fleet-ansible} &&
+    (cd packaging/ansible && LC_ALL=C.UTF-8 ansible-lint --offline --nocolor --profile production site.yml) &&
     tests/shell/apt-packages && tests/shell/install-packages && echo "shell: clean"
 }
 
-host_suite() { sed -n 's/^VERSION_CODENAME=//p' /etc/os-release; }
-stage_fleet() { tests/e2e/fleet --machines 3 --suite "$(host_suite)"; }
-# The fleet's trees are completed first, so that they do not change while this stage uses them.
-stage_packages() { tests/e2e/fleet --trees-only --suite "$(host_suite)" && tests/packages --quick "$(host_suite)"; }
+stage_fleet() { tests/e2e/fleet --machines 3 --suite trixie; }
+# One build on a fresh Debian 13 serves the unit tests, the package and the PostgreSQL guide. The fleet's trees are
+# completed first, so that they do not change while this stage uses them.
+stage_packages() {
+  tests/e2e/fleet --trees-only --suite trixie && tests/packages --quick trixie &&
+    tests/e2e/fleet-postgres --setup-only trixie
+}
 stage_installer() { build all && bats tests/bats; }
 
-# Builds the previous release once and exports P2POS_OLDER, so that the mixed-version tests run it.
-use_previous_release() {
-  local source=$PWD/build/release-$PREVIOUS_RELEASE
+# Builds a release once and exports P2POS_OLDER, so that the mixed-version tests run it.
+use_release() { # commit
+  local source=$PWD/build/release-$1
   [ -z "${P2POS_OLDER:-}" ] || return 0
   if [ ! -d "$source" ]; then
-    git cat-file -e "$PREVIOUS_RELEASE^{commit}" 2>/dev/null || {
-      echo "skipped mixed-version tests: commit $PREVIOUS_RELEASE is missing; in a shallow clone, run git fetch --unshallow"
+    git cat-file -e "$1^{commit}" 2>/dev/null || {
+      echo "skipped mixed-version tests: commit $1 is missing; in a shallow clone, run git fetch --unshallow"
       return 0
     }
-    rm -rf "$source.new" && mkdir -p "$source.new" && git archive "$PREVIOUS_RELEASE" | tar -x -C "$source.new" &&
+    rm -rf "$source.new" && mkdir -p "$source.new" && git archive "$1" | tar -x -C "$source.new" &&
       build -C "$source.new" OPT=-O0 WARN=-w all && mv "$source.new" "$source" || return 1
   fi
   export P2POS_OLDER=$source/build
@@ -117,7 +122,7 @@ use_sanitizers() {
   build all asan-programs && export P2POS_BUILD=$PWD/build/asan P2POS_PLAIN_CTL=$PWD/build/p2posctl
 }
 stage_e2e() {
-  use_sanitizers && use_previous_release && { ! has go || build build/linearizable; } && python3 tests/e2e/run.py
+  use_sanitizers && use_release "$PREVIOUS_RELEASE" && { ! has go || build build/linearizable; } && python3 tests/e2e/run.py
 }
 # Most rows of the fault matrix run in other stages. This runs the rest, and checks that every row has tests.
 stage_faults() { build all && P2POS_BUILD=$PWD/build python3 tests/faults/run.py --new; }
@@ -135,31 +140,45 @@ stage_web() {
 stage_peers() {
   mkdir -p build || return 1
   for _ in 1 2 3; do
-    ! flock --close build/peers.lock tests/interop/run --build || return 0
+    ! P2POS_NO_RUST=1 flock --close build/peers.lock tests/interop/run --build || return 0
   done
   return 1
 }
-stage_interop() { use_sanitizers && flock --close build/peers.lock tests/interop/run; }
+# 16 MiB are more than the 10,000 packets after which go-libp2p rotates its QUIC connection ids.
+stage_interop() {
+  use_sanitizers && P2POS_NO_RUST=1 P2POS_PERF_BYTES=$((16 << 20)) flock --close build/peers.lock tests/interop/run
+}
 
 # ---- the long tier
 
 stage_seeds() {
   local first=$((RANDOM * 32768 + RANDOM))
   echo "SEEDS=$first-$((first + 3999))"
-  build build/sim/mixed && SEEDS=$first-$((first + 3999)) build/sim/mixed
+  build build/sim/{mixed,leases,failover} && SEEDS=$first-$((first + 3999)) build/sim/mixed &&
+    SEEDS=$first-$first LEASE_SEEDS=1000 build/sim/leases && SEEDS=$first-$((first + 999)) build/sim/failover
 }
 stage_long_asan_sim() { build check-asan-sim; }
 stage_deep_tidy() { rm -rf build/tidy && make -s lint-new ANALYZER_NODES=225000; }
+stage_clang_build() { build CC=clang BUILD=build/clang all; }
 stage_large_model() { python3 tests/model/run.py --large; }
 stage_postgres() {
-  build all && P2POS_LONG=1 python3 tests/e2e/run.py service_postgres && tests/e2e/fleet-postgres &&
+  build all && P2POS_LONG=1 python3 tests/e2e/run.py service_postgres &&
     python3 tests/bench/postgres.py failovers --term 3s
 }
 stage_long_faults() {
-  P2POS_LONG=1 make -s faults && P2POS_LONG=1 python3 tests/e2e/run.py test_contact_nat.BehindRouters &&
-    P2POS_LONG=1 flock --close build/peers.lock tests/interop/run discovery
+  P2POS_LONG=1 make -s faults &&
+    P2POS_LONG=1 python3 tests/e2e/run.py test_contact_nat.BehindRouters drill durability explain faults update
 }
-stage_chaos() { build all && use_previous_release && CHAOS_S=3600 DRILL_S=3600 python3 tests/e2e/run.py chaos drill; }
+stage_long_interop() { build all && P2POS_LONG=1 flock --close build/peers.lock tests/interop/run; }
+stage_chaos() {
+  build all && use_release "$PREVIOUS_RELEASE" && CHAOS_S=3600 DRILL_S=3600 python3 tests/e2e/run.py chaos drill &&
+    CHAOS_S=600 python3 tests/e2e/run.py chaos_service
+}
+# These files use P2POS_OLDER. Some of their cases reach the code for older peers only with this release.
+stage_oldest_release() {
+  build all build/libfault.so && use_release "$OLDEST_RELEASE" &&
+    python3 tests/e2e/run.py previous_release chain revoke msg_guarantees registry views drill chaos
+}
 # The kernel is unpacked, not installed.
 stage_watchdog() {
   [ "$(dpkg --print-architecture)" = amd64 ] || { echo "skipped watchdog: needs amd64" && return 0; }
@@ -170,7 +189,13 @@ stage_watchdog() {
   fi
   build all && python3 tests/e2e/watchdog_vm.py build/kernel
 }
-stage_debian() { tests/packages bookworm trixie && tests/fresh-machine && tests/fresh-machine --suite trixie; }
+stage_debian() {
+  local suite
+  for suite in bookworm trixie; do
+    tests/packages "$suite" && tests/e2e/fleet-postgres "$suite" && tests/fresh-machine --suite "$suite" --tests || return 1
+  done
+  tests/e2e/fleet --suite bookworm && tests/e2e/fleet-ansible
+}
 stage_planted() { build planted; }
 stage_mutants() { build mutants; }
 stage_long_fuzz() { build fuzz; }

@@ -33,12 +33,14 @@ set_rank() { # a variable, because a subshell for each include is slow
     daemon/control*) rank=25 ;;
     daemon/api*) rank=26 ;;
     daemon*) rank=27 ;;
-    cli/cli.h | cli/supervisor*) rank=30 ;;
+    cli/cli.h | cli/supervisor/process* | cli/supervisor/netlink*) rank=30 ;;
     cli/ui*) rank=31 ;;
     cli/local*) rank=32 ;;
-    cli/admin* | cli/diag* | cli/lease* | cli/messages* | cli/web*) rank=34 ;;
-    cli/service* | cli/state*) rank=35 ;;
-    cli/cmd*) rank=36 ;;
+    cli/admin* | cli/diag* | cli/messages* | cli/web* | cli/supervisor/lease* | cli/supervisor/resource.h) rank=34 ;;
+    cli/supervisor/* | cli/state*) rank=35 ;;
+    cli/supervisor) rank=36 ;;
+    cli/cmd/messages) rank=37 ;;
+    cli/cmd*) rank=38 ;;
     cli*) rank=33 ;;
     *) rank=99 ;;
   esac
@@ -48,7 +50,7 @@ while IFS=: read -r file line inc; do
   from=${file%/*}
   to=${inc%/*}
   [ "$from" = "$to" ] && continue
-  [ "$inc" = cli/cli.h ] && to=$inc # the context of a run ranks below the rest of its folder
+  case $inc in cli/cli.h | cli/supervisor/resource.h) to=$inc ;; esac # these rank below the rest of their folders
   set_rank "$from" && rf=$rank
   set_rank "$to" && rt=$rank
   if [ "$rt" -ge "$rf" ]; then
@@ -81,10 +83,12 @@ room '#include <sqlite3\.h>' 'SQLite' daemon/store/
 room '#include <ngtcp2' 'ngtcp2' proto/quic/
 room '#include <gnutls' 'GnuTLS' proto/tls/ proto/quic/
 room '#include <curl/' 'libcurl'
+room '#include <uni(case|norm|str)\.h>' 'libunistring' proto/base/unicode.c
 room '#include <zlib' 'zlib' cli/local/tar.c
-room '#include <libsmartcols' 'libsmartcols' cli/ui/out_text.c
-room '#include <systemd/' 'libsystemd' daemon/sys/ cli/service/
-room '#include <lib(mnl|nftnl)/' 'libmnl and libnftnl' cli/service/
+room '#include <libpq' 'libpq' cli/supervisor/postgres/session.c
+room '#include <libsmartcols' 'libsmartcols' cli/ui/out_table.c
+room '#include <systemd/' 'libsystemd' daemon/sys/ cli/supervisor/
+room '#include <lib(mnl|nftnl)/' 'libmnl and libnftnl' cli/supervisor/address/ cli/supervisor/route/ cli/supervisor/netlink/
 
 # proto/ is pure: no sockets, clocks, files, threads, printing.
 pure='#include <(sys/socket|netinet/|arpa/|netdb|sys/un|poll|sys/epoll|pthread|threads|fcntl|sys/stat|dirent|signal|time|sys/time|uv|unistd)'

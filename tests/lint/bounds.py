@@ -13,7 +13,7 @@ import sys
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 TABLE = ROOT / "daemon/api/bounds.c"
 # Rules that have no figure, or that share the figure of another rule.
-WITHOUT_FIGURE = {"R-11", "R-12", "R-19", "R-35", "R-40", "R-50", "R-51", "R-62", "R-63"}
+WITHOUT_FIGURE = {"R-11", "R-12", "R-19", "R-35", "R-40", "R-50", "R-51", "R-62", "R-63", "R-66", "R-67", "R-68"}
 # Constants that are not limits, or that repeat a listed one.
 OTHERS = {"UNCLEAN_SEC", "VERSION_MIN", "CONN_STALL_MS_MAX", "YAMUX_NO_PROGRESS_MS", "QUIC_NO_PROGRESS_MS"}
 
