@@ -241,6 +241,21 @@ class Page(unittest.TestCase):
         b.sees("h1", "The membership was rolled back.")
         self.assertIn(self.cluster[1].peer_id, first.members())
 
+    def test_a_navigation_before_the_first_paint_is_followed(self):
+        b = self.browser
+        for rendered in "main", "nav":  # before and after the one-time secret has been exchanged
+            web = self.enterContext(Served(self.cluster[0]))
+            b.js("""await page.addInitScript(([port, selector]) => {
+                if (location.port !== String(port)) return;
+                new MutationObserver((_, observer) => {
+                    if (!document.querySelector(selector)) return;
+                    observer.disconnect();
+                    history.replaceState(history.state, '', '#/admins');
+                    dispatchEvent(new Event('hashchange')); // the browser's own event could come after the paint
+                }).observe(document, { childList: true, subtree: true });
+            }, [port, rendered]); await page.goto(address)""", port=web.port, rendered=rendered, address=web.address)
+            b.sees("h1", "can change the membership.")
+
     def test_several_changes_have_one_command(self):
         b, first, other = self.browser, self.cluster[0], strangers(1)[0]
         b.sees("h1", "Healthy.")

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import { render } from 'preact';
-import { useEffect, useState } from 'preact/hooks';
+import { useEffect, useLayoutEffect, useState } from 'preact/hooks';
 import type { JSX } from 'preact';
 import { App } from './app';
 import { BackendContext } from './polling';
@@ -17,7 +17,8 @@ function Start(): JSX.Element {
 	const [refused, setRefused] = useState<Refused | null>(null);
 	const words = languages[code] ?? languages.en;
 
-	useEffect(() => {
+	// This reads the one-time secret from the address before a navigation can replace it.
+	useLayoutEffect(() => {
 		if (isLocal) openLocal().then(setDoor, (e: unknown) => { setRefused(e instanceof Refused ? e : new Refused('unknown', String(e))); });
 	}, []);
 	useEffect(() => { document.documentElement.lang = code; }, [code]);

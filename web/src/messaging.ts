@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Tracks the node's message and file events while the page is open, and uploads files to the node. */
-import { useContext, useEffect, useState } from 'preact/hooks';
+import { useContext, useLayoutEffect, useState } from 'preact/hooks';
 import type { Contact, Group, Id, MessagingEvent, Conversation } from './answers';
 import { BackendContext } from './polling';
 import { type Backend, Refused } from './backend';
@@ -205,6 +205,6 @@ export class Messaging {
 export function useMessaging(): Messaging | null {
 	const messaging = useContext(BackendContext)?.messaging ?? null;
 	const [, redraw] = useState(0);
-	useEffect(() => messaging?.watch(() => { redraw((n) => n + 1); }), [messaging]);
+	useLayoutEffect(() => messaging?.watch(() => { redraw((n) => n + 1); }), [messaging]);
 	return messaging;
 }

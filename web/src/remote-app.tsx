@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The application with the remote backend (remote.ts), in its three states: locked, connecting and connected. */
 import type { ComponentChildren, JSX } from 'preact';
-import { useEffect, useRef, useState } from 'preact/hooks';
+import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { App } from './app';
 import { BackendContext } from './polling';
 import { ConnectPage } from './pages/connect';
@@ -28,7 +28,7 @@ export function RemoteApp({ switchLanguage }: { switchLanguage: () => void }): J
 		location.hash = '#/';
 		setRemote(null);
 	};
-	useEffect(() => {
+	useLayoutEffect(() => {
 		if (!remote) return;
 		let last = Date.now();
 		const live = (): void => { last = Date.now(); };

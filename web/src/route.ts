@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Routing: "#/member/ID" is the route ['member', 'ID']. State that must survive a reload is stored in the tab's
  * history entry, and nowhere else in the browser. */
-import { useEffect, useState } from 'preact/hooks';
+import { useLayoutEffect, useState } from 'preact/hooks';
 
 interface Kept {
 	key?: string;
@@ -32,7 +32,8 @@ function read(): string[] {
 
 export function useRoute(): string[] {
 	const [route, setRoute] = useState(read);
-	useEffect(() => {
+	// useEffect would subscribe only after the next paint, and miss a change before it.
+	useLayoutEffect(() => {
 		const follow = (): void => {
 			history.replaceState(kept(), ''); // a new history entry starts without state
 			setRoute(read());

@@ -188,7 +188,7 @@ function OtherConversations({ messaging, id }: { messaging: Messaging; id: Id })
 
 function useVisible(): boolean {
 	const [isVisible, setVisible] = useState(!document.hidden);
-	useEffect(() => {
+	useLayoutEffect(() => {
 		const scheduleRefresh = (): void => { setVisible(!document.hidden); };
 		document.addEventListener('visibilitychange', scheduleRefresh);
 		return () => { document.removeEventListener('visibilitychange', scheduleRefresh); };
@@ -263,7 +263,7 @@ export function ConversationPage({ status, id, at }: { status: Status; id: Id; a
 			return next;
 		});
 	}, [data]);
-	useEffect(() => messaging?.watch((e) => { if (e) setHeld((was) => was && withEvent(was, e)); }), [messaging]);
+	useLayoutEffect(() => messaging?.watch((e) => { if (e) setHeld((was) => was && withEvent(was, e)); }), [messaging]);
 
 	const earlier = (): void => {
 		const before = held?.next ?? 0;
