@@ -125,14 +125,13 @@ static int add_guards(struct collection *k)
 	(void)glob(BACKUP_SYSTEMD_DIR "/*.d/" BACKUP_GUARDS, 0, NULL, &found);
 	for (size_t i = 0; !code && i < found.gl_pathc; i++) {
 		char *file = found.gl_pathv[i], *path = secret_path("systemd", file + sizeof(BACKUP_SYSTEMD_DIR));
-		char *dir = xstrdup(file), *parent = xstrdup(path);
 
 		if (!backup_find(&k->backup, path)) {
-			code = add_file(k, dirname(dir), dirname(parent));
-			code = code ? code : add_file(k, file, path);
+			const char *dir = dirname(file), *parent = dirname(path);
+
+			code = add_file(k, dir, parent);
+			code = code ? code : add_children(k, dir, parent, BACKUP_GUARDS);
 		}
-		free(dir);
-		free(parent);
 		free(path);
 	}
 	globfree(&found);
