@@ -127,17 +127,15 @@ static void report_unit(struct doctor *d, const char *unit, const char *output)
 static void check_unit(struct doctor *d, char *unit)
 {
 	char *const argv[] = {"systemctl", "show", "--property=LoadState,ActiveState,UnitFileState", unit, NULL};
-	struct child child = CHILD_INIT;
+	struct child_result result;
 
 	if (access("/run/systemd/system", F_OK) != 0)
 		return;
-	child_start(&child, &(struct child_opts){.argv = argv, .timeout_ms = SYSTEMCTL_MS});
-	child_wait(&child);
-	if (child.result.code == 0)
-		report_unit(d, unit, child.result.output);
+	result = child_run(argv, SYSTEMCTL_MS);
+	if (result.code == 0)
+		report_unit(d, unit, result.output);
 	else
-		doctor_say(d, DOCTOR_WARN, "unit", NULL, "the query for %s %s", unit, child.result.reason);
-	child_cancel(&child);
+		doctor_say(d, DOCTOR_WARN, "unit", NULL, "the query for %s %s", unit, result.reason);
 }
 
 /* The file name of `path` up to its last dot. */

@@ -40,12 +40,7 @@ static bool manages_unit(const struct cli *c)
 /* `option` may be NULL. */
 static struct child_result try_systemctl(const char *verb, const char *unit, const char *option)
 {
-	char *argv[] = {"systemctl", (char *)verb, (char *)unit, (char *)option, NULL};
-	struct child child = CHILD_INIT;
-
-	child_start(&child, &(struct child_opts){.argv = argv, .timeout_ms = SYSTEMCTL_MS});
-	child_wait(&child);
-	return child.result;
+	return child_run((char *[]){"systemctl", (char *)verb, (char *)unit, (char *)option, NULL}, SYSTEMCTL_MS);
 }
 
 int run_systemctl(struct cli *c, const char *verb, const char *unit, const char *option)

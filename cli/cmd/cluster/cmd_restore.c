@@ -140,7 +140,7 @@ static bool write_target(const struct place *p, struct target *t)
 {
 	if (!t->exists && t->entry->is_directory) {
 		t->is_created = mkdir(t->file, 0700) == 0;
-		if (t->is_created ? chmod(t->file, t->mode) != 0 : errno != EEXIST) /* two guards can share one */
+		if (!t->is_created || chmod(t->file, t->mode) != 0)
 			return false;
 	} else if (!t->exists) {
 		t->is_created = file_create(t->file, buf_bytes(&t->entry->content), t->mode) == 0;
@@ -171,17 +171,12 @@ static bool switch_unit(struct cli *c, const char *unit, bool is_on)
 {
 	char *const enable[] = {"systemctl", "enable", (char *)unit, NULL};
 	char *const disable[] = {"systemctl", "disable", "--now", "--", (char *)unit, NULL};
-	struct child child = CHILD_INIT;
-	bool ok;
+	struct child_result result = child_run(is_on ? enable : disable, SYSTEMCTL_MS);
 
-	child_start(&child, &(struct child_opts){.argv = is_on ? enable : disable, .timeout_ms = SYSTEMCTL_MS});
-	child_wait(&child);
-	ok = child.result.code == 0;
-	if (!ok)
+	if (result.code != 0)
 		out_note(c, "warning: %s is not %s: the request to systemd %s", unit, is_on ? "enabled" : "disabled",
-			child.result.reason);
-	child_cancel(&child);
-	return ok;
+			result.reason);
+	return result.code == 0;
 }
 
 /* Debian starts a unit when its package is installed. A failure usually means that it is not installed yet. */

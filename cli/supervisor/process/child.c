@@ -299,6 +299,15 @@ void child_wait(struct child *c)
 		(void)poll(&(struct pollfd){c->fd, POLLIN, 0}, 1, (int)(HELPER_LATE_NS / NS_PER_MS));
 }
 
+struct child_result child_run(char *const *argv, int64_t timeout_ms)
+{
+	struct child child = CHILD_INIT;
+
+	child_start(&child, &(struct child_opts){.argv = argv, .timeout_ms = timeout_ms});
+	child_wait(&child);
+	return child.result;
+}
+
 bool child_read_rank(struct child *c, int64_t *ret)
 {
 	struct child_result *r = &c->result;

@@ -69,6 +69,8 @@ void child_cancel(struct child *c);
 void child_abort(struct child *c);
 /* Blocks until the result is valid. For constructors. */
 void child_wait(struct child *c);
+/* Runs a program and blocks until it has ended. For commands that have no poll loop. */
+struct child_result child_run(char *const *argv, int64_t timeout_ms);
 
 /* Runs `work` in a new process that has all signals blocked, and no descriptor of the caller. The two are connected by
  * a SOCK_SEQPACKET socket. Returns the process ID, or -1 with errno. */
