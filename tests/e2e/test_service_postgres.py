@@ -11,7 +11,7 @@ import signal
 import unittest
 
 from advice import Test, heeded, runs
-from p2pos import P2POSCTL, PATIENCE, Cluster, Failed, ctl, run, wait_until
+from p2pos import P2POSCTL, PATIENCE, Cluster, Failed, build_fault_library, ctl, run, wait_until
 from postgres_site import BIN, REWIND_GRANT, Copy, Writer, count_overlaps, list_processes_in, make_directory, make_template
 from postgres_site import PostgresSite as Site
 from sites import list_tree, send_signal
@@ -485,6 +485,16 @@ class Postgres(unittest.TestCase):
         a.start_service(*OPTIONS)
         self.site.wait_settled(a, [b])
         self.wait_rows(b, 1)
+
+    @with_stack
+    def test_root_loads_the_libpq_beside_the_server_only_if_no_other_user_can_replace_it(self):
+        a, = self.make_site(1)
+        library = BIN.parent / "lib/libpq.so.5"  # any other library shows whether it was loaded
+        for owner, mode, is_loaded in ("root", "755", True), ("postgres", "755", False), ("root", "777", False):
+            script = (f"mount -t tmpfs -o mode={mode} none {library.parent} && "
+                      f'install -o {owner} {build_fault_library()} {library} && exec "$@"')
+            answer = run(["unshare", "-m", "sh", "-c", script, "-", P2POSCTL, "service", "postgres", "verify", a.dir], check=False)
+            self.assertEqual(("libpq.so.5 lacks" in answer.err, answer.code != 0), (is_loaded, is_loaded), answer.err)
 
     @with_stack
     def test_root_creates_the_state_directory_only_in_a_directory_of_its_own(self):
