@@ -162,7 +162,7 @@ stage_deep_tidy() { rm -rf build/tidy && make -s lint-new ANALYZER_NODES=225000;
 stage_clang_build() { build CC=clang BUILD=build/clang all; }
 stage_large_model() { python3 tests/model/run.py --large; }
 stage_postgres() {
-  build all && P2POS_LONG=1 python3 tests/e2e/run.py service_postgres &&
+  build all && use_release "$PREVIOUS_RELEASE" && P2POS_LONG=1 python3 tests/e2e/run.py service_postgres postgres_copies &&
     python3 tests/bench/postgres.py failovers --term 3s
 }
 stage_long_faults() {
