@@ -342,16 +342,18 @@ static int64_t diff_ns(wall_t a, wall_t b)
 	return (sec > most ? most : sec < -most ? -most : sec) * NS_PER_SEC + a.nsec - b.nsec;
 }
 
-/* The member read `now` from its clock at some time between the request and the response. */
+/* The member read `now` from its clock at some time between the request and the response. The loop's cached time would
+ * leave a stall during this turn out of the round trip, although the wall clock includes it. */
 static void compare_clocks(struct source *t, wall_t now)
 {
 	struct drive *d = t->g->d;
-	int64_t took = mono_since_ns(drive_now(d), t->asked_at);
+	wall_t received = drive_wall(d);
+	int64_t took = mono_since_ns(loop_clock(d->o.loop), t->asked_at);
 
 	if (t->report.events && took / 2 >= t->report.within_ns)
 		return; /* an earlier page gave a better estimate */
 	t->report.within_ns = took / 2;
-	t->report.ahead_ns = diff_ns(now, wall_add_ns(drive_wall(d), -took / 2));
+	t->report.ahead_ns = diff_ns(now, wall_add_ns(received, -took / 2));
 }
 
 static wall_t to_peer_clock(const struct source *t, wall_t at, int64_t slack_ns)

@@ -16,6 +16,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/timex.h>
@@ -195,10 +196,27 @@ int adjtimex(struct timex *t)
 	return t->status ? TIME_ERROR : TIME_OK;
 }
 
+/* P2POS_CLOCK_STALLS: after a datagram, the thread stalls once before it reads UTC, as on a busy machine. */
+#define STALL_US 20000
+static _Thread_local int is_stall_due;
+
+int recvmmsg(int fd, struct mmsghdr *messages, unsigned count, int flags, struct timespec *timeout)
+{
+	int received = (int)syscall(SYS_recvmmsg, fd, messages, count, flags, timeout);
+
+	is_stall_due |= received > 0 && getenv("P2POS_CLOCK_STALLS");
+	return received;
+}
+
 int clock_gettime(clockid_t id, struct timespec *ret)
 {
-	int rc = (int)syscall(SYS_clock_gettime, id, ret);
+	int rc;
 
+	if (id == CLOCK_REALTIME && is_stall_due) {
+		is_stall_due = 0;
+		usleep(STALL_US);
+	}
+	rc = (int)syscall(SYS_clock_gettime, id, ret);
 	if (rc == 0 && id == CLOCK_REALTIME)
 		ret->tv_sec += clock_offset_s + (orders ? atomic_load(&orders->clock_s) : 0);
 	if (rc == 0 && id == CLOCK_BOOTTIME && orders)

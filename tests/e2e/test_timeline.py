@@ -144,6 +144,14 @@ class Timeline(unittest.TestCase):
         self.assertAlmostEqual(report[skewed.peer_id]["clock_ahead_ms"], AHEAD_S * 1000, delta=1000)
         self.assertAlmostEqual(report[other.peer_id]["clock_ahead_ms"], self.clock.ahead_s * 1000, delta=1000)
 
+    def test_a_clock_offset_is_within_its_uncertainty_although_the_node_stalls(self) -> None:
+        with Cluster(2) as cluster:
+            cluster[0].extra_env = {**fault_library(), "P2POS_CLOCK_STALLS": "1"}
+            first, other = cluster.form()
+            for _ in range(10):
+                report = self.nodes(first)[other.peer_id]
+                self.assertLessEqual(abs(report["clock_ahead_ms"]), report["clock_within_ms"])
+
     def cause_incident(self) -> str:
         """Partitions and heals the network, shifts a clock and restarts a node. Returns the start time on the first
         node's clock.
