@@ -14,11 +14,12 @@
 #define CLOCK_CHECK_MS 60000 /* expiry follows the wall clock, which can jump */
 #define ID_TAIL_LEN    7     /* of the peer ID, in a substitute for a name that is taken */
 
-/* A request of this node that waits for its answer. There is at most one for each connected contact. */
+/* A request of this node that waits for its answer. There is at most one for each connection to a contact. */
 struct outgoing {
 	struct list node;
 	struct invitations *v;
 	struct peer_id peer;
+	uint64_t conn;
 	uint8_t secret[CONTACT_SECRET_BYTES]; /* that it presents; zero if none */
 	struct ask *ask;
 };
@@ -263,6 +264,7 @@ static void send_request(struct invitations *v, const struct contact *to, uint64
 
 	x->v = v;
 	x->peer = to->peer;
+	x->conn = conn;
 	if (to->secret.len)
 		memcpy(x->secret, to->secret.at, sizeof(x->secret));
 	contact_request_print(&text, to);
@@ -289,11 +291,12 @@ void invitations_on_identify(struct invitations *v, const struct identify_news *
 		is_due |= bytes_eq(news->protocols[i], BYTES_LIT(PROTOCOL_CONTACT));
 	if (!is_due)
 		return;
-	/* An earlier request may lack the secret, or may wait on a connection that is being replaced. */
+	/* An earlier request may lack the secret. One on another connection stays, because either of two duplicate
+	 * connections can be the one that is closed. */
 	list_each (node, &v->outgoing) {
 		struct outgoing *x = list_entry(node, struct outgoing, node);
 
-		if (peer_id_eq(&x->peer, news->peer))
+		if (x->conn == news->conn)
 			outgoing_cancel(x);
 	}
 	send_request(v, contact, news->conn);

@@ -1,10 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 """Invitations and requests, with `p2posctl contact invite`, `accept` and `requests`."""
+import contextlib
+import random
+import threading
 import unittest
+from collections.abc import Iterator
 
 from advice import Desk, heeded, runs, said
 from homes import start_home, transport
-from p2pos import Cluster, Node, wait_until
+from p2pos import LONG, Cluster, Node, wait_until
 
 SEND = ("Send it over a private channel. The other person runs, with their own name:\n"
         "  p2posctl contact accept --as NAME %s\n")
@@ -23,6 +27,24 @@ def requests(node: Node) -> dict:
 
 def names(node: Node) -> dict:
     return {c["peer_id"]: c["name"] for c in node.json("contact", "list")["contacts"]}
+
+
+@contextlib.contextmanager
+def stall_at_random(node: Node, seed: int) -> Iterator[None]:
+    rng, is_done = random.Random(seed), threading.Event()
+
+    def stall() -> None:
+        while not is_done.wait(rng.random() * 0.01):
+            node.freeze()
+            is_done.wait(rng.random() ** 3 * 0.3)
+            node.thaw()
+    thread = threading.Thread(target=stall)
+    thread.start()
+    try:
+        yield
+    finally:
+        is_done.set()
+        thread.join()
 
 
 class Invitations(unittest.TestCase):
@@ -102,6 +124,17 @@ class Invitations(unittest.TestCase):
         wait_until("it has a reservation", lambda: "/p2p-circuit/" in b.json("node", "id", "--share")["address"])
         b.ctl("contact", "accept", invite(a), "--as", "bob")
         a.ctl("msg", "send", "bob", "hello", "--wait", "delivered")
+
+    @unittest.skipUnless(LONG, "P2POS_LONG=1")
+    def test_an_invitation_is_answered_although_a_duplicate_connection_is_closed(self) -> None:
+        """The client dials the inviter as its relay and as its contact. In some rounds, the stalls make both succeed."""
+        for seed in range(0, 120, 2):
+            with Cluster() as homes:
+                a = start_home(homes, relay={"clients": 4})
+                b = start_home(homes, relay={"via": [a.addr]})
+                wait_until("it has a reservation", lambda b=b: "/p2p-circuit/" in b.json("node", "id", "--share")["address"])
+                with stall_at_random(a, seed), stall_at_random(b, seed + 1):
+                    b.ctl("contact", "accept", invite(a), "--as", "bob")
 
     @runs(REVOKE)
     def test_invalid_invitations_add_no_contact(self) -> None:

@@ -167,7 +167,7 @@ stage_postgres() {
 }
 stage_long_faults() {
   P2POS_LONG=1 make -s faults &&
-    P2POS_LONG=1 python3 tests/e2e/run.py test_contact_nat.BehindRouters drill durability explain faults update
+    P2POS_LONG=1 python3 tests/e2e/run.py test_contact_nat.BehindRouters contact_invite drill durability explain faults update
 }
 stage_long_interop() { build all && P2POS_LONG=1 flock --close build/peers.lock tests/interop/run; }
 stage_chaos() {
