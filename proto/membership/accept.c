@@ -603,6 +603,9 @@ enum accept_result accept_pulled(
 		if (m->has_held && snapshot_cmp(&answer.snapshot, &m->held) == 0)
 			confirm(a, from);
 		result = accept_offer(a, &answer.snapshot, SNAPSHOT_PULLED, from, 0, wall, now);
+	} else {
+		/* A member whose pull was refused before its approval does not pull again on this connection. */
+		spread_offer(a->o.spread, from);
 	}
 	pull_answer_deinit(&answer);
 	return result;

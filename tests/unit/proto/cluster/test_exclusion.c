@@ -324,6 +324,23 @@ static void a_member_without_heartbeats_counts_if_its_snapshot_lists_this_node(v
 	assert_int_equal(pulls, 1);
 }
 
+/* It was approved after its own pull had been refused, and before its protocols were known. */
+static void a_member_without_a_snapshot_is_sent_the_current_one(void **state)
+{
+	struct buf answer = BUF_INIT;
+
+	(void)state;
+	connect_friend(SPEAKS_ALL);
+	rig_pass(&r, 2000);
+	rig_look(&r);
+	assert_int_equal(r.said[CORE_PULL], 1);
+	assert_ok(pull_answer_print(&answer, NULL, PULL_ERR_NOT_INITIALIZED));
+	core_pull_done(r.c, CONN, buf_bytes(&answer), 0, r.wall, r.now);
+	rig_look(&r);
+	assert_int_equal(r.said[CORE_PUSH], 1);
+	buf_deinit(&answer);
+}
+
 static void a_member_that_is_only_a_moment_behind_counts(void **state)
 {
 	(void)state;
@@ -430,6 +447,7 @@ int main(void)
 		CASE(the_member_that_sent_the_first_snapshot_counts),
 		CASE(a_queued_push_is_not_replaced_by_a_pull),
 		CASE(a_member_without_heartbeats_counts_if_its_snapshot_lists_this_node),
+		CASE(a_member_without_a_snapshot_is_sent_the_current_one),
 		CASE(a_member_that_is_only_a_moment_behind_counts),
 		CASE(a_heartbeat_that_is_reused_for_a_new_connection_ends_the_wait),
 		CASE(a_member_with_the_current_snapshot_may_forward_one_without_this_node),
