@@ -249,6 +249,9 @@ static void print_change(struct cli *c, json_t *r)
 	printf("%s %s\n", json_is_true(json_object_get(r, "changed")) ? wrote : "No change to", out_text(r, "file"));
 	if (json_is_true(json_object_get(r, "reloaded")))
 		printf("The supervisor %s the change without a restart.\n", is_dry ? "would apply" : "applied");
+	if (json_is_true(json_object_get(r, "pending")) && json_is_string(json_object_get(r, "unit")))
+		printf("This server holds the service, so the term and the stop timings change after the next move.\n"
+		       "To apply them now, which interrupts the service, add --yes.\n");
 	if (json_is_true(json_object_get(r, "restarted")))
 		printf("The supervisor %s restarted.\n", is_dry ? "would be" : "was");
 	(void)fflush(stdout);
@@ -291,14 +294,15 @@ static int apply_change(struct cli *c, const struct plan *p, const char *unit, c
 {
 	int code = change->is_changed ? write_file(c, p) : 0;
 
-	if (!code && change->kind == UPDATE_RELOAD)
+	if (!code && (change->kind == UPDATE_RELOAD || change->kind == UPDATE_DEFER))
 		code = update_reload(c, p);
 	if (!code && unit)
 		code = start_unit(c, p, unit, change);
 	else if (!code && (change->kind == UPDATE_START || change->kind == UPDATE_RESTART))
 		remove_old_addresses(buf_bytes(&change->old), &p->definition);
-	if (!code && !unit && change->kind == UPDATE_RESTART)
-		out_note(c, "warning: the running supervisor keeps its definition until you restart it");
+	if (!code && !unit && (change->kind == UPDATE_RESTART || change->kind == UPDATE_DEFER))
+		out_note(c, "warning: the running supervisor keeps its %s until you restart it",
+			change->kind == UPDATE_DEFER ? "term and stop timings" : "definition");
 	return code;
 }
 
@@ -312,7 +316,7 @@ static int install(struct cli *c, struct plan *p, enum plan_source source)
 	const char *unit = manages_unit(c) ? name : NULL;
 
 	name_unit(p->name, name);
-	change.kind = update_choose(p, view, change.is_changed);
+	change.kind = update_choose(p, view, change.is_changed, c->yes);
 	/* `service set` does not start a supervisor that an operator has stopped. */
 	if (unit && source == PLAN_SET && change.kind == UPDATE_START && try_systemctl("is-active", unit, NULL).code)
 		unit = NULL;
@@ -325,7 +329,7 @@ static int install(struct cli *c, struct plan *p, enum plan_source source)
 	if (!code)
 		code = verify_resources(c, p);
 	/* Scripts rely on `service add` with options to replace the definition in any case. */
-	if (change.kind == UPDATE_RELOAD)
+	if (change.kind == UPDATE_RELOAD || change.kind == UPDATE_DEFER)
 		protects_holder = source == PLAN_SET || p->is_imported;
 	else
 		protects_holder = source == PLAN_SET && unit && !is_dry;
@@ -335,9 +339,10 @@ static int install(struct cli *c, struct plan *p, enum plan_source source)
 		code = apply_change(c, p, unit, &change);
 	if (!code)
 		code = out_result(c,
-			json_pack("{s:s, s:s, s:s, s:b, s:s?, s:b, s:b}", "service", p->name, "summary", p->summary,
+			json_pack("{s:s, s:s, s:s, s:b, s:s?, s:b, s:b, s:b}", "service", p->name, "summary", p->summary,
 				"file", p->path, "changed", change.is_changed, "unit", unit, "reloaded",
-				change.kind == UPDATE_RELOAD, "restarted", unit && change.kind == UPDATE_RESTART),
+				change.kind == UPDATE_RELOAD, "restarted", unit && change.kind == UPDATE_RESTART,
+				"pending", change.kind == UPDATE_DEFER),
 			CLI_OK, source == PLAN_ADD && !is_dry ? print_added : print_change);
 	if (!code && json_is_true(json_object_get(view, "stopped")))
 		out_note(c, "the service stays stopped until you start it");

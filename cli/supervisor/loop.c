@@ -518,6 +518,9 @@ static void reload(struct run *r)
 	}
 	if (plan_has_shell_checks(&r->plan))
 		cli_hide_arguments(r->c);
+	/* The next supervisor has the new timings, but only the shipped unit is known to start one. */
+	r->plan.policy.shuts_down_after_move =
+		r->plan.has_pending_timings && r->plan.context.is_installed && notifier_is_active(&r->notifier);
 	policy_reconfigure(r->policy, &r->plan.policy, origins);
 	if (r->tiebreaker)
 		tiebreaker_set_priority(r->tiebreaker, r->plan.policy.priority);

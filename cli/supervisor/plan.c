@@ -24,7 +24,8 @@
 #include "proto/base/mem.h"
 #include "proto/base/quantity.h"
 
-#define OPTIONS_MAX (CLI_OPTIONS_MAX * CLI_REPEATS_MAX + CLI_ADDRESSES_MAX)
+#define OPTIONS_MAX       (CLI_OPTIONS_MAX * CLI_REPEATS_MAX + CLI_ADDRESSES_MAX)
+#define INSTALLATION_SIZE (PATH_MAX + 8)
 
 _Static_assert(CLI_ADDRESSES_MAX == DEFINITION_ADDRESSES_MAX, "the command line allows what a service file does");
 _Static_assert(POLICY_RESOURCES_MAX > DEFINITION_RESOURCES_MAX, "the policy has room for a watchdog");
@@ -160,7 +161,7 @@ const char *plan_find_notice(const struct plan *p)
 	for (size_t i = 0; i < p->policy.resource_count; i++)
 		if (p->resources[i]->notice[0])
 			return p->resources[i]->notice;
-	return NULL;
+	return p->has_pending_timings ? "the term and the stop timings change after the next move" : NULL;
 }
 
 /* A resource that is starting, stopping or has failed may still depend on a later deadline. */
@@ -351,23 +352,24 @@ static int fit_term(struct plan *p, struct cli *c)
 	return 0;
 }
 
-static void make_reload_key(const struct plan *p, bool is_sandboxed, char ret[DEFINITION_HASH_SIZE])
+static const char *describe_installation(const struct plan *p, bool is_sandboxed, char ret[INSTALLATION_SIZE])
 {
-	char path[PATH_MAX], context[PATH_MAX + 8];
+	char path[PATH_MAX];
 
-	(void)snprintf(context, sizeof(context), "%d %s", is_sandboxed, realpath(p->path, path) ? path : "");
-	definition_hash_fixed(&p->definition, context, ret);
+	(void)snprintf(ret, INSTALLATION_SIZE, "%d %s", is_sandboxed, realpath(p->path, path) ? path : "");
+	return ret;
 }
 
 /* A supervisor cannot leave its sandbox, in which commands would fail. */
-bool plan_fits_supervisor(const struct plan *p, const char *reload_key)
+enum settings_effect plan_find_effect(const struct plan *p, const char *reload_key)
 {
-	char key[DEFINITION_HASH_SIZE];
+	char text[INSTALLATION_SIZE];
+	enum settings_effect effect =
+		definition_find_effect(&p->definition, describe_installation(p, false, text), reload_key);
 
-	make_reload_key(p, false, key);
-	if (strcmp(key, reload_key) != 0 && sandbox_fits(&p->definition))
-		make_reload_key(p, true, key);
-	return strcmp(key, reload_key) == 0;
+	if (effect == SETTINGS_RESTART && sandbox_fits(&p->definition))
+		return definition_find_effect(&p->definition, describe_installation(p, true, text), reload_key);
+	return effect;
 }
 
 static void copy_reloadable_settings(struct plan *p)
@@ -387,6 +389,7 @@ static void copy_reloadable_settings(struct plan *p)
 int plan_init(struct plan *p, struct cli *c, enum plan_source source)
 {
 	const struct definition *d = &p->definition;
+	char text[INSTALLATION_SIZE];
 	int code;
 
 	*p = (struct plan){.name = c->argv[0]};
@@ -396,7 +399,9 @@ int plan_init(struct plan *p, struct cli *c, enum plan_source source)
 	if (code)
 		return code;
 	if (p->context.is_from_file)
-		make_reload_key(p, p->context.is_installed && sandbox_exists(p->name), p->reload_key);
+		definition_make_reload_key(d,
+			describe_installation(p, p->context.is_installed && sandbox_exists(p->name), text),
+			p->reload_key);
 	definition_summarize(d, p->summary);
 	p->context = (struct resource_context){.service = p->name,
 		.term_ms = d->term_ms,
@@ -440,6 +445,7 @@ bool plan_reload(struct plan *p, size_t ret_origins[POLICY_CHECKS_MAX], struct r
 	size_t own = p->policy.check_count - d->checks.count - d->ready.count - d->required.count; /* of resources */
 	char flaw[SERVICE_FILE_ERROR_SIZE] = "this supervisor was started with options";
 	struct plan next = *p;
+	enum settings_effect effect;
 
 	if (!p->context.is_from_file || service_file_read(p->path, &next.definition, flaw)) {
 		resource_refuse(ret_error, CLI_CONFIG, "%s", flaw);
@@ -448,7 +454,9 @@ bool plan_reload(struct plan *p, size_t ret_origins[POLICY_CHECKS_MAX], struct r
 	next.policy.check_count = own;
 	copy_reloadable_settings(&next);
 	resource_refuse(ret_error, CLI_CONFIG, "the changes need a restart of the supervisor");
-	if (!plan_fits_supervisor(&next, p->reload_key) || !add_all_checks(&next, ret_error)) {
+	effect = plan_find_effect(&next, p->reload_key);
+	next.has_pending_timings = effect == SETTINGS_AFTER_MOVE;
+	if (effect == SETTINGS_RESTART || !add_all_checks(&next, ret_error)) {
 		free_checks(&next, own);
 		definition_deinit(&next.definition);
 		return false;

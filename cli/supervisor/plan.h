@@ -16,8 +16,9 @@ struct plan {
 	char *path; /* of the service file */
 	struct definition definition;
 	char hash[DEFINITION_HASH_SIZE], summary[DEFINITION_SUMMARY_SIZE];
-	char reload_key[DEFINITION_HASH_SIZE]; /* empty unless the definition comes from the service file */
-	bool is_imported;                      /* it comes from @FILE or standard input */
+	char reload_key[DEFINITION_KEY_SIZE]; /* empty unless the definition comes from the service file */
+	bool is_imported;                     /* it comes from @FILE or standard input */
+	bool has_pending_timings;             /* after a reload: `context` and the resources keep the former ones */
 	struct resource_context context;
 
 	struct policy_opts policy; /* has the counts of the next two */
@@ -50,8 +51,8 @@ enum plan_source {
 int plan_init(struct plan *p, struct cli *c, enum plan_source source);
 void plan_deinit(struct plan *p);
 
-/* Can a supervisor that reports this `reload_key` change to the plan without a restart? */
-bool plan_fits_supervisor(const struct plan *p, const char *reload_key);
+/* What it takes to bring the plan to a supervisor that reports this `reload_key`. */
+enum settings_effect plan_find_effect(const struct plan *p, const char *reload_key);
 /* Reads the service file again, and cancels all runs of checks. `ret_origins` is for policy_reconfigure(). After a
  * failure the plan is unchanged. */
 bool plan_reload(struct plan *p, size_t ret_origins[POLICY_CHECKS_MAX], struct resource_error *ret_error);
@@ -59,7 +60,7 @@ bool plan_reload(struct plan *p, size_t ret_origins[POLICY_CHECKS_MAX], struct r
 /* Tells the resources which other node holds the service. `other` is its candidate in the daemon's view, or NULL. */
 void plan_set_holder(struct plan *p, const json_t *other);
 
-/* The first notice of a resource, if any. */
+/* The first notice of a resource, or that of pending timings; NULL if there is none. */
 const char *plan_find_notice(const struct plan *p);
 /* Have all resources passed their last deadlines on to whatever enforces them? */
 bool plan_enforces_deadlines(const struct plan *p);

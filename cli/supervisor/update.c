@@ -44,15 +44,18 @@ static bool has_settings(const json_t *self, const struct plan *p)
 }
 
 /* The report counts more than the file, which may have been changed by other means. */
-enum update_kind update_choose(const struct plan *p, const json_t *view, bool is_changed)
+enum update_kind update_choose(const struct plan *p, const json_t *view, bool is_changed, bool may_interrupt)
 {
 	const json_t *self = find_self(view);
 	const char *key = json_string_value(json_object_get(self, "reload_key"));
+	enum settings_effect effect = key ? plan_find_effect(p, key) : SETTINGS_RESTART;
 
 	if (!self || strcmp(out_text(self, "state"), report_state_name(REPORT_STOPPED)) == 0)
 		return UPDATE_START;
-	if (key && plan_fits_supervisor(p, key))
+	if (effect == SETTINGS_AT_ONCE)
 		return has_settings(self, p) ? UPDATE_NOTHING : UPDATE_RELOAD;
+	if (effect == SETTINGS_AFTER_MOVE)
+		return update_is_holder(view) && !may_interrupt ? UPDATE_DEFER : UPDATE_RESTART;
 	return is_changed || !has_settings(self, p) ? UPDATE_RESTART : UPDATE_NOTHING;
 }
 

@@ -9,6 +9,7 @@ enum update_kind {
 	UPDATE_START,   /* the daemon knows of no running supervisor */
 	UPDATE_NOTHING, /* it has these settings */
 	UPDATE_RELOAD,  /* the service is not interrupted */
+	UPDATE_DEFER,   /* likewise, because the holder keeps its term and stop timings until the next move */
 	UPDATE_RESTART, /* a holder hands over */
 };
 
@@ -16,8 +17,8 @@ enum update_kind {
 json_t *update_fetch_view(struct cli *c, const char *service, bool *ret_is_up);
 /* Does this node hold the service? Here and below, `view` may be NULL. */
 bool update_is_holder(const json_t *view);
-/* `is_changed`: the plan differs from the service file. */
-enum update_kind update_choose(const struct plan *p, const json_t *view, bool is_changed);
+/* `is_changed`: the plan differs from the service file. With `may_interrupt`, nothing is deferred. */
+enum update_kind update_choose(const struct plan *p, const json_t *view, bool is_changed, bool may_interrupt);
 
 /* The next two return 0, or the exit code of an error that has been printed. */
 

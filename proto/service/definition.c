@@ -16,7 +16,6 @@
 #include "proto/base/quantity.h"
 #include "proto/base/text.h"
 #include "proto/lease/wire.h"
-#include "proto/service/settings.h"
 
 #define SECOND_MS          INT64_C(1000)
 #define HOUR_MS            (3600 * SECOND_MS)
@@ -27,6 +26,7 @@
 #define SHORT_MARGIN_SHARE 30 /* percent of a short term */
 #define MARGIN_MS          (3 * SECOND_MS)
 #define POSTGRES_STOP_MS   (60 * SECOND_MS) /* for its shutdown checkpoint */
+#define HASH_DIGITS        (DEFINITION_HASH_SIZE - 1)
 #define UNSET              (-1)
 #define NAME_SIZE          64 /* of a field or option in an error; a longer one is cut */
 
@@ -609,32 +609,54 @@ static bool is_hashed(const struct definition *d, const struct field *f)
 	       (f->offset != AT(async_fallback) || d->async_fallback);
 }
 
-void definition_hash(const struct definition *d, char ret[DEFINITION_HASH_SIZE])
+static void finish_hash(struct buf *take_text, char ret[DEFINITION_HASH_SIZE])
 {
 	uint8_t hash[crypto_hash_sha256_BYTES];
+
+	crypto_hash_sha256(hash, take_text->data, take_text->len);
+	sodium_bin2hex(ret, DEFINITION_HASH_SIZE, hash, HASH_DIGITS / 2);
+	buf_deinit(take_text);
+}
+
+void definition_hash(const struct definition *d, char ret[DEFINITION_HASH_SIZE])
+{
 	struct buf b = BUF_INIT;
 
 	for (size_t i = 0; i < FIELD_COUNT; i++)
 		if (is_hashed(d, &fields[i]))
 			put_field(&b, d, &fields[i]);
-	crypto_hash_sha256(hash, b.data, b.len);
-	sodium_bin2hex(ret, DEFINITION_HASH_SIZE, hash, (DEFINITION_HASH_SIZE - 1) / 2);
-	buf_deinit(&b);
+	finish_hash(&b, ret);
 }
 
-void definition_hash_fixed(const struct definition *d, const char *context, char ret[DEFINITION_HASH_SIZE])
+static void hash_settings(
+	const struct definition *d, const char *context, enum settings_effect least, char ret[DEFINITION_HASH_SIZE])
 {
-	uint8_t hash[crypto_hash_sha256_BYTES];
 	struct buf b = BUF_INIT;
 
 	(void)buf_printf(&b, "%s\n%s\n", context, d->watchdog ? d->watchdog : "");
 	(void)jsontext_put(&b, json_object_get(d->json, "resources")); /* with the interfaces and paths */
 	for (size_t i = 0; i < FIELD_COUNT; i++)
-		if (!settings_is_reloadable(fields[i].key))
+		if (settings_find_effect(fields[i].key) >= least)
 			put_field(&b, d, &fields[i]);
-	crypto_hash_sha256(hash, b.data, b.len);
-	sodium_bin2hex(ret, DEFINITION_HASH_SIZE, hash, (DEFINITION_HASH_SIZE - 1) / 2);
-	buf_deinit(&b);
+	finish_hash(&b, ret);
+}
+
+void definition_make_reload_key(const struct definition *d, const char *context, char ret[DEFINITION_KEY_SIZE])
+{
+	hash_settings(d, context, SETTINGS_AFTER_MOVE, ret);
+	hash_settings(d, context, SETTINGS_RESTART, ret + HASH_DIGITS);
+}
+
+enum settings_effect definition_find_effect(const struct definition *d, const char *context, const char *reload_key)
+{
+	char key[DEFINITION_KEY_SIZE];
+
+	definition_make_reload_key(d, context, key);
+	if (strncmp(key, reload_key, HASH_DIGITS) == 0)
+		return SETTINGS_AT_ONCE;
+	if (strlen(reload_key) == strlen(key) && strcmp(key + HASH_DIGITS, reload_key + HASH_DIGITS) == 0)
+		return SETTINGS_AFTER_MOVE;
+	return SETTINGS_RESTART;
 }
 
 void definition_summarize(const struct definition *d, char ret[DEFINITION_SUMMARY_SIZE])

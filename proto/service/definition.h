@@ -10,6 +10,7 @@
 #include <jansson.h>
 
 #include "proto/base/buf.h"
+#include "proto/service/settings.h"
 
 /* A definition that exceeds one of these limits is refused. */
 #define DEFINITION_BYTES_MAX     65536
@@ -21,6 +22,7 @@
 #define DEFINITION_TEXT_MAX      4096 /* bytes of one string */
 
 #define DEFINITION_HASH_SIZE    17
+#define DEFINITION_KEY_SIZE     33
 #define DEFINITION_SUMMARY_SIZE 160 /* a longer summary is cut */
 #define DEFINITION_ERROR_SIZE   256
 
@@ -106,8 +108,11 @@ static inline bool definition_has_only_addresses(const struct definition *d)
 /* Identifies the settings that must be equal on all nodes: all but the priority, the names of interfaces and the paths
  * of the watchdog and the data directory. A default counts as if it had been given. */
 void definition_hash(const struct definition *d, char ret[DEFINITION_HASH_SIZE]);
-/* Identifies the settings that a running supervisor cannot change, together with `context`. */
-void definition_hash_fixed(const struct definition *d, const char *context, char ret[DEFINITION_HASH_SIZE]);
+/* Identifies the settings that a running supervisor cannot change, together with `context`. It consists of two hashes,
+ * of which the second leaves out the settings of SETTINGS_AFTER_MOVE. */
+void definition_make_reload_key(const struct definition *d, const char *context, char ret[DEFINITION_KEY_SIZE]);
+/* What it takes to bring `d` to a supervisor that reports this key. */
+enum settings_effect definition_find_effect(const struct definition *d, const char *context, const char *reload_key);
 /* The resources as one line of printable ASCII: "address 192.0.2.10/24, unit nginx.service". A command's arguments and
  * an agent's parameters are left out, because every member can read the summary. */
 void definition_summarize(const struct definition *d, char ret[DEFINITION_SUMMARY_SIZE]);

@@ -195,6 +195,8 @@ static void observe_holder(struct policy *p)
 		p->backoff.has_had_turn = false;
 	}
 	failback_observe(&p->failback, &p->view, stable);
+	if (p->o.shuts_down_after_move && stable && p->phase == PHASE_WAITING && !p->view.is_paused)
+		p->is_shutting_down = true;
 }
 
 /* ---- phases ---- */

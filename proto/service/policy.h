@@ -80,6 +80,7 @@ struct policy_opts {
 	bool can_preview_rank;   /* the rank command may run while the service runs */
 	int64_t failback_ms;     /* 0: never */
 	int priority;
+	bool shuts_down_after_move; /* once another candidate has run the service for POLICY_STABLE_MS */
 };
 
 /* Another candidate that is online. */

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "proto/service/settings.h"
 
+#include <stdbool.h>
 #include <string.h>
 
 /* Returns the size of the list if it has no such resource at or after `from`. */
@@ -55,13 +56,15 @@ void settings_merge(json_t *settings, json_t *take_changes)
 	json_object_update_new(settings, take_changes);
 }
 
-bool settings_is_reloadable(const char *key)
+enum settings_effect settings_find_effect(const char *key)
 {
 	static const char *const keys[] = {"check", "ready", "require", "check_interval", "check_timeout", "fall",
 		"rise", "start_timeout", "priority", "failback", "on_change"};
 
 	for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++)
 		if (strcmp(keys[i], key) == 0)
-			return true;
-	return false;
+			return SETTINGS_AT_ONCE;
+	if (strcmp(key, "term") == 0 || strcmp(key, "stop_margin") == 0 || strcmp(key, "stop_timeout") == 0)
+		return SETTINGS_AFTER_MOVE;
+	return SETTINGS_RESTART;
 }

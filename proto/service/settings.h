@@ -4,7 +4,6 @@
 #define P2POS_SERVICE_SETTINGS_H
 
 #include <jansson.h>
-#include <stdbool.h>
 
 /* Removes a field, or all resources of a kind. */
 void settings_remove(json_t *settings, const char *key);
@@ -13,7 +12,12 @@ void settings_remove(json_t *settings, const char *key);
  * that the start order stays. Further ones follow the last of their kind, and a new kind goes to the end. */
 void settings_merge(json_t *settings, json_t *take_changes);
 
-/* Can a supervisor change this field while its resources run? */
-bool settings_is_reloadable(const char *key);
+/* How a running supervisor takes a change, from the least to the most disruptive. */
+enum settings_effect {
+	SETTINGS_AT_ONCE,
+	SETTINGS_AFTER_MOVE, /* the fences of a holder were armed with the old value, so it keeps that while it holds */
+	SETTINGS_RESTART,
+};
+enum settings_effect settings_find_effect(const char *key);
 
 #endif

@@ -92,7 +92,13 @@ class Running(unittest.TestCase):
         self.assertTrue(self.local(c, "set", "tuned", "--json").json["reloaded"])
         wait_until("the holder knows", lambda: sorted(x["priority"] for x in s.view(a)["candidates"]) == [0, 1, 9])
 
-        self.assertIn("until you restart it", self.local(a, "set", "tuned", "--term", "40s").err)
+        answer = self.local(a, "set", "tuned", "--term", "40s", "--fall", "1", "--json")
+        self.assertEqual((answer.json["pending"], answer.json["restarted"]), (True, False))
+        self.assertIn("change after the next move", self.local(a, "show", "tuned").out)
+        self.assertFalse(self.local(a, "set", "tuned", "--term", "30s", "--json").json["pending"])
+        self.assertNotIn("change after the next move", self.local(a, "show", "tuned").out)
+
+        self.assertIn("until you restart it", self.local(a, "set", "tuned", "--rank", "echo 1").err)
         a.rpc("service.reload", service="tuned")
         s.supervisors[0].wait_log("not reloaded: the changes need a restart")
         self.assertTrue(is_alive(pid))

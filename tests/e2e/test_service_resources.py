@@ -495,19 +495,38 @@ class Units(Booted):
     def test_a_unit_keeps_running_through_a_new_check_and_obeys_restart_and_stop(self):
         def invocation() -> str:
             return self.machine.do("systemctl show --value -p InvocationID app")
+
+        def runs_with(term_ms: int, state: str = "running") -> bool:
+            return any(c["self"] and (c["term_ms"], c["state"]) == (term_ms, state)
+                       for c in self.cluster[0].rpc("service.get", service=self.name)["candidates"])
         self.add("--unit app --term 1m")
         self.wait_running()
         first = invocation()
         self.machine.do(f"p2posctl service set {self.name} --check true --check-timeout 1m")
-        self.assertIn("add --yes", self.machine.shell(f"p2posctl service set {self.name} --term 2m").err)
+        self.assertIn("add --yes", self.machine.shell(f"p2posctl service set {self.name} --rank 'echo 1'").err)
         unanswered = self.machine.shell(f"p2posctl --socket /run/absent.sock service set {self.name} --rise 3")
         self.assertIn("p2posd does not answer, so this change would restart", unanswered.err)
         self.assertRegex(self.machine.do(f"p2posctl service show {self.name}"), "term +1m")
+        self.assertIn("change after the next move", self.machine.do(f"p2posctl service set {self.name} --term 2m"))
+        self.assertTrue(runs_with(60000))
         self.assertEqual(invocation(), first)
         self.machine.do(f"p2posctl service restart {self.name}")
         self.assertNotEqual(invocation(), first)
-        self.assertIn("was restarted", self.machine.do(f"p2posctl service set {self.name} --term 2m --yes"))
-        self.wait_running()
+        self.assertIn("was restarted", self.machine.do(f"p2posctl service set {self.name} --yes"))
+        self.wait("the holder has the new term", lambda: runs_with(120000))
+
+        second = invocation()
+        self.add("--unit app --term 3m")
+        self.assertEqual(invocation(), second)
+        other = self.spawn(self.command_line(1, "service", "run", self.name, "--", "sleep", "600"))
+        self.wait("there is a standby", lambda: self.cluster[0].rpc("service.get", service=self.name)["standbys"])
+        self.machine.do(f"p2posctl service move {self.name}")
+        self.wait("the former holder has the new term", lambda: runs_with(180000, "standby"))
+        other.terminate()
+        self.wait("the service is back", lambda: runs_with(180000))
+        other.wait(PATIENCE)
+        self.wait("the other node is no candidate", lambda: run(
+            self.command_line(1, "service", "remove", self.name, "--dir", self.tmp), check=False).code == 0)
         self.machine.do(f"p2posctl service stop {self.name}")
         self.assertFalse(self.is_locked())
 

@@ -113,6 +113,35 @@ static void the_hash_covers_what_must_be_equal(void **state)
 		"{\"resources\": [{\"command\": [\"a\", \"c\"]}]}"));
 }
 
+static enum settings_effect find_effect(const char *text, const char *context, const char *reload_key)
+{
+	struct definition d = parse(text);
+	enum settings_effect effect = definition_find_effect(&d, context, reload_key);
+
+	definition_deinit(&d);
+	return effect;
+}
+
+static void the_most_disruptive_change_decides_how_a_supervisor_takes_a_definition(void **state)
+{
+	struct definition running = parse("{" UNIT "}");
+	char key[DEFINITION_KEY_SIZE];
+
+	(void)state;
+	definition_make_reload_key(&running, "a", key);
+	definition_deinit(&running);
+	assert_int_equal(find_effect("{" UNIT ", \"fall\": 9, \"term\": \"10s\"}", "a", key), SETTINGS_AT_ONCE);
+	assert_int_equal(find_effect("{" UNIT ", \"fall\": 9, \"term\": \"20s\"}", "a", key), SETTINGS_AFTER_MOVE);
+	assert_int_equal(find_effect("{" UNIT ", \"stop_margin\": \"2s\"}", "a", key), SETTINGS_AFTER_MOVE);
+	assert_int_equal(find_effect("{" UNIT ", \"stop_timeout\": \"1m\"}", "a", key), SETTINGS_AFTER_MOVE);
+	assert_int_equal(find_effect("{" UNIT ", \"rank\": \"x\", \"term\": \"20s\"}", "a", key), SETTINGS_RESTART);
+	assert_int_equal(find_effect("{" ADDRESS "}", "a", key), SETTINGS_RESTART);
+	assert_int_equal(find_effect("{" UNIT "}", "b", key), SETTINGS_RESTART);
+	key[DEFINITION_HASH_SIZE - 1] = '\0'; /* a supervisor that cannot defer a change reports only the first hash */
+	assert_int_equal(find_effect("{" UNIT ", \"fall\": 9}", "a", key), SETTINGS_AT_ONCE);
+	assert_int_equal(find_effect("{" UNIT ", \"term\": \"20s\"}", "a", key), SETTINGS_RESTART);
+}
+
 static void an_edit_keeps_the_other_settings_and_the_start_order(void **state)
 {
 	static const struct definition_option options[] = {
@@ -258,6 +287,7 @@ int main(void)
 		cmocka_unit_test(options_keep_their_order_and_survive_the_file),
 		cmocka_unit_test(synchronous_without_a_number_means_one_standby),
 		cmocka_unit_test(the_hash_covers_what_must_be_equal),
+		cmocka_unit_test(the_most_disruptive_change_decides_how_a_supervisor_takes_a_definition),
 		cmocka_unit_test(an_edit_keeps_the_other_settings_and_the_start_order),
 		cmocka_unit_test(an_error_in_a_file_names_the_field),
 		cmocka_unit_test(an_error_in_an_option_names_the_option),

@@ -186,6 +186,26 @@ static void a_new_check_on_the_holder_fails_only_after_the_new_fall(void **state
 	EXPECT(1, "-1 -0 >b", "backoff");
 }
 
+static void pending_timings_end_a_supervisor_only_when_its_successor_is_stable(void **state)
+{
+	struct policy_opts o = application;
+
+	(void)state;
+	begin_running(&o);
+	o.shuts_down_after_move = true;
+	policy_reconfigure(rig.p, &o, (const size_t[]){0, 1});
+	set_peer(0, standby);
+	EXPECT(100000, "", "running");
+	policy_yield_lease(rig.p, REPORT_CAUSE_MOVED, false);
+	EXPECT(100000, "-1 -0 >b", "standby");
+	set_peer(0, (struct policy_peer){.state = REPORT_RUNNING, .is_holder = true, .token = 9});
+	EXPECT(POLICY_STABLE_MS - 1, "", "standby");
+	set_paused(true);
+	EXPECT(100000, "", "standby");
+	set_paused(false);
+	EXPECT(0, "", "stopped");
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -200,6 +220,7 @@ int main(void)
 		TEST(a_restart_happens_once_in_place_and_moves_only_if_it_fails),
 		TEST(a_restart_keeps_the_fence_and_starts_nothing_after_the_lease_is_lost),
 		TEST(a_new_check_on_the_holder_fails_only_after_the_new_fall),
+		TEST(pending_timings_end_a_supervisor_only_when_its_successor_is_stable),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
