@@ -70,6 +70,7 @@ void node_publish_metadata(struct node *n)
 		.drained_sec = wall_is_zero(n->drain.since) ? 0 : n->drain.since.sec};
 	char name[NODE_NAME_SIZE] = "";
 	struct store_figures disk;
+	bool is_renamed;
 
 	store_figures(n->store, &disk);
 	meta.slow_sync_ms = disk.slow_sync_ms;
@@ -77,10 +78,13 @@ void node_publish_metadata(struct node *n)
 		(void)text_copy(name, sizeof(name), bytes_str(n->config->node.name)); /* both have the same size */
 	else
 		make_default_name(n, name);
+	is_renamed = n->name[0] && strcmp(n->name, name) != 0;
 	memcpy(n->name, name, sizeof(n->name));
 	meta.name = bytes_str(n->name);
 	for (; meta.tag_count < tags->count; meta.tag_count++)
 		meta.tags[meta.tag_count] = (struct metadata_tag){bytes_str(tags->at[meta.tag_count].key),
 			bytes_str(tags->at[meta.tag_count].value)};
 	drive_describe(n->drive, &meta);
+	if (is_renamed && n->invites)
+		invite_drive_note_rename(n->invites);
 }

@@ -269,17 +269,30 @@ void invite_drive_poll_own(struct invite_drive *d, struct invite_own *ret)
 	buf_deinit(&text);
 }
 
-static void present_own(struct invite_drive *d, const struct identify_news *news)
+static void present_own(struct invite_drive *d, const struct peer_id *to, uint64_t conn)
 {
 	struct buf text = BUF_WITH_MAX(GUEST_BYTES);
 	struct metadata own;
 
+	if (core_conn_class(d->o.core, conn) == CORE_CONTACT)
+		return; /* a node without a cluster does not ask to join that of its contact */
 	read_own(d, &text);
 	if (!text.len && core_metadata(d->o.core, swarm_self(d->o.swarm), &own) && own.name.len)
 		(void)invite_name_print(&text, own.name); /* far below the limit */
 	if (text.len)
-		send_request(d, news->peer, news->conn, buf_bytes(&text), d->own.id);
+		send_request(d, to, conn, buf_bytes(&text), d->own.id);
 	buf_deinit(&text);
+}
+
+void invite_drive_note_rename(struct invite_drive *d)
+{
+	struct swarm_conn c;
+
+	if (is_member(d))
+		return;
+	for (uint64_t id = swarm_next(d->o.swarm, 0); id; id = swarm_next(d->o.swarm, id))
+		if (supports_invites(d, id) && swarm_get(d->o.swarm, id, &c) && c.is_up)
+			present_own(d, &c.peer, id);
 }
 
 /* Deletes the invitation after this node has become a member. */
@@ -298,10 +311,8 @@ void invite_drive_note_identify(struct invite_drive *d, const struct identify_ne
 	invite_drive_review_requests(d);
 	if (news->err || news->is_push || !supports_invites(d, news->conn))
 		return;
-	if (core_conn_class(d->o.core, news->conn) == CORE_CONTACT)
-		return; /* a node without a cluster does not ask to join that of its contact */
 	if (!is_member(d))
-		present_own(d, news);
+		present_own(d, news->peer, news->conn);
 	else if (core_conn_class(d->o.core, news->conn) == CORE_MEMBER)
 		send_all(d, news->peer, news->conn);
 }
@@ -319,6 +330,9 @@ static enum invites_verdict handle_guest(
 		return v;
 	if (l.count == 1)
 		v = invites_add_request(d->table, &l.at[0], guest, core_snapshot(d->o.core), wall(d));
+	/* The invitation keeps the name of the first request, but the guest may have been renamed since. */
+	if (v == INVITES_TAKEN && l.at[0].request_count == 1 && l.at[0].requests[0].name[0])
+		core_join_request_set_name(d->o.core, conn, bytes_str(l.at[0].requests[0].name), wall(d));
 	if (l.count == 0 && invite_name_parse(json, name) == 0) {
 		core_join_request_set_name(d->o.core, conn, bytes_str(name), wall(d));
 		v = INVITES_TAKEN;

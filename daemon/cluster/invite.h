@@ -42,6 +42,8 @@ void invite_drive_free(struct invite_drive *d);
 void invite_drive_notify(struct invite_drive *d, const struct core_decision *x);
 /* Reports the result of identify. */
 void invite_drive_note_identify(struct invite_drive *d, const struct identify_news *news);
+/* Repeats this node's join request, if it has one, because an admin approves the request by the name in it. */
+void invite_drive_note_rename(struct invite_drive *d);
 /* Sends changed join requests to the members soon. Call it when a connection has closed. */
 void invite_drive_review_requests(struct invite_drive *d);
 

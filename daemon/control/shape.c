@@ -262,7 +262,7 @@ json_t *shape_join_request(const struct control_node *n, const struct join_reque
 	char id[INVITE_ID_SIZE];
 
 	return json_pack("{s:o, s:o, s:o, s:o, s:o, s:I, s:o, s:o}", "peer_id", shape_peer(&k->peer), "name",
-		shape_text(name && *name ? name : k->name), "address", shape_addr(&k->from), "first_seen_at", shape_time(k->first_seen),
+		shape_text(*k->name ? k->name : name), "address", shape_addr(&k->from), "first_seen_at", shape_time(k->first_seen),
 		"last_seen_at", shape_time(k->last_seen), "tries", (json_int_t)k->tries, "invitation",
 		by ? json_string(invite_id(&by->key, id)) : json_null(), "tags", shape_text(by ? by->tags : NULL));
 }

@@ -25,6 +25,11 @@ def ask_to_join(c: Cluster, name: str, **where: str) -> Node:
     return node
 
 
+def rename(c: Cluster, node: Node, name: str) -> None:
+    node.ctl("config", "set", "node.name", name)
+    wait_until(f"the request has the new name {name}", lambda: requests(c[0]).get(node.peer_id) == name)
+
+
 def approve(c: Cluster, *words: str) -> Answer:
     return c[0].ctl("member", "approve", *words, "--admin-key", c.admin_key, "--yes", check=False)
 
@@ -89,6 +94,7 @@ class Requests(unittest.TestCase):
         node.join(made["join"])
         node.start()
         wait_until("the invitation is used", lambda: c[0].json("invite", "list")["invites"][0]["pending"])
+        rename(c, node, "web2")
         c[0].ctl("member", "reject", node.peer_id)
         self.assertEqual(approve(c, "--invite", made["invite"]["id"]).code, 75)
 
@@ -141,7 +147,8 @@ class Replacement(unittest.TestCase):
             self.assertIn("no new server has asked", approve(c, "web3").err)
 
             c.join_string = holder.json("node", "join-string")["join"]
-            new = ask_to_join(c, "web3")
+            new = ask_to_join(c, "spare")
+            rename(c, new, "web3")
             advice = said(REPLACE, approve(c, "web3"))
             self.assertIn(advice, first.ctl("member", "pending").out)
             self.assertIn("Members 3 -> 3, quorum 2 -> 2", desk.follow(advice)[0].err)
