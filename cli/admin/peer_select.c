@@ -11,10 +11,12 @@
 #include "proto/base/buf.h"
 #include "proto/base/mem.h"
 #include "proto/multi/peer_id.h"
+#include "proto/p2pos/metadata.h"
 #include "proto/p2pos/short_id.h"
 
 #define CANDIDATES_MAX 8      /* listed in the error for an ambiguous argument */
-#define ID_START "12D3" /* of every Ed25519 peer ID */
+#define ID_START      "12D3" /* of every Ed25519 peer ID */
+#define LIST_REQUESTS "list the join requests: p2posctl member pending"
 
 static int by_text(const void *a, const void *b)
 {
@@ -144,6 +146,20 @@ const char *peer_select_advise_replacement(const json_t *members, const char *na
 	return NULL;
 }
 
+/* The daemon takes such a word for a mistyped peer ID, which does not help someone who meant a name. */
+static bool is_unknown_name(const json_t *members, const char *arg)
+{
+	json_t *found = json_array();
+	struct peer_id peer;
+	bool is_unknown;
+
+	(void)find_named(members, arg, found);
+	is_unknown = !json_array_size(found) && metadata_name_is_valid(bytes_str(arg)) &&
+		     peer_id_parse(bytes_str(arg), &peer) != 0;
+	json_decref(found);
+	return is_unknown;
+}
+
 static int resolve_request(struct cli *c, const char *arg, const json_t *requests, const json_t *members, json_t *to)
 {
 	char text[PEER_SELECT_HINT_SIZE];
@@ -169,6 +185,8 @@ static int resolve_request(struct cli *c, const char *arg, const json_t *request
 		return refuse_ambiguous(c, arg, found, advice);
 	if (advice && !json_array_size(found))
 		out_note(c, "%s is a member, and no new server has asked to join under that name yet; %s", arg, advice);
+	else if (members && !json_array_size(found) && is_unknown_name(members, arg))
+		out_note(c, "no server has asked to join as %s; %s", arg, LIST_REQUESTS);
 	json_array_append_new(to, json_array_size(found) ? json_incref(json_array_get(found, 0)) : json_string(arg));
 	json_decref(found);
 	return 0;
@@ -210,12 +228,12 @@ static int find_successor(struct cli *c, const char *arg, json_t *to)
 		return code;
 	id = json_string_value(json_array_get(to, 0));
 	if (!id || peer_id_parse(bytes_str(id), &peer))
-		return out_fail_error(c, RPC_ERR_NOT_FOUND, "list the join requests: p2posctl member pending", NULL,
+		return out_fail_error(c, RPC_ERR_NOT_FOUND, LIST_REQUESTS, NULL,
 			"no server has asked to join as %s", arg);
 	if (rpc_try(c, "member.get", json_pack("{s:s}", "peer", id), 0, &member, reason))
 		return 0;
 	json_decref(member);
-	return out_fail(c, CLI_FAILED, "list the join requests: p2posctl member pending", "%s is already a member", id);
+	return out_fail(c, CLI_FAILED, LIST_REQUESTS, "%s is already a member", id);
 }
 
 int peer_select_replacement(struct cli *c, json_t **ret_removed, json_t **ret_added)
@@ -231,7 +249,7 @@ int peer_select_replacement(struct cli *c, json_t **ret_removed, json_t **ret_ad
 	name = out_name(old, "peer_id");
 	added = json_array();
 	if (c->argc == 1 && (!name || strcmp(out_text(old, "state"), "offline") != 0))
-		code = out_fail(c, CLI_FAILED, "list the join requests: p2posctl member pending",
+		code = out_fail(c, CLI_FAILED, LIST_REQUESTS,
 			"%s %s; to replace it, give the new server's peer ID as the second argument", c->argv[0],
 			name ? "is online" : "has no known name");
 	else
