@@ -15,6 +15,7 @@
 #include "cli/ui/out.h"
 #include "config/file.h"
 #include "proto/base/err.h"
+#include "proto/base/jsontext.h"
 #include "proto/base/mem.h"
 #include "proto/base/plain.h"
 #include "proto/base/text.h"
@@ -90,8 +91,10 @@ const char *secret_json_flaw(struct bytes text, char *to)
 	json_t *doc = json_loadb((const char *)text.at, text.len, JSON_REJECT_DUPLICATES | JSON_DECODE_ANY, &why);
 
 	to[0] = '\0';
-	if (!doc)
+	if (!doc) {
+		jsontext_explain_error(text, &why);
 		(void)snprintf(to, JSON_FLAW_SIZE, ": line %d, column %d: %s", why.line, why.column, why.text);
+	}
 	json_decref(doc);
 	return to;
 }

@@ -267,6 +267,9 @@ class Errors(WithNode):
                      ["rpc", "call", "node.id", "{"], ["rpc", "call", "no.method"], ["--nonsense"]):
             self.fails(64, *args)
         self.fails(64, "rpc", "call", "node.id", '{"surplus":1}', reason="invalid_params")
+        self.assertIn("a trailing comma", self.node.ctl("rpc", "call", "node.id", '{"a":1,}', check=False).err)
+        self.assertIn("line 2, column 1: JSON does not allow a comment",
+                      self.node.ctl("member", "verify", "-", stdin="{\n// note\n}", check=False).err)
 
     def test_a_rejected_parameter_is_reported_as_the_option_that_was_typed(self):
         for args, message in ((["invite", "--ttl", "31d"], "--ttl must be between 1s and 30d"),

@@ -9,6 +9,7 @@
 #include "cli/man.h"
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
+#include "proto/base/jsontext.h"
 #include "proto/rpc/jsonrpc.h"
 
 #define PARAMS_BYTES_MAX (2 * 1024 * 1024)
@@ -54,10 +55,12 @@ int cmd_rpc_call(struct cli *c)
 			code = buf_put_str(&text, c->argv[1]);
 		if (!code)
 			params = json_loadb((const char *)text.data, text.len, JSON_REJECT_DUPLICATES, &why);
-		buf_deinit(&text);
-		if (!code && !params)
+		if (!code && !params) {
+			jsontext_explain_error(buf_bytes(&text), &why);
 			code = out_fail(c, CLI_USAGE, "pass a JSON object, such as '{\"peer\":\"12D3KooW...\"}'",
 				"the parameters are not valid JSON: %s", why.text);
+		}
+		buf_deinit(&text);
 	}
 	if (!code)
 		code = rpc_call(c, c->argv[0], params, 30000, &r);
