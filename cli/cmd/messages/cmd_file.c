@@ -221,7 +221,10 @@ static int wait_for_recipients(struct transfer *s)
 		(void)finish_offline_recipients(s, false);
 	json_array_foreach(json_object_get(s->result, "messages"), i, m) {
 		if (is_outstanding(m))
-			finish_recipient(s, m, "delivered", "transfer incomplete; it continues in the background");
+			finish_recipient(s, m, "delivered",
+				out_number(m, "bytes") > 0
+					? "transfer incomplete; it continues in the background"
+					: "offered, but not downloaded yet; the recipient may have to accept it");
 		all_ok &= strcmp(out_text(m, "state"), "read") == 0 || strcmp(out_text(m, "state"), "pending") == 0;
 	}
 	return all_ok ? CLI_OK : CLI_FAILED;
