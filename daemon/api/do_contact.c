@@ -216,7 +216,8 @@ static struct answer *parse_address(
 			"%.200s is not a node address such as /ip4/192.0.2.7/tcp/4100/p2p/ID or "
 			"ID@/ip4/192.0.2.7/tcp/4100, nor a peer ID", typed);
 	if (peer_id_eq(ret, &self))
-		return call_refuse_param(c, param, "refers to this node");
+		return call_fail_with(c, RPC_ERR_PARAMS, json_pack("{s:s}", "param", param),
+			"run this command on the other person's node", "a node cannot be its own contact");
 	if (core_is_member(call_node(c)->core, ret))
 		return call_refuse_param(c, param, "belongs to a member, which does not need to be a contact");
 	(void)maddr_text(&addr, text);

@@ -14,6 +14,7 @@ SEND = ("Send it over a private channel. The other person runs, with their own n
         "  p2posctl contact accept --as NAME %s\n")
 DECIDE = "To accept one: p2posctl contact accept ID\nTo refuse one: p2posctl contact block ID\n"
 LIST = "list the requests: p2posctl contact requests"
+OTHER_NODE = "run this command on the other person's node"
 REVOKE = "revoke them: p2posctl contact invite --revoke"
 
 
@@ -51,12 +52,15 @@ class Invitations(unittest.TestCase):
     def setUp(self) -> None:
         self.homes = self.enterContext(Cluster())
 
-    @runs(SEND)
+    @runs(SEND, OTHER_NODE)
     def test_an_invitation_carries_the_relay_and_both_names(self) -> None:
         relay = start_home(self.homes, relay={"clients": 8})
         a, b, unknown = (start_home(self.homes) for _ in range(3))
         printed = a.ctl("contact", "invite", "--as", "Алиса", "--relay", relay.addr)
+        mistake = a.ctl("contact", "accept", printed.out.partition("NAME ")[2].split()[0], check=False)
+        self.assertEqual(mistake.code, 64)
         Desk(b).follow(said(SEND, printed), words={"NAME": "小明"})
+        heeded(said(OTHER_NODE, mistake))
         self.assertEqual((names(a), names(b)), ({b.peer_id: "小明"}, {a.peer_id: "Алиса"}))
         self.assertEqual(b.config["relay"]["via"], [relay.addr])
         b.ctl("msg", "send", "Алиса", "hello", "--wait", "delivered")
