@@ -89,10 +89,14 @@ static bool contains_text(struct bytes in, const char *text, size_t len)
 	return has_candidate(&f, tail) && matches_at_any(tail, STRIDE, text, len);
 }
 
-/* The state of a search for a text that is not ASCII. */
+/* The German "ß" folds to "ss". It is the only letter in common use that is not ASCII and matches an ASCII text. */
+#define SHARP_S "\xc3\x9f"
+
+/* The state of a search for a text that is not ASCII, or that contains "ss". */
 struct folding {
 	struct buf text, body; /* folded; `text` is empty in any other search */
 	size_t bytes;          /* of the bodies that were folded */
+	bool is_ascii;         /* the text is, so only a body with SHARP_S needs folding */
 };
 
 static bool folded_body_contains(struct folding *f, struct bytes raw, const char *text)
@@ -116,7 +120,7 @@ static bool body_contains(struct folding *f, struct bytes raw, const char *text)
 	size_t len = strlen(text);
 	struct message m;
 
-	if (f->text.len)
+	if (f->text.len && (!f->is_ascii || contains_text(raw, SHARP_S, strlen(SHARP_S))))
 		return folded_body_contains(f, raw, text);
 	return len == 0 ||
 	       (contains_text(raw, text, len) && message_parse(raw, &m) == 0 && contains_text(m.body, text, len));
@@ -246,7 +250,8 @@ int msgdb_search(struct msgdb_conn *db, struct msgdb_job *j)
 	int rc = prepare_search(db, &j->query, &s);
 
 	j->rows = xcalloc(j->query.limit, sizeof(*j->rows));
-	if (j->query.text && !text_is_ascii(bytes_str(j->query.text)))
+	s.folding.is_ascii = j->query.text && text_is_ascii(bytes_str(j->query.text));
+	if (j->query.text && (!s.folding.is_ascii || strcasestr(j->query.text, "ss")))
 		(void)unicode_fold(&s.folding.text, bytes_str(j->query.text));
 	if (rc == SQLITE_OK)
 		rc = scan_rows(&s, j);

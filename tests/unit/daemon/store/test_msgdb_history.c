@@ -80,6 +80,8 @@ static void search_ignores_case_in_every_script(void **state)
 	assert_int_equal(answer.count, 1);
 	ask((struct msgdb_query){.what = MSGDB_FIND_HISTORY, .text = "straße"});
 	assert_int_equal(answer.count, 2);
+	ask((struct msgdb_query){.what = MSGDB_FIND_HISTORY, .text = "Strasse"});
+	assert_int_equal(answer.count, 2);
 }
 
 static void conversations_exclude_messages_with_a_topic(void **state)
