@@ -20,4 +20,9 @@ refuse() {
 script=$(mktemp)
 trap 'rm -f "$script"' EXIT
 cat >"$script"
+# The shell would take these bytes as part of a word, and go on as root after `cd` or an assignment has gone wrong.
+case $(head -n 1 "$script") in
+  *"$(printf '\r')") refuse "the script has Windows line endings (CRLF); save it with LF" ;;
+  "$(printf '\357\273\277')"*) refuse "the script starts with a byte-order mark; save it without one" ;;
+esac
 /bin/sh "$script" </dev/null

@@ -243,6 +243,10 @@ class Shell(unittest.TestCase):
                                  ({"P2POS_MSG_EXPIRES_AT": "2020-01-01T00:00:00.000Z"}, (126, ""))):
             answer = run([ROOT / "packaging/shell-handler.sh"], stdin="echo ran", env=valid | change, check=False)
             self.assertEqual((answer.code, answer.out), expected, change)
+        for script, expected in (("cd /srv\r\necho ran\r\n", (126, "")), ("\ufeffcd /srv\necho ran\n", (126, "")),
+                                 ("echo ran\n: '\r\n'\n", (0, "ran\n")), ("", (0, ""))):
+            answer = run([ROOT / "packaging/shell-handler.sh"], stdin=script, env=valid, check=False)
+            self.assertEqual((answer.code, answer.out), expected, script)
 
 
 class Moving(unittest.TestCase):
