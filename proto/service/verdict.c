@@ -347,7 +347,7 @@ void verdict_advise(const json_t *service, json_t *advice)
 		else if (has_text(x, "state", "failing") || has_text(x, "state", "stuck") ||
 			 has_text(x, "state", "backoff") || has_text(x, "state", "not_ready"))
 			json_array_append_new(advice,
-				json_sprintf("on %s, find out why %s cannot run there: journalctl -u p2pos-service@%s -n 30",
+				json_sprintf("on %s, find out what is wrong with %s: journalctl -u p2pos-service@%s -n 30",
 					server, name, name));
 	}
 }

@@ -14,7 +14,7 @@ from test_text import on_terminal
 OLDER = os.environ.get("P2POS_OLDER")
 MORE = "and %zu more; to list all: p2posctl member list\n"
 START = "on %s, start the supervisor of %s: systemctl start p2pos-service@%s"
-READ_LOG = "on %s, find out why %s cannot run there: journalctl -u p2pos-service@%s -n 30"
+READ_LOG = "on %s, find out what is wrong with %s: journalctl -u p2pos-service@%s -n 30"
 UNDRAIN = "on %s, when its maintenance is over: p2posctl node undrain"
 ENABLE = "start it now and at every boot: systemctl enable --now %s"
 UNIT_LOG = "find out why it does not run: journalctl -u %s -n 30"
@@ -176,7 +176,7 @@ class Services(unittest.TestCase):
             second.ctl("node", "drain")
             wait_service(c, "db", level="warning")
             remedies = witness.json("explain")["remedies"]
-            self.assertNotIn("cannot run there", str(remedies))
+            self.assertNotIn("what is wrong with", str(remedies))
             Desk(second).follow(remedies[-1])
             wait_service(c, "db", level="ok")
             self.assertRegex(show(witness, "status"), r"\AHealthy: service db is running.\n.* tolerates 1 more failure.\n(.+\n)*\n"
