@@ -10,6 +10,8 @@ fails, but for the whole run:
 - every fsync of p2posd takes 200 ms longer;
 - every server drops 5 % of the frames that it receives, including ARP;
 - every server flushes and reloads a firewall with 60,000 networks once a minute.
+
+With --services, the servers have further services with one address each and no check. The client watches only the first.
 """
 import argparse
 import concurrent.futures
@@ -64,13 +66,13 @@ table inet firewall {{
     chain input {{ type filter hook input priority 0; ip saddr @blocked drop; }}
 }}
 """
-KEEPALIVED = f"""vrrp_instance web {{
+KEEPALIVED = """vrrp_instance web{number} {{
     interface eth0
-    virtual_router_id 7
-    priority PRIORITY
+    virtual_router_id {number}
+    priority {priority}
     advert_int 1
     virtual_ipaddress {{
-        {VIP}/16
+        {address}/16
     }}
 }}
 """
@@ -86,7 +88,7 @@ def install(tmp: pathlib.Path) -> pathlib.Path:
     return tmp / "usr/local"
 
 
-def start_p2pos(servers: list[Container]) -> None:
+def start_p2pos(servers: list[Container], addresses: list[str]) -> None:
     first, *others = servers
     for server in servers:
         server.write("etc/systemd/system/p2posd.service.d/disk.conf",
@@ -100,17 +102,22 @@ def start_p2pos(servers: list[Container]) -> None:
     for server in servers:
         server.wait("p2posctl health && p2posctl status --field lease_status.phase | grep -x agreed")
     for server in servers:
-        server.do(f"p2posctl service add web --address {VIP}/16 --check tcp://127.0.0.1:{PORT}")
-    first.wait(f"p2posctl service show web --field standbys | grep -x {len(others)}")
+        for number, address in enumerate(addresses, 1):
+            check = f"--check tcp://127.0.0.1:{PORT}" if address == VIP else ""
+            server.do(f"p2posctl service add web{number} --address {address}/16 {check}")
+    for number in range(1, len(addresses) + 1):
+        first.wait(f"p2posctl service show web{number} --field standbys | grep -x {len(others)}")
 
 
-def start_keepalived(servers: list[Container]) -> None:
+def start_keepalived(servers: list[Container], addresses: list[str]) -> None:
     for i, server in enumerate(servers):
-        server.write("etc/keepalived/keepalived.conf", KEEPALIVED.replace("PRIORITY", str(150 - 25 * i)))
+        server.write("etc/keepalived/keepalived.conf", "".join(
+            KEEPALIVED.format(number=number, priority=150 - 25 * i, address=address)
+            for number, address in enumerate(addresses, 1)))
         server.do("systemctl start keepalived")
 
 
-def observe(name: str, installed: pathlib.Path, seconds: float, barrier: threading.Barrier) -> list[object]:
+def observe(name: str, installed: pathlib.Path, args: argparse.Namespace, barrier: threading.Barrier) -> list[object]:
     with contextlib.ExitStack() as stack:
         stack.callback(barrier.abort)  # after a failure, the others must not wait for this one
         net = stack.enter_context(Net(SERVERS + 2))
@@ -126,11 +133,12 @@ def observe(name: str, installed: pathlib.Path, seconds: float, barrier: threadi
         client = Client(*net.names[SERVERS:])
         stack.callback(client.stop)
         os.setpriority(os.PRIO_PROCESS, 0, 0)
-        (start_p2pos if name == "p2pos" else start_keepalived)(servers)
+        addresses = [VIP, *(f"10.77.128.{i}" for i in range(1, args.services))]
+        (start_p2pos if name == "p2pos" else start_keepalived)(servers, addresses)
         wait_until("the client gets replies", lambda: client.replies)
 
         barrier.wait(SETUP_S)
-        first, client.two_owners_s, end = len(client.replies) - 1, 0, time.monotonic() + seconds
+        first, client.two_owners_s, end = len(client.replies) - 1, 0, time.monotonic() + args.seconds
         reloads = 0
         while (began := time.monotonic()) < end:
             for server in servers:
@@ -163,6 +171,7 @@ def main() -> None:
     cores = len(os.sched_getaffinity(0))
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--seconds", type=float, default=3600)
+    parser.add_argument("--services", type=int, default=1)
     parser.add_argument("--spinners", type=int, default=10 * cores, help="busy loops; the default is 10 per core")
     parser.add_argument("--memory-percent", type=float, default=95, help="of the available memory; the default is 95")
     args = parser.parse_args()
@@ -172,7 +181,7 @@ def main() -> None:
         installed = install(tmp)
         barrier = stack.enter_context(multiprocessing.Manager()).Barrier(len(names) + 1)
         pool = stack.enter_context(concurrent.futures.ProcessPoolExecutor(len(names)))
-        rows = [pool.submit(observe, name, installed, args.seconds, barrier) for name in names]
+        rows = [pool.submit(observe, name, installed, args, barrier) for name in names]
         try:
             barrier.wait(SETUP_S)
         except threading.BrokenBarrierError:
