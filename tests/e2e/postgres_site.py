@@ -183,6 +183,11 @@ class Copy(sites.Server):
     def run_program(self, program: str, *args: object) -> None:
         run([*AS_POSTGRES, f"{BIN}/{program}", *args], netns=self.node.netns, env={"PGPASSWORD": PASSWORD})
 
+    def remove_runtime_files(self) -> None:
+        """As a reboot does."""
+        for path in pathlib.Path("/run").glob(f"p2pos-postgres-*/{self.name}-*"):
+            path.unlink()
+
     def start_postgres(self) -> None:
         (self.dir / "postgresql.conf").write_text(self.settings)
         self.run_program("pg_ctl", "start", "-s", "-D", self.dir, "-l", self.base / f"{self.node.name}.log")
@@ -225,6 +230,8 @@ class PostgresSite(sites.Site):
     def __init__(self, stack: contextlib.ExitStack, cluster: Cluster, settings: str = "", net: Net | None = None) -> None:
         super().__init__(net)
         self.cluster = cluster
+        self.copies: list[Copy] = []
+        stack.callback(self.remove_runtime_files)  # after the last process has ended
         self.base = make_directory(stack)
         self.copies = [Copy(self, slot, settings) for slot in range(len(cluster.nodes))]
         stack.enter_context(self)
@@ -242,6 +249,10 @@ class PostgresSite(sites.Site):
         for copy in self.copies[1:]:
             copy.clone(first)
             copy.start_postgres()
+
+    def remove_runtime_files(self) -> None:
+        for copy in self.copies:
+            copy.remove_runtime_files()
 
     def add_server_logs(self) -> None:
         self.logs.update(self.base.glob("*.log"), self.base.glob("*.p2pos/*.log"))

@@ -12,7 +12,8 @@ import unittest
 
 from advice import Test, heeded, runs
 from p2pos import P2POSCTL, PATIENCE, Cluster, Failed, build_fault_library, ctl, run, wait_until
-from postgres_site import BIN, REWIND_GRANT, Copy, Writer, count_overlaps, list_processes_in, make_directory, make_template
+from postgres_site import AS_POSTGRES, BIN, REWIND_GRANT, Copy, Writer, count_overlaps, list_processes_in
+from postgres_site import make_directory, make_template
 from postgres_site import PostgresSite as Site
 from sites import list_tree, send_signal
 
@@ -238,6 +239,23 @@ class Postgres(unittest.TestCase):
         c.start_postgres()
         others = "select application_name from pg_stat_replication where state = 'streaming' and sync_state = 'async'"
         wait_until("the restored backup streams", lambda: a.query(others) == ["p2pos-backup"], pause=0.1)
+
+        # A snapshot of the standby's disk, started on a machine with another /run.
+        c.run_program("pg_ctl", "stop", "-s", "-D", c.dir)
+        wait_until("the backup has disconnected", lambda: not a.query(others), pause=0.1)
+        shutil.rmtree(c.dir)
+        b.stop_service(signal.SIGTERM)
+        b.run_program("pg_ctl", "stop", "-s", "-D", b.dir)
+        run(["cp", "-a", b.dir, c.dir])
+        (c.dir / "postgresql.conf").write_text(c.settings)
+        run(["unshare", "-m", "sh", "-c", 'mount -t tmpfs none /run && exec "$@"', "-", *AS_POSTGRES, f"{BIN}/pg_ctl",
+             "start", "-s", "-D", c.dir, "-l", c.base / "snapshot.log"], netns=c.node.netns)
+        self.assertIn("application_name=p2pos-backup", c.query("show primary_conninfo")[0])
+        c.run_program("pg_ctl", "stop", "-s", "-D", c.dir)
+        b.remove_runtime_files()
+        b.start_service(*OPTIONS, "--synchronous")
+        a.query("insert into log values (1)")
+
         c.start_service(*OPTIONS, "--synchronous", "--no-sync")
         wait_until("it streams as a candidate", lambda: a.query(others) == [f"{c.name}_async"], pause=0.1)
         self.site.wait_state(c, "standby")

@@ -272,7 +272,7 @@ static bool write_upstream(struct pg_node *n, const char *host, uint32_t port, c
 	if (ok && (!make_conninfo(n, &own, buf_cstr(&s->output), host, port) ||
 			  pg_conninfo_redirect(&copied, NULL, buf_cstr(&s->output), host, port, BACKUP_NAME)))
 		ok = pg_fail(s, "primary_conninfo is not a list of keyword=value pairs");
-	ok = ok && pg_write_upstream(s, buf_cstr(&own), slot, buf_cstr(&copied));
+	ok = ok && pg_write_upstream(s, n->copy.name.text, buf_cstr(&own), slot, buf_cstr(&copied));
 	buf_deinit(&own);
 	buf_deinit(&copied);
 	return ok;

@@ -120,9 +120,11 @@ bool pg_read_reloadable(struct pg_server *s, const char *name);
 bool pg_can_reload(struct pg_server *s);
 /* Sets it in postgresql.auto.conf, or removes it if `value` is NULL. After a change, a running server reloads. */
 bool pg_write_setting(struct pg_server *s, const char *name, const char *value);
-/* Sets primary_conninfo to `own` and primary_slot_name to `slot`. A backup of this copy gets `copied` and no slot. */
-bool pg_write_upstream(struct pg_server *s, const char *own, const char *slot, const char *copied);
-/* False after ALTER SYSTEM has undone that separation. */
+/* Sets primary_conninfo to `own` and primary_slot_name to `slot`, for the node `name`. A base backup of this copy gets
+ * `copied` and no slot. So does a file copy on another machine, and this copy itself after a reboot. If this process
+ * cannot write to /run, that holds only for a file copy without DATADIR.p2pos. */
+bool pg_write_upstream(struct pg_server *s, const char *name, const char *own, const char *slot, const char *copied);
+/* False after ALTER SYSTEM has undone that separation, and after an upgrade from a version without it. */
 bool pg_hides_upstream(struct pg_server *s);
 /* Call it before standby.signal is removed. A server then starts only with hba_file on its command line. */
 bool pg_block_start(struct pg_server *s);

@@ -2,17 +2,21 @@
 /* settings.c: what the service changes in the configuration of a copy.
  *
  * It edits postgresql.auto.conf. ALTER SYSTEM would need a running server, and would put a password into its log. */
+#include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "cli/supervisor/postgres/server.h"
 
 #define AUTO_CONF "postgresql.auto.conf"
-/* Backups leave out files with this prefix. A restored copy with a standby's name would acknowledge commits. */
+/* A copy with a standby's name would acknowledge commits. So AUTO_CONF includes OWN_CONF, which base backups leave out
+ * for its prefix. That includes the file with the name, which is in RUNTIME_DIR and therefore in no disk snapshot. */
+#define RUNTIME_DIR  "/run/p2pos-postgres-%u"
 #define OWN_CONF     "global/pgsql_tmp.p2pos-standby"
 #define INCLUDE_LINE "include_if_exists = '" OWN_CONF "'"
 /* PostgreSQL exits with an error that quotes the path. */
@@ -59,24 +63,24 @@ static bool begins_with_any(const char *line, const char *const *names)
 
 /* Replaces the lines that begin with one of `names` by `lines`. Sets `has_changed` if they differed. */
 static bool replace_lines(
-	struct pg_server *s, const char *file, const char *const *names, const char *lines, bool *has_changed)
+	struct pg_server *s, struct pg_path path, const char *const *names, const char *lines, bool *has_changed)
 {
+	char *file = strrchr(path.text, '/');
 	struct buf before = BUF_SECRET(0), kept = BUF_SECRET(0), replaced = BUF_SECRET(0);
 	int lock = open(pg_path_in(s->datadir, "PG_VERSION").text, O_RDWR | O_CLOEXEC); /* against other actions */
-	bool ok = ((lock >= 0 && flock(lock, LOCK_EX) == 0) || pg_fail(s, "cannot lock %s/PG_VERSION", s->datadir)) &&
-		  (!pg_has_file(s->datadir, file) || pg_read_file(s, s->datadir, file, &before));
-	char *rest = (char *)buf_cstr(&before), *line;
+	char *rest, *line;
+	bool ok;
 
+	*file++ = '\0';
+	ok = ((lock >= 0 && flock(lock, LOCK_EX) == 0) || pg_fail(s, "cannot lock %s/PG_VERSION", s->datadir)) &&
+	     (!pg_has_file(path.text, file) || pg_read_file(s, path.text, file, &before));
+	rest = (char *)buf_cstr(&before);
 	while (before.len && (line = strsep(&rest, "\n")))
 		if (line[0])
 			(void)buf_printf(begins_with_any(line, names) ? &replaced : &kept, "%s\n", line);
 	if (ok && strcmp(buf_cstr(&replaced), lines) != 0) {
-		struct pg_path dir = pg_path_in(s->datadir, file);
-		char *slash = strrchr(dir.text, '/');
-
-		*slash = '\0';
 		(void)buf_put_str(&kept, lines);
-		ok = pg_write_file(s, dir.text, slash + 1, buf_bytes(&kept));
+		ok = pg_write_file(s, path.text, file, buf_bytes(&kept));
 		*has_changed = true;
 	}
 	if (lock >= 0)
@@ -94,14 +98,48 @@ bool pg_write_setting(struct pg_server *s, const char *name, const char *value)
 
 	if (value)
 		put_setting(&line, name, value);
-	ok = replace_lines(s, AUTO_CONF, (const char *[]){name, NULL}, buf_cstr(&line), &has_changed);
+	ok = replace_lines(
+		s, pg_path_in(s->datadir, AUTO_CONF), (const char *[]){name, NULL}, buf_cstr(&line), &has_changed);
 	if (has_changed)
 		pg_reload(s);
 	buf_deinit(&line);
 	return ok;
 }
 
-bool pg_write_upstream(struct pg_server *s, const char *own, const char *slot, const char *copied)
+/* Only root can create it, so no other user can put settings at the included path after a reboot. */
+static struct pg_path create_runtime_dir(const struct pg_server *s)
+{
+	struct pg_path dir;
+
+	(void)snprintf(dir.text, sizeof(dir.text), RUNTIME_DIR, (unsigned)s->uid);
+	pg_act_as_owner(s, false);
+	if (s->is_root && (mkdir(dir.text, 0700) == 0 || errno == EEXIST))
+		(void)!lchown(dir.text, s->uid, s->gid);
+	pg_act_as_owner(s, true);
+	return dir;
+}
+
+/* Writes `lines` to a file in `dir`, and makes OWN_CONF include that. */
+static bool write_included(struct pg_server *s, const char *dir, const char *name, const char *lines, bool *has_changed)
+{
+	static const char *const names[] = {"primary_conninfo", "primary_slot_name", "include_if_exists", NULL};
+	struct buf include = BUF_INIT;
+	struct stat st;
+	char file[96];
+	bool ok;
+
+	if (stat(s->datadir, &st))
+		return pg_fail(s, "%s: %s", s->datadir, strerror(errno));
+	/* A node may have several databases. */
+	(void)snprintf(file, sizeof(file), "%s-%ju-%ju.upstream", name, (uintmax_t)st.st_dev, (uintmax_t)st.st_ino);
+	put_setting(&include, "include_if_exists", pg_path_in(dir, file).text);
+	ok = replace_lines(s, pg_path_in(dir, file), names, lines, has_changed) &&
+	     replace_lines(s, pg_path_in(s->datadir, OWN_CONF), names, buf_cstr(&include), has_changed);
+	buf_deinit(&include);
+	return ok;
+}
+
+bool pg_write_upstream(struct pg_server *s, const char *name, const char *own, const char *slot, const char *copied)
 {
 	static const char include[] = INCLUDE_LINE;
 	static const char *const names[] = {"primary_conninfo", "primary_slot_name", include, NULL};
@@ -112,8 +150,9 @@ bool pg_write_upstream(struct pg_server *s, const char *own, const char *slot, c
 	put_setting(&hidden, "primary_slot_name", slot);
 	put_setting(&visible, "primary_conninfo", copied);
 	(void)buf_put_str(&visible, INCLUDE_LINE "\n");
-	ok = replace_lines(s, OWN_CONF, names, buf_cstr(&hidden), &has_changed) &&
-	     replace_lines(s, AUTO_CONF, names, buf_cstr(&visible), &has_changed);
+	ok = (write_included(s, create_runtime_dir(s).text, name, buf_cstr(&hidden), &has_changed) ||
+		     write_included(s, s->statedir, name, buf_cstr(&hidden), &has_changed)) &&
+	     replace_lines(s, pg_path_in(s->datadir, AUTO_CONF), names, buf_cstr(&visible), &has_changed);
 	if (has_changed)
 		pg_reload(s);
 	buf_deinit(&hidden);
@@ -121,19 +160,26 @@ bool pg_write_upstream(struct pg_server *s, const char *own, const char *slot, c
 	return ok;
 }
 
+static bool has_text(struct pg_server *s, const char *file, const char *text)
+{
+	return pg_read_file(s, s->datadir, file, &s->output) && strstr(buf_cstr(&s->output), text);
+}
+
 bool pg_hides_upstream(struct pg_server *s)
 {
-	return pg_read_file(s, s->datadir, AUTO_CONF, &s->output) && strstr(buf_cstr(&s->output), INCLUDE_LINE);
+	return has_text(s, AUTO_CONF, INCLUDE_LINE) && !has_text(s, OWN_CONF, "application_name=");
 }
 
 bool pg_block_start(struct pg_server *s)
 {
-	return replace_lines(s, AUTO_CONF, (const char *[]){BLOCK_LINE, NULL}, BLOCK_LINE "\n", &(bool){false});
+	return replace_lines(s, pg_path_in(s->datadir, AUTO_CONF), (const char *[]){BLOCK_LINE, NULL}, BLOCK_LINE "\n",
+		&(bool){false});
 }
 
 bool pg_unblock_start(struct pg_server *s)
 {
-	return replace_lines(s, AUTO_CONF, (const char *[]){BLOCK_LINE, NULL}, "", &(bool){false});
+	return replace_lines(
+		s, pg_path_in(s->datadir, AUTO_CONF), (const char *[]){BLOCK_LINE, NULL}, "", &(bool){false});
 }
 
 bool pg_make_standby(struct pg_server *s)
