@@ -14,7 +14,9 @@
 #define TIMELINE_MAX  (INT32_MAX - 1)
 #define HEX_DIGITS    "0123456789ABCDEF"
 #define BLANKS        " \t\r\n\f\v"
-/* A recorded position can lie inside a WAL record that a crash left incomplete, and replay stops before that record. */
+/* A recorded position can lie inside a WAL record that a crash left incomplete, and replay stops before that record.
+ * PostgreSQL flushes and sends a part of a record only up to the end of a page, so that position is aligned. */
+#define PAGE_MIN_BYTES    1024
 #define TORN_RECORD_BYTES (UINT64_C(1) << 20)
 /* More than a checkpoint record and a page header. */
 #define CHECKPOINT_BYTES 256
@@ -169,7 +171,14 @@ __attribute__((format(printf, 2, 3))) static bool refuse(struct pg_reason *ret, 
 
 bool pg_is_recorded_primary(const struct pg_record *r, const struct pg_copy *c)
 {
-	return r && c->was_primary && is_same(&c->name, &r->primary);
+	return r && c->was_primary && (!c->is_replaced || r->is_stopped) && is_same(&c->name, &r->primary);
+}
+
+/* Rule 6. After a clean shutdown, the position alone shows whether a copy has every commit. */
+static bool may_lack_own_commits(const struct pg_record *r, const struct pg_copy *c)
+{
+	return !r->is_stopped && pg_set_has(&r->standbys, c->name.text) &&
+	       (c->is_replaced || (c->catch_up.timeline == r->timeline && c->position < c->catch_up.position));
 }
 
 bool pg_is_eligible(const struct pg_record *r, const struct pg_copy *c, uint64_t max_lag, struct pg_reason *ret_why)
@@ -186,12 +195,17 @@ bool pg_is_eligible(const struct pg_record *r, const struct pg_copy *c, uint64_t
 		return refuse(ret_why, "this copy is not a standby, and the service already has a recorded primary");
 	lag = r->position > c->position ? r->position - c->position : 0;
 	if (is_same(&c->name, &r->primary)) {
+		bool may_be_torn = !r->is_stopped && r->position % PAGE_MIN_BYTES == 0;
+
 		/* It must not even answer an election, in which its name would stand for every commit. */
-		if (!c->was_primary)
+		if (!pg_is_recorded_primary(r, c))
 			return refuse(ret_why, "this copy has replaced the last primary's, and may lack its commits");
 		/* The promotion was recorded, but did not happen. */
 		if (c->timeline == r->parent && r->position == r->fork && lag == 0)
 			return true;
+		/* It was rolled back to a snapshot, or is still replaying its WAL. */
+		if (c->timeline >= r->timeline && lag > 0 && !may_be_torn)
+			return refuse(ret_why, "this copy lacks %" PRIu64 " bytes that it wrote as the primary", lag);
 		/* The position at which it was adopted can lie inside a record too. */
 		if (c->timeline >= r->timeline && (c->position >= r->fork || r->parent == 0) && lag <= TORN_RECORD_BYTES)
 			return true;
@@ -200,6 +214,8 @@ bool pg_is_eligible(const struct pg_record *r, const struct pg_copy *c, uint64_t
 		return refuse(ret_why,
 			"this copy is on timeline %" PRIu32 ", and the last primary on timeline %" PRIu32, c->timeline,
 			r->timeline);
+	if (may_lack_own_commits(r, c))
+		return refuse(ret_why, "this copy has replaced a synchronous standby's, and may lack its commits");
 	if (pg_is_alone(r) && !r->is_stopped)
 		return refuse(ret_why, "the last primary committed without a standby, and this copy has not caught up");
 	if (lag > max_lag)
@@ -219,7 +235,7 @@ bool pg_is_eligible(const struct pg_record *r, const struct pg_copy *c, uint64_t
 bool pg_is_ready(const struct pg_record *r, const struct pg_copy *c, uint64_t max_lag, struct pg_reason *ret_why)
 {
 	return (r && !r->is_stopped && !c->is_writable && c->system == r->system && c->timeline == r->timeline &&
-		       !pg_is_alone(r) && pg_set_has(&r->standbys, c->name.text)) ||
+		       !pg_is_alone(r) && pg_set_has(&r->standbys, c->name.text) && !may_lack_own_commits(r, c)) ||
 	       pg_is_eligible(r, c, max_lag, ret_why);
 }
 

@@ -15,6 +15,8 @@
  *    leave the old primary too few standbys to acknowledge another.
  * 5. A primary that commits without a standby first records itself as the only standby. Rule 4 then allows no other
  *    copy to win, and rule 3 says when the primary may be forgotten again.
+ * 6. The record names nodes, but the commits are in their data directories. A directory that has replaced a recorded
+ *    one answers no election until it has all the WAL that the primary had written at some time after the replacement.
  *
  * Rules 3 and 4 are the read and write quorums of Patroni's quorum commit mode. Positions are WAL locations (LSNs). */
 #ifndef P2POS_SERVICE_PROTO_POSTGRES_H
@@ -73,6 +75,11 @@ int pg_record_decode(struct bytes text, struct pg_record *ret);
 
 /* ---- candidates ---- */
 
+struct pg_point {
+	uint32_t timeline;
+	uint64_t position;
+};
+
 /* One node's data directory. */
 struct pg_copy {
 	struct pg_name name;
@@ -82,6 +89,9 @@ struct pg_copy {
 	bool is_writable;  /* it would start as a primary; `timeline` and `position` are then unknown */
 	bool is_forced;    /* an operator accepts the loss of data */
 	bool was_primary;  /* this very directory has won an election on this node; false for a backup of it */
+	bool is_replaced;  /* it is new, restored or cloned, and `catch_up` is not known yet (rule 6) */
+	/* The directory that it has replaced acknowledged nothing beyond this. Zero: there is no such point. */
+	struct pg_point catch_up;
 };
 
 struct pg_reason {
@@ -92,7 +102,8 @@ struct pg_reason {
 
 /* In the following, `r` is NULL if nothing is recorded, and `ret_why` is written if the result is false. */
 
-/* Is it the directory that the recorded primary wrote to? The node's name alone does not prove that. */
+/* Is it the directory that the recorded primary wrote to? The node's name alone does not prove that. After a clean
+ * shutdown, a file copy counts too, and the caller must check that it has reached the recorded position. */
 bool pg_is_recorded_primary(const struct pg_record *r, const struct pg_copy *c);
 /* May it become the primary, provided that it wins the election? */
 bool pg_is_eligible(const struct pg_record *r, const struct pg_copy *c, uint64_t max_lag, struct pg_reason *ret_why);

@@ -192,6 +192,16 @@ class Copy(sites.Server):
         (self.dir / "postgresql.conf").write_text(self.settings)
         self.run_program("pg_ctl", "start", "-s", "-D", self.dir, "-l", self.base / f"{self.node.name}.log")
 
+    def stop_postgres(self) -> None:
+        if any(list_processes_in(self.dir)):
+            self.run_program("pg_ctl", "stop", "-s", "-D", self.dir)
+
+    def copy_files(self) -> None:
+        """Replaces the stopped data directory with a file copy of itself."""
+        old = self.dir.rename(self.base / "copied")
+        run(["cp", "-a", old, self.dir])
+        shutil.rmtree(old)
+
     def clone(self, source: "Copy") -> None:
         """Replaces the data directory with a base backup."""
         shutil.rmtree(self.dir, ignore_errors=True)

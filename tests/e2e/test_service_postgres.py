@@ -245,7 +245,7 @@ class Postgres(unittest.TestCase):
         wait_until("the backup has disconnected", lambda: not a.query(others), pause=0.1)
         shutil.rmtree(c.dir)
         b.stop_service(signal.SIGTERM)
-        b.run_program("pg_ctl", "stop", "-s", "-D", b.dir)
+        b.stop_postgres()
         run(["cp", "-a", b.dir, c.dir])
         (c.dir / "postgresql.conf").write_text(c.settings)
         run(["unshare", "-m", "sh", "-c", 'mount -t tmpfs none /run && exec "$@"', "-", *AS_POSTGRES, f"{BIN}/pg_ctl",
@@ -253,7 +253,9 @@ class Postgres(unittest.TestCase):
         self.assertIn("application_name=p2pos-backup", c.query("show primary_conninfo")[0])
         c.run_program("pg_ctl", "stop", "-s", "-D", c.dir)
         b.remove_runtime_files()
+        b.copy_files()  # the standby itself is restored, and is ready again once it has caught up
         b.start_service(*OPTIONS, "--synchronous")
+        self.site.wait_state(b, "standby")
         a.query("insert into log values (1)")
 
         c.start_service(*OPTIONS, "--synchronous", "--no-sync")
@@ -469,24 +471,69 @@ class Postgres(unittest.TestCase):
         self.site.wait_state(b, "not_ready", "accepted writes outside the service")
         self.assertRaises(Failed, b.query, "select 1")
 
+    def fail_after_commit(self, a: Copy, b: Copy, c: Copy) -> None:
+        """Only a and c have the row 1, the record does not show it, and only b still runs the service."""
+        self.stall(a, b)
+        with open(f"/proc/{a.find_postmaster()}/stat") as stat:  # its parent keeps the record
+            os.kill(int(stat.read().split()[3]), signal.SIGSTOP)
+        a.query("insert into log values (1)")
+        c.stop_service()
+        a.stop_service()
+        self.wait_down(a)
+
     @long_test
     @with_stack
     def test_a_rebuilt_primary_does_not_stand_for_the_commits_of_the_old_one(self):
         a, b, c = self.start_site(3, "--synchronous")
-        self.stall(a, b)
-        a.query("insert into log values (1)")
-        postmaster = (a.dir / "postmaster.pid").read_text().split()[0]
-        with open(f"/proc/{postmaster}/stat") as stat:  # keeps its parent from dropping c from the record
-            os.kill(int(stat.read().split()[3]), signal.SIGSTOP)
-        c.stop_service()
-        a.stop_service()
-        self.wait_down(a)
+        self.fail_after_commit(a, b, c)
+        a.copy_files()
+        a.start_service(*OPTIONS, "--synchronous")
+        self.site.wait_state(a, "not_ready", "has replaced the last primary's")
+        a.stop_service(signal.SIGTERM)
+        a.stop_postgres()
         a.clone(b)
         a.start_service(*OPTIONS, "--synchronous")
         self.site.wait_state(a, "not_ready", "has replaced the last primary's")
         c.start_service(*OPTIONS, "--synchronous")
         self.site.wait_settled(c, [a, b], is_synchronous=True)
         self.wait_rows(a, 1)
+
+    @long_test
+    @with_stack
+    def test_a_cloned_standby_does_not_answer_for_the_commits_of_the_old_one(self):
+        a, b, c = self.start_site(3, "--synchronous")
+        self.fail_after_commit(a, b, c)
+        c.stop_postgres()
+        c.clone(b)
+        c.start_service(*OPTIONS, "--synchronous")
+        self.site.wait_state(c, "not_ready", "has replaced a synchronous standby's")
+        wait_until("the promotion is refused", lambda: "1 of the 2 synchronous standbys answered" in b.log(), pause=0.1)
+        a.start_service(*OPTIONS, "--synchronous")
+        self.site.wait_settled(a, [b, c], is_synchronous=True)
+        self.wait_rows(c, 1)
+
+    @long_test
+    @with_stack
+    def test_data_directories_may_move_to_another_file_system(self):
+        a, b = self.start_site(2, "--synchronous")
+        for copy in (b, a):
+            copy.stop_service(signal.SIGTERM)
+            copy.stop_postgres()
+            copy.copy_files()
+        for copy in (a, b):
+            copy.start_service(*OPTIONS, "--synchronous")
+            self.site.wait_state(a, "running")
+        self.site.wait_settled(a, [b], is_synchronous=True)
+
+        b.stop_service(signal.SIGTERM)  # the only standby stays in the record
+        b.stop_postgres()
+        b.copy_files()
+        b.start_service(*OPTIONS, "--synchronous")
+        self.site.wait_state(b, "standby")
+        a.query("insert into log values (1)")
+        a.stop_service()
+        self.wait_promoted(b, 3)
+        self.assertEqual(b.query("table log"), ["1"])
 
     @long_test
     @with_stack

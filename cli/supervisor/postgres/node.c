@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "cli/rpc.h"
+#include "cli/supervisor/postgres/identity.h"
 #include "cli/supervisor/postgres/rebuild.h"
 #include "cli/ui/out.h"
 
@@ -17,7 +18,6 @@
 #define DETACH_MS       10000
 #define ADDRESS_LETTERS "0123456789abcdefghijklmnopqrstuvwxyzABCDEF.:%-_"
 #define BACKUP_NAME     "p2pos-backup" /* the application_name of a restored backup of a standby */
-#define PRIMARY_MARK "pgsql_tmp.p2pos-primary"
 
 /* ---- the cluster ---- */
 
@@ -144,16 +144,6 @@ static bool write_mark(struct pg_server *s, uint32_t timeline)
 	return pg_write_file(s, s->datadir, m.file, buf_bytes(&s->output));
 }
 
-bool pg_mark_primary(struct pg_node *n)
-{
-	struct pg_server *s = &n->server;
-
-	if (!n->copy.was_primary)
-		n->copy.was_primary = pg_write_file(
-			s, pg_path_in(s->datadir, "global").text, PRIMARY_MARK, bytes_str(n->copy.name.text));
-	return n->copy.was_primary;
-}
-
 bool pg_load_copy(struct pg_node *n)
 {
 	struct pg_server *s = &n->server;
@@ -170,8 +160,7 @@ bool pg_load_copy(struct pg_node *n)
 		.timeline = pg_read_timeline(s),
 		.is_writable = !pg_has_file(s->datadir, "standby.signal"),
 		.is_forced = pg_is_recent(s->statedir, "force", PG_FORCE_SEC)};
-	n->copy.was_primary = pg_read_file(s, s->datadir, "global/" PRIMARY_MARK, &s->output) &&
-			      strcmp(buf_cstr(&s->output), n->copy.name.text) == 0;
+	pg_load_identity(n);
 	if (!n->copy.is_forced && has_mark(s, n->copy.timeline))
 		return pg_advise_rebuild(s, "this copy accepted writes outside the service");
 	return pg_read_system(s, &n->copy.system);
@@ -267,7 +256,7 @@ static bool write_upstream(struct pg_node *n, const char *host, uint32_t port, c
 {
 	struct pg_server *s = &n->server;
 	struct buf own = BUF_SECRET(0), copied = BUF_SECRET(0);
-	bool ok = pg_read_reloadable(s, "primary_conninfo");
+	bool ok = pg_upgrade_identity(n) && pg_read_reloadable(s, "primary_conninfo");
 
 	if (ok && (!make_conninfo(n, &own, buf_cstr(&s->output), host, port) ||
 			  pg_conninfo_redirect(&copied, NULL, buf_cstr(&s->output), host, port, BACKUP_NAME)))
@@ -286,7 +275,8 @@ bool pg_redirect_to_standby(struct pg_node *n, const char *host, uint32_t port)
 /* A standby ignores synchronous_standby_names. Setting it now saves a restartpoint before a promotion (promote.c). */
 bool pg_redirect(struct pg_node *n, const char *host, uint32_t port)
 {
-	return write_upstream(n, host, port, n->last && n->last->has_slots ? n->copy.name.text : "") &&
+	return pg_admit_standby(n, host, port) &&
+	       write_upstream(n, host, port, n->last->has_slots ? n->copy.name.text : "") &&
 	       (n->quorum == 0 || pg_write_standbys(n, &(struct pg_sync){0}));
 }
 

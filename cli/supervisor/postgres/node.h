@@ -13,8 +13,7 @@
  *   rewind-failed  why pg_rewind refused
  *   unarchived     the first segment that this copy has left for the next primary to archive
  *
- * DATADIR/global/pgsql_tmp.p2pos-primary has the name of the node on which the directory won an election. It must
- * vanish with the data, and pg_basebackup and pg_rewind do not copy a file with that prefix from a subdirectory.
+ * identity.h describes those in DATADIR.
  *
  * A function that returns false has written `server.error`. */
 #ifndef P2POS_SUPERVISOR_POSTGRES_NODE_H
@@ -65,8 +64,6 @@ bool pg_load_record(struct pg_node *n);
 bool pg_store_record(struct pg_node *n, int timeout_ms);
 /* Fills `copy` from the files, except for its position. Needs the view. */
 bool pg_load_copy(struct pg_node *n);
-/* Makes `copy.was_primary` true from now on. Call it before a record first names this copy. */
-bool pg_mark_primary(struct pg_node *n);
 /* Has the copy accepted writes outside the service? */
 bool pg_has_own_writes(struct pg_server *s);
 /* Is that so, or has pg_rewind failed? */

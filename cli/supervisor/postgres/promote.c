@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "cli/supervisor/postgres/archive.h"
+#include "cli/supervisor/postgres/identity.h"
 #include "cli/supervisor/postgres/node.h"
 #include "cli/supervisor/postgres/postmaster.h"
 #include "cli/supervisor/postgres/slots.h"
@@ -296,11 +297,21 @@ static bool promote_standby(struct pg_node *n)
 	return pg_block_start(s) && end_recovery(s) && pg_make_standby(s) && correct_record(n);
 }
 
+/* A copy that was stopped may have been restored from an older state since. */
+static bool has_last_checkpoint(struct pg_node *n)
+{
+	uint64_t checkpoint;
+
+	return pg_read_control(&n->server, "Latest checkpoint location") &&
+	       pg_lsn_parse(buf_cstr(&n->server.output), &checkpoint) && checkpoint + 1 >= n->record.position;
+}
+
 /* Was this copy the primary under this very lease? Then there has been no election, and the record still holds. */
-static bool can_resume(const struct pg_node *n)
+static bool can_resume(struct pg_node *n)
 {
 	return pg_is_recorded_primary(n->last, &n->copy) && n->record_token == n->token &&
-	       n->record.timeline == n->copy.timeline && n->record.quorum == n->quorum;
+	       n->record.timeline == n->copy.timeline && n->record.quorum == n->quorum &&
+	       (!n->record.is_stopped || has_last_checkpoint(n));
 }
 
 static bool resume_primary(struct pg_node *n)
@@ -311,7 +322,7 @@ static bool resume_primary(struct pg_node *n)
 		(void)pg_archive_take_backlog(s, n->record.unarchived);
 	n->record.unarchived[0] = '\0';
 	n->record.is_stopped = false;
-	return pg_make_standby(s) && write_settings(n) && pg_store_record(n, PG_STORE_MS) &&
+	return pg_mark_primary(n) && pg_make_standby(s) && write_settings(n) && pg_store_record(n, PG_STORE_MS) &&
 	       postmaster_resume(s, n->record.timeline);
 }
 

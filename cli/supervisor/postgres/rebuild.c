@@ -12,6 +12,7 @@
 #include <sys/file.h>
 #include <unistd.h>
 
+#include "cli/supervisor/postgres/identity.h"
 #include "cli/supervisor/postgres/monitor.h"
 #include "cli/supervisor/postgres/staging.h"
 #include "cli/supervisor/process/child.h"
@@ -89,6 +90,7 @@ static bool find_source(struct rebuild *b)
 			b->port = (uint32_t)strtoul(buf_cstr(&s->output), NULL, 10);
 		return b->host[0] || pg_fail(s, "no service has a primary for %s yet; name it with --from", s->datadir);
 	}
+	n->copy.name = pg_name_of_peer(out_text(n->self, "peer_id"));
 	n->copy.system = n->last->system; /* whatever the directory holds now */
 	upstream = pg_find_upstream(n);
 	if (!upstream)
@@ -278,7 +280,7 @@ static bool start_copy(struct rebuild *b)
 
 		if (m.accepts_connections && pg_load_recovery(n, &r) && r.is_streaming && !r.is_paused &&
 			r.received >= b->source[POSITION] && n->copy.timeline == b->source[TIMELINE])
-			return true;
+			return !n->last || pg_mark_complete(n);
 		if (!m.accepts_connections || n->copy.position != position)
 			active_at = cli_clock_ms();
 		position = n->copy.position;

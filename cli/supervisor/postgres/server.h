@@ -126,6 +126,8 @@ bool pg_write_setting(struct pg_server *s, const char *name, const char *value);
 bool pg_write_upstream(struct pg_server *s, const char *name, const char *own, const char *slot, const char *copied);
 /* False after ALTER SYSTEM has undone that separation, and after an upgrade from a version without it. */
 bool pg_hides_upstream(struct pg_server *s);
+/* Is this application_name in one of the files that the service writes to the data directory? */
+bool pg_exposes_name(struct pg_server *s, const char *name);
 /* Call it before standby.signal is removed. A server then starts only with hba_file on its command line. */
 bool pg_block_start(struct pg_server *s);
 bool pg_unblock_start(struct pg_server *s);

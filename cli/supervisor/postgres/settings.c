@@ -170,6 +170,14 @@ bool pg_hides_upstream(struct pg_server *s)
 	return has_text(s, AUTO_CONF, INCLUDE_LINE) && !has_text(s, OWN_CONF, "application_name=");
 }
 
+bool pg_exposes_name(struct pg_server *s, const char *name)
+{
+	char text[PG_NAME_SIZE + 24];
+
+	(void)snprintf(text, sizeof(text), "application_name=%s", name);
+	return has_text(s, AUTO_CONF, text) || has_text(s, OWN_CONF, text);
+}
+
 bool pg_block_start(struct pg_server *s)
 {
 	return replace_lines(s, pg_path_in(s->datadir, AUTO_CONF), (const char *[]){BLOCK_LINE, NULL}, BLOCK_LINE "\n",

@@ -67,8 +67,9 @@ static bool streams_from_primary(struct pg_server *s)
 	       strcmp(buf_cstr(&s->output), "f") == 0;
 }
 
-/* ALTER SYSTEM is routine, so the copy stays ready. An election may have begun since `upstream` was found. */
-static void hide_upstream(struct pg_node *n, const char *upstream)
+/* For a copy that follows already. ALTER SYSTEM is routine, so a failure leaves it ready. An election may have begun
+ * since `upstream` was found. */
+static void redirect_again(struct pg_node *n, const char *upstream)
 {
 	int lock = pg_lock(n, "lock");
 
@@ -98,8 +99,8 @@ bool pg_do_ready(struct pg_node *n)
 		return pg_fail(&n->server, "this copy does not follow the primary at %s yet", upstream);
 	if (n->last && n->last->is_stopped && r.is_streaming && !n->copy.is_forced && streams_from_primary(&n->server))
 		return pg_fail(&n->server, PG_RUNS_OUTSIDE);
-	if (upstream && !pg_hides_upstream(&n->server))
-		hide_upstream(n, upstream);
+	if (upstream && (n->copy.is_replaced || !pg_hides_upstream(&n->server)))
+		redirect_again(n, upstream);
 	if (!n->copy.is_forced && pg_lacks_wal(n))
 		return pg_advise_rebuild(&n->server, "the primary has removed WAL that this copy needs");
 	/* Without a primary it is a last resort, and its promotion resumes the replay. */

@@ -151,11 +151,24 @@ static void an_adopted_primary_returns_after_a_crash_inside_its_first_record(voi
 	struct pg_record r = synchronous;
 
 	(void)state;
-	r.position = r.fork;
-	expect_refusal(&r, copy_of("p", 3, 4900), "has not received any WAL");
+	r.position = r.fork = 8192;
+	expect_refusal(&r, copy_of("p", 3, 8000), "has not received any WAL");
 	r.parent = 0;
-	assert_true(is_eligible(&r, copy_of("p", 3, 4900)));
-	expect_refusal(&r, copy_of("a", 3, 4900), "has not received any WAL");
+	assert_true(is_eligible(&r, copy_of("p", 3, 8000)));
+	expect_refusal(&r, copy_of("a", 3, 8000), "has not received any WAL");
+}
+
+static void a_primary_may_lack_only_an_incomplete_record(void **state)
+{
+	struct pg_record r = synchronous;
+	struct pg_copy c = copy_of("p", 3, 8992);
+	struct pg_reason why;
+
+	(void)state;
+	assert_false(pg_is_ready(&r, &c, MAX_LAG, &why));
+	assert_non_null(strstr(why.text, "lacks 8 bytes that it wrote as the primary"));
+	r.position = 16384;
+	assert_true(is_eligible(&r, c));
 }
 
 static void a_rebuilt_primary_neither_wins_nor_answers(void **state)
@@ -169,6 +182,42 @@ static void a_rebuilt_primary_neither_wins_nor_answers(void **state)
 	assert_int_equal(pg_judge_election(&synchronous, &c, MAX_LAG, NULL, 0, &why), PG_REFUSE);
 	assert_false(pg_is_ready(&synchronous, &c, MAX_LAG, &why));
 	assert_non_null(strstr(why.text, "has replaced the last primary's"));
+}
+
+static void a_file_copy_of_the_primary_counts_only_after_a_clean_shutdown(void **state)
+{
+	struct pg_record r = synchronous;
+	struct pg_copy c = copy_of("p", 3, 9000);
+
+	(void)state;
+	c.is_replaced = true;
+	expect_refusal(&r, c, "has replaced the last primary's");
+	r.is_stopped = true;
+	assert_int_equal(pg_judge_election(&r, &c, MAX_LAG, NULL, 0, &(struct pg_reason){""}), PG_PROMOTE);
+	c.position--;
+	assert_false(is_eligible(&r, c));
+}
+
+static void a_replaced_standby_answers_once_it_has_caught_up(void **state)
+{
+	struct pg_record r = synchronous;
+	struct pg_copy c = copy_of("a", 3, 9000), unrecorded = copy_of("c", 3, 9000);
+	struct pg_reason why;
+
+	(void)state;
+	c.is_replaced = unrecorded.is_replaced = true;
+	assert_true(is_eligible(&r, unrecorded));
+	assert_false(pg_is_ready(&r, &c, MAX_LAG, &why));
+	assert_non_null(strstr(why.text, "has replaced a synchronous standby's"));
+	r.is_stopped = true;
+	assert_true(is_eligible(&r, c));
+	r.is_stopped = c.is_replaced = false;
+	c.catch_up = (struct pg_point){3, 9001};
+	assert_false(pg_is_ready(&r, &c, MAX_LAG, &why));
+	c.position++;
+	assert_true(is_eligible(&r, c));
+	c.catch_up = (struct pg_point){2, 20000}; /* that timeline was abandoned at the fork */
+	assert_true(is_eligible(&r, c));
 }
 
 static void wal_after_a_clean_shutdown_means_another_primary(void **state)
@@ -488,7 +537,10 @@ int main(void)
 		cmocka_unit_test(a_clean_shutdown_allows_no_lag_and_needs_no_quorum),
 		cmocka_unit_test(only_the_recorded_primary_finishes_a_promotion),
 		cmocka_unit_test(an_adopted_primary_returns_after_a_crash_inside_its_first_record),
+		cmocka_unit_test(a_primary_may_lack_only_an_incomplete_record),
 		cmocka_unit_test(a_rebuilt_primary_neither_wins_nor_answers),
+		cmocka_unit_test(a_file_copy_of_the_primary_counts_only_after_a_clean_shutdown),
+		cmocka_unit_test(a_replaced_standby_answers_once_it_has_caught_up),
 		cmocka_unit_test(wal_after_a_clean_shutdown_means_another_primary),
 		cmocka_unit_test(a_synchronous_failover_needs_enough_answers),
 		cmocka_unit_test(a_standby_on_the_old_timeline_never_acknowledges),
