@@ -202,6 +202,15 @@ class Copy(sites.Server):
         run(["cp", "-a", old, self.dir])
         shutil.rmtree(old)
 
+    def write_files(self, files: dict[str, str]) -> None:
+        for name, text in files.items():
+            run([*AS_POSTGRES, "install", "-D", "-m", "600", "/dev/null", self.dir / name])
+            (self.dir / name).write_text(text)
+
+    def read_files(self, *directories: str) -> dict[str, str]:
+        return {str(path.relative_to(self.dir)): path.read_text()
+                for name in directories for path in (self.dir / name).rglob("*") if path.is_file()}
+
     def clone(self, source: "Copy") -> None:
         """Replaces the data directory with a base backup."""
         shutil.rmtree(self.dir, ignore_errors=True)

@@ -20,10 +20,6 @@ def rebuild(copy: Copy, *options: object) -> Answer:
     return copy.node.ctl("service", "postgres", "rebuild", copy.dir, *options, check=False)
 
 
-def stop_postgres(copy: Copy) -> None:
-    copy.run_program("pg_ctl", "stop", "-s", "-D", copy.dir)
-
-
 def write_wal(primary: Copy, megabytes: int) -> None:
     primary.query("set synchronous_commit = local; select pg_logical_emit_message(true, 'x', repeat('x', 1000000)) "
                   f"from generate_series(1, {megabytes})")
@@ -78,7 +74,7 @@ class Copies(unittest.TestCase):
         wait_rows(a, f"select slot_name from pg_replication_slots where restart_lsn >= '{position}'", b.name)
 
         b.stop_service(signal.SIGTERM)
-        stop_postgres(b)
+        b.stop_postgres()
         segment = a.dir / "pg_wal" / a.query("select pg_walfile_name(pg_current_wal_flush_lsn())")[0]
         write_wal(a, 8)
         a.query("checkpoint")
@@ -93,10 +89,13 @@ class Copies(unittest.TestCase):
         b.start_service(*OPTIONS, "--synchronous")
         self.wait_status(b, "wal_missing")
         self.site.wait_state(b, "not_ready", "rebuild")
+        a.write_files({"conf.d/only-a.conf": "a"})
+        b.write_files({"conf.d/memory.conf": "b"})
         Desk(b.node).follow(self.site.read_candidate(b)["reason"])
         self.site.wait_settled(a, [b], is_synchronous=True)
         self.wait_status(a)
         self.assertEqual((b.query("table log"), list_leftovers(b)), (["1"], []))
+        self.assertEqual(b.read_files("conf.d"), {"conf.d/memory.conf": "b"})
 
     @with_stack
     def test_a_new_server_becomes_a_standby_and_a_failure_keeps_its_data(self):
@@ -104,7 +103,7 @@ class Copies(unittest.TestCase):
         source, wal = ("--from", a.node.host, "--port", a.port), b.base / "wal"
         self.assert_refused(rebuild(a, "--yes", *source), "runs as a primary")
         self.assert_refused(rebuild(a, "--yes", "--from", b.node.host, "--port", b.port), "is a standby")
-        stop_postgres(b)
+        b.stop_postgres()
         shutil.rmtree(b.dir)
         wait_rows(a, "select pid from pg_stat_replication")
         self.assert_refused(rebuild(a, "--yes", *source), "runs as a primary")
@@ -132,7 +131,7 @@ class Copies(unittest.TestCase):
         a.query("select pg_switch_wal(); insert into log values (1)")
         wait_rows(b, "table log", "1")
         self.assertEqual(((b.dir / "pg_wal").readlink(), wal.is_symlink()), (wal, False))
-        stop_postgres(b)
+        b.stop_postgres()
         b.dir = pathlib.Path(answer.out.strip())
         b.start_postgres()
         self.assertEqual(b.query("table own"), ["7"])
@@ -183,7 +182,7 @@ class Copies(unittest.TestCase):
         command = b.start_program([P2POSCTL, "service", "postgres", "rebuild", b.dir, "--yes", "--from", a.node.host,
                                    "--port", a.port], b.log_path)
         wait_until("the exchange", lambda: "starting the new copy" in b.log())
-        stop_postgres(a)
+        a.stop_postgres()
         command.terminate()
         self.assertEqual((command.wait(PATIENCE), list_leftovers(b)), (1, ["staging"]))
         self.assertIn("the base backup is kept", b.log())

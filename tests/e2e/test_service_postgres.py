@@ -378,6 +378,9 @@ class Postgres(unittest.TestCase):
             self.assertRaises(Failed, session.query, "insert into log values (-2)")
         self.assertEqual(b.query("select count(*) from log"), ["100100"])
 
+        own = {"conf.d/memory.conf": "a", "tls/private/server.key": "a"}
+        a.write_files(own)
+        b.write_files({"conf.d/memory.conf": "b", "conf.d/only-b.conf": "b"})
         a.start_postgres()  # as an init system would
         self.assertEqual(a.query("select pg_is_in_recovery()"), ["t"])
         a.start_service(*options)
@@ -385,6 +388,7 @@ class Postgres(unittest.TestCase):
         self.wait_rows(c, 100100)
         self.assertEqual(a.query("select min(x) from log"), ["1"])
         self.assertEqual((a.dir / "postgresql.conf").read_text(), a.settings)
+        self.assertEqual(a.read_files("conf.d", "tls"), own)
 
         # A planned move loses nothing, although replication is asynchronous.
         writers = [Writer(copy.base, copy.port, i + 1, 0.02) for i, copy in enumerate((a, b))]

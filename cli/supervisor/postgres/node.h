@@ -8,7 +8,7 @@
  *   election       the token of the last election that this copy answered. It exists once the copy is managed.
  *   rebuild        locked for as long as `rebuild` runs; rebuild.h and monitor.h have further files
  *   force          written by `force`
- *   rewinding      pg_control as it was before pg_rewind; the configuration files are saved beside it
+ *   rewinding      pg_control as it was before pg_rewind; own_files.h saves the configuration beside it
  *   rewound        pg_rewind has succeeded, so everything that it wrote is on disk
  *   rewind-failed  why pg_rewind refused
  *   unarchived     the first segment that this copy has left for the next primary to archive

@@ -65,8 +65,6 @@ bool pg_write_file(struct pg_server *s, const char *dir, const char *name, struc
 void pg_remove_file(const char *dir, const char *name);
 /* Was it written in the last `seconds`? */
 bool pg_is_recent(const char *dir, const char *name, int seconds);
-/* Does a server keep its own file of this name when it is rewound or rebuilt? */
-bool pg_is_configuration(const char *name);
 bool pg_create_statedir(struct pg_server *s);
 
 bool pg_read_system(struct pg_server *s, uint64_t *ret);

@@ -1,10 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cli/supervisor/postgres/staging.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <fts.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -14,7 +12,9 @@
 #include <unistd.h>
 
 #include "cli/supervisor/postgres/monitor.h"
+#include "cli/supervisor/postgres/own_files.h"
 #include "cli/supervisor/postgres/rebuild.h"
+#include "cli/supervisor/postgres/tree.h"
 #include "cli/ui/progress.h"
 
 #define STAGING   "staging"
@@ -28,27 +28,9 @@ static struct pg_path add_suffix(const char *path, const char *suffix)
 	return longer;
 }
 
-static FTS *open_tree(const char *path)
-{
-	return fts_open((char *[]){(char *)path, NULL}, FTS_PHYSICAL | FTS_NOCHDIR | FTS_XDEV, NULL);
-}
-
-static bool remove_tree(struct pg_server *s, const char *path)
-{
-	FTS *tree = path[0] ? open_tree(path) : NULL;
-	bool ok = true;
-
-	for (FTSENT *e; tree && (e = fts_read(tree));)
-		if (e->fts_info != FTS_D && remove(e->fts_path) && errno != ENOENT && ok)
-			ok = pg_fail(s, "cannot delete %s: %s", e->fts_path, strerror(errno));
-	if (tree)
-		(void)fts_close(tree);
-	return ok;
-}
-
 uint64_t staging_measure(const struct staging *st)
 {
-	FTS *tree = open_tree(pg_path_in(st->data.text, "base").text);
+	FTS *tree = pg_open_tree(pg_path_in(st->data.text, "base").text);
 	uint64_t bytes = 0;
 
 	for (FTSENT *e; tree && (e = fts_read(tree));)
@@ -57,37 +39,6 @@ uint64_t staging_measure(const struct staging *st)
 	if (tree)
 		(void)fts_close(tree);
 	return bytes;
-}
-
-static bool sync_parent(const char *path)
-{
-	char parent[PATH_MAX];
-	bool ok;
-	int fd;
-
-	(void)snprintf(parent, sizeof(parent), "%.*s", (int)(strrchr(path, '/') - path) + 1, path);
-	fd = open(parent, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	ok = fd >= 0 && fsync(fd) == 0;
-	if (fd >= 0)
-		close(fd);
-	return ok;
-}
-
-static bool move_path(struct pg_server *s, const char *from, const char *to, unsigned flags)
-{
-	return (renameat2(AT_FDCWD, from, AT_FDCWD, to, flags) == 0 && sync_parent(from) && sync_parent(to)) ||
-	       pg_fail(s, "cannot rename %s to %s: %s", from, to, strerror(errno));
-}
-
-/* Atomic. */
-static bool set_link(struct pg_server *s, const char *path, const char *target)
-{
-	struct pg_path draft = add_suffix(path, "p2pos-link");
-
-	(void)unlink(draft.text);
-	if (symlink(target, draft.text))
-		return pg_fail(s, "cannot create %s: %s", draft.text, strerror(errno));
-	return move_path(s, draft.text, path, 0);
 }
 
 /* Returns an empty path unless pg_wal is a symbolic link. */
@@ -128,38 +79,23 @@ bool staging_init(struct staging *st, struct pg_server *s, uint64_t bytes)
 	*st = (struct staging){s, pg_path_in(s->statedir, STAGING), .old_wal = find_linked_wal(s->datadir)};
 	if (st->old_wal.text[0])
 		st->wal = add_suffix(st->old_wal.text, "p2pos-" STAGING);
-	return remove_tree(s, st->data.text) && remove_tree(s, st->wal.text) &&
+	return pg_remove_tree(s, st->data.text) && pg_remove_tree(s, st->wal.text) &&
 	       check_place(s, s->datadir, bytes + bytes / 10 + WAL_BYTES) &&
 	       (!pg_has_file(s->datadir, "pg_wal") || check_place(s, pg_path_in(s->datadir, "pg_wal").text, WAL_BYTES));
 }
 
 void staging_discard(const struct staging *st)
 {
-	(void)remove_tree(st->server, st->data.text);
-	(void)remove_tree(st->server, st->wal.text);
+	(void)pg_remove_tree(st->server, st->data.text);
+	(void)pg_remove_tree(st->server, st->wal.text);
 }
 
 bool staging_configure(const struct staging *st, bool keeps_auto_conf)
 {
 	struct pg_server *s = st->server;
-	DIR *dir = opendir(s->datadir);
-	bool ok = dir || pg_fail(s, "cannot list %s", s->datadir);
 
-	for (struct dirent *e; dir && ok && (e = readdir(dir));) {
-		struct pg_path target = {0};
-
-		if (!pg_is_configuration(e->d_name) || e->d_type == DT_DIR ||
-			(!keeps_auto_conf && strcmp(e->d_name, "postgresql.auto.conf") == 0))
-			continue;
-		if (readlinkat(dirfd(dir), e->d_name, target.text, sizeof(target.text) - 1) > 0)
-			ok = set_link(s, pg_path_in(st->data.text, e->d_name).text, target.text);
-		else
-			ok = pg_read_file(s, s->datadir, e->d_name, &s->output) &&
-			     pg_write_file(s, st->data.text, e->d_name, buf_bytes(&s->output));
-	}
-	if (dir)
-		closedir(dir);
-	return ok && pg_write_file(s, st->data.text, "standby.signal", bytes_str(""));
+	return pg_copy_own_files(s, s->datadir, st->data.text, keeps_auto_conf ? NULL : "postgresql.auto.conf") &&
+	       pg_write_file(s, st->data.text, "standby.signal", bytes_str(""));
 }
 
 /* Empty if there is no such file. */
@@ -182,7 +118,7 @@ bool staging_exchange(const struct staging *st)
 	(void)snprintf(text, sizeof(text), "%s%s", print_inode(s->datadir, inode),
 		pg_has_file(s->statedir, PG_REBUILDING_FILE) ? " unfinished" : "");
 	return pg_write_file(s, s->statedir, PG_REBUILDING_FILE, bytes_str(text)) && pg_stop(s) &&
-	       move_path(s, st->data.text, s->datadir, RENAME_EXCHANGE);
+	       pg_move_path(s, st->data.text, s->datadir, RENAME_EXCHANGE);
 }
 
 bool staging_roll_back(struct pg_server *s)
@@ -199,7 +135,7 @@ bool staging_roll_back(struct pg_server *s)
 		if (!pg_has_file(s->datadir, "standby.signal"))
 			return pg_fail(s, "the new copy was promoted during a rebuild; to keep it, delete %s/%s",
 				s->statedir, PG_REBUILDING_FILE);
-		if (!pg_stop(s) || !move_path(s, other.text, s->datadir, RENAME_EXCHANGE))
+		if (!pg_stop(s) || !pg_move_path(s, other.text, s->datadir, RENAME_EXCHANGE))
 			return false;
 	}
 	if (strcmp(text, print_inode(s->datadir, inode)) == 0)
@@ -215,10 +151,10 @@ static bool rename_wal(const struct staging *st, const char *suffix)
 	struct pg_path replaced = add_suffix(name, suffix);
 	struct pg_server *s = st->server;
 
-	return move_path(s, name, replaced.text, RENAME_NOREPLACE) &&
-	       set_link(s, pg_path_in(st->replaced.text, "pg_wal").text, replaced.text) && set_link(s, name, name) &&
-	       move_path(s, st->wal.text, name, RENAME_EXCHANGE) &&
-	       set_link(s, pg_path_in(s->datadir, "pg_wal").text, name) && remove_tree(s, st->wal.text);
+	return pg_move_path(s, name, replaced.text, RENAME_NOREPLACE) &&
+	       pg_set_link(s, pg_path_in(st->replaced.text, "pg_wal").text, replaced.text) &&
+	       pg_set_link(s, name, name) && pg_move_path(s, st->wal.text, name, RENAME_EXCHANGE) &&
+	       pg_set_link(s, pg_path_in(s->datadir, "pg_wal").text, name) && pg_remove_tree(s, st->wal.text);
 }
 
 bool staging_commit(struct staging *st)
@@ -230,7 +166,7 @@ bool staging_commit(struct staging *st)
 
 	(void)snprintf(name, sizeof(name), "replaced-%" PRIu64, wall_to_unsigned_ms(cli_now()));
 	st->replaced = pg_path_in(s->statedir, name);
-	if (!move_path(s, st->data.text, st->replaced.text, RENAME_NOREPLACE))
+	if (!pg_move_path(s, st->data.text, st->replaced.text, RENAME_NOREPLACE))
 		return false;
 	for (size_t i = 0; i < sizeof(outdated) / sizeof(outdated[0]); i++)
 		pg_remove_file(s->statedir, outdated[i]);
@@ -239,6 +175,6 @@ bool staging_commit(struct staging *st)
 
 bool staging_delete_replaced(const struct staging *st)
 {
-	return remove_tree(st->server, find_linked_wal(st->replaced.text).text) &&
-	       remove_tree(st->server, st->replaced.text);
+	return pg_remove_tree(st->server, find_linked_wal(st->replaced.text).text) &&
+	       pg_remove_tree(st->server, st->replaced.text);
 }

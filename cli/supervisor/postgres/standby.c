@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* standby.c: `service postgres ready`, `rank` and `follow`. */
-#include <dirent.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -12,6 +11,7 @@
 #include "cli/supervisor/postgres/heartbeat.h"
 #include "cli/supervisor/postgres/monitor.h"
 #include "cli/supervisor/postgres/node.h"
+#include "cli/supervisor/postgres/own_files.h"
 #include "cli/supervisor/postgres/rebuild.h"
 #include "cli/ui/out.h"
 #include "proto/base/text.h"
@@ -135,33 +135,6 @@ bool pg_do_rank(struct pg_node *n)
 
 /* ---- rewind ---- */
 
-bool pg_is_configuration(const char *name)
-{
-	const char *dot = strrchr(name, '.');
-
-	return dot && (strcmp(dot, ".conf") == 0 || strcmp(dot, ".crt") == 0 || strcmp(dot, ".key") == 0);
-}
-
-/* pg_rewind replaces this server's configuration with the primary's. Without `to`, the files are removed. */
-static bool copy_configuration(struct pg_server *s, const char *from, const char *to)
-{
-	DIR *dir = opendir(from);
-	bool ok = dir || pg_fail(s, "cannot list %s", from);
-
-	for (struct dirent *e; dir && ok && (e = readdir(dir));) {
-		if (!pg_is_configuration(e->d_name) || e->d_type == DT_DIR || e->d_type == DT_LNK)
-			continue;
-		if (to)
-			ok = pg_read_file(s, from, e->d_name, &s->output) &&
-			     pg_write_file(s, to, e->d_name, buf_bytes(&s->output));
-		else
-			pg_remove_file(from, e->d_name);
-	}
-	if (dir)
-		closedir(dir);
-	return ok;
-}
-
 /* Has the operator made a new copy since the rewind began? pg_rewind never writes PG_VERSION; pg_basebackup does. */
 static bool is_replaced(const struct pg_server *s)
 {
@@ -186,11 +159,11 @@ static bool finish_rewind(struct pg_server *s)
 			  (!pg_has_file(s->statedir, "rewound") && !is_replaced(s))))
 		ok = pg_advise_rebuild(s, "pg_rewind was interrupted");
 	if (ok && pg_read_file(s, s->datadir, "backup_label", &before) && strstr(buf_cstr(&before), "pg_rewind"))
-		ok = copy_configuration(s, s->statedir, s->datadir) &&
+		ok = pg_restore_own_files(s) &&
 		     pg_write_file(s, s->datadir, "standby.signal", bytes_str(""));
 	if (ok) {
 		pg_remove_file(s->statedir, "rewinding");
-		ok = copy_configuration(s, s->statedir, NULL);
+		ok = pg_discard_own_files(s);
 	}
 	buf_deinit(&before);
 	return ok;
@@ -235,7 +208,7 @@ static bool rewind_copy(struct pg_node *n, const char *upstream)
 	pg_remove_file(s->statedir, "rewound");
 	out_note(n->c, "rewinding %s to timeline %" PRIu32 " of the primary at %s", s->datadir, n->last->timeline,
 		upstream);
-	return copy_configuration(s, s->datadir, s->statedir) &&
+	return pg_save_own_files(s) &&
 	       pg_read_file(s, s->datadir, "global/pg_control", &s->output) &&
 	       pg_write_file(s, s->statedir, "rewinding", buf_bytes(&s->output)) && run_rewind(n, upstream, false) &&
 	       pg_write_file(s, s->statedir, "rewound", bytes_str("")) && finish_rewind(s) &&
