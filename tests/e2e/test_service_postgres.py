@@ -35,6 +35,16 @@ def with_stack(test: Test) -> Test:
     return wrapped
 
 
+def make_debian_layout(copy: Copy) -> tuple[pathlib.Path, tuple[str, ...]]:
+    """Returns the directory of the configuration, and a command prefix that mounts it in a namespace."""
+    cluster = copy.base / "etc" / (copy.dir / "PG_VERSION").read_text().strip() / "shop"
+    cluster.mkdir(parents=True)
+    (cluster / "postgresql.conf").write_text(f"data_directory = '{copy.dir}'\nhba_file = '{copy.dir}/pg_hba.conf'\n"
+                                             + copy.settings)
+    script = f'mount --bind {copy.base}/etc /etc/postgresql && mount -t tmpfs none /var/log/postgresql && exec "$@"'
+    return cluster, ("unshare", "-m", "sh", "-c", script, "-")
+
+
 @unittest.skipUnless(os.geteuid() == 0 and BIN, "needs root and PostgreSQL")
 class Postgres(unittest.TestCase):
     def make_site(self, size: int = 3, settings: str = "") -> list[Copy]:
@@ -556,6 +566,21 @@ class Postgres(unittest.TestCase):
         self.wait_rows(b, 1)
 
     @with_stack
+    def test_the_primary_gets_the_variables_of_debians_environment_file(self):
+        a, = self.make_site(1)
+        cluster, debian = make_debian_layout(a)
+        (cluster / "start.conf").write_text("manual\n")
+        (cluster / "environment").write_text("# comment\nSHOP = 'it''s open'\nSTORE = 7\n")
+        a.start_service(*OPTIONS, program=(*debian, P2POSCTL))
+        self.wait_promoted(a, 1)
+        self.assertEqual(a.query("copy log from program 'echo ${#SHOP}$STORE'; table log"), ["97"])
+        (cluster / "environment").write_text("SHOP is closed\n")
+        postmaster = a.find_postmaster()
+        os.kill(postmaster, signal.SIGQUIT)
+        self.wait_restarted(a, postmaster)
+        wait_until("it is logged", lambda: "without its environment file: perl failed: Error: invalid line 1" in a.log())
+
+    @with_stack
     def test_root_loads_the_libpq_beside_the_server_only_if_no_other_user_can_replace_it(self):
         a, = self.make_site(1)
         library = BIN.parent / "lib/libpq.so.5"  # any other library shows whether it was loaded
@@ -669,12 +694,8 @@ class Postgres(unittest.TestCase):
                 a.query(line.split(": ")[-1].split(";")[0].replace("TO USER", "TO repl"))
         ctl(*verify)
 
-        # Debian's layout, in a mount namespace.
-        cluster = a.base / "etc" / (a.dir / "PG_VERSION").read_text().strip() / "shop"
-        cluster.mkdir(parents=True)
-        (cluster / "postgresql.conf").write_text(f"data_directory = '{a.dir}'\n{a.settings}")
+        cluster, debian = make_debian_layout(a)
         (cluster / "start.conf").write_text("# manual\nauto\n")
-        debian = ("unshare", "-m", "sh", "-c", f'mount --bind {a.base}/etc /etc/postgresql && exec "$@"', "-")
         answer = run([*debian, P2POSCTL, *verify], check=False)
         self.assertIn("PostgreSQL starts at boot", answer.err)
         run([*debian, "sh", "-c", answer.err.split("fix: ")[1].split(" && ")[0]])

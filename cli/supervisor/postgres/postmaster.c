@@ -124,6 +124,29 @@ static bool clear_directory(struct pg_server *s)
 	return !must_stop;
 }
 
+static int exec_from_path(const char *const *argv)
+{
+	execvp(argv[0], (char *const *)argv);
+	perror(argv[0]);
+	return 127;
+}
+
+/* Reads Debian's `environment` file with the function that pg_ctlcluster uses. The result is in `output`. A mistake in
+ * the file must not leave the database without a primary. */
+static struct bytes read_environment(struct pg_server *s)
+{
+	static const char script[] =
+		"%e = read_cluster_conf_file(@ARGV, 'environment'); print \"$_=$e{$_}\\0\" for keys %e";
+	const char *argv[] = {"perl", "-MPgCommon", "-e", script, s->version, s->cluster, NULL};
+
+	if (!s->cluster[0])
+		return (struct bytes){0};
+	if (pg_run(s, &(struct pg_program){argv, .timeout_ms = PG_QUERY_MS, .function = exec_from_path}))
+		return bytes_of(buf_cstr(&s->output), s->output.len);
+	(void)dprintf(STDERR_FILENO, "warning: starting PostgreSQL without its environment file: %s\n", s->error);
+	return (struct bytes){0};
+}
+
 static bool spawn_server(struct pg_server *s, const char *setting, const struct pg_minimums *minimums)
 {
 	enum { WORDS = 7 };
@@ -133,7 +156,7 @@ static bool spawn_server(struct pg_server *s, const char *setting, const struct 
 	(void)snprintf(config, sizeof(config), "config_file=%s", s->config.text);
 	for (size_t i = 0; i < minimums->count; i++)
 		argv[WORDS + i] = minimums->options[i];
-	s->only_pid = pg_spawn(s, argv);
+	s->only_pid = pg_spawn(s, &(struct pg_program){argv, .variables = read_environment(s)});
 	postmaster = s->only_pid;
 	return s->only_pid > 0;
 }

@@ -388,6 +388,8 @@ static _Noreturn void exec_program(
 		execvp(p->argv[0], (char *const *)p->argv);
 	} else {
 		(void)setenv("HOME", s->home, 1);
+		for (size_t i = 0; i < p->variables.len; i += strlen((const char *)p->variables.at + i) + 1)
+			(void)putenv((char *)p->variables.at + i);
 		/* Without exec, it would keep the connection to p2posd and the locks. */
 		if (p->function) {
 			closefrom(STDERR_FILENO + 1);
@@ -410,7 +412,7 @@ static pid_t start_program(struct pg_server *s, const struct pg_program *p, int 
 	return pid;
 }
 
-pid_t pg_spawn(struct pg_server *s, const char *const *argv)
+pid_t pg_spawn(struct pg_server *s, const struct pg_program *p)
 {
 	int log = open(s->log.text, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0600);
 	pid_t pid;
@@ -419,7 +421,7 @@ pid_t pg_spawn(struct pg_server *s, const char *const *argv)
 		(void)pg_fail(s, "cannot write %s: %s", s->log.text, strerror(errno));
 		return -1;
 	}
-	pid = start_program(s, &(struct pg_program){.argv = argv}, log, log);
+	pid = start_program(s, p, log, log);
 	close(log);
 	return pid;
 }

@@ -79,6 +79,7 @@ struct pg_program {
 	bool is_system;          /* found in PATH, and run as the user who started this process */
 	const char *password;    /* for PGPASSWORD; may be NULL */
 	int timeout_ms;
+	struct bytes variables; /* for the environment, after the change of user: NAME=VALUE, each ending in NUL */
 	int (*function)(
 		const char *const *argv); /* if set, it runs in place of the program, and returns the exit code */
 };
@@ -87,7 +88,7 @@ struct pg_program {
 bool pg_run(struct pg_server *s, const struct pg_program *p);
 /* Starts it with its output in the log. It gets SIGQUIT, an immediate shutdown, if this process dies. Returns the
  * process id, or -1 with `error`. */
-pid_t pg_spawn(struct pg_server *s, const char *const *argv);
+pid_t pg_spawn(struct pg_server *s, const struct pg_program *p);
 
 /* These leave their result in `output`. */
 bool pg_read_setting(struct pg_server *s, const char *name);  /* from the configuration files */
