@@ -193,8 +193,9 @@ class Copy(sites.Server):
         self.run_program("pg_ctl", "start", "-s", "-D", self.dir, "-l", self.base / f"{self.node.name}.log")
 
     def stop_postgres(self) -> None:
-        if any(list_processes_in(self.dir)):
+        with contextlib.suppress(Failed):  # it may have ended with its supervisor
             self.run_program("pg_ctl", "stop", "-s", "-D", self.dir)
+        wait_until(f"{self.node.name} has no server", lambda: not any(list_processes_in(self.dir)))
 
     def copy_files(self) -> None:
         """Replaces the stopped data directory with a file copy of itself."""

@@ -364,6 +364,22 @@ class Postgres(unittest.TestCase):
         self.assertLessEqual({str(row) for w in writers for row, *_ in w.commits}, set(b.query("table log")))
         self.assertEqual((count_overlaps(writers), self.site.read_record(b)["timeline"]), (0, 2))
 
+    @long_test
+    @unittest.skipUnless(OLDER, "P2POS_OLDER is not set")
+    @with_stack
+    def test_a_standby_that_is_upgraded_without_a_primary_takes_over(self):
+        a, b = self.make_site(2)
+        options = (*OPTIONS, "--synchronous")
+        for copy in (a, b):
+            copy.start_service(*options, program=("env", f"PATH={BIN}:{os.environ['PATH']}", f"{OLDER}/p2posctl"))
+        self.site.wait_settled(a, [b], is_synchronous=True)
+        a.query("insert into log values (1)")
+        for copy in (b, a):
+            copy.stop_service()
+        b.start_service(*options)
+        self.wait_promoted(b, 2)
+        self.assertEqual(b.query("table log"), ["1"])
+
     @with_stack
     def test_the_most_advanced_standby_wins_and_the_old_primary_is_rewound(self):
         a, b, c = self.make_site()
@@ -548,6 +564,32 @@ class Postgres(unittest.TestCase):
         a.stop_service()
         self.wait_promoted(b, 3)
         self.assertEqual(b.query("table log"), ["1"])
+
+    @long_test
+    @with_stack
+    def test_a_primary_that_is_copied_in_a_pause_resumes_only_with_all_its_wal(self):
+        a, b = self.start_site(2, "--synchronous")
+
+        def stop_in_pause() -> None:
+            a.node.ctl("service", "pause", "db")
+            a.stop_postgres()
+            wait_until("the final position is stored", lambda: self.site.read_record(a)["stopped"], pause=0.1)
+
+        stop_in_pause()
+        run(["cp", "-a", a.dir, a.base / "backup"])
+        a.copy_files()
+        a.node.ctl("service", "resume", "db")
+        wait_until("it accepts writes", lambda: a.query("select pg_is_in_recovery()") == ["f"], pause=0.1)
+        a.query("insert into log values (1)")
+        self.site.wait_settled(a, [b], is_synchronous=True)
+        self.assertEqual(self.site.read_record(a)["timeline"], 1)
+
+        stop_in_pause()
+        shutil.rmtree(a.dir)
+        (a.base / "backup").rename(a.dir)
+        a.node.ctl("service", "resume", "db")
+        self.site.wait_settled(b, [a], is_synchronous=True)
+        self.wait_rows(a, 1)
 
     @long_test
     @with_stack
