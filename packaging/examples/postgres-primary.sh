@@ -1,0 +1,1 @@
+../compat/postgres-primary.sh
