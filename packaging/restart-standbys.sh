@@ -22,7 +22,7 @@ runs_replaced_program() { # unit
   readlink "/proc/$(read_property "$1" MainPID)/exe" | grep -q ' (deleted)$'
 }
 
-# Outside Debian's layout, a PostgreSQL standby is killed with the unit of its supervisor.
+# Outside Debian's layout, an earlier release started a PostgreSQL standby in the supervisor's unit, and it dies with that.
 contains_postgres() { # unit
   grep -lsxE 'postgres|postmaster' /proc/[0-9]*/comm | sed 's/comm$/cgroup/' | xargs -r cat 2>/dev/null | grep -qF "/$1"
 }

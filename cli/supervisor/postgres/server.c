@@ -20,6 +20,7 @@
 #include <unistd.h>
 
 #include "cli/cli.h"
+#include "cli/supervisor/process/cgroup.h"
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
 
@@ -564,9 +565,38 @@ void pg_reload(const struct pg_server *s)
 		(void)kill(pid, SIGHUP);
 }
 
+enum { DEBIAN_WORDS = 4, PLAIN_WORDS = 7, WORDS_MAX = PLAIN_WORDS + 2 * PG_MINIMUMS + 1 };
+
+/* Runs pg_ctl in a transient scope, because systemd kills all that is left in the service's unit when that stops.
+ * `systemd-run --uid` would not set the supplementary groups. SIGINT is PostgreSQL's fast shutdown. */
+static bool run_in_scope(struct pg_server *s, const char *const *pg_ctl)
+{
+	enum { SCOPE_WORDS = 12 };
+	struct pg_path program = pg_path_in(s->bindir, pg_ctl[0]);
+	char description[PG_PATH_SIZE + 48], home[PG_PATH_SIZE + 16], uid[32], gid[32];
+	const char *argv[SCOPE_WORDS + WORDS_MAX] = {"systemd-run", "--scope", "--quiet", "--collect",
+		"--property=KillSignal=SIGINT", description, home, "setpriv", uid, gid, "--init-groups", "--",
+		program.text};
+
+	if (!s->is_root || !cgroup_is_service_unit())
+		return false;
+	(void)snprintf(description, sizeof(description), "--description=PostgreSQL in %s", s->datadir);
+	(void)snprintf(home, sizeof(home), "--setenv=HOME=%s", s->home);
+	(void)snprintf(uid, sizeof(uid), "--reuid=%u", (unsigned)s->uid);
+	(void)snprintf(gid, sizeof(gid), "--regid=%u", (unsigned)s->gid);
+	for (size_t i = 1; pg_ctl[i]; i++)
+		argv[SCOPE_WORDS + i] = pg_ctl[i];
+	return pg_run(s, &(struct pg_program){argv, .is_system = true}) || pg_find_postmaster(s).pid;
+}
+
+/* A standby in the service's unit is better than none. */
+static bool try_start(struct pg_server *s, const struct pg_program *start)
+{
+	return (!s->cluster[0] && run_in_scope(s, start->argv)) || pg_run(s, start) || pg_find_postmaster(s).pid;
+}
+
 static bool start_standby(struct pg_server *s)
 {
-	enum { DEBIAN_WORDS = 4, PLAIN_WORDS = 7, WORDS_MAX = PLAIN_WORDS + 2 * PG_MINIMUMS + 1 };
 	const char *debian[WORDS_MAX] = {"pg_ctlcluster", s->version, s->cluster, "start"};
 	const char *plain[WORDS_MAX] = {"pg_ctl", "start", "-s", "-D", s->datadir, "-l", s->log.text};
 	const char **next = s->cluster[0] ? debian + DEBIAN_WORDS : plain + PLAIN_WORDS;
@@ -579,14 +609,14 @@ static bool start_standby(struct pg_server *s)
 	if (!pg_make_standby(s))
 		return false;
 	pg_forget_unused_timelines(s);
-	if (pg_run(s, &start) || pg_find_postmaster(s).pid)
+	if (try_start(s, &start))
 		return true;
 	minimums = pg_find_minimums(s);
 	for (size_t i = 0; i < minimums.count; i++) {
 		*next++ = "-o";
 		*next++ = minimums.options[i];
 	}
-	return (minimums.count && (pg_run(s, &start) || pg_find_postmaster(s).pid)) ||
+	return (minimums.count && try_start(s, &start)) ||
 	       pg_fail(s, "the standby did not start (%s); see %s", s->error, s->log.text);
 }
 

@@ -157,7 +157,7 @@ bool pg_has_process(const struct pg_server *s, long pid);
 void pg_reload(const struct pg_server *s);
 /* Call it before a standby starts. */
 void pg_forget_unused_timelines(const struct pg_server *s);
-/* Outside the supervised process tree: with pg_ctlcluster, which uses systemd, or with pg_ctl. A copy that
+/* Outside the supervised process tree: with pg_ctlcluster, which uses systemd, or with pg_ctl in a scope. A copy that
  * `may_have_diverged` and has a WAL archive is pinned to its own timeline until its next start. */
 bool pg_start_standby(struct pg_server *s, bool may_have_diverged);
 /* A fast shutdown of the server, if it runs. */

@@ -71,6 +71,20 @@ static bool find_own_cgroup(char ret[PATH_MAX])
 	return false;
 }
 
+bool cgroup_is_service_unit(void)
+{
+	FILE *f = fopen("/proc/self/cgroup", "re");
+	char line[PATH_MAX];
+	bool found = false;
+
+	if (!f)
+		return false;
+	while (!found && fgets(line, sizeof(line), f))
+		found = strstr(line, "/p2pos-service@") != NULL;
+	(void)fclose(f);
+	return found;
+}
+
 static int remove_directory(const char *path, const struct stat *st, int type, struct FTW *where)
 {
 	(void)st;

@@ -18,6 +18,9 @@ struct cgroup {
 
 #define CGROUP_NONE ((struct cgroup){NULL, -1, -1})
 
+/* Does this process belong to an instance of p2pos-service@? This also works with cgroup v1. */
+bool cgroup_is_service_unit(void);
+
 /* Creates the cgroup "p2pos-lease-PID-NAME", and removes empty ones that killed supervisors left beside it.
  * Returns CGROUP_NONE if the kernel, the mounts or the permissions do not allow it. */
 struct cgroup cgroup_create(const char *name);
