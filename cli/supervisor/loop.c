@@ -22,6 +22,7 @@
 #include "cli/supervisor/log.h"
 #include "cli/supervisor/notify.h"
 #include "cli/supervisor/postgres/monitor_link.h"
+#include "cli/supervisor/process/cgroup.h"
 #include "cli/supervisor/reporter.h"
 #include "cli/supervisor/unit/unit.h"
 #include "cli/ui/out.h"
@@ -519,8 +520,7 @@ static void reload(struct run *r)
 	if (plan_has_shell_checks(&r->plan))
 		cli_hide_arguments(r->c);
 	/* The next supervisor has the new timings, but only the shipped unit is known to start one. */
-	r->plan.policy.shuts_down_after_move =
-		r->plan.has_pending_timings && r->plan.context.is_installed && notifier_is_active(&r->notifier);
+	r->plan.policy.shuts_down_after_move = r->plan.has_pending_timings && cgroup_is_service_unit();
 	policy_reconfigure(r->policy, &r->plan.policy, origins);
 	if (r->tiebreaker)
 		tiebreaker_set_priority(r->tiebreaker, r->plan.policy.priority);

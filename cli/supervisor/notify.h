@@ -3,7 +3,6 @@
 #ifndef P2POS_SUPERVISOR_NOTIFY_H
 #define P2POS_SUPERVISOR_NOTIFY_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct notifier {
@@ -17,12 +16,6 @@ struct notifier {
 /* Removes systemd's variables from the environment, so that the service's commands do not speak for this process. */
 void notifier_init(struct notifier *n);
 void notifier_deinit(struct notifier *n);
-
-/* Has systemd started this process? */
-static inline bool notifier_is_active(const struct notifier *n)
-{
-	return n->socket;
-}
 
 /* `text` is as for sd_notify(3). */
 void notifier_send(const struct notifier *n, const char *text);

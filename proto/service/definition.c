@@ -636,7 +636,8 @@ static void hash_settings(
 	(void)buf_printf(&b, "%s\n%s\n", context, d->watchdog ? d->watchdog : "");
 	(void)jsontext_put(&b, json_object_get(d->json, "resources")); /* with the interfaces and paths */
 	for (size_t i = 0; i < FIELD_COUNT; i++)
-		if (settings_find_effect(fields[i].key) >= least)
+		/* The guarantee of a tiebreaker needs the same term on all servers. */
+		if (settings_find_effect(fields[i].key) >= least || (d->tiebreaker && fields[i].offset == AT(term_ms)))
 			put_field(&b, d, &fields[i]);
 	finish_hash(&b, ret);
 }

@@ -140,6 +140,12 @@ static void the_most_disruptive_change_decides_how_a_supervisor_takes_a_definiti
 	key[DEFINITION_HASH_SIZE - 1] = '\0'; /* a supervisor that cannot defer a change reports only the first hash */
 	assert_int_equal(find_effect("{" UNIT ", \"fall\": 9}", "a", key), SETTINGS_AT_ONCE);
 	assert_int_equal(find_effect("{" UNIT ", \"term\": \"20s\"}", "a", key), SETTINGS_RESTART);
+
+	running = parse("{" ADDRESS ", \"tiebreaker\": \"192.0.2.1\"}");
+	definition_make_reload_key(&running, "a", key);
+	definition_deinit(&running);
+	assert_int_equal(find_effect("{" ADDRESS ", \"tiebreaker\": \"192.0.2.1\", \"term\": \"2s\"}", "a", key),
+		SETTINGS_RESTART);
 }
 
 static void an_edit_keeps_the_other_settings_and_the_start_order(void **state)
