@@ -535,6 +535,9 @@ class Postgres(unittest.TestCase):
         self.fail_after_commit(a, b, c)
         c.stop_postgres()
         c.clone(b)
+        settings = c.dir / "postgresql.auto.conf"  # a backup of c has its name, if it was taken after an ALTER SYSTEM
+        self.assertIn("p2pos-backup", settings.read_text())
+        settings.write_text(settings.read_text().replace("p2pos-backup", c.name))
         c.start_service(*OPTIONS, "--synchronous")
         self.site.wait_state(c, "not_ready", "has replaced a synchronous standby's")
         wait_until("the promotion is refused", lambda: "1 of the 2 synchronous standbys answered" in b.log(), pause=0.1)

@@ -11,6 +11,7 @@
 
 #define PRIMARY_FILE  "pgsql_tmp.p2pos-primary"
 #define IDENTITY_FILE "pgsql_tmp.p2pos-identity"
+#define MARKER_FILE   "identified" /* in DATADIR.p2pos, where it outlasts the data */
 #define TEXT_SIZE     128
 
 /* The first line of a valid identity file. The device number is left out, because a reboot can change it. */
@@ -39,14 +40,15 @@ void pg_load_identity(struct pg_node *n)
 	struct pg_copy *c = &n->copy;
 	char expected[TEXT_SIZE] = "", *rest;
 	/* Earlier versions wrote no identity, and kept the name in the directory. An upgrade replaces the name by the
-	 * identity, possibly at this moment, so the name is looked for first. */
+	 * identity, possibly at this moment, so these two are read first. Later, a name shows only an old backup. */
+	bool was_identified = pg_has_file(s->statedir, MARKER_FILE);
 	bool has_name = !has_identity_file(n) && pg_exposes_name(s, c->name.text);
 
 	c->was_primary = pg_read_file(s, s->datadir, "global/" PRIMARY_FILE, &s->output) &&
 			 strcmp(buf_cstr(&s->output), c->name.text) == 0;
 	c->catch_up = (struct pg_point){0};
 	if (!has_identity_file(n)) {
-		c->is_replaced = !c->was_primary && !has_name;
+		c->is_replaced = was_identified || (!c->was_primary && !has_name);
 		return;
 	}
 	c->is_replaced = !describe_directory(n, expected) ||
@@ -67,7 +69,8 @@ static bool write_identity(struct pg_node *n, struct pg_point catch_up)
 		return false;
 	(void)snprintf(
 		text, sizeof(text), "%s%" PRIu32 " %" PRIu64 "\n", directory, catch_up.timeline, catch_up.position);
-	if (!pg_write_file(s, pg_path_in(s->datadir, "global").text, IDENTITY_FILE, bytes_str(text)))
+	if (!pg_write_file(s, pg_path_in(s->datadir, "global").text, IDENTITY_FILE, bytes_str(text)) ||
+		!pg_write_file(s, s->statedir, MARKER_FILE, bytes_str("")))
 		return false;
 	n->copy.is_replaced = false;
 	n->copy.catch_up = catch_up;

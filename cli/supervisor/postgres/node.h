@@ -6,6 +6,7 @@
  *   lock           held while a process starts, stops, rewinds or reconfigures the server
  *   primary        locked for as long as `primary` runs; it has the heartbeat
  *   election       the token of the last election that this copy answered. It exists once the copy is managed.
+ *   identified     a data directory at this path has had an identity (identity.h)
  *   rebuild        locked for as long as `rebuild` runs; rebuild.h and monitor.h have further files
  *   force          written by `force`
  *   rewinding      pg_control as it was before pg_rewind; own_files.h saves the configuration beside it
