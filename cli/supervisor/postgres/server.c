@@ -325,6 +325,8 @@ bool pg_server_open(struct pg_server *s, const char *datadir)
 	s->uid = owner->pw_uid;
 	s->gid = owner->pw_gid;
 	s->is_root = geteuid() == 0;
+	if (s->is_root) /* a key may belong to root and the group ssl-cert; without the groups, reading it fails later */
+		(void)initgroups(s->user, s->gid);
 	pg_act_as_owner(s, true);
 	if (!pg_read_file(s, s->datadir, "PG_VERSION", &s->output))
 		return pg_fail(s, "%s is not a PostgreSQL data directory: %s", datadir, s->error);
