@@ -45,12 +45,27 @@ POLL_MAX = float(os.environ.get("P2POS_POLL_MAX", "0"))
 PLAIN_CTL = os.environ.get("P2POS_PLAIN_CTL")
 # The long tier runs every variant of a test, and CI a representative one.
 LONG = bool(os.environ.get("P2POS_LONG"))
+# The build directory of an earlier release, for mixed clusters.
+OLDER = os.environ.get("P2POS_OLDER")
 SANITIZER_REPORT = re.compile(r"^.*(Sanitizer|runtime error:)", re.M)
 REPORT_LINES_MAX = 60
 
 
 class Failed(AssertionError):
     """p2posctl or a node did not do what the test needed."""
+
+
+long_test = unittest.skipUnless(LONG, "runs in the long tier (P2POS_LONG=1)")
+needs_older = unittest.skipUnless(OLDER, "needs the build of an earlier release (P2POS_OLDER)")
+
+
+def timed(test):
+    """Marks a test or a class whose result depends on a real deadline, such as a short lease term.
+
+    A stall of a second could fail it, so it runs without sanitizers and while the CPUs are mostly idle.
+    """
+    test.is_timed = True
+    return test
 
 
 def find_tool(name):
