@@ -89,8 +89,8 @@ class Cites:
 
 def main() -> int:
     cites, bad = Cites(), 0
-    listed = subprocess.run(["git", "ls-files", "-co", "--exclude-standard"], cwd=ROOT, check=True,
-                            capture_output=True, text=True).stdout.splitlines()
+    listed = subprocess.run([ROOT / "tests/lint/sources.sh"], check=True, stdout=subprocess.PIPE,
+                            text=True).stdout.splitlines()
     for name in listed:
         path = ROOT / name
         if name.startswith(FOREIGN) or not path.is_file():

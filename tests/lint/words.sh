@@ -10,7 +10,8 @@ found() {
   echo "$1" | sed "s|\$|   <- $2|"
   bad=1
 }
-src=$(find proto config daemon cli -name '*.[ch]')
+all=$(tests/lint/sources.sh '*.[ch]') || exit 1
+src=$(echo "$all" | grep -E '^(proto|config|daemon|cli)/')
 # shellcheck disable=SC2086 # the file names are words
 {
   found "$(grep -nE '\b(strcpy|strcat|sprintf|vsprintf|gets|strtok|atoi|atol|alloca|system|popen)\(' $src)" 'forbidden call'
@@ -18,6 +19,6 @@ src=$(find proto config daemon cli -name '*.[ch]')
   found "$(grep -nE '[^_a-z](malloc|calloc|realloc|strdup)\(' $src | grep -vE '(sodium_|json_|x)(malloc|calloc|realloc|strdup)' | grep -v '^proto/base/mem.c')" 'use proto/base/mem.h'
   found "$(grep -lE '.' $src | xargs wc -l | awk '$2 != "total" && $1 > 700 { print $2 ": " $1 " lines" }')" 'look for the second idea'
 }
-found "$(git ls-files 2>/dev/null | grep -E '(^|/)(utils?|common|helpers?|manager|misc)\.[ch]$')" 'a name that says nothing'
+found "$(echo "$all" | grep -E '(^|/)(utils?|common|helpers?|manager|misc)\.[ch]$')" 'a name that says nothing'
 [ "$bad" -eq 0 ] && echo "words: nothing forbidden"
 exit "$bad"
