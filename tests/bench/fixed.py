@@ -6,7 +6,7 @@ host.
     fixed.py renew    rewrites fixed.txt, for a commit that changes a count
 
 Valgrind does the counting, and emulates the same CPU everywhere. The counts still depend on the compiler and the
-libraries. fixed.txt therefore names its Debian release, and nothing is compared on another one.
+libraries. fixed.txt therefore names its Debian release. On another one, nothing is compared and the exit code is 77.
 """
 import os
 import pathlib
@@ -18,6 +18,7 @@ import tempfile
 HERE = pathlib.Path(__file__).resolve().parent
 FIGURES = HERE / "fixed.txt"
 TOLERANCE = 0.03
+EXIT_SKIPPED = 77
 
 
 def system() -> str:
@@ -45,8 +46,8 @@ def main(args: list[str]) -> int:
         return 0
     where, *lines = FIGURES.read_text(encoding="utf-8").splitlines()
     if where != system():
-        print(f"not compared: fixed.txt is of {where}, and this is {system()}")
-        return 0
+        print(f"skipped instruction counts: fixed.txt is for {where}, and this is {system()}")
+        return EXIT_SKIPPED
     known = {name: int(n) for n, name in (line.split(maxsplit=1) for line in lines)}
     got, deviations = count(), 0
     for name in known | got:

@@ -28,8 +28,7 @@ done < <(find proto config daemon cli packaging tests -type d -not -path '*/node
 while IFS=: read -r doc target; do
   target=${target#](}
   [ -e "$(dirname "$doc")/${target%)}" ] || offence "$doc: points to ${target%)}, which is not there"
-done < <(find . -name '*.md' -not -path '*/node_modules/*' -not -path './build*' \
-  -exec grep -HoE '\]\([^)#:]+\)' {} +)
+done < <(tests/lint/sources.sh '*.md' | xargs -d '\n' grep -HoE '\]\([^)#:]+\)')
 
 # Every command that a page shows, as code or in a transcript, is in the table.
 while read -r noun verb; do
@@ -51,6 +50,8 @@ if command -v scdoc >/dev/null; then
     [ -s "$pages/$(basename "$page" .scd)" ] || offence "$page: its page is empty"
   done
   rm -rf "$pages"
+else
+  echo "skipped the build of the manual pages: scdoc is not installed"
 fi
 
 # Every key of the configuration has its row with its default, or stands among those without effect.
