@@ -1,154 +1,146 @@
 # SPDX-License-Identifier: Apache-2.0
 """Runs the end-to-end tests, which are unittest modules.
 
-    run.py                   every test_*.py beside this file, except those of the web UI
-    run.py --main            the main paths, for the quick tier
-    run.py --files FILE...   these files, scheduled as in a full run
-    run.py NAME...           these files, classes or tests, one after the other
+    run.py                      every test_*.py beside this file, except those of the web UI
+    run.py NAME...              these files, classes or tests, one after the other in this process
+    run.py --parallel NAME...   the same, with the classes in parallel (schedule.py)
 
-It prints one line per test, the wall and CPU time of each file that it schedules, and a closing line that counts the
-tests. Skipped tests are listed and not counted.
-
-Tests mostly wait, so several modules run in parallel, as root each in its own network namespace. Modules that measure
-time run last, with little or nothing beside them.
+A NAME can also be a group: @main, @text, @e2e, @web or @faults.
 """
-import concurrent.futures
+import argparse
 import os
 import pathlib
-import re
 import signal
-import subprocess
 import sys
 import time
-import typing
 import unittest
 
+HERE = pathlib.Path(__file__).resolve().parent
+sys.path += [str(HERE.parent / "lib"), str(HERE.parent / "faults")]
+
+import junit
+import schedule
 from p2pos import build_fault_library
 
-HERE = pathlib.Path(__file__).resolve().parent
+
+def list_modules(directory, pattern="test_*.py"):
+    return [path.stem for path in sorted(directory.glob(pattern))]
+
+
+GROUPS = {
+    "@main": ["test_lease", "test_cluster", "test_membership", "test_cli", "test_invite", "test_control"],
+    "@text": ["test_docs"],
+    "@web": list_modules(HERE, "test_web*.py"),
+    "@e2e": [name for name in list_modules(HERE) if not name.startswith("test_web")],
+    "@faults": list_modules(HERE.parent / "faults"),
+}
+# These files have the longest classes. They start first, so that the short ones fill the gaps.
+FIRST = ("test_chaos", "test_docs", "test_advice_explain", "test_service_resources", "test_service_postgres", "test_update",
+         "test_service_run", "test_durability", "test_clock", "test_lease")
 
 
 class Lines(unittest.TextTestResult):
-    began = time.monotonic()  # for errors in setUpClass, which come before any startTest
-    passed = 0
-    first_failure = ""
+    """Prints one line for each test, and keeps its result."""
+
+    def startTestRun(self):
+        self.began = time.monotonic()  # for errors in setUpClass, which come before any startTest
+        self.cases = []
 
     def startTest(self, test):
         self.began = time.monotonic()
         super().startTest(test)
 
-    def report(self, word, test):
+    def report(self, word, test, outcome, detail=""):
         took = time.monotonic() - self.began
-        self.stream.writeln(f"{word:7} {took:6.1f} s  {test.id()}")
+        # unittest names a fixture "setUpClass (module.Class)".
+        name = test.id() if isinstance(test, unittest.TestCase) else "{1}.{0}".format(*test.id().rstrip(")").split(" ("))
+        self.cases.append(junit.Case(name, outcome, took, detail))
+        self.stream.writeln(f"{word:7} {took:6.1f} s  {name}{f': {detail}' if outcome == 'skipped' else ''}")
         self.stream.flush()
 
-    def report_failure(self, word, test, traceback):
-        self.first_failure = self.first_failure or f"{test.id()}\n{traceback}"
-        self.report(word, test)
-
     def addSuccess(self, test):
-        unittest.TestResult.addSuccess(self, test)
-        self.passed += 1
-        self.report("ok", test)
+        self.report("ok", test, "passed")
 
     def addSkip(self, test, reason):
         unittest.TestResult.addSkip(self, test, reason)
-        self.stream.writeln(f"skipped {test.id()}: {reason}")
+        self.report("skip", test, "skipped", reason)
 
     def addFailure(self, test, err):
         unittest.TestResult.addFailure(self, test, err)
-        self.report_failure("FAILED", test, self.failures[-1][1])
+        self.report("FAILED", test, "failed", self.failures[-1][1])
 
     def addError(self, test, err):
         unittest.TestResult.addError(self, test, err)
-        self.report_failure("ERROR", test, self.errors[-1][1])
+        self.report("ERROR", test, "failed", self.errors[-1][1])
+
+    def addSubTest(self, test, subtest, err):
+        if err:
+            self.addFailure(subtest, err)
 
 
-MAIN = ("test_lease", "test_cluster", "test_membership", "test_cli", "test_invite", "test_control")
-APART = ("test_web", "test_web_remote", "test_web_changes", "test_web_messages", "test_web_events")  # takes a browser: tests/run web
-# These take longest and start first, so that the short ones fill the gaps.
-FIRST = ("test_chaos", "test_docs", "test_advice_explain", "test_service_resources", "test_service_postgres", "test_update",
-         "test_service_run", "test_durability", "test_clock", "test_lease")
-# These measure time and mostly wait. The longest comes first.
-MEASURE = ("test_faults", "test_drill", "test_hostile", "test_explain", "test_address_changes")
-MEASURE_AT_ONCE = 1 if os.environ.get("P2POS_LONG") else 3  # the long variants need the CPU
-# These measure time and use the whole CPU. Each runs alone.
-EXCLUSIVE = ("test_large",)
-PARALLEL = int(os.environ.get("P2POS_JOBS", "0")) or 3 * len(os.sched_getaffinity(0)) + 1
-TIMES_SHOWN = 10
+def flatten(suite):
+    for item in suite:
+        yield from flatten(item) if isinstance(item, unittest.TestSuite) else [item]
 
 
-class Module(typing.NamedTuple):
-    name: str
-    passed: int
-    failed: int
-    text: str
-    seconds: float
-    cpu_s: float  # with every process that the module has waited for
-
-    def describe_time(self):
-        return f"{self.name} took {self.seconds:.0f} s (CPU: {self.cpu_s:.0f} s)"
+def load_tests_named(names):
+    """Returns each test once, also if another file imports its class."""
+    loader = unittest.TestLoader()
+    suite = loader.loadTestsFromNames([f"test_{n.removeprefix('test_')}" for name in names for n in GROUPS.get(name, [name])])
+    if loader.errors:
+        sys.exit("\n".join(loader.errors))
+    return list({test.id(): test for test in flatten(suite)}.values())
 
 
-def run_module(name, env):
-    alone = ["unshare", "-n", "sh", "-c", 'ip link set lo up && exec "$@"', "-"] if os.geteuid() == 0 else []
-    began = time.monotonic()
-    with subprocess.Popen([*alone, sys.executable, __file__, name], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-                          stderr=subprocess.STDOUT, text=True, errors="replace", env={**os.environ, **env}) as process:
-        text = process.stdout.read()
-        _, status, usage = os.wait4(process.pid, 0)
-    count = re.search(r"^(\d+) passed, (\d+) failed$", text, re.M)
-    passed, failed = map(int, count.groups()) if count else (0, 1)
-    return Module(name, passed, max(failed, int(status != 0)), text, time.monotonic() - began, usage.ru_utime + usage.ru_stime)
+def is_timed(test):
+    return hasattr(test, "is_timed") or hasattr(getattr(test, test.id().rpartition(".")[2]), "is_timed")
 
 
-def run_all(names):
-    build_fault_library()
-    shared = sorted((n for n in names if n not in MEASURE + EXCLUSIVE), key=lambda n: (*FIRST, n).index(n))
-    groups = [(shared, PARALLEL, {"P2POS_POLL_MAX": "0.2"}), (MEASURE, MEASURE_AT_ONCE, {"P2POS_POLL_MAX": "0.05"}),
-              (EXCLUSIVE, 1, {})]
-    done = []
+def make_jobs(tests, env):
+    classes = {}
+    for test in sorted(tests, key=lambda test: (*FIRST, test.__module__).index(test.__module__)):
+        classes.setdefault(test.id().rpartition(".")[0], []).append(test.id())
+    return [schedule.Job(name, ids, env) for name, ids in classes.items()]
 
-    def show(module):
-        done.append(module)
-        # Of a module that passed: its lines, and the figures that some print.
-        lines = module.text if module.failed else re.sub(r"^(-+|Ran .*|OK.*|\d+ passed.*|)\n", "", module.text, flags=re.M)
-        print(f"{lines}{module.describe_time()} ({len(done)} of {len(names)} files)", flush=True)
 
-    for group, at_once, env in groups:
-        with concurrent.futures.ThreadPoolExecutor(at_once) as pool:
-            for job in concurrent.futures.as_completed([pool.submit(run_module, n, env) for n in group if n in names]):
-                show(job.result())
-    print(f"Most of the {sum(module.cpu_s for module in done):.0f} s of CPU time:")
-    for module in sorted(done, key=lambda module: -module.cpu_s)[:TIMES_SHOWN]:
-        print(f"    {module.describe_time()}")
-    for module in (module for module in done if module.failed):  # once more, where a log that is cut still has it
-        print(f"{module.text[max(module.text.find('=' * 70), 0):]}{module.describe_time()}")
-    passed, failed = sum(module.passed for module in done), sum(module.failed for module in done)
-    print(f"{passed} passed, {failed} failed")
-    return 0 if failed == 0 else 1
+def run_here(tests):
+    result = unittest.TextTestRunner(stream=sys.stdout, resultclass=Lines, verbosity=0).run(unittest.TestSuite(tests))
+    modules = {}
+    for case in result.cases:
+        module, _, name = case.name.partition(".")
+        modules.setdefault(module, []).append(case._replace(name=name))
+    for module, cases in modules.items():
+        junit.write(module, cases)
+    failures = [case for case in result.cases if case.outcome == "failed"]
+    if len(failures) > 1:  # it often causes the others, and CI keeps only the end of the output
+        print(f"The first failure again: {failures[0].name}\n{failures[0].detail}")
+    print(junit.format_totals(result.cases))
+    return 0 if result.cases and result.wasSuccessful() else 1
 
 
 def main():
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("names", nargs="*", metavar="NAME")
+    parser.add_argument("--parallel", "--files", action="store_true", help="run the classes in parallel, timed tests last")
+    parser.add_argument("--only", choices=("timed", "untimed"), help="run only the tests with or without the mark @timed")
+    parser.add_argument("--without", action="append", default=[], metavar="NAME", help="leave these tests out")
+    args = parser.parse_args()
     # Tests send these signals, and a runner that was started in the background would pass on that they are ignored.
     signal.signal(signal.SIGINT, signal.default_int_handler)
     signal.signal(signal.SIGQUIT, signal.SIG_DFL)
     signal.signal(signal.SIGHUP, signal.SIG_DFL)
-    names = sys.argv[1:]
-    if not names:
-        return run_all([p.stem for p in sorted(HERE.glob("test_*.py")) if p.stem not in APART])
-    if names == ["--main"]:
-        return run_all(MAIN)
-    if names[0] == "--files":
-        return run_all([f"test_{n.removeprefix('test_')}" for n in names[1:]])
-    suite = unittest.TestLoader().loadTestsFromNames([n if n.startswith("test_") else f"test_{n}" for n in names])
-    runner = unittest.TextTestRunner(stream=sys.stdout, resultclass=Lines, verbosity=0)
-    result = runner.run(suite)
-    bad = len(result.failures) + len(result.errors)
-    if bad > 1 and result.first_failure:  # it often causes the others, and CI keeps only the end of the output
-        print(f"The first failure again: {result.first_failure}")
-    print(f"{result.passed} passed, {bad} failed")
-    return 0 if bad == 0 and (result.testsRun or result.skipped) else 1
+
+    is_parallel = args.parallel or not args.names
+    if is_parallel:
+        build_fault_library()
+    env = dict(os.environ)  # before a test file can change it
+    excluded = {test.id() for test in load_tests_named(args.without)}
+    tests = [test for test in load_tests_named(args.names or ["@e2e"]) if test.id() not in excluded]
+    if args.only:
+        tests = [test for test in tests if is_timed(test) == (args.only == "timed")]
+    if not is_parallel:
+        return run_here(tests)
+    return schedule.run_all(make_jobs([t for t in tests if not is_timed(t)], env), make_jobs(filter(is_timed, tests), env))
 
 
 if __name__ == "__main__":

@@ -71,7 +71,7 @@ stage_build() {
 stage_quick_lint() { make -s lint-quick; }
 stage_unit() { build check; }
 stage_corpus() { build check-corpus; }
-stage_smoke() { build all build/libfault.so && P2POS_BUILD=$PWD/build python3 tests/e2e/run.py --main; }
+stage_smoke() { build all build/libfault.so && P2POS_BUILD=$PWD/build python3 tests/e2e/run.py --parallel @main; }
 
 # ---- the system tier
 
