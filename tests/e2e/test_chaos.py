@@ -15,7 +15,7 @@ import unittest
 from chaos_actions import Faults, Operations, expose
 from chaos_judge import Judge
 from chaos_site import MEMBERS, TERMS, ChaosSite as Site
-from p2pos import BUILD, Cluster, Net, find_sanitizer_report
+from p2pos import BUILD, OLDER, Cluster, Net, find_sanitizer_report, timed
 from test_lease_voters import record, wait_voters
 
 SECONDS = float(os.environ.get("CHAOS_S", "0"))
@@ -136,6 +136,7 @@ class Driver:
         site.check()
 
 
+@timed
 @unittest.skipUnless(os.geteuid() == 0, "needs root")
 class Chaos(unittest.TestCase):
     def test_leases_survive_faults_and_admin_operations(self) -> None:

@@ -13,7 +13,7 @@ import time
 import unittest
 from collections.abc import Iterator
 
-from p2pos import Cluster, Node, wait_until
+from p2pos import Cluster, Node, timed, wait_until
 from sites import send_signal
 from test_lease_run import is_alive
 from test_service_run import APPLICATION, Service, read_lines
@@ -99,6 +99,7 @@ def take_away(node: Node, fault: str) -> Iterator[Node | None]:
         end()
 
 
+@timed
 class Chaos(unittest.TestCase):
     def test_a_service_that_could_run_does_so_within_the_stated_time(self) -> None:
         seed = int(os.environ.get("CHAOS_SEED", random.randrange(10**6) if SECONDS else 2))

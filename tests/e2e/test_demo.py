@@ -11,7 +11,7 @@ import tempfile
 import unittest
 import xml.etree.ElementTree as ET
 
-from p2pos import BUILD, PATIENCE, PROGRAMS, ROOT, run, wait_until
+from p2pos import BUILD, PATIENCE, PROGRAMS, ROOT, run, timed, wait_until
 
 DEMO = ROOT / "packaging/demo.sh"
 
@@ -36,6 +36,7 @@ class Demo(unittest.TestCase):
         wait_until("every process has ended", lambda: not self.list_processes())
         self.assertEqual(list(self.tmp.iterdir()), [])
 
+    @timed
     def test_the_recording_shows_a_failover(self) -> None:
         run([ROOT / "packaging/record-demo.py", BUILD, self.dir / "demo.svg"], env=self.env, patience=PATIENCE * 4)
         self.assert_nothing_is_left()

@@ -8,7 +8,7 @@ import unittest
 
 from advice import Desk, runs
 from nat import SYMMETRIC, World
-from p2pos import Cluster, Line, Node, wait_until
+from p2pos import Cluster, Line, Node, timed, wait_until
 from test_lease import Run, leases, wait_settled, wait_shown
 
 SIZE = 5
@@ -41,6 +41,7 @@ class Drain(unittest.TestCase):
         self.addCleanup(lambda: run.proc.poll() is None and run.end())
         return run
 
+    @timed
     def test_five_concurrent_restarts_never_lose_quorum(self) -> None:
         lock, down, most = threading.Lock(), 0, 0
         ended: list[str] = []
@@ -73,6 +74,7 @@ class Drain(unittest.TestCase):
         self.assertEqual(holder.end(0), 143)  # the drain released the lease
         self.cluster.wait_full()
 
+    @timed
     def test_the_shutdown_of_a_drained_node_raises_no_alert(self) -> None:
         a, b, c = self.cluster[:3]
         first = self.run_lease(a, "db")
@@ -136,6 +138,7 @@ class Drain(unittest.TestCase):
         self.assertEqual(leases(b)["planned"]["here"], "held")
         self.assertEqual(warnings(a), [])
 
+    @timed
     def test_drain_does_not_return_while_the_only_candidate_cannot_take_over(self) -> None:
         a, b = self.cluster[:2]
         self.run_lease(a, "stuck").wait_held()
@@ -163,6 +166,7 @@ class Drain(unittest.TestCase):
             since(a.json("status")["node"]["drained_at"], word)
         self.cluster.wait_full()
 
+    @timed
     def test_the_drain_waits_while_too_few_others_are_online(self) -> None:
         a, b, c = self.cluster[:3]
         b.kill()
@@ -177,6 +181,7 @@ class Drain(unittest.TestCase):
         self.assertIsNone(a.json("status")["node"]["drained_at"])
 
 
+@timed
 @unittest.skipUnless(os.geteuid() == 0, "needs root")
 class Relays(unittest.TestCase):
     def test_the_last_relay_between_members_cannot_be_drained(self) -> None:

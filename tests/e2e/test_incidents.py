@@ -11,7 +11,7 @@ from typing import Any
 
 from advice import Desk, runs
 from candidate import get_service, wait_service
-from p2pos import P2POSCTL, PATIENCE, PROGRAMS, ROOT, Cluster, Net, Node, run, wait_until
+from p2pos import P2POSCTL, PATIENCE, PROGRAMS, ROOT, Cluster, Net, Node, run, timed, wait_until
 from test_lease_voters import wait_voters
 from test_tutorial import Container
 
@@ -66,6 +66,7 @@ class Incidents(unittest.TestCase):
         return self.start(node, "service", "run", "web", "--term", "10s", "--check", f"test ! -e {node.dir}/sick",
                           "--check-interval", "500ms", "--check-timeout", "30s", "--fall", "4", "--", "sleep", "1000")
 
+    @timed
     def test_failovers_a_lost_quorum_and_a_power_cut(self):
         a, b, witness = self.cluster
         notifiers = self.notify()

@@ -15,7 +15,7 @@ import unittest
 from typing import Any
 
 from advice import Desk, Row, runs
-from p2pos import P2POSCTL, PATIENCE, Cluster, Line, Node, wait_until
+from p2pos import P2POSCTL, PATIENCE, Cluster, Line, Node, timed, wait_until
 
 TERM_S = 10.0
 
@@ -164,6 +164,7 @@ class Leases(unittest.TestCase):
         first.end(0)
         second.end()
 
+    @timed
     def test_a_holder_handles_a_release_request_that_arrives_with_a_response(self) -> None:
         a = self.cluster[0]
         for order in ("before", "behind"):
@@ -177,6 +178,7 @@ class Leases(unittest.TestCase):
                 a.ctl("lease", "release", order)
                 self.assertEqual(holds.end(0), 128 + signal.SIGTERM)
 
+    @timed
     def test_the_exit_code_is_that_of_the_command(self) -> None:
         a = self.cluster[0]
         self.assertEqual(a.ctl("lease", "run", "code", "--", "sh", "-c", "exit 7", check=False).code, 7)
@@ -209,6 +211,7 @@ class Leases(unittest.TestCase):
         second.wait_held()
         second.end()
 
+    @timed
     def test_a_lease_survives_daemon_restarts(self) -> None:
         a, b, c = self.cluster
         holder = Run(a, "keep")
@@ -227,6 +230,7 @@ class Leases(unittest.TestCase):
         self.assertEqual((holder.runs, len(holder.began)), (True, 1))
         holder.end()
 
+    @timed
     def test_a_stopping_holder_hands_the_lease_over_immediately(self) -> None:
         a, b, _ = self.cluster
         first = Run(a, "stop")
@@ -278,6 +282,7 @@ class Leases(unittest.TestCase):
             desk.heed(row)
 
 
+@timed
 class Faults(unittest.TestCase):
     def test_a_lease_fails_over_and_is_lost_without_quorum(self) -> None:
         with Cluster(3) as cluster:

@@ -3,7 +3,7 @@
 import itertools
 import unittest
 
-from p2pos import Cluster, Line, Node, wait_until
+from p2pos import Cluster, Line, Node, timed, wait_until
 from test_durability import SYNC, Faults
 from test_lease_voters import wait_voters
 
@@ -21,6 +21,7 @@ def slow_commits(node: Node) -> int:
     return int(values[f"{name}_count"]) - int(values[name + '_bucket{le="1.0"}'])
 
 
+@timed
 class SlowDisk(unittest.TestCase):
     def test_a_slow_witness_grants_leases_and_is_named(self) -> None:
         with Cluster(3) as c:

@@ -12,7 +12,7 @@ import tempfile
 import time
 import unittest
 
-from p2pos import P2POSCTL, PATIENCE, ROOT, Cluster, Net, Node, run, wait_until
+from p2pos import P2POSCTL, PATIENCE, ROOT, Cluster, Net, Node, run, timed, wait_until
 from test_lease import wait_settled
 
 EXAMPLES = pathlib.Path(ROOT) / "packaging" / "compat"
@@ -128,6 +128,7 @@ class VirtualIp(unittest.TestCase):
         self.assertIn(f"/{net.hosts[0]}/", advertised)
         self.assertNotIn(f"/{ADDRESS}/", advertised)
 
+    @timed
     def test_at_most_one_host_has_the_address_during_a_partition(self) -> None:
         with Net(4) as net, Cluster(3, hosts=net.hosts[:3], netns=net.names[:3]) as cluster:
             wait_settled(cluster.form())
@@ -174,6 +175,7 @@ class Postgres(unittest.TestCase):
                  text], check=False)
         return a.out.strip() if a.code == 0 else f"failed: {a.err}"
 
+    @timed
     def test_a_standby_is_promoted_when_the_primary_is_gone(self) -> None:
         with Cluster(3) as cluster:
             wait_settled(cluster.form())

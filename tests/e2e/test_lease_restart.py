@@ -4,7 +4,7 @@ import contextlib
 import sqlite3
 import unittest
 
-from p2pos import Cluster, Node, wait_until
+from p2pos import Cluster, Node, timed, wait_until
 from test_durability import ENOSPC, Faults
 from test_lease import Run
 from test_lease_voters import wait_voters
@@ -17,6 +17,7 @@ def stored_term_ms(node: Node) -> int:
         return int(db.execute("SELECT value FROM meta WHERE key = 'lease:web'").fetchone()[0].split()[4])
 
 
+@timed
 class PlannedRestart(unittest.TestCase):
     def test_the_lease_is_extended_or_else_handed_over(self) -> None:
         with Cluster(3) as c:

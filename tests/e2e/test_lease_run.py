@@ -13,7 +13,7 @@ import threading
 import unittest
 from typing import Any
 
-from p2pos import P2POSCTL, PATIENCE, Cluster, Line, Node, wait_until
+from p2pos import P2POSCTL, PATIENCE, Cluster, Line, Node, timed, wait_until
 from test_lease import Run, leases, wait_shown
 
 DEAF = "trap '' TERM; echo >{ready}; sleep 1000"
@@ -130,6 +130,7 @@ class LeaseRun(unittest.TestCase):
         self.assertIn("left processes running", answer.err)
         self.assertFalse(is_alive(int(answer.out)))
 
+    @timed
     def test_timeout_zero_tries_once(self) -> None:
         self.hold("once", "echo >{ready}; exec sleep 1000")
         for node, reason in ((self.b, "it is held by"), (self.a, "another client on this node")):
@@ -148,6 +149,7 @@ class LeaseRun(unittest.TestCase):
         wait_shown(self.a, "deaf", self.b)
         self.assertIn("released, no new holder", self.a.ctl("lease", "release", "deaf").out)
 
+    @timed
     def test_release_fails_while_the_command_is_still_stopping(self) -> None:
         run, _ = self.hold("slow", DEAF, "--stop-margin", "0", "--stop-timeout", "1h")
         wait_shown(self.b, "slow", self.a)
@@ -183,6 +185,7 @@ class LeaseRun(unittest.TestCase):
         wait_until("the server is dead", lambda: not is_alive(server))
         self.a.wait_log("action=lease_work_killed lease=both")
 
+    @timed
     def test_a_stopped_holder_loses_the_lease_and_its_work_ends_first(self) -> None:
         run, server = self.hold("frozen", DETACHED, "--term", "5s", "--stop-margin", "500ms")
         self.need_cgroup("frozen")

@@ -10,7 +10,7 @@ import time
 import unittest
 from typing import Any
 
-from p2pos import P2POSCTL, ROOT, Cluster, Failed, Line, Net, Node, wait_until
+from p2pos import P2POSCTL, ROOT, Cluster, Failed, Line, Net, Node, timed, wait_until
 from test_lease import Run
 from test_lease_voters import holding, record, wait_voters
 
@@ -55,6 +55,7 @@ class Commands(unittest.TestCase):
         other.ctl("lease", "run", "db", "--", P2POSCTL, "--socket", other.socket, "lease", "value", "db", "--delete")
         self.assertIsNone(holder.json("lease", "value", "db")["value"])
 
+    @timed
     def test_the_most_leases_and_their_values_share_one_stream_per_voter(self):
         names = [f"many{i}" for i in range(64)]
         with Cluster(3) as c:
@@ -84,6 +85,7 @@ class Commands(unittest.TestCase):
         with Line(node) as line:
             self.assertEqual(line.ask("lease.store", lease="db", value="x" * 1025)["error"]["data"]["param"], "value")
 
+    @timed
     def test_a_holder_hears_of_each_renewal_without_polling(self):
         with Line(self.cluster[0]) as line:
             call(line, "lease.take", lease="renewed", term_ms=4000, margin_ms=0)
@@ -92,6 +94,7 @@ class Commands(unittest.TestCase):
         self.assertEqual([r["here"] for r in replies], ["held"] * 3)
         self.assertGreater(max(r["waited_ms"] for r in replies), 0)
 
+    @timed
     def test_a_command_under_a_short_term_outlives_many_terms_and_is_stopped_without_a_quorum(self):
         node, *others = self.cluster
         run = Run(node, "short", "--term", "4s", "--stop-margin", "300ms")
@@ -117,6 +120,7 @@ class Commands(unittest.TestCase):
         self.cluster.wait_full()
 
 
+@timed
 @unittest.skipUnless(os.geteuid() == 0, "network namespaces need root")
 class ThroughAThird(unittest.TestCase):
     def test_a_node_without_a_link_to_the_holder_reads_the_value_and_takes_over(self):

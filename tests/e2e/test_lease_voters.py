@@ -9,7 +9,7 @@ import unittest
 from collections.abc import Iterator
 from typing import Any
 
-from p2pos import Cluster, Node, ctl, wait_until
+from p2pos import Cluster, Node, ctl, timed, wait_until
 from test_lease import Run
 
 
@@ -52,6 +52,7 @@ class Voters(unittest.TestCase):
             wait_until("the lease is renewed", renewed)
         self.assertEqual(len(run.began), 1)
 
+    @timed
     def test_the_holder_goes_on_through_a_replacement_and_a_revocation(self) -> None:
         with Cluster(3) as c:
             c.form()
@@ -78,6 +79,7 @@ class Voters(unittest.TestCase):
             with holding(new):
                 pass
 
+    @timed
     def test_the_holder_goes_on_when_the_other_of_two_members_is_removed(self) -> None:
         with Cluster(2) as c:
             c.form()

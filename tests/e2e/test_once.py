@@ -13,7 +13,7 @@ from datetime import datetime
 from typing import Any
 
 from advice import Desk, runs
-from p2pos import P2POSCTL, PATIENCE, ROOT, Cluster, Line, Node, wait_until
+from p2pos import P2POSCTL, PATIENCE, ROOT, Cluster, Line, Node, timed, wait_until
 from test_lease_voters import wait_voters
 
 
@@ -89,6 +89,7 @@ class Once(unittest.TestCase):
                              for word in ("failure", "success"))
         self.assertTrue(0 < failed < succeeded)
 
+    @timed
     def test_another_node_takes_over_from_a_dead_runner(self):
         options = "--within", "1h", "--term", "5s", "--stop-margin", "500ms"
         self.assertEqual(self.finish(*self.interrupt(signal.SIGKILL, *options))[0], [-9, 0, 0])

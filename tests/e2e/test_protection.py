@@ -2,6 +2,7 @@
 """Priority and locked memory of the lease path, and what the supervisor's children get. Needs root.
 
 The processes are started as the shipped units start them. test_service_resources.py has the case with a real systemd.
+The tests of locked memory are marked as timed because that stage has no sanitizers, which disable mlockall().
 """
 import contextlib
 import os
@@ -11,7 +12,7 @@ import unittest
 import unittest.mock
 
 import sites
-from p2pos import P2POSCTL, P2POSD, PATIENCE, Cluster, wait_until
+from p2pos import P2POSCTL, P2POSD, PATIENCE, Cluster, timed, wait_until
 
 NICE, OOM_SCORE = -7, -900
 IS_SANITIZED = b"__asan_init" in P2POSD.read_bytes()  # its mlockall() does nothing
@@ -48,6 +49,7 @@ class Protection(unittest.TestCase):
         wait_until("every child has run", lambda: all(file.exists() for file in files.values()))
         return process.pid, {kind: file.read_text().split() for kind, file in files.items()}
 
+    @timed
     def test_children_get_ordinary_priority(self):
         pid, children = self.supervise("protected", "1")
         for kind, (nice, oom_score, variable) in children.items():
@@ -63,10 +65,12 @@ class Protection(unittest.TestCase):
         self.assertEqual({nice for nice, _, _ in children.values()}, {str(NICE)})
         self.assertLess(read_kb(pid, "VmLck"), 1024)
 
+    @timed
     def test_nothing_is_locked_under_a_limit(self):
         pid, _ = self.supervise("limited", "1", "setpriv", "--bounding-set=-ipc_lock", "prlimit", "--memlock=65536")
         self.assertEqual(read_kb(pid, "VmLck"), 0)
 
+    @timed
     @unittest.skipIf(IS_SANITIZED, "AddressSanitizer disables mlockall()")
     def test_the_daemon_is_locked_again_after_it_has_trimmed_its_heap(self):
         """It trims the heap once while it starts."""

@@ -9,7 +9,7 @@ from typing import Any
 
 from advice import Desk, Row, runs
 from candidate import Candidate, get_service, wait_service
-from p2pos import BUILD, PATIENCE, ROOT, Cluster, Line, Node, wait_until
+from p2pos import BUILD, OLDER, PATIENCE, ROOT, Cluster, Line, Node, timed, wait_until
 from test_lease_problems import read_events
 from test_lease_voters import wait_voters
 from test_previous_release import OLDER
@@ -31,6 +31,7 @@ class Registry(unittest.TestCase):
                 event = events.read()["params"]
                 self.assertEqual((event["service"], event["seq"]), ("web", 1))
 
+    @timed
     def test_moves_pauses_and_a_failover_are_known_everywhere(self):
         with Cluster(3) as c:
             c.form()
@@ -175,6 +176,7 @@ class Registry(unittest.TestCase):
             self.assertCountEqual([x["peer_id"] for x in get_service(old)["candidates"]], [n.peer_id for n in known])
 
 
+@timed
 class PlainLeases(unittest.TestCase):
     def test_the_documented_client_hands_over_and_a_dead_holder_stays_listed(self):
         example = re.search(r"```python\n(.*?)```", (ROOT / "docs/reference/json-rpc.md").read_text(), re.DOTALL)[1]

@@ -22,7 +22,7 @@ from collections.abc import Iterable
 import sites
 from advice import heeded, runs
 from namespaces import Prober, mac_of, open_socket
-from p2pos import P2POSCTL, PATIENCE, Cluster, Net, run, wait_until
+from p2pos import P2POSCTL, PATIENCE, Cluster, Net, run, timed, wait_until
 from sites import Process, Server
 from test_lease_voters import wait_voters
 
@@ -175,6 +175,7 @@ class OneServer(Case):
         self.assert_nothing_is_left(0)
         self.assertEqual(self.ip(0, "route"), routes)
 
+    @timed
     def test_the_address_is_announced_repeatedly(self):
         self.supervise(0, *BOTH, *LONG_TERM)
         for _ in range(2):
@@ -183,6 +184,7 @@ class OneServer(Case):
             wait_until("the client has learned both addresses", lambda: all(
                 self.macs[0] in self.ip(-1, f"neighbor show {address}") for address in (V4, V6)))
 
+    @timed
     def test_renewals_drop_no_packet_and_repair_a_flushed_ruleset(self):
         self.supervise(0, *BOTH, "--term", "300ms")
         self.wait_served(0)
@@ -329,6 +331,7 @@ class OneServer(Case):
         edit("remove")
         self.assert_nothing_is_left(0)
 
+    @timed
     def test_an_address_whose_lifetime_ends_before_the_lease_is_reported(self):
         self.supervise(0, *BOTH, "--term", "5s")
 
@@ -344,6 +347,7 @@ class OneServer(Case):
         wait_until("the missing address is reported", is_reported)
         self.wait_served(0)
 
+    @timed
     def test_the_lifetime_ends_an_address_after_a_kill_and_a_flush(self):
         supervisor = self.supervise(0, *BOTH, "--term", "1s")
         self.wait_served(0)
@@ -522,6 +526,7 @@ class ThreeServers(Case):
         self.assertEqual(self.configured(0), [])
         self.wait_candidate(0, "not_ready", "eth0 has no carrier")
 
+    @timed
     def test_a_frozen_holder_is_fenced_although_the_ruleset_is_flushed(self):
         self.freeze(self.start_pair(*SHORT_TERM))
         self.cluster[0].freeze()
@@ -529,6 +534,7 @@ class ThreeServers(Case):
         self.nft(0, "flush ruleset")
         self.assert_holder_is_fenced()
 
+    @timed
     def test_a_killed_supervisor_is_fenced_before_its_lease_moves(self):
         """The IPv4 port is forwarded by NAT, as to a container, so its packets lose the address on their way."""
         self.nft(0, "table ip nat { chain pre { type nat hook prerouting priority dstnat; "
@@ -536,6 +542,7 @@ class ThreeServers(Case):
         self.kill(self.start_pair(*SHORT_TERM))
         self.assert_holder_is_fenced()
 
+    @timed
     def test_a_holder_that_is_cut_off_from_the_members_gives_way(self):
         self.start_pair(*SHORT_TERM)
         self.addCleanup(self.net.heal)

@@ -7,7 +7,7 @@ import subprocess
 import unittest
 
 from advice import Desk, runs, said
-from p2pos import PATIENCE, Answer, Cluster, Node, run, wait_until
+from p2pos import OLDER, PATIENCE, Answer, Cluster, Node, run, timed, wait_until
 from test_lease_run import is_alive
 from test_lease_voters import wait_voters
 from test_service_run import APPLICATION, Service, Supervisor, read_lines
@@ -128,6 +128,7 @@ class Restarts(unittest.TestCase):
         self.cluster = self.enterContext(Cluster(3))
         wait_voters(*self.cluster.form())
 
+    @timed
     def test_a_stop_survives_reboots_and_reaches_a_candidate_that_was_offline(self):
         a, b, witness = self.cluster
         s = Service(self, "web")

@@ -21,7 +21,7 @@ from collections.abc import Callable, Iterator
 import advice
 from certificates import Authority
 from p2pos import (P2POSCTL, PATIENCE, ROOT, Cluster, Failed, Net, fault_library, find_sanitizer_report,
-                   install_programs, run, wait_until)
+                   install_programs, run, timed, wait_until)
 from test_tutorial import Container
 
 # An agent whose actions obey files in the directory `dir`, and which logs them there.
@@ -320,6 +320,7 @@ class Watchdog(Case):
         self.assertIn("\n\n", self.device.read_text(), "a write must cancel the magic close of an earlier user")
         self.assertLess(fed_at + 2 * timeout, float(uptime.split()[0]))
 
+    @timed
     def test_it_is_armed_before_the_start_and_until_a_confirmed_stop(self):
         self.start("--watchdog", self.device, "--ocf", self.install_agent(), "--", "sh", "-c",
                    f"cp {self.tmp}/state {self.tmp}/seen; exec sleep 600")
@@ -334,6 +335,7 @@ class Watchdog(Case):
         self.assertEqual(self.supervisor.wait(PATIENCE), 0)
         self.assertFalse(self.is_armed())
 
+    @timed
     def test_a_frozen_and_then_killed_supervisor_resets_the_machine_in_time(self):
         options = ("--watchdog", self.device, "--ocf", self.install_agent())
         self.start(*options)
@@ -349,6 +351,7 @@ class Watchdog(Case):
         self.stop()
         self.assertEqual(self.device.read_text(), requests)
 
+    @timed
     def test_a_stuck_resource_resets_the_machine_before_the_lease_moves(self):
         self.start("--watchdog", self.device, "--ocf", self.install_agent())
         self.wait_running()
@@ -599,6 +602,27 @@ class Units(Booted):
         self.add("--unit broken")
         self.wait_log("broken.service failed (result: exit-code)")
 
+    def test_an_existing_service_file_with_an_unfenced_mount_only_gets_a_warning(self):
+        self.machine.write(f"etc/p2pos/services/{self.name}.json", '{"resources": [{"unit": "disk.mount"}]}')
+        self.machine.do(f"systemctl start {self.unit}")
+        self.wait_running()
+        self.assertIn("warning: unit disk.mount: disk.mount needs --watchdog", self.log())
+
+    def test_maintenance_of_systemd_neither_stops_the_unit_nor_fills_the_journal(self):
+        self.add("--unit app --term 1m")
+        self.wait_running()
+        for kind in ("guard", "order"):
+            self.assertIn("Operation refused", self.machine.shell(f"systemctl restart 'p2pos-{kind}-{self.name}-*'").err)
+        self.machine.do("systemctl daemon-reexec && systemctl daemon-reload")
+        self.assertEqual(self.state("app"), "active")
+        with self.next_holder():
+            self.cluster[0].json("lease", "transfer", self.name, self.cluster[1].peer_id)
+        self.wait("the service is back", lambda: self.log().count(": running") == 2)
+        errors = self.machine.do("journalctl --no-pager -o cat").count(f"transient/p2pos-guard-{self.name}-")
+        self.assertLessEqual(errors, 1, "only the next start may look for the guard's old file")
+
+
+class UnitStops(Booted):
     def test_a_planned_stop_ends_every_process_before_the_lease_moves(self):
         rival = self.start_rival_of("app")
         self.machine.do(f"systemctl stop {self.unit}")
@@ -670,24 +694,22 @@ class Units(Booted):
         self.assertEqual(self.state("job"), "inactive")
         self.assertIn("Assertion failed", self.machine.shell("systemctl start job").err)
 
-    def test_an_existing_service_file_with_an_unfenced_mount_only_gets_a_warning(self):
-        self.machine.write(f"etc/p2pos/services/{self.name}.json", '{"resources": [{"unit": "disk.mount"}]}')
-        self.machine.do(f"systemctl start {self.unit}")
-        self.wait_running()
-        self.assertIn("warning: unit disk.mount: disk.mount needs --watchdog", self.log())
+    def test_a_run_in_the_foreground_leaves_nothing_behind(self):
+        # The leak check is safe here: this supervisor waits for systemd before it exits, so SIGCONT comes first.
+        self.addCleanup(self.machine.shell, "systemctl stop foreground")
+        self.machine.do("systemd-run -q -u foreground -E ASAN_OPTIONS=detect_leaks=1 "
+                        f"p2posctl service run {self.name} --unit app")
+        self.wait("the unit", lambda: self.state("app") == "active")
+        self.assertIn("/run/systemd/system/part.service.d/", self.leftovers())
+        self.machine.do("systemctl stop foreground")
+        self.assertEqual(self.state("foreground"), "inactive", self.machine.do("journalctl -o cat -u foreground"))
+        self.assertEqual(self.state("app"), "inactive")
+        self.assertEqual(self.leftovers() + self.machine.do("find /run -maxdepth 1 -name 'p2pos-guard-*'"), "")
 
-    def test_maintenance_of_systemd_neither_stops_the_unit_nor_fills_the_journal(self):
-        self.add("--unit app --term 1m")
-        self.wait_running()
-        for kind in ("guard", "order"):
-            self.assertIn("Operation refused", self.machine.shell(f"systemctl restart 'p2pos-{kind}-{self.name}-*'").err)
-        self.machine.do("systemctl daemon-reexec && systemctl daemon-reload")
-        self.assertEqual(self.state("app"), "active")
-        with self.next_holder():
-            self.cluster[0].json("lease", "transfer", self.name, self.cluster[1].peer_id)
-        self.wait("the service is back", lambda: self.log().count(": running") == 2)
-        errors = self.machine.do("journalctl --no-pager -o cat").count(f"transient/p2pos-guard-{self.name}-")
-        self.assertLessEqual(errors, 1, "only the next start may look for the guard's old file")
+
+@timed
+class UnitFencing(Booted):
+    """The units must stop within the default stop margin."""
 
     def test_systemd_stops_the_units_if_every_p2pos_process_is_frozen(self):
         rival = self.start_rival_of("app")
@@ -727,18 +749,6 @@ class Units(Booted):
         self.assertEqual(self.cluster[0].json("lease", "show", self.name)["here"], "held")
         self.machine.do("systemctl start dbus")
         self.assertEqual(rival(), "alone")
-
-    def test_a_run_in_the_foreground_leaves_nothing_behind(self):
-        # The leak check is safe here: this supervisor waits for systemd before it exits, so SIGCONT comes first.
-        self.addCleanup(self.machine.shell, "systemctl stop foreground")
-        self.machine.do("systemd-run -q -u foreground -E ASAN_OPTIONS=detect_leaks=1 "
-                        f"p2posctl service run {self.name} --unit app")
-        self.wait("the unit", lambda: self.state("app") == "active")
-        self.assertIn("/run/systemd/system/part.service.d/", self.leftovers())
-        self.machine.do("systemctl stop foreground")
-        self.assertEqual(self.state("foreground"), "inactive", self.machine.do("journalctl -o cat -u foreground"))
-        self.assertEqual(self.state("app"), "inactive")
-        self.assertEqual(self.leftovers() + self.machine.do("find /run -maxdepth 1 -name 'p2pos-guard-*'"), "")
 
 
 class Needrestart(unittest.TestCase):

@@ -12,7 +12,7 @@ import unittest
 from typing import Any
 
 from advice import Desk, Row, runs
-from p2pos import P2POSCTL, PATIENCE, Cluster, Formed, Line, Node, ctl, find_sanitizer_report, wait_until
+from p2pos import P2POSCTL, PATIENCE, Cluster, Formed, Line, Node, ctl, find_sanitizer_report, timed, wait_until
 from test_lease_run import is_alive
 
 # The lock shows an overlap. Each start appends the node, the fencing token and the process id.
@@ -108,6 +108,7 @@ class Failover(unittest.TestCase):
         cls.cluster.form()
         cls.a, cls.b, cls.c = cls.cluster
 
+    @timed
     def test_a_dead_application_moves_to_the_highest_priority(self):
         s = Service(self, "dies")
         first = s.add(self.a, "running")
@@ -139,6 +140,7 @@ class Failover(unittest.TestCase):
         s.wait(self.b, "running")
         s.wait_cause(self.c, "check_failed")
 
+    @timed
     def test_a_move_lasts_and_every_node_runs_its_hook(self):
         s = Service(self, "moved")
         options = ["--failback", "1s", "--on-change",
@@ -185,6 +187,7 @@ class Failover(unittest.TestCase):
         self.c.rpc("service.resume", service="paused")
         s.wait_starts(self.a, self.a)
 
+    @timed
     def test_a_failover_during_a_pause_passes_over_a_standby_that_cannot_start(self):
         s = Service(self, "broken")
         options = ["--start-timeout", "1h"]
@@ -203,6 +206,7 @@ class Failover(unittest.TestCase):
         wait_until("it is shown", lambda: re.search(r"failing .* [1-9]\d* s of backoff left; command sh failed",
                                                     self.b.ctl("service", "show", "waits", check=False).out, re.S))
 
+    @timed
     def test_a_higher_rank_prevents_a_failback_but_not_a_move(self):
         s = Service(self, "lags")
         options = ["--rank", "echo $NODE >>{dir}/ranked; cat {dir}/rank-$NODE", "--check-timeout", "30s", "--failback", "1s"]

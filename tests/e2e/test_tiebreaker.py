@@ -15,7 +15,7 @@ import unittest
 import sites
 from advice import heeded, runs
 from namespaces import Prober, mac_of, open_socket
-from p2pos import P2POSCTL, Answer, Cluster, Net, run, wait_until
+from p2pos import P2POSCTL, Answer, Cluster, Net, run, timed, wait_until
 from sites import Server
 from test_lease_voters import wait_voters
 
@@ -86,6 +86,7 @@ class Pair(unittest.TestCase):
 
 
 class IPv4(Pair):
+    @timed
     def test_the_standby_loses_power_and_returns_without_a_gap(self):
         self.start_pair()
         before = self.wait_view(self.a)["token"]
@@ -108,6 +109,7 @@ class IPv4(Pair):
         self.assertGreater(view["token"], before)
         self.assert_only_a_has_served_without_a_gap()
 
+    @timed
     def test_blocked_cluster_traffic_leaves_one_owner_and_a_failed_check_still_moves_it(self):
         broken = self.a.node.dir / "broken"
         self.start_pair("--check", f"test ! -e {broken}", "--check-timeout", "1m")
@@ -124,6 +126,7 @@ class IPv4(Pair):
         self.wait_view(self.a, state="running", without_quorum=False, holder=self.b.node.peer_id)
         self.assertEqual(self.count_changes(self.b, RTM_DELADDR), 0)
 
+    @timed
     def test_a_restarted_daemon_drops_the_extension_and_a_requirement_counts_without_quorum(self):
         broken = self.a.node.dir / "broken"
         self.start_pair("--require", f"test ! -e {broken}", "--check-timeout", "1m")
@@ -164,6 +167,7 @@ class IPv4(Pair):
         run(["ip", "-n", self.net.names[2], "address", "flush", "dev", "eth0"])
         self.assertEqual(change("set", "--priority", "3").code, 0)
 
+    @timed
     def test_a_server_whose_daemon_was_stopped_still_takes_over(self):
         self.start_pair()
         self.a.node.stop()
@@ -171,6 +175,7 @@ class IPv4(Pair):
         self.b.cut_power()
         self.wait_owners(self.a)
 
+    @timed
     def test_a_holder_that_freezes_without_quorum_is_silenced(self):
         self.start_pair()
         self.site.cut_off(self.a)
@@ -204,6 +209,7 @@ class IPv4(Pair):
         heeded(answer.err)
 
 
+@timed
 class IPv6(Pair):
     VIP, CIDR, GATEWAY = "fd00:77::100", "fd00:77::100/64", "fe80::3"
 

@@ -3,7 +3,7 @@
 
 The commands are read from the page. The containers share this machine's /usr read-only and have no
 route out, so two commands are replaced: install.sh (covered by tests/bats) by `make install` and `p2posctl init` or
-`join`, and apt-get by starting the nginx of this machine. The service gets a longer term. Needs root.
+`join`, and apt-get by starting the nginx of this machine. Needs root.
 """
 import contextlib
 import json
@@ -18,7 +18,7 @@ import unittest
 import uuid
 from typing import Self
 
-from p2pos import PATIENCE, PROGRAMS, ROOT, Answer, Failed, Net, run, wait_until
+from p2pos import PATIENCE, PROGRAMS, ROOT, Answer, Failed, Net, run, timed, wait_until
 from servers import SUDO
 from test_docs import TUTORIAL, missing, sections
 
@@ -43,7 +43,6 @@ REPLACED = {
     r"\./install\.sh --init (\w+)": r"p2posctl init --cluster \1 && systemctl enable --now p2posd",
     r"\./install\.sh --join (\S+)": r"p2posctl join \1 && systemctl enable --now p2posd",
     r"apt-get install .*": "systemctl start nginx",
-    r"service add .*": r"\g<0> --term 4s",  # on a busy host, the default of 1 s moves the address unasked
 }
 
 
@@ -123,6 +122,7 @@ class Container:
         wait_until(f"{self.name}$ {line}", lambda: self.shell(line).code == 0, pause=0.2)
 
 
+@timed
 class Tutorial(unittest.TestCase):
     def setUp(self):
         self.net = self.enterContext(Net(len(SERVERS) + 1))
@@ -154,7 +154,7 @@ class Tutorial(unittest.TestCase):
         return [name for name, server in self.servers.items() if f"{VIP}/" in server.do("ip -brief address show eth0")]
 
     def wait_for_holder(self, fetch: str, unlike: str) -> str:
-        """A reader does not type the next command within milliseconds, and a busy host may interrupt a short lease."""
+        """A reader does not type the next command within milliseconds."""
         def served_by() -> str | None:
             name = run(["sh", "-c", fetch], netns=self.net.names[-1]).out.strip()
             return name if name != unlike and self.owners() == [name] else None
