@@ -3,6 +3,7 @@
 # The arrows of the house: which folder may include which, which library lives in which room,
 # and that the pure code touches nothing of the world. Prints each offence; exits 1 on any.
 set -u
+export LC_ALL=C # halves the time that grep takes
 cd "$(dirname "$0")/../.." || exit 1
 bad=0
 offence() {

@@ -68,7 +68,7 @@ class Cites:
                     yield f"docs/{page}.md has no {entry}"
 
     def faults(self, path: pathlib.Path, text: str) -> Iterator[tuple[int, str]]:
-        flat = flowing(text)
+        flat = flowing(text) if ".md" in text else ""  # the search is slow, and most files cite no page
         for m in PAGE.finditer(flat):
             if m[1] in self.pages:
                 rest = flat[m.end():m.end() + 120].replace("\0", "")
