@@ -1,0 +1,68 @@
+#!/bin/bash
+# SPDX-License-Identifier: Apache-2.0
+# Checks that the lints find seeded mistakes in a small tree without .git. Where git is installed, the tree is inside
+# another repository that ignores it, like an unpacked source archive.
+set -eu
+root=$(cd "$(dirname "$0")/../.." && pwd)
+outer=$(mktemp -d)
+trap 'rm -rf "$outer"' EXIT
+LICENCE='/* SPDX-License-Identifier: Apache-2.0 */'
+PAGE=missing # without its suffix, so that this script does not cite it
+bad=0
+
+write_file() { # path, lines
+  mkdir -p "$(dirname "$1")"
+  printf '%s\n' "${@:2}" >"$1"
+}
+expect() { # exit code, pattern of the whole output, command
+  local output code=0
+  output=$("${@:3}" 2>&1 </dev/null) || code=$?
+  # shellcheck disable=SC2053 # it is a pattern
+  [[ $code != "$1" || $output != $2 ]] || return 0
+  printf 'selftest: %s: expected exit code %s and "%s", got %s and:\n%s\n' "${*:3}" "$1" "$2" "$code" "$output"
+  bad=1
+}
+
+! command -v git >/dev/null || env -u GIT_DIR git init -q "$outer"
+echo '*' >"$outer/.gitignore"
+mkdir -p "$outer"/tree/{tests/lint,config,daemon,cli}
+cd "$outer/tree"
+cp "$root"/tests/lint/{{sources,newer,words,headers,arrows,python}.sh,ruff.toml} tests/lint
+# The examples in its text cite pages that this tree lacks, so it goes where no lint reads it.
+install -D "$root/tests/lint/cites.py" build/lint/cites.py
+write_file tests/lint/exempt.txt proto/base/old.c
+for file in proto/base/{old.c,new.c,new.h}; do write_file "$file" "$LICENCE"; done
+for file in {build,web/node_modules,.venv}/util.c; do write_file "$file" "$PAGE.md"; done
+
+expect 0 proto/base/new.c tests/lint/newer.sh '*.c'
+expect 1 '*no file matches*' tests/lint/newer.sh '*.none'
+expect 0 'cites: *' python3 build/lint/cites.py
+for lint in words headers arrows; do expect 0 "$lint: *" "tests/lint/$lint.sh"; done
+
+rm proto/base/old.c
+expect 1 '*old.c does not exist*' tests/lint/newer.sh '*.c'
+write_file proto/base/new.h "$LICENCE" 'size_t count(void);'
+write_file proto/base/new.c "$LICENCE" '#include <stddef.h>' '#include "proto/base/new.h"'
+expect 1 '*new.h*does not compile alone' tests/lint/headers.sh
+write_file proto/base/new.h "$LICENCE"
+write_file proto/base/util.c "/* $PAGE.md */" '#include "daemon/node.h"' 'strcpy(a, b);'
+expect 1 'proto/base/util.c: no licence line' tests/lint/headers.sh
+expect 1 '*util.c:1: there is no *' python3 build/lint/cites.py
+expect 1 '*util.c:2: * may not include *' tests/lint/arrows.sh
+expect 1 '*util.c:3:*forbidden call*a name that says nothing' tests/lint/words.sh
+
+# Stubs stand in for ruff and mypy, which the quick tier does not install.
+write_file new.py
+mkdir "$outer/bin"
+ln -s "$(command -v dirname)" "$outer/bin"
+lint_python=(env "PATH=$outer/bin" tests/lint/python.sh "$(tests/lint/newer.sh '*.py' 2>/dev/null || true)")
+expect 0 'skipped ruff: *skipped mypy: *as root' "${lint_python[@]}"
+for tool in ruff mypy; do
+  write_file "$outer/bin/$tool" '#!/bin/sh' "echo $tool rejects \"\$*\"; exit 1"
+  chmod +x "$outer/bin/$tool"
+  expect 1 "*$tool rejects * new.py*" "${lint_python[@]}"
+  rm "$outer/bin/$tool"
+done
+
+[ "$bad" -eq 0 ] && echo "selftest: the lints find the seeded mistakes"
+exit "$bad"
