@@ -3,7 +3,7 @@
 import os
 import unittest
 
-from p2pos import Cluster, Failed, Net, Node, run, wait_until
+from p2pos import Cluster, Failed, Net, Node, run, timed, wait_until
 from test_dns import Server
 
 RECONNECT_S = 30  # the time to reconnect after several hosts change their addresses at once
@@ -14,6 +14,7 @@ def link(node: Node, to: Node) -> dict:
     return next((p for p in node.json("peer", "list")["peers"] if p["peer_id"] == to.peer_id), {})
 
 
+@timed
 @unittest.skipUnless(os.geteuid() == 0, "makes network namespaces")
 class Renumbered(unittest.TestCase):
     def move(self, net: Net, i: int, host: str) -> None:
@@ -46,6 +47,7 @@ class Renumbered(unittest.TestCase):
 
 
 class EntryPoint(unittest.TestCase):
+    @timed  # no member may appear offline during the switch
     def test_members_that_connected_over_tcp_switch_to_quic(self) -> None:
         with Cluster(2) as c:
             a, b = c

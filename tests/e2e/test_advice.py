@@ -12,7 +12,7 @@ import unittest
 
 import advice
 from advice import Desk, Row, heeded, runs, said
-from p2pos import Answer, BUILD, Cluster, Formed, Line, Net, Node, fault_library, run, strangers, wait_until
+from p2pos import BUILD, Answer, Cluster, Formed, Line, Net, Node, fault_library, run, strangers, timed, wait_until
 from signing import Admin
 from test_durability import ENOSPC, Faults
 from test_membership import stamp
@@ -87,6 +87,7 @@ class Joining(unittest.TestCase):
         wait_until("it has requested to join", lambda: n.peer_id in [p["peer_id"] for p in first.json("member", "pending")["pending"]])
         return n, a
 
+    @timed  # the daemon must respond before --wait expires
     @runs(ADD_SERVER, START_AND_APPROVE, PENDING, APPROVE, "approve it on a member: p2posctl member approve ID --admin-key @admin.key",
           "to approve this node, run on a member: p2posctl member approve ID --admin-key @admin.key",
           "list its protocols: p2posctl peer identify ID", "get a new join string on any member: p2posctl node join-string",

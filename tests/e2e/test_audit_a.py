@@ -7,7 +7,7 @@ import sqlite3
 import tempfile
 import unittest
 
-from p2pos import Cluster, Net, Node, ctl, free_port, run, wait_until
+from p2pos import Cluster, Net, Node, ctl, free_port, run, timed, wait_until
 from test_dns import Server
 
 
@@ -34,6 +34,7 @@ class Records(unittest.TestCase):
             self.assertEqual(rows(c[0], "SELECT count(*), sum(reachability='offline') FROM peers"), [(2, 2)])
             self.assertTrue(rows(c[0], "SELECT last_seen_at FROM peers WHERE peer_id=?", c[1].peer_id)[0][0])
 
+    @timed
     def test_the_cluster_is_asked_for_its_status_once_in_five_seconds(self):
         with Cluster(2) as c:
             c.form()

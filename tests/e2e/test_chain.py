@@ -11,7 +11,7 @@ import subprocess
 import typing
 
 from advice import Desk, heeded, runs, said
-from p2pos import BUILD, Answer, Formed, Node, ctl, strangers, wait_until
+from p2pos import BUILD, Answer, Formed, Node, ctl, strangers, timed, wait_until
 from test_membership import held, publish
 
 AGAIN = "apply the lost change again: p2posctl member merge --admin-key @admin.key"
@@ -192,6 +192,7 @@ class TwoAdmins(Formed):
         return [json.dumps(other if i == at else s) for i, s in enumerate(line)]
 
 
+@timed  # the second change must start before the push of the first times out
 class Leases(Formed):
     """Without an agreed voter set, a change that could give a lease two holders is refused."""
 

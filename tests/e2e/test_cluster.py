@@ -3,7 +3,7 @@
 import time
 import unittest
 
-from p2pos import Cluster, wait_until
+from p2pos import Cluster, timed, wait_until
 
 
 def offline(node, gone, patience=None):
@@ -75,6 +75,7 @@ class Cluster3(unittest.TestCase):
             c.wait_full()
             c.wait_all("healthy")
 
+    @timed
     def test_a_removed_member_is_cut_off_within_a_second_and_knows_who_did_it(self):
         with Cluster(3) as c:
             made = c.form()

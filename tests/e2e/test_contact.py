@@ -6,7 +6,7 @@ import json
 import unittest
 
 from advice import Desk, commands, heeded, runs, said
-from p2pos import P2POSCTL, Cluster, Line, Node, free_port, strangers, wait_until
+from p2pos import P2POSCTL, Cluster, Line, Node, free_port, strangers, timed, wait_until
 from terminal import Terminal
 
 THERE = "Run this on the contact's node so that it accepts messages from this one:\n  p2posctl contact add %s\n"
@@ -261,6 +261,7 @@ class Contacts(unittest.TestCase):
         self.assertIn("/p2pos/message/1.0.0", peer["protocols"])
         self.assertTrue(a.rpc("peer.get", peer=b.peer_id)["peer"]["contact"])
 
+    @timed  # the offer must arrive before --timeout expires
     def test_files_from_contacts_follow_file_accept(self) -> None:
         a, b = self.a, self.b
         self.add_each_other()

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 
 from advice import Desk, heeded, runs, said
 from homes import start_home, transport
-from p2pos import LONG, Cluster, Node, wait_until
+from p2pos import LONG, Cluster, Node, timed, wait_until
 
 SEND = ("Send it over a private channel. The other person runs, with their own name:\n"
         "  p2posctl contact accept --as NAME %s\n")
@@ -106,6 +106,7 @@ class Invitations(unittest.TestCase):
         carol.ctl("contact", "accept", second, "--as", "BOB")
         self.assertEqual(names(a)[carol.peer_id], f"BOB-{carol.peer_id[-7:]}")
 
+    @timed  # the contact must be stored before --timeout expires
     def test_both_sides_may_restart_before_they_meet(self) -> None:
         a, b = (start_home(self.homes) for _ in range(2))
         invitation = invite(a)

@@ -7,7 +7,7 @@ import stat
 import time
 import unittest
 
-from p2pos import Cluster, Formed, Line, strangers, wait_until
+from p2pos import Cluster, Formed, Line, strangers, timed, wait_until
 
 
 class Lines(Formed):
@@ -174,6 +174,7 @@ class Events(unittest.TestCase):
                 # After the end of a subscription there is silence, and other calls still work.
                 self.assertTrue(state.ask("events.unsubscribe", subscription=s2["subscription"])["result"]["changed"])
 
+    @timed
     def test_a_stop_lets_clients_go_and_takes_the_socket_along(self):
         with Cluster(1) as c:
             n = c.form()[0]

@@ -23,7 +23,7 @@ import time
 import unittest
 from collections.abc import Callable
 
-from p2pos import BUILD, LONG, Cluster, Line, Net, Node, run, strangers, wait_until
+from p2pos import BUILD, LONG, Cluster, Line, Net, Node, run, strangers, timed, wait_until
 from test_chain import older
 from test_hostile import descriptors, rss
 
@@ -264,6 +264,7 @@ class ResourceUse:
         return [(int(statistics.median(kib[quarter:2 * quarter])), int(statistics.median(kib[-quarter:]))) for kib in self.kib]
 
 
+@timed
 @unittest.skipUnless(os.geteuid() == 0, "needs root")
 class Drill(unittest.TestCase):
     def test_no_node_stays_healthy_without_quorum(self) -> None:

@@ -7,7 +7,7 @@ import unittest
 import explain_score
 import ordinary_score
 from advice import Desk, pattern, runs, said
-from p2pos import LONG, P2POSCTL, Cluster, Line, ctl, run, wait_until
+from p2pos import LONG, P2POSCTL, Cluster, Line, ctl, run, timed, wait_until
 
 
 IN_NONE = ("system_pubkey is empty, so this node is not in a cluster; create a cluster: p2posctl init --cluster ID; "
@@ -16,6 +16,7 @@ STANDS = "check the service: systemctl status p2posd"
 
 
 class Calm(unittest.TestCase):
+    @timed  # a peer that is silent for 2 s is a finding
     def test_where_nothing_is_wrong_nothing_is_found(self):
         with Cluster(3) as c:
             c.form()
@@ -138,10 +139,13 @@ class Score(unittest.TestCase):
         right, _ = explain_score.main([] if LONG else self.FAULTS)
         self.assertGreaterEqual(right, explain_score.WANTED if LONG else len(self.FAULTS))
 
+    @timed  # a peer that is silent for 2 s is a finding
     def test_nothing_false_is_named_where_all_is_ordinary(self):
         self.assertGreaterEqual(len(ordinary_score.SITUATIONS), 25)
-        right, _ = ordinary_score.main([] if LONG else self.SITUATIONS)
-        self.assertGreaterEqual(right, ordinary_score.WANTED if LONG else len(self.SITUATIONS))
+        for name in ordinary_score.SITUATIONS if LONG else self.SITUATIONS:
+            with self.subTest(name):
+                is_right, seen, _ = ordinary_score.judge(name)
+                self.assertTrue(is_right, seen)
 
 
 if __name__ == "__main__":

@@ -12,7 +12,7 @@ import statistics
 import time
 import unittest
 
-from p2pos import LONG, PATIENCE, Cluster, Line, Net, wait_until
+from p2pos import LONG, PATIENCE, Cluster, Line, Net, timed, wait_until
 
 LOSS_SECONDS = 600 if LONG else 20  # the simulator covers hours of loss
 
@@ -30,6 +30,7 @@ class Faults(unittest.TestCase):
     def cluster(self, net, **kw):
         return Cluster(len(net.hosts), hosts=net.hosts, netns=net.names, **kw)
 
+    @timed
     def test_thirty_percent_loss_and_nobody_is_declared_dead(self):
         with Net(5) as net, self.cluster(net) as c:
             c.form()
@@ -78,6 +79,7 @@ class Faults(unittest.TestCase):
                   f"one list and healthy {time.monotonic() - began:.1f} s after healing")
             c.wait_full(c.nodes[:4])
 
+    @timed
     def test_one_way_cut_is_seen_from_both_sides_and_does_not_flap(self):
         with Net(3) as net, self.cluster(net) as c:
             c.form()
@@ -104,6 +106,7 @@ class Faults(unittest.TestCase):
             print(f"        one-way cut: seen from both sides after {took:.1f} s; "
                   f"reached again {time.monotonic() - began:.1f} s after healing")
 
+    @timed
     def test_a_second_network_carries_when_the_first_falls_silent(self):
         """Printed exactly; the bound is what it took before other addresses were tried at once."""
         with Net(3) as net, self.cluster(net) as c:
@@ -138,6 +141,7 @@ class Faults(unittest.TestCase):
             print(f"        one of two networks falls silent: the other one carries after {took:.1f} s")
             self.assertLess(took, 3.5)
 
+    @timed
     def test_how_soon_the_killed_and_the_frozen_are_known(self):
         """Figures are printed exactly; the bounds are loose, for slow machines under the sanitizers."""
         killed, frozen, meshed = [], [], []
@@ -191,6 +195,7 @@ class Faults(unittest.TestCase):
                             took[n] = time.monotonic() - began
             return list(took.values())
 
+    @timed
     def test_a_stopped_node_that_wakes_accuses_nobody_for_long(self):
         with Cluster(3) as c:
             c.form()

@@ -11,7 +11,7 @@ import time
 import typing
 import unittest
 
-from p2pos import BUILD, P2POSCTL, Cluster, Formed, Line, Net, Node, fault_library, run, wait_until
+from p2pos import BUILD, P2POSCTL, Cluster, Formed, Line, Net, Node, fault_library, run, timed, wait_until
 from terminal import Terminal
 
 PIECE = 256 * 1024
@@ -484,6 +484,7 @@ class ManyRecipients(unittest.TestCase):
         wait_until("the one that was killed has it", lambda: inbox(dying).get("release") == data)
 
 
+@timed
 class Speed(unittest.TestCase):
     """The link is limited to 100 Mbit/s, so that other load on the host does not affect the result."""
 

@@ -16,7 +16,7 @@ import threading
 import unittest
 
 from advice import Desk, runs, said
-from p2pos import P2POSCTL, PROGRAMS, ROOT, Cluster, Line, Net, Node, ctl, run, wait_until
+from p2pos import P2POSCTL, PROGRAMS, ROOT, Cluster, Line, Net, Node, ctl, run, timed, wait_until
 from test_file import root, wait_identified
 from test_tutorial import Container
 
@@ -182,6 +182,7 @@ class Commands(Base):
         self.assertEqual((stopped.code, [m.get("exit_code") for m in stopped.json["messages"]], len(stopped.json["skipped"])), (1, [3], 1))
 
 
+@timed  # the message must be queued before --timeout expires
 class Withdrawing(Base):
     @runs(WITHDRAW)
     def test_a_withdrawn_command_arrives_neither_from_the_sender_nor_from_a_mailbox(self) -> None:
@@ -421,6 +422,7 @@ class Files(Base):
         b.ctl("config", "set", "file.reserve", "5")
         self.assertEqual(b.rpc("file.new", size=0)["reserve"], 5 << 20)
 
+    @timed  # the refusal must arrive before --timeout expires
     def test_a_member_that_accepts_no_messages_is_not_called_offline(self) -> None:
         a, _, c = self.cluster
 

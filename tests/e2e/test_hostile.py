@@ -8,7 +8,7 @@ import socket
 import time
 import unittest
 
-from p2pos import Cluster, wait_until
+from p2pos import Cluster, timed, wait_until
 
 SELECT = b"\x13/multistream/1.0.0\n"
 NOISE = b"\x07/noise\n"
@@ -73,6 +73,7 @@ class Door(unittest.TestCase):
             for secret in (n.peer_id, "demo"):
                 self.assertNotIn(secret.encode(), back or b"")
 
+    @timed  # test_flood.py has slow peers under the sanitizers
     def test_a_hundred_slow_talkers_do_not_keep_a_member_out(self):
         with Cluster(2) as c:
             c.form()
@@ -114,6 +115,7 @@ class Door(unittest.TestCase):
                 for s in slow:
                     s.close()
 
+    @timed  # each response must arrive within 20 ms
     def test_memory_and_descriptors_stay_flat(self):
         with Cluster(1) as c:
             n = c.form()[0]

@@ -4,7 +4,7 @@ import unittest
 from typing import Any
 
 from advice import Desk, commands, heeded, runs, said
-from p2pos import Answer, Cluster, Line, Node, ctl, fault_library, wait_until
+from p2pos import Answer, Cluster, Line, Node, ctl, fault_library, timed, wait_until
 
 MADE = ("\nRun this on the new server (the string contains a one-time secret):\n  p2posctl join '%s'\n\nThen approve "
         "the new server on any member:\n  p2posctl member approve --invite %s --admin-key @admin.key\n")
@@ -208,6 +208,7 @@ class Invitations(unittest.TestCase):
             desk.follow(said(REVOKE_FIRST, full), words={"ID": last})
             desk.type("p2posctl invite")
 
+    @timed  # the daemon must respond before --wait expires
     @runs(CLOCK, UNREACHABLE)
     def test_clock_skew_and_unreachable_members_are_reported(self) -> None:
         with Cluster(1) as c:

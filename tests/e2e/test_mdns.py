@@ -11,7 +11,7 @@ import typing
 import unittest
 
 from advice import Desk, commands, heeded, runs, said
-from p2pos import BUILD, Answer, Cluster, Failed, Net, Node, ctl, run, wait_until
+from p2pos import BUILD, Answer, Cluster, Failed, Net, Node, ctl, run, timed, wait_until
 
 DISCOVERY_S = 5  # two nodes that start on one segment connect within this time
 
@@ -29,6 +29,7 @@ def linked(node: Node, to: Node) -> bool:
 
 @unittest.skipUnless(os.geteuid() == 0, "makes network namespaces")
 class Segment(unittest.TestCase):
+    @timed
     def test_members_reconnect_after_both_changed_their_addresses_while_down(self) -> None:
         with Net(3) as net, Cluster(2, hosts=["0.0.0.0"] * 2, netns=net.names[:2]) as c:
             a, b = c
@@ -200,6 +201,7 @@ def until_heard(join: typing.Callable[[], Answer], missed: tuple[int, ...] = (69
     return heard
 
 
+@timed  # `join --local` listens for 2 s, and a member may delay its response by 1 s
 @unittest.skipUnless(os.geteuid() == 0, "makes network namespaces")
 class JoinLocal(unittest.TestCase):
     """Host 1 runs a member, host 2 joins, and host 3 sends false responses."""

@@ -9,7 +9,7 @@ from collections.abc import Collection, Iterator
 from typing import Any
 
 from advice import heeded, runs, said
-from p2pos import Cluster, Line, Node, fault_library, wait_until
+from p2pos import OLDER, Cluster, Line, Node, fault_library, timed, wait_until
 
 OLDER = os.environ.get("P2POS_OLDER")
 ONE_TIME, STOCK, FALLBACK = 3, 5, 16  # enum msgdb_record_kind
@@ -212,6 +212,7 @@ class Pair(unittest.TestCase):
         recipient.stop()
         self.assertEqual(len(secrets(recipient, ONE_TIME)), 1000)
 
+    @timed  # the message must be queued before --timeout expires
     def test_a_full_recipient_is_reported(self) -> None:
         sender, recipient = self.sender, self.recipient
         recipient.ctl("config", "set", "msg.limits.messages", "10")

@@ -10,7 +10,7 @@ import unittest
 
 from advice import heeded, runs, said
 from nat import DOUBLE, KINDS, NO_UDP, PORT, SYMMETRIC, World
-from p2pos import PATIENCE, Cluster, Node, wait_until
+from p2pos import LONG, PATIENCE, Cluster, Node, timed, wait_until
 from test_lease import Run
 from test_lease_voters import wait_voters
 
@@ -79,6 +79,7 @@ class NatCluster:
 
 
 class BehindNat(unittest.TestCase):
+    @timed  # the other relay must take over within net.dead_after
     def test_members_behind_nat_connect_and_survive_the_loss_of_a_relay(self) -> None:
         site = NatCluster(self, [PORT, PORT, SYMMETRIC, SYMMETRIC])
         port, other, symmetric, other_symmetric = range(4)
@@ -191,6 +192,7 @@ class OnlyRelay(unittest.TestCase):
             self.assertRegex(text, "listening behind NAT|the router blocks inbound connections")
 
 
+@timed
 @unittest.skipUnless(LONG, "P2POS_LONG=1")
 class Matrix(unittest.TestCase):
     def test_every_pair_of_nat_types_connects(self) -> None:

@@ -14,7 +14,7 @@ import tempfile
 import threading
 import unittest
 
-from p2pos import BUILD, P2POSCTL, P2POSD, PATIENCE, ROOT, Cluster, free_port, install_programs, run, wait_until
+from p2pos import BUILD, P2POSCTL, P2POSD, PATIENCE, ROOT, Cluster, free_port, install_programs, run, timed, wait_until
 
 ANALYZE = shutil.which("systemd-analyze")
 EXPOSURE_MAX = 1.1  # operator.md, "Files and unit"
@@ -413,6 +413,7 @@ class Restart(unittest.TestCase):
         self.assertEqual((a["members"], a["told"]), (0, 0))
 
 
+@timed  # each node must be back within its grace period
 class Rolling(unittest.TestCase):
     """Restarts that are announced, as the unit does it (ExecStop=)."""
 

@@ -13,7 +13,7 @@ import time
 import unittest
 from typing import Any
 
-from p2pos import P2POSCTL, Cluster, Line, Net, Node, ctl, fault_library, wait_until
+from p2pos import P2POSCTL, Cluster, Line, Net, Node, ctl, fault_library, timed, wait_until
 from terminal import Terminal
 
 AHEAD_S = 90
@@ -132,6 +132,7 @@ class Timeline(unittest.TestCase):
             self.assertEqual("its clock offset was not measured" not in said, is_known, said)
         self.settle()
 
+    @timed  # a delayed response distorts the measured clock offset
     def test_every_member_reports_its_state(self) -> None:
         first, skewed, other = self.cluster
         report = self.nodes(first)
@@ -198,6 +199,7 @@ class Timeline(unittest.TestCase):
         self.assertLess(degraded, jump)
         self.assertLess(jump, self.find_last(events, other, peer_id=skewed.peer_id, what="down"))
 
+    @timed  # the order depends on measured clock offsets
     def test_an_incident_is_merged_into_one_ordered_timeline(self) -> None:
         first, skewed, _ = self.cluster
         began = self.cause_incident()
@@ -228,6 +230,7 @@ class Timeline(unittest.TestCase):
         self.assertAlmostEqual({n["peer_id"]: n for n in alone["nodes"]}[skewed.peer_id]["clock_ahead_ms"],
                                AHEAD_S * 1000, delta=1000)
 
+    @timed  # a delayed heartbeat distorts the measured clock offset
     def test_members_that_do_not_respond_are_shown_with_their_last_known_state(self) -> None:
         first, skewed, _ = self.cluster
         skewed.freeze()
@@ -254,6 +257,7 @@ class Timeline(unittest.TestCase):
             self.net.heal()
         self.settle()
 
+    @timed
     def test_too_frequent_requests_are_refused(self) -> None:
         first, skewed, _ = self.cluster
         # Requests are counted in windows of 10 s. Without a restart, the window of an earlier test could end in this one.

@@ -7,7 +7,7 @@ import unittest
 
 from advice import Desk, runs, said
 from candidate import Candidate, wait_service
-from p2pos import P2POSCTL, Cluster, Formed, Node, strangers, wait_until
+from p2pos import OLDER, P2POSCTL, Cluster, Formed, Node, strangers, timed, wait_until
 from terminal import Terminal
 from test_text import on_terminal
 
@@ -161,6 +161,7 @@ class Servers(unittest.TestCase):
 
 
 class Services(unittest.TestCase):
+    @timed  # a missed renewal would add a failover
     @runs(START, READ_LOG, UNDRAIN)
     def test_a_failover_and_then_the_loss_of_the_last_holder(self) -> None:
         with Cluster(3) as c:
