@@ -1,18 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Concurrent membership changes by two admins: how a lost change is reported and restored.
-
-P2POS_OLDER names the build of an older version. One node then runs it, and drops the fields that it does not know.
-"""
+"""Concurrent membership changes by two admins: how a lost change is reported and restored."""
 import contextlib
 import json
-import os
 import sqlite3
 import subprocess
 import typing
 
 from advice import Desk, heeded, runs, said
-from p2pos import BUILD, Answer, Formed, Node, ctl, strangers, timed, wait_until
+from p2pos import BUILD, Answer, Formed, Node, ctl, needs_older, strangers, timed, wait_until
 from test_membership import held, publish
+from test_previous_release import restart_as_older
 
 AGAIN = "apply the lost change again: p2posctl member merge --admin-key @admin.key"
 MERGE = "to keep both changes: p2posctl member merge @FILE --admin-key @admin.key"
@@ -20,15 +17,7 @@ RUN_AGAIN = "run the command again to start from the current membership"
 AGAIN_HASH = "To reapply: p2posctl member merge %.12s --admin-key @admin.key\n"
 
 
-def older(node: Node) -> None:
-    build = os.environ.get("P2POS_OLDER")
-    if build:
-        node.stop()
-        node.runner = ["sh", "-c", f'shift; exec {build}/p2posd "$@"', "-"]
-        node.start()
-
-
-class TwoAdmins(Formed):
+class WithTwoAdmins(Formed):
     SIZE = 4
     second: str
 
@@ -38,8 +27,6 @@ class TwoAdmins(Formed):
         c = cls.cluster
         cls.second = f"@{c.dir}/second/admin.key"
         ctl("admin", "new", "--cluster", "demo", "--system-key", f"@{c[0].dir}/admin/system.key", "--out", c.dir / "second")
-        older(c[3])
-        c.wait_full()
 
     def setUp(self) -> None:
         self.node.json("member", "set", "-", "--admin-key", self.cluster.admin_key, "--yes", "--force",
@@ -55,8 +42,7 @@ class TwoAdmins(Formed):
         wait_until("all hold it", lambda: len({held(n) for n in self.cluster}) == 1)
         return typing.cast(Answer, a)
 
-    @runs(AGAIN, AGAIN_HASH)
-    def test_a_lost_change_is_reported_on_every_node_and_can_be_merged(self) -> None:
+    def lose_and_merge_a_change(self) -> None:
         x, y = strangers(2)[-2:]
         one, two = self.signed("--add", x, key=self.cluster.admin_key), self.signed("--add", y, key=self.second)
         self.published(self.cluster[1], one)
@@ -73,6 +59,20 @@ class TwoAdmins(Formed):
         self.assertNotIn("change was lost", self.node.ctl("explain", check=False).out)
         # The merge also works by hash, and on another node.
         Desk(self.cluster[2]).follow(said(AGAIN_HASH, self.cluster[2].ctl("member", "history")))
+
+
+@needs_older
+class MixedVersions(WithTwoAdmins):
+    def test_a_change_that_is_lost_at_an_older_release_can_be_merged(self) -> None:
+        restart_as_older(self.cluster[3])
+        self.cluster.wait_full()
+        self.lose_and_merge_a_change()
+
+
+class TwoAdmins(WithTwoAdmins):
+    @runs(AGAIN, AGAIN_HASH)
+    def test_a_lost_change_is_reported_on_every_node_and_can_be_merged(self) -> None:
+        self.lose_and_merge_a_change()
 
     @runs(MERGE)
     def test_publishing_a_conflicting_change_is_refused_and_names_the_loss(self) -> None:

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 
 from advice import Desk, heeded, runs, said
 from homes import start_home, transport
-from p2pos import LONG, Cluster, Node, timed, wait_until
+from p2pos import Cluster, Node, long_test, timed, wait_until
 
 SEND = ("Send it over a private channel. The other person runs, with their own name:\n"
         "  p2posctl contact accept --as NAME %s\n")
@@ -130,7 +130,7 @@ class Invitations(unittest.TestCase):
         b.ctl("contact", "accept", invite(a), "--as", "bob")
         a.ctl("msg", "send", "bob", "hello", "--wait", "delivered")
 
-    @unittest.skipUnless(LONG, "P2POS_LONG=1")
+    @long_test
     def test_an_invitation_is_answered_although_a_duplicate_connection_is_closed(self) -> None:
         """The client dials the inviter as its relay and as its contact. In some rounds, the stalls make both succeed."""
         for seed in range(0, 120, 2):

@@ -8,7 +8,7 @@ import unittest
 
 from homes import start_home, transport
 from nat import ADDRESS, DOUBLE, KINDS, NO_UDP, PORT, SYMMETRIC, World
-from p2pos import Cluster, Net, Node, ctl, timed, wait_until
+from p2pos import Cluster, Net, Node, ctl, long_test, timed, wait_until
 
 GOAL_S = 10
 ALWAYS_RELAYED = [{SYMMETRIC, kind} for kind in (ADDRESS, PORT, SYMMETRIC, DOUBLE, NO_UDP)]
@@ -80,7 +80,7 @@ class BehindRouters(unittest.TestCase):
             wait_until("the contact is online again", lambda: transport(a, "bob") == "relay")
 
     @timed
-    @unittest.skipUnless(os.environ.get("P2POS_LONG"), "needs P2POS_LONG=1")
+    @long_test
     def test_every_pair_of_nat_types(self) -> None:
         for kinds in itertools.combinations_with_replacement(KINDS, 2):
             with self.subTest(kinds=kinds), World(1, list(kinds)) as w, Cluster() as c:

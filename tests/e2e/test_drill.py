@@ -23,9 +23,9 @@ import time
 import unittest
 from collections.abc import Callable
 
-from p2pos import BUILD, LONG, Cluster, Line, Net, Node, run, strangers, timed, wait_until
-from test_chain import older
+from p2pos import BUILD, LONG, OLDER, Cluster, Line, Net, Node, run, strangers, timed, wait_until
 from test_hostile import descriptors, rss
+from test_previous_release import restart_as_older
 
 SIZE = 7
 WARM_S = 150  # in a shorter run, caches are still filling, so memory use cannot be judged
@@ -271,8 +271,11 @@ class Drill(unittest.TestCase):
         seed = int(os.environ.get("DRILL_SEED", str(random.randrange(10**6))))
         with Net(SIZE) as net, Cluster(SIZE, hosts=net.hosts, netns=net.names) as cluster:
             cluster.form()
-            for i in set(range(SIZE)) - LONG_LIVED:
-                older(cluster[i])
+            with self.subTest("mixed versions"):
+                if not OLDER:
+                    self.skipTest("all nodes run this build, because P2POS_OLDER is not set")
+                for i in set(range(SIZE)) - LONG_LIVED:
+                    restart_as_older(cluster[i])
             cluster.wait_mesh()
             injector = FaultInjector(net, cluster, random.Random(seed))
             watches = [Watch(n) for n in cluster]

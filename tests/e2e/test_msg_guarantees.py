@@ -2,16 +2,15 @@
 """The guarantees of docs/guides/messages.md: forward secrecy, order, search, retries and convergence."""
 import base64
 import contextlib
-import os
 import sqlite3
 import unittest
 from collections.abc import Collection, Iterator
 from typing import Any
 
 from advice import heeded, runs, said
-from p2pos import OLDER, Cluster, Line, Node, fault_library, timed, wait_until
+from p2pos import Cluster, Line, Node, fault_library, needs_older, timed, wait_until
+from test_previous_release import OLDER_RUNNER
 
-OLDER = os.environ.get("P2POS_OLDER")
 ONE_TIME, STOCK, FALLBACK = 3, 5, 16  # enum msgdb_record_kind
 DAY_S = 86400
 SEND_AGAIN = "send its contents as a new message"
@@ -127,11 +126,11 @@ class Mailbox(unittest.TestCase):
             wait_until("all are delivered", lambda: states(sender, "order") == ["delivered"] * 5)
             self.assertEqual([m["preview"][0] for m in history(recipient, "order")], list("12345"))
 
-    @unittest.skipUnless(OLDER, "P2POS_OLDER is not set")
+    @needs_older
     def test_any_role_can_run_the_previous_release(self) -> None:
         for older in range(3):
             with self.subTest(older=older), Cluster(3) as cluster:
-                cluster[older].runner = ["sh", "-c", f'shift; exec {OLDER}/p2posd "$@"', "-"]
+                cluster[older].runner = OLDER_RUNNER
                 cluster.form()
                 sender, mailbox, recipient = cluster
                 send(recipient, mailbox, "hello", ["x"])

@@ -4,17 +4,15 @@
 P2POS_LONG=1 tests every pair of NAT types and prints a table.
 """
 import itertools
-import os
 import time
 import unittest
 
 from advice import heeded, runs, said
 from nat import DOUBLE, KINDS, NO_UDP, PORT, SYMMETRIC, World
-from p2pos import LONG, PATIENCE, Cluster, Node, timed, wait_until
+from p2pos import PATIENCE, Cluster, Node, long_test, timed, wait_until
 from test_lease import Run
 from test_lease_voters import wait_voters
 
-LONG = bool(os.environ.get("P2POS_LONG"))
 # Hole punching cannot connect these: one side uses a new port for each destination, and the other drops packets from
 # it.
 ALWAYS_RELAYED = [{SYMMETRIC, kind} for kind in (PORT, SYMMETRIC, DOUBLE, NO_UDP)]
@@ -193,7 +191,7 @@ class OnlyRelay(unittest.TestCase):
 
 
 @timed
-@unittest.skipUnless(LONG, "P2POS_LONG=1")
+@long_test
 class Matrix(unittest.TestCase):
     def test_every_pair_of_nat_types_connects(self) -> None:
         kinds = [kind for kind in KINDS for _ in range(2)]

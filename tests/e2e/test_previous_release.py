@@ -3,25 +3,31 @@
 
 P2POS_OLDER names the build directory of the previous release.
 """
-import os
 import unittest
 
 from certificates import Authority
-from p2pos import Cluster, Node, free_port, wait_until
+from p2pos import OLDER, Cluster, Node, free_port, needs_older, wait_until
 from test_transports import NOISE, QUIC, TLS, links
 
-OLDER = os.environ.get("P2POS_OLDER")
 BYTES = 2**20  # many records and packets in each direction
+OLDER_RUNNER = ["sh", "-c", f'shift; exec {OLDER}/p2posd "$@"', "-"]  # for Node.runner
 
 
-@unittest.skipUnless(OLDER, "P2POS_OLDER is not set")
+def restart_as_older(node: Node) -> None:
+    assert OLDER, "the test lacks the mark @needs_older"
+    node.stop()
+    node.runner = OLDER_RUNNER
+    node.start()
+
+
+@needs_older
 class PreviousRelease(unittest.TestCase):
     def connect(self, link: tuple[str, str, str], address: str, **net: list[str]) -> None:
         for older in ("listener", "dialer"):
             with self.subTest(older=older), Cluster(2) as c:
                 listener, dialer = c
                 dialer.join(listener.init(c.cluster_id)["join"])
-                (listener if older == "listener" else dialer).runner = ["sh", "-c", f'shift; exec {OLDER}/p2posd "$@"', "-"]
+                (listener if older == "listener" else dialer).runner = OLDER_RUNNER
                 for n in c:
                     n.configure(net=net, perf={"serve": "members"})
                 port = self.serve_wss(c, listener, dialer) if link[0] == "wss" else listener.port
@@ -49,9 +55,10 @@ class PreviousRelease(unittest.TestCase):
         c.wait_mesh()
         dialer.json("peer", "perf", listener.peer_id, "--up", str(BYTES), "--down", str(BYTES))
 
-    def test_the_protocol_version_of_a_member_that_does_not_report_it(self):
+    def test_the_protocol_version_of_the_other_release_is_shown(self):
+        """Releases before protocol 3 do not report it, so it is inferred."""
         with Cluster(2) as c:
-            c[1].runner = ["sh", "-c", f'shift; exec {OLDER}/p2posd "$@"', "-"]
+            c[1].runner = OLDER_RUNNER
             c.form()
             c.wait_mesh()
             protocol = 2 if "voters" in c[1].rpc("node.status").get("lease_status", {}) else 1
@@ -63,7 +70,7 @@ class PreviousRelease(unittest.TestCase):
         with Cluster(2) as c:
             current = c[0].runner
             for node in c:
-                node.runner = ["sh", "-c", f'shift; exec {OLDER}/p2posd "$@"', "-"]
+                node.runner = OLDER_RUNNER
             c.form()
             c[1].ctl("lease", "run", "db", "--", "true")
             c[0].stop()

@@ -6,10 +6,10 @@ import re
 import unittest
 
 from advice import Desk, runs, said
-from p2pos import Answer, Cluster, Formed, Node, ctl, strangers, wait_until
+from p2pos import Answer, Cluster, Formed, Node, ctl, needs_older, strangers, wait_until
 from signing import Admin, hash_of
-from test_chain import older
 from test_membership import held, publish, stamp
+from test_previous_release import restart_as_older
 
 OTHER_ADMIN = ("sign with another admin key; to create one: p2posctl admin new --cluster NAME --system-key @system.key "
                "--out DIR")
@@ -91,18 +91,18 @@ class StolenKey(unittest.TestCase):
             c.wait_full()
             c.wait_all("healthy")
 
+    @needs_older
     def test_an_older_version_also_rolls_back_and_accepts_the_next_admin(self) -> None:
-        """P2POS_OLDER names the older build (see test_chain.py)."""
         with Cluster(3) as c:
             c.form()
-            older(c[2])
+            restart_as_older(c[2])
             c.wait_full()
             good = held(c[0])
             self.steal(c, *(n.peer_id for n in c))
             wait_until("all follow him", lambda: {held(n) for n in c} == {hash_of(self.evil)})
             self.revoke(c[0])
             wait_until("all are back", lambda: {held(n) for n in c} == {good})
-            # The attacker continues on the older node, which does not know revocations.
+            # The attacker continues on the older node, which may not know revocations.
             publish(c[2], self.thief.snapshot([c[2].peer_id, *strangers(3)], stamp()), "--force")
             self.assertEqual({held(n) for n in c.nodes[:2]}, {good})
             Desk(c[0]).type("p2posctl admin new --cluster demo --system-key @system.key --out next && "

@@ -7,11 +7,11 @@ import unittest
 
 from advice import Desk, runs, said
 from candidate import Candidate, wait_service
-from p2pos import OLDER, P2POSCTL, Cluster, Formed, Node, strangers, timed, wait_until
+from p2pos import P2POSCTL, Cluster, Formed, Node, needs_older, strangers, timed, wait_until
 from terminal import Terminal
+from test_previous_release import OLDER_RUNNER
 from test_text import on_terminal
 
-OLDER = os.environ.get("P2POS_OLDER")
 MORE = "and %zu more; to list all: p2posctl member list\n"
 START = "on %s, start the supervisor of %s: systemctl start p2pos-service@%s"
 READ_LOG = "on %s, find out what is wrong with %s: journalctl -u p2pos-service@%s -n 30"
@@ -132,11 +132,11 @@ class Servers(unittest.TestCase):
             listed = Desk(node).follow(re.search(r"and 188 more; .*\n", status)[0])[0]
             self.assertEqual(listed.out.count("OFFLINE"), 199)
 
-    @unittest.skipUnless(OLDER, "P2POS_OLDER is not set")
+    @needs_older
     def test_the_views_work_with_the_previous_daemon(self) -> None:
         with Cluster(1) as c:
             node = c[0]
-            node.runner = ["sh", "-c", f'shift; exec {OLDER}/p2posd "$@"', "-"]
+            node.runner = OLDER_RUNNER
             c.form()
             for view in ("status", "explain"):
                 self.assertRegex(show(node, view), r"\AAt risk: the cluster has quorum, but no server may fail.\n")
