@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """The data directories of released versions open whole (stored/README.md)."""
+import base64
 import json
 import pathlib
 import subprocess
@@ -7,19 +8,32 @@ import time
 import unittest
 from typing import Any
 
-from p2pos import Cluster, Node, ctl, fault_library, wait_until
+from p2pos import PATIENCE, Cluster, Node, ctl, fault_library, wait_until
 from test_lease_voters import record
 from test_service_run import Supervisor
 
 STORED = pathlib.Path(__file__).resolve().parent / "stored"
+INVITATION_SCHEME = "p2pos-contact://"
+
+
+def unpack(name: str, directory: pathlib.Path) -> dict[str, Any]:
+    """Returns what the release that wrote the archive reported."""
+    subprocess.run(["tar", "--no-same-owner", "-C", directory, "-xf", STORED / f"{name}.tar.xz"], check=True)
+    return json.loads((directory / "expected.json").read_text())
+
+
+def replace_port(invitation: str, port: int) -> str:
+    """A stored invitation names 127.0.0.1:4100, which may belong to a real node on this machine."""
+    loopback_tcp = bytes([4, 127, 0, 0, 1, 6])
+    encoded = base64.urlsafe_b64decode(invitation.removeprefix(INVITATION_SCHEME) + "==")
+    before, after = encoded.split(loopback_tcp + (4100).to_bytes(2))
+    encoded = before + loopback_tcp + port.to_bytes(2) + after
+    return INVITATION_SCHEME + base64.urlsafe_b64encode(encoded).decode().rstrip("=")
 
 
 class Stored(unittest.TestCase):
-    def open(self, c: Cluster, name: str) -> tuple[Node, dict[str, Any]]:
-        """Starts a node on the directory, and checks what every format has."""
-        node = c.add()
-        subprocess.run(["tar", "--no-same-owner", "-C", node.dir, "-xf", STORED / f"{name}.tar.xz"], check=True)
-        expected = json.loads((node.dir / "expected.json").read_text())
+    def start(self, node: Node, expected: dict[str, Any]) -> None:
+        """Starts the node, and checks its identity, its membership and its database."""
         node.configure(listen=[node.listen])
         # Its clock shows the day on which the directory was written, so nothing in it has expired.
         node.extra_env = {**fault_library(), "P2POS_CLOCK_OFFSET_S": str(expected["made_at"] + 60 - int(time.time()))}
@@ -29,6 +43,11 @@ class Stored(unittest.TestCase):
         self.assertEqual([s["hash"] for s in node.json("member", "history")["snapshots"]], expected["snapshots"])
         node.ctl("db", "check")
 
+    def open(self, c: Cluster, name: str) -> tuple[Node, dict[str, Any]]:
+        """Starts a node on the directory, and checks what every format has."""
+        node = c.add()
+        expected = unpack(name, node.dir)
+        self.start(node, expected)
         ctl("admin", "import", f"@{node.dir}/admin/admin.bundle", "--out", c.dir / "imported", env=node.extra_env)
         self.assertEqual((c.dir / "imported/admin.key").read_text(), (node.dir / "admin/admin.key").read_text())
         joiner = c.add()
@@ -122,6 +141,42 @@ class Stored(unittest.TestCase):
             answer = node.ctl("service", "run", name, "--dir", files, check=False)
             self.assertIn(resource, answer.err)
             self.assertNotIn(f"{name}.json", answer.err)
+
+    def test_release_20261228(self) -> None:
+        with Cluster() as c:
+            node, expected = self.open(c, "format3-20261228")
+            self.check_stopped_service(node, expected)
+            self.check_invitation(node, c.add(), expected["invitation"])
+
+    def test_a_backup_of_release_20261228_is_restored(self) -> None:
+        with Cluster() as c:
+            expected, node = unpack("format3-20261228", c.dir), c.add()
+            ctl("node", "restore", c.dir / "backup.tar.gz", "--data-dir", node.dir)
+            self.start(node, expected)
+            self.check_stopped_service(node, expected)
+
+    def check_stopped_service(self, node: Node, expected: dict[str, Any]) -> None:
+        self.assert_contains(node.rpc("service.get", service="app"),
+                             {"state": "stopped", "stopped": True, "order": expected["service"]["order"]})
+        supervisor = Supervisor(node, "app", ["--dir", node.dir / "services"], node.extra_env)
+        try:
+            supervisor.wait_log("an operator stopped the service")
+            self.assertNotIn("starting", supervisor.log())
+            node.ctl("--timeout", f"{PATIENCE:.0f}s", "service", "start", "app", env=node.extra_env)
+            supervisor.wait_log("running (fencing token")
+            service = node.rpc("service.get", service="app")
+            self.assertGreater(service["token"], expected["lease_token"])
+            self.assertEqual(service["candidates"][0]["definition"], expected["service"]["candidates"][0]["definition"])
+        finally:
+            supervisor.end()
+
+    def check_invitation(self, node: Node, invited: Node, invitation: str) -> None:
+        ctl("init", "--no-cluster", "--data-dir", invited.dir, "--listen", invited.listen, env=node.extra_env)
+        invited.extra_env = node.extra_env
+        invited.start()
+        invited.ctl("contact", "accept", "--as", "bob", replace_port(invitation, node.port), env=node.extra_env)
+        self.assertEqual([contact["name"] for contact in node.json("contact", "list")["contacts"]], ["bob"])
+        invited.ctl("msg", "send", "alice", "hello", "--wait", "delivered", env=node.extra_env)
 
 
 if __name__ == "__main__":
