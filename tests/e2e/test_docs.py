@@ -7,17 +7,22 @@ by the invitation ID, 'p2pos-contact://…' by the invitation for a contact, and
 server's peer ID. A prompt without a name means web1.
 When output is compared, all IDs, times and numbers are equal, and … matches anything. A p2posctl command without
 sudo runs as an unprivileged user.
+
+Each page is a test class, such as test_docs.BackupPage. Only the class Names runs without root.
 """
+import functools
+import itertools
 import json
 import os
 import pathlib
 import re
+import shlex
 import unittest
 from collections.abc import Callable, Iterator
 from typing import NamedTuple
 
 import go_node_files
-from p2pos import ROOT, Net, strangers
+from p2pos import ROOT, Net, ctl, strangers
 from servers import ManualSite as Site
 
 GENERATED = "p2posctl.md"
@@ -46,6 +51,9 @@ EXAMPLE_ID = re.compile(r"12D3KooW(\w|\.\.\.)*")
 PROMPT = re.compile(r"(web\d|all|client)?\$ (.+)")
 FENCE = re.compile(r"```(\w*)")
 WITHOUT_SUDO = re.compile(r"(^|\$\()(p2posctl )")
+# These commands run until they are interrupted, or wait for input.
+ENDLESS = re.compile(r"p2posctl (events|msg watch)|--watch|--follow|--passphrase -")
+OPTION = re.compile(r"--[a-z][a-z0-9-]*")
 AS_USER = "setpriv --reuid=65534 --regid=65534 --clear-groups"
 SERVERS = 5
 ADMIN = "--admin-key @/root/p2pos-demo/admin.key"
@@ -302,49 +310,105 @@ PRECONDITIONS = {
 }
 
 
-class Docs(unittest.TestCase):
-    def setUp(self) -> None:
-        self.net = self.enterContext(Net(SERVERS))
+def is_run_here(command: Command) -> bool:
+    return not command.line.removeprefix("sudo ").startswith(tuple(ELSEWHERE))
+
+
+def list_examples() -> list[str]:
+    return EXAMPLE.findall((ROOT / "docs" / "reference" / GENERATED).read_text())
+
+
+def find_invocations(line: str) -> Iterator[list[str]]:
+    """Yields the arguments of each p2posctl in a shell command line, without the command after `--`."""
+    lexer = shlex.shlex(line.rstrip("\\"), posix=True, punctuation_chars=True)
+    lexer.whitespace_split = True
+    words = list(lexer)
+    for at, word in enumerate(words):
+        if word.rpartition("/")[2] == "p2posctl":
+            yield list(itertools.takewhile(lambda w: not re.fullmatch(r"--|[();<>|&]+", w), words[at + 1:]))
+
+
+@functools.cache
+def read_options(*args: str) -> set[str]:
+    """Returns the options that a help text defines. Fails if the command does not exist."""
+    return set(re.findall(rf"^  (?:-\w,|   ) ({OPTION.pattern})", ctl(*args).out, re.MULTILINE))
+
+
+class Names(unittest.TestCase):
+    def test_every_documented_command_and_option_exists(self) -> None:
+        """This includes the commands with placeholders, and those that only later stages run."""
+        lines = dict.fromkeys(list_examples(), GENERATED)
+        for path in pages():
+            lines |= dict.fromkeys(INLINE.findall(path.read_text()), path.name)
+            lines |= {command.line: path.name for section in sections(path) for command in section.commands}
+        invocations = [(page, args) for line, page in lines.items() if "p2posctl " in line
+                       for args in find_invocations(line) if args and not PLACEHOLDER.fullmatch(args[0])]
+        self.assertGreater(len(invocations), 100)
+        for page, args in invocations:
+            with self.subTest(page=page, args=" ".join(args)):
+                command = args if args[0].startswith("-") else args[:2]
+                used = {option[0] for arg in args if (option := OPTION.match(arg))}
+                self.assertEqual(used - read_options("help", "options") - read_options("--help", *command), set())
+
+
+@unittest.skipUnless(os.geteuid() == 0, "simulated servers need root")
+class WithServers(unittest.TestCase):
+    net: Net
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        cls.net = cls.enterClassContext(Net(SERVERS))
 
     def run_section(self, section: Section) -> None:
         with Site(self.net) as site:
             STAGES.get((section.page, section.title), lambda s: s.form("demo", 3))(site)
             site["web1"].path("/root").chmod(0o1777)  # also the working directory of the unprivileged user
-            for command in section.commands:
-                if command.line.removeprefix("sudo ").startswith(tuple(ELSEWHERE)):
-                    continue
+            for command in filter(is_run_here, section.commands):
                 if precondition := PRECONDITIONS.get((section.page, command.line)):
                     site.wait(precondition[0], site.fill_in(precondition[1]))
                 fails = any(line.startswith("p2posctl: ") for line in command.answer)
                 answer = site.type(command.server, as_reader_types(command), fails)
                 self.assertIsNone(missing(command.answer, answer), f"{command.server}$ {command.line}\n{answer}")
 
-    def test_inline_commands_and_examples_have_valid_syntax(self) -> None:
-        """No inline command and no example in the reference causes a usage error."""
-        found = {line for path in pages() for line in INLINE.findall(path.read_text()) if not PLACEHOLDER.search(line)}
-        examples = EXAMPLE.findall((ROOT / "docs" / "reference" / GENERATED).read_text())
+    def assert_no_usage_error(self, lines: list[str]) -> None:
+        self.assertTrue(lines)
         with Site(self.net) as site:
             site.form("demo", 3)
             site["web1"].do("cd /root/p2pos-demo && mkdir -p docs/reference && cp /etc/p2pos/config.json . && cp config.json new.json")
             site["web1"].do(site.fill_in("printf '%s\\n' 12D3KooWweb1 12D3KooWweb2 >members.txt"))
-            for line in [*sorted(found), *examples]:
+            for line in lines:
                 with self.subTest(line=line):
                     site["web1"].do("systemctl start p2posd")
                     who = strangers(1)[0] if "contact" in line else site.fill_in("12D3KooWweb2")
                     line = EXAMPLE_ID.sub(who, line).replace("192.0.2.7", self.net.hosts[1])
-                    code, said = site["web1"].type(f"timeout 5 {line}")  # some commands never exit
+                    code, said = site["web1"].type(f"timeout {1 if ENDLESS.search(line) else 5} {line}")
                     # A bare command name may lack its arguments.
                     self.assertTrue(code not in (64, 70) or code == 64 and NAME.fullmatch(line), said)
 
-    def test_documented_commands_print_the_documented_output(self) -> None:
-        """P2POS_PAGES="backup.md witness.md" limits the run to those pages."""
-        only = os.environ.get("P2POS_PAGES", "").split()
-        for path in pages():
-            for section in sections(path):
-                if section.commands and section.page not in (TUTORIAL, POSTGRES) and (not only or section.page in only):
-                    with self.subTest(page=section.page, section=section.title):
-                        self.run_section(section)
 
+class Examples(WithServers):
+    def test_the_examples_of_the_reference_have_valid_syntax(self) -> None:
+        self.assert_no_usage_error(list_examples())
+
+
+class InlineCommands(WithServers):
+    def test_inline_commands_have_valid_syntax(self) -> None:
+        found = {line for path in pages() for line in INLINE.findall(path.read_text()) if not PLACEHOLDER.search(line)}
+        self.assert_no_usage_error(sorted(found))
+
+
+def define_page_classes() -> None:
+    """Defines a class for each page, so that pages run in parallel, and a test for each section."""
+    for section in (s for path in pages() if path.name not in (TUTORIAL, POSTGRES) for s in sections(path)):
+        if any(map(is_run_here, section.commands)):
+            name = re.sub(r"\W", "", section.page.removesuffix(".md").title()) + "Page"
+            page = globals().setdefault(name, type(name, (WithServers,), {}))
+            test = "_".join(["test", *re.findall(r"\w+", section.title.lower())])
+            assert not hasattr(page, test), f"{section.page} has two sections named {section.title}"
+            setattr(page, test, lambda self, section=section: self.run_section(section))
+
+
+define_page_classes()
 
 if __name__ == "__main__":
     unittest.main()
