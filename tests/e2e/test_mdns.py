@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Nodes on one network segment find each other by multicast DNS."""
 import contextlib
-import functools
 import os
 import shutil
 import subprocess
@@ -11,7 +10,7 @@ import typing
 import unittest
 
 from advice import Desk, commands, heeded, runs, said
-from p2pos import BUILD, Answer, Cluster, Failed, Net, Node, ctl, run, timed, wait_until
+from p2pos import BUILD, Answer, Cluster, Net, Node, ctl, run, timed, wait_until
 
 DISCOVERY_S = 5  # two nodes that start on one segment connect within this time
 
@@ -190,17 +189,6 @@ def fake_responder(name: str, *args: object, script: str = RESPONDER) -> typing.
             p.kill()
 
 
-def until_heard(join: typing.Callable[[], Answer], missed: tuple[int, ...] = (69,)) -> Answer:
-    """Repeats `join --local` while its exit code is in `missed`. It listens for 2 s, which a stalled member can miss."""
-    def attempt() -> Answer:
-        answer = join()
-        if answer.code in missed:
-            raise Failed(answer.out + answer.err)
-        return answer
-    heard: Answer = wait_until("the member responds", attempt)
-    return heard
-
-
 @timed  # `join --local` listens for 2 s, and a member may delay its response by 1 s
 @unittest.skipUnless(os.geteuid() == 0, "makes network namespaces")
 class JoinLocal(unittest.TestCase):
@@ -218,25 +206,19 @@ class JoinLocal(unittest.TestCase):
         cls.member.configure(discover=ON)
         cls.member.start()
         cls.member.wait_state("healthy")
+        answers(cls.net.names[1], 1)  # waits until the new bridge forwards multicast
         cls.shown = cls.member.ctl("node", "id", "--field", "cluster_fingerprint").out.strip()
 
     def join(self, *args: object, check: bool = False) -> Answer:
         return ctl("join", "--local", "--data-dir", self.cluster.dir / "new", "--listen", "0.0.0.0:4100", *args,
                    netns=self.net.names[1], check=check)
 
-    def list_clusters(self, count: int) -> typing.Any:
-        """Returns the error that lists the clusters, once `count` of them have responded to one query."""
-        def query() -> typing.Any:
-            error = self.join("--json").json["error"]
-            return len((error.get("data") or {}).get("clusters", [])) >= count and error
-        return wait_until(f"{count} clusters respond", query)
-
     def test_a_server_joins_with_the_fingerprint_of_the_cluster(self) -> None:
         new = self.cluster.add(host="0.0.0.0", netns=self.net.names[1])
         self.addCleanup(self.cluster.nodes.remove, new)
         self.addCleanup(new.stop)
-        joined = until_heard(lambda: ctl("--json", "join", "--local", "--yes", "--key", self.shown.replace(" ", ""),
-                                         "--data-dir", new.dir, netns=self.net.names[1], check=False))
+        joined = ctl("--json", "join", "--local", "--yes", "--key", self.shown.replace(" ", ""),
+                     "--data-dir", new.dir, netns=self.net.names[1], check=False)
         self.assertEqual(joined.code, 0, joined.out)
         new.peer_id = joined.json["node"]["peer_id"]
         self.assertEqual(new.config["system_pubkey"], self.member.config["system_pubkey"])
@@ -247,7 +229,7 @@ class JoinLocal(unittest.TestCase):
     @runs("Join this cluster? Confirm only if a member shows the same fingerprint (p2posctl node id). [y/N]")
     def test_a_terminal_asks_for_confirmation(self) -> None:
         desk = Desk(self.member)
-        a = until_heard(lambda: desk.type(f"p2posctl join --local --data-dir {self.cluster.dir / 'new'}", check=False))
+        a = desk.type(f"p2posctl join --local --data-dir {self.cluster.dir / 'new'}", check=False)
         self.assertEqual(a.code, 0, a.err)
         self.assertIn(self.shown, a.out)
         self.assertIn(self.shown, desk.follow(said("Join this cluster? Confirm only if a member shows the same fingerprint (p2posctl node id). [y/N]", a))[0].out)
@@ -256,18 +238,18 @@ class JoinLocal(unittest.TestCase):
     def test_no_cluster_is_trusted_without_its_fingerprint(self) -> None:
         with fake_responder(self.net.names[2]):
             for args in ((), ("--yes",), ("--key", self.shown)):
-                a = until_heard(functools.partial(self.join, *args), missed=(65, 69) if "--key" in args else (69,))
+                a = self.join(*args)
                 self.assertEqual(a.code, 64, (args, a.err))
                 self.assertFalse((self.cluster.dir / "new").exists())
-            error = self.list_clusters(2)
+            error = self.join("--json").json["error"]
             found = error["data"]["clusters"]
             self.assertEqual([c["cluster_id"] for c in found], ["demo", "demo"])
             real = next(c for c in found if c["fingerprint"] == self.shown)
             self.assertEqual(real["system_pubkey"], self.member.config["system_pubkey"])
             self.assertTrue(all(self.member.peer_id in at for at in real["addresses"]))
-            self.assertEqual(until_heard(lambda: self.join("--yes", "--key", "0000 0000")).code, 65)
+            self.assertEqual(self.join("--yes", "--key", "0000 0000").code, 65)
             # Follow the hint.
-            a = until_heard(lambda: self.join("--yes", "--key", self.shown), missed=(65, 69))
+            a = self.join("--yes", "--key", self.shown)
             self.assertEqual(a.code, 0, a.err)
             heeded(error["hint"])
 
@@ -279,15 +261,15 @@ class JoinLocal(unittest.TestCase):
         node = "4100/p2p/12D3KooWK99VoVxNE7XzyBwXEzW7xhK7Gpv85r9F3V3fyKSUKPH5"
         with (fake_responder(there, "172.30.0.9", 5353, "far", node, script=ANNOUNCER), fake_responder(there, here, 5354, "odd", node, script=ANNOUNCER),
               fake_responder(there, here, 5353, "near", node, script=ANNOUNCER)):
-            found = self.list_clusters(2)["data"]["clusters"]
+            found = self.join("--json").json["error"]["data"]["clusters"]
         self.assertEqual({c["cluster_id"] for c in found}, {"demo", "near"})
 
     def test_more_than_sixteen_clusters_are_truncated_with_a_notice(self) -> None:
         with fake_responder(self.net.names[2], 40):
-            error = self.list_clusters(16)
+            error = self.join("--json").json["error"]
             self.assertEqual(len(error["data"]["clusters"]), 16)
             self.assertFalse(error["data"]["complete"])
-            wait_until("the notice is printed", lambda: "more than 16 clusters" in self.join().err)
+            self.assertIn("more than 16 clusters", self.join().err)
 
     @runs("enable mDNS discovery on a member: p2posctl config set discover.mdns on")
     def test_without_a_member_that_responds_the_hint_enables_mdns(self) -> None:
@@ -296,7 +278,7 @@ class JoinLocal(unittest.TestCase):
         self.assertEqual(a.code, 69, a.err)
         self.member.ctl(*commands(a.err)[-1].split()[1:])
         heeded(a.err)
-        self.assertEqual(until_heard(lambda: self.join("--yes", "--key", self.shown)).code, 0)
+        self.assertEqual(self.join("--yes", "--key", self.shown).code, 0)
 
     @runs("use a join string instead; print it on any member: p2posctl node join-string")
     def test_without_a_network_the_hint_suggests_a_join_string(self) -> None:
