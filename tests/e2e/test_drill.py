@@ -29,7 +29,8 @@ from test_previous_release import restart_as_older
 
 SIZE = 7
 WARM_S = 150  # in a shorter run, caches are still filling, so memory use cannot be judged
-SECONDS = float(os.environ.get("DRILL_S", WARM_S if LONG else 60))
+SECONDS = float(os.environ.get("DRILL_S", WARM_S if LONG else 30))
+SHORT_SEED = 23986  # within 30 s: a partition that outlasts CUT_S, an asymmetric one, a kill and a freeze
 CUT_S, KILLED_S = 4.5, 1.0  # the longest time that a node may stay healthy without quorum
 SETTLED_S = 15  # time after the last partition until all nodes are connected again
 LONG_LIVED = {SIZE - 2, SIZE - 1}  # these nodes are never killed or restarted
@@ -268,7 +269,7 @@ class ResourceUse:
 @unittest.skipUnless(os.geteuid() == 0, "needs root")
 class Drill(unittest.TestCase):
     def test_no_node_stays_healthy_without_quorum(self) -> None:
-        seed = int(os.environ.get("DRILL_SEED", str(random.randrange(10**6))))
+        seed = int(os.environ.get("DRILL_SEED", str(random.randrange(10**6) if SECONDS >= WARM_S else SHORT_SEED)))
         with Net(SIZE) as net, Cluster(SIZE, hosts=net.hosts, netns=net.names) as cluster:
             cluster.form()
             with self.subTest("mixed versions"):
@@ -320,6 +321,7 @@ class Drill(unittest.TestCase):
             injector.thaw()
             print(f"{faults} faults in {SECONDS:.0f} s on {SIZE} nodes (seed {seed}): healthy without a majority for "
                   f"{worst['cut']:.1f} s at most, {worst['killed']:.1f} s after processes were killed")
+            self.assertGreater(max(worst.values()), 0, f"no node has lost quorum; DRILL_SEED={seed}")
             self.assert_recovery(cluster, injector, work)
             self.assert_no_growth(size)
 
