@@ -24,9 +24,10 @@ import tempfile
 import time
 from datetime import datetime, timedelta, timezone
 
-from p2pos import PATIENCE, Cluster, Failed, Net, Node, ctl, fault_library, free_port, join_string, run, strangers, wait_until
+from p2pos import PATIENCE, Cluster, Failed, Line, Net, Node, ctl, fault_library, free_port, join_string, run, strangers, wait_until
 from side_by_side import run_all
 from signing import Admin
+from test_clock import shorten_heartbeats
 from test_dns import Server
 
 WANTED = 25
@@ -252,6 +253,7 @@ def proof_not_yet_valid():
 def clock_off():
     with Cluster(3) as c:
         c.form()
+        shorten_heartbeats(c)
         c[2].stop()
         c[2].extra_env = {**fault_library(), "P2POS_CLOCK_OFFSET_S": "-60"}
         c[2].start()
@@ -378,6 +380,8 @@ def descriptors_exhausted():
         open_now = len(os.listdir(f"/proc/{pid}/fd"))
         resource.prlimit(pid, resource.RLIMIT_NOFILE, (open_now + 4, open_now + 4))
         knocks = []
+        control = Line(n)
+        control.ask("rpc.hello")  # it has its descriptor before they run out
         for i in range(12):
             s = socket.socket()
             s.settimeout(2)
@@ -385,7 +389,8 @@ def descriptors_exhausted():
             with contextlib.suppress(OSError):
                 s.connect((n.host, n.port))
             knocks.append(s)
-        time.sleep(0.5)  # for the loop to find out; nothing says so from outside
+        with control:
+            wait_until("an accept has failed", lambda: "ran out of file descriptors" in str(control.ask("node.explain")))
         for s in knocks:
             s.close()
         yield n

@@ -14,6 +14,7 @@ import advice
 from advice import Desk, Row, heeded, runs, said
 from p2pos import BUILD, Answer, Cluster, Formed, Line, Net, Node, fault_library, run, strangers, timed, wait_until
 from signing import Admin
+from test_clock import shorten_heartbeats
 from test_durability import ENOSPC, Faults
 from test_membership import stamp
 
@@ -262,6 +263,7 @@ class Admins(unittest.TestCase):
     def test_signing_with_a_skewed_clock_needs_force(self):
         with Cluster(3) as c:
             c.form()
+            shorten_heartbeats(c)
             odd = c[2]
             odd.stop()
             odd.extra_env = {**fault_library(), "P2POS_CLOCK_OFFSET_S": "-60"}
@@ -321,6 +323,7 @@ BACKUP = "choose a file that does not exist yet, in a directory that the service
 
 
 class Service(unittest.TestCase):
+    @unittest.skipUnless(os.geteuid() == 0, "chown needs root")
     @runs(START, KEY_OPEN, KEY_OWNER)
     def test_the_hints_for_a_stopped_node_work(self):
         with Cluster(1) as c:
@@ -334,7 +337,7 @@ class Service(unittest.TestCase):
             (n.dir / "node.key").chmod(0o644)
             for text in (KEY_OPEN, KEY_OWNER):
                 desk.follow(said(text, desk.type("p2posd --data-dir $NODE", check=False)))
-                if text == KEY_OPEN and os.geteuid() == 0:
+                if text == KEY_OPEN:
                     os.chown(n.dir / "node.key", 65534, 65534)
             n.start().wait_state("healthy")
 

@@ -30,14 +30,21 @@ def inject(fault: str) -> typing.Iterator[tuple[Node, dict[str, typing.Any]]]:
         yield node, context.gen.gi_frame.f_locals
 
 
+def choose_pause(node: Node) -> float:
+    """A network fault takes up to a minute to show, and each poll starts two programs."""
+    return 1.0 if node.netns else 0.1
+
+
 def wait_for_hint(node: Node, text: str, *of: str) -> str:
     """Waits until `explain` prints the hint, and returns it as printed."""
-    return wait_until(f"{text!r} in explain", lambda: said(text, node.ctl("explain", *of, check=False)), 4 * PATIENCE)
+    return wait_until(f"{text!r} in explain", lambda: said(text, node.ctl("explain", *of, check=False)), 4 * PATIENCE,
+                      choose_pause(node))
 
 
 def wait_until_fixed(node: Node, printed: str) -> None:
     """Waits until `explain` no longer prints the hint."""
-    wait_until("the hint is gone", lambda: printed not in node.ctl("explain", check=False).out)
+    wait_until("the hint is gone", lambda: printed not in node.ctl("explain", check=False).out,
+               pause=choose_pause(node))
     heeded(printed)
 
 

@@ -23,6 +23,12 @@ def an_hour_ahead():
     return {**fault_library(), "P2POS_CLOCK_OFFSET_S": "3600"}
 
 
+def shorten_heartbeats(cluster):
+    """A clock offset is reported after several heartbeats, which takes 45 s by default."""
+    for n in cluster:
+        n.json("config", "set", "heartbeat.interval", "3s")
+
+
 def skewed(node):
     return [a["text"] for a in node.status()["alerts"] if a["type"] == "clock_skew"]
 
@@ -31,6 +37,7 @@ class Clock(unittest.TestCase):
     def begin(self, c, seconds):
         """Four nodes, the last one with another clock; returns that one."""
         c.form()
+        shorten_heartbeats(c)
         odd = c[3]
         odd.stop()
         odd.extra_env = {**fault_library(), "P2POS_CLOCK_OFFSET_S": str(seconds)}
@@ -137,6 +144,7 @@ class Clock(unittest.TestCase):
     def test_of_three_the_one_wrong_clock_is_blamed_alone(self):
         with Cluster(3) as c:
             c.form()
+            shorten_heartbeats(c)
             odd = c[2]
             odd.stop()
             odd.extra_env = {**fault_library(), "P2POS_CLOCK_OFFSET_S": "60"}
