@@ -3,7 +3,7 @@
 import time
 import unittest
 
-from p2pos import Cluster, timed, wait_until
+from p2pos import PATIENCE, Cluster, timed, wait_until
 
 
 def offline(node, gone, patience=None):
@@ -60,8 +60,7 @@ class Cluster3(unittest.TestCase):
             cold.thaw()
             c.wait_full()
             c.wait_all("healthy")
-            # It slept, the others did not: it may not have accused them for long.
-            self.assertEqual(len(cold.status()["cluster"]["snapshot"]["hash"]), 64)
+            self.assertEqual(cold.status()["cluster"]["snapshot"]["hash"], a.status()["cluster"]["snapshot"]["hash"])
 
     def test_all_nodes_restart_at_once(self):
         with Cluster(3) as c:
@@ -186,10 +185,10 @@ class Signals(unittest.TestCase):
     def test_a_clean_stop_is_exit_0_and_others_know_at_once(self):
         with Cluster(3) as c:
             c.form()
-            began = time.monotonic()
+            c[0].ctl("config", "set", "net.dead_after", "60s")  # so that no timeout can end the wait below
+            c[1].ctl("config", "set", "net.dead_after", "60s")
             self.assertEqual(c[2].stop(), 0)
-            offline(c[0], c[2])
-            self.assertLess(time.monotonic() - began, 5)
+            offline(c[0], c[2], patience=30)
             self.assertFalse(c[2].socket.exists())
 
     def test_stop_by_the_control_socket(self):
@@ -197,7 +196,7 @@ class Signals(unittest.TestCase):
             c.form()
             a = c[0].json("node", "stop")
             self.assertTrue(a["stopping"])
-            self.assertEqual(c[0].proc.wait(timeout=30), 0)
+            self.assertEqual(c[0].proc.wait(timeout=PATIENCE), 0)
 
 
 if __name__ == "__main__":

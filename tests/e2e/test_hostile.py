@@ -3,12 +3,13 @@
 import contextlib
 import os
 import random
+import resource
 import select
 import socket
 import time
 import unittest
 
-from p2pos import Cluster, timed, wait_until
+from p2pos import PATIENCE, Cluster, timed, wait_until
 
 SELECT = b"\x13/multistream/1.0.0\n"
 NOISE = b"\x07/noise\n"
@@ -68,10 +69,11 @@ class Door(unittest.TestCase):
         with Cluster(1) as c:
             n = c.form()[0]
             self.assertIn(knock(n, SELECT, reads=0.5), (SELECT, b""))
-            back = knock(n, b"GET / HTTP/1.1\r\nHost: x\r\n\r\n", reads=0.5)
-            self.assertLess(len(back or b""), 200)
+            back = knock(n, b"GET / HTTP/1.1\r\nHost: x\r\n\r\n", reads=PATIENCE)
+            self.assertTrue(back)
+            self.assertLess(len(back), 200)
             for secret in (n.peer_id, "demo"):
-                self.assertNotIn(secret.encode(), back or b"")
+                self.assertNotIn(secret.encode(), back)
 
     @timed  # test_flood.py has slow peers under the sanitizers
     def test_a_hundred_slow_talkers_do_not_keep_a_member_out(self):
@@ -153,6 +155,8 @@ class Door(unittest.TestCase):
     def test_half_handshakes_and_sudden_ends_while_nodes_talk(self):
         with Cluster(3) as c:
             c.form()
+            for n in c:
+                n.ctl("config", "set", "net.dead_after", "60s")  # a stall must not count as a lost connection
             for i in range(60):
                 s = socket.socket()
                 s.bind((f"127.0.8.{1 + i}", 0))
@@ -173,7 +177,7 @@ class Descriptors(unittest.TestCase):
             c.form()
             n = c[0]
             used = descriptors(n)
-            os.system(f"prlimit --pid {n.proc.pid} --nofile={used + 10}:{used + 10}")
+            resource.prlimit(n.proc.pid, resource.RLIMIT_NOFILE, (used + 10, used + 10))
             crowd = []
             try:
                 for i in range(100):

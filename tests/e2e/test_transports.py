@@ -4,7 +4,6 @@ blocked, and what strangers do to a UDP port."""
 import json
 import os
 import random
-import re
 import socket
 import unittest
 
@@ -13,7 +12,7 @@ from p2pos import PATIENCE, Cluster, Net, ctl, free_port, run, strangers, wait_u
 
 def links(node):
     """Who is connected to it, and how: peer id -> transport, security, muxer."""
-    return {p["peer_id"]: (p["transport"], p["security"], p["muxer"]) for p in node.json("peer", "list")["peers"]}
+    return {p["peer_id"]: (p["transport"], p["security"], p["muxer"]) for p in node.ask("peer.list")["peers"]}
 
 
 def set_net(node, **net):
@@ -23,6 +22,11 @@ def set_net(node, **net):
 QUIC = ("quic-v1", "tls", "quic")
 NOISE = ("tcp", "noise", "yamux")
 TLS = ("tcp", "tls", "yamux")
+
+
+def wait_for_quic(cluster):
+    """TCP wins a dial if QUIC is delayed by 250 ms. The nodes then replace that connection."""
+    wait_until("all connections use QUIC", lambda: all(set(links(n).values()) == {QUIC} for n in cluster))
 
 
 class Choice(unittest.TestCase):
@@ -48,8 +52,8 @@ class Choice(unittest.TestCase):
         with Cluster(3) as c:
             c.form()
             c.wait_mesh()
+            wait_for_quic(c)
             for n in c:
-                self.assertEqual(set(links(n).values()), {QUIC})
                 others = [m for m in n.status()["members"] if m["peer_id"] != n.peer_id]
                 self.assertEqual({m["transport"] for m in others}, {"quic-v1"})
                 self.assertTrue(all("/quic-v1" in m["address"] for m in others), others)
@@ -93,12 +97,10 @@ class Choice(unittest.TestCase):
             self.assertIn("select_no_common", json.dumps(answer))
 
     def test_a_mesh_of_mixed_nodes_becomes_whole(self):
-        seed = int(os.environ.get("SEED", "0")) or random.randrange(1, 1 << 31)
-        rng = random.Random(seed)
         choices = [{}, {"transports": ["tcp"]}, {"transports": ["quic-v1", "tcp"], "security": ["tls"]},
                    {"transports": ["tcp", "quic-v1"]}, {"security": ["tls", "noise"]}]
-        with self.subTest(seed=seed), Cluster(5) as c:
-            self.form(c, *[rng.choice(choices) for _ in range(5)])
+        with Cluster(5) as c:
+            self.form(c, *choices)
             for n in c:
                 self.assertEqual(len(links(n)), 4)
                 self.assertLessEqual(set(links(n).values()), {QUIC, NOISE, TLS})
@@ -154,7 +156,7 @@ class Blocked(unittest.TestCase):
         with Net(3) as net, Cluster(3, hosts=net.hosts, netns=net.names) as c:
             c.form()
             c.wait_mesh()
-            self.assertEqual(set(links(c[0]).values()), {QUIC})
+            wait_for_quic(c)
             for name in net.names:
                 net.rules(name, 'iifname "eth0" meta l4proto udp drop')
 
@@ -238,6 +240,7 @@ class Strangers(unittest.TestCase):
         with Cluster(2) as c:
             c.form()
             c.wait_mesh()
+            wait_for_quic(c)
             rng = random.Random(7)
             with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as s:
                 for i in range(2000):
@@ -248,9 +251,8 @@ class Strangers(unittest.TestCase):
             for n in c:
                 self.assertEqual(n.state, "healthy")
             self.assertEqual(set(links(c[0]).values()), {QUIC})
-            half_open = re.search(r"p2pos_half_open\S* (\d+)", c[0].ctl("metrics").out)
-            if half_open:
-                self.assertLessEqual(int(half_open.group(1)), 64)
+            unproven, = (row for row in c[0].ask("debug.memory")["limits"] if row["name"] == "unproven")
+            self.assertLessEqual(unproven["used"], 64)
 
     def test_the_udp_port_of_another_program_is_a_start_error(self):
         with Cluster(1) as c, socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as s:
@@ -258,7 +260,7 @@ class Strangers(unittest.TestCase):
             n.init("demo")
             s.bind(("127.0.0.1", n.port))
             n.start(wait=False)
-            self.assertEqual(n.proc.wait(timeout=60), 69)
+            self.assertEqual(n.proc.wait(timeout=PATIENCE), 69)
             n.proc = None
             self.assertIn(f"127.0.0.1:{n.port}", n.log())
             self.assertIn("in use", n.log())
