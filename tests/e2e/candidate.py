@@ -5,7 +5,7 @@ import threading
 from collections.abc import Iterable
 from typing import Any
 
-from p2pos import PATIENCE, Line, Node, wait_until
+from p2pos import PATIENCE, Failed, Line, Node, wait_until
 
 
 class Candidate:
@@ -87,6 +87,18 @@ class Candidate:
 
     def __exit__(self, *exc: object) -> None:
         self.close()
+
+
+def read_service(node: Node, name: str) -> Any:
+    """Like get_service(), but raises Failed if the daemon or the service is missing, so that a wait continues."""
+    try:
+        with Line(node) as line:
+            reply = line.ask("service.get", service=name)
+    except OSError as e:
+        raise Failed(f"{node.name} does not answer: {e}") from e
+    if not reply or "result" not in reply:
+        raise Failed(f"service.get on {node.name}: {reply}")
+    return reply["result"]
 
 
 def get_service(node: Node, name: str = "web") -> Any:

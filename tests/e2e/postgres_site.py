@@ -16,6 +16,7 @@ from collections.abc import Iterator, Sequence
 from typing import Any
 
 import sites
+from candidate import read_service
 from p2pos import P2POSCTL, PATIENCE, Cluster, Failed, Net, free_port, run, wait_until
 
 BIN = max(pathlib.Path("/usr/lib/postgresql").glob("*/bin"), key=lambda p: int(p.parent.name), default=None)
@@ -278,7 +279,7 @@ class PostgresSite(sites.Site):
         self.logs.update(self.base.glob("*.log"), self.base.glob("*.p2pos/*.log"))
 
     def read_view(self, observer: Copy) -> dict[str, Any]:
-        return dict(observer.node.rpc("service.get", service="db"))
+        return dict(read_service(observer.node, "db"))
 
     def read_candidate(self, copy: Copy) -> dict[str, Any]:
         return dict(next((c for c in self.read_view(copy)["candidates"] if c["self"]), {"state": "", "reason": ""}))
@@ -292,7 +293,7 @@ class PostgresSite(sites.Site):
             if found["state"] != state or reason not in (found["reason"] or ""):
                 raise Failed(f"{found['state']}: {found['reason']}")
             return True
-        wait_until(f"{copy.node.name} is {state} {reason}", has_state, pause=0.2)
+        wait_until(f"{copy.node.name} is {state} {reason}", has_state, pause=0.05)
 
     def wait_settled(self, primary: Copy, standbys: list[Copy], is_synchronous: bool = False) -> None:
         """Until the standbys stream from this primary, and every node knows that they are ready."""
@@ -303,4 +304,4 @@ class PostgresSite(sites.Site):
             + (" and sync_state = 'quorum'" if is_synchronous else ""))), pause=0.2)
         for copy in (*standbys, primary):
             wait_until("the standbys are ready", lambda copy=copy: self.read_view(copy)["standbys"] == len(standbys),
-                       pause=0.2)
+                       pause=0.05)

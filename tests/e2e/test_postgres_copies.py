@@ -8,9 +8,9 @@ import unittest
 from typing import Any
 
 from advice import Desk, runs
-from p2pos import P2POSCTL, PATIENCE, Answer, Cluster, Failed, run, wait_until
+from p2pos import P2POSCTL, PATIENCE, Answer, Cluster, Failed, long_test, run, timed, wait_until
 from postgres_site import AS_POSTGRES, BIN, PASSWORD, Copy, PostgresSite
-from test_service_postgres import OPTIONS, SMALL, long_test, with_stack
+from test_service_postgres import LONG_TERM, SHORT_TERM, SMALL, with_stack
 
 # A slot keeps 16 MB.
 LITTLE_WAL = "wal_keep_size = 2MB\nmin_wal_size = 2MB\nmax_wal_size = 4MB\n"
@@ -39,10 +39,10 @@ class Copies(unittest.TestCase):
         self.site = PostgresSite(self.stack, self.stack.enter_context(Cluster(2)).form(), SMALL + settings)
         return self.site.copies
 
-    def start_services(self, *options: str) -> None:
+    def start_services(self, *options: str, term: tuple[str, ...] = LONG_TERM) -> None:
         a, b = self.site.copies
         for copy in a, b:
-            copy.start_service(*OPTIONS, *options)
+            copy.start_service(*term, *options)
         self.site.wait_settled(a, [b], "--synchronous" in options)
 
     def wait_status(self, copy: Copy, *problems: str, **fields: Any) -> None:
@@ -86,7 +86,7 @@ class Copies(unittest.TestCase):
         write_wal(a, 12)
         wait_until("the slot gives up", lambda: a.query("checkpoint") or not segment.exists(), pause=0.5)
 
-        b.start_service(*OPTIONS, "--synchronous")
+        b.start_service(*LONG_TERM, "--synchronous")
         self.wait_status(b, "wal_missing")
         self.site.wait_state(b, "not_ready", "rebuild")
         a.write_files({"conf.d/only-a.conf": "a"})
@@ -143,11 +143,11 @@ class Copies(unittest.TestCase):
         self.assert_refused(run([*mounted, P2POSCTL, "service", "postgres", "rebuild", b.dir, "--yes", "--from", a.node.host,
                                  "--port", a.port], check=False), "pg_wal is a mount point")
 
-    @long_test
+    @timed
     @with_stack
     def test_a_killed_rebuild_keeps_the_copy_out_until_the_old_data_is_back(self):
         a, b = self.make_site()
-        self.start_services("--synchronous")
+        self.start_services("--synchronous", term=SHORT_TERM)
         a.query("insert into log values (1)")
         inode = b.dir.stat().st_ino
         (b.dir / "postgresql.conf").write_text(b.settings + "hot_standby = off\n")  # the new copy never answers
@@ -174,7 +174,6 @@ class Copies(unittest.TestCase):
         self.site.wait_state(b, "running")
         self.assertEqual((b.dir.stat().st_ino, b.query("table log")), (inode, ["1"]))
 
-    @long_test
     @with_stack
     def test_the_backup_is_kept_if_the_primary_is_gone(self):
         a, b = self.make_site()

@@ -11,7 +11,8 @@ import signal
 import unittest
 
 from advice import Test, heeded, runs
-from p2pos import P2POSCTL, PATIENCE, Cluster, Failed, build_fault_library, ctl, run, wait_until
+from p2pos import (OLDER, P2POSCTL, PATIENCE, Cluster, Failed, build_fault_library, ctl, long_test, needs_older, run,
+                   timed, wait_until)
 from postgres_site import AS_POSTGRES, BIN, REWIND_GRANT, Copy, Writer, count_overlaps, list_processes_in
 from postgres_site import make_directory, make_template
 from postgres_site import PostgresSite as Site
@@ -20,16 +21,18 @@ from sites import list_tree, send_signal
 SMALL = "shared_buffers = 4MB\nmax_connections = 20\nfsync = off\nautovacuum = off\nwal_sender_timeout = 0\n"
 SMALL += "wal_receiver_timeout = 0\n"  # a stalled standby must not connect again
 # A slow machine must not fail a check.
-OPTIONS = ("--check-timeout", "60s", "--check-interval", "2s", "--rise", "1", "--fall", "1")
+CHECKS = ("--check-timeout", "60s", "--rise", "1", "--fall", "1")
+# The holder survives a stall of 10 s.
+LONG_TERM = (*CHECKS, "--check-interval", "2s", "--term", "20s")
+# For timed tests, which wait until the lease of a killed supervisor expires. The holder survives a stall of 2 s.
+SHORT_TERM = (*CHECKS, "--check-interval", "1s", "--term", "4s", "--stop-margin", "600ms")
 WITHOUT_CGROUPS = ("unshare", "-m", "sh", "-c", 'mount -t tmpfs none /sys/fs/cgroup && exec "$@"', "-", P2POSCTL)
-OLDER = os.environ.get("P2POS_OLDER")
-long_test = unittest.skipUnless(os.environ.get("P2POS_LONG"), "P2POS_LONG=1")
 
 
 def with_stack(test: Test) -> Test:
     """Unlike a cleanup function, the stack sees the failure, and prints the logs."""
     @functools.wraps(test)
-    def wrapped(self: "Postgres") -> None:
+    def wrapped(self: "Case") -> None:
         with contextlib.ExitStack() as self.stack:
             test(self)
     return wrapped
@@ -46,7 +49,9 @@ def make_debian_layout(copy: Copy) -> tuple[pathlib.Path, tuple[str, ...]]:
 
 
 @unittest.skipUnless(os.geteuid() == 0 and BIN, "needs root and PostgreSQL")
-class Postgres(unittest.TestCase):
+class Case(unittest.TestCase):
+    OPTIONS: tuple[str, ...] = LONG_TERM
+
     def make_site(self, size: int = 3, settings: str = "") -> list[Copy]:
         self.site = Site(self.stack, self.stack.enter_context(Cluster(size)).form(), SMALL + settings)
         return self.site.copies
@@ -54,7 +59,7 @@ class Postgres(unittest.TestCase):
     def start_site(self, size: int, *options: str, settings: str = "") -> list[Copy]:
         first, *others = self.make_site(size, settings)
         for copy in (first, *others):
-            copy.start_service(*OPTIONS, *options)
+            copy.start_service(*self.OPTIONS, *options)
         self.site.wait_settled(first, others, "--synchronous" in options)
         return self.site.copies
 
@@ -90,12 +95,19 @@ class Postgres(unittest.TestCase):
         """Returns the new primary and its standby."""
         a, b = self.make_site(2)
         for copy in (a, b):
-            copy.start_service(*OPTIONS, *options, program=program)
+            copy.start_service(*self.OPTIONS, *options, program=program)
         self.site.wait_settled(a, [b])
         with b.connect() as reader:
             self.move(a, b)
             self.assertEqual(reader.query("select pg_is_in_recovery()"), ["f"])
         return b, a
+
+
+@timed
+class Fencing(Case):
+    """A server without the lease accepts no writes."""
+
+    OPTIONS = SHORT_TERM
 
     def check_kill_on_time(self, program: tuple[object, ...]) -> None:
         primary, _ = self.promote_in_place(program=program)
@@ -116,7 +128,6 @@ class Postgres(unittest.TestCase):
     def test_a_promoted_standby_is_killed_without_a_cgroup(self):
         self.check_kill_on_time(WITHOUT_CGROUPS)
 
-    @long_test
     @with_stack
     def test_a_promoted_standby_stops_if_all_of_the_service_is_killed(self):
         primary, _ = self.promote_in_place(program=WITHOUT_CGROUPS)
@@ -126,6 +137,73 @@ class Postgres(unittest.TestCase):
         send_signal(pids, signal.SIGKILL)
         self.wait_down(primary)
 
+    @with_stack
+    def test_a_primary_that_is_killed_while_it_restarts_does_not_start_by_hand(self):
+        a, = self.start_site(1)
+        with open(a.dir / "postmaster.opts") as held:  # a file lease blocks the next server at its start
+            fcntl.fcntl(held, fcntl.F_SETSIG, signal.SIGURG)
+            fcntl.fcntl(held, fcntl.F_SETLEASE, fcntl.F_RDLCK)
+            os.kill(a.find_postmaster(), signal.SIGQUIT)
+            wait_until("the server starts", lambda: fcntl.fcntl(held, fcntl.F_GETLEASE) == fcntl.F_UNLCK)
+            a.stop_service()
+            self.wait_down(a)
+        self.assertFalse((a.dir / "standby.signal").exists())
+        self.assertRaises(Failed, a.start_postgres)
+        self.assertIn("only p2pos may start this server", (a.base / f"{a.node.name}.log").read_text())
+        a.start_service(*self.OPTIONS)
+        self.wait_promoted(a, 2)
+
+    @with_stack
+    def test_a_service_that_is_added_again_waits_for_the_running_primary(self):
+        a, b = self.start_site(2)
+        b.stop_service(signal.SIGTERM)
+        a.stop_service(signal.SIGTERM)
+        (a.dir / "standby.signal").unlink()
+        a.start_postgres()
+        wait_until("the standby streams", lambda: b.query("select status from pg_stat_wal_receiver") == ["streaming"])
+        b.start_service(*self.OPTIONS)
+        self.site.wait_state(b, "not_ready", "restarted outside the service")
+        a.query("insert into log values (1)")
+        a.start_service(*self.OPTIONS)
+        self.site.wait_settled(a, [b])
+        self.wait_rows(b, 1)
+
+    @with_stack
+    def test_a_stop_just_before_the_promotion_stores_no_timeline(self):
+        a, b = self.start_site(2)
+        draft = b.dir / "global" / "pgsql_tmp.pgsql_tmp.p2pos-primary.new"  # the last file before the record
+        draft.touch()
+        shutil.chown(draft, "postgres")
+        with open(draft) as held:  # a file lease blocks the writer
+            fcntl.fcntl(held, fcntl.F_SETSIG, signal.SIGURG)
+            fcntl.fcntl(held, fcntl.F_SETLEASE, fcntl.F_RDLCK)
+            a.stop_service(signal.SIGTERM)
+            wait_until("the winner writes", lambda: fcntl.fcntl(held, fcntl.F_GETLEASE) == fcntl.F_UNLCK)
+            b.supervisor.terminate()
+            self.wait_down(b)
+        b.supervisor.wait(PATIENCE)
+        self.assertEqual(self.site.read_record(a)["timeline"], 1)
+
+    @long_test
+    @with_stack
+    def test_a_frozen_postmaster_is_replaced_and_a_full_one_is_not(self):
+        a, b = self.make_site(2)
+        for copy in (a, b):
+            copy.start_service()
+        self.site.wait_settled(a, [b])
+        settled = len(a.log())
+        with contextlib.ExitStack() as clients:
+            session = clients.enter_context(a.connect())
+            with self.assertRaisesRegex(Failed, "too many clients"):
+                for _ in range(20):
+                    clients.enter_context(a.connect())
+            session.query("select pg_sleep(12); insert into log values (1)")
+        self.assertNotIn("fail", a.log()[settled:])
+        os.kill(a.find_postmaster(), signal.SIGSTOP)
+        self.site.wait_settled(b, [a])
+
+
+class Restarts(Case):
     @with_stack
     def test_the_primary_recovers_and_restarts_on_its_timeline(self):
         b, a = self.promote_in_place()
@@ -151,53 +229,6 @@ class Postgres(unittest.TestCase):
         self.wait_rows(a, 2)
         self.assertEqual((self.site.read_view(b)["token"], self.site.read_record(b)["timeline"]), (token, 2))
 
-    @long_test
-    @with_stack
-    def test_a_primary_that_is_killed_while_it_restarts_does_not_start_by_hand(self):
-        a, = self.start_site(1)
-        with open(a.dir / "postmaster.opts") as held:  # a file lease blocks the next server at its start
-            fcntl.fcntl(held, fcntl.F_SETSIG, signal.SIGURG)
-            fcntl.fcntl(held, fcntl.F_SETLEASE, fcntl.F_RDLCK)
-            os.kill(a.find_postmaster(), signal.SIGQUIT)
-            wait_until("the server starts", lambda: fcntl.fcntl(held, fcntl.F_GETLEASE) == fcntl.F_UNLCK)
-            a.stop_service()
-            self.wait_down(a)
-        self.assertFalse((a.dir / "standby.signal").exists())
-        self.assertRaises(Failed, a.start_postgres)
-        self.assertIn("only p2pos may start this server", (a.base / f"{a.node.name}.log").read_text())
-        a.start_service(*OPTIONS)
-        self.wait_promoted(a, 2)
-
-    @long_test
-    @with_stack
-    def test_a_frozen_postmaster_is_replaced_and_a_full_one_is_not(self):
-        a, b = self.make_site(2)
-        for copy in (a, b):
-            copy.start_service()
-        self.site.wait_settled(a, [b])
-        settled = len(a.log())
-        with contextlib.ExitStack() as clients:
-            session = clients.enter_context(a.connect())
-            with self.assertRaisesRegex(Failed, "too many clients"):
-                for _ in range(20):
-                    clients.enter_context(a.connect())
-            session.query("select pg_sleep(12); insert into log values (1)")
-        self.assertNotIn("fail", a.log()[settled:])
-        os.kill(a.find_postmaster(), signal.SIGSTOP)
-        self.site.wait_settled(b, [a])
-
-    @with_stack
-    def test_an_invalid_value_does_not_prevent_a_failover_and_an_unknown_name_is_reported(self):
-        a, b = self.start_site(2)
-        (b.dir / "postgresql.conf").write_text("shared_bufers = 8MB\n" + b.settings)
-        self.site.wait_state(b, "not_ready", "cannot be reloaded: unrecognized configuration parameter in ")
-        (b.dir / "postgresql.conf").write_text(b.settings + "shared_buffers = '1 gig'\n")
-        self.site.wait_settled(a, [b])
-        a.stop_service()
-        self.wait_promoted(b, 2)
-        b.query("insert into log values (1)")
-
-    @long_test
     @with_stack
     def test_a_move_survives_lower_settings_and_leaves_no_gap_in_the_archive(self):
         archive = make_directory(self.stack)
@@ -215,32 +246,11 @@ class Postgres(unittest.TestCase):
         wait_until("the old primary has no backlog", lambda: not (a.dir / f"pg_wal/archive_status/{segments[0]}.ready").exists())
 
     @with_stack
-    def test_a_standby_that_may_not_win_gives_its_commits_to_the_winner(self):
-        a, b, c = self.make_site()
-        b.run_program("pg_ctl", "stop", "-s", "-D", b.dir)
-        b.port, b.base = c.port, make_directory(self.stack)  # the same port, as on two machines
-        b.settings += f"listen_addresses = ''\nport = {b.port}\nunix_socket_directories = '{b.base}'\n"
-        b.start_postgres()
-        for copy in (a, b, c):
-            copy.start_service(*OPTIONS, "--synchronous", *(["--no-promote"] if copy is c else []))
-        wait_until("both standbys are synchronous", lambda: a.query(
-            "select count(*) from pg_stat_replication where sync_state = 'quorum'") == ["2"], pause=0.2)
-        self.site.wait_state(b, "standby")
-        self.site.wait_state(c, "not_ready", "--no-promote")
-        self.assertFalse(self.site.read_view(a)["definitions_differ"])
-        self.stall(a, b)
-        a.query("insert into log values (1)")
-        a.stop_service()
-        self.wait_promoted(b, 2)
-        self.assertIn("fetching WAL from the standby", b.log())
-        self.assertEqual(b.query("table log"), ["1"])
-
-    @with_stack
     def test_only_a_real_candidate_is_synchronous(self):
         a, b, c = self.make_site()
         c.run_program("pg_ctl", "stop", "-s", "-D", c.dir)
         for copy in (a, b):
-            copy.start_service(*OPTIONS, "--synchronous")
+            copy.start_service(*self.OPTIONS, "--synchronous")
         self.site.wait_settled(a, [b], is_synchronous=True)
         b.query("alter system set work_mem = '5MB'")  # this copies the name into postgresql.auto.conf
         wait_until("the name is gone", lambda: b.name not in (b.dir / "postgresql.auto.conf").read_text())
@@ -264,126 +274,44 @@ class Postgres(unittest.TestCase):
         c.run_program("pg_ctl", "stop", "-s", "-D", c.dir)
         b.remove_runtime_files()
         b.copy_files()  # the standby itself is restored, and is ready again once it has caught up
-        b.start_service(*OPTIONS, "--synchronous")
+        b.start_service(*self.OPTIONS, "--synchronous")
         self.site.wait_state(b, "standby")
         a.query("insert into log values (1)")
 
-        c.start_service(*OPTIONS, "--synchronous", "--no-sync")
+        c.start_service(*self.OPTIONS, "--synchronous", "--no-sync")
         wait_until("it streams as a candidate", lambda: a.query(others) == [f"{c.name}_async"], pause=0.1)
         self.site.wait_state(c, "standby")
         self.assertEqual(self.site.read_record(a)["standbys"], [b.name])
 
-    @long_test
-    @with_stack
-    def test_no_standby_replaces_a_primary_that_has_committed_alone(self):
-        options = ("--synchronous", "--async-fallback")
-        a, b = self.start_site(2, *options)
-        b.stop_service(signal.SIGTERM)
-        b.run_program("pg_ctl", "stop", "-s", "-D", b.dir)
-        a.query("insert into log values (1)")
-        self.assertEqual(self.site.read_record(b)["standbys"], [a.name])
-        a.stop_service()
-        self.wait_down(a)
-        b.start_service(*OPTIONS, *options)
-        self.site.wait_state(b, "not_ready", "committed without a standby")
-        b.stop_service(signal.SIGTERM)
-        a.start_service(*OPTIONS, *options)
-        self.wait_promoted(a, 2)
-        a.query("insert into log values (2)")
-        b.start_service(*OPTIONS, *options)
-        wait_until("the standby has caught up", lambda: self.site.read_record(b)["standbys"] == [b.name], pause=0.2)
-        a.stop_service()
-        self.wait_promoted(b, 3)
-        b.query("insert into log values (3)")
-        self.assertEqual(b.query("table log"), ["1", "2", "3"])
 
-    @long_test
-    @with_stack
-    def test_copies_that_restart_during_a_transaction_with_many_savepoints_are_promoted_by_hand(self):
-        a, b = self.start_site(2, "--synchronous")
-        with a.connect() as session:
-            session.query("begin;" + "savepoint s; insert into log values (0);" * 100)
-            a.query("checkpoint")
-            a.query("insert into log values (1)")
-            self.wait_rows(b, 1)
-            b.query("checkpoint")
-            b.stop_service()
-            b.run_program("pg_ctl", "stop", "-s", "-m", "immediate", "-D", b.dir)
-            a.stop_service()
-            self.wait_down(a)
-        for copy in (a, b):
-            copy.start_service(*OPTIONS, "--synchronous")
-        for copy in (a, b):
-            log = pathlib.Path(f"{copy.dir}.p2pos/postgresql.log")
-            wait_until("it has replayed", lambda log=log: log.exists() and "consistent recovery state" in log.read_text())
-            self.site.wait_state(copy, "not_ready", "PostgreSQL is starting")
-        a.node.ctl("service", "pause", "db")
-        a.run_program("pg_ctl", "promote", "-s", "-D", a.dir)
-        ctl("service", "postgres", "force", a.dir, "--yes")
-        self.site.wait_state(a, "running")
-        a.node.ctl("service", "resume", "db")
-        self.site.wait_settled(a, [b], is_synchronous=True)
-        self.assertEqual(a.query("table log"), ["1"])
+class CatchUp(Case):
+    """These wait for the long term, so that the sanitizers cover an election, a fetch of WAL and a rewind."""
 
-    @long_test
     @with_stack
-    def test_a_standby_with_paused_replay_is_the_last_resort(self):
-        a, b = self.start_site(2, "--synchronous")
-        b.query("select pg_wal_replay_pause()")
-        a.query("insert into log values (1)")
-        self.site.wait_state(b, "not_ready", "replay is paused")
-        a.stop_service()
-        self.wait_promoted(b, 2)
-        self.assertEqual(b.query("table log"), ["1"])
-
-    @long_test
-    @unittest.skipUnless(OLDER, "P2POS_OLDER is not set")
-    @with_stack
-    def test_a_running_service_is_upgraded_with_one_move(self):
+    def test_a_standby_that_may_not_win_gives_its_commits_to_the_winner(self):
         a, b, c = self.make_site()
-        options = (*OPTIONS, "--synchronous")
-        installed = pathlib.Path(shutil.copy(f"{OLDER}/p2posctl", a.base))
+        b.run_program("pg_ctl", "stop", "-s", "-D", b.dir)
+        b.port, b.base = c.port, make_directory(self.stack)  # the same port, as on two machines
+        b.settings += f"listen_addresses = ''\nport = {b.port}\nunix_socket_directories = '{b.base}'\n"
+        b.start_postgres()
         for copy in (a, b, c):
-            copy.start_service(*options, program=("env", f"PATH={BIN}:{os.environ['PATH']}", installed))
-        self.site.wait_settled(a, [b, c], is_synchronous=True)
-        writers = [Writer(copy.base, copy.port, i + 1, 0.02) for i, copy in enumerate((a, b))]
-        for writer in writers:
-            self.stack.callback(writer.stop)
-        (a.base / "new").symlink_to(P2POSCTL)
-        (a.base / "new").replace(installed)  # the old supervisors run the new checks from now on
-        for copy, primary in ((b, a), (c, a), (a, b)):
-            if copy is a:
-                self.move(a, b)
-            copy.stop_service(signal.SIGTERM)
-            copy.start_service(*options)
-            self.site.wait_state(copy, "standby")
-            self.site.wait_settled(primary, [x for x in (a, b, c) if x is not primary], is_synchronous=True)
-        wait_until("the new primary commits", lambda: writers[1].commits)
-        for writer in writers:
-            writer.stop()
-        self.assertLessEqual({str(row) for w in writers for row, *_ in w.commits}, set(b.query("table log")))
-        self.assertEqual((count_overlaps(writers), self.site.read_record(b)["timeline"]), (0, 2))
-
-    @long_test
-    @unittest.skipUnless(OLDER, "P2POS_OLDER is not set")
-    @with_stack
-    def test_a_standby_that_is_upgraded_without_a_primary_takes_over(self):
-        a, b = self.make_site(2)
-        options = (*OPTIONS, "--synchronous")
-        for copy in (a, b):
-            copy.start_service(*options, program=("env", f"PATH={BIN}:{os.environ['PATH']}", f"{OLDER}/p2posctl"))
-        self.site.wait_settled(a, [b], is_synchronous=True)
+            copy.start_service(*self.OPTIONS, "--synchronous", *(["--no-promote"] if copy is c else []))
+        wait_until("both standbys are synchronous", lambda: a.query(
+            "select count(*) from pg_stat_replication where sync_state = 'quorum'") == ["2"], pause=0.2)
+        self.site.wait_state(b, "standby")
+        self.site.wait_state(c, "not_ready", "--no-promote")
+        self.assertFalse(self.site.read_view(a)["definitions_differ"])
+        self.stall(a, b)
         a.query("insert into log values (1)")
-        for copy in (b, a):
-            copy.stop_service()
-        b.start_service(*options)
+        a.stop_service()
         self.wait_promoted(b, 2)
+        self.assertIn("fetching WAL from the standby", b.log())
         self.assertEqual(b.query("table log"), ["1"])
 
     @with_stack
     def test_the_most_advanced_standby_wins_and_the_old_primary_is_rewound(self):
         a, b, c = self.make_site()
-        options = (*OPTIONS, "--max-lag", "1GiB")
+        options = (*self.OPTIONS, "--max-lag", "1GiB")
         a.query("insert into log select generate_series(1, 100); create unlogged table cache as select 1")
         b.start_service(*options)
         self.site.wait_state(b, "not_ready", "no primary is recorded yet")
@@ -430,11 +358,27 @@ class Postgres(unittest.TestCase):
         self.assertEqual(count_overlaps(writers), 0)
         self.assertEqual(self.site.read_record(a)["timeline"], 3)
 
+
+@timed
+class AsynchronousFailover(Case):
+    OPTIONS = SHORT_TERM
+
+    @with_stack
+    def test_an_invalid_value_does_not_prevent_a_failover_and_an_unknown_name_is_reported(self):
+        a, b = self.start_site(2)
+        (b.dir / "postgresql.conf").write_text("shared_bufers = 8MB\n" + b.settings)
+        self.site.wait_state(b, "not_ready", "cannot be reloaded: unrecognized configuration parameter in ")
+        (b.dir / "postgresql.conf").write_text(b.settings + "shared_buffers = '1 gig'\n")
+        self.site.wait_settled(a, [b])
+        a.stop_service()
+        self.wait_promoted(b, 2)
+        b.query("insert into log values (1)")
+
     @with_stack
     def test_a_stale_standby_is_promoted_only_by_force(self):
         a, b = self.make_site(2)
         for copy in (a, b):
-            copy.start_service(*OPTIONS)
+            copy.start_service(*self.OPTIONS)
         self.site.wait_settled(a, [b])
         self.stall(a, b)
         a.query("insert into log select generate_series(1, 30000)")
@@ -447,12 +391,12 @@ class Postgres(unittest.TestCase):
         # The last primary may restart. The standby misses the new timeline.
         b.stop_service()
         b.run_program("pg_ctl", "stop", "-s", "-D", b.dir)
-        a.start_service(*OPTIONS)
+        a.start_service(*self.OPTIONS)
         self.wait_promoted(a, 2)
         self.assertEqual(a.query("select count(*) from log"), ["30000"])
         a.stop_service(signal.SIGTERM)
         self.assertTrue(self.site.read_record(b)["stopped"])
-        b.start_service(*OPTIONS)
+        b.start_service(*self.OPTIONS)
         self.site.wait_state(b, "not_ready", "is on timeline 1, and the last primary on timeline 2")
 
         refused = ctl("service", "postgres", "force", b.dir, "--no-input", check=False)
@@ -462,14 +406,43 @@ class Postgres(unittest.TestCase):
         b.query("insert into log values (1)")
         self.assertFalse((self.site.base / f"{b.node.name}.p2pos" / "force").exists())
         self.assertEqual(self.site.read_record(b)["timeline"], 3)
-        a.start_service(*OPTIONS)
+        a.start_service(*self.OPTIONS)
         self.site.wait_settled(b, [a])
         self.wait_rows(a, 1)
 
     @with_stack
+    def test_copies_with_a_wal_archive_rejoin(self):
+        archive = make_directory(self.stack)
+        a, b, c = self.start_site(3, settings=f"archive_mode = on\narchive_command = 'cp %p {archive}/.%f && "
+                                  f"mv {archive}/.%f {archive}/%f'\nrestore_command = 'cp {archive}/%f %p'\n")
+        c.stop_service(signal.SIGTERM)
+        c.run_program("pg_ctl", "stop", "-s", "-D", c.dir)
+        self.stall(a, b)
+        a.query("insert into log values (-1)")
+        a.query("checkpoint")
+        a.stop_service()
+        self.site.wait_state(b, "running")
+        b.query("insert into log values (1)")
+        segment, = b.query("select pg_walfile_name(pg_switch_wal())")
+        wait_until("the new timeline is archived", (archive / segment).exists)
+        for copy in (a, c):  # a has diverged, and c has not
+            copy.start_service(*self.OPTIONS)
+        self.site.wait_settled(b, [a, c])
+        b.query("insert into log values (2)")
+        for copy in (a, c):
+            wait_until("it has the primary's rows", lambda copy=copy: copy.query("table log") == ["1", "2"], pause=0.1)
+            self.assertEqual(copy.query("show recovery_target_timeline"), ["latest"])
+        self.assertNotIn("rewinding", c.log())
+
+
+@timed
+class SynchronousFailover(Case):
+    OPTIONS = SHORT_TERM
+
+    @with_stack
     def test_a_synchronous_failover_waits_for_the_standby_with_the_commit(self):
         a, b, c = self.make_site()
-        options = (*OPTIONS, "--synchronous")
+        options = (*self.OPTIONS, "--synchronous")
         a.start_service(*options)
         self.site.wait_state(a, "running")
         with a.connect() as session:  # no standby runs the service yet
@@ -501,6 +474,85 @@ class Postgres(unittest.TestCase):
         self.site.wait_state(b, "not_ready", "accepted writes outside the service")
         self.assertRaises(Failed, b.query, "select 1")
 
+    @with_stack
+    def test_no_standby_replaces_a_primary_that_has_committed_alone(self):
+        options = ("--synchronous", "--async-fallback")
+        a, b = self.start_site(2, *options)
+        b.stop_service(signal.SIGTERM)
+        b.run_program("pg_ctl", "stop", "-s", "-D", b.dir)
+        a.query("insert into log values (1)")
+        self.assertEqual(self.site.read_record(b)["standbys"], [a.name])
+        a.stop_service()
+        self.wait_down(a)
+        b.start_service(*self.OPTIONS, *options)
+        self.site.wait_state(b, "not_ready", "committed without a standby")
+        b.stop_service(signal.SIGTERM)
+        a.start_service(*self.OPTIONS, *options)
+        self.wait_promoted(a, 2)
+        a.query("insert into log values (2)")
+        b.start_service(*self.OPTIONS, *options)
+        wait_until("the standby has caught up", lambda: self.site.read_record(b)["standbys"] == [b.name], pause=0.2)
+        a.stop_service()
+        self.wait_promoted(b, 3)
+        b.query("insert into log values (3)")
+        self.assertEqual(b.query("table log"), ["1", "2", "3"])
+
+    @with_stack
+    def test_a_standby_with_paused_replay_is_the_last_resort(self):
+        a, b = self.start_site(2, "--synchronous")
+        b.query("select pg_wal_replay_pause()")
+        a.query("insert into log values (1)")
+        self.site.wait_state(b, "not_ready", "replay is paused")
+        a.stop_service()
+        self.wait_promoted(b, 2)
+        self.assertEqual(b.query("table log"), ["1"])
+
+    @long_test
+    @with_stack
+    def test_copies_that_restart_during_a_transaction_with_many_savepoints_are_promoted_by_hand(self):
+        a, b = self.start_site(2, "--synchronous")
+        with a.connect() as session:
+            session.query("begin;" + "savepoint s; insert into log values (0);" * 100)
+            a.query("checkpoint")
+            a.query("insert into log values (1)")
+            self.wait_rows(b, 1)
+            b.query("checkpoint")
+            b.stop_service()
+            b.run_program("pg_ctl", "stop", "-s", "-m", "immediate", "-D", b.dir)
+            a.stop_service()
+            self.wait_down(a)
+        for copy in (a, b):
+            copy.start_service(*self.OPTIONS, "--synchronous")
+        for copy in (a, b):
+            log = pathlib.Path(f"{copy.dir}.p2pos/postgresql.log")
+            wait_until("it has replayed", lambda log=log: log.exists() and "consistent recovery state" in log.read_text())
+            self.site.wait_state(copy, "not_ready", "PostgreSQL is starting")
+        a.node.ctl("service", "pause", "db")
+        a.run_program("pg_ctl", "promote", "-s", "-D", a.dir)
+        ctl("service", "postgres", "force", a.dir, "--yes")
+        self.site.wait_state(a, "running")
+        a.node.ctl("service", "resume", "db")
+        self.site.wait_settled(a, [b], is_synchronous=True)
+        self.assertEqual(a.query("table log"), ["1"])
+
+    @long_test
+    @with_stack
+    def test_standbys_follow_a_failover_during_a_pause(self):
+        a, b, c = self.start_site(3, "--synchronous")
+        a.node.ctl("service", "pause", "db")
+        wait_until("the standbys know", lambda: all(self.site.read_view(copy)["paused"] for copy in (b, c)))
+        self.stall(a, c)
+        a.query("insert into log values (1)")
+        a.stop_service()
+        self.site.wait_settled(b, [c], is_synchronous=True)
+        b.query("insert into log values (2)")
+        self.assertTrue(self.site.read_view(b)["paused"])
+
+
+@timed
+class ReplacedCopies(Case):
+    OPTIONS = SHORT_TERM
+
     def fail_after_commit(self, a: Copy, b: Copy, c: Copy) -> None:
         """Only a and c have the row 1, the record does not show it, and only b still runs the service."""
         self.stall(a, b)
@@ -511,24 +563,22 @@ class Postgres(unittest.TestCase):
         a.stop_service()
         self.wait_down(a)
 
-    @long_test
     @with_stack
     def test_a_rebuilt_primary_does_not_stand_for_the_commits_of_the_old_one(self):
         a, b, c = self.start_site(3, "--synchronous")
         self.fail_after_commit(a, b, c)
         a.copy_files()
-        a.start_service(*OPTIONS, "--synchronous")
+        a.start_service(*self.OPTIONS, "--synchronous")
         self.site.wait_state(a, "not_ready", "has replaced the last primary's")
         a.stop_service(signal.SIGTERM)
         a.stop_postgres()
         a.clone(b)
-        a.start_service(*OPTIONS, "--synchronous")
+        a.start_service(*self.OPTIONS, "--synchronous")
         self.site.wait_state(a, "not_ready", "has replaced the last primary's")
-        c.start_service(*OPTIONS, "--synchronous")
+        c.start_service(*self.OPTIONS, "--synchronous")
         self.site.wait_settled(c, [a, b], is_synchronous=True)
         self.wait_rows(a, 1)
 
-    @long_test
     @with_stack
     def test_a_cloned_standby_does_not_answer_for_the_commits_of_the_old_one(self):
         a, b, c = self.start_site(3, "--synchronous")
@@ -538,14 +588,13 @@ class Postgres(unittest.TestCase):
         settings = c.dir / "postgresql.auto.conf"  # a backup of c has its name, if it was taken after an ALTER SYSTEM
         self.assertIn("p2pos-backup", settings.read_text())
         settings.write_text(settings.read_text().replace("p2pos-backup", c.name))
-        c.start_service(*OPTIONS, "--synchronous")
+        c.start_service(*self.OPTIONS, "--synchronous")
         self.site.wait_state(c, "not_ready", "has replaced a synchronous standby's")
         wait_until("the promotion is refused", lambda: "1 of the 2 synchronous standbys answered" in b.log(), pause=0.1)
-        a.start_service(*OPTIONS, "--synchronous")
+        a.start_service(*self.OPTIONS, "--synchronous")
         self.site.wait_settled(a, [b, c], is_synchronous=True)
         self.wait_rows(c, 1)
 
-    @long_test
     @with_stack
     def test_data_directories_may_move_to_another_file_system(self):
         a, b = self.start_site(2, "--synchronous")
@@ -554,21 +603,20 @@ class Postgres(unittest.TestCase):
             copy.stop_postgres()
             copy.copy_files()
         for copy in (a, b):
-            copy.start_service(*OPTIONS, "--synchronous")
+            copy.start_service(*self.OPTIONS, "--synchronous")
             self.site.wait_state(a, "running")
         self.site.wait_settled(a, [b], is_synchronous=True)
 
         b.stop_service(signal.SIGTERM)  # the only standby stays in the record
         b.stop_postgres()
         b.copy_files()
-        b.start_service(*OPTIONS, "--synchronous")
+        b.start_service(*self.OPTIONS, "--synchronous")
         self.site.wait_state(b, "standby")
         a.query("insert into log values (1)")
         a.stop_service()
         self.wait_promoted(b, 3)
         self.assertEqual(b.query("table log"), ["1"])
 
-    @long_test
     @with_stack
     def test_a_primary_that_is_copied_in_a_pause_resumes_only_with_all_its_wal(self):
         a, b = self.start_site(2, "--synchronous")
@@ -594,29 +642,86 @@ class Postgres(unittest.TestCase):
         self.site.wait_settled(b, [a], is_synchronous=True)
         self.wait_rows(a, 1)
 
-    @long_test
     @with_stack
-    def test_a_service_that_is_added_again_waits_for_the_running_primary(self):
+    def test_a_copy_whose_rewind_did_not_succeed_must_be_replaced(self):
         a, b = self.start_site(2)
         b.stop_service(signal.SIGTERM)
-        a.stop_service(signal.SIGTERM)
-        (a.dir / "standby.signal").unlink()
-        a.start_postgres()
-        wait_until("the standby streams", lambda: b.query("select status from pg_stat_wal_receiver") == ["streaming"])
-        b.start_service(*OPTIONS)
-        self.site.wait_state(b, "not_ready", "restarted outside the service")
-        a.query("insert into log values (1)")
-        a.start_service(*OPTIONS)
+        b.run_program("pg_ctl", "stop", "-s", "-D", b.dir)
+        # What a power loss leaves after pg_rewind has written pg_control.
+        os.utime(b.dir / "PG_VERSION", (0, 0))
+        (self.site.base / f"{b.node.name}.p2pos" / "rewinding").write_text("an earlier pg_control")
+        b.start_service(*self.OPTIONS)
+        wait_until("the copy is refused", lambda: "pg_rewind was interrupted" in b.log(), pause=0.1)
+        self.assertRaises(Failed, b.query, "select 1")
+        b.stop_service(signal.SIGTERM)
+        b.clone(a)
+        b.start_service(*self.OPTIONS)
         self.site.wait_settled(a, [b])
-        self.wait_rows(b, 1)
 
+
+@timed
+@needs_older
+class Upgrades(Case):
+    OPTIONS = SHORT_TERM
+
+    def setUp(self):
+        if "--postgres" not in run([f"{OLDER}/p2posctl", "help", "--reference"]).out:
+            self.skipTest("that release does not manage PostgreSQL")
+
+    @with_stack
+    def test_a_running_service_is_upgraded_with_one_move(self):
+        a, b, c = self.make_site()
+        options = (*self.OPTIONS, "--synchronous")
+        programs = [name for name in ("p2posctl", "p2pos-supervisor") if pathlib.Path(OLDER, name).exists()]
+        installed, *_ = (shutil.copy(f"{OLDER}/{name}", a.base) for name in programs)
+        for copy in (a, b, c):
+            copy.start_service(*options, program=("env", f"PATH={BIN}:{os.environ['PATH']}", installed))
+        self.site.wait_settled(a, [b, c], is_synchronous=True)
+        writers = [Writer(copy.base, copy.port, i + 1, 0.02) for i, copy in enumerate((a, b))]
+        for writer in writers:
+            self.stack.callback(writer.stop)
+        wait_until("the old release commits", lambda: writers[0].commits)
+        for copy in (a, b, c):
+            self.assertTrue((a.base / programs[-1]).samefile(f"/proc/{copy.supervisor.pid}/exe"))
+        for name in programs:  # the old supervisors run the new checks from now on
+            (a.base / "new").symlink_to(P2POSCTL.with_name(name))
+            (a.base / "new").replace(a.base / name)
+        for copy, primary in ((b, a), (c, a), (a, b)):
+            if copy is a:
+                self.move(a, b)
+            copy.stop_service(signal.SIGTERM)
+            copy.start_service(*options)
+            self.site.wait_state(copy, "standby")
+            self.site.wait_settled(primary, [x for x in (a, b, c) if x is not primary], is_synchronous=True)
+        wait_until("the new primary commits", lambda: writers[1].commits)
+        for writer in writers:
+            writer.stop()
+        self.assertLessEqual({str(row) for w in writers for row, *_ in w.commits}, set(b.query("table log")))
+        self.assertEqual((count_overlaps(writers), self.site.read_record(b)["timeline"]), (0, 2))
+
+    @with_stack
+    def test_a_standby_that_is_upgraded_without_a_primary_takes_over(self):
+        a, b = self.make_site(2)
+        options = (*self.OPTIONS, "--synchronous")
+        for copy in (a, b):
+            copy.start_service(*options, program=("env", f"PATH={BIN}:{os.environ['PATH']}", f"{OLDER}/p2posctl"))
+        self.site.wait_settled(a, [b], is_synchronous=True)
+        a.query("insert into log values (1)")
+        for copy in (b, a):
+            copy.stop_service()
+        b.start_service(*options)
+        self.wait_promoted(b, 2)
+        self.assertEqual(b.query("table log"), ["1"])
+
+
+class Setup(Case):
     @with_stack
     def test_the_primary_gets_the_variables_of_debians_environment_file(self):
         a, = self.make_site(1)
         cluster, debian = make_debian_layout(a)
         (cluster / "start.conf").write_text("manual\n")
         (cluster / "environment").write_text("# comment\nSHOP = 'it''s open'\nSTORE = 7\n")
-        a.start_service(*OPTIONS, program=(*debian, P2POSCTL))
+        a.start_service(*self.OPTIONS, program=(*debian, P2POSCTL))
         self.wait_promoted(a, 1)
         self.assertEqual(a.query("copy log from program 'echo ${#SHOP}$STORE'; table log"), ["97"])
         (cluster / "environment").write_text("SHOP is closed\n")
@@ -649,78 +754,6 @@ class Postgres(unittest.TestCase):
         base.chmod(0o755)
         ctl(*force)
         self.assertEqual((base / "data.p2pos").stat().st_uid, owner)
-
-    @long_test
-    @with_stack
-    def test_a_copy_whose_rewind_did_not_succeed_must_be_replaced(self):
-        a, b = self.start_site(2)
-        b.stop_service(signal.SIGTERM)
-        b.run_program("pg_ctl", "stop", "-s", "-D", b.dir)
-        # What a power loss leaves after pg_rewind has written pg_control.
-        os.utime(b.dir / "PG_VERSION", (0, 0))
-        (self.site.base / f"{b.node.name}.p2pos" / "rewinding").write_text("an earlier pg_control")
-        b.start_service(*OPTIONS)
-        wait_until("the copy is refused", lambda: "pg_rewind was interrupted" in b.log(), pause=0.1)
-        self.assertRaises(Failed, b.query, "select 1")
-        b.stop_service(signal.SIGTERM)
-        b.clone(a)
-        b.start_service(*OPTIONS)
-        self.site.wait_settled(a, [b])
-
-    @long_test
-    @with_stack
-    def test_standbys_follow_a_failover_during_a_pause(self):
-        a, b, c = self.start_site(3, "--synchronous")
-        a.node.ctl("service", "pause", "db")
-        wait_until("the standbys know", lambda: all(self.site.read_view(copy)["paused"] for copy in (b, c)))
-        self.stall(a, c)
-        a.query("insert into log values (1)")
-        a.stop_service()
-        self.site.wait_settled(b, [c], is_synchronous=True)
-        b.query("insert into log values (2)")
-        self.assertTrue(self.site.read_view(b)["paused"])
-
-    @long_test
-    @with_stack
-    def test_a_stop_just_before_the_promotion_stores_no_timeline(self):
-        a, b = self.start_site(2)
-        draft = b.dir / "global" / "pgsql_tmp.pgsql_tmp.p2pos-primary.new"  # the last file before the record
-        draft.touch()
-        shutil.chown(draft, "postgres")
-        with open(draft) as held:  # a file lease blocks the writer
-            fcntl.fcntl(held, fcntl.F_SETSIG, signal.SIGURG)
-            fcntl.fcntl(held, fcntl.F_SETLEASE, fcntl.F_RDLCK)
-            a.stop_service(signal.SIGTERM)
-            wait_until("the winner writes", lambda: fcntl.fcntl(held, fcntl.F_GETLEASE) == fcntl.F_UNLCK)
-            b.supervisor.terminate()
-            self.wait_down(b)
-        b.supervisor.wait(PATIENCE)
-        self.assertEqual(self.site.read_record(a)["timeline"], 1)
-
-    @long_test
-    @with_stack
-    def test_copies_with_a_wal_archive_rejoin(self):
-        archive = make_directory(self.stack)
-        a, b, c = self.start_site(3, settings=f"archive_mode = on\narchive_command = 'cp %p {archive}/.%f && "
-                                  f"mv {archive}/.%f {archive}/%f'\nrestore_command = 'cp {archive}/%f %p'\n")
-        c.stop_service(signal.SIGTERM)
-        c.run_program("pg_ctl", "stop", "-s", "-D", c.dir)
-        self.stall(a, b)
-        a.query("insert into log values (-1)")
-        a.query("checkpoint")
-        a.stop_service()
-        self.site.wait_state(b, "running")
-        b.query("insert into log values (1)")
-        segment, = b.query("select pg_walfile_name(pg_switch_wal())")
-        wait_until("the new timeline is archived", (archive / segment).exists)
-        for copy in (a, c):  # a has diverged, and c has not
-            copy.start_service(*OPTIONS)
-        self.site.wait_settled(b, [a, c])
-        b.query("insert into log values (2)")
-        for copy in (a, c):
-            wait_until("it has the primary's rows", lambda copy=copy: copy.query("table log") == ["1", "2"], pause=0.1)
-            self.assertEqual(copy.query("show recovery_target_timeline"), ["latest"])
-        self.assertNotIn("rewinding", c.log())
 
     @runs("echo manual > %s/start.conf && systemctl daemon-reload", "the setup is described in docs/guides/postgresql.md")
     @with_stack
