@@ -21,6 +21,7 @@ from collections.abc import Iterable
 
 import sites
 from advice import heeded, runs
+from candidate import read_service
 from namespaces import Prober, mac_of, open_socket
 from p2pos import P2POSCTL, PATIENCE, Cluster, Net, run, timed, wait_until
 from sites import Process, Server
@@ -35,6 +36,8 @@ ANSWER_S = 0.05  # a missed answer only repeats a wait
 # Too many for a service's summary, of both families, and with V4 and V6 at the end.
 MANY = [*(f"10.77.1.{i}" for i in range(200)), *(f"fd00:77::1:{i}" for i in range(1, 55)), V4, V6]
 NETLINK_NETFILTER, NFT_GETGEN, NLM_F_REQUEST = 12, 10 << 8 | 16, 1
+ETH_P_IP, FENCE_PROTOCOL, FENCE_BLOCK = 0x0800, 253, 200  # see cli/supervisor/address/ruleset.h
+RENEWALS = 5  # more than one term
 SYS_SOCKET = {"x86_64": 41, "aarch64": 198}
 # Runs a command as on a kernel without nftables: a seccomp filter fails socket(AF_NETLINK, *, NETLINK_NETFILTER).
 WITHOUT_NFTABLES = f"""
@@ -106,7 +109,7 @@ class Case(unittest.TestCase):
         node = self.cluster[server]
 
         def matches() -> bool:
-            own = [c for c in node.rpc("service.get", service=self.service)["candidates"] if c["self"]]
+            own = [c for c in read_service(node, self.service)["candidates"] if c["self"]]
             return bool(own) and own[0]["state"] == state and reason in (own[0]["reason"] or "")
         wait_until(f"{node.name} is {state}: {reason}", matches, pause=0.1)
 
@@ -160,6 +163,37 @@ class OneServer(Case):
         answer = run([*through, *self.command(0, *options, service=service)], netns=self.net.names[0], check=False)
         return answer.code, answer.err
 
+    def assert_no_loss_during_renewals(self):
+        """Sends without a pause, because a faulty renewal could close the fence for less than a millisecond."""
+        paths = []
+        for family, address in (socket.AF_INET, V4), (socket.AF_INET6, V6):
+            sender, receiver = (self.enterContext(open_socket(netns, family, socket.SOCK_DGRAM))
+                                for netns in (self.client, self.net.names[0]))
+            receiver.bind(("", 0))
+            sender.connect((address, receiver.getsockname()[1]))
+            paths.append((address, sender, receiver))
+        loopback = self.enterContext(open_socket(self.net.names[0], socket.AF_PACKET, socket.SOCK_DGRAM))
+        loopback.bind(("lo", ETH_P_IP))
+        sent, renewals, deadline = 0, 0, time.monotonic() + PATIENCE
+        while renewals <= RENEWALS:  # the last one only ends the measurement
+            self.assertLess(time.monotonic(), deadline, f"only {renewals} renewals were seen")
+            sent += 1
+            for address, sender, receiver in paths:
+                sender.send(b"%d" % sent)
+                self.assertTrue(select.select([receiver], [], [], PATIENCE)[0],
+                                f"packet {sent} to {address} was lost after {renewals} renewals")
+                self.assertEqual(int(receiver.recv(32)), sent)
+            if select.select([loopback], [], [], 0)[0]:
+                command, protocol = struct.unpack_from("!4xH3xB", loopback.recv(64))
+                renewals += protocol == FENCE_PROTOCOL and command > FENCE_BLOCK
+
+    def wait_lifetimes(self) -> list[int]:
+        """The remaining seconds of both addresses."""
+        def read() -> list[int]:
+            found = [int(n) for n in re.findall(r"valid_lft (\d+)sec", self.ip(0, "address"))]
+            return found if len(found) == 2 else []
+        return wait_until("both addresses have a lifetime", read)
+
     def test_the_address_is_served_restored_and_removed_without_a_trace(self):
         routes = self.ip(0, "route")
         supervisor = self.supervise(0, *BOTH, "--term", "5m")  # only an event can restore the address in time
@@ -186,26 +220,12 @@ class OneServer(Case):
 
     @timed
     def test_renewals_drop_no_packet_and_repair_a_flushed_ruleset(self):
-        self.supervise(0, *BOTH, "--term", "300ms")
+        self.supervise(0, *BOTH, *SHORT_TERM)
         self.wait_served(0)
         self.nft(0, "flush ruleset")
         wait_until("all four tables are back", lambda: self.nft(0, "list tables").count("p2pos") == 4)
         generation = self.read_generation(0)
-        receiver = self.enterContext(open_socket(self.net.names[0], socket.AF_INET, socket.SOCK_DGRAM))
-        sender = self.enterContext(open_socket(self.client, socket.AF_INET, socket.SOCK_DGRAM))
-        receiver.bind(("", 0))
-        receiver.settimeout(0.2)
-
-        def passes_three_renewals() -> bool:
-            """A busy host may lose so short a lease, so the test waits for one such run."""
-            end = time.monotonic() + 0.35
-            with contextlib.suppress(OSError):
-                while time.monotonic() < end:
-                    sender.sendto(b"x", (V4, receiver.getsockname()[1]))
-                    receiver.recv(1)
-                return True
-            return False
-        wait_until("every packet arrives", passes_three_renewals)
+        self.assert_no_loss_during_renewals()
         self.assertEqual(self.read_generation(0), generation, "a renewal has changed the ruleset")
         run(["nft", "-f", "-"], netns=self.client, stdin=self.nft(0, "list table inet p2pos_10_77_0_100"))
         self.nft(-1, "delete table inet p2pos_10_77_0_100")
@@ -334,26 +354,22 @@ class OneServer(Case):
     @timed
     def test_an_address_whose_lifetime_ends_before_the_lease_is_reported(self):
         self.supervise(0, *BOTH, "--term", "5s")
-
-        def is_reported() -> bool:
-            """A stalled supervisor may see only the end of the lease, so the test waits for a better run."""
-            self.wait_candidate(0, "running")
-            seen = len(self.log(0))
-            self.cluster[0].freeze()
-            try:
-                return "too little" in wait_until("the service is no longer running", lambda: self.log(0)[seen:])
-            finally:
-                self.cluster[0].thaw()
-        wait_until("the missing address is reported", is_reported)
+        self.wait_candidate(0, "running")
+        self.assertNotIn("too little", self.log(0))
+        self.cluster[0].freeze()
+        try:
+            wait_until("the missing address is reported", lambda: "too little" in self.log(0))
+        finally:
+            self.cluster[0].thaw()
         self.wait_served(0)
 
     @timed
     def test_the_lifetime_ends_an_address_after_a_kill_and_a_flush(self):
         supervisor = self.supervise(0, *BOTH, "--term", "1s")
         self.wait_served(0)
+        self.assertLessEqual(max(self.wait_lifetimes()), 1)
         self.kill(supervisor)
         self.nft(0, "flush ruleset")
-        self.assertEqual([n for n in re.findall(r"valid_lft (\d+)sec", self.ip(0, "address")) if int(n) > 1], [])
         wait_until("the addresses are gone", lambda: not self.configured(0))
 
     @runs("check the address, or name the interface: ADDRESS/PREFIX@INTERFACE")
@@ -428,7 +444,7 @@ class OneServer(Case):
         self.wait_served(0)
         self.assertIn("nftables is not available", self.log(0))
         self.assertNotIn("p2pos", self.nft(0, "list tables"))
-        self.assertEqual([n for n in re.findall(r"valid_lft (\d+)sec", self.ip(0, "address")) if int(n) > 3], [])
+        self.assertLessEqual(max(self.wait_lifetimes()), 3)
         self.end(supervisor)
         self.assert_nothing_is_left(0)
 
@@ -444,7 +460,7 @@ class ThreeServers(Case):
         wait_voters(*cls.cluster)  # until then, the quorum may depend on the first server
 
     def start_pair(self, *options: str) -> Process:
-        """Returns the supervisor of the holder, server 0. On a busy host a short lease may move before the fault."""
+        """Returns the supervisor of the holder, server 0."""
         first = self.supervise(0, *BOTH, *options, "--priority", "1", "--failback", "1s")
         self.wait_served(0)
         self.supervise(1, *BOTH, *options, "--failback", "1s")
@@ -485,7 +501,7 @@ class ThreeServers(Case):
         for listener in listeners:
             listener.bind(("", 8080))
             listener.listen(4096)
-        self.start_pair(*LONG_TERM, "--check", f"tcp://{V4}:8080")
+        self.start_pair(*LONG_TERM, "--check", f"tcp://{V4}:8080", "--check-timeout", "1m")
         listeners[0].close()
         self.wait_served(1)
         self.assertNotIn("not ready: check", self.log(1))
