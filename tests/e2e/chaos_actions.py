@@ -114,9 +114,10 @@ class Faults:
 
     @contextlib.contextmanager
     def signal_supervisors(self, victim: Machine, sig: int, clients: bool, helpers: bool) -> Iterator[None]:
-        """Clients of an older release are left alone: of these faults they survive only kill_client."""
+        """Clients of release 96d1df0 are left alone: of these faults they survive only kill_client."""
         running = [c.pid for name, c in list(victim.clients.items()) if c.poll() is None and
-                   (victim.client_builds[name] == BUILD or (sig == signal.SIGKILL and not helpers))]
+                   (not self.site.is_legacy or victim.client_builds[name] == BUILD or
+                    (sig == signal.SIGKILL and not helpers))]
         pids = [p for pid in running for p in list_children(pid)] if helpers else []
         pids += running if clients else []
         with expose(self.site, [victim], stops_voting=False):

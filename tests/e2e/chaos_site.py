@@ -133,6 +133,7 @@ class ChaosSite(sites.Site):
         self.members: list[Machine] = []
         self.exposed: list[Machine] = []  # their faults have ended in this episode
         self.is_judging = True
+        self.is_legacy = False  # it was formed on release 96d1df0, which has no voter sets
         self.is_over = threading.Event()
         self.monitor = threading.Thread(target=self.run_monitor)
         self.admin_dir = cluster.dir / "admin"
@@ -152,6 +153,7 @@ class ChaosSite(sites.Site):
         self.change_members(first, "approve", *(m.id for m in others))
         self.members = list(self.machines)
         self.wait_connected()
+        self.is_legacy = "lease_status" not in first.node.ask("node.status")
         first.competes = True
         self.judge.restart_clock(time.monotonic() + 10)  # an older release waits after the first change
         self.monitor.start()
@@ -216,8 +218,8 @@ class ChaosSite(sites.Site):
         for m in among:
             others = {x.id for x in among if x is not m}
             self.wait(f"{m} is connected to {among}", lambda m=m, others=others: others <= {
-                p["peer_id"] for p in m.json("peer", "list")["peers"]} & {
-                p["peer_id"] for p in m.json("member", "list")["members"] if p["state"] == "online"})
+                p["peer_id"] for p in m.node.ask("peer.list")["peers"]} & {
+                p["peer_id"] for p in m.node.ask("member.list")["members"] if p["state"] == "online"})
         self.wait_same_snapshot(among)
         for m in among:
             if m.votes_from == math.inf:

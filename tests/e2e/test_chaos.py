@@ -11,16 +11,16 @@ import random
 import shutil
 import time
 import unittest
+from collections.abc import Iterator
 
 from chaos_actions import Faults, Operations, expose
 from chaos_judge import Judge
 from chaos_site import MEMBERS, TERMS, ChaosSite as Site
-from p2pos import BUILD, OLDER, Cluster, Net, find_sanitizer_report, timed
+from p2pos import BUILD, OLDER, Cluster, Net, find_sanitizer_report, needs_older, timed
 from test_lease_voters import record, wait_voters
 
 SECONDS = float(os.environ.get("CHAOS_S", "0"))
-OLDER = os.environ.get("P2POS_OLDER")
-SHORT_RUN_SLACK_S = 10  # on the failover bound: CI runs under sanitizers, beside other tests
+SHORT_RUN_SLACK_S = 1  # on the failover bound, because a few other tests run at the same time
 
 # These affect one member, so that a quorum remains during any operation.
 SMALL_FAULTS = ["partition", "drop_incoming", "drop_outgoing", "cut_power", "kill_daemon", "freeze_daemon",
@@ -32,8 +32,11 @@ OPERATIONS = ["approve_and_remove", "invite_and_leave", "replace_dead_member", "
 LARGE_FAULTS = ["partition_two", "lose_quorum", "lose_packets"]
 LARGE_OPERATIONS = ["change_on_both_sides", "drain_and_restart"]
 # What release 96d1df0 survives. It takes a few network outages for a clone, so there is only one.
-OLDER_EPISODES = [("partition", None), ("kill_daemon", "release"), ("freeze_daemon", None), ("kill_client", "transfer"),
-                  ("cut_power", None)]
+LEGACY_EPISODES = [("partition", None), ("kill_daemon", "release"), ("freeze_daemon", None),
+                   ("kill_client", "transfer"), ("cut_power", None)]
+# Later releases also change the voters together with this one, and survive the loss of a helper.
+UPGRADE_EPISODES = [("partition", None), ("kill_daemon", "release"), ("freeze_daemon", "add_and_roll_back"),
+                    ("kill_helper", "transfer"), ("cut_power", None)]
 
 Episode = tuple[str | None, str | None]
 
@@ -78,6 +81,15 @@ class Driver:
         if operation and SECONDS and rng.random() < 0.5:  # a renewal that fails shows only after a while
             site.pass_time(max(TERMS.values()))
 
+    def run_round(self, part: slice = slice(None)) -> None:
+        only = set(filter(None, os.environ.get("CHAOS_ONLY", "").split(",")))
+        if unknown := only - {*SMALL_FAULTS, *OPERATIONS, *LARGE_FAULTS, *LARGE_OPERATIONS}:
+            raise AssertionError(f"CHAOS_ONLY has unknown actions: {unknown}")
+        for episode in shuffle_round(self.rng)[part]:
+            chosen = [action if not only or action in only else None for action in episode]
+            if any(chosen) and (not SECONDS or time.monotonic() - self.site.began < SECONDS):
+                self.run_episode(*chosen)
+
     def settle(self) -> None:
         site = self.site
         for m in site.members:
@@ -94,10 +106,10 @@ class Driver:
     def expose_narrow_holders(self) -> contextlib.AbstractContextManager[None]:
         """Exposes each holder that has a bare quorum of votes, because a fault at another member can cost it the lease.
 
-        In the older release, a voter that saw a rival's attempt with a larger token refuses the holder from then on.
+        In release 96d1df0, a voter that saw a rival's attempt with a larger token refuses the holder from then on.
         """
         site, narrow = self.site, []
-        for name in TERMS:
+        for name in TERMS if site.is_legacy else ():
             holder = site.find_holder(name)
             lease = holder.json("lease", "show", name) if holder else None
             if holder and lease and lease["yes"] <= lease["needed"]:
@@ -108,7 +120,7 @@ class Driver:
     def upgrade(self) -> None:
         """Node by node, with a fault before each. Running clients stay those of the older release until they exit."""
         site = self.site
-        episodes = self.rng.sample(OLDER_EPISODES, MEMBERS)
+        episodes = self.rng.sample(LEGACY_EPISODES if site.is_legacy else UPGRADE_EPISODES, MEMBERS)
         for m, episode in zip(self.rng.sample(site.members, MEMBERS), episodes, strict=True):
             with self.expose_narrow_holders():
                 self.run_episode(*episode)
@@ -136,48 +148,70 @@ class Driver:
         site.check()
 
 
-@timed
-@unittest.skipUnless(os.geteuid() == 0, "needs root")
-class Chaos(unittest.TestCase):
-    def test_leases_survive_faults_and_admin_operations(self) -> None:
-        seed = int(os.environ.get("CHAOS_SEED", random.randrange(10**6) if SECONDS else 1))
-        print(f"CHAOS_SEED={seed}")
-        with Net(MEMBERS + 1) as net, Cluster() as cluster:
-            site = Site(net, cluster, 0 if SECONDS else SHORT_RUN_SLACK_S)
-            try:
-                self.run_site(site, seed)
-            except AssertionError as e:
-                site.log(f"FAILED with CHAOS_SEED={seed}: {e}")
-                raise
-            finally:
-                site.close()
-                if keep := os.environ.get("CHAOS_KEEP"):
-                    shutil.copytree(cluster.dir, keep, ignore=shutil.ignore_patterns("*.sock"), dirs_exist_ok=True)
-            for path in cluster.dir.glob("*/clients.log"):
-                if report := find_sanitizer_report(path.read_text(errors="replace")):
-                    self.fail(f"sanitizer report in {path}:\n{report}")
-
-    def run_site(self, site: Site, seed: int) -> None:
+@contextlib.contextmanager
+def open_site(build: pathlib.Path) -> Iterator[Driver]:
+    """Forms a cluster of this release, and checks at the end that every member can take every lease."""
+    seed = int(os.environ.get("CHAOS_SEED", random.randrange(10**6) if SECONDS else 1))
+    print(f"CHAOS_SEED={seed}")
+    with Net(MEMBERS + 1) as net, Cluster() as cluster:
+        site = Site(net, cluster, 0 if SECONDS else SHORT_RUN_SLACK_S)
         driver = Driver(site, seed)
-        site.form(pathlib.Path(OLDER) if OLDER else BUILD)
-        site.wait_held()
-        if not OLDER or record(site.members[0].node):  # release 96d1df0 has no voter sets
-            wait_voters(*(m.node for m in site.members))
-        if OLDER:
+        try:
+            site.form(build)
+            site.wait_held()
+            if not site.is_legacy:
+                wait_voters(*(m.node for m in site.members))
+            yield driver
+            driver.check_calm_cluster()
+        except AssertionError as e:
+            site.log(f"FAILED with CHAOS_SEED={seed}: {e}")
+            raise
+        finally:
+            site.close()
+            if keep := os.environ.get("CHAOS_KEEP"):
+                shutil.copytree(cluster.dir, keep, ignore=shutil.ignore_patterns("*.sock"), dirs_exist_ok=True)
+        for path in cluster.dir.glob("*/clients.log"):
+            if report := find_sanitizer_report(path.read_text(errors="replace")):
+                raise AssertionError(f"sanitizer report in {path}:\n{report}")
+    print(f"{driver.episodes} episodes and {site.judge.grants} grants in {time.monotonic() - site.began:.0f} s; "
+          f"the slowest failover took one term {site.judge.worst_s:+.2f} s; "
+          f"stalls of this host excused {site.judge.stall_excuses} interruptions")
+
+
+@timed
+@unittest.skipIf(SECONDS, "CHAOS_S selects the long run")
+class EvenEpisodes(unittest.TestCase):
+    """Two classes share one round, so that they can run in parallel."""
+
+    PART = slice(0, None, 2)
+
+    def test_leases_survive_faults_and_admin_operations(self) -> None:
+        with open_site(BUILD) as driver:
+            driver.run_round(self.PART)
+
+
+@timed
+class OddEpisodes(EvenEpisodes):
+    PART = slice(1, None, 2)
+
+
+@timed
+@needs_older
+class Upgrade(unittest.TestCase):
+    def test_leases_survive_a_rolling_upgrade_with_faults(self) -> None:
+        with open_site(pathlib.Path(OLDER)) as driver:
             driver.upgrade()
-        only = set(filter(None, os.environ.get("CHAOS_ONLY", "").split(",")))
-        self.assertLessEqual(only, {*SMALL_FAULTS, *OPERATIONS, *LARGE_FAULTS, *LARGE_OPERATIONS}, "CHAOS_ONLY")
-        while True:
-            for episode in shuffle_round(driver.rng):
-                chosen = [action if not only or action in only else None for action in episode]
-                if any(chosen) and (not SECONDS or time.monotonic() - site.began < SECONDS):
-                    driver.run_episode(*chosen)
-            if time.monotonic() - site.began >= SECONDS:
-                break
-        driver.check_calm_cluster()
-        print(f"{driver.episodes} episodes and {site.judge.grants} grants in {time.monotonic() - site.began:.0f} s; "
-              f"the slowest failover took one term {site.judge.worst_s:+.2f} s; "
-              f"stalls of this host excused {site.judge.stall_excuses} interruptions")
+
+
+@timed
+@unittest.skipUnless(SECONDS, "runs in the long tier (CHAOS_S)")
+class LongRun(unittest.TestCase):
+    def test_leases_survive_random_rounds(self) -> None:
+        with open_site(pathlib.Path(OLDER or BUILD)) as driver:
+            if OLDER:  # the faults then also hit clients and databases of the earlier release
+                driver.upgrade()
+            while time.monotonic() - driver.site.began < SECONDS:
+                driver.run_round()
 
 
 class Verdicts(unittest.TestCase):
