@@ -9,10 +9,9 @@ from typing import Any
 
 from advice import Desk, Row, runs
 from candidate import Candidate, get_service, wait_service
-from p2pos import BUILD, OLDER, PATIENCE, ROOT, Cluster, Line, Node, timed, wait_until
+from p2pos import BUILD, OLDER, PATIENCE, ROOT, Cluster, Line, Node, needs_older, timed, wait_until
 from test_lease_problems import read_events
 from test_lease_voters import wait_voters
-from test_previous_release import OLDER
 
 
 def timeline(node: Node, what: str) -> list[dict[str, Any]]:
@@ -98,14 +97,14 @@ class Registry(unittest.TestCase):
                     m.get("name") for m in node.rpc("member.list")["members"]))
             self.assertIn("no services", witness.ctl("service", "list").err)
             Desk(witness).heed(Row("list the services: p2posctl service list", "p2posctl service show web"))
-            with Candidate(a, term_ms=10000, definition="1", summary="old \x1b[2J") as first:
+            with Candidate(a, term_ms=30000, definition="1", summary="old \x1b[2J") as first:
                 wait_service(c, state="running")
                 self.assertEqual(witness.ctl("service", "list").out.splitlines()[1].split()[:5],
                                  ["web", "running", name_a, "0", "no"])
                 self.assertIn("no standby is ready", witness.ctl("service", "move", "web", check=False).err)
                 self.assertIn(f"{name_b} is not a candidate", a.ctl("service", "move", "web", name_b, check=False).err)
                 self.assertTrue(a.json("can", "restart")["can"])
-                with Candidate(b, term_ms=10000, on_take="failing", definition="2", summary="new") as second:
+                with Candidate(b, term_ms=30000, on_take="failing", definition="2", summary="new") as second:
                     wait_service(c, standbys=1, definitions_differ=True)
                     shown = witness.ctl("service", "show", "web").out
                     for text in f"web: running on {name_a} since", f"{name_a}: old  [2J (hash 1)", f"{name_b}: new (hash 2)":
@@ -148,25 +147,28 @@ class Registry(unittest.TestCase):
                 witness.ctl("member", "remove", node.peer_id, "--force", "--yes", "--admin-key", c.admin_key)
             wait_until("the service is gone", lambda: get_service(witness) is None)
 
-    @unittest.skipUnless(OLDER, "P2POS_OLDER is not set")
+    @needs_older
     def test_the_previous_release_is_left_alone_and_keeps_the_records(self):
         with Cluster(3) as c:
             c.form()
             a, b, old = c.nodes
             current, previous = old.runner, ["sh", "-c", f'shift; exec {OLDER}/p2posd "$@"', "-"]
-            with Candidate(a):
+            with Candidate(a, term_ms=30000):
                 wait_service(c, state="running")
                 old.stop()
                 old.runner = previous
                 old.start()
                 c.wait_full()
-                with Candidate(b):
+                has_services = old.ctl("rpc", "call", "service.list", check=False).code == 0
+                with Candidate(b, term_ms=30000):
                     wait_service([a, b], standbys=1, state="running")
                     a.rpc("service.move", service="web")
+                    if has_services:
+                        wait_service([old], state="running", holder=b.peer_id)
                 wait_until("it relays the timeline", lambda: "service_moved" in old.ctl("--json", "timeline", "--cluster").out)
                 self.assertNotIn("message_refused", old.log())
                 known = [a]
-                if old.ctl("rpc", "call", "service.list", check=False).code == 0:  # a release with services also stores b
+                if has_services:  # such a release also stores b
                     wait_until("it knows both", lambda: len(get_service(old)["candidates"]) == 2)
                     known.append(b)
             for node in c:

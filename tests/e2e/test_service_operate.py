@@ -1,18 +1,17 @@
 # SPDX-License-Identifier: Apache-2.0
 """`service stop`, `start`, `restart`, `set` and `export`, with real daemons and supervisors. None of it needs root."""
 import json
-import os
+import pathlib
 import signal
 import subprocess
 import unittest
 
 from advice import Desk, runs, said
-from p2pos import OLDER, PATIENCE, Answer, Cluster, Node, run, timed, wait_until
+from p2pos import OLDER, P2POSCTL, PATIENCE, Answer, Cluster, Node, needs_older, run, timed, wait_until
 from test_lease_run import is_alive
 from test_lease_voters import wait_voters
 from test_service_run import APPLICATION, Service, Supervisor, read_lines
 
-OLDER = os.environ.get("P2POS_OLDER")
 START_HINT = "start the service again: p2posctl service start %s"
 STOP_HINT = "to remove it everywhere, stop it first: p2posctl service stop %s"
 
@@ -102,6 +101,7 @@ class Running(unittest.TestCase):
         a.rpc("service.reload", service="tuned")
         s.supervisors[0].wait_log("not reloaded: the changes need a restart")
         self.assertTrue(is_alive(pid))
+        s.supervisors[1].end()  # it would take the lease if the preferred node stalled for a second
         (s.dir / "sick-n1").touch()
         s.wait_starts(a, c)
         wait_until("the new hook runs", (s.dir / "hook").exists)
@@ -151,16 +151,39 @@ class Restarts(unittest.TestCase):
             supervisor.wait_log("not ready: an operator stopped the service")
         s.wait_starts(a)
 
-    @unittest.skipUnless(OLDER, "P2POS_OLDER is not set")
-    def test_an_older_member_prevents_a_stop_only_as_a_candidate(self):
-        a, b, old = self.cluster
-        old.stop()
-        old.runner = ["sh", "-c", f'shift; exec {OLDER}/p2posd "$@"', "-"]
-        old.start()
-        self.cluster.wait_full()
+
+@needs_older
+class MixedVersions(unittest.TestCase):
+    def form(self, can_stop: bool) -> Cluster:
+        """The third node runs the earlier release."""
         commands = run([f"{OLDER}/p2posctl", "help", "--reference"]).out
-        if "## service run" not in commands or "## service stop" in commands:
-            self.skipTest("that release has no services, or can stop them")
+        if "## service run" not in commands or ("## service stop" in commands) != can_stop:
+            self.skipTest(f"needs a release with services and {'with' if can_stop else 'without'} `service stop`")
+        self.cluster = self.enterContext(Cluster(3))
+        self.cluster[2].runner = ["sh", "-c", f'shift; exec {OLDER}/p2posd "$@"', "-"]
+        wait_voters(*self.cluster.form())
+        return self.cluster
+
+    def test_each_release_obeys_the_other_and_takes_over_from_it(self):
+        new, _, old = self.form(can_stop=True)
+        programs = {old: pathlib.Path(OLDER, "p2posctl"), new: P2POSCTL}
+        for holder, other in (old, new), (new, old):
+            s = Service(self, f"on-{holder.name}")
+            command = [programs[other], "--socket", other.socket, "service"]
+            first = s.add(holder, "running", program=programs[holder])
+            run([*command, "restart", s.name])
+            pid = s.wait_starts(holder, holder)
+            run([*command, "stop", s.name])
+            self.assertFalse(is_alive(pid))
+            run([*command, "start", s.name])
+            s.wait_starts(holder, holder, holder)
+            s.add(other, "standby", program=programs[other])
+            self.assertFalse(s.view(other)["definitions_differ"])
+            first.end()
+            s.wait_starts(holder, holder, holder, other)
+
+    def test_an_older_member_prevents_a_stop_only_as_a_candidate(self):
+        a, b, old = self.form(can_stop=False)
         s = Service(self, "web")
         s.add(a, "running")
         pid = s.wait_starts(a)

@@ -12,12 +12,15 @@ import unittest
 from typing import Any
 
 from advice import Desk, Row, runs
-from p2pos import P2POSCTL, PATIENCE, Cluster, Formed, Line, Node, ctl, find_sanitizer_report, timed, wait_until
+from candidate import read_service
+from p2pos import P2POSCTL, PATIENCE, Cluster, Failed, Formed, Line, Node, ctl, find_sanitizer_report, timed, wait_until
 from test_lease_run import is_alive
 
 # The lock shows an overlap. Each start appends the node, the fencing token and the process id.
 APPLICATION = ('exec 9>>{dir}/lock; flock -n 9 || echo overlap >>{dir}/overlap; '
                'echo {node} $P2POS_LEASE_TOKEN $$ >>{dir}/starts; exec sleep 1000')
+# For tests that wait for a term of 10 s to expire. The holder then survives a stall of 5 s.
+SMALL_MARGIN = ("--stop-margin", "500ms")
 
 
 def read_lines(path: pathlib.Path) -> list[list[str]]:
@@ -25,10 +28,11 @@ def read_lines(path: pathlib.Path) -> list[list[str]]:
 
 
 class Supervisor:
-    def __init__(self, node: Node, name: str, args: list[Any], env: dict[str, str] | None = None):
+    def __init__(self, node: Node, name: str, args: list[Any], env: dict[str, str] | None = None,
+                 program: pathlib.Path = P2POSCTL):
         self.log_path = node.dir / f"{name}.log"
         with open(self.log_path, "wb") as log:
-            self.proc = subprocess.Popen([P2POSCTL, "--socket", node.socket, "service", "run", name, *map(str, args)],
+            self.proc = subprocess.Popen([program, "--socket", node.socket, "service", "run", name, *map(str, args)],
                                          stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True,
                                          env={**os.environ, **(env or {})})
 
@@ -54,20 +58,24 @@ class Service:
         test.addCleanup(self.end)
 
     def run(self, node: Node, *options: str, command: str = APPLICATION, term: str = "30s",
-            env: dict[str, str] | None = None) -> Supervisor:
+            env: dict[str, str] | None = None, program: pathlib.Path = P2POSCTL) -> Supervisor:
         args = [*(o.format(dir=self.dir, node=node.name) for o in options), "--term", term, "--",
                 "sh", "-c", command.format(dir=self.dir, node="$NODE")]
-        self.supervisors.append(Supervisor(node, self.name, args, {"NODE": node.name, **(env or {})}))
+        self.supervisors.append(Supervisor(node, self.name, args, {"NODE": node.name, **(env or {})}, program))
         return self.supervisors[-1]
 
     def add(self, node: Node, state: str, *options: str, **kw: Any) -> Supervisor:
         supervisor = self.run(node, *options, **kw)
         self.wait(node, state)
+        if state == "running" and "command" not in kw:  # the state precedes the application's first line
+            wait_until("the start is recorded", lambda: node.name in (s[0] for s in read_lines(self.dir / "starts")))
         return supervisor
 
     def view(self, node: Node) -> Any:
-        answer = node.ctl("--json", "rpc", "call", "service.get", json.dumps({"service": self.name}), check=False)
-        return answer.json if answer.code == 0 else {"candidates": []}
+        try:
+            return read_service(node, self.name)
+        except Failed:
+            return {"candidates": []}
 
     def wait(self, node: Node, state: str) -> Any:
         """Until every running daemon knows that the node is in this state. Returns the candidate."""
@@ -232,10 +240,10 @@ class Failover(unittest.TestCase):
 
     def test_a_killed_supervisor_takes_its_command_with_it(self):
         s = Service(self, "killed")
-        first = s.add(self.a, "running", term="10s")
-        s.add(self.b, "standby", term="10s")
+        first = s.add(self.a, "running", *SMALL_MARGIN, term="10s")
+        s.add(self.b, "standby", *SMALL_MARGIN, term="10s")
         first.end(signal.SIGKILL)
-        s.wait(self.b, "running")
+        s.wait_starts(self.a, self.b)
 
     def test_a_killed_helper_leaves_the_children_of_hooks_alone(self):
         s = Service(self, "helper")
@@ -308,8 +316,8 @@ class Operations(unittest.TestCase):
         self.cluster.wait_full()
         # A shorter term, because the successor may have to wait for it after the voters' restarts.
         s = Service(self, "other")
-        s.add(c, "running", term="10s")
-        s.add(b, "standby", term="10s")
+        s.add(c, "running", *SMALL_MARGIN, term="10s")
+        s.add(b, "standby", *SMALL_MARGIN, term="10s")
         a.ctl("member", "remove", c.peer_id, "--admin-key", self.cluster.admin_key, "--yes")
         s.wait_starts(c, b)
 
