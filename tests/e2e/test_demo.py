@@ -21,7 +21,7 @@ class Demo(unittest.TestCase):
         self.dir = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(prefix="p2pos-e2e-")))
         self.tmp = self.dir / "tmp"
         self.tmp.mkdir()
-        self.env = {"TMPDIR": str(self.tmp), "P2POS_DEMO_TERM": "5s"}  # a busy machine may lose a shorter lease
+        self.env = {"TMPDIR": str(self.tmp)}
 
     def list_processes(self) -> list[str]:
         """Those that have inherited the demo's environment."""
@@ -47,6 +47,7 @@ class Demo(unittest.TestCase):
                              r".*\n\1 OFFLINE .*the service never ran on two nodes at once")
 
     def test_ctrl_c_cleans_up_and_no_root_is_needed(self) -> None:
+        self.env["P2POS_DEMO_TERM"] = "20s"  # the signal must arrive before the failover ends
         for path in (DEMO, *PROGRAMS):
             shutil.copy(path, self.dir)
         self.dir.chmod(0o755)

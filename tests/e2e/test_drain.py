@@ -9,7 +9,7 @@ import unittest
 from advice import Desk, runs
 from nat import SYMMETRIC, World
 from p2pos import Cluster, Line, Node, timed, wait_until
-from test_lease import Run, leases, wait_settled, wait_shown
+from test_lease import LONG_TERM, Run, leases, wait_settled, wait_shown
 
 SIZE = 5
 REBOOT_S = 0.5
@@ -36,8 +36,8 @@ class Drain(unittest.TestCase):
     def setUp(self) -> None:
         wait_settled(self.cluster)  # an earlier test may have restarted nodes
 
-    def run_lease(self, node: Node, lease: str) -> Run:
-        run = Run(node, lease)
+    def run_lease(self, node: Node, lease: str, *options: str) -> Run:
+        run = Run(node, lease, *options)
         self.addCleanup(lambda: run.proc.poll() is None and run.end())
         return run
 
@@ -122,8 +122,8 @@ class Drain(unittest.TestCase):
     @runs("To hand over first, run on the holder: p2posctl node drain --wait")
     def test_a_plan_warns_of_a_holder_and_drain_waits_for_its_successor(self) -> None:
         a, b, c = self.cluster[:3]
-        self.run_lease(a, "planned").wait_held()
-        self.run_lease(b, "planned")
+        self.run_lease(a, "planned", *LONG_TERM).wait_held()
+        self.run_lease(b, "planned", *LONG_TERM)
         for node in a, c:
             wait_shown(node, "planned", a, b)
 

@@ -37,7 +37,7 @@ class Harness(unittest.TestCase):
             a.cut_power()
             wait_until("no process is left", lambda: not a.list_processes())
             self.assertEqual((doomed.poll(), spared.poll()), (-signal.SIGKILL, None))
-            self.assertIn("NO-CARRIER", run(["ip", "-n", a.netns, "link", "show", "eth0"]).out)
+            wait_until("the link is down", lambda: "NO-CARRIER" in run(["ip", "-n", a.netns, "link"]).out)
             a.restore_power()
             with open_socket(b.netns, socket.AF_INET, socket.SOCK_STREAM) as client:
                 client.settimeout(PATIENCE)

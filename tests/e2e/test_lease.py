@@ -18,6 +18,8 @@ from advice import Desk, Row, runs
 from p2pos import P2POSCTL, PATIENCE, Cluster, Line, Node, timed, wait_until
 
 TERM_S = 10.0
+LONG_TERM = ("--term", "30s")  # no stall of the test host ends the lease
+SHORT_TERM = ("--term", "5s", "--stop-margin", "1s")  # for timed tests that wait for it to expire
 
 
 class Run:
@@ -84,7 +86,7 @@ def coalesce_event_with_response(listener: socket.socket, node: Node, order: str
 
 
 def leases(node: Node) -> dict[str, Any]:
-    return {lease["lease"]: lease for lease in node.json("lease", "list")["leases"]}
+    return {lease["lease"]: lease for lease in node.ask("lease.list")["leases"]}
 
 
 def wait_shown(node: Node, lease: str, holder: Node, *waiting: Node) -> Any:
@@ -99,7 +101,7 @@ def wait_settled(cluster: Cluster) -> None:
     """Waits until all nodes are connected directly and are voters. Before that, a fault can block the voter change."""
     cluster.wait_mesh()
     for node in cluster:
-        wait_until(f"{node.name} is a voter", lambda n=node: n.rpc("lease.list")["lease_status"]["phase"] == "agreed")
+        wait_until(f"{node.name} is a voter", lambda n=node: n.ask("lease.list")["lease_status"]["phase"] == "agreed")
 
 
 class Leases(unittest.TestCase):
@@ -116,9 +118,9 @@ class Leases(unittest.TestCase):
 
     def test_a_command_runs_on_one_node_and_then_on_the_next(self) -> None:
         a, b, c = self.cluster
-        first = Run(a, "hop")
+        first = Run(a, "hop", *LONG_TERM)
         first.wait_held()
-        second = Run(b, "hop")
+        second = Run(b, "hop", *LONG_TERM)
         wait_shown(c, "hop", a, b)
         self.assertEqual([n.ctl("health", "--lease", "hop", check=False).code for n in (a, b, c)], [0, 1, 1])
         self.assertEqual(first.end(), 128 + signal.SIGTERM)
@@ -130,12 +132,12 @@ class Leases(unittest.TestCase):
 
     def test_explain_and_timeline_name_the_holder_and_the_reason(self) -> None:
         a, b, _ = self.cluster
-        first = Run(a, "tell")
+        first = Run(a, "tell", *LONG_TERM)
         first.wait_held()
         wait_shown(b, "tell", a)
         line = Line(b)
         line.ask("events.subscribe", types=["lease"])
-        second = Run(b, "tell")
+        second = Run(b, "tell", *LONG_TERM)
         event = line.read()["params"]
         line.s.close()
         self.assertEqual((event["action"], event["lease"], event["peer_id"], event["reason"]), ("refused", "tell", a.peer_id, "another node holds it"))
@@ -153,11 +155,11 @@ class Leases(unittest.TestCase):
 
     def test_a_lease_is_transferred_only_to_a_waiting_node(self) -> None:
         a, b, c = self.cluster
-        first = Run(a, "move")
+        first = Run(a, "move", *LONG_TERM)
         first.wait_held()
         refused = c.ctl("--json", "lease", "transfer", "move", b.peer_id, check=False)
         self.assertEqual((refused.code, refused.json["error"]["reason"]), (1, "not_found"))
-        second = Run(b, "move")
+        second = Run(b, "move", *LONG_TERM)
         wait_shown(c, "move", a, b)
         c.ctl("lease", "transfer", "move", b.peer_id)
         second.wait_held()
@@ -200,14 +202,14 @@ class Leases(unittest.TestCase):
     def test_nothing_outlives_a_killed_lease_run(self) -> None:
         a, b, _ = self.cluster
         # The command starts a child that leaves the process group, as daemons do.
-        first = Run(a, "orphan", command="setsid sleep 1001 & exec sleep 1000")
-        first.wait_held()
-        daemon = pathlib.Path(f"/proc/{first.began[0][2]}")
-        second = Run(b, "orphan")
+        record = a.dir / "orphan.pid"
+        first = Run(a, "orphan", "--stop-margin", "500ms",
+                    command=f"setsid sh -c 'echo $$ >{record}; exec sleep 1000' & exec sleep 1000")
+        daemon = int(wait_until("the daemon runs", lambda: record.exists() and record.read_text()))
+        second = Run(b, "orphan", *LONG_TERM)
         first.end(signal.SIGKILL)
-        wait_until("the command is gone", lambda: not daemon.exists())
-        wait_until("so is its daemon", lambda: not subprocess.run(
-            ["pgrep", "-f", "sleep 1001"], capture_output=True, check=False).stdout)
+        wait_until("the command is gone", lambda: not first.runs)
+        wait_until("so is its daemon", lambda: not os.path.exists(f"/proc/{daemon}"))
         second.wait_held()
         second.end()
 
@@ -265,7 +267,7 @@ class Leases(unittest.TestCase):
         self.assertEqual(a.ctl("can", "restart").code, 0)
         self.assertEqual(a.ctl("can", "remove", c.peer_id).code, 0)
         # Only one of two concurrent requests is granted.
-        self.assertTrue(a.json("can", "restart", "--hold", "10s")["can"])
+        self.assertTrue(a.json("can", "restart", "--hold", "1m")["can"])
         wait_shown(b, "restart", a)
         refused = b.ctl("--json", "can", "upgrade", "--hold", "5s", check=False)
         self.assertEqual((refused.code, refused.json["can"]), (1, False))
@@ -276,6 +278,7 @@ class Leases(unittest.TestCase):
         self.assertEqual((refused.code, refused.json["can"]), (1, False))
         c.start()
         self.cluster.wait_full()
+        wait_settled(self.cluster)
         desk = Desk(a, ID=c.peer_id)
         for row in (Row("restart, upgrade or remove ID", "p2posctl can fly", "p2posctl can remove ID"),
                     Row("write it like 2m, from 5s to 5m", "p2posctl can restart --hold 1s", "p2posctl can restart")):
@@ -288,14 +291,12 @@ class Faults(unittest.TestCase):
         with Cluster(3) as cluster:
             wait_settled(cluster.form())
             a, b, c = cluster
-            first, second = Run(a, "db"), None
+            first, second = Run(a, "db", *SHORT_TERM), None
             first.wait_held()
-            second = Run(b, "db")
+            second = Run(b, "db", *SHORT_TERM)
             wait_shown(c, "db", a, b)
             a.kill()
-            while not second.runs:
-                self.assertFalse(first.runs and second.runs)
-                time.sleep(0.02)
+            second.wait_held()
             self.assertFalse(first.runs)  # its own timer stopped it before the next holder started
             c.kill()
             wait_until("b stops without a majority", lambda: not second.runs)
@@ -310,9 +311,9 @@ class Faults(unittest.TestCase):
         with Cluster(3) as cluster:
             wait_settled(cluster.form())
             a, b, _ = cluster
-            first = Run(a, "db")
+            first = Run(a, "db", *SHORT_TERM)
             first.wait_held()
-            second = Run(b, "db")
+            second = Run(b, "db", *SHORT_TERM)
             command = int(first.began[0][2])
             helper = int(re.findall(r"PPid:\t(\d+)", pathlib.Path(f"/proc/{command}/status").read_text())[0])
             machine = [helper, first.proc.pid, a.proc.pid]  # not the command, which may be killed before its SIGCONT

@@ -194,7 +194,7 @@ class Postgres(unittest.TestCase):
             self.addCleanup(end, holders)
             wait_until("the first one is up", lambda: self.sql(ports[first], "select 1") == "1")
             self.assertEqual(self.sql(ports[first], "create table t(x int); insert into t values (1)"), "CREATE TABLE\nINSERT 0 1")
-            self.pg("pg_basebackup", "-R", "-h", str(base), "-p", str(ports[first]), "-D", second)
+            self.pg("pg_basebackup", "-RN", "-c", "fast", "-h", str(base), "-p", str(ports[first]), "-D", second)
             (base / "two" / "postgresql.conf").write_text(settings + f"port = {ports[second]}\n")
             self.pg("pg_ctl", "-D", second, "-s", "-w", "-l", f"{base}/two.log", "start")
             wait_until("the standby follows", lambda: self.sql(ports[second], "select * from t") == "1")

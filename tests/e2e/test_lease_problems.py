@@ -16,7 +16,7 @@ RESET = ("bring the offline voters back; only if they are shut down for good, re
 
 
 def lease_status(node: Node) -> dict[str, Any]:
-    return node.rpc("lease.list")["lease_status"]
+    return node.ask("lease.list")["lease_status"]
 
 
 def outage(node: Node) -> str | None:
@@ -44,7 +44,7 @@ def read_events(line: Line, *actions: str) -> dict[str, Any]:
 @contextlib.contextmanager
 def wanting(node: Node) -> Iterator[None]:
     with Line(node) as client:
-        client.ask("lease.take", lease="db", term_ms=5000, margin_ms=500)
+        client.ask("lease.take", lease="db", term_ms=10000, margin_ms=500)
         yield
 
 

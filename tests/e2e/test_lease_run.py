@@ -14,7 +14,7 @@ import unittest
 from typing import Any
 
 from p2pos import P2POSCTL, PATIENCE, Cluster, Line, Node, timed, wait_until
-from test_lease import Run, leases, wait_shown
+from test_lease import LONG_TERM, Run, leases, wait_shown
 
 DEAF = "trap '' TERM; echo >{ready}; sleep 1000"
 # A server that a script starts in its own session. Neither a group signal nor the script's death reaches it.
@@ -49,7 +49,7 @@ def serve_as_released_daemon(listener: socket.socket, node: Node) -> None:
                 return
 
 
-class LeaseRun(unittest.TestCase):
+class Case(unittest.TestCase):
     cluster: Cluster
     a: Node
     b: Node
@@ -61,10 +61,10 @@ class LeaseRun(unittest.TestCase):
         cls.a, cls.b = cls.cluster
 
     def argv(self, lease: str, *command: str) -> list[str]:
-        return [str(P2POSCTL), "--socket", str(self.a.socket), "lease", "run", lease, "--", *command]
+        return [str(P2POSCTL), "--socket", str(self.a.socket), "lease", "run", lease, *LONG_TERM, "--", *command]
 
     def start(self, node: Node, lease: str, *more: str, **kw: Any) -> Run:
-        run = Run(node, lease, *more, **kw)
+        run = Run(node, lease, *(() if "--term" in more else LONG_TERM), *more, **kw)
         self.addCleanup(run.end, signal.SIGKILL)
         return run
 
@@ -87,6 +87,8 @@ class LeaseRun(unittest.TestCase):
         if os.geteuid() != 0:
             self.skipTest("needs root")
 
+
+class LeaseRun(Case):
     def test_the_command_inherits_what_it_would_without_a_lease(self) -> None:
         def prepare() -> None:
             os.umask(0o002)
@@ -237,7 +239,7 @@ class LeaseRun(unittest.TestCase):
 
     def test_work_that_cannot_be_killed_keeps_the_lease_and_raises_an_alert(self) -> None:
         with Line(self.a) as client:
-            client.ask("lease.take", lease="stuck")
+            client.ask("lease.take", lease="stuck", term_ms=60000)
             wait_until("it is held", lambda: client.ask("lease.get", lease="stuck")["result"]["here"] == "held")
             self.assertFalse(client.ask("lease.leave", lease="stuck", stuck=True)["result"]["changed"])
             self.assertIn("lease_stuck", [alert["type"] for alert in self.a.status()["alerts"]])
@@ -260,6 +262,28 @@ class LeaseRun(unittest.TestCase):
             self.assertEqual(answer.code, 75)
             self.assertIn("64 leases, which is the limit", answer.err)
 
+    def test_a_displaced_client_that_cannot_tell_owners_apart_is_disconnected(self) -> None:
+        self.hold("displace", "echo >{ready}; exec sleep 1000")
+        with Line(self.b) as waiter, Line(self.b) as resumer:
+            self.assertIn("result", waiter.ask("lease.take", lease="displace"))
+            self.assertEqual(resumer.ask("lease.take", lease="displace")["error"]["data"]["reason"], "busy")
+            self.assertIn("result", resumer.ask("lease.take", lease="displace", token=1))
+            self.assertIsNone(waiter.read())
+
+    def test_it_works_with_a_daemon_of_the_previous_release(self) -> None:
+        with socket.socket(socket.AF_UNIX) as listener:
+            listener.bind(str(self.a.dir / "released"))
+            listener.listen()
+            threading.Thread(target=serve_as_released_daemon, args=(listener, self.a), daemon=True).start()
+            run, _ = self.hold("released", "echo >{ready}; exec sleep 1000", by=self.a.dir / "released")
+            self.assertIsNone(leases(self.a)["released"]["supervision"])
+            self.a.ctl("lease", "release", "released")
+            self.assertEqual(run.end(0), 128 + signal.SIGTERM)
+
+
+class DaemonRestart(Case):
+    """It has its own cluster, because a restarted voter delays each new lease for one term."""
+
     def test_a_holder_resumes_past_a_second_client_after_a_daemon_restart(self) -> None:
         first, _ = self.hold("twice", "echo >{ready}; exec sleep 1000")
         token = leases(self.a)["twice"]["token"]
@@ -278,24 +302,6 @@ class LeaseRun(unittest.TestCase):
         self.assertEqual((leases(self.a)["twice"]["token"], first.runs, began.exists()), (token, True, False))
         first.end()
         self.assertEqual((second.wait(PATIENCE), began.exists()), (0, True))
-
-    def test_a_displaced_client_that_cannot_tell_owners_apart_is_disconnected(self) -> None:
-        self.hold("displace", "echo >{ready}; exec sleep 1000")
-        with Line(self.b) as waiter, Line(self.b) as resumer:
-            self.assertIn("result", waiter.ask("lease.take", lease="displace"))
-            self.assertEqual(resumer.ask("lease.take", lease="displace")["error"]["data"]["reason"], "busy")
-            self.assertIn("result", resumer.ask("lease.take", lease="displace", token=1))
-            self.assertIsNone(waiter.read())
-
-    def test_it_works_with_a_daemon_of_the_previous_release(self) -> None:
-        with socket.socket(socket.AF_UNIX) as listener:
-            listener.bind(str(self.a.dir / "released"))
-            listener.listen()
-            threading.Thread(target=serve_as_released_daemon, args=(listener, self.a), daemon=True).start()
-            run, _ = self.hold("released", "echo >{ready}; exec sleep 1000", by=self.a.dir / "released")
-            self.assertIsNone(leases(self.a)["released"]["supervision"])
-            self.a.ctl("lease", "release", "released")
-            self.assertEqual(run.end(0), 128 + signal.SIGTERM)
 
 
 if __name__ == "__main__":

@@ -41,7 +41,7 @@ class Commands(unittest.TestCase):
         holder, other, _ = self.cluster
         text = "строка\n\x1b[31m" + "x" * 1000
         self.assertIn("has no stored value", other.ctl("lease", "value", "db").err)
-        with holding(holder) as run:
+        with holding(holder, term="30s") as run:
             holder.ctl("lease", "value", "db", "--set", text)
             refused = other.ctl("lease", "value", "db", "--set", "mine", check=False)
             token = int(run.began[0][1])

@@ -30,8 +30,8 @@ def wait_voters(*nodes: Node) -> None:
 
 
 @contextlib.contextmanager
-def holding(node: Node, lease: str = "db") -> Iterator[Run]:
-    run = Run(node, lease, "--term", "5s", "--stop-margin", "500ms")
+def holding(node: Node, lease: str = "db", term: str = "5s") -> Iterator[Run]:
+    run = Run(node, lease, "--term", term, "--stop-margin", "500ms")
     try:
         run.wait_held()
         yield run
@@ -49,7 +49,7 @@ class Voters(unittest.TestCase):
                 self.assertTrue(run.runs, "the holder lost its lease")
                 last.append(run.node.rpc("lease.get", lease="db")["hard_ms"])
                 return last[-1] > last[-2]
-            wait_until("the lease is renewed", renewed)
+            wait_until("the lease is renewed", renewed, pause=0.2)
         self.assertEqual(len(run.began), 1)
 
     @timed
@@ -137,7 +137,7 @@ class Voters(unittest.TestCase):
                 wait_until("the loss is on record", lambda node=node: record(node).get("standing") == "lost")
             wait_voters(*c.nodes)
             c[0].stop()
-            with holding(c[1]):
+            with holding(c[1], term="10s"):
                 pass
 
     def test_only_the_original_marker_proves_that_a_key_is_new(self) -> None:

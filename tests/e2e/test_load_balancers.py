@@ -77,9 +77,9 @@ class LoadBalancers(unittest.TestCase):
             a, b, witness = c.nodes
             port_a, port_b = self.form(c)
             self.assertEqual(statuses(port_a), [200, 503, 503, 503])
-            first = stack.enter_context(Candidate(a))
+            first = stack.enter_context(Candidate(a, term_ms=10000))
             wait_service(c, state="running")
-            second = stack.enter_context(Candidate(b))
+            second = stack.enter_context(Candidate(b, term_ms=10000))
             wait_service(c, standbys=1)
             self.assertEqual((statuses(port_a), statuses(port_b)), ([200, 200, 200, 503], [200, 503, 503, 200]))
             for port in port_a, port_b:
@@ -122,7 +122,7 @@ class LoadBalancers(unittest.TestCase):
             self.assertEqual(openmetrics.faults(text), [])
             for series in "up", "active", "has_holder", "failovers_total":
                 self.assertIn(f'p2pos_service_{series}{{service="web"}} 1', re.findall("(?m)^p2pos_service_.*", text))
-            self.assertEqual(promtool("check", "metrics", text=b.ctl("metrics").out), (0, ""))
+            metrics = b.ctl("metrics").out
 
             # A holder without a quorum fails its checks by itself, although its supervisor does not react.
             second.ask("events.unsubscribe", subscription=1)
@@ -130,6 +130,7 @@ class LoadBalancers(unittest.TestCase):
             witness.kill()
             wait_until("the lease is lost", lambda: b.rpc("lease.get", lease="web")["left_ms"] == 0)
             self.assertEqual(statuses(port_b)[1:], [503] * 3)
+        self.assertEqual(promtool("check", "metrics", text=metrics), (0, ""))  # last, because it may skip the test
 
     def test_the_alert_rules_fire_for_each_problem_and_for_nothing_else(self):
         code, said = promtool("test", "rules", ROOT / "tests/e2e/alert_rules.yml", text="")

@@ -14,6 +14,7 @@ from typing import Any
 
 from advice import Desk, runs
 from p2pos import P2POSCTL, PATIENCE, ROOT, Cluster, Line, Node, timed, wait_until
+from test_lease import LONG_TERM
 from test_lease_voters import wait_voters
 
 
@@ -29,7 +30,8 @@ class Once(unittest.TestCase):
         self.log = self.cluster.dir / self.job
 
     def start(self, node: Node, *options: str, before: str = "true", then: str = "true") -> subprocess.Popen[str]:
-        argv = [P2POSCTL, "--socket", node.socket, "once", self.job, *options, "--", "sh", "-c",
+        term = () if "--term" in options else LONG_TERM
+        argv = [P2POSCTL, "--socket", node.socket, "once", self.job, *term, *options, "--", "sh", "-c",
                 f"{before}; echo {node.name} >>{self.log}; {then}"]
         proc = subprocess.Popen(argv, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
         self.addCleanup(proc.communicate)
@@ -190,15 +192,15 @@ class Once(unittest.TestCase):
         line = re.search(r"^0 3 \* \* \*(.* once .*)$", (ROOT / "docs/guides/scheduled-jobs.md").read_text(), re.M)[1]
         line = line.replace("/usr/local/bin/p2posctl", str(P2POSCTL)).replace("/usr/local/bin/backup", f"sh -c 'echo ran >>{self.log}'")
         results, crontab = self.cluster.dir / "results", self.cluster.dir / "crontab"
-        crontab.write_text("".join(f"P2POS_SOCKET={n.socket}\n* * * * *{line}; echo $? >>{results}\n" for n in self.cluster))
+        crontab.write_text("".join(f"P2POS_SOCKET={n.socket}\n@reboot{line}; echo $? >>{results}\n" for n in self.cluster))
         crontab.chmod(0o644)
-        # This cron sees none of the machine's own jobs.
+        # This cron sees none of the machine's own jobs. With an empty /run, it starts the @reboot jobs at once.
         private = ("for d in /etc/cron.d /var/spool/cron /run; do mount -t tmpfs -o mode=755 tmpfs $d; done; "
                    f"mkdir /var/spool/cron/crontabs; mount --bind {crontab} /etc/crontab; exec cron -f")
         with subprocess.Popen(["unshare", "--mount", "sh", "-ec", private], stdin=subprocess.DEVNULL) as cron:
             try:
-                wait_until("the next minute's invocations have ended", patience=60 + PATIENCE, pause=0.25,
-                           probe=lambda: results.exists() and len(results.read_text().split()) >= 3)
+                wait_until("the invocations have ended",
+                           lambda: results.exists() and len(results.read_text().split()) >= 3)
             finally:
                 cron.terminate()
         self.assertEqual((results.read_text().split()[:3], self.runners()), (["0"] * 3, ["ran"]))

@@ -41,6 +41,7 @@ class Process(subprocess.Popen[bytes]):
 
 class Case(unittest.TestCase):
     NODES = 1
+    TERM: tuple[str, ...] = ("--term", "1m")  # no stall of the test host ends the lease
     cluster: Cluster
 
     @classmethod
@@ -70,7 +71,7 @@ class Case(unittest.TestCase):
         self.assertIsNone(find_sanitizer_report(process.log.read_text()))
 
     def start(self, *options: object) -> None:
-        self.supervisor = self.spawn(self.command_line(0, "service", "run", self.name, *options), self.env)
+        self.supervisor = self.spawn(self.command_line(0, "service", "run", self.name, *self.TERM, *options), self.env)
 
     def stop(self):
         self.supervisor.terminate()
@@ -285,7 +286,7 @@ class Agents(Case):
 
         self.start("--ocf", f"heartbeat:Filesystem,{source},directory={point}",
                    "--ocf", "heartbeat:IPaddr2,ip=10.77.0.100,arp_count=1,arp_bg=false",
-                   "--ocf", f"heartbeat:Dummy,state={self.tmp}/dummy,monitor.interval=1s", "--no-fencing", "--term", "1m")
+                   "--ocf", f"heartbeat:Dummy,state={self.tmp}/dummy,monitor.interval=1s", "--no-fencing")
         self.wait_running()
         self.assertEqual(is_present(), [True] * 3)
         (self.tmp / "dummy").unlink()
@@ -296,6 +297,7 @@ class Agents(Case):
 
 class Watchdog(Case):
     NODES = 3
+    TERM = ()  # the timeouts of the device follow from the default
 
     def setUp(self):
         super().setUp()
@@ -483,8 +485,8 @@ class Booted(Case):
             yield
         rival()
 
-    def start_rival_of(self, unit: str) -> Callable[[], str]:
-        self.add(f"--unit {unit}")
+    def start_rival_of(self, unit: str, options: str = "") -> Callable[[], str]:
+        self.add(f"--unit {unit} {options}")
         self.wait_running()
         self.wait("the unit has the lock", self.is_locked)
         return self.start_rival(f"flock -n {self.root}/lock echo alone || echo overlap")
@@ -624,7 +626,7 @@ class Units(Booted):
 
 class UnitStops(Booted):
     def test_a_planned_stop_ends_every_process_before_the_lease_moves(self):
-        rival = self.start_rival_of("app")
+        rival = self.start_rival_of("app", "--term 1m")
         self.machine.do(f"systemctl stop {self.unit}")
         self.assertEqual(rival(), "alone", self.log())
 
@@ -698,7 +700,7 @@ class UnitStops(Booted):
         # The leak check is safe here: this supervisor waits for systemd before it exits, so SIGCONT comes first.
         self.addCleanup(self.machine.shell, "systemctl stop foreground")
         self.machine.do("systemd-run -q -u foreground -E ASAN_OPTIONS=detect_leaks=1 "
-                        f"p2posctl service run {self.name} --unit app")
+                        f"p2posctl service run {self.name} --unit app --term 1m")
         self.wait("the unit", lambda: self.state("app") == "active")
         self.assertIn("/run/systemd/system/part.service.d/", self.leftovers())
         self.machine.do("systemctl stop foreground")

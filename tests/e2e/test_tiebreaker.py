@@ -19,7 +19,8 @@ from p2pos import P2POSCTL, Answer, Cluster, Net, run, timed, wait_until
 from sites import Server
 from test_lease_voters import wait_voters
 
-TERM = ("--term", "4s")  # longer than the stalls of a busy test host
+SHORT_TERM = ("--term", "3s")
+LONG_TERM = ("--term", "12s")  # longer than the stalls of a busy test host
 ANSWER_S = 0.05  # a missed answer only repeats a wait
 RTMGRP_IFADDR, RTM_NEWADDR, RTM_DELADDR, SO_RCVBUFFORCE = 0x110, 20, 21, 33
 
@@ -28,6 +29,7 @@ class Pair(unittest.TestCase):
     """Two members, and a gateway that is also the client."""
 
     VIP, CIDR, GATEWAY = "10.77.0.100", "10.77.0.100/16", "10.77.0.3"
+    term = SHORT_TERM
 
     def setUp(self):
         self.net = self.enterContext(Net(3))
@@ -39,7 +41,7 @@ class Pair(unittest.TestCase):
 
     def supervise(self, server: Server, *options: str):
         server.start_program([P2POSCTL, "--socket", server.node.socket, "service", "run", "web", "--address", self.CIDR,
-                              "--tiebreaker", self.GATEWAY, *TERM, *options], server.node.dir / "web.log")
+                              "--tiebreaker", self.GATEWAY, *self.term, *options], server.node.dir / "web.log")
 
     def start_pair(self, *options: str):
         """`a` gets the lease, although `b` has the higher priority."""
@@ -55,7 +57,7 @@ class Pair(unittest.TestCase):
 
     def wait_view(self, server: Server, **fields: object) -> dict:
         def matches() -> object:
-            view = next(iter(server.node.rpc("service.list")["services"]), None)
+            view = next(iter(server.node.ask("service.list")["services"]), None)
             return view and fields.items() <= view.items() and view
         return wait_until(f"{server} shows {fields}", matches, pause=0.1)
 
@@ -144,6 +146,7 @@ class IPv4(Pair):
         self.wait_owners()
 
     def test_an_operator_restarts_the_address_and_stops_and_starts_it_without_quorum(self):
+        self.term = LONG_TERM
         self.start_pair()
         self.a.node.rpc("service.restart", service="web")
         self.assertGreater(self.count_changes(self.a, RTM_DELADDR), 0)
@@ -159,8 +162,9 @@ class IPv4(Pair):
     def test_a_standby_refuses_a_used_address_and_takes_other_changes_without_the_tiebreaker(self):
         def change(verb: str, *options: str) -> Answer:
             return self.ctl(self.b, "service", verb, "web", "--dir", str(self.b.node.dir / "services"), *options)
+        self.term = LONG_TERM
         self.start_pair()
-        self.assertEqual(change("add", "--address", self.CIDR, "--tiebreaker", self.GATEWAY, *TERM).code, 0)
+        self.assertEqual(change("add", "--address", self.CIDR, "--tiebreaker", self.GATEWAY, *self.term).code, 0)
         run(["ip", "-n", self.net.names[2], "address", "add", "10.77.0.101/16", "dev", "eth0"])
         self.assertIn(f"10.77.0.101 is already in use by {self.macs[2]}",
                       change("set", "--address", self.CIDR, "--address", "10.77.0.101/16").err)
