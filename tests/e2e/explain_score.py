@@ -24,7 +24,8 @@ import tempfile
 import time
 from datetime import datetime, timedelta, timezone
 
-from p2pos import PATIENCE, Cluster, Failed, Line, Net, Node, ctl, fault_library, free_port, join_string, run, strangers, wait_until
+from p2pos import (PATIENCE, Cluster, Failed, Line, Net, Node, ctl, fault_library, free_port, join_string, run,
+                   strangers, wait_until)
 from side_by_side import run_all
 from signing import Admin
 from test_clock import shorten_heartbeats
@@ -390,7 +391,8 @@ def descriptors_exhausted():
                 s.connect((n.host, n.port))
             knocks.append(s)
         with control:
-            wait_until("an accept has failed", lambda: "ran out of file descriptors" in str(control.ask("node.explain")))
+            wait_until("an accept has failed",
+                       lambda: "ran out of file descriptors" in str(control.ask("node.explain")))
         for s in knocks:
             s.close()
         yield n

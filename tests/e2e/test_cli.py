@@ -10,7 +10,7 @@ import tempfile
 import threading
 import unittest
 
-from p2pos import P2POSCTL, P2POSD, Cluster, Formed, Node, ctl, run, strangers, wait_until
+from p2pos import P2POSCTL, P2POSD, PATIENCE, Cluster, Formed, Node, ctl, run, strangers, wait_until
 
 # Reasons that `p2posctl` documents, from the table that the daemon itself uses.
 ERRORS_H = pathlib.Path(__file__).resolve().parents[2] / "proto" / "rpc" / "errors.h"
@@ -147,7 +147,7 @@ class Answers(WithNode):
             waiting = subprocess.Popen([P2POSCTL, "--socket", c[0].socket, "--timeout", "60s", "health",
                                         "--wait-for", "healthy"], stdout=subprocess.PIPE)
             c[1].start()
-            self.assertEqual(waiting.wait(timeout=60), 0)
+            self.assertEqual(waiting.wait(timeout=PATIENCE), 0)
             waiting.stdout.close()
 
     def test_the_status_of_people_fits_and_names_the_state(self):
@@ -164,7 +164,7 @@ class Answers(WithNode):
                                  stdout=subprocess.PIPE, text=True)
             wait_until("it is subscribed", lambda: re.search(r'requests_total\{method="events.subscribe",result="ok"\} [1-9]', c[0].ctl("metrics").out))
             c[1].kill()
-            out, _ = p.communicate(timeout=60)
+            out, _ = p.communicate(timeout=PATIENCE)
             lines = [json.loads(x) for x in out.splitlines()]
             self.assertEqual((lines[-1]["type"], lines[-1]["to"]), ("state", "degraded"))
             self.assertEqual([x["seq"] for x in lines], list(range(lines[0]["seq"], lines[0]["seq"] + len(lines))))
@@ -218,7 +218,7 @@ class Output(WithNode):
     def into(self, fd, *args):
         """Exit code and standard error of p2posctl writing to `fd`."""
         p = subprocess.run([P2POSCTL, "--socket", self.node.socket, *args], stdout=fd, stderr=subprocess.PIPE,
-                           text=True, check=False, timeout=60)
+                           text=True, check=False, timeout=PATIENCE)
         return p.returncode, p.stderr
 
     def test_a_reader_that_has_enough_is_no_error(self):
@@ -240,7 +240,7 @@ class Output(WithNode):
             wait_until("it is subscribed", lambda: re.search(r'requests_total\{method="events.subscribe",result="ok"\} [1-9]', c[0].ctl("metrics").out))
             p.stdout.close()
             c[1].kill()
-            self.assertEqual((p.wait(timeout=60), p.stderr.read()), (0, ""))
+            self.assertEqual((p.wait(timeout=PATIENCE), p.stderr.read()), (0, ""))
             p.stderr.close()
 
     def test_a_full_disk_is_74_with_a_line(self):
@@ -399,7 +399,7 @@ class Waiting(unittest.TestCase):
             t = threading.Thread(target=lambda: answers.append(n.ctl("--wait=60s", "--json", "status")))
             t.start()
             n.start()
-            t.join(60)
+            t.join(PATIENCE)
             self.assertEqual(answers[0].json["node"]["peer_id"], n.peer_id)
 
     def test_wait_gives_up_in_its_time(self):
@@ -418,7 +418,7 @@ class Waiting(unittest.TestCase):
             t.start()
             wait_until("it knocks", lambda: c[0].json("member", "pending")["pending"])
             c.approve(n.peer_id)
-            t.join(60)
+            t.join(PATIENCE)
             self.assertEqual(answers[0].code, 0, answers[0].out)
             n.wait_state("healthy")
 

@@ -12,7 +12,7 @@ import tempfile
 import time
 import unittest
 
-from p2pos import P2POSD, Cluster, Node, ctl, free_port, run, wait_until
+from p2pos import P2POSD, PATIENCE, Cluster, Node, ctl, free_port, run, wait_until
 
 
 class Dir(unittest.TestCase):
@@ -346,14 +346,14 @@ class Shutdown(Dir):
         n.proc.send_signal(signal.SIGTERM)
         n.proc.send_signal(signal.SIGTERM)
         # In order, or at once when the second one comes too soon for that.
-        self.assertIn(n.proc.wait(timeout=30), (0, 143))
+        self.assertIn(n.proc.wait(timeout=PATIENCE), (0, 143))
 
     def test_systemd_is_told_that_it_is_ready_and_that_it_stops(self):
         n = self.node
         n.init()
         with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as s:
             s.bind(str(self.dir / "notify"))
-            s.settimeout(30)
+            s.settimeout(PATIENCE)
             n.extra_env["NOTIFY_SOCKET"] = str(self.dir / "notify")
             n.start()
             told = []
@@ -377,7 +377,7 @@ class Shutdown(Dir):
         finally:
             p.send_signal(signal.SIGTERM)
             rest = p.stderr.read().splitlines()
-            p.wait(timeout=30)
+            p.wait(timeout=PATIENCE)
             p.stderr.close()
         for line in rest:
             self.assertIn("module", json.loads(line))

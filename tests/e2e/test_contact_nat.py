@@ -8,10 +8,11 @@ import unittest
 
 from homes import start_home, transport
 from nat import ADDRESS, DOUBLE, KINDS, NO_UDP, PORT, SYMMETRIC, World
-from p2pos import Cluster, Net, Node, ctl, long_test, timed, wait_until
+from p2pos import PATIENCE, Cluster, Net, Node, ctl, long_test, timed, wait_until
 
 GOAL_S = 10
 ALWAYS_RELAYED = [{SYMMETRIC, kind} for kind in (ADDRESS, PORT, SYMMETRIC, DOUBLE, NO_UDP)]
+PUNCH_S = 60 + PATIENCE  # a stall can spoil a hole punch, and the next attempt follows after a minute
 
 
 def share(node: Node) -> dict:
@@ -38,7 +39,7 @@ class BehindRouters(unittest.TestCase):
             relays = [start_home(c, netns=name, host=host, relay={"clients": 4}) for name, host in zip(w.public, w.hosts, strict=True)]
             a, b = (start_home(c, netns=name, relay={"via": [r.addr]}) for name, r in zip(w.private, relays, strict=True))
             introduce(a, b)
-            wait_until("the connection is direct", lambda: transport(a, "bob") not in (None, "relay"))
+            wait_until("the connection is direct", lambda: transport(a, "bob") not in (None, "relay"), PUNCH_S)
             for relay in relays:
                 relay.stop()
             a.ctl("msg", "send", "bob", "no relay is needed now", "--wait", "delivered")
@@ -53,7 +54,7 @@ class BehindRouters(unittest.TestCase):
             b.ctl("contact", "accept", invited["invitation"], "--as", "bob", "--no-relay")
             self.assertNotIn("via", b.config.get("relay", {}))
             a.ctl("msg", "send", "bob", "hello", "--wait", "delivered")
-            wait_until("the connection is direct", lambda: transport(a, "bob") not in (None, "relay"))
+            wait_until("the connection is direct", lambda: transport(a, "bob") not in (None, "relay"), PUNCH_S)
 
     def test_symmetric_nats_chat_and_send_files_through_the_relay(self) -> None:
         with World(1, [SYMMETRIC, SYMMETRIC]) as w, Cluster() as c:

@@ -64,7 +64,7 @@ class Faults(unittest.TestCase):
             for n in many:
                 for lost in few:
                     wait_until("it is seen", lambda n=n, lost=lost: sees(n, lost, "offline"))
-                self.assertEqual(n.state, "healthy")
+                n.wait_state("healthy")
             # The larger side goes on; the smaller one may not.
             a = few[0].ctl("--json", "member", "remove", c[4].peer_id, "--admin-key", c.admin_key, "--yes", check=False)
             self.assertEqual(a.code, 1, a.out)
@@ -121,7 +121,7 @@ class Faults(unittest.TestCase):
             gone, others = c[2], c.nodes[:2]
 
             def conns():
-                return [p for n in others for p in n.json("peer", "list")["peers"] if p["peer_id"] == gone.peer_id]
+                return [p for n in others for p in n.ask("peer.list")["peers"] if p["peer_id"] == gone.peer_id]
 
             def networks():
                 return {p["address"].split("/")[2].rsplit(".", 1)[0] for p in conns()}
@@ -143,7 +143,7 @@ class Faults(unittest.TestCase):
 
     @timed
     def test_how_soon_the_killed_and_the_frozen_are_known(self):
-        """Figures are printed exactly; the bounds are loose, for slow machines under the sanitizers."""
+        """Figures are printed exactly; the bounds are loose, for slow machines."""
         killed, frozen, meshed = [], [], []
         with Cluster(5) as c:
             c.form()

@@ -16,7 +16,7 @@ def stamp(seconds=0.0):
 
 
 def held(node):
-    return node.json("member", "export")["hash"]
+    return node.ask("member.export")["hash"]
 
 
 def publish(node, snapshot, *more):
@@ -285,7 +285,7 @@ class Offline(unittest.TestCase):
             self.assertEqual(len(history), 3)
             self.assertEqual(history[0]["hash"], held(n))
             self.assertEqual(history[2]["hash"], before)
-            self.assertGreater(history[0]["issued_at"], history[1]["issued_at"])
+            self.assertGreater(*(datetime.datetime.fromisoformat(s["issued_at"]) for s in history[:2]))
 
     def test_a_change_that_locks_out_needs_force(self):
         with Cluster(2) as c:

@@ -8,7 +8,7 @@ from collections.abc import Collection, Iterator
 from typing import Any
 
 from advice import heeded, runs, said
-from p2pos import Cluster, Line, Node, fault_library, needs_older, timed, wait_until
+from p2pos import PATIENCE, Cluster, Line, Node, fault_library, needs_older, timed, wait_until
 from test_previous_release import OLDER_RUNNER
 
 ONE_TIME, STOCK, FALLBACK = 3, 5, 16  # enum msgdb_record_kind
@@ -20,7 +20,7 @@ def query(node: Node, sql: str, *args: object) -> list[Any]:
     path = node.dir / "messages.db"
     if not path.exists():
         return []
-    with contextlib.closing(sqlite3.connect(path, timeout=30)) as db:
+    with contextlib.closing(sqlite3.connect(path, timeout=PATIENCE)) as db:
         try:
             with db:
                 return db.execute(sql, args).fetchall()

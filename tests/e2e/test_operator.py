@@ -17,7 +17,7 @@ import time
 import unittest
 
 import openmetrics
-from p2pos import P2POSCTL, Cluster, Formed, ctl, find_tool, free_port, run, strangers, wait_until
+from p2pos import P2POSCTL, PATIENCE, Cluster, Formed, ctl, find_tool, free_port, run, strangers, timed, wait_until
 from terminal import Terminal
 from test_cli import commands
 
@@ -26,12 +26,12 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 
 
 def promtool(*words, text):
-    """Its exit code and what it said; where it is not installed, and need not be, it has nothing to say."""
+    """Returns its exit code and output. Outside CI, a missing promtool skips the test or subtest."""
     tool = find_tool("promtool") or ROOT / "build" / "promtool"  # tests/lib/promtool puts it there
     if not os.environ.get("CI") and not os.access(tool, os.X_OK):
-        return 0, ""
+        raise unittest.SkipTest("needs promtool")
     done = subprocess.run([tool, *words], input=text, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
-                          timeout=60, check=False)
+                          timeout=PATIENCE, check=False)
     return done.returncode, done.stdout
 
 
@@ -184,6 +184,7 @@ class Doctor(unittest.TestCase):
             self.assertTrue(x["result"] != "fail" or x["fix"], x)
         return {x["name"]: x for x in a.json["checks"]}
 
+    @timed  # a stall is a finding, and distorts the measured clock offset
     def test_a_good_pair_passes_and_names_who_came_in(self):
         with Cluster(2) as c:
             c.form()
@@ -244,7 +245,7 @@ class Log(Formed):
                 break
         p.stdout.close()
         n.ctl("node", "reload")
-        self.assertEqual(p.wait(timeout=60), 0)
+        self.assertEqual(p.wait(timeout=PATIENCE), 0)
 
 
 class Timeline(Formed):
@@ -453,7 +454,7 @@ class Joining(unittest.TestCase):
 
 class Metrics(unittest.TestCase):
     def ask(self, port, raw):
-        with socket.create_connection(("127.0.0.1", port), timeout=30) as s:
+        with socket.create_connection(("127.0.0.1", port), timeout=PATIENCE) as s:
             s.sendall(raw)
             back = b""
             while data := s.recv(65536):
@@ -479,6 +480,9 @@ class Metrics(unittest.TestCase):
             c[1].start()
             c.approve(c[1].peer_id)
             c.wait_full()
+            wait_until("identify and a heartbeat are counted", lambda: all(
+                re.search(rf'{protocol}/1.0.0",direction="{way}",result="ok"}} [1-9]', c[0].ask("metrics.get")["text"])
+                for protocol, way in (("/p2pos/heartbeat", "in"), ("/ipfs/id", "out"))))
             head, body = self.get(port, "Accept: application/openmetrics-text; version=1.0.0, text/plain;q=0.5")
             self.assertEqual(head[0], "HTTP/1.1 200 OK")
             self.assertIn("Content-Type: application/openmetrics-text; version=1.0.0; charset=utf-8", head)
@@ -500,15 +504,15 @@ class Metrics(unittest.TestCase):
             textfile = c[0].ctl("metrics", "--textfile").out
             self.assertNotIn("process_", textfile)
             self.assertIn("\np2pos_members_online 2\n", textfile)
-            for text in (old, c[0].ctl("metrics").out, textfile):
-                self.assertEqual(promtool("check", "metrics", text=text), (0, ""))
+            with self.subTest("promtool"):
+                for text in (old, c[0].ctl("metrics").out, textfile):
+                    self.assertEqual(promtool("check", "metrics", text=text), (0, ""))
+                self.assertEqual(promtool("check", "rules", ROOT / "packaging/grafana/alerts.yml", text="")[0], 0)
             # The rise from nothing to the first error must show, and a look at the clock must not.
             self.assertIn('\np2pos_db_errors_total{reason="io"} 0\n', old)
             starts = [re.search(r"\nprocess_start_time_seconds (\S+)", text)[1] for text in (body, old)]
             self.assertEqual(starts[0], starts[1])
             self.assertTrue(before - 1 <= float(starts[0]) <= after + 1, (before, starts, after))
-            alerts = ROOT / "packaging" / "grafana" / "alerts.yml"
-            self.assertEqual(promtool("check", "rules", alerts, text="")[0], 0)
             self.assertEqual(self.get(port, method="HEAD")[1], "")
             # Nothing else is served, under no other name, in no other way.
             for code, kw in ((404, {"target": "/"}), (404, {"target": "/metrics?x"}), (405, {"method": "POST"}), (405, {"method": "DELETE"}),
@@ -521,7 +525,7 @@ class Metrics(unittest.TestCase):
                               (431, b"GET /" + b"a" * 9000)):
                 self.assertEqual(self.ask(port, raw)[0][0].split()[1], str(code), raw[:20])
             # A crowd of silent ones does not grow.
-            crowd = [socket.create_connection(("127.0.0.1", port), timeout=5) for _ in range(40)]
+            crowd = [socket.create_connection(("127.0.0.1", port), timeout=PATIENCE) for _ in range(40)]
             c[0].json("status")
             for s in crowd:
                 s.close()
@@ -540,7 +544,7 @@ class Metrics(unittest.TestCase):
             n.init()
             n.configure(metrics={"listen": f"0.0.0.0:{free_port()}"})
             n.start(wait=False)
-            self.assertEqual(n.proc.wait(timeout=60), 78)
+            self.assertEqual(n.proc.wait(timeout=PATIENCE), 78)
             n.proc = None
             port = free_port()
             n.configure(metrics={"listen": f"0.0.0.0:{port}", "expose": True})
@@ -562,7 +566,7 @@ class Metrics(unittest.TestCase):
             n.init()
             n.configure(metrics={"listen": "127.0.0.1:%d" % s.getsockname()[1]})
             n.start(wait=False)
-            self.assertEqual(n.proc.wait(timeout=60), 69)
+            self.assertEqual(n.proc.wait(timeout=PATIENCE), 69)
             n.proc = None
             self.assertIn("metrics.listen", n.ctl("explain", check=False).err)
 

@@ -13,7 +13,7 @@ import tempfile
 import termios
 import unittest
 
-from p2pos import P2POSCTL, P2POSD, Cluster, Formed, Node, ctl, strangers, wait_until
+from p2pos import P2POSCTL, P2POSD, PATIENCE, Cluster, Formed, Node, ctl, strangers, wait_until
 
 BOM = b"\xef\xbb\xbf"
 
@@ -21,7 +21,7 @@ BOM = b"\xef\xbb\xbf"
 def run_raw(socket: pathlib.Path, *words: bytes) -> subprocess.CompletedProcess[bytes]:
     """Runs p2posctl with raw byte arguments, which need not be valid UTF-8."""
     return subprocess.run([os.fsencode(P2POSCTL), b"--socket", os.fsencode(socket), *words], capture_output=True,
-                          timeout=60, check=False)
+                          timeout=PATIENCE, check=False)
 
 
 class MemberFiles(Formed):
@@ -80,7 +80,7 @@ class Configurations(unittest.TestCase):
                     if fault:
                         self.assertEqual(a.json["errors"][0]["line"], fault[0])
                         self.assertIn(fault[1], a.json["errors"][0]["message"])
-                    daemon = subprocess.run([P2POSD, "--check", "--data-dir", tmp], capture_output=True, text=True, timeout=60,
+                    daemon = subprocess.run([P2POSD, "--check", "--data-dir", tmp], capture_output=True, text=True, timeout=PATIENCE,
                                             check=False)
                     self.assertEqual(daemon.returncode, a.code, daemon.stderr)
 
@@ -100,10 +100,10 @@ class PastedArguments(Formed):
         there = os.fsencode(self.cluster.dir) + b"/b\xfcro"
         os.mkdir(there)
         a = subprocess.run([P2POSCTL.resolve(), "--json", "init", "--cluster", "far", "--data-dir", "n", "--out", "n/admin"],
-                           cwd=there, capture_output=True, timeout=60, check=True)
+                           cwd=there, capture_output=True, timeout=PATIENCE, check=True)
         self.assertIn("join", json.loads(a.stdout))
         a = subprocess.run([P2POSCTL.resolve(), "--json", "config", "set", "log.level", "warn"], cwd=there, capture_output=True,
-                           timeout=60, check=False, env={**os.environb, b"P2POS_SOCKET": there + b"/n/p2posd.sock"})
+                           timeout=PATIENCE, check=False, env={**os.environb, b"P2POS_SOCKET": there + b"/n/p2posd.sock"})
         self.assertEqual((a.returncode, json.loads(a.stdout)["error"]["reason"]), (65, "data_invalid"))
 
     def test_an_id_abbreviated_by_a_table_is_accepted(self) -> None:
@@ -150,7 +150,7 @@ class Paths(unittest.TestCase):
             a.wait_ready()
             before = b.config
             done = subprocess.run([P2POSCTL.resolve(), "--json", "--socket", a.socket, "config", "set", "log.level", "debug"],
-                                  cwd=b.dir.parent, capture_output=True, text=True, timeout=60, check=True)
+                                  cwd=b.dir.parent, capture_output=True, text=True, timeout=PATIENCE, check=True)
             self.assertEqual(json.loads(done.stdout)["file"], str(a.dir.resolve() / "config.json"))
             self.assertEqual((a.config["log"]["level"], b.config), ("debug", before))
 
@@ -217,7 +217,7 @@ class Terminal(Formed):
         wait_until("it listens", lambda: [x for x in self.node.json("debug", "memory")["limits"]
                                           if x["name"] == "control_clients" and x["used"] > 1])
         gone.kill()
-        self.assertIn(gone.peer_id, listener.communicate(timeout=60)[0].decode())
+        self.assertIn(gone.peer_id, listener.communicate(timeout=PATIENCE)[0].decode())
         wait_until("it is seen offline", lambda: "offline" in self.node.members().values())
         ctl_argv = (P2POSCTL, "--socket", str(self.node.socket))
         for words in ("status", "member list", "member pending", "member history", "peer list", "rpc list",
