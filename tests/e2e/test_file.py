@@ -11,7 +11,7 @@ import time
 import typing
 import unittest
 
-from p2pos import BUILD, P2POSCTL, Cluster, Formed, Line, Net, Node, fault_library, run, timed, wait_until
+from p2pos import BUILD, LONG, P2POSCTL, Cluster, Formed, Line, Net, Node, fault_library, run, timed, wait_until
 from terminal import Terminal
 
 PIECE = 256 * 1024
@@ -82,24 +82,6 @@ class Files(unittest.TestCase):
         a.start()
         c.start()
         wait_until("it is there", lambda: inbox(c).get("later") == data)
-
-    def test_a_transfer_survives_a_kill_of_either_side(self) -> None:
-        a, b, _ = self.cluster
-        path = self.make("large", 96 * 1024 * 1024)
-        with Line(a) as line:
-            line.ask("events.subscribe", types=["file.progress"])
-            a.ctl("file", "send", path, b.peer_id, "--no-wait")
-            while line.read()["params"]["bytes"] < PIECE:
-                pass
-        b.kill()
-        b.start()
-        wait_until("it has begun again, or is there", lambda: b.dir.joinpath("inbox").exists())
-        a.kill()
-        a.start()
-        wait_until("it is there", lambda: inbox(b).get("large") is not None)
-        self.assertEqual(inbox(b), {"large": path.read_bytes()})
-        wait_until("the sender knows", lambda: a.json("msg", "list")["messages"][0]["state"] == "read")
-        wait_until("no half of it is left", lambda: len(list((b.dir / "inbox").iterdir())) == 1)
 
     def test_a_resumed_transfer_fetches_only_the_missing_pieces(self) -> None:
         a, b, _ = self.cluster
@@ -184,19 +166,65 @@ class Files(unittest.TestCase):
         self.assertEqual(refused.json["error"]["reason"], "not_found")
         self.assertEqual(inbox(b), {})
 
+
+class RunningTransfers(unittest.TestCase):
+    """The sender's link is so slow that a transfer takes a minute, until the test removes the limit."""
+
+    def setUp(self) -> None:
+        net = self.enterContext(Net(3))
+        self.cluster = self.enterContext(Cluster(3, hosts=net.hosts, netns=net.names)).form()
+        wait_identified(self.cluster)
+        self.path = self.cluster.dir / "large"
+        self.path.write_bytes(os.urandom(30 << 20))
+        run(["tc", "qdisc", "add", "dev", "eth0", "root", "tbf", "rate", "4mbit", "burst", "128k", "latency", "30ms"],
+            netns=self.cluster[0].netns)
+
+    def remove_limit(self) -> None:
+        run(["tc", "qdisc", "del", "dev", "eth0", "root"], netns=self.cluster[0].netns)
+
+    def wait_for_progress(self, node: Node) -> None:
+        with Line(node) as line:
+            line.ask("events.subscribe", types=["file.progress"])
+            while (received := line.read()["params"]["bytes"]) < PIECE:
+                pass
+        self.assertLess(received, self.path.stat().st_size)
+
+    def test_a_transfer_survives_a_kill_of_either_side(self) -> None:
+        a, b, _ = self.cluster
+        a.ctl("file", "send", self.path, b.peer_id, "--no-wait")
+        for node in (b, a):
+            self.wait_for_progress(b)
+            node.kill()
+            node.start()
+        self.remove_limit()
+        wait_until("it is there", (b.dir / "inbox/large").exists)
+        self.assertEqual(inbox(b), {"large": self.path.read_bytes()})
+        wait_until("the sender knows", lambda: a.json("msg", "list")["messages"][0]["state"] == "read")
+        wait_until("no partial file is left", lambda: len(list((b.dir / "inbox").iterdir())) == 1)
+
+    def test_either_side_can_cancel(self) -> None:
+        a, b, _ = self.cluster
+        for node in (a, b):
+            sent = a.json("file", "send", self.path, b.peer_id, "--no-wait")["messages"][0]
+            self.wait_for_progress(b)
+            node.ctl("file", "cancel", sent["id"])
+            wait_until("both know", lambda: {
+                m["file"]["state"] for n in (a, b) for m in n.json("file", "list")["messages"]} == {"ended"})
+            wait_until("nothing of it is left", lambda: not list((b.dir / "inbox").iterdir()))
+
     def test_a_terminal_shows_the_progress(self) -> None:
         a, b, c = self.cluster
-        line = r" +[0-9.]+ MB +\d+ %  +[0-9.]+ MB/s  \d+ s left"
-        large = self.cluster.dir / "large"
-        with large.open("wb") as f:
+        line = r" +[0-9.]+ [kM]B +\d+ %  +[0-9.]+ [kM]B/s  \d+ (s|min|h) left"
+        sparse = self.cluster.dir / "sparse"
+        with sparse.open("wb") as f:
             f.truncate(2 * 1024 ** 3)
-        screen = Terminal([P2POSCTL, "--socket", a.socket, "file", "send", large, b.peer_id], 80)
+        screen = Terminal([P2POSCTL, "--socket", a.socket, "file", "send", sparse, b.peer_id], 80)
         screen.wait(f"reading{line}")
         screen.press("\x03")
         screen.end()
-        path = self.make("seen", 160 * 1024 * 1024)
-        screen = Terminal([P2POSCTL, "--socket", a.socket, "file", "send", path, b.peer_id, c.peer_id], 80)
+        screen = Terminal([P2POSCTL, "--socket", a.socket, "file", "send", self.path, b.peer_id, c.peer_id], 80)
         screen.wait(f"n2{line}\n.*n3{line}\n")
+        self.remove_limit()
         self.assertEqual(screen.end(), 0)
         self.assertEqual(screen.text.count(": received\n"), 2, screen.text)
         self.assertNotIn("%", screen.text)
@@ -299,25 +327,6 @@ class Accepting(Formed):
         self.cluster.wait_full()
         wait_until("the other is told", lambda: self.state(offline, "mistake") == "ended")
         self.assertFalse((offline.dir / "inbox" / "mistake").exists())
-
-    def test_running_transfers_can_be_cancelled_by_either_side(self) -> None:
-        """First the sender cancels, then the recipient."""
-        for ends, paused, name in ((self.node, self.other, "back"), (self.other, self.node, "away")):
-            wait_identified([ends, paused])
-            with Line(self.other) as line:
-                line.ask("events.subscribe", types=["file.progress"])
-                self.offer(name, 256 << 20)
-                self.assertLess(line.read()["params"]["bytes"], 256 << 20)
-            paused.freeze()  # so that the transfer cannot finish while p2posctl runs
-            try:
-                ends.ctl("file", "cancel", self.listed(ends, name)["id"])
-            finally:
-                paused.thaw()
-            for node in (self.node, self.other):
-                wait_until("both know", lambda node=node, name=name: self.state(node, name) == "ended")
-            place = self.other.dir / "inbox"
-            wait_until("nothing of it is left", lambda place=place: not list(place.glob(".*.part")))
-            self.assertFalse((place / name).exists())
 
     def test_sending_to_a_node_that_accepts_no_files_fails(self) -> None:
         self.ask("off")
@@ -439,8 +448,8 @@ def forge_code(code: str, secret: int) -> str:
 class ManyRecipients(unittest.TestCase):
     """Recipients fetch pieces from each other, which reduces the load on the sender."""
 
-    def setUp(self) -> None:
-        self.cluster = Cluster(11).__enter__()
+    def form(self, recipients: int) -> None:
+        self.cluster = Cluster(1 + recipients).__enter__()
         self.addCleanup(self.cluster.__exit__, None, None, None)
         self.cluster.form()
         wait_identified(self.cluster)
@@ -452,6 +461,7 @@ class ManyRecipients(unittest.TestCase):
         return sum(p["bytes_out"] for p in self.cluster[0].json("peer", "list")["peers"])
 
     def test_ten_recipients_cost_the_sender_less_than_three_copies(self) -> None:
+        self.form(10)
         a, *others = self.cluster
         before = self.given()
         told = a.json("file", "send", self.path, *[n.peer_id for n in others])
@@ -463,6 +473,7 @@ class ManyRecipients(unittest.TestCase):
         self.assertLess(copies, 3)
 
     def test_a_killed_recipient_resumes_although_the_others_changed_their_copies(self) -> None:
+        self.form(10 if LONG else 4)
         a, *others = self.cluster
         dying = others[3]
         with Line(a) as line:
