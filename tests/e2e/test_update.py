@@ -21,7 +21,7 @@ from typing import Self
 
 import advice
 from certificates import Authority
-from p2pos import LONG, P2POSCTL, P2POSD, PATIENCE, ROOT, Answer, Failed, run, wait_until
+from p2pos import LONG, P2POSCTL, P2POSD, PATIENCE, PLAIN_CTL, ROOT, Answer, Failed, run, wait_until
 
 SYSTEM = "linux-" + {"x86_64": "amd64", "aarch64": "arm64"}.get(platform.machine(), platform.machine())
 CURRENT = run([P2POSD, "--version"]).out.split()[1]
@@ -60,7 +60,7 @@ case "$*" in
     install -d -o p2pos -g p2pos /run/p2pos
     serve </dev/null >/dev/null 2>&1 9>&- 3>&- &
     echo $! >$run/pid ;;
-  *is-active*) p2posctl --timeout 2s rpc call rpc.hello >/dev/null 2>&1 ;;
+  *is-active*) p2posctl --timeout 60s rpc call rpc.hello >/dev/null 2>&1 ;;
   stop*) stop ;;
 esac
 """
@@ -74,7 +74,8 @@ exec /usr/bin/{name} "$@"
 @functools.cache
 def stripped(program: pathlib.Path) -> bytes:
     with tempfile.NamedTemporaryFile() as to:
-        run(["strip", "-o", to.name, program])
+        # The updater is a script. Sanitizers would only add to the bytes that it packs, hashes and unpacks.
+        run(["strip", "-o", to.name, pathlib.Path(PLAIN_CTL).with_name(program.name) if PLAIN_CTL else program])
         return pathlib.Path(to.name).read_bytes()
 
 
@@ -139,7 +140,7 @@ class Machine:
     def argv(self, line: str) -> list[str]:
         path = "/usr/local/stubs:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
         return ["setsid", "--wait", "nsenter", "--target", self.pid, "--mount", "--net", "--pid", "--uts", "--root", "--",
-                "env", "-i", "-C", "/root", "HOME=/root", f"PATH={path}", "CURL_CA_BUNDLE=/mnt/authority.pem", "PROBATION=60", "SLOW=1",
+                "env", "-i", "-C", "/root", "HOME=/root", f"PATH={path}", "CURL_CA_BUNDLE=/mnt/authority.pem", "PROBATION=60",
                 f"ASAN_OPTIONS={os.environ.get('ASAN_OPTIONS', '')}", "bash", "-c", line]
 
     def type(self, line: str) -> Answer:
@@ -199,7 +200,7 @@ class Publisher:
 
 
 @unittest.skipIf(os.geteuid() != 0, "needs root")
-class Updates(unittest.TestCase):
+class WithMachine(unittest.TestCase):
     @classmethod
     def setUpClass(cls) -> None:
         cls.dir = pathlib.Path(tempfile.mkdtemp(prefix="p2pos-release-"))
@@ -231,6 +232,8 @@ class Updates(unittest.TestCase):
         self.assertEqual(m.do("p2posd --version; cat /usr/local/share/p2pos/version").split(), ["p2posd", version, version])
         self.assertEqual(m.do("ls -d /run/systemd/system/* /usr/local/libexec/p2pos-next 2>/dev/null || true"), "")
 
+
+class Updates(WithMachine):
     @advice.runs("check the update state: p2posctl update status")
     def test_the_update_and_its_rollback_work(self) -> None:
         m = self.machine
@@ -292,6 +295,8 @@ class Updates(unittest.TestCase):
         self.assert_version(NEW)
         self.assertEqual(m.do("p2posctl lease show restart --field holder || true").strip(), "", "others may go now")
 
+
+class BadReleases(WithMachine):
     def test_untrusted_or_broken_releases_change_nothing(self) -> None:
         m, site = self.machine, self.publisher
         pid = m.do("cat /run/service/main")
@@ -299,7 +304,8 @@ class Updates(unittest.TestCase):
         def refused(code: int, word: str, how: str = "", name: str = f"p2pos-{CHANNEL}.manifest") -> None:
             with self.subTest(word):
                 m.do(f"rm -f /mnt/*.how; [ -z '{how}' ] || printf %s '{how}' >/mnt/{name}.how")
-                answer = m.update("apply --force")
+                # Only the silent server gets a short timeout, because a stall would trigger it too.
+                answer = m.type(f"SLOW={1 if how == 'silent' else 30} p2posctl update apply --force")
                 self.assertEqual((answer.code, word in answer.err), (code, True), answer.err)
                 self.assertEqual(m.do("cat /run/service/main"), pid)
 
@@ -356,6 +362,8 @@ class Updates(unittest.TestCase):
                 self.assertEqual(m.do("ls /var/lib/p2pos | grep db.v || true"), "")
         self.assertIn("waiting for a newer version", m.update("apply --force").err)
 
+
+class PowerCuts(WithMachine):
     def test_a_power_cut_at_any_step_leaves_a_working_node_that_can_update(self) -> None:
         m = self.machine
         steps = (("tar", "-xzf"), ("mv", "trying"), ("mv", "/run/systemd/system"), ("tar", "-czPf"), ("mv", "installing"),

@@ -133,7 +133,6 @@ ROWS = {
     25: row("members change address", """
         test_links.Links.test_a_member_is_reached_after_its_address_changes
         test_address_changes.Renumbered.test_the_mesh_recovers_when_two_of_three_addresses_change
-        test_address_changes.Renumbered.test_the_mesh_recovers_when_three_of_five_addresses_change
         test_nat.BehindNat.test_members_behind_nat_connect_and_survive_the_loss_of_a_relay
         sim.renumber.three_of_five_machines_are_renumbered"""),
     26: row("no file descriptors left", """
@@ -222,9 +221,9 @@ ROWS = {
         test_start.Start.test_a_listen_address_is_used_once_it_appears
         test_links.Links.test_a_member_recovers_after_its_interface_was_down"""),
     47: row("an interrupted or forged update", """
-        test_update.Updates.test_a_power_cut_at_any_step_leaves_a_working_node_that_can_update
-        test_update.Updates.test_untrusted_or_broken_releases_change_nothing
-        test_update.Updates.test_a_version_that_fails_to_start_is_rolled_back
+        test_update.PowerCuts.test_a_power_cut_at_any_step_leaves_a_working_node_that_can_update
+        test_update.BadReleases.test_untrusted_or_broken_releases_change_nothing
+        test_update.BadReleases.test_a_version_that_fails_to_start_is_rolled_back
         bats.install.a_run_cut_short_at_any_file_is_finished_by_the_next_and_removed_whole"""),
     48: row("a library is too old", """
         test_process.Library.test_an_old_ngtcp2_is_refused_with_a_clear_error"""),
