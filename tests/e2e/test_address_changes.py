@@ -3,7 +3,7 @@
 import os
 import unittest
 
-from p2pos import Cluster, Failed, Net, Node, run, timed, wait_until
+from p2pos import Cluster, Failed, Net, Node, long_test, run, timed, wait_until
 from test_dns import Server
 
 RECONNECT_S = 30  # the time to reconnect after several hosts change their addresses at once
@@ -11,7 +11,7 @@ RECONNECT_S = 30  # the time to reconnect after several hosts change their addre
 
 def link(node: Node, to: Node) -> dict:
     """Returns the node's connection to a peer, or {} if there is none."""
-    return next((p for p in node.json("peer", "list")["peers"] if p["peer_id"] == to.peer_id), {})
+    return next((p for p in node.ask("peer.list")["peers"] if p["peer_id"] == to.peer_id), {})
 
 
 @timed
@@ -42,6 +42,7 @@ class Renumbered(unittest.TestCase):
     def test_the_mesh_recovers_when_two_of_three_addresses_change(self) -> None:
         self.renumber(3, 2)
 
+    @long_test  # tests/sim/renumber.c has this case
     def test_the_mesh_recovers_when_three_of_five_addresses_change(self) -> None:
         self.renumber(5, 3)
 

@@ -7,12 +7,13 @@ import time
 import unittest
 from collections.abc import Callable
 
-from p2pos import Cluster, Line, Node, strangers, wait_until
+from p2pos import LONG, PATIENCE, PLAIN_CTL, Cluster, Line, Node, strangers, wait_until
 from test_lease_voters import wait_voters
 
 SMALL, LARGE = 2048, 16384
 # Eight times the members means eight times the work, or 64 times if it is quadratic. The margin allows for CPU caches.
 GROWTH_MAX = 24.0
+TIMEOUT = "--timeout", f"{PATIENCE:.0f}s"  # the test limits CPU time, not the wait for a CPU
 
 
 def loop_ms(node: Node) -> float:
@@ -34,12 +35,12 @@ class Neighbours(unittest.TestCase):
             wait_voters(*c)  # a voter change that continues after the restart would connect all members
             for n in c:  # use the partial mesh of a large cluster
                 n.stop()
-                n.configure(mesh={"full_limit": 6, "degree": 4})
+                n.configure(mesh={"full_limit": 6, "degree": 4}, net={"dead_after": "30s"})
             for n in c:
                 n.start()
             c.wait_full()
             self.exchange_with_non_neighbours(c)
-            gone = min(c, key=lambda n: len(n.json("peer", "list")["peers"]))
+            gone = min(c, key=lambda n: len(n.ask("peer.list")["peers"]))
             others = [n for n in c if n is not gone]
             far = [n for n in others if not n.json("explain", gone.peer_id)["peer"]["connected"]]
             self.assertTrue(far)
@@ -50,10 +51,11 @@ class Neighbours(unittest.TestCase):
 
     def exchange_with_non_neighbours(self, c: Cluster) -> None:
         def far_from(node: Node) -> list[Node]:
-            near = {p["peer_id"] for p in node.json("peer", "list")["peers"]}
+            near = {p["peer_id"] for p in node.ask("peer.list")["peers"]}
             return [n for n in c.nodes if n is not node and n.peer_id not in near]
-        node = max(c.nodes, key=lambda n: len(far_from(n)))
-        first, second, *_ = far_from(node)
+        # A connection to a non-neighbour that was needed during the start stays open for a while.
+        node, (first, second, *_) = wait_until("a node lacks two connections", lambda: next(
+            ((n, far) for n in c if len(far := far_from(n)) >= 2), None))
         self.assertRegex(node.ctl("status").out, r"seen only indirectly through other members, up to \d+ s ago")
         node.ctl("msg", "send", first.peer_id, "from afar", "--wait", "delivered")
         path = c.dir / "far"
@@ -68,6 +70,8 @@ class Size(unittest.TestCase):
     def test_no_request_has_quadratic_cost(self) -> None:
         cost: dict[str, list[float]] = {}
         with Cluster(1) as c:
+            if PLAIN_CTL and not LONG:  # the sanitizers multiply the cost of each request
+                c[0].runner = ["sh", "-c", 'shift; exec "$0" "$@"', pathlib.Path(PLAIN_CTL).with_name("p2posd")]
             c.form()
             node, key = c[0], c.admin_key
             everybody = [node.peer_id, *strangers(LARGE - 1)]
@@ -76,14 +80,14 @@ class Size(unittest.TestCase):
                 random.Random(size).shuffle(ids)
                 path = c.dir / "members.txt"
                 path.write_text("\n".join(ids))
-                node.ctl("--timeout", "1m", "member", "set", f"@{path}", "--admin-key", key, "--yes", "--force")
+                node.ctl(*TIMEOUT, "member", "set", f"@{path}", "--admin-key", key, "--yes", "--force")
                 requests: dict[str, Callable[[], object]] = {
                     "plan": lambda ids=ids: call(node, "member.plan", set=ids),
                     "plan by beginnings": lambda ids=ids: call(node, "member.plan", set=[i[:20] for i in ids]),
                     "plan without half": lambda ids=ids, n=size // 2: call(node, "member.plan", remove=ids[:n]),
-                    "list": lambda: node.json("member", "list"),
-                    "status": node.status,
-                    "explain": lambda: node.json("explain"),
+                    "list": lambda: node.json(*TIMEOUT, "member", "list"),
+                    "status": lambda: node.json(*TIMEOUT, "status"),
+                    "explain": lambda: node.json(*TIMEOUT, "explain"),
                     "verify": lambda: call(node, "member.verify", snapshot=call(node, "member.export")["snapshot"]),
                 }
                 for name, ask in requests.items():

@@ -14,7 +14,7 @@ import threading
 import unittest
 
 from advice import Desk, runs, said
-from p2pos import P2POSCTL, Cluster, Failed, Line, Net, Node, wait_until
+from p2pos import P2POSCTL, Cluster, Failed, Line, Net, Node, long_test, wait_until
 from terminal import Terminal
 
 QUEUE = "show the queues: p2posctl msg queue"
@@ -64,8 +64,12 @@ class Messages(unittest.TestCase):
     def test_offline_recipients_get_their_messages_later_in_order(self) -> None:
         a, _, c = self.cluster
         c.stop()
-        for i in range(120):
-            a.ctl("msg", "send", c.peer_id, f"number {i}", "--lazy", "--topic", "away")
+        wait_until("it is seen offline", lambda: a.members()[c.peer_id] == "offline")
+        a.ctl("msg", "send", c.peer_id, "number 0", "--lazy", "--topic", "away")
+        with Line(a) as line:
+            for i in range(1, 120):
+                line.ask("msg.send", to=[c.peer_id], body=f"number {i}", topic="away", lazy=True)
+        wait_until("the lazy writes are done", lambda: len(listed(a, "--topic", "away")) == 120)
         reached = {p["peer_id"]: p["reached"] for p in a.json("msg", "queue")["peers"]}
         self.assertIs(reached.get(c.peer_id), False)
         c.start()
@@ -302,7 +306,7 @@ class Partitioned(unittest.TestCase):
 class Settings(unittest.TestCase):
     """Each test has its own cluster."""
 
-    @runs(QUEUE)
+    @long_test  # the next test has a smaller limit
     def test_a_full_queue_refuses_further_messages(self) -> None:
         with Cluster(2) as cluster:
             cluster.form()
@@ -318,6 +322,7 @@ class Settings(unittest.TestCase):
             wait_until("all are delivered", lambda: a.json("msg", "queue")["peers"] == [])
             self.assertEqual(b.json("msg", "queue")["peers"][0]["unread"], 10000)
 
+    @runs(QUEUE)
     def test_the_queue_limit_is_configurable(self) -> None:
         with Cluster(2) as cluster:
             cluster.form()
@@ -328,7 +333,12 @@ class Settings(unittest.TestCase):
             b.stop()
             for _ in range(12):
                 a.ctl("msg", "send", b.peer_id, "x")
-            self.assertEqual(a.ctl("msg", "send", b.peer_id, "one too many", check=False).code, 75)
+            refused = a.ctl("msg", "send", b.peer_id, "one too many", check=False)
+            self.assertEqual(refused.code, 75)
+            self.assertRegex(Desk(a).follow(said(QUEUE, refused))[0].out, r" 12 ")
+            b.start()
+            wait_until("all are delivered", lambda: a.json("msg", "queue")["peers"] == [])
+            self.assertEqual(len(listed(b)), 12)
 
     @runs(SWITCH)
     def test_disabled_messaging_prints_a_hint_to_enable_it(self) -> None:
@@ -355,7 +365,7 @@ class Kills(unittest.TestCase):
                 try:
                     acknowledged.append(a.json("msg", "send", to, str(len(acknowledged)))["messages"][0]["id"])
                 except (Failed, KeyError, ValueError):
-                    over.wait(0.01)  # the sender is down
+                    over.wait(0.1)  # the sender is down
 
         with Cluster(2) as cluster:
             cluster.form()
@@ -363,6 +373,7 @@ class Kills(unittest.TestCase):
             for node in cluster:  # nothing reads the messages; the limit applies after the first restart
                 node.ctl("config", "set", "msg.limits.messages", "1000000")
             writers = [threading.Thread(target=write, args=(a, b.peer_id)) for _ in range(3)]
+            self.addCleanup(over.set)  # after a failure, the writers would keep the process alive
             for w in writers:
                 w.start()
             for i in range(KILLS):
