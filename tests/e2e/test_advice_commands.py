@@ -21,6 +21,9 @@ PAUSE = ("paused() { pid=$(tr -dc 0-9 <$NODE/p2pos.lock); kill -STOP $pid; "
          "case $* in *1m) (sleep 2; kill -CONT $pid) >/dev/null 2>&1 & ;; esac; "
          '"$@"; code=$?; kill -CONT $pid; return $code; }; paused')
 
+# Sets $DELAY to a command that takes two seconds if the command that follows allows a minute, and otherwise hangs.
+SLOW = 'slow() { case $* in *1m) DELAY="sleep 2" "$@" ;; *) DELAY="exec sleep 60" "$@" ;; esac; }; slow'
+
 # A fake control socket that answers every request with a fixed line or an empty result, or closes the connection.
 ODD = """
 import json, os, socket, subprocess, sys, threading
@@ -41,7 +44,7 @@ sys.exit(subprocess.run(sys.argv[2:], check=False).returncode)
 """
 
 # These run against a two-node cluster. The working directory has the admin files and those of
-# CommandHints.setUpClass().
+# WithDesk.setUpClass().
 WORDS = [
     Row("use a duration such as 500ms, 30s or 5m", "p2posctl --timeout soon status", "p2posctl --timeout 30s status"),
     Row("use auto, always or never", "p2posctl --color red status", "p2posctl --color never status"),
@@ -219,7 +222,8 @@ SIGNING = [
         f"{SIGN} --admin-proof @admin.proof --signer 'SIGNER admin.key'"),
     Row("the signer must sign the exact input, with the key of the admin named in the proof",
         f"{SIGN} --admin-proof @admin.proof --signer 'SIGNER bob.key'", f"{SIGN} --admin-proof @admin.proof --signer 'SIGNER admin.key'"),
-    Row("allow more time: --timeout 1m", f"P2POS_TIMEOUT= {SIGN} --admin-proof @admin.proof --signer 'sleep 2; SIGNER admin.key' --timeout 1s"),
+    Row("allow more time: --timeout 1m",
+        f"{SLOW} {SIGN} --admin-proof @admin.proof --signer '$DELAY; SIGNER admin.key' --timeout 1s"),
     Row("create a new draft: p2posctl member plan", "p2posctl member sign admin.proof --admin-key @admin.key"),
     Row("create a draft that includes it: p2posctl member plan", "p2posctl member diff bare.json",
         "p2posctl member plan > d.json && p2posctl member diff d.json"),
@@ -281,7 +285,7 @@ UNPRIVILEGED = [
 ]
 
 
-class CommandHints(Formed):
+class WithDesk(Formed):
     SIZE = 2
 
     @classmethod
@@ -318,10 +322,14 @@ class CommandHints(Formed):
             with self.subTest(row.text):
                 self.desk.heed(row)
 
+
+class Arguments(WithDesk):
     @runs(*[r.text for r in WORDS])
     def test_the_hints_for_wrong_arguments_work(self):
         self.heed(WORDS)
 
+
+class Setup(WithDesk):
     @runs(*[r.text for r in KEYS])
     def test_the_hints_for_keys_and_files_work(self):
         self.heed(KEYS)
@@ -341,6 +349,8 @@ class CommandHints(Formed):
             self.desk.words["OPEN"] = tmp
             self.heed(UNPRIVILEGED)
 
+
+class Signing(WithDesk):
     @runs(*[r.text for r in SIGNING])
     def test_the_hints_for_signing_and_publishing_work(self):
         hashes = []

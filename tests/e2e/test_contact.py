@@ -277,8 +277,7 @@ class Contacts(unittest.TestCase):
         b.ctl("file", "send", path, "alice", "--name", "asked", "--no-wait")
         asked = wait_until("it is offered", lambda: [m for m in a.json("file", "list")["messages"] if m["file"]["state"] == "offered"])
         self.assertTrue(a.json("file", "accept", asked[0]["id"])["path"].endswith("/asked"))
-        wait_until("the sender is told what the file waits for",  # on a busy machine, the upload itself can time out
-                   lambda: "may have to accept it" in b.ctl("file", "send", path, "alice", "--timeout", "1s", check=False).out)
+        self.assertIn("may have to accept it", b.ctl("file", "send", path, "alice", "--timeout", "3s", check=False).out)
 
     @runs(LISTED, PRINTED, ROOM)
     def test_invalid_contacts_and_too_many_contacts_are_refused(self) -> None:

@@ -11,7 +11,7 @@ import typing
 import unittest
 
 from certificates import Authority
-from p2pos import Cluster, free_port
+from p2pos import Cluster, free_port, timed
 from test_dns import ID, Server, maddr
 
 A, TXT, AAAA = 1, 16, 28
@@ -134,6 +134,7 @@ class Doh(unittest.TestCase):
             self.start("fallback", f"127.0.0.1:{silent.getsockname()[1]}")
             self.assertEqual(sorted(self.resolve()["addresses"]), EXPECTED)
 
+    @timed  # a slow name server would start a DoH request
     def test_off_sends_nothing_and_fallback_only_when_it_is_needed(self):
         self.start("off")
         r = self.resolve()
@@ -145,6 +146,7 @@ class Doh(unittest.TestCase):
             self.assertEqual(self.resolve("n1.c.test")["error"], "not found")
         self.assertEqual(self.https.connections, 0)
 
+    @timed  # a slow DoH server would start a plain lookup
     def test_prefer_uses_doh_first_and_the_name_servers_for_the_rest(self):
         with Server([("_dnsaddr.c.test", maddr(ID[2])), ("_dnsaddr.inside.test", maddr(ID[3]))]) as s:
             self.start("prefer", s.address)
