@@ -132,7 +132,7 @@ class Resolve(unittest.TestCase):
 
     def test_hundreds_of_records_are_cut_and_said_so(self):
         with Server([("_dnsaddr.c.test", maddr(ID[0], f"192.0.2.{i}", 4000 + j)) for i in range(50) for j in range(5)]) as s:
-            self.assertLessEqual(len(self.resolve(s)["addresses"]), 100)
+            self.assertIn(len(self.resolve(s)["addresses"]), range(1, 101))
 
     def test_nothing_there_and_nobody_there(self):
         with Server() as s:

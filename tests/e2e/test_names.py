@@ -133,13 +133,13 @@ class LostDatabase(unittest.TestCase):
             a, b = c
             b.configure(node={"name": "one"})
             b.ctl("node", "reload")
-            wait_until("it is one", lambda: "one" in a.ctl("member", "list").out)
+            wait_until("it is one", lambda: a.rpc("member.get", peer=b.peer_id)["member"]["name"] == "one")
             b.stop()
             for f in b.dir.glob("p2pos.db*"):
                 f.unlink()
             b.configure(node={"name": "two"})
             b.start()
-            wait_until("it is two", lambda: "two" in a.ctl("member", "list").out)
+            wait_until("it is two", lambda: a.rpc("member.get", peer=b.peer_id)["member"]["name"] == "two")
 
 
 if __name__ == "__main__":
