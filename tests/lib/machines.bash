@@ -70,6 +70,28 @@ base_tree() { # suite, directory
   mv "$2.new" "$2"
 }
 
+# Downloads into a base tree, without installing it, every package that the tests install in its machines. They then
+# need no network. It uses the installer's script, so the versions are those that install.sh selects.
+tree_download_packages() { # base tree
+  local top=$1.load wanted
+  wanted="$(sed -n '/^BUILD_PACKAGES=/,/"$/p' install.sh)
+    ./apt-packages.sh \$BUILD_PACKAGES curl cloud-init build-essential debhelper xz-utils libcmocka-dev lintian \
+      autopkgtest apt-utils procps postgresql"
+  [ "$(cat "$1.loaded" 2>/dev/null)" != "$wanted" ] || return 0
+  machines_say "downloading packages"
+  rm -rf "$top"
+  overlay "$top/root" "$top/up" "$1"
+  cp packaging/apt-packages.sh "$top/root/root/"
+  echo 'APT::Get::Download-Only "true";' >"$top/root/etc/apt/apt.conf.d/99only"
+  tree_inside "$top/root" "cd /root && $wanted" >"$1.log" 2>&1 ||
+    { tail -n 20 "$1.log"; machines_die "cannot download the packages"; }
+  umount "$top/root"
+  cp -a "$top"/up/var/lib/apt/lists/. "$1/var/lib/apt/lists/"
+  cp -a "$top"/up/var/cache/apt/archives/. "$1/var/cache/apt/archives/"
+  rm -rf "$top"
+  printf '%s\n' "$wanted" >"$1.loaded"
+}
+
 # Lays a directory for what changes over trees, the uppermost first, and mounts the whole.
 overlay() { # mount point, directory for changes, trees…
   local point=$1 up=$2
@@ -87,13 +109,18 @@ machine_make() { # name, trees…
   echo "$name" >"$(machine_root "$name")/etc/hostname"
   printf '127.0.0.1 localhost\n127.0.1.1 %s\n' "$name" >"$(machine_root "$name")/etc/hosts"
 }
+# Keeps APT from waiting for the disk, and for a network that the machine does not have.
+machine_speed_up_apt() { # name
+  echo force-unsafe-io >"$(machine_root "$1")/etc/dpkg/dpkg.cfg.d/packages"
+  echo 'Acquire::Retries "0";' >"$(machine_root "$1")/etc/apt/apt.conf.d/99retries"
+}
 # Prepares a machine that is not booted for installing packages: without a terminal, without waiting for the disk, and
 # without starting daemons. Remove its /usr/sbin/policy-rc.d before it boots.
 machine_prepare_apt() { # name
   local root
   root=$(machine_root "$1")
   echo 'Dpkg::Use-Pty "0";' >"$root/etc/apt/apt.conf.d/99packages"
-  echo force-unsafe-io >"$root/etc/dpkg/dpkg.cfg.d/packages"
+  machine_speed_up_apt "$1"
   printf '#!/bin/sh\nexit 101\n' >"$root/usr/sbin/policy-rc.d"
   chmod +x "$root/usr/sbin/policy-rc.d"
 }
