@@ -56,7 +56,12 @@ class Failed(AssertionError):
 
 
 long_test = unittest.skipUnless(LONG, "runs in the long tier (P2POS_LONG=1)")
-needs_older = unittest.skipUnless(OLDER, "needs the build of an earlier release (P2POS_OLDER)")
+
+
+def needs_older(test):
+    """Marks a mixed-version test or class. The long tier repeats these with each earlier release."""
+    test.is_mixed = True
+    return unittest.skipUnless(OLDER, "needs the build of an earlier release (P2POS_OLDER)")(test)
 
 
 def timed(test):

@@ -92,8 +92,15 @@ def load_tests_named(names):
     return list({test.id(): test for test in flatten(suite)}.values())
 
 
-def is_timed(test):
-    return hasattr(test, "is_timed") or hasattr(getattr(test, test.id().rpartition(".")[2]), "is_timed")
+def has_mark(test, mark):
+    return hasattr(test, mark) or hasattr(getattr(test, test.id().rpartition(".")[2]), mark)
+
+
+KINDS = {
+    "timed": lambda test: has_mark(test, "is_timed"),
+    "untimed": lambda test: not has_mark(test, "is_timed"),
+    "mixed": lambda test: has_mark(test, "is_mixed"),
+}
 
 
 def make_jobs(tests, env):
@@ -122,7 +129,7 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("names", nargs="*", metavar="NAME")
     parser.add_argument("--parallel", "--files", action="store_true", help="run the classes in parallel, timed tests last")
-    parser.add_argument("--only", choices=("timed", "untimed"), help="run only the tests with or without the mark @timed")
+    parser.add_argument("--only", choices=KINDS, help="select by the marks @timed and @needs_older")
     parser.add_argument("--without", action="append", default=[], metavar="NAME", help="leave these tests out")
     args = parser.parse_args()
     # Tests send these signals, and a runner that was started in the background would pass on that they are ignored.
@@ -137,10 +144,10 @@ def main():
     excluded = {test.id() for test in load_tests_named(args.without)}
     tests = [test for test in load_tests_named(args.names or ["@e2e"]) if test.id() not in excluded]
     if args.only:
-        tests = [test for test in tests if is_timed(test) == (args.only == "timed")]
+        tests = list(filter(KINDS[args.only], tests))
     if not is_parallel:
         return run_here(tests)
-    return schedule.run_all(make_jobs([t for t in tests if not is_timed(t)], env), make_jobs(filter(is_timed, tests), env))
+    return schedule.run_all(make_jobs(filter(KINDS["untimed"], tests), env), make_jobs(filter(KINDS["timed"], tests), env))
 
 
 if __name__ == "__main__":
