@@ -165,13 +165,13 @@ check-sim-small: $(filter-out %/crowd %/liveness %/neighbours %/scale,$(SIM_BIN)
 ASAN_LINK  := -no-pie $(if $(findstring clang,$(CC)),,$(FAST_LINKER) -static-libasan -static-libubsan)
 ASAN_BUILD := BUILD=$(BUILD)/asan OPT="-O1 -g1" LDFLAGS="$(ASAN_LINK) $(LDFLAGS)" \
 	SAN="-fsanitize=address,undefined -fno-sanitize-recover=all -fno-omit-frame-pointer"
-check-asan check-asan-unit check-asan-sim:
+check-asan check-asan-unit check-asan-sim check-asan-corpus:
 	$(MAKE) $(ASAN_BUILD) $(subst -asan,,$@)
 
 # The whole program under the sanitizers; for clusters of real processes.
 asan-programs:
 	$(MAKE) $(ASAN_BUILD) all
-.PHONY: asan-programs check-asan-unit check-asan-sim
+.PHONY: asan-programs check-asan-unit check-asan-sim check-asan-corpus
 
 # Of the unit tests and the simulator, and what they are linked with.
 mutants: $(filter $(addprefix $(BUILD)/tests/proto/,cluster/% diagnose/% lease/% liveness/% membership/% mesh/% \
@@ -244,20 +244,22 @@ lint-quick: $(BUILD)/p2posctl
 	tests/lint/docs.sh $(BUILD)/p2posctl
 	python3 tests/lint/cites.py
 	python3 tests/lint/bounds.py
-# Clang's warnings for the code that the fuzz build does not compile.
+# Clang's warnings, without the time for a second build.
 lint-clang: $(BUILD)/gen/config/revision.h
-	$(Q)find daemon cli -name '*.c' | xargs -n 20 -P "$$(nproc)" clang $(CFLAGS_) -fsyntax-only
+	$(Q)find proto config daemon cli -name '*.c' | xargs -n 20 -P "$$(nproc)" clang $(CFLAGS_) -fsyntax-only
 lint-new:
+	@tests/lint/newer.sh '*.c' >/dev/null # make ignores the exit code of the calls below
 	@$(MAKE) --no-print-directory -k $(if $(filter -j%,$(MAKEFLAGS)),,-j$(shell nproc)) lint-c lint-python \
-		NEW_C="$(shell tests/lint/newer.sh '*.c')" NEW_PYTHON="$(shell tests/lint/newer.sh '*.py' 2>/dev/null)"
+		NEW_C="$(shell tests/lint/newer.sh '*.c')" NEW_PYTHON="$(shell tests/lint/newer.sh '*.py')"
 
 # Files that are newer than these linters. clang-tidy looks at one again when it has been compiled again.
-ifneq ($(and $(NEW_C),$(shell command -v clang-tidy)),)
+ifneq ($(shell command -v clang-tidy),)
 lint-c: $(patsubst %.c,$(BUILD)/tidy/%,$(NEW_C))
+	@test -n "$^" || { echo "clang-tidy: no file was selected; run make lint-new"; exit 1; }
 	@echo "clang-tidy: new files are clean ($(words $(NEW_C)))"
 else
 lint-c:
-	@$(if $(NEW_C),echo "lint: no clang-tidy here: $(words $(NEW_C)) new files are not looked at")
+	@echo "skipped clang-tidy: it is not installed"
 endif
 lint-python:
 	@tests/lint/python.sh $(NEW_PYTHON)
