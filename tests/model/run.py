@@ -186,7 +186,7 @@ def run_check(check: Check, show_trace: bool) -> bool:
             passed = violated == check.violates
             result = {None: "holds", "unreached": "reached"}.get(violated, f"violates {violated}")
             print(
-                f"{'ok' if passed else 'FAILED':6} {check.name:28} {result:26} {states:9} states"
+                f"{'ok' if passed else 'not ok':6} {check.name:28} # {result:26} {states:9} states"
                 f" {cpu_seconds() - started:5.1f} s",
                 flush=True,
             )
@@ -194,7 +194,7 @@ def run_check(check: Check, show_trace: bool) -> bool:
                 print(replay(check, directory))
             return passed
         except CheckError as error:
-            print(f"FAILED {check.name}: {error}", flush=True)
+            print(f"not ok {check.name} # {error}", flush=True)
             return False
 
 

@@ -1,0 +1,115 @@
+# SPDX-License-Identifier: Apache-2.0
+# prerequisites.bash: what each stage of tests/run needs, and the stage that downloads it.
+# shellcheck shell=bash disable=SC2154 # tests/run sets the selection
+
+# shellcheck source=tests/lib/node.sh
+. tests/lib/node.sh
+
+NEED_ROOT="installer fleet packages faults web peers interop long-e2e long-interop postgres chaos older-releases debian
+  watchdog kernels arm64"
+NEED_GIT="fleet packages debian" # they install a clone of HEAD
+
+BUILD_PACKAGES="gcc make pkg-config libc6-dev libuv1-dev libsodium-dev libsqlite3-dev libc-ares-dev libminiupnpc-dev
+  libjansson-dev libgnutls28-dev libngtcp2-dev libngtcp2-crypto-gnutls-dev libsmartcols-dev libpq-dev uthash-dev zlib1g-dev
+  libmnl-dev libnftnl-dev libsystemd-dev libunistring-dev libcmocka-dev python3 procps util-linux"
+NETWORK_PACKAGES="iproute2 nftables sqlite3 openssl curl"
+E2E_PACKAGES="$NETWORK_PACKAGES git iputils-arping cron postgresql miniupnpd dnsmasq-base nginx-light haproxy xz-utils rpm
+  scdoc debootstrap systemd-container dbus resource-agents e2fsprogs kmod psmisc apt-utils gpg gpg-agent"
+
+has() { command -v "$1" >/dev/null; }
+# A source archive may have been unpacked inside another repository.
+has_commit() { [ -e .git ] && git cat-file -e "$1^{commit}" 2>/dev/null; }
+wants() { # stage...
+  local stage
+  for stage; do ! contains "$selected" "$stage" || return 0; done
+  return 1
+}
+
+# Prints the Debian packages that a stage needs in addition to BUILD_PACKAGES.
+list_packages() { # stage
+  case $1 in
+    download | build | quick-lint | web-lint | unit | sim | corpus | planted | sanitizers | *asan-* | seeds | mutants) ;;
+    previous-build) echo git ;;
+    smoke | text) ! is_root || echo "$NETWORK_PACKAGES" ;;
+    named) ! is_root || echo "$E2E_PACKAGES" ;;
+    lint) list_packages text && list_packages shell && list_packages tidy ;;
+    tidy | deep-tidy) echo clang-tidy python3-pip ;;
+    clang*) echo clang ;;
+    fuzz | long-fuzz) echo clang libclang-rt-dev ;;
+    model | large-model) echo spin ;;
+    count) echo valgrind ;;
+    watchdog) echo qemu-system-x86 busybox-static xz-utils ;;
+    shell) echo shellcheck ansible-lint ;;
+    debian) echo "$E2E_PACKAGES" openssh-client ;;
+    installer) echo "$E2E_PACKAGES" bats ;;
+    web | timed | long-e2e | *interop) echo "$E2E_PACKAGES" chromium ;;
+    *) echo "$E2E_PACKAGES" ;;
+  esac
+}
+
+# Prints why this user cannot run the stage in this tree, if there is a reason.
+find_obstacle() { # stage
+  if contains "$NEED_GIT" "$1" && ! has_commit HEAD; then
+    echo "needs a git checkout"
+  elif is_root; then
+    return 0
+  elif contains "$NEED_ROOT" "$1"; then
+    echo "needs root"
+  elif [ "$1" = web-lint ] && ! has npm; then
+    echo "needs npm"
+  elif has dpkg-query; then
+    # shellcheck disable=SC2046 # a list of words
+    packaging/apt-packages.sh $(list_packages "$1") 2>&1 | sed 's/^packages: //'
+  fi
+}
+
+# Every stage needs these. Without root, this fails and names the missing ones.
+# shellcheck disable=SC2086 # a list of words
+install_build_packages() {
+  has dpkg-query || return 0
+  if is_root; then
+    tests/lib/install-packages $BUILD_PACKAGES
+  else
+    packaging/apt-packages.sh $BUILD_PACKAGES
+  fi
+}
+
+install_node() { { has node && has npm; } || tests/lib/install-packages nodejs npm; }
+# Go 1.21 and later download the release that go.mod names. With an older one, the interop stage skips Go's rows.
+install_go() {
+  local version
+  ! has go || return 0
+  apt-get update -qq || return 1
+  version=$(LC_ALL=C apt-cache policy golang-go | sed -n 's/^  Candidate: \([0-9].*\)/\1/p')
+  ! dpkg --compare-versions "${version#*:}" ge 1.21~ || tests/lib/install-packages golang-go
+}
+# Debian has no ruff, and its mypy is old.
+install_python_linters() {
+  [ -x build/tools/bin/ruff ] ||
+    python3 -m pip install -q --root-user-action ignore --no-compile --target build/tools ruff==0.17.7 mypy==2.4.1
+}
+
+# Downloads what the selected stages need, so that a registry that is down fails the run at once, and as this stage.
+stage_download() {
+  local stage
+  is_root || return 0
+  # shellcheck disable=SC2046 # a list of words
+  tests/lib/install-packages $(for stage in $selected; do list_packages "$stage"; done | tr ' ' '\n' | sort -u) || return 1
+  if wants lint tidy deep-tidy; then
+    install_python_linters || return 1
+  fi
+  if wants lint web-lint web timed long-e2e; then
+    install_node && use_node build/node 20.19 && make -s web/node_modules/.from-lock.json || return 1
+  fi
+  if wants peers interop long-interop; then
+    install_node && install_go && tests/interop/run --download || return 1
+  fi
+  if wants e2e timed long-e2e; then
+    tests/lib/promtool build/promtool || return 1
+    has go || tests/lib/install-packages golang-go || return 1
+    (cd tests/linearizable && go mod download) || return 1
+  fi
+  if wants fleet packages && has_commit HEAD; then
+    tests/e2e/fleet --trees-only --suite trixie || return 1
+  fi
+}

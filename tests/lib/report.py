@@ -1,0 +1,75 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Completes and summarizes the JUnit XML files in P2POS_RESULTS, for tests/run.
+
+    report.py stage NAME EXIT_CODE SECONDS LOG   adds what only the stage's exit code and log show
+    report.py summary                            lists the skipped and failed tests, and prints the totals
+
+Both exit with 1 if a test has failed.
+"""
+import collections
+import os
+import pathlib
+import re
+import sys
+
+import junit
+
+EXIT_SKIPPED = 77
+SKIP_LINE = re.compile(r"^skipped (.+?): (.+)", re.M)
+SKIPS_NAMED = 3  # for each reason; the XML files name all
+FAILURES_NAMED = 30
+
+
+def complete_stage(cases: list[junit.Case], stage: str, code: int, seconds: float, log: str) -> int:
+    added = [junit.Case(name, "skipped", 0, reason) for name, reason in dict(SKIP_LINE.findall(log)).items()]
+    if code == 0:
+        if not cases:
+            added.append(junit.Case("stage", "passed", seconds))
+    elif code == EXIT_SKIPPED and added:
+        pass  # without a stated reason, 77 is a failure: p2posctl exits with it too
+    elif not junit.count(cases, "failed"):
+        added.append(junit.Case("stage", "failed", seconds, f"{log}exit code {code}"))
+    if added:
+        junit.write(stage, added)
+    return 1 if junit.count(cases + added, "failed") else 0
+
+
+def print_skips(cases: list[junit.Case]) -> None:
+    by_reason = collections.defaultdict(set)
+    for case in cases:
+        if case.outcome == "skipped":
+            by_reason[case.detail.rpartition("\n")[2] or "no reason given"].add(case.name)
+    for reason, names in by_reason.items():
+        print(f"skipped: {reason}")
+        for name in sorted(names)[:SKIPS_NAMED]:
+            print(f"    {name}")
+        if len(names) > SKIPS_NAMED:
+            print(f"    and {len(names) - SKIPS_NAMED} more")
+
+
+def print_summary(results: pathlib.Path) -> int:
+    rounds = [junit.read(directory) for directory in sorted(results.iterdir())]
+    cases = [case for round_cases in rounds for case in round_cases]
+    # A download is not a test. A run that skipped everything else must not succeed.
+    cases = [case for case in cases if (case.name, case.outcome) != ("download.stage", "passed")]
+    print_skips(cases)
+    failures: collections.Counter[str] = collections.Counter()
+    for round_cases in rounds:
+        failures.update(sorted({case.name for case in round_cases if case.outcome == "failed"}))
+    for name, times in failures.most_common(FAILURES_NAMED):
+        print(f"FAILED in {times} of {len(rounds)} rounds: {name}" if len(rounds) > 1 else f"FAILED: {name}")
+    print(junit.format_totals(cases))
+    return 0 if junit.count(cases, "passed") and not failures else 1
+
+
+def main(args: list[str]) -> int:
+    results = pathlib.Path(os.environ["P2POS_RESULTS"])
+    if args == ["summary"]:
+        return print_summary(results)
+    _, stage, code, seconds, log = args
+    text = pathlib.Path(log).read_text(errors="replace")
+    return complete_stage(junit.read(results), stage, int(code), float(seconds), text)
+
+
+if __name__ == "__main__":
+    sys.exit(main(sys.argv[1:]))
