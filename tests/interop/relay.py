@@ -5,7 +5,7 @@ and the upgrade to a direct connection. Needs root to create the NAT routers.
 import os
 
 from nat import PORT, SYMMETRIC, World
-from p2pos import Cluster, Failed, Node, wait_until
+from p2pos import Cluster, Node, wait_until
 from peer import KINDS, QUIC, TCP_NOISE, Peer, missing
 from rows import chapter, check, row, skip
 
@@ -21,6 +21,12 @@ def transport_to(node: Node, peer: Node | Peer) -> str | None:
 
 def direct(peer: Peer, node: Node) -> bool:
     return any(c["peer_id"] == node.peer_id and not c["relayed"] for c in peer.do("connections")["connections"])
+
+
+def connect_first(node: Node, address: str) -> None:
+    """Dials a relayed address, and checks that the node had no connection to that peer."""
+    result = node.json("peer", "connect", address)
+    check(result["changed"] and result["peer"]["transport"] == "relay", result)
 
 
 def wait_for_relays(c: Cluster, peer: Peer) -> None:
@@ -42,15 +48,16 @@ def relay() -> None:
     stacks = [QUIC, TCP_NOISE]
     with World(SERVERS + 1, [PORT, PORT, PORT, SYMMETRIC]) as w, Cluster() as c, \
             Peer("go", stacks=stacks, relays=True, protocols=False, listen_on="0.0.0.0", netns=w.private[0]) as go, \
+            Peer("go", stacks=stacks, relays=True, protocols=False, netns=w.private[0]) as relayed, \
             Peer("go", stacks=stacks, relays=True, listen_on=w.hosts[SERVERS], netns=w.public[SERVERS]) as third:
         for host, name in zip(w.hosts[:SERVERS], w.public, strict=False):
             c.add(host=host, netns=name)
         for name in w.private[1:]:
             c.add(host="0.0.0.0", netns=name)
         c.form()
-        c[0].ctl("member", "add", go.peer_id, third.peer_id, "--admin-key", c.admin_key, "--yes")
+        c[0].ctl("member", "add", go.peer_id, relayed.peer_id, third.peer_id, "--admin-key", c.admin_key, "--yes")
         wait_for_relays(c, go)
-        go_rows(w, c, go, third)
+        go_rows(w, c, go, relayed, third)
     if "rust" not in KINDS:
         return
     if missing("rust"):
@@ -90,9 +97,9 @@ def rust_rows(c: Cluster, rust: Peer) -> None:
         wait_until("rust has the direct connection too", lambda: direct(rust, caller))
 
 
-def go_rows(w: World, c: Cluster, go: Peer, third: Peer) -> None:
+def go_rows(w: World, c: Cluster, go: Peer, relayed: Peer, third: Peer) -> None:
     server, other, caller, called, symmetric = c
-    # This must run before go has a reservation. Otherwise p2posd would find it in the DHT and dial first.
+    # This must run before a member has reached go through a relay. Otherwise p2posd would dial first.
     with row("go -> p2posd", "p2posd is dialled through a relay and punches a hole"):
         for relay_node in (server, other):
             go.do("dial", addr=relay_node.addr)
@@ -105,28 +112,19 @@ def go_rows(w: World, c: Cluster, go: Peer, third: Peer) -> None:
         check(reservation["voucher"] and reservation["limit_s"] == 120 and reservation["limit_bytes"] == 131072, reservation)
         check(3000 < reservation["seconds"] <= 3600, reservation)
         note(f"{reservation['seconds']:.0f} s")
-    with row("p2posd -> go", "a limited relayed connection works in both directions"):
-        symmetric.ctl("peer", "connect", reservation["addr"])
-        check(transport_to(symmetric, go) == "relay", symmetric.json("peer", "list"), go.do("connections"))
-        check(symmetric.json("peer", "ping", go.peer_id, "--count", "2")["received"] == 2)
-        check(go.do("ping", peer=symmetric.peer_id)["rtt_ms"])
-        check(any(x["peer_id"] == symmetric.peer_id and x["relayed"] and x["limited"] for x in go.do("connections")["connections"]))
+    # Members share an address at which they have reached a peer, and then dial it by themselves. If that dial overlaps
+    # with `peer connect`, one circuit is closed as a duplicate, and go gives up a hole punch whose circuit closes.
+    # Each of the next two rows therefore dials its own peer, at an address that no member knows yet.
     with row("p2posd -> go", "go is dialled through a relay and punches a hole"):
-        # go offers hole punching only when it knows its observed address.
-        wait_until("go speaks of it", lambda: "/libp2p/dcutr" in server.rpc("peer.get", peer=go.peer_id)["peer"]["protocols"])
-        # p2posd also calls this member by itself. go punches once, and may choose the connection that is then closed as
-        # a duplicate.
-        for attempts_left in (2, 1, 0):
-            caller.ctl("peer", "connect", reservation["addr"], check=False)
-            try:
-                wait_until("they are connected directly", lambda: transport_to(caller, go) not in (None, "relay"),
-                           patience=10 if attempts_left else None)
-                break
-            except Failed:
-                if not attempts_left:
-                    raise
-                caller.ctl("peer", "disconnect", go.peer_id, check=False)
+        connect_first(caller, reservation["addr"])
+        wait_until("they are connected directly", lambda: transport_to(caller, go) not in (None, "relay"))
         wait_until("go has the direct connection too", lambda: direct(go, caller))
+    with row("p2posd -> go", "a limited relayed connection works in both directions"):
+        connect_first(symmetric, relayed.do("reserve", addr=server.addr)["addr"])
+        check(symmetric.json("peer", "ping", relayed.peer_id, "--count", "2")["received"] == 2)
+        check(relayed.do("ping", peer=symmetric.peer_id)["rtt_ms"])
+        connections = relayed.do("connections")["connections"]
+        check(any(x["peer_id"] == symmetric.peer_id and x["relayed"] and x["limited"] for x in connections), connections)
     with row("p2posd -> go -> p2posd", "p2posd is dialled through its reservation at go"):
         third.do("relay")
         third.do("dial", addr=server.addr)
