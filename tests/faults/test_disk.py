@@ -7,7 +7,7 @@ import sqlite3
 import time
 import unittest
 
-from p2pos import Cluster, Node, strangers, wait_until
+from p2pos import Cluster, Node, strangers, timed, wait_until
 from signing import Admin
 from test_durability import SYNC, Faults, died
 from test_membership import held, publish, stamp
@@ -87,6 +87,7 @@ class LostDatabase(unittest.TestCase):
             self.assertEqual(held(c[2]), now)
 
 
+@timed
 class LockedDatabase(unittest.TestCase):
     def test_the_node_waits_for_the_lock_of_another_process(self) -> None:
         with Cluster(1) as c:
@@ -102,6 +103,7 @@ class LockedDatabase(unittest.TestCase):
             self.assertEqual(node.stop(), 0)
 
 
+@timed
 class SlowDisk(unittest.TestCase):
     def test_a_slow_sync_delays_the_acknowledgement_but_not_the_event_loop(self) -> None:
         with Cluster(3) as c:

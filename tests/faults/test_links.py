@@ -7,7 +7,7 @@ import os
 import time
 import unittest
 
-from p2pos import Cluster, Net, Node, run, wait_until
+from p2pos import Cluster, Net, Node, run, timed, wait_until
 from test_transports import set_net_all
 from tools import offline_reports
 
@@ -37,6 +37,7 @@ class Links(unittest.TestCase):
         c.wait_all("healthy")
         return took
 
+    @timed
     def test_a_silently_disconnected_member_is_detected_in_four_seconds(self) -> None:
         for transport in ("quic-v1", "tcp"):
             with self.subTest(transport), Net(3) as net, Cluster(3, hosts=net.hosts, netns=net.names) as c:
@@ -46,6 +47,7 @@ class Links(unittest.TestCase):
                 self.assertLess(took, DETECTION_S)
                 self.assertEqual(offline_reports(c, but=c[2]), [])
 
+    @timed
     def test_an_asymmetric_partition_of_any_pair_causes_no_false_deaths(self) -> None:
         with Net(5) as net, Cluster(5, hosts=net.hosts, netns=net.names) as c:
             c.form()

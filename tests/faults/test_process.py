@@ -3,9 +3,11 @@
 reloads (FM-27, FM-28, FM-31 to FM-33, FM-35, FM-45, FM-48).
 """
 import contextlib
+import fcntl
 import mmap
 import os
 import random
+import re
 import signal
 import socket
 import struct
@@ -13,11 +15,11 @@ import subprocess
 import time
 import unittest
 
-from p2pos import BUILD, P2POSCTL, PATIENCE, ROOT, Cluster, Node, fault_library, run, strangers, wait_until
+from p2pos import BUILD, P2POSCTL, PATIENCE, ROOT, Cluster, Node, fault_library, run, strangers, timed, wait_until
 from signing import Admin
 from test_hostile import NOISE, SELECT, knock, rss
 from test_membership import held, publish, stamp
-from tools import offline_reports, slowest_response, spinning, without
+from tools import offline_reports, spinning, without
 
 LONG = bool(os.environ.get("P2POS_LONG"))
 SMALL_BYTES = 128 << 20
@@ -95,6 +97,7 @@ class Memory(unittest.TestCase):
                         self.assertEqual(held(node), a.json["snapshot"]["hash"])
                     now = held(node)
                     node.kill()
+        self.assertIn(EXIT_NO_MEMORY, self.codes, "no allocation failed")
         print(f"        {start} allocations of a start and {change} of a change: {4 * tries} failed, exit codes {sorted(self.codes)}")
 
     @unittest.skipIf("asan" in BUILD.parts, "the sanitizers want terabytes of addresses")
@@ -124,6 +127,7 @@ class Memory(unittest.TestCase):
             c.wait_all("healthy")
 
 
+@timed
 class Stopped(unittest.TestCase):
     def test_a_repeatedly_paused_node_causes_no_false_deaths(self) -> None:
         with Cluster(5) as c:
@@ -139,6 +143,7 @@ class Stopped(unittest.TestCase):
             self.assertEqual(offline_reports(c, but=paused), [])
 
 
+@timed
 class Starved(unittest.TestCase):
     def test_a_cpu_starved_node_causes_no_false_deaths(self) -> None:
         with Cluster(4) as c:
@@ -196,6 +201,11 @@ class Reload(unittest.TestCase):
                 self.assertEqual(len(node.members()), 5)
 
 
+def count_lost_lines(node: Node) -> int:
+    [count] = re.findall(r"^p2pos_log_lost_total (\d+)", node.ctl("metrics").out, re.M)
+    return int(count)
+
+
 class Log(unittest.TestCase):
     def test_an_unread_log_pipe_does_not_block_the_node(self) -> None:
         with Cluster(2) as c:
@@ -204,16 +214,17 @@ class Log(unittest.TestCase):
             node.stop()
             node.configure(log={"level": "debug"})
             reader, writer = os.pipe()
+            os.write(writer, bytes(fcntl.fcntl(writer, fcntl.F_GETPIPE_SZ)))  # fills the pipe
             node.proc = subprocess.Popen([BUILD / "p2posd", "--data-dir", node.dir], stdin=subprocess.DEVNULL, stdout=writer, stderr=writer,
                                          env={**os.environ, **node.extra_env})
             os.close(writer)
             try:
                 node.wait_ready()
                 c.wait_full()
-                for _ in range(100):
-                    node.ctl("peer", "connect", f"/ip4/127.0.0.1/tcp/1/p2p/{strangers(1)[0]}", check=False)
-                    node.ctl("node", "reload")
-                self.assertLess(slowest_response(node, 1), 3)
+                # Nothing reads the pipe, so a daemon that waited for it would never respond again.
+                before = count_lost_lines(node)
+                node.ctl("node", "reload")
+                self.assertGreater(count_lost_lines(node), before)
                 self.assertEqual([n.state for n in c], ["healthy"] * 2)
                 self.assertEqual(node.stop(), 0)
             finally:

@@ -4,7 +4,7 @@ import os
 import time
 import unittest
 
-from p2pos import Cluster, run, strangers, wait_until
+from p2pos import Cluster, run, strangers, timed, wait_until
 from test_transports import QUIC, links, set_net_all
 from tools import offline_reports
 from wire import Impairment, Link, Wire
@@ -27,6 +27,7 @@ class Seeds(unittest.TestCase):
         self.assertAlmostEqual(sum(not arrivals for arrivals in sent(1)) / 500, 0.3 + 0.7 * 0.05, delta=0.08)
 
 
+@timed
 @unittest.skipUnless(os.geteuid() == 0, "network namespaces need root")
 class ImpairedLinks(unittest.TestCase):
     def assert_tolerates(self, c: Cluster, wire: Wire, impairment: Impairment) -> None:
