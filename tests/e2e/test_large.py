@@ -7,13 +7,14 @@ import time
 import unittest
 from collections.abc import Callable
 
-from p2pos import LONG, PATIENCE, PLAIN_CTL, Cluster, Line, Node, strangers, wait_until
+from p2pos import BUILD, LONG, PATIENCE, PLAIN_CTL, Cluster, Line, Node, run, strangers, wait_until
 from test_lease_voters import wait_voters
 
 SMALL, LARGE = 2048, 16384
 # Eight times the members means eight times the work, or 64 times if it is quadratic. The margin allows for CPU caches.
 GROWTH_MAX = 24.0
-TIMEOUT = "--timeout", f"{PATIENCE:.0f}s"  # the test limits CPU time, not the wait for a CPU
+# The sanitizers multiply the cost of each request, so only the long tier uses them for the largest membership.
+SIZE_BUILD = pathlib.Path(PLAIN_CTL).parent if PLAIN_CTL and not LONG else BUILD
 
 
 def loop_ms(node: Node) -> float:
@@ -67,33 +68,36 @@ class Neighbours(unittest.TestCase):
 
 
 class Size(unittest.TestCase):
+    def start_node(self, size: int) -> tuple[Node, dict[str, Callable[[], object]]]:
+        """Returns a node that has so many members, and the requests to measure."""
+        c = self.enterContext(Cluster(1))
+        node = c[0]
+        node.runner = ["sh", "-c", 'shift; exec "$0" "$@"', SIZE_BUILD / "p2posd"]
+        c.form()
+        ids = [node.peer_id, *strangers(size - 1)]
+        random.Random(size).shuffle(ids)
+        # The test limits CPU time, not the wait for a CPU.
+        ctl = [SIZE_BUILD / "p2posctl", "--socket", node.socket, "--json", "--timeout", f"{PATIENCE:.0f}s"]
+        run([*ctl, "member", "set", "-", "--admin-key", c.admin_key, "--yes", "--force"], stdin="\n".join(ids))
+        return node, {
+            "plan": lambda: call(node, "member.plan", set=ids),
+            "plan by beginnings": lambda: call(node, "member.plan", set=[i[:20] for i in ids]),
+            "plan without half": lambda: call(node, "member.plan", remove=ids[:size // 2]),
+            "list": lambda: run([*ctl, "member", "list"]).json,
+            "status": lambda: run([*ctl, "status"]).json,
+            "explain": lambda: run([*ctl, "explain"]).json,
+            "verify": lambda: call(node, "member.verify", snapshot=call(node, "member.export")["snapshot"]),
+        }
+
     def test_no_request_has_quadratic_cost(self) -> None:
-        cost: dict[str, list[float]] = {}
-        with Cluster(1) as c:
-            if PLAIN_CTL and not LONG:  # the sanitizers multiply the cost of each request
-                c[0].runner = ["sh", "-c", 'shift; exec "$0" "$@"', pathlib.Path(PLAIN_CTL).with_name("p2posd")]
-            c.form()
-            node, key = c[0], c.admin_key
-            everybody = [node.peer_id, *strangers(LARGE - 1)]
-            for size in (SMALL, LARGE):
-                ids = everybody[:size]
-                random.Random(size).shuffle(ids)
-                path = c.dir / "members.txt"
-                path.write_text("\n".join(ids))
-                node.ctl(*TIMEOUT, "member", "set", f"@{path}", "--admin-key", key, "--yes", "--force")
-                requests: dict[str, Callable[[], object]] = {
-                    "plan": lambda ids=ids: call(node, "member.plan", set=ids),
-                    "plan by beginnings": lambda ids=ids: call(node, "member.plan", set=[i[:20] for i in ids]),
-                    "plan without half": lambda ids=ids, n=size // 2: call(node, "member.plan", remove=ids[:n]),
-                    "list": lambda: node.json(*TIMEOUT, "member", "list"),
-                    "status": lambda: node.json(*TIMEOUT, "status"),
-                    "explain": lambda: node.json(*TIMEOUT, "explain"),
-                    "verify": lambda: call(node, "member.verify", snapshot=call(node, "member.export")["snapshot"]),
-                }
-                for name, ask in requests.items():
-                    before = loop_ms(node)
-                    ask()
-                    cost.setdefault(name, []).append(loop_ms(node) - before)
+        nodes = [self.start_node(size) for size in (SMALL, LARGE)]
+        cost: dict[str, list[float]] = {name: [] for name in nodes[0][1]}
+        # A shared CPU can change its speed by a factor of two, so the two sizes are measured close together.
+        for name, times in cost.items():
+            for node, requests in nodes:
+                before = loop_ms(node)
+                requests[name]()
+                times.append(loop_ms(node) - before)
         growth = {name: round(large / small, 1) for name, (small, large) in cost.items()}
         print(json.dumps({"loop_ms": {n: round(v[1]) for n, v in cost.items()}, "growth": growth}))
         self.assertLess(max(growth.values()), GROWTH_MAX, growth)
