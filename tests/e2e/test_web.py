@@ -395,11 +395,11 @@ class Services(unittest.TestCase):
         self.browser.js("await page.goto(address)", address=web.address)
         return web
 
-    def start_candidates(self, name: str, **fields: str) -> list[Candidate]:
+    def start_candidates(self, name: str, term_ms: int = 30000, **fields: str) -> list[Candidate]:
         """Returns when the service runs on fra1-b and ams1-a is its standby."""
         candidates = []
         for standbys, node in enumerate(self.cluster.nodes[1:]):
-            candidates.append(self.enterContext(Candidate(node, name, **fields)))
+            candidates.append(self.enterContext(Candidate(node, name, term_ms, **fields)))
             wait_service([self.cluster[0]], name, state="running", standbys=standbys)
         return candidates
 
@@ -409,7 +409,7 @@ class Services(unittest.TestCase):
     def test_a_failover_and_a_missing_holder_are_shown(self):
         b, (witness, first, second) = self.browser, list(self.cluster)
         markup = "<img src=x onerror=alert(1)>"
-        _, standby = self.start_candidates("db", summary=markup)
+        _, standby = self.start_candidates("db", term_ms=10000, summary=markup)
         self.open(witness, "--read-only", str(witness.dir / "token"), "--port", str(free_port()))
         b.sees("h1", "Healthy. The service is running. Tolerates 1 more failure.")
         b.sees(".services tr", markup)
@@ -503,7 +503,7 @@ class Services(unittest.TestCase):
         self.open(witness)
         runs_under_lease = []
         for node, state in (first, "held"), (second, "waiting"):
-            proc = self.enterContext(subprocess.Popen([P2POSCTL, "--socket", node.socket, "lease", "run", "backup", "--term", "5s", "--", "sleep", "600"],
+            proc = self.enterContext(subprocess.Popen([P2POSCTL, "--socket", node.socket, "lease", "run", "backup", "--term", "15s", "--", "sleep", "600"],
                                                       stderr=subprocess.DEVNULL))
             self.addCleanup(proc.terminate)
             runs_under_lease.append(proc)
