@@ -7,7 +7,7 @@ import ssl
 from typing import Any
 
 from broker import DOMAIN, Forge, missing
-from p2pos import Cluster, Node, fault_library, wait_until
+from p2pos import PATIENCE, Cluster, Node, fault_library, wait_until
 from peer import WSS, Peer
 from peer import missing as no_peer
 from rows import chapter, check, row, skip
@@ -24,7 +24,7 @@ def read_certificate(forge: Forge, node: Node) -> str | None:
     """Returns the hash of the certificate that a browser would receive and accept, or None if the port is closed."""
     context = ssl.create_default_context(cadata=forge.root())
     try:
-        with socket.create_connection(("127.0.0.1", node.config["auto_tls"]["port"])) as s, \
+        with socket.create_connection(("127.0.0.1", node.config["auto_tls"]["port"]), PATIENCE) as s, \
                 context.wrap_socket(s, server_hostname=f"127-0-0-1.{zone(node)}") as tls:
             return hashlib.sha256(tls.getpeercert(binary_form=True) or b"").hexdigest()
     except ConnectionError:

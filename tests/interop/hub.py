@@ -11,7 +11,6 @@ from rows import Admin, chapter, check, row, skip
 
 WHAT = "three p2posd find each other through one Go member"
 GO = "go <-> p2posd"
-MESH_S = 30
 
 
 @chapter
@@ -40,7 +39,7 @@ def form(c: Cluster, go: Peer) -> float:
     go.do("publish", snapshot=made)
     first.ctl("member", "publish", "-", "--yes", "--force", stdin=json.dumps(made))
     since = time.monotonic()
-    c.wait_mesh(patience=MESH_S)
+    c.wait_mesh()
     took = time.monotonic() - since
     for node in c:
         wait_until(f"{node.name} sees the hub", lambda node=node: node.members().get(go.peer_id) == "online")

@@ -3,7 +3,6 @@
 import contextlib
 import json
 import re
-import time
 
 from p2pos import Cluster, Failed, ctl, join_string, strangers, wait_until
 from peer import Js, Peer, missing
@@ -149,10 +148,11 @@ def member():
             js.wait("connected", since=seen, peer=node.peer_id)
             check("action=member_offline" not in node.log())
         with row(P2POSD, "js ends: its silence is noticed"):
-            before = time.monotonic()
             js.close()
             wait_until("js is offline", lambda: node.members().get(js.peer_id) == "offline")
-            check(time.monotonic() - before < 5)
+            # The reason shows that p2posd did not wait for a timeout, however slow the host is.
+            line = wait_until("it is logged", lambda: re.search("action=member_offline .*", node.log()))[0]
+            check(re.search("reason=(remote_close|conn_error)", line), line)
 
 
 # ---- many streams of one connection
@@ -237,9 +237,11 @@ def dialled():
             check(js.wait("status", **{"from": node.peer_id})["request"]["scope"] == "local")
             check({p["peer_id"] for p in a["peers"]} == {node.peer_id, js.peer_id}, a)
         with row(P2POSD, "disconnect, and js knows") as note:
+            seen = len(js.news)
             node.ctl("peer", "disconnect", js.peer_id)
-            js.wait("gone", peer=node.peer_id)
+            js.wait("gone", since=seen, peer=node.peer_id)
         with row(P2POSD, "a member is dialled again where it was reached") as note:
+            js.wait("connected", since=seen, peer=node.peer_id)
             wait_until("js is online", lambda: node.members().get(js.peer_id) == "online")
 
 

@@ -3,19 +3,20 @@
 as the original is (go/member.go): snapshots from either side reach all, heartbeats count both ways,
 the views of status merge, and nobody refuses anything.
 
-P2POS_SEED repeats a draw.
+P2POS_SEED repeats a draw. Without it, the seed is fixed, except in the long tier.
 """
 import datetime
 import os
 import random
 
-from p2pos import Cluster, strangers, wait_until
+from p2pos import LONG, Cluster, strangers, wait_until
 from peer import QUIC, TCP_NOISE, Peer, dial_addr, missing
 from rows import Admin, chapter, check, held, row, same, skip
 
 WHAT = "three p2posd and a member as the original is one"
 GO = "go <-> p2posd"
 BEATS = "p2pos_heartbeats_received_total"
+FIXED_SEED = 9  # with this one, two of the p2posd nodes connect over QUIC
 
 
 def orders(draw):
@@ -39,7 +40,7 @@ def mixed():
     if why:
         skip(GO, WHAT, why)
         return
-    seed = os.environ.get("P2POS_SEED") or str(random.SystemRandom().randrange(2**32))
+    seed = os.environ.get("P2POS_SEED") or str(random.SystemRandom().randrange(2**32) if LONG else FIXED_SEED)
     draw = random.Random(seed)
     print(f"        seed {seed}")
     with Cluster() as c, Peer("go", stacks=[QUIC, TCP_NOISE]) as go:

@@ -6,7 +6,7 @@ import json
 
 from certificates import Authority
 from js_rows import JS
-from p2pos import Cluster, ctl, free_port, strangers
+from p2pos import Cluster, ctl, free_port, strangers, wait_until
 from peer import WSS, Peer, dial_addr
 from rows import Admin, chapter, check, held, row, same
 
@@ -36,7 +36,7 @@ def page() -> None:
             with row(JS, "it publishes a snapshot"):
                 a = js.do("push", peer=node.peer_id, snapshot=admin.sign([*(n.peer_id for n in c), extra_member]))["answer"]
                 check(a["applied"] is True, a)
-                check(extra_member in c[1].members() or extra_member in node.members(), node.members())
+                wait_until("both nodes have it", lambda: all(extra_member in n.members() for n in c))
             with row(JS, "it removes a member"):
                 a = js.do("push", peer=node.peer_id, snapshot=admin.sign([n.peer_id for n in c]))["answer"]
                 check(a["applied"] is True and extra_member not in node.members(), a)
