@@ -6,7 +6,7 @@ from homes import start_home, transport
 from nat import PORT, SYMMETRIC, World
 from p2pos import Cluster, Net, Node, run, wait_until
 from peer import KINDS, QUIC, TCP_NOISE, Peer, missing
-from rows import chapter, check, row, skip
+from rows import chapter, check, leave_out, row, skip
 
 def is_linked(node: Node, peer_id: str) -> bool:
     return any(p["peer_id"] == peer_id for p in node.json("peer", "list")["peers"])
@@ -71,12 +71,15 @@ def homes() -> None:
                 b.ctl("contact", "add", a.peer_id, "--name", "alice")
                 a.ctl("msg", "send", "bob", "hello", "--wait", "delivered")
                 check("dht_found" in a.log() + b.log(), a.log())
-                wait_until("the path is settled", lambda a=a, kinds=kinds: (transport(a, "bob") == "relay") == (kinds[0] == SYMMETRIC))
+                wanted = ("relay",) if kinds[0] == SYMMETRIC else ("quic-v1", "tcp")
+                wait_until("the path is settled", lambda a=a, wanted=wanted: transport(a, "bob") in wanted)
             with row("go <- p2posd", f"contacts behind {kinds[0]} NATs chat beyond the 128 KiB of go's relay"):
                 for _ in range(8):
                     a.ctl("msg", "send", "bob", "x" * 20_000, "--wait", "delivered")
             if kinds[0] == SYMMETRIC and os.environ.get("P2POS_LONG"):
                 send_files_through_limited_relay(a, b)
+            elif kinds[0] == SYMMETRIC:
+                leave_out("go <- p2posd", "files through go's relay")
 
 
 def send_files_through_limited_relay(sender: Node, recipient: Node) -> None:
@@ -120,4 +123,6 @@ def discovery() -> None:
     lookup()
     if os.geteuid() == 0:
         homes()
+    else:
+        skip("go <- p2posd", "contacts behind NAT", "it needs root")
     members()

@@ -10,11 +10,12 @@ P2POS_PERF_BYTES changes the size of a transfer (64 MiB).
 """
 import contextlib
 import os
+import time
 
 from certificates import Authority
 from p2pos import PATIENCE, Cluster, free_port, wait_until
 from peer import KINDS, NET, QUIC, STACKS, TCP_NOISE, TCP_TLS, WS, WSS, Peer, dial_addr, kinds_of, missing
-from rows import Admin, chapter, check, counts, fail, held, same
+from rows import Admin, chapter, check, fail, held, record, same, skip
 
 PERF_BYTES = int(os.environ.get("P2POS_PERF_BYTES", 64 * 1024 * 1024))
 COLUMNS = ("dial", "identify", "ping", "pull", "status", "up", "down")
@@ -189,15 +190,15 @@ def matrix():
                 direction = side.direction.format(kind)
                 why = missing(kind)
                 if why:
-                    counts["skipped"] += 1
-                    tell(kind, stack, direction, {c: "skipped" for c in COLUMNS}, why)
+                    skip(direction, stack, why)
                     continue
+                began = time.monotonic()
                 try:
                     cells, wrong, note = one_line(kind, stack, side)
                 except Exception as e:  # the scene of one line
                     cells, wrong, note = {"dial": "FAIL"}, [f"scene: {type(e).__name__}: {e}"], ""
                 tell(kind, stack, direction, cells, note)
                 if wrong:
-                    fail(f"FAILED  {direction:15} {stack}", *wrong)
+                    fail(direction, stack, time.monotonic() - began, *wrong)
                 else:
-                    counts["passed"] += 1
+                    record(direction, stack, "passed", time.monotonic() - began)

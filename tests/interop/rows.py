@@ -9,9 +9,11 @@ import json
 import re
 import time
 
+import junit
 from p2pos import Failed
 
-counts = {"passed": 0, "failed": 0, "skipped": 0}
+cases = []  # the results of the current chapter
+unavailable = []  # the rows that were skipped because this machine lacks something
 chapters = []
 failures = []  # what was said of each, to be said once more where a log that is cut still has it
 
@@ -21,8 +23,13 @@ def chapter(f):
     return f
 
 
-def fail(headline, *why):
-    counts["failed"] += 1
+def record(direction, what, outcome, seconds=0.0, detail=""):
+    cases.append(junit.Case(f"{direction}: {what}", outcome, seconds, detail))
+
+
+def fail(direction, what, seconds, *why):
+    record(direction, what, "failed", seconds, "\n".join(why))
+    headline = f"FAILED  {direction:15} {what:58} {seconds:5.1f} s"
     failures.append("\n".join([headline, *("        " + w[:3000].replace("\n", "\n        ") for w in why)]))
     print(failures[-1], flush=True)
 
@@ -34,16 +41,22 @@ def row(direction, what):
     try:
         yield note.append
     except Exception as e:  # a row must not end the table
-        fail(f"FAILED  {direction:15} {what:58} {time.monotonic() - began:5.1f} s", f"{type(e).__name__}: {e}")
+        fail(direction, what, time.monotonic() - began, f"{type(e).__name__}: {e}")
     else:
-        counts["passed"] += 1
+        record(direction, what, "passed", time.monotonic() - began)
         print(f"ok      {direction:15} {what:58} {time.monotonic() - began:5.1f} s  {' '.join(note)}", flush=True)
 
 
 def skip(direction, what, why):
     """A row that this machine cannot try; it is counted, and named."""
-    counts["skipped"] += 1
-    print(f"skipped {direction:15} {what:58}          {why}", flush=True)
+    unavailable.append(what)
+    leave_out(direction, what, why)
+
+
+def leave_out(direction, what, why="runs in the long tier (P2POS_LONG=1)"):
+    """Reports a row that this run omits on purpose. Unlike `skip`, this is allowed in CI."""
+    record(direction, what, "skipped", detail=why)
+    print(f"skipped {direction}, {what}: {why}", flush=True)
 
 
 def check(claim, *evidence):

@@ -6,6 +6,7 @@ import sys
 
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE.parent / "e2e"))
+sys.path.insert(0, str(HERE.parent / "lib"))
 sys.path.insert(0, str(HERE))
 
 import among  # noqa: E402,F401 (chapters register themselves)
@@ -13,15 +14,41 @@ import autotls  # noqa: E402,F401
 import discovery  # noqa: E402,F401
 import hub  # noqa: E402,F401
 import js_rows  # noqa: E402
+import junit  # noqa: E402
 import messages  # noqa: E402
 import mixed  # noqa: E402,F401
 import page  # noqa: E402
 import reach  # noqa: E402,F401
 import relay  # noqa: E402,F401
 import matrix  # noqa: E402,F401 (last, so that the table stands at the end)
-from p2pos import Failed  # noqa: E402
-from peer import missing  # noqa: E402
-from rows import chapters, counts, failures, row, skip  # noqa: E402
+from p2pos import LONG, Failed  # noqa: E402
+from peer import KINDS, missing  # noqa: E402
+from rows import cases, chapters, failures, leave_out, row, skip, unavailable  # noqa: E402
+
+EXIT_SKIPPED = 77
+
+
+def run_chapter(f, is_named):
+    print(f"        {f.__name__.upper()}", flush=True)
+    if f is among.among and not is_named and not LONG:  # it does not involve p2posd
+        leave_out("peer <-> peer", "all rows of 'among'")
+    elif f.__module__ in (js_rows.__name__, messages.__name__, page.__name__) and missing("js"):
+        skip("js <-> p2posd", f"all rows of '{f.__name__}'", missing("js"))
+    else:
+        try:
+            f()
+        except Exception as e:  # the scene itself
+            with row("-", f"the scene of '{f.__name__}'"):
+                raise Failed(str(e)) from e
+            leave_out("-", f"any further rows of '{f.__name__}'", "their setup failed")
+
+
+def write_results(name):
+    """Writes and returns the results since the last call."""
+    results = cases.copy()
+    cases.clear()
+    junit.write(f"interop.{name}", results)
+    return results
 
 
 def main(wanted):
@@ -30,27 +57,23 @@ def main(wanted):
         print(f"no such chapter: {' '.join(sorted(unknown))}", file=sys.stderr)
         print(f"there are: {' '.join(f.__name__ for f in chapters)}", file=sys.stderr)
         return 64
+    results = []
+    if "rust" not in KINDS:
+        leave_out("rust <-> p2posd", "all rows", "P2POS_NO_RUST is set")
+        results += write_results("rust")
     for f in chapters:
-        if wanted and f.__name__ not in wanted:
-            continue
-        if f is among.among and not wanted and not os.environ.get("P2POS_LONG"):  # it does not involve p2posd
-            continue
-        print(f"        {f.__name__.upper()}", flush=True)
-        if f.__module__ in (js_rows.__name__, messages.__name__, page.__name__) and missing("js"):
-            skip("js <-> p2posd", f"all rows of '{f.__name__}'", missing("js"))
-            continue
-        try:
-            f()
-        except Exception as e:  # the scene itself
-            with row("-", f"the scene of '{f.__name__}'"):
-                raise Failed(str(e)) from e
+        if not wanted or f.__name__ in wanted:
+            run_chapter(f, is_named=bool(wanted))
+            results += write_results(f.__name__)
     for text in failures:
         print(text)
-    print(f"{counts['passed']} passed, {counts['failed']} failed, {counts['skipped']} skipped")
-    if counts["skipped"] and os.environ.get("CI"):
+    print(junit.format_totals(results))
+    if unavailable and os.environ.get("CI"):
         print("interop: nothing may be skipped where CI is set: install what is missing", file=sys.stderr)
         return 1
-    return 0 if counts["passed"] and not counts["failed"] else 1
+    if failures:
+        return 1
+    return 0 if junit.count(results, "passed") else EXIT_SKIPPED
 
 
 if __name__ == "__main__":
