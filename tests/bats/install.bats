@@ -253,8 +253,9 @@ TEXT
 }
 
 @test "two at once: the second says that the first is at it" {
+  mkfifo "$BATS_TEST_TMPDIR/held"
   inside sh -c 'exec 9>/run/p2pos-install.lock; flock 9; echo held; exec sleep infinity' >"$BATS_TEST_TMPDIR/held" &
-  while ! grep -q held "$BATS_TEST_TMPDIR/held"; do read -rt 0.05 <> <(:) || true; done
+  wait_for_line "$BATS_TEST_TMPDIR/held"
   run offline
   exits 75
 }
@@ -298,7 +299,7 @@ TEXT
   for path in /usr/local/bin/p2posd /usr/local/bin/p2posctl /usr/local/share/p2pos; do
     holds "$path goes" inside test ! -e "$path"
   done
-  holds "no daemon" inside flock --wait 20 /var/lib/p2pos/p2pos.lock true
+  holds "no daemon" inside flock --wait "$patience" /var/lib/p2pos/p2pos.lock true
   run --separate-stderr install_sh --uninstall --json
   exits 0
   holds "nothing twice" test "$(result changed)" = false
@@ -340,14 +341,21 @@ TEXT
   stub systemctl <<'TEXT'
 #!/bin/sh
 echo "$*" >>/tmp/systemctl
-case $1 in is-active | is-enabled) grep -q restart /tmp/systemctl ;; esac
-TEXT
-  stub p2posctl <<'TEXT'
-#!/bin/sh
+case $1 in
+  is-active | is-enabled) grep -q restart /tmp/systemctl ;;
+  restart)
+    install -d -o p2pos -g p2pos /run/p2pos
+    setsid setpriv --reuid p2pos --regid p2pos --init-groups p2posd </dev/null >/tmp/p2posd.log 2>&1 3>&- 9>&- &
+    ;;
+esac
 TEXT
   offline --no-start --init demo
   run offline
+  exits 0
   says "starting p2posd.service"
+  run offline
+  exits 0
+  says_not "starting p2posd.service"
   holds "in order" diff <(printf '%s\n' "daemon-reload" "enable --quiet p2posd.service" "restart p2posd.service" "try-restart p2pos-state.service") \
     <(inside grep -vE '^(is-|list-units)' /tmp/systemctl)
 }

@@ -3,31 +3,43 @@
 # mounts of its own, in which root may do what it likes. No systemd runs there.
 
 repo=$(cd "$BATS_TEST_DIRNAME/../.." && pwd)
+patience=${P2POS_PATIENCE:-60}
 
-# Once a file: the directory that --offline takes, without the libraries, which are here.
+# Once a run: the directory that --offline takes, without the libraries, which are here.
 make_material() {
   [ "$(id -u)" -eq 0 ] || {
     echo "these tests need root" >&2
     return 1
   }
-  material=$BATS_FILE_TMPDIR/material
-  "$repo/packaging/offline.sh" --build "${P2POS_BUILD:-build}" --no-packages "$material" >/dev/null
+  local new=$BATS_FILE_TMPDIR/material tree=$BATS_FILE_TMPDIR/tree
+  [ ! -d "$BATS_SUITE_TMPDIR/material" ] || return 0
+  "$repo/packaging/offline.sh" --build "${P2POS_BUILD:-build}" --no-packages "$new" >/dev/null
+  (cd "$new" && sha256sum -c --quiet SHA256SUMS)
+  # Every installation hashes, unpacks and copies the programs, and three quarters of them are debug information.
+  mkdir "$tree"
+  tar -xzf "$new"/p2pos-*.tar.gz -C "$tree"
+  strip -g "$tree"/bin/p2pos{d,ctl} "$tree/libexec/p2pos/p2pos-supervisor"
+  tar -czf "$new"/p2pos-*.tar.gz -C "$tree" .
+  (cd "$new" && sha256sum install.sh p2pos-*.tar.gz >SHA256SUMS)
+  mv "$new" "$BATS_SUITE_TMPDIR/material"
 }
 
 machine_start() {
   machine=$BATS_TEST_TMPDIR/machine
   mkdir -p "$machine"/{up,work,root}
-  unshare --mount --net --pid --uts --fork --kill-child bash -eu "$BATS_TEST_DIRNAME/machine-init" \
-    "$machine" "$BATS_FILE_TMPDIR/material" >"$machine/log" 2>&1 3>&- &
-  machine_unshare=$!
-  # The writer of the pipe is the machine: it ends with it, too.
   mkfifo "$machine/ready"
-  read -r _ <"$machine/ready" || true
-  machine_pid=$(pgrep -P "$machine_unshare") || {
+  unshare --mount --net --pid --uts --fork --kill-child bash -eu "$BATS_TEST_DIRNAME/machine-init" \
+    "$machine" "$BATS_SUITE_TMPDIR/material" >"$machine/log" 2>&1 3>&- &
+  machine_unshare=$!
+  local is_ready=yes
+  wait_for_line "$machine/ready" || is_ready=no
+  if ! machine_pid=$(pgrep -P "$machine_unshare") || [ "$is_ready" = no ]; then
     cat "$machine/log" >&2
     return 1
-  }
+  fi
 }
+# Opening a FIFO only for reading would block forever if its writer has failed.
+wait_for_line() { read -rt "$patience" _ <>"$1"; }
 
 machine_stop() {
   [ -n "${machine_pid:-}" ] || return 0
