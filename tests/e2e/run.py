@@ -28,8 +28,9 @@ def list_modules(directory, pattern="test_*.py"):
 
 
 GROUPS = {
-    "@main": ["test_lease", "test_cluster", "test_membership", "test_cli", "test_invite", "test_control"],
-    "@text": ["test_docs"],
+    "@main": ["test_lease", "test_cluster", "test_membership", "test_cli", "test_invite", "test_control",
+              "test_service_run.Failover.test_a_dead_application_moves_to_the_highest_priority"],
+    "@text": ["test_docs", "test_advice.HintCoverage"],
     "@web": list_modules(HERE, "test_web*.py"),
     "@e2e": [name for name in list_modules(HERE) if not name.startswith("test_web")],
     "@faults": list_modules(HERE.parent / "faults"),
