@@ -3,11 +3,10 @@
 
     tests/faults/run.py            runs all rows
     tests/faults/run.py 17 20      runs these rows
-    tests/faults/run.py --new      runs only this folder's tests; tests/run has other stages for the rest
     tests/faults/run.py --check    only checks that the tests of every row exist
 
 A row fails if one of its tests fails, is skipped or does not exist. A test that several rows name runs once. Test
-programs run in parallel, each in its own network namespace. Those that measure time run last, one at a time.
+programs run in parallel, each in its own network namespace. Timed tests run last.
 """
 import ast
 import concurrent.futures
@@ -25,7 +24,7 @@ HERE = pathlib.Path(__file__).resolve().parent
 TESTS = HERE.parent
 ROOT = TESTS.parent
 BUILD = pathlib.Path(os.environ.get("P2POS_BUILD", ROOT / "build"))
-MEASURE = ("test_faults", "test_large", "test_address_changes")  # these need an otherwise idle host
+PYTHON = "python"  # stands for all Python tests, which tests/e2e/run.py schedules together
 
 
 class Result(NamedTuple):
@@ -71,10 +70,8 @@ def isolate(argv: list[str]) -> list[str]:
 def run(name: str, tests: list[str]) -> dict[str, Result]:
     """Runs these tests of one program. A test that its output does not mention has failed."""
     path = source(name)
-    env = {**os.environ, "PYTHONPATH": str(HERE), "P2POS_FAULT_LIBRARY": str(BUILD / "libfault.so"),  # run_all has built it
-           "P2POS_POLL_MAX": "0.1"}
-    if path.suffix == ".py":
-        argv = isolate([sys.executable, str(TESTS / "e2e/run.py"), *tests])
+    if name == PYTHON:
+        argv = [sys.executable, str(TESTS / "e2e/run.py"), "--parallel", *tests]
         line = re.compile(r"^(ok|FAILED|ERROR) +([\d.]+) s  (\S+)", re.M)
     elif path.suffix == ".bats":
         pattern = "|".join(re.escape(m) for m in re.findall(r'^@test "(.*)" \{', path.read_text(), re.M) if f"{name}.{to_identifier(m)}" in tests)
@@ -84,13 +81,13 @@ def run(name: str, tests: list[str]) -> dict[str, Result]:
         binary = BUILD / name.replace("unit.", "tests.", 1).replace(".", "/")
         argv = isolate([str(binary)])
         line = re.compile(r"^\[ +(OK|FAILED) +\] (\w+)", re.M)
-    done = subprocess.run(argv, cwd=ROOT, env=env, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+    done = subprocess.run(argv, cwd=ROOT, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
                           text=True, errors="replace", check=False)
     (BUILD / "faults").mkdir(exist_ok=True)
     (BUILD / "faults" / f"{name}.log").write_text(done.stdout)
     results = {}
     for m in line.finditer(done.stdout):
-        if path.suffix == ".py":
+        if name == PYTHON:
             results[m[3]] = Result(m[1] == "ok", float(m[2]), reason(done.stdout, m[3]))
         elif path.suffix == ".bats":
             results[f"{name}.{to_identifier(m[2])}"] = Result(m[1] == "ok", int(m[3]) / 1000, "")
@@ -113,7 +110,7 @@ def missing(rows: dict[int, Row]) -> dict[str, Result]:
 def run_all(tests: set[str]) -> dict[str, Result]:
     parts = defaultdict(list)
     for test in sorted(tests):
-        parts[program(test)].append(test)
+        parts[PYTHON if test.startswith("test_") else program(test)].append(test)
     in_c = [str(BUILD / name.replace("unit.", "tests.", 1).replace(".", "/")) for name in parts if name.startswith(("unit.", "sim."))]
     subprocess.run(["make", "-s", "-C", ROOT, f"BUILD={BUILD}", *in_c, str(BUILD / "libfault.so")], check=True)
     results: dict[str, Result] = {}
@@ -124,12 +121,11 @@ def run_all(tests: set[str]) -> dict[str, Result]:
             print(f"\r{len(results)} of {len(tests)}: {name:50.50}", end="\r", file=sys.stderr)
 
     with concurrent.futures.ThreadPoolExecutor(2 * (os.cpu_count() or 1) + 1) as pool:
-        jobs = {pool.submit(run, name, parts[name]): name for name in parts if name not in MEASURE}
+        jobs = {pool.submit(run, name, parts[name]): name for name in parts if name != PYTHON}
         for job in concurrent.futures.as_completed(jobs):
             take(jobs[job], job.result())
-    for name in MEASURE:
-        if name in parts:
-            take(name, run(name, parts[name]))
+    if PYTHON in parts:
+        take(PYTHON, run(PYTHON, parts[PYTHON]))
     return results
 
 
@@ -153,17 +149,14 @@ def table(rows: dict[int, Row], results: dict[str, Result]) -> bool:
 def main() -> int:
     words = sys.argv[1:]
     rows = {n: r for n, r in ROWS.items() if not any(w.isdigit() for w in words) or str(n) in [w.lstrip("0") for w in words]}
-    results = missing(ROWS if "--new" in words or "--check" in words else rows)
+    results = missing(ROWS if "--check" in words else rows)
     if "--check" in words:
         for test, c in results.items():
             print(f"{c.why}: {test}")
         print(f"{len(ROWS)} rows, {len({t for r in ROWS.values() for t in r.tests})} tests")
         return bool(results)
     tests = {t for r in rows.values() for t in r.tests} - set(results)
-    if "--new" in words:
-        tests = {t for t in tests if source(program(t)).parent == HERE}
     results.update(run_all(tests))
-    rows = {n: r for n, r in rows.items() if any(t in results for t in r.tests)}
     return 0 if table(rows, results) else 1
 
 
