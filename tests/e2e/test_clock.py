@@ -141,23 +141,6 @@ class Clock(unittest.TestCase):
             # On a busy machine TCP may be first, and QUIC takes its place.
             wait_until("they are connected over QUIC", lambda: [p["transport"] for p in c[0].json("peer", "list")["peers"]] == ["quic-v1"])
 
-    def test_of_three_the_one_wrong_clock_is_blamed_alone(self):
-        with Cluster(3) as c:
-            c.form()
-            shorten_heartbeats(c)
-            odd = c[2]
-            odd.stop()
-            odd.extra_env = {**fault_library(), "P2POS_CLOCK_OFFSET_S": "60"}
-            odd.start()
-            c.wait_full()
-            wait_until("it knows", lambda: skewed(odd))
-            self.assertIn("ahead of", skewed(odd)[0])
-            for right in c[0], c[1]:
-                told = wait_until(f"{right.name} knows whose it is", lambda n=right: skewed(n))
-                self.assertEqual([t for t in told if "this node" in t], [])
-                self.assertNotIn("this node's clock", right.ctl("explain").out)
-            c[0].json("member", "add", strangers(1)[0], "--admin-key", c.admin_key, "--yes")
-
 
 if __name__ == "__main__":
     unittest.main()

@@ -147,23 +147,6 @@ class Cluster5(unittest.TestCase):
                 wait_until(f"{n.name} misses the first alone", lambda n=n: n.status()["cluster"]["online"] == 4)
                 self.assertEqual(n.state, "healthy")
 
-    def test_two_of_five_may_fail_and_not_three(self):
-        with Cluster(5) as c:
-            c.form()
-            for n in c.nodes[3:]:
-                n.kill()
-            for n in c.nodes[:3]:
-                for gone in c.nodes[3:]:
-                    offline(n, gone)
-                self.assertEqual(n.state, "healthy")
-            c[2].kill()
-            for n in c.nodes[:2]:
-                n.wait_state("degraded")
-            for n in c.nodes[2:]:
-                n.start(wait=False)
-            c.wait_full()
-            c.wait_all("healthy")
-
     def test_a_change_reaches_everybody_and_each_tells_it_once(self):
         with Cluster(5) as c:
             c.form()

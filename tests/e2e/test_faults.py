@@ -195,18 +195,6 @@ class Faults(unittest.TestCase):
                             took[n] = time.monotonic() - began
             return list(took.values())
 
-    @timed
-    def test_a_stopped_node_that_wakes_accuses_nobody_for_long(self):
-        with Cluster(3) as c:
-            c.form()
-            c[2].freeze()
-            for n in c.nodes[:2]:
-                wait_until("it is seen", lambda n=n: sees(n, c[2], "offline"))
-            c[2].thaw()
-            c.wait_full()
-            c.wait_all("healthy")
-            self.assertEqual([x for n in c.nodes[:2] for x in offline_lines(n) if c[2].peer_id not in x], [])
-
 
 if __name__ == "__main__":
     unittest.main()

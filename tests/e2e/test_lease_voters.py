@@ -79,18 +79,6 @@ class Voters(unittest.TestCase):
             with holding(new):
                 pass
 
-    @timed
-    def test_the_holder_goes_on_when_the_other_of_two_members_is_removed(self) -> None:
-        with Cluster(2) as c:
-            c.form()
-            stays, goes = c.nodes
-            wait_voters(stays, goes)
-            with holding(stays) as run:
-                stays.json("member", "remove", goes.peer_id, "--admin-key", c.admin_key, "--yes")
-                wait_voters(stays)
-                goes.stop()
-                self.assert_renewed(run)
-
     def test_a_removed_member_votes_until_the_change_is_complete(self) -> None:
         with Cluster(2) as c:
             c.form()

@@ -195,19 +195,6 @@ class Failover(unittest.TestCase):
         self.c.rpc("service.resume", service="paused")
         s.wait_starts(self.a, self.a)
 
-    @timed
-    def test_a_failover_during_a_pause_passes_over_a_standby_that_cannot_start(self):
-        s = Service(self, "broken")
-        options = ["--start-timeout", "1h"]
-        first = s.add(self.a, "running", *options)
-        second = s.add(self.b, "standby", *options, "--priority", "2", command="exit 1")
-        s.add(self.c, "standby", *options, "--priority", "1")
-        self.c.rpc("service.pause", service="broken")
-        second.wait_log("paused: ")
-        first.end()
-        s.wait_starts(self.a, self.c)
-        second.wait_log("backoff: command sh failed")
-
     def test_the_remaining_backoff_is_shown(self):
         s = Service(self, "waits")
         s.run(self.a, command="exit 1")

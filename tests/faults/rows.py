@@ -158,9 +158,9 @@ ROWS = {
         unit.daemon.control.test_backlog.one_that_never_reads_is_closed_in_the_end"""),
     31: row("a process is paused and resumed", """
         test_faults.Faults.test_how_soon_the_killed_and_the_frozen_are_known
-        test_faults.Faults.test_a_stopped_node_that_wakes_accuses_nobody_for_long
         test_cluster.Cluster3.test_a_frozen_node_leaves_and_returns
         test_process.Stopped.test_a_repeatedly_paused_node_causes_no_false_deaths
+        sim.liveness.a_paused_node_causes_no_false_deaths_among_the_others
         sim.liveness.a_frozen_process_is_known_within_seconds"""),
     32: row("CPU starvation", """
         test_process.Starved.test_a_cpu_starved_node_causes_no_false_deaths"""),

@@ -462,6 +462,22 @@ static void start_all_on_one_machine(uint64_t seed, unsigned count)
 	assert_int_equal(c->starts, count);
 }
 
+static void the_holder_continues_while_the_cluster_shrinks_to_one_member(void **state)
+{
+	for (uint64_t seed = seeds_first(); seed < seeds_end(2); seed++) {
+		start_all_on_one_machine(seed, 2);
+		for (unsigned last = 2; last > 0; last--) {
+			sim_publish(c->s, 0, NODE(last) - 1, 0, false);
+			run_for(2000);
+			power_off(last);
+			run_for(2 * term_of(0));
+			assert_null(find_problem(NODE(last) - 1));
+			assert_int_equal(c->starts, 2);
+		}
+		(void)end_cluster(state);
+	}
+}
+
 static void the_most_services_fail_over_within_one_and_a_half_seconds(void **state)
 {
 	for (uint64_t seed = seeds_first(); seed < seeds_end(2); seed++) {
@@ -553,6 +569,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_teardown(never_two_running_and_all_agree_after_the_faults, end_cluster),
 		cmocka_unit_test_teardown(a_dead_holder_is_replaced_and_its_replacement_takes_over, end_cluster),
+		cmocka_unit_test_teardown(the_holder_continues_while_the_cluster_shrinks_to_one_member, end_cluster),
 		cmocka_unit_test_teardown(the_most_services_fail_over_within_one_and_a_half_seconds, end_cluster),
 		cmocka_unit_test_teardown(a_stalled_channel_costs_no_lease, end_cluster),
 		cmocka_unit_test_teardown(services_fail_over_between_nodes_with_and_without_channels, end_cluster),

@@ -303,6 +303,29 @@ static void the_same_seed_gives_the_same_trace(void **state)
 	assert_true(trace[0] == trace[1]);
 }
 
+/* The pauses end before, during and after their detection. */
+static void a_paused_node_causes_no_false_deaths_among_the_others(void **state)
+{
+	(void)state;
+	for (uint64_t seed = seeds_first(); seed < seeds_end(2); seed++) {
+		struct town *t =
+			town_new(&(struct town_opts){.nodes = 3, .members = 3, .seed = seed, .quic = seed % 2});
+
+		town_run(t, 30000);
+		for (int64_t ms = 500; ms <= 8000; ms += 250) {
+			town_freeze(t, 2);
+			town_run(t, ms);
+			town_thaw(t, 2);
+			town_run(t, 30000);
+			assert_int_equal(town_false_downs(t), 0);
+			for (unsigned i = 0; i < 2; i++)
+				assert_true(town_sees(t, i, 2) && town_sees(t, 2, i));
+		}
+		assert_true(town_count(t).downs > 0);
+		town_free(t);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -316,6 +339,7 @@ int main(void)
 		cmocka_unit_test(nor_does_one_of_fifty),
 		cmocka_unit_test(slow_links_kill_nobody),
 		cmocka_unit_test(a_node_that_slept_accuses_nobody),
+		cmocka_unit_test(a_paused_node_causes_no_false_deaths_among_the_others),
 		cmocka_unit_test(idle_members_ask_little),
 		cmocka_unit_test(over_quic_they_ask_no_more_but_poke),
 		cmocka_unit_test(the_same_seed_gives_the_same_trace),
