@@ -210,6 +210,7 @@ class Copies(unittest.TestCase):
         self.assertIn("The old data is kept", answer.out, answer.err)
         self.site.wait_settled(a, [b])
 
+    @timed  # the former holder takes the lease again if the target of a move stalls
     @long_test
     @with_stack
     def test_a_move_warns_of_a_logical_slot_and_leaves_none_behind(self):
@@ -222,6 +223,7 @@ class Copies(unittest.TestCase):
         wait_rows(b, "select slot_name from pg_replication_slots", a.name)
         wait_until("it is logged", lambda: "former primary: feed" in a.log())
 
+    @timed  # the former holder takes the lease again if the target of a move stalls
     @long_test
     @with_stack
     def test_a_failover_slot_survives_two_moves(self):

@@ -85,6 +85,7 @@ class Registry(unittest.TestCase):
             a.start()
             wait_until("the service is forgotten", lambda: get_service(a) is None)
 
+    @timed  # the former holder takes the lease again if the target of a move stalls
     @runs("list the services: p2posctl service list")
     def test_the_commands_name_nodes_and_say_what_is_wrong(self):
         with Cluster(3) as c:
@@ -147,6 +148,7 @@ class Registry(unittest.TestCase):
                 witness.ctl("member", "remove", node.peer_id, "--force", "--yes", "--admin-key", c.admin_key)
             wait_until("the service is gone", lambda: get_service(witness) is None)
 
+    @timed  # the former holder takes the lease again if the target of a move stalls
     @needs_older
     def test_the_previous_release_is_left_alone_and_keeps_the_records(self):
         with Cluster(3) as c:

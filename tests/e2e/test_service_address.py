@@ -484,6 +484,7 @@ class ThreeServers(Case):
             self.assertFalse(accepts, address)
         self.assertEqual(self.configured(0), [V4, V6])
 
+    @timed  # the former holder takes the lease again if the target of a move stalls
     def test_clients_and_the_standby_follow_a_move(self):
         self.start_pair(*LONG_TERM)
         for address in (V4, V6):

@@ -9,6 +9,7 @@ import select
 import shutil
 import signal
 import unittest
+from collections.abc import Iterator
 
 from advice import Test, heeded, runs
 from p2pos import (OLDER, P2POSCTL, PATIENCE, Cluster, Failed, build_fault_library, ctl, long_test, needs_older, run,
@@ -84,6 +85,22 @@ class Case(unittest.TestCase):
     def move(self, primary: Copy, target: Copy) -> None:
         primary.node.ctl("service", "move", "db", target.node.peer_id, "--timeout", "100s")
         self.site.wait_state(target, "running")
+
+    @contextlib.contextmanager
+    def assert_no_lost_commits(self, primary: Copy, successor: Copy) -> Iterator[None]:
+        """Clients write to both copies while the block hands the service over."""
+        writers = [Writer(copy.base, copy.port, i + 1, 0.02) for i, copy in enumerate((primary, successor))]
+        for writer in writers:
+            self.stack.callback(writer.stop)
+        wait_until("the primary commits", lambda: writers[0].commits)
+        yield
+        self.site.wait_state(successor, "running")
+        wait_until("the new primary commits", lambda: writers[1].commits)
+        for writer in writers:
+            writer.stop()
+        self.assertLessEqual({str(row) for w in writers for row, *_ in w.commits},
+                             set(successor.query("select x from log where x > 100100")))  # above the tests' own rows
+        self.assertEqual(count_overlaps(writers), 0)
 
     def wait_restarted(self, copy: Copy, postmaster: int) -> None:
         wait_until("another server accepts writes", lambda: postmaster not in list_processes_in(copy.dir)
@@ -204,6 +221,7 @@ class Fencing(Case):
 
 
 class Restarts(Case):
+    @timed  # the former holder takes the lease again if the target of a move stalls
     @with_stack
     def test_the_primary_recovers_and_restarts_on_its_timeline(self):
         b, a = self.promote_in_place()
@@ -229,6 +247,7 @@ class Restarts(Case):
         self.wait_rows(a, 2)
         self.assertEqual((self.site.read_view(b)["token"], self.site.read_record(b)["timeline"]), (token, 2))
 
+    @timed  # the former holder takes the lease again if the target of a move stalls
     @with_stack
     def test_a_move_survives_lower_settings_and_leaves_no_gap_in_the_archive(self):
         archive = make_directory(self.stack)
@@ -344,24 +363,22 @@ class CatchUp(Case):
         self.assertEqual((a.dir / "postgresql.conf").read_text(), a.settings)
         self.assertEqual(a.read_files("conf.d", "tls"), own)
 
-        # A planned move loses nothing, although replication is asynchronous.
-        writers = [Writer(copy.base, copy.port, i + 1, 0.02) for i, copy in enumerate((a, b))]
-        for writer in writers:
-            self.stack.callback(writer.stop)
-        wait_until("the primary commits", lambda: writers[1].commits)
-        b.node.ctl("service", "move", "db", a.node.peer_id, "--timeout", "100s")
-        wait_until("the new primary commits", lambda: writers[0].commits)
-        for writer in writers:
-            writer.stop()
-        self.assertLessEqual({str(row) for w in writers for row, *_ in w.commits},
-                             set(a.query("select x from log where x > 100100")))
-        self.assertEqual(count_overlaps(writers), 0)
+        # The rewound copy becomes the only candidate, so a stall cannot change the successor.
+        c.stop_service(signal.SIGTERM)
+        with self.assert_no_lost_commits(b, a):
+            b.stop_service(signal.SIGTERM)
         self.assertEqual(self.site.read_record(a)["timeline"], 3)
 
 
 @timed
 class AsynchronousFailover(Case):
     OPTIONS = SHORT_TERM
+
+    @with_stack
+    def test_a_planned_move_loses_no_commit(self):
+        a, b, _ = self.start_site(3)
+        with self.assert_no_lost_commits(a, b):
+            self.move(a, b)
 
     @with_stack
     def test_an_invalid_value_does_not_prevent_a_failover_and_an_unknown_name_is_reported(self):

@@ -497,6 +497,7 @@ class Booted(Case):
 
 
 class Units(Booted):
+    @timed  # the former holder takes the lease again if the target of a move stalls
     def test_a_unit_keeps_running_through_a_new_check_and_obeys_restart_and_stop(self):
         def invocation() -> str:
             return self.machine.do("systemctl show --value -p InvocationID app")
@@ -610,6 +611,7 @@ class Units(Booted):
         self.wait_running()
         self.assertIn("warning: unit disk.mount: disk.mount needs --watchdog", self.log())
 
+    @timed  # the former holder takes the lease again if the target of a move stalls
     def test_maintenance_of_systemd_neither_stops_the_unit_nor_fills_the_journal(self):
         self.add("--unit app --term 1m")
         self.wait_running()

@@ -14,7 +14,7 @@ import unittest
 from advice import Desk, heeded, runs, said
 from browser import Browser, Served
 from candidate import Candidate, get_service, wait_service
-from p2pos import P2POSCTL, PROGRAMS, ROOT, TOOLS_ENV, Cluster, Net, Node, free_port, run, strangers, wait_until
+from p2pos import P2POSCTL, PROGRAMS, ROOT, TOOLS_ENV, Cluster, Net, Node, free_port, run, strangers, timed, wait_until
 from test_service_run import Service
 from test_tutorial import Container
 
@@ -444,6 +444,7 @@ class Services(unittest.TestCase):
             b.sees(".copies tr", text)
         self.assertEqual(b.js("return wrong"), [])
 
+    @timed  # the former holder takes the lease again if the target of a move stalls
     def test_move_pause_and_drain_by_button_and_by_command(self):
         b, (witness, first, second) = self.browser, list(self.cluster)
         self.start_candidates("web")
