@@ -9,7 +9,7 @@ import unittest
 
 from advice import Desk, Row, heeded, runs, said
 from explain_score import small_disk
-from p2pos import BUILD, Cluster, Formed, Node, fault_library, free_port, strangers, wait_until
+from p2pos import BUILD, Cluster, Formed, Node, fault_library, free_port, strangers, timed, wait_until
 from signing import Admin
 from test_dns import Server
 
@@ -57,6 +57,7 @@ def checks(node: Node, text: str, *of: str) -> str:
 class Doctor(Formed):
     SIZE = 2
 
+    @timed  # one row has a timeout of 3 s, and a heartbeat that is 2 s late looks like clock skew
     @runs(*[r.text for r in CHECKS], FIREWALL)
     def test_hints_of_the_general_checks_work(self):
         desk = Desk(self.node, ADDR=self.other.addr, PRELOAD=" ".join(f"{k}={v}" for k, v in fault_library().items()))

@@ -173,6 +173,7 @@ class Doh(unittest.TestCase):
             self.assertEqual((r["error"], {a for a in r["addresses"] if "/tcp/" in a}),
                              (None, {"/ip4/203.0.113.5/tcp/4100", "/ip6/2001:db8::5/tcp/4100"}))
 
+    @timed  # a slow name server would start a DoH request
     def test_a_doh_error_is_cleared_when_plain_dns_works_again(self):
         port = free_port()
         self.https.fault = "status"
@@ -182,6 +183,7 @@ class Doh(unittest.TestCase):
             r = self.resolve()
             self.assertEqual((r["addresses"], r["doh_error"]), ([maddr(ID[2])], None))
 
+    @timed  # the name server would respond before a slow DoH server
     def test_each_doh_failure_has_its_own_message(self):
         faults = {"status": "the DoH server returned HTTP status 500", "another type": "is not a DNS message",
                   "too much": "no valid response from the server: size limit exceeded", "damage": "is a malformed DNS message",
