@@ -247,31 +247,18 @@ lint-quick: $(BUILD)/p2posctl
 # Clang's warnings, without the time for a second build.
 lint-clang: $(BUILD)/gen/config/revision.h
 	$(Q)find proto config daemon cli -name '*.c' | xargs -n 20 -P "$$(nproc)" clang $(CFLAGS_) -fsyntax-only
-lint-new:
-	@tests/lint/newer.sh '*.c' >/dev/null # make ignores the exit code of the calls below
-	@$(MAKE) --no-print-directory -k $(if $(filter -j%,$(MAKEFLAGS)),,-j$(shell nproc)) lint-c lint-python \
-		NEW_C="$(shell tests/lint/newer.sh '*.c')" NEW_PYTHON="$(shell tests/lint/newer.sh '*.py')"
-
-# Files that are newer than these linters. clang-tidy looks at one again when it has been compiled again.
-ifneq ($(shell command -v clang-tidy),)
-lint-c: $(patsubst %.c,$(BUILD)/tidy/%,$(NEW_C))
-	@test -n "$^" || { echo "clang-tidy: no file was selected; run make lint-new"; exit 1; }
-	@echo "clang-tidy: new files are clean ($(words $(NEW_C)))"
-else
-lint-c:
-	@echo "skipped clang-tidy: it is not installed"
-endif
+# The files that tests/lint/exempt.txt does not list.
+lint-new: lint-python lint-c
 lint-python:
-	@tests/lint/python.sh $(NEW_PYTHON)
-# The analyzer explores each function up to this many states. Its default, 225000, takes far longer. With fewer
-# states it sees some functions without their callers, so a run at the default depth must confirm a finding.
-ANALYZER_NODES ?= 5000
-TIDY = clang-tidy --quiet --config-file=tests/lint/clang-tidy.yml $*.c -- $(CFLAGS_) -Wno-error
-$(BUILD)/tidy/%: $(BUILD)/obj/%.o tests/lint/clang-tidy.yml
-	@mkdir -p $(@D)
-	@$(TIDY) -Xclang -analyzer-config -Xclang max-nodes=$(ANALYZER_NODES) >/dev/null 2>&1 || \
-		found=$$($(TIDY) 2>&1) || { echo "$$found"; exit 1; }
-	@touch $@
+	@files=$$(tests/lint/newer.sh '*.py') && tests/lint/python.sh $$files
+lint-c: export TIDY_FLAGS = $(subst ',,$(CFLAGS_))
+lint-c: $(BUILD)/gen/config/revision.h
+ifeq ($(shell command -v clang-tidy),)
+	@echo "skipped clang-tidy: it is not installed"
+else
+	@files=$$(tests/lint/newer.sh '*.c') && echo "$$files" | xargs -n 12 -P "$$(nproc)" tests/lint/tidy.sh && \
+		echo "clang-tidy: new files are clean ($$(echo "$$files" | wc -l))"
+endif
 .PHONY: lint-quick lint-clang lint-new lint-c lint-python
 
 # Costs of the pure code as ratios of one run, and p2posd beside go- and rust-libp2p, some four minutes; what

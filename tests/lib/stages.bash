@@ -134,7 +134,7 @@ stage_seeds() {
     SEEDS=$first-$first LEASE_SEEDS=1000 build/sim/leases && SEEDS=$first-$((first + 999)) build/sim/failover
 }
 stage_long_asan_sim() { build check-asan-sim; }
-stage_deep_tidy() { rm -rf build/tidy && make -s lint-new ANALYZER_NODES=225000; }
+stage_deep_tidy() { TIDY_DEEP=1 make -s lint-c; }
 stage_clang_build() { build CC=clang BUILD=build/clang all; }
 stage_large_model() { record model python3 tests/model/run.py --large; }
 stage_postgres() { build all && python3 tests/bench/postgres.py failovers --term 3s; }
