@@ -170,8 +170,10 @@ stage_watchdog() {
 stage_debian() {
   local suite
   for suite in bookworm trixie; do
-    tests/packages "$suite" && tests/e2e/fleet-postgres "$suite" && tests/fresh-machine --suite "$suite" --tests || return 1
+    tests/packages "$suite" && tests/e2e/fleet-postgres "$suite" || return 1
   done
+  tests/fresh-machine --suite bookworm --source shallow --tests &&
+    tests/fresh-machine --suite trixie --source archive --tests || return 1
   tests/e2e/fleet --suite bookworm && tests/e2e/fleet-ansible
 }
 stage_planted() { build planted; }
