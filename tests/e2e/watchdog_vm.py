@@ -1,24 +1,26 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests --watchdog against Linux's watchdog core, in a virtual machine with QEMU's emulated i6300esb.
 
-    tests/e2e/watchdog_vm.py KERNEL_DIR
+    watchdog_vm.py [SUITE]
 
-KERNEL_DIR is an unpacked Debian kernel package for amd64. The machine has an initramfs with busybox and the two
-programs, and no network. Its last service is frozen and then killed, and the machine must reset before the lease expires.
+The machine boots the kernel of this Debian release, by default bookworm. It has an initramfs with busybox and the
+programs, and no network. Its last service is frozen and then killed, and the machine must reset before the lease
+expires.
 """
 import pathlib
 import re
 import shutil
-import subprocess
 import sys
 import tempfile
 
 from p2pos import PROGRAMS, run
 
-INIT = """#!/bin/busybox sh
-/bin/busybox --install -s /bin
-mkdir -p /proc /sys /dev /tmp /run /node
-mount -t proc proc /proc; mount -t sysfs sysfs /sys; mount -t devtmpfs dev /dev; ip link set lo up
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "platforms"))
+from vm import Kernel  # noqa: E402
+
+BOOT_SECONDS_MAX = 600
+INIT = """
+mkdir /node
 export P2POS_SOCKET=/node/p2posd.sock
 serve() {
   : >"/$1.log"
@@ -29,9 +31,8 @@ show() { echo "STATE $1 $(cat /sys/class/watchdog/watchdog0/state)"; }
 p2posctl -q init --cluster vm --data-dir /node --listen 127.0.0.1:4100 --out /admin >/dev/null
 p2posd --data-dir /node >/p2posd.log 2>&1 &
 p2posctl --wait status >/dev/null
-[ ! -e /watchdog.ko ] || insmod /watchdog.ko
 
-insmod /i6300esb.ko nowayout=1
+rmmod i6300esb; insmod /i6300esb.ko nowayout=1
 serve a nowayout; show nowayout; kill $!; wait $!
 rmmod i6300esb; insmod /i6300esb.ko
 
@@ -47,42 +48,28 @@ echo "LEASE $(cut -d' ' -f1 /proc/uptime) $(p2posctl lease show c --field hard_m
 # Shortly before the reset, closing the device restarts its timer.
 (sleep $(($(cat /sys/class/watchdog/watchdog0/timeout) - 6)); kill -KILL $!; echo KILLED) &
 for _ in $(seq 600); do echo "ALIVE $(cut -d' ' -f1 /proc/uptime)"; sleep 0.1; done
-poweroff -f
 """
 
 
-def build_initramfs(root: pathlib.Path, kernel: pathlib.Path) -> bytes:
+def copy_programs(root: pathlib.Path) -> None:
     (root / "bin").mkdir()
     for program in PROGRAMS:
         run(["strip", "-o", root / "bin" / program.name, program])
         for library in re.findall(r"/\S+", run(["ldd", program]).out):
             (root / library[1:]).parent.mkdir(parents=True, exist_ok=True)
             shutil.copy(library, root / library[1:])
-    shutil.copy("/bin/busybox", root / "bin")
-    for module in (*kernel.rglob("watchdog.ko*"), *kernel.rglob("i6300esb.ko*")):
-        shutil.copy(module, root)
-    for packed in root.glob("*.xz"):
-        run(["xz", "-d", packed])
-    (root / "init").write_text(INIT)
-    (root / "init").chmod(0o755)
-    root.chmod(0o755)
-    return subprocess.run("find . | busybox cpio -o -H newc -R 0:0", shell=True, cwd=root, check=True,
-                          capture_output=True).stdout
 
 
-def boot(kernel: pathlib.Path) -> str:
+def boot(kernel: Kernel) -> str:
     """Returns what the machine printed until it was reset or switched off."""
-    with tempfile.TemporaryDirectory() as root, tempfile.NamedTemporaryFile() as image:
-        image.write(build_initramfs(pathlib.Path(root), kernel))
-        image.flush()
-        return run(["qemu-system-x86_64", "-accel", "tcg", "-m", "384", "-nodefaults", "-display", "none", "-serial", "stdio",
-                    "-no-reboot", "-device", "i6300esb", "-watchdog-action", "reset", "-initrd", image.name,
-                    "-kernel", next(kernel.rglob("vmlinuz-*")), "-append", "console=ttyS0 quiet panic=-1"],
-                   stdin="", patience=600).out
+    with tempfile.TemporaryDirectory() as root:
+        copy_programs(pathlib.Path(root))
+        return "".join(kernel.boot(pathlib.Path(root), ["i6300esb"], INIT, BOOT_SECONDS_MAX,
+                                   ["-m", "384", "-device", "i6300esb", "-watchdog-action", "reset"]))
 
 
 def main() -> int:
-    console = boot(pathlib.Path(sys.argv[1]))
+    console = boot(Kernel(sys.argv[1] if sys.argv[1:] else "bookworm"))
     print(re.sub(r"ALIVE .*\n", "", console))
     states = re.findall(r"STATE (\w+ \w+)", console)
     lease, alive = re.search(r"LEASE (\S+) (\d+)", console), re.findall(r"ALIVE (\d+\.\d\d)", console)
