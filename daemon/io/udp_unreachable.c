@@ -49,7 +49,9 @@ void udp_read_errors(struct udp_socket *u)
 			struct cmsghdr align;
 			uint8_t at[512]; /* the error, who reports it, and what else the socket asks for */
 		} control;
-		struct msghdr m = {.msg_name = &to, .msg_namelen = sizeof(to),
+		uint8_t unused; /* without a buffer, qemu-user 7.2 reports success and reads nothing */
+		struct iovec payload = {&unused, sizeof(unused)};
+		struct msghdr m = {.msg_name = &to, .msg_namelen = sizeof(to), .msg_iov = &payload, .msg_iovlen = 1,
 			.msg_control = control.at, .msg_controllen = sizeof(control.at)};
 		struct maddr_ip remote;
 		int err;
