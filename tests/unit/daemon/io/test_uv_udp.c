@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "daemon/io/udp_private.h"
+#include "tests/lib/emulator.h"
 #include "tests/lib/turns.h"
 
 static struct loop *l;
@@ -308,7 +309,7 @@ static void a_train_is_one_system_call_on_each_side(void **state)
 	out = stats_of(&a);
 	in = stats_of(&b);
 	if (!out.has_gso || !in.has_gro)
-		skip(); /* a kernel before 5.0 */
+		skip_without("UDP_SEGMENT and UDP_GRO"); /* a kernel before 5.0 */
 	send_train(&a, &b, 1000, 39500);
 	turn_until(l, b.count == 40);
 	out = stats_of(&a);
@@ -441,7 +442,7 @@ static void bound_to_any_of_ipv6_too(void **state)
 
 	(void)state;
 	if (!has_family(6))
-		skip();
+		skip_without("IPv6 with IPV6_DONTFRAG");
 	end_open_at(&a, any);
 	end_open_at(&b, loopback(6));
 	want.port = a.addr.port;
@@ -545,7 +546,7 @@ static void a_path_that_fails_anyhow_does_not_end_segmentation(void **state)
 	end_open_at(&a, any);
 	end_open_at(&b, loopback(4));
 	if (!stats_of(&a).has_gso)
-		skip();
+		skip_without("UDP_SEGMENT");
 	t = train_to(&b, 100);
 	t.path.local = foreign; /* no address of this machine: the kernel itself says EINVAL */
 	udp_send(a.u, &t, bytes_of(pattern, 1000));
@@ -575,7 +576,7 @@ static void what_is_too_large_for_the_path_is_counted_and_never_cut(void **state
 
 	(void)state;
 	if (!has_family(6))
-		skip();
+		skip_without("IPv6 with IPV6_DONTFRAG");
 	open_pair(6, &a, &b);
 	send_train(&a, &b, 65500, 65500); /* with its headers more than loopback's 65,536 */
 	s = stats_of(&a);
@@ -633,7 +634,7 @@ static void without_room_a_whole_train_waits(void **state)
 	(void)state;
 	open_pair(4, &a, &b);
 	if (!stats_of(&a).has_gso)
-		skip();
+		skip_without("UDP_SEGMENT");
 	kernel.train_errno = EAGAIN;
 	send_train(&a, &b, 1000, 29500);
 	assert_true(udp_is_blocked(a.u));
@@ -768,7 +769,7 @@ static void both_families_share_a_port(void **state)
 
 	(void)state;
 	if (!has_family(6))
-		skip();
+		skip_without("IPv6 with IPV6_DONTFRAG");
 	for (int left = 10; left > 0 && err == P2P_ERR_BUSY; left--) { /* another program may have it for IPv4 */
 		end_open_at(&six, any6);
 		any4.port = six.addr.port;

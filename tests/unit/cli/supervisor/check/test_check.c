@@ -2,6 +2,7 @@
 #include "tests/lib/p2ptest.h"
 
 #include "cli/supervisor/check/check.h"
+#include "tests/lib/emulator.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
@@ -69,6 +70,7 @@ static void expect_result(struct check *c, const char *reason)
 
 static void expect_command(const char *command, const char *reason)
 {
+	require_subreaper();
 	expect_result(start_check(command, LONG_MS), reason);
 	assert_no_children();
 }
@@ -110,6 +112,7 @@ static void a_command_inherits_no_descriptor(void **state)
 
 static pid_t start_daemon(struct child *c, bool may_daemonize)
 {
+	require_subreaper();
 	*c = CHILD_INIT;
 	child_start(c, &(struct child_opts){.shell = "setsid sleep 600 & echo $!", .timeout_ms = LONG_MS,
 			       .may_daemonize = may_daemonize});
@@ -143,11 +146,13 @@ static void a_hook_may_leave_a_daemon_which_is_reaped_later(void **state)
 static void a_cancelled_command_is_killed_and_other_children_are_not_reaped(void **state)
 {
 	struct child c = CHILD_INIT;
-	pid_t other = fork();
+	pid_t other;
 	siginfo_t info;
 	int status;
 
 	(void)state;
+	require_subreaper();
+	other = fork();
 	if (other == 0)
 		_exit(7);
 	assert_int_equal(waitid(P_PID, (id_t)other, &info, WEXITED | WNOWAIT), 0);
@@ -178,6 +183,7 @@ static void a_rank_is_one_whole_number(void **state)
 	};
 
 	(void)state;
+	require_subreaper();
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
 		struct child c = CHILD_INIT;
 		int64_t rank = 0;
@@ -259,6 +265,7 @@ static void a_server_that_does_not_answer_fails_http_but_passes_tcp(void **state
 	expect_result(start_check(url, LONG_MS), NULL);
 
 	/* To url_parse() this is a name; getaddrinfo() resolves it without a name server. */
+	require_subreaper(); /* for the process that resolves it */
 	(void)snprintf(url, sizeof(url), "tcp://127.1:%s", port);
 	c = start_check(url, LONG_MS);
 	assert_int_equal(finish_check(c), CHECK_PASSED);
@@ -295,7 +302,9 @@ static pid_t run_and_find_worker(struct check *c)
 		struct cmsghdr header;
 		char bytes[CMSG_SPACE(sizeof(struct ucred))];
 	} control;
-	struct msghdr message = {.msg_control = &control, .msg_controllen = sizeof(control)};
+	struct iovec payload = {&(char){0}, 1}; /* without a buffer, qemu-user 7.2 reads nothing */
+	struct msghdr message = {
+		.msg_iov = &payload, .msg_iovlen = 1, .msg_control = &control, .msg_controllen = sizeof(control)};
 	struct ucred sender;
 
 	check_start(c, NULL);
@@ -303,7 +312,8 @@ static pid_t run_and_find_worker(struct check *c)
 	assert_int_equal(finish_check(c), CHECK_PASSED);
 	check_start(c, NULL);
 	assert_int_equal(poll(&(struct pollfd){check_fd(c), POLLIN, 0}, 1, LONG_MS), 1);
-	assert_true(recvmsg(check_fd(c), &message, MSG_PEEK) >= 0);
+	assert_true(recvmsg(check_fd(c), &message, MSG_PEEK) > 0);
+	assert_non_null(CMSG_FIRSTHDR(&message));
 	memcpy(&sender, CMSG_DATA(&control.header), sizeof(sender));
 	assert_int_equal(finish_check(c), CHECK_PASSED);
 	return sender.pid;

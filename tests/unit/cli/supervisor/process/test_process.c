@@ -3,6 +3,7 @@
 
 #include "cli/supervisor/process/process.h"
 #include "proto/base/clock.h"
+#include "tests/lib/emulator.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -70,6 +71,7 @@ static struct process_opts options(const char *script)
 	static char *argv[] = {(char *)"sh", (char *)"-c", NULL, NULL};
 	struct process_opts o = {.argv = argv, .stop_ns = LATER, .umask = 027};
 
+	require_subreaper();
 	argv[2] = (char *)script;
 	sigemptyset(&o.signal_mask);
 	return o;
@@ -201,6 +203,7 @@ static void leftover_processes_are_reported_and_stopped(void **state)
 
 static void a_dead_helper_is_replaced_and_foreign_children_are_spared(void **state)
 {
+	struct process_opts o = options("setsid sleep 1000 & echo $! >&8; wait"); /* may skip, so before the fork */
 	pid_t foreign = fork();
 	struct process s;
 	long server;
@@ -208,7 +211,7 @@ static void a_dead_helper_is_replaced_and_foreign_children_are_spared(void **sta
 	(void)state;
 	if (foreign == 0)
 		_exit(pause());
-	start(&s, options("setsid sleep 1000 & echo $! >&8; wait"));
+	start(&s, o);
 	server = read_number();
 	assert_int_equal(kill(s.helper, SIGKILL), 0);
 	assert_int_equal(finish(&s), 128 + SIGKILL);
