@@ -6,7 +6,7 @@
 . tests/lib/node.sh
 
 NEED_ROOT="installer fleet packages faults web peers interop long-e2e long-interop postgres chaos older-releases debian
-  watchdog kernels arm64"
+  asan-timed watchdog kernels arm64"
 NEED_GIT="fleet packages debian" # they install a clone of HEAD
 
 BUILD_PACKAGES="gcc make pkg-config libc6-dev libuv1-dev libsodium-dev libsqlite3-dev libc-ares-dev libminiupnpc-dev
@@ -38,7 +38,8 @@ list_packages() { # stage
     fuzz | long-fuzz) echo clang libclang-rt-dev ;;
     model | large-model) echo spin ;;
     count) echo valgrind ;;
-    watchdog) echo qemu-system-x86 busybox-static xz-utils ;;
+    watchdog | kernels) echo qemu-system-x86 busybox-static kmod xz-utils iproute2 nftables netbase ;;
+    arm64) echo gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-user ;;
     shell) echo shellcheck ansible-lint ;;
     debian) echo "$E2E_PACKAGES" openssh-client ;;
     installer) echo "$E2E_PACKAGES" bats ;;
@@ -110,6 +111,6 @@ stage_download() {
     (cd tests/linearizable && go mod download) || return 1
   fi
   if wants fleet packages && has_commit HEAD; then
-    tests/e2e/fleet --trees-only --suite trixie || return 1
+    tests/packages --download trixie || return 1
   fi
 }

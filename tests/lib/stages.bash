@@ -7,20 +7,20 @@
 . tests/lib/prerequisites.bash
 
 QUICK="build quick-lint text unit corpus smoke"
-SYSTEM="build quick-lint text shell tidy web-lint clang asan-unit model count sim asan-sim peers previous-build installer
-  packages fleet e2e web faults interop timed"
-LONG="build seeds long-asan-sim deep-tidy clang-build large-model long-e2e long-interop postgres chaos watchdog kernels arm64
-  debian older-releases planted mutants long-fuzz"
-COMBINED="lint sanitizers fuzz" # these run only by name
+SYSTEM="build quick-lint text shell tidy web-lint asan-unit count sim asan-sim peers previous-build installer packages
+  e2e web faults interop timed"
+LONG="build seeds long-asan-sim deep-tidy clang-build large-model long-e2e asan-timed long-interop postgres chaos watchdog
+  kernels arm64 fleet debian older-releases planted mutants long-fuzz"
+BY_NAME="lint sanitizers clang model fuzz" # groups of stages, and short forms of long stages
 
 # The schedule. The phases run one after the other, the lanes of a phase in parallel, and the comma-separated stages of
 # a lane in order. Text checks come first, then the other deterministic stages, then real processes. Tests that depend
 # on a real deadline have the machine to themselves.
 PHASES=(
   "build download"
-  "quick-lint,shell,tidy text,web-lint,clang"
-  "unit,corpus,asan-unit,asan-sim model,count,sim,peers,previous-build"
-  "smoke,e2e fleet,web packages,faults installer,interop"
+  "quick-lint,shell,tidy text,web-lint"
+  "unit,corpus,asan-unit,asan-sim count,sim,peers,previous-build"
+  "smoke,e2e web,faults packages installer,interop"
   "timed"
 )
 
@@ -70,7 +70,6 @@ stage_shell() {
     echo "shell: clean"
 }
 
-stage_fleet() { tests/e2e/fleet --machines 3 --suite trixie; }
 stage_packages() { tests/packages --quick trixie && tests/e2e/fleet-postgres --setup-only trixie; }
 stage_installer() { build all && record installer bats --tap tests/bats; }
 
@@ -143,6 +142,7 @@ stage_long_e2e() {
   build all build/libnomem.so && use_previous_release && use_checker && use_page &&
     P2POS_LONG=1 P2POS_JOBS=1 run_e2e @e2e @faults @web
 }
+stage_asan_timed() { use_sanitizers && use_previous_release && P2POS_JOBS=1 run_e2e --only timed @e2e; }
 stage_long_interop() { build all && P2POS_LONG=1 tests/interop/run; }
 stage_chaos() {
   build all && use_previous_release && CHAOS_S=3600 DRILL_S=3600 python3 tests/e2e/run.py chaos drill &&
@@ -157,16 +157,14 @@ stage_older_releases() {
     P2POS_OLDER=$PWD/build/release-$release/build run_e2e --only mixed @e2e || return 1
   done
 }
-# The kernel is unpacked, not installed.
-stage_watchdog() {
-  [ "$(dpkg --print-architecture)" = amd64 ] || { echo "skipped watchdog: needs amd64" && return 0; }
-  if [ ! -d build/kernel/boot ]; then
-    mkdir -p build/kernel && (cd build/kernel &&
-      apt-get download "$(apt-cache depends linux-image-amd64 | grep -om 1 'linux-image-[0-9].*')" &&
-      dpkg-deb -x ./*.deb . && rm ./*.deb) || return 1
-  fi
-  build all && python3 tests/e2e/watchdog_vm.py build/kernel
+run_on_amd64() { # Python script
+  [ "$(dpkg --print-architecture)" = amd64 ] || { echo "skipped stage: needs amd64" && return "$EXIT_SKIPPED"; }
+  build all build/libfault.so && python3 "$1"
 }
+stage_watchdog() { run_on_amd64 tests/e2e/watchdog_vm.py; }
+stage_kernels() { run_on_amd64 tests/platforms/kernels.py; }
+stage_arm64() { run_on_amd64 tests/platforms/arm64.py; }
+stage_fleet() { tests/e2e/fleet --machines 3 --suite trixie; }
 stage_debian() {
   local suite
   for suite in bookworm trixie; do
