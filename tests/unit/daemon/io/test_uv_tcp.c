@@ -224,6 +224,7 @@ static void closing_after_writing_lets_the_last_bytes_leave(void **state)
 
 	(void)state;
 	connect_pair(&door, &t, &d);
+	flow_limit_unread(d.end.flow, 256 * 1024); /* with autotuning, the kernel may take all the bytes at once */
 	flow_pause(door.accepted.flow);
 	assert_ok(flow_write(d.end.flow, bytes_of(data, total)));
 	assert_true(flow_queued(d.end.flow) > 0);
