@@ -175,6 +175,7 @@ static void a_pong_tells_the_round_trip(void **state)
 static void quic_wins_where_both_answer(void **state)
 {
 	struct maddr addrs[2] = {node_maddr(&b), node_quic_maddr(&b)};
+	mono_t began = loop_now(l);
 	struct dial_outcome o;
 	struct swarm_conn v;
 
@@ -182,6 +183,10 @@ static void quic_wins_where_both_answer(void **state)
 	dial_all(addrs, 2, &b.id, &o);
 	turn_until(l, o.is_done);
 	assert_ok(o.err);
+	if (mono_since_ms(loop_clock(l), began) >= DIAL_LANE_MS) {
+		print_message("on this host, the handshake took so long that TCP was due\n");
+		skip();
+	}
 	assert_true(swarm_get(a.swarm, o.conn, &v));
 	assert_string_equal(v.transport, "quic-v1");
 	assert_int_equal(o.attempts[0].stage, DIAL_WAITING); /* TCP was not even begun */
