@@ -156,22 +156,25 @@ check-unit: $(TEST_BIN)
 	@tests/lib/run-programs "$(BUILD)/tests" $(TEST_BIN)
 check-sim: $(SIM_BIN)
 	@tests/lib/run-programs "$(BUILD)/sim" $(SIM_ORDER)
-# Without the simulations of large clusters, which take most of the time.
-check-sim-small: $(filter-out %/crowd %/liveness %/neighbours %/scale,$(SIM_BIN))
+# The simulations of large clusters take most of the time.
+SIM_LARGE := %/crowd %/liveness %/neighbours %/scale
+check-sim-small: $(filter-out $(SIM_LARGE),$(SIM_BIN))
+check-sim-large: $(filter $(SIM_LARGE),$(SIM_BIN))
+check-sim-small check-sim-large:
 	@tests/lib/run-programs "$(BUILD)/sim" $^
-.PHONY: check-sim-small
+.PHONY: check-sim-small check-sim-large
 # -g1 is enough for stack traces with line numbers. A program without relocations and with one copy of the sanitizer
 # runtime starts and ends faster; Clang links the runtime statically by default.
 ASAN_LINK  := -no-pie $(if $(findstring clang,$(CC)),,$(FAST_LINKER) -static-libasan -static-libubsan)
 ASAN_BUILD := BUILD=$(BUILD)/asan OPT="-O1 -g1" LDFLAGS="$(ASAN_LINK) $(LDFLAGS)" \
 	SAN="-fsanitize=address,undefined -fno-sanitize-recover=all -fno-omit-frame-pointer"
-check-asan check-asan-unit check-asan-sim check-asan-corpus:
+check-asan check-asan-unit check-asan-sim check-asan-sim-small check-asan-corpus:
 	$(MAKE) $(ASAN_BUILD) $(subst -asan,,$@)
 
 # The whole program under the sanitizers; for clusters of real processes.
 asan-programs:
 	$(MAKE) $(ASAN_BUILD) all
-.PHONY: asan-programs check-asan-unit check-asan-sim check-asan-corpus
+.PHONY: asan-programs check-asan-unit check-asan-sim check-asan-sim-small check-asan-corpus
 
 # Of the unit tests and the simulator, and what they are linked with.
 mutants: $(filter $(addprefix $(BUILD)/tests/proto/,cluster/% diagnose/% lease/% liveness/% membership/% mesh/% \

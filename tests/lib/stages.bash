@@ -58,8 +58,8 @@ stage_model() { record model python3 tests/model/run.py; }
 stage_count() { build build/bench && python3 tests/bench/fixed.py; }
 stage_sanitizers() { build check-asan; }
 stage_asan_unit() { build asan-programs && build check-asan-unit && build check-asan-corpus; }
-stage_sim() { build check-sim-small; }
-stage_asan_sim() { SAMPLE=1 build check-asan-sim; }
+stage_sim() { build check-sim-small && SAMPLE=1 build check-sim-large; }
+stage_asan_sim() { SAMPLE=1 build check-asan-sim-small; }
 stage_fuzz() { build fuzz-build && FUZZ_SECONDS=${FUZZ_SECONDS:-1} make -s fuzz-smoke; }
 stage_shell() {
   shellcheck install.sh .ci/run packaging/{.,man,examples,examples/handlers,compat}/*.sh tests/{run,fresh-machine,packages} \
