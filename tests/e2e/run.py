@@ -36,8 +36,8 @@ GROUPS = {
     "@faults": list_modules(HERE.parent / "faults"),
 }
 # These files have the longest classes. They start first, so that the short ones fill the gaps.
-FIRST = ("test_chaos", "test_service_postgres", "test_advice_explain", "test_faults", "test_tiebreaker", "test_wire",
-         "test_postgres_copies", "test_service_resources", "test_tutorial", "test_update", "test_timeline", "test_process")
+FIRST = ("test_chaos", "test_faults", "test_wire", "test_tiebreaker", "test_advice_explain", "test_service_postgres",
+         "test_explain", "test_drill", "test_service_resources", "test_web", "test_update", "test_stored", "test_timeline")
 
 
 class Lines(unittest.TextTestResult):
