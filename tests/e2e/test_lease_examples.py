@@ -149,9 +149,12 @@ class VirtualIp(unittest.TestCase):
             cut = net.names.index(first[0])
             net.split([cut], [i for i in range(3) if i != cut])
             since = time.monotonic()
-            while owners() == first or not owners():
-                self.assertLess(len(owners()), 2)
-                self.assertLess(time.monotonic() - since, PATIENCE)
+
+            def has_moved() -> bool:
+                found = owners()
+                self.assertLess(len(found), 2)
+                return found not in ([], first)
+            wait_until("the address has moved", has_moved)
             self.assertEqual(len(owners()), 1)
             wait_until("the client reaches the next one", answers)
             print(f"a cut-off machine's address answers elsewhere after {time.monotonic() - since:.1f} s")
@@ -206,9 +209,12 @@ class Postgres(unittest.TestCase):
 
             def writable() -> list[str]:
                 return [d for d, p in ports.items() if self.sql(p, "insert into t values (3)").startswith("INSERT")]
-            while (found := writable()) != [second]:
-                self.assertIn(found, ([], [first]))
-                self.assertLess(time.monotonic() - since, PATIENCE)
+
+            def has_failed_over() -> bool:
+                found = writable()
+                self.assertIn(found, ([], [first], [second]))
+                return found == [second]
+            wait_until("the standby takes writes", has_failed_over, pause=0.2)
             print(f"the standby takes writes {time.monotonic() - since:.1f} s after the primary's node was killed")
             end(holders)
             self.assertEqual(writable(), [])
