@@ -308,12 +308,35 @@ static void blame(struct accept *a, const struct membership_conn *from, enum sna
 		"the peer sent a snapshot that failed verification: %s", snapshot_reason_text(reason));
 }
 
+static int64_t current_reset_number(const struct accept *a)
+{
+	const struct members *m = a->o.members;
+
+	return m->has_held ? m->held.reset.number : 0;
+}
+
+/* Returns whether this future-dated snapshot was rejected before, and a reset has been applied since. Its holder may
+ * push it again until the reset arrives there, and `explain` must not ask for a second recovery because of that. */
+static bool is_recovered_from(const struct accept *a, const struct snapshot *s, enum snapshot_reason why)
+{
+	if (why != SNAPSHOT_FUTURE)
+		return false;
+	if (a->refused.why != SNAPSHOT_FUTURE)
+		return false;
+	if (wall_cmp(a->refused.issued_at, s->issued_at) != 0)
+		return false;
+	return a->refused.reset_number < current_reset_number(a);
+}
+
 /* For the explanation: why others' lists are of no use here. */
 static void note_refused(
 	struct accept *a, const struct snapshot *s, enum snapshot_reason why, wall_t wall)
 {
+	if (is_recovered_from(a, s, why))
+		return;
 	a->refused = (struct accept_rejection){.why = why,
 		.at = wall,
+		.reset_number = current_reset_number(a),
 		.issued_at = s->issued_at,
 		.proof_from = s->proof.valid_from,
 		.proof_to = s->proof.valid_to};

@@ -25,6 +25,7 @@ struct verify_limits;
 struct accept_rejection {
 	enum snapshot_reason why; /* SNAPSHOT_OK: none was rejected */
 	wall_t at, issued_at, proof_from, proof_to;
+	int64_t reset_number; /* of the snapshot that was current at the time */
 	char cluster_id[CLUSTER_ID_SIZE];
 };
 

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Recovery after a snapshot was signed while a clock was ahead (R-11). Each test has one core that holds such a
  * snapshot, and whose clock shows 13:00. */
+#include "proto/cluster/inspect.h"
+#include "proto/membership/accept.h"
 #include "proto/p2pos/exchange.h"
 #include "tests/lib/core_rig.h"
 
@@ -80,6 +82,39 @@ static void a_future_snapshot_is_replaced_without_being_named(void **state)
 	assert_int_equal(rig_up(&r, 1, FRIEND), CORE_MEMBER);
 	assert_int_equal(rig_push(&r, 1, &fresh), SNAPSHOT_OK);
 	assert_int_equal(core_snapshot(r.c)->member_count, 4);
+	rig_end(&r);
+}
+
+/* Pushes a future-dated snapshot a second later. Returns whether `explain` gets that as a new rejection. */
+static bool is_reported_as_new(struct rig *r, const struct snapshot *s)
+{
+	struct core_details details;
+
+	rig_pass_responding(r, 1000, 1);
+	assert_int_equal(rig_push(r, 1, s), SNAPSHOT_FUTURE);
+	core_inspect(r->c, r->now, &details);
+	return wall_cmp(details.rejection->at, r->wall) == 0;
+}
+
+/* The member that holds the future-dated snapshot may push it once more before the reset reaches it. */
+static void a_rejection_is_not_reported_again_after_the_recovery(void **state)
+{
+	struct snapshot another = snapshot_of("2026-06-01T15:00:00Z", 3);
+	struct key_pair system = person(GOLDEN_SYSTEM_SEED);
+	struct reset unaware = reset_after(&(struct reset){0}, fresh.issued_at, NULL);
+	struct rig r;
+
+	(void)state;
+	reset_sign(&unaware, "prod", &system);
+	assert_ok(snapshot_put_reset(&fresh, &unaware));
+	rig_begin(&r, 3);
+	assert_int_equal(rig_up(&r, 1, FRIEND), CORE_MEMBER);
+	assert_true(is_reported_as_new(&r, &ahead));
+	assert_true(is_reported_as_new(&r, &ahead));
+	assert_int_equal(rig_push(&r, 0, &fresh), SNAPSHOT_OK);
+	assert_false(is_reported_as_new(&r, &ahead));
+	assert_true(is_reported_as_new(&r, &another));
+	snapshot_deinit(&another);
 	rig_end(&r);
 }
 
@@ -215,6 +250,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		CASE(a_snapshot_with_a_reset_replaces_a_future_one),
 		CASE(a_future_snapshot_is_replaced_without_being_named),
+		CASE(a_rejection_is_not_reported_again_after_the_recovery),
 		CASE(a_foreign_reset_has_no_effect),
 		CASE(a_snapshot_that_is_later_than_the_reset_stays),
 		CASE(a_snapshot_without_the_reset_needs_its_issuer_or_a_later_date),
