@@ -56,7 +56,7 @@ def skip(direction, what, why):
 def leave_out(direction, what, why="runs in the long tier (P2POS_LONG=1)"):
     """Reports a row that this run omits on purpose. Unlike `skip`, this is allowed in CI."""
     record(direction, what, "skipped", detail=why)
-    print(f"skipped {direction}, {what}: {why}", flush=True)
+    print(f"skip    {direction}, {what}: {why}", flush=True)
 
 
 def check(claim, *evidence):

@@ -25,7 +25,7 @@ def complete_stage(cases: list[junit.Case], stage: str, code: int, seconds: floa
     if code == 0:
         if not cases:
             added.append(junit.Case("stage", "passed", seconds))
-    elif code == EXIT_SKIPPED and added:
+    elif code == EXIT_SKIPPED and junit.count(cases + added, "skipped"):
         pass  # without a stated reason, 77 is a failure: p2posctl exits with it too
     elif not junit.count(cases, "failed"):
         added.append(junit.Case("stage", "failed", seconds, f"{log}exit code {code}"))

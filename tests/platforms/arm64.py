@@ -62,7 +62,7 @@ def print_skipped_unit_tests() -> None:
     for log in sorted((ROOT / BUILD / "tests").rglob("test_*.log")):
         text = log.read_text(errors="replace")
         for test, reason in re.findall(r"^\[ RUN +\] (\w+)\n(?:(.*)\n)??\[ +SKIPPED \] \1$", text, re.M):
-            print(f"skipped {log.stem}.{test}: {reason or 'the test gives no reason'}")
+            print(f"skip    {log.stem}.{test}: {reason or 'the test gives no reason'}")
 
 
 def main() -> int:
