@@ -91,14 +91,10 @@ struct answer *do_PEER_DISCONNECT(struct call *c)
 	const struct control_node *n = call_node(c);
 	struct peer_id peer;
 	struct answer *refused = call_peer(c, "peer", &peer);
-	uint64_t conn;
 
 	if (refused)
 		return refused;
-	conn = swarm_find(n->swarm, &peer);
-	if (conn)
-		swarm_close(n->swarm, conn, "operator");
-	return call_ok(c, json_pack("{s:b}", "changed", conn ? 1 : 0));
+	return call_ok(c, json_pack("{s:b}", "changed", swarm_close_peer(n->swarm, &peer, "operator")));
 }
 
 /* ---- ping ---- */

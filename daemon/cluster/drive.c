@@ -197,9 +197,9 @@ void drive_contact(struct drive *d, const struct peer_id *peer)
 	if (!conn)
 		return; /* asked for when it comes */
 	if (who == DRIVE_BLOCKED)
-		swarm_close(d->o.swarm, conn, "blocked");
+		(void)swarm_close_peer(d->o.swarm, peer, "blocked");
 	else if (who == DRIVE_STRANGER && core_conn_class(d->o.core, conn) == CORE_CONTACT)
-		swarm_close(d->o.swarm, conn, "removed");
+		(void)swarm_close_peer(d->o.swarm, peer, "removed");
 	else
 		core_contact(d->o.core, peer, who == DRIVE_CONTACT, drive_wall(d), drive_now(d));
 	drive_wake(d);

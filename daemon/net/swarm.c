@@ -402,6 +402,17 @@ void swarm_close(struct swarm *s, uint64_t conn, const char *why)
 	swarm_touch(e);
 }
 
+bool swarm_close_peer(struct swarm *s, const struct peer_id *peer, const char *why)
+{
+	bool was_connected = false;
+
+	for (uint64_t conn = swarm_find(s, peer); conn; conn = swarm_find(s, peer)) {
+		swarm_close(s, conn, why);
+		was_connected = true;
+	}
+	return was_connected;
+}
+
 void swarm_leave(struct swarm *s, uint64_t conn, const char *why, int64_t ms)
 {
 	struct swarm_entry *e = live(s, conn);

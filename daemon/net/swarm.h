@@ -171,6 +171,8 @@ void swarm_close(struct swarm *s, uint64_t conn, const char *why);
 /* The same in `ms`, because there is a better connection to that peer by now: what is under way on this one may come
  * to its end, and what begins takes the other one. */
 void swarm_leave(struct swarm *s, uint64_t conn, const char *why, int64_t ms);
+/* Calls swarm_close() for every established connection to the peer. Returns false if there was none. */
+bool swarm_close_peer(struct swarm *s, const struct peer_id *peer, const char *why);
 /* Says goodbye to all; for shutting down. */
 void swarm_close_all(struct swarm *s, const char *why);
 

@@ -124,6 +124,26 @@ static void connect_opens_and_disconnect_closes(void **state)
 	rig_disconnect(&listener);
 }
 
+static void disconnect_closes_every_connection_to_the_peer(void **state)
+{
+	struct whole *w = *state;
+	struct rig_client c = rig_connect(&w->rig);
+	struct maddr there = node_maddr(&w->other);
+	unsigned progress;
+	json_t *doc;
+
+	whole_connect(w);
+	rig_assert_result(call_long(&c, "peer.trace", addr_param(&there), &progress), "peer.trace");
+	doc = rig_call(&c, "peer.list", NULL);
+	assert_int_equal(json_array_size(rig_result(doc, "peers")), 2);
+	json_decref(doc);
+	doc = rig_call(&c, "peer.disconnect", peer_param(w, ""));
+	assert_true(json_is_true(rig_result(doc, "changed")));
+	json_decref(doc);
+	rig_assert_error(rig_call(&c, "peer.get", peer_param(w, "")), RPC_ERR_NOT_CONNECTED);
+	rig_disconnect(&c);
+}
+
 static void a_dial_that_fails_tells_each_attempt(void **state)
 {
 	struct whole *w = *state;
@@ -358,6 +378,7 @@ int main(void)
 		T(the_list_shows_the_connection),
 		T(who_is_not_connected_is_told_so),
 		T(connect_opens_and_disconnect_closes),
+		T(disconnect_closes_every_connection_to_the_peer),
 		T(a_dial_that_fails_tells_each_attempt),
 		T(another_peer_at_the_address_is_an_error_of_its_own),
 		T(this_node_is_not_dialled),
