@@ -238,8 +238,10 @@ def dialled():
             check({p["peer_id"] for p in a["peers"]} == {node.peer_id, js.peer_id}, a)
         with row(P2POSD, "disconnect, and js knows") as note:
             seen = len(js.news)
+            before = set(js.do("connection_ids")["ids"])
+            check(before)
             node.ctl("peer", "disconnect", js.peer_id)
-            js.wait("gone", since=seen, peer=node.peer_id)
+            wait_until("all of them are closed", lambda: before.isdisjoint(js.do("connection_ids")["ids"]))
         with row(P2POSD, "a member is dialled again where it was reached") as note:
             js.wait("connected", since=seen, peer=node.peer_id)
             wait_until("js is online", lambda: node.members().get(js.peer_id) == "online")

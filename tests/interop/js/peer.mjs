@@ -227,7 +227,8 @@ const deeds = {
       peer_id: e.detail.id.toString(),
       addrs: e.detail.multiaddrs.map(String)
     }))
-    node.addEventListener('peer:connect', (e) => say({ event: 'connected', peer: e.detail.toString() }))
+    // 'peer:connect' would miss a connection that opens before the previous one has closed.
+    node.addEventListener('connection:open', (e) => say({ event: 'connected', peer: e.detail.remotePeer.toString() }))
     node.addEventListener('peer:identify', (e) => say({
       event: 'identified',
       peer: e.detail.peerId.toString(),
@@ -253,6 +254,10 @@ const deeds = {
 
   async connections () {
     return { connections: node.getConnections().map(connFields) }
+  },
+
+  async connection_ids () {
+    return { ids: node.getConnections().map((c) => c.id) }
   },
 
   async hangup ({ peer }) {
