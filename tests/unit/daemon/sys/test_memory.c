@@ -43,6 +43,7 @@ static void a_thread_brings_no_heap_of_its_own(void **state)
 
 	(void)state;
 #if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
+	print_message("a sanitizer replaces the allocator\n");
 	skip(); /* a sanitizer's allocator has its own ways */
 #endif
 	memory_share();
@@ -67,6 +68,7 @@ static void holes_between_what_is_in_use_go_back(void **state)
 
 	(void)state;
 #if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
+	print_message("a sanitizer replaces the allocator\n");
 	skip(); /* a sanitizer's allocator keeps what is freed */
 #endif
 	for (int i = 0; i < PIECES; i++) {
