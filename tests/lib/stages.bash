@@ -7,8 +7,8 @@
 . tests/lib/prerequisites.bash
 
 QUICK="build quick-lint text unit corpus smoke"
-SYSTEM="build quick-lint text shell tidy web-lint asan-unit count sim asan-sim peers previous-build installer packages
-  e2e web faults interop timed"
+SYSTEM="build quick-lint text shell tidy web-lint asan-unit count sim asan-sim peers previous-build deb installer
+  packages e2e web faults interop timed"
 LONG="build seeds long-asan-sim deep-tidy clang-build large-model long-e2e asan-timed long-interop postgres chaos watchdog
   kernels arm64 fleet debian older-releases planted mutants long-fuzz"
 BY_NAME="lint sanitizers clang model fuzz" # groups of stages, and short forms of long stages
@@ -19,7 +19,7 @@ BY_NAME="lint sanitizers clang model fuzz" # groups of stages, and short forms o
 PHASES=(
   "build download"
   "quick-lint,shell,tidy text,web-lint"
-  "unit,corpus,asan-unit,asan-sim count,sim,peers,previous-build"
+  "unit,corpus,asan-unit,asan-sim count,sim,peers,previous-build deb"
   "smoke,e2e web,faults packages installer,interop"
   "timed"
 )
@@ -70,7 +70,11 @@ stage_shell() {
     echo "shell: clean"
 }
 
-stage_packages() { tests/packages --quick trixie && tests/e2e/fleet-postgres --setup-only trixie; }
+stage_deb() { tests/packages --build trixie; }
+stage_packages() {
+  [ -d "$results_dir/$round/deb" ] || stage_deb || return 1
+  tests/packages --install trixie && tests/e2e/fleet-postgres --setup-only trixie
+}
 stage_installer() { build all && record installer bats --tap tests/bats; }
 
 build_release() { # commit
