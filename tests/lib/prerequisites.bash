@@ -6,8 +6,8 @@
 . tests/lib/node.sh
 
 NEED_ROOT="installer fleet deb packages faults web peers interop long-e2e long-interop postgres chaos older-releases debian
-  asan-timed watchdog kernels arm64"
-NEED_GIT="fleet deb packages debian" # they install a clone of HEAD
+  debian-tree asan-timed watchdog kernels arm64"
+NEED_GIT="fleet debian-tree deb packages debian" # they install a clone of HEAD
 
 BUILD_PACKAGES="gcc make pkg-config libc6-dev libuv1-dev libsodium-dev libsqlite3-dev libc-ares-dev libminiupnpc-dev
   libjansson-dev libgnutls28-dev libngtcp2-dev libngtcp2-crypto-gnutls-dev libsmartcols-dev libpq-dev uthash-dev zlib1g-dev
@@ -110,7 +110,7 @@ stage_download() {
     has go || tests/lib/install-packages golang-go || return 1
     (cd tests/linearizable && go mod download) || return 1
   fi
-  if wants fleet deb packages && has_commit HEAD; then
-    tests/packages --download trixie || return 1
-  fi
 }
+
+# This is apart from the other downloads, because it takes minutes and the lints do not need it.
+stage_debian_tree() { tests/packages --download trixie; }

@@ -7,8 +7,8 @@
 . tests/lib/prerequisites.bash
 
 QUICK="build quick-lint text unit corpus smoke"
-SYSTEM="build quick-lint text shell tidy web-lint asan-unit count sim asan-sim peers previous-build deb installer
-  packages e2e web faults interop timed"
+SYSTEM="build quick-lint text shell tidy web-lint asan-unit count sim asan-sim peers previous-build debian-tree deb
+  installer packages e2e web faults interop timed"
 LONG="build seeds long-asan-sim deep-tidy clang-build large-model long-e2e asan-timed long-interop postgres chaos watchdog
   kernels arm64 fleet debian older-releases planted mutants long-fuzz"
 BY_NAME="lint sanitizers clang model fuzz" # groups of stages, and short forms of long stages
@@ -18,7 +18,7 @@ BY_NAME="lint sanitizers clang model fuzz" # groups of stages, and short forms o
 # on a real deadline have the machine to themselves.
 PHASES=(
   "build download"
-  "quick-lint,shell,tidy text,web-lint"
+  "quick-lint,shell,tidy text,web-lint debian-tree"
   "unit,corpus,asan-unit,asan-sim count,sim,peers,previous-build deb"
   "smoke,e2e web,faults packages installer,interop"
   "timed"
