@@ -47,6 +47,7 @@ static const struct giver givers[] = {
 	{"daemon", "swarm_abort(", false},
 	{"daemon", "swarm_close(", false},
 	{"daemon", "swarm_close_all(", false},
+	{"daemon", "swarm_close_peer(", false},
 	{"daemon/net", "ret_why = ", false},
 	{"daemon/net", "why = \"no_", false},
 	{"daemon/cluster", "return \"shutdown", false},
