@@ -13,16 +13,25 @@
 
 static json_t *shape_invite(const struct control_node *n, const struct invite *i)
 {
-	json_t *pending = json_array();
+	json_t *pending = json_array(), *admitted = json_array(), *members = json_array();
 	char id[INVITE_ID_SIZE];
 
-	for (size_t k = 0; k < i->request_count; k++)
-		if (!i->requests[k].admitted && !i->revoked && !core_is_rejected(n->core, &i->requests[k].peer))
-			json_array_append_new(pending, shape_peer(&i->requests[k].peer));
-	return json_pack("{s:s, s:s, s:o, s:o, s:I, s:I, s:o, s:o, s:o}", "id", invite_id(&i->key, id), "state",
-		invites_state_name(invites_state(i, loop_wall(n->loop))), "made_at", shape_time(i->from), "until",
-		shape_time(i->until), "uses", (json_int_t)i->uses, "used", (json_int_t)invites_used(i), "tags",
-		shape_text(i->tags), "made_by", shape_peer(&i->by), "pending", pending);
+	for (size_t k = 0; k < i->request_count; k++) {
+		const struct peer_id *peer = &i->requests[k].peer;
+
+		if (i->requests[k].admitted) {
+			json_array_append_new(admitted, shape_peer(peer));
+			if (core_is_member(n->core, peer))
+				json_array_append_new(members, shape_peer(peer));
+		} else if (!i->revoked && !core_is_rejected(n->core, peer)) {
+			json_array_append_new(pending, shape_peer(peer));
+		}
+	}
+	return json_pack("{s:s, s:s, s:o, s:o, s:I, s:I, s:o, s:o, s:o, s:o, s:o}", "id", invite_id(&i->key, id),
+		"state", invites_state_name(invites_state(i, loop_wall(n->loop))), "made_at", shape_time(i->from),
+		"until", shape_time(i->until), "uses", (json_int_t)i->uses, "used", (json_int_t)invites_used(i), "tags",
+		shape_text(i->tags), "made_by", shape_peer(&i->by), "pending", pending, "admitted", admitted, "members",
+		members);
 }
 
 /* Finds the invitation that the parameter names. Returns NULL, or the error response. */

@@ -75,6 +75,14 @@ struct answer *do_MEMBER_GET(struct call *c)
 	return call_ok(c, json_pack("{s:o}", "member", member));
 }
 
+static json_t *shape_leave_request(const struct control_node *n, const struct peer_id *member)
+{
+	const struct invite *by = invites_find_admission(invite_drive_table(n->invites), member, NULL);
+	char id[INVITE_ID_SIZE];
+
+	return json_pack("{s:o, s:s*}", "peer_id", shape_peer(member), "invite_id", by ? invite_id(&by->key, id) : NULL);
+}
+
 static json_t *leaving(const struct control_node *n)
 {
 	json_t *list = json_array();
@@ -83,7 +91,7 @@ static json_t *leaving(const struct control_node *n)
 
 	for (size_t i = 0; core_member_at(n->core, i, loop_wall(n->loop), loop_now(n->loop), &m); i++)
 		if (core_metadata(n->core, &m.peer, &card) && card.leaves)
-			json_array_append_new(list, json_pack("{s:o}", "peer_id", shape_peer(&m.peer)));
+			json_array_append_new(list, shape_leave_request(n, &m.peer));
 	return list;
 }
 

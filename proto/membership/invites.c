@@ -125,6 +125,37 @@ const struct invite *invites_of(const struct invites *b, const struct peer_id *p
 	return NULL;
 }
 
+/* Orders two requests of one peer in the same way on every member. Their times are whole seconds, so ties occur. */
+static bool is_later(const struct invite *a, wall_t a_at, const struct invite *b, wall_t b_at)
+{
+	if (wall_cmp(a_at, b_at) != 0)
+		return wall_cmp(a_at, b_at) > 0;
+	if (wall_cmp(a->from, b->from) != 0)
+		return wall_cmp(a->from, b->from) > 0;
+	return memcmp(&a->key, &b->key, sizeof(a->key)) > 0;
+}
+
+const struct invite *invites_find_admission(const struct invites *b, const struct peer_id *peer, wall_t *ret_at)
+{
+	const struct invite *found = NULL;
+	wall_t found_at = WALL_ZERO;
+
+	for (size_t n = 0; n < b->count; n++) {
+		const struct invite *i = &b->at[n].invite;
+		const struct invite_request *k = find_request(i, peer);
+
+		if (!k || !k->admitted)
+			continue;
+		if (found && !is_later(i, k->at, found, found_at))
+			continue;
+		found = i;
+		found_at = k->at;
+	}
+	if (found && ret_at)
+		*ret_at = found_at;
+	return found;
+}
+
 static struct entry *find_entry(struct invites *b, const struct key_public *key)
 {
 	char id[INVITE_ID_SIZE];

@@ -72,6 +72,10 @@ const struct invite *invites_at(const struct invites *b, size_t i);
  * peer has been added. `ret_name` may be NULL; it receives the name that the peer states, or "". */
 const struct invite *invites_of(const struct invites *b, const struct peer_id *peer, const char **ret_name);
 
+/* Returns the invitation with which `peer` was admitted, or NULL. Of several, it is the one that the peer used last.
+ * `ret_at` may be NULL; it receives the time of that join request. */
+const struct invite *invites_find_admission(const struct invites *b, const struct peer_id *peer, wall_t *ret_at);
+
 /* The number of members that have joined with it. */
 unsigned invites_used(const struct invite *i);
 
