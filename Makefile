@@ -65,8 +65,8 @@ ngtcp2_libs  = $(if $(filter static,$(NGTCP2)),-l:libngtcp2_crypto_gnutls.a -l:l
 # between the releases of Debian.
 UNISTRING_LIBS := $(if $(filter static,$(NGTCP2)),-l:libunistring.a,-lunistring)
 DAEMON_LIBS := $(call ngtcp2_libs,$(shell $(PKG_CONFIG) --libs $(PKGS))) $(UNISTRING_LIBS) -lpthread -lm
-CLI_LIBS    := $(call ngtcp2_libs,$(shell $(PKG_CONFIG) --libs $(CLI_PKGS))) $(UNISTRING_LIBS) -lm
-SUPERVISOR_LIBS := $(shell $(PKG_CONFIG) --libs $(SUPERVISOR_PKGS)) -lm
+CLI_LIBS    := $(call ngtcp2_libs,$(shell $(PKG_CONFIG) --libs $(CLI_PKGS))) $(UNISTRING_LIBS) -lpthread -lm
+SUPERVISOR_LIBS := $(shell $(PKG_CONFIG) --libs $(SUPERVISOR_PKGS)) -lpthread -lm
 
 ifdef ONLY
 LIB_DIRS := $(ONLY)

@@ -22,6 +22,7 @@ const struct cli_option cli_global_options[] = {
 	{"json", NULL, "print one JSON document on standard output, also for errors", 0, false},
 	{"field", "PATH", "print one field of the result, such as node.peer_id", 0, false},
 	{"socket", "PATH", "use this control socket (default: P2POS_SOCKET, or " CLI_SOCKET_DEFAULT ")", 0, false},
+	{"host", "[USER@]SERVER", "use that server's daemon through ssh; keys stay on this machine", 0, false},
 	{"timeout", "TIME", "set the timeout of a request, such as 500ms or 30s", 0, false},
 	{"wait", "=60s", "wait up to this long for the daemon to become ready", 0, false},
 	{"no-input", NULL, "never prompt; implied by --json or when there is no terminal", 0, false},
@@ -117,6 +118,30 @@ static int set_color(struct cli *c, const char *text)
 	return out_fail(c, CLI_USAGE, "use auto, always or never", "--color: invalid value '%s'", text);
 }
 
+/* ssh may pass the destination on to a shell, as in a ProxyCommand, so no part of it may look like an option. */
+static bool is_destination(const char *text)
+{
+	static const char allowed[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789._-@:/%[]";
+	size_t len = strlen(text);
+
+	if (len == 0 || strspn(text, allowed) != len)
+		return false;
+	if (text[0] == '@' || text[len - 1] == '@')
+		return false;
+	return text[0] != '-' && !strstr(text, "@-") && !strstr(text, "/-");
+}
+
+static int set_host(struct cli *c, const char *text)
+{
+	if (c->host)
+		return out_fail(c, CLI_USAGE, NULL, "--host was given more than once");
+	if (!is_destination(text))
+		return out_fail(c, CLI_USAGE, "use a destination such as web1, root@web1 or ssh://root@web1:2222",
+			"--host: '%s' is not a valid SSH destination", text);
+	c->host = text;
+	return 0;
+}
+
 static int set_global(struct cli *c, const struct cli_option *o, const char *value)
 {
 	const char *n = o->name;
@@ -136,6 +161,8 @@ static int set_global(struct cli *c, const struct cli_option *o, const char *val
 		c->field = value;
 	else if (strcmp(n, "socket") == 0)
 		c->socket = value;
+	else if (strcmp(n, "host") == 0)
+		return set_host(c, value);
 	else if (strcmp(n, "timeout") == 0)
 		return duration_option(c, n, value, &c->timeout_ms);
 	else if (strcmp(n, "wait") == 0)

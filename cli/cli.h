@@ -50,6 +50,7 @@ struct cli {
 	bool no_input;
 	const char *field;   /* NULL, or the path of the one value to print */
 	const char *socket;  /* where the daemon listens */
+	const char *host;    /* NULL, or the SSH destination on which the daemon runs */
 	int64_t timeout_ms;  /* of one call; 0: each command's own */
 	bool has_timeout;    /* --timeout was given, perhaps as 0 */
 	int64_t wait_ms;     /* for the daemon to answer; 0: not at all */

@@ -236,6 +236,9 @@ int cmd_debug_memory(struct cli *c);
 int cmd_debug_streams(struct cli *c);
 int cmd_debug_timers(struct cli *c);
 int cmd_debug_bundle(struct cli *c);
+/* cmd_bridge.c */
+int cmd_rpc_bridge(struct cli *c);
+
 /* cmd_rpc.c */
 int cmd_rpc_list(struct cli *c);
 int cmd_rpc_call(struct cli *c);

@@ -1,9 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Finds the command of a p2posctl command line in the table, or shows help. */
+#include <stdio.h>
 #include <string.h>
 
 #include "cli/commands.h"
 #include "cli/help.h"
+#include "cli/remote.h"
+#include "cli/ssh.h"
+#include "cli/ui/hint.h"
 
 static bool wants(int argc, char **argv, const char *name, const char *letter)
 {
@@ -11,6 +15,33 @@ static bool wants(int argc, char **argv, const char *name, const char *letter)
 		if (strcmp(argv[i], name) == 0 || strcmp(argv[i], letter) == 0)
 			return true;
 	return false;
+}
+
+/* A suggested command that needs a daemon gets --host even if it refuses it. Otherwise it would act on a node of this
+ * machine. */
+static bool needs_host(const char *arguments)
+{
+	char first[32], second[32] = "";
+	const struct cli_command *command;
+
+	while (strncmp(arguments, " --", 3) == 0)
+		arguments += 1 + strcspn(arguments + 1, " ");
+	if (sscanf(arguments, " %31[a-z-] %31[a-z-]", first, second) < 1)
+		return false;
+	command = cli_command_find(first, second);
+	if (!command)
+		return false;
+	return command->method || remote_accepts(command);
+}
+
+static void keep_host_in_hints(const struct cli *c)
+{
+	struct buf options = BUF_INIT;
+
+	ssh_put_option(&options, "--host", c->host);
+	ssh_put_option(&options, "--socket", c->socket);
+	hint_set_options(buf_cstr(&options), needs_host);
+	buf_deinit(&options);
 }
 
 int cli_parse(struct cli *c, int argc, char **argv)
@@ -32,6 +63,8 @@ int cli_parse(struct cli *c, int argc, char **argv)
 	else if (!words[0] && c->tty)
 		c->command = cli_command_find("status", NULL);
 	err = cli_read_arguments(c, argc, argv, words[0] != NULL);
+	if (!err && c->host)
+		keep_host_in_hints(c);
 	if (err || c->command)
 		return err;
 	if (words[0])

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "cli/commands.h"
+#include "cli/remote.h"
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
 #include "proto/base/mem.h"
@@ -54,6 +55,8 @@ int cli_main(int argc, char **argv, int (*parse)(struct cli *c, int argc, char *
 	for (int i = 0; i < argc; i++)
 		copies[i] = words[i] = xstrdup(argv[i]);
 	code = parse(&c, argc, words);
+	if (code == 0 && c.host)
+		code = remote_begin(&c);
 	if (code == 0)
 		code = c.command->run(&c);
 	rpc_close(&c);

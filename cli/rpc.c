@@ -15,18 +15,21 @@
 #include "cli/absent.h"
 #include "cli/commands.h"
 #include "cli/param_error.h"
+#include "cli/ssh.h"
 #include "cli/ui/out.h"
 #include "config/readers.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "proto/rpc/errors.h"
 #include "proto/rpc/jsonrpc.h"
+#include "proto/rpc/methods.h"
 
 #define RETRY_MS 50 /* between two tries while --wait waits */
 #define HELD_EVENTS_MAX 256 /* events that arrive while an answer is waited for; older ones go */
 
 struct rpc_client {
 	int fd;
+	struct ssh_session *ssh; /* with --host; it owns `fd` */
 	long long last_id;
 	struct rpc_lines lines;
 	json_t *events; /* held back while an answer was waited for */
@@ -46,7 +49,9 @@ void rpc_close(struct cli *c)
 {
 	if (!c->client)
 		return;
-	if (c->client->fd >= 0)
+	if (c->client->ssh)
+		ssh_close(c->client->ssh);
+	else if (c->client->fd >= 0)
 		close(c->client->fd);
 	if (c->client->file >= 0)
 		close(c->client->file);
@@ -110,15 +115,12 @@ static int fail_connect(struct cli *c, const char *path, int e)
 		"p2posd is not running (no %s at %s)", e == ENOENT ? "socket" : "answer", path);
 }
 
-/* With `until` 0 it does not wait, not even for room in the backlog of a daemon that is frozen. */
-static int ensure_connected(struct cli *c, int64_t until, bool print)
+static int connect_local(struct cli *c, int64_t until, bool print, int *ret_fd)
 {
 	const char *path = rpc_socket_path(c);
-	int fd = -1, e;
+	int e;
 
-	if (c->client)
-		return 0;
-	while ((e = connect_once(path, until != 0, &fd)) != 0) {
+	while ((e = connect_once(path, until != 0, ret_fd)) != 0) {
 		bool may_come = e == ENOENT || e == ECONNREFUSED || e == EAGAIN;
 
 		if (!may_come || cli_clock_ms() >= until)
@@ -127,12 +129,37 @@ static int ensure_connected(struct cli *c, int64_t until, bool print)
 							   : CLI_UNAVAILABLE;
 		(void)poll(NULL, 0, RETRY_MS);
 	}
+	return 0;
+}
+
+/* With `until` 0 it does not wait, not even for room in the backlog of a daemon that is frozen. */
+static int ensure_connected(struct cli *c, int64_t until, bool print)
+{
+	struct ssh_session *ssh = NULL;
+	int fd = -1, code;
+
+	if (c->client)
+		return 0;
+	code = c->host ? ssh_open(c, until, print, &ssh) : connect_local(c, until, print, &fd);
+	if (code)
+		return code;
 	c->client = xcalloc(1, sizeof(*c->client));
-	c->client->fd = fd;
+	c->client->ssh = ssh;
+	c->client->fd = ssh ? ssh_fd(ssh) : fd;
 	c->client->file = -1;
 	c->client->events = json_array();
 	rpc_lines_init(&c->client->lines, RPC_ANSWER_BYTES_MAX);
 	return 0;
+}
+
+int rpc_connect(struct cli *c)
+{
+	return ensure_connected(c, cli_clock_ms() + c->wait_ms, true);
+}
+
+int64_t rpc_clock_offset_s(const struct cli *c)
+{
+	return c->client && c->client->ssh ? ssh_clock_offset_s(c->client->ssh) : 0;
 }
 
 static int send_all(int fd, struct bytes b)
@@ -250,7 +277,10 @@ static int fail_exchange(struct cli *c, int err, const char *method)
 			method);
 	if (err == P2P_ERR_PROTOCOL)
 		return out_fail(c, CLI_PROTOCOL, "check that this is the control socket of p2posd",
-			"invalid response from %s", rpc_socket_path(c));
+			"invalid response from %s", c->host ? c->host : rpc_socket_path(c));
+	if (c->host)
+		return out_fail(c, CLI_UNAVAILABLE, "a change may have taken effect; check the node: p2posctl status",
+			"lost the connection to p2posd on %s during the request %s", c->host, method);
 	return out_fail(c, CLI_UNAVAILABLE, "see why it stopped: journalctl -u p2posd -n 30",
 		"p2posd closed the connection during the request %s", method);
 }
@@ -285,6 +315,17 @@ int rpc_fail(struct cli *c, const struct rpc_reply *r)
 	return code;
 }
 
+/* When only the SSH connection was lost, the daemon has probably executed the request. */
+static bool may_repeat(const struct cli *c, const char *method)
+{
+	const struct rpc_method *known;
+
+	if (!c->host)
+		return true;
+	known = rpc_method_find(method);
+	return known && known->role == RPC_ROLE_READER;
+}
+
 /* Asks once or, while --wait lasts, until the daemon is there and ready. */
 static int call(struct cli *c, const char *method, json_t *params, int64_t own_ms, bool print,
 	json_t **ret_result, char *ret_reason)
@@ -301,7 +342,7 @@ static int call(struct cli *c, const char *method, json_t *params, int64_t own_m
 		err = exchange(c, method, params, cli_clock_ms() + patience, &r);
 		if (err) {
 			rpc_close(c);
-			if (err == P2P_ERR_CLOSED && cli_clock_ms() < wait_until)
+			if (err == P2P_ERR_CLOSED && cli_clock_ms() < wait_until && may_repeat(c, method))
 				continue;
 			if (print)
 				return fail_exchange(c, err, method);
@@ -427,6 +468,7 @@ int rpc_ask_with_files(struct cli *c, const char *method, json_t *take_params, c
 	struct cmsghdr *header = (struct cmsghdr *)control;
 
 	assert(count <= RPC_FILES_MAX);
+	assert(count == 0 || !c->host);
 	*header = (struct cmsghdr){.cmsg_level = SOL_SOCKET, .cmsg_type = SCM_RIGHTS,
 		.cmsg_len = CMSG_LEN(count * sizeof(int))};
 	memcpy(CMSG_DATA(header), files, count * sizeof(int));

@@ -12,6 +12,13 @@
 /* Where the daemon listens: --socket, then P2POS_SOCKET, then the system service's. */
 const char *rpc_socket_path(const struct cli *c);
 
+/* Connects now instead of at the first call, waiting as --wait says. With --host, every connection goes through ssh.
+ * Returns 0, or the exit code of an error that has been printed. */
+int rpc_connect(struct cli *c);
+
+/* How far the daemon's clock was at least ahead of this machine's when it was connected; 0 without --host. */
+int64_t rpc_clock_offset_s(const struct cli *c);
+
 /* Calls and waits for the answer. `take_params` (may be NULL) is owned from now on. Connects first
  * when need be, waiting as --wait says, also while the node is still starting. `own_ms` is
  * what the command needs when --timeout was not given; 0: RPC_TIMEOUT_MS_DEFAULT. Returns 0 with

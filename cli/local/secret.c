@@ -346,6 +346,9 @@ int admin_read(struct cli *c, const struct admin_proof *fallback, struct admin *
 	memset(ret, 0, sizeof(*ret));
 	if (!where || strcmp(where, "@admin.key") != 0 || lstat(where + 1, &st) == 0 || errno != ENOENT)
 		return read_admin_at(c, where, fallback, ret);
+	/* The key of a node on this machine may belong to another cluster. */
+	if (c->host)
+		return read_admin_at(c, where, fallback, ret);
 	/* Hints name this file, because the daemon and the web UI cannot know where the key is kept. */
 	found = place_find_admin_key(c);
 	if (!found)

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "cli/ui/escape.h"
+#include "cli/ui/hint.h"
 #include "cli/ui/out.h"
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
@@ -146,18 +147,22 @@ static void print_escaped(const char *lead, const char *text, bool keeps_lines)
 static void print_error(struct cli *c, int code, long number, const char *reason, const char *message,
 	const char *hint, json_t *data)
 {
+	struct buf extended = BUF_INIT;
 	json_t *e;
 
 	if (!hint || !*hint)
 		hint = hint_of(code);
+	hint = hint_put(&extended, hint);
 	if (!c->json) {
 		/* An RPC error has one line, so that a peer's text in it cannot pose as the hint. */
 		print_escaped("p2posctl: ", message, number == 0);
 		print_escaped("  ", hint, number == 0);
+		buf_deinit(&extended);
 		return;
 	}
 	e = json_pack("{s:i,s:s,s:o,s:o}", "code", (int)(number ? number : code), "reason", reason, "message",
 		any_text(message), "hint", any_text(hint));
+	buf_deinit(&extended);
 	if (json_object_size(data))
 		json_object_set(e, "data", data);
 	e = json_pack("{s:o}", "error", e);
@@ -235,6 +240,7 @@ int out_fail_error(struct cli *c, enum rpc_error_code error, const char *hint, j
 
 void out_note(const struct cli *c, const char *fmt, ...)
 {
+	struct buf extended = BUF_INIT;
 	va_list ap;
 	char *text;
 
@@ -243,7 +249,9 @@ void out_note(const struct cli *c, const char *fmt, ...)
 	va_start(ap, fmt);
 	text = format(fmt, ap);
 	va_end(ap);
-	print_escaped("", text, true);
+	/* Only the format can suggest a command. The arguments may be a peer's text. */
+	print_escaped("", strstr(fmt, "p2posctl") ? hint_put(&extended, text) : text, true);
+	buf_deinit(&extended);
 	free(text);
 }
 

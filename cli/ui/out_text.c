@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "cli/ui/hint.h"
 #include "cli/ui/out.h"
 #include "cli/ui/wrap.h"
 #include "proto/base/mem.h"
@@ -100,7 +101,7 @@ void out_contested(const json_t *members)
 		int len = name ? (int)strcspn(name, "?") : 0;
 
 		if (name && name[len])
-			printf("\n%s: this name belonged to another member; if the change is intended: p2posctl member "
+			hint_printf("\n%s: this name belonged to another member; if the change is intended: p2posctl member "
 				"accept-name %.*s %s\n",
 				name, len, name, out_text(m, "peer_id"));
 	}

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "cli/ui/hint.h"
 #include "cli/ui/out.h"
 #include "cli/ui/overview.h"
 #include "cli/ui/top.h"
@@ -103,7 +104,7 @@ static void draw_remedy(struct page *p)
 		return;
 	json_array_foreach(json_object_get(p->t->explain, "remedies"), i, remedy)
 		if (overview_is_advice(json_string_value(remedy))) {
-			(void)buf_put_str(&text, json_string_value(remedy));
+			(void)hint_put(&text, json_string_value(remedy));
 			put_line(p, 2, CANVAS_PLAIN, &text);
 			return;
 		}

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "cli/ui/escape.h"
+#include "cli/ui/hint.h"
 #include "cli/ui/screen.h"
 #include "proto/base/mem.h"
 
@@ -109,9 +110,10 @@ static char *find_command(char *text)
 
 void wrap_put_advice(struct buf *out, const char *lead, const char *text, int width)
 {
-	struct buf blanks = BUF_INIT;
-	char *copy = xstrdup(text), *rest = copy;
+	struct buf blanks = BUF_INIT, extended = BUF_INIT;
+	char *copy = xstrdup(hint_put(&extended, text)), *rest = copy;
 
+	buf_deinit(&extended);
 	(void)buf_printf(&blanks, "%*s", wrap_measure(lead) + COMMAND_INDENT, "");
 	while (rest) {
 		char *colon = find_command(rest), *end = colon ? strstr(colon, "; ") : NULL;

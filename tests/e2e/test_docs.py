@@ -4,7 +4,7 @@ shown on the page must appear in the real output.
 
 Each section gets its own cluster. Placeholders are replaced: 'p2pos-join://…' by the join string, 48075a597e72
 by the invitation ID, 'p2pos-contact://…' by the invitation for a contact, and 12D3KooWweb2 and the like by that
-server's peer ID. A prompt without a name means web1.
+server's peer ID. A prompt without a name means web1, and laptop is web5.
 When output is compared, all IDs, times and numbers are equal, and … matches anything. A p2posctl command without
 sudo runs as an unprivileged user.
 
@@ -48,7 +48,7 @@ PLACEHOLDER = re.compile(r"[A-Z]{2,}|\b[A-Z]\b|…")
 NAME = re.compile(r"p2posctl [a-z-]+( [a-z-]+)?")
 EXAMPLE = re.compile(r"^    (p2posctl .+)", re.MULTILINE)
 EXAMPLE_ID = re.compile(r"12D3KooW(\w|\.\.\.)*")
-PROMPT = re.compile(r"(web\d|all|client)?\$ (.+)")
+PROMPT = re.compile(r"(web\d|all|client|laptop)?\$ (.+)")
 FENCE = re.compile(r"```(\w*)")
 WITHOUT_SUDO = re.compile(r"(^|\$\()(p2posctl )")
 # These commands run until they are interrupted, or wait for input.
@@ -210,6 +210,16 @@ def one_relays_for_others(site: Site) -> None:
     site["web5"].do("p2posctl config set relay.clients 32")
 
 
+def keys_are_on_a_laptop(site: Site) -> None:
+    """A stub replaces ssh here. test_remote.py uses the real one."""
+    site.form("demo", 1)
+    control = site["web1"].path("/run/p2pos/p2posd.sock")
+    site.dir.chmod(0o755)
+    control.chmod(0o666)
+    site["web5"].script("/usr/local/bin/ssh", f'#!/bin/sh\nshift $(($# - 1))\nP2POS_SOCKET={control} exec sh -c "$1"\n')
+    site["web5"].do(f"cp {site['web1'].path('/root/p2pos-demo')}/* /root && chown -R 65534 /root")
+
+
 def in_a_checkout(site: Site) -> None:
     site["web1"].do("ln -s /usr/local/bin build")
 
@@ -277,6 +287,10 @@ def a_service_runs(site: Site) -> None:
 STAGES: dict[tuple[str, str], Callable[[Site], None]] = {
     ("README.md", "Form a cluster"): one_asks_to_join,
     ("SECURITY.md", "A stolen admin key"): a_stolen_key_signed,
+    ("admin-keys.md", "Keep the keys on your own machine"): keys_are_on_a_laptop,
+    ("admin-keys.md", "Add an admin"): keys_are_on_a_laptop,
+    ("admin-keys.md", "Renew an admin proof"): keys_are_on_a_laptop,
+    ("admin-keys.md", "Rotate an admin key"): keys_are_on_a_laptop,
     ("backup.md", "Recover from permanent loss of quorum"): two_were_killed,
     ("contacts.md", "Invite a contact"): lambda _: None,
     ("contacts.md", "Requests"): one_asks_to_be_a_contact,
@@ -367,7 +381,7 @@ class WithServers(unittest.TestCase):
                 if precondition := PRECONDITIONS.get((section.page, command.line)):
                     site.wait(precondition[0], site.fill_in(precondition[1]))
                 fails = any(line.startswith("p2posctl: ") for line in command.answer)
-                answer = site.type(command.server, as_reader_types(command), fails)
+                answer = site.type(command.server.replace("laptop", "web5"), as_reader_types(command), fails)
                 self.assertIsNone(missing(command.answer, answer), f"{command.server}$ {command.line}\n{answer}")
 
     def assert_no_usage_error(self, lines: list[str]) -> None:

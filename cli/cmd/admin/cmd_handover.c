@@ -8,6 +8,7 @@
 #include "cli/commands.h"
 #include "cli/local/passphrase.h"
 #include "cli/local/secret.h"
+#include "cli/ui/hint.h"
 #include "cli/ui/out.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
@@ -81,7 +82,7 @@ int cmd_admin_import(struct cli *c)
 static void print_rotated(struct cli *c, json_t *r)
 {
 	print_files(r);
-	printf("The old proof (%s) is valid until %s; until then, nodes accept snapshots from both keys.\n"
+	hint_printf("The old proof (%s) is valid until %s; until then, nodes accept snapshots from both keys.\n"
 	       "Sign the current membership with the new key, then revoke the old key:\n"
 	       "  p2posctl member rollback 0 --admin-key @%s\n"
 	       "  p2posctl admin revoke %s --system-key %s\n",

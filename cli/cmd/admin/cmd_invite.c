@@ -9,6 +9,7 @@
 #include "cli/cmd.h"
 #include "cli/local/place.h"
 #include "cli/rpc.h"
+#include "cli/ui/hint.h"
 #include "cli/ui/out.h"
 #include "proto/base/buf.h"
 
@@ -22,7 +23,7 @@ static void print_created(struct cli *c, json_t *r)
 		out_time(c, out_text(i, "until"), until));
 	if (json_is_string(json_object_get(i, "tags")))
 		printf("Tags        %s\n", out_text(i, "tags"));
-	printf("\nRun this on the new server (the string contains a one-time secret):\n"
+	hint_printf("\nRun this on the new server (the string contains a one-time secret):\n"
 		"  p2posctl join '%s'\n\n"
 		"Then approve the new server on any member:\n"
 		"  p2posctl member approve --invite %s --admin-key @admin.key\n",

@@ -12,6 +12,7 @@
 #include "cli/cmd/admin/sign.h"
 #include "cli/local/secret.h"
 #include "cli/rpc.h"
+#include "cli/ui/hint.h"
 #include "cli/ui/out.h"
 #include "proto/base/mem.h"
 #include "proto/base/rfc3339.h"
@@ -186,6 +187,7 @@ static void print_plan(FILE *to, const struct revoke_command *v)
 {
 	bool stays = memcmp(v->standing.hash, v->current.hash, sizeof(v->current.hash)) == 0;
 	char at[RFC3339_SIZE], id[PEER_ID_TEXT_SIZE];
+	struct buf advice = BUF_INIT;
 	const json_t *l;
 	size_t i;
 
@@ -198,8 +200,9 @@ static void print_plan(FILE *to, const struct revoke_command *v)
 		peer_id_text(&v->standing.issuer, id));
 	change_show_effect(to, v->plan);
 	if (v->revocation.may_keep_changes)
-		fprintf(to, "Another admin built on earlier snapshots of this admin, so those changes remain. Review "
-			"them: p2posctl member log\n");
+		(void)fputs(hint_put(&advice, "Another admin built on earlier snapshots of this admin, so those changes "
+			"remain. Review them: p2posctl member log\n"), to);
+	buf_deinit(&advice);
 }
 
 static int confirm_revocation(struct cli *c, const struct revoke_command *v)

@@ -5,6 +5,7 @@
 
 #include "cli/cmd.h"
 #include "cli/rpc.h"
+#include "cli/ui/hint.h"
 #include "cli/ui/out.h"
 #include "proto/base/rfc3339.h"
 
@@ -55,7 +56,7 @@ static void print_next_try(const json_t *r)
 
 	if (rfc3339_parse(bytes_str(out_text(r, "next_try_at")), &at) != 0)
 		return;
-	printf("Next try  in %s (attempt %lld)      Try now: p2posctl autotls renew\n",
+	hint_printf("Next try  in %s (attempt %lld)      Try now: p2posctl autotls renew\n",
 		out_span(wall_diff_ms(at, cli_now()) / 1000, span), out_number(r, "failures") + 1);
 }
 
@@ -63,7 +64,7 @@ static void print_status(struct cli *c, json_t *r)
 {
 	(void)c;
 	if (field_equals(r, "state", "off")) {
-		printf("State     off; to get a certificate automatically: p2posctl config set auto_tls.mode on\n");
+		hint_printf("State     off; to get a certificate automatically: p2posctl config set auto_tls.mode on\n");
 		return;
 	}
 	if (field_equals(r, "state", "own")) {

@@ -204,6 +204,9 @@ static int offer_words(struct cli *c, int n, char **words)
 	bool may_go_on = false; /* a noun that is a command, too, may have its second word yet */
 
 	for (int i = 0; i + 1 < n; i++) {
+		/* The local node's names would be wrong, and a login is too slow for a key press. */
+		if (strcmp(words[i], "--host") == 0 || strncmp(words[i], "--host=", strlen("--host=")) == 0)
+			c->socket = "/dev/null";
 		o = wants_value(cmd, words[i]);
 		if (o && i + 2 == n) {
 			offer_value(c, o, partial);

@@ -645,7 +645,9 @@ void config_add_bootstrap(struct cli *c, const json_t *addrs)
 	char reason[32], *entries = NULL;
 
 	config_init(cfg);
-	if (json_array_size(addrs) && rpc_try(c, "config.effective", NULL, 0, &r, reason) == 0 && sees_its_file(r) &&
+	/* With --host, the path in the response names a file on another machine. */
+	if (!c->host && json_array_size(addrs) &&
+		rpc_try(c, "config.effective", NULL, 0, &r, reason) == 0 && sees_its_file(r) &&
 		file_read(out_text(r, "file"), &e.before, NULL) == 0 &&
 		config_parse(buf_bytes(&e.before), cfg, report) == 0)
 		entries = extend_bootstrap(cfg, addrs);

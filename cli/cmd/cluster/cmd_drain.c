@@ -10,6 +10,7 @@
 
 #include "cli/cmd.h"
 #include "cli/rpc.h"
+#include "cli/ui/hint.h"
 #include "cli/ui/out.h"
 #include "proto/base/mem.h"
 #include "proto/base/rfc3339.h"
@@ -247,7 +248,7 @@ static void print_drained(struct cli *c, json_t *r)
 		out_text(r, "drained_at"));
 	if (json_is_string(json_object_get(r, "reason")))
 		printf("safe to stop: %s\n", out_text(r, "reason"));
-	printf("to return it to service: p2posctl node undrain\n");
+	hint_printf("to return it to service: p2posctl node undrain\n");
 }
 
 static int cancel_drain(struct drain *d)

@@ -9,6 +9,7 @@
 #include "cli/cmd.h"
 #include "cli/local/secret.h"
 #include "cli/rpc.h"
+#include "cli/ui/hint.h"
 #include "cli/ui/out.h"
 #include "proto/base/rfc3339.h"
 #include "proto/base/text.h"
@@ -66,7 +67,7 @@ static void print_leaving(struct cli *c, const json_t *list)
 	size_t i;
 
 	json_array_foreach(list, i, m)
-		printf("%s requests to leave the cluster. To confirm: p2posctl member remove %s --admin-key "
+		hint_printf("%s requests to leave the cluster. To confirm: p2posctl member remove %s --admin-key "
 			"@admin.key\n",
 			out_who(c, m, "peer_id", who), out_text(m, "peer_id"));
 }
@@ -140,9 +141,9 @@ static void print_pending(struct cli *c, json_t *r)
 	if (print_replacements(c, list) == json_array_size(list))
 		return;
 	if (invitation)
-		printf("Approve by invitation: p2posctl member approve --invite %s --admin-key @admin.key\n",
+		hint_printf("Approve by invitation: p2posctl member approve --invite %s --admin-key @admin.key\n",
 			invitation);
-	printf("Approve: p2posctl member approve %.20s --admin-key @admin.key\n",
+	hint_printf("Approve: p2posctl member approve %.20s --admin-key @admin.key\n",
 		out_text(json_array_get(list, 0), "peer_id"));
 }
 
@@ -184,7 +185,7 @@ static void print_lost(struct cli *c, const json_t *lost)
 	json_array_foreach(lost, i, s)
 		printf("  %s  by %s  %.12s\n", out_text(s, "issued_at"), out_who(c, s, "issuer_peer_id", peer),
 			out_text(s, "hash"));
-	printf("To reapply: p2posctl member merge %.12s --admin-key @admin.key\n",
+	hint_printf("To reapply: p2posctl member merge %.12s --admin-key @admin.key\n",
 		out_text(json_array_get(lost, 0), "hash"));
 }
 
@@ -192,7 +193,7 @@ static void print_leave(struct cli *c, json_t *r)
 {
 	(void)c;
 	if (json_is_true(json_object_get(r, "leaving")))
-		printf("This node has requested to leave. It stays a member until an admin removes it:\n"
+		hint_printf("This node has requested to leave. It stays a member until an admin removes it:\n"
 			"  p2posctl member remove %s --admin-key @admin.key\n", out_text(r, "peer_id"));
 	else
 		printf("This node has no pending request to leave.\n");

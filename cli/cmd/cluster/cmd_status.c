@@ -7,6 +7,7 @@
 #include "cli/absent.h"
 #include "cli/cmd.h"
 #include "cli/rpc.h"
+#include "cli/ui/hint.h"
 #include "cli/ui/out.h"
 #include "cli/ui/overview.h"
 #include "cli/ui/top.h"
@@ -31,7 +32,7 @@ static void print_alerts(const json_t *r)
 	size_t i;
 
 	json_array_foreach(json_object_get(r, "alerts"), i, a)
-		printf("%s! %s: %s\n", i ? "" : "\n", out_text(a, "type"), out_text(a, "text"));
+		hint_printf("%s! %s: %s\n", i ? "" : "\n", out_text(a, "type"), out_text(a, "text"));
 	/* The other critical verdicts have an alert, or show in the state. */
 	if (strcmp(code, "no_holder") == 0 || strcmp(code, "service_failing") == 0 ||
 		out_number(verdict, "without_quorum") > 0)
@@ -154,9 +155,9 @@ void status_print_node(struct cli *c, const json_t *r)
 	if (is_in_no_cluster(r))
 		printf("          not in a cluster yet; %s\n", ABSENT_MAKE_ONE);
 	else if (strcmp(out_text(node, "state"), "healthy") != 0 && !c->tty)
-		printf("          %s; for details: p2posctl explain\n", reason_of(node, "state_reason", why));
+		hint_printf("          %s; for details: p2posctl explain\n", reason_of(node, "state_reason", why));
 	if (json_is_string(json_object_get(node, "drained_at")))
-		printf("Drained   by an operator since %s; to undo: p2posctl node undrain\n",
+		hint_printf("Drained   by an operator since %s; to undo: p2posctl node undrain\n",
 			out_text(node, "drained_at"));
 	printf("Version   %-16s Uptime   %s\n", out_text(node, "version"),
 		out_span((int64_t)out_number(node, "uptime_s"), span));
@@ -215,7 +216,7 @@ void status_print_pending(const json_t *r, const char *before)
 	if (!out_number(r, "pending"))
 		return;
 	fputs(before, stdout);
-	printf("%lld server%s to join:  p2posctl member pending\n", out_number(r, "pending"),
+	hint_printf("%lld server%s to join:  p2posctl member pending\n", out_number(r, "pending"),
 		out_number(r, "pending") == 1 ? " is waiting" : "s are waiting");
 }
 
@@ -228,7 +229,7 @@ static void advise_witness(struct cli *c, const json_t *status)
 	(void)rpc_try(c, "service.list", NULL, 0, &list, reason);
 	problem = verdict_find_witness_problem(status, json_object_get(list, "services"));
 	if (problem)
-		printf("\nWarning: %s\nFix: %s\n", problem, VERDICT_WITNESS_ADVICE);
+		hint_printf("\nWarning: %s\nFix: %s\n", problem, VERDICT_WITNESS_ADVICE);
 	json_decref(list);
 }
 

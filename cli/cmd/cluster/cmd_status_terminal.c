@@ -6,6 +6,7 @@
 
 #include "cli/cmd.h"
 #include "cli/rpc.h"
+#include "cli/ui/hint.h"
 #include "cli/ui/out.h"
 #include "cli/ui/overview.h"
 #include "cli/ui/screen.h"
@@ -132,7 +133,7 @@ static void print_servers(struct cli *c, const struct top *t)
 		json_array_append(shown, json_array_get(members, t->order[i]));
 	status_print_members(c, shown);
 	if (t->members > SERVERS_SHOWN_MAX)
-		printf("and %zu more; to list all: p2posctl member list\n", t->members - SERVERS_SHOWN_MAX);
+		hint_printf("and %zu more; to list all: p2posctl member list\n", t->members - SERVERS_SHOWN_MAX);
 	out_contested(members);
 	json_decref(shown);
 }

@@ -8,6 +8,7 @@
 #include "cli/admin/history.h"
 #include "cli/cmd.h"
 #include "cli/rpc.h"
+#include "cli/ui/hint.h"
 #include "cli/ui/out.h"
 
 #define HASH_SHOWN 12 /* digits of a hash in a sentence */
@@ -42,7 +43,7 @@ static void print_lines(const char *heading, const char *indent, const json_t *l
 	size_t i;
 
 	json_array_foreach(lines, i, line)
-		printf("%s%s%s\n", i ? "" : heading, indent, json_string_value(line));
+		hint_printf("%s%s%s\n", i ? "" : heading, indent, json_string_value(line));
 }
 
 /* The core's first sentence begins with the state, which is shown in its colour. */
@@ -99,9 +100,9 @@ static void print_snapshot(struct cli *c, json_t *r)
 	printf("  members  %lld\n", out_number(s, "members"));
 	printf("  rule     the valid snapshot with the latest issue time wins; on a tie, the lower hash wins\n");
 	if (json_is_true(json_object_get(r, "has_earlier")))
-		printf("show its changes:   p2posctl member diff %lld %lld\n", place + 1, place);
+		hint_printf("show its changes:   p2posctl member diff %lld %lld\n", place + 1, place);
 	if (json_is_object(by))
-		printf("restore it:         p2posctl member rollback %lld --admin-key @admin.key\n", place);
+		hint_printf("restore it:         p2posctl member rollback %lld --admin-key @admin.key\n", place);
 }
 
 static int explain_snapshot(struct cli *c, const char *which)
@@ -134,13 +135,14 @@ int cmd_explain(struct cli *c)
 	if (c->argc == 2 && !of_snapshot)
 		return refuse_words(c);
 	code = rpc_try(c, "rpc.hello", NULL, 0, &r, reason);
-	if (code == CLI_UNAVAILABLE)
+	if (code == CLI_UNAVAILABLE && !c->host)
 		return absent_explain(c);
 	if (code == CLI_TEMPFAIL && strcmp(reason, "not_ready") != 0)
 		return out_fail_error(c, RPC_ERR_TIMEOUT,
 			"check whether it is paused (SIGSTOP), swapping or blocked on disk I/O: systemctl status "
 			"p2posd; top -b -n 1", NULL,
-			"p2posd is stalled: it accepts connections at %s but does not respond", rpc_socket_path(c));
+			"p2posd is stalled: it accepts connections at %s but does not respond",
+			c->host ? c->host : rpc_socket_path(c));
 	if (!code)
 		json_decref(r);
 	if (of_snapshot)

@@ -7,6 +7,7 @@
 #include "cli/cmd.h"
 #include "cli/cmd/messages/msg.h"
 #include "cli/rpc.h"
+#include "cli/ui/hint.h"
 #include "cli/ui/out.h"
 #include "proto/messages/contact_invite.h"
 
@@ -210,7 +211,7 @@ static void print_requests(struct cli *c, json_t *r)
 	printf("Requests: %zu. Unused invitations: %lld. Open until %s.\n", json_array_size(list),
 		out_number(r, "unused_invitations"), out_time(c, out_text(r, "open_until"), time));
 	if (json_array_size(list))
-		printf("To accept one: p2posctl contact accept ID\nTo refuse one: p2posctl contact block ID\n");
+		hint_printf("To accept one: p2posctl contact accept ID\nTo refuse one: p2posctl contact block ID\n");
 }
 
 int cmd_contact_requests(struct cli *c)

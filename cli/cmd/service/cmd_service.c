@@ -246,6 +246,8 @@ static void add_local_definition(struct cli *c, json_t *service)
 	struct definition d = {0};
 	enum cli_exit code;
 
+	if (c->host)
+		return;
 	if (!dir && strcmp(rpc_socket_path(c), CLI_SOCKET_DEFAULT) != 0)
 		return;
 	(void)snprintf(path, sizeof(path), "%s/%s.json", dir ? dir : CLI_SERVICES_DEFAULT, c->argv[0]);

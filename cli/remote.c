@@ -1,0 +1,120 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/remote.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "cli/commands.h"
+#include "cli/rpc.h"
+#include "cli/ui/out.h"
+
+#define CLOCK_OFFSET_S_MAX 30 /* beyond it, commands that sign are refused */
+#define LOCAL_OPTIONS_MAX  2
+
+/* These use only the control socket, and pass no file descriptors over it. */
+static const char *const remote_commands[] = {
+	"status", "top", "health", "explain", "events", "timeline", "metrics", "version", "http token",
+	"invite", "invite list", "invite revoke", "invite reissue",
+	"node id", "node addresses", "node join-string", "node stop", "node reload", "node drain", "node undrain",
+	"service list", "service show", "service move", "service stop", "service start", "service restart",
+	"service pause", "service resume",
+	"lease list", "lease show", "lease value", "lease release", "lease transfer",
+	"msg send", "msg list", "msg show", "msg read", "msg cancel", "msg queue", "msg dead",
+	"contact requests", "contact add", "contact list", "contact find", "contact show", "contact block",
+	"contact unblock", "contact verify", "contact remove",
+	"group create", "group list", "group add", "group remove", "group leave", "file list", "file cancel",
+	"member list", "member show", "member pending", "member leave", "member approve", "member reject", "member add",
+	"member remove", "member replace", "member accept-name", "member set", "member rollback", "member merge",
+	"member recover", "member plan", "member diff", "member verify", "member publish", "member history",
+	"member evidence", "member export", "member log",
+	"peer list", "peer show", "peer ping", "peer perf", "peer connect", "peer disconnect", "peer identify",
+	"peer trace", "bootstrap list", "bootstrap add", "bootstrap disable", "bootstrap resolve", "bootstrap run",
+	"admin list", "admin revoke", "admin bundle", "config show", "config get", "log level", "log tail",
+	"autotls status", "autotls renew", "autotls dns", "autotls test", "db check", "db compact",
+	"debug streams", "debug timers", "debug memory", "rpc list", "rpc call", NULL};
+
+/* These need no node, but the next steps that they print do. */
+static const char *const offline_commands[] = {"admin rotate", "admin proof", NULL};
+
+/* With arguments, these read files instead of querying the node. */
+static const char *const file_commands[] = {"timeline", "member log", NULL};
+
+static const struct {
+	const char *command, *options[LOCAL_OPTIONS_MAX], *reason;
+} local_options[] = {
+	{"health", {"lease"}, "the result is valid only on the node's own machine"},
+	{"events", {"notify", "state"}, "the notifier depends on the node's clock"},
+	{"node drain", {"wait"}, "its safety checks depend on the node's clock"},
+	{"service show", {"dir"}, "it reads a service file on this machine"},
+	{"lease value", {"set", "delete"}, "only the holder may change the value"},
+	{"msg send", {"file"}, "it writes into the node's data directory"},
+	{"member verify", {"system-pubkey"}, "it does not use a control socket"},
+	{"member publish", {"to"}, "it does not use a control socket"},
+	{"config show", {"show-secrets"}, "it reads a configuration file on this machine"},
+	{"config get", {"file"}, "it reads a configuration file on this machine"},
+};
+
+static bool is_listed(const char *const *list, const struct cli_command *command)
+{
+	for (; *list; list++)
+		if (strcmp(*list, command->words) == 0)
+			return true;
+	return false;
+}
+
+bool remote_accepts(const struct cli_command *command)
+{
+	return is_listed(remote_commands, command) || is_listed(offline_commands, command);
+}
+
+static int check_command(struct cli *c)
+{
+	const char *hint = "run it directly on the machine where it should take effect";
+	const char *words = c->command->words;
+
+	if (!remote_accepts(c->command))
+		return out_fail(c, CLI_USAGE, hint,
+			"%s does not accept --host: it uses the files, processes or clock of this machine", words);
+	if (c->argc > 0 && is_listed(file_commands, c->command))
+		return out_fail(c, CLI_USAGE, hint, "%s FILE does not accept --host: it reads only the files", words);
+	for (size_t i = 0; i < sizeof(local_options) / sizeof(local_options[0]); i++) {
+		const char *const *options = local_options[i].options;
+
+		if (strcmp(local_options[i].command, words) != 0)
+			continue;
+		for (size_t k = 0; k < LOCAL_OPTIONS_MAX && options[k]; k++)
+			if (cli_given(c, options[k]))
+				return out_fail(c, CLI_USAGE, hint, "%s --%s does not accept --host: %s", words,
+					options[k], local_options[i].reason);
+	}
+	return 0;
+}
+
+/* This machine's clock dates what is signed, and decides which snapshots a revocation voids. The members compare their
+ * clocks with each other, but not with this one. */
+static int check_clock(struct cli *c)
+{
+	bool signs = cli_given(c, "admin-key") || cli_given(c, "system-key") || cli_given(c, "signer");
+	long long offset_s = rpc_clock_offset_s(c);
+
+	if (!signs)
+		return 0;
+	if (llabs(offset_s) <= CLOCK_OFFSET_S_MAX)
+		return 0;
+	return out_fail(c, CLI_FAILED, "correct the clock that is wrong, or use another server",
+		"cannot sign: this machine's clock is %lld s %s the clock of %s", llabs(offset_s),
+		offset_s > 0 ? "behind" : "ahead of", c->host);
+}
+
+int remote_begin(struct cli *c)
+{
+	int code = check_command(c);
+
+	if (code)
+		return code;
+	if (is_listed(offline_commands, c->command))
+		return 0;
+	/* Some commands tolerate a missing daemon, and would hide a failed login. */
+	code = rpc_connect(c);
+	return code ? code : check_clock(c);
+}

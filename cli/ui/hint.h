@@ -1,0 +1,20 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* hint.h: adds global options to the commands that hints suggest, so that they reach the same node as this run.
+ *
+ * A suggested command begins with "p2posctl" at the start of the text, after ": " or after two spaces. */
+#ifndef P2POS_CLI_UI_HINT_H
+#define P2POS_CLI_UI_HINT_H
+
+#include "proto/base/buf.h"
+
+/* Sets the options for the rest of the process. They begin with a space, and are copied. `applies` gets the text
+ * after the program's name, and says whether that command needs them. */
+void hint_set_options(const char *options, bool (*applies)(const char *arguments));
+
+/* Appends `text` with the options added, and returns the contents of `out`. */
+const char *hint_put(struct buf *out, const char *text);
+
+/* Like printf(), for output that suggests a command. */
+void hint_printf(const char *fmt, ...) __attribute__((format(printf, 1, 2)));
+
+#endif

@@ -1,0 +1,119 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A real sshd in front of a node, and an admin's machine that reaches it as `web1`. Needs root.
+
+sshd listens on loopback in its own network namespace, and has its own users. The admin is an unprivileged user who
+cannot open the node's socket.
+"""
+import contextlib
+import os
+import pathlib
+import shutil
+import signal
+import subprocess
+import tempfile
+
+from p2pos import P2POSCTL, PATIENCE, Answer, Node, run, wait_until
+from servers import link_or_copy
+
+ADMIN_UID = 61301
+USERS = {"root": (0, 0), "sshd": (61300, 61300), "admin": (ADMIN_UID, ADMIN_UID), "reader": (61302, 65534),
+         "outsider": (61303, 61303)}
+SSHD_CONFIG = """ListenAddress 127.0.0.1
+HostKey {dir}/host_key
+AuthorizedKeysFile {dir}/id.pub
+AuthenticationMethods publickey
+StrictModes no
+PidFile none
+ForceCommand . {dir}/login; eval "$SSH_ORIGINAL_COMMAND"
+SetEnv PATH={dir}/server P2POS_SOCKET={socket}
+"""
+# The last two settings suit interactive logins, and would break the connection if they applied to it.
+SSH_CONFIG = """HostName 127.0.0.1
+User root
+IdentityFile {dir}/id
+UserKnownHostsFile {dir}/known_hosts
+KexAlgorithms curve25519-sha256
+RequestTTY force
+RemoteCommand tmux
+"""
+RECORDER = """#!/bin/bash
+{{ echo "$@"; export -p; }} >>{dir}/received
+exec {dir}/client/p2posctl "$@" < <(exec /usr/bin/tee -a {dir}/received 2>/dev/null)
+"""
+NAMESPACE = """ip link set lo up && mount --bind "$0/passwd" /etc/passwd && mount -t tmpfs -o mode=755 none /run &&
+mkdir -m 755 /run/sshd && echo ready && exec cat"""
+
+
+class SshServer(contextlib.ExitStack):
+    def __init__(self, node: Node) -> None:
+        super().__init__()
+        self.dir = pathlib.Path(self.enter_context(tempfile.TemporaryDirectory(prefix="p2pos-ssh-")))
+        self.home = self.dir / "home"
+        self.create_files(node)
+        holder = self.enter_context(subprocess.Popen(["unshare", "--net", "--mount", "sh", "-c", NAMESPACE, self.dir],
+                                                     stdin=subprocess.PIPE, stdout=subprocess.PIPE))
+        assert holder.stdout
+        assert holder.stdout.readline() == b"ready\n"
+        self.enter = ["nsenter", f"--target={holder.pid}", "--net", "--mount"]
+        self.start_sshd()
+        self.callback(self.stop_sshd)
+
+    def write(self, name: str, text: str, mode: int = 0o755) -> None:
+        (self.dir / name).write_text(text)
+        (self.dir / name).chmod(mode)
+
+    def create_files(self, node: Node) -> None:
+        d = self.dir
+        for folder in (d, d / "client", d / "server"):
+            folder.mkdir(exist_ok=True)
+            folder.chmod(0o755)
+        for key in ("host_key", "id"):
+            run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", d / key])
+        shutil.copytree(node.dir / "admin", self.home)
+        for path in (d / "id", self.home, *self.home.iterdir()):
+            os.chown(path, ADMIN_UID, ADMIN_UID)
+        link_or_copy(P2POSCTL, d / "client/p2posctl")
+        self.write("passwd", "".join(f"{name}:*:{uid}:{gid}::/:/bin/sh\n" for name, (uid, gid) in USERS.items()))
+        self.write("known_hosts", "127.0.0.1 " + (d / "host_key.pub").read_text())
+        self.write("sshd_config", SSHD_CONFIG.format(dir=d, socket=node.socket))
+        self.write("ssh_config", SSH_CONFIG.format(dir=d))
+        self.write("client/ssh", f'#!/bin/sh\necho $$ >>{d}/logins\nexec /usr/bin/ssh -F {d}/ssh_config "$@"\n')
+        self.write("server/p2posctl", RECORDER.format(dir=d))
+        for name in ("login", "logins", "received"):
+            self.write(name, "", 0o666)
+
+    def start_sshd(self) -> None:
+        log = self.dir / "sshd.log"
+        log.write_text("")
+        self.sshd = subprocess.Popen([*self.enter, "/usr/sbin/sshd", "-D", "-E", log, "-f", self.dir / "sshd_config"])
+        wait_until("sshd listens", lambda: "Server listening" in log.read_text())
+
+    def stop_sshd(self) -> None:
+        self.sshd.terminate()
+        self.sshd.wait()
+
+    def start(self, line: str) -> "subprocess.Popen[str]":
+        """Starts a command on the admin's machine, in the directory with the keys."""
+        process = self.enter_context(subprocess.Popen(
+            [*self.enter, "setpriv", f"--reuid={ADMIN_UID}", f"--regid={ADMIN_UID}", "--clear-groups", "sh", "-c",
+             f"cd && PATH={self.dir}/client && exec {line}"],
+            env={**os.environ, "HOME": str(self.home), "P2POS_SOCKET": str(self.home / "p2posd.sock")},
+            stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True))
+        self.callback(process.kill)
+        return process
+
+    def list_logins(self) -> list[int]:
+        """The process IDs of all ssh clients so far."""
+        return [int(pid) for pid in (self.dir / "logins").read_text().split()]
+
+    def drop_connection(self) -> None:
+        os.kill(self.list_logins()[-1], signal.SIGKILL)
+
+    def read_received(self) -> bytes:
+        """The arguments, environment and input of p2posctl on the server, without keepalive bytes."""
+        return (self.dir / "received").read_bytes().replace(b"\0", b"")
+
+
+def finish(process: "subprocess.Popen[str]") -> Answer:
+    out, err = process.communicate(timeout=PATIENCE * 2)
+    return Answer(subprocess.CompletedProcess(process.args, process.returncode, out, err))
