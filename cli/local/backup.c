@@ -55,6 +55,11 @@ const struct backup_entry *backup_find(const struct backup *b, const char *path)
 	return NULL;
 }
 
+bool backup_is_generated(const struct backup *b)
+{
+	return backup_find(b, BACKUP_SNAPSHOT) && backup_find(b, BACKUP_KEY) && !backup_find(b, BACKUP_DATABASE);
+}
+
 const char *backup_path_below(const struct backup_entry *e, const char *prefix)
 {
 	return strncmp(e->path, prefix, strlen(prefix)) == 0 ? e->path + strlen(prefix) : NULL;
@@ -91,6 +96,7 @@ json_t *backup_describe(const struct backup *b)
 	}
 	json_object_set_new(result, "services", services);
 	json_object_set_new(result, "service_units", units);
+	json_object_set_new(result, "generated", json_boolean(backup_is_generated(b)));
 	return result;
 }
 
@@ -116,7 +122,7 @@ static bool is_allowed(const struct backup_entry *e)
 		return matches(e, BACKUP_SYSTEMD "*.d");
 	return matches(e, BACKUP_SYSTEMD "p2pos*.d/*") || matches(e, BACKUP_SYSTEMD "*.d/" BACKUP_GUARDS) ||
 	       matches(e, BACKUP_KEY) || matches(e, BACKUP_DATABASE) || matches(e, BACKUP_CONTACTS) ||
-	       matches(e, BACKUP_FLOOR) || matches(e, BACKUP_INVITATION);
+	       matches(e, BACKUP_FLOOR) || matches(e, BACKUP_INVITATION) || matches(e, BACKUP_SNAPSHOT);
 }
 
 static bool check_entry(struct backup *b, const struct backup_entry *e)
@@ -209,8 +215,10 @@ static bool check_backup(struct backup *b)
 	for (size_t i = 0; i < b->count; i++)
 		if (!check_entry(b, &b->entries[i]))
 			return false;
-	if (!config || !backup_find(b, BACKUP_DATABASE))
-		return fail(b, "%s is missing", config ? BACKUP_DATABASE : BACKUP_CONFIG);
+	if (!config)
+		return fail(b, "%s is missing", BACKUP_CONFIG);
+	if (!backup_find(b, BACKUP_DATABASE) && !backup_is_generated(b))
+		return fail(b, "%s is missing", BACKUP_DATABASE);
 	return check_config(b, buf_bytes(&config->content), &peer);
 }
 

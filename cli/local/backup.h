@@ -9,6 +9,9 @@
  *   etc/        from the configuration directory
  *   systemd/    drop-ins of the p2pos units, and those that keep the unit of a service from starting without the lease
  *
+ * `init --hosts` writes the same format for a node that has never run. Such a *generated* archive has the cluster's
+ * first snapshot instead of a database.
+ *
  * This module does no I/O. */
 #ifndef P2POS_CLI_LOCAL_BACKUP_H
 #define P2POS_CLI_LOCAL_BACKUP_H
@@ -30,6 +33,7 @@
 #define BACKUP_CONTACTS   BACKUP_STATE "messages.db" /* with only the contacts and groups */
 #define BACKUP_FLOOR      BACKUP_STATE "p2pos.floor"
 #define BACKUP_INVITATION BACKUP_STATE "invitation.json"
+#define BACKUP_SNAPSHOT   BACKUP_STATE "first-snapshot.json"
 #define BACKUP_CONFIG     BACKUP_ETC "config.json"
 #define BACKUP_GUARDS     "p2pos-*@????????.conf" /* cli/supervisor/unit/guard.c writes them */
 
@@ -61,6 +65,7 @@ void backup_deinit(struct backup *b);
 struct backup_entry *backup_add(struct backup *b, const char *path, unsigned mode, const char *user, const char *group);
 /* Returns NULL if there is no such file. */
 const struct backup_entry *backup_find(const struct backup *b, const char *path);
+bool backup_is_generated(const struct backup *b);
 /* Returns the rest of the entry's path if it starts with `prefix`, or NULL. */
 const char *backup_path_below(const struct backup_entry *e, const char *prefix);
 /* Returns the node's description with the names of its "services" and their "service_units", as the result of a

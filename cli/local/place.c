@@ -2,6 +2,7 @@
 #include "cli/local/place.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <ifaddrs.h>
 #include <libgen.h>
 #include <net/if.h>
@@ -9,6 +10,7 @@
 #include <pwd.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -55,6 +57,22 @@ void place_deinit(struct place *p)
 	free(p->config);
 	free(p->node_key);
 	free(p->first_snapshot);
+}
+
+int place_lock(const struct place *p)
+{
+	int fd = open(p->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+
+	/* Some file systems cannot lock a directory. A concurrent run may then fail, but it replaces no key. */
+	if (fd >= 0)
+		(void)flock(fd, LOCK_EX);
+	return fd;
+}
+
+void place_unlock(int lock)
+{
+	if (lock >= 0)
+		close(lock);
 }
 
 static int refuse_owner(struct cli *c, const char *path)

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "cli/cmd.h"
+#include "cli/cmd/cluster/init_hosts.h"
 #include "cli/local/place.h"
 #include "cli/local/secret.h"
 #include "cli/ui/out.h"
@@ -349,7 +350,8 @@ static int check_words(struct cli *c, const struct founding *f)
 
 static int refuse_cluster_flags(struct cli *c)
 {
-	static const char *const flags[] = {"cluster", "dns", "admin-valid", "join-valid", "out", "show-bundle"};
+	static const char *const flags[] = {
+		"cluster", "hosts", "dns", "admin-valid", "join-valid", "out", "show-bundle"};
 
 	for (size_t i = 0; i < sizeof(flags) / sizeof(flags[0]); i++)
 		if (cli_given(c, flags[i]))
@@ -394,21 +396,28 @@ static int set_up_standalone(struct cli *c, struct founding *f)
 
 int cmd_init(struct cli *c)
 {
-	struct founding f = {.cluster_id = cli_value(c, "cluster"), .addresses = json_object()};
+	struct founding f = {.cluster_id = cli_value(c, "cluster")};
 	const char *out = cli_value(c, "out");
 	bool is_standalone = cli_given(c, "no-cluster");
 	int code = is_standalone ? refuse_cluster_flags(c) : check_words(c, &f);
+	int lock = -1;
 
+	if (!code && cli_given(c, "hosts"))
+		return init_hosts(c);
+	f.addresses = json_object();
 	if (!code)
 		code = place_add_addresses(c, f.addresses);
 	if (!code)
 		code = place_open(c, &f.place);
+	if (!code)
+		lock = place_lock(&f.place);
 	if (!code && is_standalone) {
 		code = set_up_standalone(c, &f);
 	} else if (!code) {
 		f.out = out ? xstrdup(out) : place_keys_dir(&f.place, f.cluster_id);
 		code = found(c, &f);
 	}
+	place_unlock(lock);
 	key_pair_deinit(&f.system);
 	key_pair_deinit(&f.admin);
 	key_pair_deinit(&f.node);

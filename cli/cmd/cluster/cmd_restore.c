@@ -2,7 +2,10 @@
 /* node restore: installs the files of a backup (cli/local/backup.h).
  *
  * Everything is checked before the first write. No file is overwritten, so a failure is undone by deleting what was
- * created. Files that already have the right content are accepted, so an interrupted run can be repeated. */
+ * created. Files that already have the right content are accepted, so an interrupted run can be repeated.
+ *
+ * The key of a generated archive is not marked as new (config/new_key.h). The archive may have been installed before,
+ * on a disk that is lost, so the node must recover like any voter that has forgotten its promises. */
 #include <errno.h>
 #include <grp.h>
 #include <pwd.h>
@@ -117,11 +120,37 @@ static bool has_file(const struct place *p, const char *name)
 	return exists;
 }
 
+/* Is the node of a generated archive already set up here? Its configuration may have been edited since. */
+static bool is_installed(const struct restore *r)
+{
+	const struct target key = {.entry = backup_find(&r->backup, BACKUP_KEY), .file = r->place.node_key};
+	const struct buf *text = &backup_find(&r->backup, BACKUP_CONFIG)->content;
+	json_t *generated, *current;
+	bool is_same_cluster;
+
+	if (!has_same_content(&key))
+		return false;
+	generated = json_loadb((const char *)text->data, text->len, 0, NULL);
+	current = json_load_file(r->place.config, 0, NULL);
+	is_same_cluster =
+		json_equal(json_object_get(generated, "cluster_id"), json_object_get(current, "cluster_id")) &&
+		json_equal(json_object_get(generated, "system_pubkey"), json_object_get(current, "system_pubkey"));
+	json_decref(generated);
+	json_decref(current);
+	return is_same_cluster;
+}
+
 static int plan_targets(struct restore *r)
 {
 	const struct backup_entry *config = backup_find(&r->backup, BACKUP_CONFIG);
 	int code = 0;
 
+	if (backup_is_generated(&r->backup)) {
+		if (is_installed(r)) /* an interrupted run may lack only this last step */
+			return place_hand_over_config(r->c, &r->place);
+		if (has_file(&r->place, "p2pos.db"))
+			return refuse_existing(r->c, r->place.dir, "already has a node's database");
+	}
 	/* A running daemon has these files. SQLite would also apply a stale one to the restored database. */
 	if (has_file(&r->place, "p2pos.db-wal") || has_file(&r->place, "messages.db-wal"))
 		return refuse_existing(r->c, r->place.dir, "already has a node's database");
@@ -152,7 +181,6 @@ static bool write_target(const struct place *p, struct target *t)
 
 static int write_targets(struct restore *r)
 {
-	bool has_made_dir = !r->place.is_system && mkdir(r->place.dir, 0700) == 0;
 	int code = 0;
 
 	for (size_t i = 0; !code && i < r->count; i++)
@@ -162,8 +190,21 @@ static int write_targets(struct restore *r)
 	for (size_t i = r->count; code && i-- > 0;)
 		if (r->targets[i].is_created)
 			(void)remove(r->targets[i].file);
+	return code;
+}
+
+/* The lock keeps a run that fails from deleting files on which a concurrent one relies. */
+static int install_files(struct restore *r)
+{
+	bool has_made_dir = !r->place.is_system && mkdir(r->place.dir, 0700) == 0;
+	int lock = place_lock(&r->place);
+	int code = plan_targets(r);
+
+	if (!code)
+		code = write_targets(r);
 	if (code && has_made_dir)
 		(void)rmdir(r->place.dir);
+	place_unlock(lock);
 	return code;
 }
 
@@ -217,7 +258,11 @@ static void print_restored(struct cli *c, json_t *r)
 	size_t i;
 
 	backup_print(c, r);
-	printf("Restored. Make sure that the old machine stays off, then start the node:\n");
+	if (json_is_true(json_object_get(r, "generated")))
+		printf("%s. To start the node:\n",
+			json_is_true(json_object_get(r, "changed")) ? "Installed" : "Already installed");
+	else
+		printf("Restored. Make sure that the old machine stays off, then start the node:\n");
 	json_array_foreach (json_object_get(r, "units"), i, v) {
 		const char *unit = json_string_value(v);
 
@@ -243,9 +288,7 @@ static int restore_files(struct restore *r)
 	else
 		code = place_open(r->c, &r->place);
 	if (!code)
-		code = plan_targets(r);
-	if (!code)
-		code = write_targets(r);
+		code = install_files(r);
 	if (code)
 		return code;
 	for (size_t i = 0; i < r->count; i++)

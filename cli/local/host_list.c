@@ -1,0 +1,239 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/local/host_list.h"
+
+#include <ctype.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <strings.h>
+
+#include "cli/local/secret.h"
+#include "cli/ui/out.h"
+#include "proto/base/mem.h"
+#include "proto/base/plain.h"
+#include "proto/base/text.h"
+#include "proto/multi/ip.h"
+#include "proto/p2pos/tokens.h"
+
+#define BYTES_MAX  ((size_t)1 << 20) /* a larger file is refused */
+#define FIELD_SIZE 200               /* a longer address leaves no room for a peer ID in a multiaddr */
+#define SEPARATORS " \t,;"
+#define DIGITS     "0123456789"
+
+struct reader {
+	struct cli *c;
+	const char *file;
+	size_t line;
+	struct host_list list;
+};
+
+__attribute__((format(printf, 2, 3))) static int refuse_line(const struct reader *r, const char *fmt, ...)
+{
+	struct buf escaped = BUF_INIT;
+	char cause[2 * FIELD_SIZE];
+	va_list args;
+	int code;
+
+	va_start(args, fmt);
+	(void)vsnprintf(cause, sizeof(cause), fmt, args);
+	va_end(args);
+	(void)text_escape(&escaped, bytes_str(cause), sizeof(cause)); /* the cause may be an invisible character */
+	code = out_fail_reason(r->c, CLI_DATAERR, 0, "data_invalid",
+		"write one server per line, as NAME ADDRESS or NAME ADDRESS:PORT; # starts a comment",
+		json_pack("{s:I}", "line", (json_int_t)r->line), "%s: line %zu: %s", r->file, r->line,
+		buf_cstr(&escaped));
+	buf_deinit(&escaped);
+	return code;
+}
+
+/* ---- addresses ---- */
+
+static bool is_number(const char *text)
+{
+	return text[0] != '\0' && text[strspn(text, DIGITS)] == '\0';
+}
+
+/* Returns the multiaddr protocol of an IP address, or NULL. */
+static const char *find_ip_protocol(const char *text)
+{
+	uint8_t ip[16];
+
+	if (ip4_parse(bytes_str(text), ip))
+		return "ip4";
+	return ip6_parse(bytes_str(text), ip) ? "ip6" : NULL;
+}
+
+static bool is_dns_name(const char *host, const char *server_name)
+{
+	const char *dot = strrchr(host, '.');
+
+	if (host[0] == '/' || !bootstrap_is_valid(bytes_str(host)))
+		return false;
+	if (!dot)
+		return strcasecmp(host, server_name) == 0;
+	return isalpha((unsigned char)dot[1]); /* otherwise it is a mistyped IPv4 address */
+}
+
+/* Splits `address` in place, and returns the host. `*ret_port` is NULL if there is no port. */
+static char *split_address(char *address, const char **ret_port)
+{
+	char *colon = strrchr(address, ':');
+	size_t len;
+
+	*ret_port = NULL;
+	if (colon && (colon == strchr(address, ':') || colon[-1] == ']')) {
+		*colon = '\0';
+		*ret_port = colon + 1;
+	}
+	len = strlen(address);
+	if (len > 2 && address[0] == '[' && address[len - 1] == ']') {
+		address[len - 1] = '\0';
+		return address + 1;
+	}
+	if (len > 1 && address[len - 1] == '.') /* an absolute DNS name */
+		address[len - 1] = '\0';
+	return address;
+}
+
+static int read_address(const struct reader *r, char *address, struct listed_host *h)
+{
+	char quic[MADDR_TEXT_MAX], tcp[MADDR_TEXT_MAX];
+	const char *port, *protocol, *problem;
+	char *host = split_address(address, &port);
+	unsigned long number = HOST_PORT_DEFAULT;
+
+	if (port)
+		number = is_number(port) ? strtoul(port, NULL, 10) : 0;
+	if (number == 0 || number > UINT16_MAX)
+		return refuse_line(r, "the port '%s' is not a number from 1 to 65535", port);
+	h->port = (unsigned)number;
+	protocol = find_ip_protocol(host);
+	if (!protocol && !is_dns_name(host, h->name))
+		return refuse_line(r, "'%s' is neither an IP address nor a full DNS name", host);
+	if (!protocol)
+		protocol = "dns";
+	for (char *p = host; *p; p++) /* so that a duplicate compares equal */
+		*p = (char)tolower((unsigned char)*p);
+	(void)snprintf(quic, sizeof(quic), "/%s/%s/udp/%u/quic-v1", protocol, host, h->port);
+	(void)snprintf(tcp, sizeof(tcp), "/%s/%s/tcp/%u", protocol, host, h->port);
+	if (maddr_parse(bytes_str(quic), &h->quic) || maddr_parse(bytes_str(tcp), &h->tcp))
+		return refuse_line(r, "'%s' is not a valid address", host);
+	problem = maddr_fault(&h->tcp);
+	return problem ? refuse_line(r, "'%s' %s", host, problem) : 0;
+}
+
+/* ---- lines ---- */
+
+static int read_name(const struct reader *r, const char *name, struct listed_host *h)
+{
+	if (find_ip_protocol(name))
+		return refuse_line(r, "'%s' is an address, but the name must come first", name);
+	if (!metadata_name_is_valid(bytes_str(name)))
+		return refuse_line(r,
+			"'%s' is not a valid name: use 1 to 63 characters from A-Z a-z 0-9 . _ -, "
+			"starting with a letter or digit",
+			name);
+	(void)text_copy(h->name, sizeof(h->name), bytes_str(name)); /* a valid name fits */
+	return 0;
+}
+
+static bool is_loopback(const struct listed_host *h)
+{
+	return maddr_reach(&h->tcp) == MADDR_REACH_LOOPBACK;
+}
+
+static int add_host(struct reader *r, const struct listed_host *h)
+{
+	if (r->list.count == HOST_LIST_MAX)
+		return refuse_line(r, "the list has more than %d servers", HOST_LIST_MAX);
+	for (size_t i = 0; i < r->list.count; i++) {
+		const struct listed_host *other = &r->list.hosts[i];
+
+		if (metadata_name_eq(bytes_str(h->name), bytes_str(other->name)))
+			return refuse_line(r, "the name %s is already used in line %zu", h->name, other->line);
+		if (maddr_eq(&h->tcp, &other->tcp))
+			return refuse_line(r, "the address of %s is already used in line %zu", h->name, other->line);
+		if (is_loopback(h) != is_loopback(other))
+			return refuse_line(r, "%s has a loopback address, which other machines cannot reach",
+				is_loopback(h) ? h->name : other->name);
+	}
+	r->list.hosts[r->list.count++] = *h;
+	return 0;
+}
+
+/* `line` has no comment, and is modified. */
+static int read_line(struct reader *r, char *line)
+{
+	struct listed_host h = {.line = r->line};
+	char fields[2][FIELD_SIZE];
+	size_t count = 0;
+	int code;
+
+	while (line) {
+		struct bytes field;
+
+		if (plain_word(bytes_str(strsep(&line, SEPARATORS)), &field)) /* it is empty */
+			continue;
+		if (field.len >= 2 && field.at[0] == '"' && field.at[field.len - 1] == '"') /* from a spreadsheet */
+			field = bytes_of(field.at + 1, field.len - 2);
+		if (count == 2)
+			return refuse_line(r, "unexpected third field '%.*s'", (int)field.len, (const char *)field.at);
+		if (!text_copy(fields[count], FIELD_SIZE, field))
+			return refuse_line(r, "a field is longer than %d characters", FIELD_SIZE - 1);
+		count++;
+	}
+	if (count == 0)
+		return 0;
+	code = read_name(r, fields[0], &h);
+	if (code)
+		return code;
+	if (count == 1)
+		return refuse_line(r, "%s has no address", h.name);
+	code = read_address(r, fields[1], &h);
+	return code ? code : add_host(r, &h);
+}
+
+static int read_lines(struct reader *r, const char *text)
+{
+	int code = 0;
+
+	for (r->line = 1; !code && *text; r->line++) {
+		char *line = xstrndup(text, strcspn(text, "#\r\n"));
+
+		code = read_line(r, line);
+		free(line);
+		text += strcspn(text, "\r\n");
+		if (*text == '\r')
+			text++;
+		if (*text == '\n')
+			text++;
+	}
+	return code;
+}
+
+int host_list_read(struct cli *c, const char *where, struct host_list *ret)
+{
+	struct reader r = {.c = c, .file = where[0] == '@' ? where + 1 : where};
+	struct buf text = BUF_WITH_MAX(BYTES_MAX);
+	int code = secret_read(c, "the host list", where, SECRET_PLAIN, &text);
+
+	if (strcmp(where, "-") == 0)
+		r.file = "standard input";
+	r.list.hosts = xcalloc(HOST_LIST_MAX, sizeof(*r.list.hosts));
+	if (!code)
+		code = read_lines(&r, buf_cstr(&text));
+	if (!code && r.list.count == 0)
+		code = out_fail(c, CLI_DATAERR, NULL, "%s lists no server", r.file);
+	buf_deinit(&text);
+	if (code)
+		host_list_deinit(&r.list);
+	else
+		*ret = r.list;
+	return code;
+}
+
+void host_list_deinit(struct host_list *l)
+{
+	free(l->hosts);
+	*l = (struct host_list){0};
+}

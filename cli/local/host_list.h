@@ -1,0 +1,38 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* host_list.h: reads the list of servers for `init --hosts`.
+ *
+ * Each line has a name and an address, separated by white space, a comma or a semicolon. # starts a comment.
+ *
+ *   web1  10.0.0.1
+ *   web2  [2001:db8::2]:4200
+ *   web3  web3.example.org
+ *
+ * A DNS name must contain a dot, or equal the name of the server. Otherwise a heading such as "name address" would
+ * become a member that never starts. */
+#ifndef P2POS_CLI_LOCAL_HOST_LIST_H
+#define P2POS_CLI_LOCAL_HOST_LIST_H
+
+#include "cli/cli.h"
+#include "proto/multi/maddr.h"
+#include "proto/p2pos/metadata.h"
+
+#define HOST_LIST_MAX     1000 /* a longer list is refused */
+#define HOST_PORT_DEFAULT 4100
+
+struct listed_host {
+	char name[NODE_NAME_SIZE];
+	struct maddr quic, tcp; /* both have room for a peer ID */
+	unsigned port;
+	size_t line;
+};
+
+struct host_list {
+	struct listed_host *hosts; /* owned; names and addresses are unique */
+	size_t count;              /* at least 1 */
+};
+
+/* Reads "@FILE", "FILE" or "-". Returns 0, or the exit code after an error that names the line and the cause. */
+int host_list_read(struct cli *c, const char *where, struct host_list *ret);
+void host_list_deinit(struct host_list *l);
+
+#endif
