@@ -110,8 +110,9 @@ class Invitations(unittest.TestCase):
         desk = Desk(second)
         join, over = self.invite("--ttl", "1s")
         n = self.fresh()
-        late = wait_until("it has ended", lambda: [a for a in [ctl("--json", "join", join, "--data-dir", n.dir, check=False)]
-                                                   if a.code])[0]
+        wait_until("it has expired",
+                   lambda: (over, "expired") in [(i["id"], i["state"]) for i in first.ask("invite.list")["invites"]])
+        late = ctl("--json", "join", join, "--data-dir", n.dir, check=False)
         self.assert_refused(late, 65, "expired")
         desk.follow(said(FRESH, late))
         self.assertEqual(ctl("join", join[:-7], "--data-dir", n.dir, check=False).code, 65)
@@ -161,7 +162,7 @@ class Invitations(unittest.TestCase):
         wait_until("who was away is told", lambda: find_request(third, n).get("tags") == "role=web")
         second.stop()
         second.start()
-        self.assertEqual(find_request(second, n)["invitation"], invitation)
+        self.assertEqual(wait_until("it is listed again", lambda: find_request(second, n))["invitation"], invitation)
         first.ctl("invite", "revoke", invitation)
         self.cluster.wait_full([first, second, third])
 

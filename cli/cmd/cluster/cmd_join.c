@@ -1,9 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* join: this node's key and configuration out of a join string, or of what a member on the same network
  * segment says; the node then knocks until an admin approves it (p2pos.md section 10). */
+#include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 #include "cli/admin/discovery.h"
 #include "cli/cmd.h"
@@ -15,10 +20,13 @@
 #include "proto/base/err.h"
 #include "proto/base/plain.h"
 #include "proto/base/rfc3339.h"
+#include "proto/base/text.h"
 #include "proto/p2pos/tokens.h"
 
 #define WAIT_STEP_MS 250
 #define CLOCK_SEC    300 /* so much may clocks differ */
+#define REFUSAL_MS   2000 /* an approval consumes the invitation a moment before this node learns of the approval */
+#define LOCK_FILE    "join.lock"
 
 static void print_join(struct cli *c, json_t *r)
 {
@@ -30,6 +38,8 @@ static void print_join(struct cli *c, json_t *r)
 		printf("Invited   %s\n", out_text(r, "invitation"));
 	if (json_object_get(r, "state"))
 		printf("State     %s\n", out_text(r, "state"));
+	else if (json_is_true(json_object_get(r, "unused")))
+		printf("\nThis node is already set up. The join string is not valid now, so it was not used.\n");
 	else if (json_object_get(r, "invitation"))
 		printf("\nStart the node, then approve it on a member that has the admin key:\n"
 			"  p2posctl member approve --invite %s --admin-key @admin.key\n", out_text(r, "invitation"));
@@ -38,37 +48,56 @@ static void print_join(struct cli *c, json_t *r)
 		"  p2posctl member approve %.20s --admin-key @admin.key\n", id);
 }
 
-static int refuse_expired(struct cli *c, struct join_token *t)
+static int refuse_expired(struct cli *c, const struct join_token *t)
 {
 	char at[RFC3339_SIZE];
 
 	rfc3339_text(t->expires, at);
-	join_token_deinit(t);
 	return out_fail(c, CLI_DATAERR, "get a new join string on any member: p2posctl node join-string",
 		"the join string expired at %s", at);
 }
 
+static bool has_expired(const struct join_token *t)
+{
+	return t->expires.sec && wall_cmp(t->expires, cli_now()) < 0;
+}
+
+static bool is_valid_now(const struct join_token *t)
+{
+	if (has_expired(t))
+		return false;
+	return !t->is_invitation || wall_cmp(cli_now(), wall_add_sec(t->invite.from, -CLOCK_SEC)) >= 0;
+}
+
 /* An invitation is short-lived, so a clock that is off is the likelier reason. */
-static int check_time(struct cli *c, struct join_token *t)
+static int refuse_time(struct cli *c, const struct join_token *t)
 {
 	char made[RFC3339_SIZE], until[RFC3339_SIZE], here[RFC3339_SIZE];
 	wall_t now = {cli_now().sec, 0};
-	bool is_over = t->expires.sec && wall_cmp(t->expires, cli_now()) < 0;
 
 	if (!t->is_invitation)
-		return is_over ? refuse_expired(c, t) : 0;
+		return refuse_expired(c, t);
 	rfc3339_text(t->invite.from, made);
 	rfc3339_text(t->expires, until);
 	rfc3339_text(now, here);
-	if (!is_over && wall_cmp(now, wall_add_sec(t->invite.from, -CLOCK_SEC)) >= 0)
-		return 0;
-	join_token_deinit(t);
-	if (is_over)
+	if (has_expired(t))
 		return out_fail_reason(c, CLI_DATAERR, 0, "expired",
 			"create a new invitation on any member: p2posctl invite", NULL,
 			"the invitation expired at %s; this machine's clock shows %s", until, here);
 	return out_fail_reason(c, CLI_DATAERR, 0, "clock", "correct this machine's clock, then join again", NULL,
 		"the clocks differ: the invitation was created at %s, but this machine's clock shows %s", made, here);
+}
+
+static const char *describe_bad_token(struct bytes text, int err)
+{
+	text = text_trim(text);
+	if (err == P2P_ERR_UNSUPPORTED)
+		return "the join string was created by a newer version of p2pos";
+	if (text.len == 0)
+		return "the join string is empty";
+	if (!bytes_starts(text, BYTES_LIT(JOIN_PREFIX)))
+		return "the join string is invalid: it does not start with " JOIN_PREFIX;
+	return "the join string is invalid or damaged: it is incomplete, was changed, or is followed by other text";
 }
 
 static int read_token(struct cli *c, const char *where, struct join_token *ret)
@@ -86,10 +115,7 @@ static int read_token(struct cli *c, const char *where, struct join_token *ret)
 		if (err)
 			code = out_fail(c, CLI_DATAERR,
 				"copy the whole string, or print it again on any member: p2posctl node join-string",
-				err == P2P_ERR_UNSUPPORTED ? "the join string was created by a newer version of p2pos"
-							   : "the join string is invalid or damaged");
-		else
-			code = check_time(c, ret);
+				"%s", describe_bad_token(buf_bytes(&text), err));
 	}
 	buf_deinit(&text);
 	return code;
@@ -185,12 +211,12 @@ static int check_existing(struct cli *c, const struct place *p, const struct joi
 
 /* Does it make sense to wait on? 0, or the exit code: members refuse its invitation, or, when the time is over,
  * what is missing. */
-static int judge_wait(struct cli *c, bool is_over)
+static int judge_wait(struct cli *c, const struct join_token *t, bool is_over, int64_t *unrefused_at_ms)
 {
 	json_t *r = NULL;
 	char reason[32], why[160];
 	const char *state;
-	bool refused, nobody;
+	bool refused, nobody, lacks_request, may_be_approved;
 
 	if (rpc_try(c, "invite.status", NULL, 0, &r, reason)) {
 		json_decref(r);
@@ -201,7 +227,15 @@ static int judge_wait(struct cli *c, bool is_over)
 	nobody = json_is_integer(json_object_get(r, "met")) && out_number(r, "met") == 0;
 	(void)snprintf(reason, sizeof(reason), "%s", state);
 	(void)snprintf(why, sizeof(why), "%s", out_text(r, "text"));
+	lacks_request = t->is_invitation && !is_valid_now(t) && json_is_null(json_object_get(r, "id"));
 	json_decref(r);
+	may_be_approved = lacks_request || strcmp(reason, "used_up") == 0;
+	if (!may_be_approved)
+		*unrefused_at_ms = cli_clock_ms();
+	else if (!is_over && cli_clock_ms() - *unrefused_at_ms < REFUSAL_MS)
+		return 0;
+	if (lacks_request)
+		return refuse_time(c, t);
 	if (refused)
 		return out_fail_reason(c, CLI_DATAERR, 0, reason,
 			strcmp(reason, "clock") == 0 ? "correct this machine's clock, then join again"
@@ -219,9 +253,10 @@ static int judge_wait(struct cli *c, bool is_over)
 }
 
 /* Until the daemon says that it is in; the daemon itself may still have to be started. */
-static int wait_for_admission(struct cli *c, const struct place *p, int64_t ms, json_t *result)
+static int wait_for_admission(
+	struct cli *c, const struct place *p, const struct join_token *t, int64_t ms, json_t *result)
 {
-	int64_t until;
+	int64_t until, unrefused_at_ms = cli_clock_ms();
 	char *socket = p->is_system ? NULL : secret_path(p->dir, "p2posd.sock");
 
 	if (socket && !c->socket)
@@ -245,7 +280,7 @@ static int wait_for_admission(struct cli *c, const struct place *p, int64_t ms, 
 		json_decref(health);
 		if (in)
 			break;
-		code = judge_wait(c, cli_clock_ms() >= until);
+		code = judge_wait(c, t, cli_clock_ms() >= until, &unrefused_at_ms);
 		if (code) {
 			free(socket);
 			return code;
@@ -284,38 +319,97 @@ static int leave_invitation(struct cli *c, const struct place *p, const struct j
 struct wishes {
 	int64_t wait_ms;   /* for admission; negative: not at all */
 	json_t *addresses; /* for the configuration: --listen and --announce */
+	bool is_valid_now; /* otherwise the node is already set up, and the join string is not used */
 };
 
-static int join(struct cli *c, const struct place *p, const struct join_token *t, const struct wishes *w)
+/* Serializes concurrent runs, which could otherwise each create a key. The holder deletes the file before it unlocks,
+ * so a run that has waited must lock a new file. The directory itself is locked by a starting p2posd. */
+static int lock_place(struct cli *c, const char *path, int *ret_fd)
+{
+	for (;;) {
+		int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600), code = 0;
+		struct stat st;
+
+		if (fd < 0)
+			return out_fail(c, CLI_CANTCREAT, NULL, "cannot create %s: %s", path, strerror(errno));
+		if (flock(fd, LOCK_EX) || fstat(fd, &st)) {
+			code = out_fail(c, CLI_CANTCREAT, NULL, "cannot lock %s: %s", path, strerror(errno));
+		} else if (st.st_nlink > 0) {
+			*ret_fd = fd;
+			return 0;
+		}
+		(void)close(fd);
+		if (code)
+			return code;
+	}
+}
+
+static int write_files(struct cli *c, const struct place *p, const struct join_token *t, const struct wishes *w,
+	struct peer_id *ret_id, bool *ret_changed)
 {
 	struct key_pair node = {0};
-	struct peer_id id;
-	char text[PEER_ID_TEXT_SIZE], invitation[INVITE_ID_SIZE];
-	json_t *config, *result;
-	bool done, changed = true;
+	json_t *config;
+	bool done;
 	int code = check_existing(c, p, t, &done);
 
 	if (!code)
 		code = place_node_key(c, p, &node);
-	key_pair_peer_id(&node, &id);
+	key_pair_peer_id(&node, ret_id);
 	key_pair_deinit(&node);
-	if (!code && !done) {
+	*ret_changed = w->is_valid_now;
+	if (code || !w->is_valid_now)
+		return code;
+	if (!done) {
 		config = config_of(t);
 		json_object_update(config, w->addresses);
 		code = place_extend_config(c, p, config);
-	} else if (!code) {
-		code = learn(c, p, t, &changed);
+	} else {
+		code = learn(c, p, t, ret_changed);
 	}
 	if (!code && t->is_invitation)
-		code = leave_invitation(c, p, t, &id);
+		code = leave_invitation(c, p, t, ret_id);
+	return code;
+}
+
+/* An expired join string is an error only on a server that still needs it. This check creates nothing. */
+static int require_set_up(struct cli *c, const struct join_token *t)
+{
+	struct place p;
+	bool done;
+	int code;
+
+	place_init(&p, cli_value(c, "data-dir"));
+	code = check_existing(c, &p, t, &done);
+	if (!code && (!done || access(p.node_key, F_OK) != 0))
+		code = refuse_time(c, t);
+	place_deinit(&p);
+	return code;
+}
+
+static int join(struct cli *c, const struct place *p, const struct join_token *t, const struct wishes *w)
+{
+	char text[PEER_ID_TEXT_SIZE], invitation[INVITE_ID_SIZE], *lock_path = secret_path(p->dir, LOCK_FILE);
+	struct peer_id id;
+	json_t *result;
+	bool changed = false;
+	int lock = -1, code = lock_place(c, lock_path, &lock);
+
+	if (!code) {
+		code = write_files(c, p, t, w, &id, &changed);
+		(void)unlink(lock_path);
+		(void)close(lock);
+	}
+	free(lock_path);
 	if (code)
 		return code;
 	result = json_pack("{s:b,s:{s:s},s:{s:s},s:{s:s}}", "changed", changed, "node", "peer_id",
 		peer_id_text(&id, text), "cluster", "id", t->cluster_id, "files", "config", p->config);
-	if (t->is_invitation)
+	if (!w->is_valid_now)
+		json_object_set_new(result, "unused", json_true());
+	else if (t->is_invitation)
 		json_object_set_new(result, "invitation", json_string(invite_id(&t->invite.key, invitation)));
 	if (w->wait_ms >= 0)
-		code = wait_for_admission(c, p, w->wait_ms, result);
+		code = wait_for_admission(c, p, t, w->wait_ms, result);
 	if (code) {
 		json_decref(result);
 		return code;
@@ -346,6 +440,9 @@ int cmd_join(struct cli *c)
 			"join needs either a join string or --local");
 	if (!code)
 		code = cli_given(c, "local") ? discovery_select_cluster(c, &t) : read_token(c, c->argv[0], &t);
+	w.is_valid_now = is_valid_now(&t);
+	if (!code && !w.is_valid_now)
+		code = require_set_up(c, &t);
 	if (!code)
 		code = place_open(c, &p);
 	if (!code)
