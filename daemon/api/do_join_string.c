@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* do_join_string.c: node.join_string. A join string identifies the cluster and lists this node's current addresses. */
+/* do_join_string.c: node.join_string. A join string identifies the cluster and lists the current addresses of this
+ * node and of a few other members. */
 #include "daemon/api/join_string.h"
 
 #include <stdlib.h>
@@ -9,6 +10,18 @@
 #include "daemon/control/server.h"
 #include "daemon/control/shape.h"
 #include "daemon/net/self.h"
+
+#define OTHER_MEMBERS_MAX 4 /* members besides this node; further ones are omitted */
+#define ADDRS_PER_MEMBER  2 /* one for QUIC and one for TCP */
+
+/* Another member that a joining node can contact. */
+struct entry_point {
+	bool is_online;
+	wall_t invited_at; /* WALL_ZERO if it has joined without an invitation */
+	wall_t since;
+	size_t addr_count;
+	struct maddr addrs[ADDRS_PER_MEMBER]; /* with the peer ID */
+};
 
 /* Counts the members that observe this node at that IP address, which suggests that others can reach it there. */
 static unsigned count_observers(const struct control_node *n, const struct observed *seen, const struct maddr *addr)
@@ -150,15 +163,71 @@ static const char *find_local_only_reason(const struct control_node *n, const st
 	return is_over ? "no_public_address" : "router_asked";
 }
 
+static void add_best_addr(
+	const struct control_node *n, const struct peer_id *peer, enum maddr_kind kind, struct entry_point *e)
+{
+	struct core_addr a;
+
+	for (size_t i = 0; core_addr_at(n->core, peer, i, &a); i++) {
+		if (maddr_kind(&a.addr) != kind || a.from >= CORE_ADDR_HINT) /* a hint may be a guess */
+			continue;
+		if (maddr_append_peer(&a.addr, peer) == 0)
+			e->addrs[e->addr_count++] = a.addr;
+		return;
+	}
+}
+
+/* The string may be used for years, and the members that have stayed longest are the likeliest to remain. */
+static bool is_preferred(const struct entry_point *a, const struct entry_point *b)
+{
+	if (a->is_online != b->is_online)
+		return a->is_online;
+	if (wall_cmp(a->invited_at, b->invited_at) != 0)
+		return wall_cmp(a->invited_at, b->invited_at) < 0;
+	return wall_cmp(a->since, b->since) < 0;
+}
+
+/* Writes the addresses of the preferred other members, and returns their number. */
+static size_t list_other_addrs(const struct control_node *n, struct maddr ret[OTHER_MEMBERS_MAX * ADDRS_PER_MEMBER])
+{
+	struct entry_point best[OTHER_MEMBERS_MAX + 1];
+	size_t count = 0, addr_count = 0;
+	struct core_member m;
+
+	for (size_t i = 0; core_member_at(n->core, i, loop_wall(n->loop), loop_now(n->loop), &m); i++) {
+		struct entry_point e = {.is_online = m.online, .invited_at = WALL_ZERO, .since = m.since};
+		struct metadata meta;
+		size_t at = count;
+
+		if (m.self || (core_metadata(n->core, &m.peer, &meta) && meta.leaves))
+			continue;
+		add_best_addr(n, &m.peer, MADDR_QUIC, &e);
+		add_best_addr(n, &m.peer, MADDR_TCP, &e);
+		if (e.addr_count == 0)
+			continue;
+		(void)invites_find_admission(invite_drive_table(n->invites), &m.peer, &e.invited_at);
+		for (; at > 0 && is_preferred(&e, &best[at - 1]); at--)
+			best[at] = best[at - 1];
+		best[at] = e;
+		if (count < OTHER_MEMBERS_MAX)
+			count++;
+	}
+	for (size_t i = 0; i < count; i++)
+		for (size_t k = 0; k < best[i].addr_count; k++)
+			ret[addr_count++] = best[i].addrs[k];
+	return addr_count;
+}
+
 struct answer *join_string_fill(struct call *c, struct join_token *ret, json_t **ret_left_out)
 {
 	const struct control_node *n = call_node(c);
 	const struct config *config = n->config;
 	struct join_token t = {.system = config->system_key};
-	struct maddr addrs[SELF_ADDRS_MAX];
+	struct maddr addrs[SELF_ADDRS_MAX], others[OTHER_MEMBERS_MAX * ADDRS_PER_MEMBER];
+	char full[MADDR_TEXT_MAX + 1];
 	json_t *left_out;
 	struct peer_id self;
-	size_t count;
+	size_t count, other_count;
 
 	key_pair_peer_id(n->identity, &self);
 	if (!config->has_system_key || !core_is_member(n->core, &self))
@@ -169,13 +238,18 @@ struct answer *join_string_fill(struct call *c, struct join_token *ret, json_t *
 			(void)join_token_add_bootstrap(&t, bytes_str(config->bootstrap[i].name)); /* 16 are enough */
 	left_out = json_array();
 	count = rank_addrs(n, &call_client(c)->control->observed, addrs);
+	other_count = list_other_addrs(n, others);
 	for (size_t i = 0; i < count; i++) {
-		char full[MADDR_TEXT_MAX + 1];
+		bool is_reserved = i >= ADDRS_PER_MEMBER && t.bootstrap_count + other_count >= JOIN_BOOTSTRAP_MAX;
 
-		if (maddr_append_peer(&addrs[i], &self) == 0 &&
-			join_token_add_bootstrap(&t, bytes_str(maddr_text(&addrs[i], full))))
+		if (maddr_append_peer(&addrs[i], &self))
+			continue;
+		maddr_text(&addrs[i], full);
+		if (is_reserved || join_token_add_bootstrap(&t, bytes_str(full)))
 			json_array_append_new(left_out, json_string(full));
 	}
+	for (size_t i = 0; i < other_count; i++)
+		(void)join_token_add_bootstrap(&t, bytes_str(maddr_text(&others[i], full))); /* names may have filled it */
 	*ret = t;
 	*ret_left_out = left_out;
 	return NULL;

@@ -129,7 +129,7 @@ class Joining(unittest.TestCase):
             for text, bad in (("copy the whole string, or print it again on any member: p2posctl node join-string", old[:-9]),
                               ("get a new join string on any member: p2posctl node join-string", old)):
                 refused = wait_until("it is refused", lambda b=bad: [a for a in [member.type(
-                    f"p2posctl join {b} --data-dir over", check=False)] if a.code])[0]
+                    f"rm -rf over; p2posctl join {b} --data-dir over", check=False)] if a.code])[0]
                 fresh = member.follow(said(text, refused))[0].out.strip()
                 member.type(f"rm -rf over; p2posctl join {fresh} --data-dir over")
 
@@ -193,15 +193,16 @@ class Joining(unittest.TestCase):
             desk.type(f"p2posctl member publish @s.json --to {c[0].addr}")
             self.assertEqual((c[0].status()["pending"], c[0].json("member", "pending")["pending"]), (0, []))
 
-    def test_a_join_string_contains_the_addresses_of_its_node(self):
+    def test_a_join_string_contains_the_addresses_of_its_node_and_then_of_others(self):
         with Cluster(2) as c:
             c.form()
-            for n in list(c):
+            for n, other in ((c[0], c[1]), (c[1], c[0])):
                 string = n.json("node", "join-string")
                 self.assertEqual(string["left_out"], [])
                 new = c.add()
                 new.join(string["join"])
-                self.assertEqual([e["address"].split("/p2p/")[1] for e in new.config["init_connections"]], [n.peer_id] * 2)
+                self.assertEqual([e["address"].split("/p2p/")[1] for e in new.config["init_connections"]],
+                                 [n.peer_id] * 2 + [other.peer_id] * 2)
             again = Desk(c[0]).type("p2posctl init --cluster demo --data-dir $NODE --json")  # without the original options
             self.assertEqual(json.loads(again.out)["join"], c[0].json("node", "join-string")["join"])
 
