@@ -20,8 +20,8 @@
 #define OPT_SYSTEM_KEY  {"system-key", "@FILE", "sign with this system private key", 0, false}
 #define OPT_VALID       {"valid", "TIME", "set how long the admin proof is valid (default 365d)", 0, false}
 #define INVITE_OPTIONS(ttl, uses)                                                                  \
-	{{"ttl", "TIME", "set how long it is valid, at most 30d (default " ttl ")", 0, false},            \
-		{"uses", "N", "set how many nodes can use it, at most 64 (default " uses ")", 0, false},      \
+	{{"ttl", "TIME", "set how long it is valid, at most 730d (default " ttl ")", 0, false},           \
+		{"uses", "N", "set how many nodes can use it, at most 1000 (default " uses ")", 0, false},    \
 		{"tag", "NAME=VALUE", "assign a tag to the new node, such as role=db", 0, true}}
 #define CHANGES         OPT_ADMIN_KEY, OPT_ADMIN_PROOF, OPT_SIGNER, OPT_EXPECT, OPT_FORCE, OPT_DRY_RUN
 #define CHANGE_OPTIONS  {CHANGES}

@@ -150,7 +150,7 @@ const struct config_key config_keys[] = {
 	{"limits.connections", &kind_uint, FIELD(limits.connections), 16, 65536, NULL, "1024",
 		KEY_LIVE, "Maximum number of connections; further connections are refused"},
 	{"limits.guests", &kind_uint, FIELD(limits.guests), 0, 1024, NULL, "16", KEY_LIVE,
-		"Maximum number of connections from non-members"},
+		"Maximum number of connections from non-members without an invitation"},
 	{"http.listen", &kind_endpoint, FIELD(http.listen), 0, 0, NULL, "\"\"", 0,
 		"host:port for the HTTP API, such as 127.0.0.1:4103; if empty, the API is disabled"},
 	{"http.expose", &kind_bool, FIELD(http.expose), 0, 0, NULL, "false", 0,

@@ -75,6 +75,7 @@ static const struct {
 	{"R-25", "unread_from_bytes", SWARM_MEMORY_SOFT, "reading the largest pauses"},
 	{"R-25", "guest_ms", CORE_GUEST_MS, "closed"},
 	{"R-25", "guest_yields_ms", CORE_GUEST_YIELD_MS, "evicted for another guest"},
+	{"R-25", "probation_ms", CORE_PROBATION_MS, "closed"},
 	{"R-25", "guest_streams", DRIVE_GUEST_STREAMS, "reset"},
 	{"R-25", "contact_streams", DRIVE_CONTACT_STREAMS, "reset"},
 	{"R-25", "member_streams", DRIVE_MEMBER_STREAMS, "reset"},
@@ -185,10 +186,14 @@ static void add_net(const struct control_node *n, json_t *list)
 	add_row(list, "R-25", "connections", swarm.conns, n->config->limits.connections, "non-members are closed");
 	add_row(list, "R-25", "connection_memory_bytes", swarm.memory, SWARM_MEMORY_HARD, "guests, then largest closed");
 	add_row(list, "R-25", "streams", count_streams(n), STREAMS_MAX, "reset");
-	add_row(list, "R-25", "guests", view.conns_guest, n->config->limits.guests, "an idle one is evicted");
+	add_row(list, "R-25", "guests", view.guests[GUEST_REGULAR], n->config->limits.guests, "an idle one is evicted");
+	add_row(list, "R-25", "guests_on_probation", view.guests[GUEST_ON_PROBATION], CORE_PROBATION_MAX,
+		"the oldest is evicted");
+	add_row(list, "R-25", "invited_guests", view.guests[GUEST_INVITED], CORE_INVITED_MAX, "treated as uninvited");
 	add_row(list, "R-25", "admin_sessions", view.conns_admin, CORE_ADMINS_MAX, "remains a guest");
 	add_row(list, "R-25", "contacts", view.conns_contact, CORE_CONTACTS_MAX, "the oldest is evicted");
-	add_row(list, "R-29", "pending", view.pending, JOIN_REQUESTS_MAX, "the oldest is evicted");
+	add_row(list, "R-29", "pending", view.requests_uninvited, JOIN_REQUESTS_MAX, "the oldest is evicted");
+	add_row(list, "R-29", "pending_invited", view.requests_invited, JOIN_INVITED_MAX, "refused");
 	add_row(list, "R-29", "known_peers", view.strangers, CORE_STRANGERS_MAX, "a disconnected one is evicted");
 	add_row(list, "R-29", "members", view.members, MEMBERS_MAX, "the snapshot is rejected");
 	add_row(list, "R-38", "dials", dialer.dialling, DIAL_DIALS_MAX, "refused");

@@ -13,6 +13,7 @@
 
 static json_t *shape_invite(const struct control_node *n, const struct invite *i)
 {
+	const struct invites *table = invite_drive_table(n->invites);
 	json_t *pending = json_array(), *admitted = json_array(), *members = json_array();
 	char id[INVITE_ID_SIZE];
 
@@ -23,7 +24,7 @@ static json_t *shape_invite(const struct control_node *n, const struct invite *i
 			json_array_append_new(admitted, shape_peer(peer));
 			if (core_is_member(n->core, peer))
 				json_array_append_new(members, shape_peer(peer));
-		} else if (!i->revoked && !core_is_rejected(n->core, peer)) {
+		} else if (invites_is_pending(table, i, k) && !core_is_rejected(n->core, peer)) {
 			json_array_append_new(pending, shape_peer(peer));
 		}
 	}
@@ -66,7 +67,8 @@ struct answer *do_INVITE_LIST(struct call *c)
 
 	for (size_t at = 0; (i = invites_at(invite_drive_table(n->invites), at)); at++)
 		json_array_append_new(list, shape_invite(n, i));
-	return call_ok(c, json_pack("{s:o}", "invites", list));
+	return call_ok(c,
+		json_pack("{s:o, s:b}", "invites", list, "syncing", invites_is_syncing(invite_drive_table(n->invites))));
 }
 
 struct answer *do_INVITE_REVOKE(struct call *c)

@@ -124,12 +124,12 @@ struct answer *do_MEMBER_REJECT(struct call *c)
 struct answer *do_MEMBER_PENDING(struct call *c)
 {
 	const struct control_node *n = call_node(c);
-	json_t *list = json_array();
+	json_t *list = json_array(), *removed = json_array();
 	struct join_request k;
 
 	for (size_t i = 0; core_pending_at(n->core, i, &k); i++)
-		json_array_append_new(list, shape_join_request(n, &k));
-	return call_ok(c, json_pack("{s:o, s:o}", "pending", list, "leaving", leaving(n)));
+		json_array_append_new(join_request_is_of_removed(&k) ? removed : list, shape_join_request(n, &k));
+	return call_ok(c, json_pack("{s:o, s:o, s:o}", "pending", list, "leaving", leaving(n), "removed", removed));
 }
 
 struct answer *do_MEMBER_ACCEPT_NAME(struct call *c)

@@ -5,9 +5,10 @@
 #include <unistd.h>
 
 #include "config/file.h"
+#include "daemon/cluster/invite_gate.h"
+#include "daemon/cluster/invite_sync.h"
 #include "daemon/net/ask.h"
 #include "daemon/sys/log.h"
-#include "proto/base/bucket.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
@@ -19,18 +20,19 @@
 #define GUEST_BYTES  4096 /* one invitation with one request; a larger message from a guest is rejected */
 #define PRESENT_MS   3000 /* the minimum interval between two presentations by invite_drive_poll_own() */
 #define FANOUT       4
-#define GUESTS_BURST 16   /* rate limit for all guests together; a refused node retries */
-#define GUESTS_MS    250
+#define BATCH_MS     20   /* requests that arrive within this time share one write and one message */
+#define REPAIR_MS    1000 /* after an update was lost, the table is compared with all members once */
 #define REPORT_MS    250 /* changed join requests wait this long, and then travel in one message */
 
 struct invite_drive {
 	struct invite_opts o;
 	struct invites *table;
+	struct invite_sync *sync;
 	struct turn_end pump;
-	struct timer report_timer;
+	struct timer batch_timer, repair_timer, report_timer;
 	struct list requests; /* struct request */
-	struct bucket guests;
 	struct invite_own own;
+	bool is_own_extended;
 	mono_t presented_at; /* when invite_drive_poll_own() last presented it */
 };
 
@@ -40,7 +42,8 @@ struct request {
 	struct invite_drive *d;
 	struct ask *ask;
 	struct peer_id to;
-	char own[INVITE_ID_SIZE]; /* the id of this node's invitation; "" for an update to a member */
+	char own[INVITE_ID_SIZE]; /* the id of this node's invitation; "" for a message to a member */
+	bool is_update;           /* it carries a change of the table */
 };
 
 static wall_t wall(const struct invite_drive *d)
@@ -58,6 +61,20 @@ static void wake(struct invite_drive *d)
 	loop_at_turn_end(d->o.loop, &d->pump);
 }
 
+static void arm_once(struct invite_drive *d, struct timer *t, int64_t ms)
+{
+	if (!timer_is_armed(t))
+		loop_timer_in_ms(d->o.loop, t, ms);
+}
+
+static void on_synced(void *arg)
+{
+	struct invite_drive *d = arg;
+
+	invite_gate_update_requests(&d->o, d->table, false);
+	arm_once(d, &d->batch_timer, BATCH_MS);
+}
+
 /* ---- sending ---- */
 
 /* Records a member's verdict on this node's invitation. A rejection stands until the same member accepts it, because
@@ -69,6 +86,8 @@ static void note_verdict(struct invite_drive *d, const struct request *a, const 
 
 	if (v == INVITES_VERDICT_COUNT || strcmp(own->id, a->own) != 0)
 		return;
+	if (v == INVITES_FORGED && d->is_own_extended)
+		return; /* an earlier release says this because it cannot read the invitation */
 	if (v == INVITES_TAKEN && own->verdict != INVITES_VERDICT_COUNT && !peer_id_eq(&own->by, &a->to))
 		return;
 	if (v != own->verdict)
@@ -85,11 +104,14 @@ static void on_answer(void *arg, int err, struct bytes json)
 
 	if (!err && a->own[0] && admin_answer_parse(json, &answer) == 0)
 		note_verdict(a->d, a, &answer);
+	if (err && a->is_update)
+		arm_once(a->d, &a->d->repair_timer, REPAIR_MS);
 	list_remove(&a->node);
 	free(a);
 }
 
-static void send_request(
+/* Returns NULL if the request could not be sent. */
+static struct request *send_request(
 	struct invite_drive *d, const struct peer_id *to, uint64_t conn, struct bytes message, const char *own)
 {
 	static const struct json_limits limits = {1024, 8, 1024};
@@ -102,9 +124,11 @@ static void send_request(
 	(void)text_copy(a->own, sizeof(a->own), bytes_str(own));
 	list_append(&d->requests, &a->node);
 	if (ask_send(d->o.streams, &o, &a->ask)) {
-		list_remove(&a->node); /* a member receives everything when it reconnects */
+		list_remove(&a->node);
 		free(a);
+		return NULL;
 	}
+	return a;
 }
 
 static bool supports_invites(const struct invite_drive *d, uint64_t conn)
@@ -123,8 +147,9 @@ static bool is_recipient(struct invite_drive *d, uint64_t conn)
 }
 
 /* Sends the message to all connected members, or to FANOUT random ones. */
-static void send_to_members(struct invite_drive *d, struct bytes text, enum invites_fanout reach)
+static void send_to_members(struct invite_drive *d, struct bytes text, enum invites_fanout reach, bool is_update)
 {
+	struct request *sent;
 	struct swarm_conn c;
 	uint32_t left = 0, wanted;
 
@@ -135,28 +160,53 @@ static void send_to_members(struct invite_drive *d, struct bytes text, enum invi
 		if (!is_recipient(d, id) || rng_below(swarm_rng(d->o.swarm), left--) >= wanted)
 			continue;
 		wanted--;
-		if (swarm_get(d->o.swarm, id, &c) && c.is_up)
-			send_request(d, &c.peer, id, text, "");
+		if (!swarm_get(d->o.swarm, id, &c) || !c.is_up)
+			continue;
+		sent = send_request(d, &c.peer, id, text, "");
+		if (sent)
+			sent->is_update = is_update;
+		else if (is_update)
+			arm_once(d, &d->repair_timer, REPAIR_MS);
 	}
 }
 
-static void send_invite(struct invite_drive *d, const struct invite *i, enum invites_fanout reach)
+/* Sends the invitation with its new requests. More of them than can be pending are left to the comparisons. */
+static void send_update(struct invite_drive *d, const struct invites_action *n)
 {
 	struct buf text = BUF_WITH_MAX(INVITES_BYTES_MAX);
+	struct invite update = *n->invite;
+	const struct invite *list = &update;
+	size_t count = update.request_count - n->first_new;
 
-	if (invite_list_print(&text, &i, 1) == 0) /* it fits, because the table is limited */
-		send_to_members(d, buf_bytes(&text), reach);
+	if (count > INVITES_PENDING_MAX)
+		count = INVITES_PENDING_MAX;
+	update.requests = count ? &update.requests[update.request_count - count] : NULL;
+	update.request_count = count;
+	if (invite_list_print(&text, &list, 1) == 0) /* so many requests fit */
+		send_to_members(d, buf_bytes(&text), n->tell, true);
 	buf_deinit(&text);
 }
 
-/* Encodes the recent join requests, or only the changed ones. Returns how far they are to be sent. */
-static enum invites_fanout put_reports(struct invite_drive *d, bool only_unsent, struct buf *out)
+static void compare_with_all(void *arg, mono_t now)
+{
+	struct invite_drive *d = arg;
+
+	(void)now;
+	for (uint64_t id = swarm_next(d->o.swarm, 0); id; id = swarm_next(d->o.swarm, id))
+		if (is_recipient(d, id))
+			invite_sync_compare(d->sync, id);
+}
+
+/* Encodes one message of recent join requests, or of changed ones only, and advances `*next` past them. Returns how far
+ * the message is to be sent, or INVITES_NONE at the end. */
+static enum invites_fanout put_reports(struct invite_drive *d, bool only_unsent, size_t *next, struct buf *out)
 {
 	enum invites_fanout reach = INVITES_FEW;
 	struct join_reports *reports = NULL;
 	struct join_request r;
 
-	for (size_t i = 0; core_pending_at(d->o.core, i, &r); i++) {
+	buf_reset(out);
+	while (core_pending_at(d->o.core, (*next)++, &r)) {
 		if (!join_request_is_reportable(&r, wall(d)) || (only_unsent && !r.is_unsent))
 			continue;
 		if (!reports)
@@ -164,6 +214,8 @@ static enum invites_fanout put_reports(struct invite_drive *d, bool only_unsent,
 		reports->at[reports->count++] = r;
 		if (!r.is_reported)
 			reach = INVITES_ALL;
+		if (reports->count == JOIN_REQUESTS_MAX)
+			break;
 	}
 	if (!reports || !is_member(d) || join_reports_print(out, reports))
 		reach = INVITES_NONE;
@@ -175,20 +227,22 @@ static void send_changed_reports(void *arg, mono_t now)
 {
 	struct invite_drive *d = arg;
 	struct buf text = BUF_WITH_MAX(INVITES_BYTES_MAX);
-	enum invites_fanout reach = put_reports(d, true, &text);
+	enum invites_fanout reach;
+	size_t next = 0;
 
 	(void)now;
+	while ((reach = put_reports(d, true, &next, &text)) != INVITES_NONE)
+		send_to_members(d, buf_bytes(&text), reach, false);
 	core_join_requests_mark_sent(d->o.core);
-	if (reach != INVITES_NONE)
-		send_to_members(d, buf_bytes(&text), reach);
 	buf_deinit(&text);
 }
 
 static void send_all_reports(struct invite_drive *d, const struct peer_id *member, uint64_t conn)
 {
 	struct buf text = BUF_WITH_MAX(INVITES_BYTES_MAX);
+	size_t next = 0;
 
-	if (put_reports(d, false, &text) != INVITES_NONE)
+	while (put_reports(d, false, &next, &text) != INVITES_NONE)
 		send_request(d, member, conn, buf_bytes(&text), "");
 	buf_deinit(&text);
 }
@@ -201,19 +255,9 @@ void invite_drive_review_requests(struct invite_drive *d)
 		loop_timer_in_ms(d->o.loop, &d->report_timer, REPORT_MS);
 }
 
-/* Sends all invitations to a member that may have missed some. An empty list requests the member's invitations. A node
- * that has just been added needs that, because others send it nothing before it has the new snapshot. */
-static void send_all(struct invite_drive *d, const struct peer_id *member, uint64_t conn)
+static void sync_with(struct invite_drive *d, const struct peer_id *member, uint64_t conn)
 {
-	const struct invite *all[INVITES_MAX];
-	struct buf text = BUF_WITH_MAX(INVITES_BYTES_MAX);
-	size_t count = 0;
-
-	while (count < INVITES_MAX && (all[count] = invites_at(d->table, count)))
-		count++;
-	if (invite_list_print(&text, all, count) == 0)
-		send_request(d, member, conn, buf_bytes(&text), "");
-	buf_deinit(&text);
+	invite_sync_compare(d->sync, conn);
 	send_all_reports(d, member, conn);
 }
 
@@ -225,31 +269,40 @@ static void put_own(struct invite_drive *d, struct invite *i, struct buf *out)
 	const struct invite *list = i;
 	struct metadata own;
 
-	if (i->request_count == 1 && core_metadata(d->o.core, swarm_self(d->o.swarm), &own))
+	if (core_metadata(d->o.core, swarm_self(d->o.swarm), &own))
 		(void)text_copy(i->requests[0].name, sizeof(i->requests[0].name), own.name); /* the same size */
 	(void)invite_list_print(out, &list, 1); /* a larger file would not have been read */
 }
 
-/* Appends the join request. The file is read each time, because `p2posctl join` may have replaced it. */
-static void read_own(struct invite_drive *d, struct buf *ret)
+/* The file is read each time, because `p2posctl join` may have replaced it. The caller frees `ret` in any case. */
+static bool load_own(const struct invite_drive *d, struct invite_list *ret)
 {
 	struct buf path = BUF_INIT, file = BUF_WITH_MAX(GUEST_BYTES / 2);
+	bool is_valid;
+
+	(void)buf_printf(&path, "%s/" INVITE_FILE, d->o.dir);
+	is_valid = file_read(buf_cstr(&path), &file, NULL) == 0 && invite_list_parse(buf_bytes(&file), ret) == 0;
+	buf_deinit(&file);
+	buf_deinit(&path);
+	return is_valid && ret->count == 1 && ret->at[0].request_count == 1;
+}
+
+/* Appends the join request. */
+static void read_own(struct invite_drive *d, struct buf *ret)
+{
 	struct invite_list l = {0};
 	char id[INVITE_ID_SIZE] = "";
 
-	(void)buf_printf(&path, "%s/" INVITE_FILE, d->o.dir);
-	if (!is_member(d) && file_read(buf_cstr(&path), &file, NULL) == 0 &&
-		invite_list_parse(buf_bytes(&file), &l) == 0 && l.count == 1) {
+	if (!is_member(d) && load_own(d, &l)) {
 		invite_id(&l.at[0].key, id);
+		d->is_own_extended = invite_is_extended(&l.at[0]);
 		put_own(d, &l.at[0], ret);
 	}
-	buf_deinit(&file);
 	if (strcmp(id, d->own.id) != 0) {
 		d->own = (struct invite_own){.verdict = INVITES_VERDICT_COUNT};
 		memcpy(d->own.id, id, sizeof(id));
 	}
 	invite_list_deinit(&l);
-	buf_deinit(&path);
 }
 
 void invite_drive_poll_own(struct invite_drive *d, struct invite_own *ret)
@@ -295,7 +348,32 @@ void invite_drive_note_rename(struct invite_drive *d)
 			present_own(d, &c.peer, id);
 }
 
-/* Deletes the invitation after this node has become a member. */
+static bool removes_self(const struct invite_drive *d, const struct core_membership *m)
+{
+	for (size_t i = 0; i < m->removed_count; i++)
+		if (peer_id_eq(&m->removed[i], swarm_self(d->o.swarm)))
+			return true;
+	return false;
+}
+
+/* A boot script may run `join` on a member. That request must not undo a later removal. But a request that was made
+ * after the removal is valid, even if this node learns of the removal only now. */
+static bool is_own_obsolete(const struct invite_drive *d, const struct core_membership *m)
+{
+	struct invite_list l = {0};
+	bool is_older;
+
+	if (m->source == SNAPSHOT_STORED)
+		return false;
+	if (is_member(d))
+		return true;
+	if (!removes_self(d, m))
+		return false;
+	is_older = load_own(d, &l) && wall_cmp(l.at[0].requests[0].at, m->snapshot->issued_at) <= 0;
+	invite_list_deinit(&l);
+	return is_older;
+}
+
 static void remove_own(struct invite_drive *d)
 {
 	struct buf path = BUF_INIT;
@@ -308,13 +386,14 @@ static void remove_own(struct invite_drive *d)
 
 void invite_drive_note_identify(struct invite_drive *d, const struct identify_news *news)
 {
+	invite_gate_check_former(&d->o, d->table, news->peer);
 	invite_drive_review_requests(d);
 	if (news->err || news->is_push || !supports_invites(d, news->conn))
 		return;
 	if (!is_member(d))
 		present_own(d, news->peer, news->conn);
 	else if (core_conn_class(d->o.core, news->conn) == CORE_MEMBER)
-		send_all(d, news->peer, news->conn);
+		sync_with(d, news->peer, news->conn);
 }
 
 /* ---- receiving ---- */
@@ -330,6 +409,8 @@ static enum invites_verdict handle_guest(
 		return v;
 	if (l.count == 1)
 		v = invites_add_request(d->table, &l.at[0], guest, core_snapshot(d->o.core), wall(d));
+	if (v == INVITES_TAKEN)
+		core_conn_note_invited(d->o.core, conn);
 	/* The invitation keeps the name of the first request, but the guest may have been renamed since. */
 	if (v == INVITES_TAKEN && l.at[0].request_count == 1 && l.at[0].requests[0].name[0])
 		core_join_request_set_name(d->o.core, conn, bytes_str(l.at[0].requests[0].name), wall(d));
@@ -347,9 +428,11 @@ static bool merge_reports(struct invite_drive *d, struct bytes json)
 	struct join_reports *reports = xmalloc(sizeof(*reports));
 	bool is_list = join_reports_parse(json, reports) == 0;
 
-	for (size_t i = is_list ? reports->count : 0; i-- > 0;) /* oldest first */
+	for (size_t i = is_list ? reports->count : 0; i-- > 0;) { /* oldest first */
+		invite_gate_check_former(&d->o, d->table, &reports->at[i].peer);
 		if (core_join_request_merge(d->o.core, &reports->at[i], wall(d)) && d->o.on_newcomer)
 			d->o.on_newcomer(d->o.arg, &reports->at[i].peer);
+	}
 	free(reports);
 	return is_list;
 }
@@ -367,12 +450,27 @@ static void handle_member(struct invite_drive *d, const struct peer_id *member, 
 	for (size_t i = 0; i < l.count && i < INVITES_MAX; i++)
 		invites_merge(d->table, &l.at[i], core_snapshot(d->o.core), wall(d));
 	if (l.count == 0 && !merge_reports(d, json)) {
-		if (invites_at(d->table, 0))
-			send_all(d, member, conn);
-		else
-			send_all_reports(d, member, conn);
+		invite_sync_push(d->sync, conn); /* with an empty list, an earlier release requests everything */
+		send_all_reports(d, member, conn);
 	}
 	invite_list_deinit(&l);
+}
+
+/* Returns false if the message is not a comparison. */
+static bool answer_comparison(struct invite_drive *d, struct ask_call *call, struct bytes json)
+{
+	struct invite_comparison comparison;
+	struct buf text = BUF_INIT;
+
+	if (invite_comparison_parse(json, &comparison))
+		return false;
+	/* A member that has just been added has refused the reports that were sent before it had the snapshot. */
+	if (!comparison.is_final)
+		send_all_reports(d, ask_call_peer(call), ask_call_conn(call));
+	invite_sync_respond(d->sync, ask_call_conn(call), &comparison, &text);
+	ask_answer(call, buf_bytes(&text));
+	buf_deinit(&text);
+	return true;
 }
 
 static void on_question(void *arg, struct ask_call *call, int err, struct bytes json)
@@ -384,10 +482,12 @@ static void on_question(void *arg, struct ask_call *call, int err, struct bytes 
 	struct buf text = BUF_INIT;
 
 	(void)err; /* this service accepts no errors, so it is always 0 */
-	if (!is_member(d) || (!from_member && !bucket_take(&d->guests, GUESTS_BURST, GUESTS_MS, loop_now(d->o.loop)))) {
+	if (!is_member(d) || (!from_member && !core_conn_may_ask(d->o.core, ask_call_conn(call), loop_now(d->o.loop)))) {
 		ask_refuse(call);
 		return;
 	}
+	if (from_member && answer_comparison(d, call, json))
+		return;
 	if (from_member)
 		handle_member(d, ask_call_peer(call), ask_call_conn(call), json);
 	else
@@ -398,8 +498,9 @@ static void on_question(void *arg, struct ask_call *call, int err, struct bytes 
 	(void)admin_answer_print(&text, &answer); /* no limit of its own */
 	ask_answer(call, buf_bytes(&text));
 	buf_deinit(&text);
+	invite_gate_update_requests(&d->o, d->table, true);
 	invite_drive_review_requests(d);
-	wake(d);
+	arm_once(d, &d->batch_timer, BATCH_MS);
 }
 
 /* ---- actions ---- */
@@ -415,15 +516,6 @@ static void store_invite(struct invite_drive *d, const struct invites_action *n)
 	buf_deinit(&text);
 }
 
-static void report_newcomer(struct invite_drive *d, const struct invites_action *n)
-{
-	log_info("MEMBERSHIP", "join_pending", kv_peer("peer_id", &n->newcomer), kv_text("invitation", n->id),
-		kv_text("tags", n->invite->tags));
-	core_join_request_add(d->o.core, &n->newcomer, wall(d));
-	if (d->o.on_newcomer)
-		d->o.on_newcomer(d->o.arg, &n->newcomer);
-}
-
 static void pump(void *arg)
 {
 	struct invite_drive *d = arg;
@@ -431,21 +523,44 @@ static void pump(void *arg)
 
 	while (invites_next(d->table, wall(d), &n)) {
 		store_invite(d, &n);
-		if (!peer_id_is_none(&n.newcomer) && invites_of(d->table, &n.newcomer, NULL))
-			report_newcomer(d, &n);
 		if (n.tell != INVITES_NONE)
-			send_invite(d, n.invite, n.tell);
+			send_update(d, &n);
 	}
+	invite_gate_update_requests(&d->o, d->table, false);
+	invite_gate_update_admission(&d->o, d->table);
+}
+
+static void end_batch(void *arg, mono_t now)
+{
+	(void)now;
+	pump(arg);
+}
+
+/* Returns whether the table has to catch up with those of the other members. */
+static bool apply_snapshot(struct invite_drive *d, const struct snapshot *s)
+{
+	if (!invites_set_membership(d->table, s, wall(d)))
+		return false;
+	if (!is_member(d) || s->member_count == 1)
+		return false;
+	invite_sync_catch_up(d->sync);
+	return true;
 }
 
 void invite_drive_notify(struct invite_drive *d, const struct core_decision *x)
 {
+	uint64_t sender;
+
 	if (x->kind == CORE_GRANT && x->klass == CORE_MEMBER && supports_invites(d, x->conn))
-		send_all(d, &x->peer, x->conn);
+		sync_with(d, &x->peer, x->conn);
 	if (x->kind != CORE_MEMBERSHIP)
 		return;
-	invites_set_membership(d->table, x->u.membership.snapshot, wall(d));
-	if (is_member(d))
+	sender = swarm_find(d->o.swarm, &x->u.membership.from);
+	if (apply_snapshot(d, x->u.membership.snapshot))
+		compare_with_all(d, loop_now(d->o.loop));
+	else if (is_recipient(d, sender))
+		invite_sync_compare(d->sync, sender); /* this node may have missed the request of an added member */
+	if (is_own_obsolete(d, &x->u.membership))
 		remove_own(d);
 	wake(d);
 }
@@ -483,12 +598,8 @@ static void load_invites(struct invite_drive *d, struct bytes kept)
 		log_warn("STORE", "store_news", kv_text("text", "the stored invitations cannot be read"));
 		return;
 	}
-	for (size_t i = 0; i < l.count; i++) {
+	for (size_t i = 0; i < l.count; i++)
 		invites_load(d->table, &l.at[i], wall(d));
-		for (size_t k = 0; k < l.at[i].request_count; k++)
-			if (invites_of(d->table, &l.at[i].requests[k].peer, NULL))
-				core_join_request_add(d->o.core, &l.at[i].requests[k].peer, l.at[i].requests[k].at);
-	}
 	invite_list_deinit(&l);
 }
 
@@ -502,10 +613,16 @@ struct invite_drive *invite_drive_new(const struct invite_opts *o)
 	d->o = *o;
 	d->own.verdict = INVITES_VERDICT_COUNT;
 	d->pump = (struct turn_end){.run = pump, .arg = d};
+	d->batch_timer = TIMER(end_batch, d);
+	d->repair_timer = TIMER(compare_with_all, d);
 	d->report_timer = TIMER(send_changed_reports, d);
 	list_init(&d->requests);
 	d->table = invites_new(o->cluster_id);
+	d->sync = invite_sync_new(&(struct invite_sync_opts){.loop = o->loop, .core = o->core, .streams = o->streams,
+		.table = d->table, .arg = d, .on_change = on_synced});
 	load_invites(d, o->kept);
+	(void)apply_snapshot(d, core_snapshot(o->core)); /* each new connection starts a comparison */
+	wake(d);
 	d->o.kept = BYTES_NONE;
 	(void)ask_serve(o->streams, &s);
 	return d;
@@ -516,7 +633,10 @@ void invite_drive_free(struct invite_drive *d)
 	if (!d)
 		return;
 	loop_turn_end_cancel(&d->pump);
+	loop_timer_stop(d->o.loop, &d->batch_timer);
+	loop_timer_stop(d->o.loop, &d->repair_timer);
 	loop_timer_stop(d->o.loop, &d->report_timer);
+	invite_sync_free(d->sync);
 	list_each (node, &d->requests) {
 		struct request *a = list_entry(node, struct request, node);
 

@@ -265,7 +265,7 @@ static void tell_pending(struct control *c, const struct peer_id *peer)
 	struct join_request k;
 
 	for (size_t i = 0; core_pending_at(c->node->core, i, &k); i++)
-		if (peer_id_eq(&k.peer, peer)) {
+		if (peer_id_eq(&k.peer, peer) && !join_request_is_of_removed(&k)) {
 			events_send(c, EVENT_PENDING, shape_join_request(c->node, &k));
 			return;
 		}

@@ -63,6 +63,7 @@ static void remove_members(struct core *c, const struct snapshot *old, struct di
 			continue;
 		p->is_member = false;
 		p->was_member = true;
+		former_members_add(&c->former, &p->id, wall, &c->events);
 		detector_remove(&c->detector, &p->liveness);
 		c->stranger_count++;
 		buf_deinit(&p->record);

@@ -73,6 +73,6 @@ void core_check(const struct core *c)
 	assert(membership_events_is_empty(&c->events));
 	check_peers(c);
 	check_links(c);
-	assert(c->scheduler.dial_count <= CORE_DIALS_MAX && c->joins.count <= JOIN_REQUESTS_MAX);
+	assert(c->scheduler.dial_count <= CORE_DIALS_MAX && c->joins.count <= JOIN_REQUESTS_MAX + JOIN_INVITED_MAX);
 	assert(c->status.is_dirty || !c->status.has_started || c->status.state == state_of(&f));
 }

@@ -14,14 +14,7 @@ void conn_note_join_request(struct core *c, const struct link *l, wall_t wall)
 {
 	join_requests_add(&c->joins, &(struct join_request){.peer = l->peer->id, .from = place_get(l->remote),
 					     .first_seen = wall, .last_seen = wall, .tries = 1, .is_connected = true});
-}
-
-void core_join_request_add(struct core *c, const struct peer_id *peer, wall_t at)
-{
-	const struct peer *p = peer_find(c, peer);
-
-	if (!join_requests_find(&c->joins, peer) && !(p && (p->is_member || p->is_self)))
-		join_requests_add(&c->joins, &(struct join_request){.peer = *peer, .first_seen = at, .last_seen = at});
+	gate_mark_if_former(c, &l->peer->id);
 }
 
 void core_join_request_set_name(struct core *c, uint64_t conn, struct bytes name, wall_t wall)
@@ -35,6 +28,7 @@ void core_join_request_set_name(struct core *c, uint64_t conn, struct bytes name
 		join_requests_add(&c->joins, &(struct join_request){.peer = l->peer->id, .from = place_get(l->remote),
 						     .first_seen = wall, .last_seen = wall});
 	join_requests_set_name(&c->joins, &l->peer->id, name, wall);
+	gate_mark_if_former(c, &l->peer->id);
 }
 
 void core_join_requests_mark_sent(struct core *c)

@@ -106,6 +106,7 @@ void core_free(struct core *c)
 	scheduler_deinit(&c->scheduler);
 	duplicates_deinit(&c->duplicates);
 	join_requests_deinit(&c->joins);
+	former_members_deinit(&c->former);
 	buf_deinit(&c->beat.json);
 	buf_deinit(&c->news.scratch);
 	free(c);
@@ -167,6 +168,8 @@ void core_load(struct core *c, const struct core_memory *m, wall_t wall, mono_t 
 		/* What was good enough to be stored is good enough now; those of former members go.
 		 */
 		(void)record_learn(c, m->records[i], false, MADDR_REACH_LOOPBACK, now);
+	for (size_t i = 0; i < m->note_count; i++)
+		former_members_load(&c->former, m->notes[i].key, m->notes[i].value);
 	metadata_load(c, m->notes, m->note_count, wall, now);
 	mesh_plan_all(c, now);
 	core_settle(c, wall, now);

@@ -431,7 +431,9 @@ struct core_view {
 	bool need_open;                    /* it still looks for peers */
 	int64_t resolve_in_ms;             /* when the bootstrap entries are asked next */
 	size_t conns, conns_member, conns_guest, conns_admin, conns_open, conns_contact;
-	size_t pending;
+	size_t guests[GUEST_KIND_COUNT]; /* the parts of `conns_guest` */
+	size_t pending;                  /* join requests, except those of removed servers */
+	size_t requests_invited, requests_uninvited;
 	size_t duplicates; /* peers whose key two processes use at present (CORE_DUPLICATE) */
 	size_t strangers; /* known non-members; at most CORE_STRANGERS_MAX */
 	size_t sources; /* recent source addresses of members; at most SOURCES_KNOWN_MAX */
@@ -512,9 +514,17 @@ bool core_addr_at(
 /* Nodes that were connected as guests, newest first (`member pending`). */
 bool core_pending_at(const struct core *c, size_t i, struct join_request *ret);
 
-/* Adds a join request with an invitation that another member has received. It does nothing if `peer` has a request here
- * already, or needs none. */
-void core_join_request_add(struct core *c, const struct peer_id *peer, wall_t at);
+/* join_requests_invite(), for a peer that is neither a member nor an admin, and join_requests_uninvite(). */
+bool core_join_request_invite(struct core *c, const struct peer_id *peer, wall_t at);
+void core_join_request_uninvite(struct core *c, const struct peer_id *peer);
+/* Records that `peer` has been a member (proto/membership/former_members.h). */
+void core_note_former_member(struct core *c, const struct peer_id *peer, wall_t wall);
+/* An invitation is open until this time, so guests beyond the limit get the chance to present it. */
+void core_expect_invited(struct core *c, wall_t until);
+/* The guest on `conn` has presented a valid invitation, and no longer counts against the guest limit. */
+void core_conn_note_invited(struct core *c, uint64_t conn);
+/* Applies the rate limit for the join requests of one connection. */
+bool core_conn_may_ask(struct core *c, uint64_t conn, mono_t now);
 /* join_requests_merge(), for a peer that is neither a member nor an admin, and join_requests_mark_sent(). */
 bool core_join_request_merge(struct core *c, const struct join_request *report, wall_t wall);
 void core_join_requests_mark_sent(struct core *c);

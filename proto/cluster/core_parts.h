@@ -105,6 +105,8 @@ bool gate_admin(struct core *c, struct link *l, mono_t now);
 void gate_review(struct core *c, wall_t wall, mono_t now);
 /* Arms the clock of its class. */
 void gate_arm(struct core *c, struct link *l);
+/* Marks the peer's join request if the peer is known to have been a member. */
+void gate_mark_if_former(struct core *c, const struct peer_id *peer);
 void gate_timer(struct core *c, struct link *l, wall_t wall, mono_t now);
 
 /* ---- identity_conflict.c ------------------------------------------------------------------------------ */

@@ -17,6 +17,7 @@
 #include "proto/liveness/rtt.h"
 #include "proto/liveness/skew.h"
 #include "proto/membership/accept.h"
+#include "proto/membership/former_members.h"
 #include "proto/membership/join_requests.h"
 #include "proto/membership/lost_change.h"
 #include "proto/membership/members.h"
@@ -271,6 +272,8 @@ struct core {
 	struct lost_change lost;
 	struct verify_limits verify;
 	struct gossip gossip;
+	struct former_members former;
+	wall_t invited_until; /* see core_expect_invited() */
 	struct join_requests joins;
 	bool configured; /* the current snapshot lists this node */
 	uint64_t list_generation;

@@ -38,8 +38,10 @@ enum core_class gate_class(const struct core *c, const struct peer *p)
 enum core_class gate_room(struct core *c, enum core_class wish, enum conn_side side,
 	enum close_reason *ret_why, wall_t wall, mono_t now)
 {
-	const struct admission_room room = admission_find_room(&c->admission, wish, side, now);
+	struct admission_room room = admission_find_room(&c->admission, wish, side, now);
 
+	if (wish == CORE_GUEST && room.klass == CORE_REFUSED && wall_cmp(wall, c->invited_until) <= 0)
+		room = admission_find_probation_room(&c->admission, now);
 	if (room.evict)
 		conn_give_up(c, link_of_admission(room.evict), CLOSE_MADE_ROOM, LOSS_OURS, wall, now);
 	*ret_why = room.refusal;
@@ -53,9 +55,15 @@ void gate_arm(struct core *c, struct link *l)
 
 void gate_timer(struct core *c, struct link *l, wall_t wall, mono_t now)
 {
-	enum close_reason why = admission_note_timeout(&l->admission, now);
+	enum close_reason why;
 
+	if (admission_extend_stay(&c->admission, &l->admission, now)) {
+		gate_arm(c, l);
+		return;
+	}
+	why = admission_note_timeout(&l->admission, now);
 	if (why != CLOSE_NONE) {
+		admission_note_refusal(&c->admission, why, wall);
 		conn_give_up(c, l, why, LOSS_OURS, wall, now);
 		return;
 	}
@@ -87,12 +95,75 @@ static void drop_join_requests(struct core *c, const struct peer_id *admin)
 	}
 }
 
+static bool may_request_to_join(const struct core *c, const struct peer_id *peer)
+{
+	const struct admission_facts facts = collect_facts(c, peer, peer_find(c, peer));
+
+	return !facts.is_member && !admission_is_known_admin(&c->admission, &facts);
+}
+
+void gate_mark_if_former(struct core *c, const struct peer_id *peer)
+{
+	const struct peer *p = peer_find(c, peer);
+
+	if ((p && p->was_member) || former_members_has(&c->former, peer))
+		join_requests_mark_former(&c->joins, peer);
+}
+
+void core_note_former_member(struct core *c, const struct peer_id *peer, wall_t wall)
+{
+	former_members_add(&c->former, peer, wall, &c->events);
+	news_from_membership(c);
+	join_requests_mark_former(&c->joins, peer);
+}
+
 bool core_join_request_merge(struct core *c, const struct join_request *report, wall_t wall)
 {
-	const struct admission_facts facts = collect_facts(c, &report->peer, peer_find(c, &report->peer));
+	bool is_new;
 
-	return !facts.is_member && !admission_is_known_admin(&c->admission, &facts) &&
-	       join_requests_merge(&c->joins, report, wall);
+	if (!may_request_to_join(c, &report->peer))
+		return false;
+	is_new = join_requests_merge(&c->joins, report, wall);
+	if (report->was_member)
+		core_note_former_member(c, &report->peer, wall);
+	else
+		gate_mark_if_former(c, &report->peer);
+	return is_new;
+}
+
+bool core_join_request_invite(struct core *c, const struct peer_id *peer, wall_t at)
+{
+	if (peer_id_eq(peer, &c->self) || !may_request_to_join(c, peer))
+		return false;
+	if (!join_requests_invite(&c->joins, peer, at))
+		return false;
+	gate_mark_if_former(c, peer);
+	return true;
+}
+
+void core_join_request_uninvite(struct core *c, const struct peer_id *peer)
+{
+	join_requests_uninvite(&c->joins, peer);
+}
+
+void core_expect_invited(struct core *c, wall_t until)
+{
+	c->invited_until = until;
+}
+
+void core_conn_note_invited(struct core *c, uint64_t conn)
+{
+	struct link *l = link_find(c, conn);
+
+	if (l)
+		admission_note_invited(&c->admission, &l->admission);
+}
+
+bool core_conn_may_ask(struct core *c, uint64_t conn, mono_t now)
+{
+	struct link *l = link_find(c, conn);
+
+	return l && admission_take_request(&l->admission, now);
 }
 
 bool gate_admin(struct core *c, struct link *l, mono_t now)

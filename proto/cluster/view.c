@@ -65,13 +65,16 @@ void core_view(const struct core *c, wall_t wall, mono_t now, struct core_view *
 		.conns_admin = c->admission.count[CORE_ADMIN],
 		.conns_open = c->admission.count[CORE_OPEN],
 		.conns_contact = c->admission.count[CORE_CONTACT],
-		.pending = c->joins.count,
+		.pending = c->joins.count - join_requests_count_removed(&c->joins),
+		.requests_invited = join_requests_count_invited(&c->joins),
 		.pulls = spread_count_pulls(&c->spread),
 		.dials = c->scheduler.dial_count,
 		.strangers = c->stranger_count,
 		.sources = c->sources.known_count,
 		.news_dropped = c->news.dropped,
 	};
+	ret->requests_uninvited = c->joins.count - ret->requests_invited;
+	memcpy(ret->guests, c->admission.guest_count, sizeof(ret->guests));
 	ret->conns = ret->conns_member + ret->conns_guest + ret->conns_admin + ret->conns_open + ret->conns_contact;
 	if (!m->has_held)
 		return;

@@ -387,7 +387,9 @@ void core_explain_peer(const struct core *c, const struct peer_id *peer, wall_t 
 		SAY(ret, "%s is not a member of the cluster\n", id);
 	}
 	for (size_t i = 0; core_pending_at(c, i, &request); i++)
-		if (peer_id_eq(&request.peer, peer))
+		if (peer_id_eq(&request.peer, peer) && join_request_is_of_removed(&request))
+			SAY(ret, "  it was removed from the cluster, and has connected since\n");
+		else if (peer_id_eq(&request.peer, peer))
 			SAY(ret,
 				"  it requested to join %u time%s; to approve it: p2posctl member approve %s "
 				"--admin-key @admin.key\n",

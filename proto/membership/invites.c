@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "proto/membership/invites.h"
 
+#include <assert.h>
+#include <sodium.h>
 #include <stdlib.h>
 
 #include "proto/base/err.h"
@@ -10,6 +12,7 @@
 struct entry {
 	struct invite invite;
 	char id[INVITE_ID_SIZE];
+	bool has_members; /* one of its admitted peers is a member, or that is not known yet */
 	bool unsaved;
 	enum invites_fanout unsent;
 	size_t reported_requests; /* the requests that invites_next() has returned */
@@ -17,10 +20,12 @@ struct entry {
 
 struct invites {
 	char cluster_id[CLUSTER_ID_SIZE];
+	uint8_t snapshot_hash[SNAPSHOT_HASH_BYTES]; /* of the last invites_set_membership() */
+	bool is_syncing;
 	size_t count;
-	struct entry at[INVITES_MAX];
+	struct entry *at;
 	size_t gone_count; /* removed invitations that are still in the database */
-	char gone[INVITES_MAX][INVITE_ID_SIZE];
+	char gone[INVITES_STORED_MAX][INVITE_ID_SIZE];
 };
 
 /* ---- names ---- */
@@ -75,8 +80,11 @@ struct invites *invites_new(const char *cluster_id)
 
 void invites_free(struct invites *b)
 {
-	for (size_t i = 0; b && i < b->count; i++)
+	if (!b)
+		return;
+	for (size_t i = 0; i < b->count; i++)
 		invite_deinit(&b->at[i].invite);
+	free(b->at);
 	free(b);
 }
 
@@ -111,18 +119,65 @@ static struct invite_request *find_request(const struct invite *i, const struct 
 	return NULL;
 }
 
+void invites_set_syncing(struct invites *b, bool is_syncing)
+{
+	b->is_syncing = is_syncing;
+}
+
+bool invites_is_syncing(const struct invites *b)
+{
+	return b->is_syncing;
+}
+
+bool invites_is_pending(const struct invites *b, const struct invite *i, size_t k)
+{
+	assert(k < i->request_count);
+	if (b->is_syncing)
+		return false;
+	if (i->revoked)
+		return false;
+	return !i->requests[k].admitted;
+}
+
 const struct invite *invites_of(const struct invites *b, const struct peer_id *peer, const char **ret_name)
 {
-	for (size_t i = 0; i < b->count; i++) {
-		const struct invite_request *k = find_request(&b->at[i].invite, peer);
+	for (size_t n = 0; n < b->count; n++) {
+		const struct invite *i = &b->at[n].invite;
+		const struct invite_request *k = find_request(i, peer);
 
-		if (!k || k->admitted || b->at[i].invite.revoked)
+		if (!k || !invites_is_pending(b, i, (size_t)(k - i->requests)))
 			continue;
 		if (ret_name)
 			*ret_name = k->name;
-		return &b->at[i].invite;
+		return i;
 	}
 	return NULL;
+}
+
+static uint64_t hash_fact(const struct invite *i, const struct peer_id *peer, bool flag)
+{
+	uint8_t text[1 + PEER_ID_BYTES_MAX] = {flag}, hash[crypto_shorthash_BYTES];
+	uint64_t value = 0;
+
+	memcpy(text + 1, peer->at, peer->len);
+	(void)crypto_shorthash(hash, text, sizeof(text), i->key.at); /* cannot fail */
+	for (size_t n = 0; n < sizeof(hash); n++)
+		value = value << 8 | hash[n];
+	return value;
+}
+
+uint64_t invites_digest(const struct invites *b)
+{
+	uint64_t digest = 0;
+
+	for (size_t n = 0; n < b->count; n++) {
+		const struct invite *i = &b->at[n].invite;
+
+		digest ^= hash_fact(i, &(struct peer_id){0}, i->revoked);
+		for (size_t k = 0; k < i->request_count; k++)
+			digest ^= hash_fact(i, &i->requests[k].peer, i->requests[k].admitted);
+	}
+	return digest;
 }
 
 /* Orders two requests of one peer in the same way on every member. Their times are whole seconds, so ties occur. */
@@ -171,31 +226,80 @@ static struct entry *find_entry(struct invites *b, const struct key_public *key)
 
 static void remove_entry(struct invites *b, struct entry *e)
 {
-	if (b->gone_count < INVITES_MAX)
+	if (b->gone_count < INVITES_STORED_MAX)
 		memcpy(b->gone[b->gone_count++], e->id, sizeof(e->id));
 	invite_deinit(&e->invite);
 	*e = b->at[--b->count];
 }
 
-static void remove_expired(struct invites *b, wall_t now)
+static bool is_past_retention(const struct invite *i, wall_t now)
 {
-	for (size_t i = b->count; i-- > 0;)
-		if (wall_cmp(now, wall_add_sec(b->at[i].invite.until, INVITES_KEPT_SEC)) > 0)
-			remove_entry(b, &b->at[i]);
+	return wall_cmp(now, wall_add_sec(i->until, INVITES_KEPT_SEC)) > 0;
 }
 
-/* Makes room for one more invitation by evicting the one that expired first. */
-static bool make_room(struct invites *b, wall_t now)
+/* Admitted members are usually the most recent requests, so the search starts at the end. */
+static bool has_members(const struct invite *i, const struct snapshot *held)
+{
+	for (size_t k = i->request_count; k-- > 0;)
+		if (i->requests[k].admitted && snapshot_has_member(held, &i->requests[k].peer))
+			return true;
+	return false;
+}
+
+static void drop_pending(struct entry *e)
+{
+	struct invite *i = &e->invite;
+	size_t kept = 0;
+
+	for (size_t k = 0; k < i->request_count; k++)
+		if (i->requests[k].admitted)
+			i->requests[kept++] = i->requests[k];
+	if (kept < i->request_count)
+		e->unsaved = true;
+	i->request_count = e->reported_requests = kept;
+}
+
+static void remove_expired(struct invites *b, wall_t now)
+{
+	for (size_t n = b->count; n-- > 0;) {
+		struct entry *e = &b->at[n];
+
+		if (!is_past_retention(&e->invite, now))
+			continue;
+		if (e->has_members)
+			drop_pending(e);
+		else
+			remove_entry(b, e);
+	}
+}
+
+/* An unexpired invitation is evicted last, because it would be open again if a node presented it. */
+static bool is_evicted_before(const struct entry *a, const struct entry *b, wall_t now)
+{
+	bool a_is_unused = !a->has_members && wall_cmp(now, a->invite.until) > 0;
+	bool b_is_unused = !b->has_members && wall_cmp(now, b->invite.until) > 0;
+
+	if (a_is_unused != b_is_unused)
+		return a_is_unused;
+	return wall_cmp(a->invite.until, b->invite.until) < 0;
+}
+
+static bool make_room(struct invites *b, const struct invite *i, wall_t now)
 {
 	struct entry *first = NULL;
+	size_t open = 0;
 
 	remove_expired(b, now);
-	if (b->count < INVITES_MAX)
+	for (size_t n = 0; n < b->count; n++) {
+		if (invites_state(&b->at[n].invite, now) == INVITES_OPEN)
+			open++;
+		else if (!first || is_evicted_before(&b->at[n], first, now))
+			first = &b->at[n];
+	}
+	if (open >= INVITES_MAX && invites_state(i, now) == INVITES_OPEN)
+		return false;
+	if (b->count < INVITES_STORED_MAX)
 		return true;
-	for (size_t i = 0; i < b->count; i++)
-		if (invites_state(&b->at[i].invite, now) != INVITES_OPEN &&
-			(!first || wall_cmp(b->at[i].invite.until, first->invite.until) < 0))
-			first = &b->at[i];
 	if (first)
 		remove_entry(b, first);
 	return first != NULL;
@@ -206,8 +310,9 @@ static struct entry *add_entry(struct invites *b, const struct invite *i, wall_t
 {
 	struct entry *e;
 
-	if (!make_room(b, now))
+	if (!make_room(b, i, now))
 		return NULL;
+	b->at = xrealloc(b->at, (b->count + 1) * sizeof(*b->at));
 	e = &b->at[b->count++];
 	*e = (struct entry){.invite = *i};
 	e->invite.requests = NULL;
@@ -232,16 +337,60 @@ static void mark_changed(struct entry *e, enum invites_fanout reach)
 		e->unsent = reach;
 }
 
+static size_t count_pending(const struct invites *b)
+{
+	size_t n = 0;
+
+	for (size_t i = 0; i < b->count; i++)
+		if (!b->at[i].invite.revoked)
+			n += b->at[i].invite.request_count - invites_used(&b->at[i].invite);
+	return n;
+}
+
+/* Drops the requests of non-members. That lowers the count of uses, so the invitation is revoked to keep it closed. */
+static void compact_entry(struct entry *e, const struct snapshot *held)
+{
+	struct invite *i = &e->invite;
+	size_t kept = 0;
+
+	for (size_t k = 0; k < i->request_count; k++)
+		if (snapshot_has_member(held, &i->requests[k].peer))
+			i->requests[kept++] = i->requests[k];
+	if (kept == i->request_count)
+		return;
+	i->request_count = e->reported_requests = kept;
+	i->revoked = true;
+	e->unsaved = true;
+}
+
+static void make_request_room(struct invites *b, const struct snapshot *held, wall_t now)
+{
+	for (size_t n = 0; n < b->count && count_requests(b) >= INVITES_REQUESTS_MAX; n++)
+		if (invites_state(&b->at[n].invite, now) != INVITES_OPEN)
+			compact_entry(&b->at[n], held);
+}
+
+/* An admission takes the place of a pending request if necessary, because it must not be repeated. */
 static bool add_request(struct invites *b, struct entry *e, const struct invite_request *k, enum invites_fanout reach)
 {
 	struct invite *i = &e->invite;
 
-	if (i->request_count >= i->uses + INVITES_EXTRA || count_requests(b) >= INVITES_REQUESTS_MAX)
-		return false;
-	i->requests = xrealloc(i->requests, (i->request_count + 1) * sizeof(*i->requests));
-	i->requests[i->request_count++] = *k;
-	mark_changed(e, reach);
-	return true;
+	if (i->request_count < i->uses + INVITES_EXTRA && count_requests(b) < INVITES_REQUESTS_MAX) {
+		if (!k->admitted && !i->revoked && count_pending(b) >= INVITES_PENDING_MAX)
+			return false;
+		i->requests = xrealloc(i->requests, (i->request_count + 1) * sizeof(*i->requests));
+		i->requests[i->request_count++] = *k;
+		mark_changed(e, reach);
+		return true;
+	}
+	for (size_t n = 0; k->admitted && n < i->request_count; n++) {
+		if (i->requests[n].admitted)
+			continue;
+		i->requests[n] = *k;
+		mark_changed(e, reach);
+		return true;
+	}
+	return false;
 }
 
 void invites_load(struct invites *b, const struct invite *i, wall_t now)
@@ -249,12 +398,13 @@ void invites_load(struct invites *b, const struct invite *i, wall_t now)
 	struct entry *e =
 		strcmp(i->cluster_id, b->cluster_id) == 0 && !find_entry(b, &i->key) ? add_entry(b, i, now) : NULL;
 
-	for (size_t k = 0; e && k < i->request_count; k++)
+	if (!e)
+		return;
+	for (size_t k = 0; k < i->request_count; k++)
 		(void)add_request(b, e, &i->requests[k], INVITES_NONE); /* it fitted when it was stored */
-	if (e) {
-		e->unsaved = false;
-		e->reported_requests = e->invite.request_count;
-	}
+	e->has_members = invites_used(i) > 0;
+	e->unsaved = false;
+	e->reported_requests = e->invite.request_count;
 }
 
 int invites_add(struct invites *b, const struct invite *i, wall_t now)
@@ -278,10 +428,22 @@ bool invites_revoke(struct invites *b, const struct invite *i)
 	return true;
 }
 
-void invites_set_membership(struct invites *b, const struct snapshot *held, wall_t now)
+static bool follows_last_snapshot(const struct invites *b, const struct snapshot *held)
 {
-	remove_expired(b, now);
-	for (size_t n = 0; held && n < b->count; n++) {
+	if (memcmp(held->hash, b->snapshot_hash, sizeof(b->snapshot_hash)) == 0)
+		return true;
+	if (!held->chain.is_given || held->chain.is_first)
+		return false;
+	return memcmp(held->chain.prev, b->snapshot_hash, sizeof(b->snapshot_hash)) == 0;
+}
+
+bool invites_set_membership(struct invites *b, const struct snapshot *held, wall_t now)
+{
+	bool has_gap;
+
+	if (!held)
+		return false;
+	for (size_t n = 0; n < b->count; n++) {
 		struct entry *e = &b->at[n];
 
 		/* Every member sees this in the snapshot, so nothing is sent. */
@@ -290,12 +452,17 @@ void invites_set_membership(struct invites *b, const struct snapshot *held, wall
 				e->invite.requests[k].admitted = e->unsaved = true;
 		if (!e->invite.revoked && !snapshot_has_member(held, &e->invite.by))
 			e->invite.revoked = e->unsaved = true;
+		e->has_members = has_members(&e->invite, held);
 	}
+	remove_expired(b, now);
+	has_gap = !follows_last_snapshot(b, held);
+	memcpy(b->snapshot_hash, held->hash, sizeof(b->snapshot_hash));
+	return has_gap;
 }
 
 /* ---- validation ---- */
 
-/* Finds the entry of a presented invitation, or creates one if the invitation is valid. */
+/* Finds the entry of an invitation, or creates one if the invitation is valid. It trusts the unsigned fields. */
 static enum invites_verdict validate(
 	struct invites *b, const struct invite *i, const struct snapshot *held, wall_t now, struct entry **ret)
 {
@@ -304,13 +471,17 @@ static enum invites_verdict validate(
 		return INVITES_FOREIGN;
 	if (*ret)
 		return memcmp(&(*ret)->invite.key, &i->key, sizeof(i->key)) == 0 ? INVITES_TAKEN : INVITES_FORGED;
-	if (!held || !snapshot_has_member(held, &i->by) || invite_verify(i))
+	if (!held)
 		return INVITES_FORGED;
-	*ret = wall_cmp(now, wall_add_sec(i->until, INVITES_KEPT_SEC)) > 0 ? NULL : add_entry(b, i, now);
-	if (!*ret)
-		return wall_cmp(now, i->until) > 0 ? INVITES_EXPIRED : INVITES_CROWDED;
-	(*ret)->invite.revoked = false;
-	return INVITES_TAKEN;
+	/* The invitation of a removed member is revoked, but it still records which members it has admitted. */
+	if (!i->revoked && !snapshot_has_member(held, &i->by))
+		return INVITES_FORGED;
+	if (invite_verify(i))
+		return INVITES_FORGED;
+	if (is_past_retention(i, now) && !has_members(i, held))
+		return INVITES_EXPIRED;
+	*ret = add_entry(b, i, now);
+	return *ret ? INVITES_TAKEN : INVITES_CROWDED;
 }
 
 static bool is_clock_off(const struct invite *i, const struct invite_request *k, wall_t now)
@@ -324,9 +495,13 @@ enum invites_verdict invites_add_request(struct invites *b, const struct invite 
 {
 	const struct invite_request *shown = find_request(i, guest), *known;
 	struct invite_request fresh;
+	struct invite signed_part = *i;
+	enum invites_verdict v;
 	struct entry *e;
-	enum invites_verdict v = validate(b, i, held, now, &e);
 
+	signed_part.revoked = false;
+	signed_part.request_count = 0;
+	v = validate(b, &signed_part, held, now, &e);
 	if (v != INVITES_TAKEN)
 		return v;
 	if (!shown || invite_request_verify(&e->invite, shown))
@@ -344,37 +519,53 @@ enum invites_verdict invites_add_request(struct invites *b, const struct invite 
 		return INVITES_EXPIRED;
 	fresh = *shown;
 	fresh.admitted = false;
+	make_request_room(b, held, now);
 	return add_request(b, e, &fresh, INVITES_ALL) ? INVITES_TAKEN : INVITES_CROWDED;
 }
 
-static void merge_entry(struct invites *b, struct entry *e, const struct invite *i, const struct snapshot *held)
+static void merge_request(
+	struct invites *b, struct entry *e, struct invite_request k, const struct snapshot *held, wall_t now)
 {
+	struct invite_request *known = find_request(&e->invite, &k.peer);
+	bool is_member, is_former;
+
+	if (known && known->admitted)
+		return;
+	is_member = snapshot_has_member(held, &k.peer);
+	is_former = k.admitted && !is_member;
+	k.admitted |= is_member;
+	if (known) {
+		known->admitted = k.admitted;
+		e->unsaved |= k.admitted;
+		e->has_members |= is_member;
+		return;
+	}
+	/* The request of a former member permits nothing, and verifying thousands would stall a new member. */
+	if (!is_former && invite_request_verify(&e->invite, &k))
+		return;
+	if (is_member || invites_state(&e->invite, now) == INVITES_OPEN)
+		make_request_room(b, held, now);
+	/* Members learn of admissions when they compare their tables, so only a pending request is forwarded. */
+	if (add_request(b, e, &k, k.admitted ? INVITES_NONE : INVITES_FEW))
+		e->has_members |= is_member;
+}
+
+void invites_merge(struct invites *b, const struct invite *i, const struct snapshot *held, wall_t now)
+{
+	bool is_new = !find_entry(b, &i->key);
+	struct entry *e;
+
+	if (!held || validate(b, i, held, now, &e) != INVITES_TAKEN)
+		return;
+	if (is_new) /* a node that catches up has nothing to tell the others */
+		mark_changed(e, b->is_syncing ? INVITES_NONE : INVITES_FEW);
 	if (i->revoked && !e->invite.revoked)
 		mark_changed(e, INVITES_FEW);
 	else if (e->invite.revoked && !i->revoked)
 		e->unsent = INVITES_ALL; /* the sender does not know, and others may not either */
 	e->invite.revoked |= i->revoked;
-	for (size_t n = 0; n < i->request_count; n++) {
-		struct invite_request k = i->requests[n], *known = find_request(&e->invite, &k.peer);
-
-		k.admitted |= snapshot_has_member(held, &k.peer);
-		if (known && k.admitted && !known->admitted)
-			known->admitted = e->unsaved = true;
-		else if (!known && invite_request_verify(&e->invite, &k) == 0)
-			(void)add_request(b, e, &k, INVITES_FEW); /* it is dropped if the table is full */
-	}
-}
-
-void invites_merge(struct invites *b, const struct invite *i, const struct snapshot *held, wall_t now)
-{
-	size_t before = b->count;
-	struct entry *e;
-
-	if (!held || validate(b, i, held, now, &e) != INVITES_TAKEN)
-		return;
-	if (b->count != before)
-		mark_changed(e, INVITES_FEW);
-	merge_entry(b, e, i, held);
+	for (size_t n = 0; n < i->request_count; n++)
+		merge_request(b, e, i->requests[n], held, now);
 }
 
 /* ---- actions ---- */
@@ -394,11 +585,8 @@ bool invites_next(struct invites *b, wall_t now, struct invites_action *ret)
 			continue;
 		memcpy(ret->id, e->id, sizeof(ret->id));
 		ret->invite = &e->invite;
-		if (e->reported_requests < e->invite.request_count) {
-			ret->newcomer = e->invite.requests[e->reported_requests++].peer;
-			if (e->reported_requests < e->invite.request_count)
-				return true; /* the rest follows in the next call; the last one sends */
-		}
+		ret->first_new = e->reported_requests;
+		e->reported_requests = e->invite.request_count;
 		ret->tell = e->unsent;
 		e->unsaved = false;
 		e->unsent = INVITES_NONE;

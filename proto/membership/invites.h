@@ -5,6 +5,9 @@
  * validates the invitation and forwards it to the others. A member's knowledge of uses and revocations only grows. A
  * member that knows more than the sender of an invitation sends its own version immediately.
  *
+ * A request is pending until its peer appears in a snapshot. It then stays admitted, also after the peer's removal, so
+ * an invitation admits each peer at most once. An invitation is kept while one of its admitted peers is a member.
+ *
  * Events are passed in together with the current snapshot. invites_next() returns what to store and what to send. */
 #ifndef P2POS_MEMBERSHIP_INVITES_H
 #define P2POS_MEMBERSHIP_INVITES_H
@@ -12,8 +15,10 @@
 #include "proto/p2pos/invite.h"
 #include "proto/p2pos/snapshot.h"
 
-#define INVITES_MAX          64          /* beyond it, the first expired one is evicted, or the new one is refused */
-#define INVITES_REQUESTS_MAX 256         /* for all invitations together; further requests are refused */
+#define INVITES_MAX          64          /* open invitations; a further one is refused */
+#define INVITES_STORED_MAX   512         /* all invitations; beyond it, a closed one is evicted */
+#define INVITES_PENDING_MAX  256         /* requests that await approval; further ones are refused */
+#define INVITES_REQUESTS_MAX 4096        /* all requests; beyond it, a closed invitation forgets its non-members */
 #define INVITES_EXTRA        4           /* requests beyond the allowed uses, which reveal a stolen invitation */
 #define INVITES_KEPT_SEC     (7 * 86400) /* after expiry, so that earlier requests can still be approved */
 #define INVITES_CLOCK_SEC    300         /* the allowed clock error of a joining node */
@@ -49,8 +54,19 @@ void invites_free(struct invites *b);
 void invites_load(struct invites *b, const struct invite *i, wall_t now);
 
 /* Reports a new snapshot. An added member has used its invitation, and the invitations of a removed member become
- * invalid. */
-void invites_set_membership(struct invites *b, const struct snapshot *held, wall_t now);
+ * invalid. Returns true if snapshots may have been missed since the last call. */
+bool invites_set_membership(struct invites *b, const struct snapshot *held, wall_t now);
+
+/* A missed snapshot may have admitted a peer that has been removed since. The owner therefore marks the table as
+ * syncing until it has merged those of other members. Meanwhile, no request counts as pending. */
+void invites_set_syncing(struct invites *b, bool is_syncing);
+bool invites_is_syncing(const struct invites *b);
+
+/* Returns whether request `k` of invitation `i` may be approved. */
+bool invites_is_pending(const struct invites *b, const struct invite *i, size_t k);
+
+/* Two tables with the same invitations, revocations, requests and admissions have the same digest. */
+uint64_t invites_digest(const struct invites *b);
 
 /* `guest` presents its invitation, which contains its own join request. */
 enum invites_verdict invites_add_request(struct invites *b, const struct invite *i, const struct peer_id *guest,
@@ -68,8 +84,8 @@ bool invites_revoke(struct invites *b, const struct invite *i);
 /* Returns invitation `i`, in no particular order, or NULL past the end. It is borrowed until the table changes. */
 const struct invite *invites_at(const struct invites *b, size_t i);
 
-/* Returns the invitation with which `peer` asks to join. Returns NULL if there is none, if it was revoked, or if the
- * peer has been added. `ret_name` may be NULL; it receives the name that the peer states, or "". */
+/* Returns the invitation with which `peer` asks to join. Returns NULL if it has no pending request.
+ * `ret_name` may be NULL; it receives the name that the peer states, or "". */
 const struct invite *invites_of(const struct invites *b, const struct peer_id *peer, const char **ret_name);
 
 /* Returns the invitation with which `peer` was admitted, or NULL. Of several, it is the one that the peer used last.
@@ -92,7 +108,7 @@ struct invites_action {
 	char id[INVITE_ID_SIZE];
 	const struct invite *invite; /* to store; NULL: delete the one with this id. Borrowed as above */
 	enum invites_fanout tell;     /* to how many members it is sent */
-	struct peer_id newcomer;     /* the peer that has just presented it, or none */
+	size_t first_new;            /* the requests before this index have been returned before */
 };
 bool invites_next(struct invites *b, wall_t now, struct invites_action *ret);
 

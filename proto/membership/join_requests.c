@@ -20,10 +20,38 @@ static size_t find_index(const struct join_requests *t, const struct peer_id *pe
 {
 	size_t i = 0;
 
-	assert(t->count <= JOIN_REQUESTS_MAX);
+	assert(t->count <= JOIN_REQUESTS_MAX + JOIN_INVITED_MAX);
 	while (i < t->count && !peer_id_eq(&t->pending[i].peer, peer))
 		i++;
 	return i;
+}
+
+bool join_request_is_of_removed(const struct join_request *r)
+{
+	return r->was_member && !r->is_invited;
+}
+
+size_t join_requests_count_invited(const struct join_requests *t)
+{
+	size_t count = 0;
+
+	for (size_t i = 0; i < t->count; i++)
+		count += t->pending[i].is_invited;
+	return count;
+}
+
+size_t join_requests_count_removed(const struct join_requests *t)
+{
+	size_t count = 0;
+
+	for (size_t i = 0; i < t->count; i++)
+		count += join_request_is_of_removed(&t->pending[i]);
+	return count;
+}
+
+static bool is_full(const struct join_requests *t)
+{
+	return t->count - join_requests_count_invited(t) >= JOIN_REQUESTS_MAX;
 }
 
 void join_requests_add(struct join_requests *t, const struct join_request *request)
@@ -33,20 +61,61 @@ void join_requests_add(struct join_requests *t, const struct join_request *reque
 
 	if (join_requests_is_rejected(t, &r.peer))
 		return;
-	if (!t->pending)
-		t->pending = xcalloc(JOIN_REQUESTS_MAX, sizeof(*t->pending));
 	if (i < t->count) {
 		memcpy(r.name, t->pending[i].name, sizeof(r.name));
 		r.first_seen = t->pending[i].first_seen;
 		r.tries = t->pending[i].tries + (t->pending[i].tries < UINT32_MAX);
-	} else if (t->count < JOIN_REQUESTS_MAX) {
-		t->count++;
+		r.is_invited = t->pending[i].is_invited;
+	} else if (r.is_invited || !is_full(t)) {
+		t->pending = xrealloc(t->pending, ++t->count * sizeof(*t->pending));
 	} else {
-		i = JOIN_REQUESTS_MAX - 1;
+		do
+			i--;
+		while (t->pending[i].is_invited);
 	}
 	memmove(&t->pending[1], &t->pending[0], i * sizeof(r));
 	t->pending[0] = r;
 	t->pending[0].is_unsent = true;
+}
+
+bool join_requests_invite(struct join_requests *t, const struct peer_id *peer, wall_t at)
+{
+	size_t i = find_index(t, peer);
+
+	if (i < t->count && t->pending[i].is_invited)
+		return false;
+	if (join_requests_is_rejected(t, peer))
+		return false;
+	if (join_requests_count_invited(t) == JOIN_INVITED_MAX)
+		return false;
+	if (i < t->count)
+		t->pending[i].is_invited = true;
+	else
+		join_requests_add(
+			t, &(struct join_request){.peer = *peer, .first_seen = at, .last_seen = at, .is_invited = true});
+	return true;
+}
+
+void join_requests_uninvite(struct join_requests *t, const struct peer_id *peer)
+{
+	size_t i = find_index(t, peer);
+
+	if (i == t->count || !t->pending[i].is_invited)
+		return;
+	if (is_full(t))
+		join_requests_remove(t, peer);
+	else
+		t->pending[i].is_invited = false;
+}
+
+void join_requests_mark_former(struct join_requests *t, const struct peer_id *peer)
+{
+	size_t i = find_index(t, peer);
+
+	if (i == t->count || t->pending[i].was_member)
+		return;
+	t->pending[i].was_member = true;
+	t->pending[i].is_unsent = true;
 }
 
 bool join_request_is_reportable(const struct join_request *r, wall_t wall)
@@ -65,7 +134,7 @@ static const struct join_request *find_oldest(const struct join_requests *t)
 	const struct join_request *oldest = NULL;
 
 	for (const struct join_request *r = t->pending; r < t->pending + t->count; r++)
-		if (!is_connected_here(r) && (!oldest || wall_cmp(r->last_seen, oldest->last_seen) < 0))
+		if (!r->is_invited && !is_connected_here(r) && (!oldest || wall_cmp(r->last_seen, oldest->last_seen) < 0))
 			oldest = r;
 	return oldest;
 }
@@ -85,7 +154,8 @@ bool join_requests_merge(struct join_requests *t, const struct join_request *rep
 		return false;
 	if (known && wall_cmp(known->first_seen, r.first_seen) < 0)
 		r.first_seen = known->first_seen;
-	if (known || t->count == JOIN_REQUESTS_MAX) {
+	r.is_invited = known && known->is_invited;
+	if (known || is_full(t)) {
 		const struct join_request *old = known ? known : find_oldest(t);
 
 		if (!supersedes(&r, old))

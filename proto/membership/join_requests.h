@@ -12,7 +12,8 @@
 #include "proto/multi/maddr.h"
 #include "proto/p2pos/metadata.h"
 
-#define JOIN_REQUESTS_MAX   64  /* beyond it, the oldest request is evicted */
+#define JOIN_REQUESTS_MAX   64  /* without a valid invitation; beyond it, the oldest of them is evicted */
+#define JOIN_INVITED_MAX    256 /* with one; they are never evicted, and further ones count as uninvited */
 #define JOIN_REJECTIONS_MAX 256 /* beyond it, the oldest rejection is forgotten */
 #define JOIN_REPORT_SEC     300 /* a report that is dated further from the local time is neither sent nor accepted */
 
@@ -26,11 +27,16 @@ struct join_request {
 	bool is_connected;         /* to this node, or to the member that reported it */
 	bool is_reported;          /* by another member */
 	bool is_unsent;            /* it has changed since join_requests_mark_sent() */
+	bool is_invited;           /* it has a pending request in the invitation table */
+	bool was_member;
 };
+
+/* A removed server keeps connecting. It is not offered for approval, unless it has a new invitation. */
+bool join_request_is_of_removed(const struct join_request *r);
 
 /* Zero is empty. The fields are private, except for `count`. */
 struct join_requests {
-	struct join_request *pending; /* owned; newest first; room for JOIN_REQUESTS_MAX, or NULL before the first */
+	struct join_request *pending; /* owned; newest first; NULL before the first */
 	size_t count;
 	struct peer_id *rejected; /* owned; oldest first */
 	size_t rejected_count;
@@ -38,9 +44,16 @@ struct join_requests {
 
 void join_requests_deinit(struct join_requests *t);
 
-/* Makes `request` the newest entry, unless its peer was rejected. If the peer has an entry, that one keeps its name and
- * `first_seen`, and counts one more try. */
+/* Makes `request` the newest entry, unless its peer was rejected. If the peer has an entry, that one keeps its name,
+ * `first_seen` and `is_invited`, and counts one more try. */
 void join_requests_add(struct join_requests *t, const struct join_request *request);
+
+/* Marks the peer's request as invited, and creates it if necessary. Returns false if nothing has changed. */
+bool join_requests_invite(struct join_requests *t, const struct peer_id *peer, wall_t at);
+/* Reverts that. The request is dropped if the limit for uninvited ones is reached. */
+void join_requests_uninvite(struct join_requests *t, const struct peer_id *peer);
+size_t join_requests_count_invited(const struct join_requests *t);
+size_t join_requests_count_removed(const struct join_requests *t);
 
 /* Takes another member's report, unless this node knows better. Returns true if the peer was not listed before. In a
  * full table, a report replaces only an older request of a peer that is not connected to this node. */
@@ -53,9 +66,10 @@ void join_requests_mark_sent(struct join_requests *t);
 const struct join_request *join_requests_at(const struct join_requests *t, size_t i);
 const struct join_request *join_requests_find(const struct join_requests *t, const struct peer_id *peer);
 
-/* These three do nothing if the peer has no request. `name` must be valid (metadata_name_is_valid()). */
+/* These four do nothing if the peer has no request. `name` must be valid (metadata_name_is_valid()). */
 void join_requests_set_name(struct join_requests *t, const struct peer_id *peer, struct bytes name, wall_t wall);
 void join_requests_note_close(struct join_requests *t, const struct peer_id *peer, bool left, wall_t wall);
+void join_requests_mark_former(struct join_requests *t, const struct peer_id *peer);
 void join_requests_remove(struct join_requests *t, const struct peer_id *peer);
 
 /* Removes the peer's request and ignores its further ones. Returns false if it has neither a request nor a

@@ -4,6 +4,8 @@
 #include <assert.h>
 
 #define CONTACT_SILENCE_MS (3 * (int64_t)CORE_CONTACT_PING_MS)
+#define REQUEST_BURST      4 /* join requests on one connection; further ones are refused */
+#define REQUEST_EACH_MS    1000
 
 const char *core_class_name(enum core_class k)
 {
@@ -74,6 +76,8 @@ static struct admission_conn *find_quietest(const struct admission *a, enum core
 
 		if (mono_since_ms(now, conn->heard) < CORE_GUEST_YIELD_MS)
 			break; /* the following ones were heard or reclassified even later */
+		if (conn->guest_kind != GUEST_REGULAR)
+			continue;
 		if (conn->klass == klass && (klass != CORE_OPEN || conn->is_accepted))
 			return conn;
 	}
@@ -102,9 +106,14 @@ static struct admission_room evict_or_refuse(
 	return (struct admission_room){.klass = CORE_REFUSED, .refusal = refusal};
 }
 
+static bool has_guest_room(const struct admission *a)
+{
+	return a->guest_count[GUEST_REGULAR] < a->guests_max;
+}
+
 static struct admission_room find_guest_room(const struct admission *a, enum close_reason refusal, mono_t now)
 {
-	if (a->count[CORE_GUEST] < a->guests_max)
+	if (has_guest_room(a))
 		return (struct admission_room){.klass = CORE_GUEST};
 	return evict_or_refuse(CORE_GUEST, find_quietest(a, CORE_GUEST, now), refusal);
 }
@@ -133,6 +142,28 @@ struct admission_room admission_find_room(
 	return (struct admission_room){.klass = wanted};
 }
 
+/* Eviction goes by age and not by silence, so that a peer cannot keep its place by sending data. */
+struct admission_room admission_find_probation_room(const struct admission *a, mono_t now)
+{
+	struct admission_conn *oldest = NULL;
+
+	if (a->guests_max == 0) /* the operator wants no guests at all */
+		return evict_or_refuse(CORE_GUEST, NULL, CLOSE_GUESTS_FULL);
+	if (a->guest_count[GUEST_ON_PROBATION] < CORE_PROBATION_MAX)
+		return (struct admission_room){.klass = CORE_GUEST};
+	list_each (node, &a->non_members) {
+		struct admission_conn *conn = list_entry(node, struct admission_conn, in_order);
+
+		if (conn->guest_kind != GUEST_ON_PROBATION)
+			continue;
+		if (mono_since_ms(now, conn->since) < CORE_PROBATION_YIELD_MS)
+			continue;
+		if (!oldest || mono_before(conn->since, oldest->since))
+			oldest = conn;
+	}
+	return evict_or_refuse(CORE_GUEST, oldest, CLOSE_GUESTS_FULL);
+}
+
 void admission_note_refusal(struct admission *a, enum close_reason reason, wall_t wall)
 {
 	if (reason == CLOSE_GUESTS_FULL)
@@ -156,12 +187,20 @@ void admission_set_class(struct admission *a, struct admission_conn *conn, enum 
 		assert(a->count[conn->klass] > 0);
 		a->count[conn->klass]--;
 	}
+	if (conn->klass == CORE_GUEST)
+		a->guest_count[conn->guest_kind]--;
+	conn->guest_kind = GUEST_REGULAR;
 	a->accepted_open_count -= conn->klass == CORE_OPEN && conn->is_accepted;
 	list_remove(&conn->in_order);
 	conn->klass = klass;
 	if (klass == CORE_REFUSED)
 		return;
 	a->count[klass]++;
+	if (klass == CORE_GUEST) {
+		if (!has_guest_room(a) && !conn->is_leaving)
+			conn->guest_kind = GUEST_ON_PROBATION;
+		a->guest_count[conn->guest_kind]++;
+	}
 	a->accepted_open_count += klass == CORE_OPEN && conn->is_accepted;
 	if (klass != CORE_MEMBER)
 		list_append(&a->non_members, &conn->in_order);
@@ -178,8 +217,38 @@ void admission_note_data(struct admission *a, struct admission_conn *conn, mono_
 	list_append(&a->non_members, &conn->in_order);
 }
 
+bool admission_take_request(struct admission_conn *conn, mono_t now)
+{
+	return bucket_take(&conn->request_rate, REQUEST_BURST, REQUEST_EACH_MS, now);
+}
+
+static void set_guest_kind(struct admission *a, struct admission_conn *conn, enum guest_kind kind)
+{
+	assert(conn->klass == CORE_GUEST && a->guest_count[conn->guest_kind] > 0);
+	a->guest_count[conn->guest_kind]--;
+	a->guest_count[kind]++;
+	conn->guest_kind = kind;
+}
+
+void admission_note_invited(struct admission *a, struct admission_conn *conn)
+{
+	if (conn->klass == CORE_GUEST && a->guest_count[GUEST_INVITED] < CORE_INVITED_MAX)
+		set_guest_kind(a, conn, GUEST_INVITED);
+}
+
+bool admission_extend_stay(struct admission *a, struct admission_conn *conn, mono_t now)
+{
+	if (conn->klass != CORE_GUEST || conn->is_leaving)
+		return false;
+	if (conn->guest_kind == GUEST_ON_PROBATION && has_guest_room(a))
+		set_guest_kind(a, conn, GUEST_REGULAR);
+	return mono_before(now, admission_deadline(conn));
+}
+
 mono_t admission_deadline(const struct admission_conn *conn)
 {
+	if (conn->guest_kind == GUEST_ON_PROBATION)
+		return mono_add_ms(conn->since, CORE_PROBATION_MS);
 	switch (conn->klass) {
 	case CORE_GUEST: return mono_add_ms(conn->since, CORE_GUEST_MS);
 	case CORE_ADMIN: return mono_add_ms(conn->since, CORE_ADMIN_MS);
@@ -197,6 +266,8 @@ enum close_reason admission_note_timeout(const struct admission_conn *conn, mono
 		return mono_since_ms(now, conn->heard) < CONTACT_SILENCE_MS ? CLOSE_NONE : CLOSE_SILENCE;
 	if (conn->is_leaving)
 		return CLOSE_REMOVED;
+	if (conn->guest_kind == GUEST_ON_PROBATION)
+		return CLOSE_GUESTS_FULL;
 	return conn->klass == CORE_ADMIN ? CLOSE_ADMIN_TIME_OVER : CLOSE_GUEST_TIME_OVER;
 }
 

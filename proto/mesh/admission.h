@@ -10,11 +10,18 @@
  *
  * If none can be evicted, the new connection is refused. All classes but members also share `connections_max`.
  *
+ * A guest can present an invitation only after it has connected. While an invitation is open, a guest that finds no
+ * room is therefore put on probation. Guests on probation and invited guests do not count against `guests_max`.
+ *
+ *     on probation --valid invitation--> invited <--valid invitation-- regular
+ *     on probation --CORE_PROBATION_MS--> regular if there is room, and otherwise closed
+ *
  * The module closes nothing itself. The owner carries out its decisions, keeps one timer for each connection, and sets
  * the class to CORE_REFUSED when a connection ends. */
 #ifndef P2POS_MESH_ADMISSION_H
 #define P2POS_MESH_ADMISSION_H
 
+#include "proto/base/bucket.h"
 #include "proto/base/list.h"
 #include "proto/conn/conn.h"
 #include "proto/mesh/close_reason.h"
@@ -28,6 +35,13 @@
 #define CORE_CONTACTS_MAX    100
 #define CORE_CONTACT_MS      600000
 #define CORE_CONTACT_PING_MS 10000
+
+#define CORE_INVITED_MAX        256  /* further invited guests are treated like the others */
+#define CORE_PROBATION_MAX      64   /* */
+#define CORE_PROBATION_MS       5000 /* */
+#define CORE_PROBATION_YIELD_MS 1000 /* after it, the oldest guest on probation is evicted for a new one */
+
+enum guest_kind { GUEST_REGULAR, GUEST_ON_PROBATION, GUEST_INVITED, GUEST_KIND_COUNT };
 
 enum core_class {
 	CORE_REFUSED, /* close it */
@@ -49,7 +63,9 @@ struct admission_conn {
 
 	/* Private. */
 	bool is_accepted;
+	enum guest_kind guest_kind; /* GUEST_REGULAR in other classes */
 	mono_t since, heard;
+	struct bucket request_rate;
 };
 
 struct admission_config {
@@ -63,6 +79,7 @@ struct admission {
 	/* Other modules may read these. */
 	unsigned guests_max, connections_max;
 	size_t count[CORE_MEMBER + 1]; /* of each class but CORE_REFUSED */
+	size_t guest_count[GUEST_KIND_COUNT];
 	struct list non_members;       /* their connections, the quietest first */
 	wall_t guests_full_at;         /* when a guest was last refused; WALL_ZERO = never */
 
@@ -104,20 +121,31 @@ struct admission_room {
 };
 struct admission_room admission_find_room(
 	const struct admission *a, enum core_class wanted, enum conn_side side, mono_t now);
+/* For a guest that admission_find_room() has refused while an invitation is open. */
+struct admission_room admission_find_probation_room(const struct admission *a, mono_t now);
 /* A new connection was refused for this reason. */
 void admission_note_refusal(struct admission *a, enum close_reason reason, wall_t wall);
 
 /* It starts as CORE_REFUSED. */
 void admission_conn_init(struct admission_conn *conn, enum conn_side side, mono_t now);
+/* A guest beyond `guests_max` is put on probation. */
 void admission_set_class(struct admission *a, struct admission_conn *conn, enum core_class klass);
 
 /* ---- open connections ---- */
 
 void admission_note_data(struct admission *a, struct admission_conn *conn, mono_t now);
 
+/* Whether the peer may send another join request. Each connection has its own rate, so no peer can use up another's. */
+bool admission_take_request(struct admission_conn *conn, mono_t now);
+/* The peer has presented a valid invitation. It has no effect on other classes than guests. */
+void admission_note_invited(struct admission *a, struct admission_conn *conn);
+
 /* The first deadline for its class, or MONO_NEVER. */
 mono_t admission_deadline(const struct admission_conn *conn);
-/* The timer has fired. Returns the reason to close the connection, or CLOSE_NONE: then the owner pings it, and calls
+/* The timer has fired. Returns true if the guest has passed its probation; the owner then sets the timer to
+ * admission_deadline() again. */
+bool admission_extend_stay(struct admission *a, struct admission_conn *conn, mono_t now);
+/* Otherwise, this returns the reason to close the connection, or CLOSE_NONE: then the owner pings it, and calls
  * again after CORE_CONTACT_PING_MS. */
 enum close_reason admission_note_timeout(const struct admission_conn *conn, mono_t now);
 

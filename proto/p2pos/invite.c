@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "proto/p2pos/invite.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
 
 #include "proto/base/err.h"
@@ -9,7 +10,10 @@
 #include "proto/base/text.h"
 #include "proto/p2pos/json.h"
 
-#define ID_BYTES ((INVITE_ID_SIZE - 1) / 2)
+#define ID_BYTES       ((INVITE_ID_SIZE - 1) / 2)
+#define BASIC_USES_MAX 64
+#define BASIC_SEC_MAX  (30 * INT64_C(86400))
+#define DIGEST_DIGITS  16
 
 void invite_deinit(struct invite *i)
 {
@@ -109,6 +113,11 @@ static bool is_in_bounds(const struct invite *i)
 	return cluster_id_is_valid(bytes_str(i->cluster_id)) && !wall_is_zero(i->from) &&
 	       wall_cmp(i->until, i->from) > 0 && i->until.sec - i->from.sec <= INVITE_SEC_MAX && i->uses > 0 &&
 	       i->uses <= INVITE_USES_MAX && invite_tags_are_valid(bytes_str(i->tags));
+}
+
+bool invite_is_extended(const struct invite *i)
+{
+	return i->uses > BASIC_USES_MAX || i->until.sec - i->from.sec > BASIC_SEC_MAX;
 }
 
 int invite_sign(struct invite *i, const struct key_pair *k)
@@ -297,7 +306,7 @@ int invite_list_parse(struct bytes json, struct invite_list *ret)
 	struct invite_list l = {0};
 	const json_t *list;
 	json_t *o;
-	int err = message_load(json, &INVITES_LIMITS, &o);
+	int err = message_load(json, &INVITE_TABLE_LIMITS, &o);
 
 	if (err)
 		return err;
@@ -314,6 +323,31 @@ int invite_list_parse(struct bytes json, struct invite_list *ret)
 		invite_list_deinit(&l);
 	else
 		*ret = l;
+	return err;
+}
+
+int invite_comparison_print(struct buf *out, const struct invite_comparison *c)
+{
+	return buf_printf(out, "{\"invites\":[],\"digest\":\"%016" PRIx64 "\",\"final\":%s}", c->digest,
+		c->is_final ? "true" : "false");
+}
+
+int invite_comparison_parse(struct bytes json, struct invite_comparison *ret)
+{
+	const char *digest;
+	bool is_final;
+	json_t *o;
+	int err = message_load(json, &INVITES_LIMITS, &o);
+
+	if (err)
+		return err;
+	digest = json_string_value(json_object_get(o, "digest"));
+	if (digest && strspn(digest, "0123456789abcdef") == DIGEST_DIGITS && !digest[DIGEST_DIGITS] &&
+		message_bool(o, "final", false, &is_final) == 0)
+		*ret = (struct invite_comparison){.digest = strtoull(digest, NULL, 16), .is_final = is_final};
+	else
+		err = P2P_ERR_INVALID;
+	json_decref(o);
 	return err;
 }
 

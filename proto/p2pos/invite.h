@@ -26,13 +26,14 @@
 #include "proto/p2pos/cluster_id.h"
 #include "proto/p2pos/signature.h"
 
-#define INVITE_USES_MAX     64  /* an invitation with more uses is invalid */
+#define INVITE_USES_MAX     1000 /* an invitation with more uses is invalid */
 #define INVITE_REQUESTS_MAX (INVITE_USES_MAX + 4) /* per invitation; a message with more is invalid */
 #define INVITE_TAGS_SIZE    257 /* including the NUL */
-#define INVITE_SEC_MAX      (30 * 86400) /* an invitation with a longer validity is invalid */
+#define INVITE_SEC_MAX      (730 * 86400) /* an invitation with a longer validity is invalid */
 #define INVITE_ID_SIZE      13  /* including the NUL */
 #define INVITES_BYTES_MAX   (128 * 1024) /* message size */
 #define INVITES_LIMITS      ((struct json_limits){INVITES_BYTES_MAX, 8192, 512})
+#define INVITE_TABLE_LIMITS ((struct json_limits){2 * 1024 * 1024, 65536, 512}) /* all invitations of a member */
 
 /* A join request that was made with an invitation. */
 struct invite_request {
@@ -64,6 +65,10 @@ void invite_copy(struct invite *ret, const struct invite *from);
 /* Accepts "" or comma-separated NAME=VALUE pairs within the limits of metadata.h. Names consist of letters, digits and
  * . _ -, and values may also contain : / @ +. */
 bool invite_tags_are_valid(struct bytes text);
+
+/* Returns whether it has more than 64 uses or lasts more than 30 days. Earlier releases reject a whole message that
+ * contains such an invitation. */
+bool invite_is_extended(const struct invite *i);
 
 /* Writes the id that users see, which is the start of the key in hex. `to` has INVITE_ID_SIZE bytes. */
 char *invite_id(const struct key_public *key, char *to);
@@ -105,5 +110,15 @@ void invite_list_deinit(struct invite_list *l);
 int invite_list_print(struct buf *out, const struct invite *const *at, size_t count);
 /* Returns 0, P2P_ERR_JSON, P2P_ERR_TRUNCATED, P2P_ERR_TOO_LARGE or P2P_ERR_INVALID. */
 int invite_list_parse(struct bytes json, struct invite_list *ret);
+
+/* A request to compare tables: {"invites":[],"digest":HEX,"final":BOOL}. The response is the message above: empty if
+ * the digests are equal, and otherwise the whole table. Earlier releases read the request as an empty list. */
+struct invite_comparison {
+	uint64_t digest;
+	bool is_final; /* it was caused by a comparison, so it must not cause another one */
+};
+int invite_comparison_print(struct buf *out, const struct invite_comparison *c);
+/* Returns P2P_ERR_INVALID for another message of the protocol, or an error of message_load(). */
+int invite_comparison_parse(struct bytes json, struct invite_comparison *ret);
 
 #endif

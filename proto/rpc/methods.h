@@ -94,7 +94,7 @@
 		(P(limit, UINT, MAY, "number of snapshots, 1 to 64; default: 64")), "snapshots[] lost[]", \
 		(E(STORAGE)))                                                                      \
 	X(MEMBER_PENDING, "member.pending", READER, "List pending join requests and leave requests", (),               \
-		"pending[] leaving[]", ())                                                                 \
+		"pending[] leaving[] removed[]", ())                                                       \
 	X(MEMBER_REJECT, "member.reject", ADMIN, "Reject a pending join request on this node",     \
 		(P(peer, PEER, MUST, "the peer that asks to join")), "peer_id", (E(NOT_FOUND)))    \
 	X(MEMBER_LEAVE, "member.leave", ADMIN, "Ask the admins to remove this node from the cluster", \
@@ -261,13 +261,13 @@
 		 P(peer, PEER, MAY, "the candidate; default: this node")), "changed", (E(NOT_FOUND) E(BUSY))) \
 	X(INVITE_MAKE, "invite.make", ADMIN,                                                       \
 		"Create an invitation: a join string with a secret that identifies the resulting join request", \
-		(P(ttl_s, UINT, MAY, "validity period, 1 to 2592000; default: 86400")               \
-		 P(uses, UINT, MAY, "number of nodes that can use it, 1 to 64; default: 1")        \
+		(P(ttl_s, UINT, MAY, "validity period, 1 to 63072000; default: 86400")              \
+		 P(uses, UINT, MAY, "number of nodes that can use it, 1 to 1000; default: 1")      \
 		 P(tags, TEXT, MAY, "tags for the invited nodes, such as role=db,zone=fra1")       \
 		 P(instead, TEXT, MAY,                                                                \
 		   "ID of an invitation to revoke and replace; it supplies the omitted parameters")), \
 		"invite{} join left_out[]", (E(UNCONFIGURED) E(NOT_FOUND)))                         \
-	X(INVITE_LIST, "invite.list", READER, "List the invitations that this node knows", (), "invites[]", ()) \
+	X(INVITE_LIST, "invite.list", READER, "List the invitations that this node knows", (), "invites[] syncing", ()) \
 	X(INVITE_REVOKE, "invite.revoke", ADMIN, "Revoke an invitation",                           \
 		(P(id, TEXT, MUST, "the invitation ID, or a unique prefix of it")),                \
 		"changed invite{}", (E(NOT_FOUND)))                                                \

@@ -272,8 +272,8 @@ class Errors(WithNode):
                       self.node.ctl("member", "verify", "-", stdin="{\n// note\n}", check=False).err)
 
     def test_a_rejected_parameter_is_reported_as_the_option_that_was_typed(self):
-        for args, message in ((["invite", "--ttl", "31d"], "--ttl must be between 1s and 30d"),
-                              (["invite", "--uses", "65"], "--uses must be between 1 and 64"),
+        for args, message in ((["invite", "--ttl", "731d"], "--ttl must be between 1s and 730d"),
+                              (["invite", "--uses", "1001"], "--uses must be between 1 and 1000"),
                               (["peer", "ping", self.cluster[1].peer_id, "-c", "0"], "--count must be between 1 and "),
                               (["http", "token", "create", "--scope", "everything"], "--scope: "),
                               (["msg", "send", self.cluster[1].peer_id, "hi", "--reply", "x"], "--reply: ")):
@@ -283,8 +283,8 @@ class Errors(WithNode):
             self.assertRegex(error["hint"], rf"p2posctl {args[0]}[a-z ]* --help$")
         # A direct call has no options: the parameter keeps its name and its unit.
         error = self.fails(64, "rpc", "call", "invite.make", '{"ttl_s":0}', reason="invalid_params")
-        self.assertEqual(error["message"], "ttl_s: must be between 1 and 2592000")
-        self.assertEqual(error["data"], {"param": "ttl_s", "min": 1, "max": 2592000})
+        self.assertEqual(error["message"], "ttl_s: must be between 1 and 63072000")
+        self.assertEqual(error["data"], {"param": "ttl_s", "min": 1, "max": 63072000})
 
     def test_input_that_is_missing_or_malformed(self):
         d = self.cluster.dir

@@ -6,7 +6,7 @@
 
 #include <assert.h>
 
-#define ENTRIES_MAX 8192 /* the limit on values in INVITES_LIMITS */
+#define ENTRIES_MAX 65536 /* the limit on values in INVITE_TABLE_LIMITS */
 
 int LLVMFuzzerTestOneInput(const uint8_t *at, size_t len);
 
@@ -16,7 +16,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *at, size_t len)
 	struct buf first = BUF_INIT, second = BUF_INIT;
 	static const struct invite *list[ENTRIES_MAX];
 	static struct join_reports reports;
+	struct invite_comparison comparison;
 
+	(void)invite_comparison_parse(bytes_of(at, len), &comparison);
 	if (join_reports_parse(bytes_of(at, len), &reports) == 0)
 		assert(reports.count <= JOIN_REQUESTS_MAX);
 	if (invite_list_parse(bytes_of(at, len), &l))

@@ -72,6 +72,14 @@ static void print_leaving(struct cli *c, const json_t *list)
 			out_who(c, m, "peer_id", who), out_text(m, "peer_id"));
 }
 
+static void print_removed(const json_t *list)
+{
+	size_t count = json_array_size(list);
+
+	if (count > 0)
+		printf("Not listed: %zu removed server%s that tried to reconnect\n", count, count == 1 ? "" : "s");
+}
+
 static void print_accepted(struct cli *c, json_t *r)
 {
 	char peer[64];
@@ -119,6 +127,7 @@ static void print_pending(struct cli *c, json_t *r)
 	size_t i;
 
 	print_leaving(c, json_object_get(r, "leaving"));
+	print_removed(json_object_get(r, "removed"));
 	if (!json_array_size(list)) {
 		printf("no pending join requests\n");
 		return;

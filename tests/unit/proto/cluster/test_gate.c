@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Connections of non-members: their class, its time limit, and their join requests. */
+#include "proto/membership/former_members.h"
 #include "proto/p2pos/exchange.h"
 #include "tests/lib/core_rig.h"
 
@@ -44,7 +45,7 @@ static void forward_request(uint8_t who)
 {
 	struct peer_id id = person_id(who);
 
-	core_join_request_add(r.c, &id, r.wall);
+	(void)core_join_request_invite(r.c, &id, r.wall);
 }
 
 static size_t count_requests(void)
@@ -223,6 +224,99 @@ static void a_request_shows_whether_the_guest_left_by_itself(void **state)
 	assert_true(newest_request().left);
 }
 
+/* ---- invited and removed servers ---- */
+
+static void begin_with_default_connection_limit(void)
+{
+	struct core_opts opts;
+
+	rig_begin(&r, 1);
+	opts = rig_opts(&r);
+	opts.connections_max = 1024;
+	core_configure(r.c, &opts, r.wall, r.now);
+}
+
+static void uninvited_guests_cannot_crowd_out_an_invited_one(void **state)
+{
+	const uint8_t full = RIG_GUESTS_MAX + CORE_PROBATION_MAX, invited = full + 1;
+	struct core_view v;
+
+	(void)state;
+	begin_with_default_connection_limit();
+	for (uint8_t i = 1; i <= RIG_GUESTS_MAX; i++)
+		connect_guest(i, NON_MEMBER + i);
+	assert_int_equal(rig_up(&r, 200, NON_MEMBER), CORE_REFUSED);
+	core_expect_invited(r.c, wall_add_sec(r.wall, 30));
+	for (uint8_t i = RIG_GUESTS_MAX + 1; i <= full; i++)
+		connect_guest(i, NON_MEMBER + i);
+	assert_int_equal(rig_up(&r, 201, NON_MEMBER), CORE_REFUSED);
+
+	rig_pass(&r, CORE_PROBATION_YIELD_MS);
+	for (uint8_t i = 1; i <= full; i++)
+		while (core_conn_may_ask(r.c, i, r.now))
+			core_heard(r.c, i, r.wall, r.now);
+	connect_guest(invited, NON_MEMBER);
+	assert_true(core_conn_may_ask(r.c, invited, r.now));
+	core_conn_note_invited(r.c, invited);
+	rig_pass(&r, CORE_PROBATION_MS);
+	core_view(r.c, r.wall, r.now, &v);
+	assert_int_equal(v.conns_guest, RIG_GUESTS_MAX + 1);
+	assert_int_equal(core_conn_class(r.c, invited), CORE_GUEST);
+	rig_pass(&r, CORE_GUEST_MS);
+	assert_int_equal(core_conn_class(r.c, invited), CORE_REFUSED);
+}
+
+static struct peer_id numbered_peer(unsigned n)
+{
+	struct peer_id id = person_id(NON_MEMBER);
+
+	memcpy(&id.at[id.len - sizeof(n)], &n, sizeof(n));
+	return id;
+}
+
+static void uninvited_requests_never_evict_invited_ones(void **state)
+{
+	struct core_view v;
+
+	(void)state;
+	begin_with_default_connection_limit();
+	core_expect_invited(r.c, wall_add_sec(r.wall, 30));
+	for (unsigned i = 0; i <= JOIN_INVITED_MAX; i++) {
+		struct peer_id id = numbered_peer(i);
+
+		assert_int_equal(core_join_request_invite(r.c, &id, r.wall), i < JOIN_INVITED_MAX);
+	}
+	for (uint8_t i = 1; i <= JOIN_REQUESTS_MAX + 5; i++)
+		connect_guest(i, NON_MEMBER + i);
+	core_view(r.c, r.wall, r.now, &v);
+	assert_int_equal(v.requests_invited, JOIN_INVITED_MAX);
+	assert_int_equal(v.requests_uninvited, JOIN_REQUESTS_MAX);
+}
+
+static void a_former_member_is_pending_only_with_an_invitation_or_once_forgotten(void **state)
+{
+	struct peer_id id = person_id(NON_MEMBER);
+
+	(void)state;
+	rig_begin(&r, 1);
+	core_note_former_member(r.c, &id, wall_add_sec(r.wall, -1));
+	connect_guest(1, NON_MEMBER);
+	assert_int_equal(count_requests(), 0);
+	forward_request(NON_MEMBER);
+	assert_int_equal(count_requests(), 1);
+	core_join_request_uninvite(r.c, &id);
+	assert_int_equal(count_requests(), 0);
+
+	core_conn_down(r.c, 1, CORE_DOWN_REMOTE, "remote_close", r.wall, r.now);
+	for (unsigned i = 0; i < FORMER_MEMBERS_MAX; i++) {
+		id = numbered_peer(i);
+		core_note_former_member(r.c, &id, r.wall);
+		rig_look(&r);
+	}
+	connect_guest(2, NON_MEMBER);
+	assert_int_equal(count_requests(), 1);
+}
+
 int main(void)
 {
 #define CASE(f) cmocka_unit_test_teardown(f, tear_down)
@@ -238,6 +332,9 @@ int main(void)
 		CASE(a_name_that_arrives_before_the_protocols_is_kept),
 		CASE(a_name_from_a_member_or_from_a_client_is_no_request),
 		CASE(a_request_shows_whether_the_guest_left_by_itself),
+		CASE(uninvited_guests_cannot_crowd_out_an_invited_one),
+		CASE(uninvited_requests_never_evict_invited_ones),
+		CASE(a_former_member_is_pending_only_with_an_invitation_or_once_forgotten),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -4,6 +4,7 @@
 
 #include <string.h>
 
+#include "proto/p2pos/json.h"
 #include "tests/lib/p2ptest.h"
 #include "tests/lib/people.h"
 
@@ -79,7 +80,7 @@ static void any_member_recognizes_an_invited_node(void **state)
 	assert_non_null(invites_of(*state, &newcomer, NULL));
 	assert_null(invites_of(*state, &other, NULL));
 	assert_true(invites_next(*state, now, &n));
-	assert_true(n.tell == INVITES_ALL && n.invite && peer_id_eq(&n.newcomer, &newcomer));
+	assert_true(n.tell == INVITES_ALL && n.invite && peer_id_eq(&n.invite->requests[n.first_new].peer, &newcomer));
 	assert_false(invites_next(*state, now, &n));
 	assert_int_equal(comes(*state, &i, 0x13), INVITES_TAKEN); /* again: nothing new */
 	assert_false(invites_next(*state, now, &n));
@@ -164,13 +165,13 @@ static void a_stolen_invitation_is_visible_and_displaces_no_request(void **state
 
 static void the_number_of_requests_is_limited(void **state)
 {
-	for (unsigned n = 0; n <= INVITES_REQUESTS_MAX; n++) {
-		uint8_t which = (uint8_t)(n / INVITE_USES_MAX);
-		struct invite i = made(0x11, (uint8_t)(0x31 + which), INVITE_USES_MAX);
+	for (unsigned n = 0; n <= INVITES_PENDING_MAX; n++) {
+		uint8_t which = (uint8_t)(n / 64);
+		struct invite i = made(0x11, (uint8_t)(0x31 + which), 64);
 
 		secret = person((uint8_t)(0x31 + which));
-		assert_int_equal(comes(*state, &i, (uint8_t)(0x40 + n % INVITE_USES_MAX)),
-			n < INVITES_REQUESTS_MAX ? INVITES_TAKEN : INVITES_CROWDED);
+		assert_int_equal(comes(*state, &i, (uint8_t)(0x40 + n % 64)),
+			n < INVITES_PENDING_MAX ? INVITES_TAKEN : INVITES_CROWDED);
 	}
 }
 
@@ -250,7 +251,7 @@ static void members_cannot_forge_requests(void **state)
 	invite_deinit(&i);
 }
 
-static void a_full_table_evicts_only_expired_invitations(void **state)
+static void only_open_invitations_count_against_the_limit(void **state)
 {
 	struct invite i, last = {0};
 
@@ -263,7 +264,7 @@ static void a_full_table_evicts_only_expired_invitations(void **state)
 	assert_int_equal(comes(*state, &last, 0x13), INVITES_CROWDED);
 	assert_true(invites_revoke(*state, &i));
 	assert_ok(invites_add(*state, &last, now));
-	assert_null(invites_at(*state, INVITES_MAX));
+	assert_true(invites_at(*state, INVITES_MAX - 1)->revoked);
 	assert_false(invites_revoke(*state, &i));
 }
 
@@ -279,6 +280,115 @@ static void loading_an_invitation_causes_no_action(void **state)
 	assert_false(invites_next(again, now, &n));
 	assert_non_null(invites_of(again, &newcomer, NULL));
 	invites_free(again);
+}
+
+static void an_invitation_is_kept_while_one_of_its_servers_is_a_member(void **state)
+{
+	struct peer_id member = person_id(0x13), waiting = person_id(0x14);
+	struct invites *restarted = invites_new("prod"), *added = invites_new("prod");
+	struct invite i = made(0x11, 0x31, 2);
+
+	assert_int_equal(comes(*state, &i, 0x13), INVITES_TAKEN);
+	assert_int_equal(comes(*state, &i, 0x14), INVITES_TAKEN);
+	let_in(*state, 3);
+	now = wall_add_sec(i.until, INVITES_KEPT_SEC + 1);
+	(void)told(*state);
+	assert_null(invites_of(*state, &waiting, NULL));
+	invites_load(restarted, invites_at(*state, 0), now);
+	(void)told(restarted);
+	tell(restarted, added);
+	(void)told(added);
+	assert_non_null(invites_find_admission(added, &member, NULL));
+	assert_true(invites_digest(added) == invites_digest(*state));
+	let_in(added, 2);
+	assert_null(invites_at(added, 0));
+	invites_free(restarted);
+	invites_free(added);
+}
+
+static void a_new_member_learns_the_admissions_of_a_removed_inviter(void **state)
+{
+	struct invite i = made(0x13, 0x31, 1);
+	struct peer_id member = person_id(0x12);
+
+	i.revoked = true;
+	assert_int_equal(comes(*state, &i, 0x14), INVITES_FORGED);
+	assert_ok(invite_request_sign(&i, &member, now, &secret));
+	invites_merge(*state, &i, &held, now);
+	assert_non_null(invites_find_admission(*state, &member, NULL));
+	invite_deinit(&i);
+}
+
+static void a_member_that_missed_an_admission_does_not_offer_the_server_again(void **state)
+{
+	struct invites *offline = invites_new("prod");
+	struct invite i = made(0x11, 0x31, 5);
+	struct peer_id server = person_id(0x13);
+
+	(void)invites_set_membership(offline, &held, now);
+	assert_false(invites_set_membership(offline, &held, now));
+	assert_int_equal(comes(offline, &i, 0x13), INVITES_TAKEN);
+	tell(offline, *state);
+	let_in(*state, 3);
+	let_in(*state, 2);
+	assert_true(invites_digest(offline) != invites_digest(*state));
+	invites_set_syncing(offline, invites_set_membership(offline, &held, now));
+	assert_null(invites_of(offline, &server, NULL));
+	tell(offline, *state);
+	tell(*state, offline);
+	invites_set_syncing(offline, false);
+	assert_null(invites_of(offline, &server, NULL));
+	assert_null(invites_of(*state, &server, NULL));
+	invites_free(offline);
+}
+
+/* Merges an invitation that `count` former members have used up. */
+static void merge_used_up(struct invites *b, unsigned number, unsigned count)
+{
+	struct key_pair maker = person(0x11);
+	struct invite i = {.cluster_id = "prod", .from = now, .until = wall_add_sec(now, 60 + number), .uses = count};
+	static struct invite_request requests[INVITE_USES_MAX];
+
+	memcpy(i.key.at, &number, sizeof(number));
+	assert_ok(invite_sign(&i, &maker));
+	for (unsigned k = 0; k < count; k++) {
+		requests[k] = (struct invite_request){.peer = i.by, .at = now, .sig = i.sig, .admitted = true};
+		memcpy(&requests[k].peer.at[10], &k, sizeof(k));
+		memset(requests[k].name, 'n', NODE_NAME_SIZE - 1);
+	}
+	i.requests = requests;
+	i.request_count = count;
+	invites_merge(b, &i, &held, now);
+}
+
+static void a_full_table_fits_a_message_and_makes_room_without_reopening(void **state)
+{
+	const struct invite *all[INVITES_STORED_MAX];
+	struct invite i = made(0x11, 0x31, INVITE_USES_MAX);
+	struct buf text = BUF_INIT;
+	unsigned open = 0;
+	json_t *o;
+
+	for (unsigned n = 0; n < INVITES_STORED_MAX; n++)
+		merge_used_up(*state, n, INVITES_REQUESTS_MAX / INVITES_STORED_MAX);
+	for (unsigned n = 0; n < INVITES_STORED_MAX; n++)
+		all[n] = invites_at(*state, n);
+	assert_ok(invite_list_print(&text, all, INVITES_STORED_MAX));
+	assert_ok(message_load(buf_bytes(&text), &INVITE_TABLE_LIMITS, &o));
+	json_decref(o);
+	buf_deinit(&text);
+	for (uint8_t n = 0; n < 30; n++)
+		assert_int_equal(comes(*state, &i, 0x40 + n), INVITES_TAKEN);
+	assert_null(invites_at(*state, INVITES_STORED_MAX));
+	for (unsigned n = 0; n < INVITES_STORED_MAX; n++)
+		open += invites_state(invites_at(*state, n), now) == INVITES_OPEN;
+	assert_int_equal(open, 1);
+}
+
+static void an_invitation_records_the_maximum_of_uses(void **state)
+{
+	merge_used_up(*state, 1, INVITE_USES_MAX);
+	assert_int_equal(invites_used(invites_at(*state, 0)), INVITE_USES_MAX);
 }
 
 static void every_verdict_has_a_name(void **state)
@@ -306,8 +416,13 @@ int main(void)
 		CASE(invitations_of_a_removed_member_are_invalid),
 		CASE(members_exchange_their_invitations),
 		CASE(members_cannot_forge_requests),
-		CASE(a_full_table_evicts_only_expired_invitations),
+		CASE(only_open_invitations_count_against_the_limit),
 		CASE(loading_an_invitation_causes_no_action),
+		CASE(an_invitation_is_kept_while_one_of_its_servers_is_a_member),
+		CASE(a_new_member_learns_the_admissions_of_a_removed_inviter),
+		CASE(a_member_that_missed_an_admission_does_not_offer_the_server_again),
+		CASE(a_full_table_fits_a_message_and_makes_room_without_reopening),
+		CASE(an_invitation_records_the_maximum_of_uses),
 		CASE(every_verdict_has_a_name),
 	};
 

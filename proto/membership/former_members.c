@@ -1,0 +1,80 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "proto/membership/former_members.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "proto/base/mem.h"
+#include "proto/base/text.h"
+
+#define KEY_PREFIX "former:"
+
+struct former_member {
+	struct peer_id peer;
+	int64_t since_sec;
+};
+
+void former_members_deinit(struct former_members *f)
+{
+	free(f->at);
+	*f = (struct former_members){0};
+}
+
+bool former_members_has(const struct former_members *f, const struct peer_id *peer)
+{
+	for (size_t i = 0; i < f->count; i++)
+		if (peer_id_eq(&f->at[i].peer, peer))
+			return true;
+	return false;
+}
+
+/* Returns the note's value. If it stays empty, the note is deleted. */
+static struct buf *emit_note(struct membership_events *events, const struct peer_id *peer)
+{
+	struct membership_event *e = membership_emit(events, MEMBERSHIP_STORE_NOTE, NULL);
+	char id[PEER_ID_TEXT_SIZE];
+
+	(void)buf_printf(&e->key, KEY_PREFIX "%s", peer_id_text(peer, id)); /* the buffer has no limit */
+	return &e->data;
+}
+
+static void append_entry(struct former_members *f, const struct peer_id *peer, int64_t since_sec)
+{
+	f->at = xrealloc(f->at, (f->count + 1) * sizeof(*f->at));
+	f->at[f->count++] = (struct former_member){*peer, since_sec};
+}
+
+static void evict_oldest(struct former_members *f, struct membership_events *events)
+{
+	struct former_member *oldest = &f->at[0];
+
+	for (size_t i = 1; i < f->count; i++)
+		if (f->at[i].since_sec < oldest->since_sec)
+			oldest = &f->at[i];
+	(void)emit_note(events, &oldest->peer);
+	*oldest = f->at[--f->count];
+}
+
+void former_members_add(
+	struct former_members *f, const struct peer_id *peer, wall_t wall, struct membership_events *events)
+{
+	if (former_members_has(f, peer))
+		return;
+	if (f->count == FORMER_MEMBERS_MAX)
+		evict_oldest(f, events);
+	append_entry(f, peer, wall.sec);
+	(void)buf_printf(emit_note(events, peer), "%lld", (long long)wall.sec); /* the buffer has no limit */
+}
+
+void former_members_load(struct former_members *f, const char *key, struct bytes value)
+{
+	struct peer_id peer;
+	char digits[24];
+
+	if (strncmp(key, KEY_PREFIX, strlen(KEY_PREFIX)) != 0 || f->count == FORMER_MEMBERS_MAX)
+		return;
+	if (peer_id_parse(bytes_str(key + strlen(KEY_PREFIX)), &peer))
+		return;
+	(void)text_copy(digits, sizeof(digits), value); /* a wrong time only changes the order of eviction */
+	append_entry(f, &peer, strtoll(digits, NULL, 10));
+}
