@@ -29,6 +29,25 @@ static bool begins_command(const char *text, const char *at)
 	return strncmp(at - 2, ": ", 2) == 0 || strncmp(at - 2, "  ", 2) == 0;
 }
 
+/* Looks for the word "on" in the clause before the command. The daemon's hints have no other mark. */
+static bool is_for_another_node(const char *text, const char *at)
+{
+	while (at > text && strchr(": \n", at[-1]))
+		at--;
+	while (at > text) {
+		at--;
+		if (*at == ';' || *at == '\n' || strncmp(at, ". ", 2) == 0)
+			return false;
+		if (at > text && !strchr(" \n", at[-1]))
+			continue;
+		if (strncasecmp(at, "on any ", 7) == 0 || strncasecmp(at, "on this ", 8) == 0)
+			return false;
+		if (strncasecmp(at, "on ", 3) == 0)
+			return true;
+	}
+	return false;
+}
+
 const char *hint_put(struct buf *out, const char *text)
 {
 	const char *rest = text, *at;
@@ -38,7 +57,7 @@ const char *hint_put(struct buf *out, const char *text)
 
 		(void)buf_put(out, bytes_of(rest, (size_t)(arguments - rest)));
 		if (begins_command(text, at) && needs_options(arguments))
-			(void)buf_put_str(out, added_options);
+			(void)buf_put_str(out, is_for_another_node(text, at) ? " --host SERVER" : added_options);
 		rest = arguments;
 	}
 	(void)buf_put_str(out, rest);

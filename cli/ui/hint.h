@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* hint.h: adds global options to the commands that hints suggest, so that they reach the same node as this run.
  *
- * A suggested command begins with "p2posctl" at the start of the text, after ": " or after two spaces. */
+ * A suggested command begins with "p2posctl" at the start of the text, after ": " or after two spaces. If the hint
+ * says where to run it, as in "run on the holder: COMMAND", it gets the placeholder --host SERVER instead. */
 #ifndef P2POS_CLI_UI_HINT_H
 #define P2POS_CLI_UI_HINT_H
 

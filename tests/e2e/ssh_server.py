@@ -92,13 +92,15 @@ class SshServer(contextlib.ExitStack):
         self.sshd.terminate()
         self.sshd.wait()
 
+    def as_admin(self, line: str) -> list[str]:
+        """The arguments that run a command on the admin's machine, in the directory with the keys."""
+        return [*self.enter, "setpriv", f"--reuid={ADMIN_UID}", f"--regid={ADMIN_UID}", "--clear-groups",
+                "env", "-C", str(self.home), f"HOME={self.home}", f"P2POS_SOCKET={self.home}/p2posd.sock",
+                f"PATH={self.dir}/client", "/bin/sh", "-c", f"exec {line}"]
+
     def start(self, line: str) -> "subprocess.Popen[str]":
-        """Starts a command on the admin's machine, in the directory with the keys."""
-        process = self.enter_context(subprocess.Popen(
-            [*self.enter, "setpriv", f"--reuid={ADMIN_UID}", f"--regid={ADMIN_UID}", "--clear-groups", "sh", "-c",
-             f"cd && PATH={self.dir}/client && exec {line}"],
-            env={**os.environ, "HOME": str(self.home), "P2POS_SOCKET": str(self.home / "p2posd.sock")},
-            stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True))
+        process = self.enter_context(subprocess.Popen(self.as_admin(line), stdin=subprocess.DEVNULL,
+                                                      stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True))
         self.callback(process.kill)
         return process
 

@@ -10,12 +10,14 @@ import shlex
 import signal
 import subprocess
 import unittest
+from collections.abc import Iterator
 
 import advice
 from advice import heeded, runs
-from p2pos import (BUILD, OLDER, P2POSCTL, PATIENCE, Cluster, Formed, ctl, fault_library, long_test, needs_older, run,
-                   wait_until)
+from p2pos import (BUILD, OLDER, P2POSCTL, PATIENCE, Answer, Cluster, Formed, ctl, fault_library, long_test,
+                   needs_older, run, wait_until)
 from ssh_server import SshServer, finish
+from terminal import Terminal
 
 CTL = "p2posctl --host web1"
 SIGN = "--admin-key @admin.key --yes"
@@ -30,17 +32,17 @@ class WithSsh(unittest.TestCase):
         cls.node = cls.cluster[0]
         cls.ssh = cls.enterClassContext(SshServer(cls.node))
 
-    def expect(self, process, code=0, text=""):
+    def expect(self, process: subprocess.Popen[str], code: int = 0, text: str = "") -> Answer:
         a = finish(process)
-        self.assertEqual(a.code, code, (process.args[-1], a.out, a.err))
+        self.assertEqual(a.code, code, (process.args, a.out, a.err))
         self.assertIn(text, a.out + a.err)
         return a
 
-    def type(self, line, code=0, text=""):
+    def type(self, line: str, code: int = 0, text: str = "") -> Answer:
         return self.expect(self.ssh.start(line), code, text)
 
     @contextlib.contextmanager
-    def replaced(self, name, text):
+    def replaced(self, name: str, text: str | None) -> Iterator[None]:
         """Replaces or, with None, removes a file of the SSH setup."""
         path, saved = self.ssh.dir / name, self.ssh.dir / "saved"
         path.rename(saved)
@@ -51,17 +53,17 @@ class WithSsh(unittest.TestCase):
         finally:
             saved.rename(path)
 
-    def start_until_received(self, line, text):
+    def start_until_received(self, line: str, text: bytes) -> subprocess.Popen[str]:
         before = self.ssh.read_received().count(text)
         process = self.ssh.start(line)
         wait_until(f"the server receives {text}", lambda: self.ssh.read_received().count(text) > before)
         return process
 
-    def count_subscriptions(self):
+    def count_subscriptions(self) -> int:
         found = re.search(r'method="events.subscribe",result="ok"\} (\d+)', self.node.ask("metrics.get")["text"])
         return int(found[1]) if found else 0
 
-    def start_events(self, options=""):
+    def start_events(self, options: str = "") -> subprocess.Popen[str]:
         before = self.count_subscriptions()
         process = self.ssh.start(f"{CTL} events {options}")
         wait_until("it has subscribed", lambda: self.count_subscriptions() > before)
@@ -69,7 +71,7 @@ class WithSsh(unittest.TestCase):
 
 
 class Administration(WithSsh):
-    def assert_no_key_was_sent(self):
+    def assert_no_key_was_sent(self) -> None:
         received = self.ssh.read_received()
         for method in (b"member.publish", b"msg.submit"):
             self.assertIn(method, received)
@@ -210,6 +212,21 @@ class Failures(WithSsh):
         self.node.start().wait_state("healthy")
         self.expect(events, 69, "lost the connection to p2posd on web1")
 
+    def test_ssh_may_prompt_on_a_terminal_and_the_live_view_reconnects(self):
+        with self.replaced("known_hosts", ""):
+            (self.ssh.dir / "known_hosts").chmod(0o666)
+            terminal = Terminal(self.ssh.as_admin(f"{CTL} top"), width=200)
+            self.addCleanup(terminal.proc.kill)
+            terminal.wait("continue connecting")
+            terminal.press("yes\n")
+            terminal.wait("1 of 1 servers online")
+            self.node.stop()
+            terminal.wait("has been down")
+            self.node.start()
+            terminal.wait(r"(?s)\A(?!.*has been down).*1 of 1 servers online")
+            terminal.press("q")
+            self.assertEqual(terminal.end(), 0)
+
     @runs("correct the clock that is wrong, or use another server")
     def test_a_clock_offset_prevents_signing(self):
         preload = shlex.join(f"{name}={value}" for name, value in fault_library().items())
@@ -233,7 +250,7 @@ class Failures(WithSsh):
 
 
 class Bridge(Formed):
-    def start_bridge(self, *options):
+    def start_bridge(self, *options: str) -> subprocess.Popen[bytes]:
         bridge = self.enterContext(subprocess.Popen([P2POSCTL, "--socket", self.node.socket, "rpc", "bridge", *options],
                                                     stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE))
         self.assertRegex(bridge.stdout.readline() + bridge.stdout.readline(), rb"^\np2pos-bridge/1 0 \d+\n$")
@@ -257,7 +274,7 @@ class Bridge(Formed):
         self.assertEqual(self.start_bridge("--timeout", "100ms").wait(PATIENCE), 75)
 
     def test_completion_offers_no_local_members_after_host(self):
-        def complete(*options):
+        def complete(*options: str) -> str:
             return ctl("completion", "words", "--", *options, "member", "show", "12D", socket_path=self.node.socket).out
         self.assertIn(self.node.peer_id, complete())
         self.assertEqual(complete("--host", "web1"), "")
