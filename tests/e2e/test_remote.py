@@ -14,7 +14,7 @@ from collections.abc import Iterator
 
 import advice
 from advice import heeded, runs
-from p2pos import (BUILD, OLDER, P2POSCTL, PATIENCE, Answer, Cluster, Formed, ctl, fault_library, long_test,
+from p2pos import (BUILD, OLDER, P2POSCTL, PATIENCE, Answer, Cluster, Formed, Net, ctl, fault_library, long_test,
                    needs_older, run, wait_until)
 from ssh_server import SshServer, finish
 from terminal import Terminal
@@ -28,7 +28,8 @@ CHECK_SSH = "check that ssh can run a command on that server"
 class WithSsh(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
-        cls.cluster = cls.enterClassContext(Cluster(1)).form()
+        cls.net = cls.enterClassContext(Net(2))  # `member approve` does not record loopback addresses
+        cls.cluster = cls.enterClassContext(Cluster(1, hosts=cls.net.hosts, netns=cls.net.names)).form()
         cls.node = cls.cluster[0]
         cls.ssh = cls.enterClassContext(SshServer(cls.node))
 
@@ -56,7 +57,7 @@ class WithSsh(unittest.TestCase):
     def start_until_received(self, line: str, text: bytes) -> subprocess.Popen[str]:
         before = self.ssh.read_received().count(text)
         process = self.ssh.start(line)
-        wait_until(f"the server receives {text}", lambda: self.ssh.read_received().count(text) > before)
+        wait_until(f"the server receives {text!r}", lambda: self.ssh.read_received().count(text) > before)
         return process
 
     def count_subscriptions(self) -> int:
@@ -86,7 +87,7 @@ class Administration(WithSsh):
                 self.assertFalse(secret in everything, name)
 
     def test_an_admin_without_a_node_signs_everything_locally(self):
-        n, new = self.node, self.cluster.add()
+        n, new = self.node, self.cluster.add(host=self.net.hosts[1], netns=self.net.names[1])
         self.type(f"p2posctl --socket {n.socket} status", 77)
         events = self.start_events("--until type=pending")
         new.join(self.cluster.join_string)
