@@ -35,8 +35,8 @@ while read -r noun verb; do
   grep -qE "^## ($noun( [^a-z]|\$)|$noun $verb([ |]|\$))" docs/reference/p2posctl.md ||
     offence "README.md, SECURITY.md or docs/: p2posctl $noun $verb is no command"
 done < <(find README.md SECURITY.md docs -name '*.md' -not -name p2posctl.md -exec \
-  grep -ohE '(`|\$ (sudo )?|build/)p2posctl( --(socket|field|timeout) [^ ]+| --?[a-z-]+(=[^ ]+)?)* [a-z]+( [a-z-]+)?' {} + |
-  sed -E 's/^.*p2posctl( --(socket|field|timeout) [^ ]+| --?[a-z-]+(=[^ ]+)?)* //' | sort -u)
+  grep -ohE '(`|\$ (sudo )?|build/)p2posctl( --(socket|host|field|timeout) [^ ]+| --?[a-z-]+(=[^ ]+)?)* [a-z]+( [a-z-]+)?' {} + |
+  sed -E 's/^.*p2posctl( --(socket|host|field|timeout) [^ ]+| --?[a-z-]+(=[^ ]+)?)* //' | sort -u)
 
 # The same of the manual pages; and where scdoc is, each of them is made without a complaint.
 while read -r page noun verb; do
