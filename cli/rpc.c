@@ -386,6 +386,19 @@ int rpc_try(struct cli *c, const char *method, json_t *take_params, int64_t own_
 	return code;
 }
 
+int rpc_call_for_reply(struct cli *c, const char *method, json_t *take_params, int64_t own_ms, struct rpc_reply *ret)
+{
+	int code = ensure_connected(c, cli_clock_ms() + c->wait_ms, true), err = 0;
+
+	if (!code)
+		err = exchange(c, method, take_params, cli_clock_ms() + (c->timeout_ms ? c->timeout_ms : own_ms), ret);
+	json_decref(take_params);
+	if (!err)
+		return code;
+	rpc_close(c);
+	return fail_exchange(c, err, method);
+}
+
 int rpc_take_file(struct cli *c)
 {
 	int fd = c->client ? c->client->file : -1;

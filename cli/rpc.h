@@ -40,6 +40,9 @@ int rpc_poll_event(struct cli *c, int64_t wait_ms, json_t **ret_event);
 
 struct rpc_reply;
 
+/* Like rpc_call(), but leaves an error reply to the caller. After 0, `ret` needs rpc_reply_deinit(). */
+int rpc_call_for_reply(struct cli *c, const char *method, json_t *take_params, int64_t own_ms, struct rpc_reply *ret);
+
 /* For whoever must not wait: sends a request, connects first when need be, and returns at once. 0 with the number that
  * the answer will bear, or an exit code without a word. */
 int rpc_ask(struct cli *c, const char *method, json_t *take_params, long long *ret_id);

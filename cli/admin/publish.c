@@ -71,10 +71,10 @@ static bool holds_expected(struct publication *p, const char *to, const char *ex
 		same = expected ? strcasecmp(expected, buf_cstr(&hash)) == 0
 				: !a.has_snapshot || !snapshot_is_unaware(p->s, &a.snapshot);
 		if (!same && !expected)
-			failed(p, to, CLI_FAILED, "snapshot_stale",
+			failed(p, to, CLI_TEMPFAIL, "snapshot_stale",
 				"base changed: another admin changed the membership after this snapshot was planned");
 		else if (!same)
-			failed(p, to, CLI_FAILED, "snapshot_stale",
+			failed(p, to, CLI_TEMPFAIL, "snapshot_stale",
 				"its current snapshot does not match --expect-hash");
 		pull_answer_deinit(&a);
 	}
@@ -163,7 +163,8 @@ int publish_straight(struct cli *c, struct bytes text, out_printer *print)
 			push_to(&p, to);
 	key_pair_deinit(&p.identity);
 	if (!code)
-		r = json_pack("{s:b,s:b,s:o,s:O,s:O}", "changed", p.changed, "applied", p.applied, "snapshot", snapinfo(&s),
+		r = json_pack("{s:b,s:b,s:b,s:s,s:o,s:O,s:O}", "changed", p.changed, "applied", p.applied, "confirmed", 0,
+			"unconfirmed_because", "--to does not order this change with concurrent ones", "snapshot", snapinfo(&s),
 			"pushed", p.pushed, "failed", p.failed);
 	snapshot_deinit(&s);
 	if (!code && !p.applied) {

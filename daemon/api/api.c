@@ -5,6 +5,7 @@
 #include "daemon/api/dispatch.h"
 #include "daemon/api/lease_clients.h"
 #include "daemon/api/message_clients.h"
+#include "daemon/api/publish_queue.h"
 #include "daemon/api/service_clients.h"
 #include "daemon/control/client.h"
 #include "daemon/control/server.h"
@@ -19,6 +20,7 @@ static void close_api(struct control *c)
 	message_clients_free(c->message_clients);
 	c->message_clients = NULL;
 	lease_clients_close(c);
+	publish_queue_close(c);
 	service_clients_close(c);
 }
 

@@ -112,7 +112,7 @@ struct answer *do_LEASE_VALUES(struct call *c)
 	json_t *list = json_array();
 
 	for (size_t i = 0; (r = lease_drive_value_at(call_node(c)->leases, i)); i++)
-		if (r->value.writer)
+		if (r->value.writer && strcmp(r->name, LEASE_VALUE_MEMBERSHIP) != 0)
 			json_array_append_new(
 				list, shape_value(r->name, r->value.writer, bytes_of(r->value.text, r->value.len)));
 	return call_ok(c, json_pack("{s:o}", "values", list));

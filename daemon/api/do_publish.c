@@ -1,14 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* member.publish and member.sync: the membership changes, or might.
+/* member.publish, member.confirm and member.sync: the membership changes, or might.
  *
  * A publish goes through three gates: is the snapshot good and newer (the core judges that again),
  * is the cluster fit for it, and would it lock somebody out. Only the last two yield to `force`.
- * Then it waits for the members to answer the push. */
+ * publication.c does the rest. */
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
 #include "daemon/api/dispatch.h"
+#include "daemon/api/publication.h"
 #include "daemon/control/client.h"
 #include "daemon/control/effect.h"
 #include "daemon/control/rules.h"
@@ -19,177 +20,8 @@
 #include "proto/base/rfc3339.h"
 #include "proto/membership/publish_check.h"
 
-#define PUBLISH_MS     10000 /* a push has 8 s; who has not answered then is listed as failed */
-#define LOOK_MS        200   /* so often it is looked whether others brought it to those who have not answered */
 #define SYNC_MS        8000  /* a pull has 5 s */
 #define SYNC_SETTLE_MS 300   /* after the last answer: a newer snapshot is being stored */
-
-/* ---- publish: after the verdict ---- */
-
-struct publish {
-	struct wait wait;
-	struct control *control;
-	struct ticket *t;
-	struct timer look;
-	mono_t until;
-	json_t *info, *pushed, *failed, *warnings; /* owned until handed into the result */
-	struct peer_id *open;           /* owned: members that have not answered yet */
-	size_t open_count;
-	bool is_forced;
-};
-
-static void publish_free(struct publish *p)
-{
-	list_remove(&p->wait.node);
-	loop_timer_stop(p->control->loop, &p->look);
-	json_decref(p->info);
-	json_decref(p->pushed);
-	json_decref(p->failed);
-	json_decref(p->warnings);
-	free(p->open);
-	free(p);
-}
-
-static json_t *publish_result(const struct publish *p, bool changed)
-{
-	return json_pack("{s:b, s:b, s:O, s:O, s:O, s:O}", "changed", changed ? 1 : 0, "applied", 1,
-		"snapshot", p->info, "pushed", p->pushed, "failed", p->failed, "warnings", p->warnings);
-}
-
-static void note_pushed(struct publish *p, const struct peer_id *peer, bool applied)
-{
-	json_array_append_new(p->pushed, json_pack("{s:o, s:b}", "peer_id", shape_peer(peer),
-						 "applied", applied ? 1 : 0));
-}
-
-static void publish_finish(struct publish *p)
-{
-	for (size_t i = 0; i < p->open_count; i++)
-		json_array_append_new(p->failed, shape_failed(&p->open[i], P2P_ERR_TIMEOUT));
-	ticket_ok(p->t, publish_result(p, true));
-	publish_free(p);
-}
-
-/* Somebody else may have brought it meanwhile: then no push will be answered. */
-static void on_look(void *arg, mono_t now)
-{
-	struct publish *p = arg;
-	const struct control_node *n = p->control->node;
-	struct core_member m;
-
-	for (size_t i = p->open_count; i-- > 0;) {
-		if (!core_member_get(n->core, &p->open[i], loop_wall(n->loop), now, &m) || !m.has_snapshot)
-			continue;
-		note_pushed(p, &p->open[i], true);
-		p->open[i] = p->open[--p->open_count];
-	}
-	if (p->open_count == 0 || mono_reached(p->until, now))
-		publish_finish(p);
-	else
-		loop_timer_in_ms(p->control->loop, &p->look, LOOK_MS);
-}
-
-static void on_push(struct wait *w, const struct peer_id *peer, int err, bool applied)
-{
-	struct publish *p = list_entry(w, struct publish, wait);
-
-	for (size_t i = 0; i < p->open_count; i++) {
-		if (!peer_id_eq(&p->open[i], peer))
-			continue;
-		p->open[i] = p->open[--p->open_count];
-		if (err)
-			json_array_append_new(p->failed, shape_failed(peer, err));
-		else
-			note_pushed(p, peer, applied);
-		break;
-	}
-	if (p->open_count == 0)
-		publish_finish(p);
-}
-
-static void on_publish_close(struct wait *w)
-{
-	struct publish *p = list_entry(w, struct publish, wait);
-
-	ticket_fail(p->t, RPC_ERR_SHUTTING_DOWN, NULL);
-	publish_free(p);
-}
-
-/* Sorts the members into those that have it, those that are being told, and those away. */
-static void look_around(struct publish *p)
-{
-	const struct control_node *n = p->control->node;
-	const struct snapshot *held = core_snapshot(n->core);
-	struct core_member m;
-
-	p->open = xcalloc(held ? held->member_count + 1 : 1, sizeof(*p->open));
-	for (size_t i = 0; held && i < held->member_count &&
-			   core_member_at(n->core, i, loop_wall(n->loop), loop_now(n->loop), &m);
-		i++) {
-		if (m.self || peer_id_is_none(&m.peer))
-			continue;
-		if (m.has_snapshot)
-			note_pushed(p, &m.peer, true);
-		else if (m.conn)
-			p->open[p->open_count++] = m.peer;
-		else
-			json_array_append_new(p->failed,
-				shape_failed(&m.peer, P2P_ERR_UNREACHABLE));
-	}
-}
-
-static void fail_verdict(struct publish *p, const struct core_verdict *v)
-{
-	const struct snapshot *held;
-	const char *cure = rules_cure(v->reason);
-	json_t *data;
-
-	if (v->reason == SNAPSHOT_OK) {
-		ticket_fail(p->t, RPC_ERR_STORAGE, "%s",
-			v->error && v->error[0] ? v->error : "the snapshot could not be stored");
-		return;
-	}
-	data = json_pack("{s:s}", "detail", rules_detail(v->reason));
-	held = ticket_is_wanted(p->t) ? core_snapshot(ticket_node(p->t)->core) : NULL;
-	if (v->reason == SNAPSHOT_STALE && held) {
-		json_object_set_new(data, "current_issued_at", shape_stamp(held->issued_at));
-		json_object_set_new(data, "current_hash", shape_hash(held->hash));
-		cure = rules_cure_of_stale(held, loop_wall(ticket_node(p->t)->loop));
-	}
-	ticket_fail_with(p->t, rules_error(v->reason), data, cure, "%s",
-		snapshot_reason_text(v->reason));
-}
-
-static void on_verdict(void *arg, const struct core_verdict *v)
-{
-	struct publish *p = arg;
-
-	/* The control socket may be gone if the ticket is no longer wanted. */
-	if (v->applied && p->is_forced && ticket_is_wanted(p->t) && p->control->node->leases)
-		lease_drive_force(p->control->node->leases);
-	if (!v->applied)
-		fail_verdict(p, v);
-	else if (v->unchanged)
-		ticket_ok(p->t, publish_result(p, false));
-	/* Told while the control socket closes, or to a client that has left: nobody waits. */
-	else if (!ticket_is_wanted(p->t))
-		ticket_fail(p->t, RPC_ERR_SHUTTING_DOWN, NULL);
-	else {
-		look_around(p);
-		list_append(&p->control->waits, &p->wait.node);
-		p->until = mono_add_ms(loop_now(p->control->loop), PUBLISH_MS);
-		loop_timer_in_ms(p->control->loop, &p->look, LOOK_MS);
-		if (p->open_count == 0)
-			publish_finish(p);
-		return;
-	}
-	/* The control socket may be gone; this one has never been linked nor armed. */
-	json_decref(p->info);
-	json_decref(p->pushed);
-	json_decref(p->failed);
-	json_decref(p->warnings);
-	free(p);
-}
 
 /* ---- publish: the gates ---- */
 
@@ -329,6 +161,35 @@ static struct answer *check_snapshot(struct call *c, const struct snapshot *s,
 	return NULL;
 }
 
+static enum sequencer_mode choose_mode(struct call *c, const struct snapshot *s, const struct snapshot *held)
+{
+	/* The system key has signed the reset. A stolen admin key must not be able to delay it with other changes. */
+	if (held && s->reset.number > held->reset.number)
+		return SEQUENCER_OVERRIDING;
+	/* The core must see a second snapshot with the same timestamp, to keep the evidence. */
+	if (held && wall_cmp(s->issued_at, held->issued_at) == 0 && memcmp(s->hash, held->hash, sizeof(s->hash)) != 0)
+		return SEQUENCER_OVERRIDING;
+	if (!call_flag(c, "force"))
+		return SEQUENCER_ORDERED;
+	return call_text(c, "expect_hash") ? SEQUENCER_FORCED : SEQUENCER_OVERRIDING;
+}
+
+static struct answer *start_publishing(struct call *c, const struct snapshot *s, json_t *warnings)
+{
+	const struct snapshot *held = core_snapshot(call_node(c)->core);
+	const struct effect e = find_effect(call_node(c), s);
+	const struct publication_opts opts = {.snapshot = s,
+		.warnings = warnings,
+		.mode = choose_mode(c, s, held),
+		.expects_quorum = e.state == CORE_HEALTHY && !e.lease_risks.needs_reset,
+		/* `admin revoke` and `member recover` always set the flag, without the operator asking for it. */
+		.may_reset_voters = call_flag(c, "force") && (!held || s->reset.number == held->reset.number)};
+
+	if (opts.may_reset_voters)
+		effect_warn_of_reset(&e, warnings);
+	return publication_start(c, &opts);
+}
+
 struct answer *do_MEMBER_PUBLISH(struct call *c)
 {
 	const struct control_node *n = call_node(c);
@@ -336,7 +197,6 @@ struct answer *do_MEMBER_PUBLISH(struct call *c)
 	struct answer *answer = check_expected(c, held);
 	enum snapshot_reason reason;
 	struct snapshot s;
-	struct publish *p;
 	json_t *warnings;
 
 	if (answer)
@@ -346,27 +206,26 @@ struct answer *do_MEMBER_PUBLISH(struct call *c)
 	(void)snapshot_check_chain(&s); /* without one that holds it says nothing of its base */
 	warnings = json_array();
 	answer = check_snapshot(c, &s, held, warnings);
-	if (!answer) {
-		p = xcalloc(1, sizeof(*p));
-		p->control = call_client(c)->control;
-		p->wait = (struct wait){.on_push = on_push, .on_close = on_publish_close};
-		p->look = TIMER(on_look, p);
-		p->info = shape_snapinfo(&s, "local");
-		p->pushed = json_array();
-		p->failed = json_array();
-		p->warnings = json_incref(warnings);
-		/* `admin revoke` and `member recover` always set the flag, without the operator asking for it. */
-		p->is_forced = call_flag(c, "force") && (!held || s.reset.number == held->reset.number);
-		if (p->is_forced) {
-			const struct effect e = find_effect(n, &s);
-
-			effect_warn_of_reset(&e, warnings);
-		}
-		answer = call_later(c, &p->t);
-		n->publish(n->arg, buf_bytes(&s.raw), on_verdict, p);
-	}
+	if (!answer)
+		answer = start_publishing(c, &s, warnings);
 	json_decref(warnings);
 	snapshot_deinit(&s);
+	return answer;
+}
+
+struct answer *do_MEMBER_CONFIRM(struct call *c)
+{
+	struct publication_opts opts = {.snapshot = core_snapshot(call_node(c)->core), .mode = SEQUENCER_CURRENT};
+	struct answer *answer = check_expected(c, opts.snapshot);
+
+	if (answer)
+		return answer;
+	if (!opts.snapshot)
+		return call_fail(c, RPC_ERR_UNCONFIGURED, NULL);
+	opts.expects_quorum = find_effect(call_node(c), opts.snapshot).state == CORE_HEALTHY;
+	opts.warnings = json_array();
+	answer = publication_start(c, &opts);
+	json_decref(opts.warnings);
 	return answer;
 }
 

@@ -43,6 +43,7 @@ struct control {
 	struct list service_clients, service_moves; /* service_clients.h */
 	struct observed observed;  /* how others see our address */
 	struct web_rpc *pages;       /* questions over libp2p; NULL while there is no network */
+	struct publish_queue *publish_queue; /* NULL before the first membership change */
 	struct message_clients *message_clients;   /* who reads messages */
 };
 

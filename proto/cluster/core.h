@@ -445,6 +445,8 @@ void core_view(const struct core *c, wall_t wall, mono_t now, struct core_view *
 
 /* The snapshot in force, or NULL. Borrowed until the next fact. */
 const struct snapshot *core_snapshot(const struct core *c);
+/* Whether a newer one has been accepted, and is waiting for the disk. */
+bool core_is_storing_snapshot(const struct core *c);
 
 bool core_is_member(const struct core *c, const struct peer_id *peer);
 

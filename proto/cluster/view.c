@@ -7,6 +7,11 @@ const struct snapshot *core_snapshot(const struct core *c)
 	return c->members.has_held ? &c->members.held : NULL;
 }
 
+bool core_is_storing_snapshot(const struct core *c)
+{
+	return c->members.storing || c->members.waiting;
+}
+
 bool core_is_member(const struct core *c, const struct peer_id *peer)
 {
 	const struct peer *p = peer_find(c, peer);

@@ -145,14 +145,18 @@ void leases_confirm(struct leases *l, const char *name, wall_t wall, mono_t now)
 
 struct leases_value_op {
 	uint64_t id; /* the owner's, for LEASES_VALUE_DONE */
-	enum { LEASES_VALUE_READ, LEASES_VALUE_WRITE, LEASES_VALUE_DELETE } what;
+	enum { LEASES_VALUE_READ, LEASES_VALUE_WRITE, LEASES_VALUE_DELETE, LEASES_VALUE_SWAP } what;
 	const char *name;
 	struct bytes text; /* to write; at most LEASE_VALUE_BYTES_MAX */
 	uint64_t token;    /* not 0: change the value only if the lease is held under this token */
+	struct bytes expected; /* for a swap; at most LEASE_VALUE_BYTES_MAX */
 };
 
 /* Reads or changes the stored value. Any member may read; only the holder may change it. Returns 0, and exactly one
- * LEASES_VALUE_DONE follows; or P2P_ERR_INVALID, P2P_ERR_REFUSED (not the holder) or P2P_ERR_FULL. */
+ * LEASES_VALUE_DONE follows; or P2P_ERR_INVALID, P2P_ERR_REFUSED (not the holder) or P2P_ERR_FULL.
+ *
+ * A swap is for a value without a lease. It writes `text` if the value is `expected`, and returns the value afterwards
+ * in either case. It may be repeated internally, so the value must never return to an earlier text. */
 int leases_use_value(struct leases *l, const struct leases_value_op *op, wall_t wall, mono_t now);
 
 enum leases_value_outcome {

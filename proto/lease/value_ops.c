@@ -7,6 +7,7 @@
 #define PAUSE_MS_MAX  320
 #define PATIENT_READS 2   /* a reader lets a write finish for so many attempts before it outbids the writer */
 #define STRAGGLER_MS  200 /* once one voter has outbid the request, a silent one is waited for so long */
+#define SWAP_WRITER   1   /* a swap has no fencing token, and 0 would mean that there is no value */
 
 struct value_peer {
 	struct peer_id id;
@@ -20,12 +21,12 @@ struct value_peer {
 struct value_op {
 	struct list node;
 	uint64_t id;
-	bool is_write;
+	bool is_write, is_swap;
 	uint64_t token; /* under which this node holds the lease; 0 for a reader that does not */
 	mono_t gives_up_at;
 	unsigned attempts;
 	bool may_be_written; /* an ACCEPT of this write has been sent */
-	struct lease_value new_value;
+	struct lease_value new_value, expected;
 
 	bool has_round;
 	mono_t at;                    /* the end of the round, or the start of the next attempt */
@@ -147,7 +148,7 @@ static void start_attempt(struct leases *l, struct value_op *op, mono_t now)
 	}
 	if (own && value_ballot_cmp(own->record.promised, op->highest) > 0)
 		op->highest = own->record.promised;
-	if (op->is_write)
+	if (op->is_write || op->is_swap)
 		start_preparing(l, op, now);
 	else
 		start_round(l, op, VALUE_READ, now);
@@ -180,11 +181,24 @@ static bool is_settled(const struct value_op *op)
 	return count >= members_quorum(op->peer_count) && op->newest.accepted.token >= op->token;
 }
 
+/* For the voters, a swap is a read that proposes the newest value again. */
+static void swap_if_expected(struct value_op *op)
+{
+	const struct lease_value *found = &op->newest.value;
+
+	if (!bytes_eq(bytes_of(found->text, found->len), bytes_of(op->expected.text, op->expected.len)))
+		return;
+	op->newest.value = op->new_value;
+	op->may_be_written = true;
+}
+
 static void finish_phase(struct leases *l, struct value_op *op, mono_t now)
 {
 	if (op->request.kind == VALUE_PREPARE) {
+		if (op->is_swap)
+			swap_if_expected(op);
 		op->request.record.value = op->is_write ? op->new_value : op->newest.value;
-		op->may_be_written = op->is_write;
+		op->may_be_written |= op->is_write;
 		start_round(l, op, VALUE_ACCEPT, now);
 	} else if (op->request.kind == VALUE_ACCEPT) {
 		finish(l, op, LEASES_VALUE_OK);
@@ -254,27 +268,38 @@ void value_ops_handle_reply(struct leases *l, uint64_t id, int err, struct bytes
 
 /* ---- the queue ---- */
 
+static void set_value(struct lease_value *value, uint64_t writer, struct bytes text)
+{
+	assert(text.len <= sizeof(value->text));
+	*value = (struct lease_value){.writer = writer, .len = text.len};
+	if (text.len > 0)
+		memcpy(value->text, text.at, text.len);
+}
+
 int value_ops_add(struct leases *l, const struct leases_value_op *how, mono_t now)
 {
 	uint64_t token = held_token(l, how->name, now);
+	bool is_write = how->what == LEASES_VALUE_WRITE || how->what == LEASES_VALUE_DELETE;
 	struct value_op *op;
 
 	if (!lease_name_is_valid(bytes_str(how->name)) || how->text.len > LEASE_VALUE_BYTES_MAX)
 		return P2P_ERR_INVALID;
-	if (how->what != LEASES_VALUE_READ && (!token || (how->token && how->token != token)))
+	if (is_write && (!token || (how->token && how->token != token)))
 		return P2P_ERR_REFUSED;
 	if (l->values.op_count == LEASES_VALUE_OPS_MAX)
 		return P2P_ERR_FULL;
 	op = xcalloc(1, sizeof(*op));
 	op->id = how->id;
-	op->is_write = op->request.is_write = how->what != LEASES_VALUE_READ;
+	op->is_write = op->request.is_write = is_write;
+	op->is_swap = how->what == LEASES_VALUE_SWAP;
 	op->token = token;
 	op->gives_up_at = mono_add_ms(now, LEASES_VALUE_MS);
 	(void)text_copy(op->request.record.name, LEASE_NAME_SIZE, bytes_str(how->name));
-	if (how->what == LEASES_VALUE_WRITE) {
-		op->new_value = (struct lease_value){.writer = token, .len = how->text.len};
-		if (how->text.len > 0)
-			memcpy(op->new_value.text, how->text.at, how->text.len);
+	if (how->what == LEASES_VALUE_WRITE)
+		set_value(&op->new_value, token, how->text);
+	if (op->is_swap) {
+		set_value(&op->new_value, SWAP_WRITER, how->text);
+		set_value(&op->expected, SWAP_WRITER, how->expected);
 	}
 	list_append(&l->values.ops, &op->node);
 	l->values.op_count++;

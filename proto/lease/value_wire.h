@@ -15,6 +15,9 @@
 #define LEASES_VALUES_MAX     512  /* names that have ever had a value; a voter refuses a further one */
 #define LEASES_COPIES_MAX     1024 /* the same after a copy, because voters may have admitted different names */
 
+/* The value that orders membership changes (proto/publish). It does not count against LEASES_VALUES_MAX. */
+#define LEASE_VALUE_MEMBERSHIP ".p2pos.membership"
+
 /* Orders the proposals for one name. A later holder outranks every proposal of an earlier one. */
 struct value_ballot {
 	uint64_t token, round;

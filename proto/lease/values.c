@@ -152,6 +152,13 @@ static bool is_superseded(const struct leases *l, const char *name, uint64_t tok
 	return n && (n->promise.token > token || n->granted > token || n->released >= token);
 }
 
+static size_t find_slot_limit(const struct leases *l, const char *name)
+{
+	if (strcmp(name, LEASE_VALUE_MEMBERSHIP) == 0)
+		return LEASES_COPIES_MAX;
+	return LEASES_VALUES_MAX + (values_find(l, LEASE_VALUE_MEMBERSHIP) ? 1 : 0);
+}
+
 static enum value_kind carry_out(struct leases *l, const struct value_message *m)
 {
 	struct value_ballot ballot = m->record.promised;
@@ -162,7 +169,7 @@ static enum value_kind carry_out(struct leases *l, const struct value_message *m
 		return VALUE_OK;
 	if (m->is_write && is_superseded(l, m->record.name, ballot.token))
 		return VALUE_FENCED;
-	s = find_or_add(l, m->record.name, LEASES_VALUES_MAX);
+	s = find_or_add(l, m->record.name, find_slot_limit(l, m->record.name));
 	if (!s)
 		return VALUE_FULL;
 	/* Two proposers may choose the same ballot. Only one of them can get a quorum of promises for it. */

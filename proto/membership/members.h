@@ -18,7 +18,7 @@
 #define MEMBERS_TOKENS_MAX    64 /* askers about one snapshot; further ones are told to come again */
 #define MEMBERS_ISSUERS_MAX   8  /* issuers with a rate of their own; the longest idle makes room */
 #define MEMBERS_CONFLICTS_MAX 16 /* losers already told about; the oldest makes room */
-#define MEMBERS_APPLY_BURST   5  /* lists of one issuer at once, then one in each … */
+#define MEMBERS_APPLY_BURST   32 /* lists of one issuer at once, then one in each … */
 #define MEMBERS_APPLY_MS      1000 /* … of these; in between the newest waits */
 #define MEMBERS_JOIN_FROM     3  /* sources that are asked at once while no list is held */
 #define MEMBERS_JOIN_MS       10000 /* patience with slow ones; then what came counts */

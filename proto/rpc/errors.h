@@ -51,7 +51,7 @@
 	X(ADMIN_PROOF_INVALID, 1103, "admin_proof_invalid", 65, "the admin proof is not valid",    \
 		"inspect the proof: p2posctl admin proof show @admin.proof; renew it: p2posctl admin proof renew "     \
 		"@admin.proof --system-key @system.key --out admin.proof")                                             \
-	X(SNAPSHOT_STALE, 1104, "snapshot_stale", 1, "the node already has a newer snapshot",      \
+	X(SNAPSHOT_STALE, 1104, "snapshot_stale", 75, "the node already has a newer snapshot",     \
 		"create a new plan from the current membership: p2posctl member plan")             \
 	X(SNAPSHOT_REJECTED, 1105, "snapshot_rejected", 65, "the snapshot was rejected",           \
 		"see which check fails: p2posctl member verify @FILE")                        \
@@ -59,6 +59,8 @@
 		"to proceed anyway: --force")                 \
 	X(LEASES_AT_RISK, 1107, "leases_at_risk", 1, "two nodes could hold one lease",             \
 		"change fewer members at a time; to proceed anyway: --force")                      \
+	X(UNCONFIRMED, 1108, "unconfirmed", 75, "the membership change could not be confirmed",    \
+		"run the command again; to see which members are offline: p2posctl explain")       \
 	X(CONFIG_INVALID, 1200, "config_invalid", 78, "the configuration is invalid",              \
 		"show the errors: p2posctl config check")                                                \
 	X(RESTART_REQUIRED, 1201, "restart_required", 1, "this change takes effect only after a restart", \

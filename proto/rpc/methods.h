@@ -120,9 +120,13 @@
 		(P(snapshot, OBJECT, MUST, "the signed snapshot (p2pos.md 3.5)")                   \
 		 P(force, BOOL, MAY, "publish even without quorum, or if the change would lock a member out") \
 		 P(expect_hash, TEXT, MAY, "fail unless the current snapshot has this hash")),         \
-		"changed applied snapshot{} pushed[] failed[] warnings[]",                         \
+		"changed applied confirmed unconfirmed_because snapshot{} pushed[] failed[] warnings[]", \
 		(E(UNCONFIGURED) E(NO_QUORUM) E(ADMIN_PROOF_INVALID) E(SNAPSHOT_STALE)             \
-		 E(SNAPSHOT_REJECTED) E(WOULD_LOCK_OUT) E(LEASES_AT_RISK) E(STORAGE)))                               \
+		 E(SNAPSHOT_REJECTED) E(WOULD_LOCK_OUT) E(LEASES_AT_RISK) E(UNCONFIRMED) E(STORAGE))) \
+	X(MEMBER_CONFIRM, "member.confirm", ADMIN, "Have a quorum confirm that this node's snapshot is in force", \
+		(P(expect_hash, TEXT, MAY, "fail unless the current snapshot has this hash")),     \
+		"changed applied confirmed unconfirmed_because snapshot{} pushed[] failed[] warnings[]", \
+		(E(UNCONFIGURED) E(SNAPSHOT_STALE) E(UNCONFIRMED)))                                \
 	X(MEMBER_VERIFY, "member.verify", READER, "Check whether a snapshot would be accepted, without applying it", \
 		(P(snapshot, OBJECT, MUST, "the signed snapshot")),                                \
 		"valid newer detail message snapshot{}", ())                                       \

@@ -81,15 +81,15 @@ class TwoAdmins(WithTwoAdmins):
         self.published(self.node, one)
         a = publish(self.node, two)
         error = a.json["error"]
-        self.assertEqual((a.code, error["reason"], error["data"]["detail"]), (1, "snapshot_stale", "base_changed"), a.out)
+        self.assertEqual((a.code, error["reason"], error["data"]["detail"]), (75, "snapshot_stale", "base_changed"), a.out)
         self.assertEqual((error["data"]["current_issuer"], error["data"]["lost"]),
                          (one["issuer_peer_id"], {"added": [x], "removed": []}))
         # The change is also refused over raw RPC, on another node, and when it is published remotely.
         raw = self.cluster[1].ctl("--json", "rpc", "call", "member.publish", json.dumps({"snapshot": two}), check=False)
-        self.assertEqual((raw.code, raw.json["error"]["data"]["detail"]), (1, "base_changed"), raw.out)
+        self.assertEqual((raw.code, raw.json["error"]["data"]["detail"]), (75, "base_changed"), raw.out)
         away = ctl("--json", "member", "publish", "-", "--to", self.node.addr, "--admin-key", self.cluster.admin_key,
                    stdin=json.dumps(two), check=False)
-        self.assertEqual(away.code, 1, away.out)
+        self.assertEqual(away.code, 75, away.out)
         self.assertIn("base changed", away.json["error"]["message"])
         file = self.cluster.dir / "two.json"
         file.write_text(json.dumps(two))
@@ -98,7 +98,7 @@ class TwoAdmins(WithTwoAdmins):
         Desk(self.node, FILE=file).follow(said(MERGE, told))
         self.assertLessEqual({x, y}, set(self.node.members()))
         over = publish(self.node, one)
-        self.assertEqual((over.code, over.json["error"]["data"].get("detail")), (1, None), over.out)
+        self.assertEqual((over.code, over.json["error"]["data"].get("detail")), (75, None), over.out)
 
     def test_snapshots_without_the_chain_field_are_completed_later(self) -> None:
         last = self.cluster[2]
@@ -122,10 +122,10 @@ class TwoAdmins(WithTwoAdmins):
         # The script supplies the key only after the change has been planned and another change has been published.
         (desk.dir / "late.sh").write_text(f"""
             plans() {{ p2posctl metrics | grep 'rpc_requests_total.*"member.plan"'; }}
-            before=$(plans)
+            before=$(plans) base=$(p2posctl rpc call member.export --field hash)
             (while [ "$(plans)" = "$before" ]; do :; done
              p2posctl member add {x} --admin-key @admin.key --yes >&2; cat admin.key) |
-            p2posctl member add {y} --admin-key - --admin-proof @admin.proof --yes""")
+            p2posctl member add {y} --admin-key - --admin-proof @admin.proof --expect-hash "$base" --yes""")
         printed = said(RUN_AGAIN, desk.type("sh late.sh", check=False))
         desk.type(command)
         self.assertLessEqual({x, y}, set(self.node.members()))

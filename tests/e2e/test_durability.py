@@ -106,7 +106,7 @@ class Life:
 
     def is_stale(self, test, snapshot, where):
         a = publish(self.node, snapshot, "--force")
-        test.assertEqual((a.code, a.json["error"]["reason"]), (1, "snapshot_stale"), (where, a.out))
+        test.assertEqual((a.code, a.json["error"]["reason"]), (75, "snapshot_stale"), (where, a.out))
 
     def check_floor(self, test, where):
         """Without its database it still refuses what is older than the last list that it took."""

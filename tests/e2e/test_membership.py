@@ -114,7 +114,7 @@ class Floor(unittest.TestCase):
 
             def is_stale():
                 r = publish(b, old, "--force")
-                self.assertEqual((r.code, r.json["error"]["reason"]), (1, "snapshot_stale"), r.out)
+                self.assertEqual((r.code, r.json["error"]["reason"]), (75, "snapshot_stale"), r.out)
                 self.assertEqual(held(b), now)
             is_stale()
             b.stop()
@@ -139,7 +139,7 @@ class Floor(unittest.TestCase):
             # It knows that there was something, and holds nothing.
             self.assertEqual((b.state, b.status()["node"]["state_reason"]), ("unconfigured", "list_lost"))
             r = publish(b, old, "--force")
-            self.assertEqual((r.code, r.json["error"]["reason"]), (1, "snapshot_stale"), r.out)
+            self.assertEqual((r.code, r.json["error"]["reason"]), (75, "snapshot_stale"), r.out)
             a.start()
             d.start()
             c.wait_full()
@@ -258,7 +258,7 @@ class Offline(unittest.TestCase):
             self.assertTrue(v["valid"], v)
             wrong = "0" * 64
             r = b.ctl("--json", "member", "publish", f"@{c.dir}/signed.json", "--expect-hash", wrong, check=False)
-            self.assertEqual((r.code, r.json["error"]["reason"]), (1, "snapshot_stale"), r.out)
+            self.assertEqual((r.code, r.json["error"]["reason"]), (75, "snapshot_stale"), r.out)
             base = json.loads(draft)["base_hash"]
             self.assertEqual(base, held(b))
             r = b.json("member", "publish", f"@{c.dir}/signed.json", "--expect-hash", base)
@@ -269,7 +269,7 @@ class Offline(unittest.TestCase):
             # A draft that is out of date meanwhile is told apart by its base.
             late = ctl("--socket", nowhere, "member", "sign", path, "--admin-key", c.admin_key).out
             r = b.ctl("--json", "member", "publish", "-", "--expect-hash", base, stdin=late, check=False)
-            self.assertEqual(r.code, 1, r.out)
+            self.assertEqual(r.code, 75, r.out)
 
     def test_rollback_republishes_the_earlier_members(self):
         with Cluster(1) as c:

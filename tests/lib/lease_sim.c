@@ -176,7 +176,12 @@ void sim_start(struct lease_sim *s, unsigned node)
 	if (s->has_cores)
 		sim_start_registry(s, node);
 	town_start(s->town, node);
-	set_list(s, node, n->list);
+	if (s->on_membership_value) { /* the test signs its own snapshots, which are not in `lists` */
+		leases_list(n->leases, core_snapshot(town_core(s->town, node)), CLOCKS(s, n));
+		sim_pump(s, node);
+	} else {
+		set_list(s, node, n->list);
+	}
 	for (unsigned name = 0; name < SIM_NAMES_MAX; name++) {
 		struct sim_client *c = &n->clients[name];
 

@@ -89,6 +89,7 @@ struct lease_sim {
 
 	uint64_t last_token[SIM_NAMES_MAX];
 	struct value_history histories[SIM_NAMES];
+	void (*on_membership_value)(unsigned node, const struct leases_decision *done);
 	uint64_t grants, messages, voters_messages;
 	char violation[160]; /* the first; empty if there was none */
 };
@@ -137,6 +138,8 @@ void sim_transfer(struct lease_sim *s, unsigned node, unsigned name, unsigned to
 
 /* Starts a read or a write of the stored value. Its outcome goes to `histories`. Returns as leases_use_value(). */
 int sim_use_value(struct lease_sim *s, unsigned node, unsigned name, bool is_write);
+/* Starts an operation on LEASE_VALUE_MEMBERSHIP. Its outcome goes to `on_membership_value`. */
+void sim_use_membership_value(struct lease_sim *s, unsigned node, const struct leases_value_op *op);
 
 /* With cores: publishes the report of a supervisor, and returns the up-to-date registry. The daemon must be running. */
 void sim_report(struct lease_sim *s, unsigned node, unsigned name, const struct report *report);

@@ -81,7 +81,7 @@ static unsigned find_name(const char *text)
 	return name;
 }
 
-void sim_notify_client(struct lease_sim *s, unsigned node, const struct leases_decision *d)
+static void notify_lease_client(struct lease_sim *s, unsigned node, const struct leases_decision *d)
 {
 	unsigned name = find_name(d->name);
 	struct sim_client *c = &s->nodes[node].clients[name];
@@ -98,6 +98,14 @@ void sim_notify_client(struct lease_sim *s, unsigned node, const struct leases_d
 	c->losses += d->kind == LEASES_LOST && c->state == CLIENT_RUNNING;
 	if (d->kind == LEASES_LOST || d->kind == LEASES_WANTED)
 		stop_work(s, node, name);
+}
+
+void sim_notify_client(struct lease_sim *s, unsigned node, const struct leases_decision *d)
+{
+	if (strcmp(d->name, LEASE_VALUE_MEMBERSHIP) == 0)
+		s->on_membership_value(node, d);
+	else
+		notify_lease_client(s, node, d);
 }
 
 void sim_request_lease(struct lease_sim *s, unsigned node, unsigned name)
@@ -149,6 +157,12 @@ void sim_leave(struct lease_sim *s, unsigned node, unsigned name)
 	if (!n->leases)
 		return;
 	(void)leases_leave(n->leases, sim_names[name], peer_id_is_none(&successor) ? NULL : &successor, CLOCKS(s, n));
+	sim_pump(s, node);
+}
+
+void sim_use_membership_value(struct lease_sim *s, unsigned node, const struct leases_value_op *op)
+{
+	assert_ok(leases_use_value(s->nodes[node].leases, op, CLOCKS(s, &s->nodes[node])));
 	sim_pump(s, node);
 }
 

@@ -90,8 +90,8 @@ static void a_flood_of_lists_makes_no_storm(void **state)
 		(void)town_publish(t, i % 5, &newest);
 		town_run(t, 10);
 	}
-	/* Ten seconds: one list a second and five at once, to four others, and pulls. */
-	assert_true(town_count(t).pushes - before.pushes <= 5 * 4 * 20);
+	/* Ten seconds: one list a second and 32 at once, to four others, and pulls. */
+	assert_true(town_count(t).pushes - before.pushes <= 5 * 4 * 47);
 	assert_true(net_bytes_sent(town_net(t)) - bytes < 5 * 10 * 1024 * 1024);
 	assert_true(town_run_until(t, all_hold, &all, 15000));
 	snapshot_deinit(&newest);

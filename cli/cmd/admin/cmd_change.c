@@ -11,6 +11,7 @@
 #include "cli/admin/peer_select.h"
 #include "cli/admin/publish.h"
 #include "cli/cmd.h"
+#include "cli/cmd/admin/change.h"
 #include "cli/cmd/admin/invite.h"
 #include "cli/cmd/admin/sign.h"
 #include "cli/rpc.h"
@@ -19,8 +20,6 @@
 #include "proto/base/text.h"
 #include "proto/membership/publish_check.h"
 #include "proto/multi/maddr.h"
-
-#define PUBLISH_MS 30000 /* the node waits 10 s for members that do not answer */
 
 static long long at(const json_t *o, const char *a, const char *b)
 {
@@ -176,6 +175,20 @@ static int confirm(struct cli *c, const json_t *plan)
 		"confirmation is required, but prompting is not possible");
 }
 
+bool change_is_lockout(struct cli *c, const json_t *plan)
+{
+	return locks_out(plan) && !cli_given(c, "force");
+}
+
+int change_review(struct cli *c, const json_t *plan, bool is_approved)
+{
+	int code = check_clock(c, plan);
+
+	if (code)
+		return code;
+	return is_approved && !change_is_lockout(c, plan) ? CLI_OK : confirm(c, plan);
+}
+
 /* ---- publishing ---- */
 
 static void print_published(struct cli *c, json_t *r)
@@ -184,6 +197,8 @@ static void print_published(struct cli *c, json_t *r)
 	char peer[OUT_WHO_SIZE];
 	size_t i;
 
+	if (json_is_false(json_object_get(r, "confirmed")))
+		out_note(c, "Not confirmed: %s.", out_text(r, "unconfirmed_because"));
 	if (json_is_false(json_object_get(r, "changed"))) {
 		printf("nothing to change: this is already the current snapshot\n");
 		return;
@@ -215,7 +230,7 @@ static void print_straight(struct cli *c, json_t *r)
 	const json_t *failed = json_object_get(r, "failed"), *f;
 	size_t i;
 
-	(void)c;
+	out_note(c, "Not confirmed: %s.", out_text(r, "unconfirmed_because"));
 	printf("Published %s: accepted by %zu, failed %zu\n", out_text(json_object_get(r, "snapshot"), "issued_at"),
 		json_array_size(json_object_get(r, "pushed")), json_array_size(failed));
 	json_array_foreach(failed, i, f)
@@ -231,14 +246,14 @@ int publish_list(struct cli *c, json_t *take_snapshot, const char *expect)
 		json_object_set_new(params, "force", json_true());
 	if (expect)
 		json_object_set_new(params, "expect_hash", json_string(expect));
-	code = rpc_call(c, "member.publish", params, PUBLISH_MS, &r);
+	code = rpc_call(c, "member.publish", params, CHANGE_PUBLISH_MS, &r);
 	return code ? code : out_result(c, r, CLI_OK, c->yes || !cli_given(c, "admin-key") ? print_published_warned : print_published);
 }
 
 int publish_shown(struct cli *c, json_t *take_snapshot)
 {
 	json_t *r;
-	int code = rpc_call(c, "member.publish", json_pack("{s:o,s:b}", "snapshot", take_snapshot, "force", 1), PUBLISH_MS, &r);
+	int code = rpc_call(c, "member.publish", json_pack("{s:o,s:b}", "snapshot", take_snapshot, "force", 1), CHANGE_PUBLISH_MS, &r);
 
 	return code ? code : out_result(c, r, CLI_OK, print_published);
 }
@@ -279,112 +294,24 @@ int cmd_member_publish(struct cli *c)
 
 /* ---- plan, sign, publish in one ---- */
 
-static json_t *unchanged(const json_t *plan)
+int change_run(struct cli *c, struct change *take_change)
 {
-	return json_pack("{s:b,s:b,s:[],s:[],s:O}", "changed", 0, "applied", 1, "pushed", "failed", "members",
-		json_object_get(plan, "members"));
-}
+	json_t *result;
+	int code = change_apply(c, take_change, &result);
 
-static bool is_changed(const json_t *plan)
-{
-	return !json_is_false(json_object_get(plan, "changed"));
-}
-
-static int say_unchanged(struct cli *c, const json_t *plan)
-{
-	return out_result(c, unchanged(plan), CLI_OK, print_published);
-}
-
-static int sign_and_publish(struct cli *c, const json_t *plan)
-{
-	const char *expect = cli_value(c, "expect-hash");
-	struct draft d;
-	struct snapshot s;
-	struct buf base = BUF_INIT;
-	bool is_same = false;
-	int code = draft_from_plan(c, plan, &d);
-
+	change_deinit(take_change);
 	if (code)
 		return code;
-	code = draft_sign(c, &d, &s);
-	/* What was planned holds only as long as the base does. */
-	if (!code && !expect && d.has_base) {
-		(void)text_hex(&base, bytes_of(d.base.hash, sizeof(d.base.hash)));
-		expect = buf_cstr(&base);
-	}
-	if (!code && !is_changed(plan)) {
-		/* The same members are worth a new list when another proof is behind it.
-		 * --force always publishes, because that is how blocked lease voters are reset. */
-		is_same = !cli_given(c, "force") && d.has_snapshot &&
-			  memcmp(d.snapshot.proof.sig.at, s.proof.sig.at, sizeof(s.proof.sig.at)) == 0;
-		code = is_same ? 0 : confirm(c, plan);
-		if (code)
-			snapshot_deinit(&s);
-	}
-	draft_deinit(&d);
-	if (!code) {
-		json_t *doc = is_same ? NULL : json_loadb((const char *)s.raw.data, s.raw.len, 0, NULL);
-
-		snapshot_deinit(&s);
-		if (!is_same)
-			code = change_check_base(c, doc, "run the command again to start from the current membership");
-		if (code)
-			json_decref(doc);
-		else
-			code = is_same ? say_unchanged(c, plan) : publish_list(c, doc, expect);
-	}
-	buf_deinit(&base);
-	return code;
-}
-
-/* A node without a list asks whoever it is connected to before it makes one of its own. */
-static int make_plan(struct cli *c, json_t *params, json_t **ret)
-{
-	char reason[32];
-	json_t *synced = NULL;
-	int code = rpc_call(c, "member.plan", json_incref(params), 0, ret);
-
-	if (code || has_base(*ret) || rpc_try(c, "member.sync", NULL, 0, &synced, reason))
-		return code; /* without anybody to ask, the plan says so */
-	if (json_is_true(json_object_get(synced, "changed"))) {
-		json_decref(*ret);
-		code = rpc_call(c, "member.plan", json_incref(params), 0, ret);
-	}
-	json_decref(synced);
-	return code;
+	if (cli_given(c, "dry-run"))
+		return out_result(c, result, CLI_OK, print_plan);
+	if (json_is_true(json_object_get(result, "changed")))
+		bundle_update_file(c);
+	return out_result(c, result, CLI_OK, c->yes || !cli_given(c, "admin-key") ? print_published_warned : print_published);
 }
 
 int change_members(struct cli *c, json_t *take_params)
 {
-	bool has_key = cli_given(c, "admin-key") || cli_given(c, "signer");
-	/* "rollback 0" puts the present list under the proof that is at hand. */
-	bool may_renew = has_key && json_object_get(take_params, "rollback");
-	json_t *plan;
-	int code = make_plan(c, take_params, &plan);
-
-	json_decref(take_params);
-	if (code)
-		return code;
-	if (cli_given(c, "dry-run"))
-		return out_result(c, plan, CLI_OK, print_plan);
-	if (!is_changed(plan) && !may_renew) {
-		code = say_unchanged(c, plan);
-		json_decref(plan);
-		return code;
-	}
-	if (!has_key)
-		code = out_fail_error(c, RPC_ERR_ADMIN_KEY_MISSING, "specify the key file: --admin-key @FILE",
-			NULL, "signing requires the admin key");
-	if (!code)
-		code = check_clock(c, plan);
-	if (!code && is_changed(plan))
-		code = confirm(c, plan);
-	if (!code)
-		code = sign_and_publish(c, plan);
-	if (!code)
-		bundle_update_file(c);
-	json_decref(plan);
-	return code;
+	return change_run(c, &(struct change){.params = take_params});
 }
 
 static json_t *words(int n, char **v)

@@ -99,45 +99,60 @@ static int sign_elsewhere(struct cli *c, const struct draft *d, const struct adm
 	return code;
 }
 
-int draft_sign(struct cli *c, const struct draft *d, struct snapshot *ret)
+int draft_read_admin(struct cli *c, const struct draft *d, struct admin *a)
 {
 	const struct admin_proof *fallback = d->has_snapshot ? &d->snapshot.proof : NULL;
-	bool elsewhere = cli_given(c, "signer");
-	enum snapshot_reason why;
-	struct admin a;
-	wall_t at;
-	int code;
 
-	if (elsewhere && cli_given(c, "admin-key"))
+	if (a->has_proof)
+		return 0;
+	if (!cli_given(c, "signer"))
+		return admin_read(c, fallback, a);
+	if (cli_given(c, "admin-key"))
 		return out_fail(c, CLI_USAGE, "use only one of the two",
 			"--signer cannot be combined with --admin-key");
-	code = elsewhere ? admin_read_proof(c, fallback, &a) : admin_read(c, fallback, &a);
+	return admin_read_proof(c, fallback, a);
+}
+
+int draft_sign_as(struct cli *c, const struct draft *d, struct admin *a, struct snapshot *ret)
+{
+	bool elsewhere = cli_given(c, "signer");
+	int code = draft_read_admin(c, d, a);
+	enum snapshot_reason why;
+	wall_t at;
 
 	if (code)
 		return code;
 	code = choose_time(c, d, &at);
-	if (!code && !peer_id_is_none(&d->issuer) && !peer_id_eq(&d->issuer, &a.proof.peer))
+	if (!code && !peer_id_is_none(&d->issuer) && !peer_id_eq(&d->issuer, &a->proof.peer))
 		code = out_fail(c, CLI_DATAERR, "use the key of the admin named in the draft",
 			"the draft must be signed by a different admin");
-	if (!code && admin_proof_period(&a.proof, at, 0) != ADMIN_PROOF_OK)
+	if (!code && admin_proof_period(&a->proof, at, 0) != ADMIN_PROOF_OK)
 		code = out_fail_error(c, RPC_ERR_ADMIN_PROOF_INVALID,
 			"renew it: p2posctl admin proof renew @admin.proof --system-key @system.key --out admin.proof",
 			json_pack("{s:s}", "detail",
-				admin_proof_period(&a.proof, at, 0) == ADMIN_PROOF_EXPIRED ? "expired" : "not_yet_valid"),
+				admin_proof_period(&a->proof, at, 0) == ADMIN_PROOF_EXPIRED ? "expired" : "not_yet_valid"),
 			"the admin proof has expired or is not valid yet");
-	if (!code && d->has_snapshot && reset_is_revoked(&d->snapshot.reset, &a.proof.peer))
+	if (!code && d->has_snapshot && reset_is_revoked(&d->snapshot.reset, &a->proof.peer))
 		code = out_fail_error(c, RPC_ERR_SNAPSHOT_REJECTED, RPC_HINT_REVOKED,
 			json_pack("{s:s}", "detail", snapshot_reason_name(SNAPSHOT_ISSUER_REVOKED)),
 			"this admin has been revoked: all nodes would reject the snapshot");
 	if (!code && elsewhere)
-		code = sign_elsewhere(c, d, &a.proof, at, ret);
-	else if (!code && snapshot_build(ret, d->cluster_id, at, &d->members, &a.proof, &a.key, &why))
+		code = sign_elsewhere(c, d, &a->proof, at, ret);
+	else if (!code && snapshot_build(ret, d->cluster_id, at, &d->members, &a->proof, &a->key, &why))
 		code = refuse_draft(c, why);
 	/* A signer elsewhere is asked for the list alone: programs that keep what they sign count on it. */
 	else if (!code)
-		snapshot_link(ret, chain_after(d->has_base ? d->base.hash : NULL, &d->snapshot.chain), &a.key);
+		snapshot_link(ret, chain_after(d->has_base ? d->base.hash : NULL, &d->snapshot.chain), &a->key);
 	if (!code && d->has_snapshot && d->snapshot.reset.number)
 		(void)snapshot_put_reset(ret, &d->snapshot.reset); /* without room for it a node adds it */
+	return code;
+}
+
+int draft_sign(struct cli *c, const struct draft *d, struct snapshot *ret)
+{
+	struct admin a = {0};
+	int code = draft_sign_as(c, d, &a, ret);
+
 	admin_deinit(&a);
 	return code;
 }

@@ -18,6 +18,9 @@ int draft_from_plan(struct cli *c, const json_t *plan, struct draft *ret);
 /* Signs with --admin-key. `issued_at` is now, or just after the base when that is later; a clock that
  * stands well before the base is refused (features.md N-15). 0 or the exit code. */
 int draft_sign(struct cli *c, const struct draft *d, struct snapshot *ret);
+/* The same for several drafts. `a` starts as zero and is read at the first call; the caller erases it. */
+int draft_sign_as(struct cli *c, const struct draft *d, struct admin *a, struct snapshot *ret);
+int draft_read_admin(struct cli *c, const struct draft *d, struct admin *a);
 
 /* Plans (parameters of member.plan), asks, signs and publishes (cmd_change.c). Returns the exit code. */
 int change_members(struct cli *c, json_t *take_params);

@@ -170,7 +170,7 @@ static void an_issuer_is_limited_to_one_change_per_second(void **state)
 
 	(void)state;
 	rig_begin(&r, 3);
-	for (unsigned i = 0; i < 7; i++) {
+	for (unsigned i = 0; i < 34; i++) {
 		char when[40];
 		struct snapshot s;
 
@@ -180,13 +180,13 @@ static void an_issuer_is_limited_to_one_change_per_second(void **state)
 		now_held = taken(&r) ? core_snapshot(r.c)->member_count : now_held;
 		snapshot_deinit(&s);
 	}
-	assert_int_equal(now_held, 8); /* five at once */
+	assert_int_equal(now_held, 35); /* 32 at once */
 	rig_pass(&r, 999);
 	rig_look(&r);
 	assert_int_equal(taken(&r), 0);
 	rig_pass(&r, 1);
 	rig_look(&r);
-	assert_int_equal(taken(&r), 10); /* the newest; the sixth was never applied */
+	assert_int_equal(taken(&r), 37); /* the newest; the 33rd was never applied */
 	rig_end(&r);
 }
 

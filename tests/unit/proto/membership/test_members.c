@@ -89,13 +89,13 @@ static void two_for_one_instant_are_noticed_and_told_once(void **state)
 	members_deinit(&m);
 }
 
-static void an_issuer_may_apply_five_at_once_and_one_a_second(void **state)
+static void an_issuer_may_apply_32_at_once_and_one_a_second(void **state)
 {
 	struct members m = {0};
 	struct peer_id one = person_id(1), other = person_id(2);
 
 	(void)state;
-	for (unsigned i = 0; i < 5; i++)
+	for (unsigned i = 0; i < 32; i++)
 		assert_true(members_may_apply(&m, &one, t0));
 	assert_false(members_may_apply(&m, &one, t0));
 	assert_true(members_may_apply(&m, &other, t0));
@@ -129,7 +129,7 @@ int main(void)
 		cmocka_unit_test(only_a_newer_one_gets_further),
 		cmocka_unit_test(the_floor_never_falls_but_its_own_list_may_come_back),
 		cmocka_unit_test(two_for_one_instant_are_noticed_and_told_once),
-		cmocka_unit_test(an_issuer_may_apply_five_at_once_and_one_a_second),
+		cmocka_unit_test(an_issuer_may_apply_32_at_once_and_one_a_second),
 		cmocka_unit_test(askers_beyond_the_table_are_turned_away),
 	};
 

@@ -38,7 +38,7 @@ static void exit_codes_are_those_of_the_contract(void **state)
 	} want[] = {
 		{"not_ready", 75}, {"busy", 75}, {"timeout", 75}, {"permission_denied", 77},
 		{"not_found", 1}, {"unconfigured", 1}, {"no_quorum", 1}, {"admin_key_missing", 77},
-		{"admin_proof_invalid", 65}, {"snapshot_stale", 1}, {"snapshot_rejected", 65},
+		{"admin_proof_invalid", 65}, {"snapshot_stale", 75}, {"unconfirmed", 75}, {"snapshot_rejected", 65},
 		{"would_lock_out", 1}, {"leases_at_risk", 1}, {"config_invalid", 78}, {"dial_failed", 69},
 		{"protocol_unsupported", 76}, {"peer_id_mismatch", 76}, {"not_connected", 69},
 		{"storage", 74}, {"autotls_failed", 1},

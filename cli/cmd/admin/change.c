@@ -1,0 +1,379 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/cmd/admin/change.h"
+
+#include <string.h>
+
+#include "cli/cmd/admin/sign.h"
+#include "cli/rpc.h"
+#include "cli/ui/out.h"
+#include "proto/rpc/jsonrpc.h"
+
+#define RETRY     (-1) /* in place of an exit code */
+#define SETTLE_MS 3000 /* after a conflict, the members that the other change has added get this long to connect */
+#define PAUSE_MS  100  /* the longest pause between two attempts */
+
+struct run {
+	struct cli *c;
+	struct change *change;
+	unsigned attempts;
+	int64_t retries_end_at, settles_at; /* 0 before the first conflict */
+	json_t *approved;                   /* the plan that the operator has seen */
+	json_t *superseded;                 /* the hash of a snapshot that can no longer be confirmed */
+	bool has_applied;                   /* an attempt has changed the node's snapshot */
+	json_t *result;
+};
+
+/* ---- plans ---- */
+
+/* Returns NULL if the plan would create the first snapshot. */
+static json_t *find_base_hash(const json_t *plan)
+{
+	json_t *hash = json_object_get(json_object_get(plan, "draft"), "base_hash");
+
+	return json_string_length(hash) > 0 ? hash : NULL;
+}
+
+static bool is_changed(const json_t *plan)
+{
+	return !json_is_false(json_object_get(plan, "changed"));
+}
+
+static bool is_subset(const json_t *plan, const json_t *of_plan, const char *key)
+{
+	json_t *known = json_object(), *id;
+	bool has_all = true;
+	size_t i;
+
+	json_array_foreach (json_object_get(of_plan, key), i, id)
+		json_object_set(known, json_string_value(id), json_true());
+	json_array_foreach (json_object_get(plan, key), i, id)
+		has_all &= json_object_get(known, json_string_value(id)) != NULL;
+	json_decref(known);
+	return has_all;
+}
+
+/* A node without a snapshot asks its peers for one before it plans a first one. */
+static int request_plan(struct cli *c, json_t *params, json_t **ret)
+{
+	char reason[32];
+	json_t *synced = NULL;
+	int code = rpc_call(c, "member.plan", json_incref(params), 0, ret);
+
+	if (code || find_base_hash(*ret) || rpc_try(c, "member.sync", NULL, 0, &synced, reason))
+		return code;
+	if (json_is_true(json_object_get(synced, "changed"))) {
+		json_decref(*ret);
+		*ret = NULL;
+		code = rpc_call(c, "member.plan", json_incref(params), 0, ret);
+	}
+	json_decref(synced);
+	return code;
+}
+
+/* Replaces names and selectors by the peers that they have matched. After a conflict, they could match others. */
+static void pin_peers(json_t *params, const char *key, json_t *matched)
+{
+	json_t *ids, *word;
+	struct peer_id peer;
+	size_t i;
+
+	if (!json_object_get(params, key))
+		return;
+	ids = json_object();
+	json_array_foreach (matched, i, word)
+		json_object_set(ids, json_string_value(word), word);
+	json_array_foreach (json_object_get(params, key), i, word)
+		if (peer_id_parse(bytes_str(json_string_value(word)), &peer) == 0)
+			json_object_set(ids, json_string_value(word), word);
+	json_object_set_new(params, key, json_array());
+	for (void *at = json_object_iter(ids); at; at = json_object_iter_next(ids, at))
+		json_array_append(json_object_get(params, key), json_object_iter_value(at));
+	json_decref(ids);
+}
+
+/* ---- retries ---- */
+
+static bool has_attempts_left(const struct run *r)
+{
+	if (r->attempts >= CHANGE_ATTEMPTS_MAX)
+		return false;
+	return r->retries_end_at == 0 || cli_clock_ms() < r->retries_end_at;
+}
+
+static bool may_retry(const struct run *r)
+{
+	if (cli_given(r->c, "expect-hash"))
+		return false;
+	/* A complete list of members would undo the change that came first. */
+	if (json_object_get(r->change->params, "set") || json_object_get(r->change->params, "rollback"))
+		return false;
+	return has_attempts_left(r);
+}
+
+static int note_conflict(struct run *r)
+{
+	if (r->retries_end_at == 0)
+		r->retries_end_at = cli_clock_ms() + CHANGE_RETRY_MS;
+	r->settles_at = cli_clock_ms() + SETTLE_MS;
+	return RETRY;
+}
+
+static bool is_settling(const struct run *r)
+{
+	return may_retry(r) && cli_clock_ms() < r->settles_at;
+}
+
+/* The choice may depend on the membership, as the remaining uses of an invitation do. It is therefore valid only for
+ * the snapshot that the node had before it. */
+static int choose_and_plan(struct run *r, json_t **ret_plan)
+{
+	json_t *before = NULL, *params = NULL;
+	int code = rpc_call(r->c, "member.export", NULL, 0, &before);
+
+	if (!code)
+		code = r->change->choose_params(r->c, &params);
+	if (!code)
+		code = request_plan(r->c, params, ret_plan);
+	if (!code && !json_equal(json_object_get(before, "hash"), find_base_hash(*ret_plan)))
+		code = has_attempts_left(r)
+			       ? note_conflict(r)
+			       : out_fail_error(r->c, RPC_ERR_SNAPSHOT_STALE, NULL, NULL, "the membership keeps changing");
+	json_decref(before);
+	json_decref(params);
+	return code;
+}
+
+static int make_plan(struct run *r, json_t **ret_plan)
+{
+	json_t *params = r->change->params;
+	int code;
+
+	if (!params)
+		return choose_and_plan(r, ret_plan);
+	code = request_plan(r->c, params, ret_plan);
+	if (code)
+		return code;
+	pin_peers(params, "add", json_object_get(*ret_plan, "added"));
+	pin_peers(params, "remove", json_object_get(*ret_plan, "removed"));
+	return 0;
+}
+
+/* ---- nothing to change ---- */
+
+static bool has_key(const struct cli *c)
+{
+	return cli_given(c, "admin-key") || cli_given(c, "signer");
+}
+
+static int accept_unchanged(struct run *r, const json_t *plan, json_t *take_result)
+{
+	r->result = take_result;
+	json_object_set_new(r->result, "changed", json_boolean(r->has_applied));
+	json_object_set(r->result, "members", json_object_get(plan, "members"));
+	return CLI_OK;
+}
+
+static int accept_unconfirmed(struct run *r, const json_t *plan, const char *because)
+{
+	return accept_unchanged(r, plan,
+		json_pack("{s:b, s:b, s:s, s:[], s:[]}", "applied", 1, "confirmed", 0, "unconfirmed_because", because,
+			"pushed", "failed"));
+}
+
+static int handle_confirm_error(struct run *r, const json_t *plan, const struct rpc_reply *error)
+{
+	const char *detail = out_text(error->data, "detail");
+	bool is_superseded = strcmp(detail, "superseded") == 0;
+	bool is_conflict = error->code == RPC_ERR_SNAPSHOT_STALE || strcmp(detail, "conflict") == 0 || is_superseded;
+
+	if (error->code == RPC_ERR_METHOD)
+		return accept_unconfirmed(r, plan, "p2posd runs an earlier release");
+	if (is_superseded) {
+		json_decref(r->superseded);
+		r->superseded = json_incref(find_base_hash(plan));
+	}
+	if (is_conflict && has_attempts_left(r))
+		return note_conflict(r);
+	if (error->code == RPC_ERR_UNCONFIRMED && !is_conflict && cli_given(r->c, "force"))
+		return accept_unconfirmed(r, plan, "no quorum has answered");
+	return is_settling(r) ? RETRY : rpc_fail(r->c, error);
+}
+
+/* The node's snapshot has the requested members, but it may be outdated, or left over from an interrupted change. */
+static int confirm_current(struct run *r, const json_t *plan)
+{
+	struct rpc_reply reply;
+	int code = rpc_call_for_reply(r->c, "member.confirm", json_pack("{s:O*}", "expect_hash", find_base_hash(plan)),
+		CHANGE_PUBLISH_MS, &reply);
+
+	if (code)
+		return code;
+	if (reply.kind == RPC_REPLY_RESULT)
+		code = accept_unchanged(r, plan, json_incref(reply.result));
+	else
+		code = handle_confirm_error(r, plan, &reply);
+	rpc_reply_deinit(&reply);
+	return code;
+}
+
+/* ---- publishing ---- */
+
+static void note_applied(struct run *r, const json_t *plan)
+{
+	r->has_applied = true;
+	if (!is_changed(plan))
+		return;
+	json_decref(r->change->added);
+	json_decref(r->change->removed);
+	r->change->added = json_incref(json_object_get(plan, "added"));
+	r->change->removed = json_incref(json_object_get(plan, "removed"));
+}
+
+static int handle_publish_error(struct run *r, const json_t *snapshot, const struct rpc_reply *error)
+{
+	int code = 0;
+
+	switch (error->code) {
+	case RPC_ERR_SNAPSHOT_STALE:
+	case RPC_ERR_UNCONFIRMED:
+		if (may_retry(r))
+			return note_conflict(r);
+		break;
+	case RPC_ERR_NO_QUORUM:
+	case RPC_ERR_WOULD_LOCK_OUT:
+	case RPC_ERR_LEASES_AT_RISK:
+		if (is_settling(r))
+			return RETRY;
+		break;
+	default: break;
+	}
+	if (error->code == RPC_ERR_SNAPSHOT_STALE)
+		code = change_check_base(r->c, snapshot, "run the command again to start from the current membership");
+	return code ? code : rpc_fail(r->c, error);
+}
+
+static int publish(struct run *r, const json_t *plan, const struct snapshot *s)
+{
+	const char *expected = cli_value(r->c, "expect-hash");
+	json_t *snapshot = json_loadb((const char *)s->raw.data, s->raw.len, 0, NULL);
+	json_t *params = json_pack("{s:O, s:b, s:s*}", "snapshot", snapshot, "force", cli_given(r->c, "force"),
+		"expect_hash", expected ? expected : json_string_value(find_base_hash(plan)));
+	struct rpc_reply reply;
+	int code = rpc_call_for_reply(r->c, "member.publish", params, CHANGE_PUBLISH_MS, &reply);
+
+	if (!code) {
+		if (reply.kind == RPC_REPLY_RESULT || json_is_true(json_object_get(reply.data, "applied")))
+			note_applied(r, plan);
+		if (reply.kind == RPC_REPLY_RESULT)
+			r->result = json_incref(reply.result);
+		else
+			code = handle_publish_error(r, snapshot, &reply);
+		rpc_reply_deinit(&reply);
+	}
+	json_decref(snapshot);
+	return code;
+}
+
+static int review(struct run *r, json_t *plan)
+{
+	bool is_approved = r->approved && is_subset(plan, r->approved, "added") && is_subset(plan, r->approved, "removed");
+	int code;
+
+	if (!has_key(r->c))
+		return out_fail_error(r->c, RPC_ERR_ADMIN_KEY_MISSING, "specify the key file: --admin-key @FILE", NULL,
+			"signing requires the admin key");
+	if (change_is_lockout(r->c, plan) && is_settling(r))
+		return RETRY;
+	code = change_review(r->c, plan, is_approved);
+	if (!code && !is_approved) {
+		json_decref(r->approved);
+		r->approved = json_incref(plan);
+	}
+	return code;
+}
+
+/* Finds out whether the same members need a new snapshot. */
+static int check_renewal(struct run *r, const json_t *plan, const struct draft *d, bool *ret)
+{
+	const struct admin_proof *proof = &r->change->admin.proof;
+	int code;
+
+	*ret = json_equal(r->superseded, find_base_hash(plan));
+	if (*ret || !has_key(r->c) || !json_object_get(r->change->params, "rollback"))
+		return 0;
+	/* `member rollback 0` puts the members under another proof. With --force, it resets blocked lease voters. */
+	code = draft_read_admin(r->c, d, &r->change->admin);
+	*ret = cli_given(r->c, "force") || !d->has_snapshot ||
+	       memcmp(d->snapshot.proof.sig.at, proof->sig.at, sizeof(proof->sig.at)) != 0;
+	return code;
+}
+
+static int carry_out(struct run *r, json_t *plan, const struct draft *d)
+{
+	bool needs_snapshot = is_changed(plan);
+	int code = needs_snapshot ? 0 : check_renewal(r, plan, d, &needs_snapshot);
+	struct snapshot s;
+
+	if (code)
+		return code;
+	if (!needs_snapshot)
+		return confirm_current(r, plan);
+	code = review(r, plan);
+	if (!code)
+		code = draft_sign_as(r->c, d, &r->change->admin, &s);
+	if (code)
+		return code;
+	code = publish(r, plan, &s);
+	snapshot_deinit(&s);
+	return code;
+}
+
+static int attempt(struct run *r)
+{
+	json_t *plan = NULL;
+	struct draft d;
+	int code;
+
+	r->attempts++;
+	code = make_plan(r, &plan);
+	if (!code && cli_given(r->c, "dry-run")) {
+		r->result = plan;
+		return CLI_OK;
+	}
+	if (!code)
+		code = draft_from_plan(r->c, plan, &d);
+	if (!code) {
+		code = carry_out(r, plan, &d);
+		draft_deinit(&d);
+	}
+	json_decref(plan);
+	return code;
+}
+
+static void forget_peers(struct change *change)
+{
+	json_decref(change->added);
+	json_decref(change->removed);
+	change->added = change->removed = NULL;
+}
+
+int change_apply(struct cli *c, struct change *change, json_t **ret_result)
+{
+	struct run r = {.c = c, .change = change};
+	int code;
+
+	forget_peers(change);
+	while ((code = attempt(&r)) == RETRY)
+		cli_pause_ms((int)rng_below(c->rng, PAUSE_MS));
+	json_decref(r.approved);
+	json_decref(r.superseded);
+	*ret_result = r.result;
+	return code;
+}
+
+void change_deinit(struct change *change)
+{
+	json_decref(change->params);
+	admin_deinit(&change->admin);
+	forget_peers(change);
+}

@@ -1,0 +1,40 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* change.h: brings the membership into a requested state. It plans, signs and publishes, and starts again if another
+ * change comes first. */
+#ifndef P2POS_CLI_CMD_CHANGE_H
+#define P2POS_CLI_CMD_CHANGE_H
+
+#include <jansson.h>
+
+#include "cli/local/secret.h"
+
+#define CHANGE_ATTEMPTS_MAX 100   /* L-18 */
+#define CHANGE_RETRY_MS     60000 /* L-18: no attempt starts later than this after the first conflict */
+#define CHANGE_PUBLISH_MS   30000 /* for one answer; the daemon needs at most two of its SEQUENCER_PHASE_MS */
+
+struct change {
+	/* Either the parameters of member.plan, or a function that chooses them anew for each attempt. */
+	json_t *params;
+	int (*choose_params)(struct cli *c, json_t **ret_params);
+
+	/* The key is read at its first use and kept, because it may come from a pipe or need a passphrase. */
+	struct admin admin;
+	json_t *added, *removed; /* the peer IDs that the last change_apply() has published; may be NULL */
+};
+
+/* Returns 0 with the result of member.publish, or with the plan for --dry-run. The caller owns it. Otherwise prints an
+ * error and returns its exit code. */
+int change_apply(struct cli *c, struct change *change, json_t **ret_result);
+void change_deinit(struct change *change);
+
+/* Like change_apply(), but prints the result and releases `take_change` (cmd_change.c). */
+int change_run(struct cli *c, struct change *take_change);
+
+/* ---- cmd_change.c ---- */
+
+/* Checks the clock and, unless `is_approved`, asks the operator. A lockout is never approved in advance. */
+int change_review(struct cli *c, const json_t *plan, bool is_approved);
+/* Whether change_review() would refuse the plan, or ask for the cluster's name. */
+bool change_is_lockout(struct cli *c, const json_t *plan);
+
+#endif

@@ -1,0 +1,21 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* publication.h: one call of member.publish or member.confirm, from its place in the queue to its answer.
+ *
+ * The answer waits for the outcome of the change, and for the connected members to respond to the push. */
+#ifndef P2POS_API_PUBLICATION_H
+#define P2POS_API_PUBLICATION_H
+
+#include "daemon/control/call.h"
+#include "proto/publish/sequencer.h"
+
+struct publication_opts {
+	const struct snapshot *snapshot; /* has passed the checks; borrowed for the call */
+	json_t *warnings;                /* for the result; a reference is kept */
+	enum sequencer_mode mode;
+	bool expects_quorum;
+	bool may_reset_voters; /* rule L-11 */
+};
+
+struct answer *publication_start(struct call *c, const struct publication_opts *o);
+
+#endif

@@ -1,0 +1,323 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "proto/publish/sequencer.h"
+
+#include <assert.h>
+#include <string.h>
+
+#define READ_MS           20 /* between two reads of the record ... */
+#define READ_PER_VOTER_MS 4  /* ... and this much more for each voter, because every voter answers */
+#define SYNC_MS           500
+
+const char *sequencer_outcome_name(enum sequencer_outcome outcome)
+{
+	static const char *const names[] = {
+#define X(id, word, text) word,
+		SEQUENCER_OUTCOMES(X)
+#undef X
+	};
+
+	return names[outcome];
+}
+
+const char *sequencer_outcome_text(enum sequencer_outcome outcome)
+{
+	static const char *const texts[] = {
+#define X(id, word, text) text,
+		SEQUENCER_OUTCOMES(X)
+#undef X
+	};
+
+	return texts[outcome];
+}
+
+bool sequencer_is_success(const struct sequencer_change *change, enum sequencer_outcome outcome)
+{
+	if (outcome == SEQUENCER_CONFIRMED || outcome == SEQUENCER_UNORDERED)
+		return true;
+	if (change->mode == SEQUENCER_OVERRIDING)
+		return true;
+	if (change->mode != SEQUENCER_FORCED)
+		return false;
+	return outcome != SEQUENCER_CONFLICT && outcome != SEQUENCER_SUPERSEDED;
+}
+
+/* ---- facts ---- */
+
+static bool is_same(const struct snapshot_stamp *a, const struct snapshot_stamp *b)
+{
+	return snapshot_stamp_cmp(a, b) == 0;
+}
+
+static bool is_newer(const struct snapshot_stamp *a, const struct snapshot_stamp *b)
+{
+	return snapshot_stamp_cmp(a, b) > 0;
+}
+
+static bool is_current(const struct sequencer_facts *f, const struct snapshot_stamp *stamp)
+{
+	const struct snapshot *held = core_snapshot(f->core);
+	const struct snapshot_stamp current = held ? snapshot_stamp(held) : (struct snapshot_stamp){0};
+
+	return is_same(&current, stamp);
+}
+
+static enum core_state read_state(const struct sequencer_facts *f)
+{
+	struct core_view view;
+
+	core_view(f->core, f->wall, f->now, &view);
+	return view.state;
+}
+
+/* Returns whether this cluster cannot keep the record, however long this node waits. */
+static bool is_unordered(const struct sequencer *s, const struct sequencer_facts *f)
+{
+	if (is_same(&s->change.base, &(struct snapshot_stamp){0})) /* this is the first snapshot */
+		return true;
+	if (s->op_outcome == LEASES_VALUE_FULL) /* voters of earlier releases keep no room for the record */
+		return true;
+	return f->leases.phase == LEASES_PHASE_LEGACY;
+}
+
+/* L-17. Later changes must start from a confirmed snapshot, so it has to survive the loss of this node. */
+static bool is_on_quorum(const struct sequencer *s, const struct sequencer_facts *f)
+{
+	size_t members = 0, copies = 0, copies_on_old_voters = 0;
+	struct core_member m;
+
+	for (; core_member_at(f->core, members, f->wall, f->now, &m); members++) {
+		if (!m.self && !m.has_snapshot)
+			continue;
+		copies++;
+		copies_on_old_voters += voter_set_has(&s->old_voters, &m.peer);
+	}
+	return copies >= members_quorum(members) || copies_on_old_voters >= members_quorum(s->old_voters.count);
+}
+
+static bool has_removed_voter(const struct sequencer_facts *f)
+{
+	for (size_t i = 0; i < f->leases.voters->count; i++)
+		if (!core_is_member(f->core, &f->leases.voters->ids[i]))
+			return true;
+	return false;
+}
+
+/* ---- actions ---- */
+
+static enum sequencer_action finish(struct sequencer *s, enum sequencer_outcome outcome)
+{
+	assert(outcome != SEQUENCER_CONFIRMED || s->is_applied);
+	if (is_same(&s->record.reserved, &s->change.next)) /* this node need not wait for a change that it has ended */
+		s->takeover_at = MONO_ZERO;
+	s->state = SEQUENCER_IDLE;
+	s->outcome = outcome;
+	return SEQUENCER_DONE;
+}
+
+static enum sequencer_action read_record(struct sequencer *s, const struct sequencer_facts *f)
+{
+	if (mono_before(f->now, s->read_at))
+		return SEQUENCER_WAIT;
+	s->op = (struct leases_value_op){.what = LEASES_VALUE_READ, .name = LEASE_VALUE_MEMBERSHIP};
+	s->is_op_pending = true;
+	return SEQUENCER_USE_VALUE;
+}
+
+static enum sequencer_action swap_record(struct sequencer *s, const struct publish_record *next)
+{
+	assert(s->has_record);
+	assert(!is_newer(&s->record.confirmed, &next->confirmed));
+	assert(!is_newer(&s->record.reserved, &next->reserved));
+	s->op = (struct leases_value_op){.what = LEASES_VALUE_SWAP,
+		.name = LEASE_VALUE_MEMBERSHIP,
+		.expected = bytes_of(s->value.text, s->value.len),
+		.text = publish_record_print(next, s->proposal)};
+	s->is_op_pending = true;
+	return SEQUENCER_USE_VALUE;
+}
+
+static enum sequencer_action fetch_newer_snapshot(struct sequencer *s, const struct sequencer_facts *f)
+{
+	if (mono_before(f->now, s->sync_at))
+		return SEQUENCER_WAIT;
+	s->sync_at = mono_add_ms(f->now, SYNC_MS);
+	return SEQUENCER_SYNC;
+}
+
+static enum sequencer_action apply(struct sequencer *s)
+{
+	s->state = SEQUENCER_APPLYING;
+	return SEQUENCER_APPLY;
+}
+
+static void start_confirming(struct sequencer *s, bool is_applied, mono_t since)
+{
+	s->state = SEQUENCER_CONFIRMING;
+	s->is_applied = is_applied;
+	s->gives_up_at = mono_add_ms(since, SEQUENCER_PHASE_MS);
+}
+
+/* ---- reserving ---- */
+
+static bool may_skip_reservation(const struct sequencer *s, const struct sequencer_facts *f)
+{
+	if (is_unordered(s, f))
+		return true;
+	if (s->change.mode != SEQUENCER_FORCED)
+		return false;
+	if (read_state(f) != CORE_HEALTHY)
+		return true;
+	if (f->leases.phase == LEASES_PHASE_BLOCKED)
+		return true;
+	if (s->op_outcome != LEASES_VALUE_OK)
+		return true;
+	return mono_reached(s->gives_up_at, f->now);
+}
+
+static bool must_wait_for_other_change(const struct sequencer *s, mono_t now)
+{
+	if (is_same(&s->record.reserved, &s->record.confirmed))
+		return false;
+	if (is_newer(&s->change.base, &s->record.reserved)) /* a forced change has replaced it */
+		return false;
+	return mono_before(now, s->takeover_at);
+}
+
+/* L-16 */
+static enum sequencer_action reserve(struct sequencer *s, const struct sequencer_facts *f)
+{
+	const struct sequencer_change *c = &s->change;
+
+	if (is_same(&s->record.reserved, &c->next))
+		return apply(s);
+	if (is_newer(&s->record.confirmed, &c->base))
+		return fetch_newer_snapshot(s, f);
+	if (must_wait_for_other_change(s, f->now))
+		return read_record(s, f);
+	if (is_newer(&s->record.reserved, &c->next)) /* that snapshot would win if it ever appeared */
+		return finish(s, SEQUENCER_CONFLICT);
+	return swap_record(s, &(struct publish_record){.confirmed = s->record.confirmed, .reserved = c->next});
+}
+
+static enum sequencer_action step_reserving(struct sequencer *s, const struct sequencer_facts *f)
+{
+	bool is_late = mono_reached(s->gives_up_at, f->now);
+
+	if (s->change.mode == SEQUENCER_OVERRIDING)
+		return apply(s);
+	if (is_current(f, &s->change.next)) /* it was published twice; the core reports it as unchanged */
+		return apply(s);
+	if (!is_current(f, &s->change.base))
+		return finish(s, SEQUENCER_CONFLICT);
+	if (core_is_storing_snapshot(f->core)) /* the base is about to change */
+		return is_late ? finish(s, SEQUENCER_BUSY) : SEQUENCER_WAIT;
+	if (may_skip_reservation(s, f))
+		return apply(s);
+	if (is_late)
+		return finish(s, s->has_record ? SEQUENCER_BUSY : SEQUENCER_NO_QUORUM);
+	if (s->is_op_pending)
+		return SEQUENCER_WAIT;
+	return s->has_record ? reserve(s, f) : read_record(s, f);
+}
+
+/* ---- confirming ---- */
+
+/* L-17 */
+static enum sequencer_action confirm(struct sequencer *s, const struct sequencer_facts *f)
+{
+	const struct snapshot_stamp *next = &s->change.next;
+
+	if (is_same(&s->record.confirmed, next))
+		return finish(s, SEQUENCER_CONFIRMED);
+	if (!is_current(f, next))
+		return finish(s, SEQUENCER_CONFLICT);
+	if (is_newer(&s->record.confirmed, next))
+		return fetch_newer_snapshot(s, f);
+	if (is_newer(&s->record.reserved, next))
+		return finish(s, SEQUENCER_SUPERSEDED);
+	if (!is_on_quorum(s, f))
+		return SEQUENCER_WAIT;
+	/* The swap then needs a quorum of the new voters, which shows that the removed ones may be shut down. */
+	if (has_removed_voter(f))
+		return SEQUENCER_WAIT;
+	return swap_record(s, &(struct publish_record){.confirmed = *next, .reserved = *next});
+}
+
+/* A forced change succeeds without a confirmation, so it does not wait for one that is unlikely. */
+static bool must_stop_confirming(const struct sequencer *s, const struct sequencer_facts *f)
+{
+	if (mono_reached(s->gives_up_at, f->now))
+		return true;
+	if (s->change.mode == SEQUENCER_ORDERED || s->change.mode == SEQUENCER_CURRENT)
+		return false;
+	return s->op_outcome != LEASES_VALUE_OK;
+}
+
+static enum sequencer_action step_confirming(struct sequencer *s, const struct sequencer_facts *f)
+{
+	if (!s->is_applied)
+		return finish(s, SEQUENCER_REFUSED);
+	if (is_unordered(s, f))
+		return finish(s, SEQUENCER_UNORDERED);
+	if (!s->change.expects_quorum)
+		return finish(s, SEQUENCER_NO_QUORUM);
+	if (must_stop_confirming(s, f))
+		return finish(s, has_removed_voter(f) ? SEQUENCER_VOTERS_BEHIND : SEQUENCER_NO_QUORUM);
+	if (s->is_op_pending)
+		return SEQUENCER_WAIT;
+	return s->has_record ? confirm(s, f) : read_record(s, f);
+}
+
+/* ---- the owner's calls ---- */
+
+void sequencer_start(struct sequencer *s, const struct sequencer_change *change, const struct sequencer_facts *f)
+{
+	assert(s->state == SEQUENCER_IDLE);
+	*s = (struct sequencer){.state = SEQUENCER_RESERVING,
+		.change = *change,
+		.old_voters = *f->leases.voters,
+		.gives_up_at = mono_add_ms(change->received_at, SEQUENCER_PHASE_MS),
+		.op_outcome = LEASES_VALUE_OK,
+		.record = s->record,
+		.takeover_at = s->takeover_at};
+	if (change->mode == SEQUENCER_CURRENT)
+		start_confirming(s, true, change->received_at);
+}
+
+enum sequencer_action sequencer_step(struct sequencer *s, const struct sequencer_facts *f)
+{
+	switch (s->state) {
+	case SEQUENCER_RESERVING: return step_reserving(s, f);
+	case SEQUENCER_CONFIRMING: return step_confirming(s, f);
+	case SEQUENCER_APPLYING:
+	case SEQUENCER_IDLE: break;
+	}
+	return SEQUENCER_WAIT;
+}
+
+void sequencer_note_value(struct sequencer *s, enum leases_value_outcome outcome, struct bytes text, mono_t now)
+{
+	struct publish_record record;
+
+	assert(s->state != SEQUENCER_IDLE && s->is_op_pending);
+	assert(text.len <= sizeof(s->value.text));
+	s->is_op_pending = false;
+	s->op_outcome = outcome;
+	s->read_at = mono_add_ms(now, READ_MS + READ_PER_VOTER_MS * (int64_t)s->old_voters.count);
+	s->has_record = outcome == LEASES_VALUE_OK;
+	if (!s->has_record)
+		return;
+	record = publish_record_parse(text);
+	if (!is_same(&record.reserved, &s->record.reserved))
+		s->takeover_at = mono_add_ms(now, SEQUENCER_TAKEOVER_MS);
+	s->record = record;
+	s->value.len = text.len;
+	if (text.len > 0)
+		memcpy(s->value.text, text.at, text.len);
+}
+
+void sequencer_note_verdict(struct sequencer *s, bool is_applied, mono_t now)
+{
+	assert(s->state == SEQUENCER_APPLYING);
+	start_confirming(s, is_applied, now);
+}

@@ -1,0 +1,309 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* changes.c: admins change the membership on random members at the same time, with and without faults. The final
+ * snapshot must be derived from every snapshot that was reported as a success (rules L-16 to L-18). */
+#include <stdlib.h>
+
+#include "proto/base/mem.h"
+#include "proto/publish/sequencer.h"
+#include "tests/lib/lease_sim.h"
+#include "tests/lib/p2ptest.h"
+#include "tests/lib/seeds.h"
+#include "tests/lib/town_parts.h"
+
+#define SEEDS       6
+#define FAULTS      12 /* in each cluster */
+#define PERMANENT   4  /* the other nodes are added and removed */
+#define ALL         ((1u << SIM_NODES) - 1)
+#define CHANGES_MAX 4096
+
+struct change {
+	struct snapshot snapshot;
+	unsigned members;
+	int parent; /* -1 for the first snapshot */
+	bool is_success;
+};
+
+struct admin {
+	struct sequencer sequencer;
+	int change;
+	unsigned wanted; /* further changes that must succeed */
+	uint64_t op_id, verdict_token;
+};
+
+static struct cluster {
+	struct lease_sim *s;
+	enum sequencer_mode mode;
+	struct admin admins[SIM_NODES];
+	struct change changes[CHANGES_MAX];
+	int change_count;
+	uint64_t last_op_id;
+	unsigned successes, conflicts, unconfirmed;
+} *c;
+
+static int find_current(unsigned node)
+{
+	const struct snapshot *held = core_snapshot(town_core(c->s->town, node));
+
+	for (int i = c->change_count - 1; i >= 0; i--)
+		if (snapshot_cmp(held, &c->changes[i].snapshot) == 0)
+			return i;
+	return -1;
+}
+
+static void on_value(unsigned node, const struct leases_decision *d)
+{
+	struct admin *a = &c->admins[node];
+
+	if (d->id == a->op_id)
+		sequencer_note_value(&a->sequencer, d->outcome, d->text, sim_mono(c->s, &c->s->nodes[node]));
+}
+
+/* Adds or removes one node. The admin's clock may be behind, but it dates the snapshot after its base. */
+static int sign_change(unsigned node, const struct snapshot *base)
+{
+	struct change *next = &c->changes[c->change_count];
+	int64_t base_age_ms = wall_diff_ms(town_wall(c->s->town, node), base->issued_at);
+	int64_t behind_ms = (int64_t)sim_random(c->s, 500);
+
+	assert_true(c->change_count < CHANGES_MAX);
+	next->parent = find_current(node);
+	next->members = next->parent < 0 ? ALL : c->changes[next->parent].members;
+	next->members ^= 1u << (PERMANENT + sim_random(c->s, SIM_NODES - PERMANENT));
+	next->snapshot = town_list(c->s->town, next->members, 0, behind_ms < base_age_ms - 1 ? behind_ms : 0);
+	for (int i = 0; i < c->change_count; i++)
+		if (snapshot_cmp(&next->snapshot, &c->changes[i].snapshot) == 0) { /* real clocks are finer */
+			snapshot_deinit(&next->snapshot);
+			return -1;
+		}
+	town_link(c->s->town, &next->snapshot, base, 0);
+	return c->change_count++;
+}
+
+static void start_change(unsigned node, const struct sequencer_facts *f)
+{
+	const struct snapshot *base = core_snapshot(f->core);
+	struct sequencer_change change = {.base = snapshot_stamp(base), .expects_quorum = true, .received_at = f->now};
+	struct admin *a = &c->admins[node];
+	bool has_nothing_to_change = sim_random(c->s, 4) == 0;
+
+	a->change = has_nothing_to_change ? find_current(node) : sign_change(node, base);
+	if (a->change < 0)
+		return;
+	change.mode = has_nothing_to_change ? SEQUENCER_CURRENT : c->mode;
+	change.next = snapshot_stamp(&c->changes[a->change].snapshot);
+	sequencer_start(&a->sequencer, &change, f);
+}
+
+static void finish_change(struct admin *a)
+{
+	const struct sequencer *s = &a->sequencer;
+
+	a->op_id = 0;
+	if (!s->is_applied) {
+		c->conflicts += s->outcome == SEQUENCER_CONFLICT;
+		return;
+	}
+	if (!sequencer_is_success(&s->change, s->outcome)) {
+		c->unconfirmed++;
+		return;
+	}
+	c->changes[a->change].is_success = true;
+	if (s->change.mode == SEQUENCER_CURRENT)
+		return;
+	c->successes++;
+	a->wanted -= a->wanted > 0;
+}
+
+static void step_admin(unsigned node)
+{
+	const struct sim_node *n = &c->s->nodes[node];
+	struct town *t = c->s->town;
+	struct admin *a = &c->admins[node];
+	struct sequencer *s = &a->sequencer;
+	struct sequencer_facts f = {.core = town_core(t, node), .wall = sim_wall(c->s, n), .now = sim_mono(c->s, n)};
+
+	leases_status(n->leases, &f.leases);
+	if (s->state == SEQUENCER_IDLE && a->wanted && sim_random(c->s, 5) == 0 && town_state(t, node) == CORE_HEALTHY)
+		start_change(node, &f);
+	if (s->state == SEQUENCER_APPLYING && town_verdict(t, a->verdict_token).known)
+		sequencer_note_verdict(s, town_verdict(t, a->verdict_token).applied, f.now);
+	switch (sequencer_step(s, &f)) {
+	case SEQUENCER_WAIT: break;
+	case SEQUENCER_USE_VALUE:
+		s->op.id = a->op_id = ++c->last_op_id;
+		sim_use_membership_value(c->s, node, &s->op);
+		break;
+	case SEQUENCER_SYNC: town_sync(t, node); break;
+	case SEQUENCER_APPLY: a->verdict_token = town_publish(t, node, &c->changes[a->change].snapshot); break;
+	case SEQUENCER_DONE: finish_change(a); break;
+	}
+}
+
+static void run(int64_t ms)
+{
+	for (; ms > 0; ms -= SEQUENCER_STEP_MS) {
+		sim_run(c->s, SEQUENCER_STEP_MS);
+		for (unsigned node = 0; node < SIM_NODES; node++)
+			if (c->s->nodes[node].leases && !c->s->nodes[node].is_frozen)
+				step_admin(node);
+	}
+}
+
+static void request_changes(unsigned node_count, unsigned each)
+{
+	for (unsigned node = 0; node < SIM_NODES; node++)
+		c->admins[node].wanted = node < node_count ? each : 0;
+}
+
+/* Each permanent member must get `each` changes confirmed within `limit_ms`. */
+static void complete_changes(unsigned each, int64_t limit_ms)
+{
+	request_changes(PERMANENT, each);
+	for (unsigned node = 0; node < PERMANENT; node++)
+		for (; c->admins[node].wanted > 0; limit_ms -= 100) {
+			if (limit_ms <= 0)
+				town_fail(c->s->town, node, "the change is not confirmed in time");
+			run(100);
+		}
+	run(2000);
+}
+
+static unsigned count_lost_changes(void)
+{
+	unsigned lost = 0;
+	int ancestor = find_current(0);
+
+	for (unsigned node = 1; node < PERMANENT; node++)
+		assert_int_equal(find_current(node), ancestor);
+	for (int i = c->change_count - 1; i >= 0; i--) {
+		if (i == ancestor)
+			ancestor = c->changes[i].parent;
+		else
+			lost += c->changes[i].is_success;
+	}
+	return lost;
+}
+
+static void start_cluster(uint64_t seed, enum sequencer_mode mode)
+{
+	c = xcalloc(1, sizeof(*c));
+	c->s = sim_new_with_cores(seed, ALL, seed % 2);
+	c->s->on_membership_value = on_value;
+	c->mode = mode;
+	sim_run(c->s, 15000);
+	for (unsigned node = 0; node < SIM_NODES; node++)
+		assert_int_equal(sim_phase(c->s, node), LEASES_PHASE_AGREED);
+}
+
+static int end_cluster(void **state)
+{
+	(void)state;
+	if (!c)
+		return 0;
+	sim_free(c->s);
+	for (int i = 0; i < c->change_count; i++)
+		snapshot_deinit(&c->changes[i].snapshot);
+	free(c);
+	c = NULL;
+	return 0;
+}
+
+/* A fault matters most on the node whose change is half done. */
+static unsigned choose_victim(void)
+{
+	for (unsigned node = 0; node < SIM_NODES; node++)
+		if (c->admins[node].sequencer.state >= SEQUENCER_APPLYING)
+			return node;
+	return (unsigned)sim_random(c->s, SIM_NODES);
+}
+
+static void inject_fault(void)
+{
+	unsigned node = choose_victim();
+	struct sim_node *n = &c->s->nodes[node];
+
+	switch (sim_random(c->s, 6)) {
+	case 0: sim_partition(c->s, 1u << node); break;
+	case 1: sim_partition(c->s, (unsigned)sim_random(c->s, ALL)); break;
+	case 2: n->is_frozen = true; break;
+	case 3: n->disk_delay_ms = (int64_t)sim_random(c->s, 7000); break;
+	case 4: c->s->loss_percent = 20; break;
+	default:
+		sim_power_off(c->s, node);
+		c->admins[node] = (struct admin){0};
+		break;
+	}
+	run((int64_t)sim_random(c->s, (uint64_t)2 * SEQUENCER_TAKEOVER_MS));
+	n->is_frozen = false;
+	n->disk_delay_ms = 0;
+	c->s->loss_percent = 0;
+	sim_heal(c->s);
+	sim_start(c->s, node);
+}
+
+static void no_successful_change_is_lost_under_faults(void **state)
+{
+	unsigned unconfirmed = 0;
+
+	for (uint64_t seed = seeds_first(); seed < seeds_end(SEEDS); seed++) {
+		start_cluster(seed, SEQUENCER_ORDERED);
+		for (unsigned i = 0; i < FAULTS; i++) {
+			request_changes(SIM_NODES, 1);
+			run((int64_t)sim_random(c->s, 400));
+			inject_fault();
+			run((int64_t)sim_random(c->s, 3000));
+		}
+		complete_changes(1, 120000);
+		request_changes(0, 0);
+		run(40000);
+		if (count_lost_changes() > 0)
+			fail_msg("a successful change was lost: " SEEDS_AGAIN, SEEDS_AGAIN_OF(seed));
+		unconfirmed += c->unconfirmed;
+		(void)end_cluster(state);
+	}
+	assert_true(unconfirmed > 0);
+}
+
+static void twenty_concurrent_changes_are_confirmed_within_ten_seconds(void **state)
+{
+	for (uint64_t seed = seeds_first(); seed < seeds_end(SEEDS); seed++) {
+		start_cluster(seed, seed % 3 ? SEQUENCER_ORDERED : SEQUENCER_FORCED);
+		complete_changes(5, 10000);
+		assert_int_equal(c->successes, 20);
+		assert_true(c->conflicts > 0);
+		assert_int_equal(count_lost_changes(), 0);
+		(void)end_cluster(state);
+	}
+}
+
+static void concurrent_changes_make_progress_on_slow_disks(void **state)
+{
+	for (uint64_t seed = seeds_first(); seed < seeds_end(4); seed++) {
+		start_cluster(seed, SEQUENCER_ORDERED);
+		for (unsigned node = 0; node < SIM_NODES; node++)
+			c->s->nodes[node].disk_delay_ms = 100;
+		complete_changes(2, 60000);
+		assert_int_equal(count_lost_changes(), 0);
+		(void)end_cluster(state);
+	}
+}
+
+static void changes_without_a_reservation_are_seen_to_be_lost(void **state)
+{
+	(void)state;
+	start_cluster(1, SEQUENCER_OVERRIDING);
+	complete_changes(20, 120000);
+	assert_true(count_lost_changes() > 0);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test_teardown(no_successful_change_is_lost_under_faults, end_cluster),
+		cmocka_unit_test_teardown(twenty_concurrent_changes_are_confirmed_within_ten_seconds, end_cluster),
+		cmocka_unit_test_teardown(concurrent_changes_make_progress_on_slow_disks, end_cluster),
+		cmocka_unit_test_teardown(changes_without_a_reservation_are_seen_to_be_lost, end_cluster),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
