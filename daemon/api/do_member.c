@@ -95,16 +95,33 @@ static json_t *leaving(const struct control_node *n)
 	return list;
 }
 
+static json_t *shape_removal(const struct control_node *n)
+{
+	static const char *const names[] = {[LEASES_HANDOVER_DONE] = "done",
+		[LEASES_HANDOVER_OPTIONAL] = "optional",
+		[LEASES_HANDOVER_REQUIRED] = "required"};
+
+	return json_pack("{s:b, s:b, s:b, s:s}", "changed", 0, "leaving", 0, "removed", 1, "handover",
+		names[lease_drive_check_handover(n->leases)]);
+}
+
 struct answer *do_MEMBER_LEAVE(struct call *c)
 {
 	const struct control_node *n = call_node(c);
-	bool on = !call_flag(c, "cancel");
+	bool on = !call_flag(c, "cancel"), is_changed = false;
+	struct metadata own;
 	struct peer_id self;
 
 	key_pair_peer_id(n->identity, &self);
+	if (!core_is_member(n->core, &self) && core_snapshot(n->core) && on)
+		return call_ok(c, shape_removal(n));
 	if (!core_is_member(n->core, &self))
 		return call_fail(c, RPC_ERR_UNCONFIGURED, "this node is not a member, so it cannot leave");
-	return call_ok(c, json_pack("{s:b, s:b}", "changed", n->leave(n->arg, on) ? 1 : 0, "leaving", on ? 1 : 0));
+	if (call_flag(c, "check"))
+		on = core_metadata(n->core, &self, &own) && own.leaves;
+	else
+		is_changed = n->leave(n->arg, on);
+	return call_ok(c, json_pack("{s:b, s:b, s:b, s:n}", "changed", is_changed, "leaving", on, "removed", 0, "handover"));
 }
 
 struct answer *do_MEMBER_REJECT(struct call *c)

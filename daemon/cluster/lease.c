@@ -419,6 +419,14 @@ bool lease_drive_is_voter(const struct lease_drive *d, const struct peer_id *pee
 	return leases_is_voter(d->leases, peer);
 }
 
+enum leases_handover lease_drive_check_handover(struct lease_drive *d)
+{
+	enum leases_handover handover = leases_check_handover(d->leases, now(d));
+
+	wake(d);
+	return handover;
+}
+
 void lease_drive_status(const struct lease_drive *d, struct leases_status *ret)
 {
 	leases_status(d->leases, ret);

@@ -13,7 +13,7 @@ static int by_id(const void *a, const void *b)
 	return peer_id_cmp(a, b);
 }
 
-static bool is_present(const struct control_node *n, const struct peer_id *peer)
+bool effect_is_present(const struct control_node *n, const struct peer_id *peer)
 {
 	struct change_node node = {0};
 	struct core_member m;
@@ -54,7 +54,7 @@ static void find_lease_risks(const struct control_node *n, const struct snapshot
 	lease_drive_status(n->leases, &status);
 	change.voters = status.voters;
 	for (size_t i = 0; i < status.voters->count; i++)
-		change.voters_online += is_present(n, &status.voters->ids[i]);
+		change.voters_online += effect_is_present(n, &status.voters->ids[i]);
 	for (size_t i = 0; core_member_at(n->core, i, loop_wall(n->loop), loop_now(n->loop), &m); i++)
 		change.members_up_to_date += m.self || (m.online && !m.has_other);
 	e->lease_risks = lease_change_risks(&change);
@@ -79,7 +79,7 @@ static struct effect judged(const struct control_node *n, const struct peer_id *
 	facts.skew_ms = view.has_skew ? view.skew_ms : 0;
 	key_pair_peer_id(n->identity, &facts.self);
 	for (size_t i = 0; i < peer_count; i++)
-		facts.present += peer_id_eq(&sorted[i], &facts.self) || is_present(n, &sorted[i]);
+		facts.present += peer_id_eq(&sorted[i], &facts.self) || effect_is_present(n, &sorted[i]);
 	facts.cut_off = departure_cut_off_by_change(n, sorted, peer_count);
 	if (held) {
 		find_lease_risks(n, held, sorted, peer_count, &e);

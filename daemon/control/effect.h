@@ -36,4 +36,7 @@ json_t *effect_warnings(const struct effect *e);
 /* Appends the one warning that --force does not silence, if it applies. */
 void effect_warn_of_reset(const struct effect *e, json_t *list);
 
+/* Whether the peer would count towards quorum if it were a member now. */
+bool effect_is_present(const struct control_node *n, const struct peer_id *peer);
+
 #endif

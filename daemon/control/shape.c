@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "daemon/control/effect.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "proto/base/rfc3339.h"
@@ -261,10 +262,11 @@ json_t *shape_join_request(const struct control_node *n, const struct join_reque
 	const struct invite *by = invites_of(invite_drive_table(n->invites), &k->peer, &name);
 	char id[INVITE_ID_SIZE];
 
-	return json_pack("{s:o, s:o, s:o, s:o, s:o, s:I, s:o, s:o}", "peer_id", shape_peer(&k->peer), "name",
+	return json_pack("{s:o, s:o, s:o, s:o, s:o, s:I, s:o, s:o, s:b}", "peer_id", shape_peer(&k->peer), "name",
 		shape_text(*k->name ? k->name : name), "address", shape_addr(&k->from), "first_seen_at", shape_time(k->first_seen),
 		"last_seen_at", shape_time(k->last_seen), "tries", (json_int_t)k->tries, "invitation",
-		by ? json_string(invite_id(&by->key, id)) : json_null(), "tags", shape_text(by ? by->tags : NULL));
+		by ? json_string(invite_id(&by->key, id)) : json_null(), "tags", shape_text(by ? by->tags : NULL),
+		"online", effect_is_present(n, &k->peer));
 }
 
 json_t *shape_failed(const struct peer_id *peer, int err)

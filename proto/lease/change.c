@@ -18,6 +18,13 @@ struct lease_risks lease_change_risks(const struct lease_change *c)
 	return risks;
 }
 
+size_t lease_change_count_removable(size_t members, size_t online)
+{
+	size_t quorum = members_quorum(members);
+
+	return online > quorum ? online - quorum : 1;
+}
+
 enum lease_refusal lease_change_find_refusal(const struct lease_risks *risks, bool uses_leases)
 {
 	if (!uses_leases)

@@ -30,4 +30,8 @@ enum lease_refusal { LEASE_REFUSAL_NONE, LEASE_REFUSAL_SPREADING, LEASE_REFUSAL_
 /* Returns the reason to refuse the change unless the operator forces it. A cluster that uses no leases has none. */
 enum lease_refusal lease_change_find_refusal(const struct lease_risks *risks, bool uses_leases);
 
+/* Returns how many online members one change can remove so that the others are still a quorum of the old voters. The
+ * voter set then changes without the removed ones, which are being disconnected. It is at least 1. */
+size_t lease_change_count_removable(size_t members, size_t online);
+
 #endif

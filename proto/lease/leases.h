@@ -280,4 +280,13 @@ void leases_status(const struct leases *l, struct leases_status *ret);
 /* Is this peer a present or previous voter? It must be able to reach this node even if it is no longer a member. */
 bool leases_is_voter(const struct leases *l, const struct peer_id *peer);
 
+/* Whether the members still need the votes of this node after its removal. */
+enum leases_handover {
+	LEASES_HANDOVER_DONE,
+	LEASES_HANDOVER_OPTIONAL, /* the voters that remain members are a quorum, provided that they are online */
+	LEASES_HANDOVER_REQUIRED,
+};
+/* Until the result is LEASES_HANDOVER_DONE, each call also polls the voters. */
+enum leases_handover leases_check_handover(struct leases *l, mono_t now);
+
 #endif

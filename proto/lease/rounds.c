@@ -152,6 +152,8 @@ bool round_handle_probe(struct leases *l, uint64_t id, int err, const struct lea
 		p->outcome = err == P2P_ERR_UNSUPPORTED ? PEER_FOREIGN : PEER_FAILED;
 	else
 		p->outcome = a->version < LEASE_WIRE_VERSION ? PEER_OLD : PEER_FAILED;
+	if (p->outcome == PEER_FOREIGN)
+		handover_note_refusal(l, p);
 	return true;
 }
 
@@ -213,6 +215,7 @@ void round_handle_reply(struct leases *l, uint64_t id, int err, struct bytes tex
 	}
 	from = p->id; /* a newer epoch ends the round and frees `p` */
 	record_reply(l, p, m, now);
+	handover_note_reply(l, p);
 	voters_learn(l, &from, m, now);
 	voters_message_free(m);
 }

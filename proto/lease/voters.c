@@ -180,7 +180,7 @@ void voters_handle_list(struct leases *l, bool members_changed, mono_t now)
 			wants_change_voters(l, false, now);
 	}
 	if (members_changed) {
-		v->is_blocked = false;
+		v->is_blocked = v->is_replaced = false;
 		v->old_node = PEER_ID_NONE;
 	}
 	if (v->round.kind == VOTERS_POLL || v->round.kind == VOTERS_PREPARE) /* they were about the old membership */
@@ -196,7 +196,7 @@ void voters_adopt(struct leases *l, const struct voter_config *c, mono_t now)
 	assert(c->epoch > v->config.epoch);
 	v->config = *c;
 	v->promised_ballot = v->accepted_ballot = v->highest_ballot = 0;
-	v->is_importing = v->is_blocked = v->may_be_behind = false;
+	v->is_importing = v->is_blocked = v->may_be_behind = v->is_replaced = false;
 	l->values.is_storing = l->values.is_blocked = false;
 	/* What a node has lost no longer matters if it has voted neither in this epoch nor in the one before. */
 	if ((v->standing == VOTER_KNOWN || v->is_recovered) && c->previous.count && !voter_set_has(&c->previous, &l->self))

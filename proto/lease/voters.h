@@ -87,6 +87,7 @@ struct voters {
 	struct peer_id old_node;
 	struct peer_id informer; /* the last peer that showed a different epoch; it is asked first */
 	bool may_be_behind;
+	bool is_replaced; /* a voter has shown that it no longer needs this node; see handover.c */
 	bool has_heard_of_leases; /* a lease request or a token has arrived; only problems.c reads this */
 
 	struct round round;
@@ -145,5 +146,11 @@ void proposer_tick(struct leases *l, wall_t wall, mono_t now);
 bool proposer_has_work(const struct leases *l);
 /* Something has changed that may let the next round succeed. */
 void proposer_wake(struct leases *l, mono_t now);
+
+/* ---- handover.c ---- */
+
+void handover_note_reply(struct leases *l, const struct round_peer *p);
+/* The peer does not offer the lease protocols to this node. */
+void handover_note_refusal(struct leases *l, const struct round_peer *p);
 
 #endif

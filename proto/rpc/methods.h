@@ -98,7 +98,9 @@
 	X(MEMBER_REJECT, "member.reject", ADMIN, "Reject a pending join request on this node",     \
 		(P(peer, PEER, MUST, "the peer that asks to join")), "peer_id", (E(NOT_FOUND)))    \
 	X(MEMBER_LEAVE, "member.leave", ADMIN, "Ask the admins to remove this node from the cluster", \
-		(P(cancel, BOOL, MAY, "withdraw the request")), "changed leaving", (E(UNCONFIGURED))) \
+		(P(cancel, BOOL, MAY, "withdraw the request")                                      \
+		 P(check, BOOL, MAY, "only report the state of the request")),                     \
+		"changed leaving removed handover", (E(UNCONFIGURED)))                             \
 	X(MEMBER_EXPORT, "member.export", READER, "Export a signed snapshot exactly as it was received", \
 		(P(hash, TEXT, MAY,                                                                   \
 			"hash or unique hash prefix of an earlier snapshot; default: the current snapshot")), \

@@ -27,14 +27,13 @@ struct change {
 int change_apply(struct cli *c, struct change *change, json_t **ret_result);
 void change_deinit(struct change *change);
 
-/* Like change_apply(), but prints the result and releases `take_change` (cmd_change.c). */
-int change_run(struct cli *c, struct change *take_change);
-
 /* ---- cmd_change.c ---- */
 
 /* Checks the clock and, unless `is_approved`, asks the operator. A lockout is never approved in advance. */
 int change_review(struct cli *c, const json_t *plan, bool is_approved);
 /* Whether change_review() would refuse the plan, or ask for the cluster's name. */
 bool change_is_lockout(struct cli *c, const json_t *plan);
+/* Prints why the result of a change is not confirmed, if it is not. */
+void change_note_unconfirmed(struct cli *c, const json_t *result);
 
 #endif

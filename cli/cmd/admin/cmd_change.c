@@ -191,14 +191,19 @@ int change_review(struct cli *c, const json_t *plan, bool is_approved)
 
 /* ---- publishing ---- */
 
+void change_note_unconfirmed(struct cli *c, const json_t *result)
+{
+	if (json_is_string(json_object_get(result, "unconfirmed_because")))
+		out_note(c, "Not confirmed: %s.", out_text(result, "unconfirmed_because"));
+}
+
 static void print_published(struct cli *c, json_t *r)
 {
 	const json_t *failed = json_object_get(r, "failed"), *f;
 	char peer[OUT_WHO_SIZE];
 	size_t i;
 
-	if (json_is_false(json_object_get(r, "confirmed")))
-		out_note(c, "Not confirmed: %s.", out_text(r, "unconfirmed_because"));
+	change_note_unconfirmed(c, r);
 	if (json_is_false(json_object_get(r, "changed"))) {
 		printf("nothing to change: this is already the current snapshot\n");
 		return;
@@ -230,7 +235,7 @@ static void print_straight(struct cli *c, json_t *r)
 	const json_t *failed = json_object_get(r, "failed"), *f;
 	size_t i;
 
-	out_note(c, "Not confirmed: %s.", out_text(r, "unconfirmed_because"));
+	change_note_unconfirmed(c, r);
 	printf("Published %s: accepted by %zu, failed %zu\n", out_text(json_object_get(r, "snapshot"), "issued_at"),
 		json_array_size(json_object_get(r, "pushed")), json_array_size(failed));
 	json_array_foreach(failed, i, f)
@@ -294,7 +299,7 @@ int cmd_member_publish(struct cli *c)
 
 /* ---- plan, sign, publish in one ---- */
 
-int change_run(struct cli *c, struct change *take_change)
+static int run_change(struct cli *c, struct change *take_change)
 {
 	json_t *result;
 	int code = change_apply(c, take_change, &result);
@@ -311,7 +316,7 @@ int change_run(struct cli *c, struct change *take_change)
 
 int change_members(struct cli *c, json_t *take_params)
 {
-	return change_run(c, &(struct change){.params = take_params});
+	return run_change(c, &(struct change){.params = take_params});
 }
 
 static json_t *words(int n, char **v)
@@ -373,15 +378,32 @@ static json_t *find_addresses(struct cli *c, const json_t *ids)
 	return found;
 }
 
-/* `take_removed` may be NULL. */
-static int approve_peers(struct cli *c, json_t *take_ids, json_t *take_removed)
+static int approve(struct cli *c, const json_t *ids, struct change *take_change)
 {
-	json_t *addrs = find_addresses(c, take_ids);
-	int code = change_members(c, json_pack("{s:o,s:o*}", "add", take_ids, "remove", take_removed));
+	json_t *addrs = find_addresses(c, ids);
+	int code = run_change(c, take_change);
 
 	if (!code && !cli_given(c, "dry-run"))
 		config_add_bootstrap(c, addrs);
 	json_decref(addrs);
+	return code;
+}
+
+/* `take_removed` may be NULL. */
+static int approve_peers(struct cli *c, json_t *take_ids, json_t *take_removed)
+{
+	return approve(
+		c, take_ids, &(struct change){.params = json_pack("{s:o,s:o*}", "add", take_ids, "remove", take_removed)});
+}
+
+static int approve_invited(struct cli *c)
+{
+	struct invite_view invite;
+	int code = invite_fetch(c, &invite);
+
+	if (!code)
+		code = approve(c, invite.pending, &(struct change){.choose_params = invite_choose_requests});
+	invite_view_deinit(&invite);
 	return code;
 }
 
@@ -400,8 +422,13 @@ int cmd_member_approve(struct cli *c)
 		return out_fail(c, CLI_USAGE, "list the join requests: p2posctl member pending",
 			invite ? "give either peer IDs or --invite, not both"
 			: "member approve needs an ID, or --invite ID");
-	code = invite ? invite_list_requests(c, invite, &ids) : peer_select_requests(c, &ids);
-
+	if (cli_given(c, "watch") && !invite)
+		return out_fail(c, CLI_USAGE, NULL, "--watch requires --invite");
+	if (cli_given(c, "count") && !cli_given(c, "watch"))
+		return out_fail(c, CLI_USAGE, NULL, "--count requires --watch");
+	if (invite)
+		return cli_given(c, "watch") ? invite_watch(c) : approve_invited(c);
+	code = peer_select_requests(c, &ids);
 	return code ? code : approve_peers(c, ids, NULL);
 }
 

@@ -128,6 +128,9 @@ int cmd_invite_list(struct cli *c)
 
 /* ---- for member approve ---- */
 
+#define SYNC_WAIT_MS 10000
+#define SYNC_POLL_MS 100
+
 static int find_invite(struct cli *c, const char *id, const json_t *list, const json_t **ret)
 {
 	const json_t *i, *found = NULL;
@@ -148,52 +151,91 @@ static int find_invite(struct cli *c, const char *id, const json_t *list, const 
 			       "invitation %s is not known to this node", id);
 }
 
-/* Returns the requests that used the invitation. If there are more than it allows, the join string may have been
- * stolen, and the operator must approve them by id. */
-static int check_requests(struct cli *c, const json_t *invite, json_t **ret)
+int invite_fetch(struct cli *c, struct invite_view *ret)
 {
-	const char *id = out_text(invite, "id"), *state = out_text(invite, "state");
-	json_t *pending = json_object_get(invite, "pending");
-	long long left = out_number(invite, "uses") - out_number(invite, "used");
+	const json_t *i = NULL;
+	long long left;
+	int code;
 
-	if (strcmp(state, "revoked") == 0)
-		return out_fail_reason(c, CLI_FAILED, 0, "revoked", "list the join requests: p2posctl member pending",
-			NULL,
-			"invitation %s was revoked", id);
-	if (strcmp(state, "used_up") == 0)
-		return out_fail_reason(c, CLI_FAILED, 0, "used_up", "create a replacement: p2posctl invite reissue ID",
-			NULL,
-			"invitation %s is used up", id);
-	if (json_array_size(pending) == 0 && strcmp(state, "expired") == 0)
-		return out_fail_reason(c, CLI_FAILED, 0, "expired", "create a replacement: p2posctl invite reissue ID",
-			NULL,
-			"invitation %s has expired, and no join request used it", id);
-	if (json_array_size(pending) == 0)
-		return out_fail_reason(c, CLI_TEMPFAIL, 0, "nobody", "list the join requests: p2posctl member pending",
-			NULL,
-			"no join request has used invitation %s yet", id);
-	if ((long long)json_array_size(pending) > left)
-		return out_fail_reason(c, CLI_FAILED, 0, "too_many",
-			"compare the peer IDs with those shown on the new servers, and approve them by ID: p2posctl "
-			"member pending",
-			json_pack("{s:O}", "pending", pending),
-			"%zu nodes request to join with invitation %s, but it allows only %lld more",
-			json_array_size(pending), id, left);
-	*ret = json_incref(pending);
+	*ret = (struct invite_view){.id = "", .state = ""};
+	code = rpc_call(c, "invite.list", NULL, 0, &ret->reply);
+	if (!code)
+		code = find_invite(c, cli_value(c, "invite"), json_object_get(ret->reply, "invites"), &i);
+	if (code)
+		return code;
+	left = out_number(i, "uses") - out_number(i, "used");
+	ret->id = out_text(i, "id");
+	ret->state = out_text(i, "state");
+	ret->pending = json_object_get(i, "pending");
+	ret->uses_left = left > 0 ? (size_t)left : 0;
+	ret->members = json_array_size(json_object_get(i, "members"));
+	ret->is_open = strcmp(ret->state, "open") == 0;
+	ret->is_syncing = json_is_true(json_object_get(ret->reply, "syncing"));
+	ret->knows_members = json_is_array(json_object_get(i, "members"));
 	return 0;
 }
 
-int invite_list_requests(struct cli *c, const char *id, json_t **ret)
+void invite_view_deinit(struct invite_view *v)
 {
-	const json_t *invite = NULL;
-	json_t *r;
-	int code = rpc_call(c, "invite.list", NULL, 0, &r);
+	json_decref(v->reply);
+	v->reply = NULL;
+}
 
-	if (code)
-		return code;
-	code = find_invite(c, id, json_object_get(r, "invites"), &invite);
+bool invite_has_too_many(const struct invite_view *v)
+{
+	return json_array_size(v->pending) > v->uses_left;
+}
+
+int invite_fail_too_many(struct cli *c, const struct invite_view *v)
+{
+	return out_fail_reason(c, CLI_FAILED, 0, "too_many",
+		"compare the peer IDs with those shown on the new servers, and approve them by ID: p2posctl member pending",
+		json_pack("{s:O}", "pending", v->pending),
+		"%zu nodes request to join with invitation %s, but it allows only %zu more", json_array_size(v->pending),
+		v->id, v->uses_left);
+}
+
+static int check_requests(struct cli *c, const struct invite_view *v)
+{
+	bool has_requests = json_array_size(v->pending) > 0;
+
+	if (strcmp(v->state, "revoked") == 0)
+		return out_fail_reason(c, CLI_FAILED, 0, "revoked", "list the join requests: p2posctl member pending",
+			NULL, "invitation %s was revoked", v->id);
+	if (!has_requests && v->members > 0) { /* the command has succeeded before */
+		out_note(c, "Invitation %s has no open request. Members that used it: %zu. Uses left: %zu.", v->id,
+			v->members, v->uses_left);
+		return 0;
+	}
+	if (strcmp(v->state, "used_up") == 0)
+		return out_fail_reason(c, CLI_FAILED, 0, "used_up", "create a replacement: p2posctl invite reissue ID",
+			NULL, "invitation %s is used up", v->id);
+	if (!has_requests && strcmp(v->state, "expired") == 0)
+		return out_fail_reason(c, CLI_FAILED, 0, "expired", "create a replacement: p2posctl invite reissue ID",
+			NULL, "invitation %s has expired, and no join request used it", v->id);
+	if (!has_requests)
+		return out_fail_reason(c, CLI_TEMPFAIL, 0, "nobody", "list the join requests: p2posctl member pending",
+			NULL, "no join request has used invitation %s yet", v->id);
+	return invite_has_too_many(v) ? invite_fail_too_many(c, v) : 0;
+}
+
+int invite_choose_requests(struct cli *c, json_t **ret_params)
+{
+	int64_t gives_up_at = cli_clock_ms() + SYNC_WAIT_MS;
+	struct invite_view v;
+	int code = invite_fetch(c, &v);
+
+	while (!code && v.is_syncing && cli_clock_ms() < gives_up_at) {
+		invite_view_deinit(&v);
+		cli_pause_ms(SYNC_POLL_MS);
+		code = invite_fetch(c, &v);
+	}
+	if (!code && v.is_syncing)
+		code = out_fail_error(c, RPC_ERR_NOT_READY, NULL, NULL, "this node is still fetching the join requests");
 	if (!code)
-		code = check_requests(c, invite, ret);
-	json_decref(r);
+		code = check_requests(c, &v);
+	if (!code)
+		*ret_params = json_pack("{s:O}", "add", v.pending);
+	invite_view_deinit(&v);
 	return code;
 }

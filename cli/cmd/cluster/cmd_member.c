@@ -198,33 +198,6 @@ static void print_lost(struct cli *c, const json_t *lost)
 		out_text(json_array_get(lost, 0), "hash"));
 }
 
-static void print_leave(struct cli *c, json_t *r)
-{
-	(void)c;
-	if (json_is_true(json_object_get(r, "leaving")))
-		hint_printf("This node has requested to leave. It stays a member until an admin removes it:\n"
-			"  p2posctl member remove %s --admin-key @admin.key\n", out_text(r, "peer_id"));
-	else
-		printf("This node has no pending request to leave.\n");
-}
-
-int cmd_member_leave(struct cli *c)
-{
-	json_t *r, *self;
-	int code = rpc_call(c, "member.leave", json_pack("{s:b}", "cancel", cli_given(c, "cancel")), 0, &r);
-
-	if (code)
-		return code;
-	code = rpc_call(c, "node.id", NULL, 0, &self);
-	if (code) {
-		json_decref(r);
-		return code;
-	}
-	json_object_set(r, "peer_id", json_object_get(self, "peer_id"));
-	json_decref(self);
-	return out_result(c, r, CLI_OK, print_leave);
-}
-
 static void print_history(struct cli *c, json_t *r)
 {
 	static const char *const headings[] = {"N|NO", "ISSUED AT", "MEMBERS", "ISSUER", "?SOURCE", "HASH|SNAPSHOT",

@@ -1,0 +1,330 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* member approve --invite ID --watch: admits the servers of one invitation, and removes them when they ask to leave. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "cli/cmd/admin/change.h"
+#include "cli/cmd/admin/invite.h"
+#include "cli/cmd/admin/sign.h"
+#include "cli/rpc.h"
+#include "cli/ui/out.h"
+#include "proto/lease/change.h"
+
+#define POLL_MS      250 /* the requests that arrive meanwhile form one batch */
+#define PAUSE_MS_MAX 8000 /* after a failure, the pause doubles up to this */
+#define COUNT_MAX    1000000
+
+struct watch {
+	struct cli *c;
+	struct change change;
+	long count;            /* 0: run until stopped */
+	bool is_confirmed;     /* the last change has been confirmed, so that the next batch may follow */
+	bool has_too_many;     /* there are more requests than uses, and that has been reported */
+	bool is_done, is_futile;
+};
+
+/* ---- choosing a batch ---- */
+
+static const json_t *find_peer(const json_t *list, const json_t *id)
+{
+	const json_t *entry;
+	size_t i;
+
+	json_array_foreach (list, i, entry)
+		if (json_equal(json_object_get(entry, "peer_id"), id))
+			return entry;
+	return NULL;
+}
+
+/* A server that has died since its request would only raise the quorum. */
+static json_t *choose_joiners(const struct invite_view *invite, const json_t *requests)
+{
+	json_t *ids = json_array(), *id;
+	size_t i;
+
+	if (invite_has_too_many(invite))
+		return ids;
+	json_array_foreach (invite->pending, i, id)
+		if (json_is_true(json_object_get(find_peer(requests, id), "online")))
+			json_array_append(ids, id);
+	return ids;
+}
+
+static bool has_state(const json_t *member, const char *state)
+{
+	return strcmp(out_text(member, "state"), state) == 0;
+}
+
+/* This node is left to another admin, because it could not confirm its own removal. */
+static json_t *choose_leavers(const struct invite_view *invite, const json_t *requests, const json_t *members)
+{
+	json_t *ids = json_array(), *entry;
+	size_t i, online = 0, removable;
+
+	json_array_foreach (members, i, entry)
+		online += !has_state(entry, "offline");
+	removable = lease_change_count_removable(json_array_size(members), online);
+	json_array_foreach (requests, i, entry) {
+		json_t *id = json_object_get(entry, "peer_id");
+		const json_t *member = find_peer(members, id);
+
+		if (strcmp(out_text(entry, "invite_id"), invite->id) != 0)
+			continue;
+		if (has_state(member, "offline")) {
+			json_array_append(ids, id);
+		} else if (has_state(member, "online") && removable > 0) {
+			json_array_append(ids, id);
+			removable--;
+		}
+	}
+	return ids;
+}
+
+/* Returns the parameters of member.plan. They are empty if there is nothing to do. */
+static int choose_batch_of(struct cli *c, const struct invite_view *invite, json_t **ret)
+{
+	json_t *requests = NULL, *list = NULL, *joiners, *leavers;
+	int code = rpc_call(c, "member.pending", NULL, 0, &requests);
+
+	if (!code && json_array_size(json_object_get(requests, "leaving")) > 0)
+		code = rpc_call(c, "member.list", NULL, 0, &list);
+	if (code) {
+		json_decref(requests);
+		return code;
+	}
+	joiners = choose_joiners(invite, json_object_get(requests, "pending"));
+	leavers = choose_leavers(invite, json_object_get(requests, "leaving"), json_object_get(list, "members"));
+	*ret = json_object();
+	if (json_array_size(joiners) > 0)
+		json_object_set(*ret, "add", joiners);
+	else if (json_array_size(leavers) > 0)
+		json_object_set(*ret, "remove", leavers);
+	json_decref(joiners);
+	json_decref(leavers);
+	json_decref(requests);
+	json_decref(list);
+	return 0;
+}
+
+static int choose_batch(struct cli *c, json_t **ret)
+{
+	struct invite_view invite;
+	int code = invite_fetch(c, &invite);
+
+	if (!code)
+		code = choose_batch_of(c, &invite, ret);
+	invite_view_deinit(&invite);
+	return code;
+}
+
+static int choose_nothing(struct cli *c, json_t **ret)
+{
+	(void)c;
+	*ret = json_object();
+	return 0;
+}
+
+/* ---- one round ---- */
+
+static void print_batch(struct cli *c, json_t *batch)
+{
+	json_t *id;
+	size_t i;
+
+	json_array_foreach (json_object_get(batch, "added"), i, id)
+		printf("Added %s\n", json_string_value(id));
+	json_array_foreach (json_object_get(batch, "removed"), i, id)
+		printf("Removed %s\n", json_string_value(id));
+	change_note_unconfirmed(c, batch);
+}
+
+static int apply(struct watch *w, int (*choose_params)(struct cli *c, json_t **ret))
+{
+	json_t *result;
+	int code;
+
+	w->change.choose_params = choose_params;
+	code = change_apply(w->c, &w->change, &result);
+	w->is_confirmed = code == CLI_OK;
+	if (w->change.added) {
+		json_t *batch = json_pack("{s:O, s:O, s:b, s:O?}", "added", w->change.added, "removed", w->change.removed,
+			"confirmed", json_is_true(json_object_get(result, "confirmed")), "unconfirmed_because",
+			json_object_get(result, "unconfirmed_because"));
+
+		(void)out_line(w->c, batch, print_batch);
+		json_decref(batch);
+	}
+	json_decref(result);
+	return code;
+}
+
+/* Reports what keeps servers from being admitted. That ends the command only if it waits for a count. */
+static int check_invitation(struct watch *w, const struct invite_view *invite)
+{
+	size_t possible = invite->members + (invite->is_open ? invite->uses_left : json_array_size(invite->pending));
+	bool was_reported = w->has_too_many;
+	int code = CLI_OK;
+
+	if (invite->is_syncing)
+		return CLI_OK;
+	w->has_too_many = invite_has_too_many(invite);
+	if (w->has_too_many && !was_reported)
+		code = invite_fail_too_many(w->c, invite);
+	else if (possible < (size_t)w->count)
+		code = out_fail_reason(w->c, CLI_FAILED, 0, invite->is_open ? "used_up" : invite->state,
+			"list the invitations: p2posctl invite list", NULL,
+			"--count is %ld, but invitation %s (state: %s) allows at most %zu members", w->count, invite->id,
+			invite->state, possible);
+	w->is_futile = code != CLI_OK && w->count > 0;
+	return w->is_futile ? code : CLI_OK;
+}
+
+/* The count holds only if the snapshot in which it was seen is the confirmed one. */
+static int finish(struct watch *w)
+{
+	struct invite_view invite = {0};
+	int code = apply(w, choose_nothing);
+
+	if (!code)
+		code = invite_fetch(w->c, &invite);
+	w->is_done = !code && invite.members >= (size_t)w->count;
+	invite_view_deinit(&invite);
+	return code;
+}
+
+static int serve_requests(struct watch *w, const struct invite_view *invite)
+{
+	json_t *batch = NULL;
+	int code = check_invitation(w, invite);
+	bool has_work;
+
+	if (!code)
+		code = choose_batch_of(w->c, invite, &batch);
+	has_work = json_object_size(batch) > 0;
+	json_decref(batch);
+	if (!code && !w->is_confirmed)
+		code = apply(w, choose_nothing);
+	return !code && has_work ? apply(w, choose_batch) : code;
+}
+
+static int run_round(struct watch *w)
+{
+	struct invite_view invite;
+	int code = invite_fetch(w->c, &invite);
+
+	if (code)
+		w->is_futile = code == CLI_FAILED; /* the node has forgotten the invitation */
+	else if (w->count > 0 && invite.members >= (size_t)w->count)
+		code = finish(w);
+	else
+		code = serve_requests(w, &invite);
+	invite_view_deinit(&invite);
+	return code;
+}
+
+/* ---- the command ---- */
+
+static int read_options(struct watch *w)
+{
+	static const char *const excluded[] = {"force", "expect-hash", "dry-run"};
+	const char *count = cli_value(w->c, "count");
+	char *end;
+
+	for (size_t i = 0; i < sizeof(excluded) / sizeof(excluded[0]); i++)
+		if (cli_given(w->c, excluded[i]))
+			return out_fail(w->c, CLI_USAGE, NULL, "--watch cannot be combined with --%s", excluded[i]);
+	if (!count)
+		return 0;
+	w->count = strtol(count, &end, 10);
+	if (*end || w->count < 1 || w->count > COUNT_MAX)
+		return out_fail(w->c, CLI_USAGE, NULL, "--count must be a number from 1 to %d", COUNT_MAX);
+	return 0;
+}
+
+/* A wrong key must fail now, and not when the first server asks to join. */
+static int check_key(struct watch *w)
+{
+	json_t *plan = NULL, *verdict = NULL;
+	struct snapshot s = {0};
+	struct draft d;
+	int code = rpc_call(w->c, "member.plan", NULL, 0, &plan);
+
+	if (!code)
+		code = draft_from_plan(w->c, plan, &d);
+	json_decref(plan);
+	if (code)
+		return code;
+	code = draft_sign_as(w->c, &d, &w->change.admin, &s);
+	draft_deinit(&d);
+	if (code)
+		return code;
+	code = rpc_call(w->c, "member.verify",
+		json_pack("{s:o}", "snapshot", json_loadb((const char *)s.raw.data, s.raw.len, 0, NULL)), 0, &verdict);
+	if (!code && !json_is_true(json_object_get(verdict, "valid")))
+		code = out_fail_error(w->c, RPC_ERR_ADMIN_PROOF_INVALID, NULL, NULL,
+			"this cluster does not accept the admin key: %s", out_text(verdict, "message"));
+	json_decref(verdict);
+	snapshot_deinit(&s);
+	return code;
+}
+
+static int check_daemon(struct cli *c)
+{
+	struct invite_view invite;
+	int code = invite_fetch(c, &invite);
+
+	if (!code && !invite.knows_members)
+		code = out_fail_error(c, RPC_ERR_UNSUPPORTED, NULL, NULL, "--watch needs a newer release of p2posd");
+	invite_view_deinit(&invite);
+	return code;
+}
+
+/* A lost quorum, a refused lockout and a restart of the daemon can pass. An expired admin proof does not. */
+static bool may_continue(const struct watch *w, int code)
+{
+	if (w->is_done || w->is_futile)
+		return false;
+	return code == CLI_OK || code == CLI_FAILED || code == CLI_TEMPFAIL || code == CLI_UNAVAILABLE ||
+	       code == CLI_IOERR;
+}
+
+static int run_rounds(struct watch *w)
+{
+	int64_t ends_at = w->c->has_timeout ? cli_clock_ms() + w->c->timeout_ms : INT64_MAX;
+	int pause_ms = POLL_MS;
+
+	for (;;) {
+		int code = run_round(w);
+		int64_t left_ms = ends_at - cli_clock_ms();
+
+		if (!may_continue(w, code))
+			return code;
+		if (left_ms <= 0 && w->count == 0)
+			return code;
+		if (left_ms <= 0)
+			return out_fail_error(w->c, RPC_ERR_TIMEOUT, "list the join requests: p2posctl member pending", NULL,
+				"timed out waiting for %ld servers of the invitation to be members", w->count);
+		pause_ms = code == CLI_OK ? POLL_MS : pause_ms < PAUSE_MS_MAX ? 2 * pause_ms : PAUSE_MS_MAX;
+		(void)fflush(stdout);
+		cli_pause_ms(left_ms < pause_ms ? (int)left_ms : pause_ms);
+	}
+}
+
+int invite_watch(struct cli *c)
+{
+	struct watch w = {.c = c};
+	int code = read_options(&w);
+
+	c->yes = true;
+	if (!code)
+		code = check_daemon(c);
+	if (!code)
+		code = check_key(&w);
+	if (!code) {
+		out_note(c, "Watching invitation %s.", cli_value(c, "invite"));
+		code = run_rounds(&w);
+	}
+	change_deinit(&w.change);
+	return code;
+}

@@ -1,0 +1,183 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* member leave: asks the admins to remove this node. With --wait, it returns when the server can be shut down. */
+#include <stdio.h>
+#include <string.h>
+
+#include "cli/cmd.h"
+#include "cli/rpc.h"
+#include "cli/ui/hint.h"
+#include "cli/ui/out.h"
+
+#define POLL_MS     250
+#define WAIT_MS     300000 /* the default of --wait */
+#define DAEMON_MS   60000  /* the default of the global --wait */
+#define OPTIONAL_MS 3000   /* for a handover that the other voters can also make without this node */
+
+static void print_leave(struct cli *c, json_t *r)
+{
+	(void)c;
+	if (json_is_true(json_object_get(r, "removed")))
+		printf("This node has been removed from the cluster.\n");
+	else if (json_is_true(json_object_get(r, "leaving")))
+		hint_printf("This node has requested to leave. It stays a member until an admin removes it:\n"
+			"  p2posctl member remove %s --admin-key @admin.key\n", out_text(r, "peer_id"));
+	else
+		printf("This node has no pending request to leave.\n");
+}
+
+/* Replaces `*reply`. */
+static int call(struct cli *c, const char *method, json_t *take_params, json_t **reply)
+{
+	json_decref(*reply);
+	*reply = NULL;
+	return rpc_call(c, method, take_params, 0, reply);
+}
+
+static int fetch_progress(struct cli *c, json_t **reply)
+{
+	return call(c, "member.leave", json_pack("{s:b}", "check", 1), reply);
+}
+
+static bool is_set(const json_t *reply, const char *key)
+{
+	return json_is_true(json_object_get(reply, key));
+}
+
+static int pause_until(struct cli *c, int64_t ends_at, const char *awaited)
+{
+	if (cli_clock_ms() >= ends_at)
+		return out_fail_error(c, RPC_ERR_TIMEOUT, NULL, NULL, "timed out waiting for %s", awaited);
+	cli_pause_ms(POLL_MS);
+	return 0;
+}
+
+static bool holds_lease(const json_t *list)
+{
+	const json_t *lease;
+	size_t i;
+
+	json_array_foreach (json_object_get(list, "leases"), i, lease)
+		if (strcmp(out_text(lease, "here"), "held") == 0)
+			return true;
+	return false;
+}
+
+/* A removed holder cannot hand its leases over, so they would have to expire. */
+static int await_release(struct cli *c, int64_t ends_at)
+{
+	json_t *list = NULL;
+	int code = call(c, "lease.list", NULL, &list);
+
+	while (!code && holds_lease(list)) {
+		code = pause_until(c, ends_at, "this node to release its leases");
+		if (!code)
+			code = call(c, "lease.list", NULL, &list);
+	}
+	json_decref(list);
+	return code;
+}
+
+static int await_removal(struct cli *c, int64_t ends_at, json_t **reply)
+{
+	int code = call(c, "member.leave", NULL, reply);
+
+	while (!code && !is_set(*reply, "removed")) {
+		if (!is_set(*reply, "leaving"))
+			return out_fail(c, CLI_FAILED, NULL, "the request to leave was withdrawn");
+		code = pause_until(c, ends_at, "an admin to remove this node; the request to leave still stands");
+		if (!code)
+			code = fetch_progress(c, reply);
+	}
+	return code;
+}
+
+static int drain_and_leave(struct cli *c, int64_t ends_at, json_t **reply)
+{
+	json_t *drained = NULL, *undrained = NULL;
+	int code = call(c, "node.drain", NULL, &drained);
+	char reason[32];
+
+	if (!code)
+		code = await_release(c, ends_at);
+	if (!code)
+		code = await_removal(c, ends_at, reply);
+	/* The server may stay a member, or be added again. */
+	if (is_set(drained, "changed"))
+		(void)rpc_try(c, "node.undrain", NULL, 0, &undrained, reason);
+	json_decref(drained);
+	json_decref(undrained);
+	return code;
+}
+
+static int await_handover(struct cli *c, int64_t ends_at, json_t **reply)
+{
+	int64_t optional_ends_at = cli_clock_ms() + OPTIONAL_MS;
+	int code = 0;
+
+	while (!code && strcmp(out_text(*reply, "handover"), "done") != 0) {
+		if (!is_set(*reply, "removed"))
+			return out_fail(c, CLI_FAILED, NULL, "this node has become a member again");
+		if (strcmp(out_text(*reply, "handover"), "optional") == 0 && cli_clock_ms() >= optional_ends_at)
+			break;
+		code = pause_until(c, ends_at, "the members to take over this node's votes; keep it running");
+		if (!code)
+			code = fetch_progress(c, reply);
+	}
+	return code;
+}
+
+static int leave_and_wait(struct cli *c, int64_t limit_ms, json_t **reply)
+{
+	int64_t ends_at = cli_clock_ms() + limit_ms;
+	bool was_member;
+	int code;
+
+	c->wait_ms = c->wait_ms < limit_ms ? c->wait_ms : limit_ms;
+	c->timeout_ms = 0; /* it limits the whole wait, and not each call */
+	code = fetch_progress(c, reply);
+	was_member = !is_set(*reply, "removed");
+	if (!code && was_member)
+		code = drain_and_leave(c, ends_at, reply);
+	if (!code)
+		code = await_handover(c, ends_at, reply);
+	if (!code)
+		json_object_set_new(*reply, "changed", json_boolean(was_member));
+	return code;
+}
+
+/* Before the command, --wait is the global option, which waits only for the daemon. */
+static bool awaits_removal(const struct cli *c)
+{
+	if (!cli_given(c, "wait") || cli_given(c, "cancel"))
+		return false;
+	for (int i = 1; i < cli_position_at(c, "wait", 0); i++)
+		if (strcmp(c->command_line[i], "leave") == 0)
+			return true;
+	return false;
+}
+
+int cmd_member_leave(struct cli *c)
+{
+	json_t *reply = NULL, *self = NULL;
+	const char *wait = cli_value(c, "wait");
+	int64_t limit_ms = c->has_timeout ? c->timeout_ms : WAIT_MS;
+	int code;
+
+	if (wait && *wait && cli_duration_ms(wait, &limit_ms) != 0)
+		return out_fail(c, CLI_USAGE, NULL, "--wait: '%s' is not a duration such as 30s", wait);
+	if (wait)
+		c->wait_ms = *wait ? limit_ms : DAEMON_MS;
+	if (awaits_removal(c))
+		code = leave_and_wait(c, limit_ms, &reply);
+	else
+		code = call(c, "member.leave", json_pack("{s:b}", "cancel", cli_given(c, "cancel")), &reply);
+	if (!code)
+		code = call(c, "node.id", NULL, &self);
+	if (code) {
+		json_decref(reply);
+		return code;
+	}
+	json_object_set(reply, "peer_id", json_object_get(self, "peer_id"));
+	json_decref(self);
+	return out_result(c, reply, CLI_OK, print_leave);
+}

@@ -1,0 +1,37 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* handover.c: finds out when a removed node may be shut down. The new voters copy the promises from a quorum of the old
+ * ones (L-09), which may have to include this node. Nothing here affects a vote. */
+#include "proto/lease/internal.h"
+
+void handover_note_reply(struct leases *l, const struct round_peer *p)
+{
+	const struct voter_config *c = &l->voters.config;
+
+	if (voter_set_has(&c->voters, &l->self) || !voter_set_has(&c->voters, &p->id))
+		return;
+	/* The other voters can copy from one that is ready. */
+	if (p->outcome == PEER_REPLIED && p->epoch == c->epoch && p->is_ready)
+		l->voters.is_replaced = true;
+}
+
+void handover_note_refusal(struct leases *l, const struct round_peer *p)
+{
+	/* An old voter refuses the protocol to this node only after a second change of the voters. */
+	if (!lease_is_member(l, &l->self) && leases_is_voter(l, &p->id) && lease_is_member(l, &p->id))
+		l->voters.is_replaced = true;
+}
+
+enum leases_handover leases_check_handover(struct leases *l, mono_t now)
+{
+	struct voters *v = &l->voters;
+	const struct voter_set *own = voter_set_has(&v->config.voters, &l->self) ? &v->config.voters : &v->config.previous;
+	size_t remaining = 0;
+
+	if (v->is_replaced || !leases_is_voter(l, &l->self))
+		return LEASES_HANDOVER_DONE;
+	v->may_be_behind = true;
+	v->next_round = mono_min(v->next_round, now);
+	for (size_t i = 0; i < own->count; i++)
+		remaining += lease_is_member(l, &own->ids[i]);
+	return remaining >= members_quorum(own->count) ? LEASES_HANDOVER_OPTIONAL : LEASES_HANDOVER_REQUIRED;
+}
