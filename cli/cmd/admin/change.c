@@ -15,6 +15,7 @@
 struct run {
 	struct cli *c;
 	struct change *change;
+	json_t *params; /* of member.plan; NULL while each attempt chooses them */
 	unsigned attempts;
 	int64_t retries_end_at, settles_at; /* 0 before the first conflict */
 	json_t *approved;                   /* the plan that the operator has seen */
@@ -145,7 +146,7 @@ static int choose_and_plan(struct run *r, json_t **ret_plan)
 
 static int make_plan(struct run *r, json_t **ret_plan)
 {
-	json_t *params = r->change->params;
+	json_t *params = r->params;
 	int code;
 
 	if (!params)
@@ -218,6 +219,11 @@ static int confirm_current(struct run *r, const json_t *plan)
 
 /* ---- publishing ---- */
 
+static json_t *repeat_params(const struct change *change)
+{
+	return json_pack("{s:O, s:O}", "add", change->added, "remove", change->removed);
+}
+
 static void note_applied(struct run *r, const json_t *plan)
 {
 	r->has_applied = true;
@@ -227,6 +233,9 @@ static void note_applied(struct run *r, const json_t *plan)
 	json_decref(r->change->removed);
 	r->change->added = json_incref(json_object_get(plan, "added"));
 	r->change->removed = json_incref(json_object_get(plan, "removed"));
+	/* These servers have no open request any more, so a new choice would omit them if this snapshot loses. */
+	if (!r->params)
+		r->params = repeat_params(r->change);
 }
 
 static int handle_publish_error(struct run *r, const json_t *snapshot, const struct rpc_reply *error)
@@ -359,12 +368,17 @@ static void forget_peers(struct change *change)
 
 int change_apply(struct cli *c, struct change *change, json_t **ret_result)
 {
-	struct run r = {.c = c, .change = change};
+	struct run r = {.c = c, .change = change, .params = json_incref(change->params)};
 	int code;
 
-	forget_peers(change);
+	if (change->is_unfinished && !r.params)
+		r.params = repeat_params(change);
+	else
+		forget_peers(change);
 	while ((code = attempt(&r)) == RETRY)
 		cli_pause_ms((int)rng_below(c->rng, PAUSE_MS));
+	change->is_unfinished = change->added && (code == CLI_TEMPFAIL || code == CLI_UNAVAILABLE);
+	json_decref(r.params);
 	json_decref(r.approved);
 	json_decref(r.superseded);
 	*ret_result = r.result;

@@ -20,6 +20,7 @@ struct change {
 	/* The key is read at its first use and kept, because it may come from a pipe or need a passphrase. */
 	struct admin admin;
 	json_t *added, *removed; /* the peer IDs that the last change_apply() has published; may be NULL */
+	bool is_unfinished;      /* that was not confirmed, and the next change_apply() repeats it */
 };
 
 /* Returns 0 with the result of member.publish, or with the plan for --dry-run. The caller owns it. Otherwise prints an

@@ -147,7 +147,7 @@ static int apply(struct watch *w, int (*choose_params)(struct cli *c, json_t **r
 	w->change.choose_params = choose_params;
 	code = change_apply(w->c, &w->change, &result);
 	w->is_confirmed = code == CLI_OK;
-	if (w->change.added) {
+	if (!code && w->change.added) {
 		json_t *batch = json_pack("{s:O, s:O, s:b, s:O?}", "added", w->change.added, "removed", w->change.removed,
 			"confirmed", json_is_true(json_object_get(result, "confirmed")), "unconfirmed_because",
 			json_object_get(result, "unconfirmed_because"));
