@@ -42,6 +42,8 @@ static int read_options(struct cli *c, json_t *params)
 		return out_fail(c, CLI_USAGE, "use a duration such as 7d", "--ttl: '%s' is not a valid duration", ttl);
 	if (ttl)
 		json_object_set_new(params, "ttl_s", json_integer(ms / 1000));
+	if (uses && uses[strspn(uses, "+-0123456789")])
+		return out_fail(c, CLI_USAGE, NULL, "--uses: '%s' is not a whole number", uses);
 	if (uses)
 		json_object_set_new(params, "uses", json_integer(strtoll(uses, NULL, 10)));
 	for (int n = 0; (tag = cli_value_at(c, "tag", n)); n++)
