@@ -93,8 +93,6 @@ static const char *describe_bad_token(struct bytes text, int err)
 	text = text_trim(text);
 	if (err == P2P_ERR_UNSUPPORTED)
 		return "the join string was created by a newer version of p2pos";
-	if (text.len == 0)
-		return "the join string is empty";
 	if (!bytes_starts(text, BYTES_LIT(JOIN_PREFIX)))
 		return "the join string is invalid: it does not start with " JOIN_PREFIX;
 	return "the join string is invalid or damaged: it is incomplete, was changed, or is followed by other text";
