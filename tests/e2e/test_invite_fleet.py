@@ -62,6 +62,7 @@ class ManyServers(unittest.TestCase):
             first.ctl("config", "set", "limits.guests", "1")
             boot(c, c.join_string)
             wait_until("the only place is taken", lambda: listed(first, "pending"))
+            self.assertIn("not a whole number", second.ctl("invite", "--uses", "1,000", check=False).err)
             join, invitation = invite(second, "--uses", "1000", "--ttl", "730d")
             wait_until("the invitation has spread", lambda: show(first, invitation))
             second.stop()
@@ -83,16 +84,16 @@ class ManyServers(unittest.TestCase):
                     n.stop()
 
     @long_test
-    def test_one_invitation_grows_a_cluster_from_3_to_30_ten_times(self) -> None:
+    def test_one_invitation_admits_270_temporary_servers(self) -> None:
         with Cluster(3) as c:
             permanent = list(c.form())
             join, invitation = invite(c[0], "--uses", "270", "--ttl", "365d")
-            for done in range(1, 11):
-                new = boot(c, join, 27)
+            for done in range(1, 46):
+                new = boot(c, join, 6)
                 wait_pending(permanent, new, invitation)
                 admit(c, new, invitation)
                 for n in permanent + new:
-                    wait_until("all uses are known", lambda n=n, d=done: show(n, invitation).get("used") == 27 * d)
+                    wait_until("all uses are known", lambda n=n, d=done: show(n, invitation).get("used") == 6 * d)
                 wait_voters(*permanent, *new)
                 change(c, "remove", *ids(new))
                 c.wait_all("unconfigured", new)

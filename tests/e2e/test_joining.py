@@ -5,7 +5,7 @@ import shutil
 import unittest
 
 from advice import Desk, heeded, runs, said
-from p2pos import Answer, Cluster, Line, Net, Node, strangers, wait_until
+from p2pos import Answer, Cluster, Line, Net, Node, join_string, strangers, wait_until
 from test_lease_voters import wait_voters
 
 KEY_PATH = "give its full path, on a server that has it; init wrote it to /root/p2pos-CLUSTER on the first one"
@@ -104,7 +104,7 @@ class OtherMembers(unittest.TestCase):
     def test_a_request_is_listed_and_approved_on_a_member_that_it_did_not_reach(self) -> None:
         with Cluster(2) as c:
             first, second = c.form()
-            c.join_string = second.json("node", "join-string")["join"]
+            c.join_string = join_string(c.cluster_id, second.config["system_pubkey"], second.addr)
             gone, node = ask_to_join(c, "web3"), ask_to_join(c, "web4")
             self.assertEqual([p["peer_id"] for p in first.ask("peer.list")["peers"]], [second.peer_id])
 
