@@ -70,8 +70,8 @@ static void remove_members(struct core *c, const struct snapshot *old, struct di
 		gossip_remove_member(&c->gossip, &p->id, wall);
 		d->removed[d->removed_count++] = p->id;
 	}
-	if (d->removed_count == 1 && d->added_count == 1)
-		gossip_replace_member(&c->gossip, &d->removed[0], &d->added[0], wall);
+	if (d->removed_count > 0)
+		gossip_finish_removals(&c->gossip, wall);
 	news_from_membership(c);
 }
 

@@ -159,11 +159,22 @@ static void report_name_conflict(struct gossip *g, const struct gossip_peer *p, 
 	(void)buf_put(&e->data, name); /* no maximum */
 }
 
+/* This node uses its name before it becomes a member. */
+static bool can_reserve_names(const struct gossip *g, const struct peer_id *id)
+{
+	const struct gossip_peer *p = find_peer(g, id);
+
+	return p && (p->is_member || p == g->self);
+}
+
 static void claim_name(struct gossip *g, struct gossip_peer *p, struct bytes name, bool is_new, wall_t wall)
 {
-	struct name_owner changed;
-	bool is_owner = names_claim(&g->names, name, &p->id, wall, &changed);
+	struct name_owner previous, changed;
+	bool is_owner;
 
+	if (names_owner(&g->names, name, wall, &previous) && !can_reserve_names(g, &previous.peer))
+		names_forget(&g->names, &previous);
+	is_owner = names_claim(&g->names, name, &p->id, wall, &changed);
 	if (is_owner)
 		store_owner(g, &changed);
 	else if (is_new)
@@ -258,13 +269,26 @@ void gossip_remove_member(struct gossip *g, const struct peer_id *id, wall_t wal
 	p->metadata = NULL;
 }
 
-void gossip_replace_member(struct gossip *g, const struct peer_id *old, const struct peer_id *successor, wall_t wall)
+static void limit_former_names(struct gossip *g)
 {
-	struct name_owner changed;
+	size_t count, former = 0;
+	struct name_owner *released = names_list_released(&g->names, &count);
 
-	while (names_transfer(&g->names, old, successor, &changed))
-		store_owner(g, &changed);
+	for (size_t i = 0; i < count; i++) {
+		if (can_reserve_names(g, &released[i].peer))
+			continue;
+		if (++former <= GOSSIP_FORMER_NAMES_MAX)
+			continue;
+		names_forget(&g->names, &released[i]);
+		store_note(g, "name", released[i].name, BYTES_NONE);
+	}
+	free(released);
+}
+
+void gossip_finish_removals(struct gossip *g, wall_t wall)
+{
 	gossip_review_names(g, wall);
+	limit_former_names(g);
 }
 
 static void schedule_send(struct gossip *g, struct gossip_peer *p, mono_t now)

@@ -6,6 +6,9 @@
  * it reaches members to which its author is not connected. Lost records are found by comparing checksums: on each new
  * connection, and with one member every half minute.
  *
+ * Only a member can keep a name from another member (names.h). This rule depends on the current membership alone, so
+ * a replacement server gets its name in any order of changes, also on a node that has skipped snapshots.
+ *
  * The module encodes the messages and chooses their audience. The owner knows the connections, and sends them. */
 #ifndef P2POS_MEMBERSHIP_METADATA_GOSSIP_H
 #define P2POS_MEMBERSHIP_METADATA_GOSSIP_H
@@ -18,6 +21,8 @@
 #include "proto/p2pos/peers.h"
 
 #define GOSSIP_FANOUT 4 /* the number of members to which another member's record is forwarded */
+/* The names of removed members that are remembered; beyond it, those released first are forgotten. */
+#define GOSSIP_FORMER_NAMES_MAX 1024
 
 struct gossip_peer;
 
@@ -56,9 +61,8 @@ void gossip_remove_peer(struct gossip *g, const struct peer_id *id);
  * name, unless it is this node. */
 void gossip_add_member(struct gossip *g, const struct peer_id *id);
 void gossip_remove_member(struct gossip *g, const struct peer_id *id, wall_t wall);
-/* After those calls, for a snapshot that exchanges exactly one member: the successor may use the names of the removed
- * one. The admin's signature stands in for gossip_accept_name() on every node. */
-void gossip_replace_member(struct gossip *g, const struct peer_id *old, const struct peer_id *successor, wall_t wall);
+/* Passes the names of removed members to the members that use them. Call it after all removals of one snapshot. */
+void gossip_finish_removals(struct gossip *g, wall_t wall);
 
 /* Restore the result of MEMBERSHIP_STORE_NOTE. Each function ignores the keys of the other. Add the members first, then
  * load all names, then all records. Entries that have expired or are invalid are deleted. */

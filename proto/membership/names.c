@@ -149,16 +149,30 @@ bool names_release(struct names *n, struct bytes name, const struct peer_id *pee
 	return true;
 }
 
-bool names_transfer(
-	struct names *n, const struct peer_id *from, const struct peer_id *to, struct name_owner *ret_changed)
+static int compare_latest_first(const void *a, const void *b)
 {
-	assert(!peer_id_eq(from, to));
-	for (struct name_row *row = n->rows; row; row = row->hh.next) {
-		if (!peer_id_eq(&row->o.peer, from) || wall_is_zero(row->o.left))
-			continue;
-		row->o.peer = *to;
-		*ret_changed = row->o;
-		return true;
-	}
-	return false;
+	const struct name_owner *x = a, *y = b;
+
+	return wall_cmp(y->left, x->left);
+}
+
+struct name_owner *names_list_released(const struct names *n, size_t *ret_count)
+{
+	struct name_owner *list = xcalloc(HASH_COUNT(n->rows) + 1, sizeof(*list));
+	size_t count = 0;
+
+	for (const struct name_row *row = n->rows; row; row = row->hh.next)
+		if (!wall_is_zero(row->o.left))
+			list[count++] = row->o;
+	qsort(list, count, sizeof(*list), compare_latest_first);
+	*ret_count = count;
+	return list;
+}
+
+void names_forget(struct names *n, const struct name_owner *o)
+{
+	struct name_row *row = find_row(n, o->name);
+
+	assert(row);
+	remove_row(n, row);
 }

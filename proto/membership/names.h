@@ -2,8 +2,9 @@
 /* names.h: the ownership of node names (docs/internals/p2pos.md 3.9).
  *
  * A node can claim any name. A name therefore belongs to the first peer that used it, and stays reserved for 30 days
- * after that peer stops using it. A new host that calls itself "db1" does not take the place of last week's "db1" until
- * an operator accepts it, or an admin replaces the one by the other. Names are case-insensitive, like host names. */
+ * after that peer stops using it. Names are case-insensitive, like host names.
+ *
+ * This table does not know the membership. metadata_gossip.h overrides an owner that is no longer a member. */
 #ifndef P2POS_MEMBERSHIP_NAMES_H
 #define P2POS_MEMBERSHIP_NAMES_H
 
@@ -45,10 +46,11 @@ bool names_claim(struct names *n, struct bytes name, const struct peer_id *peer,
 bool names_release(struct names *n, struct bytes name, const struct peer_id *peer, wall_t wall,
 	struct name_owner *ret_changed, struct name_owner *ret_forgotten);
 
-/* Passes one name that is reserved for `from` to `to`, for the rest of the reservation. Returns false if there is none;
- * otherwise `ret_changed` is the entry to store. The two peers must differ. */
-bool names_transfer(
-	struct names *n, const struct peer_id *from, const struct peer_id *to, struct name_owner *ret_changed);
+/* Returns the entries of the released names, the latest release first. The caller frees the array. */
+struct name_owner *names_list_released(const struct names *n, size_t *ret_count);
+
+/* Deletes an entry, which must exist. */
+void names_forget(struct names *n, const struct name_owner *o);
 
 /* Assigns the name to `peer`, replacing any previous owner. */
 void names_accept(struct names *n, struct bytes name, const struct peer_id *peer,

@@ -128,10 +128,10 @@ static void the_first_owner_keeps_a_name_on_every_node(void **state)
 	town_free(t);
 }
 
-static void the_name_of_a_removed_member_stays_reserved(void **state)
+static void the_name_of_a_removed_member_is_free(void **state)
 {
 	struct town *t = town_new(&(struct town_opts){.nodes = 4, .members = 4, .seed = 7});
-	struct expected_name successor = {.nodes = 3, .who = 2, .name = "n3?"};
+	struct expected_name successor = {.nodes = 3, .who = 2, .name = "n3"};
 	struct snapshot s;
 
 	(void)state;
@@ -154,7 +154,7 @@ int main(void)
 		cmocka_unit_test(metadata_reaches_a_member_indirectly),
 		cmocka_unit_test(a_partitioned_node_learns_the_name_of_an_offline_member),
 		cmocka_unit_test(the_first_owner_keeps_a_name_on_every_node),
-		cmocka_unit_test(the_name_of_a_removed_member_stays_reserved),
+		cmocka_unit_test(the_name_of_a_removed_member_is_free),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

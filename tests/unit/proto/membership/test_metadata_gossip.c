@@ -162,7 +162,7 @@ static void only_members_have_records(void **state)
 	gossip_remove_member(&b.g, &b.id, noon);
 	assert_null(gossip_find(&a.g, &b.id));
 	assert_non_null(gossip_find(&b.g, &b.id));
-	assert_true(gossip_find_owner(&a.g, BYTES_LIT("db2"), noon, &owner)); /* it stays reserved */
+	assert_true(gossip_find_owner(&a.g, BYTES_LIT("db2"), noon, &owner)); /* it is remembered */
 	assert_true(peer_id_eq(&owner, &b.id));
 	stop_node(&a);
 	stop_node(&b);
@@ -315,7 +315,7 @@ static void invalid_notes_are_deleted(void **state)
 
 static void a_stored_reservation_expires_and_the_name_goes_to_its_next_user(void **state)
 {
-	struct peer_id former = person_id(MEMBERS + 1);
+	struct peer_id former = person_id(MEMBERS);
 	char id[PEER_ID_TEXT_SIZE], text[PEER_ID_TEXT_SIZE + 24];
 	struct node a;
 
@@ -434,6 +434,106 @@ static void at_most_eight_records_are_forwarded_to_all_neighbours(void **state)
 	assert_int_equal(forward_records(9), GOSSIP_TO_SOME);
 }
 
+#define POOL_SIZE  12
+#define POOL_NAMES 4
+
+/* The servers of an autoscaler, as one node knows them. */
+struct pool {
+	struct node observer;
+	struct {
+		struct peer_id id; /* none: the slot is free */
+		char name[8];
+		bool is_owner;
+	} servers[POOL_SIZE];
+};
+
+static void toggle_server(struct pool *p, size_t slot, uint8_t who, unsigned name)
+{
+	struct gossip *g = &p->observer.g;
+	struct node server;
+
+	if (!peer_id_is_none(&p->servers[slot].id)) {
+		gossip_remove_member(g, &p->servers[slot].id, noon);
+		if (who % 2) /* otherwise it stays connected as a guest */
+			gossip_remove_peer(g, &p->servers[slot].id);
+		memset(&p->servers[slot], 0, sizeof(p->servers[slot]));
+		return;
+	}
+	start_node(&server, who);
+	p->servers[slot].id = server.id;
+	(void)snprintf(p->servers[slot].name, sizeof(p->servers[slot].name), "web%c", (char)('0' + name));
+	gossip_add_peer(g, &server.id);
+	gossip_add_member(g, &server.id);
+	assert_true(publish(&server, p->servers[slot].name));
+	(void)flush(&server, true, false, &p->observer);
+	stop_node(&server);
+}
+
+/* Each name in use has exactly one owner among its users, and an owner keeps the name while it is a member. */
+static void check_owners(struct pool *p)
+{
+	unsigned users[POOL_NAMES] = {0}, owners[POOL_NAMES] = {0};
+
+	for (size_t i = 0; i < POOL_SIZE; i++) {
+		const struct held_metadata *m = gossip_find(&p->observer.g, &p->servers[i].id);
+
+		if (peer_id_is_none(&p->servers[i].id))
+			continue;
+		if (p->servers[i].is_owner)
+			assert_false(held_metadata_is_contested(m));
+		p->servers[i].is_owner = !held_metadata_is_contested(m);
+		users[p->servers[i].name[3] - '0']++;
+		owners[p->servers[i].name[3] - '0'] += p->servers[i].is_owner;
+	}
+	for (size_t i = 0; i < POOL_NAMES; i++)
+		assert_int_equal(owners[i], users[i] > 0);
+}
+
+static void reused_names_have_one_owner_after_any_sequence_of_changes(void **state)
+{
+	(void)state;
+	for (uint64_t seed = 1; seed <= 5; seed++) {
+		struct pool p = {0};
+		struct rng_seeded r;
+
+		rng_seed(&r, seed);
+		start_node(&p.observer, 1);
+		for (uint8_t who = 0x10; who < 0xff; who++) {
+			size_t slot = rng_below(&r.rng, POOL_SIZE);
+
+			toggle_server(&p, slot, who, (unsigned)rng_below(&r.rng, POOL_NAMES));
+			if (rng_below(&r.rng, 2)) /* the node skips this snapshot */
+				continue;
+			gossip_finish_removals(&p.observer.g, noon);
+			check_owners(&p);
+			(void)count_events(&p.observer, MEMBERSHIP_STORE_NOTE);
+		}
+		stop_node(&p.observer);
+	}
+}
+
+static void only_the_latest_names_of_removed_members_are_remembered(void **state)
+{
+	struct peer_id member = person_id(MEMBERS), removed = person_id(MEMBERS + 1), owner;
+	char id[PEER_ID_TEXT_SIZE], key[32], text[PEER_ID_TEXT_SIZE + 24];
+	struct node a;
+
+	(void)state;
+	start_node(&a, 1);
+	for (int i = 0; i < GOSSIP_FORMER_NAMES_MAX + 2; i++) {
+		(void)snprintf(key, sizeof(key), "name:n%d", i);
+		(void)snprintf(
+			text, sizeof(text), "%s %lld", peer_id_text(i ? &removed : &member, id), (long long)noon.sec + i);
+		gossip_load_name(&a.g, key, bytes_str(text), noon);
+	}
+	gossip_finish_removals(&a.g, noon);
+	assert_deleted(&a, "name:n1");
+	assert_true(membership_events_is_empty(&a.events));
+	assert_true(gossip_find_owner(&a.g, BYTES_LIT("n0"), noon, &owner));
+	assert_false(gossip_find_owner(&a.g, BYTES_LIT("n1"), noon, &owner));
+	stop_node(&a);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -453,6 +553,8 @@ int main(void)
 		cmocka_unit_test(a_record_is_signed_again_only_if_a_tag_has_changed),
 		cmocka_unit_test(a_comparison_needs_a_member_with_a_record_and_a_response_needs_a_request),
 		cmocka_unit_test(at_most_eight_records_are_forwarded_to_all_neighbours),
+		cmocka_unit_test(reused_names_have_one_owner_after_any_sequence_of_changes),
+		cmocka_unit_test(only_the_latest_names_of_removed_members_are_remembered),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
