@@ -336,6 +336,7 @@ void carry_out(struct drive *d, const struct core_decision *x)
 	case CORE_MEMBERSHIP:
 	case CORE_PUSH_FAILED:
 	case CORE_PULL_REFUSED:
+	case CORE_MEMBER_METADATA:
 	case CORE_MEMBER_DRAINED:
 	case CORE_NAME_CONFLICT:
 	case CORE_DUPLICATE:

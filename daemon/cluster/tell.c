@@ -176,6 +176,7 @@ void tell(struct drive *d, const struct core_decision *x)
 	case CORE_CLOSE:
 		log_info("NODE", "close_peer", kv_peer("peer_id", &x->peer), kv_text("reason", x->why));
 		break;
+	case CORE_MEMBER_METADATA:
 	case CORE_DIAL:
 	case CORE_RESOLVE:
 	case CORE_GRANT:

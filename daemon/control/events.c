@@ -151,6 +151,15 @@ static void tell_member(struct control *c, const struct core_decision *d, bool o
 			online ? "online" : "offline", "reason", shape_text(d->why)));
 }
 
+static void send_metadata(struct control *c, const struct peer_id *peer)
+{
+	struct metadata m;
+
+	if (core_metadata(c->node->core, peer, &m))
+		events_send(c, EVENT_METADATA,
+			json_pack("{s:o, s:n, s:o}", "peer_id", shape_peer(peer), "name", "tags", shape_tags(&m)));
+}
+
 static void tell_membership(struct control *c, const struct core_membership *m)
 {
 	json_t *fields = json_pack("{s:s, s:o, s:o, s:o, s:o, s:I, s:o, s:s}", "action", "applied",
@@ -196,6 +205,10 @@ void control_hear_decision(struct control *c, const struct core_decision *d)
 	case CORE_MEMBER_DRAINED:
 		events_send(c, EVENT_DRAIN,
 			json_pack("{s:o, s:s}", "peer_id", shape_peer(&d->peer), "state", d->why));
+		break;
+	case CORE_MEMBER_METADATA:
+		if (events_wanted(c, EVENT_METADATA))
+			send_metadata(c, &d->peer);
 		break;
 	case CORE_NAME_CONFLICT:
 		events_send(c, EVENT_NAME_CONFLICT,

@@ -156,7 +156,7 @@ static json_t *dial_error(const struct core_member *m)
 	return json_string(text);
 }
 
-static json_t *tags_of(const struct metadata *card)
+json_t *shape_tags(const struct metadata *card)
 {
 	json_t *tags = json_object();
 
@@ -188,7 +188,7 @@ json_t *shape_member(const struct control_node *n, const struct core_member *m)
 		m->has_rtt ? shape_ms(m->rtt_ns) : json_null(), "transport",
 		connected ? shape_text(conn.transport) : json_null(), "address",
 		shape_addr(connected ? &conn.remote : &m->addr), "relay_peer_id", shape_relay(&conn.remote), "error", dial_error(m), "version",
-		shape_bytes(card.version), "tags", tags_of(&card));
+		shape_bytes(card.version), "tags", shape_tags(&card));
 }
 
 /* A member with its place in the snapshot, for sorting without copying whole structs about. */

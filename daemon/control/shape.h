@@ -33,6 +33,7 @@ json_t *shape_snapinfo_now(const struct core_view *view);
 
 /* MEMBER, and an array of all: this node first, then in order of peer id. */
 json_t *shape_member(const struct control_node *n, const struct core_member *m);
+json_t *shape_tags(const struct metadata *card);
 json_t *shape_members(const struct control_node *n, const struct core_view *view);
 
 /* PEER. */

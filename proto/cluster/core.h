@@ -335,6 +335,7 @@ enum core_decision_kind {
 	CORE_MEMBERSHIP,   /* u.membership: a snapshot is in force now */
 	CORE_PUSH_FAILED,  /* peer, conn, why: word for the log (P-072) */
 	CORE_PULL_REFUSED, /* peer, conn, u.reason: what it gave is no snapshot that may be taken */
+	CORE_MEMBER_METADATA, /* peer, perhaps this node; its displayed name or its tags have changed */
 	CORE_MEMBER_DRAINED, /* peer, perhaps this node; u.is_drained; why is "drained" or "undrained" */
 	CORE_NAME_CONFLICT, /* peer uses the name `text`, which belongs to u.old */
 	CORE_DUPLICATE,    /* peer, perhaps this node; u.is_duplicate: two processes use its key, or no longer do */

@@ -141,6 +141,7 @@ static void translate_event(struct core *c, struct membership_event *e)
 		n->d.u.is_drained = e->u.is_drained;
 		n->d.why = e->u.is_drained ? "drained" : "undrained";
 		break;
+	case MEMBERSHIP_METADATA: (void)add_from_event(c, CORE_MEMBER_METADATA, e); break;
 	case MEMBERSHIP_NAME_CONFLICT:
 		n = add_from_event(c, CORE_NAME_CONFLICT, e);
 		n->d.u.old = e->u.owner;

@@ -45,6 +45,7 @@ enum membership_event_kind {
 	/* Metadata */
 	MEMBERSHIP_STORE_NOTE,    /* store `data` under `key`, or delete the key if it is empty; peer, for a record */
 	MEMBERSHIP_DRAINED,       /* peer; u.is_drained has changed */
+	MEMBERSHIP_METADATA,      /* peer; its displayed name or its tags have changed */
 	MEMBERSHIP_NAME_CONFLICT, /* peer uses the name in `data`, which u.owner owns */
 };
 

@@ -197,10 +197,13 @@ static void release_name(struct gossip *g, const struct gossip_peer *p, wall_t w
 static void reclaim_name(struct gossip *g, struct gossip_peer *p, wall_t wall)
 {
 	struct bytes name = held_metadata_name(p->metadata);
+	bool was_contested = held_metadata_is_contested(p->metadata);
 	char copy[NODE_NAME_SIZE];
 
 	(void)snprintf(copy, sizeof(copy), "%.*s", (int)name.len, (const char *)name.at);
 	claim_name(g, p, bytes_str(copy), false, wall);
+	if (held_metadata_is_contested(p->metadata) != was_contested)
+		(void)membership_emit(g->events, MEMBERSHIP_METADATA, &p->id);
 }
 
 void gossip_review_names(struct gossip *g, wall_t wall)
@@ -227,12 +230,26 @@ int gossip_accept_name(struct gossip *g, struct bytes name, const struct peer_id
 
 /* ---- receiving ---- */
 
+static bool has_same_name_and_tags(const struct metadata *a, const struct metadata *b)
+{
+	bool same = bytes_eq(a->name, b->name) && a->tag_count == b->tag_count;
+
+	for (size_t i = 0; same && i < a->tag_count; i++)
+		same = bytes_eq(a->tags[i].key, b->tags[i].key) && bytes_eq(a->tags[i].value, b->tags[i].value);
+	return same;
+}
+
 static void replace_record(struct gossip *g, struct gossip_peer *p, struct bytes sealed, const struct metadata *meta,
 	bool is_new, wall_t wall)
 {
 	struct held_metadata *h = held_metadata_new(sealed, meta), *old = p->metadata;
 	bool renamed = !old || !bytes_eq(held_metadata_name(old), meta->name);
+	struct metadata before = {0};
 
+	if (old)
+		held_metadata_read(old, &before);
+	if (is_new && !has_same_name_and_tags(&before, meta))
+		(void)membership_emit(g->events, MEMBERSHIP_METADATA, &p->id);
 	if (is_new && wall_cmp(held_metadata_drained_at(old), held_metadata_drained_at(h)) != 0)
 		membership_emit(g->events, MEMBERSHIP_DRAINED, &p->id)->u.is_drained = meta->drained_sec != 0;
 	g->checksum += held_metadata_checksum(h) - held_metadata_checksum(old);
@@ -311,14 +328,8 @@ static void sign_own(struct gossip *g, const struct metadata *own, wall_t wall, 
 
 static bool has_same_content(const struct metadata *a, const struct metadata *b)
 {
-	bool same = bytes_eq(a->name, b->name) && bytes_eq(a->version, b->version) &&
-		    a->drained_sec == b->drained_sec && a->leaves == b->leaves &&
-		    a->slow_sync_ms == b->slow_sync_ms && a->tag_count == b->tag_count;
-
-	for (size_t i = 0; same && i < a->tag_count; i++)
-		same = bytes_eq(a->tags[i].key, b->tags[i].key) &&
-		       bytes_eq(a->tags[i].value, b->tags[i].value);
-	return same;
+	return has_same_name_and_tags(a, b) && bytes_eq(a->version, b->version) && a->drained_sec == b->drained_sec &&
+	       a->leaves == b->leaves && a->slow_sync_ms == b->slow_sync_ms;
 }
 
 bool gossip_publish(struct gossip *g, const struct metadata *what, wall_t wall, mono_t now)

@@ -23,6 +23,7 @@
 	X(SERVICE, "service")                                                                      \
 	X(JOB, "job")                                                                              \
 	X(DRAIN, "drain")                                                                          \
+	X(METADATA, "metadata")                                                                    \
 	X(NAME_CONFLICT, "name_conflict")                                                          \
 	X(MSG_RECEIVED, "msg.received")                                                            \
 	X(MSG_DELIVERED, "msg.delivered")                                                          \

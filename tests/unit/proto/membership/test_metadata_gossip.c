@@ -434,6 +434,33 @@ static void at_most_eight_records_are_forwarded_to_all_neighbours(void **state)
 	assert_int_equal(forward_records(9), GOSSIP_TO_SOME);
 }
 
+static void a_change_of_the_name_or_tags_is_reported_once(void **state)
+{
+	static const struct {
+		const char *name, *role, *version;
+		unsigned events;
+	} steps[] = {{"a", NULL, "1", 1}, {"a", "web", "1", 1}, {"a", "web", "2", 0}, {"a", "db", "2", 1},
+		{"b", "db", "2", 1}, {"b", NULL, "2", 1}};
+	struct node a, b;
+
+	(void)state;
+	start_node(&a, 1);
+	start_node(&b, 2);
+	for (size_t i = 0; i < sizeof(steps) / sizeof(steps[0]); i++) {
+		struct metadata what = {.name = bytes_str(steps[i].name), .version = bytes_str(steps[i].version)};
+
+		if (steps[i].role)
+			what.tags[what.tag_count++] = (struct metadata_tag){BYTES_LIT("role"), bytes_str(steps[i].role)};
+		assert_true(gossip_publish(&a.g, &what, noon, t0));
+		(void)flush(&a, true, false, &b);
+		(void)compare(&a, &b);
+		assert_int_equal(count_events(&a, MEMBERSHIP_METADATA), steps[i].events);
+		assert_int_equal(count_events(&b, MEMBERSHIP_METADATA), steps[i].events);
+	}
+	stop_node(&a);
+	stop_node(&b);
+}
+
 #define POOL_SIZE  12
 #define POOL_NAMES 4
 
@@ -555,6 +582,7 @@ int main(void)
 		cmocka_unit_test(at_most_eight_records_are_forwarded_to_all_neighbours),
 		cmocka_unit_test(reused_names_have_one_owner_after_any_sequence_of_changes),
 		cmocka_unit_test(only_the_latest_names_of_removed_members_are_remembered),
+		cmocka_unit_test(a_change_of_the_name_or_tags_is_reported_once),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
