@@ -151,6 +151,8 @@ static bool is_name_taken(void *arg, const char *name)
 	const struct node *n = arg;
 	struct peer_id peer;
 
+	if (core_short_named(n->core, bytes_str(name), loop_wall(n->loop), &peer, 1))
+		return true;
 	return core_named(n->core, bytes_str(name), &peer, 1) || contacts_find_by_name(n->contacts, bytes_str(name)) ||
 	       known_contacts(&n->face, name, &peer, 1);
 }

@@ -60,6 +60,13 @@ static int expand_id(struct cli *c, const char *arg, const char *const *ids, siz
 	return 0;
 }
 
+static bool has_short_name(const json_t *peer, const char *arg)
+{
+	const char *name = out_name(peer, "peer_id");
+
+	return name && metadata_name_has_short_form(bytes_str(name), bytes_str(arg));
+}
+
 /* Names take precedence, because a name such as "12" is also a prefix of every id. */
 static bool is_name(const json_t *peers, const char *arg)
 {
@@ -192,6 +199,34 @@ static int resolve_request(struct cli *c, const char *arg, const json_t *request
 	return 0;
 }
 
+/* Replaces a short host name by the full name that it stands for, which is borrowed from one of the lists. */
+static int expand_short_name(struct cli *c, const char **arg, const json_t *requests, const json_t *members)
+{
+	const json_t *lists[] = {requests, members}, *p;
+	const char *full = NULL;
+	bool is_ambiguous = false;
+	json_t *found;
+	size_t i;
+
+	if (strncmp(*arg, ID_START, strlen(ID_START)) == 0 || is_name(requests, *arg) || is_name(members, *arg))
+		return 0;
+	found = json_array();
+	for (size_t k = 0; k < 2; k++)
+		json_array_foreach (lists[k], i, p) {
+			if (!has_short_name(p, *arg))
+				continue;
+			is_ambiguous |= full && strcasecmp(full, out_name(p, "peer_id")) != 0;
+			full = out_name(p, "peer_id");
+			json_array_append(found, json_object_get(p, "peer_id"));
+		}
+	if (is_ambiguous)
+		return refuse_ambiguous(c, *arg, found, NULL);
+	json_decref(found);
+	if (full)
+		*arg = full;
+	return 0;
+}
+
 int peer_select_requests(struct cli *c, json_t **ret)
 {
 	json_t *pending = NULL, *list = NULL, *ids = json_array();
@@ -200,9 +235,14 @@ int peer_select_requests(struct cli *c, json_t **ret)
 
 	if (!code)
 		(void)rpc_try(c, "member.list", NULL, 0, &list, reason); /* a node without a membership has no members */
-	for (int k = 0; k < c->argc && !code; k++)
-		code = resolve_request(
-			c, c->argv[k], json_object_get(pending, "pending"), json_object_get(list, "members"), ids);
+	for (int k = 0; k < c->argc && !code; k++) {
+		const json_t *requests = json_object_get(pending, "pending"), *members = json_object_get(list, "members");
+		const char *arg = c->argv[k];
+
+		code = expand_short_name(c, &arg, requests, members);
+		if (!code)
+			code = resolve_request(c, arg, requests, members, ids);
+	}
 	json_decref(pending);
 	json_decref(list);
 	if (code)
@@ -219,10 +259,12 @@ static int find_successor(struct cli *c, const char *arg, json_t *to)
 	int code = rpc_call(c, "member.pending", NULL, 0, &pending);
 	struct peer_id peer;
 	char reason[32];
-	const char *id;
+	const char *id, *name = arg;
 
+	if (!code && c->argc > 1) /* a successor that was not named needs exactly the name of the old member */
+		code = expand_short_name(c, &name, json_object_get(pending, "pending"), NULL);
 	if (!code)
-		code = resolve_request(c, arg, json_object_get(pending, "pending"), NULL, to);
+		code = resolve_request(c, name, json_object_get(pending, "pending"), NULL, to);
 	json_decref(pending);
 	if (code)
 		return code;

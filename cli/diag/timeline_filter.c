@@ -5,6 +5,7 @@
 #include "cli/diag/timeline.h"
 #include "cli/ui/out.h"
 #include "proto/base/text.h"
+#include "proto/p2pos/metadata.h"
 #include "proto/rpc/events.h"
 #include "proto/service/job.h"
 
@@ -13,6 +14,18 @@
 bool timeline_has_filter(const struct cli *c)
 {
 	return cli_given(c, "peer") || cli_given(c, "service");
+}
+
+/* Returns how many nodes have this short host name, and selects the last of them. */
+static size_t find_short_named(const json_t *nodes, const char *word, struct timeline_filter *f)
+{
+	const json_t *node;
+	size_t i, found = 0;
+
+	json_array_foreach (nodes, i, node)
+		if (metadata_name_has_short_form(bytes_str(out_text(node, "name")), bytes_str(word)))
+			found += text_copy(f->peer, sizeof(f->peer), bytes_str(out_text(node, "peer_id")));
+	return found;
 }
 
 int timeline_parse_filter(struct cli *c, const json_t *nodes, struct timeline_filter *ret)
@@ -31,6 +44,8 @@ int timeline_parse_filter(struct cli *c, const json_t *nodes, struct timeline_fi
 	json_array_foreach (nodes, i, node)
 		if (event_has(node, "peer_id", peer))
 			found += text_copy(ret->peer, sizeof(ret->peer), bytes_str(out_text(node, "peer_id")));
+	if (found == 0)
+		found = find_short_named(nodes, peer, ret);
 	if (found == 0 && peer_id_parse(bytes_str(peer), &id) == 0)
 		(void)peer_id_text(&id, ret->peer);
 	else if (found != 1)

@@ -133,16 +133,25 @@ static void choose_id(const struct known *k, const char *typed, struct known_cho
 	memcpy(ret->peers, found, ret->count * sizeof(found[0]));
 }
 
+static void check_contested(const struct control_node *n, struct known_choice *ch)
+{
+	const char *label = ch->count == 1 ? core_name(n->core, &ch->peers[0]) : NULL;
+
+	ch->is_contested = label && strchr(label, '?') != NULL;
+	if (ch->is_contested) /* then it has an owner */
+		(void)core_name_owner(n->core, bytes_of(label, strlen(label) - 1), loop_wall(n->loop), &ch->owner);
+}
+
 static void choose_name(const struct known *k, struct bytes name, struct known_choice *ret)
 {
-	const struct control_node *n = k->node;
-	const char *label;
+	ret->count = core_named(k->node->core, name, ret->peers, KNOWN_CANDIDATES_MAX);
+	check_contested(k->node, ret);
+}
 
-	ret->count = core_named(n->core, name, ret->peers, KNOWN_CANDIDATES_MAX);
-	label = ret->count == 1 ? core_name(n->core, &ret->peers[0]) : NULL;
-	ret->is_contested = label && strchr(label, '?') != NULL;
-	if (ret->is_contested)
-		(void)core_name_owner(n->core, name, loop_wall(n->loop), &ret->owner); /* it has one */
+static void choose_short_name(const struct known *k, struct bytes word, struct known_choice *ret)
+{
+	ret->count = core_short_named(k->node->core, word, loop_wall(k->node->loop), ret->peers, KNOWN_CANDIDATES_MAX);
+	check_contested(k->node, ret);
 }
 
 static bool has_tag(const struct known *k, const struct peer_id *peer, struct bytes key, struct bytes value)
@@ -234,6 +243,8 @@ void known_choose(const struct known *k, const char *typed, struct known_choice 
 	choose_name(k, word.at[word.len - 1] == '?' ? bytes_head(word, word.len - 1) : word, ret);
 	if (ret->count == 0)
 		ret->count = known_contacts(k->node, typed, ret->peers, KNOWN_CANDIDATES_MAX);
+	if (ret->count == 0)
+		choose_short_name(k, word, ret);
 }
 
 void known_choice_deinit(struct known_choice *ch)
@@ -242,17 +253,28 @@ void known_choice_deinit(struct known_choice *ch)
 	*ch = (struct known_choice){0};
 }
 
+/* The edit distance to the name or to its short form, whichever is less. */
+static unsigned measure_distance(const char *name, const char *typed, unsigned max)
+{
+	char host[NODE_NAME_SIZE + 1];
+	unsigned to_name = text_distance(name, typed, max), to_host;
+
+	(void)text_copy(host, sizeof(host), bytes_of(name, strcspn(name, "."))); /* it fits */
+	to_host = text_distance(host, typed, max);
+	return to_host < to_name ? to_host : to_name;
+}
+
 /* The names that are most like `typed`, the nearest first. */
 static json_t *nearest(const struct known *k, const char *typed)
 {
 	json_t *names = json_array();
 	size_t members = k->held ? k->held->member_count : 0;
 
-	for (unsigned far = 1; far <= strlen(typed) / 2 + 1 && json_array_size(names) < NEAREST_MAX; far++)
+	for (unsigned far = 0; far <= strlen(typed) / 2 + 1 && json_array_size(names) < NEAREST_MAX; far++)
 		for (size_t i = 0; i < members && json_array_size(names) < NEAREST_MAX; i++) {
 			const char *name = core_name(k->node->core, &k->held->members[i].peer);
 
-			if (name && text_distance(name, typed, far + 1) == far)
+			if (name && measure_distance(name, typed, far + 1) == far)
 				json_array_append_new(names, json_string(name));
 		}
 	return names;
@@ -324,7 +346,7 @@ struct answer *known_refuse(struct call *c, const struct known *k, const char *p
 	if (ch->count == 0)
 		return refuse_nobody(c, k, typed, ch->may_be_many);
 	if (ch->is_contested)
-		return refuse_contested(c, param, typed, ch);
+		return refuse_contested(c, param, core_name(k->node->core, &ch->peers[0]), ch);
 	if (ch->count > 1 && !ch->may_be_many)
 		return refuse_several(c, param, typed, ch, core_name(k->node->core, &ch->peers[0]) && !is_id);
 	return NULL;

@@ -139,6 +139,11 @@ size_t core_named(const struct core *c, struct bytes name, struct peer_id *ret, 
 	return gossip_find_named(&c->gossip, name, ret, max);
 }
 
+size_t core_short_named(const struct core *c, struct bytes word, wall_t wall, struct peer_id *ret, size_t max)
+{
+	return gossip_find_short_named(&c->gossip, word, wall, ret, max);
+}
+
 bool core_name_owner(const struct core *c, struct bytes name, wall_t wall, struct peer_id *ret)
 {
 	return gossip_find_owner(&c->gossip, name, wall, ret);

@@ -548,6 +548,19 @@ size_t gossip_find_named(const struct gossip *g, struct bytes name, struct peer_
 	return n;
 }
 
+size_t gossip_find_short_named(const struct gossip *g, struct bytes word, wall_t wall, struct peer_id *ret, size_t max)
+{
+	struct peer_id owner;
+	size_t n = 0;
+
+	for (const struct gossip_peer *p = g->peers; p && n < max; p = p->hh.next)
+		if (p->metadata && metadata_name_has_short_form(held_metadata_name(p->metadata), word))
+			ret[n++] = p->id;
+	if (n != 1 || !gossip_find_owner(g, word, wall, &owner))
+		return n;
+	return peer_id_eq(&owner, &ret[0]) ? 1 : 0;
+}
+
 bool gossip_find_owner(const struct gossip *g, struct bytes name, wall_t wall, struct peer_id *ret)
 {
 	struct name_owner o;

@@ -114,6 +114,9 @@ const struct held_metadata *gossip_find(const struct gossip *g, const struct pee
 const char *gossip_find_label(const struct gossip *g, const struct peer_id *id);
 /* Writes up to `max` peers that use the name, and returns their number. */
 size_t gossip_find_named(const struct gossip *g, struct bytes name, struct peer_id *ret, size_t max);
+/* Likewise for a short host name. It matches none if it would select a peer other than the one whose full name it
+ * recently was: a repeated removal of "db1" must not go on to remove "db1.example.org". */
+size_t gossip_find_short_named(const struct gossip *g, struct bytes word, wall_t wall, struct peer_id *ret, size_t max);
 /* The owner of a name, which may be a former member. Returns false if there is none. */
 bool gossip_find_owner(const struct gossip *g, struct bytes name, wall_t wall, struct peer_id *ret);
 

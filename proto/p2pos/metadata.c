@@ -50,6 +50,18 @@ bool metadata_name_eq(struct bytes a, struct bytes b)
 	return a.len == b.len && (a.len == 0 || strncasecmp((const char *)a.at, (const char *)b.at, a.len) == 0);
 }
 
+bool metadata_name_has_short_form(struct bytes name, struct bytes word)
+{
+	const uint8_t *dot = name.len ? memchr(name.at, '.', name.len) : NULL;
+
+	if (!dot || !metadata_name_eq(bytes_head(name, (size_t)(dot - name.at)), word))
+		return false;
+	for (size_t i = 0; i < word.len; i++)
+		if (word.at[i] < '0' || word.at[i] > '9')
+			return true;
+	return false;
+}
+
 bool metadata_tag_is_valid(const struct metadata_tag *t)
 {
 	return is_identifier(t->key) && is_printable(t->value, METADATA_VALUE_MAX);

@@ -45,6 +45,8 @@ struct metadata {
 bool metadata_name_is_valid(struct bytes name);
 /* Compares case-insensitively, as for host names. */
 bool metadata_name_eq(struct bytes a, struct bytes b);
+/* Whether `word` is the part of `name` before its first dot. A number is not a short name: it starts an IP address. */
+bool metadata_name_has_short_form(struct bytes name, struct bytes word);
 /* A key has the syntax of a name. A value has up to 255 printable ASCII characters. */
 bool metadata_tag_is_valid(const struct metadata_tag *t);
 /* Returns false if the key is already present, or if adding `t` would exceed the tag limits. */

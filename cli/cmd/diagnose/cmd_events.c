@@ -11,6 +11,7 @@
 #include "cli/ui/out.h"
 #include "proto/base/mem.h"
 #include "proto/base/rfc3339.h"
+#include "proto/p2pos/metadata.h"
 #include "proto/rpc/events.h"
 
 static void print_value(const json_t *v)
@@ -47,6 +48,34 @@ static void print_event(struct cli *c, json_t *e)
 	print_event_as(e, "time", "type");
 }
 
+/* Asks on a second connection, because the first one carries the events. */
+static bool selects_member(const struct cli *c, const char *word, const char *id)
+{
+	struct cli query = *c;
+	json_t *r = NULL;
+	char reason[32];
+	bool is_selected;
+
+	query.client = NULL;
+	(void)rpc_try(&query, "member.get", json_pack("{s:s}", "peer", word), 0, &r, reason);
+	is_selected = r && strcmp(out_text(json_object_get(r, "member"), "peer_id"), id) == 0;
+	json_decref(r);
+	rpc_close(&query);
+	return is_selected;
+}
+
+/* Only the daemon knows whether a short host name is unambiguous. */
+static bool matches_value(const struct cli *c, const json_t *e, const char *key, const char *value)
+{
+	const char *name = event_name(e, key);
+
+	if (event_has(e, key, value))
+		return true;
+	if (!name || !metadata_name_has_short_form(bytes_str(name), bytes_str(value)))
+		return false;
+	return selects_member(c, value, out_text(e, key));
+}
+
 /* Each KEY that the option names has one of the values named for it. */
 static bool matches_all(struct cli *c, const json_t *e, const char *option)
 {
@@ -58,7 +87,7 @@ static bool matches_all(struct cli *c, const json_t *e, const char *option)
 		bool has = false;
 
 		for (int k = 0; !has && (other = cli_value_at(c, option, k)); k++)
-			has = strncmp(other, pair, len + 1) == 0 && event_has(e, key, other + len + 1);
+			has = strncmp(other, pair, len + 1) == 0 && matches_value(c, e, key, other + len + 1);
 		free(key);
 		if (!has)
 			return false;

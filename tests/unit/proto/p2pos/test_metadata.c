@@ -242,6 +242,10 @@ static void names_are_like_host_names_and_never_peer_ids(void **state)
 	assert_true(metadata_name_eq(BYTES_LIT("Web1"), BYTES_LIT("web1")));
 	assert_false(metadata_name_eq(BYTES_LIT("web1"), BYTES_LIT("web")));
 	assert_false(metadata_name_eq(BYTES_LIT("web1"), BYTES_LIT("web2")));
+	assert_true(metadata_name_has_short_form(BYTES_LIT("Web1.shop.test"), BYTES_LIT("web1")));
+	assert_false(metadata_name_has_short_form(BYTES_LIT("web10.shop.test"), BYTES_LIT("web1")));
+	assert_false(metadata_name_has_short_form(BYTES_LIT("web1.shop.test"), BYTES_LIT("web1.shop")));
+	assert_false(metadata_name_has_short_form(BYTES_LIT("10.0.0.1"), BYTES_LIT("10")));
 }
 
 int main(void)
