@@ -267,8 +267,12 @@ static const struct cli_command operation[] = {
 
 static const struct cli_command administration[] = {
 	{"member list", "", 0, 0, "member.list", "List the members and their state",
-		{"p2posctl member list", "p2posctl --json member list"},
-		"p2posctl member show ID", {{0}}, cmd_member_list},
+		{"p2posctl member list", "p2posctl member list --tag role=web --state online --ips"},
+		"p2posctl member show ID",
+		{{"tag", "KEY=VALUE", "show only members that have all of these tags", 0, true},
+			{"state", "STATE", "show only these states: online, offline, drained, away", 0, true},
+			{"ips", NULL, "print only the IP addresses, one per line", 0, false}},
+		cmd_member_list},
 	{"member show", "ID", 1, 1, "member.get", "Show the details of a member",
 		{"p2posctl member show 12D3KooWEyop", "p2posctl --json member show 12D3KooWEyop"},
 		"p2posctl explain ID", {{0}}, cmd_member_show},

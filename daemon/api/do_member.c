@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "daemon/api/dispatch.h"
+#include "daemon/api/member_ip.h"
 #include "daemon/control/departure.h"
 #include "daemon/control/history.h"
 #include "daemon/control/known.h"
@@ -24,9 +25,13 @@ struct answer *do_MEMBER_LIST(struct call *c)
 {
 	const struct control_node *n = call_node(c);
 	struct core_view view = view_of(n);
+	json_t *members = shape_members(n, &view), *member;
+	size_t i;
 
+	json_array_foreach (members, i, member)
+		member_ip_add(c, member);
 	return call_ok(c,
-		json_pack("{s:o, s:o, s:I, s:I, s:I}", "members", shape_members(n, &view), "snapshot",
+		json_pack("{s:o, s:o, s:I, s:I, s:I}", "members", members, "snapshot",
 			shape_snapinfo_now(&view), "online", (json_int_t)view.online, "quorum",
 			(json_int_t)view.needed, "cut_off_by_restart", (json_int_t)departure_cut_off_by_restart(n)));
 }
@@ -64,6 +69,7 @@ struct answer *do_MEMBER_GET(struct call *c)
 			"list the members: p2posctl member list; list the join requests: p2posctl member pending",
 			"that peer is not a member");
 	member = shape_member(n, &m);
+	member_ip_add(c, member);
 	json_object_set_new(member, "why", shape_text(m.why));
 	json_object_set_new(member, "since", shape_time(m.since));
 	json_object_set_new(member, "evidence", evidence_of(&m));

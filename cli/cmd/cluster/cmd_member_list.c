@@ -1,10 +1,115 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* member list: prints the members. */
+/* member list: prints the members that match the filters, as a table or as IP addresses. */
 #include <stdio.h>
+#include <string.h>
+#include <strings.h>
 
 #include "cli/cmd.h"
+#include "cli/cmd/cluster/member_list.h"
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
+#include "proto/p2pos/metadata.h"
+
+#define OPTIONS_HINT "see the options: p2posctl member list --help"
+
+static bool parse_tag(const char *pair, struct metadata_tag *ret)
+{
+	const char *equals = strchr(pair, '=');
+
+	if (!equals)
+		return false;
+	*ret = (struct metadata_tag){bytes_of(pair, (size_t)(equals - pair)), bytes_str(equals + 1)};
+	return true;
+}
+
+static bool is_state(const char *word)
+{
+	static const char *const states[] = {"online", "offline", "drained", "away"};
+
+	for (size_t i = 0; i < sizeof(states) / sizeof(states[0]); i++)
+		if (strcasecmp(word, states[i]) == 0)
+			return true;
+	return false;
+}
+
+static int check_filters(struct cli *c)
+{
+	struct metadata_tag tag;
+	const char *word;
+
+	for (int i = 0; (word = cli_value_at(c, "tag", i)); i++)
+		if (!parse_tag(word, &tag) || !metadata_tag_is_valid(&tag))
+			return out_fail(c, CLI_USAGE, OPTIONS_HINT, "--tag: '%s' is not a valid KEY=VALUE pair", word);
+	for (int i = 0; (word = cli_value_at(c, "state", i)); i++)
+		if (!is_state(word))
+			return out_fail(c, CLI_USAGE, OPTIONS_HINT,
+				"--state: '%s' is not one of online, offline, drained and away", word);
+	return 0;
+}
+
+static bool matches_tags(const struct cli *c, const json_t *member)
+{
+	const json_t *tags = json_object_get(member, "tags");
+	struct metadata_tag tag;
+	const char *pair;
+
+	for (int i = 0; (pair = cli_value_at(c, "tag", i)) && parse_tag(pair, &tag); i++) {
+		const char *value = json_string_value(json_object_getn(tags, pair, tag.key.len));
+
+		if (!value || !bytes_eq(bytes_str(value), tag.value))
+			return false;
+	}
+	return true;
+}
+
+const char *member_list_get_state(const json_t *member)
+{
+	bool is_drained = json_is_string(json_object_get(member, "drained_at"));
+
+	if (strcmp(out_text(member, "state"), "offline") == 0)
+		return is_drained ? "away" : "offline";
+	return is_drained ? "drained" : "online";
+}
+
+static bool matches_state(const struct cli *c, const json_t *member)
+{
+	const char *state;
+
+	for (int i = 0; (state = cli_value_at(c, "state", i)); i++)
+		if (strcasecmp(state, member_list_get_state(member)) == 0)
+			return true;
+	return !cli_given(c, "state");
+}
+
+static bool has_filter(const struct cli *c)
+{
+	return cli_given(c, "tag") || cli_given(c, "state");
+}
+
+static void filter_members(const struct cli *c, json_t *r)
+{
+	json_t *matching = json_array(), *m;
+	size_t i;
+
+	json_array_foreach (json_object_get(r, "members"), i, m)
+		if (matches_tags(c, m) && matches_state(c, m))
+			json_array_append(matching, m);
+	json_object_set_new(r, "members", matching);
+}
+
+static void print_ips(struct cli *c, json_t *r)
+{
+	char who[OUT_WHO_SIZE];
+	const json_t *m;
+	size_t i;
+
+	json_array_foreach (json_object_get(r, "members"), i, m) {
+		if (json_is_string(json_object_get(m, "ip")))
+			puts(out_text(m, "ip"));
+		else
+			out_note(c, "%s is omitted: it has no known IP address", out_who(c, m, "peer_id", who));
+	}
+}
 
 static void print_list(struct cli *c, json_t *r)
 {
@@ -24,14 +129,27 @@ static void print_list(struct cli *c, json_t *r)
 	}
 	out_table_print(t);
 	out_contested(json_object_get(r, "members"));
+	if (has_filter(c)) /* the totals describe the whole cluster */
+		return;
 	printf("\n%lld of %zu online, need %lld\n", out_number(r, "online"),
 		json_array_size(json_object_get(r, "members")), out_number(r, "quorum"));
 }
 
 int cmd_member_list(struct cli *c)
 {
+	const json_t *first;
 	json_t *r;
-	int code = rpc_call(c, "member.list", NULL, 0, &r);
+	int code = check_filters(c);
 
-	return code ? code : out_result(c, r, CLI_OK, print_list);
+	if (!code)
+		code = rpc_call(c, "member.list", NULL, 0, &r);
+	if (code)
+		return code;
+	first = json_array_get(json_object_get(r, "members"), 0);
+	if (cli_given(c, "ips") && first && !json_object_get(first, "ip")) {
+		json_decref(r);
+		return out_fail(c, CLI_PROTOCOL, NULL, "--ips: the running p2posd is too old to report IP addresses");
+	}
+	filter_members(c, r);
+	return out_result(c, r, CLI_OK, cli_given(c, "ips") ? print_ips : print_list);
 }
