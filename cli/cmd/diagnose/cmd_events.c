@@ -130,7 +130,7 @@ int cmd_events(struct cli *c)
 	int64_t until = c->timeout_ms ? cli_clock_ms() + c->timeout_ms : -1;
 	int code = check_pairs(c, "filter");
 
-	if (!code && (cli_given(c, "notify") || cli_given(c, "state")))
+	if (!code && (cli_given(c, "notify") || cli_given(c, "state") || cli_given(c, "on")))
 		return events_notify(c);
 	if (!code)
 		code = check_pairs(c, "until");

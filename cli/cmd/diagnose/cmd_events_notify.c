@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "cli/cmd.h"
+#include "cli/cmd/diagnose/notify.h"
 #include "cli/diag/timeline.h"
 #include "cli/messages/handler.h"
 #include "cli/rpc.h"
@@ -21,12 +22,9 @@
 #define OPTIONS_HINT    "see the options: p2posctl events --help"
 #define AGE_MS_MAX      INT64_C(86400000) /* an older incident is dropped, as is one beyond TIMELINE_EVENTS_MAX */
 #define SETTLE_MS       5000              /* for the other nodes to record a shared incident */
-#define RETRY_MS        2000              /* doubles up to the next */
-#define RETRY_MS_MAX    60000
 #define COMMAND_MS      60000
 #define NODES_MS        12000 /* the daemon's own timeout is 8 s */
 #define COMPARED_MAX    200   /* events of each node; an older record of the same incident is not found */
-#define GATHER_MS       200   /* the events of so long cause one read */
 #define STATE_BYTES_MAX ((size_t)1024 * 1024)
 #define ID_SIZE         160
 
@@ -115,6 +113,8 @@ static void export_facts(json_t *facts)
 	json_object_foreach (facts, key, value) {
 		char name[48], number[24] = "";
 
+		if (json_is_array(value))
+			continue;
 		(void)snprintf(name, sizeof(name), "P2POS_NOTIFY_%s", key);
 		for (char *at = name; *at; at++)
 			*at = (char)toupper((unsigned char)*at);
@@ -124,7 +124,7 @@ static void export_facts(json_t *facts)
 	}
 }
 
-static bool run_command(const struct notifier *n, json_t *take_facts)
+bool notify_run_command(struct cli *c, json_t *take_facts)
 {
 	struct handler_output output = {.out = BUF_WITH_MAX(1), .errors = BUF_INIT};
 	char *json = json_dumps(take_facts, JSON_COMPACT);
@@ -133,16 +133,16 @@ static bool run_command(const struct notifier *n, json_t *take_facts)
 
 	(void)buf_printf(&line, "%s\n", json ? json : "{}");
 	export_facts(take_facts);
-	code = handler_run(&(struct handler_opts){.command = cli_value(n->c, "notify"),
+	code = handler_run(&(struct handler_opts){.command = cli_value(c, "notify"),
 				   .input = buf_bytes(&line),
-				   .umask = n->c->caller_umask,
+				   .umask = c->caller_umask,
 				   .timeout_ms = COMMAND_MS},
 		&output);
 	if (code)
-		out_note(n->c, "the command exited with code %d and will be retried: %s", code,
+		out_note(c, "the command exited with code %d and will be retried: %s", code,
 			out_text(take_facts, "text"));
 	else
-		out_note(n->c, "sent: %s", out_text(take_facts, "text"));
+		out_note(c, "sent: %s", out_text(take_facts, "text"));
 	buf_deinit(&output.out);
 	buf_deinit(&output.errors);
 	buf_deinit(&line);
@@ -164,7 +164,7 @@ static bool report_incident(const struct notifier *n, json_t *e, enum incident_k
 		duty = incident_elect(e, get_own_id(n), json_object_get(answer, "nodes"));
 		json_decref(answer);
 	}
-	return duty == INCIDENT_SEND ? run_command(n, describe_incident(n, e, kind)) : duty == INCIDENT_SKIP;
+	return duty == INCIDENT_SEND ? notify_run_command(n->c, describe_incident(n, e, kind)) : duty == INCIDENT_SKIP;
 }
 
 /* ---- the queue ---- */
@@ -172,7 +172,7 @@ static bool report_incident(const struct notifier *n, json_t *e, enum incident_k
 static json_t *make_attempt(int64_t in_ms, int64_t next_delay_ms)
 {
 	return json_pack("{s:I, s:I}", "due", (json_int_t)cli_clock_ms() + in_ms, "delay",
-		(json_int_t)(next_delay_ms < RETRY_MS_MAX ? next_delay_ms : RETRY_MS_MAX));
+		(json_int_t)(next_delay_ms < NOTIFY_RETRY_MS_MAX ? next_delay_ms : NOTIFY_RETRY_MS_MAX));
 }
 
 static void advance_incident(struct notifier *n, const char *id, json_t *e, enum incident_kind kind)
@@ -180,7 +180,8 @@ static void advance_incident(struct notifier *n, const char *id, json_t *e, enum
 	const json_t *attempt;
 
 	if (!json_object_get(n->waiting, id))
-		json_object_set_new(n->waiting, id, make_attempt(incident_is_shared(kind) ? SETTLE_MS : 0, RETRY_MS));
+		json_object_set_new(
+			n->waiting, id, make_attempt(incident_is_shared(kind) ? SETTLE_MS : 0, NOTIFY_RETRY_MS));
 	attempt = json_object_get(n->waiting, id);
 	if (cli_clock_ms() < out_number(attempt, "due"))
 		return;
@@ -258,8 +259,8 @@ static int wait_for_work(const struct notifier *n, struct cli *events)
 		if (code)
 			return code == CLI_TEMPFAIL ? 0 : code;
 		json_decref(value);
-		if (cli_clock_ms() + GATHER_MS < until)
-			until = cli_clock_ms() + GATHER_MS;
+		if (cli_clock_ms() + NOTIFY_GATHER_MS < until)
+			until = cli_clock_ms() + NOTIFY_GATHER_MS;
 	}
 	return 0;
 }
@@ -285,13 +286,17 @@ static int follow_incidents(struct notifier *n)
 int events_notify(struct cli *c)
 {
 	struct notifier n = {.c = c, .path = cli_value(c, "state"), .since_ms = wall_to_ms(cli_now())};
-	const char *command = cli_value(c, "notify");
+	const char *command = cli_value(c, "notify"), *on = cli_value(c, "on");
 	int code;
 
 	if (!command || !*command)
 		return out_fail(c, CLI_USAGE, OPTIONS_HINT, "--notify and its command are missing");
 	if (cli_given(c, "filter") || cli_given(c, "until"))
 		return out_fail(c, CLI_USAGE, OPTIONS_HINT, "--notify cannot be combined with --filter or --until");
+	if (on && strcmp(on, "members") == 0)
+		return notify_follow_members(c);
+	if (on && strcmp(on, "incidents") != 0)
+		return out_fail(c, CLI_USAGE, OPTIONS_HINT, "--on: '%s' is neither incidents nor members", on);
 	n.done = json_object();
 	n.waiting = json_object();
 	code = load_state(&n);
