@@ -34,21 +34,6 @@ static bool find_own_ip(struct call *c, struct maddr_ip *ret)
 	return false;
 }
 
-/* An incoming connection may come from an address on which the member does not listen, so the address book comes
- * first. Any host on the segment can send mDNS addresses, so they do not count. */
-static bool find_peer_ip(const struct core *core, const struct core_member *m, struct maddr_ip *ret)
-{
-	struct core_addr a;
-
-	for (size_t i = 0; core_addr_at(core, &m->peer, i, &a); i++)
-		if (maddr_is_same_host(&a.addr, &m->addr) && maddr_to_ip(&a.addr, ret) == 0)
-			return true;
-	for (size_t i = 0; core_addr_at(core, &m->peer, i, &a); i++)
-		if (a.from != CORE_ADDR_MDNS && maddr_to_ip(&a.addr, ret) == 0)
-			return true;
-	return maddr_to_ip(&m->addr, ret) == 0;
-}
-
 static bool find_ip(struct call *c, const char *id, struct maddr_ip *ret)
 {
 	const struct control_node *n = call_node(c);
@@ -59,7 +44,7 @@ static bool find_ip(struct call *c, const char *id, struct maddr_ip *ret)
 		return false;
 	if (!core_member_get(n->core, &peer, loop_wall(n->loop), loop_now(n->loop), &m))
 		return false;
-	return m.self ? find_own_ip(c, ret) : find_peer_ip(n->core, &m, ret);
+	return m.self ? find_own_ip(c, ret) : core_find_ip(n->core, &m, ret);
 }
 
 void member_ip_add(struct call *c, json_t *member)

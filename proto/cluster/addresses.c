@@ -118,6 +118,26 @@ int record_learn(
 	return err ? err : learn(c, &r, sealed, store, teller, now);
 }
 
+bool core_find_ip(const struct core *c, const struct core_member *m, struct maddr_ip *ret)
+{
+	const struct peer *p = peer_find(c, &m->peer);
+	struct peer_record r;
+
+	if (!p || !p->record.len || peer_record_read(buf_bytes(&p->record), &r))
+		r.addr_count = 0;
+	for (size_t i = 0; i < r.addr_count; i++)
+		if (maddr_is_same_host(&r.addrs[i], &m->addr) && maddr_to_ip(&r.addrs[i], ret) == 0)
+			return true;
+	for (size_t i = 0; i < r.addr_count; i++) {
+		/* A record that was signed for a peer on the member's own host may have been forwarded. */
+		if (maddr_reach(&r.addrs[i]) == MADDR_REACH_LOOPBACK && maddr_reach(&m->addr) != MADDR_REACH_LOOPBACK)
+			continue;
+		if (maddr_to_ip(&r.addrs[i], ret) == 0)
+			return true;
+	}
+	return maddr_to_ip(&m->addr, ret) == 0;
+}
+
 int core_record(struct core *c, struct bytes sealed, wall_t wall, mono_t now)
 {
 	struct peer_record r;

@@ -516,6 +516,10 @@ struct core_addr {
 bool core_addr_at(
 	const struct core *c, const struct peer_id *peer, size_t i, struct core_addr *ret);
 
+/* Chooses one IP address of another member. The addresses that it has signed come first, because a connection may
+ * come from a NAT router or a virtual IP. Returns false if none is known. */
+bool core_find_ip(const struct core *c, const struct core_member *m, struct maddr_ip *ret);
+
 /* Nodes that were connected as guests, newest first (`member pending`). */
 bool core_pending_at(const struct core *c, size_t i, struct join_request *ret);
 
