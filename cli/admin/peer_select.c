@@ -236,7 +236,8 @@ int peer_select_requests(struct cli *c, json_t **ret)
 	if (!code)
 		(void)rpc_try(c, "member.list", NULL, 0, &list, reason); /* a node without a membership has no members */
 	for (int k = 0; k < c->argc && !code; k++) {
-		const json_t *requests = json_object_get(pending, "pending"), *members = json_object_get(list, "members");
+		const json_t *requests = json_object_get(pending, "pending");
+		const json_t *members = json_object_get(list, "members");
 		const char *arg = c->argv[k];
 
 		code = expand_short_name(c, &arg, requests, members);

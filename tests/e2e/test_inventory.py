@@ -17,7 +17,7 @@ from test_tutorial import Container
 # Records its input. The files "hold" and "fail" make it wait and fail.
 HOOK = """cd {}; cat >input; while [ -e hold ]; do touch held; sleep 0.1; done
 if [ -e fail ]; then touch failed; exit 1; fi; mv input applied"""
-HAPROXY_CFG = "global\n maxconn 50\ndefaults\n mode http\n timeout connect 5s\n timeout client 50s\n timeout server 50s\n"
+HAPROXY_CFG = "global\n maxconn 50\ndefaults\n mode http\n timeout connect 5s\n timeout client 1m\n timeout server 1m\n"
 
 
 def configure(node: Node, observer: Node, name: str, **tags: str) -> None:
@@ -134,7 +134,7 @@ class Inventory(unittest.TestCase):
                 (c.dir / "members").write_text("".join(f"{n.peer_id}\n" for n in (a, absent, extra, new, late)))
                 a.ctl("member", "set", f"@{c.dir}/members", "--admin-key", c.admin_key, "--yes")
             for n in a, extra, new:
-                wait_until(f"{order}: {n.name} passes the name on", lambda n=n, new=new: select(n, "web") == new.peer_id)
+                wait_until(f"{order}: {n.name} has the name", lambda n=n, new=new: select(n, "web") == new.peer_id)
             old = new
         absent.start()
         wait_until("the returning node passes the name on", lambda: select(absent, "web") == new.peer_id)
@@ -194,7 +194,8 @@ class Recipe(unittest.TestCase):
 
     def test_haproxy_follows_the_members_under_the_shipped_unit(self) -> None:
         def wait_backends(*nodes: Node) -> None:
-            wait_until(f"HAProxy uses {[n.name for n in nodes]}", pause=0.3, probe=lambda: {n.name for n in nodes} == set(
+            names = {n.name for n in nodes}
+            wait_until(f"HAProxy uses {names}", pause=0.3, probe=lambda: names == set(
                 balancer.shell("curl -sf 'http://127.0.0.1:8000/name?[1-4]'").out.split()))
         if not shutil.which("haproxy"):
             self.skipTest("needs haproxy")
@@ -204,7 +205,8 @@ class Recipe(unittest.TestCase):
         for n in c:
             (n.dir / "www").mkdir()
             (n.dir / "www/name").write_text(f"{n.name}\n")
-            start(self, "ip", "netns", "exec", n.netns, sys.executable, "-m", "http.server", "-d", n.dir / "www", "8080")
+            start(self, "ip", "netns", "exec", n.netns,
+                  sys.executable, "-m", "http.server", "-d", n.dir / "www", "8080")
         configure(a, a, "a", role="web")
         balancer = self.boot_balancer(net.names[2], c.dir)
         balancer.do(f"p2posctl join {c.join_string} && systemctl start p2posd")

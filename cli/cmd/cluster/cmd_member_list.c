@@ -5,8 +5,8 @@
 #include <strings.h>
 
 #include "cli/cmd.h"
-#include "cli/cmd/cluster/member_list.h"
 #include "cli/rpc.h"
+#include "cli/ui/member_state.h"
 #include "cli/ui/out.h"
 #include "proto/p2pos/metadata.h"
 
@@ -62,21 +62,12 @@ static bool matches_tags(const struct cli *c, const json_t *member)
 	return true;
 }
 
-const char *member_list_get_state(const json_t *member)
-{
-	bool is_drained = json_is_string(json_object_get(member, "drained_at"));
-
-	if (strcmp(out_text(member, "state"), "offline") == 0)
-		return is_drained ? "away" : "offline";
-	return is_drained ? "drained" : "online";
-}
-
 static bool matches_state(const struct cli *c, const json_t *member)
 {
 	const char *state;
 
 	for (int i = 0; (state = cli_value_at(c, "state", i)); i++)
-		if (strcasecmp(state, member_list_get_state(member)) == 0)
+		if (strcasecmp(state, member_state_get(member)) == 0)
 			return true;
 	return !cli_given(c, "state");
 }

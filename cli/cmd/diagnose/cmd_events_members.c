@@ -5,9 +5,9 @@
  * neither a dropped event nor a restart can hide the final list. */
 #include <string.h>
 
-#include "cli/cmd/cluster/member_list.h"
 #include "cli/cmd/diagnose/notify.h"
 #include "cli/rpc.h"
+#include "cli/ui/member_state.h"
 #include "cli/ui/out.h"
 #include "proto/base/rfc3339.h"
 
@@ -33,7 +33,7 @@ static int read_members(struct cli *c, json_t **ret)
 	json_array_foreach (json_object_get(r, "members"), i, m)
 		json_array_append_new(*ret,
 			json_pack("{s:s, s:O?, s:s, s:O?, s:O?}", "peer_id", out_text(m, "peer_id"), "name",
-				json_object_get(m, "name"), "state", member_list_get_state(m), "ip",
+				json_object_get(m, "name"), "state", member_state_get(m), "ip",
 				json_object_get(m, "ip"), "tags", json_object_get(m, "tags")));
 	json_decref(r);
 	return 0;

@@ -450,7 +450,8 @@ static void a_change_of_the_name_or_tags_is_reported_once(void **state)
 		struct metadata what = {.name = bytes_str(steps[i].name), .version = bytes_str(steps[i].version)};
 
 		if (steps[i].role)
-			what.tags[what.tag_count++] = (struct metadata_tag){BYTES_LIT("role"), bytes_str(steps[i].role)};
+			what.tags[what.tag_count++] =
+				(struct metadata_tag){BYTES_LIT("role"), bytes_str(steps[i].role)};
 		assert_true(gossip_publish(&a.g, &what, noon, t0));
 		(void)flush(&a, true, false, &b);
 		(void)compare(&a, &b);
@@ -549,8 +550,8 @@ static void only_the_latest_names_of_removed_members_are_remembered(void **state
 	start_node(&a, 1);
 	for (int i = 0; i < GOSSIP_FORMER_NAMES_MAX + 2; i++) {
 		(void)snprintf(key, sizeof(key), "name:n%d", i);
-		(void)snprintf(
-			text, sizeof(text), "%s %lld", peer_id_text(i ? &removed : &member, id), (long long)noon.sec + i);
+		(void)snprintf(text, sizeof(text), "%s %lld", peer_id_text(i ? &removed : &member, id),
+			(long long)noon.sec + i);
 		gossip_load_name(&a.g, key, bytes_str(text), noon);
 	}
 	gossip_finish_removals(&a.g, noon);
