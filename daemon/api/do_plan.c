@@ -92,6 +92,12 @@ static struct answer *refuse_too_many(struct call *c)
 		"a cluster can have at most %d members", MEMBERS_MAX);
 }
 
+/* For a word that matches no member: is that the result of a removal, and not a typing mistake? */
+static bool is_already_removed(const struct control_node *n, const char *text)
+{
+	return strcmp(text, "@offline") == 0 || core_is_former_name(n->core, bytes_str(text));
+}
+
 /* Appends whom a word means. NULL, or the refusal. */
 static struct answer *read_word(struct call *c, const struct known *known, const char *param, size_t index,
 	const char *text, struct named *list)
@@ -102,7 +108,9 @@ static struct answer *read_word(struct call *c, const struct known *known, const
 	struct bytes key;
 
 	known_choose(known, text, &ch);
-	if (ch.count == 0 && (!*text || strcmp(param, "remove") != 0 || !may_name(bytes_str(text))))
+	if (ch.count == 0 && strcmp(param, "remove") == 0 && is_already_removed(call_node(c), text))
+		refused = NULL;
+	else if (ch.count == 0 && (!*text || strcmp(param, "remove") != 0 || !may_name(bytes_str(text))))
 		refused = refuse_member(c, index, text, "is not a valid peer ID");
 	else if (ch.count > 1 && !may_name(bytes_str(text)))
 		refused = call_fail_with(c, RPC_ERR_SNAPSHOT_REJECTED,

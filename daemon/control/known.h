@@ -5,6 +5,7 @@
  *   fra1-b           the member of that name, else the contact
  *   role=db          the members with that tag
  *   @all, @online    the members; those that count as online
+ *   @offline         the other members
  *   %ops             the members of that group (daemon/messages/groups.h)
  *
  * An id goes before a name, so no name can stand in for one. */

@@ -202,6 +202,8 @@ size_t core_count_metadata_acks(const struct core *c, size_t *ret_members);
 size_t core_named(const struct core *c, struct bytes name, struct peer_id *ret, size_t max);
 /* Likewise for a short host name; see gossip_find_short_named(). */
 size_t core_short_named(const struct core *c, struct bytes word, wall_t wall, struct peer_id *ret, size_t max);
+/* Whether a removed member had this name or short host name. */
+bool core_is_former_name(const struct core *c, struct bytes word);
 /* Finds the name's owner, which may be a former member. Returns false if it has none. */
 bool core_name_owner(const struct core *c, struct bytes name, wall_t wall, struct peer_id *ret);
 /* Assigns the name to `peer`, at the operator's request. P2P_ERR_NOT_FOUND: the peer does not use that name. */

@@ -144,6 +144,11 @@ size_t core_short_named(const struct core *c, struct bytes word, wall_t wall, st
 	return gossip_find_short_named(&c->gossip, word, wall, ret, max);
 }
 
+bool core_is_former_name(const struct core *c, struct bytes word)
+{
+	return gossip_is_former_name(&c->gossip, word);
+}
+
 bool core_name_owner(const struct core *c, struct bytes name, wall_t wall, struct peer_id *ret)
 {
 	return gossip_find_owner(&c->gossip, name, wall, ret);

@@ -561,6 +561,22 @@ size_t gossip_find_short_named(const struct gossip *g, struct bytes word, wall_t
 	return peer_id_eq(&owner, &ret[0]) ? 1 : 0;
 }
 
+bool gossip_is_former_name(const struct gossip *g, struct bytes word)
+{
+	size_t count;
+	struct name_owner *released = names_list_released(&g->names, &count);
+	bool is_found = false;
+
+	for (size_t i = 0; i < count && !is_found; i++) {
+		const struct bytes name = bytes_str(released[i].name);
+
+		if (!can_reserve_names(g, &released[i].peer))
+			is_found = metadata_name_eq(name, word) || metadata_name_has_short_form(name, word);
+	}
+	free(released);
+	return is_found;
+}
+
 bool gossip_find_owner(const struct gossip *g, struct bytes name, wall_t wall, struct peer_id *ret)
 {
 	struct name_owner o;

@@ -117,6 +117,8 @@ size_t gossip_find_named(const struct gossip *g, struct bytes name, struct peer_
 /* Likewise for a short host name. It matches none if it would select a peer other than the one whose full name it
  * recently was: a repeated removal of "db1" must not go on to remove "db1.example.org". */
 size_t gossip_find_short_named(const struct gossip *g, struct bytes word, wall_t wall, struct peer_id *ret, size_t max);
+/* Whether a removed member had this name or short host name. */
+bool gossip_is_former_name(const struct gossip *g, struct bytes word);
 /* The owner of a name, which may be a former member. Returns false if there is none. */
 bool gossip_find_owner(const struct gossip *g, struct bytes name, wall_t wall, struct peer_id *ret);
 

@@ -8,7 +8,8 @@ import random
 import unittest
 
 from advice import Desk, runs, said
-from p2pos import LONG, OLDER, Answer, Cluster, Formed, Line, Node, ctl, long_test, needs_older, strangers, wait_until
+from p2pos import (LONG, OLDER, Answer, Cluster, Formed, Line, Node, ctl, long_test, needs_older, strangers,
+                   wait_until)
 
 UNCONFIRMED = "run the command again; to see which members are offline: p2posctl explain"
 RETRY = 75
@@ -81,6 +82,11 @@ class Concurrent(Formed):
         self.assertEqual(second["error"]["data"]["detail"], "base_changed")
         self.assertEqual(await_membership(self.cluster.nodes) & set(servers), {servers[0]})
 
+    def test_the_offline_members_are_removed_and_no_others(self) -> None:
+        self.assertEqual(change(self.node, "add", *strangers(2)).code, 0)
+        self.assertEqual([change(self.node, "remove", "@offline").json["changed"] for _ in range(2)], [True, False])
+        self.assertEqual(await_membership(self.cluster.nodes), {n.peer_id for n in self.cluster})
+
     def test_the_record_is_not_listed_as_a_stored_value(self) -> None:
         self.assertIn(read_hash(self.node), self.node.ctl("lease", "value", ".p2pos.membership").out)
         self.assertEqual(self.node.ask("lease.values")["values"], [])
@@ -102,6 +108,14 @@ class Failures(unittest.TestCase):
             for n in others:
                 n.kill()
             first.ctl("lease", "run", "job", "--", "true")
+
+    def test_a_removal_by_name_can_be_repeated_but_a_mistyped_name_fails(self) -> None:
+        with Cluster(2) as cluster:
+            first, second = cluster.form()
+            second.ctl("config", "set", "node.name", "web2.example.org")
+            wait_until("the name has arrived", lambda: first.json("member", "show", "web2"))
+            answers = [change(first, "remove", name) for name in ("web2", "web2", "web2.example.org", "web9")]
+            self.assertEqual([(a.code, a.json.get("changed")) for a in answers], [(0, True), (0, False), (0, False), (1, None)])
 
     @runs(UNCONFIRMED)
     def test_a_node_without_quorum_confirms_nothing(self) -> None:

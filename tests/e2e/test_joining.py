@@ -155,6 +155,10 @@ class Replacement(unittest.TestCase):
             self.assertIn("Members 3 -> 3, quorum 2 -> 2", desk.follow(advice)[0].err)
             wait_name(new, first, holder, new)
             wait_voters(first, holder, new)
+            c.wait_full([first, holder, new])
+            for again in (["web3"], ["web3", new.peer_id], [old.peer_id, new.peer_id]):
+                self.assertFalse(first.json("member", "replace", *again, "--admin-key", c.admin_key)["changed"], again)
+            self.assertIn("wbe3", refuse(f"replace wbe3 {new.peer_id}"))
             lease = holder.rpc("lease.get", lease="db")
             self.assertEqual((lease["here"], lease["token"]), ("held", held["token"]))
             first.stop()

@@ -152,7 +152,7 @@ static int make_plan(struct run *r, json_t **ret_plan)
 	if (!params)
 		return choose_and_plan(r, ret_plan);
 	code = request_plan(r->c, params, ret_plan);
-	if (code)
+	if (code || !is_changed(*ret_plan))
 		return code;
 	pin_peers(params, "add", json_object_get(*ret_plan, "added"));
 	pin_peers(params, "remove", json_object_get(*ret_plan, "removed"));

@@ -10,6 +10,7 @@
 #include "cli/admin/member_file.h"
 #include "cli/admin/peer_select.h"
 #include "cli/admin/publish.h"
+#include "cli/admin/replacement.h"
 #include "cli/cmd.h"
 #include "cli/cmd/admin/change.h"
 #include "cli/cmd/admin/invite.h"
@@ -435,9 +436,12 @@ int cmd_member_approve(struct cli *c)
 /* One snapshot makes both changes, so the quorum does not grow while the old member is offline. */
 int cmd_member_replace(struct cli *c)
 {
-	json_t *removed, *added;
-	int code = peer_select_replacement(c, &removed, &added);
+	json_t *done = replacement_find_done(c), *removed, *added;
+	int code;
 
+	if (done)
+		return change_members(c, done);
+	code = peer_select_replacement(c, &removed, &added);
 	return code ? code : approve_peers(c, added, removed);
 }
 

@@ -1,0 +1,90 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/admin/replacement.h"
+
+#include <string.h>
+#include <strings.h>
+
+#include "cli/rpc.h"
+#include "cli/ui/out.h"
+
+/* Returns NULL after an error. The ordinary way of the command then reports it. */
+static json_t *request(struct cli *c, const char *method, json_t *take_params)
+{
+	json_t *result = NULL;
+	char reason[32];
+
+	(void)rpc_try(c, method, take_params, 0, &result, reason);
+	return result;
+}
+
+static json_t *fetch_member(struct cli *c, const char *word)
+{
+	json_t *result = request(c, "member.get", json_pack("{s:s}", "peer", word));
+	json_t *member = json_incref(json_object_get(result, "member"));
+
+	json_decref(result);
+	return member;
+}
+
+static bool has_join_request(struct cli *c, const char *name)
+{
+	json_t *result = request(c, "member.pending", NULL), *entry;
+	bool is_found = !result;
+	size_t i;
+
+	json_array_foreach (json_object_get(result, "pending"), i, entry)
+		is_found |= strcasecmp(out_text(entry, "name"), name) == 0;
+	json_decref(result);
+	return is_found;
+}
+
+/* Returns whether the latest change exchanged one member for this one. */
+static bool is_latest_successor(struct cli *c, const json_t *id)
+{
+	json_t *history = request(c, "member.history", json_pack("{s:i}", "limit", 2));
+	json_t *hash = json_object_get(json_array_get(json_object_get(history, "snapshots"), 1), "hash");
+	json_t *undo = hash ? request(c, "member.plan", json_pack("{s:O}", "rollback", hash)) : NULL;
+	const json_t *removed = json_object_get(undo, "removed");
+	bool is_successor = json_array_size(json_object_get(undo, "added")) == 1 && json_array_size(removed) == 1 &&
+			    json_equal(json_array_get(removed, 0), id);
+
+	json_decref(undo);
+	json_decref(history);
+	return is_successor;
+}
+
+/* The name OLD belongs to `member`, which must be shown to be the new server. */
+static bool has_inherited_name(struct cli *c, const json_t *member)
+{
+	if (strcmp(out_text(member, "state"), "offline") == 0)
+		return false;
+	if (strcmp(c->argv[0], out_text(member, "peer_id")) == 0)
+		return false;
+	if (has_join_request(c, out_text(member, "name")))
+		return false;
+	if (c->argc == 2 && strcmp(c->argv[1], out_text(member, "peer_id")) == 0)
+		return true;
+	return is_latest_successor(c, json_object_get(member, "peer_id"));
+}
+
+json_t *replacement_find_done(struct cli *c)
+{
+	json_t *old = fetch_member(c, c->argv[0]), *successor = fetch_member(c, c->argv[c->argc - 1]);
+	json_t *id = json_object_get(successor, "peer_id"), *params = NULL, *plan = NULL;
+
+	if (id && !old)
+		params = json_pack("{s:[O], s:[s]}", "add", id, "remove", c->argv[0]);
+	else if (id && json_equal(json_object_get(old, "peer_id"), id) && has_inherited_name(c, successor))
+		params = json_pack("{s:[O]}", "add", id);
+	/* This rules out a mistyped name, and a selector that would remove other members. */
+	if (params)
+		plan = request(c, "member.plan", json_incref(params));
+	if (!json_is_false(json_object_get(plan, "changed"))) {
+		json_decref(params);
+		params = NULL;
+	}
+	json_decref(plan);
+	json_decref(old);
+	json_decref(successor);
+	return params;
+}
