@@ -114,6 +114,19 @@ class Administration(WithSsh):
         self.assert_no_key_was_sent()
 
 
+class Watching(WithSsh):
+    def test_an_approver_outlasts_a_restart_of_the_daemon(self):
+        made = self.node.json("invite")
+        approver = self.start_until_received(
+            f"{CTL} member approve --invite {made['invite']['id']} --watch --count 1 {SIGN}", b"member.confirm")
+        self.node.stop()
+        self.node.start()
+        new = self.cluster.add(host=self.net.hosts[1], netns=self.net.names[1])
+        new.join(made["join"])
+        new.start()
+        self.expect(approver, text=f"Added {new.peer_id}")
+
+
 class Roles(WithSsh):
     @runs("log in as root, or as a user in the server's p2pos group")
     def test_the_role_is_that_of_the_ssh_user(self):
