@@ -69,16 +69,6 @@ static enum core_state read_state(const struct sequencer_facts *f)
 	return view.state;
 }
 
-/* Returns whether this cluster cannot keep the record, however long this node waits. */
-static bool is_unordered(const struct sequencer *s, const struct sequencer_facts *f)
-{
-	if (is_same(&s->change.base, &(struct snapshot_stamp){0})) /* this is the first snapshot */
-		return true;
-	if (s->op_outcome == LEASES_VALUE_FULL) /* voters of earlier releases keep no room for the record */
-		return true;
-	return f->leases.phase == LEASES_PHASE_LEGACY;
-}
-
 /* L-17. Later changes must start from a confirmed snapshot, so it has to survive the loss of this node. */
 static bool is_on_quorum(const struct sequencer *s, const struct sequencer_facts *f)
 {
@@ -91,7 +81,23 @@ static bool is_on_quorum(const struct sequencer *s, const struct sequencer_facts
 		copies++;
 		copies_on_old_voters += voter_set_has(&s->old_voters, &m.peer);
 	}
-	return copies >= members_quorum(members) || copies_on_old_voters >= members_quorum(s->old_voters.count);
+	if (copies >= members_quorum(members))
+		return true;
+	return s->old_voters.count > 0 && copies_on_old_voters >= members_quorum(s->old_voters.count);
+}
+
+/* Returns whether this cluster cannot keep the record, however long this node waits. */
+static bool is_unordered(const struct sequencer *s, const struct sequencer_facts *f)
+{
+	if (is_same(&s->change.base, &(struct snapshot_stamp){0})) /* this is the first snapshot */
+		return true;
+	if (s->op_outcome == LEASES_VALUE_FULL) /* voters of earlier releases keep no room for the record */
+		return true;
+	/* The members that this node reaches would have told it of a voter set by now. They may be waiting for a member
+	 * that never starts (L-10), and only a change can remove that one. */
+	if (s->op_outcome == LEASES_VALUE_LEGACY && f->leases.voters->count == 0 && is_on_quorum(s, f))
+		return true;
+	return f->leases.phase == LEASES_PHASE_LEGACY;
 }
 
 static bool has_removed_voter(const struct sequencer_facts *f)
@@ -100,6 +106,17 @@ static bool has_removed_voter(const struct sequencer_facts *f)
 		if (!core_is_member(f->core, &f->leases.voters->ids[i]))
 			return true;
 	return false;
+}
+
+static enum sequencer_outcome explain_timeout(const struct sequencer *s, const struct sequencer_facts *f)
+{
+	if (read_state(f) != CORE_HEALTHY)
+		return SEQUENCER_NO_QUORUM;
+	if (s->is_applied && has_removed_voter(f))
+		return SEQUENCER_VOTERS_BEHIND;
+	if (s->op_outcome != LEASES_VALUE_OK)
+		return SEQUENCER_NO_VOTERS;
+	return s->is_applied ? SEQUENCER_NO_QUORUM : SEQUENCER_BUSY;
 }
 
 /* ---- actions ---- */
@@ -214,7 +231,7 @@ static enum sequencer_action step_reserving(struct sequencer *s, const struct se
 	if (may_skip_reservation(s, f))
 		return apply(s);
 	if (is_late)
-		return finish(s, s->has_record ? SEQUENCER_BUSY : SEQUENCER_NO_QUORUM);
+		return finish(s, explain_timeout(s, f));
 	if (s->is_op_pending)
 		return SEQUENCER_WAIT;
 	return s->has_record ? reserve(s, f) : read_record(s, f);
@@ -262,7 +279,7 @@ static enum sequencer_action step_confirming(struct sequencer *s, const struct s
 	if (!s->change.expects_quorum)
 		return finish(s, SEQUENCER_NO_QUORUM);
 	if (must_stop_confirming(s, f))
-		return finish(s, has_removed_voter(f) ? SEQUENCER_VOTERS_BEHIND : SEQUENCER_NO_QUORUM);
+		return finish(s, explain_timeout(s, f));
 	if (s->is_op_pending)
 		return SEQUENCER_WAIT;
 	return s->has_record ? confirm(s, f) : read_record(s, f);

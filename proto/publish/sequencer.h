@@ -46,6 +46,7 @@ struct sequencer_change {
 	X(REFUSED, "refused", "this node did not accept the snapshot")                                                 \
 	X(BUSY, "busy", "other changes are still in progress")                                                         \
 	X(NO_QUORUM, "no_quorum", "no quorum of the members has answered")                                             \
+	X(NO_VOTERS, "no_voters", "too few lease voters are available; if they are lost for good, add --force")        \
 	X(VOTERS_BEHIND, "voters_behind", "the removed servers are still lease voters, and must keep running")         \
 	X(UNORDERED, "unordered", "this cluster has no agreed voter set with which to order concurrent changes")
 enum sequencer_outcome {

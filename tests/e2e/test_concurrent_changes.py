@@ -8,7 +8,7 @@ import random
 import unittest
 
 from advice import Desk, runs, said
-from p2pos import (LONG, OLDER, Answer, Cluster, Formed, Line, Node, ctl, long_test, needs_older, strangers,
+from p2pos import (LONG, OLDER, Answer, Cluster, Formed, Line, Node, ctl, long_test, needs_older, strangers, timed,
                    wait_until)
 
 UNCONFIRMED = "run the command again; to see which members are offline: p2posctl explain"
@@ -116,6 +116,38 @@ class Failures(unittest.TestCase):
             wait_until("the name has arrived", lambda: first.json("member", "show", "web2"))
             answers = [change(first, "remove", name) for name in ("web2", "web2", "web2.example.org", "web9")]
             self.assertEqual([(a.code, a.json.get("changed")) for a in answers], [(0, True), (0, False), (0, False), (1, None)])
+
+    @long_test
+    def test_a_change_needs_force_if_the_voters_are_lost(self) -> None:
+        with Cluster(3) as cluster:
+            first, wiped, dead = cluster.form()
+            dead.kill()
+            wiped.stop()
+            for path in wiped.dir.glob("p2pos.db*"):
+                path.unlink()
+            cluster.wait_full([first, wiped.start()])
+            answer = change(first, "remove", dead.peer_id)
+            self.assertEqual((answer.code, answer.json["error"]["data"]), (RETRY, {"detail": "no_voters", "applied": False}))
+            self.assertEqual(change(first, "remove", dead.peer_id, "--force").code, 0)
+            wait_until("it is confirmed", lambda: change(first, "remove", dead.peer_id).json.get("confirmed"))
+
+    @long_test
+    @timed
+    def test_without_a_voter_set_a_conflict_between_connected_members_is_repaired(self) -> None:
+        with Cluster(5) as cluster:
+            hosts = "".join(f"{n.name} {n.listen}\n" for n in cluster) + "absent 127.0.0.1:1\n"
+            made = ctl("--json", "init", "--cluster", "demo", "--hosts", "-", "--out", cluster.dir / "made", stdin=hosts).json
+            cluster[0].admin_key = cluster.dir / "made/admin/admin.key"
+            for n in cluster:
+                [server] = [s for s in made["servers"] if s["name"] == n.name]
+                ctl("node", "restore", server["archive"], "--data-dir", n.dir)
+                n.peer_id = server["peer_id"]
+                n.start()
+            cluster.wait_mesh()
+            cluster.wait_full()
+            answers = change_at_once([(n, "add", server) for n, server in zip(cluster, strangers(3))])
+            self.assertEqual([(a.code, a.json.get("confirmed")) for a in answers], [(0, False)] * 3, [a.out for a in answers])
+            self.assertLessEqual(set(strangers(3)), await_membership(cluster.nodes))
 
     @runs(UNCONFIRMED)
     def test_a_node_without_quorum_confirms_nothing(self) -> None:

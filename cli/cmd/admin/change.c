@@ -11,12 +11,14 @@
 #define RETRY     (-1) /* in place of an exit code */
 #define SETTLE_MS 3000 /* after a conflict, the members that the other change has added get this long to connect */
 #define PAUSE_MS  100  /* the longest pause between two attempts */
+/* Attempts without a quorum. Two of them outlast the wait of a voter that has lost its database. */
+#define OUTAGES_MAX 2
 
 struct run {
 	struct cli *c;
 	struct change *change;
 	json_t *params; /* of member.plan; NULL while each attempt chooses them */
-	unsigned attempts;
+	unsigned attempts, outages;
 	int64_t retries_end_at, settles_at; /* 0 before the first conflict */
 	json_t *approved;                   /* the plan that the operator has seen */
 	json_t *superseded;                 /* the hash of a snapshot that can no longer be confirmed */
@@ -111,6 +113,11 @@ static bool may_retry(const struct run *r)
 	return has_attempts_left(r);
 }
 
+static bool has_detail(const struct rpc_reply *error, const char *detail)
+{
+	return strcmp(out_text(error->data, "detail"), detail) == 0;
+}
+
 static int note_conflict(struct run *r)
 {
 	if (r->retries_end_at == 0)
@@ -183,9 +190,8 @@ static int accept_unconfirmed(struct run *r, const json_t *plan, const char *bec
 
 static int handle_confirm_error(struct run *r, const json_t *plan, const struct rpc_reply *error)
 {
-	const char *detail = out_text(error->data, "detail");
-	bool is_superseded = strcmp(detail, "superseded") == 0;
-	bool is_conflict = error->code == RPC_ERR_SNAPSHOT_STALE || strcmp(detail, "conflict") == 0 || is_superseded;
+	bool is_superseded = has_detail(error, "superseded");
+	bool is_conflict = error->code == RPC_ERR_SNAPSHOT_STALE || has_detail(error, "conflict") || is_superseded;
 
 	if (error->code == RPC_ERR_METHOD)
 		return accept_unconfirmed(r, plan, "p2posd runs an earlier release");
@@ -243,8 +249,12 @@ static int handle_publish_error(struct run *r, const json_t *snapshot, const str
 	int code = 0;
 
 	switch (error->code) {
-	case RPC_ERR_SNAPSHOT_STALE:
 	case RPC_ERR_UNCONFIRMED:
+		r->outages += has_detail(error, "no_quorum") || has_detail(error, "no_voters");
+		if (r->outages < OUTAGES_MAX && may_retry(r))
+			return note_conflict(r);
+		break;
+	case RPC_ERR_SNAPSHOT_STALE:
 		if (may_retry(r))
 			return note_conflict(r);
 		break;
