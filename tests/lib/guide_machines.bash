@@ -1,0 +1,99 @@
+# SPDX-License-Identifier: Apache-2.0
+# Booted Debian machines with the package that `tests/packages SUITE` last built, for following a guide. Their network
+# has no way out. The script sets these variables, and then calls prepare_machines.
+# shellcheck source=tests/lib/machines.bash
+. tests/lib/machines.bash
+
+SUITE=
+MACHINES=    # their names; the number in a name is the last part of its address
+PACKAGES=    # to install beside p2pos
+LOGS=        # a command that shows a machine's logs after a failure
+GUIDE=       # the page
+GUIDE_EDITS= # a sed script that fills in its placeholders
+PATIENCE=${P2POS_PATIENCE:-120}
+trees=$PWD/build/machines
+
+say() { printf '%s: %3s s  %s\n' "${0##*/}" "$SECONDS" "$*"; }
+on() { inside "$1" "cd /; set -e; $2"; }
+die() {
+  local m
+  for m in $MACHINES; do
+    on "$m" "$LOGS" || true
+  done
+  machines_die "FAILED: $*"
+}
+wait_for() { # what, command…
+  local what=$1 until=$((SECONDS + PATIENCE))
+  shift
+  until "$@" >/dev/null 2>&1; do
+    [ "$SECONDS" -lt "$until" ] || die "timed out waiting until $what"
+    sleep 0.5
+  done
+}
+
+# Installs the packages once, into a layer that all machines share.
+make_image() {
+  local root
+  machine_make image "$trees/$SUITE"
+  machine_prepare_apt image
+  root=$(machine_root image)
+  cp "$trees/$SUITE.deb" "$root/root/p2pos.deb"
+  tree_inside "$root" "apt-get install -y -qq --no-install-recommends $PACKAGES /root/p2pos.deb" \
+    >"$machines_dir/output" 2>&1 </dev/null || machines_die "cannot install the packages: $(tail -n 20 "$machines_dir/output")"
+  rm "$root/usr/sbin/policy-rc.d"
+  umount "$root"
+}
+
+make_network() {
+  local m
+  mkdir -p /run/netns
+  mount -t tmpfs tmpfs /run/netns
+  ip link add switch up type bridge
+  for m in $MACHINES; do
+    ip netns add "$m"
+    ip link add "$m" up master switch type veth peer name host0 netns "$m"
+    ip -n "$m" address add "10.77.6.${m##*[a-z]}/24" dev host0
+    ip -n "$m" link set lo up
+    ip -n "$m" link set host0 up
+  done
+}
+
+boot() { machine_start "$1" "/run/netns/$1" --link-journal=no --capability=CAP_NET_ADMIN; }
+
+# Runs the block of the guide that begins with this comment.
+follow_guide() { # name, comment
+  local block
+  block=$(sed -n "/^# $2/,/^\`\`\`/p" "$GUIDE" | sed "\$d; $GUIDE_EDITS; s/192[.]0[.]2[.]/10.77.6./g")
+  [ -n "$block" ] || die "the guide has no block '$2'"
+  on "$1" "$block" >"$machines_dir/output" 2>&1 || die "$2, on $1: $(cat "$machines_dir/output")"
+}
+
+clean_up() {
+  local m
+  for m in "${!machine_process[@]}"; do machine_halt "$m" 2>/dev/null; done
+  for m in "${!machine_process[@]}"; do machine_off "$m"; done
+  for m in image $MACHINES; do umount "$(machine_root "$m")" 2>/dev/null || true; done
+  rm -rf "$machines_dir"
+}
+
+# Starts the script again in new namespaces, and returns only there.
+prepare_machines() { # arguments of the script
+  machines_need
+  [ -f "$trees/$SUITE.deb" ] || machines_die "there is no package for $SUITE; run: tests/packages --quick $SUITE"
+  # The packages are installed with this machine's network. The second step has its own.
+  case ${P2POS_GUIDE_STEP:-} in
+    '')
+      P2POS_GUIDE_STEP=image machines_enclosed "$0" "$@"
+      exit
+      ;;
+    image) machines_dir=$(mktemp -d /var/tmp/p2pos-guide.XXXXXX) ;;
+    guide) machines_dir=$P2POS_GUIDE_DIR ;;
+  esac
+  trap clean_up EXIT
+  trap 'exit 1' INT TERM HUP
+  if [ "$P2POS_GUIDE_STEP" = image ]; then
+    make_image
+    P2POS_GUIDE_STEP=guide P2POS_GUIDE_DIR=$machines_dir exec unshare --net "$0" "$@"
+  fi
+  make_network
+}
