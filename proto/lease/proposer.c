@@ -7,6 +7,7 @@
 #define IMPORT_RETRY_MS 400   /* leases are unavailable meanwhile */
 #define CHANGE_RETRY_MS 2000  /* for each eight members */
 #define LEGACY_RETRY_MS 30000 /* for each eight members; a new connection ends the pause anyway */
+#define LOST_POLL_MS    50    /* for each member: between two polls of a voter that waits after losing its state */
 #define LATE_REPLY_MS   200   /* a successful poll waits so long for the other replies, to notice old versions */
 #define RESET_AFTER_MS  3000  /* a forced change tries the ordinary way for so long */
 
@@ -395,6 +396,17 @@ static void check_fetch(struct leases *l, wall_t wall, mono_t now)
 	}
 }
 
+/* A voter without state polls every member, and each new connection prompts another poll. When a generated cluster
+ * starts, that would be a cubic number of requests. Spacing them costs no time, because the voter cannot vote yet. */
+static mono_t earliest_round(const struct leases *l)
+{
+	const struct voters *v = &l->voters;
+
+	if (v->standing != VOTER_LOST)
+		return MONO_ZERO;
+	return mono_min(mono_add_ms(v->round.began, LOST_POLL_MS * (int64_t)l->member_count), l->voter.wait_until);
+}
+
 /* A copy of the values that cannot complete takes turns with polls, so that it does not hold up a change. */
 static void start_due_round(struct leases *l, mono_t now)
 {
@@ -424,6 +436,7 @@ void proposer_tick(struct leases *l, wall_t wall, mono_t now)
 
 	switch (v->round.kind) {
 	case VOTERS_STATE:
+		v->next_round = mono_max(v->next_round, earliest_round(l));
 		if (mono_reached(v->next_round, now) && proposer_has_work(l))
 			start_due_round(l, now);
 		break;

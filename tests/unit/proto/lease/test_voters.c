@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What operators can expect of leases in a cluster with an agreed voter set: one scenario each, in the simulator. */
 #include "tests/lib/lease_sim.h"
+#include "tests/lib/lease_sim_private.h"
 #include "tests/lib/p2ptest.h"
 
 #define DB       0
@@ -330,6 +331,30 @@ static void a_wiped_voter_counts_again_after_it_has_heard_the_others_and_waited(
 	assert_in_range(sim_await_holder(s, DB, FAILOVER), TERM - 1200, FAILOVER);
 }
 
+static void a_wiped_voter_does_not_poll_again_for_every_new_connection(void **state)
+{
+	const unsigned connections = 40;
+	uint64_t before;
+
+	(void)state;
+	s = sim_new_with_cores(1, NODE(SIM_NODES) - 1, false);
+	sim_run(s, 5000);
+	sim_power_off(s, 6); /* so that node 2 cannot recover before the end of its wait */
+	sim_power_off(s, 2);
+	sim_wipe(s, 2);
+	sim_start(s, 2);
+	sim_run(s, 2000);
+	before = s->voters_messages;
+	for (unsigned i = 0; i < connections; i++) {
+		leases_met(s->nodes[2].leases, &s->nodes[0].id, sim_wall(s, &s->nodes[2]), sim_mono(s, &s->nodes[2]));
+		sim_pump(s, 2);
+		sim_run(s, 25);
+	}
+	assert_in_range(s->voters_messages - before, 1, connections);
+	sim_run(s, TERM - 3000 + MOMENT);
+	assert_int_equal(sim_phase(s, 2), LEASES_PHASE_AGREED);
+}
+
 /* The wiped voter may have helped the missing one to decide a voter set that the third has never heard of. */
 static void a_wiped_voter_does_not_form_a_quorum_with_one_that_may_be_behind(void **state)
 {
@@ -561,6 +586,7 @@ int main(void)
 		TEST(after_a_restart_each_lease_waits_for_its_own_term),
 		TEST(a_second_client_does_not_inherit_its_nodes_promise),
 		TEST(a_wiped_voter_counts_again_after_it_has_heard_the_others_and_waited),
+		TEST(a_wiped_voter_does_not_poll_again_for_every_new_connection),
 		TEST(a_wiped_voter_does_not_form_a_quorum_with_one_that_may_be_behind),
 		TEST(a_cluster_that_loses_every_database_grants_leases_once_it_has_its_snapshot),
 		TEST(a_cluster_that_is_restored_from_backups_grants_leases_again),
