@@ -56,6 +56,33 @@ static void any_size_becomes_healthy_and_takes_a_list(void **state)
 	}
 }
 
+/* The simulator charges no CPU time, so this is the sum of the protocol's own waits. */
+static void fifty_nodes_that_start_together_soon_have_a_quorum(void **state)
+{
+	const unsigned bootstraps[] = {1, 24};
+
+	(void)state;
+	for (size_t i = 0; i < sizeof(bootstraps) / sizeof(bootstraps[0]); i++) {
+		struct town *t = town_new(&(struct town_opts){.nodes = 50,
+			.members = 50,
+			.seed = 5,
+			.bootstraps = bootstraps[i],
+			.quic = true,
+			.unchecked = true,
+			.dont_start = true});
+		mono_t from = town_now(t);
+
+		for (unsigned node = 0; node < 50; node++) {
+			town_start(t, node);
+			town_run(t, 5);
+		}
+		assert_true(town_run_until(t, all_healthy, NULL, 750));
+		print_message("%u bootstrap peers: all have a quorum after %lld ms and %llu dials\n", bootstraps[i],
+			(long long)mono_since_ms(town_now(t), from), (unsigned long long)town_count(t).dials);
+		town_free(t);
+	}
+}
+
 static void fifty_nodes_converge_after_partitions_and_loss(void **state)
 {
 	struct town *t = town_new(&(struct town_opts){
@@ -225,6 +252,7 @@ static void a_ring_of_ten_with_two_links_each_is_all_healthy(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(fifty_nodes_that_start_together_soon_have_a_quorum),
 		cmocka_unit_test(any_size_becomes_healthy_and_takes_a_list),
 		cmocka_unit_test(fifty_nodes_converge_after_partitions_and_loss),
 		cmocka_unit_test(a_ring_of_ten_with_two_links_each_is_all_healthy),
