@@ -1,0 +1,259 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Measures how fast a script builds, grows and shrinks a cluster. Each server has a network namespace. Needs root.
+
+    join     servers join by invitation at once, until every server sees every other; against Serf
+    start    the servers of a generated cluster start at once, until each has a quorum; against Serf
+    changes  admin commands run in parallel on three members, until every change is in force on all of them
+    scale    three servers with a virtual IP grow and shrink repeatedly, while a client sends a request every 5 ms
+
+P2POS_BUILD selects the build directory. Serf (`apt install serf`) is skipped if it is missing. All servers share the
+CPUs of this machine, so compare the CPU time too. The exit code is 1 if a command fails or a change is lost.
+The namespaces also share the ARP table: net.ipv4.neigh.default.gc_thresh3 must exceed the square of their number.
+"""
+import argparse
+import concurrent.futures
+import contextlib
+import itertools
+import os
+import pathlib
+import shutil
+import statistics
+import subprocess
+import sys
+import time
+from collections.abc import Callable, Iterator
+from typing import NamedTuple
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
+from failover import OBSERVE_S, VIP, Application, Client  # noqa: E402
+from measure import cpu_ms  # noqa: E402
+from members import Ours, Serf  # noqa: E402
+from p2pos import P2POSCTL, PATIENCE, Cluster, Failed, Net, Node, ctl, wait_until  # noqa: E402
+
+PERMANENT = 3  # servers of the cases `changes` and `scale`
+
+
+class Cost(NamedTuple):
+    seconds: float
+    cpu_seconds: float  # of all daemons together
+
+
+def read_cost(cluster: Cluster, began: float) -> Cost:
+    return Cost(time.monotonic() - began, sum(cpu_ms(node.proc.pid) for node in cluster) / 1000)
+
+
+def run_on_all(nodes: list[Node], action: Callable[[Node], object]) -> None:
+    with concurrent.futures.ThreadPoolExecutor(len(nodes)) as pool:
+        list(pool.map(action, nodes))
+
+
+def wait_for_all(what: str, nodes: list[Node], is_done: Callable[[Node], bool]) -> None:
+    for node in nodes:
+        wait_until(f"{node.name} {what}", lambda node=node: is_done(node))
+
+
+@contextlib.contextmanager
+def run_in_background(node: Node, *args: str) -> Iterator[None]:
+    argv = ["ip", "netns", "exec", node.netns, P2POSCTL, "--socket", node.socket, *args]
+    with open(node.log_path, "ab") as log:
+        process = subprocess.Popen(argv, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+    try:
+        yield
+    finally:
+        process.terminate()
+        process.wait()
+
+
+@contextlib.contextmanager
+def approve_unattended(cluster: Cluster, uses: int) -> Iterator[str]:
+    """Yields the join string of an invitation whose servers are approved and removed automatically."""
+    invitation = cluster[0].json("invite", "--ttl", "1h", "--uses", uses)
+    with run_in_background(cluster[0], "member", "approve", "--invite", invitation["invite"]["id"], "--watch",
+                           "--admin-key", cluster.admin_key, "--yes"):
+        yield invitation["join"]
+
+
+def boot_servers(nodes: list[Node], join_string: str) -> None:
+    def boot(node: Node) -> None:
+        node.join(join_string)
+        node.start(wait=False)
+    run_on_all(nodes, boot)
+
+
+# ---- join and start
+
+def join_p2pos(cluster: Cluster) -> Cost:
+    first, *others = cluster
+    first.init()
+    first.start().wait_state("healthy")
+    with approve_unattended(cluster, len(others)) as join_string:
+        began = time.monotonic()
+        boot_servers(others, join_string)
+        cluster.wait_full()
+        return read_cost(cluster, began)
+
+
+def start_p2pos(cluster: Cluster) -> Cost:
+    hosts = "".join(f"{node.name} {node.host}\n" for node in cluster)
+    ctl("init", "--cluster", "demo", "--hosts", "-", "--out", cluster.dir / "out", stdin=hosts)
+    for node in cluster:
+        archive = cluster.dir / f"out/servers/{node.name}.tar.gz"
+        node.peer_id = ctl("--json", "node", "restore", archive, "--data-dir", node.dir).json["peer_id"]
+    cluster[0].start()  # as for Serf, whose agents need one to join
+    program = Ours(cluster)
+    return start_others(program, program.has_majority)
+
+
+def join_serf(cluster: Cluster) -> Cost:
+    program = Serf(cluster)
+    program.prepare()
+    return start_others(program, lambda node: len(set(Serf.back.findall(node.log()))) == len(cluster.nodes))
+
+
+def start_serf(cluster: Cluster) -> Cost:
+    program = Serf(cluster)
+    program.prepare()
+    return start_others(program, program.has_majority)
+
+
+def start_others(program: Ours, is_done: Callable[[Node], bool]) -> Cost:
+    began = time.monotonic()
+    for node in program.cluster[1:]:
+        program.start(node)
+    wait_for_all("sees enough members", program.cluster.nodes, is_done)
+    return read_cost(program.cluster, began)
+
+
+def compare(size: int, rounds: int, contenders: dict[str, Callable[[Cluster], Cost]]) -> None:
+    for name, measure in contenders.items():
+        if name == "Serf" and not shutil.which("serf"):
+            print("  Serf is not installed")
+            continue
+        costs = []
+        with Net(size) as net:
+            for _ in range(rounds):
+                with Cluster(size, hosts=net.hosts, netns=net.names) as cluster:
+                    costs.append(measure(cluster))
+                    run_on_all(cluster.nodes, Node.kill)
+        times = [cost.seconds for cost in costs]
+        print(f"  {name:<6} median {statistics.median(times):.2f} s ({min(times):.2f} to {max(times):.2f}), "
+              f"CPU time {statistics.median(cost.cpu_seconds for cost in costs):.2f} s", flush=True)
+
+
+def measure_join(options: argparse.Namespace) -> None:
+    print(f"{options.joiners} servers join, until all see all", flush=True)
+    compare(1 + options.joiners, options.rounds, {"p2pos": join_p2pos, "Serf": join_serf})
+
+
+def measure_start(options: argparse.Namespace) -> None:
+    print(f"{options.servers} servers start, until quorum", flush=True)
+    compare(options.servers, options.rounds, {"p2pos": start_p2pos, "Serf": start_serf})
+
+
+# ---- changes
+
+def measure_changes(options: argparse.Namespace) -> None:
+    """Half of the commands add a running server, and the others remove one, so no order of them loses the quorum."""
+    print(f"{options.commands} admin commands in parallel, on {PERMANENT} members", flush=True)
+    size, formed = PERMANENT + options.commands, PERMANENT + options.commands // 2
+    with Net(size) as net, Cluster(formed, hosts=net.hosts, netns=net.names) as cluster:
+        cluster.form()
+        permanent = cluster[:PERMANENT]
+        added = [cluster.add(host=net.hosts[i], netns=net.names[i]) for i in range(formed, size)]
+        boot_servers(added, cluster.join_string)
+        wait_for_all("knows the join requests", permanent,
+                     lambda node: len(node.ask("member.pending")["pending"]) == len(added))
+
+        def change(node: Node) -> None:
+            member = permanent[cluster.nodes.index(node) % PERMANENT]
+            member.ctl("member", "add" if node in added else "remove", node.peer_id, "--admin-key", cluster.admin_key,
+                       "--yes")
+        wanted = {node.peer_id for node in permanent + added}
+        began = time.monotonic()
+        run_on_all(cluster[PERMANENT:], change)
+        wait_for_all("has every change", permanent, lambda node: set(node.members()) == wanted)
+        print(f"  all succeeded and are in force after {time.monotonic() - began:.2f} s", flush=True)
+
+
+# ---- scale
+
+def leave_and_power_off(node: Node) -> None:
+    node.ctl("member", "leave", "--wait", "--yes", "--timeout", f"{PATIENCE:.0f}s")
+    node.kill()
+
+
+def grow_and_shrink(cluster: Cluster, net: Net, peak: int, join_string: str) -> str:
+    """Every temporary server has a new data directory, and thus a new key."""
+    permanent = cluster[:PERMANENT]
+    temporary = [cluster.add(host=net.hosts[i], netns=net.names[i]) for i in range(PERMANENT, peak)]
+    began = time.monotonic()
+    boot_servers(temporary, join_string)
+    cluster.wait_full(permanent + temporary)
+    grown = time.monotonic()
+    run_on_all(temporary, leave_and_power_off)
+    wait_for_all("has only the permanent members", permanent, lambda node: len(node.members()) == PERMANENT)
+    return f"grew in {grown - began:.1f} s, shrank in {time.monotonic() - grown:.1f} s"
+
+
+def describe_gaps(client: Client, began: float) -> str:
+    times = [began, *(at for at, _ in client.replies if at > began), time.monotonic()]
+    return f"longest pause between replies {1000 * max(b - a for a, b in itertools.pairwise(times)):.0f} ms"
+
+
+def measure_scale(options: argparse.Namespace) -> None:
+    print(f"{PERMANENT} -> {options.peak} -> {PERMANENT} servers, {options.cycles} times, with a virtual IP", flush=True)
+    with contextlib.ExitStack() as stack:
+        net = stack.enter_context(Net(options.peak + 2))
+        if VIP in net.hosts:
+            raise Failed(f"--peak is too large: a server would have the address {VIP}")
+        cluster = stack.enter_context(Cluster(PERMANENT, hosts=net.hosts, netns=net.names)).form()
+        for number, node in enumerate(cluster):
+            stack.callback(Application(node.netns, number).stop)
+            stack.enter_context(run_in_background(node, "service", "run", "web", "--address", f"{VIP}/16"))
+        join_string = stack.enter_context(approve_unattended(cluster, options.cycles * (options.peak - PERMANENT)))
+        client = Client(*net.names[-2:])
+        stack.callback(client.stop)
+        wait_until("the virtual IP responds", lambda: client.replies)
+        token = cluster[0].rpc("lease.get", lease="web")["token"]
+        began = time.monotonic()
+        for cycle in range(1, options.cycles + 1):
+            cycle_began = time.monotonic()
+            durations = grow_and_shrink(cluster, net, options.peak, join_string)
+            print(f"  cycle {cycle}: {durations}, {describe_gaps(client, cycle_began)}", flush=True)
+        time.sleep(OBSERVE_S)  # a lease that can no longer be renewed expires only later
+        # The client shares the CPUs, so it also sees pauses that are no outage. The fencing token tells them apart.
+        is_same_lease = cluster[0].rpc("lease.get", lease="web")["token"] == token
+        print(f"  in all: {describe_gaps(client, began)}, two owners for {client.two_owners_s:.2f} s, "
+              f"the lease was {'never' if is_same_lease else 'at least once'} lost", flush=True)
+
+
+CASES = {"join": measure_join, "start": measure_start, "changes": measure_changes, "scale": measure_scale}
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("cases", nargs="*", metavar="CASE", help="default: all")
+    for name, default, meaning in (("joiners", 20, "join: servers besides the first"),
+                                   ("servers", 50, "start: servers"),
+                                   ("rounds", 3, "join and start: repetitions"),
+                                   ("commands", 20, "changes: admin commands"),
+                                   ("peak", 30, "scale: servers at the peak"),
+                                   ("cycles", 10, "scale: repetitions")):
+        parser.add_argument(f"--{name}", type=int, default=default, metavar="N", help=f"{meaning} (default {default})")
+    options = parser.parse_args()
+    if not set(options.cases) <= set(CASES):
+        parser.error(f"the cases are {', '.join(CASES)}")
+    if os.geteuid() != 0:
+        parser.error("network namespaces need root")
+    code = 0
+    for case in options.cases or CASES:
+        try:
+            CASES[case](options)
+        except Failed as failure:
+            print(f"  {case} failed: {failure}", flush=True)
+            code = 1
+    return code
+
+
+if __name__ == "__main__":
+    sys.exit(main())
