@@ -3,7 +3,7 @@
 
     join     servers join by invitation at once, until every server sees every other; against Serf
     start    the servers of a generated cluster start at once, until each has a quorum; against Serf
-    changes  admin commands run in parallel on three members, until every change is in force on all of them
+    changes  admin commands run in parallel on three members, until all three have applied every change
     scale    three servers with a virtual IP grow and shrink repeatedly, while a client sends a request every 5 ms
 
 P2POS_BUILD selects the build directory. Serf (`apt install serf`) is skipped if it is missing. All servers share the
@@ -172,7 +172,7 @@ def measure_changes(options: argparse.Namespace) -> None:
         began = time.monotonic()
         run_on_all(cluster[PERMANENT:], change)
         wait_for_all("has every change", permanent, lambda node: set(node.members()) == wanted)
-        print(f"  all succeeded and are in force after {time.monotonic() - began:.2f} s", flush=True)
+        print(f"  all succeeded and are applied after {time.monotonic() - began:.2f} s", flush=True)
 
 
 # ---- scale
@@ -201,7 +201,8 @@ def describe_gaps(client: Client, began: float) -> str:
 
 
 def measure_scale(options: argparse.Namespace) -> None:
-    print(f"{PERMANENT} -> {options.peak} -> {PERMANENT} servers, {options.cycles} times, with a virtual IP", flush=True)
+    print(f"{PERMANENT} -> {options.peak} -> {PERMANENT} servers, {options.cycles} times, with a virtual IP",
+          flush=True)
     with contextlib.ExitStack() as stack:
         net = stack.enter_context(Net(options.peak + 2))
         if VIP in net.hosts:
