@@ -8,9 +8,11 @@ import shutil
 import tarfile
 import tempfile
 import unittest
+from collections.abc import Callable
+from typing import Any
 
 from advice import heeded, runs
-from p2pos import Cluster, Net, ctl, long_test, wait_until
+from p2pos import Answer, Cluster, Net, ctl, long_test, wait_until
 from servers import ManualSite
 from test_backup import describe_tree
 
@@ -19,22 +21,17 @@ INSTALL = ("\nEach archive contains a private key. Copy it to its server only, a
            "  p2posctl node restore FILE && systemctl enable --now p2posd\n")
 
 
-def generate(out, hosts, *more, cluster="demo", check=True):
+def generate(out: object, hosts: str, *more: str, cluster: str = "demo", check: bool = True) -> Answer:
     return ctl("--json", "init", "--cluster", cluster, "--hosts", "-", "--out", out, *more, stdin=hosts, check=check)
 
 
-def restore(archive, directory, check=True):
+def restore(archive: str, directory: pathlib.Path, check: bool = True) -> Answer:
     return ctl("--json", "node", "restore", archive, "--data-dir", directory, check=check)
 
 
-def read_config(server):
+def read_config(server: dict[str, str]) -> Any:
     with tarfile.open(server["archive"]) as tar:
         return json.load(tar.extractfile("etc/config.json"))
-
-
-def run_at_once(count, command):
-    with concurrent.futures.ThreadPoolExecutor(count) as pool:
-        return list(pool.map(command, range(count)))
 
 
 class Files(unittest.TestCase):
@@ -42,7 +39,7 @@ class Files(unittest.TestCase):
         self.dir = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(prefix="p2pos-e2e-")))
         self.out = self.dir / "demo"
 
-    def assert_refused(self, code, cause, command, *args, **kw):
+    def assert_refused(self, code: int, cause: str, command: Callable[..., Answer], *args: Any, **kw: Any) -> None:
         """The command fails with this cause, and changes no file."""
         before = describe_tree(self.dir)
         answer = command(*args, check=False, **kw)
@@ -114,9 +111,10 @@ class Files(unittest.TestCase):
         self.assert_refused(73, "it has other content", generate, self.out, HOSTS)
         self.assertTrue(generate(self.dir / "new", HOSTS + "db 10.0.0.4").json["changed"])
 
-    def run_concurrently(self, command):
+    def run_concurrently(self, command: Callable[[], Answer]) -> Any:
         """All runs succeed with the same result, and exactly one of them makes the change."""
-        results = run_at_once(6, lambda _: command().json)
+        with concurrent.futures.ThreadPoolExecutor(6) as pool:
+            results = list(pool.map(lambda _: command().json, range(6)))
         self.assertEqual(sum(result.pop("changed") for result in results), 1)
         self.assertEqual(results, [results[0]] * len(results))
         return results[0]
