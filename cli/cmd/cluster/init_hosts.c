@@ -329,6 +329,7 @@ static void print_cluster(struct cli *c, json_t *r)
 	if (json_is_string(json_object_get(files, "system_key")))
 		printf("System    %s\n          Keep this key offline: anyone who has it controls the cluster.\n",
 			out_text(files, "system_key"));
+	printf("\nLeases and services become available after every listed server has started.\n");
 	printf("\nEach archive contains a private key. Copy it to its server only, and run there as root:\n"
 	       "  p2posctl node restore FILE && systemctl enable --now p2posd\n");
 }
