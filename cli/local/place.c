@@ -26,6 +26,7 @@
 #include "proto/multi/netif.h"
 
 #define DEFAULT_PORT 4100
+#define LOCK_FILE    "join.lock"
 
 void place_init(struct place *ret, const char *dir)
 {
@@ -59,20 +60,47 @@ void place_deinit(struct place *p)
 	free(p->first_snapshot);
 }
 
-int place_lock(const struct place *p)
+/* The holder deletes the file before it unlocks, so a run that has waited must lock a new file. The directory itself
+ * cannot serve, because a starting p2posd fails if it is locked. */
+int place_lock(struct cli *c, const struct place *p, int *ret_lock)
 {
-	int fd = open(p->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	char *path = secret_path(p->dir, LOCK_FILE);
+	int code = 0;
 
-	/* Some file systems cannot lock a directory. A concurrent run may then fail, but it replaces no key. */
-	if (fd >= 0)
-		(void)flock(fd, LOCK_EX);
-	return fd;
+	while (!code) {
+		int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
+		struct stat st;
+
+		if (fd < 0 && errno == EROFS) { /* nothing can change, and a repeated run must still succeed */
+			*ret_lock = -1;
+			break;
+		}
+		if (fd < 0) {
+			code = out_fail(c, CLI_CANTCREAT, NULL, "cannot write to %s: %s", p->dir, strerror(errno));
+			break;
+		}
+		if (flock(fd, LOCK_EX) || fstat(fd, &st)) {
+			code = out_fail(c, CLI_CANTCREAT, NULL, "cannot lock %s: %s", path, strerror(errno));
+		} else if (st.st_nlink > 0) {
+			*ret_lock = fd;
+			break;
+		}
+		close(fd);
+	}
+	free(path);
+	return code;
 }
 
-void place_unlock(int lock)
+void place_unlock(const struct place *p, int lock)
 {
-	if (lock >= 0)
-		close(lock);
+	char *path;
+
+	if (lock < 0)
+		return;
+	path = secret_path(p->dir, LOCK_FILE);
+	(void)unlink(path);
+	close(lock);
+	free(path);
 }
 
 static int refuse_owner(struct cli *c, const char *path)

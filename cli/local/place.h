@@ -29,10 +29,10 @@ void place_init(struct place *ret, const char *dir);
 int place_open(struct cli *c, struct place *ret);
 void place_deinit(struct place *p);
 
-/* Waits until no other command is filling the directory. Returns the argument for place_unlock(), which is -1 if the
- * directory cannot be opened. A daemon that creates its socket there takes the same lock, so hold it only briefly. */
-int place_lock(const struct place *p);
-void place_unlock(int lock);
+/* Waits until no other `init`, `join` or `node restore` is filling the directory. Returns 0 or the exit code. */
+int place_lock(struct cli *c, const struct place *p, int *ret_lock);
+/* Does nothing if `lock` is -1. */
+void place_unlock(const struct place *p, int lock);
 
 /* The configuration of a node of one's own, which has all its files beside its socket; NULL when none is
  * there. The caller frees it. */

@@ -410,14 +410,14 @@ int cmd_init(struct cli *c)
 	if (!code)
 		code = place_open(c, &f.place);
 	if (!code)
-		lock = place_lock(&f.place);
+		code = place_lock(c, &f.place, &lock);
 	if (!code && is_standalone) {
 		code = set_up_standalone(c, &f);
 	} else if (!code) {
 		f.out = out ? xstrdup(out) : place_keys_dir(&f.place, f.cluster_id);
 		code = found(c, &f);
 	}
-	place_unlock(lock);
+	place_unlock(&f.place, lock);
 	key_pair_deinit(&f.system);
 	key_pair_deinit(&f.admin);
 	key_pair_deinit(&f.node);

@@ -197,14 +197,16 @@ static int write_targets(struct restore *r)
 static int install_files(struct restore *r)
 {
 	bool has_made_dir = !r->place.is_system && mkdir(r->place.dir, 0700) == 0;
-	int lock = place_lock(&r->place);
-	int code = plan_targets(r);
+	int lock = -1;
+	int code = place_lock(r->c, &r->place, &lock);
 
 	if (!code)
+		code = plan_targets(r);
+	if (!code)
 		code = write_targets(r);
+	place_unlock(&r->place, lock);
 	if (code && has_made_dir)
 		(void)rmdir(r->place.dir);
-	place_unlock(lock);
 	return code;
 }
 
