@@ -1,0 +1,175 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Each rule of the sequencer, against a record that the test supplies. tests/sim/changes.c checks their combination. */
+#include "proto/publish/sequencer.h"
+#include "tests/unit/proto/cluster/accept_fixture.h"
+
+static struct rig rig;
+static struct sequencer s;
+static struct voter_set voters;
+static struct snapshot_stamp first;
+
+/* The stamp of a snapshot that was signed so many seconds after the node's own. */
+static struct snapshot_stamp stamp_at(int64_t sec)
+{
+	struct snapshot_stamp stamp = first;
+
+	stamp.issued_at.sec += sec;
+	return stamp;
+}
+
+static struct sequencer_facts read_facts(void)
+{
+	return (struct sequencer_facts){rig.c, {.phase = LEASES_PHASE_AGREED, .voters = &voters}, rig.wall, rig.now};
+}
+
+static enum sequencer_action step(void)
+{
+	const struct sequencer_facts facts = read_facts();
+
+	return sequencer_step(&s, &facts);
+}
+
+static void answer(int64_t confirmed, int64_t reserved)
+{
+	const struct publish_record record = {stamp_at(confirmed), stamp_at(reserved)};
+	char text[PUBLISH_RECORD_SIZE];
+
+	sequencer_note_value(&s, LEASES_VALUE_OK, publish_record_print(&record, text), rig.now);
+}
+
+static void start(enum sequencer_mode mode, int64_t next)
+{
+	const struct sequencer_facts facts = read_facts();
+
+	sequencer_start(&s, &(struct sequencer_change){mode, first, stamp_at(next), true, rig.now}, &facts);
+	assert_int_equal(step(), SEQUENCER_USE_VALUE);
+	assert_int_equal(s.op.what, LEASES_VALUE_READ);
+}
+
+static void expect_swap(int64_t confirmed, int64_t reserved)
+{
+	const struct publish_record record = {stamp_at(confirmed), stamp_at(reserved)};
+	char text[PUBLISH_RECORD_SIZE];
+
+	assert_int_equal(step(), SEQUENCER_USE_VALUE);
+	assert_int_equal(s.op.what, LEASES_VALUE_SWAP);
+	assert_true(bytes_eq(s.op.text, publish_record_print(&record, text)));
+}
+
+static void expect_outcome(enum sequencer_outcome outcome)
+{
+	assert_int_equal(step(), SEQUENCER_DONE);
+	assert_int_equal(s.outcome, outcome);
+}
+
+static int set_up(void **state)
+{
+	struct core_view view;
+
+	(void)state;
+	rig_begin(&rig, 1);
+	core_view(rig.c, rig.wall, rig.now, &view);
+	first = snapshot_stamp(view.snapshot);
+	voters = (struct voter_set){.count = 1, .ids = {view.self}};
+	s = (struct sequencer){0};
+	return 0;
+}
+
+static int tear_down(void **state)
+{
+	(void)state;
+	rig_end(&rig);
+	return 0;
+}
+
+static void a_snapshot_is_applied_only_after_its_own_reservation(void **state)
+{
+	(void)state;
+	start(SEQUENCER_ORDERED, 2);
+	answer(0, 0);
+	expect_swap(0, 2);
+	answer(0, 1); /* another node was faster, and then fails */
+	rig_pass(&rig, SEQUENCER_TAKEOVER_MS - 1);
+	assert_int_equal(step(), SEQUENCER_USE_VALUE);
+	assert_int_equal(s.op.what, LEASES_VALUE_READ);
+	answer(0, 1);
+	rig_pass(&rig, 1);
+	expect_swap(0, 2);
+	answer(0, 2);
+	assert_int_equal(step(), SEQUENCER_APPLY);
+}
+
+static void an_abandoned_reservation_is_replaced_only_by_a_newer_snapshot(void **state)
+{
+	(void)state;
+	start(SEQUENCER_ORDERED, 1);
+	answer(0, 2);
+	rig_pass(&rig, SEQUENCER_TAKEOVER_MS);
+	expect_outcome(SEQUENCER_CONFLICT);
+	start(SEQUENCER_ORDERED, 3);
+	answer(0, 2);
+	expect_swap(0, 3);
+}
+
+static void a_node_that_lacks_the_confirmed_snapshot_applies_nothing(void **state)
+{
+	(void)state;
+	start(SEQUENCER_ORDERED, 2);
+	answer(1, 1);
+	assert_int_equal(step(), SEQUENCER_SYNC);
+	rig_pass(&rig, SEQUENCER_PHASE_MS);
+	expect_outcome(SEQUENCER_BUSY);
+	assert_false(s.is_applied);
+}
+
+static void a_snapshot_whose_reservation_was_replaced_is_not_confirmed(void **state)
+{
+	(void)state;
+	start(SEQUENCER_CURRENT, 0);
+	answer(-1, 0);
+	expect_swap(0, 0);
+	answer(-1, 1);
+	expect_outcome(SEQUENCER_SUPERSEDED);
+}
+
+static void a_removal_is_confirmed_only_when_the_voters_have_changed(void **state)
+{
+	(void)state;
+	voters.ids[voters.count++] = person_id(99);
+	start(SEQUENCER_CURRENT, 0);
+	answer(-1, 0);
+	assert_int_equal(step(), SEQUENCER_WAIT);
+	voters.count--;
+	expect_swap(0, 0);
+	answer(0, 0);
+	expect_outcome(SEQUENCER_CONFIRMED);
+}
+
+static void only_a_forced_change_proceeds_without_the_voters(void **state)
+{
+	(void)state;
+	start(SEQUENCER_ORDERED, 1);
+	sequencer_note_value(&s, LEASES_VALUE_NO_QUORUM, BYTES_NONE, rig.now);
+	assert_int_equal(step(), SEQUENCER_WAIT);
+	rig_pass(&rig, SEQUENCER_PHASE_MS);
+	expect_outcome(SEQUENCER_NO_VOTERS);
+	start(SEQUENCER_FORCED, 1);
+	sequencer_note_value(&s, LEASES_VALUE_NO_QUORUM, BYTES_NONE, rig.now);
+	assert_int_equal(step(), SEQUENCER_APPLY);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		TEST(a_snapshot_is_applied_only_after_its_own_reservation),
+		TEST(an_abandoned_reservation_is_replaced_only_by_a_newer_snapshot),
+		TEST(a_node_that_lacks_the_confirmed_snapshot_applies_nothing),
+		TEST(a_snapshot_whose_reservation_was_replaced_is_not_confirmed),
+		TEST(a_removal_is_confirmed_only_when_the_voters_have_changed),
+		TEST(only_a_forced_change_proceeds_without_the_voters),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
