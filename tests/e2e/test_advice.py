@@ -204,7 +204,7 @@ class Joining(unittest.TestCase):
                 self.assertEqual([e["address"].split("/p2p/")[1] for e in new.config["init_connections"]],
                                  [n.peer_id] * 2 + [other.peer_id] * 2)
             again = Desk(c[0]).type("p2posctl init --cluster demo --data-dir $NODE --json")  # without the original options
-            self.assertEqual(json.loads(again.out)["join"], c[0].json("node", "join-string")["join"])
+            self.assertEqual(json.loads(again.out)["join"], c.join_string)
 
     @unittest.skipUnless(os.geteuid() == 0, "network namespaces need root")
     def test_a_join_string_starts_with_the_address_that_members_use(self):
@@ -231,7 +231,8 @@ class Joining(unittest.TestCase):
                 addresses = [e["address"].split("/")[2] for e in new.config["init_connections"]]
                 (new.dir / "config.json").unlink()
                 return addresses
-            wait_until("the way of the member comes first", lambda: told()[::2] == ["10.88.0.1", net.hosts[0], *bridges[:6]])
+            wait_until("the way of the member comes first",
+                       lambda: told()[::2] == ["10.88.0.1", net.hosts[0], *bridges[:5], "10.88.0.2"])
 
 
 class Admins(unittest.TestCase):
