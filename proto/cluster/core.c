@@ -289,6 +289,7 @@ static void ring(struct core *c, struct timer *t, wall_t wall, mono_t now)
 	case TIMER_SYNC: snapshots_sync(c, false, now); break;
 	case TIMER_PULLS: snapshots_start_pulls(c, now); break;
 	case TIMER_RESOLVE: mesh_resolve(c, now); break;
+	case TIMER_ISOLATED: mesh_retry_isolated(c, now); break;
 	case TIMER_PEERS: lookup_timer(c, now); break;
 	case TIMER_SEEDS: mesh_seeds(c, now); break;
 	case TIMER_JOIN: snapshots_review(c, true, now); break;

@@ -241,6 +241,7 @@ void mesh_request_backup(struct core *c, struct peer *p, mono_t now);
 void mesh_dial_timer(struct core *c, struct peer *p, mono_t now); /* TIMER_DIAL */
 void mesh_seeds(struct core *c, mono_t now);                      /* TIMER_SEEDS */
 void mesh_resolve(struct core *c, mono_t now);                    /* TIMER_RESOLVE */
+void mesh_retry_isolated(struct core *c, mono_t now);             /* TIMER_ISOLATED */
 bool mesh_needs(const struct core *c);                            /* is this node still searching for peers? */
 
 /* ---- lookup.c: asks other members for the addresses of missing members -------------------- */

@@ -165,6 +165,7 @@ enum core_timer {
 	TIMER_PULLS,        /* the rate limit allows the next pull */
 	TIMER_RESOLVE,      /* resolve the bootstrap entries */
 	TIMER_PEERS,        /* look up the addresses of lost members */
+	TIMER_ISOLATED,     /* resolve the bootstrap entries early, because no member is connected */
 	TIMER_SEEDS,        /* dial a bootstrap address without ID */
 	TIMER_JOIN,         /* stop waiting for further sources of the first snapshot */
 	TIMER_APPLY,        /* the issuer's rate limit allows the next snapshot */

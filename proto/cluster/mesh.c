@@ -55,6 +55,30 @@ bool mesh_needs(const struct core *c)
 	return false;
 }
 
+/* Whether the node needs members, and has none that could tell it their addresses. */
+static bool is_isolated(const struct core *c)
+{
+	if (gate_is_standalone(c))
+		return false;
+	list_each (node, &c->member_links)
+		if (!link_is_broken(list_entry(node, struct link, order)))
+			return false;
+	return mesh_needs(c);
+}
+
+static void plan_isolated(struct core *c, mono_t now)
+{
+	if (!timer_is_armed(&c->global[TIMER_ISOLATED]))
+		core_arm(c, TIMER_ISOLATED, scheduler_plan_isolated(&c->scheduler, is_isolated(c), now));
+}
+
+void mesh_retry_isolated(struct core *c, mono_t now)
+{
+	if (is_isolated(c))
+		(void)news_add(c, CORE_RESOLVE); /* has no details */
+	plan_isolated(c, now);
+}
+
 void mesh_plan(struct core *c, struct peer *p, mono_t now)
 {
 	const struct scheduler_facts facts = collect_facts(c, p, now);
@@ -66,6 +90,7 @@ void mesh_plan_all(struct core *c, mono_t now)
 {
 	for (struct peer *p = c->peers; p; p = p->hh.next)
 		mesh_plan(c, p, now);
+	plan_isolated(c, now);
 	mesh_seeds(c, now);
 }
 
@@ -80,6 +105,7 @@ void mesh_lost(struct core *c, struct peer *p, mono_t now)
 	scheduler_note_loss(&c->scheduler, &p->dialing, detector_is_overloaded(&c->detector, now), now);
 	mesh_plan(c, p, now);
 	lookup_schedule(c, now);
+	plan_isolated(c, now);
 	if (mesh_needs(c))
 		core_arm_by(c, TIMER_RESOLVE, mono_add_ms(now, SCHEDULER_SEARCH_MS));
 }
@@ -123,6 +149,7 @@ void mesh_resolve(struct core *c, mono_t now)
 	if (scheduler_take_resolve(&c->scheduler, mesh_needs(c), now, &next_at))
 		(void)news_add(c, CORE_RESOLVE); /* has no details */
 	core_arm(c, TIMER_RESOLVE, next_at);
+	plan_isolated(c, now);
 	mesh_seeds(c, now);
 }
 

@@ -19,6 +19,8 @@
 #define UNTRIED_MS           1000   /* the pause after a dial that ended without trying an address */
 #define OPEN_CONNS_MAX       16     /* a non-member stops dialling when it has so many connections */
 #define SEED_DIALS_MAX       8      /* concurrent dials to seeds; further ones wait */
+#define ISOLATED_MS_MIN      1000   /* an isolated node resolves its entries again after this time */
+#define ISOLATED_MS_MAX      5000   /* the time doubles up to this, and the retries continue */
 #define RESOLVE_IDLE_MS      600000 /* the interval of the resolve timer while no peer is missing */
 #define BACKUP_LATER_MS      400    /* the larger ID waits for the smaller one, which hears of the suspicion too */
 #define BACKUP_BURST         16     /* backup dials are rate limited, because half of a cluster may vanish at once */
@@ -307,6 +309,18 @@ bool scheduler_take_resolve(struct scheduler *s, bool is_searching, mono_t now, 
 	*ret_next_at = mono_add_ms(now, rng_jitter(s->rng, is_searching ? SCHEDULER_SEARCH_MS : RESOLVE_IDLE_MS, 10));
 	s->has_resolved = true;
 	return is_due;
+}
+
+mono_t scheduler_plan_isolated(struct scheduler *s, bool is_isolated, mono_t now)
+{
+	if (!is_isolated) {
+		s->isolated_wait_ms = 0;
+		return MONO_NEVER;
+	}
+	s->isolated_wait_ms = s->isolated_wait_ms ? 2 * s->isolated_wait_ms : ISOLATED_MS_MIN;
+	if (s->isolated_wait_ms > ISOLATED_MS_MAX)
+		s->isolated_wait_ms = ISOLATED_MS_MAX;
+	return mono_add_ms(now, s->isolated_wait_ms);
 }
 
 void scheduler_force_resolve(struct scheduler *s)

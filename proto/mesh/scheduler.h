@@ -78,6 +78,7 @@ struct scheduler {
 	uint64_t last_id;
 	struct bucket backup_rate, unauthenticated_rate;
 	bool has_resolved;
+	int64_t isolated_wait_ms; /* the last wait of scheduler_plan_isolated(); 0 after a reset */
 };
 
 /* `rng` is borrowed. */
@@ -129,6 +130,9 @@ mono_t scheduler_plan_seeds(const struct scheduler *s, mono_t now);
 bool scheduler_take_resolve(struct scheduler *s, bool is_searching, mono_t now, mono_t *ret_next_at);
 /* Makes the next scheduler_take_resolve() return true. */
 void scheduler_force_resolve(struct scheduler *s);
+/* Returns when a node without a connection to any member resolves the entries again. Each call extends the backoff.
+ * If the node is not isolated, the call resets the backoff and returns MONO_NEVER. */
+mono_t scheduler_plan_isolated(struct scheduler *s, bool is_isolated, mono_t now);
 
 /* ---- results; each function accepts the id of a dial that is unknown or has ended ---- */
 

@@ -98,17 +98,17 @@ class Names(unittest.TestCase):
 
             def asked():
                 # Behind this answer everything asked before it is in the server's log.
-                n.json("bootstrap", "resolve", "other.test")
+                n.json("bootstrap", "resolve", "other.test", check=False)
                 return server.asked().count("query[A] n1.c.test")
 
             wait_until("the first is reached", lambda: n.json("peer", "list")["peers"])
-            self.assertEqual(asked(), 1)
+            before = asked()
             n.json("node", "reload")
-            self.assertEqual(asked(), 1)
+            self.assertEqual(asked(), before)
             first.kill()
             wait_until("the first is gone", lambda: not n.json("peer", "list")["peers"])
             n.json("node", "reload")
-            wait_until("it was asked again", lambda: asked() == 2)
+            wait_until("it was asked again", lambda: asked() > before)
 
 
 class ConfigCheck(unittest.TestCase):

@@ -208,6 +208,30 @@ static void an_address_without_an_id_is_not_dialled_while_its_connection_is_open
 	assert_int_equal(r.said[CORE_DIAL], 0);
 }
 
+static unsigned count_resolutions(int seconds)
+{
+	unsigned count = 0;
+
+	for (int i = 0; i < seconds; i++) {
+		pass_time(1000);
+		count += r.said[CORE_RESOLVE];
+	}
+	return count;
+}
+
+static void names_are_retried_within_seconds_until_a_member_is_connected(void **state)
+{
+	(void)state;
+	rig_begin(&r, 3);
+	pass_time(100);
+	assert_int_equal(count_resolutions(7), 3);
+	assert_int_equal(count_resolutions(20), 4);
+	connect_member(1, FRIEND, 0);
+	assert_int_equal(count_resolutions(10), 0);
+	core_conn_down(r.c, 1, CORE_DOWN_REMOTE, "remote_eof", r.wall, r.now);
+	assert_int_equal(count_resolutions(7), 3);
+}
+
 int main(void)
 {
 #define CASE(f) cmocka_unit_test_teardown(f, tear_down)
@@ -220,6 +244,7 @@ int main(void)
 		CASE(a_hint_is_tried_with_the_ports_of_the_other_members),
 		CASE(a_hint_counts_only_from_a_member_and_for_a_lost_member),
 		CASE(a_node_searches_until_each_neighbour_has_a_working_connection),
+		CASE(names_are_retried_within_seconds_until_a_member_is_connected),
 		CASE(an_address_without_an_id_is_dialled_only_during_a_search),
 		CASE(an_address_without_an_id_is_not_dialled_while_its_connection_is_open),
 	};
