@@ -18,7 +18,7 @@
 #define SKEW_MEMBERS_MAX 32   /* clocks asked for; the median of so many is good enough */
 #define PROOF_DAYS_WARN  14
 #define FDS_SPARE        64   /* beside connections: database, sockets, log */
-#define RESOLVE_MS       20000
+#define RESOLVE_MS       40000
 #define TRACE_MS         20000
 
 static json_t *ask(struct doctor *d, const char *method, json_t *take_params, int64_t ms)

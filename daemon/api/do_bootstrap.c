@@ -143,16 +143,16 @@ static void on_lookup(void *arg, int err, const struct control_lookup *found)
 	resolve_done_one(r);
 }
 
-static void ask_name(const struct control_node *n, struct resolve *r, const char *name)
+static void ask_name(const struct control_node *n, struct resolve *r, const char *name, const char *address)
 {
 	struct resolve_one *one = xcalloc(1, sizeof(*one));
 
 	one->of = r;
 	one->index = json_array_size(r->names);
-	(void)snprintf(one->name, sizeof(one->name), "%s", name);
+	(void)snprintf(one->name, sizeof(one->name), "%.*s", CONFIG_NAME_SIZE - 1, name);
 	json_array_append_new(r->names, json_null());
 	r->open++;
-	n->lookup(n->arg, one->name, on_lookup, one);
+	n->lookup(n->arg, address, on_lookup, one);
 }
 
 /* The DNS name of an entry: a name of its own, or the one that its address begins with. */
@@ -169,11 +169,36 @@ static bool name_of(const struct config_bootstrap *entry, char *to, size_t size)
 	return true;
 }
 
+/* Looks an entry up as the node itself does: /dns4/NAME needs an A record, whatever else NAME has. */
+static void ask_entry(const struct control_node *n, struct resolve *r, const struct config_bootstrap *entry)
+{
+	char name[CONFIG_NAME_SIZE], text[MADDR_TEXT_MAX + 1];
+
+	if (name_of(entry, name, sizeof(name)))
+		ask_name(n, r, name, entry->type == BOOTSTRAP_DNS ? name : maddr_text(&entry->maddr, text));
+}
+
+static void ask_added_entries(const struct control_node *n, struct resolve *r)
+{
+	struct control_seed *seed = xcalloc(1, sizeof(*seed));
+
+	for (size_t i = 0; n->seed_at(n->arg, i, seed); i++) {
+		struct config_bootstrap entry = {.type = BOOTSTRAP_MULTIADDR};
+
+		if (!seed->is_added)
+			continue;
+		if (seed->is_dns)
+			ask_name(n, r, seed->address, seed->address);
+		else if (maddr_parse(bytes_str(seed->address), &entry.maddr) == 0)
+			ask_entry(n, r, &entry);
+	}
+	free(seed);
+}
+
 struct answer *do_BOOTSTRAP_RESOLVE(struct call *c)
 {
 	const struct control_node *n = call_node(c);
 	const char *wanted = call_text(c, "name");
-	char name[CONFIG_NAME_SIZE];
 	struct answer *answer;
 	struct resolve *r;
 
@@ -184,10 +209,11 @@ struct answer *do_BOOTSTRAP_RESOLVE(struct call *c)
 	r->open = 1; /* until all are asked: answers may come at once */
 	answer = call_later(c, &r->t);
 	if (wanted)
-		ask_name(n, r, wanted);
+		ask_name(n, r, wanted, wanted);
 	for (size_t i = 0; !wanted && i < n->config->bootstrap_count; i++)
-		if (name_of(&n->config->bootstrap[i], name, sizeof(name)))
-			ask_name(n, r, name);
+		ask_entry(n, r, &n->config->bootstrap[i]);
+	if (!wanted)
+		ask_added_entries(n, r);
 	resolve_done_one(r);
 	return answer;
 }

@@ -180,10 +180,11 @@ static void on_record(void *arg, int err, const struct dns_answer *a)
 
 static void query_record(struct autotls *t)
 {
-	char name[AUTOTLS_NAME_SIZE + 16];
+	char name[AUTOTLS_NAME_SIZE + 17];
 	int err;
 
-	(void)snprintf(name, sizeof(name), "_acme-challenge.%s", t->zone);
+	/* The final dot turns off the search list, which the certificate authority does not use either. */
+	(void)snprintf(name, sizeof(name), "_acme-challenge.%s.", t->zone);
 	err = dns_ask(t->opts.dns, DNS_TXT, name, on_record, t, &t->query);
 	if (err)
 		retry_record(t, err_text(err));

@@ -87,23 +87,27 @@ static const char *entry_text(const struct config_bootstrap *c, char *to)
 	return c->type == BOOTSTRAP_DNS ? c->name : maddr_text(&c->maddr, to);
 }
 
-static void on_resolved(void *arg, const struct resolved *r)
-{
-	struct entry *e = arg;
-	char text[MADDR_TEXT_MAX + 1];
+static void tell_gone(const struct entry *e);
 
-	e->running = NULL;
+static void use_result(struct entry *e, const struct resolved *r)
+{
+	char text[MADDR_TEXT_MAX + 1];
+	bool is_repeated = e->err == r->err; /* an isolated node retries every few seconds */
+
 	e->err = r->err;
 	if (r->err) {
+		if (!is_repeated)
+			log_info("BOOTSTRAP", "bootstrap_failed", kv_text("entry", entry_text(&e->config, text)),
+				kv_err("reason", r->err));
 		/* What was known before is still the best guess. */
-		log_info("BOOTSTRAP", "bootstrap_failed", kv_text("entry", entry_text(&e->config, text)),
-			kv_err("reason", r->err));
 		tell_all(e);
 		return;
 	}
 	if (r->was_cut)
 		log_info("DNS", "dns_cut", kv_text("entry", entry_text(&e->config, text)),
 			kv_uint("addresses", r->addr_count));
+	if (e->was_host && !r->was_host)
+		tell_gone(e);
 	free(e->addrs);
 	e->was_host = r->was_host;
 	e->count = r->addr_count;
@@ -113,19 +117,43 @@ static void on_resolved(void *arg, const struct resolved *r)
 	tell_all(e);
 }
 
+static void on_partial(void *arg, const struct resolved *r)
+{
+	struct entry *e = arg;
+
+	if (!r->was_host) {
+		for (size_t i = 0; i < r->addr_count; i++)
+			tell(e->b, &r->addrs[i], true);
+	} else if (e->count == 0 || e->was_host) { /* otherwise the name had TXT records last time */
+		use_result(e, r);
+	}
+}
+
+static void on_resolved(void *arg, const struct resolved *r)
+{
+	struct entry *e = arg;
+
+	e->running = NULL;
+	use_result(e, r);
+}
+
 static void ask(struct entry *e)
 {
 	struct bootstrap *b = e->b;
 	int err;
 
-	if (e->running)
+	if (e->running) {
+		resolve_repeat_host(e->running);
 		return;
+	}
 	e->asked_at = loop_wall(b->o.loop);
 	err = e->config.type == BOOTSTRAP_DNS
 		      ? resolve_name(b->o.loop, b->o.dns, e->config.name, on_resolved, e, &e->running)
 		      : resolve_maddr(b->o.loop, b->o.dns, &e->config.maddr, on_resolved, e, &e->running);
 	if (err)
 		e->err = err;
+	else
+		resolve_report_early(e->running, on_partial);
 }
 
 /* An address that names nobody cannot be known to be reached. */

@@ -3,6 +3,7 @@
  * came. */
 #include "daemon/discover/dns.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "daemon/sys/log.h"
@@ -22,7 +23,6 @@ struct lookup {
 	bool is_txt;
 	uint8_t id;         /* of the dnsaddr question */
 	struct maddr maddr; /* whose leading name is looked up */
-	bool is_host;       /* …with nothing behind it: it is tried where nodes listen by default */
 };
 
 struct resolution {
@@ -44,7 +44,11 @@ struct resolution {
 	struct maddr text_addrs[RESOLVE_TEXTS_MAX];
 	int text_errs[RESOLVE_TEXTS_MAX];
 	bool was_cut;
-	char host[DNSADDR_NAME_SIZE]; /* a name that may be a host's; "" when it cannot, or was tried */
+	char host[DNSADDR_NAME_SIZE]; /* a name that may be a host's; "" when it cannot */
+	struct timer host_timer;      /* RESOLVE_TXT_LEAD_MS */
+	struct dns_query *host_query; /* NULL unless it is running */
+	resolved_fn *on_partial;      /* may be NULL */
+	bool has_host_result;
 	bool was_host;
 	bool is_over;
 };
@@ -64,7 +68,7 @@ static void add_addr(struct resolution *r, const struct maddr *a)
 
 static void note_error(struct resolution *r, int err)
 {
-	if (!r->first_err)
+	if (!r->first_err || r->first_err == P2P_ERR_NOT_FOUND) /* a missing TXT record must not hide a failure */
 		r->first_err = err;
 }
 
@@ -111,6 +115,24 @@ static void keep_text(struct resolution *r, struct bytes text, const struct madd
 	r->text_count++;
 }
 
+static void cancel_host(struct resolution *r)
+{
+	loop_timer_stop(r->loop, &r->host_timer);
+	if (r->host_query)
+		dns_cancel(r->host_query);
+	r->host_query = NULL;
+}
+
+/* A name with address records is not used as a host name: its own addresses may be those of a web server. */
+static void discard_host(struct resolution *r)
+{
+	cancel_host(r);
+	r->host[0] = '\0';
+	if (r->was_host)
+		r->addr_count = 0;
+	r->was_host = false;
+}
+
 static void take_texts(struct lookup *l, const struct dns_answer *a)
 {
 	struct resolution *r = l->r;
@@ -119,6 +141,8 @@ static void take_texts(struct lookup *l, const struct dns_answer *a)
 		struct maddr m = MADDR_NONE;
 		int err = dnsaddr_answer(&r->books, l->id, a->texts[i], &m);
 
+		if (r->books.records)
+			discard_host(r);
 		if (err == 0)
 			add_result(r, &m);
 		if (err == P2P_ERR_INVALID)
@@ -147,11 +171,17 @@ static void take_ips(struct lookup *l, const struct dns_answer *a)
 	for (size_t i = 0; i < a->ip_count; i++) {
 		struct maddr m = l->maddr;
 
-		if (l->is_host)
-			add_host(l->r, &a->ips[i]);
-		else if (maddr_replace_dns(&m, &a->ips[i]) == 0)
+		if (maddr_replace_dns(&m, &a->ips[i]) == 0)
 			add_addr(l->r, &m);
 	}
+}
+
+static void report_partial(const struct resolution *r)
+{
+	const struct resolved partial = {.addr_count = r->addr_count, .addrs = r->addrs, .was_host = r->was_host};
+
+	if (r->on_partial && r->addr_count && !r->is_over)
+		r->on_partial(r->arg, &partial);
 }
 
 static void on_answer(void *arg, int err, const struct dns_answer *a)
@@ -173,6 +203,7 @@ static void on_answer(void *arg, int err, const struct dns_answer *a)
 	r->open--;
 	lookup_free(l);
 	go_on(r);
+	report_partial(r);
 }
 
 static void ask(struct lookup *l, enum dns_kind kind, const char *name)
@@ -219,19 +250,53 @@ static void ask_waiting(struct resolution *r)
 	ask(l, kind_of(&l->maddr), text);
 }
 
-/* No TXT record told an address: then the name may be that of a node's host. */
-static bool ask_host(struct resolution *r)
+static void on_host_answer(void *arg, int err, const struct dns_answer *a)
 {
-	struct lookup *l;
+	struct resolution *r = arg;
 
-	if (!r->host[0] || r->addr_count || r->books.records)
-		return false;
-	l = xcalloc(1, sizeof(*l));
-	l->r = r;
-	l->is_host = true;
-	ask(l, DNS_ADDR, r->host);
-	r->host[0] = '\0';
-	return r->open > 0;
+	r->host_query = NULL;
+	r->has_host_result = true;
+	if (err) {
+		note_error(r, err);
+		go_on(r);
+		return;
+	}
+	note_ttl(r, a->ttl_sec);
+	r->addr_count = 0;
+	for (size_t i = 0; i < a->ip_count; i++)
+		add_host(r, &a->ips[i]);
+	go_on(r);
+	report_partial(r);
+}
+
+/* No TXT record told an address: then the name may be that of a node's host. */
+static void ask_host(struct resolution *r)
+{
+	int err;
+
+	loop_timer_stop(r->loop, &r->host_timer);
+	if (!r->host[0] || r->host_query)
+		return;
+	err = dns_ask(r->dns, DNS_ADDR, r->host, on_host_answer, r, &r->host_query);
+	if (err)
+		note_error(r, err);
+}
+
+static void on_host_timer(void *arg, mono_t now)
+{
+	(void)now;
+	ask_host(arg);
+}
+
+void resolve_report_early(struct resolution *r, resolved_fn *on_partial)
+{
+	r->on_partial = on_partial;
+}
+
+void resolve_repeat_host(struct resolution *r)
+{
+	if (r->has_host_result && !r->is_over)
+		ask_host(r);
 }
 
 /* Asks what can be asked; at the end the callback comes from the timer, never from inside. */
@@ -243,18 +308,24 @@ static void go_on(struct resolution *r)
 		return;
 	while (r->open < RESOLVE_OPEN_MAX && dnsaddr_next(&r->books, &q)) {
 		struct lookup *l = xcalloc(1, sizeof(*l));
+		char name[DNSADDR_NAME_SIZE]; /* a name that leaves no room for the dot fits into no search domain */
 
+		(void)snprintf(name, sizeof(name), "%s%s", q.name, r->books.questions[q.id].is_absolute ? "." : "");
 		l->r = r;
 		l->is_txt = true;
 		l->id = q.id;
-		ask(l, DNS_TXT, q.name);
+		ask(l, DNS_TXT, name);
 	}
 	while (r->open < RESOLVE_OPEN_MAX && !list_is_empty(&r->waiting))
 		ask_waiting(r);
-	if (r->open == 0 && dnsaddr_is_over(&r->books) && list_is_empty(&r->waiting) && !ask_host(r)) {
-		r->is_over = true;
-		loop_timer_set(r->loop, &r->timer, loop_now(r->loop));
-	}
+	if (r->open || !dnsaddr_is_over(&r->books))
+		return;
+	if (!r->has_host_result)
+		ask_host(r);
+	if (r->host_query)
+		return;
+	r->is_over = true;
+	loop_timer_set(r->loop, &r->timer, loop_now(r->loop));
 }
 
 static void drop_lookups(struct resolution *r)
@@ -272,6 +343,7 @@ static void drop_lookups(struct resolution *r)
 void resolve_cancel(struct resolution *r)
 {
 	loop_timer_stop(r->loop, &r->timer);
+	cancel_host(r);
 	drop_lookups(r);
 	for (size_t i = 0; i < r->text_count; i++)
 		free((void *)(uintptr_t)r->texts[i].at);
@@ -292,8 +364,9 @@ static void finish(void *arg, mono_t now)
 		.was_host = r->was_host};
 
 	(void)now;
+	note_error(r, r->is_over ? P2P_ERR_NOT_FOUND : P2P_ERR_TIMEOUT);
 	if (r->addr_count == 0)
-		out.err = r->first_err ? r->first_err : r->is_over ? P2P_ERR_NOT_FOUND : P2P_ERR_TIMEOUT;
+		out.err = r->first_err;
 	r->on_done(r->arg, &out);
 	resolve_cancel(r);
 }
@@ -307,6 +380,7 @@ static struct resolution *begin(struct loop *l, struct dns *dns, resolved_fn *on
 	r->on_done = on_done;
 	r->arg = arg;
 	r->timer = TIMER(finish, r);
+	r->host_timer = TIMER(on_host_timer, r);
 	list_init(&r->lookups);
 	list_init(&r->waiting);
 	dnsaddr_init(&r->books);
@@ -326,6 +400,7 @@ int resolve_name(struct loop *l, struct dns *dns, const char *domain, resolved_f
 	}
 	if (strncmp(domain, "_dnsaddr.", 9) != 0)
 		(void)text_copy(r->host, sizeof(r->host), bytes_str(domain)); /* its length was checked */
+	loop_timer_in_ms(l, &r->host_timer, RESOLVE_TXT_LEAD_MS);
 	*ret = r;
 	go_on(r);
 	return 0;

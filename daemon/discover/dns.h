@@ -14,7 +14,8 @@
 
 #define RESOLVE_ADDRS_MAX 100   /* of one resolution; further ones are dropped */
 #define RESOLVE_TEXTS_MAX 100   /* TXT records remembered for display */
-#define RESOLVE_MS        10000 /* of one resolution in all */
+#define RESOLVE_MS        30000 /* of one resolution in all */
+#define RESOLVE_TXT_LEAD_MS 250 /* without a TXT record; then the name is also looked up as a host */
 #define RESOLVE_OPEN_MAX  8     /* questions of one resolution under way at once */
 #define RESOLVE_PORT      4100  /* of a host by its name */
 
@@ -41,6 +42,11 @@ int resolve_name(struct loop *l, struct dns *dns, const char *domain, resolved_f
 /* Resolves a multiaddr that begins with dnsaddr, dns, dns4 or dns6. */
 int resolve_maddr(struct loop *l, struct dns *dns, const struct maddr *a, resolved_fn *on_done, void *arg,
 	struct resolution **ret);
+/* Reports the addresses found so far to `on_partial` while other lookups are still running. It must not cancel the
+ * resolution. The final result follows. In it, TXT records replace the addresses of a host. */
+void resolve_report_early(struct resolution *r, resolved_fn *on_partial);
+/* Repeats a finished host lookup of a running resolution, so that a retry does not wait for TXT lookups either. */
+void resolve_repeat_host(struct resolution *r);
 /* No callback follows. Not to be used after it. */
 void resolve_cancel(struct resolution *r);
 

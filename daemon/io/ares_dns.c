@@ -6,7 +6,11 @@
  * done with it.
  *
  * A channel of c-ares 1.18 takes 73 KB, and a node whose peers are known by address asks nothing at
- * all: there is one only while questions come. Each new one reads resolv.conf anew. */
+ * all: there is one only while questions come. Each new one reads resolv.conf anew.
+ *
+ * c-ares applies the search list and ndots, but it ends the search at the first domain that fails, and 1.18 also at
+ * the "search ." of systemd-resolved. The C library continues. After such a failure, each candidate is therefore
+ * looked up separately, as an absolute name. */
 #include "daemon/io/ares_dns.h"
 
 #define CARES_NO_DEPRECATED /* what c-ares advises instead is not in that of Debian 12 */
@@ -14,15 +18,14 @@
 #include <assert.h>
 #include <netdb.h>
 #include <netinet/in.h>
-#include <resolv.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "daemon/io/dns_txt.h"
 #include "daemon/io/loop_private.h"
+#include "daemon/io/resolv_conf.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
-#include "proto/base/text.h"
 
 #define SERVER_TRY_MS  2000 /* patience with one server */
 #define SERVER_TRIES   3
@@ -30,7 +33,6 @@
 #define SERVERS_TEXT_MAX 1024
 #define CHANNEL_IDLE_MS  10000 /* without a question, and the channel goes */
 #define OTHER_FAMILY_MS  1000 /* one family's addresses wait so long for the other's */
-#define SEARCHED_MAX     6    /* domains that a short name is tried in */
 #define SEARCH_SKIPS     "_dnsaddr." /* in front of a name, and no part of it */
 
 struct dns_socket {
@@ -49,9 +51,14 @@ struct servers {
 	size_t query_count;
 	struct timer timer; /* c-ares' own time-outs */
 	struct timer idle;  /* the channel goes */
-	char search[SEARCHED_MAX][DNS_NAME_MAX + 1]; /* of the system, read when a short name comes */
-	unsigned search_count;
+	struct resolv_conf system; /* as it was when the channel was opened */
 	bool is_ending;
+};
+
+enum search_step {
+	SEARCH_BY_ARES,   /* c-ares tries all candidates */
+	SEARCH_IN_DOMAIN, /* the name in one domain of the search list */
+	SEARCH_AS_GIVEN,  /* the name alone, which is the last candidate */
 };
 
 struct servers_query {
@@ -59,9 +66,8 @@ struct servers_query {
 	struct servers *of;
 	enum dns_kind kind;
 	char name[DNS_NAME_MAX + 2];
-	char asked[DNS_NAME_MAX + 2]; /* that, or it in a domain of the search list */
-	unsigned domain;    /* the next of that list, while there is more to try */
-	bool has_more;
+	enum search_step step;
+	unsigned domain;    /* SEARCH_IN_DOMAIN: the index in the search list */
 	unsigned open;      /* questions that c-ares has */
 	struct timer timer; /* the next start, or the end of patience */
 	mono_t until;       /* that end; MONO_ZERO: not started */
@@ -174,6 +180,8 @@ static int dns_error(int status)
 		return P2P_ERR_REFUSED;
 	case ARES_EBADNAME:
 		return P2P_ERR_INVALID;
+	case ARES_EDESTRUCTION:
+		return P2P_ERR_AGAIN;
 	case ARES_EBADRESP:
 		return P2P_ERR_PROTOCOL;
 	default: /* files, memory, options: ours, not the peer's */
@@ -200,24 +208,7 @@ static void forget_query(struct servers_query *q)
 	free(q);
 }
 
-/* A question has come back, with `err` or with something that was told or kept. */
-static void came_back(struct servers_query *q, int err)
-{
-	struct servers *d = q->of;
-
-	if (err && err != P2P_ERR_NOT_FOUND && !q->err)
-		q->err = err;
-	if (q->open)
-		return;
-	if (d->is_ending || !q->on_done) {
-		forget_query(q);
-	} else if (q->has_more) {
-		loop_timer_set(d->loop, &q->timer, loop_now(d->loop));
-	} else {
-		tell(q, q->err ? q->err : P2P_ERR_NOT_FOUND, NULL);
-		forget_query(q);
-	}
-}
+static void came_back(struct servers_query *q, int err);
 
 static void on_txt(void *arg, int status, int timeouts, unsigned char *at, int len)
 {
@@ -228,7 +219,7 @@ static void on_txt(void *arg, int status, int timeouts, unsigned char *at, int l
 	(void)timeouts;
 	q->open--;
 	if (!err && !q->of->is_ending && q->on_done)
-		err = dns_txt_parse(bytes_of(at, (size_t)len), q->asked, &txt);
+		err = dns_txt_parse(bytes_of(at, (size_t)len), NULL, &txt);
 	if (!err && !q->of->is_ending && q->on_done) {
 		tell(q, 0,
 			&(struct dns_answer){.texts = txt.texts,
@@ -276,6 +267,8 @@ static void on_addresses(void *arg, int status, int timeouts, struct ares_addrin
 		keep_addresses(q, info);
 	if (info)
 		ares_freeaddrinfo(info);
+	if (status == ARES_EDESTRUCTION) /* a callback now could cancel the query that is replacing the channel */
+		q->ip_count = 0;
 	if (q->ip_count && !d->is_ending && q->on_done) {
 		if (q->open)
 			loop_timer_in_ms(d->loop, &q->timer, OTHER_FAMILY_MS);
@@ -290,17 +283,25 @@ static void on_addresses(void *arg, int status, int timeouts, struct ares_addrin
 static int open_channel(struct servers *d)
 {
 	struct ares_options o = {
-		.flags = ARES_FLAG_NOSEARCH | ARES_FLAG_NOALIASES | ARES_FLAG_EDNS,
-		.timeout = SERVER_TRY_MS,
+		.flags = ARES_FLAG_NOALIASES | ARES_FLAG_EDNS,
 		.tries = SERVER_TRIES,
-		.ndots = 0,
 		.ednspsz = EDNS_BYTES,
 		.sock_state_cb = on_socket_state,
 		.sock_state_cb_data = d,
 	};
-	int mask = ARES_OPT_FLAGS | ARES_OPT_TIMEOUTMS | ARES_OPT_TRIES | ARES_OPT_NDOTS |
-		ARES_OPT_DOMAINS | ARES_OPT_EDNSPSZ | ARES_OPT_SOCK_STATE_CB;
+	int mask = ARES_OPT_FLAGS | ARES_OPT_TIMEOUTMS | ARES_OPT_TRIES | ARES_OPT_EDNSPSZ | ARES_OPT_SOCK_STATE_CB;
+	char *domains[RESOLV_DOMAINS_MAX];
 
+	resolv_conf_read(&d->system);
+	/* c-ares 1.18 ignores "options timeout", and waits for a silent server again in every search domain. The first
+	 * round is therefore short. c-ares extends the timeout in the later ones. */
+	o.timeout = d->system.timeout_ms < SERVER_TRY_MS ? d->system.timeout_ms : SERVER_TRY_MS;
+	if (getenv("LOCALDOMAIN")) { /* c-ares 1.34 would use only its first domain */
+		for (unsigned i = 0; i < d->system.domain_count; i++)
+			domains[o.ndomains++] = d->system.domains[i];
+		o.domains = domains;
+		mask |= ARES_OPT_DOMAINS;
+	}
 #ifdef ARES_OPT_QUERY_CACHE
 	/* Since 1.31 c-ares keeps answers, refusals too; how long they count is for discover/ to say. */
 	o.qcache_max_ttl = 0;
@@ -337,27 +338,7 @@ static void on_idle(void *arg, mono_t now)
 		close_channel(d);
 }
 
-/* ---- short names ---- */
-
-/* The system's search list. A channel that has one would also use it for names that are whole. It comes from the C
- * library, because ares_save_options() of newer c-ares returns only the options that the caller has set. */
-static void read_search_list(struct servers *d)
-{
-	struct __res_state system = {0};
-
-	d->search_count = 0;
-	if (res_ninit(&system) != 0)
-		return;
-	for (char **domain = system.dnsrch; *domain && d->search_count < SEARCHED_MAX; domain++) {
-		struct bytes name = bytes_str(*domain);
-
-		if (name.len && name.at[name.len - 1] == '.') /* systemd-resolved writes "search ." for none */
-			name.len--;
-		if (name.len && text_copy(d->search[d->search_count], sizeof(d->search[0]), name))
-			d->search_count++;
-	}
-	res_nclose(&system);
-}
+/* ---- the search ---- */
 
 bool servers_is_short(const char *name)
 {
@@ -366,53 +347,132 @@ bool servers_is_short(const char *name)
 	return !strchr(strncmp(name, SEARCH_SKIPS, skip) == 0 ? name + skip : name, '.');
 }
 
-/* What to ask next: a short name in each domain of the list, and by itself in the end. */
-static void next_name(struct servers_query *q)
+static void select_domain(struct servers_query *q, unsigned domain)
+{
+	q->domain = domain;
+	q->step = domain < q->of->system.domain_count ? SEARCH_IN_DOMAIN : SEARCH_AS_GIVEN;
+}
+
+/* Moves on after a step that found nothing. Returns false if no candidate is left. */
+static bool advance_search(struct servers_query *q)
+{
+	switch (q->step) {
+	case SEARCH_BY_ARES:
+		if (!q->err)
+			return false;
+		if (q->name[strlen(q->name) - 1] == '.')
+			return false;
+		if (q->err == P2P_ERR_INVALID) /* a search domain may be the cause */
+			q->err = 0;
+		else if (q->of->system.domain_count == 0)
+			return false;
+		select_domain(q, 0);
+		return true;
+	case SEARCH_IN_DOMAIN: select_domain(q, q->domain + 1); return true;
+	case SEARCH_AS_GIVEN: break;
+	}
+	return false;
+}
+
+static void add_from_hosts_file(struct servers_query *q, int family)
+{
+	struct hostent *host;
+
+	if (ares_gethostbyname_file(q->of->channel, q->name, family, &host) != ARES_SUCCESS)
+		return;
+	for (char **at = host->h_addr_list; *at && q->ip_count < DNS_IPS_MAX; at++) {
+		struct maddr_ip ip = {.family = family == AF_INET ? 4 : 6};
+
+		memcpy(ip.ip, *at, (size_t)host->h_length);
+		q->ips[q->ip_count++] = ip;
+	}
+	q->ttl_sec = 0;
+	ares_free_hostent(host);
+}
+
+/* With "hosts: dns files" in nsswitch.conf, c-ares does not read /etc/hosts after the name servers have failed. */
+static void fail_unless_in_hosts_file(struct servers_query *q, int err)
+{
+	if (q->kind == DNS_A || q->kind == DNS_ADDR)
+		add_from_hosts_file(q, AF_INET);
+	if (q->kind == DNS_AAAA || q->kind == DNS_ADDR)
+		add_from_hosts_file(q, AF_INET6);
+	if (q->ip_count)
+		tell_addresses(q);
+	else
+		tell(q, err, NULL);
+}
+
+/* A question has come back, with `err` or with something that was told or kept. */
+static void came_back(struct servers_query *q, int err)
 {
 	struct servers *d = q->of;
 
-	if (q->domain == 0 && servers_is_short(q->name))
-		read_search_list(d);
-	for (q->has_more = false; servers_is_short(q->name) && q->domain < d->search_count;) {
-		const char *in = d->search[q->domain++];
-		size_t len = strlen(q->name);
-
-		q->has_more = len + 1 + strlen(in) <= DNS_NAME_MAX;
-		if (!q->has_more)
-			continue;
-		memcpy(q->asked, q->name, len);
-		q->asked[len] = '.';
-		memcpy(q->asked + len + 1, in, strlen(in) + 1);
+	if (err && err != P2P_ERR_NOT_FOUND && !q->err)
+		q->err = err;
+	if (q->open)
 		return;
+	if (d->is_ending || !q->on_done) {
+		forget_query(q);
+	} else if (err == P2P_ERR_AGAIN || advance_search(q)) { /* AGAIN: see restart_queries() */
+		loop_timer_set(d->loop, &q->timer, loop_now(d->loop));
+	} else {
+		fail_unless_in_hosts_file(q, q->err ? q->err : P2P_ERR_NOT_FOUND);
+		forget_query(q);
 	}
-	memcpy(q->asked, q->name, sizeof(q->asked));
+}
+
+/* A node that keeps retrying never lets the channel go idle, but it must notice a new name server. */
+static void restart_queries(struct servers *d)
+{
+	close_channel(d);
+	list_each(node, &d->queries) {
+		struct servers_query *q = list_entry(node, struct servers_query, node);
+
+		q->step = SEARCH_BY_ARES;
+		q->err = 0;
+	}
 }
 
 /* ---- asking ---- */
 
-static void ask_addresses(struct servers_query *q, int family)
+static void ask_addresses(struct servers_query *q, const char *name, int family)
 {
 	struct ares_addrinfo_hints hints = {
 		.ai_flags = ARES_AI_NOSORT, .ai_family = family, .ai_socktype = SOCK_STREAM};
 
-	ares_getaddrinfo(q->of->channel, q->asked, NULL, &hints, on_addresses, q);
+	ares_getaddrinfo(q->of->channel, name, NULL, &hints, on_addresses, q);
 }
 
 static void start(struct servers_query *q)
 {
 	struct servers *d = q->of;
+	char name[2 * sizeof(q->name) + 1]; /* c-ares rejects one that is too long */
 
-	next_name(q);
+	/* For ndots, c-ares would count the dot of SEARCH_SKIPS, and try a short name as a top-level domain first. */
+	if (q->step == SEARCH_BY_ARES && servers_is_short(q->name) && strchr(q->name, '.'))
+		select_domain(q, 0);
+	switch (q->step) {
+	case SEARCH_BY_ARES: (void)snprintf(name, sizeof(name), "%s", q->name); break;
+	case SEARCH_IN_DOMAIN:
+		(void)snprintf(name, sizeof(name), "%s.%s.", q->name, d->system.domains[q->domain]);
+		break;
+	case SEARCH_AS_GIVEN:
+		(void)snprintf(name, sizeof(name), "%s.", q->name);
+		if (!servers_is_short(q->name)) /* its own result says more than that of a search domain */
+			q->err = 0;
+		break;
+	}
 	q->ttl_sec = UINT32_MAX;
 	/* c-ares may call back from inside: after the last question `q` may be gone. */
 	q->open = q->kind == DNS_ADDR ? 2 : 1;
 	switch (q->kind) {
-	case DNS_TXT: ares_query(d->channel, q->asked, 1 /* IN */, 16 /* TXT */, on_txt, q); break;
-	case DNS_A: ask_addresses(q, AF_INET); break;
-	case DNS_AAAA: ask_addresses(q, AF_INET6); break;
+	case DNS_TXT: ares_search(d->channel, name, 1 /* IN */, 16 /* TXT */, on_txt, q); break;
+	case DNS_A: ask_addresses(q, name, AF_INET); break;
+	case DNS_AAAA: ask_addresses(q, name, AF_INET6); break;
 	case DNS_ADDR:
-		ask_addresses(q, AF_INET);
-		ask_addresses(q, AF_INET6);
+		ask_addresses(q, name, AF_INET);
+		ask_addresses(q, name, AF_INET6);
 		break;
 	}
 	rearm(d);
@@ -428,9 +488,11 @@ static void on_query_timer(void *arg, mono_t now)
 		if (q->ip_count)
 			tell_addresses(q);
 		else
-			tell(q, P2P_ERR_TIMEOUT, NULL);
+			fail_unless_in_hosts_file(q, P2P_ERR_TIMEOUT);
 		return;
 	}
+	if (d->channel && resolv_conf_has_changed(&d->system))
+		restart_queries(d);
 	if (!d->channel && open_channel(d)) {
 		tell(q, P2P_ERR_IO, NULL);
 		forget_query(q);

@@ -18,7 +18,7 @@ int servers_ask(struct servers *d, enum dns_kind kind, const char *name, dns_don
 	struct servers_query **ret);
 void servers_cancel(struct servers_query *q);
 
-/* Whether it is tried in the domains of the system's search list. */
+/* Whether it is a single label, apart from "_dnsaddr." in front. */
 bool servers_is_short(const char *name);
 
 #endif

@@ -6,9 +6,8 @@
  * when the first one fails or has not responded for DNS_FALLBACK_MS. "No such name" is a result, not a failure. Only
  * in the mode `prefer` are the name servers still queried after it, because they may know private names.
  *
- * A name with a dot is looked up exactly as given. A name without a dot is first tried with the system's search
- * domains, as other programs do, and is never sent to DoH. Address lookups through the name servers also read
- * /etc/hosts. */
+ * Lookups through the name servers follow the system's search list and ndots, unless the name ends in a dot. Address
+ * lookups also read /etc/hosts. DoH gets a name exactly as given, and never one without a dot. */
 #ifndef P2POS_IO_DNS_H
 #define P2POS_IO_DNS_H
 
@@ -21,8 +20,8 @@
 #define DNS_TEXTS_MAX      100   /* TXT records per answer; the rest are dropped and counted */
 #define DNS_TEXT_BYTES_MAX 1024  /* per record, with its strings joined; a longer record is dropped */
 #define DNS_IPS_MAX        32    /* addresses per answer; the rest are dropped and counted */
-#define DNS_QUERIES_MAX    64    /* in flight; beyond: P2P_ERR_FULL */
-#define DNS_TIMEOUT_MS     10000 /* for a whole lookup, including all servers and retries */
+#define DNS_QUERIES_MAX    128   /* in flight; beyond: P2P_ERR_FULL */
+#define DNS_TIMEOUT_MS     28000 /* for a whole lookup, including all search domains, servers and retries */
 #define DNS_NAME_MAX       253
 
 enum dns_kind {

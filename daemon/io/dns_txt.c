@@ -148,12 +148,13 @@ int dns_txt_parse(struct bytes message, const char *name, struct dns_txt *ret)
 	uint16_t questions, answers;
 	bool has_ttl = false;
 
-	wanted.len = strlen(name);
+	wanted.len = name ? strlen(name) : 0;
 	if (wanted.len > 0 && name[wanted.len - 1] == '.')
 		wanted.len--;
 	if (wanted.len > DNS_NAME_MAX)
 		return P2P_ERR_INVALID;
-	memcpy(wanted.text, name, wanted.len);
+	if (name)
+		memcpy(wanted.text, name, wanted.len);
 	wanted.text[wanted.len] = '\0';
 
 	(void)cursor_take(&c, 4); /* id and flags: the caller has judged them */
@@ -162,7 +163,7 @@ int dns_txt_parse(struct bytes message, const char *name, struct dns_txt *ret)
 	(void)cursor_take(&c, 4);
 	if (questions != 1)
 		cursor_fail(&c, P2P_ERR_PROTOCOL);
-	read_name(&c, &question);
+	read_name(&c, name ? &question : &wanted);
 	(void)cursor_take(&c, 4);
 	for (unsigned i = 0; i < answers && i < DNS_RECORDS_MAX && !c.err; i++)
 		read_record(&c, &wanted, &t, &has_ttl);

@@ -18,7 +18,8 @@ struct dns_txt {
 
 /* Parses `message`, the answer to a TXT question for `name`. Records of other names are ignored
  * unless a CNAME of the answer leads there. P2P_ERR_PROTOCOL when it is no DNS message,
- * P2P_ERR_NOT_FOUND when it holds no such record. On success dns_txt_deinit() is the caller's. */
+ * P2P_ERR_NOT_FOUND when it holds no such record. On success dns_txt_deinit() is the caller's.
+ * If `name` is NULL, the message's own question counts; the caller must have matched it to its query. */
 int dns_txt_parse(struct bytes message, const char *name, struct dns_txt *ret);
 void dns_txt_deinit(struct dns_txt *t);
 

@@ -113,7 +113,8 @@ static int add(struct dnsaddr *d, struct bytes name, const struct maddr *suffix,
 {
 	struct dnsaddr_question q = {.depth = depth, .suffix = *suffix};
 
-	if (name.len && name.at[name.len - 1] == '.')
+	q.is_absolute = name.len && name.at[name.len - 1] == '.';
+	if (q.is_absolute)
 		name.len--;
 	if (!is_dns_name(name) || !write_name(q.name, BYTES_NONE, name))
 		return P2P_ERR_INVALID;
@@ -211,6 +212,7 @@ void dnsaddr_done(struct dnsaddr *d, uint8_t id)
 		return;
 	assert(bytes_starts(bytes_str(q->name), LABEL_PREFIX));
 	plain = (struct dnsaddr_question){.depth = q->depth, .is_plain = true, .suffix = q->suffix};
+	plain.is_absolute = q->is_absolute;
 	(void)write_name(plain.name, BYTES_NONE, bytes_from(bytes_str(q->name), LABEL_PREFIX.len));
 	(void)enqueue(d, &plain); /* known or no room: then that was all, was_cut says so */
 }

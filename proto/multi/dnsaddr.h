@@ -40,6 +40,7 @@ struct dnsaddr_question {
 	char name[DNSADDR_NAME_SIZE]; /* lower case, no trailing dot, "_dnsaddr." in front */
 	uint8_t depth;                /* 1 for what was added from outside */
 	bool is_plain;                /* the second try, without "_dnsaddr." */
+	bool is_absolute;             /* it was given with a trailing dot, so no search list applies */
 	bool is_asked;                /* dnsaddr_next() gave it out */
 	bool is_done;
 	bool has_records;    /* an address record came */

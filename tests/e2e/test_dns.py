@@ -75,8 +75,10 @@ class Resolve(unittest.TestCase):
             n.init()
             n.configure(dns={"servers": [server.address]})
             n.start()
-            r = n.json("bootstrap", "resolve", name)["names"]
+            answer = n.ctl("--json", "bootstrap", "resolve", name, check=False)
+            r = answer.json["names"]
             self.assertEqual(len(r), 1)
+            self.assertEqual(answer.code, 0 if r[0]["addresses"] else 1)
             self.log = n.log()
             self.metrics = n.ctl("metrics").out
             return r[0]
@@ -88,7 +90,7 @@ class Resolve(unittest.TestCase):
             self.assertIsNone(r["error"])
             self.assertEqual([x["text"] for x in r["records"]], [f"dnsaddr={maddr(ID[0])}"])
             self.assertRegex(self.metrics, r'(?m)^p2pos_dns_lookups_total\{resolver="servers",result="ok"\} 1$')
-            self.assertRegex(self.metrics, r"(?m)^p2pos_dns_lookup_duration_seconds_count 1$")
+            self.assertRegex(self.metrics, r"(?m)^p2pos_dns_lookup_duration_seconds_count [12]$")  # 2 if TXT was slow
 
     def test_the_bare_name_second_with_or_without_the_prefix(self):
         with Server([("c.test", f"dnsaddr={maddr(ID[0])}"), ("c.test", maddr(ID[1])), ("c.test", "v=spf1 -all")]) as s:

@@ -121,7 +121,7 @@ class Doh(unittest.TestCase):
         self.node.start()
 
     def resolve(self, name: str = "c.test") -> typing.Any:
-        return self.node.json("bootstrap", "resolve", name)["names"][0]
+        return self.node.json("bootstrap", "resolve", name, check=False)["names"][0]
 
     def test_doh_resolves_names_when_the_name_servers_are_down_or_silent(self):
         self.start("fallback")

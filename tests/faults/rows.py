@@ -92,7 +92,7 @@ ROWS = {
         test_dns.Join.test_a_name_in_a_multiaddr_entry_and_a_first_server_that_is_dead
         test_doh.Doh.test_doh_resolves_names_when_the_name_servers_are_down_or_silent
         unit.daemon.io.test_ares_dns.each_failure_has_its_name
-        unit.daemon.io.test_ares_dns.silence_ends_after_ten_seconds_in_all
+        unit.daemon.io.test_ares_dns.silence_ends_at_the_time_limit
         unit.daemon.io.test_ares_dns.a_message_cut_anywhere_is_an_error"""),
     16: row("forged DNS responses", """
         test_dns.Join.test_a_poisoned_name_leads_nowhere

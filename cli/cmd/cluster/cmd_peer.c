@@ -10,7 +10,7 @@
 
 #define DIAL_MS    20000 /* the node itself gives up after 15 s */
 #define PING_MS    15000 /* beside one second a ping */
-#define RESOLVE_MS 20000
+#define RESOLVE_MS 40000
 #define PERF_MS    320000 /* a dial, then five minutes at most */
 
 static int ask(struct cli *c, const char *method, json_t *params, int64_t ms, out_printer *print)
@@ -341,8 +341,16 @@ static void print_resolved(struct cli *c, json_t *r)
 
 int cmd_bootstrap_resolve(struct cli *c)
 {
-	return ask(c, "bootstrap.resolve", c->argc ? json_pack("{s:s}", "name", c->argv[0]) : NULL, RESOLVE_MS,
-		print_resolved);
+	json_t *params = c->argc ? json_pack("{s:s}", "name", c->argv[0]) : NULL, *r, *name;
+	int code = rpc_call(c, "bootstrap.resolve", params, RESOLVE_MS, &r);
+	size_t i;
+
+	if (code)
+		return code;
+	json_array_foreach(json_object_get(r, "names"), i, name)
+		if (json_is_string(json_object_get(name, "error")))
+			code = CLI_FAILED;
+	return out_result(c, r, code, print_resolved);
 }
 
 static void print_run(struct cli *c, json_t *r)

@@ -253,16 +253,17 @@ static void a_short_name_is_looked_for_in_the_search_list(void **state)
 	struct got g;
 
 	(void)state;
-	/* This replaces the list in resolv.conf. The C library reads it once, so no earlier test uses a short name. */
-	setenv("LOCALDOMAIN", "lab.test. . corp.test", 1);
 	server.script = SERVE_CORP;
 	(void)ask(DNS_ADDR, "node", &g);
 	turn_until(l, g.dones);
 	assert_ok(g.err);
 	assert_int_equal(g.ips, 3);
 	assert_int_equal(server.asked, 4); /* both families, twice */
-	/* A whole name is that name. */
 	(void)ask(DNS_ADDR, "node.example", &g);
+	turn_until(l, g.dones);
+	assert_ok(g.err);
+	/* A final dot turns the search off. */
+	(void)ask(DNS_ADDR, "node.example.", &g);
 	turn_until(l, g.dones);
 	assert_err(g.err, P2P_ERR_NOT_FOUND);
 	/* What stands in front of a name for TXT records is no part of it. */
@@ -277,7 +278,6 @@ static void a_short_name_is_looked_for_in_the_search_list(void **state)
 	turn_until(l, g.dones);
 	assert_err(g.err, P2P_ERR_NOT_FOUND);
 	assert_int_equal(server.asked, 3);
-	unsetenv("LOCALDOMAIN");
 }
 
 static void each_failure_has_its_name(void **state)
@@ -310,7 +310,7 @@ static void each_failure_has_its_name(void **state)
 	assert_true(g.err == P2P_ERR_UNREACHABLE || g.err == P2P_ERR_REFUSED);
 }
 
-static void silence_ends_after_ten_seconds_in_all(void **state)
+static void silence_ends_at_the_time_limit(void **state)
 {
 	struct got g;
 
@@ -395,7 +395,7 @@ static void a_question_under_way_keeps_the_channel(void **state)
 	(void)ask(DNS_TXT, "example.org", &g);
 	turn_until(l, g.dones);
 	server.script = SERVE_SILENCE;
-	loop_skip_ms(l, DNS_TIMEOUT_MS / 2);
+	loop_skip_ms(l, 5000);
 	(void)ask(DNS_TXT, "silent.example.org", &g);
 	turn_until(l, server.asked >= 2);
 	/* Long since the first one ended, and not yet past the patience of this. */
@@ -492,7 +492,7 @@ int main(void)
 		TEST(an_unanswered_question_for_one_family_spares_the_other),
 		TEST(a_short_name_is_looked_for_in_the_search_list),
 		TEST(each_failure_has_its_name),
-		TEST(silence_ends_after_ten_seconds_in_all),
+		TEST(silence_ends_at_the_time_limit),
 		TEST(a_cancelled_question_says_nothing),
 		TEST(questions_are_bounded_and_names_are_checked),
 		TEST(a_server_that_is_no_address_is_a_config_error),
@@ -504,5 +504,8 @@ int main(void)
 		cmocka_unit_test(compression_that_runs_in_circles_is_an_error),
 	};
 
+	/* These replace the settings in resolv.conf. The C library reads them only once. */
+	setenv("LOCALDOMAIN", "lab.test. . corp.test", 1);
+	setenv("RES_OPTIONS", "ndots:1 timeout:2", 1);
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
