@@ -14,6 +14,7 @@
 #include "cli/local/place.h"
 #include "cli/local/secret.h"
 #include "config/file.h"
+#include "config/key_access.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 
@@ -80,13 +81,29 @@ static void look_at_owner(struct doctor *d, const char *path)
 		PLACE_SERVICE_USER);
 }
 
+/* Whether the key is a link or open to a group, in a way that p2posd accepts. */
+static bool is_mounted_secret(const struct doctor *d, const char *key)
+{
+	struct key_access access;
+	struct stat st, dir;
+
+	if (lstat(key, &st) != 0 || !(st.st_mode & 077) || stat(d->data_dir, &dir) != 0)
+		return false;
+	key_access_check(key, geteuid() == 0 ? dir.st_uid : geteuid(), &access);
+	return access.flaw == KEY_SAFE;
+}
+
 static void look_at_files(struct doctor *d)
 {
 	char *key = secret_path(d->data_dir, "node.key"), *db = secret_path(d->data_dir, "p2pos.db");
 
 	look_at_mode(d, d->config_path, 0640, "config mode");
-	look_at_mode(d, key, 0600, "node key");
-	look_at_owner(d, key);
+	if (is_mounted_secret(d, key)) {
+		doctor_say(d, DOCTOR_OK, "node key", NULL, "%s, no other user can read or replace it", key);
+	} else {
+		look_at_mode(d, key, 0600, "node key");
+		look_at_owner(d, key);
+	}
 	look_at_owner(d, db);
 	free(key);
 	free(db);

@@ -190,9 +190,14 @@ int place_hand_over(struct cli *c, const struct place *p, const char *path)
 int place_node_key(struct cli *c, const struct place *p, struct key_pair *ret)
 {
 	bool is_new = access(p->node_key, F_OK) != 0;
-	int code = secret_keep_key(c, p->node_key, ret);
+	bool has_credential;
+	int code = secret_read_node_credential(c, ret, &has_credential);
 	struct peer_id id;
 
+	/* p2posd prefers the credential, so a join request for any other key would be useless. */
+	if (has_credential)
+		return code;
+	code = secret_keep_key(c, p->node_key, ret);
 	if (!code && is_new) {
 		key_pair_peer_id(ret, &id);
 		new_key_mark(p->dir, &id);

@@ -14,6 +14,7 @@
 #include "cli/local/place.h"
 #include "cli/ui/out.h"
 #include "config/file.h"
+#include "config/key_access.h"
 #include "proto/base/err.h"
 #include "proto/base/jsontext.h"
 #include "proto/base/mem.h"
@@ -99,6 +100,21 @@ const char *secret_json_flaw(struct bytes text, char *to)
 	return to;
 }
 
+void secret_warn_if_exposed(struct cli *c, const char *what, const char *where)
+{
+	const char *path = where[0] == '@' ? where + 1 : where;
+	struct key_access access;
+	struct stat st;
+
+	if (strcmp(where, "-") == 0 || stat(path, &st) != 0 || !S_ISREG(st.st_mode))
+		return;
+	/* Under sudo, the file belongs to the user who typed the command. */
+	key_access_check(path, geteuid() == 0 ? st.st_uid : geteuid(), &access);
+	if (access.flaw == KEY_SAFE || access.flaw == KEY_UNREACHABLE || access.is_in_private_dir)
+		return;
+	out_note(c, "warning: %s (%s) %s", path, what, access.why);
+}
+
 int secret_read_key(struct cli *c, const char *what, const char *where, struct key_pair *ret)
 {
 	struct buf text = BUF_SECRET(KEY_FILE_BYTES_MAX);
@@ -108,6 +124,8 @@ int secret_read_key(struct cli *c, const char *what, const char *where, struct k
 		code = out_fail(c, CLI_DATAERR,
 			"a key file contains one line of base64; to create one: p2posctl key generate",
 			"%s: %s is not an Ed25519 private key", what, where);
+	if (!code)
+		secret_warn_if_exposed(c, what, where);
 	buf_deinit(&text);
 	return code;
 }
@@ -131,21 +149,48 @@ static int refuse_open_key(struct cli *c, const char *path)
 	return out_fail(c, CLI_CONFIG, hint, "%s is readable by other users", path);
 }
 
-int secret_keep_key(struct cli *c, const char *path, struct key_pair *ret)
+static int load_key(struct cli *c, const char *path, enum key_origin origin, struct key_pair *ret, bool *ret_found)
 {
 	struct buf text = BUF_SECRET(KEY_FILE_BYTES_MAX);
-	char line[KEY_TEXT_SIZE];
-	struct file_info info;
+	struct key_access access;
 	struct bytes word;
-	int code, err = file_read_nofollow(path, &text, &info);
+	int err = key_access_read(path, origin, &text, &access);
 
 	if (!err && (plain_word(buf_bytes(&text), &word) || key_private_parse_text(word, ret)))
 		err = P2P_ERR_INVALID;
 	buf_deinit(&text);
-	if (!err)
-		return info.mode & 077 ? refuse_open_key(c, path) : 0;
-	if (err != P2P_ERR_NOT_FOUND)
-		return refuse_key_file(c, path, err);
+	*ret_found = err != P2P_ERR_NOT_FOUND;
+	if (access.flaw == KEY_EXPOSED)
+		return refuse_open_key(c, path);
+	if (access.flaw != KEY_SAFE)
+		return out_fail(c, CLI_NOPERM, "keep the key where only you and root can read or replace it", "%s %s",
+			path, access.why);
+	return err && *ret_found ? refuse_key_file(c, path, err) : 0;
+}
+
+int secret_read_node_credential(struct cli *c, struct key_pair *ret, bool *ret_found)
+{
+	const char *dir = getenv("CREDENTIALS_DIRECTORY");
+	char *path;
+	int code;
+
+	*ret_found = false;
+	if (!dir || !*dir)
+		return 0;
+	path = secret_path(dir, NODE_KEY_CREDENTIAL_NAME);
+	code = load_key(c, path, KEY_CREDENTIAL, ret, ret_found);
+	free(path);
+	return code;
+}
+
+int secret_keep_key(struct cli *c, const char *path, struct key_pair *ret)
+{
+	char line[KEY_TEXT_SIZE];
+	bool found;
+	int code = load_key(c, path, KEY_ANY_FILE, ret, &found);
+
+	if (found)
+		return code;
 	key_generate(c->rng, ret);
 	code = secret_create_line(c, path, key_private_text(ret, line));
 	mem_wipe(line, sizeof(line));
@@ -316,6 +361,7 @@ static int read_admin_at(struct cli *c, const char *where, const struct admin_pr
 	buf_deinit(&text);
 	if (code)
 		return code;
+	secret_warn_if_exposed(c, "the admin key", where);
 	beside = proof ? NULL : proof_beside(where);
 	if (proof || beside) {
 		code = read_proof(c, proof ? proof : beside, &ret->proof);

@@ -3,6 +3,7 @@
 #include "daemon/sys/secrets.h"
 
 #include "config/file.h"
+#include "config/key_access.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "proto/base/plain.h"
@@ -15,7 +16,6 @@
 #include <unistd.h>
 
 #define KEY_FILE_BYTES_MAX 1024 /* a key text has under 100 */
-#define CREDENTIAL_NAME    "p2pos.node-key"
 #define KEY_FILE_NAME      "node.key"
 #define KEY_FILE_MODE      0600
 
@@ -61,13 +61,13 @@ static int take_text(struct bytes text, const char *where, enum node_key_source 
 	return 0;
 }
 
-static int check_file(const char *path, const struct file_info *info, char *why)
+static int refuse_file(const char *path, const struct key_access *access, char *why)
 {
-	if (info->owner != geteuid() && info->owner != 0)
+	if (access->flaw == KEY_FOREIGN)
 		return fail(why, "%s belongs to another user; run: chown $(id -un) %s", path, path);
-	if (info->mode & 077)
+	if (access->flaw == KEY_EXPOSED)
 		return fail(why, "%s is accessible to other users; run: chmod 600 %s", path, path);
-	return 0;
+	return fail(why, "%s %s", path, access->why);
 }
 
 /* 0, P2P_ERR_NOT_FOUND, or P2P_ERR_CONFIG with `why`. */
@@ -75,18 +75,15 @@ static int load_file(const char *path, enum node_key_source source, bool is_cred
 	struct node_key *ret, char *why)
 {
 	struct buf text = BUF_SECRET(KEY_FILE_BYTES_MAX);
-	struct file_info info;
-	int err = file_read_nofollow(path, &text, &info);
+	struct key_access access;
+	int err = key_access_read(path, is_credential ? KEY_CREDENTIAL : KEY_OWN_FILE, &text, &access);
 
 	if (err == P2P_ERR_NOT_FOUND)
 		return err;
-	if (err == P2P_ERR_MISMATCH)
-		err = fail(why, "%s is a symbolic link; the key must be a regular file", path);
+	if (access.flaw != KEY_SAFE)
+		err = refuse_file(path, &access, why);
 	else if (err)
 		err = fail(why, "cannot read %s: %s", path, err_text(err));
-	/* systemd made the credential for us alone; its mode and owner are systemd's business. */
-	if (!err && !is_credential)
-		err = check_file(path, &info, why);
 	if (!err)
 		err = take_text(buf_bytes(&text), path, source, ret, why);
 	buf_deinit(&text);
@@ -129,8 +126,8 @@ static int load(const struct secrets_opts *o, struct rng *rng, struct node_key *
 	int err;
 
 	if (o->credentials_dir && *o->credentials_dir) {
-		if (!join_path(path, o->credentials_dir, CREDENTIAL_NAME))
-			return fail(why, "the path of %s is too long", CREDENTIAL_NAME);
+		if (!join_path(path, o->credentials_dir, NODE_KEY_CREDENTIAL_NAME))
+			return fail(why, "the path of %s is too long", NODE_KEY_CREDENTIAL_NAME);
 		err = load_file(path, NODE_KEY_CREDENTIAL, true, ret, why);
 		if (err != P2P_ERR_NOT_FOUND)
 			return err;

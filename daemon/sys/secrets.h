@@ -34,7 +34,7 @@ struct secrets_opts {
 
 #define SECRETS_WHY_SIZE 512
 
-/* 0; P2P_ERR_CONFIG when a key is there but unusable (malformed, readable by others, a symbolic
+/* 0; P2P_ERR_CONFIG when a key is there but unusable (malformed, readable by others, an unsafe
  * link, another owner's, unreadable) and P2P_ERR_IO when a new one cannot be written. `why` then
  * holds one line that says what to do, the chmod command where one helps. */
 int secrets_load_node_key(const struct secrets_opts *opts, struct rng *rng, struct node_key *ret,

@@ -199,6 +199,10 @@ KEYS = [
         "mv p1/node.key p1/away && p2posctl init --cluster demo --data-dir p1"),
     Row("a key must be a regular file that only its owner can read", "mkdir -p p2/node.key; p2posctl init --cluster demo --data-dir p2",
         "rmdir p2/node.key && p2posctl init --cluster demo --data-dir p2"),
+    Row("keep the key where only you and root can read or replace it",
+        "mkdir linked; mkdir -m 777 open; p2posctl key generate --out open/key; ln -s ../open/key linked/node.key; "
+        "p2posctl init --cluster demo --data-dir linked",
+        "chmod 700 open && p2posctl init --cluster demo --data-dir linked"),
     Row("chmod 600 %s", "mkdir p3; p2posctl key generate > p3/node.key; chmod 644 p3/node.key; p2posctl init --cluster demo --data-dir p3",
         "p2posctl init --cluster demo --data-dir p3"),
 ]

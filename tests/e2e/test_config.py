@@ -221,9 +221,10 @@ class Keys(Dir):
         self.key.chmod(0o600)
         self.node.start()
 
-    def test_a_key_behind_a_link_or_a_directory_is_78(self):
+    def test_an_open_key_behind_a_link_or_a_directory_is_78(self):
         real = self.dir / "real.key"
         self.key.rename(real)
+        real.chmod(0o644)
         self.key.symlink_to(real)
         self.starts_not(78, "node.key")
         self.key.unlink()

@@ -164,6 +164,8 @@ static int add_state_file(struct collection *k, const char *path)
 	struct buf content = BUF_SECRET(BACKUP_BYTES_MAX);
 	int err = file_read_nofollow(file, &content, NULL), code = 0;
 
+	if (err == P2P_ERR_MISMATCH && strcmp(path, BACKUP_KEY) == 0)
+		err = P2P_ERR_NOT_FOUND; /* a link to a mounted secret is an external key, like a credential */
 	if (!err)
 		buf_swap(add_state(k, path), &content);
 	else if (err != P2P_ERR_NOT_FOUND)

@@ -116,6 +116,8 @@ static int read_token(struct cli *c, const char *where, struct join_token *ret)
 				"%s", describe_bad_token(buf_bytes(&text), err));
 	}
 	buf_deinit(&text);
+	if (!code && ret->is_invitation)
+		secret_warn_if_exposed(c, "the invitation", where);
 	return code;
 }
 

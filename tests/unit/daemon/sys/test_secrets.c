@@ -109,7 +109,7 @@ static void a_bad_key_is_never_replaced(void **state)
 
 static void a_key_that_others_can_read_is_refused(void **state)
 {
-	static const unsigned modes[] = {0640, 0604, 0660, 0777, 0610};
+	static const unsigned modes[] = {0644, 0604, 0602, 0777, 0601};
 
 	(void)state;
 	for (size_t i = 0; i < sizeof(modes) / sizeof(modes[0]); i++) {
@@ -121,16 +121,18 @@ static void a_key_that_others_can_read_is_refused(void **state)
 	assert_ok(load(NULL));
 }
 
-static void a_link_in_place_of_a_key_is_refused(void **state)
+static void an_unsafe_link_in_place_of_a_key_is_refused(void **state)
 {
 	(void)state;
-	tempdir_write(tempdir_path(&creds, "real"), other_text, 0600);
+	tempdir_write(tempdir_path(&creds, "real"), other_text, 0644);
 	assert_int_equal(symlink(tempdir_path(&creds, "real"), tempdir_path(&data, "node.key")), 0);
 	assert_err(load(NULL), P2P_ERR_CONFIG);
-	assert_non_null(strstr(why, "symbolic link"));
+	assert_non_null(strstr(why, "other users"));
+	assert_int_equal(chmod(tempdir_path(&creds, "real"), 0600), 0);
+	assert_ok(load(NULL));
 	assert_int_equal(unlink(tempdir_path(&data, "node.key")), 0);
 	assert_int_equal(symlink("/no/where", tempdir_path(&data, "node.key")), 0);
-	assert_err(load(NULL), P2P_ERR_CONFIG); /* not followed, and not taken for missing */
+	assert_err(load(NULL), P2P_ERR_CONFIG); /* not taken for missing */
 	assert_int_equal(unlink(tempdir_path(&data, "node.key")), 0);
 	assert_int_equal(mkdir(tempdir_path(&data, "node.key"), 0700), 0);
 	assert_err(load(NULL), P2P_ERR_CONFIG);
@@ -206,7 +208,7 @@ int main(void)
 		TEST(the_first_source_found_wins),
 		TEST(a_bad_key_is_never_replaced),
 		TEST(a_key_that_others_can_read_is_refused),
-		TEST(a_link_in_place_of_a_key_is_refused),
+		TEST(an_unsafe_link_in_place_of_a_key_is_refused),
 		TEST(another_owners_key_is_refused),
 		TEST(a_directory_that_cannot_be_written_is_told),
 		TEST(a_killed_first_start_leaves_no_broken_key),
