@@ -4,12 +4,12 @@
 The result has:
     is_new    whether the cluster must be created
     seed      the server that publishes membership changes
+    outside   the servers that are known not to be members
     joiners   the other servers that are not known to be members
     upgrades  the servers to upgrade, in order
     steps     for each server, the above in words
 """
 import pathlib
-import subprocess
 from typing import Any
 
 from ansible.errors import AnsibleActionFail
@@ -64,19 +64,6 @@ def choose_seed(servers: ByHost, keys: pathlib.Path, is_limited: bool) -> tuple[
     return next(iter(servers)), True
 
 
-def check_approval(new: ByHost, seed: dict[str, Any], keys: pathlib.Path, ctl: str) -> None:
-    for host, server in new.items():
-        for peer_id, name in seed["members"].items():
-            if name.lower() == server["name"].lower() and peer_id != server["peer_id"]:
-                raise AnsibleActionFail(f"{host} has the name of the member {peer_id}: remove or replace that member first")
-    if not (keys / "admin.key").is_file():
-        raise AnsibleActionFail(f"approving {', '.join(new)} needs {keys}/admin.key on the control machine (p2pos_keys_dir)")
-    done = subprocess.run([ctl, "admin", "proof", "verify", f"@{keys}/admin.proof", f"--system-pubkey={seed['system_pubkey']}"],
-                          capture_output=True, text=True, check=False)
-    if done.returncode != 0:
-        raise AnsibleActionFail(f"{keys}/admin.proof is not valid for this cluster: {(done.stderr or done.stdout).strip()}")
-
-
 def order_upgrades(servers: ByHost) -> list[str]:
     """A drained server comes first, because it blocks other drains. Holders come last, so that services move less."""
     due = [host for host, s in servers.items() if s["version"] and (s["new_version"] or s["is_interrupted"])]
@@ -106,12 +93,11 @@ def make_plan(task_vars: dict[str, Any]) -> dict[str, Any]:
     own = settings[task_vars["inventory_hostname"]]
     keys = pathlib.Path(own["keys_dir"])
     seed, is_new = choose_seed(servers, keys, bool(task_vars.get("ansible_limit")))
-    new = {host: server for host, server in servers.items() if is_outside(server)}
-    if new and not is_new:
-        check_approval(new, servers[seed], keys, own["ctl"])
+    new = [host for host, server in servers.items() if is_outside(server)]
     return {
         "is_new": is_new,
         "seed": seed,
+        "outside": new,
         "joiners": [host for host, s in servers.items() if host != seed and (host in new or s["node_state"] == "stopped")],
         "upgrades": order_upgrades(servers),
         "steps": {host: describe_steps(server, host == seed) for host, server in servers.items()},

@@ -14,6 +14,8 @@ from ansible.plugins.action import ActionBase
 
 SPECIFICATION = pathlib.Path(__file__).parents[1] / "meta/argument_specs.yml"
 SERVICE_NAME = re.compile(r"[A-Za-z0-9_][A-Za-z0-9._-]{0,63}")
+VARIABLE_NAME = re.compile(r"[A-Za-z_][A-Za-z0-9_]*")
+HOOK_DIRECTORIES = {"notify_hooks": "/etc/p2pos/notify.d", "state_hooks": "/etc/p2pos/hooks.d"}
 
 
 def run(subject: str, *argv: str, directory: str | None = None) -> str:
@@ -36,6 +38,10 @@ def check_names(names: list[str], known: list[str]) -> None:
 def check_values(args: dict[str, Any]) -> None:
     """Ansible's own check also accepts what it could convert, but it does not convert the variable."""
     for name, kind, text in (("listen", list, "a list"), ("removed_services", list, "a list"), ("services", dict, "a mapping"),
+                             ("metrics", dict, "a mapping"), ("notify_environment", dict, "a mapping"),
+                             ("notify_hooks", dict, "a mapping"), ("state_hooks", dict, "a mapping"),
+                             ("notify_overrides", dict, "a mapping"),
+                             ("hook_states", list, "a list"), ("removed_hooks", list, "a list"),
                              ("cluster", str, "a string"), ("package", str, "a string"), ("repository", str, "a string")):
         if not isinstance(args[name], kind):
             raise AnsibleActionFail(f"p2pos_{name} must be {text}")
@@ -56,6 +62,10 @@ def try_values(ctl: str, args: dict[str, Any]) -> None:
         if args["listen"]:
             run("p2pos_listen", ctl, "init", "--no-cluster", "--data-dir=node", *(f"--listen={a}" for a in args["listen"]),
                 directory=scratch)
+        if args["metrics"]:
+            pathlib.Path(scratch, "metrics").write_text(json.dumps({"metrics": args["metrics"]}, default=str))
+            run("p2pos_metrics", ctl, "config", "apply", "metrics", "--file=cluster/config.json", "--dry-run",
+                directory=scratch)
         for name, definition in args["services"].items():
             file = pathlib.Path(scratch, f"{name}.json")
             file.touch(0o600)
@@ -65,6 +75,38 @@ def try_values(ctl: str, args: dict[str, Any]) -> None:
 
 def resolve(path: str) -> pathlib.Path:
     return pathlib.Path(str(path)).expanduser().absolute()
+
+
+def check_environment(subject: str, environment: Any) -> None:
+    if not isinstance(environment, dict):
+        raise AnsibleActionFail(f"{subject} must be a mapping")
+    for name in environment:
+        if not VARIABLE_NAME.fullmatch(str(name)):
+            raise AnsibleActionFail(f"{subject}: '{name}' is not a valid variable name")
+
+
+def check_hook_names(args: dict[str, Any]) -> None:
+    for name in (*args["notify_hooks"], *args["state_hooks"], *args["removed_hooks"]):
+        if not isinstance(name, str) or not SERVICE_NAME.fullmatch(name):
+            raise AnsibleActionFail(f"'{name}' is not a valid hook name: use a string of A-Z a-z 0-9 . _ -")
+    check_environment("p2pos_notify_environment", args["notify_environment"])
+    for name, environment in args["notify_overrides"].items():
+        if name not in args["notify_hooks"]:
+            raise AnsibleActionFail(f"{name} is in p2pos_notify_overrides, but not in p2pos_notify_hooks")
+        check_environment(f"p2pos_notify_overrides.{name}", environment)
+
+
+def find_hook_files(args: dict[str, Any]) -> dict[str, str]:
+    """Maps each hook's path on the server to its path on the control machine."""
+    files = {}
+    for kind, directory in HOOK_DIRECTORIES.items():
+        for name, path in args[kind].items():
+            if name in args["removed_hooks"]:
+                raise AnsibleActionFail(f"{name} is in both p2pos_{kind} and p2pos_removed_hooks")
+            if not resolve(path).is_file():
+                raise AnsibleActionFail(f"p2pos_{kind}.{name}: the control machine has no file {resolve(path)}")
+            files[f"{directory}/{name}"] = str(resolve(path))
+    return files
 
 
 def read_package(path: pathlib.Path) -> dict[str, str]:
@@ -85,6 +127,7 @@ def read_repository_key(name: str) -> list[str]:
 def check_settings(args: dict[str, Any], specification: dict[str, Any]) -> dict[str, Any]:
     check_names(args["names"], list(specification["argument_specs"]["main"]["options"]))
     check_values(args)
+    check_hook_names(args)
     found = shutil.which(args["ctl"])
     if not found:
         raise AnsibleActionFail(f"the control machine has no {args['ctl']}: install p2pos there, or set p2pos_ctl")
@@ -95,6 +138,8 @@ def check_settings(args: dict[str, Any], specification: dict[str, Any]) -> dict[
         "cluster": args["cluster"],
         "keys_dir": str(resolve(args["keys_dir"])),
         "has_services": bool(args["services"]),
+        "may_replace": args["replace"],
+        "hook_files": find_hook_files(args),
         "package": read_package(resolve(args["package"])) if args["package"] else {},
         "repository_key": read_repository_key(args["repository_key"]) if args["repository"] else [],
     }

@@ -10,4 +10,13 @@ p2pos_upgrade: false
 p2pos_listen: []
 p2pos_services: {}
 p2pos_removed_services: []
+p2pos_wait_for_services: true
+p2pos_metrics: {}
+p2pos_notify_hooks: {}
+p2pos_notify_environment: {}
+p2pos_notify_overrides: {}
+p2pos_state_hooks: {}
+p2pos_hook_states: [healthy, degraded]
+p2pos_removed_hooks: []
+p2pos_replace: false
 p2pos_timeout: 300

@@ -20,11 +20,6 @@ def ask(module: AnsibleModule, *words: str) -> dict[str, Any]:
     return json.loads(out) if code == 0 else {}
 
 
-def is_supervised(module: AnsibleModule, service: str) -> bool:
-    return all(module.run_command(["systemctl", query, f"p2pos-service@{service}"])[0] == 0
-               for query in ("is-active", "is-enabled"))
-
-
 def read_node(module: AnsibleModule) -> dict[str, Any]:
     try:
         config = json.loads(CONFIG.read_bytes()) if CONFIG.exists() else {}
@@ -41,9 +36,8 @@ def read_node(module: AnsibleModule) -> dict[str, Any]:
         "peer_id": node.get("peer_id", ""),
         "node_state": node.get("state", "stopped"),
         "is_drained": bool(node.get("drained_at")),
-        "members": {member["peer_id"]: member["name"] or "" for member in status.get("members", [])},
+        "members": [{key: member[key] for key in ("peer_id", "name", "state")} for member in status.get("members", [])],
         "held": [s["service"] for s in services if s["holder"] == node.get("peer_id")],
-        "supervised": [s["service"] for s in services if is_supervised(module, s["service"])],
     }
 
 
@@ -106,8 +100,7 @@ def main() -> None:
     if not pathlib.Path("/run/systemd/system").is_dir():
         module.fail_json(msg="systemd does not run on this server")
     result = read_node(module)
-    if module.params["source_file"]:
-        result |= read_installation(module, bool(result["version"]))
+    result |= read_installation(module, bool(result["version"]))
     module.exit_json(changed=False, **result)
 
 

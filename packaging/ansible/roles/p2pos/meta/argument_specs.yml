@@ -15,4 +15,17 @@ argument_specs:
       p2pos_listen: {type: list, elements: str, description: The addresses on which a new node listens.}
       p2pos_services: {type: dict, description: The service definitions by name.}
       p2pos_removed_services: {type: list, elements: str, description: The services to remove.}
-      p2pos_timeout: {type: int, description: Seconds to wait for a drain or for a healthy node.}
+      p2pos_wait_for_services: {type: bool, description: Fail unless the services work.}
+      p2pos_metrics: {type: dict, description: The metrics section of the configuration.}
+      p2pos_notify_hooks: {type: dict, description: The files of the notification hooks by name.}
+      p2pos_notify_environment: {type: dict, description: The environment variables of the notification hooks.}
+      p2pos_notify_overrides: {type: dict, description: Further environment variables by the name of the hook.}
+      p2pos_state_hooks: {type: dict, description: The files of the state hooks by name.}
+      p2pos_hook_states:
+        type: list
+        elements: str
+        choices: [unconfigured, configured, degraded, healthy]
+        description: The states that run the state hooks.
+      p2pos_removed_hooks: {type: list, elements: str, description: The hooks to remove.}
+      p2pos_replace: {type: bool, description: Let a reinstalled server replace the offline member of the same name.}
+      p2pos_timeout: {type: int, description: Seconds after which a wait fails.}

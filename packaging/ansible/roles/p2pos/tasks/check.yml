@@ -12,6 +12,14 @@
     listen: "{{ p2pos_listen }}"
     services: "{{ p2pos_services }}"
     removed_services: "{{ p2pos_removed_services }}"
+    metrics: "{{ p2pos_metrics }}"
+    notify_hooks: "{{ p2pos_notify_hooks }}"
+    notify_environment: "{{ p2pos_notify_environment }}"
+    notify_overrides: "{{ p2pos_notify_overrides }}"
+    state_hooks: "{{ p2pos_state_hooks }}"
+    hook_states: "{{ p2pos_hook_states }}"
+    removed_hooks: "{{ p2pos_removed_hooks }}"
+    replace: "{{ p2pos_replace | bool }}"
     timeout: "{{ p2pos_timeout }}"
   register: p2pos__settings
 
@@ -28,6 +36,13 @@
   p2pos_plan:
   run_once: true # noqa: run-once[task]
   register: p2pos__plan
+
+- name: Check that the new servers can be approved
+  p2pos_approve:
+    hosts: "{{ p2pos__plan.outside }}"
+    timeout: "{{ p2pos_timeout }}"
+    check_only: true
+  when: inventory_hostname == p2pos__plan.seed and p2pos__plan.outside | length > 0 and not p2pos__plan.is_new
 
 - name: Show the steps that check mode cannot try
   ansible.builtin.debug:

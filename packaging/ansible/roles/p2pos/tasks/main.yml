@@ -28,7 +28,26 @@
       ansible.builtin.command: "{{ p2pos__ctl }} health --wait-for healthy"
       changed_when: false
 
-    # In check mode, a server cannot try a definition before the steps above have been done.
-    - name: Deploy the services
-      ansible.builtin.import_tasks: services.yml
+    # In check mode, a server cannot try these changes before the steps above have been done.
+    - name: Configure the running node
       when: not ansible_check_mode or p2pos__plan.steps[inventory_hostname] | length == 0
+      block:
+        - name: Try the metrics settings
+          p2pos_metrics:
+            settings: "{{ p2pos_metrics }}"
+            timeout: "{{ p2pos_timeout }}"
+            is_plan: true
+          register: p2pos__metrics
+          when: p2pos_metrics | length > 0
+
+        - name: Change the metrics settings of one server at a time
+          ansible.builtin.include_tasks: metrics.yml
+          loop: "{{ ansible_play_batch | p2pos_metrics_turns(hostvars) }}"
+          loop_control:
+            loop_var: p2pos__turn
+
+        - name: Set up the hooks
+          ansible.builtin.import_tasks: hooks.yml
+
+        - name: Deploy the services
+          ansible.builtin.import_tasks: services.yml

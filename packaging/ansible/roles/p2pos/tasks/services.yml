@@ -1,26 +1,50 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-- name: Find the services that run on this server
-  p2pos_info:
-  register: p2pos__now
-
 # A definition that one server refuses is deployed on none.
 - name: Try the definitions
-  ansible.builtin.command:
-    cmd: "{{ p2pos__ctl }} service add {{ item }} - --dry-run --field changed"
-    stdin: "{{ p2pos_services[item] | to_json }}"
-  loop: "{{ p2pos_services | list }}"
-  register: p2pos__tried
-  check_mode: false
-  changed_when: false
+  p2pos_service:
+    step: plan
+    names: "{{ p2pos_services | list }}"
+    definitions: "{{ p2pos_services }}"
+    timeout: "{{ p2pos_timeout }}"
+  register: p2pos__services
 
-# The holder comes last, so that a service moves at most once.
-- name: Change the standbys
-  ansible.builtin.import_tasks: deploy.yml
-  vars:
-    p2pos__is_holder: false
+- name: Remove services from the standbys
+  p2pos_service:
+    step: remove
+    names: "{{ p2pos_removed_services | difference(p2pos__services.held) }}"
+    timeout: "{{ p2pos_timeout }}"
+  when: p2pos_removed_services | length > 0
 
-- name: Change the holders
-  ansible.builtin.import_tasks: deploy.yml
+- name: Remove services from the holders
+  p2pos_service:
+    step: remove
+    names: "{{ p2pos_removed_services | intersect(p2pos__services.held) }}"
+    timeout: "{{ p2pos_timeout }}"
+  when: p2pos_removed_services | length > 0
+
+# Otherwise, each repetition of a failed run would deploy a broken definition on one more server.
+- name: Check the servers that already have a new definition
+  p2pos_service:
+    step: verify
+    names: "{{ p2pos__deployed }}"
+    timeout: "{{ p2pos_timeout }}"
   vars:
-    p2pos__is_holder: true
+    p2pos__due_anywhere: "{{ p2pos__service_turns | map(attribute='names') | flatten }}"
+    p2pos__deployed: "{{ p2pos_services | list | intersect(p2pos__due_anywhere) | difference(p2pos__services.due) }}"
+  when: p2pos_wait_for_services | bool and p2pos__deployed | length > 0 and not ansible_check_mode
+
+- name: Change the services of one server at a time
+  ansible.builtin.include_tasks: deploy.yml
+  loop: "{{ p2pos__service_turns }}"
+  loop_control:
+    loop_var: p2pos__turn
+    label: "{{ p2pos__turn.host }}"
+
+- name: Wait until every service runs
+  p2pos_service:
+    step: verify
+    names: "{{ p2pos_services | list }}"
+    is_complete: true
+    timeout: "{{ p2pos_timeout }}"
+  when: p2pos_wait_for_services | bool and p2pos_services | length > 0 and not ansible_check_mode
