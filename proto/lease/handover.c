@@ -21,17 +21,37 @@ void handover_note_refusal(struct leases *l, const struct round_peer *p)
 		l->voters.is_replaced = true;
 }
 
+static bool remaining_voters_are_quorum(const struct leases *l)
+{
+	const struct voter_config *c = &l->voters.config;
+	const struct voter_set *own = voter_set_has(&c->voters, &l->self) ? &c->voters : &c->previous;
+	size_t remaining = 0;
+
+	for (size_t i = 0; i < own->count; i++)
+		remaining += lease_is_member(l, &own->ids[i]);
+	return remaining >= members_quorum(own->count);
+}
+
+/* A removed node still receives later snapshots, but perhaps no later voter set. Only its own removal counts. */
+void handover_note_members(struct leases *l)
+{
+	struct voters *v = &l->voters;
+
+	if (lease_is_member(l, &l->self))
+		v->is_replaced = v->is_dispensable = false;
+	else if (remaining_voters_are_quorum(l))
+		v->is_dispensable = true;
+}
+
 enum leases_handover leases_check_handover(struct leases *l, mono_t now)
 {
 	struct voters *v = &l->voters;
-	const struct voter_set *own = voter_set_has(&v->config.voters, &l->self) ? &v->config.voters : &v->config.previous;
-	size_t remaining = 0;
 
 	if (v->is_replaced || !leases_is_voter(l, &l->self))
 		return LEASES_HANDOVER_DONE;
 	v->may_be_behind = true;
 	v->next_round = mono_min(v->next_round, now);
-	for (size_t i = 0; i < own->count; i++)
-		remaining += lease_is_member(l, &own->ids[i]);
-	return remaining >= members_quorum(own->count) ? LEASES_HANDOVER_OPTIONAL : LEASES_HANDOVER_REQUIRED;
+	if (v->is_dispensable || remaining_voters_are_quorum(l))
+		return LEASES_HANDOVER_OPTIONAL;
+	return LEASES_HANDOVER_REQUIRED;
 }

@@ -180,7 +180,8 @@ void voters_handle_list(struct leases *l, bool members_changed, mono_t now)
 			wants_change_voters(l, false, now);
 	}
 	if (members_changed) {
-		v->is_blocked = v->is_replaced = false;
+		handover_note_members(l);
+		v->is_blocked = false;
 		v->old_node = PEER_ID_NONE;
 	}
 	if (v->round.kind == VOTERS_POLL || v->round.kind == VOTERS_PREPARE) /* they were about the old membership */

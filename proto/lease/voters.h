@@ -88,6 +88,7 @@ struct voters {
 	struct peer_id informer; /* the last peer that showed a different epoch; it is asked first */
 	bool may_be_behind;
 	bool is_replaced; /* a voter has shown that it no longer needs this node; see handover.c */
+	bool is_dispensable; /* the voters that its removal left were a quorum */
 	bool has_heard_of_leases; /* a lease request or a token has arrived; only problems.c reads this */
 
 	struct round round;
@@ -149,6 +150,7 @@ void proposer_wake(struct leases *l, mono_t now);
 
 /* ---- handover.c ---- */
 
+void handover_note_members(struct leases *l);
 void handover_note_reply(struct leases *l, const struct round_peer *p);
 /* The peer does not offer the lease protocols to this node. */
 void handover_note_refusal(struct leases *l, const struct round_peer *p);
