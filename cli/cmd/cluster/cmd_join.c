@@ -6,7 +6,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -26,7 +25,6 @@
 #define WAIT_STEP_MS 250
 #define CLOCK_SEC    300 /* so much may clocks differ */
 #define REFUSAL_MS   2000 /* an approval consumes the invitation a moment before this node learns of the approval */
-#define LOCK_FILE    "join.lock"
 
 static void print_join(struct cli *c, json_t *r)
 {
@@ -322,28 +320,6 @@ struct wishes {
 	bool is_valid_now; /* otherwise the node is already set up, and the join string is not used */
 };
 
-/* Serializes concurrent runs, which could otherwise each create a key. The holder deletes the file before it unlocks,
- * so a run that has waited must lock a new file. The directory itself is locked by a starting p2posd. */
-static int lock_place(struct cli *c, const char *path, int *ret_fd)
-{
-	for (;;) {
-		int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600), code = 0;
-		struct stat st;
-
-		if (fd < 0)
-			return out_fail(c, CLI_CANTCREAT, NULL, "cannot create %s: %s", path, strerror(errno));
-		if (flock(fd, LOCK_EX) || fstat(fd, &st)) {
-			code = out_fail(c, CLI_CANTCREAT, NULL, "cannot lock %s: %s", path, strerror(errno));
-		} else if (st.st_nlink > 0) {
-			*ret_fd = fd;
-			return 0;
-		}
-		(void)close(fd);
-		if (code)
-			return code;
-	}
-}
-
 static int write_files(struct cli *c, const struct place *p, const struct join_token *t, const struct wishes *w,
 	struct peer_id *ret_id, bool *ret_changed)
 {
@@ -388,18 +364,15 @@ static int require_set_up(struct cli *c, const struct join_token *t)
 
 static int join(struct cli *c, const struct place *p, const struct join_token *t, const struct wishes *w)
 {
-	char text[PEER_ID_TEXT_SIZE], invitation[INVITE_ID_SIZE], *lock_path = secret_path(p->dir, LOCK_FILE);
+	char text[PEER_ID_TEXT_SIZE], invitation[INVITE_ID_SIZE];
 	struct peer_id id;
 	json_t *result;
 	bool changed = false;
-	int lock = -1, code = lock_place(c, lock_path, &lock);
+	int lock = -1, code = place_lock(c, p, &lock);
 
-	if (!code) {
+	if (!code)
 		code = write_files(c, p, t, w, &id, &changed);
-		(void)unlink(lock_path);
-		(void)close(lock);
-	}
-	free(lock_path);
+	place_unlock(p, lock);
 	if (code)
 		return code;
 	result = json_pack("{s:b,s:{s:s},s:{s:s},s:{s:s}}", "changed", changed, "node", "peer_id",
