@@ -195,7 +195,7 @@ class Equivocation(unittest.TestCase):
             # Each half hears another one first.
             for node, snapshot in ((c[0], one), (c[3], two)):
                 a = publish(node, snapshot, "--force")
-                self.assertIn(a.code, (0, 1), a.out)
+                self.assertIn(a.code, (0, 75), a.out)
             for n in c:
                 wait_until(f"{n.name} holds the winner", lambda n=n: held(n) == winner)
             told = [n.name for n in c if any("equivocation" in str(x) for x in n.status()["alerts"])]

@@ -373,7 +373,7 @@ class Straight(unittest.TestCase):
             publish = ["--json", "member", "publish", f"@{signed}", "--to", n.addr, "--expect-hash"]
             self.assertEqual(ctl(*publish, base, check=False).code, 64)  # who asks?
             a = ctl(*publish, "ab" * 32, "--admin-key", key, check=False)
-            self.assertEqual((a.code, len(n.members())), (1, 1), a.out)
+            self.assertEqual((a.code, len(n.members())), (75, 1), a.out)
             self.assertTrue(ctl(*publish, base, "--admin-key", key).json["changed"])
             self.assertEqual(len(n.members()), 2)
 
