@@ -64,7 +64,7 @@ stage_fuzz() { build fuzz-build && FUZZ_SECONDS=${FUZZ_SECONDS:-1} make -s fuzz-
 stage_shell() {
   shellcheck install.sh .ci/run packaging/{.,man,examples,examples/handlers,compat}/*.sh tests/{run,fresh-machine,packages} \
     tests/lint/*.sh tests/lib/{*.sh,*.bash,install-packages,promtool,run-programs} tests/fuzz/smoke tests/shell/{*-packages,run} \
-    tests/bats/{*.ba*,machine-init} tests/e2e/{fleet,fleet-site,fleet-postgres,fleet-ansible} &&
+    tests/bats/{*.ba*,machine-init} tests/e2e/{fleet,fleet-site,fleet-postgres,fleet-provision,fleet-ansible} &&
     (cd packaging/ansible && LC_ALL=C.UTF-8 ansible-lint --offline --nocolor --profile production site.yml) &&
     tests/shell/apt-packages && tests/shell/install-packages && record run tests/shell/run && tests/lint/selftest.sh &&
     echo "shell: clean"
@@ -172,7 +172,7 @@ stage_fleet() { tests/e2e/fleet --machines 3 --suite trixie; }
 stage_debian() {
   local suite
   for suite in bookworm trixie; do
-    tests/packages "$suite" && tests/e2e/fleet-postgres "$suite" || return 1
+    tests/packages "$suite" && tests/e2e/fleet-postgres "$suite" && tests/e2e/fleet-provision "$suite" || return 1
   done
   tests/fresh-machine --suite bookworm --source shallow --tests &&
     tests/fresh-machine --suite trixie --source archive --tests || return 1
