@@ -36,7 +36,7 @@ def remove(c: Cluster, word: str) -> None:
     c[0].ctl("member", "remove", word, "--admin-key", c.admin_key, "--yes")
 
 
-def start(test: unittest.TestCase, *argv: object) -> subprocess.Popen:
+def start(test: unittest.TestCase, *argv: str | pathlib.Path) -> subprocess.Popen:
     process = test.enterContext(subprocess.Popen(argv, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL))
     test.addCleanup(process.kill)
     return process
@@ -90,8 +90,11 @@ class Inventory(unittest.TestCase):
         self.assertIn("web2.shop.test", a.ctl("member", "show", "wb2", check=False).err)
         events = start(self, P2POSCTL, "--socket", a.socket, "events", "--until", "peer_id=web2")
         counter = iter(range(1000))
-        wait_until("an event matches", lambda: configure(b, a, "web2.shop.test", n=str(next(counter)))
-                   or events.poll() == 0)
+
+        def matches_next_event() -> bool:
+            configure(b, a, "web2.shop.test", n=str(next(counter)))
+            return events.poll() == 0
+        wait_until("an event matches", matches_next_event)
 
         new = ask_to_join(self.c, "web4.shop.test")
         configure(c, a, "web4.blog.test")

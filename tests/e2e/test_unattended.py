@@ -4,6 +4,7 @@ import concurrent.futures
 import json
 import subprocess
 import unittest
+from typing import Any
 
 from p2pos import LONG, P2POSCTL, Answer, Cluster, Node, ctl, wait_until
 
@@ -26,7 +27,7 @@ class Fleet(unittest.TestCase):
         return self.cluster[0].ctl("member", "approve", "--invite", self.invitation, "--admin-key",
                                    key or self.cluster.admin_key, *more, check=False)
 
-    def background(self, node: Node, *words: str, **streams: object) -> subprocess.Popen:
+    def background(self, node: Node, *words: str, **streams: Any) -> subprocess.Popen:
         process = self.enterContext(subprocess.Popen([P2POSCTL, "--socket", node.socket, *words], text=True, **streams))
         self.addCleanup(process.terminate)
         return process
