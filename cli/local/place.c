@@ -26,7 +26,6 @@
 #include "proto/multi/netif.h"
 
 #define DEFAULT_PORT 4100
-#define LOCK_FILE    "join.lock"
 
 void place_init(struct place *ret, const char *dir)
 {
@@ -60,47 +59,25 @@ void place_deinit(struct place *p)
 	free(p->first_snapshot);
 }
 
-/* The holder deletes the file before it unlocks, so a run that has waited must lock a new file. The directory itself
- * cannot serve, because a starting p2posd fails if it is locked. */
+/* A lock file would modify the directory, also in a run that has nothing to do. With --data-dir, a starting p2posd
+ * waits briefly for the same lock, so the holder must not wait for anything. */
 int place_lock(struct cli *c, const struct place *p, int *ret_lock)
 {
-	char *path = secret_path(p->dir, LOCK_FILE);
-	int code = 0;
+	int fd = open(p->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC), code;
 
-	while (!code) {
-		int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
-		struct stat st;
-
-		if (fd < 0 && errno == EROFS) { /* nothing can change, and a repeated run must still succeed */
-			*ret_lock = -1;
-			break;
-		}
-		if (fd < 0) {
-			code = out_fail(c, CLI_CANTCREAT, NULL, "cannot write to %s: %s", p->dir, strerror(errno));
-			break;
-		}
-		if (flock(fd, LOCK_EX) || fstat(fd, &st)) {
-			code = out_fail(c, CLI_CANTCREAT, NULL, "cannot lock %s: %s", path, strerror(errno));
-		} else if (st.st_nlink > 0) {
-			*ret_lock = fd;
-			break;
-		}
-		close(fd);
+	if (fd >= 0 && flock(fd, LOCK_EX) == 0) {
+		*ret_lock = fd;
+		return 0;
 	}
-	free(path);
+	code = out_fail(c, CLI_CANTCREAT, NULL, "cannot write to %s: %s", p->dir, strerror(errno));
+	place_unlock(fd);
 	return code;
 }
 
-void place_unlock(const struct place *p, int lock)
+void place_unlock(int lock)
 {
-	char *path;
-
-	if (lock < 0)
-		return;
-	path = secret_path(p->dir, LOCK_FILE);
-	(void)unlink(path);
-	close(lock);
-	free(path);
+	if (lock >= 0)
+		close(lock);
 }
 
 static int refuse_owner(struct cli *c, const char *path)

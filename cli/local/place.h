@@ -32,7 +32,7 @@ void place_deinit(struct place *p);
 /* Waits until no other `init`, `join` or `node restore` is filling the directory. Returns 0 or the exit code. */
 int place_lock(struct cli *c, const struct place *p, int *ret_lock);
 /* Does nothing if `lock` is -1. */
-void place_unlock(const struct place *p, int lock);
+void place_unlock(int lock);
 
 /* The configuration of a node of one's own, which has all its files beside its socket; NULL when none is
  * there. The caller frees it. */

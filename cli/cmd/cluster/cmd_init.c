@@ -417,7 +417,7 @@ int cmd_init(struct cli *c)
 		f.out = out ? xstrdup(out) : place_keys_dir(&f.place, f.cluster_id);
 		code = found(c, &f);
 	}
-	place_unlock(&f.place, lock);
+	place_unlock(lock);
 	key_pair_deinit(&f.system);
 	key_pair_deinit(&f.admin);
 	key_pair_deinit(&f.node);

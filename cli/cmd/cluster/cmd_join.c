@@ -372,7 +372,7 @@ static int join(struct cli *c, const struct place *p, const struct join_token *t
 
 	if (!code)
 		code = write_files(c, p, t, w, &id, &changed);
-	place_unlock(p, lock);
+	place_unlock(lock);
 	if (code)
 		return code;
 	result = json_pack("{s:b,s:{s:s},s:{s:s},s:{s:s}}", "changed", changed, "node", "peer_id",

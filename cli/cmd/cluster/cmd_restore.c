@@ -204,7 +204,7 @@ static int install_files(struct restore *r)
 		code = plan_targets(r);
 	if (!code)
 		code = write_targets(r);
-	place_unlock(&r->place, lock);
+	place_unlock(lock);
 	if (code && has_made_dir)
 		(void)rmdir(r->place.dir);
 	return code;
