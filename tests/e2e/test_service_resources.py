@@ -756,11 +756,11 @@ class UnitFencing(Booted):
 
 
 class Needrestart(unittest.TestCase):
-    def test_only_the_daemon_and_the_web_ui_are_restarted_unattended(self):
+    def test_only_units_that_interrupt_no_work_are_restarted_unattended(self):
         units = [path.stem.replace("@", "@x") for path in (ROOT / "packaging/systemd").glob("*.service.in")]
         script = 'do shift or $@ and die $@; for $u (@ARGV) { print "$u\\n" unless grep { $u =~ $_ } keys %{$nrconf{override_rc}} }'
         answer = run(["perl", "-e", script, ROOT / "packaging/needrestart/p2pos.conf", "p2pos-guard-x-01234567.service", *units])
-        self.assertEqual(sorted(answer.out.split()), ["p2pos-web.service", "p2posd.service"])
+        self.assertEqual(sorted(answer.out.split()), ["p2pos-approve@x.service", "p2pos-web.service", "p2posd.service"])
 
 
 class Shutdown(Booted):
