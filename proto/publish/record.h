@@ -7,7 +7,7 @@
 
 #define PUBLISH_RECORD_SIZE 256
 
-/* Neither stamp ever falls, and `confirmed` is never newer than `reserved`. Both are zero before the first change. */
+/* `confirmed` never falls, and is never newer than `reserved`. Both are zero before the first change. */
 struct publish_record {
 	struct snapshot_stamp confirmed, reserved;
 };

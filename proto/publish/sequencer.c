@@ -100,6 +100,17 @@ static bool is_unordered(const struct sequencer *s, const struct sequencer_facts
 	return f->leases.phase == LEASES_PHASE_LEGACY;
 }
 
+/* Returns whether the reserved snapshot would win against this change if it ever appeared. */
+static bool is_outranked(const struct sequencer *s, const struct sequencer_facts *f)
+{
+	if (is_newer(&s->record.confirmed, &s->change.next))
+		return true;
+	/* The members reject such a date. One node with a wrong clock must not block all changes until then. */
+	if (wall_cmp(s->record.reserved.issued_at, wall_add_sec(f->wall, SNAPSHOT_FUTURE_SEC)) > 0)
+		return false;
+	return is_newer(&s->record.reserved, &s->change.next);
+}
+
 static bool has_removed_voter(const struct sequencer_facts *f)
 {
 	for (size_t i = 0; i < f->leases.voters->count; i++)
@@ -144,7 +155,6 @@ static enum sequencer_action swap_record(struct sequencer *s, const struct publi
 {
 	assert(s->has_record);
 	assert(!is_newer(&s->record.confirmed, &next->confirmed));
-	assert(!is_newer(&s->record.reserved, &next->reserved));
 	s->op = (struct leases_value_op){.what = LEASES_VALUE_SWAP,
 		.name = LEASE_VALUE_MEMBERSHIP,
 		.expected = bytes_of(s->value.text, s->value.len),
@@ -211,7 +221,7 @@ static enum sequencer_action reserve(struct sequencer *s, const struct sequencer
 		return fetch_newer_snapshot(s, f);
 	if (must_wait_for_other_change(s, f->now))
 		return read_record(s, f);
-	if (is_newer(&s->record.reserved, &c->next)) /* that snapshot would win if it ever appeared */
+	if (is_outranked(s, f))
 		return finish(s, SEQUENCER_CONFLICT);
 	return swap_record(s, &(struct publish_record){.confirmed = s->record.confirmed, .reserved = c->next});
 }
@@ -250,7 +260,7 @@ static enum sequencer_action confirm(struct sequencer *s, const struct sequencer
 		return finish(s, SEQUENCER_CONFLICT);
 	if (is_newer(&s->record.confirmed, next))
 		return fetch_newer_snapshot(s, f);
-	if (is_newer(&s->record.reserved, next))
+	if (is_outranked(s, f))
 		return finish(s, SEQUENCER_SUPERSEDED);
 	if (!is_on_quorum(s, f))
 		return SEQUENCER_WAIT;
