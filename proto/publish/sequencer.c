@@ -186,10 +186,8 @@ static void start_confirming(struct sequencer *s, bool is_applied, mono_t since)
 
 /* ---- reserving ---- */
 
-static bool may_skip_reservation(const struct sequencer *s, const struct sequencer_facts *f)
+static bool must_force(const struct sequencer *s, const struct sequencer_facts *f)
 {
-	if (is_unordered(s, f))
-		return true;
 	if (s->change.mode != SEQUENCER_FORCED)
 		return false;
 	if (read_state(f) != CORE_HEALTHY)
@@ -238,8 +236,12 @@ static enum sequencer_action step_reserving(struct sequencer *s, const struct se
 		return finish(s, SEQUENCER_CONFLICT);
 	if (core_is_storing_snapshot(f->core)) /* the base is about to change */
 		return is_late ? finish(s, SEQUENCER_BUSY) : SEQUENCER_WAIT;
-	if (may_skip_reservation(s, f))
+	if (is_unordered(s, f))
 		return apply(s);
+	if (must_force(s, f)) {
+		s->change.expects_quorum = false; /* the same voters would have to confirm it */
+		return apply(s);
+	}
 	if (is_late)
 		return finish(s, explain_timeout(s, f));
 	if (s->is_op_pending)
