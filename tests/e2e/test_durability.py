@@ -201,7 +201,8 @@ class KillSweep(unittest.TestCase):
             b.stop()
             b.start()
             c.wait_mesh()
-            for at in range(1, 40, 1 if LONG else 4):
+            # B also writes as a voter that orders the change, and a retry adds calls, so their number varies.
+            for at in range(1, 400, 1 if LONG else 4):
                 faults.order(KILL, WRITE | SYNC, at)
                 done = publish(a, admin.snapshot([a.peer_id, b.peer_id], stamp()), "--force").json
                 sent = done["snapshot"]["hash"]
