@@ -138,7 +138,9 @@ def go_rows(w: World, c: Cluster, go: Peer, relayed: Peer, third: Peer) -> None:
         wait_until("it has a place", lambda: third.peer_id in {p["peer_id"] for p in symmetric.status()["relay"]["places"]})
         called.ctl("peer", "connect", there)
         called.ctl("peer", "disconnect", symmetric.peer_id, check=False)
-        called.ctl("peer", "connect", f"{there}/p2p-circuit/p2p/{symmetric.peer_id}")
+        # The member also dials go by itself. If that connection replaces the first one, it has to reserve again.
+        circuit = f"{there}/p2p-circuit/p2p/{symmetric.peer_id}"
+        wait_until("the dial succeeds", lambda: called.ctl("peer", "connect", circuit, check=False).code == 0)
         wait_until("they are connected through it", lambda: transport_to(called, symmetric) == "relay")
     with row("p2posd -> go -> p2posd", "they reconnect after go closes the circuit at its limit"):
         cut = called.ctl("peer", "perf", symmetric.peer_id, "--up", "1MiB", "--down", "0", check=False)
