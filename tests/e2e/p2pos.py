@@ -523,8 +523,8 @@ class Cluster:
         nodes = nodes or self.nodes
         ids = {n.peer_id for n in nodes}
         for n in nodes:
-            wait_until(f"{n.name} sees all", lambda n=n: all(
-                n.members().get(i) in ("online", "self") for i in ids), patience)
+            wait_until(f"{n.name} sees all", lambda n=n: ids <= {
+                i for i, state in n.members().items() if state in ("online", "self")}, patience)
 
 
     def wait_mesh(self, nodes=None, patience=None):
