@@ -440,8 +440,11 @@ static bool merge_reports(struct invite_drive *d, struct bytes json)
 static void handle_member(struct invite_drive *d, const struct peer_id *member, uint64_t conn, struct bytes json)
 {
 	struct invite_list l;
-	int err = invite_list_parse(json, &l);
+	int err;
 
+	if (merge_reports(d, json)) /* first, because these are the most frequent large messages */
+		return;
+	err = invite_list_parse(json, &l);
 	if (err) {
 		log_info("NETWORK", "message_refused", kv_peer("peer_id", member), kv_text("protocol", "invite"),
 			kv_err("reason", err));
@@ -449,7 +452,7 @@ static void handle_member(struct invite_drive *d, const struct peer_id *member, 
 	}
 	for (size_t i = 0; i < l.count && i < INVITES_MAX; i++)
 		invites_merge(d->table, &l.at[i], core_snapshot(d->o.core), wall(d));
-	if (l.count == 0 && !merge_reports(d, json)) {
+	if (l.count == 0) {
 		invite_sync_push(d->sync, conn); /* with an empty list, an earlier release requests everything */
 		send_all_reports(d, member, conn);
 	}

@@ -13,6 +13,7 @@
 #define ID_BYTES       ((INVITE_ID_SIZE - 1) / 2)
 #define BASIC_USES_MAX 64
 #define BASIC_SEC_MAX  (30 * INT64_C(86400))
+#define COMPARISON_BYTES_MAX 1024 /* a longer message is of another kind, and need not be parsed to see that */
 #define DIGEST_DIGITS  16
 
 void invite_deinit(struct invite *i)
@@ -337,8 +338,11 @@ int invite_comparison_parse(struct bytes json, struct invite_comparison *ret)
 	const char *digest;
 	bool is_final;
 	json_t *o;
-	int err = message_load(json, &INVITES_LIMITS, &o);
+	int err;
 
+	if (json.len > COMPARISON_BYTES_MAX)
+		return P2P_ERR_TOO_LARGE;
+	err = message_load(json, &INVITES_LIMITS, &o);
 	if (err)
 		return err;
 	digest = json_string_value(json_object_get(o, "digest"));
