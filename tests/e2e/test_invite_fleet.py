@@ -149,7 +149,8 @@ class RemovedServers(unittest.TestCase):
             self.assertIn("it was removed", first.ctl("explain", server.peer_id, check=False).out)
 
             server.stop()
-            server.join(other_join)
+            # Requests are dated in whole seconds, and all of the above can happen within one.
+            ctl("join", other_join, "--data-dir", server.dir, env={**fault_library(), "P2POS_CLOCK_OFFSET_S": "1"})
             admit(c, [server.start()], other)
             first.ctl("invite", "revoke", other)
             second.stop()
@@ -197,6 +198,15 @@ class RepeatedJoin(unittest.TestCase):
             change(c, "remove", server.peer_id)
             server.wait_state("unconfigured")
             self.assertEqual(ctl(*again, env=later, check=False).json["error"]["reason"], "expired")
+
+    def test_a_key_in_a_credential_counts_as_set_up(self) -> None:
+        with Cluster(1) as c:
+            join, _ = invite(c.form()[0], "--ttl", "1h")
+            ctl("key", "generate", "--out", c.dir / "p2pos.node-key")
+            command, env = ("--json", "join", join, "--data-dir", c.add().dir), {"CREDENTIALS_DIRECTORY": str(c.dir)}
+            first = ctl(*command, env=env).json
+            again = ctl(*command, env={**env, **fault_library(), "P2POS_CLOCK_OFFSET_S": "7200"}).json
+            self.assertEqual((again["unused"], again["node"]), (True, first["node"]))
 
 
 if __name__ == "__main__":

@@ -1,12 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* join: this node's key and configuration out of a join string, or of what a member on the same network
  * segment says; the node then knocks until an admin approves it (p2pos.md section 10). */
-#include <errno.h>
-#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include "cli/admin/discovery.h"
@@ -350,14 +347,19 @@ static int write_files(struct cli *c, const struct place *p, const struct join_t
 /* An expired join string is an error only on a server that still needs it. This check creates nothing. */
 static int require_set_up(struct cli *c, const struct join_token *t)
 {
+	struct key_pair credential = {0};
 	struct place p;
-	bool done;
+	bool done, has_key = false;
 	int code;
 
 	place_init(&p, cli_value(c, "data-dir"));
 	code = check_existing(c, &p, t, &done);
-	if (!code && (!done || access(p.node_key, F_OK) != 0))
+	if (!code)
+		code = secret_read_node_credential(c, &credential, &has_key);
+	has_key = has_key || access(p.node_key, F_OK) == 0;
+	if (!code && (!done || !has_key))
 		code = refuse_time(c, t);
+	key_pair_deinit(&credential);
 	place_deinit(&p);
 	return code;
 }
