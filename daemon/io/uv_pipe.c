@@ -26,7 +26,7 @@
 #define PIPE_BACKLOG   32
 /* Others hold the lock for microseconds. This is start-up, where waiting a moment hurts nobody;
  * after these we say BUSY, so that nobody can hold up a start by holding the lock. */
-#define LOCK_TRIES_MAX 50
+#define LOCK_TRIES_MAX 1000 /* `join` and `init` hold the lock while they sync their files */
 #define LOCK_PAUSE_MS  2
 
 struct pipe_listener {
