@@ -25,6 +25,14 @@ static void send_error(struct ask_call *call, const struct rpc_request *q, int c
 	json_decref(doc);
 }
 
+/* An admin can push any snapshot anyway. Resetting the lease voters takes `force`, and thus access to a server. */
+static bool is_allowed(const struct rpc_method *m, const struct rpc_request *q)
+{
+	if (m->id == METHOD_MEMBER_PUBLISH)
+		return !json_object_get(q->params, "force");
+	return rpc_method_is_for_pages(m) || rpc_method_is_for_operators(m);
+}
+
 static void run_request(struct web_rpc *p, struct ask_call *call, const struct rpc_request *q)
 {
 	const struct rpc_method *m = q->method ? rpc_method_find(q->method) : NULL;
@@ -32,7 +40,7 @@ static void run_request(struct web_rpc *p, struct ask_call *call, const struct r
 
 	if (q->error || !q->id)
 		send_error(call, q, RPC_ERR_REQUEST, NULL);
-	else if (m && !rpc_method_is_for_pages(m) && !rpc_method_is_for_operators(m))
+	else if (m && !is_allowed(m, q))
 		send_error(call, q, RPC_ERR_PERMISSION_DENIED, "this method is not available to the web UI");
 	else if (server_counted_clients(c) >= WEB_RPC_CLIENTS_MAX ||
 		 !bucket_take(&p->rate, WEB_RPC_BURST, WEB_RPC_INTERVAL_MS, loop_now(c->loop)))

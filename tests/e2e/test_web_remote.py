@@ -379,7 +379,24 @@ class Change(WithStaticPage):
         b.sees("dd", new.peer_id)
         b.js("await page.click('.go')")
         b.sees("h1", "is a member.")
+        self.assertRegex(first.log(), r"admin_call.*member\.publish.*peer_id=12D3")
+        self.assertNotIn("No quorum has confirmed", b.js("return page.innerText('main')"))
         new.wait_state("healthy")
+
+    def test_a_change_without_quorum_is_shown_as_unconfirmed(self) -> None:
+        b, cluster = self.browser, self.enterContext(Cluster())
+        form(cluster, 2)
+        first, second = cluster
+        second.stop()
+        first.wait_state("degraded")
+        self.open(bundle(first, first.addr))
+        self.connect()
+        b.sees("header", "connected to")
+        b.go(f"remove/{second.peer_id}")
+        b.js("await page.locator('form .go').waitFor(); for (const x of await page.$$('.number')) await x.fill('1');"
+             "await page.click('.go')")
+        b.sees("[role=alert]", "No quorum has confirmed this change")
+        self.assertEqual(list(first.members()), [first.peer_id])
 
     def test_the_first_snapshot_is_published(self) -> None:
         b = self.browser

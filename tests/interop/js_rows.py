@@ -249,9 +249,9 @@ def dialled():
 
 # ---- admins that are no members
 
-def reason(js, node, method):
+def reason(js, node, method, **more):
     """Why a question of a page is refused."""
-    return js.do("ask", peer=node.peer_id, method=method)["answer"]["error"]["data"]["reason"]
+    return js.do("ask", peer=node.peer_id, method=method, **more)["answer"]["error"]["data"]["reason"]
 
 
 @chapter
@@ -296,8 +296,9 @@ def admin():
                 check(a["result"]["node"]["peer_id"] == node.peer_id, a)
                 check(reason(alice, node, "no.such") == "method_not_found")
             with row(JS, "but neither stop the node nor read its configuration"):
-                for method in ("node.stop", "member.publish", "config.get", "log.tail"):
+                for method in ("node.stop", "config.get", "log.tail"):
                     check(reason(alice, node, method) == "permission_denied", method)
+                check(reason(alice, node, "member.publish", params={"snapshot": {}, "force": True}) == "permission_denied")
                 check(node.state == "healthy")
             with row(JS, "and it is neither member nor counted"):
                 s = node.status()

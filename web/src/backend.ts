@@ -42,6 +42,9 @@ export interface Admin {
 	/** Sends a snapshot to the node, which propagates it. Throws a Fault (see checkPushed) or a Refused unless the
 	 * node applied it. */
 	push(list: Snapshot): Promise<void>;
+	/** Like push(), but the cluster orders the change with concurrent ones. Returns whether a quorum confirmed it.
+	 * Throws a Refused with the reasons of member.publish. */
+	submit(list: Snapshot, base: Snapshot): Promise<boolean>;
 	/** Checks whether other servers have a later snapshot than the active one. */
 	compare?(): Promise<void>;
 }

@@ -32,18 +32,42 @@ export class ConcurrentChange extends Error {
 	}
 }
 
+/** The node runs an earlier release, or the change is one for which p2posctl needs --force. */
+const NEEDS_PUSH = ['permission_denied', 'no_quorum', 'unconfigured', 'would_lock_out', 'leases_at_risk'];
+
+/** Returns whether a quorum confirmed the change. */
+async function send(backend: Backend, admin: Admin, next: Snapshot, base: Snapshot | null): Promise<boolean> {
+	try {
+		if (base) return await admin.submit(next, base);
+	} catch (e) {
+		if (!(e instanceof Refused)) throw e;
+		if (!NEEDS_PUSH.includes(e.reason)) {
+			if ((await readSnapshot(backend, admin)).hash === base?.hash) throw e;
+			return false; // the node has applied this change or a concurrent one
+		}
+	}
+	await admin.push(next);
+	return false;
+}
+
+export interface Published {
+	list: Snapshot;
+	/** A concurrent change may still replace it. */
+	isUnconfirmed: boolean;
+}
+
 /** Publishes `members` as the successor of `base`, or as the first snapshot. Returns the snapshot as read back from
  * the node. */
-export async function publish(backend: Backend, admin: Admin, base: Snapshot | null, members: Id[]): Promise<Snapshot> {
+export async function publish(backend: Backend, admin: Admin, base: Snapshot | null, members: Id[]): Promise<Published> {
 	await admin.compare?.();
 	const held = base ? await readSnapshot(backend, admin) : await readCurrent(backend, admin);
 	if (held && held.hash !== base?.hash) throw new ConcurrentChange(held);
 	const next = admin.sign(members, held);
-	await admin.push(next);
+	const isConfirmed = await send(backend, admin, next, held);
 	const after = await readSnapshot(backend, admin);
 	if (after.hash === held?.hash) throw new Fault('lost', 'The node reported that it accepted the snapshot, but still has the previous one.');
 	if (after.hash !== next.hash) throw new ConcurrentChange(after);
-	return after;
+	return { list: after, isUnconfirmed: held !== null && !isConfirmed };
 }
 
 /** Revokes an admin key by publishing the remaining snapshot with a reset from the system key. */

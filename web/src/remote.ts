@@ -137,6 +137,13 @@ export class Remote implements Backend {
 				checkPushed(await this.#request((session) => session.line.ask(PUSH, JSON.stringify(list.document), AbortSignal.timeout(ANSWER_MS))));
 				this.#remember(list);
 			},
+			submit: async (list, base) => {
+				const params = { snapshot: list.document, expect_hash: base.hash };
+				const question = JSON.stringify({ jsonrpc: '2.0', id: 1, method: 'member.publish', params });
+				const { confirmed } = await this.#request((session) => this.#call<{ confirmed: boolean }>(session, question));
+				this.#remember(list);
+				return confirmed;
+			},
 			compare: () => this.#compare(),
 		};
 		void this.#connect();

@@ -8,7 +8,7 @@ import type { Admin, Backend } from '../backend';
 import { applied, difference, type Difference, type Draft, draftLink, needsConfirmation, majority, toggled } from '../draft';
 import { displayName, nameOf, short } from '../names';
 import { EquivalentCommand } from '../parts';
-import { ConcurrentChange, publish, readCurrent, readSnapshot } from '../publish';
+import { ConcurrentChange, publish, type Published, readCurrent, readSnapshot } from '../publish';
 import { type Snapshot, peersOf } from '../signed';
 import { faultText, useWords } from '../words';
 import { Effect, People } from './effect';
@@ -31,7 +31,7 @@ export function Signing({ backend, admin, draft, plan, status, question, done, c
 	const [failed, setFailed] = useState<unknown>(null);
 	const [busy, setBusy] = useState(false);
 	const [typed, setTyped] = useState('');
-	const [took, setTook] = useState<Snapshot | null>(null);
+	const [took, setTook] = useState<Published | null>(null);
 	/** Reload when the snapshot changes, and keep retrying until the first load succeeds. */
 	const when = lists ? status.cluster.snapshot?.hash : status.generated_at;
 
@@ -51,15 +51,25 @@ export function Signing({ backend, admin, draft, plan, status, question, done, c
 		...plan, ...own, members: { before: size, after: after.length }, quorum: { before: majority(size), after: majority(after.length) },
 	};
 	const theirs = difference(peersOf(first), before);
-	if (!own.added.length && !own.removed.length) return <><h1>{done}</h1>{took ? <Propagation list={took} status={status} /> : null}</>;
+	if (!own.added.length && !own.removed.length) {
+		// The node shows a change before a quorum has confirmed it.
+		if (busy) return <><h1>{question}</h1><p class="lead">{w.publishing}</p></>;
+		return (
+			<>
+				<h1>{done}</h1>
+				{took?.isUnconfirmed || failed ? <p class="alert" role="alert">{w.unconfirmed}</p> : null}
+				{took ? <Propagation list={took.list} status={status} /> : null}
+			</>
+		);
+	}
 
 	const go = async (e: Event): Promise<void> => {
 		e.preventDefault();
 		setBusy(true);
 		setFailed(null);
 		try {
-			const list = await publish(backend, admin, held, after);
-			setTook(list);
+			const published = await publish(backend, admin, held, after), { list } = published;
+			setTook(published);
 			setLists({ first: list, held: list, wanted });
 		} catch (e) {
 			if (e instanceof ConcurrentChange) setLists({ first, held: e.by, wanted });

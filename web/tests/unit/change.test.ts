@@ -5,9 +5,9 @@ import { test } from 'node:test';
 import { adminsOf, daysLeft } from '../../src/admins';
 import type { Answers, StoredSnapshot, Method } from '../../src/answers';
 import { Fault, idOf, keyOf, newKeyPair, now, SECOND } from '../../src/canon';
-import type { Admin, Backend } from '../../src/backend';
+import { type Admin, type Backend, Refused } from '../../src/backend';
 import { applied, commandFor, difference, draftLink, isEmpty, majority, readDraft, toggled } from '../../src/draft';
-import { ConcurrentChange, publish, readSnapshot } from '../../src/publish';
+import { ConcurrentChange, publish, type Published, readSnapshot } from '../../src/publish';
 import { type Snapshot, makeProof, signSnapshot } from '../../src/signed';
 import { languages } from '../../src/words';
 
@@ -49,13 +49,14 @@ function cluster(): { backend: Backend; admin: Admin; held: () => Snapshot; othe
 		return Promise.resolve();
 	};
 	return {
-		admin: { id, proof, system: system.public, sign, push, isRenewed: false, renew: () => undefined, file: () => Promise.resolve('') }, held: () => held, others: (members) => (held = sign(members, held)),
+		admin: { id, proof, system: system.public, sign, push, submit: (list) => push(list).then(() => true), isRenewed: false, renew: () => undefined, file: () => Promise.resolve('') }, held: () => held, others: (members) => (held = sign(members, held)),
 		backend: { ask: <M extends Method>() => Promise.resolve({ snapshot: held.document, hash: held.hash } as Answers[M]) },
 	};
 }
 
 test('a change is published on top of the current snapshot and read back', async () => {
-	const { backend, admin, held } = cluster(), base = await readSnapshot(backend, admin), after = await publish(backend, admin, base, [a, b, c]);
+	const { backend, admin, held } = cluster(), base = await readSnapshot(backend, admin), { list: after, isUnconfirmed } = await publish(backend, admin, base, [a, b, c]);
+	assert(!isUnconfirmed);
 	assert.deepEqual(after, held());
 	assert.deepEqual(after.document.members, [a, b, c]);
 	assert.equal(after.document.chain?.prev, base.hash);
@@ -67,9 +68,26 @@ test('a concurrent change is not overwritten', async () => {
 	assert.equal(held(), theirs);
 });
 
+test('a refused change is pushed only if it cannot be ordered', async () => {
+	const { backend, admin, held, others } = cluster(), base = held();
+	const attempt = (reason: string, meanwhile?: (list: Snapshot) => unknown): Promise<Published> => publish(backend, {
+		...admin,
+		submit: (list) => {
+			meanwhile?.(list);
+			return Promise.reject(new Refused(reason, ''));
+		},
+	}, held(), [a, b, c]);
+	await assert.rejects(attempt('unconfirmed'), Refused);
+	assert.equal(held(), base);
+	await assert.rejects(attempt('snapshot_stale', () => others([a, d])), ConcurrentChange);
+	assert(!held().document.members.includes(c));
+	assert((await attempt('unconfirmed', (list) => admin.push(list))).isUnconfirmed);
+	for (const reason of ['permission_denied', 'no_quorum']) assert.deepEqual(await attempt(reason), { list: held(), isUnconfirmed: true });
+});
+
 test('a node that confirms a push but has another snapshot is not trusted', async () => {
 	const { backend, admin } = cluster(), base = await readSnapshot(backend, admin);
-	await assert.rejects(publish(backend, { ...admin, push: () => Promise.resolve() }, base, [a, b, c]), (e) => e instanceof Fault && e.reason === 'lost');
+	await assert.rejects(publish(backend, { ...admin, submit: () => Promise.resolve(true) }, base, [a, b, c]), (e) => e instanceof Fault && e.reason === 'lost');
 	await assert.rejects(readSnapshot(backend, admin, 'f'.repeat(64)), (e) => e instanceof Fault && e.reason === 'mismatch');
 	await assert.rejects(readSnapshot(backend, { ...admin, system: newKeyPair().public }), (e) => e instanceof Fault && e.reason === 'proof_signature');
 });
