@@ -342,6 +342,65 @@ static void a_member_that_missed_an_admission_does_not_offer_the_server_again(vo
 	invites_free(offline);
 }
 
+#define TABLES  3
+#define SERVERS 5
+
+static bool is_offered(const struct invites *b, unsigned server)
+{
+	struct peer_id id = person_id((uint8_t)(0x13 + server));
+
+	return invites_of(b, &id, NULL) != NULL;
+}
+
+static void exchange_all(struct invites **tables)
+{
+	for (size_t t = 1; t < TABLES; t++)
+		tell(tables[t], tables[0]);
+	for (size_t t = 1; t < TABLES; t++)
+		tell(tables[0], tables[t]);
+}
+
+/* Each step reaches one random table, so the others miss requests and snapshots. */
+static void check_random_history(uint64_t seed)
+{
+	struct invites *tables[TABLES] = {invites_new("prod"), invites_new("prod"), invites_new("prod")};
+	struct invite i = made(0x11, 0x31, SERVERS);
+	bool has_asked[SERVERS] = {0}, was_admitted[SERVERS] = {0};
+	struct rng_seeded random;
+
+	rng_seed(&random, seed);
+	let_in(tables[0], 2);
+	for (int step = 0; step < 16; step++) {
+		struct invites *b = tables[rng_below(&random.rng, TABLES)];
+		unsigned server = (unsigned)rng_below(&random.rng, SERVERS);
+
+		if (rng_below(&random.rng, 2)) {
+			has_asked[server] |= comes(b, &i, (uint8_t)(0x13 + server)) == INVITES_TAKEN;
+		} else if (rng_below(&random.rng, 2)) {
+			tell(b, tables[b == tables[0]]);
+		} else { /* the servers below `server` are added and removed */
+			for (unsigned s = 0; s < server; s++)
+				was_admitted[s] |= is_offered(b, s);
+			let_in(b, 2 + server);
+			let_in(b, 2);
+		}
+	}
+	exchange_all(tables);
+	for (size_t t = TABLES; t-- > 0;) {
+		assert_int_equal(invites_digest(tables[t]), invites_digest(tables[0]));
+		for (unsigned s = 0; s < SERVERS; s++)
+			assert_int_equal(is_offered(tables[t], s), has_asked[s] && !was_admitted[s]);
+		invites_free(tables[t]);
+	}
+}
+
+static void compared_tables_offer_exactly_the_servers_that_were_never_admitted(void **state)
+{
+	(void)state;
+	for (uint64_t seed = 1; seed <= 50; seed++)
+		check_random_history(seed);
+}
+
 /* Merges an invitation that `count` former members have used up. */
 static void merge_used_up(struct invites *b, unsigned number, unsigned count)
 {
@@ -421,6 +480,7 @@ int main(void)
 		CASE(an_invitation_is_kept_while_one_of_its_servers_is_a_member),
 		CASE(a_new_member_learns_the_admissions_of_a_removed_inviter),
 		CASE(a_member_that_missed_an_admission_does_not_offer_the_server_again),
+		CASE(compared_tables_offer_exactly_the_servers_that_were_never_admitted),
 		CASE(a_full_table_fits_a_message_and_makes_room_without_reopening),
 		CASE(an_invitation_records_the_maximum_of_uses),
 		CASE(every_verdict_has_a_name),
