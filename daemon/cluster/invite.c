@@ -197,9 +197,9 @@ static void compare_with_all(void *arg, mono_t now)
 			invite_sync_compare(d->sync, id);
 }
 
-/* Encodes one message of recent join requests, or of changed ones only, and advances `*next` past them. Returns how far
- * the message is to be sent, or INVITES_NONE at the end. */
-static enum invites_fanout put_reports(struct invite_drive *d, bool only_unsent, size_t *next, struct buf *out)
+/* Encodes one message of recent join requests, and advances `*next` past them. Returns how far the message is to be
+ * sent, or INVITES_NONE at the end. */
+static enum invites_fanout put_reports(struct invite_drive *d, enum join_selection which, size_t *next, struct buf *out)
 {
 	enum invites_fanout reach = INVITES_FEW;
 	struct join_reports *reports = NULL;
@@ -207,7 +207,7 @@ static enum invites_fanout put_reports(struct invite_drive *d, bool only_unsent,
 
 	buf_reset(out);
 	while (core_pending_at(d->o.core, (*next)++, &r)) {
-		if (!join_request_is_reportable(&r, wall(d)) || (only_unsent && !r.is_unsent))
+		if (!join_request_is_reportable(&r, wall(d)) || !join_request_is_selected(&r, which))
 			continue;
 		if (!reports)
 			reports = xcalloc(1, sizeof(*reports));
@@ -231,18 +231,18 @@ static void send_changed_reports(void *arg, mono_t now)
 	size_t next = 0;
 
 	(void)now;
-	while ((reach = put_reports(d, true, &next, &text)) != INVITES_NONE)
+	while ((reach = put_reports(d, JOIN_SELECT_CHANGED, &next, &text)) != INVITES_NONE)
 		send_to_members(d, buf_bytes(&text), reach, false);
 	core_join_requests_mark_sent(d->o.core);
 	buf_deinit(&text);
 }
 
-static void send_all_reports(struct invite_drive *d, const struct peer_id *member, uint64_t conn)
+static void send_reports(struct invite_drive *d, const struct peer_id *member, uint64_t conn, enum join_selection which)
 {
 	struct buf text = BUF_WITH_MAX(INVITES_BYTES_MAX);
 	size_t next = 0;
 
-	while (put_reports(d, false, &next, &text) != INVITES_NONE)
+	while (put_reports(d, which, &next, &text) != INVITES_NONE)
 		send_request(d, member, conn, buf_bytes(&text), "");
 	buf_deinit(&text);
 }
@@ -258,7 +258,7 @@ void invite_drive_review_requests(struct invite_drive *d)
 static void sync_with(struct invite_drive *d, const struct peer_id *member, uint64_t conn)
 {
 	invite_sync_compare(d->sync, conn);
-	send_all_reports(d, member, conn);
+	send_reports(d, member, conn, JOIN_SELECT_ALL);
 }
 
 /* ---- this node's own invitation ---- */
@@ -454,7 +454,7 @@ static void handle_member(struct invite_drive *d, const struct peer_id *member, 
 		invites_merge(d->table, &l.at[i], core_snapshot(d->o.core), wall(d));
 	if (l.count == 0) {
 		invite_sync_push(d->sync, conn); /* with an empty list, an earlier release requests everything */
-		send_all_reports(d, member, conn);
+		send_reports(d, member, conn, JOIN_SELECT_ALL);
 	}
 	invite_list_deinit(&l);
 }
@@ -469,7 +469,7 @@ static bool answer_comparison(struct invite_drive *d, struct ask_call *call, str
 		return false;
 	/* A member that has just been added has refused the reports that were sent before it had the snapshot. */
 	if (!comparison.is_final)
-		send_all_reports(d, ask_call_peer(call), ask_call_conn(call));
+		send_reports(d, ask_call_peer(call), ask_call_conn(call), JOIN_SELECT_OWN);
 	invite_sync_respond(d->sync, ask_call_conn(call), &comparison, &text);
 	ask_answer(call, buf_bytes(&text));
 	buf_deinit(&text);

@@ -123,6 +123,15 @@ bool join_request_is_reportable(const struct join_request *r, wall_t wall)
 	return r->tries > 0 && llabs(wall.sec - r->last_seen.sec) <= JOIN_REPORT_SEC;
 }
 
+bool join_request_is_selected(const struct join_request *r, enum join_selection selection)
+{
+	if (selection == JOIN_SELECT_CHANGED)
+		return r->is_unsent;
+	if (join_request_is_of_removed(r) && !r->is_connected) /* a fleet that shrinks leaves many of these */
+		return false;
+	return selection == JOIN_SELECT_ALL || !r->is_reported;
+}
+
 static bool is_connected_here(const struct join_request *r)
 {
 	return r->is_connected && !r->is_reported;

@@ -60,6 +60,14 @@ size_t join_requests_count_removed(const struct join_requests *t);
 bool join_requests_merge(struct join_requests *t, const struct join_request *report, wall_t wall);
 /* Returns whether the request describes a connection, and is recent enough to be exchanged. */
 bool join_request_is_reportable(const struct join_request *r, wall_t wall);
+
+/* Which requests a report contains. A removed server that has gone away is reported only as a change. */
+enum join_selection {
+	JOIN_SELECT_CHANGED, /* since join_requests_mark_sent() */
+	JOIN_SELECT_OWN,     /* those that this node has received itself */
+	JOIN_SELECT_ALL,
+};
+bool join_request_is_selected(const struct join_request *r, enum join_selection selection);
 void join_requests_mark_sent(struct join_requests *t);
 
 /* These two return NULL if there is no such request. The result is borrowed until the table changes. */

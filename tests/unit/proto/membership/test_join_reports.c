@@ -116,6 +116,20 @@ static void a_reported_connection_counts_for_a_limited_time(void **state)
 	assert_false(change_is_present(&node));
 }
 
+static void a_removed_server_that_has_gone_is_reported_only_as_a_change(void **state)
+{
+	struct join_request r = {.was_member = true, .is_unsent = true};
+
+	(void)state;
+	assert_true(join_request_is_selected(&r, JOIN_SELECT_CHANGED));
+	assert_false(join_request_is_selected(&r, JOIN_SELECT_ALL));
+	r.is_connected = true;
+	assert_true(join_request_is_selected(&r, JOIN_SELECT_OWN));
+	r.is_reported = true;
+	assert_false(join_request_is_selected(&r, JOIN_SELECT_OWN));
+	assert_true(join_request_is_selected(&r, JOIN_SELECT_ALL));
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
@@ -124,6 +138,7 @@ int main(void)
 		cmocka_unit_test(only_a_newer_report_is_forwarded),
 		cmocka_unit_test(reports_displace_neither_a_connected_peer_nor_a_newer_report),
 		cmocka_unit_test(a_reported_connection_counts_for_a_limited_time),
+		cmocka_unit_test(a_removed_server_that_has_gone_is_reported_only_as_a_change),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
