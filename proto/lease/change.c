@@ -22,7 +22,16 @@ size_t lease_change_count_removable(size_t members, size_t online)
 {
 	size_t quorum = members_quorum(members);
 
-	return online > quorum ? online - quorum : 1;
+	return online > quorum ? (online - quorum + 1) / 2 : 1;
+}
+
+size_t lease_change_count_addable(size_t members, size_t online)
+{
+	size_t count = LEASE_CHANGE_JOINERS_MAX;
+
+	while (count > 1 && members_quorum(members + count) > online)
+		count--;
+	return count;
 }
 
 enum lease_refusal lease_change_find_refusal(const struct lease_risks *risks, bool uses_leases)

@@ -31,7 +31,15 @@ enum lease_refusal { LEASE_REFUSAL_NONE, LEASE_REFUSAL_SPREADING, LEASE_REFUSAL_
 enum lease_refusal lease_change_find_refusal(const struct lease_risks *risks, bool uses_leases);
 
 /* Returns how many online members one change can remove so that the others are still a quorum of the old voters. The
- * voter set then changes without the removed ones, which are being disconnected. It is at least 1. */
+ * voter set then changes without the removed ones, which are being disconnected. Half of the spare voters stay, so that
+ * renewals do not wait for the slowest one. It is at least 1. */
 size_t lease_change_count_removable(size_t members, size_t online);
+
+/* Every voter makes a handshake with each new member, while it has to answer renewals. */
+#define LEASE_CHANGE_JOINERS_MAX 4
+
+/* Returns how many members one change can add so that the online ones are a quorum of the new voters. No lease then
+ * depends on servers that are still connecting. It is from 1 to LEASE_CHANGE_JOINERS_MAX. */
+size_t lease_change_count_addable(size_t members, size_t online);
 
 #endif

@@ -13,6 +13,7 @@
 
 #define POLL_MS      250 /* the requests that arrive meanwhile form one batch */
 #define PAUSE_MS_MAX 8000 /* after a failure, the pause doubles up to this */
+#define SETTLE_MS    1000 /* between two batches, if leases are in use */
 #define COUNT_MAX    1000000
 
 struct watch {
@@ -37,8 +38,22 @@ static const json_t *find_peer(const json_t *list, const json_t *id)
 	return NULL;
 }
 
+static bool uses_leases(const json_t *status)
+{
+	return json_is_true(json_object_get(json_object_get(status, "lease_status"), "used"));
+}
+
+static size_t count_addable(const json_t *status)
+{
+	const json_t *cluster = json_object_get(status, "cluster");
+
+	if (!uses_leases(status))
+		return SIZE_MAX;
+	return lease_change_count_addable((size_t)out_number(cluster, "members"), (size_t)out_number(cluster, "online"));
+}
+
 /* A server that has died since its request would only raise the quorum. */
-static json_t *choose_joiners(const struct invite_view *invite, const json_t *requests)
+static json_t *choose_joiners(const struct invite_view *invite, const json_t *requests, size_t max)
 {
 	json_t *ids = json_array(), *id;
 	size_t i;
@@ -46,7 +61,7 @@ static json_t *choose_joiners(const struct invite_view *invite, const json_t *re
 	if (invite_has_too_many(invite))
 		return ids;
 	json_array_foreach (invite->pending, i, id)
-		if (json_is_true(json_object_get(find_peer(requests, id), "online")))
+		if (json_array_size(ids) < max && json_is_true(json_object_get(find_peer(requests, id), "online")))
 			json_array_append(ids, id);
 	return ids;
 }
@@ -84,16 +99,19 @@ static json_t *choose_leavers(const struct invite_view *invite, const json_t *re
 /* Returns the parameters of member.plan. They are empty if there is nothing to do. */
 static int choose_batch_of(struct cli *c, const struct invite_view *invite, json_t **ret)
 {
-	json_t *requests = NULL, *list = NULL, *joiners, *leavers;
+	json_t *requests = NULL, *list = NULL, *status = NULL, *joiners, *leavers;
 	int code = rpc_call(c, "member.pending", NULL, 0, &requests);
 
 	if (!code && json_array_size(json_object_get(requests, "leaving")) > 0)
 		code = rpc_call(c, "member.list", NULL, 0, &list);
+	if (!code && json_array_size(invite->pending) > 0)
+		code = rpc_call(c, "node.status", NULL, 0, &status);
 	if (code) {
 		json_decref(requests);
+		json_decref(list);
 		return code;
 	}
-	joiners = choose_joiners(invite, json_object_get(requests, "pending"));
+	joiners = choose_joiners(invite, json_object_get(requests, "pending"), count_addable(status));
 	leavers = choose_leavers(invite, json_object_get(requests, "leaving"), json_object_get(list, "members"));
 	*ret = json_object();
 	if (json_array_size(joiners) > 0)
@@ -104,6 +122,7 @@ static int choose_batch_of(struct cli *c, const struct invite_view *invite, json
 	json_decref(leavers);
 	json_decref(requests);
 	json_decref(list);
+	json_decref(status);
 	return 0;
 }
 
@@ -193,6 +212,18 @@ static int finish(struct watch *w)
 	return code;
 }
 
+/* The voters refuse renewals until they have imported the promises (L-09). The next batch must not slow that down. */
+static int let_voters_settle(struct cli *c)
+{
+	json_t *status = NULL;
+	int code = rpc_call(c, "node.status", NULL, 0, &status);
+
+	if (uses_leases(status))
+		cli_pause_ms(SETTLE_MS);
+	json_decref(status);
+	return code;
+}
+
 static int serve_requests(struct watch *w, const struct invite_view *invite)
 {
 	json_t *batch = NULL;
@@ -205,7 +236,10 @@ static int serve_requests(struct watch *w, const struct invite_view *invite)
 	json_decref(batch);
 	if (!code && !w->is_confirmed)
 		code = apply(w, choose_nothing);
-	return !code && has_work ? apply(w, choose_batch) : code;
+	if (code || !has_work)
+		return code;
+	code = apply(w, choose_batch);
+	return code ? code : let_voters_settle(w->c);
 }
 
 static int run_round(struct watch *w)

@@ -62,11 +62,29 @@ static void a_risky_change_is_refused_only_if_leases_are_in_use(void **state)
 	}
 }
 
+static void a_batch_of_several_members_leaves_the_others_a_quorum(void **state)
+{
+	(void)state;
+	for (size_t members = 1; members <= LEASES_VOTERS_MAX; members++)
+		for (size_t online = 1; online <= members; online++) {
+			size_t added = lease_change_count_addable(members, online);
+			size_t removed = lease_change_count_removable(members, online);
+
+			assert_in_range(added, 1, LEASE_CHANGE_JOINERS_MAX);
+			assert_true(added == 1 || 2 * online > members + added);
+			assert_true(removed == 1 || 2 * (online - removed) > members);
+		}
+	assert_int_equal(lease_change_count_addable(3, 3), 2);
+	assert_int_equal(lease_change_count_addable(30, 30), 4);
+	assert_int_equal(lease_change_count_removable(30, 30), 7);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(without_agreed_voters_only_small_settled_changes_are_safe),
 		cmocka_unit_test(a_risky_change_is_refused_only_if_leases_are_in_use),
+		cmocka_unit_test(a_batch_of_several_members_leaves_the_others_a_quorum),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
