@@ -59,6 +59,9 @@ int cmd_service_order(struct cli *c); /* stop, start and restart */
 /* Each returns true, with a sentence in `reason`, if it applies to a service of this node. */
 bool service_lacks_standby(struct cli *c, char *reason, size_t size);
 bool service_is_changing_holder(struct cli *c, char *reason, size_t size);
+/* Compares the replies to service.list from before and after a drain: do this node's services run elsewhere now?
+ * Returns 0, or the exit code if one of them has found no successor. */
+int service_check_successors(struct cli *c, const json_t *before, const json_t *after, bool *ret_is_done);
 
 /* cmd_release.c, cmd_update.c */
 int cmd_release_sign(struct cli *c);

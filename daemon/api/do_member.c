@@ -111,6 +111,15 @@ static json_t *shape_removal(const struct control_node *n)
 		names[lease_drive_check_handover(n->leases)]);
 }
 
+static void note_leaving(const struct control_node *n)
+{
+	struct core_view view;
+
+	core_view(n->core, loop_wall(n->loop), loop_now(n->loop), &view);
+	if (n->leases)
+		lease_drive_note_leaving(n->leases, view.members - view.online);
+}
+
 struct answer *do_MEMBER_LEAVE(struct call *c)
 {
 	const struct control_node *n = call_node(c);
@@ -123,10 +132,12 @@ struct answer *do_MEMBER_LEAVE(struct call *c)
 		return call_ok(c, shape_removal(n));
 	if (!core_is_member(n->core, &self))
 		return call_fail(c, RPC_ERR_UNCONFIGURED, "this node is not a member, so it cannot leave");
-	if (call_flag(c, "check"))
+	if (call_flag(c, "check")) {
 		on = core_metadata(n->core, &self, &own) && own.leaves;
-	else
+	} else {
+		note_leaving(n);
 		is_changed = n->leave(n->arg, on);
+	}
 	return call_ok(c, json_pack("{s:b, s:b, s:b, s:n}", "changed", is_changed, "leaving", on, "removed", 0, "handover"));
 }
 

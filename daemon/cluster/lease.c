@@ -419,6 +419,11 @@ bool lease_drive_is_voter(const struct lease_drive *d, const struct peer_id *pee
 	return leases_is_voter(d->leases, peer);
 }
 
+void lease_drive_note_leaving(struct lease_drive *d, size_t offline)
+{
+	leases_note_leaving(d->leases, offline);
+}
+
 enum leases_handover lease_drive_check_handover(struct lease_drive *d)
 {
 	enum leases_handover handover = leases_check_handover(d->leases, now(d));

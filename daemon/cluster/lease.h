@@ -56,6 +56,7 @@ void lease_drive_set_membership(struct lease_drive *d, const struct snapshot *he
 /* These call the matching functions of leases.h with the current time. */
 void lease_drive_force(struct lease_drive *d);
 bool lease_drive_is_voter(const struct lease_drive *d, const struct peer_id *peer);
+void lease_drive_note_leaving(struct lease_drive *d, size_t offline);
 enum leases_handover lease_drive_check_handover(struct lease_drive *d);
 void lease_drive_status(const struct lease_drive *d, struct leases_status *ret);
 int lease_drive_take(struct lease_drive *d, const char *name, const struct leases_want *w);

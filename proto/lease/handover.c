@@ -21,6 +21,11 @@ void handover_note_refusal(struct leases *l, const struct round_peer *p)
 		l->voters.is_replaced = true;
 }
 
+void leases_note_leaving(struct leases *l, size_t offline)
+{
+	l->voters.offline_at_leave = offline;
+}
+
 static bool remaining_voters_are_quorum(const struct leases *l)
 {
 	const struct voter_config *c = &l->voters.config;
@@ -29,7 +34,7 @@ static bool remaining_voters_are_quorum(const struct leases *l)
 
 	for (size_t i = 0; i < own->count; i++)
 		remaining += lease_is_member(l, &own->ids[i]);
-	return remaining >= members_quorum(own->count);
+	return remaining >= members_quorum(own->count) + l->voters.offline_at_leave;
 }
 
 /* A removed node still receives later snapshots, but perhaps no later voter set. Only its own removal counts. */

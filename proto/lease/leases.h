@@ -283,9 +283,11 @@ bool leases_is_voter(const struct leases *l, const struct peer_id *peer);
 /* Whether the members still need the votes of this node after its removal. */
 enum leases_handover {
 	LEASES_HANDOVER_DONE,
-	LEASES_HANDOVER_OPTIONAL, /* the voters that remain members are a quorum, provided that they are online */
+	LEASES_HANDOVER_OPTIONAL, /* the voters that remain members are a quorum, even without the offline ones */
 	LEASES_HANDOVER_REQUIRED,
 };
+/* Reports how many members are offline as this node asks to leave. It cannot tell that after its removal. */
+void leases_note_leaving(struct leases *l, size_t offline);
 /* Until the result is LEASES_HANDOVER_DONE, each call also polls the voters. */
 enum leases_handover leases_check_handover(struct leases *l, mono_t now);
 

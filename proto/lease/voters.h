@@ -88,6 +88,7 @@ struct voters {
 	struct peer_id informer; /* the last peer that showed a different epoch; it is asked first */
 	bool may_be_behind;
 	bool is_replaced; /* a voter has shown that it no longer needs this node; see handover.c */
+	size_t offline_at_leave; /* members that were offline when this node asked to leave */
 	bool is_dispensable; /* the voters that its removal left were a quorum */
 	bool has_heard_of_leases; /* a lease request or a token has arrived; only problems.c reads this */
 

@@ -16,3 +16,19 @@ bool handover_is_pending(const struct handover_facts *f)
 		return false;
 	return f->state == REGISTRY_STATE_STARTING || (f->state == REGISTRY_STATE_NO_HOLDER && f->standby_count > 0);
 }
+
+enum handover_outcome handover_find_outcome(const struct handover_facts *f)
+{
+	if (f->is_holder)
+		return HANDOVER_OPEN;
+	if (f->candidate_count <= 1) /* the service ends with its only server */
+		return HANDOVER_COMPLETE;
+	switch (f->state) {
+	case REGISTRY_STATE_RUNNING:
+	case REGISTRY_STATE_STOPPED: return HANDOVER_COMPLETE;
+	case REGISTRY_STATE_STARTING: return HANDOVER_OPEN;
+	case REGISTRY_STATE_NO_HOLDER:
+	case REGISTRY_STATE_FAILING: break;
+	}
+	return f->standby_count > 0 ? HANDOVER_OPEN : HANDOVER_FAILED;
+}

@@ -20,4 +20,9 @@ bool handover_lacks_standby(const struct handover_facts *facts);
 /* After this node has released its leases: returns whether the service is still on its way to another node. */
 bool handover_is_pending(const struct handover_facts *facts);
 
+enum handover_outcome { HANDOVER_OPEN, HANDOVER_COMPLETE, HANDOVER_FAILED };
+
+/* For a service that ran on this node until it drained: returns whether the node can go away permanently. */
+enum handover_outcome handover_find_outcome(const struct handover_facts *facts);
+
 #endif

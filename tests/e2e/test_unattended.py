@@ -7,6 +7,7 @@ import unittest
 from typing import Any
 
 from p2pos import LONG, P2POSCTL, Answer, Cluster, Node, ctl, wait_until
+from test_service_run import Service
 
 
 class Fleet(unittest.TestCase):
@@ -87,6 +88,60 @@ class Fleet(unittest.TestCase):
         again = second.start().json("member", "leave", "--wait")
         self.assertEqual((again["changed"], again["removed"]), (False, True))
         self.assertEqual(list(first.members()), [first.peer_id])
+
+    def test_a_holder_leaves_only_when_its_service_runs_elsewhere(self) -> None:
+        first = self.form(1, uses=1)
+        self.watch(first)
+        [second] = self.boot(1)
+        self.cluster.wait_full()
+        service = Service(self, "web")
+        service.add(second, "running")
+
+        def fails(wait: str, cause: str) -> None:
+            answer = second.ctl("member", "leave", wait, check=False)
+            self.assertEqual((answer.code, len(first.members())), (75, 2), answer.err)
+            self.assertIn(cause, answer.err)
+            service.wait(second, "running")
+            self.assertEqual(first.ask("member.pending")["leaving"], [])
+
+        broken = service.add(first, "standby", "--check", "false", command="exit 1")
+        first.ctl("node", "drain", "--yes")
+        wait_until("there is no standby", lambda: service.view(second)["standbys"] == 0)
+        fails("--wait=1ms", "has no ready standby")
+        service.wait_starts(second)
+        first.ctl("node", "undrain")
+        fails("--wait", "no other node could start service 'web'")
+        broken.end()
+        service.add(first, "standby")
+        self.leave_and_die([second])
+        self.assertEqual([service.view(first)[key] for key in ("state", "holder")], ["running", first.peer_id])
+
+    def test_an_offline_voter_cannot_replace_one_that_leaves(self) -> None:
+        first = self.form(4, uses=1)
+        _, slow, offline, leaver = self.cluster
+        first.ctl("lease", "run", "job", "--", "true")
+        wait_until("it is a voter", lambda: leaver.status()["lease_status"]["phase"] == "agreed")
+        offline.stop()
+        wait_until("it has noticed", lambda: leaver.members()[offline.peer_id] == "offline")
+        leaver.ctl("member", "leave")
+        draft = first.ctl("member", "plan", "--remove", leaver.peer_id).out
+        signed = first.ctl("member", "sign", "-", "--admin-key", self.cluster.admin_key, "--yes", stdin=draft).out
+        slow.freeze()
+        self.addCleanup(slow.thaw)
+        ctl("member", "publish", "-", "--to", first.addr, stdin=signed)
+        leaver.wait_state("unconfigured")
+        self.assertEqual(leaver.ask("member.leave")["handover"], "required")
+        slow.thaw()
+        self.leave_and_die([leaver])
+        first.ctl("lease", "run", "job", "--", "true")
+
+    def test_a_cluster_that_uses_leases_grows_in_small_batches(self) -> None:
+        self.form(1, uses=5).ctl("lease", "run", "job", "--", "true")
+        self.boot(5)
+        self.await_requests(5)
+        lines = self.approve("--watch", "--count", "5", "--json").out.splitlines()
+        sizes = [len(json.loads(line)["added"]) for line in lines]
+        self.assertEqual((sizes[:2], sum(sizes)), ([1, 1], 5))
 
     def test_a_count_is_awaited_and_every_approval_can_be_repeated(self) -> None:
         first = self.form(1, uses=2)

@@ -57,7 +57,7 @@ static bool holds_lease(const json_t *list)
 	size_t i;
 
 	json_array_foreach (json_object_get(list, "leases"), i, lease)
-		if (strcmp(out_text(lease, "here"), "held") == 0)
+		if (strcmp(out_text(lease, "here"), "held") == 0 || strcmp(out_text(lease, "here"), "ending") == 0)
 			return true;
 	return false;
 }
@@ -77,6 +77,35 @@ static int await_release(struct cli *c, int64_t ends_at)
 	return code;
 }
 
+static int await_standbys(struct cli *c, int64_t ends_at)
+{
+	char reason[160], awaited[sizeof(reason) + 16];
+	int code = 0;
+
+	while (!code && service_lacks_standby(c, reason, sizeof(reason))) {
+		(void)snprintf(awaited, sizeof(awaited), "a standby: %s", reason);
+		code = pause_until(c, ends_at, awaited);
+	}
+	return code;
+}
+
+static int await_successors(struct cli *c, int64_t ends_at, const json_t *before)
+{
+	json_t *after = NULL;
+	bool is_done = false;
+	int code = 0;
+
+	while (!code && !is_done) {
+		code = call(c, "service.list", NULL, &after);
+		if (!code)
+			code = service_check_successors(c, before, after, &is_done);
+		if (!code && !is_done)
+			code = pause_until(c, ends_at, "this node's services to run on other nodes");
+	}
+	json_decref(after);
+	return code;
+}
+
 static int await_removal(struct cli *c, int64_t ends_at, json_t **reply)
 {
 	int code = call(c, "member.leave", NULL, reply);
@@ -91,19 +120,27 @@ static int await_removal(struct cli *c, int64_t ends_at, json_t **reply)
 	return code;
 }
 
+/* Unlike `node drain --wait`, this does not take turns with other nodes, because their removal lowers the quorum. */
 static int drain_and_leave(struct cli *c, int64_t ends_at, json_t **reply)
 {
-	json_t *drained = NULL, *undrained = NULL;
-	int code = call(c, "node.drain", NULL, &drained);
+	json_t *services = NULL, *drained = NULL, *undrained = NULL;
+	int code = await_standbys(c, ends_at);
 	char reason[32];
 
 	if (!code)
+		code = call(c, "service.list", NULL, &services);
+	if (!code)
+		code = call(c, "node.drain", NULL, &drained);
+	if (!code)
 		code = await_release(c, ends_at);
+	if (!code)
+		code = await_successors(c, ends_at, services);
 	if (!code)
 		code = await_removal(c, ends_at, reply);
 	/* The server may stay a member, or be added again. */
 	if (is_set(drained, "changed"))
 		(void)rpc_try(c, "node.undrain", NULL, 0, &undrained, reason);
+	json_decref(services);
 	json_decref(drained);
 	json_decref(undrained);
 	return code;

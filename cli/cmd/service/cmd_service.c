@@ -360,7 +360,7 @@ int cmd_service_order(struct cli *c)
 	return code;
 }
 
-/* ---- for can restart and node drain ---- */
+/* ---- for can restart, node drain and member leave ---- */
 
 static struct handover_facts read_handover_facts(const json_t *service)
 {
@@ -414,4 +414,36 @@ bool service_lacks_standby(struct cli *c, char *reason, size_t size)
 bool service_is_changing_holder(struct cli *c, char *reason, size_t size)
 {
 	return find_service(c, handover_is_pending, "is not running on another node yet", reason, size);
+}
+
+static bool was_held_here(const json_t *before, const char *name)
+{
+	const json_t *s;
+	size_t i;
+
+	json_array_foreach(json_object_get(before, "services"), i, s)
+		if (strcmp(out_text(s, "service"), name) == 0)
+			return read_handover_facts(s).is_holder;
+	return false;
+}
+
+int service_check_successors(struct cli *c, const json_t *before, const json_t *after, bool *ret_is_done)
+{
+	const json_t *s;
+	size_t i;
+
+	*ret_is_done = true;
+	json_array_foreach(json_object_get(after, "services"), i, s) {
+		const struct handover_facts facts = read_handover_facts(s);
+		enum handover_outcome outcome = handover_find_outcome(&facts);
+
+		if (!was_held_here(before, out_text(s, "service")))
+			continue;
+		if (outcome == HANDOVER_FAILED)
+			return out_fail(c, CLI_TEMPFAIL, NULL, "no other node could start service '%s'",
+				out_text(s, "service"));
+		if (outcome == HANDOVER_OPEN)
+			*ret_is_done = false;
+	}
+	return 0;
 }

@@ -53,9 +53,31 @@ static void a_candidate_waits_while_the_service_starts_or_is_about_to(void **sta
 	}
 }
 
+static void a_node_goes_away_only_if_its_service_runs_elsewhere_or_need_not_run(void **state)
+{
+	static const struct {
+		struct handover_facts facts;
+		enum handover_outcome expected;
+	} cases[] = {
+		{{.state = REGISTRY_STATE_RUNNING, .candidate_count = 2, .is_holder = true}, HANDOVER_OPEN},
+		{{.state = REGISTRY_STATE_RUNNING, .candidate_count = 2}, HANDOVER_COMPLETE},
+		{{.state = REGISTRY_STATE_STOPPED, .candidate_count = 2}, HANDOVER_COMPLETE},
+		{{.state = REGISTRY_STATE_NO_HOLDER, .candidate_count = 1}, HANDOVER_COMPLETE},
+		{{.state = REGISTRY_STATE_STARTING, .candidate_count = 2}, HANDOVER_OPEN},
+		{{.state = REGISTRY_STATE_FAILING, .candidate_count = 3, .standby_count = 1}, HANDOVER_OPEN},
+		{{.state = REGISTRY_STATE_FAILING, .candidate_count = 2}, HANDOVER_FAILED},
+		{{.state = REGISTRY_STATE_NO_HOLDER, .candidate_count = 2}, HANDOVER_FAILED},
+	};
+
+	(void)state;
+	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++)
+		assert_int_equal(handover_find_outcome(&cases[i].facts), cases[i].expected);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(a_node_goes_away_only_if_its_service_runs_elsewhere_or_need_not_run),
 		cmocka_unit_test(a_holder_needs_a_ready_standby_if_there_is_another_candidate),
 		cmocka_unit_test(a_candidate_waits_while_the_service_starts_or_is_about_to),
 	};
