@@ -210,7 +210,8 @@ def measure_scale(options: argparse.Namespace) -> None:
         cluster = stack.enter_context(Cluster(PERMANENT, hosts=net.hosts, netns=net.names)).form()
         for number, node in enumerate(cluster):
             stack.callback(Application(node.netns, number).stop)
-            stack.enter_context(run_in_background(node, "service", "run", "web", "--address", f"{VIP}/16"))
+            stack.enter_context(run_in_background(node, "service", "run", "web", "--address", f"{VIP}/16",
+                                                  "--term", f"{options.term}s"))
         join_string = stack.enter_context(approve_unattended(cluster, options.cycles * (options.peak - PERMANENT)))
         client = Client(*net.names[-2:])
         stack.callback(client.stop)
@@ -239,6 +240,7 @@ def main() -> int:
                                    ("rounds", 3, "join and start: repetitions"),
                                    ("commands", 20, "changes: admin commands"),
                                    ("peak", 30, "scale: servers at the peak"),
+                                   ("term", 1, "scale: the lease term in seconds"),
                                    ("cycles", 10, "scale: repetitions")):
         parser.add_argument(f"--{name}", type=int, default=default, metavar="N", help=f"{meaning} (default {default})")
     options = parser.parse_args()
