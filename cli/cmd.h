@@ -60,6 +60,7 @@ int cmd_service_order(struct cli *c); /* stop, start and restart */
 bool service_lacks_standby(struct cli *c, char *reason, size_t size);
 bool service_is_changing_holder(struct cli *c, char *reason, size_t size);
 /* Compares the replies to service.list from before and after a drain: do this node's services run elsewhere now?
+ * Without `before`, it checks all services for which this node is a candidate.
  * Returns 0, or the exit code if one of them has found no successor. */
 int service_check_successors(struct cli *c, const json_t *before, const json_t *after, bool *ret_is_done);
 

@@ -111,7 +111,12 @@ class Fleet(unittest.TestCase):
         service.wait_starts(second)
         first.ctl("node", "undrain")
         fails("--wait", "no other node could start service 'web'")
+        second.ctl("node", "drain", "--yes")  # as a killed command leaves it
+        service.wait(second, "not_ready")
+        self.assertIn("no other node could start", second.ctl("member", "leave", "--wait", check=False).err)
         broken.end()
+        second.ctl("node", "undrain")
+        service.wait(second, "running")
         service.add(first, "standby")
         self.leave_and_die([second])
         self.assertEqual([service.view(first)[key] for key in ("state", "holder")], ["running", first.peer_id])

@@ -133,8 +133,9 @@ static int drain_and_leave(struct cli *c, int64_t ends_at, json_t **reply)
 		code = call(c, "node.drain", NULL, &drained);
 	if (!code)
 		code = await_release(c, ends_at);
+	/* If an earlier command has drained the node, the list no longer shows what ran here. */
 	if (!code)
-		code = await_successors(c, ends_at, services);
+		code = await_successors(c, ends_at, is_set(drained, "changed") ? services : NULL);
 	if (!code)
 		code = await_removal(c, ends_at, reply);
 	/* The server may stay a member, or be added again. */

@@ -437,7 +437,7 @@ int service_check_successors(struct cli *c, const json_t *before, const json_t *
 		const struct handover_facts facts = read_handover_facts(s);
 		enum handover_outcome outcome = handover_find_outcome(&facts);
 
-		if (!was_held_here(before, out_text(s, "service")))
+		if (before ? !was_held_here(before, out_text(s, "service")) : !facts.is_candidate)
 			continue;
 		if (outcome == HANDOVER_FAILED)
 			return out_fail(c, CLI_TEMPFAIL, NULL, "no other node could start service '%s'",
