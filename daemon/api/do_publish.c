@@ -15,6 +15,7 @@
 #include "daemon/control/rules.h"
 #include "daemon/control/server.h"
 #include "daemon/control/shape.h"
+#include "daemon/net/ask.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "proto/base/rfc3339.h"
@@ -130,6 +131,14 @@ static struct answer *check_effect(struct call *c, const struct snapshot *s, jso
 		NULL, NULL);
 }
 
+/* The core treats a snapshot from this method as submitted by its issuer. A remote admin must not replay another's. */
+static bool may_submit(struct call *c, const struct snapshot *s)
+{
+	struct ask_call *remote = call_client(c)->page;
+
+	return !remote || peer_id_eq(ask_call_peer(remote), &s->issuer);
+}
+
 static struct answer *check_snapshot(struct call *c, const struct snapshot *s,
 	const struct snapshot *held, json_t *warnings)
 {
@@ -141,6 +150,8 @@ static struct answer *check_snapshot(struct call *c, const struct snapshot *s,
 	enum snapshot_reason reason = rules_judge(n, s);
 	struct core_view view;
 
+	if (!may_submit(c, s))
+		return call_fail(c, RPC_ERR_PERMISSION_DENIED, "the snapshot was signed by another admin");
 	if (reason != SNAPSHOT_OK)
 		return refuse_rule(c, reason, s);
 	core_view(n->core, loop_wall(n->loop), loop_now(n->loop), &view);

@@ -298,8 +298,10 @@ def admin():
             with row(JS, "but neither stop the node nor read its configuration"):
                 for method in ("node.stop", "config.get", "log.tail"):
                     check(reason(alice, node, method) == "permission_denied", method)
-                check(reason(alice, node, "member.publish", params={"snapshot": {}, "force": True}) == "permission_denied")
                 check(node.state == "healthy")
+            with row(JS, "nor force a snapshot, or publish that of another admin"):
+                for params in ({"snapshot": {}, "force": True}, {"snapshot": held(node)}):
+                    check(reason(alice, node, "member.publish", params=params) == "permission_denied", params)
             with row(JS, "and it is neither member nor counted"):
                 s = node.status()
                 check(s["cluster"]["members"] == 1 and s["cluster"]["online"] == 1, s)
