@@ -104,8 +104,10 @@ class ManyServers(unittest.TestCase):
 
     @needs_older
     def test_an_older_member_exchanges_basic_invitations_beside_an_extended_one(self) -> None:
-        with Cluster(2) as c:
-            first, older = c.form()
+        with Cluster(3) as c:
+            first, older, third = c.form()
+            wait_voters(*c)
+            third.stop()
             restart_as_older(older)
             older.stop()
             join, extended = invite(first, "--ttl", "365d")
@@ -114,6 +116,8 @@ class ManyServers(unittest.TestCase):
             _, from_older = invite(older.start())
             first.start()
             wait_until("both have learned", lambda: show(older, basic) and show(first, from_older))
+            third.start()  # a voter that is downgraded to protocol version 1 cannot confirm a change
+            c.wait_full()
             admit(c, boot(c, join), extended)
 
 
