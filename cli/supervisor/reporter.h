@@ -6,7 +6,7 @@
 
 #include "cli/rpc.h"
 #include "cli/supervisor/plan.h"
-#include "proto/service/postgres_status.h"
+#include "proto/service/postgres/status.h"
 
 struct reporter {
 	json_t *view; /* the last reply to service.report or service.get */

@@ -14,7 +14,7 @@
 #ifndef P2POS_SERVICE_REGISTRY_H
 #define P2POS_SERVICE_REGISTRY_H
 
-#include "proto/service/postgres_status.h"
+#include "proto/service/postgres/status.h"
 #include "proto/service/record.h"
 
 #define REGISTRY_SERVICES_MAX   64   /* in the cluster; the first report of one more is refused */

@@ -6,7 +6,7 @@
 
 #include "proto/base/buf.h"
 #include "proto/service/definition.h"
-#include "proto/service/postgres_status.h"
+#include "proto/service/postgres/status.h"
 #include "proto/service/report.h"
 
 /* The most serious comes first and becomes the verdict. `one` follows a name, `many` a name and "and N more". */

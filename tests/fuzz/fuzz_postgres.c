@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "proto/service/postgres.h"
+#include "proto/service/postgres/rules.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

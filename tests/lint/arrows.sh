@@ -21,6 +21,7 @@ set_rank() { # a variable, because a subshell for each include is slow
     proto/yamux* | proto/noise* | proto/select* | proto/http* | proto/tls* | proto/portmap*) rank=3 ;;
     proto/quic* | proto/ws*) rank=4 ;;
     proto/p2pos* | proto/libp2p* | proto/conn*) rank=5 ;;
+    proto/service/postgres*) rank=6 ;;
     proto/membership* | proto/lease* | proto/rpc* | proto/release* | proto/autotls* | proto/messages*) rank=6 ;;
     proto/liveness* | proto/mesh* | proto/service*) rank=7 ;;
     proto/cluster*) rank=8 ;;

@@ -9,7 +9,7 @@
 #include "cli/supervisor/postgres/rebuild.h"
 #include "cli/supervisor/postgres/slots.h"
 #include "cli/ui/out.h"
-#include "proto/service/postgres_status.h"
+#include "proto/service/postgres/status.h"
 
 #define TICK_MS 1000
 /* A condition is a problem after so many observations in a row, because every failover passes through it. */

@@ -2,7 +2,7 @@
 /* monitor.h: `service postgres monitor` observes the local copy and keeps its replication slots.
  *
  * It is a process of its own, so that a slow query delays neither the supervisor nor the primary. It sends a line of
- * proto/service/postgres_status.h whenever that changes, and ends when its standard output is closed. The supervisor
+ * proto/service/postgres/status.h whenever that changes, and ends when its standard output is closed. The supervisor
  * logs any other line, which must be sent with one write. */
 #ifndef P2POS_SUPERVISOR_POSTGRES_MONITOR_H
 #define P2POS_SUPERVISOR_POSTGRES_MONITOR_H

@@ -8,7 +8,7 @@
 #include <sys/types.h>
 
 #include "cli/cli.h"
-#include "proto/service/postgres_status.h"
+#include "proto/service/postgres/status.h"
 
 struct monitor_link {
 	int fd; /* may be -1 */

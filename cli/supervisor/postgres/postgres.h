@@ -3,7 +3,7 @@
  *
  * The option expands to six commands, each of them `p2posctl service postgres ACTION DATADIR`. They use only
  * service.get, lease.value and lease.store, and read P2POS_SERVICE, P2POS_SOCKET, P2POS_LEASE_TOKEN and
- * P2POS_POSTGRES, which has further settings of the definition. The decisions are in proto/service/postgres.h. */
+ * P2POS_POSTGRES, which has further settings of the definition. The decisions are in proto/service/postgres/rules.h. */
 #ifndef P2POS_SUPERVISOR_POSTGRES_POSTGRES_H
 #define P2POS_SUPERVISOR_POSTGRES_POSTGRES_H
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* primary.c: `service postgres primary`. After the promotion it keeps the record and the synchronous standbys
- * current, and watches the server (proto/service/postgres_holder.h). */
+ * current, and watches the server (proto/service/postgres/holder.h). */
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -15,7 +15,7 @@
 #include "cli/supervisor/postgres/slots.h"
 #include "cli/ui/out.h"
 #include "proto/base/text.h"
-#include "proto/service/postgres_holder.h"
+#include "proto/service/postgres/holder.h"
 
 #define TICK_MS       1000
 #define FAST_TICK_MS  50    /* during a restart, and while commits wait for the first standbys, */

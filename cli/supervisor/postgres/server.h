@@ -12,7 +12,7 @@
 #include <limits.h>
 #include <sys/types.h>
 
-#include "proto/service/postgres.h"
+#include "proto/service/postgres/rules.h"
 
 #define PG_VERSION_MIN 13 /* the first that reloads primary_conninfo */
 #define PG_PATH_SIZE   1024

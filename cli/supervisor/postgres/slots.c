@@ -8,7 +8,7 @@
 
 #include "cli/ui/out.h"
 #include "proto/base/mem.h"
-#include "proto/service/postgres_slots.h"
+#include "proto/service/postgres/slots.h"
 
 #define OLD_SLOTS_FILE "old-slots" /* the copy has been the primary since its slots were last dropped */
 #define OUR_SLOTS      "slot_type = 'physical' and slot_name ~ '^" PG_NAME_PREFIX "[a-z0-9]{12}$'"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* slots.h: replication slots. The decisions are in proto/service/postgres_slots.h. Each function needs the view. */
+/* slots.h: replication slots. The decisions are in proto/service/postgres/slots.h. Each function needs the view. */
 #ifndef P2POS_SUPERVISOR_POSTGRES_SLOTS_H
 #define P2POS_SUPERVISOR_POSTGRES_SLOTS_H
 

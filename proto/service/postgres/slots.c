@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "proto/service/postgres_slots.h"
+#include "proto/service/postgres/slots.h"
 
 enum pg_slot_action pg_slot_decide(const struct pg_slot *slot, const struct pg_slot_limits *limits)
 {

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "proto/service/postgres_status.h"
+#include "proto/service/postgres/status.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "proto/service/postgres_slots.h"
+#include "proto/service/postgres/slots.h"
 
 static const struct pg_slot_limits limits = {.position = 5000, .keep_bytes = 1000, .free_count = PG_SLOTS_SPARE + 1};
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* postgres.h: the decisions of PostgreSQL failover. cli/supervisor/postgres carries them out.
+/* rules.h: the decisions of PostgreSQL failover. cli/supervisor/postgres carries them out.
  *
  * The lease holder keeps a record in the lease's stored value. These rules make it safe to rely on:
  *
@@ -19,8 +19,8 @@
  *    one answers no election until it has all the WAL that the primary had written at some time after the replacement.
  *
  * Rules 3 and 4 are the read and write quorums of Patroni's quorum commit mode. Positions are WAL locations (LSNs). */
-#ifndef P2POS_SERVICE_PROTO_POSTGRES_H
-#define P2POS_SERVICE_PROTO_POSTGRES_H
+#ifndef P2POS_SERVICE_POSTGRES_RULES_H
+#define P2POS_SERVICE_POSTGRES_RULES_H
 
 #include "proto/base/buf.h"
 
@@ -62,7 +62,7 @@ struct pg_record {
 	bool is_stopped;   /* the primary shut down cleanly, and only a copy that reached `position` has all its WAL */
 	uint32_t quorum;   /* W; 0: replication is asynchronous */
 	struct pg_set standbys;
-	bool has_slots;                   /* the standbys attach to their slots (postgres_slots.h) */
+	bool has_slots;                   /* the standbys attach to their slots (slots.h) */
 	char unarchived[PG_SEGMENT_SIZE]; /* with `is_stopped`: the oldest segment that was not archived, or empty */
 };
 

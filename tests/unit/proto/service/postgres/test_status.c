@@ -7,7 +7,7 @@
 #include <cmocka.h>
 #include <string.h>
 
-#include "proto/service/postgres_status.h"
+#include "proto/service/postgres/status.h"
 
 #define LINE "standby t=3 lag=4096 sync=1 p=2 set=100,8,10,0,64"
 

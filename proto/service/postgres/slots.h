@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* postgres_slots.h: the physical replication slot that the primary keeps for each standby.
+/* slots.h: the physical replication slot that the primary keeps for each standby.
  *
  * A standby that names a missing or invalidated slot cannot stream at all, and a forgotten slot fills the disk. So a
  * slot is normally temporary: it belongs to the service's own session, which advances it to what the standby has

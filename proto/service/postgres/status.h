@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* postgres_status.h: what a supervisor says about its PostgreSQL copy. It is only displayed; no election depends on it.
+/* status.h: what a supervisor says about its PostgreSQL copy. It is only displayed; no election depends on it.
  *
  * The status is one line in the `details` of a report, which daemons of every release store and pass on:
  *

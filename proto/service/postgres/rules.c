@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "proto/service/postgres.h"
+#include "proto/service/postgres/rules.h"
 
 #include <inttypes.h>
 #include <jansson.h>

@@ -10,7 +10,7 @@
 
 #include "proto/base/err.h"
 #include "proto/base/rng.h"
-#include "proto/service/postgres.h"
+#include "proto/service/postgres/rules.h"
 
 #define MAX_LAG 1000
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* postgres_holder.h: what the lease holder does when its PostgreSQL server crashes, hangs, or is stopped by hand.
+/* holder.h: what the lease holder does when its PostgreSQL server crashes, hangs, or is stopped by hand.
  *
  *   SERVING -> CLOSING -> VACANT -> DISPLACED      an operator stops or restarts the server
  *    ^   |                  |           |
@@ -9,7 +9,7 @@
  *        v
  *      FAILED                                      the service fails over
  *
- * The table in postgres_holder.c has every transition. The holder has all commits, so it recovers in place for as long
+ * The table in holder.c has every transition. The holder has all commits, so it recovers in place for as long
  * as that is likely to work. A hang needs no transition: `healthy_until_ms` passes, and the service's check fails. */
 #ifndef P2POS_SERVICE_POSTGRES_HOLDER_H
 #define P2POS_SERVICE_POSTGRES_HOLDER_H

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "proto/service/postgres_holder.h"
+#include "proto/service/postgres/holder.h"
 
 #include "tests/lib/p2ptest.h"
 
