@@ -9,6 +9,8 @@
 
 #define LAG_MAX ((UINT64_C(1) << 53) - 1) /* the largest number in JSON-RPC; a larger lag is reported as this */
 
+#define UNREACHABLE_KEY " unreachable="
+
 const char *const pg_status_settings[PG_STATUS_SETTINGS] = {"max_connections", "max_worker_processes",
 	"max_wal_senders", "max_prepared_transactions", "max_locks_per_transaction"};
 
@@ -36,6 +38,35 @@ const char *pg_problem_text(enum pg_problem problem)
 	return problems[problem].text;
 }
 
+/* ---- unreachable standbys ---- */
+
+static const char *find_tag(const char *peer_id)
+{
+	size_t len = strlen(peer_id);
+
+	return len > PG_STATUS_TAG_LEN ? peer_id + len - PG_STATUS_TAG_LEN : peer_id;
+}
+
+static void add_tag(struct pg_status *s, const char *tag)
+{
+	if (s->unreachable_count < PG_STATUS_UNREACHABLE_MAX)
+		(void)snprintf(
+			s->unreachable[s->unreachable_count++], PG_STATUS_TAG_LEN + 1, "%.*s", PG_STATUS_TAG_LEN, tag);
+}
+
+void pg_status_add_unreachable(struct pg_status *s, const char *peer_id)
+{
+	add_tag(s, find_tag(peer_id));
+}
+
+bool pg_status_is_unreachable(const struct pg_status *s, const char *peer_id)
+{
+	for (size_t i = 0; i < s->unreachable_count; i++)
+		if (strcmp(s->unreachable[i], find_tag(peer_id)) == 0)
+			return true;
+	return false;
+}
+
 /* ---- the line ---- */
 
 void pg_status_encode(const struct pg_status *s, char to[PG_STATUS_SIZE])
@@ -53,6 +84,10 @@ void pg_status_encode(const struct pg_status *s, char to[PG_STATUS_SIZE])
 		(void)buf_put_str(&line, " local=1");
 	for (size_t i = 0; s->settings[0] && i < PG_STATUS_SETTINGS; i++)
 		(void)buf_printf(&line, "%s%" PRIu32, i ? "," : " set=", s->settings[i]);
+	if (s->port)
+		(void)buf_printf(&line, " port=%" PRIu32, s->port);
+	for (size_t i = 0; i < s->unreachable_count; i++)
+		(void)buf_printf(&line, "%s%s", i ? "," : UNREACHABLE_KEY, s->unreachable[i]);
 	(void)snprintf(to, PG_STATUS_SIZE, "%s", buf_cstr(&line));
 	buf_deinit(&line);
 }
@@ -87,14 +122,32 @@ static bool read_role(const char *line, enum pg_status_role *ret)
 	return false;
 }
 
+/* Skips entries of another length, which a later release may write. */
+static void read_unreachable(const char *line, struct pg_status *s)
+{
+	const char *at = strstr(line, UNREACHABLE_KEY);
+
+	if (!at)
+		return;
+	at += strlen(UNREACHABLE_KEY);
+	do {
+		size_t len = strcspn(at, ", ");
+
+		if (len == PG_STATUS_TAG_LEN)
+			add_tag(s, at);
+		at += len;
+	} while (*at++ == ',');
+}
+
 bool pg_status_decode(const char *text, struct pg_status *ret)
 {
-	uint64_t timeline = 0, sync = 0, bits = 0, settings[PG_STATUS_SETTINGS] = {0};
+	uint64_t timeline = 0, sync = 0, bits = 0, port = 0, settings[PG_STATUS_SETTINGS] = {0};
 	struct pg_status s = {0};
 
 	if (!text || !read_role(text, &s.role) || !read_numbers(text, " t=", UINT32_MAX, &timeline, 1) ||
 		!read_numbers(text, " lag=", LAG_MAX, &s.lag, 1) || !read_numbers(text, " sync=", 1, &sync, 1) ||
 		!read_numbers(text, " p=", UINT32_MAX, &bits, 1) ||
+		!read_numbers(text, " port=", UINT16_MAX, &port, 1) ||
 		!read_numbers(text, " set=", UINT32_MAX, settings, PG_STATUS_SETTINGS))
 		return false;
 	s.timeline = (uint32_t)timeline;
@@ -105,6 +158,8 @@ bool pg_status_decode(const char *text, struct pg_status *ret)
 		s.has_problem[i] = bits >> i & 1;
 	for (size_t i = 0; i < PG_STATUS_SETTINGS; i++)
 		s.settings[i] = (uint32_t)settings[i];
+	s.port = (uint32_t)port;
+	read_unreachable(text, &s);
 	*ret = s;
 	return true;
 }

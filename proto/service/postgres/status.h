@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* status.h: what a supervisor says about its PostgreSQL copy. It is only displayed; no election depends on it.
+/* status.h: what a supervisor says about its PostgreSQL copy. The safety of no election depends on it.
  *
  * The status is one line in the `details` of a report, which daemons of every release store and pass on:
  *
- *     standby t=3 lag=4096 sync=1 p=2 set=100,8,10,0,64
+ *     standby t=3 lag=4096 sync=1 p=2 set=100,8,10,0,64 port=5432 unreachable=x7Kq2M,9fTzAb
  *
  * Readers skip words and problem bits that they do not know. Every report is flooded and written to every member's
  * disk, so a change of the lag alone is published at a limited rate. */
@@ -17,8 +17,11 @@
 #include "proto/base/clock.h"
 
 #define PG_STATUS_KEY    "postgres"
-#define PG_STATUS_SIZE   136   /* of the longest line, with the NUL */
+#define PG_STATUS_SIZE   216   /* of the longest line, with the NUL */
 #define PG_STATUS_LAG_MS 10000 /* a new lag waits this long after the previous report */
+
+#define PG_STATUS_UNREACHABLE_MAX 8 /* further nodes are not reported, and count as reachable */
+#define PG_STATUS_TAG_LEN         6 /* the line names a node by this many characters from the end of its peer id */
 
 enum pg_status_role {
 	PG_STATUS_STOPPED,
@@ -58,7 +61,14 @@ struct pg_status {
 	bool has_local_slots; /* the primary has logical slots that the next one will lack */
 	bool has_problem[PG_PROBLEM_COUNT];
 	uint32_t settings[PG_STATUS_SETTINGS]; /* of the running server; unknown if the first is 0 */
+	uint32_t port;                         /* 0: unknown */
+	/* The standbys from which this copy could not replicate if they became the primary. */
+	char unreachable[PG_STATUS_UNREACHABLE_MAX][PG_STATUS_TAG_LEN + 1];
+	size_t unreachable_count;
 };
+
+void pg_status_add_unreachable(struct pg_status *s, const char *peer_id);
+bool pg_status_is_unreachable(const struct pg_status *s, const char *peer_id);
 
 void pg_status_encode(const struct pg_status *s, char to[PG_STATUS_SIZE]);
 /* Returns false for NULL, an unknown role or a malformed number. */

@@ -35,6 +35,7 @@ static void the_longest_line_fits(void **state)
 	struct pg_status s = {.role = PG_STATUS_UNAVAILABLE,
 		.has_local_slots = true,
 		.timeline = UINT32_MAX,
+		.port = UINT16_MAX,
 		.has_lag = true,
 		.lag = UINT64_MAX};
 	char line[PG_STATUS_SIZE];
@@ -42,16 +43,34 @@ static void the_longest_line_fits(void **state)
 	(void)state;
 	memset(s.settings, 0xff, sizeof(s.settings));
 	s.has_problem[PG_PROBLEM_COUNT - 1] = true;
+	for (size_t i = 0; i <= PG_STATUS_UNREACHABLE_MAX; i++)
+		pg_status_add_unreachable(&s, "12D3KooWx7Kq2M");
 	pg_status_encode(&s, line);
 	s = decode(line);
 	assert_int_equal(s.settings[PG_STATUS_SETTINGS - 1], UINT32_MAX);
 	assert_int_equal(s.lag, (UINT64_C(1) << 53) - 1);
+	assert_int_equal(s.port, UINT16_MAX);
+	assert_int_equal(s.unreachable_count, PG_STATUS_UNREACHABLE_MAX);
+}
+
+static void an_unreachable_node_is_named_by_the_end_of_its_peer_id(void **state)
+{
+	struct pg_status s = decode("primary unreachable=x7Kq2M,,toolong1,9fTzAb other=1,AAAAAA");
+
+	(void)state;
+	assert_int_equal(s.unreachable_count, 2);
+	assert_true(pg_status_is_unreachable(&s, "12D3KooWx7Kq2M"));
+	assert_true(pg_status_is_unreachable(&s, "12D3KooW9fTzAb"));
+	assert_false(pg_status_is_unreachable(&s, "12D3KooWx7Kq2m"));
+	assert_false(pg_status_is_unreachable(&s, ""));
+	assert_int_equal(decode("primary unreachable=").unreachable_count, 0);
 }
 
 static void a_malformed_line_is_refused(void **state)
 {
 	static const char *const lines[] = {NULL, "", "stand", "standbys", "standby t=", "standby t=-1", "standby t=1x",
-		"standby t=4294967296", "standby lag=99999999999999999999999", "standby set=1,2", "standby set=1,"};
+		"standby t=4294967296", "standby lag=99999999999999999999999", "standby set=1,2", "standby set=1,",
+		"standby port=65536"};
 	struct pg_status s;
 
 	(void)state;
@@ -93,6 +112,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(the_additions_of_a_later_release_are_skipped),
 		cmocka_unit_test(the_longest_line_fits),
+		cmocka_unit_test(an_unreachable_node_is_named_by_the_end_of_its_peer_id),
 		cmocka_unit_test(a_malformed_line_is_refused),
 		cmocka_unit_test(only_a_new_lag_waits),
 		cmocka_unit_test(settings_differ_only_if_both_are_known),

@@ -1,0 +1,138 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/supervisor/postgres/access.h"
+
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "cli/ui/out.h"
+
+#define INTERVAL_MS  5000 /* after a failure, the next step tries again */
+#define TIMEOUT_MS   (3 * PG_QUERY_MS) /* for the three programs of try_connection() */
+#define FAILURES_MIN 2  /* a single failure may be a restart that the standby has not reported yet */
+#define NAME_LEN_MAX 44 /* of a node in the reason; a longer name is cut */
+
+enum outcome { REACHABLE, UNREACHABLE, NOT_TRIED };
+
+struct target {
+	struct pg_server *server;
+	const char *host;
+	uint32_t port;
+};
+
+/* Returns false for this node, and if the status is missing or out of date. */
+static bool read_status(const struct pg_node *n, const json_t *candidate, struct pg_status *ret)
+{
+	if (candidate == n->self)
+		return false;
+	if (!json_is_true(json_object_get(candidate, "online")))
+		return false;
+	if (strcmp(out_text(candidate, "state"), "stopped") == 0)
+		return false;
+	return pg_status_decode(out_text(json_object_get(candidate, "details"), PG_STATUS_KEY), ret);
+}
+
+/* Runs in the child, which has none of the caller's descriptors and so must not use the server's session. */
+static int try_connection(const void *arg)
+{
+	const struct target *t = arg;
+
+	if (pg_query_remote(t->server, t->host, t->port, "replication=true", "IDENTIFY_SYSTEM"))
+		return REACHABLE;
+	(void)dprintf(STDOUT_FILENO, "%s", t->server->error);
+	/* An error in the local configuration files says nothing about the standby. */
+	return pg_read_setting(t->server, "primary_conninfo") ? UNREACHABLE : NOT_TRIED;
+}
+
+/* Takes a free entry for a new name. Returns NULL if there is none. */
+static struct pg_access_probe *find_probe(struct pg_access *a, const struct pg_name *name)
+{
+	struct pg_access_probe *unused = NULL;
+
+	for (struct pg_access_probe *p = a->probes; p < a->probes + PG_ACCESS_PROBES_MAX; p++) {
+		if (strcmp(p->name.text, name->text) == 0)
+			return p;
+		if (!p->name.text[0])
+			unused = p;
+	}
+	if (unused)
+		*unused = (struct pg_access_probe){.name = *name, .child = CHILD_INIT};
+	return unused;
+}
+
+static void step_probe(struct pg_access_probe *p, const struct target *t, const char *node)
+{
+	if (child_step(&p->child)) {
+		if (p->child.result.code != UNREACHABLE) {
+			p->failures = 0;
+			p->due_ms = cli_clock_ms() + INTERVAL_MS;
+		} else if (++p->failures == FAILURES_MIN) {
+			(void)dprintf(STDERR_FILENO, "cannot open a replication connection to the standby %s: %s\n",
+				node, p->child.result.output);
+		}
+	}
+	if (!p->child.is_running && cli_clock_ms() >= p->due_ms)
+		child_start(
+			&p->child, &(struct child_opts){.function = try_connection, .arg = t, .timeout_ms = TIMEOUT_MS});
+}
+
+void pg_access_init(struct pg_access *a)
+{
+	for (size_t i = 0; i < PG_ACCESS_PROBES_MAX; i++)
+		a->probes[i] = (struct pg_access_probe){.child = CHILD_INIT};
+}
+
+void pg_access_step(struct pg_access *a, struct pg_node *n, struct pg_status *status)
+{
+	const json_t *candidate;
+	size_t i;
+
+	status->unreachable_count = 0;
+	json_array_foreach (json_object_get(n->view, "candidates"), i, candidate) {
+		const char *peer_id = out_text(candidate, "peer_id");
+		struct pg_name name = pg_name_of_peer(peer_id);
+		const char *host = pg_find_address(n, &name);
+		struct pg_access_probe *p;
+		struct pg_status other;
+
+		if (!host || !read_status(n, candidate, &other))
+			continue;
+		if (other.role != PG_STATUS_STANDBY || other.port == 0)
+			continue;
+		p = find_probe(a, &name);
+		if (!p)
+			continue;
+		p->is_wanted = true;
+		step_probe(p, &(struct target){&n->server, host, other.port}, out_text(candidate, "name"));
+		if (p->failures >= FAILURES_MIN)
+			pg_status_add_unreachable(status, peer_id);
+	}
+	/* A standby that has stopped or was promoted starts without failures when it returns. */
+	for (struct pg_access_probe *p = a->probes; p < a->probes + PG_ACCESS_PROBES_MAX; p++) {
+		if (!p->is_wanted) {
+			child_cancel(&p->child);
+			p->name.text[0] = '\0';
+		}
+		p->is_wanted = false;
+	}
+}
+
+bool pg_access_find_failure(const struct pg_node *n, struct pg_reason *ret)
+{
+	const json_t *candidate;
+	size_t i;
+
+	json_array_foreach (json_object_get(n->view, "candidates"), i, candidate) {
+		struct pg_status other;
+
+		if (!read_status(n, candidate, &other))
+			continue;
+		if (!pg_status_is_unreachable(&other, out_text(n->self, "peer_id")))
+			continue;
+		(void)snprintf(ret->text, sizeof(ret->text),
+			"%.*s cannot replicate from this copy; check listen_addresses, pg_hba.conf and the firewall",
+			NAME_LEN_MAX, out_text(candidate, "name"));
+		return true;
+	}
+	return false;
+}
