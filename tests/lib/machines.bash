@@ -76,7 +76,7 @@ tree_download_packages() { # base tree
   local top=$1.load wanted
   wanted="$(sed -n '/^BUILD_PACKAGES=/,/"$/p' install.sh)
     ./apt-packages.sh \$BUILD_PACKAGES curl cloud-init build-essential debhelper xz-utils libcmocka-dev lintian \
-      autopkgtest apt-utils procps postgresql"
+      autopkgtest apt-utils procps postgresql pgbackrest"
   [ "$(cat "$1.loaded" 2>/dev/null)" != "$wanted" ] || return 0
   machines_say "downloading packages"
   rm -rf "$top"

@@ -8,6 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "cli/supervisor/postgres/adopt.h"
 #include "cli/supervisor/postgres/monitor.h"
 #include "cli/supervisor/postgres/node.h"
 #include "cli/supervisor/postgres/rebuild.h"
@@ -141,6 +142,8 @@ int cmd_service_postgres(struct cli *c)
 		return code;
 	if (strcmp(c->argv[0], "rebuild") == 0)
 		return postgres_rebuild(c, c->argv[1]);
+	if (strcmp(c->argv[0], "adopt") == 0)
+		return postgres_adopt(c, c->argv[1]);
 	if (strcmp(c->argv[0], "verify") == 0) {
 		code = postgres_verify(c, c->argv[1], n.quorum);
 		if (code == 0)
@@ -151,7 +154,8 @@ int cmd_service_postgres(struct cli *c)
 		if (strcmp(c->argv[0], actions[i].name) == 0)
 			action = &actions[i];
 	if (!action)
-		return out_fail(c, CLI_USAGE, NULL, "unknown action '%s'; use verify, rebuild or force", c->argv[0]);
+		return out_fail(c, CLI_USAGE, NULL, "unknown action '%s'; use verify, rebuild, adopt or force",
+			c->argv[0]);
 	if ((action->needs_service && !n.service) || (action->needs_token && !n.token))
 		return out_fail(c, CLI_USAGE, NULL, "only a service with --postgres can run '%s': %s is not set",
 			action->name, n.service ? "P2POS_LEASE_TOKEN" : "P2POS_SERVICE");

@@ -1,0 +1,457 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/supervisor/postgres/adopt.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/file.h>
+#include <unistd.h>
+
+#include "cli/rpc.h"
+#include "cli/supervisor/postgres/identity.h"
+#include "cli/supervisor/postgres/monitor.h"
+#include "cli/supervisor/postgres/rebuild.h"
+#include "cli/ui/out.h"
+#include "proto/base/text.h"
+#include "proto/lease/wire.h"
+#include "proto/rpc/jsonrpc.h"
+#include "proto/service/report.h"
+
+#define POLL_MS     100
+#define STEP_MS     120000 /* without --timeout, a step that makes no progress for so long has failed */
+#define MARKER_FILE "force"
+#define LOCK_FILE   "adopt"
+/* What a candidate of a stopped service reports if nothing else keeps it from starting (proto/service/policy.c). */
+#define ONLY_STOPPED "an operator stopped the service"
+
+struct adoption {
+	struct pg_node node;
+	char service[LEASE_NAME_SIZE];
+	int lock;
+	bool has_timeout, has_timed_out;
+	int64_t until_ms;
+};
+
+static volatile sig_atomic_t is_interrupted;
+
+static void handle_signal(int signum)
+{
+	(void)signum;
+	is_interrupted = true;
+}
+
+/* ---- the service ---- */
+
+static bool has_flag(const json_t *o, const char *key)
+{
+	return json_is_true(json_object_get(o, key));
+}
+
+static bool has_state(const json_t *candidate, enum report_state state)
+{
+	return strcmp(out_text(candidate, "state"), report_state_name(state)) == 0;
+}
+
+static const char *name_node(const json_t *o, const char *key)
+{
+	const char *name = out_name(o, key);
+
+	return name ? name : out_text(o, key);
+}
+
+static bool has_holder(const struct pg_node *n)
+{
+	return json_is_string(json_object_get(n->view, "holder"));
+}
+
+static bool load_service(struct pg_node *n)
+{
+	if (!pg_load_view(n))
+		return false;
+	if (has_state(n->self, REPORT_STOPPED))
+		return pg_fail(&n->server, "the supervisor of '%s' is not running on this server", n->service);
+	return pg_load_record(n) ||
+	       pg_fail(&n->server, "cannot read the recorded primary, which needs a quorum: %s", n->server.error);
+}
+
+/* A paused holder still reports that it runs after its directory was restored, so the directory is checked too. */
+static bool is_running_primary(struct pg_node *n)
+{
+	struct pg_server *s = &n->server;
+
+	if (!n->last || has_flag(n->view, "stopped") || !has_state(n->self, REPORT_RUNNING))
+		return false;
+	if (n->record_token != (uint64_t)out_number(n->self, "token"))
+		return false;
+	n->copy.name = pg_name_of_peer(out_text(n->self, "peer_id"));
+	pg_load_identity(n);
+	if (n->copy.is_replaced || pg_read_timeline(s) != n->last->timeline)
+		return false;
+	return pg_query(s, "select pg_is_in_recovery()", PG_QUERY_MS) && strcmp(buf_cstr(&s->output), "f") == 0;
+}
+
+/* ---- checks ---- */
+
+static bool find_service(struct adoption *a)
+{
+	struct pg_server *s = &a->node.server;
+
+	a->node.service = a->service;
+	if (!pg_has_file(s->statedir, PG_SERVICE_FILE))
+		return pg_fail(s, "%s belongs to no service; add the service on this server first", s->datadir);
+	if (!pg_read_file(s, s->statedir, PG_SERVICE_FILE, &s->output))
+		return false;
+	(void)text_copy(a->service, sizeof(a->service), buf_bytes(&s->output));
+	return true;
+}
+
+/* A second command would remove the marker of the first. */
+static bool exclude_others(struct adoption *a)
+{
+	struct pg_server *s = &a->node.server;
+
+	a->lock = open(pg_path_in(s->statedir, LOCK_FILE).text, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+	if (a->lock >= 0 && flock(a->lock, LOCK_EX | LOCK_NB) == 0)
+		return true;
+	return pg_fail(s, "cannot adopt %s: %s", s->datadir,
+		errno == EWOULDBLOCK ? "another adopt is running" : strerror(errno));
+}
+
+static bool check_copy(struct pg_node *n)
+{
+	struct pg_server *s = &n->server;
+
+	if (pg_has_file(s->statedir, PG_REBUILDING_FILE) || pg_is_locked(n, "rebuild"))
+		return pg_fail(s, "a rebuild of %s has not finished", s->datadir);
+	if (pg_has_file(s->statedir, "rewinding"))
+		return pg_fail(s, "a rewind of %s has not finished, so its data may be inconsistent", s->datadir);
+	if (pg_has_file(s->datadir, "recovery.signal"))
+		return pg_fail(s, "%s has recovery.signal; start PostgreSQL, and promote it at the recovery target",
+			s->datadir);
+	if (pg_has_file(s->datadir, "backup_label"))
+		return pg_fail(s, "%s has backup_label; start PostgreSQL, so that it recovers the backup", s->datadir);
+	if (has_flag(n->self, "drained"))
+		return pg_fail(s, "this node is drained, so it cannot run '%s'; undrain it first", n->service);
+	return pg_read_system(s, &n->copy.system);
+}
+
+/* ---- the question ---- */
+
+static const char *name_recorded_primary(const struct pg_node *n)
+{
+	const json_t *candidate;
+	size_t i;
+
+	json_array_foreach (json_object_get(n->view, "candidates"), i, candidate)
+		if (strcmp(pg_name_of_peer(out_text(candidate, "peer_id")).text, n->last->primary.text) == 0)
+			return name_node(candidate, "peer_id");
+	return n->last->primary.text;
+}
+
+static void print_consequences(const struct pg_node *n)
+{
+	bool is_foreign = n->last && n->last->system != n->copy.system;
+	char position[PG_LSN_SIZE];
+	const json_t *candidate;
+	size_t i;
+
+	out_note(n->c, "%s (timeline %" PRIu32 ") becomes the database of '%s'.", n->server.datadir,
+		pg_read_timeline(&n->server), n->service);
+	if (n->last)
+		out_note(n->c, "The history of the recorded primary %s (timeline %" PRIu32 ", position %s) is given up.",
+			name_recorded_primary(n), n->last->timeline, pg_lsn_print(n->last->position, position));
+	if (has_holder(n))
+		out_note(n->c, "The primary on %s is stopped, which ends its sessions.", name_node(n->view, "holder"));
+	json_array_foreach (json_object_get(n->view, "candidates"), i, candidate)
+		if (candidate != n->self)
+			out_note(n->c, "The copy on %s %s.", name_node(candidate, "peer_id"),
+				is_foreign ? "must then be rebuilt by hand, because the system identifier changes"
+					   : "is rewound or rebuilt");
+}
+
+static int confirm_adoption(struct pg_node *n)
+{
+	struct pg_record shown = n->record;
+	bool asked;
+
+	print_consequences(n);
+	if (n->c->yes)
+		return 0;
+	if (!out_confirm(n->c, "Commits that this copy lacks will be lost on every server. Continue?", &asked))
+		return out_fail(n->c, asked ? CLI_FAILED : CLI_USAGE, NULL,
+			asked ? "cancelled"
+			      : "commits that this copy lacks would be lost on every server; confirm with --yes");
+	/* The answer may have taken any time. */
+	if (!load_service(n) || !check_copy(n))
+		return out_fail(n->c, CLI_FAILED, NULL, "%s", n->server.error);
+	if (shown.system != n->record.system || shown.timeline != n->record.timeline)
+		return out_fail(n->c, CLI_FAILED, NULL, "the primary has changed meanwhile; nothing was adopted");
+	return 0;
+}
+
+/* ---- the election ---- */
+
+static void note_progress(struct adoption *a)
+{
+	if (!a->has_timeout)
+		a->until_ms = cli_clock_ms() + STEP_MS;
+}
+
+/* Pauses for one round of a loop that waits for `what`. */
+static bool keep_waiting(struct adoption *a, const char *what)
+{
+	cli_pause_ms(POLL_MS);
+	if (is_interrupted)
+		return pg_fail(&a->node.server, "interrupted while waiting for %s", what);
+	a->has_timed_out = cli_clock_ms() >= a->until_ms;
+	return !a->has_timed_out || pg_fail(&a->node.server, "timed out waiting for %s", what);
+}
+
+/* Unlike rpc_call(), it returns after a signal. The request stays in force. */
+static bool call_service(struct adoption *a, const char *method, const char *what)
+{
+	struct pg_server *s = &a->node.server;
+	struct cli *c = a->node.c;
+	struct rpc_reply reply;
+	long long id;
+	int code;
+	bool ok;
+
+	note_progress(a);
+	if (!keep_waiting(a, what))
+		return false;
+	pg_act_as_owner(s, false);
+	code = rpc_ask(c, method, json_pack("{s:s}", "service", a->service), &id);
+	pg_act_as_owner(s, true);
+	if (code)
+		return pg_fail(s, "p2posd did not answer");
+	do
+		code = rpc_next_reply(c, &reply);
+	while (code == CLI_TEMPFAIL && keep_waiting(a, what));
+	if (code) {
+		rpc_close(c);
+		return code == CLI_TEMPFAIL ? false : pg_fail(s, "p2posd did not answer");
+	}
+	ok = reply.kind != RPC_REPLY_ERROR || pg_fail(s, "%s", reply.message);
+	rpc_reply_deinit(&reply);
+	return ok;
+}
+
+/* A copy that is not ready at the start would leave the election to the others. */
+static bool await_readiness(struct adoption *a)
+{
+	struct pg_node *n = &a->node;
+
+	note_progress(a);
+	do {
+		if (!load_service(n))
+			return false;
+		if (!has_flag(n->view, "stopped"))
+			return true; /* another command has begun the election */
+		if (!has_holder(n) && strcmp(out_text(n->self, "reason"), ONLY_STOPPED) == 0)
+			return true;
+	} while (keep_waiting(a, "this copy to become ready"));
+	return false;
+}
+
+static bool hold_election(struct adoption *a)
+{
+	struct pg_node *n = &a->node;
+
+	out_note(n->c, "stopping '%s'", a->service);
+	if (!call_service(a, "service.stop", "the service to stop") || !await_readiness(a))
+		return false;
+	if (has_flag(n->view, "paused") && !call_service(a, "service.resume", "the service to resume"))
+		return false;
+	out_note(n->c, "promoting this copy");
+	if (!call_service(a, "service.start", "the promotion") || !load_service(n))
+		return false;
+	return is_running_primary(n) || pg_fail(&n->server, "this copy did not become the primary");
+}
+
+static bool promote_copy(struct adoption *a)
+{
+	struct pg_server *s = &a->node.server;
+	bool ok = pg_write_file(s, s->statedir, MARKER_FILE, bytes_str("adopt")) && hold_election(a);
+
+	pg_remove_file(s->statedir, MARKER_FILE);
+	return ok;
+}
+
+/* ---- the other copies ---- */
+
+static bool is_any_rebuilding(const struct pg_node *n)
+{
+	const json_t *candidate;
+	size_t i;
+
+	json_array_foreach (json_object_get(n->view, "candidates"), i, candidate)
+		if (strcmp(out_text(json_object_get(candidate, "postgres"), "role"), "rebuilding") == 0)
+			return true;
+	return false;
+}
+
+static bool await_commits(struct adoption *a)
+{
+	static const char sql[] = "select (current_setting('" PG_SYNC_SETTING "') <> '')::int, "
+				  "count(*) filter (where state = 'streaming' and sync_priority > 0), "
+				  "count(*) filter (where state in ('backup', 'catchup')) from pg_stat_replication";
+	enum { IS_SYNCHRONOUS, ACKNOWLEDGING, COPYING, COLUMNS };
+	struct pg_node *n = &a->node;
+	struct pg_server *s = &n->server;
+	bool is_announced = false;
+	uint64_t row[COLUMNS];
+
+	note_progress(a);
+	do {
+		if (!load_service(n))
+			return false;
+		if (!is_running_primary(n))
+			return pg_fail(s, "this copy is no longer the primary");
+		if (!pg_query(s, sql, PG_QUERY_MS) || !pg_parse_numbers(s, buf_cstr(&s->output), row, COLUMNS))
+			return false;
+		if (!row[IS_SYNCHRONOUS] || row[ACKNOWLEDGING] >= n->record.quorum)
+			return true;
+		if (row[COPYING] || is_any_rebuilding(n))
+			note_progress(a);
+		if (!is_announced)
+			out_note(n->c, "this copy is the primary; commits block until enough standbys follow it");
+		is_announced = true;
+	} while (keep_waiting(a, "a synchronous standby, so commits still block"));
+	return false;
+}
+
+static const char *explain_pending(const json_t *candidate)
+{
+	const char *reason = json_string_value(json_object_get(candidate, "reason"));
+
+	if (!has_flag(candidate, "online"))
+		return "it is offline; start the server";
+	if (has_state(candidate, REPORT_STOPPED))
+		return "its supervisor is not running; start it";
+	return reason ? reason : "it has not connected yet";
+}
+
+/* A new array of the copies that do not stream from this one. Their own reports may predate the promotion. */
+static json_t *list_pending(struct pg_node *n)
+{
+	static const char sql[] = "select application_name from pg_stat_replication where state = 'streaming'";
+	const char *streaming = pg_query(&n->server, sql, PG_QUERY_MS) ? buf_cstr(&n->server.output) : "";
+	json_t *pending = json_array();
+	const json_t *candidate;
+	size_t i;
+
+	json_array_foreach (json_object_get(n->view, "candidates"), i, candidate) {
+		const char *id = out_text(candidate, "peer_id");
+
+		if (candidate != n->self && !strstr(streaming, pg_name_of_peer(id).text))
+			json_array_append_new(pending,
+				json_pack("{s:s, s:s?, s:s}", "peer_id", id, "name", out_name(candidate, "peer_id"),
+					"reason", explain_pending(candidate)));
+	}
+	return pending;
+}
+
+/* ---- the command ---- */
+
+static void print_pending(const struct cli *c, const json_t *pending)
+{
+	const json_t *copy;
+	size_t i;
+
+	json_array_foreach (pending, i, copy)
+		out_note(c, "%s does not follow yet: %s", name_node(copy, "peer_id"), out_text(copy, "reason"));
+}
+
+static void print_result(struct cli *c, json_t *r)
+{
+	print_pending(c, json_object_get(r, "pending"));
+	printf("%s is %s the primary of %s, on timeline %lld\n", out_text(r, "datadir"),
+		has_flag(r, "changed") ? "now" : "already", out_text(r, "service"), out_number(r, "timeline"));
+}
+
+static void describe_service(struct buf *out, struct pg_node *n)
+{
+	const char *reason;
+
+	if (!pg_load_view(n)) {
+		(void)buf_put_str(out, "is in an unknown state");
+		return;
+	}
+	if (has_flag(n->view, "paused"))
+		(void)buf_put_str(out, "is paused and ");
+	if (has_flag(n->view, "stopped"))
+		(void)buf_put_str(out, "stays stopped until you start it or repeat this command");
+	else if (has_state(n->self, REPORT_STARTING))
+		(void)buf_put_str(out, "is starting on this server, which may still succeed");
+	else if (has_holder(n))
+		(void)buf_printf(out, "is %s on %s", out_text(n->view, "state"), name_node(n->view, "holder"));
+	else
+		(void)buf_put_str(out, "has no primary, and any ready copy may take over");
+	reason = json_string_value(json_object_get(n->self, "reason"));
+	if (reason && strcmp(reason, ONLY_STOPPED) != 0)
+		(void)buf_printf(out, "; this server reports: %s", reason);
+}
+
+static int report_failure(struct adoption *a)
+{
+	struct pg_node *n = &a->node;
+	struct buf text = BUF_INIT;
+	int code;
+
+	(void)buf_printf(&text, "%s; '%s' ", n->server.error, a->service);
+	describe_service(&text, n);
+	if (is_running_primary(n)) {
+		json_t *pending = list_pending(n);
+
+		print_pending(n->c, pending);
+		json_decref(pending);
+	}
+	code = out_fail(n->c, a->has_timed_out ? CLI_TEMPFAIL : CLI_FAILED, NULL, "%s", buf_cstr(&text));
+	buf_deinit(&text);
+	return code;
+}
+
+static int adopt_copy(struct adoption *a)
+{
+	static const int signals[] = {SIGINT, SIGTERM, SIGHUP, SIGQUIT};
+	struct pg_node *n = &a->node;
+	bool is_change = !is_running_primary(n);
+	int code = is_change ? confirm_adoption(n) : 0;
+
+	if (code)
+		return code;
+	for (size_t i = 0; i < sizeof(signals) / sizeof(signals[0]); i++)
+		if (signal(signals[i], handle_signal) == SIG_IGN) /* nohup */
+			(void)signal(signals[i], SIG_IGN);
+	a->has_timeout = n->c->timeout_ms > 0;
+	a->until_ms = cli_clock_ms() + n->c->timeout_ms;
+	n->c->timeout_ms = 0; /* it limits the whole command, and not each call */
+	if (is_change && !promote_copy(a))
+		return report_failure(a);
+	if (!await_commits(a))
+		return report_failure(a);
+	return out_result(n->c,
+		json_pack("{s:b, s:s, s:o?, s:I, s:o}", "changed", is_change, "service", a->service, "datadir",
+			json_string(n->server.datadir), "timeline", (json_int_t)n->record.timeline, "pending",
+			list_pending(n)),
+		CLI_OK, print_result);
+}
+
+int postgres_adopt(struct cli *c, const char *datadir)
+{
+	struct adoption a = {.node.c = c, .lock = -1};
+	struct pg_node *n = &a.node;
+	bool ok = pg_server_open(&n->server, datadir) && find_service(&a) && exclude_others(&a) && load_service(n) &&
+		  check_copy(n);
+	int code = ok ? adopt_copy(&a) : out_fail(c, CLI_FAILED, NULL, "%s", n->server.error);
+
+	if (a.lock >= 0)
+		close(a.lock);
+	pg_server_close(&n->server);
+	json_decref(n->view);
+	return code;
+}
