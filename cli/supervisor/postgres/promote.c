@@ -288,7 +288,8 @@ static bool promote_standby(struct pg_node *n)
 	if (!await_replay(n) || !pg_await_detached(n) || !win_election(n, &e) || !load_settings(n) ||
 		!take_custody(n) || !await_replay(n) || judge_election(n, &e) != PG_PROMOTE)
 		return false;
-	n->record = pg_record_promotion(n->last, &n->copy, pg_find_postmaster(s).port, n->quorum);
+	n->record = pg_record_promotion(n->last, &n->copy,
+		&(struct pg_promotion){pg_find_postmaster(s).port, n->quorum, .received = e.received});
 	if (!skip_timelines(s, &n->record) || !store_first_record(n))
 		return false;
 	if (previous.unarchived[0] && !pg_archive_take_backlog(s, previous.unarchived))

@@ -127,7 +127,7 @@ bool pg_do_rank(struct pg_node *n)
 		ok = pg_detach(n) && pg_await_detached(n);
 	ok = ok && check_ready(n);
 	if (ok)
-		printf("%" PRId64 "\n", pg_rank(&n->copy));
+		printf("%" PRId64 "\n", pg_rank(n->last, &n->copy));
 	if (lock >= 0)
 		close(lock);
 	return ok;

@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* rules.h: the decisions of PostgreSQL failover. cli/supervisor/postgres carries them out.
+/* rules.h: which copy of a PostgreSQL database may become the primary. machine.h applies these rules.
  *
  * The lease holder keeps a record in the lease's stored value. These rules make it safe to rely on:
  *
- * 1. A promotion is recorded before it happens, with a timeline that no copy has used. Timelines therefore form one
- *    chain. After a crash between the two steps, only the recorded primary can continue.
+ * 1. A promotion is recorded before it happens, with a timeline that no copy has used.
  * 2. A standby is promoted only on the recorded timeline, at or after the fork. It then has every commit that was
  *    acknowledged on an earlier timeline, so each timeline can start with an empty set of synchronous standbys.
+ *    While that set is too small to acknowledge a commit, the WAL that the winner had on the parent timeline is enough.
+ *    So a promotion that fails does not lock out the other copies.
  * 3. Every commit that was acknowledged on the recorded timeline is on W of the N recorded standbys. A standby is
  *    recorded before it may acknowledge. It is forgotten only after it can no longer acknowledge, and W of the others
  *    have flushed everything up to that moment.
@@ -17,6 +18,9 @@
  *    copy to win, and rule 3 says when the primary may be forgotten again.
  * 6. The record names nodes, but the commits are in their data directories. A directory that has replaced a recorded
  *    one answers no election until it has all the WAL that the primary had written at some time after the replacement.
+ * 7. A restored directory can continue a timeline with other WAL than the standbys have, which neither PostgreSQL nor
+ *    pg_rewind detects. It therefore begins a new origin. A copy of another origin is not a prefix of the primary: it
+ *    does not follow, acknowledge or answer, and only a rebuild repairs it.
  *
  * Rules 3 and 4 are the read and write quorums of Patroni's quorum commit mode. Positions are WAL locations (LSNs). */
 #ifndef P2POS_SERVICE_POSTGRES_RULES_H
@@ -29,7 +33,7 @@
 #define PG_STANDBYS_MAX 16 /* further standbys replicate asynchronously */
 #define PG_LSN_SIZE     18
 #define PG_SEGMENT_SIZE 25   /* the name of a WAL segment */
-#define PG_ALONE_MS     3000 /* without a standby for so long, a primary may commit alone */
+#define PG_ALONE_MS     3000 /* without a standby that makes progress for so long, a primary may commit alone */
 #define PG_REASON_SIZE  256
 #define PG_RANK_FORCED  ((INT64_C(1) << 53) - 1) /* the largest number in JSON-RPC, above every position */
 
@@ -38,25 +42,28 @@ struct pg_name {
 	char text[PG_NAME_SIZE];
 };
 struct pg_name pg_name_of_peer(const char *peer_id);
+bool pg_name_eq(const struct pg_name *a, const struct pg_name *b);
 
 struct pg_set {
 	struct pg_name at[PG_STANDBYS_MAX];
 	size_t count;
 };
 bool pg_set_has(const struct pg_set *s, const char *name);
+/* Returns false if the set is full. */
+bool pg_set_add(struct pg_set *s, const struct pg_name *name);
 
 /* "16/B374D848" */
 bool pg_lsn_parse(const char *text, uint64_t *ret);
 const char *pg_lsn_print(uint64_t lsn, char to[PG_LSN_SIZE]);
 
-/* ---- the stored value ---- */
+/* ---- record.c: the stored value ---- */
 
 struct pg_record {
 	struct pg_name primary;
 	uint64_t system; /* the database system identifier */
 	uint32_t port;
 	uint32_t timeline;
-	uint32_t parent;   /* the timeline that it forked from; 0: it was adopted as it was */
+	uint32_t parent;   /* the timeline that it forked from; 0: an earlier release adopted it as it was */
 	uint64_t fork;     /* where it forked or was adopted */
 	uint64_t position; /* recent; with a quorum, what W standbys have flushed */
 	bool is_stopped;   /* the primary shut down cleanly, and only a copy that reached `position` has all its WAL */
@@ -64,6 +71,12 @@ struct pg_record {
 	struct pg_set standbys;
 	bool has_slots;                   /* the standbys attach to their slots (slots.h) */
 	char unarchived[PG_SEGMENT_SIZE]; /* with `is_stopped`: the oldest segment that was not archived, or empty */
+
+	/* Earlier releases write none of these. */
+	uint64_t base;    /* the end of the winner's WAL on `parent`; 0: a copy on `parent` must not be promoted */
+	uint32_t origin;  /* a random number (rule 7); 0: copies of any origin may follow */
+	uint32_t adopted; /* the first timeline under the service; the history before it is not trusted for a rewind */
+	uint32_t chosen;  /* the timeline that `service postgres adopt` began; the operator gave up older copies */
 };
 
 /* May the primary have acknowledged commits that no standby has (rule 5)? */
@@ -92,25 +105,38 @@ struct pg_copy {
 	bool is_replaced;  /* it is new, restored or cloned, and `catch_up` is not known yet (rule 6) */
 	/* The directory that it has replaced acknowledged nothing beyond this. Zero: there is no such point. */
 	struct pg_point catch_up;
+	struct pg_point fork; /* where `timeline` left its parent, according to its history file */
+	bool has_origin;      /* it has followed a recorded primary, or has been one */
+	uint32_t origin;
+	bool has_own_writes; /* it has accepted writes outside the service */
+	bool is_adopting;    /* it was the primary when the service found it, and is a standby only to be promoted */
+	bool is_chosen;      /* it is forced by `service postgres adopt` */
 };
 
 struct pg_reason {
 	char text[PG_REASON_SIZE];
 };
 
-#define PG_RUNS_OUTSIDE "the last primary was restarted outside the service; add the service on the current primary"
+/* Writes the reason, and returns false. */
+bool pg_refuse(struct pg_reason *ret, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+
+#define PG_HAS_OWN_WRITES "this copy accepted writes outside the service"
+#define PG_IS_FOREIGN     "this copy has another history than the primary"
+#define PG_RUNS_OUTSIDE   "the last primary was restarted outside the service; add the service on the current primary"
 
 /* In the following, `r` is NULL if nothing is recorded, and `ret_why` is written if the result is false. */
 
 /* Is it the directory that the recorded primary wrote to? The node's name alone does not prove that. After a clean
  * shutdown, a file copy counts too, and the caller must check that it has reached the recorded position. */
 bool pg_is_recorded_primary(const struct pg_record *r, const struct pg_copy *c);
+/* Is it the recorded database, but with a history that the recorded timeline does not continue (rule 7)? */
+bool pg_is_foreign(const struct pg_record *r, const struct pg_copy *c);
 /* May it become the primary, provided that it wins the election? */
 bool pg_is_eligible(const struct pg_record *r, const struct pg_copy *c, uint64_t max_lag, struct pg_reason *ret_why);
 /* Does it take part in elections? A recorded standby does even if it lags, because its answer may be needed. */
 bool pg_is_ready(const struct pg_record *r, const struct pg_copy *c, uint64_t max_lag, struct pg_reason *ret_why);
 /* Of a copy that is ready and detached. */
-int64_t pg_rank(const struct pg_copy *c);
+int64_t pg_rank(const struct pg_record *r, const struct pg_copy *c);
 
 struct pg_answer {
 	struct pg_name name;
@@ -128,14 +154,20 @@ enum pg_verdict pg_judge_election(const struct pg_record *r, const struct pg_cop
 const struct pg_answer *pg_find_donor(
 	const struct pg_record *r, const struct pg_copy *c, const struct pg_answer *answers, size_t count);
 
+struct pg_promotion {
+	uint32_t port, quorum;
+	uint32_t used_timeline; /* the highest that is known from elsewhere, such as the WAL archive */
+	uint32_t new_origin;    /* a random number other than 0 */
+	uint64_t received;      /* the position with which the copy has won */
+};
+
 /* The record to store before a standby is promoted. `c->position` is the end of its replay. */
-struct pg_record pg_record_promotion(
-	const struct pg_record *r, const struct pg_copy *c, uint32_t port, uint32_t quorum);
+struct pg_record pg_record_promotion(const struct pg_record *r, const struct pg_copy *c, const struct pg_promotion *p);
 
 /* May a standby that has replayed all its WAL have some that the recorded primary lacks? Then it needs pg_rewind. */
 bool pg_may_have_diverged(const struct pg_record *r, const struct pg_copy *c);
 
-/* ---- the primary ---- */
+/* ---- sync.c: the synchronous standbys of the primary ---- */
 
 /* A row of pg_stat_replication. */
 struct pg_sender {
@@ -144,6 +176,7 @@ struct pg_sender {
 	bool is_streaming;
 	bool can_acknowledge; /* its sync_priority is not 0 */
 	bool can_answer;      /* its node is online and runs the service */
+	bool is_unconfirmed;  /* its node has not reported yet that the copy has the primary's history */
 };
 
 struct pg_observation {
@@ -155,12 +188,21 @@ struct pg_observation {
 	bool may_be_alone; /* --async-fallback; the quorum is 1 */
 };
 
+/* A standby that lacks WAL, and has flushed nothing since `since_ms`. */
+struct pg_stall {
+	struct pg_name name;
+	uint64_t flushed;
+	int64_t since_ms;
+};
+
 /* Zeroed at the promotion. */
 struct pg_sync {
 	struct pg_set active; /* the standbys that may acknowledge; a subset of the recorded ones */
 	uint64_t barrier;     /* no other standby has acknowledged a commit beyond this; 0: not known yet */
 	int64_t alone_at_ms;  /* when to stop waiting for a standby; 0: one follows */
 	bool is_waived;       /* commits wait for no standby */
+	struct pg_stall stalls[PG_STANDBYS_MAX];
+	size_t stall_count;
 };
 
 /* Updates the record's position and standbys, and the active set. The caller then stores the record, and only after
@@ -171,7 +213,7 @@ void pg_sync_step(struct pg_sync *s, struct pg_record *r, const struct pg_observ
  */
 void pg_sync_print(struct buf *out, const struct pg_sync *s, uint32_t quorum);
 
-/* ---- primary_conninfo ---- */
+/* ---- conninfo.c ---- */
 
 /* Appends `conninfo` with these values in place of host, hostaddr, port and application_name. Returns 0, or
  * P2P_ERR_INVALID if it is not a list of keyword=value pairs. Unless `password` is NULL, the password goes there

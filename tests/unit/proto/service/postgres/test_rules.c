@@ -49,7 +49,7 @@ static void the_largest_record_fits_and_reads_back(void **state)
 {
 	struct pg_record r = {pg_name_of_peer("12D3KooWEyopABCDEFGH"), UINT64_MAX, 65535, 2000000000, 1999999999,
 				 UINT64_MAX, UINT64_MAX, true, 8, {.count = PG_STANDBYS_MAX}, true,
-				 "0000000100000000000000AF"},
+				 "0000000100000000000000AF", UINT64_MAX, UINT32_MAX, 1999999998, 1999999999},
 			 back;
 	struct buf text = BUF_INIT;
 
@@ -62,6 +62,7 @@ static void the_largest_record_fits_and_reads_back(void **state)
 	assert_int_equal(pg_record_decode(buf_bytes(&text), &back), 0);
 	assert_true(back.system == r.system && back.position == r.position && back.is_stopped && back.quorum == 8);
 	assert_true(back.has_slots);
+	assert_true(back.base == r.base && back.origin == r.origin && back.adopted == r.adopted && back.chosen == r.chosen);
 	assert_string_equal(back.unarchived, r.unarchived);
 	assert_memory_equal(&back.standbys, &r.standbys, sizeof(r.standbys));
 	buf_deinit(&text);
@@ -110,15 +111,15 @@ static void a_stale_copy_is_refused_unless_forced(void **state)
 	assert_true(is_eligible(&r, copy_of("a", 3, 8000)));
 	expect_refusal(&r, copy_of("a", 3, 7999), "1001 bytes behind");
 	expect_refusal(&r, old, "on timeline 2");
-	expect_refusal(&r, copy_of("a", 4, 20000), "on timeline 4");
+	expect_refusal(&r, copy_of("a", 4, 20000), PG_IS_FOREIGN);
 	other.system = 8;
 	expect_refusal(&r, other, "another database");
 	r.position = r.fork;
 	expect_refusal(&r, copy_of("a", 3, 4999), "has not received");
 	old.is_forced = true;
 	assert_true(is_eligible(&r, old));
-	assert_true(pg_rank(&old) > pg_rank(&(struct pg_copy){.position = UINT64_MAX}));
-	assert_int_equal(pg_record_promotion(&r, &old, 1, 0).timeline, 4);
+	assert_true(pg_rank(&r, &old) > pg_rank(&r, &(struct pg_copy){.position = UINT64_MAX}));
+	assert_int_equal(pg_record_promotion(&r, &old, &(struct pg_promotion){0}).timeline, 4);
 }
 
 static void a_clean_shutdown_allows_no_lag_and_needs_no_quorum(void **state)
@@ -253,7 +254,7 @@ static void a_synchronous_failover_needs_enough_answers(void **state)
 static void a_standby_on_the_old_timeline_never_acknowledges(void **state)
 {
 	struct pg_record r = synchronous;
-	struct pg_sender x = {{"a"}, r.fork, 20000, true, false, true};
+	struct pg_sender x = {{"a"}, r.fork, 20000, true, false, true, false};
 	struct pg_observation o = {true, &x, 1, .flushed = 9000};
 	struct pg_sync sync = {0};
 	struct buf text = BUF_INIT;
@@ -272,7 +273,7 @@ static void a_standby_on_the_old_timeline_never_acknowledges(void **state)
 static void a_standby_is_forgotten_after_the_others_have_its_commits(void **state)
 {
 	struct pg_record r = synchronous;
-	struct pg_sender x[] = {{{"a"}, 9000, 9000, true, true, true}, {{"b"}, 9000, 9000, true, true, false}};
+	struct pg_sender x[] = {{{"a"}, 9000, 9000, true, true, true, false}, {{"b"}, 9000, 9000, true, true, false, false}};
 	struct pg_observation o = {true, x, 2, .flushed = 9000};
 	struct pg_sync sync = {.active = r.standbys};
 
@@ -302,7 +303,7 @@ static void a_standby_is_forgotten_after_the_others_have_its_commits(void **stat
 static void a_primary_commits_alone_only_while_that_is_recorded(void **state)
 {
 	struct pg_record r = synchronous;
-	struct pg_sender x = {{"a"}, 9000, 9000, true, false, true};
+	struct pg_sender x = {{"a"}, 9000, 9000, true, false, true, false};
 	struct pg_observation o = {true, &x, 0, 20000, 1, false};
 	struct pg_sync sync = {.active = r.standbys};
 
@@ -431,7 +432,7 @@ static void keep_record(struct world *w)
 		if (w->is_connected[i])
 			senders[o.count++] = (struct pg_sender){c->name,
 				c->timeline == w->wanted.timeline ? c->position : w->wanted.fork, c->position, true,
-				w->can_acknowledge[i], !happens(w, 6)};
+				w->can_acknowledge[i], !happens(w, 6), false};
 	}
 	if (!w->must_store)
 		pg_sync_step(&w->sync, &w->wanted, &o, 20);
@@ -454,7 +455,8 @@ static void hold_election(struct world *w, int elector)
 
 	for (int i = 0; i < NODES; i++)
 		if (i != elector && happens(w, 2) && pg_is_ready(&w->stored, &w->copies[i], MAX_LAG, &why))
-			answers[count++] = (struct pg_answer){w->copies[i].name, pg_rank(&w->copies[i]), happens(w, 4)};
+			answers[count++] =
+				(struct pg_answer){w->copies[i].name, pg_rank(&w->stored, &w->copies[i]), happens(w, 4)};
 	if (pg_judge_election(&w->stored, c, MAX_LAG, answers, count, &why) != PG_PROMOTE) {
 		w->refusals++;
 		return;
@@ -462,7 +464,7 @@ static void hold_election(struct world *w, int elector)
 	assert_true(c->position >= w->acknowledged);
 	assert_true(c->timeline == w->stored.timeline || c->timeline == w->stored.parent);
 	w->failovers += strcmp(c->name.text, w->stored.primary.text) != 0;
-	w->wanted = w->stored = pg_record_promotion(&w->stored, c, 5432, w->stored.quorum);
+	w->wanted = w->stored = pg_record_promotion(&w->stored, c, &(struct pg_promotion){.quorum = w->stored.quorum});
 	if (happens(w, 5)) /* it crashed before the promotion */
 		return;
 	c->timeline = w->stored.timeline;
