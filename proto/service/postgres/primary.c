@@ -1,0 +1,184 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* primary.c: the states PRIMARY and STOPPING. holder.h has the phases of a primary's server. */
+#include <inttypes.h>
+
+#include "proto/service/postgres/steps.h"
+
+#define SETTLE_MS 300 /* before a restart: for pg_ctl to return, and for the backends of a crashed server to exit */
+
+static bool has_own_directory(const struct pg_machine *m, const struct pg_facts *f)
+{
+	return f->disk.directory == PG_DIRECTORY_USABLE && pg_is_recorded_primary(&m->record, &f->copy);
+}
+
+/* ---- the record and the standbys ---- */
+
+static bool is_same_set(const struct pg_set *a, const struct pg_set *b)
+{
+	for (size_t i = 0; i < a->count && i < b->count; i++)
+		if (!pg_name_eq(&a->at[i], &b->at[i]))
+			return false;
+	return a->count == b->count;
+}
+
+/* Returns the reason for the log. */
+static const char *update_record(struct pg_machine *m, const struct pg_facts *f)
+{
+	struct pg_observation o = f->server.senders;
+	const struct pg_record before = m->record;
+	const struct pg_sync old = m->sync;
+	struct pg_tenure *t = &m->tenure;
+	bool is_urgent;
+
+	o.now_ms = m->now_ms;
+	o.may_be_alone = m->options.async_fallback;
+	pg_sync_step(&m->sync, &m->record, &o, m->options.max_lag);
+	m->record.port = f->server.port; /* a restart may have changed it */
+	if (m->record.position != before.position || m->record.port != before.port)
+		t->is_stored = false;
+	if (!is_same_set(&m->record.standbys, &before.standbys))
+		t->is_stored = false;
+	if (m->record.quorum > 0 && !f->server.has_standbys)
+		t->must_set_standbys = true;
+	if (m->sync.is_waived != old.is_waived || !is_same_set(&m->sync.active, &old.active))
+		t->must_set_standbys = true;
+	is_urgent = m->sync.active.count < m->record.quorum && m->now_ms - m->entered_ms < PG_URGENT_MS;
+	t->sync_ms = m->now_ms + (is_urgent && !m->sync.is_waived ? PG_POLL_MS : PG_TICK_MS);
+	if (t->must_set_standbys && f->server.has_standbys)
+		t->sync_ms = m->now_ms + PG_POLL_MS;
+	if (pg_is_alone(&before) == pg_is_alone(&m->record))
+		return "";
+	if (pg_is_alone(&before))
+		return "a standby has caught up, and commits are synchronous again";
+	return "no standby is left; commits go on without one, and no failover is possible";
+}
+
+/* Rule 3: the record is stored before the setting is changed. A store that has failed is repeated unchanged. */
+static struct pg_step maintain_standbys(struct pg_machine *m, const struct pg_facts *f)
+{
+	struct pg_tenure *t = &m->tenure;
+	const char *reason = "";
+
+	if (m->now_ms < m->retry_ms)
+		return pg_wait(m->retry_ms - m->now_ms, "");
+	if (!f->cluster.has_view)
+		return pg_wait(PG_TICK_MS, f->error.text);
+	if (t->is_stored && !t->must_set_standbys && m->now_ms >= t->sync_ms)
+		reason = update_record(m, f);
+	if (!t->is_stored)
+		return pg_act(PG_STORE, "%s", reason);
+	if (t->must_set_standbys)
+		return pg_act(PG_SET_STANDBYS, "standbys that may acknowledge commits: %zu", m->sync.active.count);
+	return pg_wait(t->sync_ms - m->now_ms, "");
+}
+
+/* ---- the server ---- */
+
+static enum pg_sighting classify_server(const struct pg_facts *f)
+{
+	bool is_ours = f->server.is_in_custody;
+
+	switch (f->server.runs) {
+	case PG_RUNS_NOTHING: break;
+	case PG_RUNS_STARTUP: return is_ours ? PG_SEES_SILENCE : PG_SEES_STARTUP;
+	case PG_RUNS_SHUTDOWN: return is_ours ? PG_SEES_SHUTDOWN : PG_SEES_STARTUP;
+	case PG_RUNS_SILENT: return is_ours ? PG_SEES_SILENCE : PG_SEES_STANDBY;
+	case PG_RUNS_STANDBY: return PG_SEES_STANDBY;
+	case PG_RUNS_FULL:
+	case PG_RUNS_PRIMARY: return is_ours ? PG_SEES_PRIMARY : PG_SEES_STANDBY;
+	}
+	return f->disk.has_shut_down ? PG_SEES_STOPPED : PG_SEES_CRASHED;
+}
+
+static struct pg_step restart_server(struct pg_machine *m, const struct pg_facts *f)
+{
+	if (m->now_ms < m->tenure.restart_ms)
+		return pg_wait(m->tenure.restart_ms - m->now_ms, "");
+	m->tenure.restart_ms = 0;
+	if (!has_own_directory(m, f))
+		return pg_give_up(m, "the data directory was replaced while it was the primary");
+	if (f->copy.timeline != m->record.timeline || f->disk.is_backup)
+		return pg_give_up(m, "this copy was promoted or restored outside the service");
+	return pg_act(PG_START_PRIMARY, "PostgreSQL has stopped; restarting it as the primary, on timeline %" PRIu32,
+		m->record.timeline);
+}
+
+struct pg_step pg_step_primary(struct pg_machine *m, const struct pg_facts *f)
+{
+	enum pg_sighting sighting = classify_server(f);
+	bool has_crashed = m->holder.phase == PG_SERVING && sighting == PG_SEES_CRASHED;
+
+	if (m->tenure.restart_ms)
+		return restart_server(m, f);
+	/* During a pause, a server that was stopped stays stopped. One that has crashed would recover by itself. */
+	if (f->cluster.is_paused && !f->server.is_in_custody && !has_crashed)
+		return pg_give_up(m, "PostgreSQL was stopped during the pause");
+	m->holder.check_timeout_ms = m->options.check_timeout_ms;
+	m->holder.start_timeout_ms = m->options.start_timeout_ms;
+	if (pg_holder_step(&m->holder, sighting, m->now_ms))
+		m->tenure.restart_ms = m->now_ms + SETTLE_MS;
+	if (m->holder.phase == PG_FAILED)
+		return pg_give_up(m, "PostgreSQL exited again after %d restarts", PG_RESTARTS_MAX);
+	if (sighting != PG_SEES_PRIMARY)
+		return pg_wait(PG_POLL_MS, "");
+	if (!m->tenure.has_served) {
+		m->tenure.has_served = true;
+		return pg_act(PG_WAIT, "this copy is the primary, on timeline %" PRIu32, m->record.timeline);
+	}
+	if (f->server.runs == PG_RUNS_FULL)
+		return pg_wait(PG_REPEAT_MS, f->error.text);
+	return maintain_standbys(m, f);
+}
+
+void pg_finish_primary(struct pg_machine *m, enum pg_outcome outcome, const char *error)
+{
+	if (m->action == PG_SET_STANDBYS)
+		m->tenure.must_set_standbys = false; /* the next observation shows whether it has worked */
+	if (outcome != PG_ERROR)
+		return;
+	if (m->action == PG_START_PRIMARY)
+		(void)pg_give_up(m, "%s", error);
+	else
+		m->retry_ms = m->now_ms + PG_TICK_MS;
+}
+
+/* ---- STOPPING ---- */
+
+/* Without the final position in the record, the next holder goes by --max-lag and the synchronous standbys. */
+static bool has_final_position(const struct pg_machine *m, const struct pg_facts *f)
+{
+	if (!m->tenure.has_served || m->record.is_stopped)
+		return false;
+	if (!has_own_directory(m, f) || f->copy.timeline != m->record.timeline)
+		return false;
+	if (f->server.runs != PG_RUNS_NOTHING)
+		return false;
+	return f->disk.has_shut_down;
+}
+
+struct pg_step pg_step_stopping(struct pg_machine *m, const struct pg_facts *f)
+{
+	char position[PG_LSN_SIZE];
+
+	if (f->server.is_in_custody)
+		return pg_act(PG_STOP_PRIMARY, "shutting PostgreSQL down");
+	if (has_final_position(m, f)) {
+		m->record.position = f->disk.checkpoint + 1; /* the shutdown checkpoint is the last WAL record */
+		m->record.is_stopped = true;
+		return pg_act(PG_STORE, "storing the final position %s", pg_lsn_print(m->record.position, position));
+	}
+	/* A promotion or an operator may have removed standby.signal. A directory that is being restored is left alone. */
+	if (m->tenure.may_be_writable && has_own_directory(m, f) && !pg_has_done(m, PG_KEEP_STANDBY))
+		return pg_act_silently(PG_KEEP_STANDBY);
+	return pg_act_silently(PG_RELEASE);
+}
+
+void pg_finish_stopping(struct pg_machine *m, enum pg_outcome outcome, const char *error)
+{
+	(void)outcome;
+	(void)error;
+	if (m->action != PG_RELEASE)
+		return;
+	m->detached_token = 0;
+	pg_enter(m, PG_UNMANAGED);
+}

@@ -1,0 +1,97 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* readiness.c: whether a copy without the lease can take over. */
+#include <inttypes.h>
+
+#include "proto/service/postgres/steps.h"
+
+#define RECORD_VALID_MS 3000 /* a read of the record that fails once must not cost a copy its turn */
+
+static enum pg_defect find_defect(const struct pg_machine *m, const struct pg_facts *f, struct pg_reason *ret_why)
+{
+	const char *text;
+
+	if (f->disk.directory == PG_DIRECTORY_UNUSABLE)
+		return PG_DEFECT_NONE;
+	if (f->disk.directory == PG_DIRECTORY_REWOUND) {
+		text = "pg_rewind has not finished";
+	} else if (f->copy.is_forced || f->copy.is_writable) {
+		return PG_DEFECT_NONE;
+	} else if (f->copy.has_own_writes && !f->copy.is_adopting) {
+		text = PG_HAS_OWN_WRITES;
+	} else if (pg_is_foreign(f->cluster.record, &f->copy)) {
+		text = PG_IS_FOREIGN;
+	} else {
+		*ret_why = m->follower.defect_text;
+		return m->follower.defect;
+	}
+	(void)pg_refuse(ret_why, "%s", text);
+	return PG_DEFECT_HISTORY;
+}
+
+/* A primary that works is not stopped for such a copy. Without one, the copy is better than none. */
+static bool is_fit_for_move(const struct pg_facts *f, struct pg_reason *ret_why)
+{
+	const struct pg_recovery *r = &f->server.recovery;
+
+	if (r->is_paused)
+		return pg_refuse(ret_why, "replay is paused, by hand or by a setting that is lower than the primary's");
+	if (r->link != PG_LINK_PRIMARY || f->copy.timeline != f->cluster.record->timeline)
+		return pg_refuse(ret_why, "this copy does not follow the primary yet");
+	if (!r->is_streaming)
+		return pg_refuse(ret_why, "this copy does not stream from the primary");
+	if (r->pinned || r->has_target)
+		return pg_refuse(ret_why, "this copy was started with a recovery target, and needs a restart");
+	if (f->copy.position - r->replayed > PG_BACKLOG_BYTES)
+		return pg_refuse(ret_why, "this copy has more than %" PRIu64 " MiB of WAL to replay", PG_BACKLOG_BYTES >> 20);
+	if (f->cluster.access_error)
+		return pg_refuse(ret_why, "%s", f->cluster.access_error);
+	return true;
+}
+
+static bool is_standby_ready(const struct pg_machine *m, const struct pg_facts *f, struct pg_reason *ret_why)
+{
+	const struct pg_recovery *r = &f->server.recovery;
+
+	if (f->server.runs != PG_RUNS_STANDBY)
+		return pg_refuse(ret_why, "%s", m->error.text[0] ? m->error.text : f->error.text);
+	/* An election detaches the standby by a reload. */
+	if (r->reload_error)
+		return pg_refuse(ret_why, "the configuration cannot be reloaded: %s", r->reload_error);
+	if (r->follows_outsider)
+		return pg_refuse(ret_why, PG_RUNS_OUTSIDE);
+	if (!pg_is_ready(f->cluster.record, &f->copy, m->options.max_lag, ret_why))
+		return false;
+	if (m->options.no_promote && !pg_is_recorded_primary(f->cluster.record, &f->copy))
+		return pg_refuse(ret_why, "this server has --no-promote");
+	if (f->cluster.is_holder_running && f->cluster.record)
+		return is_fit_for_move(f, ret_why);
+	return true;
+}
+
+static bool is_ready(const struct pg_machine *m, const struct pg_facts *f, struct pg_reason *ret_why)
+{
+	if (f->disk.directory != PG_DIRECTORY_USABLE)
+		return pg_refuse(ret_why, "%s", f->error.text);
+	if (m->record_ms == 0 || m->now_ms - m->record_ms > RECORD_VALID_MS)
+		return pg_refuse(ret_why, "%s", f->error.text);
+	if (f->disk.is_full)
+		return pg_refuse(ret_why, PG_IS_FULL);
+	/* The takeover starts these itself. */
+	if (f->copy.is_forced)
+		return true;
+	if (f->copy.is_writable || !f->cluster.record)
+		return pg_is_ready(f->cluster.record, &f->copy, m->options.max_lag, ret_why);
+	return is_standby_ready(m, f, ret_why);
+}
+
+struct pg_readiness pg_machine_assess(const struct pg_machine *m, const struct pg_facts *f)
+{
+	struct pg_readiness r = {.is_stalled = m->state == PG_JOINING && pg_is_stalled(m, f)};
+
+	r.defect = find_defect(m, f, &r.reason);
+	if (r.defect == PG_DEFECT_NONE)
+		r.is_ready = is_ready(m, f, &r.reason);
+	if (r.is_ready)
+		r.reason.text[0] = '\0';
+	return r;
+}

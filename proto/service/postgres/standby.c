@@ -1,0 +1,533 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* standby.c: the states without the lease, in which a copy answers elections and follows the primary.
+ *
+ * A standby that reads the WAL archive would follow any timeline in it, such as that of a restore drill, and would wait
+ * for an archive that is unreachable. So it uses the archive only when it must, and is then pinned to the recorded
+ * timeline. That takes a restart, and another once it streams. */
+#include <inttypes.h>
+
+#include "proto/service/postgres/steps.h"
+
+#define REWIND_RETRY_MS  10000
+#define REBUILD_RETRY_MS 60000
+#define SETTLED_MS       2000 /* a fact that a reload or a newer record would change is acted on after this long */
+
+bool pg_has_upstream(const struct pg_facts *f)
+{
+	const struct pg_cluster_facts *c = &f->cluster;
+
+	if (!c->is_record_current || !c->record)
+		return false;
+	if (c->record->is_stopped)
+		return false;
+	if (c->record->system != f->copy.system)
+		return false;
+	if (c->record_token != c->lease_token)
+		return false;
+	/* Rule 4: the view of the lease may be older than an election that the copy has answered. */
+	if (c->record_token < f->disk.answered)
+		return false;
+	return c->reaches_primary;
+}
+
+bool pg_is_stalled(const struct pg_machine *m, const struct pg_facts *f)
+{
+	const struct pg_recovery *r = &f->server.recovery;
+
+	if (m->now_ms - m->progress_ms < PG_STALLED_MS || m->now_ms - m->entered_ms < PG_STALLED_MS)
+		return false;
+	if (r->is_paused || r->is_blocked)
+		return false;
+	return r->is_idle || r->uses_archive;
+}
+
+bool pg_is_replay_held(const struct pg_machine *m, const struct pg_facts *f, struct pg_step *ret)
+{
+	if (f->server.recovery.is_paused)
+		*ret = pg_repeat(m, PG_RESUME_REPLAY, "resuming the replay, because commits depend on it");
+	else if (f->server.recovery.is_blocked)
+		*ret = pg_repeat(m, PG_CANCEL_QUERIES, "ending the open transactions, because one holds up the replay");
+	else
+		return false;
+	return true;
+}
+
+static struct pg_step wait_in(struct pg_machine *m, enum pg_state state, const char *reason)
+{
+	pg_enter(m, state);
+	return pg_wait(PG_TICK_MS, reason);
+}
+
+static struct pg_step wait_urgently(const struct pg_machine *m, int64_t since_ms, const char *reason)
+{
+	return pg_wait(m->now_ms - since_ms < PG_URGENT_MS ? PG_POLL_MS : PG_TICK_MS, reason);
+}
+
+/* ---- elections ---- */
+
+bool pg_is_detached(const struct pg_machine *m, const struct pg_facts *f, struct pg_step *ret)
+{
+	const struct pg_recovery *r = &f->server.recovery;
+
+	if (r->link != PG_LINK_NOWHERE)
+		*ret = pg_wait(PG_POLL_MS, "");
+	else if (r->has_receiver) /* PostgreSQL ends it only when the replay asks for more WAL */
+		*ret = pg_repeat(m, PG_STOP_RECEIVER, "stopping the WAL receiver");
+	else if (r->received || r->is_idle)
+		return true;
+	else if (!pg_is_replay_held(m, f, ret))
+		*ret = pg_wait(PG_POLL_MS, "waiting for the replay to find the end of the local WAL");
+	return false;
+}
+
+static bool needs_position(const struct pg_facts *f)
+{
+	if (f->copy.is_forced || f->copy.is_writable)
+		return false;
+	/* Without a record, the standbys still replicate as the operator has set them up. */
+	return f->cluster.record && f->cluster.record->system == f->copy.system;
+}
+
+static struct pg_step report_rank(const struct pg_machine *m, const struct pg_facts *f)
+{
+	char position[PG_LSN_SIZE];
+	struct pg_reason why;
+	struct pg_step step;
+
+	if (!pg_is_ready(f->cluster.record, &f->copy, m->options.max_lag, &why))
+		return pg_act(PG_ABSTAIN, "%s", why.text);
+	if (needs_position(f))
+		step = pg_act(PG_ANSWER, "answering the election with %s", pg_lsn_print(f->copy.position, position));
+	else
+		step = pg_act(PG_ANSWER, "answering the election as the copy that an operator has chosen");
+	step.rank = pg_rank(f->cluster.record, &f->copy);
+	return step;
+}
+
+static struct pg_step answer_election(struct pg_machine *m, const struct pg_facts *f)
+{
+	struct pg_step step;
+
+	if (!f->cluster.is_record_current || f->disk.directory != PG_DIRECTORY_USABLE)
+		return pg_act(PG_ABSTAIN, "%s", f->error.text);
+	if (!needs_position(f))
+		return report_rank(m, f);
+	if (f->server.runs != PG_RUNS_STANDBY)
+		return pg_act(PG_ABSTAIN, "%s", f->error.text);
+	/* The election is over, and this copy may already follow the new primary. */
+	if (f->cluster.record_token >= f->election)
+		return report_rank(m, f);
+	pg_enter(m, PG_DETACHED);
+	if (m->action == PG_DETACH && m->error.text[0])
+		return pg_act(PG_ABSTAIN, "%s", m->error.text);
+	if (m->detached_token != f->election) {
+		step = pg_act(PG_DETACH, "detaching from the primary for an election");
+		step.token = m->detached_token = f->election;
+		return step;
+	}
+	return pg_is_detached(m, f, &step) ? report_rank(m, f) : step;
+}
+
+/* ---- copies that cannot follow as they are ---- */
+
+/* The recorded primary, and a former one that has missed a timeline, continue a history that pg_rewind can undo. */
+static bool has_left_history(const struct pg_record *r, const struct pg_copy *c)
+{
+	if (!r || pg_is_recorded_primary(r, c))
+		return false;
+	if (c->is_replaced || c->is_forced)
+		return true;
+	return !c->was_primary || c->timeline >= r->timeline;
+}
+
+struct pg_step pg_demote_copy(const struct pg_record *r, const struct pg_copy *c)
+{
+	if (has_left_history(r, c))
+		return pg_act(PG_QUARANTINE, "stopping a server that was restored or promoted outside the service");
+	return pg_act(PG_DEMOTE, "turning the server into a standby, because only a promotion may make it writable");
+}
+
+static struct pg_step step_writable(struct pg_machine *m, const struct pg_facts *f)
+{
+	const struct pg_record *r = f->cluster.record;
+
+	if (!f->cluster.is_record_current)
+		return wait_in(m, PG_UNMANAGED, f->error.text);
+	if (!r)
+		return wait_in(m, PG_UNMANAGED, "this copy is a primary, and none is recorded yet");
+	if (r->system != f->copy.system)
+		return wait_in(m, PG_UNMANAGED, "this copy is another database than the recorded one");
+	if (f->copy.is_forced && !pg_has_upstream(f))
+		return wait_in(m, PG_UNMANAGED, "an operator has chosen this copy as the next primary");
+	if (!f->disk.is_managed && !pg_is_recorded_primary(r, &f->copy))
+		return wait_in(m, PG_UNMANAGED,
+			"this copy has never been a standby of this service; if it may lose the data that the primary "
+			"lacks, stop it and create standby.signal in it");
+	pg_enter(m, PG_STARTING);
+	return pg_demote_copy(r, &f->copy);
+}
+
+/* Has an operator given up the data of this copy, by adopting another one? */
+static bool is_given_up(const struct pg_facts *f)
+{
+	const struct pg_record *r = f->cluster.record;
+
+	if (!pg_has_upstream(f) || r->chosen == 0)
+		return false;
+	if (f->copy.has_own_writes || f->copy.is_forced)
+		return false;
+	if (f->copy.has_origin && f->copy.origin != r->origin)
+		return true;
+	return f->copy.timeline < r->chosen;
+}
+
+static struct pg_step rebuild_copy(struct pg_machine *m)
+{
+	pg_enter(m, PG_BROKEN);
+	return pg_act(PG_REBUILD, "rebuilding this copy, because an operator has adopted another one");
+}
+
+static struct pg_step step_foreign(struct pg_machine *m, const struct pg_facts *f)
+{
+	pg_enter(m, PG_BROKEN);
+	/* The primary's WAL would overwrite its own. */
+	if (f->server.runs == PG_RUNS_STANDBY && f->server.recovery.link != PG_LINK_NOWHERE)
+		return pg_repeat(m, PG_DETACH, "detaching a copy that has another history than the primary");
+	if (is_given_up(f) && m->now_ms >= m->follower.repair_ms)
+		return rebuild_copy(m);
+	return pg_wait(PG_TICK_MS, f->copy.has_own_writes ? PG_HAS_OWN_WRITES : PG_IS_FOREIGN);
+}
+
+static void note_defect(struct pg_machine *m, enum pg_defect defect, const char *text)
+{
+	m->follower.defect = defect;
+	m->follower.defect_at = m->end;
+	(void)pg_refuse(&m->follower.defect_text, "%s", text);
+}
+
+/* What the copy has learned holds for one directory and one timeline of the primary, and until it makes progress. */
+static void forget_outdated(struct pg_machine *m, const struct pg_facts *f)
+{
+	uint32_t timeline = f->cluster.record ? f->cluster.record->timeline : 0;
+	struct pg_follower *w = &m->follower;
+
+	if (w->timeline != timeline || f->disk.directory == PG_DIRECTORY_UNUSABLE)
+		*w = (struct pg_follower){.timeline = timeline};
+	if (f->disk.directory != PG_DIRECTORY_USABLE)
+		return;
+	if (f->copy.timeline != w->defect_at.timeline || m->end.position > w->defect_at.position)
+		w->defect = PG_DEFECT_NONE;
+}
+
+/* ---- following ---- */
+
+static bool must_attach(const struct pg_machine *m, const struct pg_facts *f)
+{
+	if (!pg_has_upstream(f))
+		return false;
+	if (m->follower.attached_ms == 0)
+		return true;
+	if (m->now_ms - m->follower.attached_ms < PG_TICK_MS || f->server.runs != PG_RUNS_STANDBY)
+		return false;
+	return f->server.recovery.link != PG_LINK_PRIMARY || f->disk.needs_attach;
+}
+
+static struct pg_step attach_copy(const struct pg_facts *f)
+{
+	return pg_act(PG_ATTACH, "pointing this copy at the primary of timeline %" PRIu32, f->cluster.record->timeline);
+}
+
+static struct pg_step start_standby(struct pg_machine *m, const struct pg_facts *f)
+{
+	const struct pg_record *r = f->cluster.record;
+	struct pg_step step = pg_act(PG_START_STANDBY, "starting the standby, which is not running");
+
+	if (m->state != PG_STARTING)
+		m->follower.attached_ms = 0;
+	pg_enter(m, PG_STARTING);
+	if (must_attach(m, f))
+		return attach_copy(f);
+	if (!m->has_no_targets)
+		return pg_act_silently(PG_CLEAR_TARGETS);
+	if (r && r->system == f->copy.system && (f->disk.is_backup || m->follower.needs_archive))
+		step.timeline = r->timeline;
+	return step;
+}
+
+static bool can_try_archive(const struct pg_machine *m, const struct pg_facts *f)
+{
+	return f->server.recovery.has_archive && !m->follower.has_tried_archive;
+}
+
+static struct pg_step restart_with_archive(struct pg_machine *m)
+{
+	m->follower.needs_archive = m->follower.has_tried_archive = true;
+	return pg_act(PG_STOP_STANDBY, "restarting the standby to read the WAL that it lacks from the archive");
+}
+
+static struct pg_step await_primary(struct pg_machine *m, const struct pg_facts *f)
+{
+	pg_enter(m, PG_DETACHED);
+	if (f->cluster.lease_token > f->cluster.record_token)
+		return wait_urgently(m, m->lease_ms, "waiting for a primary");
+	return pg_wait(PG_TICK_MS, "waiting for a primary");
+}
+
+static bool lags_too_far(const struct pg_machine *m, const struct pg_facts *f)
+{
+	const struct pg_record *r = f->cluster.record;
+
+	if (!r || r->system != f->copy.system)
+		return false;
+	if (f->copy.position >= r->position || f->copy.timeline != r->timeline)
+		return false;
+	return !pg_is_ready(r, &f->copy, m->options.max_lag, &(struct pg_reason){0});
+}
+
+static struct pg_step step_detached(struct pg_machine *m, const struct pg_facts *f)
+{
+	pg_enter(m, PG_DETACHED);
+	if (pg_is_stalled(m, f) && can_try_archive(m, f) && lags_too_far(m, f))
+		return restart_with_archive(m);
+	return await_primary(m, f);
+}
+
+static struct pg_step repair_stalled(struct pg_machine *m, const struct pg_facts *f)
+{
+	const struct pg_record *r = f->cluster.record;
+	struct pg_follower *w = &m->follower;
+
+	if (m->now_ms >= w->find_wal_ms)
+		return pg_act_silently(PG_FIND_WAL);
+	if (w->defect == PG_DEFECT_WAL_MISSING && can_try_archive(m, f))
+		return restart_with_archive(m);
+	if (w->has_found_wal && f->copy.timeline < r->adopted)
+		note_defect(m, PG_DEFECT_HISTORY, PG_IS_FOREIGN);
+	if (w->defect != PG_DEFECT_NONE && is_given_up(f) && m->now_ms >= w->repair_ms)
+		return rebuild_copy(m);
+	if (w->defect != PG_DEFECT_NONE)
+		return pg_wait(PG_TICK_MS, w->defect_text.text);
+	if (w->has_found_wal && f->copy.timeline < r->timeline && !w->has_restarted) {
+		w->has_restarted = true;
+		return pg_act(PG_STOP_STANDBY, "restarting the standby, which may be heading for an abandoned timeline");
+	}
+	return pg_wait(PG_TICK_MS, "the standby receives no WAL from the primary");
+}
+
+static bool needs_rewind(const struct pg_machine *m, const struct pg_facts *f)
+{
+	struct pg_copy copy = f->copy;
+
+	if (m->follower.is_prefix)
+		return false;
+	/* Rule 7: pg_rewind would trust a history that the service has not seen. */
+	if (copy.timeline < f->cluster.record->adopted)
+		return false;
+	copy.position = f->server.recovery.replayed;
+	return pg_may_have_diverged(f->cluster.record, &copy);
+}
+
+static struct pg_step rewind_copy(struct pg_machine *m, const struct pg_facts *f)
+{
+	const struct pg_recovery *r = &f->server.recovery;
+	bool has_stopped = r->is_idle && !r->is_streaming;
+
+	if (!has_stopped && !pg_is_stalled(m, f))
+		return wait_urgently(m, m->entered_ms, "");
+	if (m->now_ms < m->follower.repair_ms)
+		return pg_wait(PG_REPEAT_MS, "");
+	if (m->follower.defect != PG_DEFECT_NONE && is_given_up(f))
+		return rebuild_copy(m);
+	return pg_act(PG_REWIND, "rewinding to timeline %" PRIu32 ", because this copy may have WAL that the primary lacks",
+		f->cluster.record->timeline);
+}
+
+static struct pg_step step_joining(struct pg_machine *m, const struct pg_facts *f)
+{
+	const struct pg_recovery *recovery = &f->server.recovery;
+	const struct pg_record *r = f->cluster.record;
+	struct pg_step step;
+
+	pg_enter(m, PG_JOINING);
+	if (recovery->link != PG_LINK_PRIMARY)
+		return wait_urgently(m, m->entered_ms, "");
+	/* A standby connects to a new primary only at the end of its replay. */
+	if (r->standbys.count < r->quorum && !m->options.no_sync && pg_is_replay_held(m, f, &step))
+		return step;
+	if (f->cluster.is_paused)
+		return wait_urgently(m, m->entered_ms, "");
+	if (needs_rewind(m, f))
+		return rewind_copy(m, f);
+	if (recovery->pinned && recovery->pinned != r->timeline)
+		return pg_act(PG_STOP_STANDBY, "restarting the standby, which was started for another timeline");
+	if (pg_is_stalled(m, f))
+		return repair_stalled(m, f);
+	/* Its first attempt to connect may have come too early. */
+	if (!recovery->has_receiver && m->now_ms - m->entered_ms < SETTLED_MS && m->now_ms - m->acted_ms >= PG_REPEAT_MS)
+		return pg_act_silently(PG_WAKE);
+	return wait_urgently(m, m->entered_ms, "");
+}
+
+static bool is_following(const struct pg_machine *m, const struct pg_facts *f)
+{
+	if (f->copy.timeline != f->cluster.record->timeline)
+		return false;
+	if (f->server.recovery.link != PG_LINK_PRIMARY || !f->server.recovery.is_streaming)
+		return false;
+	if (f->copy.position >= f->cluster.record->position)
+		return true;
+	/* Each attempt to connect looks like streaming for a moment. */
+	if (m->state != PG_FOLLOWING)
+		return m->progress_ms == m->now_ms && f->server.recovery.received >= f->server.recovery.replayed;
+	return m->now_ms - m->progress_ms < PG_STALLED_MS;
+}
+
+static struct pg_step step_following(struct pg_machine *m, const struct pg_facts *f)
+{
+	const struct pg_recovery *r = &f->server.recovery;
+
+	pg_enter(m, PG_FOLLOWING);
+	m->follower.has_tried_archive = false;
+	if (f->cluster.is_paused)
+		return pg_wait(PG_TICK_MS, "");
+	if (r->pinned)
+		return pg_act(PG_STOP_STANDBY, "restarting the standby, so that it can follow the next timeline");
+	/* Before version 14, a reload does not change restore_command. */
+	if (r->uses_archive && !m->follower.has_restarted && m->now_ms - m->follower.attached_ms >= SETTLED_MS) {
+		m->follower.has_restarted = true;
+		return pg_act(PG_STOP_STANDBY, "restarting the standby, so that it no longer reads the WAL archive");
+	}
+	return pg_wait(PG_TICK_MS, "streaming from the primary");
+}
+
+static struct pg_step step_running(struct pg_machine *m, const struct pg_facts *f)
+{
+	if (must_attach(m, f)) {
+		if (f->server.recovery.link != PG_LINK_PRIMARY)
+			pg_enter(m, PG_JOINING);
+		return attach_copy(f);
+	}
+	if (f->server.runs != PG_RUNS_STANDBY) {
+		pg_enter(m, PG_STARTING);
+		return pg_wait(m->now_ms - m->entered_ms < PG_URGENT_MS ? PG_REPEAT_MS : PG_TICK_MS, f->error.text);
+	}
+	if (f->server.recovery.has_target && f->cluster.record && !f->cluster.is_paused)
+		return pg_act(PG_STOP_STANDBY, "restarting the standby, which could promote itself at its recovery target");
+	if (!pg_has_upstream(f))
+		return f->cluster.is_paused ? await_primary(m, f) : step_detached(m, f);
+	return is_following(m, f) ? step_following(m, f) : step_joining(m, f);
+}
+
+static bool has_other_history(const struct pg_facts *f)
+{
+	return f->copy.has_own_writes || pg_is_foreign(f->cluster.record, &f->copy);
+}
+
+/* A pause does not prevent a failover, which detaches the standbys. So a running one is still pointed at the new
+ * primary, but no server is started, stopped or rewound. */
+static struct pg_step step_paused(struct pg_machine *m, const struct pg_facts *f)
+{
+	static const char reason[] = "the service is paused";
+
+	if (f->disk.directory != PG_DIRECTORY_USABLE || f->server.runs == PG_RUNS_NOTHING)
+		return wait_in(m, PG_UNMANAGED, reason);
+	if (f->copy.is_writable || f->copy.is_chosen)
+		return wait_in(m, PG_UNMANAGED, reason);
+	if (has_other_history(f))
+		return wait_in(m, PG_UNMANAGED, reason);
+	return step_running(m, f);
+}
+
+/* A start as a standby would empty its unlogged tables. */
+static bool awaits_restart(const struct pg_facts *f)
+{
+	if (!f->cluster.holds_lease || f->cluster.record_token != f->cluster.lease_token)
+		return false;
+	return pg_is_recorded_primary(f->cluster.record, &f->copy);
+}
+
+struct pg_step pg_step_standby(struct pg_machine *m, const struct pg_facts *f)
+{
+	forget_outdated(m, f);
+	if (f->election)
+		return answer_election(m, f);
+	if (f->is_ending)
+		return pg_wait(PG_TICK_MS, "");
+	if (m->now_ms < m->retry_ms)
+		return pg_wait(m->retry_ms - m->now_ms, "");
+	if (!f->cluster.has_view || f->disk.directory == PG_DIRECTORY_UNUSABLE)
+		return wait_in(m, PG_UNMANAGED, f->error.text);
+	if (f->cluster.is_paused)
+		return step_paused(m, f);
+	if (f->disk.directory == PG_DIRECTORY_REWOUND) {
+		pg_enter(m, PG_BROKEN);
+		return pg_act(PG_FINISH_REWIND, "checking what an earlier pg_rewind has left");
+	}
+	if (f->copy.is_writable)
+		return step_writable(m, f);
+	if (f->copy.is_chosen)
+		return wait_in(m, PG_UNMANAGED, "an operator has chosen this copy as the next primary");
+	if (has_other_history(f))
+		return step_foreign(m, f);
+	if (awaits_restart(f))
+		return wait_in(m, PG_UNMANAGED, "this copy is not started as a standby while its node has the lease");
+	if (f->server.runs == PG_RUNS_NOTHING)
+		return start_standby(m, f);
+	return step_running(m, f);
+}
+
+/* ---- outcomes ---- */
+
+static void finish_rewind(struct pg_machine *m, enum pg_outcome outcome, const char *error)
+{
+	switch (outcome) {
+	case PG_DONE: m->follower.defect = PG_DEFECT_NONE; break;
+	case PG_NO:
+		m->follower.defect = PG_DEFECT_NONE;
+		m->follower.is_prefix = true;
+		break;
+	case PG_LATER: m->follower.repair_ms = m->now_ms + PG_REPEAT_MS; break;
+	case PG_ERROR:
+		note_defect(m, PG_DEFECT_HISTORY, error);
+		m->follower.repair_ms = m->now_ms + REWIND_RETRY_MS;
+		break;
+	}
+}
+
+static void finish_wal_search(struct pg_machine *m, enum pg_outcome outcome)
+{
+	m->follower.find_wal_ms = m->now_ms + PG_STALLED_MS;
+	m->follower.has_found_wal = outcome == PG_DONE;
+	if (outcome == PG_NO)
+		note_defect(m, PG_DEFECT_WAL_MISSING, "the primary has removed WAL that this copy needs");
+	if (outcome == PG_DONE && m->follower.defect == PG_DEFECT_WAL_MISSING)
+		m->follower.defect = PG_DEFECT_NONE;
+}
+
+void pg_finish_standby(struct pg_machine *m, enum pg_outcome outcome, const char *error)
+{
+	struct pg_follower *w = &m->follower;
+
+	if (m->action == PG_DETACH) {
+		w->attached_ms = 0;
+		m->error.text[0] = '\0';
+	}
+	if (m->action == PG_ATTACH || outcome == PG_ERROR)
+		m->detached_token = 0;
+	if (m->action == PG_ATTACH && outcome == PG_DONE)
+		w->attached_ms = m->now_ms;
+	if (m->action == PG_START_STANDBY) {
+		w->needs_archive = false;
+		m->detached_token = 0;
+	}
+	if (m->action == PG_REWIND)
+		finish_rewind(m, outcome, error);
+	if (m->action == PG_FIND_WAL)
+		finish_wal_search(m, outcome);
+	if (m->action == PG_REBUILD)
+		*w = (struct pg_follower){.timeline = w->timeline, .repair_ms = m->now_ms + REBUILD_RETRY_MS};
+	if (outcome != PG_ERROR)
+		return;
+	(void)pg_refuse(&m->error, "%s", error);
+	m->retry_ms = m->now_ms + PG_TICK_MS;
+}
