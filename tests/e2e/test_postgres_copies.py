@@ -1,23 +1,40 @@
 # SPDX-License-Identifier: Apache-2.0
 """docs/guides/postgresql-copies.md with real PostgreSQL servers: status, `service postgres rebuild`, and slots."""
+import fcntl
 import os
 import pathlib
+import re
 import shutil
 import signal
 import unittest
 from typing import Any
 
-from advice import Desk, runs
+from advice import Desk, heeded, runs
 from p2pos import P2POSCTL, PATIENCE, Answer, Cluster, Failed, long_test, run, timed, wait_until
-from postgres_site import AS_POSTGRES, BIN, PASSWORD, Copy, PostgresSite
-from test_service_postgres import LONG_TERM, SHORT_TERM, SMALL, with_stack
+from postgres_site import AS_POSTGRES, BIN, PASSWORD, Copy, PostgresSite, wait_unused
+from test_service_postgres import LONG_TERM, SHORT_TERM, SMALL, make_debian_layout, with_stack
 
 # A slot keeps 16 MB.
 LITTLE_WAL = "wal_keep_size = 2MB\nmin_wal_size = 2MB\nmax_wal_size = 4MB\n"
+CONNINFO = "primary_conninfo = 'user=repl password=''it\\\\''s secret'''\n"
 
 
 def rebuild(copy: Copy, *options: object) -> Answer:
     return copy.node.ctl("service", "postgres", "rebuild", copy.dir, *options, check=False)
+
+
+def verify(copy: Copy) -> Answer:
+    return copy.node.ctl("service", "postgres", "verify", copy.dir, check=False)
+
+
+def apply_fixes(answer: Answer) -> None:
+    for command in re.findall(r"(?:fix|run): (?:.*: )?(.*)", answer.err):
+        run(["sh", "-c", command])
+    heeded(answer.err)
+
+
+def name_source(primary: Copy) -> tuple[object, ...]:
+    return "--yes", "--from", primary.node.host, "--port", primary.port
 
 
 def write_wal(primary: Copy, megabytes: int) -> None:
@@ -59,6 +76,22 @@ class Copies(unittest.TestCase):
     def assert_refused(self, answer: Answer, text: str) -> None:
         self.assertNotEqual(answer.code, 0)
         self.assertIn(text, answer.err)
+
+    def assert_rebuilt(self, answer: Answer) -> None:
+        a, b = self.site.copies
+        self.assertEqual(answer.code, 0, answer.err)
+        a.query("set synchronous_commit = local; insert into log select count(*) from log")
+        wait_rows(b, "table log", *a.query("table log"))
+
+    def mount_disk(self, path: pathlib.Path) -> None:
+        """An empty file system of root. It hides what the directory had."""
+        path.mkdir(exist_ok=True)
+        run(["mount", "-t", "tmpfs", "-o", "mode=755", "none", path])
+        self.stack.callback(run, ["umount", "-l", path])
+        self.stack.callback(wait_unused, self.site.base)
+        for copy in self.site.copies:
+            self.stack.callback(copy.stop_service)
+        (path / "lost+found").mkdir(0o700)
 
     @runs("%.100s; replace it: p2posctl service postgres rebuild %s")
     @with_stack
@@ -136,12 +169,131 @@ class Copies(unittest.TestCase):
         b.start_postgres()
         self.assertEqual(b.query("table own"), ["7"])
 
+    @runs("chown -R %s %s && chmod -R u+rwX,go= %s")
     @with_stack
-    def test_a_wal_directory_that_is_a_mount_point_is_refused(self):
+    def test_a_rewind_succeeds_once_verify_passes(self):
+        a, b = self.make_site("recovery_target_timeline = current\n")
+        a.query("create unlogged table cache ()")
+        answer = verify(a)
+        self.assertEqual((answer.code, "unlogged" in answer.err), (0, True), answer.err)
+        a.query(re.findall("ALTER TABLE.*", answer.err)[0].replace("NAME", "cache"))
+        a.query("checkpoint")
+        self.assertNotIn("unlogged", verify(a).err)
+        b.stop_postgres()
+        (b.dir / "pg_wal").symlink_to((b.dir / "pg_wal").rename(b.base / "wal"))
+        for copy in a, b:
+            copy.write_files({"server.key": copy.name, "root.key": copy.name})
+            run(["sh", "-ec", f"""cd {copy.dir}; mkdir -m 700 lost+found pg_wal/lost+found; mkdir -m 755 tls
+                 touch tls/ca.pem "root's notes"; ln -s server.key link.key
+                 chmod 400 server.key; chown root root.key; chmod 640 root.key"""])
+            answer = verify(copy)
+            self.assert_refused(answer, "does not meet 5 prerequisites")
+            self.assertIn("server.key is read-only", answer.err)
+            apply_fixes(answer)
+            self.assertEqual(verify(copy).code, 0)
+            (copy.dir / "later").write_text(copy.name)
+        self.start_services()
+
+        b.stop_service(signal.SIGTERM)
+        b.stop_postgres()
+        a.query("insert into log values (1)")
+        a.stop_service(signal.SIGTERM)
+        a.stop_postgres()
+        b.node.ctl("service", "postgres", "force", b.dir, "--yes")
+        b.start_service(*LONG_TERM)
+        self.site.wait_state(b, "running")
+        inode = a.dir.stat().st_ino
+        run([*AS_POSTGRES, "touch", lock := f"{a.dir}.p2pos/rebuild"])
+        with open(lock) as file:
+            fcntl.flock(file, fcntl.LOCK_EX)
+            a.start_service(*LONG_TERM)
+            wait_until("the rewind yields to a rebuild", lambda: "is being rebuilt" in a.log())
+        self.site.wait_settled(b, [a])
+        self.assertEqual((a.query("table log"), a.dir.stat().st_ino), ([], inode))
+        self.assertEqual([(p.read_text(), p.stat().st_mode & 0o777) for p in sorted(a.dir.glob("*.key"))],
+                         [(a.name, 0o600), (a.name, 0o400)])
+
+    @with_stack
+    def test_a_copy_is_rebuilt_on_new_disks(self):
         a, b = self.make_site()
-        mounted = ("unshare", "-m", "sh", "-c", f'mount -t tmpfs none {b.dir}/pg_wal && exec "$@"', "-")
-        self.assert_refused(run([*mounted, P2POSCTL, "service", "postgres", "rebuild", b.dir, "--yes", "--from", a.node.host,
-                                 "--port", a.port], check=False), "pg_wal is a mount point")
+        self.start_services("--synchronous")
+        b.stop_service(signal.SIGTERM)
+        b.stop_postgres()
+        self.mount_disk(b.dir)
+        (b.dir / "notes").touch()
+        self.assert_refused(rebuild(b, "--yes"), "a user other than root")
+        (b.dir / "notes").unlink()
+        self.assert_refused(rebuild(b, "--yes"), "copy postgresql.conf into it")
+        (b.dir / "notes").write_text(b.settings)
+        self.assert_refused(rebuild(b, "--yes"), "is not empty")
+        (b.dir / "notes").rename(b.dir / "postgresql.conf")
+        self.assert_refused(rebuild(b, "--yes"), "set primary_conninfo")
+        (b.dir / "postgresql.conf").write_text(b.settings + CONNINFO)
+        self.mount_disk(wal := b.base / "wal")
+        (b.dir / "pg_wal").symlink_to(wal)
+        self.assert_refused(answer := rebuild(b, "--yes"), "has the wrong owner")
+        apply_fixes(answer)
+        self.assert_rebuilt(rebuild(b, "--yes"))
+        b.start_service(*LONG_TERM, "--synchronous")
+        self.site.wait_settled(a, [b], is_synchronous=True)
+        self.assert_rebuilt(rebuild(b, "--yes"))
+        self.site.wait_settled(a, [b], is_synchronous=True)
+        self.assertEqual((verify(b).code, list(b.base.glob("*/p2pos-rebuild")), list_leftovers(b)), (0, [], []))
+        self.assertEqual((b.dir / "pg_wal").readlink(), wal)
+
+    @with_stack
+    def test_debians_configuration_is_enough_for_an_empty_directory(self):
+        a, b = self.make_site()
+        b.stop_postgres()
+        b.settings += CONNINFO
+        cluster, debian = make_debian_layout(b)
+        run(["chown", "-R", "postgres:", cluster])
+        shutil.rmtree(b.dir)
+        command = [*debian, P2POSCTL, "service", "postgres", "rebuild", b.dir, *name_source(a)]
+        self.assert_refused(answer := run(command, check=False), "is missing")
+        apply_fixes(answer)
+        (b.dir / "pg_wal").symlink_to("../wal")
+        self.assert_rebuilt(run(command, check=False))
+        self.assertEqual(((b.dir / "pg_wal").resolve(), list_leftovers(b)), (b.base / "wal", []))
+
+    @long_test
+    @unittest.skipUnless(shutil.which("strace"), "needs strace")
+    @with_stack
+    def test_a_rebuild_of_a_mount_point_can_be_killed_between_two_renames(self):
+        a, b = self.make_site()
+        b.stop_postgres()
+        wal = (b.dir / "pg_wal").rename(b.base / "wal")
+        self.mount_disk(b.dir / "pg_wal")
+        (b.dir / "pg_wal/lost+found").rmdir()
+        run(["cp", "-aT", wal, b.dir / "pg_wal"])
+
+        def list_entries() -> dict[pathlib.Path, int]:
+            return {p: p.stat().st_ino for p in (*b.dir.glob("*"), *b.dir.glob("pg_wal/*")) if p.name != "p2pos-rebuild"}
+
+        def kill_at(rename: int, *options: object) -> Answer:
+            return run(["strace", "-o", "/dev/null", "-e", f"inject=renameat2:signal=KILL:when={rename}",
+                        P2POSCTL, "service", "postgres", "rebuild", b.dir, *options], check=False)
+
+        before = list_entries()
+        data = len(list(b.dir.iterdir()))
+        for rename in 2, data, data + 2, len(before) + 3, len(before) + data // 2:
+            self.assertEqual(kill_at(rename, *name_source(a)).code, -signal.SIGKILL)
+            self.assertEqual(((b.dir / "global").exists(), list_leftovers(b)), (False, ["rebuilding"]))
+            while (answer := kill_at(2)).code == -signal.SIGKILL:  # each rollback gets one rename further
+                self.assertEqual(((b.dir / "global").exists(), list_leftovers(b)), (False, ["rebuilding"]))
+            self.assert_refused(answer, "name it with --from")
+            self.assertEqual((list_entries(), list_leftovers(b)), (before, []))
+        (b.dir / "postgresql.conf").write_text(b.settings + "shared_preload_libraries = missing\n")
+        self.assert_refused(rebuild(b, *name_source(a)), "the old data is in place")
+        self.assertEqual(list_entries(), before)
+
+        (b.dir / "postgresql.conf").write_text(b.settings)
+        self.assert_rebuilt(answer := rebuild(b, *name_source(a), "--field", "old_data"))
+        kept = pathlib.Path(answer.out.strip())
+        self.assertEqual([p for p in before if not (kept / p.relative_to(b.dir)).exists()], [])
+        self.assert_refused(answer := verify(b), "would delete the old data")
+        apply_fixes(answer)
+        self.assertEqual(verify(b).code, 0)
 
     @timed
     @with_stack

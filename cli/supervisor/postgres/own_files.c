@@ -9,11 +9,13 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "cli/supervisor/postgres/in_place.h"
+#include "cli/supervisor/postgres/obstacles.h"
 #include "cli/supervisor/postgres/tree.h"
 
 #define SAVED_DIR "own-files"
 
-static bool is_configuration(const char *name)
+bool pg_is_own_file(const char *name)
 {
 	const char *dot = strrchr(name, '.');
 
@@ -23,7 +25,7 @@ static bool is_configuration(const char *name)
 /* pg_wal is one, and so is PG_15_202209061 in a tablespace. pg_hba.d is not. */
 static bool is_data(const char *dir)
 {
-	return strcmp(dir, "base") == 0 || strcmp(dir, "global") == 0 ||
+	return strcmp(dir, "base") == 0 || strcmp(dir, "global") == 0 || strcmp(dir, IN_PLACE_TOP) == 0 ||
 	       (strncasecmp(dir, "pg_", strlen("pg_")) == 0 && !strchr(dir, '.'));
 }
 
@@ -34,7 +36,7 @@ static void remove_files(const char *dir, const char *kept)
 	struct stat st;
 
 	for (struct dirent *e; list && (e = readdir(list));)
-		if (is_configuration(e->d_name) && (!kept || lstat(pg_path_in(kept, e->d_name).text, &st)))
+		if (pg_is_own_file(e->d_name) && (!kept || lstat(pg_path_in(kept, e->d_name).text, &st)))
 			pg_remove_file(dir, e->d_name);
 	if (list)
 		closedir(list);
@@ -43,10 +45,19 @@ static void remove_files(const char *dir, const char *kept)
 static bool copy_file(struct pg_server *s, const char *from, const char *to, const char *name)
 {
 	struct pg_path source = pg_path_in(from, name), target = {0};
+	struct stat st;
 
 	if (readlink(source.text, target.text, sizeof(target.text) - 1) > 0)
 		return pg_set_link(s, pg_path_in(to, name).text, target.text);
-	return pg_read_file(s, from, name, &s->output) && pg_write_file(s, to, name, buf_bytes(&s->output));
+	if (!pg_read_file(s, from, name, &s->output) || !pg_write_file(s, to, name, buf_bytes(&s->output)))
+		return false;
+	/* PostgreSQL accepts a key that the group may read only if it belongs to root. */
+	if (stat(source.text, &st) || st.st_uid != s->uid)
+		return true;
+	if (st.st_gid != s->gid) /* the copy has another group */
+		st.st_mode &= ~(mode_t)S_IRWXG;
+	return chmod(pg_path_in(to, name).text, st.st_mode & ACCESSPERMS) == 0 ||
+	       pg_fail(s, "cannot set the mode of %s/%s: %s", to, name, strerror(errno));
 }
 
 static bool copy_files(struct pg_server *s, const char *from, const char *to, const char *skipped)
@@ -55,7 +66,7 @@ static bool copy_files(struct pg_server *s, const char *from, const char *to, co
 	bool ok = list || pg_fail(s, "cannot list %s", from);
 
 	for (struct dirent *e; list && ok && (e = readdir(list));)
-		if (is_configuration(e->d_name) && e->d_type != DT_DIR && (!skipped || strcmp(e->d_name, skipped) != 0))
+		if (pg_is_own_file(e->d_name) && e->d_type != DT_DIR && (!skipped || strcmp(e->d_name, skipped) != 0))
 			ok = copy_file(s, from, to, e->d_name);
 	if (list)
 		closedir(list);
@@ -91,7 +102,7 @@ bool pg_save_own_files(struct pg_server *s)
 	struct pg_path saved = pg_path_in(s->statedir, SAVED_DIR);
 
 	return pg_discard_own_files(s) && pg_create_directory(s, saved.text) &&
-	       pg_copy_own_files(s, s->datadir, saved.text, NULL);
+	       pg_copy_own_files(s, s->datadir, saved.text, NULL) && pg_clear_obstacles(s);
 }
 
 /* An earlier version may have begun the rewind. It saved the files at the top of DATADIR.p2pos. */

@@ -13,7 +13,9 @@
 #include <unistd.h>
 
 #include "cli/supervisor/postgres/identity.h"
+#include "cli/supervisor/postgres/in_place.h"
 #include "cli/supervisor/postgres/monitor.h"
+#include "cli/supervisor/postgres/new_disk.h"
 #include "cli/supervisor/postgres/staging.h"
 #include "cli/supervisor/process/child.h"
 #include "cli/ui/out.h"
@@ -102,6 +104,19 @@ static bool find_source(struct rebuild *b)
 	return true;
 }
 
+static bool explain_failed_query(struct pg_server *s)
+{
+	char error[sizeof(s->error)];
+
+	memcpy(error, s->error, sizeof(error));
+	if (pg_read_setting(s, "primary_conninfo") && s->output.len == 0)
+		return pg_fail(s,
+			"the replication user is unknown; set primary_conninfo = 'user=USER' in %s, and put the "
+			"password into ~/.pgpass of %s (%s)",
+			s->config.text, s->user, error);
+	return pg_fail(s, "cannot query the primary with the user of primary_conninfo: %s", error);
+}
+
 static bool read_source(struct rebuild *b)
 {
 	static const char sql[] =
@@ -113,13 +128,15 @@ static bool read_source(struct rebuild *b)
 	const struct pg_record *r = b->node.last;
 
 	if (!pg_query_remote(s, b->host, b->port, PATIENT_CONNECT, sql))
-		return pg_fail(s, "cannot query the primary with the user of primary_conninfo: %s", s->error);
+		return explain_failed_query(s);
 	if (s->output.len == 0)
 		return pg_fail(s, "the server at %s is a standby, not the primary", b->host);
 	if (!pg_parse_numbers(s, buf_cstr(&s->output), b->source, FACTS))
 		return false;
 	if (r && (r->system != b->source[SYSTEM] || r->timeline != b->source[TIMELINE]))
 		return pg_fail(s, "the server at %s is not the primary of '%s'", b->host, b->service);
+	if (!pg_server_find_layout(s, (unsigned)b->source[VERSION]))
+		return false;
 	if (b->source[VERSION] != strtoull(s->version, NULL, 10))
 		return pg_fail(s, "the primary has PostgreSQL %" PRIu64 ", and %s is for version %s",
 			b->source[VERSION], s->datadir, s->version);
@@ -146,6 +163,17 @@ static bool refuse_primary(struct pg_node *n)
 	       pg_fail(&n->server, "%s is the primary; move the service to another server first", n->server.datadir);
 }
 
+/* A mistyped path must not be replaced. */
+static bool refuse_other_files(struct pg_server *s)
+{
+	if (pg_has_file(s->datadir, "PG_VERSION"))
+		return true;
+	if (pg_has_file(s->statedir, PG_REBUILDING_FILE))
+		return true;
+	return new_disk_is_empty(s->datadir) ||
+	       pg_fail(s, "%s is not a PostgreSQL data directory, and is not empty", s->datadir);
+}
+
 /* A freshly installed server accepts writes too, and one from a machine image even has the source's identifier. */
 static bool is_unused(struct rebuild *b)
 {
@@ -163,7 +191,6 @@ static bool check_copy(struct rebuild *b)
 	bool is_writable = !pg_has_file(s->datadir, "standby.signal");
 
 	b->was_standby = !is_writable && pg_read_system(s, &system) && system == b->source[SYSTEM];
-	b->keeps_old = !b->node.last || !b->was_standby;
 	if (is_writable && pg_find_postmaster(s).pid && !is_unused(b))
 		return pg_fail(s, "%s runs as a primary; stop it first if it is not the right one", s->datadir);
 	if (!pg_read_setting(s, "primary_conninfo"))
@@ -247,13 +274,30 @@ static bool take_backup(struct rebuild *b)
 	return backup.result.code == 0 || pg_fail(s, "pg_basebackup %s", backup.result.reason);
 }
 
+static bool may_have_unique_data(struct rebuild *b)
+{
+	struct pg_server *s = &b->node.server;
+
+	if (new_disk_is_empty(s->datadir))
+		return pg_read_timeline(s) != 0; /* the WAL has survived on another disk */
+	if (!b->node.last)
+		return true;
+	if (!b->was_standby)
+		return true;
+	if (!pg_has_file(s->datadir, "standby.signal"))
+		return true;
+	if (pg_read_timeline(s) > b->source[TIMELINE])
+		return true;
+	return pg_has_own_writes(s);
+}
+
 static bool exchange_copies(struct rebuild *b)
 {
 	struct pg_node *n = &b->node;
 	int lock = pg_lock(n, "lock");
 	bool ok = lock >= 0 && refuse_primary(n) && staging_configure(&b->staging, b->was_standby);
 
-	b->keeps_old |= !pg_has_file(n->server.datadir, "standby.signal") || pg_has_own_writes(&n->server);
+	b->keeps_old = may_have_unique_data(b);
 	b->was_running = ok && pg_find_postmaster(&n->server).pid;
 	ok = ok && staging_exchange(&b->staging);
 	if (lock >= 0)
@@ -368,14 +412,17 @@ int postgres_rebuild(struct cli *c, const char *datadir)
 
 	if (code)
 		return code;
-	if (pg_server_open(s, datadir) && refuse_primary(&b.node) && pg_create_statedir(s))
+	if (new_disk_enter(s, datadir) && refuse_other_files(s) && refuse_primary(&b.node) && pg_create_statedir(s))
 		lock = exclude_others(s);
-	ok = lock >= 0 && roll_back(&b.node) && find_source(&b) && read_source(&b) && check_copy(&b) &&
-	     measure_source(&b) && staging_init(&b.staging, s, b.bytes);
+	ok = lock >= 0 && roll_back(&b.node) && pg_server_find_layout(s, 0) && find_source(&b) && read_source(&b) &&
+	     check_copy(&b) && measure_source(&b) && new_disk_prepare_wal(s) && staging_init(&b.staging, s, b.bytes);
 	if (ok)
 		code = confirm_rebuild(c, &b);
 	if (!ok || (!code && !replace_copy(&b)))
 		code = out_fail(c, CLI_FAILED, NULL, "%s", s->error);
+	if (!code && in_place_has_replaced(s))
+		out_note(c, "warning: this copy cannot be rewound until you move or delete the old data in %s/%s",
+			s->datadir, IN_PLACE_TOP);
 	if (!code)
 		code = out_result(c,
 			json_pack("{s:o?, s:o?, s:I, s:o?}", "datadir", json_string(s->datadir), "source",

@@ -12,7 +12,7 @@
 
 #include "cli/supervisor/postgres/node.h"
 
-#define PG_REBUILDING_FILE "rebuilding" /* in DATADIR.p2pos; it has the inode number of the old directory */
+#define PG_REBUILDING_FILE "rebuilding" /* in DATADIR.p2pos; it identifies the old copy by an inode number */
 
 /* Returns the exit code. */
 int postgres_rebuild(struct cli *c, const char *datadir);

@@ -4,11 +4,9 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <glob.h>
 #include <grp.h>
 #include <inttypes.h>
 #include <poll.h>
-#include <pwd.h>
 #include <signal.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -218,7 +216,14 @@ void pg_forget_unused_timelines(const struct pg_server *s)
 		closedir(dir);
 }
 
-/* ---- opening ---- */
+bool pg_is_same_file(const char *a, const char *b)
+{
+	struct stat x, y;
+
+	return stat(a, &x) == 0 && stat(b, &y) == 0 && x.st_dev == y.st_dev && x.st_ino == y.st_ino;
+}
+
+/* ---- the owner ---- */
 
 void pg_act_as_owner(const struct pg_server *s, bool as_owner)
 {
@@ -234,113 +239,6 @@ void pg_act_as_owner(const struct pg_server *s, bool as_owner)
 	(void)prctl(PR_SET_PDEATHSIG, signum);
 	if (signum && getppid() != parent)
 		(void)raise(signum);
-}
-
-static bool is_same_file(const char *a, const char *b)
-{
-	struct stat x, y;
-
-	return stat(a, &x) == 0 && stat(b, &y) == 0 && x.st_dev == y.st_dev && x.st_ino == y.st_ino;
-}
-
-static bool names_datadir(struct pg_server *s, const char *config)
-{
-	char *rest, *line, path[PG_PATH_SIZE];
-
-	if (read_path(config, &s->output))
-		return false;
-	for (rest = (char *)buf_cstr(&s->output); (line = strsep(&rest, "\n"));)
-		if (sscanf(line, " data_directory%*[ \t=]'%1023[^']", path) == 1 && is_same_file(path, s->datadir))
-			return true;
-	return false;
-}
-
-static bool find_config(struct pg_server *s)
-{
-	char pattern[64];
-	glob_t found = {0};
-
-	(void)snprintf(pattern, sizeof(pattern), "/etc/postgresql/%s/*/postgresql.conf", s->version);
-	(void)glob(pattern, 0, NULL, &found);
-	for (size_t i = 0; i < found.gl_pathc && !s->cluster[0]; i++)
-		if (names_datadir(s, found.gl_pathv[i]) &&
-			sscanf(found.gl_pathv[i], "/etc/postgresql/%*[^/]/%255[^/]", s->cluster) == 1) {
-			(void)snprintf(s->config.text, PATH_MAX, "%s", found.gl_pathv[i]);
-			(void)snprintf(s->log.text, PATH_MAX, "/var/log/postgresql/postgresql-%s-%s.log", s->version,
-				s->cluster);
-		}
-	globfree(&found);
-	if (s->cluster[0])
-		return true;
-	s->config = pg_path_in(s->datadir, "postgresql.conf");
-	s->log = pg_path_in(s->statedir, "postgresql.log");
-	return pg_has_file(s->datadir, "postgresql.conf") ||
-	       pg_fail(s, "%s has no postgresql.conf, and is not a cluster in /etc/postgresql/%s", s->datadir,
-		       s->version);
-}
-
-static bool find_programs(struct pg_server *s)
-{
-	char places[2 * PATH_MAX], *rest = places, *dir;
-
-	(void)snprintf(places, sizeof(places), "/usr/lib/postgresql/%s/bin:/usr/pgsql-%s/bin:%s", s->version,
-		s->version, getenv("PATH") ? getenv("PATH") : "/usr/bin");
-	while ((dir = strsep(&rest, ":")))
-		if (dir[0] == '/' && pg_has_file(dir, "postgres") && text_copy(s->bindir, PG_PATH_SIZE, bytes_str(dir)))
-			return true;
-	return pg_fail(s, "the programs of PostgreSQL %s are not installed, or not in PATH", s->version);
-}
-
-/* With these, libpq and PostgreSQL's programs would use another server. */
-static void clear_environment(void)
-{
-	static const char *const unwanted[] = {"PGHOST", "PGHOSTADDR", "PGPORT", "PGUSER", "PGSERVICE", "PGOPTIONS",
-		"PGDATABASE", "PGDATA", "PGPASSWORD", "PGTARGETSESSIONATTRS"};
-
-	for (size_t i = 0; i < sizeof(unwanted) / sizeof(unwanted[0]); i++)
-		(void)unsetenv(unwanted[i]);
-}
-
-bool pg_server_open(struct pg_server *s, const char *datadir)
-{
-	char path[PATH_MAX];
-	struct passwd *owner;
-	struct stat st;
-
-	*s = (struct pg_server){.output = BUF_SECRET(PG_FILE_MAX), .errors = BUF_WITH_MAX(PG_FILE_MAX)};
-	clear_environment();
-	if (!realpath(datadir, path) || stat(path, &st))
-		return pg_fail(s, "%s: %s", datadir, strerror(errno));
-	if (!text_copy(s->datadir, sizeof(s->datadir), bytes_str(path)))
-		return pg_fail(s, "the path of the data directory is longer than %d bytes", PG_PATH_SIZE - 1);
-	(void)snprintf(s->statedir, sizeof(s->statedir), "%s.p2pos", s->datadir);
-	owner = getpwuid(st.st_uid);
-	if (!owner || st.st_uid == 0 || !S_ISDIR(st.st_mode))
-		return pg_fail(
-			s, "%s is not a PostgreSQL data directory that belongs to a user other than root", datadir);
-	if (geteuid() != 0 && geteuid() != st.st_uid)
-		return pg_fail(s, "%s belongs to %s; run this as root or as that user", datadir, owner->pw_name);
-	(void)text_copy(s->user, sizeof(s->user), bytes_str(owner->pw_name));
-	(void)text_copy(s->home, sizeof(s->home), bytes_str(owner->pw_dir));
-	s->uid = owner->pw_uid;
-	s->gid = owner->pw_gid;
-	s->is_root = geteuid() == 0;
-	if (s->is_root) /* a key may belong to root and the group ssl-cert; without the groups, reading it fails later */
-		(void)initgroups(s->user, s->gid);
-	pg_act_as_owner(s, true);
-	if (!pg_read_file(s, s->datadir, "PG_VERSION", &s->output))
-		return pg_fail(s, "%s is not a PostgreSQL data directory: %s", datadir, s->error);
-	if (sscanf(buf_cstr(&s->output), "%8[0-9]", s->version) != 1 || strtol(s->version, NULL, 10) < PG_VERSION_MIN)
-		return pg_fail(s, "%s needs an upgrade to PostgreSQL %d or later", datadir, PG_VERSION_MIN);
-	return find_config(s) && find_programs(s);
-}
-
-void pg_server_close(struct pg_server *s)
-{
-	pg_disconnect(s);
-	pg_act_as_owner(s, false);
-	buf_deinit(&s->output);
-	buf_deinit(&s->errors);
 }
 
 /* ---- programs ---- */
@@ -535,7 +433,7 @@ bool pg_has_process(const struct pg_server *s, long pid)
 	char cwd[64];
 
 	(void)snprintf(cwd, sizeof(cwd), "/proc/%ld/cwd", pid);
-	return pid > 1 && is_same_file(cwd, s->datadir);
+	return pid > 1 && pg_is_same_file(cwd, s->datadir);
 }
 
 struct pg_postmaster pg_find_postmaster(const struct pg_server *s)

@@ -50,6 +50,10 @@ struct pg_server {
 
 /* Changes nothing on disk. Close the server even if this fails. */
 bool pg_server_open(struct pg_server *s, const char *datadir);
+/* The two halves of that, for a directory that may be empty. After the first, only files and pg_stop() can be used. */
+bool pg_server_enter(struct pg_server *s, const char *datadir);
+/* Without PG_VERSION, the version is that of Debian's cluster, else `assumed`, or for 0 the newest one installed. */
+bool pg_server_find_layout(struct pg_server *s, unsigned assumed);
 void pg_server_close(struct pg_server *s);
 /* Switches between the owner and the user who started this process. */
 void pg_act_as_owner(const struct pg_server *s, bool as_owner);
@@ -59,6 +63,7 @@ bool pg_fail(struct pg_server *s, const char *fmt, ...) __attribute__((format(pr
 
 struct pg_path pg_path_in(const char *dir, const char *name);
 bool pg_has_file(const char *dir, const char *name);
+bool pg_is_same_file(const char *a, const char *b);
 bool pg_read_file(struct pg_server *s, const char *dir, const char *name, struct buf *ret);
 /* Atomic, and on disk when it returns. */
 bool pg_write_file(struct pg_server *s, const char *dir, const char *name, struct bytes content);

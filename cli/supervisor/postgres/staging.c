@@ -11,14 +11,20 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+#include "cli/supervisor/postgres/in_place.h"
 #include "cli/supervisor/postgres/monitor.h"
+#include "cli/supervisor/postgres/obstacles.h"
 #include "cli/supervisor/postgres/own_files.h"
 #include "cli/supervisor/postgres/rebuild.h"
 #include "cli/supervisor/postgres/tree.h"
 #include "cli/ui/progress.h"
+#include "proto/base/text.h"
 
 #define STAGING   "staging"
 #define WAL_BYTES (UINT64_C(64) << 20) /* with a tenth of the data, the room for the WAL of the backup */
+#define TEXT_SIZE 40
+
+#define IN_PLACE_MARK "global:" /* begins PG_REBUILDING_FILE; earlier versions leave such a file alone */
 
 static struct pg_path add_suffix(const char *path, const char *suffix)
 {
@@ -41,53 +47,64 @@ uint64_t staging_measure(const struct staging *st)
 	return bytes;
 }
 
-/* Returns an empty path unless pg_wal is a symbolic link. */
-static struct pg_path find_linked_wal(const char *datadir)
+/* Returns an empty path unless pg_wal is a symbolic link or a mount point. */
+static struct pg_path find_separate_wal(const char *datadir)
 {
-	struct pg_path link = pg_path_in(datadir, "pg_wal"), target;
-	struct stat st;
+	struct pg_path wal = pg_path_in(datadir, "pg_wal"), target;
 
-	if (lstat(link.text, &st) || !S_ISLNK(st.st_mode) || !realpath(link.text, target.text))
+	if (!pg_is_link(wal.text) && !pg_is_mount_point(wal.text))
 		return (struct pg_path){0};
-	return target;
+	return realpath(wal.text, target.text) ? target : (struct pg_path){0};
 }
 
-static bool check_place(struct pg_server *s, const char *dir, uint64_t bytes)
+static bool can_rename(const char *dir)
 {
-	struct pg_path parent = pg_path_in(dir, "..");
+	return !pg_is_mount_point(dir) && pg_may_access(pg_path_in(dir, "..").text, W_OK);
+}
+
+static bool check_space(struct pg_server *s, const char *dir, uint64_t bytes)
+{
 	char needed[32], available[32];
-	struct stat inner, outer;
 	struct statvfs fs;
 
-	if (stat(dir, &inner) || stat(parent.text, &outer) || statvfs(dir, &fs))
+	if (statvfs(dir, &fs))
 		return pg_fail(s, "%s: %s", dir, strerror(errno));
-	if (inner.st_dev != outer.st_dev)
-		return pg_fail(
-			s, "%s is a mount point, so it cannot be replaced; move its files into a subdirectory", dir);
-	if (faccessat(AT_FDCWD, parent.text, W_OK, AT_EACCESS))
-		return pg_fail(
-			s, "%s cannot be replaced, because %s may not write to its parent directory", dir, s->user);
 	if ((uint64_t)fs.f_bavail * fs.f_frsize < bytes)
-		return pg_fail(s, "not enough disk space beside %s: the new copy needs %s, and %s are free", dir,
+		return pg_fail(s, "not enough disk space for %s: the new copy needs %s, and %s are free", dir,
 			progress_format_bytes(bytes, needed),
 			progress_format_bytes((uint64_t)fs.f_bavail * fs.f_frsize, available));
 	return true;
 }
 
+static const char *name_replaced(char to[TEXT_SIZE])
+{
+	(void)snprintf(to, TEXT_SIZE, "replaced-%" PRIu64, wall_to_unsigned_ms(cli_now()));
+	return to;
+}
+
 bool staging_init(struct staging *st, struct pg_server *s, uint64_t bytes)
 {
-	*st = (struct staging){s, pg_path_in(s->statedir, STAGING), .old_wal = find_linked_wal(s->datadir)};
-	if (st->old_wal.text[0])
-		st->wal = add_suffix(st->old_wal.text, "p2pos-" STAGING);
+	const char *wal = st->old_wal.text;
+	char name[TEXT_SIZE];
+
+	*st = (struct staging){s, .old_wal = find_separate_wal(s->datadir)};
+	st->is_in_place = !can_rename(s->datadir) || (wal[0] && !can_rename(wal));
+	st->data = st->is_in_place ? pg_path_in(s->datadir, IN_PLACE_STAGING) : pg_path_in(s->statedir, STAGING);
+	if (wal[0])
+		st->wal = st->is_in_place ? pg_path_in(wal, IN_PLACE_STAGING) : add_suffix(wal, "p2pos-" STAGING);
+	/* An exchange that was not rolled back is final, and this run must not mistake it for its own. */
+	if (!in_place_commit(s, name_replaced(name)))
+		return false;
 	return pg_remove_tree(s, st->data.text) && pg_remove_tree(s, st->wal.text) &&
-	       check_place(s, s->datadir, bytes + bytes / 10 + WAL_BYTES) &&
-	       (!pg_has_file(s->datadir, "pg_wal") || check_place(s, pg_path_in(s->datadir, "pg_wal").text, WAL_BYTES));
+	       check_space(s, s->datadir, bytes + bytes / 10 + WAL_BYTES) &&
+	       (!wal[0] || check_space(s, wal, WAL_BYTES));
 }
 
 void staging_discard(const struct staging *st)
 {
 	(void)pg_remove_tree(st->server, st->data.text);
 	(void)pg_remove_tree(st->server, st->wal.text);
+	in_place_clean_up(st->server);
 }
 
 bool staging_configure(const struct staging *st, bool keeps_auto_conf)
@@ -98,47 +115,72 @@ bool staging_configure(const struct staging *st, bool keeps_auto_conf)
 	       pg_write_file(s, st->data.text, "standby.signal", bytes_str(""));
 }
 
-/* Empty if there is no such file. */
-static const char *print_inode(const char *path, char to[24])
+/* Identifies the copy in `dir` by the inode of a directory that moves with it. */
+static const char *identify_copy(const char *dir, bool is_in_place, char to[TEXT_SIZE])
 {
 	struct stat st;
 
-	to[0] = '\0';
-	if (stat(path, &st) == 0)
-		(void)snprintf(to, 24, "%" PRIu64, (uint64_t)st.st_ino);
+	if (stat(pg_path_in(dir, is_in_place ? "global" : ".").text, &st))
+		st.st_ino = 0;
+	(void)snprintf(to, TEXT_SIZE, "%s%" PRIu64, is_in_place ? IN_PLACE_MARK : "", (uint64_t)st.st_ino);
 	return to;
+}
+
+/* PostgreSQL refuses the mode of a new file system. */
+static bool copy_mode(struct pg_server *s, const char *from, const char *to)
+{
+	struct stat st;
+
+	return (stat(from, &st) == 0 && chmod(to, st.st_mode & ACCESSPERMS) == 0) ||
+	       pg_fail(s, "cannot set the mode of %s: %s", to, strerror(errno));
 }
 
 /* If the file exists already, the present copy is that of an unfinished rebuild, and a rollback must not admit it. */
 bool staging_exchange(const struct staging *st)
 {
 	struct pg_server *s = st->server;
-	char inode[24], text[40];
+	char id[TEXT_SIZE], text[2 * TEXT_SIZE];
 
-	(void)snprintf(text, sizeof(text), "%s%s", print_inode(s->datadir, inode),
+	(void)snprintf(text, sizeof(text), "%s%s", identify_copy(s->datadir, st->is_in_place, id),
 		pg_has_file(s->statedir, PG_REBUILDING_FILE) ? " unfinished" : "");
-	return pg_write_file(s, s->statedir, PG_REBUILDING_FILE, bytes_str(text)) && pg_stop(s) &&
-	       pg_move_path(s, st->data.text, s->datadir, RENAME_EXCHANGE);
+	if (!pg_write_file(s, s->statedir, PG_REBUILDING_FILE, bytes_str(text)) || !pg_stop(s))
+		return false;
+	pg_remove_lost_found(s);
+	if (st->is_in_place)
+		return copy_mode(s, st->data.text, s->datadir) && in_place_exchange(s);
+	return pg_move_path(s, st->data.text, s->datadir, RENAME_EXCHANGE);
+}
+
+static bool stop_new_copy(struct pg_server *s)
+{
+	if (!pg_has_file(s->datadir, "standby.signal"))
+		return pg_fail(s, "the new copy was promoted during a rebuild; to keep it, delete %s/%s", s->statedir,
+			PG_REBUILDING_FILE);
+	return pg_stop(s);
 }
 
 bool staging_roll_back(struct pg_server *s)
 {
 	struct pg_path other = pg_path_in(s->statedir, STAGING);
-	char inode[24], text[40];
+	char id[TEXT_SIZE], text[2 * TEXT_SIZE];
+	bool is_in_place;
 
 	if (!pg_has_file(s->statedir, PG_REBUILDING_FILE))
 		return true;
 	if (!pg_read_file(s, s->statedir, PG_REBUILDING_FILE, &s->output))
 		return false;
-	(void)snprintf(text, sizeof(text), "%.39s", buf_cstr(&s->output));
-	if (bytes_eq(bytes_of(text, strcspn(text, " ")), bytes_str(print_inode(other.text, inode)))) {
-		if (!pg_has_file(s->datadir, "standby.signal"))
-			return pg_fail(s, "the new copy was promoted during a rebuild; to keep it, delete %s/%s",
-				s->statedir, PG_REBUILDING_FILE);
-		if (!pg_stop(s) || !pg_move_path(s, other.text, s->datadir, RENAME_EXCHANGE))
+	(void)text_copy(text, sizeof(text), buf_bytes(&s->output));
+	is_in_place = strncmp(text, IN_PLACE_MARK, strlen(IN_PLACE_MARK)) == 0;
+	if (is_in_place) {
+		if (in_place_is_exchanged(s) && !stop_new_copy(s))
+			return false;
+		if (!in_place_roll_back(s))
+			return false;
+	} else if (bytes_eq(bytes_of(text, strcspn(text, " ")), bytes_str(identify_copy(other.text, false, id)))) {
+		if (!stop_new_copy(s) || !pg_move_path(s, other.text, s->datadir, RENAME_EXCHANGE))
 			return false;
 	}
-	if (strcmp(text, print_inode(s->datadir, inode)) == 0)
+	if (strcmp(text, identify_copy(s->datadir, is_in_place, id)) == 0)
 		pg_remove_file(s->statedir, PG_REBUILDING_FILE);
 	return true;
 }
@@ -162,19 +204,29 @@ bool staging_commit(struct staging *st)
 	static const char *const outdated[] = {
 		"rewinding", "rewound", "rewind-failed", "force", PG_WAL_MISSING_FILE, PG_REBUILDING_FILE};
 	struct pg_server *s = st->server;
-	char name[40];
+	char name[TEXT_SIZE];
 
-	(void)snprintf(name, sizeof(name), "replaced-%" PRIu64, wall_to_unsigned_ms(cli_now()));
-	st->replaced = pg_path_in(s->statedir, name);
-	if (!pg_move_path(s, st->data.text, st->replaced.text, RENAME_NOREPLACE))
-		return false;
+	(void)name_replaced(name);
+	if (st->is_in_place) {
+		st->replaced = pg_path_in(pg_path_in(s->datadir, IN_PLACE_DIR).text, name);
+		if (!in_place_commit(s, name))
+			return false;
+		staging_discard(st);
+	} else {
+		st->replaced = pg_path_in(s->statedir, name);
+		if (!pg_move_path(s, st->data.text, st->replaced.text, RENAME_NOREPLACE))
+			return false;
+	}
 	for (size_t i = 0; i < sizeof(outdated) / sizeof(outdated[0]); i++)
 		pg_remove_file(s->statedir, outdated[i]);
-	return !st->wal.text[0] || rename_wal(st, name);
+	return st->is_in_place || !st->wal.text[0] || rename_wal(st, name);
 }
 
 bool staging_delete_replaced(const struct staging *st)
 {
-	return pg_remove_tree(st->server, find_linked_wal(st->replaced.text).text) &&
-	       pg_remove_tree(st->server, st->replaced.text);
+	bool ok = pg_remove_tree(st->server, find_separate_wal(st->replaced.text).text) &&
+		  pg_remove_tree(st->server, st->replaced.text);
+
+	in_place_clean_up(st->server);
+	return ok;
 }

@@ -3,6 +3,7 @@
  *
  * The new copy is made in DATADIR.p2pos/staging, and one rename exchanges that with DATADIR. So DATADIR is a complete
  * copy after a crash at any moment. If pg_wal is a symbolic link, the new WAL goes beside its target.
+ * If one of the two directories cannot be renamed, in_place.h exchanges their contents instead.
  *
  * A function that returns false has written the server's error. */
 #ifndef P2POS_SUPERVISOR_POSTGRES_STAGING_H
@@ -13,8 +14,9 @@
 struct staging {
 	struct pg_server *server;
 	struct pg_path data;
-	struct pg_path wal, old_wal; /* empty unless pg_wal is a symbolic link */
+	struct pg_path wal, old_wal; /* empty unless pg_wal is a symbolic link or a mount point */
 	struct pg_path replaced;     /* the old data, after staging_commit() */
+	bool is_in_place;
 };
 
 /* Undoes an exchange that was not committed, and stops the new copy for that. If the old data is gone,

@@ -8,6 +8,48 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#define PLAIN_LETTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/._+-"
+#define QUOTED_QUOTE  "'\\''"
+
+bool pg_is_link(const char *path)
+{
+	struct stat st;
+
+	return lstat(path, &st) == 0 && S_ISLNK(st.st_mode);
+}
+
+/* The attribute needs Linux 5.8. The device does not reveal a bind mount, but it does reveal a Btrfs subvolume. */
+bool pg_is_mount_point(const char *dir)
+{
+	struct statx inner = {0}, outer = {0};
+
+	if (statx(AT_FDCWD, dir, 0, 0, &inner) || statx(AT_FDCWD, pg_path_in(dir, "..").text, 0, 0, &outer))
+		return false;
+	if (inner.stx_attributes & STATX_ATTR_MOUNT_ROOT)
+		return true;
+	return inner.stx_dev_major != outer.stx_dev_major || inner.stx_dev_minor != outer.stx_dev_minor;
+}
+
+bool pg_may_access(const char *path, int mode)
+{
+	return faccessat(AT_FDCWD, path, mode, AT_EACCESS) == 0;
+}
+
+struct pg_path pg_quote_path(const char *path)
+{
+	const char *quote = path[strspn(path, PLAIN_LETTERS)] ? "'" : "";
+	struct pg_path quoted;
+	char *to = stpcpy(quoted.text, quote);
+
+	for (; *path && to < quoted.text + sizeof(quoted.text) - sizeof(QUOTED_QUOTE "'"); path++)
+		if (*path == '\'')
+			to = stpcpy(to, QUOTED_QUOTE);
+		else
+			*to++ = *path;
+	(void)stpcpy(to, quote);
+	return quoted;
+}
+
 FTS *pg_open_tree(const char *path)
 {
 	return fts_open((char *[]){(char *)path, NULL}, FTS_PHYSICAL | FTS_NOCHDIR | FTS_XDEV, NULL);

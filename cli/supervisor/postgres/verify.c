@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* postgres_verify.c: the prerequisites of --postgres, each with its fix. */
+/* verify.c: the prerequisites of --postgres, each with its fix. */
+#include <fnmatch.h>
 #include <ifaddrs.h>
 #include <net/if.h>
 #include <netdb.h>
@@ -8,19 +9,25 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cli/supervisor/postgres/in_place.h"
+#include "cli/supervisor/postgres/obstacles.h"
+#include "cli/supervisor/postgres/own_files.h"
 #include "cli/supervisor/postgres/postgres.h"
 #include "cli/supervisor/postgres/server.h"
+#include "cli/supervisor/postgres/tree.h"
 #include "cli/ui/out.h"
 
 #define ADDRESSES_MAX 8 /* of this machine that are tried */
+#define OBSTACLES_MAX 20 /* further files are named by the next run */
 #define REWIND_FUNCTIONS                                                                                               \
 	"pg_ls_dir(text, boolean, boolean), pg_stat_file(text, boolean), pg_read_binary_file(text), "                  \
 	"pg_read_binary_file(text, bigint, bigint, boolean)"
 
 struct verifier {
+	struct cli *c;
 	struct pg_server server;
 	struct buf problems;
-	unsigned count;
+	unsigned count, obstacles;
 	bool is_unreadable;
 };
 
@@ -57,8 +64,6 @@ static void verify_settings(struct verifier *v, bool is_synchronous)
 	} required[] = {
 		{"hot_standby", "on", "hot_standby is off, so a standby cannot report its position"},
 		{"full_page_writes", "on", "full_page_writes is off, and pg_rewind needs it"},
-		{"recovery_target_timeline", "latest",
-			"recovery_target_timeline keeps a standby from following a new primary"},
 		{"recovery_min_apply_delay", "0", "a delayed standby cannot take over"},
 	};
 	struct pg_server *s = &v->server;
@@ -106,6 +111,67 @@ static void verify_start(struct verifier *v)
 			strcmp(mode, "disabled") == 0 ? "start.conf keeps the service from starting a standby"
 						      : "PostgreSQL starts at boot, without the lease",
 			"echo manual > %s/start.conf && systemctl daemon-reload", dir);
+}
+
+/* ---- files ---- */
+
+static bool report_obstacle(void *arg, const FTSENT *e, enum pg_obstacle kind)
+{
+	struct verifier *v = arg;
+	struct pg_path path = pg_quote_path(e->fts_path);
+	const char *user = v->server.user;
+	char problem[PATH_MAX + 64];
+
+	if (kind == PG_OBSTACLE_READ_ONLY && e->fts_info == FTS_F && pg_is_own_file(e->fts_name)) {
+		out_note(v->c, "%s is read-only for %s; the service makes it writable for pg_rewind", path.text, user);
+		return true;
+	}
+	if (kind == PG_OBSTACLE_LINK) {
+		(void)snprintf(problem, sizeof(problem), "pg_rewind fails on the symbolic link %s", path.text);
+		add_problem(v, problem, "use its target in PostgreSQL's settings, then: rm %s", path.text);
+	} else {
+		(void)snprintf(problem, sizeof(problem), "pg_rewind may not %s %s",
+			kind == PG_OBSTACLE_UNREADABLE ? "read" : "write to", path.text);
+		/* PostgreSQL refuses a key of its own user that others may read. */
+		add_problem(v, problem, "chown -R %s %s && chmod -R u+rwX,go= %s", user, path.text, path.text);
+	}
+	return ++v->obstacles < OBSTACLES_MAX;
+}
+
+static void verify_files(struct verifier *v)
+{
+	struct pg_server *s = &v->server;
+
+	(void)pg_find_obstacles(s, report_obstacle, v);
+	if (in_place_has_replaced(s))
+		add_problem(v, "pg_rewind would delete the old data that a rebuild has kept",
+			"move it to another disk, or: rm -rf %s %s",
+			pg_quote_path(pg_path_in(s->datadir, IN_PLACE_TOP).text).text,
+			pg_quote_path(pg_path_in(s->datadir, "pg_wal/" IN_PLACE_TOP).text).text);
+}
+
+/* Only an unlogged relation has an init fork. Unlike a query, this covers every database and a stopped server. */
+static bool has_init_fork(const char *dir)
+{
+	FTS *tree = fts_open((char *[]){(char *)dir, NULL}, FTS_LOGICAL | FTS_NOCHDIR, NULL);
+	bool is_found = false;
+
+	for (FTSENT *e; tree && !is_found && (e = fts_read(tree));)
+		is_found = fnmatch("[0-9]*_init", e->fts_name, 0) == 0;
+	if (tree)
+		(void)fts_close(tree);
+	return is_found;
+}
+
+static void warn_of_unlogged_tables(struct verifier *v)
+{
+	const char *datadir = v->server.datadir;
+
+	if (pg_has_file(datadir, "standby.signal")) /* the primary of a service has it too */
+		return;
+	if (has_init_fork(pg_path_in(datadir, "base").text) || has_init_fork(pg_path_in(datadir, "pg_tblspc").text))
+		out_note(v->c, "warning: adding the service empties the unlogged tables, and so does every failover; "
+			       "to keep one: ALTER TABLE NAME SET LOGGED");
 }
 
 /* ---- access ---- */
@@ -200,14 +266,16 @@ static void verify_access(struct cli *c, struct verifier *v)
 int postgres_verify(struct cli *c, const char *datadir, int64_t synchronous)
 {
 	const char *hint = "the setup is described in docs/guides/postgresql.md";
-	struct verifier v = {0};
+	struct verifier v = {.c = c};
 	bool is_open = pg_server_open(&v.server, datadir) && pg_read_setting(&v.server, "port");
 	int code = CLI_OK;
 
 	if (is_open) {
 		verify_settings(&v, synchronous > 0);
 		verify_start(&v);
+		verify_files(&v);
 		verify_access(c, &v);
+		warn_of_unlogged_tables(&v);
 	}
 	pg_server_close(&v.server);
 	if (!is_open || v.is_unreadable)
