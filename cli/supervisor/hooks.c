@@ -42,10 +42,9 @@ bool hooks_set_holder(const json_t *holder, bool is_self, uint64_t token)
 	return is_new;
 }
 
-void hook_init(struct hook *h, const struct child_opts *o)
+void hook_init(struct hook *h)
 {
-	*h = (struct hook){.opts = *o, .child = CHILD_INIT, .is_due = true};
-	h->opts.may_daemonize = true;
+	*h = (struct hook){.opts.may_daemonize = true, .child = CHILD_INIT, .is_due = true};
 }
 
 bool hook_repeat(struct hook *h)
@@ -64,7 +63,7 @@ const char *hook_step(struct hook *h)
 		return h->child.result.reason;
 	if (h->is_due && !h->child.is_running) {
 		h->is_due = false;
-		if (h->opts.shell || h->opts.argv)
+		if (h->opts.shell)
 			child_start(&h->child, &h->opts);
 	}
 	return NULL;

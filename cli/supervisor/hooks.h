@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* hooks.h: the environment of a service's commands, and the hooks that run when its holder changes.
+/* hooks.h: the environment of a service's commands, and the hook that runs when its holder changes.
  * The variables are set in this process, so that commands, checks and agents all inherit them. */
 #ifndef P2POS_SUPERVISOR_HOOKS_H
 #define P2POS_SUPERVISOR_HOOKS_H
@@ -12,7 +12,7 @@
 
 /* Runs of one hook never overlap. Changes during a run cause one more run, with the newest values. */
 struct hook {
-	struct child_opts opts; /* neither `shell` nor `argv`: the service has no such hook */
+	struct child_opts opts; /* without `shell`, the service has no such hook */
 	struct child child;
 	bool is_due;
 	unsigned repeats;
@@ -22,7 +22,7 @@ void hooks_init_environment(const char *service, const char *socket);
 /* `holder` is a candidate of service.get, or NULL. Returns whether the role, the holder or the token has changed. */
 bool hooks_set_holder(const json_t *holder, bool is_self, uint64_t token);
 
-void hook_init(struct hook *h, const struct child_opts *o);
+void hook_init(struct hook *h);
 /* Requests another run with the same values. Returns false if the hook itself seems to cause these requests. */
 bool hook_repeat(struct hook *h);
 /* Starts a run if one is due. Returns why a run failed, if one has just failed; otherwise NULL. */

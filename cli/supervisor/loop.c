@@ -15,13 +15,11 @@
 
 #include "cli/supervisor/address/address.h"
 #include "cli/supervisor/address/cutoff.h"
-#include "cli/supervisor/command/command.h"
 #include "cli/supervisor/commands.h"
 #include "cli/supervisor/lease/lease_link.h"
-#include "cli/supervisor/hook_set.h"
+#include "cli/supervisor/hooks.h"
 #include "cli/supervisor/log.h"
 #include "cli/supervisor/notify.h"
-#include "cli/supervisor/postgres/monitor_link.h"
 #include "cli/supervisor/process/cgroup.h"
 #include "cli/supervisor/reporter.h"
 #include "cli/supervisor/unit/unit.h"
@@ -31,7 +29,7 @@
 #include "proto/rpc/jsonrpc.h"
 
 /* The checks follow the resources. */
-enum { FD_SIGNALS, FD_TIMER, FD_DAEMON, FD_RANK, FD_SEGMENT, FD_COPY, FD_HOOKS, FD_RESOURCES = FD_HOOKS + HOOK_COUNT };
+enum { FD_SIGNALS, FD_TIMER, FD_DAEMON, FD_RANK, FD_SEGMENT, FD_HOOK, FD_RESOURCES };
 
 struct run {
 	struct cli *c;
@@ -43,8 +41,7 @@ struct run {
 	struct notifier notifier;
 	struct cutoff *cutoff;
 	struct child rank;
-	struct monitor_link copy;
-	struct hook_set hooks;
+	struct hook on_change;
 	bool began_on_standby[POLICY_CHECKS_MAX]; /* the current run of each check */
 
 	struct pollfd fds[FD_RESOURCES + POLICY_RESOURCES_MAX + POLICY_CHECKS_MAX];
@@ -75,6 +72,15 @@ static void note_resource(struct run *r, size_t i)
 	const char *obstacle = res->is_ready && !res->reason[0] ? cutoff_find_obstacle(r->cutoff, res) : NULL;
 
 	policy_set_resource(r->policy, i, res->state, res->is_ready && !obstacle, obstacle ? obstacle : res->reason);
+	if (res->copy)
+		reporter_set_postgres(&r->reporter, res->copy);
+}
+
+static void announce_change(struct run *r)
+{
+	for (size_t i = 0; i < r->plan.policy.resource_count; i++)
+		if (r->plan.resources[i]->ops->note_change)
+			r->plan.resources[i]->ops->note_change(r->plan.resources[i]);
 }
 
 static void note_interfaces(struct run *r)
@@ -158,8 +164,12 @@ static void step_parts(struct run *r)
 	}
 	if (cutoff_step(r->cutoff))
 		note_interfaces(r);
-	if (monitor_link_step(&r->copy, r->c))
-		reporter_set_postgres(&r->reporter, &r->copy.status);
+	if (p->ranker && p->ranker->rank.is_new) {
+		struct resource_rank *result = &p->ranker->rank;
+
+		result->is_new = false;
+		policy_finish_rank(r->policy, result->value, result->is_valid ? NULL : result->error, read_clock());
+	}
 	if (child_step(&r->rank)) {
 		bool is_valid = child_read_rank(&r->rank, &rank);
 
@@ -181,7 +191,25 @@ static void update_environment(struct run *r)
 	plan_set_holder(&r->plan, is_self ? NULL : holder);
 	r->plan.context.runs_elsewhere |= r->hears_owner && !is_self;
 	if (hooks_set_holder(holder, is_self, is_self ? s->token : (uint64_t)out_number(holder, "token")))
-		hook_set_note_holder(&r->hooks);
+		r->on_change.is_due = true;
+}
+
+static void step_hook(struct run *r)
+{
+	bool was_restored = false;
+	const char *error;
+
+	/* What the hook has set up, such as a route, may have gone with an address. */
+	for (size_t i = 0; i < r->plan.policy.resource_count; i++) {
+		was_restored |= r->plan.resources[i]->was_restored;
+		r->plan.resources[i]->was_restored = false;
+	}
+	if (was_restored && !hook_repeat(&r->on_change))
+		service_log(r->c, "warning: the --on-change command is not repeated, because an address is lost in each run");
+	r->on_change.opts.shell = r->plan.definition.on_change; /* a reload may have changed these */
+	r->on_change.opts.timeout_ms = r->plan.definition.start_timeout_ms;
+	while ((error = hook_step(&r->on_change)))
+		service_log(r->c, "warning: the --on-change command failed: %s", error);
 }
 
 static void start_rank(struct run *r, uint64_t token)
@@ -189,9 +217,12 @@ static void start_rank(struct run *r, uint64_t token)
 	char variable[48];
 	char *env[] = {variable, NULL};
 
+	if (r->plan.ranker) {
+		r->plan.ranker->ops->rank(r->plan.ranker, token);
+		return;
+	}
 	(void)snprintf(variable, sizeof(variable), "P2POS_LEASE_TOKEN=%" PRIu64, token);
 	child_start(&r->rank, &(struct child_opts){.shell = r->plan.definition.rank,
-				      .argv = r->plan.postgres ? r->plan.postgres->rank : NULL,
 				      .env = env,
 				      .timeout_ms = r->plan.policy.rank_timeout_ms});
 }
@@ -216,6 +247,7 @@ static void read_view(struct run *r)
 	r->is_paused = view.is_paused;
 	r->order = view.order;
 	r->has_news = true;
+	announce_change(r);
 }
 
 static void note_waiting(struct run *r, const struct lease_link_event *e)
@@ -387,8 +419,6 @@ static void execute_decision(struct run *r, const struct policy_decision *d)
 		break;
 	case POLICY_STOP:
 		resources[d->index]->ops->stop(resources[d->index]);
-		if (d->is_unresponsive) /* only a database has a check of its own */
-			command_limit_stop(resources[d->index], POSTGRES_HUNG_STOP_MS * NS_PER_MS);
 		note_resource(r, d->index);
 		break;
 	case POLICY_RUN_CHECK: start_check(r, d->index); break;
@@ -452,6 +482,8 @@ static void read_signals(struct run *r)
 
 	while (read(r->signal_fd, &info, sizeof(info)) == sizeof(info)) {
 		r->stop_signals++;
+		r->plan.context.is_ending = true;
+		announce_change(r);
 		policy_shut_down(r->policy);
 		notifier_send(&r->notifier, "STOPPING=1");
 	}
@@ -474,20 +506,16 @@ static void wait_for_events(struct run *r)
 	watch(r, FD_SIGNALS, r->signal_fd, r->notifier.wakeup, &at);
 	watch(r, FD_TIMER, r->timer_fd, reporter_wakeup(&r->reporter), &at);
 	watch(r, FD_DAEMON, rpc_fd(r->c), rpc_has_more(r->c) ? 0 : lease_link_wakeup(r->link), &at);
-	watch(r, FD_COPY, r->copy.fd, r->copy.wakeup, &at);
 	watch(r, FD_RANK, r->rank.fd, r->rank.wakeup, &at);
 	watch(r, FD_SEGMENT, r->tiebreaker ? segment_fd(p->segment) : -1,
 		r->tiebreaker ? tiebreaker_deadline(r->tiebreaker).ns : INT64_MAX, &at);
-	for (size_t i = 0; i < HOOK_COUNT; i++)
-		watch(r, FD_HOOKS + i, r->hooks.all[i].child.fd, r->hooks.all[i].child.wakeup, &at);
+	watch(r, FD_HOOK, r->on_change.child.fd, r->on_change.child.wakeup, &at);
 	for (size_t i = 0; i < p->policy.resource_count; i++)
 		watch(r, count++, p->resources[i]->fd, p->resources[i]->wakeup, &at);
 	for (size_t k = 0; k < p->policy.check_count; k++)
 		watch(r, count++, check_fd(p->checks[k]), check_wakeup(p->checks[k]), &at);
 	if (cutoff_wakeup(r->cutoff) < at)
 		at = cutoff_wakeup(r->cutoff);
-	if (r->hooks.follow_at < at)
-		at = r->hooks.follow_at;
 	/* A timerfd, because the timeout of poll() does not count the time for which the machine was suspended. */
 	is_due = at <= process_now();
 	if (!is_due && at != r->timer_at) {
@@ -499,12 +527,14 @@ static void wait_for_events(struct run *r)
 	(void)poll(r->fds, count, is_due ? 0 : -1);
 }
 
-/* A hook may finish first, unless a second signal arrives. */
+/* The hook and the work of a resource may finish first, unless a second signal arrives. */
 static bool is_finished(const struct run *r)
 {
-	bool has_hook = hook_set_is_running(&r->hooks);
+	bool has_work = r->on_change.child.is_running;
 
-	return policy_status(r->policy)->state == REPORT_STOPPED && (!has_hook || r->stop_signals > 1);
+	for (size_t i = 0; i < r->plan.policy.resource_count; i++)
+		has_work |= r->plan.resources[i]->must_finish;
+	return policy_status(r->policy)->state == REPORT_STOPPED && (!has_work || r->stop_signals > 1);
 }
 
 static void reload(struct run *r)
@@ -525,7 +555,7 @@ static void reload(struct run *r)
 	if (r->tiebreaker)
 		tiebreaker_set_priority(r->tiebreaker, r->plan.policy.priority);
 	lease_link_set_priority(r->link, r->plan.policy.priority);
-	hook_set_note_reload(&r->hooks);
+	announce_change(r);
 	reporter_note_reload(&r->reporter);
 	service_log(r->c, "reloaded %s", r->plan.path);
 }
@@ -547,7 +577,7 @@ static void run_loop(struct run *r)
 		if (r->reporter.must_reload)
 			reload(r);
 		apply_policy(r);
-		hook_set_step(&r->hooks, policy_status(r->policy)->state, r->stop_signals > 0);
+		step_hook(r);
 		notifier_step(&r->notifier, process_now());
 		if (is_finished(r))
 			return;
@@ -580,8 +610,7 @@ static int supervise(struct run *r)
 	if (r->signal_fd < 0 || r->timer_fd < 0)
 		return out_fail(r->c, CLI_SOFTWARE, NULL, "cannot supervise the service: %s", strerror(errno));
 	hooks_init_environment(p->name, rpc_socket_path(r->c));
-	hook_set_init(&r->hooks, r->c, p);
-	monitor_link_init(&r->copy, p->postgres ? p->postgres->monitor : NULL);
+	hook_init(&r->on_change);
 	r->policy = policy_new(&p->policy);
 	if (p->segment)
 		r->tiebreaker = tiebreaker_new(r->policy, p->context.term_ms, p->policy.priority, read_clock());
@@ -594,8 +623,7 @@ static int supervise(struct run *r)
 		run_loop(r);
 	}
 	child_cancel(&r->rank);
-	monitor_link_deinit(&r->copy);
-	hook_set_deinit(&r->hooks);
+	child_cancel(&r->on_change.child);
 	tiebreaker_free(r->tiebreaker);
 	cutoff_free(r->cutoff);
 	policy_free(r->policy);

@@ -17,6 +17,7 @@
 #include "cli/supervisor/command/command.h"
 #include "cli/supervisor/commands.h"
 #include "cli/supervisor/ocf/ocf.h"
+#include "cli/supervisor/postgres/postgres.h"
 #include "cli/supervisor/route/route.h"
 #include "cli/supervisor/unit/unit.h"
 #include "cli/supervisor/watchdog/watchdog.h"
@@ -235,39 +236,34 @@ bool plan_has_shell_checks(const struct plan *p)
 	return p->definition.rank != NULL;
 }
 
-static struct resource *make_command(struct plan *p, const struct cli *c, char *const *argv, struct resource_error *ret)
+static struct process_opts describe_process(const struct plan *p, const struct cli *c)
 {
 	struct process_opts o = {.name = p->name,
-		.argv = argv,
+		.argv = p->argv,
 		.stop_ns = p->definition.stop_timeout_ms * NS_PER_MS,
 		.umask = c->caller_umask,
-		.ignores_sigpipe = c->caller_ignores_sigpipe,
-		/* An agent or a unit could provide a shared disk. */
-		.trusts_kill = p->postgres && !definition_count(&p->definition, DEFINITION_OCF) &&
-			       !definition_count(&p->definition, DEFINITION_UNIT),
-		.terminates_command_only = p->postgres != NULL};
-	struct resource *r;
+		.ignores_sigpipe = c->caller_ignores_sigpipe};
 
 	(void)sigprocmask(SIG_BLOCK, NULL, &o.signal_mask);
-	r = command_new(&o, ret);
+	return o;
+}
+
+static struct resource *make_command(struct plan *p, const struct cli *c, struct resource_error *ret)
+{
+	struct process_opts o = describe_process(p, c);
+	struct resource *r = command_new(&o, ret);
+
 	p->cgroup = r ? command_cgroup(r) : NULL;
 	return r;
 }
 
 static struct resource *make_postgres(struct plan *p, const struct cli *c, const char *dir, struct resource_error *ret)
 {
-	struct resource *r;
+	struct process_opts o = describe_process(p, c);
 
-	p->postgres = postgres_expand(&p->definition, dir, ret);
-	r = p->postgres ? make_command(p, c, p->postgres->primary, ret) : NULL;
-	if (!r)
-		return NULL;
-	(void)snprintf(r->label, sizeof(r->label), "postgres %s", dir);
-	add_check(p, check_new_command(p->postgres->ready, p->context.check_timeout_ms), POLICY_READY,
-		"PostgreSQL ready check");
-	add_check(p, check_new_command(p->postgres->check, p->context.check_timeout_ms), POLICY_RESOURCE,
-		"PostgreSQL check");
-	return r;
+	p->ranker = postgres_new(&p->context, c, &p->definition, dir, &o, ret);
+	p->cgroup = p->ranker ? postgres_cgroup(p->ranker) : NULL;
+	return p->ranker;
 }
 
 static struct resource *make_resource(
@@ -285,7 +281,7 @@ static struct resource *make_resource(
 	p->argv = xcalloc(json_array_size(d->words) + 1, sizeof(*p->argv));
 	for (size_t i = 0; i < json_array_size(d->words); i++)
 		p->argv[i] = (char *)json_string_value(json_array_get(d->words, i));
-	return make_command(p, c, p->argv, ret);
+	return make_command(p, c, ret);
 }
 
 static bool add_resource(struct plan *p, struct resource *take_resource, enum policy_resource_kind kind)
@@ -416,33 +412,32 @@ int plan_init(struct plan *p, struct cli *c, enum plan_source source)
 	else
 		code = plan_fail(c, &p->error);
 	p->policy.term_ms = p->context.term_ms;
-	p->policy.needs_all_ranks = p->postgres && d->synchronous > 0;
-	p->policy.can_preview_rank = d->rank && !p->postgres; /* the rank of a database detaches the standby */
+	p->policy.needs_all_ranks = p->ranker && d->synchronous > 0;
+	p->policy.can_preview_rank = d->rank && !p->ranker; /* the rank of a database detaches the standby */
 	return code;
 }
 
-static void free_checks(struct plan *p, size_t first)
+static void free_checks(struct plan *p)
 {
-	for (size_t k = first; k < p->policy.check_count; k++) {
+	for (size_t k = 0; k < p->policy.check_count; k++) {
 		check_free(p->checks[k]);
 		free(p->check_labels[k]);
 	}
 }
 
-static size_t find_same_check(const struct plan *p, const struct plan *next, size_t index, size_t first)
+static size_t find_same_check(const struct plan *p, const struct plan *next, size_t index)
 {
-	for (size_t k = first; k < p->policy.check_count; k++)
+	for (size_t k = 0; k < p->policy.check_count; k++)
 		if (p->policy.checks[k].kind == next->policy.checks[index].kind &&
 			strcmp(check_text(p->checks[k]), check_text(next->checks[index])) == 0)
 			return k;
 	return POLICY_NEW_CHECK;
 }
 
-/* `next` shares everything with the plan but its definition, and the checks that the definition lists. */
+/* `next` shares everything with the plan but its definition and its checks. */
 bool plan_reload(struct plan *p, size_t ret_origins[POLICY_CHECKS_MAX], struct resource_error *ret_error)
 {
 	const struct definition *d = &p->definition;
-	size_t own = p->policy.check_count - d->checks.count - d->ready.count - d->required.count; /* of resources */
 	char flaw[SERVICE_FILE_ERROR_SIZE] = "this supervisor was started with options";
 	struct plan next = *p;
 	enum settings_effect effect;
@@ -451,29 +446,23 @@ bool plan_reload(struct plan *p, size_t ret_origins[POLICY_CHECKS_MAX], struct r
 		resource_refuse(ret_error, CLI_CONFIG, "%s", flaw);
 		return false;
 	}
-	next.policy.check_count = own;
+	next.policy.check_count = 0;
 	copy_reloadable_settings(&next);
 	resource_refuse(ret_error, CLI_CONFIG, "the changes need a restart of the supervisor");
 	effect = plan_find_effect(&next, p->reload_key);
 	next.has_pending_timings = effect == SETTINGS_AFTER_MOVE;
 	if (effect == SETTINGS_RESTART || !add_all_checks(&next, ret_error)) {
-		free_checks(&next, own);
+		free_checks(&next);
 		definition_deinit(&next.definition);
 		return false;
 	}
 	for (size_t k = 0; k < next.policy.check_count; k++)
-		ret_origins[k] = k < own ? k : find_same_check(p, &next, k, own);
-	for (size_t k = 0; k < own; k++) {
-		check_cancel(p->checks[k]);
-		check_set_timeout(p->checks[k], next.context.check_timeout_ms);
-	}
-	free_checks(p, own);
+		ret_origins[k] = find_same_check(p, &next, k);
+	free_checks(p);
 	if (!next.first_json)
 		next.first_json = json_incref(d->json);
 	definition_deinit(&p->definition);
 	*p = next;
-	if (p->postgres)
-		postgres_export_settings(&p->definition);
 	return true;
 }
 
@@ -487,13 +476,12 @@ void plan_set_holder(struct plan *p, const json_t *other)
 
 void plan_deinit(struct plan *p)
 {
-	free_checks(p, 0);
+	free_checks(p);
 	for (size_t i = p->policy.resource_count; i-- > 0;)
 		p->resources[i]->ops->free(p->resources[i]);
 	segment_free(p->segment);
 	address_group_free(p->context.addresses);
 	definition_deinit(&p->definition);
-	free(p->postgres);
 	json_decref(p->first_json);
 	free(p->argv);
 	free(p->path);

@@ -6,7 +6,6 @@
 
 #include "cli/supervisor/address/segment.h"
 #include "cli/supervisor/check/check.h"
-#include "cli/supervisor/postgres/postgres.h"
 #include "proto/service/definition.h"
 #include "proto/service/policy.h"
 
@@ -25,7 +24,7 @@ struct plan {
 	struct resource *resources[POLICY_RESOURCES_MAX];
 	struct check *checks[POLICY_CHECKS_MAX];
 	const struct cgroup *cgroup;        /* of the command; may be NULL */
-	struct postgres_commands *postgres; /* may be NULL */
+	struct resource *ranker;            /* the resource that has `rank`; may be NULL */
 	struct segment *segment;            /* NULL without --tiebreaker */
 	struct resource_error error;        /* of the resource or check that was refused, if any */
 

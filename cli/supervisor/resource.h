@@ -7,6 +7,8 @@
  *      |                |
  *      +---------- STOPPING <-> STUCK
  *
+ * A resource that has FAILED because it hung may be RUNNING again before it is stopped.
+ *
  * Only a constructor and `free` may block. A constructor validates its argument and changes nothing, so `service add`
  * can use it too. The owner polls `fd`, calls `step` when that is readable or `wakeup` is due, and reads `state` after
  * every call. Times are on the clock of process_now(). */
@@ -20,6 +22,7 @@
 #define RESOURCE_TEXT_SIZE 256
 
 struct address_group;
+struct pg_status;
 
 /* What all resources of a service share. It outlives them. */
 struct resource_context {
@@ -27,6 +30,7 @@ struct resource_context {
 	int64_t term_ms, margin_ms;
 	int64_t check_interval_ms, check_timeout_ms, start_timeout_ms;
 	bool runs_elsewhere; /* another node holds the service now; the owner keeps this current */
+	bool is_ending;      /* the supervisor was asked to exit; likewise */
 	bool is_installed;   /* it comes from a service file, so its units stay bound to it while no supervisor runs */
 	bool is_from_file;   /* an earlier release may have accepted it, so a newer requirement is only a warning */
 	bool has_fencing;    /* --watchdog is given, or --no-fencing waives it */
@@ -56,6 +60,19 @@ struct resource_ops {
 	void (*stop)(struct resource *r);
 	void (*step)(struct resource *r);
 	void (*free)(struct resource *r);
+
+	/* These may be NULL. They are for a resource that has work to do on a standby, such as a database. */
+	/* The context, the definition or the daemon's view of the service has changed. It changes only `wakeup`. */
+	void (*note_change)(struct resource *r);
+	/* Takes the place of --rank in the election of `token`. A later step sets `rank`, within the check timeout. */
+	void (*rank)(struct resource *r, uint64_t token);
+};
+
+struct resource_rank {
+	bool is_new; /* the owner clears this */
+	bool is_valid;
+	int64_t value;
+	char error[RESOURCE_TEXT_SIZE];
 };
 
 struct resource {
@@ -69,6 +86,9 @@ struct resource {
 	bool lags_deadlines;             /* it could not pass its last deadlines on yet */
 	int fd;                          /* poll it for POLLIN; may be -1, and may change with any call */
 	int64_t wakeup;                  /* INT64_MAX: none */
+	bool must_finish;                /* the supervisor's exit waits for this, unless a second signal arrives */
+	struct resource_rank rank;
+	const struct pg_status *copy; /* for the node's report; may be NULL */
 
 	/* Set by the constructor. The owner logs the warning, and raises a default term before it calls `claim`. */
 	int64_t min_term_ms; /* 0: any term is safe */

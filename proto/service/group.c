@@ -49,8 +49,10 @@ void group_finish_check(struct group *g, size_t index, bool passed, const char *
 /* A long label, such as a shell command, must leave room for the reason. */
 static void describe(char to[POLICY_TEXT_SIZE], const char *label, const char *verb, const char *reason)
 {
-	(void)snprintf(to, POLICY_TEXT_SIZE, "%.64s%s %.42s%s%.143s", label, strlen(label) > 64 ? "..." : "", verb,
-		reason[0] ? ": " : "", reason);
+	int len = snprintf(to, POLICY_TEXT_SIZE, "%.64s%s %.42s%s", label, strlen(label) > 64 ? "..." : "", verb,
+		reason[0] ? ": " : "");
+
+	(void)text_copy(to + len, POLICY_TEXT_SIZE - (size_t)len, bytes_str(reason));
 }
 
 static bool is_resource_up(const struct group *g, size_t i)

@@ -168,7 +168,7 @@ class Fencing(Case):
         self.assertRaises(Failed, a.start_postgres)
         self.assertIn("only p2pos may start this server", (a.base / f"{a.node.name}.log").read_text())
         a.start_service(*self.OPTIONS)
-        self.wait_promoted(a, 2)
+        self.wait_promoted(a, 3)
 
     @with_stack
     def test_a_service_that_is_added_again_waits_for_the_running_primary(self):
@@ -199,7 +199,7 @@ class Fencing(Case):
             b.supervisor.terminate()
             self.wait_down(b)
         b.supervisor.wait(PATIENCE)
-        self.assertEqual(self.site.read_record(a)["timeline"], 1)
+        self.assertEqual(self.site.read_record(a)["timeline"], 2)
 
     @long_test
     @with_stack
@@ -245,7 +245,7 @@ class Restarts(Case):
         self.wait_restarted(b, postmaster)
         b.query("insert into log values (2)")
         self.wait_rows(a, 2)
-        self.assertEqual((self.site.read_view(b)["token"], self.site.read_record(b)["timeline"]), (token, 2))
+        self.assertEqual((self.site.read_view(b)["token"], self.site.read_record(b)["timeline"]), (token, 3))
 
     @timed  # the former holder takes the lease again if the target of a move stalls
     @with_stack
@@ -323,7 +323,7 @@ class CatchUp(Case):
         self.stall(a, b)
         a.query("insert into log values (1)")
         a.stop_service()
-        self.wait_promoted(b, 2)
+        self.wait_promoted(b, 3)
         self.assertIn("fetching WAL from the standby", b.log())
         self.assertEqual(b.query("table log"), ["1"])
 
@@ -337,7 +337,7 @@ class CatchUp(Case):
         c.start_service(*options, "--priority", "9")
         a.start_service(*options)
         self.site.wait_settled(a, [b, c])
-        self.assertEqual(a.query("table cache"), ["1"])
+        self.assertEqual(a.query("table cache"), [])  # the adoption starts a new timeline
 
         self.wait_rows(c, 100)
         self.stall(a, c)
@@ -367,7 +367,7 @@ class CatchUp(Case):
         c.stop_service(signal.SIGTERM)
         with self.assert_no_lost_commits(b, a):
             b.stop_service(signal.SIGTERM)
-        self.assertEqual(self.site.read_record(a)["timeline"], 3)
+        self.assertEqual(self.site.read_record(a)["timeline"], 4)
 
 
 @timed
@@ -388,7 +388,7 @@ class AsynchronousFailover(Case):
         (b.dir / "postgresql.conf").write_text(b.settings + "shared_buffers = '1 gig'\n")
         self.site.wait_settled(a, [b])
         a.stop_service()
-        self.wait_promoted(b, 2)
+        self.wait_promoted(b, 3)
         b.query("insert into log values (1)")
 
     @with_stack
@@ -409,20 +409,20 @@ class AsynchronousFailover(Case):
         b.stop_service()
         b.run_program("pg_ctl", "stop", "-s", "-D", b.dir)
         a.start_service(*self.OPTIONS)
-        self.wait_promoted(a, 2)
+        self.wait_promoted(a, 3)
         self.assertEqual(a.query("select count(*) from log"), ["30000"])
         a.stop_service(signal.SIGTERM)
         self.assertTrue(self.site.read_record(b)["stopped"])
         b.start_service(*self.OPTIONS)
-        self.site.wait_state(b, "not_ready", "is on timeline 1, and the last primary on timeline 2")
+        self.site.wait_state(b, "not_ready", "is on timeline 2, and the last primary on timeline 3")
 
         refused = ctl("service", "postgres", "force", b.dir, "--no-input", check=False)
         self.assertIn("would be lost on every server; confirm with --yes", refused.err)
         ctl("service", "postgres", "force", b.dir, "--yes")
-        self.wait_promoted(b, 3)
+        self.wait_promoted(b, 4)
         b.query("insert into log values (1)")
         self.assertFalse((self.site.base / f"{b.node.name}.p2pos" / "force").exists())
-        self.assertEqual(self.site.read_record(b)["timeline"], 3)
+        self.assertEqual(self.site.read_record(b)["timeline"], 4)
         a.start_service(*self.OPTIONS)
         self.site.wait_settled(b, [a])
         self.wait_rows(a, 1)
@@ -505,12 +505,12 @@ class SynchronousFailover(Case):
         self.site.wait_state(b, "not_ready", "committed without a standby")
         b.stop_service(signal.SIGTERM)
         a.start_service(*self.OPTIONS, *options)
-        self.wait_promoted(a, 2)
+        self.wait_promoted(a, 3)
         a.query("insert into log values (2)")
         b.start_service(*self.OPTIONS, *options)
         wait_until("the standby has caught up", lambda: self.site.read_record(b)["standbys"] == [b.name], pause=0.2)
         a.stop_service()
-        self.wait_promoted(b, 3)
+        self.wait_promoted(b, 4)
         b.query("insert into log values (3)")
         self.assertEqual(b.query("table log"), ["1", "2", "3"])
 
@@ -521,7 +521,7 @@ class SynchronousFailover(Case):
         a.query("insert into log values (1)")
         self.site.wait_state(b, "not_ready", "replay is paused")
         a.stop_service()
-        self.wait_promoted(b, 2)
+        self.wait_promoted(b, 3)
         self.assertEqual(b.query("table log"), ["1"])
 
     @long_test
@@ -631,7 +631,7 @@ class ReplacedCopies(Case):
         self.site.wait_state(b, "standby")
         a.query("insert into log values (1)")
         a.stop_service()
-        self.wait_promoted(b, 3)
+        self.wait_promoted(b, 4)
         self.assertEqual(b.query("table log"), ["1"])
 
     @with_stack
@@ -650,7 +650,7 @@ class ReplacedCopies(Case):
         wait_until("it accepts writes", lambda: a.query("select pg_is_in_recovery()") == ["f"], pause=0.1)
         a.query("insert into log values (1)")
         self.site.wait_settled(a, [b], is_synchronous=True)
-        self.assertEqual(self.site.read_record(a)["timeline"], 1)
+        self.assertEqual(self.site.read_record(a)["timeline"], 2)
 
         stop_in_pause()
         shutil.rmtree(a.dir)
@@ -739,7 +739,7 @@ class Setup(Case):
         (cluster / "start.conf").write_text("manual\n")
         (cluster / "environment").write_text("# comment\nSHOP = 'it''s open'\nSTORE = 7\n")
         a.start_service(*self.OPTIONS, program=(*debian, P2POSCTL))
-        self.wait_promoted(a, 1)
+        self.wait_promoted(a, 2)
         self.assertEqual(a.query("copy log from program 'echo ${#SHOP}$STORE'; table log"), ["97"])
         (cluster / "environment").write_text("SHOP is closed\n")
         postmaster = a.find_postmaster()

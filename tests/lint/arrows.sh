@@ -39,8 +39,9 @@ set_rank() { # a variable, because a subshell for each include is slow
     cli/ui*) rank=31 ;;
     cli/local*) rank=32 ;;
     cli/admin* | cli/diag* | cli/messages* | cli/web* | cli/supervisor/lease* | cli/supervisor/resource.h) rank=34 ;;
+    cli/supervisor/postgres) rank=36 ;;
     cli/supervisor/* | cli/state*) rank=35 ;;
-    cli/supervisor) rank=36 ;;
+    cli/supervisor) rank=37 ;;
     cli/cmd/messages) rank=37 ;;
     cli/cmd*) rank=38 ;;
     cli*) rank=33 ;;

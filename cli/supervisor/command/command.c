@@ -121,7 +121,7 @@ struct resource *command_new(const struct process_opts *o, struct resource_error
 		.free = free_command};
 	struct command *c;
 
-	if (!process_finds_program(o->argv[0])) {
+	if (!o->function && !process_finds_program(o->argv[0])) {
 		*ret = (struct resource_error){.code = CLI_NOINPUT};
 		(void)snprintf(ret->message, sizeof(ret->message),
 			"the command '%.150s' was not found or is not executable", o->argv[0]);

@@ -429,7 +429,7 @@ static bool validate(struct ocf *o, bool is_first, struct resource_error *ret)
 struct resource *ocf_new(
 	const struct resource_context *context, const char *argument, bool is_first, struct resource_error *ret)
 {
-	static const struct resource_ops ops = {claim, start, set_deadlines, stop, step, free_ocf};
+	static const struct resource_ops ops = {claim, start, set_deadlines, stop, step, .free = free_ocf};
 	struct ocf *o = xcalloc(1, sizeof(*o));
 	char *copy = xstrdup(argument);
 	bool is_valid;

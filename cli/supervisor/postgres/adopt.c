@@ -12,7 +12,6 @@
 
 #include "cli/rpc.h"
 #include "cli/supervisor/postgres/identity.h"
-#include "cli/supervisor/postgres/monitor.h"
 #include "cli/supervisor/postgres/rebuild.h"
 #include "cli/ui/out.h"
 #include "proto/base/text.h"

@@ -2,10 +2,14 @@
 #include "cli/supervisor/postgres/archive.h"
 
 #include <dirent.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "proto/service/postgres/machine.h"
+
+#define PROBE_FILE "pg_wal/pgsql_tmp.p2pos-history"
 #define STATUS_DIR "pg_wal/archive_status"
 #define OFFER_FILE "unarchived"
 #define DIGITS     (PG_SEGMENT_SIZE - 1)
@@ -65,4 +69,53 @@ bool pg_archive_take_backlog(const struct pg_server *s, const char *first)
 	pg_remove_file(s->statedir, OFFER_FILE);
 	rename_statuses(s, first, ".done", ".ready");
 	return pg_has_file(pg_path_in(s->datadir, "pg_wal").text, first);
+}
+
+/* ---- timelines ---- */
+
+static void expand_command(struct buf *out, const char *command, uint32_t timeline)
+{
+	for (const char *p = command; *p; p++) {
+		if (p[0] != '%' || !p[1] || !strchr("fpr%", p[1]))
+			(void)buf_put_u8(out, (uint8_t)*p);
+		else if (*++p == 'f')
+			(void)buf_printf(out, "%08" PRIX32 ".history", timeline);
+		else if (*p == 'p')
+			(void)buf_put_str(out, PROBE_FILE);
+		else if (*p == 'r') /* the oldest segment to keep, so this keeps all */
+			(void)buf_printf(out, "%0*d", DIGITS, 0);
+		else
+			(void)buf_put_u8(out, '%');
+	}
+}
+
+static int exec_in_datadir(const char *const *argv)
+{
+	if (chdir(argv[1]) == 0)
+		execl("/bin/sh", "sh", "-c", argv[2], (char *)NULL);
+	return 127;
+}
+
+/* As in PostgreSQL, a failure means that the archive lacks the file. */
+static bool restore_file(struct pg_server *s, const void *command)
+{
+	const char *argv[] = {"restore_command", s->datadir, command, NULL};
+
+	if (!pg_run(s, &(struct pg_program){argv, .variables = pg_read_environment(s), .function = exec_in_datadir}))
+		pg_remove_file(s->datadir, PROBE_FILE);
+	return true;
+}
+
+bool pg_archive_find_timeline(struct pg_server *s, const char *restore_command, uint32_t timeline, bool *ret_exists)
+{
+	struct buf command = BUF_SECRET(0);
+	bool ok;
+
+	expand_command(&command, restore_command, timeline);
+	pg_remove_file(s->datadir, PROBE_FILE);
+	ok = pg_run_job(s, &(struct pg_job){"restore_command", restore_file, buf_cstr(&command), PG_ARCHIVE_MS, false});
+	*ret_exists = ok && pg_has_file(s->datadir, PROBE_FILE);
+	pg_remove_file(s->datadir, PROBE_FILE);
+	buf_deinit(&command);
+	return ok;
 }

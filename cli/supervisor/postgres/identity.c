@@ -11,6 +11,7 @@
 
 #define PRIMARY_FILE  "pgsql_tmp.p2pos-primary"
 #define IDENTITY_FILE "pgsql_tmp.p2pos-identity"
+#define ADOPTING_FILE "pgsql_tmp.p2pos-adopting"
 #define MARKER_FILE   "identified" /* in DATADIR.p2pos, where it outlasts the data */
 #define TEXT_SIZE     128
 
@@ -39,6 +40,7 @@ void pg_load_identity(struct pg_node *n)
 	struct pg_server *s = &n->server;
 	struct pg_copy *c = &n->copy;
 	char expected[TEXT_SIZE] = "", *rest;
+	struct pg_point catch_up;
 	/* Earlier versions wrote no identity, and kept the name in the directory. An upgrade replaces the name by the
 	 * identity, possibly at this moment, so these two are read first. Later, a name shows only an old backup. */
 	bool was_identified = pg_has_file(s->statedir, MARKER_FILE);
@@ -46,29 +48,39 @@ void pg_load_identity(struct pg_node *n)
 
 	c->was_primary = pg_read_file(s, s->datadir, "global/" PRIMARY_FILE, &s->output) &&
 			 strcmp(buf_cstr(&s->output), c->name.text) == 0;
+	c->is_adopting = pg_has_file(s->datadir, "global/" ADOPTING_FILE);
 	c->catch_up = (struct pg_point){0};
+	c->has_origin = false;
+	c->origin = 0;
 	if (!has_identity_file(n)) {
 		c->is_replaced = was_identified || (!c->was_primary && !has_name);
 		return;
 	}
-	c->is_replaced = !describe_directory(n, expected) ||
-			 !pg_read_file(s, s->datadir, "global/" IDENTITY_FILE, &s->output) ||
-			 strncmp(buf_cstr(&s->output), expected, strlen(expected)) != 0;
-	if (c->is_replaced)
+	c->is_replaced = true;
+	if (!describe_directory(n, expected) || !pg_read_file(s, s->datadir, "global/" IDENTITY_FILE, &s->output))
 		return;
-	c->catch_up.timeline = (uint32_t)strtoul(buf_cstr(&s->output) + strlen(expected), &rest, 10);
-	c->catch_up.position = strtoull(rest, NULL, 10);
+	rest = strchr(buf_cstr(&s->output), '\n');
+	if (!rest)
+		return;
+	catch_up.timeline = (uint32_t)strtoul(rest, &rest, 10);
+	catch_up.position = strtoull(rest, &rest, 10);
+	/* The origin describes the data, so it holds for a file copy too. */
+	c->origin = (uint32_t)strtoul(rest, NULL, 10);
+	c->has_origin = true;
+	c->is_replaced = strncmp(buf_cstr(&s->output), expected, strlen(expected)) != 0;
+	if (!c->is_replaced)
+		c->catch_up = catch_up;
 }
 
-static bool write_identity(struct pg_node *n, struct pg_point catch_up)
+static bool write_identity(struct pg_node *n, struct pg_point catch_up, uint32_t origin)
 {
 	struct pg_server *s = &n->server;
 	char directory[TEXT_SIZE] = "", text[2 * TEXT_SIZE];
 
 	if (!describe_directory(n, directory))
 		return false;
-	(void)snprintf(
-		text, sizeof(text), "%s%" PRIu32 " %" PRIu64 "\n", directory, catch_up.timeline, catch_up.position);
+	(void)snprintf(text, sizeof(text), "%s%" PRIu32 " %" PRIu64 " %" PRIu32 "\n", directory, catch_up.timeline,
+		catch_up.position, origin);
 	if (!pg_write_file(s, pg_path_in(s->datadir, "global").text, IDENTITY_FILE, bytes_str(text)) ||
 		!pg_write_file(s, s->statedir, MARKER_FILE, bytes_str("")))
 		return false;
@@ -80,7 +92,7 @@ static bool write_identity(struct pg_node *n, struct pg_point catch_up)
 bool pg_upgrade_identity(struct pg_node *n)
 {
 	pg_load_identity(n);
-	return has_identity_file(n) || n->copy.is_replaced || pg_mark_complete(n);
+	return has_identity_file(n) || n->copy.is_replaced || write_identity(n, (struct pg_point){0}, 0);
 }
 
 /* The previous directory has stopped, so it has acknowledged nothing beyond the primary's present position. */
@@ -88,26 +100,39 @@ bool pg_admit_standby(struct pg_node *n, const char *host, uint32_t port)
 {
 	struct pg_server *s = &n->server;
 	struct pg_point catch_up = {.timeline = n->last->timeline};
+	uint32_t origin = n->last->origin;
 
 	pg_load_identity(n);
+	pg_end_adoption(n);
 	if (!n->copy.is_replaced)
-		return true;
+		return n->copy.origin == origin || write_identity(n, n->copy.catch_up, origin);
 	if (!pg_set_has(&n->last->standbys, n->copy.name.text))
 		return pg_mark_complete(n);
 	return !pg_query_remote(s, host, port, "", "select pg_current_wal_flush_lsn()") ||
-	       !pg_lsn_parse(buf_cstr(&s->output), &catch_up.position) || write_identity(n, catch_up);
+	       !pg_lsn_parse(buf_cstr(&s->output), &catch_up.position) || write_identity(n, catch_up, origin);
 }
 
 bool pg_mark_complete(struct pg_node *n)
 {
-	return write_identity(n, (struct pg_point){0});
+	return write_identity(n, (struct pg_point){0}, n->last->origin);
 }
 
-bool pg_mark_primary(struct pg_node *n)
+bool pg_mark_adopting(struct pg_node *n)
+{
+	return pg_write_file(&n->server, pg_path_in(n->server.datadir, "global").text, ADOPTING_FILE, bytes_str(""));
+}
+
+void pg_end_adoption(struct pg_node *n)
+{
+	pg_remove_file(pg_path_in(n->server.datadir, "global").text, ADOPTING_FILE);
+}
+
+bool pg_mark_primary(struct pg_node *n, uint32_t origin)
 {
 	struct pg_server *s = &n->server;
+	bool is_complete = n->copy.has_origin && !n->copy.is_replaced && n->copy.catch_up.timeline == 0;
 
-	if ((n->copy.is_replaced || n->copy.catch_up.timeline || !has_identity_file(n)) && !pg_mark_complete(n))
+	if ((!is_complete || n->copy.origin != origin) && !write_identity(n, (struct pg_point){0}, origin))
 		return false;
 	if (!n->copy.was_primary)
 		n->copy.was_primary = pg_write_file(

@@ -1,29 +1,86 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cli/supervisor/postgres/monitor.h"
 
-#include <poll.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
-#include "cli/supervisor/postgres/rebuild.h"
 #include "cli/supervisor/postgres/slots.h"
-#include "cli/ui/out.h"
-#include "proto/service/postgres/status.h"
 
-#define TICK_MS 1000
-/* A condition is a problem after so many observations in a row, because every failover passes through it. */
-#define BLOCKED_TICKS 3
-#define STALLED_TICKS 7 /* a standby tries to connect every 5 s */
+#define BLOCKED_TICKS 3 /* every failover blocks commits for a moment */
+#define PROVOKE_MS    2000
 
-struct monitor {
-	struct pg_node *n;
-	struct pg_status status;
-	bool has_record;   /* it and the view were read in this tick */
-	uint64_t position; /* at the previous tick: of a standby, or what the primary's standbys had acknowledged */
-	unsigned blocked_ticks, stalled_ticks;
-	bool has_slot_error;
-};
+void pg_monitor_init(struct pg_monitor *m)
+{
+	*m = (struct pg_monitor){0};
+	pg_access_init(&m->access);
+}
+
+/* ---- from the facts ---- */
+
+static enum pg_status_role choose_role(const struct pg_machine *machine, const struct pg_facts *f)
+{
+	switch (f->server.runs) {
+	case PG_RUNS_NOTHING: return PG_STATUS_STOPPED;
+	case PG_RUNS_STANDBY: return PG_STATUS_STANDBY;
+	case PG_RUNS_PRIMARY: return PG_STATUS_PRIMARY;
+	case PG_RUNS_FULL: return machine->state == PG_PRIMARY ? PG_STATUS_PRIMARY : PG_STATUS_UNAVAILABLE;
+	case PG_RUNS_STARTUP:
+	case PG_RUNS_SHUTDOWN:
+	case PG_RUNS_SILENT: break;
+	}
+	return PG_STATUS_UNAVAILABLE;
+}
+
+/* The primary makes only a copy with a lag synchronous. The record is read first, so one that keeps up has 0. */
+static void describe_standby(struct pg_status *status, const struct pg_facts *f)
+{
+	const struct pg_recovery *recovery = &f->server.recovery;
+	const struct pg_record *r = f->cluster.record;
+
+	status->has_problem[PG_PROBLEM_REPLAY_STOPPED] = recovery->is_paused;
+	status->has_lag = status->is_synchronous = false;
+	if (!r || f->disk.directory != PG_DIRECTORY_USABLE)
+		return;
+	if (r->system != f->copy.system || r->timeline != f->copy.timeline)
+		return;
+	if (f->copy.has_own_writes || pg_is_foreign(r, &f->copy))
+		return;
+	status->has_lag = true;
+	status->lag = r->position > recovery->replayed ? r->position - recovery->replayed : 0;
+	status->is_synchronous = recovery->is_streaming && pg_set_has(&r->standbys, f->copy.name.text);
+}
+
+void pg_monitor_note_step(
+	struct pg_monitor *m, const struct pg_machine *machine, const struct pg_facts *f, const struct pg_step *step)
+{
+	struct pg_readiness r = pg_machine_has_lease(machine) ? (struct pg_readiness){0} : pg_machine_assess(machine, f);
+	enum pg_status_role role = choose_role(machine, f);
+	bool is_primary = machine->state == PG_PRIMARY;
+	bool *has_problem = m->status.has_problem;
+
+	if (role != m->status.role) {
+		m->status = (struct pg_status){.role = role};
+		m->blocked_ticks = 0;
+		m->due_ms = 0;
+	}
+	m->status.timeline = f->copy.timeline;
+	m->status.port = f->server.port;
+	has_problem[PG_PROBLEM_NEEDS_REBUILD] = r.defect == PG_DEFECT_HISTORY;
+	has_problem[PG_PROBLEM_WAL_MISSING] = r.defect == PG_DEFECT_WAL_MISSING;
+	has_problem[PG_PROBLEM_NOT_STREAMING] = r.is_stalled && r.defect == PG_DEFECT_NONE;
+	has_problem[PG_PROBLEM_ALONE] = is_primary && pg_is_alone(&machine->record);
+	if (role == PG_STATUS_STANDBY)
+		describe_standby(&m->status, f);
+	if (!is_primary && machine->state != PG_FOLLOWING)
+		m->status.unreachable_count = 0;
+	m->is_unenforced = is_primary && (m->is_unenforced || machine->sync.is_waived);
+	m->needs_checkpoint |= step->action == PG_FINISH_PROMOTION;
+	if (step->action == PG_SET_STANDBYS)
+		m->provoke_until_ms = f->now_ms + PROVOKE_MS;
+}
+
+/* ---- with queries ---- */
 
 static bool read_settings(struct pg_server *s, struct pg_status *status)
 {
@@ -41,24 +98,17 @@ static bool read_settings(struct pg_server *s, struct pg_status *status)
 	return ok;
 }
 
-static void write_state(struct pg_node *n, const char *name, const char *text)
+static void note_slots(struct pg_monitor *m, const struct pg_server *s, bool ok)
 {
-	if (!pg_create_statedir(&n->server) || !pg_write_file(&n->server, n->server.statedir, name, bytes_str(text)))
-		(void)dprintf(STDERR_FILENO, "warning: %s\n", n->server.error);
-}
-
-static void note_slots(struct monitor *m, bool ok)
-{
-	if (!ok && !m->has_slot_error && pg_find_postmaster(&m->n->server).accepts_connections)
-		(void)dprintf(STDERR_FILENO, "warning: cannot update the replication slots: %s\n", m->n->server.error);
+	if (!ok && !m->has_slot_error && pg_find_postmaster(s).accepts_connections)
+		(void)dprintf(STDERR_FILENO, "warning: cannot update the replication slots: %s\n", s->error);
 	m->has_slot_error = !ok;
 }
 
 /* A standby that has lost power stays in pg_stat_replication for a minute, so waiting commits count too. */
-static void observe_primary(struct monitor *m)
+static void describe_primary(struct pg_monitor *m, struct pg_node *n)
 {
 	enum { IS_SYNCHRONOUS, ACKNOWLEDGED, WAITING, LOGICAL, FAILOVER, COLUMNS };
-	struct pg_node *n = m->n;
 	struct pg_server *s = &n->server;
 	uint64_t row[COLUMNS];
 	bool is_blocked;
@@ -71,121 +121,65 @@ static void observe_primary(struct monitor *m)
 		"'SyncRep'), "
 		"count(*), count(*) filter (where to_jsonb(s) ->> 'failover' = 'true') "
 		"from pg_replication_slots s where slot_type = 'logical' and not temporary",
-		n->quorum ? n->quorum - 1 : 0);
+		n->options.quorum ? n->options.quorum - 1 : 0);
 	if (!pg_query(s, sql, PG_QUERY_MS) || !pg_parse_numbers(s, buf_cstr(&s->output), row, COLUMNS))
 		return;
-	is_blocked = row[IS_SYNCHRONOUS] && (!row[ACKNOWLEDGED] || (row[WAITING] && row[ACKNOWLEDGED] == m->position));
+	is_blocked = row[IS_SYNCHRONOUS] && (!row[ACKNOWLEDGED] || (row[WAITING] && row[ACKNOWLEDGED] == m->acknowledged));
 	m->blocked_ticks = is_blocked ? m->blocked_ticks + 1 : 0;
-	m->position = row[ACKNOWLEDGED];
-	m->status.role = PG_STATUS_PRIMARY;
+	m->acknowledged = row[ACKNOWLEDGED];
 	m->status.is_synchronous = row[IS_SYNCHRONOUS];
 	m->status.has_local_slots = row[LOGICAL] > (n->last && n->last->has_slots ? row[FAILOVER] : 0);
 	m->status.has_problem[PG_PROBLEM_COMMITS_BLOCKED] = m->blocked_ticks >= BLOCKED_TICKS;
-	/* Until this node has stored its record, the server may be one that the service leaves alone. */
-	if (!m->has_record || n->record_token != (uint64_t)out_number(n->self, "token"))
-		return;
-	m->status.has_problem[PG_PROBLEM_ALONE] = pg_is_alone(n->last);
-	note_slots(m, pg_keep_slots(n));
 }
 
-bool pg_lacks_wal(struct pg_node *n)
+/* pg_rewind needs a checkpoint after a promotion, which PostgreSQL would spread over minutes. And after a waiver, commits
+ * wait again only once the checkpointer has reloaded, which a checkpoint that is requested later proves. */
+static void request_checkpoints(struct pg_monitor *m, struct pg_server *s, bool is_set)
 {
-	struct pg_server *s = &n->server;
-	struct buf text = BUF_INIT;
-	uint64_t position;
-	bool is_same = pg_has_file(s->statedir, PG_WAL_MISSING_FILE) &&
-		       pg_read_file(s, s->statedir, PG_WAL_MISSING_FILE, &text) &&
-		       pg_lsn_parse(buf_cstr(&text), &position) && position == n->copy.position;
-
-	buf_deinit(&text);
-	return is_same;
-}
-
-/* Compares the names of WAL segments without their timeline. pg_walfile_name() assigns the first byte of a segment to
- * the previous one before version 17, so it gets an odd position. */
-static void look_for_wal(struct pg_node *n, const char *upstream)
-{
-	struct pg_server *s = &n->server;
-	char sql[256], lsn[PG_LSN_SIZE];
-
-	(void)snprintf(sql, sizeof(sql),
-		"select min(substr(f, 9) collate \"C\") > substr(pg_walfile_name('%s'), 9) "
-		"from pg_ls_dir('pg_wal', true, false) f where f ~ '^[0-9A-F]{24}$'",
-		pg_lsn_print(n->copy.position | 1, lsn));
-	if (!pg_query_remote(s, upstream, n->last->port, "", sql))
-		return;
-	if (strcmp(buf_cstr(&s->output), "t") != 0)
-		pg_remove_file(s->statedir, PG_WAL_MISSING_FILE);
-	else if (!pg_lacks_wal(n))
-		write_state(n, PG_WAL_MISSING_FILE, pg_lsn_print(n->copy.position, lsn));
-}
-
-static void observe_standby(struct monitor *m, const struct pg_recovery *r)
-{
-	struct pg_node *n = m->n;
-	const char *upstream = m->has_record ? pg_find_upstream(n) : NULL;
-	bool is_current = m->has_record && n->last->system == n->copy.system && n->last->timeline == n->copy.timeline;
-	/* Each attempt to connect looks like streaming for a moment. */
-	bool is_stalled = upstream && n->copy.position == m->position && r->is_idle &&
-			  (!r->is_streaming || n->copy.position < n->last->position);
-	bool *has_problem = m->status.has_problem;
-
-	m->stalled_ticks = is_stalled ? m->stalled_ticks + 1 : 0;
-	m->position = n->copy.position;
-	if (is_stalled && m->stalled_ticks % STALLED_TICKS == 0)
-		look_for_wal(n, upstream);
-	m->status.role = PG_STATUS_STANDBY;
-	has_problem[PG_PROBLEM_REPLAY_STOPPED] = r->is_paused;
-	has_problem[PG_PROBLEM_WAL_MISSING] = pg_lacks_wal(n);
-	has_problem[PG_PROBLEM_NOT_STREAMING] =
-		m->stalled_ticks >= STALLED_TICKS && !has_problem[PG_PROBLEM_WAL_MISSING];
-	if (!is_current)
-		return;
-	m->status.has_lag = true;
-	m->status.lag = n->last->position > r->replayed ? n->last->position - r->replayed : 0;
-	m->status.is_synchronous = r->is_streaming && pg_set_has(&n->last->standbys, n->copy.name.text);
-	if (upstream && r->is_streaming && !json_is_true(json_object_get(n->view, "paused")))
-		note_slots(m, pg_drop_old_slots(n));
-}
-
-static void observe_copy(struct monitor *m)
-{
-	struct pg_node *n = m->n;
-	struct pg_server *s = &n->server;
-	struct pg_recovery r;
-
-	if (pg_find_postmaster(s).is_stopping)
-		pg_disconnect(s); /* a smart shutdown would wait for the session */
-	m->status = (struct pg_status){.role = PG_STATUS_REBUILDING};
-	if (pg_has_file(s->statedir, PG_REBUILDING_FILE))
-		return;
-	/* The record is read first, so that a standby that keeps up has no lag. */
-	m->has_record = pg_load_view(n) && pg_load_record(n) && n->last;
-	m->status.role = pg_find_postmaster(s).pid ? PG_STATUS_UNAVAILABLE : PG_STATUS_STOPPED;
-	m->status.timeline = pg_read_timeline(s);
-	m->status.has_problem[PG_PROBLEM_NEEDS_REBUILD] = pg_needs_rebuild(n);
-	if (!n->self || !pg_load_copy(n) || !read_settings(s, &m->status) || !pg_load_recovery(n, &r))
-		m->blocked_ticks = m->stalled_ticks = 0;
-	else if (r.is_standby)
-		observe_standby(m, &r);
+	if (m->needs_checkpoint)
+		m->needs_checkpoint = !pg_poll_checkpoint(s);
+	else if (m->is_unenforced && is_set)
+		m->is_unenforced = !pg_poll_checkpoint(s);
 	else
-		observe_primary(m);
+		pg_forget_checkpoint(s);
 }
 
-bool pg_do_monitor(struct pg_node *n)
+/* After a reload, PostgreSQL releases waiting commits only on a standby's next reply, which may be ten seconds away.
+ * A WAL record provokes one. It is repeated for a while, in case it overtakes the reload. */
+static void provoke_replies(const struct pg_monitor *m, struct pg_server *s, const struct pg_facts *f)
 {
-	struct pg_server *s = &n->server;
-	char line[PG_STATUS_SIZE], sent[PG_STATUS_SIZE] = "";
-	struct monitor m = {.n = n};
+	if (f->now_ms < m->provoke_until_ms)
+		(void)pg_query(s, "select pg_logical_emit_message(true, 'p2pos', '')", PG_QUERY_MS);
+}
 
-	if (!pg_read_file(s, s->statedir, PG_SERVICE_FILE, &s->output) || strcmp(buf_cstr(&s->output), n->service) != 0)
-		write_state(n, PG_SERVICE_FILE, n->service);
-	do {
-		observe_copy(&m);
-		pg_status_encode(&m.status, line);
-		if (strcmp(line, sent) != 0 && dprintf(STDOUT_FILENO, "%s\n", line) < 0)
-			break;
-		memcpy(sent, line, sizeof(sent));
-	} while (poll(&(struct pollfd){.fd = STDOUT_FILENO}, 1, TICK_MS) <= 0);
-	return true;
+void pg_monitor_tick(struct pg_monitor *m, struct pg_node *n, struct postmaster *p, const struct pg_machine *machine,
+	const struct pg_facts *f)
+{
+	bool is_primary = machine->state == PG_PRIMARY && f->server.runs == PG_RUNS_PRIMARY && f->server.is_in_custody;
+	bool is_following = machine->state == PG_FOLLOWING && f->server.runs == PG_RUNS_STANDBY;
+	struct pg_server *s = &n->server;
+
+	if (is_primary) {
+		provoke_replies(m, s, f);
+		request_checkpoints(m, s, f->server.has_standbys && !machine->sync.is_waived);
+	}
+	if (f->now_ms < m->due_ms || (f->server.runs != PG_RUNS_STANDBY && f->server.runs != PG_RUNS_PRIMARY))
+		return;
+	m->due_ms = f->now_ms + PG_TICK_MS - PG_POLL_MS;
+	if (!read_settings(s, &m->status))
+		return;
+	if (f->server.runs == PG_RUNS_PRIMARY)
+		describe_primary(m, n);
+	if (!f->cluster.has_view)
+		return;
+	if (is_primary || is_following)
+		pg_access_step(&m->access, n, &m->status);
+	if (is_following && !f->cluster.is_paused)
+		note_slots(m, s, pg_drop_old_slots(n));
+	if (!is_primary)
+		return;
+	postmaster_note_subscribers(p, PG_QUERY_MS);
+	note_slots(m, s, pg_keep_slots(n));
+	if (machine->record.has_slots)
+		(void)pg_hold_back_subscribers(s); /* the next tick repeats it */
 }

@@ -1,20 +1,30 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* monitor.h: `service postgres monitor` observes the local copy and keeps its replication slots.
- *
- * It is a process of its own, so that a slow query delays neither the supervisor nor the primary. It sends a line of
- * proto/service/postgres/status.h whenever that changes, and ends when its standard output is closed. The supervisor
- * logs any other line, which must be sent with one write. */
+/* monitor.h: the routine work of the driver, between two steps: the status of the copy, its replication slots and
+ * the checkpoints of a primary. */
 #ifndef P2POS_SUPERVISOR_POSTGRES_MONITOR_H
 #define P2POS_SUPERVISOR_POSTGRES_MONITOR_H
 
-#include "cli/supervisor/postgres/node.h"
+#include "cli/supervisor/postgres/access.h"
+#include "cli/supervisor/postgres/postmaster.h"
 
-/* In DATADIR.p2pos. */
-#define PG_SERVICE_FILE     "service"     /* the name of the service, for `rebuild` */
-#define PG_WAL_MISSING_FILE "wal-missing" /* the position whose WAL the primary has removed */
+struct pg_monitor {
+	struct pg_status status;
+	bool is_unenforced; /* commits may still go without a standby, whatever the setting says */
 
-bool pg_do_monitor(struct pg_node *n);
-/* Has the monitor found that the copy cannot get beyond `copy.position`? */
-bool pg_lacks_wal(struct pg_node *n);
+	/* Private. */
+	struct pg_access access;
+	int64_t due_ms, provoke_until_ms;
+	uint64_t acknowledged; /* by the standbys, at the last tick */
+	unsigned blocked_ticks;
+	bool needs_checkpoint, has_slot_error;
+};
+
+void pg_monitor_init(struct pg_monitor *m);
+/* After each step of the machine. Updates the status from the facts, and does not block. */
+void pg_monitor_note_step(
+	struct pg_monitor *m, const struct pg_machine *machine, const struct pg_facts *f, const struct pg_step *step);
+/* While the machine waits. Needs the lock. */
+void pg_monitor_tick(struct pg_monitor *m, struct pg_node *n, struct postmaster *p, const struct pg_machine *machine,
+	const struct pg_facts *f);
 
 #endif

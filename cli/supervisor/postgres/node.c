@@ -5,6 +5,7 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
 #include <unistd.h>
@@ -14,20 +15,21 @@
 #include "cli/supervisor/postgres/rebuild.h"
 #include "cli/ui/out.h"
 
-#define CALL_MS      5000
-#define DETACH_MS       10000
+#define TIMELINE_READS_MAX 3
+
+#define CALL_MS         5000
 #define ADDRESS_LETTERS "0123456789abcdefghijklmnopqrstuvwxyzABCDEF.:%-_"
 #define BACKUP_NAME     "p2pos-backup" /* the application_name of a restored backup of a standby */
 
 /* ---- the cluster ---- */
 
-static bool call_daemon(struct pg_node *n, const char *method, json_t *take_params, int timeout_ms, json_t **ret)
+static bool call_daemon(struct pg_node *n, const char *method, json_t *take_params, json_t **ret)
 {
 	char reason[32];
 	int code;
 
 	pg_act_as_owner(&n->server, false);
-	code = rpc_try(n->c, method, take_params, timeout_ms, ret, reason);
+	code = rpc_try(n->c, method, take_params, CALL_MS, ret, reason);
 	pg_act_as_owner(&n->server, true);
 	if (code == 0)
 		return true;
@@ -41,7 +43,7 @@ bool pg_load_view(struct pg_node *n)
 	json_t *view, *candidate;
 	size_t i;
 
-	if (!call_daemon(n, "service.get", json_pack("{s:s}", "service", n->service), CALL_MS, &view))
+	if (!call_daemon(n, "service.get", json_pack("{s:s}", "service", n->service), &view))
 		return false;
 	json_decref(n->view);
 	n->view = view;
@@ -58,7 +60,7 @@ bool pg_load_record(struct pg_node *n)
 	const char *value;
 	bool ok;
 
-	if (!call_daemon(n, "lease.value", json_pack("{s:s}", "lease", n->service), CALL_MS, &reply))
+	if (!call_daemon(n, "lease.value", json_pack("{s:s}", "lease", n->service), &reply))
 		return false;
 	value = json_string_value(json_object_get(reply, "value"));
 	ok = !value || pg_record_decode(bytes_str(value), &n->record) == 0;
@@ -69,18 +71,19 @@ bool pg_load_record(struct pg_node *n)
 	       pg_fail(&n->server, "the stored value of the lease '%s' was not written by --postgres", n->service);
 }
 
-bool pg_store_record(struct pg_node *n, int timeout_ms)
+bool pg_store_record(struct pg_node *n, const struct pg_record *r, uint64_t token)
 {
 	struct buf value = BUF_INIT;
 	json_t *reply = NULL;
 	bool ok;
 
-	pg_record_encode(&value, &n->record);
+	pg_record_encode(&value, r);
 	ok = call_daemon(n, "lease.store",
-		json_pack(
-			"{s:s,s:s,s:I}", "lease", n->service, "value", buf_cstr(&value), "token", (json_int_t)n->token),
-		timeout_ms, &reply);
+		json_pack("{s:s,s:s,s:I}", "lease", n->service, "value", buf_cstr(&value), "token", (json_int_t)token),
+		&reply);
 	if (ok) {
+		n->record = *r;
+		n->record_token = token;
 		n->last = &n->record;
 		json_decref(reply);
 	}
@@ -104,44 +107,34 @@ const char *pg_find_address(const struct pg_node *n, const struct pg_name *name)
 	return NULL;
 }
 
+uint64_t pg_read_election(struct pg_server *s)
+{
+	struct buf text = BUF_INIT;
+	uint64_t token = pg_read_file(s, s->statedir, "election", &text) ? strtoull(buf_cstr(&text), NULL, 10) : 0;
+
+	buf_deinit(&text);
+	return token;
+}
+
+const char *pg_find_upstream(struct pg_node *n)
+{
+	const char *address = n->last ? pg_find_address(n, &n->last->primary) : NULL;
+	struct pg_facts f = {.copy = n->copy, .disk.answered = pg_read_election(&n->server)};
+
+	f.cluster = (struct pg_cluster_facts){.is_record_current = true,
+		.record = n->last,
+		.record_token = n->record_token,
+		.lease_token = (uint64_t)out_number(n->view, "token"),
+		.reaches_primary = address != NULL};
+	return pg_has_upstream(&f) ? address : NULL;
+}
+
 /* ---- the local copy ---- */
 
-/* A copy that accepted writes outside the service is on a timeline whose number the service uses too, or will. The
- * mark is a comment in the history file, so it disappears when the copy is replaced. */
-struct mark {
-	char file[32], line[64];
-};
-
-static struct mark make_mark(uint32_t timeline)
+static void load_timeline(struct pg_node *n)
 {
-	struct mark m;
-
-	(void)snprintf(m.file, sizeof(m.file), "pg_wal/%08" PRIX32 ".history", timeline);
-	(void)snprintf(m.line, sizeof(m.line), "# p2pos: timeline %" PRIu32 " is not the service's\n", timeline);
-	return m;
-}
-
-static bool has_mark(struct pg_server *s, uint32_t timeline)
-{
-	struct mark m = make_mark(timeline);
-
-	return pg_read_file(s, s->datadir, m.file, &s->output) && strstr(buf_cstr(&s->output), m.line);
-}
-
-bool pg_has_own_writes(struct pg_server *s)
-{
-	return has_mark(s, pg_read_timeline(s));
-}
-
-static bool write_mark(struct pg_server *s, uint32_t timeline)
-{
-	struct mark m = make_mark(timeline);
-
-	buf_reset(&s->output);
-	if (pg_has_file(s->datadir, m.file) && !pg_read_file(s, s->datadir, m.file, &s->output))
-		return false;
-	(void)buf_put_str(&s->output, m.line);
-	return pg_write_file(s, s->datadir, m.file, buf_bytes(&s->output));
+	n->copy.timeline = pg_read_timeline(&n->server);
+	n->copy.fork = pg_read_fork(&n->server, n->copy.timeline);
 }
 
 bool pg_load_copy(struct pg_node *n)
@@ -153,54 +146,105 @@ bool pg_load_copy(struct pg_node *n)
 						  : pg_advise_rebuild(s, "a rebuild was interrupted");
 	if (pg_has_file(s->datadir, "recovery.signal"))
 		return pg_fail(s, "%s is being restored from a backup: it has recovery.signal", s->datadir);
-	if (pg_has_file(s->statedir, "rewinding"))
-		return pg_is_locked(n, "lock") ? pg_fail(s, "pg_rewind has not finished")
-					       : pg_advise_rebuild(s, "pg_rewind has not finished");
 	n->copy = (struct pg_copy){.name = pg_name_of_peer(out_text(n->self, "peer_id")),
-		.timeline = pg_read_timeline(s),
 		.is_writable = !pg_has_file(s->datadir, "standby.signal"),
-		.is_forced = pg_is_recent(s->statedir, "force", PG_FORCE_SEC)};
+		.is_forced = pg_is_recent(s->statedir, "force", PG_FORCE_SEC),
+		.has_own_writes = pg_has_own_writes(s)};
+	n->copy.is_chosen = n->copy.is_forced && pg_read_file(s, s->statedir, "force", &s->output) && s->output.len > 0;
+	/* The choice ends with the command that has made it, even if that is killed. */
+	if (n->copy.is_chosen && !pg_is_locked(n, "adopt"))
+		n->copy.is_chosen = n->copy.is_forced = false;
+	load_timeline(n);
 	pg_load_identity(n);
-	if (!n->copy.is_forced && has_mark(s, n->copy.timeline))
-		return pg_advise_rebuild(s, "this copy accepted writes outside the service");
 	return pg_read_system(s, &n->copy.system);
 }
 
-bool pg_load_recovery(struct pg_node *n, struct pg_recovery *ret)
+/* With --no-sync the name is not that of a candidate, so no primary makes this copy synchronous. */
+static bool make_conninfo(const struct pg_node *n, struct buf *out, const char *from, const char *host, uint32_t port)
 {
+	char name[PG_NAME_SIZE + 8];
+
+	(void)snprintf(name, sizeof(name), "%s%s", n->copy.name.text, n->options.no_sync ? "_async" : "");
+	return pg_conninfo_redirect(out, NULL, from, host, port, name) == 0;
+}
+
+static bool points_at(const struct pg_node *n, const char *conninfo, const char *host, uint32_t port)
+{
+	struct buf wanted = BUF_SECRET(0);
+	bool is_equal = make_conninfo(n, &wanted, conninfo, host, port) && strcmp(buf_cstr(&wanted), conninfo) == 0;
+
+	buf_deinit(&wanted);
+	return is_equal;
+}
+
+static enum pg_link classify_link(const struct pg_node *n, const char *conninfo)
+{
+	const char *address = n->last ? pg_find_address(n, &n->last->primary) : NULL;
+
+	if (strstr(conninfo, "host=" PG_DETACHED_HOST " "))
+		return PG_LINK_NOWHERE;
+	return address && points_at(n, conninfo, address, n->last->port) ? PG_LINK_PRIMARY : PG_LINK_ELSEWHERE;
+}
+
+static bool query_recovery(struct pg_node *n, struct pg_recovery *ret)
+{
+	/* pg_stat_get_wal_receiver() does not show a receiver that is still connecting. */
 	static const char sql[] =
-		"select pg_is_in_recovery(), exists (select from pg_stat_get_activity(null) where backend_type = "
-		"'startup' "
-		"and wait_event in ('RecoveryRetrieveRetryInterval', 'RecoveryWalStream')), "
-		"(select status from pg_stat_get_wal_receiver()), coalesce(pg_last_wal_receive_lsn(), '0/0'), "
-		"coalesce(pg_last_wal_replay_lsn(), '0/0'), current_setting('" PG_TIMELINE_SETTING "') <> 'latest', "
-		"case when pg_is_in_recovery() then pg_is_wal_replay_paused() end, current_setting('primary_conninfo')";
-	enum { IS_STANDBY, IS_IDLE, RECEIVER, RECEIVED, REPLAYED, IS_PINNED, IS_PAUSED, COLUMNS };
+		"select pg_is_in_recovery(), "
+		"bool_or(wait_event in ('RecoveryRetrieveRetryInterval', 'RecoveryWalStream')), "
+		"bool_or(wait_event like 'RecoveryConflict%' or wait_event_type in ('Lock', 'BufferPin')), "
+		"bool_or(backend_type = 'walreceiver'), (select status = 'streaming' from pg_stat_get_wal_receiver()), "
+		"case when pg_is_in_recovery() then pg_is_wal_replay_paused() end, "
+		"(select bool_or(current_setting('recovery_target' || t) <> '') "
+		"from unnest(array['', '_lsn', '_name', '_time', '_xid']) t), "
+		"current_setting('restore_command') not in ('', '" PG_NO_ARCHIVE "'), "
+		"coalesce(pg_last_wal_receive_lsn(), '0/0'), coalesce(pg_last_wal_replay_lsn(), '0/0'), "
+		"current_setting('" PG_TIMELINE_SETTING "'), current_setting('primary_conninfo') "
+		"from pg_stat_get_activity(null) where backend_type in ('startup', 'walreceiver')";
+	enum { STANDBY, IDLE, BLOCKED, RECEIVER, STREAMING, PAUSED, TARGET, ARCHIVE, RECEIVED, REPLAYED, PIN, COLUMNS };
 	struct pg_server *s = &n->server;
 	const char *columns[COLUMNS];
 	struct pg_recovery r;
 	char *rest;
 
-	/* The timeline is read first. A position that is older than the timeline could be one beyond its fork. */
-	n->copy.timeline = pg_read_timeline(s);
 	if (!pg_query(s, sql, PG_QUERY_MS))
 		return false;
 	rest = s->output.len ? (char *)buf_cstr(&s->output) : NULL;
 	for (int i = 0; i < COLUMNS; i++)
 		columns[i] = rest ? strsep(&rest, "|") : "";
-	r = (struct pg_recovery){.is_standby = columns[IS_STANDBY][0] == 't',
-		.is_idle = columns[IS_IDLE][0] == 't',
-		.has_receiver = columns[RECEIVER][0] != '\0',
-		.is_streaming = strcmp(columns[RECEIVER], "streaming") == 0,
-		.is_pinned = columns[IS_PINNED][0] == 't',
-		.is_paused = columns[IS_PAUSED][0] == 't',
-		.conninfo = rest};
+	r = (struct pg_recovery){.is_idle = columns[IDLE][0] == 't',
+		.is_blocked = columns[BLOCKED][0] == 't',
+		.has_receiver = columns[RECEIVER][0] == 't',
+		.is_streaming = columns[STREAMING][0] == 't',
+		.is_paused = columns[PAUSED][0] == 't',
+		.has_target = columns[TARGET][0] == 't',
+		.uses_archive = columns[ARCHIVE][0] == 't',
+		.pinned = (uint32_t)strtoul(columns[PIN], NULL, 0)};
 	if (!rest || !pg_lsn_parse(columns[RECEIVED], &r.received) || !pg_lsn_parse(columns[REPLAYED], &r.replayed))
 		return pg_fail(s, "cannot understand PostgreSQL's report on its recovery");
+	if (strcmp(columns[PIN], "current") == 0)
+		r.pinned = n->copy.timeline;
+	r.link = classify_link(n, rest);
+	n->runs_as_primary = columns[STANDBY][0] != 't';
 	n->copy.position = r.received > r.replayed ? r.received : r.replayed;
-	n->copy.is_writable |= !r.is_standby;
+	n->copy.is_writable |= n->runs_as_primary;
 	*ret = r;
 	return true;
+}
+
+/* A position means something only on its timeline, so that must be the same before and after the query. */
+bool pg_load_recovery(struct pg_node *n, struct pg_recovery *ret)
+{
+	for (int i = 0; i < TIMELINE_READS_MAX; i++) {
+		uint32_t before = n->copy.timeline;
+
+		if (!query_recovery(n, ret))
+			return false;
+		load_timeline(n);
+		if (n->copy.timeline == before)
+			return true;
+	}
+	return pg_fail(&n->server, "the standby is switching timelines");
 }
 
 int pg_lock(struct pg_node *n, const char *name)
@@ -234,24 +278,6 @@ bool pg_is_locked(const struct pg_node *n, const char *name)
 	return is_locked;
 }
 
-/* With --no-sync the name is not that of a candidate, so no primary makes this copy synchronous. */
-static bool make_conninfo(const struct pg_node *n, struct buf *out, const char *from, const char *host, uint32_t port)
-{
-	char name[PG_NAME_SIZE + 8];
-
-	(void)snprintf(name, sizeof(name), "%s%s", n->copy.name.text, n->no_sync ? "_async" : "");
-	return pg_conninfo_redirect(out, NULL, from, host, port, name) == 0;
-}
-
-bool pg_points_at(const struct pg_node *n, const char *conninfo, const char *host, uint32_t port)
-{
-	struct buf wanted = BUF_SECRET(0);
-	bool is_equal = make_conninfo(n, &wanted, conninfo, host, port) && strcmp(buf_cstr(&wanted), conninfo) == 0;
-
-	buf_deinit(&wanted);
-	return is_equal;
-}
-
 static bool write_upstream(struct pg_node *n, const char *host, uint32_t port, const char *slot)
 {
 	struct pg_server *s = &n->server;
@@ -272,37 +298,35 @@ bool pg_redirect_to_standby(struct pg_node *n, const char *host, uint32_t port)
 	return write_upstream(n, host, port, "");
 }
 
-/* A standby ignores synchronous_standby_names. Setting it now saves a restartpoint before a promotion (promote.c). */
+/* The file is overwritten in place, which works on a full disk too. */
+static bool write_election(struct pg_server *s, uint64_t token)
+{
+	int fd = open(pg_path_in(s->statedir, "election").text, O_WRONLY | O_DSYNC | O_CLOEXEC);
+	char text[24];
+	int len = snprintf(text, sizeof(text), "%-20" PRIu64, token);
+	bool ok = fd >= 0 && write(fd, text, (size_t)len) == len;
+
+	if (fd >= 0)
+		close(fd);
+	return ok || pg_write_file(s, s->statedir, "election", bytes_str(text));
+}
+
+/* A standby ignores synchronous_standby_names. Setting it now saves a restartpoint before a promotion. */
 bool pg_redirect(struct pg_node *n, const char *host, uint32_t port)
 {
+	if (!pg_has_file(n->server.statedir, "election") && !write_election(&n->server, 0))
+		return false;
 	return pg_admit_standby(n, host, port) &&
 	       write_upstream(n, host, port, n->last->has_slots ? n->copy.name.text : "") &&
-	       (n->quorum == 0 || pg_write_standbys(n, &(struct pg_sync){0}));
+	       (n->options.quorum == 0 || pg_write_standbys(n, &(struct pg_sync){0}));
 }
 
 /* A socket directory that does not exist keeps the user and the password in place, which an empty setting would not. */
-bool pg_detach(struct pg_node *n)
+bool pg_detach(struct pg_node *n, uint64_t token)
 {
-	char token[24];
-
-	(void)snprintf(token, sizeof(token), "%" PRIu64, n->token);
-	return pg_write_file(&n->server, n->server.statedir, "election", bytes_str(token)) &&
-	       write_upstream(n, PG_DETACHED_HOST, 1, "");
-}
-
-bool pg_await_detached(struct pg_node *n)
-{
-	for (int64_t until = cli_clock_ms() + DETACH_MS; cli_clock_ms() < until; cli_pause_ms(PG_POLL_MS)) {
-		struct pg_recovery r;
-
-		if (!pg_load_recovery(n, &r))
-			return false;
-		if (!r.is_standby ||
-			(pg_points_at(n, r.conninfo, PG_DETACHED_HOST, 1) && !r.has_receiver &&
-				(r.received || r.is_idle) && n->copy.timeline == pg_read_timeline(&n->server)))
-			return true;
-	}
-	return pg_fail(&n->server, "the standby did not detach from the old primary within %d s", DETACH_MS / 1000);
+	if (token && !write_election(&n->server, token))
+		return false;
+	return write_upstream(n, PG_DETACHED_HOST, 1, "");
 }
 
 bool pg_write_standbys(struct pg_node *n, const struct pg_sync *sync)
@@ -310,27 +334,9 @@ bool pg_write_standbys(struct pg_node *n, const struct pg_sync *sync)
 	struct buf names = BUF_INIT;
 	bool ok;
 
-	if (n->quorum)
-		pg_sync_print(&names, sync, n->quorum);
+	if (n->options.quorum)
+		pg_sync_print(&names, sync, n->options.quorum);
 	ok = pg_write_setting(&n->server, PG_SYNC_SETTING, buf_cstr(&names));
 	buf_deinit(&names);
 	return ok;
-}
-
-bool pg_demote(struct pg_node *n)
-{
-	struct pg_server *s = &n->server;
-	bool is_recorded = pg_is_recorded_primary(n->last, &n->copy);
-
-	/* It would be rewound next, and it may hold data that the operator wants. */
-	if (!is_recorded && !n->copy.is_forced && !pg_has_file(s->statedir, "election"))
-		return pg_fail(s,
-			"%s has never been a standby of this service, and is left alone; if it may lose the data "
-			"that the primary lacks, stop it and create standby.signal in it",
-			s->datadir);
-	if (!pg_stop(s))
-		return false;
-	if (n->last && !is_recorded && pg_read_timeline(s) >= n->last->timeline && !write_mark(s, pg_read_timeline(s)))
-		return false;
-	return pg_make_standby(s) && pg_load_copy(n);
 }

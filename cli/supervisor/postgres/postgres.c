@@ -2,43 +2,327 @@
 #include "cli/supervisor/postgres/postgres.h"
 
 #include <errno.h>
-#include <inttypes.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/epoll.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
-#include "cli/supervisor/postgres/adopt.h"
-#include "cli/supervisor/postgres/monitor.h"
-#include "cli/supervisor/postgres/node.h"
-#include "cli/supervisor/postgres/rebuild.h"
+#include "cli/supervisor/command/command.h"
+#include "cli/supervisor/postgres/custodian.h"
+#include "cli/supervisor/postgres/driver.h"
+#include "cli/supervisor/process/child.h"
 #include "cli/ui/out.h"
 #include "proto/base/mem.h"
 
-#define SETTINGS_VARIABLE "P2POS_POSTGRES"
+#define HUNG_STOP_MS 500  /* a primary that does not respond would not stop in order either */
+#define RESTART_MS   1000 /* after the driver has died */
+#define NO_RESPONSE  "PostgreSQL or its disk does not respond"
 
-void postgres_export_settings(const struct definition *d)
+struct postgres {
+	struct resource r;
+	const struct resource_context *context;
+	const struct definition *definition;
+	struct pg_status status;
+
+	struct driver_opts driver;
+	pid_t driver_pid;
+	int driver_fd; /* -1 until `restart_ms` */
+	int64_t restart_ms;
+	struct driver_order order;
+	bool has_new_order;
+	struct driver_report report;
+	int64_t rank_until_ms;
+
+	struct resource *command;        /* the custodian */
+	struct custodian_opts custodian; /* its `fd` is -1 while it does not run */
+	int unsent_fd;                   /* the driver's end of that socket; -1: none */
+	bool is_hung;
+};
+
+static void close_file(int *fd)
 {
-	char text[160];
-
-	(void)snprintf(text, sizeof(text),
-		"{\"check_ms\":%" PRId64 ",\"start_ms\":%" PRId64 ",\"fallback\":%d,\"no_promote\":%d,\"no_sync\":%d}",
-		d->check_timeout_ms, d->start_timeout_ms, d->async_fallback, d->no_promote, d->no_sync);
-	(void)setenv(SETTINGS_VARIABLE, text, 1);
+	if (*fd >= 0)
+		close(*fd);
+	*fd = -1;
 }
 
-/* A supervisor of an earlier release runs this program after a package upgrade, and exports nothing. */
-static void import_settings(struct pg_node *n)
+static void watch_file(const struct postgres *p, int fd)
 {
-	const char *text = getenv(SETTINGS_VARIABLE);
-	json_t *settings = json_loads(text ? text : "{\"check_ms\":2000,\"start_ms\":60000}", 0, NULL);
+	(void)epoll_ctl(p->r.fd, EPOLL_CTL_ADD, fd, &(struct epoll_event){.events = EPOLLIN});
+}
 
-	n->check_timeout_ms = out_number(settings, "check_ms");
-	n->start_timeout_ms = out_number(settings, "start_ms");
-	n->async_fallback = out_number(settings, "fallback") > 0;
-	n->no_promote = out_number(settings, "no_promote") > 0;
-	n->no_sync = out_number(settings, "no_sync") > 0;
-	json_decref(settings);
+/* Every comparison with the clock goes through here, so that the wakeup is the next time that matters. */
+static bool is_due(struct postgres *p, int64_t at_ms)
+{
+	int64_t left_ms = at_ms - cli_clock_ms();
+
+	if (left_ms > 0 && at_ms != INT64_MAX && process_now() + left_ms * NS_PER_MS < p->r.wakeup)
+		p->r.wakeup = process_now() + left_ms * NS_PER_MS;
+	return left_ms <= 0;
+}
+
+/* ---- the driver ---- */
+
+static void reset_report(struct postgres *p, const char *reason)
+{
+	p->report = (struct driver_report){.number = p->order.number,
+		.status.role = PG_STATUS_UNAVAILABLE,
+		.valid_until_ms = INT64_MAX,
+		.run = p->order.run};
+	(void)pg_refuse(&p->report.reason, "%s", reason);
+	p->report.failure = p->report.reason;
+	p->restart_ms = cli_clock_ms() + RESTART_MS;
+}
+
+static void start_driver(struct postgres *p)
+{
+	p->driver_pid = child_start_worker(driver_run, &p->driver, &p->driver_fd);
+	if (p->driver_pid < 0) {
+		reset_report(p, "its driver could not be started");
+		return;
+	}
+	watch_file(p, p->driver_fd);
+	p->has_new_order = true;
+}
+
+static void stop_driver(struct postgres *p)
+{
+	if (p->driver_fd < 0)
+		return;
+	(void)epoll_ctl(p->r.fd, EPOLL_CTL_DEL, p->driver_fd, NULL);
+	child_stop_worker(p->driver_pid, p->driver_fd);
+	p->driver_fd = -1;
+}
+
+static void read_reports(struct postgres *p)
+{
+	while (p->driver_fd >= 0) {
+		union {
+			struct driver_report report;
+			char line[sizeof(struct driver_report) + 1]; /* a longer one is cut */
+		} m = {.line = ""};
+		ssize_t len = recv(p->driver_fd, &m, sizeof(m.report), MSG_DONTWAIT);
+
+		if (len < 0 && errno == EAGAIN)
+			return;
+		if (len <= 0) {
+			stop_driver(p);
+			reset_report(p, "its driver has died");
+		} else if (len == sizeof(m.report) && m.report.zero == 0) {
+			p->report = m.report;
+			p->r.copy = &p->status;
+		} else {
+			out_note(p->driver.c, "service %s: postgres: %.*s", p->context->service,
+				(int)strcspn(m.line, "\n"), m.line);
+		}
+	}
+}
+
+/* Only one order is unanswered at a time, so a driver that blocks cannot fill the socket. */
+static void send_order(struct postgres *p)
+{
+	const struct definition *d = p->definition;
+	_Alignas(struct cmsghdr) char control[CMSG_SPACE(sizeof(int))] = "";
+	struct iovec data = {&p->order, sizeof(p->order)};
+	struct msghdr message = {.msg_iov = &data, .msg_iovlen = 1};
+
+	if (!p->has_new_order || p->driver_fd < 0 || p->report.number != p->order.number)
+		return;
+	if (p->unsent_fd >= 0) {
+		struct cmsghdr *header = (struct cmsghdr *)control;
+
+		*header = (struct cmsghdr){
+			.cmsg_len = CMSG_LEN(sizeof(int)), .cmsg_level = SOL_SOCKET, .cmsg_type = SCM_RIGHTS};
+		memcpy(CMSG_DATA(header), &p->unsent_fd, sizeof(int));
+		message.msg_control = control;
+		message.msg_controllen = sizeof(control);
+	}
+	p->order.number++;
+	p->order.is_ending = p->context->is_ending;
+	p->order.options = (struct pg_options){(uint32_t)d->synchronous, (uint64_t)d->max_lag, d->check_timeout_ms,
+		d->start_timeout_ms, d->async_fallback, d->no_promote, d->no_sync};
+	if (sendmsg(p->driver_fd, &message, MSG_NOSIGNAL | MSG_DONTWAIT) < 0) {
+		p->order.number--; /* the next step repeats it */
+		return;
+	}
+	p->has_new_order = false;
+	close_file(&p->unsent_fd);
+}
+
+/* ---- the state ---- */
+
+/* The helper has a copy of the custodian's end, so only a shutdown lets the driver see that the custodian has ended. */
+static void end_custody(struct postgres *p)
+{
+	if (p->custodian.fd >= 0)
+		(void)shutdown(p->custodian.fd, SHUT_RDWR);
+	close_file(&p->custodian.fd);
+	close_file(&p->unsent_fd);
+}
+
+static void update_running(struct postgres *p)
+{
+	const struct driver_report *report = &p->report;
+
+	if (report->run != p->order.run || report->healthy_until_ms == 0) {
+		p->r.state = RESOURCE_STARTING;
+		return;
+	}
+	p->is_hung = is_due(p, report->healthy_until_ms);
+	if (!p->is_hung)
+		return;
+	p->r.state = RESOURCE_FAILED;
+	resource_format(p->r.reason, "%s", report->failure.text[0] ? report->failure.text : NO_RESPONSE);
+}
+
+static void update_state(struct postgres *p)
+{
+	const struct driver_report *report = &p->report;
+	bool is_silent = is_due(p, report->valid_until_ms);
+	struct resource *r = &p->r;
+
+	p->status = is_silent ? (struct pg_status){.role = PG_STATUS_UNAVAILABLE} : report->status;
+	r->must_finish = report->must_finish;
+	r->state = p->command->state;
+	r->is_ready = true;
+	resource_format(r->reason, "%s", p->command->reason);
+	switch (p->command->state) {
+	case RESOURCE_STOPPED:
+		end_custody(p);
+		r->is_ready = report->is_ready && !is_silent;
+		resource_format(r->reason, "%s", is_silent ? NO_RESPONSE : report->reason.text);
+		break;
+	case RESOURCE_FAILED:
+		end_custody(p);
+		if (report->run == p->order.run && report->failure.text[0])
+			resource_format(r->reason, "%s", report->failure.text);
+		break;
+	case RESOURCE_RUNNING: update_running(p); break;
+	case RESOURCE_STARTING:
+	case RESOURCE_STOPPING:
+	case RESOURCE_STUCK: break;
+	}
+}
+
+static void update_rank(struct postgres *p)
+{
+	struct resource_rank *rank = &p->r.rank;
+
+	if (!p->order.election)
+		return;
+	if (p->report.ranking == p->order.ranking) {
+		*rank = (struct resource_rank){.is_new = true, .is_valid = p->report.has_rank, .value = p->report.rank};
+		resource_format(rank->error, "%s", p->report.rank_error.text);
+	} else if (is_due(p, p->rank_until_ms)) {
+		*rank = (struct resource_rank){.is_new = true, .error = "the standby did not detach within --check-timeout"};
+		p->has_new_order = true;
+	} else {
+		return;
+	}
+	p->order.election = 0;
+}
+
+/* ---- resource.h ---- */
+
+/* The driver reports a failure before it lets the custodian exit, so the reports are read after the command. */
+static void step_postgres(struct resource *r)
+{
+	struct postgres *p = (struct postgres *)r;
+
+	p->command->ops->step(p->command);
+	r->wakeup = p->command->wakeup;
+	read_reports(p);
+	while (p->driver_fd < 0 && is_due(p, p->restart_ms))
+		start_driver(p);
+	update_state(p);
+	update_rank(p);
+	send_order(p);
+}
+
+static void wake_driver(struct resource *r)
+{
+	((struct postgres *)r)->has_new_order = true;
+	r->wakeup = 0;
+}
+
+static bool claim_postgres(struct resource *r, struct resource_error *ret)
+{
+	struct postgres *p = (struct postgres *)r;
+
+	r->fd = epoll_create1(EPOLL_CLOEXEC);
+	if (r->fd < 0) {
+		resource_refuse(ret, CLI_SOFTWARE, "cannot supervise PostgreSQL: %s", strerror(errno));
+		return false;
+	}
+	reset_report(p, "its state is not known yet");
+	p->restart_ms = 0;
+	update_state(p);
+	wake_driver(r);
+	return p->command->ops->claim(p->command, ret);
+}
+
+/* Without a socket, the custodian exits at once and the resource fails. */
+static void start_postgres(struct resource *r, uint64_t token, struct process_deadlines d)
+{
+	struct postgres *p = (struct postgres *)r;
+	int pair[2] = {-1, -1};
+
+	if (socketpair(AF_UNIX, SOCK_SEQPACKET, 0, pair) == 0)
+		(void)fcntl(pair[0], F_SETFD, FD_CLOEXEC); /* the helper closes such sockets */
+	p->unsent_fd = pair[0];
+	p->custodian.fd = pair[1];
+	p->command->ops->start(p->command, token, d);
+	watch_file(p, p->command->fd);
+	p->is_hung = false;
+	p->order.run++;
+	p->order.token = token;
+	update_state(p);
+	wake_driver(r);
+}
+
+static void set_postgres_deadlines(struct resource *r, struct process_deadlines d)
+{
+	struct postgres *p = (struct postgres *)r;
+
+	p->command->ops->set_deadlines(p->command, d);
+	r->wakeup = 0;
+}
+
+static void stop_postgres(struct resource *r)
+{
+	struct postgres *p = (struct postgres *)r;
+
+	p->command->ops->stop(p->command);
+	if (p->is_hung)
+		command_limit_stop(p->command, HUNG_STOP_MS * NS_PER_MS);
+	p->order.token = 0;
+	update_state(p);
+	wake_driver(r);
+}
+
+static void rank_postgres(struct resource *r, uint64_t token)
+{
+	struct postgres *p = (struct postgres *)r;
+
+	r->rank.is_new = false;
+	p->order.ranking++;
+	p->order.election = token;
+	p->rank_until_ms = cli_clock_ms() + p->context->check_timeout_ms;
+	wake_driver(r);
+}
+
+static void free_postgres(struct resource *r)
+{
+	struct postgres *p = (struct postgres *)r;
+
+	stop_driver(p);
+	end_custody(p);
+	close_file(&r->fd);
+	p->command->ops->free(p->command);
+	free(p);
 }
 
 static bool check_datadir(const char *datadir, struct resource_error *ret)
@@ -55,123 +339,43 @@ static bool check_datadir(const char *datadir, struct resource_error *ret)
 	return false;
 }
 
-static void fill_command(struct postgres_commands *p, char *argv[POSTGRES_WORDS], const char *action)
+struct resource *postgres_new(const struct resource_context *context, const struct cli *c, const struct definition *d,
+	const char *datadir, const struct process_opts *process, struct resource_error *ret)
 {
-	char *const words[] = {
-		p->program, "service", "postgres", (char *)action, p->datadir, p->synchronous, p->max_lag};
-
-	memcpy(argv, words, sizeof(words));
-}
-
-struct postgres_commands *postgres_expand(const struct definition *d, const char *datadir, struct resource_error *ret)
-{
-	struct postgres_commands *p;
+	static const struct resource_ops ops = {.claim = claim_postgres,
+		.start = start_postgres,
+		.set_deadlines = set_postgres_deadlines,
+		.stop = stop_postgres,
+		.step = step_postgres,
+		.free = free_postgres,
+		.note_change = wake_driver,
+		.rank = rank_postgres};
+	static char *const name[] = {"PostgreSQL", NULL};
+	struct process_opts o = *process;
+	struct postgres *p;
 
 	if (!check_datadir(datadir, ret))
 		return NULL;
 	p = xcalloc(1, sizeof(*p));
-	/* The path, and not /proc/self/exe itself, which would give the processes the name "exe". */
-	if (readlink("/proc/self/exe", p->program, sizeof(p->program) - 1) < 0)
-		(void)snprintf(p->program, sizeof(p->program), "p2pos-supervisor");
-	(void)snprintf(p->datadir, sizeof(p->datadir), "%s", datadir);
-	(void)snprintf(p->synchronous, sizeof(p->synchronous), "--synchronous=%" PRId64, d->synchronous);
-	(void)snprintf(p->max_lag, sizeof(p->max_lag), "--max-lag=%" PRId64, d->max_lag);
-	postgres_export_settings(d);
-	fill_command(p, p->ready, "ready");
-	fill_command(p, p->rank, "rank");
-	fill_command(p, p->follow, "follow");
-	fill_command(p, p->check, "check");
-	fill_command(p, p->primary, "primary");
-	fill_command(p, p->monitor, "monitor");
-	return p;
+	*p = (struct postgres){.r = {.ops = &ops, .fd = -1, .wakeup = INT64_MAX},
+		.context = context,
+		.definition = d,
+		.driver = {c, context->service, datadir},
+		.driver_fd = -1,
+		.custodian = {context->service, datadir, -1},
+		.unsent_fd = -1};
+	resource_format(p->r.label, "postgres %s", datadir);
+	o.argv = name;
+	o.function = custodian_run;
+	o.arg = &p->custodian;
+	o.terminates_command_only = true;
+	/* An agent or a unit could provide a shared disk. */
+	o.trusts_kill = !definition_count(d, DEFINITION_OCF) && !definition_count(d, DEFINITION_UNIT);
+	p->command = command_new(&o, ret);
+	return &p->r;
 }
 
-/* ---- p2posctl service postgres ---- */
-
-static bool allow_promotion(struct pg_node *n)
+const struct cgroup *postgres_cgroup(const struct resource *r)
 {
-	struct pg_server *s = &n->server;
-
-	if (!pg_create_statedir(s) || !pg_write_file(s, s->statedir, "force", bytes_str("")))
-		return false;
-	out_note(n->c, "for the next %d minutes, %s is promoted if the service has no primary, even if it lacks data",
-		PG_FORCE_SEC / 60, s->datadir);
-	return true;
-}
-
-static const struct action {
-	const char *name;
-	bool (*run)(struct pg_node *n);
-	bool needs_service, needs_token;
-} actions[] = {
-	{"ready", pg_do_ready, true, false},
-	{"rank", pg_do_rank, true, true},
-	{"follow", pg_do_follow, true, false},
-	{"check", pg_do_check, true, true},
-	{"primary", pg_do_primary, true, true},
-	{"monitor", pg_do_monitor, true, false},
-	{"force", allow_promotion, false, false},
-};
-
-static int read_options(struct cli *c, struct pg_node *n)
-{
-	const char *quorum = cli_value(c, "synchronous"), *max_lag = cli_value(c, "max-lag");
-	const char *token = getenv("P2POS_LEASE_TOKEN");
-	int64_t bytes = 1 << 20;
-
-	if (quorum && quorum[0] && (quorum[0] < '0' || quorum[0] > '8' || quorum[1]))
-		return out_fail(c, CLI_USAGE, NULL, "--synchronous must be between 0 and 8");
-	if (max_lag && cli_bytes(max_lag, &bytes))
-		return out_fail(c, CLI_USAGE, NULL, "--max-lag must be a size such as 1MiB, not '%s'", max_lag);
-	n->quorum = !quorum ? 0 : quorum[0] ? (uint32_t)(quorum[0] - '0') : 1;
-	n->max_lag = (uint64_t)bytes;
-	import_settings(n);
-	n->service = getenv("P2POS_SERVICE");
-	n->token = token ? strtoull(token, NULL, 10) : 0;
-	return 0;
-}
-
-int cmd_service_postgres(struct cli *c)
-{
-	const struct action *action = NULL;
-	struct pg_node n = {.c = c};
-	int code = read_options(c, &n);
-	bool asked, ok;
-
-	if (code)
-		return code;
-	if (strcmp(c->argv[0], "rebuild") == 0)
-		return postgres_rebuild(c, c->argv[1]);
-	if (strcmp(c->argv[0], "adopt") == 0)
-		return postgres_adopt(c, c->argv[1]);
-	if (strcmp(c->argv[0], "verify") == 0) {
-		code = postgres_verify(c, c->argv[1], n.quorum);
-		if (code == 0)
-			out_note(c, "%s meets the prerequisites of --postgres", c->argv[1]);
-		return code;
-	}
-	for (size_t i = 0; i < sizeof(actions) / sizeof(actions[0]); i++)
-		if (strcmp(c->argv[0], actions[i].name) == 0)
-			action = &actions[i];
-	if (!action)
-		return out_fail(c, CLI_USAGE, NULL, "unknown action '%s'; use verify, rebuild, adopt or force",
-			c->argv[0]);
-	if ((action->needs_service && !n.service) || (action->needs_token && !n.token))
-		return out_fail(c, CLI_USAGE, NULL, "only a service with --postgres can run '%s': %s is not set",
-			action->name, n.service ? "P2POS_LEASE_TOKEN" : "P2POS_SERVICE");
-	if (action->run == allow_promotion && !c->yes &&
-		!out_confirm(c, "Commits that this copy lacks will be lost on every server. Continue?", &asked))
-		return out_fail(c, asked ? CLI_FAILED : CLI_USAGE, NULL,
-			asked ? "cancelled"
-			      : "commits that this copy lacks would be lost on every server; confirm with --yes");
-	ok = pg_server_open(&n.server, c->argv[1]) && action->run(&n);
-	pg_server_close(&n.server);
-	json_decref(n.view);
-	if (ok)
-		return CLI_OK;
-	if (!action->needs_service)
-		return out_fail(c, CLI_FAILED, NULL, "%s", n.server.error);
-	/* The supervisor shows the last line as the reason, so no hint may follow it. */
-	fprintf(stderr, "%s\n", n.server.error);
-	return CLI_FAILED;
+	return command_cgroup(((const struct postgres *)r)->command);
 }

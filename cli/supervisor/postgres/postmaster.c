@@ -1,116 +1,66 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cli/supervisor/postgres/postmaster.h"
 
-#include <errno.h>
-#include <fcntl.h>
 #include <inttypes.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/time.h>
-#include <sys/wait.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
 #include "cli/cli.h"
-#include "cli/supervisor/process/adopt.h"
+#include "cli/supervisor/postgres/custodian.h"
 
 #define POLL_MS         10
 #define CONTROL_POLL_MS 200
-#define LAST_QUERY_MS   200  /* the shutdown begins after this time, even if this process is blocked */
 #define SUBSCRIBERS_MS  300  /* for logical subscribers to confirm the last changes */
 #define DRAIN_MS        5000 /* after the shutdown checkpoint, for the standbys and the archiver */
 
-static volatile sig_atomic_t must_stop;
-static volatile sig_atomic_t postmaster; /* 0: none */
-static int tether[2] = {-1, -1};         /* open while the server is an adopted one */
-static struct buf subscribers;           /* the process ids of the logical WAL senders, one per line */
-
-static void handle_signal(int signum)
+/* Returns whether a server is in custody afterwards. */
+static bool call_custodian(struct postmaster *p, const struct custodian_request *request)
 {
-	static const struct itimerval delay = {.it_value.tv_usec = LAST_QUERY_MS * 1000L};
-	int saved = errno;
+	struct custodian_reply reply;
 
-	if (signum == SIGALRM && postmaster > 0)
-		(void)kill(postmaster, SIGINT);
-	if (signum != SIGCHLD && !must_stop) {
-		must_stop = true;
-		(void)setitimer(ITIMER_REAL, &delay, NULL);
-	}
-	errno = saved;
+	if (p->fd < 0 || send(p->fd, request, sizeof(*request), MSG_NOSIGNAL) != sizeof(*request) ||
+		recv(p->fd, &reply, sizeof(reply), 0) != sizeof(reply))
+		reply = (struct custodian_reply){.must_stop = true};
+	p->must_stop = reply.must_stop;
+	p->server->only_pid = reply.pid;
+	if (!reply.pid && request->kind == CUSTODIAN_SPAWN)
+		return pg_fail(p->server, "%s", reply.must_stop ? "the service is stopping" : reply.error);
+	return reply.pid != 0;
 }
 
-void postmaster_handle_signals(void)
+static bool signal_server(struct postmaster *p, int signum)
 {
-	static const int signals[] = {SIGTERM, SIGINT, SIGHUP, SIGCHLD, SIGALRM};
-
-	for (size_t i = 0; i < sizeof(signals) / sizeof(signals[0]); i++)
-		(void)sigaction(
-			signals[i], &(struct sigaction){.sa_handler = handle_signal, .sa_flags = SA_RESTART}, NULL);
+	return call_custodian(p, &(struct custodian_request){CUSTODIAN_SIGNAL, .signum = signum});
 }
 
-bool postmaster_must_stop(void)
+bool postmaster_is_running(struct postmaster *p)
 {
-	return must_stop;
+	return signal_server(p, 0);
 }
 
-static void close_tether(void)
+bool postmaster_adopt(struct postmaster *p, pid_t pid)
 {
-	for (int i = 0; i < 2; i++) {
-		if (tether[i] >= 0)
-			close(tether[i]);
-		tether[i] = -1;
-	}
+	return call_custodian(p, &(struct custodian_request){CUSTODIAN_ADOPT, .pid = pid});
 }
 
-/* PR_SET_PDEATHSIG for a process that is not our child: when one end of a pipe is closed, the kernel signals the owner
- * of the other. This stops the server even if the supervisor, its helper and p2posd are killed together. */
-static bool open_tether(pid_t pid)
+void postmaster_release(struct postmaster *p)
 {
-	bool ok = pipe2(tether, O_CLOEXEC) == 0;
-
-	for (int i = 0; i < 2 && ok; i++)
-		ok = fcntl(tether[i], F_SETOWN, pid) == 0 && fcntl(tether[i], F_SETSIG, SIGQUIT) == 0 &&
-		     fcntl(tether[i], F_SETFL, O_ASYNC) == 0;
-	if (!ok)
-		close_tether();
-	return ok;
-}
-
-bool postmaster_is_running(struct pg_server *s)
-{
-	siginfo_t info = {0};
-	pid_t pid = postmaster;
-
-	if (pid <= 0)
-		return false;
-	/* A child is reaped last, so that the handler cannot signal a process id that is free again. */
-	if (waitid(P_PID, (id_t)pid, &info, WEXITED | WNOHANG | WNOWAIT) == 0 ? !info.si_pid : pg_has_process(s, pid))
-		return true;
-	postmaster = 0;
-	(void)waitpid(pid, NULL, WNOHANG);
-	close_tether();
-	return false;
-}
-
-bool postmaster_adopt(struct pg_server *s, const char *service)
-{
-	bool ok = pg_has_process(s, s->only_pid);
-
-	pg_act_as_owner(s, false);
-	ok = ok && adopt_server(service, s->only_pid);
-	pg_act_as_owner(s, true);
-	ok = ok && open_tether(s->only_pid);
-	if (ok)
-		postmaster = s->only_pid;
-	return ok;
+	if (p->fd >= 0)
+		close(p->fd);
+	p->fd = -1;
+	buf_reset(&p->subscribers);
 }
 
 /* ---- starting ---- */
 
 /* Debian's unit runs its ExecStop after an adopted server has exited, which could hit the next one. */
-static bool clear_directory(struct pg_server *s)
+static bool clear_directory(struct postmaster *p)
 {
+	struct pg_server *s = p->server;
 	char unit[NAME_MAX + 48];
 
 	(void)snprintf(unit, sizeof(unit), "postgresql@%s-%s.service", s->version, s->cluster);
@@ -119,50 +69,12 @@ static bool clear_directory(struct pg_server *s)
 			s, &(struct pg_program){(const char *[]){"systemctl", "stop", unit, NULL}, .is_system = true});
 	if (!pg_stop(s))
 		return false;
-	while (!must_stop && postmaster_is_running(s))
+	while (postmaster_is_running(p) && !p->must_stop)
 		cli_pause_ms(POLL_MS);
-	return !must_stop;
+	return !p->must_stop || pg_fail(s, "the service is stopping");
 }
 
-static int exec_from_path(const char *const *argv)
-{
-	execvp(argv[0], (char *const *)argv);
-	perror(argv[0]);
-	return 127;
-}
-
-/* Reads Debian's `environment` file with the function that pg_ctlcluster uses. The result is in `output`. A mistake in
- * the file must not leave the database without a primary. */
-static struct bytes read_environment(struct pg_server *s)
-{
-	static const char script[] =
-		"%e = read_cluster_conf_file(@ARGV, 'environment'); print \"$_=$e{$_}\\0\" for keys %e";
-	const char *argv[] = {"perl", "-MPgCommon", "-e", script, s->version, s->cluster, NULL};
-
-	if (!s->cluster[0])
-		return (struct bytes){0};
-	if (pg_run(s, &(struct pg_program){argv, .timeout_ms = PG_QUERY_MS, .function = exec_from_path}))
-		return bytes_of(buf_cstr(&s->output), s->output.len);
-	(void)dprintf(STDERR_FILENO, "warning: starting PostgreSQL without its environment file: %s\n", s->error);
-	return (struct bytes){0};
-}
-
-static bool spawn_server(struct pg_server *s, const char *setting, const struct pg_minimums *minimums)
-{
-	enum { WORDS = 7 };
-	char config[PATH_MAX + 16];
-	const char *argv[WORDS + PG_MINIMUMS + 1] = {"postgres", "-D", s->datadir, "-c", config, "-c", setting};
-
-	(void)snprintf(config, sizeof(config), "config_file=%s", s->config.text);
-	for (size_t i = 0; i < minimums->count; i++)
-		argv[WORDS + i] = minimums->options[i];
-	s->only_pid = pg_spawn(s, &(struct pg_program){argv, .variables = read_environment(s)});
-	postmaster = s->only_pid;
-	return s->only_pid > 0;
-}
-
-/* `pg_ctl restart` would repeat the options that were meant for one start. */
-static bool forget_options(struct pg_server *s)
+bool postmaster_forget_options(struct pg_server *s)
 {
 	buf_reset(&s->output);
 	(void)buf_printf(&s->output, "%s/postgres \"-D\" \"%s\" \"-c\" \"config_file=%s\"\n", s->bindir, s->datadir,
@@ -170,57 +82,50 @@ static bool forget_options(struct pg_server *s)
 	return pg_write_file(s, s->datadir, "postmaster.opts", buf_bytes(&s->output));
 }
 
-bool postmaster_restart(struct pg_server *s)
+bool postmaster_start_standby(struct postmaster *p)
 {
-	struct pg_minimums minimums = {0};
-	char timeline[48];
+	struct custodian_request request = {.kind = CUSTODIAN_SPAWN};
+	struct pg_server *s = p->server;
 
-	if (!clear_directory(s))
+	if (!clear_directory(p) || !pg_make_standby(s) || !pg_disable_archive(s))
 		return false;
-	if (pg_has_file(s->datadir, "standby.signal"))
-		minimums = pg_find_minimums(s);
+	request.minimums = pg_find_minimums(s);
 	pg_forget_unused_timelines(s);
-	(void)snprintf(timeline, sizeof(timeline), PG_TIMELINE_SETTING "=%" PRIu32, pg_read_timeline(s));
-	if (!spawn_server(s, timeline, &minimums))
-		return false;
-	while (!must_stop && postmaster_is_running(s)) {
-		struct pg_postmaster m = pg_find_postmaster(s);
-
-		if (m.pid == postmaster && m.accepts_connections)
-			return forget_options(s);
-		cli_pause_ms(POLL_MS);
-	}
-	return pg_fail(s, "PostgreSQL exited; see %s", s->log.text);
+	(void)snprintf(request.setting, sizeof(request.setting), PG_TIMELINE_SETTING "=%" PRIu32, pg_read_timeline(s));
+	return call_custodian(p, &request);
 }
 
 /* A starting server looks for standby.signal before it first writes pg_control. */
-static bool start_without_signal(struct pg_server *s, const char *setting)
+static bool start_without_signal(struct postmaster *p, const struct custodian_request *request)
 {
+	struct pg_server *s = p->server;
 	struct buf control = BUF_INIT;
 	bool ok = pg_read_file(s, s->datadir, "global/pg_control", &control) && pg_block_start(s);
 
 	if (ok) {
 		pg_remove_file(s->datadir, "standby.signal");
-		ok = spawn_server(s, setting, &(struct pg_minimums){0});
+		ok = call_custodian(p, request);
 	}
-	while (ok && !must_stop && postmaster_is_running(s) &&
+	while (ok && postmaster_is_running(p) && !p->must_stop &&
 		pg_read_file(s, s->datadir, "global/pg_control", &s->output) &&
 		bytes_eq(buf_bytes(&control), buf_bytes(&s->output)))
 		cli_pause_ms(POLL_MS);
 	buf_deinit(&control);
-	return pg_make_standby(s) && ok && forget_options(s);
+	return pg_make_standby(s) && ok && postmaster_forget_options(s);
 }
 
-bool postmaster_resume(struct pg_server *s, uint32_t timeline)
+/* The timeline is checked again, because the server that ran until now may have been promoted. */
+bool postmaster_start_primary(struct postmaster *p, uint32_t timeline)
 {
-	char hba[PATH_MAX + 16];
+	struct custodian_request request = {.kind = CUSTODIAN_SPAWN};
+	struct pg_server *s = p->server;
 
-	if (!clear_directory(s) || !pg_read_setting(s, "hba_file"))
+	if (!clear_directory(p) || !pg_make_standby(s) || !pg_read_setting(s, "hba_file"))
 		return false;
 	if (pg_read_timeline(s) != timeline || pg_has_file(s->datadir, "backup_label"))
 		return pg_fail(s, "%s was promoted or restored outside the service", s->datadir);
-	(void)snprintf(hba, sizeof(hba), "hba_file=%s", buf_cstr(&s->output));
-	return start_without_signal(s, hba);
+	(void)snprintf(request.setting, sizeof(request.setting), "hba_file=%s", buf_cstr(&s->output));
+	return start_without_signal(p, &request);
 }
 
 /* ---- stopping ---- */
@@ -230,47 +135,47 @@ bool postmaster_has_shut_down(struct pg_server *s)
 	return pg_read_control(s, "Database cluster state") && strcmp(buf_cstr(&s->output), "shut down") == 0;
 }
 
-static bool await_exit(struct pg_server *s, int timeout_ms)
+static bool await_exit(struct postmaster *p, int timeout_ms)
 {
-	for (int64_t until = cli_clock_ms() + timeout_ms; postmaster_is_running(s); cli_pause_ms(POLL_MS))
+	for (int64_t until = cli_clock_ms() + timeout_ms; postmaster_is_running(p); cli_pause_ms(POLL_MS))
 		if (cli_clock_ms() >= until)
 			return false;
 	return true;
 }
 
-void postmaster_note_subscribers(struct pg_server *s, int timeout_ms)
+void postmaster_note_subscribers(struct postmaster *p, int timeout_ms)
 {
 	static const char sql[] = "select active_pid from pg_replication_slots where active and slot_type = 'logical'";
+	struct pg_server *s = p->server;
 
 	if (!s->session || !pg_query(s, sql, timeout_ms))
 		return;
-	buf_reset(&subscribers);
-	(void)buf_put(&subscribers, buf_bytes(&s->output));
+	buf_reset(&p->subscribers);
+	(void)buf_put(&p->subscribers, buf_bytes(&s->output));
 }
 
 /* The shutdown checkpoint waits for logical subscribers, and those that used the virtual IP can no longer answer. */
-static void begin_shutdown(struct pg_server *s)
+static void begin_shutdown(struct postmaster *p)
 {
+	struct pg_server *s = p->server;
 	char *senders;
 
-	postmaster_note_subscribers(s, LAST_QUERY_MS);
+	postmaster_note_subscribers(p, CUSTODIAN_GRACE_MS);
 	pg_disconnect(s);
-	(void)kill(postmaster, SIGINT);
-	if (await_exit(s, SUBSCRIBERS_MS))
+	(void)signal_server(p, SIGINT);
+	if (await_exit(p, SUBSCRIBERS_MS))
 		return;
-	senders = (char *)buf_cstr(&subscribers);
+	senders = (char *)buf_cstr(&p->subscribers);
 	for (long pid; (pid = strtol(senders, &senders, 10)) > 0;)
 		if (pg_has_process(s, pid))
 			(void)kill((pid_t)pid, SIGTERM);
 }
 
 /* A fast shutdown ends the sessions at once. It then waits for every connected standby, even for a dead one. */
-void postmaster_stop(struct pg_server *s)
+void postmaster_stop(struct postmaster *p)
 {
-	if (postmaster_is_running(s))
-		begin_shutdown(s);
-	while (!await_exit(s, CONTROL_POLL_MS))
-		if (postmaster_has_shut_down(s) && !await_exit(s, DRAIN_MS))
-			(void)kill(postmaster, SIGQUIT);
-	buf_reset(&subscribers);
+	begin_shutdown(p);
+	while (!await_exit(p, CONTROL_POLL_MS))
+		if (postmaster_has_shut_down(p->server) && !await_exit(p, DRAIN_MS))
+			(void)signal_server(p, SIGQUIT);
 }

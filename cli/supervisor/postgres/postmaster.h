@@ -1,33 +1,36 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* postmaster.h: the one server that `primary` has in its custody. Only that server may accept writes.
+/* postmaster.h: the driver's side of custodian.h. It starts and stops the server that is in custody.
  *
- * It is either a child of this process, or a running standby that it has adopted (process/adopt.h). Both are
- * killed when the lease ends (process/process.h), and both get SIGQUIT from the kernel if this process dies.
- *
- * The state is global, because a signal handler begins the shutdown. */
+ * While there is one, `only_pid` names it, so no query can reach a server that the lease does not cover. */
 #ifndef P2POS_SUPERVISOR_POSTGRES_POSTMASTER_H
 #define P2POS_SUPERVISOR_POSTGRES_POSTMASTER_H
 
 #include "cli/supervisor/postgres/server.h"
 
-void postmaster_handle_signals(void);
-/* Has the supervisor asked this process to stop? */
-bool postmaster_must_stop(void);
-bool postmaster_is_running(struct pg_server *s);
+struct postmaster {
+	struct pg_server *server;
+	int fd;                 /* to the custodian; -1: none */
+	bool must_stop;         /* as of the last call; also if the custodian has ended */
+	struct buf subscribers; /* the process ids of the logical WAL senders, one per line */
+};
 
-/* Takes the running server `only_pid` into custody. Returns false, without an error, if it could not be killed. */
-bool postmaster_adopt(struct pg_server *s, const char *service);
-/* Restarts the server as a child, in the role that its files give it, and waits until it accepts connections. */
-bool postmaster_restart(struct pg_server *s);
-/* Restarts it as a primary, provided that it is still on `timeline`. Does not wait for its crash recovery. */
-bool postmaster_resume(struct pg_server *s, uint32_t timeline);
-/* A fast shutdown, if a server is in custody. */
-void postmaster_stop(struct pg_server *s);
+bool postmaster_is_running(struct postmaster *p);
+/* Takes a running server into custody. Returns false, without an error, if it could not be killed. */
+bool postmaster_adopt(struct postmaster *p, pid_t pid);
+/* These two stop whatever runs, and do not wait for the new server to open. */
+bool postmaster_start_standby(struct postmaster *p);
+bool postmaster_start_primary(struct postmaster *p, uint32_t timeline);
+/* Keeps `pg_ctl restart` from repeating the options that were meant for one start. */
+bool postmaster_forget_options(struct pg_server *s);
+/* A fast shutdown. */
+void postmaster_stop(struct postmaster *p);
+/* Lets the custodian exit. */
+void postmaster_release(struct postmaster *p);
 /* Has a primary written its shutdown checkpoint? */
 bool postmaster_has_shut_down(struct pg_server *s);
 
 /* Remembers the logical subscribers that a stop must disconnect. Call it regularly, because a busy server may not answer
  * in the short time that the stop allows. */
-void postmaster_note_subscribers(struct pg_server *s, int timeout_ms);
+void postmaster_note_subscribers(struct postmaster *p, int timeout_ms);
 
 #endif

@@ -14,7 +14,6 @@
 
 #include "cli/supervisor/postgres/identity.h"
 #include "cli/supervisor/postgres/in_place.h"
-#include "cli/supervisor/postgres/monitor.h"
 #include "cli/supervisor/postgres/new_disk.h"
 #include "cli/supervisor/postgres/staging.h"
 #include "cli/supervisor/process/child.h"
@@ -316,7 +315,7 @@ static bool start_copy(struct rebuild *b)
 	out_note(n->c, "starting the new copy");
 	if (!pg_write_setting(s, "primary_conninfo", buf_cstr(&b->conninfo)) ||
 		!pg_write_setting(s, "primary_slot_name", "") || !pg_write_setting(s, PG_CRASH_SETTING, NULL) ||
-		(n->last && !pg_load_record(n)) || !read_source(b) || !pg_start_standby(s, false))
+		(n->last && !pg_load_record(n)) || !read_source(b) || !pg_start_standby(s, 0))
 		return false;
 	for (; !is_interrupted; cli_pause_ms(POLL_MS)) {
 		struct pg_postmaster m = pg_find_postmaster(s);

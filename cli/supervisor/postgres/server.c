@@ -18,13 +18,11 @@
 #include <unistd.h>
 
 #include "cli/cli.h"
-#include "cli/supervisor/process/cgroup.h"
+#include "cli/supervisor/process/child.h"
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
 
-#define SEGMENT_DIGITS  24
-#define TIMELINE_DIGITS 8
-#define STOP_POLL_MS    10
+#define STOP_POLL_MS 10
 
 bool pg_fail(struct pg_server *s, const char *fmt, ...)
 {
@@ -171,49 +169,6 @@ bool pg_read_system(struct pg_server *s, uint64_t *ret)
 		return pg_fail(s, "%s/global/pg_control is truncated", s->datadir);
 	memcpy(ret, s->output.data, sizeof(*ret));
 	return true;
-}
-
-/* The timeline in the name of a WAL file that has `digits` digits and then `suffix`; 0 for any other file. */
-static uint32_t parse_wal_name(const char *name, size_t digits, const char *suffix)
-{
-	char timeline[TIMELINE_DIGITS + 1];
-
-	if (strspn(name, "0123456789ABCDEF") != digits || strcmp(name + digits, suffix) != 0)
-		return 0;
-	(void)text_copy(timeline, sizeof(timeline), bytes_str(name));
-	return (uint32_t)strtoul(timeline, NULL, 16);
-}
-
-uint32_t pg_read_timeline(const struct pg_server *s)
-{
-	DIR *dir = opendir(pg_path_in(s->datadir, "pg_wal").text);
-	uint32_t newest = 0;
-
-	for (struct dirent *e; dir && (e = readdir(dir));) {
-		uint32_t timeline = parse_wal_name(e->d_name, SEGMENT_DIGITS, "");
-		char history[32];
-
-		(void)snprintf(history, sizeof(history), "pg_wal/%08" PRIX32 ".history", timeline);
-		if (timeline > newest && (timeline == 1 || pg_has_file(s->datadir, history)))
-			newest = timeline;
-	}
-	if (dir)
-		closedir(dir);
-	return newest;
-}
-
-/* A standby that has diverged still fetches the primary's history files. With them it would refuse to start, and
- * pg_rewind needs a clean shutdown. A standby that can follow fetches them again. */
-void pg_forget_unused_timelines(const struct pg_server *s)
-{
-	uint32_t newest = pg_has_file(s->datadir, "backup_label") ? 0 : pg_read_timeline(s);
-	DIR *dir = newest ? opendir(pg_path_in(s->datadir, "pg_wal").text) : NULL;
-
-	for (struct dirent *e; dir && (e = readdir(dir));)
-		if (parse_wal_name(e->d_name, TIMELINE_DIGITS, ".history") > newest)
-			(void)unlinkat(dirfd(dir), e->d_name, 0);
-	if (dir)
-		closedir(dir);
 }
 
 bool pg_is_same_file(const char *a, const char *b)
@@ -398,6 +353,59 @@ bool pg_run(struct pg_server *s, const struct pg_program *p)
 	return status == 0 || fail_with_output(s, p->argv[0]);
 }
 
+struct job {
+	struct pg_server *server;
+	const struct pg_job *job;
+};
+
+static int run_job(const void *arg)
+{
+	const struct job *j = arg;
+
+	j->server->session = j->server->checkpoint = NULL; /* their descriptors are closed here */
+	if (j->job->run(j->server, j->job->arg))
+		return 0;
+	(void)dprintf(STDOUT_FILENO, "%s", j->server->error);
+	return 1;
+}
+
+bool pg_run_job(struct pg_server *s, const struct pg_job *job)
+{
+	struct child child = CHILD_INIT;
+
+	child_start(&child, &(struct child_opts){.function = run_job,
+				    .arg = &(struct job){s, job},
+				    .timeout_ms = job->timeout_ms,
+				    .may_daemonize = job->may_daemonize});
+	child_wait(&child);
+	if (child.result.code == 1)
+		return pg_fail(s, "%s", child.result.output);
+	return child.result.code == 0 || pg_fail(s, "%s %s", job->name, child.result.reason);
+}
+
+static int exec_from_path(const char *const *argv)
+{
+	execvp(argv[0], (char *const *)argv);
+	perror(argv[0]);
+	return 127;
+}
+
+/* Reads Debian's `environment` file with the function that pg_ctlcluster uses. The result is in `output`. A mistake in
+ * the file must not leave the database without a primary. */
+struct bytes pg_read_environment(struct pg_server *s)
+{
+	static const char script[] =
+		"%e = read_cluster_conf_file(@ARGV, 'environment'); print \"$_=$e{$_}\\0\" for keys %e";
+	const char *argv[] = {"perl", "-MPgCommon", "-e", script, s->version, s->cluster, NULL};
+
+	if (!s->cluster[0])
+		return (struct bytes){0};
+	if (pg_run(s, &(struct pg_program){argv, .timeout_ms = PG_QUERY_MS, .function = exec_from_path}))
+		return bytes_of(buf_cstr(&s->output), s->output.len);
+	(void)dprintf(STDERR_FILENO, "warning: starting PostgreSQL without its environment file: %s\n", s->error);
+	return (struct bytes){0};
+}
+
 bool pg_read_setting(struct pg_server *s, const char *name)
 {
 	char config[PATH_MAX + 16];
@@ -463,78 +471,6 @@ void pg_reload(const struct pg_server *s)
 
 	if (pid)
 		(void)kill(pid, SIGHUP);
-}
-
-enum { DEBIAN_WORDS = 4, PLAIN_WORDS = 7, WORDS_MAX = PLAIN_WORDS + 2 * PG_MINIMUMS + 1 };
-
-/* Runs pg_ctl in a transient scope, because systemd kills all that is left in the service's unit when that stops.
- * `systemd-run --uid` would not set the supplementary groups. SIGINT is PostgreSQL's fast shutdown. */
-static bool run_in_scope(struct pg_server *s, const char *const *pg_ctl)
-{
-	enum { SCOPE_WORDS = 12 };
-	struct pg_path program = pg_path_in(s->bindir, pg_ctl[0]);
-	char description[PG_PATH_SIZE + 48], home[PG_PATH_SIZE + 16], uid[32], gid[32];
-	const char *argv[SCOPE_WORDS + WORDS_MAX] = {"systemd-run", "--scope", "--quiet", "--collect",
-		"--property=KillSignal=SIGINT", description, home, "setpriv", uid, gid, "--init-groups", "--",
-		program.text};
-
-	if (!s->is_root || !cgroup_is_service_unit())
-		return false;
-	(void)snprintf(description, sizeof(description), "--description=PostgreSQL in %s", s->datadir);
-	(void)snprintf(home, sizeof(home), "--setenv=HOME=%s", s->home);
-	(void)snprintf(uid, sizeof(uid), "--reuid=%u", (unsigned)s->uid);
-	(void)snprintf(gid, sizeof(gid), "--regid=%u", (unsigned)s->gid);
-	for (size_t i = 1; pg_ctl[i]; i++)
-		argv[SCOPE_WORDS + i] = pg_ctl[i];
-	return pg_run(s, &(struct pg_program){argv, .is_system = true}) || pg_find_postmaster(s).pid;
-}
-
-/* A standby in the service's unit is better than none. */
-static bool try_start(struct pg_server *s, const struct pg_program *start)
-{
-	return (!s->cluster[0] && run_in_scope(s, start->argv)) || pg_run(s, start) || pg_find_postmaster(s).pid;
-}
-
-static bool start_standby(struct pg_server *s)
-{
-	const char *debian[WORDS_MAX] = {"pg_ctlcluster", s->version, s->cluster, "start"};
-	const char *plain[WORDS_MAX] = {"pg_ctl", "start", "-s", "-D", s->datadir, "-l", s->log.text};
-	const char **next = s->cluster[0] ? debian + DEBIAN_WORDS : plain + PLAIN_WORDS;
-	struct pg_program start = {s->cluster[0] ? debian : plain, .is_system = s->cluster[0] != '\0'};
-	struct pg_minimums minimums;
-
-	/* Everything else relies on this: only `service postgres primary` starts a server that accepts writes. */
-	if (!pg_has_file(s->datadir, "standby.signal"))
-		return pg_fail(s, "%s has no standby.signal", s->datadir);
-	if (!pg_make_standby(s))
-		return false;
-	pg_forget_unused_timelines(s);
-	if (try_start(s, &start))
-		return true;
-	minimums = pg_find_minimums(s);
-	for (size_t i = 0; i < minimums.count; i++) {
-		*next++ = "-o";
-		*next++ = minimums.options[i];
-	}
-	return (minimums.count && try_start(s, &start)) ||
-	       pg_fail(s, "the standby did not start (%s); see %s", s->error, s->log.text);
-}
-
-/* With restore_command, a starting standby finds the newest timeline in the archive. If it has diverged from that, it
- * either exits or restores segments that do not continue its WAL. The setting is read only at the start. It goes into
- * the file because pg_ctlcluster bypasses systemd when it is given options. */
-bool pg_start_standby(struct pg_server *s, bool may_have_diverged)
-{
-	char timeline[16];
-	bool ok;
-
-	if (!pg_read_setting(s, "restore_command") || s->output.len == 0)
-		return start_standby(s);
-	if (!may_have_diverged || pg_has_file(s->datadir, "backup_label"))
-		return pg_write_setting(s, PG_TIMELINE_SETTING, "latest") && start_standby(s);
-	(void)snprintf(timeline, sizeof(timeline), "%" PRIu32, pg_read_timeline(s));
-	ok = pg_write_setting(s, PG_TIMELINE_SETTING, timeline) && start_standby(s);
-	return pg_write_setting(s, PG_TIMELINE_SETTING, "latest") && ok;
 }
 
 /* A unit whose server has exited runs its ExecStop, which could hit the next server. So the unit is stopped. */

@@ -23,6 +23,7 @@
 #define PG_TIMELINE_SETTING "recovery_target_timeline"
 #define PG_SYNC_SETTING     "synchronous_standby_names"
 #define PG_CRASH_SETTING    "restart_after_crash"
+#define PG_NO_ARCHIVE       "exit 1 # p2pos reads the archive only for WAL that the primary lacks"
 
 /* A primary that loses power must not leave pg_rewind or pg_basebackup waiting for hours. */
 #define PG_TRANSFER_OPTIONS                                                                                            \
@@ -73,9 +74,23 @@ bool pg_is_recent(const char *dir, const char *name, int seconds);
 bool pg_create_statedir(struct pg_server *s);
 
 bool pg_read_system(struct pg_server *s, uint64_t *ret);
+
+/* ---- wal.c ---- */
+
 /* The newest timeline of which pg_wal has a segment and a history file; 0 if there is none. Unlike the timeline of the
  * replay, it includes WAL that was only received. */
 uint32_t pg_read_timeline(const struct pg_server *s);
+/* Its parent, and where it has left that; zero if it has none. */
+struct pg_point pg_read_fork(struct pg_server *s, uint32_t timeline);
+/* Call it before a standby starts. */
+void pg_forget_unused_timelines(const struct pg_server *s);
+/* Makes the next promotion choose the timeline of the record. */
+bool pg_skip_timelines(struct pg_server *s, const struct pg_record *r);
+/* Has the copy accepted writes outside the service? */
+bool pg_has_own_writes(struct pg_server *s);
+bool pg_mark_own_writes(struct pg_server *s);
+/* Is there too little space for a promotion? */
+bool pg_is_disk_full(const struct pg_server *s);
 
 /* ---- programs ---- */
 
@@ -95,9 +110,20 @@ bool pg_run(struct pg_server *s, const struct pg_program *p);
  * process id, or -1 with `error`. */
 pid_t pg_spawn(struct pg_server *s, const struct pg_program *p);
 
+/* A function that runs in a new process under a helper (process/child.h), which ends or reaps all that it starts. */
+struct pg_job {
+	const char *name;
+	bool (*run)(struct pg_server *s, const void *arg);
+	const void *arg;
+	int64_t timeout_ms;
+	bool may_daemonize;
+};
+bool pg_run_job(struct pg_server *s, const struct pg_job *job);
+
 /* These leave their result in `output`. */
 bool pg_read_setting(struct pg_server *s, const char *name);  /* from the configuration files */
 bool pg_read_control(struct pg_server *s, const char *label); /* a line of pg_controldata */
+struct bytes pg_read_environment(struct pg_server *s);        /* for `variables` of a program */
 
 /* ---- session.c ---- */
 
@@ -112,16 +138,14 @@ bool pg_ping(struct pg_server *s);
 /* Requests a checkpoint on a second connection, unless it has done so. Returns true once, when that has completed. */
 bool pg_poll_checkpoint(struct pg_server *s);
 void pg_forget_checkpoint(struct pg_server *s);
-/* Pauses until the server closes the connection, a signal arrives or the time is over. */
-void pg_await_close(const struct pg_server *s, int timeout_ms);
+/* Pauses until the server closes the connection, `fd` is readable or the time is over. */
+void pg_await_close(const struct pg_server *s, int fd, int timeout_ms);
 void pg_disconnect(struct pg_server *s);
 
 /* ---- settings.c ---- */
 
 /* As pg_read_setting(), but asks the running server if an invalid value makes the files unusable for a start. */
 bool pg_read_reloadable(struct pg_server *s, const char *name);
-/* Fails if the running server would ignore a reload, as it does after a syntax error or an unknown name. */
-bool pg_can_reload(struct pg_server *s);
 /* Sets it in postgresql.auto.conf, or removes it if `value` is NULL. After a change, a running server reloads. */
 bool pg_write_setting(struct pg_server *s, const char *name, const char *value);
 /* Sets primary_conninfo to `own` and primary_slot_name to `slot`, for the node `name`. A base backup of this copy gets
@@ -132,6 +156,12 @@ bool pg_write_upstream(struct pg_server *s, const char *name, const char *own, c
 bool pg_hides_upstream(struct pg_server *s);
 /* Is this application_name in one of the files that the service writes to the data directory? */
 bool pg_exposes_name(struct pg_server *s, const char *name);
+/* Overrides restore_command with PG_NO_ARCHIVE if it is set, or undoes that. A base backup gets the operator's value.
+ * The override takes effect only after pg_write_upstream(). */
+bool pg_disable_archive(struct pg_server *s);
+bool pg_enable_archive(struct pg_server *s);
+/* Removes each recovery_target setting from postgresql.auto.conf, and overrides a target in another file. */
+bool pg_clear_targets(struct pg_server *s);
 /* Call it before standby.signal is removed. A server then starts only with hba_file on its command line. */
 bool pg_block_start(struct pg_server *s);
 bool pg_unblock_start(struct pg_server *s);
@@ -160,12 +190,13 @@ struct pg_postmaster pg_find_postmaster(const struct pg_server *s);
 bool pg_has_process(const struct pg_server *s, long pid);
 /* Has a running server read its configuration files again. */
 void pg_reload(const struct pg_server *s);
-/* Call it before a standby starts. */
-void pg_forget_unused_timelines(const struct pg_server *s);
-/* Outside the supervised process tree: with pg_ctlcluster, which uses systemd, or with pg_ctl in a scope. A copy that
- * `may_have_diverged` and has a WAL archive is pinned to its own timeline until its next start. */
-bool pg_start_standby(struct pg_server *s, bool may_have_diverged);
 /* A fast shutdown of the server, if it runs. */
 bool pg_stop(struct pg_server *s);
+
+/* ---- start.c ---- */
+
+/* Starts a standby outside the supervised process tree: with pg_ctlcluster, which uses systemd, or with pg_ctl in a
+ * scope. With a `timeline`, it reads the WAL archive if there is one, and is then pinned to that timeline. */
+bool pg_start_standby(struct pg_server *s, uint32_t timeline);
 
 #endif

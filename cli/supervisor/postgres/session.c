@@ -15,6 +15,10 @@
 #include "proto/base/text.h"
 
 #define LIBRARY "libpq.so.5"
+/* These keep the operator's settings from changing or cancelling a query. A standby rejects serializable ones. */
+#define OPTIONS                                                                                                        \
+	"-csearch_path=pg_catalog -cstatement_timeout=0 -csynchronous_commit=local "                                   \
+	"-cdefault_transaction_isolation=read\\ committed"
 /* clang-format off */
 #define FUNCTIONS(X) \
 	X(PQclear) X(PQconnectdb) X(PQconnectdbParams) X(PQconsumeInput) X(PQerrorMessage) X(PQexec) X(PQfinish) \
@@ -98,10 +102,9 @@ static bool find_target(struct pg_server *s, struct target *t)
 {
 	struct pg_postmaster m = pg_find_postmaster(s);
 
-	/* The options keep a role's or a database's own settings from changing or cancelling a query. */
 	*t = (struct target){m, pg_path_in(s->home, ".pgpass"), "",
 		{m.host[0] ? t->postmaster.host : "localhost", t->port, t->passfile.text, "postgres", "p2pos", "10",
-			"-csearch_path=pg_catalog -cstatement_timeout=0 -csynchronous_commit=local"}};
+			OPTIONS}};
 	(void)snprintf(t->port, sizeof(t->port), "%" PRIu32, m.port);
 	if (!m.accepts_connections)
 		return pg_fail(s, m.pid ? "PostgreSQL is starting or shutting down" : "PostgreSQL is not running");
@@ -146,9 +149,11 @@ static bool await_input(const PGconn *conn, int timeout_ms)
 	return poll(&(struct pollfd){conn ? pq.PQsocket(conn) : -1, POLLIN, 0}, 1, timeout_ms) > 0;
 }
 
-void pg_await_close(const struct pg_server *s, int timeout_ms)
+void pg_await_close(const struct pg_server *s, int fd, int timeout_ms)
 {
-	(void)await_input(s->session, timeout_ms);
+	struct pollfd fds[] = {{fd, POLLIN, 0}, {s->session ? pq.PQsocket(s->session) : -1, POLLIN, 0}};
+
+	(void)poll(fds, 2, timeout_ms);
 }
 
 /* ---- queries ---- */
@@ -252,6 +257,7 @@ static int print_remote_rows(const char *const *argv)
 /* The owner chooses primary_conninfo, which can make libpq load code. So a process without privileges connects. */
 bool pg_query_remote(struct pg_server *s, const char *host, uint32_t port, const char *options, const char *sql)
 {
+	static const char variables[] = "PGOPTIONS=" OPTIONS;
 	struct buf conninfo = BUF_SECRET(0);
 	bool ok = load_library(s) && pg_read_setting(s, "primary_conninfo") &&
 		  (pg_conninfo_redirect(&conninfo, NULL, buf_cstr(&s->output), host, port, "p2pos") == 0 ||
@@ -259,6 +265,7 @@ bool pg_query_remote(struct pg_server *s, const char *host, uint32_t port, const
 
 	(void)buf_printf(&conninfo, " connect_timeout=3 dbname=postgres %s", options);
 	ok = ok && pg_run(s, &(struct pg_program){(const char *[]){"the query", buf_cstr(&conninfo), sql, NULL},
+				     .variables = bytes_of(variables, sizeof(variables)),
 				     .function = print_remote_rows, .timeout_ms = PG_QUERY_MS});
 	buf_deinit(&conninfo);
 	return ok;

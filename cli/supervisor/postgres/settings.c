@@ -22,6 +22,8 @@
 /* PostgreSQL exits with an error that quotes the path. */
 #define BLOCK_LINE "hba_file = '/only p2pos may start this server'"
 
+#define NO_ARCHIVE_LINE "restore_command = '" PG_NO_ARCHIVE "'"
+
 bool pg_read_reloadable(struct pg_server *s, const char *name)
 {
 	char sql[128];
@@ -30,16 +32,6 @@ bool pg_read_reloadable(struct pg_server *s, const char *name)
 		return true;
 	(void)snprintf(sql, sizeof(sql), "show %s", name);
 	return pg_find_postmaster(s).accepts_connections && pg_query(s, sql, PG_QUERY_MS);
-}
-
-bool pg_can_reload(struct pg_server *s)
-{
-	static const char sql[] =
-		"select min(error || coalesce(' in ' || sourcefile || ', line ' || sourceline, '')) "
-		"from pg_file_settings having not bool_or(applied)";
-
-	return pg_query(s, sql, PG_QUERY_MS) &&
-	       (s->output.len == 0 || pg_fail(s, "the configuration cannot be reloaded: %s", buf_cstr(&s->output)));
 }
 
 static void put_setting(struct buf *out, const char *name, const char *value)
@@ -55,6 +47,7 @@ static void put_setting(struct buf *out, const char *name, const char *value)
 
 static bool begins_with_any(const char *line, const char *const *names)
 {
+	line += strspn(line, " \t");
 	for (; *names; names++)
 		if (strncasecmp(line, *names, strlen(*names)) == 0 && strchr(" \t=", line[strlen(*names)]))
 			return true;
@@ -67,7 +60,7 @@ static bool replace_lines(
 {
 	char *file = strrchr(path.text, '/');
 	struct buf before = BUF_SECRET(0), kept = BUF_SECRET(0), replaced = BUF_SECRET(0);
-	int lock = open(pg_path_in(s->datadir, "PG_VERSION").text, O_RDWR | O_CLOEXEC); /* against other actions */
+	int lock = open(pg_path_in(s->datadir, "PG_VERSION").text, O_RDWR | O_CLOEXEC); /* against a rebuild */
 	char *rest, *line;
 	bool ok;
 
@@ -139,6 +132,19 @@ static bool write_included(struct pg_server *s, const char *dir, const char *nam
 	return ok;
 }
 
+static bool has_text(struct pg_server *s, const char *file, const char *text)
+{
+	return pg_read_file(s, s->datadir, file, &s->output) && strstr(buf_cstr(&s->output), text);
+}
+
+/* Has an operator appended a restore_command, which would hide the override? */
+static bool has_late_archive(struct pg_server *s)
+{
+	const char *rest = has_text(s, AUTO_CONF, INCLUDE_LINE) ? strstr(buf_cstr(&s->output), INCLUDE_LINE) : NULL;
+
+	return rest && strstr(rest, "\nrestore_command");
+}
+
 bool pg_write_upstream(struct pg_server *s, const char *name, const char *own, const char *slot, const char *copied)
 {
 	static const char include[] = INCLUDE_LINE;
@@ -150,19 +156,18 @@ bool pg_write_upstream(struct pg_server *s, const char *name, const char *own, c
 	put_setting(&hidden, "primary_slot_name", slot);
 	put_setting(&visible, "primary_conninfo", copied);
 	(void)buf_put_str(&visible, INCLUDE_LINE "\n");
-	ok = (write_included(s, create_runtime_dir(s).text, name, buf_cstr(&hidden), &has_changed) ||
-		     write_included(s, s->statedir, name, buf_cstr(&hidden), &has_changed)) &&
-	     replace_lines(s, pg_path_in(s->datadir, AUTO_CONF), names, buf_cstr(&visible), &has_changed);
+	ok = write_included(s, create_runtime_dir(s).text, name, buf_cstr(&hidden), &has_changed) ||
+	     write_included(s, s->statedir, name, buf_cstr(&hidden), &has_changed);
+	if (ok && has_late_archive(s))
+		(void)replace_lines(s, pg_path_in(s->datadir, AUTO_CONF), (const char *[]){include, NULL}, "", &has_changed);
+	/* The included file takes precedence, so a full disk does not keep a standby from detaching. */
+	if (ok && !replace_lines(s, pg_path_in(s->datadir, AUTO_CONF), names, buf_cstr(&visible), &has_changed))
+		ok = pg_hides_upstream(s);
 	if (has_changed)
 		pg_reload(s);
 	buf_deinit(&hidden);
 	buf_deinit(&visible);
 	return ok;
-}
-
-static bool has_text(struct pg_server *s, const char *file, const char *text)
-{
-	return pg_read_file(s, s->datadir, file, &s->output) && strstr(buf_cstr(&s->output), text);
 }
 
 bool pg_hides_upstream(struct pg_server *s)
@@ -176,6 +181,53 @@ bool pg_exposes_name(struct pg_server *s, const char *name)
 
 	(void)snprintf(text, sizeof(text), "application_name=%s", name);
 	return has_text(s, AUTO_CONF, text) || has_text(s, OWN_CONF, text);
+}
+
+/* ALTER SYSTEM copies the override into AUTO_CONF, where it would get into backups. */
+static bool write_archive_override(struct pg_server *s, const char *line)
+{
+	static const char override[] = NO_ARCHIVE_LINE;
+	static const char *const names[] = {override, NULL};
+	bool has_changed = false;
+	bool ok = replace_lines(s, pg_path_in(s->datadir, OWN_CONF), names, line, &has_changed) &&
+		  replace_lines(s, pg_path_in(s->datadir, AUTO_CONF), names, "", &has_changed);
+
+	if (has_changed)
+		pg_reload(s);
+	return ok;
+}
+
+bool pg_disable_archive(struct pg_server *s)
+{
+	if (!pg_read_reloadable(s, "restore_command"))
+		return false;
+	return s->output.len == 0 || write_archive_override(s, NO_ARCHIVE_LINE "\n");
+}
+
+bool pg_enable_archive(struct pg_server *s)
+{
+	return write_archive_override(s, "");
+}
+
+/* An empty value is written only where it is needed, because it would hide the target of a later restore. */
+bool pg_clear_targets(struct pg_server *s)
+{
+	enum { TARGETS = 5 };
+	static const char *const names[] = {"recovery_target", "recovery_target_lsn", "recovery_target_name",
+		"recovery_target_time", "recovery_target_xid", "recovery_target_action", "recovery_target_inclusive",
+		PG_TIMELINE_SETTING, NULL};
+
+	if (!replace_lines(s, pg_path_in(s->datadir, AUTO_CONF), names, "", &(bool){false}))
+		return false;
+	for (size_t i = 0; i < TARGETS; i++) {
+		if (!pg_read_setting(s, names[i]))
+			return false;
+		if (s->output.len > 0 && !pg_write_setting(s, names[i], ""))
+			return false;
+	}
+	if (!pg_read_setting(s, PG_TIMELINE_SETTING))
+		return false;
+	return strcmp(buf_cstr(&s->output), "latest") == 0 || pg_write_setting(s, PG_TIMELINE_SETTING, "latest");
 }
 
 bool pg_block_start(struct pg_server *s)

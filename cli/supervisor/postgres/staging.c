@@ -12,7 +12,6 @@
 #include <unistd.h>
 
 #include "cli/supervisor/postgres/in_place.h"
-#include "cli/supervisor/postgres/monitor.h"
 #include "cli/supervisor/postgres/obstacles.h"
 #include "cli/supervisor/postgres/own_files.h"
 #include "cli/supervisor/postgres/rebuild.h"
@@ -202,7 +201,7 @@ static bool rename_wal(const struct staging *st, const char *suffix)
 bool staging_commit(struct staging *st)
 {
 	static const char *const outdated[] = {
-		"rewinding", "rewound", "rewind-failed", "force", PG_WAL_MISSING_FILE, PG_REBUILDING_FILE};
+		"rewinding", "rewound", "rewind-failed", "force", "wal-missing", PG_REBUILDING_FILE};
 	struct pg_server *s = st->server;
 	char name[TEXT_SIZE];
 

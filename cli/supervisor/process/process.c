@@ -118,6 +118,8 @@ static void exec_command(const void *arg)
 	(void)signal(SIGPIPE, s->opts.ignores_sigpipe ? SIG_IGN : SIG_DFL);
 	(void)signal(SIGCHLD, s->ignores_sigchld ? SIG_IGN : SIG_DFL);
 	(void)sigprocmask(SIG_SETMASK, &s->opts.signal_mask, NULL);
+	if (s->opts.function)
+		_exit(s->opts.function(s->opts.arg));
 	execvp(s->opts.argv[0], s->opts.argv);
 	err = errno;
 	fprintf(stderr, "p2posctl: cannot run %s: %s\n", s->opts.argv[0], strerror(err));

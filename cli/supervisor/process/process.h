@@ -29,6 +29,9 @@
 struct process_opts {
 	const char *name;  /* part of the cgroup's name; NULL: use no cgroup */
 	char *const *argv; /* borrowed until process_deinit() */
+	/* If set, it runs in place of the program that `argv` then only names, and returns the exit code. */
+	int (*function)(const void *arg);
+	const void *arg;
 	int64_t stop_ns;   /* the longest time between SIGTERM and SIGKILL */
 	/* SIGTERM goes to the command alone, which stops its own children in order. SIGKILL still goes to all.
 	 * Such a command may also adopt a server (adopt.h). */

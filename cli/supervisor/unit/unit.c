@@ -677,7 +677,7 @@ static bool connect_and_validate(struct unit *u, const char *name, struct resour
 
 struct resource *unit_new(const struct resource_context *context, const char *argument, struct resource_error *ret)
 {
-	static const struct resource_ops ops = {claim, start, set_deadlines, stop, step, free_unit};
+	static const struct resource_ops ops = {claim, start, set_deadlines, stop, step, .free = free_unit};
 	char name[UNIT_NAME_SIZE];
 	struct unit *u;
 

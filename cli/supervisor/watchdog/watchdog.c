@@ -303,7 +303,7 @@ static void free_watchdog(struct resource *r)
 
 struct resource *watchdog_new(const struct resource_context *context, const char *argument, struct resource_error *ret)
 {
-	static const struct resource_ops ops = {claim, start, set_deadlines, stop, step, free_watchdog};
+	static const struct resource_ops ops = {claim, start, set_deadlines, stop, step, .free = free_watchdog};
 	char path[PATH_MAX];
 	const char *name;
 	struct watchdog *w;

@@ -1,0 +1,87 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* command.c: `service postgres`. */
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "cli/supervisor/postgres/adopt.h"
+#include "cli/supervisor/postgres/node.h"
+#include "cli/supervisor/postgres/postgres.h"
+#include "cli/supervisor/postgres/rebuild.h"
+#include "cli/ui/out.h"
+
+static int force_copy(struct cli *c, const char *datadir)
+{
+	struct pg_server s;
+	bool asked, ok;
+
+	if (!c->yes && !out_confirm(c, "Commits that this copy lacks will be lost on every server. Continue?", &asked))
+		return out_fail(c, asked ? CLI_FAILED : CLI_USAGE, NULL,
+			asked ? "cancelled"
+			      : "commits that this copy lacks would be lost on every server; confirm with --yes");
+	ok = pg_server_open(&s, datadir) && pg_create_statedir(&s) && pg_write_file(&s, s.statedir, "force", bytes_str(""));
+	pg_server_close(&s);
+	if (!ok)
+		return out_fail(c, CLI_FAILED, NULL, "%s", s.error);
+	out_note(c, "for the next %d minutes, %s is promoted if the service has no primary, even if it lacks data",
+		PG_FORCE_SEC / 60, s.datadir);
+	return CLI_OK;
+}
+
+static int verify_copy(struct cli *c, const char *datadir)
+{
+	const char *quorum = cli_value(c, "synchronous");
+	int code;
+
+	if (quorum && quorum[0] && (quorum[0] < '0' || quorum[0] > '8' || quorum[1]))
+		return out_fail(c, CLI_USAGE, NULL, "--synchronous must be between 0 and 8");
+	code = postgres_verify(c, datadir, quorum && quorum[0] != '0');
+	if (code == 0)
+		out_note(c, "%s meets the prerequisites of --postgres", datadir);
+	return code;
+}
+
+/* A supervisor of an earlier release keeps running after a package upgrade, and executes this program for each of its
+ * actions. The parent is a fork of that supervisor, so /proc still has the replaced program, which knows them. */
+static int run_earlier_release(struct cli *c, const char *datadir)
+{
+	char parent[32], target[PATH_MAX] = "";
+	struct stat theirs, ours;
+
+	(void)datadir;
+	(void)snprintf(parent, sizeof(parent), "/proc/%d/exe", (int)getppid());
+	if (readlink(parent, target, sizeof(target) - 1) < 0 || strncmp(basename(target), "p2pos", strlen("p2pos")) != 0 ||
+		stat(parent, &theirs) || stat("/proc/self/exe", &ours) ||
+		(theirs.st_dev == ours.st_dev && theirs.st_ino == ours.st_ino))
+		return out_fail(c, CLI_USAGE, NULL, "only the supervisor of an earlier release can run '%s'", c->argv[0]);
+	umask(c->caller_umask);
+	execv(parent, c->command_line);
+	return out_fail(c, CLI_FAILED, NULL, "cannot run %s: %s", target, strerror(errno));
+}
+
+int cmd_service_postgres(struct cli *c)
+{
+	static const struct {
+		const char *name;
+		int (*run)(struct cli *c, const char *datadir);
+	} actions[] = {
+		{"verify", verify_copy},
+		{"rebuild", postgres_rebuild},
+		{"adopt", postgres_adopt},
+		{"force", force_copy},
+		{"ready", run_earlier_release},
+		{"rank", run_earlier_release},
+		{"follow", run_earlier_release},
+		{"check", run_earlier_release},
+		{"primary", run_earlier_release},
+		{"monitor", run_earlier_release},
+	};
+
+	for (size_t i = 0; i < sizeof(actions) / sizeof(actions[0]); i++)
+		if (strcmp(c->argv[0], actions[i].name) == 0)
+			return actions[i].run(c, c->argv[1]);
+	return out_fail(c, CLI_USAGE, NULL, "unknown action '%s'; use verify, rebuild, adopt or force", c->argv[0]);
+}

@@ -1,0 +1,329 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/supervisor/postgres/observe.h"
+
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "cli/supervisor/postgres/access.h"
+#include "cli/supervisor/postgres/postmaster.h"
+#include "cli/ui/out.h"
+#include "proto/base/mem.h"
+#include "proto/base/text.h"
+
+/* The first error of an observation is the cause of the others. */
+static bool note_error(const struct pg_node *n, struct pg_facts *f)
+{
+	return !f->error.text[0] && pg_refuse(&f->error, "%s", n->server.error);
+}
+
+/* ---- the cluster ---- */
+
+static bool has_state(const json_t *candidate, const char *state)
+{
+	return strcmp(out_text(candidate, "state"), state) == 0;
+}
+
+static struct pg_status read_status(const json_t *candidate)
+{
+	struct pg_status status = {0};
+
+	(void)pg_status_decode(out_text(json_object_get(candidate, "details"), PG_STATUS_KEY), &status);
+	return status;
+}
+
+static void read_candidate(struct pg_observer *o, const struct pg_node *n, const json_t *candidate, struct pg_facts *f)
+{
+	bool is_holder = json_equal(json_object_get(candidate, "peer_id"), json_object_get(n->view, "holder"));
+	uint32_t timeline = read_status(candidate).timeline;
+	struct pg_cluster_facts *c = &f->cluster;
+
+	if (candidate == n->self) {
+		c->holds_lease = is_holder;
+		return;
+	}
+	if (is_holder)
+		c->is_holder_running = json_is_true(json_object_get(candidate, "online")) && has_state(candidate, "running");
+	if (timeline > c->used_timeline)
+		c->used_timeline = timeline;
+	if (json_is_integer(json_object_get(candidate, "rank")) && (uint64_t)out_number(candidate, "rank_token") == f->token)
+		o->answers[c->answer_count++] = (struct pg_answer){pg_name_of_peer(out_text(candidate, "peer_id")),
+			out_number(candidate, "rank"), !has_state(candidate, "standby")};
+}
+
+void pg_observe_cluster(struct pg_observer *o, struct pg_node *n, const struct pg_machine *m, struct pg_facts *f)
+{
+	struct pg_cluster_facts *c = &f->cluster;
+	const json_t *candidates, *candidate;
+	size_t i;
+
+	/* A stop must not wait for a daemon that does not answer. */
+	if (f->token || !pg_machine_has_lease(m))
+		c->has_view = pg_load_view(n) || note_error(n, f);
+	if (c->has_view && !pg_machine_has_lease(m))
+		c->is_record_current = pg_load_record(n) || note_error(n, f);
+	c->record = n->last;
+	c->record_token = n->record_token;
+	c->lease_token = (uint64_t)out_number(n->view, "token");
+	c->is_paused = json_is_true(json_object_get(n->view, "paused"));
+	c->reaches_primary = n->last && pg_find_address(n, &n->last->primary);
+	if (n->self && pg_access_find_failure(n, &o->access_error))
+		c->access_error = o->access_error.text;
+	candidates = json_object_get(n->view, "candidates");
+	o->answers = xrealloc(o->answers, (json_array_size(candidates) + 1) * sizeof(*o->answers));
+	c->answers = o->answers;
+	json_array_foreach (candidates, i, candidate)
+		read_candidate(o, n, candidate, f);
+}
+
+/* ---- the disk ---- */
+
+static void observe_disk(struct pg_node *n, const struct pg_machine *m, struct pg_facts *f)
+{
+	struct pg_server *s = &n->server;
+	struct pg_disk_facts *d = &f->disk;
+
+	if (!n->self || !pg_load_copy(n)) {
+		(void)note_error(n, f);
+		return;
+	}
+	if (pg_has_file(s->statedir, "rewinding")) {
+		d->directory = PG_DIRECTORY_REWOUND;
+		(void)pg_refuse(&f->error, "pg_rewind has not finished");
+		return;
+	}
+	d->directory = PG_DIRECTORY_USABLE;
+	d->is_managed = pg_has_file(s->statedir, "election");
+	d->answered = pg_read_election(s);
+	d->is_backup = pg_has_file(s->datadir, "backup_label");
+	d->is_full = pg_is_disk_full(s);
+	d->needs_attach = n->copy.is_replaced || !pg_hides_upstream(s);
+	if (f->server.is_in_custody || !(f->token || pg_machine_has_lease(m)))
+		return;
+	/* pg_controldata would only delay the promotion of a standby. */
+	if (!n->last || !pg_name_eq(&n->last->primary, &n->copy.name))
+		return;
+	d->has_shut_down = postmaster_has_shut_down(s);
+	if (!pg_read_control(s, "Latest checkpoint location") || !pg_lsn_parse(buf_cstr(&s->output), &d->checkpoint))
+		d->has_shut_down = false;
+}
+
+/* ---- a standby ---- */
+
+/* After a syntax error or an unknown name, a reload applies nothing. */
+static bool read_configuration(struct pg_observer *o, struct pg_server *s)
+{
+	static const char sql[] =
+		"with f as (select * from pg_file_settings), r as (select * from f where lower(name) = 'restore_command') "
+		"select (select translate(min(error || coalesce(' in ' || sourcefile || ', line ' || sourceline, '')), "
+		"'|', '?') from f having not bool_or(applied)), "
+		"(select setting not in ('', '" PG_NO_ARCHIVE "') from r order by seqno desc limit 1), "
+		"(select setting from r where setting <> '" PG_NO_ARCHIVE "' order by seqno desc limit 1)";
+	const char *error, *lacks_override;
+	char *rest;
+
+	if (!pg_query(s, sql, PG_QUERY_MS))
+		return false;
+	rest = (char *)buf_cstr(&s->output);
+	error = strsep(&rest, "|");
+	lacks_override = strsep(&rest, "|");
+	if (!rest)
+		return pg_fail(s, "cannot understand pg_file_settings");
+	(void)pg_refuse(&o->reload_error, "%s", error);
+	o->lacks_override = lacks_override[0] == 't';
+	buf_reset(&o->restore_command);
+	(void)buf_put_str(&o->restore_command, rest);
+	o->settings_at = cli_clock_ms() + PG_TICK_MS;
+	return true;
+}
+
+/* A primary that was restarted by hand may not have written any WAL yet, so the position does not reveal it. */
+static bool streams_from_primary(struct pg_server *s)
+{
+	char host[PG_PATH_SIZE], *rest;
+	uint32_t port;
+
+	if (!pg_query(s, "select sender_port, sender_host from pg_stat_wal_receiver", PG_QUERY_MS))
+		return false;
+	port = (uint32_t)strtoul(buf_cstr(&s->output), &rest, 10);
+	return rest[0] == '|' && text_copy(host, sizeof(host), bytes_str(rest + 1)) &&
+	       pg_query_remote(s, host, port, "", "select pg_is_in_recovery()") &&
+	       strcmp(buf_cstr(&s->output), "f") == 0;
+}
+
+static bool observe_standby(struct pg_observer *o, struct pg_node *n, struct pg_facts *f)
+{
+	struct pg_recovery *r = &f->server.recovery;
+
+	if (cli_clock_ms() >= o->settings_at && !read_configuration(o, &n->server))
+		return false;
+	r->reload_error = o->reload_error.text[0] ? o->reload_error.text : NULL;
+	r->has_archive = o->restore_command.len > 0;
+	r->follows_outsider = n->last && n->last->is_stopped && r->is_streaming && streams_from_primary(&n->server);
+	f->disk.needs_attach |= o->lacks_override && !r->pinned;
+	return true;
+}
+
+/* ---- the primary ---- */
+
+/* A copy reports a lag only against a record whose history it has. The first release with --postgres reports none. */
+static bool is_confirmed(const struct pg_record *r, const json_t *candidate)
+{
+	struct pg_status status = read_status(candidate);
+
+	if (r->origin == 0 || has_state(candidate, "standby"))
+		return true;
+	return status.has_lag && status.timeline == r->timeline;
+}
+
+static bool parse_sender(const struct pg_node *n, char *row, struct pg_sender *ret)
+{
+	const char *name = strsep(&row, "|"), *flags = strsep(&row, "|"), *sent = strsep(&row, "|");
+	const json_t *candidate;
+	size_t i;
+
+	*ret = (struct pg_sender){0};
+	if (!row || strlen(flags) != 2 || !text_copy(ret->name.text, PG_NAME_SIZE, bytes_str(name)))
+		return false;
+	ret->is_streaming = flags[0] == '1';
+	ret->can_acknowledge = flags[1] == '1';
+	json_array_foreach (json_object_get(n->view, "candidates"), i, candidate) {
+		if (strcmp(pg_name_of_peer(out_text(candidate, "peer_id")).text, name) != 0)
+			continue;
+		ret->can_answer = json_is_true(json_object_get(candidate, "online")) && !has_state(candidate, "stopped");
+		ret->is_unconfirmed = !is_confirmed(&n->record, candidate);
+	}
+	return pg_lsn_parse(sent, &ret->sent) && pg_lsn_parse(row, &ret->flushed);
+}
+
+static bool observe_senders(struct pg_observer *o, struct pg_node *n, const struct pg_machine *m, struct pg_facts *f)
+{
+	/* The parts of a UNION ALL run in order, so the position is read after the rows. */
+	static const char sql[] =
+		"select current_setting('" PG_SYNC_SETTING "') union all (select concat_ws('|', application_name, "
+		"concat((state = 'streaming')::int, (sync_priority > 0)::int), coalesce(sent_lsn, '0/0'), "
+		"coalesce(flush_lsn, '0/0')) from pg_stat_replication where application_name ~ '^" PG_NAME_PREFIX
+		"[a-z0-9_]+$' order by sync_priority desc) union all select pg_current_wal_flush_lsn()::text";
+	struct pg_observation *seen = &f->server.senders;
+	struct buf wanted = BUF_INIT;
+	char *rest;
+
+	if (!pg_query(&n->server, sql, PG_QUERY_MS))
+		return false;
+	rest = (char *)buf_cstr(&n->server.output);
+	pg_sync_print(&wanted, &m->sync, m->record.quorum);
+	f->server.has_standbys = strcmp(strsep(&rest, "\n"), buf_cstr(&wanted)) == 0;
+	buf_deinit(&wanted);
+	*seen = (struct pg_observation){.has_setting = f->server.has_standbys, .senders = o->senders};
+	while (rest && strchr(rest, '\n')) {
+		char *row = strsep(&rest, "\n");
+
+		seen->count += seen->count < PG_SENDERS_MAX && parse_sender(n, row, &o->senders[seen->count]);
+	}
+	return (rest && pg_lsn_parse(rest, &seen->flushed)) || pg_fail(&n->server, "cannot understand pg_stat_replication");
+}
+
+/* ---- the server ---- */
+
+static void probe_disks(struct pg_observer *o, const struct pg_server *s)
+{
+	static const char *const names[PG_DISKS] = {"pg_wal/pgsql_tmp.p2pos-probe", "global/pgsql_tmp.p2pos-probe"};
+
+	for (int i = 0; i < PG_DISKS; i++) {
+		struct pg_path path = pg_path_in(s->datadir, names[i]);
+
+		if (o->disks[i] < 0) {
+			o->disks[i] = open(path.text, O_WRONLY | O_CREAT | O_DSYNC | O_CLOEXEC, 0600);
+			(void)unlink(path.text);
+		}
+		if (o->disks[i] >= 0)
+			(void)!pwrite(o->disks[i], "", 1, 0); /* PostgreSQL itself handles a write that fails */
+	}
+}
+
+/* An open file would keep an operator from unmounting the disk. */
+static void close_disks(struct pg_observer *o)
+{
+	for (int i = 0; i < PG_DISKS; i++) {
+		if (o->disks[i] >= 0)
+			close(o->disks[i]);
+		o->disks[i] = -1;
+	}
+}
+
+/* Finds the hangs that an open session does not show. A commit would do too, but an idle database would write WAL. */
+static bool probe_server(struct pg_observer *o, struct pg_server *s, const struct pg_machine *m)
+{
+	int64_t now_ms = cli_clock_ms();
+
+	if (now_ms < o->probe_at)
+		return true;
+	if (m->state == PG_PRIMARY)
+		probe_disks(o, s);
+	if (!pg_ping(s))
+		return false;
+	o->probe_at = now_ms + PG_TICK_MS / 2;
+	return true;
+}
+
+static enum pg_run_state query_server(
+	struct pg_observer *o, struct pg_node *n, const struct pg_machine *m, struct pg_facts *f)
+{
+	if (!pg_load_recovery(n, &f->server.recovery)) /* libpq gives no error code for a refused connection */
+		return strstr(n->server.error, "too many clients") ? PG_RUNS_FULL : PG_RUNS_SILENT;
+	if (!n->runs_as_primary)
+		return observe_standby(o, n, f) ? PG_RUNS_STANDBY : PG_RUNS_SILENT;
+	if (m->state == PG_PRIMARY && !observe_senders(o, n, m, f))
+		return PG_RUNS_SILENT;
+	return PG_RUNS_PRIMARY;
+}
+
+static enum pg_run_state observe_open_server(
+	struct pg_observer *o, struct pg_node *n, const struct pg_machine *m, struct pg_facts *f)
+{
+	int64_t began_ms = cli_clock_ms();
+	enum pg_run_state runs;
+
+	runs = query_server(o, n, m, f);
+	/* A conflict with the replay, or the end of the recovery, can fail a single query. */
+	if (runs == PG_RUNS_SILENT && cli_clock_ms() - began_ms < PG_TICK_MS)
+		runs = query_server(o, n, m, f);
+	return runs != PG_RUNS_SILENT && probe_server(o, &n->server, m) ? runs : PG_RUNS_SILENT;
+}
+
+static enum pg_run_state observe_server(
+	struct pg_observer *o, struct pg_node *n, const struct pg_machine *m, struct pg_facts *f)
+{
+	struct pg_server *s = &n->server;
+	struct pg_postmaster p = pg_find_postmaster(s);
+
+	if (f->server.is_in_custody && p.pid != s->only_pid)
+		p = (struct pg_postmaster){.pid = s->only_pid};
+	if (p.pid != o->postmaster.pid) {
+		pg_disconnect(s);
+		o->settings_at = 0;
+	}
+	o->postmaster = p;
+	f->server.port = p.port;
+	if (p.accepts_connections && f->server.is_in_custody && !f->token)
+		return PG_RUNS_SILENT; /* a query could only delay the stop */
+	if (p.accepts_connections)
+		return observe_open_server(o, n, m, f);
+	pg_disconnect(s); /* a smart shutdown would wait for the session */
+	(void)pg_fail(s, p.pid ? "PostgreSQL is starting or shutting down" : "PostgreSQL is not running");
+	if (!p.pid)
+		return PG_RUNS_NOTHING;
+	return p.is_stopping ? PG_RUNS_SHUTDOWN : PG_RUNS_STARTUP;
+}
+
+void pg_observe_copy(struct pg_observer *o, struct pg_node *n, const struct pg_machine *m, struct pg_facts *f)
+{
+	if (!f->server.is_in_custody)
+		close_disks(o);
+	observe_disk(n, m, f);
+	f->server.runs = observe_server(o, n, m, f);
+	if (f->server.runs != PG_RUNS_STANDBY && f->server.runs != PG_RUNS_PRIMARY)
+		(void)note_error(n, f);
+	f->copy = n->copy;
+}

@@ -1,0 +1,89 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* start.c: starts a standby. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "cli/supervisor/postgres/server.h"
+#include "cli/supervisor/process/cgroup.h"
+
+enum { DEBIAN_WORDS = 4, PLAIN_WORDS = 7, WORDS_MAX = PLAIN_WORDS + 2 * PG_MINIMUMS + 1 };
+
+/* Runs pg_ctl in a transient scope, because systemd kills all that is left in the service's unit when that stops.
+ * `systemd-run --uid` would not set the supplementary groups. SIGINT is PostgreSQL's fast shutdown. */
+static bool run_in_scope(struct pg_server *s, const char *const *pg_ctl)
+{
+	enum { SCOPE_WORDS = 12 };
+	struct pg_path program = pg_path_in(s->bindir, pg_ctl[0]);
+	char description[PG_PATH_SIZE + 48], home[PG_PATH_SIZE + 16], uid[32], gid[32];
+	const char *argv[SCOPE_WORDS + WORDS_MAX] = {"systemd-run", "--scope", "--quiet", "--collect",
+		"--property=KillSignal=SIGINT", description, home, "setpriv", uid, gid, "--init-groups", "--",
+		program.text};
+
+	if (!s->is_root || !cgroup_is_service_unit())
+		return false;
+	(void)snprintf(description, sizeof(description), "--description=PostgreSQL in %s", s->datadir);
+	(void)snprintf(home, sizeof(home), "--setenv=HOME=%s", s->home);
+	(void)snprintf(uid, sizeof(uid), "--reuid=%u", (unsigned)s->uid);
+	(void)snprintf(gid, sizeof(gid), "--regid=%u", (unsigned)s->gid);
+	for (size_t i = 1; pg_ctl[i]; i++)
+		argv[SCOPE_WORDS + i] = pg_ctl[i];
+	return pg_run(s, &(struct pg_program){argv, .is_system = true}) || pg_find_postmaster(s).pid;
+}
+
+/* A standby in the service's unit is better than none. */
+static bool try_start(struct pg_server *s, const struct pg_program *start)
+{
+	return (!s->cluster[0] && run_in_scope(s, start->argv)) || pg_run(s, start) || pg_find_postmaster(s).pid;
+}
+
+static bool start_standby(struct pg_server *s)
+{
+	const char *debian[WORDS_MAX] = {"pg_ctlcluster", s->version, s->cluster, "start"};
+	const char *plain[WORDS_MAX] = {"pg_ctl", "start", "-s", "-D", s->datadir, "-l", s->log.text};
+	const char **next = s->cluster[0] ? debian + DEBIAN_WORDS : plain + PLAIN_WORDS;
+	struct pg_program start = {s->cluster[0] ? debian : plain, .is_system = s->cluster[0] != '\0'};
+	struct pg_minimums minimums;
+
+	/* Everything else relies on this: only a server in custody accepts writes. */
+	if (!pg_has_file(s->datadir, "standby.signal"))
+		return pg_fail(s, "%s has no standby.signal", s->datadir);
+	if (!pg_make_standby(s))
+		return false;
+	if (try_start(s, &start))
+		return true;
+	minimums = pg_find_minimums(s);
+	for (size_t i = 0; i < minimums.count; i++) {
+		*next++ = "-o";
+		*next++ = minimums.options[i];
+	}
+	return (minimums.count && try_start(s, &start)) ||
+	       pg_fail(s, "the standby did not start (%s); see %s", s->error, s->log.text);
+}
+
+/* The setting is read only at the start. It goes into the file because pg_ctlcluster bypasses systemd when it is given
+ * options. */
+static bool start_pinned(struct pg_server *s, uint32_t timeline)
+{
+	char target[16] = "current";
+	bool ok;
+
+	if (timeline)
+		(void)snprintf(target, sizeof(target), "%" PRIu32, timeline);
+	ok = pg_write_setting(s, PG_TIMELINE_SETTING, target) && start_standby(s);
+	return pg_write_setting(s, PG_TIMELINE_SETTING, NULL) && ok;
+}
+
+bool pg_start_standby(struct pg_server *s, uint32_t timeline)
+{
+	bool reads_archive;
+
+	if (!(timeline ? pg_enable_archive(s) : pg_disable_archive(s)) || !pg_read_setting(s, "restore_command"))
+		return false;
+	reads_archive = s->output.len > 0 && strcmp(buf_cstr(&s->output), PG_NO_ARCHIVE) != 0;
+	if (reads_archive && timeline)
+		return start_pinned(s, timeline);
+	pg_forget_unused_timelines(s);
+	/* A copy that has never been attached does not include the override. */
+	return reads_archive ? start_pinned(s, pg_read_timeline(s)) : start_standby(s);
+}

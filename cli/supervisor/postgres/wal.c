@@ -1,0 +1,160 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* wal.c: the timelines and the free space in pg_wal. */
+#include <dirent.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+
+#include "cli/supervisor/postgres/server.h"
+#include "proto/base/text.h"
+
+#define SEGMENT_DIGITS  24
+#define TIMELINE_DIGITS 8
+#define FREE_SEGMENTS   2         /* a promotion copies the last segment, and soon needs the next */
+#define FREE_DATA_BYTES (1 << 20) /* for the settings and the first checkpoint */
+
+struct history_file {
+	char name[32];
+};
+
+static struct history_file name_history(uint32_t timeline)
+{
+	struct history_file file;
+
+	(void)snprintf(file.name, sizeof(file.name), "%08" PRIX32 ".history", timeline);
+	return file;
+}
+
+static bool read_history(struct pg_server *s, uint32_t timeline)
+{
+	struct pg_path wal = pg_path_in(s->datadir, "pg_wal");
+
+	buf_reset(&s->output);
+	return !pg_has_file(wal.text, name_history(timeline).name) ||
+	       pg_read_file(s, wal.text, name_history(timeline).name, &s->output);
+}
+
+static bool write_history(struct pg_server *s, uint32_t timeline, struct bytes text)
+{
+	return pg_write_file(s, pg_path_in(s->datadir, "pg_wal").text, name_history(timeline).name, text);
+}
+
+/* The timeline in the name of a WAL file that has `digits` digits and then `suffix`; 0 for any other file. */
+static uint32_t parse_wal_name(const char *name, size_t digits, const char *suffix)
+{
+	char timeline[TIMELINE_DIGITS + 1];
+
+	if (strspn(name, "0123456789ABCDEF") != digits || strcmp(name + digits, suffix) != 0)
+		return 0;
+	(void)text_copy(timeline, sizeof(timeline), bytes_str(name));
+	return (uint32_t)strtoul(timeline, NULL, 16);
+}
+
+uint32_t pg_read_timeline(const struct pg_server *s)
+{
+	struct pg_path wal = pg_path_in(s->datadir, "pg_wal");
+	DIR *dir = opendir(wal.text);
+	uint32_t newest = 0;
+
+	for (struct dirent *e; dir && (e = readdir(dir));) {
+		uint32_t timeline = parse_wal_name(e->d_name, SEGMENT_DIGITS, "");
+
+		if (timeline > newest && (timeline == 1 || pg_has_file(wal.text, name_history(timeline).name)))
+			newest = timeline;
+	}
+	if (dir)
+		closedir(dir);
+	return newest;
+}
+
+/* A standby that has diverged still fetches the primary's history files. With them it would refuse to start, and
+ * pg_rewind needs a clean shutdown. A standby that can follow fetches them again. */
+void pg_forget_unused_timelines(const struct pg_server *s)
+{
+	uint32_t newest = pg_has_file(s->datadir, "backup_label") ? 0 : pg_read_timeline(s);
+	DIR *dir = newest ? opendir(pg_path_in(s->datadir, "pg_wal").text) : NULL;
+
+	for (struct dirent *e; dir && (e = readdir(dir));)
+		if (parse_wal_name(e->d_name, TIMELINE_DIGITS, ".history") > newest)
+			(void)unlinkat(dirfd(dir), e->d_name, 0);
+	if (dir)
+		closedir(dir);
+}
+
+struct pg_point pg_read_fork(struct pg_server *s, uint32_t timeline)
+{
+	struct pg_point fork = {0};
+	char text[PG_LSN_SIZE], *rest, *line;
+
+	if (!read_history(s, timeline) || s->output.len == 0)
+		return fork;
+	for (rest = (char *)buf_cstr(&s->output); (line = strsep(&rest, "\n"));)
+		if (sscanf(line, "%*[0-9] %17s", text) == 1 && pg_lsn_parse(text, &fork.position))
+			fork.timeline = (uint32_t)strtoul(line, NULL, 10);
+	return fork;
+}
+
+/* PostgreSQL chooses the first timeline that has no history file, so each one to be skipped gets an empty file. */
+bool pg_skip_timelines(struct pg_server *s, const struct pg_record *r)
+{
+	for (uint32_t timeline = r->parent + 1; timeline < r->timeline; timeline++)
+		if (!write_history(s, timeline, bytes_str("# skipped by p2pos\n")))
+			return false;
+	return true;
+}
+
+/* A copy that accepted writes outside the service is on a timeline whose number the service uses too, or will. The
+ * mark is a comment in the history file, so it disappears when the copy is replaced. */
+#define MARK_FORMAT "# p2pos: timeline %" PRIu32 " is not the service's\n"
+
+bool pg_has_own_writes(struct pg_server *s)
+{
+	uint32_t timeline = pg_read_timeline(s);
+	char mark[64];
+
+	(void)snprintf(mark, sizeof(mark), MARK_FORMAT, timeline);
+	return read_history(s, timeline) && strstr(buf_cstr(&s->output), mark);
+}
+
+bool pg_mark_own_writes(struct pg_server *s)
+{
+	uint32_t timeline = pg_read_timeline(s);
+
+	if (!read_history(s, timeline))
+		return false;
+	(void)buf_printf(&s->output, MARK_FORMAT, timeline);
+	return write_history(s, timeline, buf_bytes(&s->output));
+}
+
+static uint64_t measure_segment(const char *wal)
+{
+	DIR *dir = opendir(wal);
+	struct stat st = {0};
+
+	for (struct dirent *e; dir && st.st_size == 0 && (e = readdir(dir));)
+		if (parse_wal_name(e->d_name, SEGMENT_DIGITS, ""))
+			(void)fstatat(dirfd(dir), e->d_name, &st, 0);
+	if (dir)
+		closedir(dir);
+	return (uint64_t)st.st_size;
+}
+
+/* A file system without a size, such as ramfs, reports no blocks at all. */
+static bool lacks_space(const char *dir, uint64_t bytes)
+{
+	struct statvfs fs;
+
+	return statvfs(dir, &fs) == 0 && fs.f_blocks > 0 && (uint64_t)fs.f_bavail * fs.f_frsize < bytes;
+}
+
+bool pg_is_disk_full(const struct pg_server *s)
+{
+	struct pg_path wal = pg_path_in(s->datadir, "pg_wal");
+
+	return lacks_space(wal.text, FREE_SEGMENTS * measure_segment(wal.text)) ||
+	       lacks_space(s->datadir, FREE_DATA_BYTES);
+}
