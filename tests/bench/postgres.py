@@ -3,7 +3,7 @@
 
     tests/bench/postgres.py compare [--case CASE]... [--rounds N]   time without commits: p2pos, and Patroni with etcd
     tests/bench/postgres.py failovers [--count N] [--term TIME]     lost commits and double primaries with --synchronous
-    tests/bench/postgres.py random [--count N] [--seed N]           the same for random faults and actions of a DBA
+    tests/bench/postgres.py random [--count N] [--seed N]           the same for random faults, actions of a DBA and restores
 
 A client writes to each server over its Unix socket, so it also reaches a primary that is cut off from the network.
 A power cut takes the server's link down and kills all its processes. It does not drop the page cache.
@@ -27,13 +27,14 @@ import time
 from collections.abc import Callable
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
-from p2pos import P2POSCTL, Cluster, Failed, Net, run, wait_until  # noqa: E402
+from p2pos import Failed, Net, run, wait_until  # noqa: E402
+from postgres_faults import Faults  # noqa: E402
+from postgres_random import run_random  # noqa: E402
+from postgres_setup import PATIENCE_S, SERVERS, start_site, start_writers, wait_for_commit  # noqa: E402
 from postgres_site import (  # noqa: E402
     AS_POSTGRES,
     BIN,
     PASSWORD,
-    Copy,
-    PostgresSite,
     Session,
     Writer,
     count_overlaps,
@@ -43,10 +44,8 @@ from postgres_site import (  # noqa: E402
 )
 from sites import Server, Site, send_signal  # noqa: E402
 
-SERVERS = 3
-PAUSE_S = 0.01
-PATIENCE_S = 180
 PATRONI_PORT = 5432
+CONTENDERS = ("p2pos", "Patroni")
 CASES = ("power-cut", "move", "move-subscriber", "frozen-postmaster", "hung-disk")
 # For both contenders. No checkpoint happens by itself during a round.
 SETTINGS = {"wal_level": "logical", "wal_log_hints": "on", "max_wal_size": "8GB", "checkpoint_timeout": "1h"}
@@ -70,42 +69,10 @@ class Contender:
         wait_until("the standbys replay", lambda: len(self.query(primary, sql)) >= SERVERS - 1, PATIENCE_S, 0.2)
 
 
-def start_writers(stack: contextlib.ExitStack, sockets: list[tuple[pathlib.Path, int]]) -> list[Writer]:
-    writers = [Writer(directory, port, i, PAUSE_S) for i, (directory, port) in enumerate(sockets)]
-    for writer in writers:
-        stack.callback(writer.stop)
-    return writers
-
-
-def wait_for_commit(writers: list[Writer], since: float, limit_s: float = PATIENCE_S) -> tuple[int, float]:
-    """The server and the time of the first acknowledged commit that began after `since`."""
-    def find() -> list[tuple[int, float]]:
-        return [(w.number, next(done for _, sent, done in w.commits if sent > since))
-                for w in writers if w.commits and w.commits[-1][1] > since]
-    found: list[tuple[int, float]] = wait_until("a commit", find, limit_s)
-    return found[0]
-
-
-def start_site(stack: contextlib.ExitStack, net: Net, options: tuple[str, ...], settings: str = "",
-               disk: pathlib.Path | None = None) -> PostgresSite:
-    cluster = stack.enter_context(Cluster(SERVERS, hosts=net.hosts, netns=net.names)).form()
-    site = PostgresSite(stack, cluster, settings, net)
-    first = site.copies[0]
-    if disk:
-        first.run_program("pg_ctl", "stop", "-s", "-D", first.dir)
-        run(["mv", first.dir, disk])
-        first.dir = disk / first.dir.name
-        first.start_postgres()
-    for copy in site.copies:
-        copy.start_service(*options)
-    site.wait_settled(first, site.copies[1:], "--synchronous" in options)
-    return site
-
-
 def start_p2pos(stack: contextlib.ExitStack, net: Net, disk: pathlib.Path | None) -> Contender:
     address = f"{net.hosts[0].rpartition('.')[0]}.200"
     settings = "".join(f"{key} = '{value}'\n" for key, value in (SETTINGS | {"listen_addresses": "*"}).items())
-    site = start_site(stack, net, ("--address", f"{address}/24"), settings, disk)
+    site = start_site(stack, net, ("--address", f"{address}/24"), settings, [disk] if disk else [])
 
     def move(old: int, new: int) -> None:
         wait_until("the standbys are ready", lambda: site.read_view(site.copies[old])["standbys"] == SERVERS - 1, pause=0.2)
@@ -241,7 +208,7 @@ def describe_times(times: list[float]) -> str:
 
 
 def compare(args: argparse.Namespace) -> None:
-    contenders = ("p2pos", "Patroni")
+    contenders = (args.only,) if args.only else CONTENDERS
     make_template()  # here, because a worker process would not remove it
     print(f"Time without commits: median (range) of {args.rounds} rounds; inf: none within {args.limit} s. "
           f"A power cut follows {args.wal} MB of WAL.\n| Case | {' | '.join(contenders)} |", flush=True)
@@ -252,46 +219,6 @@ def compare(args: argparse.Namespace) -> None:
                 for times, more in zip(results, pool.map(functools.partial(measure_case, case, args), contenders)):
                     times.extend(more)
             print(f"| {case} | {' | '.join(map(describe_times, results))} |", flush=True)
-
-
-class Faults:
-    """Each method causes a fault at a server, and returns the function that repairs it."""
-
-    def __init__(self, site: PostgresSite, options: tuple[str, ...]) -> None:
-        self.site, self.options = site, options
-
-    def boot(self, server: int) -> None:
-        copy = self.site.copies[server]
-        copy.restore_power()
-        copy.stop_service()
-        copy.node.stop()
-        copy.node.start()
-        copy.start_service(*self.options)
-
-    def cut_power(self, server: int) -> Callable[[], None]:
-        self.site.copies[server].cut_power()
-        return functools.partial(self.boot, server)
-
-    def cut_off(self, server: int) -> Callable[[], None]:
-        self.site.cut_off(self.site.copies[server])
-        return self.site.heal
-
-    def freeze(self, server: int) -> Callable[[], None]:
-        copy = self.site.copies[server]
-
-        def send(signum: int) -> None:
-            for process in (copy.supervisor, copy.node.proc):
-                assert process
-                process.send_signal(signum)
-        send(signal.SIGSTOP)
-        return functools.partial(send, signal.SIGCONT)
-
-    def restart_postgres(self, server: int) -> Callable[[], None]:
-        """The server is back during the failover, and its init system starts PostgreSQL without asking for the lease."""
-        repair = self.cut_power(server)
-        self.site.copies[server].restore_power()
-        wait_until("the old primary starts", lambda: self.site.copies[server].start_postgres() or True, pause=0.2)
-        return repair
 
 
 def run_failovers(count: int, term: str) -> bool:
@@ -331,95 +258,13 @@ def run_failovers(count: int, term: str) -> bool:
         return not lost and not overlaps
 
 
-def kill_backend(copy: Copy) -> None:
-    with copy.connect() as session:
-        os.kill(int(session.query("select pg_backend_pid()")[0]), signal.SIGKILL)
-
-
-def kill_postmaster(copy: Copy) -> None:
-    os.kill(int((copy.dir / "postmaster.pid").read_text().split()[0]), signal.SIGKILL)
-
-
-def restart_for_setting(copy: Copy) -> None:
-    copy.query(f"alter system set shared_buffers = '{random.randrange(16, 64)}MB'")
-    with contextlib.suppress(Failed):  # the service may start the server first
-        copy.run_program("pg_ctl", "restart", "-s", "-D", copy.dir, "-l", copy.base / f"{copy.node.name}.log")
-
-
-def stop_immediately(copy: Copy) -> None:
-    copy.run_program("pg_ctl", "stop", "-sW", "-m", "immediate", "-D", copy.dir)
-
-
-def end_sessions(copy: Copy) -> None:
-    copy.query("select pg_terminate_backend(pid) from pg_stat_activity where pid <> pg_backend_pid() and usename <> ''")
-
-
-def move_here(copy: Copy) -> None:
-    copy.node.ctl("service", "move", "db", copy.node.peer_id, check=False)  # a refusal harms nothing
-
-
-def rebuild(copy: Copy) -> None:
-    answer = run([P2POSCTL, "--socket", copy.node.socket, "service", "postgres", "rebuild", copy.dir, "--yes"],
-                 netns=copy.netns, check=False)
-    if answer.code and "is the primary" not in answer.err:
-        raise Failed(answer.err)
-
-
-def settle(site: PostgresSite, writers: list[Writer], rebuilt: list[Copy]) -> set[str]:
-    """Returns the rows that were lost. The only repair is a rebuild that the service asks for."""
-    def find_lost() -> list[set[str]]:
-        for copy in site.copies:
-            if "postgres rebuild" in (site.read_candidate(copy)["reason"] or ""):
-                rebuild(copy)
-                rebuilt.append(copy)
-        primary = site.copies[wait_for_commit(writers, time.monotonic(), 2)[0]]
-        senders = primary.query("select pid from pg_stat_replication where sync_state = 'quorum'")
-        view = site.read_view(primary)
-        if view["state"] != "running" or not view["standbys"] == len(senders) == SERVERS - 1:
-            raise Failed(str([(x["state"], x["reason"]) for x in view["candidates"]]))
-        return [{str(row) for w in writers for row, *_ in w.commits} - set(primary.query("select x from log"))]
-    return set(wait_until("the service recovers", find_lost, PATIENCE_S, 0.2)[0])
-
-
-def run_random(count: int, term: str, seed: int) -> bool:
-    options, rng = ("--synchronous", "--term", term), random.Random(seed)
-    actions = (kill_backend, kill_postmaster, restart_for_setting, stop_immediately, end_sessions, move_here, rebuild)
-    lost: set[str] = set()
-    rebuilt: list[Copy] = []
-    print(f"Seed {seed}.")
-    with contextlib.ExitStack() as stack:
-        site = start_site(stack, stack.enter_context(Net(SERVERS)), options)
-        writers = start_writers(stack, [(copy.base, copy.port) for copy in site.copies])
-        f = Faults(site, options)
-        faults = (f.cut_power, f.cut_off, f.freeze, f.restart_postgres)
-        for number in range(count):
-            primary, began = wait_for_commit(writers, time.monotonic())
-            copy = site.copies[(primary + rng.choice((0, 0, 1, 2))) % SERVERS]
-            fault, action, is_fault = rng.choice(faults), rng.choice(actions), rng.random() < 0.4
-            print(f"{number + 1}: {(fault if is_fault else action).__name__} at server {copy.slot}, primary {primary}",
-                  end="; ", flush=True)
-            if is_fault:
-                term_s = site.read_candidate(copy)["term_ms"] / 1000
-                repair = fault(copy.slot)
-                time.sleep(rng.uniform(0, 2 * term_s))  # it ends before, during or after the failover
-                repair()
-            else:
-                action(copy)
-                time.sleep(0.5)  # for a signal to take effect
-            lost |= settle(site, writers, rebuilt)
-            print(f"all are back after {time.monotonic() - began:.1f} s; {len(lost)} commits lost", flush=True)
-        for writer in writers:
-            writer.stop()
-        overlaps = count_overlaps(writers)
-        print(f"\n{count} faults and actions with --term {term}: {len(lost)} of {sum(len(w.commits) for w in writers)} "
-              f"commits lost, {overlaps} writes accepted by a second primary, {len(rebuilt)} rebuilds needed.")
-        return not lost and not overlaps
-
-
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("mode", choices=("compare", "failovers", "random"))
     parser.add_argument("--case", action="append", choices=CASES, help="default: all")
+    parser.add_argument("--only", choices=CONTENDERS, help="measure one contender; P2POS_BUILD selects the build")
+    parser.add_argument("--step", action="append", metavar="NAME", help="draw only this step of `random`")
+    parser.add_argument("--logs", type=pathlib.Path, metavar="DIR", help="keep the logs of `random`")
     parser.add_argument("--wal", type=int, default=1000, metavar="MB", help="written before a power cut")
     parser.add_argument("--limit", type=int, default=60, metavar="SECONDS", help="to wait for a commit after a fault")
     parser.add_argument("--seed", type=int, default=random.randrange(10**6))
@@ -431,7 +276,7 @@ def main() -> int:
     if args.mode == "compare":
         compare(args)
     elif args.mode == "random":
-        is_safe = run_random(args.count, args.term, args.seed)
+        is_safe = run_random(args.count, args.term, args.seed, args.step, args.logs)
     else:
         is_safe = run_failovers(args.count, args.term)
     print(f"\nLoad at the end: {os.getloadavg()[0]:.1f}, on {len(os.sched_getaffinity(0))} cores.")

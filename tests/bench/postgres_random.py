@@ -1,0 +1,246 @@
+# SPDX-License-Identifier: Apache-2.0
+"""`postgres.py random`: draws one step after another, and checks the database after each.
+
+- All copies come back. The only repair is a rebuild that the service asks for.
+- Every copy has every acknowledged commit, except those that a restore has given up.
+- No copy has a row that a restore has undone.
+- No server accepts a write after its successor.
+- No promotion that can reach the archive uses the timeline of a restore drill.
+"""
+import contextlib
+import functools
+import pathlib
+import random
+import shutil
+import time
+from collections.abc import Callable
+
+import postgres_faults as faults
+from p2pos import Failed, Net, run, wait_until
+from postgres_archive import END_OF_BACKUP, Archive, wait_archived
+from postgres_setup import SERVERS, start_site, start_writers, wait_for_commit
+from postgres_site import Copy, count_overlaps, make_directory, wait_unused
+
+DISK_SIZE = "512M"
+# Few segments are recycled, so a server notices a full WAL disk soon.
+SETTINGS = "shared_buffers = 16MB\nwal_keep_size = 32MB\nmin_wal_size = 2MB\nmax_wal_size = 32MB\n"
+SELF_REPAIR_S = 20  # for which the service may ask for a rebuild that it then runs by itself
+RECOVERY_S = 90
+
+Condition = Callable[[Copy], contextlib.AbstractContextManager[None]]
+
+
+def make_small_disk(stack: contextlib.ExitStack) -> pathlib.Path:
+    disk: pathlib.Path = make_directory(stack)
+    run(["mount", "-t", "tmpfs", "-o", f"size={DISK_SIZE},mode=700", "tmpfs", disk])
+    stack.callback(run, ["umount", "--lazy", disk])
+    stack.callback(wait_unused, disk)
+    shutil.chown(disk, "postgres")
+    return disk
+
+
+def delete_replaced_data(copy: Copy) -> None:
+    """A rebuild keeps old data that may be unique, which would fill the disks."""
+    for data in pathlib.Path(f"{copy.dir}.p2pos").glob("replaced-*"):
+        shutil.rmtree(data, ignore_errors=True)  # the rebuild may be deleting it too
+    for wal in (copy.dir / "pg_wal").resolve().parent.glob("pg_wal.*replaced-*"):
+        shutil.rmtree(wal, ignore_errors=True)
+
+
+def note(text: str) -> None:
+    print(text, end="; ", flush=True)
+
+
+def read_rows(copy: Copy) -> set[int]:
+    return set(map(int, copy.query("select string_agg(x::text, ' ') from log")[0].split()))
+
+
+class RandomRun:
+    def __init__(self, stack: contextlib.ExitStack, term: str, seed: int) -> None:
+        options = ("--synchronous", "--term", term)
+        self.rng = random.Random(seed)
+        self.archive = Archive(stack)
+        disks = [make_small_disk(stack) for _ in range(2 * SERVERS)]
+        self.site = start_site(stack, stack.enter_context(Net(SERVERS)), options, SETTINGS + self.archive.settings,
+                               disks[:SERVERS], disks[SERVERS:])
+        self.writers = start_writers(stack, [(copy.base, copy.port) for copy in self.site.copies])
+        self.faults = faults.Faults(self.site, options)
+        self.primary = self.site.copies[0]
+        self.term_s = self.site.read_candidate(self.primary)["term_ms"] / 1000
+        self.given_up: set[int] = set()
+        self.undone: set[int] = set()
+        self.in_backup: set[int] = set()
+        self.drill_timelines: set[int] = set()
+        self.rebuilds = 0
+        self.take_backup()
+
+    def list_steps(self) -> dict[str, Callable[[Copy], None]]:
+        f = self.faults
+        actions = (faults.kill_backend, faults.kill_postmaster, faults.kill_driver, faults.restart_for_setting,
+                   faults.stop_immediately, faults.end_sessions, faults.move_here, faults.rebuild)
+        outages = (f.cut_power, f.cut_off, f.freeze, f.restart_postgres)
+        conditions = (faults.full_data_disk, faults.full_wal_disk, faults.paused_replay,
+                      self.archive.unreachable_archive)
+        return {**{x.__name__: functools.partial(self.apply_action, x) for x in actions},
+                **{x.__name__: functools.partial(self.apply_outage, x) for x in outages},
+                **{x.__name__: functools.partial(self.apply_condition, x) for x in conditions},
+                **{x.__name__: x for x in (self.restore_drill, self.restore_backup, self.restore_point_in_time)}}
+
+    # ---- Faults ----
+
+    def wait_randomly(self) -> None:
+        """A fault ends before, during or after the failover."""
+        time.sleep(self.rng.uniform(0, 2 * self.term_s))
+
+    def apply_action(self, action: Callable[[Copy], None], copy: Copy) -> None:
+        action(copy)
+        time.sleep(0.5)  # for a signal to take effect
+
+    def apply_outage(self, fault: Callable[[int], Callable[[], None]], copy: Copy) -> None:
+        repair = fault(copy.slot)
+        self.wait_randomly()
+        repair()
+
+    def apply_condition(self, condition: Condition, copy: Copy) -> None:
+        """Meanwhile the service is moved, or the primary writes some segments or loses power."""
+        is_disk = condition in (faults.full_data_disk, faults.full_wal_disk)
+        event = self.rng.choice(("a move", "more WAL", "a power cut"))
+        note(f"with {event}")
+        if condition == self.archive.unreachable_archive:
+            self.drill_timelines.clear()
+        with condition(copy):
+            time.sleep(self.rng.uniform(0, self.term_s))  # the service may or may not have noticed
+            if event == "a move":
+                faults.move_here(self.site.copies[copy.slot - 1] if copy is self.primary else copy)
+            elif event == "more WAL":
+                with contextlib.suppress(Failed):
+                    self.primary.query("select pg_logical_emit_message(false, 'x', repeat('x', 4000000)); checkpoint")
+                self.wait_randomly()
+            elif is_disk:  # a standby that has crashed cannot answer the election, so the old primary may be needed
+                self.apply_outage(self.faults.cut_power, self.primary)
+            else:
+                self.fail_over()
+            if not (is_disk and event == "a power cut"):  # one fault alone must not stop the database
+                wait_for_commit(self.writers, time.monotonic(), RECOVERY_S)
+
+    def fail_over(self) -> None:
+        """The old primary returns only after another server has accepted a write."""
+        repair = self.faults.cut_power(self.primary.slot)
+        since = time.monotonic()
+        wait_until("a new primary", lambda: any(w.writable and w.writable[-1][1] > since for w in self.writers))
+        repair()
+
+    # ---- Restores ----
+
+    def take_backup(self) -> None:
+        self.in_backup = self.list_required()
+        self.archive.take_backup(self.primary)
+
+    def restore_drill(self, copy: Copy) -> None:
+        """A standby is down meanwhile, so that it returns at a position from which it could follow the drill."""
+        repair = None if copy is self.primary else self.faults.cut_power(copy.slot)
+        self.take_backup()
+        self.drill_timelines.add(self.archive.run_drill(self.primary))
+        if repair:
+            repair()
+
+    def restore_backup(self, copy: Copy) -> None:
+        """The backup may be several timelines old."""
+        self.restore(copy, END_OF_BACKUP, self.in_backup)
+
+    def restore_point_in_time(self, copy: Copy) -> None:
+        self.take_backup()
+        wait_for_commit(self.writers, time.monotonic())
+        kept = self.list_required()
+        now, = self.primary.query("select clock_timestamp()")
+        self.restore(copy, f"recovery_target_time = '{now}'", kept)
+
+    def restore(self, copy: Copy, target: str, kept: set[int]) -> None:
+        """If `copy` is a standby, the old primary commits until `adopt` stops it."""
+        mistake = -1 - len(self.undone)
+        with self.primary.connect() as session:
+            session.query(f"insert into log values ({mistake})")
+            timeline = wait_archived(session)
+        for other in self.site.copies:
+            delete_replaced_data(other)
+        copy.node.ctl("service", "pause", "db")
+        copy.stop_postgres()
+        self.archive.restore(copy, target)
+        self.undone.add(mistake)
+        copy.node.ctl("service", "postgres", "adopt", copy.dir, "--yes")
+        last_old = max(sent for w in self.writers for on, sent, _ in w.writable if on <= timeline)
+        self.given_up |= {row for w in self.writers for row, sent, _ in w.commits if sent <= last_old} - kept
+
+    # ---- Checks ----
+
+    def list_required(self) -> set[int]:
+        return {row for w in self.writers for row, _, _ in w.commits} - self.given_up
+
+    def rebuild_on_request(self) -> None:
+        for copy in self.site.copies:
+            reason = self.site.read_candidate(copy)["reason"] or ""
+            if "postgres rebuild" in reason:
+                note(f"server {copy.slot}: {reason}")
+                faults.rebuild(copy)
+                self.rebuilds += 1
+
+    def read_settled(self, began: float) -> tuple[set[int], list[set[int]]]:
+        """The required rows, and those of each copy. Fails unless all copies are back."""
+        if time.monotonic() - began > SELF_REPAIR_S:
+            self.rebuild_on_request()
+        view = self.site.read_view(self.primary)
+        if view["state"] != "running" or view["standbys"] != SERVERS - 1:
+            raise Failed(str([(x["name"], x["state"], x["reason"]) for x in view["candidates"]]))
+        self.primary = self.site.copies[wait_for_commit(self.writers, time.monotonic(), 2)[0]]
+        required = self.list_required()
+        position, = self.primary.query("select pg_current_wal_flush_lsn()")
+        sql = f"select pid from pg_stat_replication where sync_state = 'quorum' and replay_lsn >= '{position}'"
+        wait_until("the standbys replay", lambda: len(self.primary.query(sql)) == SERVERS - 1, 2, 0.1)
+        return required, [read_rows(copy) for copy in self.site.copies]
+
+    def check(self) -> None:
+        required, found = wait_until("the service recovers", functools.partial(self.read_settled, time.monotonic()),
+                                     RECOVERY_S, 0.2)
+        for server, rows in enumerate(found):
+            if required - rows:
+                raise Failed(f"server {server} lacks {len(required - rows)} acknowledged commits")
+            if rows & self.undone:
+                raise Failed(f"server {server} has a row that a restore has undone")
+        if reused := self.drill_timelines & {w.writable[-1][0] for w in self.writers if w.writable}:
+            raise Failed(f"the service uses the timeline of a drill: {reused}")
+
+    def keep_logs(self, directory: pathlib.Path) -> None:
+        directory.mkdir(parents=True, exist_ok=True)
+        self.site.add_server_logs()
+        for path in filter(pathlib.Path.exists, self.site.logs):
+            shutil.copy(path, directory / (path.name if path.parent == self.site.base else f"{path.parent.name}.log"))
+
+
+def run_random(count: int, term: str, seed: int, names: list[str] | None, logs: pathlib.Path | None) -> bool:
+    print(f"Seed {seed}.")
+    with contextlib.ExitStack() as stack:
+        r = RandomRun(stack, term, seed)
+        if logs:
+            stack.callback(r.keep_logs, logs)
+        steps = r.list_steps()
+        if not steps.keys() >= set(names or ()):
+            print(f"--step must be one of: {', '.join(steps)}")
+            return False
+        for number in range(1, count + 1):
+            name, began = r.rng.choice(names or list(steps)), time.monotonic()
+            copy = r.site.copies[(r.primary.slot + r.rng.choice((0, 0, 1, 2))) % SERVERS]
+            title = f"{time.strftime('%T')} step {number}: {name} at server {copy.slot}, primary {r.primary.slot}"
+            note(title)
+            for other in r.site.copies:
+                with other.log_path.open("a") as log:
+                    print(title, file=log)
+            steps[name](copy)
+            r.check()
+            print(f"all are back after {time.monotonic() - began:.1f} s", flush=True)
+        for writer in r.writers:
+            writer.stop()
+        overlaps = count_overlaps(r.writers)
+        print(f"\n{count} steps with --term {term}: none of {len(r.list_required())} commits lost, {len(r.given_up)} "
+              f"given up in {len(r.undone)} restores, {overlaps} writes accepted by a second primary, {r.rebuilds} "
+              "rebuilds needed.")
+        return not overlaps
