@@ -1,0 +1,56 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A standby from which the other copies cannot replicate is refused as the target of a move."""
+import os
+import signal
+import unittest
+
+from p2pos import Cluster, long_test, wait_until
+from postgres_site import BIN, Copy, PostgresSite
+from test_service_postgres import LONG_TERM, SMALL, with_stack
+
+ADVICE = "cannot replicate from this copy; check listen_addresses, pg_hba.conf and the firewall"
+
+
+def allow_replication(copy: Copy, is_allowed: bool) -> None:
+    """Ordinary connections stay possible."""
+    path, rule = copy.dir / "pg_hba.conf", "host replication all all reject\n"
+    path.write_text(("" if is_allowed else rule) + path.read_text().removeprefix(rule))
+    copy.query("select pg_reload_conf()")
+
+
+@unittest.skipUnless(os.geteuid() == 0 and BIN, "needs root and PostgreSQL")
+class Access(unittest.TestCase):
+    def start_with_closed_standby(self) -> tuple[Copy, Copy]:
+        self.site = PostgresSite(self.stack, self.stack.enter_context(Cluster(2)).form(), SMALL)
+        a, b = self.site.copies
+        allow_replication(b, False)
+        for copy in a, b:
+            copy.start_service(*LONG_TERM)
+        self.site.wait_state(a, "running")
+        self.site.wait_state(b, "not_ready", f"{a.node.name} {ADVICE}")
+        return a, b
+
+    @with_stack
+    def test_a_move_is_refused_until_the_primary_can_replicate_from_the_target(self):
+        a, b = self.start_with_closed_standby()
+        postmaster = a.find_postmaster()
+        wait_until("the primary's node has the reason", lambda: ADVICE in str(self.site.read_view(a)))
+        answer = a.node.ctl("service", "move", "db", b.node.peer_id, check=False)
+        self.assertNotEqual(answer.code, 0)
+        self.assertIn(ADVICE, answer.err)
+        self.assertEqual(a.find_postmaster(), postmaster)
+
+        allow_replication(b, True)
+        self.site.wait_settled(a, [b])
+        self.assertEqual(a.log().count("pg_hba.conf rejects replication connection"), 1)
+        a.node.ctl("service", "move", "db", b.node.peer_id)
+        self.site.wait_settled(b, [a])
+
+    @long_test
+    @with_stack
+    def test_it_takes_over_if_no_other_copy_is_left(self):
+        a, b = self.start_with_closed_standby()
+        a.query("insert into log values (1)")
+        a.stop_service(signal.SIGTERM)
+        self.site.wait_state(b, "running")
+        self.assertEqual(b.query("delete from log returning x"), ["1"])
