@@ -153,7 +153,6 @@ static void add_check(struct plan *p, struct check *take_check, enum policy_chec
 	p->checks[k] = take_check;
 	p->check_labels[k] = xstrdup(label);
 	p->policy.checks[k].kind = kind;
-	p->policy.checks[k].resource = p->policy.resource_count; /* the one that is being added */
 	p->policy.checks[k].label = p->check_labels[k];
 }
 
@@ -231,7 +230,7 @@ static bool add_all_checks(struct plan *p, struct resource_error *ret)
 bool plan_has_shell_checks(const struct plan *p)
 {
 	for (size_t k = 0; k < p->policy.check_count; k++)
-		if (check_text(p->checks[k]) && !check_is_network(p->checks[k]))
+		if (!check_is_network(p->checks[k]))
 			return true;
 	return p->definition.rank != NULL;
 }

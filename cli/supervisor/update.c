@@ -87,7 +87,7 @@ int update_protect_holder(struct cli *c, const struct plan *p, const json_t *vie
 	for (size_t k = 0; k < p->policy.check_count; k++) {
 		enum policy_check_kind type = p->policy.checks[k].kind;
 
-		if (type != POLICY_READY && type != POLICY_RESOURCE &&
+		if (type != POLICY_READY &&
 			(is_healthy || cli_given(c, type == POLICY_REQUIRED ? "require" : "check")) &&
 			!run_check(p->checks[k]))
 			return out_fail(c, CLI_FAILED, NULL,

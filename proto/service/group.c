@@ -39,9 +39,7 @@ void group_finish_check(struct group *g, size_t index, bool passed, const char *
 
 	if (!passed)
 		(void)text_copy(c->reason, POLICY_TEXT_SIZE, bytes_str(reason));
-	health_finish(&c->health, &g->o->health, passed, kind == POLICY_SERVICE || kind == POLICY_RESOURCE);
-	if (kind == POLICY_RESOURCE)
-		g->resources[g->o->checks[index].resource].fails_check = c->health.verdict == HEALTH_FAILING;
+	health_finish(&c->health, &g->o->health, passed, kind == POLICY_SERVICE);
 }
 
 /* ---- questions ---- */
@@ -57,13 +55,7 @@ static void describe(char to[POLICY_TEXT_SIZE], const char *label, const char *v
 
 static bool is_resource_up(const struct group *g, size_t i)
 {
-	if (g->resources[i].order != GROUP_ORDER_START || g->resources[i].state != RESOURCE_RUNNING)
-		return false;
-	for (size_t k = 0; k < g->o->check_count; k++)
-		if (g->o->checks[k].kind == POLICY_RESOURCE && g->o->checks[k].resource == i &&
-			g->checks[k].health.verdict == HEALTH_UNKNOWN)
-			return false;
-	return true;
+	return g->resources[i].order == GROUP_ORDER_START && g->resources[i].state == RESOURCE_RUNNING;
 }
 
 static size_t count_resources_up(const struct group *g)
@@ -103,14 +95,11 @@ bool group_has_started(const struct group *g)
 /* Does the check's verdict mean anything at present? */
 static bool is_check_relevant(const struct group *g, size_t k)
 {
-	size_t i = g->o->checks[k].resource;
-
 	switch (g->o->checks[k].kind) {
 	case POLICY_READY: return g->needs_ready_checks;
 	case POLICY_REQUIRED:
 	case POLICY_EVERYWHERE: return true;
 	case POLICY_SERVICE: return group_has_started(g);
-	case POLICY_RESOURCE: return i < g->target && g->resources[i].state == RESOURCE_RUNNING;
 	}
 	return false;
 }
@@ -126,10 +115,8 @@ static size_t find_check(const struct group *g, bool is_ready_check, enum health
 	return k;
 }
 
-static size_t find_restart_point(const struct group *g, size_t k)
+static size_t find_restart_point(const struct group *g)
 {
-	if (g->o->checks[k].kind == POLICY_RESOURCE)
-		return g->o->checks[k].resource;
 	for (size_t i = 0; i < g->o->resource_count; i++)
 		if (g->o->resources[i].kind == POLICY_WORK)
 			return i;
@@ -157,7 +144,7 @@ bool group_find_fault(const struct group *g, struct fault *ret)
 		}
 	if (k == g->o->check_count)
 		return false;
-	*ret = (struct fault){REPORT_CAUSE_CHECK_FAILED, find_restart_point(g, k), false, ""};
+	*ret = (struct fault){REPORT_CAUSE_CHECK_FAILED, find_restart_point(g), false, ""};
 	describe(ret->text, g->o->checks[k].label, "failed", g->checks[k].reason);
 	return true;
 }
@@ -188,7 +175,7 @@ struct fault group_describe_timeout(const struct group *g)
 		quantity_format_ms(g->o->start_timeout_ms, time));
 	if (is_check) {
 		f.cause = REPORT_CAUSE_CHECK_FAILED;
-		f.restart_from = find_restart_point(g, k);
+		f.restart_from = find_restart_point(g);
 	}
 	describe(f.text, is_check ? g->o->checks[k].label : g->o->resources[i].label, verb,
 		is_check ? g->checks[k].reason : "");
@@ -268,9 +255,7 @@ bool group_stop_next(struct group *g, bool is_urgent, struct policy_decision *re
 		is_blocked = true;
 		if (r->order != GROUP_ORDER_STOP && r->state != RESOURCE_STOPPING && r->state != RESOURCE_STUCK) {
 			r->order = GROUP_ORDER_STOP;
-			*ret = (struct policy_decision){POLICY_STOP, i, .is_unresponsive = r->fails_check};
-			r->fails_check = false;
-			return true;
+			return decide(ret, POLICY_STOP, i);
 		}
 	}
 	return false;

@@ -20,7 +20,6 @@ struct fault {
 struct group_resource {
 	enum resource_state state;
 	bool is_ready;
-	bool fails_check; /* its own one; unlike the verdict, this lasts until the resource is stopped */
 	enum { GROUP_ORDER_NONE, GROUP_ORDER_START, GROUP_ORDER_STOP } order; /* the last one, until it has stopped */
 	char reason[POLICY_TEXT_SIZE];
 };

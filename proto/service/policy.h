@@ -30,7 +30,7 @@
 #include "proto/service/resource_state.h"
 
 #define POLICY_RESOURCES_MAX 273 /* those of a definition, and a watchdog */
-#define POLICY_CHECKS_MAX    26 /* those of a definition, and two of a database */
+#define POLICY_CHECKS_MAX    24 /* those of a definition */
 #define POLICY_PEERS_MAX     64 /* other candidates; further ones are not chosen as successors */
 #define POLICY_ID_SIZE       64
 #define POLICY_TEXT_SIZE     256
@@ -58,7 +58,6 @@ enum policy_check_kind {
 	POLICY_REQUIRED,   /* on every candidate, always; a holder that fails it stops */
 	POLICY_EVERYWHERE, /* --check of a service that has only addresses */
 	POLICY_SERVICE,    /* on the holder, once all resources run */
-	POLICY_RESOURCE,   /* on the holder; the resource after `resource` starts only once it passes */
 };
 
 /* The labels are borrowed for the life of the policy. */
@@ -69,7 +68,6 @@ struct policy_opts {
 	} resources[POLICY_RESOURCES_MAX];
 	struct {
 		enum policy_check_kind kind;
-		size_t resource;
 		const char *label;
 	} checks[POLICY_CHECKS_MAX];
 	size_t resource_count, check_count;
@@ -139,7 +137,6 @@ struct policy_decision {
 	size_t index;
 	uint64_t token;        /* of the election that the rank is for */
 	const char *successor; /* NULL: the lease chooses; valid until the next call */
-	bool is_unresponsive; /* POLICY_STOP: the resource has failed its own check, and may not stop in order either */
 };
 
 struct policy;

@@ -206,7 +206,7 @@ static void power_on(unsigned i)
 		if (v->policy)
 			continue;
 		v->policy = policy_new(&(struct policy_opts){.resources = {{POLICY_ADDRESS, "address"}},
-			.checks = {{POLICY_EVERYWHERE, 0, "check"}},
+			.checks = {{POLICY_EVERYWHERE, "check"}},
 			.resource_count = 1,
 			.check_count = 1,
 			.health = {500, 2, 2},

@@ -490,8 +490,8 @@ static void start_cluster(struct cluster *c, struct options o)
 {
 	c->opts = (struct policy_opts){
 		.resources = {{POLICY_ADDRESS, "address"}, {o.has_only_addresses ? POLICY_ADDRESS : POLICY_WORK, "work"}},
-		.checks = {{o.has_only_addresses ? POLICY_EVERYWHERE : POLICY_SERVICE, 0, "check"},
-			{POLICY_READY, 0, "ready"}, {POLICY_REQUIRED, 0, "required"}},
+		.checks = {{o.has_only_addresses ? POLICY_EVERYWHERE : POLICY_SERVICE, "check"},
+			{POLICY_READY, "ready"}, {POLICY_REQUIRED, "required"}},
 		.resource_count = RESOURCES,
 		.check_count = CHECKS,
 		.health = {500, 2, 2},

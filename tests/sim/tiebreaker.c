@@ -283,7 +283,7 @@ static void power_on(unsigned i)
 	if (m->policy)
 		return;
 	m->policy = policy_new(&(struct policy_opts){.resources = {{POLICY_ADDRESS, "address"}},
-		.checks = {{POLICY_EVERYWHERE, 0, "check"}},
+		.checks = {{POLICY_EVERYWHERE, "check"}},
 		.resource_count = 1,
 		.check_count = 1,
 		.health = {100, 2, 2},

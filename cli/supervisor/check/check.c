@@ -20,7 +20,6 @@ struct check {
 	char reason[RESOURCE_TEXT_SIZE];
 
 	char *text;
-	char *const *argv;
 	struct child child;
 
 	bool is_network, was_late;
@@ -34,17 +33,12 @@ struct check {
 
 /* ---- construction ---- */
 
-struct check *check_new_command(char *const *argv, int64_t timeout_ms)
+static struct check *allocate_check(int64_t timeout_ms)
 {
 	struct check *c = xcalloc(1, sizeof(*c));
 
-	*c = (struct check){.timeout_ms = timeout_ms, .argv = argv, .child = CHILD_INIT, .worker_fd = -1};
+	*c = (struct check){.timeout_ms = timeout_ms, .child = CHILD_INIT, .worker_fd = -1};
 	return c;
-}
-
-void check_set_timeout(struct check *c, int64_t timeout_ms)
-{
-	c->timeout_ms = timeout_ms;
 }
 
 /* `rest` follows the scheme. url_parse() knows only https, which differs from the others in the default port. */
@@ -79,7 +73,7 @@ struct check *check_new(const char *option, const char *text, int64_t timeout_ms
 {
 	static const char *const schemes[] = {
 		[NETWORK_TCP] = "tcp", [NETWORK_HTTP] = "http", [NETWORK_HTTPS] = "https"};
-	struct check *c = check_new_command(NULL, timeout_ms);
+	struct check *c = allocate_check(timeout_ms);
 	struct bytes bare;
 	size_t len = 0;
 
@@ -190,7 +184,7 @@ void check_start(struct check *c, char *const *env)
 	else
 		child_start(
 			&c->child, &(struct child_opts){
-					   .shell = c->text, .argv = c->argv, .env = env, .timeout_ms = c->timeout_ms});
+					   .shell = c->text, .env = env, .timeout_ms = c->timeout_ms});
 }
 
 void check_cancel(struct check *c)

@@ -24,14 +24,10 @@ struct check;
 
 /* Validates `text` and does nothing else. `option` ("--check") is named in the error. Returns NULL on an error. */
 struct check *check_new(const char *option, const char *text, int64_t timeout_ms, struct resource_error *ret);
-/* A command that needs no shell. `argv` is borrowed until check_free(). */
-struct check *check_new_command(char *const *argv, int64_t timeout_ms);
-/* For such a command, from its next run. */
-void check_set_timeout(struct check *c, int64_t timeout_ms);
 /* NULL is allowed. */
 void check_free(struct check *c);
 
-/* Without leading white space; NULL for check_new_command(). */
+/* Without leading white space. */
 const char *check_text(const struct check *c);
 bool check_is_network(const struct check *c);
 /* Does the check name this IP address, or did its host name lead to it in the last run? `address` is as inet_ntop()

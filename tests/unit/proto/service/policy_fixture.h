@@ -28,7 +28,7 @@ static struct rig {
 } rig;
 
 static const struct policy_opts application = {.resources = {{POLICY_ADDRESS, "address"}, {POLICY_WORK, "unit"}},
-	.checks = {{POLICY_SERVICE, 0, "check"}, {POLICY_READY, 0, "ready"}},
+	.checks = {{POLICY_SERVICE, "check"}, {POLICY_READY, "ready"}},
 	.resource_count = 2,
 	.check_count = 2,
 	.health = {500, 2, 2},

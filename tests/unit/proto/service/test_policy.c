@@ -2,22 +2,19 @@
 /* Starting, stopping and handing over. */
 #include "tests/unit/proto/service/policy_fixture.h"
 
-static void a_resource_waits_for_the_one_before_it_and_for_its_check(void **state)
+static void a_resource_waits_for_the_one_before_it(void **state)
 {
-	struct policy_opts o = application;
-
 	(void)state;
-	o.checks[0].kind = POLICY_RESOURCE;
-	begin(&o);
+	begin(&application);
 	rig.after_start[0] = RESOURCE_STARTING;
 	rig.after_stop[1] = RESOURCE_STOPPING;
 	rig.fails[0] = true;
 	grant();
 	EXPECT(1000, "+0", "starting");
 	policy_set_resource(rig.p, 0, RESOURCE_RUNNING, true, "");
-	EXPECT(10, "", "starting");
+	EXPECT(10, "+1", "starting");
 	rig.fails[0] = false;
-	EXPECT(HEALTH_FIRST_RETRY_MS, "+1", "running");
+	EXPECT(HEALTH_FIRST_RETRY_MS, "", "running");
 	policy_shut_down(rig.p);
 	EXPECT(20000, "-1", "stopping");
 	policy_set_resource(rig.p, 1, RESOURCE_STOPPED, true, "");
@@ -163,7 +160,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(detection_counts_from_the_first_failure_after_the_last_success),
-		TEST(a_resource_waits_for_the_one_before_it_and_for_its_check),
+		TEST(a_resource_waits_for_the_one_before_it),
 		TEST(two_failures_in_a_row_hand_over_to_the_best_standby),
 		TEST(a_check_that_recovers_in_time_prevents_the_restart),
 		TEST(a_start_that_takes_too_long_is_handed_over),

@@ -77,9 +77,6 @@ static void expect_command(const char *command, const char *reason)
 
 static void a_command_fails_with_its_most_telling_line(void **state)
 {
-	char *argv[] = {"/nonexistent", NULL};
-	struct check *missing = check_new_command(argv, LONG_MS);
-
 	(void)state;
 	expect_command("test \"$GREETING\" = hello && ! read line", NULL);
 	expect_command("exit 3", "exited with code 3");
@@ -87,8 +84,6 @@ static void a_command_fails_with_its_most_telling_line(void **state)
 	expect_command("echo out; seq 9999 >&2; echo last >&2; exit 1", "exited with code 1: last");
 	expect_command("printf 'a\\033[2J\\377\\r\\0z' >&2; exit 1", "exited with code 1: a\\x1b[2J\\xff\\x0d\\x00z");
 	expect_command("kill -9 $$", "was killed by signal 9 (Killed)");
-	check_start(missing, NULL);
-	expect_result(missing, "exited with code 127: cannot run /nonexistent: No such file or directory");
 }
 
 static void a_command_that_hangs_or_floods_is_killed(void **state)
