@@ -1,0 +1,212 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What a DBA's work leaves behind must neither prevent a takeover nor make it unsafe."""
+import contextlib
+import os
+import pathlib
+import shutil
+import signal
+
+from p2pos import P2POSCTL, Failed, run, timed, wait_until
+from postgres_site import Copy, make_directory, wait_unused
+from sites import list_tree
+from test_service_postgres import SHORT_TERM, Case, with_stack
+
+
+def append_settings(path: pathlib.Path, *lines: str) -> None:
+    with open(path, "a") as file:
+        file.write("".join(f"{line}\n" for line in lines))
+
+
+def find_driver(copy: Copy) -> int:
+    for pid in list_tree(copy.supervisor.pid):
+        with contextlib.suppress(OSError):
+            _, name, _, parent = pathlib.Path(f"/proc/{pid}/stat").read_text().split()[:4]
+            if name == "(p2pos-postgres)" and int(parent) == copy.supervisor.pid:
+                return pid
+    raise Failed("no driver runs")
+
+
+class TakeoverCase(Case):
+    def hand_over(self, primary: Copy, successor: Copy) -> None:
+        """Unlike after a move, the former holder cannot take the lease again if the successor stalls."""
+        primary.stop_service(signal.SIGTERM)
+        self.site.wait_state(successor, "running")
+
+
+class Restores(TakeoverCase):
+    @with_stack
+    def test_a_standby_of_the_abandoned_history_acknowledges_nothing(self):
+        a, b = self.start_site(2, "--synchronous")
+        backup = a.base / "backup"
+        a.run_program("pg_basebackup", "-N", "-c", "fast", "-h", a.node.host, "-p", a.port, "-U", "repl", "-D", backup)
+        a.query("insert into log select generate_series(1, 5000)")
+        for copy in (b, a):
+            copy.stop_service(signal.SIGTERM)
+        a.node.ctl("lease", "run", "db", "--", P2POSCTL, "--socket", a.node.socket, "lease", "value", "db", "--delete")
+        shutil.rmtree(a.dir)
+        backup.rename(a.dir)
+        (a.dir / "standby.signal").unlink()
+        a.start_postgres()
+        for copy in (a, b):
+            copy.start_service(*self.OPTIONS, "--synchronous")
+        self.wait_promoted(a, 3)
+        self.site.wait_state(b, "not_ready", "another history than the primary; replace it")
+        with a.connect() as session:
+            session.send("insert into log values (-1)")
+            wait_until("the level says so", lambda: "blocks commits" in (self.site.read_view(a)["reason"] or ""), pause=0.2)
+            self.assertEqual(self.site.read_record(a)["standbys"], [])
+            self.assertEqual(b.query("select count(*) from log"), ["5000"])
+            b.node.ctl("service", "postgres", "rebuild", b.dir, "--yes")
+            session.read_rows()
+        self.wait_rows(b, 1)
+
+    @with_stack
+    def test_old_recovery_targets_have_no_effect(self):
+        a, b = self.make_site(2)
+        append_settings(a.dir / "postgresql.auto.conf", "recovery_target = 'immediate'", "recovery_target_action = promote")
+        for copy in (a, b):
+            copy.start_service(*self.OPTIONS)
+        self.site.wait_settled(a, [b])
+        self.assertNotIn("recovery_target", (a.dir / "postgresql.auto.conf").read_text())
+        append_settings(a.dir / "postgresql.conf", "recovery_target_time = '2020-02-02 12:00:00+00'",
+                        "recovery_target_action = promote", "recovery_target_timeline = current")
+        self.hand_over(a, b)
+        b.query("insert into log values (1)")
+        a.start_service(*self.OPTIONS)
+        self.site.wait_settled(b, [a])
+        self.wait_rows(a, 1)
+        self.assertEqual(a.query("select pg_is_in_recovery()"), ["t"])
+
+
+class Archives(TakeoverCase):
+    def start_with_archive(self, settings: str = "") -> list[Copy]:
+        self.archive = archive = make_directory(self.stack)
+        return self.start_site(2, settings=(
+            f"archive_mode = on\narchive_command = 'cp %p {archive}/.%f && mv {archive}/.%f {archive}/%f'\n"
+            f"restore_command = 'while test -e {archive}/hangs; do sleep 1; done; cp {archive}/%f %p'\n{settings}"))
+
+    def archive_drill(self, timeline: int, parent: int, position: str) -> None:
+        """What a restored backup archives when it is promoted."""
+        history = self.archive / f"{parent:08X}.history"
+        wait_until("the timeline is archived", history.exists)
+        (self.archive / f"{timeline:08X}.history").write_text(f"{history.read_text()}{parent}\t{position}\tdrill\n")
+
+    @with_stack
+    def test_a_takeover_skips_the_timeline_of_a_drill_and_does_not_wait_for_the_archive(self):
+        a, b = self.start_with_archive()
+        self.archive_drill(3, 2, *a.query("select pg_current_wal_lsn()"))
+        a.query("insert into log values (1)")
+        self.hand_over(a, b)
+        self.assertEqual(self.site.read_record(b)["timeline"], 4)
+        wait_until("the primary has the operator's setting", lambda: "hangs" in b.query("show restore_command")[0])
+        (self.archive / "hangs").touch()
+        a.start_service(*self.OPTIONS)
+        self.site.wait_settled(b, [a])
+        self.hand_over(b, a)
+        self.assertEqual(a.query("table log"), ["1"])
+        self.assertIn("restore_command timed out after 3 s", a.log())
+
+    @with_stack
+    def test_a_standby_reads_missing_wal_from_the_archive_on_the_recorded_timeline(self):
+        a, b = self.start_with_archive("wal_keep_size = 1MB\nmax_slot_wal_keep_size = 1MB\n")
+        b.stop_service(signal.SIGTERM)
+        b.stop_postgres()
+        self.archive_drill(3, 2, *a.query("select pg_current_wal_lsn()"))
+        segments = [a.query("insert into log values (1); select pg_walfile_name(pg_switch_wal())")[0] for _ in range(6)]
+        wait_until("the primary has removed the WAL",
+                   lambda: not a.query("checkpoint") and not (a.dir / "pg_wal" / segments[1]).exists(), pause=0.2)
+        b.start_service(*self.OPTIONS)
+        self.site.wait_settled(a, [b])
+        self.wait_rows(b, 6)
+        self.assertIn("from the archive", b.log())
+        self.assertEqual(b.query("show recovery_target_timeline"), ["latest"])
+
+
+class Replay(TakeoverCase):
+    @with_stack
+    def test_a_report_on_the_winner_is_ended_and_an_idle_session_is_not(self):
+        a, b = self.start_site(2, settings="max_standby_streaming_delay = -1\ndefault_transaction_isolation = serializable\n")
+        with b.connect() as report, b.connect() as idle:
+            report.query("begin isolation level repeatable read; table log")
+            a.query("truncate log; insert into log values (1)")
+            self.hand_over(a, b)
+            self.assertRaises(Failed, report.query, "select 1")
+            self.assertEqual(idle.query("table log"), ["1"])
+
+    @with_stack
+    def test_a_primary_with_fallback_commits_without_a_hung_standby(self):
+        a, b = self.start_site(2, "--synchronous", "--async-fallback")
+        receiver = int(*b.query("select pid from pg_stat_wal_receiver"))
+        os.kill(receiver, signal.SIGSTOP)
+        a.query("insert into log values (1)")
+        self.assertEqual(self.site.read_record(a)["standbys"], [a.name])
+        os.kill(receiver, signal.SIGCONT)
+        wait_until("it is synchronous again", lambda: self.site.read_record(a)["standbys"] == [b.name], pause=0.2)
+
+
+@timed
+class Failures(TakeoverCase):
+    OPTIONS = SHORT_TERM
+
+    def move_to_own_disk(self, copy: Copy) -> pathlib.Path:
+        """The data, the WAL and the files of the service."""
+        disk = copy.base / "disk"
+        disk.mkdir()
+        run(["mount", "-t", "tmpfs", "-o", f"size=80m,mode=755,uid={copy.dir.stat().st_uid}", "none", disk])
+        self.stack.callback(run, ["umount", "-l", disk])
+        self.stack.callback(wait_unused, disk)
+        self.stack.callback(copy.stop_service)
+        copy.stop_postgres()
+        run(["mv", copy.dir, disk / "data"])
+        copy.dir = disk / "data"
+        copy.start_postgres()
+        return disk
+
+    @with_stack
+    def test_a_standby_with_a_full_disk_and_paused_replay_answers_but_is_no_target(self):
+        a, b, c = self.make_site()
+        disk = self.move_to_own_disk(c)
+        for copy in (a, b, c):
+            copy.start_service(*self.OPTIONS, "--synchronous")
+        self.site.wait_settled(a, [b, c], is_synchronous=True)
+        c.query("select pg_wal_replay_pause()")
+        a.query("insert into log values (1)")
+        run(["cp", "/dev/zero", disk / "dump"], check=False)
+        self.site.wait_state(c, "not_ready", "too little free space")
+        self.assertIn("too little free space", c.node.ctl("service", "move", "db", c.node.peer_id, check=False).err)
+        self.assertCountEqual(self.site.read_record(b)["standbys"], [b.name, c.name])
+        a.stop_service()
+        self.wait_promoted(b, 3)
+        (disk / "dump").unlink()
+        b.query("insert into log values (2)")  # c must resume its replay to acknowledge this
+        self.wait_rows(c, 2)
+
+    @with_stack
+    def test_a_promotion_that_fails_does_not_lock_out_the_former_primary(self):
+        a, b = self.start_site(2, "--synchronous")
+        a.query("insert into log values (1)")
+        (b.dir / "pg_wal").chmod(0o500)
+        self.assertNotEqual(a.node.ctl("service", "move", "db", b.node.peer_id, check=False).code, 0)
+        self.assertIn("storing timeline 3", b.log())
+        self.site.wait_state(a, "running")
+        (b.dir / "pg_wal").chmod(0o700)
+        a.query("insert into log values (2)")
+        self.wait_rows(b, 2)
+
+    @with_stack
+    def test_the_primary_ends_with_its_driver_and_despite_a_frozen_one(self):
+        a, b = self.start_site(2)
+        standby = b.find_postmaster()
+        for copy in (b, a):
+            os.kill(find_driver(copy), signal.SIGKILL)
+            wait_until("it is noticed", lambda copy=copy: "its driver has died" in copy.log())
+            if copy is b:
+                self.site.wait_settled(a, [b])
+        self.wait_promoted(b, 3)
+        self.assertEqual(b.find_postmaster(), standby)
+        self.stack.callback(b.node.kill)
+        self.stack.callback(b.stop_service)
+        for pid in (find_driver(b), b.supervisor.pid, standby):
+            os.kill(pid, signal.SIGSTOP)
+        b.node.freeze()
+        self.wait_down(b)
