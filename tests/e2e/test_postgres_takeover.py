@@ -179,7 +179,13 @@ class Failures(TakeoverCase):
         self.wait_promoted(b, 3)
         (disk / "dump").unlink()
         b.query("insert into log values (2)")  # c must resume its replay to acknowledge this
-        self.wait_rows(c, 2)
+        self.site.wait_settled(b, [c], is_synchronous=True)
+
+        self.hand_over(b, c)
+        self.assertEqual(c.query("table log"), ["1", "2"])
+        run(["fallocate", "-l", shutil.disk_usage(disk).free - (3 << 19), disk / "dump"])  # leaves 1.5 segments
+        self.site.wait_state(c, "running", "is nearly full")
+        self.assertNotEqual(self.site.read_view(c)["level"], "ok")
 
     @with_stack
     def test_a_promotion_that_fails_does_not_lock_out_the_former_primary(self):

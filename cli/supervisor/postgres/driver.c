@@ -182,6 +182,8 @@ static void report_readiness(struct driver *d, const struct pg_facts *f, const s
 	} else if (r.defect != PG_DEFECT_NONE) {
 		(void)pg_advise_rebuild(&d->node.server, r.reason.text);
 		(void)pg_refuse(&r.reason, "%s", d->node.server.error);
+	} else if (step->action == PG_START_STANDBY && !d->logged_error.text[0]) {
+		(void)pg_refuse(&r.reason, "PostgreSQL is starting");
 	}
 	d->report.is_ready = r.is_ready;
 	d->report.reason = r.reason;
@@ -194,6 +196,7 @@ static void report_health(struct driver *d, const struct pg_facts *f)
 
 	r->is_ready = false;
 	(void)pg_refuse(&r->reason, "the primary is stopping");
+	r->is_disk_full = f->disk.is_full;
 	r->healthy_until_ms = m->holder.healthy_until_ms;
 	if (m->state != PG_PRIMARY)
 		r->failure = m->failure;
@@ -231,6 +234,8 @@ static void update_report(struct driver *d, const struct pg_facts *f, const stru
 static void send_report(struct driver *d, const struct pg_step *step)
 {
 	d->report.status = d->monitor.status;
+	if (may_take_long(step->action))
+		d->report.status.port = 0; /* the others would find it unreachable (access.h) */
 	if (step->action == PG_REBUILD || (d->is_open && pg_has_file(d->node.server.statedir, PG_REBUILDING_FILE)))
 		d->report.status = (struct pg_status){.role = PG_STATUS_REBUILDING};
 	(void)send(d->fd, &d->report, sizeof(d->report), MSG_NOSIGNAL | MSG_DONTWAIT);

@@ -35,6 +35,7 @@ struct driver_report {
 	uint64_t run;
 	int64_t healthy_until_ms; /* 0 until the copy is the primary */
 	struct pg_reason failure; /* applies after that time, or once the custodian has exited */
+	bool is_disk_full;
 
 	uint64_t ranking; /* the last one that has a result */
 	bool has_rank;

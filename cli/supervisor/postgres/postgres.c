@@ -171,6 +171,8 @@ static void update_running(struct postgres *p)
 		p->r.state = RESOURCE_STARTING;
 		return;
 	}
+	if (report->is_disk_full)
+		resource_format(p->r.notice, "the disk of PostgreSQL's WAL or data is nearly full");
 	p->is_hung = is_due(p, report->healthy_until_ms);
 	if (!p->is_hung)
 		return;
@@ -188,6 +190,7 @@ static void update_state(struct postgres *p)
 	r->must_finish = report->must_finish;
 	r->state = p->command->state;
 	r->is_ready = true;
+	r->notice[0] = '\0';
 	resource_format(r->reason, "%s", p->command->reason);
 	switch (p->command->state) {
 	case RESOURCE_STOPPED:
