@@ -15,13 +15,15 @@
 #include "cli/supervisor/postgres/rebuild.h"
 #include "proto/base/rng.h"
 
-#define SILENT_CHECKS 3 /* a standby is not ready if an observation takes so many times --check-timeout */
+#define SILENT_CHECKS 3   /* a standby is not ready if an observation takes so many times --check-timeout */
+#define REASON_MS     900 /* between two reasons why it is not, unless the driver is about to block */
 
 struct driver {
 	const struct driver_opts *opts;
 	int fd;
 	struct driver_order order;
 	struct driver_report report;
+	int64_t reason_ms;
 	int next_custodian; /* of a run that has not begun; -1: none */
 
 	struct cli c;
@@ -172,6 +174,20 @@ static bool may_take_long(enum pg_action action)
 	return action == PG_START_STANDBY || action == PG_STOP_STANDBY || action == PG_REWIND || action == PG_REBUILD;
 }
 
+/* Each new reason is sent to all members and wakes their drivers, and one that names a lag is new every time. */
+static void set_readiness(struct driver *d, const struct pg_readiness *r, int64_t now_ms, bool will_block)
+{
+	if (r->is_ready == d->report.is_ready && !will_block) {
+		if (now_ms - d->reason_ms < REASON_MS)
+			return;
+		if (strcmp(r->reason.text, d->report.reason.text) == 0)
+			return;
+	}
+	d->report.is_ready = r->is_ready;
+	d->report.reason = r->reason;
+	d->reason_ms = now_ms;
+}
+
 static void report_readiness(struct driver *d, const struct pg_facts *f, const struct pg_step *step)
 {
 	struct pg_readiness r = pg_machine_assess(&d->machine, f);
@@ -185,8 +201,7 @@ static void report_readiness(struct driver *d, const struct pg_facts *f, const s
 	} else if (step->action == PG_START_STANDBY && !d->logged_error.text[0]) {
 		(void)pg_refuse(&r.reason, "PostgreSQL is starting");
 	}
-	d->report.is_ready = r.is_ready;
-	d->report.reason = r.reason;
+	set_readiness(d, &r, f->now_ms, may_take_long(step->action));
 }
 
 static void report_health(struct driver *d, const struct pg_facts *f)
@@ -234,8 +249,8 @@ static void update_report(struct driver *d, const struct pg_facts *f, const stru
 static void send_report(struct driver *d, const struct pg_step *step)
 {
 	d->report.status = d->monitor.status;
-	if (may_take_long(step->action))
-		d->report.status.port = 0; /* the others would find it unreachable (access.h) */
+	if (may_take_long(step->action) || d->machine.state == PG_JOINING)
+		d->report.status.port = 0; /* it may be restarted, and the others would find it unreachable (access.h) */
 	if (step->action == PG_REBUILD || (d->is_open && pg_has_file(d->node.server.statedir, PG_REBUILDING_FILE)))
 		d->report.status = (struct pg_status){.role = PG_STATUS_REBUILDING};
 	(void)send(d->fd, &d->report, sizeof(d->report), MSG_NOSIGNAL | MSG_DONTWAIT);
