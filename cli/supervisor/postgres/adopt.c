@@ -20,6 +20,7 @@
 #include "proto/service/report.h"
 
 #define POLL_MS     100
+#define LOCK_MS     300    /* the service holds the lock for a moment when it tests it */
 #define STEP_MS     120000 /* without --timeout, a step that makes no progress for so long has failed */
 #define MARKER_FILE "force"
 #define LOCK_FILE   "adopt"
@@ -113,8 +114,13 @@ static bool exclude_others(struct adoption *a)
 	struct pg_server *s = &a->node.server;
 
 	a->lock = open(pg_path_in(s->statedir, LOCK_FILE).text, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
-	if (a->lock >= 0 && flock(a->lock, LOCK_EX | LOCK_NB) == 0)
-		return true;
+	for (int waited_ms = 0; a->lock >= 0; waited_ms += POLL_MS) {
+		if (flock(a->lock, LOCK_EX | LOCK_NB) == 0)
+			return true;
+		if (errno != EWOULDBLOCK || waited_ms >= LOCK_MS)
+			break;
+		cli_pause_ms(POLL_MS);
+	}
 	return pg_fail(s, "cannot adopt %s: %s", s->datadir,
 		errno == EWOULDBLOCK ? "another adopt is running" : strerror(errno));
 }
@@ -209,7 +215,7 @@ static bool keep_waiting(struct adoption *a, const char *what)
 	return !a->has_timed_out || pg_fail(&a->node.server, "timed out waiting for %s", what);
 }
 
-/* Unlike rpc_call(), it returns after a signal. The request stays in force. */
+/* Unlike rpc_call(), it returns after a signal. That does not cancel the request. */
 static bool call_service(struct adoption *a, const char *method, const char *what)
 {
 	struct pg_server *s = &a->node.server;
