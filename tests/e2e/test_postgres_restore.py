@@ -90,13 +90,13 @@ class Restore(unittest.TestCase):
         primary.start_postgres()
         wait_rows(primary, "select pg_is_wal_replay_paused()", "t")
         self.assert_fails(adopt(primary, "--yes"), 1, "has recovery.signal")
-        primary.query("select pg_promote()")
 
     @needs_pgbackrest
     @with_stack
     def test_a_restore_becomes_the_database_only_by_adopt(self):
         a, b = self.make_backed_up_site()
         self.undo_mistake(a, 1)
+        a.query("select pg_promote()")
         self.assert_fails(adopt(a), 64, rf"(?s)primary \S*{a.node.name} \(timeline 2, position \w+/\w+\).*"
                                         rf"copy on \S*{b.node.name} is rewound or rebuilt.*--yes")
         self.assert_adopts(a)
@@ -109,6 +109,7 @@ class Restore(unittest.TestCase):
 
         # After a resume, the standby takes over, and the restored data is still there to be adopted.
         self.undo_mistake(a, 2)
+        a.query("select pg_promote()")
         a.node.ctl("service", "resume", "db")
         self.site.wait_state(b, "running")
         self.assertEqual(b.query("table log"), ["1", "2", "-2"])
@@ -146,9 +147,38 @@ class Restore(unittest.TestCase):
         command.send_signal(signal.SIGTERM)
         self.assertEqual(command.wait(PATIENCE), 1)
         self.assert_fails(adopt(b, "--timeout", "2s"), 75,
-                          f"{a.node.name} does not follow yet: its supervisor.*\n.*commits still block.*is running on")
+                          f"(?s){a.node.name} does not follow yet: its supervisor.*commits still block.*is running on")
         a.start_service(*OPTIONS)
         self.assert_adopts(b, changed=False)
+        wait_rows(a, "table log", "1")
+
+    @needs_pgbackrest
+    @long_test
+    @with_stack
+    def test_a_restore_is_abandoned_at_its_target(self):
+        a, b = self.make_backed_up_site()
+        self.undo_mistake(a, 1)
+        a.node.ctl("service", "resume", "db")
+        self.site.wait_state(b, "running")
+        answer = rebuild(a, "--yes")
+        self.assertEqual(answer.code, 0, answer.err)
+        self.site.wait_settled(b, [a], is_synchronous=True)
+        self.assertEqual(a.query("table log"), ["1", "-1"])
+
+    @long_test
+    @with_stack
+    def test_a_lagging_standby_displaces_an_asynchronous_primary(self):
+        a, b = self.make_site()
+        for copy in a, b:
+            copy.start_service(*LONG_TERM)
+        self.site.wait_settled(a, [b])
+        b.node.ctl("service", "pause", "db")
+        shut_down(b)
+        b.start_service(*LONG_TERM)
+        self.site.wait_state(b, "not_ready")
+        a.query("insert into log values (-1)")
+        self.assertIn("is now the primary", adopt(b, "--yes").out)
+        b.query("insert into log values (1)")
         wait_rows(a, "table log", "1")
 
     @long_test
@@ -215,7 +245,7 @@ class Restore(unittest.TestCase):
         with concurrent.futures.ThreadPoolExecutor() as pool:
             adopting = pool.submit(self.assert_adopts, a)
             self.site.wait_state(a, "running")
-            self.site.wait_state(b, "not_ready", "rebuild")
+            self.site.wait_state(b, "not_ready", "another database")
             self.assertEqual(rebuild(b, "--yes").code, 0)
             adopting.result()
         wait_rows(b, "table log", "1")

@@ -108,14 +108,31 @@ static bool find_service(struct adoption *a)
 	return true;
 }
 
-/* A second command would remove the marker of the first. */
+/* The marker of a killed command would count again as soon as this one has the lock, before the operator has agreed.
+ * A shared lock excludes other commands, and does not validate the marker. An empty marker belongs to `force`. */
+static void remove_stale_marker(struct adoption *a)
+{
+	struct pg_server *s = &a->node.server;
+
+	if (pg_read_file(s, s->statedir, MARKER_FILE, &s->output) && s->output.len > 0)
+		pg_remove_file(s->statedir, MARKER_FILE);
+}
+
+static bool try_lock(struct adoption *a)
+{
+	if (flock(a->lock, LOCK_SH | LOCK_NB))
+		return false;
+	remove_stale_marker(a);
+	return flock(a->lock, LOCK_EX | LOCK_NB) == 0;
+}
+
 static bool exclude_others(struct adoption *a)
 {
 	struct pg_server *s = &a->node.server;
 
 	a->lock = open(pg_path_in(s->statedir, LOCK_FILE).text, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
 	for (int waited_ms = 0; a->lock >= 0; waited_ms += POLL_MS) {
-		if (flock(a->lock, LOCK_EX | LOCK_NB) == 0)
+		if (try_lock(a))
 			return true;
 		if (errno != EWOULDBLOCK || waited_ms >= LOCK_MS)
 			break;
@@ -138,6 +155,8 @@ static bool check_copy(struct pg_node *n)
 			s->datadir);
 	if (pg_has_file(s->datadir, "backup_label"))
 		return pg_fail(s, "%s has backup_label; start PostgreSQL, so that it recovers the backup", s->datadir);
+	if (pg_is_disk_full(s))
+		return pg_fail(s, "%s or its WAL has too little free space for a promotion", s->datadir);
 	if (has_flag(n->self, "drained"))
 		return pg_fail(s, "this node is drained, so it cannot run '%s'; undrain it first", n->service);
 	return pg_read_system(s, &n->copy.system);
@@ -369,6 +388,9 @@ static void print_pending(const struct cli *c, const json_t *pending)
 
 	json_array_foreach (pending, i, copy)
 		out_note(c, "%s does not follow yet: %s", name_node(copy, "peer_id"), out_text(copy, "reason"));
+	if (json_array_size(pending) > 0)
+		out_note(c, "The service rewinds or rebuilds each copy whose supervisor runs. Rebuild one yourself "
+			    "if it holds another database or has accepted writes outside the service.");
 }
 
 static void print_result(struct cli *c, json_t *r)
