@@ -18,8 +18,9 @@
  *    standby starts only without a recovery target, at which it could promote itself.
  * 2. With --synchronous, an acknowledged commit is on every later primary, unless an operator has forced a copy
  *    (rules.h). A copy's WAL is discarded only while it follows a primary that has won an election.
- * 3. A takeover ends within --start-timeout. So if a quorum is online, and a ready copy is known to have all those
- *    commits, there is a primary within --term and --start-timeout, plus that timeout for each takeover that fails.
+ * 3. If a quorum is online, and a copy that can be promoted is known to have all those commits, there is a primary
+ *    within --term plus --start-timeout. That time counts from the last fault, or from the end of the backoff that
+ *    follows a failed takeover (../backoff.h). Each takeover ends within --start-timeout.
  *
  * machine.c asserts the part of each that one copy can know. tests/sim/postgres.c checks them for the cluster.
  *

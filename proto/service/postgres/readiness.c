@@ -20,6 +20,8 @@ static enum pg_defect find_defect(const struct pg_machine *m, const struct pg_fa
 		text = PG_HAS_OWN_WRITES;
 	} else if (pg_is_foreign(f->cluster.record, &f->copy)) {
 		text = PG_IS_FOREIGN;
+	} else if (m->follower.defect == PG_DEFECT_WAL_MISSING && !f->cluster.is_holder_running) {
+		return PG_DEFECT_NONE; /* the rules decide whether it has enough WAL to take over */
 	} else {
 		*ret_why = m->follower.defect_text;
 		return m->follower.defect;

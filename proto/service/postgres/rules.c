@@ -235,13 +235,29 @@ int64_t pg_rank(const struct pg_record *r, const struct pg_copy *c)
 	return position < (uint64_t)PG_RANK_FORCED ? (int64_t)position : PG_RANK_FORCED - 1;
 }
 
+/* `base` can include an incomplete record, which a restart drops. The last winner's answer shows what it really has. */
+static bool is_eligible_after_answers(const struct pg_record *r, const struct pg_copy *c, uint64_t max_lag,
+	const struct pg_answer *answers, size_t count, struct pg_reason *ret_why)
+{
+	for (size_t i = 0; r && i < count; i++) {
+		struct pg_record corrected = *r;
+
+		if (!pg_name_eq(&answers[i].name, &r->primary))
+			continue;
+		corrected.base = (uint64_t)answers[i].rank;
+		if (corrected.base >= r->fork && corrected.base < r->base)
+			return pg_is_eligible(&corrected, c, max_lag, ret_why);
+	}
+	return pg_is_eligible(r, c, max_lag, ret_why);
+}
+
 enum pg_verdict pg_judge_election(const struct pg_record *r, const struct pg_copy *c, uint64_t max_lag,
 	const struct pg_answer *answers, size_t count, struct pg_reason *ret_why)
 {
 	bool has_everything;
 	size_t answered;
 
-	if (!pg_is_eligible(r, c, max_lag, ret_why))
+	if (!is_eligible_after_answers(r, c, max_lag, answers, count, ret_why))
 		return PG_REFUSE;
 	/* No standby has a commit that the recorded primary lacks. */
 	if (!r || c->is_forced || pg_is_recorded_primary(r, c))

@@ -30,6 +30,16 @@ bool pg_has_upstream(const struct pg_facts *f)
 	return c->reaches_primary;
 }
 
+bool pg_may_await_archive(const struct pg_recovery *r)
+{
+	if (r->is_idle || r->is_paused || r->is_blocked)
+		return false;
+	if (r->uses_archive || r->pinned)
+		return true;
+	/* A reload does not end a command that already hangs. */
+	return r->has_archive && !r->has_receiver && r->received <= r->replayed;
+}
+
 bool pg_is_stalled(const struct pg_machine *m, const struct pg_facts *f)
 {
 	const struct pg_recovery *r = &f->server.recovery;
@@ -38,7 +48,7 @@ bool pg_is_stalled(const struct pg_machine *m, const struct pg_facts *f)
 		return false;
 	if (r->is_paused || r->is_blocked)
 		return false;
-	return r->is_idle || r->uses_archive;
+	return r->is_idle || pg_may_await_archive(r);
 }
 
 bool pg_is_replay_held(const struct pg_machine *m, const struct pg_facts *f, struct pg_step *ret)
@@ -174,6 +184,9 @@ static bool is_given_up(const struct pg_facts *f)
 
 	if (!pg_has_upstream(f) || r->chosen == 0)
 		return false;
+	/* The record is stored before the promotion, and a rebuild needs a primary. */
+	if (!f->cluster.is_holder_running)
+		return false;
 	if (f->copy.has_own_writes || f->copy.is_forced)
 		return false;
 	if (f->copy.has_origin && f->copy.origin != r->origin)
@@ -262,7 +275,15 @@ static bool can_try_archive(const struct pg_machine *m, const struct pg_facts *f
 static struct pg_step restart_with_archive(struct pg_machine *m)
 {
 	m->follower.needs_archive = m->follower.has_tried_archive = true;
+	m->follower.has_restarted = false;
 	return pg_act(PG_STOP_STANDBY, "restarting the standby to read the WAL that it lacks from the archive");
+}
+
+/* Only once, because the replay of a single record can take as long. */
+static struct pg_step restart_stalled(struct pg_machine *m)
+{
+	m->follower.has_restarted = true;
+	return pg_act(PG_STOP_STANDBY, "restarting the standby, which may wait for the archive or another timeline");
 }
 
 static struct pg_step await_primary(struct pg_machine *m, const struct pg_facts *f)
@@ -284,9 +305,42 @@ static bool lags_too_far(const struct pg_machine *m, const struct pg_facts *f)
 	return !pg_is_ready(r, &f->copy, m->options.max_lag, &(struct pg_reason){0});
 }
 
+/* After a start, only the replay shows how much WAL a copy has. */
+static bool needs_replay_to_compete(const struct pg_machine *m, const struct pg_facts *f)
+{
+	if (!f->cluster.is_record_current || !f->cluster.record)
+		return false;
+	if (f->cluster.is_holder_running || f->server.recovery.received != 0)
+		return false;
+	return !pg_is_ready(f->cluster.record, &f->copy, m->options.max_lag, &(struct pg_reason){0});
+}
+
+/* An operator may restore a primary that has stopped during a pause, and start it at the same address. */
+static bool may_receive_other_wal(const struct pg_facts *f)
+{
+	const struct pg_record *r = f->cluster.record;
+
+	if (!f->cluster.is_paused || !f->cluster.is_record_current)
+		return false;
+	if (!r || !r->is_stopped || r->system != f->copy.system)
+		return false;
+	return f->server.recovery.link != PG_LINK_NOWHERE && !f->server.recovery.follows_outsider;
+}
+
 static struct pg_step step_detached(struct pg_machine *m, const struct pg_facts *f)
 {
+	struct pg_step step;
+
 	pg_enter(m, PG_DETACHED);
+	if (may_receive_other_wal(f))
+		return pg_repeat(m, PG_DETACH, "detaching from the primary, which was stopped during the pause");
+	if (f->cluster.is_paused)
+		return await_primary(m, f);
+	if (needs_replay_to_compete(m, f) && pg_is_replay_held(m, f, &step))
+		return step;
+	/* It could not answer an election, because it has not found the end of its WAL. */
+	if (pg_is_stalled(m, f) && !f->server.recovery.is_idle && f->cluster.record && !m->follower.has_restarted)
+		return restart_stalled(m);
 	if (pg_is_stalled(m, f) && can_try_archive(m, f) && lags_too_far(m, f))
 		return restart_with_archive(m);
 	return await_primary(m, f);
@@ -296,21 +350,20 @@ static struct pg_step repair_stalled(struct pg_machine *m, const struct pg_facts
 {
 	const struct pg_record *r = f->cluster.record;
 	struct pg_follower *w = &m->follower;
+	bool should_stream = w->has_found_wal && !f->disk.is_full;
 
 	if (m->now_ms >= w->find_wal_ms)
 		return pg_act_silently(PG_FIND_WAL);
 	if (w->defect == PG_DEFECT_WAL_MISSING && can_try_archive(m, f))
 		return restart_with_archive(m);
-	if (w->has_found_wal && f->copy.timeline < r->adopted)
+	if (should_stream && !w->has_restarted)
+		return restart_stalled(m);
+	if (should_stream && f->server.recovery.is_idle && f->copy.timeline < r->timeline)
 		note_defect(m, PG_DEFECT_HISTORY, PG_IS_FOREIGN);
 	if (w->defect != PG_DEFECT_NONE && is_given_up(f) && m->now_ms >= w->repair_ms)
 		return rebuild_copy(m);
 	if (w->defect != PG_DEFECT_NONE)
 		return pg_wait(PG_TICK_MS, w->defect_text.text);
-	if (w->has_found_wal && f->copy.timeline < r->timeline && !w->has_restarted) {
-		w->has_restarted = true;
-		return pg_act(PG_STOP_STANDBY, "restarting the standby, which may be heading for an abandoned timeline");
-	}
 	return pg_wait(PG_TICK_MS, "the standby receives no WAL from the primary");
 }
 
@@ -388,6 +441,8 @@ static struct pg_step step_following(struct pg_machine *m, const struct pg_facts
 
 	pg_enter(m, PG_FOLLOWING);
 	m->follower.has_tried_archive = false;
+	if (!r->uses_archive)
+		m->follower.has_restarted = false;
 	if (f->cluster.is_paused)
 		return pg_wait(PG_TICK_MS, "");
 	if (r->pinned)
@@ -414,7 +469,7 @@ static struct pg_step step_running(struct pg_machine *m, const struct pg_facts *
 	if (f->server.recovery.has_target && f->cluster.record && !f->cluster.is_paused)
 		return pg_act(PG_STOP_STANDBY, "restarting the standby, which could promote itself at its recovery target");
 	if (!pg_has_upstream(f))
-		return f->cluster.is_paused ? await_primary(m, f) : step_detached(m, f);
+		return step_detached(m, f);
 	return is_following(m, f) ? step_following(m, f) : step_joining(m, f);
 }
 
@@ -481,7 +536,10 @@ struct pg_step pg_step_standby(struct pg_machine *m, const struct pg_facts *f)
 static void finish_rewind(struct pg_machine *m, enum pg_outcome outcome, const char *error)
 {
 	switch (outcome) {
-	case PG_DONE: m->follower.defect = PG_DEFECT_NONE; break;
+	case PG_DONE:
+		m->follower.defect = PG_DEFECT_NONE;
+		m->follower.has_restarted = false;
+		break;
 	case PG_NO:
 		m->follower.defect = PG_DEFECT_NONE;
 		m->follower.is_prefix = true;
@@ -528,6 +586,8 @@ void pg_finish_standby(struct pg_machine *m, enum pg_outcome outcome, const char
 		*w = (struct pg_follower){.timeline = w->timeline, .repair_ms = m->now_ms + REBUILD_RETRY_MS};
 	if (outcome != PG_ERROR)
 		return;
+	if (m->action == PG_STOP_STANDBY)
+		w->has_restarted = w->has_tried_archive = false;
 	(void)pg_refuse(&m->error, "%s", error);
 	m->retry_ms = m->now_ms + PG_TICK_MS;
 }

@@ -28,6 +28,8 @@ struct pg_step pg_demote_copy(const struct pg_record *r, const struct pg_copy *c
 bool pg_is_detached(const struct pg_machine *m, const struct pg_facts *f, struct pg_step *ret);
 /* Is the replay paused or blocked? `ret` then ends that. */
 bool pg_is_replay_held(const struct pg_machine *m, const struct pg_facts *f, struct pg_step *ret);
+/* Could a restore_command be the reason why it makes no progress? */
+bool pg_may_await_archive(const struct pg_recovery *r);
 bool pg_is_stalled(const struct pg_machine *m, const struct pg_facts *f);
 
 /* takeover.c */

@@ -8,6 +8,7 @@
 #include "proto/service/postgres/steps.h"
 
 #define FETCH_MS            5000 /* without progress, fetching WAL from another standby has failed */
+#define DONOR_MS            5000 /* a copy that lacks WAL waits this long for one that has it */
 #define TIMELINE_PROBES_MAX 64   /* a restore_command that finds more timelines in a row is not believed */
 #define TIMELINE_SKIP_MAX   1000 /* nor is a copy that reports a timeline further ahead */
 
@@ -110,6 +111,8 @@ struct pg_step pg_step_preparing(struct pg_machine *m, const struct pg_facts *f)
 		return pg_give_up(m, PG_IS_FULL);
 	if (f->copy.is_writable)
 		return prepare_writable(m, f);
+	if (f->copy.has_own_writes && !f->copy.is_forced && !f->copy.is_adopting)
+		return pg_give_up(m, "refusing to promote: " PG_HAS_OWN_WRITES);
 	pg_enter(m, PG_REPLAYING);
 	return detach_copy(m);
 }
@@ -121,7 +124,6 @@ static const char *find_restart_reason(const struct pg_machine *m, const struct 
 {
 	const struct pg_recovery *r = &f->server.recovery;
 	const struct pg_record *previous = get_previous(m);
-	bool is_waiting = r->is_idle || r->is_paused || r->is_blocked;
 
 	if (has_taken_custody(m) || f->copy.is_writable || f->disk.directory != PG_DIRECTORY_USABLE)
 		return NULL;
@@ -137,7 +139,7 @@ static const char *find_restart_reason(const struct pg_machine *m, const struct 
 		return "it is not on the recorded timeline";
 	if (r->uses_archive && r->link == PG_LINK_NOWHERE)
 		return "it still reads the WAL archive";
-	if (r->pinned && !is_waiting && m->now_ms - m->progress_ms >= PG_ARCHIVE_MS)
+	if (pg_may_await_archive(r) && m->now_ms - m->progress_ms >= PG_ARCHIVE_MS)
 		return "it waits for the WAL archive";
 	return NULL;
 }
@@ -212,6 +214,18 @@ static struct pg_step prepare_winner(struct pg_machine *m, const struct pg_facts
 	return pg_act_silently(PG_MARK_PRIMARY);
 }
 
+/* A copy whose promotion has just failed must start again before it can answer, and offer the WAL that this one lacks. */
+static bool may_find_donor(const struct pg_machine *m, const struct pg_copy *c)
+{
+	struct pg_reason why;
+
+	if (m->now_ms - m->entered_ms >= DONOR_MS)
+		return false;
+	if (pg_is_eligible(get_previous(m), c, m->options.max_lag, &why))
+		return false;
+	return pg_is_ready(get_previous(m), c, m->options.max_lag, &why);
+}
+
 /* The supervisor has waited only for the nodes that were ready standbys at that moment. Others answer later. */
 struct pg_step pg_step_electing(struct pg_machine *m, const struct pg_facts *f)
 {
@@ -244,6 +258,8 @@ struct pg_step pg_step_electing(struct pg_machine *m, const struct pg_facts *f)
 	}
 	if (verdict == PG_NEED_ANSWERS && m->now_ms - m->entered_ms < PG_ANSWERS_MS)
 		return pg_wait(PG_TICK_MS, why.text);
+	if (may_find_donor(m, &copy))
+		return pg_wait(PG_REPEAT_MS, why.text);
 	return pg_give_up(m, "refusing to promote: %s", why.text);
 }
 
