@@ -85,6 +85,17 @@ class Archives(TakeoverCase):
             f"archive_mode = on\narchive_command = 'cp %p {archive}/.%f && mv {archive}/.%f {archive}/%f'\n"
             f"restore_command = 'while test -e {archive}/hangs; do sleep 1; done; cp {archive}/%f %p'\n{settings}"))
 
+    def diverge(self, former_primary: Copy) -> None:
+        (former_primary.dir / "standby.signal").unlink()
+        former_primary.start_postgres()
+        former_primary.query("insert into log values (-1)")
+
+    def remove_wal(self, primary: Copy) -> None:
+        """Inserts six rows, of which the first are then only in the archive."""
+        names = [primary.query("insert into log values (1); select pg_walfile_name(pg_switch_wal())")[0] for _ in range(6)]
+        wait_until("the primary has removed the WAL",
+                   lambda: not primary.query("checkpoint") and not (primary.dir / "pg_wal" / names[1]).exists(), pause=0.2)
+
     def archive_drill(self, timeline: int, parent: int, position: str) -> None:
         """What a restored backup archives when it is promoted."""
         history = self.archive / f"{parent:08X}.history"
@@ -98,10 +109,12 @@ class Archives(TakeoverCase):
         a.query("insert into log values (1)")
         self.hand_over(a, b)
         self.assertEqual(self.site.read_record(b)["timeline"], 4)
+        self.diverge(a)
         wait_until("the primary has the operator's setting", lambda: "hangs" in b.query("show restore_command")[0])
         (self.archive / "hangs").touch()
         a.start_service(*self.OPTIONS)
         self.site.wait_settled(b, [a])
+        self.assertIn("rewinding", a.log())
         self.hand_over(b, a)
         self.assertEqual(a.query("table log"), ["1"])
         self.assertIn("restore_command timed out after 3 s", a.log())
@@ -112,14 +125,20 @@ class Archives(TakeoverCase):
         b.stop_service(signal.SIGTERM)
         b.stop_postgres()
         self.archive_drill(3, 2, *a.query("select pg_current_wal_lsn()"))
-        segments = [a.query("insert into log values (1); select pg_walfile_name(pg_switch_wal())")[0] for _ in range(6)]
-        wait_until("the primary has removed the WAL",
-                   lambda: not a.query("checkpoint") and not (a.dir / "pg_wal" / segments[1]).exists(), pause=0.2)
+        self.remove_wal(a)
         b.start_service(*self.OPTIONS)
         self.site.wait_settled(a, [b])
         self.wait_rows(b, 6)
         self.assertIn("from the archive", b.log())
         self.assertEqual(b.query("show recovery_target_timeline"), ["latest"])
+
+        a.query("alter system set wal_keep_size = '64MB'")  # for pg_rewind
+        self.hand_over(a, b)
+        self.diverge(a)
+        self.remove_wal(b)
+        a.start_service(*self.OPTIONS)
+        self.site.wait_settled(b, [a])
+        self.wait_rows(a, 12)
 
 
 class Replay(TakeoverCase):

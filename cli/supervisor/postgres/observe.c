@@ -96,7 +96,7 @@ static void observe_disk(struct pg_node *n, const struct pg_machine *m, struct p
 	d->directory = PG_DIRECTORY_USABLE;
 	d->is_managed = pg_has_file(s->statedir, "election");
 	d->answered = pg_read_election(s);
-	d->is_backup = pg_has_file(s->datadir, "backup_label");
+	d->is_backup = pg_is_incomplete_backup(s);
 	d->is_full = pg_is_disk_full(s);
 	d->needs_attach = n->copy.is_replaced || !pg_hides_upstream(s);
 	if (f->server.is_in_custody || !(f->token || pg_machine_has_lease(m)))

@@ -10,10 +10,12 @@
 #include <unistd.h>
 
 #include "cli/supervisor/postgres/server.h"
+#include "proto/base/mem.h"
 #include "proto/base/text.h"
 
 #define SEGMENT_DIGITS  24
 #define TIMELINE_DIGITS 8
+#define SEGMENTS_MAX    (1 << 20) /* a longer range counts as incomplete */
 #define FREE_SEGMENTS   2         /* a promotion copies the last segment, and soon needs the next */
 #define FREE_DATA_BYTES (1 << 20) /* for the settings and the first checkpoint */
 
@@ -141,6 +143,54 @@ static uint64_t measure_segment(const char *wal)
 	if (dir)
 		closedir(dir);
 	return (uint64_t)st.st_size;
+}
+
+static uint64_t number_segment(const char *name, uint64_t segment_bytes)
+{
+	uint64_t halves = strtoull(name + TIMELINE_DIGITS, NULL, 16);
+
+	return ((halves >> 32) << 32) / segment_bytes + (uint32_t)halves;
+}
+
+/* Is a segment missing between `start` and the last one, on whichever timeline? */
+static bool has_gap(const char *wal, uint64_t start, uint64_t segment_bytes)
+{
+	uint64_t first = start / segment_bytes, span = 0;
+	bool *exists = xcalloc(SEGMENTS_MAX, sizeof(*exists)), is_missing;
+	DIR *dir = opendir(wal);
+
+	for (struct dirent *e; dir && (e = readdir(dir));) {
+		uint64_t number = parse_wal_name(e->d_name, SEGMENT_DIGITS, "") ? number_segment(e->d_name, segment_bytes) : 0;
+
+		if (number < first)
+			continue;
+		if (number - first < SEGMENTS_MAX)
+			exists[number - first] = true;
+		if (number - first >= span)
+			span = number - first + 1;
+	}
+	if (dir)
+		closedir(dir);
+	is_missing = span == 0 || span > SEGMENTS_MAX || memchr(exists, false, span);
+	free(exists);
+	return is_missing;
+}
+
+/* pg_rewind copies all the WAL that the primary has. Of other backups, the end is not known. */
+bool pg_is_incomplete_backup(struct pg_server *s)
+{
+	struct pg_path wal = pg_path_in(s->datadir, "pg_wal");
+	uint64_t start, segment_bytes;
+	char text[PG_LSN_SIZE];
+
+	if (!pg_has_file(s->datadir, "backup_label"))
+		return false;
+	if (!pg_read_file(s, s->datadir, "backup_label", &s->output) || !strstr(buf_cstr(&s->output), "pg_rewind"))
+		return true;
+	if (sscanf(buf_cstr(&s->output), "START WAL LOCATION: %17s", text) != 1 || !pg_lsn_parse(text, &start))
+		return true;
+	segment_bytes = measure_segment(wal.text);
+	return segment_bytes == 0 || has_gap(wal.text, start, segment_bytes);
 }
 
 /* A file system without a size, such as ramfs, reports no blocks at all. */
