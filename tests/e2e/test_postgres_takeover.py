@@ -191,6 +191,8 @@ class Failures(TakeoverCase):
         c.query("select pg_wal_replay_pause()")
         a.query("insert into log values (1)")
         run(["cp", "/dev/zero", disk / "dump"], check=False)
+        wait_until("it drops the duplicate of a segment", lambda: shutil.disk_usage(disk).free >= 1 << 20, pause=0.1)
+        run(["cp", "/dev/zero", disk / "dump"], check=False)
         self.site.wait_state(c, "not_ready", "too little free space")
         self.assertIn("too little free space", c.node.ctl("service", "move", "db", c.node.peer_id, check=False).err)
         self.assertCountEqual(self.site.read_record(b)["standbys"], [b.name, c.name])
@@ -198,6 +200,8 @@ class Failures(TakeoverCase):
         self.wait_promoted(b, 3)
         (disk / "dump").unlink()
         b.query("insert into log values (2)")  # c must resume its replay to acknowledge this
+        c.run_program("pg_ctl", "stop", "-sW", "-m", "immediate", "-D", c.dir)  # its recovery does not need that segment
+        wait_until("the standby is started again", lambda: "starting the standby" in c.log(), pause=0.1)
         self.site.wait_settled(b, [c], is_synchronous=True)
 
         self.hand_over(b, c)

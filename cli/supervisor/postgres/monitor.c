@@ -174,8 +174,11 @@ void pg_monitor_tick(struct pg_monitor *m, struct pg_node *n, struct postmaster 
 		return;
 	if (is_primary || is_following)
 		pg_access_step(&m->access, n, &m->status);
-	if (is_following && !f->cluster.is_paused)
+	if (is_following && !f->cluster.is_paused) {
 		note_slots(m, s, pg_drop_old_slots(n));
+		if (f->disk.is_full && f->server.recovery.replayed > f->copy.fork.position)
+			pg_remove_forked_segment(s, f->copy.fork);
+	}
 	if (!is_primary)
 		return;
 	postmaster_note_subscribers(p, PG_QUERY_MS);

@@ -16,8 +16,7 @@
 #define SEGMENT_DIGITS  24
 #define TIMELINE_DIGITS 8
 #define SEGMENTS_MAX    (1 << 20) /* a longer range counts as incomplete */
-#define FREE_SEGMENTS   2         /* a promotion copies the last segment, and soon needs the next */
-#define FREE_DATA_BYTES (1 << 20) /* for the settings and the first checkpoint */
+#define SPARE_BYTES     (1 << 20) /* for the settings, the history file and the first checkpoint */
 
 struct history_file {
 	char name[32];
@@ -201,10 +200,27 @@ static bool lacks_space(const char *dir, uint64_t bytes)
 	return statvfs(dir, &fs) == 0 && fs.f_blocks > 0 && (uint64_t)fs.f_bavail * fs.f_frsize < bytes;
 }
 
+/* A promotion copies the last segment. */
 bool pg_is_disk_full(const struct pg_server *s)
 {
 	struct pg_path wal = pg_path_in(s->datadir, "pg_wal");
 
-	return lacks_space(wal.text, FREE_SEGMENTS * measure_segment(wal.text)) ||
-	       lacks_space(s->datadir, FREE_DATA_BYTES);
+	return lacks_space(wal.text, measure_segment(wal.text) + SPARE_BYTES) || lacks_space(s->datadir, SPARE_BYTES);
+}
+
+/* The new timeline's first segment begins with the same WAL, and PostgreSQL and pg_rewind read that one. A primary with
+ * an archive renames the old segment for the same reason. */
+void pg_remove_forked_segment(const struct pg_server *s, struct pg_point fork)
+{
+	struct pg_path wal = pg_path_in(s->datadir, "pg_wal");
+	uint64_t segment_bytes = measure_segment(wal.text);
+	char name[PG_SEGMENT_SIZE], status[PG_SEGMENT_SIZE + 32];
+
+	if (segment_bytes == 0)
+		return;
+	(void)snprintf(name, sizeof(name), "%08" PRIX32 "%08" PRIX32 "%08" PRIX32, fork.timeline,
+		(uint32_t)(fork.position >> 32), (uint32_t)((uint32_t)fork.position / segment_bytes));
+	(void)snprintf(status, sizeof(status), "archive_status/%s.ready", name);
+	if (!pg_has_file(wal.text, status))
+		pg_remove_file(wal.text, name);
 }
