@@ -351,12 +351,14 @@ static struct pg_step repair_stalled(struct pg_machine *m, const struct pg_facts
 	const struct pg_record *r = f->cluster.record;
 	struct pg_follower *w = &m->follower;
 	bool should_stream = w->has_found_wal && !f->disk.is_full;
+	/* A restored primary may have overwritten its WAL, and a restart would replay that over the wrong data. */
+	bool may_have_other_wal = f->copy.timeline < r->adopted && f->server.recovery.is_idle;
 
 	if (m->now_ms >= w->find_wal_ms)
 		return pg_act_silently(PG_FIND_WAL);
 	if (w->defect == PG_DEFECT_WAL_MISSING && can_try_archive(m, f))
 		return restart_with_archive(m);
-	if (should_stream && !w->has_restarted)
+	if (should_stream && !w->has_restarted && !may_have_other_wal)
 		return restart_stalled(m);
 	if (should_stream && f->server.recovery.is_idle && f->copy.timeline < r->timeline)
 		note_defect(m, PG_DEFECT_HISTORY, PG_IS_FOREIGN);
