@@ -16,12 +16,10 @@ static enum pg_defect find_defect(const struct pg_machine *m, const struct pg_fa
 		text = "pg_rewind has not finished";
 	} else if (f->copy.is_forced || f->copy.is_writable) {
 		return PG_DEFECT_NONE;
-	} else if (f->copy.has_own_writes && !f->copy.is_adopting) {
+	} else if (f->copy.has_own_writes && (f->cluster.record || !f->copy.is_adopting)) {
 		text = PG_HAS_OWN_WRITES;
 	} else if (pg_is_foreign(f->cluster.record, &f->copy)) {
 		text = PG_IS_FOREIGN;
-	} else if (m->follower.defect == PG_DEFECT_WAL_MISSING && !f->cluster.is_holder_running) {
-		return PG_DEFECT_NONE; /* the rules decide whether it has enough WAL to take over */
 	} else {
 		*ret_why = m->follower.defect_text;
 		return m->follower.defect;
@@ -91,6 +89,9 @@ struct pg_readiness pg_machine_assess(const struct pg_machine *m, const struct p
 	struct pg_readiness r = {.is_stalled = m->state == PG_JOINING && pg_is_stalled(m, f)};
 
 	r.defect = find_defect(m, f, &r.reason);
+	/* A copy that could not follow the last primary may still have enough WAL to replace it. */
+	if (r.defect != PG_DEFECT_NONE && !f->cluster.is_holder_running && is_ready(m, f, &(struct pg_reason){0}))
+		r.defect = PG_DEFECT_NONE;
 	if (r.defect == PG_DEFECT_NONE)
 		r.is_ready = is_ready(m, f, &r.reason);
 	if (r.is_ready)

@@ -7,8 +7,7 @@
 
 /* A recorded position can lie inside a WAL record that a crash left incomplete, and replay stops before that record.
  * PostgreSQL flushes and sends a part of a record only up to the end of a page, so that position is aligned. */
-#define PAGE_MIN_BYTES    1024
-#define TORN_RECORD_BYTES (UINT64_C(1) << 20)
+#define PAGE_MIN_BYTES 1024
 /* More than a checkpoint record and a page header. */
 #define CHECKPOINT_BYTES 256
 
@@ -167,7 +166,7 @@ static bool check_last_primary(
 	/* It was rolled back to a snapshot, or is still replaying its WAL. */
 	if (lag > 0 && !may_be_torn)
 		return pg_refuse(ret_why, "this copy lacks %" PRIu64 " bytes that it wrote as the primary", lag);
-	if (c->is_replaced || lag > TORN_RECORD_BYTES)
+	if (c->is_replaced || lag > PG_TORN_BYTES)
 		return check_standby(r, c, max_lag, ret_why);
 	/* The position at which an earlier release adopted it can lie inside a record too. */
 	if (c->position >= r->fork || r->parent == 0)

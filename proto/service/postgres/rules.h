@@ -35,6 +35,7 @@
 #define PG_SEGMENT_SIZE 25   /* the name of a WAL segment */
 #define PG_ALONE_MS     3000 /* without a standby that makes progress for so long, a primary may commit alone */
 #define PG_REASON_SIZE  256
+#define PG_TORN_BYTES   (UINT64_C(1) << 20)      /* more WAL than this is not taken for one incomplete record */
 #define PG_RANK_FORCED  ((INT64_C(1) << 53) - 1) /* the largest number in JSON-RPC, above every position */
 
 /* A node's application_name: the prefix and the end of its peer id, in lower case. */

@@ -37,7 +37,7 @@ bool pg_may_await_archive(const struct pg_recovery *r)
 	if (r->uses_archive || r->pinned)
 		return true;
 	/* A reload does not end a command that already hangs. */
-	return r->has_archive && !r->has_receiver && r->received <= r->replayed;
+	return r->has_archive && !r->has_receiver && r->received <= r->replayed + PG_TORN_BYTES;
 }
 
 bool pg_is_stalled(const struct pg_machine *m, const struct pg_facts *f)
@@ -353,15 +353,16 @@ static struct pg_step repair_stalled(struct pg_machine *m, const struct pg_facts
 	bool should_stream = w->has_found_wal && !f->disk.is_full;
 	/* A restored primary may have overwritten its WAL, and a restart would replay that over the wrong data. */
 	bool may_have_other_wal = f->copy.timeline < r->adopted && f->server.recovery.is_idle;
+	bool may_restart_help = f->copy.timeline < r->timeline || !f->server.recovery.is_idle;
 
 	if (m->now_ms >= w->find_wal_ms)
 		return pg_act_silently(PG_FIND_WAL);
 	if (w->defect == PG_DEFECT_WAL_MISSING && can_try_archive(m, f))
 		return restart_with_archive(m);
-	if (should_stream && !w->has_restarted && !may_have_other_wal)
-		return restart_stalled(m);
-	if (should_stream && f->server.recovery.is_idle && f->copy.timeline < r->timeline)
+	if (should_stream && may_have_other_wal)
 		note_defect(m, PG_DEFECT_HISTORY, PG_IS_FOREIGN);
+	else if (should_stream && may_restart_help && !w->has_restarted)
+		return restart_stalled(m);
 	if (w->defect != PG_DEFECT_NONE && is_given_up(f) && m->now_ms >= w->repair_ms)
 		return rebuild_copy(m);
 	if (w->defect != PG_DEFECT_NONE)

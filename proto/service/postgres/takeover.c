@@ -72,9 +72,13 @@ static bool can_resume(const struct pg_machine *m, const struct pg_facts *f)
 
 struct pg_step pg_step_resuming(struct pg_machine *m, const struct pg_facts *f)
 {
-	(void)f;
+	bool is_marked = f->copy.is_adopting || (f->copy.is_forced && !f->copy.is_chosen);
+
 	if (!pg_has_done(m, PG_MARK_PRIMARY))
 		return pg_act(PG_MARK_PRIMARY, "this copy was the primary under the same lease, and needs no election");
+	/* The promotion was interrupted at its end. A copy that stayed forced would win the next election too. */
+	if (is_marked && !pg_has_done(m, PG_FINISH_PROMOTION))
+		return pg_act_silently(PG_FINISH_PROMOTION);
 	if (!pg_has_done(m, PG_BLOCK_COMMITS))
 		return pg_act_silently(PG_BLOCK_COMMITS);
 	if (!m->tenure.is_stored)
