@@ -4,7 +4,7 @@
 # make check-e2e      clusters of real processes      make fuzz-smoke   every fuzz target for a moment
 # make fuzz           every fuzz target for ten minutes; FUZZ_SECONDS=60 TARGETS="yamux ws": two for one
 # make faults         the fault matrix, as a table    make mutants      mutation testing: lists the mutants that survive
-# make planted        seeds ten bugs, each of which the simulator must find
+# make planted        seeds bugs, each of which the simulator must find
 # make lint           the rules of the tree           make bench        figures, as ratios of one run
 # make release        what is published               make deb          Debian packages
 # make web            the page of the Web Admin       make check-web    its types, rules and unit tests
@@ -184,7 +184,7 @@ mutants: MUTANT_SAN := -fsanitize=address,undefined -fno-sanitize-recover=all
 mutants: export COMPILE = $(CC) $(CFLAGS_) -O1 $(MUTANT_SAN)
 mutants: export LINK = $(LDFLAGS_) $(MUTANT_SAN) $(SIM_WRAP) -Wl,--start-group $(BUILD)/libtest.a $(ARCHIVES) -Wl,--end-group $(TEST_LIBS)
 # Rules that are broken on purpose, which the simulator must find.
-planted: $(BUILD)/sim/mixed
+planted: $(BUILD)/sim/mixed $(BUILD)/sim/postgres
 	@python3 tests/mutants.py --planted
 planted: export COMPILE = $(CC) $(CFLAGS_)
 planted: export LINK = $(LDFLAGS_) $(SIM_WRAP) -Wl,--start-group $(BUILD)/libtest.a $(BUILD)/libproto.a -Wl,--end-group $(TEST_LIBS)

@@ -7,7 +7,7 @@ simulator, and lists the mutants that survive. Each survivor shows a missing tes
     make mutants MUTANTS="--all --unit proto/membership/accept.c"     all mutants of one file, without the simulator
     make mutants MUTANTS="--all --own safety"                         each file against its own unit test only
     make planted                                                      the seeded bugs of tests/sim/planted instead;
-                                                                      tests/sim/mixed.c must find each
+                                                                      the simulator must find each
 
 The source files are not modified. A mutant is compiled from memory, with the sanitizers, and linked ahead of the
 libraries. mutants.same lists the equivalent mutants, which are skipped.
@@ -147,6 +147,8 @@ def select_tests(file: str, only_units: bool) -> list[str]:
         sims = ["tests/sim/leases", "tests/sim/failover"]
     if "/service/" in file:
         sims = ["tests/sim/services", "tests/sim/failover"]
+    if "/postgres/" in file:
+        sims = ["tests/sim/postgres"]
     if "/messages/" in file:
         sims = ["tests/sim/messages"]
     units = (message_tests if "/messages/" in file
@@ -170,8 +172,8 @@ def select_own_tests(file: str) -> list[str]:
 
 
 def run_simulator(file: str, text: str, seeds: str, nodes: str | None = None) -> str | None:
-    """Runs mixed.c with `text` in place of `file`. Returns the failure that it reports, or None if it passes."""
-    test = BUILD / "obj" / "tests" / "sim" / "mixed.o"
+    """Runs a simulation with `text` in place of `file`. Returns the failure that it reports, or None if it passes."""
+    test = BUILD / "obj" / "tests" / "sim" / ("postgres.o" if "/postgres/" in file else "mixed.o")
     if not compile_source(text) or not run([COMPILE[0], "-o", str(PROGRAM), str(test), str(OBJECT), *LINK]):
         return f"{file} does not compile"
     env = os.environ | {"SEEDS": seeds} | ({"NODES": nodes} if nodes else {})
@@ -186,10 +188,10 @@ def run_simulator(file: str, text: str, seeds: str, nodes: str | None = None) ->
 def check_seeded_bugs() -> int:
     """Applies each bug of tests/sim/planted in turn, and checks that the simulator finds it."""
     missed = 0
-    whole = "proto/cluster/state.c"
-    if failure := run_simulator(whole, (ROOT / whole).read_text(), "3"):
-        print(f"the simulator fails without a seeded bug: {failure}")
-        return 1
+    for whole, count in (("proto/cluster/state.c", "3"), ("proto/service/postgres/rules.c", "2000")):
+        if failure := run_simulator(whole, (ROOT / whole).read_text(), count):
+            print(f"the simulator fails without a seeded bug: {failure}")
+            return 1
     for name, text in re.findall(r"# (.*)\n(proto/.*\n- .*\n\+ .*)\n", SEEDED_BUGS.read_text()):
         head, before, after = text.splitlines()
         file, seeds, *nodes = head.split()
@@ -198,6 +200,11 @@ def check_seeded_bugs() -> int:
             print(f"{file}: this line must occur exactly once: {before[2:]}")
             return 1
         failure = run_simulator(file, source.replace(before[2:], after[2:]), seeds, *nodes)
+        expected = re.search(r'Found as "(.*)"', name)
+        if failure and (failure.endswith("does not compile") or (expected and expected[1] not in failure)):
+            print(f"{name}\n    NOT the expected failure: {failure}", flush=True)
+            missed += 1
+            continue
         missed += failure is None
         print(f"{name}\n    {failure or f'NOT found within {seeds} seeds'}", flush=True)
     return 1 if missed else 0

@@ -62,7 +62,8 @@ static void the_largest_record_fits_and_reads_back(void **state)
 	assert_int_equal(pg_record_decode(buf_bytes(&text), &back), 0);
 	assert_true(back.system == r.system && back.position == r.position && back.is_stopped && back.quorum == 8);
 	assert_true(back.has_slots);
-	assert_true(back.base == r.base && back.origin == r.origin && back.adopted == r.adopted && back.chosen == r.chosen);
+	assert_true(
+		back.base == r.base && back.origin == r.origin && back.adopted == r.adopted && back.chosen == r.chosen);
 	assert_string_equal(back.unarchived, r.unarchived);
 	assert_memory_equal(&back.standbys, &r.standbys, sizeof(r.standbys));
 	buf_deinit(&text);
@@ -273,7 +274,8 @@ static void a_standby_on_the_old_timeline_never_acknowledges(void **state)
 static void a_standby_is_forgotten_after_the_others_have_its_commits(void **state)
 {
 	struct pg_record r = synchronous;
-	struct pg_sender x[] = {{{"a"}, 9000, 9000, true, true, true, false}, {{"b"}, 9000, 9000, true, true, false, false}};
+	struct pg_sender x[] = {
+		{{"a"}, 9000, 9000, true, true, true, false}, {{"b"}, 9000, 9000, true, true, false, false}};
 	struct pg_observation o = {true, x, 2, .flushed = 9000};
 	struct pg_sync sync = {.active = r.standbys};
 
@@ -328,6 +330,64 @@ static void a_primary_commits_alone_only_while_that_is_recorded(void **state)
 	x.flushed = 20000;
 	pg_sync_step(&sync, &r, &o, MAX_LAG);
 	assert_true(is_eligible(&r, copy_of("a", 3, 20000)));
+}
+
+static void a_primary_waits_for_a_hung_standby_until_the_limit(void **state)
+{
+	struct pg_record r = synchronous;
+	struct pg_sender x = {{"a"}, 9000, 9000, true, true, true, false};
+	struct pg_observation o = {true, &x, 1, 9500, 1, true};
+	struct pg_sync sync = {0};
+
+	(void)state;
+	pg_sync_step(&sync, &r, &o, MAX_LAG);
+	o.now_ms += PG_ALONE_MS;
+	x.flushed++; /* slow is not hung */
+	pg_sync_step(&sync, &r, &o, MAX_LAG);
+	o.now_ms += PG_ALONE_MS - 1;
+	pg_sync_step(&sync, &r, &o, MAX_LAG);
+	assert_false(sync.is_waived);
+	o.now_ms++;
+	pg_sync_step(&sync, &r, &o, MAX_LAG);
+	assert_true(sync.is_waived && pg_is_alone(&r));
+}
+
+static void a_record_of_an_earlier_release_keeps_its_meaning(void **state)
+{
+	static const char text[] = "{\"postgres\":1,\"primary\":\"p\",\"system\":\"7\",\"port\":5432,\"timeline\":3,"
+				   "\"parent\":2,\"fork\":\"0/10\",\"position\":\"0/10\",\"stopped\":false,"
+				   "\"quorum\":1,\"standbys\":[],\"slots\":true}";
+	struct pg_copy c = copy_of("a", 3, 100);
+	struct buf back = BUF_INIT;
+	struct pg_record r;
+
+	(void)state;
+	assert_int_equal(pg_record_decode(bytes_str(text), &r), 0);
+	pg_record_encode(&back, &r);
+	assert_string_equal(buf_cstr(&back), text);
+	buf_deinit(&back);
+	expect_refusal(&r, copy_of("a", 2, 100), "on timeline 2");
+	c.has_origin = true;
+	c.origin = 5;
+	assert_true(is_eligible(&r, c));
+	assert_int_equal(pg_record_promotion(&r, &c, &(struct pg_promotion){.new_origin = 6}).origin, 0);
+}
+
+static void a_failed_promotion_needs_only_the_wal_that_its_winner_kept(void **state)
+{
+	struct pg_record r = synchronous;
+	struct pg_answer winner = {{"p"}, 5000, true};
+	struct pg_copy c = copy_of("a", 2, 5000);
+	struct pg_reason why;
+
+	(void)state;
+	r.position = r.fork;
+	r.base = 5120;
+	r.standbys.count = 0;
+	assert_int_equal(pg_judge_election(&r, &c, MAX_LAG, NULL, 0, &why), PG_REFUSE);
+	assert_int_equal(pg_judge_election(&r, &c, MAX_LAG, &winner, 1, &why), PG_PROMOTE);
+	winner.rank++;
+	assert_int_equal(pg_judge_election(&r, &c, MAX_LAG, &winner, 1, &why), PG_REFUSE);
 }
 
 static void wal_is_fetched_only_from_a_copy_that_cannot_take_over(void **state)
@@ -455,8 +515,8 @@ static void hold_election(struct world *w, int elector)
 
 	for (int i = 0; i < NODES; i++)
 		if (i != elector && happens(w, 2) && pg_is_ready(&w->stored, &w->copies[i], MAX_LAG, &why))
-			answers[count++] =
-				(struct pg_answer){w->copies[i].name, pg_rank(&w->stored, &w->copies[i]), happens(w, 4)};
+			answers[count++] = (struct pg_answer){
+				w->copies[i].name, pg_rank(&w->stored, &w->copies[i]), happens(w, 4)};
 	if (pg_judge_election(&w->stored, c, MAX_LAG, answers, count, &why) != PG_PROMOTE) {
 		w->refusals++;
 		return;
@@ -548,6 +608,9 @@ int main(void)
 		cmocka_unit_test(a_standby_on_the_old_timeline_never_acknowledges),
 		cmocka_unit_test(a_standby_is_forgotten_after_the_others_have_its_commits),
 		cmocka_unit_test(a_primary_commits_alone_only_while_that_is_recorded),
+		cmocka_unit_test(a_primary_waits_for_a_hung_standby_until_the_limit),
+		cmocka_unit_test(a_record_of_an_earlier_release_keeps_its_meaning),
+		cmocka_unit_test(a_failed_promotion_needs_only_the_wal_that_its_winner_kept),
 		cmocka_unit_test(wal_is_fetched_only_from_a_copy_that_cannot_take_over),
 		cmocka_unit_test(a_conninfo_keeps_everything_but_its_target),
 		cmocka_unit_test(no_acknowledged_commit_is_lost),

@@ -1,0 +1,427 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* pg_sim_driver.c: the model of cli/supervisor/postgres. Time passes between an observation and the action's effect. */
+#include "tests/lib/pg_sim.h"
+
+#define SYSTEM         7
+#define PORT           5432
+#define HANG_MS_MAX    (2 * PGS_TERM_MS)
+#define STEPS_PER_TICK 100 /* more are a busy loop */
+
+static struct pgs_node *find_node(struct pgs_cluster *s, const struct pg_name *name)
+{
+	return &s->nodes[name->text[0] - 'a'];
+}
+
+static struct pgs_node *find_primary(const struct pgs_node *n)
+{
+	return n->driver.has_record ? find_node(n->cluster, &n->driver.record.primary) : NULL;
+}
+
+static bool can_query(const struct pgs_node *n, const struct pgs_node *primary)
+{
+	return pgs_can_connect(n, primary) && primary->server.runs == PG_RUNS_PRIMARY;
+}
+
+/* ---- facts ---- */
+
+static void observe_cluster(struct pgs_node *n, struct pg_cluster_facts *c, struct pg_answer *answers)
+{
+	struct pgs_cluster *s = n->cluster;
+	struct pgs_driver *d = &n->driver;
+	bool has_view = !pgs_one_in(s, 5 * s->trouble);
+	bool is_current = has_view && pgs_is_online(n) && !pg_machine_has_lease(&d->machine);
+
+	if (is_current) {
+		d->has_record = s->recorded != NULL;
+		d->record = s->record;
+		d->record_token = s->record_token;
+	}
+	*c = (struct pg_cluster_facts){.has_view = has_view,
+		.is_record_current = is_current,
+		.record = d->has_record ? &d->record : NULL,
+		.record_token = d->record_token,
+		.lease_token = n->view.token,
+		.is_paused = n->view.policy.is_paused,
+		.holds_lease = n->view.holder == n,
+		.answers = answers};
+	PGS_EACH (other, s) {
+		const struct pgs_report *r = &n->view.reports[other - s->nodes];
+
+		c->is_holder_running |= r->is_online && other == n->view.holder && r->state == REPORT_RUNNING;
+		c->reaches_primary |= r->is_online && other == find_primary(n);
+		if (r->timeline > c->used_timeline)
+			c->used_timeline = r->timeline;
+		if (d->token && r->rank_token == d->token)
+			answers[c->answer_count++] =
+				(struct pg_answer){other->name, r->rank, r->state != REPORT_STANDBY};
+	}
+}
+
+static void observe_disk(const struct pgs_node *n, struct pg_facts *f)
+{
+	const struct pgs_directory *dir = &n->dir;
+
+	f->disk = (struct pg_disk_facts){.directory = PG_DIRECTORY_USABLE,
+		.is_managed = n->is_managed,
+		.answered = n->answered,
+		.is_backup = dir->is_backup,
+		.is_full = pgs_has(n, PGS_DISK_FULL),
+		.needs_attach = dir->marks.is_replaced,
+		.has_shut_down = dir->has_shut_down,
+		.checkpoint = dir->checkpoint};
+	if (dir->is_rewinding || dir->is_rebuilding) {
+		f->disk.directory = dir->is_rebuilding ? PG_DIRECTORY_UNUSABLE : PG_DIRECTORY_REWOUND;
+		return;
+	}
+	f->copy = dir->marks;
+	f->copy.name = n->name;
+	f->copy.system = SYSTEM;
+	f->copy.timeline = dir->wal->timeline;
+	f->copy.is_writable = !dir->has_signal || n->server.runs == PG_RUNS_PRIMARY;
+	f->copy.is_forced = n->is_forced;
+	f->copy.is_chosen = n->is_chosen;
+	f->copy.has_own_writes = dir->marked_timeline == dir->wal->timeline;
+	if (dir->wal->fork)
+		f->copy.fork = (struct pg_point){dir->wal->fork->timeline, dir->wal->fork->end};
+}
+
+static void observe_standby(const struct pgs_node *n, struct pg_facts *f)
+{
+	const struct pgs_server *v = &n->server;
+
+	f->server.recovery = (struct pg_recovery){.is_idle = v->is_idle,
+		.has_receiver = v->source != NULL,
+		.is_streaming = v->source != NULL,
+		.is_paused = v->is_paused,
+		.is_blocked = v->is_blocked,
+		.has_target = v->has_target,
+		.pinned = v->pinned,
+		.has_archive = n->cluster->has_archive,
+		.uses_archive = v->settings.uses_archive,
+		.follows_outsider = n->driver.record.is_stopped && can_query(n, v->source),
+		.received = v->received,
+		.replayed = v->replayed};
+	if (!v->settings.upstream)
+		f->server.recovery.link = PG_LINK_NOWHERE;
+	else if (v->settings.upstream == find_primary(n))
+		f->server.recovery.link = PG_LINK_PRIMARY;
+	f->copy.position = v->received > v->replayed ? v->received : v->replayed;
+}
+
+static void observe_primary(const struct pgs_node *n, struct pg_facts *f, struct pg_sender *senders)
+{
+	const struct pgs_settings *loaded = &n->server.settings;
+	const struct pg_sync *sync = &n->driver.machine.sync;
+	bool is_loaded = (loaded->quorum == 0) == sync->is_waived && loaded->standbys.count == sync->active.count;
+
+	for (size_t i = 0; i < sync->active.count; i++)
+		is_loaded &= pg_set_has(&loaded->standbys, sync->active.at[i].text);
+	f->server.has_standbys = is_loaded;
+	f->server.senders = (struct pg_observation){is_loaded, senders, .flushed = n->dir.wal->end};
+	PGS_EACH (other, n->cluster) {
+		const struct pgs_report *r = &n->view.reports[other - n->cluster->nodes];
+
+		if (other->server.source != n)
+			continue;
+		senders[f->server.senders.count++] = (struct pg_sender){.name = other->name,
+			.sent = other->server.sent,
+			.flushed = other->server.received,
+			.is_streaming = true,
+			.can_acknowledge = pg_set_has(&loaded->standbys, other->name.text),
+			.can_answer = r->is_online,
+			.is_unconfirmed =
+				r->state != REPORT_STANDBY && (r->is_broken || r->timeline != n->dir.wal->timeline)};
+	}
+}
+
+static void choose_step(struct pgs_node *n)
+{
+	struct pgs_cluster *s = n->cluster;
+	struct pgs_driver *d = &n->driver;
+	struct pg_answer answers[PGS_NODES_MAX];
+	struct pg_sender senders[PGS_NODES_MAX];
+	enum pg_state before = d->machine.state;
+	struct pg_facts f = {.now_ms = s->now_ms,
+		.random = 1 + pgs_below(s, INT32_MAX),
+		.token = d->token,
+		.election = d->election,
+		.server = {.runs = n->server.runs, .is_in_custody = n->server.is_in_custody, .port = PORT},
+		.error = {"not observed"}};
+
+	observe_cluster(n, &f.cluster, answers);
+	observe_disk(n, &f);
+	if (f.server.runs >= PG_RUNS_STANDBY && pgs_has(n, PGS_HUNG))
+		f.server.runs = PG_RUNS_SILENT;
+	if (f.server.runs == PG_RUNS_STANDBY)
+		observe_standby(n, &f);
+	if (f.server.runs == PG_RUNS_PRIMARY)
+		observe_primary(n, &f, senders);
+	d->machine.options = n->options;
+	d->step = pg_machine_step(&d->machine, &f);
+	d->readiness =
+		pg_machine_has_lease(&d->machine) ? (struct pg_readiness){0} : pg_machine_assess(&d->machine, &f);
+	s->coverage->states[d->machine.state]++;
+	s->coverage->actions[d->step.action]++;
+	if (d->machine.state != before || (d->step.action != PG_WAIT && d->step.reason.text[0]))
+		pgs_log(n, "%s", d->step.reason.text);
+}
+
+/* ---- actions ---- */
+
+static void write_identity(struct pgs_node *n, uint32_t origin, struct pg_point catch_up)
+{
+	n->dir.marks.is_replaced = false;
+	n->dir.marks.has_origin = true;
+	n->dir.marks.origin = origin;
+	n->dir.marks.catch_up = catch_up;
+}
+
+static void attach_copy(struct pgs_node *n)
+{
+	const struct pg_record *r = &n->driver.record;
+	struct pgs_node *primary = find_primary(n);
+
+	if (!n->dir.marks.is_replaced || !pg_set_has(&r->standbys, n->name.text))
+		write_identity(n, r->origin, n->dir.marks.catch_up);
+	else if (can_query(n, primary))
+		write_identity(n, r->origin, (struct pg_point){r->timeline, primary->dir.wal->end});
+	n->is_managed = true;
+	n->dir.marks.is_adopting = false;
+	n->dir.settings.upstream = primary;
+	n->dir.settings.uses_archive &= n->server.pinned != 0;
+}
+
+static void detach_copy(struct pgs_node *n, uint64_t token)
+{
+	if (token) {
+		n->is_managed = true;
+		n->answered = token;
+	}
+	n->dir.settings.upstream = NULL;
+	n->dir.settings.uses_archive = false;
+}
+
+static void start_server(struct pgs_node *n, uint32_t pinned, bool is_in_custody)
+{
+	pgs_stop_server(n);
+	n->dir.settings.uses_archive = pinned && !is_in_custody;
+	pgs_start_server(n);
+	n->server.pinned = pinned;
+	n->server.is_in_custody = is_in_custody;
+}
+
+/* pg_rewind and pg_basebackup copy the configuration too, but not the identity. */
+static void copy_directory(struct pgs_node *n, const struct pgs_node *from)
+{
+	n->dir = (struct pgs_directory){.wal = from->dir.wal,
+		.checkpoint = from->dir.checkpoint,
+		.has_signal = true,
+		.has_target = from->dir.has_target,
+		.is_backup = pgs_one_in(n->cluster, 2), /* its own WAL may be incomplete */
+		.marks.is_replaced = true};
+}
+
+static enum pg_outcome rewind_copy(struct pgs_node *n)
+{
+	const struct pgs_node *primary = find_primary(n);
+	uint64_t divergence = pgs_find_divergence(n->dir.wal, primary->dir.wal);
+
+	if (!can_query(n, primary) || primary->dir.wal->timeline != n->driver.record.timeline)
+		return PG_LATER;
+	pgs_stop_server(n);
+	if (n->dir.wal->end <= divergence)
+		return PG_NO;
+	if (divergence < n->dir.oldest)
+		return PG_ERROR;
+	pgs_require(n->cluster, pgs_contains(primary->dir.wal, pgs_truncate(n->dir.wal, divergence)),
+		"pg_rewind has mixed two histories");
+	copy_directory(n, primary);
+	n->dir.is_rewinding = true;
+	n->dir.is_torn = pgs_one_in(n->cluster, n->cluster->trouble);
+	return n->dir.is_torn ? PG_ERROR : PG_DONE;
+}
+
+bool pgs_rebuild(struct pgs_node *n)
+{
+	struct pgs_cluster *s = n->cluster;
+
+	if (!pgs_is_online(n) || !can_query(n, s->recorded) || !s->recorded->server.is_in_custody)
+		return false;
+	pgs_stop_server(n);
+	copy_directory(n, s->recorded);
+	write_identity(n, s->record.origin, (struct pg_point){0});
+	n->is_forced = n->is_chosen = false;
+	return true;
+}
+
+static enum pg_outcome store_record(struct pgs_node *n)
+{
+	struct pgs_cluster *s = n->cluster;
+	const struct pg_machine *m = &n->driver.machine;
+	bool was_named = n->is_forced || !s->recorded;
+	struct buf text = BUF_INIT;
+
+	if (!pgs_is_online(n) || s->holder != n || s->token != m->token)
+		return PG_ERROR;
+	while (was_named && !pgs_contains(n->dir.wal, s->acknowledged))
+		s->acknowledged = s->acknowledged->previous;
+	pg_record_encode(&text, &m->record);
+	if (m->state != PG_PRIMARY || m->record.standbys.count != s->record.standbys.count)
+		pgs_log(n, "%s", buf_cstr(&text));
+	pgs_require(s, pg_record_decode(buf_bytes(&text), &s->record) == 0, "the record cannot be read back");
+	buf_deinit(&text);
+	s->record_token = s->token;
+	s->recorded = n;
+	s->recorded_wal = n->dir.wal;
+	n->was_restored = n->dir.marked_timeline == n->dir.wal->timeline;
+	return PG_DONE;
+}
+
+static void write_standbys(struct pgs_node *n, const struct pg_sync *sync)
+{
+	n->dir.settings.quorum = sync->is_waived ? 0 : n->options.quorum;
+	n->dir.settings.standbys = sync->active;
+}
+
+static void answer_election(struct pgs_node *n, const char *error)
+{
+	struct pgs_driver *d = &n->driver;
+
+	policy_finish_rank(n->policy, d->step.rank, error, mono_add_ms(MONO_ZERO, n->cluster->now_ms));
+	d->election = 0;
+	n->rank_ms = 0;
+}
+
+static enum pg_outcome answer_query(bool can_ask, bool is_true)
+{
+	if (!can_ask)
+		return PG_ERROR;
+	return is_true ? PG_DONE : PG_NO;
+}
+
+static bool needs_custodian(enum pg_action action)
+{
+	return action == PG_TAKE_CUSTODY || action == PG_RESTART_IN_CUSTODY || action == PG_START_PRIMARY;
+}
+
+static enum pg_outcome run_action(struct pgs_node *n, const struct pg_step *step)
+{
+	const struct pg_machine *m = &n->driver.machine;
+	struct pgs_cluster *s = n->cluster;
+	struct pgs_directory *dir = &n->dir;
+	struct pgs_server *v = &n->server;
+
+	if (needs_custodian(step->action) && !n->driver.token)
+		return PG_ERROR;
+	switch (step->action) {
+	case PG_WAIT: break;
+	case PG_ANSWER: answer_election(n, NULL); break;
+	case PG_ABSTAIN: answer_election(n, "abstained"); break;
+	case PG_QUARANTINE:
+		dir->marked_timeline = dir->wal->timeline;
+		n->was_restored |= n->is_forced; /* the service cannot tell */
+		__attribute__((fallthrough));
+	case PG_DEMOTE: pgs_stop_server(n); __attribute__((fallthrough));
+	case PG_KEEP_STANDBY: dir->has_signal = true; break;
+	case PG_CLEAR_TARGETS: dir->has_target = false; break;
+	case PG_START_STANDBY: start_server(n, s->has_archive ? step->timeline : 0, false); break;
+	case PG_STOP_STANDBY:
+	case PG_STOP_PRIMARY: pgs_stop_server(n); break;
+	case PG_ATTACH: attach_copy(n); break;
+	case PG_DETACH: detach_copy(n, step->token); break;
+	case PG_STOP_RECEIVER: v->source = NULL; break;
+	case PG_RESUME_REPLAY: v->is_paused = false; break;
+	case PG_CANCEL_QUERIES: v->is_blocked = false; break;
+	case PG_WAKE: v->connect_ms = 0; break;
+	case PG_FIND_WAL:
+		return answer_query(can_query(n, find_primary(n)), dir->wal->end >= find_primary(n)->dir.oldest);
+	case PG_REWIND: return rewind_copy(n);
+	case PG_FINISH_REWIND: dir->is_rewinding = dir->is_torn; return dir->is_torn ? PG_ERROR : PG_DONE;
+	case PG_REBUILD: return pgs_rebuild(n) ? PG_DONE : PG_ERROR;
+	case PG_MARK_ADOPTING: dir->marks.is_adopting = true; break;
+	case PG_FETCH: dir->settings.upstream = find_node(s, &step->donor); break;
+	case PG_BLOCK_COMMITS:
+		write_standbys(n, &(struct pg_sync){0});
+		v->settings = dir->settings;
+		break;
+	case PG_TAKE_CUSTODY:
+		v->is_in_custody = v->runs == PG_RUNS_STANDBY && !pgs_one_in(s, 5);
+		return v->is_in_custody ? PG_DONE : PG_NO;
+	case PG_RESTART_IN_CUSTODY: start_server(n, dir->wal->timeline, true); break;
+	case PG_FIND_TIMELINE: return answer_query(!s->is_archive_down, s->archive[step->timeline] != NULL);
+	case PG_MARK_PRIMARY:
+		write_identity(n, m->record.origin, (struct pg_point){0});
+		dir->marks.was_primary = true;
+		break;
+	case PG_STORE: return store_record(n);
+	case PG_PROMOTE_SERVER: v->promote_to = m->record.timeline; break;
+	case PG_FINISH_PROMOTION:
+		dir->has_signal = true;
+		n->is_forced = n->is_chosen = dir->marks.is_adopting = false;
+		break;
+	case PG_START_PRIMARY:
+		start_server(n, 0, true);
+		v->starts_writable = dir->has_signal = true;
+		break;
+	case PG_SET_STANDBYS: write_standbys(n, &m->sync); break;
+	case PG_RELEASE: n->driver.token = 0; break;
+	}
+	return PG_DONE;
+}
+
+/* ---- the loop ---- */
+
+/* These are only messages to the supervisor. */
+static bool is_instant(enum pg_action action)
+{
+	return action == PG_ANSWER || action == PG_ABSTAIN || action == PG_RELEASE;
+}
+
+static int64_t choose_duration(struct pgs_cluster *s, const struct pg_step *step)
+{
+	if (step->action == PG_WAIT || is_instant(step->action))
+		return step->wait_ms;
+	if (step->action == PG_FIND_TIMELINE && s->is_archive_down)
+		return PG_ARCHIVE_MS;
+	if (pgs_one_in(s, 3 * s->trouble))
+		return pgs_below(s, HANG_MS_MAX);
+	return pgs_one_in(s, 2) ? PGS_TICK_MS : 0;
+}
+
+/* An action that fails or is interrupted may have taken effect. Returns false if the driver is gone. */
+static bool finish_action(struct pgs_node *n)
+{
+	struct pgs_cluster *s = n->cluster;
+	struct pgs_driver *d = &n->driver;
+
+	if (is_instant(d->step.action) || !pgs_one_in(s, s->trouble)) {
+		pg_machine_finish(&d->machine, run_action(n, &d->step), "it cannot work", s->now_ms);
+		return true;
+	}
+	pgs_log(n, "action %d fails", d->step.action);
+	if (pgs_one_in(s, 2))
+		(void)run_action(n, &d->step);
+	switch (pgs_below(s, 4)) {
+	case 0: pgs_kill_driver(n); return false;
+	case 1: pgs_cut_power(n, pgs_below(s, HANG_MS_MAX)); return false;
+	default: pg_machine_finish(&d->machine, PG_ERROR, "an injected failure", s->now_ms); return true;
+	}
+}
+
+void pgs_tick_driver(struct pgs_node *n)
+{
+	struct pgs_cluster *s = n->cluster;
+	struct pgs_driver *d = &n->driver;
+
+	for (unsigned steps = 0; s->now_ms >= d->due_ms; steps++) {
+		pgs_require(s, steps < STEPS_PER_TICK, "a driver never waits");
+		if (d->step.action != PG_WAIT && !finish_action(n))
+			return;
+		if (d->next_token && !pg_machine_has_lease(&d->machine)) {
+			d->token = d->next_token;
+			d->next_token = 0;
+		}
+		choose_step(n);
+		d->due_ms = s->now_ms + choose_duration(s, &d->step);
+	}
+}

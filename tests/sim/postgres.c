@@ -1,0 +1,523 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* postgres.c: the invariants of proto/service/postgres/machine.h, for 2 to 5 copies. tests/lib/pg_sim.h checks the
+ * first two at every tick. This file has the faults, the operator, and the third invariant. */
+#include "tests/lib/p2ptest.h"
+#include "tests/lib/pg_sim.h"
+#include "tests/lib/seeds.h"
+
+#define SEEDS        400
+#define ROUNDS       4
+#define FAULT_MS_MAX 30000
+#define FOREVER_MS   (INT64_MAX / 2)
+#define MAX_LAG      (UINT64_C(40) * PGS_RECORD_BYTES)
+#define FAILOVER_MS  (PGS_TERM_MS + 15000) /* from the loss of a primary to the next commit, after a single fault */
+#define SETTLE_MS    180000                /* for all copies to follow; a rebuild that has failed waits 60 s */
+
+static struct pgs_coverage coverage;
+
+static struct pgs_node *pick_node(struct pgs_cluster *s)
+{
+	return &s->nodes[pgs_below(s, s->count)];
+}
+
+static struct pgs_node *pick_standby(struct pgs_cluster *s)
+{
+	return &s->nodes[((size_t)(s->recorded - s->nodes) + 1 + pgs_below(s, s->count - 1)) % s->count];
+}
+
+static bool has_primary(const struct pgs_cluster *s)
+{
+	const struct pgs_node *n = s->holder;
+
+	return n && n->server.runs == PG_RUNS_PRIMARY && policy_status(n->policy)->state == REPORT_RUNNING;
+}
+
+static void run_for(struct pgs_cluster *s, int64_t ms)
+{
+	for (int64_t until = s->now_ms + ms; s->now_ms < until;)
+		pgs_tick(s);
+}
+
+/* ---- the operator ---- */
+
+static void order_stop(struct pgs_cluster *s, bool is_stopped)
+{
+	s->order = (struct policy_order){.number = s->order.number + 1, .is_stopped = is_stopped};
+}
+
+static void move_service(struct pgs_cluster *s, struct pgs_node *to)
+{
+	if (!has_primary(s) || policy_status(to->policy)->state != REPORT_STANDBY)
+		return;
+	pgs_log(to, "operator: move here");
+	s->move_to = to;
+	policy_yield_lease(s->holder->policy, REPORT_CAUSE_MOVED, true);
+}
+
+static const struct pgs_wal *pick_backup(struct pgs_node *n)
+{
+	uint64_t age = (uint64_t)pgs_below(n->cluster, pgs_one_in(n->cluster, 2) ? 10 : 150) * PGS_RECORD_BYTES;
+
+	return pgs_truncate(n->dir.wal, age < n->dir.wal->end ? n->dir.wal->end - age : 0);
+}
+
+/* A backup is restored and promoted on a spare machine, which still writes to the archive. */
+static void run_drill(struct pgs_node *n)
+{
+	struct pgs_cluster *s = n->cluster;
+	const struct pgs_wal *wal = pick_backup(n);
+	uint32_t timeline = pgs_next_timeline(s, wal->timeline);
+
+	PGS_EACH (other, s)
+		if (other->server.settings.uses_archive &&
+			!other->server.pinned) /* the service has not configured it yet */
+			return;
+	pgs_log(n, "operator: drill");
+	if (s->has_archive && timeline > s->record.timeline)
+		s->archive[timeline] = pgs_append(s, wal, timeline);
+}
+
+/* A file copy has the service's marks, and a base backup has not. A restore tool may leave its recovery target. */
+static void restore_standby(struct pgs_node *n)
+{
+	struct pgs_cluster *s = n->cluster;
+	const struct pgs_wal *wal = pick_backup(n);
+	bool is_backup = pgs_one_in(s, 2);
+
+	pgs_kill_server(n);
+	n->dir = (struct pgs_directory){.wal = wal,
+		.checkpoint = wal->end,
+		.has_signal = true,
+		.has_target = pgs_one_in(s, 2),
+		.is_backup = is_backup,
+		.marks = n->dir.marks};
+	if (is_backup)
+		n->dir.marks = (struct pg_copy){0};
+	n->dir.marks.is_replaced = true;
+	n->dir.marks.catch_up = (struct pg_point){0};
+	n->was_restored = true;
+	pgs_log(n, "operator: restore");
+}
+
+/* A point-in-time recovery begins a timeline. A backup that is simply started continues its own. */
+static void restore_writable(struct pgs_node *n)
+{
+	struct pgs_cluster *s = n->cluster;
+
+	restore_standby(n);
+	if (pgs_one_in(s, 2))
+		n->dir.wal = pgs_append(s, n->dir.wal, pgs_next_timeline(s, n->dir.wal->timeline));
+	n->dir.has_signal = false;
+	pgs_start_server(n);
+	n->server.is_manual = true;
+	pgs_log(n, "operator: start as a primary");
+}
+
+static void add_service_again(struct pgs_cluster *s)
+{
+	struct pgs_node *n = s->recorded;
+	int64_t away_ms = PGS_TERM_MS + pgs_below(s, 5000);
+
+	pgs_log(n, "operator: remove the service, delete the record, add the service");
+	pgs_stop_server(n);
+	PGS_EACH (other, s) {
+		pgs_kill_supervisor(other);
+		other->faults[PGS_OFF] = s->now_ms + away_ms; /* its server keeps running */
+	}
+	s->recorded = NULL;
+	s->record = (struct pg_record){0};
+	run_for(s, PGS_TERM_MS);
+	if (pgs_one_in(s, 4)) {
+		n->dir.has_signal = false;
+		pgs_start_server(n);
+		n->server.is_manual = true;
+	} else {
+		restore_writable(pgs_one_in(s, 2) ? n : pick_node(s));
+	}
+	run_for(s, away_ms - PGS_TERM_MS);
+}
+
+/* `service postgres adopt`. Returns whether it has succeeded. */
+static bool adopt_copy(struct pgs_node *n)
+{
+	struct pgs_cluster *s = n->cluster;
+	int64_t until = s->now_ms + PGS_START_MS;
+
+	pgs_log(n, "operator: adopt");
+	n->is_forced = n->is_chosen = true;
+	order_stop(s, true);
+	do
+		run_for(s, PG_TICK_MS);
+	while (s->now_ms < until && (s->holder || !n->driver.readiness.is_ready));
+	s->is_paused = false;
+	order_stop(s, false);
+	while (s->now_ms < until && !has_primary(s))
+		pgs_tick(s);
+	n->is_forced = n->is_chosen = false;
+	return has_primary(s) && s->holder == n;
+}
+
+/* Without `adopt`, the resume must neither use the restored copy nor lose a commit. */
+static void restore_in_pause(struct pgs_cluster *s, unsigned trouble)
+{
+	struct pgs_node *n = pgs_one_in(s, 2) ? s->recorded : pick_node(s);
+
+	s->is_paused = true;
+	run_for(s, 3000);
+	pgs_stop_server(n);
+	run_for(s, 3000);
+	restore_writable(n);
+	run_for(s, 2000 + pgs_below(s, 10000));
+	s->trouble = trouble;
+	if (!pgs_one_in(s, 3))
+		pgs_require(s, adopt_copy(n) || trouble, "adopt has failed without a fault");
+	s->is_paused = false;
+}
+
+/* ---- faults ---- */
+
+enum event {
+	KILL_SUPERVISOR = PGS_FAULTS,
+	KILL_SERVER,
+	STOP_SERVER,
+	PAUSE_REPLAY,
+	BLOCK_REPLAY,
+	REMOVE_WAL,
+	TOGGLE_ARCHIVE,
+	TOGGLE_PAUSE,
+	TOGGLE_WRITES,
+	RESTART,
+	MOVE,
+	RUN_DRILL,
+	RESTORE,
+	BLACKOUT,
+	EVENTS,
+};
+
+static void inject_fault(struct pgs_cluster *s)
+{
+	struct pgs_node *n = s->holder && pgs_one_in(s, 3) ? s->holder : pick_node(s);
+	int64_t ms = pgs_below(s, FAULT_MS_MAX);
+	unsigned kind = pgs_below(s, EVENTS);
+
+	pgs_log(n, "fault %u, for %d ms", kind, (int)ms);
+	switch (kind) {
+	case PGS_OFF: pgs_cut_power(n, ms); break;
+	case KILL_SUPERVISOR: pgs_kill_supervisor(n); break;
+	case KILL_SERVER: pgs_kill_server(n); break;
+	case STOP_SERVER: pgs_stop_server(n); break;
+	case PAUSE_REPLAY: n->server.is_paused = true; break;
+	case BLOCK_REPLAY: n->server.is_blocked = true; break;
+	case REMOVE_WAL: n->dir.oldest = n->dir.checkpoint; break;
+	case TOGGLE_ARCHIVE: s->is_archive_down = !s->is_archive_down; break;
+	case TOGGLE_PAUSE: s->is_paused = !s->is_paused; break;
+	case TOGGLE_WRITES: s->is_quiet = !s->is_quiet; break;
+	case RESTART: s->order = (struct policy_order){s->order.number + 1, s->token, false}; break;
+	case MOVE: move_service(s, pick_node(s)); break;
+	case RUN_DRILL: run_drill(n); break;
+	case RESTORE:
+		pgs_kill_supervisor(n);
+		if (s->recorded && pgs_contains(s->recorded_wal, pgs_truncate(n->dir.wal, s->recorded_wal->end)))
+			restore_standby(n);
+		break;
+	case BLACKOUT:
+		PGS_EACH (other, s)
+			pgs_cut_power(other, pgs_below(s, FAULT_MS_MAX));
+		break;
+	default: n->faults[kind] = s->now_ms + ms;
+	}
+}
+
+static void end_faults(struct pgs_cluster *s)
+{
+	pgs_log(s->nodes, "the faults end");
+	s->trouble = 0;
+	s->is_paused = s->is_quiet = false;
+	PGS_EACH (n, s) {
+		memset(n->faults, 0, sizeof(n->faults));
+		n->driver.due_ms = 0;
+	}
+}
+
+/* ---- the third invariant ---- */
+
+static bool is_available(const struct pgs_node *n)
+{
+	return pgs_is_online(n) && !n->was_restored && !n->dir.is_torn;
+}
+
+/* A copy with --no-promote may have further commits, which the winner must fetch. */
+static bool can_be_promoted(const struct pgs_node *n)
+{
+	PGS_EACH (other, n->cluster)
+		if (other->options.no_promote && (other == n || other->dir.oldest > n->dir.wal->end))
+			return false;
+	return true;
+}
+
+/* Does the record show that an available copy has every commit? This compares the contents of the WAL, and uses none of
+ * the rules under test. */
+static bool can_have_primary(struct pgs_cluster *s)
+{
+	const struct pg_record *r = &s->record;
+	size_t answers = 0, candidates = 0;
+
+	PGS_EACH (n, s)
+		if (pgs_is_online(n) &&
+			(n->is_forced || (!s->recorded && (n->dir.marks.is_adopting || !n->dir.has_signal))))
+			return true;
+	if (!s->recorded)
+		return false;
+	if (is_available(s->recorded))
+		return true;
+	PGS_EACH (n, s) {
+		bool may_be_on_parent = r->base == r->fork && r->standbys.count == 0 && !r->is_stopped;
+
+		if (!is_available(n) || n->dir.marks.origin != r->origin)
+			continue;
+		if (n->dir.wal->timeline != r->timeline && !(may_be_on_parent && n->dir.wal->timeline == r->parent))
+			continue;
+		answers += pg_set_has(&r->standbys, n->name.text);
+		candidates += can_be_promoted(n) && pgs_contains(n->dir.wal, s->recorded_wal);
+	}
+	if (candidates == 0)
+		return false;
+	if (r->is_stopped || r->quorum == 0)
+		return true;
+	return answers + r->quorum > r->standbys.count;
+}
+
+/* Returns false if the service is right to have no primary. */
+static bool await_primary(struct pgs_cluster *s)
+{
+	mono_t from = mono_add_ms(MONO_ZERO, s->now_ms);
+
+	PGS_EACH (n, s)
+		from = mono_max(from, policy_status(n->policy)->backoff_until);
+	for (; !has_primary(s) && can_have_primary(s); pgs_tick(s))
+		pgs_require(s, s->now_ms < from.ns / NS_PER_MS + PGS_TERM_MS + PGS_START_MS,
+			"there is no primary, although a copy is known to have all commits");
+	return has_primary(s);
+}
+
+/* ---- recovery ---- */
+
+static void force_copy(struct pgs_cluster *s)
+{
+	struct pgs_node *n = pick_node(s);
+
+	while (n->dir.is_rewinding)
+		n = pick_node(s);
+	if (pgs_one_in(s, 2)) {
+		pgs_require(s, adopt_copy(n), "adopt has failed without a fault");
+		return;
+	}
+	pgs_log(n, "operator: force");
+	n->is_forced = true;
+	(void)await_primary(s);
+	n->is_forced = false;
+}
+
+static bool may_need_rebuild(const struct pgs_node *n)
+{
+	const struct pgs_cluster *s = n->cluster;
+	const struct pgs_directory *own = &n->dir, *primary = &s->recorded->dir;
+
+	if (own->is_torn || own->wal->end < primary->oldest)
+		return true;
+	if (own->marks.has_origin && own->marks.origin != s->record.origin)
+		return true;
+	if (n->was_restored && own->marked_timeline)
+		return true;
+	/* It heads for an abandoned timeline, and the service does not restart a copy whose history it has not seen. */
+	if (own->wal->timeline < s->record.adopted && n->server.heading > own->wal->timeline)
+		return true;
+	if (pgs_contains(primary->wal, own->wal))
+		return false;
+	if (n->was_restored || own->wal->timeline < s->record.adopted)
+		return true;
+	return pgs_find_divergence(own->wal, primary->wal) < own->oldest;
+}
+
+static void rebuild_on_advice(struct pgs_node *n)
+{
+	/* A backup can recover into a drill's timeline, if a promotion without the archive has reused its number. */
+	bool is_misled = n->was_restored && !pgs_contains(n->cluster->holder->dir.wal, n->dir.wal);
+
+	if (n->driver.readiness.defect == PG_DEFECT_NONE && !(is_misled && n->driver.readiness.is_stalled))
+		return;
+	pgs_log(n, "operator: rebuild, because %s", n->driver.readiness.reason.text);
+	pgs_require(n->cluster, may_need_rebuild(n), "a copy asks for a rebuild that it does not need");
+	n->dir.is_rebuilding = true;
+	run_for(n->cluster, 2000);
+	(void)pgs_rebuild(n);
+	n->dir.is_rebuilding = false;
+}
+
+static bool is_settled(struct pgs_cluster *s, const struct pgs_wal *commit)
+{
+	PGS_EACH (n, s) {
+		if (n == s->holder)
+			continue;
+		if (n->driver.machine.state != PG_FOLLOWING || n->server.pinned || !pgs_contains(n->dir.wal, commit))
+			return false;
+		if (!n->options.no_promote && policy_status(n->policy)->state != REPORT_STANDBY)
+			return false;
+	}
+	if (s->record.quorum == 0)
+		return true;
+	return s->record.standbys.count == s->count - 1 && !pg_is_alone(&s->record) &&
+	       pgs_contains(s->acknowledged, commit);
+}
+
+static void settle(struct pgs_cluster *s)
+{
+	end_faults(s);
+	for (int64_t waited_ms = 0;;) {
+		const struct pgs_wal *commit;
+
+		if (!await_primary(s)) {
+			for (int64_t until = s->now_ms + PGS_START_MS; s->now_ms < until && !has_primary(s);)
+				pgs_tick(s);
+			if (!await_primary(s))
+				force_copy(s);
+		}
+		s->is_archive_down &= waited_ms < SETTLE_MS / 2;
+		commit = s->holder->dir.wal;
+		run_for(s, 3000);
+		waited_ms += 3000;
+		if (has_primary(s) && is_settled(s, commit))
+			break;
+		pgs_require(s, waited_ms < SETTLE_MS, "a copy neither follows nor asks for a rebuild");
+		PGS_EACH (n, s) {
+			n->server.is_paused = n->server.is_blocked = false;
+			if (has_primary(s) && waited_ms % 45000 == 0) /* the copy has had time to repair itself */
+				rebuild_on_advice(n);
+		}
+	}
+	PGS_EACH (n, s)
+		n->was_restored = false;
+}
+
+/* ---- tests ---- */
+
+static struct pgs_cluster *make_cluster(uint64_t seed, size_t count, uint32_t quorum, bool async_fallback)
+{
+	const struct pg_options o = {quorum, MAX_LAG, PGS_CHECK_MS, PGS_START_MS, .async_fallback = async_fallback};
+
+	return pgs_new(seed, count, &o, &coverage);
+}
+
+static void run_round(struct pgs_cluster *s)
+{
+	unsigned trouble = pgs_one_in(s, 3) ? 0 : 8 + pgs_below(s, 50);
+
+	if (s->recorded && pgs_one_in(s, 5))
+		add_service_again(s);
+	else if (s->recorded && pgs_one_in(s, 4))
+		restore_in_pause(s, trouble);
+	s->trouble = trouble;
+	for (unsigned faults = pgs_below(s, 16); faults > 0; faults--) {
+		run_for(s, pgs_below(s, pgs_one_in(s, 2) ? 1000 : 10000));
+		inject_fault(s);
+	}
+	end_faults(s);
+	if (pgs_one_in(s, 2)) {
+		pgs_cut_power(s->recorded && pgs_one_in(s, 2) ? s->recorded : pick_node(s), FOREVER_MS);
+		(void)await_primary(s);
+	}
+	settle(s);
+}
+
+static void the_invariants_hold_under_faults_and_restores(void **state)
+{
+	(void)state;
+	for (uint64_t seed = seeds_first(); seed < seeds_end(SEEDS); seed++) {
+		size_t count = 2 + seed % 4;
+		uint32_t quorum = seed % 5 == 0 ? 0 : 1 + (seed % 5 == 1 && count > 2);
+		struct pgs_cluster *s = make_cluster(seed, count, quorum, seed % 5 == 2);
+
+		s->nodes[count - 1].options.no_promote = pgs_one_in(s, 4);
+		for (int round = 0; round < ROUNDS; round++)
+			run_round(s);
+		pgs_free(s);
+	}
+	if (seeds_end(SEEDS) - seeds_first() < SEEDS / 4)
+		return;
+	for (int i = 0; i < PG_STATES; i++)
+		assert_that(coverage.states[i] > 0, pg_state_name((enum pg_state)i));
+	for (int i = 0; i <= PG_RELEASE; i++)
+		if (coverage.actions[i] == 0)
+			fail_msg("action %d has never occurred", i);
+}
+
+static void fail_promotion(struct pgs_cluster *s)
+{
+	const struct pgs_node *old = s->recorded;
+
+	for (int64_t until = s->now_ms + FAILOVER_MS; s->recorded == old; pgs_tick(s))
+		pgs_require(s, s->now_ms < until, "no copy has won");
+	s->recorded->faults[PGS_DISK_FULL] = FOREVER_MS;
+}
+
+static void one_more_fault_does_not_delay_a_failover(void **state)
+{
+	enum { ARCHIVE, DRILL, PAUSED, BLOCKED, FULL, PROMOTION, KINDS };
+
+	(void)state;
+	for (uint64_t seed = seeds_first(); seed < seeds_end(SEEDS); seed++) {
+		unsigned kind = seed % KINDS;
+		struct pgs_cluster *s = make_cluster(seed, kind >= FULL ? 4 : 3, seed % 5 != 0, false);
+		struct pgs_node *n;
+		int64_t until;
+
+		settle(s);
+		n = pick_standby(s);
+		s->is_archive_down = kind == ARCHIVE;
+		n->server.is_paused = kind == PAUSED;
+		n->faults[PGS_DISK_FULL] = kind == FULL ? FOREVER_MS : 0;
+		PGS_EACH (other, s)
+			other->server.is_blocked = kind == BLOCKED;
+		if (kind == DRILL)
+			run_drill(n);
+		run_for(s, pgs_below(s, 5000));
+		pgs_cut_power(s->holder, FOREVER_MS);
+		until = s->now_ms + FAILOVER_MS;
+		if (kind == PROMOTION)
+			fail_promotion(s);
+		for (; !has_primary(s) || (s->record.quorum && s->acknowledged->timeline != s->record.timeline);
+			pgs_tick(s))
+			pgs_require(s, s->now_ms < until, "the failover takes too long");
+		if (s->archive[s->record.timeline])
+			pgs_require(s, pgs_contains(s->holder->dir.wal, s->archive[s->record.timeline]),
+				"the primary has the timeline of a drill");
+		pgs_free(s);
+	}
+}
+
+static void commits_on_a_restored_database_survive_a_failover(void **state)
+{
+	(void)state;
+	for (uint64_t seed = seeds_first(); seed < seeds_end(SEEDS / 10); seed++) {
+		struct pgs_cluster *s = make_cluster(seed, 2 + seed % 2, 1, false);
+
+		settle(s);
+		add_service_again(s);
+		assert_true(await_primary(s));
+		run_for(s, PGS_TERM_MS);
+		pgs_cut_power(s->holder, FOREVER_MS);
+		run_for(s, FAILOVER_MS);
+		pgs_free(s);
+	}
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(one_more_fault_does_not_delay_a_failover),
+		cmocka_unit_test(commits_on_a_restored_database_survive_a_failover),
+		cmocka_unit_test(the_invariants_hold_under_faults_and_restores),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,159 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The limits of the machine, each at the limit. tests/sim/postgres.c covers its transitions. */
+#include <string.h>
+
+#include "proto/service/postgres/machine.h"
+#include "tests/lib/p2ptest.h"
+
+#define POSITION 9000
+#define START_MS 60000
+
+static const struct pg_record record = {.primary = {"p"},
+	.system = 7,
+	.timeline = 3,
+	.position = POSITION,
+	.quorum = 1,
+	.standbys = {{{"a"}, {"b"}}, 2}};
+static const struct pg_machine fresh = {.options = {.quorum = 1, .start_timeout_ms = START_MS}};
+static const struct pg_facts detached = {.now_ms = 1,
+	.cluster = {.has_view = true, .is_record_current = true, .record = &record},
+	.disk.directory = PG_DIRECTORY_USABLE,
+	.copy = {.name = {"a"}, .system = 7, .timeline = 3, .position = POSITION},
+	.server = {.runs = PG_RUNS_STANDBY,
+		.recovery = {.link = PG_LINK_NOWHERE, .is_idle = true, .received = POSITION, .replayed = POSITION}}};
+
+static void expect_action(
+	struct pg_machine *m, const struct pg_facts *f, enum pg_action action, enum pg_outcome outcome)
+{
+	assert_int_equal(pg_machine_step(m, f).action, action);
+	if (action != PG_WAIT)
+		pg_machine_finish(m, outcome, "failed", f->now_ms);
+}
+
+static enum pg_state step_after(struct pg_machine *m, struct pg_facts *f, int64_t ms)
+{
+	f->now_ms += ms;
+	expect_action(m, f, PG_WAIT, PG_DONE);
+	return m->state;
+}
+
+static void begin_takeover(struct pg_machine *m, struct pg_facts *f)
+{
+	*m = fresh;
+	*f = detached;
+	f->token = 2;
+	expect_action(m, f, PG_DETACH, PG_DONE);
+}
+
+static void a_backlog_prevents_a_move_but_not_a_failover(void **state)
+{
+	struct pg_machine m = fresh;
+	struct pg_facts f = detached;
+
+	(void)state;
+	f.cluster.is_holder_running = f.cluster.reaches_primary = f.server.recovery.is_streaming = true;
+	f.server.recovery.link = PG_LINK_PRIMARY;
+	f.copy.position += PG_BACKLOG_BYTES;
+	expect_action(&m, &f, PG_ATTACH, PG_DONE);
+	assert_true(pg_machine_assess(&m, &f).is_ready);
+	f.copy.position++;
+	assert_false(pg_machine_assess(&m, &f).is_ready);
+	f.cluster.is_holder_running = false;
+	assert_true(pg_machine_assess(&m, &f).is_ready);
+}
+
+static void an_election_waits_for_answers_until_its_limit(void **state)
+{
+	struct pg_machine m;
+	struct pg_facts f;
+
+	(void)state;
+	begin_takeover(&m, &f);
+	assert_int_equal(step_after(&m, &f, 0), PG_ELECTING);
+	assert_int_equal(step_after(&m, &f, PG_ANSWERS_MS - 1), PG_ELECTING);
+	assert_int_equal(step_after(&m, &f, 1), PG_STOPPING);
+	assert_non_null(strstr(m.failure.text, "1 of the 2 synchronous standbys answered"));
+}
+
+static void a_takeover_ends_at_the_start_timeout(void **state)
+{
+	struct pg_machine m;
+	struct pg_facts f;
+
+	(void)state;
+	begin_takeover(&m, &f);
+	f.server.recovery.is_idle = false;
+	assert_int_equal(step_after(&m, &f, START_MS), PG_REPLAYING);
+	assert_int_equal(step_after(&m, &f, 1), PG_STOPPING);
+}
+
+static void a_takeover_goes_on_without_an_archive_that_hangs(void **state)
+{
+	struct pg_machine m;
+	struct pg_facts f;
+
+	(void)state;
+	begin_takeover(&m, &f);
+	f.server.recovery.is_idle = false;
+	f.server.recovery.has_archive = true;
+	assert_int_equal(step_after(&m, &f, PG_ARCHIVE_MS - 1), PG_REPLAYING);
+	f.now_ms++;
+	expect_action(&m, &f, PG_CLEAR_TARGETS, PG_DONE);
+	expect_action(&m, &f, PG_RESTART_IN_CUSTODY, PG_DONE);
+}
+
+static void a_promotion_skips_at_most_64_archived_timelines(void **state)
+{
+	static const struct {
+		uint32_t found;
+		enum pg_outcome last;
+	} cases[] = {{0, PG_NO}, {2, PG_ERROR}, {63, PG_NO}, {63, PG_DONE}};
+	static const struct pg_answer answer = {{"b"}, POSITION, false};
+	struct pg_machine m;
+	struct pg_facts f;
+
+	(void)state;
+	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+		begin_takeover(&m, &f);
+		f.server.recovery.has_archive = true;
+		f.cluster.answers = &answer;
+		f.cluster.answer_count = 1;
+		for (uint32_t k = 0; k < cases[i].found; k++)
+			expect_action(&m, &f, PG_FIND_TIMELINE, PG_DONE);
+		expect_action(&m, &f, PG_FIND_TIMELINE, cases[i].last);
+		expect_action(&m, &f, PG_BLOCK_COMMITS, PG_DONE);
+		assert_int_equal(m.record.timeline, 4 + cases[i].found + (cases[i].last == PG_DONE));
+	}
+}
+
+static void an_automatic_rebuild_waits_for_the_adopted_primary(void **state)
+{
+	struct pg_record adopted = record;
+	struct pg_machine m = fresh;
+	struct pg_facts f = detached;
+
+	(void)state;
+	adopted.timeline = adopted.origin = 4;
+	f.cluster.record = &adopted;
+	f.copy.has_origin = f.cluster.reaches_primary = f.cluster.is_holder_running = true;
+	assert_int_equal(step_after(&m, &f, 0), PG_BROKEN);
+	adopted.chosen = 4;
+	f.cluster.is_holder_running = false;
+	assert_int_equal(step_after(&m, &f, 0), PG_BROKEN);
+	f.cluster.is_holder_running = true;
+	expect_action(&m, &f, PG_REBUILD, PG_DONE);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(a_backlog_prevents_a_move_but_not_a_failover),
+		cmocka_unit_test(an_election_waits_for_answers_until_its_limit),
+		cmocka_unit_test(a_takeover_ends_at_the_start_timeout),
+		cmocka_unit_test(a_takeover_goes_on_without_an_archive_that_hangs),
+		cmocka_unit_test(a_promotion_skips_at_most_64_archived_timelines),
+		cmocka_unit_test(an_automatic_rebuild_waits_for_the_adopted_primary),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
