@@ -18,7 +18,7 @@ static void add_detail(json_t *report, const char *key, const char *value)
 	json_object_set_new(json_object_get(report, "details"), key, json_string(value));
 }
 
-/* The status is only displayed, so it gives way to the other details if there is no room. */
+/* No safety depends on the status, so it gives way to the other details if there is no room. */
 static void add_postgres(json_t *report, const struct pg_status *status)
 {
 	char line[PG_STATUS_SIZE];
