@@ -100,11 +100,12 @@ struct target {
 
 static bool find_target(struct pg_server *s, struct target *t)
 {
+	static const char options[] = OPTIONS;
 	struct pg_postmaster m = pg_find_postmaster(s);
 
 	*t = (struct target){m, pg_path_in(s->home, ".pgpass"), "",
 		{m.host[0] ? t->postmaster.host : "localhost", t->port, t->passfile.text, "postgres", "p2pos", "10",
-			OPTIONS}};
+			options}};
 	(void)snprintf(t->port, sizeof(t->port), "%" PRIu32, m.port);
 	if (!m.accepts_connections)
 		return pg_fail(s, m.pid ? "PostgreSQL is starting or shutting down" : "PostgreSQL is not running");
