@@ -110,7 +110,7 @@ class Archives(TakeoverCase):
         self.hand_over(a, b)
         self.assertEqual(self.site.read_record(b)["timeline"], 4)
         self.diverge(a)
-        wait_until("the primary has the operator's setting", lambda: "hangs" in b.query("show restore_command")[0])
+        self.assertIn("hangs", b.query("select setting from pg_file_settings where name = 'restore_command'")[-1])
         (self.archive / "hangs").touch()
         a.start_service(*self.OPTIONS)
         self.site.wait_settled(b, [a])
