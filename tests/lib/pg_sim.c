@@ -165,6 +165,7 @@ static void update_view(struct pgs_node *n)
 		struct policy_peer *peer = &v->policy.peers[v->policy.count];
 
 		report->is_online = false;
+		report->state = REPORT_STOPPED;
 		if (other == n || !pgs_is_online(n) || !pgs_is_online(other))
 			continue;
 		*peer = (struct policy_peer){.id = {other->name.text[0]},

@@ -76,7 +76,7 @@ struct pgs_view {
 	uint64_t token;
 	const struct pgs_node *holder;
 	struct pgs_report {
-		bool is_online, is_broken; /* the last report of an offline node remains */
+		bool is_online, is_broken; /* an offline node keeps its timeline and its rank */
 		enum report_state state;
 		uint32_t timeline;
 		uint64_t rank_token;

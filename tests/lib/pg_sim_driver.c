@@ -270,7 +270,9 @@ static enum pg_outcome store_record(struct pgs_node *n)
 		pgs_log(n, "%s", buf_cstr(&text));
 	pgs_require(s, pg_record_decode(buf_bytes(&text), &s->record) == 0, "the record cannot be read back");
 	buf_deinit(&text);
-	s->record_token = s->token;
+	s->record_token = n->driver.record_token = s->token;
+	n->driver.record = s->record;
+	n->driver.has_record = true;
 	s->recorded = n;
 	s->recorded_wal = n->dir.wal;
 	n->was_restored = n->dir.marked_timeline == n->dir.wal->timeline;

@@ -263,6 +263,9 @@ static void tick_primary(struct pgs_node *n)
 	if (!pgs_one_in(s, 20))
 		return;
 	n->dir.checkpoint = n->dir.wal->end - PGS_RECORD_BYTES;
+	/* A restored server could archive other WAL under the service's timeline, which the service cannot detect. */
+	if (n->server.is_manual)
+		return;
 	if (s->has_archive && !s->is_archive_down && (!*archived || pgs_contains(n->dir.wal, *archived)))
 		*archived = n->dir.wal;
 }

@@ -291,12 +291,20 @@ static bool can_have_primary(struct pgs_cluster *s)
 static bool await_primary(struct pgs_cluster *s)
 {
 	mono_t from = mono_add_ms(MONO_ZERO, s->now_ms);
+	int64_t takeovers = 1;
 
+	if (!has_primary(s))
+		run_for(s, PG_TICK_MS); /* the supervisor may not have seen the last failure yet */
 	PGS_EACH (n, s)
 		from = mono_max(from, policy_status(n->policy)->backoff_until);
-	for (; !has_primary(s) && can_have_primary(s); pgs_tick(s))
-		pgs_require(s, s->now_ms < from.ns / NS_PER_MS + PGS_TERM_MS + PGS_START_MS,
+	for (; !has_primary(s) && can_have_primary(s); pgs_tick(s)) {
+		const struct pgs_node *donor = s->holder ? s->holder->dir.settings.upstream : NULL;
+
+		if (donor && donor->dir.oldest > s->holder->dir.wal->end)
+			takeovers = (int64_t)s->count;
+		pgs_require(s, s->now_ms < from.ns / NS_PER_MS + PGS_TERM_MS + takeovers * PGS_START_MS,
 			"there is no primary, although a copy is known to have all commits");
+	}
 	return has_primary(s);
 }
 
@@ -334,6 +342,9 @@ static bool may_need_rebuild(const struct pgs_node *n)
 		return true;
 	if (pgs_contains(primary->wal, own->wal))
 		return false;
+	/* It needed the archive, where a drill has taken the number of the recorded timeline. */
+	if (own->wal == s->archive[s->record.timeline])
+		return true;
 	if (n->was_restored || own->wal->timeline < s->record.adopted)
 		return true;
 	return pgs_find_divergence(own->wal, primary->wal) < own->oldest;

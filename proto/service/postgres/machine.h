@@ -20,7 +20,8 @@
  *    (rules.h). A copy's WAL is discarded only while it follows a primary that has won an election.
  * 3. If a quorum is online, and a copy that can be promoted is known to have all those commits, there is a primary
  *    within --term plus --start-timeout. That time counts from the last fault, or from the end of the backoff that
- *    follows a failed takeover (../backoff.h). Each takeover ends within --start-timeout.
+ *    follows a failed takeover (../backoff.h). If a copy cannot fetch the WAL that it lacks, each copy may use up
+ *    --start-timeout once.
  *
  * machine.c asserts the part of each that one copy can know. tests/sim/postgres.c checks them for the cluster.
  *

@@ -253,7 +253,7 @@ static bool is_eligible_after_answers(const struct pg_record *r, const struct pg
 enum pg_verdict pg_judge_election(const struct pg_record *r, const struct pg_copy *c, uint64_t max_lag,
 	const struct pg_answer *answers, size_t count, struct pg_reason *ret_why)
 {
-	bool has_everything;
+	bool has_everything, is_outranked = false;
 	size_t answered;
 
 	if (!is_eligible_after_answers(r, c, max_lag, answers, count, ret_why))
@@ -270,13 +270,19 @@ enum pg_verdict pg_judge_election(const struct pg_record *r, const struct pg_cop
 			if (answers[i].is_failing && !is_recorded)
 				continue;
 			(void)pg_refuse(ret_why, "the standby %s has more WAL than this copy", answers[i].name.text);
-			return PG_REFUSE;
+			if (!answers[i].is_failing || answers[i].rank == PG_RANK_FORCED)
+				return PG_REFUSE;
+			/* It may have gone offline since. Rule 4 needs its answer only if the others are too few. */
+			is_outranked = true;
+			continue;
 		}
 		has_everything |= pg_name_eq(&answers[i].name, &r->primary);
 		answered += is_recorded;
 	}
 	if (r->quorum == 0 || has_everything || answered + r->quorum > r->standbys.count)
 		return PG_PROMOTE;
+	if (is_outranked)
+		return PG_REFUSE;
 	(void)pg_refuse(ret_why,
 		"%zu of the %zu synchronous standbys answered, and %zu are needed to be sure that no commit is lost",
 		answered, r->standbys.count, r->standbys.count - r->quorum + 1);

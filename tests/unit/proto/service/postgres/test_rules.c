@@ -390,6 +390,19 @@ static void a_failed_promotion_needs_only_the_wal_that_its_winner_kept(void **st
 	assert_int_equal(pg_judge_election(&r, &c, MAX_LAG, &winner, 1, &why), PG_REFUSE);
 }
 
+static void a_standby_that_fails_after_its_answer_counts_as_silent(void **state)
+{
+	struct pg_record r = synchronous;
+	struct pg_answer answer = {{"b"}, 9500, true};
+	struct pg_copy c = copy_of("a", 3, 9000);
+	struct pg_reason why;
+
+	(void)state;
+	assert_int_equal(pg_judge_election(&r, &c, MAX_LAG, &answer, 1, &why), PG_REFUSE);
+	r.quorum = 2;
+	assert_int_equal(pg_judge_election(&r, &c, MAX_LAG, &answer, 1, &why), PG_PROMOTE);
+}
+
 static void wal_is_fetched_only_from_a_copy_that_cannot_take_over(void **state)
 {
 	struct pg_answer answers[] = {{{"b"}, 9500, true}, {{"c"}, 9500, false}};
@@ -611,6 +624,7 @@ int main(void)
 		cmocka_unit_test(a_primary_waits_for_a_hung_standby_until_the_limit),
 		cmocka_unit_test(a_record_of_an_earlier_release_keeps_its_meaning),
 		cmocka_unit_test(a_failed_promotion_needs_only_the_wal_that_its_winner_kept),
+		cmocka_unit_test(a_standby_that_fails_after_its_answer_counts_as_silent),
 		cmocka_unit_test(wal_is_fetched_only_from_a_copy_that_cannot_take_over),
 		cmocka_unit_test(a_conninfo_keeps_everything_but_its_target),
 		cmocka_unit_test(no_acknowledged_commit_is_lost),
