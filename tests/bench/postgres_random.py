@@ -120,7 +120,9 @@ class RandomRun:
                 self.apply_outage(self.faults.cut_power, self.primary)
             else:
                 self.fail_over()
-            if not (is_disk and event == "a power cut"):  # one fault alone must not stop the database
+            # A primary with a full data disk fails its inserts, but keeps running and is not replaced.
+            is_stuck = condition == faults.full_data_disk and copy is self.primary
+            if not is_stuck and not (is_disk and event == "a power cut"):
                 wait_for_commit(self.writers, time.monotonic(), RECOVERY_S)
 
     def fail_over(self) -> None:
