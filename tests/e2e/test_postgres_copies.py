@@ -98,9 +98,9 @@ class Copies(unittest.TestCase):
     def test_a_standby_outlasts_its_slot_and_is_rebuilt(self):
         a, b = self.make_site(LITTLE_WAL)
         self.start_services("--synchronous")
-        self.wait_status(a, role="primary", timeline=1, synchronous=True)
-        self.wait_status(b, role="standby", timeline=1, synchronous=True, lag_bytes=0)
-        self.assertRegex(a.node.ctl("service", "show", "db").out, r"standby\s+1\s+\d+\s+yes")
+        self.wait_status(a, role="primary", timeline=2, synchronous=True)
+        self.wait_status(b, role="standby", timeline=2, synchronous=True, lag_bytes=0)
+        self.assertRegex(a.node.ctl("service", "show", "db").out, r"standby\s+2\s+\d+\s+yes")
         self.assert_refused(rebuild(a, "--yes"), "is the primary")
         a.query("insert into log values (1)")
         position, = a.query("select pg_current_wal_flush_lsn()")
@@ -255,6 +255,46 @@ class Copies(unittest.TestCase):
         (b.dir / "pg_wal").symlink_to("../wal")
         self.assert_rebuilt(run(command, check=False))
         self.assertEqual(((b.dir / "pg_wal").resolve(), list_leftovers(b)), (b.base / "wal", []))
+
+    @with_stack
+    def test_a_rebuild_follows_the_primary_whatever_a_restore_has_left(self):
+        a, b = self.make_site()
+        b.query("select pg_promote()")
+        b.query("insert into log values (7)")
+        b.stop_postgres()
+        run(["cp", "-a", b.dir / "pg_wal", archive := b.base / "archive"])
+        a.query("alter system set recovery_target = 'immediate'")
+        (b.dir / "postgresql.conf").write_text(
+            f"{b.settings}restore_command = 'cp {archive}/%f %p'\nrecovery_target_timeline = 2\n"
+            "recovery_target_time = '2001-01-01'\nrecovery_target_action = promote\n")
+        self.assert_rebuilt(answer := rebuild(b, *name_source(a)))
+        self.assertIn("The old data is kept", answer.out)
+        self.assertEqual(b.query("select setting from pg_file_settings where name = 'recovery_target_timeline'")[-1], "latest")
+
+    @long_test
+    @with_stack
+    def test_a_copy_that_is_ahead_of_a_restored_primary_is_kept(self):
+        a, b = self.make_site()
+        self.start_services()
+        a.run_program("pg_basebackup", "-N", "-c", "fast", "-h", a.node.host, "-p", a.port, "-U", "repl",
+                      "-D", backup := a.base / "backup")
+        a.query("insert into log values (7)")
+        wait_rows(b, "table log", "7")
+        for copy in b, a:
+            copy.stop_service(signal.SIGTERM)
+            copy.stop_postgres()
+        ctl = (P2POSCTL, "--socket", a.node.socket)
+        run([*ctl, "lease", "run", "db", "--", *ctl, "lease", "value", "db", "--delete"])
+        shutil.rmtree(a.dir)
+        (backup.rename(a.dir) / "standby.signal").unlink()
+        a.start_postgres()
+        a.start_service(*LONG_TERM)
+        self.site.wait_state(a, "running")
+        b.start_service(*LONG_TERM)
+        self.site.wait_state(b, "not_ready", "rebuild")
+        self.assert_rebuilt(answer := rebuild(b, "--yes"))
+        self.assertIn("The old data is kept", answer.out)
+        self.site.wait_settled(a, [b])
 
     @long_test
     @unittest.skipUnless(shutil.which("strace"), "needs strace")

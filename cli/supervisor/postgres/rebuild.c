@@ -273,6 +273,18 @@ static bool take_backup(struct rebuild *b)
 	return backup.result.code == 0 || pg_fail(s, "pg_basebackup %s", backup.result.reason);
 }
 
+/* A history that an operator has given up with `adopt` does not count. */
+static bool has_abandoned_history(const struct pg_record *r, const struct pg_copy *c)
+{
+	if (c->timeline < r->chosen)
+		return false;
+	if (c->has_origin && c->origin != r->origin)
+		return r->chosen == 0;
+	if (c->timeline < r->adopted)
+		return true;
+	return pg_is_foreign(r, c);
+}
+
 static bool may_have_unique_data(struct rebuild *b)
 {
 	struct pg_server *s = &b->node.server;
@@ -285,9 +297,11 @@ static bool may_have_unique_data(struct rebuild *b)
 		return true;
 	if (!pg_has_file(s->datadir, "standby.signal"))
 		return true;
-	if (pg_read_timeline(s) > b->source[TIMELINE])
+	if (pg_has_own_writes(s))
 		return true;
-	return pg_has_own_writes(s);
+	if (!pg_load_copy(&b->node))
+		return true;
+	return has_abandoned_history(b->node.last, &b->node.copy);
 }
 
 static bool exchange_copies(struct rebuild *b)
@@ -313,9 +327,13 @@ static bool start_copy(struct rebuild *b)
 	uint64_t position = 0;
 
 	out_note(n->c, "starting the new copy");
+	if (!pg_clear_targets(s))
+		return false;
 	if (!pg_write_setting(s, "primary_conninfo", buf_cstr(&b->conninfo)) ||
 		!pg_write_setting(s, "primary_slot_name", "") || !pg_write_setting(s, PG_CRASH_SETTING, NULL) ||
 		(n->last && !pg_load_record(n)) || !read_source(b) || !pg_start_standby(s, 0))
+		return false;
+	if (!pg_clear_targets(s)) /* a pinned start removes the override of recovery_target_timeline */
 		return false;
 	for (; !is_interrupted; cli_pause_ms(POLL_MS)) {
 		struct pg_postmaster m = pg_find_postmaster(s);
