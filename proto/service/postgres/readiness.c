@@ -42,7 +42,8 @@ static bool is_fit_for_move(const struct pg_facts *f, struct pg_reason *ret_why)
 	if (r->pinned || r->has_target)
 		return pg_refuse(ret_why, "this copy was started with a recovery target, and needs a restart");
 	if (f->copy.position - r->replayed > PG_BACKLOG_BYTES)
-		return pg_refuse(ret_why, "this copy has more than %" PRIu64 " MiB of WAL to replay", PG_BACKLOG_BYTES >> 20);
+		return pg_refuse(
+			ret_why, "this copy has more than %" PRIu64 " MiB of WAL to replay", PG_BACKLOG_BYTES >> 20);
 	if (f->cluster.access_error)
 		return pg_refuse(ret_why, "%s", f->cluster.access_error);
 	return true;

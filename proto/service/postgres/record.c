@@ -117,8 +117,8 @@ static bool decode_history(json_t *json, struct pg_record *r)
 	json_int_t origin = 0, adopted = 0, chosen = 0;
 	const char *base = "0/0";
 
-	if (json_unpack(
-		    json, "{s?s,s?I,s?I,s?I}", "base", &base, "origin", &origin, "adopted", &adopted, "chosen", &chosen))
+	if (json_unpack(json, "{s?s,s?I,s?I,s?I}", "base", &base, "origin", &origin, "adopted", &adopted, "chosen",
+		    &chosen))
 		return false;
 	r->origin = (uint32_t)origin;
 	r->adopted = (uint32_t)adopted;

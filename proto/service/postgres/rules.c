@@ -69,7 +69,8 @@ bool pg_is_foreign(const struct pg_record *r, const struct pg_copy *c)
 		return true;
 	if (c->timeline < r->timeline)
 		return false;
-	/* Its own promotion may have ended on another timeline or fork than it had recorded. A restore forks earlier. */
+	/* Its own promotion may have ended on another timeline or fork than it had recorded. A restore forks earlier.
+	 */
 	if (pg_is_recorded_primary(r, c) && c->fork.position >= r->position)
 		return false;
 	return !is_on_recorded_timeline(r, c);
@@ -108,32 +109,36 @@ static bool check_lag(uint64_t lag, uint64_t max_lag, struct pg_reason *ret_why)
 {
 	if (lag <= max_lag)
 		return true;
-	return pg_refuse(ret_why, "this copy is %" PRIu64 " bytes behind the last primary, and --max-lag is %" PRIu64, lag,
-		max_lag);
+	return pg_refuse(ret_why, "this copy is %" PRIu64 " bytes behind the last primary, and --max-lag is %" PRIu64,
+		lag, max_lag);
 }
 
 static bool check_parent_copy(
 	const struct pg_record *r, const struct pg_copy *c, uint64_t max_lag, struct pg_reason *ret_why)
 {
 	if (r->quorum > 0 && c->position < r->base)
-		return pg_refuse(ret_why, "this copy lacks %" PRIu64 " bytes that the last primary had at its promotion",
+		return pg_refuse(ret_why,
+			"this copy lacks %" PRIu64 " bytes that the last primary had at its promotion",
 			r->base - c->position);
 	return check_lag(measure_lag(r, c->position < r->fork ? c->position : r->fork), max_lag, ret_why);
 }
 
-static bool check_standby(const struct pg_record *r, const struct pg_copy *c, uint64_t max_lag, struct pg_reason *ret_why)
+static bool check_standby(
+	const struct pg_record *r, const struct pg_copy *c, uint64_t max_lag, struct pg_reason *ret_why)
 {
 	uint64_t lag = measure_lag(r, c->position);
 
 	if (may_skip_timeline(r, c))
 		return check_parent_copy(r, c, max_lag, ret_why);
 	if (c->timeline != r->timeline)
-		return pg_refuse(ret_why, "this copy is on timeline %" PRIu32 ", and the last primary on timeline %" PRIu32,
-			c->timeline, r->timeline);
+		return pg_refuse(ret_why,
+			"this copy is on timeline %" PRIu32 ", and the last primary on timeline %" PRIu32, c->timeline,
+			r->timeline);
 	if (may_lack_own_commits(r, c))
 		return pg_refuse(ret_why, "this copy has replaced a synchronous standby's, and may lack its commits");
 	if (pg_is_alone(r) && !r->is_stopped)
-		return pg_refuse(ret_why, "the last primary committed without a standby, and this copy has not caught up");
+		return pg_refuse(
+			ret_why, "the last primary committed without a standby, and this copy has not caught up");
 	if (!check_lag(lag, max_lag, ret_why))
 		return false;
 	if (c->position < r->fork || c->position < c->fork.position)

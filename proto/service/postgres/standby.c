@@ -394,7 +394,8 @@ static struct pg_step rewind_copy(struct pg_machine *m, const struct pg_facts *f
 		return pg_wait(PG_REPEAT_MS, "");
 	if (m->follower.defect != PG_DEFECT_NONE && is_given_up(f))
 		return rebuild_copy(m);
-	return pg_act(PG_REWIND, "rewinding to timeline %" PRIu32 ", because this copy may have WAL that the primary lacks",
+	return pg_act(PG_REWIND,
+		"rewinding to timeline %" PRIu32 ", because this copy may have WAL that the primary lacks",
 		f->cluster.record->timeline);
 }
 
@@ -419,7 +420,8 @@ static struct pg_step step_joining(struct pg_machine *m, const struct pg_facts *
 	if (pg_is_stalled(m, f))
 		return repair_stalled(m, f);
 	/* Its first attempt to connect may have come too early. */
-	if (!recovery->has_receiver && m->now_ms - m->entered_ms < SETTLED_MS && m->now_ms - m->acted_ms >= PG_REPEAT_MS)
+	if (!recovery->has_receiver && m->now_ms - m->entered_ms < SETTLED_MS &&
+		m->now_ms - m->acted_ms >= PG_REPEAT_MS)
 		return pg_act_silently(PG_WAKE);
 	return wait_urgently(m, m->entered_ms, "");
 }
@@ -470,7 +472,8 @@ static struct pg_step step_running(struct pg_machine *m, const struct pg_facts *
 		return pg_wait(m->now_ms - m->entered_ms < PG_URGENT_MS ? PG_REPEAT_MS : PG_TICK_MS, f->error.text);
 	}
 	if (f->server.recovery.has_target && f->cluster.record && !f->cluster.is_paused)
-		return pg_act(PG_STOP_STANDBY, "restarting the standby, which could promote itself at its recovery target");
+		return pg_act(
+			PG_STOP_STANDBY, "restarting the standby, which could promote itself at its recovery target");
 	if (!pg_has_upstream(f))
 		return step_detached(m, f);
 	return is_following(m, f) ? step_following(m, f) : step_joining(m, f);

@@ -156,7 +156,8 @@ struct pg_step pg_step_replaying(struct pg_machine *m, const struct pg_facts *f)
 	if (restart_reason && !m->has_no_targets)
 		return pg_act_silently(PG_CLEAR_TARGETS);
 	if (restart_reason)
-		return pg_act(PG_RESTART_IN_CUSTODY, "restarting the standby for its promotion, because %s", restart_reason);
+		return pg_act(
+			PG_RESTART_IN_CUSTODY, "restarting the standby for its promotion, because %s", restart_reason);
 	if (!is_open_standby(m, f, &step))
 		return step;
 	if (!pg_is_detached(m, f, &step))
@@ -197,7 +198,8 @@ static struct pg_step prepare_winner(struct pg_machine *m, const struct pg_facts
 		return pg_give_up(m, PG_IS_FULL);
 	m->record = plan_record(m, f);
 	if (f->server.recovery.has_archive && !m->tenure.has_timeline) {
-		step = pg_act(PG_FIND_TIMELINE, "looking for timeline %" PRIu32 " in the WAL archive", m->record.timeline);
+		step = pg_act(
+			PG_FIND_TIMELINE, "looking for timeline %" PRIu32 " in the WAL archive", m->record.timeline);
 		step.timeline = m->record.timeline;
 		return step;
 	}
@@ -218,7 +220,8 @@ static struct pg_step prepare_winner(struct pg_machine *m, const struct pg_facts
 	return pg_act_silently(PG_MARK_PRIMARY);
 }
 
-/* A copy whose promotion has just failed must start again before it can answer, and offer the WAL that this one lacks. */
+/* A copy whose promotion has just failed must start again before it can answer, and offer the WAL that this one lacks.
+ */
 static bool may_find_donor(const struct pg_machine *m, const struct pg_copy *c)
 {
 	struct pg_reason why;
