@@ -46,7 +46,7 @@ class Faults:
         return functools.partial(send, signal.SIGCONT)
 
     def restart_postgres(self, server: int) -> Callable[[], None]:
-        """The server is back during the failover, and its init system starts PostgreSQL without asking for the lease."""
+        """The server is back during the failover, and its init system starts PostgreSQL without the lease."""
         repair = self.cut_power(server)
         self.site.copies[server].restore_power()
         wait_until("the old primary starts", lambda: self.site.copies[server].start_postgres() or True, pause=0.2)

@@ -72,8 +72,8 @@ static void step_probe(struct pg_access_probe *p, const struct target *t, const 
 		}
 	}
 	if (!p->child.is_running && cli_clock_ms() >= p->due_ms)
-		child_start(
-			&p->child, &(struct child_opts){.function = try_connection, .arg = t, .timeout_ms = TIMEOUT_MS});
+		child_start(&p->child,
+			&(struct child_opts){.function = try_connection, .arg = t, .timeout_ms = TIMEOUT_MS});
 }
 
 void pg_access_init(struct pg_access *a)
