@@ -167,8 +167,7 @@ struct pg_step pg_step_stopping(struct pg_machine *m, const struct pg_facts *f)
 		m->record.is_stopped = true;
 		return pg_act(PG_STORE, "storing the final position %s", pg_lsn_print(m->record.position, position));
 	}
-	/* A promotion or an operator may have removed standby.signal. A directory that is being restored is left alone.
-	 */
+	/* A promotion or an operator may have removed standby.signal. A restored directory is left alone. */
 	if (m->tenure.may_be_writable && has_own_directory(m, f) && !pg_has_done(m, PG_KEEP_STANDBY))
 		return pg_act_silently(PG_KEEP_STANDBY);
 	return pg_act_silently(PG_RELEASE);

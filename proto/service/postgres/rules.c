@@ -69,8 +69,7 @@ bool pg_is_foreign(const struct pg_record *r, const struct pg_copy *c)
 		return true;
 	if (c->timeline < r->timeline)
 		return false;
-	/* Its own promotion may have ended on another timeline or fork than it had recorded. A restore forks earlier.
-	 */
+	/* Its own promotion may have ended on another timeline or fork than recorded. A restore forks earlier. */
 	if (pg_is_recorded_primary(r, c) && c->fork.position >= r->position)
 		return false;
 	return !is_on_recorded_timeline(r, c);

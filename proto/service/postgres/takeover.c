@@ -220,8 +220,7 @@ static struct pg_step prepare_winner(struct pg_machine *m, const struct pg_facts
 	return pg_act_silently(PG_MARK_PRIMARY);
 }
 
-/* A copy whose promotion has just failed must start again before it can answer, and offer the WAL that this one lacks.
- */
+/* A copy whose promotion has just failed must start again before it can offer the WAL that this one lacks. */
 static bool may_find_donor(const struct pg_machine *m, const struct pg_copy *c)
 {
 	struct pg_reason why;
@@ -231,6 +230,16 @@ static bool may_find_donor(const struct pg_machine *m, const struct pg_copy *c)
 	if (pg_is_eligible(get_previous(m), c, m->options.max_lag, &why))
 		return false;
 	return pg_is_ready(get_previous(m), c, m->options.max_lag, &why);
+}
+
+static bool should_fetch(const struct pg_machine *m, const struct pg_answer *donor, enum pg_verdict verdict)
+{
+	if (donor->rank <= m->tenure.donor.rank)
+		return false;
+	if (verdict != PG_PROMOTE)
+		return true;
+	/* The answer that makes it unnecessary may come from a copy that was rolled back to a snapshot. */
+	return pg_set_has(&m->tenure.previous.standbys, donor->name.text);
 }
 
 /* The supervisor has waited only for the nodes that were ready standbys at that moment. Others answer later. */
@@ -252,10 +261,8 @@ struct pg_step pg_step_electing(struct pg_machine *m, const struct pg_facts *f)
 		*received = (struct pg_point){copy.timeline, copy.position};
 	copy.position = received->position;
 	verdict = pg_judge_election(get_previous(m), &copy, m->options.max_lag, c->answers, c->answer_count, &why);
-	if (verdict == PG_PROMOTE)
-		return prepare_winner(m, f);
 	donor = pg_find_donor(get_previous(m), &copy, c->answers, c->answer_count);
-	if (donor && donor->rank > m->tenure.donor.rank) {
+	if (donor && should_fetch(m, donor, verdict)) {
 		m->tenure.donor = *donor;
 		pg_enter(m, PG_FETCHING);
 		step = pg_act(PG_FETCH, "fetching WAL from the standby %s, which has more and cannot take over",
@@ -263,6 +270,8 @@ struct pg_step pg_step_electing(struct pg_machine *m, const struct pg_facts *f)
 		step.donor = donor->name;
 		return step;
 	}
+	if (verdict == PG_PROMOTE)
+		return prepare_winner(m, f);
 	if (verdict == PG_NEED_ANSWERS && m->now_ms - m->entered_ms < PG_ANSWERS_MS)
 		return pg_wait(PG_TICK_MS, why.text);
 	if (may_find_donor(m, &copy))
