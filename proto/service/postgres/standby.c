@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* standby.c: the states without the lease, in which a copy answers elections and follows the primary.
+/* standby.c: the states without the lease, in which a copy is started, repaired and attached to the primary.
  *
  * A standby that reads the WAL archive would follow any timeline in it, such as that of a restore drill, and would wait
  * for an archive that is unreachable. So it uses the archive only when it must, and is then pinned to the recorded
@@ -71,71 +71,6 @@ static struct pg_step wait_in(struct pg_machine *m, enum pg_state state, const c
 static struct pg_step wait_urgently(const struct pg_machine *m, int64_t since_ms, const char *reason)
 {
 	return pg_wait(m->now_ms - since_ms < PG_URGENT_MS ? PG_POLL_MS : PG_TICK_MS, reason);
-}
-
-/* ---- elections ---- */
-
-bool pg_is_detached(const struct pg_machine *m, const struct pg_facts *f, struct pg_step *ret)
-{
-	const struct pg_recovery *r = &f->server.recovery;
-
-	if (r->link != PG_LINK_NOWHERE)
-		*ret = pg_wait(PG_POLL_MS, "");
-	else if (r->has_receiver) /* PostgreSQL ends it only when the replay asks for more WAL */
-		*ret = pg_repeat(m, PG_STOP_RECEIVER, "stopping the WAL receiver");
-	else if (r->received || r->is_idle)
-		return true;
-	else if (!pg_is_replay_held(m, f, ret))
-		*ret = pg_wait(PG_POLL_MS, "waiting for the replay to find the end of the local WAL");
-	return false;
-}
-
-static bool needs_position(const struct pg_facts *f)
-{
-	if (f->copy.is_forced || f->copy.is_writable)
-		return false;
-	/* Without a record, the standbys still replicate as the operator has set them up. */
-	return f->cluster.record && f->cluster.record->system == f->copy.system;
-}
-
-static struct pg_step report_rank(const struct pg_machine *m, const struct pg_facts *f)
-{
-	char position[PG_LSN_SIZE];
-	struct pg_reason why;
-	struct pg_step step;
-
-	if (!pg_is_ready(f->cluster.record, &f->copy, m->options.max_lag, &why))
-		return pg_act(PG_ABSTAIN, "%s", why.text);
-	if (needs_position(f))
-		step = pg_act(PG_ANSWER, "answering the election with %s", pg_lsn_print(f->copy.position, position));
-	else
-		step = pg_act(PG_ANSWER, "answering the election as the copy that an operator has chosen");
-	step.rank = pg_rank(f->cluster.record, &f->copy);
-	return step;
-}
-
-static struct pg_step answer_election(struct pg_machine *m, const struct pg_facts *f)
-{
-	struct pg_step step;
-
-	if (!f->cluster.is_record_current || f->disk.directory != PG_DIRECTORY_USABLE)
-		return pg_act(PG_ABSTAIN, "%s", f->error.text);
-	if (!needs_position(f))
-		return report_rank(m, f);
-	if (f->server.runs != PG_RUNS_STANDBY)
-		return pg_act(PG_ABSTAIN, "%s", f->error.text);
-	/* The election is over, and this copy may already follow the new primary. */
-	if (f->cluster.record_token >= f->election)
-		return report_rank(m, f);
-	pg_enter(m, PG_DETACHED);
-	if (m->action == PG_DETACH && m->error.text[0])
-		return pg_act(PG_ABSTAIN, "%s", m->error.text);
-	if (m->detached_token != f->election) {
-		step = pg_act(PG_DETACH, "detaching from the primary for an election");
-		step.token = m->detached_token = f->election;
-		return step;
-	}
-	return pg_is_detached(m, f, &step) ? report_rank(m, f) : step;
 }
 
 /* ---- copies that cannot follow as they are ---- */
@@ -511,7 +446,7 @@ struct pg_step pg_step_standby(struct pg_machine *m, const struct pg_facts *f)
 {
 	forget_outdated(m, f);
 	if (f->election)
-		return answer_election(m, f);
+		return pg_answer_election(m, f);
 	if (f->is_ending)
 		return pg_wait(PG_TICK_MS, "");
 	if (m->now_ms < m->retry_ms)

@@ -24,13 +24,16 @@ struct pg_step pg_step_standby(struct pg_machine *m, const struct pg_facts *f);
 void pg_finish_standby(struct pg_machine *m, enum pg_outcome outcome, const char *error);
 /* PG_DEMOTE or PG_QUARANTINE. */
 struct pg_step pg_demote_copy(const struct pg_record *r, const struct pg_copy *c);
-/* After PG_DETACH: is the position final? Otherwise `ret` is the next step. */
-bool pg_is_detached(const struct pg_machine *m, const struct pg_facts *f, struct pg_step *ret);
 /* Is the replay paused or blocked? `ret` then ends that. */
 bool pg_is_replay_held(const struct pg_machine *m, const struct pg_facts *f, struct pg_step *ret);
 /* Could a restore_command be the reason why it makes no progress? */
 bool pg_may_await_archive(const struct pg_recovery *r);
 bool pg_is_stalled(const struct pg_machine *m, const struct pg_facts *f);
+
+/* answer.c */
+struct pg_step pg_answer_election(struct pg_machine *m, const struct pg_facts *f);
+/* After PG_DETACH: is the position final? Otherwise `ret` is the next step. */
+bool pg_is_detached(const struct pg_machine *m, const struct pg_facts *f, struct pg_step *ret);
 
 /* takeover.c */
 struct pg_step pg_step_preparing(struct pg_machine *m, const struct pg_facts *f);
