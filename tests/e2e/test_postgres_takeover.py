@@ -239,3 +239,20 @@ class Failures(TakeoverCase):
             os.kill(pid, signal.SIGSTOP)
         b.node.freeze()
         self.wait_down(b)
+
+    @with_stack
+    def test_a_former_primary_that_ends_inside_a_record_at_the_fork_rejoins(self):
+        a, b = self.start_site(2, "--max-lag", "1GiB")
+        write = "select pg_walfile_name(pg_logical_emit_message(true, '', repeat('x', {})))"
+        sender, = a.query("select pid from pg_stat_replication")
+        with a.connect() as session:
+            session.query(write.format(1) + "; insert into log values (1)")  # its first run also logs hint bits
+            self.wait_rows(b, 1)
+            os.kill(int(sender), signal.SIGSTOP)
+            last, = session.query(write.format(3000000))
+        a.stop_service()
+        self.wait_promoted(b, 3)
+        (a.dir / "pg_wal" / last).unlink()
+        b.query("insert into log values (2)")
+        a.start_service(*self.OPTIONS, "--max-lag", "1GiB")
+        self.wait_rows(a, 2)

@@ -261,7 +261,7 @@ enum pg_outcome pg_carry_out(struct pg_actor *a, const struct pg_step *step, con
 	case PG_QUARANTINE: return conclude(pg_stop(s) && pg_mark_own_writes(s) && pg_make_standby(s));
 	case PG_CLEAR_TARGETS: return conclude(pg_clear_targets(s));
 	case PG_START_STANDBY: return conclude(start_standby(n, step->timeline));
-	case PG_STOP_STANDBY: return conclude(pg_stop(s));
+	case PG_STOP_STANDBY: return conclude(pg_stop(s) && (!step->torn.timeline || pg_erase_wal(s, step->torn)));
 	case PG_ATTACH: return conclude(attach_copy(n, upstream, &f->server.recovery));
 	case PG_DETACH: return conclude(detach_copy(n, step->token, &f->server.recovery));
 	case PG_STOP_RECEIVER: return conclude(stop_receiver(s));

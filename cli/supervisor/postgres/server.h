@@ -93,6 +93,8 @@ bool pg_mark_own_writes(struct pg_server *s);
 bool pg_is_incomplete_backup(struct pg_server *s);
 /* Is there too little space for a promotion? */
 bool pg_is_disk_full(const struct pg_server *s);
+/* Fills the rest of that segment with zeros, if it exists. The server must be stopped. */
+bool pg_erase_wal(struct pg_server *s, struct pg_point from);
 /* Gives back the space that the last change of timeline took. The standby must have replayed beyond `fork`. */
 void pg_remove_forked_segment(const struct pg_server *s, struct pg_point fork);
 

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* wal.c: the timelines and the free space in pg_wal. */
 #include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -208,6 +210,37 @@ bool pg_is_disk_full(const struct pg_server *s)
 	return lacks_space(wal.text, measure_segment(wal.text) + SPARE_BYTES) || lacks_space(s->datadir, SPARE_BYTES);
 }
 
+static void name_segment(struct pg_point at, uint64_t segment_bytes, char ret[PG_SEGMENT_SIZE])
+{
+	(void)snprintf(ret, PG_SEGMENT_SIZE, "%08" PRIX32 "%08" PRIX32 "%08" PRIX32, at.timeline,
+		(uint32_t)(at.position >> 32), (uint32_t)((uint32_t)at.position / segment_bytes));
+}
+
+bool pg_erase_wal(struct pg_server *s, struct pg_point from)
+{
+	static const char zeros[8192];
+	struct pg_path wal = pg_path_in(s->datadir, "pg_wal");
+	uint64_t segment_bytes = measure_segment(wal.text);
+	char name[PG_SEGMENT_SIZE];
+	bool ok = true;
+	int fd;
+
+	if (segment_bytes == 0)
+		return true;
+	name_segment(from, segment_bytes, name);
+	fd = open(pg_path_in(wal.text, name).text, O_WRONLY | O_CLOEXEC);
+	if (fd < 0)
+		return errno == ENOENT || pg_fail(s, "cannot open %s/%s: %s", wal.text, name, strerror(errno));
+	for (uint64_t at = from.position % segment_bytes; ok && at < segment_bytes; at += sizeof(zeros)) {
+		size_t len = segment_bytes - at < sizeof(zeros) ? segment_bytes - at : sizeof(zeros);
+
+		ok = pwrite(fd, zeros, len, (off_t)at) == (ssize_t)len;
+	}
+	ok = (ok && fsync(fd) == 0) || pg_fail(s, "cannot write %s/%s: %s", wal.text, name, strerror(errno));
+	close(fd);
+	return ok;
+}
+
 /* The new timeline's first segment begins with the same WAL, and PostgreSQL and pg_rewind read that one. A primary with
  * an archive renames the old segment for the same reason. */
 void pg_remove_forked_segment(const struct pg_server *s, struct pg_point fork)
@@ -218,8 +251,7 @@ void pg_remove_forked_segment(const struct pg_server *s, struct pg_point fork)
 
 	if (segment_bytes == 0)
 		return;
-	(void)snprintf(name, sizeof(name), "%08" PRIX32 "%08" PRIX32 "%08" PRIX32, fork.timeline,
-		(uint32_t)(fork.position >> 32), (uint32_t)((uint32_t)fork.position / segment_bytes));
+	name_segment(fork, segment_bytes, name);
 	(void)snprintf(status, sizeof(status), "archive_status/%s.ready", name);
 	if (!pg_has_file(wal.text, status))
 		pg_remove_file(wal.text, name);

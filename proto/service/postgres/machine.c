@@ -217,6 +217,7 @@ struct pg_step pg_machine_step(struct pg_machine *m, const struct pg_facts *f)
 	step = choose_step(m, f);
 	assert_one_writer(m, f, step.action);
 	assert_no_lost_commit(m, f, step.action);
+	assert(step.torn.timeline == 0 || pg_has_upstream(f));
 	assert_progress(m, &step);
 	m->has_no_targets = false; /* an operator can set one at any time */
 	if (step.action != PG_WAIT)

@@ -168,7 +168,7 @@ enum pg_action {
 	PG_QUARANTINE,    /* the same, but first set `copy.has_own_writes` */
 	PG_CLEAR_TARGETS, /* remove the recovery_target settings from the configuration */
 	PG_START_STANDBY, /* without the archive; or with it, if there is one, and pinned to `timeline` unless that is 0 */
-	PG_STOP_STANDBY,
+	PG_STOP_STANDBY,  /* and erase the WAL segment from `torn` on, unless that is zero */
 	PG_ATTACH, /* admit the copy to the recorded origin, and point it at the primary; no archive unless pinned */
 	PG_DETACH, /* note `token` as answered unless it is 0, point the copy nowhere, and turn the archive off */
 	PG_STOP_RECEIVER,
@@ -211,6 +211,7 @@ struct pg_step {
 	uint64_t token;
 	uint32_t timeline;
 	struct pg_name donor;
+	struct pg_point torn;
 };
 
 /* Why a standby cannot get beyond its position. */

@@ -281,6 +281,20 @@ static struct pg_step step_detached(struct pg_machine *m, const struct pg_facts 
 	return await_primary(m, f);
 }
 
+/* An incomplete record that begins at the fork needs no rewind. But PostgreSQL asks the new primary for the rest of it,
+ * which never comes. The recorded fork is final only once that primary runs. */
+static struct pg_step restart_at_fork(struct pg_machine *m, const struct pg_facts *f)
+{
+	const struct pg_record *r = f->cluster.record;
+	struct pg_step step = restart_stalled(m);
+
+	if (!f->cluster.is_holder_running || !f->server.recovery.is_idle)
+		return step;
+	if (f->copy.timeline == r->parent && f->server.recovery.replayed == r->fork)
+		step.torn = (struct pg_point){r->parent, r->fork};
+	return step;
+}
+
 static struct pg_step repair_stalled(struct pg_machine *m, const struct pg_facts *f)
 {
 	const struct pg_record *r = f->cluster.record;
@@ -297,7 +311,7 @@ static struct pg_step repair_stalled(struct pg_machine *m, const struct pg_facts
 	if (should_stream && may_have_other_wal)
 		note_defect(m, PG_DEFECT_HISTORY, PG_IS_FOREIGN);
 	else if (should_stream && may_restart_help && !w->has_restarted)
-		return restart_stalled(m);
+		return restart_at_fork(m, f);
 	if (w->defect != PG_DEFECT_NONE && is_given_up(f) && m->now_ms >= w->repair_ms)
 		return rebuild_copy(m);
 	if (w->defect != PG_DEFECT_NONE)
