@@ -17,6 +17,13 @@ def append_settings(path: pathlib.Path, *lines: str) -> None:
         file.write("".join(f"{line}\n" for line in lines))
 
 
+def take_backup(copy: Copy, *options: str) -> pathlib.Path:
+    path = copy.base / "backup"
+    copy.run_program("pg_basebackup", "-N", "-c", "fast", "-h", copy.node.host, "-p", copy.port, "-U", "repl", "-D", path,
+                     *options)
+    return path
+
+
 def find_driver(copy: Copy) -> int:
     for pid in list_tree(copy.supervisor.pid):
         with contextlib.suppress(OSError):
@@ -37,8 +44,7 @@ class Restores(TakeoverCase):
     @with_stack
     def test_a_standby_of_the_abandoned_history_acknowledges_nothing(self):
         a, b = self.start_site(2, "--synchronous")
-        backup = a.base / "backup"
-        a.run_program("pg_basebackup", "-N", "-c", "fast", "-h", a.node.host, "-p", a.port, "-U", "repl", "-D", backup)
+        backup = take_backup(a)
         a.query("insert into log select generate_series(1, 5000)")
         for copy in (b, a):
             copy.stop_service(signal.SIGTERM)
@@ -84,6 +90,10 @@ class Archives(TakeoverCase):
         return self.start_site(2, settings=(
             f"archive_mode = on\narchive_command = 'cp %p {archive}/.%f && mv {archive}/.%f {archive}/%f'\n"
             f"restore_command = 'while test -e {archive}/hangs; do sleep 1; done; cp {archive}/%f %p'\n{settings}"))
+
+    def archive_wal(self, primary: Copy) -> None:
+        name, = primary.query("select pg_walfile_name(pg_switch_wal())")
+        wait_until("the WAL is archived", (self.archive / name).exists)
 
     def diverge(self, former_primary: Copy) -> None:
         (former_primary.dir / "standby.signal").unlink()
@@ -139,6 +149,30 @@ class Archives(TakeoverCase):
         a.start_service(*self.OPTIONS)
         self.site.wait_settled(b, [a])
         self.wait_rows(a, 12)
+
+    @with_stack
+    def test_adopt_does_not_replay_beyond_what_the_operator_has_seen(self):
+        a, b = self.start_with_archive()
+        backup = take_backup(a)
+        for sql in ("insert into log values (1)", "select pg_create_restore_point('good')", "delete from log"):
+            a.query(sql)
+        self.archive_wal(a)
+        b.query("select pg_wal_replay_pause()")
+        self.assertIn("is paused", b.node.ctl("service", "postgres", "adopt", b.dir, "--yes", check=False).err)
+        a.node.ctl("service", "pause", "db")
+        a.stop_postgres()
+        self.site.wait_state(a, "failing")
+        shutil.rmtree(a.dir)
+        append_settings(backup / "postgresql.auto.conf", "recovery_target_name = 'good'")
+        backup.rename(a.dir)
+        a.start_postgres()
+        wait_until("it has reached the target", lambda: a.query("select pg_is_wal_replay_paused()") == ["t"])
+        adopt = ("service", "postgres", "adopt", a.dir, "--yes")
+        self.assertIn("promote it at that target", a.node.ctl(*adopt, check=False).err)
+        a.write_files({"recovery.signal": ""})  # a promotion leaves it behind if there was standby.signal too
+        a.query("select pg_promote()")
+        a.node.ctl(*adopt)
+        self.assertEqual(a.query("table log"), ["1"])
 
 
 class Replay(TakeoverCase):

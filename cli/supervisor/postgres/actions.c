@@ -23,6 +23,14 @@ static enum pg_outcome conclude(bool ok)
 
 /* ---- a standby ---- */
 
+static bool stop_writable(struct pg_server *s)
+{
+	if (pg_is_being_restored(s))
+		return pg_fail(s, "a restore of %s has begun", s->datadir);
+	pg_remove_file(s->datadir, "recovery.signal");
+	return pg_stop(s);
+}
+
 static bool run_start(struct pg_server *s, const void *timeline)
 {
 	return pg_start_standby(s, *(const uint32_t *)timeline);
@@ -257,8 +265,8 @@ enum pg_outcome pg_carry_out(struct pg_actor *a, const struct pg_step *step, con
 	case PG_WAIT:
 	case PG_ANSWER:
 	case PG_ABSTAIN: break;
-	case PG_DEMOTE: return conclude(pg_stop(s) && pg_make_standby(s));
-	case PG_QUARANTINE: return conclude(pg_stop(s) && pg_mark_own_writes(s) && pg_make_standby(s));
+	case PG_DEMOTE: return conclude(stop_writable(s) && pg_make_standby(s));
+	case PG_QUARANTINE: return conclude(stop_writable(s) && pg_mark_own_writes(s) && pg_make_standby(s));
 	case PG_CLEAR_TARGETS: return conclude(pg_clear_targets(s));
 	case PG_START_STANDBY: return conclude(start_standby(n, step->timeline));
 	case PG_STOP_STANDBY: return conclude(pg_stop(s) && (!step->torn.timeline || pg_erase_wal(s, step->torn)));

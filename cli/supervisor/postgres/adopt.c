@@ -142,6 +142,25 @@ static bool exclude_others(struct adoption *a)
 		errno == EWOULDBLOCK ? "another adopt is running" : strerror(errno));
 }
 
+/* A promotion by the service replays all the WAL, so the database would not be the one that the operator has seen. */
+static bool check_replay(struct pg_node *n)
+{
+	struct pg_server *s = &n->server;
+	struct pg_recovery r = {0};
+	const char *target;
+
+	if (!pg_has_file(s->datadir, "standby.signal"))
+		return true;
+	if (pg_load_recovery(n, &r) && n->runs_as_primary)
+		return true;
+	target = pg_find_target(s);
+	if (target)
+		return pg_fail(s, "%s has %s; promote it at that target first, or remove the setting", s->datadir, target);
+	if (r.is_paused)
+		return pg_fail(s, "the replay of %s is paused, and a promotion would finish it; resume it first", s->datadir);
+	return true;
+}
+
 static bool check_copy(struct pg_node *n)
 {
 	struct pg_server *s = &n->server;
@@ -150,11 +169,13 @@ static bool check_copy(struct pg_node *n)
 		return pg_fail(s, "a rebuild of %s has not finished", s->datadir);
 	if (pg_has_file(s->statedir, "rewinding"))
 		return pg_fail(s, "a rewind of %s has not finished, so its data may be inconsistent", s->datadir);
-	if (pg_has_file(s->datadir, "recovery.signal"))
+	if (pg_is_being_restored(s))
 		return pg_fail(s, "%s has recovery.signal; start PostgreSQL, and promote it at the recovery target",
 			s->datadir);
 	if (pg_has_file(s->datadir, "backup_label"))
 		return pg_fail(s, "%s has backup_label; start PostgreSQL, so that it recovers the backup", s->datadir);
+	if (!check_replay(n))
+		return false;
 	if (pg_is_disk_full(s))
 		return pg_fail(s, "%s or its WAL has too little free space for a promotion", s->datadir);
 	if (has_flag(n->self, "drained"))

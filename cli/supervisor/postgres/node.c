@@ -137,6 +137,14 @@ static void load_timeline(struct pg_node *n)
 	n->copy.fork = pg_read_fork(&n->server, n->copy.timeline);
 }
 
+/* A backup of any copy has standby.signal too, and a promotion then removes only that file. */
+bool pg_is_being_restored(struct pg_server *s)
+{
+	if (!pg_has_file(s->datadir, "recovery.signal"))
+		return false;
+	return !pg_query(s, "select pg_is_in_recovery()", PG_QUERY_MS) || strcmp(buf_cstr(&s->output), "f") != 0;
+}
+
 bool pg_load_copy(struct pg_node *n)
 {
 	struct pg_server *s = &n->server;
@@ -144,7 +152,7 @@ bool pg_load_copy(struct pg_node *n)
 	if (pg_has_file(s->statedir, PG_REBUILDING_FILE))
 		return pg_is_locked(n, "rebuild") ? pg_fail(s, "this copy is being rebuilt")
 						  : pg_advise_rebuild(s, "a rebuild was interrupted");
-	if (pg_has_file(s->datadir, "recovery.signal"))
+	if (pg_is_being_restored(s))
 		return pg_fail(s, "%s is being restored from a backup: it has recovery.signal", s->datadir);
 	n->copy = (struct pg_copy){.name = pg_name_of_peer(out_text(n->self, "peer_id")),
 		.is_writable = !pg_has_file(s->datadir, "standby.signal"),

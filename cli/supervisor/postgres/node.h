@@ -49,6 +49,8 @@ struct pg_node {
 bool pg_load_view(struct pg_node *n);
 bool pg_load_record(struct pg_node *n);
 bool pg_store_record(struct pg_node *n, const struct pg_record *r, uint64_t token);
+/* Has the copy recovery.signal, and is its recovery not over? */
+bool pg_is_being_restored(struct pg_server *s);
 /* Fills `copy` from the files, except for its position. Needs the view. */
 bool pg_load_copy(struct pg_node *n);
 /* Asks the running server. Also updates `copy`, and sets `runs_as_primary`. */

@@ -166,6 +166,8 @@ bool pg_exposes_name(struct pg_server *s, const char *name);
  * The override takes effect only after pg_write_upstream(). */
 bool pg_disable_archive(struct pg_server *s);
 bool pg_enable_archive(struct pg_server *s);
+/* The name of a setting at which the recovery would end, or NULL. */
+const char *pg_find_target(struct pg_server *s);
 /* Removes each recovery_target setting from postgresql.auto.conf, and overrides a target in another file. */
 bool pg_clear_targets(struct pg_server *s);
 /* Call it before standby.signal is removed. A server then starts only with hba_file on its command line. */

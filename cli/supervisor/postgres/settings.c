@@ -209,20 +209,28 @@ bool pg_enable_archive(struct pg_server *s)
 	return write_archive_override(s, "");
 }
 
+enum { TARGETS = 5 }; /* the first of these end the recovery */
+static const char *const target_names[] = {"recovery_target", "recovery_target_lsn", "recovery_target_name",
+	"recovery_target_time", "recovery_target_xid", "recovery_target_action", "recovery_target_inclusive",
+	PG_TIMELINE_SETTING, NULL};
+
+const char *pg_find_target(struct pg_server *s)
+{
+	for (size_t i = 0; i < TARGETS; i++)
+		if (pg_read_reloadable(s, target_names[i]) && s->output.len > 0)
+			return target_names[i];
+	return NULL;
+}
+
 /* An empty value is written only where it is needed, because it would hide the target of a later restore. */
 bool pg_clear_targets(struct pg_server *s)
 {
-	enum { TARGETS = 5 };
-	static const char *const names[] = {"recovery_target", "recovery_target_lsn", "recovery_target_name",
-		"recovery_target_time", "recovery_target_xid", "recovery_target_action", "recovery_target_inclusive",
-		PG_TIMELINE_SETTING, NULL};
-
-	if (!replace_lines(s, pg_path_in(s->datadir, AUTO_CONF), names, "", &(bool){false}))
+	if (!replace_lines(s, pg_path_in(s->datadir, AUTO_CONF), target_names, "", &(bool){false}))
 		return false;
 	for (size_t i = 0; i < TARGETS; i++) {
-		if (!pg_read_setting(s, names[i]))
+		if (!pg_read_setting(s, target_names[i]))
 			return false;
-		if (s->output.len > 0 && !pg_write_setting(s, names[i], ""))
+		if (s->output.len > 0 && !pg_write_setting(s, target_names[i], ""))
 			return false;
 	}
 	if (!pg_read_setting(s, PG_TIMELINE_SETTING))
