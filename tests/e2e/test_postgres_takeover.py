@@ -172,6 +172,7 @@ class Archives(TakeoverCase):
         a.write_files({"recovery.signal": ""})  # a promotion leaves it behind if there was standby.signal too
         a.query("select pg_promote()")
         a.node.ctl(*adopt)
+        self.assertNotIn("not the service's", (a.dir / "pg_wal/00000003.history").read_text())
         self.assertEqual(a.query("table log"), ["1"])
 
 

@@ -244,6 +244,7 @@ static bool finish_promotion(struct pg_node *n)
 	pg_remove_file(s->datadir, "promote");
 	pg_remove_file(s->statedir, "force");
 	pg_end_adoption(n);
+	pg_unmark_own_writes(s, n->record.parent);
 	return true;
 }
 

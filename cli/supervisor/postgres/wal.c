@@ -133,6 +133,17 @@ bool pg_mark_own_writes(struct pg_server *s)
 	return write_history(s, timeline, buf_bytes(&s->output));
 }
 
+void pg_unmark_own_writes(struct pg_server *s, uint32_t timeline)
+{
+	char mark[64];
+	const char *found;
+
+	(void)snprintf(mark, sizeof(mark), MARK_FORMAT, timeline);
+	found = read_history(s, timeline) ? strstr(buf_cstr(&s->output), mark) : NULL;
+	if (found)
+		(void)write_history(s, timeline, bytes_of(s->output.data, (size_t)(found - buf_cstr(&s->output))));
+}
+
 static uint64_t measure_segment(const char *wal)
 {
 	DIR *dir = opendir(wal);
