@@ -175,6 +175,11 @@ class Archives(TakeoverCase):
         self.assertNotIn("not the service's", (a.dir / "pg_wal/00000003.history").read_text())
         self.assertEqual(a.query("table log"), ["1"])
 
+    @with_stack
+    def test_an_archiver_that_hangs_does_not_hold_up_the_adoption(self):
+        a, = self.start_site(1, settings="archive_mode = on\narchive_command = 'sleep 600'\n")
+        self.assertEqual(a.query("insert into log values (1) returning x"), ["1"])
+
 
 class Replay(TakeoverCase):
     @with_stack

@@ -15,7 +15,6 @@
 #define POLL_MS         10
 #define CONTROL_POLL_MS 200
 #define SUBSCRIBERS_MS  300  /* for logical subscribers to confirm the last changes */
-#define DRAIN_MS        5000 /* after the shutdown checkpoint, for the standbys and the archiver */
 
 /* Returns whether a server is in custody afterwards. */
 static bool call_custodian(struct postmaster *p, const struct custodian_request *request)
@@ -176,6 +175,6 @@ void postmaster_stop(struct postmaster *p)
 {
 	begin_shutdown(p);
 	while (!await_exit(p, CONTROL_POLL_MS))
-		if (postmaster_has_shut_down(p->server) && !await_exit(p, DRAIN_MS))
+		if (postmaster_has_shut_down(p->server) && !await_exit(p, PG_DRAIN_MS))
 			(void)signal_server(p, SIGQUIT);
 }

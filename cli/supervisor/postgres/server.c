@@ -474,29 +474,54 @@ void pg_reload(const struct pg_server *s)
 }
 
 /* A unit whose server has exited runs its ExecStop, which could hit the next server. So the unit is stopped. */
-static void stop_unit(struct pg_server *s, pid_t pid)
+static bool find_unit(struct pg_server *s, pid_t pid, char unit[NAME_MAX + 1])
 {
-	char path[64], unit[NAME_MAX + 1];
+	char path[64];
 	const char *found;
 
 	(void)snprintf(path, sizeof(path), "/proc/%d/cgroup", (int)pid);
 	found = s->is_root && read_path(path, &s->output) == 0 ? strstr(buf_cstr(&s->output), "/postgresql") : NULL;
-	if (found && sscanf(found, "/%255[^/\n]", unit) == 1 && strstr(unit, ".service"))
-		(void)pg_run(
-			s, &(struct pg_program){(const char *[]){"systemctl", "stop", unit, NULL}, .is_system = true});
+	return found && sscanf(found, "/%255[^/\n]", unit) == 1 && strstr(unit, ".service");
+}
+
+/* After the timeout, systemd goes on stopping it. */
+static bool stop_unit(struct pg_server *s, const char *unit, int timeout_ms)
+{
+	const char *argv[] = {"systemctl", "stop", unit, NULL};
+
+	return pg_run(s, &(struct pg_program){argv, .is_system = true, .timeout_ms = timeout_ms});
+}
+
+/* After its shutdown checkpoint, a server waits without a limit for an archive_command that hangs. */
+static void await_exit(struct pg_server *s, pid_t pid)
+{
+	int64_t check_at = cli_clock_ms() + PG_DRAIN_MS;
+
+	for (; pg_has_process(s, pid); cli_pause_ms(STOP_POLL_MS)) {
+		if (cli_clock_ms() < check_at)
+			continue;
+		check_at = cli_clock_ms() + PG_DRAIN_MS;
+		if (!pg_read_control(s, "Database cluster state") || !strstr(buf_cstr(&s->output), "shut down"))
+			continue;
+		if (pg_has_process(s, pid))
+			(void)kill(pid, SIGQUIT);
+	}
 }
 
 bool pg_stop(struct pg_server *s)
 {
 	pid_t pid = pg_find_postmaster(s).pid;
+	char unit[NAME_MAX + 1];
+	bool is_unit_stopping;
 
 	pg_disconnect(s);
 	if (!pid)
 		return true;
-	stop_unit(s, pid);
+	is_unit_stopping = find_unit(s, pid, unit) && !stop_unit(s, unit, PG_DRAIN_MS);
 	if (pg_has_process(s, pid) && kill(pid, SIGINT) && errno != ESRCH)
 		return pg_fail(s, "cannot stop PostgreSQL: %s", strerror(errno));
-	while (pg_has_process(s, pid))
-		cli_pause_ms(STOP_POLL_MS);
+	await_exit(s, pid);
+	if (is_unit_stopping)
+		(void)stop_unit(s, unit, PG_NO_TIMEOUT);
 	return true;
 }

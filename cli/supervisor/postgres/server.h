@@ -19,6 +19,7 @@
 #define PG_FILE_MAX    (1024 * 1024) /* bytes of a file or of a program's output; a larger file is an error */
 #define PG_NO_TIMEOUT  0
 #define PG_QUERY_MS    10000
+#define PG_DRAIN_MS    5000 /* a shutdown waits this long for the standbys and the archiver */
 
 #define PG_TIMELINE_SETTING "recovery_target_timeline"
 #define PG_SYNC_SETTING     "synchronous_standby_names"
