@@ -1,12 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 """What a DBA's work leaves behind must neither prevent a takeover nor make it unsafe."""
+import concurrent.futures
 import contextlib
 import os
 import pathlib
 import shutil
 import signal
 
-from p2pos import P2POSCTL, Failed, run, timed, wait_until
+from p2pos import P2POSCTL, Failed, long_test, run, timed, wait_until
 from postgres_site import Copy, make_directory, wait_unused
 from sites import list_tree
 from test_service_postgres import SHORT_TERM, Case, with_stack
@@ -179,6 +180,28 @@ class Archives(TakeoverCase):
     def test_an_archiver_that_hangs_does_not_hold_up_the_adoption(self):
         a, = self.start_site(1, settings="archive_mode = on\narchive_command = 'sleep 600'\n")
         self.assertEqual(a.query("insert into log values (1) returning x"), ["1"])
+
+    @long_test
+    @with_stack
+    def test_a_restored_standby_reads_the_archive_again_after_an_interruption(self):
+        a, b = self.start_with_archive("wal_keep_size = 1MB\nmax_slot_wal_keep_size = 1MB\n")
+        b.stop_service(signal.SIGTERM)
+        b.stop_postgres()
+        shutil.rmtree(b.dir)
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            backup = pool.submit(take_backup, a, "-X", "none", "-r", "4M")
+            wait_until("the backup has begun", (a.base / "backup/backup_label").exists)
+            self.archive_wal(a)
+            second, = a.query("insert into log values (1); select pg_walfile_name(pg_current_wal_insert_lsn())")
+            backup.result().rename(b.dir)
+        (b.dir / "postgresql.conf").write_text(b.settings)
+        self.remove_wal(a)
+        hidden = (self.archive / second).rename(self.archive / "hidden")
+        b.start_service(*self.OPTIONS)
+        wait_until("the recovery has begun", (b.dir / "backup_label.old").exists)
+        b.run_program("pg_ctl", "stop", "-sW", "-m", "immediate", "-D", b.dir)
+        hidden.rename(self.archive / second)
+        self.wait_rows(b, 7)
 
 
 class Replay(TakeoverCase):

@@ -92,7 +92,7 @@ bool pg_has_own_writes(struct pg_server *s);
 bool pg_mark_own_writes(struct pg_server *s);
 /* For the parent timeline of a new primary, whose standbys would get the mark with the history file. */
 void pg_unmark_own_writes(struct pg_server *s, uint32_t timeline);
-/* Does the copy have backup_label, and may it lack WAL that it needs to become consistent? */
+/* Is the copy a backup that may lack WAL that it needs to become consistent? */
 bool pg_is_incomplete_backup(struct pg_server *s);
 /* Is there too little space for a promotion? */
 bool pg_is_disk_full(const struct pg_server *s);

@@ -188,6 +188,16 @@ static bool has_gap(const char *wal, uint64_t start, uint64_t segment_bytes)
 	return is_missing;
 }
 
+/* PostgreSQL renames backup_label when the recovery begins, and clears this location when the copy is consistent. */
+static bool was_interrupted(struct pg_server *s)
+{
+	uint64_t start;
+
+	if (!pg_has_file(s->datadir, "backup_label.old") || !pg_read_control(s, "Backup start location"))
+		return false;
+	return pg_lsn_parse(buf_cstr(&s->output), &start) && start != 0;
+}
+
 /* pg_rewind copies all the WAL that the primary has. Of other backups, the end is not known. */
 bool pg_is_incomplete_backup(struct pg_server *s)
 {
@@ -196,7 +206,7 @@ bool pg_is_incomplete_backup(struct pg_server *s)
 	char text[PG_LSN_SIZE];
 
 	if (!pg_has_file(s->datadir, "backup_label"))
-		return false;
+		return !pg_find_postmaster(s).pid && was_interrupted(s);
 	if (!pg_read_file(s, s->datadir, "backup_label", &s->output) || !strstr(buf_cstr(&s->output), "pg_rewind"))
 		return true;
 	if (sscanf(buf_cstr(&s->output), "START WAL LOCATION: %17s", text) != 1 || !pg_lsn_parse(text, &start))

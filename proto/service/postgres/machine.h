@@ -94,7 +94,7 @@ struct pg_disk_facts {
 	enum pg_directory directory;
 	bool is_managed;   /* the copy at this path has followed a primary or answered an election */
 	uint64_t answered; /* the token of the last election for which it detached */
-	bool is_backup;    /* it has backup_label, and may need WAL from the archive */
+	bool is_backup;    /* it is not consistent yet, and may need WAL from the archive */
 	bool is_full;      /* there is too little space for a promotion */
 	bool needs_attach; /* PG_ATTACH has work to do, after ALTER SYSTEM for example */
 	/* These two only with the lease, and while no server runs in custody. */

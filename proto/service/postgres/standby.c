@@ -195,6 +195,9 @@ static struct pg_step start_standby(struct pg_machine *m, const struct pg_facts 
 	pg_enter(m, PG_STARTING);
 	if (must_attach(m, f))
 		return attach_copy(f);
+	/* Without the recorded timeline, it could not read the archive. */
+	if (f->disk.is_backup && !f->cluster.is_record_current)
+		return pg_wait(PG_TICK_MS, f->error.text);
 	if (!m->has_no_targets)
 		return pg_act_silently(PG_CLEAR_TARGETS);
 	if (r && r->system == f->copy.system && (f->disk.is_backup || m->follower.needs_archive))
