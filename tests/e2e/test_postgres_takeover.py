@@ -35,6 +35,12 @@ def find_driver(copy: Copy) -> int:
 
 
 class TakeoverCase(Case):
+    def start_with_archive(self, settings: str = "", *options: str) -> list[Copy]:
+        self.archive = archive = make_directory(self.stack)
+        return self.start_site(2, *options, settings=(
+            f"archive_mode = on\narchive_command = 'cp %p {archive}/.%f && mv {archive}/.%f {archive}/%f'\n"
+            f"restore_command = 'while test -e {archive}/hangs; do sleep 1; done; cp {archive}/%f %p'\n{settings}"))
+
     def hand_over(self, primary: Copy, successor: Copy) -> None:
         """Unlike after a move, the former holder cannot take the lease again if the successor stalls."""
         primary.stop_service(signal.SIGTERM)
@@ -86,12 +92,6 @@ class Restores(TakeoverCase):
 
 
 class Archives(TakeoverCase):
-    def start_with_archive(self, settings: str = "") -> list[Copy]:
-        self.archive = archive = make_directory(self.stack)
-        return self.start_site(2, settings=(
-            f"archive_mode = on\narchive_command = 'cp %p {archive}/.%f && mv {archive}/.%f {archive}/%f'\n"
-            f"restore_command = 'while test -e {archive}/hangs; do sleep 1; done; cp {archive}/%f %p'\n{settings}"))
-
     def archive_wal(self, primary: Copy) -> None:
         name, = primary.query("select pg_walfile_name(pg_switch_wal())")
         wait_until("the WAL is archived", (self.archive / name).exists)
@@ -275,8 +275,10 @@ class Failures(TakeoverCase):
 
     @with_stack
     def test_a_promotion_that_fails_does_not_lock_out_the_former_primary(self):
-        a, b = self.start_site(2, "--synchronous")
+        a, b = self.start_with_archive("", "--synchronous")
         a.query("insert into log values (1)")
+        last = int(*a.query("select pg_walfile_name(pg_current_wal_insert_lsn())"), 16)
+        b.write_files({f"pg_wal/{last + 1:024X}": "\0" * (1 << 20)})  # for the shutdown checkpoint
         (b.dir / "pg_wal").chmod(0o500)
         self.assertNotEqual(a.node.ctl("service", "move", "db", b.node.peer_id, check=False).code, 0)
         self.assertIn("storing timeline 3", b.log())
@@ -284,6 +286,8 @@ class Failures(TakeoverCase):
         (b.dir / "pg_wal").chmod(0o700)
         a.query("insert into log values (2)")
         self.wait_rows(b, 2)
+        names = [f"{timeline:08X}.history" for timeline in range(2, self.site.read_record(a)["timeline"] + 1)]
+        wait_until("a restore would find the new timeline", lambda: all((self.archive / name).exists() for name in names))
 
     @with_stack
     def test_the_primary_ends_with_its_driver_and_despite_a_frozen_one(self):

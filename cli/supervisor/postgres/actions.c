@@ -221,6 +221,20 @@ static bool store_record(struct pg_node *n, const struct pg_machine *m)
 	return true;
 }
 
+static bool prepare_promotion(struct pg_actor *a)
+{
+	const struct pg_record *r = &a->machine->record;
+	struct pg_server *s = &a->node->server;
+
+	if (!pg_skip_timelines(s, r))
+		return false;
+	if (!pg_archive_fill_gap(s, buf_cstr(&a->observer->restore_command), r))
+		(void)dprintf(STDERR_FILENO,
+			"warning: a timeline was skipped, so a restore may not find timeline %u; take a new base backup\n",
+			(unsigned)r->timeline);
+	return pg_block_start(s);
+}
+
 /* A repeated request fails if the promotion ends at that moment. */
 static bool promote_server(struct pg_actor *a)
 {
@@ -228,7 +242,7 @@ static bool promote_server(struct pg_actor *a)
 	bool is_repeated = a->is_promoting;
 
 	assert(s->only_pid);
-	if (!is_repeated && (!pg_skip_timelines(s, &a->machine->record) || !pg_block_start(s)))
+	if (!is_repeated && !prepare_promotion(a))
 		return false;
 	a->is_promoting = true;
 	return pg_query(s, "select pg_promote(false) where pg_is_in_recovery()", PG_QUERY_MS) || is_repeated;

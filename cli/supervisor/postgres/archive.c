@@ -9,6 +9,7 @@
 
 #include "proto/service/postgres/machine.h"
 
+#define GAP_MAX    16 /* more timelines are not looked up, because that delays the promotion */
 #define PROBE_FILE "pg_wal/pgsql_tmp.p2pos-history"
 #define STATUS_DIR "pg_wal/archive_status"
 #define OFFER_FILE "unarchived"
@@ -118,4 +119,31 @@ bool pg_archive_find_timeline(struct pg_server *s, const char *restore_command, 
 	pg_remove_file(s->datadir, PROBE_FILE);
 	buf_deinit(&command);
 	return ok;
+}
+
+/* Other contents under an existing name would stop the archiver. The parent's file shows that the archive answers. */
+bool pg_archive_fill_gap(struct pg_server *s, const char *restore_command, const struct pg_record *r)
+{
+	bool exists;
+
+	if (r->timeline == r->parent + 1)
+		return true;
+	if (pg_read_reloadable(s, "archive_mode") && strcmp(buf_cstr(&s->output), "off") == 0)
+		return true;
+	if (!restore_command[0] || r->timeline - r->parent - 1 > GAP_MAX)
+		return false;
+	for (uint32_t timeline = r->parent + 1; timeline < r->timeline; timeline++) {
+		char name[32];
+
+		if (!pg_archive_find_timeline(s, restore_command, timeline, &exists))
+			return false;
+		if (exists)
+			continue;
+		if (!pg_archive_find_timeline(s, restore_command, r->parent, &exists) || !exists)
+			return false;
+		(void)snprintf(name, sizeof(name), "%08" PRIX32 ".history.ready", timeline);
+		if (!pg_write_file(s, pg_path_in(s->datadir, STATUS_DIR).text, name, bytes_str("")))
+			return false;
+	}
+	return true;
 }

@@ -19,5 +19,8 @@ bool pg_archive_take_backlog(const struct pg_server *s, const char *first);
 
 /* Runs `restore_command` for the history file of `timeline`. Fails if that takes longer than PG_ARCHIVE_MS. */
 bool pg_archive_find_timeline(struct pg_server *s, const char *restore_command, uint32_t timeline, bool *ret_exists);
+/* A restore looks for the latest timeline only up to the first number that the archive lacks. So this has the history
+ * files of pg_skip_timelines() archived. Returns false if it cannot tell which ones are missing. */
+bool pg_archive_fill_gap(struct pg_server *s, const char *restore_command, const struct pg_record *r);
 
 #endif
