@@ -97,8 +97,9 @@ struct pg_step pg_wait(int64_t ms, const char *reason)
 
 struct pg_step pg_repeat(const struct pg_machine *m, enum pg_action action, const char *reason)
 {
+	/* No failover waits for a repeated PG_DETACH, and an error in the configuration keeps it from working. */
 	if (m->action == action && m->now_ms - m->acted_ms < PG_REPEAT_MS)
-		return pg_wait(PG_POLL_MS, reason);
+		return pg_wait(action == PG_DETACH ? PG_TICK_MS : PG_POLL_MS, reason);
 	return pg_act(action, "%s", reason);
 }
 
