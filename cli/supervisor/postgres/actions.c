@@ -214,7 +214,8 @@ static bool store_record(struct pg_node *n, const struct pg_machine *m)
 		return false;
 	if (next.unarchived[0])
 		pg_archive_offer_backlog(s, next.unarchived);
-	if (previous.unarchived[0] && previous.origin == next.origin && !pg_archive_take_backlog(s, previous.unarchived))
+	if (previous.unarchived[0] && previous.origin == next.origin &&
+		!pg_archive_take_backlog(s, previous.unarchived))
 		(void)dprintf(STDERR_FILENO,
 			"warning: the WAL archive lacks %s, and so does this server; take a new base backup\n",
 			previous.unarchived);
@@ -230,7 +231,8 @@ static bool prepare_promotion(struct pg_actor *a)
 		return false;
 	if (!pg_archive_fill_gap(s, buf_cstr(&a->observer->restore_command), r))
 		(void)dprintf(STDERR_FILENO,
-			"warning: a timeline was skipped, so a restore may not find timeline %u; take a new base backup\n",
+			"warning: a timeline was skipped, so a restore may not find timeline %u; take a new base "
+			"backup\n",
 			(unsigned)r->timeline);
 	return pg_block_start(s);
 }

@@ -155,9 +155,11 @@ static bool check_replay(struct pg_node *n)
 		return true;
 	target = pg_find_target(s);
 	if (target)
-		return pg_fail(s, "%s has %s; promote it at that target first, or remove the setting", s->datadir, target);
+		return pg_fail(
+			s, "%s has %s; promote it at that target first, or remove the setting", s->datadir, target);
 	if (r.is_paused)
-		return pg_fail(s, "the replay of %s is paused, and a promotion would finish it; resume it first", s->datadir);
+		return pg_fail(
+			s, "the replay of %s is paused, and a promotion would finish it; resume it first", s->datadir);
 	return true;
 }
 
@@ -206,7 +208,8 @@ static void print_consequences(const struct pg_node *n)
 	out_note(n->c, "%s (timeline %" PRIu32 ") becomes the database of '%s'.", n->server.datadir,
 		pg_read_timeline(&n->server), n->service);
 	if (n->last)
-		out_note(n->c, "The history of the recorded primary %s (timeline %" PRIu32 ", position %s) is given up.",
+		out_note(n->c,
+			"The history of the recorded primary %s (timeline %" PRIu32 ", position %s) is given up.",
 			name_recorded_primary(n), n->last->timeline, pg_lsn_print(n->last->position, position));
 	if (has_holder(n))
 		out_note(n->c, "The primary on %s is stopped, which ends its sessions.", name_node(n->view, "holder"));
@@ -393,9 +396,9 @@ static json_t *list_pending(struct pg_node *n)
 		const char *id = out_text(candidate, "peer_id");
 
 		if (candidate != n->self && !strstr(streaming, pg_name_of_peer(id).text))
-			json_array_append_new(pending,
-				json_pack("{s:s, s:s?, s:s}", "peer_id", id, "name", out_name(candidate, "peer_id"),
-					"reason", explain_pending(candidate)));
+			json_array_append_new(
+				pending, json_pack("{s:s, s:s?, s:s}", "peer_id", id, "name",
+						 out_name(candidate, "peer_id"), "reason", explain_pending(candidate)));
 	}
 	return pending;
 }

@@ -22,7 +22,8 @@ static int force_copy(struct cli *c, const char *datadir)
 		return out_fail(c, asked ? CLI_FAILED : CLI_USAGE, NULL,
 			asked ? "cancelled"
 			      : "commits that this copy lacks would be lost on every server; confirm with --yes");
-	ok = pg_server_open(&s, datadir) && pg_create_statedir(&s) && pg_write_file(&s, s.statedir, "force", bytes_str(""));
+	ok = pg_server_open(&s, datadir) && pg_create_statedir(&s) &&
+	     pg_write_file(&s, s.statedir, "force", bytes_str(""));
 	pg_server_close(&s);
 	if (!ok)
 		return out_fail(c, CLI_FAILED, NULL, "%s", s.error);
@@ -53,10 +54,11 @@ static int run_earlier_release(struct cli *c, const char *datadir)
 
 	(void)datadir;
 	(void)snprintf(parent, sizeof(parent), "/proc/%d/exe", (int)getppid());
-	if (readlink(parent, target, sizeof(target) - 1) < 0 || strncmp(basename(target), "p2pos", strlen("p2pos")) != 0 ||
-		stat(parent, &theirs) || stat("/proc/self/exe", &ours) ||
-		(theirs.st_dev == ours.st_dev && theirs.st_ino == ours.st_ino))
-		return out_fail(c, CLI_USAGE, NULL, "only the supervisor of an earlier release can run '%s'", c->argv[0]);
+	if (readlink(parent, target, sizeof(target) - 1) < 0 ||
+		strncmp(basename(target), "p2pos", strlen("p2pos")) != 0 || stat(parent, &theirs) ||
+		stat("/proc/self/exe", &ours) || (theirs.st_dev == ours.st_dev && theirs.st_ino == ours.st_ino))
+		return out_fail(
+			c, CLI_USAGE, NULL, "only the supervisor of an earlier release can run '%s'", c->argv[0]);
 	umask(c->caller_umask);
 	execv(parent, c->command_line);
 	return out_fail(c, CLI_FAILED, NULL, "cannot run %s: %s", target, strerror(errno));

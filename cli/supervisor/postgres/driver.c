@@ -112,7 +112,8 @@ static bool open_server(struct driver *d)
 	d->is_open = pg_server_open(s, d->opts->datadir) && pg_create_statedir(s);
 	if (!d->is_open)
 		return false;
-	if (!pg_read_file(s, s->statedir, PG_SERVICE_FILE, &s->output) || strcmp(buf_cstr(&s->output), d->node.service) != 0)
+	if (!pg_read_file(s, s->statedir, PG_SERVICE_FILE, &s->output) ||
+		strcmp(buf_cstr(&s->output), d->node.service) != 0)
 		d->is_open = pg_write_file(s, s->statedir, PG_SERVICE_FILE, bytes_str(d->node.service));
 	return d->is_open;
 }
@@ -135,7 +136,8 @@ static int observe(struct driver *d, struct pg_facts *f)
 {
 	int lock;
 
-	*f = (struct pg_facts){.random = (uint32_t)rng_below(d->c.rng, UINT32_MAX) + 1, .is_ending = d->order.is_ending};
+	*f = (struct pg_facts){
+		.random = (uint32_t)rng_below(d->c.rng, UINT32_MAX) + 1, .is_ending = d->order.is_ending};
 	if (d->report.ranking != d->order.ranking)
 		f->election = d->order.election;
 	observe_lease(d, f);
@@ -250,7 +252,8 @@ static void send_report(struct driver *d, const struct pg_step *step)
 {
 	d->report.status = d->monitor.status;
 	if (may_take_long(step->action) || d->machine.state == PG_JOINING)
-		d->report.status.port = 0; /* it may be restarted, and the others would find it unreachable (access.h) */
+		d->report.status.port =
+			0; /* it may be restarted, and the others would find it unreachable (access.h) */
 	if (step->action == PG_REBUILD || (d->is_open && pg_has_file(d->node.server.statedir, PG_REBUILDING_FILE)))
 		d->report.status = (struct pg_status){.role = PG_STATUS_REBUILDING};
 	(void)send(d->fd, &d->report, sizeof(d->report), MSG_NOSIGNAL | MSG_DONTWAIT);
@@ -299,7 +302,8 @@ void driver_run(void *opts, int fd)
 {
 	static struct driver d; /* it is large, and lasts as long as the process */
 
-	d = (struct driver){.opts = opts, .fd = fd, .next_custodian = -1, .primary_lock = -1, .observer = PG_OBSERVER_INIT};
+	d = (struct driver){
+		.opts = opts, .fd = fd, .next_custodian = -1, .primary_lock = -1, .observer = PG_OBSERVER_INIT};
 	(void)prctl(PR_SET_PDEATHSIG, SIGKILL);
 	(void)prctl(PR_SET_NAME, "p2pos-postgres");
 	(void)setsid(); /* Ctrl-C must not interrupt pg_rewind */

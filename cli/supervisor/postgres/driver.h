@@ -18,7 +18,7 @@
 struct driver_order {
 	uint64_t number;
 	struct pg_options options;
-	uint64_t run, token;         /* `run` counts the starts of the resource; `token` is 0 after a stop */
+	uint64_t run, token;        /* `run` counts the starts of the resource; `token` is 0 after a stop */
 	uint64_t ranking, election; /* `ranking` counts the requests for a rank; `election` is 0 after a timeout */
 	bool is_ending;
 };

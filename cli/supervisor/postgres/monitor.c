@@ -54,7 +54,8 @@ static void describe_standby(struct pg_status *status, const struct pg_facts *f)
 void pg_monitor_note_step(
 	struct pg_monitor *m, const struct pg_machine *machine, const struct pg_facts *f, const struct pg_step *step)
 {
-	struct pg_readiness r = pg_machine_has_lease(machine) ? (struct pg_readiness){0} : pg_machine_assess(machine, f);
+	struct pg_readiness r =
+		pg_machine_has_lease(machine) ? (struct pg_readiness){0} : pg_machine_assess(machine, f);
 	enum pg_status_role role = choose_role(machine, f);
 	bool is_primary = machine->state == PG_PRIMARY;
 	bool *has_problem = m->status.has_problem;
@@ -124,7 +125,8 @@ static void describe_primary(struct pg_monitor *m, struct pg_node *n)
 		n->options.quorum ? n->options.quorum - 1 : 0);
 	if (!pg_query(s, sql, PG_QUERY_MS) || !pg_parse_numbers(s, buf_cstr(&s->output), row, COLUMNS))
 		return;
-	is_blocked = row[IS_SYNCHRONOUS] && (!row[ACKNOWLEDGED] || (row[WAITING] && row[ACKNOWLEDGED] == m->acknowledged));
+	is_blocked =
+		row[IS_SYNCHRONOUS] && (!row[ACKNOWLEDGED] || (row[WAITING] && row[ACKNOWLEDGED] == m->acknowledged));
 	m->blocked_ticks = is_blocked ? m->blocked_ticks + 1 : 0;
 	m->acknowledged = row[ACKNOWLEDGED];
 	m->status.is_synchronous = row[IS_SYNCHRONOUS];
@@ -132,8 +134,8 @@ static void describe_primary(struct pg_monitor *m, struct pg_node *n)
 	m->status.has_problem[PG_PROBLEM_COMMITS_BLOCKED] = m->blocked_ticks >= BLOCKED_TICKS;
 }
 
-/* pg_rewind needs a checkpoint after a promotion, which PostgreSQL would spread over minutes. And after a waiver, commits
- * wait again only once the checkpointer has reloaded, which a checkpoint that is requested later proves. */
+/* pg_rewind needs a checkpoint after a promotion, which PostgreSQL would spread over minutes. And after a waiver,
+ * commits wait again only once the checkpointer has reloaded, which a checkpoint that is requested later proves. */
 static void request_checkpoints(struct pg_monitor *m, struct pg_server *s, bool is_set)
 {
 	if (m->needs_checkpoint)

@@ -44,10 +44,12 @@ static void read_candidate(struct pg_observer *o, const struct pg_node *n, const
 		return;
 	}
 	if (is_holder)
-		c->is_holder_running = json_is_true(json_object_get(candidate, "online")) && has_state(candidate, "running");
+		c->is_holder_running =
+			json_is_true(json_object_get(candidate, "online")) && has_state(candidate, "running");
 	if (timeline > c->used_timeline)
 		c->used_timeline = timeline;
-	if (json_is_integer(json_object_get(candidate, "rank")) && (uint64_t)out_number(candidate, "rank_token") == f->token)
+	if (json_is_integer(json_object_get(candidate, "rank")) &&
+		(uint64_t)out_number(candidate, "rank_token") == f->token)
 		o->answers[c->answer_count++] = (struct pg_answer){pg_name_of_peer(out_text(candidate, "peer_id")),
 			out_number(candidate, "rank"), !has_state(candidate, "standby")};
 }
@@ -115,7 +117,8 @@ static void observe_disk(struct pg_node *n, const struct pg_machine *m, struct p
 static bool read_configuration(struct pg_observer *o, struct pg_server *s)
 {
 	static const char sql[] =
-		"with f as (select * from pg_file_settings), r as (select * from f where lower(name) = 'restore_command') "
+		"with f as (select * from pg_file_settings), r as (select * from f where lower(name) = "
+		"'restore_command') "
 		"select (select translate(min(error || coalesce(' in ' || sourcefile || ', line ' || sourceline, '')), "
 		"'|', '?') from f having not bool_or(applied)), "
 		"(select setting not in ('', '" PG_NO_ARCHIVE "') from r order by seqno desc limit 1), "
@@ -191,7 +194,8 @@ static bool parse_sender(const struct pg_node *n, char *row, struct pg_sender *r
 	json_array_foreach (json_object_get(n->view, "candidates"), i, candidate) {
 		if (strcmp(pg_name_of_peer(out_text(candidate, "peer_id")).text, name) != 0)
 			continue;
-		ret->can_answer = json_is_true(json_object_get(candidate, "online")) && !has_state(candidate, "stopped");
+		ret->can_answer =
+			json_is_true(json_object_get(candidate, "online")) && !has_state(candidate, "stopped");
 		ret->is_unconfirmed = !is_confirmed(&n->record, candidate);
 	}
 	return pg_lsn_parse(sent, &ret->sent) && pg_lsn_parse(row, &ret->flushed);
@@ -221,7 +225,8 @@ static bool observe_senders(struct pg_observer *o, struct pg_node *n, const stru
 
 		seen->count += seen->count < PG_SENDERS_MAX && parse_sender(n, row, &o->senders[seen->count]);
 	}
-	return (rest && pg_lsn_parse(rest, &seen->flushed)) || pg_fail(&n->server, "cannot understand pg_stat_replication");
+	return (rest && pg_lsn_parse(rest, &seen->flushed)) ||
+	       pg_fail(&n->server, "cannot understand pg_stat_replication");
 }
 
 /* ---- the server ---- */

@@ -220,7 +220,8 @@ static void update_rank(struct postgres *p)
 		*rank = (struct resource_rank){.is_new = true, .is_valid = p->report.has_rank, .value = p->report.rank};
 		resource_format(rank->error, "%s", p->report.rank_error.text);
 	} else if (is_due(p, p->rank_until_ms)) {
-		*rank = (struct resource_rank){.is_new = true, .error = "the standby did not detach within --check-timeout"};
+		*rank = (struct resource_rank){
+			.is_new = true, .error = "the standby did not detach within --check-timeout"};
 		p->has_new_order = true;
 	} else {
 		return;

@@ -29,8 +29,8 @@ void postmaster_release(struct postmaster *p);
 /* Has a primary written its shutdown checkpoint? */
 bool postmaster_has_shut_down(struct pg_server *s);
 
-/* Remembers the logical subscribers that a stop must disconnect. Call it regularly, because a busy server may not answer
- * in the short time that the stop allows. */
+/* Remembers the logical subscribers that a stop must disconnect. Call it regularly, because a busy server may not
+ * answer in the short time that the stop allows. */
 void postmaster_note_subscribers(struct postmaster *p, int timeout_ms);
 
 #endif

@@ -159,7 +159,8 @@ bool pg_write_upstream(struct pg_server *s, const char *name, const char *own, c
 	ok = write_included(s, create_runtime_dir(s).text, name, buf_cstr(&hidden), &has_changed) ||
 	     write_included(s, s->statedir, name, buf_cstr(&hidden), &has_changed);
 	if (ok && has_late_archive(s))
-		(void)replace_lines(s, pg_path_in(s->datadir, AUTO_CONF), (const char *[]){include, NULL}, "", &has_changed);
+		(void)replace_lines(
+			s, pg_path_in(s->datadir, AUTO_CONF), (const char *[]){include, NULL}, "", &has_changed);
 	/* The included file takes precedence, so a full disk does not keep a standby from detaching. */
 	if (ok && !replace_lines(s, pg_path_in(s->datadir, AUTO_CONF), names, buf_cstr(&visible), &has_changed))
 		ok = pg_hides_upstream(s);

@@ -172,7 +172,8 @@ static bool has_gap(const char *wal, uint64_t start, uint64_t segment_bytes)
 	DIR *dir = opendir(wal);
 
 	for (struct dirent *e; dir && (e = readdir(dir));) {
-		uint64_t number = parse_wal_name(e->d_name, SEGMENT_DIGITS, "") ? number_segment(e->d_name, segment_bytes) : 0;
+		uint64_t number =
+			parse_wal_name(e->d_name, SEGMENT_DIGITS, "") ? number_segment(e->d_name, segment_bytes) : 0;
 
 		if (number < first)
 			continue;

@@ -70,16 +70,16 @@ struct pg_options {
 /* ---- facts ---- */
 
 struct pg_cluster_facts {
-	bool has_view;                  /* p2posd has answered; otherwise the last answer applies */
-	bool is_record_current;         /* it was read after `token` and `election` arrived; not needed after PREPARING */
+	bool has_view;          /* p2posd has answered; otherwise the last answer applies */
+	bool is_record_current; /* it was read after `token` and `election` arrived; not needed after PREPARING */
 	const struct pg_record *record; /* NULL: none is stored */
 	uint64_t record_token, lease_token;
 	bool is_paused;
-	bool holds_lease;       /* this node does */
-	bool is_holder_running; /* another node does, is online and reports no failure */
-	bool reaches_primary;   /* the recorded primary is another node, and online */
-	uint32_t used_timeline; /* the highest that another copy reports */
-	const char *access_error; /* another copy cannot replicate from this one; or NULL */
+	bool holds_lease;                /* this node does */
+	bool is_holder_running;          /* another node does, is online and reports no failure */
+	bool reaches_primary;            /* the recorded primary is another node, and online */
+	uint32_t used_timeline;          /* the highest that another copy reports */
+	const char *access_error;        /* another copy cannot replicate from this one; or NULL */
 	const struct pg_answer *answers; /* to `token` */
 	size_t answer_count;
 };
@@ -167,7 +167,8 @@ enum pg_action {
 	PG_DEMOTE,        /* stop the server, and create standby.signal */
 	PG_QUARANTINE,    /* the same, but first set `copy.has_own_writes` */
 	PG_CLEAR_TARGETS, /* remove the recovery_target settings from the configuration */
-	PG_START_STANDBY, /* without the archive; or with it, if there is one, and pinned to `timeline` unless that is 0 */
+	PG_START_STANDBY, /* without the archive; or with it, if there is one, and pinned to `timeline` unless that is 0
+			   */
 	PG_STOP_STANDBY,  /* and erase the WAL segment from `torn` on, unless that is zero */
 	PG_ATTACH, /* admit the copy to the recorded origin, and point it at the primary; no archive unless pinned */
 	PG_DETACH, /* note `token` as answered unless it is 0, point the copy nowhere, and turn the archive off */
@@ -220,7 +221,7 @@ enum pg_defect { PG_DEFECT_NONE, PG_DEFECT_WAL_MISSING, PG_DEFECT_HISTORY };
 /* Private: what a copy remembers about the primary that it follows. */
 struct pg_follower {
 	uint32_t timeline;
-	int64_t attached_ms; /* 0: it must be attached */
+	int64_t attached_ms;            /* 0: it must be attached */
 	int64_t find_wal_ms, repair_ms; /* PG_FIND_WAL, and a rewind or a rebuild, are due then */
 	bool is_prefix, has_found_wal, has_restarted, needs_archive, has_tried_archive;
 	enum pg_defect defect;
@@ -239,7 +240,7 @@ struct pg_tenure {
 	uint32_t used_timeline;
 	unsigned timeline_probes;
 	bool must_restart, has_timeline, has_won, may_be_writable, has_served, must_set_standbys;
-	bool is_stored; /* `record` is */
+	bool is_stored;     /* `record` is */
 	int64_t restart_ms; /* the primary is to be started then; 0: it is not */
 };
 
