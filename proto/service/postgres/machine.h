@@ -167,8 +167,7 @@ enum pg_action {
 	PG_DEMOTE,        /* stop the server, and create standby.signal */
 	PG_QUARANTINE,    /* the same, but first set `copy.has_own_writes` */
 	PG_CLEAR_TARGETS, /* remove the recovery_target settings from the configuration */
-	PG_START_STANDBY, /* without the archive; or with it, if there is one, and pinned to `timeline` unless that is 0
-			   */
+	PG_START_STANDBY, /* with a `timeline`, it reads the archive if there is one, and is then pinned to that */
 	PG_STOP_STANDBY,  /* and erase the WAL segment from `torn` on, unless that is zero */
 	PG_ATTACH, /* admit the copy to the recorded origin, and point it at the primary; no archive unless pinned */
 	PG_DETACH, /* note `token` as answered unless it is 0, point the copy nowhere, and turn the archive off */
