@@ -37,7 +37,8 @@ GROUPS = {
 }
 # These files have the longest classes. They start first, so that the short ones fill the gaps.
 FIRST = ("test_chaos", "test_faults", "test_wire", "test_tiebreaker", "test_advice_explain", "test_service_postgres",
-         "test_explain", "test_drill", "test_service_resources", "test_web", "test_update", "test_stored", "test_timeline")
+         "test_explain", "test_drill", "test_service_resources", "test_web", "test_update", "test_stored", "test_timeline",
+         "test_postgres_takeover")
 
 
 class Lines(unittest.TextTestResult):
