@@ -27,7 +27,7 @@ from servers import ManualSite as Site
 
 GENERATED = "p2posctl.md"
 TUTORIAL = "first-failover.md"  # needs a real systemd: test_tutorial.py
-POSTGRES = "postgresql.md"  # also needs systemd: fleet-postgres
+POSTGRES = ("postgresql.md", "postgresql-restore.md")  # also need systemd: fleet-postgres
 PROVISIONING = "provisioning.md"  # likewise: fleet-provision
 # Commands that other tests cover, and the file that runs each.
 ELSEWHERE = {
@@ -414,7 +414,7 @@ class InlineCommands(WithServers):
 
 def define_page_classes() -> None:
     """Defines a class for each page, so that pages run in parallel, and a test for each section."""
-    for section in (s for path in pages() if path.name not in (TUTORIAL, POSTGRES, PROVISIONING) for s in sections(path)):
+    for section in (s for path in pages() if path.name not in (TUTORIAL, *POSTGRES, PROVISIONING) for s in sections(path)):
         if any(map(is_run_here, section.commands)):
             name = re.sub(r"\W", "", section.page.removesuffix(".md").title()) + "Page"
             page = globals().setdefault(name, type(name, (WithServers,), {}))
