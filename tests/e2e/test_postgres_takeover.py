@@ -277,7 +277,7 @@ class Failures(TakeoverCase):
     def test_a_promotion_that_fails_does_not_lock_out_the_former_primary(self):
         a, b = self.start_with_archive("", "--synchronous")
         a.query("insert into log values (1)")
-        last = int(*a.query("select pg_walfile_name(pg_current_wal_insert_lsn())"), 16)
+        last = int(a.query("select pg_walfile_name(pg_current_wal_insert_lsn())")[0], 16)
         b.write_files({f"pg_wal/{last + 1:024X}": "\0" * (1 << 20)})  # for the shutdown checkpoint
         (b.dir / "pg_wal").chmod(0o500)
         self.assertNotEqual(a.node.ctl("service", "move", "db", b.node.peer_id, check=False).code, 0)
