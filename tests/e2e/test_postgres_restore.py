@@ -62,8 +62,9 @@ class Restore(unittest.TestCase):
         answer = adopt(copy, "--yes", "--json")
         self.assertEqual(answer.code, 0, answer.out + answer.err)
         self.assertEqual(copy.query("select sync_state from pg_stat_replication where sync_priority > 0"), ["quorum"])
-        self.assertEqual(json.loads(answer.out), {"api": 1, "changed": changed, "service": "db", "datadir": str(copy.dir),
-                                                  "timeline": self.site.read_record(copy)["timeline"], "pending": []})
+        self.assertEqual(json.loads(answer.out), {
+            "api": 1, "changed": changed, "service": "db", "datadir": str(copy.dir),
+            "timeline": self.site.read_record(copy)["timeline"], "pending": []})
         self.assertFalse(has_marker(copy))
 
     def make_backed_up_site(self) -> list[Copy]:
@@ -199,7 +200,8 @@ class Restore(unittest.TestCase):
             postmaster = a.find_postmaster()
             os.kill(postmaster, signal.SIGSTOP)  # holds up the stop of the service
             command = b.start_program(
-                [P2POSCTL, "--socket", b.node.socket, "service", "postgres", "adopt", b.dir, "--yes"], b.base / "adopt.log")
+                [P2POSCTL, "--socket", b.node.socket, "service", "postgres", "adopt", b.dir, "--yes"],
+                b.base / "adopt.log")
             self.site.wait_state(a, "stopping")
             command.send_signal(signum)
             command.wait(PATIENCE)
