@@ -153,6 +153,9 @@ static bool check_replay(struct pg_node *n)
 		return true;
 	if (pg_load_recovery(n, &r) && n->runs_as_primary)
 		return true;
+	/* The service has stopped it after a promotion by hand, so its target is only left over from the restore. */
+	if (pg_has_own_writes(s) && !pg_find_postmaster(s).pid)
+		return true;
 	target = pg_find_target(s);
 	if (target)
 		return pg_fail(
