@@ -65,13 +65,7 @@ def kill_postmaster(copy: Copy) -> None:
 
 
 def kill_driver(copy: Copy) -> None:
-    """The driver's own forks have the same name, and come after it in the list."""
-    for pid in copy.list_processes():
-        with contextlib.suppress(OSError):
-            if pathlib.Path(f"/proc/{pid}/comm").read_text() == "p2pos-postgres\n":
-                os.kill(pid, signal.SIGKILL)
-                return
-    raise Failed(f"{copy.node.name} has no driver")
+    os.kill(copy.find_driver(), signal.SIGKILL)
 
 
 def restart_for_setting(copy: Copy) -> None:

@@ -234,6 +234,15 @@ class Copy(sites.Server):
     def find_postmaster(self) -> int:
         return int((self.dir / "postmaster.pid").read_text().split()[0])
 
+    def find_driver(self) -> int:
+        assert self.supervisor
+        for pid in sites.list_tree(self.supervisor.pid):
+            with contextlib.suppress(OSError):
+                _, name, _, parent = pathlib.Path(f"/proc/{pid}/stat").read_text().split()[:4]
+                if name == "(p2pos-postgres)" and int(parent) == self.supervisor.pid:
+                    return pid
+        raise Failed("no driver runs")
+
     def connect(self) -> contextlib.closing[Session]:
         return contextlib.closing(Session(self.base, self.port))
 

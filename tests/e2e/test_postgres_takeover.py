@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """What a DBA's work leaves behind must neither prevent a takeover nor make it unsafe."""
 import concurrent.futures
-import contextlib
 import os
 import pathlib
 import shutil
@@ -9,7 +8,6 @@ import signal
 
 from p2pos import P2POSCTL, Failed, long_test, run, timed, wait_until
 from postgres_site import Copy, make_directory, wait_unused
-from sites import list_tree
 from test_service_postgres import SHORT_TERM, Case, with_stack
 
 
@@ -23,15 +21,6 @@ def take_backup(copy: Copy, *options: str) -> pathlib.Path:
     copy.run_program("pg_basebackup", "-N", "-c", "fast", "-h", copy.node.host, "-p", copy.port, "-U", "repl", "-D", path,
                      *options)
     return path
-
-
-def find_driver(copy: Copy) -> int:
-    for pid in list_tree(copy.supervisor.pid):
-        with contextlib.suppress(OSError):
-            _, name, _, parent = pathlib.Path(f"/proc/{pid}/stat").read_text().split()[:4]
-            if name == "(p2pos-postgres)" and int(parent) == copy.supervisor.pid:
-                return pid
-    raise Failed("no driver runs")
 
 
 class TakeoverCase(Case):
@@ -294,7 +283,7 @@ class Failures(TakeoverCase):
         a, b = self.start_site(2)
         standby = b.find_postmaster()
         for copy in (b, a):
-            os.kill(find_driver(copy), signal.SIGKILL)
+            os.kill(copy.find_driver(), signal.SIGKILL)
             wait_until("it is noticed", lambda copy=copy: "its driver has died" in copy.log())
             if copy is b:
                 self.site.wait_settled(a, [b])
@@ -302,7 +291,7 @@ class Failures(TakeoverCase):
         self.assertEqual(b.find_postmaster(), standby)
         self.stack.callback(b.node.kill)
         self.stack.callback(b.stop_service)
-        for pid in (find_driver(b), b.supervisor.pid, standby):
+        for pid in (b.find_driver(), b.supervisor.pid, standby):
             os.kill(pid, signal.SIGSTOP)
         b.node.freeze()
         self.wait_down(b)

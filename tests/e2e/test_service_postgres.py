@@ -78,6 +78,18 @@ class Case(unittest.TestCase):
             pid, = primary.query(f"select pid from pg_stat_replication where application_name = '{standby.name}'")
             os.kill(int(pid), signal.SIGSTOP)
 
+    def fail_after_commit(self, a: Copy, b: Copy, c: Copy, row: int = 1) -> None:
+        """Only a and c have the row, the record does not show it, and b waits for the answer of c."""
+        os.kill(a.find_driver(), signal.SIGSTOP)  # it would update the record
+        self.stall(a, b)
+        a.query(f"insert into log values ({row})")
+        c.stop_service()
+        a.stop_service()
+        self.wait_down(a)
+        # Until b has detached for its election, it would stream the row from any server at the address of a.
+        wait_until("the promotion is refused", lambda: "1 of the 2 synchronous standbys answered" in b.log(), pause=0.1)
+        self.assertEqual(b.query(f"select pg_is_in_recovery(); select x from log where x = {row}"), ["t"])
+
     def wait_rows(self, copy: Copy, count: int) -> None:
         wait_until(f"{copy.node.name} has {count} rows", lambda: copy.query("select count(*) from log") == [str(count)],
                    pause=0.1)
@@ -472,15 +484,7 @@ class SynchronousFailover(Case):
         self.site.wait_settled(a, [b, c], is_synchronous=True)
         self.assertCountEqual(self.site.read_record(b)["standbys"], [b.name, c.name])
 
-        self.stall(a, b)
-        a.query("insert into log values (2)")
-        postmaster = (a.dir / "postmaster.pid").read_text().split()[0]
-        with open(f"/proc/{postmaster}/stat") as stat:  # keeps its parent from dropping c from the record
-            os.kill(int(stat.read().split()[3]), signal.SIGSTOP)
-        c.stop_service()
-        a.stop_service()
-        wait_until("the promotion is refused", lambda: "1 of the 2 synchronous standbys answered" in b.log(), pause=0.1)
-        self.assertEqual(b.query("select pg_is_in_recovery()"), ["t"])
+        self.fail_after_commit(a, b, c, 2)
         c.start_service(*options)
         self.site.wait_settled(c, [b], is_synchronous=True)  # b cannot fetch the commit, because the ports differ
         c.query("insert into log values (3)")
@@ -570,16 +574,6 @@ class SynchronousFailover(Case):
 class ReplacedCopies(Case):
     OPTIONS = SHORT_TERM
 
-    def fail_after_commit(self, a: Copy, b: Copy, c: Copy) -> None:
-        """Only a and c have the row 1, the record does not show it, and only b still runs the service."""
-        self.stall(a, b)
-        with open(f"/proc/{a.find_postmaster()}/stat") as stat:  # its parent keeps the record
-            os.kill(int(stat.read().split()[3]), signal.SIGSTOP)
-        a.query("insert into log values (1)")
-        c.stop_service()
-        a.stop_service()
-        self.wait_down(a)
-
     @with_stack
     def test_a_rebuilt_primary_does_not_stand_for_the_commits_of_the_old_one(self):
         a, b, c = self.start_site(3, "--synchronous")
@@ -607,7 +601,6 @@ class ReplacedCopies(Case):
         settings.write_text(settings.read_text().replace("p2pos-backup", c.name))
         c.start_service(*self.OPTIONS, "--synchronous")
         self.site.wait_state(c, "not_ready", "has replaced a synchronous standby's")
-        wait_until("the promotion is refused", lambda: "1 of the 2 synchronous standbys answered" in b.log(), pause=0.1)
         a.start_service(*self.OPTIONS, "--synchronous")
         self.site.wait_settled(a, [b, c], is_synchronous=True)
         self.wait_rows(c, 1)
