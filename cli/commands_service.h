@@ -51,7 +51,7 @@
 #define OPTS_SERVICE_POSTGRES                                                                                          \
 	{"from", "HOST", "rebuild: copy this primary (default: that of the service)", 0, false},                       \
 	{"port", "PORT", "rebuild: connect to this port of the primary", 0, false},                                    \
-	{"synchronous", "=W", "also check what --synchronous needs", 0, false},                                        \
-	{"max-lag", "SIZE", "set by the service when it runs this command", 0, false}
+	{"synchronous", "=W", "verify: also check what --synchronous needs", 0, false},                                \
+	{"max-lag", "SIZE", "ignored; supervisors of earlier releases pass it", 0, false}
 
 #endif
