@@ -26,6 +26,7 @@ DISK_SIZE = "512M"
 SETTINGS = "shared_buffers = 16MB\nwal_keep_size = 32MB\nmin_wal_size = 2MB\nmax_wal_size = 32MB\n"
 SELF_REPAIR_S = 20  # for which the service may ask for a rebuild that it then runs by itself
 RECOVERY_S = 90
+SIGNAL_S = 0.5  # for a signal to take effect
 
 Condition = Callable[[Copy], contextlib.AbstractContextManager[None]]
 
@@ -94,12 +95,16 @@ class RandomRun:
 
     def apply_action(self, action: Callable[[Copy], None], copy: Copy) -> None:
         action(copy)
-        time.sleep(0.5)  # for a signal to take effect
+        time.sleep(SIGNAL_S)
 
     def apply_outage(self, fault: Callable[[int], Callable[[], None]], copy: Copy) -> None:
         repair = fault(copy.slot)
         self.wait_randomly()
         repair()
+        # A primary that still commits may fail to renew its lease in time. That failover belongs to this step.
+        lease = self.primary.node.rpc("lease.get", lease="db")
+        if lease["here"] == "held":
+            time.sleep(lease["left_ms"] / 1000 + SIGNAL_S)
 
     def apply_condition(self, condition: Condition, copy: Copy) -> None:
         """Meanwhile the service is moved, or the primary writes some segments or loses power."""
