@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "daemon/api/service_metrics.h"
+#include "daemon/api/service/service_metrics.h"
 #include "daemon/io/clocks.h"
 #include "daemon/io/uv_udp.h"
 #include "daemon/node_private.h"

@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "config/file.h"
-#include "daemon/api/lease_clients.h"
+#include "daemon/api/service/lease_clients.h"
 #include "daemon/net/quic_ports.h"
 #include "daemon/node_private.h"
 #include "daemon/sys/handover.h"

@@ -5,8 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "daemon/api/assist.h"
-#include "daemon/api/message_clients.h"
+#include "daemon/api/cluster/assist.h"
+#include "daemon/api/messages/message_clients.h"
 #include "daemon/control/events.h"
 #include "daemon/control/probes.h"
 #include "daemon/io/interfaces.h"

@@ -2,9 +2,9 @@
 /* wiring_leases.c: connects the lease, service and job drivers to the rest of the node. */
 #include <stdio.h>
 
-#include "daemon/api/lease_clients.h"
-#include "daemon/api/lease_status.h"
-#include "daemon/api/service_clients.h"
+#include "daemon/api/service/lease_clients.h"
+#include "daemon/api/service/lease_status.h"
+#include "daemon/api/service/service_clients.h"
 #include "daemon/control/events.h"
 #include "daemon/control/shape.h"
 #include "daemon/node_private.h"

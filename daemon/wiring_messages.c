@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* wiring_messages.c: connects messages, files, contacts and groups to the rest of the node. */
-#include "daemon/api/message_clients.h"
+#include "daemon/api/messages/message_clients.h"
 #include "daemon/control/known.h"
 #include "daemon/node_private.h"
 

@@ -6,7 +6,7 @@
  * advertised, because members in the same network may reach them when others cannot. */
 #include <sodium.h>
 
-#include "daemon/api/reachability_status.h"
+#include "daemon/api/cluster/reachability_status.h"
 #include "daemon/io/interfaces.h"
 #include "daemon/node_private.h"
 #include "daemon/sys/log.h"

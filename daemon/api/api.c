@@ -2,11 +2,11 @@
 /* api.c: connects the handlers, and the state that they keep for each client, to the control server. */
 #include "daemon/api/api.h"
 
+#include "daemon/api/cluster/publish_queue.h"
 #include "daemon/api/dispatch.h"
-#include "daemon/api/lease_clients.h"
-#include "daemon/api/message_clients.h"
-#include "daemon/api/publish_queue.h"
-#include "daemon/api/service_clients.h"
+#include "daemon/api/messages/message_clients.h"
+#include "daemon/api/service/lease_clients.h"
+#include "daemon/api/service/service_clients.h"
 #include "daemon/control/client.h"
 #include "daemon/control/server.h"
 

@@ -33,18 +33,22 @@ set_rank() { # a variable, because a subshell for each include is slow
     daemon/nat* | daemon/discover*) rank=23 ;;
     daemon/cluster* | daemon/messages* | daemon/http* | daemon/certs*) rank=24 ;;
     daemon/control*) rank=25 ;;
-    daemon/api*) rank=26 ;;
-    daemon*) rank=27 ;;
-    cli/cli.h | cli/supervisor/process* | cli/supervisor/netlink*) rank=30 ;;
-    cli/ui*) rank=31 ;;
-    cli/local*) rank=32 ;;
-    cli/admin* | cli/diag* | cli/messages* | cli/web* | cli/supervisor/lease* | cli/supervisor/resource.h) rank=34 ;;
-    cli/supervisor/postgres) rank=36 ;;
-    cli/supervisor/* | cli/state*) rank=35 ;;
-    cli/supervisor) rank=37 ;;
-    cli/cmd/messages) rank=37 ;;
-    cli/cmd*) rank=38 ;;
-    cli*) rank=33 ;;
+    daemon/api/dispatch.h) rank=26 ;;
+    daemon/api/service) rank=27 ;;
+    daemon/api/cluster) rank=28 ;;
+    daemon/api/*) rank=29 ;;
+    daemon/api) rank=30 ;;
+    daemon*) rank=31 ;;
+    cli/cli.h | cli/supervisor/process* | cli/supervisor/netlink*) rank=40 ;;
+    cli/ui*) rank=41 ;;
+    cli/local*) rank=42 ;;
+    cli/admin* | cli/diag* | cli/messages* | cli/web* | cli/supervisor/lease* | cli/supervisor/resource.h) rank=44 ;;
+    cli/supervisor/postgres) rank=46 ;;
+    cli/supervisor/* | cli/state*) rank=45 ;;
+    cli/supervisor) rank=47 ;;
+    cli/cmd/messages) rank=47 ;;
+    cli/cmd*) rank=48 ;;
+    cli*) rank=43 ;;
     *) rank=99 ;;
   esac
 }
@@ -53,12 +57,13 @@ while IFS=: read -r file line inc; do
   from=${file%/*}
   to=${inc%/*}
   [ "$from" = "$to" ] && continue
-  case $inc in cli/cli.h | cli/supervisor/resource.h) to=$inc ;; esac # these rank below the rest of their folders
+  # These rank below the rest of their folders.
+  case $inc in cli/cli.h | cli/supervisor/resource.h | daemon/api/dispatch.h) to=$inc ;; esac
   set_rank "$from" && rf=$rank
   set_rank "$to" && rt=$rank
   if [ "$rt" -ge "$rf" ]; then
     offence "$file:$line: $from may not include $inc"
-  elif [ "$rf" -ge 30 ] && [ "$rt" -ge 20 ] && [ "$rt" -lt 30 ]; then
+  elif [ "$rf" -ge 40 ] && [ "$rt" -ge 20 ] && [ "$rt" -lt 40 ]; then
     offence "$file:$line: the command line knows nothing of the daemon's insides: $inc"
   elif [ "$rf" -lt 10 ] && [ "$rt" -ge 10 ]; then
     offence "$file:$line: the pure code includes nothing outside proto: $inc"

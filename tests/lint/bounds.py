@@ -4,14 +4,14 @@
     tests/lint/bounds.py
 
 A constant whose comment names a rule (`#define SLOTS_MAX 64 /* R-20: … */`) has a row under that rule in
-daemon/api/bounds.c, and each rule of reliability.md 2.4 has one, unless it has no figure.
+daemon/api/diagnose/bounds.c, and each rule of reliability.md 2.4 has one, unless it has no figure.
 """
 import pathlib
 import re
 import sys
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-TABLE = ROOT / "daemon/api/bounds.c"
+TABLE = ROOT / "daemon/api/diagnose/bounds.c"
 # Rules that have no figure, or that share the figure of another rule.
 WITHOUT_FIGURE = {"R-11", "R-12", "R-19", "R-35", "R-40", "R-50", "R-51", "R-62", "R-63", "R-66", "R-67", "R-68"}
 # Constants that are not limits, or that repeat a listed one.
@@ -38,9 +38,9 @@ def main() -> int:
         for m in CONSTANT.finditer(text):
             if RULE.search(m[2]) and m[1] not in listed | OTHERS:
                 faults.append(f"{path.relative_to(ROOT)}:{text.count(chr(10), 0, m.start()) + 1}: "
-                              f"{m[1]} has no row in daemon/api/bounds.c")
+                              f"{m[1]} has no row in daemon/api/diagnose/bounds.c")
     rules = re.findall(r"^\| (R-[1-6]\d) \|", (ROOT / "docs/internals/reliability.md").read_text(), re.MULTILINE)
-    faults += [f"docs/internals/reliability.md: {rule} has no row in daemon/api/bounds.c"
+    faults += [f"docs/internals/reliability.md: {rule} has no row in daemon/api/diagnose/bounds.c"
                for rule in rules if rule not in table and rule not in WITHOUT_FIGURE]
     print("\n".join(faults) or f"bounds: {len(listed)} constants of {len(table)} rules are in the table")
     return 1 if faults else 0

@@ -1,0 +1,523 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* node.* and status.*: this node, its state and why. */
+#include <stdlib.h>
+
+#include "daemon/api/cluster/autotls_status.h"
+#include "daemon/api/cluster/join_string.h"
+#include "daemon/api/cluster/reachability_status.h"
+#include "daemon/api/cluster/relay_status.h"
+#include "daemon/api/cluster/wss_status.h"
+#include "daemon/api/dispatch.h"
+#include "daemon/api/service/job_status.h"
+#include "daemon/api/service/lease_clients.h"
+#include "daemon/api/service/lease_status.h"
+#include "daemon/api/service/service_status.h"
+#include "daemon/control/around.h"
+#include "daemon/control/client.h"
+#include "daemon/control/known.h"
+#include "daemon/control/server.h"
+#include "daemon/control/shape.h"
+#include "daemon/io/interfaces.h"
+#include "proto/base/err.h"
+#include "proto/base/mem.h"
+#include "proto/base/text.h"
+#include "proto/diagnose/explain.h"
+#include "proto/service/verdict.h"
+
+#define DAY_SEC 86400
+
+static struct core_view view_of(const struct control_node *n)
+{
+	struct core_view view;
+
+	core_view(n->core, loop_wall(n->loop), loop_now(n->loop), &view);
+	return view;
+}
+
+/* As bound: "any" stays 0.0.0.0. */
+static json_t *bound(const struct control_node *n)
+{
+	struct listen_door doors[LISTEN_DOORS_MAX];
+	size_t count = n->listener ? listener_doors(n->listener, doors, LISTEN_DOORS_MAX) : 0;
+	json_t *list = json_array();
+
+	for (size_t i = 0; i < count; i++) {
+		struct maddr a;
+
+		maddr_from_ip_quic(&doors[i].ip, &a);
+		if (doors[i].has_quic)
+			json_array_append_new(list, shape_addr(&a));
+		maddr_from_ip_tcp(&doors[i].ip, &a);
+		if (doors[i].has_tcp)
+			json_array_append_new(list, shape_addr(&a));
+		if (doors[i].has_wss && maddr_from_ip_wss(&doors[i].ip, BYTES_NONE, &a) == 0)
+			json_array_append_new(list, shape_addr(&a));
+	}
+	return list;
+}
+
+static json_t *announced(const struct control_node *n)
+{
+	struct maddr addrs[SELF_ADDRS_MAX];
+	size_t count = n->self ? self_addrs(n->self, NULL, addrs, SELF_ADDRS_MAX) : 0;
+
+	return shape_addrs(addrs, count);
+}
+
+static json_t *node_part(const struct control_node *n, const struct core_view *view)
+{
+	return json_pack("{s:o, s:o, s:o, s:s, s:o, s:o, s:s, s:I, s:s, s:o}", "peer_id",
+		shape_peer(&view->self), "name", shape_text(n->name), "drained_at",
+		n->drained_at ? shape_time(n->drained_at(n->arg)) : json_null(), "state",
+		core_state_name(view->state), "state_since", shape_time(view->state_since),
+		"state_reason", shape_text(view->reason), "version", n->version, "uptime_s",
+		(json_int_t)(mono_since_ms(loop_now(n->loop), n->started) / 1000), "network_mode",
+		network_mode_name(n->network_mode), "listen", announced(n));
+}
+
+static json_t *proof_part(const struct core_view *view, wall_t now)
+{
+	const struct admin_proof *p = view->snapshot ? &view->snapshot->proof : NULL;
+
+	if (!p || admin_proof_is_empty(p))
+		return json_null();
+	return json_pack("{s:o, s:o, s:I}", "peer_id", shape_peer(&p->peer), "valid_to",
+		shape_stamp(p->valid_to), "days_left",
+		(json_int_t)((p->valid_to.sec - now.sec) / DAY_SEC));
+}
+
+static json_t *cluster_part(const struct control_node *n, const struct core_view *view)
+{
+	return json_pack("{s:s, s:I, s:I, s:I, s:I, s:I, s:o, s:o}", "id", n->config->cluster_id, "members",
+		(json_int_t)view->members, "online", (json_int_t)view->online, "relayed",
+		(json_int_t)view->relayed, "relayed_age_ms", (json_int_t)view->relayed_age_ms,
+		"quorum", (json_int_t)view->needed, "snapshot", shape_snapinfo_now(view), "admin_proof",
+		proof_part(view, loop_wall(n->loop)));
+}
+
+struct answer *do_NODE_STATUS(struct call *c)
+{
+	const struct control_node *n = call_node(c);
+	struct core_view view = view_of(n);
+	wall_t wall = loop_wall(n->loop);
+	json_t *alerts = alerts_json(&call_client(c)->control->alerts, &view, wall);
+	json_t *wss = wss_status_json(n, alerts);
+	json_t *status, *services = n->services ? service_status_list(n) : NULL;
+	struct around around;
+
+	around_look(call_client(c)->control, &around);
+	around_add_alerts(call_client(c)->control, &around, alerts);
+	lease_status_add_alerts(n, alerts);
+	status =
+		json_pack("{s:o, s:b, s:o, s:o, s:o, s:o, s:o, s:o, s:n, s:o, s:I, s:o, s:o}", "generated_at",
+			shape_time(wall), "complete", 1, "node", node_part(n, &view), "cluster",
+			cluster_part(n, &view), "wss", wss, "autotls", autotls_json(n), "relay", relay_json(n),
+			"reachability", reach_json(n), "update", "members",
+			shape_members(n, &view), "pending", (json_int_t)view.pending, "alerts",
+			alerts, "lease_status", lease_status_json(n));
+	job_status_add(n, status);
+	json_object_set_new(status, "verdict", verdict_decide(status, services));
+	json_decref(services);
+	return call_ok(c, status);
+}
+
+struct answer *do_NODE_HEALTH(struct call *c)
+{
+	struct core_view view = view_of(call_node(c));
+
+	return call_ok(c,
+		json_pack("{s:s, s:b, s:I, s:I, s:I, s:o, s:o}", "state", core_state_name(view.state),
+			"healthy", view.state == CORE_HEALTHY ? 1 : 0, "members",
+			(json_int_t)view.members, "online", (json_int_t)view.online, "quorum",
+			(json_int_t)view.needed, "since", shape_time(view.state_since), "reason",
+			shape_text(view.reason)));
+}
+
+/* What somebody outside types to reach this node, and compares. */
+static void add_share(struct call *c, const struct peer_id *self, json_t *result)
+{
+	char groups[CONTACT_GROUPS_SIZE], words[CONTACT_WORDS_SIZE], id[PEER_ID_TEXT_SIZE], text[MADDR_TEXT_MAX + 1];
+	struct maddr addr;
+	const char *only_here;
+	bool has_one = join_string_contact_address(c, &addr, &only_here);
+
+	contact_fingerprint(self, groups, words);
+	if (has_one)
+		(void)maddr_text(&addr, text);
+	json_object_set_new(result, "address", has_one ? json_sprintf("%s/p2p/%s", text, peer_id_text(self, id)) : json_null());
+	json_object_set_new(result, "address_at", has_one ? json_sprintf("%s@%s", peer_id_text(self, id), text) : json_null());
+	json_object_set_new(result, "only_here", shape_text(only_here));
+	json_object_set_new(result, "fingerprint", json_string(groups));
+	json_object_set_new(result, "words", json_string(words));
+}
+
+/* What people compare before they join by `join --local`. */
+static json_t *system_fingerprint(const struct config *config)
+{
+	char groups[CONTACT_GROUPS_SIZE], words[CONTACT_WORDS_SIZE];
+	struct peer_id id;
+
+	if (!config->has_system_key)
+		return json_null();
+	key_peer_id(&config->system_key, &id);
+	contact_fingerprint(&id, groups, words);
+	return json_string(groups);
+}
+
+struct answer *do_NODE_ID(struct call *c)
+{
+	const struct control_node *n = call_node(c);
+	char cid[PEER_ID_CID_SIZE], key[KEY_TEXT_SIZE];
+	struct key_public public;
+	struct peer_id self;
+	json_t *result;
+
+	key_public_of(n->identity, &public);
+	key_peer_id(&public, &self);
+	result = json_pack("{s:o, s:s, s:s, s:s, s:o}", "peer_id", shape_peer(&self), "peer_id_cid",
+		peer_id_cid36(&self, cid), "public_key", key_public_text(&public, key),
+		"cluster_id", n->config->cluster_id, "name", shape_text(n->name));
+	json_object_set_new(result, "cluster_fingerprint", system_fingerprint(n->config));
+	if (call_flag(c, "share"))
+		add_share(c, &self, result);
+	return call_ok(c, result);
+}
+
+/* Peers see this node at an address that the host does not have, so there is a NAT in between. */
+static bool is_translated(const struct maddr *observed)
+{
+	struct maddr_ip ip;
+
+	return maddr_reach(observed) != MADDR_REACH_LOOPBACK && maddr_to_ip(observed, &ip) == 0 && !interface_has(&ip);
+}
+
+struct answer *do_NODE_ADDRESSES(struct call *c)
+{
+	const struct observed *seen = &call_client(c)->control->observed;
+	json_t *observed = json_array();
+	struct maddr addr;
+	unsigned peers;
+
+	for (size_t i = 0; observed_at(seen, i, &addr, &peers); i++)
+		json_array_append_new(observed, json_pack("{s:o, s:i, s:b}", "address", shape_addr(&addr), "peers",
+							(int)peers, "translated", is_translated(&addr)));
+	return call_ok(c,
+		json_pack("{s:o, s:o, s:o, s:s}", "listen", bound(call_node(c)), "announce",
+			announced(call_node(c)), "observed", observed, "network_mode",
+			network_mode_name(call_node(c)->network_mode)));
+}
+
+struct answer *do_NODE_STOP(struct call *c)
+{
+	const struct control_node *n = call_node(c);
+	struct answer *answer;
+
+	if (n->under_systemd && !call_flag(c, "force"))
+		return call_fail_with(c, RPC_ERR_UNSUPPORTED, NULL,
+			"stop the service instead: systemctl stop p2posd; to stop the node anyway: --force",
+			"this node is managed by systemd");
+	/* Answered first: from here on the loop is on its way out. */
+	answer = call_ok(c, json_pack("{s:b}", "stopping", 1));
+	n->stop(n->arg);
+	return answer;
+}
+
+static void on_restart_told(void *arg, size_t members, size_t told)
+{
+	ticket_ok(arg, json_pack("{s:I, s:I}", "members", (json_int_t)members, "told", (json_int_t)told));
+}
+
+struct answer *do_NODE_RESTARTING(struct call *c)
+{
+	const struct control_node *n = call_node(c);
+	struct ticket *t;
+	struct answer *later = call_later(c, &t);
+
+	if (n->restarting(n->arg, on_restart_told, t))
+		ticket_fail(t, RPC_ERR_BUSY, "a restart announcement is already in progress");
+	return later;
+}
+
+/* ---- drain ---- */
+
+struct draining {
+	struct ticket *t;
+	bool changed;
+};
+
+static void on_drain_told(void *arg, size_t members, size_t told)
+{
+	struct draining *x = arg;
+	const struct control_node *n = ticket_node(x->t);
+
+	ticket_ok(x->t, json_pack("{s:b, s:o, s:I, s:I}", "changed", x->changed, "drained_at",
+				shape_time(n->drained_at(n->arg)), "members", (json_int_t)members, "told",
+				(json_int_t)told));
+	free(x);
+}
+
+static struct answer *drain(struct call *c, bool on)
+{
+	const struct control_node *n = call_node(c);
+	struct draining *x = xcalloc(1, sizeof(*x));
+	struct answer *later = call_later(c, &x->t);
+
+	x->changed = on == wall_is_zero(n->drained_at(n->arg));
+	if (n->drain(n->arg, on, on_drain_told, x)) {
+		ticket_fail(x->t, RPC_ERR_BUSY, "a drain announcement is already in progress");
+		free(x);
+	}
+	return later;
+}
+
+struct answer *do_NODE_DRAIN(struct call *c)
+{
+	return drain(c, true);
+}
+
+struct answer *do_NODE_UNDRAIN(struct call *c)
+{
+	return drain(c, false);
+}
+
+/* ---- explain ---- */
+
+static json_t *lines_of(const struct buf *text)
+{
+	json_t *list = json_array();
+	struct bytes rest = buf_bytes(text);
+
+	while (rest.len > 0) {
+		const uint8_t *end = memchr(rest.at, '\n', rest.len);
+		size_t len = end ? (size_t)(end - rest.at) : rest.len;
+
+		if (len > 0)
+			json_array_append_new(list, shape_bytes(bytes_head(rest, len)));
+		rest = bytes_from(rest, len + 1);
+	}
+	return list;
+}
+
+static json_t *first_of(const json_t *lines)
+{
+	json_t *first = json_array_get(lines, 0);
+
+	return first ? json_incref(first) : json_null();
+}
+
+static json_t *rule_of(const struct core_view *view)
+{
+	char text[160];
+
+	if (view->state == CORE_UNCONFIGURED)
+		return json_string("a node is configured once it has a snapshot that includes it");
+	(void)snprintf(text, sizeof(text),
+		"quorum requires more than half of the members, including this node: %zu of %zu; %zu are online",
+		view->needed, view->members, view->online);
+	return json_string(text);
+}
+
+/* What keeps a member from counting. A dial that failed long ago says nothing while it is here. */
+static json_t *away(const struct core_member *m)
+{
+	bool failed = m->dial_err != 0 && !m->conn;
+	char error[128] = "";
+
+	if (failed)
+		(void)snprintf(error, sizeof(error), "%s: %s", core_stage_name(m->dial_stage),
+			err_text(m->dial_err));
+	return json_pack("{s:o, s:o, s:o, s:o, s:o, s:o, s:b, s:b, s:I, s:I, s:b, s:I, s:o, s:o, s:o, s:o}",
+		"drained_at", shape_time(m->drained_at), "peer_id", peer_id_is_none(&m->peer) ? shape_text(m->text) : shape_peer(&m->peer),
+		"why", shape_text(m->why), "evidence",
+		wall_is_zero(m->last_seen) ? json_null()
+					   : json_string(m->relayed ? "relayed" : "direct"),
+		"since", shape_time(m->since), "last_seen_at", shape_time(m->last_seen), "connected",
+		m->conn ? 1 : 0, "suspected", m->suspected ? 1 : 0, "witnesses",
+		(json_int_t)m->witnesses, "addresses", (json_int_t)m->addr_count, "dialling",
+		m->dialling ? 1 : 0, "dial_failures", (json_int_t)m->dial_failures, "dial_error",
+		shape_text(error), "dial_address", failed ? shape_addr(&m->dial_addr) : json_null(),
+		"dial_at", failed ? shape_time(m->dial_at) : json_null(), "next_dial_in_s",
+		m->dial_in_ms >= 0 ? json_integer((m->dial_in_ms + 999) / 1000) : json_null());
+}
+
+static json_t *missing(const struct control_node *n)
+{
+	json_t *list = json_array();
+	struct core_member m;
+
+	for (size_t i = 0; core_member_at(n->core, i, loop_wall(n->loop), loop_now(n->loop), &m); i++)
+		if (!m.online)
+			json_array_append_new(list, away(&m));
+	return list;
+}
+
+/* What is not a member is a guest or nobody that this node knows. */
+static const char *stranger_state(const struct control_node *n, const struct peer_id *peer)
+{
+	struct join_request k;
+
+	if (n->swarm && swarm_find(n->swarm, peer))
+		return "guest";
+	for (size_t i = 0; core_pending_at(n->core, i, &k); i++)
+		if (peer_id_eq(&k.peer, peer))
+			return "guest";
+	return "unknown";
+}
+
+static json_t *peer_part(const struct control_node *n, const struct peer_id *peer)
+{
+	struct core_member m = {.peer = *peer, .since = WALL_ZERO, .last_seen = WALL_ZERO, .drained_at = WALL_ZERO,
+		.dial_in_ms = -1};
+	struct explain e = {0};
+	json_t *part, *lines;
+	const char *state;
+
+	if (core_member_get(n->core, peer, loop_wall(n->loop), loop_now(n->loop), &m))
+		state = m.self ? "self" : m.online ? "online" : "offline";
+	else
+		state = stranger_state(n, peer);
+	core_explain_peer(n->core, peer, loop_wall(n->loop), loop_now(n->loop), &e);
+	lines = lines_of(&e.lines);
+	part = away(&m);
+	json_object_set_new(part, "state", json_string(state));
+	json_object_set_new(part, "cause", shape_text(e.cause));
+	json_object_set_new(part, "why", first_of(lines));
+	json_object_set_new(part, "lines", lines);
+	explain_deinit(&e);
+	return part;
+}
+
+/* What has happened of late that somebody should look at, beside what is so at this moment. */
+static void add_alerts(struct call *c, const struct core_view *view, json_t *notes)
+{
+	const struct alerts *alerts = &call_client(c)->control->alerts;
+	wall_t wall = loop_wall(call_node(c)->loop);
+	const char *text;
+
+	for (size_t i = 0; (text = alerts_text(alerts, view, wall, i)); i++)
+		if (*text)
+			json_array_append_new(notes, shape_text(text));
+}
+
+/* What members say of the invitation by which this node asks to be let in. */
+static void add_invitation(const struct control_node *n, json_t *notes)
+{
+	struct invite_own own;
+	char peer[PEER_ID_TEXT_SIZE];
+
+	invite_drive_poll_own(n->invites, &own);
+	if (!own.id[0])
+		return;
+	if (own.verdict == INVITES_VERDICT_COUNT)
+		json_array_append_new(notes,
+			json_sprintf("this node requests to join with invitation %s, which no member has seen yet",
+				own.id));
+	else
+		json_array_append_new(notes, json_sprintf(
+			"this node requests to join with invitation %s, and %s replied: %s", own.id,
+						     peer_id_text(&own.by, peer), invites_verdict_text(own.verdict)));
+}
+
+static void explain_services(const struct control_node *n, json_t *result)
+{
+	json_t *services = n->services ? service_status_list(n) : NULL, *problems = json_array(), *advice = json_array(), *s;
+	size_t i;
+
+	json_array_foreach(services, i, s) {
+		const char *reason = json_string_value(json_object_get(s, "reason"));
+
+		if (reason)
+			json_array_append_new(problems,
+				json_sprintf("%s: %s", json_string_value(json_object_get(s, "service")), reason));
+		verdict_advise(s, advice);
+	}
+	json_object_set_new(result, "service_problems", problems);
+	json_array_extend(json_object_get(result, "remedies"), advice);
+	json_array_extend(json_object_get(result, "lines"), advice);
+	json_decref(advice);
+	json_decref(services);
+}
+
+struct answer *do_NODE_EXPLAIN(struct call *c)
+{
+	const struct control_node *n = call_node(c);
+	struct core_view view = view_of(n);
+	struct explain e = {0};
+	struct around around;
+	struct peer_id peer = PEER_ID_NONE;
+	json_t *result, *lines;
+
+	if (call_text(c, "peer")) {
+		struct answer *refused = call_peer(c, "peer", &peer);
+
+		if (refused)
+			return refused;
+	}
+	around_look(call_client(c)->control, &around);
+	core_explain(n->core, &around.facts, loop_wall(n->loop), loop_now(n->loop), &e);
+	lines = lines_of(&e.lines);
+	result = json_pack("{s:s, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:I, s:I, s:I, s:o}", "state",
+		core_state_name(view.state), "since", shape_time(view.state_since), "reason",
+		first_of(lines), "cause", shape_text(e.cause), "finding", shape_text(e.finding), "rule", rule_of(&view), "notes",
+		lines_of(&e.notes), "remedies", lines_of(&e.remedies), "lines", lines, "members",
+		(json_int_t)view.members, "online", (json_int_t)view.online, "quorum",
+		(json_int_t)view.needed, "missing", missing(n));
+	json_object_set_new(result, "findings", lines_of(&e.words));
+	explain_deinit(&e);
+	add_alerts(c, &view, json_object_get(result, "notes"));
+	add_invitation(n, json_object_get(result, "notes"));
+	lease_status_explain(n, result);
+	explain_services(n, result);
+	control_explain_leases(n, json_object_get(result, "notes"));
+	reach_explain(n, json_object_get(result, "notes"));
+	if (call_text(c, "peer"))
+		json_object_set_new(result, "peer", peer_part(n, &peer));
+	return call_ok(c, result);
+}
+
+/* ---- status.* ---- */
+
+struct answer *do_STATUS_LOCAL(struct call *c)
+{
+	const struct control_node *n = call_node(c);
+	struct status_answer a = {0};
+	struct answer *answer;
+
+	if (n->status_local(n->arg, &a) != 0)
+		return call_fail(c, RPC_ERR_UNCONFIGURED, NULL);
+	answer = call_ok(c, json_pack("{s:o, s:o}", "generated_at", shape_time(a.generated_at),
+				      "peers", shape_records(&a)));
+	status_answer_deinit(&a);
+	return answer;
+}
+
+static void on_cluster_status(void *arg, int err, const struct status_answer *a)
+{
+	struct ticket *t = arg;
+	json_t *failed;
+
+	if (err) {
+		ticket_fail(t, err == P2P_ERR_REFUSED ? RPC_ERR_UNCONFIGURED : RPC_ERR_BUSY, NULL);
+		return;
+	}
+	failed = json_array();
+	for (size_t i = 0; i < a->incomplete_count; i++)
+		json_array_append_new(failed, shape_failed(&a->incomplete[i], P2P_ERR_TIMEOUT));
+	ticket_ok(t,
+		json_pack("{s:o, s:b, s:o, s:o}", "generated_at", shape_time(a->generated_at),
+			"complete", a->incomplete_count == 0 && !a->truncated ? 1 : 0, "peers",
+			shape_records(a), "failed", failed));
+}
+
+struct answer *do_STATUS_CLUSTER(struct call *c)
+{
+	const struct control_node *n = call_node(c);
+	struct ticket *t;
+	struct answer *answer;
+
+	if (view_of(n).state == CORE_UNCONFIGURED)
+		return call_fail(c, RPC_ERR_UNCONFIGURED, NULL);
+	answer = call_later(c, &t);
+	n->status_cluster(n->arg, on_cluster_status, t);
+	return answer;
+}

@@ -1,0 +1,335 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* member.publish, member.confirm and member.sync: the membership changes, or might.
+ *
+ * A publish goes through three gates: is the snapshot good and newer (the core judges that again),
+ * is the cluster fit for it, and would it lock somebody out. Only the last two yield to `force`.
+ * publication.c does the rest. */
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+
+#include "daemon/api/cluster/publication.h"
+#include "daemon/api/dispatch.h"
+#include "daemon/control/client.h"
+#include "daemon/control/effect.h"
+#include "daemon/control/rules.h"
+#include "daemon/control/server.h"
+#include "daemon/control/shape.h"
+#include "daemon/net/ask.h"
+#include "proto/base/err.h"
+#include "proto/base/mem.h"
+#include "proto/base/rfc3339.h"
+#include "proto/membership/publish_check.h"
+
+#define SYNC_MS        8000  /* a pull has 5 s */
+#define SYNC_SETTLE_MS 300   /* after the last answer: a newer snapshot is being stored */
+
+/* ---- publish: the gates ---- */
+
+/* On which side of the proof's time it was signed. `s` is NULL when it could not be read. */
+static const char *reason_words(enum snapshot_reason reason, const struct snapshot *s)
+{
+	if (reason != SNAPSHOT_PROOF_WINDOW || !s)
+		return snapshot_reason_text(reason);
+	return wall_cmp(s->issued_at, s->proof.valid_from) < 0
+		       ? "issued_at is outside the validity of admin_proof: the proof was not valid yet"
+		       : "issued_at is outside the validity of admin_proof: the proof had expired";
+}
+
+static struct answer *refuse_rule(struct call *c, enum snapshot_reason reason, const struct snapshot *s)
+{
+	const char *words = reason_words(reason, s);
+
+	/* `explain` tells of it too, to whoever asks later. */
+	alerts_note(&call_client(c)->control->alerts, "list_refused", words, loop_wall(call_node(c)->loop));
+	return call_fail_with(c, rules_error(reason), json_pack("{s:s}", "detail", rules_detail(reason)),
+		rules_cure(reason), "%s", words);
+}
+
+static struct answer *refuse_stale(struct call *c, const struct snapshot *held, const char *why)
+{
+	return call_fail_with(c, RPC_ERR_SNAPSHOT_STALE,
+		json_pack("{s:o, s:o}", "current_issued_at",
+			held ? shape_stamp(held->issued_at) : json_null(), "current_hash",
+			held ? shape_hash(held->hash) : json_null()),
+		held ? rules_cure_of_stale(held, loop_wall(call_node(c)->loop)) : NULL, "%s", why);
+}
+
+static struct answer *check_expected(struct call *c, const struct snapshot *held)
+{
+	const char *expected = call_text(c, "expect_hash");
+	char hash[SHAPE_HASH_SIZE] = "";
+
+	if (!expected)
+		return NULL;
+	if (held)
+		shape_hash_text(held->hash, hash);
+	if (strcasecmp(expected, hash) == 0)
+		return NULL;
+	return refuse_stale(c, held, "the current snapshot is not the expected one");
+}
+
+/* Somebody else changed the list that this one was made from: that change would be lost. */
+static struct answer *refuse_changed_base(struct call *c, const struct snapshot *held)
+{
+	char issuer[PEER_ID_TEXT_SIZE], at[RFC3339_SIZE];
+
+	return call_fail_with(c, RPC_ERR_SNAPSHOT_STALE,
+		json_pack("{s:s, s:o, s:o, s:o}", "detail", "base_changed", "current_issued_at",
+			shape_stamp(held->issued_at), "current_hash", shape_hash(held->hash), "current_issuer",
+			shape_peer(&held->issuer)),
+		NULL,
+		"base changed: the current snapshot is not the one that this change was based on; %s signed it at %s",
+		peer_id_text(&held->issuer, issuer), rfc3339_text(held->issued_at, at));
+}
+
+/* Could two nodes hold one lease afterwards (rule L-04)? Where none are used it does not matter. */
+static struct answer *check_leases(struct call *c, const struct effect *e)
+{
+	const char *detail = effect_on_leases(e);
+
+	if (!detail)
+		return NULL;
+	if (e->lease_risks.is_spreading)
+		return call_fail_with(c, RPC_ERR_LEASES_AT_RISK, json_pack("{s:s}", "detail", detail),
+			"wait until most members have it, then run this again; to proceed anyway: --force",
+			"two nodes could hold one lease: only %zu members have the previous change so far",
+			e->members_up_to_date);
+	return call_fail_with(c, RPC_ERR_LEASES_AT_RISK, json_pack("{s:s}", "detail", detail), NULL,
+		"two nodes could hold one lease: so many members change at once that the old and the new majority "
+		"need not overlap");
+}
+
+static struct effect find_effect(const struct control_node *n, const struct snapshot *s)
+{
+	struct peer_id *peers = xcalloc(s->member_count + 1, sizeof(*peers));
+	struct effect e;
+	size_t count = 0;
+
+	for (size_t i = 0; i < s->member_count; i++)
+		if (!peer_id_is_none(&s->members[i].peer))
+			peers[count++] = s->members[i].peer;
+	e = effect_of(n, peers, count, s->member_count);
+	free(peers);
+	return e;
+}
+
+/* Would it leave the cluster worse off than its operator may want? If not, `warnings` may still say something. */
+static struct answer *check_effect(struct call *c, const struct snapshot *s, json_t *warnings)
+{
+	const struct effect e = find_effect(call_node(c), s);
+	json_t *found = effect_warnings(&e);
+
+	json_array_extend(warnings, found);
+	json_decref(found);
+	if (!effect_lock_out(&e))
+		return check_leases(c, &e);
+	return call_fail_with(c, RPC_ERR_WOULD_LOCK_OUT,
+		json_pack("{s:s, s:I, s:I, s:I}", "detail", effect_lock_out(&e), "members",
+			(json_int_t)e.change.members, "quorum", (json_int_t)e.change.quorum, "online",
+			(json_int_t)e.change.online),
+		NULL, NULL);
+}
+
+/* The core treats a snapshot from this method as submitted by its issuer. A remote admin must not replay another's. */
+static bool may_submit(struct call *c, const struct snapshot *s)
+{
+	struct ask_call *remote = call_client(c)->page;
+
+	return !remote || peer_id_eq(ask_call_peer(remote), &s->issuer);
+}
+
+static struct answer *check_snapshot(struct call *c, const struct snapshot *s,
+	const struct snapshot *held, json_t *warnings)
+{
+	static const enum change_outcome states[] = {[CORE_UNCONFIGURED] = CHANGE_NOT_MEMBER,
+		[CORE_DEGRADED] = CHANGE_NO_QUORUM,
+		[CORE_HEALTHY] = CHANGE_QUORUM};
+	const struct control_node *n = call_node(c);
+	struct publish_facts facts = {.next = s, .current = held, .is_forced = call_flag(c, "force")};
+	enum snapshot_reason reason = rules_judge(n, s);
+	struct core_view view;
+
+	if (!may_submit(c, s))
+		return call_fail(c, RPC_ERR_PERMISSION_DENIED, "the snapshot was signed by another admin");
+	if (reason != SNAPSHOT_OK)
+		return refuse_rule(c, reason, s);
+	core_view(n->core, loop_wall(n->loop), loop_now(n->loop), &view);
+	facts.state = states[view.state];
+	key_pair_peer_id(n->identity, &facts.self);
+	switch (publish_check(&facts)) {
+	case PUBLISH_ALLOWED: break;
+	case PUBLISH_CHECK_EFFECT: return check_effect(c, s, warnings);
+	case PUBLISH_STALE: return refuse_stale(c, held, "the node already has a newer snapshot");
+	case PUBLISH_BASE_CHANGED: return refuse_changed_base(c, held);
+	case PUBLISH_UNCONFIGURED:
+		return call_fail(c, RPC_ERR_UNCONFIGURED,
+			"this node is not in a cluster, and the snapshot does not include it");
+	case PUBLISH_NO_QUORUM:
+		return call_fail(c, RPC_ERR_NO_QUORUM, "no quorum: %zu of %zu members are online, %zu are needed",
+			view.online, view.members, view.needed);
+	}
+	return NULL;
+}
+
+static enum sequencer_mode choose_mode(struct call *c, const struct snapshot *s, const struct snapshot *held)
+{
+	/* The system key has signed the reset. A stolen admin key must not be able to delay it with other changes. */
+	if (held && s->reset.number > held->reset.number)
+		return SEQUENCER_OVERRIDING;
+	/* The core must see a second snapshot with the same timestamp, to keep the evidence. */
+	if (held && wall_cmp(s->issued_at, held->issued_at) == 0 && memcmp(s->hash, held->hash, sizeof(s->hash)) != 0)
+		return SEQUENCER_OVERRIDING;
+	if (!call_flag(c, "force"))
+		return SEQUENCER_ORDERED;
+	return call_text(c, "expect_hash") ? SEQUENCER_FORCED : SEQUENCER_OVERRIDING;
+}
+
+static struct answer *start_publishing(struct call *c, const struct snapshot *s, json_t *warnings)
+{
+	const struct snapshot *held = core_snapshot(call_node(c)->core);
+	const struct effect e = find_effect(call_node(c), s);
+	const struct publication_opts opts = {.snapshot = s,
+		.warnings = warnings,
+		.mode = choose_mode(c, s, held),
+		.expects_quorum = e.state == CORE_HEALTHY && !e.lease_risks.needs_reset,
+		/* `admin revoke` and `member recover` always set the flag, without the operator asking for it. */
+		.may_reset_voters = call_flag(c, "force") && (!held || s->reset.number == held->reset.number)};
+
+	if (opts.may_reset_voters)
+		effect_warn_of_reset(&e, warnings);
+	return publication_start(c, &opts);
+}
+
+struct answer *do_MEMBER_PUBLISH(struct call *c)
+{
+	const struct control_node *n = call_node(c);
+	const struct snapshot *held = core_snapshot(n->core);
+	struct answer *answer = check_expected(c, held);
+	enum snapshot_reason reason;
+	struct snapshot s;
+	json_t *warnings;
+
+	if (answer)
+		return answer;
+	if (snapshot_from_json(call_param(c, "snapshot"), &s, &reason) != 0)
+		return refuse_rule(c, reason, NULL);
+	(void)snapshot_check_chain(&s); /* without one that holds it says nothing of its base */
+	warnings = json_array();
+	answer = check_snapshot(c, &s, held, warnings);
+	if (!answer)
+		answer = start_publishing(c, &s, warnings);
+	json_decref(warnings);
+	snapshot_deinit(&s);
+	return answer;
+}
+
+struct answer *do_MEMBER_CONFIRM(struct call *c)
+{
+	struct publication_opts opts = {.snapshot = core_snapshot(call_node(c)->core), .mode = SEQUENCER_CURRENT};
+	struct answer *answer = check_expected(c, opts.snapshot);
+
+	if (answer)
+		return answer;
+	if (!opts.snapshot)
+		return call_fail(c, RPC_ERR_UNCONFIGURED, NULL);
+	opts.expects_quorum = find_effect(call_node(c), opts.snapshot).state == CORE_HEALTHY;
+	opts.warnings = json_array();
+	answer = publication_start(c, &opts);
+	json_decref(opts.warnings);
+	return answer;
+}
+
+/* ---- sync ---- */
+
+struct sync {
+	struct wait wait;
+	struct control *control;
+	struct ticket *t;
+	struct timer deadline;
+	struct snapshot_stamp before;
+	json_t *failed;
+	unsigned asked, answered;
+	bool is_asking; /* the node is still at it */
+};
+
+static void sync_free(struct sync *s)
+{
+	list_remove(&s->wait.node);
+	loop_timer_stop(s->control->loop, &s->deadline);
+	json_decref(s->failed);
+	free(s);
+}
+
+static struct snapshot_stamp stamp_now(const struct control_node *n)
+{
+	const struct snapshot *held = core_snapshot(n->core);
+
+	return held ? snapshot_stamp(held) : (struct snapshot_stamp){0};
+}
+
+static void on_sync_deadline(void *arg, mono_t now)
+{
+	struct sync *s = arg;
+	const struct control_node *n = s->control->node;
+	struct snapshot_stamp after = stamp_now(n);
+	struct core_view view;
+
+	(void)now;
+	core_view(n->core, loop_wall(n->loop), loop_now(n->loop), &view);
+	ticket_ok(s->t,
+		json_pack("{s:b, s:i, s:O, s:o}", "changed",
+			snapshot_stamp_cmp(&after, &s->before) != 0 ? 1 : 0, "asked", (int)s->asked,
+			"failed", s->failed, "snapshot", shape_snapinfo_now(&view)));
+	sync_free(s);
+}
+
+static void settle_if_complete(struct sync *s)
+{
+	if (!s->is_asking && s->answered >= s->asked)
+		loop_timer_in_ms(s->control->loop, &s->deadline, SYNC_SETTLE_MS);
+}
+
+static void on_pull(struct wait *w, const struct peer_id *peer, int err)
+{
+	struct sync *s = list_entry(w, struct sync, wait);
+
+	s->answered++;
+	if (err)
+		json_array_append_new(s->failed, shape_failed(peer, err));
+	settle_if_complete(s);
+}
+
+static void on_sync_close(struct wait *w)
+{
+	struct sync *s = list_entry(w, struct sync, wait);
+
+	ticket_fail(s->t, RPC_ERR_SHUTTING_DOWN, NULL);
+	sync_free(s);
+}
+
+struct answer *do_MEMBER_SYNC(struct call *c)
+{
+	const struct control_node *n = call_node(c);
+	struct control *control = call_client(c)->control;
+	struct sync *s = xcalloc(1, sizeof(*s));
+	struct answer *answer;
+
+	s->control = control;
+	s->wait = (struct wait){.on_pull = on_pull, .on_close = on_sync_close};
+	s->deadline = TIMER(on_sync_deadline, s);
+	s->before = stamp_now(n);
+	s->failed = json_array();
+	s->is_asking = true;
+	list_append(&control->waits, &s->wait.node);
+	s->asked = n->sync(n->arg);
+	s->is_asking = false;
+	if (s->asked == 0) {
+		sync_free(s);
+		return call_fail(c, RPC_ERR_NOT_CONNECTED, "no member is connected");
+	}
+	answer = call_later(c, &s->t);
+	loop_timer_in_ms(control->loop, &s->deadline, SYNC_MS);
+	settle_if_complete(s);
+	return answer;
+}

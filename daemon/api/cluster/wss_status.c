@@ -1,0 +1,56 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "daemon/api/cluster/wss_status.h"
+
+#include <stdio.h>
+
+#include "daemon/control/shape.h"
+#include "proto/tls/web_cert.h"
+
+#define DAY_SEC 86400
+
+static void add_alert(json_t *alerts, const char *text)
+{
+	json_array_append_new(alerts,
+		json_pack("{s:s, s:o, s:n}", "type", "certificate", "text", shape_text(text), "since"));
+}
+
+static void check_expiry(const struct web_cert *c, wall_t now, json_t *alerts)
+{
+	long long days = (c->until.sec - now.sec) / DAY_SEC;
+	char text[96];
+
+	if (days >= CERTIFICATE_ALERT_DAYS)
+		return;
+	if (c->until.sec <= now.sec)
+		(void)snprintf(text, sizeof(text), "the secure WebSocket certificate has expired: browsers reject it");
+	else
+		(void)snprintf(text, sizeof(text), "the secure WebSocket certificate expires in %lld days", days);
+	add_alert(alerts, text);
+}
+
+json_t *wss_status_json(const struct control_node *n, json_t *alerts)
+{
+	struct control_wss w = {0};
+	json_t *names;
+	wall_t now = loop_wall(n->loop);
+
+	if (!n->wss || !n->wss(n->arg, &w))
+		return json_null();
+	names = json_array();
+	for (unsigned i = 0; w.cert && i < w.cert->name_count; i++)
+		json_array_append_new(names, shape_text(w.cert->names[i]));
+	if (w.cert && *w.cert->wildcard) {
+		char name[WEB_NAME_SIZE + 2];
+
+		(void)snprintf(name, sizeof(name), "*.%s", w.cert->wildcard);
+		json_array_append_new(names, shape_text(name));
+	}
+	if (*w.fault)
+		add_alert(alerts, w.fault);
+	if (w.cert)
+		check_expiry(w.cert, now, alerts);
+	return json_pack("{s:i, s:o, s:o, s:o, s:o}", "port", (int)n->config->auto_tls.port, "names", names, "valid_to",
+		w.cert ? shape_time(w.cert->until) : json_null(), "days_left",
+		w.cert ? json_integer((w.cert->until.sec - now.sec) / DAY_SEC) : json_null(), "fault",
+		*w.fault ? shape_text(w.fault) : json_null());
+}

@@ -1,0 +1,104 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* msg.list: the message history, and searches in it. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "daemon/api/dispatch.h"
+#include "daemon/api/messages/message_clients.h"
+#include "daemon/control/known.h"
+#include "proto/base/mem.h"
+#include "proto/base/text.h"
+
+/* The database scans MSGDB_SCAN_MAX messages at a time, so that a long search does not hold up deliveries. */
+struct listing {
+	struct ticket *ticket;
+	size_t preview;
+	struct msgdb_query query; /* of the next slice */
+	char topic[MESSAGE_TOPIC_MAX + 1], text[MSGDB_TEXT_MAX + 1];
+	json_t *messages;
+};
+
+static void on_list(void *arg, const struct msgdb_result *a)
+{
+	struct listing *l = arg;
+	struct ticket *t = l->ticket;
+
+	for (size_t i = 0; i < a->count; i++)
+		json_array_append_new(l->messages, message_json(ticket_node(t), &a->rows[i], l->preview));
+	l->query.limit -= a->count;
+	l->query.before = a->last;
+	if (a->more && l->query.limit > 0 && ticket_is_wanted(t)) {
+		msgdb_find(messenger_db(ticket_node(t)->messenger), &l->query, on_list, l);
+		return;
+	}
+	if (a->err)
+		ticket_fail(t, RPC_ERR_STORAGE, NULL);
+	else
+		ticket_ok(t, json_pack("{s:O, s:o}", "messages", l->messages, "next",
+				     a->more ? json_integer((json_int_t)a->last) : json_null()));
+	json_decref(l->messages);
+	free(l);
+}
+
+/* A group ID may also name a group that this node has left, because its messages remain in the history. */
+static struct answer *read_group_param(struct call *c, struct msgdb_query *q)
+{
+	const char *word = call_text(c, "group");
+	const struct group_list *g;
+	struct answer *refused;
+
+	q->in_group = true;
+	if (message_id_parse(bytes_str(word + (word[0] == '%')), &q->id) == 0)
+		return NULL;
+	refused = call_group(c, "group", &g);
+	if (!refused)
+		q->id = g->id;
+	return refused;
+}
+
+struct answer *do_MSG_LIST(struct call *c)
+{
+	struct msgdb_query q = {.what = call_flag(c, "dead") ? MSGDB_FIND_DEAD : MSGDB_FIND_HISTORY,
+		.topic = call_text(c, "topic"),
+		.is_conversation = call_flag(c, "talk"),
+		.text = call_text(c, "text")};
+	struct answer *answer = call_require_messaging(c);
+	uint64_t limit, before, preview;
+	struct listing *l;
+	wall_t since;
+
+	if (!answer)
+		answer = call_uint(c, "limit", 1, MSGDB_ROWS_MAX, 50, &limit);
+	if (!answer)
+		answer = call_uint(c, "before", 0, INT64_MAX, 0, &before);
+	if (!answer)
+		answer = call_uint(c, "preview", 1, MESSAGE_JSON_PREVIEW_MAX, MESSAGE_JSON_PREVIEW, &preview);
+	if (!answer)
+		answer = call_time(c, "since", &since);
+	if (!answer && call_text(c, "peer"))
+		answer = call_peer(c, "peer", &q.peer);
+	if (!answer && call_text(c, "group"))
+		answer = read_group_param(c, &q);
+	if (!answer && q.text && strlen(q.text) > MSGDB_TEXT_MAX)
+		answer = call_refuse_param(c, "text", "must be at most %d bytes long", MSGDB_TEXT_MAX);
+	if (answer)
+		return answer;
+	q.limit = (size_t)limit;
+	q.before = (int64_t)before;
+	q.since_ms = wall_is_zero(since) ? 0 : since.sec * 1000;
+	l = xcalloc(1, sizeof(*l));
+	l->preview = (size_t)preview;
+	l->messages = json_array();
+	l->query = q;
+	if (q.topic) {
+		(void)text_copy(l->topic, sizeof(l->topic), bytes_str(q.topic));
+		l->query.topic = l->topic;
+	}
+	if (q.text) {
+		(void)text_copy(l->text, sizeof(l->text), bytes_str(q.text));
+		l->query.text = l->text;
+	}
+	answer = call_later(c, &l->ticket);
+	msgdb_find(messenger_db(call_node(c)->messenger), &q, on_list, l);
+	return answer;
+}

@@ -1,0 +1,382 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* message_clients.c: msg.take and msg.read. A message is given to one client at a time, and is delivered again unless
+ * that client confirms it. */
+#include "daemon/api/messages/message_clients.h"
+
+#include <assert.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "daemon/api/dispatch.h"
+#include "daemon/control/client.h"
+#include "daemon/control/events.h"
+#include "daemon/control/server.h"
+#include "daemon/control/shape.h"
+#include "daemon/sys/log.h"
+#include "proto/base/err.h"
+#include "proto/base/mem.h"
+#include "proto/base/text.h"
+
+#define uthash_malloc(size) xmalloc(size)
+#include <uthash.h>
+
+#define WAIT_MS_MAX   50000
+#define NO_MESSAGES       BYTES_LIT("{\"messages\":[]}")
+#define ADMINS        "admins" /* in `from`: accepts any message that an admin has signed */
+
+/* A message that a client is processing. */
+struct claim {
+	struct list node;
+	struct message_id id;
+	int64_t number;
+	const struct client *client;
+	mono_t until;
+	UT_hash_handle hh; /* in message_clients.by_id */
+};
+
+/* A call of msg.take. */
+struct take_call {
+	struct list node;
+	struct message_clients *owner; /* NULL: the control server has closed */
+	struct ticket *ticket;
+	const struct client *client;
+	char topic[MESSAGE_TOPIC_MAX + 1];
+	size_t limit;
+	bool has_filter, admins; /* only senders in `from`; also messages signed by an admin */
+	struct peer_id *from;
+	size_t from_count;
+	bool holds;
+	mono_t until;
+	bool is_querying;      /* a database query is running */
+	bool must_requery;      /* a message may have arrived or been skipped meanwhile */
+	struct timer timer;
+};
+
+struct message_clients {
+	struct control *control;
+	struct list claims; /* struct claim */
+	struct claim *by_id;
+	size_t claim_count;
+	struct list take_calls;
+};
+
+/* ---- msg.take ---- */
+
+static mono_t now(const struct message_clients *b)
+{
+	return loop_now(b->control->loop);
+}
+
+static void release_claim(struct message_clients *b, struct claim *t)
+{
+	assert(b->by_id); /* the list and the hash table hold the same claims */
+	list_remove(&t->node);
+	HASH_DEL(b->by_id, t);
+	b->claim_count--;
+	free(t);
+}
+
+static struct claim *find_claim(const struct message_clients *b, const struct message_id *id)
+{
+	struct claim *t;
+
+	HASH_FIND(hh, b->by_id, id, sizeof(*id), t);
+	return t;
+}
+
+static void query_unread(struct take_call *k);
+
+void message_clients_wake(struct message_clients *b)
+{
+	list_each (node, &b->take_calls)
+		query_unread(list_entry(node, struct take_call, node));
+}
+
+void message_clients_release(struct message_clients *b, const struct message_id *id)
+{
+	struct claim *t = find_claim(b, id);
+	bool was_full = b->claim_count == MESSAGE_CLAIMS_MAX;
+
+	if (!t)
+		return;
+	release_claim(b, t);
+	if (was_full)
+		message_clients_wake(b);
+}
+
+static void claim_message(struct take_call *k, const struct message_id *id, int64_t number)
+{
+	struct claim *t = find_claim(k->owner, id);
+
+	if (t)
+		release_claim(k->owner, t); /* the previous claim has expired */
+	t = xcalloc(1, sizeof(*t));
+	t->id = *id;
+	t->number = number;
+	t->client = k->client;
+	t->until = k->holds ? MONO_NEVER : mono_add_ms(now(k->owner), MESSAGE_CLAIM_MS);
+	list_append(&k->owner->claims, &t->node);
+	HASH_ADD(hh, k->owner->by_id, id, sizeof(t->id), t);
+	k->owner->claim_count++;
+}
+
+static void finish_take(struct take_call *k, struct bytes result)
+{
+	ticket_ok_text(k->ticket, result);
+	if (k->owner)
+		loop_timer_stop(k->owner->control->loop, &k->timer);
+	list_remove(&k->node);
+	free(k->from);
+	free(k);
+}
+
+static bool accepts_sender(const struct take_call *k, const struct message *m)
+{
+	const struct control_node *n = k->owner->control->node;
+	struct peer_id signer;
+
+	for (size_t i = 0; i < k->from_count; i++)
+		if (peer_id_eq(&k->from[i], &m->from))
+			return true;
+	/* Without a filter, messages with a topic are accepted only from members. */
+	if (!k->has_filter)
+		return !k->topic[0] || core_is_member(n->core, &m->from);
+	return k->admins && find_admin_signer(n, m, &signer);
+}
+
+/* Marks the message as read, so that no client acts on it later. */
+static void reject_message(const struct take_call *k, const struct message *m)
+{
+	const struct msgdb_mark mark = {.id = m->id, .state = MSGDB_READ, .now_ms = m->created_ms};
+
+	log_warn("MESSAGE", "message_refused", kv_peer("peer_id", &m->from), kv_text("topic", k->topic),
+		kv_text("reason", k->admins ? "not_signed_by_an_admin" : "sender_not_wanted"));
+	msgdb_mark(messenger_db(k->owner->control->node->messenger), &mark, NULL, NULL);
+	if (k->topic[0])
+		report_rejected_command(k->owner->control->node, m, k->admins ? "the command is not signed by an admin"
+			: "the handler does not accept this sender");
+}
+
+/* Waits for a new message, or for a claim to expire. */
+static void wait_more(struct take_call *k)
+{
+	mono_t when = k->until;
+
+	if (mono_reached(k->until, now(k->owner))) {
+		finish_take(k, NO_MESSAGES);
+		return;
+	}
+	list_each (node, &k->owner->claims) {
+		mono_t until = list_entry(node, struct claim, node)->until;
+
+		if (!mono_reached(until, now(k->owner)))
+			when = mono_min(when, until);
+	}
+	loop_timer_set(k->owner->control->loop, &k->timer, when);
+}
+
+static void on_unread(void *arg, const struct msgdb_result *a)
+{
+	struct take_call *k = arg;
+	struct buf result = BUF_INIT; /* unbounded */
+	const struct claim *t;
+	struct message m;
+	size_t count = 0;
+
+	k->is_querying = false;
+	if (!k->owner || a->err || !ticket_is_wanted(k->ticket)) {
+		finish_take(k, NO_MESSAGES); /* a storage error is reported by msg.send */
+		return;
+	}
+	(void)buf_put_str(&result, "{\"messages\":[");
+	for (size_t i = 0; i < a->count && count < k->limit; i++) {
+		if (message_parse(a->rows[i].raw, &m) || k->owner->claim_count >= MESSAGE_CLAIMS_MAX)
+			continue;
+		t = find_claim(k->owner, &m.id);
+		if (t && !mono_reached(t->until, now(k->owner))) { /* claimed during the query; more may follow it */
+			k->must_requery = true;
+			continue;
+		}
+		if (!accepts_sender(k, &m)) {
+			reject_message(k, &m);
+			k->must_requery = true;
+			continue;
+		}
+		claim_message(k, &m.id, a->rows[i].number);
+		(void)buf_put_str(&result, count++ ? "," : "");
+		message_json_write(&result, k->owner->control->node, &a->rows[i]);
+	}
+	(void)buf_put_str(&result, "]}");
+	if (count)
+		finish_take(k, buf_bytes(&result));
+	else if (k->must_requery)
+		query_unread(k);
+	else
+		wait_more(k);
+	buf_deinit(&result);
+}
+
+static void query_unread(struct take_call *k)
+{
+	int64_t taken[MESSAGE_CLAIMS_MAX];
+	struct msgdb_query q = {.what = MSGDB_FIND_UNREAD, .topic = k->topic, .limit = k->limit, .skip = taken};
+
+	k->must_requery = k->is_querying;
+	if (k->is_querying)
+		return;
+	for (const struct list *n = k->owner->claims.next; n != &k->owner->claims; n = n->next) {
+		const struct claim *t = list_entry(n, struct claim, node);
+
+		if (!mono_reached(t->until, now(k->owner)))
+			taken[q.skip_count++] = t->number;
+	}
+	k->is_querying = true;
+	msgdb_find(messenger_db(k->owner->control->node->messenger), &q, on_unread, k);
+}
+
+static void on_timer(void *arg, mono_t at)
+{
+	(void)at;
+	query_unread(arg);
+}
+
+/* Reads the sender filter. */
+static struct answer *read_from(struct call *c, struct take_call *k)
+{
+	const json_t *words = call_param(c, "from"), *word;
+	size_t i;
+
+	k->has_filter = words != NULL;
+	json_array_foreach(words, i, word)
+		k->admins |= strcmp(json_string_value(word), ADMINS) == 0;
+	return words && !(k->admins && i == 1) ? call_receivers(c, "from", &k->from, &k->from_count) : NULL;
+}
+
+struct answer *do_MSG_TAKE(struct call *c)
+{
+	struct message_clients *b = call_client(c)->control->message_clients;
+	const char *topic = call_text(c, "topic");
+	uint64_t limit, wait_ms;
+	struct answer *answer = call_uint(c, "limit", 1, 100, 1, &limit);
+	struct take_call *k;
+
+	if (!answer && !call_node(c)->messenger)
+		answer = call_fail(c, RPC_ERR_UNSUPPORTED, "messaging is disabled on this node: msg.mode is off");
+	if (!answer)
+		answer = call_uint(c, "wait_ms", 0, WAIT_MS_MAX, 0, &wait_ms);
+	if (!answer && topic && !message_topic_is_valid(bytes_str(topic)))
+		answer = call_refuse_param(c, "topic", "must be 1 to 64 characters from a-z 0-9 . _ -");
+	if (answer)
+		return answer;
+	k = xcalloc(1, sizeof(*k));
+	answer = read_from(c, k);
+	if (answer) {
+		free(k);
+		return answer;
+	}
+	answer = call_later(c, &k->ticket);
+	k->owner = b;
+	k->client = call_client(c);
+	k->limit = (size_t)limit;
+	k->holds = call_flag(c, "hold");
+	k->until = mono_add_ms(now(b), (int64_t)wait_ms);
+	k->timer = TIMER(on_timer, k);
+	if (topic)
+		(void)text_copy(k->topic, sizeof(k->topic), bytes_str(topic));
+	list_append(&b->take_calls, &k->node);
+	query_unread(k);
+	return answer;
+}
+
+struct answer *do_MSG_READ(struct call *c)
+{
+	return call_for_each_message(c, messenger_mark_read);
+}
+
+/* ---- events ---- */
+
+static enum event_type event_type_of(enum messenger_event_kind kind)
+{
+	switch (kind) {
+	case MESSENGER_RECEIVED: return EVENT_MSG_RECEIVED;
+	case MESSENGER_DELIVERED: return EVENT_MSG_DELIVERED;
+	case MESSENGER_READ: return EVENT_MSG_READ;
+	case MESSENGER_DEAD: break;
+	}
+	return EVENT_MSG_DEAD;
+}
+
+void control_send_message_event(struct control *c, const struct messenger_event *event)
+{
+	enum event_type type = event_type_of(event->kind);
+	char id[MESSAGE_ID_TEXT_SIZE], reply[MESSAGE_ID_TEXT_SIZE];
+
+	if (events_wanted(c, type))
+		events_send(c, type,
+			json_pack("{s:s, s:o, s:o, s:o, s:o}", "id", message_id_text(&event->id, id), "peer_id",
+				shape_peer(&event->peer), "topic", shape_text(event->topic), "in_reply_to",
+				event->in_reply_to ? json_string(message_id_text(event->in_reply_to, reply))
+						   : json_null(),
+				"reason", event->why ? json_string(message_refusal_name(event->why)) : json_null()));
+	if (event->kind != MESSENGER_RECEIVED)
+		return;
+	list_each (node, &c->message_clients->take_calls) {
+		struct take_call *k = list_entry(node, struct take_call, node);
+
+		if (strcmp(k->topic, event->topic) == 0)
+			query_unread(k);
+	}
+}
+
+void message_clients_disconnect(struct control *c, const struct client *client)
+{
+	bool any = false;
+
+	if (!c->message_clients)
+		return;
+	list_each (node, &c->message_clients->claims)
+		if (list_entry(node, struct claim, node)->client == client) {
+			release_claim(c->message_clients, list_entry(node, struct claim, node));
+			any = true;
+		}
+	list_each (node, &c->message_clients->take_calls) {
+		struct take_call *k = list_entry(node, struct take_call, node);
+
+		if (k->client == client)
+			k->until = MONO_ZERO; /* ends after its next query */
+		if (any || k->client == client)
+			query_unread(k);
+	}
+}
+
+/* ---- lifecycle ---- */
+
+struct message_clients *message_clients_new(struct control *c)
+{
+	struct message_clients *b = xcalloc(1, sizeof(*b));
+
+	b->control = c;
+	list_init(&b->claims);
+	list_init(&b->take_calls);
+	return b;
+}
+
+void message_clients_free(struct message_clients *b)
+{
+	if (!b)
+		return;
+	list_each (node, &b->take_calls) {
+		struct take_call *k = list_entry(node, struct take_call, node);
+
+		loop_timer_stop(b->control->loop, &k->timer);
+		if (k->is_querying) {
+			k->owner = NULL; /* on_unread() ends the call */
+			list_remove(node);
+		} else {
+			finish_take(k, NO_MESSAGES);
+		}
+	}
+	list_each (node, &b->claims)
+		release_claim(b, list_entry(node, struct claim, node));
+	free(b);
+}

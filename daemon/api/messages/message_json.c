@@ -1,0 +1,177 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* message_json.c: serializes MESSAGE of rpc-methods.md. It writes text directly, because building a JSON tree is
+ * too slow for thousands of messages. A caller that needs a tree parses that text. */
+#include <stdlib.h>
+
+#include "daemon/api/messages/message_clients.h"
+#include "daemon/control/peer_names.h"
+#include "proto/base/jsontext.h"
+#include "proto/base/rfc3339.h"
+#include "proto/base/text.h"
+
+/* All buffers in this file are unbounded, so writing cannot fail. */
+static void put_text(struct buf *out, const char *key, const char *text)
+{
+	(void)buf_put_str(out, key);
+	(void)(text ? jsontext_put_string(out, bytes_str(text)) : buf_put_str(out, "null"));
+}
+
+static void put_int(struct buf *out, const char *key, int64_t n)
+{
+	(void)buf_put_str(out, key);
+	(void)buf_printf(out, "%lld", (long long)n);
+}
+
+static void put_time(struct buf *out, const char *key, int64_t unix_ms)
+{
+	char text[RFC3339_SIZE];
+
+	put_text(out, key, unix_ms ? rfc3339_text(wall_from_ms((uint64_t)unix_ms), text) : NULL);
+}
+
+static void put_id(struct buf *out, const char *key, const struct message_id *id)
+{
+	char text[MESSAGE_ID_TEXT_SIZE];
+
+	put_text(out, key, id ? message_id_text(id, text) : NULL);
+}
+
+static void put_peer(struct buf *out, const char *key, const struct peer_id *peer)
+{
+	char text[PEER_ID_TEXT_SIZE];
+
+	put_text(out, key, peer ? peer_id_text(peer, text) : NULL);
+}
+
+/* The type is printable ASCII. A backslash is escaped as in all other output. */
+static void put_type(struct buf *out, struct bytes type)
+{
+	struct buf safe = BUF_INIT;
+
+	(void)text_escape(&safe, type.len ? type : BYTES_LIT(MESSAGE_TYPE_DEFAULT), MESSAGE_TYPE_MAX);
+	put_text(out, ",\"type\":", buf_cstr(&safe));
+	buf_deinit(&safe);
+}
+
+/* Returns whether the body is valid both as a JSON string and as a C string. */
+static bool is_text(struct bytes body)
+{
+	return body.len == 0 || (text_is_utf8(body) && !memchr(body.at, '\0', body.len));
+}
+
+static void put_body(struct buf *out, struct bytes body)
+{
+	if (is_text(body)) {
+		(void)buf_put_str(out, ",\"body\":");
+		(void)jsontext_put_string(out, body);
+		return;
+	}
+	(void)buf_put_str(out, ",\"body_base64\":\"");
+	(void)text_base64(out, body);
+	(void)buf_put_str(out, "\"");
+}
+
+static void put_preview(struct buf *out, struct bytes body, size_t preview)
+{
+	size_t len = body.len < preview ? body.len : preview;
+
+	/* Do not cut a UTF-8 character in two. */
+	while (len < body.len && len > 0 && (body.at[len] & 0xc0) == 0x80)
+		len--;
+	(void)buf_put_str(out, ",\"preview\":");
+	(void)(is_text(bytes_head(body, len)) ? jsontext_put_string(out, bytes_head(body, len))
+					      : buf_put_str(out, "null"));
+}
+
+bool find_admin_signer(const struct control_node *n, const struct message *m, struct peer_id *ret)
+{
+	enum admin_proof_reason reason;
+	struct admin_proof proof;
+
+	if (!m->is_signed || message_verify(m, &proof) ||
+		core_check_proof(n->core, &proof, loop_wall(n->loop), &reason))
+		return false;
+	*ret = proof.peer;
+	return true;
+}
+
+static void put_name(struct buf *out, const char *key, const char *name)
+{
+	if (name)
+		put_text(out, key, name);
+}
+
+/* Writes the common fields, without the closing brace. */
+static void put_message(struct buf *out, const struct message *m, const struct msgdb_row *row)
+{
+	(void)buf_reserve(out, m->body.len + 704); /* the approximate size of the other fields */
+	put_id(out, "{\"id\":", &m->id);
+	put_int(out, ",\"number\":", row->number);
+	put_text(out, ",\"direction\":", row->is_out ? "out" : "in");
+	put_peer(out, ",\"peer_id\":", row->is_out ? &m->to : &m->from);
+	put_text(out, ",\"state\":", msgdb_state_name(row->state));
+	(void)buf_put_str(out, ",\"topic\":");
+	(void)(m->topic.len ? jsontext_put_string(out, m->topic) : buf_put_str(out, "null"));
+	put_type(out, m->type);
+	put_time(out, ",\"created_at\":", m->created_ms);
+	put_time(out, ",\"expires_at\":", m->expires_ms);
+	put_time(out, ",\"changed_at\":", row->changed_ms);
+	put_int(out, ",\"size\":", (int64_t)m->body.len);
+	put_int(out, ",\"tries\":", row->tries);
+	put_id(out, ",\"in_reply_to\":", m->is_reply ? &m->in_reply_to : NULL);
+	put_text(out, ",\"reason\":", row->state == MSGDB_DEAD ? message_refusal_name(row->why) : NULL);
+	put_id(out, ",\"group\":", m->has_group ? &m->group : NULL);
+	put_time(out, ",\"delivered_at\":", row->delivered_ms);
+	put_time(out, ",\"read_at\":", row->read_ms);
+}
+
+static void put_whole(
+	struct buf *out, const struct message *m, const struct msgdb_row *row, const struct peer_id *signer)
+{
+	put_message(out, m, row);
+	put_body(out, m->body);
+	put_peer(out, ",\"signed_by\":", signer);
+}
+
+json_t *message_json(const struct control_node *n, const struct msgdb_row *row, size_t preview)
+{
+	struct buf text = BUF_INIT;
+	struct peer_id signer;
+	struct message m;
+	json_t *o;
+
+	if (message_parse(row->raw, &m))
+		return json_object(); /* unreachable: only valid messages are stored */
+	if (preview == MESSAGE_JSON_WHOLE) {
+		put_whole(&text, &m, row, find_admin_signer(n, &m, &signer) ? &signer : NULL);
+	} else {
+		put_message(&text, &m, row);
+		put_preview(&text, m.body, preview);
+	}
+	if (row->is_out && row->state < MSGDB_DELIVERED && n->messenger && messenger_is_peer_full(n->messenger, &m.to))
+		put_text(&text, ",\"delayed\":", message_refusal_name(MESSAGE_FULL));
+	(void)buf_put_str(&text, "}");
+	o = jsontext_parse(buf_bytes(&text));
+	buf_deinit(&text);
+	return o;
+}
+
+void message_json_write(struct buf *out, const struct control_node *n, const struct msgdb_row *row)
+{
+	struct peer_id signer;
+	struct message m;
+	const char *name;
+	bool is_signed;
+
+	if (message_parse(row->raw, &m)) {
+		(void)buf_put_str(out, "{}");
+		return;
+	}
+	is_signed = find_admin_signer(n, &m, &signer);
+	put_whole(out, &m, row, is_signed ? &signer : NULL);
+	put_name(out, ",\"name\":", peer_names_get(n, row->is_out ? &m.to : &m.from));
+	name = peer_names_find(n, m.body);
+	put_name(out, ",\"body_name\":", name && is_text(m.body) ? name : NULL);
+	put_name(out, ",\"signed_by_name\":", is_signed ? peer_names_get(n, &signer) : NULL);
+	(void)buf_put_str(out, "}");
+}

@@ -1,0 +1,215 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "daemon/api/service/lease_status.h"
+
+#include <string.h>
+
+#include "daemon/api/service/service_status.h"
+#include "daemon/cluster/services.h"
+#include "daemon/control/events.h"
+#include "daemon/control/shape.h"
+
+static const struct lease_problems *get_problems(const struct control_node *n)
+{
+	return &lease_drive_monitor(n->leases)->problems;
+}
+
+static json_t *list_voters(const struct lease_monitor *m)
+{
+	json_t *list = json_array();
+	struct peer_id voter;
+	bool is_online;
+
+	for (size_t i = 0; lease_monitor_voter_at(m, i, &voter, &is_online); i++) {
+		json_t *entry = json_pack("{s:o, s:b}", "peer_id", shape_peer(&voter), "online", is_online);
+		struct metadata meta;
+
+		if (core_metadata(m->o.core, &voter, &meta) && meta.slow_sync_ms)
+			json_object_set_new(entry, "slow_fsync_ms", json_integer(meta.slow_sync_ms));
+		json_array_append_new(list, entry);
+	}
+	return list;
+}
+
+static const char *find_fix(const struct control_node *n)
+{
+	return lease_problems_fix(get_problems(n), lease_drive_monitor(n->leases)->o.leases);
+}
+
+static json_t *describe_outage(const struct control_node *n)
+{
+	const struct lease_problems *p = get_problems(n);
+
+	if (p->outage == LEASE_OUTAGE_NONE)
+		return json_null();
+	return json_pack("{s:s, s:s, s:s?, s:o}", "reason_code", lease_outage_name(p->outage), "reason",
+		lease_outage_text(p->outage), "fix", find_fix(n), "since",
+		shape_mono(n, p->outage_since));
+}
+
+/* A lease that is wanted again is reported as a vacancy, with the reason why it is not granted. */
+static void list_orphans(const struct control_node *n, json_t *list)
+{
+	const struct lease_monitor *m = lease_drive_monitor(n->leases);
+	const struct lease_holder *h;
+	struct leases_view v;
+	char id[PEER_ID_TEXT_SIZE];
+
+	for (const char *name = ""; (h = lease_holders_next_orphan(&m->holders, m->o.leases, name,
+		loop_clock(n->loop))); name = h->name)
+		if (h->is_reported && !lease_drive_get(n->leases, h->name, &v) &&
+			!service_drive_knows(n->services, h->name))
+			json_array_append_new(list,
+				json_pack("{s:s, s:s, s:o, s:o}", "lease", h->name, "reason_code", "expired", "reason",
+					json_sprintf("it expired on %s, and no other node waits for it",
+					service_status_name(n, &h->peer, id)),
+					"since", shape_mono(n, h->seen_at)));
+}
+
+static json_t *list_vacancies(const struct control_node *n)
+{
+	json_t *list = json_array();
+	const struct lease_vacancy *v;
+
+	for (size_t i = 0; (v = lease_problems_vacancy_at(get_problems(n), i)); i++)
+		json_array_append_new(list,
+			json_pack("{s:s, s:s, s:s, s:o}", "lease", v->name, "reason_code", leases_why_name(v->why),
+				"reason", leases_why_text(v->why), "since", shape_mono(n, v->since)));
+	list_orphans(n, list);
+	return list;
+}
+
+json_t *lease_status_json(const struct control_node *n)
+{
+	const struct lease_monitor *m;
+	struct leases_status s;
+
+	if (!n->leases)
+		return json_null();
+	m = lease_drive_monitor(n->leases);
+	lease_drive_status(n->leases, &s);
+	return json_pack("{s:b, s:s, s:s, s:o, s:I, s:o, s:b, s:o, s:o}", "used", leases_were_used(m->o.leases),
+		"phase",
+		leases_phase_name(s.phase), "phase_text", leases_phase_text(s.phase), "voters", list_voters(m),
+		"quorum",
+		(json_int_t)leases_quorum(m->o.leases), "old_node", shape_peer(&s.old_node), "disk_failed",
+		s.disk_failed, "problem", describe_outage(n), "without_holder", list_vacancies(n));
+}
+
+static void add_alert(const struct control_node *n, json_t *alerts, const char *type, json_t *take_text, mono_t since)
+{
+	json_array_append_new(alerts,
+		json_pack("{s:s, s:o, s:o}", "type", type, "text", take_text, "since", shape_mono(n, since)));
+}
+
+void lease_status_add_alerts(const struct control_node *n, json_t *alerts)
+{
+	const struct lease_problems *p;
+	json_t *vacancies, *v;
+	size_t i;
+
+	if (!n->leases)
+		return;
+	p = get_problems(n);
+	if (p->outage != LEASE_OUTAGE_NONE)
+		add_alert(n, alerts, "leases_unavailable",
+			json_sprintf("leases are unavailable on this node: %s", lease_outage_text(p->outage)),
+			p->outage_since);
+	vacancies = list_vacancies(n);
+	json_array_foreach(vacancies, i, v) {
+		json_t *text = i < LEASE_STATUS_VACANCIES_SHOWN
+				       ? json_sprintf("lease '%s' has no known holder: %s",
+					json_string_value(json_object_get(v, "lease")),
+						 json_string_value(json_object_get(v, "reason")))
+				       : json_sprintf("further leases without a known holder: %zu",
+					json_array_size(vacancies) - i);
+
+		json_array_append_new(alerts,
+			json_pack("{s:s, s:o, s:O}", "type", "lease_vacant", "text", text, "since",
+			json_object_get(v, "since")));
+		if (i == LEASE_STATUS_VACANCIES_SHOWN)
+			break;
+	}
+	json_decref(vacancies);
+}
+
+void lease_status_explain(const struct control_node *n, json_t *result)
+{
+	const char *fix = n->leases ? find_fix(n) : NULL;
+	json_t *alerts = json_array(), *alert;
+	size_t i;
+
+	lease_status_add_alerts(n, alerts);
+	json_array_foreach(alerts, i, alert)
+		json_array_append(json_object_get(result, "notes"), json_object_get(alert, "text"));
+	json_decref(alerts);
+	if (!fix)
+		return;
+	json_array_append_new(json_object_get(result, "remedies"), json_sprintf("to restore leases, %s", fix));
+	json_array_append_new(json_object_get(result, "lines"), json_sprintf("to restore leases, %s", fix));
+}
+
+struct answer *lease_status_refuse_old_node(struct call *c, const char *feature)
+{
+	const struct control_node *n = call_node(c);
+	char peer[PEER_ID_TEXT_SIZE];
+	struct leases_status s;
+	const char *name;
+
+	lease_drive_status(n->leases, &s);
+	if (s.phase != LEASES_PHASE_LEGACY || peer_id_is_none(&s.old_node))
+		return NULL;
+	name = core_name(n->core, &s.old_node);
+	return call_fail_with(c, RPC_ERR_UNSUPPORTED, json_pack("{s:o}", "old_node", shape_peer(&s.old_node)),
+		"list the leases: p2posctl lease list", "%s needs a newer p2posd on every member; upgrade %s", feature,
+		name ? name : peer_id_text(&s.old_node, peer));
+}
+
+void lease_status_send_event(struct control *c, const struct lease_problem_event *e)
+{
+	static const char *const actions[] = {[LEASE_OUTAGE_BEGAN] = "unavailable",
+		[LEASE_OUTAGE_ENDED] = "available",
+		[LEASE_VACANCY_BEGAN] = "vacant",
+		[LEASE_VACANCY_ENDED] = "vacancy_ended"};
+
+	if (events_wanted(c, EVENT_LEASE))
+		events_send(c, EVENT_LEASE,
+			json_pack("{s:s, s:s, s:n, s:n, s:s?, s:s?}", "lease", e->name, "action", actions[e->kind],
+				"token", "peer_id", "reason", e->text, "reason_code", e->code));
+}
+
+void lease_status_send_change(struct control *c, const struct holder_change *change)
+{
+	if (events_wanted(c, EVENT_LEASE))
+		events_send(c, EVENT_LEASE,
+			json_pack("{s:s, s:s, s:I, s:o, s:n, s:o, s:s, s:I}", "lease", change->name, "action",
+				change->kind == HOLDER_CHANGE_MOVED ? "moved" : "no_holder", "token",
+				(json_int_t)change->token,
+				"peer_id", shape_peer(&change->to), "reason", "from", shape_peer(&change->from),
+				"cause",
+				change->was_released ? "released" : "expired", "gap_ms", (json_int_t)change->gap_ms));
+}
+
+const struct lease_holder *lease_status_find_orphan(const struct control_node *n, const char *name)
+{
+	const struct lease_monitor *m = lease_drive_monitor(n->leases);
+
+	if (service_drive_knows(n->services, name))
+		return NULL;
+	return lease_holders_find_orphan(&m->holders, m->o.leases, name, loop_clock(n->loop));
+}
+
+bool lease_status_after(const struct control_node *n, const char *name, struct leases_view *ret)
+{
+	const struct lease_monitor *m = lease_drive_monitor(n->leases);
+	bool is_found = lease_drive_after(n->leases, name, ret);
+	const struct lease_holder *orphan;
+
+	/* The clock is read later here, so a lease that expires in between is not missed. */
+	while ((orphan = lease_holders_next_orphan(&m->holders, m->o.leases, name, loop_clock(n->loop))) &&
+		service_drive_knows(n->services, orphan->name))
+		name = orphan->name;
+	if (!orphan || (is_found && strcmp(ret->name, orphan->name) <= 0))
+		return is_found;
+	(void)lease_drive_get(n->leases, orphan->name, ret);
+	return true;
+}

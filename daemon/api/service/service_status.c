@@ -1,0 +1,160 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "daemon/api/service/service_status.h"
+
+#include <arpa/inet.h>
+
+#include "daemon/cluster/services.h"
+#include "daemon/control/events.h"
+#include "daemon/control/server.h"
+#include "daemon/control/shape.h"
+
+const char *service_status_name(const struct control_node *n, const struct peer_id *peer, char id[PEER_ID_TEXT_SIZE])
+{
+	const char *name = core_name(n->core, peer);
+
+	return name ? name : peer_id_text(peer, id);
+}
+
+static json_t *shape_token(uint64_t token)
+{
+	return token ? json_integer((json_int_t)token) : json_null();
+}
+
+static json_t *shape_unix_ms(uint64_t ms)
+{
+	return ms ? shape_time(wall_from_ms(ms)) : json_null();
+}
+
+/* The address of the last direct connection. A relayed one has none. */
+static json_t *shape_ip(const struct control_node *n, const struct peer_id *peer)
+{
+	char text[INET6_ADDRSTRLEN];
+	struct core_member m;
+	struct maddr_ip ip;
+
+	if (!core_member_get(n->core, peer, loop_wall(n->loop), loop_now(n->loop), &m) || m.self ||
+		maddr_to_ip(&m.addr, &ip))
+		return json_null();
+	return shape_text(inet_ntop(ip.family == 4 ? AF_INET : AF_INET6, ip.ip, text, sizeof(text)));
+}
+
+static json_t *shape_candidate(const struct control_node *n, const struct registry_candidate *c)
+{
+	const struct report *r = c->report;
+	bool waits = c->state == REPORT_BACKOFF || c->state == REPORT_FAILING;
+
+	return json_pack("{s:o, s:s?, s:b, s:o, s:b, s:s, s:o, s:I, s:I, s:I, s:o, s:o, s:o, s:o, s:o, s:o, s:I, s:o, s:o, s:b}", "peer_id",
+		shape_peer(&c->peer), "name", core_name(n->core, &c->peer), "self", c->is_self, "address",
+		shape_ip(n, &c->peer), "online", c->is_online, "state", report_state_name(c->state), "reason",
+		shape_text(c->reason), "priority", (json_int_t)r->priority, "term_ms", (json_int_t)r->term_ms,
+		"ready_ms",
+		(json_int_t)c->ready_ms, "token", shape_token(c->state == r->state ||
+		c->state == REPORT_STARTING ? r->token : 0),
+		"rank", r->has_rank ? json_integer(r->rank) : json_null(), "rank_token", shape_token(r->rank_token),
+		"definition", shape_text(r->definition), "summary", shape_text(r->summary), "details",
+		r->details ? json_deep_copy(r->details) : json_object(), "backoff_ms",
+		(json_int_t)(waits ? report_read_backoff_ms(r, loop_wall(n->loop)) : 0), "order",
+		r->takes_orders ? json_integer((json_int_t)r->order) : json_null(), "reload_key",
+		shape_text(r->reload_key), "drained", c->is_drained);
+}
+
+static json_t *shape_failover(const struct control_node *n, const struct failover *f)
+{
+	char id[PEER_ID_TEXT_SIZE];
+
+	return json_pack("{s:o, s:o, s:o, s:s?, s:o, s:s?, s:s, s:s++, s:o}", "time", shape_unix_ms(f->time_ms),
+		"token",
+		shape_token(f->token), "from", shape_peer(&f->from), "from_name", core_name(n->core, &f->from), "to",
+		shape_peer(&f->to), "to_name", core_name(n->core, &f->to), "cause", report_cause_name(f->cause),
+		"reason",
+		service_status_name(n, &f->from, id), " ", report_cause_text(f->cause), "gap_ms",
+		f->gap_ms < 0 ? json_null() : json_integer(f->gap_ms));
+}
+
+static json_t *shape_reason(const struct control_node *n, const struct registry_view *v)
+{
+	char id[PEER_ID_TEXT_SIZE];
+
+	if (!v->problem)
+		return json_null();
+	if (!peer_id_is_none(&v->copy))
+		return json_sprintf("%s %s", service_status_name(n, &v->copy, id), v->problem);
+	return json_sprintf("%s%s%s%s%s", v->names_holder ? service_status_name(n, &v->holder, id) : "",
+		v->names_holder ? " " : "", v->problem, v->detail ? ": " : "", v->detail ? v->detail : "");
+}
+
+static json_t *shape_service(const struct control_node *n, const struct registry *r, const char *name)
+{
+	json_t *candidates, *failovers;
+	struct registry_candidate c;
+	struct registry_view v;
+	mono_t now = loop_now(n->loop);
+
+	if (!registry_get(r, name, now, &v))
+		return NULL;
+	candidates = json_array();
+	for (size_t i = 0; registry_candidate_at(r, name, i, now, &c); i++) {
+		json_t *candidate = shape_candidate(n, &c);
+		struct pg_status copy;
+
+		json_object_set_new(candidate, "postgres",
+			registry_read_copy(&v, &c, &copy) ? pg_status_describe(&copy, &v.primary) : json_null());
+		json_array_append_new(candidates, candidate);
+	}
+	failovers = json_array();
+	for (size_t i = 0; i < v.failover_count; i++)
+		json_array_append_new(failovers, shape_failover(n, &v.failovers[i]));
+	return json_pack("{s:s, s:s, s:s, s:o, s:o, s:s?, s:o, s:o, s:b, s:b, s:b, s:I, s:o, s:o, s:o, s:b, s:I, s:o, s:b}",
+		"service", v.name, "state",
+		registry_state_name(v.state), "level", registry_level_name(v.level), "reason", shape_reason(n, &v),
+		"holder",
+		shape_peer(&v.holder), "holder_name", peer_id_is_none(&v.holder) ? NULL : core_name(n->core, &v.holder),
+		"token",
+		shape_token(v.token), "since", shape_unix_ms(v.since_ms), "paused", v.is_paused, "definitions_differ",
+		v.definitions_differ, "without_quorum", v.is_without_quorum, "standbys", (json_int_t)v.standby_count,
+		"summary", shape_text(v.summary), "candidates",
+		candidates, "failovers", failovers, "stopped", v.is_stopped, "order", (json_int_t)v.order,
+		"restart_token", shape_token(v.restart_token), "catching_up", registry_is_catching_up(r));
+}
+
+json_t *service_status_get(const struct control_node *n, const char *name)
+{
+	return shape_service(n, service_drive_read(n->services), name);
+}
+
+json_t *service_status_list(const struct control_node *n)
+{
+	const struct registry *r = service_drive_read(n->services);
+	json_t *list = json_array();
+
+	for (const char *name = ""; (name = registry_after(r, name)) != NULL;)
+		json_array_append_new(list, shape_service(n, r, name));
+	return list;
+}
+
+static json_t *shape_start(const struct failover *f)
+{
+	return json_pack("{s:o, s:o}", "to", shape_peer(&f->to), "token", shape_token(f->token));
+}
+
+void service_status_send_event(struct control *c, const struct registry_decision *d)
+{
+	static const char *const actions[] = {[REGISTRY_CHANGED] = "changed", [REGISTRY_STARTED] = "started",
+		[REGISTRY_MOVED] = "moved", [REGISTRY_NO_HOLDER] = "no_holder", [REGISTRY_PAUSED] = "paused",
+		[REGISTRY_RESUMED] = "resumed", [REGISTRY_STOPPED] = "stopped", [REGISTRY_RESTARTED] = "restarted"};
+	json_t *event, *view;
+
+	if (!events_wanted(c, EVENT_SERVICE))
+		return;
+	event = json_pack("{s:s, s:s}", "service", d->name, "action", actions[d->kind]);
+	if (d->kind == REGISTRY_MOVED) {
+		json_object_update_new(event, shape_failover(c->node, &d->failover));
+		json_object_del(event, "time"); /* every event has its own */
+	} else if (d->kind == REGISTRY_STARTED) {
+		json_object_update_new(event, shape_start(&d->failover));
+	} else if (d->kind == REGISTRY_NO_HOLDER && (view = service_status_get(c->node, d->name))) {
+		json_object_set(event, "reason", json_object_get(view, "reason"));
+		json_decref(view);
+	}
+	events_send(c, EVENT_SERVICE, event);
+}
