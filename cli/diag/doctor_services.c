@@ -12,7 +12,7 @@
 #include "cli/supervisor/process/child.h"
 #include "cli/ui/out.h"
 #include "cli/ui/overview.h"
-#include "proto/service/verdict.h"
+#include "proto/diagnose/verdict.h"
 
 #define ENABLED_UNITS "/etc/systemd/system/*.wants/"
 #define NAME_SIZE     256           /* of a file */

@@ -21,7 +21,7 @@
 #include "config/file.h"
 #include "proto/base/err.h"
 #include "proto/lease/wire.h"
-#include "proto/service/verdict.h"
+#include "proto/diagnose/verdict.h"
 
 #define UNIT_SIZE    (LEASE_NAME_SIZE + 32)
 #define SYSTEMCTL_MS (15 * 60 * 1000) /* longer than the unit's own timeouts */

@@ -7,7 +7,7 @@
 
 #include "cli/ui/out.h"
 #include "proto/base/mem.h"
-#include "proto/service/verdict.h"
+#include "proto/diagnose/verdict.h"
 
 #define STANDBYS_NAMED_MAX 2 /* further ones are counted */
 

@@ -13,7 +13,7 @@
 #include "cli/ui/top.h"
 #include "cli/ui/wrap.h"
 #include "config/revision.h"
-#include "proto/service/verdict.h"
+#include "proto/diagnose/verdict.h"
 #include "proto/base/rfc3339.h"
 #include "proto/base/text.h"
 #include "proto/p2pos/versions.h"

@@ -12,7 +12,7 @@
 #include "cli/ui/screen.h"
 #include "cli/ui/wrap.h"
 #include "proto/diagnose/causes.h"
-#include "proto/service/verdict.h"
+#include "proto/diagnose/verdict.h"
 
 #define SERVERS_SHOWN_MAX 12 /* further ones are counted, so that the verdict stays on the screen */
 #define ROWS_SHOWN_MAX    20 /* of services, and of leases; likewise */

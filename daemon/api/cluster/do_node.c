@@ -22,7 +22,7 @@
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
 #include "proto/diagnose/explain.h"
-#include "proto/service/verdict.h"
+#include "proto/diagnose/verdict.h"
 
 #define DAY_SEC 86400
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "proto/service/verdict.h"
+#include "proto/diagnose/verdict.h"
 
 #include <stdbool.h>
 #include <string.h>

@@ -3,8 +3,8 @@
  *
  * The inputs are the documented results of node.status and service.list (rpc-methods.md). p2posctl can therefore
  * derive the same verdict for a daemon of an earlier release, which reports neither a verdict nor services. */
-#ifndef P2POS_SERVICE_VERDICT_H
-#define P2POS_SERVICE_VERDICT_H
+#ifndef P2POS_DIAGNOSE_VERDICT_H
+#define P2POS_DIAGNOSE_VERDICT_H
 
 #include <jansson.h>
 #include <stdbool.h>
