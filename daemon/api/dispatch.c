@@ -4,7 +4,7 @@
 #include <stddef.h>
 
 static call_handler *const handlers[] = {
-#define X(id, name, role, about, params, result, errors) [METHOD_##id] = do_##id,
+#define X(id, name, role, about, params, errors) [METHOD_##id] = do_##id,
 	RPC_METHOD_LIST(X)
 #undef X
 };

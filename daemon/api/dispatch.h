@@ -12,7 +12,7 @@ call_handler *dispatch(enum rpc_method_id id);
 bool dispatch_is_early(enum rpc_method_id id);
 
 /* do_NODE_STATUS, do_PEER_PING, …, one for each row of methods.h. */
-#define X(id, name, role, about, params, result, errors) struct answer *do_##id(struct call *c);
+#define X(id, name, role, about, params, errors) struct answer *do_##id(struct call *c);
 RPC_METHOD_LIST(X)
 #undef X
 

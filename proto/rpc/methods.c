@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "proto/base/text.h"
+#include "proto/rpc/results.h"
 
 /* A typing slip of more edits than this is no longer recognised. */
 #define NAME_SLIP_MAX 4
@@ -17,7 +18,7 @@
 /* One array of parameters and one of errors for each method. */
 #define P(name_, type_, need_, about_) {#name_, RPC_TYPE_##type_, need_, about_},
 #define E(id_)
-#define X(id, name, role, about, params, result, errors)                                           \
+#define X(id, name, role, about, params, errors)                                           \
 	static const struct rpc_param params_of_##id[] = {OPEN params {NULL, RPC_TYPE_TEXT, MAY, NULL}};
 RPC_METHOD_LIST(X)
 #undef X
@@ -26,7 +27,7 @@ RPC_METHOD_LIST(X)
 
 #define P(name_, type_, need_, about_)
 #define E(id_) RPC_ERR_##id_,
-#define X(id, name, role, about, params, result, errors)                                           \
+#define X(id, name, role, about, params, errors)                                           \
 	static const int errors_of_##id[] = {OPEN errors 0};
 RPC_METHOD_LIST(X)
 #undef X
@@ -34,8 +35,8 @@ RPC_METHOD_LIST(X)
 #undef E
 
 static const struct rpc_method methods[] = {
-#define X(id, name_, role_, about_, params_, result_, errors_)                                     \
-	{METHOD_##id, name_, RPC_ROLE_##role_, about_, params_of_##id, result_, errors_of_##id},
+#define X(id, name_, role_, about_, params_, errors_)                                     \
+	{METHOD_##id, name_, RPC_ROLE_##role_, about_, params_of_##id, RESULT_##id, errors_of_##id},
 	RPC_METHOD_LIST(X)
 #undef X
 };

@@ -6,10 +6,10 @@
  * beside it tells the shape of each result. A test compares the two, and another one compares
  * the answers with the fields promised here. Fields are added, never renamed.
  *
- * X(id, "name", role, "purpose", (parameters), "fields of the result", (own errors))
+ * X(id, "name", role, "purpose", (parameters), (own errors))
  *   role        READER may ask, ADMIN may change
  *   parameters  P(name, TYPE, NEED, "what it means"), NEED is MUST or MAY
- *   fields      words; `name[]` is an array, `name{}` an object or null, a trailing `?` may be absent
+ *   result      RESULT_id in results.h
  *   errors      E(id of errors.h) for those a caller should expect; the standard ones, not_ready,
  *               shutting_down, busy and permission_denied are possible everywhere */
 #ifndef P2POS_RPC_METHODS_H
@@ -35,197 +35,157 @@
 	X(TEXTS, "texts", "an array of strings")                                                   \
 	X(OBJECT, "object", "an object")
 
-#define RPC_SERVICE_FIELDS                                                                         \
-	"service state level reason holder token since paused definitions_differ standbys summary " \
-	"without_quorum stopped order restart_token catching_up candidates[] failovers[]"
-
 #define RPC_METHOD_LIST(X)                                                                         \
 	X(RPC_HELLO, "rpc.hello", READER, "Show the server's version and this client's role",      \
-		(P(version, TEXT, MAY, "the client's version, for the daemon's log")),             \
-		"server version api role pid ready protocol data_format commit", ())               \
-	X(RPC_LIST, "rpc.list", READER, "List all methods", (), "methods[]", ())                   \
+		(P(version, TEXT, MAY, "the client's version, for the daemon's log")), ())         \
+	X(RPC_LIST, "rpc.list", READER, "List all methods", (), ())                                \
 	X(RPC_DESCRIBE, "rpc.describe", READER, "Describe a method: its role, parameters, result and errors", \
-		(P(method, TEXT, MUST, "the method name")), "name role about params[] result errors[]", \
+		(P(method, TEXT, MUST, "the method name")),                                        \
 		(E(NOT_FOUND)))                                                                    \
-	X(NODE_STATUS, "node.status", READER, "Show a summary of this node and the cluster", (),   \
-		"generated_at complete node{} cluster{} wss{} autotls{} relay{} reachability{} update{} members[] pending alerts[] lease_status{} failed_jobs[] verdict{}", ()) \
-	X(NODE_HEALTH, "node.health", READER, "Show the health state and the quorum", (),          \
-		"state healthy members online quorum since reason", ())                            \
+	X(NODE_STATUS, "node.status", READER, "Show a summary of this node and the cluster", (), ()) \
+	X(NODE_HEALTH, "node.health", READER, "Show the health state and the quorum", (), ())      \
 	X(NODE_ID, "node.id", READER, "Show this node's identity",                                 \
 		(P(share, BOOL, MAY,                                                               \
-			"include the address and fingerprint that a non-member needs to add this node as a contact")), \
-		"peer_id peer_id_cid public_key cluster_id cluster_fingerprint name address? address_at? only_here? fingerprint? words?", ()) \
-	X(NODE_ADDRESSES, "node.addresses", READER, "List this node's listen, announced and observed addresses", (), \
-		"listen[] announce[] observed[] network_mode", ())                                 \
+			"include the address and fingerprint that a non-member needs to add this node as a contact")), ()) \
+	X(NODE_ADDRESSES, "node.addresses", READER, "List this node's listen, announced and observed addresses", (), ()) \
 	X(NODE_JOIN_STRING, "node.join_string", READER,                                            \
-		"Create a join string with this node's current addresses", (),                     \
-		"join left_out[] only_here", (E(UNCONFIGURED)))                                              \
+		"Create a join string with this node's current addresses", (), (E(UNCONFIGURED)))  \
 	X(NODE_STOP, "node.stop", ADMIN, "Shut this node down cleanly",                            \
-		(P(force, BOOL, MAY, "stop even if systemd manages the node")), "stopping", (E(UNSUPPORTED))) \
+		(P(force, BOOL, MAY, "stop even if systemd manages the node")), (E(UNSUPPORTED)))  \
 	X(NODE_RESTARTING, "node.restarting", ADMIN,                                               \
 		"Announce a restart, so that the members allow a short grace period before they mark this node " \
-		"offline",                                                                                    \
-		(), "members told", (E(BUSY)))                                                     \
+		"offline",                                                                         \
+		(), (E(BUSY)))                                                                     \
 	X(NODE_DRAIN, "node.drain", ADMIN,                                                         \
 		"Drain this node for maintenance: release its leases, acquire no new ones, and announce that it may " \
-		"go offline",                                                                         \
-		(), "changed drained_at members told", (E(BUSY)))                                  \
+		"go offline",                                                                      \
+		(), (E(BUSY)))                                                                     \
 	X(NODE_UNDRAIN, "node.undrain", ADMIN, "Return a drained node to service",                 \
-		(), "changed drained_at members told", (E(BUSY)))                                  \
-	X(NODE_EXPLAIN, "node.explain", READER, "Explain the current state and what would change it",    \
+		(), (E(BUSY)))                                                                     \
+	X(NODE_EXPLAIN, "node.explain", READER, "Explain the current state and what would change it", \
 		(P(peer, PEER, MAY, "explain the state of this member instead")),                  \
-		"state since reason cause finding findings[] rule lines[] notes[] remedies[] service_problems[] members online quorum missing[] peer{}?", \
 		(E(NOT_FOUND)))                                                                    \
-	X(STATUS_LOCAL, "status.local", READER, "Show this node's record of each member", (),      \
-		"generated_at peers[]", (E(UNCONFIGURED)))                                         \
-	X(STATUS_CLUSTER, "status.cluster", READER, "Merge the records of all connected members", (),   \
-		"generated_at complete peers[] failed[]", (E(UNCONFIGURED)))                       \
-	X(STATUS_NODES, "status.nodes", READER, "Collect each member's own status and event history",  \
+	X(STATUS_LOCAL, "status.local", READER, "Show this node's record of each member", (), (E(UNCONFIGURED))) \
+	X(STATUS_CLUSTER, "status.cluster", READER, "Merge the records of all connected members", (), (E(UNCONFIGURED))) \
+	X(STATUS_NODES, "status.nodes", READER, "Collect each member's own status and event history", \
 		(P(since, TIME, MAY, "only events at or after this time")                          \
 		 P(until, TIME, MAY, "only events at or before this time")                         \
-		 P(limit, UINT, MAY, "number of most recent events per member, up to 1000; default: none")     \
-		 P(links, BOOL, MAY, "include each member's direct connections")),                 \
-		"generated_at complete nodes[]", ())                                               \
-	X(MEMBER_LIST, "member.list", READER, "List the members and their status", (),             \
-		"members[] snapshot{} online quorum cut_off_by_restart", ())                       \
+		 P(limit, UINT, MAY, "number of most recent events per member, up to 1000; default: none") \
+		 P(links, BOOL, MAY, "include each member's direct connections")), ())             \
+	X(MEMBER_LIST, "member.list", READER, "List the members and their status", (), ())         \
 	X(MEMBER_GET, "member.get", READER, "Show the details of a member",                        \
-		(P(peer, PEER, MUST, "the member")), "member{}", (E(NOT_FOUND)))                   \
+		(P(peer, PEER, MUST, "the member")), (E(NOT_FOUND)))                               \
 	X(MEMBER_HISTORY, "member.history", READER, "List the accepted snapshots, newest first",   \
-		(P(limit, UINT, MAY, "number of snapshots, 1 to 64; default: 64")), "snapshots[] lost[]", \
+		(P(limit, UINT, MAY, "number of snapshots, 1 to 64; default: 64")),                \
 		(E(STORAGE)))                                                                      \
-	X(MEMBER_PENDING, "member.pending", READER, "List pending join requests and leave requests", (),               \
-		"pending[] leaving[] removed[]", ())                                                       \
+	X(MEMBER_PENDING, "member.pending", READER, "List pending join requests and leave requests", (), ()) \
 	X(MEMBER_REJECT, "member.reject", ADMIN, "Reject a pending join request on this node",     \
-		(P(peer, PEER, MUST, "the peer that asks to join")), "peer_id", (E(NOT_FOUND)))    \
+		(P(peer, PEER, MUST, "the peer that asks to join")), (E(NOT_FOUND)))               \
 	X(MEMBER_LEAVE, "member.leave", ADMIN, "Ask the admins to remove this node from the cluster", \
 		(P(cancel, BOOL, MAY, "withdraw the request")                                      \
-		 P(check, BOOL, MAY, "only report the state of the request")),                     \
-		"changed leaving removed handover", (E(UNCONFIGURED)))                             \
+		 P(check, BOOL, MAY, "only report the state of the request")), (E(UNCONFIGURED)))  \
 	X(MEMBER_EXPORT, "member.export", READER, "Export a signed snapshot exactly as it was received", \
-		(P(hash, TEXT, MAY,                                                                   \
-			"hash or unique hash prefix of an earlier snapshot; default: the current snapshot")), \
-		"snapshot{} hash", (E(UNCONFIGURED) E(NOT_FOUND) E(STORAGE)))                      \
+		(P(hash, TEXT, MAY,                                                                \
+			"hash or unique hash prefix of an earlier snapshot; default: the current snapshot")), (E(UNCONFIGURED) E(NOT_FOUND) E(STORAGE))) \
 	X(MEMBER_EVIDENCE, "member.evidence", READER,                                              \
 		"Export two conflicting snapshots with the same issue time as verifiable evidence", \
-		(P(hash, TEXT, MAY, "hash or unique hash prefix of either snapshot; default: the newest pair")), \
-		"evidence{} issued_at", (E(NOT_FOUND) E(STORAGE)))                                 \
+		(P(hash, TEXT, MAY, "hash or unique hash prefix of either snapshot; default: the newest pair")), (E(NOT_FOUND) E(STORAGE))) \
 	X(MEMBER_PLAN, "member.plan", READER, "Create an unsigned draft of a membership change and show its effect", \
 		(P(add, TEXTS, MAY, "peer IDs to add")                                             \
 		 P(remove, TEXTS, MAY, "peer IDs to remove")                                       \
 		 P(set, TEXTS, MAY, "the complete new membership; cannot be combined with add or remove") \
-		 P(rollback, TEXT, MAY,                                                                   \
+		 P(rollback, TEXT, MAY,                                                            \
 		   "hash of an earlier snapshot whose members to restore; cannot be combined with other " \
-		   "parameters")),                                                                   \
-		"draft{} changed added[] removed[] members{} quorum{} online{} state_after warnings[]", \
+		   "parameters")),                                                                 \
 		(E(UNCONFIGURED) E(SNAPSHOT_REJECTED) E(NOT_FOUND) E(STORAGE)))                    \
 	X(MEMBER_PUBLISH, "member.publish", ADMIN, "Apply a signed snapshot and distribute it to the members", \
 		(P(snapshot, OBJECT, MUST, "the signed snapshot (p2pos.md 3.5)")                   \
 		 P(force, BOOL, MAY, "publish even without quorum, or if the change would lock a member out") \
-		 P(expect_hash, TEXT, MAY, "fail unless the current snapshot has this hash")),         \
-		"changed applied confirmed unconfirmed_because snapshot{} pushed[] failed[] warnings[]", \
+		 P(expect_hash, TEXT, MAY, "fail unless the current snapshot has this hash")),     \
 		(E(UNCONFIGURED) E(NO_QUORUM) E(ADMIN_PROOF_INVALID) E(SNAPSHOT_STALE)             \
 		 E(SNAPSHOT_REJECTED) E(WOULD_LOCK_OUT) E(LEASES_AT_RISK) E(UNCONFIRMED) E(STORAGE))) \
 	X(MEMBER_CONFIRM, "member.confirm", ADMIN, "Have a quorum confirm that this node's snapshot is in force", \
 		(P(expect_hash, TEXT, MAY, "fail unless the current snapshot has this hash")),     \
-		"changed applied confirmed unconfirmed_because snapshot{} pushed[] failed[] warnings[]", \
 		(E(UNCONFIGURED) E(SNAPSHOT_STALE) E(UNCONFIRMED)))                                \
 	X(MEMBER_VERIFY, "member.verify", READER, "Check whether a snapshot would be accepted, without applying it", \
-		(P(snapshot, OBJECT, MUST, "the signed snapshot")),                                \
-		"valid newer detail message snapshot{}", ())                                       \
+		(P(snapshot, OBJECT, MUST, "the signed snapshot")), ())                            \
 	X(MEMBER_ACCEPT_NAME, "member.accept_name", ADMIN,                                         \
 		"Assign a name to a member, even if another member used it before",                \
-		(P(name, TEXT, MUST, "the name") P(peer, PEER, MUST, "a member that announces this name")), \
-		"changed name peer_id", (E(NOT_FOUND)))                                            \
-	X(MEMBER_SYNC, "member.sync", ADMIN, "Ask the connected members for a newer snapshot now", (), \
-		"changed asked failed[] snapshot{}", (E(NOT_CONNECTED)))                           \
-	X(PEER_LIST, "peer.list", READER, "List the open connections", (), "peers[]", ())          \
+		(P(name, TEXT, MUST, "the name") P(peer, PEER, MUST, "a member that announces this name")), (E(NOT_FOUND))) \
+	X(MEMBER_SYNC, "member.sync", ADMIN, "Ask the connected members for a newer snapshot now", (), (E(NOT_CONNECTED))) \
+	X(PEER_LIST, "peer.list", READER, "List the open connections", (), ())                     \
 	X(PEER_GET, "peer.get", READER, "Show the details of a connected peer",                    \
-		(P(peer, PEER, MUST, "the peer")), "peer{}", (E(NOT_CONNECTED)))                   \
+		(P(peer, PEER, MUST, "the peer")), (E(NOT_CONNECTED)))                             \
 	X(PEER_CONNECT, "peer.connect", ADMIN, "Open a connection",                                \
 		(P(address, ADDR, MUST, "the address to dial; with /p2p/ID, only that peer is accepted") \
-		 P(timeout_ms, UINT, MAY, "100 to 120000; default: 15000")),                       \
-		"changed peer{}", (E(DIAL_FAILED) E(PEER_ID_MISMATCH) E(TIMEOUT)))                 \
+		 P(timeout_ms, UINT, MAY, "100 to 120000; default: 15000")), (E(DIAL_FAILED) E(PEER_ID_MISMATCH) E(TIMEOUT))) \
 	X(PEER_DISCONNECT, "peer.disconnect", ADMIN, "Close the connection to a peer",             \
-		(P(peer, PEER, MUST, "the peer")), "changed", ())                                  \
+		(P(peer, PEER, MUST, "the peer")), ())                                             \
 	X(PEER_PING, "peer.ping", ADMIN, "Measure the round-trip time to a peer",                  \
 		(P(peer, PEER, MUST, "a connected peer")                                           \
 		 P(count, UINT, MAY, "number of pings, 1 to 100; default: 5")                      \
 		 P(interval_ms, UINT, MAY, "time between pings, 0 to 10000; default: 1000")        \
-		 P(timeout_ms, UINT, MAY, "time after which a ping counts as lost, 100 to 10000; default: 10000")),    \
-		"peer_id sent received rtt_ms{} samples[]",                                        \
+		 P(timeout_ms, UINT, MAY, "time after which a ping counts as lost, 100 to 10000; default: 10000")), \
 		(E(NOT_CONNECTED) E(PROTOCOL_UNSUPPORTED)))                                        \
-	X(PEER_PERF, "peer.perf", ADMIN, "Measure upload and download throughput to a peer",        \
+	X(PEER_PERF, "peer.perf", ADMIN, "Measure upload and download throughput to a peer",       \
 		(P(peer, PEER, MAY, "a connected peer; specify either peer or address")            \
 		 P(address, ADDR, MAY, "the address to dial, unless its /p2p/ID is already connected") \
 		 P(up, UINT, MAY, "bytes to upload, up to 68719476736; default: 16777216")         \
 		 P(down, UINT, MAY, "bytes to download, up to 68719476736; default: 16777216")     \
 		 P(streams, UINT, MAY, "number of parallel streams, 1 to 8; default: 1")),         \
-		"peer_id streams up_bytes up_s down_bytes down_s transport security",                      \
 		(E(NOT_CONNECTED) E(DIAL_FAILED) E(PEER_ID_MISMATCH) E(PROTOCOL_UNSUPPORTED) E(TIMEOUT))) \
 	X(PEER_IDENTIFY, "peer.identify", ADMIN, "Query a peer's identity, addresses and protocols", \
 		(P(peer, PEER, MUST, "a connected peer")                                           \
 		 P(timeout_ms, UINT, MAY, "100 to 60000; default: 10000")),                        \
-		"peer_id agent_version protocol_version listen_addresses[] observed_address protocols[]", \
 		(E(NOT_CONNECTED) E(PROTOCOL_UNSUPPORTED) E(TIMEOUT)))                             \
 	X(PEER_TRACE, "peer.trace", ADMIN, "Dial an address and show the duration or error of each step", \
 		(P(address, ADDR, MUST, "the address to dial")                                     \
-		 P(timeout_ms, UINT, MAY, "100 to 120000; default: 15000")),                       \
-		"ok peer_id steps[]", ())                                                          \
-	X(BOOTSTRAP_LIST, "bootstrap.list", READER, "List the bootstrap addresses", (),            \
-		"entries[] addresses[] complete need", ())                                         \
-	X(BOOTSTRAP_ADD, "bootstrap.add", ADMIN, "Add a bootstrap address in addition to init_connections",     \
-		(P(address, TEXT, MUST, "a multiaddr or a DNS name")), "changed address", (E(UNSUPPORTED))) \
+		 P(timeout_ms, UINT, MAY, "100 to 120000; default: 15000")), ())                   \
+	X(BOOTSTRAP_LIST, "bootstrap.list", READER, "List the bootstrap addresses", (), ())        \
+	X(BOOTSTRAP_ADD, "bootstrap.add", ADMIN, "Add a bootstrap address in addition to init_connections", \
+		(P(address, TEXT, MUST, "a multiaddr or a DNS name")), (E(UNSUPPORTED)))           \
 	X(BOOTSTRAP_DISABLE, "bootstrap.disable", ADMIN, "Stop using an address that was added with bootstrap.add", \
-		(P(address, TEXT, MUST,                                                                        \
-			"the address, as it was added")), "changed address", (E(NOT_FOUND) E(UNSUPPORTED)))    \
+		(P(address, TEXT, MUST,                                                            \
+			"the address, as it was added")), (E(NOT_FOUND) E(UNSUPPORTED)))           \
 	X(BOOTSTRAP_RESOLVE, "bootstrap.resolve", READER, "Resolve the bootstrap DNS names now",   \
-		(P(name, TEXT, MAY, "a DNS name; default: the configured names")),                 \
-		"names[]", (E(NOT_FOUND) E(TIMEOUT)))                                              \
-	X(BOOTSTRAP_RUN, "bootstrap.run", ADMIN, "Resolve and dial the bootstrap addresses now", (), \
-		"started entries", ())                                                             \
-	X(LEASE_LIST, "lease.list", READER, "List the leases that are held, wanted or have lost their holder", (), \
-		"leases[] lease_status{}", ())                                                     \
+		(P(name, TEXT, MAY, "a DNS name; default: the configured names")), (E(NOT_FOUND) E(TIMEOUT))) \
+	X(BOOTSTRAP_RUN, "bootstrap.run", ADMIN, "Resolve and dial the bootstrap addresses now", (), ()) \
+	X(LEASE_LIST, "lease.list", READER, "List the leases that are held, wanted or have lost their holder", (), ()) \
 	X(LEASE_GET, "lease.get", READER, "Show one lease as this node sees it; counts as progress of its client", \
 		(P(lease, TEXT, MUST, "the lease name")                                            \
 		 P(wait_ms, UINT, MAY, "for its holder: wait this long for a renewal or a loss; at most 30000") \
-		 P(confirm, BOOL, MAY, "for its holder: the last reply's deadlines have replaced all earlier ones")), \
-		"lease service last_holder vacant_since holder since token here mine pinned waited_ms unconfirmed reason reason_code supervision left_ms hard_ms fresh_ms waiting[] yes answers members needed promise", ()) \
+		 P(confirm, BOOL, MAY, "for its holder: the last reply's deadlines have replaced all earlier ones")), ()) \
 	X(LEASE_TAKE, "lease.take", ADMIN,                                                         \
 		"Wait for a lease and hold it until lease.leave or the end of this connection; events report changes", \
 		(P(lease, TEXT, MUST, "the lease name")                                            \
 		 P(term_ms, UINT, MAY, "300 to 300000; default: 10000")                            \
 		 P(margin_ms, UINT, MAY, "time to stop the work before expiry; at most half the term and 5000; default: 3000") \
 		 P(prefer, BOOL, MAY, "take precedence over nodes without it")                     \
-		 P(priority, UINT, MAY, "0 to 1000; the highest waiting node gets the lease next")  \
+		 P(priority, UINT, MAY, "0 to 1000; the highest waiting node gets the lease next") \
 		 P(token, UINT, MAY, "to resume after a daemon restart: the token from lease.get") \
 		 P(promise, TEXT, MAY, "to resume after a daemon restart: the promise from lease.get") \
 		 P(progress_ms, UINT, MAY, "renew only while this connection calls lease.get this often; 100 to 300000") \
-		 P(supervision, TEXT, MAY, "subreaper, or cgroup with descriptors of cgroup.kill and cgroup.events")), \
-		"changed", (E(BUSY) E(UNSUPPORTED)))                                               \
+		 P(supervision, TEXT, MAY, "subreaper, or cgroup with descriptors of cgroup.kill and cgroup.events")), (E(BUSY) E(UNSUPPORTED))) \
 	X(LEASE_LEAVE, "lease.leave", ADMIN, "Release a lease of this connection, or stop waiting for it", \
 		(P(lease, TEXT, MUST, "the lease name")                                            \
 		 P(peer, PEER, MAY, "the next holder; default: the node that has waited longest")  \
-		 P(stuck, BOOL, MAY, "the work could not be killed: keep the lease and raise an alert")), \
-		"changed", (E(NOT_FOUND)))                                                         \
+		 P(stuck, BOOL, MAY, "the work could not be killed: keep the lease and raise an alert")), (E(NOT_FOUND))) \
 	X(LEASE_MOVE, "lease.move", ADMIN, "Ask the holder, on any node, to release a lease",      \
 		(P(lease, TEXT, MUST, "the lease name")                                            \
-		 P(peer, PEER, MAY, "the next holder, which must be waiting for the lease")),      \
-		"asked peer_id", (E(NOT_FOUND) E(NOT_CONNECTED)))                                  \
+		 P(peer, PEER, MAY, "the next holder, which must be waiting for the lease")), (E(NOT_FOUND) E(NOT_CONNECTED))) \
 	X(LEASE_VALUE, "lease.value", READER, "Read the value that is stored with a lease, from a quorum", \
-		(P(lease, TEXT, MUST, "the lease name")),                                          \
-		"lease value token", (E(BUSY) E(NOT_READY) E(NO_QUORUM) E(UNSUPPORTED) E(STORAGE))) \
+		(P(lease, TEXT, MUST, "the lease name")), (E(BUSY) E(NOT_READY) E(NO_QUORUM) E(UNSUPPORTED) E(STORAGE))) \
 	X(LEASE_VALUES, "lease.values", READER, "List this node's copies of the stored values, which may be outdated", \
-		(), "values[]", ())                                                                \
+		(), ())                                                                            \
 	X(LEASE_STORE, "lease.store", ADMIN, "On the holder's node: store a value with the lease, on a quorum", \
 		(P(lease, TEXT, MUST, "the lease name")                                            \
 		 P(value, TEXT, MAY, "at most 1024 bytes; without it, the value is deleted")       \
-		 P(token, UINT, MAY, "refuse unless the lease is held under this fencing token")), \
-		"lease token", (E(BUSY) E(NOT_READY) E(NO_QUORUM) E(UNSUPPORTED) E(STORAGE) E(NOT_FOUND) E(TIMEOUT))) \
+		 P(token, UINT, MAY, "refuse unless the lease is held under this fencing token")), (E(BUSY) E(NOT_READY) E(NO_QUORUM) E(UNSUPPORTED) E(STORAGE) E(NOT_FOUND) E(TIMEOUT))) \
 	X(LEASE_DISMISS, "lease.dismiss", ADMIN, "Stop listing a lease that expired without a successor, on all nodes", \
-		(P(lease, TEXT, MUST, "the lease name")), "changed", ())                           \
-	X(SERVICE_LIST, "service.list", READER, "List the services of the cluster", (), "services[]", ()) \
+		(P(lease, TEXT, MUST, "the lease name")), ())                                      \
+	X(SERVICE_LIST, "service.list", READER, "List the services of the cluster", (), ())        \
 	X(SERVICE_GET, "service.get", READER, "Show a service with its candidates and recent failovers", \
-		(P(service, TEXT, MUST, "the service name")), RPC_SERVICE_FIELDS, (E(NOT_FOUND)))  \
+		(P(service, TEXT, MUST, "the service name")), (E(NOT_FOUND)))                      \
 	X(SERVICE_REPORT, "service.report", ADMIN,                                                 \
 		"Report the state of a service on this node; the report lasts until the end of this connection", \
 		(P(service, TEXT, MUST, "the service name")                                        \
@@ -244,56 +204,47 @@
 		 P(cause_token, UINT, MAY, "the fencing token of the lease that it gave up")       \
 		 P(order, UINT, MAY, "the last order of the service that this supervisor has seen") \
 		 P(reload_key, TEXT, MAY, "a hash of the settings that it cannot reload")          \
-		 P(details, OBJECT, MAY, "up to 8 strings for the other candidates, such as a port")), \
-		RPC_SERVICE_FIELDS, (E(BUSY)))                                                     \
+		 P(details, OBJECT, MAY, "up to 8 strings for the other candidates, such as a port")), (E(BUSY))) \
 	X(SERVICE_MOVE, "service.move", ADMIN, "Move a service to another node and wait until it runs there", \
 		(P(service, TEXT, MUST, "the service name")                                        \
-		 P(peer, PEER, MAY, "a ready standby; default: the next one")),                    \
-		"changed service{}", (E(NOT_FOUND) E(NOT_CONNECTED) E(TIMEOUT)))                   \
+		 P(peer, PEER, MAY, "a ready standby; default: the next one")), (E(NOT_FOUND) E(NOT_CONNECTED) E(TIMEOUT))) \
 	X(SERVICE_PAUSE, "service.pause", ADMIN, "Suspend the holder's checks and the voluntary moves of a service", \
-		(P(service, TEXT, MUST, "the service name")), "changed service{}", (E(NOT_FOUND))) \
+		(P(service, TEXT, MUST, "the service name")), (E(NOT_FOUND)))                      \
 	X(SERVICE_RESUME, "service.resume", ADMIN, "Resume a paused service",                      \
-		(P(service, TEXT, MUST, "the service name")), "changed service{}", (E(NOT_FOUND))) \
+		(P(service, TEXT, MUST, "the service name")), (E(NOT_FOUND)))                      \
 	X(SERVICE_STOP, "service.stop", ADMIN, "Stop a service on all nodes, and keep it stopped", \
-		(P(service, TEXT, MUST, "the service name")), "changed service{}", (E(NOT_FOUND) E(TIMEOUT))) \
+		(P(service, TEXT, MUST, "the service name")), (E(NOT_FOUND) E(TIMEOUT)))           \
 	X(SERVICE_START, "service.start", ADMIN, "Start a stopped service and wait until it runs", \
-		(P(service, TEXT, MUST, "the service name")), "changed service{}", (E(NOT_FOUND) E(TIMEOUT))) \
+		(P(service, TEXT, MUST, "the service name")), (E(NOT_FOUND) E(TIMEOUT)))           \
 	X(SERVICE_RESTART, "service.restart", ADMIN, "Restart a service on its holder and wait until it runs", \
-		(P(service, TEXT, MUST, "the service name")), "changed service{}", (E(NOT_FOUND) E(TIMEOUT))) \
+		(P(service, TEXT, MUST, "the service name")), (E(NOT_FOUND) E(TIMEOUT)))           \
 	X(SERVICE_RELOAD, "service.reload", ADMIN, "Ask this node's supervisor to read its service file again", \
-		(P(service, TEXT, MUST, "the service name")), RPC_SERVICE_FIELDS, (E(NOT_FOUND)))  \
+		(P(service, TEXT, MUST, "the service name")), (E(NOT_FOUND)))                      \
 	X(SERVICE_FORGET, "service.forget", ADMIN, "Remove a stopped or offline candidate from a service", \
 		(P(service, TEXT, MUST, "the service name")                                        \
-		 P(peer, PEER, MAY, "the candidate; default: this node")), "changed", (E(NOT_FOUND) E(BUSY))) \
+		 P(peer, PEER, MAY, "the candidate; default: this node")), (E(NOT_FOUND) E(BUSY))) \
 	X(INVITE_MAKE, "invite.make", ADMIN,                                                       \
 		"Create an invitation: a join string with a secret that identifies the resulting join request", \
-		(P(ttl_s, UINT, MAY, "validity period, 1 to 63072000; default: 86400")              \
+		(P(ttl_s, UINT, MAY, "validity period, 1 to 63072000; default: 86400")             \
 		 P(uses, UINT, MAY, "number of nodes that can use it, 1 to 1000; default: 1")      \
 		 P(tags, TEXT, MAY, "tags for the invited nodes, such as role=db,zone=fra1")       \
-		 P(instead, TEXT, MAY,                                                                \
-		   "ID of an invitation to revoke and replace; it supplies the omitted parameters")), \
-		"invite{} join left_out[]", (E(UNCONFIGURED) E(NOT_FOUND)))                         \
-	X(INVITE_LIST, "invite.list", READER, "List the invitations that this node knows", (), "invites[] syncing", ()) \
+		 P(instead, TEXT, MAY,                                                             \
+		   "ID of an invitation to revoke and replace; it supplies the omitted parameters")), (E(UNCONFIGURED) E(NOT_FOUND))) \
+	X(INVITE_LIST, "invite.list", READER, "List the invitations that this node knows", (), ()) \
 	X(INVITE_REVOKE, "invite.revoke", ADMIN, "Revoke an invitation",                           \
-		(P(id, TEXT, MUST, "the invitation ID, or a unique prefix of it")),                \
-		"changed invite{}", (E(NOT_FOUND)))                                                \
+		(P(id, TEXT, MUST, "the invitation ID, or a unique prefix of it")), (E(NOT_FOUND))) \
 	X(INVITE_STATUS, "invite.status", READER,                                                  \
-		"Show the invitation that this node uses to join, and the members' response", (),      \
-		"id state text peer_id met", ())                                                   \
-	X(AUTOTLS_STATUS, "autotls.status", READER,                                                                    \
-		"Show the state of the AutoTLS certificate and of each step to obtain it", (),                         \
-		"state domain port steps[] not_after renew_at next_try_at failures last_error", ())   \
-	X(AUTOTLS_DNS, "autotls.dns", READER, "Check what this node's AutoTLS names resolve to", (), \
-		"ok checks[]", (E(UNSUPPORTED) E(BUSY)))                                           \
-	X(AUTOTLS_TEST, "autotls.test", ADMIN,                                                                     \
-		"Check that the CA and the broker are reachable, without ordering a certificate", (),              \
-		"ok checks[]", (E(UNSUPPORTED) E(BUSY)))                                           \
+		"Show the invitation that this node uses to join, and the members' response", (), ()) \
+	X(AUTOTLS_STATUS, "autotls.status", READER,                                                \
+		"Show the state of the AutoTLS certificate and of each step to obtain it", (), ()) \
+	X(AUTOTLS_DNS, "autotls.dns", READER, "Check what this node's AutoTLS names resolve to", (), (E(UNSUPPORTED) E(BUSY))) \
+	X(AUTOTLS_TEST, "autotls.test", ADMIN,                                                     \
+		"Check that the CA and the broker are reachable, without ordering a certificate", (), (E(UNSUPPORTED) E(BUSY))) \
 	X(AUTOTLS_RENEW, "autotls.renew", ADMIN, "Order a certificate now", (),                    \
-		"state domain port steps[] not_after renew_at next_try_at failures last_error",       \
 		(E(AUTOTLS_FAILED) E(UNSUPPORTED) E(BUSY)))                                        \
 	X(MSG_SEND, "msg.send", ADMIN,                                                             \
-		"Send a message to other nodes, including offline ones; returns once the message is stored on this "   \
-		"node",                                                                                                \
+		"Send a message to other nodes, including offline ones; returns once the message is stored on this " \
+		"node",                                                                            \
 		(P(to, TEXTS, MUST, "names, peer IDs, tags (role=db), groups (%ops), @all or @online") \
 		 P(body, TEXT, MAY, "the text, at most 1 MiB; specify either body or body_base64") \
 		 P(body_base64, TEXT, MAY, "a binary body, in base64")                             \
@@ -302,16 +253,13 @@
 		 P(life_s, UINT, MAY, "time until an undelivered message expires, 60 to 2592000; default: 604800") \
 		 P(in_reply_to, TEXT, MAY, "ID of the message that this one answers")              \
 		 P(receipt, BOOL, MAY, "request a read receipt")                                   \
-		 P(lazy, BOOL, MAY,                                                                                    \
-		   "allow up to a second before the write to disk; faster, but a crash can lose the last "        \
-		   "second")),                                                                                    \
-		"messages[] failed[]", (E(NOT_FOUND) E(QUEUE_FULL) E(STORAGE)))                    \
-	X(MSG_RECEIVERS, "msg.receivers", READER, "List the recipients that a message would have",  \
-		(P(to, TEXTS, MUST, "recipients, as for msg.send")),                               \
-		"from peers[] left_out[] group", (E(NOT_FOUND)))                                         \
-	X(MSG_SUBMIT, "msg.submit", ADMIN, "Send messages that an admin signed elsewhere",          \
-		(P(messages, TEXTS, MUST, "base64, each in the format of messages.proto")), \
-		"messages[] failed[]", (E(QUEUE_FULL) E(STORAGE)))                                 \
+		 P(lazy, BOOL, MAY,                                                                \
+		   "allow up to a second before the write to disk; faster, but a crash can lose the last " \
+		   "second")), (E(NOT_FOUND) E(QUEUE_FULL) E(STORAGE)))                            \
+	X(MSG_RECEIVERS, "msg.receivers", READER, "List the recipients that a message would have", \
+		(P(to, TEXTS, MUST, "recipients, as for msg.send")), (E(NOT_FOUND)))               \
+	X(MSG_SUBMIT, "msg.submit", ADMIN, "Send messages that an admin signed elsewhere",         \
+		(P(messages, TEXTS, MUST, "base64, each in the format of messages.proto")), (E(QUEUE_FULL) E(STORAGE))) \
 	X(MSG_LIST, "msg.list", ADMIN, "List sent and received messages, newest first",            \
 		(P(peer, PEER, MAY, "only those exchanged with this node")                         \
 		 P(group, TEXT, MAY, "only messages sent to this group")                           \
@@ -322,221 +270,181 @@
 		 P(talk, BOOL, MAY, "only conversations: messages without a topic, and files")     \
 		 P(before, UINT, MAY, "only entries older than the one with this number")          \
 		 P(limit, UINT, MAY, "1 to 500; default: 50")                                      \
-		 P(preview, UINT, MAY, "bytes of each body to include, 1 to 2000; default: 200")), \
-		"messages[] next", (E(STORAGE)))                                                   \
+		 P(preview, UINT, MAY, "bytes of each body to include, 1 to 2000; default: 200")), (E(STORAGE))) \
 	X(MSG_TALKS, "msg.talks", ADMIN,                                                           \
-		"List conversations with members, contacts and groups, newest first",                            \
-		(P(before, UINT, MAY,                                                                      \
-			"only entries older than the one with this number")), "talks[] next", (E(STORAGE))) \
+		"List conversations with members, contacts and groups, newest first",              \
+		(P(before, UINT, MAY,                                                              \
+			"only entries older than the one with this number")), (E(STORAGE)))        \
 	X(MSG_GET, "msg.get", ADMIN, "Show a complete message",                                    \
-		(P(id, TEXT, MUST,                                                                                 \
-			"the message ID, or its number on this node")), "message{}", (E(NOT_FOUND) E(STORAGE)))    \
+		(P(id, TEXT, MUST,                                                                 \
+			"the message ID, or its number on this node")), (E(NOT_FOUND) E(STORAGE))) \
 	X(MSG_TAKE, "msg.take", ADMIN,                                                             \
-		"Fetch the oldest unread messages; they are redelivered unless this connection calls msg.read "        \
-		"within 30 s",                                                                                         \
+		"Fetch the oldest unread messages; they are redelivered unless this connection calls msg.read " \
+		"within 30 s",                                                                     \
 		(P(topic, TEXT, MAY, "only this topic; default: messages without a topic")         \
 		 P(limit, UINT, MAY, "1 to 100; default: 1")                                       \
 		 P(wait_ms, UINT, MAY, "time to wait for a message, up to 50000; default: 0")      \
-		 P(from, TEXTS, MAY,                                                                                   \
-		   "only from these nodes, or signed by one of the \"admins\"; other messages are logged and "    \
-		   "marked as read")                                                                              \
-		 P(hold, BOOL, MAY, "redeliver when this connection closes instead of after 30 s")), \
-		"messages[]", (E(STORAGE)))                                                        \
+		 P(from, TEXTS, MAY,                                                               \
+		   "only from these nodes, or signed by one of the \"admins\"; other messages are logged and " \
+		   "marked as read")                                                               \
+		 P(hold, BOOL, MAY, "redeliver when this connection closes instead of after 30 s")), (E(STORAGE))) \
 	X(MSG_READ, "msg.read", ADMIN, "Mark messages as read, and send the read receipts that were requested", \
-		(P(ids, TEXTS, MUST,                                                                               \
-			"the message IDs, or their numbers on this node")), "changed", (E(NOT_FOUND) E(STORAGE)))  \
+		(P(ids, TEXTS, MUST,                                                               \
+			"the message IDs, or their numbers on this node")), (E(NOT_FOUND) E(STORAGE))) \
 	X(MSG_START, "msg.start", ADMIN,                                                           \
 		"Count an attempt to handle a message, and find the file that it refers to",       \
-		(P(number, UINT, MUST, "the number of an unread message on this node")),           \
-		"attempt file", (E(NOT_FOUND) E(STORAGE)))                                         \
+		(P(number, UINT, MUST, "the number of an unread message on this node")), (E(NOT_FOUND) E(STORAGE))) \
 	X(MSG_FINISH, "msg.finish", ADMIN,                                                         \
 		"Report the result of a handler to the sender, and mark the message as read or dead", \
 		(P(number, UINT, MUST, "the number of an unread message on this node")             \
 		 P(exit_code, UINT, MUST, "0 for success, or 1 to 255")                            \
 		 P(output_base64, TEXT, MAY, "the handler's output, at most 1 MiB, in base64")     \
-		 P(retry, BOOL, MAY, "after a failure, leave the message unread for another attempt")), \
-		"changed", (E(NOT_FOUND) E(STORAGE)))                                              \
-	X(MSG_QUEUE, "msg.queue", READER, "Show the outgoing queue and the unread messages for each peer", (), \
-		"peers[]", (E(STORAGE)))                                                           \
+		 P(retry, BOOL, MAY, "after a failure, leave the message unread for another attempt")), (E(NOT_FOUND) E(STORAGE))) \
+	X(MSG_QUEUE, "msg.queue", READER, "Show the outgoing queue and the unread messages for each peer", (), (E(STORAGE))) \
 	X(MSG_RETRY, "msg.retry", ADMIN, "Resend messages whose delivery failed",                  \
-		(P(ids, TEXTS, MUST,                                                                               \
-			"the message IDs, or their numbers on this node")), "changed",                             \
+		(P(ids, TEXTS, MUST,                                                               \
+			"the message IDs, or their numbers on this node")),                        \
 		(E(NOT_FOUND) E(UNSUPPORTED) E(STORAGE)))                                          \
 	X(MSG_CANCEL, "msg.cancel", ADMIN, "Withdraw a sent message that is still queued",         \
-		(P(id, TEXT, MUST, "the message ID, or its number on this node")),                 \
-		"changed id peer_id may_have_arrived unconfirmed[]", (E(NOT_FOUND) E(STORAGE)))    \
+		(P(id, TEXT, MUST, "the message ID, or its number on this node")), (E(NOT_FOUND) E(STORAGE))) \
 	X(MSG_DROP, "msg.drop", ADMIN, "Delete messages whose delivery failed",                    \
-		(P(ids, TEXTS, MUST,                                                                               \
-			"the message IDs, or their numbers on this node")), "changed", (E(NOT_FOUND) E(STORAGE)))  \
+		(P(ids, TEXTS, MUST,                                                               \
+			"the message IDs, or their numbers on this node")), (E(NOT_FOUND) E(STORAGE))) \
 	X(CONTACT_ADD, "contact.add", ADMIN,                                                       \
 		"Add a contact: a node outside the cluster that can exchange messages with this one", \
 		(P(address, TEXT, MUST, "ADDR/p2p/ID, ID@ADDR or ID")                              \
 		 P(name, TEXT, MAY, "display name; it is bound to the first key that uses it")     \
 		 P(own_name, TEXT, MAY, "the name that this node proposes for itself")             \
-		 P(notes, TEXT, MAY, "at most 1000 bytes")),                                       \
-		"contact{} changed self", (E(QUEUE_FULL) E(PEER_ID_MISMATCH) E(STORAGE)))               \
+		 P(notes, TEXT, MAY, "at most 1000 bytes")), (E(QUEUE_FULL) E(PEER_ID_MISMATCH) E(STORAGE))) \
 	X(CONTACT_INVITE, "contact.invite", ADMIN, "Create an invitation to become a contact",     \
 		(P(own_name, TEXT, MAY, "the name that this node proposes; default: its node name") \
-		 P(valid_ms, UINT, MAY, "1 second to 30 days; default: 1 day")),                   \
-		"invitation own_name expires_at only_here", (E(NOT_FOUND) E(QUEUE_FULL) E(STORAGE))) \
+		 P(valid_ms, UINT, MAY, "1 second to 30 days; default: 1 day")), (E(NOT_FOUND) E(QUEUE_FULL) E(STORAGE))) \
 	X(CONTACT_REVOKE, "contact.revoke", ADMIN, "Revoke all invitations and stop taking contact requests", \
-		(), "changed", (E(STORAGE)))                                                       \
-	X(CONTACT_REQUESTS, "contact.requests", ADMIN, "List the waiting contact requests", (),    \
-		"requests[] open_until unused_invitations", ())                                    \
+		(), (E(STORAGE)))                                                                  \
+	X(CONTACT_REQUESTS, "contact.requests", ADMIN, "List the waiting contact requests", (), ()) \
 	X(CONTACT_ACCEPT, "contact.accept", ADMIN, "Accept an invitation or a contact request",    \
 		(P(from, TEXT, MUST, "the invitation, or the peer ID of the request")              \
 		 P(name, TEXT, MAY, "display name; default: the name that the other node proposes") \
 		 P(own_name, TEXT, MAY, "the name that this node proposes; default: its node name")), \
-		"contact{} changed invited relay",                                                 \
 		(E(NOT_FOUND) E(QUEUE_FULL) E(PEER_ID_MISMATCH) E(STORAGE)))                       \
-	X(CONTACT_LIST, "contact.list", ADMIN, "List the contacts by name",                       \
+	X(CONTACT_LIST, "contact.list", ADMIN, "List the contacts by name",                        \
 		(P(from, UINT, MAY, "number of contacts to skip")                                  \
-		 P(limit, UINT, MAY, "1 to 500; default: 500")),                                   \
-		"contacts[] next", ())                                                             \
+		 P(limit, UINT, MAY, "1 to 500; default: 500")), ())                               \
 	X(CONTACT_FIND, "contact.find", ADMIN, "Search the contacts by name, address, peer ID or notes", \
 		(P(text, TEXT, MUST, "the text to find, case-insensitive")                         \
 		 P(from, UINT, MAY, "the value of `next` in the previous response")                \
-		 P(limit, UINT, MAY, "1 to 500; default: 100")),                                   \
-		"contacts[] next", ())                                                             \
-	X(CONTACT_SHOW, "contact.show", ADMIN, "Show a contact",                                  \
-		(P(contact, TEXT, MUST, "the name or ID")), "contact{}", (E(NOT_FOUND)))           \
+		 P(limit, UINT, MAY, "1 to 500; default: 100")), ())                               \
+	X(CONTACT_SHOW, "contact.show", ADMIN, "Show a contact",                                   \
+		(P(contact, TEXT, MUST, "the name or ID")), (E(NOT_FOUND)))                        \
 	X(CONTACT_BLOCK, "contact.block", ADMIN, "Block a contact: refuse its connections and send it nothing", \
-		(P(contact, TEXT, MUST, "the name or ID")), "contact{} changed", (E(NOT_FOUND) E(STORAGE))) \
+		(P(contact, TEXT, MUST, "the name or ID")), (E(NOT_FOUND) E(STORAGE)))             \
 	X(CONTACT_UNBLOCK, "contact.unblock", ADMIN, "Unblock a contact",                          \
-		(P(contact, TEXT, MUST, "the name or ID")), "contact{} changed", (E(NOT_FOUND) E(STORAGE))) \
+		(P(contact, TEXT, MUST, "the name or ID")), (E(NOT_FOUND) E(STORAGE)))             \
 	X(CONTACT_VERIFY, "contact.verify", ADMIN, "Mark a contact's fingerprint as verified",     \
 		(P(contact, TEXT, MUST, "the name or ID")                                          \
-		 P(address, TEXT, MAY, "an address with a new key, which replaces the current key")), \
-		"contact{} changed", (E(NOT_FOUND) E(STORAGE)))                                    \
+		 P(address, TEXT, MAY, "an address with a new key, which replaces the current key")), (E(NOT_FOUND) E(STORAGE))) \
 	X(CONTACT_REMOVE, "contact.remove", ADMIN, "Remove a contact",                             \
 		(P(contact, TEXT, MUST, "the name or ID")                                          \
-		 P(purge, BOOL, MAY, "also forget which key the name is bound to")),               \
-		"changed", (E(NOT_FOUND) E(STORAGE)))                                              \
-	X(GROUP_LIST, "group.list", READER, "List the groups that this node belongs to", (), "groups[]", ()) \
+		 P(purge, BOOL, MAY, "also forget which key the name is bound to")), (E(NOT_FOUND) E(STORAGE))) \
+	X(GROUP_LIST, "group.list", READER, "List the groups that this node belongs to", (), ())   \
 	X(GROUP_CREATE, "group.create", ADMIN, "Create a group of this node and others; messages address it as %NAME", \
 		(P(name, TEXT, MUST, "1 to 63 bytes of letters in any script, digits and . _ -")   \
-		 P(to, TEXTS, MUST, "names, peer IDs, tags (role=db) or @all")),                   \
-		"changed group{}", (E(NOT_FOUND) E(STORAGE) E(BUSY)))                              \
+		 P(to, TEXTS, MUST, "names, peer IDs, tags (role=db) or @all")), (E(NOT_FOUND) E(STORAGE) E(BUSY))) \
 	X(GROUP_ADD, "group.add", ADMIN, "Add nodes to a group that this node created",            \
-		(P(group, TEXT, MUST, "the name or ID") P(to, TEXTS, MUST,                                       \
-			"names, peer IDs, tags (role=db) or @all")),                                             \
-		"changed group{}", (E(NOT_FOUND) E(STORAGE)))                                      \
+		(P(group, TEXT, MUST, "the name or ID") P(to, TEXTS, MUST,                         \
+			"names, peer IDs, tags (role=db) or @all")), (E(NOT_FOUND) E(STORAGE)))    \
 	X(GROUP_REMOVE, "group.remove", ADMIN, "Remove nodes from a group that this node created", \
-		(P(group, TEXT, MUST, "the name or ID") P(to, TEXTS, MUST, "names, peer IDs or tags (role=db)")), \
-		"changed group{}", (E(NOT_FOUND) E(STORAGE)))                                      \
+		(P(group, TEXT, MUST, "the name or ID") P(to, TEXTS, MUST, "names, peer IDs or tags (role=db)")), (E(NOT_FOUND) E(STORAGE))) \
 	X(GROUP_LEAVE, "group.leave", ADMIN, "Leave a group; this deletes the group if this node created it", \
-		(P(group, TEXT, MUST, "the name or ID")), "changed", (E(NOT_FOUND) E(STORAGE)))    \
+		(P(group, TEXT, MUST, "the name or ID")), (E(NOT_FOUND) E(STORAGE)))               \
 	X(FILE_NEW, "file.new", ADMIN,                                                             \
-		"Start an upload; returns a file descriptor (SCM_RIGHTS) to fill with the content and its hash list",  \
-		(P(size, UINT, MUST, "file size in bytes, excluding the hash list")), "upload reserve", (E(STORAGE)))  \
-	X(FILE_SEND, "file.send", ADMIN,                                                                               \
-		"Offer an uploaded file to other nodes; each downloads it when it can and returns a receipt",          \
+		"Start an upload; returns a file descriptor (SCM_RIGHTS) to fill with the content and its hash list", \
+		(P(size, UINT, MUST, "file size in bytes, excluding the hash list")), (E(STORAGE))) \
+	X(FILE_SEND, "file.send", ADMIN,                                                           \
+		"Offer an uploaded file to other nodes; each downloads it when it can and returns a receipt", \
 		(P(upload, TEXT, MUST, "the upload ID from file.new")                              \
 		 P(name, TEXT, MUST, "the file name for the recipient")                            \
 		 P(to, TEXTS, MUST, "names, peer IDs, tags (role=db), @online or @all")            \
 		 P(kind, TEXT, MAY, "file, executable or directory; default: file")                \
 		 P(mtime_s, UINT, MAY, "modification time in seconds since 1970")                  \
 		 P(mtime_ns, UINT, MAY, "nanoseconds to add to mtime_s, up to 999999999")          \
-		 P(life_s, UINT, MAY, "time until the offer expires, 60 to 2592000; default: 604800")), \
-		"messages[] failed[]", (E(STORAGE) E(QUEUE_FULL) E(NOT_FOUND)))                    \
+		 P(life_s, UINT, MAY, "time until the offer expires, 60 to 2592000; default: 604800")), (E(STORAGE) E(QUEUE_FULL) E(NOT_FOUND))) \
 	X(FILE_CODE, "file.code", ADMIN, "Create a code with which another node can download an uploaded file", \
 		(P(upload, TEXT, MUST, "the upload ID from file.new")                              \
 		 P(name, TEXT, MUST, "the file name for the recipient")                            \
 		 P(kind, TEXT, MAY, "file, executable or directory; default: file")                \
 		 P(mtime_s, UINT, MAY, "modification time in seconds since 1970")                  \
 		 P(mtime_ns, UINT, MAY, "nanoseconds to add to mtime_s, up to 999999999")          \
-		 P(life_s, UINT, MAY, "time until the code expires, 60 to 2592000; default: 86400")), \
-		"code expires_at", (E(STORAGE) E(QUEUE_FULL) E(NOT_FOUND)))                        \
+		 P(life_s, UINT, MAY, "time until the code expires, 60 to 2592000; default: 86400")), (E(STORAGE) E(QUEUE_FULL) E(NOT_FOUND))) \
 	X(FILE_GET, "file.get", ADMIN, "Download a file by its code",                              \
-		(P(code, TEXT, MUST, "the code from file.code")),                                  \
-		"changed id peer_id root name size reached", (E(NOT_FOUND) E(NOT_CONNECTED) E(STORAGE) E(BUSY))) \
+		(P(code, TEXT, MUST, "the code from file.code")), (E(NOT_FOUND) E(NOT_CONNECTED) E(STORAGE) E(BUSY))) \
 	X(FILE_LIST, "file.list", ADMIN, "List sent and received files, newest first",             \
 		(P(peer, PEER, MAY, "only those exchanged with this node")                         \
 		 P(before, UINT, MAY, "only entries older than the one with this number")          \
-		 P(limit, UINT, MAY, "number of messages to search, 1 to 500; default: 500")),     \
-		"messages[] next", (E(STORAGE)))                                                   \
-	X(FILE_ACCEPT, "file.accept", ADMIN,                                                                         \
-		"Accept a file offered to this node, regardless of the file.accept setting",                         \
-		(P(id, TEXT, MUST, "the offer ID, or its number on this node")),                   \
-		"changed id peer_id root name size reached", (E(NOT_FOUND) E(STORAGE) E(BUSY)))    \
+		 P(limit, UINT, MAY, "number of messages to search, 1 to 500; default: 500")), (E(STORAGE))) \
+	X(FILE_ACCEPT, "file.accept", ADMIN,                                                       \
+		"Accept a file offered to this node, regardless of the file.accept setting",       \
+		(P(id, TEXT, MUST, "the offer ID, or its number on this node")), (E(NOT_FOUND) E(STORAGE) E(BUSY))) \
 	X(FILE_CANCEL, "file.cancel", ADMIN,                                                       \
-		"Cancel an unfinished outgoing or incoming file offer, and notify the other nodes",                    \
-		(P(id, TEXT, MUST,                                                                                     \
-			"the offer ID, its number on this node, or a code that "                                       \
-			"this node created")), "changed peers[]", (E(NOT_FOUND)))                                      \
-	X(CONFIG_GET, "config.get", READER, "Show the configuration file, with secrets hidden",     \
-		(P(key, TEXT, MAY, "a key, such as heartbeat.interval; default: all keys")),       \
-		"file file_id key value", (E(NOT_FOUND) E(CONFIG_INVALID)))                                \
+		"Cancel an unfinished outgoing or incoming file offer, and notify the other nodes", \
+		(P(id, TEXT, MUST,                                                                 \
+			"the offer ID, its number on this node, or a code that "                   \
+			"this node created")), (E(NOT_FOUND)))                                     \
+	X(CONFIG_GET, "config.get", READER, "Show the configuration file, with secrets hidden",    \
+		(P(key, TEXT, MAY, "a key, such as heartbeat.interval; default: all keys")), (E(NOT_FOUND) E(CONFIG_INVALID))) \
 	X(CONFIG_EFFECTIVE, "config.effective", READER, "Show the effective configuration, including defaults", \
-		(P(key, TEXT, MAY, "a key; default: all keys")), "file file_id key value", (E(NOT_FOUND))) \
-	X(CONFIG_SCHEMA, "config.schema", READER, "Show the JSON schema of the configuration", (), \
-		"schema{}", ())                                                                    \
+		(P(key, TEXT, MAY, "a key; default: all keys")), (E(NOT_FOUND)))                   \
+	X(CONFIG_SCHEMA, "config.schema", READER, "Show the JSON schema of the configuration", (), ()) \
 	X(CONFIG_CHECK, "config.check", READER, "Validate a configuration without applying it",    \
-		(P(text, TEXT, MAY, "the configuration text; default: this node's file")),         \
-		"valid errors[] warnings[]", (E(NOT_FOUND)))                                       \
+		(P(text, TEXT, MAY, "the configuration text; default: this node's file")), (E(NOT_FOUND))) \
 	X(CONFIG_SET, "config.set", ADMIN, "Change one key in the configuration file and reload it", \
 		(P(key, TEXT, MUST, "a dotted key, such as log.level")                             \
 		 P(value, TEXT, MUST, "a JSON value; other text is treated as a string")),         \
-		"changed applied[] needs_restart[] warnings[]",                                    \
 		(E(CONFIG_INVALID) E(NOT_FOUND) E(STORAGE)))                                       \
 	X(CONFIG_APPLY, "config.apply", ADMIN, "Replace the configuration file and reload it",     \
-		(P(text, TEXT, MUST, "the complete content of the new file")),                     \
-		"changed applied[] needs_restart[] warnings[]", (E(CONFIG_INVALID) E(STORAGE)))    \
-	X(CONFIG_RELOAD, "config.reload", ADMIN,                                                          \
-		"Reload the configuration file and apply the changes that need no restart", (),           \
-		"changed applied[] needs_restart[] warnings[]", (E(CONFIG_INVALID)))               \
-	X(LOG_GET_LEVEL, "log.get_level", READER, "Show the log level, globally and for each module", (), \
-		"level modules[]", ())                                                             \
+		(P(text, TEXT, MUST, "the complete content of the new file")), (E(CONFIG_INVALID) E(STORAGE))) \
+	X(CONFIG_RELOAD, "config.reload", ADMIN,                                                   \
+		"Reload the configuration file and apply the changes that need no restart", (), (E(CONFIG_INVALID))) \
+	X(LOG_GET_LEVEL, "log.get_level", READER, "Show the log level, globally and for each module", (), ()) \
 	X(LOG_SET_LEVEL, "log.set_level", ADMIN, "Change the log level until the next restart",    \
-		(P(level, TEXT, MUST, "error, warn, info or debug")                         \
-		 P(module, TEXT, MAY, "change only this module")),                                 \
-		"changed level modules[]", ())                                                     \
+		(P(level, TEXT, MUST, "error, warn, info or debug")                                \
+		 P(module, TEXT, MAY, "change only this module")), ())                             \
 	X(LOG_TAIL, "log.tail", READER, "Show the most recent log lines",                          \
-		(P(lines, UINT, MAY, "number of lines, 1 to 256; default: 20")), "lines[]", ())    \
+		(P(lines, UINT, MAY, "number of lines, 1 to 256; default: 20")), ())               \
 	X(EVENTS_SUBSCRIBE, "events.subscribe", READER, "Subscribe to events",                     \
 		(P(types, TEXTS, MAY,                                                              \
 			"state, member, membership, peer, alert, log, pending; default: all except log and " \
 			"file.progress")                                                           \
-			P(lease, TEXT, MAY, "leave out the events of other leases and services")), \
-		"subscription types[]", (E(BUSY)))                                                 \
+			P(lease, TEXT, MAY, "leave out the events of other leases and services")), (E(BUSY))) \
 	X(EVENTS_UNSUBSCRIBE, "events.unsubscribe", READER, "Cancel a subscription",               \
-		(P(subscription, UINT, MUST, "the subscription number")), "changed", ())           \
-	X(ASSIST_GET, "assist.get", ADMIN, "List the working addresses of a member, best first",        \
-		(P(peer, PEER, MAY, "the member; default: this node")),                            \
-		"peer_id paths[] relays[] keep_alive_s reconnect{} unsupported[]", (E(NOT_FOUND) E(BUSY))) \
-	X(HTTP_TOKEN_CREATE, "http.token_create", ADMIN, "Create an access token for the HTTP API",       \
+		(P(subscription, UINT, MUST, "the subscription number")), ())                      \
+	X(ASSIST_GET, "assist.get", ADMIN, "List the working addresses of a member, best first",   \
+		(P(peer, PEER, MAY, "the member; default: this node")), (E(NOT_FOUND) E(BUSY)))    \
+	X(HTTP_TOKEN_CREATE, "http.token_create", ADMIN, "Create an access token for the HTTP API", \
 		(P(name, TEXT, MAY, "1 to 40 characters from A-Z a-z 0-9 . _ -; default: a generated name") \
-		 P(scopes, TEXTS, MAY, "any of events, assist, relay; default: events")                  \
-		 P(ttl_s, UINT, MAY, "validity period, up to 366 days; default: 30 days")),           \
-		"token{} secret url", (E(BUSY)))                                                   \
-	X(HTTP_TOKEN_LIST, "http.token_list", ADMIN, "List the HTTP tokens, without their secrets", (),      \
-		"tokens[] url", ())                                                                \
+		 P(scopes, TEXTS, MAY, "any of events, assist, relay; default: events")            \
+		 P(ttl_s, UINT, MAY, "validity period, up to 366 days; default: 30 days")), (E(BUSY))) \
+	X(HTTP_TOKEN_LIST, "http.token_list", ADMIN, "List the HTTP tokens, without their secrets", (), ()) \
 	X(HTTP_TOKEN_REVOKE, "http.token_revoke", ADMIN, "Revoke an HTTP token",                   \
-		(P(name, TEXT, MUST, "the token name")), "changed name", (E(NOT_FOUND)))           \
-	X(METRICS_GET, "metrics.get", READER, "Show all metrics in the Prometheus text format", (), \
-		"text content_type", ())                                                           \
+		(P(name, TEXT, MUST, "the token name")), (E(NOT_FOUND)))                           \
+	X(METRICS_GET, "metrics.get", READER, "Show all metrics in the Prometheus text format", (), ()) \
 	X(TIMELINE_GET, "timeline.get", READER, "List state, presence and snapshot events in chronological order", \
 		(P(since, TIME, MAY, "only events at or after this time")                          \
 		 P(until, TIME, MAY, "only events at or before this time")                         \
-		 P(limit, UINT, MAY, "number of most recent events, 1 to 1000; default: 200")),  \
-		"events[] complete", (E(STORAGE)))                                                 \
-	X(DB_CHECK, "db.check", ADMIN, "Check the integrity of the database", (), "ok problems[]", (E(STORAGE))) \
+		 P(limit, UINT, MAY, "number of most recent events, 1 to 1000; default: 200")), (E(STORAGE))) \
+	X(DB_CHECK, "db.check", ADMIN, "Check the integrity of the database", (), (E(STORAGE)))    \
 	X(DB_BACKUP, "db.backup", ADMIN, "Create a consistent backup of the database",             \
-		(P(path, TEXT, MAY,                                                                      \
+		(P(path, TEXT, MAY,                                                                \
 			"absolute path of a new file, as the daemon sees it; if omitted, the response carries a " \
-			"file descriptor (SCM_RIGHTS)")                                                  \
-			P(contacts, BOOL, MAY, "copy the contacts and groups of messages.db instead")),  \
-		"changed path bytes", (E(STORAGE)))                                                \
-	X(DB_COMPACT, "db.compact", ADMIN, "Reclaim unused space in the database", (),            \
-		"changed bytes_before bytes_after", (E(STORAGE)))                                  \
-	X(DEBUG_MEMORY, "debug.memory", ADMIN, "Show resource usage and limits", (),               \
-		"resident_bytes limits[] each[]", ())                                                     \
-	X(DEBUG_STREAMS, "debug.streams", ADMIN, "List the open streams", (), "streams[]", ())     \
-	X(DEBUG_TIMERS, "debug.timers", ADMIN, "List the scheduled timers", (),                    \
-		"timers[]", ())
+			"file descriptor (SCM_RIGHTS)")                                            \
+			P(contacts, BOOL, MAY, "copy the contacts and groups of messages.db instead")), (E(STORAGE))) \
+	X(DB_COMPACT, "db.compact", ADMIN, "Reclaim unused space in the database", (), (E(STORAGE))) \
+	X(DEBUG_MEMORY, "debug.memory", ADMIN, "Show resource usage and limits", (), ())           \
+	X(DEBUG_STREAMS, "debug.streams", ADMIN, "List the open streams", (), ())                  \
+	X(DEBUG_TIMERS, "debug.timers", ADMIN, "List the scheduled timers", (), ())
 
 enum rpc_method_id {
-#define X(id, name, role, about, params, result, errors) METHOD_##id,
+#define X(id, name, role, about, params, errors) METHOD_##id,
 	RPC_METHOD_LIST(X)
 #undef X
 	METHOD_COUNT
