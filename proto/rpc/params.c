@@ -50,6 +50,11 @@ static bool is_texts(const json_t *v)
 	return json_is_array(v);
 }
 
+static bool is_empty_list(const json_t *v)
+{
+	return json_is_array(v) && json_array_size(v) == 0;
+}
+
 static bool has_type(const json_t *v, enum rpc_type type)
 {
 	switch (type) {
@@ -89,7 +94,8 @@ int rpc_params_check(const struct rpc_method *m, const json_t *params,
 	const char *key;
 	json_t *value;
 
-	if (params && !json_is_object(params) && !json_is_null(params))
+	/* Many client libraries send an empty list for a call without arguments. */
+	if (params && !json_is_object(params) && !json_is_null(params) && !is_empty_list(params))
 		return fault(ret_fault, "", "parameters must be passed by name: %s takes %s", m->name,
 			names_of(m, names, sizeof(names)));
 	json_object_foreach(object, key, value) {

@@ -163,6 +163,8 @@ static void good_parameters_pass(void **state)
 	assert_ok(check("rpc.list", NULL, &f));
 	assert_ok(check("rpc.list", "{}", &f));
 	assert_ok(check("rpc.list", "null", &f));
+	assert_ok(check("rpc.list", "[]", &f));
+	assert_ok(check("node.id", "[]", &f));
 	assert_ok(check("peer.ping", "{\"peer\":\"x\",\"count\":3}", &f));
 	assert_ok(check("peer.ping", "{\"peer\":\"x\",\"count\":null}", &f));
 	assert_ok(check("member.plan", "{\"add\":[\"a\",\"b\"]}", &f));
@@ -177,7 +179,7 @@ static void positional_parameters_are_refused_and_the_names_listed(void **state)
 	assert_err(check("peer.ping", "[\"x\"]", &f), P2P_ERR_INVALID);
 	assert_string_equal(f.param, "");
 	assert_non_null(strstr(f.message, "peer, count, interval_ms, timeout_ms"));
-	assert_err(check("rpc.list", "[]", &f), P2P_ERR_INVALID);
+	assert_err(check("rpc.list", "[null]", &f), P2P_ERR_INVALID);
 	assert_non_null(strstr(f.message, "no parameters"));
 }
 
@@ -190,6 +192,7 @@ static void unknown_missing_and_mistyped_ones_are_named(void **state)
 		{"peer.ping", "{\"peer\":\"x\",\"cuont\":3}", "cuont"},
 		{"peer.ping", "{}", "peer"},
 		{"peer.ping", NULL, "peer"},
+		{"peer.ping", "[]", "peer"},
 		{"peer.ping", "{\"peer\":null}", "peer"},
 		{"peer.ping", "{\"peer\":7}", "peer"},
 		{"peer.ping", "{\"peer\":\"x\",\"count\":-1}", "count"},
