@@ -24,7 +24,7 @@ set_rank() { # a variable, because a subshell for each include is slow
     proto/service/postgres*) rank=6 ;;
     proto/membership* | proto/lease* | proto/rpc* | proto/release* | proto/autotls* | proto/messages*) rank=6 ;;
     proto/liveness* | proto/mesh* | proto/service*) rank=7 ;;
-    proto/cluster*) rank=8 ;;
+    proto/cluster* | proto/view*) rank=8 ;;
     proto/diagnose* | proto/publish*) rank=9 ;;
     config*) rank=10 ;;
     daemon/sys*) rank=20 ;;

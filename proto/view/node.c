@@ -1,0 +1,164 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "proto/view/node.h"
+
+#include <stdlib.h>
+
+#include "proto/base/err.h"
+#include "proto/base/mem.h"
+
+/* ---- members ---- */
+
+static struct view_member read_member(const struct view_reader *r)
+{
+	const char *state = view_read_text(r, "state", VIEW_REQUIRED);
+	struct view_member m = {0};
+
+	m.peer_id = view_read_text(r, "peer_id", VIEW_NULLABLE);
+	if (!m.peer_id) /* a snapshot may list a member with an empty id */
+		m.peer_id = "";
+	m.name = view_read_text(r, "name", VIEW_NULLABLE);
+	m.version = view_read_text(r, "version", VIEW_NULLABLE);
+	m.is_self = view_is_same(state, "self");
+	m.is_online = m.is_self || view_is_same(state, "online");
+	m.is_drained = view_read_text(r, "drained_at", VIEW_NULLABLE) != NULL;
+	m.is_restarting = view_read_flag(r, "restarting", VIEW_REQUIRED);
+	return m;
+}
+
+int view_decode_member(const json_t *member, struct view_member *ret, struct view_error *ret_error)
+{
+	struct view_reader r = view_open(member, ret_error);
+	struct view_member m = read_member(&r);
+
+	if (view_check(&r))
+		return P2P_ERR_PROTOCOL;
+	*ret = m;
+	return 0;
+}
+
+static struct view_members read_members(const struct view_reader *r)
+{
+	struct view_members list = {.count = view_read_count(r, "members", VIEW_REQUIRED)};
+
+	list.json = json_incref(json_object_get(r->object, "members"));
+	list.at = xcalloc(list.count + 1, sizeof(*list.at));
+	for (size_t i = 0; i < list.count; i++) {
+		struct view_reader item = view_open_item(r, "members", i);
+
+		list.at[i] = read_member(&item);
+	}
+	return list;
+}
+
+int view_decode_members(const json_t *reply, struct view_members *ret, struct view_error *ret_error)
+{
+	struct view_reader r = view_open(reply, ret_error);
+	struct view_members list = read_members(&r);
+
+	if (view_check(&r)) {
+		view_members_deinit(&list);
+		return P2P_ERR_PROTOCOL;
+	}
+	*ret = list;
+	return 0;
+}
+
+void view_members_deinit(struct view_members *list)
+{
+	free(list->at);
+	json_decref(list->json);
+	*list = (struct view_members){0};
+}
+
+const struct view_member *view_find_member(const struct view_members *list, const char *peer_id)
+{
+	for (size_t i = 0; i < list->count; i++)
+		if (view_is_same(list->at[i].peer_id, peer_id))
+			return &list->at[i];
+	return NULL;
+}
+
+/* ---- the node ---- */
+
+static enum view_node_state parse_state(const char *name)
+{
+	if (view_is_same(name, "healthy"))
+		return VIEW_NODE_HEALTHY;
+	if (view_is_same(name, "unconfigured"))
+		return VIEW_NODE_UNCONFIGURED;
+	return VIEW_NODE_DEGRADED;
+}
+
+static struct view_lease_status read_lease_status(const struct view_reader *status)
+{
+	struct view_reader r = view_open_field(status, "lease_status", VIEW_OPTIONAL);
+	struct view_reader problem = view_open_field(&r, "problem", VIEW_NULLABLE);
+	struct view_lease_status s = {0};
+
+	s.is_used = view_read_flag(&r, "used", VIEW_REQUIRED);
+	s.quorum = view_read_number(&r, "quorum", VIEW_REQUIRED);
+	s.problem = view_read_text(&problem, "reason", VIEW_REQUIRED);
+	s.voter_count = (int64_t)view_read_count(&r, "voters", VIEW_REQUIRED);
+	for (size_t i = 0; i < (size_t)s.voter_count; i++) {
+		struct view_reader voter = view_open_item(&r, "voters", i);
+
+		s.online_voter_count += view_read_flag(&voter, "online", VIEW_REQUIRED);
+	}
+	s.vacant_count = view_read_count(&r, "without_holder", VIEW_REQUIRED);
+	s.vacant = (const char **)xcalloc(s.vacant_count + 1, sizeof(*s.vacant));
+	for (size_t i = 0; i < s.vacant_count; i++) {
+		struct view_reader vacancy = view_open_item(&r, "without_holder", i);
+
+		s.vacant[i] = view_read_text(&vacancy, "lease", VIEW_REQUIRED);
+	}
+	return s;
+}
+
+static struct view_verdict read_verdict(const struct view_reader *status)
+{
+	struct view_reader r = view_open_field(status, "verdict", VIEW_OPTIONAL);
+	struct view_verdict v = {0};
+
+	if (!r.object)
+		return v;
+	v.code = view_read_text(&r, "code", VIEW_REQUIRED);
+	v.level = view_parse_level(view_read_text(&r, "level", VIEW_REQUIRED));
+	return v;
+}
+
+int view_decode_status(const json_t *reply, struct view_status *ret, struct view_error *ret_error)
+{
+	struct view_reader r = view_open(reply, ret_error);
+	struct view_reader node = view_open_field(&r, "node", VIEW_REQUIRED);
+	struct view_reader cluster = view_open_field(&r, "cluster", VIEW_REQUIRED);
+	struct view_status s = {0};
+
+	s.peer_id = view_read_text(&node, "peer_id", VIEW_REQUIRED);
+	s.state = parse_state(view_read_text(&node, "state", VIEW_REQUIRED));
+	s.is_drained = view_read_text(&node, "drained_at", VIEW_NULLABLE) != NULL;
+	s.member_count = view_read_number(&cluster, "members", VIEW_REQUIRED);
+	s.online_count = view_read_number(&cluster, "online", VIEW_REQUIRED);
+	s.quorum = view_read_number(&cluster, "quorum", VIEW_REQUIRED);
+	s.members = read_members(&r);
+
+	s.leases = read_lease_status(&r);
+	s.failed_job_count = view_read_count(&r, "failed_jobs", VIEW_OPTIONAL);
+	if (s.failed_job_count > 0)
+		s.first_failed_job = view_read_text_item(&r, "failed_jobs", 0);
+	s.verdict = read_verdict(&r);
+	if (view_check(&r)) {
+		view_status_deinit(&s);
+		return P2P_ERR_PROTOCOL;
+	}
+	s.json = json_incref((json_t *)reply);
+	*ret = s;
+	return 0;
+}
+
+void view_status_deinit(struct view_status *s)
+{
+	view_members_deinit(&s->members);
+	free((void *)s->leases.vacant);
+	json_decref(s->json);
+	*s = (struct view_status){0};
+}

@@ -1,0 +1,69 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* node.h: the members and the state of a node, as the daemon describes them.
+ * README.md has the rules of all decoders. "Newer" marks what an earlier release omits; that reads as zero. */
+#ifndef P2POS_VIEW_NODE_H
+#define P2POS_VIEW_NODE_H
+
+#include "proto/view/service.h"
+
+/* Borrows from the reply. */
+struct view_member {
+	const char *peer_id;
+	const char *name, *version; /* each may be NULL */
+	bool is_self;
+	bool is_online; /* true for this node, and false for an unknown state */
+	bool is_drained, is_restarting;
+};
+
+/* `member` is an entry of `members`, or the field `member` of member.get. */
+int view_decode_member(const json_t *member, struct view_member *ret, struct view_error *ret_error);
+
+struct view_members {
+	json_t *json; /* a reference to the array, whose entries have the same order */
+	struct view_member *at;
+	size_t count;
+};
+
+/* `reply` is that to member.list or to node.status. */
+int view_decode_members(const json_t *reply, struct view_members *ret, struct view_error *ret_error);
+void view_members_deinit(struct view_members *list);
+/* NULL if there is none. */
+const struct view_member *view_find_member(const struct view_members *list, const char *peer_id);
+
+/* An unknown state reads as degraded. */
+enum view_node_state { VIEW_NODE_UNCONFIGURED, VIEW_NODE_DEGRADED, VIEW_NODE_HEALTHY };
+
+/* The field `lease_status`. */
+struct view_lease_status {
+	bool is_used;
+	int64_t voter_count, online_voter_count, quorum;
+	const char *problem; /* why leases are unavailable, for people; NULL if they are available */
+	const char **vacant; /* the names of the leases without a holder */
+	size_t vacant_count;
+};
+
+struct view_verdict {
+	const char *code; /* NULL: the daemon sends no verdict */
+	enum registry_level level;
+};
+
+/* The reply to node.status. */
+struct view_status {
+	json_t *json; /* a reference to the reply, for printing */
+	const char *peer_id;
+	enum view_node_state state;
+	bool is_drained;
+	int64_t member_count, online_count, quorum;
+	struct view_members members;
+
+	/* Newer. */
+	struct view_lease_status leases;
+	size_t failed_job_count;
+	const char *first_failed_job; /* NULL if none has failed */
+	struct view_verdict verdict;
+};
+
+int view_decode_status(const json_t *reply, struct view_status *ret, struct view_error *ret_error);
+void view_status_deinit(struct view_status *s);
+
+#endif
