@@ -10,6 +10,7 @@
 #include "cli/ui/out.h"
 #include "cli/ui/wrap.h"
 #include "proto/base/mem.h"
+#include "proto/base/quantity.h"
 #include "proto/base/rfc3339.h"
 #include "proto/base/text.h"
 #include "proto/p2pos/short_id.h"
@@ -109,19 +110,7 @@ void out_contested(const json_t *members)
 
 const char *out_span(int64_t s, char *to)
 {
-	long long t = (long long)s;
-
-	if (t < 60)
-		snprintf(to, 32, "%lld s", t);
-	else if (t < 3600)
-		snprintf(to, 32, "%lld min", t / 60);
-	else if (t < 86400)
-		snprintf(to, 32, "%lld h", t / 3600);
-	else if (t < 30 * 86400)
-		snprintf(to, 32, "%lld d %lld h", t / 86400, t % 86400 / 3600);
-	else
-		snprintf(to, 32, "%lld d", t / 86400);
-	return to;
+	return quantity_format_span(s, to);
 }
 
 const char *out_time(const struct cli *c, const char *time, char *to)

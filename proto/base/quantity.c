@@ -54,3 +54,20 @@ const char *quantity_format_ms(int64_t ms, char to[QUANTITY_TEXT_SIZE])
 	(void)snprintf(to, QUANTITY_TEXT_SIZE, "%lld%s", (long long)(ms / u->factor), u->name);
 	return to;
 }
+
+const char *quantity_format_span(int64_t seconds, char to[QUANTITY_SPAN_SIZE])
+{
+	long long t = (long long)seconds;
+
+	if (t < 60)
+		(void)snprintf(to, QUANTITY_SPAN_SIZE, "%lld s", t);
+	else if (t < 3600)
+		(void)snprintf(to, QUANTITY_SPAN_SIZE, "%lld min", t / 60);
+	else if (t < 86400)
+		(void)snprintf(to, QUANTITY_SPAN_SIZE, "%lld h", t / 3600);
+	else if (t < 30 * 86400)
+		(void)snprintf(to, QUANTITY_SPAN_SIZE, "%lld d %lld h", t / 86400, t % 86400 / 3600);
+	else
+		(void)snprintf(to, QUANTITY_SPAN_SIZE, "%lld d", t / 86400);
+	return to;
+}
