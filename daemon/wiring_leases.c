@@ -62,8 +62,9 @@ static void on_lease_change(void *arg, const struct holder_change *c)
 {
 	struct node *n = arg;
 	bool has_moved = c->kind == HOLDER_CHANGE_MOVED;
+	const char *cause = c->was_released ? "released" : "expired";
 	const struct history_change facts = {.subject = c->name, .token = c->token, .gap_ms = c->gap_ms,
-		.previous = has_moved ? c->from : PEER_ID_NONE, .cause = c->was_released ? "released" : "expired"};
+		.previous = has_moved ? c->from : PEER_ID_NONE, .cause = has_moved ? cause : NULL};
 	char text[HISTORY_CHANGE_SIZE];
 
 	if (service_drive_knows(n->services, c->name)) {

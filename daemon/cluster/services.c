@@ -187,8 +187,12 @@ static void add_to_timeline(struct service_drive *d, enum store_presence_kind ki
 	const struct peer_id *peer)
 {
 	const struct failover *f = &x->failover;
-	const struct history_change change = {.subject = x->name, .token = f->token, .gap_ms = f->gap_ms,
-		.previous = x->kind == REGISTRY_MOVED ? f->from : PEER_ID_NONE, .cause = report_cause_name(f->cause)};
+	bool has_cause = x->kind == REGISTRY_MOVED || x->kind == REGISTRY_DOWN || x->kind == REGISTRY_UP;
+	const struct history_change change = {.subject = x->name,
+		.token = f->token,
+		.gap_ms = f->gap_ms,
+		.previous = x->kind == REGISTRY_MOVED ? f->from : PEER_ID_NONE,
+		.cause = has_cause ? report_cause_name(f->cause) : NULL};
 	wall_t at = wall_from_ms(f->time_ms);
 	char text[HISTORY_CHANGE_SIZE];
 
@@ -225,6 +229,19 @@ static void execute(struct service_drive *d, const struct registry_decision *x)
 		log_warn("SERVICE", "service_no_holder", kv_text("service", x->name));
 		add_to_timeline(d, STORE_SERVICE_NO_HOLDER, x, &f->from);
 		break;
+	case REGISTRY_DOWN:
+		log_error("SERVICE", "service_down", kv_text("service", x->name),
+			kv_text("reason", report_cause_name(f->cause)));
+		add_to_timeline(d, STORE_SERVICE_DOWN, x, &f->from);
+		break;
+	case REGISTRY_UP:
+		log_info("SERVICE", "service_up", kv_text("service", x->name), kv_int("gap_ms", f->gap_ms));
+		add_to_timeline(d, STORE_SERVICE_UP, x, &f->to);
+		break;
+	case REGISTRY_NO_STANDBY:
+		log_warn("SERVICE", "service_no_standby", kv_text("service", x->name), kv_peer("peer_id", &f->to));
+		add_to_timeline(d, STORE_SERVICE_NO_STANDBY, x, &f->to);
+		break;
 	case REGISTRY_PAUSED:
 		log_info("SERVICE", "service_paused", kv_text("service", x->name), kv_peer("peer_id", &f->to));
 		add_to_timeline(d, STORE_SERVICE_PAUSED, x, &f->to);
@@ -251,7 +268,7 @@ static void pump(void *arg)
 	struct registry_decision x;
 
 	update_facts(d);
-	registry_tick(d->registry, now(d));
+	registry_tick(d->registry, wall(d), now(d));
 	while (registry_next(d->registry, now(d), &x))
 		execute(d, &x);
 	loop_timer_set(d->o.loop, &d->timer, registry_deadline(d->registry));

@@ -67,6 +67,9 @@
 	X(service_started, ALWAYS, "")                                                             \
 	X(service_moved, ALWAYS, "")                                                               \
 	X(service_no_holder, ALWAYS, "")                                                           \
+	X(service_down, ALWAYS, "")                                                                \
+	X(service_up, ALWAYS, "")                                                                  \
+	X(service_no_standby, ALWAYS, "")                                                          \
 	X(service_stopped, ALWAYS, "")                                                             \
 	X(service_restarted, ALWAYS, "")                                                           \
 	X(service_paused, ALWAYS, "")                                                              \

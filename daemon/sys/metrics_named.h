@@ -12,6 +12,10 @@
 	X(LEASE_HAS_HOLDER, "p2pos_lease_has_holder", GAUGE, "lease", "1 if this node knows of a holder") \
 	X(LEASE_WAITING, "p2pos_lease_waiting_nodes", GAUGE, "lease", "Nodes that wait for the lease") \
 	X(SERVICE_UP, "p2pos_service_up", GAUGE, "service", "1 if the service runs on any node")   \
+	X(SERVICE_DOWN, "p2pos_service_down_seconds", GAUGE, "service",                            \
+		"How long its present outage has lasted; 0 unless it is in one")                   \
+	X(SERVICE_OUTAGES, "p2pos_service_outages", COUNTER, "service",                            \
+		"Outages that this node has learned of")                                           \
 	X(SERVICE_HAS_HOLDER, "p2pos_service_has_holder", GAUGE, "service", "1 if a node holds the service") \
 	X(SERVICE_WITHOUT_QUORUM, "p2pos_service_without_quorum", GAUGE, "service",                \
 		"1 if it is running without quorum, by its tiebreaker")                            \

@@ -13,7 +13,7 @@
 
 static const char *const kind_names[] = {
 	[RECORD_CANDIDATE] = "candidate", [RECORD_PAUSE] = "pause", [RECORD_START] = "start",
-		[RECORD_DISMISS] = "dismiss", [RECORD_ORDER] = "order"};
+		[RECORD_DISMISS] = "dismiss", [RECORD_ORDER] = "order", [RECORD_OUTAGE] = "outage"};
 
 const char *record_kind_name(enum record_kind kind)
 {
@@ -56,6 +56,19 @@ static bool read_start(const json_t *object, struct record *r)
 	       read_number(object, "time_ms", TIME_MS_MAX, &r->time_ms);
 }
 
+static bool read_outage(const json_t *object, struct record_outage *o)
+{
+	if (!report_read_reason(object, o->reason))
+		return false;
+	(void)report_cause_parse(json_string_value(json_object_get(object, "cause")), &o->cause); /* or it stays unknown */
+	o->has_ended = json_object_get(object, "gap_ms") != NULL;
+	if (o->has_ended && !read_number(object, "gap_ms", TIME_MS_MAX, &o->gap_ms))
+		return false;
+	if (message_peer(object, "subject", &o->subject) || message_bool(object, "stopped", false, &o->was_stopped))
+		return false;
+	return read_number(object, "since_ms", TIME_MS_MAX, &o->since_ms);
+}
+
 static bool read_body(const json_t *object, struct record *r)
 {
 	struct report_error error;
@@ -64,6 +77,7 @@ static bool read_body(const json_t *object, struct record *r)
 	case RECORD_CANDIDATE: return report_parse(object, true, &r->report, &error) == 0;
 	case RECORD_PAUSE: return message_bool(object, "paused", false, &r->is_paused) == 0;
 	case RECORD_START: return read_start(object, r);
+	case RECORD_OUTAGE: return read_outage(object, &r->outage);
 	case RECORD_ORDER:
 		return message_bool(object, "stopped", false, &r->is_stopped) == 0 &&
 		       read_number(object, "token", LEASE_NUMBER_MAX, &r->token);
@@ -128,12 +142,24 @@ static json_t *encode_start(const struct record *r)
 		"failovers", list);
 }
 
+static json_t *encode_outage(const struct record_outage *o)
+{
+	char subject[PEER_ID_TEXT_SIZE];
+
+	return json_pack("{s:I, s:s, s:s*, s:s, s:o*, s:o*}", "since_ms", (json_int_t)o->since_ms, "cause",
+		report_cause_name(o->cause), "subject",
+		peer_id_is_none(&o->subject) ? NULL : peer_id_text(&o->subject, subject), "reason", o->reason, "gap_ms",
+		o->has_ended ? json_integer((json_int_t)o->gap_ms) : NULL, "stopped",
+		o->was_stopped ? json_true() : NULL);
+}
+
 static json_t *encode_body(const struct record *r)
 {
 	switch (r->kind) {
 	case RECORD_CANDIDATE: return report_encode(&r->report);
 	case RECORD_PAUSE: return json_pack("{s:b}", "paused", r->is_paused);
 	case RECORD_START: return encode_start(r);
+	case RECORD_OUTAGE: return encode_outage(&r->outage);
 	case RECORD_ORDER: return json_pack("{s:b, s:I}", "stopped", r->is_stopped, "token", (json_int_t)r->token);
 	case RECORD_DISMISS: break;
 	}

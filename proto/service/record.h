@@ -18,6 +18,7 @@ enum record_kind {
 	RECORD_START,     /* `peer` was the last node to start the service */
 	RECORD_DISMISS,   /* an operator dismissed a plain lease that has no holder */
 	RECORD_ORDER,     /* the last stop, start or restart; `peer` is the operator's node */
+	RECORD_OUTAGE,    /* the present or last outage; `peer` has noticed its beginning or end */
 };
 
 struct failover {
@@ -26,6 +27,16 @@ struct failover {
 	struct peer_id from, to;
 	enum report_cause cause;
 	int64_t gap_ms; /* how long the service did not run; -1 if that is unknown */
+};
+
+struct record_outage {
+	uint64_t since_ms; /* Unix time on the clock of the node that noticed it */
+	enum report_cause cause;
+	struct peer_id subject;        /* the node that `reason` is about; may be none */
+	char reason[REPORT_TEXT_SIZE]; /* follows the name of `subject` */
+	bool has_ended;
+	bool was_stopped; /* an operator's stop has ended it */
+	uint64_t gap_ms;  /* its length, once it has ended */
 };
 
 struct record {
@@ -42,6 +53,7 @@ struct record {
 	uint64_t time_ms;     /* RECORD_START, as are the failovers */
 	size_t failover_count;
 	struct failover failovers[RECORD_FAILOVERS_MAX]; /* newest first */
+	struct record_outage outage;                     /* RECORD_OUTAGE */
 
 	/* Set by record_parse(), and owned. */
 	char *text;

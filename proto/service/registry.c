@@ -72,7 +72,7 @@ size_t registry_count_candidates(const struct registry_service *s)
 	return count;
 }
 
-static struct registry_service *get_service(struct registry *r, const char *name)
+struct registry_service *registry_get_service(struct registry *r, const char *name)
 {
 	struct registry_service *s = registry_find_service(r, name);
 	size_t i = r->service_count;
@@ -162,7 +162,7 @@ static bool make_room(struct registry *r)
 
 static struct registry_entry *add_entry(struct registry *r, const struct record *record)
 {
-	struct registry_service *s = get_service(r, record->name);
+	struct registry_service *s = registry_get_service(r, record->name);
 	struct registry_entry *e = xcalloc(1, sizeof(*e));
 	size_t i = s->entry_count;
 
@@ -203,42 +203,6 @@ static struct registry_entry *insert_record(struct registry *r, struct record *t
 	return e;
 }
 
-/* ---- events ---- */
-
-static void queue_starts(struct registry *r, const struct record *old, const struct record *next)
-{
-	/* A node that joins later hears only of the last start. */
-	uint64_t known = old ? old->token : next->token - 1;
-
-	for (size_t i = next->failover_count; i-- > 0;)
-		if (next->failovers[i].token > known) {
-			registry_queue(r, REGISTRY_MOVED, next->name)->failover = next->failovers[i];
-			get_service(r, next->name)->failovers_seen++;
-		}
-	if (next->token > known && (next->failover_count == 0 || next->failovers[0].token != next->token))
-		registry_queue(r, REGISTRY_STARTED, next->name)->failover =
-			(struct failover){.token = next->token, .time_ms = next->time_ms, .to = next->peer,
-			.gap_ms = -1};
-}
-
-static void queue_events(struct registry *r, const struct record *next)
-{
-	const struct record *old = registry_find_record(registry_find_service(r, next->name), next->kind, &next->peer);
-
-	if (next->is_removed)
-		return;
-	if (next->kind == RECORD_START)
-		queue_starts(r, old, next);
-	else if (next->kind == RECORD_DISMISS)
-		registry_queue(r, REGISTRY_DISMISSED, next->name)->failover.token = next->token;
-	else if (next->kind == RECORD_ORDER && (next->is_stopped ? !(old && old->is_stopped) : next->token != 0))
-		registry_queue(r, next->is_stopped ? REGISTRY_STOPPED : REGISTRY_RESTARTED, next->name)->failover =
-			(struct failover){.token = next->seq, .to = next->peer, .gap_ms = -1};
-	else if (next->kind == RECORD_PAUSE && next->is_paused != (old && old->is_paused))
-		registry_queue(r, next->is_paused ? REGISTRY_PAUSED : REGISTRY_RESUMED, next->name)->failover =
-			(struct failover){.token = next->seq, .to = next->peer, .gap_ms = -1};
-}
-
 /* ---- changes ---- */
 
 static struct registry_entry *apply_record(struct registry *r, struct record *take_record, mono_t send_at, mono_t now)
@@ -246,7 +210,7 @@ static struct registry_entry *apply_record(struct registry *r, struct record *ta
 	struct registry_entry *e;
 
 	if (find_same_key(r, take_record) || make_room(r))
-		queue_events(r, take_record);
+		registry_queue_events(r, take_record);
 	e = insert_record(r, take_record, send_at);
 	if (!e)
 		return NULL;
@@ -256,8 +220,7 @@ static struct registry_entry *apply_record(struct registry *r, struct record *ta
 	return e;
 }
 
-/* Publishes `draft` with at least its `seq`, and with a larger one than the record that it replaces. */
-static int publish(struct registry *r, struct record draft, mono_t send_at, mono_t now)
+int registry_publish(struct registry *r, struct record draft, mono_t send_at, mono_t now)
 {
 	const struct registry_entry *old = find_same_key(r, &draft);
 	struct record record;
@@ -306,7 +269,8 @@ static void refute(struct registry *r, const struct registry_entry *own, const s
 	if (!own)
 		mark_stopped(&draft.report);
 	draft.seq = other->seq + 1;
-	(void)publish(r, draft, mono_add_ms(now, REGISTRY_FORWARD_MS), now); /* without room, it stays unknown here */
+	/* Without room, it stays unknown here. */
+	(void)registry_publish(r, draft, mono_add_ms(now, REGISTRY_FORWARD_MS), now);
 }
 
 void registry_merge(struct registry *r, struct record *take_record, uint64_t conn, wall_t wall, mono_t now)
@@ -431,7 +395,7 @@ static void publish_start(struct registry *r, struct registry_service *s, mono_t
 		draft.failovers[draft.failover_count++] = last->failovers[i];
 	s->start.token = 0;
 	if (!last || last->token < draft.token)
-		(void)publish(r, draft, now, now); /* without room, only the history is missing */
+		(void)registry_publish(r, draft, now, now); /* without room, only the history is missing */
 }
 
 int registry_report(struct registry *r, const char *name, const struct report *report, wall_t wall, mono_t now)
@@ -453,7 +417,7 @@ int registry_report(struct registry *r, const char *name, const struct report *r
 	if (old)
 		registry_complete_cause(r, find_same_key(r, &draft), &draft.report);
 	if (!old || !is_same_report(&old->report, &draft.report))
-		err = publish(r, draft, now, now);
+		err = registry_publish(r, draft, now, now);
 	if (err)
 		return err;
 	e = find_same_key(r, &draft);
@@ -480,7 +444,7 @@ void registry_detach(struct registry *r, const char *name, mono_t now)
 	if (e->record.is_removed || e->record.report.state == REPORT_STOPPED)
 		return;
 	mark_stopped(&draft.report);
-	(void)publish(r, draft, now, now); /* it replaces a record of about the same size */
+	(void)registry_publish(r, draft, now, now); /* it replaces a record of about the same size */
 }
 
 void registry_note_stall(struct registry *r, const char *name, mono_t now)
@@ -493,7 +457,7 @@ void registry_note_stall(struct registry *r, const char *name, mono_t now)
 	draft = *own;
 	draft.report.cause = REPORT_CAUSE_STALLED;
 	draft.report.cause_token = own->report.token;
-	(void)publish(r, draft, now, now); /* it replaces a record of about the same size */
+	(void)registry_publish(r, draft, now, now); /* it replaces a record of about the same size */
 }
 
 int registry_pause(struct registry *r, const char *name, bool on, wall_t wall, mono_t now)
@@ -507,7 +471,7 @@ int registry_pause(struct registry *r, const char *name, bool on, wall_t wall, m
 	if (on == (old && old->is_paused))
 		return P2P_ERR_EXISTS;
 	draft.is_paused = on;
-	return publish(r, draft, now, now);
+	return registry_publish(r, draft, now, now);
 }
 
 int registry_order(struct registry *r, const char *name, bool stop, uint64_t restart_token, wall_t wall, mono_t now)
@@ -516,8 +480,9 @@ int registry_order(struct registry *r, const char *name, bool stop, uint64_t res
 
 	draft.is_stopped = stop;
 	draft.token = restart_token;
-	return registry_count_candidates(registry_find_service(r, name)) ? publish(r, draft, now, now)
-									 : P2P_ERR_NOT_FOUND;
+	if (registry_count_candidates(registry_find_service(r, name)) == 0)
+		return P2P_ERR_NOT_FOUND;
+	return registry_publish(r, draft, now, now);
 }
 
 static void publish_tombstone(struct registry *r, const struct record *old, wall_t wall, mono_t now)
@@ -529,7 +494,7 @@ static void publish_tombstone(struct registry *r, const struct record *old, wall
 	draft = draft_record(r, old->kind, old->name, wall);
 	draft.peer = old->peer;
 	draft.is_removed = true;
-	(void)publish(r, draft, now, now); /* it replaces a larger record */
+	(void)registry_publish(r, draft, now, now); /* it replaces a larger record */
 }
 
 int registry_forget(struct registry *r, const char *name, const struct peer_id *peer, wall_t wall, mono_t now)
@@ -549,6 +514,7 @@ int registry_forget(struct registry *r, const char *name, const struct peer_id *
 		publish_tombstone(r, registry_find_record(s, RECORD_PAUSE, NULL), wall, now);
 		publish_tombstone(r, registry_find_record(s, RECORD_ORDER, NULL), wall, now);
 		publish_tombstone(r, registry_find_record(s, RECORD_START, NULL), wall, now);
+		publish_tombstone(r, registry_find_record(s, RECORD_OUTAGE, NULL), wall, now);
 	}
 	return 0;
 }
@@ -558,7 +524,7 @@ int registry_dismiss(struct registry *r, const char *lease, uint64_t token, wall
 	struct record draft = draft_record(r, RECORD_DISMISS, lease, wall);
 
 	draft.token = token;
-	return publish(r, draft, now, now);
+	return registry_publish(r, draft, now, now);
 }
 
 /* ---- time and decisions ---- */
@@ -568,7 +534,7 @@ static struct registry_entry *find_own_entry(const struct registry *r, const str
 	return registry_find_entry(s, RECORD_CANDIDATE, &r->self);
 }
 
-void registry_tick(struct registry *r, mono_t now)
+void registry_tick(struct registry *r, wall_t wall, mono_t now)
 {
 	for (size_t i = 0; i < r->service_count; i++) {
 		struct registry_service *s = r->services[i];
@@ -580,6 +546,7 @@ void registry_tick(struct registry *r, mono_t now)
 			publish_start(r, s, now);
 		if (mono_reached(s->vacant_at, now))
 			registry_track(r, s, now);
+		registry_tick_outage(r, s, wall, now);
 	}
 }
 
@@ -592,6 +559,7 @@ mono_t registry_deadline(const struct registry *r)
 		const struct registry_entry *own = find_own_entry(r, s);
 
 		deadline = mono_min(deadline, mono_min(s->vacant_at, s->lease_until));
+		deadline = mono_min(deadline, registry_outage_deadline(r, s));
 		if (s->start.token)
 			deadline = mono_min(deadline, s->start_by);
 		if (own)

@@ -26,6 +26,7 @@
 #define REGISTRY_RESUME_MS      3000 /* after a start, a supervisor has so long to repeat its report */
 #define REGISTRY_CAUSE_MS       1000 /* the description of a failover waits so long for the old holder's report */
 #define REGISTRY_VACANCY_MS     2000 /* REGISTRY_NO_HOLDER is not reported for a shorter gap */
+#define REGISTRY_NO_STANDBY_MS  10000 /* nor is REGISTRY_NO_STANDBY */
 #define REGISTRY_TOMBSTONE_MS   (INT64_C(30) * 24 * 3600 * 1000)
 #define REGISTRY_KEY_SIZE       (16 + LEASE_NAME_SIZE + PEER_ID_TEXT_SIZE)
 
@@ -75,7 +76,7 @@ int registry_receive(
 /* Reports the outcome of a REGISTRY_SEND. Every send must have one within a few seconds. */
 void registry_sent(struct registry *r, uint64_t conn, bool ok, mono_t now);
 
-void registry_tick(struct registry *r, mono_t now);
+void registry_tick(struct registry *r, wall_t wall, mono_t now);
 mono_t registry_deadline(const struct registry *r);
 
 /* ---- requests of local clients ---- */
@@ -113,6 +114,9 @@ enum registry_decision_kind {
 	REGISTRY_RESUMED,
 	REGISTRY_STOPPED, /* by an operator; the fields of these two are as for a pause */
 	REGISTRY_RESTARTED,
+	REGISTRY_DOWN,       /* outage number `failover.token` has begun; `from` is the node that the cause is about */
+	REGISTRY_UP,         /* it has ended after `gap_ms`, on `to` or with the cause REPORT_CAUSE_STOPPED */
+	REGISTRY_NO_STANDBY, /* the holder `failover.to` has lost its last standby */
 	REGISTRY_DISMISSED, /* the plain lease that expired with `failover.token` */
 };
 
@@ -136,6 +140,21 @@ enum registry_level { REGISTRY_LEVEL_OK, REGISTRY_LEVEL_WARNING, REGISTRY_LEVEL_
 const char *registry_state_name(enum registry_state state);
 const char *registry_level_name(enum registry_level level);
 
+/* Clients have had no service for OUTAGE_AFTER_MS (outage.h). */
+struct registry_outage_view {
+	bool is_down;      /* otherwise the rest is zero */
+	uint64_t since_ms; /* Unix time; 0 until the record is written */
+	int64_t seen_ms;   /* how long this node has observed it */
+	bool saw_begin;
+	enum report_cause cause;
+	struct peer_id subject; /* if set, `reason` follows the name of this node */
+	const char *reason;
+	uint64_t attempts; /* failed starts that this node has seen */
+};
+
+/* How long it has lasted. */
+int64_t registry_measure_outage(const struct registry_outage_view *o, wall_t wall);
+
 /* Pointers in a view are borrowed until the next call that changes the registry. */
 struct registry_view {
 	char name[LEASE_NAME_SIZE];
@@ -158,7 +177,8 @@ struct registry_view {
 	const char *summary;
 	size_t failover_count;
 	const struct failover *failovers; /* newest first */
-	uint64_t failovers_seen;          /* since this registry was created */
+	uint64_t failovers_seen, outages_seen; /* since this registry was created */
+	struct registry_outage_view outage;    /* it makes the level critical, whatever the state */
 };
 
 struct registry_candidate {

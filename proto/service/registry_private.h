@@ -1,11 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* registry_private.h: the state of the registry. registry.c keeps the records, registry_sync.c exchanges them with
- * other members, and registry_view.c combines them with the lease. */
+ * other members, registry_view.c combines them with the lease, and registry_outage.c follows outages. */
 #ifndef P2POS_SERVICE_REGISTRY_PRIVATE_H
 #define P2POS_SERVICE_REGISTRY_PRIVATE_H
 
 #include "proto/base/list.h"
+#include "proto/service/outage.h"
 #include "proto/service/registry.h"
+
+/* Could a candidate serve? It is lost if it could until recently, and that has not been reported or made up for. */
+enum registry_availability { REGISTRY_UNAVAILABLE, REGISTRY_AVAILABLE, REGISTRY_LOST };
 
 struct registry_entry {
 	struct list node; /* in registry.changes */
@@ -17,6 +21,18 @@ struct registry_entry {
 	mono_t ready_since; /* MONO_NEVER unless it is a ready standby */
 	mono_t resume_by;   /* an own report from the disk counts as stopped from then on; otherwise MONO_NEVER */
 	bool is_attached;   /* an own report whose supervisor is connected */
+	enum registry_availability availability;
+	mono_t lost_at;
+};
+
+/* This node's observations of the present or last gap in a service. */
+struct registry_outage {
+	struct outage_watch watch;
+	struct record_outage draft; /* the cause so far */
+	bool is_declared;           /* the gap has become an outage, and `draft` is final */
+	bool saw_begin;             /* this node saw the service run right before it */
+	uint64_t attempts;
+	uint64_t failed_token; /* of the last attempt that is counted */
 };
 
 struct registry_service {
@@ -24,7 +40,7 @@ struct registry_service {
 	size_t entry_count;
 	struct registry_entry **entries; /* in the order of kind and peer */
 	bool has_changed;                /* REGISTRY_CHANGED is due */
-	uint64_t failovers_seen;
+	uint64_t failovers_seen, outages_seen;
 	struct failover start; /* this node's start that is not published yet, unless its token is 0 */
 	mono_t start_by;
 	uint64_t running_before; /* `running_token` before that start */
@@ -38,6 +54,7 @@ struct registry_service {
 	mono_t stopped_at; /* when it stopped running under `running_token`, or its lease was found to have ended */
 	mono_t vacant_at;  /* when REGISTRY_NO_HOLDER is due; MONO_NEVER if it is not */
 	bool is_vacant;
+	struct registry_outage outage;
 };
 
 struct registry_link {
@@ -68,7 +85,7 @@ struct registry {
 	size_t entry_count;
 	uint64_t last_change;
 	bool was_loaded; /* it has records from the disk */
-	size_t link_count;
+	size_t link_count, online_count;
 	struct registry_link *links; /* one for each member, in the order of peer ids */
 	struct list pending;         /* struct registry_pending; emptied after every fact */
 	struct buf text;             /* of the last decision */
@@ -79,6 +96,8 @@ struct registry {
 /* The index of the first service whose name sorts after `name`. */
 size_t registry_index_after(const struct registry *r, const char *name);
 struct registry_service *registry_find_service(const struct registry *r, const char *name);
+/* Creates it if necessary. */
+struct registry_service *registry_get_service(struct registry *r, const char *name);
 /* `peer` matters only for RECORD_CANDIDATE. `s` may be NULL. */
 struct registry_entry *registry_find_entry(const struct registry_service *s, enum record_kind kind,
 	const struct peer_id *peer);
@@ -87,6 +106,8 @@ const struct record *registry_find_record(const struct registry_service *s, enum
 	const struct peer_id *peer);
 bool registry_is_candidate(const struct registry_entry *e);
 size_t registry_count_candidates(const struct registry_service *s);
+/* Publishes `draft` with at least its `seq`, and with a larger one than the record that it replaces. */
+int registry_publish(struct registry *r, struct record draft, mono_t send_at, mono_t now);
 /* Takes a record of another node if it wins. */
 void registry_merge(struct registry *r, struct record *take_record, uint64_t conn, wall_t wall, mono_t now);
 void registry_drop_former_members(struct registry *r);
@@ -100,8 +121,26 @@ mono_t registry_send_deadline(const struct registry *r);
 
 /* ---- registry_view.c ---- */
 
+bool registry_is_online(const struct registry *r, const struct peer_id *peer);
 /* Follows a change of the records, the lease or the members. */
 void registry_track(struct registry *r, struct registry_service *s, mono_t now);
+
+/* ---- registry_outage.c ---- */
+
+void registry_track_availability(struct registry_entry *e, const struct registry_candidate *c, mono_t now);
+/* `v` is the view without the outage. */
+void registry_track_outage(struct registry *r, struct registry_service *s, const struct registry_view *v, mono_t now);
+void registry_describe_outage(
+	const struct registry *r, const struct registry_service *s, mono_t now, struct registry_view *v);
+void registry_tick_outage(struct registry *r, struct registry_service *s, wall_t wall, mono_t now);
+mono_t registry_outage_deadline(const struct registry *r, const struct registry_service *s);
+/* Queues the events of a new outage record. `old` may be NULL. */
+void registry_queue_outage(struct registry *r, const struct record *old, const struct record *next);
+
+/* ---- registry_events.c ---- */
+
+/* Queues the events that follow from `next`, before it replaces the record with the same key. */
+void registry_queue_events(struct registry *r, const struct record *next);
 
 /* ---- registry_failover.c ---- */
 

@@ -48,6 +48,7 @@ void registry_set_members(struct registry *r, const struct registry_member *memb
 	struct registry_link *links = xcalloc(count + 1, sizeof(*links));
 	bool has_grown = false, was_catching_up = registry_is_catching_up(r);
 
+	r->online_count = 0;
 	for (size_t i = 0; i < count; i++) {
 		const struct registry_member *m = &members[i];
 		const struct registry_link *old = registry_find_link(r, &m->peer);
@@ -63,6 +64,7 @@ void registry_set_members(struct registry *r, const struct registry_member *memb
 			old ? old->is_behind || (old->member.conn && !m->conn && r->service_count > 0) : r->was_loaded;
 		links[i].member = *m;
 		has_grown |= !old;
+		r->online_count += m->is_online;
 	}
 	qsort(links, count, sizeof(*links), compare_links);
 	free(r->links);

@@ -32,7 +32,7 @@ const char *registry_level_name(enum registry_level level)
 
 /* ---- candidates ---- */
 
-static bool is_online(const struct registry *r, const struct peer_id *peer)
+bool registry_is_online(const struct registry *r, const struct peer_id *peer)
 {
 	const struct registry_link *link = registry_find_link(r, peer);
 
@@ -58,8 +58,8 @@ static struct registry_candidate describe_candidate(const struct registry *r, co
 	const struct registry_lease *lease = &e->service->lease;
 	const struct report *report = &e->record.report;
 	struct registry_candidate c = {.peer = e->record.peer, .is_self = peer_id_eq(&e->record.peer, &r->self),
-		.is_online = is_online(r, &e->record.peer), .state = report->state, .reason = report->reason,
-		.ready_ms = mono_since_ms(now, e->ready_since), .report = report,
+		.is_online = registry_is_online(r, &e->record.peer), .state = report->state,
+		.reason = report->reason, .ready_ms = mono_since_ms(now, e->ready_since), .report = report,
 		.is_drained = link && link->member.is_drained};
 	bool holds = peer_id_eq(&lease->holder, &c.peer) && lease->token == report->token;
 
@@ -163,7 +163,7 @@ static void describe_holder(const struct registry *r, const struct registry_serv
 {
 	struct registry_candidate c = {.state = REPORT_STOPPED};
 
-	if (!is_online(r, &v->holder)) {
+	if (!registry_is_online(r, &v->holder)) {
 		set_state(v, REGISTRY_STATE_FAILING, "is offline, and its lease has not expired yet", NULL);
 		return;
 	}
@@ -341,8 +341,10 @@ static void describe_service(const struct registry *r, const struct registry_ser
 	const struct record *pause = registry_find_record(s, RECORD_PAUSE, NULL);
 	const struct record *start = registry_find_record(s, RECORD_START, NULL);
 
-	*v = (struct registry_view){
-		.holder = s->lease.holder, .is_paused = pause && pause->is_paused, .failovers_seen = s->failovers_seen};
+	*v = (struct registry_view){.holder = s->lease.holder,
+		.is_paused = pause && pause->is_paused,
+		.failovers_seen = s->failovers_seen,
+		.outages_seen = s->outages_seen};
 	memcpy(v->name, s->name, sizeof(v->name));
 	sum_up_candidates(r, s, now, v);
 	if (peer_id_is_none(&v->holder)) {
@@ -370,6 +372,7 @@ bool registry_get(const struct registry *r, const char *name, mono_t now, struct
 	if (registry_count_candidates(s) == 0)
 		return false;
 	describe_service(r, s, now, ret);
+	registry_describe_outage(r, s, now, ret);
 	return true;
 }
 
@@ -387,9 +390,12 @@ static void track_readiness(const struct registry *r, struct registry_service *s
 {
 	for (size_t i = 0; i < s->entry_count; i++) {
 		struct registry_entry *e = s->entries[i];
-		bool is_ready = registry_is_candidate(e) && describe_candidate(r, e, now).state == REPORT_STANDBY;
+		struct registry_candidate c = {.state = REPORT_STOPPED};
 
-		e->ready_since = is_ready ? mono_min(e->ready_since, now) : MONO_NEVER;
+		if (registry_is_candidate(e))
+			c = describe_candidate(r, e, now);
+		e->ready_since = c.state == REPORT_STANDBY ? mono_min(e->ready_since, now) : MONO_NEVER;
+		registry_track_availability(e, &c, now);
 	}
 }
 
@@ -444,6 +450,7 @@ void registry_track(struct registry *r, struct registry_service *s, mono_t now)
 	if (v.candidate_count == 0)
 		s->lease_until = MONO_NEVER; /* its lease is no longer reported */
 	track_vacancy(r, s, &v, now);
+	registry_track_outage(r, s, &v, now);
 }
 
 void registry_set_lease(struct registry *r, const char *name, const struct registry_lease *lease, mono_t now)

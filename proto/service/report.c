@@ -85,6 +85,13 @@ static int read_line(const json_t *object, const char *key, char *to, size_t siz
 	return 0;
 }
 
+bool report_read_reason(const json_t *object, char to[REPORT_TEXT_SIZE])
+{
+	struct report_error unused;
+
+	return read_line(object, "reason", to, REPORT_TEXT_SIZE, &unused) == 0;
+}
+
 static bool read_number(const json_t *object, const char *key, int64_t max, uint64_t *ret)
 {
 	const json_t *value = get_field(object, key);

@@ -89,6 +89,9 @@ struct report_error {
  * as not_ready or as no cause. Returns 0, or P2P_ERR_INVALID with `ret_error`. */
 int report_parse(const json_t *object, bool is_lenient, struct report *ret, struct report_error *ret_error);
 
+/* Reads the field `reason` of another object in the same way. Returns false if it is no string. */
+bool report_read_reason(const json_t *object, char to[REPORT_TEXT_SIZE]);
+
 /* Are they within the limits? A report with other details is refused as a whole. */
 bool report_accepts_details(json_t *details);
 

@@ -18,6 +18,7 @@ static void read_views(const struct registry *r)
 
 	for (const char *name = ""; (name = registry_after(r, name)) != NULL;) {
 		CHECK(registry_get(r, name, later, &v) && v.state == REGISTRY_STATE_NO_HOLDER);
+		CHECK(!v.outage.is_down || !strchr(v.outage.reason, '\033'));
 		for (size_t i = 0; registry_candidate_at(r, name, i, later, &c); i++)
 			CHECK(c.state != REPORT_RUNNING && !strchr(c.reason, '\033'));
 	}
@@ -41,7 +42,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	registry_set_members(first, members, 3, MONO_ZERO);
 	registry_set_members(next, members, 3, MONO_ZERO);
 	(void)registry_receive(first, &members[1].peer, 1, bytes_of(data, size), wall, MONO_ZERO);
-	registry_tick(first, later);
+	registry_tick(first, wall, later);
 	while (registry_next(first, later, &d))
 		if (d.kind == REGISTRY_SEND) {
 			CHECK(registry_receive(next, &members[0].peer, 1, d.text, wall, later) == 0);

@@ -67,7 +67,7 @@ void sim_pump_registry(struct lease_sim *s, unsigned node)
 	update_members(s, node);
 	for (const char *name = ""; (name = registry_after(n->registry, name)) != NULL;)
 		update_lease(s, node, name);
-	registry_tick(n->registry, sim_mono(s, n));
+	registry_tick(n->registry, CLOCKS(s, n));
 	while (registry_next(n->registry, sim_mono(s, n), &d))
 		if (d.kind == REGISTRY_SEND) {
 			send_records(s, node, &d);

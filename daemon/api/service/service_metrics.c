@@ -45,6 +45,8 @@ static void measure_service(const struct control_node *n, const struct registry_
 	bool is_running = v->state == REGISTRY_STATE_RUNNING;
 
 	metric_named(NAMED_SERVICE_UP, v->name, is_running);
+	metric_named(NAMED_SERVICE_DOWN, v->name, (double)registry_measure_outage(&v->outage, loop_wall(n->loop)) / 1000);
+	metric_named(NAMED_SERVICE_OUTAGES, v->name, (double)v->outages_seen);
 	metric_named(NAMED_SERVICE_HAS_HOLDER, v->name, !peer_id_is_none(&v->holder) || v->is_without_quorum);
 	metric_named(NAMED_SERVICE_WITHOUT_QUORUM, v->name, v->is_without_quorum);
 	metric_named(NAMED_SERVICE_ACTIVE, v->name, is_running && peer_id_eq(&v->holder, swarm_self(n->swarm)));

@@ -7,6 +7,7 @@
 #include "daemon/control/events.h"
 #include "daemon/control/server.h"
 #include "daemon/control/shape.h"
+#include "proto/base/quantity.h"
 
 const char *service_status_name(const struct control_node *n, const struct peer_id *peer, char id[PEER_ID_TEXT_SIZE])
 {
@@ -71,7 +72,7 @@ static json_t *shape_failover(const struct control_node *n, const struct failove
 		f->gap_ms < 0 ? json_null() : json_integer(f->gap_ms));
 }
 
-static json_t *shape_reason(const struct control_node *n, const struct registry_view *v)
+static json_t *shape_problem(const struct control_node *n, const struct registry_view *v)
 {
 	char id[PEER_ID_TEXT_SIZE];
 
@@ -81,6 +82,47 @@ static json_t *shape_reason(const struct control_node *n, const struct registry_
 		return json_sprintf("%s %s", service_status_name(n, &v->copy, id), v->problem);
 	return json_sprintf("%s%s%s%s%s", v->names_holder ? service_status_name(n, &v->holder, id) : "",
 		v->names_holder ? " " : "", v->problem, v->detail ? ": " : "", v->detail ? v->detail : "");
+}
+
+static json_t *shape_outage_reason(const struct control_node *n, const struct registry_outage_view *o)
+{
+	char id[PEER_ID_TEXT_SIZE];
+
+	if (peer_id_is_none(&o->subject))
+		return json_string(o->reason);
+	return json_sprintf("%s %s", service_status_name(n, &o->subject, id), o->reason);
+}
+
+static json_t *shape_outage(const struct control_node *n, const struct registry_outage_view *o)
+{
+	wall_t wall = loop_wall(n->loop);
+	int64_t down_ms = registry_measure_outage(o, wall);
+
+	if (!o->is_down)
+		return json_null();
+	return json_pack("{s:o, s:I, s:s, s:o, s:I}", "since",
+		shape_time(o->since_ms ? wall_from_ms(o->since_ms) : wall_add_ns(wall, -down_ms * NS_PER_MS)), "down_ms",
+		(json_int_t)down_ms, "cause", report_cause_name(o->cause), "reason", shape_outage_reason(n, o),
+		"attempts", (json_int_t)o->attempts);
+}
+
+/* In an outage, the present problem is often only the next attempt, so it follows the duration and the cause. */
+static json_t *shape_reason(const struct control_node *n, const struct registry_view *v)
+{
+	json_t *problem = shape_problem(n, v), *cause, *reason;
+	char span[QUANTITY_SPAN_SIZE];
+
+	if (!v->outage.is_down)
+		return problem;
+	cause = shape_outage_reason(n, &v->outage);
+	(void)quantity_format_span(registry_measure_outage(&v->outage, loop_wall(n->loop)) / 1000, span);
+	if (json_is_string(problem) && !json_equal(problem, cause))
+		reason = json_sprintf("down for %s: %s; now %s", span, json_string_value(cause), json_string_value(problem));
+	else
+		reason = json_sprintf("down for %s: %s", span, json_string_value(cause));
+	json_decref(problem);
+	json_decref(cause);
+	return reason;
 }
 
 static json_t *shape_service(const struct control_node *n, const struct registry *r, const char *name)
@@ -104,7 +146,7 @@ static json_t *shape_service(const struct control_node *n, const struct registry
 	failovers = json_array();
 	for (size_t i = 0; i < v.failover_count; i++)
 		json_array_append_new(failovers, shape_failover(n, &v.failovers[i]));
-	return json_pack("{s:s, s:s, s:s, s:o, s:o, s:s?, s:o, s:o, s:b, s:b, s:b, s:I, s:o, s:o, s:o, s:b, s:I, s:o, s:b}",
+	return json_pack("{s:s, s:s, s:s, s:o, s:o, s:s?, s:o, s:o, s:b, s:b, s:b, s:I, s:o, s:o, s:o, s:b, s:I, s:o, s:b, s:o}",
 		"service", v.name, "state",
 		registry_state_name(v.state), "level", registry_level_name(v.level), "reason", shape_reason(n, &v),
 		"holder",
@@ -114,7 +156,8 @@ static json_t *shape_service(const struct control_node *n, const struct registry
 		v.definitions_differ, "without_quorum", v.is_without_quorum, "standbys", (json_int_t)v.standby_count,
 		"summary", shape_text(v.summary), "candidates",
 		candidates, "failovers", failovers, "stopped", v.is_stopped, "order", (json_int_t)v.order,
-		"restart_token", shape_token(v.restart_token), "catching_up", registry_is_catching_up(r));
+		"restart_token", shape_token(v.restart_token), "catching_up", registry_is_catching_up(r), "outage",
+		shape_outage(n, &v.outage));
 }
 
 json_t *service_status_get(const struct control_node *n, const char *name)
@@ -137,11 +180,22 @@ static json_t *shape_start(const struct failover *f)
 	return json_pack("{s:o, s:o}", "to", shape_peer(&f->to), "token", shape_token(f->token));
 }
 
+/* The fields have the names and meanings that they have in the timeline. */
+static json_t *shape_outage_event(const struct registry_decision *d)
+{
+	const struct failover *f = &d->failover;
+
+	return json_pack("{s:o, s:o, s:s, s:o}", "peer_id", shape_peer(d->kind == REGISTRY_DOWN ? &f->from : &f->to),
+		"token", shape_token(f->token), "cause", report_cause_name(f->cause), "gap_ms",
+		f->gap_ms < 0 ? json_null() : json_integer(f->gap_ms));
+}
+
 void service_status_send_event(struct control *c, const struct registry_decision *d)
 {
 	static const char *const actions[] = {[REGISTRY_CHANGED] = "changed", [REGISTRY_STARTED] = "started",
 		[REGISTRY_MOVED] = "moved", [REGISTRY_NO_HOLDER] = "no_holder", [REGISTRY_PAUSED] = "paused",
-		[REGISTRY_RESUMED] = "resumed", [REGISTRY_STOPPED] = "stopped", [REGISTRY_RESTARTED] = "restarted"};
+		[REGISTRY_RESUMED] = "resumed", [REGISTRY_STOPPED] = "stopped", [REGISTRY_RESTARTED] = "restarted",
+		[REGISTRY_DOWN] = "down", [REGISTRY_UP] = "up", [REGISTRY_NO_STANDBY] = "no_standby"};
 	json_t *event, *view;
 
 	if (!events_wanted(c, EVENT_SERVICE))
@@ -152,7 +206,10 @@ void service_status_send_event(struct control *c, const struct registry_decision
 		json_object_del(event, "time"); /* every event has its own */
 	} else if (d->kind == REGISTRY_STARTED) {
 		json_object_update_new(event, shape_start(&d->failover));
-	} else if (d->kind == REGISTRY_NO_HOLDER && (view = service_status_get(c->node, d->name))) {
+	} else if (d->kind == REGISTRY_DOWN || d->kind == REGISTRY_UP || d->kind == REGISTRY_NO_STANDBY) {
+		json_object_update_new(event, shape_outage_event(d));
+	}
+	if ((d->kind == REGISTRY_NO_HOLDER || d->kind == REGISTRY_DOWN) && (view = service_status_get(c->node, d->name))) {
 		json_object_set(event, "reason", json_object_get(view, "reason"));
 		json_decref(view);
 	}
