@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "proto/base/buf.h"
+#include "proto/base/quantity.h"
 #include "proto/service/definition.h"
 #include "proto/service/postgres/status.h"
 #include "proto/service/report.h"
@@ -17,6 +18,7 @@ enum code {
 	NO_HOLDER,
 	FAILING,
 	COMMITS_BLOCKED,
+	DOWN,
 	LEASE_VACANT,
 	HOLDER_UNKNOWN,
 	WITHOUT_QUORUM,
@@ -41,6 +43,7 @@ static const struct {
 	[NO_HOLDER] = {"no_holder", "critical", "has no holder", "have no holder"},
 	[FAILING] = {"service_failing", "critical", "is failing", "are failing"},
 	[COMMITS_BLOCKED] = {"commits_blocked", "critical", "cannot commit", "cannot commit"},
+	[DOWN] = {"service_down", "critical", "is down", "are down"},
 	[LEASE_VACANT] = {"lease_vacant", "critical", "has no holder", "have no holder"},
 	[HOLDER_UNKNOWN] = {"holder_unknown", "warning", "has no known holder yet", "have no known holder yet"},
 	[WITHOUT_QUORUM] = {"without_quorum", "warning", "is running without quorum", "are running without quorum"},
@@ -61,6 +64,7 @@ struct facts {
 	json_int_t tolerates; /* failures of any server that leave the quorum and every service intact */
 	size_t services;
 	const char *outage;
+	json_int_t down_ms; /* of subject[DOWN] */
 	size_t count[CODE_COUNT];        /* how often each code applies */
 	const char *subject[CODE_COUNT]; /* the first service or lease that it applies to */
 };
@@ -145,6 +149,19 @@ static void read_copies(struct facts *f, const json_t *service)
 		note_code(f, code, get_text(service, "service"));
 }
 
+/* The longest outage is the subject. */
+static void read_outage(struct facts *f, const char *name, const json_t *outage)
+{
+	if (!json_is_object(outage))
+		return;
+	note_code(f, DOWN, name);
+	limit_tolerance(f, 0);
+	if (get_number(outage, "down_ms") > f->down_ms) {
+		f->down_ms = get_number(outage, "down_ms");
+		f->subject[DOWN] = name;
+	}
+}
+
 static void read_service(struct facts *f, const json_t *service)
 {
 	const char *name = get_text(service, "service");
@@ -169,6 +186,7 @@ static void read_service(struct facts *f, const json_t *service)
 		note_code(f, PAUSED, name);
 	if (json_is_true(json_object_get(service, "definitions_differ")))
 		note_code(f, DEFINITIONS_DIFFER, name);
+	read_outage(f, name, json_object_get(service, "outage"));
 	read_copies(f, service);
 	limit_tolerance(f, get_number(service, "standbys"));
 }
@@ -195,13 +213,33 @@ static void put_subject(const struct facts *f, enum code code, struct buf *out)
 	(void)buf_put_str(out, f->count[code] > 1 ? codes[code].many : codes[code].one);
 }
 
+/* The released codes take precedence over DOWN, so their text names the outage too. */
+static void put_outage(const struct facts *f, enum code code, struct buf *out)
+{
+	char span[QUANTITY_SPAN_SIZE];
+
+	if (f->count[DOWN] == 0)
+		return;
+	(void)quantity_format_span(f->down_ms / 1000, span);
+	if (f->count[code] == 1 && strcmp(f->subject[code], f->subject[DOWN]) == 0)
+		(void)buf_printf(out, " and has been down for %s", span);
+	else
+		(void)buf_printf(out, "; %s has been down for %s", f->subject[DOWN], span);
+}
+
 static json_t *write_headline(const struct facts *f, enum code code, const json_t *services)
 {
 	struct buf out = BUF_INIT;
 	json_t *text;
 
-	if (codes[code].one) {
+	if (code == DOWN && f->count[DOWN] == 1) {
+		char span[QUANTITY_SPAN_SIZE];
+
+		(void)buf_printf(&out, "service %s has been down for %s", f->subject[DOWN],
+			quantity_format_span(f->down_ms / 1000, span));
+	} else if (codes[code].one) {
 		put_subject(f, code, &out);
+		put_outage(f, code, &out);
 	} else if (code == UNCONFIGURED) {
 		(void)buf_put_str(&out, "this server is not a member of a cluster");
 	} else if ((code == NO_QUORUM || code == LEASES_UNAVAILABLE) && f->count[WITHOUT_QUORUM]) {
@@ -257,11 +295,11 @@ json_t *verdict_decide(const json_t *status, const json_t *services)
 		note_code(&f, NO_TOLERANCE, NULL);
 	while (code < ALL_WELL && f.count[code] == 0)
 		code++;
-	return json_pack("{s:s, s:s, s:s?, s:I, s:I, s:I, s:I, s:o, s:o}", "level", codes[code].level, "code",
+	return json_pack("{s:s, s:s, s:s?, s:I, s:I, s:I, s:I, s:I, s:o, s:o}", "level", codes[code].level, "code",
 		codes[code].word, "subject", f.subject[code], "count",
 		(json_int_t)(f.subject[code] ? f.count[code] : 0), "services", (json_int_t)f.services, "without_quorum",
-		(json_int_t)f.count[WITHOUT_QUORUM], "tolerates", f.tolerates, "text",
-		write_headline(&f, code, services), "tolerance_text", write_tolerance(&f, code));
+		(json_int_t)f.count[WITHOUT_QUORUM], "down", (json_int_t)f.count[DOWN], "tolerates", f.tolerates,
+		"text", write_headline(&f, code, services), "tolerance_text", write_tolerance(&f, code));
 }
 
 bool verdict_needs_witness(const json_t *status)

@@ -67,6 +67,20 @@ static void standbys_limit_the_tolerance(void **state)
 		"quorum tolerates 1 more failure, service web none");
 }
 
+static void an_outage_is_critical_also_during_the_next_attempt(void **state)
+{
+#define DOWN(name, state, ms) SERVICE(name, state, 1, ",'level':'critical','outage':{'down_ms':" #ms "}")
+	(void)state;
+	assert_string_equal(decide("healthy", 3, 3, "null", "[" DOWN("web", "starting", 365000) "]"),
+		"critical service_down 0: service web has been down for 6 min; tolerates no more failures");
+	assert_string_equal(decide("healthy", 3, 3, "null", "[" DOWN("web", "no_holder", 12000) "]"),
+		"critical no_holder 0: service web has no holder and has been down for 12 s; tolerates no more failures");
+	assert_string_equal(
+		decide("healthy", 3, 3, "null", "[" DOWN("db", "starting", 12000) "," DOWN("web", "starting", 30000) "]"),
+		"critical service_down 0: service web and 1 more are down; web has been down for 30 s; "
+		"tolerates no more failures");
+}
+
 static void a_service_that_runs_without_quorum_is_named(void **state)
 {
 	static const char services[] = "[" SERVICE("web", "running", 0, ",'without_quorum':true") "]";
@@ -161,6 +175,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(without_services_the_quorum_decides),
 		cmocka_unit_test(standbys_limit_the_tolerance),
+		cmocka_unit_test(an_outage_is_critical_also_during_the_next_attempt),
 		cmocka_unit_test(a_service_that_runs_without_quorum_is_named),
 		cmocka_unit_test(the_most_serious_problem_is_the_verdict),
 		cmocka_unit_test(lease_problems_are_critical_on_a_healthy_node),
