@@ -173,15 +173,15 @@ class Page(unittest.TestCase):
 
     def test_a_server_failure_and_its_recovery_are_shown(self):
         b, offline = self.browser, self.cluster[2]
-        b.sees("h1", "Healthy. All 3 members are online; quorum is 2.")
-        b.sees(".lead", "Tolerates 1 more failure.")
+        b.sees("h1", "Healthy. The cluster has quorum.")
+        b.sees(".lead", "All 3 members are online; quorum is 2. Tolerates 1 more failure.")
         b.sees(".matrix tbody tr", "fra1-b")
         b.sees("section", "All 3 responding servers have this snapshot.")
         offline.kill()
-        b.sees("h1", "At risk. 2 of 3 members are online; quorum is 2.")
+        b.sees("h1", "At risk. The cluster has quorum, but no server may fail.")
         b.sees("h1 .warning", "At risk.")
         b.sees(".lead", "ams1-a has been offline")
-        b.sees(".lead", "One more failure loses quorum.")
+        b.sees(".lead", "Tolerates no more failures.")
         b.sees(".missed", "ams1-a")
         b.sees(".matrix .x", "no")
         b.sees(".events li", "ams1-a went offline")
@@ -198,7 +198,7 @@ class Page(unittest.TestCase):
         self.assertEqual(set(re.findall(r"[A-Za-z][\w-]+", prose)), {"p2posd", "ams1-a"})
         b.js("await page.click('.language')")
         Desk(offline).type(self.shown_command())
-        b.sees("h1", "Healthy. All 3 members are online")
+        b.sees("h1", "Healthy.")
         b.js("await page.click('nav a')")
         b.js("await page.click('text=ams1-a')")
         b.sees("h1", "ams1-a is online.")
@@ -328,7 +328,7 @@ class Page(unittest.TestCase):
     def test_200_servers_can_be_searched_and_filtered(self):
         b = self.browser
         b.pretend_servers(197)
-        b.sees("h1", "197 of 200 members are online")
+        b.sees(".lead", "197 of 200 members are online")
 
         def names() -> list[str]:
             return list(b.js("return page.locator('.members tbody th b').allInnerTexts()"))
@@ -364,7 +364,7 @@ class Page(unittest.TestCase):
         b = self.browser
         b.sees("h1", "Healthy.")
         b.js("await page.keyboard.press('Tab'); await page.keyboard.press('Enter')")
-        b.sees("h1", "健康。 全部 3 个成员在线，法定人数为 2。")
+        b.sees("h1", "健康。 集群满足法定人数。")
         b.sees("html[lang=zh]", "健康。")
         b.js("for (let i = 0; i < 2; i++) await page.keyboard.press('Tab'); await page.keyboard.press('Enter')")
         b.sees("h1", "集群共有 3 个成员。")
@@ -411,10 +411,10 @@ class Services(unittest.TestCase):
         markup = "<img src=x onerror=alert(1)>"
         _, standby = self.start_candidates("db", term_ms=10000, summary=markup)
         self.open(witness, "--read-only", str(witness.dir / "token"), "--port", str(free_port()))
-        b.sees("h1", "Healthy. The service is running. Tolerates 1 more failure.")
+        b.sees("h1", "Healthy. Service db is running.")
         b.sees(".services tr", markup)
         first.kill()
-        b.sees("h1", "At risk. db has no ready standby.")
+        b.sees("h1", "At risk. Service db has no ready standby.")
         b.sees(".events li", "db moved from fra1-b to ams1-a: fra1-b went offline")
         self.assertEqual(b.js("return page.locator('.events li', { hasText: 'db moved' }).count()"), 1)
         self.assertEqual(b.js("return page.locator('a.button, img').count()"), 0)
@@ -427,7 +427,7 @@ class Services(unittest.TestCase):
         standby.ask("lease.leave", lease="db")
         standby.close()
         b.js("await page.bringToFront()")
-        b.sees("h1", "No holder. db is not running.")
+        b.sees("h1", "No holder. Service db has no holder")
         b.sees(".services .critical", "no holder")
         self.assertEqual(b.js("return wrong"), [])
         self.assertIsNone(get_service(second, "db")["holder"])
@@ -438,7 +438,7 @@ class Services(unittest.TestCase):
         primary.report("running", details={"postgres": "primary t=3 sync=1 p=1 set=200,8,10,0,64"})
         standby.report("standby", details={"postgres": "standby t=3 lag=24500000 p=2 set=100,8,10,0,64"})
         self.open(self.cluster[0])
-        b.sees("h1", "pg cannot commit.")
+        b.sees("h1", "Service pg cannot commit")
         b.js("await page.click('.services a[href$=\"service/pg\"]')")
         for text in "Commits are blocked", "Replay has stopped", "max_connections 100 ≠ 200", "24.5 MB":
             b.sees(".copies tr", text)
@@ -518,7 +518,7 @@ class Services(unittest.TestCase):
         b.go("")
         b.sees(".services tr", "ams1-a")
         second.kill()
-        b.sees("h1", "No holder. backup is not running.")
+        b.sees("h1", "No holder. Lease backup has no holder.")
         b.sees(".services .critical", "no holder")
         b.sees(".events li", "backup moved from fra1-b to ams1-a")
         b.js("await page.click('text=Dismiss')")

@@ -131,7 +131,7 @@ class Connection(WithStaticPage):
         b.sees("dd", "valid for 364 more days")
         self.assertEqual(b.js("return asked"), [self.host.address])
         took = b.js("const began = Date.now(); await page.click('.go'); await page.locator('h1', { hasText: 'Healthy.' }).waitFor(); return Date.now() - began")
-        b.sees("h1", "Healthy. All 3 members are online; quorum is 2.")
+        b.sees(".lead", "All 3 members are online; quorum is 2.")
         b.sees("header", "connected to fra1-a via libp2p")
         b.sees("section", "All 3 responding servers have this snapshot.")
         print(f"\nfrom Connect to the cluster: {took} ms; the page has {PAGE.stat().st_size // 1000} kB")
@@ -154,10 +154,10 @@ class Connection(WithStaticPage):
         self.open(bundle(first, first.addr), PAGE.resolve().as_uri())
         self.connect()
         b.sees("header", "connected to fra1-a")
-        b.sees("h1", "Healthy. All")
+        b.sees("h1", "Healthy.")
         first.kill()
         self.addCleanup(first.start)
-        b.sees("h1", "At risk. 2 of 3 members are online")
+        b.sees(".lead", "2 of 3 members are online")
         b.js("await page.click('text=Connection')")
         b.sees("h1", "Connected to ")
         b.sees("td", "connected")
@@ -168,7 +168,7 @@ class Connection(WithStaticPage):
         self.addCleanup(first.start)
         self.open((first.dir / "admin" / "admin.bundle").read_text())
         self.connect()
-        self.browser.sees("h1", "2 of 3 members are online")
+        self.browser.sees(".lead", "2 of 3 members are online")
 
     def test_a_bundle_with_one_address_is_saved_with_all_and_other_admins_are_listed(self) -> None:
         b, first = self.browser, self.cluster[0]
@@ -266,7 +266,7 @@ class Connection(WithStaticPage):
             b.sees(".missed", "It reports members that are not in the signed snapshot.")
             self.fill(place=first.addr)
             b.js("await page.click('text=Use this address')")
-            b.sees("h1", "Healthy. All")
+            b.sees("h1", "Healthy.")
             self.assertNotIn("mallory", b.js("return page.content()"))
             b.js("await page.click('text=Connection')")
             b.sees("td", "standby")
@@ -300,7 +300,7 @@ class Connection(WithStaticPage):
             # The bundle has no other address, so the page must check with the members that this peer names.
             self.open(bundle(first, liar.addr))
             self.connect()
-            b.sees("h1", "At risk. 3 of 4 members are online")
+            b.sees(".lead", "3 of 4 members are online")
             b.js("await page.click('text=Connection')")
             b.sees("h1", "Connected to")
             b.sees(".missed", "keeps an outdated snapshot")
@@ -309,16 +309,16 @@ class Connection(WithStaticPage):
             b.js("await page.click('text=Lock')")
             self.open(bundle(first, liar.addr))
             self.connect()
-            b.sees("h1", "At risk. 3 of 4 members are online")
+            b.sees(".lead", "3 of 4 members are online")
 
     def test_a_server_that_was_offline_gets_the_later_snapshot(self) -> None:
         b, (first, second, third) = self.browser, list(self.cluster)
         self.open(bundle(first, first.addr))
         self.connect()
-        b.sees("h1", "Healthy. All")
+        b.sees("h1", "Healthy.")
         third.kill()
         self.add_offline_member()
-        b.sees("h1", "Only 2 of 4 members are online")
+        b.sees(".lead", "Only 2 of 4 members are online")
         for node in (first, second):
             node.kill()
             self.addCleanup(node.start)
@@ -327,7 +327,7 @@ class Connection(WithStaticPage):
         self.assertEqual(len(third.members()), 3)
         self.fill(place=third.addr)
         b.js("await page.click('text=Use this address')")
-        b.sees("h1", "Only 1 of 4 members is online")
+        b.sees(".lead", "Only 1 of 4 members is online")
         self.assertEqual(len(third.members()), 4)
 
     def test_a_server_of_another_version_shows_a_reduced_status(self) -> None:

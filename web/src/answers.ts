@@ -38,6 +38,18 @@ export interface Alert {
 	since: Time | null;
 }
 
+export interface Verdict {
+	level: Level;
+	code: string;
+	subject: string | null;
+	count: number;
+	services: number;
+	without_quorum: number;
+	tolerates: number;
+	text: string;
+	tolerance_text: string | null;
+}
+
 export interface Status {
 	generated_at: Time;
 	node: { peer_id: Id; name: string | null; state: State; state_since: Time; version: string; uptime_s: number };
@@ -54,7 +66,7 @@ export interface Status {
 	alerts: Alert[];
 	/** Absent on older releases, as the next two. */
 	failed_jobs?: string[];
-	verdict?: { tolerates: number };
+	verdict?: Verdict;
 	lease_status?: { used: boolean; voters?: { online: boolean }[]; quorum?: number; problem: { reason_code: string } | null; without_holder: { lease: string; reason_code: string; since: Time }[] } | null;
 }
 

@@ -9,6 +9,9 @@ export function named(text: string): string {
 	return text.replace(ID, nameOf).replace(/(\S+) \(\1\)/g, '$1');
 }
 
+/** Turns a phrase of the daemon into a sentence. */
+export const sentence = (phrase: string): string => `${phrase.charAt(0).toUpperCase()}${phrase.slice(1)}.`;
+
 export interface Advice {
 	text: string;
 	command: string | null;

@@ -3,6 +3,7 @@
  * Chinese text for the codes that the daemon reports. In English, the page shows the daemon's own sentences. The tables use codes,
  * because the wording differs between releases. tests/unit/codes.test.ts compares them with the daemon's source.
  */
+import type { Verdict } from './answers';
 
 export interface Diagnosis {
 	text: string;
@@ -10,6 +11,11 @@ export interface Diagnosis {
 }
 
 export interface DiagnosisWords {
+	/** The codes of `verdict` in node.status. */
+	verdicts: Record<string, (v: Verdict) => string>;
+	tolerates: (failures: number) => string;
+	lacking: (members: number) => string;
+	flags: Record<'stopped' | 'without_quorum' | 'paused' | 'definitions_differ' | 'no_standby', string>;
 	/** `findings` of node.explain. */
 	findings: Record<string, Diagnosis>;
 	/** `cause` of node.explain, where it names a problem. */
@@ -29,7 +35,35 @@ export interface DiagnosisWords {
 const SYNC_CLOCKS = '请检查本机和签名主机的时钟，并启用时间同步。';
 const RESTORE_VOTERS = '请恢复离线的投票节点。只有确认它们已永久关机，才可以强制变更。';
 
+const about = (noun: string, predicate: string) => (v: Verdict): string => `${noun} ${v.subject ?? ''} ${v.count > 1 ? `等 ${v.count} 个` : ''}${predicate}。`;
+const running = (v: Verdict): string => (v.services > 1 ? `全部 ${v.services} 个服务正在运行` : v.services ? '服务正在运行' : '集群满足法定人数');
+const withoutQuorum = (v: Verdict): string => (v.without_quorum ? `；${v.without_quorum} 个服务正在不足法定人数的情况下运行` : '');
+
 export const diagnosesZh: DiagnosisWords = {
+	verdicts: {
+		unconfigured: () => '本服务器尚未加入任何集群。',
+		no_quorum: (v) => `本服务器不足法定人数${withoutQuorum(v) || (v.services ? '，无法运行任何服务' : '')}。`,
+		leases_unavailable: (v) => `本服务器无法获取租约${withoutQuorum(v)}。`,
+		no_holder: about('服务', '没有持有者'),
+		service_down: about('服务', '已中断'),
+		service_failing: about('服务', '出现故障'),
+		commits_blocked: about('服务', '无法提交事务'),
+		lease_vacant: about('租约', '没有持有者'),
+		holder_unknown: about('服务', '的持有者尚不明确'),
+		without_quorum: about('服务', '正在不足法定人数的情况下运行'),
+		service_starting: about('服务', '正在启动'),
+		no_standby: about('服务', '没有就绪的备用服务器'),
+		service_stopped: about('服务', '已被运维人员停止'),
+		service_paused: about('服务', '已暂停'),
+		definitions_differ: about('服务', '在各服务器上的定义不一致'),
+		copy_problem: about('服务', '存在复制问题'),
+		job_failed: about('任务', '失败'),
+		no_tolerance: (v) => `${running(v)}，但任何服务器都不能再故障。`,
+		ok: (v) => `${running(v)}。`,
+	},
+	tolerates: (failures) => (failures ? `还可容忍 ${failures} 个故障。` : '不能再容忍故障。'),
+	lacking: (members) => `还需 ${members} 个成员上线才能达到法定人数。`,
+	flags: { stopped: '已被运维人员停止', without_quorum: '不足法定人数', paused: '已暂停', definitions_differ: '各服务器上的定义不一致', no_standby: '没有就绪的备用服务器' },
 	findings: {
 		disk_full: { text: '数据目录所在的磁盘已满，历史记录已停止写入。', fix: '请释放该文件系统的空间，节点会自动恢复。' },
 		no_descriptors: { text: 'p2posd 的文件描述符已耗尽，拒绝了新连接。', fix: '请提高 systemd 单元中的 LimitNOFILE=，或降低 limits.connections。' },

@@ -2,7 +2,6 @@
 /** The text about services, leases and the operations on them, in English and Chinese. */
 import type { ComponentChildren } from 'preact';
 import type { Level, Service } from './answers';
-import type { ServiceProblem } from './health';
 
 type Text = ComponentChildren;
 
@@ -10,23 +9,21 @@ const s = (n: number): string => (n === 1 ? '' : 's');
 const seconds = (ms: number): string => (ms / 1000).toFixed(ms < 100 ? 2 : ms < 10_000 ? 1 : 0);
 
 export const operationsEn = {
-	levels: { ok: 'Healthy.', warning: 'At risk.', critical: 'Failing.', no_holder: 'No holder.', stopped: 'Stopped.' } satisfies Record<Level | 'no_holder' | 'stopped', string>,
-	allRunning: (n: number): string => (n === 1 ? 'The service is running.' : n === 2 ? 'Both services are running.' : `All ${n} services are running.`),
-	notRunning: (names: string[]): string => (names.length > 3 ? `${names.length} services or leases are not running.` : `${names.join(', ')} ${names.length === 1 ? 'is' : 'are'} not running.`),
-	noTolerance: 'One more failure could stop a service.',
-	leasesUnavailable: 'This server cannot acquire leases.',
-	problems: {
+	levels: { ok: 'Healthy.', warning: 'At risk.', critical: 'Failing.' } satisfies Record<Level, string>,
+	/** The codes of a verdict that have a more exact label than their level. */
+	labels: { no_holder: 'No holder.', lease_vacant: 'No holder.', service_down: 'Down.', service_stopped: 'Stopped.' },
+	hasQuorum: 'Has quorum.',
+	noQuorum: 'This server has no quorum.',
+	noVerdict: 'This server runs an older release, which does not report whether the cluster is healthy.',
+	wholeCluster: 'Cluster:',
+	inState: {
+		running: (name) => `${name} is running.`,
 		no_holder: (name) => `${name} is not running.`,
 		failing: (name) => `${name} is failing.`,
 		starting: (name) => `${name} is starting.`,
-		without_quorum: (name) => `${name} is running without quorum.`,
-		paused: (name) => `${name} is paused.`,
 		stopped: (name) => `An operator stopped ${name}.`,
-		no_standby: (name) => `${name} has no ready standby.`,
-		definitions_differ: (name) => `${name} is defined differently on its servers.`,
-		commits_blocked: (name) => `${name} cannot commit.`,
-		other: (name) => `${name} needs attention.`,
-	} as Record<ServiceProblem, (name: string) => string>,
+	} as Record<Service['state'], (name: string) => string>,
+	hasNoStandby: (name: string): string => `${name} has no ready standby.`,
 	copies: {
 		title: 'PostgreSQL copies', role: 'Role', timeline: 'Timeline', lag: 'Lag', synchronous: 'synchronous', asynchronous: 'asynchronous',
 		roles: { primary: 'primary', standby: 'standby', stopped: 'stopped', unavailable: 'unavailable', rebuilding: 'being rebuilt' } as Record<string, string>,
@@ -70,9 +67,8 @@ export const operationsEn = {
 	} as Record<string, string>,
 	unknownService: (name: string): string => `There is no service named ${name}.`,
 	runsOn: (name: string, server: string): string => `${name} runs on ${server}.`,
-	readyStandbys: (n: number): string => (n ? `${n} standby${n === 1 ? ' is' : 's are'} ready to take over.` : 'No standby is ready.'),
-	because: (reason: string): string => `Reason: ${reason}`,
-	fullStop: '. ',
+	readyStandbys: (n: number): string => `${n} standby${n === 1 ? ' is' : 's are'} ready to take over.`,
+	because: (reason: string): string => `Reason: ${reason}.`,
 	candidates: 'Candidates',
 	showCandidates: 'Check its candidates',
 	priority: 'Priority',
@@ -208,23 +204,20 @@ export const operationsEn = {
 };
 
 export const operationsZh: typeof operationsEn = {
-	levels: { ok: '健康。', warning: '有风险。', critical: '故障。', no_holder: '无持有者。', stopped: '已停止。' },
-	allRunning: (n) => (n === 1 ? '服务正在运行。' : `全部 ${n} 个服务正在运行。`),
-	notRunning: (names) => (names.length > 3 ? `${names.length} 个服务或租约未运行。` : `${names.join('、')} 未运行。`),
-	noTolerance: '再有一个故障就可能导致服务停止。',
-	leasesUnavailable: '本服务器无法获取租约。',
-	problems: {
+	levels: { ok: '健康。', warning: '有风险。', critical: '故障。' },
+	labels: { no_holder: '无持有者。', lease_vacant: '无持有者。', service_down: '服务中断。', service_stopped: '已停止。' },
+	hasQuorum: '满足法定人数。',
+	noQuorum: '本服务器不足法定人数。',
+	noVerdict: '本服务器运行的是旧版本，不报告集群是否健康。',
+	wholeCluster: '集群：',
+	inState: {
+		running: (name) => `${name} 正在运行。`,
 		no_holder: (name) => `${name} 未运行。`,
 		failing: (name) => `${name} 出现故障。`,
 		starting: (name) => `${name} 正在启动。`,
-		without_quorum: (name) => `${name} 正在不足法定人数的情况下运行。`,
-		paused: (name) => `${name} 已暂停。`,
 		stopped: (name) => `运维人员停止了 ${name}。`,
-		no_standby: (name) => `${name} 没有就绪的备用服务器。`,
-		definitions_differ: (name) => `${name} 在各服务器上的定义不一致。`,
-		commits_blocked: (name) => `${name} 无法提交事务。`,
-		other: (name) => `${name} 需要检查。`,
 	},
+	hasNoStandby: (name) => `${name} 没有就绪的备用服务器。`,
 	copies: {
 		title: 'PostgreSQL 副本', role: '角色', timeline: '时间线', lag: '延迟', synchronous: '同步', asynchronous: '异步',
 		roles: { primary: '主库', standby: '备库', stopped: '已停止', unavailable: '不可用', rebuilding: '正在重建' },
@@ -268,9 +261,8 @@ export const operationsZh: typeof operationsEn = {
 	},
 	unknownService: (name) => `没有名为 ${name} 的服务。`,
 	runsOn: (name, server) => `${name} 运行在 ${server} 上。`,
-	readyStandbys: (n) => (n ? `${n} 台备用服务器已就绪，可随时接管。` : '没有就绪的备用服务器。'),
-	because: (reason) => `原因：${reason}`,
-	fullStop: '。',
+	readyStandbys: (n) => `${n} 台备用服务器已就绪，可随时接管。`,
+	because: (reason) => `原因：${reason}。`,
 	candidates: '候选服务器',
 	showCandidates: '查看其候选服务器',
 	priority: '优先级',

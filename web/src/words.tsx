@@ -47,8 +47,6 @@ const en = {
 		moved: 'other members reach it at a different address',
 		drained: 'an operator drained it',
 	} as Record<string, string>,
-	spare: (spare: number): string => spare < 0 ? `Quorum needs ${-spare} more member${s(-spare)} online.` : spare === 0 ? 'One more failure loses quorum.'
-		: `Tolerates ${spare} more failure${s(spare)}.`,
 	whyLink: 'Cause and fix',
 	majority: 'quorum',
 
@@ -285,7 +283,6 @@ const zh: Words = {
 		moved: '其他成员通过另一个地址访问它',
 		drained: '已被运维人员排空',
 	},
-	spare: (spare) => spare < 0 ? `还需 ${-spare} 个成员上线才能达到法定人数。` : spare === 0 ? '再有一个成员故障将不足法定人数。' : `还可容忍 ${spare} 个成员故障。`,
 	whyLink: '原因和解决办法',
 	majority: '法定人数',
 

@@ -4,14 +4,15 @@ import type { ComponentChildren, JSX } from 'preact';
 import { useContext } from 'preact/hooks';
 import type { Explanation, Id, Member, Node, Status } from '../answers';
 import { BackendContext, usePolling } from '../polling';
-import { assessCluster, countTolerance, type Workloads } from '../health';
+import type { Workloads } from '../health';
 import { type History, MESH_MAX, useHistory } from '../histories';
 import { type Link, matrix } from '../links';
 import { displayName, short } from '../names';
 import { Axis, Band, Section, seen, PeerName } from '../parts';
 import { compareText, isMissed, sortServers } from '../servers';
 import { ms } from '../time';
-import { useWords, type Words } from '../words';
+import { describeVerdict } from '../verdict';
+import { useWords } from '../words';
 import { useWorkloads } from '../workloads';
 import { PendingRequests, FirstSnapshot } from './change';
 import { Events } from './events';
@@ -24,24 +25,9 @@ const MATRIX_MAX = 32; // servers; a larger matrix is unreadable
 const BESIDE_MAX = 8; // servers in a matrix that fits beside the events
 const VOTES_MAX = 40; // segments; with more members, the bar is continuous
 
-function tolerance(w: Words, status: Status): string {
-	const failures = countTolerance(status);
-	return failures === 0 && status.cluster.online > status.cluster.quorum ? w.ops.noTolerance : w.spare(failures);
-}
-
 export function Headline({ status }: { status: Status }): JSX.Element {
-	const w = useWords();
-	const workloads = useWorkloads(), verdict = assessCluster(status, workloads), { online, members, quorum } = status.cluster;
-	const line = (word: string, sentence: ComponentChildren): JSX.Element => <h1><i class={verdict.level}>{word}</i> {sentence}</h1>;
-	switch (verdict.kind) {
-		case 'unconfigured': return line(w.state.unconfigured, w.unconfigured);
-		case 'no_quorum': return line(w.state.degraded, w.up(online, members, quorum));
-		case 'no_holder': return line(w.ops.levels.no_holder, w.ops.notRunning(verdict.names));
-		case 'leases_unavailable': return line(w.ops.levels.critical, w.ops.leasesUnavailable);
-		case 'service': return line(w.ops.levels[verdict.problem === 'stopped' ? 'stopped' : verdict.level], w.ops.problems[verdict.problem](verdict.name));
-		case 'job': return line(w.ops.levels.warning, w.ops.jobFailed(verdict.name));
-		case 'tolerance': return line(w.ops.levels[verdict.level], workloads.services.length ? `${w.ops.allRunning(workloads.services.length)} ${tolerance(w, status)}` : w.up(online, members, quorum));
-	}
+	const { level, label, text } = describeVerdict(useWords(), status);
+	return <h1><i class={level}>{label}</i> {text}</h1>;
 }
 
 /** Explains which members are offline and why, and how many more failures the cluster tolerates. */
@@ -49,9 +35,7 @@ export function Why({ status, explain, link = true }: { status: Status; explain:
 	const w = useWords();
 	const missed = sortServers(status.members.filter(isMissed)), first = missed[0];
 	const { online, quorum, members } = status.cluster;
-	const workloads = useWorkloads(), { kind, level } = assessCluster(status, workloads);
-	// Each of these two facts is in the headline or here.
-	const isToleranceShown = kind === 'tolerance' && workloads.services.length > 0, isCountShown = kind === 'no_quorum' || kind === 'unconfigured' || (kind === 'tolerance' && !isToleranceShown);
+	const { level, tolerance } = describeVerdict(w, status), isMember = status.node.state !== 'unconfigured';
 	let who: ComponentChildren = null;
 	if (missed.length === 1 && first) {
 		const because = w.because[explain?.finding ?? ''];
@@ -61,10 +45,10 @@ export function Why({ status, explain, link = true }: { status: Status; explain:
 		const named = missed.length === 2 ? missed : missed.slice(0, 3);
 		who = w.manyAway(named.map((m, i) => <>{i === 0 ? '' : i === named.length - 1 && missed.length === named.length ? w.and : ', '}<b>{displayName(m)}</b></>), missed.length - named.length);
 	}
-	const isTroubled = missed.length > 0 || status.alerts.length > 0 || level === 'critical' || level === 'none' || (explain?.findings.length ?? 0) > 0;
+	const isTroubled = missed.length > 0 || status.alerts.length > 0 || level === 'critical' || !isMember || (explain?.findings.length ?? 0) > 0;
 	return (
 		<p class="lead">
-			{isCountShown ? null : <>{w.up(online, members, quorum)} </>}{who}{kind === 'unconfigured' || isToleranceShown ? null : tolerance(w, status)}{link && isTroubled ? <> <a href="#/why">{w.whyLink}</a></> : null}
+			{isMember ? <>{w.up(online, members, quorum)} </> : null}{who}{tolerance}{link && isTroubled ? <> <a href="#/why">{w.whyLink}</a></> : null}
 		</p>
 	);
 }

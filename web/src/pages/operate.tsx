@@ -70,9 +70,9 @@ export function MovePage({ status, name, to }: { status: Status; name: string; t
 	// The choice is fixed when the page opens, so that it does not change while the user reads it.
 	const [from] = useState(holder), [target, setTarget] = useState(to || (standbys[0] ?? ''));
 	if (!service && !lease) return <Outcome>{w.ops.unknownService(name)}</Outcome>;
-	if (holder === target && service?.state !== 'starting') return <Outcome>{service?.state === 'failing' ? w.ops.problems.failing(name) : w.ops.runsOn(name, nameOf(target))}</Outcome>;
-	if (service?.paused) return <Outcome lead={w.ops.resumeFirst}>{w.ops.problems.paused(name)}</Outcome>;
-	if (!target || !from) return <Outcome>{w.ops.problems[from ? 'no_standby' : 'no_holder'](name)}</Outcome>;
+	if (holder === target && service?.state !== 'starting') return <Outcome>{service?.state === 'failing' ? w.ops.inState.failing(name) : w.ops.runsOn(name, nameOf(target))}</Outcome>;
+	if (service?.paused) return <Outcome lead={w.ops.resumeFirst}>{w.ops.pausing.pause.done(name)}</Outcome>;
+	if (!target || !from) return <Outcome>{from ? w.ops.hasNoStandby(name) : w.ops.inState.no_holder(name)}</Outcome>;
 	const kind = service ? 'service' : 'lease', verb = service ? 'move' : 'transfer';
 	return (
 		<>

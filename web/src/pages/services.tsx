@@ -2,10 +2,11 @@
 /** The table of services and leases, and the page of one service with its candidates and failovers. */
 import type { JSX } from 'preact';
 import type { Candidate, Service, Status } from '../answers';
-import { findProblem, lacksTolerance, type LeaseRow, readyStandbys } from '../health';
+import { type LeaseRow, readyStandbys } from '../health';
 import { displayName, nameOf } from '../names';
 import { Action, Section } from '../parts';
 import { compareText } from '../servers';
+import { describeReason, describeVerdict } from '../verdict';
 import { useWords } from '../words';
 import { useWorkloads } from '../workloads';
 import { Copies } from './copies';
@@ -29,11 +30,11 @@ function Controls({ s, isSmall }: { s: Service; isSmall: boolean }): JSX.Element
 
 function ServiceRow({ s, now }: { s: Service; now: number }): JSX.Element {
 	const w = useWords();
-	const standbys = readyStandbys(s).map(displayName), [last] = s.failovers, problem = findProblem(s);
+	const standbys = readyStandbys(s).map(displayName), [last] = s.failovers;
 	return (
 		<tr>
 			<th scope="row" class="wrap"><a href={`#/service/${s.service}`}><b>{s.service}</b></a>{s.summary ? <small class="hide"><bdi>{s.summary}</bdi></small> : null}</th>
-			<td class={`state ${s.level}`}>{problem === 'without_quorum' ? w.ops.withoutQuorum : w.ops.states[s.state]}{s.paused || problem === 'definitions_differ' ? <small>{s.paused ? w.ops.paused : w.ops.differ}</small> : null}</td>
+			<td class={`state ${s.level}`}>{s.state === 'running' && s.without_quorum ? w.ops.withoutQuorum : w.ops.states[s.state]}{s.paused || s.definitions_differ ? <small>{s.paused ? w.ops.paused : w.ops.differ}</small> : null}</td>
 			<td>{s.holder ? s.holder_name ?? nameOf(s.holder) : '–'}{s.holder && s.since ? <small>{w.ops.heldFor(w.span(now - Date.parse(s.since)))}</small> : null}</td>
 			<td class={standbys.length ? 'wrap' : s.holder ? 'warning' : 'soft'}>{standbys.length ? listNames(standbys) : w.ops.noStandby}</td>
 			<td class="soft hide">{last ? <>{w.ago(w.span(now - Date.parse(last.time)))}<small>{w.ops.causes[last.cause ?? '']?.(last.from ? last.from_name ?? nameOf(last.from) : '')}</small></> : '–'}</td>
@@ -118,18 +119,17 @@ export function ServicePage({ status, name }: { status: Status; name: string }):
 	const w = useWords();
 	const s = useWorkloads().services.find((x) => x.service === name), now = Date.parse(status.generated_at);
 	if (!s) return <h1>{w.ops.unknownService(name)}</h1>;
-	const problem = findProblem(s), isRunning = s.state === 'running' && s.holder;
-	const isAtRisk = lacksTolerance(status, s), level = isAtRisk ? 'warning' : s.level;
-	const cause = w.diagnoses ? w.ops.vacancies[status.lease_status?.without_holder.find((v) => v.lease === name)?.reason_code ?? ''] : s.reason && w.ops.because(s.reason);
+	const holder = s.state === 'running' ? s.holder : null, cluster = describeVerdict(w, status);
+	const label = s.state === 'no_holder' ? w.ops.labels.no_holder : s.state === 'stopped' ? w.ops.labels.service_stopped : w.ops.levels[s.level];
 	const candidates = [...s.candidates].sort((a, b) => Number(b.peer_id === s.holder) - Number(a.peer_id === s.holder) || compareText(displayName(a), displayName(b)));
 	return (
 		<>
-			<h1><i class={level}>{w.ops.levels[s.state === 'no_holder' || s.state === 'stopped' ? s.state : level]}</i> {isRunning ? w.ops.runsOn(name, s.holder_name ?? nameOf(isRunning)) : w.ops.problems[problem ?? 'other'](name)}</h1>
+			<h1><i class={s.level}>{label}</i> {holder ? w.ops.runsOn(name, s.holder_name ?? nameOf(holder)) : w.ops.inState[s.state](name)}</h1>
 			<p class="lead">
-				{isRunning || s.state === 'stopped' || !cause ? null : <><bdi>{cause}</bdi>{w.ops.fullStop}</>}{isRunning && problem ? w.ops.problems[problem](name) : s.stopped ? w.ops.staysStopped : w.ops.readyStandbys(s.standbys)}
-				{isAtRisk ? <> {w.spare(0)}</> : null}
+				{s.state === 'stopped' ? w.ops.staysStopped : <><bdi>{describeReason(w, status, s)}</bdi> {s.standbys ? w.ops.readyStandbys(s.standbys) : null}</>}
 				{s.summary ? <code class="line"><bdi>{s.summary}</bdi></code> : null}
 			</p>
+			{s.level === 'ok' && cluster.level !== 'ok' ? <p class="lead">{w.ops.wholeCluster} <span class={cluster.level}>{cluster.label}</span> {cluster.text}</p> : null}
 			<p class="buttons"><Controls s={s} isSmall={false} /></p>
 			<Section title={w.ops.candidates}>
 				<table class="services">

@@ -4,10 +4,10 @@ import type { JSX } from 'preact';
 import type { Explanation, Status } from '../answers';
 import { usePolling } from '../polling';
 import type { DiagnosisWords } from '../diagnosis-words';
-import { findProblem } from '../health';
 import { displayName } from '../names';
 import { Command, Section } from '../parts';
 import { type Advice, advice, named } from '../daemon-text';
+import { describeReason } from '../verdict';
 import { useWords } from '../words';
 import { useWorkloads } from '../workloads';
 import { Headline, Why } from './cluster';
@@ -43,7 +43,7 @@ export function WhyPage({ status }: { status: Status }): JSX.Element {
 			<Headline status={status} />
 			<Why status={status} explain={explain} link={false} />
 			<Section title={w.toDo}>
-				{services.map((s) => <div class="advice" key={s.service}><span>{w.ops.problems[findProblem(s) ?? 'other'](s.service)} <a href={`#/service/${s.service}`}>{w.ops.showCandidates}</a></span></div>)}
+				{services.map((s) => <div class="advice" key={s.service}><span>{w.ops.inState[s.state](s.service)} <bdi>{describeReason(w, status, s)}</bdi> <a href={`#/service/${s.service}`}>{w.ops.showCandidates}</a></span></div>)}
 				{toDo.map((a, i) => <div class="advice" key={`${i} ${a.text}`}><span>{named(a.text)}</span>{a.command ? <Command>{a.command}</Command> : null}</div>)}
 				{toDo.length + services.length === 0 ? <p class="soft">{w.nothingToDo}</p> : null}
 			</Section>

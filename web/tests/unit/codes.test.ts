@@ -34,6 +34,10 @@ test('each finding and each cause of a bad state has a Chinese diagnosis', () =>
 	assertCovered(causes.filter((code) => code !== 'quorum'), 6, d.causes, d.findings);
 });
 
+test('each code of the verdict has Chinese text', () => {
+	assertCovered(find(read('proto/diagnose/verdict.c'), /\] = \{"(\w+)",\s*"(?:ok|warning|critical)"/g), 18, d.verdicts);
+});
+
 test('each alert has Chinese text', () => {
 	const alerts = find(read('proto/', 'daemon/'), /(?:news|membership)_alert\([^,]+,\s*"(\w+)"/g, /alerts_note\([^,]+,\s*"(\w+)"/g, /add_alert\([^"();]*"(\w+)"/g);
 	assertCovered([...alerts, ...find(read('daemon/control/alerts.c'), /\badd\(list,\s*"(\w+)"/g)], 20, d.alerts, d.findings);

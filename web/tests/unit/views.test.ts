@@ -6,8 +6,13 @@ import { chooseTicks, DAY, extendSpans, findAxisStart } from '../../src/bands';
 import { hasPlaceholder, quote } from '../../src/commands';
 import { commandFor, needsForce } from '../../src/draft';
 import { mergeEvents } from '../../src/events';
-import { assessCluster, lacksTolerance, listLeases, predictImpact } from '../../src/health';
+import { listLeases, predictImpact } from '../../src/health';
 import { filterServers, sortServers } from '../../src/servers';
+import { describeReason, describeVerdict } from '../../src/verdict';
+import { languages } from '../../src/words';
+
+const { en, zh } = languages;
+assert(en && zh);
 
 const member = (name: string, more: Partial<Member> = {}): Member => ({ peer_id: name, name, state: 'online', tags: {}, drained_at: null, last_seen_at: null, ...more } as Member);
 const status = (online: number, more: object = {}): Status =>
@@ -15,20 +20,20 @@ const status = (online: number, more: object = {}): Status =>
 const service = (name: string, more: Partial<Service> = {}): Service =>
 	({ service: name, state: 'running', level: 'ok', holder: 'a', standbys: 1, candidates: [{ peer_id: 'b', online: true, state: 'standby' }], ...more } as Service);
 
-test('the verdict is the most severe problem', () => {
-	const assess = (online: number, ...services: Service[]): string => Object.values(assessCluster(status(online), { services, leases: [] })).join(' ');
-	const alone = service('db', { level: 'warning', standbys: 0 }), down = service('web', { level: 'critical', state: 'no_holder' });
-	assert.equal(assess(3, service('db')), 'ok tolerance');
-	assert.equal(assess(2, service('db')), 'warning tolerance');
-	assert.equal(assess(3, service('app'), alone), 'warning service db no_standby');
-	assert.equal(assess(3, alone, down), 'critical no_holder web');
-	assert.equal(assess(1, down), 'critical no_quorum');
-	assert.equal(assess(3, service('vip', { level: 'warning', standbys: 0, without_quorum: true })), 'warning service vip without_quorum');
+test('the level, text and tolerance are those of the daemon, also for an unknown code', () => {
+	const verdict = { level: 'critical', code: 'on_fire', subject: 'db', count: 2, tolerates: 0, text: 'service db is on fire', tolerance_text: 'tolerates no more failures' };
+	assert.deepEqual(describeVerdict(en, status(3, { verdict })), { level: 'critical', label: 'Failing.', text: 'Service db is on fire.', tolerance: 'Tolerates no more failures.' });
+	assert.deepEqual(describeVerdict(zh, status(3, { verdict })), { level: 'critical', label: '故障。', text: 'Service db is on fire.', tolerance: '不能再容忍故障。' });
+	assert.equal(describeVerdict(zh, status(3, { verdict: { ...verdict, code: 'service_failing' } })).text, '服务 db 等 2 个出现故障。');
 });
 
-test('a failed job and a quorum that tolerates no failure are warnings', () => {
-	assert.deepEqual(assessCluster(status(3, { failed_jobs: ['backup'] }), { services: [], leases: [] }), { level: 'warning', kind: 'job', name: 'backup' });
-	assert.deepEqual([3, 2].map((online) => lacksTolerance(status(online), service('db'))), [false, true]);
+test('a daemon without a verdict is never shown as healthy', () => {
+	assert.deepEqual([3, 1].map((online) => describeVerdict(en, status(online))).map((v) => [v.level, v.label, v.tolerance]), [['none', 'Has quorum.', ''], ['critical', 'No quorum.', '']]);
+});
+
+test('a reason that has no translation stays in English', () => {
+	const describe = (more: Partial<Service>): string[] => [en, zh].map((w) => describeReason(w, status(3), service('db', { reason: 'x', ...more })));
+	assert.deepEqual([describe({ paused: true }), describe({})], [['Reason: x.', '原因：已暂停。'], ['Reason: x.', '原因：x。']]);
 });
 
 test('the first start after all servers have crashed ends a total outage', () => {

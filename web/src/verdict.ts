@@ -1,0 +1,48 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Puts the daemon's verdict into words. The level and the failure tolerance are always the daemon's. Pure. */
+import type { Level, Service, Status, Verdict } from './answers';
+import { named, sentence } from './daemon-text';
+import type { Words } from './words';
+
+export interface Assessment {
+	/** `none` has no colour. */
+	level: Level | 'none';
+	label: string;
+	text: string;
+	tolerance: string;
+}
+
+/** An older daemon reports only whether it has quorum, which is too little to call the cluster healthy. */
+function describeQuorum(w: Words, { node }: Status): Assessment {
+	if (node.state === 'degraded') return { level: 'critical', label: w.state.degraded, text: w.ops.noQuorum, tolerance: '' };
+	if (node.state === 'unconfigured') return { level: 'none', label: w.state.unconfigured, text: w.unconfigured, tolerance: '' };
+	return { level: 'none', label: w.ops.hasQuorum, text: w.ops.noVerdict, tolerance: '' };
+}
+
+function describeTolerance(w: Words, { cluster }: Status, verdict: Verdict): string {
+	if (verdict.tolerance_text === null) return '';
+	if (!w.diagnoses) return sentence(verdict.tolerance_text);
+	return cluster.online < cluster.quorum ? w.diagnoses.lacking(cluster.quorum - cluster.online) : w.diagnoses.tolerates(verdict.tolerates);
+}
+
+/** A code that has no translation, because it comes from a later release, keeps the daemon's English text. */
+export function describeVerdict(w: Words, status: Status): Assessment {
+	const { verdict } = status;
+	if (!verdict) return describeQuorum(w, status);
+	const labels: Record<string, string> = { ...w.ops.labels, no_quorum: w.state.degraded, unconfigured: w.state.unconfigured };
+	return {
+		level: verdict.level,
+		label: labels[verdict.code] ?? w.ops.levels[verdict.level],
+		text: w.diagnoses?.verdicts[verdict.code]?.(verdict) ?? sentence(named(verdict.text)),
+		tolerance: describeTolerance(w, status, verdict),
+	};
+}
+
+/** Says why a service is not healthy. The daemon's reason has no code, so a translation lists the service's flags. */
+export function describeReason(w: Words, status: Status, s: Service): string {
+	const original = s.reason ? w.ops.because(named(s.reason)) : '';
+	if (!w.diagnoses) return original;
+	const { flags } = w.diagnoses, vacancy = w.ops.vacancies[status.lease_status?.without_holder.find((v) => v.lease === s.service)?.reason_code ?? ''];
+	const facts = [vacancy, s.stopped && flags.stopped, s.without_quorum && flags.without_quorum, s.paused && flags.paused, s.definitions_differ && flags.definitions_differ, s.standbys === 0 && flags.no_standby].filter(Boolean);
+	return facts.length ? w.ops.because(facts.join('；')) : original;
+}
