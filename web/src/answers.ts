@@ -139,6 +139,15 @@ export interface Failover {
 	gap_ms: number | null;
 }
 
+/** Clients have had no service for a while, whatever the attempts and holders. */
+export interface Outage {
+	since: Time;
+	down_ms: number;
+	cause: string;
+	reason: string;
+	attempts: number;
+}
+
 export interface Service {
 	service: string;
 	state: 'running' | 'starting' | 'failing' | 'no_holder' | 'stopped';
@@ -148,6 +157,7 @@ export interface Service {
 	holder: Id | null;
 	holder_name?: string | null;
 	since: Time | null;
+	outage?: Outage | null;
 	paused: boolean;
 	/** Missing on a server that cannot stop services. */
 	stopped?: boolean;
@@ -183,6 +193,7 @@ export interface Event {
 	down_ms?: number;
 	/** Of a run of a job; null if it has no result. */
 	exit_code?: number | null;
+	routine?: boolean;
 	action?: string;
 	members?: number;
 }

@@ -17,7 +17,7 @@ import { useWorkloads } from '../workloads';
 import { PendingRequests, FirstSnapshot } from './change';
 import { Events } from './events';
 import { ServerFilter } from './filter';
-import { Services } from './services';
+import { Outages, Services } from './services';
 
 const ROWS_AT_FIRST = 20; // members; problems come first, and the rest are shown on demand
 const SEARCH_FROM = 9; // members; fewer can be read at a glance
@@ -163,6 +163,7 @@ export function ClusterPage({ status }: { status: Status }): JSX.Element {
 		<>
 			<Headline status={status} />
 			<Why status={status} explain={explain} />
+			<Outages />
 			<Votes status={status} />
 			<Services status={status} />
 			<PendingRequests status={status} />

@@ -2,16 +2,19 @@
 /** The table of services and leases, and the page of one service with its candidates and failovers. */
 import type { JSX } from 'preact';
 import type { Candidate, Service, Status } from '../answers';
+import { named } from '../daemon-text';
 import { type LeaseRow, readyStandbys } from '../health';
 import { displayName, nameOf } from '../names';
 import { Action, Section } from '../parts';
 import { compareText } from '../servers';
+import { clockTime } from '../time';
 import { describeReason, describeVerdict } from '../verdict';
 import { useWords } from '../words';
 import { useWorkloads } from '../workloads';
 import { Copies } from './copies';
 
 const NAMES_MAX = 3; // standbys in a table cell; the rest is a number
+const OUTAGES_MAX = 5; // described above the table, which marks all of them
 
 const listNames = (names: string[]): string => [...names].sort(compareText).slice(0, NAMES_MAX).join(', ') + (names.length > NAMES_MAX ? ` +${names.length - NAMES_MAX}` : '');
 
@@ -28,13 +31,33 @@ function Controls({ s, isSmall }: { s: Service; isSmall: boolean }): JSX.Element
 	);
 }
 
+/** The daemon's record of an outage: since when, why, and how many starts have failed. */
+function OutageNotice({ s: { service, outage }, isLinked = false }: { s: Service; isLinked?: boolean }): JSX.Element | null {
+	const w = useWords();
+	if (!outage) return null;
+	const name = isLinked ? <a href={`#/service/${service}`}><b>{service}</b></a> : <b>{service}</b>;
+	const since = <time dateTime={outage.since} title={outage.since}>{clockTime(outage.since, outage.down_ms)}</time>;
+	const translated = w.diagnoses && outage.cause !== 'unknown' ? w.ops.causes[outage.cause]?.(w.ops.lastHolder) : null;
+	return (
+		<p class="alert outage">
+			{w.ops.downSince(name, since, w.span(outage.down_ms))} <bdi>{w.ops.because(translated ?? named(outage.reason))}</bdi>
+			{outage.attempts ? <> {w.ops.failedStarts(outage.attempts)}</> : null}
+		</p>
+	);
+}
+
+export function Outages(): JSX.Element {
+	return <>{useWorkloads().services.filter((s) => s.outage).slice(0, OUTAGES_MAX).map((s) => <OutageNotice key={s.service} s={s} isLinked />)}</>;
+}
+
 function ServiceRow({ s, now }: { s: Service; now: number }): JSX.Element {
 	const w = useWords();
 	const standbys = readyStandbys(s).map(displayName), [last] = s.failovers;
+	const state = s.state === 'running' && s.without_quorum ? w.ops.withoutQuorum : w.ops.states[s.state];
 	return (
 		<tr>
 			<th scope="row" class="wrap"><a href={`#/service/${s.service}`}><b>{s.service}</b></a>{s.summary ? <small class="hide"><bdi>{s.summary}</bdi></small> : null}</th>
-			<td class={`state ${s.level}`}>{s.state === 'running' && s.without_quorum ? w.ops.withoutQuorum : w.ops.states[s.state]}{s.paused || s.definitions_differ ? <small>{s.paused ? w.ops.paused : w.ops.differ}</small> : null}</td>
+			<td class={`state ${s.level}`}>{s.outage ? <>{w.ops.down}<small>{state}</small></> : state}{s.paused || s.definitions_differ ? <small>{s.paused ? w.ops.paused : w.ops.differ}</small> : null}</td>
 			<td>{s.holder ? s.holder_name ?? nameOf(s.holder) : '–'}{s.holder && s.since ? <small>{w.ops.heldFor(w.span(now - Date.parse(s.since)))}</small> : null}</td>
 			<td class={standbys.length ? 'wrap' : s.holder ? 'warning' : 'soft'}>{standbys.length ? listNames(standbys) : w.ops.noStandby}</td>
 			<td class="soft hide">{last ? <>{w.ago(w.span(now - Date.parse(last.time)))}<small>{w.ops.causes[last.cause ?? '']?.(last.from ? last.from_name ?? nameOf(last.from) : '')}</small></> : '–'}</td>
@@ -120,13 +143,14 @@ export function ServicePage({ status, name }: { status: Status; name: string }):
 	const s = useWorkloads().services.find((x) => x.service === name), now = Date.parse(status.generated_at);
 	if (!s) return <h1>{w.ops.unknownService(name)}</h1>;
 	const holder = s.state === 'running' ? s.holder : null, cluster = describeVerdict(w, status);
-	const label = s.state === 'no_holder' ? w.ops.labels.no_holder : s.state === 'stopped' ? w.ops.labels.service_stopped : w.ops.levels[s.level];
+	const label = s.outage ? w.ops.labels.service_down : s.state === 'no_holder' ? w.ops.labels.no_holder : s.state === 'stopped' ? w.ops.labels.service_stopped : w.ops.levels[s.level];
 	const candidates = [...s.candidates].sort((a, b) => Number(b.peer_id === s.holder) - Number(a.peer_id === s.holder) || compareText(displayName(a), displayName(b)));
 	return (
 		<>
-			<h1><i class={s.level}>{label}</i> {holder ? w.ops.runsOn(name, s.holder_name ?? nameOf(holder)) : w.ops.inState[s.state](name)}</h1>
+			<h1><i class={s.level}>{label}</i> {s.outage ? w.ops.isDown(name) : holder ? w.ops.runsOn(name, s.holder_name ?? nameOf(holder)) : w.ops.inState[s.state](name)}</h1>
+			<OutageNotice s={s} />
 			<p class="lead">
-				{s.state === 'stopped' ? w.ops.staysStopped : <><bdi>{describeReason(w, status, s)}</bdi> {s.standbys ? w.ops.readyStandbys(s.standbys) : null}</>}
+				{s.state === 'stopped' ? w.ops.staysStopped : <>{s.outage ? null : <bdi>{describeReason(w, status, s)}</bdi>} {s.standbys ? w.ops.readyStandbys(s.standbys) : null}</>}
 				{s.summary ? <code class="line"><bdi>{s.summary}</bdi></code> : null}
 			</p>
 			{s.level === 'ok' && cluster.level !== 'ok' ? <p class="lead">{w.ops.wholeCluster} <span class={cluster.level}>{cluster.label}</span> {cluster.text}</p> : null}
