@@ -55,6 +55,7 @@ export function mergeEvents(nodes: Pick<Node, 'peer_id' | 'clock_ahead_ms' | 'ev
 		const id = identify(e), known = id && latest.get(id.subject);
 		if (id && known?.outcome === id.outcome && !known.event.by.some((by) => e.by.includes(by)) && (e.kind === 'snapshot' || e.time - known.event.time < SAME_MS)) {
 			known.event.by.push(...e.by);
+			if (e.routine) known.event.routine = true; // an older server does not mark it
 			continue;
 		}
 		if (id) latest.set(id.subject, { outcome: id.outcome, event: e });
@@ -66,4 +67,13 @@ export function mergeEvents(nodes: Pick<Node, 'peer_id' | 'clock_ahead_ms' | 'ev
 		const lease = e.subject ?? e.reason?.split(':')[0], isCovered = (move: ClusterEvent): boolean => move.subject === lease && Math.abs(move.time - e.time) < STARTUP_MS;
 		return !services.some((s) => s.service === lease) && (Boolean(e.subject) || !moves.some(isCovered));
 	});
+}
+
+/** Chooses `limit` of the events, which are newest first. Routine events get the lines that the others leave free, but
+ * at least a quarter, as in p2posctl status. */
+export function chooseRecent<T extends Pick<Event, 'routine'>>(events: T[], limit: number): T[] {
+	const others = events.filter((e) => !e.routine);
+	const routine = events.filter((e) => e.routine).slice(0, Math.max(Math.ceil(limit / 4), limit - others.length));
+	const chosen = new Set([...routine, ...others.slice(0, limit - routine.length)]);
+	return events.filter((e) => chosen.has(e));
 }

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The cluster's events as sentences, newest first. */
 import type { ComponentChildren, JSX } from 'preact';
-import { useState } from 'preact/hooks';
+import { useMemo, useState } from 'preact/hooks';
 import type { Status } from '../answers';
-import type { ClusterEvent } from '../events';
+import { chooseRecent, type ClusterEvent } from '../events';
 import { nameOf } from '../names';
 import { Section } from '../parts';
 import { useWords, type Words } from '../words';
@@ -55,17 +55,14 @@ interface Props {
 export function Events({ events, sources, isLoading, status, limit }: Props): JSX.Element {
 	const w = useWords();
 	const [shown, setShown] = useState(limit);
-	const now = Date.parse(status.generated_at), lines: [ClusterEvent, ComponentChildren][] = [];
-	for (const e of [...events].reverse()) {
-		const text = describeEvent(w, e, sources);
-		if (text && lines.push([e, text]) > shown) break;
-	}
+	const now = Date.parse(status.generated_at);
+	const lines = useMemo(() => events.map((e) => ({ ...e, sentence: describeEvent(w, e, sources) })).filter((e) => e.sentence).reverse(), [w, events, sources]);
 	return (
 		<Section title={w.events} about={sources > 1 ? w.ops.eventsFrom(sources) : w.eventsBy(nameOf(status.node.peer_id))}>
 			{lines.length === 0 ? <p class="soft">{isLoading ? w.loading : w.noEvents}</p> : (
 				<ol class="events">
-					{lines.slice(0, shown).map(([e, text], i) => (
-						<li key={`${e.at} ${i}`}><time dateTime={e.at} title={e.at}>{w.ago(w.span(Math.max(0, now - e.time)))}</time><span>{text}</span></li>
+					{chooseRecent(lines, shown).map((e, i) => (
+						<li key={`${e.at} ${i}`}><time dateTime={e.at} title={e.at}>{w.ago(w.span(Math.max(0, now - e.time)))}</time><span>{e.sentence}</span></li>
 					))}
 				</ol>
 			)}

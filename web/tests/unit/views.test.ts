@@ -5,7 +5,7 @@ import type { Event, Lease, Member, Plan, Service, Status } from '../../src/answ
 import { chooseTicks, DAY, extendSpans, findAxisStart } from '../../src/bands';
 import { hasPlaceholder, quote } from '../../src/commands';
 import { commandFor, needsForce } from '../../src/draft';
-import { mergeEvents } from '../../src/events';
+import { chooseRecent, mergeEvents } from '../../src/events';
 import { listLeases, predictImpact } from '../../src/health';
 import { filterServers, sortServers } from '../../src/servers';
 import { describeReason, describeVerdict } from '../../src/verdict';
@@ -69,6 +69,11 @@ test('an event that several servers recorded appears once, and a repeated one tw
 		{ peer_id: 'c', clock_ahead_ms: 0, events: [at(110, 'started', 'c'), at(111, 'up', 'a')] },
 	], []);
 	assert.deepEqual(merged.map((e) => `${e.time / 1000} ${e.what ?? ''} ${e.by.join('')}`), ['100 down ab', '101 lease_moved ab', '110 started ca', '120 down a']);
+});
+
+test('routine events fill the free lines and a quarter of all, and push out nothing else', () => {
+	const choose = (letters: string): string => chooseRecent(letters.split('').map((letter) => ({ letter, routine: letter === '.' })), 8).map((e) => e.letter).join('');
+	assert.deepEqual(['..........AB', '....ABCDEFGHI', 'ABCDEFGHI', 'A.B'].map(choose), ['......AB', '..ABCDEF', 'ABCDEFGH', 'A.B']);
 });
 
 test('the axis fits the data, and a band ends with the current status', () => {
