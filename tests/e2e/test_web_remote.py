@@ -383,7 +383,7 @@ class Change(WithStaticPage):
         self.assertNotIn("No quorum has confirmed", b.js("return page.innerText('main')"))
         new.wait_state("healthy")
 
-    def test_a_change_without_quorum_is_shown_as_unconfirmed(self) -> None:
+    def test_a_change_without_quorum_is_refused_and_can_be_forced(self) -> None:
         b, cluster = self.browser, self.enterContext(Cluster())
         form(cluster, 2)
         first, second = cluster
@@ -395,6 +395,10 @@ class Change(WithStaticPage):
         b.go(f"remove/{second.peer_id}")
         b.js("await page.locator('form .go').waitFor(); for (const x of await page.$$('.number')) await x.fill('1');"
              "await page.click('.go')")
+        b.sees("[role=alert]", "the server refused the change: no quorum")
+        self.assertEqual(len(first.members()), 2)
+        self.assertTrue(b.js("return page.isDisabled('.go')"))
+        b.js("await page.fill('.number', '1'); await page.click('.go')")
         b.sees("[role=alert]", "No quorum has confirmed this change")
         self.assertEqual(list(first.members()), [first.peer_id])
 

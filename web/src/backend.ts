@@ -44,7 +44,7 @@ export interface Admin {
 	push(list: Snapshot): Promise<void>;
 	/** Like push(), but the cluster orders the change with concurrent ones. Returns whether a quorum confirmed it.
 	 * Throws a Refused with the reasons of member.publish. */
-	submit(list: Snapshot, base: Snapshot): Promise<boolean>;
+	submit(list: Snapshot, base: Snapshot | null): Promise<boolean>;
 	/** Checks whether other servers have a later snapshot than the active one. */
 	compare?(): Promise<void>;
 }

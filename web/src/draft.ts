@@ -48,6 +48,9 @@ export function difference(from: Id[], to: Id[]): Difference {
 /** Does the page ask for a typed confirmation? */
 export const needsConfirmation = (p: Plan): boolean => p.online.after < p.quorum.after || p.warnings.some((x) => x.type !== 'no_spare');
 
+/** The refusals of member.publish that the warnings of a plan announce. */
+export const listRefusals = (p: Plan): string[] => p.warnings.flatMap(({ type }) => (type.startsWith('would_lock_out_') ? 'would_lock_out' : type.startsWith('leases_') ? 'leases_at_risk' : []));
+
 /** Would p2posctl refuse the change without --force? */
 export function needsForce(p: Plan, status: Status): boolean {
 	const blocks = (type: string): boolean => type.startsWith('would_lock_out_') || type === 'clock_skew' || (type.startsWith('leases_') && (status.lease_status?.used ?? true));

@@ -32,19 +32,23 @@ export class ConcurrentChange extends Error {
 	}
 }
 
-/** The node runs an earlier release, or the change is one for which p2posctl needs --force. */
-const NEEDS_PUSH = ['permission_denied', 'no_quorum', 'unconfigured', 'would_lock_out', 'leases_at_risk'];
+/** The refusals of member.publish that p2posctl overrides with --force, and that of an older node, which cannot check
+ * a change from the page. */
+const OVERRIDABLE = ['no_quorum', 'unconfigured', 'would_lock_out', 'leases_at_risk', 'permission_denied'];
 
-/** Returns whether a quorum confirmed the change. */
-async function send(backend: Backend, admin: Admin, next: Snapshot, base: Snapshot | null): Promise<boolean> {
+export const isOverridable = (e: Refused): boolean => OVERRIDABLE.includes(e.reason);
+
+/** Returns whether a quorum confirmed the change. A push is unchecked, so it only follows a refusal in `accepted`. */
+async function send(backend: Backend, admin: Admin, next: Snapshot, base: Snapshot | null, accepted: string[]): Promise<boolean> {
 	try {
-		if (base) return await admin.submit(next, base);
+		return await admin.submit(next, base);
 	} catch (e) {
 		if (!(e instanceof Refused)) throw e;
-		if (!NEEDS_PUSH.includes(e.reason)) {
-			if ((await readSnapshot(backend, admin)).hash === base?.hash) throw e;
+		if (!isOverridable(e)) {
+			if ((await readCurrent(backend, admin))?.hash === base?.hash) throw e;
 			return false; // the node has applied this change or a concurrent one
 		}
+		if (!accepted.includes(e.reason)) throw e;
 	}
 	await admin.push(next);
 	return false;
@@ -57,13 +61,13 @@ export interface Published {
 }
 
 /** Publishes `members` as the successor of `base`, or as the first snapshot. Returns the snapshot as read back from
- * the node. */
-export async function publish(backend: Backend, admin: Admin, base: Snapshot | null, members: Id[]): Promise<Published> {
+ * the node. `accepted` are the reasons for a refusal that the user has seen and chosen to override. */
+export async function publish(backend: Backend, admin: Admin, base: Snapshot | null, members: Id[], accepted: string[] = []): Promise<Published> {
 	await admin.compare?.();
 	const held = base ? await readSnapshot(backend, admin) : await readCurrent(backend, admin);
 	if (held && held.hash !== base?.hash) throw new ConcurrentChange(held);
 	const next = admin.sign(members, held);
-	const isConfirmed = await send(backend, admin, next, held);
+	const isConfirmed = await send(backend, admin, next, held, accepted);
 	const after = await readSnapshot(backend, admin);
 	if (after.hash === held?.hash) throw new Fault('lost', 'The node reported that it accepted the snapshot, but still has the previous one.');
 	if (after.hash !== next.hash) throw new ConcurrentChange(after);

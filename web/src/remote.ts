@@ -138,7 +138,7 @@ export class Remote implements Backend {
 				this.#remember(list);
 			},
 			submit: async (list, base) => {
-				const params = { snapshot: list.document, expect_hash: base.hash };
+				const params = { snapshot: list.document, expect_hash: base?.hash ?? '' };
 				const question = JSON.stringify({ jsonrpc: '2.0', id: 1, method: 'member.publish', params });
 				const { confirmed } = await this.#request((session) => this.#call<{ confirmed: boolean }>(session, question));
 				this.#remember(list);

@@ -4,11 +4,11 @@ import type { ComponentChildren, JSX } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import type { Id, Plan, Status } from '../answers';
 import { usePolling } from '../polling';
-import type { Admin, Backend } from '../backend';
-import { applied, difference, type Difference, type Draft, draftLink, needsConfirmation, majority, toggled } from '../draft';
+import { type Admin, type Backend, Refused } from '../backend';
+import { applied, difference, type Difference, type Draft, draftLink, listRefusals, needsConfirmation, majority, toggled } from '../draft';
 import { displayName, nameOf, short } from '../names';
 import { EquivalentCommand } from '../parts';
-import { ConcurrentChange, publish, type Published, readCurrent, readSnapshot } from '../publish';
+import { ConcurrentChange, isOverridable, publish, type Published, readCurrent, readSnapshot } from '../publish';
 import { type Snapshot, peersOf } from '../signed';
 import { faultText, useWords } from '../words';
 import { Effect, People } from './effect';
@@ -29,6 +29,8 @@ export function Signing({ backend, admin, draft, plan, status, question, done, c
 	/** The snapshot at the time the page opened, and the current one. Both are verified with the system key. */
 	const [lists, setLists] = useState<{ first: Snapshot | null; held: Snapshot | null; wanted: Id[] } | null>(null);
 	const [failed, setFailed] = useState<unknown>(null);
+	/** The node's last refusal that a typed confirmation overrides. */
+	const [refusal, setRefusal] = useState<Refused | null>(null);
 	const [busy, setBusy] = useState(false);
 	const [typed, setTyped] = useState('');
 	const [took, setTook] = useState<Published | null>(null);
@@ -68,24 +70,27 @@ export function Signing({ backend, admin, draft, plan, status, question, done, c
 		setBusy(true);
 		setFailed(null);
 		try {
-			const published = await publish(backend, admin, held, after), { list } = published;
+			const published = await publish(backend, admin, held, after, [...listRefusals(shown), ...refusal ? [refusal.reason] : []]), { list } = published;
 			setTook(published);
 			setLists({ first: list, held: list, wanted });
 		} catch (e) {
 			if (e instanceof ConcurrentChange) setLists({ first, held: e.by, wanted });
+			else if (e instanceof Refused && isOverridable(e)) setRefusal(e);
 			else setFailed(e);
+			setTyped('');
 		}
 		setBusy(false);
 	};
 	const isOne = draft.add.length + draft.remove.length < 2;
 	const leaveOut = (id: Id): string | null => (isOne || draft.back ? null : draftLink(toggled(draft, draft.add.includes(id) ? 'add' : 'remove', id)));
-	const grave = needsConfirmation(shown);
+	const grave = needsConfirmation(shown) || refusal !== null;
 	return (
 		<>
 			<h1>{question}</h1>
 			{!held || first?.hash === held.hash ? null : <ConcurrentChangeNotice theirs={theirs} by={held.document.issuer_peer_id} isBack={Boolean(draft.back)} />}
 			<Effect plan={shown} leaveOut={leaveOut} />
 			{own.added.length ? <p class="lead">{w.compare}</p> : null}
+			{refusal ? <p class="alert" role="alert">{refusal.reason === 'permission_denied' ? w.unchecked(displayName(status.node)) : w.refused(faultText(w, refusal))}</p> : null}
 			<form onSubmit={(e) => void go(e)}>
 				{grave ? <p><label>{w.typeNumber} <input class="number" inputMode="numeric" autocomplete="off" value={typed} onInput={(e) => { setTyped(e.currentTarget.value); }} /></label></p> : null}
 				<p class="buttons">

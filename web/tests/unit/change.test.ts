@@ -68,21 +68,27 @@ test('a concurrent change is not overwritten', async () => {
 	assert.equal(held(), theirs);
 });
 
-test('a refused change is pushed only if it cannot be ordered', async () => {
+test('a refused change is pushed only if the user has accepted that refusal', async () => {
 	const { backend, admin, held, others } = cluster(), base = held();
-	const attempt = (reason: string, meanwhile?: (list: Snapshot) => unknown): Promise<Published> => publish(backend, {
+	const attempt = (reason: string, meanwhile?: (list: Snapshot) => unknown, accepted: string[] = []): Promise<Published> => publish(backend, {
 		...admin,
 		submit: (list) => {
 			meanwhile?.(list);
 			return Promise.reject(new Refused(reason, ''));
 		},
-	}, held(), [a, b, c]);
+	}, held(), [a, b, c], accepted);
 	await assert.rejects(attempt('unconfirmed'), Refused);
 	assert.equal(held(), base);
 	await assert.rejects(attempt('snapshot_stale', () => others([a, d])), ConcurrentChange);
 	assert(!held().document.members.includes(c));
 	assert((await attempt('unconfirmed', (list) => admin.push(list))).isUnconfirmed);
-	for (const reason of ['permission_denied', 'no_quorum']) assert.deepEqual(await attempt(reason), { list: held(), isUnconfirmed: true });
+	for (const reason of ['permission_denied', 'no_quorum', 'would_lock_out', 'leases_at_risk']) {
+		const before = held();
+		await assert.rejects(attempt(reason, undefined, ['unconfigured']), Refused);
+		assert.equal(held(), before);
+		assert.deepEqual(await attempt(reason, undefined, [reason]), { list: held(), isUnconfirmed: true });
+		assert.notEqual(held(), before);
+	}
 });
 
 test('a node that confirms a push but has another snapshot is not trusted', async () => {
