@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* backoff.h: how long a candidate waits after the service has failed on it. Used by policy.c.
+/* backoff.h: how long a candidate waits after the service has failed on it. Used by the policy.
  *
  * The exponential backoff limits restarts while the service fails everywhere. It must not keep the service from a node
  * that could run it, so the candidates take turns in each outage:

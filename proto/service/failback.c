@@ -5,28 +5,69 @@
 
 #include "proto/service/peers.h"
 
-const struct policy_peer *failback_find_target(struct failback *f, const struct policy_opts *o,
-	const struct policy_view *v, uint64_t token, mono_t since, mono_t now)
+/* From when the holder may hand over to this peer, if the ranks allow it; MONO_NEVER if it is no target. */
+static mono_t find_due_time(const struct failback *f, const struct failback_holder *h, const struct policy_peer *c)
+{
+	if (!h->o->failback_ms)
+		return MONO_NEVER;
+	if (h->is_pinned)
+		return MONO_NEVER;
+	if (h->view->is_paused)
+		return MONO_NEVER;
+	if (c->state != REPORT_STANDBY)
+		return MONO_NEVER;
+	if (c->priority <= h->o->priority)
+		return MONO_NEVER;
+	if (h->o->can_preview_rank && c->rank_token != h->token) /* its preview is missing */
+		return MONO_NEVER;
+	return mono_max(mono_add_ms(mono_max(c->ready_since, h->since), h->o->failback_ms), f->retry_at);
+}
+
+static bool would_win_election(const struct failback *f, const struct failback_holder *h, const struct policy_peer *c)
+{
+	if (!h->o->can_preview_rank)
+		return true;
+	if (!f->has_rank)
+		return false;
+	return c->rank >= f->rank;
+}
+
+const struct policy_peer *failback_find_target(const struct failback *f, const struct failback_holder *h, mono_t now)
 {
 	const struct policy_peer *best = NULL;
 
-	f->needs_rank = false;
-	f->deadline = MONO_NEVER;
-	for (const struct policy_peer *c = v->peers; c < v->peers + v->count; c++) {
-		mono_t at = mono_max(mono_add_ms(mono_max(c->ready_since, since), o->failback_ms), f->retry_at);
-
-		if (!o->failback_ms || v->is_paused || c->state != REPORT_STANDBY || c->priority <= o->priority ||
-			(o->can_preview_rank && c->rank_token != token))
+	for (const struct policy_peer *c = h->view->peers; c < h->view->peers + h->view->count; c++) {
+		if (!mono_reached(find_due_time(f, h, c), now))
 			continue;
-		if (!mono_reached(at, now))
-			f->deadline = mono_min(f->deadline, at);
-		else if (o->can_preview_rank && (!f->has_rank || c->rank < f->rank))
-			f->needs_rank = true;
-		else if (peers_is_before(c, best))
+		if (!would_win_election(f, h, c))
+			continue;
+		if (peers_is_before(c, best))
 			best = c;
 	}
-	f->has_rank = false;
 	return best;
+}
+
+bool failback_needs_rank(const struct failback *f, const struct failback_holder *h, mono_t now)
+{
+	if (!h->o->can_preview_rank)
+		return false;
+	for (const struct policy_peer *c = h->view->peers; c < h->view->peers + h->view->count; c++)
+		if (mono_reached(find_due_time(f, h, c), now))
+			return true;
+	return false;
+}
+
+mono_t failback_find_deadline(const struct failback *f, const struct failback_holder *h, mono_t now)
+{
+	mono_t deadline = MONO_NEVER;
+
+	for (const struct policy_peer *c = h->view->peers; c < h->view->peers + h->view->count; c++) {
+		mono_t at = find_due_time(f, h, c);
+
+		if (mono_before(now, at))
+			deadline = mono_min(deadline, at);
+	}
+	return deadline;
 }
 
 void failback_count_attempt(struct failback *f, const struct policy_peer *target, mono_t now)

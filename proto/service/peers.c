@@ -78,6 +78,14 @@ const char *peers_confirm_successor(const struct policy_view *v, const char *id)
 	return c ? c->id : NULL;
 }
 
+bool peers_have_holder(const struct policy_view *v)
+{
+	for (const struct policy_peer *c = v->peers; c < v->peers + v->count; c++)
+		if (c->is_holder)
+			return true;
+	return false;
+}
+
 bool peers_lack_order(const struct policy_view *v)
 {
 	for (const struct policy_peer *c = v->peers; c < v->peers + v->count; c++)

@@ -9,14 +9,16 @@
  *      +------ STOPPING  <- any phase with the lease
  *
  * An operator's restart leads from STARTING, RUNNING or FAILING through RESTARTING to STARTING, and keeps the lease.
+ * policy_phases.c has the table of all transitions.
  *
  * Safety needs only two rules: a resource starts only under a valid lease, and the lease is given back only after every
- * resource is confirmed stopped. Everything else is about availability, and tolerates a stale view of the other nodes.
+ * resource is confirmed stopped. policy_next() asserts both. Everything else is about availability, and tolerates a
+ * stale view of the other nodes.
  *
  * A node that fails a --ready check never takes the service, and one that fails a --require check never has it. A node
  * that only fails --check, or is in backoff, takes it as a last resort, so that a failing check does not take a service
- * down everywhere. backoff.h describes how the candidates take turns during an outage, and failback.h when a working
- * holder hands over.
+ * down everywhere. backoff.h describes how the candidates take turns during an outage, succession.h what happens if
+ * no standby takes over, ranking.h when the rank command runs, and failback.h when a working holder hands over.
  *
  * The module is pure. The owner reports facts, calls policy_next() until it returns false, and arms one timer at
  * policy_deadline(). After a decision about a resource, it reports that resource's state before the next call. */

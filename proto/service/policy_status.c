@@ -1,0 +1,143 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <stdio.h>
+
+#include "proto/service/peers.h"
+#include "proto/service/policy_private.h"
+
+bool policy_is_eligible(const struct policy *p, char ret_reason[POLICY_TEXT_SIZE])
+{
+	if (!group_can_start(&p->group, ret_reason))
+		return false;
+	if (p->view.order.is_stopped) {
+		policy_set_text(ret_reason, POLICY_STOPPED_REASON);
+		return false;
+	}
+	if (!policy_is_due(p, TIMER_RANK_EXCLUDED)) {
+		(void)snprintf(ret_reason, POLICY_TEXT_SIZE, "the rank command failed: %.220s", p->ranking.error);
+		return false;
+	}
+	if (!p->has_view || !group_has_verdicts(&p->group)) {
+		policy_set_text(ret_reason, "readiness is not known yet");
+		return false;
+	}
+	return true;
+}
+
+enum report_state policy_assess_standby(const struct policy *p, char ret_reason[POLICY_TEXT_SIZE])
+{
+	struct fault f;
+
+	if (group_find_fault(&p->group, &f)) {
+		policy_set_text(ret_reason, f.text);
+		return REPORT_NOT_READY;
+	}
+	if (!policy_is_due(p, TIMER_BACKOFF)) {
+		policy_set_text(ret_reason, p->fault.text);
+		return REPORT_BACKOFF;
+	}
+	if (p->succession.state == SUCCESSION_LEAVING) {
+		policy_set_text(ret_reason, "the service is moving to another node");
+		return REPORT_NOT_READY;
+	}
+	policy_set_text(ret_reason, "");
+	return REPORT_STANDBY;
+}
+
+/* After a start, the candidate that hears of it first must not win for that reason. */
+static bool defers_start(const struct policy *p)
+{
+	const struct policy_peer *best = peers_find_best_standby(&p->view);
+
+	if (mono_is_never(p->succession.vacant_since))
+		return false;
+	if (policy_is_due(p, TIMER_ORDER))
+		return false;
+	if (peers_lack_order(&p->view))
+		return true;
+	return best && best->priority > p->o.priority;
+}
+
+/* For an eligible node. One that is no standby competes only as the last resort. */
+static bool wants_lease(const struct policy *p, enum report_state state)
+{
+	if (defers_start(p))
+		return false;
+	if (state == REPORT_STANDBY)
+		return true;
+	if (!peers_find_best_standby(&p->view))
+		return true;
+	return policy_is_due(p, TIMER_TAKEOVER);
+}
+
+static enum report_state assess_shutdown(const struct policy *p)
+{
+	if (group_is_stopped_from(&p->group, 0))
+		return REPORT_STOPPED;
+	if (group_is_stuck(&p->group, NULL)) /* waiting would not end it */
+		return REPORT_STOPPED;
+	return REPORT_NOT_READY;
+}
+
+static void update_waiting_status(struct policy *p)
+{
+	struct policy_status *s = &p->status;
+
+	s->token = 0;
+	s->competes = false;
+	if (p->is_shutting_down) {
+		s->state = assess_shutdown(p);
+	} else if (!policy_is_eligible(p, s->reason)) {
+		s->state = REPORT_NOT_READY;
+	} else {
+		s->state = policy_assess_standby(p, s->reason);
+		s->competes = wants_lease(p, s->state);
+	}
+	if (!s->competes) {
+		p->obstacle[0] = '\0'; /* only an attempt would tell whether it is still there */
+	} else if (p->obstacle[0]) {
+		s->state = REPORT_NOT_READY;
+		policy_set_text(s->reason, p->obstacle);
+	}
+	(void)group_is_stuck(&p->group, s->reason); /* this reason comes before any other */
+}
+
+static void update_holder_status(struct policy *p, enum report_state state, const char *reason)
+{
+	struct policy_status *s = &p->status;
+
+	s->token = p->grant.token;
+	s->competes = true;
+	s->state = state;
+	policy_set_text(s->reason, reason);
+	if (group_is_stuck(&p->group, s->reason))
+		s->state = REPORT_STUCK;
+}
+
+static bool waits_for_backoff(const struct policy *p)
+{
+	if (p->status.state == REPORT_BACKOFF)
+		return true;
+	if (p->status.state != REPORT_FAILING)
+		return false;
+	if (policy_is_in_maintenance(p))
+		return false;
+	return p->fault.restart_from != GROUP_NO_RESTART;
+}
+
+void policy_update_status(struct policy *p)
+{
+	struct policy_status *s = &p->status;
+
+	s->reason[0] = '\0';
+	s->order = p->view.order.number;
+	switch (policy_get_phase(p)) {
+	case PHASE_WAITING: update_waiting_status(p); break;
+	case PHASE_ELECTING: update_holder_status(p, REPORT_ELECTING, ""); break;
+	case PHASE_STARTING: update_holder_status(p, REPORT_STARTING, ""); break;
+	case PHASE_RUNNING: update_holder_status(p, REPORT_RUNNING, p->notice); break;
+	case PHASE_FAILING: update_holder_status(p, REPORT_FAILING, p->fault.text); break;
+	case PHASE_RESTARTING:
+	case PHASE_STOPPING: update_holder_status(p, REPORT_STOPPING, p->stop_reason); break;
+	}
+	s->backoff_until = waits_for_backoff(p) ? p->backoff.until : MONO_ZERO;
+}
