@@ -354,34 +354,30 @@ static void stop_if_required(struct policy *p)
 		begin_stop(p, REPORT_CAUSE_CHECK_FAILED, peers_find_best_standby(&p->view), reason);
 }
 
-/* It returns at a start, so that a fault which persists cannot restart the service without end in one call. */
 static void advance_phase(struct policy *p)
 {
-	enum policy_phase before;
-
-	do {
-		before = policy_get_phase(p);
-		switch (before) {
-		case PHASE_WAITING: advance_waiting(p); break;
-		case PHASE_ELECTING: advance_election(p); break;
-		case PHASE_STARTING: advance_start(p); break;
-		case PHASE_RUNNING: advance_running(p); break;
-		case PHASE_FAILING: advance_failing(p); break;
-		case PHASE_RESTARTING: advance_restart(p); break;
-		case PHASE_STOPPING: break; /* it ends with POLICY_RELEASE */
-		}
-	} while (policy_get_phase(p) != before && policy_get_phase(p) != PHASE_STARTING);
+	switch (policy_get_phase(p)) {
+	case PHASE_WAITING: advance_waiting(p); break;
+	case PHASE_ELECTING: advance_election(p); break;
+	case PHASE_STARTING: advance_start(p); break;
+	case PHASE_RUNNING: advance_running(p); break;
+	case PHASE_FAILING: advance_failing(p); break;
+	case PHASE_RESTARTING: advance_restart(p); break;
+	case PHASE_STOPPING: break; /* it ends with POLICY_RELEASE */
+	}
 }
 
+/* The loop ends even if a fault persists, because a start that fails is followed by a backoff or by maintenance. */
 void policy_advance(struct policy *p)
 {
+	enum policy_phase phase;
 	size_t target;
 
-	/* With a new target, other resources may count as stopped. */
 	do {
+		phase = policy_get_phase(p);
 		target = p->group.target;
 		group_forget_stopped(&p->group);
 		stop_if_required(p);
 		advance_phase(p);
-	} while (p->group.target != target);
+	} while (policy_get_phase(p) != phase || p->group.target != target);
 }

@@ -172,6 +172,22 @@ static void a_restart_keeps_the_fence_and_starts_nothing_after_the_lease_is_lost
 	EXPECT(0, "-0 >", "standby");
 }
 
+static void a_restart_does_not_hide_a_fence_that_has_just_failed(void **state)
+{
+	struct policy_opts o = application;
+
+	(void)state;
+	o.resources[0].kind = POLICY_FENCE;
+	begin(&o);
+	rig.after_start[0] = RESOURCE_STARTING;
+	grant();
+	EXPECT(0, "+0", "starting");
+	policy_set_resource(rig.p, 0, RESOURCE_FAILED, true, "broken");
+	rig.view.order = (struct policy_order){.number = 1, .restart_token = rig.grant.token};
+	policy_set_view(rig.p, &rig.view, rig.now);
+	EXPECT(0, "-0", "failing");
+}
+
 static void a_new_check_on_the_holder_fails_only_after_the_new_fall(void **state)
 {
 	struct policy_opts o = application;
@@ -219,6 +235,7 @@ int main(void)
 		TEST(a_node_that_was_offline_waits_for_news_of_a_stop_but_not_for_ever),
 		TEST(a_restart_happens_once_in_place_and_moves_only_if_it_fails),
 		TEST(a_restart_keeps_the_fence_and_starts_nothing_after_the_lease_is_lost),
+		TEST(a_restart_does_not_hide_a_fence_that_has_just_failed),
 		TEST(a_new_check_on_the_holder_fails_only_after_the_new_fall),
 		TEST(pending_timings_end_a_supervisor_only_when_its_successor_is_stable),
 	};
