@@ -284,7 +284,7 @@ void policy_lose_lease(struct policy *p, mono_t kill_at, mono_t now)
 	p->now = now;
 	p->grant.stop_at = mono_min(p->grant.stop_at, now);
 	p->grant.kill_at = mono_min(p->grant.kill_at, kill_at);
-	policy_stop_work(p, REPORT_CAUSE_LEASE_LOST, NULL, POLICY_LOST_REASON);
+	policy_stop_work(p, REPORT_CAUSE_LEASE_LOST, NULL, POLICY_REASON_LOST);
 }
 
 /* With a rank, this node could win the election that follows the move, and the service would stay. */

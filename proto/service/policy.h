@@ -48,6 +48,9 @@
 #define POLICY_ANSWER_MS      1000   /* between two attempts to rank a node that is not ready */
 #define POLICY_PREVIEW_MS     3000   /* between two runs of the rank command for a failback */
 
+/* Other programs recognize this text, also those of other releases. Do not reword it. */
+#define POLICY_REASON_STOPPED "an operator stopped the service"
+
 enum policy_resource_kind {
 	POLICY_WORK,    /* restarted when a check fails */
 	POLICY_ADDRESS, /* a restart would not help a failing check */

@@ -345,11 +345,11 @@ static void stop_if_required(struct policy *p)
 	if (!policy_has_work(p))
 		return;
 	if (policy_is_due(p, TIMER_LEASE))
-		begin_stop(p, REPORT_CAUSE_LEASE_LOST, NULL, POLICY_LOST_REASON);
+		begin_stop(p, REPORT_CAUSE_LEASE_LOST, NULL, POLICY_REASON_LOST);
 	else if (p->is_shutting_down)
 		begin_stop(p, REPORT_CAUSE_STOPPED, NULL, "the supervisor was asked to stop");
 	else if (p->view.order.is_stopped)
-		begin_stop(p, REPORT_CAUSE_STOPPED, NULL, POLICY_STOPPED_REASON);
+		begin_stop(p, REPORT_CAUSE_STOPPED, NULL, POLICY_REASON_STOPPED);
 	else if (group_fails_requirement(&p->group, reason)) /* no backoff: the check itself keeps the node out */
 		begin_stop(p, REPORT_CAUSE_CHECK_FAILED, peers_find_best_standby(&p->view), reason);
 }

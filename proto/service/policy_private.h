@@ -18,8 +18,7 @@
 #include "proto/service/ranking.h"
 #include "proto/service/succession.h"
 
-#define POLICY_STOPPED_REASON "an operator stopped the service"
-#define POLICY_LOST_REASON    "the lease was lost"
+#define POLICY_REASON_LOST "the lease was lost"
 
 enum policy_phase {
 	PHASE_WAITING,    /* the only phase without the lease */

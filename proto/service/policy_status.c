@@ -9,7 +9,7 @@ bool policy_is_eligible(const struct policy *p, char ret_reason[POLICY_TEXT_SIZE
 	if (!group_can_start(&p->group, ret_reason))
 		return false;
 	if (p->view.order.is_stopped) {
-		policy_set_text(ret_reason, POLICY_STOPPED_REASON);
+		policy_set_text(ret_reason, POLICY_REASON_STOPPED);
 		return false;
 	}
 	if (!policy_is_due(p, TIMER_RANK_EXCLUDED)) {
