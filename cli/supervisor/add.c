@@ -15,6 +15,7 @@
 #include "cli/supervisor/plan.h"
 #include "cli/supervisor/postgres/postgres.h"
 #include "cli/supervisor/route/route.h"
+#include "cli/supervisor/systemctl.h"
 #include "cli/supervisor/unit/unit.h"
 #include "cli/supervisor/update.h"
 #include "cli/ui/out.h"
@@ -23,9 +24,8 @@
 #include "proto/lease/wire.h"
 #include "proto/diagnose/verdict.h"
 
-#define UNIT_SIZE    (LEASE_NAME_SIZE + 32)
-#define SYSTEMCTL_MS (15 * 60 * 1000) /* longer than the unit's own timeouts */
-#define DAEMON_MS    5000
+#define UNIT_SIZE (LEASE_NAME_SIZE + 32)
+#define DAEMON_MS 5000
 
 static void name_unit(const char *service, char ret[UNIT_SIZE])
 {
@@ -36,21 +36,6 @@ static void name_unit(const char *service, char ret[UNIT_SIZE])
 static bool manages_unit(const struct cli *c)
 {
 	return !cli_given(c, "dir") && sd_booted() > 0;
-}
-
-/* `option` may be NULL. */
-static struct child_result try_systemctl(const char *verb, const char *unit, const char *option)
-{
-	return child_run((char *[]){"systemctl", (char *)verb, (char *)unit, (char *)option, NULL}, SYSTEMCTL_MS);
-}
-
-int run_systemctl(struct cli *c, const char *verb, const char *unit, const char *option)
-{
-	struct child_result r = try_systemctl(verb, unit, option);
-
-	return r.code ? out_fail(c, CLI_FAILED, NULL, "systemd could not %s %s: %s", verb, unit ? unit : "itself",
-				r.reason)
-		      : 0;
 }
 
 static int fail_write(struct cli *c, const char *verb, const char *path, bool is_denied, const char *reason)

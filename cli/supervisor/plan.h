@@ -6,7 +6,7 @@
 
 #include "cli/supervisor/address/segment.h"
 #include "cli/supervisor/check/check.h"
-#include "proto/service/definition.h"
+#include "cli/supervisor/plan_source.h"
 #include "proto/service/policy.h"
 
 /* It points into itself, so it must not be copied. */
@@ -34,18 +34,6 @@ struct plan {
 	json_t *first_json; /* after a reload: the resources still point into it */
 };
 
-/* The service file of the command's first argument. Returns 0 with a path that the caller frees, or the exit code of
- * an error that has been printed. */
-int plan_find_file(struct cli *c, char **ret_path);
-
-/* Returns 0, or the exit code of an error that has been printed. */
-int plan_read_file(struct cli *c, const char *path, struct definition *ret);
-
-enum plan_source {
-	PLAN_RUN, /* the options, or without any the service file */
-	PLAN_ADD, /* the options, on top of @FILE or standard input if that is given */
-	PLAN_SET, /* the options, on top of the service file */
-};
 /* Returns 0, or the exit code of an error that has been printed. Call plan_deinit() in either case. */
 int plan_init(struct plan *p, struct cli *c, enum plan_source source);
 void plan_deinit(struct plan *p);
@@ -72,9 +60,6 @@ bool plan_has_shell_checks(const struct plan *p);
 /* A daemon of an earlier release may still run after an upgrade. Returns 0, also if no daemon answers, or the exit
  * code of an error that has been printed. */
 int plan_check_daemon(struct cli *c);
-
-/* For an error in a definition. */
-extern const char plan_hint[];
 
 /* Prints a resource's error, and returns its exit code. */
 int plan_fail(struct cli *c, const struct resource_error *e);

@@ -1,0 +1,17 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* plan_private.h: the parts of a plan, for plan.c. A function that fails keeps what it has added so far. */
+#ifndef P2POS_SUPERVISOR_PLAN_PRIVATE_H
+#define P2POS_SUPERVISOR_PLAN_PRIVATE_H
+
+#include "cli/supervisor/plan.h"
+
+/* plan_resources.c: the watchdog, and then the resources of the definition. */
+bool plan_add_resources(struct plan *p, const struct cli *c, struct resource_error *ret);
+
+/* plan_checks.c. The resources come first, because a check may name a virtual IP. */
+bool plan_add_checks(struct plan *p, struct resource_error *ret);
+void plan_free_checks(struct plan *p);
+/* The index in `p` of the check `index` of `next`, or POLICY_NEW_CHECK. */
+size_t plan_find_same_check(const struct plan *p, const struct plan *next, size_t index);
+
+#endif
