@@ -9,6 +9,7 @@
 # make release        what is published               make deb          Debian packages
 # make web            the page of the Web Admin       make check-web    its types, rules and unit tests
 # make demo           a failover among three temporary nodes on loopback, without root
+# make generated      the references and the web UI's types, from the tables in the source
 # make format         the C lines that are changed, not committed
 #
 # BUILD=dir keeps the output of differently configured builds apart. ONLY="proto/base proto/yamux"
@@ -239,12 +240,20 @@ fuzz: fuzz-build
 	FUZZ_KEEP=$(BUILD)/fuzzing/corpus FUZZ_RUNS=-1 FUZZ_SECONDS=$${FUZZ_SECONDS:-600} FUZZ_SEED=0 \
 		tests/fuzz/smoke $(BUILD)/fuzzing/fuzz $(TARGETS)
 
+$(BUILD)/tables: $(BUILD)/obj/tests/lint/tables.o $(BUILD)/libproto.a
+	$(Q)$(CC) $(LDFLAGS_) -o $@ $^ $(CLI_LIBS)
+generated: $(BUILD)/p2posctl $(BUILD)/tables
+	$(Q)$(BUILD)/p2posctl help --reference >docs/reference/p2posctl.md
+	$(Q)python3 tests/lint/generate.py $(BUILD)/tables
+.PHONY: generated
+
 lint: lint-quick lint-new
-lint-quick: $(BUILD)/p2posctl
+lint-quick: $(BUILD)/p2posctl $(BUILD)/tables
 	tests/lint/arrows.sh
 	tests/lint/headers.sh $(CC)
 	tests/lint/words.sh
 	tests/lint/docs.sh $(BUILD)/p2posctl
+	python3 tests/lint/generate.py --check $(BUILD)/tables
 	python3 tests/lint/cites.py
 	python3 tests/lint/bounds.py
 # Clang's warnings, without the time for a second build.
@@ -301,7 +310,7 @@ $(BUILD)/units/%: %.in FORCE
 FORCE:
 .PHONY: units FORCE
 
-MANUAL = $(wildcard docs/*.md $(addprefix docs/*/*.,md png svg proto)) packaging/compat/README.md
+MANUAL = $(wildcard docs/*.md $(addprefix docs/*/*.,md png svg proto json)) packaging/compat/README.md
 EXAMPLES = $(shell cd packaging && find examples -type f)
 ANSIBLE  = $(shell cd packaging && find ansible -name '*.yml' -o -name '*.j2' -o -name '*.py')
 

@@ -8,6 +8,7 @@
 #include "cli/commands.h"
 #include "config/config.h"
 #include "proto/rpc/methods.h"
+#include "proto/rpc/schema.h"
 
 /* scdoc takes these for markup. */
 static void put(const char *text)
@@ -147,6 +148,8 @@ static void print_methods(void)
 
 	puts("# METHODS\n");
 	for (unsigned i = 0; (m = rpc_method_at(i)); i++) {
+		struct buf fields = BUF_INIT;
+
 		put_bold(m->name);
 		printf(" (%s)\n\t", rpc_role_name(m->role));
 		put(m->about);
@@ -159,7 +162,9 @@ static void print_methods(void)
 			puts("\n");
 		}
 		printf("\tResult: ");
-		put(m->result);
+		rpc_schema_list_fields(m, &fields);
+		put(buf_cstr(&fields));
+		buf_deinit(&fields);
 		puts("\n");
 	}
 }

@@ -6,7 +6,6 @@
 #include <string.h>
 
 #include "proto/base/text.h"
-#include "proto/rpc/results.h"
 
 /* A typing slip of more edits than this is no longer recognised. */
 #define NAME_SLIP_MAX 4
@@ -36,7 +35,7 @@ RPC_METHOD_LIST(X)
 
 static const struct rpc_method methods[] = {
 #define X(id, name_, role_, about_, params_, errors_)                                     \
-	{METHOD_##id, name_, RPC_ROLE_##role_, about_, params_of_##id, RESULT_##id, errors_of_##id},
+	{METHOD_##id, name_, RPC_ROLE_##role_, about_, params_of_##id, errors_of_##id},
 	RPC_METHOD_LIST(X)
 #undef X
 };

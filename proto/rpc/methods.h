@@ -1,15 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* methods.h: every method of the control socket, once: name, role, purpose, parameters, fields
- * of the result, errors beyond the general ones (operator.md, "JSON-RPC").
+/* methods.h: every method of the control socket, once: name, role, purpose, parameters,
+ * errors beyond the general ones (operator.md, "JSON-RPC").
  *
- * The daemon's dispatch, its check of parameters and rpc.describe come from this list; README.md
- * beside it tells the shape of each result. A test compares the two, and another one compares
- * the answers with the fields promised here. Fields are added, never renamed.
+ * The daemon's dispatch, its check of parameters, rpc.describe, rpc.discover and the method
+ * reference come from this list. Run `make generated` after a change. Fields are added, never renamed.
  *
  * X(id, "name", role, "purpose", (parameters), (own errors))
  *   role        READER may ask, ADMIN may change
  *   parameters  P(name, TYPE, NEED, "what it means"), NEED is MUST or MAY
- *   result      RESULT_id in results.h
+ *   result      declared in results_*.c (results.h)
  *   errors      E(id of errors.h) for those a caller should expect; the standard ones, not_ready,
  *               shutting_down, busy and permission_denied are possible everywhere */
 #ifndef P2POS_RPC_METHODS_H
@@ -42,6 +41,7 @@
 	X(RPC_DESCRIBE, "rpc.describe", READER, "Describe a method: its role, parameters, result and errors", \
 		(P(method, TEXT, MUST, "the method name")),                                        \
 		(E(NOT_FOUND)))                                                                    \
+	X(RPC_DISCOVER, "rpc.discover", READER, "Describe the whole API as an OpenRPC document", (), ()) \
 	X(NODE_STATUS, "node.status", READER, "Show a summary of this node and the cluster", (), ()) \
 	X(NODE_HEALTH, "node.health", READER, "Show the health state and the quorum", (), ())      \
 	X(NODE_ID, "node.id", READER, "Show this node's identity",                                 \
@@ -475,7 +475,6 @@ struct rpc_method {
 	enum rpc_role role; /* the least one that may call it */
 	const char *about;
 	const struct rpc_param *params; /* ends with a NULL name */
-	const char *result;             /* fields, as above */
 	const int *errors;              /* codes; ends with 0 */
 };
 
@@ -516,9 +515,5 @@ struct rpc_params_fault {
  * P2P_ERR_INVALID with `ret_fault` written. */
 int rpc_params_check(const struct rpc_method *m, const json_t *params,
 		     struct rpc_params_fault *ret_fault);
-
-/* Checks that `result` has the fields that the method promises, and no others; for tests.
- * False with the first offending field's name in `ret_fault->param`. */
-bool rpc_result_check(const struct rpc_method *m, json_t *result, struct rpc_params_fault *ret_fault);
 
 #endif

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Parameters and results against the list of methods.h. */
-#include <assert.h>
+/* Parameters against the list of methods.h. */
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
@@ -113,71 +112,4 @@ int rpc_params_check(const struct rpc_method *m, const json_t *params,
 			return fault(ret_fault, p->name, "is required: %s", p->about);
 	}
 	return 0;
-}
-
-/* One word of the field list. */
-struct field {
-	char name[48];
-	char kind; /* '[', '{' or ' ' */
-	bool may;
-};
-
-static bool field_next(const char **at, struct field *ret)
-{
-	size_t n;
-
-	*at += strspn(*at, " ");
-	n = strcspn(*at, " ");
-	if (n == 0)
-		return false;
-	assert(n < sizeof(ret->name));
-	(void)text_copy(ret->name, sizeof(ret->name), bytes_of(*at, n));
-	*at += n;
-	n = strlen(ret->name);
-	ret->may = ret->name[n - 1] == '?';
-	if (ret->may)
-		ret->name[--n] = '\0';
-	ret->kind = ' ';
-	if (n > 2 && (ret->name[n - 1] == ']' || ret->name[n - 1] == '}')) {
-		ret->kind = ret->name[n - 2];
-		ret->name[n - 2] = '\0';
-	}
-	return true;
-}
-
-static bool field_fits(const struct field *f, const json_t *value)
-{
-	if (!value)
-		return f->may;
-	if (f->kind == '[')
-		return json_is_array(value);
-	if (f->kind == '{')
-		return json_is_object(value) || json_is_null(value);
-	return true;
-}
-
-bool rpc_result_check(const struct rpc_method *m, json_t *result, struct rpc_params_fault *ret_fault)
-{
-	const char *at = m->result;
-	size_t found = 0;
-	struct field f;
-
-	if (!json_is_object(result)) {
-		(void)fault(ret_fault, "", "the result is no object");
-		return false;
-	}
-	while (field_next(&at, &f)) {
-		const json_t *value = json_object_get(result, f.name);
-
-		if (!field_fits(&f, value)) {
-			(void)fault(ret_fault, f.name, "missing or of another kind");
-			return false;
-		}
-		found += value != NULL;
-	}
-	if (found != json_object_size(result)) {
-		(void)fault(ret_fault, "", "fields that the list does not name");
-		return false;
-	}
-	return true;
 }

@@ -1,146 +1,53 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* results.h: the result of each method in methods.h, as a list of fields.
+/* results.h: the notation in which the files results_*.c declare the results of the methods and the events.
  *
- * `name[]` is an array, `name{}` an object or null, and a field with a trailing `?` may be absent. */
+ * rpc.discover, rpc.describe, the method reference and the web UI's types come from these declarations, and the tests
+ * check real replies against them. Run `make generated` after a change.
+ *
+ * Declarations:
+ *   TYPE(Name, about)               an object; its fields follow
+ *   ENUM(Name, "a b c", about)      one of these strings
+ *   STRING(Name, about)             a string in a particular format
+ *   RESULT(method, about)           the result of a method; its fields follow
+ *   RESULT_IS(method, Name, about)  the result of a method is a named type
+ *   EVENT(type, about)              an event; its fields follow, apart from those of EventHeader
+ *
+ * Fields:
+ *   FIELD(name, type, about)        always present
+ *   ADDED(name, type, about)        always present, but clients also meet earlier releases that lack it
+ *   OPTIONAL(name, type, about)     may be absent
+ *   INCLUDE(Name)                   all fields of another TYPE
+ *
+ * A type is text, bool, uint, int, real, object, any, or a declared Name. [T] is an array of T, {T} is an object with
+ * arbitrary keys and values of type T, and T|null may be null. Types contain no spaces. An Id implies the optional
+ * field with the peer's name, such as `holder_name`.
+ *
+ * `about` is Markdown, with links relative to docs/reference. It is empty if the name says enough. For a result, it
+ * adds to the method's purpose in methods.h.
+ *
+ * Each file is one string, because a table of pointers would be three times as large in the program. A row is a
+ * letter and three NUL-terminated strings; schema.c reads them. */
 #ifndef P2POS_RPC_RESULTS_H
 #define P2POS_RPC_RESULTS_H
 
-#define RPC_SERVICE_FIELDS                                                                         \
-	"service state level reason holder token since paused definitions_differ standbys summary " \
-	"without_quorum stopped order restart_token catching_up candidates[] failovers[]"
+#define RPC_ROW(kind, name, type, about) kind name "\0" type "\0" about "\0"
 
-#define RESULT_RPC_HELLO "server version api role pid ready protocol data_format commit"
-#define RESULT_RPC_LIST "methods[]"
-#define RESULT_RPC_DESCRIBE "name role about params[] result errors[]"
-#define RESULT_NODE_STATUS "generated_at complete node{} cluster{} wss{} autotls{} relay{} reachability{} update{} members[] pending alerts[] lease_status{} failed_jobs[] verdict{}"
-#define RESULT_NODE_HEALTH "state healthy members online quorum since reason"
-#define RESULT_NODE_ID "peer_id peer_id_cid public_key cluster_id cluster_fingerprint name address? address_at? only_here? fingerprint? words?"
-#define RESULT_NODE_ADDRESSES "listen[] announce[] observed[] network_mode"
-#define RESULT_NODE_JOIN_STRING "join left_out[] only_here"
-#define RESULT_NODE_STOP "stopping"
-#define RESULT_NODE_RESTARTING "members told"
-#define RESULT_NODE_DRAIN "changed drained_at members told"
-#define RESULT_NODE_UNDRAIN "changed drained_at members told"
-#define RESULT_NODE_EXPLAIN "state since reason cause finding findings[] rule lines[] notes[] remedies[] service_problems[] members online quorum missing[] peer{}?"
-#define RESULT_STATUS_LOCAL "generated_at peers[]"
-#define RESULT_STATUS_CLUSTER "generated_at complete peers[] failed[]"
-#define RESULT_STATUS_NODES "generated_at complete nodes[]"
-#define RESULT_MEMBER_LIST "members[] snapshot{} online quorum cut_off_by_restart"
-#define RESULT_MEMBER_GET "member{}"
-#define RESULT_MEMBER_HISTORY "snapshots[] lost[]"
-#define RESULT_MEMBER_PENDING "pending[] leaving[] removed[]"
-#define RESULT_MEMBER_REJECT "peer_id"
-#define RESULT_MEMBER_LEAVE "changed leaving removed handover"
-#define RESULT_MEMBER_EXPORT "snapshot{} hash"
-#define RESULT_MEMBER_EVIDENCE "evidence{} issued_at"
-#define RESULT_MEMBER_PLAN "draft{} changed added[] removed[] members{} quorum{} online{} state_after warnings[]"
-#define RESULT_MEMBER_PUBLISH "changed applied confirmed unconfirmed_because snapshot{} pushed[] failed[] warnings[]"
-#define RESULT_MEMBER_CONFIRM "changed applied confirmed unconfirmed_because snapshot{} pushed[] failed[] warnings[]"
-#define RESULT_MEMBER_VERIFY "valid newer detail message snapshot{}"
-#define RESULT_MEMBER_ACCEPT_NAME "changed name peer_id"
-#define RESULT_MEMBER_SYNC "changed asked failed[] snapshot{}"
-#define RESULT_PEER_LIST "peers[]"
-#define RESULT_PEER_GET "peer{}"
-#define RESULT_PEER_CONNECT "changed peer{}"
-#define RESULT_PEER_DISCONNECT "changed"
-#define RESULT_PEER_PING "peer_id sent received rtt_ms{} samples[]"
-#define RESULT_PEER_PERF "peer_id streams up_bytes up_s down_bytes down_s transport security"
-#define RESULT_PEER_IDENTIFY "peer_id agent_version protocol_version listen_addresses[] observed_address protocols[]"
-#define RESULT_PEER_TRACE "ok peer_id steps[]"
-#define RESULT_BOOTSTRAP_LIST "entries[] addresses[] complete need"
-#define RESULT_BOOTSTRAP_ADD "changed address"
-#define RESULT_BOOTSTRAP_DISABLE "changed address"
-#define RESULT_BOOTSTRAP_RESOLVE "names[]"
-#define RESULT_BOOTSTRAP_RUN "started entries"
-#define RESULT_LEASE_LIST "leases[] lease_status{}"
-#define RESULT_LEASE_GET "lease service last_holder vacant_since holder since token here mine pinned waited_ms unconfirmed reason reason_code supervision left_ms hard_ms fresh_ms waiting[] yes answers members needed promise"
-#define RESULT_LEASE_TAKE "changed"
-#define RESULT_LEASE_LEAVE "changed"
-#define RESULT_LEASE_MOVE "asked peer_id"
-#define RESULT_LEASE_VALUE "lease value token"
-#define RESULT_LEASE_VALUES "values[]"
-#define RESULT_LEASE_STORE "lease token"
-#define RESULT_LEASE_DISMISS "changed"
-#define RESULT_SERVICE_LIST "services[]"
-#define RESULT_SERVICE_GET RPC_SERVICE_FIELDS
-#define RESULT_SERVICE_REPORT RPC_SERVICE_FIELDS
-#define RESULT_SERVICE_MOVE "changed service{}"
-#define RESULT_SERVICE_PAUSE "changed service{}"
-#define RESULT_SERVICE_RESUME "changed service{}"
-#define RESULT_SERVICE_STOP "changed service{}"
-#define RESULT_SERVICE_START "changed service{}"
-#define RESULT_SERVICE_RESTART "changed service{}"
-#define RESULT_SERVICE_RELOAD RPC_SERVICE_FIELDS
-#define RESULT_SERVICE_FORGET "changed"
-#define RESULT_INVITE_MAKE "invite{} join left_out[]"
-#define RESULT_INVITE_LIST "invites[] syncing"
-#define RESULT_INVITE_REVOKE "changed invite{}"
-#define RESULT_INVITE_STATUS "id state text peer_id met"
-#define RESULT_AUTOTLS_STATUS "state domain port steps[] not_after renew_at next_try_at failures last_error"
-#define RESULT_AUTOTLS_DNS "ok checks[]"
-#define RESULT_AUTOTLS_TEST "ok checks[]"
-#define RESULT_AUTOTLS_RENEW "state domain port steps[] not_after renew_at next_try_at failures last_error"
-#define RESULT_MSG_SEND "messages[] failed[]"
-#define RESULT_MSG_RECEIVERS "from peers[] left_out[] group"
-#define RESULT_MSG_SUBMIT "messages[] failed[]"
-#define RESULT_MSG_LIST "messages[] next"
-#define RESULT_MSG_TALKS "talks[] next"
-#define RESULT_MSG_GET "message{}"
-#define RESULT_MSG_TAKE "messages[]"
-#define RESULT_MSG_READ "changed"
-#define RESULT_MSG_START "attempt file"
-#define RESULT_MSG_FINISH "changed"
-#define RESULT_MSG_QUEUE "peers[]"
-#define RESULT_MSG_RETRY "changed"
-#define RESULT_MSG_CANCEL "changed id peer_id may_have_arrived unconfirmed[]"
-#define RESULT_MSG_DROP "changed"
-#define RESULT_CONTACT_ADD "contact{} changed self"
-#define RESULT_CONTACT_INVITE "invitation own_name expires_at only_here"
-#define RESULT_CONTACT_REVOKE "changed"
-#define RESULT_CONTACT_REQUESTS "requests[] open_until unused_invitations"
-#define RESULT_CONTACT_ACCEPT "contact{} changed invited relay"
-#define RESULT_CONTACT_LIST "contacts[] next"
-#define RESULT_CONTACT_FIND "contacts[] next"
-#define RESULT_CONTACT_SHOW "contact{}"
-#define RESULT_CONTACT_BLOCK "contact{} changed"
-#define RESULT_CONTACT_UNBLOCK "contact{} changed"
-#define RESULT_CONTACT_VERIFY "contact{} changed"
-#define RESULT_CONTACT_REMOVE "changed"
-#define RESULT_GROUP_LIST "groups[]"
-#define RESULT_GROUP_CREATE "changed group{}"
-#define RESULT_GROUP_ADD "changed group{}"
-#define RESULT_GROUP_REMOVE "changed group{}"
-#define RESULT_GROUP_LEAVE "changed"
-#define RESULT_FILE_NEW "upload reserve"
-#define RESULT_FILE_SEND "messages[] failed[]"
-#define RESULT_FILE_CODE "code expires_at"
-#define RESULT_FILE_GET "changed id peer_id root name size reached"
-#define RESULT_FILE_LIST "messages[] next"
-#define RESULT_FILE_ACCEPT "changed id peer_id root name size reached"
-#define RESULT_FILE_CANCEL "changed peers[]"
-#define RESULT_CONFIG_GET "file file_id key value"
-#define RESULT_CONFIG_EFFECTIVE "file file_id key value"
-#define RESULT_CONFIG_SCHEMA "schema{}"
-#define RESULT_CONFIG_CHECK "valid errors[] warnings[]"
-#define RESULT_CONFIG_SET "changed applied[] needs_restart[] warnings[]"
-#define RESULT_CONFIG_APPLY "changed applied[] needs_restart[] warnings[]"
-#define RESULT_CONFIG_RELOAD "changed applied[] needs_restart[] warnings[]"
-#define RESULT_LOG_GET_LEVEL "level modules[]"
-#define RESULT_LOG_SET_LEVEL "changed level modules[]"
-#define RESULT_LOG_TAIL "lines[]"
-#define RESULT_EVENTS_SUBSCRIBE "subscription types[]"
-#define RESULT_EVENTS_UNSUBSCRIBE "changed"
-#define RESULT_ASSIST_GET "peer_id paths[] relays[] keep_alive_s reconnect{} unsupported[]"
-#define RESULT_HTTP_TOKEN_CREATE "token{} secret url"
-#define RESULT_HTTP_TOKEN_LIST "tokens[] url"
-#define RESULT_HTTP_TOKEN_REVOKE "changed name"
-#define RESULT_METRICS_GET "text content_type"
-#define RESULT_TIMELINE_GET "events[] complete"
-#define RESULT_DB_CHECK "ok problems[]"
-#define RESULT_DB_BACKUP "changed path bytes"
-#define RESULT_DB_COMPACT "changed bytes_before bytes_after"
-#define RESULT_DEBUG_MEMORY "resident_bytes limits[] each[]"
-#define RESULT_DEBUG_STREAMS "streams[]"
-#define RESULT_DEBUG_TIMERS "timers[]"
+#define TYPE(name, about)             RPC_ROW("T", #name, "", about)
+#define ENUM(name, values, about)     RPC_ROW("E", #name, values, about)
+#define STRING(name, about)           RPC_ROW("S", #name, "", about)
+#define RESULT(method, about)         RPC_ROW("R", #method, "", about)
+#define RESULT_IS(method, name, about) RPC_ROW("R", #method, #name, about)
+#define EVENT(type, about)            RPC_ROW("V", #type, "", about)
+#define FIELD(name, type, about)      RPC_ROW("f", #name, #type, about)
+#define ADDED(name, type, about)      RPC_ROW("a", #name, #type, about)
+#define OPTIONAL(name, type, about)   RPC_ROW("o", #name, #type, about)
+#define INCLUDE(name)                 RPC_ROW("i", #name, "", "")
+
+extern const char rpc_results_node[];
+extern const char rpc_results_cluster[];
+extern const char rpc_results_service[];
+extern const char rpc_results_messages[];
+extern const char rpc_results_diagnose[];
+extern const char rpc_results_events[];
 
 #endif

@@ -10,6 +10,8 @@
 #include "daemon/control/server.h"
 #include "daemon/sys/log.h"
 #include "proto/p2pos/versions.h"
+#include "proto/rpc/openrpc.h"
+#include "proto/rpc/schema.h"
 
 struct answer *do_RPC_HELLO(struct call *c)
 {
@@ -63,14 +65,22 @@ struct answer *do_RPC_DESCRIBE(struct call *c)
 {
 	const char *name = call_text(c, "method");
 	const struct rpc_method *m = rpc_method_find(name);
+	struct buf fields = BUF_INIT;
+	json_t *result;
 
 	if (!m)
 		return call_fail_with(c, RPC_ERR_NOT_FOUND, NULL, "list the available methods: p2posctl rpc list",
 			"unknown method %.64s", name);
-	return call_ok(c,
-		json_pack("{s:s, s:s, s:s, s:o, s:s, s:o}", "name", m->name, "role",
-			rpc_role_name(m->role), "about", m->about, "params", params_of(m), "result",
-			m->result, "errors", errors_of(m)));
+	rpc_schema_list_fields(m, &fields);
+	result = json_pack("{s:s, s:s, s:s, s:o, s:s, s:o}", "name", m->name, "role", rpc_role_name(m->role), "about",
+		m->about, "params", params_of(m), "result", buf_cstr(&fields), "errors", errors_of(m));
+	buf_deinit(&fields);
+	return call_ok(c, result);
+}
+
+struct answer *do_RPC_DISCOVER(struct call *c)
+{
+	return call_ok(c, openrpc_build());
 }
 
 /* NULL with the bits of the words asked for, or the refusal. */

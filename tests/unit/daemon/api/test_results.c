@@ -10,6 +10,8 @@ static const struct {
 } calls[] = {
 	{"rpc.hello", NULL, 0},
 	{"rpc.list", NULL, 0},
+	{"rpc.describe", "{\"method\":\"node.id\"}", 0},
+	{"rpc.discover", NULL, 0},
 	{"node.status", NULL, 0},
 	{"node.health", NULL, 0},
 	{"node.id", NULL, 0},

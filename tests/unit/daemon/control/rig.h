@@ -24,6 +24,7 @@
 #include "proto/base/rng.h"
 #include "proto/rpc/jsonrpc.h"
 #include "tests/lib/p2ptest.h"
+#include "tests/lib/result_check.h"
 
 /* Of the loop before a wait counts as a hang. At a millisecond each they must not add up to one of
  * the deadlines under test. */
@@ -340,10 +341,10 @@ static inline void rig_assert_error(json_t *take_doc, int code)
 /* The document is a result with exactly the fields that the list promises; frees it. */
 static inline void rig_assert_result(json_t *take_doc, const char *method)
 {
-	struct rpc_params_fault fault;
+	struct result_fault fault;
 
-	if (!rpc_result_check(rpc_method_find(method), json_object_get(take_doc, "result"), &fault))
-		fail_msg("%s: %s %s in %s", method, fault.param, fault.message,
+	if (!result_check(method, json_object_get(take_doc, "result"), &fault))
+		fail_msg("%s: the field '%s' does not match its declaration in %s", method, fault.field,
 			json_dumps(take_doc, JSON_COMPACT));
 	json_decref(take_doc);
 }

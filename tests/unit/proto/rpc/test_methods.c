@@ -60,7 +60,7 @@ static void every_method_is_found_and_complete(void **state)
 	for (; (m = rpc_method_at(count)); count++) {
 		assert_int_equal(m->id, count);
 		assert_ptr_equal(rpc_method_find(m->name), m);
-		assert_that(m->about[0] && m->result[0], m->name);
+		assert_that(m->about[0], m->name);
 		assert_that(m->role == RPC_ROLE_READER || m->role == RPC_ROLE_ADMIN, m->name);
 		for (const int *code = m->errors; *code; code++)
 			assert_that(rpc_error_find(*code) != NULL, m->name);
@@ -113,33 +113,6 @@ static void a_slip_finds_the_method_that_was_meant(void **state)
 	assert_string_equal(rpc_method_nearest("node.statsu"), "node.status");
 	assert_string_equal(rpc_method_nearest("memeber.list"), "member.list");
 	assert_null(rpc_method_nearest("something.else.entirely"));
-}
-
-/* The manual names each method with each parameter. */
-static void the_reference_names_every_method_and_parameter(void **state)
-{
-	static char text[64 * 1024];
-	FILE *f = fopen("docs/reference/rpc-methods.md", "r");
-	const struct rpc_method *m;
-	char row[128];
-
-	(void)state;
-	assert_non_null(f);
-	text[fread(text, 1, sizeof(text) - 1, f)] = '\0';
-	fclose(f);
-	for (unsigned i = 0; (m = rpc_method_at(i)); i++) {
-		const char *at, *end;
-
-		snprintf(row, sizeof(row), "| `%s` %c |", m->name, m->role == RPC_ROLE_ADMIN ? 'a' : 'r');
-		at = strstr(text, row);
-		assert_that(at != NULL, row);
-		at += strlen(row);
-		end = strchr(at, '|');
-		for (const struct rpc_param *p = m->params; p->name; p++) {
-			snprintf(row, sizeof(row), p->must ? "%s" : "[%s]", p->name);
-			assert_that(memmem(at, (size_t)(end - at), row, strlen(row)) != NULL, row);
-		}
-	}
 }
 
 /* ---- parameters ---- */
@@ -227,29 +200,6 @@ static void a_very_long_unknown_name_is_cut(void **state)
 	assert_int_equal(strlen(f.param), sizeof(f.param) - 1);
 }
 
-static bool fits(const char *method, const char *result)
-{
-	json_t *doc = json_loads(result, 0, NULL);
-	struct rpc_params_fault f;
-	bool ok = rpc_result_check(rpc_method_find(method), doc, &f);
-
-	json_decref(doc);
-	return ok;
-}
-
-static void results_are_held_against_the_list(void **state)
-{
-	(void)state;
-	assert_true(fits("peer.disconnect", "{\"changed\":true}"));
-	assert_false(fits("peer.disconnect", "{}"));
-	assert_false(fits("peer.disconnect", "{\"changed\":true,\"more\":1}"));
-	assert_true(fits("peer.list", "{\"peers\":[]}"));
-	assert_false(fits("peer.list", "{\"peers\":{}}"));
-	assert_true(fits("config.schema", "{\"schema\":{}}"));
-	assert_false(fits("config.schema", "{\"schema\":[]}"));
-	assert_false(fits("peer.list", "[]"));
-}
-
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -259,12 +209,10 @@ int main(void)
 		cmocka_unit_test(changing_methods_are_for_admins),
 		cmocka_unit_test(pages_ask_and_get_no_secrets),
 		cmocka_unit_test(a_slip_finds_the_method_that_was_meant),
-		cmocka_unit_test(the_reference_names_every_method_and_parameter),
 		cmocka_unit_test(good_parameters_pass),
 		cmocka_unit_test(positional_parameters_are_refused_and_the_names_listed),
 		cmocka_unit_test(unknown_missing_and_mistyped_ones_are_named),
 		cmocka_unit_test(a_very_long_unknown_name_is_cut),
-		cmocka_unit_test(results_are_held_against_the_list),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

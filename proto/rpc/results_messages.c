@@ -1,0 +1,289 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The types of messages, files, contacts and groups, in the notation of results.h. */
+#include "proto/rpc/results.h"
+
+/* clang-format off */
+const char rpc_results_messages[] =
+ENUM(MessageState, "pending held delivered read dead", "")
+
+TYPE(MessageHeader, "")
+	FIELD(id, text, "")
+	FIELD(number, uint, "the sequence number on this node")
+	FIELD(direction, Direction, "")
+	FIELD(peer_id, Id, "")
+	FIELD(state, MessageState, "")
+	FIELD(topic, text|null, "")
+	FIELD(type, text, "the media type")
+	FIELD(created_at, Time, "")
+	FIELD(expires_at, Time, "")
+	FIELD(changed_at, Time, "")
+	FIELD(size, uint, "")
+	FIELD(tries, uint, "")
+	FIELD(in_reply_to, text|null, "")
+	FIELD(reason, text|null, "the code of why it is dead")
+	FIELD(group, text|null, "the ID of the group to which it was sent")
+	FIELD(delivered_at, Time|null, "when this node learned of the delivery")
+	FIELD(read_at, Time|null, "when this node learned that it was read")
+	OPTIONAL(delayed, text, "`receiver_full` while the recipient's queue is full")
+
+TYPE(ListedMessage, "")
+	INCLUDE(MessageHeader)
+	FIELD(preview, text|null, "the beginning of the body; null if that is not text")
+
+TYPE(WholeMessage, "")
+	INCLUDE(MessageHeader)
+	OPTIONAL(body, text, "")
+	OPTIONAL(body_base64, text, "instead of `body`, for binary data")
+	FIELD(signed_by, Id|null, "the signer, if it is a currently valid admin")
+
+TYPE(SentMessage, "")
+	FIELD(id, text, "")
+	FIELD(peer_id, Id, "")
+
+TYPE(UnsentMessage, "")
+	FIELD(peer_id, Id, "")
+	FIELD(reason, text, "a code such as `queue_full`, `storage`, `blocked` or `not_a_contact`")
+
+TYPE(Sent, "")
+	FIELD(messages, [SentMessage], "")
+	FIELD(failed, [UnsentMessage], "")
+
+RESULT_IS(msg.send, Sent, "Fails with `queue_full` or `storage` only if no message could be stored.")
+
+TYPE(Receiver, "")
+	FIELD(peer_id, Id, "")
+	FIELD(online, bool, "")
+	FIELD(participant, bool, "")
+	FIELD(messaging_off, bool, "it is connected and does not offer the message protocol")
+
+RESULT(msg.receivers, "")
+	FIELD(from, Id, "")
+	FIELD(peers, [Receiver], "")
+	FIELD(left_out, [UnsentMessage],
+		"nodes of a group that [get no message](../guides/contacts.md#groups); `msg.send` and `file.send` "
+		"report them in `failed`")
+	FIELD(group, text|null, "the group's ID, if `to` names exactly one group")
+
+RESULT_IS(msg.submit, Sent, "Each message must name this node as its sender and be at most five minutes old.")
+
+TYPE(MessagePage, "")
+	FIELD(messages, [ListedMessage], "")
+	FIELD(next, uint|null, "the `before` of the next page")
+
+RESULT_IS(msg.list, MessagePage, "")
+
+TYPE(Conversation, "The messages with one group or one peer.")
+	FIELD(peer_id, Id, "")
+	FIELD(group, text|null, "")
+	FIELD(unread, uint, "")
+	FIELD(last, ListedMessage, "")
+
+RESULT(msg.talks, "Excludes messages with a topic, except for files.")
+	FIELD(talks, [Conversation], "")
+	FIELD(next, uint|null, "the `before` of the next page")
+
+RESULT(msg.get, "")
+	FIELD(message, WholeMessage, "")
+
+RESULT(msg.take, "")
+	FIELD(messages, [WholeMessage], "the oldest that no client is processing; empty on timeout")
+
+RESULT_IS(msg.read, Changed, "")
+
+ENUM(AttachmentState,
+	"pending done unknown ambiguous",
+	"`pending`: it has not arrived, and no attempt is counted. `done`: the transfer has ended; check the content. "
+	"`unknown`: it was not offered.")
+
+TYPE(Attachment, "The [file that a message refers to](../guides/messages.md#commands-with-a-file).")
+	FIELD(state, AttachmentState, "")
+	FIELD(name, text, "")
+	FIELD(root, text, "")
+	FIELD(size, uint, "")
+	FIELD(kind, text, "`file`, `executable` or `directory`")
+	FIELD(inbox, text|null, "a path")
+
+RESULT(msg.start, "")
+	FIELD(attempt, uint, "counts from 1 and survives restarts; 0 while the file is pending")
+	FIELD(file, Attachment|null, "")
+
+RESULT_IS(msg.finish, Changed,
+	"Sends the reply or the [report](../internals/messages.proto). Then marks the message as `read` if "
+	"`exit_code` is 0, and otherwise as `dead` unless `retry` is set.")
+
+TYPE(PeerQueue, "")
+	FIELD(peer_id, Id, "")
+	FIELD(reached, bool, "above `mesh.full_limit`, also true for an online member that is being dialled")
+	FIELD(identifying, bool,
+		"it is connected and libp2p identify has not finished, so `reached` may be about to become true")
+	FIELD(online, bool, "")
+	FIELD(messaging_off, bool, "it is connected and does not offer the message protocol")
+	FIELD(receiver_full, bool, "")
+	FIELD(waiting, uint, "")
+	FIELD(waiting_bytes, uint, "")
+	FIELD(unread, uint, "")
+	FIELD(unread_bytes, uint, "")
+
+RESULT(msg.queue, "")
+	FIELD(peers, [PeerQueue], "")
+
+RESULT_IS(msg.retry, Changed,
+	"Applies to `dead` messages. Fails with `unsupported` if one has expired or was cancelled.")
+
+RESULT(msg.cancel,
+	"[Withdraws](../guides/messages.md#withdraw-a-message) a `pending` or `held` message. Waits up to 30 s for "
+	"the mailbox nodes.")
+	FIELD(changed, bool, "always true")
+	FIELD(id, text, "")
+	FIELD(peer_id, Id, "")
+	FIELD(may_have_arrived, bool, "")
+	FIELD(unconfirmed, [PeerRef], "mailbox nodes that may still have a copy")
+
+RESULT_IS(msg.drop, Changed, "Applies to `dead` messages.")
+
+ENUM(ContactStatus,
+	"connected away unknown",
+	"`unknown`: there is no connection, and the node dials the contact only while a message is waiting.")
+
+TYPE(Contact, "A node outside the cluster with which this node exchanges messages.")
+	FIELD(peer_id, Id, "")
+	FIELD(name, text|null, "")
+	FIELD(address, Address|null, "")
+	FIELD(status, ContactStatus, "")
+	FIELD(last_seen_at, Time|null, "")
+	FIELD(added_at, Time|null, "when the key was added")
+	FIELD(notes, text|null, "")
+	FIELD(blocked, bool, "")
+	FIELD(verified, bool, "a user has compared the fingerprints")
+	FIELD(fingerprint, text, "")
+	FIELD(words, text, "the fingerprint as words")
+	FIELD(error, text|null, "of the last dial")
+	FIELD(transport, Transport|null, "")
+	FIELD(answer, text|null, "its [response to a contact request](../internals/p2pos.md#311-contact-requests)")
+	FIELD(learned_addresses, [Address], "")
+
+TYPE(ContactChange, "")
+	FIELD(contact, Contact, "")
+	FIELD(changed, bool, "")
+
+TYPE(ContactPage, "")
+	FIELD(contacts, [Contact], "by name")
+	FIELD(next, uint|null, "the `from` of the next page")
+
+RESULT(contact.add,
+	"Fails with `peer_id_mismatch` and `data.words` if the name belongs to another key, and with `queue_full` "
+	"beyond 10,000 contacts.")
+	INCLUDE(ContactChange)
+	FIELD(self, Address|null, "the address that the contact must add for this node")
+
+RESULT(contact.invite, "Fails with `queue_full` beyond 16 unused invitations.")
+	FIELD(invitation, text, "")
+	FIELD(own_name, text, "")
+	FIELD(expires_at, Time, "")
+	FIELD(only_here, text|null, "as in `node.id`")
+
+RESULT_IS(contact.revoke, Changed, "")
+
+TYPE(ContactRequest, "")
+	FIELD(peer_id, Id, "")
+	FIELD(claimed_name, text|null, "")
+	FIELD(received_at, Time, "")
+	FIELD(fingerprint, text, "")
+	FIELD(words, text, "")
+
+RESULT(contact.requests, "")
+	FIELD(requests, [ContactRequest], "")
+	FIELD(open_until, Time|null, "")
+	FIELD(unused_invitations, uint, "")
+
+RESULT(contact.accept, "The inviter's response appears later in the contact's `answer`.")
+	INCLUDE(ContactChange)
+	FIELD(invited, bool, "`from` was an invitation")
+	FIELD(relay, Address|null,
+		"the inviter's relay, if this node lacks one; the method does not change `relay.via`")
+
+RESULT_IS(contact.list, ContactPage, "")
+RESULT_IS(contact.find, ContactPage, "")
+
+RESULT(contact.show, "")
+	FIELD(contact, Contact, "")
+
+RESULT_IS(contact.block, ContactChange, "Also takes the full ID of any other non-member, or a participant's `~name`.")
+RESULT_IS(contact.unblock, ContactChange, "")
+RESULT_IS(contact.verify, ContactChange, "")
+RESULT_IS(contact.remove, Changed, "")
+
+TYPE(Group, "")
+	FIELD(id, text, "")
+	FIELD(name, text, "")
+	FIELD(creator, Id, "")
+	FIELD(number, uint, "")
+	FIELD(members, [Id], "")
+	FIELD(strangers, [Id], "those that are neither cluster members nor contacts of this node")
+	FIELD(left_out, [Id], "those of them that exchange no messages with this node")
+
+TYPE(GroupChange, "")
+	FIELD(changed, bool, "always true")
+	FIELD(group, Group, "")
+
+RESULT(group.list, "")
+	FIELD(groups, [Group], "")
+
+RESULT_IS(group.create, GroupChange,
+	"Responds after the group is stored. Its members are notified when they are reachable.")
+RESULT_IS(group.add, GroupChange, "Fails with `invalid_params` on a node that did not create the group.")
+RESULT_IS(group.remove, GroupChange, "As `group.add`.")
+RESULT_IS(group.leave, Changed, "")
+
+RESULT(file.new, "Write the data to the descriptor, followed by the 32-byte BLAKE2b hash of each 262,144-byte piece.")
+	FIELD(upload, text, "")
+	FIELD(reserve, uint, "`file.reserve` in bytes")
+
+RESULT_IS(file.send, Sent,
+	"A `directory` is an [archive](../internals/files.proto) named `NAME.tar`. The event `msg.read` means that a "
+	"recipient has the file. A reply message gives the reason for a failure.")
+
+RESULT(file.code, "")
+	FIELD(code, text, "")
+	FIELD(expires_at, Time, "")
+
+TYPE(Download, "The event `file.done` follows.")
+	FIELD(changed, bool, "always true")
+	FIELD(id, text, "")
+	FIELD(peer_id, Id, "")
+	FIELD(root, text, "")
+	FIELD(name, text, "")
+	FIELD(size, uint, "")
+	FIELD(reached, bool, "")
+
+RESULT_IS(file.get, Download, "")
+
+ENUM(TransferState,
+	"offered waits moves there ended",
+	"`offered`: not yet accepted or started. `waits`: queued, or the peer is offline. `moves`: in progress. "
+	"`there`: complete.")
+
+TYPE(Transfer, "")
+	FIELD(name, text, "")
+	FIELD(size, uint, "")
+	FIELD(state, TransferState, "")
+	FIELD(there, uint, "bytes transferred")
+	FIELD(reason, text|null, "")
+	FIELD(kind, text, "`file`, `executable` or `directory`")
+	FIELD(stored_as, text|null, "the name in the recipient's inbox, if known")
+
+TYPE(FileOffer, "")
+	INCLUDE(ListedMessage)
+	FIELD(file, Transfer, "")
+
+RESULT(file.list, "")
+	FIELD(messages, [FileOffer], "")
+	FIELD(next, uint|null, "the `before` of the next page")
+
+RESULT_IS(file.accept, Download, "")
+
+RESULT(file.cancel, "A download code of this node becomes invalid.")
+	FIELD(changed, bool, "always true")
+	FIELD(peers, [PeerRef], "the recipients or the sender of the offer")
+;
+/* clang-format on */

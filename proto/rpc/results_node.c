@@ -1,0 +1,393 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The types of this node, its state and its configuration, in the notation of results.h. */
+#include "proto/rpc/results.h"
+
+/* clang-format off */
+const char rpc_results_node[] =
+STRING(Id, "A peer ID, in base58btc.")
+STRING(Time, "RFC 3339 in UTC, truncated to milliseconds except in signed data.")
+STRING(Address, "A multiaddr.")
+STRING(Hash, "The SHA-256 of a snapshot's signed text, as 64 lower-case hex digits.")
+
+ENUM(State, "unconfigured degraded healthy", "The state of a node: not a member, without quorum, or with quorum.")
+ENUM(Level, "ok warning critical", "")
+ENUM(NetworkMode, "public private", "")
+ENUM(Direction, "in out", "")
+ENUM(Transport, "tcp quic-v1 ws wss relay", "")
+
+TYPE(Changed, "")
+	FIELD(changed, bool, "")
+
+TYPE(Failure, "A peer that did not respond, or refused.")
+	FIELD(peer_id, Id, "")
+	FIELD(reason, text, "a code such as `not_connected`, `timeout`, `unsupported`, `refused` or `protocol`")
+	FIELD(error, text|null, "")
+
+TYPE(PeerRef, "")
+	FIELD(peer_id, Id, "")
+
+TYPE(NodeSummary, "")
+	FIELD(peer_id, Id, "")
+	FIELD(name, text|null, "")
+	FIELD(drained_at, Time|null, "")
+	FIELD(state, State, "")
+	FIELD(state_since, Time, "")
+	FIELD(state_reason, text|null, "")
+	FIELD(version, text, "")
+	FIELD(uptime_s, uint, "")
+	FIELD(network_mode, NetworkMode, "")
+	FIELD(listen, [Address], "the announced addresses")
+
+TYPE(AdminProof, "")
+	FIELD(peer_id, Id, "")
+	FIELD(valid_to, Time, "")
+	FIELD(days_left, int, "")
+
+TYPE(ClusterSummary, "Without a snapshot, the counts are 0.")
+	FIELD(id, text, "")
+	FIELD(members, uint, "")
+	FIELD(online, uint, "")
+	FIELD(relayed, uint, "online members with only indirect evidence")
+	FIELD(relayed_age_ms, uint, "the age of the oldest such evidence")
+	FIELD(quorum, uint, "")
+	FIELD(snapshot, SnapshotInfo|null, "")
+	FIELD(admin_proof, AdminProof|null, "the proof of the current snapshot")
+
+TYPE(Wss, "The certificate of the secure WebSocket listener.")
+	FIELD(port, uint, "")
+	FIELD(names, [text], "")
+	FIELD(valid_to, Time|null, "")
+	FIELD(days_left, int|null, "")
+	FIELD(fault, text|null, "")
+
+TYPE(HolePunches, "")
+	FIELD(ok, uint, "")
+	FIELD(failed, uint, "")
+
+TYPE(Relay, "")
+	FIELD(serves, bool, "this node acts as a relay")
+	FIELD(reservations, uint, "")
+	FIELD(reservations_max, uint, "")
+	FIELD(circuits, uint, "")
+	FIELD(refused, uint, "requests refused because of a limit")
+	FIELD(cut, uint, "connections closed because of a limit")
+	FIELD(bytes, uint, "relayed traffic")
+	FIELD(places, [PeerRef], "the relays that this node uses")
+	FIELD(holepunch, HolePunches, "")
+
+ENUM(Reach,
+	"public private unknown",
+	"Whether external peers can dial: `public` if at least one address works, `private` if none does.")
+
+TYPE(ReachedAddress, "")
+	FIELD(address, Address, "")
+	FIELD(state, Reach, "")
+	FIELD(router, bool, "the address belongs to a NAT router")
+	FIELD(checked_by, Id|null, "the member that tested it last")
+	FIELD(checked_at, Time|null, "")
+
+TYPE(AutonatChecks, "The AutoNAT requests of other nodes.")
+	FIELD(served, uint, "")
+	FIELD(refused, uint, "")
+
+TYPE(MappedPort, "")
+	FIELD(port, uint, "")
+	FIELD(transport, text, "`udp` or `tcp`")
+	FIELD(address, Address|null, "the external address")
+	FIELD(error, text|null, "")
+
+TYPE(PortMapping, "")
+	FIELD(protocol, text|null, "`PCP`, `NAT-PMP` or `UPnP`")
+	FIELD(silent, bool, "the router does not respond")
+	FIELD(ports, [MappedPort], "")
+
+TYPE(Reachability, "")
+	FIELD(state, Reach, "")
+	FIELD(addresses, [ReachedAddress], "")
+	FIELD(checks, AutonatChecks, "")
+	FIELD(mapping, PortMapping|null, "null if none was requested")
+
+TYPE(Alert, "")
+	FIELD(type, text, "a code")
+	FIELD(text, text, "")
+	FIELD(since, Time|null, "")
+
+ENUM(VerdictCode,
+	"unconfigured no_quorum leases_unavailable no_holder service_failing service_down commits_blocked "
+	"lease_vacant holder_unknown without_quorum service_starting no_standby service_stopped service_paused "
+	"definitions_differ copy_problem job_failed no_tolerance ok",
+	"The first that applies. The codes from `no_quorum` to `lease_vacant` are critical, and all others except "
+	"`ok` are warnings.")
+
+TYPE(Verdict, "Whether the services are running, and whether another server may fail.")
+	FIELD(level, Level, "")
+	FIELD(code, VerdictCode, "")
+	FIELD(subject, text|null, "the first service, lease or job to which the code applies")
+	FIELD(count, uint, "the number of those")
+	FIELD(services, uint, "all services")
+	ADDED(down, uint, "services in an outage")
+	FIELD(without_quorum, uint, "services that run by their tiebreaker")
+	FIELD(tolerates, uint,
+		"how many servers may fail, whichever they are, without the loss of quorum or of a service")
+	FIELD(text, text, "the code in English")
+	FIELD(tolerance_text, text|null, "`tolerates` in English")
+
+TYPE(Status, "")
+	FIELD(generated_at, Time, "")
+	FIELD(complete, bool, "always true")
+	FIELD(node, NodeSummary, "")
+	FIELD(cluster, ClusterSummary, "")
+	FIELD(wss, Wss|null, "null if no certificate is configured or in use")
+	FIELD(autotls, Autotls|null, "")
+	FIELD(relay, Relay|null, "")
+	FIELD(reachability, Reachability|null, "")
+	FIELD(update, object|null, "reserved; always null")
+	FIELD(members, [Member], "this node first, then by peer ID; empty without a snapshot")
+	FIELD(pending, uint, "join requests")
+	FIELD(alerts, [Alert], "")
+	ADDED(lease_status, LeaseStatus|null, "")
+	ADDED(failed_jobs, [text], "jobs whose last run failed or has no result; the first 8 have an alert")
+	ADDED(verdict, Verdict, "")
+
+RESULT_IS(node.status, Status, "")
+
+RESULT(node.health, "")
+	FIELD(state, State, "")
+	FIELD(healthy, bool, "")
+	FIELD(members, uint, "")
+	FIELD(online, uint, "")
+	FIELD(quorum, uint, "")
+	FIELD(since, Time, "")
+	FIELD(reason, text|null, "")
+
+RESULT(node.id, "With `share`, it adds what another node needs to add this one as a contact.")
+	FIELD(peer_id, Id, "")
+	FIELD(peer_id_cid, text, "")
+	FIELD(public_key, text, "the libp2p protobuf form, in base64")
+	FIELD(cluster_id, text, "")
+	FIELD(cluster_fingerprint, text|null, "the fingerprint of the system key")
+	FIELD(name, text|null, "")
+	OPTIONAL(address, Address|null, "")
+	OPTIONAL(address_at, text|null, "the same as ID@ADDR")
+	OPTIONAL(only_here, text|null,
+		"[why the address does not work from other networks](../guides/contacts.md#troubleshooting)")
+	OPTIONAL(fingerprint, text, "")
+	OPTIONAL(words, text, "the fingerprint as words")
+
+TYPE(ObservedAddress, "")
+	FIELD(address, Address, "")
+	FIELD(peers, uint, "how many peers reported it")
+	FIELD(translated, bool, "the host does not have this address (NAT)")
+
+RESULT(node.addresses, "")
+	FIELD(listen, [Address], "")
+	FIELD(announce, [Address], "")
+	FIELD(observed, [ObservedAddress], "")
+	FIELD(network_mode, NetworkMode, "")
+
+RESULT(node.join_string,
+	"The string has at most 16 addresses: first those at which members reach this node, last those of up to four "
+	"other members. Fails with `unconfigured` on a non-member.")
+	FIELD(join, text, "")
+	FIELD(left_out, [Address], "")
+	FIELD(only_here, text|null,
+		"set if it works only on the local network: `router_asked` (a port mapping is pending) or "
+		"`no_public_address`")
+
+RESULT(node.stop,
+	"The daemon exits after the response. Under systemd, fails with `unsupported` and the systemctl command as "
+	"the hint, unless `force` is set.")
+	FIELD(stopping, bool, "always true")
+	OPTIONAL(warnings, [Warning], "")
+
+RESULT(node.restarting, "Takes up to 2 s. The unit calls this before a restart; it does not stop the daemon.")
+	FIELD(members, uint, "connected members that support the announcement")
+	FIELD(told, uint, "those that received it")
+
+TYPE(Drained, "")
+	FIELD(changed, bool, "")
+	FIELD(drained_at, Time|null, "")
+	FIELD(members, uint, "connected members")
+	FIELD(told, uint, "those that acknowledged the change")
+
+RESULT(node.drain, "Without `safe`, takes up to 3 s. The drained state persists across restarts.")
+	INCLUDE(Drained)
+	OPTIONAL(warnings, [Warning], "")
+	OPTIONAL(safe_to_stop, bool, "only with `safe`")
+	OPTIONAL(reason, text, "only with `safe`")
+
+RESULT_IS(node.undrain, Drained, "Takes up to 3 s.")
+
+ENUM(Severity, "info warning blocking", "")
+
+TYPE(Consequence, "")
+	FIELD(type, text, "a code")
+	FIELD(severity, Severity, "")
+	FIELD(subject, text|null, "the name of a service or lease")
+	FIELD(text, text, "in English")
+
+ENUM(DrainState, "running done failed", "")
+
+TYPE(DrainProgress, "")
+	FIELD(state, DrainState, "")
+	FIELD(step, text, "`check`, `restart_lease`, `announce`, `leases`, `services`, `done` or `failed`")
+	FIELD(reason, text, "")
+
+TYPE(Check, "")
+	FIELD(operation, text, "")
+	FIELD(safe, bool, "no consequence is blocking")
+	FIELD(reason, text, "the first blocking consequence, or why the operation is safe")
+	FIELD(consequences, [Consequence], "the blocking ones first")
+	FIELD(drain, DrainProgress|null, "the current or last safe drain of this node")
+
+RESULT_IS(node.check, Check, "")
+
+ENUM(EvidenceKind, "direct relayed", "")
+
+TYPE(Away, "What this node knows of a member that may be offline.")
+	FIELD(peer_id, Id, "")
+	FIELD(why, text|null, "the code of its newest evidence, or of the event that ended it")
+	FIELD(evidence, EvidenceKind|null, "")
+	FIELD(since, Time|null, "")
+	FIELD(last_seen_at, Time|null, "")
+	FIELD(drained_at, Time|null, "")
+	FIELD(connected, bool, "")
+	FIELD(suspected, bool, "")
+	FIELD(witnesses, uint, "members that confirm the suspicion")
+	FIELD(addresses, uint, "")
+	FIELD(dialling, bool, "")
+	FIELD(dial_failures, uint, "")
+	FIELD(dial_error, text|null, "")
+	FIELD(dial_address, Address|null, "")
+	FIELD(dial_at, Time|null, "")
+	FIELD(next_dial_in_s, uint|null, "")
+
+ENUM(PeerState, "self online offline guest unknown", "")
+
+TYPE(ExplainedPeer, "Here, `why` is the first of the lines.")
+	INCLUDE(Away)
+	FIELD(state, PeerState, "")
+	FIELD(cause, text, "a code")
+	FIELD(lines, [text], "")
+
+TYPE(Explanation, "")
+	FIELD(state, State, "")
+	FIELD(since, Time, "")
+	FIELD(reason, text|null, "the first line")
+	FIELD(cause, text, "the reason code of the state")
+	FIELD(finding, text|null, "the first of the findings; the first line describes it")
+	FIELD(findings, [text], "the underlying [problems and risks](rpc-methods.md#findings)")
+	FIELD(rule, text, "")
+	FIELD(lines, [text], "the whole explanation")
+	FIELD(notes, [text], "alerts and other remarks")
+	FIELD(remedies, [text], "the lines that suggest a fix")
+	FIELD(service_problems, [text], "one for each service whose level is not ok")
+	FIELD(members, uint, "")
+	FIELD(online, uint, "")
+	FIELD(quorum, uint, "")
+	FIELD(missing, [Away], "the offline members")
+	OPTIONAL(peer, ExplainedPeer, "only with the parameter `peer`")
+
+RESULT_IS(node.explain, Explanation, "")
+
+ENUM(AutotlsState,
+	"off own waiting asking ok failed",
+	"`own` means that `wss.cert` is set, so no certificate is requested.")
+
+TYPE(AutotlsStep, "")
+	FIELD(name, text, "`reachability`, `order`, `registration` or `certificate`")
+	FIELD(state, text, "`-`, `waiting`, `running`, `ok` or `failed`")
+	FIELD(text, text|null, "")
+
+TYPE(Autotls, "")
+	FIELD(state, AutotlsState, "")
+	FIELD(domain, text|null, "")
+	FIELD(port, uint, "")
+	FIELD(steps, [AutotlsStep], "")
+	FIELD(not_after, Time|null, "")
+	FIELD(renew_at, Time|null, "")
+	FIELD(next_try_at, Time|null, "")
+	FIELD(failures, uint, "consecutive failures")
+	FIELD(last_error, text|null, "of the last attempt; persists across restarts")
+
+TYPE(AutotlsCheck, "")
+	FIELD(name, text, "a code")
+	FIELD(subject, text|null, "")
+	FIELD(ok, bool, "")
+	FIELD(answer, text|null, "")
+
+TYPE(AutotlsChecks, "")
+	FIELD(ok, bool, "")
+	FIELD(checks, [AutotlsCheck], "")
+
+RESULT_IS(autotls.status, Autotls, "")
+RESULT_IS(autotls.dns, AutotlsChecks,
+	"Checks the name server and each name of this node. Fails with `unsupported` if AutoTLS is not in use, and "
+	"with `busy` while a check is running.")
+RESULT_IS(autotls.test, AutotlsChecks, "As `autotls.dns`, and also checks the address, the CA and the broker.")
+RESULT_IS(autotls.renew, Autotls,
+	"Responds when the certificate is issued. `autotls_failed` has `data.step` and `data.detail`; the other "
+	"errors are as for `autotls.dns`.")
+
+TYPE(ConfigValue, "")
+	FIELD(file, text, "")
+	FIELD(file_id, text|null,
+		"its device and inode, so that a client in another mount namespace can check that it sees the same "
+		"file")
+	FIELD(key, text|null, "")
+	FIELD(value, any, "a secret is shown as `(set)`, or as an empty string if it is unset")
+
+TYPE(ConfigFault, "")
+	FIELD(pointer, text, "a JSON pointer")
+	FIELD(message, text, "")
+	FIELD(line, uint|null, "")
+	FIELD(column, uint|null, "")
+
+TYPE(ConfigChange, "")
+	FIELD(changed, bool, "")
+	FIELD(applied, [text], "keys")
+	FIELD(needs_restart, [text], "keys")
+	FIELD(warnings, [ConfigFault], "")
+
+RESULT_IS(config.get, ConfigValue, "")
+RESULT_IS(config.effective, ConfigValue, "")
+
+RESULT(config.schema, "")
+	FIELD(schema, object, "")
+
+RESULT(config.check, "")
+	FIELD(valid, bool, "")
+	FIELD(errors, [ConfigFault], "")
+	FIELD(warnings, [ConfigFault], "")
+
+RESULT_IS(config.set, ConfigChange,
+	"Restores the file if the result is invalid. Fails with `permission_denied` if the daemon cannot write the "
+	"file.")
+RESULT_IS(config.apply, ConfigChange, "As `config.set`, with the whole file.")
+RESULT_IS(config.reload, ConfigChange,
+	"After `config_invalid`, nothing has changed, and `data.errors` is a list of ConfigFault.")
+
+ENUM(TokenScope, "events assist relay", "")
+
+TYPE(HttpToken, "")
+	FIELD(name, text, "")
+	FIELD(scopes, [TokenScope], "")
+	FIELD(state, text, "`valid`, or `over` once it has expired")
+	FIELD(made_at, Time, "")
+	FIELD(until, Time, "")
+	FIELD(used_at, Time|null, "reset by a restart")
+
+RESULT(http.token_create, "")
+	FIELD(token, HttpToken, "")
+	FIELD(secret, text, "the node does not store it")
+	FIELD(url, text|null, "null if the HTTP API is disabled")
+
+RESULT(http.token_list, "")
+	FIELD(tokens, [HttpToken], "at most 256")
+	FIELD(url, text|null, "")
+
+RESULT(http.token_revoke, "")
+	FIELD(changed, bool, "always true")
+	FIELD(name, text, "")
+;
+/* clang-format on */

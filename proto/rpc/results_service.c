@@ -1,0 +1,226 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The types of leases and services, in the notation of results.h. */
+#include "proto/rpc/results.h"
+
+/* clang-format off */
+const char rpc_results_service[] =
+ENUM(LeaseState, "none waiting held ending", "")
+ENUM(Supervision, "cgroup subreaper", "")
+
+TYPE(Lease, "")
+	FIELD(lease, text, "")
+	FIELD(service, bool, "it belongs to a service")
+	FIELD(last_holder, Id|null, "of a lease that expired without a successor")
+	FIELD(vacant_since, Time|null, "the last renewal of such a lease")
+	FIELD(holder, Id|null, "")
+	FIELD(since, Time|null, "")
+	FIELD(token, uint|null, "the fencing token")
+	FIELD(here, LeaseState, "its state on this node")
+	FIELD(pinned, bool, "on the holder: an operator moved the lease here")
+	FIELD(reason, text|null, "why this node is waiting")
+	FIELD(reason_code, text|null, "a stable code for `reason`")
+	FIELD(supervision, Supervision|null, "how this node's client stops its work")
+	FIELD(left_ms, uint, "time until it expires unless renewed; on the holder, until the work must stop")
+	FIELD(hard_ms, uint, "on the holder, time until another node may start")
+	FIELD(fresh_ms, uint, "time until this node may vote for a new holder")
+	FIELD(waiting, [Id], "")
+	FIELD(yes, uint, "votes for this node")
+	FIELD(answers, uint, "all responses")
+	FIELD(members, uint, "")
+	FIELD(needed, uint, "")
+	FIELD(promise, text|null, "for `lease.take` after a restart of the daemon")
+
+ENUM(VoterPhase, "agreed changing legacy recovering blocked", "The state of the voter set.")
+
+TYPE(Voter, "")
+	FIELD(peer_id, Id, "")
+	FIELD(online, bool, "")
+	OPTIONAL(slow_fsync_ms, uint, "while it reports a [slow disk](../guides/troubleshooting.md#a-disk-is-slow)")
+
+TYPE(LeaseProblem, "Why this node can get no lease. It also raises the alert `leases_unavailable`.")
+	FIELD(reason_code, text, "see the [codes and delays](../guides/troubleshooting.md#leases-are-unavailable)")
+	FIELD(reason, text, "")
+	FIELD(fix, text|null, "")
+	FIELD(since, Time, "")
+
+TYPE(Vacancy,
+	"A wanted lease without a known holder. It also raises the alert `lease_vacant`; vacancies beyond the eighth "
+	"share one alert.")
+	FIELD(lease, text, "")
+	FIELD(reason_code, text, "`expired` if it expired without a successor, whether it is wanted or not")
+	FIELD(reason, text, "")
+	FIELD(since, Time, "")
+
+TYPE(LeaseStatus, "")
+	FIELD(used, bool, "this node has seen a lease")
+	FIELD(phase, VoterPhase, "")
+	FIELD(phase_text, text, "")
+	ADDED(voters, [Voter], "without an agreed set, the members")
+	ADDED(quorum, uint, "")
+	FIELD(old_node, Id|null, "a member whose release keeps the cluster in the phase `legacy`")
+	FIELD(disk_failed, bool, "this node's last write as a voter failed")
+	FIELD(problem, LeaseProblem|null, "")
+	FIELD(without_holder, [Vacancy], "")
+
+RESULT(lease.list, "")
+	FIELD(leases, [Lease], "")
+	FIELD(lease_status, LeaseStatus|null, "")
+
+RESULT(lease.get,
+	"With `wait_ms`, the holder gets the response when the lease has been renewed or lost since its last call.")
+	INCLUDE(Lease)
+	FIELD(mine, bool, "this connection is the client of the lease on this node")
+	FIELD(waited_ms, uint, "how long the response was held back")
+	FIELD(unconfirmed, bool, "true for a [resumed lease](../guides/leases.md) until its client passes `confirm`")
+	OPTIONAL(stopping, bool, "true while the daemon shuts down")
+
+RESULT_IS(lease.take, Changed,
+	"Events of type `lease` report the outcome. If the connection closes without `lease.leave`, the lease "
+	"expires. `busy` has `data.free_in_ms` if another client on this node has the lease, or `data.limit` if the "
+	"node has too many leases; also `data.queue_limit` if too many clients are queued. See [the lease "
+	"API](../guides/leases.md#the-lease-api).")
+RESULT_IS(lease.leave, Changed,
+	"`changed` is false if this connection did not have the lease. `stuck` raises the alert `lease_stuck`.")
+
+RESULT(lease.move, "")
+	FIELD(asked, bool, "always true")
+	FIELD(peer_id, Id|null, "the next holder; null for the node that has waited longest")
+	OPTIONAL(warnings, [Warning], "")
+
+TYPE(LeaseValue, "")
+	FIELD(lease, text, "")
+	FIELD(value, text|null, "")
+	FIELD(token, uint|null, "the fencing token of its writer")
+
+RESULT_IS(lease.value, LeaseValue,
+	"Fails with `no_quorum` after 5 s, with `not_ready` without an agreed voter set, and with `unsupported` and "
+	"`data.old_node` if a member must be upgraded first.")
+
+RESULT(lease.values, "")
+	FIELD(values, [LeaseValue], "")
+
+RESULT(lease.store,
+	"Responds once a quorum has the value on disk. Fails with `not_found` unless this node holds the lease. After "
+	"`timeout`, the outcome is unknown; after any other error, nothing has changed.")
+	FIELD(lease, text, "")
+	FIELD(token, uint, "")
+
+RESULT_IS(lease.dismiss, Changed, "Applies to a lease that has a `last_holder`.")
+
+ENUM(PostgresRole, "primary standby stopped unavailable rebuilding", "")
+
+TYPE(PostgresProblem, "")
+	FIELD(code, text, "see [PostgreSQL copies](../guides/postgresql-copies.md)")
+	FIELD(text, text, "in English; it follows the node's name")
+
+TYPE(PostgresCopy, "A candidate's PostgreSQL data directory.")
+	FIELD(role, PostgresRole, "")
+	FIELD(timeline, uint|null, "")
+	FIELD(lag_bytes, uint|null, "")
+	FIELD(synchronous, bool, "")
+	FIELD(local_slots, bool, "the primary has logical replication slots that a failover loses")
+	FIELD(settings, {uint}, "")
+	FIELD(problems, [PostgresProblem], "")
+
+ENUM(CandidateState,
+	"stopped standby not_ready backoff electing starting running failing stopping stuck",
+	"An offline candidate is `stopped`.")
+
+TYPE(Candidate, "A node that can run a service.")
+	FIELD(peer_id, Id, "")
+	FIELD(name, text|null, "")
+	FIELD(self, bool, "")
+	FIELD(address, text|null, "the IP address of this node's last direct connection to it")
+	FIELD(online, bool, "")
+	FIELD(state, CandidateState, "")
+	FIELD(reason, text|null, "")
+	FIELD(priority, uint, "")
+	FIELD(term_ms, uint, "")
+	FIELD(ready_ms, uint, "")
+	FIELD(token, uint|null, "")
+	FIELD(rank, int|null, "")
+	FIELD(rank_token, uint|null, "")
+	FIELD(definition, text|null, "")
+	FIELD(summary, text|null, "")
+	FIELD(details, {text}, "")
+	FIELD(backoff_ms, uint, "what is left of its backoff, by its clock and this node's; 0 without one")
+	FIELD(order, uint|null, "the last order that it has seen; null if it ignores orders")
+	FIELD(reload_key, text|null, "a hash of the settings that it cannot reload")
+	FIELD(drained, bool, "")
+	ADDED(postgres, PostgresCopy|null, "null for a stopped candidate")
+
+ENUM(Cause,
+	"moved drained check_failed resource_failed failback outranked stopped lease_lost stalled crashed outage "
+	"offline unknown",
+	"Why a holder stopped serving.")
+
+TYPE(Failover, "")
+	FIELD(time, Time, "")
+	FIELD(token, uint|null, "")
+	FIELD(from, Id|null, "")
+	FIELD(from_name, text|null, "")
+	FIELD(to, Id, "")
+	FIELD(to_name, text|null, "")
+	FIELD(cause, Cause, "")
+	FIELD(reason, text, "")
+	FIELD(gap_ms, uint|null, "how long the service did not run, from the first failed check")
+
+TYPE(Outage, "Clients have had no service for at least 10 s. An operator's stop is not an outage.")
+	FIELD(since, Time, "")
+	FIELD(down_ms, uint, "")
+	FIELD(cause, Cause, "")
+	FIELD(reason, text, "in English")
+	FIELD(attempts, uint, "failed starts since it began")
+
+ENUM(ServiceState, "running starting failing no_holder stopped", "")
+
+TYPE(Service, "")
+	FIELD(service, text, "")
+	FIELD(state, ServiceState, "")
+	FIELD(level, Level, "`critical` during an outage, whatever the state")
+	FIELD(reason, text|null, "why the level is not ok, in English")
+	FIELD(holder, Id|null, "")
+	FIELD(holder_name, text|null, "")
+	FIELD(token, uint|null, "")
+	FIELD(since, Time|null, "")
+	FIELD(paused, bool, "")
+	FIELD(definitions_differ, bool, "")
+	FIELD(standbys, uint, "the ready ones")
+	FIELD(summary, text|null, "")
+	ADDED(without_quorum, bool,
+		"its tiebreaker decides; `token` is null, and so is `holder` if this node does not reach it")
+	ADDED(stopped, bool, "the last order is a stop")
+	FIELD(order, uint, "the number of the last stop, start or restart")
+	FIELD(restart_token, uint|null, "the token of the holder that this order restarts")
+	FIELD(catching_up, bool, "this node may have missed an order")
+	FIELD(candidates, [Candidate], "")
+	FIELD(failovers, [Failover], "the last 10, newest first")
+	ADDED(outage, Outage|null, "")
+
+TYPE(ServiceChange, "")
+	FIELD(changed, bool, "")
+	FIELD(service, Service, "")
+
+RESULT(service.list, "")
+	FIELD(services, [Service], "by name")
+
+RESULT_IS(service.get, Service, "")
+RESULT_IS(service.report, Service,
+	"The candidate becomes `stopped` when the connection ends. Fails with `busy` if another connection reports "
+	"for the name, or with `data.limit` beyond 64 services or 32 candidates.")
+
+RESULT(service.move,
+	"Fails with `not_found` and the reason if the move is refused or fails, and with `timeout` after 5 minutes.")
+	INCLUDE(ServiceChange)
+	OPTIONAL(warnings, [Warning], "")
+
+RESULT_IS(service.pause, ServiceChange, "")
+RESULT_IS(service.resume, ServiceChange, "")
+RESULT_IS(service.stop, ServiceChange, "Responds once the service has stopped. The errors are as for `service.move`.")
+RESULT_IS(service.start, ServiceChange, "The errors are as for `service.move`.")
+RESULT_IS(service.restart, ServiceChange, "Starts a stopped service. The errors are as for `service.move`.")
+RESULT_IS(service.reload, Service, "Sends the event `service` with the action `reload`, on this node only.")
+RESULT_IS(service.forget, Changed,
+	"Fails with `busy` while the candidate's supervisor runs. The service disappears with its last candidate.")
+;
+/* clang-format on */

@@ -1,0 +1,2428 @@
+// SPDX-License-Identifier: Apache-2.0
+// `make generated` writes this file from proto/rpc/results_*.c. Do not edit it.
+
+/** A peer ID, in base58btc. */
+export type Id = string;
+
+/** RFC 3339 in UTC, truncated to milliseconds except in signed data. */
+export type Time = string;
+
+/** A multiaddr. */
+export type Address = string;
+
+/** The SHA-256 of a snapshot's signed text, as 64 lower-case hex digits. */
+export type Hash = string;
+
+/** The state of a node: not a member, without quorum, or with quorum. */
+export type State = 'unconfigured' | 'degraded' | 'healthy';
+
+export type Level = 'ok' | 'warning' | 'critical';
+
+export type NetworkMode = 'public' | 'private';
+
+export type Direction = 'in' | 'out';
+
+export type Transport = 'tcp' | 'quic-v1' | 'ws' | 'wss' | 'relay';
+
+export interface Changed {
+	changed: boolean;
+}
+
+/** A peer that did not respond, or refused. */
+export interface Failure {
+	peer_id: Id;
+	/** a code such as `not_connected`, `timeout`, `unsupported`, `refused` or `protocol` */
+	reason: string;
+	error: string | null;
+	name?: string;
+}
+
+export interface PeerRef {
+	peer_id: Id;
+	name?: string;
+}
+
+export interface NodeSummary {
+	peer_id: Id;
+	name: string | null;
+	drained_at: Time | null;
+	state: State;
+	state_since: Time;
+	state_reason: string | null;
+	version: string;
+	uptime_s: number;
+	network_mode: NetworkMode;
+	/** the announced addresses */
+	listen: Address[];
+	peer_name?: string;
+}
+
+export interface AdminProof {
+	peer_id: Id;
+	valid_to: Time;
+	days_left: number;
+	name?: string;
+}
+
+/** Without a snapshot, the counts are 0. */
+export interface ClusterSummary {
+	id: string;
+	members: number;
+	online: number;
+	/** online members with only indirect evidence */
+	relayed: number;
+	/** the age of the oldest such evidence */
+	relayed_age_ms: number;
+	quorum: number;
+	snapshot: SnapshotInfo | null;
+	/** the proof of the current snapshot */
+	admin_proof: AdminProof | null;
+}
+
+/** The certificate of the secure WebSocket listener. */
+export interface Wss {
+	port: number;
+	names: string[];
+	valid_to: Time | null;
+	days_left: number | null;
+	fault: string | null;
+}
+
+export interface HolePunches {
+	ok: number;
+	failed: number;
+}
+
+export interface Relay {
+	/** this node acts as a relay */
+	serves: boolean;
+	reservations: number;
+	reservations_max: number;
+	circuits: number;
+	/** requests refused because of a limit */
+	refused: number;
+	/** connections closed because of a limit */
+	cut: number;
+	/** relayed traffic */
+	bytes: number;
+	/** the relays that this node uses */
+	places: PeerRef[];
+	holepunch: HolePunches;
+}
+
+/** Whether external peers can dial: `public` if at least one address works, `private` if none does. */
+export type Reach = 'public' | 'private' | 'unknown';
+
+export interface ReachedAddress {
+	address: Address;
+	state: Reach;
+	/** the address belongs to a NAT router */
+	router: boolean;
+	/** the member that tested it last */
+	checked_by: Id | null;
+	checked_at: Time | null;
+	checked_by_name?: string;
+}
+
+/** The AutoNAT requests of other nodes. */
+export interface AutonatChecks {
+	served: number;
+	refused: number;
+}
+
+export interface MappedPort {
+	port: number;
+	/** `udp` or `tcp` */
+	transport: string;
+	/** the external address */
+	address: Address | null;
+	error: string | null;
+}
+
+export interface PortMapping {
+	/** `PCP`, `NAT-PMP` or `UPnP` */
+	protocol: string | null;
+	/** the router does not respond */
+	silent: boolean;
+	ports: MappedPort[];
+}
+
+export interface Reachability {
+	state: Reach;
+	addresses: ReachedAddress[];
+	checks: AutonatChecks;
+	/** null if none was requested */
+	mapping: PortMapping | null;
+}
+
+export interface Alert {
+	/** a code */
+	type: string;
+	text: string;
+	since: Time | null;
+}
+
+/**
+ * The first that applies. The codes from `no_quorum` to `lease_vacant` are critical, and all others except `ok` are
+ * warnings.
+ */
+export type VerdictCode = 'unconfigured' | 'no_quorum' | 'leases_unavailable' | 'no_holder' | 'service_failing' | 'service_down' | 'commits_blocked' | 'lease_vacant' | 'holder_unknown' | 'without_quorum' | 'service_starting' | 'no_standby' | 'service_stopped' | 'service_paused' | 'definitions_differ' | 'copy_problem' | 'job_failed' | 'no_tolerance' | 'ok';
+
+/** Whether the services are running, and whether another server may fail. */
+export interface Verdict {
+	level: Level;
+	code: VerdictCode;
+	/** the first service, lease or job to which the code applies */
+	subject: string | null;
+	/** the number of those */
+	count: number;
+	/** all services */
+	services: number;
+	/** services in an outage */
+	down?: number;
+	/** services that run by their tiebreaker */
+	without_quorum: number;
+	/** how many servers may fail, whichever they are, without the loss of quorum or of a service */
+	tolerates: number;
+	/** the code in English */
+	text: string;
+	/** `tolerates` in English */
+	tolerance_text: string | null;
+}
+
+export interface Status {
+	generated_at: Time;
+	/** always true */
+	complete: boolean;
+	node: NodeSummary;
+	cluster: ClusterSummary;
+	/** null if no certificate is configured or in use */
+	wss: Wss | null;
+	autotls: Autotls | null;
+	relay: Relay | null;
+	reachability: Reachability | null;
+	/** reserved; always null */
+	update: Record<string, unknown> | null;
+	/** this node first, then by peer ID; empty without a snapshot */
+	members: Member[];
+	/** join requests */
+	pending: number;
+	alerts: Alert[];
+	lease_status?: LeaseStatus | null;
+	/** jobs whose last run failed or has no result; the first 8 have an alert */
+	failed_jobs?: string[];
+	verdict?: Verdict;
+}
+
+export interface ObservedAddress {
+	address: Address;
+	/** how many peers reported it */
+	peers: number;
+	/** the host does not have this address (NAT) */
+	translated: boolean;
+}
+
+export interface Drained {
+	changed: boolean;
+	drained_at: Time | null;
+	/** connected members */
+	members: number;
+	/** those that acknowledged the change */
+	told: number;
+}
+
+export type Severity = 'info' | 'warning' | 'blocking';
+
+export interface Consequence {
+	/** a code */
+	type: string;
+	severity: Severity;
+	/** the name of a service or lease */
+	subject: string | null;
+	/** in English */
+	text: string;
+}
+
+export type DrainState = 'running' | 'done' | 'failed';
+
+export interface DrainProgress {
+	state: DrainState;
+	/** `check`, `restart_lease`, `announce`, `leases`, `services`, `done` or `failed` */
+	step: string;
+	reason: string;
+}
+
+export interface Check {
+	operation: string;
+	/** no consequence is blocking */
+	safe: boolean;
+	/** the first blocking consequence, or why the operation is safe */
+	reason: string;
+	/** the blocking ones first */
+	consequences: Consequence[];
+	/** the current or last safe drain of this node */
+	drain: DrainProgress | null;
+}
+
+export type EvidenceKind = 'direct' | 'relayed';
+
+/** What this node knows of a member that may be offline. */
+export interface Away {
+	peer_id: Id;
+	/** the code of its newest evidence, or of the event that ended it */
+	why: string | null;
+	evidence: EvidenceKind | null;
+	since: Time | null;
+	last_seen_at: Time | null;
+	drained_at: Time | null;
+	connected: boolean;
+	suspected: boolean;
+	/** members that confirm the suspicion */
+	witnesses: number;
+	addresses: number;
+	dialling: boolean;
+	dial_failures: number;
+	dial_error: string | null;
+	dial_address: Address | null;
+	dial_at: Time | null;
+	next_dial_in_s: number | null;
+	name?: string;
+}
+
+export type PeerState = 'self' | 'online' | 'offline' | 'guest' | 'unknown';
+
+/** Here, `why` is the first of the lines. */
+export interface ExplainedPeer {
+	peer_id: Id;
+	/** the code of its newest evidence, or of the event that ended it */
+	why: string | null;
+	evidence: EvidenceKind | null;
+	since: Time | null;
+	last_seen_at: Time | null;
+	drained_at: Time | null;
+	connected: boolean;
+	suspected: boolean;
+	/** members that confirm the suspicion */
+	witnesses: number;
+	addresses: number;
+	dialling: boolean;
+	dial_failures: number;
+	dial_error: string | null;
+	dial_address: Address | null;
+	dial_at: Time | null;
+	next_dial_in_s: number | null;
+	state: PeerState;
+	/** a code */
+	cause: string;
+	lines: string[];
+	name?: string;
+}
+
+export interface Explanation {
+	state: State;
+	since: Time;
+	/** the first line */
+	reason: string | null;
+	/** the reason code of the state */
+	cause: string;
+	/** the first of the findings; the first line describes it */
+	finding: string | null;
+	/** the underlying problems and risks */
+	findings: string[];
+	rule: string;
+	/** the whole explanation */
+	lines: string[];
+	/** alerts and other remarks */
+	notes: string[];
+	/** the lines that suggest a fix */
+	remedies: string[];
+	/** one for each service whose level is not ok */
+	service_problems: string[];
+	members: number;
+	online: number;
+	quorum: number;
+	/** the offline members */
+	missing: Away[];
+	/** only with the parameter `peer` */
+	peer?: ExplainedPeer;
+}
+
+/** `own` means that `wss.cert` is set, so no certificate is requested. */
+export type AutotlsState = 'off' | 'own' | 'waiting' | 'asking' | 'ok' | 'failed';
+
+export interface AutotlsStep {
+	/** `reachability`, `order`, `registration` or `certificate` */
+	name: string;
+	/** `-`, `waiting`, `running`, `ok` or `failed` */
+	state: string;
+	text: string | null;
+}
+
+export interface Autotls {
+	state: AutotlsState;
+	domain: string | null;
+	port: number;
+	steps: AutotlsStep[];
+	not_after: Time | null;
+	renew_at: Time | null;
+	next_try_at: Time | null;
+	/** consecutive failures */
+	failures: number;
+	/** of the last attempt; persists across restarts */
+	last_error: string | null;
+}
+
+export interface AutotlsCheck {
+	/** a code */
+	name: string;
+	subject: string | null;
+	ok: boolean;
+	answer: string | null;
+}
+
+export interface AutotlsChecks {
+	ok: boolean;
+	checks: AutotlsCheck[];
+}
+
+export interface ConfigValue {
+	file: string;
+	/** its device and inode, so that a client in another mount namespace can check that it sees the same file */
+	file_id: string | null;
+	key: string | null;
+	/** a secret is shown as `(set)`, or as an empty string if it is unset */
+	value: unknown;
+}
+
+export interface ConfigFault {
+	/** a JSON pointer */
+	pointer: string;
+	message: string;
+	line: number | null;
+	column: number | null;
+}
+
+export interface ConfigChange {
+	changed: boolean;
+	/** keys */
+	applied: string[];
+	/** keys */
+	needs_restart: string[];
+	warnings: ConfigFault[];
+}
+
+export type TokenScope = 'events' | 'assist' | 'relay';
+
+export interface HttpToken {
+	name: string;
+	scopes: TokenScope[];
+	/** `valid`, or `over` once it has expired */
+	state: string;
+	made_at: Time;
+	until: Time;
+	/** reset by a restart */
+	used_at: Time | null;
+}
+
+export type SnapshotSource = 'push' | 'sync' | 'local' | 'stored';
+
+export interface SnapshotInfo {
+	issued_at: Time;
+	issuer_peer_id: Id;
+	members: number;
+	hash: Hash;
+	source: SnapshotSource | null;
+	issuer_name?: string;
+}
+
+export interface StoredSnapshot {
+	issued_at: Time;
+	issuer_peer_id: Id;
+	members: number;
+	hash: Hash;
+	source: SnapshotSource | null;
+	accepted_at: Time;
+	current: boolean;
+	issuer_name?: string;
+}
+
+export type MemberState = 'self' | 'online' | 'offline';
+
+export interface Member {
+	peer_id: Id;
+	name: string | null;
+	state: MemberState;
+	last_seen_at: Time | null;
+	rtt_ms: number | null;
+	/** null without a connection */
+	transport: Transport | null;
+	/** that of the connection, or the last known one */
+	address: Address | null;
+	/** the relay; null for a direct connection */
+	relay_peer_id?: Id | null;
+	/** of the last dial */
+	error: string | null;
+	version: string | null;
+	tags: Record<string, string>;
+	drained_at: Time | null;
+	/** it has announced a restart */
+	restarting: boolean;
+	/** one IP address of the member itself; only in `member.list` and `member.get` */
+	ip?: string | null;
+	peer_name?: string;
+	relay_name?: string;
+}
+
+export interface Evidence {
+	kind: EvidenceKind;
+	at: Time;
+}
+
+export interface MemberDetails {
+	peer_id: Id;
+	name: string | null;
+	state: MemberState;
+	last_seen_at: Time | null;
+	rtt_ms: number | null;
+	/** null without a connection */
+	transport: Transport | null;
+	/** that of the connection, or the last known one */
+	address: Address | null;
+	/** the relay; null for a direct connection */
+	relay_peer_id?: Id | null;
+	/** of the last dial */
+	error: string | null;
+	version: string | null;
+	tags: Record<string, string>;
+	drained_at: Time | null;
+	/** it has announced a restart */
+	restarting: boolean;
+	/** one IP address of the member itself; only in `member.list` and `member.get` */
+	ip?: string | null;
+	/** a code */
+	why: string | null;
+	since: Time | null;
+	evidence: Evidence | null;
+	addresses: Address[];
+	connected: boolean;
+	has_snapshot: boolean;
+	has_other_snapshot: boolean;
+	skew_ms: number | null;
+	peer_name?: string;
+	relay_name?: string;
+}
+
+export interface StatusRecord {
+	peer_id: Id;
+	last_remote_addr: string;
+	last_seen_at: Time | null;
+	/** `online` or `offline` */
+	reachability: string;
+	observed_by: Id;
+	name?: string;
+	observed_by_name?: string;
+}
+
+export interface SnapshotStamp {
+	issued_at: Time;
+	hash: Hash;
+}
+
+/** A member's own report. If the member did not respond, it has only what this node knows. */
+export interface NodeReport {
+	peer_id: Id;
+	name: string | null;
+	seen: MemberState;
+	last_seen_at: Time | null;
+	/** why it did not respond, such as `not_connected`, `unsupported` or `timeout` */
+	error: string | null;
+	state: State | null;
+	state_since: Time | null;
+	state_reason: string | null;
+	version: string | null;
+	uptime_s: number | null;
+	snapshot: SnapshotStamp | null;
+	/** its clock offset; without a response, estimated to one second from heartbeats */
+	clock_ahead_ms: number | null;
+	/** the uncertainty of that offset */
+	clock_within_ms: number | null;
+	protocol: number | null;
+	data_format: number | null;
+	/** with `links`: round-trip times in ms to at most 128 members, by peer ID; null if it does not report them */
+	links?: Record<string, number | null> | null;
+	/** with `limit`: oldest first, with exact times */
+	events?: TimelineEvent[];
+	/** with `limit`: no event was omitted */
+	complete?: boolean;
+	peer_name?: string;
+}
+
+export interface JoinRequest {
+	peer_id: Id;
+	/** as the node states it */
+	name: string | null;
+	/** as seen by the member that it connected to */
+	address: Address | null;
+	first_seen_at: Time;
+	last_seen_at: Time;
+	tries: number;
+	invitation: string | null;
+	tags: string | null;
+	online: boolean;
+	peer_name?: string;
+}
+
+export interface LeaveRequest {
+	peer_id: Id;
+	/** the invitation that admitted the member */
+	invite_id?: string;
+	name?: string;
+}
+
+export type Handover = 'required' | 'optional' | 'done';
+
+export interface Equivocation {
+	/** always `equivocation` */
+	evidence: string;
+	/** the two signed documents, the winning one first */
+	snapshots: (Record<string, unknown>)[];
+}
+
+export interface BeforeAfter {
+	before: number;
+	after: number;
+}
+
+export interface OnlineChange {
+	now: number;
+	/** members of the draft that are online, connected or pending */
+	after: number;
+}
+
+export interface Warning {
+	/** a code */
+	type: string;
+	text: string;
+}
+
+export interface Plan {
+	/** the document of proto/p2pos/draft.h, ready for `member diff` and `member sign` */
+	draft: Record<string, unknown>;
+	changed: boolean;
+	added: Id[];
+	removed: Id[];
+	members: BeforeAfter;
+	quorum: BeforeAfter;
+	online: OnlineChange;
+	state_after: State;
+	warnings: Warning[];
+	added_names?: (string | null)[];
+	removed_names?: (string | null)[];
+}
+
+export interface Push {
+	peer_id: Id;
+	applied: boolean;
+	name?: string;
+}
+
+export interface Publication {
+	/** false if the snapshot is already current; nothing is pushed then */
+	changed: boolean;
+	/** this node has committed the snapshot to disk */
+	applied: boolean;
+	/** the change is in force; false only with `force`, or where changes cannot be ordered */
+	confirmed: boolean;
+	unconfirmed_because: string | null;
+	snapshot: SnapshotInfo;
+	/** the members that responded within 10 s */
+	pushed: Push[];
+	/** the others; an offline member fetches the snapshot when it returns */
+	failed: Failure[];
+	/** none when forced */
+	warnings: Warning[];
+}
+
+/** As SnapshotInfo, for a document that may be incomplete. */
+export interface UnverifiedSnapshot {
+	issued_at: Time | null;
+	issuer_peer_id: Id | null;
+	members: number;
+	hash: Hash;
+	/** always null */
+	source: SnapshotSource | null;
+	issuer_name?: string;
+}
+
+export type InviteState = 'open' | 'used_up' | 'expired' | 'revoked';
+
+export interface Invite {
+	id: string;
+	state: InviteState;
+	made_at: Time;
+	until: Time;
+	uses: number;
+	/** the number of approved nodes */
+	used: number;
+	tags: string | null;
+	made_by: Id;
+	/** nodes that have asked to join with it */
+	pending: Id[];
+	/** the approved nodes */
+	admitted: Id[];
+	/** those of them that are members now */
+	members: Id[];
+	made_by_name?: string;
+	pending_names?: (string | null)[];
+	admitted_names?: (string | null)[];
+	members_names?: (string | null)[];
+}
+
+export type Security = 'noise' | 'tls';
+
+export interface Connection {
+	peer_id: Id;
+	transport: Transport;
+	security: Security;
+	muxer: string;
+	direction: Direction;
+	address: Address;
+	relay_peer_id: Id | null;
+	since: Time;
+	rtt_ms: number | null;
+	/** the highest round-trip time of each 5 s, for up to 5 min; null where none was measured */
+	rtt_recent_ms: (number | null)[];
+	streams: number;
+	bytes_in: number;
+	bytes_out: number;
+	member: boolean;
+	name?: string;
+	relay_name?: string;
+}
+
+export interface PeerDetails {
+	peer_id: Id;
+	transport: Transport;
+	security: Security;
+	muxer: string;
+	direction: Direction;
+	address: Address;
+	relay_peer_id: Id | null;
+	since: Time;
+	rtt_ms: number | null;
+	/** the highest round-trip time of each 5 s, for up to 5 min; null where none was measured */
+	rtt_recent_ms: (number | null)[];
+	streams: number;
+	bytes_in: number;
+	bytes_out: number;
+	member: boolean;
+	agent_version: string | null;
+	protocols: string[];
+	listen_addresses: Address[];
+	guest: boolean;
+	admin_session: boolean;
+	contact: boolean;
+	name?: string;
+	relay_name?: string;
+}
+
+export interface RoundTrips {
+	min: number;
+	avg: number;
+	max: number;
+}
+
+export type DialStep = 'resolve' | 'connect' | 'security' | 'muxer' | 'admit' | 'identify';
+
+export interface TraceStep {
+	step: DialStep;
+	address: Address | null;
+	ok: boolean;
+	ms: number;
+	detail: string | null;
+	error: string | null;
+}
+
+export interface BootstrapEntry {
+	/** `dns` or `multiaddr` */
+	type: string;
+	address: string;
+	resolved: Address[];
+	asked_at: Time | null;
+	error: string | null;
+	/** `config` or `added` */
+	source: string;
+	disabled: boolean;
+}
+
+/** `seen` is an earlier connection, and `record` is signed by the peer. */
+export type AddressSource = 'seen' | 'config' | 'record' | 'identify' | 'dns' | 'hint' | 'mdns';
+
+export interface KnownAddress {
+	peer_id: Id;
+	address: Address;
+	source: AddressSource;
+	last_success: Time | null;
+	/** null after a later success */
+	last_failure: Time | null;
+	error: string | null;
+	name?: string;
+}
+
+export interface BootstrapChange {
+	changed: boolean;
+	address: string;
+}
+
+export interface DnsRecord {
+	text: string | null;
+	address: Address | null;
+	error: string | null;
+}
+
+export interface ResolvedName {
+	name: string;
+	records: DnsRecord[];
+	addresses: Address[];
+	error: string | null;
+	/** the error of DNS over HTTPS */
+	doh_error: string | null;
+}
+
+export interface MeasuredPath {
+	transport: Transport;
+	address: Address;
+	priority: number;
+	rtt_ms: number | null;
+	tries: number;
+	answered: number;
+	measured_at: Time;
+}
+
+export interface Reservation {
+	peer_id: Id;
+	until: Time;
+	name?: string;
+}
+
+/** The recommended backoff. */
+export interface Reconnect {
+	/** 1000 */
+	first_ms: number;
+	/** 60000 */
+	max_ms: number;
+}
+
+export type LeaseState = 'none' | 'waiting' | 'held' | 'ending';
+
+export type Supervision = 'cgroup' | 'subreaper';
+
+export interface Lease {
+	lease: string;
+	/** it belongs to a service */
+	service: boolean;
+	/** of a lease that expired without a successor */
+	last_holder: Id | null;
+	/** the last renewal of such a lease */
+	vacant_since: Time | null;
+	holder: Id | null;
+	since: Time | null;
+	/** the fencing token */
+	token: number | null;
+	/** its state on this node */
+	here: LeaseState;
+	/** on the holder: an operator moved the lease here */
+	pinned: boolean;
+	/** why this node is waiting */
+	reason: string | null;
+	/** a stable code for `reason` */
+	reason_code: string | null;
+	/** how this node's client stops its work */
+	supervision: Supervision | null;
+	/** time until it expires unless renewed; on the holder, until the work must stop */
+	left_ms: number;
+	/** on the holder, time until another node may start */
+	hard_ms: number;
+	/** time until this node may vote for a new holder */
+	fresh_ms: number;
+	waiting: Id[];
+	/** votes for this node */
+	yes: number;
+	/** all responses */
+	answers: number;
+	members: number;
+	needed: number;
+	/** for `lease.take` after a restart of the daemon */
+	promise: string | null;
+	last_holder_name?: string;
+	holder_name?: string;
+	waiting_names?: (string | null)[];
+}
+
+/** The state of the voter set. */
+export type VoterPhase = 'agreed' | 'changing' | 'legacy' | 'recovering' | 'blocked';
+
+export interface Voter {
+	peer_id: Id;
+	online: boolean;
+	/** while it reports a slow disk */
+	slow_fsync_ms?: number;
+	name?: string;
+}
+
+/** Why this node can get no lease. It also raises the alert `leases_unavailable`. */
+export interface LeaseProblem {
+	/** see the codes and delays */
+	reason_code: string;
+	reason: string;
+	fix: string | null;
+	since: Time;
+}
+
+/**
+ * A wanted lease without a known holder. It also raises the alert `lease_vacant`; vacancies beyond the eighth share one
+ * alert.
+ */
+export interface Vacancy {
+	lease: string;
+	/** `expired` if it expired without a successor, whether it is wanted or not */
+	reason_code: string;
+	reason: string;
+	since: Time;
+}
+
+export interface LeaseStatus {
+	/** this node has seen a lease */
+	used: boolean;
+	phase: VoterPhase;
+	phase_text: string;
+	/** without an agreed set, the members */
+	voters?: Voter[];
+	quorum?: number;
+	/** a member whose release keeps the cluster in the phase `legacy` */
+	old_node: Id | null;
+	/** this node's last write as a voter failed */
+	disk_failed: boolean;
+	problem: LeaseProblem | null;
+	without_holder: Vacancy[];
+	old_node_name?: string;
+}
+
+export interface LeaseValue {
+	lease: string;
+	value: string | null;
+	/** the fencing token of its writer */
+	token: number | null;
+}
+
+export type PostgresRole = 'primary' | 'standby' | 'stopped' | 'unavailable' | 'rebuilding';
+
+export interface PostgresProblem {
+	/** see PostgreSQL copies */
+	code: string;
+	/** in English; it follows the node's name */
+	text: string;
+}
+
+/** A candidate's PostgreSQL data directory. */
+export interface PostgresCopy {
+	role: PostgresRole;
+	timeline: number | null;
+	lag_bytes: number | null;
+	synchronous: boolean;
+	/** the primary has logical replication slots that a failover loses */
+	local_slots: boolean;
+	settings: Record<string, number>;
+	problems: PostgresProblem[];
+}
+
+/** An offline candidate is `stopped`. */
+export type CandidateState = 'stopped' | 'standby' | 'not_ready' | 'backoff' | 'electing' | 'starting' | 'running' | 'failing' | 'stopping' | 'stuck';
+
+/** A node that can run a service. */
+export interface Candidate {
+	peer_id: Id;
+	name: string | null;
+	self: boolean;
+	/** the IP address of this node's last direct connection to it */
+	address: string | null;
+	online: boolean;
+	state: CandidateState;
+	reason: string | null;
+	priority: number;
+	term_ms: number;
+	ready_ms: number;
+	token: number | null;
+	rank: number | null;
+	rank_token: number | null;
+	definition: string | null;
+	summary: string | null;
+	details: Record<string, string>;
+	/** what is left of its backoff, by its clock and this node's; 0 without one */
+	backoff_ms: number;
+	/** the last order that it has seen; null if it ignores orders */
+	order: number | null;
+	/** a hash of the settings that it cannot reload */
+	reload_key: string | null;
+	drained: boolean;
+	/** null for a stopped candidate */
+	postgres?: PostgresCopy | null;
+	peer_name?: string;
+}
+
+/** Why a holder stopped serving. */
+export type Cause = 'moved' | 'drained' | 'check_failed' | 'resource_failed' | 'failback' | 'outranked' | 'stopped' | 'lease_lost' | 'stalled' | 'crashed' | 'outage' | 'offline' | 'unknown';
+
+export interface Failover {
+	time: Time;
+	token: number | null;
+	from: Id | null;
+	from_name: string | null;
+	to: Id;
+	to_name: string | null;
+	cause: Cause;
+	reason: string;
+	/** how long the service did not run, from the first failed check */
+	gap_ms: number | null;
+}
+
+/** Clients have had no service for at least 10 s. An operator's stop is not an outage. */
+export interface Outage {
+	since: Time;
+	down_ms: number;
+	cause: Cause;
+	/** in English */
+	reason: string;
+	/** failed starts since it began */
+	attempts: number;
+}
+
+export type ServiceState = 'running' | 'starting' | 'failing' | 'no_holder' | 'stopped';
+
+export interface Service {
+	service: string;
+	state: ServiceState;
+	/** `critical` during an outage, whatever the state */
+	level: Level;
+	/** why the level is not ok, in English */
+	reason: string | null;
+	holder: Id | null;
+	holder_name: string | null;
+	token: number | null;
+	since: Time | null;
+	paused: boolean;
+	definitions_differ: boolean;
+	/** the ready ones */
+	standbys: number;
+	summary: string | null;
+	/** its tiebreaker decides; `token` is null, and so is `holder` if this node does not reach it */
+	without_quorum?: boolean;
+	/** the last order is a stop */
+	stopped?: boolean;
+	/** the number of the last stop, start or restart */
+	order: number;
+	/** the token of the holder that this order restarts */
+	restart_token: number | null;
+	/** this node may have missed an order */
+	catching_up: boolean;
+	candidates: Candidate[];
+	/** the last 10, newest first */
+	failovers: Failover[];
+	outage?: Outage | null;
+}
+
+export interface ServiceChange {
+	changed: boolean;
+	service: Service;
+}
+
+export type MessageState = 'pending' | 'held' | 'delivered' | 'read' | 'dead';
+
+export interface MessageHeader {
+	id: string;
+	/** the sequence number on this node */
+	number: number;
+	direction: Direction;
+	peer_id: Id;
+	state: MessageState;
+	topic: string | null;
+	/** the media type */
+	type: string;
+	created_at: Time;
+	expires_at: Time;
+	changed_at: Time;
+	size: number;
+	tries: number;
+	in_reply_to: string | null;
+	/** the code of why it is dead */
+	reason: string | null;
+	/** the ID of the group to which it was sent */
+	group: string | null;
+	/** when this node learned of the delivery */
+	delivered_at: Time | null;
+	/** when this node learned that it was read */
+	read_at: Time | null;
+	/** `receiver_full` while the recipient's queue is full */
+	delayed?: string;
+	name?: string;
+}
+
+export interface ListedMessage {
+	id: string;
+	/** the sequence number on this node */
+	number: number;
+	direction: Direction;
+	peer_id: Id;
+	state: MessageState;
+	topic: string | null;
+	/** the media type */
+	type: string;
+	created_at: Time;
+	expires_at: Time;
+	changed_at: Time;
+	size: number;
+	tries: number;
+	in_reply_to: string | null;
+	/** the code of why it is dead */
+	reason: string | null;
+	/** the ID of the group to which it was sent */
+	group: string | null;
+	/** when this node learned of the delivery */
+	delivered_at: Time | null;
+	/** when this node learned that it was read */
+	read_at: Time | null;
+	/** `receiver_full` while the recipient's queue is full */
+	delayed?: string;
+	/** the beginning of the body; null if that is not text */
+	preview: string | null;
+	name?: string;
+}
+
+export interface WholeMessage {
+	id: string;
+	/** the sequence number on this node */
+	number: number;
+	direction: Direction;
+	peer_id: Id;
+	state: MessageState;
+	topic: string | null;
+	/** the media type */
+	type: string;
+	created_at: Time;
+	expires_at: Time;
+	changed_at: Time;
+	size: number;
+	tries: number;
+	in_reply_to: string | null;
+	/** the code of why it is dead */
+	reason: string | null;
+	/** the ID of the group to which it was sent */
+	group: string | null;
+	/** when this node learned of the delivery */
+	delivered_at: Time | null;
+	/** when this node learned that it was read */
+	read_at: Time | null;
+	/** `receiver_full` while the recipient's queue is full */
+	delayed?: string;
+	body?: string;
+	/** instead of `body`, for binary data */
+	body_base64?: string;
+	/** the signer, if it is a currently valid admin */
+	signed_by: Id | null;
+	name?: string;
+	signed_by_name?: string;
+}
+
+export interface SentMessage {
+	id: string;
+	peer_id: Id;
+	name?: string;
+}
+
+export interface UnsentMessage {
+	peer_id: Id;
+	/** a code such as `queue_full`, `storage`, `blocked` or `not_a_contact` */
+	reason: string;
+	name?: string;
+}
+
+export interface Sent {
+	messages: SentMessage[];
+	failed: UnsentMessage[];
+}
+
+export interface Receiver {
+	peer_id: Id;
+	online: boolean;
+	participant: boolean;
+	/** it is connected and does not offer the message protocol */
+	messaging_off: boolean;
+	name?: string;
+}
+
+export interface MessagePage {
+	messages: ListedMessage[];
+	/** the `before` of the next page */
+	next: number | null;
+}
+
+/** The messages with one group or one peer. */
+export interface Conversation {
+	peer_id: Id;
+	group: string | null;
+	unread: number;
+	last: ListedMessage;
+	name?: string;
+}
+
+/**
+ * `pending`: it has not arrived, and no attempt is counted. `done`: the transfer has ended; check the content.
+ * `unknown`: it was not offered.
+ */
+export type AttachmentState = 'pending' | 'done' | 'unknown' | 'ambiguous';
+
+/** The file that a message refers to. */
+export interface Attachment {
+	state: AttachmentState;
+	name: string;
+	root: string;
+	size: number;
+	/** `file`, `executable` or `directory` */
+	kind: string;
+	/** a path */
+	inbox: string | null;
+}
+
+export interface PeerQueue {
+	peer_id: Id;
+	/** above `mesh.full_limit`, also true for an online member that is being dialled */
+	reached: boolean;
+	/** it is connected and libp2p identify has not finished, so `reached` may be about to become true */
+	identifying: boolean;
+	online: boolean;
+	/** it is connected and does not offer the message protocol */
+	messaging_off: boolean;
+	receiver_full: boolean;
+	waiting: number;
+	waiting_bytes: number;
+	unread: number;
+	unread_bytes: number;
+	name?: string;
+}
+
+/** `unknown`: there is no connection, and the node dials the contact only while a message is waiting. */
+export type ContactStatus = 'connected' | 'away' | 'unknown';
+
+/** A node outside the cluster with which this node exchanges messages. */
+export interface Contact {
+	peer_id: Id;
+	name: string | null;
+	address: Address | null;
+	status: ContactStatus;
+	last_seen_at: Time | null;
+	/** when the key was added */
+	added_at: Time | null;
+	notes: string | null;
+	blocked: boolean;
+	/** a user has compared the fingerprints */
+	verified: boolean;
+	fingerprint: string;
+	/** the fingerprint as words */
+	words: string;
+	/** of the last dial */
+	error: string | null;
+	transport: Transport | null;
+	/** its response to a contact request */
+	answer: string | null;
+	learned_addresses: Address[];
+	peer_name?: string;
+}
+
+export interface ContactChange {
+	contact: Contact;
+	changed: boolean;
+}
+
+export interface ContactPage {
+	/** by name */
+	contacts: Contact[];
+	/** the `from` of the next page */
+	next: number | null;
+}
+
+export interface ContactRequest {
+	peer_id: Id;
+	claimed_name: string | null;
+	received_at: Time;
+	fingerprint: string;
+	words: string;
+	name?: string;
+}
+
+export interface Group {
+	id: string;
+	name: string;
+	creator: Id;
+	number: number;
+	members: Id[];
+	/** those that are neither cluster members nor contacts of this node */
+	strangers: Id[];
+	/** those of them that exchange no messages with this node */
+	left_out: Id[];
+	creator_name?: string;
+	members_names?: (string | null)[];
+	strangers_names?: (string | null)[];
+	left_out_names?: (string | null)[];
+}
+
+export interface GroupChange {
+	/** always true */
+	changed: boolean;
+	group: Group;
+}
+
+/** The event `file.done` follows. */
+export interface Download {
+	/** always true */
+	changed: boolean;
+	id: string;
+	peer_id: Id;
+	root: string;
+	name: string;
+	size: number;
+	reached: boolean;
+	peer_name?: string;
+}
+
+/**
+ * `offered`: not yet accepted or started. `waits`: queued, or the peer is offline. `moves`: in progress. `there`:
+ * complete.
+ */
+export type TransferState = 'offered' | 'waits' | 'moves' | 'there' | 'ended';
+
+export interface Transfer {
+	name: string;
+	size: number;
+	state: TransferState;
+	/** bytes transferred */
+	there: number;
+	reason: string | null;
+	/** `file`, `executable` or `directory` */
+	kind: string;
+	/** the name in the recipient's inbox, if known */
+	stored_as: string | null;
+}
+
+export interface FileOffer {
+	id: string;
+	/** the sequence number on this node */
+	number: number;
+	direction: Direction;
+	peer_id: Id;
+	state: MessageState;
+	topic: string | null;
+	/** the media type */
+	type: string;
+	created_at: Time;
+	expires_at: Time;
+	changed_at: Time;
+	size: number;
+	tries: number;
+	in_reply_to: string | null;
+	/** the code of why it is dead */
+	reason: string | null;
+	/** the ID of the group to which it was sent */
+	group: string | null;
+	/** when this node learned of the delivery */
+	delivered_at: Time | null;
+	/** when this node learned that it was read */
+	read_at: Time | null;
+	/** `receiver_full` while the recipient's queue is full */
+	delayed?: string;
+	/** the beginning of the body; null if that is not text */
+	preview: string | null;
+	file: Transfer;
+	name?: string;
+}
+
+export type Role = 'reader' | 'admin';
+
+export interface MethodSummary {
+	name: string;
+	role: Role;
+	about: string;
+}
+
+export interface Parameter {
+	name: string;
+	type: string;
+	/** it is required */
+	must: boolean;
+	about: string;
+}
+
+export interface ErrorSummary {
+	code: number;
+	reason: string;
+	about: string;
+}
+
+export type LogLevel = 'error' | 'warn' | 'info' | 'debug';
+
+export interface ModuleLevel {
+	module: string;
+	level: LogLevel;
+}
+
+export interface LogLevels {
+	level: LogLevel;
+	modules: ModuleLevel[];
+}
+
+export interface LogLine {
+	time: Time;
+	level: LogLevel;
+	module: string;
+	text: string | null;
+}
+
+export type TimelineKind = 'state' | 'presence' | 'snapshot';
+
+export type JobOutcome = 'succeeded' | 'failed' | 'unknown';
+
+/** Its kind decides which fields it has. */
+export interface TimelineEvent {
+	at: Time;
+	kind: TimelineKind;
+	/** state */
+	from?: State;
+	/** state */
+	to?: State;
+	/** state */
+	online?: number;
+	/** state, snapshot */
+	members?: number;
+	/** state, presence */
+	reason?: string | null;
+	/** presence */
+	peer_id?: Id | null;
+	/** presence: what happened */
+	what?: string;
+	/** presence */
+	address?: Address | null;
+	/** presence */
+	rtt_ms?: number | null;
+	/** presence: orders the events independently of the clock */
+	seq?: number;
+	/** `started` after an unclean shutdown: the time since the last stored sign of life */
+	down_ms?: number;
+	/** the name of the service, lease or job */
+	subject?: string;
+	token?: number | null;
+	/** the former holder */
+	previous?: Id | null;
+	cause?: string | null;
+	gap_ms?: number | null;
+	/** `job_run` */
+	outcome?: JobOutcome;
+	/** `job_run` */
+	exit_code?: number | null;
+	/** `job_run` */
+	duration_ms?: number | null;
+	/** true for a successful job run, and for a lease that was acquired, released or refused */
+	routine?: boolean;
+	/** snapshot */
+	action?: string;
+	/** snapshot */
+	issued_at?: Time | null;
+	/** snapshot */
+	issuer_peer_id?: Id | null;
+	/** snapshot */
+	hash?: Hash;
+	/** snapshot */
+	source?: string | null;
+	name?: string;
+	previous_name?: string;
+	issuer_name?: string;
+}
+
+export interface Limit {
+	/** refers to reliability.md 2.4 */
+	rule: string;
+	name: string;
+	max: number;
+	/** what happens beyond `max` */
+	past: string;
+}
+
+export interface UsedLimit {
+	/** refers to reliability.md 2.4 */
+	rule: string;
+	name: string;
+	max: number;
+	/** what happens beyond `max` */
+	past: string;
+	used: number;
+}
+
+export interface Stream {
+	peer_id: Id | null;
+	protocol: string | null;
+	direction: Direction;
+	since: Time | null;
+	name?: string;
+}
+
+export interface Timer {
+	name: string;
+	due_in_ms: number | null;
+	about: string | null;
+}
+
+/** The fields of every event. */
+export interface EventHeader {
+	subscription: number;
+	/** starts at 1 in each subscription; a gap means that the client read too slowly and events were dropped */
+	seq: number;
+	time: Time;
+	type: string;
+}
+
+/**
+ * The actions up to `extended` concern this node. A refusal is reported when its reason changes, and every 10 s.
+ * `moved` and `no_holder` (it expired 2 s ago and has no successor) are sent on every node, but not for the leases of
+ * services and jobs. The last four report that a LeaseProblem or a Vacancy began or ended; `unavailable` is repeated
+ * when its reason changes.
+ */
+export type LeaseAction = 'taken' | 'lost' | 'given' | 'refused' | 'wanted' | 'extended' | 'moved' | 'no_holder' | 'unavailable' | 'available' | 'vacant' | 'vacancy_ended';
+
+/**
+ * `changed` follows every change of the Service. `no_holder` is sent after 2 s. `down` and `up` mark the beginning and
+ * the end of an Outage.
+ */
+export type ServiceAction = 'changed' | 'started' | 'moved' | 'no_holder' | 'paused' | 'resumed' | 'stopped' | 'restarted' | 'reload' | 'down' | 'up' | 'no_standby';
+
+export interface MessageNotice {
+	id: string;
+	peer_id: Id;
+	topic: string | null;
+	in_reply_to: string | null;
+	/** a code */
+	reason: string | null;
+	name?: string;
+}
+
+/** The result of each method. */
+export interface Results {
+	'rpc.hello': {
+		/** always `p2posd` */
+		server: string;
+		version: string;
+		/** always 1 */
+		api: number;
+		role: Role;
+		pid: number;
+		ready: boolean;
+		protocol: number;
+		data_format: number;
+		commit: string;
+	};
+	'rpc.list': {
+		methods: MethodSummary[];
+	};
+	'rpc.describe': {
+		name: string;
+		role: Role;
+		about: string;
+		params: Parameter[];
+		/** the field names; `[]` marks an array, `{}` an object or null, and `?` a field that may be absent */
+		result: string;
+		errors: ErrorSummary[];
+	};
+	'rpc.discover': {
+		openrpc: string;
+		info: Record<string, unknown>;
+		methods: (Record<string, unknown>)[];
+		components: Record<string, unknown>;
+		/** the schema of each type of event */
+		'x-events': Record<string, unknown>;
+	};
+	'node.status': Status;
+	'node.health': {
+		state: State;
+		healthy: boolean;
+		members: number;
+		online: number;
+		quorum: number;
+		since: Time;
+		reason: string | null;
+	};
+	'node.id': {
+		peer_id: Id;
+		peer_id_cid: string;
+		/** the libp2p protobuf form, in base64 */
+		public_key: string;
+		cluster_id: string;
+		/** the fingerprint of the system key */
+		cluster_fingerprint: string | null;
+		name: string | null;
+		address?: Address | null;
+		/** the same as ID@ADDR */
+		address_at?: string | null;
+		/** why the address does not work from other networks */
+		only_here?: string | null;
+		fingerprint?: string;
+		/** the fingerprint as words */
+		words?: string;
+		peer_name?: string;
+	};
+	'node.addresses': {
+		listen: Address[];
+		announce: Address[];
+		observed: ObservedAddress[];
+		network_mode: NetworkMode;
+	};
+	'node.join_string': {
+		join: string;
+		left_out: Address[];
+		/**
+		 * set if it works only on the local network: `router_asked` (a port mapping is pending) or `no_public_address`
+		 */
+		only_here: string | null;
+	};
+	'node.stop': {
+		/** always true */
+		stopping: boolean;
+		warnings?: Warning[];
+	};
+	'node.restarting': {
+		/** connected members that support the announcement */
+		members: number;
+		/** those that received it */
+		told: number;
+	};
+	'node.drain': {
+		changed: boolean;
+		drained_at: Time | null;
+		/** connected members */
+		members: number;
+		/** those that acknowledged the change */
+		told: number;
+		warnings?: Warning[];
+		/** only with `safe` */
+		safe_to_stop?: boolean;
+		/** only with `safe` */
+		reason?: string;
+	};
+	'node.undrain': Drained;
+	'node.explain': Explanation;
+	'status.local': {
+		generated_at: Time;
+		peers: StatusRecord[];
+	};
+	'status.cluster': {
+		generated_at: Time;
+		complete: boolean;
+		peers: StatusRecord[];
+		failed: Failure[];
+	};
+	'status.nodes': {
+		generated_at: Time;
+		/** false if a member did not respond or events were omitted */
+		complete: boolean;
+		/** this node first */
+		nodes: NodeReport[];
+	};
+	'member.list': {
+		members: Member[];
+		snapshot: SnapshotInfo | null;
+		online: number;
+		quorum: number;
+		/** online members that would be cut off for lack of a relay if this node and all drained members stopped */
+		cut_off_by_restart: number;
+	};
+	'member.get': {
+		member: MemberDetails;
+	};
+	'member.history': {
+		snapshots: StoredSnapshot[];
+		/** those whose change was overwritten by a concurrent one */
+		lost: StoredSnapshot[];
+	};
+	'member.pending': {
+		/** newest first; at most 256 with an invitation and 64 without */
+		pending: JoinRequest[];
+		/** members that have asked to be removed */
+		leaving: LeaveRequest[];
+		/** requests of former members without a new invitation */
+		removed: JoinRequest[];
+	};
+	'member.reject': PeerRef;
+	'member.leave': {
+		changed: boolean;
+		leaving: boolean;
+		removed: boolean;
+		/** of its votes, once it is removed */
+		handover: Handover | null;
+	};
+	'member.export': {
+		/** the signed document of p2pos.md 3.5 */
+		snapshot: Record<string, unknown>;
+		hash: Hash;
+	};
+	'member.evidence': {
+		evidence: Equivocation;
+		issued_at: Time;
+	};
+	'member.plan': Plan;
+	'member.publish': Publication;
+	'member.confirm': Publication;
+	'member.verify': {
+		/** the snapshot would be accepted if it is also newer */
+		valid: boolean;
+		newer: boolean;
+		/** the code of the failed check */
+		detail: string | null;
+		message: string | null;
+		/** null if it cannot be parsed */
+		snapshot: UnverifiedSnapshot | null;
+	};
+	'member.accept_name': {
+		changed: boolean;
+		name: string;
+		peer_id: Id;
+		peer_name?: string;
+	};
+	'member.sync': {
+		changed: boolean;
+		asked: number;
+		failed: Failure[];
+		snapshot: SnapshotInfo | null;
+	};
+	'peer.list': {
+		peers: Connection[];
+	};
+	'peer.get': {
+		peer: PeerDetails;
+	};
+	'peer.connect': {
+		changed: boolean;
+		peer: Connection;
+	};
+	'peer.disconnect': Changed;
+	'peer.ping': {
+		peer_id: Id;
+		sent: number;
+		received: number;
+		rtt_ms: RoundTrips | null;
+		/** null for a lost ping */
+		samples: (number | null)[];
+		name?: string;
+	};
+	'peer.perf': {
+		peer_id: Id;
+		streams: number;
+		up_bytes: number;
+		up_s: number;
+		down_bytes: number;
+		down_s: number;
+		transport: Transport;
+		security: Security;
+		name?: string;
+	};
+	'peer.identify': {
+		peer_id: Id;
+		agent_version: string | null;
+		protocol_version: string | null;
+		listen_addresses: Address[];
+		observed_address: Address | null;
+		protocols: string[];
+		name?: string;
+	};
+	'peer.trace': {
+		ok: boolean;
+		peer_id: Id | null;
+		steps: TraceStep[];
+		name?: string;
+	};
+	'bootstrap.list': {
+		entries: BootstrapEntry[];
+		/** up to 256, of members and bootstrap peers; best first for each peer */
+		addresses: KnownAddress[];
+		/** false if there are more addresses */
+		complete: boolean;
+		/** what the node is still searching for */
+		need: string | null;
+	};
+	'bootstrap.add': BootstrapChange;
+	'bootstrap.disable': BootstrapChange;
+	'bootstrap.resolve': {
+		names: ResolvedName[];
+	};
+	'bootstrap.run': {
+		/** always true */
+		started: boolean;
+		entries: number;
+	};
+	'lease.list': {
+		leases: Lease[];
+		lease_status: LeaseStatus | null;
+	};
+	'lease.get': {
+		lease: string;
+		/** it belongs to a service */
+		service: boolean;
+		/** of a lease that expired without a successor */
+		last_holder: Id | null;
+		/** the last renewal of such a lease */
+		vacant_since: Time | null;
+		holder: Id | null;
+		since: Time | null;
+		/** the fencing token */
+		token: number | null;
+		/** its state on this node */
+		here: LeaseState;
+		/** on the holder: an operator moved the lease here */
+		pinned: boolean;
+		/** why this node is waiting */
+		reason: string | null;
+		/** a stable code for `reason` */
+		reason_code: string | null;
+		/** how this node's client stops its work */
+		supervision: Supervision | null;
+		/** time until it expires unless renewed; on the holder, until the work must stop */
+		left_ms: number;
+		/** on the holder, time until another node may start */
+		hard_ms: number;
+		/** time until this node may vote for a new holder */
+		fresh_ms: number;
+		waiting: Id[];
+		/** votes for this node */
+		yes: number;
+		/** all responses */
+		answers: number;
+		members: number;
+		needed: number;
+		/** for `lease.take` after a restart of the daemon */
+		promise: string | null;
+		/** this connection is the client of the lease on this node */
+		mine: boolean;
+		/** how long the response was held back */
+		waited_ms: number;
+		/** true for a resumed lease until its client passes `confirm` */
+		unconfirmed: boolean;
+		/** true while the daemon shuts down */
+		stopping?: boolean;
+		last_holder_name?: string;
+		holder_name?: string;
+		waiting_names?: (string | null)[];
+	};
+	'lease.take': Changed;
+	'lease.leave': Changed;
+	'lease.move': {
+		/** always true */
+		asked: boolean;
+		/** the next holder; null for the node that has waited longest */
+		peer_id: Id | null;
+		warnings?: Warning[];
+		name?: string;
+	};
+	'lease.value': LeaseValue;
+	'lease.values': {
+		values: LeaseValue[];
+	};
+	'lease.store': {
+		lease: string;
+		token: number;
+	};
+	'lease.dismiss': Changed;
+	'service.list': {
+		/** by name */
+		services: Service[];
+	};
+	'service.get': Service;
+	'service.report': Service;
+	'service.move': {
+		changed: boolean;
+		service: Service;
+		warnings?: Warning[];
+	};
+	'service.pause': ServiceChange;
+	'service.resume': ServiceChange;
+	'service.stop': ServiceChange;
+	'service.start': ServiceChange;
+	'service.restart': ServiceChange;
+	'service.reload': Service;
+	'service.forget': Changed;
+	'invite.make': {
+		invite: Invite;
+		/** contains a secret that the node does not store */
+		join: string;
+		left_out: Address[];
+	};
+	'invite.list': {
+		/** at most 512, including those that expired within the last week or have `members` */
+		invites: Invite[];
+		/** the node is catching up, and every `pending` is empty */
+		syncing: boolean;
+	};
+	'invite.revoke': {
+		changed: boolean;
+		invite: Invite;
+	};
+	'invite.status': {
+		/** its invitation */
+		id: string | null;
+		/**
+		 * a member's response: `taken`, `expired`, `used_up`, `revoked`, `foreign`, `forged`, `clock` or `crowded`;
+		 * null if none has responded
+		 */
+		state: string | null;
+		text: string | null;
+		/** that member */
+		peer_id: Id | null;
+		/** connected peers */
+		met: number;
+		name?: string;
+	};
+	'autotls.status': Autotls;
+	'autotls.dns': AutotlsChecks;
+	'autotls.test': AutotlsChecks;
+	'autotls.renew': Autotls;
+	'msg.send': Sent;
+	'msg.receivers': {
+		from: Id;
+		peers: Receiver[];
+		/** nodes of a group that get no message; `msg.send` and `file.send` report them in `failed` */
+		left_out: UnsentMessage[];
+		/** the group's ID, if `to` names exactly one group */
+		group: string | null;
+		from_name?: string;
+	};
+	'msg.submit': Sent;
+	'msg.list': MessagePage;
+	'msg.talks': {
+		talks: Conversation[];
+		/** the `before` of the next page */
+		next: number | null;
+	};
+	'msg.get': {
+		message: WholeMessage;
+	};
+	'msg.take': {
+		/** the oldest that no client is processing; empty on timeout */
+		messages: WholeMessage[];
+	};
+	'msg.read': Changed;
+	'msg.start': {
+		/** counts from 1 and survives restarts; 0 while the file is pending */
+		attempt: number;
+		file: Attachment | null;
+	};
+	'msg.finish': Changed;
+	'msg.queue': {
+		peers: PeerQueue[];
+	};
+	'msg.retry': Changed;
+	'msg.cancel': {
+		/** always true */
+		changed: boolean;
+		id: string;
+		peer_id: Id;
+		may_have_arrived: boolean;
+		/** mailbox nodes that may still have a copy */
+		unconfirmed: PeerRef[];
+		name?: string;
+	};
+	'msg.drop': Changed;
+	'contact.add': {
+		contact: Contact;
+		changed: boolean;
+		/** the address that the contact must add for this node */
+		self: Address | null;
+	};
+	'contact.invite': {
+		invitation: string;
+		own_name: string;
+		expires_at: Time;
+		/** as in `node.id` */
+		only_here: string | null;
+	};
+	'contact.revoke': Changed;
+	'contact.requests': {
+		requests: ContactRequest[];
+		open_until: Time | null;
+		unused_invitations: number;
+	};
+	'contact.accept': {
+		contact: Contact;
+		changed: boolean;
+		/** `from` was an invitation */
+		invited: boolean;
+		/** the inviter's relay, if this node lacks one; the method does not change `relay.via` */
+		relay: Address | null;
+	};
+	'contact.list': ContactPage;
+	'contact.find': ContactPage;
+	'contact.show': {
+		contact: Contact;
+	};
+	'contact.block': ContactChange;
+	'contact.unblock': ContactChange;
+	'contact.verify': ContactChange;
+	'contact.remove': Changed;
+	'group.list': {
+		groups: Group[];
+	};
+	'group.create': GroupChange;
+	'group.add': GroupChange;
+	'group.remove': GroupChange;
+	'group.leave': Changed;
+	'file.new': {
+		upload: string;
+		/** `file.reserve` in bytes */
+		reserve: number;
+	};
+	'file.send': Sent;
+	'file.code': {
+		code: string;
+		expires_at: Time;
+	};
+	'file.get': Download;
+	'file.list': {
+		messages: FileOffer[];
+		/** the `before` of the next page */
+		next: number | null;
+	};
+	'file.accept': Download;
+	'file.cancel': {
+		/** always true */
+		changed: boolean;
+		/** the recipients or the sender of the offer */
+		peers: PeerRef[];
+	};
+	'config.get': ConfigValue;
+	'config.effective': ConfigValue;
+	'config.schema': {
+		schema: Record<string, unknown>;
+	};
+	'config.check': {
+		valid: boolean;
+		errors: ConfigFault[];
+		warnings: ConfigFault[];
+	};
+	'config.set': ConfigChange;
+	'config.apply': ConfigChange;
+	'config.reload': ConfigChange;
+	'log.get_level': LogLevels;
+	'log.set_level': {
+		changed: boolean;
+		level: LogLevel;
+		modules: ModuleLevel[];
+	};
+	'log.tail': {
+		/** oldest first */
+		lines: LogLine[];
+	};
+	'events.subscribe': {
+		subscription: number;
+		types: string[];
+	};
+	'events.unsubscribe': Changed;
+	'assist.get': {
+		peer_id: Id;
+		/** the addresses that responded to a probe, best first */
+		paths: MeasuredPath[];
+		/** this node's reservations */
+		relays: Reservation[];
+		/** 30 */
+		keep_alive_s: number;
+		reconnect: Reconnect;
+		unsupported: string[];
+		name?: string;
+	};
+	'http.token_create': {
+		token: HttpToken;
+		/** the node does not store it */
+		secret: string;
+		/** null if the HTTP API is disabled */
+		url: string | null;
+	};
+	'http.token_list': {
+		/** at most 256 */
+		tokens: HttpToken[];
+		url: string | null;
+	};
+	'http.token_revoke': {
+		/** always true */
+		changed: boolean;
+		name: string;
+	};
+	'metrics.get': {
+		text: string;
+		content_type: string;
+	};
+	'timeline.get': {
+		/** oldest first */
+		events: TimelineEvent[];
+		/** false if `limit` excluded older events */
+		complete: boolean;
+	};
+	'db.check': {
+		ok: boolean;
+		problems: string[];
+	};
+	'db.backup': {
+		/** always true */
+		changed: boolean;
+		path: string | null;
+		bytes: number | null;
+	};
+	'db.compact': {
+		changed: boolean;
+		bytes_before: number;
+		bytes_after: number;
+	};
+	'debug.memory': {
+		resident_bytes: number | null;
+		limits: UsedLimit[];
+		/** the per-connection, per-request and time limits */
+		each: Limit[];
+	};
+	'debug.streams': {
+		streams: Stream[];
+	};
+	'debug.timers': {
+		timers: Timer[];
+	};
+}
+
+/** The parameters of each type of event. */
+export interface Events {
+	/** The state of this node changed. */
+	state: {
+		subscription: number;
+		/** starts at 1 in each subscription; a gap means that the client read too slowly and events were dropped */
+		seq: number;
+		time: Time;
+		type: string;
+		from: State;
+		to: State;
+		reason: string | null;
+		members: number;
+		online: number;
+		quorum: number;
+	};
+	member: {
+		subscription: number;
+		/** starts at 1 in each subscription; a gap means that the client read too slowly and events were dropped */
+		seq: number;
+		time: Time;
+		type: string;
+		peer_id: Id;
+		/** `online` or `offline` */
+		state: MemberState;
+		reason: string | null;
+		name?: string;
+	};
+	/** A snapshot was applied or rejected. */
+	membership: {
+		subscription: number;
+		/** starts at 1 in each subscription; a gap means that the client read too slowly and events were dropped */
+		seq: number;
+		time: Time;
+		type: string;
+		/** `applied` or `rejected` */
+		action: string;
+		source: SnapshotSource;
+		/** applied */
+		added?: Id[];
+		/** applied */
+		removed?: Id[];
+		/** applied */
+		issuer_peer_id?: Id;
+		/** applied */
+		issued_at?: Time;
+		/** applied */
+		members?: number;
+		/** applied */
+		hash?: Hash;
+		/** rejected: a code */
+		reason?: string;
+		/** rejected: the sender */
+		peer_id?: Id | null;
+		added_names?: (string | null)[];
+		removed_names?: (string | null)[];
+		issuer_name?: string;
+		name?: string;
+	};
+	peer: {
+		subscription: number;
+		/** starts at 1 in each subscription; a gap means that the client read too slowly and events were dropped */
+		seq: number;
+		time: Time;
+		type: string;
+		peer_id: Id;
+		/** `connected` or `disconnected` */
+		action: string;
+		transport: Transport;
+		direction: Direction;
+		address: Address;
+		reason: string | null;
+		member: boolean;
+		name?: string;
+	};
+	alert: {
+		subscription: number;
+		/** starts at 1 in each subscription; a gap means that the client read too slowly and events were dropped */
+		seq: number;
+		time: Time;
+		type: string;
+		/** a code */
+		alert: string;
+		text: string | null;
+		peer_id: Id | null;
+		name?: string;
+	};
+	/** Sent only if requested by type. */
+	log: {
+		subscription: number;
+		/** starts at 1 in each subscription; a gap means that the client read too slowly and events were dropped */
+		seq: number;
+		time: Time;
+		type: string;
+		level: LogLevel;
+		module: string;
+		text: string | null;
+	};
+	/** A peer asks to join. Sent again if it presents an invitation. */
+	pending: {
+		subscription: number;
+		/** starts at 1 in each subscription; a gap means that the client read too slowly and events were dropped */
+		seq: number;
+		time: Time;
+		type: string;
+		peer_id: Id;
+		/** as the node states it */
+		name: string | null;
+		/** as seen by the member that it connected to */
+		address: Address | null;
+		first_seen_at: Time;
+		last_seen_at: Time;
+		tries: number;
+		invitation: string | null;
+		tags: string | null;
+		online: boolean;
+		peer_name?: string;
+	};
+	lease: {
+		subscription: number;
+		/** starts at 1 in each subscription; a gap means that the client read too slowly and events were dropped */
+		seq: number;
+		time: Time;
+		type: string;
+		/** empty for `unavailable` and `available` */
+		lease: string;
+		action: LeaseAction;
+		token: number | null;
+		/** the current or next holder */
+		peer_id: Id | null;
+		reason: string | null;
+		/** of a LeaseProblem or Vacancy */
+		reason_code?: string | null;
+		/** `moved`, `no_holder`: the former holder */
+		from?: Id;
+		/** `moved`, `no_holder`: `released` or `expired` */
+		cause?: string;
+		/** `moved`, `no_holder`: since the release or the last renewal, to about 100 ms */
+		gap_ms?: number;
+		name?: string;
+		from_name?: string;
+	};
+	/** Sent on every node. `moved` has the fields of a Failover. */
+	service: {
+		subscription: number;
+		/** starts at 1 in each subscription; a gap means that the client read too slowly and events were dropped */
+		seq: number;
+		time: Time;
+		type: string;
+		service: string;
+		action: ServiceAction;
+		/** the fencing token; for `down` and `up`, the number of the outage */
+		token?: number | null;
+		/** `down`, `up`, `no_standby`: the last or current holder */
+		peer_id?: Id | null;
+		/** `started`, `moved` */
+		to?: Id;
+		to_name?: string | null;
+		from?: Id | null;
+		from_name?: string | null;
+		cause?: Cause;
+		/** `moved`, `no_holder`, `down` */
+		reason?: string | null;
+		gap_ms?: number | null;
+		name?: string;
+	};
+	/** A run of a job is over. Sent on every voter. */
+	job: {
+		subscription: number;
+		/** starts at 1 in each subscription; a gap means that the client read too slowly and events were dropped */
+		seq: number;
+		time: Time;
+		type: string;
+		/** the job */
+		subject: string;
+		/** the start of the run, in Unix milliseconds */
+		token: number;
+		peer_id: Id;
+		outcome: JobOutcome;
+		exit_code: number | null;
+		duration_ms: number | null;
+		name?: string;
+	};
+	/** A member, possibly this node, was drained or undrained. */
+	drain: {
+		subscription: number;
+		/** starts at 1 in each subscription; a gap means that the client read too slowly and events were dropped */
+		seq: number;
+		time: Time;
+		type: string;
+		peer_id: Id;
+		/** `drained` or `undrained` */
+		state: string;
+		name?: string;
+	};
+	/** The name or tags of a member, possibly this node, changed or became known. */
+	metadata: {
+		subscription: number;
+		/** starts at 1 in each subscription; a gap means that the client read too slowly and events were dropped */
+		seq: number;
+		time: Time;
+		type: string;
+		peer_id: Id;
+		name: string | null;
+		tags: Record<string, string>;
+		peer_name?: string;
+	};
+	/** A member uses a name that another member used within 30 days. Reported once per node. */
+	name_conflict: {
+		subscription: number;
+		/** starts at 1 in each subscription; a gap means that the client read too slowly and events were dropped */
+		seq: number;
+		time: Time;
+		type: string;
+		name: string;
+		old: Id;
+		new: Id;
+		old_name?: string;
+		new_name?: string;
+	};
+	/** A message arrived. */
+	'msg.received': {
+		subscription: number;
+		/** starts at 1 in each subscription; a gap means that the client read too slowly and events were dropped */
+		seq: number;
+		time: Time;
+		type: string;
+		id: string;
+		peer_id: Id;
+		topic: string | null;
+		in_reply_to: string | null;
+		/** a code */
+		reason: string | null;
+		name?: string;
+	};
+	/** The recipient has stored a sent message. */
+	'msg.delivered': {
+		subscription: number;
+		/** starts at 1 in each subscription; a gap means that the client read too slowly and events were dropped */
+		seq: number;
+		time: Time;
+		type: string;
+		id: string;
+		peer_id: Id;
+		topic: string | null;
+		in_reply_to: string | null;
+		/** a code */
+		reason: string | null;
+		name?: string;
+	};
+	/** A sent message was read. */
+	'msg.read': {
+		subscription: number;
+		/** starts at 1 in each subscription; a gap means that the client read too slowly and events were dropped */
+		seq: number;
+		time: Time;
+		type: string;
+		id: string;
+		peer_id: Id;
+		topic: string | null;
+		in_reply_to: string | null;
+		/** a code */
+		reason: string | null;
+		name?: string;
+	};
+	/** A sent message is undeliverable. */
+	'msg.dead': {
+		subscription: number;
+		/** starts at 1 in each subscription; a gap means that the client read too slowly and events were dropped */
+		seq: number;
+		time: Time;
+		type: string;
+		id: string;
+		peer_id: Id;
+		topic: string | null;
+		in_reply_to: string | null;
+		/** a code */
+		reason: string | null;
+		name?: string;
+	};
+	/** Sent at most five times per second, and only if requested by type. */
+	'file.progress': {
+		subscription: number;
+		/** starts at 1 in each subscription; a gap means that the client read too slowly and events were dropped */
+		seq: number;
+		time: Time;
+		type: string;
+		id: string | null;
+		direction: Direction;
+		peer_id: Id;
+		root: string;
+		/** sent or received */
+		bytes: number;
+		/** the recipient's total from all sources */
+		there: number;
+		name?: string;
+	};
+	/** A file was received completely, or was rejected. */
+	'file.done': {
+		subscription: number;
+		/** starts at 1 in each subscription; a gap means that the client read too slowly and events were dropped */
+		seq: number;
+		time: Time;
+		type: string;
+		id: string | null;
+		peer_id: Id;
+		name: string;
+		size: number;
+		path: string | null;
+		reason: string | null;
+		peer_name?: string;
+	};
+	/** The reachability of an address changed. */
+	reachability: {
+		subscription: number;
+		/** starts at 1 in each subscription; a gap means that the client read too slowly and events were dropped */
+		seq: number;
+		time: Time;
+		type: string;
+		address: Address;
+		state: Reach;
+		/** the address belongs to a NAT router */
+		router: boolean;
+		/** the member that tested it last */
+		checked_by: Id | null;
+		checked_at: Time | null;
+		checked_by_name?: string;
+	};
+}
