@@ -92,7 +92,7 @@ void policy_begin_restart(struct policy *p)
 
 /* ---- waiting ---- */
 
-/* For an eligible node. The end depends on the view, so it is recorded: a later view must not bring the backoff back. */
+/* For an eligible node. The end is recorded, so that a later view cannot bring the backoff back. */
 static void end_backoff_if_due(struct policy *p)
 {
 	struct fault f;
