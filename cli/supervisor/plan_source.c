@@ -35,10 +35,11 @@ int plan_find_file(struct cli *c, char **ret_path)
 /* Returns the number of options, which are sorted by their position on the command line. */
 static size_t collect_options(const struct cli *c, struct definition_option ret[OPTIONS_MAX])
 {
+	const struct cli_option *known = c->command->options;
 	int positions[OPTIONS_MAX];
 	size_t count = 0;
 
-	for (const struct cli_option *o = c->command->options; o->name; o++)
+	for (const struct cli_option *o = known; o < known + CLI_OPTIONS_MAX && o->name; o++)
 		for (int n = 0;
 			cli_value_at(c, o->name, n) && strcmp(o->name, "dir") != 0 && strcmp(o->name, "dry-run") != 0;
 			n++) {

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "proto/service/definition.h"
 
+#include <assert.h>
 #include <errno.h>
-#include <sodium.h>
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdio.h>
@@ -16,6 +16,7 @@
 #include "proto/base/quantity.h"
 #include "proto/base/text.h"
 #include "proto/lease/wire.h"
+#include "proto/service/definition_private.h"
 
 #define SECOND_MS          INT64_C(1000)
 #define HOUR_MS            (3600 * SECOND_MS)
@@ -26,59 +27,30 @@
 #define SHORT_MARGIN_SHARE 30 /* percent of a short term */
 #define MARGIN_MS          (3 * SECOND_MS)
 #define POSTGRES_STOP_MS   (60 * SECOND_MS) /* for its shutdown checkpoint */
-#define HASH_DIGITS        (DEFINITION_HASH_SIZE - 1)
 #define UNSET              (-1)
 #define NAME_SIZE          64 /* of a field or option in an error; a longer one is cut */
 
-enum field_type { FIELD_RESOURCES, FIELD_CHECKS, FIELD_TEXT, FIELD_BOOL, FIELD_NUMBER, FIELD_DURATION, FIELD_SIZE };
+#define FALLBACK_NO_DEFAULT     NULL, false
+#define FALLBACK_DEFAULT(text)  (text), false
+#define FALLBACK_COMPUTED(text) NULL, true
 
-struct field {
-	const char *key;
-	enum field_type type;
-	size_t offset;
-	int64_t min, max;
+const struct field definition_fields[] = {
+	{.key = "resources", .type = FIELD_RESOURCES, .scope = SCOPE_SHARED, .effect = SETTINGS_RESTART},
+#define X(flag, key, member, type, min, max, argument, fallback, scope, effect, needs, help)                           \
+	{key, argument, AT(member), min, max, FALLBACK_##fallback, FIELD_##type, SCOPE_##scope, SETTINGS_##effect,     \
+		NEEDS_##needs},
+	DEFINITION_OPTIONS(X)
+#undef X
 };
+const size_t definition_field_count = sizeof(definition_fields) / sizeof(definition_fields[0]);
 
-#define AT(member) offsetof(struct definition, member)
-static const struct field fields[] = {
-	{"resources", FIELD_RESOURCES, 0, 0, 0},
-	{"check", FIELD_CHECKS, AT(checks), 0, 0},
-	{"ready", FIELD_CHECKS, AT(ready), 0, 0},
-	{"require", FIELD_CHECKS, AT(required), 0, 0},
-	{"check_interval", FIELD_DURATION, AT(check_interval_ms), 10, HOUR_MS},
-	{"check_timeout", FIELD_DURATION, AT(check_timeout_ms), 10, HOUR_MS},
-	{"fall", FIELD_NUMBER, AT(fall), 1, 100},
-	{"rise", FIELD_NUMBER, AT(rise), 1, 100},
-	{"start_timeout", FIELD_DURATION, AT(start_timeout_ms), 100, 24 * HOUR_MS},
-	{"rank", FIELD_TEXT, AT(rank), 0, 0},
-	{"priority", FIELD_NUMBER, AT(priority), 0, 1000},
-	{"failback", FIELD_DURATION, AT(failback_ms), SECOND_MS, 24 * HOUR_MS},
-	{"on_change", FIELD_TEXT, AT(on_change), 0, 0},
-	{"tiebreaker", FIELD_TEXT, AT(tiebreaker), 0, 0},
-	{"term", FIELD_DURATION, AT(term_ms), TERM_MS_MIN, LEASE_TERM_MS_MAX},
-	{"stop_margin", FIELD_DURATION, AT(margin_ms), 0, LEASE_TERM_MS / 2},
-	{"stop_timeout", FIELD_DURATION, AT(stop_timeout_ms), 0, 24 * HOUR_MS},
-	{"watchdog", FIELD_TEXT, AT(watchdog), 0, 0},
-	{"no_fencing", FIELD_BOOL, AT(no_fencing), 0, 0},
-	{"synchronous", FIELD_NUMBER, AT(synchronous), 0, 8},
-	{"max_lag", FIELD_SIZE, AT(max_lag), 0, INT64_MAX},
-	{"async_fallback", FIELD_BOOL, AT(async_fallback), 0, 0},
-	{"no_promote", FIELD_BOOL, AT(no_promote), 0, 0},
-	{"no_sync", FIELD_BOOL, AT(no_sync), 0, 0},
-};
-#define FIELD_COUNT (sizeof(fields) / sizeof(fields[0]))
-
-static const struct definition defaults = {
-	.term_ms = UNSET,
-	.margin_ms = UNSET,
-	.stop_timeout_ms = UNSET,
-	.check_interval_ms = 500,
-	.check_timeout_ms = 2 * SECOND_MS,
-	.start_timeout_ms = 60 * SECOND_MS,
-	.fall = 2,
-	.rise = 2,
-	.max_lag = 1 << 20,
-};
+/* A supervisor reports the hashes and its priority. No other change of this kind would be noticed. */
+#define X(flag, key, member, type, min, max, argument, fallback, scope, effect, needs, help)                           \
+	_Static_assert(SCOPE_##scope != SCOPE_LOCAL || SETTINGS_##effect != SETTINGS_AT_ONCE ||                        \
+			       AT(member) == AT(priority),                                                             \
+		"--" flag " is in neither hash");
+DEFINITION_OPTIONS(X)
+#undef X
 
 struct reader {
 	struct definition d;
@@ -92,7 +64,12 @@ struct name {
 
 const char *definition_kind_name(enum definition_kind kind)
 {
-	static const char *const names[DEFINITION_KINDS] = {"address", "route", "unit", "ocf", "postgres", "command"};
+	static const char *const names[DEFINITION_KINDS] = {
+#define X(id, flag, argument, repeats, help) flag,
+		DEFINITION_RESOURCE_OPTIONS(X)
+#undef X
+		"command",
+	};
 
 	return names[kind];
 }
@@ -108,9 +85,9 @@ static enum definition_kind find_kind(const char *name)
 
 static const struct field *find_field(const char *key)
 {
-	for (size_t i = 0; i < FIELD_COUNT; i++)
-		if (strcmp(fields[i].key, key) == 0)
-			return &fields[i];
+	for (size_t i = 0; i < definition_field_count; i++)
+		if (strcmp(definition_fields[i].key, key) == 0)
+			return &definition_fields[i];
 	return NULL;
 }
 
@@ -177,10 +154,10 @@ static int refuse_unknown(const struct reader *r, const char *key)
 {
 	if (find_kind(key) != DEFINITION_KINDS)
 		return refuse(r, "\"%s\" belongs in the list \"resources\"", key);
-	for (size_t i = 0; i < FIELD_COUNT; i++)
-		if (text_distance(key, fields[i].key, 3) < 3)
-			return refuse(
-				r, "unknown field \"%s\"; did you mean \"%s\"?", escape_name(key).text, fields[i].key);
+	for (size_t i = 0; i < definition_field_count; i++)
+		if (text_distance(key, definition_fields[i].key, 3) < 3)
+			return refuse(r, "unknown field \"%s\"; did you mean \"%s\"?", escape_name(key).text,
+				definition_fields[i].key);
 	return refuse(r, "unknown field \"%s\"", escape_name(key).text);
 }
 
@@ -334,8 +311,6 @@ size_t definition_count(const struct definition *d, enum definition_kind kind)
 
 static int check_combinations(const struct reader *r)
 {
-	static const char *const postgres_keys[] = {
-		"synchronous", "max_lag", "async_fallback", "no_promote", "no_sync"};
 	const struct definition *d = &r->d;
 	size_t databases = definition_count(d, DEFINITION_POSTGRES);
 
@@ -367,9 +342,12 @@ static int check_combinations(const struct reader *r)
 	if (databases && d->rank)
 		return refuse(r, "%s cannot be combined with %s, which ranks by replication position",
 			name_of(r, "rank").text, name_of(r, "postgres").text);
-	for (size_t i = 0; i < sizeof(postgres_keys) / sizeof(postgres_keys[0]) && !databases; i++)
-		if (json_object_get(d->json, postgres_keys[i]))
-			return refuse(r, "%s needs %s", name_of(r, postgres_keys[i]).text, name_of(r, "postgres").text);
+	for (size_t i = 0; i < definition_field_count && !databases; i++) {
+		const struct field *f = &definition_fields[i];
+
+		if (f->needs == NEEDS_POSTGRES && json_object_get(d->json, f->key))
+			return refuse(r, "%s needs %s", name_of(r, f->key).text, name_of(r, "postgres").text);
+	}
 	if (d->async_fallback && d->synchronous != 1)
 		return refuse(r, "%s needs %s with one standby", name_of(r, "async_fallback").text,
 			name_of(r, "synchronous").text);
@@ -401,14 +379,42 @@ static int complete_times(struct reader *r)
 	return 0;
 }
 
+/* A value that is no number stays a string, which read_field() then refuses. */
+static json_t *convert_number(const char *text)
+{
+	char *end;
+	long long n;
+
+	errno = 0;
+	n = strtoll(text, &end, 10);
+	return errno || end == text || *end ? json_string(text) : json_integer(n);
+}
+
+static void set_default(struct reader *r, const struct field *f)
+{
+	json_t *v;
+	int err;
+
+	if (f->is_computed)
+		*(int64_t *)((char *)&r->d + f->offset) = UNSET;
+	if (!f->default_text)
+		return;
+	assert(f->type != FIELD_TEXT && f->type != FIELD_CHECKS); /* they would point into `v` */
+	v = f->type == FIELD_NUMBER ? convert_number(f->default_text) : json_string(f->default_text);
+	err = read_field(r, f, v);
+	assert(!err);
+	json_decref(v);
+}
+
 static int read_object(struct reader *r, json_t *take_json, struct definition *ret)
 {
 	const char *key;
 	json_t *v;
 	int err = 0;
 
-	r->d = defaults;
-	r->d.json = take_json;
+	r->d = (struct definition){.json = take_json};
+	for (size_t i = 0; i < definition_field_count; i++)
+		set_default(r, &definition_fields[i]);
 	json_object_foreach (take_json, key, v) {
 		const struct field *f = find_field(key);
 
@@ -452,17 +458,6 @@ int definition_parse(struct bytes text, struct definition *ret, struct definitio
 	return refuse(&r, "the file must contain a JSON object");
 }
 
-/* A value that is no number stays a string, which read_field() then refuses. */
-static json_t *convert_number(const char *text)
-{
-	char *end;
-	long long n;
-
-	errno = 0;
-	n = strtoll(text, &end, 10);
-	return errno || end == text || *end ? json_string(text) : json_integer(n);
-}
-
 static void add_option(json_t *json, const struct definition_option *o)
 {
 	struct name key = escape_name(o->name);
@@ -479,9 +474,9 @@ static void add_option(json_t *json, const struct definition_option *o)
 	} else if (f && f->type == FIELD_BOOL) {
 		json_object_set_new(json, key.text, json_true());
 	} else if (f && f->type == FIELD_NUMBER) {
-		bool is_bare = !o->value[0] && f->offset == AT(synchronous);
+		bool is_bare = !o->value[0] && f->argument[0] == '=';
 
-		json_object_set_new(json, key.text, is_bare ? json_integer(1) : convert_number(o->value));
+		json_object_set_new(json, key.text, convert_number(is_bare ? f->argument + 1 : o->value));
 	} else {
 		json_object_set_new(json, key.text, json_string(o->value));
 	}
@@ -545,119 +540,6 @@ int definition_print(struct buf *out, const struct definition *d)
 	(void)json_dumpb(d->json, (char *)to, len, JSON_INDENT(2));
 	to[len] = '\n';
 	return 0;
-}
-
-/* ---- hash and summary ---- */
-
-static void put_setting(struct buf *b, const char *key, const char *text, size_t len)
-{
-	(void)buf_printf(b, "%s %zu %.*s\n", key, len, (int)len, text);
-}
-
-/* Word by word, without the name of the interface. */
-static void put_route(struct buf *b, const char *text)
-{
-	bool is_interface = false;
-
-	while (*(text += strspn(text, " \t"))) {
-		size_t len = strcspn(text, " \t");
-
-		put_setting(b, "route", text, is_interface ? 0 : len);
-		is_interface = len == 3 && (memcmp(text, "dev", len) == 0 || memcmp(text, "oif", len) == 0);
-		text += len;
-	}
-}
-
-static void put_field(struct buf *b, const struct definition *d, const struct field *f)
-{
-	const void *at = (const char *)d + f->offset;
-	const struct definition_checks *checks = at;
-	const char *const *text = at;
-
-	switch (f->type) {
-	case FIELD_RESOURCES:
-		for (const struct definition_resource *r = d->resources; r < d->resources + d->resource_count; r++) {
-			if (r->kind == DEFINITION_ROUTE) {
-				put_route(b, r->argument);
-				continue;
-			}
-			put_setting(b, definition_kind_name(r->kind), r->argument,
-				r->kind == DEFINITION_POSTGRES ? 0 : strcspn(r->argument, r->kind == DEFINITION_ADDRESS ? "@" : ""));
-			if (r->words)
-				(void)jsontext_put(b, r->words);
-		}
-		break;
-	case FIELD_CHECKS:
-		for (size_t i = 0; i < checks->count; i++)
-			put_setting(b, f->key, checks->at[i], strlen(checks->at[i]));
-		break;
-	case FIELD_TEXT:
-		if (*text)
-			put_setting(b, f->key, *text, f->offset == AT(watchdog) ? 0 : strlen(*text));
-		break;
-	case FIELD_BOOL: (void)buf_printf(b, "%s %d\n", f->key, *(const bool *)at); break;
-	case FIELD_NUMBER:
-	case FIELD_DURATION:
-	case FIELD_SIZE: (void)buf_printf(b, "%s %lld\n", f->key, (long long)*(const int64_t *)at); break;
-	}
-}
-
-/* Some fields may differ between nodes. One that older releases lack counts only if it is set. */
-static bool is_hashed(const struct definition *d, const struct field *f)
-{
-	return f->offset != AT(priority) && f->offset != AT(no_promote) && f->offset != AT(no_sync) &&
-	       (f->offset != AT(async_fallback) || d->async_fallback);
-}
-
-static void finish_hash(struct buf *take_text, char ret[DEFINITION_HASH_SIZE])
-{
-	uint8_t hash[crypto_hash_sha256_BYTES];
-
-	crypto_hash_sha256(hash, take_text->data, take_text->len);
-	sodium_bin2hex(ret, DEFINITION_HASH_SIZE, hash, HASH_DIGITS / 2);
-	buf_deinit(take_text);
-}
-
-void definition_hash(const struct definition *d, char ret[DEFINITION_HASH_SIZE])
-{
-	struct buf b = BUF_INIT;
-
-	for (size_t i = 0; i < FIELD_COUNT; i++)
-		if (is_hashed(d, &fields[i]))
-			put_field(&b, d, &fields[i]);
-	finish_hash(&b, ret);
-}
-
-static void hash_settings(
-	const struct definition *d, const char *context, enum settings_effect least, char ret[DEFINITION_HASH_SIZE])
-{
-	struct buf b = BUF_INIT;
-
-	(void)buf_printf(&b, "%s\n%s\n", context, d->watchdog ? d->watchdog : "");
-	(void)jsontext_put(&b, json_object_get(d->json, "resources")); /* with the interfaces and paths */
-	for (size_t i = 0; i < FIELD_COUNT; i++)
-		/* The guarantee of a tiebreaker needs the same term on all servers. */
-		if (settings_find_effect(fields[i].key) >= least || (d->tiebreaker && fields[i].offset == AT(term_ms)))
-			put_field(&b, d, &fields[i]);
-	finish_hash(&b, ret);
-}
-
-void definition_make_reload_key(const struct definition *d, const char *context, char ret[DEFINITION_KEY_SIZE])
-{
-	hash_settings(d, context, SETTINGS_AFTER_MOVE, ret);
-	hash_settings(d, context, SETTINGS_RESTART, ret + HASH_DIGITS);
-}
-
-enum settings_effect definition_find_effect(const struct definition *d, const char *context, const char *reload_key)
-{
-	char key[DEFINITION_KEY_SIZE];
-
-	definition_make_reload_key(d, context, key);
-	if (strncmp(key, reload_key, HASH_DIGITS) == 0)
-		return SETTINGS_AT_ONCE;
-	if (strlen(reload_key) == strlen(key) && strcmp(key + HASH_DIGITS, reload_key + HASH_DIGITS) == 0)
-		return SETTINGS_AFTER_MOVE;
-	return SETTINGS_RESTART;
 }
 
 void definition_summarize(const struct definition *d, char ret[DEFINITION_SUMMARY_SIZE])

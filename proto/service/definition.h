@@ -3,13 +3,15 @@
  *
  * Both are the same JSON object: the option --check-interval is the field "check_interval", and the resources form an
  * ordered list. This module checks types, ranges and combinations, and fills in the defaults. The argument of a
- * resource or check is validated by its constructor in cli/supervisor. docs/guides/services.md describes the format. */
+ * resource or check is validated by its constructor in cli/supervisor. definition_options.h has the table of the
+ * options, and docs/guides/services.md describes the format. */
 #ifndef P2POS_SERVICE_DEFINITION_H
 #define P2POS_SERVICE_DEFINITION_H
 
 #include <jansson.h>
 
 #include "proto/base/buf.h"
+#include "proto/service/definition_options.h"
 #include "proto/service/settings.h"
 
 /* A definition that exceeds one of these limits is refused. */
@@ -27,11 +29,9 @@
 #define DEFINITION_ERROR_SIZE   256
 
 enum definition_kind {
-	DEFINITION_ADDRESS,
-	DEFINITION_ROUTE,
-	DEFINITION_UNIT,
-	DEFINITION_OCF,
-	DEFINITION_POSTGRES,
+#define X(id, flag, argument, repeats, help) DEFINITION_##id,
+	DEFINITION_RESOURCE_OPTIONS(X)
+#undef X
 	DEFINITION_COMMAND,
 	DEFINITION_KINDS,
 };
@@ -49,22 +49,21 @@ struct definition_checks {
 	size_t count;
 };
 
+#define DEFINITION_MEMBER_CHECKS   struct definition_checks
+#define DEFINITION_MEMBER_TEXT     const char *
+#define DEFINITION_MEMBER_BOOL     bool
+#define DEFINITION_MEMBER_NUMBER   int64_t
+#define DEFINITION_MEMBER_DURATION int64_t
+#define DEFINITION_MEMBER_SIZE     int64_t
+
 /* The pointers are borrowed from `json`. A text that was not given is NULL. */
 struct definition {
 	json_t *json; /* owned; what was given, without the defaults */
 	struct definition_resource resources[DEFINITION_RESOURCES_MAX];
 	size_t resource_count;
-	struct definition_checks checks, ready, required;
-	const char *rank, *on_change, *watchdog, *tiebreaker;
-	int64_t term_ms, margin_ms, stop_timeout_ms;
-	int64_t check_interval_ms, check_timeout_ms, start_timeout_ms, fall, rise;
-	int64_t priority;
-	int64_t failback_ms; /* 0: never */
-	int64_t synchronous; /* standbys that must acknowledge a commit; 0: replication is asynchronous */
-	int64_t max_lag;     /* bytes */
-	bool no_fencing;
-	bool async_fallback;      /* a primary without a standby commits alone */
-	bool no_promote, no_sync; /* of this node's database */
+#define X(flag, key, member, type, ...) DEFINITION_MEMBER_##type member;
+	DEFINITION_OPTIONS(X)
+#undef X
 };
 
 /* One sentence that names the option or the field. */
@@ -105,8 +104,8 @@ static inline bool definition_has_only_addresses(const struct definition *d)
 	return definition_count(d, DEFINITION_ADDRESS) + definition_count(d, DEFINITION_ROUTE) == d->resource_count;
 }
 
-/* Identifies the settings that must be equal on all nodes: all but the priority, the names of interfaces and the paths
- * of the watchdog and the data directory. A default counts as if it had been given. */
+/* Identifies the settings that must be equal on all nodes: the options according to their scope, and the resources
+ * without the names of interfaces and the path of the data directory. A default counts as if it had been given. */
 void definition_hash(const struct definition *d, char ret[DEFINITION_HASH_SIZE]);
 /* Identifies the settings that a running supervisor cannot change, together with `context`. It consists of two hashes,
  * of which the second leaves out the settings of SETTINGS_AFTER_MOVE. */

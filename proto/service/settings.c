@@ -55,16 +55,3 @@ void settings_merge(json_t *settings, json_t *take_changes)
 		merge_resources(json_object_get(settings, "resources"), json_object_get(take_changes, "resources")));
 	json_object_update_new(settings, take_changes);
 }
-
-enum settings_effect settings_find_effect(const char *key)
-{
-	static const char *const keys[] = {"check", "ready", "require", "check_interval", "check_timeout", "fall",
-		"rise", "start_timeout", "priority", "failback", "on_change"};
-
-	for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++)
-		if (strcmp(keys[i], key) == 0)
-			return SETTINGS_AT_ONCE;
-	if (strcmp(key, "term") == 0 || strcmp(key, "stop_margin") == 0 || strcmp(key, "stop_timeout") == 0)
-		return SETTINGS_AFTER_MOVE;
-	return SETTINGS_RESTART;
-}

@@ -18,6 +18,5 @@ enum settings_effect {
 	SETTINGS_AFTER_MOVE, /* the fences of a holder were armed with the old value, so it keeps that while it holds */
 	SETTINGS_RESTART,
 };
-enum settings_effect settings_find_effect(const char *key);
 
 #endif
