@@ -439,6 +439,13 @@ static void face_history(void *arg, const struct history_request *q, history_don
 	drive_collect_history(n->drive, q, on_done, done_arg);
 }
 
+static bool face_set_claims(void *arg, const char *hook, const json_t *claims)
+{
+	struct node *n = arg;
+
+	return drive_set_claims(n->drive, hook, claims);
+}
+
 static bool face_seed_at(void *arg, size_t i, struct control_seed *ret)
 {
 	struct node *n = arg;
@@ -590,5 +597,5 @@ void wiring_face(struct node *n)
 		.status_local = face_status_local, .status_cluster = face_status_cluster, .history = face_history,
 		.accept_name = face_accept_name, .seed_at = face_seed_at, .seed_off_at = face_seed_off_at,
 		.seed_change = face_seed_change, .lookup = face_lookup, .bootstrap = face_bootstrap,
-		.timer_at = face_timer_at, .measure = face_measure};
+		.set_claims = face_set_claims, .timer_at = face_timer_at, .measure = face_measure};
 }

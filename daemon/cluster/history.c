@@ -33,6 +33,7 @@ struct histories {
 	struct list collections; /* struct collection */
 	size_t collection_count;
 	struct list served;  /* struct served: calls that wait for the database */
+	struct claims_table claims;
 };
 
 /* ---- this node's own ---- */
@@ -111,11 +112,22 @@ static json_t *links_of(struct drive *d)
 	return links;
 }
 
+bool drive_set_claims(struct drive *d, const char *hook, const json_t *claims)
+{
+	return claims_table_set(&d->histories->claims, hook, claims, drive_now(d));
+}
+
+static json_t *get_claims(struct drive *d, const struct history_request *q)
+{
+	return q->hook[0] ? claims_table_get(&d->histories->claims, q->hook, drive_now(d)) : NULL;
+}
+
 /* Requests one extra row, which shows whether more are left. */
 static int query_rows(struct drive *d, const struct history_request *q, store_rows_fn *fn, void *arg)
 {
 	const struct store_query query = {.states = true, .presence = true, .snapshots = true, .since = q->since,
-		.until = q->until, .newest_first = true,
+		.until = q->until, .newest_first = true, .limits_routine = q->limits_routine,
+		.max_routine = q->max_routine,
 		.limit = q->limit < STORE_QUERY_ROWS_MAX ? q->limit + 1 : STORE_QUERY_ROWS_MAX};
 
 	return store_query(d->o.store, &query, fn, arg);
@@ -153,15 +165,16 @@ struct served {
 	struct list node;
 	struct drive *d; /* NULL after the driver, and with it the call, has been freed */
 	struct ask_call *call;
-	size_t limit;
-	bool links;
+	struct history_request q;
 };
 
-static void send_response(struct drive *d, struct ask_call *call, bool links, json_t *take_events, wall_t more)
+static void send_response(
+	struct drive *d, struct ask_call *call, const struct history_request *q, json_t *take_events, wall_t more)
 {
 	const struct history_response a = {.now = drive_wall(d),
 		.self = self_of(d),
-		.links = links ? links_of(d) : NULL,
+		.links = q->links ? links_of(d) : NULL,
+		.claims = get_claims(d, q),
 		.events = take_events,
 		.more = more};
 	struct buf out = BUF_WITH_MAX(answer_limits.bytes_max);
@@ -172,6 +185,7 @@ static void send_response(struct drive *d, struct ask_call *call, bool links, js
 		ask_answer(call, buf_bytes(&out));
 	buf_deinit(&out);
 	json_decref(a.links);
+	json_decref(a.claims);
 	json_decref(take_events);
 }
 
@@ -186,8 +200,8 @@ static void on_served_rows(void *arg, int err, const struct store_row *rows, siz
 		if (err) {
 			ask_refuse(s->call);
 		} else {
-			page = page_of(rows, count, s->limit, &more);
-			send_response(s->d, s->call, s->links, page, more);
+			page = page_of(rows, count, s->q.limit, &more);
+			send_response(s->d, s->call, &s->q, page, more);
 		}
 	}
 	free(s);
@@ -231,14 +245,13 @@ static void on_question(void *arg, struct ask_call *call, int err, struct bytes 
 		return;
 	}
 	if (!q.limit) {
-		send_response(d, call, q.links, NULL, WALL_ZERO);
+		send_response(d, call, &q, NULL, WALL_ZERO);
 		return;
 	}
 	s = xcalloc(1, sizeof(*s));
 	s->d = d;
 	s->call = call;
-	s->limit = q.limit;
-	s->links = q.links;
+	s->q = q;
 	list_append(&d->histories->served, &s->node);
 	if (query_rows(d, &q, on_served_rows, s)) {
 		list_remove(&s->node);
@@ -275,6 +288,7 @@ static void collection_free(struct collection *g)
 {
 	for (size_t i = 0; i < g->count; i++) {
 		json_decref(g->sources[i].report.links);
+		json_decref(g->sources[i].report.claims);
 		json_decref(g->sources[i].report.events);
 	}
 	free(g->sources);
@@ -381,6 +395,8 @@ static void on_answer(void *arg, int err, struct bytes json)
 	if (!t->report.links)
 		t->report.links = json_incref(a.links);
 	json_decref(a.links);
+	json_decref(t->report.claims);
+	t->report.claims = a.claims;
 	if (!t->report.events)
 		t->report.events = json_array();
 	if (!t->is_clock_known && t->g->q.limit) {
@@ -477,6 +493,7 @@ static void query_self(struct collection *g)
 
 	own->self = self_of(g->d);
 	own->links = g->q.links ? links_of(g->d) : NULL;
+	own->claims = get_claims(g->d, &g->q);
 	if (!g->q.limit) {
 		own->events = json_array();
 		own->complete = true;
@@ -588,6 +605,7 @@ void history_deinit(struct drive *d)
 		list_remove(node);
 		s->d = NULL;
 	}
+	claims_table_deinit(&d->histories->claims);
 	free(d->histories);
 	d->histories = NULL;
 }

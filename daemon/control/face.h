@@ -170,6 +170,8 @@ struct control_node {
 
 	/* What all members say of themselves and remember; told once, now or later (history.h). */
 	void (*history)(void *arg, const struct history_request *q, history_done_fn *on_done, void *done_arg);
+	/* drive_set_claims(). */
+	bool (*set_claims)(void *arg, const char *hook, const json_t *claims);
 
 	/* core_accept_name(). */
 	int (*accept_name)(void *arg, const char *name, const struct peer_id *peer);

@@ -155,6 +155,8 @@ static int try_open(struct store *s, struct schema_result *ret, int *ret_version
 		if (rc == SQLITE_OK || rc == SQLITE_DONE)
 			rc = clean ? SQLITE_OK : db_check(&s->db, false, NULL, 0);
 	}
+	if (rc == SQLITE_OK)
+		schema_add_indexes(&s->db);
 	return rc;
 }
 

@@ -17,9 +17,11 @@ enum column { C_KIND, C_ID, C_AT, C_PREV, C_NEXT, C_ONLINE, C_MEMBERS, C_MISSING
 static const char states_sql[] =
 	"SELECT 0,id,at,prev,next,online,members,missing,'','','',NULL,reason,NULL,NULL,0,NULL "
 	"FROM state_events WHERE at>=?1 AND at<=?2";
-static const char presence_sql[] =
-	"SELECT 1,id,at,'','',0,0,'',peer_id,kind,addr,rtt_ms,reason,NULL,NULL,0,NULL "
-	"FROM presence_events WHERE at>=?1 AND at<=?2";
+#define PRESENCE_SELECT "SELECT 1,id,at,'','',0,0,'',peer_id,kind,addr,rtt_ms,reason,NULL,NULL,0,NULL "
+static const char presence_sql[] = PRESENCE_SELECT "FROM presence_events WHERE at>=?1 AND at<=?2";
+static const char routine_sql[] = PRESENCE_SELECT
+	"FROM presence_events NOT INDEXED WHERE id>(SELECT max(id) FROM presence_events)-?6 "
+	"AND at>=?1 AND at<=?2 AND " SCHEMA_IS_ROUTINE;
 static const char snapshots_sql[] =
 	"SELECT CASE kind WHEN 'evidence' THEN 3 ELSE 2 END,id,received_at,'','',0,members,'',"
 	"issuer,CASE source WHEN 'disk' THEN 'stored' ELSE source END,'',NULL,'',issued_at,hash,kind='current',CASE WHEN ?5 THEN raw END "
@@ -33,6 +35,18 @@ static void add_part(struct buf *sql, const char *part, const char *extra)
 	(void)buf_put_str(sql, extra);
 }
 
+/* With a limit, neither part reads the older routine rows: that would hold up the writes of the lease voter. */
+static void add_presence(struct buf *sql, const struct store_query *q)
+{
+	const char *peer = q->peer.len ? " AND peer_id=?3" : "";
+
+	add_part(sql, presence_sql, peer);
+	if (!q->limits_routine)
+		return;
+	(void)buf_put_str(sql, " AND NOT " SCHEMA_IS_ROUTINE);
+	add_part(sql, routine_sql, peer);
+}
+
 static int prepare(struct db *db, const struct store_query *q, sqlite3_stmt **ret)
 {
 	struct buf sql = BUF_INIT;
@@ -41,7 +55,7 @@ static int prepare(struct db *db, const struct store_query *q, sqlite3_stmt **re
 	if (q->states)
 		add_part(&sql, states_sql, "");
 	if (q->presence)
-		add_part(&sql, presence_sql, q->peer.len ? " AND peer_id=?3" : "");
+		add_presence(&sql, q);
 	if (q->snapshots)
 		add_part(&sql, snapshots_sql,
 			q->has_hash     ? " AND hash=?4"
@@ -64,6 +78,7 @@ static void bind(sqlite3_stmt *st, const struct store_query *q)
 	db_bind_peer(st, 3, &q->peer);
 	sqlite3_bind_blob(st, 4, q->hash, sizeof(q->hash), SQLITE_STATIC);
 	sqlite3_bind_int(st, 5, q->with_raw);
+	sqlite3_bind_int64(st, 6, (sqlite3_int64)q->max_routine);
 }
 
 /* Texts are noted as offsets while the buffer still moves. */

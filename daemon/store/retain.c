@@ -10,6 +10,7 @@
 #define STATE_ROWS_MAX    100000
 #define PRESENCE_DAYS     30
 #define PRESENCE_ROWS_MAX 500000
+#define ROUTINE_ROWS_MAX  400000 /* a routine row is deleted when this many rows have followed it */
 #define MARK_DAYS         1 /* far beyond the 5 minutes in which a heartbeat could be replayed */
 /* Rows that one round deletes by age at most: a clock that jumps far ahead must not cost the whole
  * history before somebody notices. */
@@ -22,9 +23,19 @@ static int delete_old(struct db *db, const char *table, wall_t before, int64_t r
 
 	snprintf(sql, sizeof(sql),
 		"DELETE FROM %s WHERE id IN (SELECT id FROM %s WHERE at<%lld ORDER BY at LIMIT %d);"
-		"DELETE FROM %s WHERE id<=(SELECT max(id)-%lld FROM %s)",
-		table, table, (long long)db_us(before), ROWS_A_ROUND, table, (long long)rows_max,
-		table);
+		"DELETE FROM %s WHERE id<=(SELECT id FROM %s ORDER BY id DESC LIMIT 1 OFFSET %lld)",
+		table, table, (long long)db_us(before), ROWS_A_ROUND, table, table,
+		(long long)rows_max);
+	return db_exec(db, sql);
+}
+
+static int delete_old_routine(struct db *db)
+{
+	char sql[512];
+
+	snprintf(sql, sizeof(sql),
+		"DELETE FROM presence_events WHERE id<=(SELECT max(id)-%d FROM presence_events) AND " SCHEMA_IS_ROUTINE,
+		ROUTINE_ROWS_MAX);
 	return db_exec(db, sql);
 }
 
@@ -34,6 +45,8 @@ int retain_run(struct store *s, wall_t now)
 	int rc = delete_old(&s->db, "state_events", wall_add_sec(now, -STATE_DAYS * SECONDS_A_DAY),
 		STATE_ROWS_MAX);
 
+	if (rc == SQLITE_OK)
+		rc = delete_old_routine(&s->db);
 	if (rc == SQLITE_OK)
 		rc = delete_old(&s->db, "presence_events",
 			wall_add_sec(now, -PRESENCE_DAYS * SECONDS_A_DAY), PRESENCE_ROWS_MAX);
@@ -71,16 +84,24 @@ static bool is_roomy(const struct store *s)
 	       retain_bytes_used(s) < STORE_OWN_MAX;
 }
 
+/* Other rows are deleted only as far as the routine ones do not make up the tenth. */
+static int delete_tenth(struct db *db)
+{
+	int rc = db_exec(db, "DELETE FROM presence_events WHERE id IN (SELECT id FROM ("
+			     "SELECT id FROM presence_events NOT INDEXED WHERE " SCHEMA_IS_ROUTINE " UNION ALL "
+			     "SELECT id FROM presence_events NOT INDEXED WHERE NOT " SCHEMA_IS_ROUTINE ") "
+			     "LIMIT (SELECT count(*)/10 FROM presence_events))");
+
+	return rc == SQLITE_OK ? db_exec(db, "PRAGMA incremental_vacuum") : rc;
+}
+
 bool retain_has_room(struct store *s)
 {
 	if (is_roomy(s))
 		return true;
 	/* A tenth of it, the oldest, once: on the way into the shortage. */
 	if (!s->is_disk_full && s->db.handle && db_begin(&s->db, false) == SQLITE_OK) {
-		int rc = db_exec(&s->db,
-			"DELETE FROM presence_events WHERE id<(SELECT min(id)+"
-			"(max(id)-min(id))/10 FROM presence_events);"
-			"PRAGMA incremental_vacuum");
+		int rc = delete_tenth(&s->db);
 
 		if (rc != SQLITE_OK || db_commit(&s->db) != SQLITE_OK)
 			db_rollback(&s->db); /* no room even for deleting: history stops */

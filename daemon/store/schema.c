@@ -240,3 +240,10 @@ int schema_migrate(struct db *db, int version, struct schema_result *ret)
 		ret->migrated_from = version;
 	return rc;
 }
+
+void schema_add_indexes(struct db *db)
+{
+	/* A full disk must not prevent the start. The next start tries again. */
+	(void)db_exec(db, "CREATE INDEX IF NOT EXISTS presence_events_not_routine ON presence_events(at) "
+			  "WHERE NOT " SCHEMA_IS_ROUTINE);
+}

@@ -297,6 +297,8 @@ struct store_query {
 	struct peer_id peer;              /* only about this one (not states); none = all */
 	wall_t since, until;              /* WALL_ZERO = no bound */
 	bool newest_first;
+	bool limits_routine;    /* routine rows (schema.h) only from among the newest `max_routine` presence rows */
+	uint64_t max_routine;
 	bool with_raw;          /* snapshots with their bytes */
 	bool has_hash;          /* only the snapshot with this hash */
 	uint8_t hash[32];

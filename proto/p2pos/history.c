@@ -167,6 +167,18 @@ static void add_change_fields(json_t *event)
 			       "gap_ms", change_field(reason, " gap_ms=", true)));
 }
 
+bool history_is_routine(const char *what, const char *reason)
+{
+	if (!what)
+		return false;
+	if (strcmp(what, "job_run") == 0)
+		return reason && strstr(reason, " outcome=succeeded");
+	if (strcmp(what, "lease_moved") == 0)
+		return reason && strstr(reason, " cause=released");
+	return strcmp(what, "lease_taken") == 0 || strcmp(what, "lease_given") == 0 ||
+	       strcmp(what, "lease_refused") == 0;
+}
+
 json_t *history_event_json(const struct history_event *e, bool exact)
 {
 	json_t *at = time_value(e->at, exact), *o;
@@ -184,6 +196,8 @@ json_t *history_event_json(const struct history_event *e, bool exact)
 		add_change_fields(o);
 		if (history_read_down_ms(e->reason))
 			json_object_set_new(o, "down_ms", json_integer(history_read_down_ms(e->reason)));
+		if (history_is_routine(e->what, e->reason))
+			json_object_set_new(o, "routine", json_true());
 		if (e->seq)
 			json_object_set_new(o, "seq", json_integer((json_int_t)e->seq));
 		return o;
@@ -256,12 +270,16 @@ int history_request_encode(struct buf *out, const struct history_request *q)
 		json_object_set_new(o, "limit", json_integer((json_int_t)q->limit));
 	if (q->links)
 		json_object_set_new(o, "links", json_true());
+	if (q->limits_routine)
+		json_object_set_new(o, "max_routine", json_integer((json_int_t)q->max_routine));
+	if (q->hook[0])
+		json_object_set_new(o, "hook", json_string(q->hook));
 	return put_document(out, o);
 }
 
 int history_request_parse(struct bytes json, struct history_request *ret)
 {
-	struct history_request q;
+	struct history_request q = {0};
 	uint64_t limit = 0;
 	json_t *o;
 	int err = message_load(json, &HISTORY_REQUEST_LIMITS, &o);
@@ -275,6 +293,13 @@ int history_request_parse(struct bytes json, struct history_request *ret)
 		err = read_uint(o, "limit", &limit);
 	if (!err)
 		err = message_bool(o, "links", false, &q.links);
+	if (!err)
+		err = read_uint(o, "max_routine", &q.max_routine);
+	if (!err)
+		err = message_text_cut(o, "hook", q.hook, sizeof(q.hook));
+	if (!err && q.hook[0] && !claims_hook_is_valid(q.hook))
+		err = P2P_ERR_INVALID;
+	q.limits_routine = json_object_get(o, "max_routine") != NULL;
 	json_decref(o);
 	if (err)
 		return err;
@@ -296,6 +321,8 @@ int history_response_encode(struct buf *out, const struct history_response *a)
 		json_object_set(o, "links", a->links);
 	if (a->events)
 		json_object_set(o, "events", a->events);
+	if (a->claims)
+		json_object_set(o, "claims", a->claims);
 	if (!wall_is_zero(a->more))
 		json_object_set_new(o, "more", time_value(a->more, true));
 	return put_document(out, o);
@@ -367,6 +394,8 @@ int history_response_parse(struct bytes json, struct history_response *ret)
 	} else {
 		a.links = clean_links(json_object_get(o, "links"));
 		a.events = clean_events(json_object_get(o, "events"));
+		if (json_object_get(o, "claims"))
+			a.claims = claims_copy_valid(json_object_get(o, "claims"), 0);
 	}
 	json_decref(o);
 	if (!err)

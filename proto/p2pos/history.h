@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* history.h: the exchange in which a member reports its state and its timeline (docs/internals/p2pos.md section 3.7).
  *
- *   Request:  {"since","until","limit","links"}
- *   Response: {"now","self":{…},"links":{ID:MS},"events":[EVENT…],"more"}
+ *   Request:  {"since","until","limit","max_routine","links","hook"}
+ *   Response: {"now","self":{…},"links":{ID:MS},"events":[EVENT…],"more","claims":CLAIMS}
  *
  * A request without a limit asks for no events. Events are paged, newest first. `more` is the `until` for the next
  * request, and is absent on the last page. `now` is the responder's time, from which the client estimates the clock
@@ -18,6 +18,7 @@
 #include "proto/base/clock.h"
 #include "proto/base/jsonscan.h"
 #include "proto/multi/peer_id.h"
+#include "proto/p2pos/claims.h"
 
 #define HISTORY_PAGE_EVENTS_MAX 200 /* further events are on the next page */
 #define HISTORY_TEXT_MAX        256 /* a longer reason or address is truncated */
@@ -54,6 +55,10 @@ struct history_event {
 	const char *hash;        /* hex */
 	const char *source;
 };
+
+/* Routine events are successful jobs, and leases that are acquired and released in turn. They can be so frequent that
+ * they would push the failures out of every list. daemon/store/schema.h has the same rule in SQL. */
+bool history_is_routine(const char *what, const char *reason);
 
 /* Returns a new JSON object. The event time is truncated to milliseconds unless `exact` is set. */
 json_t *history_event_json(const struct history_event *e, bool exact);
@@ -94,6 +99,9 @@ struct history_request {
 	wall_t since, until; /* WALL_ZERO means unbounded */
 	size_t limit;        /* maximum number of events; may be 0 */
 	bool links;          /* requests the list of connected members */
+	bool limits_routine; /* routine events are wanted only from among the newest `max_routine` presence events */
+	uint64_t max_routine;
+	char hook[CLAIM_HOOK_SIZE]; /* requests the claims of this hook; may be empty */
 };
 int history_request_encode(struct buf *out, const struct history_request *q);
 /* Caps the limit at HISTORY_PAGE_EVENTS_MAX. Returns P2P_ERR_INVALID or an error of message_load(). */
@@ -114,12 +122,13 @@ struct history_response {
 	struct history_self self;
 	json_t *links;  /* owned; {"PEER ID": round-trip time in ms, or null}; NULL if absent */
 	json_t *events; /* owned; newest first */
+	json_t *claims; /* owned; NULL if absent */
 	wall_t more;    /* WALL_ZERO on the last page */
 };
 /* Appends the message and a newline. Returns P2P_ERR_TOO_LARGE if `out` is full. */
 int history_response_encode(struct buf *out, const struct history_response *a);
-/* Skips invalid events, drops unknown fields and makes all text printable. The caller frees `links` and `events` with
- * json_decref(). */
+/* Skips invalid events, drops unknown fields and makes all text printable. The caller frees `links`, `events` and
+ * `claims` with json_decref(). */
 int history_response_parse(struct bytes json, struct history_response *ret);
 
 #endif

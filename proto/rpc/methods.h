@@ -71,7 +71,8 @@
 		(P(since, TIME, MAY, "only events at or after this time")                          \
 		 P(until, TIME, MAY, "only events at or before this time")                         \
 		 P(limit, UINT, MAY, "number of most recent events per member, up to 1000; default: none") \
-		 P(links, BOOL, MAY, "include each member's direct connections")), ())             \
+		 P(links, BOOL, MAY, "include each member's direct connections")                   \
+		 P(max_routine, UINT, MAY, "as for timeline.get")), ())                            \
 	X(MEMBER_LIST, "member.list", READER, "List the members and their status", (), ())         \
 	X(MEMBER_GET, "member.get", READER, "Show the details of a member",                        \
 		(P(peer, PEER, MUST, "the member")), (E(NOT_FOUND)))                               \
@@ -431,7 +432,14 @@
 	X(TIMELINE_GET, "timeline.get", READER, "List state, presence and snapshot events in chronological order", \
 		(P(since, TIME, MAY, "only events at or after this time")                          \
 		 P(until, TIME, MAY, "only events at or before this time")                         \
-		 P(limit, UINT, MAY, "number of most recent events, 1 to 1000; default: 200")), (E(STORAGE))) \
+		 P(limit, UINT, MAY, "number of most recent events, 1 to 1000; default: 200")     \
+		 P(max_routine, UINT, MAY, "omit routine events before the newest N records, 0 to 1000")), \
+		(E(STORAGE)))                                                                      \
+	X(NOTIFY_CLAIM, "notify.claim", ADMIN, "Publish which incidents a notification hook is sending or has sent", \
+		(P(hook, TEXT, MUST, "identifies the hook on all members; 1 to 64 letters and digits") \
+		 P(claims, OBJECT, MUST, "up to 512 states, by the key and the time of the incident")), ()) \
+	X(NOTIFY_CLAIMS, "notify.claims", READER, "Collect the claims of a notification hook from all members", \
+		(P(hook, TEXT, MUST, "as for notify.claim")), ())                                  \
 	X(DB_CHECK, "db.check", ADMIN, "Check the integrity of the database", (), (E(STORAGE)))    \
 	X(DB_BACKUP, "db.backup", ADMIN, "Create a consistent backup of the database",             \
 		(P(path, TEXT, MAY,                                                                \

@@ -123,6 +123,17 @@ RESULT(timeline.get, "")
 	FIELD(events, [TimelineEvent], "oldest first")
 	FIELD(complete, bool, "false if `limit` excluded older events")
 
+RESULT(notify.claim, "`events --notify` calls it. The daemon keeps the claims of 32 hooks in memory.")
+	FIELD(changed, bool, "")
+
+TYPE(NodeClaims, "")
+	FIELD(peer_id, peer, "")
+	FIELD(clock_ahead_ms, int, "")
+	FIELD(claims, object, "`{KEY: {TIME: STATE}}`; the states are `waiting`, `sending` and `sent`")
+
+RESULT(notify.claims, "")
+	FIELD(nodes, [NodeClaims], "this node, and the members of a release with claims that respond within 8 s")
+
 RESULT(db.check, "")
 	FIELD(ok, bool, "")
 	FIELD(problems, [text], "")

@@ -27,6 +27,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *at, size_t len)
 	json_decref(a.links);
 	json_decref(again.links);
 	json_decref(a.events);
+	json_decref(a.claims);
+	json_decref(again.claims);
 	json_decref(again.events);
 	buf_deinit(&out);
 	return 0;

@@ -1446,6 +1446,13 @@ export interface TimelineEvent {
 	issuer_name?: string;
 }
 
+export interface NodeClaims {
+	peer_id: peer;
+	clock_ahead_ms: number;
+	/** `{KEY: {TIME: STATE}}`; the states are `waiting`, `sending` and `sent` */
+	claims: Record<string, unknown>;
+}
+
 export interface Limit {
 	/** refers to reliability.md 2.4 */
 	rule: string;
@@ -2067,6 +2074,13 @@ export interface Results {
 		events: TimelineEvent[];
 		/** false if `limit` excluded older events */
 		complete: boolean;
+	};
+	'notify.claim': {
+		changed: boolean;
+	};
+	'notify.claims': {
+		/** this node, and the members of a release with claims that respond within 8 s */
+		nodes: NodeClaims[];
 	};
 	'db.check': {
 		ok: boolean;

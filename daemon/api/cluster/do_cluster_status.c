@@ -133,8 +133,11 @@ struct answer *do_STATUS_NODES(struct call *c)
 		answer = call_time(c, "until", &q.until);
 	if (!answer)
 		answer = call_uint(c, "limit", 0, STORE_QUERY_ROWS_MAX, 0, &limit);
+	if (!answer)
+		answer = call_uint(c, "max_routine", 0, STORE_QUERY_ROWS_MAX, 0, &q.max_routine);
 	if (answer)
 		return answer;
+	q.limits_routine = json_is_integer(call_param(c, "max_routine"));
 	q.limit = (size_t)limit;
 	q.links = call_flag(c, "links");
 	a = xcalloc(1, sizeof(*a));

@@ -57,8 +57,11 @@ struct answer *do_TIMELINE_GET(struct call *c)
 		answer = call_time(c, "until", &q.until);
 	if (!answer)
 		answer = call_uint(c, "limit", 1, STORE_QUERY_ROWS_MAX, TIMELINE_EVENTS, &limit);
+	if (!answer)
+		answer = call_uint(c, "max_routine", 0, STORE_QUERY_ROWS_MAX, 0, &q.max_routine);
 	if (answer)
 		return answer;
+	q.limits_routine = json_is_integer(call_param(c, "max_routine"));
 	q.limit = (size_t)limit;
 	call = xcalloc(1, sizeof(*call));
 	call->limit = q.limit;
