@@ -8,6 +8,7 @@
 #include "cli/ui/screen.h"
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
+#include "proto/p2pos/history.h"
 #include "proto/service/job.h"
 
 /* Members keep their relative order between responses, so the search for a member's previous index is limited. If more
@@ -201,18 +202,88 @@ void top_take_status(struct top *t, json_t *take_answer, int64_t now_ms)
 
 /* ---- events ---- */
 
+/* Looks at the fields, because live events and those of an older daemon have no field `routine`. */
+static bool is_routine(const json_t *e)
+{
+	const char *action = out_text(e, "action");
+
+	if (json_object_get(e, "what"))
+		return history_is_routine(out_text(e, "what"), out_text(e, "reason"));
+	if (strcmp(out_text(e, "type"), "job") == 0)
+		return strcmp(out_text(e, "outcome"), "succeeded") == 0;
+	if (strcmp(out_text(e, "type"), "lease") != 0)
+		return false;
+	if (strcmp(action, "moved") == 0)
+		return strcmp(out_text(e, "cause"), "released") == 0;
+	return strcmp(action, "taken") == 0 || strcmp(action, "given") == 0 || strcmp(action, "refused") == 0 ||
+	       strcmp(action, "wanted") == 0;
+}
+
+/* Returns the rows that an event takes, or 0 if it is not shown. */
+static size_t measure_event(const struct top *t, const json_t *e, const char *peer, size_t width)
+{
+	struct buf text = BUF_INIT;
+	size_t rows = 0;
+
+	if (peer && strcmp(out_text(e, "peer_id"), peer) != 0)
+		return 0;
+	if (top_put_event(t, e, &text))
+		rows = text.len > width ? 2 : 1;
+	buf_deinit(&text);
+	return rows;
+}
+
+static void drop_oldest_event(json_t *events)
+{
+	size_t oldest_routine = 0, routine = 0;
+
+	for (size_t i = json_array_size(events); i-- > 0;)
+		if (is_routine(json_array_get(events, i))) {
+			oldest_routine = i;
+			routine++;
+		}
+	json_array_remove(events, routine >= TOP_ROUTINE_MAX ? oldest_routine : 0);
+}
+
 void top_take_event(struct top *t, json_t *take_event)
 {
 	json_t *to = t->paused ? t->deferred : t->events;
+	bool is_refresh =
+		strcmp(out_text(take_event, "action"), "changed") == 0 || job_name_of(out_text(take_event, "lease"));
 
-	/* These only ask for a refresh, and would push the events that are shown out of the list. */
-	if (strcmp(out_text(take_event, "action"), "changed") == 0 || job_name_of(out_text(take_event, "lease"))) {
+	/* These would push the events that are shown out of the list. */
+	if (is_refresh || measure_event(t, take_event, NULL, SIZE_MAX) == 0) {
 		json_decref(take_event);
 		return;
 	}
 	if (json_array_size(to) >= TOP_EVENTS_MAX)
-		json_array_remove(to, 0);
+		drop_oldest_event(to);
 	json_array_append_new(to, take_event);
+}
+
+json_t *top_select_events(const struct top *t, const char *peer, size_t rows, size_t width)
+{
+	size_t routine_rows = rows > 1 ? (rows + 3) / 4 : 0, other_rows = 0;
+	json_t *selected = json_array();
+
+	for (size_t i = json_array_size(t->events); i-- > 0 && other_rows < rows;)
+		if (!is_routine(json_array_get(t->events, i)))
+			other_rows += measure_event(t, json_array_get(t->events, i), peer, width);
+	if (other_rows + routine_rows < rows)
+		routine_rows = rows - other_rows;
+
+	for (size_t i = json_array_size(t->events); i-- > 0 && rows > 0;) {
+		json_t *e = json_array_get(t->events, i);
+		size_t needed = measure_event(t, e, peer, width);
+
+		if (needed == 0 || (is_routine(e) && needed > routine_rows))
+			continue;
+		if (is_routine(e))
+			routine_rows -= needed;
+		rows -= needed < rows ? needed : rows;
+		json_array_append(selected, e);
+	}
+	return selected;
 }
 
 static enum top_action toggle_pause(struct top *t)

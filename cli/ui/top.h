@@ -10,7 +10,8 @@
 #include "proto/base/clock.h"
 #include "proto/base/recent.h"
 
-#define TOP_EVENTS_MAX      200 /* older events are dropped */
+#define TOP_EVENTS_MAX      200 /* older events are dropped, routine ones first */
+#define TOP_ROUTINE_MAX     50  /* the parameter max_routine of timeline.get */
 #define TOP_ID_SIZE    64
 #define TOP_EVENT_TIME_SIZE 16
 
@@ -65,6 +66,10 @@ void top_take_peers(struct top *t, json_t *take_answer);
 /* Replaces all events with those in a response to timeline.get. */
 void top_take_timeline(struct top *t, json_t *take_answer);
 void top_take_event(struct top *t, json_t *take_event);
+/* Returns a new array, newest first, with the events for `rows` rows. Routine events (history_is_routine()) get the
+ * rows that the others leave free, but at least a quarter. An event that is wider than `width` takes two rows. If `peer`
+ * is not NULL, only the events about that peer are selected. */
+json_t *top_select_events(const struct top *t, const char *peer, size_t rows, size_t width);
 
 enum top_action top_handle_key(struct top *t, int key);
 

@@ -438,22 +438,27 @@ static void draw_rows(struct page *p, const char *noun, json_t *take_rows)
 /* Draws the events, newest first. If `peer` is not NULL, only those about that peer are drawn. */
 static void draw_events(struct page *p, const char *peer)
 {
+	const int indent = 10;
+	json_t *events;
+
 	if (rows_left(p) < 2)
 		return;
 	put_left(p, -1, p->c->width, CANVAS_BOLD, "RECENT EVENTS");
 	p->row++;
-	for (size_t i = json_array_size(p->t->events); i-- > 0 && rows_left(p) > 0;) {
-		const json_t *e = json_array_get(p->t->events, i);
+	events = top_select_events(
+		p->t, peer, (size_t)rows_left(p), p->c->width > indent ? (size_t)(p->c->width - indent) : 0);
+	for (size_t i = 0; i < json_array_size(events) && rows_left(p) > 0; i++) {
+		const json_t *e = json_array_get(events, i);
 		struct buf text = BUF_INIT;
 		char at[TOP_EVENT_TIME_SIZE];
 
-		if ((!peer || strcmp(out_text(e, "peer_id"), peer) == 0) && top_put_event(p->t, e, &text)) {
-			(void)put_left(p, -1, 8, CANVAS_FAINT, top_format_event_time(p->t, e, at));
-			p->row += canvas_put_wrapped(
-				p->c, p->row, 10, rows_left(p) < 2 ? 1 : 2, CANVAS_PLAIN, buf_cstr(&text));
-		}
+		(void)top_put_event(p->t, e, &text);
+		(void)put_left(p, -1, 8, CANVAS_FAINT, top_format_event_time(p->t, e, at));
+		p->row +=
+			canvas_put_wrapped(p->c, p->row, indent, rows_left(p) < 2 ? 1 : 2, CANVAS_PLAIN, buf_cstr(&text));
 		buf_deinit(&text);
 	}
+	json_decref(events);
 }
 
 /* ---- pages ---- */

@@ -187,6 +187,28 @@ static void put_move(const struct top *t, const json_t *e, const char *from, con
 		(void)buf_printf(out, ", %.1f s %s", json_number_value(gap) / 1000, kind);
 }
 
+/* `node` is the server that the cause is about. */
+static void put_outage(const json_t *e, const char *node, struct buf *out)
+{
+	enum report_cause cause = REPORT_CAUSE_NONE;
+
+	(void)buf_put_str(out, " is down");
+	if (report_cause_parse(out_text(e, "cause"), &cause) && cause != REPORT_CAUSE_NONE)
+		(void)buf_printf(out, ": %s %s", node, report_cause_text(cause));
+}
+
+static void put_outage_end(const json_t *e, const char *holder, struct buf *out)
+{
+	char span[32];
+
+	if (strcmp(out_text(e, "cause"), "stopped") == 0)
+		(void)buf_put_str(out, " was stopped by an operator");
+	else
+		(void)buf_printf(out, " is running again on %s", holder);
+	if (json_is_integer(json_object_get(e, "gap_ms")))
+		(void)buf_printf(out, " after %s of downtime", out_span(out_number(e, "gap_ms") / 1000, span));
+}
+
 /* A change of a service, or of the holder of a lease. The history and live events name its fields differently. */
 static void put_change(const struct top *t, const json_t *e, const char *what, struct buf *out)
 {
@@ -201,6 +223,12 @@ static void put_change(const struct top *t, const json_t *e, const char *what, s
 		(void)buf_printf(out, " started on %s", name_peer(t, to, name));
 	else if (strcmp(what, "no_holder") == 0)
 		(void)buf_put_str(out, " has no holder");
+	else if (strcmp(what, "down") == 0)
+		put_outage(e, name_peer(t, to, name), out);
+	else if (strcmp(what, "up") == 0)
+		put_outage_end(e, name_peer(t, to, name), out);
+	else if (strcmp(what, "no_standby") == 0)
+		(void)buf_printf(out, " has lost its last standby, and can run only on %s", name_peer(t, to, name));
 	else
 		(void)buf_printf(out, " was %s", what);
 }

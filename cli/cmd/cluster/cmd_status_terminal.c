@@ -18,7 +18,6 @@
 #define ROWS_SHOWN_MAX    20 /* of services, and of leases; likewise */
 #define OFFLINE_SHOWN_MAX 8  /* in `explain`; likewise */
 #define EVENTS_SHOWN      4
-#define EVENTS_FETCHED    20 /* some are not worth a line */
 #define OFFLINE_BYTES     160
 
 /* Returns NULL if the call fails, as it does on a daemon that lacks the method. */
@@ -138,22 +137,32 @@ static void print_servers(struct cli *c, const struct top *t)
 	json_decref(shown);
 }
 
+static json_t *fetch_timeline(struct cli *c)
+{
+	json_t *timeline =
+		fetch(c, "timeline.get", json_pack("{s:i, s:i}", "limit", TOP_EVENTS_MAX, "max_routine", TOP_ROUTINE_MAX));
+
+	/* An older daemon refuses max_routine. */
+	return timeline ? timeline : fetch(c, "timeline.get", json_pack("{s:i}", "limit", TOP_EVENTS_MAX));
+}
+
 static void print_events(const struct top *t)
 {
-	size_t shown = 0;
+	json_t *events = top_select_events(t, NULL, EVENTS_SHOWN, SIZE_MAX);
+	const json_t *e;
+	size_t i;
 
-	for (size_t i = json_array_size(t->events); i-- > 0 && shown < EVENTS_SHOWN;) {
-		const json_t *e = json_array_get(t->events, i);
+	json_array_foreach (events, i, e) {
 		struct buf text = BUF_INIT;
 		char at[TOP_EVENT_TIME_SIZE], lead[TOP_EVENT_TIME_SIZE + 2];
 
-		if (!top_put_event(t, e, &text))
-			continue;
-		if (shown++ == 0)
+		if (i == 0)
 			printf("\nRECENT EVENTS\n");
+		(void)top_put_event(t, e, &text);
 		(void)snprintf(lead, sizeof(lead), "%-10s", top_format_event_time(t, e, at));
 		print_text(lead, &text);
 	}
+	json_decref(events);
 }
 
 void status_print_terminal(struct cli *c, json_t *status)
@@ -166,7 +175,7 @@ void status_print_terminal(struct cli *c, json_t *status)
 	t.services = fetch(c, "service.list", NULL);
 	t.leases = fetch(c, "lease.list", NULL);
 	t.explain = fetch(c, "node.explain", NULL);
-	top_take_timeline(&t, fetch(c, "timeline.get", json_pack("{s:i}", "limit", EVENTS_FETCHED)));
+	top_take_timeline(&t, fetch_timeline(c));
 	t.now = cli_now();
 	print_verdict(c, &t);
 	print_problems(&t);

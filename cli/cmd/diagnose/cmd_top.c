@@ -24,7 +24,6 @@
 #define UNRESPONSIVE_MS 3000 /* a longer wait for a response is reported */
 #define RECONNECT_MS    500  /* delay between connection attempts */
 #define KEYS_MAX        32   /* per loop iteration */
-#define EVENTS_SHOWN    50   /* loaded from the timeline at the start */
 
 enum query {
 	QUERY_STATUS,
@@ -33,6 +32,7 @@ enum query {
 	QUERY_SERVICES,
 	QUERY_MEMBER,
 	QUERY_TIMELINE,
+	QUERY_OLD_TIMELINE, /* for a daemon that refuses max_routine */
 	QUERY_PEERS,
 	QUERY_EVENTS,
 	QUERY_COUNT
@@ -160,7 +160,8 @@ static void send_queries(struct view *v, bool is_new)
 	v->delay_ms = v->interval_ms;
 	if (is_new)
 		ok = send_query(v, QUERY_EVENTS, "events.subscribe", NULL) &&
-		     send_query(v, QUERY_TIMELINE, "timeline.get", json_pack("{s:i}", "limit", EVENTS_SHOWN)) &&
+		     send_query(v, QUERY_TIMELINE, "timeline.get",
+			     json_pack("{s:i, s:i}", "limit", TOP_EVENTS_MAX, "max_routine", TOP_ROUTINE_MAX)) &&
 		     send_query(v, QUERY_PEERS, "peer.list", NULL);
 	if (ok && v->top.page == TOP_MEMBER)
 		ok = send_query(v, QUERY_MEMBER, "node.explain", json_pack("{s:s}", "peer", v->top.selected));
@@ -179,7 +180,8 @@ static void take_answer(struct view *v, enum query q, json_t *take_answer)
 	case QUERY_LEASES: top_replace(&v->top.leases, take_answer); return;
 	case QUERY_SERVICES: top_replace(&v->top.services, take_answer); return;
 	case QUERY_MEMBER: top_replace(&v->top.member, take_answer); return;
-	case QUERY_TIMELINE: top_take_timeline(&v->top, take_answer); return;
+	case QUERY_TIMELINE:
+	case QUERY_OLD_TIMELINE: top_take_timeline(&v->top, take_answer); return;
 	case QUERY_PEERS: top_take_peers(&v->top, take_answer); return;
 	case QUERY_EVENTS:
 	case QUERY_COUNT: json_decref(take_answer);
@@ -201,6 +203,8 @@ static void handle_reply(struct view *v, const struct rpc_reply *r)
 		v->pending[i] = 0;
 		if (r->kind == RPC_REPLY_RESULT)
 			take_answer(v, (enum query)i, json_incref(r->result));
+		else if (i == QUERY_TIMELINE) /* if it cannot be sent, the next read finds the connection closed */
+			(void)send_query(v, QUERY_OLD_TIMELINE, "timeline.get", json_pack("{s:i}", "limit", TOP_EVENTS_MAX));
 		if (i == QUERY_STATUS)
 			(void)snprintf(v->top.daemon_error, sizeof(v->top.daemon_error), "%s",
 				r->kind == RPC_REPLY_ERROR ? r->message : "");

@@ -449,10 +449,29 @@ static void malformed_responses_are_tolerated(void **state)
 	assert_contains(render(80, 24), "q quit");
 }
 
+static void routine_events_do_not_push_out_a_failure(void **state)
+{
+	static const char *const routine[] = {"{\"type\":\"job\",\"subject\":\"backup\",\"outcome\":\"succeeded\",\"exit_code\":0}",
+		"{\"type\":\"lease\",\"action\":\"taken\",\"lease\":\"lock\"}", "{\"type\":\"msg.received\"}"};
+	json_t *selected;
+
+	(void)state;
+	top_take_event(&t, parse("{\"type\":\"job\",\"subject\":\"backup\",\"outcome\":\"failed\",\"exit_code\":3}"));
+	for (int i = 0; i < 3 * TOP_EVENTS_MAX; i++)
+		top_take_event(&t, parse(routine[i % 3]));
+	assert_contains(render(80, 24), "job backup failed");
+	assert_contains(render(80, 24), "acquired lease lock");
+	selected = top_select_events(&t, NULL, 4, SIZE_MAX);
+	assert_int_equal(json_array_size(selected), 4);
+	assert_string_equal(json_string_value(json_object_get(json_array_get(selected, 3), "outcome")), "failed");
+	json_decref(selected);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup_teardown(the_screenshot_in_the_docs_is_current, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(routine_events_do_not_push_out_a_failure, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(problems_come_first, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(a_small_screen_shows_problems_and_members, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(a_large_screen_has_more_of_each_plot, set_up, tear_down),
