@@ -51,9 +51,10 @@ class Incidents(unittest.TestCase):
         self.addCleanup(proc.kill)
         return proc
 
-    def notify(self) -> list[subprocess.Popen[bytes]]:
-        procs = [self.start(n, "events", "--notify", f"cat >>{self.log}", "--state", n.dir / "notify") for n in self.cluster]
-        wait_until("they have started", lambda: all((n.dir / "notify").exists() for n in self.cluster))
+    def notify(self, *nodes: Node) -> list[subprocess.Popen[bytes]]:
+        nodes = nodes or tuple(self.cluster)
+        procs = [self.start(n, "events", "--notify", f"cat >>{self.log}", "--state", n.dir / "notify") for n in nodes]
+        wait_until("they have started", lambda: all((n.dir / "notify").exists() for n in nodes))
         return procs
 
     def sent(self, **fields: Any) -> list[Any]:
@@ -115,6 +116,28 @@ class Incidents(unittest.TestCase):
             self.assertTrue(all(e["reason"].startswith("web") and a.peer_id in (e["peer_id"], e.get("previous")) for e in events))
             self.assertEqual(b.json("timeline", *scope, "--service", "we")["events"], [])
             self.assertIn("matches no node", b.ctl("timeline", *scope, "--peer", "absent", check=False).err)
+
+    def test_members_with_a_hook_report_for_one_without(self):
+        def wait_decided(*nodes: Node, event: str) -> None:
+            wait_until(f"all have decided on {event}", lambda: all(event in (n.dir / "notify").read_text() for n in nodes))
+            self.assertEqual(len(self.sent(event=event)), 1)
+
+        bare, a, b = sorted(self.cluster, key=lambda node: node.peer_id)
+        self.notify(a, b)
+        bare.ctl("once", "backup", "--key", "1", "--", "false", check=False)
+        for key in range(3):
+            a.ctl("once", "other", "--key", str(key), "--", "true")
+        wait_decided(a, b, event="job_failed")
+        self.assertEqual(self.sent(event="job_failed")[0]["node"], self.names[bare])
+        for events in (a.rpc("timeline.get", max_routine=0)["events"],
+                       *(n["events"] for n in b.rpc("status.nodes", limit=100, max_routine=0)["nodes"])):
+            self.assertEqual([e["outcome"] for e in events if "outcome" in e], ["failed"])
+        self.assertTrue(a.rpc("timeline.get", max_routine=1)["events"][-1]["routine"])
+
+        bare.kill()
+        wait_decided(a, b, event="member_lost")
+        self.assertEqual(self.sent(event="member_lost")[0]["subjects"], [self.names[bare]])
+        self.assertEqual(len(self.sent()), 2)
 
     def test_a_failed_job_is_one_event_and_a_warning_until_it_succeeds(self):
         def outcomes(node: Node) -> list[str]:

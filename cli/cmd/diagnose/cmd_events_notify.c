@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* events --notify: runs a command once for each incident that this node has to report (proto/diagnose/incident.h).
+/* events --notify: runs a command for each incident that this node is elected to report (proto/diagnose/election.h).
  *
  * The daemon's timeline is the queue, and live events only trigger a read of it. The state file lists the incidents
  * that are done, so a restart of either program neither loses nor repeats one. */
 #include <ctype.h>
+#include <sodium.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -17,31 +18,38 @@
 #include "config/file.h"
 #include "proto/base/err.h"
 #include "proto/base/rfc3339.h"
-#include "proto/diagnose/incident.h"
+#include "proto/diagnose/election.h"
 
 #define OPTIONS_HINT    "see the options: p2posctl events --help"
 #define AGE_MS_MAX      INT64_C(86400000) /* an older incident is dropped, as is one beyond TIMELINE_EVENTS_MAX */
-#define SETTLE_MS       5000              /* for the other nodes to record a shared incident */
 #define COMMAND_MS      60000
 #define NODES_MS        12000 /* the daemon's own timeout is 8 s */
-#define COMPARED_MAX    200   /* events of each node; an older record of the same incident is not found */
+#define COMPARED_MAX    200   /* events of each node; an older start after a power cut is not found */
+#define NAMED_MAX       10    /* in the text of a combined notification; the field `subjects` has all */
 #define STATE_BYTES_MAX ((size_t)1024 * 1024)
-#define ID_SIZE         160
 
 struct notifier {
 	struct cli *c;
-	const char *path; /* NULL: the state is not kept */
-	json_int_t since_ms;
-	json_t *done;    /* {ID: true} */
-	json_t *waiting; /* {ID: {"due","delay"}}, on the clock of cli_clock_ms() */
+	const char *path;           /* NULL: the state is not kept */
+	char hook[CLAIM_HOOK_SIZE]; /* equal on the nodes that run the same command */
+	json_int_t since_ms, claims_since_ms;
+	json_t *saved; /* the finished incidents in the state file */
+	struct election *election;
+	bool has_warned; /* that the claims cannot be published */
 	struct top names;
 };
+
+static mono_t read_clock(void)
+{
+	return mono_add_ms(MONO_ZERO, cli_clock_ms());
+}
 
 /* ---- the state file ---- */
 
 static int save_state(const struct notifier *n)
 {
-	json_t *state = json_pack("{s:I, s:O}", "since_ms", n->since_ms, "done", n->done);
+	json_t *state = json_pack(
+		"{s:I, s:I, s:O}", "since_ms", n->since_ms, "claims_since_ms", n->claims_since_ms, "done", n->saved);
 	char *text = json_dumps(state, JSON_COMPACT);
 	int err = n->path ? file_replace(n->path, bytes_str(text), 0600) : 0;
 
@@ -51,21 +59,38 @@ static int save_state(const struct notifier *n)
 		   : 0;
 }
 
+static void save_progress(struct notifier *n)
+{
+	json_t *done = election_make_done(n->election);
+	bool has_changed = !json_equal(done, n->saved);
+
+	top_replace(&n->saved, done);
+	if (has_changed)
+		(void)save_state(n); /* a full disk is logged, and must not stop the notifications */
+}
+
 static int load_state(struct notifier *n)
 {
 	struct buf text = BUF_WITH_MAX(STATE_BYTES_MAX);
 	int err = n->path ? file_read(n->path, &text, NULL) : P2P_ERR_NOT_FOUND;
 	json_t *state = err ? NULL : json_loads(buf_cstr(&text), 0, NULL), *done = NULL;
-	bool is_valid = json_unpack(state, "{s:I, s:o}", "since_ms", &n->since_ms, "done", &done) == 0 &&
-			json_object_update(n->done, done) == 0;
+	bool is_valid = json_unpack(state, "{s:I, s?I, s:o}", "since_ms", &n->since_ms, "claims_since_ms",
+				&n->claims_since_ms, "done", &done) == 0 &&
+			json_object_update(n->saved, done) == 0;
+	bool is_current = json_object_get(state, "claims_since_ms") != NULL;
 
 	json_decref(state);
 	buf_deinit(&text);
-	if (err == P2P_ERR_NOT_FOUND)
+	if (err == P2P_ERR_NOT_FOUND) {
+		n->claims_since_ms = 0;
 		return save_state(n);
-	return is_valid ? 0
-			: out_fail(n->c, CLI_DATAERR, OPTIONS_HINT, "--state: cannot read %s: %s", n->path,
-				  err ? err_text(err) : "it was not written by --notify");
+	}
+	if (!is_valid)
+		return out_fail(n->c, CLI_DATAERR, OPTIONS_HINT, "--state: cannot read %s: %s", n->path,
+			err ? err_text(err) : "it was not written by --notify");
+	if (!is_current)
+		(void)save_state(n); /* as in save_progress() */
+	return 0;
 }
 
 /* ---- one notification ---- */
@@ -86,21 +111,51 @@ static json_t *name_node(const struct notifier *n, const char *id)
 	return value;
 }
 
-static json_t *describe_incident(const struct notifier *n, const json_t *e, enum incident_kind kind)
+/* Returns the service, lease, job or member that the event is about, as a new value; or NULL. */
+static json_t *name_subject(const struct notifier *n, const json_t *e, enum incident_kind kind)
 {
-	const json_t *outage = json_object_get(e, "outage");
-	const char *node = json_string_value(json_object_get(e, "peer_id"));
-	struct buf text = BUF_INIT;
-	json_t *facts;
+	if (kind == INCIDENT_MEMBER_LOST)
+		return name_node(n, out_text(e, "peer_id"));
+	return json_incref(json_object_get(e, "subject"));
+}
 
+static void put_further_subjects(const json_t *subjects, struct buf *text)
+{
+	size_t count = json_array_size(subjects);
+
+	for (size_t i = 1; i < count && i < NAMED_MAX; i++)
+		(void)buf_printf(text, "%s%s", i == 1 ? "; the same applies to " : ", ",
+			json_string_value(json_array_get(subjects, i)));
+	if (count > NAMED_MAX)
+		(void)buf_printf(text, " and %zu more", count - NAMED_MAX);
+}
+
+/* The fields describe the first of the events. */
+static json_t *describe_notice(const struct notifier *n, const json_t *events, enum incident_kind kind)
+{
+	const json_t *e = json_array_get(events, 0), *outage = json_object_get(e, "outage"), *other;
+	const char *node = json_string_value(json_object_get(e, "peer_id"));
+	json_t *subjects = json_array(), *facts;
+	struct buf text = BUF_INIT;
+	size_t i;
+
+	json_array_foreach (events, i, other) {
+		json_t *subject = name_subject(n, other, kind);
+
+		if (json_is_string(subject))
+			json_array_append(subjects, subject);
+		json_decref(subject);
+	}
 	(void)top_put_event(&n->names, e, &text);
-	facts = json_pack("{s:s, s:s, s:s, s:s, s:O?, s:o?, s:o?, s:O?, s:O?, s:O?}", "event", incident_kind_name(kind),
-		"text", buf_cstr(&text), "time", out_text(e, "at"), "cluster",
-		out_text(json_object_get(n->names.status, "cluster"), "id"), "subject", json_object_get(e, "subject"),
+	put_further_subjects(subjects, &text);
+	facts = json_pack("{s:s, s:s, s:s, s:s, s:O?, s:o?, s:o?, s:O?, s:O?, s:O?}", "event",
+		incident_get_rule(kind)->name, "text", buf_cstr(&text), "time", out_text(e, "at"), "cluster",
+		out_text(json_object_get(n->names.status, "cluster"), "id"), "subject", json_array_get(subjects, 0),
 		"node", name_node(n, node ? node : get_own_id(n)), "previous",
 		name_node(n, json_string_value(json_object_get(e, "previous"))), "cause", json_object_get(e, "cause"),
 		"downtime_ms", outage ? json_object_get(outage, "ms") : json_object_get(e, "gap_ms"), "exit_code",
 		json_object_get(e, "exit_code"));
+	json_object_set_new(facts, "subjects", subjects);
 	buf_deinit(&text);
 	return facts;
 }
@@ -151,65 +206,14 @@ bool notify_run_command(struct cli *c, json_t *take_facts)
 	return code == 0;
 }
 
-/* Returns false if the incident needs another attempt. */
-static bool report_incident(const struct notifier *n, json_t *e, enum incident_kind kind)
+/* ---- the steps of the election ---- */
+
+static int read_timeline(struct notifier *n)
 {
-	enum incident_duty duty = INCIDENT_SEND;
-	json_t *answer = NULL;
-	char reason[32];
-
-	if (incident_is_shared(kind)) {
-		if (rpc_try(n->c, "status.nodes", json_pack("{s:i}", "limit", COMPARED_MAX), NODES_MS, &answer, reason))
-			return false;
-		duty = incident_elect(e, get_own_id(n), json_object_get(answer, "nodes"));
-		json_decref(answer);
-	}
-	return duty == INCIDENT_SEND ? notify_run_command(n->c, describe_incident(n, e, kind)) : duty == INCIDENT_SKIP;
-}
-
-/* ---- the queue ---- */
-
-static json_t *make_attempt(int64_t in_ms, int64_t next_delay_ms)
-{
-	return json_pack("{s:I, s:I}", "due", (json_int_t)cli_clock_ms() + in_ms, "delay",
-		(json_int_t)(next_delay_ms < NOTIFY_RETRY_MS_MAX ? next_delay_ms : NOTIFY_RETRY_MS_MAX));
-}
-
-static void advance_incident(struct notifier *n, const char *id, json_t *e, enum incident_kind kind)
-{
-	const json_t *attempt;
-
-	if (!json_object_get(n->waiting, id))
-		json_object_set_new(
-			n->waiting, id, make_attempt(incident_is_shared(kind) ? SETTLE_MS : 0, NOTIFY_RETRY_MS));
-	attempt = json_object_get(n->waiting, id);
-	if (cli_clock_ms() < out_number(attempt, "due"))
-		return;
-	if (!report_incident(n, e, kind)) {
-		json_object_set_new(
-			n->waiting, id, make_attempt(out_number(attempt, "delay"), 2 * out_number(attempt, "delay")));
-		return;
-	}
-	json_object_del(n->waiting, id);
-	json_object_set_new(n->done, id, json_true());
-	(void)save_state(n); /* a full disk is logged, and must not stop the notifications */
-}
-
-static void forget_unlisted(json_t *table, const json_t *listed)
-{
-	const char *id;
-	json_t *value;
-	void *next;
-
-	json_object_foreach_safe(table, next, id, value) if (!json_object_get(listed, id)) json_object_del(table, id);
-}
-
-static int read_incidents(struct notifier *n)
-{
-	json_t *timeline = NULL, *status = NULL, *listed, *e;
+	json_t *timeline = NULL, *status = NULL;
 	int64_t now_ms = wall_to_ms(cli_now());
-	char since[RFC3339_SIZE], id[ID_SIZE];
-	size_t i;
+	struct incident_source source;
+	char since[RFC3339_SIZE], reason[32];
 	int code;
 
 	if (n->since_ms > now_ms) /* the clock was set back */
@@ -219,50 +223,106 @@ static int read_incidents(struct notifier *n)
 	(void)rfc3339_text(wall_from_ms((uint64_t)n->since_ms), since);
 	code = rpc_call(n->c, "node.status", NULL, 0, &status);
 	top_replace(&n->names.status, status);
-	if (!code)
+	if (code)
+		return code;
+	if (rpc_try(n->c, "timeline.get",
+		    json_pack("{s:s, s:i, s:i}", "since", since, "limit", TIMELINE_EVENTS_MAX, "max_routine", 0), 0,
+		    &timeline, reason)) /* an older daemon refuses max_routine */
 		code = rpc_call(n->c, "timeline.get",
 			json_pack("{s:s, s:i}", "since", since, "limit", TIMELINE_EVENTS_MAX), 0, &timeline);
 	if (code)
 		return code;
-	listed = json_object();
-	json_array_foreach (json_object_get(timeline, "events"), i, e) {
-		enum incident_kind kind = incident_classify(e, get_own_id(n));
-
-		if (kind == INCIDENT_NONE)
-			continue;
-		(void)snprintf(id, sizeof(id), "%s %s %s", out_text(e, "at"), incident_kind_name(kind),
-			out_text(e, "subject"));
-		json_object_set_new(listed, id, json_true());
-		if (!json_object_get(n->done, id))
-			advance_incident(n, id, e, kind);
-	}
-	forget_unlisted(n->done, listed);
-	forget_unlisted(n->waiting, listed);
-	json_decref(listed);
+	source = (struct incident_source){.events = json_object_get(timeline, "events"),
+		.self = get_own_id(n),
+		.has_quorum = strcmp(out_text(json_object_get(status, "node"), "state"), "healthy") == 0,
+		.now = wall_from_ms((uint64_t)now_ms)};
+	election_update(n->election, &source, read_clock());
 	json_decref(timeline);
 	return 0;
 }
 
-/* Returns at the next attempt, or shortly after an event. */
+static void publish_claims(struct notifier *n)
+{
+	json_t *params = json_pack("{s:s, s:o}", "hook", n->hook, "claims", election_make_claims(n->election));
+	json_t *answer = NULL;
+	char reason[32];
+
+	if (rpc_try(n->c, "notify.claim", params, 0, &answer, reason) && !n->has_warned) {
+		out_note(n->c, "cannot coordinate with the other members (%s): notifications may be sent twice", reason);
+		n->has_warned = true;
+	}
+	json_decref(answer);
+}
+
+static void collect_claims(const struct notifier *n)
+{
+	json_t *answer = NULL;
+	char reason[32];
+
+	if (rpc_try(n->c, "notify.claims", json_pack("{s:s}", "hook", n->hook), NODES_MS, &answer, reason) &&
+		strcmp(reason, "method_not_found") == 0)
+		answer = json_pack("{s:[]}", "nodes"); /* an older daemon knows no claims */
+	election_take_claims(n->election, json_object_get(answer, "nodes"), read_clock());
+	json_decref(answer);
+}
+
+static void collect_history(const struct notifier *n)
+{
+	json_t *answer = NULL;
+	char reason[32];
+
+	if (rpc_try(n->c, "status.nodes", json_pack("{s:i, s:i}", "limit", COMPARED_MAX, "max_routine", 0), NODES_MS,
+		    &answer, reason) &&
+		strcmp(reason, "invalid_params") == 0)
+		(void)rpc_try(
+			n->c, "status.nodes", json_pack("{s:i}", "limit", COMPARED_MAX), NODES_MS, &answer, reason);
+	election_take_history(n->election, json_object_get(answer, "nodes"), read_clock());
+	json_decref(answer);
+}
+
+static void send_notice(const struct notifier *n)
+{
+	enum incident_kind kind;
+	json_t *events = election_make_notice(n->election, &kind);
+	bool is_sent = notify_run_command(n->c, describe_notice(n, events, kind));
+
+	election_take_result(n->election, is_sent, read_clock());
+	json_decref(events);
+}
+
+/* Returns at the deadline of the election, or shortly after an event. */
 static int wait_for_work(const struct notifier *n, struct cli *events)
 {
-	int64_t until = INT64_MAX, now;
-	const char *id;
-	json_t *value;
+	mono_t until = election_deadline(n->election), now;
 
-	json_object_foreach (n->waiting, id, value)
-		if (out_number(value, "due") < until)
-			until = out_number(value, "due");
-	while ((now = cli_clock_ms()) < until) {
-		int code = rpc_next_event(events, until == INT64_MAX ? -1 : until - now, &value);
+	rpc_close(n->c);
+	while (now = read_clock(), mono_before(now, until)) {
+		json_t *event;
+		int code = rpc_next_event(events, mono_is_never(until) ? -1 : mono_since_ms(until, now), &event);
 
 		if (code)
 			return code == CLI_TEMPFAIL ? 0 : code;
-		json_decref(value);
-		if (cli_clock_ms() + NOTIFY_GATHER_MS < until)
-			until = cli_clock_ms() + NOTIFY_GATHER_MS;
+		json_decref(event);
+		until = mono_min(until, mono_add_ms(read_clock(), NOTIFY_GATHER_MS));
 	}
 	return 0;
+}
+
+static int run_step(struct notifier *n, struct cli *events)
+{
+	int code = read_timeline(n);
+
+	if (code)
+		return code;
+	publish_claims(n);
+	switch (election_next(n->election, read_clock())) {
+	case ELECTION_IDLE: code = wait_for_work(n, events); break;
+	case ELECTION_SEND: send_notice(n); break;
+	case ELECTION_COLLECT_CLAIMS: collect_claims(n); break;
+	case ELECTION_COLLECT_HISTORY: collect_history(n); break;
+	}
+	save_progress(n);
+	return code;
 }
 
 static int follow_incidents(struct notifier *n)
@@ -270,17 +330,22 @@ static int follow_incidents(struct notifier *n)
 	struct cli events = *n->c; /* a second connection, because a failed call would end the subscription unnoticed */
 	json_t *r = NULL;
 	int code = rpc_call(&events, "events.subscribe",
-		json_pack("{s:[s, s, s, s]}", "types", "state", "service", "lease", "job"), 0, &r);
+		json_pack("{s:[s, s, s, s, s]}", "types", "state", "member", "service", "lease", "job"), 0, &r);
 
 	json_decref(r);
-	while (!code) {
-		code = read_incidents(n);
-		rpc_close(n->c);
-		if (!code)
-			code = wait_for_work(n, &events);
-	}
+	while (!code)
+		code = run_step(n, &events);
 	rpc_close(&events);
 	return code;
+}
+
+/* A command can contain a secret, so the other nodes see only its hash. */
+static void identify_hook(const char *command, char to[CLAIM_HOOK_SIZE])
+{
+	unsigned char hash[crypto_hash_sha256_BYTES];
+
+	crypto_hash_sha256(hash, (const unsigned char *)command, strlen(command));
+	(void)sodium_bin2hex(to, CLAIM_HOOK_SIZE, hash, sizeof(hash));
 }
 
 int events_notify(struct cli *c)
@@ -297,13 +362,15 @@ int events_notify(struct cli *c)
 		return notify_follow_members(c);
 	if (on && strcmp(on, "incidents") != 0)
 		return out_fail(c, CLI_USAGE, OPTIONS_HINT, "--on: '%s' is neither incidents nor members", on);
-	n.done = json_object();
-	n.waiting = json_object();
+	identify_hook(command, n.hook);
+	n.claims_since_ms = n.since_ms;
+	n.saved = json_object();
 	code = load_state(&n);
+	n.election = election_new(n.saved, wall_from_ms((uint64_t)n.claims_since_ms));
 	if (!code)
 		code = follow_incidents(&n);
-	json_decref(n.done);
-	json_decref(n.waiting);
+	election_free(n.election);
+	json_decref(n.saved);
 	top_deinit(&n.names);
 	return code;
 }

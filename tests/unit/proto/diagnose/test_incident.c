@@ -1,65 +1,146 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "proto/diagnose/incident.h"
 
+#include "proto/base/rfc3339.h"
 #include "tests/lib/p2ptest.h"
 
-static json_t *make_loss(const char *time)
-{
-	return json_pack("{s:s+, s:s, s:s}", "at", "2027-01-04T03:", time, "from", "healthy", "to", "degraded");
-}
+#define EPOCH_SEC   1800000000
+#define NO_INCIDENT (-1)
 
-static json_t *make_unknown_run(int token)
-{
-	return json_pack("{s:s, s:s, s:s, s:i}", "at", "2027-01-04T03:00:00Z", "outcome", "unknown", "subject",
-		"backup", "token", token);
-}
+static json_t *events;
 
-/* The decision of node b, which reaches one other node. */
-static enum incident_duty elect(json_t *take_ours, const char *other, int ahead_ms, json_t *take_theirs)
-{
-	json_t *nodes = json_pack("[{s:s, s:[o]}, {s:s, s:i, s:[o]}]", "peer_id", "b", "events", take_ours, "peer_id",
-		other, "clock_ahead_ms", ahead_ms, "events", take_theirs);
-	enum incident_duty duty = incident_elect(take_ours, "b", nodes);
-
-	json_decref(nodes);
-	return duty;
-}
-
-static void the_lowest_node_that_lost_quorum_at_that_time_reports_it(void **state)
+static int set_up(void **state)
 {
 	(void)state;
-	assert_int_equal(elect(make_loss("00:00Z"), "a", 0, make_loss("00:02Z")), INCIDENT_SKIP);
-	assert_int_equal(elect(make_loss("00:00Z"), "c", 0, make_loss("00:02Z")), INCIDENT_SEND);
-	assert_int_equal(elect(make_loss("00:00Z"), "a", 0, make_loss("01:00Z")), INCIDENT_SEND);
-	assert_int_equal(elect(make_loss("00:00Z"), "a", 60000, make_loss("01:00Z")), INCIDENT_SKIP);
-	assert_int_equal(elect(make_loss("00:00Z"), "a", 0, make_unknown_run(1)), INCIDENT_SEND);
+	events = json_array();
+	return 0;
 }
 
-static void the_lowest_node_that_recorded_a_run_without_a_result_reports_it(void **state)
+static int tear_down(void **state)
 {
 	(void)state;
-	assert_int_equal(elect(make_unknown_run(1), "a", 0, make_unknown_run(1)), INCIDENT_SKIP);
-	assert_int_equal(elect(make_unknown_run(2), "a", 0, make_unknown_run(1)), INCIDENT_SEND);
+	json_decref(events);
+	return 0;
 }
 
-static void only_the_new_holder_of_an_expired_lease_reports_a_failover(void **state)
+static size_t add(int sec, json_t *take_event)
 {
-	json_t *e = json_pack("{s:s, s:s, s:s}", "what", "lease_moved", "peer_id", "b", "cause", "expired");
+	char at[RFC3339_SIZE];
+
+	json_object_set_new(take_event, "at", json_string(rfc3339_text((wall_t){EPOCH_SEC + sec, 0}, at)));
+	json_array_append_new(events, take_event);
+	return json_array_size(events) - 1;
+}
+
+static size_t add_state(int sec, const char *from, const char *to, const char *reason)
+{
+	return add(sec, json_pack("{s:s, s:s, s:s, s:s}", "kind", "state", "from", from, "to", to, "reason", reason));
+}
+
+static size_t add_presence(int sec, const char *what, const char *peer, const char *reason)
+{
+	return add(sec, json_pack("{s:s, s:s, s:s?}", "what", what, "peer_id", peer, "reason", reason));
+}
+
+/* Returns the seconds until the event is an incident on node b, or NO_INCIDENT. */
+static int64_t confirm(size_t index, int now_sec)
+{
+	const struct incident_source s = {events, "b", true, {EPOCH_SEC + now_sec, 0}};
+	struct incident x;
+
+	return incident_read(&s, index, &x) ? x.confirm_in_ms / 1000 : NO_INCIDENT;
+}
+
+static void a_quorum_lost_by_approvals_counts_only_if_it_lasts(void **state)
+{
+	size_t approval = add_state(0, "healthy", "degraded", "membership_changed"), failure, lasting;
 
 	(void)state;
-	assert_int_equal(incident_classify(e, "b"), INCIDENT_FAILOVER);
-	assert_int_equal(incident_classify(e, "a"), INCIDENT_NONE);
-	json_object_set_new(e, "cause", json_string("released"));
-	assert_int_equal(incident_classify(e, "b"), INCIDENT_NONE);
-	json_decref(e);
+	assert_int_equal(confirm(approval, 1), 14);
+	add_state(2, "degraded", "healthy", "quorum");
+	failure = add_state(3, "healthy", "degraded", "silence:a");
+	assert_int_equal(confirm(failure, 3), 0);
+	add_state(4, "degraded", "healthy", "quorum");
+	lasting = add_state(100, "healthy", "degraded", "membership_changed");
+	assert_int_equal(confirm(lasting, 115), 0);
+	add_state(120, "degraded", "healthy", "quorum");
+	assert_int_equal(confirm(approval, 1000), NO_INCIDENT);
+	assert_int_equal(confirm(failure, 1000), 0);
+	assert_int_equal(confirm(lasting, 1000), 0);
+}
+
+static void a_member_is_lost_unless_it_returns_or_was_meant_to_go(void **state)
+{
+	size_t brief = add_presence(0, "down", "a", "silence"), lost = add_presence(0, "down", "c", "silence");
+
+	(void)state;
+	assert_int_equal(confirm(lost, 4), 6);
+	add_presence(9, "up", "a", NULL);
+	add_presence(11, "up", "c", NULL);
+	assert_int_equal(confirm(brief, 100), NO_INCIDENT);
+	assert_int_equal(confirm(lost, 100), 0);
+	assert_int_equal(confirm(add_presence(20, "down", "a", "drained"), 100), NO_INCIDENT);
+	assert_int_equal(confirm(add_presence(20, "down", "c", "removed"), 100), NO_INCIDENT);
+}
+
+static void a_node_that_is_cut_off_reports_only_the_members_that_stay_offline(void **state)
+{
+	size_t alive = add_presence(0, "down", "a", "silence"), dead = add_presence(0, "down", "c", "silence");
+
+	(void)state;
+	add_state(1, "healthy", "degraded", "silence:c");
+	assert_int_equal(confirm(alive, 50), 10);
+	add_state(60, "degraded", "healthy", "quorum");
+	add_presence(62, "up", "a", NULL);
+	assert_int_equal(confirm(alive, 70), NO_INCIDENT);
+	assert_int_equal(confirm(dead, 69), 1);
+	assert_int_equal(confirm(dead, 70), 0);
+}
+
+static void the_downtime_of_this_node_does_not_count_against_a_member(void **state)
+{
+	size_t loss = add_presence(0, "down", "a", "silence");
+
+	(void)state;
+	add(100, json_pack("{s:s, s:s, s:i}", "what", "started", "peer_id", "b", "down_ms", 99000));
+	add_presence(101, "up", "a", NULL);
+	assert_int_equal(confirm(loss, 200), NO_INCIDENT);
+}
+
+static void a_flapping_member_is_reported_again_only_when_it_stays_offline(void **state)
+{
+	size_t losses[10], last;
+
+	(void)state;
+	for (int i = 0; i < 10; i++) {
+		losses[i] = add_presence(30 * i, "down", "a", "silence");
+		add_presence(30 * i + 20, "up", "a", NULL);
+	}
+	last = add_presence(300, "down", "a", "silence");
+	for (int i = 0; i < 10; i++)
+		assert_int_equal(confirm(losses[i], 1000), i < 3 ? 0 : NO_INCIDENT);
+	assert_int_equal(confirm(last, 300), INCIDENT_FLAPPING_MS / 1000);
+	assert_int_equal(confirm(last, 1000), 0);
+}
+
+static void a_lease_fails_over_only_if_it_has_expired(void **state)
+{
+	(void)state;
+	assert_int_equal(confirm(add(0, json_pack("{s:s, s:s}", "what", "lease_moved", "cause", "expired")), 0), 0);
+	assert_int_equal(
+		confirm(add(0, json_pack("{s:s, s:s}", "what", "lease_moved", "cause", "released")), 0), NO_INCIDENT);
 }
 
 int main(void)
 {
+#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(the_lowest_node_that_lost_quorum_at_that_time_reports_it),
-		cmocka_unit_test(the_lowest_node_that_recorded_a_run_without_a_result_reports_it),
-		cmocka_unit_test(only_the_new_holder_of_an_expired_lease_reports_a_failover),
+		TEST(a_quorum_lost_by_approvals_counts_only_if_it_lasts),
+		TEST(a_member_is_lost_unless_it_returns_or_was_meant_to_go),
+		TEST(a_node_that_is_cut_off_reports_only_the_members_that_stay_offline),
+		TEST(the_downtime_of_this_node_does_not_count_against_a_member),
+		TEST(a_flapping_member_is_reported_again_only_when_it_stays_offline),
+		TEST(a_lease_fails_over_only_if_it_has_expired),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
