@@ -70,7 +70,7 @@ json_t *openrpc_build(void)
 
 	for (unsigned i = 0; (m = rpc_method_at(i)); i++)
 		json_array_append_new(methods, build_method(m));
-	return json_pack("{s:s, s:{s:s, s:o, s:s}, s:o, s:{s:o, s:o}, s:o}", "openrpc", OPENRPC_VERSION, "info", "title",
+	return json_pack("{s:s, s:{s:s, s:o, s:s}, s:o, s:{s:o, s:o, s:o}}", "openrpc", OPENRPC_VERSION, "info", "title",
 		"p2pos", "version", json_sprintf("%d.0.0", RPC_API), "description",
 		"The control socket of p2posd: JSON-RPC 2.0, one document per line.", "methods", methods, "components",
 		"schemas", rpc_schema_build_types(), "errors", build_errors(), "x-events", rpc_schema_build_events());

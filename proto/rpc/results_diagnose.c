@@ -49,8 +49,7 @@ RESULT(rpc.discover, "The result is an [OpenRPC](https://spec.open-rpc.org) docu
 	FIELD(openrpc, text, "")
 	FIELD(info, object, "")
 	FIELD(methods, [object], "")
-	FIELD(components, object, "")
-	FIELD(x-events, object, "the schema of each type of event")
+	FIELD(components, object, "`x-events` has the schema of each type of event")
 
 ENUM(LogLevel, "error warn info debug", "")
 

@@ -253,6 +253,8 @@ static const char *find_mark(struct bytes type)
 	struct row declaration;
 
 	(void)cut_suffix(&type, BYTES_LIT("|null"));
+	if (bytes_eq(type, BYTES_LIT("Attachment"))) /* released without a mark */
+		return "";
 	if (type.at[0] == '[')
 		return "[]";
 	if (type.at[0] == '{' || bytes_eq(type, BYTES_LIT("object")) || find_row(ROW_TYPE, type, &declaration))

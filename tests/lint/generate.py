@@ -83,7 +83,7 @@ def describe_api(document: Json) -> Iterator[str]:
     for method in document["methods"]:
         yield from describe_method(method)
     yield "## Events"
-    for name, event in document["x-events"].items():
+    for name, event in document["components"]["x-events"].items():
         yield f"### Event {name}"
         yield event.get("description", "")
         yield format_fields(event, "Field", types["EventHeader"]["properties"])
@@ -158,7 +158,7 @@ def format_declarations(document: Json) -> str:
     results = {method["name"]: method["result"]["schema"] for method in document["methods"]}
     maps = {name: {"properties": members, "required": list(members), "description": about} for name, members, about in (
         ("Results", results, "The result of each method."),
-        ("Events", document["x-events"], "The parameters of each type of event."))}
+        ("Events", document["components"]["x-events"], "The parameters of each type of event."))}
     blocks = ["// SPDX-License-Identifier: Apache-2.0\n"
               "// `make generated` writes this file from proto/rpc/results_*.c. Do not edit it.\n"]
     for name, schema in (document["components"]["schemas"] | maps).items():

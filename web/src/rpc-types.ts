@@ -1550,9 +1550,8 @@ export interface Results {
 		openrpc: string;
 		info: Record<string, unknown>;
 		methods: (Record<string, unknown>)[];
+		/** `x-events` has the schema of each type of event */
 		components: Record<string, unknown>;
-		/** the schema of each type of event */
-		'x-events': Record<string, unknown>;
 	};
 	'node.status': Status;
 	'node.health': {
