@@ -19,11 +19,14 @@ import re
 import shutil
 import signal
 import socket
+import struct
 import subprocess
 import tempfile
 import threading
 import time
 import unittest
+
+import replies
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 BUILD = pathlib.Path(os.environ.get("P2POS_BUILD", ROOT / "build"))
@@ -212,6 +215,18 @@ def ctl(*args, socket_path=None, netns=None, stdin=None, check=True, env=None, p
     return run(argv + list(args), netns=netns, stdin=stdin, check=check, env=env, patience=patience)
 
 
+def is_under_test(pid):
+    """Does this process run the daemon of this build? An earlier release or a mock has other result types."""
+    with contextlib.suppress(OSError):
+        return os.path.samefile(f"/proc/{pid}/exe", P2POSD)
+    return False
+
+
+def is_served_by_build(sock):
+    pid, _, _ = struct.unpack("3i", sock.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, struct.calcsize("3i")))
+    return is_under_test(pid)
+
+
 def peer_id(public_key):
     """The peer id of an Ed25519 public key: base58btc of the identity multihash."""
     number = int.from_bytes(b"\x00\x24\x08\x01\x12\x20" + public_key, "big")
@@ -348,7 +363,11 @@ class Node:
         return self.ctl("--json", *args, **kw).json
 
     def rpc(self, method, **params):
-        return self.json("rpc", "call", method, json.dumps(params))
+        result = self.json("rpc", "call", method, json.dumps(params))
+        if (proc := self.proc) and is_under_test(proc.pid):
+            # p2posctl adds "api" to every result
+            replies.check_result(method, {k: v for k, v in result.items() if k != "api" or method == "rpc.hello"})
+        return result
 
     def ask(self, method):
         """For polling: a request costs a tenth of a start of p2posctl."""
@@ -382,8 +401,12 @@ class Line:
         self.s.connect(str(node.socket))
         self.s.settimeout(PATIENCE)
         self.rest = b""
+        self.is_checked = is_served_by_build(self.s)
+        self.methods = collections.defaultdict(list)  # of the unanswered requests, by id
 
     def send(self, what):
+        if isinstance(what, dict) and isinstance(what.get("id"), int | str):
+            self.methods[what["id"]].append(what.get("method"))
         self.s.sendall(what if isinstance(what, bytes) else json.dumps(what).encode() + b"\n")
 
     @property
@@ -399,7 +422,19 @@ class Line:
                 return None
             self.rest += data
         line, self.rest = self.rest.split(b"\n", 1)
-        return json.loads(line)
+        document = json.loads(line)
+        if self.is_checked and isinstance(document, dict):
+            self.check(document)
+        return document
+
+    def check(self, document):
+        if document.get("method") == "event":
+            replies.check_event(document["params"])
+        elif methods := self.methods.get(document.get("id")):
+            if any(method != methods[0] for method in methods):
+                methods[:] = [None] * len(methods)  # the replies cannot be told apart
+            if (method := methods.pop()) and "result" in document:
+                replies.check_result(method, document["result"])
 
     def ask(self, name, /, **params):
         self.send({"jsonrpc": "2.0", "id": 1, "method": name, **({"params": params} if params else {})})
@@ -417,13 +452,16 @@ class Line:
 
 def call(socket_path, method):
     """Returns the result of a method without parameters. Raises OSError if the daemon is not running."""
-    with socket.socket(socket.AF_UNIX) as s, s.makefile("rb") as replies:
+    with socket.socket(socket.AF_UNIX) as s, s.makefile("rb") as lines:
         s.connect(str(socket_path))
         s.settimeout(PATIENCE)
         s.sendall(json.dumps({"jsonrpc": "2.0", "id": 1, "method": method}).encode() + b"\n")
-        line = replies.readline()
+        line = lines.readline()
+        is_checked = is_served_by_build(s)
     if not line.endswith(b"\n") or "result" not in (reply := json.loads(line)):
         raise Failed(f"no result of {method} from {socket_path}: {line!r}")
+    if is_checked:
+        replies.check_result(method, reply["result"])
     return reply["result"]
 
 

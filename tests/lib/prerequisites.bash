@@ -106,6 +106,9 @@ stage_download() {
   if wants peers interop long-interop; then
     install_node && install_go && tests/interop/run --download || return 1
   fi
+  if wants e2e long-e2e; then
+    install_node && (cd tests/e2e/openrpc && npm ci --ignore-scripts --no-audit --no-fund --loglevel=error) || return 1
+  fi
   if wants e2e timed long-e2e; then
     tests/lib/promtool build/promtool || return 1
     has go || tests/lib/install-packages golang-go || return 1
