@@ -12,6 +12,8 @@
 
 static bool has_quorum(const struct registry *r)
 {
+	if (!registry_find_link(r, &r->self)) /* it has been removed, or is not approved yet */
+		return false;
 	return r->online_count > r->link_count / 2;
 }
 
