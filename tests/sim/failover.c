@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* failover.c: membership, failure detection, leases, the service registry and the failover policy together, on one
  * network with the daemon's stream limits. A service never runs on two nodes at once. When the faults are over, it runs
- * again and every member names its holder.
+ * again and every member names its holder. Every member with quorum reports an outage within the time that
+ * docs/guides/monitoring.md states, and none reports one of a service that works.
  *
  * Every machine is a candidate for every service. */
 #include <stdio.h>
@@ -21,6 +22,8 @@
 #define MACHINES    5
 #define STEP_MS     50
 #define RECOVERY_MS (POLICY_BACKOFF_MS_MAX + 60000)
+#define STATED_MS   20000 /* without service, until every member with quorum reports an outage */
+#define NOTICE_MS   10000 /* of service, until none does; a holder that is cut off is healthy for up to 4.5 s */
 #define NODE(i)     (1u << (i))
 
 /* A supervisor with one address, which comes and goes at once. */
@@ -36,6 +39,10 @@ struct cluster {
 	unsigned service_count, starts;
 	struct supervisor supervisors[MACHINES][SIM_NAMES_MAX];
 	bool fails_check[MACHINES]; /* fault */
+
+	/* For how long each has been so. */
+	int64_t served_ms[SIM_NAMES_MAX], unserved_ms[SIM_NAMES_MAX], quorum_ms[MACHINES];
+	unsigned outage_checks;
 };
 
 static struct cluster *c;
@@ -180,6 +187,68 @@ static void step_machine(unsigned i)
 	}
 }
 
+/* ---- outages ---- */
+
+static void print_views(unsigned members)
+{
+	struct registry_candidate candidate;
+	struct registry_view view;
+
+	for (unsigned name = 0; name < c->service_count; name++)
+		for (unsigned i = 0; i < MACHINES; i++) {
+			const struct registry *r = c->s->nodes[i].registry;
+
+			if (!(members & NODE(i)) || !registry_get(r, sim_names[name], read_clock(i), &view))
+				continue;
+			print_message("%s runs on %d; node %u sees it %s on %d with token %llu\n", sim_names[name],
+				find_holder(name), i, registry_state_name(view.state),
+				town_index_of(c->s->town, &view.holder), (unsigned long long)view.token);
+			for (size_t k = 0; registry_candidate_at(r, sim_names[name], k, read_clock(i), &candidate); k++)
+				print_message("  node %d is %s with token %llu %s\n",
+					town_index_of(c->s->town, &candidate.peer), report_state_name(candidate.state),
+					(unsigned long long)candidate.report->token, candidate.reason);
+		}
+}
+
+static void fail_view(unsigned i, const char *problem)
+{
+	print_message("node %u is %s\n", i, core_state_name(town_state(c->s->town, i)));
+	print_views(NODE(i));
+	town_fail(c->s->town, i, problem);
+}
+
+static void check_outage(unsigned i, unsigned name)
+{
+	struct registry_view view;
+
+	if (!registry_get(c->s->nodes[i].registry, sim_names[name], read_clock(i), &view))
+		return;
+	if (c->unserved_ms[name] >= STATED_MS && c->quorum_ms[i] >= STATED_MS) {
+		c->outage_checks++;
+		if (!view.outage.is_down)
+			fail_view(i, "a member with quorum does not report an outage");
+	}
+	if (c->served_ms[name] >= NOTICE_MS && view.outage.is_down)
+		fail_view(i, "a member reports an outage of a service that works");
+}
+
+static void check_outages(void)
+{
+	for (unsigned i = 0; i < MACHINES; i++)
+		c->quorum_ms[i] = is_awake(i) && town_state(c->s->town, i) == CORE_HEALTHY ? c->quorum_ms[i] + STEP_MS : 0;
+	for (unsigned name = 0; name < c->service_count; name++) {
+		int holder = find_holder(name);
+		bool is_served = holder >= 0 && !c->fails_check[holder];
+
+		c->unserved_ms[name] = is_served ? 0 : c->unserved_ms[name] + STEP_MS;
+		/* A holder that is cut off or has no daemon serves until its lease ends, but no member can know that. */
+		c->served_ms[name] = is_served && c->quorum_ms[holder] > 0 ? c->served_ms[name] + STEP_MS : 0;
+		for (unsigned i = 0; i < MACHINES; i++)
+			if (is_awake(i))
+				check_outage(i, name);
+	}
+}
+
 /* ---- the cluster ---- */
 
 static void run_for(int64_t ms)
@@ -191,6 +260,7 @@ static void run_for(int64_t ms)
 				step_machine(i);
 		if (c->s->violation[0])
 			town_fail(c->s->town, 0, c->s->violation);
+		check_outages();
 	}
 }
 
@@ -251,27 +321,6 @@ static const char *find_problem(unsigned members)
 		}
 	}
 	return NULL;
-}
-
-static void print_views(unsigned members)
-{
-	struct registry_candidate candidate;
-	struct registry_view view;
-
-	for (unsigned name = 0; name < c->service_count; name++)
-		for (unsigned i = 0; i < MACHINES; i++) {
-			const struct registry *r = c->s->nodes[i].registry;
-
-			if (!(members & NODE(i)) || !registry_get(r, sim_names[name], read_clock(i), &view))
-				continue;
-			print_message("%s runs on %d; node %u sees it %s on %d with token %llu\n", sim_names[name],
-				find_holder(name), i, registry_state_name(view.state),
-				town_index_of(c->s->town, &view.holder), (unsigned long long)view.token);
-			for (size_t k = 0; registry_candidate_at(r, sim_names[name], k, read_clock(i), &candidate); k++)
-				print_message("  node %d is %s with token %llu %s\n",
-					town_index_of(c->s->town, &candidate.peer), report_state_name(candidate.state),
-					(unsigned long long)candidate.report->token, candidate.reason);
-		}
 }
 
 static void await_services(unsigned members, int64_t limit_ms)
@@ -408,6 +457,28 @@ static void never_two_running_and_all_agree_after_the_faults(void **state)
 	printf("%u clusters, %u starts, %u membership changes, %llu members seen offline\n", clusters, starts, changes,
 		(unsigned long long)downs);
 	assert_true(clusters == 1 || (starts > 2 * clusters && changes > 0 && downs > 0));
+}
+
+/* Here the faults last long enough to become outages. run_for() checks the invariant. */
+static void every_member_with_quorum_reports_an_outage_and_only_that(void **state)
+{
+	unsigned clusters = 0, checks = 0;
+
+	for (uint64_t seed = seeds_first(); seed < seeds_end(SEEDS); seed++, clusters++) {
+		start_cluster(seed, 2);
+		for (int k = 0; k < FAULTS / 2; k++) {
+			bool is_bad_release = sim_random(c->s, 5) == 0;
+
+			for (unsigned i = 0; is_bad_release && i < MACHINES; i++)
+				c->fails_check[i] = true;
+			inject_fault();
+			run_for((int64_t)sim_random(c->s, sim_random(c->s, 2) ? 2 * STATED_MS : 3000));
+		}
+		checks += c->outage_checks;
+		(void)end_cluster(state);
+	}
+	printf("%u clusters, %u checks during an outage\n", clusters, checks);
+	assert_true(clusters == 1 || checks > 0);
 }
 
 /* ---- scenarios ---- */
@@ -568,6 +639,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_teardown(never_two_running_and_all_agree_after_the_faults, end_cluster),
+		cmocka_unit_test_teardown(every_member_with_quorum_reports_an_outage_and_only_that, end_cluster),
 		cmocka_unit_test_teardown(a_dead_holder_is_replaced_and_its_replacement_takes_over, end_cluster),
 		cmocka_unit_test_teardown(the_holder_continues_while_the_cluster_shrinks_to_one_member, end_cluster),
 		cmocka_unit_test_teardown(the_most_services_fail_over_within_one_and_a_half_seconds, end_cluster),
