@@ -274,18 +274,31 @@ void registry_track_outage(struct registry *r, struct registry_service *s, const
 	track_standbys(s, v);
 }
 
+static bool is_down(const struct registry *r, const struct registry_service *s, const struct registry_view *v, mono_t now)
+{
+	const struct outage_watch *watch = &s->outage.watch;
+
+	if (mono_reached(outage_begins_at(watch), now))
+		return true;
+	if (!find_open_record(s) || !watch->has_gap)
+		return false;
+	/* A record from the disk, or from before a partition, may have ended in the meantime. */
+	if (registry_is_catching_up(r))
+		return false;
+	/* A former holder that returns still reports `running` for a moment. Only the lease ends an outage at once. */
+	if (watch->evidence == OUTAGE_SERVED)
+		return v->state != REGISTRY_STATE_RUNNING;
+	return watch->evidence == OUTAGE_UNSERVED;
+}
+
 void registry_describe_outage(
 	const struct registry *r, const struct registry_service *s, mono_t now, struct registry_view *v)
 {
 	const struct record *record = find_open_record(s);
 	const struct registry_outage *o = &s->outage;
 	const struct record_outage *facts = record ? &record->outage : &o->draft;
-	/* A record from the disk, or from before a partition, may have ended in the meantime. */
-	bool is_recorded = record && !registry_is_catching_up(r);
 
-	if (o->watch.evidence != OUTAGE_UNSERVED)
-		return;
-	if (!is_recorded && mono_before(now, outage_begins_at(&o->watch)))
+	if (!is_down(r, s, v, now))
 		return;
 	v->level = REGISTRY_LEVEL_CRITICAL;
 	v->outage = (struct registry_outage_view){.is_down = true,

@@ -190,6 +190,33 @@ static void a_member_that_was_cut_off_learns_of_the_whole_outage(void **state)
 	expect_events(REGISTRY_UP, 2);
 }
 
+static void the_old_report_of_a_returning_holder_hides_nothing(void **state)
+{
+	(void)state;
+	start_service();
+	for (size_t i = 1; i < NODES; i++)
+		conns[i][0] = conns[0][i] = 0;
+	nodes[0].is_online = false;
+	announce_members();
+	set_lease(NODES, 10, 0);
+	run_for(OUTAGE_AFTER_MS + SPREAD_MS);
+	nodes[0].is_online = true;
+	announce_members();
+	assert_true(view_at(3).outage.is_down);
+}
+
+/* Node 0 sees itself serve, and all others see it offline. */
+static void members_that_disagree_do_not_repeat_their_events(void **state)
+{
+	(void)state;
+	start_service();
+	nodes[0].is_online = false;
+	announce_members();
+	run_for(1000000);
+	assert_true(view_at(3).outage.is_down);
+	assert_in_range(nodes[3].events[REGISTRY_DOWN], 1, NODES - 1);
+}
+
 static void a_node_without_quorum_declares_nothing(void **state)
 {
 	(void)state;
@@ -277,6 +304,8 @@ int main(void)
 		TEST(an_operators_stop_ends_an_outage_and_begins_none),
 		TEST(a_restarted_member_continues_the_record),
 		TEST(a_member_that_was_cut_off_learns_of_the_whole_outage),
+		TEST(the_old_report_of_a_returning_holder_hides_nothing),
+		TEST(members_that_disagree_do_not_repeat_their_events),
 		TEST(a_node_without_quorum_declares_nothing),
 		TEST(a_wrong_clock_changes_no_duration_that_a_member_has_seen),
 		TEST(the_last_standby_is_reported_once_when_it_stays_away),
