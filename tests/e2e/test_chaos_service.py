@@ -3,7 +3,8 @@
 
 Several services share one cluster, each with options of its own. An episode pauses or resumes each service, breaks its
 application on some nodes, and takes one node away. Every service must then run within the time that
-docs/guides/services.md states, while the faults last.
+docs/guides/services.md states, while the faults last. Last, one service breaks on every node: all members must report
+that outage within the time that docs/guides/monitoring.md states, and none of the services that work.
 """
 import contextlib
 import os
@@ -23,6 +24,7 @@ NODES, SERVICES = 4, 3
 TERM_S, CHECK_TIMEOUT_S = 3, 2
 STOP_S, START_S, TURN_S = 1, 1, 5  # with the term, the manual's time for each candidate
 STABLE_S = 8  # a service ends its outage after 5 s; the rest is for the reports to arrive
+OUTAGE_S = 20  # without service, until every member reports an outage
 FAULTS = ["none", "drain", "kill_daemon", "freeze_daemon"]
 
 
@@ -111,6 +113,7 @@ class Chaos(unittest.TestCase):
         while True:
             for fault in rng.sample(FAULTS, len(FAULTS)):
                 self.run_episode(services, rng.choice(services), fault)
+            self.break_everywhere(services, rng.choice(services))
             if time.monotonic() - began >= SECONDS:
                 break
             self.end_outages(services)
@@ -130,6 +133,31 @@ class Chaos(unittest.TestCase):
         for s in services:
             s.repair()
         self.cluster.wait_full()
+
+    def list_down(self, node: Node) -> set[str]:
+        return {s["service"] for s in node.rpc("service.list")["services"] if s["outage"]}
+
+    def break_everywhere(self, services: list[RandomService], target: RandomService) -> None:
+        for s in services:
+            wait_until(f"{s.name} runs", s.find_application)
+        wait_until("no member reports an outage", lambda: not any(self.list_down(n) for n in self.cluster))
+        target.set_paused(False)
+        for node in self.cluster:
+            (target.dir / f"broken-{node.name}").touch()
+        while application := target.find_application():  # a failback may have started another one meanwhile
+            send_signal([application[1]], signal.SIGKILL)
+            wait_until("the application has ended", lambda: not is_alive(application[1]))
+
+        def all_report_it() -> bool:
+            reports = [self.list_down(n) for n in self.cluster]
+            self.assertLessEqual(set().union(*reports), {target.name})
+            return all(reports)
+
+        wait_until(f"every member reports the outage within {OUTAGE_S} s", all_report_it, OUTAGE_S)
+        self.assertEqual({n.rpc("node.status")["verdict"]["level"] for n in self.cluster}, {"critical"})
+        target.repair()
+        target.may_have_failed = set(self.cluster.nodes)
+        wait_until("no member reports an outage", lambda: not any(self.list_down(n) for n in self.cluster), 300)
 
     def end_outages(self, services: list[RandomService]) -> None:
         """A node that failed earlier may still be in backoff, but the stated time applies to it again."""
