@@ -149,12 +149,17 @@ void ticket_ok(struct ticket *t, json_t *take_result)
 	succeed(t, take_result);
 }
 
+static bool is_answered_alone(const struct ticket *t)
+{
+	return t->client && t->client->flow && t->id && !t->batch;
+}
+
 void ticket_ok_text(struct ticket *t, struct bytes result)
 {
 	struct buf line = BUF_WITH_MAX(RPC_ANSWER_BYTES_MAX);
 	struct client *client = t->client;
 
-	if (!client || !client->flow || !t->id || t->batch || rpc_put_result(&line, t->id, result)) {
+	if (!is_answered_alone(t) || rpc_put_result(&line, t->id, result)) {
 		succeed(t, jsontext_parse(result)); /* all that is not one answer in one line */
 	} else {
 		count_result(t, "ok");
@@ -225,6 +230,11 @@ const struct control_node *call_node(const struct call *c)
 struct client *call_client(const struct call *c)
 {
 	return c->client;
+}
+
+bool call_is_answered_alone(const struct call *c)
+{
+	return is_answered_alone(c->ticket);
 }
 
 static struct ticket *take_ticket(struct call *c)

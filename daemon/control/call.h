@@ -29,6 +29,8 @@ struct control_node;
 
 const struct control_node *call_node(const struct call *c);
 struct client *call_client(const struct call *c);
+/* Will the answer be a line of its own on the socket? Only then does ticket_ok_text() avoid parsing the result. */
+bool call_is_answered_alone(const struct call *c);
 
 /* A parameter; NULL when it was left out or null. Types have been checked against methods.h. */
 const json_t *call_param(const struct call *c, const char *name);

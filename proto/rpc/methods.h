@@ -41,7 +41,8 @@
 	X(RPC_DESCRIBE, "rpc.describe", READER, "Describe a method: its role, parameters, result and errors", \
 		(P(method, TEXT, MUST, "the method name")),                                        \
 		(E(NOT_FOUND)))                                                                    \
-	X(RPC_DISCOVER, "rpc.discover", READER, "Describe the whole API as an OpenRPC document", (), ()) \
+	X(RPC_DISCOVER, "rpc.discover", READER, "Describe the whole API as an OpenRPC document", (),  \
+		(E(UNSUPPORTED)))                                                                  \
 	X(NODE_STATUS, "node.status", READER, "Show a summary of this node and the cluster", (), ()) \
 	X(NODE_HEALTH, "node.health", READER, "Show the health state and the quorum", (), ())      \
 	X(NODE_ID, "node.id", READER, "Show this node's identity",                                 \

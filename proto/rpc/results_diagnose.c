@@ -45,7 +45,9 @@ RESULT(rpc.describe, "")
 		"the field names; `[]` marks an array, `{}` an object or null, and `?` a field that may be absent")
 	FIELD(errors, [ErrorSummary], "")
 
-RESULT(rpc.discover, "The result is an [OpenRPC](https://spec.open-rpc.org) document.")
+RESULT(rpc.discover,
+	"The result is an [OpenRPC](https://spec.open-rpc.org) document of about 200 KB. In a batch, the call fails "
+	"with `unsupported`.")
 	FIELD(openrpc, text, "")
 	FIELD(info, object, "")
 	FIELD(methods, [object], "")

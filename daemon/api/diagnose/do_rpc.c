@@ -9,6 +9,7 @@
 #include "daemon/control/events.h"
 #include "daemon/control/server.h"
 #include "daemon/sys/log.h"
+#include "proto/base/jsontext.h"
 #include "proto/p2pos/versions.h"
 #include "proto/rpc/openrpc.h"
 #include "proto/rpc/schema.h"
@@ -78,9 +79,24 @@ struct answer *do_RPC_DESCRIBE(struct call *c)
 	return call_ok(c, result);
 }
 
+/* Building the document takes about 20 ms. If every call did that, a reader could delay the renewal of leases. */
 struct answer *do_RPC_DISCOVER(struct call *c)
 {
-	return call_ok(c, openrpc_build());
+	static struct buf text = BUF_INIT;
+	struct answer *answer;
+	struct ticket *t;
+
+	if (!call_is_answered_alone(c))
+		return call_fail(c, RPC_ERR_UNSUPPORTED, "the result is too large for a batch; send the request alone");
+	if (text.len == 0) {
+		json_t *document = openrpc_build();
+
+		(void)jsontext_put(&text, document); /* no maximum */
+		json_decref(document);
+	}
+	answer = call_later(c, &t);
+	ticket_ok_text(t, buf_bytes(&text));
+	return answer;
 }
 
 /* NULL with the bits of the words asked for, or the refusal. */
