@@ -252,19 +252,17 @@ static void read_view(struct run *r)
 
 static void note_waiting(struct run *r, const struct lease_link_event *e)
 {
-	const char *code = out_text(e->lease, "reason_code");
-	bool lacks_quorum = strcmp(code, "majority") == 0;
-	bool is_excluded =
-		out_number(e->lease, "members") == 0 || strcmp(code, "drained") == 0 || strcmp(code, "no_vote") == 0;
-	bool is_refused = strcmp(code, "old_node") == 0 || strcmp(code, "full") == 0 || strcmp(code, "large") == 0;
+	enum leases_why why = e->lease.why;
+	bool lacks_quorum = why == LEASES_WHY_MAJORITY;
+	bool is_excluded = e->lease.member_count == 0 || why == LEASES_WHY_DRAINED || why == LEASES_WHY_NO_VOTE;
+	bool is_refused = why == LEASES_WHY_LEGACY || why == LEASES_WHY_FULL || why == LEASES_WHY_LARGE;
 
 	/* A daemon that stops drains its leases too. The tiebreaker goes on without it. */
-	if (r->tiebreaker && json_is_true(json_object_get(e->lease, "stopping")))
+	if (r->tiebreaker && e->lease.is_daemon_stopping)
 		return;
 	policy_set_obstacle(r->policy, is_excluded || is_refused ? e->reason : NULL);
 	if (r->tiebreaker)
-		tiebreaker_await_lease(
-			r->tiebreaker, mono_add_ms(read_clock(), out_number(e->lease, "left_ms")), is_excluded);
+		tiebreaker_await_lease(r->tiebreaker, mono_add_ms(read_clock(), e->lease.left_ms), is_excluded);
 	if (lacks_quorum && !r->lacks_quorum)
 		service_log(r->c, "waiting for the lease: %s", e->reason);
 	r->lacks_quorum = lacks_quorum;
@@ -303,11 +301,10 @@ static void lose_lease(struct run *r, struct process_deadlines d)
 	policy_lose_lease(r->policy, (mono_t){d.kill_at}, read_clock());
 }
 
-static void yield_lease(struct run *r, const json_t *event)
+static void yield_lease(struct run *r, const struct view_lease_event *event)
 {
-	bool is_drained = strcmp(out_text(event, "reason"), leases_why_text(LEASES_WHY_DRAINED)) == 0;
-	bool has_successor = json_is_string(json_object_get(event, "peer_id"));
-	enum report_cause cause = is_drained ? REPORT_CAUSE_DRAINED : REPORT_CAUSE_MOVED;
+	enum report_cause cause = event->is_drained ? REPORT_CAUSE_DRAINED : REPORT_CAUSE_MOVED;
+	bool has_successor = event->successor_id != NULL;
 
 	if (r->tiebreaker)
 		tiebreaker_yield_lease(r->tiebreaker, cause, has_successor);
@@ -331,9 +328,14 @@ static void handle_link_event(struct run *r, const struct lease_link_event *e)
 		break;
 	case LEASE_LINK_WAITING: note_waiting(r, e); break;
 	case LEASE_LINK_REFUSED: policy_set_obstacle(r->policy, e->reason); break;
+	case LEASE_LINK_UNREADABLE:
+		service_log(r->c, "warning: %s", e->reason);
+		if (!r->tiebreaker) /* as after a disconnection */
+			policy_set_obstacle(r->policy, e->reason);
+		break;
 	case LEASE_LINK_HELD: hold_lease(r, e->deadlines); break;
 	case LEASE_LINK_LOST: lose_lease(r, e->deadlines); break;
-	case LEASE_LINK_WANTED: yield_lease(r, e->reply->params); break;
+	case LEASE_LINK_WANTED: yield_lease(r, &e->notice); break;
 	case LEASE_LINK_OTHER:
 		if (reporter_receive(&r->reporter, e->reply))
 			read_view(r);

@@ -27,7 +27,7 @@ static enum leases_why parse_why(const char *code)
 int view_decode_lease(const json_t *reply, struct view_lease *ret, struct view_error *ret_error)
 {
 	struct view_reader r = view_open(reply, ret_error);
-	struct view_lease l = {0};
+	struct view_lease l = {.json = reply};
 
 	l.name = view_read_text(&r, "lease", VIEW_REQUIRED);
 	l.here = parse_state(view_read_text(&r, "here", VIEW_REQUIRED));

@@ -9,6 +9,7 @@
 
 /* The reply to lease.get, or an entry of lease.list. */
 struct view_lease {
+	const json_t *json; /* for printing */
 	const char *name;
 	enum leases_state here; /* an unknown state reads as LEASES_WAITING, which grants and extends nothing */
 	const char *holder_id, *reason, *promise; /* each may be NULL */

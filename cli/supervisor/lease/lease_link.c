@@ -4,7 +4,6 @@
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "cli/ui/out.h"
 #include "proto/base/mem.h"
@@ -38,7 +37,10 @@ struct lease_link {
 	char *successor; /* ... to this peer; NULL: to the first in the queue */
 	bool is_stuck, needs_alert;
 	bool confirms; /* the next lease.get confirms the deadlines of the last reply */
-	json_t *held; /* the last reply to lease.get in which this client held the lease; may be NULL */
+	json_t *held_reply;     /* the last reply to lease.get in which this client held the lease; may be NULL */
+	struct view_lease held; /* points into it */
+	bool is_unreadable;     /* the last reply to lease.get was invalid */
+	int64_t rejoin_at;      /* after such a reply, the link stays out of the queue until then */
 
 	enum request request; /* the one that awaits its reply */
 	long long request_id;
@@ -48,7 +50,7 @@ struct lease_link {
 	enum lease_link_event_kind pending; /* reported by the next call of lease_link_next() */
 	struct rpc_reply reply;             /* that the last event points into */
 	bool has_reply;
-	char reason[OUT_WHO_SIZE + 32];
+	char reason[OUT_WHO_SIZE + VIEW_ERROR_SIZE];
 };
 
 static bool has_short_term(const struct lease_link *l)
@@ -106,9 +108,9 @@ static json_t *make_take_params(const struct lease_link *l)
 
 	if (l->o.priority)
 		json_object_set_new(p, "priority", json_integer(l->o.priority));
-	if (l->has_work) {
-		json_object_set(p, "token", json_object_get(l->held, "token"));
-		json_object_set(p, "promise", json_object_get(l->held, "promise"));
+	if (l->has_work && l->held_reply) {
+		json_object_set_new(p, "token", json_integer((json_int_t)l->held.token));
+		json_object_set_new(p, "promise", l->held.promise ? json_string(l->held.promise) : json_null());
 	}
 	if (l->is_old_daemon)
 		return p;
@@ -144,7 +146,7 @@ static void disconnect(struct lease_link *l)
 	l->request = REQUEST_NONE;
 	l->is_old_daemon = false; /* it may come back upgraded */
 	l->needs_alert = l->is_stuck;
-	l->is_granted = l->is_outdated = false;
+	l->is_granted = l->is_outdated = l->is_unreadable = false;
 	if (!l->has_work)
 		forget_grant(l);
 	send_in(l, retry_ms(l));
@@ -215,47 +217,51 @@ static int64_t next_request_at(const struct lease_link *l)
 		return 0;
 	if (l->request != REQUEST_NONE || next == REQUEST_NONE)
 		return INT64_MAX;
+	if (next == REQUEST_TAKE && l->is_unreadable && !l->has_work)
+		return l->rejoin_at > l->send_at ? l->rejoin_at : l->send_at;
 	return l->is_outdated ? 0 : l->send_at;
 }
 
 /* ---- replies ---- */
 
 /* Counted from the time of the request, so a slow reply can only shorten the lease. */
-static struct process_deadlines deadlines_of(const struct lease_link *l, const json_t *lease)
+static struct process_deadlines deadlines_of(const struct lease_link *l, const struct view_lease *lease)
 {
 	int64_t early_ms = l->o.term_ms / 20 < EARLY_MS ? l->o.term_ms / 20 : EARLY_MS;
-	int64_t from = l->sent_at + (out_number(lease, "waited_ms") - early_ms) * NS_PER_MS;
+	int64_t from = l->sent_at + (lease->waited_ms - early_ms) * NS_PER_MS;
 
-	return (struct process_deadlines){.term_at = from + out_number(lease, "left_ms") * NS_PER_MS,
-		.kill_at = from + out_number(lease, "hard_ms") * NS_PER_MS};
+	return (struct process_deadlines){.term_at = from + lease->left_ms * NS_PER_MS,
+		.kill_at = from + lease->hard_ms * NS_PER_MS};
 }
 
-static void report_waiting(struct lease_link *l, const json_t *lease, struct lease_link_event *e)
+static void report_waiting(struct lease_link *l, const struct view_lease *lease, struct lease_link_event *e)
 {
 	char peer[OUT_WHO_SIZE];
 
 	e->kind = LEASE_LINK_WAITING;
-	e->reason = json_string_value(json_object_get(lease, "reason"));
-	if (out_number(lease, "members") == 0) {
+	e->lease = *lease;
+	e->reason = lease->reason;
+	if (lease->member_count == 0) {
 		e->reason = "this node is not a member of a cluster yet";
-	} else if (strcmp(out_text(lease, "reason_code"), "held") == 0 &&
-		   json_is_string(json_object_get(lease, "holder"))) {
-		(void)snprintf(l->reason, sizeof(l->reason), "it is held by %s", out_who(l->o.c, lease, "holder", peer));
+	} else if (lease->why == LEASES_WHY_HELD && lease->holder_id) {
+		(void)snprintf(
+			l->reason, sizeof(l->reason), "it is held by %s", out_who(l->o.c, lease->json, "holder", peer));
 		e->reason = l->reason;
 	}
 	/* "busy" passes within moments, and without an event. */
-	if (!e->reason || strcmp(out_text(lease, "reason_code"), "busy") == 0)
+	if (!e->reason || lease->why == LEASES_WHY_BUSY)
 		send_in(l, RETRY_MS);
 	else
 		l->send_at = mono_next_period((mono_t){process_now()}, WAITING_MS).ns;
 }
 
-static void report_held(struct lease_link *l, json_t *lease, struct lease_link_event *e)
+static void report_held(struct lease_link *l, const struct view_lease *lease, struct lease_link_event *e)
 {
-	int64_t ms = out_number(lease, "left_ms") / 2;
+	int64_t ms = lease->left_ms / 2;
 
-	json_decref(l->held);
-	l->held = json_incref(lease);
+	json_decref(l->held_reply);
+	l->held_reply = json_incref(l->reply.result);
+	l->held = *lease;
 	if (ms > progress_ms(l) / 3)
 		ms = progress_ms(l) / 3;
 	if (!has_short_term(l))
@@ -268,19 +274,17 @@ static void report_held(struct lease_link *l, json_t *lease, struct lease_link_e
 		e->kind = LEASE_LINK_HELD;
 }
 
-static void handle_lease(struct lease_link *l, json_t *lease, struct lease_link_event *e)
+static void handle_lease(struct lease_link *l, const struct view_lease *lease, struct lease_link_event *e)
 {
-	const char *here = out_text(lease, "here");
-	bool is_unused = strcmp(here, "none") == 0, is_ending = strcmp(here, "ending") == 0;
+	bool is_unused = lease->here == LEASES_NOT_WANTED, is_ending = lease->here == LEASES_ENDING;
 
-	e->lease = lease;
 	l->is_granted = false;
 	if (l->state == LINK_QUEUED) {
 		if (is_unused)
 			l->state = LINK_CONNECTED;
 		else
 			send_in(l, QUEUED_MS);
-	} else if (is_unused || json_is_false(json_object_get(lease, "mine"))) {
+	} else if (is_unused || lease->is_disowned) {
 		/* The daemon dropped this client: it showed no progress, or the previous holder resumed. */
 		if (l->has_work) {
 			e->kind = LEASE_LINK_LOST;
@@ -289,7 +293,7 @@ static void handle_lease(struct lease_link *l, json_t *lease, struct lease_link_
 			l->state = LINK_CONNECTED;
 			forget_grant(l);
 		}
-	} else if (strcmp(here, "held") == 0) {
+	} else if (lease->here == LEASES_HELD) {
 		report_held(l, lease, e);
 	} else if (l->has_work) {
 		/* "waiting" means that the voters have not confirmed the resumed lease yet. The old deadlines stand. */
@@ -305,9 +309,39 @@ static void handle_lease(struct lease_link *l, json_t *lease, struct lease_link_
 	}
 }
 
+/* An invalid reply moves no deadline, so work that runs stops in time. Without work, the link leaves the queue: it
+ * would otherwise keep a lease that it does not know of. */
+static void handle_unreadable(struct lease_link *l, const struct view_error *error, struct lease_link_event *e)
+{
+	if (!l->is_unreadable) {
+		(void)snprintf(l->reason, sizeof(l->reason), "invalid reply from p2posd to lease.get: %s", error->text);
+		e->kind = LEASE_LINK_UNREADABLE;
+		e->reason = l->reason;
+	}
+	l->is_unreadable = true;
+	l->is_granted = false;
+	if (l->state == LINK_REGISTERED && !l->has_work)
+		l->must_leave = true;
+	l->rejoin_at = process_now() + WAITING_MS * NS_PER_MS;
+	send_in(l, retry_ms(l));
+}
+
+static void handle_get_result(struct lease_link *l, const json_t *result, struct lease_link_event *e)
+{
+	struct view_error error;
+	struct view_lease lease;
+
+	if (view_decode_lease(result, &lease, &error)) {
+		handle_unreadable(l, &error, e);
+		return;
+	}
+	l->is_unreadable = false;
+	handle_lease(l, &lease, e);
+}
+
 static void handle_take_error(struct lease_link *l, const struct rpc_reply *reply, struct lease_link_event *e)
 {
-	bool is_full = json_object_get(reply->data, "limit") != NULL;
+	bool is_full = view_read_lease_refusal(reply->data).is_node_full;
 
 	if (reply->code == RPC_ERR_PARAMS && !l->is_old_daemon) {
 		l->is_old_daemon = true;
@@ -347,7 +381,7 @@ static void handle_reply(struct lease_link *l, const struct rpc_reply *reply, st
 	} else if (request == REQUEST_TAKE) {
 		l->state = LINK_REGISTERED;
 	} else if (request == REQUEST_GET) {
-		handle_lease(l, reply->result, e);
+		handle_get_result(l, reply->result, e);
 	} else if (request == REQUEST_LEAVE) {
 		l->state = LINK_CONNECTED;
 		forget_grant(l);
@@ -356,13 +390,21 @@ static void handle_reply(struct lease_link *l, const struct rpc_reply *reply, st
 
 static void handle_event(struct lease_link *l, const json_t *event, struct lease_link_event *e)
 {
+	struct view_lease_event notice;
+	struct view_error error;
+
 	e->kind = LEASE_LINK_OTHER;
-	if (strcmp(out_text(event, "type"), "lease") != 0 || strcmp(out_text(event, "lease"), l->o.lease) != 0)
+	if (view_decode_lease_event(event, &notice, &error)) {
+		l->is_outdated = true; /* it may have been about this lease */
 		return;
+	}
+	if (!view_is_same(notice.lease, l->o.lease))
+		return;
+	e->notice = notice;
 	l->is_outdated = true;
-	if (l->state != LINK_REGISTERED || strcmp(out_text(event, "action"), "wanted") != 0)
+	if (l->state != LINK_REGISTERED || !notice.is_wanted)
 		return;
-	set_successor(l, json_string_value(json_object_get(event, "peer_id")));
+	set_successor(l, notice.successor_id);
 	l->is_wanted = true;
 	if (l->has_work)
 		e->kind = LEASE_LINK_WANTED;
@@ -450,7 +492,7 @@ void lease_link_begin_work(struct lease_link *l)
 
 void lease_link_confirm_deadlines(struct lease_link *l)
 {
-	l->confirms = json_is_true(json_object_get(l->held, "unconfirmed"));
+	l->confirms = l->held.is_unconfirmed;
 	if (l->confirms)
 		l->send_at = 0;
 }
@@ -475,27 +517,32 @@ void lease_link_report_stuck(struct lease_link *l)
 
 uint64_t lease_link_token(const struct lease_link *l)
 {
-	return (uint64_t)out_number(l->held, "token");
+	return l->held.token;
 }
 
 bool lease_link_is_pinned(const struct lease_link *l)
 {
-	return json_is_true(json_object_get(l->held, "pinned"));
+	return l->held.is_pinned;
 }
 
 bool lease_link_ask_if_lost(struct lease_link *l)
 {
-	json_t *lease = NULL;
+	struct view_error error;
+	struct view_lease lease;
+	json_t *reply = NULL;
 	char reason[32];
 	bool is_lost;
 
 	if (l->state != LINK_REGISTERED)
 		return false;
 	l->request = REQUEST_NONE; /* the blocking call drops its reply */
-	if (rpc_try(l->o.c, "lease.get", json_pack("{s:s}", "lease", l->o.lease), FINAL_MS, &lease, reason))
+	if (rpc_try(l->o.c, "lease.get", json_pack("{s:s}", "lease", l->o.lease), FINAL_MS, &reply, reason))
 		return false;
-	is_lost = strcmp(out_text(lease, "here"), "ending") == 0 || json_is_false(json_object_get(lease, "mine"));
-	json_decref(lease);
+	if (view_decode_lease(reply, &lease, &error))
+		is_lost = true; /* nothing confirms that the work was exclusive */
+	else
+		is_lost = lease.here == LEASES_ENDING || lease.is_disowned;
+	json_decref(reply);
 	return is_lost;
 }
 
@@ -533,7 +580,7 @@ void lease_link_close(struct lease_link *l, bool may_release)
 		(void)rpc_try(l->o.c, "lease.leave", make_leave_params(l), FINAL_MS, &result, reason);
 	json_decref(result);
 	drop_reply(l);
-	json_decref(l->held);
+	json_decref(l->held_reply);
 	free(l->successor);
 	free(l);
 }

@@ -10,6 +10,7 @@
 
 #include "cli/rpc.h"
 #include "cli/supervisor/process/process.h"
+#include "proto/view/lease.h"
 
 struct lease_link_opts {
 	struct cli *c;
@@ -30,6 +31,7 @@ enum lease_link_event_kind {
 	LEASE_LINK_HELD,         /* granted or renewed until `deadlines` */
 	LEASE_LINK_LOST,         /* the work must have ended by `deadlines`; may be repeated with earlier ones */
 	LEASE_LINK_WANTED,       /* stop the work and release: an operator, a drain or a preferred node asks for it */
+	LEASE_LINK_UNREADABLE,   /* replies to lease.get are invalid from now on; the last deadlines stand */
 	LEASE_LINK_OTHER,        /* `reply` is an event, or answers a request of the owner */
 };
 
@@ -37,8 +39,9 @@ enum lease_link_event_kind {
 struct lease_link_event {
 	enum lease_link_event_kind kind;
 	struct process_deadlines deadlines;
-	const json_t *lease; /* the reply to lease.get; NULL unless the event comes from one */
-	const char *reason;  /* for people; may be NULL */
+	struct view_lease lease;        /* of LEASE_LINK_WAITING */
+	struct view_lease_event notice; /* if `reply` is an event of this lease; otherwise zero */
+	const char *reason;             /* for people; may be NULL */
 	const struct rpc_reply *reply;
 };
 

@@ -71,24 +71,24 @@ static int keep_waiting(struct run *r, const struct lease_link_event *e)
 		return LEASE_RUN_GO_ON;
 	set_reason(r, e->reason);
 	/* With "busy", several candidates asked at once. If all of them gave up, none would run. */
-	return r->try_once && strcmp(out_text(e->lease, "reason_code"), "busy") != 0 ? fail_timeout(r) : LEASE_RUN_GO_ON;
+	return r->try_once && e->lease.why != LEASES_WHY_BUSY ? fail_timeout(r) : LEASE_RUN_GO_ON;
 }
 
 static int handle_refusal(struct run *r, const struct lease_link_event *e)
 {
 	const struct rpc_reply *reply = e->reply;
-	bool is_full = json_object_get(reply->data, "limit") != NULL;
+	struct view_lease_refusal refusal = view_read_lease_refusal(reply->data);
 
 	if (e->reason != reply->message)
 		return out_fail_error(r->c, RPC_ERR_UNSUPPORTED, NULL, NULL, "%s", e->reason);
-	if (json_object_get(reply->data, "queue_limit"))
+	if (refusal.is_queue_full)
 		return rpc_fail(r->c, reply);
 	if (reply->code != RPC_ERR_BUSY && reply->code != RPC_ERR_NOT_READY && reply->code != RPC_ERR_SHUTTING_DOWN)
 		return rpc_fail(r->c, reply);
 	/* This wait may never end by itself, so it is also reported without a terminal. */
-	if (is_full && !r->warned_of_limit && !r->try_once && !isatty(STDERR_FILENO))
+	if (refusal.is_node_full && !r->warned_of_limit && !r->try_once && !isatty(STDERR_FILENO))
 		out_note(r->c, "waiting for lease '%s': %s", r->o->lease, reply->message);
-	r->warned_of_limit |= is_full;
+	r->warned_of_limit |= refusal.is_node_full;
 	set_reason(r, reply->message);
 	return r->try_once ? fail_timeout(r) : LEASE_RUN_GO_ON;
 }
@@ -111,12 +111,14 @@ static void request_value(struct run *r)
 	(void)rpc_ask(r->c, "lease.value", json_pack("{s:s}", "lease", r->o->lease), &r->value_request);
 }
 
-static int handle_other_reply(struct run *r, const struct rpc_reply *reply)
+static int handle_other_reply(struct run *r, const struct lease_link_event *e)
 {
-	const char *value;
+	const struct rpc_reply *reply = e->reply;
+	struct view_lease_value stored;
+	struct view_error error;
 
 	if (reply->kind == RPC_REPLY_NOTIFICATION) {
-		if (strcmp(out_text(reply->params, "lease"), r->o->lease) == 0)
+		if (e->notice.lease)
 			r->read_value_at = 0;
 		return LEASE_RUN_GO_ON;
 	}
@@ -125,8 +127,9 @@ static int handle_other_reply(struct run *r, const struct rpc_reply *reply)
 	r->value_request = 0;
 	if (reply->kind != RPC_REPLY_RESULT || r->approved_token)
 		return LEASE_RUN_GO_ON;
-	value = json_string_value(json_object_get(reply->result, "value"));
-	return r->o->on_value(r->o->arg, value ? value : "");
+	if (view_decode_lease_value(reply->result, &stored, &error))
+		return LEASE_RUN_GO_ON; /* like an error: the value is read again under the lease */
+	return r->o->on_value(r->o->arg, stored.value ? stored.value : "");
 }
 
 /* ---- holding ---- */
@@ -164,13 +167,18 @@ static int handle_link_event(struct run *r, const struct lease_link_event *e)
 	switch (e->kind) {
 	case LEASE_LINK_NOTHING:
 	case LEASE_LINK_CONNECTED: break;
-	case LEASE_LINK_OTHER: return handle_other_reply(r, e->reply);
+	case LEASE_LINK_OTHER: return handle_other_reply(r, e);
 	case LEASE_LINK_DISCONNECTED:
 		r->value_request = 0;
 		set_reason(r, e->reason);
 		break;
 	case LEASE_LINK_WAITING: return keep_waiting(r, e);
 	case LEASE_LINK_REFUSED: return handle_refusal(r, e);
+	case LEASE_LINK_UNREADABLE:
+		if (!r->has_started)
+			return out_fail(r->c, CLI_PROTOCOL, NULL, "%s", e->reason);
+		out_note(r->c, "warning: %s", e->reason);
+		break;
 	case LEASE_LINK_HELD:
 	case LEASE_LINK_LOST:
 		if (!r->has_started)
