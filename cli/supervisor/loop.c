@@ -181,16 +181,19 @@ static void update_environment(struct run *r)
 {
 	const struct policy_status *s = policy_status(r->policy);
 	bool is_self = is_holder(r);
-	const json_t *holder = is_self ? reporter_find_self(&r->reporter) : reporter_find_holder(&r->reporter);
+	const struct view_candidate *holder = is_self ? r->reporter.view.self : reporter_find_holder(&r->reporter);
+	uint64_t token = is_self ? s->token : 0;
 
 	/* The role changes only once the resources have stopped. */
 	if (s->state == REPORT_STOPPING || s->state == REPORT_STUCK)
 		return;
 	if (s->state == REPORT_ELECTING)
 		holder = NULL;
-	plan_set_holder(&r->plan, is_self ? NULL : holder);
+	if (holder && !is_self)
+		token = holder->token;
+	plan_set_holder(&r->plan, is_self || !holder ? NULL : holder->json);
 	r->plan.context.runs_elsewhere |= r->hears_owner && !is_self;
-	if (hooks_set_holder(holder, is_self, is_self ? s->token : (uint64_t)out_number(holder, "token")))
+	if (hooks_set_holder(holder ? holder->json : NULL, is_self, token))
 		r->on_change.is_due = true;
 }
 
@@ -231,9 +234,11 @@ static void start_rank(struct run *r, uint64_t token)
 
 static void read_view(struct run *r)
 {
-	bool differ = json_is_true(json_object_get(r->reporter.view, "definitions_differ"));
+	bool differ = r->reporter.view.definitions_differ;
 	struct policy_view view;
 
+	if (r->reporter.error.text[0])
+		service_log(r->c, "warning: invalid reply from p2posd about this service: %s", r->reporter.error.text);
 	reporter_read_peers(&r->reporter, read_clock(), &view);
 	if (r->tiebreaker)
 		tiebreaker_set_view(r->tiebreaker, &view);
@@ -447,7 +452,7 @@ static void apply_policy(struct run *r)
 		log_status(r);
 		if (r->has_news) {
 			update_environment(r);
-			cutoff_set_view(r->cutoff, r->reporter.view, reporter_find_holder(&r->reporter),
+			cutoff_set_view(r->cutoff, &r->reporter.view, reporter_find_holder(&r->reporter),
 				policy_status(r->policy)->token);
 		}
 		r->has_news = false;

@@ -84,16 +84,22 @@ static bool is_same_status(const struct policy_status *a, const struct policy_st
 int reporter_init(struct reporter *r, struct cli *c, const struct plan *plan)
 {
 	static const struct policy_status first = {.state = REPORT_NOT_READY, .reason = "readiness is not known yet"};
+	json_t *reply = NULL;
+	int code;
 
 	*r = (struct reporter){.c = c, .plan = plan};
-	return rpc_call(c, "service.report", make_report(r, &first), 0, &r->view);
+	code = rpc_call(c, "service.report", make_report(r, &first), 0, &reply);
+	if (!code && view_decode_service(reply, &r->view, &r->error))
+		code = out_fail(c, CLI_PROTOCOL, NULL, "invalid reply from p2posd to service.report: %s", r->error.text);
+	json_decref(reply);
+	return code;
 }
 
 void reporter_deinit(struct reporter *r)
 {
-	json_decref(r->view);
+	view_service_deinit(&r->view);
 	json_decref(r->details);
-	r->view = r->details = NULL;
+	r->details = NULL;
 }
 
 void reporter_set_details(struct reporter *r, json_t *take_details)
@@ -125,7 +131,7 @@ static int64_t find_postgres_due(const struct reporter *r)
 void reporter_set_connected(struct reporter *r, bool is_connected)
 {
 	r->is_connected = is_connected;
-	r->has_orders = json_object_get(r->view, "order") != NULL;
+	r->has_orders = r->view.has_orders;
 	r->has_sent = false;
 	r->request_id = 0;
 	r->retry_at = 0;
@@ -142,14 +148,50 @@ void reporter_set_served_by(struct reporter *r, const uint8_t *mac)
 	memcpy(r->served_by, text, sizeof(text));
 }
 
+static void receive_event(struct reporter *r, const json_t *params)
+{
+	struct view_service_event event;
+	struct view_error error;
+
+	if (view_decode_service_event(params, &event, &error)) {
+		r->is_outdated = true; /* it may have been about this service */
+		return;
+	}
+	if (!view_is_same(event.service, r->plan->name))
+		return;
+	r->is_outdated = true;
+	r->must_reload |= event.is_reload;
+}
+
+static void retry_later(struct reporter *r)
+{
+	r->has_sent = false;
+	r->retry_at = process_now() + RETRY_NS;
+}
+
+/* An invalid reply leaves the last view in force, as a refused request does, so it ends no pause and no stop. */
+static bool receive_view(struct reporter *r, const json_t *result)
+{
+	bool was_valid = !r->error.text[0];
+	struct view_service view;
+
+	if (view_decode_service(result, &view, &r->error)) {
+		retry_later(r);
+		return was_valid;
+	}
+	view_service_deinit(&r->view);
+	r->view = view;
+	if (!r->has_orders && view.has_orders) {
+		r->has_orders = true;
+		r->has_sent = false;
+	}
+	return true;
+}
+
 bool reporter_receive(struct reporter *r, const struct rpc_reply *reply)
 {
 	if (reply->kind == RPC_REPLY_NOTIFICATION) {
-		bool is_ours = strcmp(out_text(reply->params, "type"), "service") == 0 &&
-				  strcmp(out_text(reply->params, "service"), r->plan->name) == 0;
-
-		r->is_outdated |= is_ours;
-		r->must_reload |= is_ours && strcmp(out_text(reply->params, "action"), "reload") == 0;
+		receive_event(r, reply->params);
 		return false;
 	}
 	if (reply->id != r->request_id)
@@ -157,17 +199,10 @@ bool reporter_receive(struct reporter *r, const struct rpc_reply *reply)
 	r->request_id = 0;
 	if (reply->kind == RPC_REPLY_ERROR) {
 		r->has_orders &= reply->code != RPC_ERR_PARAMS;
-		r->has_sent = false;
-		r->retry_at = process_now() + RETRY_NS;
+		retry_later(r);
 		return false;
 	}
-	json_decref(r->view);
-	r->view = json_incref(reply->result);
-	if (!r->has_orders && json_object_get(r->view, "order")) {
-		r->has_orders = true;
-		r->has_sent = false;
-	}
-	return true;
+	return receive_view(r, reply->result);
 }
 
 void reporter_send(struct reporter *r, const struct policy_status *status)
@@ -206,54 +241,38 @@ int64_t reporter_wakeup(const struct reporter *r)
 
 void reporter_read_peers(const struct reporter *r, mono_t now, struct policy_view *ret)
 {
-	const json_t *candidates = json_object_get(r->view, "candidates");
+	const struct view_service *v = &r->view;
 
-	ret->is_paused = json_is_true(json_object_get(r->view, "paused"));
-	ret->is_catching_up = json_is_true(json_object_get(r->view, "catching_up"));
-	ret->order = (struct policy_order){.number = (uint64_t)out_number(r->view, "order"),
-		.restart_token = (uint64_t)out_number(r->view, "restart_token"),
-		.is_stopped = json_is_true(json_object_get(r->view, "stopped"))};
+	ret->is_paused = v->is_paused;
+	ret->is_catching_up = v->is_catching_up || r->error.text[0]; /* an invalid reply may have held an order */
+	ret->order = (struct policy_order){
+		.number = v->order, .restart_token = v->restart_token, .is_stopped = v->is_stopped};
 	ret->count = 0;
-	for (size_t i = 0; i < json_array_size(candidates) && ret->count < POLICY_PEERS_MAX; i++) {
-		const json_t *c = json_array_get(candidates, i);
+	for (size_t i = 0; i < v->candidate_count && ret->count < POLICY_PEERS_MAX; i++) {
+		const struct view_candidate *c = &v->candidates[i];
 		struct policy_peer *to = &ret->peers[ret->count];
 
-		if (json_is_true(json_object_get(c, "self")) || !json_is_true(json_object_get(c, "online")))
+		if (c->is_self || !c->is_online || c->has_unknown_state)
 			continue;
-		*to = (struct policy_peer){.priority = (int)out_number(c, "priority"),
-			.ready_since = mono_add_ms(now, -out_number(c, "ready_ms")),
-			.is_holder = json_equal(json_object_get(c, "peer_id"), json_object_get(r->view, "holder")),
-			.lacks_order = (uint64_t)out_number(c, "order") < ret->order.number,
-			.token = (uint64_t)out_number(c, "token"),
-			.rank = out_number(c, "rank"),
-			.rank_token = (uint64_t)out_number(c, "rank_token")};
-		(void)text_copy(to->id, sizeof(to->id), bytes_str(out_text(c, "peer_id")));
-		if (report_state_parse(out_text(c, "state"), &to->state))
-			ret->count++;
+		*to = (struct policy_peer){.state = c->state,
+			.priority = (int)c->priority,
+			.ready_since = mono_add_ms(now, -c->ready_ms),
+			.is_holder = c->is_holder,
+			.lacks_order = c->order < v->order,
+			.token = c->token,
+			.rank = c->rank,
+			.rank_token = c->rank_token};
+		(void)text_copy(to->id, sizeof(to->id), bytes_str(c->peer_id));
+		ret->count++;
 	}
 }
 
-const json_t *reporter_find_self(const struct reporter *r)
+const struct view_candidate *reporter_find_holder(const struct reporter *r)
 {
-	const json_t *candidates = json_object_get(r->view, "candidates");
+	const struct view_candidate *holder = r->view.holder;
 
-	for (size_t i = 0; i < json_array_size(candidates); i++)
-		if (json_is_true(json_object_get(json_array_get(candidates, i), "self")))
-			return json_array_get(candidates, i);
-	return NULL;
-}
-
-const json_t *reporter_find_holder(const struct reporter *r)
-{
-	const json_t *candidates = json_object_get(r->view, "candidates"), *holder = json_object_get(r->view, "holder");
-
-	for (size_t i = 0; i < json_array_size(candidates); i++) {
-		const json_t *c = json_array_get(candidates, i);
-
-		/* An elector may still pass the lease on, so it does not count yet. */
-		if (json_equal(json_object_get(c, "peer_id"), holder) && !json_is_true(json_object_get(c, "self")) &&
-			strcmp(out_text(c, "state"), report_state_name(REPORT_ELECTING)) != 0)
-			return c;
-	}
-	return NULL;
+	if (!holder || holder->is_self)
+		return NULL;
+	/* An elector may still pass the lease on, so it does not count yet. */
+	return holder->state == REPORT_ELECTING ? NULL : holder;
 }

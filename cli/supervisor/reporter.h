@@ -6,11 +6,12 @@
 
 #include "cli/rpc.h"
 #include "cli/supervisor/plan.h"
-#include "proto/service/postgres/status.h"
+#include "proto/view/service.h"
 
 struct reporter {
-	json_t *view; /* the last reply to service.report or service.get */
-	bool must_reload; /* service.reload was called; the owner clears this */
+	struct view_service view; /* the last valid reply to service.report or service.get */
+	struct view_error error;  /* why a later reply was invalid; empty if none was */
+	bool must_reload;         /* service.reload was called; the owner clears this */
 
 	/* Private. */
 	struct cli *c;
@@ -35,7 +36,8 @@ void reporter_deinit(struct reporter *r);
 void reporter_set_connected(struct reporter *r, bool is_connected);
 /* The MAC address of another node that serves without a lease; NULL if none does. */
 void reporter_set_served_by(struct reporter *r, const uint8_t *mac);
-/* Takes an event or a reply from the lease link. Returns true if `view` is new. */
+/* Takes an event or a reply from the lease link.
+ * Returns true if `view` is new, or if `error` was empty and is now set. */
 bool reporter_receive(struct reporter *r, const struct rpc_reply *reply);
 /* Replaces the `details` of the next reports. `take_details` may be NULL. */
 void reporter_set_details(struct reporter *r, json_t *take_details);
@@ -49,8 +51,7 @@ int64_t reporter_wakeup(const struct reporter *r);
 
 /* The other candidates that are online. */
 void reporter_read_peers(const struct reporter *r, mono_t now, struct policy_view *ret);
-/* The entry in `view` of this node, or of the other node that holds the service; NULL if there is none. */
-const json_t *reporter_find_self(const struct reporter *r);
-const json_t *reporter_find_holder(const struct reporter *r);
+/* The other node that holds the service; NULL if there is none. */
+const struct view_candidate *reporter_find_holder(const struct reporter *r);
 
 #endif

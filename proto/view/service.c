@@ -52,6 +52,7 @@ static struct view_copy read_copy(const struct view_reader *candidate)
 
 static void read_candidate(const struct view_reader *r, struct view_candidate *c)
 {
+	c->json = r->object;
 	c->peer_id = view_read_text(r, "peer_id", VIEW_REQUIRED);
 	c->name = view_read_text(r, "name", VIEW_NULLABLE);
 	c->address = view_read_text(r, "address", VIEW_NULLABLE);

@@ -16,6 +16,7 @@ struct view_copy {
 };
 
 struct view_candidate {
+	const json_t *json; /* for printing */
 	const char *peer_id;
 	const char *name, *address, *reason, *definition, *summary; /* each may be NULL */
 	bool is_self, is_online;

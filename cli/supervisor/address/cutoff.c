@@ -10,7 +10,6 @@
 
 #include "cli/supervisor/address/argument.h"
 #include "cli/supervisor/address/probe.h"
-#include "cli/ui/out.h"
 #include "proto/base/mem.h"
 #include "proto/service/reach.h"
 
@@ -52,94 +51,113 @@ void cutoff_free(struct cutoff *s)
 
 void cutoff_add_address(struct cutoff *s, const struct resource *address, size_t number, const char *argument)
 {
-	struct interface g = {.resource = address, .fd = -1};
+	struct interface iface = {.resource = address, .fd = -1};
 	struct resource_error error;
 
 	if (!s->requests)
 		s->requests = link_open();
 	/* The resource has reported whatever is wrong with the argument. */
-	if (s->count == CUTOFF_INTERFACES_MAX || !s->requests || !address_resolve(s->requests, argument, &g.address, &error))
+	if (s->count == CUTOFF_INTERFACES_MAX || !s->requests || !address_resolve(s->requests, argument, &iface.address, &error))
 		return;
 	for (size_t i = 0; i < s->count; i++)
-		if (strcmp(s->at[i].address.interface, g.address.interface) == 0)
+		if (strcmp(s->at[i].address.interface, iface.address.interface) == 0)
 			return;
-	(void)snprintf(g.key, sizeof(g.key), "reach%zu", number);
-	resource_format(g.obstacle, "%s is cut off from its network, which another server reaches", g.address.interface);
-	s->at[s->count++] = g;
+	(void)snprintf(iface.key, sizeof(iface.key), "reach%zu", number);
+	resource_format(iface.obstacle, "%s is cut off from its network, which another server reaches", iface.address.interface);
+	s->at[s->count++] = iface;
 }
 
-void cutoff_set_view(struct cutoff *s, const json_t *view, const json_t *holder, uint64_t token)
+/* What the other supervisors that are running say about this interface. */
+static void collect_messages(const struct interface *iface, const struct view_service *view, struct reach_view *v)
 {
-	for (struct interface *g = s->at; g < s->at + s->count; g++) {
-		const struct reach before = g->reach;
-		struct reach_view v = {0};
-		const json_t *c;
-		size_t i;
+	for (size_t i = 0; i < view->candidate_count && v->count < POLICY_PEERS_MAX; i++) {
+		const struct view_candidate *c = &view->candidates[i];
+		const char *message = view_find_detail(c, iface->key);
 
-		if (token && g->resource->state == RESOURCE_RUNNING)
-			v = (struct reach_view){.role = REACH_HOLDER, .token = token};
-		else if (!token && json_is_integer(json_object_get(holder, "token")))
-			v = (struct reach_view){.role = REACH_STANDBY,
-				.token = (uint64_t)json_integer_value(json_object_get(holder, "token"))};
-		v.is_held = token || json_is_string(json_object_get(view, "holder"));
-		json_array_foreach(json_object_get(view, "candidates"), i, c) {
-			const char *message = json_string_value(json_object_get(json_object_get(c, "details"), g->key));
-
-			if (message && v.count < POLICY_PEERS_MAX && json_is_true(json_object_get(c, "online")) &&
-				!json_is_true(json_object_get(c, "self")) &&
-				strcmp(out_text(c, "state"), report_state_name(REPORT_STOPPED)) != 0)
-				v.messages[v.count++] = message;
-		}
-		reach_set_view(&g->reach, &v, (mono_t){process_now()});
-		s->is_changed |= before.is_cut_off != g->reach.is_cut_off || strcmp(before.message, g->reach.message) != 0;
+		if (c->is_self || !c->is_online || c->state == REPORT_STOPPED)
+			continue;
+		if (message)
+			v->messages[v->count++] = message;
 	}
 }
 
-static void read_answers(struct interface *g)
+void cutoff_set_view(
+	struct cutoff *s, const struct view_service *view, const struct view_candidate *holder, uint64_t token)
+{
+	for (struct interface *iface = s->at; iface < s->at + s->count; iface++) {
+		const struct reach before = iface->reach;
+		struct reach_view v = {0};
+
+		if (token && iface->resource->state == RESOURCE_RUNNING)
+			v = (struct reach_view){.role = REACH_HOLDER, .token = token};
+		else if (!token && holder && holder->token)
+			v = (struct reach_view){.role = REACH_STANDBY, .token = holder->token};
+		v.is_held = token || view->holder_id;
+		collect_messages(iface, view, &v);
+		reach_set_view(&iface->reach, &v, (mono_t){process_now()});
+		s->is_changed |= before.is_cut_off != iface->reach.is_cut_off;
+		s->is_changed |= strcmp(before.message, iface->reach.message) != 0;
+	}
+}
+
+static void read_answers(struct interface *iface)
 {
 	struct probe_packet p;
 
-	for (int i = 0; g->fd >= 0 && i < PACKETS_MAX && probe_read(g->fd, g->targets, g->target_count, &p); i++)
+	for (int i = 0; iface->fd >= 0 && i < PACKETS_MAX && probe_read(iface->fd, iface->targets, iface->target_count, &p); i++)
 		if (p.kind == PROBE_REPLY)
-			reach_note_answer(&g->reach, p.target ? g->targets[p.target].text : NULL);
+			reach_note_answer(&iface->reach, p.target ? iface->targets[p.target].text : NULL);
 }
 
-static bool read_link(struct cutoff *s, struct interface *g)
+static bool read_link(struct cutoff *s, struct interface *iface)
 {
-	return link_read_state(s->requests, g->address.interface, &g->link) == 0 && g->link.has_carrier &&
-	       g->link.has_neighbors;
+	return link_read_state(s->requests, iface->address.interface, &iface->link) == 0 && iface->link.has_carrier &&
+	       iface->link.has_neighbors;
 }
 
-static bool prepare_socket(struct interface *g)
+static bool prepare_socket(struct interface *iface)
 {
-	g->targets[0] = g->address.ip;
-	g->target_count = 1;
-	for (size_t i = 0; i < g->reach.asked_count; i++) {
-		struct vip *to = &g->targets[g->target_count];
+	iface->targets[0] = iface->address.ip;
+	iface->target_count = 1;
+	for (size_t i = 0; i < iface->reach.asked_count; i++) {
+		struct vip *to = &iface->targets[iface->target_count];
 
-		*to = g->address.ip;
-		memcpy(to->text, g->reach.hosts[i].address, sizeof(to->text));
-		g->target_count += inet_pton(to->family, to->text, to->bytes) == 1;
+		*to = iface->address.ip;
+		memcpy(to->text, iface->reach.hosts[i].address, sizeof(to->text));
+		iface->target_count += inet_pton(to->family, to->text, to->bytes) == 1;
 	}
-	if (g->fd >= 0)
-		return probe_set_targets(g->fd, g->targets, g->target_count, g->link.index);
-	g->fd = probe_open(g->targets, g->target_count, g->link.index);
-	return g->fd >= 0;
+	if (iface->fd >= 0)
+		return probe_set_targets(iface->fd, iface->targets, iface->target_count, iface->link.index);
+	iface->fd = probe_open(iface->targets, iface->target_count, iface->link.index);
+	return iface->fd >= 0;
 }
 
-static bool send_round(struct cutoff *s, struct interface *g)
+/* In the steady state the last round was answered and probed only the virtual IP. The link and the socket are then
+ * known to work, and the next round needs no netlink request. */
+static bool prepare_round(struct cutoff *s, struct interface *iface)
+{
+	bool probed_only_vip = iface->target_count == 1;
+
+	if (reach_is_answered(&iface->reach) && probed_only_vip)
+		return true;
+	if (!read_link(s, iface))
+		return false;
+	return prepare_socket(iface);
+}
+
+static bool send_round(struct cutoff *s, struct interface *iface)
 {
 	bool is_sent = true;
 
-	if ((!reach_is_answered(&g->reach) || g->target_count != 1) && !(read_link(s, g) && prepare_socket(g)))
+	if (!prepare_round(s, iface))
 		return false;
 	/* Without a source, the request changes no neighbor cache. */
-	if (g->reach.role == REACH_STANDBY)
-		is_sent = probe_send(g->fd, &g->link, NULL, &g->targets[0], NULL);
-	for (size_t i = 1; i < g->target_count; i++) {
-		struct vip source = probe_find_source(s->requests, &g->targets[i], g->link.index);
+	if (iface->reach.role == REACH_STANDBY)
+		is_sent = probe_send(iface->fd, &iface->link, NULL, &iface->targets[0], NULL);
+	for (size_t i = 1; i < iface->target_count; i++) {
+		struct vip source = probe_find_source(s->requests, &iface->targets[i], iface->link.index);
 
-		is_sent &= probe_send(g->fd, &g->link, &source, &g->targets[i], NULL);
+		is_sent &= probe_send(iface->fd, &iface->link, &source, &iface->targets[i], NULL);
 	}
 	return is_sent;
 }
@@ -150,19 +168,19 @@ bool cutoff_step(struct cutoff *s)
 	bool has_stepped = s->is_changed;
 
 	s->is_changed = false;
-	for (struct interface *g = s->at; g < s->at + s->count; g++) {
-		if (!mono_reached(reach_deadline(&g->reach), now))
+	for (struct interface *iface = s->at; iface < s->at + s->count; iface++) {
+		if (!mono_reached(reach_deadline(&iface->reach), now))
 			continue;
 		has_stepped = true;
-		read_answers(g);
-		if (reach_needs_neighbors(&g->reach, now) && read_link(s, g)) {
+		read_answers(iface);
+		if (reach_needs_neighbors(&iface->reach, now) && read_link(s, iface)) {
 			struct reach_host hosts[REACH_HOSTS_MAX];
-			size_t count = link_list_hosts(s->requests, &g->address.ip, g->link.index, hosts);
+			size_t count = link_list_hosts(s->requests, &iface->address.ip, iface->link.index, hosts);
 
-			reach_set_neighbors(&g->reach, hosts, count, now);
+			reach_set_neighbors(&iface->reach, hosts, count, now);
 		}
-		if (reach_step(&g->reach, now) && !send_round(s, g))
-			reach_cancel_round(&g->reach, now);
+		if (reach_step(&iface->reach, now) && !send_round(s, iface))
+			reach_cancel_round(&iface->reach, now);
 	}
 	return has_stepped;
 }
@@ -178,9 +196,9 @@ int64_t cutoff_wakeup(const struct cutoff *s)
 
 const char *cutoff_find_obstacle(const struct cutoff *s, const struct resource *address)
 {
-	for (const struct interface *g = s->at; g < s->at + s->count; g++)
-		if (g->resource == address && g->reach.is_cut_off)
-			return g->obstacle;
+	for (const struct interface *iface = s->at; iface < s->at + s->count; iface++)
+		if (iface->resource == address && iface->reach.is_cut_off)
+			return iface->obstacle;
 	return NULL;
 }
 
@@ -188,10 +206,10 @@ json_t *cutoff_encode_details(const struct cutoff *s)
 {
 	json_t *details = NULL;
 
-	for (const struct interface *g = s->at; g < s->at + s->count; g++)
-		if (g->reach.message[0]) {
+	for (const struct interface *iface = s->at; iface < s->at + s->count; iface++)
+		if (iface->reach.message[0]) {
 			details = details ? details : json_object();
-			json_object_set_new(details, g->key, json_string(g->reach.message));
+			json_object_set_new(details, iface->key, json_string(iface->reach.message));
 		}
 	return details;
 }

@@ -9,6 +9,7 @@
 #include <jansson.h>
 
 #include "cli/supervisor/resource.h"
+#include "proto/view/service.h"
 
 #define CUTOFF_INTERFACES_MAX 3 /* a report has room for no more; others are only watched for their carrier */
 
@@ -22,7 +23,8 @@ void cutoff_add_address(struct cutoff *s, const struct resource *address, size_t
 
 /* `view` is the daemon's view of the service, and `holder` its entry for another node that holds it, or NULL.
  * `token` is this node's fencing token, or 0. */
-void cutoff_set_view(struct cutoff *s, const json_t *view, const json_t *holder, uint64_t token);
+void cutoff_set_view(
+	struct cutoff *s, const struct view_service *view, const struct view_candidate *holder, uint64_t token);
 /* Returns true if an obstacle or the details may have changed. */
 bool cutoff_step(struct cutoff *s);
 int64_t cutoff_wakeup(const struct cutoff *s);
