@@ -38,6 +38,7 @@ int view_decode_lease(const json_t *reply, struct view_lease *ret, struct view_e
 	l.token = (uint64_t)view_read_number(&r, "token", l.here == LEASES_HELD ? VIEW_REQUIRED : VIEW_NULLABLE);
 	l.left_ms = view_read_number(&r, "left_ms", VIEW_REQUIRED);
 	l.hard_ms = view_read_number(&r, "hard_ms", VIEW_REQUIRED);
+	l.waiting_count = view_read_count(&r, "waiting", VIEW_REQUIRED);
 	l.member_count = view_read_number(&r, "members", VIEW_REQUIRED);
 
 	l.why = parse_why(view_read_text(&r, "reason_code", VIEW_OPTIONAL));

@@ -15,6 +15,7 @@ struct view_lease {
 	const char *holder_id, *reason, *promise; /* each may be NULL */
 	uint64_t token;                           /* 0: none */
 	int64_t left_ms, hard_ms;
+	size_t waiting_count; /* of nodes */
 	int64_t member_count; /* 0: this node is not a member */
 
 	/* An earlier release omits these, and they read as zero. */

@@ -5,6 +5,7 @@
 
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
+#include "proto/service/policy.h"
 
 static enum registry_state parse_state(const char *name)
 {
@@ -39,6 +40,7 @@ static struct view_copy read_copy(const struct view_reader *candidate)
 		return copy;
 	copy.is_known = true;
 	copy.role = parse_role(view_read_text(&r, "role", VIEW_REQUIRED));
+	copy.has_local_slots = view_read_flag(&r, "local_slots", VIEW_OPTIONAL);
 	copy.problem_count = view_read_count(&r, "problems", VIEW_REQUIRED);
 	for (size_t i = 0; i < copy.problem_count; i++) {
 		struct view_reader problem = view_open_item(&r, "problems", i);
@@ -64,6 +66,8 @@ static void read_candidate(const struct view_reader *r, struct view_candidate *c
 	c->has_unknown_state = !report_state_parse(view_read_text(r, "state", VIEW_REQUIRED), &c->state);
 	if (c->has_unknown_state)
 		c->state = REPORT_NOT_READY;
+	/* Supervisors of every release say this only through the reason. */
+	c->is_ready_but_stopped = view_is_same(c->reason, POLICY_REASON_STOPPED);
 	c->priority = view_read_number(r, "priority", VIEW_REQUIRED);
 	c->ready_ms = view_read_number(r, "ready_ms", VIEW_REQUIRED);
 	c->token = (uint64_t)view_read_number(r, "token", VIEW_NULLABLE);
@@ -74,6 +78,7 @@ static void read_candidate(const struct view_reader *r, struct view_candidate *c
 
 	c->is_drained = view_read_flag(r, "drained", VIEW_OPTIONAL);
 	c->backoff_ms = view_read_number(r, "backoff_ms", VIEW_OPTIONAL);
+	c->takes_orders = view_has_value(r, "order");
 	c->order = (uint64_t)view_read_number(r, "order", VIEW_OPTIONAL);
 	c->reload_key = view_read_text(r, "reload_key", VIEW_OPTIONAL);
 	c->copy = read_copy(r);

@@ -13,6 +13,7 @@ struct view_copy {
 	enum pg_status_role role; /* an unknown one reads as PG_STATUS_UNAVAILABLE */
 	size_t problem_count;     /* includes unknown problems */
 	bool has_problem[PG_PROBLEM_COUNT];
+	bool has_local_slots; /* logical slots that the next primary will lack */
 };
 
 struct view_candidate {
@@ -23,6 +24,7 @@ struct view_candidate {
 	bool is_holder;          /* of the service, according to the lease */
 	enum report_state state; /* an unknown one reads as REPORT_NOT_READY ... */
 	bool has_unknown_state;  /* ... and sets this */
+	bool is_ready_but_stopped; /* nothing but an operator's stop keeps it from starting */
 	int64_t priority, ready_ms;
 	uint64_t token; /* 0: none */
 	bool has_rank;
@@ -33,7 +35,8 @@ struct view_candidate {
 	/* Newer. */
 	bool is_drained;
 	int64_t backoff_ms;
-	uint64_t order;         /* also 0 if its supervisor takes no orders */
+	bool takes_orders;      /* its supervisor obeys a stop */
+	uint64_t order;         /* the last one that it has seen */
 	const char *reload_key; /* may be NULL */
 	struct view_copy copy;
 };
@@ -65,6 +68,10 @@ struct view_service {
 	uint64_t order, restart_token;
 	struct view_outage outage;
 };
+
+#define view_each_candidate(service, c)                                                                                \
+	for (const struct view_candidate *c = (service)->candidates;                                                   \
+		c && c < (service)->candidates + (service)->candidate_count; c++)
 
 int view_decode_service(const json_t *reply, struct view_service *ret, struct view_error *ret_error);
 void view_service_deinit(struct view_service *s);
