@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "cli/ui/out.h"
+#include "cli/reply.h"
 #include "proto/base/text.h"
 #include "proto/rpc/jsonrpc.h"
 
@@ -90,7 +90,7 @@ int reporter_init(struct reporter *r, struct cli *c, const struct plan *plan)
 	*r = (struct reporter){.c = c, .plan = plan};
 	code = rpc_call(c, "service.report", make_report(r, &first), 0, &reply);
 	if (!code && view_decode_service(reply, &r->view, &r->error))
-		code = out_fail(c, CLI_PROTOCOL, NULL, "invalid reply from p2posd to service.report: %s", r->error.text);
+		code = reply_fail(c, "service.report", &r->error);
 	json_decref(reply);
 	return code;
 }

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "cli/reply.h"
 #include "cli/ui/out.h"
 #include "proto/base/mem.h"
 #include "proto/lease/wire.h"
@@ -314,7 +315,7 @@ static void handle_lease(struct lease_link *l, const struct view_lease *lease, s
 static void handle_unreadable(struct lease_link *l, const struct view_error *error, struct lease_link_event *e)
 {
 	if (!l->is_unreadable) {
-		(void)snprintf(l->reason, sizeof(l->reason), "invalid reply from p2posd to lease.get: %s", error->text);
+		(void)snprintf(l->reason, sizeof(l->reason), REPLY_INVALID_FORMAT, "lease.get", error->text);
 		e->kind = LEASE_LINK_UNREADABLE;
 		e->reason = l->reason;
 	}

@@ -5,8 +5,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "cli/ui/out.h"
-
 #define INTERVAL_MS  5000 /* after a failure, the next step tries again */
 #define TIMEOUT_MS   (3 * PG_QUERY_MS) /* for the three programs of try_connection() */
 #define FAILURES_MIN 2  /* a single failure may be a restart that the standby has not reported yet */
@@ -21,15 +19,15 @@ struct target {
 };
 
 /* Returns false for this node, and if the status is missing or out of date. */
-static bool read_status(const struct pg_node *n, const json_t *candidate, struct pg_status *ret)
+static bool read_status(const struct view_candidate *candidate, struct pg_status *ret)
 {
-	if (candidate == n->self)
+	if (candidate->is_self)
 		return false;
-	if (!json_is_true(json_object_get(candidate, "online")))
+	if (!candidate->is_online)
 		return false;
-	if (strcmp(out_text(candidate, "state"), "stopped") == 0)
+	if (candidate->state == REPORT_STOPPED)
 		return false;
-	return pg_status_decode(out_text(json_object_get(candidate, "details"), PG_STATUS_KEY), ret);
+	return pg_status_decode(view_find_detail(candidate, PG_STATUS_KEY), ret);
 }
 
 /* Runs in the child, which has none of the caller's descriptors and so must not use the server's session. */
@@ -84,18 +82,15 @@ void pg_access_init(struct pg_access *a)
 
 void pg_access_step(struct pg_access *a, struct pg_node *n, struct pg_status *status)
 {
-	const json_t *candidate;
-	size_t i;
-
 	status->unreachable_count = 0;
-	json_array_foreach (json_object_get(n->view, "candidates"), i, candidate) {
-		const char *peer_id = out_text(candidate, "peer_id");
+	view_each_candidate (&n->view, candidate) {
+		const char *peer_id = candidate->peer_id;
 		struct pg_name name = pg_name_of_peer(peer_id);
 		const char *host = pg_find_address(n, &name);
 		struct pg_access_probe *p;
 		struct pg_status other;
 
-		if (!host || !read_status(n, candidate, &other))
+		if (!host || !read_status(candidate, &other))
 			continue;
 		if (other.role != PG_STATUS_STANDBY || other.port == 0)
 			continue;
@@ -103,7 +98,7 @@ void pg_access_step(struct pg_access *a, struct pg_node *n, struct pg_status *st
 		if (!p)
 			continue;
 		p->is_wanted = true;
-		step_probe(p, &(struct target){&n->server, host, other.port}, out_text(candidate, "name"));
+		step_probe(p, &(struct target){&n->server, host, other.port}, view_name_candidate(candidate));
 		if (p->failures >= FAILURES_MIN)
 			pg_status_add_unreachable(status, peer_id);
 	}
@@ -119,19 +114,16 @@ void pg_access_step(struct pg_access *a, struct pg_node *n, struct pg_status *st
 
 bool pg_access_find_failure(const struct pg_node *n, struct pg_reason *ret)
 {
-	const json_t *candidate;
-	size_t i;
-
-	json_array_foreach (json_object_get(n->view, "candidates"), i, candidate) {
+	view_each_candidate (&n->view, candidate) {
 		struct pg_status other;
 
-		if (!read_status(n, candidate, &other))
+		if (!read_status(candidate, &other))
 			continue;
-		if (!pg_status_is_unreachable(&other, out_text(n->self, "peer_id")))
+		if (!pg_status_is_unreachable(&other, n->view.self->peer_id))
 			continue;
 		(void)snprintf(ret->text, sizeof(ret->text),
 			"%.*s cannot replicate from this copy; check listen_addresses, pg_hba.conf and the firewall",
-			NAME_LEN_MAX, out_text(candidate, "name"));
+			NAME_LEN_MAX, view_name_candidate(candidate));
 		return true;
 	}
 	return false;

@@ -24,8 +24,6 @@
 #define STEP_MS     120000 /* without --timeout, a step that makes no progress for so long has failed */
 #define MARKER_FILE "force"
 #define LOCK_FILE   "adopt"
-/* What a candidate of a stopped service reports if nothing else keeps it from starting (proto/service/policy.c). */
-#define ONLY_STOPPED "an operator stopped the service"
 
 struct adoption {
 	struct pg_node node;
@@ -45,33 +43,16 @@ static void handle_signal(int signum)
 
 /* ---- the service ---- */
 
-static bool has_flag(const json_t *o, const char *key)
+static const char *name_holder(const struct pg_node *n)
 {
-	return json_is_true(json_object_get(o, key));
-}
-
-static bool has_state(const json_t *candidate, enum report_state state)
-{
-	return strcmp(out_text(candidate, "state"), report_state_name(state)) == 0;
-}
-
-static const char *name_node(const json_t *o, const char *key)
-{
-	const char *name = out_name(o, key);
-
-	return name ? name : out_text(o, key);
-}
-
-static bool has_holder(const struct pg_node *n)
-{
-	return json_is_string(json_object_get(n->view, "holder"));
+	return n->view.holder_name ? n->view.holder_name : n->view.holder_id;
 }
 
 static bool load_service(struct pg_node *n)
 {
 	if (!pg_load_view(n))
 		return false;
-	if (has_state(n->self, REPORT_STOPPED))
+	if (n->view.self->state == REPORT_STOPPED)
 		return pg_fail(&n->server, "the supervisor of '%s' is not running on this server", n->service);
 	return pg_load_record(n) ||
 	       pg_fail(&n->server, "cannot read the recorded primary, which needs a quorum: %s", n->server.error);
@@ -82,11 +63,13 @@ static bool is_running_primary(struct pg_node *n)
 {
 	struct pg_server *s = &n->server;
 
-	if (!n->last || has_flag(n->view, "stopped") || !has_state(n->self, REPORT_RUNNING))
+	if (!n->last || !n->view.self)
 		return false;
-	if (n->record_token != (uint64_t)out_number(n->self, "token"))
+	if (n->view.is_stopped || n->view.self->state != REPORT_RUNNING)
 		return false;
-	n->copy.name = pg_name_of_peer(out_text(n->self, "peer_id"));
+	if (n->record_token != n->view.self->token)
+		return false;
+	n->copy.name = pg_name_self(n);
 	pg_load_identity(n);
 	if (n->copy.is_replaced || pg_read_timeline(s) != n->last->timeline)
 		return false;
@@ -183,7 +166,7 @@ static bool check_copy(struct pg_node *n)
 		return false;
 	if (pg_is_disk_full(s))
 		return pg_fail(s, "%s or its WAL has too little free space for a promotion", s->datadir);
-	if (has_flag(n->self, "drained"))
+	if (n->view.self->is_drained)
 		return pg_fail(s, "this node is drained, so it cannot run '%s'; undrain it first", n->service);
 	return pg_read_system(s, &n->copy.system);
 }
@@ -192,12 +175,9 @@ static bool check_copy(struct pg_node *n)
 
 static const char *name_recorded_primary(const struct pg_node *n)
 {
-	const json_t *candidate;
-	size_t i;
-
-	json_array_foreach (json_object_get(n->view, "candidates"), i, candidate)
-		if (strcmp(pg_name_of_peer(out_text(candidate, "peer_id")).text, n->last->primary.text) == 0)
-			return name_node(candidate, "peer_id");
+	view_each_candidate (&n->view, candidate)
+		if (strcmp(pg_name_of_peer(candidate->peer_id).text, n->last->primary.text) == 0)
+			return view_name_candidate(candidate);
 	return n->last->primary.text;
 }
 
@@ -205,8 +185,6 @@ static void print_consequences(const struct pg_node *n)
 {
 	bool is_foreign = n->last && n->last->system != n->copy.system;
 	char position[PG_LSN_SIZE];
-	const json_t *candidate;
-	size_t i;
 
 	out_note(n->c, "%s (timeline %" PRIu32 ") becomes the database of '%s'.", n->server.datadir,
 		pg_read_timeline(&n->server), n->service);
@@ -214,11 +192,11 @@ static void print_consequences(const struct pg_node *n)
 		out_note(n->c,
 			"The history of the recorded primary %s (timeline %" PRIu32 ", position %s) is given up.",
 			name_recorded_primary(n), n->last->timeline, pg_lsn_print(n->last->position, position));
-	if (has_holder(n))
-		out_note(n->c, "The primary on %s is stopped, which ends its sessions.", name_node(n->view, "holder"));
-	json_array_foreach (json_object_get(n->view, "candidates"), i, candidate)
-		if (candidate != n->self)
-			out_note(n->c, "The copy on %s %s.", name_node(candidate, "peer_id"),
+	if (n->view.holder_id)
+		out_note(n->c, "The primary on %s is stopped, which ends its sessions.", name_holder(n));
+	view_each_candidate (&n->view, candidate)
+		if (!candidate->is_self)
+			out_note(n->c, "The copy on %s %s.", view_name_candidate(candidate),
 				is_foreign ? "must then be rebuilt by hand, because the system identifier changes"
 					   : "is rewound or rebuilt");
 }
@@ -300,9 +278,9 @@ static bool await_readiness(struct adoption *a)
 	do {
 		if (!load_service(n))
 			return false;
-		if (!has_flag(n->view, "stopped"))
+		if (!n->view.is_stopped)
 			return true; /* another command has begun the election */
-		if (!has_holder(n) && strcmp(out_text(n->self, "reason"), ONLY_STOPPED) == 0)
+		if (!n->view.holder_id && n->view.self->is_ready_but_stopped)
 			return true;
 	} while (keep_waiting(a, "this copy to become ready"));
 	return false;
@@ -315,7 +293,7 @@ static bool hold_election(struct adoption *a)
 	out_note(n->c, "stopping '%s'", a->service);
 	if (!call_service(a, "service.stop", "the service to stop") || !await_readiness(a))
 		return false;
-	if (has_flag(n->view, "paused") && !call_service(a, "service.resume", "the service to resume"))
+	if (n->view.is_paused && !call_service(a, "service.resume", "the service to resume"))
 		return false;
 	out_note(n->c, "promoting this copy");
 	if (!call_service(a, "service.start", "the promotion") || !load_service(n))
@@ -336,11 +314,8 @@ static bool promote_copy(struct adoption *a)
 
 static bool is_any_rebuilding(const struct pg_node *n)
 {
-	const json_t *candidate;
-	size_t i;
-
-	json_array_foreach (json_object_get(n->view, "candidates"), i, candidate)
-		if (strcmp(out_text(json_object_get(candidate, "postgres"), "role"), "rebuilding") == 0)
+	view_each_candidate (&n->view, candidate)
+		if (candidate->copy.role == PG_STATUS_REBUILDING)
 			return true;
 	return false;
 }
@@ -375,15 +350,13 @@ static bool await_commits(struct adoption *a)
 	return false;
 }
 
-static const char *explain_pending(const json_t *candidate)
+static const char *explain_pending(const struct view_candidate *candidate)
 {
-	const char *reason = json_string_value(json_object_get(candidate, "reason"));
-
-	if (!has_flag(candidate, "online"))
+	if (!candidate->is_online)
 		return "it is offline; start the server";
-	if (has_state(candidate, REPORT_STOPPED))
+	if (candidate->state == REPORT_STOPPED)
 		return "its supervisor is not running; start it";
-	return reason ? reason : "it has not connected yet";
+	return candidate->reason ? candidate->reason : "it has not connected yet";
 }
 
 /* A new array of the copies that do not stream from this one. Their own reports may predate the promotion. */
@@ -392,16 +365,14 @@ static json_t *list_pending(struct pg_node *n)
 	static const char sql[] = "select application_name from pg_stat_replication where state = 'streaming'";
 	const char *streaming = pg_query(&n->server, sql, PG_QUERY_MS) ? buf_cstr(&n->server.output) : "";
 	json_t *pending = json_array();
-	const json_t *candidate;
-	size_t i;
 
-	json_array_foreach (json_object_get(n->view, "candidates"), i, candidate) {
-		const char *id = out_text(candidate, "peer_id");
+	view_each_candidate (&n->view, candidate) {
+		const char *id = candidate->peer_id;
 
-		if (candidate != n->self && !strstr(streaming, pg_name_of_peer(id).text))
+		if (!candidate->is_self && !strstr(streaming, pg_name_of_peer(id).text))
 			json_array_append_new(
 				pending, json_pack("{s:s, s:s?, s:s}", "peer_id", id, "name",
-						 out_name(candidate, "peer_id"), "reason", explain_pending(candidate)));
+						 candidate->name, "reason", explain_pending(candidate)));
 	}
 	return pending;
 }
@@ -414,7 +385,8 @@ static void print_pending(const struct cli *c, const json_t *pending)
 	size_t i;
 
 	json_array_foreach (pending, i, copy)
-		out_note(c, "%s does not follow yet: %s", name_node(copy, "peer_id"), out_text(copy, "reason"));
+		out_note(c, "%s does not follow yet: %s",
+			out_text(copy, out_name(copy, "peer_id") ? "name" : "peer_id"), out_text(copy, "reason"));
 	if (json_array_size(pending) > 0)
 		out_note(c, "The service rewinds or rebuilds each copy whose supervisor runs. Rebuild one yourself "
 			    "if it holds another database or has accepted writes outside the service.");
@@ -424,30 +396,28 @@ static void print_result(struct cli *c, json_t *r)
 {
 	print_pending(c, json_object_get(r, "pending"));
 	printf("%s is %s the primary of %s, on timeline %lld\n", out_text(r, "datadir"),
-		has_flag(r, "changed") ? "now" : "already", out_text(r, "service"), out_number(r, "timeline"));
+		json_is_true(json_object_get(r, "changed")) ? "now" : "already", out_text(r, "service"),
+		out_number(r, "timeline"));
 }
 
 static void describe_service(struct buf *out, struct pg_node *n)
 {
-	const char *reason;
-
 	if (!pg_load_view(n)) {
 		(void)buf_put_str(out, "is in an unknown state");
 		return;
 	}
-	if (has_flag(n->view, "paused"))
+	if (n->view.is_paused)
 		(void)buf_put_str(out, "is paused and ");
-	if (has_flag(n->view, "stopped"))
+	if (n->view.is_stopped)
 		(void)buf_put_str(out, "stays stopped until you start it or repeat this command");
-	else if (has_state(n->self, REPORT_STARTING))
+	else if (n->view.self->state == REPORT_STARTING)
 		(void)buf_put_str(out, "is starting on this server, which may still succeed");
-	else if (has_holder(n))
-		(void)buf_printf(out, "is %s on %s", out_text(n->view, "state"), name_node(n->view, "holder"));
+	else if (n->view.holder_id)
+		(void)buf_printf(out, "is %s on %s", n->view.state_name, name_holder(n));
 	else
 		(void)buf_put_str(out, "has no primary, and any ready copy may take over");
-	reason = json_string_value(json_object_get(n->self, "reason"));
-	if (reason && strcmp(reason, ONLY_STOPPED) != 0)
-		(void)buf_printf(out, "; this server reports: %s", reason);
+	if (n->view.self->reason && !n->view.self->is_ready_but_stopped)
+		(void)buf_printf(out, "; this server reports: %s", n->view.self->reason);
 }
 
 static int report_failure(struct adoption *a)
@@ -506,6 +476,6 @@ int postgres_adopt(struct cli *c, const char *datadir)
 	if (a.lock >= 0)
 		close(a.lock);
 	pg_server_close(&n->server);
-	json_decref(n->view);
+	view_service_deinit(&n->view);
 	return code;
 }

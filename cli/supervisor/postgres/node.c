@@ -10,10 +10,11 @@
 #include <sys/file.h>
 #include <unistd.h>
 
+#include "cli/reply.h"
 #include "cli/rpc.h"
 #include "cli/supervisor/postgres/identity.h"
 #include "cli/supervisor/postgres/rebuild.h"
-#include "cli/ui/out.h"
+#include "proto/view/lease.h"
 
 #define TIMELINE_READS_MAX 3
 
@@ -40,32 +41,44 @@ static bool call_daemon(struct pg_node *n, const char *method, json_t *take_para
 
 bool pg_load_view(struct pg_node *n)
 {
-	json_t *view, *candidate;
-	size_t i;
+	struct view_service view;
+	struct view_error error;
+	json_t *reply;
+	int err;
 
-	if (!call_daemon(n, "service.get", json_pack("{s:s}", "service", n->service), &view))
+	if (!call_daemon(n, "service.get", json_pack("{s:s}", "service", n->service), &reply))
 		return false;
-	json_decref(n->view);
+	err = view_decode_service(reply, &view, &error);
+	json_decref(reply);
+	if (err)
+		return pg_fail(&n->server, REPLY_INVALID_FORMAT, "service.get", error.text);
+	view_service_deinit(&n->view);
 	n->view = view;
-	n->self = NULL;
-	json_array_foreach (json_object_get(view, "candidates"), i, candidate)
-		if (json_is_true(json_object_get(candidate, "self")))
-			n->self = candidate;
-	return n->self || pg_fail(&n->server, "this node is not a candidate of the service '%s'", n->service);
+	return view.self || pg_fail(&n->server, "this node is not a candidate of the service '%s'", n->service);
+}
+
+struct pg_name pg_name_self(const struct pg_node *n)
+{
+	return pg_name_of_peer(n->view.self ? n->view.self->peer_id : "");
 }
 
 bool pg_load_record(struct pg_node *n)
 {
+	struct view_lease_value stored;
+	struct view_error error;
 	json_t *reply;
-	const char *value;
 	bool ok;
 
 	if (!call_daemon(n, "lease.value", json_pack("{s:s}", "lease", n->service), &reply))
 		return false;
-	value = json_string_value(json_object_get(reply, "value"));
-	ok = !value || pg_record_decode(bytes_str(value), &n->record) == 0;
-	n->last = value && ok ? &n->record : NULL;
-	n->record_token = (uint64_t)out_number(reply, "token");
+	/* An invalid reply must not read as "no primary has been recorded", which lets any copy be promoted. */
+	if (view_decode_lease_value(reply, &stored, &error)) {
+		json_decref(reply);
+		return pg_fail(&n->server, REPLY_INVALID_FORMAT, "lease.value", error.text);
+	}
+	ok = !stored.value || pg_record_decode(bytes_str(stored.value), &n->record) == 0;
+	n->last = stored.value && ok ? &n->record : NULL;
+	n->record_token = stored.token;
 	json_decref(reply);
 	return ok ||
 	       pg_fail(&n->server, "the stored value of the lease '%s' was not written by --postgres", n->service);
@@ -93,15 +106,14 @@ bool pg_store_record(struct pg_node *n, const struct pg_record *r, uint64_t toke
 
 const char *pg_find_address(const struct pg_node *n, const struct pg_name *name)
 {
-	const json_t *candidate;
-	size_t i;
+	view_each_candidate (&n->view, candidate) {
+		const char *address = candidate->address;
 
-	json_array_foreach (json_object_get(n->view, "candidates"), i, candidate) {
-		const char *address = json_string_value(json_object_get(candidate, "address"));
-
-		if (candidate != n->self && json_is_true(json_object_get(candidate, "online")) && address &&
-			address[0] && !address[strspn(address, ADDRESS_LETTERS)] &&
-			strcmp(pg_name_of_peer(out_text(candidate, "peer_id")).text, name->text) == 0)
+		if (candidate->is_self || !candidate->is_online)
+			continue;
+		if (!address || !address[0] || address[strspn(address, ADDRESS_LETTERS)])
+			continue;
+		if (strcmp(pg_name_of_peer(candidate->peer_id).text, name->text) == 0)
 			return address;
 	}
 	return NULL;
@@ -124,7 +136,7 @@ const char *pg_find_upstream(struct pg_node *n)
 	f.cluster = (struct pg_cluster_facts){.is_record_current = true,
 		.record = n->last,
 		.record_token = n->record_token,
-		.lease_token = (uint64_t)out_number(n->view, "token"),
+		.lease_token = n->view.token,
 		.reaches_primary = address != NULL};
 	return pg_has_upstream(&f) ? address : NULL;
 }
@@ -154,7 +166,7 @@ bool pg_load_copy(struct pg_node *n)
 						  : pg_advise_rebuild(s, "a rebuild was interrupted");
 	if (pg_is_being_restored(s))
 		return pg_fail(s, "%s is being restored from a backup: it has recovery.signal", s->datadir);
-	n->copy = (struct pg_copy){.name = pg_name_of_peer(out_text(n->self, "peer_id")),
+	n->copy = (struct pg_copy){.name = pg_name_self(n),
 		.is_writable = !pg_has_file(s->datadir, "standby.signal"),
 		.is_forced = pg_is_recent(s->statedir, "force", PG_FORCE_SEC),
 		.has_own_writes = pg_has_own_writes(s)};

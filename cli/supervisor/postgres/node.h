@@ -26,6 +26,7 @@
 #include "cli/cli.h"
 #include "cli/supervisor/postgres/server.h"
 #include "proto/service/postgres/machine.h"
+#include "proto/view/service.h"
 
 #define PG_FORCE_SEC     600 /* a forgotten `force` must not take effect weeks later */
 #define PG_DETACHED_HOST "/p2pos-detached"
@@ -37,16 +38,18 @@ struct pg_node {
 	struct pg_options options;
 	struct pg_server server;
 
-	json_t *view;           /* owned; the reply to service.get */
-	const json_t *self;     /* this node among its candidates */
-	struct pg_record *last; /* NULL, or `record` once one was read or stored */
+	struct view_service view; /* owned; zero until it was loaded */
+	struct pg_record *last;   /* NULL, or `record` once one was read or stored */
 	struct pg_record record;
 	uint64_t record_token; /* of its writer */
 	struct pg_copy copy;
 	bool runs_as_primary;
 };
 
+/* After true, `view.self` is set. An invalid reply is a failure, and leaves the last view. */
 bool pg_load_view(struct pg_node *n);
+/* The name of this node's copy. Without a view, it matches no copy. */
+struct pg_name pg_name_self(const struct pg_node *n);
 bool pg_load_record(struct pg_node *n);
 bool pg_store_record(struct pg_node *n, const struct pg_record *r, uint64_t token);
 /* Has the copy recovery.signal, and is its recovery not over? */

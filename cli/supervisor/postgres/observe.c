@@ -8,7 +8,6 @@
 
 #include "cli/supervisor/postgres/access.h"
 #include "cli/supervisor/postgres/postmaster.h"
-#include "cli/ui/out.h"
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
 
@@ -20,45 +19,35 @@ static bool note_error(const struct pg_node *n, struct pg_facts *f)
 
 /* ---- the cluster ---- */
 
-static bool has_state(const json_t *candidate, const char *state)
-{
-	return strcmp(out_text(candidate, "state"), state) == 0;
-}
-
-static struct pg_status read_status(const json_t *candidate)
+static struct pg_status read_status(const struct view_candidate *candidate)
 {
 	struct pg_status status = {0};
 
-	(void)pg_status_decode(out_text(json_object_get(candidate, "details"), PG_STATUS_KEY), &status);
+	(void)pg_status_decode(view_find_detail(candidate, PG_STATUS_KEY), &status);
 	return status;
 }
 
-static void read_candidate(struct pg_observer *o, const struct pg_node *n, const json_t *candidate, struct pg_facts *f)
+static void read_candidate(struct pg_observer *o, const struct view_candidate *candidate, struct pg_facts *f)
 {
-	bool is_holder = json_equal(json_object_get(candidate, "peer_id"), json_object_get(n->view, "holder"));
 	uint32_t timeline = read_status(candidate).timeline;
 	struct pg_cluster_facts *c = &f->cluster;
 
-	if (candidate == n->self) {
-		c->holds_lease = is_holder;
+	if (candidate->is_self) {
+		c->holds_lease = candidate->is_holder;
 		return;
 	}
-	if (is_holder)
-		c->is_holder_running =
-			json_is_true(json_object_get(candidate, "online")) && has_state(candidate, "running");
+	if (candidate->is_holder)
+		c->is_holder_running = candidate->is_online && candidate->state == REPORT_RUNNING;
 	if (timeline > c->used_timeline)
 		c->used_timeline = timeline;
-	if (json_is_integer(json_object_get(candidate, "rank")) &&
-		(uint64_t)out_number(candidate, "rank_token") == f->token)
-		o->answers[c->answer_count++] = (struct pg_answer){pg_name_of_peer(out_text(candidate, "peer_id")),
-			out_number(candidate, "rank"), !has_state(candidate, "standby")};
+	if (candidate->has_rank && candidate->rank_token == f->token)
+		o->answers[c->answer_count++] = (struct pg_answer){
+			pg_name_of_peer(candidate->peer_id), candidate->rank, candidate->state != REPORT_STANDBY};
 }
 
 void pg_observe_cluster(struct pg_observer *o, struct pg_node *n, const struct pg_machine *m, struct pg_facts *f)
 {
 	struct pg_cluster_facts *c = &f->cluster;
-	const json_t *candidates, *candidate;
-	size_t i;
 
 	/* A stop must not wait for a daemon that does not answer. */
 	if (f->token || !pg_machine_has_lease(m))
@@ -67,16 +56,15 @@ void pg_observe_cluster(struct pg_observer *o, struct pg_node *n, const struct p
 		c->is_record_current = pg_load_record(n) || note_error(n, f);
 	c->record = n->last;
 	c->record_token = n->record_token;
-	c->lease_token = (uint64_t)out_number(n->view, "token");
-	c->is_paused = json_is_true(json_object_get(n->view, "paused"));
+	c->lease_token = n->view.token;
+	c->is_paused = n->view.is_paused;
 	c->reaches_primary = n->last && pg_find_address(n, &n->last->primary);
-	if (n->self && pg_access_find_failure(n, &o->access_error))
+	if (n->view.self && pg_access_find_failure(n, &o->access_error))
 		c->access_error = o->access_error.text;
-	candidates = json_object_get(n->view, "candidates");
-	o->answers = xrealloc(o->answers, (json_array_size(candidates) + 1) * sizeof(*o->answers));
+	o->answers = xrealloc(o->answers, (n->view.candidate_count + 1) * sizeof(*o->answers));
 	c->answers = o->answers;
-	json_array_foreach (candidates, i, candidate)
-		read_candidate(o, n, candidate, f);
+	view_each_candidate (&n->view, candidate)
+		read_candidate(o, candidate, f);
 }
 
 /* ---- the disk ---- */
@@ -86,7 +74,7 @@ static void observe_disk(struct pg_node *n, const struct pg_machine *m, struct p
 	struct pg_server *s = &n->server;
 	struct pg_disk_facts *d = &f->disk;
 
-	if (!n->self || !pg_load_copy(n)) {
+	if (!n->view.self || !pg_load_copy(n)) {
 		(void)note_error(n, f);
 		return;
 	}
@@ -171,11 +159,11 @@ static bool observe_standby(struct pg_observer *o, struct pg_node *n, struct pg_
 /* ---- the primary ---- */
 
 /* A copy reports a lag only against a record whose history it has. The first release with --postgres reports none. */
-static bool is_confirmed(const struct pg_record *r, const json_t *candidate)
+static bool is_confirmed(const struct pg_record *r, const struct view_candidate *candidate)
 {
 	struct pg_status status = read_status(candidate);
 
-	if (r->origin == 0 || has_state(candidate, "standby"))
+	if (r->origin == 0 || candidate->state == REPORT_STANDBY)
 		return true;
 	return status.has_lag && status.timeline == r->timeline;
 }
@@ -183,19 +171,16 @@ static bool is_confirmed(const struct pg_record *r, const json_t *candidate)
 static bool parse_sender(const struct pg_node *n, char *row, struct pg_sender *ret)
 {
 	const char *name = strsep(&row, "|"), *flags = strsep(&row, "|"), *sent = strsep(&row, "|");
-	const json_t *candidate;
-	size_t i;
 
 	*ret = (struct pg_sender){0};
 	if (!row || strlen(flags) != 2 || !text_copy(ret->name.text, PG_NAME_SIZE, bytes_str(name)))
 		return false;
 	ret->is_streaming = flags[0] == '1';
 	ret->can_acknowledge = flags[1] == '1';
-	json_array_foreach (json_object_get(n->view, "candidates"), i, candidate) {
-		if (strcmp(pg_name_of_peer(out_text(candidate, "peer_id")).text, name) != 0)
+	view_each_candidate (&n->view, candidate) {
+		if (strcmp(pg_name_of_peer(candidate->peer_id).text, name) != 0)
 			continue;
-		ret->can_answer =
-			json_is_true(json_object_get(candidate, "online")) && !has_state(candidate, "stopped");
+		ret->can_answer = candidate->is_online && candidate->state != REPORT_STOPPED;
 		ret->is_unconfirmed = !is_confirmed(&n->record, candidate);
 	}
 	return pg_lsn_parse(sent, &ret->sent) && pg_lsn_parse(row, &ret->flushed);

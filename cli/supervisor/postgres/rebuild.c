@@ -91,7 +91,7 @@ static bool find_source(struct rebuild *b)
 			b->port = (uint32_t)strtoul(buf_cstr(&s->output), NULL, 10);
 		return b->host[0] || pg_fail(s, "no service has a primary for %s yet; name it with --from", s->datadir);
 	}
-	n->copy.name = pg_name_of_peer(out_text(n->self, "peer_id"));
+	n->copy.name = pg_name_self(n);
 	n->copy.system = n->last->system; /* whatever the directory holds now */
 	upstream = pg_find_upstream(n);
 	if (!upstream)
@@ -363,8 +363,7 @@ static bool roll_back(struct pg_node *n)
 
 static bool is_supervised(struct pg_node *n)
 {
-	return n->last && pg_load_view(n) && strcmp(out_text(n->self, "state"), "stopped") != 0 &&
-	       !json_is_true(json_object_get(n->view, "paused"));
+	return n->last && pg_load_view(n) && n->view.self->state != REPORT_STOPPED && !n->view.is_paused;
 }
 
 static bool replace_copy(struct rebuild *b)
@@ -449,7 +448,7 @@ int postgres_rebuild(struct cli *c, const char *datadir)
 	if (lock >= 0)
 		close(lock);
 	pg_server_close(s);
-	json_decref(b.node.view);
+	view_service_deinit(&b.node.view);
 	buf_deinit(&b.conninfo);
 	return code;
 }

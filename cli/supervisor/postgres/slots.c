@@ -6,7 +6,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "cli/ui/out.h"
 #include "proto/base/mem.h"
 #include "proto/service/postgres/slots.h"
 
@@ -36,8 +35,6 @@ static bool read_limits(struct pg_server *s, struct pg_slot_limits *limits)
 static bool list_slots(struct pg_node *n)
 {
 	struct buf sql = BUF_INIT;
-	const json_t *candidate;
-	size_t i;
 	bool ok;
 
 	(void)buf_put_str(&sql,
@@ -47,9 +44,9 @@ static bool list_slots(struct pg_node *n)
 		"(select coalesce(min(flush_lsn - '0/0'), 0) from pg_stat_replication "
 		"where starts_with(application_name, wanted)) from (select * from pg_replication_slots where " OUR_SLOTS
 		") s full join unnest(string_to_array(ltrim('");
-	json_array_foreach (json_object_get(n->view, "candidates"), i, candidate)
-		if (candidate != n->self)
-			(void)buf_printf(&sql, " %s", pg_name_of_peer(out_text(candidate, "peer_id")).text);
+	view_each_candidate (&n->view, candidate)
+		if (!candidate->is_self)
+			(void)buf_printf(&sql, " %s", pg_name_of_peer(candidate->peer_id).text);
 	(void)buf_put_str(&sql, "'), ' ')) wanted on wanted = slot_name::text");
 	ok = pg_query(&n->server, buf_cstr(&sql), PG_QUERY_MS);
 	buf_deinit(&sql);
