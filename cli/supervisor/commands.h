@@ -16,8 +16,6 @@ int cmd_service_sandbox(struct cli *c); /* sandbox.c */
 
 /* Steps that they share. Each returns 0, or the exit code of an error that has been printed. */
 
-/* `unit` and `option` may be NULL. */
-int run_systemctl(struct cli *c, const char *verb, const char *unit, const char *option);
 /* Writes the sandbox of the command's service if `d` allows one, and otherwise removes it. `d` may be NULL. */
 int sandbox_update(struct cli *c, const struct definition *d, bool *ret_is_changed);
 

@@ -7,8 +7,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "cli/supervisor/check/check.h"
 #include "cli/supervisor/commands.h"
-#include "cli/supervisor/plan.h"
+#include "cli/supervisor/plan_source.h"
+#include "cli/supervisor/systemctl.h"
 #include "cli/ui/out.h"
 #include "config/file.h"
 #include "proto/base/err.h"
