@@ -82,17 +82,13 @@ struct change {
 /* Tells the plan which other node holds the service. Returns false if that is unknown, as it is without the daemon. */
 static bool read_holder(struct cli *c, struct plan *p)
 {
-	bool is_known;
-	json_t *view = update_fetch_view(c, p->name, &is_known);
-	const json_t *candidates = json_object_get(view, "candidates"), *id = json_object_get(view, "holder");
-	const json_t *holder = NULL;
+	struct view_service view;
+	bool is_known = update_fetch_view(c, p->name, &view);
 
-	for (size_t i = 0; i < json_array_size(candidates); i++)
-		if (json_equal(json_object_get(json_array_get(candidates, i), "peer_id"), id))
-			holder = json_array_get(candidates, i);
-	is_known = is_known && (holder || !json_is_string(id));
-	plan_set_holder(p, json_is_true(json_object_get(holder, "self")) ? NULL : holder);
-	json_decref(view);
+	if (view.holder_id && !view.holder) /* the holder is not among the candidates */
+		is_known = false;
+	plan_set_holder(p, update_is_holder(&view) ? NULL : view.holder);
+	view_service_deinit(&view);
 	return is_known;
 }
 
@@ -269,11 +265,12 @@ static void warn_of_two_voters(struct cli *c, const struct definition *d)
 
 static void warn_of_difference(struct cli *c, const char *service)
 {
-	json_t *view = update_fetch_view(c, service, &(bool){false});
+	struct view_service view;
 
-	if (json_is_true(json_object_get(view, "definitions_differ")))
+	(void)update_fetch_view(c, service, &view);
+	if (view.definitions_differ)
 		out_note(c, "the definitions differ; make the same change on the other servers");
-	json_decref(view);
+	view_service_deinit(&view);
 }
 
 static int apply_change(struct cli *c, const struct plan *p, const char *unit, const struct change *change)
@@ -295,14 +292,16 @@ static int apply_change(struct cli *c, const struct plan *p, const char *unit, c
 static int install(struct cli *c, struct plan *p, enum plan_source source)
 {
 	struct change change = {.old = BUF_WITH_MAX(DEFINITION_BYTES_MAX)};
-	json_t *view = update_fetch_view(c, p->name, &change.is_up);
-	int code = compare_file(c, p, &change.old, &change.is_changed);
 	bool is_dry = cli_given(c, "dry-run"), protects_holder;
 	char name[UNIT_SIZE];
 	const char *unit = manages_unit(c) ? name : NULL;
+	struct view_service view;
+	int code;
 
+	change.is_up = update_fetch_view(c, p->name, &view);
+	code = compare_file(c, p, &change.old, &change.is_changed);
 	name_unit(p->name, name);
-	change.kind = update_choose(p, view, change.is_changed, c->yes);
+	change.kind = update_choose(p, &view, change.is_changed, c->yes);
 	/* `service set` does not start a supervisor that an operator has stopped. */
 	if (unit && source == PLAN_SET && change.kind == UPDATE_START && try_systemctl("is-active", unit, NULL).code)
 		unit = NULL;
@@ -320,7 +319,7 @@ static int install(struct cli *c, struct plan *p, enum plan_source source)
 	else
 		protects_holder = source == PLAN_SET && unit && !is_dry;
 	if (!code && protects_holder && !c->yes)
-		code = update_protect_holder(c, p, view, change.kind);
+		code = update_protect_holder(c, p, &view, change.kind);
 	if (!code && !is_dry)
 		code = apply_change(c, p, unit, &change);
 	if (!code)
@@ -330,9 +329,9 @@ static int install(struct cli *c, struct plan *p, enum plan_source source)
 				change.kind == UPDATE_RELOAD, "restarted", unit && change.kind == UPDATE_RESTART,
 				"pending", change.kind == UPDATE_DEFER),
 			CLI_OK, source == PLAN_ADD && !is_dry ? print_added : print_change);
-	if (!code && json_is_true(json_object_get(view, "stopped")))
+	if (!code && view.is_stopped)
 		out_note(c, "the service stays stopped until you start it");
-	json_decref(view);
+	view_service_deinit(&view);
 	buf_deinit(&change.old);
 	return code;
 }
@@ -422,13 +421,14 @@ static int forget_candidate(struct cli *c, const char *service, bool *is_changed
 
 static void warn_of_handover(struct cli *c, const char *service)
 {
-	json_t *view = update_fetch_view(c, service, &(bool){false});
+	struct view_service view;
 
-	if (update_is_holder(view) && json_array_size(json_object_get(view, "candidates")) > 1) {
+	(void)update_fetch_view(c, service, &view);
+	if (update_is_holder(&view) && view.candidate_count > 1) {
 		out_note(c, "warning: this server holds '%s', so another candidate starts it next", service);
 		out_note(c, "to remove it everywhere, stop it first: p2posctl service stop %s", service);
 	}
-	json_decref(view);
+	view_service_deinit(&view);
 }
 
 int cmd_service_remove(struct cli *c)

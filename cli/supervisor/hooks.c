@@ -27,7 +27,7 @@ void hooks_init_environment(const char *service, const char *socket)
 	(void)hooks_set_holder(NULL, false, 0);
 }
 
-bool hooks_set_holder(const json_t *holder, bool is_self, uint64_t token)
+bool hooks_set_holder(const struct view_candidate *holder, bool is_self, uint64_t token)
 {
 	char number[24] = "";
 	bool is_new;
@@ -35,10 +35,10 @@ bool hooks_set_holder(const json_t *holder, bool is_self, uint64_t token)
 	if (token)
 		(void)snprintf(number, sizeof(number), "%" PRIu64, token);
 	is_new = set_variable("P2POS_ROLE", is_self ? "holder" : "standby");
-	is_new |= set_variable("P2POS_HOLDER", json_string_value(json_object_get(holder, "peer_id")));
+	is_new |= set_variable("P2POS_HOLDER", holder ? holder->peer_id : NULL);
 	is_new |= set_variable("P2POS_LEASE_TOKEN", number);
-	(void)set_variable("P2POS_HOLDER_NAME", json_string_value(json_object_get(holder, "name")));
-	(void)set_variable("P2POS_HOLDER_ADDRESS", json_string_value(json_object_get(holder, "address")));
+	(void)set_variable("P2POS_HOLDER_NAME", holder ? holder->name : NULL);
+	(void)set_variable("P2POS_HOLDER_ADDRESS", holder ? holder->address : NULL);
 	return is_new;
 }
 

@@ -4,9 +4,8 @@
 #ifndef P2POS_SUPERVISOR_HOOKS_H
 #define P2POS_SUPERVISOR_HOOKS_H
 
-#include <jansson.h>
-
 #include "cli/supervisor/process/child.h"
+#include "proto/view/service.h"
 
 #define HOOK_REPEATS_MAX 5 /* in a row that are requested during a run; the next request is refused */
 
@@ -19,8 +18,8 @@ struct hook {
 };
 
 void hooks_init_environment(const char *service, const char *socket);
-/* `holder` is a candidate of service.get, or NULL. Returns whether the role, the holder or the token has changed. */
-bool hooks_set_holder(const json_t *holder, bool is_self, uint64_t token);
+/* `holder` may be NULL. Returns whether the role, the holder or the token has changed. */
+bool hooks_set_holder(const struct view_candidate *holder, bool is_self, uint64_t token);
 
 void hook_init(struct hook *h);
 /* Requests another run with the same values. Returns false if the hook itself seems to cause these requests. */

@@ -191,9 +191,9 @@ static void update_environment(struct run *r)
 		holder = NULL;
 	if (holder && !is_self)
 		token = holder->token;
-	plan_set_holder(&r->plan, is_self || !holder ? NULL : holder->json);
+	plan_set_holder(&r->plan, is_self ? NULL : holder);
 	r->plan.context.runs_elsewhere |= r->hears_owner && !is_self;
-	if (hooks_set_holder(holder ? holder->json : NULL, is_self, token))
+	if (hooks_set_holder(holder, is_self, token))
 		r->on_change.is_due = true;
 }
 

@@ -192,12 +192,14 @@ bool plan_reload(struct plan *p, size_t ret_origins[POLICY_CHECKS_MAX], struct r
 	return true;
 }
 
-void plan_set_holder(struct plan *p, const json_t *other)
+void plan_set_holder(struct plan *p, const struct view_candidate *other)
 {
-	bool differs = other && strcmp(out_text(other, "definition"), p->hash) != 0;
+	bool differs = other && !view_is_same(other->definition, p->hash);
 
 	p->context.runs_elsewhere = other != NULL;
-	resource_format(p->context.holder_summary, "%s", differs ? out_text(other, "summary") : "");
+	p->context.holder_summary[0] = '\0';
+	if (differs)
+		resource_format(p->context.holder_summary, "%s", other->summary ? other->summary : "-");
 }
 
 void plan_deinit(struct plan *p)

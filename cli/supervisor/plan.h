@@ -8,6 +8,7 @@
 #include "cli/supervisor/check/check.h"
 #include "cli/supervisor/plan_source.h"
 #include "proto/service/policy.h"
+#include "proto/view/service.h"
 
 /* It points into itself, so it must not be copied. */
 struct plan {
@@ -45,7 +46,7 @@ enum settings_effect plan_find_effect(const struct plan *p, const char *reload_k
 bool plan_reload(struct plan *p, size_t ret_origins[POLICY_CHECKS_MAX], struct resource_error *ret_error);
 
 /* Tells the resources which other node holds the service. `other` is its candidate in the daemon's view, or NULL. */
-void plan_set_holder(struct plan *p, const json_t *other);
+void plan_set_holder(struct plan *p, const struct view_candidate *other);
 
 /* The first notice of a resource, or that of pending timings; NULL if there is none. */
 const char *plan_find_notice(const struct plan *p);

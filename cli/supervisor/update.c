@@ -4,6 +4,7 @@
 #include <poll.h>
 #include <string.h>
 
+#include "cli/reply.h"
 #include "cli/rpc.h"
 #include "cli/supervisor/hooks.h"
 #include "cli/ui/out.h"
@@ -12,46 +13,43 @@
 #define RELOAD_MS 30000 /* then the command fails, and the file applies from the next start */
 #define POLL_MS   20
 
-json_t *update_fetch_view(struct cli *c, const char *service, bool *ret_is_up)
+bool update_fetch_view(struct cli *c, const char *service, struct view_service *ret)
 {
-	json_t *view = NULL;
+	struct view_error error;
+	json_t *reply = NULL;
 	char reason[32] = "";
+	int err;
 
-	*ret_is_up = rpc_try(c, "service.get", json_pack("{s:s}", "service", service), DAEMON_MS, &view, reason) == 0 ||
-		     strcmp(reason, "not_found") == 0;
-	return view;
+	*ret = (struct view_service){0};
+	if (rpc_try(c, "service.get", json_pack("{s:s}", "service", service), DAEMON_MS, &reply, reason))
+		return strcmp(reason, "not_found") == 0;
+	err = view_decode_service(reply, ret, &error);
+	json_decref(reply);
+	if (err)
+		out_note(c, "warning: " REPLY_INVALID_FORMAT, "service.get", error.text);
+	return !err;
 }
 
-static const json_t *find_self(const json_t *view)
+bool update_is_holder(const struct view_service *view)
 {
-	const json_t *candidates = json_object_get(view, "candidates");
-
-	for (size_t i = 0; i < json_array_size(candidates); i++)
-		if (json_is_true(json_object_get(json_array_get(candidates, i), "self")))
-			return json_array_get(candidates, i);
-	return NULL;
+	return view->self && view->self->is_holder;
 }
 
-bool update_is_holder(const json_t *view)
+static bool has_settings(const struct view_candidate *self, const struct plan *p)
 {
-	return json_equal(json_object_get(find_self(view), "peer_id"), json_object_get(view, "holder"));
-}
-
-static bool has_settings(const json_t *self, const struct plan *p)
-{
-	return strcmp(out_text(self, "definition"), p->hash) == 0 &&
-	       out_number(self, "priority") == p->definition.priority;
+	return self && view_is_same(self->definition, p->hash) && self->priority == p->definition.priority;
 }
 
 /* The report counts more than the file, which may have been changed by other means. */
-enum update_kind update_choose(const struct plan *p, const json_t *view, bool is_changed, bool may_interrupt)
+enum update_kind update_choose(
+	const struct plan *p, const struct view_service *view, bool is_changed, bool may_interrupt)
 {
-	const json_t *self = find_self(view);
-	const char *key = json_string_value(json_object_get(self, "reload_key"));
-	enum settings_effect effect = key ? plan_find_effect(p, key) : SETTINGS_RESTART;
+	const struct view_candidate *self = view->self;
+	enum settings_effect effect;
 
-	if (!self || strcmp(out_text(self, "state"), report_state_name(REPORT_STOPPED)) == 0)
+	if (!self || self->state == REPORT_STOPPED)
 		return UPDATE_START;
+	effect = self->reload_key ? plan_find_effect(p, self->reload_key) : SETTINGS_RESTART;
 	if (effect == SETTINGS_AT_ONCE)
 		return has_settings(self, p) ? UPDATE_NOTHING : UPDATE_RELOAD;
 	if (effect == SETTINGS_AFTER_MOVE)
@@ -69,11 +67,10 @@ static bool run_check(struct check *check)
 	return result == CHECK_PASSED;
 }
 
-int update_protect_holder(struct cli *c, const struct plan *p, const json_t *view, enum update_kind kind)
+int update_protect_holder(struct cli *c, const struct plan *p, const struct view_service *view, enum update_kind kind)
 {
 	/* The checks that it has now pass, so one that fails is new, wherever the definition comes from. */
-	bool is_healthy = strcmp(out_text(find_self(view), "state"), report_state_name(REPORT_RUNNING)) == 0 &&
-			  !json_is_true(json_object_get(view, "paused"));
+	bool is_healthy = view->self && view->self->state == REPORT_RUNNING && !view->is_paused;
 
 	if (!update_is_holder(view) || kind == UPDATE_NOTHING)
 		return 0;
@@ -83,7 +80,7 @@ int update_protect_holder(struct cli *c, const struct plan *p, const json_t *vie
 			"first, or add --yes",
 			p->name);
 	hooks_init_environment(p->name, rpc_socket_path(c));
-	(void)hooks_set_holder(find_self(view), true, (uint64_t)out_number(view, "token"));
+	(void)hooks_set_holder(view->self, true, view->token);
 	for (size_t k = 0; k < p->policy.check_count; k++) {
 		enum policy_check_kind type = p->policy.checks[k].kind;
 
@@ -101,19 +98,24 @@ int update_protect_holder(struct cli *c, const struct plan *p, const json_t *vie
 int update_reload(struct cli *c, const struct plan *p)
 {
 	int64_t until_ms = cli_clock_ms() + RELOAD_MS;
-	json_t *view = NULL;
-	int code = rpc_call(c, "service.reload", json_pack("{s:s}", "service", p->name), 0, &view);
+	struct view_service view = {0};
+	struct view_error error;
+	json_t *reply = NULL;
+	int code = rpc_call(c, "service.reload", json_pack("{s:s}", "service", p->name), 0, &reply);
 
-	while (!code && !has_settings(find_self(view), p)) {
+	if (!code && view_decode_service(reply, &view, &error))
+		code = reply_fail(c, "service.reload", &error);
+	json_decref(reply);
+	while (!code && !has_settings(view.self, p)) {
 		if (cli_clock_ms() > until_ms)
 			code = out_fail(c, CLI_TEMPFAIL, NULL,
 				"%s was written, but the supervisor has not loaded it; see its log, then repeat this "
 				"command",
 				p->path);
 		cli_pause_ms(POLL_MS);
-		json_decref(view);
-		view = update_fetch_view(c, p->name, &(bool){false});
+		view_service_deinit(&view);
+		(void)update_fetch_view(c, p->name, &view);
 	}
-	json_decref(view);
+	view_service_deinit(&view);
 	return code;
 }

@@ -13,17 +13,19 @@ enum update_kind {
 	UPDATE_RESTART, /* a holder hands over */
 };
 
-/* Returns the view of the service, or NULL if it has none. `ret_is_up` says whether the daemon answered. */
-json_t *update_fetch_view(struct cli *c, const char *service, bool *ret_is_up);
-/* Does this node hold the service? Here and below, `view` may be NULL. */
-bool update_is_holder(const json_t *view);
+/* Returns whether the daemon gave a valid answer. `ret` always needs view_service_deinit(), and is zero if the daemon
+ * did not, or does not know the service. */
+bool update_fetch_view(struct cli *c, const char *service, struct view_service *ret);
+/* Does this node hold the service? */
+bool update_is_holder(const struct view_service *view);
 /* `is_changed`: the plan differs from the service file. With `may_interrupt`, nothing is deferred. */
-enum update_kind update_choose(const struct plan *p, const json_t *view, bool is_changed, bool may_interrupt);
+enum update_kind update_choose(
+	const struct plan *p, const struct view_service *view, bool is_changed, bool may_interrupt);
 
 /* The next two return 0, or the exit code of an error that has been printed. */
 
 /* Refuses a change that would take the service from this node. Runs the checks once. */
-int update_protect_holder(struct cli *c, const struct plan *p, const json_t *view, enum update_kind kind);
+int update_protect_holder(struct cli *c, const struct plan *p, const struct view_service *view, enum update_kind kind);
 /* The file has been written. Waits until the supervisor reports its settings. */
 int update_reload(struct cli *c, const struct plan *p);
 
