@@ -128,7 +128,7 @@ RESULT(notify.claim, "`events --notify` calls it. The daemon keeps the claims of
 	FIELD(changed, bool, "")
 
 TYPE(NodeClaims, "")
-	FIELD(peer_id, peer, "")
+	FIELD(peer_id, Id, "")
 	FIELD(clock_ahead_ms, int, "")
 	FIELD(claims, object, "`{KEY: {TIME: STATE}}`; the states are `waiting`, `sending` and `sent`")
 

@@ -87,17 +87,17 @@ RESULT(lease.move, "")
 	FIELD(peer_id, Id|null, "the next holder; null for the node that has waited longest")
 	OPTIONAL(warnings, [Warning], "")
 
-TYPE(LeaseValue, "")
+TYPE(StoredValue, "")
 	FIELD(lease, text, "")
 	FIELD(value, text|null, "")
 	FIELD(token, uint|null, "the fencing token of its writer")
 
-RESULT_IS(lease.value, LeaseValue,
+RESULT_IS(lease.value, StoredValue,
 	"Fails with `no_quorum` after 5 s, with `not_ready` without an agreed voter set, and with `unsupported` and "
 	"`data.old_node` if a member must be upgraded first.")
 
 RESULT(lease.values, "")
-	FIELD(values, [LeaseValue], "")
+	FIELD(values, [StoredValue], "")
 
 RESULT(lease.store,
 	"Responds once a quorum has the value on disk. Fails with `not_found` unless this node holds the lease. After "

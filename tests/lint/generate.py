@@ -32,7 +32,8 @@ def wrap(text: str, indent: str = "") -> list[str]:
 # ---- Markdown
 
 def format_table(headings: list[str], rows: list[list[str]]) -> str:
-    return "\n".join(f"| {' | '.join(row)} |".replace("|  |", "| |") for row in [headings, ["---"] * len(headings), *rows])
+    lines = [headings, ["---"] * len(headings), *rows]
+    return "\n".join(f"| {' | '.join(cells)} |".replace("|  |", "| |") for cells in lines)
 
 
 def format_type(schema: Json) -> str:
@@ -99,6 +100,9 @@ def describe_api(document: Json) -> Iterator[str]:
 
 def format_reference(document: Json) -> str:
     blocks = [block if block.startswith("|") else "\n".join(wrap(block)) for block in describe_api(document) if block]
+    anchors = [re.sub(r"[^\w -]", "", block).strip().lower() for block in blocks if block.startswith("### ")]
+    if repeated := {anchor for anchor in anchors if anchors.count(anchor) > 1}:
+        sys.exit(f"rename a type, because its link would lead to a method: {', '.join(sorted(repeated))}")
     return "\n\n".join(blocks).replace("](rpc-methods.md#", "](#")
 
 
@@ -187,6 +191,12 @@ def format_json(value: Any, indent: str = "") -> str:
     return line
 
 
+def check_references(document: Json) -> None:
+    used = set(re.findall(r'"#/components/schemas/([^"]*)"', json.dumps(document)))
+    if unknown := used - document["components"]["schemas"].keys():
+        sys.exit(f"proto/rpc/results_*.c: unknown type {', '.join(sorted(unknown))}; results.h lists the types")
+
+
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--check", action="store_true", help="change nothing")
@@ -194,6 +204,7 @@ def main() -> int:
     args = parser.parse_args()
     tables = json.loads(subprocess.run([args.tables], check=True, stdout=subprocess.PIPE).stdout)
     document = tables["openrpc"]
+    check_references(document)
     methods, metrics = ROOT / "docs/reference/rpc-methods.md", ROOT / "docs/reference/metrics-and-logs.md"
     files = {
         methods: replace_generated_part(methods, format_reference(document)),

@@ -908,7 +908,7 @@ export interface LeaseStatus {
 	old_node_name?: string;
 }
 
-export interface LeaseValue {
+export interface StoredValue {
 	lease: string;
 	value: string | null;
 	/** the fencing token of its writer */
@@ -1447,10 +1447,11 @@ export interface TimelineEvent {
 }
 
 export interface NodeClaims {
-	peer_id: peer;
+	peer_id: Id;
 	clock_ahead_ms: number;
 	/** `{KEY: {TIME: STATE}}`; the states are `waiting`, `sending` and `sent` */
 	claims: Record<string, unknown>;
+	name?: string;
 }
 
 export interface Limit {
@@ -1833,9 +1834,9 @@ export interface Results {
 		warnings?: Warning[];
 		name?: string;
 	};
-	'lease.value': LeaseValue;
+	'lease.value': StoredValue;
 	'lease.values': {
-		values: LeaseValue[];
+		values: StoredValue[];
 	};
 	'lease.store': {
 		lease: string;

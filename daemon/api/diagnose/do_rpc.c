@@ -82,7 +82,7 @@ struct answer *do_RPC_DESCRIBE(struct call *c)
 /* Building the document takes about 20 ms. If every call did that, a reader could delay the renewal of leases. */
 struct answer *do_RPC_DISCOVER(struct call *c)
 {
-	static struct buf text = BUF_INIT;
+	static struct buf text;
 	struct answer *answer;
 	struct ticket *t;
 
