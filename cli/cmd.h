@@ -22,12 +22,12 @@ void explain_print_terminal(struct cli *c, json_t *explain);
 int status_show_cluster(struct cli *c);
 int cmd_health(struct cli *c);
 int cmd_can(struct cli *c);
-/* Checks whether the cluster keeps quorum if this node stops. Returns 0 and explains the result in `reason`, or returns
- * the exit code. */
-int check_quorum_without_self(struct cli *c, bool *ret_has_quorum, char *reason, size_t size);
 /* cmd_drain.c */
 int cmd_node_drain(struct cli *c);
 int cmd_node_undrain(struct cli *c);
+/* Calls node.drain with `safe`, and shows what it waits for. A timeout of 0 means no limit. Returns 0 with the result,
+ * or the exit code. */
+int drain_safely(struct cli *c, bool is_permanent, int64_t timeout_ms, json_t **ret_result);
 int cmd_lease_run(struct cli *c);
 int cmd_lease_list(struct cli *c);
 int cmd_lease_show(struct cli *c);
@@ -56,13 +56,6 @@ int cmd_service_move(struct cli *c);
 int cmd_service_pause(struct cli *c);
 int cmd_service_resume(struct cli *c);
 int cmd_service_order(struct cli *c); /* stop, start and restart */
-/* Each returns true, with a sentence in `reason`, if it applies to a service of this node. */
-bool service_lacks_standby(struct cli *c, char *reason, size_t size);
-bool service_is_changing_holder(struct cli *c, char *reason, size_t size);
-/* Compares the replies to service.list from before and after a drain: do this node's services run elsewhere now?
- * Without `before`, it checks all services for which this node is a candidate.
- * Returns 0, or the exit code if one of them has found no successor. */
-int service_check_successors(struct cli *c, const json_t *before, const json_t *after, bool *ret_is_done);
 
 /* cmd_release.c, cmd_update.c */
 int cmd_release_sign(struct cli *c);

@@ -44,7 +44,6 @@ static const struct {
 } local_options[] = {
 	{"health", {"lease"}, "the result is valid only on the node's own machine"},
 	{"events", {"notify", "state"}, "the notifier depends on the node's clock"},
-	{"node drain", {"wait"}, "its safety checks depend on the node's clock"},
 	{"service show", {"dir"}, "it reads a service file on this machine"},
 	{"lease value", {"set", "delete"}, "only the holder may change the value"},
 	{"msg send", {"file"}, "it writes into the node's data directory"},

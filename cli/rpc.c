@@ -223,6 +223,12 @@ static int next_reply(struct rpc_client *cl, int64_t until, struct rpc_reply *re
 	}
 }
 
+/* Such a call may wait without limit, so the operator must see why. */
+static bool is_waiting(const json_t *progress)
+{
+	return strcmp(out_text(progress, "stage"), "waiting") == 0;
+}
+
 /* Notifications that come before the answer: progress is shown on a terminal, events are kept. */
 static void take_notification(struct cli *c, struct rpc_reply *r)
 {
@@ -232,7 +238,7 @@ static void take_notification(struct cli *c, struct rpc_reply *r)
 		if (json_array_size(held) >= HELD_EVENTS_MAX)
 			json_array_remove(held, 0);
 		json_array_append(held, r->params);
-	} else if (strcmp(r->method, "progress") == 0 && c->verbose) {
+	} else if (strcmp(r->method, "progress") == 0 && (c->verbose || is_waiting(r->params))) {
 		out_note(c, "%s: %s", out_text(r->params, "stage"), out_text(r->params, "message"));
 	}
 }

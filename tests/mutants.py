@@ -50,7 +50,7 @@ MODULES = {
     "floor": ["membership/members"],
     "safety": ["lease/change", "lease/drain", "membership/change_check", "membership/publish_check",
                "membership/recovery", "membership/revocation", "membership/snapshot_log", "membership/stop_check",
-               "service/handover"],
+               "diagnose/consequences", "diagnose/safe_drain"],
     "leases": ["lease/candidate", "lease/holder", "lease/import", "lease/leases", "lease/proposer", "lease/rounds",
                "lease/table", "lease/voter", "lease/voters", "lease/want"],
     "messages": ["messages/acceptance", "messages/mailbox_route", "messages/delivery"],

@@ -43,6 +43,8 @@ int out_fail_error(struct cli *c, enum rpc_error_code error, const char *hint, j
 
 /* A remark on standard error, unless --quiet or --json. */
 void out_note(const struct cli *c, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+/* Prints the `warnings` of a result as remarks, if it has any. */
+void out_warnings(const struct cli *c, const json_t *result);
 
 /* --- for people --- */
 

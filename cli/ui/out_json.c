@@ -255,6 +255,18 @@ void out_note(const struct cli *c, const char *fmt, ...)
 	free(text);
 }
 
+void out_warnings(const struct cli *c, const json_t *result)
+{
+	const json_t *warning;
+	size_t i;
+
+	if (c->quiet || c->json)
+		return;
+	(void)fflush(stdout); /* keeps the order in a shared pipe; out_finish() reports an error */
+	json_array_foreach(json_object_get(result, "warnings"), i, warning)
+		print_escaped("Warning: ", out_text(warning, "text"), false);
+}
+
 int out_finish(int code)
 {
 	if (!is_output_broken() || is_reader_gone())

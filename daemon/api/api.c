@@ -2,6 +2,7 @@
 /* api.c: connects the handlers, and the state that they keep for each client, to the control server. */
 #include "daemon/api/api.h"
 
+#include "daemon/api/cluster/drain_run.h"
 #include "daemon/api/cluster/publish_queue.h"
 #include "daemon/api/dispatch.h"
 #include "daemon/api/messages/message_clients.h"
@@ -19,6 +20,7 @@ static void close_api(struct control *c)
 {
 	message_clients_free(c->message_clients);
 	c->message_clients = NULL;
+	drain_run_close(c);
 	lease_clients_close(c);
 	publish_queue_close(c);
 	service_clients_close(c);

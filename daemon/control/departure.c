@@ -4,7 +4,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "daemon/cluster/services.h"
 #include "proto/base/mem.h"
 #include "proto/membership/departure.h"
 #include "proto/membership/stop_check.h"
@@ -87,41 +86,4 @@ size_t departure_cut_off_by_restart(const struct control_node *n)
 size_t departure_cut_off_by_change(const struct control_node *n, const struct peer_id *sorted, size_t count)
 {
 	return count_cut_off(n, sorted, count);
-}
-
-static bool contains_peer(const struct peer_id *peers, size_t count, const struct peer_id *peer)
-{
-	for (size_t i = 0; i < count; i++)
-		if (peer_id_eq(&peers[i], peer))
-			return true;
-	return false;
-}
-
-void departure_warn_of_holders(const struct control_node *n, const struct peer_id *peers, size_t count,
-	json_t *warnings)
-{
-	struct buf text = BUF_INIT; /* has no maximum, so printing cannot fail */
-	struct leases_view v = {0};
-	size_t found = 0;
-
-	for (char name[LEASE_NAME_SIZE] = ""; n->leases && lease_drive_after(n->leases, name, &v);
-		memcpy(name, v.name, sizeof(name))) {
-		char id[PEER_ID_TEXT_SIZE];
-		const char *holder;
-
-		if (!core_is_member(n->core, &v.holder) || contains_peer(peers, count, &v.holder) ||
-			++found > DEPARTURE_LEASES_NAMED)
-			continue;
-		holder = core_name(n->core, &v.holder);
-		(void)buf_printf(&text, "%s%s holds %s '%s'", found > 1 ? ", " : "",
-			holder ? holder : peer_id_text(&v.holder, id),
-			service_drive_knows(n->services, v.name) ? "service" : "lease", v.name);
-	}
-	if (found > DEPARTURE_LEASES_NAMED)
-		(void)buf_printf(&text, " (and %zu more)", found - DEPARTURE_LEASES_NAMED);
-	if (found)
-		json_array_append_new(warnings, json_pack("{s:s, s:s++}", "type", "removes_lease_holder", "text",
-			buf_cstr(&text), ". Removing a holder interrupts its work. ",
-			"To hand over first, run on the holder: p2posctl node drain --wait"));
-	buf_deinit(&text);
 }

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "daemon/control/effect.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "daemon/control/departure.h"
+#include "daemon/control/facts.h"
 #include "proto/base/mem.h"
 #include "proto/p2pos/draft.h"
 
@@ -57,9 +57,9 @@ static void find_lease_risks(const struct control_node *n, const struct snapshot
 		change.voters_online += effect_is_present(n, &status.voters->ids[i]);
 	for (size_t i = 0; core_member_at(n->core, i, loop_wall(n->loop), loop_now(n->loop), &m); i++)
 		change.members_up_to_date += m.self || (m.online && !m.has_other);
-	e->lease_risks = lease_change_risks(&change);
+	e->change.lease_risks = lease_change_risks(&change);
 	e->members_up_to_date = change.members_up_to_date;
-	e->uses_leases = lease_drive_is_used(n->leases);
+	e->change.uses_leases = lease_drive_is_used(n->leases);
 }
 
 static struct effect judged(const struct control_node *n, const struct peer_id *sorted,
@@ -88,8 +88,8 @@ static struct effect judged(const struct control_node *n, const struct peer_id *
 		facts.known_count = core_nodes_known(n->core, known, EFFECT_NODES_MAX);
 		facts.has_seeds = has_seeds(n);
 	}
-	e.change = change_predict_effect(&facts);
-	e.state = states[e.change.outcome];
+	e.change.effect = change_predict_effect(&facts);
+	e.state = states[e.change.effect.outcome];
 	return e;
 }
 
@@ -104,92 +104,12 @@ struct effect effect_of(const struct control_node *n, const struct peer_id *peer
 	qsort(sorted, peer_count, sizeof(*sorted), by_id);
 	e = judged(n, sorted, peer_count, text_count);
 	free(sorted);
+	e.change.peers = peers;
+	e.change.peer_count = peer_count;
 	return e;
 }
 
-const char *effect_lock_out(const struct effect *e)
+struct consequences effect_predict(const struct control_node *n, const struct effect *e)
 {
-	switch (change_find_lockout(&e->change)) {
-	case CHANGE_LOCKOUT_SELF: return "self";
-	case CHANGE_LOCKOUT_ISSUER: return "issuer";
-	case CHANGE_LOCKOUT_QUORUM: return "quorum";
-	case CHANGE_LOCKOUT_OTHERS: return "others";
-	case CHANGE_LOCKOUT_NONE: break;
-	}
-	return NULL;
-}
-
-const char *effect_on_leases(const struct effect *e)
-{
-	switch (lease_change_find_refusal(&e->lease_risks, e->uses_leases)) {
-	case LEASE_REFUSAL_SPREADING: return "spreading";
-	case LEASE_REFUSAL_MAJORITIES: return "majorities";
-	case LEASE_REFUSAL_NONE: break;
-	}
-	return NULL;
-}
-
-static void warn(json_t *list, const char *type, const char *text)
-{
-	json_array_append_new(list, json_pack("{s:s, s:s}", "type", type, "text", text));
-}
-
-void effect_warn_of_reset(const struct effect *e, json_t *list)
-{
-	if (e->lease_risks.needs_reset && e->uses_leases)
-		warn(list, "leases_reset",
-			"no quorum of the lease voters is online: --force resets them, and two nodes could hold one lease "
-			"if the offline members are still running");
-}
-
-json_t *effect_warnings(const struct effect *e)
-{
-	const struct change_effect *ch = &e->change;
-	json_t *list = json_array();
-	char text[256], id[PEER_ID_TEXT_SIZE];
-
-	if (ch->omitted_count) {
-		(void)snprintf(text, sizeof(text),
-			"this node has no snapshot, and the change omits %zu known node%s (%s): it would replace any "
-			"membership that they have",
-			ch->omitted_count, ch->omitted_count == 1 ? "" : "s", peer_id_text(&ch->first_omitted, id));
-		warn(list, "would_lock_out_others", text);
-	}
-	if (ch->is_isolated)
-		warn(list, "would_lock_out_others",
-			"this node has no snapshot and has not contacted any other node yet: the change would "
-			"replace any membership that other nodes have");
-	if (ch->removes_self)
-		warn(list, "would_lock_out_self", "this node would no longer be a member");
-	if (ch->removes_issuer)
-		warn(list, "would_lock_out_issuer",
-			"the issuer of the current snapshot would no longer be a member");
-	if (ch->loses_quorum) {
-		(void)snprintf(text, sizeof(text),
-			"only %zu of %zu members would be online, and %zu are needed", ch->online,
-			ch->members, ch->quorum);
-		warn(list, "would_lock_out_quorum", text);
-	}
-	if (ch->cut_off) {
-		(void)snprintf(text, sizeof(text), "the change removes the only relay: %zu member%s would be cut off",
-			ch->cut_off, ch->cut_off == 1 ? "" : "s");
-		warn(list, "removes_only_relay", text);
-	}
-	if (ch->skew_ms) {
-		(void)snprintf(text, sizeof(text), "this node's clock is %.1f s %s the other members",
-			(double)(ch->skew_ms < 0 ? -ch->skew_ms : ch->skew_ms) / 1000.0,
-			ch->skew_ms < 0 ? "behind" : "ahead of");
-		warn(list, "clock_skew", text);
-	}
-	if (e->lease_risks.is_spreading)
-		warn(list, "leases_spreading",
-			"the previous change has not reached a majority yet: until then, two nodes could hold one lease");
-	if (e->lease_risks.splits_majority)
-		warn(list, "leases_majorities",
-			"too many members change at once: until all have the snapshot, two nodes could hold one lease");
-	effect_warn_of_reset(e, list);
-	if (ch->tolerates_no_failure)
-		warn(list, "no_spare",
-			"the cluster would tolerate no failure: losing one more member would lose quorum");
-	return list;
+	return facts_predict(n, &(struct operation){.kind = OPERATION_PUBLISH, .change = e->change});
 }

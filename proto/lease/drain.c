@@ -7,24 +7,7 @@
 #include <string.h>
 
 #include "proto/base/mem.h"
-
-enum drain_step drain_next_step(enum drain_step step, bool is_announced)
-{
-	assert(step != DRAIN_DONE);
-	assert(is_announced || step < DRAIN_ANNOUNCE);
-	switch (step) {
-	/* After the announcement the services are moving, and their standbys are expected to be busy. */
-	case DRAIN_CHECK_QUORUM: return is_announced ? DRAIN_TAKE_RESTART_LEASE : DRAIN_CHECK_STANDBYS;
-	case DRAIN_CHECK_STANDBYS: return DRAIN_TAKE_RESTART_LEASE;
-	case DRAIN_TAKE_RESTART_LEASE: return DRAIN_RECHECK_QUORUM;
-	case DRAIN_RECHECK_QUORUM: return is_announced ? DRAIN_AWAIT_LEASES : DRAIN_ANNOUNCE;
-	case DRAIN_ANNOUNCE: return DRAIN_AWAIT_LEASES;
-	case DRAIN_AWAIT_LEASES: return DRAIN_AWAIT_SERVICES;
-	case DRAIN_AWAIT_SERVICES:
-	case DRAIN_DONE: break;
-	}
-	return DRAIN_DONE;
-}
+#include "proto/p2pos/history.h"
 
 void drain_handovers_deinit(struct drain_handovers *h)
 {
@@ -80,4 +63,25 @@ bool drain_is_recent_event(wall_t at, const struct drain_clock *clock, wall_t be
 	int64_t offset_ms = (int64_t)(clock->ahead_ms - clock->error_ms) - 1;
 
 	return wall_cmp(at, wall_add_ns(began, offset_ms * NS_PER_MS)) >= 0;
+}
+
+static bool is_takeover(const struct history_event *e)
+{
+	return e->what && e->reason && strcmp(e->what, "lease_taken") == 0;
+}
+
+void drain_note_takeovers(struct drain_handovers *h, const json_t *events, const struct drain_clock *clock,
+	wall_t began)
+{
+	for (size_t i = 0; i < json_array_size(events); i++) {
+		struct history_event e;
+
+		if (history_event_read(json_array_get(events, i), &e) != 0 || !is_takeover(&e))
+			continue;
+		if (!drain_is_recent_event(e.at, clock, began))
+			continue;
+		for (size_t k = 0; k < h->count; k++)
+			if (strcmp(h->entries[k].lease, e.reason) == 0)
+				h->entries[k].is_taken = true;
+	}
 }

@@ -1,32 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* drain.h: the rules of `node drain --wait`, which takes one node at a time out of service.
- *
- * The lease LEASE_RESTART serializes the nodes. Its holder checks that the others keep quorum without it, announces
- * that it is drained, waits until its leases have successors, and only then lets the next node run the same check. */
+/* drain.h: decides when a lease of a drained node has a successor, for proto/diagnose/safe_drain.h. */
 #ifndef P2POS_LEASE_DRAIN_H
 #define P2POS_LEASE_DRAIN_H
 
+#include <jansson.h>
+
 #include "proto/base/clock.h"
 #include "proto/lease/wire.h"
-
-/* ---- the order of the steps ---- */
-
-/* Each round starts at the first step, and ends at the first one that has to wait. */
-enum drain_step {
-	DRAIN_CHECK_QUORUM,
-	DRAIN_CHECK_STANDBYS, /* every service that runs here has a ready standby */
-	DRAIN_TAKE_RESTART_LEASE,
-	DRAIN_RECHECK_QUORUM, /* the previous holder of the lease may have drained since the first check */
-	DRAIN_ANNOUNCE,
-	DRAIN_AWAIT_LEASES,
-	DRAIN_AWAIT_SERVICES,
-	DRAIN_DONE,
-};
-
-/* Returns the step that follows the success of `step`. `is_announced` is true once DRAIN_ANNOUNCE has succeeded. */
-enum drain_step drain_next_step(enum drain_step step, bool is_announced);
-
-/* ---- the handover of leases ---- */
 
 /* A candidate that fails to win a quorum returns its promises within this time, so an older promise is a holder's. */
 #define DRAIN_PROMISE_MS INT64_C(10000)
@@ -45,6 +25,7 @@ struct drain_lease {
 struct drain_handover {
 	char lease[LEASE_NAME_SIZE];
 	bool is_open;     /* the lease was held here, or was wanted and had no holder */
+	bool is_taken;    /* set by drain_note_takeovers() */
 	bool is_watching; /* `token` and `since_ms` are valid */
 	uint64_t token;
 	int64_t since_ms; /* since when `token` has been unchanged */
@@ -75,5 +56,10 @@ struct drain_clock {
 
 /* Returns whether a member's event, stamped `at` by that member's clock, may have happened after the drain began. */
 bool drain_is_recent_event(wall_t at, const struct drain_clock *clock, wall_t began);
+
+/* Marks the entries whose lease another member has acquired since the drain began. `events` is that member's timeline,
+ * and may be NULL. */
+void drain_note_takeovers(struct drain_handovers *h, const json_t *events, const struct drain_clock *clock,
+	wall_t began);
 
 #endif

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* stop_check.h: decides whether the cluster keeps quorum if this node stops, for a restart, an upgrade or a drain.
  *
- * p2posctl counts the members that stay, and the daemon finds those among them that would lose their relay
- * (departure.h). Both use stop_classify_member(), so that the second number is a part of the first. */
+ * proto/diagnose/node_facts.h counts the members that stay, and departure.h finds those among them that would lose
+ * their relay. Both use stop_classify_member(), so that the second number is a part of the first. */
 #ifndef P2POS_MEMBERSHIP_STOP_CHECK_H
 #define P2POS_MEMBERSHIP_STOP_CHECK_H
 

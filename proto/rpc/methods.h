@@ -60,7 +60,19 @@
 	X(NODE_DRAIN, "node.drain", ADMIN,                                                         \
 		"Drain this node for maintenance: release its leases, acquire no new ones, and announce that it may " \
 		"go offline",                                                                      \
-		(), (E(BUSY)))                                                                     \
+		(P(safe, BOOL, MAY, "wait until a drain is safe, and then until its work runs on other nodes") \
+		 P(timeout_ms, UINT, MAY, "with safe: undo the drain after this time; default: no limit") \
+		 P(background, BOOL, MAY,                                                          \
+			"with safe: return at once, and report through node.check; the default timeout is 5 minutes") \
+		 P(permanent, BOOL, MAY, "with safe: the node will be removed, so do not check quorum")), \
+		(E(BUSY) E(TIMEOUT)))                                                              \
+	X(NODE_CHECK, "node.check", READER, "Predict what an operation would interrupt or put at risk", \
+		(P(operation, TEXT, MUST, "drain, stop, upgrade, move, release or publish")        \
+		 P(service, TEXT, MAY, "the service to move")                                      \
+		 P(lease, TEXT, MAY, "the lease to release")                                       \
+		 P(peer, PEER, MAY, "the target of the move or release")                           \
+		 P(members, TEXTS, MAY, "the peer IDs of all members after the change to publish")), \
+		(E(NOT_FOUND)))                                                                    \
 	X(NODE_UNDRAIN, "node.undrain", ADMIN, "Return a drained node to service",                 \
 		(), (E(BUSY)))                                                                     \
 	X(NODE_EXPLAIN, "node.explain", READER, "Explain the current state and what would change it", \

@@ -18,32 +18,6 @@ struct move move_begin(const struct registry_view *v, const struct peer_id *targ
 	return m;
 }
 
-struct move_outcome move_validate(const struct move *m, const struct registry *r, mono_t now)
-{
-	struct registry_candidate c;
-	struct registry_view v;
-
-	if (!registry_get(r, m->name, now, &v))
-		return fail(NULL, "it has been removed", "");
-	if (peer_id_eq(&m->target, &v.holder) && v.state == REGISTRY_STATE_RUNNING)
-		return done;
-	if (v.is_stopped)
-		return fail(NULL, "it is stopped", "");
-	if (v.is_paused)
-		return fail(NULL, "it is paused", "");
-	if (v.is_without_quorum)
-		return fail(NULL, "it is running without quorum", "");
-	if (v.state == REGISTRY_STATE_NO_HOLDER)
-		return fail(NULL, "it has no holder", v.problem);
-	if (peer_id_is_none(&m->target))
-		return v.standby_count > 0 ? pending : fail(NULL, "no standby is ready", "");
-	if (!registry_find_candidate(r, m->name, &m->target, now, &c))
-		return fail(&m->target, "is not a candidate for it", "");
-	if (peer_id_eq(&m->target, &v.holder))
-		return fail(&m->target, "already holds it, but does not run it", c.reason);
-	return c.state == REPORT_STANDBY ? pending : fail(&m->target, "is not a ready standby", c.reason);
-}
-
 static bool has_given_up(const struct registry_candidate *c)
 {
 	/* The reported state, because the corrected one lags while the news of the lease is on its way. */

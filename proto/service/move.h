@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* move.h: when an operator's request to move a service is refused, has succeeded, or has failed. */
+/* move.h: when an operator's request to move a service has succeeded or failed. The reasons to refuse it are in
+ * proto/diagnose/consequences.h. */
 #ifndef P2POS_SERVICE_MOVE_H
 #define P2POS_SERVICE_MOVE_H
 
@@ -20,9 +21,6 @@ struct move_outcome {
 };
 
 struct move move_begin(const struct registry_view *v, const struct peer_id *target);
-
-/* Before the holder is asked. The outcome is pending if the move may go ahead. */
-struct move_outcome move_validate(const struct move *m, const struct registry *r, mono_t now);
 
 /* After each change of the service. */
 struct move_outcome move_check(const struct move *m, const struct registry *r, mono_t now);

@@ -1621,6 +1621,7 @@ export interface Results {
 		/** only with `safe` */
 		reason?: string;
 	};
+	'node.check': Check;
 	'node.undrain': Drained;
 	'node.explain': Explanation;
 	'status.local': {

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* can restart, can upgrade, can remove: check whether the cluster would keep quorum. The rules are in
- * proto/membership/stop_check.h and change_check.h. */
+/* can restart, can upgrade, can remove: ask the daemon whether an operation is safe. */
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -9,10 +8,10 @@
 #include <unistd.h>
 
 #include "cli/cmd.h"
+#include "cli/cmd/cluster/older_daemon.h"
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
 #include "proto/lease/wire.h"
-#include "proto/membership/stop_check.h"
 
 /* The range of --hold, which becomes the term of the lease. */
 #define HOLD_MIN_MS 5000
@@ -20,8 +19,8 @@
 
 static void print_answer(struct cli *c, json_t *r)
 {
-	(void)c;
 	printf("%s: %s\n", json_is_true(json_object_get(r, "can")) ? "yes" : "no", out_text(r, "reason"));
+	out_warnings(c, r);
 }
 
 static int show_answer(struct cli *c, bool can, const char *reason)
@@ -30,51 +29,43 @@ static int show_answer(struct cli *c, bool can, const char *reason)
 		print_answer);
 }
 
-static enum stop_availability classify_member(const json_t *m)
+/* An upgrade restarts only the daemon, which does not interrupt a service. */
+static int ask_daemon(struct cli *c, json_t **ret_check)
 {
-	const char *state = out_text(m, "state");
-	const struct stop_member member = {.is_self = strcmp(state, "self") == 0,
-		.is_online = strcmp(state, "online") == 0,
-		.is_restarting = json_is_true(json_object_get(m, "restarting")),
-		.is_drained = json_is_string(json_object_get(m, "drained_at"))};
-
-	return stop_classify_member(&member);
-}
-
-int check_quorum_without_self(struct cli *c, bool *ret_has_quorum, char *reason, size_t size)
-{
-	struct stop_facts facts = {0};
-	enum stop_verdict verdict;
-	const json_t *members, *m;
-	bool has_drained = false;
-	json_t *r;
-	size_t i;
-	int code = rpc_call(c, "member.list", NULL, 0, &r);
+	bool is_upgrade = strcmp(c->argv[0], "upgrade") == 0, is_older = false;
+	int code = older_daemon_detect(c, &is_older);
 
 	if (code)
 		return code;
-	members = json_object_get(r, "members");
-	json_array_foreach(members, i, m) {
-		enum stop_availability availability = classify_member(m);
+	if (is_older)
+		return older_daemon_check(c, is_upgrade ? OPERATION_UPGRADE : OPERATION_STOP, ret_check);
+	return rpc_call(c, "node.check", json_pack("{s:s}", "operation", is_upgrade ? "upgrade" : "stop"), 0, ret_check);
+}
 
-		facts.staying += availability == STOP_MEMBER_STAYS;
-		has_drained = has_drained || availability == STOP_MEMBER_DRAINED;
+static bool is_safe(const json_t *check)
+{
+	return json_is_true(json_object_get(check, "safe"));
+}
+
+/* The first blocking consequence is the reason of the answer, so it is not repeated as a warning. */
+static int show_check(struct cli *c, json_t *take_check)
+{
+	json_t *warnings = json_array(), *r;
+	const json_t *x;
+	size_t i;
+
+	json_array_foreach(json_object_get(take_check, "consequences"), i, x) {
+		if (strcmp(out_text(x, "severity"), "info") == 0)
+			continue;
+		if (strcmp(out_text(x, "text"), out_text(take_check, "reason")) == 0)
+			continue;
+		json_array_append_new(warnings,
+			json_pack("{s:s, s:s}", "type", out_text(x, "type"), "text", out_text(x, "text")));
 	}
-	facts.quorum = (size_t)out_number(r, "quorum");
-	facts.cut_off = (size_t)out_number(r, "cut_off_by_restart"); /* an older daemon omits it, which reads as 0 */
-	verdict = stop_check_quorum(&facts);
-	*ret_has_quorum = verdict == STOP_KEEPS_QUORUM;
-	if (verdict == STOP_NO_CLUSTER)
-		(void)snprintf(reason, size, "this node is not a member of a cluster yet");
-	else if (facts.cut_off > 0)
-		(void)snprintf(reason, size,
-			"no relay would remain, so only %lld of %zu members would stay connected; quorum is %zu",
-			(long long)facts.staying - (long long)facts.cut_off, json_array_size(members), facts.quorum);
-	else
-		(void)snprintf(reason, size, "%zu of %zu members would stay online%s; quorum is %zu", facts.staying,
-			json_array_size(members), has_drained ? " and not drained" : "", facts.quorum);
-	json_decref(r);
-	return 0;
+	r = json_pack("{s:b, s:s, s:o}", "can", is_safe(take_check), "reason", out_text(take_check, "reason"),
+		"warnings", warnings);
+	json_decref(take_check);
+	return out_result(c, r, json_is_true(json_object_get(r, "can")) ? CLI_OK : CLI_FAILED, print_answer);
 }
 
 /* Names the holder of the restart lease in `reason`, which is empty if the lease is free. */
@@ -134,18 +125,19 @@ static int check_restart(struct cli *c)
 	const char *hold = cli_value(c, "hold");
 	char reason[320];
 	int64_t ms = HOLD_MIN_MS;
-	bool can = false, held = false;
+	json_t *check = NULL;
+	bool held = false;
 	int code;
 
 	if (hold && (cli_duration_ms(hold, &ms) || ms < HOLD_MIN_MS || ms > HOLD_MAX_MS))
 		return out_fail(c, CLI_USAGE, "write it like 2m, from 5s to 5m",
 			"--hold must be a duration between 5s and 5m, not '%s'", hold);
-	code = check_quorum_without_self(c, &can, reason, sizeof(reason));
-	/* An upgrade restarts only the daemon, which does not interrupt a service. */
-	if (!code && can && strcmp(c->argv[0], "restart") == 0)
-		can = !service_lacks_standby(c, reason, sizeof(reason));
-	if (code || !can || !hold)
-		return code ? code : show_answer(c, can, reason);
+	code = ask_daemon(c, &check);
+	if (code)
+		return code;
+	if (!hold || !is_safe(check))
+		return show_check(c, check);
+	json_decref(check);
 	code = describe_restart_holder(c, reason, sizeof(reason));
 	if (code || *reason)
 		return code ? code : show_answer(c, false, reason);
@@ -155,8 +147,8 @@ static int check_restart(struct cli *c)
 	if (!held)
 		return show_answer(c, false, "timed out after 15 s waiting for lease '" LEASE_RESTART "'");
 	/* Another member may have stopped during the wait for the lease. */
-	code = check_quorum_without_self(c, &can, reason, sizeof(reason));
-	return code ? code : show_answer(c, can, reason);
+	code = ask_daemon(c, &check);
+	return code ? code : show_check(c, check);
 }
 
 static int check_removal(struct cli *c)

@@ -51,61 +51,6 @@ static int pause_until(struct cli *c, int64_t ends_at, const char *awaited)
 	return 0;
 }
 
-static bool holds_lease(const json_t *list)
-{
-	const json_t *lease;
-	size_t i;
-
-	json_array_foreach (json_object_get(list, "leases"), i, lease)
-		if (strcmp(out_text(lease, "here"), "held") == 0 || strcmp(out_text(lease, "here"), "ending") == 0)
-			return true;
-	return false;
-}
-
-/* A removed holder cannot hand its leases over, so they would have to expire. */
-static int await_release(struct cli *c, int64_t ends_at)
-{
-	json_t *list = NULL;
-	int code = call(c, "lease.list", NULL, &list);
-
-	while (!code && holds_lease(list)) {
-		code = pause_until(c, ends_at, "this node to release its leases");
-		if (!code)
-			code = call(c, "lease.list", NULL, &list);
-	}
-	json_decref(list);
-	return code;
-}
-
-static int await_standbys(struct cli *c, int64_t ends_at)
-{
-	char reason[160], awaited[sizeof(reason) + 16];
-	int code = 0;
-
-	while (!code && service_lacks_standby(c, reason, sizeof(reason))) {
-		(void)snprintf(awaited, sizeof(awaited), "a standby: %s", reason);
-		code = pause_until(c, ends_at, awaited);
-	}
-	return code;
-}
-
-static int await_successors(struct cli *c, int64_t ends_at, const json_t *before)
-{
-	json_t *after = NULL;
-	bool is_done = false;
-	int code = 0;
-
-	while (!code && !is_done) {
-		code = call(c, "service.list", NULL, &after);
-		if (!code)
-			code = service_check_successors(c, before, after, &is_done);
-		if (!code && !is_done)
-			code = pause_until(c, ends_at, "this node's services to run on other nodes");
-	}
-	json_decref(after);
-	return code;
-}
-
 static int await_removal(struct cli *c, int64_t ends_at, json_t **reply)
 {
 	int code = call(c, "member.leave", NULL, reply);
@@ -123,25 +68,18 @@ static int await_removal(struct cli *c, int64_t ends_at, json_t **reply)
 /* Unlike `node drain --wait`, this does not take turns with other nodes, because their removal lowers the quorum. */
 static int drain_and_leave(struct cli *c, int64_t ends_at, json_t **reply)
 {
-	json_t *services = NULL, *drained = NULL, *undrained = NULL;
-	int code = await_standbys(c, ends_at);
+	int64_t left_ms = ends_at - cli_clock_ms();
+	json_t *drained = NULL, *undrained = NULL;
+	int code = drain_safely(c, true, left_ms > 0 ? left_ms : 1, &drained);
 	char reason[32];
 
 	if (!code)
-		code = call(c, "service.list", NULL, &services);
-	if (!code)
-		code = call(c, "node.drain", NULL, &drained);
-	if (!code)
-		code = await_release(c, ends_at);
-	/* If an earlier command has drained the node, the list no longer shows what ran here. */
-	if (!code)
-		code = await_successors(c, ends_at, is_set(drained, "changed") ? services : NULL);
+		out_warnings(c, drained);
 	if (!code)
 		code = await_removal(c, ends_at, reply);
 	/* The server may stay a member, or be added again. */
 	if (is_set(drained, "changed"))
 		(void)rpc_try(c, "node.undrain", NULL, 0, &undrained, reason);
-	json_decref(services);
 	json_decref(drained);
 	json_decref(undrained);
 	return code;

@@ -93,9 +93,8 @@ int cmd_node_join_string(struct cli *c)
 
 static void print_stopping(struct cli *c, json_t *r)
 {
-	(void)c;
-	(void)r;
 	printf("stopping\n");
+	out_warnings(c, r);
 }
 
 int cmd_node_stop(struct cli *c)

@@ -253,6 +253,7 @@ static void print_move(struct cli *c, json_t *r)
 		printf("%s: released, now held by %s\n", c->argv[0], out_who(c, r, "holder", peer));
 	else
 		printf("%s: released, no new holder\n", c->argv[0]);
+	out_warnings(c, r);
 }
 
 static int report_move(struct cli *c, const struct move *m, bool has_waited)

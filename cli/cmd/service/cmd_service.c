@@ -12,7 +12,6 @@
 #include "cli/ui/out.h"
 #include "cli/ui/wrap.h"
 #include "proto/base/jsontext.h"
-#include "proto/service/handover.h"
 #include "proto/service/report.h"
 
 #define MOVE_MS 120000 /* default of --timeout for move: a stop, and the default --start-timeout */
@@ -358,92 +357,4 @@ int cmd_service_order(struct cli *c)
 		note_reason(c, service);
 	json_decref(service);
 	return code;
-}
-
-/* ---- for can restart, node drain and member leave ---- */
-
-static struct handover_facts read_handover_facts(const json_t *service)
-{
-	const json_t *candidates = json_object_get(service, "candidates"), *candidate;
-	const char *state = out_text(service, "state");
-	struct handover_facts facts = {.state = REGISTRY_STATE_RUNNING, /* for a state of a newer daemon */
-		.candidate_count = json_array_size(candidates),
-		.standby_count = (size_t)out_number(service, "standbys")};
-	size_t i;
-
-	for (enum registry_state known = REGISTRY_STATE_NO_HOLDER; known <= REGISTRY_STATE_STOPPED; known++)
-		if (strcmp(state, registry_state_name(known)) == 0)
-			facts.state = known;
-	json_array_foreach(candidates, i, candidate)
-		if (json_is_true(json_object_get(candidate, "self"))) {
-			facts.is_candidate = true;
-			facts.is_holder = strcmp(out_text(service, "holder"), out_text(candidate, "peer_id")) == 0;
-			break;
-		}
-	return facts;
-}
-
-static bool find_service(struct cli *c, bool (*matches)(const struct handover_facts *facts), const char *problem,
-	char *reason, size_t size)
-{
-	const json_t *s;
-	char error[32];
-	bool is_found = false;
-	json_t *r;
-	size_t i;
-
-	if (rpc_try(c, "service.list", NULL, 0, &r, error))
-		return false; /* an older daemon has no services */
-	json_array_foreach(json_object_get(r, "services"), i, s) {
-		const struct handover_facts facts = read_handover_facts(s);
-
-		if (!is_found && matches(&facts)) {
-			(void)snprintf(reason, size, "service '%s' %s", out_text(s, "service"), problem);
-			is_found = true;
-		}
-	}
-	json_decref(r);
-	return is_found;
-}
-
-bool service_lacks_standby(struct cli *c, char *reason, size_t size)
-{
-	return find_service(c, handover_lacks_standby, "runs on this node and has no ready standby", reason, size);
-}
-
-bool service_is_changing_holder(struct cli *c, char *reason, size_t size)
-{
-	return find_service(c, handover_is_pending, "is not running on another node yet", reason, size);
-}
-
-static bool was_held_here(const json_t *before, const char *name)
-{
-	const json_t *s;
-	size_t i;
-
-	json_array_foreach(json_object_get(before, "services"), i, s)
-		if (strcmp(out_text(s, "service"), name) == 0)
-			return read_handover_facts(s).is_holder;
-	return false;
-}
-
-int service_check_successors(struct cli *c, const json_t *before, const json_t *after, bool *ret_is_done)
-{
-	const json_t *s;
-	size_t i;
-
-	*ret_is_done = true;
-	json_array_foreach(json_object_get(after, "services"), i, s) {
-		const struct handover_facts facts = read_handover_facts(s);
-		enum handover_outcome outcome = handover_find_outcome(&facts);
-
-		if (before ? !was_held_here(before, out_text(s, "service")) : !facts.is_candidate)
-			continue;
-		if (outcome == HANDOVER_FAILED)
-			return out_fail(c, CLI_TEMPFAIL, NULL, "no other node could start service '%s'",
-				out_text(s, "service"));
-		if (outcome == HANDOVER_OPEN)
-			*ret_is_done = false;
-	}
-	return 0;
 }

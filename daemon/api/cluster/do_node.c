@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "daemon/api/cluster/autotls_status.h"
+#include "daemon/api/cluster/drain_run.h"
 #include "daemon/api/cluster/join_string.h"
 #include "daemon/api/cluster/reachability_status.h"
 #include "daemon/api/cluster/relay_status.h"
@@ -14,6 +15,7 @@
 #include "daemon/api/service/service_status.h"
 #include "daemon/control/around.h"
 #include "daemon/control/client.h"
+#include "daemon/control/facts.h"
 #include "daemon/control/known.h"
 #include "daemon/control/server.h"
 #include "daemon/control/shape.h"
@@ -217,7 +219,7 @@ struct answer *do_NODE_STOP(struct call *c)
 			"stop the service instead: systemctl stop p2posd; to stop the node anyway: --force",
 			"this node is managed by systemd");
 	/* Answered first: from here on the loop is on its way out. */
-	answer = call_ok(c, json_pack("{s:b}", "stopping", 1));
+	answer = call_ok(c, json_pack("{s:b, s:o}", "stopping", 1, "warnings", facts_warn_of_stop(n, OPERATION_STOP)));
 	n->stop(n->arg);
 	return answer;
 }
@@ -243,6 +245,7 @@ struct answer *do_NODE_RESTARTING(struct call *c)
 struct draining {
 	struct ticket *t;
 	bool changed;
+	json_t *warnings; /* NULL for an undrain */
 };
 
 static void on_drain_told(void *arg, size_t members, size_t told)
@@ -250,9 +253,9 @@ static void on_drain_told(void *arg, size_t members, size_t told)
 	struct draining *x = arg;
 	const struct control_node *n = ticket_node(x->t);
 
-	ticket_ok(x->t, json_pack("{s:b, s:o, s:I, s:I}", "changed", x->changed, "drained_at",
+	ticket_ok(x->t, json_pack("{s:b, s:o, s:I, s:I, s:o*}", "changed", x->changed, "drained_at",
 				shape_time(n->drained_at(n->arg)), "members", (json_int_t)members, "told",
-				(json_int_t)told));
+				(json_int_t)told, "warnings", x->warnings));
 	free(x);
 }
 
@@ -260,18 +263,31 @@ static struct answer *drain(struct call *c, bool on)
 {
 	const struct control_node *n = call_node(c);
 	struct draining *x = xcalloc(1, sizeof(*x));
+	struct control *control = call_client(c)->control;
 	struct answer *later = call_later(c, &x->t);
 
 	x->changed = on == wall_is_zero(n->drained_at(n->arg));
+	x->warnings = on ? facts_warn_of_stop(n, OPERATION_DRAIN) : NULL;
 	if (n->drain(n->arg, on, on_drain_told, x)) {
 		ticket_fail(x->t, RPC_ERR_BUSY, "a drain announcement is already in progress");
+		json_decref(x->warnings);
 		free(x);
+	} else {
+		drain_run_note_operator(control, on);
 	}
 	return later;
 }
 
 struct answer *do_NODE_DRAIN(struct call *c)
 {
+	static const char *const needs_safe[] = {"timeout_ms", "background", "permanent"};
+
+	if (call_flag(c, "safe"))
+		return drain_run_join(c);
+	/* A caller that sets one of these expects the checks. */
+	for (size_t i = 0; i < sizeof(needs_safe) / sizeof(needs_safe[0]); i++)
+		if (call_param(c, needs_safe[i]))
+			return call_refuse_param(c, needs_safe[i], "requires the parameter safe");
 	return drain(c, true);
 }
 

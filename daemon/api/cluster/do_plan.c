@@ -3,7 +3,6 @@
 #include <stdlib.h>
 
 #include "daemon/api/dispatch.h"
-#include "daemon/control/departure.h"
 #include "daemon/control/effect.h"
 #include "daemon/control/history.h"
 #include "daemon/control/known.h"
@@ -43,10 +42,13 @@ static json_t *two(const char *first, size_t a, const char *second, size_t b)
 static json_t *plan_json(const struct control_node *n, const struct member_list *after)
 {
 	struct effect e = effect_of(n, after->peers, after->count, after->count);
+	struct consequences list;
 	struct member_diff diff;
 	struct core_view view;
 	json_t *result;
 
+	e.change.is_plan = true;
+	list = effect_predict(n, &e);
 	core_view(n->core, loop_wall(n->loop), loop_now(n->loop), &view);
 	member_diff_make(view.snapshot, after, &diff);
 	result = json_pack("{s:o, s:b, s:o, s:o, s:o, s:o, s:o, s:s, s:o}", "draft",
@@ -56,9 +58,9 @@ static json_t *plan_json(const struct control_node *n, const struct member_list 
 		shape_peers(diff.removed.peers, diff.removed.count), "members",
 		two("before", diff.before, "after", diff.after), "quorum",
 		two("before", diff.quorum_before, "after", diff.quorum_after), "online",
-		two("now", view.online, "after", e.change.online), "state_after",
-		core_state_name(e.state), "warnings", effect_warnings(&e));
-	departure_warn_of_holders(n, after->peers, after->count, json_object_get(result, "warnings"));
+		two("now", view.online, "after", e.change.effect.online), "state_after",
+		core_state_name(e.state), "warnings", consequences_encode_warnings(&list));
+	consequences_deinit(&list);
 	member_diff_deinit(&diff);
 	return result;
 }

@@ -83,52 +83,70 @@ static struct answer *refuse_changed_base(struct call *c, const struct snapshot 
 		peer_id_text(&held->issuer, issuer), rfc3339_text(held->issued_at, at));
 }
 
-/* Could two nodes hold one lease afterwards (rule L-04)? Where none are used it does not matter. */
-static struct answer *check_leases(struct call *c, const struct effect *e)
-{
-	const char *detail = effect_on_leases(e);
-
-	if (!detail)
-		return NULL;
-	if (e->lease_risks.is_spreading)
-		return call_fail_with(c, RPC_ERR_LEASES_AT_RISK, json_pack("{s:s}", "detail", detail),
-			"wait until most members have it, then run this again; to proceed anyway: --force",
-			"two nodes could hold one lease: only %zu members have the previous change so far",
-			e->members_up_to_date);
-	return call_fail_with(c, RPC_ERR_LEASES_AT_RISK, json_pack("{s:s}", "detail", detail), NULL,
-		"two nodes could hold one lease: so many members change at once that the old and the new majority "
-		"need not overlap");
-}
-
-static struct effect find_effect(const struct control_node *n, const struct snapshot *s)
+/* The caller frees `*ret_peers`, which the result borrows. */
+static struct effect find_effect(const struct control_node *n, const struct snapshot *s, struct peer_id **ret_peers)
 {
 	struct peer_id *peers = xcalloc(s->member_count + 1, sizeof(*peers));
-	struct effect e;
 	size_t count = 0;
 
 	for (size_t i = 0; i < s->member_count; i++)
 		if (!peer_id_is_none(&s->members[i].peer))
 			peers[count++] = s->members[i].peer;
-	e = effect_of(n, peers, count, s->member_count);
+	*ret_peers = peers;
+	return effect_of(n, peers, count, s->member_count);
+}
+
+/* What a snapshot would do to the cluster. */
+struct outlook {
+	struct effect effect; /* without its peers */
+	struct consequences consequences;
+};
+
+static struct outlook predict_outlook(const struct control_node *n, const struct snapshot *s)
+{
+	struct peer_id *peers;
+	struct outlook o = {.effect = find_effect(n, s, &peers)};
+
+	o.consequences = effect_predict(n, &o.effect);
+	o.effect.change.peers = NULL;
+	o.effect.change.peer_count = 0;
 	free(peers);
-	return e;
+	return o;
+}
+
+static struct answer *refuse_lockout(struct call *c, const struct change_effect *e, const char *detail)
+{
+	return call_fail_with(c, RPC_ERR_WOULD_LOCK_OUT,
+		json_pack("{s:s, s:I, s:I, s:I}", "detail", detail, "members", (json_int_t)e->members, "quorum",
+			(json_int_t)e->quorum, "online", (json_int_t)e->online),
+		NULL, NULL);
 }
 
 /* Would it leave the cluster worse off than its operator may want? If not, `warnings` may still say something. */
-static struct answer *check_effect(struct call *c, const struct snapshot *s, json_t *warnings)
+static struct answer *check_effect(struct call *c, const struct outlook *o, json_t *warnings)
 {
-	const struct effect e = find_effect(call_node(c), s);
-	json_t *found = effect_warnings(&e);
+	const struct consequence *blocker = consequences_find_blocker(&o->consequences);
+	const struct change_effect *e = &o->effect.change.effect;
+	json_t *found = consequences_encode_warnings(&o->consequences);
 
 	json_array_extend(warnings, found);
 	json_decref(found);
-	if (!effect_lock_out(&e))
-		return check_leases(c, &e);
-	return call_fail_with(c, RPC_ERR_WOULD_LOCK_OUT,
-		json_pack("{s:s, s:I, s:I, s:I}", "detail", effect_lock_out(&e), "members",
-			(json_int_t)e.change.members, "quorum", (json_int_t)e.change.quorum, "online",
-			(json_int_t)e.change.online),
-		NULL, NULL);
+	if (!blocker)
+		return NULL;
+	if (blocker->type == CONSEQUENCE_LEASES_SPREADING)
+		return call_fail_with(c, RPC_ERR_LEASES_AT_RISK, json_pack("{s:s}", "detail", "spreading"),
+			"wait until most members have it, then run this again; to proceed anyway: --force",
+			"two nodes could hold one lease: only %zu members have the previous change so far",
+			o->effect.members_up_to_date);
+	if (blocker->type == CONSEQUENCE_LEASES_MAJORITIES)
+		return call_fail_with(c, RPC_ERR_LEASES_AT_RISK, json_pack("{s:s}", "detail", "majorities"), NULL,
+			"two nodes could hold one lease: so many members change at once that the old and the new "
+			"majority need not overlap");
+	if (blocker->type == CONSEQUENCE_LOCKS_OUT_SELF)
+		return refuse_lockout(c, e, "self");
+	if (blocker->type == CONSEQUENCE_LOCKS_OUT_ISSUER)
+		return refuse_lockout(c, e, "issuer");
+	return refuse_lockout(c, e, blocker->type == CONSEQUENCE_LOCKS_OUT_QUORUM ? "quorum" : "others");
 }
 
 /* The core treats a snapshot from this method as submitted by its issuer. A remote admin must not replay another's. */
@@ -140,7 +158,7 @@ static bool may_submit(struct call *c, const struct snapshot *s)
 }
 
 static struct answer *check_snapshot(struct call *c, const struct snapshot *s,
-	const struct snapshot *held, json_t *warnings)
+	const struct snapshot *held, const struct outlook *o, json_t *warnings)
 {
 	static const enum change_outcome states[] = {[CORE_UNCONFIGURED] = CHANGE_NOT_MEMBER,
 		[CORE_DEGRADED] = CHANGE_NO_QUORUM,
@@ -159,7 +177,7 @@ static struct answer *check_snapshot(struct call *c, const struct snapshot *s,
 	key_pair_peer_id(n->identity, &facts.self);
 	switch (publish_check(&facts)) {
 	case PUBLISH_ALLOWED: break;
-	case PUBLISH_CHECK_EFFECT: return check_effect(c, s, warnings);
+	case PUBLISH_CHECK_EFFECT: return check_effect(c, o, warnings);
 	case PUBLISH_STALE: return refuse_stale(c, held, "the node already has a newer snapshot");
 	case PUBLISH_BASE_CHANGED: return refuse_changed_base(c, held);
 	case PUBLISH_UNCONFIGURED:
@@ -185,19 +203,20 @@ static enum sequencer_mode choose_mode(struct call *c, const struct snapshot *s,
 	return call_text(c, "expect_hash") ? SEQUENCER_FORCED : SEQUENCER_OVERRIDING;
 }
 
-static struct answer *start_publishing(struct call *c, const struct snapshot *s, json_t *warnings)
+static struct answer *start_publishing(struct call *c, const struct snapshot *s, const struct outlook *o,
+	json_t *warnings)
 {
 	const struct snapshot *held = core_snapshot(call_node(c)->core);
-	const struct effect e = find_effect(call_node(c), s);
+	const struct consequence *reset = consequences_find(&o->consequences, CONSEQUENCE_LEASES_RESET);
 	const struct publication_opts opts = {.snapshot = s,
 		.warnings = warnings,
 		.mode = choose_mode(c, s, held),
-		.expects_quorum = e.state == CORE_HEALTHY && !e.lease_risks.needs_reset,
+		.expects_quorum = o->effect.state == CORE_HEALTHY && !o->effect.change.lease_risks.needs_reset,
 		/* `admin revoke` and `member recover` always set the flag, without the operator asking for it. */
 		.may_reset_voters = call_flag(c, "force") && (!held || s->reset.number == held->reset.number)};
 
-	if (opts.may_reset_voters)
-		effect_warn_of_reset(&e, warnings);
+	if (opts.may_reset_voters && reset) /* the one warning that `force` does not silence */
+		json_array_append_new(warnings, consequence_encode_warning(reset));
 	return publication_start(c, &opts);
 }
 
@@ -207,6 +226,7 @@ struct answer *do_MEMBER_PUBLISH(struct call *c)
 	const struct snapshot *held = core_snapshot(n->core);
 	struct answer *answer = check_expected(c, held);
 	enum snapshot_reason reason;
+	struct outlook outlook;
 	struct snapshot s;
 	json_t *warnings;
 
@@ -216,9 +236,11 @@ struct answer *do_MEMBER_PUBLISH(struct call *c)
 		return refuse_rule(c, reason, NULL);
 	(void)snapshot_check_chain(&s); /* without one that holds it says nothing of its base */
 	warnings = json_array();
-	answer = check_snapshot(c, &s, held, warnings);
+	outlook = predict_outlook(n, &s);
+	answer = check_snapshot(c, &s, held, &outlook, warnings);
 	if (!answer)
-		answer = start_publishing(c, &s, warnings);
+		answer = start_publishing(c, &s, &outlook, warnings);
+	consequences_deinit(&outlook.consequences);
 	json_decref(warnings);
 	snapshot_deinit(&s);
 	return answer;
@@ -228,12 +250,14 @@ struct answer *do_MEMBER_CONFIRM(struct call *c)
 {
 	struct publication_opts opts = {.snapshot = core_snapshot(call_node(c)->core), .mode = SEQUENCER_CURRENT};
 	struct answer *answer = check_expected(c, opts.snapshot);
+	struct peer_id *peers;
 
 	if (answer)
 		return answer;
 	if (!opts.snapshot)
 		return call_fail(c, RPC_ERR_UNCONFIGURED, NULL);
-	opts.expects_quorum = find_effect(call_node(c), opts.snapshot).state == CORE_HEALTHY;
+	opts.expects_quorum = find_effect(call_node(c), opts.snapshot, &peers).state == CORE_HEALTHY;
+	free(peers);
 	opts.warnings = json_array();
 	answer = publication_start(c, &opts);
 	json_decref(opts.warnings);

@@ -10,6 +10,7 @@
 #include "daemon/cluster/services.h"
 #include "daemon/control/client.h"
 #include "daemon/control/events.h"
+#include "daemon/control/facts.h"
 #include "daemon/control/known.h"
 #include "daemon/control/server.h"
 #include "daemon/control/shape.h"
@@ -376,6 +377,7 @@ struct move {
 	struct ticket *ticket;
 	struct peer_id next;
 	char name[LEASE_NAME_SIZE];
+	struct consequences consequences;
 };
 
 static void on_moved(void *arg, int err)
@@ -383,13 +385,15 @@ static void on_moved(void *arg, int err)
 	struct move *m = arg;
 
 	if (!err)
-		ticket_ok(m->ticket, json_pack("{s:b, s:o}", "asked", 1, "peer_id", shape_peer(&m->next)));
+		ticket_ok(m->ticket, json_pack("{s:b, s:o, s:o}", "asked", 1, "peer_id", shape_peer(&m->next),
+			"warnings", consequences_encode_warnings(&m->consequences)));
 	else if (err == P2P_ERR_NOT_FOUND || err == P2P_ERR_REFUSED)
 		ticket_fail_with(m->ticket, RPC_ERR_NOT_FOUND, NULL, "list the leases: p2posctl lease list",
 			"lease '%s' has no holder", m->name);
 	else
 		ticket_fail_with(m->ticket, RPC_ERR_NOT_CONNECTED, NULL, "list the leases: p2posctl lease list",
 			"the holder of lease '%s' is not reachable from this node", m->name);
+	consequences_deinit(&m->consequences);
 	free(m);
 }
 
@@ -425,6 +429,7 @@ struct answer *do_LEASE_MOVE(struct call *c)
 			"%s is not waiting for lease '%s'", call_text(c, "peer"), name);
 	m = xcalloc(1, sizeof(*m));
 	m->next = next;
+	m->consequences = facts_predict_move(n, OPERATION_RELEASE, name, &next);
 	memcpy(m->name, v.name, sizeof(m->name));
 	later = call_later(c, &m->ticket);
 	lease_drive_move(n->leases, name, &next, on_moved, m);

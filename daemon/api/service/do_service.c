@@ -6,6 +6,7 @@
 #include "daemon/cluster/services.h"
 #include "daemon/control/client.h"
 #include "daemon/control/events.h"
+#include "daemon/control/facts.h"
 #include "daemon/control/known.h"
 #include "proto/base/err.h"
 #include "proto/service/move.h"
@@ -155,27 +156,29 @@ static struct answer *refuse_outcome(struct call *c, const char *verb, const cha
 struct answer *do_SERVICE_MOVE(struct call *c)
 {
 	const struct control_node *n = call_node(c);
-	const struct registry *r = service_drive_read(n->services);
+	const struct consequence *blocker;
 	struct peer_id target = PEER_ID_NONE;
+	struct consequences list;
 	struct registry_view v;
-	struct move_outcome o;
-	struct move move;
 	const char *name;
-	struct answer *refused = read_name(c, &name);
+	struct answer *answer = read_name(c, &name);
 
-	if (!refused && call_text(c, "peer"))
-		refused = call_peer(c, "peer", &target);
-	if (refused)
-		return refused;
-	if (!registry_get(r, name, loop_now(n->loop), &v))
+	if (!answer && call_text(c, "peer"))
+		answer = call_peer(c, "peer", &target);
+	if (answer)
+		return answer;
+	if (!registry_get(service_drive_read(n->services), name, loop_now(n->loop), &v))
 		return refuse_unknown(c, name);
-	move = move_begin(&v, &target);
-	o = move_validate(&move, r, loop_now(n->loop));
-	if (o.is_pending)
-		return service_clients_move(c, &v, &target);
-	if (!o.problem)
-		return answer_change(c, name, false);
-	return refuse_outcome(c, "move", name, &o);
+	list = facts_predict_move(n, OPERATION_MOVE, name, &target);
+	blocker = consequences_find_blocker(&list);
+	if (blocker)
+		answer = call_fail_with(c, RPC_ERR_NOT_FOUND, NULL, LIST_HINT, "%s", blocker->text);
+	else if (consequences_find(&list, CONSEQUENCE_SERVICE_MOVES))
+		answer = service_clients_move(c, &v, &target);
+	else
+		answer = answer_change(c, name, false);
+	consequences_deinit(&list);
+	return answer;
 }
 
 static struct answer *give_order(struct call *c, enum order_kind kind)

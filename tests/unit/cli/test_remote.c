@@ -58,7 +58,7 @@ static void every_command_is_either_remote_or_refused(void **state)
 static void local_options_of_remote_commands_are_refused(void **state)
 {
 	static const char *const lines[] = {"health --lease db", "events --notify true", "events --state f",
-		"node drain --wait", "service show web --dir d", "lease value db --set x", "lease value db --delete",
+		"service show web --dir d", "lease value db --set x", "lease value db --delete",
 		"msg send web2 --file f", "member verify @f --system-pubkey k", "member publish @f --to a",
 		"config show --show-secrets", "config get listen --file f", "timeline f", "member log f"};
 

@@ -7,32 +7,6 @@ static const struct drain_lease held = {.is_held_here = true}, wanted = {.is_wan
 				promised = {.is_wanted = true, .other_token = 7}, promised_again = {.other_token = 8},
 				taken = {.is_wanted = true, .is_taken = true};
 
-static void check_round(const enum drain_step *expected, bool is_announced)
-{
-	for (size_t i = 0; expected[i] != DRAIN_DONE; i++) {
-		is_announced = is_announced || expected[i] == DRAIN_ANNOUNCE;
-		assert_int_equal(drain_next_step(expected[i], is_announced), expected[i + 1]);
-	}
-}
-
-static void the_drain_is_announced_after_a_quorum_check_under_the_restart_lease(void **state)
-{
-	static const enum drain_step steps[] = {DRAIN_CHECK_QUORUM, DRAIN_CHECK_STANDBYS, DRAIN_TAKE_RESTART_LEASE,
-		DRAIN_RECHECK_QUORUM, DRAIN_ANNOUNCE, DRAIN_AWAIT_LEASES, DRAIN_AWAIT_SERVICES, DRAIN_DONE};
-
-	(void)state;
-	check_round(steps, false);
-}
-
-static void later_rounds_still_check_quorum_but_not_the_standbys(void **state)
-{
-	static const enum drain_step steps[] = {DRAIN_CHECK_QUORUM, DRAIN_TAKE_RESTART_LEASE, DRAIN_RECHECK_QUORUM,
-		DRAIN_AWAIT_LEASES, DRAIN_AWAIT_SERVICES, DRAIN_DONE};
-
-	(void)state;
-	check_round(steps, true);
-}
-
 static void a_handover_ends_when_the_lease_has_a_successor_or_is_not_wanted(void **state)
 {
 	/* In each case, only the last observation ends the handover. */
@@ -113,8 +87,6 @@ static void the_time_of_an_event_is_corrected_for_the_clock_of_its_member(void *
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(the_drain_is_announced_after_a_quorum_check_under_the_restart_lease),
-		cmocka_unit_test(later_rounds_still_check_quorum_but_not_the_standbys),
 		cmocka_unit_test(a_handover_ends_when_the_lease_has_a_successor_or_is_not_wanted),
 		cmocka_unit_test(each_lease_except_the_restart_lease_is_tracked_once),
 		cmocka_unit_test(the_time_of_an_event_is_corrected_for_the_clock_of_its_member),

@@ -347,16 +347,13 @@ static void an_invalid_report_names_its_field(void **state)
 static void a_move_ends_when_the_target_runs_or_another_node_does(void **state)
 {
 	struct registry_view v;
-	struct move to_standby, to_any, to_witness;
+	struct move to_standby, to_any;
 
 	(void)state;
 	start_service();
 	v = view_at(4);
 	to_standby = move_begin(&v, &nodes[1].id);
 	to_any = move_begin(&v, &PEER_ID_NONE);
-	to_witness = move_begin(&v, &nodes[2].id);
-	assert_true(move_validate(&to_standby, nodes[4].r, now).is_pending);
-	assert_string_equal(move_validate(&to_witness, nodes[4].r, now).problem, "is not a candidate for it");
 	set_lease(2, 11, 0);
 	REPORT(2, .state = REPORT_STARTING, .token = 11);
 	run_for(1000);

@@ -1,0 +1,115 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* node.check: the consequences of an operation. Nothing is changed. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "daemon/api/cluster/drain_run.h"
+#include "daemon/api/dispatch.h"
+#include "daemon/cluster/services.h"
+#include "daemon/control/client.h"
+#include "daemon/control/effect.h"
+#include "daemon/control/facts.h"
+#include "daemon/control/known.h"
+#include "proto/base/mem.h"
+
+static struct answer *answer_check(struct call *c, struct consequences take_list, const char *reason_if_safe)
+{
+	const struct consequence *blocker = consequences_find_blocker(&take_list);
+	json_t *result = json_pack("{s:s, s:b, s:s, s:o, s:o}", "operation", call_text(c, "operation"), "safe",
+		blocker == NULL, "reason", blocker ? blocker->text : reason_if_safe, "consequences",
+		consequences_encode(&take_list), "drain", drain_run_describe(call_client(c)->control));
+
+	consequences_deinit(&take_list);
+	return call_ok(c, result);
+}
+
+static struct answer *check_node(struct call *c, enum operation_kind kind)
+{
+	struct node_facts facts = facts_collect(call_node(c));
+	struct consequences list = consequences_predict(&(struct operation){.kind = kind}, &facts);
+	char quorum[CONSEQUENCES_QUORUM_SIZE];
+
+	(void)consequences_describe_quorum(&facts, quorum);
+	node_facts_deinit(&facts);
+	return answer_check(c, list, quorum);
+}
+
+static struct answer *check_move(struct call *c, enum operation_kind kind)
+{
+	const char *param = kind == OPERATION_MOVE ? "service" : "lease", *name = call_text(c, param);
+	const struct control_node *n = call_node(c);
+	struct peer_id target = PEER_ID_NONE;
+	struct answer *refused;
+	struct leases_view v;
+	bool is_known;
+
+	if (!name || !lease_name_is_valid(bytes_str(name)))
+		return call_refuse_param(c, param, "the name must be 1 to 64 characters from A-Z a-z 0-9 . _ -");
+	refused = call_text(c, "peer") ? call_peer(c, "peer", &target) : NULL;
+	if (refused)
+		return refused;
+	is_known = kind == OPERATION_MOVE ? service_drive_knows(n->services, name) : lease_drive_get(n->leases, name, &v);
+	if (!is_known && kind == OPERATION_MOVE)
+		return call_fail_with(c, RPC_ERR_NOT_FOUND, NULL, "list the services: p2posctl service list",
+			"unknown service '%s'", name);
+	if (!is_known)
+		return call_fail_with(c, RPC_ERR_NOT_FOUND, NULL, "list the leases: p2posctl lease list",
+			"unknown lease '%s': it has no holder and no waiting node", name);
+	return answer_check(c, facts_predict_move(n, kind, name, &target), "no check of a move fails");
+}
+
+/* Returns false unless all texts are peer IDs that can be members. */
+static bool read_members(const json_t *texts, struct member_list *list)
+{
+	struct peer_id *peers = xcalloc(json_array_size(texts) + 1, sizeof(*peers));
+	bool is_valid = json_array_size(texts) > 0;
+	struct bytes key;
+
+	for (size_t i = 0; is_valid && i < json_array_size(texts); i++)
+		is_valid = peer_id_parse(bytes_str(json_string_value(json_array_get(texts, i))), &peers[i]) == 0 &&
+			   peer_id_ed25519(&peers[i], &key) == 0;
+	if (is_valid)
+		is_valid = member_list_add_all(list, peers, json_array_size(texts)) == 0;
+	free(peers);
+	return is_valid;
+}
+
+static struct answer *check_publish(struct call *c, enum operation_kind kind)
+{
+	const struct control_node *n = call_node(c);
+	struct operation op = {.kind = kind};
+	struct member_list after = {0};
+	struct consequences list;
+	struct core_view view;
+
+	if (!read_members(call_param(c, "members"), &after))
+		return call_refuse_param(c, "members", "must list the full peer IDs of all members after the change");
+	core_view(n->core, loop_wall(n->loop), loop_now(n->loop), &view);
+	op.change = effect_of(n, after.peers, after.count, after.count).change;
+	op.change.lacks_quorum = view.state == CORE_DEGRADED;
+	op.change.is_plan = true;
+	list = facts_predict(n, &op);
+	member_list_deinit(&after);
+	return answer_check(c, list, "the change keeps quorum and locks no member out");
+}
+
+struct answer *do_NODE_CHECK(struct call *c)
+{
+	static const struct {
+		const char *name;
+		enum operation_kind kind;
+		struct answer *(*check)(struct call *c, enum operation_kind kind);
+	} operations[] = {
+		{"drain", OPERATION_DRAIN, check_node},
+		{"stop", OPERATION_STOP, check_node},
+		{"upgrade", OPERATION_UPGRADE, check_node},
+		{"move", OPERATION_MOVE, check_move},
+		{"release", OPERATION_RELEASE, check_move},
+		{"publish", OPERATION_PUBLISH, check_publish},
+	};
+
+	for (size_t i = 0; i < sizeof(operations) / sizeof(operations[0]); i++)
+		if (strcmp(operations[i].name, call_text(c, "operation")) == 0)
+			return operations[i].check(c, operations[i].kind);
+	return call_refuse_param(c, "operation", "must be drain, stop, upgrade, move, release or publish");
+}

@@ -1,0 +1,26 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* drain_run.h: runs the safe drain of proto/diagnose/safe_drain.h for the callers of node.drain.
+ *
+ * A node runs one at a time, and further callers join it. It lasts while a caller waits, or until the deadline of a
+ * call in the background. The restart lease belongs to the daemon, so it does not depend on any connection. */
+#ifndef P2POS_API_DRAIN_RUN_H
+#define P2POS_API_DRAIN_RUN_H
+
+#include "daemon/control/call.h"
+
+#define DRAIN_CALLERS_MAX    16 /* the next is answered `busy` */
+#define DRAIN_BACKGROUND_MS  300000 /* without `timeout_ms`, because no caller can end it by disconnecting */
+#define DRAIN_PAGE_MS        25000  /* a request over libp2p must be answered within ASK_ANSWER_MS */
+
+/* Handles node.drain with the parameter `safe`. */
+struct answer *drain_run_join(struct call *c);
+
+/* A plain node.drain or node.undrain has set the flag. A drain is then never undone, and an undrain cancels the run. */
+void drain_run_note_operator(struct control *c, bool is_drained);
+
+/* The field `drain` of node.check. */
+json_t *drain_run_describe(const struct control *c);
+
+void drain_run_close(struct control *c);
+
+#endif

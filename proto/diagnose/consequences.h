@@ -1,0 +1,139 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* consequences.h: predicts what an operation would interrupt or put at risk.
+ *
+ * Every entry point uses this one judgement: node.check, the warnings in the results of the operations, the refusals of
+ * service.move and member.publish, and the safe drain (safe_drain.h). The module is pure. */
+#ifndef P2POS_DIAGNOSE_CONSEQUENCES_H
+#define P2POS_DIAGNOSE_CONSEQUENCES_H
+
+#include <jansson.h>
+
+#include "proto/diagnose/node_facts.h"
+#include "proto/lease/change.h"
+#include "proto/membership/change_check.h"
+
+/* ---- the operation ---- */
+
+enum operation_kind {
+	OPERATION_DRAIN,   /* of this node, which may be stopped afterwards without a further check */
+	OPERATION_STOP,    /* of this node */
+	OPERATION_UPGRADE, /* a restart of the daemon alone, which interrupts no service */
+	OPERATION_LEAVE,   /* a drain before the removal of this node, which lowers the quorum */
+	OPERATION_MOVE,
+	OPERATION_RELEASE,
+	OPERATION_PUBLISH,
+};
+
+enum target_role { TARGET_ANY, TARGET_NO_CANDIDATE, TARGET_HOLDER, TARGET_NOT_READY, TARGET_STANDBY };
+
+/* The node to which a service should move. The texts are borrowed, and unused with TARGET_ANY. */
+struct operation_target {
+	enum target_role role;
+	const char *name;
+	const char *reason; /* why it is not ready; may be empty */
+};
+
+struct operation_change {
+	struct change_effect effect;
+	struct lease_risks lease_risks;
+	bool uses_leases;
+	bool lacks_quorum;           /* before the change */
+	bool is_plan;                /* there is still time to follow advice */
+	const struct peer_id *peers; /* the next membership */
+	size_t peer_count;
+};
+
+struct operation {
+	enum operation_kind kind;
+	const char *name; /* of the service to move or of the lease to release, which must be among the facts */
+	struct operation_target target;
+	struct operation_change change; /* to publish */
+};
+
+/* ---- the result ---- */
+
+/* The names are part of the API. */
+#define CONSEQUENCE_TYPES(X)                                                                                           \
+	X(NOT_MEMBER, "not_member")                                                                                    \
+	X(LOSES_QUORUM, "loses_quorum")                                                                                \
+	X(TIEBREAKER_DECIDES, "tiebreaker_decides")                                                                    \
+	X(NO_STANDBY, "no_standby")                                                                                    \
+	X(LAST_STANDBY, "last_standby")                                                                                \
+	X(SERVICE_STOPS, "service_stops")                                                                              \
+	X(SERVICE_MOVES, "service_moves")                                                                              \
+	X(LEASE_VACANT, "lease_vacant")                                                                                \
+	X(LEASE_MOVES, "lease_moves")                                                                                  \
+	X(PAUSED, "paused")                                                                                            \
+	X(STOPPED, "stopped")                                                                                          \
+	X(WITHOUT_QUORUM, "without_quorum")                                                                            \
+	X(NO_HOLDER, "no_holder")                                                                                      \
+	X(TARGET_NOT_READY, "target_not_ready")                                                                        \
+	X(NO_QUORUM, "no_quorum")                                                                                      \
+	X(LOCKS_OUT_OTHERS, "would_lock_out_others")                                                                   \
+	X(LOCKS_OUT_SELF, "would_lock_out_self")                                                                       \
+	X(LOCKS_OUT_ISSUER, "would_lock_out_issuer")                                                                   \
+	X(LOCKS_OUT_QUORUM, "would_lock_out_quorum")                                                                   \
+	X(REMOVES_ONLY_RELAY, "removes_only_relay")                                                                    \
+	X(CLOCK_SKEW, "clock_skew")                                                                                    \
+	X(LEASES_SPREADING, "leases_spreading")                                                                        \
+	X(LEASES_MAJORITIES, "leases_majorities")                                                                      \
+	X(LEASES_RESET, "leases_reset")                                                                                \
+	X(NO_SPARE, "no_spare")                                                                                        \
+	X(REMOVES_LEASE_HOLDER, "removes_lease_holder")
+
+enum consequence_type {
+#define X(id, name) CONSEQUENCE_##id,
+	CONSEQUENCE_TYPES(X)
+#undef X
+};
+
+enum consequence_severity {
+	SEVERITY_INFO,     /* the purpose of the operation */
+	SEVERITY_WARNING,  /* a side effect that waiting would not prevent */
+	SEVERITY_BLOCKING, /* the checked form of the operation refuses or waits */
+};
+
+struct consequence {
+	enum consequence_type type;
+	enum consequence_severity severity;
+	char subject[LEASE_NAME_SIZE]; /* a service or a lease; empty if it concerns the cluster */
+	char *text;
+};
+
+#define CONSEQUENCES_HOLDERS_NAMED 4 /* in the warning about removed holders; further leases are only counted */
+#define CONSEQUENCES_QUORUM_SIZE   160
+
+/* At most two for each service and lease, and one of each other type. */
+struct consequences {
+	struct consequence *all;
+	size_t count;
+};
+
+/* The result needs consequences_deinit(). */
+struct consequences consequences_predict(const struct operation *op, const struct node_facts *facts);
+void consequences_deinit(struct consequences *list);
+
+/* Returns the first that is SEVERITY_BLOCKING, or NULL if the operation is safe. */
+const struct consequence *consequences_find_blocker(const struct consequences *list);
+/* Returns the first of that type, or NULL. */
+const struct consequence *consequences_find(const struct consequences *list, enum consequence_type type);
+
+/* States how many members stay if this node stops. Returns `to`. */
+const char *consequences_describe_quorum(const struct node_facts *facts, char to[CONSEQUENCES_QUORUM_SIZE]);
+
+/* A new array of {type, severity, subject, text}, with the most severe first. */
+json_t *consequences_encode(const struct consequences *list);
+/* A new {type, text}. */
+json_t *consequence_encode_warning(const struct consequence *c);
+/* A new array of them, without those that are SEVERITY_INFO. */
+json_t *consequences_encode_warnings(const struct consequences *list);
+
+/* ---- for consequences*.c ---- */
+
+/* `subject` may be NULL. */
+void consequences_add(struct consequences *list, enum consequence_type type, enum consequence_severity severity,
+	const char *subject, const char *fmt, ...) __attribute__((format(printf, 5, 6)));
+void consequences_predict_change(struct consequences *list, const struct operation_change *change,
+	const struct node_facts *facts);
+
+#endif

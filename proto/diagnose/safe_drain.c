@@ -1,0 +1,261 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "proto/diagnose/safe_drain.h"
+
+#include <assert.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "proto/base/mem.h"
+
+const char *safe_drain_step_name(enum safe_drain_step step)
+{
+	static const char *const names[] = {[SAFE_DRAIN_CHECK] = "check",
+		[SAFE_DRAIN_RESTART_LEASE] = "restart_lease",
+		[SAFE_DRAIN_ANNOUNCE] = "announce",
+		[SAFE_DRAIN_LEASES] = "leases",
+		[SAFE_DRAIN_SERVICES] = "services",
+		[SAFE_DRAIN_DONE] = "done",
+		[SAFE_DRAIN_FAILED] = "failed"};
+
+	return names[step];
+}
+
+__attribute__((format(printf, 3, 4))) static void enter_step(struct safe_drain *d, enum safe_drain_step step,
+	const char *fmt, ...)
+{
+	va_list ap;
+
+	assert(d->is_announced || step <= SAFE_DRAIN_ANNOUNCE);
+	assert(!d->is_announced || step != SAFE_DRAIN_ANNOUNCE);
+	d->step = step;
+	va_start(ap, fmt);
+	(void)vsnprintf(d->reason, sizeof(d->reason), fmt, ap);
+	va_end(ap);
+}
+
+void safe_drain_init(struct safe_drain *d, enum operation_kind kind)
+{
+	assert(kind == OPERATION_DRAIN || kind == OPERATION_LEAVE);
+	*d = (struct safe_drain){.kind = kind};
+	enter_step(d, SAFE_DRAIN_CHECK, "checking the other members");
+}
+
+void safe_drain_deinit(struct safe_drain *d)
+{
+	consequences_deinit(&d->accepted);
+	drain_handovers_deinit(&d->handovers);
+	free(d->services);
+	d->services = NULL;
+	d->service_count = 0;
+}
+
+void safe_drain_note_announced(struct safe_drain *d)
+{
+	assert(d->step == SAFE_DRAIN_ANNOUNCE);
+	d->is_announced = true;
+}
+
+/* Each of the functions pass_*() returns true, or enters the step at which the drain has to wait. */
+
+static bool pass_check(struct safe_drain *d, const struct consequences *list)
+{
+	const struct consequence *blocker = consequences_find_blocker(list);
+
+	if (blocker)
+		enter_step(d, SAFE_DRAIN_CHECK, "%s", blocker->text);
+	return !blocker;
+}
+
+static bool pass_restart_lease(struct safe_drain *d, const struct node_facts *f)
+{
+	const struct lease_facts *l = node_facts_find_lease(f, LEASE_RESTART);
+
+	if (d->kind == OPERATION_LEAVE)
+		return true;
+	d->wants_restart_lease = true;
+	if (l && l->here == LEASES_HELD)
+		return true;
+	if (l && l->holder_token)
+		enter_step(d, SAFE_DRAIN_RESTART_LEASE, "%s holds the restart lease", l->holder_name);
+	else if (l && l->obstacle)
+		enter_step(d, SAFE_DRAIN_RESTART_LEASE, "requesting the restart lease: %s", l->obstacle);
+	else
+		enter_step(d, SAFE_DRAIN_RESTART_LEASE, "requesting the restart lease");
+	return false;
+}
+
+/* ---- leases ---- */
+
+static void observe_leases(struct safe_drain *d, const struct node_facts *f, int64_t now_ms)
+{
+	struct drain_lease *observed;
+
+	for (size_t i = 0; i < f->lease_count; i++)
+		drain_track_lease(&d->handovers, f->leases[i].name);
+	observed = xcalloc(d->handovers.count + 1, sizeof(*observed));
+	for (size_t i = 0; i < d->handovers.count; i++) {
+		const struct lease_facts *l = node_facts_find_lease(f, d->handovers.entries[i].lease);
+
+		observed[i].is_taken = d->handovers.entries[i].is_taken;
+		if (!l)
+			continue;
+		observed[i].is_held_here = lease_facts_is_held_here(l);
+		observed[i].is_wanted = l->waiter_count > 0;
+		observed[i].other_token = l->holder_token;
+	}
+	drain_observe_leases(&d->handovers, observed, now_ms);
+	free(observed);
+}
+
+static bool pass_leases(struct safe_drain *d)
+{
+	if (d->handovers.count == 0)
+		return true;
+	enter_step(d, SAFE_DRAIN_LEASES, "no other node has taken over lease '%s' yet", d->handovers.entries[0].lease);
+	return false;
+}
+
+/* A removed holder cannot hand its leases over, so they would have to expire. */
+static bool pass_release(struct safe_drain *d, const struct node_facts *f)
+{
+	for (size_t i = 0; i < f->lease_count; i++) {
+		if (!lease_facts_is_held_here(&f->leases[i]))
+			continue;
+		enter_step(d, SAFE_DRAIN_LEASES, "this node has not released lease '%s' yet", f->leases[i].name);
+		return false;
+	}
+	return true;
+}
+
+/* ---- services ---- */
+
+/* If an earlier command has drained the node, the facts no longer show which services ran here. */
+static bool must_watch(const struct service_facts *s, const struct node_facts *f)
+{
+	return f->is_drained ? s->is_candidate : s->is_holder;
+}
+
+static void watch_services(struct safe_drain *d, const struct node_facts *f)
+{
+	free(d->services);
+	d->services = xcalloc(f->service_count + 1, sizeof(*d->services));
+	d->service_count = 0;
+	for (size_t i = 0; i < f->service_count; i++)
+		if (must_watch(&f->services[i], f))
+			memcpy(d->services[d->service_count++].name, f->services[i].name, LEASE_NAME_SIZE);
+}
+
+enum succession { SUCCESSION_OPEN, SUCCESSION_COMPLETE, SUCCESSION_STRANDED };
+
+static enum succession assess_succession(const struct service_facts *s)
+{
+	if (!s) /* it has been removed */
+		return SUCCESSION_COMPLETE;
+	if (s->is_holder)
+		return SUCCESSION_OPEN;
+	if (s->is_candidate && s->candidate_count == 1) /* it ends with its only server */
+		return SUCCESSION_COMPLETE;
+	switch (s->state) {
+	case REGISTRY_STATE_RUNNING:
+	case REGISTRY_STATE_STOPPED: return SUCCESSION_COMPLETE;
+	case REGISTRY_STATE_STARTING: return SUCCESSION_OPEN;
+	case REGISTRY_STATE_NO_HOLDER:
+	case REGISTRY_STATE_FAILING: break;
+	}
+	return s->standby_count + s->starting_count > 0 ? SUCCESSION_OPEN : SUCCESSION_STRANDED;
+}
+
+static bool pass_stranded(struct safe_drain *d, const struct node_facts *f, int64_t now_ms)
+{
+	for (size_t i = 0; i < d->service_count; i++) {
+		struct safe_drain_service *s = &d->services[i];
+
+		if (!s->is_stranded)
+			s->stranded_since_ms = now_ms;
+		s->is_stranded = assess_succession(node_facts_find_service(f, s->name)) == SUCCESSION_STRANDED;
+		if (s->is_stranded && now_ms - s->stranded_since_ms >= SAFE_DRAIN_FAILURE_MS) {
+			enter_step(d, SAFE_DRAIN_FAILED, "no other node could start service '%s'", s->name);
+			return false;
+		}
+	}
+	return true;
+}
+
+static bool pass_services(struct safe_drain *d, const struct node_facts *f)
+{
+	for (size_t i = 0; i < d->service_count; i++) {
+		const char *name = d->services[i].name;
+
+		if (assess_succession(node_facts_find_service(f, name)) == SUCCESSION_COMPLETE)
+			continue;
+		enter_step(d, SAFE_DRAIN_SERVICES, "service '%s' is not running on another node yet", name);
+		return false;
+	}
+	return true;
+}
+
+/* ---- the two phases ---- */
+
+static void prepare(struct safe_drain *d, const struct node_facts *f, int64_t now_ms)
+{
+	consequences_deinit(&d->accepted);
+	d->accepted = consequences_predict(&(struct operation){.kind = d->kind}, f);
+	/* A node that cannot drain must not keep the others from it. */
+	d->wants_restart_lease = false;
+	if (!pass_check(d, &d->accepted))
+		return;
+	/* The same facts show the lease as held and the check as passed, so no other drain can lie between the two. */
+	if (!pass_restart_lease(d, f))
+		return;
+	/* A fast handover leaves no sign of what ran here. */
+	watch_services(d, f);
+	if (d->kind == OPERATION_DRAIN)
+		observe_leases(d, f, now_ms);
+	enter_step(d, SAFE_DRAIN_ANNOUNCE, "announcing the drain to the members");
+}
+
+/* A member may have failed since the announcement. */
+static void finish(struct safe_drain *d, const struct node_facts *f)
+{
+	struct consequences list = consequences_predict(&(struct operation){.kind = d->kind}, f);
+	const struct consequence *tiebreak = consequences_find(&list, CONSEQUENCE_TIEBREAKER_DECIDES);
+	char quorum[CONSEQUENCES_QUORUM_SIZE];
+
+	if (pass_check(d, &list) && pass_restart_lease(d, f)) {
+		if (d->kind == OPERATION_LEAVE)
+			enter_step(d, SAFE_DRAIN_DONE, "no service or lease is held on this node");
+		else if (tiebreak)
+			enter_step(d, SAFE_DRAIN_DONE, "the other server stays online, and has a tiebreaker");
+		else
+			enter_step(d, SAFE_DRAIN_DONE, "%s", consequences_describe_quorum(f, quorum));
+	}
+	consequences_deinit(&list);
+}
+
+static void hand_over(struct safe_drain *d, const struct node_facts *f, int64_t now_ms)
+{
+	if (d->kind == OPERATION_DRAIN)
+		observe_leases(d, f, now_ms);
+	if (!pass_stranded(d, f, now_ms))
+		return;
+	if (d->kind == OPERATION_LEAVE && !pass_release(d, f))
+		return;
+	if (!pass_leases(d))
+		return;
+	if (!pass_services(d, f))
+		return;
+	finish(d, f);
+}
+
+void safe_drain_advance(struct safe_drain *d, const struct node_facts *f, int64_t now_ms)
+{
+	assert(d->step != SAFE_DRAIN_DONE && d->step != SAFE_DRAIN_FAILED);
+	if (!d->is_announced)
+		prepare(d, f, now_ms);
+	else if (f->is_drained)
+		hand_over(d, f, now_ms);
+	else
+		enter_step(d, SAFE_DRAIN_FAILED, "another client has undrained this node");
+}

@@ -1,0 +1,288 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "proto/diagnose/consequences.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "proto/base/rng.h"
+#include "tests/lib/p2ptest.h"
+
+#define COUNT(array) (sizeof(array) / sizeof((array)[0]))
+#define RUNS         20000
+
+/* Each letter is another member: o online, d drained, r restarting, x offline. */
+static void add_members(struct node_facts *f, const char *others)
+{
+	node_facts_add_member(f, &(struct stop_member){.is_self = true, .is_online = true});
+	for (const char *m = others; *m; m++)
+		node_facts_add_member(f,
+			&(struct stop_member){.is_online = *m != 'x', .is_drained = *m == 'd', .is_restarting = *m == 'r'});
+	f->stop.quorum = members_quorum(f->member_count);
+}
+
+/* Each letter is a candidate, and the first is this node: H holder, s standby, n not ready, x stopped, - none. */
+static struct service_facts *add_service(struct node_facts *f, const char *name, const char *roles, bool has_tiebreaker)
+{
+	static const enum report_state states[] = {
+		['H'] = REPORT_RUNNING, ['s'] = REPORT_STANDBY, ['n'] = REPORT_NOT_READY, ['x'] = REPORT_STOPPED};
+	struct service_facts *s = node_facts_add_service(f, name);
+
+	s->state = strchr(roles, 'H') ? REGISTRY_STATE_RUNNING : REGISTRY_STATE_NO_HOLDER;
+	for (const char *r = roles; *r; r++)
+		if (*r != '-')
+			service_facts_add_candidate(s, &(struct candidate_facts){.is_self = r == roles,
+							       .is_holder = *r == 'H',
+							       .has_tiebreaker = has_tiebreaker,
+							       .state = states[(int)*r],
+							       .reported = states[(int)*r]});
+	return s;
+}
+
+/* The types, of which the blocking ones are marked with "!". */
+static void check_types(const struct operation *op, const struct node_facts *f, const char *expected)
+{
+	struct consequences list = consequences_predict(op, f);
+	json_t *encoded = consequences_encode(&list), *c;
+	struct buf types = BUF_INIT;
+	size_t i;
+
+	json_array_foreach(encoded, i, c)
+		assert_ok(buf_printf(&types, "%s%s%s", i ? " " : "",
+			strcmp(json_string_value(json_object_get(c, "severity")), "blocking") == 0 ? "!" : "",
+			json_string_value(json_object_get(c, "type"))));
+	assert_string_equal(buf_cstr(&types), expected);
+	buf_deinit(&types);
+	json_decref(encoded);
+	consequences_deinit(&list);
+}
+
+static void each_operation_meets_each_hazard(void **state)
+{
+	static const struct {
+		const char *others, *roles;
+		bool is_paused;
+		const char *drain, *upgrade, *leave, *move;
+	} cases[] = {
+		{"oo", "Hs", false, "service_moves", "", "service_moves", "service_moves"},
+		{"oo", "Hn", false, "!no_standby", "", "!no_standby", "!no_standby"},
+		{"oo", "Hx", false, "!no_standby", "", "!no_standby", "!no_standby"},
+		{"oo", "H", false, "service_stops", "", "service_stops", "!no_standby"},
+		{"oo", "Hs", true, "paused", "", "paused", "!paused"},
+		{"oo", "Hn", true, "!no_standby", "", "!no_standby", "!paused !no_standby"},
+		{"oo", "sH", false, "last_standby", "", "last_standby", "service_moves"},
+		{"oo", "sHs", false, "", "", "", "service_moves"},
+		{"oo", "-Hn", false, "", "", "", "!no_standby"},
+		{"oo", "nn", false, "", "", "", "!no_holder"},
+		{"ox", "Hs", false, "!loses_quorum service_moves", "!loses_quorum", "service_moves", "service_moves"},
+		{"od", "-H", false, "!loses_quorum", "!loses_quorum", "", "!no_standby"},
+		{"or", "Hn", false, "!loses_quorum !no_standby", "!loses_quorum", "!no_standby", "!no_standby"},
+	};
+
+	(void)state;
+	for (size_t i = 0; i < COUNT(cases); i++) {
+		struct node_facts f = {0};
+
+		add_members(&f, cases[i].others);
+		add_service(&f, "web", cases[i].roles, false)->is_paused = cases[i].is_paused;
+		check_types(&(struct operation){.kind = OPERATION_DRAIN}, &f, cases[i].drain);
+		check_types(&(struct operation){.kind = OPERATION_STOP}, &f, cases[i].drain);
+		check_types(&(struct operation){.kind = OPERATION_UPGRADE}, &f, cases[i].upgrade);
+		check_types(&(struct operation){.kind = OPERATION_LEAVE}, &f, cases[i].leave);
+		check_types(&(struct operation){.kind = OPERATION_MOVE, .name = "web"}, &f, cases[i].move);
+		check_types(&(struct operation){.kind = OPERATION_RELEASE, .name = "web"}, &f, cases[i].move);
+		node_facts_deinit(&f);
+	}
+}
+
+static void a_move_needs_a_ready_target(void **state)
+{
+	static const char *const expected[] = {[TARGET_ANY] = "service_moves",
+		[TARGET_NO_CANDIDATE] = "!target_not_ready",
+		[TARGET_HOLDER] = "",
+		[TARGET_NOT_READY] = "!target_not_ready",
+		[TARGET_STANDBY] = "service_moves"};
+	struct operation op = {.kind = OPERATION_MOVE, .name = "web", .target = {.name = "b", .reason = ""}};
+	struct node_facts f = {0};
+	struct service_facts *s = add_service(&f, "web", "Hsn", false);
+
+	(void)state;
+	for (op.target.role = TARGET_ANY; op.target.role <= TARGET_STANDBY; op.target.role++)
+		check_types(&op, &f, expected[op.target.role]);
+	op.target.role = TARGET_HOLDER;
+	s->state = REGISTRY_STATE_FAILING;
+	check_types(&op, &f, "!target_not_ready");
+	s->is_without_quorum = true;
+	check_types(&op, &f, "!without_quorum");
+	s->is_stopped = true;
+	check_types(&op, &f, "!stopped");
+	node_facts_deinit(&f);
+}
+
+static void a_pair_may_lose_quorum_only_if_nothing_needs_it(void **state)
+{
+	static const struct {
+		const char *others, *roles, *plain_service, *lease, *expected;
+	} cases[] = {
+		{"o", "Hs", NULL, NULL, "tiebreaker_decides service_moves"},
+		{"o", "sH", NULL, NULL, "tiebreaker_decides last_standby"},
+		{"o", "Hs", NULL, LEASE_RESTART, "tiebreaker_decides service_moves"},
+		{"o", "Hs", NULL, "web", "tiebreaker_decides service_moves"},
+		{"o", "Hn", NULL, NULL, "!no_standby tiebreaker_decides"},
+		{"o", "nn", NULL, NULL, "!loses_quorum"},
+		{"o", "Hs", "-H", NULL, "!loses_quorum service_moves"},
+		{"o", "Hs", NULL, "cron", "!loses_quorum service_moves"},
+		{"d", "-H", NULL, NULL, "!loses_quorum"},
+		{"x", "-H", NULL, NULL, "!loses_quorum"},
+		{"ox", "-H", NULL, NULL, "!loses_quorum"},
+		{"o", NULL, NULL, NULL, "!loses_quorum"},
+	};
+
+	(void)state;
+	for (size_t i = 0; i < COUNT(cases); i++) {
+		struct node_facts f = {0};
+
+		add_members(&f, cases[i].others);
+		if (cases[i].roles)
+			(void)add_service(&f, "web", cases[i].roles, true);
+		if (cases[i].plain_service)
+			(void)add_service(&f, "db", cases[i].plain_service, false);
+		if (cases[i].lease)
+			node_facts_add_lease(&f, cases[i].lease)->holder_token = 7;
+		check_types(&(struct operation){.kind = OPERATION_STOP}, &f, cases[i].expected);
+		node_facts_deinit(&f);
+	}
+}
+
+static void a_plain_lease_needs_a_waiter(void **state)
+{
+	struct node_facts f = {0};
+	struct lease_facts *l = node_facts_add_lease(&f, "cron");
+
+	(void)state;
+	check_types(&(struct operation){.kind = OPERATION_DRAIN}, &f, "!not_member");
+	add_members(&f, "oo");
+	check_types(&(struct operation){.kind = OPERATION_DRAIN}, &f, "");
+	check_types(&(struct operation){.kind = OPERATION_RELEASE, .name = "cron"}, &f, "lease_vacant");
+	l->here = LEASES_HELD;
+	check_types(&(struct operation){.kind = OPERATION_DRAIN}, &f, "lease_vacant");
+	l->waiter_count = 1;
+	check_types(&(struct operation){.kind = OPERATION_DRAIN}, &f, "lease_moves");
+	node_facts_deinit(&f);
+}
+
+static bool draw(struct rng *rng, uint64_t one_in)
+{
+	return rng_below(rng, one_in) == 0;
+}
+
+static void draw_letters(struct rng *rng, const char *letters, size_t count, char *to)
+{
+	for (size_t i = 0; i < count; i++)
+		to[i] = letters[rng_below(rng, strlen(letters))];
+	to[count] = '\0';
+}
+
+static bool is_named(const struct consequences *list, const char *name)
+{
+	for (size_t i = 0; i < list->count; i++)
+		if (list->all[i].severity != SEVERITY_INFO && strstr(list->all[i].text, name))
+			return true;
+	return false;
+}
+
+/* The model is the letters themselves: who is left once this node has gone. */
+static bool check_random_stop(struct rng *rng)
+{
+	char others[5], roles[3][6], names[3][8];
+	size_t service_count = rng_below(rng, 4), staying = 0;
+	bool has_tiebreaker[3], loses_standby = false, survives_without_quorum = service_count > 0, is_safe;
+	struct node_facts f = {0};
+	struct consequences list;
+
+	draw_letters(rng, "oooodrx", rng_below(rng, 5), others);
+	add_members(&f, others);
+	for (size_t i = 0; i < service_count; i++) {
+		size_t count = 1 + rng_below(rng, strlen(others) + 1);
+
+		draw_letters(rng, "ssn", count, roles[i]);
+		roles[i][rng_below(rng, count)] = 'H';
+		(void)snprintf(names[i], sizeof(names[i]), "'s%zu'", i % 10);
+		has_tiebreaker[i] = !draw(rng, 3);
+		add_service(&f, (char[]){'s', names[i][2], '\0'}, roles[i], has_tiebreaker[i])->is_paused = draw(rng, 4);
+	}
+	list = consequences_predict(&(struct operation){.kind = OPERATION_STOP}, &f);
+	for (size_t i = 0; i < service_count; i++) {
+		bool runs_here = roles[i][0] == 'H', goes_down = runs_here && !strchr(roles[i], 's');
+
+		if (goes_down || (runs_here && f.services[i].is_paused))
+			assert_true(is_named(&list, names[i]));
+		loses_standby |= goes_down && strlen(roles[i]) > 1;
+		survives_without_quorum &= has_tiebreaker[i] && strcmp(others, "o") == 0;
+	}
+	for (const char *m = others; *m; m++)
+		staying += *m == 'o';
+	is_safe = !loses_standby && (2 * staying > strlen(others) + 1 || survives_without_quorum);
+	assert_int_equal(consequences_find_blocker(&list) == NULL, is_safe);
+	consequences_deinit(&list);
+	node_facts_deinit(&f);
+	return is_safe;
+}
+
+static void a_stop_is_safe_exactly_if_the_rest_carries_on_and_every_loss_is_named(void **state)
+{
+	struct rng_seeded seeded;
+	size_t safe = 0;
+
+	(void)state;
+	rng_seed(&seeded, 1);
+	for (size_t run = 0; run < RUNS; run++)
+		safe += check_random_stop(&seeded.rng);
+	assert_in_range(safe, RUNS / 10, RUNS - RUNS / 10);
+}
+
+static void a_change_is_blocked_exactly_by_a_lockout_a_lease_risk_or_a_missing_quorum(void **state)
+{
+	struct rng_seeded seeded;
+	struct rng *rng = &seeded.rng;
+	const struct node_facts f = {0};
+
+	(void)state;
+	rng_seed(&seeded, 2);
+	for (size_t run = 0; run < RUNS; run++) {
+		struct operation op = {.kind = OPERATION_PUBLISH};
+		struct change_effect *e = &op.change.effect;
+		struct lease_risks *risks = &op.change.lease_risks;
+		bool *const blockers[] = {&e->removes_self, &e->removes_issuer, &e->loses_quorum, &e->is_isolated,
+			&op.change.lacks_quorum};
+		bool *const others[] = {&e->tolerates_no_failure, &risks->needs_reset, &risks->is_spreading,
+			&risks->splits_majority, &op.change.uses_leases};
+		struct consequences list;
+		bool is_blocked = false;
+
+		for (size_t i = 0; i < COUNT(blockers); i++) {
+			*blockers[i] = draw(rng, 8);
+			is_blocked |= *blockers[i];
+		}
+		for (size_t i = 0; i < COUNT(others); i++)
+			*others[i] = draw(rng, 2);
+		e->skew_ms = draw(rng, 2) ? 0 : -6000;
+		is_blocked |= op.change.uses_leases && (risks->is_spreading || risks->splits_majority);
+		list = consequences_predict(&op, &f);
+		assert_int_equal(consequences_find_blocker(&list) != NULL, is_blocked);
+		consequences_deinit(&list);
+	}
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(each_operation_meets_each_hazard),
+		cmocka_unit_test(a_move_needs_a_ready_target),
+		cmocka_unit_test(a_pair_may_lose_quorum_only_if_nothing_needs_it),
+		cmocka_unit_test(a_plain_lease_needs_a_waiter),
+		cmocka_unit_test(a_stop_is_safe_exactly_if_the_rest_carries_on_and_every_loss_is_named),
+		cmocka_unit_test(a_change_is_blocked_exactly_by_a_lockout_a_lease_risk_or_a_missing_quorum),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
