@@ -15,6 +15,7 @@
 #include "proto/conn/conn.h"
 #include "proto/multi/maddr.h"
 #include "proto/noise/noise.h"
+#include "proto/p2pos/protocols.h"
 
 #define SEND_BYTES_MAX   (4u * 1024 * 1024) /* a whole list waits in the conn */
 #define READ_BYTES       65536
@@ -123,6 +124,14 @@ static void put_question(struct dialer *d)
 		conn_end_stream(d->conn, d->stream);
 }
 
+static void open_stream(struct dialer *d)
+{
+	if (conn_open_stream(d->conn, d->protocol, mono_now(), &d->stream))
+		(void)fail(d, P2P_ERR_PROTOCOL, "stream: cannot be opened");
+	else
+		put_question(d);
+}
+
 static void begin(struct dialer *d)
 {
 	/* Nobody may open a stream to us; what tries is reset. */
@@ -130,10 +139,7 @@ static void begin(struct dialer *d)
 		.send_bytes_max = SEND_BYTES_MAX, .window_bytes_max = SEND_BYTES_MAX};
 
 	conn_admit(d->conn, &grant, mono_now());
-	if (conn_open_stream(d->conn, d->protocol, mono_now(), &d->stream))
-		(void)fail(d, P2P_ERR_PROTOCOL, "stream: cannot be opened");
-	else
-		put_question(d);
+	open_stream(d);
 }
 
 static void take_event(struct dialer *d, const struct conn_event *ev)
@@ -143,14 +149,19 @@ static void take_event(struct dialer *d, const struct conn_event *ev)
 	case CONN_STREAM_AGREED:
 	case CONN_PONG:
 	case CONN_STREAM_IN: break;
-	case CONN_STREAM_ROOM: put_question(d); break;
+	case CONN_STREAM_ROOM:
+		if (ev->stream == d->stream)
+			put_question(d);
+		break;
 	case CONN_STREAM_REFUSED:
 		(void)fail(d, ev->err, ev->err == P2P_ERR_UNSUPPORTED
 			? "stream: the node does not support this protocol"
 								    : "stream: refused");
 		break;
 	case CONN_STREAM_DATA:
-		if (ev->stream == d->stream && buf_put(d->answer, ev->data))
+		if (ev->stream != d->stream)
+			break;
+		if (buf_put(d->answer, ev->data))
 			(void)fail(d, P2P_ERR_TOO_LARGE, "response: too large");
 		d->done = d->done || memchr(ev->data.at, '\n', ev->data.len);
 		break;
@@ -276,8 +287,34 @@ static int open_conn(struct dialer *d, const char *address, const struct key_pai
 	return 0;
 }
 
-int dialer_ask(struct cli *c, const char *address, const struct key_pair *identity, const char *protocol,
-	struct bytes question, struct buf *answer, const char **ret_why)
+static void present_proof(struct dialer *d, const struct admin_proof *proof)
+{
+	struct buf request = BUF_INIT, response = BUF_WITH_MAX(4096);
+	const struct dialer then = *d;
+	struct admin_answer a;
+
+	(void)admin_request_print(&request, proof); /* the buffer has no maximum */
+	d->protocol = PROTOCOL_ADMIN;
+	d->question = buf_bytes(&request);
+	d->answer = &response;
+	converse(d);
+	if (!d->err && admin_answer_parse(buf_bytes(&response), &a))
+		(void)fail(d, P2P_ERR_PROTOCOL, "admin proof: invalid response");
+	else if (!d->err && !a.ok)
+		(void)fail(d, P2P_ERR_DENIED, "admin proof: the node does not accept it");
+	buf_deinit(&request);
+	buf_deinit(&response);
+	d->protocol = then.protocol;
+	d->question = then.question;
+	d->answer = then.answer;
+	d->done = false;
+	if (!d->err)
+		open_stream(d);
+}
+
+int dialer_ask_as_admin(struct cli *c, const char *address, const struct key_pair *identity,
+	const struct admin_proof *proof, const char *protocol, struct bytes question, struct buf *answer,
+	const char **ret_why)
 {
 	struct dialer d = {.c = c, .fd = -1, .protocol = protocol, .question = question, .answer = answer,
 		.out = BUF_WITH_MAX(SEND_BYTES_MAX), .why = "", .until = cli_clock_ms() + (c->timeout_ms ? c->timeout_ms : DIALER_MS)};
@@ -285,6 +322,8 @@ int dialer_ask(struct cli *c, const char *address, const struct key_pair *identi
 	struct noise_static noise = {0};
 
 	if (open_conn(&d, address, identity, &noise, pb) == 0) {
+		if (proof)
+			present_proof(&d, proof);
 		converse(&d);
 		say_goodbye(&d);
 	}
@@ -295,4 +334,10 @@ int dialer_ask(struct cli *c, const char *address, const struct key_pair *identi
 		close(d.fd);
 	*ret_why = d.why;
 	return d.err;
+}
+
+int dialer_ask(struct cli *c, const char *address, const struct key_pair *identity, const char *protocol,
+	struct bytes question, struct buf *answer, const char **ret_why)
+{
+	return dialer_ask_as_admin(c, address, identity, NULL, protocol, question, answer, ret_why);
 }

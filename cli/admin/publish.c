@@ -13,13 +13,16 @@
 #include "proto/multi/maddr.h"
 #include "proto/p2pos/exchange.h"
 #include "proto/p2pos/protocols.h"
+#include "proto/rpc/jsonrpc.h"
 
 struct publication {
 	struct cli *c;
 	const struct snapshot *s;
 	struct key_pair identity; /* the admin's, else one for this run alone */
-	json_t *pushed, *failed;
-	bool applied, changed;
+	json_t *pushed, *failed, *warnings;
+	const char *unchecked; /* why no node can be asked to check the change; NULL if they can */
+	struct rpc_reply refusal; /* of a node's checks; `doc` is NULL without one */
+	bool applied, changed, is_confirmed;
 	int code;                 /* of the last failure */
 	char error[EXCHANGE_ERROR_SIZE + 64];
 };
@@ -83,13 +86,22 @@ static bool holds_expected(struct publication *p, const char *to, const char *ex
 	return same;
 }
 
+static void note_applied(struct publication *p, const char *to, bool changed)
+{
+	char text[PEER_ID_TEXT_SIZE];
+	struct peer_id id;
+	struct maddr m;
+
+	p->applied = true;
+	p->changed = p->changed || changed;
+	if (maddr_parse(bytes_str(to), &m) == 0 && maddr_split_peer(&m, &id))
+		json_array_append_new(p->pushed, json_pack("{s:s,s:b}", "peer_id", peer_id_text(&id, text), "applied", 1));
+}
+
 static void push_to(struct publication *p, const char *to)
 {
 	struct buf question = BUF_INIT, answer = BUF_WITH_MAX(4096);
 	struct push_answer a = {0};
-	struct maddr m;
-	struct peer_id id;
-	char text[PEER_ID_TEXT_SIZE];
 	const char *why;
 	int err;
 
@@ -105,12 +117,106 @@ static void push_to(struct publication *p, const char *to)
 		failed(p, to, CLI_DATAERR, "refused", a.error);
 	buf_deinit(&question);
 	buf_deinit(&answer);
-	if (err || !a.applied)
+	if (!err && a.applied)
+		note_applied(p, to, strcmp(a.result, PUSH_RESULT_UNCHANGED) != 0);
+}
+
+/* A push is unconditional: the node only verifies that the snapshot is valid and newer. */
+static void push_unchecked(struct publication *p, const char *to, const char *why)
+{
+	bool was_changed = p->changed;
+
+	push_to(p, to);
+	if (!p->changed || was_changed)
 		return;
-	p->applied = true;
-	p->changed = p->changed || strcmp(a.result, PUSH_RESULT_UNCHANGED) != 0;
-	if (maddr_parse(bytes_str(to), &m) == 0 && maddr_split_peer(&m, &id))
-		json_array_append_new(p->pushed, json_pack("{s:s,s:b}", "peer_id", peer_id_text(&id, text), "applied", 1));
+	json_array_append_new(p->warnings, json_pack("{s:s, s:s+}", "type", "unchecked", "text",
+		"the effect of the change on quorum and leases was not checked, because ", why));
+}
+
+static bool is_safety_refusal(long code)
+{
+	return code == RPC_ERR_NO_QUORUM || code == RPC_ERR_WOULD_LOCK_OUT || code == RPC_ERR_LEASES_AT_RISK;
+}
+
+static void take_reply(struct publication *p, const char *to, struct rpc_reply *r)
+{
+	const struct rpc_error_info *info = rpc_error_find(r->code);
+
+	if (r->kind == RPC_REPLY_RESULT) {
+		note_applied(p, to, json_is_true(json_object_get(r->result, "changed")));
+		p->is_confirmed = p->is_confirmed || json_is_true(json_object_get(r->result, "confirmed"));
+		json_array_extend(p->warnings, json_object_get(r->result, "warnings"));
+	} else if (r->kind != RPC_REPLY_ERROR) {
+		failed(p, to, CLI_PROTOCOL, "protocol", "invalid response");
+	} else if (r->code == RPC_ERR_PERMISSION_DENIED) {
+		push_unchecked(p, to, "the node does not let a remote admin request that");
+	} else if (is_safety_refusal(r->code) && !p->applied) {
+		p->refusal = *r;
+		return;
+	} else {
+		failed(p, to, info ? info->exit_code : CLI_FAILED, r->reason, r->message);
+	}
+	rpc_reply_deinit(r);
+}
+
+/* Calls member.publish on the node, so that it checks and orders the change as if it were published there. */
+static void publish_checked(struct publication *p, const char *to, const char *expected)
+{
+	json_t *request = rpc_request_new(1, "member.publish", json_pack("{s:o, s:s*}", "snapshot",
+		json_loadb((const char *)p->s->raw.data, p->s->raw.len, 0, NULL), "expect_hash", expected));
+	struct buf question = BUF_INIT, answer = BUF_WITH_MAX(RPC_ANSWER_BYTES_MAX);
+	struct rpc_reply r;
+	const char *why;
+	int err;
+
+	(void)rpc_put(&question, request); /* no limit of its own */
+	err = dialer_ask_as_admin(p->c, to, &p->identity, &p->s->proof, PROTOCOL_ASK, buf_bytes(&question), &answer,
+		&why);
+	if (err == P2P_ERR_DENIED)
+		push_unchecked(p, to, "the node does not accept the admin proof for requests; it may have expired");
+	else if (err == P2P_ERR_UNSUPPORTED)
+		push_unchecked(p, to, "the node does not support remote requests");
+	else if (err)
+		failed(p, to, exit_of(err), err_name(err), why);
+	else if (rpc_reply_parse(text_trim(buf_bytes(&answer)), &r))
+		failed(p, to, CLI_PROTOCOL, "protocol", "invalid response");
+	else
+		take_reply(p, to, &r);
+	json_decref(request);
+	buf_deinit(&question);
+	buf_deinit(&answer);
+}
+
+static void publish_to(struct publication *p, const char *to, const char *expected)
+{
+	if (cli_given(p->c, "force"))
+		push_to(p, to);
+	else if (p->unchecked)
+		push_unchecked(p, to, p->unchecked);
+	else
+		publish_checked(p, to, expected);
+}
+
+/* Only the signer may submit a snapshot, and the snapshot carries that admin's proof. */
+static const char *find_reason_not_to_check(const struct publication *p)
+{
+	struct peer_id admin;
+
+	if (!cli_given(p->c, "admin-key"))
+		return "that needs --admin-key";
+	key_pair_peer_id(&p->identity, &admin);
+	return peer_id_eq(&admin, &p->s->issuer) ? NULL : "that needs the key that signed the snapshot";
+}
+
+static int fail_refused(struct publication *p)
+{
+	const struct rpc_reply *r = &p->refusal;
+	json_t *data = json_copy(r->data);
+
+	json_object_del(data, "reason");
+	json_object_del(data, "hint");
+	return out_fail_reason(p->c, rpc_error_find(r->code)->exit_code, r->code, rpc_error_find(r->code)->reason,
+		"to proceed anyway: --force", data, "%s", r->message);
 }
 
 static json_t *snapinfo(const struct snapshot *s)
@@ -139,7 +245,7 @@ static int choose_identity(struct cli *c, struct publication *p)
 
 int publish_straight(struct cli *c, struct bytes text, out_printer *print)
 {
-	struct publication p = {.c = c, .pushed = json_array(), .failed = json_array()};
+	struct publication p = {.c = c, .pushed = json_array(), .failed = json_array(), .warnings = json_array()};
 	const char *to, *expected = cli_value(c, "expect-hash");
 	/* Only an admin may ask. */
 	bool asks = expected || (cli_given(c, "admin-key") && !cli_given(c, "force"));
@@ -151,6 +257,7 @@ int publish_straight(struct cli *c, struct bytes text, out_printer *print)
 	if (snapshot_parse(text_trim(text), &s, &why)) {
 		json_decref(p.pushed);
 		json_decref(p.failed);
+		json_decref(p.warnings);
 		return out_fail_error(c, RPC_ERR_SNAPSHOT_REJECTED,
 			"sign a draft first: p2posctl member sign DRAFT --admin-key @admin.key",
 			json_pack("{s:s}", "detail", snapshot_reason_name(why)), "not a signed snapshot: %s",
@@ -158,14 +265,22 @@ int publish_straight(struct cli *c, struct bytes text, out_printer *print)
 	}
 	p.s = &s;
 	code = choose_identity(c, &p);
-	for (int i = 0; !code && (to = cli_value_at(c, "to", i)); i++)
-		if (!asks || holds_expected(&p, to, expected))
-			push_to(&p, to);
-	key_pair_deinit(&p.identity);
 	if (!code)
-		r = json_pack("{s:b,s:b,s:b,s:s,s:o,s:O,s:O}", "changed", p.changed, "applied", p.applied, "confirmed", 0,
-			"unconfirmed_because", "--to does not order this change with concurrent ones", "snapshot", snapinfo(&s),
-			"pushed", p.pushed, "failed", p.failed);
+		p.unchecked = find_reason_not_to_check(&p);
+	/* After a refusal no other node is tried: one that has not noticed a failure yet would accept the change. */
+	for (int i = 0; !code && !p.refusal.doc && (to = cli_value_at(c, "to", i)); i++)
+		if (!asks || holds_expected(&p, to, expected))
+			publish_to(&p, to, p.applied ? NULL : expected);
+	key_pair_deinit(&p.identity);
+	if (p.refusal.doc) {
+		code = fail_refused(&p);
+		rpc_reply_deinit(&p.refusal);
+	}
+	if (!code)
+		r = json_pack("{s:b,s:b,s:b,s:s?,s:o,s:O,s:O,s:O}", "changed", p.changed, "applied", p.applied, "confirmed",
+			p.is_confirmed, "unconfirmed_because",
+			p.is_confirmed ? NULL : "the change was not ordered with concurrent ones", "snapshot", snapinfo(&s),
+			"pushed", p.pushed, "failed", p.failed, "warnings", p.warnings);
 	snapshot_deinit(&s);
 	if (!code && !p.applied) {
 		json_decref(r);
@@ -176,5 +291,6 @@ int publish_straight(struct cli *c, struct bytes text, out_printer *print)
 	}
 	json_decref(p.pushed);
 	json_decref(p.failed);
+	json_decref(p.warnings);
 	return r ? out_result(c, r, CLI_OK, print) : code;
 }

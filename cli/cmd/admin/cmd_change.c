@@ -241,6 +241,7 @@ static void print_straight(struct cli *c, json_t *r)
 		json_array_size(json_object_get(r, "pushed")), json_array_size(failed));
 	json_array_foreach(failed, i, f)
 		printf("  failed  %s  %s\n", out_text(f, "address"), out_text(f, "error"));
+	out_warnings(c, r);
 }
 
 int publish_list(struct cli *c, json_t *take_snapshot, const char *expect)
