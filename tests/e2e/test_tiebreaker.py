@@ -15,7 +15,7 @@ import unittest
 import sites
 from advice import heeded, runs
 from namespaces import Prober, mac_of, open_socket
-from p2pos import P2POSCTL, Answer, Cluster, Net, run, timed, wait_until
+from p2pos import P2POSCTL, Answer, Cluster, Line, Net, run, timed, wait_until
 from sites import Server
 from test_lease_voters import wait_voters
 
@@ -110,6 +110,22 @@ class IPv4(Pair):
         view = self.wait_view(self.b, state="running", without_quorum=False, standbys=1, holder=self.a.node.peer_id)
         self.assertGreater(view["token"], before)
         self.assert_only_a_has_served_without_a_gap()
+
+    @timed
+    def test_a_server_of_a_healthy_pair_can_be_drained_and_stopped(self):
+        self.start_pair()
+        a, b = self.cluster
+        self.assertEqual([node.ctl("can", "restart", check=False).code for node in (a, b)], [0, 0])
+        with Line(b) as client:
+            client.ask("lease.take", lease="cron")
+            wait_until("a lease needs quorum", lambda: "lease 'cron' needs" in a.ctl("can", "restart", check=False).out)
+            client.ask("lease.leave", lease="cron")
+        self.assertIn("depend on their tiebreaker", a.ctl("node", "drain", "--wait").err)
+        self.assertEqual(b.ctl("can", "restart", check=False).code, 1)
+        self.a.cut_power()
+        self.wait_view(self.b, state="running", without_quorum=True)
+        self.assertEqual(self.count_changes(self.b, RTM_DELADDR), 0)
+        self.wait_owners(self.b)
 
     @timed
     def test_blocked_cluster_traffic_leaves_one_owner_and_a_failed_check_still_moves_it(self):
