@@ -198,7 +198,7 @@ RESULT(node.stop,
 	"The daemon exits after the response. Under systemd, fails with `unsupported` and the systemctl command as "
 	"the hint, unless `force` is set.")
 	FIELD(stopping, bool, "always true")
-	OPTIONAL(warnings, [Warning], "")
+	ADDED(warnings, [Warning], "")
 
 RESULT(node.restarting, "Takes up to 2 s. The unit calls this before a restart; it does not stop the daemon.")
 	FIELD(members, uint, "connected members that support the announcement")
@@ -210,18 +210,20 @@ TYPE(Drained, "")
 	FIELD(members, uint, "connected members")
 	FIELD(told, uint, "those that acknowledged the change")
 
-RESULT(node.drain, "Without `safe`, takes up to 3 s. The drained state persists across restarts.")
+RESULT(node.drain,
+	"Without `safe`, drains at once and takes up to 3 s. With it, runs the "
+	"[safe drain](rpc-methods.md#the-safe-drain). The drained state persists across restarts.")
 	INCLUDE(Drained)
-	OPTIONAL(warnings, [Warning], "")
-	OPTIONAL(safe_to_stop, bool, "only with `safe`")
-	OPTIONAL(reason, text, "only with `safe`")
+	ADDED(warnings, [Warning], "")
+	OPTIONAL(safe_to_stop, bool, "only with `safe`; false only with `background`")
+	OPTIONAL(reason, text, "only with `safe`: why the node is safe to stop, or what the drain waits for")
 
 RESULT_IS(node.undrain, Drained, "Takes up to 3 s.")
 
 ENUM(Severity, "info warning blocking", "")
 
 TYPE(Consequence, "")
-	FIELD(type, text, "a code")
+	FIELD(type, text, "a [code](rpc-methods.md#warnings)")
 	FIELD(severity, Severity, "")
 	FIELD(subject, text|null, "the name of a service or lease")
 	FIELD(text, text, "in English")

@@ -85,7 +85,7 @@ RESULT_IS(lease.leave, Changed,
 RESULT(lease.move, "")
 	FIELD(asked, bool, "always true")
 	FIELD(peer_id, Id|null, "the next holder; null for the node that has waited longest")
-	OPTIONAL(warnings, [Warning], "")
+	ADDED(warnings, [Warning], "for a service, the reasons why `service.move` would refuse")
 
 TYPE(StoredValue, "")
 	FIELD(lease, text, "")

@@ -1616,9 +1616,9 @@ export interface Results {
 		/** those that acknowledged the change */
 		told: number;
 		warnings?: Warning[];
-		/** only with `safe` */
+		/** only with `safe`; false only with `background` */
 		safe_to_stop?: boolean;
-		/** only with `safe` */
+		/** only with `safe`: why the node is safe to stop, or what the drain waits for */
 		reason?: string;
 	};
 	'node.check': Check;
@@ -1832,6 +1832,7 @@ export interface Results {
 		asked: boolean;
 		/** the next holder; null for the node that has waited longest */
 		peer_id: Id | null;
+		/** for a service, the reasons why `service.move` would refuse */
 		warnings?: Warning[];
 		name?: string;
 	};
