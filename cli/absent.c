@@ -84,7 +84,7 @@ static bool config_is_bad(struct absent *a)
 			"there is no configuration (%s)", a->config);
 	else if (bad)
 		found(a, "config_invalid", "show the errors: p2posctl config check", "%s is not valid: %s", a->config,
-			r->count ? r->faults[0].message : "invalid");
+			config_first_error(r) ? config_first_error(r)->message : "invalid");
 	free(r);
 	return bad;
 }

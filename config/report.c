@@ -15,6 +15,8 @@ static void note(struct config_report *r, bool is_error, const char *pointer, co
 	struct config_fault *f;
 
 	*(is_error ? &r->errors : &r->warnings) += 1;
+	if (r->count == CONFIG_FAULTS_MAX && is_error && r->errors == 1)
+		r->count--; /* it replaces the last warning */
 	if (r->count == CONFIG_FAULTS_MAX)
 		return;
 	f = &r->faults[r->count++];
@@ -42,6 +44,14 @@ void config_warning(struct config_report *r, const char *pointer, const char *fm
 	va_start(args, fmt);
 	note(r, false, pointer, fmt, args);
 	va_end(args);
+}
+
+const struct config_fault *config_first_error(const struct config_report *r)
+{
+	for (unsigned i = 0; i < r->count; i++)
+		if (r->faults[i].is_error)
+			return &r->faults[i];
+	return NULL;
 }
 
 int config_fault_text(const struct config_fault *f, struct buf *out)

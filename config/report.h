@@ -7,7 +7,7 @@
 
 #include "proto/base/buf.h"
 
-#define CONFIG_FAULTS_MAX    32  /* further ones are counted, not kept */
+#define CONFIG_FAULTS_MAX    32  /* further ones are counted, not kept; the first error always is */
 #define CONFIG_POINTER_SIZE  128 /* a longer JSON pointer is cut */
 #define CONFIG_MESSAGE_SIZE  256 /* a longer message is cut */
 
@@ -29,6 +29,9 @@ void config_error(struct config_report *r, const char *pointer, const char *fmt,
 	__attribute__((format(printf, 3, 4)));
 void config_warning(struct config_report *r, const char *pointer, const char *fmt, ...)
 	__attribute__((format(printf, 3, 4)));
+
+/* Returns the fault that explains a refusal, or NULL if there are only warnings. */
+const struct config_fault *config_first_error(const struct config_report *r);
 
 /* One line for people, without newline: "line 3, column 7: …" or "/auto_tls/port: …". */
 int config_fault_text(const struct config_fault *f, struct buf *out);

@@ -37,7 +37,7 @@ static void look_at_config(struct doctor *d)
 		doctor_say(d, DOCTOR_WARN, "config", "use sudo", "permission denied: cannot read %s", d->config_path);
 	else if (err)
 		doctor_say(d, DOCTOR_FAIL, "config", "show the errors: p2posctl config check", "%s: %s", d->config_path,
-			r->count ? r->faults[0].message : err_text(err));
+			config_first_error(r) ? config_first_error(r)->message : err_text(err));
 	else if (r->warnings)
 		doctor_say(d, DOCTOR_WARN, "config", "show the errors: p2posctl config check",
 			"%s, %u warnings: %s", d->config_path,

@@ -265,6 +265,15 @@ class Reload(Dir):
         self.node.start()
         self.node.wait_state("healthy")
 
+    def test_a_refusal_names_the_error_and_not_a_warning(self):
+        n = self.node
+        n.configure(network_mode="odd", log={"level": "loud"})
+        for command in ["node", "reload"], ["config", "check"], ["config", "set", "log.format", "json"], ["doctor"]:
+            with self.subTest(command):
+                a = n.ctl(*command, check=False)
+                self.assertNotEqual(a.code, 0)
+                self.assertIn("debug", a.out + a.err, "the error lists the valid levels")
+
     def test_a_file_with_errors_changes_nothing(self):
         n = self.node
         before = n.json("config", "show", "--effective")

@@ -133,7 +133,7 @@ static int edit_open(struct cli *c, struct edit *e)
 
 static int fail_faults(struct cli *c, const char *what, const struct config_report *r)
 {
-	const struct config_fault *f = r->count ? &r->faults[0] : NULL;
+	const struct config_fault *f = config_first_error(r);
 
 	return out_fail_error(c, RPC_ERR_CONFIG_INVALID, "show the allowed values: p2posctl config schema",
 		json_pack("{s:o}", "errors", config_faults(r, true)), "%s: %s%s%s", what, f ? f->pointer : "",

@@ -47,13 +47,8 @@ struct migration {
 
 static int refuse_config_errors(struct cli *c, const char *path, const struct config_report *r)
 {
-	const struct config_fault *f = r->count ? &r->faults[0] : NULL;
+	const struct config_fault *f = config_first_error(r);
 
-	for (unsigned i = 0; i < r->count; i++)
-		if (r->faults[i].is_error) {
-			f = &r->faults[i];
-			break;
-		}
 	return out_fail(c, CLI_CONFIG, "correct that file, then run the command again",
 		"%s: %s%s%s", path, f ? f->pointer : "",
 		f && f->pointer[0] ? ": " : "", f ? f->message : "invalid");

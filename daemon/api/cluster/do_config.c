@@ -150,6 +150,21 @@ static json_t *changed_keys(const struct config_change *changes, size_t count, b
 	return list;
 }
 
+/* Names the first error with its place. A warning is never the reason. */
+static struct answer *refuse_config(struct call *c, const struct config_report *r, int err, const char *hint)
+{
+	const struct config_fault *error = config_first_error(r);
+	struct buf text = BUF_INIT;
+	struct answer *answer;
+
+	if (error)
+		(void)config_fault_text(error, &text); /* no maximum */
+	answer = call_fail_with(c, RPC_ERR_CONFIG_INVALID, json_pack("{s:o}", "errors", shape_faults(r, true)), hint,
+		"nothing was changed: %s", error ? buf_cstr(&text) : err_text(err));
+	buf_deinit(&text);
+	return answer;
+}
+
 struct answer *do_CONFIG_RELOAD(struct call *c)
 {
 	const struct control_node *n = call_node(c);
@@ -160,10 +175,7 @@ struct answer *do_CONFIG_RELOAD(struct call *c)
 	int err = n->reload(n->arg, report, changes, &count);
 
 	if (err)
-		answer = call_fail_with(c, RPC_ERR_CONFIG_INVALID,
-			json_pack("{s:o}", "errors", shape_faults(report, true)), NULL,
-			"nothing was changed: %s",
-			report->count ? report->faults[0].message : err_text(err));
+		answer = refuse_config(c, report, err, NULL);
 	else
 		answer = call_ok(c, json_pack("{s:b, s:o, s:o, s:o}", "changed", count > 0 ? 1 : 0,
 					    "applied", changed_keys(changes, count, false),
@@ -182,10 +194,7 @@ struct answer *do_CONFIG_RELOAD(struct call *c)
 
 static struct answer *refuse_faults(struct call *c, const struct config_report *r, int err)
 {
-	return call_fail_with(c, RPC_ERR_CONFIG_INVALID,
-		json_pack("{s:o}", "errors", shape_faults(r, true)),
-		"show the allowed values: p2posctl config schema", "nothing was changed: %s",
-		r->count ? r->faults[0].message : err_text(err));
+	return refuse_config(c, r, err, "show the allowed values: p2posctl config schema");
 }
 
 static struct answer *refuse_write(struct call *c, int err)
