@@ -4,10 +4,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/utsname.h>
 
 #include "daemon/control/probes.h"
 #include "daemon/http/host.h"
+#include "daemon/http/host_names.h"
 #include "daemon/http/http.h"
 #include "daemon/http/server.h"
 #include "daemon/sys/log.h"
@@ -25,6 +25,7 @@ struct metrics_http {
 	struct control_node *node; /* borrowed */
 	struct http_server *server;
 	struct maddr_ip at; /* where it really listens */
+	struct host_names *names;
 };
 
 /* ---- who asks for what ---- */
@@ -34,19 +35,10 @@ struct reply {
 	bool openmetrics, head_only, is_probe;
 };
 
-/* Only exact names are accepted: anyone can register HOSTNAME.example.com and use it for DNS rebinding. */
 static bool is_allowed_host(const struct metrics_http *m, struct bytes host)
 {
-	struct utsname machine;
-
-	if (host_is_own(&m->at, NULL, host) || host_is_named(&m->at, m->node->config->metrics.host, host))
-		return true;
-	if (uname(&machine) != 0)
-		return false;
-	if (host_is_named(&m->at, machine.nodename, host))
-		return true;
-	machine.nodename[strcspn(machine.nodename, ".")] = '\0';
-	return host_is_named(&m->at, machine.nodename, host);
+	return host_is_own(&m->at, NULL, host) || host_is_named(&m->at, m->node->config->metrics.host, host) ||
+	       host_names_match(m->names, &m->at, host);
 }
 
 static struct reply judge(const struct metrics_http *m, const struct http1_head *h)
@@ -134,6 +126,7 @@ int metrics_http_open(struct control_node *node, struct metrics_http **ret)
 		free(m);
 		return err;
 	}
+	m->names = host_names_new(node->loop);
 	http_server_get_addr(m->server, &m->at);
 	log_info("CONTROL", "metrics_listen",
 		kv_text("address", config_endpoint_text(&m->at, text)));
@@ -146,5 +139,6 @@ void metrics_http_close(struct metrics_http *m)
 	if (!m)
 		return;
 	http_server_close(m->server);
+	host_names_free(m->names);
 	free(m);
 }

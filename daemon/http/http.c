@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "daemon/http/host_names.h"
 #include "daemon/http/http_private.h"
 #include "daemon/sys/log.h"
 #include "proto/base/err.h"
@@ -106,6 +107,8 @@ struct http *http_new(const struct http_opts *opts)
 	list_init(&h->relay_peers);
 	relay_sessions_init(&h->sessions);
 	h->session_timer = TIMER(relay_expire_sessions, h);
+	if (http_has_metrics(opts->config))
+		h->names = host_names_new(opts->loop);
 	load_tokens(h, opts->start);
 	h->o.start = NULL;
 	return h;
@@ -167,5 +170,6 @@ void http_free(struct http *h)
 		feed_deinit(&h->feed);
 	peer_check_deinit(&h->peers);
 	tokens_deinit(&h->tokens);
+	host_names_free(h->names);
 	free(h);
 }

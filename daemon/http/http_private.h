@@ -24,6 +24,7 @@ struct http {
 	struct http_opts o;
 	struct http_server *server; /* NULL while not listening */
 	struct maddr_ip at;
+	struct host_names *names; /* NULL unless this listener serves the metrics */
 	bool is_tls;
 	struct tokens tokens;
 	struct peer_check peers;

@@ -4,6 +4,7 @@
 #include <strings.h>
 
 #include "daemon/http/host.h"
+#include "daemon/http/host_names.h"
 #include "daemon/http/http_private.h"
 #include "daemon/sys/metrics.h"
 #include "proto/base/err.h"
@@ -181,6 +182,16 @@ static void deny_access(const struct api_call *call, const struct route *p, stru
 		"Authentication is required: use Authorization: Bearer TOKEN, or libp2p-PeerID.", hint);
 }
 
+/* The metrics are served under the same names as on a listener of their own. */
+static bool is_allowed_host(struct http *h, const struct request *r, struct bytes host)
+{
+	if (host_is_own(&h->at, h->is_tls ? h->o.cert(h->o.arg) : NULL, host))
+		return true;
+	if (!h->names || !bytes_eq(r->path, BYTES_LIT("/metrics")))
+		return false;
+	return host_is_named(&h->at, h->o.config->metrics.host, host) || host_names_match(h->names, &h->at, host);
+}
+
 static void route_request(struct http *h, const struct request *r, struct bytes raw, const struct maddr_ip *from,
 	struct http_conn *take_conn)
 {
@@ -192,7 +203,7 @@ static void route_request(struct http *h, const struct request *r, struct bytes 
 
 	if (http_has_metrics(h->o.config) && probe_parse(&r->head, &probe))
 		serve_probe(h, r, &probe, take_conn);
-	else if (!host_is_own(&h->at, h->is_tls ? h->o.cert(h->o.arg) : NULL, host))
+	else if (!is_allowed_host(h, r, host))
 		reply_send_error(take_conn, 421, BYTES_NONE, "host", "The Host header does not match this node.",
 			"use the address in http.listen as the host");
 	else if (http1_field(&r->head, "origin", 0) && !request_is_same_origin(origin, host, h->is_tls) &&

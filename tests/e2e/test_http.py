@@ -491,6 +491,8 @@ class Access(WithApi):
             self.assertEqual(a.status, 200)
             self.assertIn(b"p2pos_http_requests_total", a.body)
             self.assertEqual(ApiClient(api.port).ask("/events").status, 401)
+            by_name = f"{os.uname().nodename}:{api.port}"
+            self.assertEqual([ApiClient(api.port).ask(p, Host=by_name).status for p in ("/metrics", "/events")], [200, 421])
 
 
 @unittest.skipUnless(os.geteuid() == 0, "network namespaces need root")
