@@ -3,6 +3,33 @@
 groups:
   - name: p2pos
     rules:
+      # The other rules are silent without data. A target is one of p2posd if its job has p2pos in its name, or if it
+      # has returned the metrics of p2posd within the last day.
+      - alert: P2posAllTargetsDown
+        expr: max by (job) (up{job=~".*p2pos.*"} or (up and on (job, instance) last_over_time(p2pos_members[1d]))) == 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "no p2posd of job {{ $labels.job }} has answered for 1 minute"
+          description: "The whole cluster may be down. To find the cause, run on a server: p2posctl explain"
+      - alert: P2posTargetDown
+        expr: (up{job=~".*p2pos.*"} or (up and on (job, instance) last_over_time(p2pos_members[1d]))) == 0 and on (job) p2pos_members
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "p2posd on {{ $labels.instance }} has not answered for 10 minutes"
+          description: "To find the cause, run there: p2posctl explain"
+      # For targets that have left the service discovery, and for the textfile collector.
+      - alert: P2posMetricsMissing
+        expr: absent(p2pos_members) unless on () (up{job=~".*p2pos.*"} or (up and on (job, instance) last_over_time(p2pos_members[1d]))) == 0
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: "Prometheus has had no metrics of p2posd for 5 minutes"
+          description: "Check the scrape configuration, and run on a server: p2posctl explain"
       - alert: P2posNoQuorum
         expr: p2pos_node_state{state="healthy"} == 0
         for: 2m
@@ -35,6 +62,13 @@ groups:
         annotations:
           summary: "lease {{ $labels.lease }} has had no holder for 1 minute"
           description: "To find its last holder: p2posctl lease list; if it is no longer needed: p2posctl lease release NAME"
+      - alert: P2posServiceOutage
+        expr: max without (instance) (p2pos_service_down_seconds) > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: "service {{ $labels.service }} has been down for {{ $value | humanizeDuration }}"
+          description: "To find the cause: p2posctl service show NAME"
       - alert: P2posServiceWithoutHolder
         expr: max without (instance) (p2pos_service_has_holder) == 0 unless max without (instance) (p2pos_service_stopped) == 1
         for: 30s

@@ -7,6 +7,8 @@ evaluation_interval: 1m
 tests:
   - interval: 1m
     input_series:
+      - series: 'p2pos_members{instance="a"}'
+        values: 1x70
       - series: 'p2pos_service_has_holder{instance="a",service="fine"}'
         values: 1x70
       - series: 'p2pos_service_up{instance="a",service="fine"}'
@@ -89,6 +91,8 @@ tests:
             value: 1
   - interval: 1m
     input_series:
+      - series: 'p2pos_members{instance="a"}'
+        values: 1x70
       - series: 'p2pos_job_last_success_timestamp_seconds{instance="a",name="fine"}'
         values: 3000x70
       - series: 'p2pos_job_last_failure_timestamp_seconds{instance="a",name="fine"}'
@@ -120,4 +124,71 @@ tests:
           - labels: '{alertname="P2posJobFailed",name="failed"}'
             value: 1
           - labels: '{alertname="P2posJobOverdue",name="late"}'
+            value: 1
+  - name: an outage is reported whatever the holders do, and a failover is not
+    interval: 1m
+    input_series:
+      - series: 'p2pos_members{instance="a"}'
+        values: 1x70
+      - series: 'p2pos_service_down_seconds{instance="a",service="looping"}'
+        values: 0x63 15 75 135
+      - series: 'p2pos_service_has_holder{instance="a",service="looping"}'
+        values: 1x63 0 1 0
+      - series: 'p2pos_service_down_seconds{instance="b",service="looping"}'
+        values: 0x70
+      - series: 'p2pos_service_down_seconds{instance="a",service="fine"}'
+        values: 0x70
+    promql_expr_test:
+      - expr: count by (alertname, service) (ALERTS{alertstate="firing"})
+        eval_time: 65m
+        exp_samples:
+          - labels: '{alertname="P2posServiceOutage",service="looping"}'
+            value: 1
+  - name: one target is down, then all, in a job of any name
+    interval: 1m
+    input_series:
+      - series: 'up{job="ha",instance="a"}'
+        values: 1x10 0x60
+      - series: 'p2pos_members{job="ha",instance="a"}'
+        values: 2x10 stale
+      - series: 'up{job="ha",instance="b"}'
+        values: 1x30 0x40
+      - series: 'p2pos_members{job="ha",instance="b"}'
+        values: 2x30 stale
+      - series: 'up{job="other",instance="a"}'
+        values: 1x20 0x50
+    promql_expr_test:
+      - expr: count by (alertname, job, instance) (ALERTS{alertstate="firing"})
+        eval_time: 25m
+        exp_samples:
+          - labels: '{alertname="P2posTargetDown",job="ha",instance="a"}'
+            value: 1
+      - expr: count by (alertname, job, instance) (ALERTS{alertstate="firing"})
+        eval_time: 65m
+        exp_samples:
+          - labels: '{alertname="P2posAllTargetsDown",job="ha"}'
+            value: 1
+  - name: the targets have never answered
+    interval: 1m
+    input_series:
+      - series: 'up{job="p2pos",instance="a"}'
+        values: 0x70
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 65m
+        exp_samples:
+          - labels: '{alertname="P2posAllTargetsDown"}'
+            value: 1
+  - name: the targets have left the service discovery
+    interval: 1m
+    input_series:
+      - series: 'up{job="p2pos",instance="a"}'
+        values: 1x10 stale
+      - series: 'p2pos_members{job="p2pos",instance="a"}'
+        values: 1x10 stale
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 65m
+        exp_samples:
+          - labels: '{alertname="P2posMetricsMissing"}'
             value: 1
