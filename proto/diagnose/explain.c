@@ -17,6 +17,7 @@
 #define EXPLAIN_BYTES_MAX   65536 /* more is cut at a line */
 #define EXPLAIN_MEMBERS_MAX 32    /* offline members told of one by one; the rest is a number */
 #define EXPLAIN_ADDRS_MAX   8
+#define EXPLAIN_CONTACT_MS  60000
 
 void explain_deinit(struct explain *e)
 {
@@ -167,6 +168,25 @@ static void say_sources(const struct core *c, const struct addrs *seeds, wall_t 
 			"no address of any other node is known; retry discovery: p2posctl bootstrap run\n");
 }
 
+/* A member closes the connection of a guest from time to time, so a recent contact counts until a dial fails. */
+static bool reaches_a_peer(const struct core *c, mono_t now)
+{
+	const struct addr *failed;
+	struct core_peer p;
+
+	for (bool more = core_peer_first(c, now, &p); more; more = core_peer_next(c, now, &p)) {
+		if (p.is_self)
+			continue;
+		if (p.conn.klass != CORE_REFUSED && !p.conn.is_silent)
+			return true;
+		if (p.heard_at.ns == MONO_ZERO.ns || mono_since_ms(now, p.heard_at) > EXPLAIN_CONTACT_MS)
+			continue;
+		if (core_peer_dial_failure(c, p.id, &failed) == DIAL_UNKNOWN)
+			return true;
+	}
+	return false;
+}
+
 static void explain_unconfigured(
 	const struct core *c, const struct core_view *v, wall_t wall, mono_t now, struct explain *e)
 {
@@ -181,7 +201,7 @@ static void explain_unconfigured(
 		return;
 	}
 	if (!v->snapshot) {
-		bool lost = v->floor.issued_at.sec != 0;
+		bool lost = v->floor.issued_at.sec != 0, is_reached = reaches_a_peer(c, now);
 
 		e->cause = lost ? "list_lost" : "no_snapshot";
 		if (lost)
@@ -189,16 +209,21 @@ static void explain_unconfigured(
 				"the membership snapshot was lost; this node accepts only a snapshot issued at %s or "
 				"later\n",
 				rfc3339_text(v->floor.issued_at, at));
-		else
+		else if (is_reached)
 			HEAD(e, "this node has no membership snapshot yet\n");
+		if (!is_reached)
+			HEAD(e, "this node reaches no member, and has no membership snapshot yet\n");
 		if (d.has_unconfirmed_snapshot)
 			NOTE(e,
 				"a snapshot with an expired admin proof was received; it is accepted only if at "
 				"least 2 sources provide it\n");
 		say_sources(c, d.seeds, wall, now, e);
-		ADVISE(e,
-			"to approve this node, run on a member: p2posctl member approve %s --admin-key @admin.key\n",
-			peer_id_text(&v->self, id));
+		if (is_reached)
+			ADVISE(e,
+				"to approve this node, run on a member: p2posctl member approve %s --admin-key @admin.key\n",
+				peer_id_text(&v->self, id));
+		else if (e->remedies.len == 0)
+			ADVISE(e, "check that p2posd runs on a member, and that no firewall blocks its port for TCP and UDP\n");
 		return;
 	}
 	e->cause = v->was_removed ? "removed" : "not_a_member";

@@ -43,7 +43,7 @@
 	X(UNSUPPORTED, 1006, "unsupported", 1, "not supported by this node",                       \
 		"show the method's parameters: p2posctl rpc call rpc.describe '{\"method\":\"NAME\"}'")                \
 	X(UNCONFIGURED, 1100, "unconfigured", 1, "this node is not a member of a cluster yet",     \
-		"to approve this node, run on a member: p2posctl member approve ID --admin-key @admin.key") \
+		"find out why: p2posctl explain")                                                  \
 	X(NO_QUORUM, 1101, "no_quorum", 1, "no quorum: too few members are online",                \
 		"see which members are offline: p2posctl explain; to publish anyway: --force")        \
 	X(ADMIN_KEY_MISSING, 1102, "admin_key_missing", 77, "signing requires the admin key",      \

@@ -90,7 +90,6 @@ class Joining(unittest.TestCase):
 
     @timed  # the daemon must respond before --wait expires
     @runs(ADD_SERVER, START_AND_APPROVE, PENDING, APPROVE, "approve it on a member: p2posctl member approve ID --admin-key @admin.key",
-          "to approve this node, run on a member: p2posctl member approve ID --admin-key @admin.key",
           "list its protocols: p2posctl peer identify ID", "get a new join string on any member: p2posctl node join-string",
           "copy the whole string, or print it again on any member: p2posctl node join-string")
     def test_four_nodes_join_by_following_the_hints(self):
@@ -118,8 +117,9 @@ class Joining(unittest.TestCase):
             text = "list its protocols: p2posctl peer identify ID"
             refused = there.type(f"p2posctl peer perf {first.peer_id}", check=False)
             self.assertIn("/ipfs/id", there.follow(said(text, refused), words={"ID": first.peer_id})[0].out)
-            text = "to approve this node, run on a member: p2posctl member approve ID --admin-key @admin.key"
-            desk.follow(said(text, there.type("p2posctl member export", check=False)), words={"ID": fourth.peer_id})
+            explained = there.follow(said("find out why: p2posctl explain", there.type("p2posctl member export", check=False)))
+            desk.follow(said("to approve this node, run on a member: p2posctl member approve %s --admin-key @admin.key\n",
+                             explained[0]))
             fourth.wait_state("healthy")
 
             # Any member can replace a truncated or expired join string.

@@ -9,6 +9,7 @@ import json
 import os
 import pathlib
 import re
+import signal
 import time
 import typing
 import unittest
@@ -251,6 +252,7 @@ class Nodes(unittest.TestCase):
 REMOVED = "to add it back, run on a member: p2posctl member add %p --admin-key @admin.key"
 ADD = "to add this node, run on a member: p2posctl member add %s --admin-key @admin.key\n"
 APPROVE = "to approve this node, run on a member: p2posctl member approve %s --admin-key @admin.key\n"
+UNREACHED = "check that p2posd runs on a member, and that no firewall blocks its port for TCP and UDP\n"
 REQUESTED = "  it requested to join %u time%s; to approve it: p2posctl member approve %s --admin-key @admin.key\n"
 ODD = "%s is not a valid peer ID and can never be online; remove it from the membership\n"
 CLUSTER_ID = "correct cluster_id in the configuration, or correct init_connections if it points to the wrong cluster"
@@ -286,6 +288,23 @@ class Membership(unittest.TestCase):
                 wait_for_join_request(c[0], n)
                 Desk(c[0]).follow(wait_for_hint(n, APPROVE) if text == APPROVE else wait_for_hint(c[0], REQUESTED, n.peer_id))
                 n.wait_state("healthy")
+
+    @runs(UNREACHED)
+    def test_a_node_that_reaches_no_member_is_not_told_to_get_approved(self):
+        with Cluster(1) as c:
+            member, n = c.form()[0], c.add()
+            n.join(c.join_string)
+            member.proc.send_signal(signal.SIGSTOP)
+            try:
+                n.start()
+                printed = wait_for_hint(n, UNREACHED)
+                for command in ["explain"], ["status"], ["member", "export"]:
+                    answer = n.ctl(*command, check=False)
+                    self.assertNotIn("approve", answer.out + answer.err)
+            finally:
+                member.proc.send_signal(signal.SIGCONT)
+            wait_for_hint(n, APPROVE)
+            wait_until_fixed(n, printed)
 
     @runs(ODD)
     def test_the_fix_for_an_invalid_member_id_works(self):

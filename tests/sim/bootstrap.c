@@ -117,6 +117,8 @@ static void without_anybody_to_ask_it_says_so(void **state)
 	core_explain(town_core(t, 1), NULL, town_wall(t, 1), town_now(t), &e);
 	assert_string_equal(e.cause, "no_snapshot");
 	assert_non_null(strstr(buf_cstr(&e.lines), "10.0.0.0/tcp/4100 failed at connect"));
+	assert_non_null(strstr(buf_cstr(&e.lines), "reaches no member"));
+	assert_null(strstr(buf_cstr(&e.lines), "approve"));
 	explain_deinit(&e);
 	town_free(t);
 }
