@@ -14,7 +14,7 @@ import unittest
 from advice import Desk, heeded, runs, said
 from browser import Browser, Served
 from candidate import Candidate, get_service, wait_service
-from p2pos import P2POSCTL, PROGRAMS, ROOT, TOOLS_ENV, Cluster, Net, Node, free_port, run, strangers, timed, wait_until
+from p2pos import P2POSCTL, PROGRAMS, ROOT, TOOLS_ENV, Cluster, Line, Net, Node, free_port, run, strangers, timed, wait_until
 from test_service_run import Service
 from test_tutorial import Container
 
@@ -369,6 +369,23 @@ class Page(unittest.TestCase):
         b.js("for (let i = 0; i < 2; i++) await page.keyboard.press('Tab'); await page.keyboard.press('Enter')")
         b.sees("h1", "集群共有 3 个成员。")
 
+    def test_an_older_daemon_gets_no_green_and_no_safe_drain(self):
+        b = self.browser
+        b.js("""await context.route('**/call', async (route) => {
+            const { method, params } = route.request().postDataJSON();
+            const reason = method === 'node.check' ? 'method_not_found' : params?.max_routine ? 'invalid_params' : null;
+            const json = reason ? { error: { message: '', data: { reason } } } : await route.fetch().then((r) => r.json()).catch(() => null);
+            delete json?.result?.verdict;
+            await route.fulfill({ json }).catch(() => null);
+        })""")
+        b.sees("h1 .none", "Has quorum.")
+        b.js("await page.reload()")
+        b.sees(".events li", "")
+        b.go(f"drain/{self.cluster[0].peer_id}")
+        b.sees(".alert", "fra1-a runs an older release")
+        b.sees("main button", "Drain now anyway")
+        self.assertEqual(b.js("return page.locator('.go').count()"), 0)
+
     def test_it_reports_an_unresponsive_daemon(self):
         b, first = self.browser, self.cluster[0]
         b.sees("h1", "Healthy.")
@@ -432,6 +449,65 @@ class Services(unittest.TestCase):
         self.assertEqual(b.js("return wrong"), [])
         self.assertIsNone(get_service(second, "db")["holder"])
 
+    def test_an_outage_is_red_while_the_service_keeps_starting(self):
+        b, (witness, first, _) = self.browser, list(self.cluster)
+        only = self.enterContext(Candidate(first, "cache", 30000))
+        wait_service([witness], "cache", state="running")
+        self.open(witness)
+        only.on_take = "starting"
+        only.give_up("check_failed")
+        wait_service([witness], "cache", state="starting")
+        only.give_up("resource_failed")
+        b.sees("h1 .critical", "Down.")
+        b.sees("h1", "Service cache has been down for")
+        outage = get_service(witness, "cache")["outage"]
+        for route, headline in ("service/cache", "Down. cache is not serving clients."), ("", "Down. Service cache"):
+            b.go(route)
+            b.sees("h1", headline)
+            b.sees(".alert.outage", f"Reason: {outage['reason']}. 1 attempt to start it has failed.")
+            self.assertEqual(b.js("return page.getAttribute('.outage time', 'datetime')")[:16], outage["since"][:16])
+        b.sees(".services .critical", "down")
+        b.sees(".events .critical", "cache went down: its health check failed on fra1-b")
+        only.report("running")
+        b.sees(".events li", "cache is up again on fra1-b after an outage of")
+        b.misses(".outage")
+        self.assertEqual(b.js("return page.locator('.events li', { hasText: 'went down' }).count()"), 1)
+        self.assertEqual(b.js("return wrong"), [])
+
+    def test_a_drain_waits_for_a_standby_and_for_the_restart_lease(self):
+        b, (witness, first, second) = self.browser, list(self.cluster)
+        _, standby = self.start_candidates("web")
+        standby.report("not_ready")
+        self.open(first)
+        b.go(f"drain/{first.peer_id}")
+        blocked = wait_until("the drain is unsafe", lambda: not (c := first.rpc("node.check", operation="drain"))["safe"] and c)
+        b.sees(".alert", blocked["reason"])
+        self.assertEqual(b.text(".command code"), "p2posctl node drain --wait")
+        b.js("await page.click('text=Drain when it is safe')")
+        b.sees("[role=status]", f"Waiting: {blocked['reason']}")
+        b.js("await page.reload(); await page.click('text=Cancel the drain')")
+        b.sees("h1", "Drain fra1-b?")
+        self.assertEqual(get_service(witness)["holder"], first.peer_id)
+
+        with Line(witness) as restarting:
+            restarting.ask("lease.take", lease="restart")
+            wait_until("the witness holds the lease", lambda: first.rpc("lease.get", lease="restart")["holder"] == witness.peer_id)
+            standby.report("standby")
+            b.sees(".impact", "web")
+            b.js("await page.click('.go')")
+            b.sees("[role=status]", "fra1-a holds the restart lease")
+            self.assertIsNone(first.status()["node"]["drained_at"])
+            restarting.ask("lease.leave", lease="restart")
+        b.sees("h1", "fra1-b is drained. It is safe to stop.")
+        self.assertEqual(get_service(first)["holder"], second.peer_id)
+
+        self.open(second)  # the only other candidate is drained
+        b.go(f"drain/{second.peer_id}")
+        b.js("await page.click('text=Drain now anyway')")
+        b.sees(".lead", "it is not confirmed that you can stop it safely")
+        b.sees(".alert.warning", "standby")
+        self.assertEqual(b.js("return wrong"), [])
+
     def test_postgresql_copies_are_shown_with_their_problems(self):
         b = self.browser
         primary, standby = self.start_candidates("pg")
@@ -467,8 +543,7 @@ class Services(unittest.TestCase):
                 b.go(route)
                 b.sees(".command", route.partition("/")[0])
                 if is_by_button and route.startswith("drain"):
-                    b.sees(".impact", "web moves to ams1-a.")
-                    b.sees(".impact", "keeps quorum, but tolerates no further failure")
+                    b.sees(".impact", "web")
                 if is_by_button:
                     b.js("await page.click('.go')")
                 else:

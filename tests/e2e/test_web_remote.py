@@ -190,7 +190,7 @@ class Connection(WithStaticPage):
         self.open(bundle(first, first.addr))
         self.connect()
         b.js("await page.click('nav >> text=Members'); await page.click('[aria-label=\"Drain… fra1-b\"]'); await page.click('.go')")
-        b.sees("h1", "fra1-b is drained.")
+        b.sees("h1", "fra1-b is drained. It is safe to stop.")
         self.assertEqual([bool(n.status()["node"]["drained_at"]) for n in (first, second)], [False, True])
         self.assertRegex(second.log(), r"admin_call.*node\.drain.*peer_id=12D3")
         b.go(f"undrain/{second.peer_id}")

@@ -237,6 +237,16 @@ export interface Plan {
 	warnings: { type: string; text: string }[];
 }
 
+export interface Warning {
+	type: string;
+	text: string;
+}
+
+export interface Consequence extends Warning {
+	severity: 'info' | 'warning' | 'blocking';
+	subject: string | null;
+}
+
 export interface StoredSnapshot extends SnapshotInfo {
 	accepted_at: Time;
 	current: boolean;
@@ -321,7 +331,8 @@ export interface Answers {
 	'service.resume': object;
 	'lease.move': object;
 	'lease.dismiss': object;
-	'node.drain': object;
+	'node.drain': { warnings?: Warning[] };
+	'node.check': { safe: boolean; reason: string; consequences: Consequence[]; drain: { state: 'running' | 'done' | 'failed'; step: string; reason: string } | null };
 	'node.undrain': object;
 	'member.reject': object;
 	'member.get': { member: { addresses: string[] } };

@@ -8,13 +8,14 @@ import { quote } from './commands';
 import { AdminsPage, RevokePage } from './pages/admins';
 import { ChangePage } from './pages/change';
 import { ClusterPage } from './pages/cluster';
+import { DrainPage, UndrainPage } from './pages/drain';
 import { GroupPage } from './pages/group';
 import { HistoryPage } from './pages/history';
 import { InvitePage } from './pages/invite';
 import { MemberPage, MembersPage } from './pages/members';
 import { MessagesPage } from './pages/messages';
 import { NewAdminPage } from './pages/new-admin';
-import { DismissPage, DrainPage, MovePage, OrderPage, PausePage, RejectPage } from './pages/operate';
+import { DismissPage, MovePage, OrderPage, PausePage, RejectPage } from './pages/operate';
 import { ServicePage } from './pages/services';
 import { ConversationPage } from './pages/conversation';
 import { RenewPage } from './pages/renew';
@@ -51,8 +52,8 @@ function Page({ route, status }: { route: string[]; status: Status }): JSX.Eleme
 		case 'restart': return <OrderPage key={route.join()} status={status} name={id} verb={at} />;
 		case 'pause':
 		case 'resume': return <PausePage key={route.join()} status={status} name={id} verb={at} />;
-		case 'drain':
-		case 'undrain': return <DrainPage key={route.join()} status={status} id={id} verb={at} />;
+		case 'drain': return <DrainPage key={id} status={status} id={id} />;
+		case 'undrain': return <UndrainPage key={id} status={status} id={id} />;
 		case 'reject': return <RejectPage key={id} status={status} id={id} />;
 		case 'invite': return <InvitePage status={status} />;
 		case 'messages': return <MessagesPage status={status} text={id} />;

@@ -16,6 +16,10 @@ export interface DiagnosisWords {
 	tolerates: (failures: number) => string;
 	lacking: (members: number) => string;
 	flags: Record<'stopped' | 'without_quorum' | 'paused' | 'definitions_differ' | 'no_standby', string>;
+	/** The types of `consequences` in node.check, by their subject. */
+	consequences: Record<string, (subject: string) => string>;
+	/** What each step of a safe drain waits for. */
+	drainSteps: Record<string, string>;
 	/** `findings` of node.explain. */
 	findings: Record<string, Diagnosis>;
 	/** `cause` of node.explain, where it names a problem. */
@@ -64,6 +68,23 @@ export const diagnosesZh: DiagnosisWords = {
 	tolerates: (failures) => (failures ? `还可容忍 ${failures} 个故障。` : '不能再容忍故障。'),
 	lacking: (members) => `还需 ${members} 个成员上线才能达到法定人数。`,
 	flags: { stopped: '已被运维人员停止', without_quorum: '不足法定人数', paused: '已暂停', definitions_differ: '各服务器上的定义不一致', no_standby: '没有就绪的备用服务器' },
+	consequences: {
+		not_member: () => '该服务器不是集群成员。',
+		loses_quorum: () => '停止该服务器后，集群将不足法定人数。',
+		tiebreaker_decides: () => '停止该服务器后，集群将不足法定人数，各服务由其仲裁地址决定是否继续运行。',
+		no_standby: (name) => `服务 ${name} 没有就绪的备用服务器可以接管，离开当前服务器即会中断。`,
+		service_stops: (name) => `服务 ${name} 没有其他候选服务器，将会停止。`,
+		paused: (name) => `服务 ${name} 已暂停：排空仍会迁移它，手动迁移则须先恢复。`,
+		last_standby: (name) => `服务 ${name} 将失去最后一台就绪的备用服务器。`,
+		lease_vacant: (name) => `没有其他服务器在等待租约 ${name}，它将没有持有者。`,
+		service_moves: (name) => `服务 ${name} 将迁移到备用服务器。`,
+		lease_moves: (name) => `租约 ${name} 将转交给正在等待的服务器。`,
+		stopped: (name) => `服务 ${name} 已被运维人员停止。`,
+		without_quorum: (name) => `服务 ${name} 正在不足法定人数的情况下运行，无法迁移。`,
+		no_holder: (name) => `服务 ${name} 没有持有者。`,
+		target_not_ready: (name) => `所选服务器不是服务 ${name} 的就绪备用服务器。`,
+	},
+	drainSteps: { check: '下列阻碍消除', restart_lease: '获得重启租约', leases: '其他服务器接管租约', services: '服务在其他服务器上运行' },
 	findings: {
 		disk_full: { text: '数据目录所在的磁盘已满，历史记录已停止写入。', fix: '请释放该文件系统的空间，节点会自动恢复。' },
 		no_descriptors: { text: 'p2posd 的文件描述符已耗尽，拒绝了新连接。', fix: '请提高 systemd 单元中的 LimitNOFILE=，或降低 limits.connections。' },

@@ -36,18 +36,3 @@ export function listLeases(leases: Lease[], services: Service[], status: Status)
 	for (const s of services) rows.delete(s.service);
 	return [...rows.values()].sort((a, b) => Number(b.vacancy !== null) - Number(a.vacancy !== null) || compareText(a.name, b.name));
 }
-
-export interface Impact {
-	name: string;
-	/** The standbys that could take over. None: it would have no holder. */
-	to: Id[];
-}
-
-/** What happens to the services and leases of the servers `ids` when they are drained or removed. */
-export function predictImpact({ services, leases }: Workloads, ids: Id[]): Impact[] {
-	const held = [
-		...services.map((s) => ({ name: s.service, holder: s.holder, to: readyStandbys(s).map((c) => c.peer_id) })),
-		...leases.map((l) => ({ name: l.name, holder: l.holder, to: l.standbys })),
-	];
-	return held.filter((x) => x.holder !== null && ids.includes(x.holder)).map(({ name, to }) => ({ name, to: to.filter((id) => !ids.includes(id)) }));
-}

@@ -12,6 +12,7 @@ const known = new Map<Id, string>();
 export const short = (id: Id): string => `${id.slice(0, 12)}..${id.slice(-8)}`;
 export const displayName = (who: Named): string => who.name ?? short(who.peer_id);
 export const nameOf = (id: Id): string => known.get(id) ?? short(id);
+export const isKnownName = (word: string): boolean => [...known.values()].includes(word);
 
 export function learn(peers: Named[]): void {
 	for (const p of peers) if (p.name) known.set(p.peer_id, p.name);

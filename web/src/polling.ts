@@ -2,7 +2,7 @@
 /** Polls a request for as long as a page shows its result. */
 import { createContext } from 'preact';
 import { useContext, useEffect, useState } from 'preact/hooks';
-import type { Answers, Method, Params } from './answers';
+import type { Answers, Id, Method, Params } from './answers';
 import { type Backend, Refused } from './backend';
 
 export const BackendContext = createContext<Backend | null>(null);
@@ -19,8 +19,8 @@ const UNKNOWN_METHOD_MS = 60_000; // an older daemon learns a method only by an 
 const REST_MAX_MS = 5000; // the limit of that pause, because a slow response may only have waited for other nodes
 
 /** Sends the request immediately, whenever `turn` changes, and `everyMs` after each response. Polling pauses while
- * the tab is hidden, and is off if `params` is null. */
-export function usePolling<M extends Method>(method: M, everyMs: number, params: Params | null = {}, turn: number | string = 0): Polled<Answers[M]> {
+ * the tab is hidden, and is off if `params` is null. `server` applies only if the backend has askAt(). */
+export function usePolling<M extends Method>(method: M, everyMs: number, params: Params | null = {}, turn: number | string = 0, server?: Id): Polled<Answers[M]> {
 	const backend = useContext(BackendContext);
 	const question = JSON.stringify(params);
 	const [asked, setAsked] = useState<Polled<Answers[M]> & { question: string }>({ data: null, refused: null, question });
@@ -34,7 +34,8 @@ export function usePolling<M extends Method>(method: M, everyMs: number, params:
 			clearTimeout(timer);
 			const began = Date.now();
 			try {
-				const data = await backend.ask(method, JSON.parse(question) as Params);
+				const sent = JSON.parse(question) as Params;
+				const data = await (server && backend.askAt ? backend.askAt(server, method, sent) : backend.ask(method, sent));
 				restMs = everyMs;
 				if (!isOver()) setAsked({ data, refused: null, question });
 			} catch (e) {
@@ -53,7 +54,7 @@ export function usePolling<M extends Method>(method: M, everyMs: number, params:
 			clearTimeout(timer);
 			document.removeEventListener('visibilitychange', look);
 		};
-	}, [backend, method, question, everyMs, turn]);
+	}, [backend, method, question, everyMs, turn, server]);
 	return asked.question === question ? asked : { data: null, refused: null };
 }
 

@@ -38,11 +38,11 @@ export function describeVerdict(w: Words, status: Status): Assessment {
 	};
 }
 
-/** Says why a service is not healthy. The daemon's reason has no code, so a translation lists the service's flags. */
+/** Returns a phrase on why a service is not healthy. The daemon's reason has no code, so a translation lists the flags. */
 export function describeReason(w: Words, status: Status, s: Service): string {
-	const original = s.reason ? w.ops.because(named(s.reason)) : '';
+	const original = named(s.reason ?? '');
 	if (!w.diagnoses) return original;
 	const { flags } = w.diagnoses, vacancy = w.ops.vacancies[status.lease_status?.without_holder.find((v) => v.lease === s.service)?.reason_code ?? ''];
-	const facts = [vacancy, s.stopped && flags.stopped, s.without_quorum && flags.without_quorum, s.paused && flags.paused, s.definitions_differ && flags.definitions_differ, s.standbys === 0 && flags.no_standby].filter(Boolean);
-	return facts.length ? w.ops.because(facts.join('；')) : original;
+	const facts = [s.outage && w.ops.down, vacancy, s.stopped && flags.stopped, s.without_quorum && flags.without_quorum, s.paused && flags.paused, s.definitions_differ && flags.definitions_differ, s.standbys === 0 && flags.no_standby].filter(Boolean);
+	return facts.length ? facts.join('；') : original;
 }

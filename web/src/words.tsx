@@ -366,6 +366,7 @@ const zh: Words = {
 	nowCol: '现在',
 	thenCol: '变更后',
 	warnings: {
+		no_quorum: '本服务器不足法定人数，其他成员可能同时做出冲突的变更',
 		would_lock_out_self: '本服务器将不再是成员',
 		would_lock_out_issuer: '当前快照的签名者将不再是成员',
 		would_lock_out_quorum: '变更后在线成员不足法定人数',

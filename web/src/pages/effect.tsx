@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 import type { JSX } from 'preact';
 import type { Id, Plan } from '../answers';
+import { named, sentence } from '../daemon-text';
 import { nameOf } from '../names';
 import { useWords } from '../words';
-import { ImpactList } from './operate';
 
 export function People({ of, label, leaveOut }: { of: Id[]; label: string; leaveOut?: (id: Id) => string | null }): JSX.Element {
 	const w = useWords();
@@ -21,8 +21,7 @@ export function Effect({ plan, leaveOut }: { plan: Plan; leaveOut?: (id: Id) => 
 	return (
 		<>
 			<p class="lead">{w.effect(plan.online.after, plan.members.after, plan.quorum.after)}</p>
-			{plan.warnings.map((x) => <p key={x.type} class={x.type === 'no_spare' ? 'alert warning' : 'alert'}>{w.warnings[x.type] ?? x.text}</p>)}
-			<ImpactList ids={plan.removed} />
+			{plan.warnings.map((x) => <p key={x.type} class={x.type === 'no_spare' ? 'alert warning' : 'alert'}>{w.warnings[x.type] ?? sentence(named(x.text))}</p>)}
 			<table class="effect">
 				<thead><tr><td /><th scope="col" class="n">{w.nowCol}</th><th scope="col" class="n">{w.thenCol}</th></tr></thead>
 				<tbody>{rows.map(([label, n]) => <tr key={label}><th scope="row">{label}</th><td class="n soft">{n.before}</td><td class="n">{n.after}</td></tr>)}</tbody>

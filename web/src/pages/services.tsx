@@ -32,22 +32,23 @@ function Controls({ s, isSmall }: { s: Service; isSmall: boolean }): JSX.Element
 }
 
 /** The daemon's record of an outage: since when, why, and how many starts have failed. */
-function OutageNotice({ s: { service, outage }, isLinked = false }: { s: Service; isLinked?: boolean }): JSX.Element | null {
+function OutageNotice({ s: { service, outage }, isOverview = false }: { s: Service; isOverview?: boolean }): JSX.Element | null {
 	const w = useWords();
 	if (!outage) return null;
-	const name = isLinked ? <a href={`#/service/${service}`}><b>{service}</b></a> : <b>{service}</b>;
+	const name = isOverview ? <a href={`#/service/${service}`}><b>{service}</b></a> : <b>{service}</b>;
 	const since = <time dateTime={outage.since} title={outage.since}>{clockTime(outage.since, outage.down_ms)}</time>;
+	const span = isOverview ? '' : w.span(outage.down_ms); // the overview's headline has it, from another request
 	const translated = w.diagnoses && outage.cause !== 'unknown' ? w.ops.causes[outage.cause]?.(w.ops.lastHolder) : null;
 	return (
 		<p class="alert outage">
-			{w.ops.downSince(name, since, w.span(outage.down_ms))} <bdi>{w.ops.because(translated ?? named(outage.reason))}</bdi>
+			{w.ops.downSince(name, since, span)} <bdi>{w.ops.because(translated ?? named(outage.reason))}</bdi>
 			{outage.attempts ? <> {w.ops.failedStarts(outage.attempts)}</> : null}
 		</p>
 	);
 }
 
 export function Outages(): JSX.Element {
-	return <>{useWorkloads().services.filter((s) => s.outage).slice(0, OUTAGES_MAX).map((s) => <OutageNotice key={s.service} s={s} isLinked />)}</>;
+	return <>{useWorkloads().services.filter((s) => s.outage).slice(0, OUTAGES_MAX).map((s) => <OutageNotice key={s.service} s={s} isOverview />)}</>;
 }
 
 function ServiceRow({ s, now }: { s: Service; now: number }): JSX.Element {
@@ -150,10 +151,10 @@ export function ServicePage({ status, name }: { status: Status; name: string }):
 			<h1><i class={s.level}>{label}</i> {s.outage ? w.ops.isDown(name) : holder ? w.ops.runsOn(name, s.holder_name ?? nameOf(holder)) : w.ops.inState[s.state](name)}</h1>
 			<OutageNotice s={s} />
 			<p class="lead">
-				{s.state === 'stopped' ? w.ops.staysStopped : <>{s.outage ? null : <bdi>{describeReason(w, status, s)}</bdi>} {s.standbys ? w.ops.readyStandbys(s.standbys) : null}</>}
+				{s.state === 'stopped' ? w.ops.staysStopped : <>{s.outage || !s.reason ? null : <bdi>{w.ops.because(describeReason(w, status, s))}</bdi>} {s.standbys ? w.ops.readyStandbys(s.standbys) : null}</>}
 				{s.summary ? <code class="line"><bdi>{s.summary}</bdi></code> : null}
 			</p>
-			{s.level === 'ok' && cluster.level !== 'ok' ? <p class="lead">{w.ops.wholeCluster} <span class={cluster.level}>{cluster.label}</span> {cluster.text}</p> : null}
+			{s.level === 'ok' && cluster.level !== 'ok' ? <p class="lead">{w.ops.wholeCluster} <span class={cluster.level}>{cluster.text}</span></p> : null}
 			<p class="buttons"><Controls s={s} isSmall={false} /></p>
 			<Section title={w.ops.candidates}>
 				<table class="services">

@@ -43,7 +43,7 @@ export function WhyPage({ status }: { status: Status }): JSX.Element {
 			<Headline status={status} />
 			<Why status={status} explain={explain} link={false} />
 			<Section title={w.toDo}>
-				{services.map((s) => <div class="advice" key={s.service}><span>{w.ops.inState[s.state](s.service)} <bdi>{describeReason(w, status, s)}</bdi> <a href={`#/service/${s.service}`}>{w.ops.showCandidates}</a></span></div>)}
+				{services.map((s) => <div class="advice" key={s.service}><span>{w.ops.problemOf(<b>{s.service}</b>, <bdi>{describeReason(w, status, s)}</bdi>)} <a href={`#/service/${s.service}`}>{w.ops.showCandidates}</a></span></div>)}
 				{toDo.map((a, i) => <div class="advice" key={`${i} ${a.text}`}><span>{named(a.text)}</span>{a.command ? <Command>{a.command}</Command> : null}</div>)}
 				{toDo.length + services.length === 0 ? <p class="soft">{w.nothingToDo}</p> : null}
 			</Section>

@@ -43,8 +43,8 @@ test('each alert has Chinese text', () => {
 	assertCovered([...alerts, ...find(read('daemon/control/alerts.c'), /\badd\(list,\s*"(\w+)"/g)], 20, d.alerts, d.findings);
 });
 
-test('each warning about a membership change has Chinese text', () => {
-	assertCovered(find(read('daemon/control/effect.c', 'daemon/control/departure.c'), /\bwarn\(list,\s*"(\w+)"/g, /"type", "(\w+)"/g), 11, zh.warnings);
+test('each consequence of an operation or of a membership change has Chinese text', () => {
+	assertCovered(findListed(read('proto/diagnose/consequences.h'), 'CONSEQUENCE_TYPES'), 26, d.consequences, zh.warnings);
 });
 
 test('each lease problem has text', () => {

@@ -4,9 +4,11 @@ import { test } from 'node:test';
 import type { Event, Lease, Member, Plan, Service, Status } from '../../src/answers';
 import { chooseTicks, DAY, extendSpans, findAxisStart } from '../../src/bands';
 import { hasPlaceholder, quote } from '../../src/commands';
+import { sentence } from '../../src/daemon-text';
 import { commandFor, needsForce } from '../../src/draft';
 import { chooseRecent, mergeEvents } from '../../src/events';
-import { listLeases, predictImpact } from '../../src/health';
+import { listLeases } from '../../src/health';
+import { learn } from '../../src/names';
 import { filterServers, sortServers } from '../../src/servers';
 import { describeReason, describeVerdict } from '../../src/verdict';
 import { languages } from '../../src/words';
@@ -33,7 +35,12 @@ test('a daemon without a verdict is never shown as healthy', () => {
 
 test('a reason that has no translation stays in English', () => {
 	const describe = (more: Partial<Service>): string[] => [en, zh].map((w) => describeReason(w, status(3), service('db', { reason: 'x', ...more })));
-	assert.deepEqual([describe({ paused: true }), describe({})], [['Reason: x.', '原因：已暂停。'], ['Reason: x.', '原因：x。']]);
+	assert.deepEqual([describe({ paused: true }), describe({})], [['x', '已暂停'], ['x', 'x']]);
+});
+
+test('a sentence keeps the case of a name', () => {
+	learn([{ peer_id: 'id', name: 'alpha' }]);
+	assert.deepEqual(['the lease is free', 'alpha is down', 'p2posd is stopping'].map(sentence), ['The lease is free.', 'alpha is down.', 'p2posd is stopping.']);
 });
 
 test('the first start after all servers have crashed ends a total outage', () => {
@@ -47,11 +54,6 @@ test('leases without a holder come first, and those of services are left out', (
 	const blocked = status(3, { lease_status: { without_holder: [{ lease: 'report', reason_code: 'disk' }] } });
 	assert.deepEqual(listLeases([lease('audit', 'a'), lease('backup', null, 'a'), lease('db', 'a')], [service('db')], blocked).map((l) => [l.name, l.vacancy]),
 		[['backup', 'expired'], ['report', 'disk'], ['audit', null]]);
-});
-
-test('a standby that leaves with the holder cannot take over', () => {
-	const workloads = { services: [service('db')], leases: [] };
-	assert.deepEqual([['a'], ['a', 'b'], ['b']].map((ids) => predictImpact(workloads, ids)), [[{ name: 'db', to: ['b'] }], [{ name: 'db', to: [] }], []]);
 });
 
 test('servers are sorted by problem and then naturally, and match all words and tags', () => {

@@ -1,0 +1,81 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The parts of a page that performs an operation: what the daemon says about it, the buttons and the outcome. */
+import type { ComponentChildren, JSX } from 'preact';
+import { useContext, useState } from 'preact/hooks';
+import type { Answers, Id, Method, Params, Status, Warning } from '../answers';
+import { named, sentence } from '../daemon-text';
+import { nameOf } from '../names';
+import { Command, EquivalentCommand } from '../parts';
+import { BackendContext, type Polled, useMayOperate } from '../polling';
+import { faultText, useWords } from '../words';
+
+export interface Operation {
+	label: string;
+	method: Method;
+	params?: Params;
+	isPrimary?: boolean;
+	isDisabled?: boolean;
+}
+
+interface ConfirmProps {
+	operations: Operation[];
+	/** The server on which they must run; without it, any server will do. */
+	server?: Id;
+	command: string;
+	status: Status;
+	/** The label of the link that leaves the page. */
+	leave?: string;
+	onDone?: (warnings: Warning[]) => void;
+}
+
+/** A button for each operation, if this page has the right to perform it, and the equivalent command. */
+export function Confirm({ operations, server, command, status, leave, onDone }: ConfirmProps): JSX.Element {
+	const w = useWords();
+	const backend = useContext(BackendContext), mayOperate = useMayOperate();
+	const [running, setRunning] = useState<string | null>(null), [failure, setFailure] = useState<unknown>(null);
+	const target = server ?? status.node.peer_id, isPossible = mayOperate === true && (target === status.node.peer_id || backend?.askAt !== undefined);
+	const run = ({ label, method, params }: Operation): void => {
+		if (!backend) return;
+		setRunning(label);
+		setFailure(null);
+		(backend.askAt?.(target, method, params) ?? backend.ask(method, params))
+			.then((result) => { onDone?.((result as { warnings?: Warning[] }).warnings ?? []); }, setFailure).finally(() => { setRunning(null); });
+	};
+	if (mayOperate === null) return <p class="lead">{w.loading}</p>;
+	return (
+		<>
+			{isPossible ? (
+				<p class="buttons">
+					{operations.map((x) => (
+						<button key={x.label} type="button" class={x.isPrimary === false ? '' : 'go'} disabled={running !== null || x.isDisabled} onClick={() => { run(x); }}>{running === x.label ? w.ops.working : x.label}</button>
+					))}
+					<a class="button" href="#/">{leave ?? w.ops.cancel}</a>
+				</p>
+			) : <p class="lead spaced">{mayOperate ? w.ops.otherServer : w.ops.notPermitted}</p>}
+			{failure ? <p class="alert" role="alert">{faultText(w, failure)}</p> : null}
+			<EquivalentCommand about={server ? w.ops.runOn(nameOf(server)) : w.ops.runAnywhere}><Command>{command}</Command></EquivalentCommand>
+		</>
+	);
+}
+
+export function Outcome({ children, warnings = [] }: { children: ComponentChildren; warnings?: Warning[] }): JSX.Element {
+	const w = useWords();
+	return <><h1>{children}</h1><Warnings of={warnings} /><p class="buttons"><a class="button" href="#/">{w.nav.cluster}</a></p></>;
+}
+
+/** The `warnings` in the result of an operation. They name their subject only in the text, so they stay in English. */
+export function Warnings({ of }: { of: Warning[] }): JSX.Element {
+	return <>{of.map((x) => <p key={x.text} class="alert warning" lang="en">{sentence(named(x.text))}</p>)}</>;
+}
+
+const STYLES: Record<string, string> = { info: 'impact', warning: 'alert warning' };
+
+/** Shows the result of node.check, or why there is none. An unknown severity counts as blocking. */
+export function Consequences({ check: { data, refused }, server }: { check: Polled<Answers['node.check']>; server: string }): JSX.Element {
+	const w = useWords();
+	if (refused) return <p class="alert warning">{refused.reason === 'method_not_found' ? w.ops.cannotCheck(server) : w.ops.checkFailed(faultText(w, refused))}</p>;
+	if (!data) return <p class="impact">{w.ops.checking}</p>;
+	return <>{data.consequences.map((x) => (
+		<p key={x.text} class={STYLES[x.severity] ?? 'alert'}>{w.diagnoses?.consequences[x.type]?.(x.subject ?? '') ?? sentence(named(x.text))}</p>
+	))}</>;
+}
