@@ -149,6 +149,7 @@ static void open_readers(struct control *c, const struct control_opts *opts)
 static void name_methods_for_metrics(void)
 {
 	static const char *names[METHOD_COUNT];
+	_Static_assert(METHOD_COUNT <= METRIC_WORDS_MAX, "every method is counted under its own name");
 
 	if (names[0])
 		return;

@@ -22,7 +22,7 @@
 #include <stdint.h>
 
 /* The words of a label whose values other folders know (rpc methods); borrowed for good, "other" is added. At most METRIC_WORDS_MAX, and before the first use of the label. */
-#define METRIC_WORDS_MAX 128 /* further words count as "other" */
+#define METRIC_WORDS_MAX 192 /* further words count as "other" */
 void metrics_set_words(enum metric_label label, const char *const *words, size_t count);
 
 /* The cell of one series, for hot paths: find it once, then add to it. The pointer is good until
