@@ -69,7 +69,7 @@
 	X(RPC_DURATION, "p2pos_rpc_request_duration_seconds", HISTOGRAM, METHOD, NONE, NONE,       \
 		"RPC request duration")                                                            \
 	X(DB_WRITE, "p2pos_db_write_duration_seconds", HISTOGRAM, NONE, NONE, NONE,                \
-		"Transactions")                                                                    \
+		"Duration of database transactions")                                               \
 	X(DB_FSYNC, "p2pos_db_fsync_duration_seconds", HISTOGRAM, NONE, NONE, NONE,                \
 		"Synchronous commits, for which a new lease holder waits")                         \
 	X(DB_ERRORS, "p2pos_db_errors", COUNTER, DB_REASON, NONE, NONE, "Failed database operations") \
@@ -116,6 +116,10 @@ enum metric {
 #undef X
 	METRIC_COUNT
 };
+
+/* One gauge for each member, with the label peer_id; only if metrics.per_member is true. */
+#define METRIC_MEMBER_SEEN_NAME "p2pos_member_last_seen_timestamp_seconds"
+#define METRIC_MEMBER_SEEN_HELP "Time when a member was last seen"
 
 /* X(id, label name, words); words end up as a list with "other" behind, "" = given at run time.
  * METRIC_WORDS_… are in metrics_words.h, P2POS_REVISION in revision.h, which the Makefile makes: only

@@ -9,41 +9,51 @@
 /* X(id, name, kind, label, help) */
 #define METRICS_NAMED(X)                                                                           \
 	X(LEASE_HELD, "p2pos_lease_held", GAUGE, "lease", "1 if this node holds the lease")        \
-	X(LEASE_HAS_HOLDER, "p2pos_lease_has_holder", GAUGE, "lease", "1 if this node knows of a holder") \
+	X(LEASE_HAS_HOLDER, "p2pos_lease_has_holder", GAUGE, "lease",                              \
+		"1 if this node knows of a holder; 0 also after the only holder died")             \
 	X(LEASE_WAITING, "p2pos_lease_waiting_nodes", GAUGE, "lease", "Nodes that wait for the lease") \
-	X(SERVICE_UP, "p2pos_service_up", GAUGE, "service", "1 if the service runs on any node")   \
+	X(SERVICE_UP, "p2pos_service_up", GAUGE, "service",                                        \
+		"1 if the service runs on any node and passes its check")                          \
 	X(SERVICE_DOWN, "p2pos_service_down_seconds", GAUGE, "service",                            \
-		"How long its present outage has lasted; 0 unless it is in one")                   \
+		"How long the service's current outage has lasted; 0 if there is none")            \
 	X(SERVICE_OUTAGES, "p2pos_service_outages", COUNTER, "service",                            \
 		"Outages that this node has learned of")                                           \
-	X(SERVICE_HAS_HOLDER, "p2pos_service_has_holder", GAUGE, "service", "1 if a node holds the service") \
+	X(SERVICE_HAS_HOLDER, "p2pos_service_has_holder", GAUGE, "service",                        \
+		"1 if a node has the service by lease or tiebreaker, even while it starts or fails") \
 	X(SERVICE_WITHOUT_QUORUM, "p2pos_service_without_quorum", GAUGE, "service",                \
-		"1 if it is running without quorum, by its tiebreaker")                            \
+		"1 if the service runs without quorum, by its tiebreaker")                         \
 	X(SERVICE_ACTIVE, "p2pos_service_active", GAUGE, "service", "1 if the service runs on this node") \
 	X(SERVICE_STANDBYS, "p2pos_service_standbys", GAUGE, "service", "Standbys that are ready") \
 	X(SERVICE_PAUSED, "p2pos_service_paused", GAUGE, "service", "1 if the service is paused")  \
 	X(SERVICE_STOPPED, "p2pos_service_stopped", GAUGE, "service", "1 if an operator stopped the service") \
 	X(SERVICE_DIFFERS, "p2pos_service_definitions_differ", GAUGE, "service",                   \
-		"1 if its definition differs between the nodes")                                   \
+		"1 if the service's definition differs between the nodes")                         \
 	X(SERVICE_FAILOVERS, "p2pos_service_failovers", COUNTER, "service",                        \
 		"Changes of holder that this node has learned of, including planned moves")        \
 	X(SERVICE_GAP, "p2pos_service_last_failover_gap_seconds", GAUGE, "service",                \
 		"How long the service did not run during its last failover")                       \
 	X(PG_PRIMARY, "p2pos_postgres_primary", GAUGE, "service", "1 if this node's copy is the primary") \
-	X(PG_STANDBY, "p2pos_postgres_standby", GAUGE, "service", "1 if it runs as a standby") \
-	X(PG_SYNCHRONOUS, "p2pos_postgres_synchronous", GAUGE, "service", "1 if it replicates synchronously") \
-	X(PG_TIMELINE, "p2pos_postgres_timeline", GAUGE, "service", "The timeline of the copy") \
-	X(PG_LAG, "p2pos_postgres_lag_bytes", GAUGE, "service", "WAL that the standby has not replayed") \
-	X(PG_BLOCKED, "p2pos_postgres_commits_blocked", GAUGE, "service", "1 if commits lack a standby") \
-	X(PG_REPLAY_STOPPED, "p2pos_postgres_replay_stopped", GAUGE, "service", "1 if its replay has stopped") \
-	X(PG_NEEDS_REBUILD, "p2pos_postgres_needs_rebuild", GAUGE, "service", "1 if it can never catch up") \
-	X(PG_SETTINGS_DIFFER, "p2pos_postgres_settings_differ", GAUGE, "service", "1 if they are not the primary's") \
+	X(PG_STANDBY, "p2pos_postgres_standby", GAUGE, "service", "1 if this node's copy is a standby") \
+	X(PG_SYNCHRONOUS, "p2pos_postgres_synchronous", GAUGE, "service",                          \
+		"1 on a synchronous standby, and on a primary that waits for one")                 \
+	X(PG_TIMELINE, "p2pos_postgres_timeline", GAUGE, "service",                                \
+		"The timeline of this node's copy; absent if unknown")                             \
+	X(PG_LAG, "p2pos_postgres_lag_bytes", GAUGE, "service",                                    \
+		"WAL that this standby has not replayed; absent if unknown")                       \
+	X(PG_BLOCKED, "p2pos_postgres_commits_blocked", GAUGE, "service",                          \
+		"1 on a primary that has too few synchronous standbys")                            \
+	X(PG_REPLAY_STOPPED, "p2pos_postgres_replay_stopped", GAUGE, "service",                    \
+		"1 if the replay of this node's copy has stopped")                                 \
+	X(PG_NEEDS_REBUILD, "p2pos_postgres_needs_rebuild", GAUGE, "service",                      \
+		"1 if this node's copy can never catch up")                                        \
+	X(PG_SETTINGS_DIFFER, "p2pos_postgres_settings_differ", GAUGE, "service",                  \
+		"1 if a setting that must agree differs from the primary's")                       \
 	X(JOB_SUCCEEDED, "p2pos_job_last_success_timestamp_seconds", GAUGE, "name",                \
 		"End of the job's last run that succeeded; 0 if there is none")                    \
 	X(JOB_FAILED, "p2pos_job_last_failure_timestamp_seconds", GAUGE, "name",                   \
-		"Start of its last run that failed or has an unknown outcome; 0 if there is none") \
+		"Start of the job's last run that failed or has an unknown outcome; 0 if there is none") \
 	X(JOB_GAP, "p2pos_job_longest_interval_seconds", GAUGE, "name",                            \
-		"Longest time between two of its recorded runs, once it has run three times with --within")
+		"Longest time between two recorded runs of the job, after three runs with --within")
 
 enum named_metric {
 #define X(id, name, kind, label, help) NAMED_##id,

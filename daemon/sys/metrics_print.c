@@ -195,11 +195,11 @@ static void put_metric(struct print *p, enum metric m)
 
 static void put_members(struct print *p)
 {
-	static const char name[] = "p2pos_member_last_seen_timestamp_seconds";
+	static const char name[] = METRIC_MEMBER_SEEN_NAME;
 
 	if (!member_count)
 		return;
-	put_head(p, name, METRIC_GAUGE, "Time when a member was last seen");
+	put_head(p, name, METRIC_GAUGE, METRIC_MEMBER_SEEN_HELP);
 	for (size_t i = 0; i < member_count; i++) {
 		bool any = false;
 

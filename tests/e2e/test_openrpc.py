@@ -1,14 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
-"""rpc.discover, a client generated from it, and the check of replies that all tests share."""
+"""rpc.discover, a client generated from it, the generated references, and the harness's check of replies."""
 import json
 import os
 import pathlib
+import re
 import tempfile
 import unittest
 from unittest import mock
 
 import replies
-from p2pos import OLDER, Cluster, Formed, Line, find_tool, needs_older, run
+from p2pos import OLDER, ROOT, Cluster, Formed, Line, find_tool, needs_older, run
 
 TOOLS = pathlib.Path(__file__).resolve().parent / "openrpc"
 
@@ -34,6 +35,13 @@ class Discovery(Formed):
         self.assertEqual(self.node.ask("log.get_level")["level"], "debug")
         self.assertEqual(outcomes["error"], "not_found")
         self.assertIs(outcomes["refusedByClient"], True)
+
+    def test_the_manual_lists_the_metrics_as_the_daemon_prints_them(self):
+        page = (ROOT / "docs/reference/metrics-and-logs.md").read_text()
+        printed = re.findall(r"(?m)^# TYPE (\S+) (\w+)$", self.node.ask("metrics.get")["text"])
+        self.assertGreater(len(printed), 50)
+        for name, kind in printed:
+            self.assertRegex(page, rf"\| `{name}(_total)?(\{{[a-z_,]+}})?` \| {kind} \|")
 
     def test_an_empty_list_is_the_same_as_no_parameters(self):
         self.assertEqual(self.node.json("rpc", "call", "node.id", "[]"), self.node.rpc("node.id"))

@@ -35,6 +35,7 @@ int main(void)
 #define X(id, name, kind, label, help) add_metric(metrics, name, #kind, json_pack("[s]", label), help);
 	METRICS_NAMED(X)
 #undef X
+	add_metric(metrics, METRIC_MEMBER_SEEN_NAME, "GAUGE", json_pack("[s]", "peer_id"), METRIC_MEMBER_SEEN_HELP);
 	tables = json_pack("{s:o, s:o}", "openrpc", openrpc_build(), "metrics", metrics);
 	err = json_dumpf(tables, stdout, 0);
 	json_decref(tables);
