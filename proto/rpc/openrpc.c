@@ -59,7 +59,8 @@ static json_t *build_errors(void)
 	const struct rpc_error_info *e;
 
 	for (unsigned i = 0; (e = rpc_error_at(i)); i++)
-		json_object_set_new(errors, e->reason, json_pack("{s:i, s:s}", "code", (int)e->code, "message", e->text));
+		json_object_set_new(
+			errors, e->reason, json_pack("{s:i, s:s}", "code", (int)e->code, "message", e->text));
 	return errors;
 }
 
@@ -70,8 +71,8 @@ json_t *openrpc_build(void)
 
 	for (unsigned i = 0; (m = rpc_method_at(i)); i++)
 		json_array_append_new(methods, build_method(m));
-	return json_pack("{s:s, s:{s:s, s:o, s:s}, s:o, s:{s:o, s:o, s:o}}", "openrpc", OPENRPC_VERSION, "info", "title",
-		"p2pos", "version", json_sprintf("%d.0.0", RPC_API), "description",
+	return json_pack("{s:s, s:{s:s, s:o, s:s}, s:o, s:{s:o, s:o, s:o}}", "openrpc", OPENRPC_VERSION, "info",
+		"title", "p2pos", "version", json_sprintf("%d.0.0", RPC_API), "description",
 		"The control socket of p2posd: JSON-RPC 2.0, one document per line.", "methods", methods, "components",
 		"schemas", rpc_schema_build_types(), "errors", build_errors(), "x-events", rpc_schema_build_events());
 }

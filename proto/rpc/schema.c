@@ -126,7 +126,8 @@ static json_t *build_type(struct bytes type)
 	if (cut_suffix(&type, BYTES_LIT("]")))
 		return json_pack("{s:s, s:o}", "type", "array", "items", build_type(bytes_from(type, 1)));
 	if (cut_suffix(&type, BYTES_LIT("}")))
-		return json_pack("{s:s, s:o}", "type", "object", "additionalProperties", build_type(bytes_from(type, 1)));
+		return json_pack(
+			"{s:s, s:o}", "type", "object", "additionalProperties", build_type(bytes_from(type, 1)));
 	return build_simple_type(type);
 }
 

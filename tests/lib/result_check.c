@@ -70,7 +70,8 @@ static bool fits(json_t *schema, json_t *value, struct result_fault *fault)
 	if (strcmp(type, "string") == 0)
 		return json_is_string(value) && (!values || contains(values, value));
 	if (strcmp(type, "integer") == 0)
-		return json_is_integer(value) && (!json_object_get(schema, "minimum") || json_integer_value(value) >= 0);
+		return json_is_integer(value) &&
+		       (!json_object_get(schema, "minimum") || json_integer_value(value) >= 0);
 	if (strcmp(type, "number") == 0)
 		return json_is_number(value);
 	return strcmp(type, "boolean") == 0 && json_is_boolean(value);

@@ -14,8 +14,8 @@ static const char *const label_names[METRIC_LABEL_COUNT] = {
 
 static void add_metric(json_t *list, const char *name, const char *kind, json_t *take_labels, const char *help)
 {
-	json_array_append_new(
-		list, json_pack("{s:s, s:s, s:o, s:s}", "name", name, "kind", kind, "labels", take_labels, "help", help));
+	json_array_append_new(list,
+		json_pack("{s:s, s:s, s:o, s:s}", "name", name, "kind", kind, "labels", take_labels, "help", help));
 }
 
 static json_t *list_labels(enum metric_label first, enum metric_label second, enum metric_label third)
