@@ -221,6 +221,18 @@ static void predict_held_service(struct consequences *list, const struct service
 		s->name);
 }
 
+static void predict_last_standby(struct consequences *list, const struct service_facts *s)
+{
+	if (s->is_stopped)
+		return;
+	if (s->state == REGISTRY_STATE_RUNNING)
+		consequences_add(list, CONSEQUENCE_LAST_STANDBY, SEVERITY_WARNING, s->name,
+			"service '%s' loses its last ready standby", s->name);
+	else /* it may be on its way to this node */
+		consequences_add(list, CONSEQUENCE_NO_STANDBY, SEVERITY_BLOCKING, s->name,
+			"service '%s' is not running, and this node is its only ready standby", s->name);
+}
+
 static void predict_plain_lease(struct consequences *list, const struct lease_facts *l)
 {
 	if (l->waiter_count == 0)
@@ -240,8 +252,7 @@ static void predict_work(struct consequences *list, const struct node_facts *f)
 		if (s->is_holder)
 			predict_held_service(list, s);
 		else if (s->is_standby && s->standby_count == 1)
-			consequences_add(list, CONSEQUENCE_LAST_STANDBY, SEVERITY_WARNING, s->name,
-				"service '%s' loses its last ready standby", s->name);
+			predict_last_standby(list, s);
 	}
 	for (size_t i = 0; i < f->lease_count; i++) {
 		const struct lease_facts *l = &f->leases[i];

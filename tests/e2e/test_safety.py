@@ -117,6 +117,7 @@ class Matrix(Trio):
         key = ("--admin-key", self.cluster.admin_key)
         draft = self.a.ctl("member", "plan", "--remove", self.b.peer_id).out
         signed = ctl("member", "sign", "-", *key, "--yes", stdin=draft).out
+        self.assertIn("holds service 'web'", self.b.ctl("can", "remove", self.a.peer_id).err)
         self.lose_voter()
         cause = "1 of 3 members would stay online; quorum is 2"
         self.assert_safe_drain_times_out(cause)

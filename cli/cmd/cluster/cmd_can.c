@@ -23,9 +23,9 @@ static void print_answer(struct cli *c, json_t *r)
 	out_warnings(c, r);
 }
 
-static int show_answer(struct cli *c, bool can, const char *reason)
+static int show_refusal(struct cli *c, const char *reason)
 {
-	return out_result(c, json_pack("{s:b, s:s}", "can", can, "reason", reason), can ? CLI_OK : CLI_FAILED,
+	return out_result(c, json_pack("{s:b, s:s, s:[]}", "can", 0, "reason", reason, "warnings"), CLI_FAILED,
 		print_answer);
 }
 
@@ -140,12 +140,12 @@ static int check_restart(struct cli *c)
 	json_decref(check);
 	code = describe_restart_holder(c, reason, sizeof(reason));
 	if (code || *reason)
-		return code ? code : show_answer(c, false, reason);
+		return code ? code : show_refusal(c, reason);
 	code = hold_restart_lease(c, hold, &held);
 	if (code)
 		return code;
 	if (!held)
-		return show_answer(c, false, "timed out after 15 s waiting for lease '" LEASE_RESTART "'");
+		return show_refusal(c, "timed out after 15 s waiting for lease '" LEASE_RESTART "'");
 	/* Another member may have stopped during the wait for the lease. */
 	code = ask_daemon(c, &check);
 	return code ? code : show_check(c, check);
@@ -153,7 +153,7 @@ static int check_restart(struct cli *c)
 
 static int check_removal(struct cli *c)
 {
-	json_t *r;
+	json_t *r, *answer;
 	int code = rpc_call(c, "member.plan", json_pack("{s:[s]}", "remove", c->argv[1]), 0, &r);
 	char reason[160];
 	bool can;
@@ -164,8 +164,9 @@ static int check_removal(struct cli *c)
 	(void)snprintf(reason, sizeof(reason), "%lld of %lld members would be online; quorum is %lld",
 		out_number(json_object_get(r, "online"), "after"), out_number(json_object_get(r, "members"), "after"),
 		out_number(json_object_get(r, "quorum"), "after"));
+	answer = json_pack("{s:b, s:s, s:O*}", "can", can, "reason", reason, "warnings", json_object_get(r, "warnings"));
 	json_decref(r);
-	return show_answer(c, can, reason);
+	return out_result(c, answer, can ? CLI_OK : CLI_FAILED, print_answer);
 }
 
 int cmd_can(struct cli *c)

@@ -82,6 +82,10 @@ static void an_admin_may_query(void **state)
 	assert_string_equal(json_string_value(rig_result(doc, "role")), "admin");
 	rig_assert_result(doc, "rpc.hello");
 	rig_assert_result(call_method(w, conn, QUESTION("status.cluster")), "status.cluster");
+	doc = call_method(w, conn,
+		"{\"jsonrpc\":\"2.0\",\"id\":7,\"method\":\"node.check\",\"params\":{\"operation\":\"drain\"}}");
+	assert_true(json_is_false(rig_result(doc, "safe"))); /* another member is offline */
+	rig_assert_result(doc, "node.check");
 	assert_int_equal(control_clients(w->rig.control), 0);
 }
 

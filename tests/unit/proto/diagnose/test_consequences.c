@@ -70,6 +70,7 @@ static void each_operation_meets_each_hazard(void **state)
 		{"oo", "Hs", true, "paused", "", "paused", "!paused"},
 		{"oo", "Hn", true, "!no_standby", "", "!no_standby", "!paused !no_standby"},
 		{"oo", "sH", false, "last_standby", "", "last_standby", "service_moves"},
+		{"oo", "sn", false, "!no_standby", "", "!no_standby", "!no_holder"},
 		{"oo", "sHs", false, "", "", "", "service_moves"},
 		{"oo", "-Hn", false, "", "", "", "!no_standby"},
 		{"oo", "nn", false, "", "", "", "!no_holder"},

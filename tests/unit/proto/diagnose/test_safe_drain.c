@@ -115,6 +115,7 @@ static void step_drain(struct world *w, int i)
 		assert_int_equal(node_facts_find_lease(&f, LEASE_RESTART)->here, LEASES_HELD);
 		n->held_service = w->holder == i;
 		assert_true(!n->held_service || f.services[0].standby_count > 0);
+		assert_true(w->is_running || !f.services[0].is_standby || f.services[0].standby_count > 1);
 		n->is_drained = true;
 		safe_drain_note_announced(&n->drain);
 	} else if (n->drain.step == SAFE_DRAIN_DONE) {
