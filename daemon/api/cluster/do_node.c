@@ -213,13 +213,16 @@ struct answer *do_NODE_STOP(struct call *c)
 {
 	const struct control_node *n = call_node(c);
 	struct answer *answer;
+	json_t *warnings;
 
 	if (n->under_systemd && !call_flag(c, "force"))
 		return call_fail_with(c, RPC_ERR_UNSUPPORTED, NULL,
 			"stop the service instead: systemctl stop p2posd; to stop the node anyway: --force",
 			"this node is managed by systemd");
+	/* The method is also available while the node is starting, and then knows nothing of the cluster. */
+	warnings = n->core && call_client(c)->control->is_ready ? facts_warn_of_stop(n, OPERATION_STOP) : json_array();
 	/* Answered first: from here on the loop is on its way out. */
-	answer = call_ok(c, json_pack("{s:b, s:o}", "stopping", 1, "warnings", facts_warn_of_stop(n, OPERATION_STOP)));
+	answer = call_ok(c, json_pack("{s:b, s:o}", "stopping", 1, "warnings", warnings));
 	n->stop(n->arg);
 	return answer;
 }
