@@ -8,6 +8,7 @@
 
 #include "cli/diag/doctor.h"
 #include "cli/local/service_file.h"
+#include "cli/reply.h"
 #include "cli/rpc.h"
 #include "cli/supervisor/process/child.h"
 #include "cli/ui/out.h"
@@ -17,17 +18,6 @@
 #define ENABLED_UNITS "/etc/systemd/system/*.wants/"
 #define NAME_SIZE     256           /* of a file */
 #define SYSTEMCTL_MS  10000
-
-static const json_t *find_service(const json_t *list, const char *name)
-{
-	const json_t *s;
-	size_t i;
-
-	json_array_foreach(json_object_get(list, "services"), i, s)
-		if (strcmp(out_text(s, "service"), name) == 0)
-			return s;
-	return NULL;
-}
 
 static bool has_enabled_unit(const char *service)
 {
@@ -43,16 +33,12 @@ static bool has_enabled_unit(const char *service)
 
 /* The cluster remembers a candidate until `service remove`, also if the server has lost its disk. A running supervisor
  * may have got its definition from the command line. Returns whether it reported a failure. */
-static bool check_lost_definition(struct doctor *d, const json_t *service)
+static bool check_lost_definition(struct doctor *d, const struct view_service *service)
 {
-	const char *name = out_text(service, "service");
+	const char *name = service->name;
 	char path[sizeof(CLI_SERVICES_DEFAULT) + NAME_SIZE], fix[NAME_SIZE + 128];
-	bool is_stopped = false;
-	const json_t *x;
-	size_t i;
+	bool is_stopped = service->self && service->self->state == REPORT_STOPPED;
 
-	json_array_foreach (json_object_get(service, "candidates"), i, x)
-		is_stopped |= json_is_true(json_object_get(x, "self")) && strcmp(out_text(x, "state"), "stopped") == 0;
 	(void)snprintf(path, sizeof(path), CLI_SERVICES_DEFAULT "/%s.json", name);
 	if (strcmp(d->data_dir, CLI_STATE_DEFAULT) != 0 || access(path, F_OK) == 0 || errno != ENOENT ||
 		!(is_stopped || has_enabled_unit(name)))
@@ -65,18 +51,17 @@ static bool check_lost_definition(struct doctor *d, const json_t *service)
 	return true;
 }
 
-static void check_service(struct doctor *d, const json_t *row, const json_t *service)
+static void check_service(struct doctor *d, const json_t *row, const struct view_service *service)
 {
-	const char *level = out_text(row, "level");
 	json_t *advice = json_array();
 
 	if (!check_lost_definition(d, service)) /* otherwise it would advise a start that cannot work */
 		verdict_advise(service, advice);
-	if (strcmp(level, "ok") == 0)
+	if (service->level == REGISTRY_LEVEL_OK)
 		doctor_say(d, DOCTOR_OK, "service", NULL, "%s is running on %s; standbys: %s", out_text(row, "name"),
 			out_text(row, "holder"), out_text(row, "standbys"));
 	else
-		doctor_say(d, strcmp(level, "warning") == 0 ? DOCTOR_WARN : DOCTOR_FAIL, "service",
+		doctor_say(d, service->level == REGISTRY_LEVEL_WARNING ? DOCTOR_WARN : DOCTOR_FAIL, "service",
 			json_string_value(json_array_get(advice, 0)), "%s: %s", out_text(row, "name"),
 			out_text(row, "reason"));
 	json_decref(advice);
@@ -173,7 +158,8 @@ static void check_definition(struct doctor *d, const char *path)
 		definition_deinit(&definition);
 }
 
-static void check_file(struct doctor *d, const char *path, const json_t *list)
+/* `list` is NULL if the daemon has sent none. */
+static void check_file(struct doctor *d, const char *path, const struct view_services *list)
 {
 	char name[NAME_SIZE], unit[NAME_SIZE + 16];
 	const char *flaw = definition_check_name(get_stem(path, name));
@@ -183,14 +169,14 @@ static void check_file(struct doctor *d, const char *path, const json_t *list)
 		return;
 	}
 	check_definition(d, path);
-	if (d->has_daemon && !find_service(list, name))
+	if (d->has_daemon && !(list && view_find_service(list, name)))
 		doctor_say(d, DOCTOR_FAIL, "service", NULL, "%s is defined on this server, but %s", name,
 			list ? "its supervisor has never run" : "the running p2posd does not support services");
 	(void)snprintf(unit, sizeof(unit), "p2pos-service@%s", name);
 	check_unit(d, unit);
 }
 
-static void check_files(struct doctor *d, const json_t *list)
+static void check_files(struct doctor *d, const struct view_services *list)
 {
 	glob_t found = {0};
 
@@ -204,6 +190,8 @@ static void check_files(struct doctor *d, const json_t *list)
 
 void doctor_check_services(struct doctor *d)
 {
+	struct view_services services = {0};
+	struct view_error error;
 	struct top t = {0};
 	char reason[32];
 	json_t *rows, *row;
@@ -212,18 +200,24 @@ void doctor_check_services(struct doctor *d)
 
 	if (d->has_daemon && rpc_try(d->c, "service.list", NULL, 0, &t.services, reason) == 0)
 		(void)rpc_try(d->c, "node.status", NULL, 0, &t.status, reason); /* for the names and the voters */
+	if (t.services && view_decode_services(json_object_get(t.services, "services"), &services, &error)) {
+		doctor_say(d, DOCTOR_FAIL, "service", NULL, REPLY_INVALID_FORMAT, "service.list", error.text);
+		top_deinit(&t);
+		return;
+	}
 	rows = overview_list_services(&t);
 	json_array_foreach(rows, i, row)
-		check_service(d, row, find_service(t.services, out_text(row, "name")));
+		check_service(d, row, view_find_service(&services, json_string_value(json_object_get(row, "name"))));
 	check_jobs(d, t.status);
-	problem = verdict_find_witness_problem(t.status, json_object_get(t.services, "services"));
+	problem = overview_find_witness_problem(&t);
 	if (problem)
 		doctor_say(d, DOCTOR_WARN, "witness", VERDICT_WITNESS_ADVICE, "%s", problem);
 	/* The files and units of the system do not belong to a node that has a data directory of its own. */
 	if (strcmp(d->data_dir, CLI_STATE_DEFAULT) == 0) {
-		check_files(d, t.services);
+		check_files(d, t.services ? &services : NULL);
 		check_enabled_units(d);
 	}
 	json_decref(rows);
+	view_services_deinit(&services);
 	top_deinit(&t);
 }

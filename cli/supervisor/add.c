@@ -253,14 +253,19 @@ static void print_added(struct cli *c, json_t *r)
 static void warn_of_two_voters(struct cli *c, const struct definition *d)
 {
 	bool allows_tiebreaker = definition_has_only_addresses(d) && !d->rank && !d->watchdog;
-	json_t *status = NULL;
+	struct view_status status = {0};
+	struct view_error error;
+	json_t *reply = NULL;
 	char reason[32];
 
-	if (rpc_try(c, "node.status", NULL, DAEMON_MS, &status, reason) == 0 && verdict_needs_witness(status)) {
+	if (rpc_try(c, "node.status", NULL, DAEMON_MS, &reply, reason))
+		return;
+	if (view_decode_status(reply, &status, &error) == 0 && verdict_needs_witness(&status)) {
 		out_note(c, "warning: %s", allows_tiebreaker ? VERDICT_TIEBREAKER_PROBLEM : VERDICT_WITNESS_PROBLEM);
 		out_note(c, "%s", VERDICT_WITNESS_ADVICE);
 	}
-	json_decref(status);
+	view_status_deinit(&status);
+	json_decref(reply);
 }
 
 static void warn_of_difference(struct cli *c, const char *service)

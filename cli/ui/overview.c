@@ -8,6 +8,7 @@
 #include "cli/ui/out.h"
 #include "proto/base/mem.h"
 #include "proto/diagnose/verdict.h"
+#include "proto/view/lease.h"
 
 #define STANDBYS_NAMED_MAX 2 /* further ones are counted */
 
@@ -33,6 +34,27 @@ const char *overview_get_label(const json_t *verdict)
 }
 
 /* ---- services and leases ---- */
+
+/* A daemon that lacks service.list has no services. */
+static int decode_services(const struct top *t, struct view_services *ret, struct view_error *ret_error)
+{
+	*ret = (struct view_services){0};
+	return t->services ? view_decode_services(json_object_get(t->services, "services"), ret, ret_error) : 0;
+}
+
+const char *overview_find_witness_problem(const struct top *t)
+{
+	struct view_status status = {0};
+	struct view_services services;
+	struct view_error error;
+	const char *problem = NULL;
+
+	if (decode_services(t, &services, &error) == 0 && view_decode_status(t->status, &status, &error) == 0)
+		problem = verdict_find_witness_problem(&status, &services);
+	view_services_deinit(&services);
+	view_status_deinit(&status);
+	return problem;
+}
 
 /* Returns a new string with names in place of peer ids, or null. */
 static json_t *name_peers(const struct top *t, const json_t *text)
@@ -95,72 +117,81 @@ static json_t *name_standbys(const struct top *t, const json_t *ids)
 	return v;
 }
 
-static json_t *make_row(const struct top *t, const json_t *o, const char *key, const char *state, const char *level,
-	const json_t *standbys)
+static json_t *make_row(const struct top *t, const json_t *o, const char *name, const char *state,
+	const char *level, const json_t *standbys)
 {
 	char age[32];
 
-	return json_pack("{s:s, s:s, s:o, s:o, s:s, s:s, s:o}", "name", out_text(o, key), "state", state, "holder",
+	return json_pack("{s:s, s:s, s:o, s:o, s:s, s:s, s:o}", "name", name, "state", state, "holder",
 		name_peers(t, json_object_get(o, "holder")), "standbys", name_standbys(t, standbys), "since",
 		top_age(t, json_string_value(json_object_get(o, "since")), age), "level", level, "reason",
 		strcmp(level, "ok") == 0 ? json_null() : name_peers(t, json_object_get(o, "reason")));
 }
 
-static const char *describe_state(const json_t *service)
+static json_t *make_invalid_row(const struct view_error *error)
 {
-	if (has_text(service, "state", "no_holder"))
-		return has_text(service, "level", "warning") ? "unknown" : OVERVIEW_NO_HOLDER;
-	if (has_text(service, "state", "stopped"))
+	return json_pack("{s:s, s:s, s:s, s:s+}", "name", "-", "state", "unknown", "level", "critical", "reason",
+		"invalid reply from p2posd: ", error->text);
+}
+
+static const char *describe_state(const struct view_service *s)
+{
+	if (s->state == REGISTRY_STATE_NO_HOLDER)
+		return s->level == REGISTRY_LEVEL_WARNING ? "unknown" : OVERVIEW_NO_HOLDER;
+	if (s->state == REGISTRY_STATE_STOPPED)
 		return "stopped";
-	if (has_text(service, "state", "failing"))
+	if (s->state == REGISTRY_STATE_FAILING)
 		return "FAILING";
-	if (json_is_true(json_object_get(service, "without_quorum")))
+	if (s->outage.is_down)
+		return OVERVIEW_DOWN;
+	if (s->is_without_quorum)
 		return "running without quorum";
-	return json_is_true(json_object_get(service, "paused")) ? "paused" : out_text(service, "state");
+	return s->is_paused ? "paused" : s->state_name;
 }
 
 json_t *overview_list_services(const struct top *t)
 {
+	struct view_services services;
+	struct view_error error;
 	json_t *rows = json_array();
-	const json_t *s, *x;
-	size_t i, k;
 
-	json_array_foreach(json_object_get(t->services, "services"), i, s) {
+	if (decode_services(t, &services, &error))
+		json_array_append_new(rows, make_invalid_row(&error));
+	for (size_t i = 0; i < services.count; i++) {
+		const struct view_service *s = &services.at[i];
 		json_t *standbys = json_array();
 
-		json_array_foreach(json_object_get(s, "candidates"), k, x)
-			if (has_text(x, "state", "standby") && json_is_true(json_object_get(x, "online")))
-				json_array_append(standbys, json_object_get(x, "peer_id"));
-		json_array_append_new(rows, make_row(t, s, "service", describe_state(s), out_text(s, "level"), standbys));
+		view_each_candidate (s, c)
+			if (c->state == REPORT_STANDBY && c->is_online)
+				json_array_append_new(standbys, json_string(c->peer_id));
+		json_array_append_new(
+			rows, make_row(t, s->json, s->name, describe_state(s), registry_level_name(s->level), standbys));
 		json_decref(standbys);
 	}
+	view_services_deinit(&services);
 	return sort_rows(rows);
-}
-
-static bool is_listed(const json_t *list, const char *key, const char *name)
-{
-	const json_t *x;
-	size_t i;
-
-	json_array_foreach(list, i, x)
-		if (has_text(x, key, name))
-			return true;
-	return false;
 }
 
 json_t *overview_list_leases(const struct top *t)
 {
-	const json_t *services = json_object_get(t->services, "services"), *l;
+	struct view_services services;
+	struct view_error error;
 	json_t *rows = json_array();
+	const json_t *entry;
 	size_t i;
 
-	json_array_foreach(json_object_get(t->leases, "leases"), i, l) {
-		bool is_held = json_is_string(json_object_get(l, "holder"));
+	(void)decode_services(t, &services, &error); /* the rows of the services report an error */
+	json_array_foreach (json_object_get(t->leases, "leases"), i, entry) {
+		struct view_lease l;
 
-		if (!is_listed(services, "service", out_text(l, "lease")))
-			json_array_append_new(rows, make_row(t, l, "lease", is_held ? "held" : OVERVIEW_NO_HOLDER,
-							    is_held ? "ok" : "critical", json_object_get(l, "waiting")));
+		if (view_decode_lease(entry, &l, &error))
+			json_array_append_new(rows, make_invalid_row(&error));
+		else if (!view_find_service(&services, l.name))
+			json_array_append_new(
+				rows, make_row(t, entry, l.name, l.holder_id ? "held" : OVERVIEW_NO_HOLDER,
+					      l.holder_id ? "ok" : "critical", json_object_get(entry, "waiting")));
 	}
+	view_services_deinit(&services);
 	return sort_rows(rows);
 }
 

@@ -8,6 +8,7 @@
 #include "cli/ui/top.h"
 
 #define OVERVIEW_NO_HOLDER "NO HOLDER"
+#define OVERVIEW_DOWN      "DOWN" /* in an outage, although it is starting or running */
 
 /* Returns a new VERDICT (rpc-methods.md), also for a daemon that reports none. */
 json_t *overview_get_verdict(const struct top *t);
@@ -15,8 +16,12 @@ json_t *overview_get_verdict(const struct top *t);
 /* "healthy", "at risk", "critical" or "unconfigured". */
 const char *overview_get_label(const json_t *verdict);
 
+/* The result of verdict_find_witness_problem(); NULL if a reply is missing or invalid. */
+const char *overview_find_witness_problem(const struct top *t);
+
 /* Return new arrays of {name, state, holder, standbys, since, level, reason}: texts, of which all but the first two
- * may be null. Problems come first. The leases of services are not listed again. */
+ * may be null. Problems come first. The leases of services are not listed again. An invalid reply gives a critical
+ * row that names the field. */
 json_t *overview_list_services(const struct top *t);
 json_t *overview_list_leases(const struct top *t);
 

@@ -60,7 +60,7 @@ static const struct {
 };
 
 struct facts {
-	json_int_t members, online, quorum;
+	json_int_t online, quorum;
 	json_int_t tolerates; /* failures of any server that leave the quorum and every service intact */
 	size_t services;
 	const char *outage;
@@ -68,23 +68,6 @@ struct facts {
 	size_t count[CODE_COUNT];        /* how often each code applies */
 	const char *subject[CODE_COUNT]; /* the first service or lease that it applies to */
 };
-
-static const char *get_text(const json_t *o, const char *key)
-{
-	const char *text = json_string_value(json_object_get(o, key));
-
-	return text ? text : "";
-}
-
-static bool has_text(const json_t *o, const char *key, const char *text)
-{
-	return strcmp(get_text(o, key), text) == 0;
-}
-
-static json_int_t get_number(const json_t *o, const char *key)
-{
-	return json_integer_value(json_object_get(o, key));
-}
 
 static void note_code(struct facts *f, enum code code, const char *subject)
 {
@@ -98,103 +81,78 @@ static void limit_tolerance(struct facts *f, json_int_t most)
 		f->tolerates = most > 0 ? most : 0;
 }
 
-static void read_jobs(struct facts *f, const json_t *failed)
+static void read_leases(struct facts *f, const struct view_lease_status *leases, const struct view_services *services)
 {
-	f->subject[FAILED_JOB] = json_string_value(json_array_get(failed, 0));
-	f->count[FAILED_JOB] = f->subject[FAILED_JOB] ? json_array_size(failed) : 0;
-}
-
-static void read_leases(struct facts *f, const json_t *status, const json_t *services)
-{
-	const json_t *problem = json_object_get(status, "problem"), *x, *service;
-	json_int_t online = 0;
-	size_t i, k;
-
-	if (!json_is_true(json_object_get(status, "used")))
+	if (!leases->is_used)
 		return;
 	/* During a membership change the voters are not the members, and may have less to spare. */
-	json_array_foreach(json_object_get(status, "voters"), i, x)
-		online += json_is_true(json_object_get(x, "online"));
-	limit_tolerance(f, online - get_number(status, "quorum"));
-	if (json_is_object(problem)) {
-		f->outage = get_text(problem, "reason");
+	limit_tolerance(f, leases->online_voter_count - leases->quorum);
+	if (leases->problem) {
+		f->outage = leases->problem;
 		note_code(f, LEASES_UNAVAILABLE, NULL);
 		limit_tolerance(f, 0);
 	}
-	json_array_foreach(json_object_get(status, "without_holder"), i, x) {
-		bool is_service = false;
-
-		json_array_foreach(services, k, service)
-			is_service = is_service || has_text(service, "service", get_text(x, "lease"));
-		if (!is_service)
-			note_code(f, LEASE_VACANT, get_text(x, "lease"));
-	}
+	for (size_t i = 0; i < leases->vacant_count; i++)
+		if (!view_find_service(services, leases->vacant[i]))
+			note_code(f, LEASE_VACANT, leases->vacant[i]);
 }
 
-static void read_copies(struct facts *f, const json_t *service)
+static void read_copies(struct facts *f, const struct view_service *service)
 {
-	const json_t *candidate, *problem;
-	enum code code = ALL_WELL;
-	size_t i, k;
+	bool is_blocked = false, has_problem = false;
 
-	json_array_foreach(json_object_get(service, "candidates"), i, candidate)
-		json_array_foreach (json_object_get(json_object_get(candidate, "postgres"), "problems"), k, problem) {
-			if (has_text(candidate, "state", "running") &&
-				has_text(problem, "code", pg_problem_code(PG_PROBLEM_COMMITS_BLOCKED)))
-				code = COMMITS_BLOCKED;
-			else if (code == ALL_WELL)
-				code = COPY_PROBLEM;
-		}
-	if (code != ALL_WELL)
-		note_code(f, code, get_text(service, "service"));
+	view_each_candidate (service, c) {
+		is_blocked |= c->state == REPORT_RUNNING && c->copy.has_problem[PG_PROBLEM_COMMITS_BLOCKED];
+		has_problem |= c->copy.problem_count > 0;
+	}
+	if (has_problem)
+		note_code(f, is_blocked ? COMMITS_BLOCKED : COPY_PROBLEM, service->name);
 }
 
 /* The longest outage is the subject. */
-static void read_outage(struct facts *f, const char *name, const json_t *outage)
+static void read_outage(struct facts *f, const char *name, const struct view_outage *outage)
 {
-	if (!json_is_object(outage))
+	if (!outage->is_down)
 		return;
 	note_code(f, DOWN, name);
 	limit_tolerance(f, 0);
-	if (get_number(outage, "down_ms") > f->down_ms) {
-		f->down_ms = get_number(outage, "down_ms");
+	if (outage->down_ms > f->down_ms) {
+		f->down_ms = outage->down_ms;
 		f->subject[DOWN] = name;
 	}
 }
 
-static void read_service(struct facts *f, const json_t *service)
+static void read_service(struct facts *f, const struct view_service *s)
 {
-	const char *name = get_text(service, "service");
-
 	f->services++;
-	if (json_is_true(json_object_get(service, "stopped")) && has_text(service, "level", "warning")) {
-		note_code(f, STOPPED, name);
+	if (s->is_stopped && s->level == REGISTRY_LEVEL_WARNING) {
+		note_code(f, STOPPED, s->name);
 		return;
 	}
 	/* A missing holder is only a warning on a node that has just started, and has not heard from it yet. */
-	if (has_text(service, "state", "no_holder"))
-		note_code(f, has_text(service, "level", "warning") ? HOLDER_UNKNOWN : NO_HOLDER, name);
-	if (has_text(service, "state", "failing"))
-		note_code(f, FAILING, name);
-	if (json_is_true(json_object_get(service, "without_quorum")))
-		note_code(f, WITHOUT_QUORUM, name);
-	if (has_text(service, "state", "starting"))
-		note_code(f, STARTING, name);
-	if (get_number(service, "standbys") == 0)
-		note_code(f, NO_STANDBY, name);
-	if (json_is_true(json_object_get(service, "paused")))
-		note_code(f, PAUSED, name);
-	if (json_is_true(json_object_get(service, "definitions_differ")))
-		note_code(f, DEFINITIONS_DIFFER, name);
-	read_outage(f, name, json_object_get(service, "outage"));
-	read_copies(f, service);
-	limit_tolerance(f, get_number(service, "standbys"));
+	if (s->state == REGISTRY_STATE_NO_HOLDER)
+		note_code(f, s->level == REGISTRY_LEVEL_WARNING ? HOLDER_UNKNOWN : NO_HOLDER, s->name);
+	if (s->state == REGISTRY_STATE_FAILING)
+		note_code(f, FAILING, s->name);
+	if (s->is_without_quorum)
+		note_code(f, WITHOUT_QUORUM, s->name);
+	if (s->state == REGISTRY_STATE_STARTING)
+		note_code(f, STARTING, s->name);
+	if (s->standby_count == 0)
+		note_code(f, NO_STANDBY, s->name);
+	if (s->is_paused)
+		note_code(f, PAUSED, s->name);
+	if (s->definitions_differ)
+		note_code(f, DEFINITIONS_DIFFER, s->name);
+	read_outage(f, s->name, &s->outage);
+	read_copies(f, s);
+	limit_tolerance(f, s->standby_count);
 }
 
-static void put_running(const struct facts *f, const json_t *services, struct buf *out)
+static void put_running(const struct facts *f, const struct view_services *services, struct buf *out)
 {
 	if (f->services == 1)
-		(void)buf_printf(out, "service %s is running", get_text(json_array_get(services, 0), "service"));
+		(void)buf_printf(out, "service %s is running", services->at[0].name);
 	else if (f->services > 1)
 		(void)buf_printf(out, "%s %zu services are running", f->services == 2 ? "the" : "all", f->services);
 	else
@@ -227,7 +185,7 @@ static void put_outage(const struct facts *f, enum code code, struct buf *out)
 		(void)buf_printf(out, "; %s has been down for %s", f->subject[DOWN], span);
 }
 
-static json_t *write_headline(const struct facts *f, enum code code, const json_t *services)
+static json_t *write_headline(const struct facts *f, enum code code, const struct view_services *services)
 {
 	struct buf out = BUF_INIT;
 	json_t *text;
@@ -275,22 +233,21 @@ static json_t *write_tolerance(const struct facts *f, enum code code)
 	return json_string("tolerates no more failures");
 }
 
-json_t *verdict_decide(const json_t *status, const json_t *services)
+static json_t *decide(const struct view_status *status, const struct view_services *services)
 {
-	const json_t *node = json_object_get(status, "node"), *cluster = json_object_get(status, "cluster"), *service;
-	struct facts f = {.members = get_number(cluster, "members"), .online = get_number(cluster, "online"),
-		.quorum = get_number(cluster, "quorum")};
+	struct facts f = {.online = status->online_count, .quorum = status->quorum};
 	enum code code = UNCONFIGURED;
-	size_t i;
 
-	if (has_text(node, "state", "healthy"))
-		f.tolerates = f.online > f.quorum ? f.online - f.quorum : 0;
-	else
-		note_code(&f, has_text(node, "state", "degraded") ? NO_QUORUM : UNCONFIGURED, NULL);
-	read_leases(&f, json_object_get(status, "lease_status"), services);
-	json_array_foreach(services, i, service)
-		read_service(&f, service);
-	read_jobs(&f, json_object_get(status, "failed_jobs"));
+	switch (status->state) {
+	case VIEW_NODE_HEALTHY: f.tolerates = f.online > f.quorum ? f.online - f.quorum : 0; break;
+	case VIEW_NODE_DEGRADED: note_code(&f, NO_QUORUM, NULL); break;
+	case VIEW_NODE_UNCONFIGURED: note_code(&f, UNCONFIGURED, NULL); break;
+	}
+	read_leases(&f, &status->leases, services);
+	for (size_t i = 0; i < services->count; i++)
+		read_service(&f, &services->at[i]);
+	f.subject[FAILED_JOB] = status->first_failed_job;
+	f.count[FAILED_JOB] = status->failed_job_count;
 	if (f.tolerates == 0)
 		note_code(&f, NO_TOLERANCE, NULL);
 	while (code < ALL_WELL && f.count[code] == 0)
@@ -302,25 +259,44 @@ json_t *verdict_decide(const json_t *status, const json_t *services)
 		"text", write_headline(&f, code, services), "tolerance_text", write_tolerance(&f, code));
 }
 
-bool verdict_needs_witness(const json_t *status)
+static json_t *describe_invalid_reply(const struct view_error *error)
 {
-	size_t voters = json_array_size(json_object_get(json_object_get(status, "lease_status"), "voters"));
-
-	/* A new member does not help until it votes. Earlier releases do not list the voters. */
-	return voters ? voters == 2 : get_number(json_object_get(status, "cluster"), "members") == 2;
+	return json_pack("{s:s, s:s, s:s+}", "level", "critical", "code", "invalid_reply", "text",
+		"invalid reply from p2posd: ", error->text);
 }
 
-static bool has_tiebreaker(const json_t *service)
+json_t *verdict_decide(const json_t *status, const json_t *services)
 {
-	const json_t *candidates = json_object_get(service, "candidates");
+	struct view_services list = {0};
+	struct view_status node = {0};
+	struct view_error error;
+	json_t *verdict;
+	int err = view_decode_status(status, &node, &error);
+
+	if (!err && services)
+		err = view_decode_services(services, &list, &error);
+	verdict = err ? describe_invalid_reply(&error) : decide(&node, &list);
+	view_services_deinit(&list);
+	view_status_deinit(&node);
+	return verdict;
+}
+
+bool verdict_needs_witness(const struct view_status *status)
+{
+	int64_t voters = status->leases.voter_count;
+
+	/* A new member does not help until it votes. Earlier releases do not list the voters. */
+	return voters ? voters == 2 : status->member_count == 2;
+}
+
+static bool has_tiebreaker(const struct view_service *service)
+{
 	bool is_found = false;
 
-	for (size_t i = 0; i < json_array_size(candidates); i++) {
-		const json_t *x = json_array_get(candidates, i);
-
-		if (json_object_get(json_object_get(x, "details"), REPORT_TIEBREAKER_KEY))
+	view_each_candidate (service, c) {
+		if (view_find_detail(c, REPORT_TIEBREAKER_KEY))
 			is_found = true;
-		else if (!has_text(x, "state", "stopped"))
+		else if (c->state != REPORT_STOPPED)
 			return false;
 	}
 	return is_found;
@@ -342,50 +318,56 @@ static bool has_only_addresses(const char *summary)
 	return !strstr(summary, "...");
 }
 
-const char *verdict_find_witness_problem(const json_t *status, const json_t *services)
+const char *verdict_find_witness_problem(const struct view_status *status, const struct view_services *services)
 {
 	const char *problem = NULL;
-	const json_t *service;
-	size_t i;
 
 	if (!verdict_needs_witness(status))
 		return NULL;
-	json_array_foreach(services, i, service) {
-		if (has_tiebreaker(service))
+	for (size_t i = 0; i < services->count; i++) {
+		const struct view_service *s = &services->at[i];
+
+		if (has_tiebreaker(s))
 			continue;
-		if (has_only_addresses(get_text(service, "summary")))
+		if (s->summary && has_only_addresses(s->summary))
 			return VERDICT_TIEBREAKER_PROBLEM;
 		problem = VERDICT_WITNESS_PROBLEM;
 	}
 	return problem;
 }
 
-void verdict_advise(const json_t *service, json_t *advice)
+/* Returns NULL if the candidate needs no advice. */
+static json_t *advise_candidate(const char *service, const struct view_candidate *c)
 {
-	const json_t *candidates = json_object_get(service, "candidates"), *x;
-	const char *name = get_text(service, "service");
-	size_t i, most = json_array_size(advice) + VERDICT_ADVICE_MAX;
+	const char *server = view_name_candidate(c);
 
-	if (has_text(service, "state", "stopped")) {
-		json_array_append_new(advice, json_sprintf("start the service again: p2posctl service start %s", name));
+	if (!c->is_online || c->has_unknown_state)
+		return NULL;
+	if (c->state == REPORT_STOPPED)
+		return json_sprintf(
+			"on %s, start the supervisor of %s: systemctl start p2pos-service@%s", server, service, service);
+	if (c->state == REPORT_NOT_READY && c->is_drained)
+		return json_sprintf("on %s, when its maintenance is over: p2posctl node undrain", server);
+	if (c->state == REPORT_FAILING || c->state == REPORT_STUCK || c->state == REPORT_BACKOFF ||
+		c->state == REPORT_NOT_READY)
+		return json_sprintf("on %s, find out what is wrong with %s: journalctl -u p2pos-service@%s -n 30",
+			server, service, service);
+	return NULL;
+}
+
+void verdict_advise(const struct view_service *service, json_t *advice)
+{
+	size_t most = json_array_size(advice) + VERDICT_ADVICE_MAX;
+
+	if (service->state == REGISTRY_STATE_STOPPED) {
+		json_array_append_new(
+			advice, json_sprintf("start the service again: p2posctl service start %s", service->name));
 		return;
 	}
-	json_array_foreach(candidates, i, x) {
-		const char *server = *get_text(x, "name") ? get_text(x, "name") : get_text(x, "peer_id");
+	for (size_t i = 0; i < service->candidate_count && json_array_size(advice) < most; i++) {
+		json_t *piece = advise_candidate(service->name, &service->candidates[i]);
 
-		if (!json_is_true(json_object_get(x, "online")) || json_array_size(advice) == most)
-			continue;
-		if (has_text(x, "state", "stopped"))
-			json_array_append_new(advice,
-				json_sprintf("on %s, start the supervisor of %s: systemctl start p2pos-service@%s", server,
-					name, name));
-		else if (has_text(x, "state", "not_ready") && json_is_true(json_object_get(x, "drained")))
-			json_array_append_new(advice,
-				json_sprintf("on %s, when its maintenance is over: p2posctl node undrain", server));
-		else if (has_text(x, "state", "failing") || has_text(x, "state", "stuck") ||
-			 has_text(x, "state", "backoff") || has_text(x, "state", "not_ready"))
-			json_array_append_new(advice,
-				json_sprintf("on %s, find out what is wrong with %s: journalctl -u p2pos-service@%s -n 30",
-					server, name, name));
+		if (piece)
+			json_array_append_new(advice, piece);
 	}
 }

@@ -6,19 +6,18 @@
 #ifndef P2POS_DIAGNOSE_VERDICT_H
 #define P2POS_DIAGNOSE_VERDICT_H
 
-#include <jansson.h>
-#include <stdbool.h>
+#include "proto/view/node.h"
 
-/* Returns a new VERDICT object. Of `status`, it reads node.state, the counts in `cluster`, lease_status and
- * failed_jobs. `services` is an array of service views, or NULL. */
+/* Returns a new VERDICT object. `services` is an array of service views, or NULL. If an input cannot be decoded, the
+ * verdict is critical and has only a code and a text, which names the field. */
 json_t *verdict_decide(const json_t *status, const json_t *services);
 
 /* Appends one piece of advice to `advice` for each candidate that keeps the service from being fully available.
  * Each names its server. Offline candidates are left out, because the diagnosis of the member covers them. */
-void verdict_advise(const json_t *service, json_t *advice);
+void verdict_advise(const struct view_service *service, json_t *advice);
 
-/* Are there exactly two voters, so that the failure of either stops every service? `status` is as above. */
-bool verdict_needs_witness(const json_t *status);
+/* Are there exactly two voters, so that the failure of either stops every service? */
+bool verdict_needs_witness(const struct view_status *status);
 
 /* What the commands say in that case, if there is a service. */
 #define VERDICT_WITNESS_PROBLEM "the cluster has only two voters, so services stop if either server fails, even a standby"
@@ -27,7 +26,7 @@ bool verdict_needs_witness(const json_t *status);
 	"add a witness, a third member that runs no service, and join it with the string from: p2posctl node join-string"
 
 /* The problem to state for these service views; NULL if there are not two voters, or every service has a tiebreaker. */
-const char *verdict_find_witness_problem(const json_t *status, const json_t *services);
+const char *verdict_find_witness_problem(const struct view_status *status, const struct view_services *services);
 
 #define VERDICT_ADVICE_MAX 4 /* pieces for one service; further candidates are not mentioned */
 

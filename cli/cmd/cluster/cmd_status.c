@@ -220,17 +220,17 @@ void status_print_pending(const json_t *r, const char *before)
 		out_number(r, "pending") == 1 ? " is waiting" : "s are waiting");
 }
 
-static void advise_witness(struct cli *c, const json_t *status)
+static void advise_witness(struct cli *c, json_t *status)
 {
-	json_t *list = NULL;
+	struct top t = {.status = status};
 	const char *problem;
 	char reason[32];
 
-	(void)rpc_try(c, "service.list", NULL, 0, &list, reason);
-	problem = verdict_find_witness_problem(status, json_object_get(list, "services"));
+	(void)rpc_try(c, "service.list", NULL, 0, &t.services, reason);
+	problem = overview_find_witness_problem(&t);
 	if (problem)
 		hint_printf("\nWarning: %s\nFix: %s\n", problem, VERDICT_WITNESS_ADVICE);
-	json_decref(list);
+	json_decref(t.services);
 }
 
 static void print_status(struct cli *c, json_t *r)
@@ -243,7 +243,7 @@ static void print_status(struct cli *c, json_t *r)
 	status_print_members(c, json_object_get(r, "members"));
 	out_contested(json_object_get(r, "members"));
 	print_alerts(r);
-	if (out_number(json_object_get(r, "verdict"), "services") > 0 && verdict_needs_witness(r))
+	if (out_number(json_object_get(r, "verdict"), "services") > 0)
 		advise_witness(c, r);
 	status_print_pending(r, "\n");
 }

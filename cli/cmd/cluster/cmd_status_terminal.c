@@ -79,7 +79,7 @@ static void print_reasons(const json_t *rows)
 
 static void print_problems(const struct top *t)
 {
-	const char *problem = verdict_find_witness_problem(t->status, json_object_get(t->services, "services"));
+	const char *problem = overview_find_witness_problem(t);
 	const json_t *a;
 	struct buf text = BUF_INIT;
 	size_t i;

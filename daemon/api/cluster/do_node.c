@@ -439,17 +439,19 @@ static void add_invitation(const struct control_node *n, json_t *notes)
 
 static void explain_services(const struct control_node *n, json_t *result)
 {
-	json_t *services = n->services ? service_status_list(n) : NULL, *problems = json_array(), *advice = json_array(), *s;
-	size_t i;
+	json_t *services = n->services ? service_status_list(n) : json_array();
+	json_t *problems = json_array(), *advice = json_array();
+	struct view_services list = {0};
+	struct view_error error;
 
-	json_array_foreach(services, i, s) {
-		const char *reason = json_string_value(json_object_get(s, "reason"));
-
-		if (reason)
-			json_array_append_new(problems,
-				json_sprintf("%s: %s", json_string_value(json_object_get(s, "service")), reason));
+	if (view_decode_services(services, &list, &error))
+		json_array_append_new(problems, json_string(error.text));
+	for (const struct view_service *s = list.at; s && s < list.at + list.count; s++) {
+		if (s->reason)
+			json_array_append_new(problems, json_sprintf("%s: %s", s->name, s->reason));
 		verdict_advise(s, advice);
 	}
+	view_services_deinit(&list);
 	json_object_set_new(result, "service_problems", problems);
 	json_array_extend(json_object_get(result, "remedies"), advice);
 	json_array_extend(json_object_get(result, "lines"), advice);

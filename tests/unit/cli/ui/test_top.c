@@ -7,6 +7,7 @@
 #include "cli/ui/screen.h"
 #include "proto/base/rfc3339.h"
 #include "tests/lib/p2ptest.h"
+#include "tests/lib/replies.h"
 
 #define WEB1 "12D3KooWA3fePHe8bu9b1kmhSvcRUuePsoD5H4DhFYgCXHyYRZqW"
 #define WEB2 "12D3KooWFb5BpwYtWBTAnjUTGV5JCmgvMbTTuCXKXsexKuGw82mm"
@@ -37,6 +38,7 @@ static json_t *status(double rtt_ms)
 			  "\"rtt_ms\":8.1,\"transport\":\"tcp\",\"address\":\"/ip4/198.51.100.7/tcp/4100\"}]}");
 	json_t *web2 = json_array_get(json_object_get(s, "members"), 1);
 
+	(void)replies_complete_status(s);
 	if (rtt_ms >= 0) {
 		json_object_set_new(web2, "rtt_ms", json_real(rtt_ms));
 		return s;
@@ -64,7 +66,7 @@ static json_t *large_status(int count)
 				"2026-11-20T11:20:25Z"));
 	}
 	json_object_set_new(s, "members", members);
-	return s;
+	return replies_complete_status(s);
 }
 
 static void at(const char *time)
@@ -137,6 +139,8 @@ static void lose_web2(void)
 		parse("{\"services\":[{\"service\":\"web\",\"state\":\"running\",\"level\":\"ok\",\"holder\":\"" WEB3 "\","
 		      "\"since\":\"2026-11-20T11:19:51Z\",\"standbys\":1,\"candidates\":[{\"peer_id\":\"" WEB1 "\","
 		      "\"state\":\"standby\",\"online\":true}]}]}"));
+	(void)replies_complete_leases(json_object_get(t.leases, "leases"));
+	(void)replies_complete_services(json_object_get(t.services, "services"));
 	top_take_timeline(&t,
 		parse("{\"events\":[{\"at\":\"2026-11-12T10:00:00Z\",\"kind\":\"presence\",\"what\":\"started\",\"peer_id\":\"" WEB1
 		      "\"},{\"at\":\"2026-11-20T11:00:00Z\",\"kind\":\"snapshot\",\"action\":\"applied\",\"members\":3},"
@@ -354,7 +358,7 @@ static void leases_without_a_holder_come_first(void **state)
 		json_array_append_new(leases, json_pack("{s:s, s:s?, s:s?}", "lease", name, "holder", i < 8 ? WEB2 : NULL,
 			"reason", i < 8 ? NULL : "too few answer"));
 	}
-	top_replace(&t.leases, json_pack("{s:o}", "leases", leases));
+	top_replace(&t.leases, json_pack("{s:o}", "leases", replies_complete_leases(leases)));
 	assert_contains(render(80, 24), "\nLEASE 3/9  STATE      HOLDER  STANDBYS  SINCE\n"
 			  "l8         NO HOLDER  -       none      -      too few answer\nl0         held       web2");
 	assert_lacks(render(80, 24), "l3 ");

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "tests/lib/p2ptest.h"
+#include "tests/lib/replies.h"
 
 #define SERVICE(name, state, standbys, more) "{'service':'" name "','state':'" state "','standbys':" #standbys more "}"
 #define WEB(standbys)                        SERVICE("web", "running", standbys, "")
@@ -27,10 +28,10 @@ static json_t *parse(const char *text)
 static const char *decide(const char *state, int online, int members, const char *leases, const char *services)
 {
 	static char line[512];
-	json_t *list = parse(services);
+	json_t *list = replies_complete_services(parse(services));
 	json_t *status = json_pack("{s:{s:s}, s:{s:i, s:i, s:i}, s:o}", "node", "state", state, "cluster", "online", online,
 		"members", members, "quorum", members / 2 + 1, "lease_status", parse(leases));
-	json_t *v = verdict_decide(status, list);
+	json_t *v = verdict_decide(replies_complete_status(status), json_is_null(list) ? NULL : list);
 	const char *tolerance = json_string_value(json_object_get(v, "tolerance_text"));
 
 	(void)snprintf(line, sizeof(line), "%s %s %d: %s; %s", json_string_value(json_object_get(v, "level")),
@@ -128,33 +129,38 @@ static void the_voters_may_tolerate_less_than_the_members(void **state)
 		"warning no_tolerance 0: service web is running, but no server may fail; tolerates no more failures");
 }
 
-static bool needs_witness(const char *text)
+static void an_invalid_reply_is_critical(void **state)
 {
-	json_t *status = parse(text);
-	bool needs = verdict_needs_witness(status);
+	(void)state;
+	assert_string_equal(decide("healthy", 3, 3, "null", "[" SERVICE("web", "running", 1, ",'paused':1") "]"),
+		"critical invalid_reply 0: invalid reply from p2posd: field 'paused' is not a boolean; -");
+}
 
-	json_decref(status);
-	return needs;
+static bool needs_witness(int members, int voters)
+{
+	return verdict_needs_witness(&(struct view_status){.member_count = members, .leases.voter_count = voters});
 }
 
 static void exactly_two_voters_need_a_witness(void **state)
 {
 	(void)state;
-	assert_true(needs_witness("{'cluster':{'members':2}}"));
-	assert_true(needs_witness("{'cluster':{'members':3},'lease_status':{'voters':[{},{}]}}"));
-	assert_false(needs_witness("{'cluster':{'members':3,'online':2},'lease_status':{'voters':[{},{},{}]}}"));
-	assert_false(needs_witness("{'cluster':{'members':1},'lease_status':{'voters':[]}}"));
-	assert_false(needs_witness("null"));
+	assert_true(needs_witness(2, 0));
+	assert_true(needs_witness(3, 2));
+	assert_false(needs_witness(3, 3));
+	assert_false(needs_witness(1, 0));
 }
 
 static const char *find_witness_problem(const char *summary, const char *second_details)
 {
-	json_t *status = parse("{'cluster':{'members':2}}");
 	json_t *services = json_pack("[{s:s, s:[o, {s:o}]}]", "summary", summary, "candidates",
 		parse("{'details':{'tiebreaker':'192.0.2.1'}}"), "details", parse(second_details));
-	const char *problem = verdict_find_witness_problem(status, services);
+	struct view_services list;
+	struct view_error error;
+	const char *problem;
 
-	json_decref(status);
+	assert_ok(view_decode_services(replies_complete_services(services), &list, &error));
+	problem = verdict_find_witness_problem(&(struct view_status){.member_count = 2}, &list);
+	view_services_deinit(&list);
 	json_decref(services);
 	return problem;
 }
@@ -180,6 +186,7 @@ int main(void)
 		cmocka_unit_test(the_most_serious_problem_is_the_verdict),
 		cmocka_unit_test(lease_problems_are_critical_on_a_healthy_node),
 		cmocka_unit_test(the_voters_may_tolerate_less_than_the_members),
+		cmocka_unit_test(an_invalid_reply_is_critical),
 		cmocka_unit_test(exactly_two_voters_need_a_witness),
 		cmocka_unit_test(a_tiebreaker_on_every_candidate_replaces_the_witness),
 	};

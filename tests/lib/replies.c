@@ -1,0 +1,56 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "tests/lib/replies.h"
+
+/* `target` is an object or an array of objects. Anything else is left alone. */
+static void complete(json_t *target, json_t *take_defaults)
+{
+	json_t *item;
+	size_t i;
+
+	if (json_is_object(target))
+		json_object_update_missing(target, take_defaults);
+	json_array_foreach (target, i, item)
+		json_object_update_missing(item, take_defaults);
+	json_decref(take_defaults);
+}
+
+json_t *replies_complete_status(json_t *status)
+{
+	complete(status, json_pack("{s:{}, s:{}, s:[]}", "node", "cluster", "members"));
+	complete(json_object_get(status, "node"),
+		json_pack("{s:s, s:s, s:n}", "peer_id", "id", "state", "healthy", "drained_at"));
+	complete(json_object_get(status, "cluster"), json_pack("{s:i, s:i, s:i}", "members", 0, "online", 0, "quorum", 0));
+	complete(json_object_get(status, "members"),
+		json_pack("{s:n, s:n, s:n, s:b}", "name", "version", "drained_at", "restarting", 0));
+	complete(json_object_get(status, "lease_status"),
+		json_pack("{s:b, s:i, s:n, s:[], s:[]}", "used", 0, "quorum", 0, "problem", "voters", "without_holder"));
+	complete(json_object_get(json_object_get(status, "lease_status"), "voters"), json_pack("{s:b}", "online", 0));
+	return status;
+}
+
+json_t *replies_complete_services(json_t *services)
+{
+	json_t *s;
+	size_t i;
+
+	complete(services, json_pack("{s:s, s:s, s:s, s:n, s:n, s:n, s:n, s:n, s:b, s:b, s:i, s:[]}", "service", "web",
+				   "state", "running", "level", "ok", "reason", "summary", "holder", "holder_name",
+				   "token", "paused", 0, "definitions_differ", 0, "standbys", 0, "candidates"));
+	json_array_foreach (services, i, s) {
+		complete(json_object_get(s, "outage"),
+			json_pack("{s:n, s:n, s:s, s:i}", "since", "reason", "cause", "unknown", "attempts", 0));
+		complete(json_object_get(s, "candidates"),
+			json_pack("{s:s, s:s, s:b, s:b, s:i, s:i, s:{}, s:n, s:n, s:n, s:n, s:n, s:n, s:n, s:n}",
+				"peer_id", "id", "state", "standby", "self", 0, "online", 1, "priority", 0, "ready_ms",
+				0, "details", "name", "address", "reason", "definition", "summary", "token", "rank",
+				"rank_token"));
+	}
+	return services;
+}
+
+json_t *replies_complete_leases(json_t *leases)
+{
+	complete(leases, json_pack("{s:s, s:n, s:n, s:n, s:n, s:i, s:i, s:i, s:[]}", "here", "none", "holder", "reason",
+				 "promise", "token", "left_ms", 0, "hard_ms", 0, "members", 1, "waiting"));
+	return leases;
+}
