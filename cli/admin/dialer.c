@@ -317,7 +317,8 @@ int dialer_ask_as_admin(struct cli *c, const char *address, const struct key_pai
 	const char **ret_why)
 {
 	struct dialer d = {.c = c, .fd = -1, .protocol = protocol, .question = question, .answer = answer,
-		.out = BUF_WITH_MAX(SEND_BYTES_MAX), .why = "", .until = cli_clock_ms() + (c->timeout_ms ? c->timeout_ms : DIALER_MS)};
+		.out = BUF_WITH_MAX(SEND_BYTES_MAX), .why = "",
+		.until = cli_clock_ms() + (c->timeout_ms ? c->timeout_ms : DIALER_MS)};
 	uint8_t pb[KEY_PUBLIC_PB_BYTES];
 	struct noise_static noise = {0};
 

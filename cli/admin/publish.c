@@ -95,7 +95,8 @@ static void note_applied(struct publication *p, const char *to, bool changed)
 	p->applied = true;
 	p->changed = p->changed || changed;
 	if (maddr_parse(bytes_str(to), &m) == 0 && maddr_split_peer(&m, &id))
-		json_array_append_new(p->pushed, json_pack("{s:s,s:b}", "peer_id", peer_id_text(&id, text), "applied", 1));
+		json_array_append_new(p->pushed,
+			json_pack("{s:s,s:b}", "peer_id", peer_id_text(&id, text), "applied", 1));
 }
 
 static void push_to(struct publication *p, const char *to)
@@ -277,10 +278,10 @@ int publish_straight(struct cli *c, struct bytes text, out_printer *print)
 		rpc_reply_deinit(&p.refusal);
 	}
 	if (!code)
-		r = json_pack("{s:b,s:b,s:b,s:s?,s:o,s:O,s:O,s:O}", "changed", p.changed, "applied", p.applied, "confirmed",
-			p.is_confirmed, "unconfirmed_because",
-			p.is_confirmed ? NULL : "the change was not ordered with concurrent ones", "snapshot", snapinfo(&s),
-			"pushed", p.pushed, "failed", p.failed, "warnings", p.warnings);
+		r = json_pack("{s:b,s:b,s:b,s:s?,s:o,s:O,s:O,s:O}", "changed", p.changed, "applied", p.applied,
+			"confirmed", p.is_confirmed, "unconfirmed_because",
+			p.is_confirmed ? NULL : "the change was not ordered with concurrent ones", "snapshot",
+			snapinfo(&s), "pushed", p.pushed, "failed", p.failed, "warnings", p.warnings);
 	snapshot_deinit(&s);
 	if (!code && !p.applied) {
 		json_decref(r);

@@ -145,6 +145,7 @@ class Roles(WithSsh):
         self.type(f"{program} --host outsider@web1 status", 77)
         [undrain] = advice.commands(self.type(f"{program} --host web1 node drain").out)
         self.type(undrain, text="back in service")
+        self.type(f"{program} --host web1 --timeout 100ms node drain --wait", 75)  # the only member is the quorum
 
 
 class Failures(WithSsh):

@@ -39,7 +39,8 @@ static int ask_daemon(struct cli *c, json_t **ret_check)
 		return code;
 	if (is_older)
 		return older_daemon_check(c, is_upgrade ? OPERATION_UPGRADE : OPERATION_STOP, ret_check);
-	return rpc_call(c, "node.check", json_pack("{s:s}", "operation", is_upgrade ? "upgrade" : "stop"), 0, ret_check);
+	return rpc_call(c, "node.check", json_pack("{s:s}", "operation", is_upgrade ? "upgrade" : "stop"), 0,
+		ret_check);
 }
 
 static bool is_safe(const json_t *check)
@@ -164,7 +165,8 @@ static int check_removal(struct cli *c)
 	(void)snprintf(reason, sizeof(reason), "%lld of %lld members would be online; quorum is %lld",
 		out_number(json_object_get(r, "online"), "after"), out_number(json_object_get(r, "members"), "after"),
 		out_number(json_object_get(r, "quorum"), "after"));
-	answer = json_pack("{s:b, s:s, s:O*}", "can", can, "reason", reason, "warnings", json_object_get(r, "warnings"));
+	answer = json_pack("{s:b, s:s, s:O*}", "can", can, "reason", reason, "warnings",
+		json_object_get(r, "warnings"));
 	json_decref(r);
 	return out_result(c, answer, can ? CLI_OK : CLI_FAILED, print_answer);
 }

@@ -23,7 +23,8 @@ int drain_safely(struct cli *c, bool is_permanent, int64_t timeout_ms, json_t **
 	if (is_older)
 		return older_daemon_drain(c, is_permanent ? OPERATION_LEAVE : OPERATION_DRAIN, timeout_ms, ret_result);
 	return rpc_call(c, "node.drain",
-		json_pack("{s:b, s:b, s:I}", "safe", 1, "permanent", is_permanent, "timeout_ms", (json_int_t)timeout_ms),
+		json_pack("{s:b, s:b, s:I}", "safe", 1, "permanent", is_permanent, "timeout_ms",
+			(json_int_t)timeout_ms),
 		timeout_ms ? timeout_ms + UNDO_MS : SAFE_DRAIN_TIMEOUT_MS_MAX, ret_result);
 }
 

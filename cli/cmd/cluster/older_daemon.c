@@ -77,11 +77,12 @@ static void add_service(struct node_facts *f, const struct view_service *v)
 	s->is_stopped = v->is_stopped;
 	s->is_without_quorum = v->is_without_quorum;
 	for (const struct view_candidate *x = v->candidates; x < v->candidates + v->candidate_count; x++)
-		service_facts_add_candidate(s, &(struct candidate_facts){.is_self = x->is_self,
-						       .is_holder = x->is_holder,
-						       .has_tiebreaker = view_find_detail(x, REPORT_TIEBREAKER_KEY) != NULL,
-						       .state = x->state,
-						       .reported = x->state});
+		service_facts_add_candidate(s,
+			&(struct candidate_facts){.is_self = x->is_self,
+				.is_holder = x->is_holder,
+				.has_tiebreaker = view_find_detail(x, REPORT_TIEBREAKER_KEY) != NULL,
+				.state = x->state,
+				.reported = x->state});
 }
 
 static int collect_services(struct cli *c, struct node_facts *f)
@@ -224,7 +225,8 @@ static void fetch_timelines(struct drain *d)
 	(void)rpc_try(d->c, "status.nodes", json_pack("{s:s, s:i}", "since", since, "limit", SAFE_DRAIN_EVENTS_MAX), 0,
 		&r, reason);
 	json_array_foreach(json_object_get(r, "nodes"), i, node) {
-		const struct drain_clock clock = {.ahead_ms = json_number_value(json_object_get(node, "clock_ahead_ms")),
+		const struct drain_clock clock = {
+			.ahead_ms = json_number_value(json_object_get(node, "clock_ahead_ms")),
 			.error_ms = json_number_value(json_object_get(node, "clock_within_ms"))};
 
 		if (strcmp(out_text(node, "seen"), "self") != 0)

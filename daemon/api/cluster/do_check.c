@@ -48,7 +48,8 @@ static struct answer *check_move(struct call *c, enum operation_kind kind)
 	refused = call_text(c, "peer") ? call_peer(c, "peer", &target) : NULL;
 	if (refused)
 		return refused;
-	is_known = kind == OPERATION_MOVE ? service_drive_knows(n->services, name) : lease_drive_get(n->leases, name, &v);
+	is_known = kind == OPERATION_MOVE ? service_drive_knows(n->services, name)
+					  : lease_drive_get(n->leases, name, &v);
 	if (!is_known && kind == OPERATION_MOVE)
 		return call_fail_with(c, RPC_ERR_NOT_FOUND, NULL, "list the services: p2posctl service list",
 			"unknown service '%s'", name);

@@ -85,7 +85,8 @@ static json_t *encode_failure(const struct drain_run *r)
 {
 	switch (r->outcome) {
 	case RUN_OPEN:
-		return json_sprintf("timed out; this node is not safe to stop, and another caller continues the drain: %s",
+		return json_sprintf(
+			"timed out; this node is not safe to stop, and another caller continues the drain: %s",
 			r->rules.reason);
 	case RUN_TIMED_OUT:
 		return json_sprintf("timed out; this node is not safe to stop, and its drain state is unchanged: %s",
@@ -108,7 +109,8 @@ static void fail_caller(const struct drain_run *r, struct ticket *t)
 
 	switch (r->outcome) {
 	case RUN_NO_SUCCESSOR:
-		ticket_fail_with(t, RPC_ERR_TIMEOUT, json_pack("{s:s}", "detail", "no_successor"), LIST_HINT, "%s", text);
+		ticket_fail_with(t, RPC_ERR_TIMEOUT, json_pack("{s:s}", "detail", "no_successor"), LIST_HINT, "%s",
+			text);
 		break;
 	case RUN_CANCELLED:
 		ticket_fail_with(t, RPC_ERR_BUSY, json_pack("{s:s}", "detail", "cancelled"), NULL, "%s", text);

@@ -16,7 +16,8 @@ static void add_members(struct node_facts *f, const char *others)
 	node_facts_add_member(f, &(struct stop_member){.is_self = true, .is_online = true});
 	for (const char *m = others; *m; m++)
 		node_facts_add_member(f,
-			&(struct stop_member){.is_online = *m != 'x', .is_drained = *m == 'd', .is_restarting = *m == 'r'});
+			&(struct stop_member){
+				.is_online = *m != 'x', .is_drained = *m == 'd', .is_restarting = *m == 'r'});
 	f->stop.quorum = members_quorum(f->member_count);
 }
 
@@ -209,7 +210,8 @@ static bool check_random_stop(struct rng *rng)
 		roles[i][rng_below(rng, count)] = 'H';
 		(void)snprintf(names[i], sizeof(names[i]), "'s%zu'", i % 10);
 		has_tiebreaker[i] = !draw(rng, 3);
-		add_service(&f, (char[]){'s', names[i][2], '\0'}, roles[i], has_tiebreaker[i])->is_paused = draw(rng, 4);
+		add_service(&f, (char[]){'s', names[i][2], '\0'}, roles[i], has_tiebreaker[i])->is_paused =
+			draw(rng, 4);
 	}
 	list = consequences_predict(&(struct operation){.kind = OPERATION_STOP}, &f);
 	for (size_t i = 0; i < service_count; i++) {

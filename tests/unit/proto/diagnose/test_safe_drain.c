@@ -52,7 +52,8 @@ static struct node_facts collect_facts(const struct world *w, int self)
 		const struct node *n = &w->nodes[i];
 
 		node_facts_add_member(&f,
-			&(struct stop_member){.is_self = i == self, .is_online = !n->is_down, .is_drained = n->is_drained});
+			&(struct stop_member){
+				.is_self = i == self, .is_online = !n->is_down, .is_drained = n->is_drained});
 		if (n->is_candidate)
 			service_facts_add_candidate(s, &(struct candidate_facts){.is_self = i == self,
 							       .is_holder = i == w->holder,
