@@ -374,7 +374,9 @@ class Straight(unittest.TestCase):
             self.assertEqual(ctl(*publish, base, check=False).code, 64)  # who asks?
             a = ctl(*publish, "ab" * 32, "--admin-key", key, check=False)
             self.assertEqual((a.code, len(n.members())), (75, 1), a.out)
-            self.assertTrue(ctl(*publish, base, "--admin-key", key).json["changed"])
+            a = ctl(*publish, base, "--admin-key", key, check=False)  # the new member is offline
+            self.assertEqual((a.code, a.json["error"]["reason"]), (1, "would_lock_out"), a.out)
+            self.assertTrue(ctl(*publish, base, "--admin-key", key, "--force").json["changed"])
             self.assertEqual(len(n.members()), 2)
 
     def test_what_cannot_be_done_is_said_in_one_line(self):
