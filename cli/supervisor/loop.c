@@ -359,6 +359,7 @@ static void read_tiebreaker_status(struct run *r)
 	if (!s->is_unreachable && r->misses_tiebreaker)
 		service_log(r->c, "the tiebreaker answers again");
 	r->misses_tiebreaker = s->is_unreachable;
+	reporter_set_tiebreaker_silent(&r->reporter, s->is_unreachable);
 	r->has_news |= s->hears_owner != r->hears_owner;
 	r->hears_owner = s->hears_owner;
 	reporter_set_served_by(&r->reporter, s->has_rival ? s->rival : NULL);

@@ -7,6 +7,7 @@
 
 #include "cli/reply.h"
 #include "proto/base/text.h"
+#include "proto/diagnose/node_facts.h"
 #include "proto/rpc/jsonrpc.h"
 
 #define RETRY_NS (500 * NS_PER_MS) /* after the daemon refused a request, as it does while it starts */
@@ -64,6 +65,8 @@ static json_t *make_report(const struct reporter *r, const struct policy_status 
 	}
 	if (plan->definition.tiebreaker)
 		add_detail(p, REPORT_TIEBREAKER_KEY, plan->definition.tiebreaker);
+	if (r->is_tiebreaker_silent)
+		add_detail(p, FACTS_TIEBREAKER_SILENT_KEY, "true");
 	if (r->served_by[0])
 		add_detail(p, REPORT_SERVED_BY_KEY, r->served_by);
 	if (r->details && json_object_update(json_object_get(p, "details"), r->details) != 0)
@@ -135,6 +138,12 @@ void reporter_set_connected(struct reporter *r, bool is_connected)
 	r->has_sent = false;
 	r->request_id = 0;
 	r->retry_at = 0;
+}
+
+void reporter_set_tiebreaker_silent(struct reporter *r, bool is_silent)
+{
+	r->has_sent &= is_silent == r->is_tiebreaker_silent;
+	r->is_tiebreaker_silent = is_silent;
 }
 
 void reporter_set_served_by(struct reporter *r, const uint8_t *mac)

@@ -23,6 +23,7 @@ struct reporter {
 	long long request_id; /* 0: no request awaits its reply */
 	int64_t retry_at;
 	char served_by[18];
+	bool is_tiebreaker_silent;
 	bool has_postgres;
 	struct pg_status postgres, sent_postgres;
 	mono_t sent_at;
@@ -36,6 +37,7 @@ void reporter_deinit(struct reporter *r);
 void reporter_set_connected(struct reporter *r, bool is_connected);
 /* The MAC address of another node that serves without a lease; NULL if none does. */
 void reporter_set_served_by(struct reporter *r, const uint8_t *mac);
+void reporter_set_tiebreaker_silent(struct reporter *r, bool is_silent);
 /* Takes an event or a reply from the lease link.
  * Returns true if `view` is new, or if `error` was empty and is now set. */
 bool reporter_receive(struct reporter *r, const struct rpc_reply *reply);

@@ -46,7 +46,7 @@ static void collect_service(const struct registry *r, const struct registry_view
 		service_facts_add_candidate(s,
 			&(struct candidate_facts){.is_self = c.is_self,
 				.is_holder = peer_id_eq(&c.peer, &v->holder),
-				.has_tiebreaker = json_object_get(c.report->details, REPORT_TIEBREAKER_KEY) != NULL,
+				.has_tiebreaker = candidate_facts_show_tiebreaker(c.report->details),
 				.state = c.state,
 				.reported = c.report->state});
 }

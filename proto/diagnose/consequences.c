@@ -161,7 +161,7 @@ static void predict_pair(struct consequences *list, const struct node_facts *f, 
 			continue;
 		consequences_add(list, CONSEQUENCE_LOSES_QUORUM, SEVERITY_BLOCKING, s->name,
 			"stopping this node loses quorum, and service '%s' %s: %s", s->name,
-			has_tiebreaker(s) ? "is not running" : "has no tiebreaker", quorum);
+			has_tiebreaker(s) ? "is not running" : "has no working tiebreaker", quorum);
 		return;
 	}
 	for (size_t i = 0; i < f->lease_count; i++) {

@@ -64,6 +64,12 @@ const struct lease_facts *node_facts_find_lease(const struct node_facts *f, cons
 	return NULL;
 }
 
+bool candidate_facts_show_tiebreaker(const json_t *details)
+{
+	return json_object_get(details, REPORT_TIEBREAKER_KEY) &&
+	       !json_object_get(details, FACTS_TIEBREAKER_SILENT_KEY);
+}
+
 static bool has_won_lease(enum report_state state)
 {
 	return state == REPORT_ELECTING || state == REPORT_STARTING || state == REPORT_RUNNING;

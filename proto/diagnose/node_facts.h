@@ -17,7 +17,7 @@ struct service_facts {
 	size_t standby_count;    /* those that are ready */
 	size_t starting_count;   /* other nodes that report that they have won the lease, perhaps before its news */
 	size_t live_count;       /* candidates whose supervisor runs */
-	size_t tiebreaker_count; /* live candidates that have a tiebreaker */
+	size_t tiebreaker_count; /* live candidates that have a tiebreaker which answers */
 	const char *problem;     /* static: why it has no holder; may be NULL */
 };
 
@@ -57,6 +57,12 @@ struct candidate_facts {
 	enum report_state state;    /* as corrected by the registry */
 	enum report_state reported; /* by the candidate itself */
 };
+
+/* A detail of a candidate's report, present while its tiebreaker does not answer. */
+#define FACTS_TIEBREAKER_SILENT_KEY "tiebreaker_silent"
+
+/* Returns whether the `details` of a report show a tiebreaker that answers. */
+bool candidate_facts_show_tiebreaker(const json_t *details);
 
 void service_facts_add_candidate(struct service_facts *s, const struct candidate_facts *candidate);
 

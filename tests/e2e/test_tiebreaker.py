@@ -120,6 +120,10 @@ class IPv4(Pair):
             client.ask("lease.take", lease="cron")
             wait_until("a lease needs quorum", lambda: "lease 'cron' needs" in a.ctl("can", "restart", check=False).out)
             client.ask("lease.leave", lease="cron")
+        wait_until("the lease has ended", lambda: a.ctl("can", "restart", check=False).code == 0)
+        for change, code in ("del", 1), ("add", 0):
+            run(["ip", "-n", self.net.names[2], "address", change, f"{self.GATEWAY}/16", "dev", "eth0"])
+            wait_until(f"can restart exits with {code}", lambda code=code: a.ctl("can", "restart", check=False).code == code)
         self.assertIn("depend on their tiebreaker", a.ctl("node", "drain", "--wait").err)
         self.assertEqual(b.ctl("can", "restart", check=False).code, 1)
         self.a.cut_power()

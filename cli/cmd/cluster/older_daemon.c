@@ -80,7 +80,7 @@ static void add_service(struct node_facts *f, const struct view_service *v)
 		service_facts_add_candidate(s,
 			&(struct candidate_facts){.is_self = x->is_self,
 				.is_holder = x->is_holder,
-				.has_tiebreaker = view_find_detail(x, REPORT_TIEBREAKER_KEY) != NULL,
+				.has_tiebreaker = candidate_facts_show_tiebreaker(x->details),
 				.state = x->state,
 				.reported = x->state});
 }
