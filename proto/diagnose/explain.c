@@ -17,7 +17,7 @@
 #define EXPLAIN_BYTES_MAX   65536 /* more is cut at a line */
 #define EXPLAIN_MEMBERS_MAX 32    /* offline members told of one by one; the rest is a number */
 #define EXPLAIN_ADDRS_MAX   8
-#define EXPLAIN_CONTACT_MS  60000
+#define EXPLAIN_CONTACT_SEC 90
 
 void explain_deinit(struct explain *e)
 {
@@ -168,23 +168,26 @@ static void say_sources(const struct core *c, const struct addrs *seeds, wall_t 
 			"no address of any other node is known; retry discovery: p2posctl bootstrap run\n");
 }
 
-/* A member closes the connection of a guest from time to time, so a recent contact counts until a dial fails. */
-static bool reaches_a_peer(const struct core *c, mono_t now)
+/* A member closes the connection of a guest after a minute, so a recent dial counts until the next one fails. */
+static bool has_working_address(const struct addrs *addrs, wall_t wall)
 {
-	const struct addr *failed;
+	for (size_t i = 0; i < addrs->count; i++)
+		if (addrs->list[i]->failures == 0 && wall.sec - addrs->list[i]->worked < EXPLAIN_CONTACT_SEC)
+			return true;
+	return false;
+}
+
+static bool reaches_a_peer(const struct core *c, const struct addrs *seeds, wall_t wall, mono_t now)
+{
 	struct core_peer p;
 
 	for (bool more = core_peer_first(c, now, &p); more; more = core_peer_next(c, now, &p)) {
-		if (p.is_self)
+		if (p.is_self || p.conn.is_silent)
 			continue;
-		if (p.conn.klass != CORE_REFUSED && !p.conn.is_silent)
-			return true;
-		if (p.heard_at.ns == MONO_ZERO.ns || mono_since_ms(now, p.heard_at) > EXPLAIN_CONTACT_MS)
-			continue;
-		if (core_peer_dial_failure(c, p.id, &failed) == DIAL_UNKNOWN)
+		if (p.conn.klass != CORE_REFUSED || has_working_address(p.addrs, wall))
 			return true;
 	}
-	return false;
+	return has_working_address(seeds, wall);
 }
 
 static void explain_unconfigured(
@@ -201,7 +204,7 @@ static void explain_unconfigured(
 		return;
 	}
 	if (!v->snapshot) {
-		bool lost = v->floor.issued_at.sec != 0, is_reached = reaches_a_peer(c, now);
+		bool lost = v->floor.issued_at.sec != 0, is_reached = reaches_a_peer(c, d.seeds, wall, now);
 
 		e->cause = lost ? "list_lost" : "no_snapshot";
 		if (lost)
@@ -220,10 +223,12 @@ static void explain_unconfigured(
 		say_sources(c, d.seeds, wall, now, e);
 		if (is_reached)
 			ADVISE(e,
-				"to approve this node, run on a member: p2posctl member approve %s --admin-key @admin.key\n",
+				"to approve this node, run on a member: p2posctl member approve %s --admin-key "
+				"@admin.key\n",
 				peer_id_text(&v->self, id));
 		else if (e->remedies.len == 0)
-			ADVISE(e, "check that p2posd runs on a member, and that no firewall blocks its port for TCP and UDP\n");
+			ADVISE(e, "check that p2posd runs on a member, and that no firewall blocks its port for TCP "
+				  "and UDP\n");
 		return;
 	}
 	e->cause = v->was_removed ? "removed" : "not_a_member";
