@@ -100,7 +100,7 @@ static const struct cli_command operation[] = {
 		"p2posctl timeline --since 1h",
 		{{"filter", "KEY=VALUE", "show only events that match", 0, true},
 			{"until", "KEY=VALUE", "exit after the first event that matches", 0, true},
-			{"notify", "CMD", "instead, run CMD once for each failover, failed job or lost quorum", 0,
+			{"notify", "CMD", "instead, run CMD once for each outage, failover or other incident", 0,
 				false},
 			{"on", "WHAT", "with --notify: run CMD on incidents (default), or on changes of members", 0,
 				false},
