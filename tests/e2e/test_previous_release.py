@@ -3,10 +3,11 @@
 
 P2POS_OLDER names the build directory of the previous release.
 """
+import subprocess
 import unittest
 
 from certificates import Authority
-from p2pos import OLDER, Cluster, Node, free_port, needs_older, wait_until
+from p2pos import OLDER, P2POSCTL, Cluster, Node, free_port, needs_older, wait_until
 from test_transports import NOISE, QUIC, TLS, links
 
 BYTES = 2**20  # many records and packets in each direction
@@ -81,6 +82,24 @@ class PreviousRelease(unittest.TestCase):
             c.wait_mesh()
             for node in c:
                 self.assertEqual(node.ctl("lease", "run", "db", "--", "echo", "held").out, "held\n")
+
+    def test_a_notifier_beside_either_release_reports_for_a_member_without_one(self):
+        with Cluster(3) as c:
+            bare, older, current = c
+            bare.runner = older.runner = OLDER_RUNNER
+            c.form()
+            c.wait_mesh()
+            for node in older, current:
+                notifier = subprocess.Popen([P2POSCTL, "--quiet", "--socket", node.socket, "events", "--notify",
+                                             f"cat >>{node.dir}/sent", "--state", node.dir / "notify"],
+                                            stderr=subprocess.DEVNULL)
+                self.addCleanup(notifier.wait)
+                self.addCleanup(notifier.kill)
+                wait_until("it has started", (node.dir / "notify").exists)
+            self.assertEqual(bare.ctl("once", "backup", "--key", "1", "--", "false", check=False).code, 1)
+            for node in older, current:
+                wait_until("it has reported", lambda node=node: "job_failed" in (node.dir / "notify").read_text())
+                self.assertEqual((node.dir / "sent").read_text().count("job backup failed"), 1)
 
     def test_quic(self):
         self.connect(QUIC, "udp/{}/quic-v1", transports=["quic-v1"])
