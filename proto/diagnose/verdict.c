@@ -227,6 +227,8 @@ static json_t *write_tolerance(const struct facts *f, enum code code)
 		return json_sprintf("%lld more server%s must come online", lacking, lacking == 1 ? "" : "s");
 	if (f->tolerates > 0)
 		return json_sprintf("tolerates %lld more failure%s", f->tolerates, f->tolerates == 1 ? "" : "s");
+	if (lacking < 0 && f->count[DOWN])
+		return json_sprintf("quorum tolerates %lld more failure%s", -lacking, lacking == -1 ? "" : "s");
 	if (lacking < 0 && f->count[NO_STANDBY])
 		return json_sprintf("quorum tolerates %lld more failure%s, service %s none", -lacking,
 			lacking == -1 ? "" : "s", f->subject[NO_STANDBY]);

@@ -73,13 +73,14 @@ static void an_outage_is_critical_also_during_the_next_attempt(void **state)
 #define DOWN(name, state, ms) SERVICE(name, state, 1, ",'level':'critical','outage':{'down_ms':" #ms "}")
 	(void)state;
 	assert_string_equal(decide("healthy", 3, 3, "null", "[" DOWN("web", "starting", 365000) "]"),
-		"critical service_down 0: service web has been down for 6 min; tolerates no more failures");
+		"critical service_down 0: service web has been down for 6 min; quorum tolerates 1 more failure");
 	assert_string_equal(decide("healthy", 3, 3, "null", "[" DOWN("web", "no_holder", 12000) "]"),
-		"critical no_holder 0: service web has no holder and has been down for 12 s; tolerates no more failures");
+		"critical no_holder 0: service web has no holder and has been down for 12 s; "
+		"quorum tolerates 1 more failure");
 	assert_string_equal(
 		decide("healthy", 3, 3, "null", "[" DOWN("db", "starting", 12000) "," DOWN("web", "starting", 30000) "]"),
 		"critical service_down 0: service web and 1 more are down; web has been down for 30 s; "
-		"tolerates no more failures");
+		"quorum tolerates 1 more failure");
 }
 
 static void a_service_that_runs_without_quorum_is_named(void **state)
