@@ -1,9 +1,46 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cli/reply.h"
 
+#include "cli/rpc.h"
 #include "cli/ui/out.h"
 
 int reply_fail(struct cli *c, const char *method, const struct view_error *error)
 {
 	return out_fail(c, CLI_PROTOCOL, NULL, REPLY_INVALID_FORMAT, method, error->text);
+}
+
+int reply_fetch_status(struct cli *c, struct view_status *ret)
+{
+	struct view_error error;
+	json_t *reply = NULL;
+	int code = rpc_call(c, "node.status", NULL, 0, &reply);
+
+	if (!code && view_decode_status(reply, ret, &error))
+		code = reply_fail(c, "node.status", &error);
+	json_decref(reply);
+	return code;
+}
+
+int reply_fetch_members(struct cli *c, struct view_members *ret)
+{
+	struct view_error error;
+	json_t *reply = NULL;
+	int code = rpc_call(c, "member.list", NULL, 0, &reply);
+
+	if (!code && view_decode_members(reply, ret, &error))
+		code = reply_fail(c, "member.list", &error);
+	json_decref(reply);
+	return code;
+}
+
+int reply_fetch_member(struct cli *c, const char *peer, struct view_member_details *ret)
+{
+	struct view_error error;
+	json_t *reply = NULL;
+	int code = rpc_call(c, "member.get", json_pack("{s:s}", "peer", peer), 0, &reply);
+
+	if (!code && view_decode_member_details(reply, ret, &error))
+		code = reply_fail(c, "member.get", &error);
+	json_decref(reply);
+	return code;
 }

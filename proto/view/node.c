@@ -20,20 +20,33 @@ static struct view_member read_member(const struct view_reader *r)
 	m.version = view_read_text(r, "version", VIEW_NULLABLE);
 	m.is_self = view_is_same(state, "self");
 	m.is_online = m.is_self || view_is_same(state, "online");
+	m.is_offline = view_is_same(state, "offline");
 	m.is_drained = view_read_text(r, "drained_at", VIEW_NULLABLE) != NULL;
 	m.is_restarting = view_read_flag(r, "restarting", VIEW_REQUIRED);
 	return m;
 }
 
-int view_decode_member(const json_t *member, struct view_member *ret, struct view_error *ret_error)
+int view_decode_member_details(const json_t *reply, struct view_member_details *ret, struct view_error *ret_error)
 {
-	struct view_reader r = view_open(member, ret_error);
-	struct view_member m = read_member(&r);
+	struct view_reader outer = view_open(reply, ret_error);
+	struct view_reader r = view_open_field(&outer, "member", VIEW_REQUIRED);
+	struct view_member_details d = {.member = read_member(&r)};
 
+	d.has_snapshot = view_read_flag(&r, "has_snapshot", VIEW_REQUIRED);
+	d.has_other_snapshot = view_read_flag(&r, "has_other_snapshot", VIEW_REQUIRED);
+	d.has_skew = view_has_value(&r, "skew_ms");
+	d.skew_ms = view_read_number(&r, "skew_ms", VIEW_NULLABLE);
 	if (view_check(&r))
 		return P2P_ERR_PROTOCOL;
-	*ret = m;
+	d.json = json_incref((json_t *)reply);
+	*ret = d;
 	return 0;
+}
+
+void view_member_details_deinit(struct view_member_details *d)
+{
+	json_decref(d->json);
+	*d = (struct view_member_details){0};
 }
 
 static struct view_members read_members(const struct view_reader *r)
@@ -89,6 +102,32 @@ static enum view_node_state parse_state(const char *name)
 	return VIEW_NODE_DEGRADED;
 }
 
+static int decode_health(const json_t *object, const char *state_key, struct view_health *ret, struct view_error *error)
+{
+	struct view_reader r = view_open(object, error);
+	struct view_health h = {0};
+
+	h.state_name = view_read_text(&r, state_key, VIEW_REQUIRED);
+	h.state = parse_state(h.state_name);
+	h.reason = view_read_text(&r, "reason", VIEW_NULLABLE);
+	h.member_count = view_read_number(&r, "members", VIEW_REQUIRED);
+	h.online_count = view_read_number(&r, "online", VIEW_REQUIRED);
+	if (view_check(&r))
+		return P2P_ERR_PROTOCOL;
+	*ret = h;
+	return 0;
+}
+
+int view_decode_health(const json_t *reply, struct view_health *ret, struct view_error *ret_error)
+{
+	return decode_health(reply, "state", ret, ret_error);
+}
+
+int view_decode_state_event(const json_t *event, struct view_health *ret, struct view_error *ret_error)
+{
+	return decode_health(event, "to", ret, ret_error);
+}
+
 static struct view_lease_status read_lease_status(const struct view_reader *status)
 {
 	struct view_reader r = view_open_field(status, "lease_status", VIEW_OPTIONAL);
@@ -136,6 +175,7 @@ int view_decode_status(const json_t *reply, struct view_status *ret, struct view
 	s.peer_id = view_read_text(&node, "peer_id", VIEW_REQUIRED);
 	s.state = parse_state(view_read_text(&node, "state", VIEW_REQUIRED));
 	s.is_drained = view_read_text(&node, "drained_at", VIEW_NULLABLE) != NULL;
+	s.is_in_no_cluster = view_is_same(view_read_text(&node, "state_reason", VIEW_NULLABLE), "no_system_pubkey");
 	s.member_count = view_read_number(&cluster, "members", VIEW_REQUIRED);
 	s.online_count = view_read_number(&cluster, "online", VIEW_REQUIRED);
 	s.quorum = view_read_number(&cluster, "quorum", VIEW_REQUIRED);

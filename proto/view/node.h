@@ -6,17 +6,25 @@
 
 #include "proto/view/service.h"
 
-/* Borrows from the reply. */
 struct view_member {
 	const char *peer_id;
 	const char *name, *version; /* each may be NULL */
 	bool is_self;
-	bool is_online; /* true for this node, and false for an unknown state */
+	bool is_online, is_offline; /* this node is online; an unknown state sets neither */
 	bool is_drained, is_restarting;
 };
 
-/* `member` is an entry of `members`, or the field `member` of member.get. */
-int view_decode_member(const json_t *member, struct view_member *ret, struct view_error *ret_error);
+/* The reply to member.get. */
+struct view_member_details {
+	json_t *json; /* a reference to the reply */
+	struct view_member member;
+	bool has_snapshot, has_other_snapshot; /* the same as this node, or a different one */
+	bool has_skew;
+	int64_t skew_ms; /* of its clock */
+};
+
+int view_decode_member_details(const json_t *reply, struct view_member_details *ret, struct view_error *ret_error);
+void view_member_details_deinit(struct view_member_details *d);
 
 struct view_members {
 	json_t *json; /* a reference to the array, whose entries have the same order */
@@ -32,6 +40,19 @@ const struct view_member *view_find_member(const struct view_members *list, cons
 
 /* An unknown state reads as degraded. */
 enum view_node_state { VIEW_NODE_UNCONFIGURED, VIEW_NODE_DEGRADED, VIEW_NODE_HEALTHY };
+
+/* Borrows from the reply. */
+struct view_health {
+	enum view_node_state state;
+	const char *state_name; /* as it was sent */
+	const char *reason;     /* a code; may be NULL */
+	int64_t member_count, online_count;
+};
+
+/* The reply to node.health. */
+int view_decode_health(const json_t *reply, struct view_health *ret, struct view_error *ret_error);
+/* The health after an event of the type "state". */
+int view_decode_state_event(const json_t *event, struct view_health *ret, struct view_error *ret_error);
 
 /* The field `lease_status`. */
 struct view_lease_status {
@@ -53,6 +74,7 @@ struct view_status {
 	const char *peer_id;
 	enum view_node_state state;
 	bool is_drained;
+	bool is_in_no_cluster; /* it has no system key */
 	int64_t member_count, online_count, quorum;
 	struct view_members members;
 

@@ -18,7 +18,7 @@ json_t *replies_complete_status(json_t *status)
 {
 	complete(status, json_pack("{s:{}, s:{}, s:[]}", "node", "cluster", "members"));
 	complete(json_object_get(status, "node"),
-		json_pack("{s:s, s:s, s:n}", "peer_id", "id", "state", "healthy", "drained_at"));
+		json_pack("{s:s, s:s, s:n, s:n}", "peer_id", "id", "state", "healthy", "state_reason", "drained_at"));
 	complete(json_object_get(status, "cluster"), json_pack("{s:i, s:i, s:i}", "members", 0, "online", 0, "quorum", 0));
 	complete(json_object_get(status, "members"),
 		json_pack("{s:n, s:n, s:n, s:b}", "name", "version", "drained_at", "restarting", 0));

@@ -158,6 +158,20 @@ static int decode_status(const json_t *reply, struct view_error *error)
 	return err;
 }
 
+static int decode_member(const json_t *reply, struct view_error *error)
+{
+	struct view_member_details d = {0};
+	int err = view_decode_member_details(reply, &d, error);
+
+	view_member_details_deinit(&d);
+	return err;
+}
+
+static int decode_health(const json_t *reply, struct view_error *error)
+{
+	return view_decode_health(reply, &(struct view_health){0}, error);
+}
+
 static int decode_lease(const json_t *reply, struct view_error *error)
 {
 	return view_decode_lease(reply, &(struct view_lease){0}, error);
@@ -348,7 +362,7 @@ static void values_of_a_later_release_read_as_the_cautious_ones(void **state)
 	replace(status, "node.state", json_string("later"));
 	replace(status, "members[0].state", json_string("later"));
 	assert_ok(view_decode_status(status, &n, &error));
-	assert_true(n.state == VIEW_NODE_DEGRADED && !n.members.at[0].is_online);
+	assert_true(n.state == VIEW_NODE_DEGRADED && !n.members.at[0].is_online && !n.members.at[0].is_offline);
 	view_service_deinit(&s);
 	view_status_deinit(&n);
 	json_decref(service);
@@ -464,12 +478,42 @@ static void every_field_of_the_status_is_checked(void **state)
 	assert_string_equal(s.verdict.code, "lease_vacant");
 	assert_int_equal(s.verdict.level, REGISTRY_LEVEL_CRITICAL);
 	check_fields(s.json, decode_status,
-		"node node.peer_id node.state node.drained_at cluster cluster.members cluster.online cluster.quorum "
+		"node node.peer_id node.state node.drained_at node.state_reason "
+		"cluster cluster.members cluster.online cluster.quorum "
 		"members members[0].peer_id members[0].name members[0].state members[0].version members[0].drained_at "
 		"members[0].restarting ?lease_status lease_status.used lease_status.quorum lease_status.problem "
 		"lease_status.voters lease_status.voters[0].online lease_status.without_holder ?failed_jobs ?verdict "
 		"verdict.code verdict.level lease_status.without_holder[0].lease");
 	view_status_deinit(&s);
+}
+
+static void every_field_of_a_member_and_of_the_health_is_checked(void **state)
+{
+	struct fixture *f = *state;
+	json_t *member = call(f, "member.get", json_pack("{s:s}", "peer", f->self));
+	json_t *health = call(f, "node.health", NULL);
+
+	check_fields(member, decode_member, "member member.has_snapshot member.has_other_snapshot member.skew_ms");
+	check_fields(health, decode_health, "state reason members online");
+	json_decref(member);
+	json_decref(health);
+}
+
+static void a_change_of_the_state_is_decoded(void **state)
+{
+	struct whole *w = *state;
+	struct rig_client client = rig_connect(&w->rig);
+	struct view_health health;
+	struct view_error error;
+	json_t *doc;
+
+	json_decref(rig_call(&client, "events.subscribe", "{\"types\":[\"state\"]}"));
+	whole_connect(w);
+	doc = rig_hear(&client);
+	assert_ok(view_decode_state_event(json_object_get(doc, "params"), &health, &error));
+	assert_true(health.state == VIEW_NODE_HEALTHY && health.online_count == 2 && health.member_count == 3);
+	json_decref(doc);
+	rig_disconnect(&client);
 }
 
 static void members_differ_by_liveness(void **state)
@@ -488,7 +532,7 @@ static void members_differ_by_liveness(void **state)
 	assert_int_equal(list.count, 3);
 	assert_true(view_find_member(&list, peer_id_text(&w->other.id, id))->is_online);
 	assert_false(view_find_member(&list, peer_id_text(&w->other.id, id))->is_self);
-	assert_false(view_find_member(&list, peer_id_text(&gone, id))->is_online);
+	assert_true(view_find_member(&list, peer_id_text(&gone, id))->is_offline);
 	view_members_deinit(&list);
 	json_decref(doc);
 	rig_disconnect(&client);
@@ -507,6 +551,8 @@ int main(void)
 		TEST(a_stored_value_is_decoded),
 		TEST(events_are_decoded),
 		cmocka_unit_test_setup_teardown(every_field_of_the_status_is_checked, set_up_waiting, tear_down),
+		TEST(every_field_of_a_member_and_of_the_health_is_checked),
+		cmocka_unit_test_setup_teardown(a_change_of_the_state_is_decoded, whole_setup_configured, whole_teardown),
 		cmocka_unit_test_setup_teardown(members_differ_by_liveness, whole_setup_configured, whole_teardown),
 	};
 
