@@ -9,6 +9,7 @@
 
 #include "proto/base/err.h"
 #include "proto/base/text.h"
+#include "proto/view/node.h"
 
 void watch_init(struct watch *w, const char *path)
 {
@@ -79,28 +80,35 @@ static void call_in(struct watch *w, mono_t now)
 
 /* ---- hearing ---- */
 
-static void take_report(struct watch *w, const json_t *o, const char *state_key)
+/* An invalid reply is like none: the state is unknown, and the reason names the field. */
+static void take_report(struct watch *w, const json_t *o, bool is_event)
 {
-	const char *reason = json_string_value(json_object_get(o, "reason"));
+	struct view_error error;
+	struct view_health h;
 
-	w->report.state = state_word_parse(json_string_value(json_object_get(o, state_key)));
-	(void)text_copy(w->report.reason, sizeof(w->report.reason), bytes_str(reason ? reason : ""));
-	w->report.online = json_integer_value(json_object_get(o, "online"));
-	w->report.members = json_integer_value(json_object_get(o, "members"));
+	w->report = (struct state_report){.state = STATE_UNKNOWN};
+	if (is_event ? view_decode_state_event(o, &h, &error) : view_decode_health(o, &h, &error)) {
+		(void)text_copy(w->report.reason, sizeof(w->report.reason), bytes_str(error.text));
+		return;
+	}
+	w->report.state = state_word_parse(h.state_name);
+	(void)text_copy(w->report.reason, sizeof(w->report.reason), bytes_str(h.reason ? h.reason : ""));
+	w->report.online = h.online_count;
+	w->report.members = h.member_count;
 }
 
 static void take_reply(struct watch *w, const struct rpc_reply *r, mono_t now)
 {
 	if (r->kind == RPC_REPLY_NOTIFICATION) {
 		if (strcmp(r->method, "event") == 0 && json_object_get(r->params, "to"))
-			take_report(w, r->params, "to");
+			take_report(w, r->params, true);
 		return;
 	}
 	if (!w->is_waiting || r->id != w->last_id)
 		return; /* the subscription; without it there is still the asking */
 	w->is_waiting = false;
 	if (r->kind == RPC_REPLY_RESULT) {
-		take_report(w, r->result, "state");
+		take_report(w, r->result, false);
 		w->due = mono_add_ms(now, WATCH_ASK_MS);
 	} else {
 		w->report = (struct state_report){.state = STATE_UNKNOWN};
