@@ -6,6 +6,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "cli/reply.h"
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
 #include "proto/base/buf.h"
@@ -281,17 +282,16 @@ static int find_successor(struct cli *c, const char *arg, json_t *to)
 
 int peer_select_replacement(struct cli *c, json_t **ret_removed, json_t **ret_added)
 {
-	json_t *r = NULL, *added;
-	const json_t *old;
+	struct view_member_details old;
 	const char *name;
-	int code = rpc_call(c, "member.get", json_pack("{s:s}", "peer", c->argv[0]), 0, &r);
+	json_t *added;
+	int code = reply_fetch_member(c, c->argv[0], &old);
 
 	if (code)
 		return code;
-	old = json_object_get(r, "member");
-	name = out_name(old, "peer_id");
+	name = old.member.name;
 	added = json_array();
-	if (c->argc == 1 && (!name || strcmp(out_text(old, "state"), "offline") != 0))
+	if (c->argc == 1 && (!name || !old.member.is_offline))
 		code = out_fail(c, CLI_FAILED, LIST_REQUESTS,
 			"%s %s; to replace it, give the new server's peer ID as the second argument", c->argv[0],
 			name ? "is online" : "has no known name");
@@ -300,9 +300,9 @@ int peer_select_replacement(struct cli *c, json_t **ret_removed, json_t **ret_ad
 	if (code) {
 		json_decref(added);
 	} else {
-		*ret_removed = json_pack("[s]", out_text(old, "peer_id"));
+		*ret_removed = json_pack("[s]", old.member.peer_id);
 		*ret_added = added;
 	}
-	json_decref(r);
+	view_member_details_deinit(&old);
 	return code;
 }

@@ -6,6 +6,7 @@
 
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
+#include "proto/view/node.h"
 
 /* Returns NULL after an error. The ordinary way of the command then reports it. */
 static json_t *request(struct cli *c, const char *method, json_t *take_params)
@@ -17,13 +18,15 @@ static json_t *request(struct cli *c, const char *method, json_t *take_params)
 	return result;
 }
 
-static json_t *fetch_member(struct cli *c, const char *word)
+/* Returns false after an error, and leaves `ret` untouched. */
+static bool fetch_member(struct cli *c, const char *word, struct view_member_details *ret)
 {
 	json_t *result = request(c, "member.get", json_pack("{s:s}", "peer", word));
-	json_t *member = json_incref(json_object_get(result, "member"));
+	struct view_error error;
+	int err = view_decode_member_details(result, ret, &error);
 
 	json_decref(result);
-	return member;
+	return !err;
 }
 
 static bool has_join_request(struct cli *c, const char *name)
@@ -39,14 +42,14 @@ static bool has_join_request(struct cli *c, const char *name)
 }
 
 /* Returns whether the latest change exchanged one member for this one. */
-static bool is_latest_successor(struct cli *c, const json_t *id)
+static bool is_latest_successor(struct cli *c, const char *id)
 {
 	json_t *history = request(c, "member.history", json_pack("{s:i}", "limit", 2));
 	json_t *hash = json_object_get(json_array_get(json_object_get(history, "snapshots"), 1), "hash");
 	json_t *undo = hash ? request(c, "member.plan", json_pack("{s:O}", "rollback", hash)) : NULL;
 	const json_t *removed = json_object_get(undo, "removed");
 	bool is_successor = json_array_size(json_object_get(undo, "added")) == 1 && json_array_size(removed) == 1 &&
-			    json_equal(json_array_get(removed, 0), id);
+			    view_is_same(json_string_value(json_array_get(removed, 0)), id);
 
 	json_decref(undo);
 	json_decref(history);
@@ -54,28 +57,30 @@ static bool is_latest_successor(struct cli *c, const json_t *id)
 }
 
 /* The name OLD belongs to `member`, which must be shown to be the new server. */
-static bool has_inherited_name(struct cli *c, const json_t *member)
+static bool has_inherited_name(struct cli *c, const struct view_member *member)
 {
-	if (strcmp(out_text(member, "state"), "offline") == 0)
+	if (!member->is_online)
 		return false;
-	if (strcmp(c->argv[0], out_text(member, "peer_id")) == 0)
+	if (strcmp(c->argv[0], member->peer_id) == 0)
 		return false;
-	if (has_join_request(c, out_text(member, "name")))
+	if (has_join_request(c, member->name ? member->name : "-"))
 		return false;
-	if (c->argc == 2 && strcmp(c->argv[1], out_text(member, "peer_id")) == 0)
+	if (c->argc == 2 && strcmp(c->argv[1], member->peer_id) == 0)
 		return true;
-	return is_latest_successor(c, json_object_get(member, "peer_id"));
+	return is_latest_successor(c, member->peer_id);
 }
 
 json_t *replacement_find_done(struct cli *c)
 {
-	json_t *old = fetch_member(c, c->argv[0]), *successor = fetch_member(c, c->argv[c->argc - 1]);
-	json_t *id = json_object_get(successor, "peer_id"), *params = NULL, *plan = NULL;
+	struct view_member_details old = {0}, successor = {0};
+	bool has_old = fetch_member(c, c->argv[0], &old);
+	const char *id = fetch_member(c, c->argv[c->argc - 1], &successor) ? successor.member.peer_id : NULL;
+	json_t *params = NULL, *plan = NULL;
 
-	if (id && !old)
-		params = json_pack("{s:[O], s:[s]}", "add", id, "remove", c->argv[0]);
-	else if (id && json_equal(json_object_get(old, "peer_id"), id) && has_inherited_name(c, successor))
-		params = json_pack("{s:[O]}", "add", id);
+	if (id && !has_old)
+		params = json_pack("{s:[s], s:[s]}", "add", id, "remove", c->argv[0]);
+	else if (view_is_same(old.member.peer_id, id) && has_inherited_name(c, &successor.member))
+		params = json_pack("{s:[s]}", "add", id);
 	/* This rules out a mistyped name, and a selector that would remove other members. */
 	if (params)
 		plan = request(c, "member.plan", json_incref(params));
@@ -84,7 +89,7 @@ json_t *replacement_find_done(struct cli *c)
 		params = NULL;
 	}
 	json_decref(plan);
-	json_decref(old);
-	json_decref(successor);
+	view_member_details_deinit(&old);
+	view_member_details_deinit(&successor);
 	return params;
 }

@@ -8,6 +8,7 @@
 #include "cli/cmd.h"
 #include "cli/cmd/admin/sign.h"
 #include "cli/local/secret.h"
+#include "cli/reply.h"
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
 #include "proto/base/mem.h"
@@ -38,30 +39,29 @@ static int fetch_current(struct cli *c, struct snapshot *ret)
 
 static int check_others(struct cli *c)
 {
-	json_t *list, *r = NULL;
+	json_t *r = NULL;
 	char reason[32];
-	const json_t *m;
+	struct view_members members = {0};
 	struct recovery_poll poll = {0};
-	size_t i, asked = 0;
+	size_t asked = 0;
 	int code;
 
 	/* Refreshes which snapshot each member has. It fails harmlessly if no member is online. */
 	(void)rpc_try(c, "member.sync", NULL, 0, &r, reason);
 	json_decref(r);
-	code = rpc_call(c, "member.list", NULL, 0, &list);
-	if (code)
-		return code;
-	json_array_foreach(json_object_get(list, "members"), i, m) {
-		if (strcmp(out_text(m, "state"), "online") != 0 || asked++ >= MEMBERS_CHECKED_MAX)
+	code = reply_fetch_members(c, &members);
+	for (size_t i = 0; !code && i < members.count; i++) {
+		const struct view_member *m = &members.at[i];
+		struct view_member_details details = {0};
+
+		if (m->is_self || !m->is_online || asked++ >= MEMBERS_CHECKED_MAX)
 			continue;
-		code = rpc_call(c, "member.get", json_pack("{s:s}", "peer", out_text(m, "peer_id")), 0, &r);
-		if (code)
-			break;
-		poll.same += json_is_true(json_object_get(json_object_get(r, "member"), "has_snapshot"));
-		poll.different += json_is_true(json_object_get(json_object_get(r, "member"), "has_other_snapshot"));
-		json_decref(r);
+		code = reply_fetch_member(c, m->peer_id, &details);
+		poll.same += details.has_snapshot;
+		poll.different += details.has_other_snapshot;
+		view_member_details_deinit(&details);
 	}
-	json_decref(list);
+	view_members_deinit(&members);
 	if (!code && !recovery_may_start_here(&poll))
 		code = out_fail(c, CLI_FAILED,
 			"run this on one of those members, so that this node follows them, with --force",

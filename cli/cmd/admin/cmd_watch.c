@@ -7,6 +7,7 @@
 #include "cli/cmd/admin/change.h"
 #include "cli/cmd/admin/invite.h"
 #include "cli/cmd/admin/sign.h"
+#include "cli/reply.h"
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
 #include "proto/lease/change.h"
@@ -38,18 +39,11 @@ static const json_t *find_peer(const json_t *list, const json_t *id)
 	return NULL;
 }
 
-static bool uses_leases(const json_t *status)
+static size_t count_addable(const struct view_status *status)
 {
-	return json_is_true(json_object_get(json_object_get(status, "lease_status"), "used"));
-}
-
-static size_t count_addable(const json_t *status)
-{
-	const json_t *cluster = json_object_get(status, "cluster");
-
-	if (!uses_leases(status))
+	if (!status->leases.is_used)
 		return SIZE_MAX;
-	return lease_change_count_addable((size_t)out_number(cluster, "members"), (size_t)out_number(cluster, "online"));
+	return lease_change_count_addable((size_t)status->member_count, (size_t)status->online_count);
 }
 
 /* A server that has died since its request would only raise the quorum. */
@@ -66,29 +60,27 @@ static json_t *choose_joiners(const struct invite_view *invite, const json_t *re
 	return ids;
 }
 
-static bool has_state(const json_t *member, const char *state)
-{
-	return strcmp(out_text(member, "state"), state) == 0;
-}
-
 /* This node is left to another admin, because it could not confirm its own removal. */
-static json_t *choose_leavers(const struct invite_view *invite, const json_t *requests, const json_t *members)
+static json_t *choose_leavers(
+	const struct invite_view *invite, const json_t *requests, const struct view_members *members)
 {
 	json_t *ids = json_array(), *entry;
 	size_t i, online = 0, removable;
 
-	json_array_foreach (members, i, entry)
-		online += !has_state(entry, "offline");
-	removable = lease_change_count_removable(json_array_size(members), online);
+	for (i = 0; i < members->count; i++)
+		online += members->at[i].is_online;
+	removable = lease_change_count_removable(members->count, online);
 	json_array_foreach (requests, i, entry) {
 		json_t *id = json_object_get(entry, "peer_id");
-		const json_t *member = find_peer(members, id);
+		const struct view_member *member = view_find_member(members, json_string_value(id));
 
 		if (strcmp(out_text(entry, "invite_id"), invite->id) != 0)
 			continue;
-		if (has_state(member, "offline")) {
+		if (!member || member->is_self)
+			continue;
+		if (member->is_offline) {
 			json_array_append(ids, id);
-		} else if (has_state(member, "online") && removable > 0) {
+		} else if (member->is_online && removable > 0) {
 			json_array_append(ids, id);
 			removable--;
 		}
@@ -99,20 +91,22 @@ static json_t *choose_leavers(const struct invite_view *invite, const json_t *re
 /* Returns the parameters of member.plan. They are empty if there is nothing to do. */
 static int choose_batch_of(struct cli *c, const struct invite_view *invite, json_t **ret)
 {
-	json_t *requests = NULL, *list = NULL, *status = NULL, *joiners, *leavers;
+	struct view_members members = {0};
+	struct view_status status = {0};
+	json_t *requests = NULL, *joiners, *leavers;
 	int code = rpc_call(c, "member.pending", NULL, 0, &requests);
 
 	if (!code && json_array_size(json_object_get(requests, "leaving")) > 0)
-		code = rpc_call(c, "member.list", NULL, 0, &list);
+		code = reply_fetch_members(c, &members);
 	if (!code && json_array_size(invite->pending) > 0)
-		code = rpc_call(c, "node.status", NULL, 0, &status);
+		code = reply_fetch_status(c, &status);
 	if (code) {
 		json_decref(requests);
-		json_decref(list);
+		view_members_deinit(&members);
 		return code;
 	}
-	joiners = choose_joiners(invite, json_object_get(requests, "pending"), count_addable(status));
-	leavers = choose_leavers(invite, json_object_get(requests, "leaving"), json_object_get(list, "members"));
+	joiners = choose_joiners(invite, json_object_get(requests, "pending"), count_addable(&status));
+	leavers = choose_leavers(invite, json_object_get(requests, "leaving"), &members);
 	*ret = json_object();
 	if (json_array_size(joiners) > 0)
 		json_object_set(*ret, "add", joiners);
@@ -121,8 +115,8 @@ static int choose_batch_of(struct cli *c, const struct invite_view *invite, json
 	json_decref(joiners);
 	json_decref(leavers);
 	json_decref(requests);
-	json_decref(list);
-	json_decref(status);
+	view_members_deinit(&members);
+	view_status_deinit(&status);
 	return 0;
 }
 
@@ -215,12 +209,12 @@ static int finish(struct watch *w)
 /* The voters refuse renewals until they have imported the promises (L-09). The next batch must not slow that down. */
 static int let_voters_settle(struct cli *c)
 {
-	json_t *status = NULL;
-	int code = rpc_call(c, "node.status", NULL, 0, &status);
+	struct view_status status = {0};
+	int code = reply_fetch_status(c, &status);
 
-	if (uses_leases(status))
+	if (status.leases.is_used)
 		cli_pause_ms(SETTLE_MS);
-	json_decref(status);
+	view_status_deinit(&status);
 	return code;
 }
 

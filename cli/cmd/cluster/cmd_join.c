@@ -10,6 +10,7 @@
 #include "cli/cmd.h"
 #include "cli/local/place.h"
 #include "cli/local/secret.h"
+#include "cli/reply.h"
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
 #include "config/config.h"
@@ -260,18 +261,21 @@ static int wait_for_admission(
 	c->wait_ms = ms;
 	for (;;) {
 		json_t *health = NULL;
-		const char *state;
+		struct view_error error;
+		struct view_health h = {0};
 		bool in;
 		int code = rpc_call(c, "node.health", NULL, 0, &health);
 
+		if (!code && view_decode_health(health, &h, &error))
+			code = reply_fail(c, "node.health", &error);
 		if (code) {
+			json_decref(health);
 			free(socket);
 			return code;
 		}
-		state = out_text(health, "state");
-		in = strcmp(state, "unconfigured") != 0;
+		in = h.state != VIEW_NODE_UNCONFIGURED;
 		if (in)
-			json_object_set_new(result, "state", json_string(state));
+			json_object_set_new(result, "state", json_string(h.state_name));
 		json_decref(health);
 		if (in)
 			break;
