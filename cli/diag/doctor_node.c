@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "cli/diag/doctor.h"
+#include "cli/reply.h"
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
 #include "cli/ui/overview.h"
@@ -94,19 +95,19 @@ static void judge_autotls(struct doctor *d, const json_t *autotls)
 			"%s", out_text(autotls, "last_error"));
 }
 
-static void check_leases(struct doctor *d, const json_t *status)
+static void check_leases(struct doctor *d, const struct view_lease_status *leases, const json_t *status)
 {
 	const json_t *problem = json_object_get(status, "problem");
 	const json_t *vacancies = json_object_get(status, "without_holder"), *v;
 	char voters[OVERVIEW_VOTERS_SIZE], who[OUT_WHO_SIZE];
 	size_t i;
 
-	if (!json_is_true(json_object_get(status, "used")))
+	if (!leases->is_used)
 		return;
-	if (json_is_object(problem))
+	if (leases->problem)
 		doctor_say(d, DOCTOR_FAIL, "leases", json_string_value(json_object_get(problem, "fix")),
-			"leases are unavailable on this node: %s", out_text(problem, "reason"));
-	else if (json_array_size(vacancies) == 0)
+			"leases are unavailable on this node: %s", leases->problem);
+	else if (leases->vacant_count == 0)
 		doctor_say(d, DOCTOR_OK, "leases", NULL, "%s", overview_describe_voters(d->c, status, voters));
 	json_array_foreach(vacancies, i, v)
 		doctor_say(d, DOCTOR_WARN, "leases", NULL, "lease '%s' has no known holder: %s", out_text(v, "lease"),
@@ -127,22 +128,25 @@ static int by_value(const void *a, const void *b)
 	return (*x > *y) - (*x < *y);
 }
 
-static void ask_clocks(struct doctor *d, const json_t *status)
+static void ask_clocks(struct doctor *d, const struct view_members *members)
 {
 	long long skew[SKEW_MEMBERS_MAX + 1], off;
-	const json_t *m;
-	size_t i, n = 0, votes;
+	size_t n = 0, votes;
 
-	json_array_foreach(json_object_get(status, "members"), i, m) {
-		const json_t *v;
+	for (size_t i = 0; i < members->count && n < SKEW_MEMBERS_MAX; i++) {
+		const struct view_member *m = &members->at[i];
+		struct view_member_details details = {0};
+		struct view_error error;
 		json_t *r;
 
-		if (n == SKEW_MEMBERS_MAX || strcmp(out_text(m, "state"), "online") != 0)
+		if (m->is_self || !m->is_online)
 			continue;
-		r = ask(d, "member.get", json_pack("{s:s}", "peer", out_text(m, "peer_id")), 0);
-		v = json_object_get(json_object_get(r, "member"), "skew_ms");
-		if (json_is_integer(v))
-			skew[n++] = (long long)json_integer_value(v);
+		r = ask(d, "member.get", json_pack("{s:s}", "peer", m->peer_id), 0);
+		if (r && view_decode_member_details(r, &details, &error))
+			doctor_say(d, DOCTOR_FAIL, "clock offset", NULL, REPLY_INVALID_FORMAT, "member.get", error.text);
+		if (details.has_skew)
+			skew[n++] = details.skew_ms;
+		view_member_details_deinit(&details);
 		json_decref(r);
 	}
 	if (n == 0)
@@ -460,7 +464,8 @@ static void ask_ports(struct doctor *d, const json_t *status, const json_t *addr
 void doctor_ask_node(struct doctor *d)
 {
 	json_t *status = ask(d, "node.status", NULL, 0), *addresses = ask(d, "node.addresses", NULL, 0);
-	const char *peer_id = out_text(json_object_get(status, "node"), "peer_id");
+	struct view_error error;
+	struct view_status view;
 
 	if (!status) {
 		doctor_say(d, DOCTOR_WARN, "daemon", "try again in a moment: p2posctl doctor",
@@ -468,18 +473,25 @@ void doctor_ask_node(struct doctor *d)
 		json_decref(addresses);
 		return;
 	}
-	if (!d->is_first && strcmp(out_text(json_object_get(status, "node"), "state_reason"), "no_system_pubkey") == 0)
+	if (view_decode_status(status, &view, &error)) {
+		doctor_say(d, DOCTOR_FAIL, "daemon", NULL, REPLY_INVALID_FORMAT, "node.status", error.text);
+		json_decref(status);
+		json_decref(addresses);
+		return;
+	}
+	if (!d->is_first && view.is_in_no_cluster)
 		doctor_say(d, DOCTOR_OK, "state", NULL, "not in a cluster; contacts and relaying need none");
 	else
 		ask_state(d);
-	check_leases(d, json_object_get(status, "lease_status"));
+	check_leases(d, &view.leases, json_object_get(status, "lease_status"));
 	ask_proof(d, status);
 	judge_certificate(d, json_object_get(status, "wss"));
 	judge_autotls(d, json_object_get(status, "autotls"));
-	ask_clocks(d, status);
+	ask_clocks(d, &view.members);
 	ask_descriptors(d);
-	ask_dns(d, addresses, peer_id);
+	ask_dns(d, addresses, view.peer_id);
 	ask_ports(d, status, addresses);
+	view_status_deinit(&view);
 	json_decref(status);
 	json_decref(addresses);
 }

@@ -3,9 +3,9 @@
 #ifndef P2POS_CLI_UI_MEMBER_STATE_H
 #define P2POS_CLI_UI_MEMBER_STATE_H
 
-#include <jansson.h>
+#include "proto/view/node.h"
 
 /* Returns "online", "offline", "drained", or "away" (drained and offline). */
-const char *member_state_get(const json_t *member);
+const char *member_state_get(const struct view_member *member);
 
 #endif

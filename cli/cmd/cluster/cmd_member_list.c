@@ -5,6 +5,7 @@
 #include <strings.h>
 
 #include "cli/cmd.h"
+#include "cli/reply.h"
 #include "cli/rpc.h"
 #include "cli/ui/member_state.h"
 #include "cli/ui/out.h"
@@ -62,7 +63,7 @@ static bool matches_tags(const struct cli *c, const json_t *member)
 	return true;
 }
 
-static bool matches_state(const struct cli *c, const json_t *member)
+static bool matches_state(const struct cli *c, const struct view_member *member)
 {
 	const char *state;
 
@@ -77,15 +78,24 @@ static bool has_filter(const struct cli *c)
 	return cli_given(c, "tag") || cli_given(c, "state");
 }
 
-static void filter_members(const struct cli *c, json_t *r)
+static int filter_members(struct cli *c, json_t *r)
 {
-	json_t *matching = json_array(), *m;
-	size_t i;
+	struct view_members members;
+	struct view_error error;
+	json_t *matching;
 
-	json_array_foreach (json_object_get(r, "members"), i, m)
-		if (matches_tags(c, m) && matches_state(c, m))
-			json_array_append(matching, m);
+	if (view_decode_members(r, &members, &error))
+		return reply_fail(c, "member.list", &error);
+	matching = json_array();
+	for (size_t i = 0; i < members.count; i++) {
+		json_t *entry = json_array_get(members.json, i);
+
+		if (matches_tags(c, entry) && matches_state(c, &members.at[i]))
+			json_array_append(matching, entry);
+	}
 	json_object_set_new(r, "members", matching);
+	view_members_deinit(&members);
+	return 0;
 }
 
 static void print_ips(struct cli *c, json_t *r)
@@ -141,6 +151,10 @@ int cmd_member_list(struct cli *c)
 		json_decref(r);
 		return out_fail(c, CLI_PROTOCOL, NULL, "--ips: the running p2posd is too old to report IP addresses");
 	}
-	filter_members(c, r);
+	code = filter_members(c, r);
+	if (code) {
+		json_decref(r);
+		return code;
+	}
 	return out_result(c, r, CLI_OK, cli_given(c, "ips") ? print_ips : print_list);
 }

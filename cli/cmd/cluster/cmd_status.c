@@ -6,6 +6,7 @@
 
 #include "cli/absent.h"
 #include "cli/cmd.h"
+#include "cli/reply.h"
 #include "cli/rpc.h"
 #include "cli/ui/hint.h"
 #include "cli/ui/out.h"
@@ -35,7 +36,7 @@ static void print_alerts(const json_t *r)
 		hint_printf("%s! %s: %s\n", i ? "" : "\n", out_text(a, "type"), out_text(a, "text"));
 	/* The other critical verdicts have an alert, or show in the state. */
 	if (strcmp(code, "no_holder") == 0 || strcmp(code, "service_failing") == 0 ||
-		out_number(verdict, "without_quorum") > 0)
+		strcmp(code, "service_down") == 0 || out_number(verdict, "without_quorum") > 0)
 		printf("%s! %s: %s\n", i ? "" : "\n", code, out_text(verdict, "text"));
 }
 
@@ -302,6 +303,23 @@ static void print_health(struct cli *c, json_t *r)
 		out_note(c, "%s", ABSENT_MAKE_ONE);
 }
 
+/* `ret_state` points into `ret`. */
+static int fetch_health(struct cli *c, json_t **ret, const char **ret_state)
+{
+	struct view_health health;
+	struct view_error error;
+	int code = rpc_call(c, "node.health", NULL, 0, ret);
+
+	if (code)
+		return code;
+	if (view_decode_health(*ret, &health, &error)) {
+		json_decref(*ret);
+		return reply_fail(c, "node.health", &error);
+	}
+	*ret_state = health.state_name;
+	return 0;
+}
+
 /* Subscribed before it asks, so that no change falls between question and waiting. */
 static int wait_for_state(struct cli *c, const char *wanted, json_t **ret)
 {
@@ -311,16 +329,17 @@ static int wait_for_state(struct cli *c, const char *wanted, json_t **ret)
 
 	json_decref(sub);
 	while (!code) {
+		const char *state = "";
 		int64_t left;
 
-		code = rpc_call(c, "node.health", NULL, 0, ret);
-		if (code || strcmp(out_text(*ret, "state"), wanted) == 0)
+		code = fetch_health(c, ret, &state);
+		if (code || strcmp(state, wanted) == 0)
 			return code;
 		left = until - cli_clock_ms();
 		code = left > 0 ? rpc_next_event(c, left, &event) : CLI_TEMPFAIL;
 		if (code == CLI_TEMPFAIL)
 			out_fail_error(c, RPC_ERR_TIMEOUT, "find out why: p2posctl explain", NULL,
-				"timed out: the node is %s, not %s", out_text(*ret, "state"), wanted);
+				"timed out: the node is %s, not %s", state, wanted);
 		else if (!code)
 			json_decref(event);
 		json_decref(*ret);
@@ -331,7 +350,7 @@ static int wait_for_state(struct cli *c, const char *wanted, json_t **ret)
 int cmd_health(struct cli *c)
 {
 	static const char *const states[] = {"healthy", "degraded", "unconfigured"};
-	const char *wanted = cli_value(c, "wait-for");
+	const char *wanted = cli_value(c, "wait-for"), *state = "";
 	json_t *r;
 	int code;
 
@@ -344,10 +363,10 @@ int cmd_health(struct cli *c)
 			return out_fail(c, CLI_USAGE, "use healthy, degraded or unconfigured",
 				"--wait-for: unknown state '%s'", wanted);
 	}
-	code = wanted ? wait_for_state(c, wanted, &r) : rpc_call(c, "node.health", NULL, 0, &r);
+	code = wanted ? wait_for_state(c, wanted, &r) : fetch_health(c, &r, &state);
 	if (code)
 		return code;
-	code = wanted ? CLI_OK : health_code(out_text(r, "state"));
+	code = wanted ? CLI_OK : health_code(state);
 	return out_result(c, r, code, print_health);
 }
 

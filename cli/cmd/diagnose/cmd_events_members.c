@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "cli/cmd/diagnose/notify.h"
+#include "cli/reply.h"
 #include "cli/rpc.h"
 #include "cli/ui/member_state.h"
 #include "cli/ui/out.h"
@@ -22,20 +23,23 @@ struct follower {
 /* Omits the fields that change all the time, such as the latency. */
 static int read_members(struct cli *c, json_t **ret)
 {
-	json_t *r, *m;
-	size_t i;
-	int code = rpc_call(c, "member.list", NULL, 0, &r);
+	struct view_members members;
+	int code = reply_fetch_members(c, &members);
 
 	rpc_close(c);
 	if (code)
 		return code;
 	*ret = json_array();
-	json_array_foreach (json_object_get(r, "members"), i, m)
+	for (size_t i = 0; i < members.count; i++) {
+		const struct view_member *m = &members.at[i];
+		const json_t *entry = json_array_get(members.json, i);
+
 		json_array_append_new(*ret,
-			json_pack("{s:s, s:O?, s:s, s:O?, s:O?}", "peer_id", out_text(m, "peer_id"), "name",
-				json_object_get(m, "name"), "state", member_state_get(m), "ip",
-				json_object_get(m, "ip"), "tags", json_object_get(m, "tags")));
-	json_decref(r);
+			json_pack("{s:s, s:s?, s:s, s:O?, s:O?}", "peer_id", m->peer_id, "name", m->name, "state",
+				member_state_get(m), "ip", json_object_get(entry, "ip"), "tags",
+				json_object_get(entry, "tags")));
+	}
+	view_members_deinit(&members);
 	return 0;
 }
 

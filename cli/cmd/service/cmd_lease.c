@@ -5,38 +5,51 @@
 #include <string.h>
 
 #include "cli/cmd.h"
+#include "cli/reply.h"
 #include "cli/rpc.h"
 #include "cli/ui/escape.h"
 #include "cli/ui/out.h"
 #include "cli/ui/overview.h"
 #include "proto/base/text.h"
 #include "proto/lease/value_wire.h"
+#include "proto/view/lease.h"
 
 #define MOVE_MS      30000 /* default of --timeout for release and transfer */
 #define SUCCESSOR_MS 3000  /* after a release, a waiting node gets this long to show up as the holder */
 #define POLL_MS      50
+
+struct lease {
+	json_t *reply; /* owned; `view` points into it */
+	struct view_lease view;
+};
+
+/* Replaces the content of `l`. */
+static int get_lease(struct cli *c, const char *name, struct lease *l)
+{
+	struct view_error error;
+	int code;
+
+	json_decref(l->reply);
+	*l = (struct lease){0};
+	code = rpc_call(c, "lease.get", json_pack("{s:s}", "lease", name), 0, &l->reply);
+	if (code || view_decode_lease(l->reply, &l->view, &error) == 0)
+		return code;
+	json_decref(l->reply);
+	l->reply = NULL;
+	return reply_fail(c, "lease.get", &error);
+}
+
+/* ---- list and show ---- */
 
 static bool has_holder(const json_t *l)
 {
 	return json_is_string(json_object_get(l, "holder"));
 }
 
-static bool is_orphaned(const json_t *l)
-{
-	return json_is_string(json_object_get(l, "last_holder"));
-}
-
 static size_t count_waiting(const json_t *l)
 {
 	return json_array_size(json_object_get(l, "waiting"));
 }
-
-static int get_lease(struct cli *c, const char *lease, json_t **ret)
-{
-	return rpc_call(c, "lease.get", json_pack("{s:s}", "lease", lease), 0, ret);
-}
-
-/* ---- list and show ---- */
 
 static const char *format_time_left(const json_t *l, char *to, size_t size)
 {
@@ -119,7 +132,7 @@ static void print_lease(struct cli *c, json_t *l)
 	if (has_holder(l))
 		printf("%s: held by %s%s%s, fencing token %lld\n", name, out_who(c, l, "holder", peer),
 			since ? " since " : "", since ? out_age(since, age) : "", out_number(l, "token"));
-	else if (is_orphaned(l))
+	else if (json_is_string(json_object_get(l, "last_holder")))
 		printf("%s: no holder; %s last renewed it %s\n", name, out_who(c, l, "last_holder", peer),
 			out_age(out_text(l, "vacant_since"), age));
 	else if (count_waiting(l) == 0 && strcmp(here, "none") == 0)
@@ -140,22 +153,19 @@ static void print_lease(struct cli *c, json_t *l)
 
 int cmd_lease_show(struct cli *c)
 {
-	json_t *r;
-	int code = get_lease(c, c->argv[0], &r);
+	struct lease l = {0};
+	int code = get_lease(c, c->argv[0], &l);
 
-	return code ? code : out_result(c, r, CLI_OK, print_lease);
+	return code ? code : out_result(c, l.reply, CLI_OK, print_lease);
 }
 
 /* For `health --lease`: succeeds if this node holds the lease. */
 int lease_health(struct cli *c, const char *lease)
 {
-	json_t *r;
-	int code = get_lease(c, lease, &r);
+	struct lease l = {0};
+	int code = get_lease(c, lease, &l);
 
-	if (code)
-		return code;
-	code = strcmp(out_text(r, "here"), "held") == 0 ? CLI_OK : CLI_FAILED;
-	return out_result(c, r, code, print_lease);
+	return code ? code : out_result(c, l.reply, l.view.here == LEASES_HELD ? CLI_OK : CLI_FAILED, print_lease);
 }
 
 /* ---- value ---- */
@@ -206,17 +216,19 @@ int cmd_lease_value(struct cli *c)
 /* ---- release and transfer ---- */
 
 struct move {
-	json_t *before, *now; /* replies to lease.get */
-	json_t *result;       /* of lease.move */
+	struct lease before, now;
+	json_t *result; /* of lease.move */
 	bool is_transfer;
 };
 
 /* The former holder's node may acquire the lease again, with a new token. */
 static bool is_released(const struct move *m)
 {
-	if (!has_holder(m->now) || strcmp(out_text(m->now, "holder"), out_text(m->before, "holder")) != 0)
+	const struct view_lease *before = &m->before.view, *now = &m->now.view;
+
+	if (!view_is_same(now->holder_id, before->holder_id))
 		return true;
-	return out_number(m->now, "token") != out_number(m->before, "token") && out_number(m->now, "left_ms") > 0;
+	return now->token != before->token && now->left_ms > 0;
 }
 
 static int wait_for_move(struct cli *c, struct move *m, int64_t timeout_ms)
@@ -224,18 +236,15 @@ static int wait_for_move(struct cli *c, struct move *m, int64_t timeout_ms)
 	int64_t began = cli_clock_ms(), held_at = began;
 
 	for (;;) {
-		int code;
+		int code = get_lease(c, c->argv[0], &m->now);
 
-		json_decref(m->now);
-		m->now = NULL;
-		code = get_lease(c, c->argv[0], &m->now);
 		if (code || cli_clock_ms() - began >= timeout_ms)
 			return code;
 		if (!is_released(m))
 			held_at = cli_clock_ms();
-		else if (has_holder(m->now))
+		else if (m->now.view.holder_id)
 			return 0;
-		else if (!m->is_transfer && count_waiting(m->before) + count_waiting(m->now) == 0)
+		else if (!m->is_transfer && m->before.view.waiting_count + m->now.view.waiting_count == 0)
 			return 0;
 		else if (!m->is_transfer && cli_clock_ms() - held_at >= SUCCESSOR_MS)
 			return 0;
@@ -267,15 +276,15 @@ static int report_move(struct cli *c, const struct move *m, bool has_waited)
 	if (has_waited && !is_released(m))
 		return out_fail_error(c, RPC_ERR_TIMEOUT, hint, NULL,
 			"timed out: %s still holds lease '%s', because its command has not stopped",
-			out_who(c, m->now, "holder", peer), name);
-	if (has_waited && m->is_transfer && !has_holder(m->now))
+			out_who(c, m->now.reply, "holder", peer), name);
+	if (has_waited && m->is_transfer && !m->now.view.holder_id)
 		return out_fail_error(c, RPC_ERR_TIMEOUT, hint, NULL,
 			"timed out: lease '%s' was released, but %s has not acquired it", name, c->argv[1]);
-	if (has_waited && target && strcmp(target, out_text(m->now, "holder")) != 0)
+	if (has_waited && target && !view_is_same(target, m->now.view.holder_id))
 		return out_fail(c, CLI_FAILED, hint, "lease '%s' was released, but %s acquired it instead of %s", name,
-			out_who(c, m->now, "holder", peer), c->argv[1]);
+			out_who(c, m->now.reply, "holder", peer), c->argv[1]);
 	json_object_set_new(m->result, "released", json_boolean(is_released(m)));
-	json_object_foreach(m->now, key, value)
+	json_object_foreach(m->now.reply, key, value)
 		if (strncmp(key, "holder", strlen("holder")) == 0) /* the id and its name */
 			json_object_set(m->result, key, value);
 	return out_result(c, json_incref(m->result), CLI_OK, print_move);
@@ -301,8 +310,8 @@ int cmd_lease_release(struct cli *c)
 	int64_t timeout_ms = c->has_timeout ? c->timeout_ms : MOVE_MS;
 	int code = get_lease(c, c->argv[0], &m.before);
 
-	if (!code && !m.is_transfer && is_orphaned(m.before) && count_waiting(m.before) == 0) {
-		json_decref(m.before);
+	if (!code && !m.is_transfer && m.before.view.last_holder_id && m.before.view.waiting_count == 0) {
+		json_decref(m.before.reply);
 		return dismiss_lease(c);
 	}
 	if (!code)
@@ -313,8 +322,8 @@ int cmd_lease_release(struct cli *c)
 		code = wait_for_move(c, &m, timeout_ms);
 	if (!code)
 		code = report_move(c, &m, timeout_ms > 0);
-	json_decref(m.before);
-	json_decref(m.now);
+	json_decref(m.before.reply);
+	json_decref(m.now.reply);
 	json_decref(m.result);
 	return code;
 }

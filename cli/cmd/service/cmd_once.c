@@ -10,9 +10,11 @@
 
 #include "cli/cmd.h"
 #include "cli/supervisor/lease/lease_run.h"
+#include "cli/reply.h"
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
 #include "proto/service/job.h"
+#include "proto/view/lease.h"
 
 #define OPTIONS_HINT  "see the options: p2posctl once --help"
 #define LIST_HINT     "list the jobs: p2posctl once --list"
@@ -63,12 +65,14 @@ static int read_runs(struct once *o)
 {
 	json_t *r;
 	int code = call_store(o, "lease.value", json_pack("{s:s}", "lease", o->lease), &r);
-	const char *text;
+	struct view_lease_value stored;
+	struct view_error error;
 
 	if (code)
 		return code;
-	text = json_string_value(json_object_get(r, "value"));
-	if (!job_runs_parse(bytes_str(text ? text : ""), &o->runs))
+	if (view_decode_lease_value(r, &stored, &error)) /* it must not read as "never run" */
+		code = reply_fail(o->c, "lease.value", &error);
+	else if (!job_runs_parse(bytes_str(stored.value ? stored.value : ""), &o->runs))
 		code = out_fail(o->c, CLI_DATAERR, OPTIONS_HINT,
 			"the value of lease '%s' is not a list of runs; use another name, or --forget", o->lease);
 	json_decref(r);

@@ -8,6 +8,7 @@
 #include "cli/ui/out.h"
 #include "proto/base/rfc3339.h"
 #include "proto/service/job.h"
+#include "proto/view/lease.h"
 
 /* Returns an object with `node` and, if this node knows it, `node_name`. */
 static json_t *identify_node(struct cli *c, const struct peer_id *node)
@@ -34,13 +35,16 @@ const char *once_describe_node(struct cli *c, const struct peer_id *node, char *
 static const char *find_outcome(struct cli *c, const char *lease, const struct job_run *run, bool is_newest)
 {
 	char id[PEER_ID_TEXT_SIZE], reason[32];
+	struct view_lease view = {0};
+	struct view_error error;
 	json_t *l = NULL;
 	bool is_running;
 
 	if (run->state != JOB_STARTED)
 		return run->state == JOB_UNKNOWN ? "unknown" : run->exit_code ? "failed" : "succeeded";
 	(void)rpc_try(c, "lease.get", json_pack("{s:s}", "lease", lease), 0, &l, reason);
-	is_running = is_newest && strcmp(out_text(l, "holder"), peer_id_text(&run->node, id)) == 0;
+	(void)view_decode_lease(l, &view, &error); /* after any error, the outcome is unknown */
+	is_running = is_newest && view_is_same(view.holder_id, peer_id_text(&run->node, id));
 	json_decref(l);
 	return is_running ? "running" : "unknown";
 }

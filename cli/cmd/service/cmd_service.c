@@ -8,8 +8,10 @@
 #include "cli/cmd/service/postgres_copies.h"
 #include "cli/commands.h"
 #include "cli/local/service_file.h"
+#include "cli/reply.h"
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
+#include "cli/ui/overview.h"
 #include "cli/ui/wrap.h"
 #include "proto/base/jsontext.h"
 #include "proto/service/report.h"
@@ -35,9 +37,15 @@ static const char *describe_state(const struct cli *c, const json_t *service)
 {
 	const char *state = out_text(service, "state");
 
-	if (c->tty && strcmp(state, "running") == 0 && json_is_true(json_object_get(service, "without_quorum")))
+	if (!c->tty)
+		return state;
+	if (strcmp(state, "no_holder") == 0)
+		return OVERVIEW_NO_HOLDER;
+	if (strcmp(state, "failing") != 0 && json_is_object(json_object_get(service, "outage")))
+		return OVERVIEW_DOWN;
+	if (strcmp(state, "running") == 0 && json_is_true(json_object_get(service, "without_quorum")))
 		return "running without quorum";
-	return c->tty && strcmp(state, "no_holder") == 0 ? "NO HOLDER" : state;
+	return state;
 }
 
 static const char *format_gap(const json_t *failover, char *to, size_t size)
@@ -313,20 +321,23 @@ int cmd_service_resume(struct cli *c)
 
 /* ---- stop, start and restart ---- */
 
-static void warn_of_absent_candidates(struct cli *c, const json_t *service)
+static void warn_of_absent_candidates(struct cli *c, const json_t *reply)
 {
-	const json_t *x;
+	struct view_service service = {0};
+	struct view_error error;
 	char node[OUT_WHO_SIZE];
-	size_t i;
 
-	json_array_foreach (json_object_get(service, "candidates"), i, x) {
-		if (!json_is_integer(json_object_get(x, "order")))
+	if (view_decode_service(reply, &service, &error))
+		out_note(c, "warning: " REPLY_INVALID_FORMAT, "service.stop", error.text);
+	view_each_candidate (&service, x) {
+		if (!x->takes_orders)
 			out_note(c, "warning: %s last ran an earlier release, which starts the service when it returns",
-				name_node(c, x, "peer_id", node));
-		else if (!json_is_true(json_object_get(x, "online")))
+				name_node(c, x->json, "peer_id", node));
+		else if (!x->is_online)
 			out_note(c, "%s is offline, and learns of the stop when it reconnects",
-				name_node(c, x, "peer_id", node));
+				name_node(c, x->json, "peer_id", node));
 	}
+	view_service_deinit(&service);
 }
 
 static void print_order(struct cli *c, json_t *r)

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "cli/reply.h"
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
 #include "cli/ui/progress.h"
@@ -72,17 +73,21 @@ void postgres_print_copies(struct cli *c, const json_t *service)
 
 void postgres_warn_of_move(struct cli *c, const char *name)
 {
-	json_t *service, *candidate;
-	char error[32], node[OUT_WHO_SIZE];
-	size_t i;
+	struct view_service service = {0};
+	struct view_error error;
+	char reason[32], node[OUT_WHO_SIZE];
+	json_t *reply;
 
-	if (rpc_try(c, "service.get", json_pack("{s:s}", "service", name), 0, &service, error))
+	if (rpc_try(c, "service.get", json_pack("{s:s}", "service", name), 0, &reply, reason))
 		return; /* the move reports it */
-	json_array_foreach (json_object_get(service, "candidates"), i, candidate)
-		if (json_is_true(json_object_get(json_object_get(candidate, "postgres"), "local_slots")))
+	if (view_decode_service(reply, &service, &error))
+		out_note(c, "warning: " REPLY_INVALID_FORMAT, "service.get", error.text);
+	view_each_candidate (&service, candidate)
+		if (candidate->copy.has_local_slots)
 			out_note(c,
 				"warning: the logical replication slots on %s do not move, so their subscribers will "
 				"stop",
-				name_candidate(c, candidate, node));
-	json_decref(service);
+				name_candidate(c, candidate->json, node));
+	view_service_deinit(&service);
+	json_decref(reply);
 }
