@@ -12,6 +12,15 @@ found() {
 }
 all=$(tests/lint/sources.sh '*.[ch]') || exit 1
 src=$(echo "$all" | grep -E '^(proto|config|daemon|cli)/')
+# The supervisor decides on the structs of proto/view. Only functions that print, and those that read JSON which it has
+# written itself, may look a field up by name. The service file and the flag "changed" are also exempt.
+find_lookups() {
+  echo "$src" | grep '^cli/supervisor/' | xargs -r awk '
+    /^[a-z].*\(/ { may_look_up = /[ *](print_[a-z_]+|add_detail|add_postgres|make_report)\(/ }
+    /(json_object_getn?|json_unpack|out_text|out_number|out_name)\(/ && !may_look_up && !/definition\.json|"changed"/ {
+      print FILENAME ":" FNR ":" $0
+    }'
+}
 # shellcheck disable=SC2086 # the file names are words
 {
   found "$(grep -nE '\b(strcpy|strcat|sprintf|vsprintf|gets|strtok|atoi|atol|alloca|system|popen)\(' $src)" 'forbidden call'
@@ -19,6 +28,7 @@ src=$(echo "$all" | grep -E '^(proto|config|daemon|cli)/')
   found "$(grep -nE '[^_a-z](malloc|calloc|realloc|strdup)\(' $src | grep -vE '(sodium_|json_|x)(malloc|calloc|realloc|strdup)' | grep -v '^proto/base/mem.c')" 'use proto/base/mem.h'
   found "$(grep -lE '.' $src | xargs wc -l | awk '$2 != "total" && $1 > 700 { print $2 ": " $1 " lines" }')" 'look for the second idea'
 }
+found "$(find_lookups)" 'decode the reply with proto/view'
 found "$(echo "$all" | grep -E '(^|/)(utils?|common|helpers?|manager|misc)\.[ch]$')" 'a name that says nothing'
 [ "$bad" -eq 0 ] && echo "words: nothing forbidden"
 exit "$bad"
