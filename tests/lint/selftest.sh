@@ -50,7 +50,7 @@ expect 1 'proto/base/util.c: no licence line' tests/lint/headers.sh
 expect 1 '*util.c:1: there is no *' python3 build/lint/cites.py
 expect 1 '*util.c:2: * may not include *' tests/lint/arrows.sh
 expect 1 '*util.c:3:*forbidden call*a name that says nothing' tests/lint/words.sh
-write_file cli/supervisor/loop.c 'void print_view(void)' 'out_text(v, "state");' 'bool holds(void)' 'out_number(v, "token");'
+write_file cli/supervisor/loop.c 'void print_view(void)' ' out_text(v, "a");' 'bool holds(void)' ' out_number(v, "a");'
 expect 1 '*forbidden call?cli/supervisor/loop.c:4:*decode the reply with proto/view*' tests/lint/words.sh
 
 # Stubs stand in for ruff and mypy, which the quick tier does not install.
