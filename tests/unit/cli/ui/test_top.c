@@ -437,6 +437,18 @@ static void a_name_is_not_repeated(void **state)
 	}
 }
 
+static void a_service_in_an_outage_is_down_during_its_next_start(void **state)
+{
+	json_t *service = parse("{\"state\":\"starting\",\"level\":\"critical\",\"outage\":{\"down_ms\":12000}}");
+
+	(void)state;
+	top_take_status(&t, status(0.5), clock_ms);
+	top_replace(&t.services, json_pack("{s:o}", "services", replies_complete_services(json_pack("[o]", service))));
+	assert_contains(render(80, 24), "\nweb      DOWN ");
+	json_object_del(service, "paused");
+	assert_contains(render(120, 24), "field 'paused' is missing");
+}
+
 static void malformed_responses_are_tolerated(void **state)
 {
 	(void)state;
@@ -494,6 +506,8 @@ int main(void)
 		cmocka_unit_test_setup_teardown(events_call_a_node_by_its_name, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(a_failover_is_a_sentence_live_and_in_the_history, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(a_name_is_not_repeated, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(
+			a_service_in_an_outage_is_down_during_its_next_start, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(malformed_responses_are_tolerated, set_up, tear_down),
 	};
 
