@@ -143,7 +143,8 @@ static void ask_clocks(struct doctor *d, const struct view_members *members)
 			continue;
 		r = ask(d, "member.get", json_pack("{s:s}", "peer", m->peer_id), 0);
 		if (r && view_decode_member_details(r, &details, &error))
-			doctor_say(d, DOCTOR_FAIL, "clock offset", NULL, REPLY_INVALID_FORMAT, "member.get", error.text);
+			doctor_say(d, DOCTOR_FAIL, "clock offset", NULL, REPLY_INVALID_FORMAT, "member.get",
+				error.text);
 		if (details.has_skew)
 			skew[n++] = details.skew_ms;
 		view_member_details_deinit(&details);

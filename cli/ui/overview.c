@@ -164,8 +164,8 @@ json_t *overview_list_services(const struct top *t)
 		view_each_candidate (s, c)
 			if (c->state == REPORT_STANDBY && c->is_online)
 				json_array_append_new(standbys, json_string(c->peer_id));
-		json_array_append_new(
-			rows, make_row(t, s->json, s->name, describe_state(s), registry_level_name(s->level), standbys));
+		json_array_append_new(rows,
+			make_row(t, s->json, s->name, describe_state(s), registry_level_name(s->level), standbys));
 		json_decref(standbys);
 	}
 	view_services_deinit(&services);

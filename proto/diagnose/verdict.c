@@ -346,8 +346,8 @@ static json_t *advise_candidate(const char *service, const struct view_candidate
 	if (!c->is_online || c->has_unknown_state)
 		return NULL;
 	if (c->state == REPORT_STOPPED)
-		return json_sprintf(
-			"on %s, start the supervisor of %s: systemctl start p2pos-service@%s", server, service, service);
+		return json_sprintf("on %s, start the supervisor of %s: systemctl start p2pos-service@%s", server,
+			service, service);
 	if (c->state == REPORT_NOT_READY && c->is_drained)
 		return json_sprintf("on %s, when its maintenance is over: p2posctl node undrain", server);
 	if (c->state == REPORT_FAILING || c->state == REPORT_STUCK || c->state == REPORT_BACKOFF ||

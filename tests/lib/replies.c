@@ -19,11 +19,13 @@ json_t *replies_complete_status(json_t *status)
 	complete(status, json_pack("{s:{}, s:{}, s:[]}", "node", "cluster", "members"));
 	complete(json_object_get(status, "node"),
 		json_pack("{s:s, s:s, s:n, s:n}", "peer_id", "id", "state", "healthy", "state_reason", "drained_at"));
-	complete(json_object_get(status, "cluster"), json_pack("{s:i, s:i, s:i}", "members", 0, "online", 0, "quorum", 0));
+	complete(json_object_get(status, "cluster"),
+		json_pack("{s:i, s:i, s:i}", "members", 0, "online", 0, "quorum", 0));
 	complete(json_object_get(status, "members"),
 		json_pack("{s:n, s:n, s:n, s:b}", "name", "version", "drained_at", "restarting", 0));
 	complete(json_object_get(status, "lease_status"),
-		json_pack("{s:b, s:i, s:n, s:[], s:[]}", "used", 0, "quorum", 0, "problem", "voters", "without_holder"));
+		json_pack("{s:b, s:i, s:n, s:[], s:[]}", "used", 0, "quorum", 0, "problem", "voters",
+			"without_holder"));
 	complete(json_object_get(json_object_get(status, "lease_status"), "voters"), json_pack("{s:b}", "online", 0));
 	return status;
 }

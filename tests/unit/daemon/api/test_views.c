@@ -217,7 +217,8 @@ static void check_change(const json_t *reply, decoder *decode, const char *path,
 	replace(changed, path, take_value);
 	(void)snprintf(quoted, sizeof(quoted), "'%s'", path);
 	if (is_valid != (decode(changed, &error) == 0))
-		fail_msg("%s %s: %s", take_value ? "a wrong type of" : "no", quoted, is_valid ? error.text : "accepted");
+		fail_msg("%s %s: %s", take_value ? "a wrong type of" : "no", quoted,
+			is_valid ? error.text : "accepted");
 	if (!is_valid && !strstr(error.text, quoted))
 		fail_msg("the error does not name %s: %s", quoted, error.text);
 	json_decref(changed);
@@ -552,7 +553,8 @@ int main(void)
 		TEST(events_are_decoded),
 		cmocka_unit_test_setup_teardown(every_field_of_the_status_is_checked, set_up_waiting, tear_down),
 		TEST(every_field_of_a_member_and_of_the_health_is_checked),
-		cmocka_unit_test_setup_teardown(a_change_of_the_state_is_decoded, whole_setup_configured, whole_teardown),
+		cmocka_unit_test_setup_teardown(
+			a_change_of_the_state_is_decoded, whole_setup_configured, whole_teardown),
 		cmocka_unit_test_setup_teardown(members_differ_by_liveness, whole_setup_configured, whole_teardown),
 	};
 
