@@ -11,7 +11,8 @@
 
 enum column { VIEW, INSPECT, OPERATE, PUBLISH, MESSAGE, ADMINISTER, COLUMN_COUNT };
 
-static const char *const column_names[COLUMN_COUNT] = {"View", "Inspect", "Operate", "Publish", "Message", "Administer"};
+static const char *const column_names[COLUMN_COUNT] = {
+	"View", "Inspect", "Operate", "Publish", "Message", "Administer"};
 
 struct cell {
 	char text[1024];
@@ -89,7 +90,8 @@ static void check_row(const char *interface, bool (*allows)(const struct rpc_met
 			expected = "yes";
 		if (strcmp(cell.text, expected) != 0)
 			fail_msg(PAGE ": %s has '%s' under %s, but allows %s and refuses %s", interface, cell.text,
-				column_names[c], allowed[c] ? allowed[c] : "nothing", refused[c] ? refused[c] : "nothing");
+				column_names[c], allowed[c] ? allowed[c] : "nothing",
+				refused[c] ? refused[c] : "nothing");
 	}
 }
 
