@@ -7,7 +7,6 @@
 
 #include "cli/reply.h"
 #include "proto/base/text.h"
-#include "proto/diagnose/node_facts.h"
 #include "proto/rpc/jsonrpc.h"
 
 #define RETRY_NS (500 * NS_PER_MS) /* after the daemon refused a request, as it does while it starts */
@@ -66,7 +65,7 @@ static json_t *make_report(const struct reporter *r, const struct policy_status 
 	if (plan->definition.tiebreaker)
 		add_detail(p, REPORT_TIEBREAKER_KEY, plan->definition.tiebreaker);
 	if (r->is_tiebreaker_silent)
-		add_detail(p, FACTS_TIEBREAKER_SILENT_KEY, "true");
+		add_detail(p, REPORT_TIEBREAKER_SILENT_KEY, "true");
 	if (r->served_by[0])
 		add_detail(p, REPORT_SERVED_BY_KEY, r->served_by);
 	if (r->details && json_object_update(json_object_get(p, "details"), r->details) != 0)

@@ -67,7 +67,7 @@ const struct lease_facts *node_facts_find_lease(const struct node_facts *f, cons
 bool candidate_facts_show_tiebreaker(const json_t *details)
 {
 	return json_object_get(details, REPORT_TIEBREAKER_KEY) &&
-	       !json_object_get(details, FACTS_TIEBREAKER_SILENT_KEY);
+	       !json_object_get(details, REPORT_TIEBREAKER_SILENT_KEY);
 }
 
 static bool has_won_lease(enum report_state state)

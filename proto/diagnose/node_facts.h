@@ -58,9 +58,6 @@ struct candidate_facts {
 	enum report_state reported; /* by the candidate itself */
 };
 
-/* A detail of a candidate's report, present while its tiebreaker does not answer. */
-#define FACTS_TIEBREAKER_SILENT_KEY "tiebreaker_silent"
-
 /* Returns whether the `details` of a report show a tiebreaker that answers. */
 bool candidate_facts_show_tiebreaker(const json_t *details);
 

@@ -111,6 +111,8 @@ int64_t report_read_detection_ms(const struct report *r);
 /* Further details: the address of the tiebreaker, and the MAC address of another node that serves without a lease. */
 #define REPORT_TIEBREAKER_KEY "tiebreaker"
 #define REPORT_SERVED_BY_KEY  "served_by"
+/* Present while the tiebreaker does not answer. */
+#define REPORT_TIEBREAKER_SILENT_KEY "tiebreaker_silent"
 /* Does the node have the service by its tiebreaker, without a lease? */
 bool report_is_without_quorum(const struct report *r);
 
