@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "daemon/control/facts.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "daemon/cluster/services.h"
 #include "daemon/control/departure.h"
+#include "proto/base/mem.h"
 #include "proto/base/text.h"
 
 static const char *name_peer(const struct control_node *n, const struct peer_id *peer, char id[PEER_ID_TEXT_SIZE])
@@ -132,6 +134,30 @@ struct consequences facts_predict_move(const struct control_node *n, enum operat
 		describe_target(n, name, target, &op.target);
 	}
 	return facts_predict(n, &op);
+}
+
+struct consequences facts_predict_service_stop(const struct control_node *n, const char *name)
+{
+	const struct registry *r = service_drive_read(n->services);
+	struct operation op = {.kind = OPERATION_STOP_SERVICE, .name = name};
+	struct operation_candidate *candidates = NULL;
+	struct registry_candidate c;
+	struct consequences list;
+
+	while (registry_candidate_at(r, name, op.candidate_count, loop_now(n->loop), &c)) {
+		struct operation_candidate x = {.is_online = c.is_online,
+			.is_live = c.state != REPORT_STOPPED,
+			.takes_orders = c.report->takes_orders};
+		char id[PEER_ID_TEXT_SIZE];
+
+		(void)text_copy(x.name, sizeof(x.name), bytes_str(name_peer(n, &c.peer, id)));
+		candidates = xrealloc(candidates, (op.candidate_count + 1) * sizeof(x));
+		candidates[op.candidate_count++] = x;
+	}
+	op.candidates = candidates;
+	list = facts_predict(n, &op);
+	free(candidates);
+	return list;
 }
 
 json_t *facts_warn_of_stop(const struct control_node *n, enum operation_kind kind)

@@ -14,6 +14,8 @@ struct consequences facts_predict(const struct control_node *n, const struct ope
 /* For OPERATION_MOVE and OPERATION_RELEASE of a name that the node knows. `target` may be none. */
 struct consequences facts_predict_move(const struct control_node *n, enum operation_kind kind, const char *name,
 	const struct peer_id *target);
+/* For a service that the node knows. */
+struct consequences facts_predict_service_stop(const struct control_node *n, const char *name);
 
 /* A new array for the field `warnings` of node.drain and node.stop. */
 json_t *facts_warn_of_stop(const struct control_node *n, enum operation_kind kind);

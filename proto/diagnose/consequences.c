@@ -331,6 +331,37 @@ static void predict_release(struct consequences *list, const struct operation *o
 		predict_plain_lease(list, l);
 }
 
+/* ---- stopping a service ---- */
+
+static void predict_candidate_stop(struct consequences *list, const char *service, const struct operation_candidate *c)
+{
+	if (!c->takes_orders && c->is_live)
+		consequences_add(list, CONSEQUENCE_IGNORES_STOP, SEVERITY_BLOCKING, service,
+			"cannot stop service '%s': %s runs an earlier release, which would ignore that; upgrade it and "
+			"restart its supervisor",
+			service, c->name);
+	else if (!c->takes_orders)
+		consequences_add(list, CONSEQUENCE_IGNORES_STOP, SEVERITY_WARNING, service,
+			"%s last ran an earlier release, which starts the service when it returns", c->name);
+	else if (!c->is_online)
+		consequences_add(list, CONSEQUENCE_CANDIDATE_OFFLINE, SEVERITY_WARNING, service,
+			"%s is offline, and learns of the stop when it reconnects", c->name);
+}
+
+static void predict_service_stop(struct consequences *list, const struct operation *op, const struct service_facts *s)
+{
+	assert(s);
+	for (size_t i = 0; i < op->candidate_count; i++)
+		predict_candidate_stop(list, s->name, &op->candidates[i]);
+	if (s->is_stopped)
+		return;
+	if (s->is_paused)
+		consequences_add(list, CONSEQUENCE_PAUSED, SEVERITY_WARNING, s->name,
+			"service '%s' is paused, but it stops all the same", s->name);
+	consequences_add(list, CONSEQUENCE_SERVICE_STOPS, SEVERITY_INFO, s->name, "service '%s' stops on all nodes",
+		s->name);
+}
+
 struct consequences consequences_predict(const struct operation *op, const struct node_facts *f)
 {
 	struct consequences list = {0};
@@ -343,6 +374,7 @@ struct consequences consequences_predict(const struct operation *op, const struc
 		break;
 	case OPERATION_UPGRADE: predict_quorum(&list, f); break;
 	case OPERATION_LEAVE: predict_work(&list, f); break;
+	case OPERATION_STOP_SERVICE: predict_service_stop(&list, op, node_facts_find_service(f, op->name)); break;
 	case OPERATION_MOVE: predict_move(&list, op, node_facts_find_service(f, op->name)); break;
 	case OPERATION_RELEASE: predict_release(&list, op, f); break;
 	case OPERATION_PUBLISH: consequences_predict_change(&list, &op->change, f); break;

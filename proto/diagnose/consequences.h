@@ -2,7 +2,7 @@
 /* consequences.h: predicts what an operation would interrupt or put at risk.
  *
  * Every entry point uses this one judgement: node.check, the warnings in the results of the operations, the refusals of
- * service.move and member.publish, and the safe drain (safe_drain.h). The module is pure. */
+ * service.move, service.stop and member.publish, and the safe drain (safe_drain.h). The module is pure. */
 #ifndef P2POS_DIAGNOSE_CONSEQUENCES_H
 #define P2POS_DIAGNOSE_CONSEQUENCES_H
 
@@ -19,6 +19,7 @@ enum operation_kind {
 	OPERATION_STOP,    /* of this node */
 	OPERATION_UPGRADE, /* a restart of the daemon alone, which interrupts no service */
 	OPERATION_LEAVE,   /* a drain before the removal of this node, which lowers the quorum */
+	OPERATION_STOP_SERVICE,
 	OPERATION_MOVE,
 	OPERATION_RELEASE,
 	OPERATION_PUBLISH,
@@ -33,6 +34,14 @@ struct operation_target {
 	const char *reason; /* why it is not ready; may be empty */
 };
 
+/* A candidate of the service to stop. */
+struct operation_candidate {
+	char name[PEER_ID_TEXT_SIZE];
+	bool is_online;
+	bool is_live;      /* its supervisor runs */
+	bool takes_orders; /* a supervisor of an earlier release does not */
+};
+
 struct operation_change {
 	struct change_effect effect;
 	struct lease_risks lease_risks;
@@ -45,8 +54,10 @@ struct operation_change {
 
 struct operation {
 	enum operation_kind kind;
-	const char *name; /* of the service to move or of the lease to release, which must be among the facts */
+	const char *name; /* of the service or lease, which must be among the facts */
 	struct operation_target target;
+	const struct operation_candidate *candidates;
+	size_t candidate_count;
 	struct operation_change change; /* to publish */
 };
 
@@ -68,6 +79,8 @@ struct operation {
 	X(WITHOUT_QUORUM, "without_quorum")                                                                            \
 	X(NO_HOLDER, "no_holder")                                                                                      \
 	X(TARGET_NOT_READY, "target_not_ready")                                                                        \
+	X(IGNORES_STOP, "ignores_stop")                                                                                \
+	X(CANDIDATE_OFFLINE, "candidate_offline")                                                                      \
 	X(NO_QUORUM, "no_quorum")                                                                                      \
 	X(LOCKS_OUT_OTHERS, "would_lock_out_others")                                                                   \
 	X(LOCKS_OUT_SELF, "would_lock_out_self")                                                                       \
@@ -103,7 +116,7 @@ struct consequence {
 #define CONSEQUENCES_HOLDERS_NAMED 4 /* in the warning about removed holders; further leases are only counted */
 #define CONSEQUENCES_QUORUM_SIZE   160
 
-/* At most two for each service and lease, and one of each other type. */
+/* At most two for each service and lease, one for each candidate, and two of each other type. */
 struct consequences {
 	struct consequence *all;
 	size_t count;

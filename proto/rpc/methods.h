@@ -68,7 +68,7 @@
 		(E(BUSY) E(TIMEOUT)))                                                              \
 	X(NODE_CHECK, "node.check", READER, "Predict what an operation would interrupt or put at risk", \
 		(P(operation, TEXT, MUST, "drain, stop, upgrade, move, release or publish")        \
-		 P(service, TEXT, MAY, "the service to move")                                      \
+		 P(service, TEXT, MAY, "the service to move or stop")                              \
 		 P(lease, TEXT, MAY, "the lease to release")                                       \
 		 P(peer, PEER, MAY, "the target of the move or release")                           \
 		 P(members, TEXTS, MAY, "the peer IDs of all members after the change to publish")), \

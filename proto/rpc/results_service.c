@@ -216,7 +216,10 @@ RESULT(service.move,
 
 RESULT_IS(service.pause, ServiceChange, "")
 RESULT_IS(service.resume, ServiceChange, "")
-RESULT_IS(service.stop, ServiceChange, "Responds once the service has stopped. The errors are as for `service.move`.")
+RESULT(service.stop, "Responds once the service has stopped. The errors are as for `service.move`.")
+	INCLUDE(ServiceChange)
+	ADDED(warnings, [Warning], "")
+
 RESULT_IS(service.start, ServiceChange, "The errors are as for `service.move`.")
 RESULT_IS(service.restart, ServiceChange, "Starts a stopped service. The errors are as for `service.move`.")
 RESULT_IS(service.reload, Service, "Sends the event `service` with the action `reload`, on this node only.")

@@ -40,9 +40,6 @@ struct move_outcome order_validate(const struct order *o, const struct registry 
 			return fail(&c.peer, "does not run it", c.reason);
 		return c.report->takes_orders ? pending : fail(&c.peer, too_old, "");
 	}
-	for (size_t i = 0; o->kind == ORDER_STOP && registry_candidate_at(r, o->name, i, now, &c); i++)
-		if (c.state != REPORT_STOPPED && !c.report->takes_orders)
-			return fail(&c.peer, too_old, "");
 	return pending;
 }
 

@@ -22,7 +22,7 @@ struct order {
 
 /* The restart of a stopped service is a start. */
 struct order order_begin(const struct registry_view *v, enum order_kind kind);
-/* The order may be published if the outcome is pending. */
+/* The order may be published if the outcome is pending. proto/diagnose/consequences.h judges a stop. */
 struct move_outcome order_validate(const struct order *o, const struct registry *r, mono_t now);
 struct move_outcome order_check(const struct order *o, const struct registry *r, bool has_quorum, mono_t now);
 

@@ -1858,7 +1858,11 @@ export interface Results {
 	};
 	'service.pause': ServiceChange;
 	'service.resume': ServiceChange;
-	'service.stop': ServiceChange;
+	'service.stop': {
+		changed: boolean;
+		service: Service;
+		warnings?: Warning[];
+	};
 	'service.start': ServiceChange;
 	'service.restart': ServiceChange;
 	'service.reload': Service;

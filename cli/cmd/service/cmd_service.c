@@ -350,7 +350,10 @@ static void print_order(struct cli *c, json_t *r)
 	if (json_is_true(json_object_get(s, "stopped"))) {
 		printf("%s: %sstopped on all servers until you start it\n", c->argv[0], has_changed ? "" : "already ");
 		(void)fflush(stdout);
-		warn_of_absent_candidates(c, s);
+		if (json_object_get(r, "warnings"))
+			out_warnings(c, r);
+		else /* a daemon of an earlier release */
+			warn_of_absent_candidates(c, s);
 	} else {
 		printf("%s: %s on %s\n", c->argv[0], has_changed ? done : "already running",
 			get_string(s, "holder") ? name_node(c, s, "holder", holder) : "another server");

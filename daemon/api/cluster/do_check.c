@@ -34,6 +34,30 @@ static struct answer *check_node(struct call *c, enum operation_kind kind)
 	return answer_check(c, list, quorum);
 }
 
+static struct answer *refuse_name(struct call *c, const char *param)
+{
+	return call_refuse_param(c, param, "the name must be 1 to 64 characters from A-Z a-z 0-9 . _ -");
+}
+
+static struct answer *refuse_service(struct call *c, const char *name)
+{
+	return call_fail_with(c, RPC_ERR_NOT_FOUND, NULL, "list the services: p2posctl service list",
+		"unknown service '%s'", name);
+}
+
+static struct answer *check_stop(struct call *c, enum operation_kind kind)
+{
+	const char *name = call_text(c, "service");
+
+	if (!name)
+		return check_node(c, kind);
+	if (!lease_name_is_valid(bytes_str(name)))
+		return refuse_name(c, "service");
+	if (!service_drive_knows(call_node(c)->services, name))
+		return refuse_service(c, name);
+	return answer_check(c, facts_predict_service_stop(call_node(c), name), "every running candidate obeys a stop");
+}
+
 static struct answer *check_move(struct call *c, enum operation_kind kind)
 {
 	const char *param = kind == OPERATION_MOVE ? "service" : "lease", *name = call_text(c, param);
@@ -44,15 +68,14 @@ static struct answer *check_move(struct call *c, enum operation_kind kind)
 	bool is_known;
 
 	if (!name || !lease_name_is_valid(bytes_str(name)))
-		return call_refuse_param(c, param, "the name must be 1 to 64 characters from A-Z a-z 0-9 . _ -");
+		return refuse_name(c, param);
 	refused = call_text(c, "peer") ? call_peer(c, "peer", &target) : NULL;
 	if (refused)
 		return refused;
 	is_known = kind == OPERATION_MOVE ? service_drive_knows(n->services, name)
 					  : lease_drive_get(n->leases, name, &v);
 	if (!is_known && kind == OPERATION_MOVE)
-		return call_fail_with(c, RPC_ERR_NOT_FOUND, NULL, "list the services: p2posctl service list",
-			"unknown service '%s'", name);
+		return refuse_service(c, name);
 	if (!is_known)
 		return call_fail_with(c, RPC_ERR_NOT_FOUND, NULL, "list the leases: p2posctl lease list",
 			"unknown lease '%s': it has no holder and no waiting node", name);
@@ -102,7 +125,7 @@ struct answer *do_NODE_CHECK(struct call *c)
 		struct answer *(*check)(struct call *c, enum operation_kind kind);
 	} operations[] = {
 		{"drain", OPERATION_DRAIN, check_node},
-		{"stop", OPERATION_STOP, check_node},
+		{"stop", OPERATION_STOP, check_stop},
 		{"upgrade", OPERATION_UPGRADE, check_node},
 		{"move", OPERATION_MOVE, check_move},
 		{"release", OPERATION_RELEASE, check_move},

@@ -181,7 +181,8 @@ struct answer *do_SERVICE_MOVE(struct call *c)
 	return answer;
 }
 
-static struct answer *give_order(struct call *c, enum order_kind kind)
+/* `warnings` is borrowed, and may be NULL. */
+static struct answer *give_order(struct call *c, enum order_kind kind, json_t *warnings)
 {
 	const struct control_node *n = call_node(c);
 	const struct registry *r = service_drive_read(n->services);
@@ -203,22 +204,41 @@ static struct answer *give_order(struct call *c, enum order_kind kind)
 		return refuse_limit(c, REGISTRY_RECORDS_MAX, "service records");
 	(void)registry_get(r, name, loop_now(n->loop), &v);
 	order.number = v.order;
-	return service_clients_await_order(c, &order);
+	return service_clients_await_order(c, &order, warnings);
 }
 
 struct answer *do_SERVICE_STOP(struct call *c)
 {
-	return give_order(c, ORDER_STOP);
+	const struct consequence *blocker;
+	struct consequences list;
+	const char *name;
+	struct answer *answer = read_name(c, &name);
+	json_t *warnings;
+
+	if (answer)
+		return answer;
+	if (!service_drive_knows(call_node(c)->services, name))
+		return refuse_unknown(c, name);
+	list = facts_predict_service_stop(call_node(c), name);
+	blocker = consequences_find_blocker(&list);
+	warnings = consequences_encode_warnings(&list);
+	if (blocker)
+		answer = call_fail_with(c, RPC_ERR_NOT_FOUND, NULL, LIST_HINT, "%s", blocker->text);
+	else
+		answer = give_order(c, ORDER_STOP, warnings);
+	json_decref(warnings);
+	consequences_deinit(&list);
+	return answer;
 }
 
 struct answer *do_SERVICE_START(struct call *c)
 {
-	return give_order(c, ORDER_START);
+	return give_order(c, ORDER_START, NULL);
 }
 
 struct answer *do_SERVICE_RESTART(struct call *c)
 {
-	return give_order(c, ORDER_RESTART);
+	return give_order(c, ORDER_RESTART, NULL);
 }
 
 /* The event carries no settings. The supervisor trusts only its own file. */

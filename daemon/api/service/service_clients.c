@@ -74,6 +74,7 @@ struct waiting_move {
 	bool is_asking;
 	struct move move;   /* of an order, only the name */
 	struct order order; /* its number is 0 for a move */
+	json_t *warnings;   /* for the result; may be NULL */
 };
 
 static void release_move(struct waiting_move *m)
@@ -81,6 +82,7 @@ static void release_move(struct waiting_move *m)
 	if (m->ticket || m->is_asking)
 		return;
 	list_remove(&m->node);
+	json_decref(m->warnings);
 	free(m);
 }
 
@@ -110,8 +112,8 @@ static void check_move(struct waiting_move *m, const struct control_node *n)
 			m->move.name, peer_id_is_none(&o.peer) ? "" : service_status_name(n, &o.peer, name),
 			peer_id_is_none(&o.peer) ? "" : " ", o.problem, o.detail[0] ? ": " : "", o.detail);
 	else
-		ticket_ok(m->ticket, json_pack("{s:b, s:o}", "changed", !is_order || m->order.is_change, "service",
-			service_status_get(n, m->move.name)));
+		ticket_ok(m->ticket, json_pack("{s:b, s:o, s:O*}", "changed", !is_order || m->order.is_change,
+			"service", service_status_get(n, m->move.name), "warnings", m->warnings));
 	m->ticket = NULL;
 	release_move(m);
 }
@@ -151,11 +153,12 @@ static struct answer *begin_waiting(struct call *c, struct waiting_move *m)
 }
 
 /* The new record causes an event, and with it the first check. */
-struct answer *service_clients_await_order(struct call *c, const struct order *order)
+struct answer *service_clients_await_order(struct call *c, const struct order *order, json_t *warnings)
 {
 	struct waiting_move *m = xcalloc(1, sizeof(*m));
 
 	m->order = *order;
+	m->warnings = json_incref(warnings);
 	memcpy(m->move.name, order->name, sizeof(m->move.name));
 	return begin_waiting(c, m);
 }

@@ -20,8 +20,9 @@ void service_clients_disconnect(struct client *client);
  * service runs there or cannot. */
 struct answer *service_clients_move(struct call *c, const struct registry_view *from, const struct peer_id *target);
 
-/* Answers the call when the order, which is published, has succeeded or failed. */
-struct answer *service_clients_await_order(struct call *c, const struct order *order);
+/* Answers the call when the order, which is published, has succeeded or failed. `warnings` is for the result, and may
+ * be NULL. */
+struct answer *service_clients_await_order(struct call *c, const struct order *order, json_t *warnings);
 
 /* Passes an event of the registry on to subscribers and to waiting moves. */
 void service_clients_notify(struct control *c, const struct registry_decision *d);

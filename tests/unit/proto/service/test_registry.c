@@ -211,7 +211,6 @@ static void a_stop_needs_every_running_candidate_and_survives_a_restart(void **s
 	start_service();
 	v = view_at(3);
 	o = order_begin(&v, ORDER_STOP);
-	assert_non_null(strstr(order_validate(&o, nodes[3].r, now).problem, "earlier release"));
 	assert_ok(registry_order(nodes[3].r, "web", true, 0, wall_of(3), now));
 	o.number = view_at(3).order;
 	REPORT(0, .state = REPORT_NOT_READY, .takes_orders = true, .order = o.number);
