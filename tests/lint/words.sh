@@ -15,6 +15,7 @@ src=$(echo "$all" | grep -E '^(proto|config|daemon|cli)/')
 # The supervisor decides on the structs of proto/view. Only functions that print, and those that read JSON which it has
 # written itself, may look a field up by name. The service file and the flag "changed" are also exempt.
 find_lookups() {
+  # shellcheck disable=SC2016 # an awk program
   echo "$src" | grep '^cli/supervisor/' | xargs -r awk '
     /^[a-z].*\(/ { may_look_up = /[ *](print_[a-z_]+|add_detail|add_postgres|make_report)\(/ }
     /(json_object_getn?|json_unpack|out_text|out_number|out_name)\(/ && !may_look_up && !/definition\.json|"changed"/ {
