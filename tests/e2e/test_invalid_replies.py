@@ -3,18 +3,19 @@
 import contextlib
 import json
 import os
+import pathlib
 import socket
 import subprocess
 import threading
 import types
 import unittest
 
-from p2pos import P2POSCTL, PATIENCE, Cluster, wait_until
+from p2pos import P2POSCTL, PATIENCE, Cluster, Node, wait_until
 from test_service_run import Service
 
 
 class Proxy:
-    def __init__(self, node, path):
+    def __init__(self, node: Node, path: pathlib.Path):
         self.upstream, self.path = str(node.socket), str(path)
         self.dropped = None  # the field that results lose
         self.listener = socket.create_server(self.path, family=socket.AF_UNIX)
@@ -30,7 +31,7 @@ class Proxy:
             while True:
                 threading.Thread(target=self.serve, args=(self.listener.accept()[0],), daemon=True).start()
 
-    def serve(self, client):
+    def serve(self, client: socket.socket):
         with client, socket.socket(socket.AF_UNIX) as daemon, contextlib.suppress(OSError):
             daemon.connect(self.upstream)
             threading.Thread(target=self.pass_replies, args=(daemon, client), daemon=True).start()
@@ -40,7 +41,7 @@ class Proxy:
                     os.close(fd)
             daemon.shutdown(socket.SHUT_RDWR)
 
-    def pass_replies(self, daemon, client):
+    def pass_replies(self, daemon: socket.socket, client: socket.socket):
         with contextlib.suppress(OSError), daemon.makefile("rb") as lines:
             for line in lines:
                 reply = json.loads(line)
@@ -60,7 +61,7 @@ class InvalidReplies(unittest.TestCase):
         self.addCleanup(self.proxy.close)
         self.behind = types.SimpleNamespace(dir=self.node.dir, name=self.node.name, socket=self.proxy.path)
 
-    def start(self, *args):
+    def start(self, *args: str) -> subprocess.Popen[str]:
         proc = self.enterContext(subprocess.Popen([P2POSCTL, "--socket", self.proxy.path, *args], text=True,
                                                   stdout=subprocess.PIPE, stderr=subprocess.PIPE))
         self.addCleanup(proc.terminate)
