@@ -107,7 +107,8 @@ const char *history_change_text(const struct history_change *c, char to[HISTORY_
 	if (c->gap_ms >= 0)
 		(void)snprintf(gap, sizeof(gap), " gap_ms=%lld", (long long)c->gap_ms);
 	if (!peer_id_is_none(&c->previous))
-		len += snprintf(to + len, HISTORY_CHANGE_SIZE - (size_t)len, " from=%s", peer_id_text(&c->previous, id));
+		len += snprintf(to + len, HISTORY_CHANGE_SIZE - (size_t)len, " from=%s",
+			peer_id_text(&c->previous, id));
 	if (c->cause)
 		(void)snprintf(to + len, HISTORY_CHANGE_SIZE - (size_t)len, " cause=%s%s", c->cause, gap);
 	return to;

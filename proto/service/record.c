@@ -60,7 +60,8 @@ static bool read_outage(const json_t *object, struct record_outage *o)
 {
 	if (!report_read_reason(object, o->reason))
 		return false;
-	(void)report_cause_parse(json_string_value(json_object_get(object, "cause")), &o->cause); /* or it stays unknown */
+	/* A cause of a later release stays unknown. */
+	(void)report_cause_parse(json_string_value(json_object_get(object, "cause")), &o->cause);
 	o->has_ended = json_object_get(object, "gap_ms") != NULL;
 	if (o->has_ended && !read_number(object, "gap_ms", TIME_MS_MAX, &o->gap_ms))
 		return false;

@@ -17,7 +17,8 @@ static bool has_quorum(const struct registry *r)
 	return r->online_count > r->link_count / 2;
 }
 
-/* The lease is not asked, because a member may hear no renewals. A holder that loses it reports that, or goes offline. */
+/* The report counts and not the lease, because a member may hear no renewals. A holder that loses the lease reports
+ * that, or goes offline. */
 static bool reports_serving(const struct registry *r, const struct registry_entry *e)
 {
 	const struct report *report = &e->record.report;
@@ -274,7 +275,8 @@ void registry_track_outage(struct registry *r, struct registry_service *s, const
 	track_standbys(s, v);
 }
 
-static bool is_down(const struct registry *r, const struct registry_service *s, const struct registry_view *v, mono_t now)
+static bool is_down(
+	const struct registry *r, const struct registry_service *s, const struct registry_view *v, mono_t now)
 {
 	const struct outage_watch *watch = &s->outage.watch;
 
@@ -339,7 +341,8 @@ static mono_t find_ending_time(const struct registry *r, const struct registry_s
 }
 
 /* The number grows by one, so the end of an outage wins over every record of its beginning, whatever the clocks say. */
-static void publish_outage(struct registry *r, const struct registry_service *s, const struct record_outage *o, mono_t now)
+static void publish_outage(
+	struct registry *r, const struct registry_service *s, const struct record_outage *o, mono_t now)
 {
 	struct record draft = {.kind = RECORD_OUTAGE, .peer = r->self, .seq = 1, .outage = *o};
 

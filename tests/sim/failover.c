@@ -234,14 +234,17 @@ static void check_outage(unsigned i, unsigned name)
 
 static void check_outages(void)
 {
-	for (unsigned i = 0; i < MACHINES; i++)
-		c->quorum_ms[i] = is_awake(i) && town_state(c->s->town, i) == CORE_HEALTHY ? c->quorum_ms[i] + STEP_MS : 0;
+	for (unsigned i = 0; i < MACHINES; i++) {
+		bool has_quorum = is_awake(i) && town_state(c->s->town, i) == CORE_HEALTHY;
+
+		c->quorum_ms[i] = has_quorum ? c->quorum_ms[i] + STEP_MS : 0;
+	}
 	for (unsigned name = 0; name < c->service_count; name++) {
 		int holder = find_holder(name);
 		bool is_served = holder >= 0 && !c->fails_check[holder];
 
 		c->unserved_ms[name] = is_served ? 0 : c->unserved_ms[name] + STEP_MS;
-		/* A holder that is cut off or has no daemon serves until its lease ends, but no member can know that. */
+		/* A holder that is cut off or has no daemon serves until its lease ends, but no member knows that. */
 		c->served_ms[name] = is_served && c->quorum_ms[holder] > 0 ? c->served_ms[name] + STEP_MS : 0;
 		for (unsigned i = 0; i < MACHINES; i++)
 			if (is_awake(i))

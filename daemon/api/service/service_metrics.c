@@ -43,9 +43,10 @@ static void measure_copy(const struct control_node *n, const struct registry *r,
 static void measure_service(const struct control_node *n, const struct registry_view *v)
 {
 	bool is_running = v->state == REGISTRY_STATE_RUNNING;
+	int64_t down_ms = registry_measure_outage(&v->outage, loop_wall(n->loop));
 
 	metric_named(NAMED_SERVICE_UP, v->name, is_running);
-	metric_named(NAMED_SERVICE_DOWN, v->name, (double)registry_measure_outage(&v->outage, loop_wall(n->loop)) / 1000);
+	metric_named(NAMED_SERVICE_DOWN, v->name, (double)down_ms / 1000);
 	metric_named(NAMED_SERVICE_OUTAGES, v->name, (double)v->outages_seen);
 	metric_named(NAMED_SERVICE_HAS_HOLDER, v->name, !peer_id_is_none(&v->holder) || v->is_without_quorum);
 	metric_named(NAMED_SERVICE_WITHOUT_QUORUM, v->name, v->is_without_quorum);

@@ -97,13 +97,13 @@ static json_t *shape_outage(const struct control_node *n, const struct registry_
 {
 	wall_t wall = loop_wall(n->loop);
 	int64_t down_ms = registry_measure_outage(o, wall);
+	wall_t since = o->since_ms ? wall_from_ms(o->since_ms) : wall_add_ns(wall, -down_ms * NS_PER_MS);
 
 	if (!o->is_down)
 		return json_null();
-	return json_pack("{s:o, s:I, s:s, s:o, s:I}", "since",
-		shape_time(o->since_ms ? wall_from_ms(o->since_ms) : wall_add_ns(wall, -down_ms * NS_PER_MS)), "down_ms",
-		(json_int_t)down_ms, "cause", report_cause_name(o->cause), "reason", shape_outage_reason(n, o),
-		"attempts", (json_int_t)o->attempts);
+	return json_pack("{s:o, s:I, s:s, s:o, s:I}", "since", shape_time(since), "down_ms", (json_int_t)down_ms,
+		"cause", report_cause_name(o->cause), "reason", shape_outage_reason(n, o), "attempts",
+		(json_int_t)o->attempts);
 }
 
 /* In an outage, the present problem is often only the next attempt, so it follows the duration and the cause. */
@@ -117,7 +117,8 @@ static json_t *shape_reason(const struct control_node *n, const struct registry_
 	cause = shape_outage_reason(n, &v->outage);
 	(void)quantity_format_span(registry_measure_outage(&v->outage, loop_wall(n->loop)) / 1000, span);
 	if (json_is_string(problem) && !json_equal(problem, cause))
-		reason = json_sprintf("down for %s: %s; now %s", span, json_string_value(cause), json_string_value(problem));
+		reason = json_sprintf("down for %s: %s; now %s", span, json_string_value(cause),
+			json_string_value(problem));
 	else
 		reason = json_sprintf("down for %s: %s", span, json_string_value(cause));
 	json_decref(problem);
@@ -146,7 +147,8 @@ static json_t *shape_service(const struct control_node *n, const struct registry
 	failovers = json_array();
 	for (size_t i = 0; i < v.failover_count; i++)
 		json_array_append_new(failovers, shape_failover(n, &v.failovers[i]));
-	return json_pack("{s:s, s:s, s:s, s:o, s:o, s:s?, s:o, s:o, s:b, s:b, s:b, s:I, s:o, s:o, s:o, s:b, s:I, s:o, s:b, s:o}",
+	return json_pack(
+		"{s:s, s:s, s:s, s:o, s:o, s:s?, s:o, s:o, s:b, s:b, s:b, s:I, s:o, s:o, s:o, s:b, s:I, s:o, s:b, s:o}",
 		"service", v.name, "state",
 		registry_state_name(v.state), "level", registry_level_name(v.level), "reason", shape_reason(n, &v),
 		"holder",
@@ -196,7 +198,7 @@ void service_status_send_event(struct control *c, const struct registry_decision
 		[REGISTRY_MOVED] = "moved", [REGISTRY_NO_HOLDER] = "no_holder", [REGISTRY_PAUSED] = "paused",
 		[REGISTRY_RESUMED] = "resumed", [REGISTRY_STOPPED] = "stopped", [REGISTRY_RESTARTED] = "restarted",
 		[REGISTRY_DOWN] = "down", [REGISTRY_UP] = "up", [REGISTRY_NO_STANDBY] = "no_standby"};
-	json_t *event, *view;
+	json_t *event, *view = NULL;
 
 	if (!events_wanted(c, EVENT_SERVICE))
 		return;
@@ -209,7 +211,9 @@ void service_status_send_event(struct control *c, const struct registry_decision
 	} else if (d->kind == REGISTRY_DOWN || d->kind == REGISTRY_UP || d->kind == REGISTRY_NO_STANDBY) {
 		json_object_update_new(event, shape_outage_event(d));
 	}
-	if ((d->kind == REGISTRY_NO_HOLDER || d->kind == REGISTRY_DOWN) && (view = service_status_get(c->node, d->name))) {
+	if (d->kind == REGISTRY_NO_HOLDER || d->kind == REGISTRY_DOWN)
+		view = service_status_get(c->node, d->name);
+	if (view) {
 		json_object_set(event, "reason", json_object_get(view, "reason"));
 		json_decref(view);
 	}

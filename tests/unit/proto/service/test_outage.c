@@ -22,7 +22,8 @@ static void expect_down(bool is_down)
 
 static void fail_on(size_t i, uint64_t token)
 {
-	REPORT(i, .state = REPORT_BACKOFF, .cause = REPORT_CAUSE_CHECK_FAILED, .cause_token = token, .reason = "HTTP 500");
+	REPORT(i, .state = REPORT_BACKOFF, .cause = REPORT_CAUSE_CHECK_FAILED, .cause_token = token,
+		.reason = "HTTP 500");
 	set_lease(NODES, token, 0);
 }
 
