@@ -156,6 +156,8 @@ static json_t *describe_notice(const struct notifier *n, const json_t *events, e
 		"downtime_ms", outage ? json_object_get(outage, "ms") : json_object_get(e, "gap_ms"), "exit_code",
 		json_object_get(e, "exit_code"));
 	json_object_set_new(facts, "subjects", subjects);
+	if (kind == INCIDENT_SERVICE_UP && strcmp(out_text(e, "cause"), "stopped") != 0)
+		json_object_set_new(facts, "cause", json_null()); /* a recovery has no cause */
 	buf_deinit(&text);
 	return facts;
 }
