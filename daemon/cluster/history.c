@@ -112,9 +112,34 @@ static json_t *links_of(struct drive *d)
 	return links;
 }
 
+/* A member of an older release refuses it. A lost receipt can only cause a second notification. */
+static void push_receipt(struct drive *d, struct bytes receipt)
+{
+	struct ask_opts o = {.protocol = PROTOCOL_HISTORY, .question = receipt, .answer_limits = &answer_limits,
+		.timeout_ms = HISTORY_TOTAL_MS};
+	struct core_member m;
+
+	for (size_t i = 0; core_member_at(d->o.core, i, drive_wall(d), drive_now(d), &m); i++) {
+		o.conn = m.conn;
+		if (!m.self && m.conn)
+			(void)ask_send(d->o.streams, &o, NULL);
+	}
+}
+
 bool drive_set_claims(struct drive *d, const char *hook, const json_t *claims)
 {
-	return claims_table_set(&d->histories->claims, hook, claims, drive_now(d));
+	struct claims_table *t = &d->histories->claims;
+	json_t *before = claims_table_get(t, hook, drive_now(d));
+	bool has_changed = claims_table_set(t, hook, claims, drive_now(d));
+	json_t *after = claims_table_get(t, hook, drive_now(d));
+	struct buf receipt = BUF_WITH_MAX(request_limits.bytes_max);
+
+	if (claims_encode_receipt(&receipt, hook, before, after, drive_wall(d)))
+		push_receipt(d, buf_bytes(&receipt));
+	buf_deinit(&receipt);
+	json_decref(before);
+	json_decref(after);
+	return has_changed;
 }
 
 static json_t *get_claims(struct drive *d, const struct history_request *q)
@@ -234,6 +259,11 @@ static void on_question(void *arg, struct ask_call *call, int err, struct bytes 
 	struct history_request q;
 	struct served *s;
 
+	/* A burst of receipts must not use up the rate, or the requests for claims would fail. */
+	if (!err && claims_table_take_receipt(&d->histories->claims, json, drive_wall(d))) {
+		ask_answer(call, BYTES_LIT("{}"));
+		return;
+	}
 	if (!err)
 		err = history_request_parse(json, &q);
 	if (!err && !is_within_rate(d->histories, ask_call_peer(call), drive_now(d)))
@@ -289,6 +319,7 @@ static void collection_free(struct collection *g)
 	for (size_t i = 0; i < g->count; i++) {
 		json_decref(g->sources[i].report.links);
 		json_decref(g->sources[i].report.claims);
+		json_decref(g->sources[i].report.receipts);
 		json_decref(g->sources[i].report.events);
 	}
 	free(g->sources);
@@ -494,6 +525,7 @@ static void query_self(struct collection *g)
 	own->self = self_of(g->d);
 	own->links = g->q.links ? links_of(g->d) : NULL;
 	own->claims = get_claims(g->d, &g->q);
+	own->receipts = g->q.hook[0] ? claims_table_get_receipts(&g->d->histories->claims, g->q.hook) : NULL;
 	if (!g->q.limit) {
 		own->events = json_array();
 		own->complete = true;

@@ -19,6 +19,7 @@ struct history_report {
 	int64_t ahead_ns, within_ns; /* how far its clock is ahead of ours, and the uncertainty */
 	json_t *links;  /* as in history_response; NULL if not requested, or from an older release */
 	json_t *claims; /* of the requested hook; NULL if not requested, or from an older release */
+	json_t *receipts; /* for that hook; only in the report of this node */
 	json_t *events; /* oldest first; NULL with an error */
 	bool complete;  /* false: older ones were left out */
 };
@@ -29,7 +30,8 @@ struct history_report {
 typedef void history_done_fn(void *arg, int err, const struct history_report *told, size_t count);
 void drive_collect_history(struct drive *d, const struct history_request *q, history_done_fn *on_done, void *arg);
 
-/* Replaces the claims that this node reports for a valid `hook`, and returns whether they have changed. */
+/* Replaces the claims that this node reports for a valid `hook`, and returns whether they have changed. The
+ * connected members get a receipt for the notifications that have just been sent. */
 bool drive_set_claims(struct drive *d, const char *hook, const json_t *claims);
 
 /* Converts a database row to an event, whose texts point into the row and into `hash`. */

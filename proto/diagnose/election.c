@@ -281,10 +281,11 @@ static bool is_same_incident(const struct election *e, const struct entry *x, wa
 	return true;
 }
 
-/* Returns the most advanced claim of `node` for the incident. */
-static enum claim_state find_claim(const struct election *e, const struct entry *x, const json_t *node)
+/* Returns the most advanced claim for the incident in that field of `node`. */
+static enum claim_state find_claim(
+	const struct election *e, const struct entry *x, const json_t *node, const char *field)
 {
-	json_t *times = json_object_get(json_object_get(node, "claims"), x->incident.key), *value;
+	json_t *times = json_object_get(json_object_get(node, field), x->incident.key), *value;
 	double ahead_ms = json_number_value(json_object_get(node, "clock_ahead_ms"));
 	enum claim_state found = CLAIM_NONE;
 	const char *time;
@@ -311,9 +312,11 @@ static enum turn find_turn(const struct election *e, const struct entry *x, cons
 	json_array_foreach (nodes, i, node) {
 		const char *id = json_string_value(json_object_get(node, "peer_id"));
 
+		if (find_claim(e, x, node, "receipts") == CLAIM_SENT)
+			return TURN_OVER;
 		if (!id || strcmp(id, e->self) == 0)
 			continue;
-		switch (find_claim(e, x, node)) {
+		switch (find_claim(e, x, node, "claims")) {
 		case CLAIM_NONE: break;
 		case CLAIM_WAITING:
 			if (strcmp(id, e->self) < 0)
@@ -339,6 +342,8 @@ static bool can_join_notice(const struct election *e, const struct entry *x)
 
 void election_take_claims(struct election *e, const json_t *nodes, mono_t now)
 {
+	mono_t next_poll = mono_add_ms(now, ELECTION_POLL_MS); /* for all incidents: members limit the rate */
+
 	for (struct entry *x = e->entries; x < e->entries + e->count; x++) {
 		enum turn turn;
 
@@ -348,11 +353,11 @@ void election_take_claims(struct election *e, const json_t *nodes, mono_t now)
 		if (turn == TURN_OVER)
 			enter_phase(x, PHASE_SKIPPED, MONO_NEVER);
 		else if (!mono_reached(x->due, now) && !can_join_notice(e, x))
-			continue;
+			x->due = mono_max(x->due, next_poll);
 		else if (turn == TURN_OURS || mono_since_ms(now, x->claimed_at) >= ELECTION_WAIT_MS_MAX)
 			enter_phase(x, PHASE_SENDING, now);
 		else
-			x->due = mono_add_ms(now, ELECTION_POLL_MS);
+			x->due = next_poll;
 	}
 }
 

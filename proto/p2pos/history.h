@@ -23,7 +23,7 @@
 #define HISTORY_PAGE_EVENTS_MAX 200 /* further events are on the next page */
 #define HISTORY_TEXT_MAX        256 /* a longer reason or address is truncated */
 #define HISTORY_LINKS_MAX       128 /* directly connected members; further ones are omitted */
-#define HISTORY_REQUEST_LIMITS  ((struct json_limits){256, 8, 64})
+#define HISTORY_REQUEST_LIMITS  CLAIMS_RECEIPT_LIMITS /* a receipt (claims.h) takes the place of a request */
 #define HISTORY_RESPONSE_LIMITS ((struct json_limits){256 * 1024, HISTORY_PAGE_EVENTS_MAX * 16, 1024})
 
 enum history_kind { HISTORY_STATE, HISTORY_PRESENCE, HISTORY_SNAPSHOT };

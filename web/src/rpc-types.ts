@@ -1451,6 +1451,8 @@ export interface NodeClaims {
 	clock_ahead_ms: number;
 	/** `{KEY: {TIME: STATE}}`; the states are `waiting`, `sending` and `sent` */
 	claims: Record<string, unknown>;
+	/** only for this node: what other members have reported as sent, in the same form */
+	receipts: Record<string, unknown> | null;
 	name?: string;
 }
 

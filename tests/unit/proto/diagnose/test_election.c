@@ -80,10 +80,26 @@ static json_t *collect(const struct node *self)
 
 	for (const struct node *n = nodes; n < nodes + NODES; n++)
 		if (n->side == self->side)
-			json_array_append_new(list, json_pack("{s:s, s:I, s:o}", "peer_id", n->id, "clock_ahead_ms",
-							    (json_int_t)(n->ahead_ms - self->ahead_ms), "claims",
-							    claims_table_get(&n->table, "hook", now())));
+			json_array_append_new(list,
+				json_pack("{s:s, s:I, s:o, s:o?}", "peer_id", n->id, "clock_ahead_ms",
+					(json_int_t)(n->ahead_ms - self->ahead_ms), "claims",
+					claims_table_get(&n->table, "hook", now()), "receipts",
+					n == self ? claims_table_get_receipts(&n->table, "hook") : NULL));
 	return list;
+}
+
+static void publish(struct node *self, const json_t *claims)
+{
+	json_t *before = claims_table_get(&self->table, "hook", now());
+	struct buf receipt = BUF_INIT;
+
+	(void)claims_table_set(&self->table, "hook", claims, now());
+	if (claims_encode_receipt(&receipt, "hook", before, claims, get_wall(self)))
+		for (struct node *n = nodes; n < nodes + NODES; n++)
+			if (n != self && n->side == self->side)
+				assert_true(claims_table_take_receipt(&n->table, buf_bytes(&receipt), get_wall(n)));
+	buf_deinit(&receipt);
+	json_decref(before);
 }
 
 static void end_hook(struct node *n)
@@ -116,7 +132,7 @@ static void run_step(struct node *n)
 		end_hook(n);
 	election_update(n->election, &source, now());
 	claims = election_make_claims(n->election);
-	(void)claims_table_set(&n->table, "hook", claims, now());
+	publish(n, claims);
 	n->is_dead = n->hook == HOOK_DIES_WAITING && json_object_size(claims) > 0;
 	json_decref(claims);
 	switch (election_next(n->election, now())) {
@@ -228,6 +244,24 @@ static void a_late_notifier_learns_of_a_sender_that_has_restarted(void **state)
 	assert_int_equal(nodes[0].sent[0], 0);
 }
 
+static void a_sender_may_go_down_before_the_others_ask(void **state)
+{
+	(void)state;
+	nodes[0].hook = nodes[1].hook = HOOK_WORKS;
+	nodes[0].ahead_ms = 300000;
+	for (int i = 0; i < 2; i++)
+		record(&nodes[i], 0, "service_no_standby", "web", "a");
+	while (nodes[0].sent[0] == 0) {
+		run_step(&nodes[0]);
+		if (clock_ms == 0)
+			run_step(&nodes[1]);
+		clock_ms += TICK_MS;
+	}
+	nodes[0].side = 1;
+	run_for(20000);
+	assert_int_equal(nodes[1].sent[0], 0);
+}
+
 static void the_notification_of_an_incident_does_not_cover_its_repetition(void **state)
 {
 	(void)state;
@@ -311,6 +345,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(any_working_hook_sends_each_incident_once),
 		TEST(a_late_notifier_learns_of_a_sender_that_has_restarted),
+		TEST(a_sender_may_go_down_before_the_others_ask),
 		TEST(the_notification_of_an_incident_does_not_cover_its_repetition),
 		TEST(many_incidents_of_one_kind_make_one_notification),
 		TEST(the_end_of_an_outage_does_not_overtake_its_retried_beginning),
