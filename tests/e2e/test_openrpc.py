@@ -48,7 +48,7 @@ class Discovery(Formed):
         self.fails(64, "rpc", "call", "node.id", "[true]", reason="invalid_params")
 
     def test_the_harness_checks_every_way_to_call(self):
-        def subscribe(line):
+        def subscribe(line: Line) -> None:
             line.ask("events.subscribe", types=["log"])
             self.node.rpc("config.reload")
             line.read()
@@ -76,7 +76,7 @@ class Discovery(Formed):
 class Mismatches(unittest.TestCase):
     PEER = "12D3KooW" + "a" * 44
 
-    def find(self, **changes):
+    def find(self, **changes: object) -> list[str]:
         entry = {"lease": "db", "value": None, "token": 1} | changes
         schema = replies.load_results()["lease.values"]
         return list(replies.find_mismatches(schema, {"values": [{k: v for k, v in entry.items() if v != ...}]}, ""))
