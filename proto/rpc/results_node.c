@@ -113,7 +113,7 @@ TYPE(Alert, "")
 	FIELD(since, Time|null, "")
 
 ENUM(VerdictCode,
-	"unconfigured no_quorum leases_unavailable no_holder service_failing service_down commits_blocked "
+	"unconfigured no_quorum leases_unavailable no_holder service_failing commits_blocked service_down "
 	"lease_vacant holder_unknown without_quorum service_starting no_standby service_stopped service_paused "
 	"definitions_differ copy_problem job_failed no_tolerance ok",
 	"The first that applies. The codes from `no_quorum` to `lease_vacant` are critical, and all others except "
@@ -195,7 +195,7 @@ RESULT(node.join_string,
 		"`no_public_address`")
 
 RESULT(node.stop,
-	"The daemon exits after the response. Under systemd, fails with `unsupported` and the systemctl command as "
+	"The daemon exits after the response. Under systemd, fails with `unsupported` and the stop command as "
 	"the hint, unless `force` is set.")
 	FIELD(stopping, bool, "always true")
 	ADDED(warnings, [Warning], "")
