@@ -61,7 +61,7 @@ function ServiceRow({ s, now }: { s: Service; now: number }): JSX.Element {
 			<td class={`state ${s.level}`}>{s.outage ? <>{w.ops.down}<small>{state}</small></> : state}{s.paused || s.definitions_differ ? <small>{s.paused ? w.ops.paused : w.ops.differ}</small> : null}</td>
 			<td>{s.holder ? s.holder_name ?? nameOf(s.holder) : '–'}{s.holder && s.since ? <small>{w.ops.heldFor(w.span(now - Date.parse(s.since)))}</small> : null}</td>
 			<td class={standbys.length ? 'wrap' : s.holder ? 'warning' : 'soft'}>{standbys.length ? listNames(standbys) : w.ops.noStandby}</td>
-			<td class="soft hide">{last ? <>{w.ago(w.span(now - Date.parse(last.time)))}<small>{w.ops.causes[last.cause ?? '']?.(last.from ? last.from_name ?? nameOf(last.from) : '')}</small></> : '–'}</td>
+			<td class="soft hide">{last ? <>{w.ago(w.span(now - Date.parse(last.time)))}<small>{w.ops.causes[last.cause]?.(last.from ? last.from_name ?? nameOf(last.from) : '')}</small></> : '–'}</td>
 			<td class="n hide"><Controls s={s} isSmall /></td>
 		</tr>
 	);
@@ -129,7 +129,7 @@ function Failovers({ s, now }: { s: Service; now: number }): JSX.Element {
 				return (
 					<tr key={f.token}>
 						<th scope="row"><time dateTime={f.time} title={f.time}>{w.ago(w.span(now - Date.parse(f.time)))}</time></th>
-						<td class="wrap">{from} → {f.to_name ?? nameOf(f.to)}<small>{w.ops.causes[f.cause ?? '']?.(from)}</small></td>
+						<td class="wrap">{from} → {f.to_name ?? nameOf(f.to)}<small>{w.ops.causes[f.cause]?.(from)}</small></td>
 						<td class="n">{f.cause === 'outage' && f.gap_ms !== null ? '≤ ' : ''}{f.gap_ms === null ? '–' : w.ops.gap(f.gap_ms)}</td>
 						<td class="n soft hide">{f.token}</td>
 					</tr>

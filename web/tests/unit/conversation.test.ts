@@ -8,7 +8,7 @@ const T = Date.parse('2026-11-20T12:00:00Z'), ROOT = '0123456789abcdef'.repeat(4
 const letter = (number: number, more: Partial<Message> = {}): Message => ({
 	id: `0197c5a4-6f21-7c3e-9b0a-5d1e8f3a${String(number).padStart(4, '0')}`, number, direction: 'out', peer_id: 'web2', state: 'delivered', topic: null, created_at: new Date(T + number * 1000).toISOString(),
 	expires_at: new Date(T + 86_400_000).toISOString(), changed_at: new Date(T).toISOString(), size: 4, tries: 0, in_reply_to: null, reason: null, group: null, preview: 'text', ...more,
-});
+} as Message);
 const file = (number: number, more: Partial<Message> = {}): Message => letter(number, { topic: 'p2pos.file', preview: `${ROOT} 5000000 a b.tar`, ...more });
 const page = (from: number, to: number, next: number | null): { messages: Message[]; next: number | null } =>
 	({ messages: Array.from({ length: from - to + 1 }, (_, i) => letter(from - i)), next });

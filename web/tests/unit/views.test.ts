@@ -50,7 +50,7 @@ test('the first start after all servers have crashed ends a total outage', () =>
 });
 
 test('leases without a holder come first, and those of services are left out', () => {
-	const lease = (name: string, holder: string | null, last_holder: string | null = null): Lease => ({ lease: name, holder, last_holder, since: null, token: 1, waiting: [] });
+	const lease = (name: string, holder: string | null, last_holder: string | null = null): Lease => ({ lease: name, holder, last_holder, since: null, token: 1, waiting: [] } as unknown as Lease);
 	const blocked = status(3, { lease_status: { without_holder: [{ lease: 'report', reason_code: 'disk' }] } });
 	assert.deepEqual(listLeases([lease('audit', 'a'), lease('backup', null, 'a'), lease('db', 'a')], [service('db')], blocked).map((l) => [l.name, l.vacancy]),
 		[['backup', 'expired'], ['report', 'disk'], ['audit', null]]);
