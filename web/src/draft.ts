@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** A planned membership change. It is encoded in the URL, so that the browser's Back button undoes it.
  * "#/change/+ID/-ID" adds one member and removes another, and "#/back/HASH" rolls back to an earlier snapshot. */
-import type { Id, Plan, Status } from './answers';
+import type { Id, Plan } from './answers';
 import { quote } from './commands';
 
 export interface Draft {
@@ -50,12 +50,6 @@ export const needsConfirmation = (p: Plan): boolean => p.online.after < p.quorum
 
 /** The refusals of member.publish that the warnings of a plan announce. */
 export const listRefusals = (p: Plan): string[] => p.warnings.flatMap(({ type }) => (type.startsWith('would_lock_out_') ? 'would_lock_out' : type.startsWith('leases_') ? 'leases_at_risk' : []));
-
-/** Would p2posctl refuse the change without --force? */
-export function needsForce(p: Plan, status: Status): boolean {
-	const blocks = (type: string): boolean => type.startsWith('would_lock_out_') || type === 'clock_skew' || (type.startsWith('leases_') && (status.lease_status?.used ?? true));
-	return status.node.state !== 'healthy' || p.warnings.some((x) => blocks(x.type));
-}
 
 /** A prefix that is long enough to identify a peer, as p2posctl prints it. */
 const head = (id: Id): string => quote(id.slice(0, 20));

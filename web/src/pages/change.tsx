@@ -5,7 +5,7 @@ import type { ComponentChildren, JSX } from 'preact';
 import { useContext, useState } from 'preact/hooks';
 import type { Id, Params, Status } from '../answers';
 import { BackendContext, usePolling } from '../polling';
-import { commandFor, type Draft, draftLink, isEmpty, needsForce, NO_DRAFT, readDraft, toggled } from '../draft';
+import { commandFor, type Draft, draftLink, isEmpty, NO_DRAFT, readDraft, toggled } from '../draft';
 import { learn, nameOf, short } from '../names';
 import { Action, Command } from '../parts';
 import { endpoint } from '../servers';
@@ -28,6 +28,8 @@ export function ChangePage({ route, status }: { route: string[]; status: Status 
 	const w = useWords();
 	const backend = useContext(BackendContext), draft = readDraft(route);
 	const { data: plan, refused } = usePolling('member.plan', 2000, isEmpty(draft) ? null : paramsOf(draft));
+	const members = plan && [...status.members.map((m) => m.peer_id).filter((id) => !plan.removed.includes(id)), ...plan.added];
+	const check = usePolling('node.check', 2000, plan?.changed && members ? { operation: 'publish', members: [...new Set(members)] } : null);
 	const asking = usePolling('member.pending', 3000).data?.pending ?? [];
 	const [isFirst] = useState(status.cluster.snapshot === null), { question, done } = ask(w, draft, isFirst);
 	learn(asking);
@@ -35,7 +37,10 @@ export function ChangePage({ route, status }: { route: string[]; status: Status 
 	if (isEmpty(draft)) return <><h1>{w.noChange}</h1><p class="lead"><a href="#/members">{w.nav.members}</a></p></>;
 	if (refused && !plan) return <><h1>{question}</h1><p class="lead">{w.cannot(faultText(w, refused))}</p></>;
 	if (!plan) return <p class="lead">{w.loading}</p>;
-	const command = <Command>{commandFor(draft, asking.map((p) => p.peer_id), needsForce(plan, status))}</Command>;
+	// p2posctl also refuses to sign with a skewed clock. For an older node, the command itself says if it needs --force.
+	const needsForce = check.data?.safe === false || plan.warnings.some((x) => x.type === 'clock_skew');
+	const isChecked = !plan.changed || Boolean(check.data ?? check.refused);
+	const command = isChecked ? <Command>{commandFor(draft, asking.map((p) => p.peer_id), needsForce)}</Command> : <p class="soft">{w.ops.checking}</p>;
 	if (backend?.admin) return <Signing backend={backend} admin={backend.admin} {...{ draft, plan, status, question, done, command }} />;
 	if (!plan.changed) return <h1>{done}</h1>;
 	return (

@@ -36,6 +36,7 @@ test('each change has its command', () => {
 	assert.equal(change([], [a, b]), `p2posctl member remove ${a.slice(0, 20)} ${b.slice(0, 20)}`);
 	assert.match(change([a], [b]), new RegExp(`^p2posctl member plan --add ${a} --remove ${b} > draft.json && `));
 	assert.equal(commandFor({ add: [], remove: [], back: 'f'.repeat(64) }, []), `p2posctl member rollback ${'f'.repeat(12)} --admin-key @admin.key`);
+	assert.equal(commandFor({ add: [], remove: [], back: 'ff' }, [], true), 'p2posctl member rollback ff --admin-key @admin.key --force');
 });
 
 /** A fake node that has a snapshot, and an admin that is connected to it. */

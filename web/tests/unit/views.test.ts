@@ -1,11 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { Event, Lease, Member, Plan, Service, Status } from '../../src/answers';
+import type { Event, Lease, Member, Service, Status } from '../../src/answers';
 import { chooseTicks, DAY, extendSpans, findAxisStart } from '../../src/bands';
 import { hasPlaceholder, quote } from '../../src/commands';
 import { sentence } from '../../src/daemon-text';
-import { commandFor, needsForce } from '../../src/draft';
 import { chooseRecent, mergeEvents } from '../../src/events';
 import { listLeases } from '../../src/health';
 import { learn } from '../../src/names';
@@ -83,13 +82,6 @@ test('the axis fits the data, and a band ends with the current status', () => {
 	assert.deepEqual([5000, 600_000, 2 * DAY].map(since), [60_000, 600_000, DAY]);
 	assert.deepEqual(chooseTicks(17 * 60_000).map((ms) => ms / 60_000), [0, 5, 10, 15]);
 	assert.deepEqual(extendSpans(member('a', { state: 'offline' }), [{ from: 0, to: 5, up: true }], 9), [{ from: 0, to: 5, up: true }, { from: 5, to: 9, up: false }]);
-});
-
-test('a command has --force only where p2posctl needs it', () => {
-	const force = (online: number, type: string, used = true): boolean => needsForce({ warnings: [{ type, text: '' }] } as Plan, status(online, { lease_status: { used } }));
-	assert.deepEqual([force(1, 'no_spare'), force(3, 'would_lock_out_self'), force(3, 'leases_majorities')], [true, true, true]);
-	assert.deepEqual([force(3, 'no_spare'), force(3, 'removes_lease_holder'), force(3, 'leases_majorities', false)], [false, false, false]);
-	assert.equal(commandFor({ add: [], remove: [], back: 'ff' }, [], true), 'p2posctl member rollback ff --admin-key @admin.key --force');
 });
 
 test('words are quoted for the shell, and templates are recognized', () => {
