@@ -123,7 +123,7 @@ export const diagnosesZh: DiagnosisWords = {
 	causes: {
 		no_system_pubkey: { text: '未设置 system_pubkey，本节点无法验证成员快照。', fix: '请使用任一成员的加入字符串进行设置。' },
 		list_lost: { text: '成员快照已丢失，本节点只接受不早于原快照的快照。', fix: '请让本节点连接到任一成员，以重新获取快照。' },
-		no_snapshot: { text: '本节点还没有成员快照。', fix: '请在任一成员上批准本节点；如果是新集群，请发布第一份快照。' },
+		no_snapshot: { text: '本节点还没有成员快照。', fix: '如果本节点无法连接任何成员，请先检查网络和防火墙。否则请在任一成员上批准本节点；如果是新集群，请发布第一份快照。' },
 		not_a_member: { text: '本节点不在当前的成员快照中。', fix: '请在任一成员上添加本节点。' },
 		too_few_online: { text: '在线成员不足法定人数。', fix: '请恢复离线的成员。' },
 	},

@@ -337,7 +337,7 @@ export interface Explanation {
 	/** the lines that suggest a fix */
 	remedies: string[];
 	/** one for each service whose level is not ok */
-	service_problems: string[];
+	service_problems?: string[];
 	members: number;
 	online: number;
 	quorum: number;

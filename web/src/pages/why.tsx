@@ -34,7 +34,7 @@ export function WhyPage({ status }: { status: Status }): JSX.Element {
 	const said = explain.lines.filter((line) => !explain.remedies.includes(line.trim()));
 	const alerts = [...new Set(status.alerts.map((a) => d?.alerts[a.type] ?? d?.findings[a.type]?.text ?? named(a.text)))];
 	const report = (
-		<ul class="said" lang="en">{[...new Set([...said, explain.rule, ...explain.notes.filter((note) => !said.includes(`  ${note}`))])].map((line) => (
+		<ul class="said" lang="en">{[...new Set([...explain.service_problems ?? [], ...said, explain.rule, ...explain.notes.filter((note) => !said.includes(`  ${note}`))])].map((line) => (
 			<li key={line} class={/^ {4}/.test(line) ? 'deeper' : ''}>{named(line.trim())}</li>
 		))}</ul>
 	);
