@@ -12,7 +12,8 @@ export function named(text: string): string {
 /** Turns a phrase of the daemon into a sentence. A name at its beginning keeps its case. */
 export function sentence(phrase: string): string {
 	const [first = ''] = phrase.split(' '), isName = !/^[a-z]+[,:]?$/.test(first) || isKnownName(first);
-	return `${isName ? phrase : phrase.charAt(0).toUpperCase() + phrase.slice(1)}.`;
+	const endsInCommand = /: p2posctl [^.]*$/.test(phrase);
+	return (isName ? phrase : phrase.charAt(0).toUpperCase() + phrase.slice(1)) + (endsInCommand ? '' : '.');
 }
 
 export interface Advice {

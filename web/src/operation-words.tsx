@@ -167,6 +167,7 @@ export const operationsEn = {
 	draining: {
 		label: 'Drain', question: (name: string): string => `Drain ${name}?`, done: (name: string): string => `${name} is drained.`,
 		effect: 'The server waits until it can leave safely and no other server is restarting. It then hands over its services and leases, and takes no new ones until you undrain it.',
+		onlyByCommand: 'To drain this server safely, run the command below. The button drains it at once, without any check.',
 		whenSafe: 'Drain when it is safe',
 		anyway: 'Drain now anyway',
 		running: (name: string): string => `Draining ${name}…`,
@@ -375,6 +376,7 @@ export const operationsZh: typeof operationsEn = {
 	draining: {
 		label: '排空', question: (name) => `排空 ${name}？`, done: (name) => `${name} 已排空。`,
 		effect: '该服务器先等待，直到可以安全退出且没有其他服务器正在重启。随后它交出服务和租约，在取消排空之前不再接管。',
+		onlyByCommand: '如需安全排空该服务器，请运行下面的命令。按钮会立即排空，不做任何检查。',
 		whenSafe: '安全后再排空',
 		anyway: '仍要立即排空',
 		running: (name) => `正在排空 ${name}…`,

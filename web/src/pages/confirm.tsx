@@ -13,7 +13,8 @@ export interface Operation {
 	label: string;
 	method: Method;
 	params?: Params;
-	isPrimary?: boolean;
+	/** Its button comes last, so that it never appears where the user was about to click another. */
+	isSecondary?: boolean;
 	isDisabled?: boolean;
 }
 
@@ -41,15 +42,17 @@ export function Confirm({ operations, server, command, status, leave, onDone }: 
 		(backend.askAt?.(target, method, params) ?? backend.ask(method, params))
 			.then((result) => { onDone?.((result as { warnings?: Warning[] }).warnings ?? []); }, setFailure).finally(() => { setRunning(null); });
 	};
+	const button = (x: Operation): JSX.Element => (
+		<button key={x.label} type="button" class={x.isSecondary ? '' : 'go'} disabled={running !== null || x.isDisabled} onClick={() => { run(x); }}>{running === x.label ? w.ops.working : x.label}</button>
+	);
 	if (mayOperate === null) return <p class="lead">{w.loading}</p>;
 	return (
 		<>
 			{isPossible ? (
 				<p class="buttons">
-					{operations.map((x) => (
-						<button key={x.label} type="button" class={x.isPrimary === false ? '' : 'go'} disabled={running !== null || x.isDisabled} onClick={() => { run(x); }}>{running === x.label ? w.ops.working : x.label}</button>
-					))}
+					{operations.filter((x) => !x.isSecondary).map(button)}
 					<a class="button" href="#/">{leave ?? w.ops.cancel}</a>
+					{operations.filter((x) => x.isSecondary).map(button)}
 				</p>
 			) : <p class="lead spaced">{mayOperate ? w.ops.otherServer : w.ops.notPermitted}</p>}
 			{failure ? <p class="alert" role="alert">{faultText(w, failure)}</p> : null}

@@ -34,7 +34,7 @@ export function DrainPage({ status, id }: { status: Status; id: Id }): JSX.Eleme
 			<p class="lead">{text.continues}</p>
 			<p class="alert warning" role="status">{text.waiting(w.diagnoses?.drainSteps[drain.step] ?? named(drain.reason))}</p>
 			{w.diagnoses ? consequences : null}
-			{confirm([{ label: text.cancel, method: 'node.undrain', isPrimary: false }], w.nav.cluster)}
+			{confirm([{ label: text.cancel, method: 'node.undrain', isSecondary: true }], w.nav.cluster)}
 		</>
 	);
 	if (drain?.state === 'done' && current?.safe) return <Outcome>{text.done(name)} <i class="ok">{text.safeToStop}</i></Outcome>;
@@ -52,14 +52,15 @@ export function DrainPage({ status, id }: { status: Status; id: Id }): JSX.Eleme
 	);
 
 	const safely: Operation = { label: current?.safe === false ? text.whenSafe : text.label, ...SAFE_DRAIN, isDisabled: !current };
-	const anyway: Operation = { label: text.anyway, method: 'node.drain', isPrimary: false };
+	const anyway: Operation = { label: text.anyway, method: 'node.drain', isSecondary: true };
+	const isOlder = check.refused?.reason === 'method_not_found';
 	return (
 		<>
 			<h1>{text.question(name)}</h1>
-			<p class="lead">{text.effect}</p>
+			<p class="lead">{isOlder ? text.onlyByCommand : text.effect}</p>
 			{failure}
 			{consequences}
-			{confirm(check.refused?.reason === 'method_not_found' ? [anyway] : current?.safe === false ? [safely, anyway] : [safely])}
+			{confirm(isOlder ? [anyway] : current?.safe === false ? [safely, anyway] : [safely])}
 		</>
 	);
 }

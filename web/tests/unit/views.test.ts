@@ -37,9 +37,9 @@ test('a reason that has no translation stays in English', () => {
 	assert.deepEqual([describe({ paused: true }), describe({})], [['x', '已暂停'], ['x', 'x']]);
 });
 
-test('a sentence keeps the case of a name', () => {
+test('a sentence keeps the case of a name, and adds nothing to a command', () => {
 	learn([{ peer_id: 'id', name: 'alpha' }]);
-	assert.deepEqual(['the lease is free', 'alpha is down', 'p2posd is stopping'].map(sentence), ['The lease is free.', 'alpha is down.', 'p2posd is stopping.']);
+	assert.deepEqual(['the lease is free', 'alpha is down', 'p2posd is stopping', 'run: p2posctl status'].map(sentence), ['The lease is free.', 'alpha is down.', 'p2posd is stopping.', 'Run: p2posctl status']);
 });
 
 test('the first start after all servers have crashed ends a total outage', () => {
