@@ -112,13 +112,29 @@ static void add_json(struct bundle *b, const char *name, json_t *take_doc)
 	json_decref(take_doc);
 }
 
+/* In a list of events, routine ones get at most a quarter of the room, unless the daemon is too old for that. */
+static int ask_question(struct bundle *b, size_t i, json_t **ret, char *ret_reason)
+{
+	const char *method = questions[i].method, *count = questions[i].count;
+	int max = questions[i].max;
+	bool has_events = strcmp(method, "status.nodes") == 0 || strcmp(method, "timeline.get") == 0;
+
+	if (has_events) {
+		int code = rpc_try(
+			b->c, method, json_pack("{s:i, s:i}", count, max, "max_routine", max / 4), 0, ret, ret_reason);
+
+		if (strcmp(ret_reason, "invalid_params") != 0)
+			return code;
+	}
+	return rpc_try(b->c, method, count ? json_pack("{s:i}", count, max) : NULL, 0, ret, ret_reason);
+}
+
 static void add_answers(struct bundle *b)
 {
 	for (size_t i = 0; i < sizeof(questions) / sizeof(questions[0]); i++) {
 		char reason[32] = "";
 		json_t *r = NULL;
-		int code = rpc_try(b->c, questions[i].method,
-			questions[i].count ? json_pack("{s:i}", questions[i].count, questions[i].max) : NULL, 0, &r, reason);
+		int code = ask_question(b, i, &r, reason);
 
 		/* Why there was no answer is worth knowing too. */
 		add_json(b, questions[i].file, code ? json_pack("{s:s,s:i}", "no_answer", reason, "exit", code) : r);
