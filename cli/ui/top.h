@@ -67,8 +67,8 @@ void top_take_peers(struct top *t, json_t *take_answer);
 void top_take_timeline(struct top *t, json_t *take_answer);
 void top_take_event(struct top *t, json_t *take_event);
 /* Returns a new array, newest first, with the events for `rows` rows. Routine events (history_is_routine()) get the
- * rows that the others leave free, but at least a quarter. An event that is wider than `width` takes two rows. If `peer`
- * is not NULL, only the events about that peer are selected. */
+ * rows that the others leave free, but at least a quarter. An event that is wider than `width` takes two rows. If
+ * `peer` is not NULL, only the events about that peer are selected. */
 json_t *top_select_events(const struct top *t, const char *peer, size_t rows, size_t width);
 
 enum top_action top_handle_key(struct top *t, int key);

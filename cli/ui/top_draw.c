@@ -454,8 +454,8 @@ static void draw_events(struct page *p, const char *peer)
 
 		(void)top_put_event(p->t, e, &text);
 		(void)put_left(p, -1, 8, CANVAS_FAINT, top_format_event_time(p->t, e, at));
-		p->row +=
-			canvas_put_wrapped(p->c, p->row, indent, rows_left(p) < 2 ? 1 : 2, CANVAS_PLAIN, buf_cstr(&text));
+		p->row += canvas_put_wrapped(
+			p->c, p->row, indent, rows_left(p) < 2 ? 1 : 2, CANVAS_PLAIN, buf_cstr(&text));
 		buf_deinit(&text);
 	}
 	json_decref(events);

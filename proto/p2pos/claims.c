@@ -162,11 +162,12 @@ static void add_sent(json_t *to, const json_t *from, const json_t *before, int64
 
 	json_object_foreach ((json_t *)from, key, times) {
 		json_object_foreach (times, time, value) {
+			const json_t *earlier = json_object_get(json_object_get(before, key), time);
 			wall_t at;
 
 			if (claim_read_state(value) != CLAIM_SENT || rfc3339_parse(bytes_str(time), &at))
 				continue;
-			if (before && claim_read_state(json_object_get(json_object_get(before, key), time)) != CLAIM_SENDING)
+			if (before && claim_read_state(earlier) != CLAIM_SENDING)
 				continue;
 			at = wall_add_ns(wall_add_sec(at, shift_ms / 1000), shift_ms % 1000 * NS_PER_MS);
 			claims_add(to, key, at, CLAIM_SENT);
@@ -213,7 +214,8 @@ bool claims_table_take_receipt(struct claims_table *t, struct bytes json, wall_t
 	hook = json_string_value(json_object_get(receipt, "hook"));
 	is_receipt = hook && json_object_get(receipt, "sent") && message_time(receipt, "now", &their_now) == 0;
 	if (is_receipt && find_row(t, hook) < CLAIMS_HOOKS_MAX)
-		store_receipt(&t->rows[find_row(t, hook)], json_object_get(receipt, "sent"), wall_diff_ms(now, their_now));
+		store_receipt(
+			&t->rows[find_row(t, hook)], json_object_get(receipt, "sent"), wall_diff_ms(now, their_now));
 	json_decref(receipt);
 	return is_receipt;
 }

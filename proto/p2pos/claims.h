@@ -47,8 +47,8 @@ bool claims_hook_is_valid(const char *hook);
 struct claims_table {
 	struct claims_row {
 		char hook[CLAIM_HOOK_SIZE];
-		json_t *claims; /* owned; NULL in an unused row */
-		json_t *receipts; /* owned; CLAIMS that other nodes have sent, by this node's clock; the newest are kept */
+		json_t *claims;   /* owned; NULL in an unused row */
+		json_t *receipts; /* owned; CLAIMS that other nodes have sent, by this node's clock */
 		mono_t set_at;
 	} rows[CLAIMS_HOOKS_MAX];
 };

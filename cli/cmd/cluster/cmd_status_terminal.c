@@ -139,8 +139,8 @@ static void print_servers(struct cli *c, const struct top *t)
 
 static json_t *fetch_timeline(struct cli *c)
 {
-	json_t *timeline =
-		fetch(c, "timeline.get", json_pack("{s:i, s:i}", "limit", TOP_EVENTS_MAX, "max_routine", TOP_ROUTINE_MAX));
+	json_t *timeline = fetch(
+		c, "timeline.get", json_pack("{s:i, s:i}", "limit", TOP_EVENTS_MAX, "max_routine", TOP_ROUTINE_MAX));
 
 	/* An older daemon refuses max_routine. */
 	return timeline ? timeline : fetch(c, "timeline.get", json_pack("{s:i}", "limit", TOP_EVENTS_MAX));

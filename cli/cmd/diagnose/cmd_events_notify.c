@@ -250,7 +250,8 @@ static void publish_claims(struct notifier *n)
 	char reason[32];
 
 	if (rpc_try(n->c, "notify.claim", params, 0, &answer, reason) && !n->has_warned) {
-		out_note(n->c, "cannot coordinate with the other members (%s): notifications may be sent twice", reason);
+		out_note(n->c, "cannot coordinate with the other members (%s): notifications may be sent twice",
+			reason);
 		n->has_warned = true;
 	}
 	json_decref(answer);

@@ -204,7 +204,8 @@ static void handle_reply(struct view *v, const struct rpc_reply *r)
 		if (r->kind == RPC_REPLY_RESULT)
 			take_answer(v, (enum query)i, json_incref(r->result));
 		else if (i == QUERY_TIMELINE) /* if it cannot be sent, the next read finds the connection closed */
-			(void)send_query(v, QUERY_OLD_TIMELINE, "timeline.get", json_pack("{s:i}", "limit", TOP_EVENTS_MAX));
+			(void)send_query(
+				v, QUERY_OLD_TIMELINE, "timeline.get", json_pack("{s:i}", "limit", TOP_EVENTS_MAX));
 		if (i == QUERY_STATUS)
 			(void)snprintf(v->top.daemon_error, sizeof(v->top.daemon_error), "%s",
 				r->kind == RPC_REPLY_ERROR ? r->message : "");

@@ -33,7 +33,8 @@ static void on_reports(void *arg, int err, const struct history_report *reports,
 		if (r->claims)
 			json_array_append_new(nodes,
 				json_pack("{s:o, s:I, s:O, s:O?}", "peer_id", shape_peer(&r->peer), "clock_ahead_ms",
-					(json_int_t)(r->ahead_ns / NS_PER_MS), "claims", r->claims, "receipts", r->receipts));
+					(json_int_t)(r->ahead_ns / NS_PER_MS), "claims", r->claims, "receipts",
+					r->receipts));
 	ticket_ok(t, json_pack("{s:o}", "nodes", nodes));
 }
 

@@ -49,8 +49,8 @@ static void put(enum store_presence_kind kind, const char *reason)
 
 static void the_query_and_the_events_agree_on_what_is_routine(void **state)
 {
-	static const char *const reasons[] = {"a", "a token=1 outcome=succeeded exit_code=0", "a token=1 outcome=failed",
-		"a token=1 from=b cause=released", "a token=1 from=b cause=expired"};
+	static const char *const reasons[] = {"a", "a token=1 outcome=succeeded exit_code=0",
+		"a token=1 outcome=failed", "a token=1 from=b cause=released", "a token=1 from=b cause=expired"};
 
 	(void)state;
 	for (enum store_presence_kind kind = STORE_UP; kind <= STORE_JOB_RUN; kind++)

@@ -70,8 +70,9 @@ static void record(struct node *n, int number, const char *what, const char *sub
 {
 	char at[RFC3339_SIZE];
 
-	json_array_append_new(n->timeline, json_pack("{s:s, s:s, s:s, s:s, s:i}", "at", rfc3339_text(get_wall(n), at),
-						   "what", what, "subject", subject, "peer_id", peer, "number", number));
+	json_array_append_new(n->timeline,
+		json_pack("{s:s, s:s, s:s, s:s, s:i}", "at", rfc3339_text(get_wall(n), at), "what", what, "subject",
+			subject, "peer_id", peer, "number", number));
 }
 
 static json_t *collect(const struct node *self)
@@ -217,7 +218,8 @@ static void run_random_cluster(uint64_t seed)
 			for (const struct node *n = nodes; n < nodes + NODES; n++)
 				deaths += n->side == side && n->hook == HOOK_DIES_SENDING;
 			if (sent < is_expected[number][side] || (deaths < 2 && sent > 1))
-				fail_msg("seed %llu: incident %d was sent %d times", (unsigned long long)seed, number, sent);
+				fail_msg("seed %llu: incident %d was sent %d times", (unsigned long long)seed, number,
+					sent);
 		}
 }
 
