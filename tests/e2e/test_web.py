@@ -569,6 +569,8 @@ class Services(unittest.TestCase):
             b.sees("h1", before)
             b.js(f"await page.click('[aria-label=\"{verb}… app\"]')")
             b.sees(".command", f"p2posctl service {verb.lower()} app")
+            if verb == "Stop":
+                b.sees(".impact", "Service 'app' stops on all nodes.")
             b.js("await page.click('.go')")
             b.sees("h1", done)
         s.wait_starts(first, first, first)

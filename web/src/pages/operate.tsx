@@ -2,8 +2,8 @@
 /** Move, stop, pause and reject. Each page first shows the change, its effect and the equivalent command. */
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
-import type { Id, Status, Warning } from '../answers';
-import { usePolling } from '../polling';
+import type { Answers, Id, Status, Warning } from '../answers';
+import { type Polled, usePolling } from '../polling';
 import { quote } from '../commands';
 import { readyStandbys } from '../health';
 import { displayName, learn, nameOf } from '../names';
@@ -11,6 +11,9 @@ import { compareText, endpoint } from '../servers';
 import { useWords } from '../words';
 import { useWorkloads } from '../workloads';
 import { Confirm, Consequences, Outcome } from './confirm';
+
+/** If the check itself fails, the button stays usable: the daemon refuses a blocked move or stop in any case. */
+const isBlocked = (check: Polled<Answers['node.check']>): boolean => !check.refused && !check.data?.safe;
 
 /** Moves a service, or a lease that belongs to no service. */
 export function MovePage({ status, name, to }: { status: Status; name: string; to: Id }): JSX.Element {
@@ -27,8 +30,7 @@ export function MovePage({ status, name, to }: { status: Status; name: string; t
 	if (!isKnown) return <Outcome>{w.ops.unknownService(name)}</Outcome>;
 	if (hasMoved) return <Outcome warnings={warnings}>{service?.state === 'failing' ? w.ops.inState.failing(name) : w.ops.runsOn(name, nameOf(target))}</Outcome>;
 	if (!target || !from) return <Outcome>{from ? w.ops.hasNoStandby(name) : w.ops.inState.no_holder(name)}</Outcome>;
-	// Without a check, the daemon still refuses a move that is not possible.
-	const isDisabled = !check.refused && !check.data?.safe;
+	const isDisabled = isBlocked(check);
 	return (
 		<>
 			<h1>{w.ops.moveQuestion(name, nameOf(target))}</h1>
@@ -60,14 +62,18 @@ export function PausePage({ status, name, verb }: { status: Status; name: string
 export function OrderPage({ status, name, verb }: { status: Status; name: string; verb: 'stop' | 'start' | 'restart' }): JSX.Element {
 	const w = useWords();
 	const service = useWorkloads().services.find((s) => s.service === name), text = w.ops.orders[verb];
-	const [isDone, setDone] = useState(false);
+	/** Null until the operation has succeeded. */
+	const [warnings, setWarnings] = useState<Warning[] | null>(null);
+	const isChecked = verb === 'stop', check = usePolling('node.check', 2000, isChecked && service && !warnings ? { operation: 'stop', service: name } : null);
 	if (!service) return <Outcome>{w.ops.unknownService(name)}</Outcome>;
-	if (isDone) return <Outcome>{text.done(name)}</Outcome>;
+	if (warnings) return <Outcome warnings={warnings}>{text.done(name)}</Outcome>;
+	const isDisabled = isChecked && isBlocked(check);
 	return (
 		<>
 			<h1>{text.question(name)}</h1>
 			<p class="lead">{text.effect}</p>
-			<Confirm operations={[{ label: text.label, method: `service.${verb}`, params: { service: name } }]} status={status} command={`p2posctl service ${verb} ${quote(name)}`} onDone={() => { setDone(true); }} />
+			{isChecked ? <Consequences check={check} server={displayName(status.node)} /> : null}
+			<Confirm operations={[{ label: text.label, method: `service.${verb}`, params: { service: name }, isDisabled }]} status={status} command={`p2posctl service ${verb} ${quote(name)}`} onDone={setWarnings} />
 		</>
 	);
 }
