@@ -285,6 +285,34 @@ static void describe_tiebreak(
 	}
 }
 
+/* describe_candidate() has corrected the reports of older leases. */
+static bool has_service(const struct registry_candidate *c, uint64_t lease_token)
+{
+	if (c->state == REPORT_FAILING)
+		return c->report->token <= lease_token; /* otherwise the news of its lease is still on the way */
+	return c->state == REPORT_RUNNING;
+}
+
+/* The lease admits one node, so the other one runs by its tiebreaker, or its supervisor has stalled while it did. */
+static void describe_two_owners(
+	const struct registry *r, const struct registry_service *s, mono_t now, struct registry_view *v)
+{
+	size_t owners = 0;
+
+	for (size_t i = 0; i < s->entry_count; i++) {
+		struct registry_candidate c;
+
+		if (!registry_is_candidate(s->entries[i]))
+			continue;
+		c = describe_candidate(r, s->entries[i], now);
+		owners += has_service(&c, s->lease.token);
+	}
+	if (owners < 2)
+		return;
+	set_state(v, REGISTRY_STATE_FAILING, "more than one server reports that it runs the service", NULL);
+	v->names_holder = false;
+}
+
 static void describe_order(const struct record *order, struct registry_view *v)
 {
 	if (!order)
@@ -355,6 +383,7 @@ static void describe_service(const struct registry *r, const struct registry_ser
 	}
 	if (v->state != REGISTRY_STATE_RUNNING)
 		describe_tiebreak(r, s, now, v);
+	describe_two_owners(r, s, now, v);
 	describe_order(registry_find_record(s, RECORD_ORDER, NULL), v);
 	if (v->state == REGISTRY_STATE_RUNNING)
 		describe_copies(r, s, now, v);

@@ -455,6 +455,38 @@ static void a_crash_that_the_supervisor_survives_is_no_cause(void **state)
 	assert_int_equal(take_over().cause, REPORT_CAUSE_STOPPED);
 }
 
+static void two_nodes_that_report_running_are_an_alarm(void **state)
+{
+	json_t *details = json_pack("{s:s}", REPORT_TIEBREAKER_KEY, "192.0.2.1");
+
+	(void)state;
+	link_all();
+	REPORT(0, .state = REPORT_STANDBY, .details = details);
+	run_for(500);
+	set_lease(0, 7, 100000);
+	REPORT(0, .state = REPORT_RUNNING, .token = 7, .details = details);
+	REPORT(1, .state = REPORT_RUNNING, .token = 6, .details = details); /* of a lease that has expired */
+	REPORT(2, .state = REPORT_STANDBY, .details = details);
+	run_for(500);
+	assert_int_equal(view_at(3).level, REGISTRY_LEVEL_OK);
+	REPORT(1, .state = REPORT_RUNNING, .details = details);
+	run_for(500);
+	for (size_t i = 0; i < NODES; i++) {
+		assert_int_equal(view_at(i).state, REGISTRY_STATE_FAILING);
+		assert_int_equal(view_at(i).level, REGISTRY_LEVEL_CRITICAL);
+		assert_string_equal(view_at(i).problem, "more than one server reports that it runs the service");
+	}
+	set_lease(NODES, 7, 0);
+	REPORT(0, .state = REPORT_FAILING, .details = details);
+	run_for(500);
+	assert_string_equal(view_at(1).problem, "more than one server reports that it runs the service");
+	REPORT(0, .state = REPORT_STANDBY, .details = details);
+	run_for(500);
+	assert_int_equal(view_at(3).state, REGISTRY_STATE_RUNNING);
+	assert_int_equal(view_at(3).level, REGISTRY_LEVEL_WARNING);
+	json_decref(details);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -468,6 +500,7 @@ int main(void)
 		TEST(reports_cross_a_chain_of_lossy_links),
 		TEST(a_restarted_node_waits_for_its_supervisor),
 		TEST(only_the_lease_makes_a_report_running),
+		TEST(two_nodes_that_report_running_are_an_alarm),
 		TEST(only_a_node_that_has_just_started_is_unsure_of_a_vacancy),
 		TEST(a_holder_behind_a_third_member_raises_no_alarm_until_it_dies),
 		TEST(a_silent_holder_counts_as_offline_before_it_is_declared_dead),
