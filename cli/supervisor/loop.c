@@ -235,13 +235,14 @@ static void start_rank(struct run *r, uint64_t token)
 static void read_view(struct run *r)
 {
 	bool differ = r->reporter.view.definitions_differ;
+	const char *claims[POLICY_PEERS_MAX];
 	struct policy_view view;
 
 	if (r->reporter.error.text[0])
 		service_log(r->c, "warning: invalid reply from p2posd about this service: %s", r->reporter.error.text);
-	reporter_read_peers(&r->reporter, read_clock(), &view);
+	reporter_read_peers(&r->reporter, read_clock(), &view, claims);
 	if (r->tiebreaker)
-		tiebreaker_set_view(r->tiebreaker, &view);
+		tiebreaker_set_view(r->tiebreaker, &view, claims, read_clock());
 	else
 		policy_set_view(r->policy, &view, read_clock());
 	if (differ && !r->definitions_differ)
@@ -267,7 +268,8 @@ static void note_waiting(struct run *r, const struct lease_link_event *e)
 		return;
 	policy_set_obstacle(r->policy, is_excluded || is_refused ? e->reason : NULL);
 	if (r->tiebreaker)
-		tiebreaker_await_lease(r->tiebreaker, mono_add_ms(read_clock(), e->lease.left_ms), is_excluded);
+		tiebreaker_await_lease(
+			r->tiebreaker, mono_add_ms(read_clock(), e->lease.left_ms), is_excluded, lacks_quorum);
 	if (lacks_quorum && !r->lacks_quorum)
 		service_log(r->c, "waiting for the lease: %s", e->reason);
 	r->lacks_quorum = lacks_quorum;
@@ -326,8 +328,9 @@ static void handle_link_event(struct run *r, const struct lease_link_event *e)
 		reporter_set_connected(&r->reporter, false);
 		service_log(r->c, "lost the connection to p2posd; reconnecting");
 		if (r->tiebreaker) /* it can serve without the daemon, whose last view grows stale */
-			tiebreaker_set_view(
-				r->tiebreaker, &(struct policy_view){.is_paused = r->is_paused, .order = r->order});
+			tiebreaker_set_view(r->tiebreaker,
+				&(struct policy_view){.is_paused = r->is_paused, .order = r->order}, NULL,
+				read_clock());
 		else
 			policy_set_obstacle(r->policy, e->reason);
 		break;
@@ -375,7 +378,10 @@ static bool apply_tiebreaker(struct run *r)
 		return false;
 	for (; tiebreaker_next(r->tiebreaker, read_clock(), &d); has_decided = true)
 		switch (d.kind) {
-		case TIEBREAKER_SEND_ROUND: segment_send_round(r->plan.segment, r->tiebreaker, &d.note); break;
+		case TIEBREAKER_SEND_ROUND:
+			segment_send_round(r->plan.segment, r->tiebreaker, &d.note);
+			reporter_send_claim(&r->reporter, d.claim, policy_status(r->policy));
+			break;
 		case TIEBREAKER_SET_DEADLINES:
 			set_deadlines(r, (struct process_deadlines){
 						 .term_at = d.grant.stop_at.ns, .kill_at = d.grant.kill_at.ns});

@@ -66,7 +66,9 @@ static json_t *make_report(const struct reporter *r, const struct policy_status 
 		add_detail(p, REPORT_TIEBREAKER_KEY, plan->definition.tiebreaker);
 	if (r->is_tiebreaker_silent)
 		add_detail(p, REPORT_TIEBREAKER_SILENT_KEY, "true");
-	if (r->served_by[0])
+	if (r->claim[0])
+		add_detail(p, REPORT_CLAIM_KEY, r->claim);
+	else if (r->served_by[0])
 		add_detail(p, REPORT_SERVED_BY_KEY, r->served_by);
 	if (r->details && json_object_update(json_object_get(p, "details"), r->details) != 0)
 		json_object_set_new(p, "details", json_copy(r->details));
@@ -154,6 +156,14 @@ void reporter_set_served_by(struct reporter *r, const uint8_t *mac)
 			mac[4], mac[5]);
 	r->has_sent &= strcmp(text, r->served_by) == 0;
 	memcpy(r->served_by, text, sizeof(text));
+}
+
+void reporter_send_claim(struct reporter *r, const char *claim, const struct policy_status *status)
+{
+	r->has_sent &= strcmp(claim, r->claim) == 0;
+	(void)text_copy(r->claim, sizeof(r->claim), bytes_str(claim));
+	if (claim[0])
+		reporter_send(r, status);
 }
 
 static void receive_event(struct reporter *r, const json_t *params)
@@ -247,7 +257,8 @@ int64_t reporter_wakeup(const struct reporter *r)
 	return r->retry_at ? r->retry_at : find_postgres_due(r);
 }
 
-void reporter_read_peers(const struct reporter *r, mono_t now, struct policy_view *ret)
+void reporter_read_peers(
+	const struct reporter *r, mono_t now, struct policy_view *ret, const char *ret_claims[POLICY_PEERS_MAX])
 {
 	const struct view_service *v = &r->view;
 
@@ -271,7 +282,7 @@ void reporter_read_peers(const struct reporter *r, mono_t now, struct policy_vie
 			.rank = c->rank,
 			.rank_token = c->rank_token};
 		(void)text_copy(to->id, sizeof(to->id), bytes_str(c->peer_id));
-		ret->count++;
+		ret_claims[ret->count++] = view_find_detail(c, REPORT_CLAIM_KEY);
 	}
 }
 

@@ -6,6 +6,7 @@
 
 #include "cli/rpc.h"
 #include "cli/supervisor/plan.h"
+#include "proto/service/tiebreaker.h"
 #include "proto/view/service.h"
 
 struct reporter {
@@ -22,7 +23,7 @@ struct reporter {
 	bool has_orders;      /* the daemon knows orders and reloads; an earlier release refuses their parameters */
 	long long request_id; /* 0: no request awaits its reply */
 	int64_t retry_at;
-	char served_by[18];
+	char served_by[18], claim[TIEBREAKER_CLAIM_SIZE];
 	bool is_tiebreaker_silent;
 	bool has_postgres;
 	struct pg_status postgres, sent_postgres;
@@ -38,6 +39,9 @@ void reporter_set_connected(struct reporter *r, bool is_connected);
 /* The MAC address of another node that serves without a lease; NULL if none does. */
 void reporter_set_served_by(struct reporter *r, const uint8_t *mac);
 void reporter_set_tiebreaker_silent(struct reporter *r, bool is_silent);
+/* Sends a claim at once, because it must be on its way before the deadline moves. An empty one ends the claim, and
+ * waits for the next report, in which the service no longer runs without a lease. */
+void reporter_send_claim(struct reporter *r, const char *claim, const struct policy_status *status);
 /* Takes an event or a reply from the lease link.
  * Returns true if `view` is new, or if `error` was empty and is now set. */
 bool reporter_receive(struct reporter *r, const struct rpc_reply *reply);
@@ -51,8 +55,9 @@ void reporter_set_postgres(struct reporter *r, const struct pg_status *status);
 void reporter_send(struct reporter *r, const struct policy_status *status);
 int64_t reporter_wakeup(const struct reporter *r);
 
-/* The other candidates that are online. */
-void reporter_read_peers(const struct reporter *r, mono_t now, struct policy_view *ret);
+/* The other candidates that are online. `ret_claims` gets the claim of each, or NULL, and points into `view`. */
+void reporter_read_peers(
+	const struct reporter *r, mono_t now, struct policy_view *ret, const char *ret_claims[POLICY_PEERS_MAX]);
 /* The other node that holds the service; NULL if there is none. */
 const struct view_candidate *reporter_find_holder(const struct reporter *r);
 

@@ -7,84 +7,11 @@
 #include <string.h>
 
 #include "proto/base/mem.h"
+#include "proto/service/tiebreaker_private.h"
 
-#define NOTE_MAGIC   "p2TB"
-#define NOTE_FAILING 0x01
-#define STOP_MAX     ((UINT64_C(1) << 48) - 1)
-#define MARGIN_MS    10   /* between the stop and the fence */
-#define ABSTAIN_MS   1000 /* added to two terms, for the serving node to get the lease */
-#define YIELDS_MAX   2    /* in a row; this node then keeps the lease */
-#define ANNOUNCE_MS  2000 /* between two series of announcements that other owners cause */
-
-enum { AT_ROLE = sizeof(NOTE_MAGIC) - 1, AT_FLAGS, AT_PRIORITY, AT_STOP = AT_PRIORITY + 2 };
-
-enum phase { PHASE_WAITING, PHASE_CLAIMING, PHASE_EVICTING, PHASE_SERVING };
-
-struct peer {
-	uint8_t mac[TIEBREAKER_MAC_SIZE];
-	struct tiebreaker_note note;
-	mono_t heard_at, role_since;
-	bool is_current; /* it was heard within the last term */
-};
-
-struct tiebreaker {
-	struct policy *policy;
-	int64_t term_ms;
-	struct tiebreaker_status status;
-	mono_t now, deadline;
-	mono_t awake_since;   /* notes from before the start or a stall are missing */
-	mono_t listens_until; /* and it uses no lease until it has caught up */
-	enum phase phase;
-	mono_t phase_since;
-
-	struct peer self; /* its note is the one that was sent last */
-	struct peer peers[TIEBREAKER_PEERS_MAX];
-	mono_t round_at;        /* when the last round was sent */
-	bool has_reply;         /* from the tiebreaker, to that round */
-	mono_t reachable_until; /* the last reply counts until then */
-	mono_t silent_since;    /* the first round after which no owner was heard; MONO_NEVER: none was sent yet */
-	bool must_read_lease, must_announce;
-	mono_t announce_after;
-
-	/* An owner that sends no notes: a foreign host, or a candidate behind a switch that rewrites requests. */
-	mono_t stranger_since, stranger_until;
-	int64_t extra_silence_ms; /* random, so that two such candidates do not collide for ever */
-
-	bool has_lease, must_release, is_excluded;
-	struct policy_grant lease, granted; /* the second is what the policy has */
-	mono_t held_until;                  /* another node's lease */
-	mono_t abstain_until;
-	unsigned yields;
-
-	struct policy_view view; /* the daemon's */
-	bool has_view, is_view_outdated;
-};
-
-void tiebreaker_encode_note(const struct tiebreaker_note *n, uint8_t ret[TIEBREAKER_NOTE_SIZE])
-{
-	uint64_t stop = n->stop < STOP_MAX ? n->stop : STOP_MAX;
-
-	memcpy(ret, NOTE_MAGIC, sizeof(NOTE_MAGIC) - 1);
-	ret[AT_ROLE] = (uint8_t)n->role;
-	ret[AT_FLAGS] = n->is_failing ? NOTE_FAILING : 0;
-	ret[AT_PRIORITY] = (uint8_t)(n->priority >> 8);
-	ret[AT_PRIORITY + 1] = (uint8_t)n->priority;
-	for (size_t i = TIEBREAKER_NOTE_SIZE; i-- > AT_STOP; stop >>= 8)
-		ret[i] = (uint8_t)stop;
-}
-
-bool tiebreaker_decode_note(const uint8_t bytes[TIEBREAKER_NOTE_SIZE], struct tiebreaker_note *ret)
-{
-	int priority = bytes[AT_PRIORITY] << 8 | bytes[AT_PRIORITY + 1];
-
-	if (memcmp(bytes, NOTE_MAGIC, AT_ROLE) != 0 || bytes[AT_ROLE] > TIEBREAKER_LEASED ||
-		priority > REPORT_PRIORITY_MAX)
-		return false;
-	*ret = (struct tiebreaker_note){bytes[AT_ROLE], (bytes[AT_FLAGS] & NOTE_FAILING) != 0, priority, 0};
-	for (size_t i = AT_STOP; i < TIEBREAKER_NOTE_SIZE; i++)
-		ret->stop = ret->stop << 8 | bytes[i];
-	return true;
-}
+#define MARGIN_MS  10   /* between the stop and the fence */
+#define ABSTAIN_MS 1000 /* added to two terms, for the serving node to get the lease */
+#define YIELDS_MAX 2    /* in a row; this node then keeps the lease */
 
 /* Every comparison with the clock goes through here, so that the deadline is always the next time that matters. */
 static bool is_due(struct tiebreaker *t, mono_t at)
@@ -95,37 +22,15 @@ static bool is_due(struct tiebreaker *t, mono_t at)
 	return false;
 }
 
-static int64_t tenth_ms(const struct tiebreaker *t)
-{
-	return t->term_ms / 10;
-}
-
-static int64_t round_ms(const struct tiebreaker *t)
-{
-	return t->term_ms / 4 < TIEBREAKER_ROUND_MS ? t->term_ms / 4 : TIEBREAKER_ROUND_MS;
-}
-
-static int64_t retry_ms(const struct tiebreaker *t)
-{
-	return tenth_ms(t) < round_ms(t) ? tenth_ms(t) : round_ms(t);
-}
-
 static int64_t abstain_ms(const struct tiebreaker *t)
 {
 	return 2 * t->term_ms + ABSTAIN_MS;
 }
 
-static void enter_phase(struct tiebreaker *t, enum phase phase)
-{
-	t->phase = phase;
-	t->phase_since = t->now;
-	t->is_view_outdated = true;
-}
-
 static void begin_listening(struct tiebreaker *t, mono_t now)
 {
 	t->awake_since = now;
-	t->listens_until = mono_add_ms(now, round_ms(t) + retry_ms(t));
+	listen_for_a_round(t, now);
 }
 
 struct tiebreaker *tiebreaker_new(struct policy *policy, int64_t term_ms, int priority, mono_t now)
@@ -133,10 +38,10 @@ struct tiebreaker *tiebreaker_new(struct policy *policy, int64_t term_ms, int pr
 	struct tiebreaker *t = xcalloc(1, sizeof(*t));
 
 	t->policy = policy;
-	t->term_ms = term_ms;
+	t->term_ms = t->claims.term_ms = term_ms;
 	begin_listening(t, now);
 	t->self.note.priority = priority;
-	t->silent_since = MONO_NEVER;
+	t->silent_since = t->lease_since = MONO_NEVER;
 	return t;
 }
 
@@ -152,13 +57,19 @@ void tiebreaker_set_priority(struct tiebreaker *t, int priority)
 
 /* ---- the other candidates ---- */
 
+static struct claim make_claim(const struct peer *p, enum tiebreaker_role role)
+{
+	struct claim c = {.role = role, .priority = p->note.priority};
+
+	memcpy(c.mac, p->mac, sizeof(c.mac));
+	return c;
+}
+
 static bool comes_before(const struct peer *a, const struct peer *b)
 {
-	if (a->note.role != b->note.role)
-		return a->note.role > b->note.role;
-	if (a->note.priority != b->note.priority)
-		return a->note.priority > b->note.priority;
-	return memcmp(a->mac, b->mac, sizeof(a->mac)) < 0;
+	struct claim of_a = make_claim(a, a->note.role), of_b = make_claim(b, b->note.role);
+
+	return claim_comes_before(&of_a, &of_b);
 }
 
 /* The first of the current peers whose role is at most `limit`; NULL if there is none. */
@@ -181,12 +92,39 @@ static bool is_outranked(const struct tiebreaker *t, enum tiebreaker_role role)
 	return first && comes_before(first, &self);
 }
 
+static bool is_outranked_in_cluster(const struct tiebreaker *t, enum tiebreaker_role role, enum claim_state state)
+{
+	const struct claim *first = claims_find_first(&t->claims, state, TIEBREAKER_LEASED);
+	struct claim own = make_claim(&t->self, role);
+
+	return first && claim_comes_before(first, &own);
+}
+
+static bool is_contested_in_cluster(const struct tiebreaker *t)
+{
+	return claims_find_first(&t->claims, CLAIM_SEEN, TIEBREAKER_SERVING) != NULL;
+}
+
 /* Does another node serve without a lease, or is it about to? */
 static bool is_contested(const struct tiebreaker *t)
 {
 	const struct peer *first = find_first_peer(t, TIEBREAKER_SERVING);
 
+	if (is_contested_in_cluster(t))
+		return true;
+	if (t->claims.has_earlier_release_serving)
+		return true;
 	return first && first->note.role >= TIEBREAKER_CLAIMING;
+}
+
+/* The view may be old, so this node's voter must know of a lease too. */
+static bool runs_elsewhere_with_lease(struct tiebreaker *t)
+{
+	if (t->has_lease)
+		return false;
+	if (!t->claims.has_holder_serving)
+		return false;
+	return !is_due(t, t->held_until);
 }
 
 /* A peer that has missed the start still names the stop before it. */
@@ -259,15 +197,22 @@ static bool may_claim(struct tiebreaker *t)
 {
 	enum tiebreaker_role role = choose_waiting_role(t);
 
-	return role != TIEBREAKER_UNFIT && !t->has_lease && !hears_of_stop(t) &&
-	       is_due(t, mono_add_ms(t->silent_since, t->term_ms - tenth_ms(t) + t->extra_silence_ms)) &&
-	       is_due(t, t->held_until) && !is_outranked(t, role);
-}
-
-static void drop_lease(struct tiebreaker *t)
-{
-	t->has_lease = false;
-	t->must_release = t->is_view_outdated = true;
+	if (role == TIEBREAKER_UNFIT)
+		return false;
+	if (t->has_lease)
+		return false;
+	if (hears_of_stop(t))
+		return false;
+	if (!is_due(t, mono_add_ms(t->silent_since, t->term_ms - tenth_ms(t) + t->extra_silence_ms)))
+		return false;
+	if (!is_due(t, t->held_until))
+		return false;
+	if (is_outranked(t, role))
+		return false;
+	if (t->claims.has_earlier_release_serving)
+		return false;
+	/* The cluster carries no READY that could order two claimants after both gave up, so the first one goes on. */
+	return !is_outranked_in_cluster(t, t->phase == PHASE_CLAIMING ? TIEBREAKER_CLAIMING : role, CLAIM_SEEN);
 }
 
 /* The serving node is given the chance to get the lease without a gap. If this node gets it again right after each
@@ -288,37 +233,100 @@ static void accept_lease(struct tiebreaker *t)
 
 static void begin_serving(struct tiebreaker *t)
 {
+	assert(t->phase == PHASE_CLAIMING || t->phase == PHASE_EVICTING);
+	/* Both callers have tested this against the facts of the same call, so no input can violate it. */
+	assert(!is_outranked_in_cluster(t, TIEBREAKER_CLAIMING, CLAIM_SEEN) || t->has_lease);
+	assert(!is_contested_in_cluster(t) || !t->has_lease);
 	enter_phase(t, PHASE_SERVING);
 	t->granted = (struct policy_grant){.stop_at = MONO_NEVER};
 	t->abstain_until = MONO_ZERO;
 	t->yields = 0;
 }
 
+static bool is_out_of_touch(const struct tiebreaker *t)
+{
+	if (t->has_lease)
+		return false;
+	if (t->has_missed_renewal) /* the daemon takes longer to find that it has no quorum */
+		return true;
+	if (t->lacks_quorum)
+		return true;
+	return t->view.is_catching_up;
+}
+
+/* The round is counted from the first call after the cluster has returned. */
+static void follow_cluster(struct tiebreaker *t)
+{
+	if (t->was_out_of_touch)
+		listen_for_a_round(t, t->now);
+	if (t->has_lease)
+		t->has_missed_renewal = is_due(t, t->lease.stop_at);
+	t->lease_since = t->has_lease ? mono_min(t->lease_since, t->now) : MONO_NEVER;
+	t->was_out_of_touch = is_out_of_touch(t);
+	t->deadline = mono_min(t->deadline, claims_expire(&t->claims, t->now));
+}
+
+/* A holder that fails falls silent about a term before its lease ends, so that failover does not wait. */
+static bool follows_unheard_holder(const struct tiebreaker *t)
+{
+	if (!t->claims.has_unreleased_lease)
+		return false;
+	return mono_since_ms(t->lease_since, t->owner_heard_at) > t->term_ms * 3 / 2;
+}
+
+static bool has_listened(struct tiebreaker *t)
+{
+	if (follows_unheard_holder(t) && !is_due(t, mono_add_ms(t->lease_since, listen_ms(t))))
+		return false;
+	return is_due(t, mono_add_ms(t->listens_until, t->view.is_catching_up ? POLICY_ORDER_MS : 0));
+}
+
+static bool has_evicted(struct tiebreaker *t)
+{
+	if (is_contested_in_cluster(t))
+		return false;
+	if (!is_contested(t))
+		return true;
+	return is_due(t, mono_add_ms(t->phase_since, t->term_ms));
+}
+
+static void advance_with_unused_lease(struct tiebreaker *t)
+{
+	if (is_due(t, t->lease.stop_at))
+		drop_lease(t);
+	else if (has_listened(t))
+		accept_lease(t);
+}
+
+static void advance_eviction(struct tiebreaker *t)
+{
+	if (!t->has_lease || is_due(t, t->lease.stop_at)) {
+		drop_lease(t);
+		enter_phase(t, PHASE_WAITING);
+	} else if (has_evicted(t)) {
+		begin_serving(t);
+	}
+}
+
+static void advance_claim(struct tiebreaker *t)
+{
+	if (!may_claim(t))
+		enter_phase(t, PHASE_WAITING);
+	else if (is_due(t, mono_add_ms(t->phase_since, tenth_ms(t))))
+		begin_serving(t);
+}
+
 /* CLAIMING and EVICTING count from the note that announces them, which is the next decision. */
 static void advance_phase(struct tiebreaker *t)
 {
-	if (t->has_lease && (t->phase == PHASE_WAITING || t->phase == PHASE_CLAIMING) && is_due(t, t->listens_until))
-		accept_lease(t);
-	switch (t->phase) {
-	case PHASE_WAITING:
-		if (may_claim(t))
-			enter_phase(t, PHASE_CLAIMING);
-		break;
-	case PHASE_CLAIMING: break;
-	case PHASE_EVICTING:
-		if (!t->has_lease || is_due(t, t->lease.stop_at)) {
-			drop_lease(t);
-			enter_phase(t, PHASE_WAITING);
-		} else if (!is_contested(t) || is_due(t, mono_add_ms(t->phase_since, t->term_ms))) {
-			begin_serving(t);
-		}
-		break;
-	case PHASE_SERVING: break;
-	}
-	if (t->phase == PHASE_CLAIMING && !may_claim(t))
-		enter_phase(t, PHASE_WAITING);
-	if (t->phase == PHASE_CLAIMING && is_due(t, mono_add_ms(t->phase_since, tenth_ms(t))))
-		begin_serving(t);
+	if (t->phase == PHASE_CLAIMING)
+		advance_claim(t);
+	if (t->phase == PHASE_WAITING && t->has_lease)
+		advance_with_unused_lease(t);
+	if (t->phase == PHASE_EVICTING)
+		advance_eviction(t);
+	if (t->phase == PHASE_WAITING && may_claim(t))
+		enter_phase(t, PHASE_CLAIMING);
 }
 
 /* ---- serving ---- */
@@ -333,9 +341,23 @@ static bool needs_extension(struct tiebreaker *t)
 /* A grant that has run out is not revived, because another node may have served in between. */
 static bool is_extended(struct tiebreaker *t)
 {
-	return t->phase == PHASE_SERVING && needs_extension(t) && !t->is_excluded && !is_due(t, t->granted.stop_at) &&
-	       !is_due(t, mono_add_ms(t->reachable_until, -MARGIN_MS)) && is_due(t, t->stranger_until) &&
-	       !is_outranked(t, TIEBREAKER_SERVING);
+	if (t->phase != PHASE_SERVING)
+		return false;
+	if (!needs_extension(t))
+		return false;
+	if (t->is_excluded)
+		return false;
+	if (is_due(t, t->granted.stop_at))
+		return false;
+	if (is_due(t, mono_add_ms(t->reachable_until, -MARGIN_MS)))
+		return false;
+	if (!is_due(t, t->stranger_until))
+		return false;
+	if (runs_elsewhere_with_lease(t))
+		return false;
+	if (is_outranked_in_cluster(t, TIEBREAKER_SERVING, CLAIM_CONFIRMED))
+		return false;
+	return !is_outranked(t, TIEBREAKER_SERVING);
 }
 
 static bool is_same_grant(const struct policy_grant *a, const struct policy_grant *b)
@@ -364,6 +386,18 @@ static bool update_grant(struct tiebreaker *t)
 
 /* ---- decisions ---- */
 
+/* After a stall, the phase is still SERVING until the policy has stopped, but another node may serve by now. */
+static enum tiebreaker_role choose_serving_role(struct tiebreaker *t)
+{
+	if (is_extended(t))
+		return TIEBREAKER_SERVING;
+	if (t->has_lease && !is_due(t, t->lease.kill_at))
+		return TIEBREAKER_LEASED;
+	if (!is_due(t, t->granted.kill_at))
+		return TIEBREAKER_SERVING;
+	return TIEBREAKER_UNFIT;
+}
+
 static struct tiebreaker_note choose_note(struct tiebreaker *t)
 {
 	struct tiebreaker_note n = {
@@ -374,7 +408,7 @@ static struct tiebreaker_note choose_note(struct tiebreaker *t)
 	case PHASE_WAITING: n.role = choose_waiting_role(t); break;
 	case PHASE_CLAIMING: n.role = TIEBREAKER_CLAIMING; break;
 	case PHASE_EVICTING: n.role = TIEBREAKER_LEASED; break;
-	case PHASE_SERVING: n.role = t->has_lease && !is_extended(t) ? TIEBREAKER_LEASED : TIEBREAKER_SERVING; break;
+	case PHASE_SERVING: n.role = choose_serving_role(t); break;
 	}
 	return n;
 }
@@ -390,18 +424,58 @@ static bool is_round_due(struct tiebreaker *t)
 	return is_due(t, mono_add_ms(t->round_at, is_urgent ? retry_ms(t) : round_ms(t)));
 }
 
+/* While the lease decides alone, the cluster carries no claim. */
+static bool needs_claim(const struct tiebreaker *t, enum tiebreaker_role role)
+{
+	if (role == TIEBREAKER_LEASED)
+		return is_contested_in_cluster(t);
+	return role >= TIEBREAKER_CLAIMING;
+}
+
+static void update_claim(struct tiebreaker *t)
+{
+	struct claim own = make_claim(&t->self, t->self.note.role);
+
+	if (t->view.count > 0) /* the daemon stores each new report, and a lone survivor has no reader */
+		t->serial++;
+	if (needs_claim(t, own.role))
+		claim_encode(&own, t->serial, t->claim);
+	else
+		t->claim[0] = '\0';
+}
+
+static bool needs_round(struct tiebreaker *t, const struct tiebreaker_note *n)
+{
+	if (n->role != t->self.note.role)
+		return true;
+	if (n->is_failing != t->self.note.is_failing)
+		return true;
+	if (needs_claim(t, n->role) != (t->claim[0] != '\0'))
+		return true;
+	return is_round_due(t);
+}
+
+/* `held_until` is only as new as the last reading. */
+static bool depends_on_other_lease(const struct tiebreaker *t)
+{
+	if (t->phase != PHASE_SERVING)
+		return !mono_is_never(t->silent_since);
+	return !t->has_lease && t->claims.has_holder_serving;
+}
+
 static bool step_round(struct tiebreaker *t)
 {
 	struct tiebreaker_note n = choose_note(t);
 
-	if (n.role == t->self.note.role && n.is_failing == t->self.note.is_failing && !is_round_due(t))
+	if (!needs_round(t, &n))
 		return false;
-	t->must_read_lease = t->phase != PHASE_SERVING && !mono_is_never(t->silent_since);
+	t->must_read_lease = depends_on_other_lease(t);
 	/* Silence counts only while the tiebreaker answers. Otherwise this node may be the one that is cut off. */
 	t->silent_since = is_due(t, t->reachable_until) ? MONO_NEVER : mono_min(t->silent_since, t->now);
 	t->self.note = n;
 	t->round_at = t->now;
 	t->has_reply = false;
+	update_claim(t);
 	return true;
 }
 
@@ -428,7 +502,7 @@ static bool take_flag(bool *flag)
 
 static bool decide(const struct tiebreaker *t, enum tiebreaker_decision_kind kind, struct tiebreaker_decision *ret)
 {
-	*ret = (struct tiebreaker_decision){kind, t->self.note, t->granted};
+	*ret = (struct tiebreaker_decision){kind, t->self.note, t->granted, t->claim};
 	return true;
 }
 
@@ -439,6 +513,7 @@ bool tiebreaker_next(struct tiebreaker *t, mono_t now, struct tiebreaker_decisio
 	if (mono_since_ms(now, t->round_at) > t->term_ms)
 		begin_listening(t, now);
 	expire_peers(t);
+	follow_cluster(t);
 	advance_phase(t);
 	if (t->has_lease && is_extended(t) && is_due(t, t->lease.stop_at))
 		drop_lease(t);
@@ -469,136 +544,4 @@ const struct tiebreaker_status *tiebreaker_status(const struct tiebreaker *t)
 mono_t tiebreaker_deadline(const struct tiebreaker *t)
 {
 	return t->deadline;
-}
-
-/* ---- facts ---- */
-
-void tiebreaker_set_mac(struct tiebreaker *t, const uint8_t mac[TIEBREAKER_MAC_SIZE])
-{
-	memcpy(t->self.mac, mac, TIEBREAKER_MAC_SIZE);
-}
-
-/* Counted from the request, so that a slow reply can only shorten the deadline. */
-void tiebreaker_hear_reply(struct tiebreaker *t)
-{
-	t->has_reply = true;
-	t->reachable_until = mono_add_ms(t->round_at, t->term_ms - tenth_ms(t));
-}
-
-static struct peer *find_peer(struct tiebreaker *t, const uint8_t mac[TIEBREAKER_MAC_SIZE])
-{
-	for (struct peer *p = t->peers; p < t->peers + TIEBREAKER_PEERS_MAX; p++)
-		if (p->is_current && memcmp(p->mac, mac, TIEBREAKER_MAC_SIZE) == 0)
-			return p;
-	return NULL;
-}
-
-static void note_other_owner(struct tiebreaker *t, mono_t now)
-{
-	t->silent_since = MONO_NEVER;
-	if (t->phase == PHASE_SERVING && mono_reached(t->announce_after, now)) {
-		t->must_announce = true;
-		t->announce_after = mono_add_ms(now, ANNOUNCE_MS);
-	}
-}
-
-static int64_t choose_extra_silence_ms(const struct tiebreaker *t, mono_t now)
-{
-	uint64_t seed = 0;
-
-	memcpy(&seed, t->self.mac, sizeof(t->self.mac));
-	seed = (seed ^ (uint64_t)now.ns) * UINT64_C(0x9e3779b97f4a7c15); /* Fibonacci hashing */
-	return (int64_t)(seed >> 32) % t->term_ms;
-}
-
-/* A candidate's kernel may answer before its note arrives, so an owner without a note counts when it answers again. */
-void tiebreaker_hear_owner(struct tiebreaker *t, const uint8_t mac[TIEBREAKER_MAC_SIZE], mono_t now)
-{
-	const struct peer *p = find_peer(t, mac);
-	int64_t heard_ms = mono_since_ms(now, t->stranger_since);
-
-	if (memcmp(mac, t->self.mac, TIEBREAKER_MAC_SIZE) == 0) /* some switches reflect broadcasts */
-		return;
-	note_other_owner(t, now);
-	if (!p && mono_since_ms(now, t->awake_since) < t->term_ms) /* a frozen candidate, whose last note was missed */
-		t->listens_until = mono_add_ms(now, round_ms(t) + retry_ms(t));
-	if (t->phase != PHASE_SERVING || (p && p->note.role >= TIEBREAKER_SERVING))
-		return;
-	if (heard_ms > t->term_ms) {
-		t->stranger_since = now;
-	} else if (heard_ms >= retry_ms(t)) {
-		t->stranger_until = mono_add_ms(now, t->term_ms);
-		t->extra_silence_ms = choose_extra_silence_ms(t, now);
-	}
-}
-
-void tiebreaker_hear_note(
-	struct tiebreaker *t, const uint8_t mac[TIEBREAKER_MAC_SIZE], const struct tiebreaker_note *n, mono_t now)
-{
-	struct peer *p = find_peer(t, mac);
-
-	if (memcmp(mac, t->self.mac, TIEBREAKER_MAC_SIZE) == 0)
-		return;
-	if (!p) {
-		p = t->peers;
-		for (struct peer *other = p; other < t->peers + TIEBREAKER_PEERS_MAX; other++)
-			if (mono_before(other->heard_at, p->heard_at))
-				p = other;
-		*p = (struct peer){0};
-		memcpy(p->mac, mac, TIEBREAKER_MAC_SIZE);
-	}
-	if (!p->is_current || p->note.role != n->role || p->note.is_failing != n->is_failing) {
-		p->role_since = now;
-		t->is_view_outdated = true;
-	}
-	p->note = *n;
-	p->heard_at = now;
-	p->is_current = true;
-	t->extra_silence_ms = 0;
-	if (n->role == TIEBREAKER_LEASED)
-		t->yields = 0;
-	if (n->role >= TIEBREAKER_SERVING)
-		note_other_owner(t, now);
-}
-
-void tiebreaker_set_view(struct tiebreaker *t, const struct policy_view *v)
-{
-	t->view = *v;
-	t->has_view = t->is_view_outdated = true;
-}
-
-void tiebreaker_hold_lease(struct tiebreaker *t, const struct policy_grant *g)
-{
-	t->is_view_outdated |= !t->has_lease;
-	t->has_lease = true;
-	t->is_excluded = false;
-	t->lease = *g;
-}
-
-void tiebreaker_lose_lease(struct tiebreaker *t, mono_t kill_at, mono_t now)
-{
-	t->lease.stop_at = mono_min(t->lease.stop_at, now);
-	t->lease.kill_at = mono_min(t->lease.kill_at, kill_at);
-}
-
-void tiebreaker_yield_lease(struct tiebreaker *t, enum report_cause cause, bool has_successor)
-{
-	if (t->phase == PHASE_SERVING)
-		policy_yield_lease(t->policy, cause, has_successor);
-	else if (t->has_lease)
-		drop_lease(t);
-}
-
-void tiebreaker_await_lease(struct tiebreaker *t, mono_t held_until, bool is_excluded)
-{
-	t->held_until = held_until;
-	t->is_excluded = is_excluded;
-}
-
-void tiebreaker_finish_release(struct tiebreaker *t, mono_t now)
-{
-	t->now = now;
-	t->has_lease = false;
-	t->silent_since = MONO_NEVER;
-	enter_phase(t, PHASE_WAITING);
 }

@@ -8,11 +8,29 @@
  *   WAITING --lease----> EVICTING --no other claim-^        (at once, unless a node serves without a lease)
  *
  * In every round a candidate asks for the tiebreaker and for the address. The second request carries a note with its
- * role and priority. Two nodes never serve at once while notes arrive within a twentieth of the term, because:
+ * role and priority. A node that is CLAIMING or SERVING also puts the note into its report to the cluster, as a claim
+ * (claims.h). A node that says LEASED does so while it sees such a claim.
  *
- * - A node says CLAIMING a tenth of a term before it starts without a lease, and any other claim stops it.
- * - A node says SERVING before its deadline passes that of its lease, and the deadline is always less than a term after
- *   its last note. Other nodes wait for a term after that note, even if they have the lease.
+ * Two nodes never serve at once while either network carries their notes within a twentieth of the term. Each rule
+ * holds for both networks, and a note on one of them is enough:
+ *
+ * 1. A node says SERVING before its deadline passes that of its lease, and the deadline is always less than a term
+ *    after its last note. So a node that may answer without a lease has a current note.
+ * 2. No node starts against a current note. One that has the lease gives it back, so that the serving node gets it.
+ *    After two such attempts it says LEASED, which stops the other node, and waits until that note is gone. ARP is not
+ *    authenticated, so on the segment it waits for a term at most, by which time rule 1 has stopped the other node.
+ * 3. A node says CLAIMING a tenth of a term before it starts without a lease. Of two nodes that do so together, the
+ *    second hears the first in time. The end of another node's lease must have passed, and a holder answers LEASED.
+ * 4. Two nodes with leases are excluded by the lease protocol.
+ * 5. The first lease after a repair can be faster than the reports. So a node that may have missed notes listens for
+ *    more than a round before it uses a lease: after its start, a stall or a time without quorum, after its own lease
+ *    ran out, and after the lease of a holder ran out that it could not hear on the segment anyway.
+ *
+ * If both networks have failed, two nodes may serve. Once one works again, the node with the weaker note stops. That
+ * must not be the work of an old note: a node whose deadline has passed says UNFIT, and a claim must be confirmed.
+ *
+ * A candidate of an earlier release sends no claims. Its report of a service without a token stands in for one under
+ * rules 2 and 3, but has no end. A node with the lease therefore treats it like a note from the segment.
  *
  * The module is pure. The owner reports facts. Before it calls policy_next(), and again once that has returned false,
  * it calls tiebreaker_next() until that returns false. It arms a timer at tiebreaker_deadline(). */
@@ -21,10 +39,11 @@
 
 #include "proto/service/policy.h"
 
-#define TIEBREAKER_MAC_SIZE  6
-#define TIEBREAKER_NOTE_SIZE 14
-#define TIEBREAKER_PEERS_MAX 32  /* a further one replaces the one that was heard longest ago */
-#define TIEBREAKER_ROUND_MS  500 /* at most; otherwise a quarter of the term */
+#define TIEBREAKER_MAC_SIZE   6
+#define TIEBREAKER_NOTE_SIZE  14
+#define TIEBREAKER_CLAIM_SIZE 23  /* as text, with the NUL */
+#define TIEBREAKER_PEERS_MAX  32  /* a further one replaces the one that was heard longest ago */
+#define TIEBREAKER_ROUND_MS   500 /* at most; otherwise a quarter of the term */
 
 /* On the wire, and in the order of precedence. */
 enum tiebreaker_role {
@@ -67,20 +86,21 @@ void tiebreaker_hear_note(
 
 /* ---- facts from the cluster; each replaces the call of the same name in policy.h ---- */
 
-void tiebreaker_set_view(struct tiebreaker *t, const struct policy_view *v);
+/* `claims` has the detail REPORT_CLAIM_KEY of each peer of `v`, or NULL where there is none. */
+void tiebreaker_set_view(struct tiebreaker *t, const struct policy_view *v, const char *const *claims, mono_t now);
 void tiebreaker_hold_lease(struct tiebreaker *t, const struct policy_grant *g);
 void tiebreaker_lose_lease(struct tiebreaker *t, mono_t kill_at, mono_t now);
 void tiebreaker_yield_lease(struct tiebreaker *t, enum report_cause cause, bool has_successor);
 /* This node waits for the lease. `held_until` is the end of its voter's promise to another node. A node that is
  * drained or no member `is_excluded`, and does not serve. */
-void tiebreaker_await_lease(struct tiebreaker *t, mono_t held_until, bool is_excluded);
+void tiebreaker_await_lease(struct tiebreaker *t, mono_t held_until, bool is_excluded, bool lacks_quorum);
 /* The owner has carried out POLICY_RELEASE. A successor with an empty id is known only from the clients' network. */
 void tiebreaker_finish_release(struct tiebreaker *t, mono_t now);
 
 /* ---- decisions ---- */
 
 enum tiebreaker_decision_kind {
-	TIEBREAKER_SEND_ROUND,     /* ask for the tiebreaker, and for the address with `note` */
+	TIEBREAKER_SEND_ROUND,     /* ask for the tiebreaker, and for the address with `note`; report `claim` */
 	TIEBREAKER_SET_DEADLINES,  /* of the resources, to those of `grant` */
 	TIEBREAKER_ANNOUNCE,       /* the addresses again, because clients may have learned another owner */
 	TIEBREAKER_READ_LEASE,     /* report tiebreaker_await_lease() anew, if the daemon answers */
@@ -92,6 +112,7 @@ struct tiebreaker_decision {
 	enum tiebreaker_decision_kind kind;
 	struct tiebreaker_note note;
 	struct policy_grant grant;
+	const char *claim; /* empty if the report is to have none; valid until the next call */
 };
 
 struct tiebreaker_status {
