@@ -44,7 +44,7 @@ class Pair(unittest.TestCase):
                               "--tiebreaker", self.GATEWAY, *self.term, *options], server.node.dir / "web.log")
 
     def start_pair(self, *options: str):
-        """`a` gets the lease, although `b` has the higher priority."""
+        """`a` gets the lease and the `options`. `b` has the priority 10."""
         self.supervise(self.a, *options)
         self.wait_view(self.a, state="running", without_quorum=False)
         wait_voters(*self.cluster)
@@ -231,6 +231,36 @@ class IPv4(Pair):
         added = self.ctl(self.a, "service", "add", "web", "--dir", directory, "--address", self.CIDR)
         self.assertIn("--tiebreaker prevents that", added.err)
         heeded(answer.err)
+
+
+class TwoNetworks(Pair):
+    """The cluster uses eth0. The address and its tiebreaker are on eth1."""
+
+    VIP, CIDR, GATEWAY = "10.78.0.100", "10.78.0.100/16", "10.78.0.3"
+
+    @timed
+    def test_the_survivor_keeps_the_address_when_the_preferred_server_returns_with_a_dead_port(self):
+        self.net.second()
+        self.start_pair("--priority", "20")
+        self.a.cut_power()
+        view = self.wait_view(self.b, state="running", without_quorum=True, holder=self.b.node.peer_id)
+        self.assertIn("claim", next(c for c in view["candidates"] if c["self"])["details"])
+
+        self.site.cut_off(self.a)  # until it waits for the lease, which its priority then gets it first
+        self.a.restore_power()
+        self.a.node.start()
+        self.supervise(self.a, "--priority", "20")
+        self.wait_view(self.a, standbys=1, without_quorum=True)  # without a file, the start needs the tiebreaker
+        run(["ip", "-n", self.net.hub, "link", "set", "w0", "nomaster"])
+        self.wait_view(self.a, standbys=1, state="no_holder")
+        for server in (self.a, self.b):
+            self.count_changes(server, RTM_NEWADDR)
+        self.site.heal()
+        for server in (self.a, self.b):
+            view = self.wait_view(server, state="running", without_quorum=False, holder=self.b.node.peer_id)
+        self.assertNotIn("claim", next(c for c in view["candidates"] if c["self"])["details"])
+        self.assertEqual(self.count_changes(self.a, RTM_NEWADDR), 0)
+        self.assertEqual(self.count_changes(self.b, RTM_DELADDR), 0)
 
 
 @timed
