@@ -856,6 +856,24 @@ static void a_lease_wins_against_a_higher_priority(void **state)
 	assert_int_equal(find_owner(), owner);
 }
 
+static void a_lease_wins_through_the_cluster_even_if_its_holder_sends_no_claims(void **state)
+{
+	unsigned owner = start_site(seeds_first(), 3, 1), cut_off = owner == 2 ? 1 : 2;
+
+	(void)state;
+	w->machines[owner].is_old = true;
+	sim_partition(w->s, NODE(cut_off));
+	w->machines[cut_off].side = 1;
+	w->sides_with_tiebreaker = NODE(0) | NODE(1);
+	run_for(3000);
+	assert_true(answers(owner) && answers(cut_off));
+	repair_cluster();
+	run_for(TERM_MS);
+	assert_int_equal(find_owner(), owner);
+	run_for(3000);
+	assert_int_equal(w->starts, 1);
+}
+
 static void the_majority_takes_over_from_a_holder_that_stays_cut_off(void **state)
 {
 	unsigned owner = start_site(seeds_first(), 3, 0);
@@ -977,6 +995,7 @@ int main(void)
 		cmocka_unit_test(priority_and_then_the_mac_address_order_the_standbys),
 		cmocka_unit_test(a_split_segment_has_two_owners_until_it_heals),
 		cmocka_unit_test(a_lease_wins_against_a_higher_priority),
+		cmocka_unit_test(a_lease_wins_through_the_cluster_even_if_its_holder_sends_no_claims),
 		cmocka_unit_test(the_majority_takes_over_from_a_holder_that_stays_cut_off),
 		cmocka_unit_test(a_standby_that_hears_renewals_does_not_take_a_silent_address),
 		cmocka_unit_test(a_failed_check_moves_the_address_only_to_a_healthy_standby),
