@@ -113,7 +113,7 @@ int64_t report_read_detection_ms(const struct report *r);
 #define REPORT_SERVED_BY_KEY  "served_by"
 /* Present while the tiebreaker does not answer. */
 #define REPORT_TIEBREAKER_SILENT_KEY "tiebreaker_silent"
-/* Present while the node serves without a lease, is about to, or tells such a node to stop (claims.h). */
+/* Present while the node serves without a lease, is about to, or tells such a node to stop (rivals.h). */
 #define REPORT_CLAIM_KEY "claim"
 /* Does the node have the service by its tiebreaker, without a lease? */
 bool report_is_without_quorum(const struct report *r);

@@ -38,7 +38,7 @@ struct tiebreaker *tiebreaker_new(struct policy *policy, int64_t term_ms, int pr
 	struct tiebreaker *t = xcalloc(1, sizeof(*t));
 
 	t->policy = policy;
-	t->term_ms = t->claims.term_ms = term_ms;
+	t->term_ms = t->rivals.term_ms = term_ms;
 	begin_listening(t, now);
 	t->self.note.priority = priority;
 	t->silent_since = t->lease_since = MONO_NEVER;
@@ -92,9 +92,9 @@ static bool is_outranked(const struct tiebreaker *t, enum tiebreaker_role role)
 	return first && comes_before(first, &self);
 }
 
-static bool is_outranked_in_cluster(const struct tiebreaker *t, enum tiebreaker_role role, enum claim_state state)
+static bool is_outranked_in_cluster(const struct tiebreaker *t, enum tiebreaker_role role, enum rival_state state)
 {
-	const struct claim *first = claims_find_first(&t->claims, state, TIEBREAKER_LEASED);
+	const struct claim *first = rivals_find_first(&t->rivals, state, TIEBREAKER_LEASED);
 	struct claim own = make_claim(&t->self, role);
 
 	return first && claim_comes_before(first, &own);
@@ -102,7 +102,7 @@ static bool is_outranked_in_cluster(const struct tiebreaker *t, enum tiebreaker_
 
 static bool is_contested_in_cluster(const struct tiebreaker *t)
 {
-	return claims_find_first(&t->claims, CLAIM_SEEN, TIEBREAKER_SERVING) != NULL;
+	return rivals_find_first(&t->rivals, RIVAL_SEEN, TIEBREAKER_SERVING) != NULL;
 }
 
 /* Does another node serve without a lease, or is it about to? */
@@ -112,7 +112,7 @@ static bool is_contested(const struct tiebreaker *t)
 
 	if (is_contested_in_cluster(t))
 		return true;
-	if (t->claims.has_earlier_release_serving)
+	if (t->rivals.has_earlier_release_serving)
 		return true;
 	return first && first->note.role >= TIEBREAKER_CLAIMING;
 }
@@ -122,7 +122,7 @@ static bool runs_elsewhere_with_lease(struct tiebreaker *t)
 {
 	if (t->has_lease)
 		return false;
-	if (!t->claims.has_holder_serving)
+	if (!t->rivals.has_holder_serving)
 		return false;
 	return !is_due(t, t->held_until);
 }
@@ -209,10 +209,10 @@ static bool may_claim(struct tiebreaker *t)
 		return false;
 	if (is_outranked(t, role))
 		return false;
-	if (t->claims.has_earlier_release_serving)
+	if (t->rivals.has_earlier_release_serving)
 		return false;
 	/* The cluster carries no READY that could order two claimants after both gave up, so the first one goes on. */
-	return !is_outranked_in_cluster(t, t->phase == PHASE_CLAIMING ? TIEBREAKER_CLAIMING : role, CLAIM_SEEN);
+	return !is_outranked_in_cluster(t, t->phase == PHASE_CLAIMING ? TIEBREAKER_CLAIMING : role, RIVAL_SEEN);
 }
 
 /* The serving node is given the chance to get the lease without a gap. If this node gets it again right after each
@@ -235,7 +235,7 @@ static void begin_serving(struct tiebreaker *t)
 {
 	assert(t->phase == PHASE_CLAIMING || t->phase == PHASE_EVICTING);
 	/* Both callers have tested this against the facts of the same call, so no input can violate it. */
-	assert(!is_outranked_in_cluster(t, TIEBREAKER_CLAIMING, CLAIM_SEEN) || t->has_lease);
+	assert(!is_outranked_in_cluster(t, TIEBREAKER_CLAIMING, RIVAL_SEEN) || t->has_lease);
 	assert(!is_contested_in_cluster(t) || !t->has_lease);
 	enter_phase(t, PHASE_SERVING);
 	t->granted = (struct policy_grant){.stop_at = MONO_NEVER};
@@ -263,13 +263,13 @@ static void follow_cluster(struct tiebreaker *t)
 		t->has_missed_renewal = is_due(t, t->lease.stop_at);
 	t->lease_since = t->has_lease ? mono_min(t->lease_since, t->now) : MONO_NEVER;
 	t->was_out_of_touch = is_out_of_touch(t);
-	t->deadline = mono_min(t->deadline, claims_expire(&t->claims, t->now));
+	t->deadline = mono_min(t->deadline, rivals_expire(&t->rivals, t->now));
 }
 
 /* A holder that fails falls silent about a term before its lease ends, so that failover does not wait. */
 static bool follows_unheard_holder(const struct tiebreaker *t)
 {
-	if (!t->claims.has_unreleased_lease)
+	if (!t->rivals.has_unreleased_lease)
 		return false;
 	return mono_since_ms(t->lease_since, t->owner_heard_at) > t->term_ms * 3 / 2;
 }
@@ -355,7 +355,7 @@ static bool is_extended(struct tiebreaker *t)
 		return false;
 	if (runs_elsewhere_with_lease(t))
 		return false;
-	if (is_outranked_in_cluster(t, TIEBREAKER_SERVING, CLAIM_CONFIRMED))
+	if (is_outranked_in_cluster(t, TIEBREAKER_SERVING, RIVAL_CONFIRMED))
 		return false;
 	return !is_outranked(t, TIEBREAKER_SERVING);
 }
@@ -460,7 +460,7 @@ static bool depends_on_other_lease(const struct tiebreaker *t)
 {
 	if (t->phase != PHASE_SERVING)
 		return !mono_is_never(t->silent_since);
-	return !t->has_lease && t->claims.has_holder_serving;
+	return !t->has_lease && t->rivals.has_holder_serving;
 }
 
 static bool step_round(struct tiebreaker *t)

@@ -9,7 +9,7 @@
  *
  * In every round a candidate asks for the tiebreaker and for the address. The second request carries a note with its
  * role and priority. A node that is CLAIMING or SERVING also puts the note into its report to the cluster, as a claim
- * (claims.h). A node that says LEASED does so while it sees such a claim.
+ * (rivals.h). A node that says LEASED does so while it sees such a claim.
  *
  * Two nodes never serve at once while either network carries their notes within a twentieth of the term. Each rule
  * holds for both networks, and a note on one of them is enough:

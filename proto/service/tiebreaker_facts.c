@@ -102,13 +102,13 @@ void tiebreaker_hear_note(
 
 void tiebreaker_set_view(struct tiebreaker *t, const struct policy_view *v, const char *const *claims, mono_t now)
 {
-	claims_set_view(&t->claims, v, claims, now);
-	if (t->claims.has_holder_serving) {
+	rivals_set_view(&t->rivals, v, claims, now);
+	if (t->rivals.has_holder_serving) {
 		t->yields = 0;
 		t->has_missed_renewal = false;
 	}
 	/* Clients on another interface than the tiebreaker's may have learned the other node. */
-	if (claims_find_first(&t->claims, CLAIM_CONFIRMED, TIEBREAKER_LEASED))
+	if (rivals_find_first(&t->rivals, RIVAL_CONFIRMED, TIEBREAKER_LEASED))
 		request_announcement(t, now);
 	t->view = *v;
 	t->has_view = t->is_view_outdated = true;

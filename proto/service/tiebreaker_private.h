@@ -3,7 +3,7 @@
 #ifndef P2POS_SERVICE_TIEBREAKER_PRIVATE_H
 #define P2POS_SERVICE_TIEBREAKER_PRIVATE_H
 
-#include "proto/service/claims.h"
+#include "proto/service/rivals.h"
 
 enum phase { PHASE_WAITING, PHASE_CLAIMING, PHASE_EVICTING, PHASE_SERVING };
 
@@ -49,7 +49,7 @@ struct tiebreaker {
 	bool has_view, is_view_outdated;
 	bool lacks_quorum, was_out_of_touch;
 	bool has_missed_renewal;           /* its lease ran out, and it has not seen a holder since */
-	struct claims claims;              /* of the others */
+	struct rivals rivals;              /* of the others */
 	char claim[TIEBREAKER_CLAIM_SIZE]; /* its own, as sent last; may be empty */
 	uint16_t serial;
 };

@@ -1,18 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include <string.h>
 
-#include "proto/service/claims.h"
+#include "proto/service/rivals.h"
 #include "tests/lib/p2ptest.h"
 
 #define TERM_MS 1000
 
-static struct claims claims;
+static struct rivals rivals;
 static mono_t now;
 
 static int set_up(void **state)
 {
 	(void)state;
-	claims = (struct claims){.term_ms = TERM_MS};
+	rivals = (struct rivals){.term_ms = TERM_MS};
 	now = mono_add_ms(MONO_ZERO, 5000);
 	return 0;
 }
@@ -24,7 +24,7 @@ static void see_report(int64_t after_ms, enum report_state state, const char *te
 	now = mono_add_ms(now, after_ms);
 	view.peers[0] = (struct policy_peer){.id = "a", .state = state};
 	view.count = 1;
-	claims_set_view(&claims, &view, &text, now);
+	rivals_set_view(&rivals, &view, &text, now);
 }
 
 static void see_claim(int64_t after_ms, uint16_t serial)
@@ -40,14 +40,14 @@ static void see_no_peer(int64_t after_ms)
 	static const struct policy_view view;
 
 	now = mono_add_ms(now, after_ms);
-	claims_set_view(&claims, &view, NULL, now);
+	rivals_set_view(&rivals, &view, NULL, now);
 }
 
-static enum claim_state read_state(void)
+static enum rival_state read_state(void)
 {
-	if (claims_find_first(&claims, CLAIM_CONFIRMED, TIEBREAKER_LEASED))
-		return CLAIM_CONFIRMED;
-	return claims_find_first(&claims, CLAIM_SEEN, TIEBREAKER_LEASED) ? CLAIM_SEEN : CLAIM_EXPIRED;
+	if (rivals_find_first(&rivals, RIVAL_CONFIRMED, TIEBREAKER_LEASED))
+		return RIVAL_CONFIRMED;
+	return rivals_find_first(&rivals, RIVAL_SEEN, TIEBREAKER_LEASED) ? RIVAL_SEEN : RIVAL_EXPIRED;
 }
 
 static void a_claim_has_a_fixed_encoding(void **state)
@@ -60,10 +60,10 @@ static void a_claim_has_a_fixed_encoding(void **state)
 	claim_encode(&sent, 0x1234, text);
 	assert_string_equal(text, "0403e80102030405fe1234");
 	see_report(0, REPORT_RUNNING, text);
-	read = claims_find_first(&claims, CLAIM_SEEN, TIEBREAKER_SERVING);
+	read = rivals_find_first(&rivals, RIVAL_SEEN, TIEBREAKER_SERVING);
 	assert_non_null(read);
 	assert_false(claim_comes_before(read, &sent) || claim_comes_before(&sent, read));
-	assert_false(claims.has_earlier_release_serving);
+	assert_false(rivals.has_earlier_release_serving);
 }
 
 static void a_running_node_with_an_invalid_claim_counts_like_an_earlier_release(void **state)
@@ -74,8 +74,8 @@ static void a_running_node_with_an_invalid_claim_counts_like_an_earlier_release(
 	(void)state;
 	for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
 		see_report(1, REPORT_RUNNING, texts[i]);
-		assert_int_equal(read_state(), CLAIM_EXPIRED);
-		assert_true(claims.has_earlier_release_serving);
+		assert_int_equal(read_state(), RIVAL_EXPIRED);
+		assert_true(rivals.has_earlier_release_serving);
 	}
 }
 
@@ -85,15 +85,15 @@ static void only_a_later_change_confirms_a_claim(void **state)
 	see_claim(0, 1);
 	see_claim(1, 2);
 	see_claim(TERM_MS / 2, 2);
-	assert_int_equal(read_state(), CLAIM_SEEN);
+	assert_int_equal(read_state(), RIVAL_SEEN);
 	see_claim(0, 3);
-	assert_int_equal(read_state(), CLAIM_CONFIRMED);
+	assert_int_equal(read_state(), RIVAL_CONFIRMED);
 	see_claim(TERM_MS, 3);
-	assert_int_equal(read_state(), CLAIM_EXPIRED);
+	assert_int_equal(read_state(), RIVAL_EXPIRED);
 	see_claim(1, 4);
-	assert_int_equal(read_state(), CLAIM_SEEN);
+	assert_int_equal(read_state(), RIVAL_SEEN);
 	see_report(1, REPORT_STANDBY, NULL);
-	assert_int_equal(read_state(), CLAIM_EXPIRED);
+	assert_int_equal(read_state(), RIVAL_EXPIRED);
 }
 
 static void the_claim_of_a_node_that_is_gone_lasts_for_its_term(void **state)
@@ -102,12 +102,12 @@ static void the_claim_of_a_node_that_is_gone_lasts_for_its_term(void **state)
 	see_claim(0, 1);
 	see_report(1, REPORT_STOPPED, NULL);
 	see_no_peer(TERM_MS - 2);
-	assert_int_equal(read_state(), CLAIM_SEEN);
-	assert_int_equal(mono_since_ms(claims_expire(&claims, now), now), 1);
+	assert_int_equal(read_state(), RIVAL_SEEN);
+	assert_int_equal(mono_since_ms(rivals_expire(&rivals, now), now), 1);
 	see_no_peer(1);
-	assert_int_equal(read_state(), CLAIM_EXPIRED);
+	assert_int_equal(read_state(), RIVAL_EXPIRED);
 	see_claim(1, 1); /* a lone survivor does not change its serial number */
-	assert_int_equal(read_state(), CLAIM_SEEN);
+	assert_int_equal(read_state(), RIVAL_SEEN);
 }
 
 int main(void)

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "proto/service/claims.h"
+#include "proto/service/rivals.h"
 
 #include <string.h>
 
@@ -65,39 +65,39 @@ static bool decode_text(const char *text, struct claim *ret)
 	return is_valid;
 }
 
-static struct claims_entry *find_entry(struct claims *c, const char *id)
+static struct rivals_entry *find_entry(struct rivals *c, const char *id)
 {
-	for (struct claims_entry *e = c->entries; e < c->entries + POLICY_PEERS_MAX; e++)
+	for (struct rivals_entry *e = c->entries; e < c->entries + POLICY_PEERS_MAX; e++)
 		if (strcmp(e->id, id) == 0)
 			return e;
 	return NULL;
 }
 
-static struct claims_entry *add_entry(struct claims *c, const char *id)
+static struct rivals_entry *add_entry(struct rivals *c, const char *id)
 {
-	struct claims_entry *oldest = c->entries;
+	struct rivals_entry *oldest = c->entries;
 
-	for (struct claims_entry *e = c->entries; e < c->entries + POLICY_PEERS_MAX; e++)
+	for (struct rivals_entry *e = c->entries; e < c->entries + POLICY_PEERS_MAX; e++)
 		if (mono_before(e->changed_at, oldest->changed_at))
 			oldest = e;
-	*oldest = (struct claims_entry){0};
+	*oldest = (struct rivals_entry){0};
 	(void)text_copy(oldest->id, sizeof(oldest->id), bytes_str(id));
 	return oldest;
 }
 
-static void hear_claim(struct claims *c, const char *id, const char *text, const struct claim *claim, mono_t now)
+static void hear_claim(struct rivals *c, const char *id, const char *text, const struct claim *claim, mono_t now)
 {
-	struct claims_entry *e = find_entry(c, id);
+	struct rivals_entry *e = find_entry(c, id);
 
 	if (!e)
 		e = add_entry(c, id);
 	if (e->is_listed && strcmp(e->text, text) == 0)
 		return;
-	if (e->state == CLAIM_EXPIRED || !e->is_listed) {
-		e->state = CLAIM_SEEN;
+	if (e->state == RIVAL_EXPIRED || !e->is_listed) {
+		e->state = RIVAL_SEEN;
 		e->seen_at = now;
 	} else if (mono_since_ms(now, e->seen_at) >= c->term_ms / 10) { /* reports that were held up arrive together */
-		e->state = CLAIM_CONFIRMED;
+		e->state = RIVAL_CONFIRMED;
 	}
 	(void)text_copy(e->text, sizeof(e->text), bytes_str(text));
 	e->claim = *claim;
@@ -105,15 +105,15 @@ static void hear_claim(struct claims *c, const char *id, const char *text, const
 	e->is_listed = true;
 }
 
-static void read_report(struct claims *c, const struct policy_peer *p, const char *text, mono_t now)
+static void read_report(struct rivals *c, const struct policy_peer *p, const char *text, mono_t now)
 {
-	struct claims_entry *e = find_entry(c, p->id);
+	struct rivals_entry *e = find_entry(c, p->id);
 	struct claim claim;
 
 	if (decode_text(text, &claim)) {
 		hear_claim(c, p->id, text, &claim, now);
 	} else if (e) {
-		e->state = CLAIM_EXPIRED;
+		e->state = RIVAL_EXPIRED;
 		e->is_listed = false;
 	}
 }
@@ -131,7 +131,7 @@ static bool is_unreleased(const struct policy_peer *p)
 	return p->state != REPORT_STOPPING && p->state != REPORT_STOPPED;
 }
 
-static void find_serving_peers(struct claims *c, const struct policy_view *v, const char *const *texts)
+static void find_serving_peers(struct rivals *c, const struct policy_view *v, const char *const *texts)
 {
 	c->has_holder_serving = c->has_unreleased_lease = c->has_earlier_release_serving = false;
 	for (size_t i = 0; i < v->count; i++) {
@@ -149,11 +149,11 @@ static void find_serving_peers(struct claims *c, const struct policy_view *v, co
 }
 
 /* An author that has gone offline, or whose supervisor has ended, has not taken its claim back. That runs out. */
-void claims_set_view(struct claims *c, const struct policy_view *v, const char *const *texts, mono_t now)
+void rivals_set_view(struct rivals *c, const struct policy_view *v, const char *const *texts, mono_t now)
 {
 	find_serving_peers(c, v, texts);
-	(void)claims_expire(c, now);
-	for (struct claims_entry *e = c->entries; e < c->entries + POLICY_PEERS_MAX; e++)
+	(void)rivals_expire(c, now);
+	for (struct rivals_entry *e = c->entries; e < c->entries + POLICY_PEERS_MAX; e++)
 		if (!peers_find_by_id(v, e->id))
 			e->is_listed = false;
 	for (size_t i = 0; i < v->count; i++)
@@ -161,29 +161,29 @@ void claims_set_view(struct claims *c, const struct policy_view *v, const char *
 			read_report(c, &v->peers[i], texts[i], now);
 }
 
-mono_t claims_expire(struct claims *c, mono_t now)
+mono_t rivals_expire(struct rivals *c, mono_t now)
 {
 	mono_t next = MONO_NEVER;
 
-	for (struct claims_entry *e = c->entries; e < c->entries + POLICY_PEERS_MAX; e++) {
+	for (struct rivals_entry *e = c->entries; e < c->entries + POLICY_PEERS_MAX; e++) {
 		mono_t end = mono_add_ms(e->changed_at, c->term_ms);
 
-		if (e->state == CLAIM_EXPIRED)
+		if (e->state == RIVAL_EXPIRED)
 			continue;
 		if (mono_reached(end, now))
-			e->state = CLAIM_EXPIRED;
+			e->state = RIVAL_EXPIRED;
 		else
 			next = mono_min(next, end);
 	}
 	return next;
 }
 
-const struct claim *claims_find_first(const struct claims *c, enum claim_state state, enum tiebreaker_role limit)
+const struct claim *rivals_find_first(const struct rivals *c, enum rival_state state, enum tiebreaker_role limit)
 {
 	const struct claim *first = NULL;
 
-	assert(state != CLAIM_EXPIRED);
-	for (const struct claims_entry *e = c->entries; e < c->entries + POLICY_PEERS_MAX; e++) {
+	assert(state != RIVAL_EXPIRED);
+	for (const struct rivals_entry *e = c->entries; e < c->entries + POLICY_PEERS_MAX; e++) {
 		if (e->state < state)
 			continue;
 		if (e->claim.role > limit)
