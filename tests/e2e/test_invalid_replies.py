@@ -17,7 +17,7 @@ from test_service_run import Service
 class Proxy:
     def __init__(self, node: Node, path: pathlib.Path):
         self.upstream, self.path = str(node.socket), str(path)
-        self.dropped = None  # the field that results lose
+        self.dropped = ""  # the field that results lose
         self.listener = socket.create_server(self.path, family=socket.AF_UNIX)
         threading.Thread(target=self.accept, daemon=True).start()
 
