@@ -77,7 +77,7 @@ class InvalidReplies(unittest.TestCase):
         self.node.rpc("service.reload", service=s.name)
         supervisor.wait_log("field 'paused' is missing")
         self.assertNotIn("resumed", supervisor.log())
-        self.proxy.dropped = None
+        self.proxy.dropped = ""
         self.node.rpc("service.resume", service=s.name)
         supervisor.wait_log("resumed")
         self.assertEqual(supervisor.log().count("is missing"), 1)
@@ -88,7 +88,7 @@ class InvalidReplies(unittest.TestCase):
         s.run(self.behind, term="5s").wait_log("not ready: invalid reply from p2posd to lease.get: field 'left_ms'")
         wait_until("it leaves the queue", lambda: self.node.rpc("lease.get", lease=s.name)["here"] == "none")
         self.assertFalse((s.dir / "starts").exists())
-        self.proxy.dropped = None
+        self.proxy.dropped = ""
         s.wait_starts(self.node)
 
     def test_a_command_stops_when_no_renewal_is_readable(self):
