@@ -236,7 +236,7 @@ SIGNING = [
     Row("sign a draft first: p2posctl member sign DRAFT --admin-key @admin.key", "p2posctl member publish @two.txt", words={"DRAFT": "draft.json"},
         then=f"{SIGN_NEW} > signed.json && p2posctl member publish @signed.json"),
     Row("also specify the admin key: --admin-key @FILE",
-        f"{SIGN} --admin-key @admin.key > s2.json; p2posctl member publish @s2.json --to ADDR --expect-hash $(p2posctl member export --field hash)",
+        f"{SIGN_NEW} > s2.json; p2posctl member publish @s2.json --to ADDR --expect-hash $(p2posctl member export --field hash)",
         words={"FILE": "admin.key"}),
     Row("check the address, and verify the snapshot: p2posctl member verify @FILE",
         f"{SIGN} --admin-key @admin.key > s3.json; p2posctl member publish @s3.json --to /ip4/127.0.0.1/tcp/1/p2p/{UNKNOWN_IDS[0]}",
