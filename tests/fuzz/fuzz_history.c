@@ -1,11 +1,20 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* fuzz_history.c: the input is a history request or response. A response that parses must round-trip and contain no
- * control characters. */
+/* fuzz_history.c: the input is a history request, receipt or response. A response that parses must round-trip and
+ * contain no control characters. */
 #include "proto/p2pos/history.h"
 
 #include <assert.h>
 
 int LLVMFuzzerTestOneInput(const uint8_t *at, size_t len);
+
+static void take_receipt(struct bytes text)
+{
+	struct claims_table table = {0};
+
+	(void)claims_table_set(&table, "hook", NULL, MONO_ZERO);
+	(void)claims_table_take_receipt(&table, text, (wall_t){1800000000, 0});
+	claims_table_deinit(&table);
+}
 
 int LLVMFuzzerTestOneInput(const uint8_t *at, size_t len)
 {
@@ -13,6 +22,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *at, size_t len)
 	struct history_response a, again;
 	struct buf out = BUF_INIT;
 
+	take_receipt(bytes_of(at, len));
 	if (history_request_parse(bytes_of(at, len), &q) == 0)
 		assert(q.limit <= HISTORY_PAGE_EVENTS_MAX);
 	if (history_response_parse(bytes_of(at, len), &a))
