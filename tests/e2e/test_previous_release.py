@@ -84,6 +84,8 @@ class PreviousRelease(unittest.TestCase):
                 self.assertEqual(node.ctl("lease", "run", "db", "--", "echo", "held").out, "held\n")
 
     def test_a_notifier_beside_either_release_reports_for_a_member_without_one(self):
+        if b"--notify" not in subprocess.check_output([f"{OLDER}/p2posctl", "help", "events"]):
+            self.skipTest("needs a release with notifications")
         with Cluster(3) as c:
             bare, older, current = c
             bare.runner = older.runner = OLDER_RUNNER

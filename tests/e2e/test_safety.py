@@ -33,6 +33,8 @@ class Trio(unittest.TestCase):
             self.a.runner = self.a_runner
             self.a.start()
             self.cluster.wait_full()
+            if self.a.ctl("rpc", "call", "service.list", check=False).code != 0:
+                self.skipTest("that release has no services")
         self.holder = self.enterContext(Candidate(self.a, term_ms=TERM_MS))
         self.wait(state="running", holder=self.a.peer_id)
         wait_voters(*self.cluster)
