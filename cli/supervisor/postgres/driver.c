@@ -145,6 +145,7 @@ static int observe(struct driver *d, struct pg_facts *f)
 	lock = lock_copy(d, f);
 	if (lock >= 0 || pg_machine_has_lease(&d->machine)) {
 		pg_observe_copy(&d->observer, &d->node, &d->machine, f);
+		pg_observe_holder_again(&d->node, &d->machine, f);
 	} else {
 		(void)pg_refuse(&f->error, "%s", d->node.server.error);
 		pg_disconnect(&d->node.server);

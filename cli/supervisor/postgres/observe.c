@@ -27,6 +27,11 @@ static struct pg_status read_status(const struct view_candidate *candidate)
 	return status;
 }
 
+static bool is_running(const struct view_candidate *candidate)
+{
+	return candidate->is_online && candidate->state == REPORT_RUNNING;
+}
+
 static void read_candidate(struct pg_observer *o, const struct view_candidate *candidate, struct pg_facts *f)
 {
 	uint32_t timeline = read_status(candidate).timeline;
@@ -37,7 +42,7 @@ static void read_candidate(struct pg_observer *o, const struct view_candidate *c
 		return;
 	}
 	if (candidate->is_holder)
-		c->is_holder_running = candidate->is_online && candidate->state == REPORT_RUNNING;
+		c->is_holder_running = is_running(candidate);
 	if (timeline > c->used_timeline)
 		c->used_timeline = timeline;
 	if (candidate->has_rank && candidate->rank_token == f->token)
@@ -65,6 +70,17 @@ void pg_observe_cluster(struct pg_observer *o, struct pg_node *n, const struct p
 	c->answers = o->answers;
 	view_each_candidate (&n->view, candidate)
 		read_candidate(o, candidate, f);
+}
+
+/* A move ends the stream. With the view from before, the target would count as unfit just when it has to take over. */
+void pg_observe_holder_again(struct pg_node *n, const struct pg_machine *m, struct pg_facts *f)
+{
+	if (!f->cluster.is_holder_running || pg_machine_has_lease(m))
+		return;
+	if (f->server.runs != PG_RUNS_STANDBY || f->server.recovery.is_streaming)
+		return;
+	if (pg_load_view(n))
+		f->cluster.is_holder_running = n->view.holder && is_running(n->view.holder);
 }
 
 /* ---- the disk ---- */

@@ -28,5 +28,7 @@ struct pg_observer {
 void pg_observe_cluster(struct pg_observer *o, struct pg_node *n, const struct pg_machine *m, struct pg_facts *f);
 /* The disk and the server. Needs the lock, the facts of the cluster and `is_in_custody`. */
 void pg_observe_copy(struct pg_observer *o, struct pg_node *n, const struct pg_machine *m, struct pg_facts *f);
+/* Corrects `is_holder_running` if the holder has begun to stop since pg_observe_cluster(). */
+void pg_observe_holder_again(struct pg_node *n, const struct pg_machine *m, struct pg_facts *f);
 
 #endif
