@@ -112,6 +112,20 @@ bool groups_is_participant(const struct groups *g, const struct peer_id *peer, c
 	return !id || (h && find_participant(g, h, peer, &unused));
 }
 
+bool groups_has_introduced(const struct groups *g, const struct peer_id *peer, struct bytes name)
+{
+	const struct contact *participant = contacts_get(g->participants, peer);
+	struct contact introduced;
+
+	if (participant)
+		return name.len && bytes_eq(participant->name, name);
+	for (size_t i = 0; i < g->count && name.len; i++)
+		if (group_find_introduction(buf_bytes(&g->all[i].list), peer, &introduced) &&
+			bytes_eq(introduced.name, name))
+			return true;
+	return false;
+}
+
 struct contacts *groups_participants(const struct groups *g)
 {
 	return g->participants;

@@ -22,6 +22,8 @@ struct groups *groups_new(struct messenger *messenger, const struct key_pair *id
 bool groups_can_reach(const struct groups *g, const struct peer_id *peer);
 /* Returns true if `peer` is a participant of the group `id`, or of any group if that is NULL. */
 bool groups_is_participant(const struct groups *g, const struct peer_id *peer, const struct message_id *id);
+/* Returns true if a group has introduced `peer` under this name. It also knows the names of blocked peers. */
+bool groups_has_introduced(const struct groups *g, const struct peer_id *peer, struct bytes name);
 struct contacts *groups_participants(const struct groups *g);
 /* Returns the table of participants if it has `peer`, and otherwise the table of contacts. */
 struct contacts *groups_find_table(const struct groups *g, const struct peer_id *peer);

@@ -84,15 +84,12 @@ static void add_invited(struct invitations *v, struct ask_call *call, const stru
 	const struct peer_id peer = *ask_call_peer(call);
 	const uint64_t conn = ask_call_conn(call);
 	const struct contact *removed = contacts_get(v->o.contacts, &peer);
-	char id[PEER_ID_TEXT_SIZE], address[sizeof("/p2p/") + PEER_ID_TEXT_SIZE], name[NODE_NAME_SIZE];
-	struct contact what;
+	char id[PEER_ID_TEXT_SIZE], address[CONTACT_BARE_ADDRESS_SIZE], name[NODE_NAME_SIZE];
+	struct contact what = removed ? *removed : contact_for_stranger(&peer, unix_ms(v), address);
 
-	(void)snprintf(address, sizeof(address), "/p2p/%s", peer_id_text(&peer, id));
-	what = removed ? *removed
-		       : (struct contact){.peer = peer, .address = bytes_str(address), .added_ms = unix_ms(v)};
-	what.is_removed = false;
+	contact_admit(&what);
 	if (!what.name.len) {
-		choose_name(v, id, request->name, name);
+		choose_name(v, peer_id_text(&peer, id), request->name, name);
 		what.name = bytes_str(name);
 	}
 	store_table(v, NULL, NULL); /* first, so that no crash lets a second node use the invitation */
@@ -121,7 +118,7 @@ static void on_request(void *arg, struct ask_call *call, int err, struct bytes j
 	struct contact_request request;
 	enum contact_answer answer;
 
-	if (err || (!v->table && !is_contact) || (known && known->is_blocked) || core_is_member(v->o.core, peer) ||
+	if (err || (!v->table && !is_contact) || (is_contact && known->is_blocked) || core_is_member(v->o.core, peer) ||
 		contact_request_parse(json, &request)) {
 		ask_refuse(call);
 		return;

@@ -24,7 +24,8 @@ enum {
 	FIELD_SECRET
 };
 enum { LEARNED_ADDRESS = 1 };
-enum { FLAG_BLOCKED = 1, FLAG_REMOVED = 2, FLAG_VERIFIED = 4 };
+/* FLAG_BLOCKED comes with FLAG_BLOCK_ONLY or FLAG_WAS_CONTACT, except in the records of earlier releases. */
+enum { FLAG_BLOCKED = 1, FLAG_REMOVED = 2, FLAG_VERIFIED = 4, FLAG_BLOCK_ONLY = 8, FLAG_WAS_CONTACT = 16 };
 
 /* ---- user input ---- */
 
@@ -114,6 +115,8 @@ int contact_encode(struct buf *out, const struct contact *c)
 	struct contact back;
 	int err = pb_put_bytes(out, FIELD_ADDRESS, c->address);
 
+	if (c->is_blocked)
+		flags |= c->is_block_only ? FLAG_BLOCK_ONLY : FLAG_WAS_CONTACT;
 	if (!err && c->name.len)
 		err = pb_put_bytes(out, text_is_ascii(c->name) ? FIELD_NAME : FIELD_WIDE_NAME, c->name);
 	if (!err && c->learned.len)
@@ -143,7 +146,7 @@ static int parse_time(uint64_t ms, int64_t *ret)
 	return ms > INT64_MAX / 2 ? P2P_ERR_INVALID : 0;
 }
 
-static int parse_field(const struct pb_field *f, struct contact *c)
+static int parse_field(const struct pb_field *f, struct contact *c, uint64_t *flags)
 {
 	if (f->wire == PB_BYTES)
 		switch (f->number) {
@@ -160,11 +163,7 @@ static int parse_field(const struct pb_field *f, struct contact *c)
 		}
 	if (f->wire == PB_VARINT)
 		switch (f->number) {
-		case FIELD_FLAGS:
-			c->is_blocked = f->value & FLAG_BLOCKED;
-			c->is_removed = f->value & FLAG_REMOVED;
-			c->is_verified = f->value & FLAG_VERIFIED;
-			return 0;
+		case FIELD_FLAGS: *flags = f->value; return 0;
 		case FIELD_ADDED: return parse_time(f->value, &c->added_ms);
 		case FIELD_SEEN: return parse_time(f->value, &c->seen_ms);
 		default: return 0;
@@ -172,18 +171,37 @@ static int parse_field(const struct pb_field *f, struct contact *c)
 	return 0; /* fields of later versions are ignored */
 }
 
+/* Earlier releases stored only the ID of a blocked peer that was not a contact. Anything more comes from a contact. */
+static bool has_only_id(const struct contact *c)
+{
+	if (c->name.len || c->notes.len || c->own_name.len || c->secret.len || c->learned.len)
+		return false;
+	return !c->seen_ms && bytes_starts(c->address, BYTES_LIT("/p2p/"));
+}
+
+static void apply_flags(struct contact *c, uint64_t flags)
+{
+	c->is_blocked = flags & FLAG_BLOCKED;
+	c->is_removed = flags & FLAG_REMOVED;
+	c->is_verified = flags & FLAG_VERIFIED;
+	if (c->is_blocked && !(flags & FLAG_WAS_CONTACT))
+		c->is_block_only = (flags & FLAG_BLOCK_ONLY) || has_only_id(c);
+}
+
 int contact_parse(struct bytes raw, struct contact *ret)
 {
 	struct pb_reader pb = pb_begin(raw);
 	struct pb_field f;
 	struct maddr addr;
+	uint64_t flags = 0;
 	int err = raw.len > CONTACT_BYTES_MAX ? P2P_ERR_INVALID : 0;
 
 	*ret = (struct contact){0};
 	while (!err && pb_next(&pb, &f))
-		err = parse_field(&f, ret);
+		err = parse_field(&f, ret, &flags);
 	if (err || pb.err || ret->address.len == 0 || ret->address.at[0] != '/')
 		return P2P_ERR_INVALID;
+	apply_flags(ret, flags);
 	return contact_address_parse(ret->address, &addr, &ret->peer) ? P2P_ERR_INVALID : 0;
 }
 
@@ -204,6 +222,55 @@ bool contact_matches(const struct contact *c, struct bytes text)
 	buf_deinit(&folded_text);
 	buf_deinit(&folded_field);
 	return is_found;
+}
+
+/* ---- changes of a peer's rights ---- */
+
+struct contact contact_for_stranger(
+	const struct peer_id *peer, int64_t now_ms, char ret_address[CONTACT_BARE_ADDRESS_SIZE])
+{
+	char id[PEER_ID_TEXT_SIZE];
+
+	(void)snprintf(ret_address, CONTACT_BARE_ADDRESS_SIZE, "/p2p/%s", peer_id_text(peer, id));
+	return (struct contact){
+		.peer = *peer, .address = bytes_str(ret_address), .is_removed = true, .added_ms = now_ms};
+}
+
+void contact_admit(struct contact *c)
+{
+	if (c->is_removed)
+		c->is_blocked = false; /* earlier releases left the flag on a removed contact */
+	c->is_removed = false;
+	c->is_block_only = false;
+}
+
+void contact_block(struct contact *c)
+{
+	if (c->is_removed)
+		c->is_block_only = true;
+	c->is_removed = false;
+	c->is_blocked = true;
+}
+
+void contact_unblock(struct contact *c)
+{
+	if (c->is_block_only)
+		c->is_removed = true;
+	c->is_block_only = false;
+	c->is_blocked = false;
+}
+
+void contact_remove(struct contact *c)
+{
+	c->is_removed = true;
+	c->is_block_only = false;
+	c->is_blocked = false;
+	c->notes = c->own_name = c->secret = BYTES_NONE;
+}
+
+bool contact_needs_record(const struct contact *c)
+{
+	return !c->is_removed || c->name.len > 0;
 }
 
 /* ---- dialling ---- */

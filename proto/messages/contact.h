@@ -28,6 +28,7 @@ struct contact {
 	struct bytes own_name;
 	struct bytes secret; /* of the contact's invitation, until the contact has answered */
 	bool is_blocked;
+	bool is_block_only;        /* blocked, and was not a contact before */
 	bool is_removed;           /* no longer a contact, but its name stays bound to its key */
 	bool is_verified;          /* a user has compared the fingerprints */
 	int64_t added_ms, seen_ms; /* since 1970; 0: never */
@@ -50,6 +51,25 @@ int contact_parse(struct bytes raw, struct contact *ret);
 
 /* Returns true if the name, address or notes contain `text`, ignoring case. */
 bool contact_matches(const struct contact *c, struct bytes text);
+
+/* ---- changes of a peer's rights ----
+ *
+ * Only contact_admit() makes a peer a contact. A peer without a record is treated as a removed contact. */
+
+#define CONTACT_BARE_ADDRESS_SIZE (sizeof("/p2p/") + PEER_ID_TEXT_SIZE)
+
+/* Returns the record of a peer that is not a contact. It borrows from `ret_address`. */
+struct contact contact_for_stranger(
+	const struct peer_id *peer, int64_t now_ms, char ret_address[CONTACT_BARE_ADDRESS_SIZE]);
+/* A blocked peer stays blocked, and is a contact once it is unblocked. */
+void contact_admit(struct contact *c);
+void contact_block(struct contact *c);
+/* Undoes contact_block(). */
+void contact_unblock(struct contact *c);
+/* Also ends a block. */
+void contact_remove(struct contact *c);
+/* Returns false for a record that says nothing: that of a removed contact without a name. */
+bool contact_needs_record(const struct contact *c);
 
 /* ---- dialling ---- */
 

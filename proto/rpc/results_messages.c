@@ -154,6 +154,7 @@ TYPE(Contact, "A node outside the cluster with which this node exchanges message
 	FIELD(added_at, Time|null, "when the key was added")
 	FIELD(notes, text|null, "")
 	FIELD(blocked, bool, "")
+	FIELD(block_only, bool, "the peer is not a contact, and is listed only because of a block")
 	FIELD(verified, bool, "a user has compared the fingerprints")
 	FIELD(fingerprint, text, "")
 	FIELD(words, text, "the fingerprint as words")
@@ -209,7 +210,8 @@ RESULT(contact.show, "")
 	FIELD(contact, Contact, "")
 
 RESULT_IS(contact.block, ContactChange, "Also takes the full ID of any other non-member, or a participant's `~name`.")
-RESULT_IS(contact.unblock, ContactChange, "")
+RESULT_IS(contact.unblock, ContactChange,
+	"Takes the same names as `contact.block`. A peer with `block_only` leaves the list of contacts.")
 RESULT_IS(contact.verify, ContactChange, "")
 RESULT_IS(contact.remove, Changed, "")
 

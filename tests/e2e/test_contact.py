@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import random
 import unittest
 
 from advice import Desk, commands, heeded, runs, said
@@ -159,6 +160,38 @@ class Contacts(unittest.TestCase):
         self.assertIn(f"{b.peer_id} is left out", c.ctl("group", "list").out)
         b.ctl("group", "leave", "family")
         wait_until("all know that Bob has left", lambda: len(c.json("group", "list")["groups"][0]["members"]) == 2)
+
+    def test_unblocking_restores_the_earlier_rights(self) -> None:
+        """Random changes at Carol's node. A contact may write to her, and a participant only to the group."""
+        a, b, c = self.a, self.b, self.node("elsewhere")
+        self.add_each_other()
+        a.ctl("contact", "add", c.addr, "--name", "carol")
+        c.ctl("contact", "add", a.addr, "--name", "alice")
+        is_added = is_blocked = is_in_group = False
+        steps = ["block", "unblock", "join", "block", "restart", "unblock", "unblock"]
+        steps += random.Random(3).choices(["add", "block", "unblock", "remove", "restart"], [2, 4, 4, 2, 1], k=24)
+        for i, step in enumerate(steps):
+            if step == "join":
+                a.ctl("group", "create", "choir", "bob", "carol")
+                wait_until("both have the group", lambda: all(n.json("group", "list")["groups"] for n in (b, c)))
+                is_in_group = True
+            elif step == "restart":
+                c.stop()
+                c.start()
+            elif step == "add":
+                c.ctl("contact", "add", b.addr, "--name", "bob")
+                is_added = True
+            elif step == "remove":
+                c.ctl("contact", "remove", b.peer_id, check=is_added or is_blocked)
+                is_added = is_blocked = False
+            else:
+                c.ctl("contact", step, "~bob" if is_in_group and not is_added else b.peer_id)
+                is_blocked = step == "block"
+            listed = [(x["blocked"], x["block_only"]) for x in c.json("contact", "list")["contacts"] if x["peer_id"] == b.peer_id]
+            self.assertEqual(listed, [(is_blocked, not is_added)] if is_added or is_blocked else [], steps[:i + 1])
+            self.assertEqual(c.ctl("msg", "send", b.peer_id, "hello", check=False).code == 0, is_added and not is_blocked)
+            if is_in_group:
+                self.assertEqual(c.json("group", "list")["groups"][0]["left_out"], [b.peer_id] if is_blocked else [])
 
     def test_a_contact_cannot_take_over_the_groups(self) -> None:
         a, b = self.a, self.b

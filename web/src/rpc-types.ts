@@ -1224,6 +1224,8 @@ export interface Contact {
 	added_at: Time | null;
 	notes: string | null;
 	blocked: boolean;
+	/** the peer is not a contact, and is listed only because of a block */
+	block_only: boolean;
 	/** a user has compared the fingerprints */
 	verified: boolean;
 	fingerprint: string;

@@ -59,6 +59,8 @@ static void print_contact(struct cli *c, json_t *r)
 	for (size_t i = 0; i < json_array_size(learned); i++)
 		printf("%-13s%s\n", i ? "" : "Learned", json_string_value(json_array_get(learned, i)));
 	printf("State        %s", describe_state(o));
+	if (json_is_true(json_object_get(o, "block_only")))
+		printf(", not a contact");
 	if (json_is_string(json_object_get(o, "transport")))
 		printf(" via %s", out_text(o, "transport"));
 	if (json_is_string(json_object_get(o, "error")))
@@ -151,7 +153,8 @@ static void print_added(struct cli *c, json_t *r)
 {
 	char who[OUT_WHO_SIZE];
 
-	printf("%s is a contact\n", out_who(c, json_object_get(r, "contact"), "peer_id", who));
+	printf("%s is a contact%s\n", out_who(c, json_object_get(r, "contact"), "peer_id", who),
+		json_is_true(json_object_get(json_object_get(r, "contact"), "blocked")) ? ", but stays blocked" : "");
 	if (json_is_string(json_object_get(r, "self")))
 		printf("Run this on the contact's node so that it accepts messages from this one:\n"
 			"  p2posctl contact add %s\n", out_text(r, "self"));
@@ -171,9 +174,19 @@ static void print_changed(struct cli *c, json_t *r)
 	puts(json_is_true(json_object_get(r, "changed")) ? "done" : "nothing to change");
 }
 
+static void print_block_changed(struct cli *c, json_t *r)
+{
+	const json_t *o = json_object_get(r, "contact");
+	char who[OUT_WHO_SIZE];
+
+	print_changed(c, r);
+	if (json_is_true(json_object_get(o, "block_only")) && json_is_false(json_object_get(o, "blocked")))
+		out_note(c, "%s is not blocked, and is not a contact", out_who(c, o, "peer_id", who));
+}
+
 int cmd_contact_block(struct cli *c)
 {
-	return call_and_print(c, c->command->method, json_pack("{s:s}", "contact", c->argv[0]), print_changed);
+	return call_and_print(c, c->command->method, json_pack("{s:s}", "contact", c->argv[0]), print_block_changed);
 }
 
 int cmd_contact_verify(struct cli *c)

@@ -47,7 +47,7 @@ static json_t *shape_contact(const struct control_node *n, const struct contact 
 	char groups[CONTACT_GROUPS_SIZE], words[CONTACT_WORDS_SIZE];
 
 	contact_fingerprint(&c->peer, groups, words);
-	return json_pack("{s:o, s:o, s:o, s:s, s:o, s:o, s:o, s:b, s:b, s:s, s:s, s:o, s:s?, s:o, s:s?}", "peer_id",
+	return json_pack("{s:o, s:o, s:o, s:s, s:o, s:o, s:o, s:b, s:b, s:s, s:s, s:o, s:s?, s:o, s:s?, s:b}", "peer_id",
 		shape_peer(&c->peer), "name",
 		c->name.len ? json_stringn((const char *)c->name.at, c->name.len) : json_null(), "address",
 		shape_bytes(c->address), "status", status, "last_seen_at",
@@ -56,7 +56,7 @@ static json_t *shape_contact(const struct control_node *n, const struct contact 
 		c->is_blocked, "verified", c->is_verified, "fingerprint", groups, "words", words, "error",
 		is_connected ? json_null() : shape_err(contacts_error(n->contacts, &c->peer)), "transport",
 		is_connected ? conn.transport : NULL, "learned_addresses", shape_learned(c), "answer",
-		contact_answer_name(contacts_get_answer(n->contacts, &c->peer)));
+		contact_answer_name(contacts_get_answer(n->contacts, &c->peer)), "block_only", c->is_block_only);
 }
 
 /* ---- queries ---- */
@@ -333,63 +333,99 @@ struct answer *do_CONTACT_ADD(struct call *c)
 	if (!old || !bytes_starts(bytes_str(address), BYTES_LIT("/p2p/"))) /* a peer ID alone erases no address */
 		what.address = bytes_str(address);
 	what.notes = notes ? bytes_str(notes) : what.notes;
-	what.is_removed = false;
+	contact_admit(&what);
 	what.added_ms = old ? old->added_ms : unix_ms(n);
 	return store_contact(c, &what, &peer, json_pack("{s:b, s:o}", "changed", 1, "self", own_address(c)));
 }
 
-static struct answer *set_blocked(struct call *c, bool on)
+/* Stores a changed record, or deletes one that is no longer needed. */
+static struct answer *store_or_drop(struct call *c, const struct contact *what, json_t *take_result)
 {
-	struct answer *refused;
-	const struct contact *contact = find_contact(c, false, &refused);
-	struct contact what;
+	struct change *x;
+	struct answer *later;
 
-	if (!contact)
-		return refused;
-	what = *contact;
-	what.is_blocked = on;
-	return store_contact(c, &what, &contact->peer, json_pack("{s:b}", "changed", contact->is_blocked != on));
+	if (contact_needs_record(what))
+		return store_contact(c, what, &what->peer, take_result);
+	x = change_new(&what->peer, take_result);
+	later = call_later(c, &x->ticket);
+	contacts_drop(call_node(c)->contacts, &x->peer, on_stored, x);
+	return later;
 }
 
-/* Finds a peer that is not a contact: a participant by its ~name, or any peer by its full ID. */
-static bool find_other_peer(const struct control_node *n, const char *word, struct peer_id *ret)
+static size_t count_introduced(const struct control_node *n, const struct contacts *table, const char *name,
+	struct peer_id *ret)
 {
-	const struct contact *participant;
+	const struct contact *one;
 	size_t count = 0;
 
-	if (known_parse(word, ret) == 0)
-		return contacts_get_status(n->contacts, ret) == CONTACTS_UNKNOWN && !core_is_member(n->core, ret) &&
-		       !peer_id_eq(ret, swarm_self(n->swarm));
-	for (size_t i = 0; word[0] == '~' && (participant = contacts_at(groups_participants(n->groups), i)); i++)
-		if (participant->name.len && bytes_eq(participant->name, bytes_str(word + 1))) {
-			*ret = participant->peer;
+	for (size_t i = 0; (one = contacts_at(table, i)); i++) {
+		if (table == n->contacts && !one->is_block_only)
+			continue;
+		if (groups_has_introduced(n->groups, &one->peer, bytes_str(name))) {
+			*ret = one->peer;
 			count++;
 		}
-	return count == 1;
+	}
+	return count;
+}
+
+/* Finds any non-member by its full ID, or a participant by its ~name, even while it is blocked. */
+static bool find_other_peer(const struct control_node *n, const char *word, struct peer_id *ret)
+{
+	if (known_parse(word, ret) == 0)
+		return !core_is_member(n->core, ret) && !peer_id_eq(ret, swarm_self(n->swarm));
+	if (word[0] != '~')
+		return false;
+	return count_introduced(n, groups_participants(n->groups), word + 1, ret) +
+		       count_introduced(n, n->contacts, word + 1, ret) == 1;
+}
+
+/* Finds the peer to block or unblock. `ret` may borrow from `ret_address`. */
+static struct answer *find_peer(struct call *c, struct contact *ret, char ret_address[CONTACT_BARE_ADDRESS_SIZE])
+{
+	const struct control_node *n = call_node(c);
+	const struct contact *stored;
+	struct answer *refused = NULL;
+	struct peer_id peer;
+
+	if (n->contacts && find_other_peer(n, call_text(c, "contact"), &peer)) {
+		stored = contacts_get(n->contacts, &peer);
+		*ret = stored ? *stored : contact_for_stranger(&peer, unix_ms(n), ret_address);
+		return NULL;
+	}
+	stored = find_contact(c, false, &refused);
+	if (stored)
+		*ret = *stored;
+	return refused;
 }
 
 struct answer *do_CONTACT_BLOCK(struct call *c)
 {
-	const struct control_node *n = call_node(c);
-	char id[PEER_ID_TEXT_SIZE], address[sizeof("/p2p/") + PEER_ID_TEXT_SIZE];
-	const struct contact *removed;
-	struct contact what;
-	struct peer_id peer;
+	char address[CONTACT_BARE_ADDRESS_SIZE];
+	struct contact what = {0};
+	struct answer *refused = find_peer(c, &what, address);
+	const bool changed = !what.is_blocked || what.is_removed;
 
-	if (!n->contacts || !find_other_peer(n, call_text(c, "contact"), &peer))
-		return set_blocked(c, true);
-	(void)snprintf(address, sizeof(address), "/p2p/%s", peer_id_text(&peer, id));
-	removed = contacts_get(n->contacts, &peer);
-	what = removed ? *removed
-		       : (struct contact){.peer = peer, .address = bytes_str(address), .added_ms = unix_ms(n)};
-	what.is_removed = false;
-	what.is_blocked = true;
-	return store_contact(c, &what, &peer, json_pack("{s:b}", "changed", 1));
+	if (refused)
+		return refused;
+	contact_block(&what);
+	return store_or_drop(c, &what, json_pack("{s:b}", "changed", changed));
 }
 
 struct answer *do_CONTACT_UNBLOCK(struct call *c)
 {
-	return set_blocked(c, false);
+	char address[CONTACT_BARE_ADDRESS_SIZE];
+	struct contact what = {0};
+	struct answer *refused = find_peer(c, &what, address);
+	const bool changed = what.is_blocked && !what.is_removed;
+	json_t *shown;
+
+	if (refused)
+		return refused;
+	contact_unblock(&what);
+	shown = shape_contact(call_node(c), &what); /* the record may be deleted before the response is sent */
+	json_object_set_new(shown, "block_only", json_boolean(what.is_removed));
+	return store_or_drop(c, &what, json_pack("{s:b, s:o}", "changed", changed, "contact", shown));
 }
 
 struct answer *do_CONTACT_VERIFY(struct call *c)
@@ -413,7 +449,8 @@ struct answer *do_CONTACT_VERIFY(struct call *c)
 		return refused;
 	changed = !what.is_verified || what.is_removed || !peer_id_eq(&what.peer, &before);
 	what.is_verified = true;
-	what.is_removed = false;
+	if (call_text(c, "address"))
+		contact_admit(&what);
 	if (!peer_id_eq(&what.peer, &before)) {
 		what.added_ms = unix_ms(call_node(c));
 		what.seen_ms = 0;
@@ -427,19 +464,14 @@ struct answer *do_CONTACT_REMOVE(struct call *c)
 	struct answer *refused;
 	const struct contact *contact = find_contact(c, call_flag(c, "purge"), &refused);
 	struct contact what;
-	struct change *x;
 
 	if (!contact)
 		return refused;
 	what = *contact;
-	what.is_removed = true;
-	what.notes = what.own_name = what.secret = BYTES_NONE;
-	if (!call_flag(c, "purge") && what.name.len)
-		return store_contact(c, &what, &contact->peer, json_pack("{s:b}", "changed", 1));
-	x = change_new(&what.peer, json_pack("{s:b}", "changed", 1));
-	refused = call_later(c, &x->ticket);
-	contacts_drop(call_node(c)->contacts, &x->peer, on_stored, x);
-	return refused;
+	contact_remove(&what);
+	if (call_flag(c, "purge"))
+		what.name = BYTES_NONE;
+	return store_or_drop(c, &what, json_pack("{s:b}", "changed", 1));
 }
 
 /* ---- invitations and requests ---- */
@@ -572,7 +604,7 @@ static struct answer *accept_node(
 		what.address = bytes_str(address);
 	if (invite)
 		what.secret = bytes_of(invite->secret, sizeof(invite->secret));
-	what.is_removed = what.is_blocked = false;
+	contact_admit(&what);
 	return store_contact(c, &what, &peer, json_pack("{s:b, s:b, s:o}", "changed", 1, "invited", invite != NULL,
 		"relay", invite ? suggest_relay(c, invite) : json_null()));
 }

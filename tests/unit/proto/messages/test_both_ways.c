@@ -93,6 +93,7 @@ static void contact(struct rng *rng, struct texts *t)
 	any_name(rng, name, sizeof(name) - 1);
 	any_word(rng, notes, sizeof(notes) - 1);
 	v.address = bytes_str(address);
+	v.is_block_only = v.is_blocked && coin(rng);
 	if (coin(rng))
 		v.name = bytes_str(name);
 	if (coin(rng))
@@ -104,7 +105,8 @@ static void contact(struct rng *rng, struct texts *t)
 	if (coin(rng))
 		v.secret = bytes_of(id, CONTACT_SECRET_BYTES);
 	assert_filled(v, FIELD(peer), FIELD(name), FIELD(address), FIELD(learned), FIELD(notes), FIELD(own_name),
-		FIELD(secret), FIELD(is_blocked), FIELD(is_removed), FIELD(is_verified), FIELD(added_ms), FIELD(seen_ms));
+		FIELD(secret), FIELD(is_blocked), FIELD(is_block_only), FIELD(is_removed),
+		FIELD(is_verified), FIELD(added_ms), FIELD(seen_ms));
 	assert_ok(contact_encode(&t->meant, &v));
 	assert_ok(contact_parse(buf_bytes(&t->meant), &w));
 	assert_bytes(v.address, w.address);
@@ -113,6 +115,7 @@ static void contact(struct rng *rng, struct texts *t)
 	assert_bytes(v.learned, w.learned);
 	assert_bytes(v.own_name, w.own_name);
 	assert_bytes(v.secret, w.secret);
+	assert_int_equal(v.is_block_only, w.is_block_only);
 	assert_true(peer_id_eq(&v.peer, &w.peer) && v.is_blocked == w.is_blocked && v.is_removed == w.is_removed &&
 		    v.is_verified == w.is_verified && v.added_ms == w.added_ms && v.seen_ms == w.seen_ms);
 	assert_ok(contact_encode(&t->read, &w));

@@ -4,7 +4,9 @@
 #include <stdio.h>
 
 #include "proto/base/err.h"
+#include "proto/base/rng.h"
 #include "proto/base/text.h"
+#include "proto/keys/pb.h"
 #include "tests/lib/p2ptest.h"
 #include "tests/lib/people.h"
 
@@ -195,6 +197,92 @@ static void fingerprint_words_are_distinct(void **state)
 	}
 }
 
+enum step { STEP_ADD, STEP_ADD_NAMED, STEP_BLOCK, STEP_UNBLOCK, STEP_REMOVE, STEP_COUNT };
+
+/* Every step starts from the stored record, as after a restart. */
+static void apply_step(struct buf *stored, enum step step)
+{
+	const struct peer_id bob = person_id(0x12);
+	char address[CONTACT_BARE_ADDRESS_SIZE];
+	struct contact c = contact_for_stranger(&bob, 1, address);
+	struct buf next = BUF_INIT;
+
+	if (stored->len)
+		assert_ok(contact_parse(buf_bytes(stored), &c));
+	if (step == STEP_ADD_NAMED)
+		c.name = BYTES_LIT("bob");
+	if (step == STEP_ADD || step == STEP_ADD_NAMED)
+		contact_admit(&c);
+	else if (step == STEP_BLOCK)
+		contact_block(&c);
+	else if (step == STEP_UNBLOCK)
+		contact_unblock(&c);
+	else
+		contact_remove(&c);
+	if (contact_needs_record(&c))
+		assert_ok(contact_encode(&next, &c));
+	buf_deinit(stored);
+	*stored = next;
+}
+
+static void blocking_and_unblocking_never_change_who_is_a_contact(void **state)
+{
+	(void)state;
+	for (uint64_t seed = 0; seed < 200; seed++) {
+		struct buf stored = BUF_INIT;
+		bool is_added = false, is_blocked = false, is_named = false;
+		struct rng_seeded r;
+
+		rng_seed(&r, seed);
+		for (int i = 0; i < 30; i++) {
+			const enum step step = (enum step)rng_below(&r.rng, STEP_COUNT);
+			struct contact c = {.is_removed = true};
+
+			apply_step(&stored, step);
+			is_named |= step == STEP_ADD_NAMED;
+			is_added = step == STEP_ADD || step == STEP_ADD_NAMED || (is_added && step != STEP_REMOVE);
+			is_blocked = step == STEP_BLOCK || (is_blocked && step != STEP_UNBLOCK && step != STEP_REMOVE);
+			if (stored.len)
+				assert_ok(contact_parse(buf_bytes(&stored), &c));
+			assert_int_equal(c.is_blocked, is_blocked);
+			assert_int_equal(c.is_removed, !is_added && !is_blocked);
+			assert_int_equal(c.is_block_only, !is_added && is_blocked);
+			assert_int_equal(c.name.len > 0, is_named);
+		}
+		buf_deinit(&stored);
+	}
+}
+
+/* Encodes a blocked record as the last release did: 1 is the name, 2 the address, 4 the flags, 6 the time last seen. */
+static bool is_contact_after_unblocking(const char *host, const char *name, uint64_t seen_ms)
+{
+	const struct peer_id bob = person_id(0x12);
+	char id[PEER_ID_TEXT_SIZE], address[200];
+	struct buf raw = BUF_INIT;
+	struct contact c;
+
+	(void)snprintf(address, sizeof(address), "%s/p2p/%s", host, peer_id_text(&bob, id));
+	assert_ok(pb_put_bytes(&raw, 2, bytes_str(address)));
+	if (name)
+		assert_ok(pb_put_bytes(&raw, 1, bytes_str(name)));
+	assert_ok(pb_put_uint(&raw, 4, 1));
+	assert_ok(pb_put_uint(&raw, 6, seen_ms));
+	assert_ok(contact_parse(buf_bytes(&raw), &c));
+	assert_true(c.is_blocked);
+	contact_unblock(&c);
+	buf_deinit(&raw);
+	return !c.is_removed;
+}
+
+static void an_old_block_of_a_bare_id_makes_no_contact(void **state)
+{
+	(void)state;
+	assert_false(is_contact_after_unblocking("", NULL, 0));
+	assert_true(is_contact_after_unblocking("", "bob", 0));
+	assert_true(is_contact_after_unblocking("", NULL, 1780000000000));
+	assert_true(is_contact_after_unblocking("/ip4/192.0.2.7/tcp/4100", NULL, 0));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -207,6 +295,8 @@ int main(void)
 		cmocka_unit_test(search_matches_name_address_and_notes),
 		cmocka_unit_test(a_fingerprint_is_the_same_everywhere),
 		cmocka_unit_test(fingerprint_words_are_distinct),
+		cmocka_unit_test(blocking_and_unblocking_never_change_who_is_a_contact),
+		cmocka_unit_test(an_old_block_of_a_bare_id_makes_no_contact),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
