@@ -11,7 +11,7 @@
 #include "cli/supervisor/address/argument.h"
 #include "cli/supervisor/address/probe.h"
 #include "proto/base/mem.h"
-#include "proto/service/reach.h"
+#include "proto/service/network/reach.h"
 
 #define PACKETS_MAX 512 /* read at a time; more than a socket holds by default */
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* cutoff.h: watches the interfaces of a service's addresses for a link that is dead but has a carrier.
  *
- * It sends the probes that proto/service/reach.h asks for, with the first address on each interface. Answers are read
+ * It sends the probes that proto/service/network/reach.h asks for, with the first address on each interface. Answers are read
  * when a round ends, so packets from the network never wake the supervisor. */
 #ifndef P2POS_SUPERVISOR_ADDRESS_CUTOFF_H
 #define P2POS_SUPERVISOR_ADDRESS_CUTOFF_H

@@ -14,7 +14,7 @@
 
 #include "cli/supervisor/netlink/netlink.h"
 #include "proto/base/mem.h"
-#include "proto/service/reach.h"
+#include "proto/service/network/reach.h"
 
 #define EVENTS_MAX   256   /* discarded per call; the socket then stays readable */
 #define ROUTE_METRIC 4096  /* at least; any route of the server's own takes precedence */

@@ -17,8 +17,8 @@
  * again, or when the service has had no holder for REACH_VACANT_MS.
  *
  * The module is pure. Probes are sent in rounds, and rounds are counted rather than time, so a stall is no evidence. */
-#ifndef P2POS_SERVICE_REACH_H
-#define P2POS_SERVICE_REACH_H
+#ifndef P2POS_SERVICE_NETWORK_REACH_H
+#define P2POS_SERVICE_NETWORK_REACH_H
 
 #include "proto/service/policy.h"
 

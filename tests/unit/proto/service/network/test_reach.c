@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Three candidates on a segment that can be split. A holder that is cut off hands over to the first ready standby, and
  * fails back to node 0 whenever that is ready, which is the worst case for moving back and forth. */
-#include "proto/service/reach.h"
+#include "proto/service/network/reach.h"
 
 #include <stdio.h>
 #include <string.h>

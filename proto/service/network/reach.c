@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "proto/service/reach.h"
+#include "proto/service/network/reach.h"
 
 #include <inttypes.h>
 #include <stdio.h>
