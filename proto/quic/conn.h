@@ -9,6 +9,7 @@
 #include "proto/base/sm.h"
 #include "proto/quic/endpoint.h"
 #include "proto/quic/mtu.h"
+#include "proto/quic/replay.h"
 #include "proto/quic/stream.h"
 #include "proto/tls/session_tickets.h"
 #include "proto/tls/peer.h"
@@ -62,6 +63,8 @@ struct quic_conn {
 
 	/* The effect of the peer's datagrams (recv.c). */
 	size_t delivered_bytes, acked_bytes; /* stream data, by the current datagram */
+	bool is_authentic;                   /* the current datagram had a new packet from the peer */
+	struct quic_replay replay;
 	mono_t heard_at;
 	mono_t waste_until; /* when the allowance of QUIC_WASTE_BYTES is whole again */
 	ngtcp2_duration keep_alive_ns;
@@ -163,6 +166,10 @@ int quic_on_crypto(ngtcp2_conn *wire, ngtcp2_encryption_level level, uint64_t of
 	const uint8_t *data, size_t len, void *arg);
 
 /* ---- recv.c ---- */
+
+/* ngtcp2's decrypt callback. */
+int quic_on_decrypt(uint8_t *to, const ngtcp2_crypto_aead *aead, const ngtcp2_crypto_aead_ctx *key,
+	const uint8_t *sealed, size_t len, const uint8_t *nonce, size_t nonce_len, const uint8_t *aad, size_t aad_len);
 
 /* Processes one datagram. Returns 0 or ngtcp2's error. */
 int quic_read_datagram(struct quic_conn *q, const struct datagram *in, mono_t now);

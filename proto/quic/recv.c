@@ -1,24 +1,39 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Passes a datagram to ngtcp2 and evaluates its effect: a sign of life, the response to a ping, the state of the path
- * (R-43) and the cost of the peer (R-42). ngtcp2 has no callback for packets, so all of this is derived from its stream
- * callbacks, its statistics and its timers (quic.md 6.3). */
+ * (R-43) and the cost of the peer (R-42). ngtcp2 has no callback for packets, so all of this is derived from its
+ * decryption and stream callbacks and from its statistics (quic.md 6.3). */
 #include "proto/base/err.h"
 #include "proto/quic/conn.h"
 #include "proto/quic/path.h"
 
 #define WASTE_SPAN_NS  (10 * NS_PER_SEC)
 #define DATAGRAM_BYTES 256 /* the fixed cost of a datagram, expressed in bytes */
+#define LONG_HEADER    0x80 /* in the first byte of a packet */
 
-/* ngtcp2 drops forged and repeated packets silently. Any other packet restarts the keep-alive timer, which is the next
- * one to expire if its timeout is 1 ns and no other timer is overdue. */
-static bool is_authentic(struct quic_conn *q)
+/* The connection that quic_read_datagram() is reading, or NULL. It stands in for the user data that ngtcp2 passes to
+ * every callback except the cryptographic ones. */
+static _Thread_local struct quic_conn *reading;
+
+/* A packet is authentic if it decrypts. ngtcp2 discards a repeated packet without saying so, so those are refused here:
+ * what passes is exactly what ngtcp2 treats as new. The associated data is the header (RFC 9001, 5.3). */
+int quic_on_decrypt(uint8_t *to, const ngtcp2_crypto_aead *aead, const ngtcp2_crypto_aead_ctx *key,
+	const uint8_t *sealed, size_t len, const uint8_t *nonce, size_t nonce_len, const uint8_t *aad, size_t aad_len)
 {
-	ngtcp2_tstamp expiry;
+	uint64_t number;
+	int liberr;
 
-	ngtcp2_conn_set_keep_alive_timeout(q->wire, 1);
-	expiry = ngtcp2_conn_get_expiry(q->wire);
-	ngtcp2_conn_set_keep_alive_timeout(q->wire, q->keep_alive_ns);
-	return expiry == quic_stamp(q->now) + 1;
+	/* Handshake packets have numbers of their own, and anyone can compute the keys of the first ones. */
+	if (!reading || (aad[0] & LONG_HEADER))
+		return ngtcp2_crypto_decrypt_cb(to, aead, key, sealed, len, nonce, nonce_len, aad, aad_len);
+	number = quic_replay_decode_number(&reading->replay, bytes_of(aad, aad_len));
+	if (!quic_replay_is_new(&reading->replay, number))
+		return NGTCP2_ERR_DECRYPT;
+	liberr = ngtcp2_crypto_decrypt_cb(to, aead, key, sealed, len, nonce, nonce_len, aad, aad_len);
+	if (liberr)
+		return liberr;
+	quic_replay_add(&reading->replay, number);
+	reading->is_authentic = true;
+	return 0;
 }
 
 /* Charges an authentic datagram to a token bucket, which is stored as the time at which it is full again. Stream data
@@ -73,15 +88,11 @@ static int evaluate(struct quic_conn *q, size_t len, uint64_t was_in_flight, mon
 
 	if (was_in_flight)
 		ngtcp2_conn_get_conn_info(q->wire, &info);
-	if (info.bytes_in_flight < was_in_flight) {
+	if (info.bytes_in_flight < was_in_flight)
 		liberr = note_ack(q, &info);
-	} else if (!q->delivered_bytes && !q->acked_bytes) {
-		if (ngtcp2_conn_get_expiry(q->wire) <= quic_stamp(q->now))
-			liberr = ngtcp2_conn_handle_expiry(q->wire, quic_stamp(q->now));
-		/* Anyone can send other datagrams, so they must neither keep the peer alive nor count against it. */
-		if (liberr || !is_authentic(q))
-			return liberr;
-	}
+	/* Anyone can send other datagrams, so they must neither keep the peer alive nor count against it. */
+	if (!q->is_authentic)
+		return liberr;
 	q->heard_at = now;
 	if (liberr || charge_waste(q, len))
 		return liberr;
@@ -96,13 +107,15 @@ int quic_read_datagram(struct quic_conn *q, const struct datagram *in, mono_t no
 	ngtcp2_conn_info before;
 	int liberr;
 
-	/* is_authentic() needs a time at which nothing else was sent or received. */
-	q->now = mono_max(mono_add_ns(q->now, is_live), now);
+	quic_set_now(q, now);
 	q->may_send = true;
+	q->is_authentic = false;
 	q->delivered_bytes = q->acked_bytes = 0;
 	ngtcp2_conn_get_conn_info(q->wire, &before);
 	quic_path_set(&along, &in->path);
+	reading = q;
 	liberr = ngtcp2_conn_read_pkt(q->wire, &along.path, &pkt, in->data.at, in->data.len, quic_stamp(q->now));
+	reading = NULL;
 	if (liberr)
 		return liberr;
 	if (q->wire_bytes > memory_max(q))

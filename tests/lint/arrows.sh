@@ -117,7 +117,8 @@ done < <(grep -nE "(^|[^_[:alnum:]>.\"])$calls" -r proto --include='*.c' | grep 
 while IFS= read -r hit; do
   [ -n "$hit" ] && offence "$hit: a global that can change"
 done < <(grep -nE '^(static )?(_Thread_local |__thread )?[a-z_][a-z0-9_ *]*[a-z0-9_]+(\[[^]]*\])?( = [^(]*)?;$' -r proto --include='*.c' |
-  grep -vE ':(static )?const |\bconst\b|:typedef|:extern|:return|:struct [a-z_]+;$')
+  grep -vE ':(static )?const |\bconst\b|:typedef|:extern|:return|:struct [a-z_]+;$' |
+  grep -v '^proto/quic/recv.c:.*\*reading;$') # the argument that a callback of ngtcp2 lacks
 
 # Clocks and randomness come in through daemon/io.
 while IFS= read -r hit; do
