@@ -215,8 +215,8 @@ enum heartbeat_reason core_heartbeat_in(
 			snapshots_note_included(c, l, now);
 			core_settle(c, wall, now);
 		}
-		if (wall_cmp(h.ts, p->direct_ts) <= 0)
-			return HEARTBEAT_REPLAY;
+		if (wall_cmp(h.ts, p->direct_ts) <= 0) /* also after its clock was set back, which is worth a log line */
+			return heartbeat_is_in_window(h.ts, wall) ? HEARTBEAT_REPLAY : HEARTBEAT_TIMESTAMP;
 		overtaken = wall_cmp(h.ts, p->beat_ts) <= 0;
 		/* Also when it is out of the window: that is what there is to tell. The channel
 		 * proves who says it. One that was overtaken was slow, and tells little. */

@@ -148,7 +148,7 @@ static bool is_complete(const struct heartbeat *h)
 		h->sig.form != SIGNATURE_NONE;
 }
 
-static bool is_in_window(wall_t ts, wall_t now)
+bool heartbeat_is_in_window(wall_t ts, wall_t now)
 {
 	return wall_cmp(ts, wall_add_sec(now, -HEARTBEAT_WINDOW_SEC)) >= 0 &&
 		wall_cmp(ts, wall_add_sec(now, HEARTBEAT_WINDOW_SEC)) <= 0;
@@ -175,7 +175,7 @@ static enum heartbeat_reason judge(const struct heartbeat *h, const struct heart
 		return HEARTBEAT_NOT_MEMBER;
 	if (strcmp(h->cluster_id, rules->cluster_id) != 0)
 		return HEARTBEAT_CLUSTER_MISMATCH;
-	if (!is_in_window(h->ts, rules->now))
+	if (!heartbeat_is_in_window(h->ts, rules->now))
 		return HEARTBEAT_TIMESTAMP;
 	return verify(h) ? HEARTBEAT_SIGNATURE : HEARTBEAT_OK;
 }

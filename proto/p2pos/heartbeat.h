@@ -75,6 +75,9 @@ int heartbeat_parse(struct bytes json, struct heartbeat *ret, enum heartbeat_rea
 /* From a jansson object that passed the scanner. P2P_ERR_INVALID. */
 int heartbeat_from_json(const struct json_t *o, struct heartbeat *ret);
 
+/* Whether `ts` is at most HEARTBEAT_WINDOW_SEC before or after `now`. */
+bool heartbeat_is_in_window(wall_t ts, wall_t now);
+
 struct heartbeat_rules {
 	const char *cluster_id;
 	const struct peer_id *sender; /* the authenticated one; NULL when it came in a digest */

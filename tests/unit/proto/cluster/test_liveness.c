@@ -25,6 +25,8 @@ static void heartbeats_count_once_from_their_sender_and_in_time(void **state)
 	assert_int_equal(IN(1, FRIEND, wall_add_sec(r.wall, -1)), HEARTBEAT_REPLAY);
 	assert_int_equal(IN(1, THIRD, r.wall), HEARTBEAT_SENDER_MISMATCH);
 	assert_int_equal(IN(1, FRIEND, wall_add_sec(r.wall, 301)), HEARTBEAT_TIMESTAMP);
+	assert_int_equal(IN(1, FRIEND, wall_add_sec(r.wall, -300)), HEARTBEAT_REPLAY);
+	assert_int_equal(IN(1, FRIEND, wall_add_sec(r.wall, -301)), HEARTBEAT_TIMESTAMP);
 	assert_int_equal(IN(2, STRANGER, r.wall), HEARTBEAT_NOT_MEMBER);
 	assert_int_equal(IN(9, FRIEND, r.wall), HEARTBEAT_NOT_MEMBER);
 	assert_int_equal(IN(1, FRIEND, wall_add_ns(r.wall, 1)), HEARTBEAT_OK);
