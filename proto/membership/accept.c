@@ -469,6 +469,12 @@ static enum accept_result accept_offer(struct accept *a, struct snapshot *take_s
 	struct judged *j;
 	int64_t busy;
 
+	if (wall_is_zero(take_s->issued_at)) { /* without a time it has no place in the order, and would seem stale */
+		refuse(a, token, SNAPSHOT_ISSUED_AT_MISSING);
+		if (source == SNAPSHOT_PULLED && from)
+			accept_pull_refused(a, from, SNAPSHOT_ISSUED_AT_MISSING);
+		goto out;
+	}
 	if (!from || is_member(from))
 		lost_change_learn_chain(a->o.lost, take_s, now);
 	if (is_known(a, take_s, token))

@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Snapshots that are forged, concurrent, too frequent or from the future (reliability.md, R-11, R-14). */
+#include <jansson.h>
+#include <stdlib.h>
+
 #include "tests/unit/proto/cluster/accept_fixture.h"
 
 static void only_forgeries_count_against_the_sender(void **state)
@@ -357,10 +360,32 @@ static void a_pull_is_answered_with_the_current_snapshot(void **state)
 	}
 }
 
+static void a_snapshot_without_a_time_is_not_called_stale(void **state)
+{
+	struct snapshot s = snapshot_of("2026-06-01T12:30:00Z", 4);
+	json_t *document = json_loadb((const char *)s.raw.data, s.raw.len, 0, NULL);
+	struct rig r;
+	char *text;
+
+	(void)state;
+	assert_ok(json_object_del(document, "issued_at"));
+	text = json_dumps(document, JSON_COMPACT);
+	rig_begin(&r, 3);
+	(void)rig_up(&r, 1, FRIEND);
+	core_snapshot_in(r.c, 6, SNAPSHOT_PUSHED, 1, bytes_str(text), r.wall, r.now);
+	rig_look(&r);
+	assert_int_equal(r.verdict.reason, SNAPSHOT_ISSUED_AT_MISSING);
+	rig_end(&r);
+	free(text);
+	json_decref(document);
+	snapshot_deinit(&s);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(only_forgeries_count_against_the_sender),
+		cmocka_unit_test(a_snapshot_without_a_time_is_not_called_stale),
 		cmocka_unit_test(snapshots_from_a_guest_are_rate_limited),
 		cmocka_unit_test(pulled_snapshots_do_not_count_against_the_sender),
 		cmocka_unit_test(the_issuer_of_a_pushed_snapshot_is_an_admin),
