@@ -67,7 +67,7 @@ int drive_status_local(struct drive *d, struct status_answer *ret)
 	for (size_t i = 0; core_member_at(d->o.core, i, wall, now, &m); i++) {
 		char addr[MADDR_TEXT_MAX + 1], hints[STATUS_ADDRS_MAX][MADDR_TEXT_MAX + 1];
 		struct status_record r = {.peer = m.peer, .observed_by = v.self, .online = m.online || m.self,
-			.last_seen_at = m.self ? wall : m.last_seen,
+			.last_seen_at = m.self ? wall : m.last_seen, .is_own = m.self,
 			.last_remote_addr = maddr_text(&m.addr, addr)};
 
 		if (peer_id_is_none(&m.peer))
@@ -120,7 +120,7 @@ static void on_status(struct question *q, int err, struct bytes json)
 	struct gather *g = q->d->gather;
 	struct status_answer a = {0};
 	const struct status_merge_rules rules = {.now = drive_wall(q->d), .is_member = is_member,
-		.who_knows = q->d->o.core};
+		.who_knows = q->d->o.core, .sender = &q->peer};
 
 	if (!err)
 		err = status_answer_parse(json, &a);

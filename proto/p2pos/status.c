@@ -42,6 +42,8 @@ static bool prevails(const struct status_record *a, const struct status_record *
 {
 	int c = wall_cmp(a->last_seen_at, b->last_seen_at);
 
+	if (a->is_own != b->is_own) /* the times are of two clocks, and the other one may be ahead */
+		return a->is_own;
 	return c ? c > 0 : peer_id_cmp(&a->observed_by, &b->observed_by) < 0;
 }
 
@@ -123,6 +125,7 @@ void status_merge(struct status_answer *into, const struct status_answer *from,
 
 		if (!rules->is_member(rules->who_knows, &r.peer))
 			continue;
+		r.is_own = rules->sender && peer_id_eq(rules->sender, &r.peer);
 		if (wall_cmp(r.last_seen_at, latest) > 0) {
 			r.last_seen_at = rules->now;
 			r.skewed = true;

@@ -37,6 +37,7 @@ struct status_record {
 	wall_t last_seen_at;    /* WALL_ZERO: never */
 	bool online;            /* counted in k by the observer */
 	bool skewed;            /* last_seen_at was ahead of the reader's clock and has been cut */
+	bool is_own;            /* the peer reported it itself; not on the wire */
 	struct peer_id observed_by;
 	size_t addr_count;
 	char *addrs[STATUS_ADDRS_MAX]; /* hints where to find it, public ones first */
@@ -58,8 +59,8 @@ struct status_answer {
 void status_answer_deinit(struct status_answer *a);
 
 /* Puts in a copy of `r`, at its place; a record of the same peer is replaced if `r` prevails: the
- * later last_seen_at, at the same instant the lower observed_by, so that the order in which views
- * arrive does not matter. P2P_ERR_FULL, P2P_ERR_INVALID (no peer). */
+ * peer's own, else the later last_seen_at, at the same instant the lower observed_by, so that the order in
+ * which views arrive does not matter. P2P_ERR_FULL, P2P_ERR_INVALID (no peer). */
 int status_answer_put(struct status_answer *a, const struct status_record *r);
 
 /* Notes a member that did not answer in time. One already noted, and any beyond
@@ -71,9 +72,10 @@ struct status_merge_rules {
 	/* Records about peers for whom this is false are dropped. */
 	bool (*is_member)(const void *who_knows, const struct peer_id *peer);
 	const void *who_knows;
+	const struct peer_id *sender; /* of the answer; NULL if unknown */
 };
 
-/* Merges the answer of another node into a view (P-097): the later last_seen_at of a peer wins,
+/* Merges the answer of another node into a view (P-097): the peer's own record wins, else the later one;
  * records about non-members are dropped, times ahead of now + STATUS_FUTURE_SEC become now and are
  * marked. What the answer says of itself (error, incomplete) stays out. */
 void status_merge(struct status_answer *into, const struct status_answer *from,

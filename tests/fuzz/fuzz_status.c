@@ -16,7 +16,7 @@ static bool everybody(const void *who_knows, const struct peer_id *peer)
 
 int LLVMFuzzerTestOneInput(const uint8_t *at, size_t len)
 {
-	struct status_merge_rules rules = {{1771672261, 0}, everybody, NULL};
+	struct status_merge_rules rules = {{1771672261, 0}, everybody, NULL, NULL};
 	struct status_answer a, again, view = {.count = 0};
 	struct buf out = BUF_INIT;
 

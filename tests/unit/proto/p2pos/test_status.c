@@ -209,7 +209,7 @@ static void of_two_records_the_later_wins(void **state)
 	struct status_record newer = record(0x11, "2026-02-21T11:11:02Z", false, 0x02);
 	struct status_record older = record(0x12, "2026-02-21T11:11:00Z", true, 0x02);
 	struct status_record mine2 = record(0x12, "2026-02-21T11:11:01Z", false, 0x01);
-	struct status_merge_rules rules = {at("2026-02-21T11:12:00Z"), everybody, NULL};
+	struct status_merge_rules rules = {at("2026-02-21T11:12:00Z"), everybody, NULL, NULL};
 
 	(void)state;
 	assert_ok(status_answer_put(&view, &mine));
@@ -224,6 +224,30 @@ static void of_two_records_the_later_wins(void **state)
 	status_answer_deinit(&other);
 }
 
+static void a_clock_that_is_ahead_does_not_replace_the_own_record_of_a_node(void **state)
+{
+	struct status_record records[2] = {record(0x11, "2026-02-21T11:12:00Z", true, 0x11),
+		record(0x11, "2026-02-21T11:14:00Z", false, 0x12)};
+
+	(void)state;
+	for (size_t first = 0; first < 2; first++) {
+		struct status_answer view = {0};
+
+		for (size_t i = 0; i < 2; i++) {
+			const struct status_record *r = &records[(first + i) % 2];
+			struct status_merge_rules rules = {at("2026-02-21T11:12:00Z"), everybody, NULL, &r->observed_by};
+			struct status_answer answer = {0};
+
+			assert_ok(status_answer_put(&answer, r));
+			status_merge(&view, &answer, &rules);
+			status_answer_deinit(&answer);
+		}
+		assert_true(view.records[0].online);
+		assert_true(peer_id_eq(&view.records[0].observed_by, &records[0].peer));
+		status_answer_deinit(&view);
+	}
+}
+
 static void merging_gives_the_same_in_any_order(void **state)
 {
 	struct rng_seeded rng;
@@ -231,7 +255,7 @@ static void merging_gives_the_same_in_any_order(void **state)
 	(void)state;
 	rng_seed(&rng, 1997);
 	for (int i = 0; i < 100; i++) {
-		struct status_merge_rules rules = {{1000, 0}, everybody, NULL};
+		struct status_merge_rules rules = {{1000, 0}, everybody, NULL, NULL};
 		struct status_answer part[3] = {[0] = {.count = 0}}, ab = {.count = 0}, ba = ab;
 
 		for (int p = 0; p < 3; p++)
@@ -258,7 +282,7 @@ static void strangers_are_dropped_and_the_future_is_cut(void **state)
 {
 	struct status_answer view = {0}, other = {0};
 	struct peer_id stranger = person_id(0x13);
-	struct status_merge_rules rules = {at("2026-02-21T11:00:00Z"), not_this_one, &stranger};
+	struct status_merge_rules rules = {at("2026-02-21T11:00:00Z"), not_this_one, &stranger, NULL};
 	struct status_record at_bound = record(0x11, "2026-02-21T11:05:00Z", true, 0x02);
 	struct status_record beyond = record(0x12, "2026-02-21T11:05:00.000000001Z", true, 0x02);
 	struct status_record foreign = record(0x13, "2026-02-21T11:00:00Z", true, 0x02);
@@ -356,6 +380,7 @@ int main(void)
 		cmocka_unit_test(a_record_that_is_not_well_formed_is_skipped_alone),
 		cmocka_unit_test(what_is_no_answer_is_refused),
 		cmocka_unit_test(of_two_records_the_later_wins),
+		cmocka_unit_test(a_clock_that_is_ahead_does_not_replace_the_own_record_of_a_node),
 		cmocka_unit_test(merging_gives_the_same_in_any_order),
 		cmocka_unit_test(strangers_are_dropped_and_the_future_is_cut),
 		cmocka_unit_test(a_view_holds_so_many_and_no_more),
