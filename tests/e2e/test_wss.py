@@ -97,6 +97,27 @@ class Secure(unittest.TestCase):
             n.start()
             self.assertIsNone(self.browse(n))
 
+    def browser_records(self, node: Node) -> list[str]:
+        records = node.ctl("--json", "init", "--cluster", "demo", "--dns", "c.test", "--data-dir", node.dir,
+                           "--out", node.dir / "admin").json["dns"]
+        return [r.split("dnsaddr=")[1].rstrip('"') for r in records if "/tls/" in r]
+
+    def test_init_prints_the_dns_record_that_a_browser_needs(self):
+        with Cluster(1) as c:
+            a, = c
+            a.init("demo", "--dns", "c.test")
+            self.assertEqual(self.browser_records(a), [])
+            a.configure(auto_tls={"mode": "auto", "port": 4443})
+            record, = self.browser_records(a)
+            self.assertRegex(record, r"^/ip4/127.0.0.1/tcp/4443/tls/sni/127-0-0-1\.k\w+\.libp2p\.direct/ws/p2p/12D3")
+            a.configure(auto_tls={"mode": "off"}, init_connections=[])
+            self.prepare(c, a)
+            self.assertEqual(self.browser_records(a), [])  # the files do not exist yet
+            a.authority.sign(a.cert, a.key)
+            self.assertEqual(self.browser_records(a), [f"/dns/localhost/tcp/{a.wss}/tls/ws/p2p/{a.peer_id}"])
+            a.start()
+            wait_until("a browser can connect there", lambda: self.browse(a))
+
     def test_a_node_joins_over_secure_websocket_alone(self):
         with Cluster(2) as c:
             a, b = c

@@ -10,6 +10,7 @@
 
 #include "cli/cmd.h"
 #include "cli/cmd/cluster/init_hosts.h"
+#include "cli/local/browser_address.h"
 #include "cli/local/place.h"
 #include "cli/local/secret.h"
 #include "cli/ui/out.h"
@@ -284,6 +285,8 @@ static int report(struct cli *c, struct founding *f, bool changed)
 		f->place.config, "system_key", has_system ? system : NULL, "admin_key", f->out, "/admin.key",
 		"admin_proof", f->out, "/admin.proof");
 	free(system);
+	if (dns)
+		browser_address_append(c, &f->place, &f->node_id, reachable);
 	add_dns(result, dns, reachable);
 	code = make_bundle(c, f, dns, reachable, result);
 	json_decref(config);
