@@ -38,7 +38,7 @@ const struct config_key config_keys[] = {
 		"credential"},
 	{"admin_proof", &kind_proof, FIELD(admin_proof), 0, 0, NULL,
 		"{\"cluster_id\":\"\",\"peer_id\":\"\",\"role\":\"\",\"valid_from\":\"\",\"valid_to\":\"\",\"sig\":\"\"}",
-		KEY_LIVE, "Admin proof, signed with the system key, that authorises this node to issue snapshots"},
+		KEY_LIVE, "Kept for the Go implementation; p2posd only warns if it is invalid, and never signs with it"},
 	{"admin_peers", &kind_peers, LIST(admin_peer_count), 0, CONFIG_ADMIN_PEERS_MAX, NULL, "[]",
 		KEY_LIVE, "Peer IDs of non-members that may open an admin session"},
 	{"node.name", &kind_name, FIELD(node.name), 0, 0, NULL, "\"\"", KEY_LIVE,
