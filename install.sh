@@ -64,7 +64,7 @@ Install p2posd and p2posctl, and optionally create or join a cluster. It is safe
 
   --init ID        Create the cluster ID with this machine as its first node
   --dns NAME       With --init: set the DNS name through which nodes find each other
-  --show-bundle    With --init: print the Web Admin bundle, which is a secret
+  --show-bundle    With --init: print the admin bundle for the web UI, which is a secret
   --join STRING    Ask to join the cluster that the join string names (@FILE reads a file, - stdin)
   --no-start       Install without starting the daemon
   --offline DIR    Install without a network, from a directory made by packaging/offline.sh

@@ -40,10 +40,10 @@ join_string() {
   says "p2posctl join 'p2pos-join://"
   says "_dnsaddr.init.example.org. IN TXT"
   says "healthy  (1 of 1 members online"
-  says_not "Web Admin bundle"
+  says_not "Admin bundle"
   run offline --init demo --show-bundle
   exits 0
-  says "Web Admin bundle (a secret):"
+  says "Admin bundle for the web UI (a secret):"
 }
 
 @test "the web UI, the examples, the rules for needrestart and handlers.d are installed" {

@@ -57,7 +57,7 @@ static void print_init(struct cli *c, json_t *r)
 	json_array_foreach(json_object_get(r, "dns"), i, line)
 		printf("  %s\n", json_string_value(line));
 	if (json_object_get(r, "bundle"))
-		printf("\nWeb Admin bundle (a secret):\n  %s\n", out_text(r, "bundle"));
+		printf("\nAdmin bundle for the web UI (a secret):\n  %s\n", out_text(r, "bundle"));
 }
 
 static int make_keys(struct cli *c, struct founding *f)
