@@ -257,6 +257,11 @@ void policy_set_obstacle(struct policy *p, const char *reason)
 	policy_set_text(p->obstacle, reason);
 }
 
+void policy_set_last_resort(struct policy *p, const char *reason)
+{
+	p->last_resort_reason = reason;
+}
+
 void policy_set_notice(struct policy *p, const char *notice)
 {
 	policy_set_text(p->notice, notice);

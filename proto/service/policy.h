@@ -117,6 +117,7 @@ struct policy_status {
 	enum report_state state;
 	char reason[POLICY_TEXT_SIZE]; /* may be empty */
 	bool competes;                 /* it wants the lease */
+	bool is_last_resort;           /* because of policy_set_last_resort() */
 	uint64_t token;                /* 0 without the lease */
 	uint64_t order;                /* the number of the last order that it has seen */
 	int64_t rank;
@@ -163,6 +164,9 @@ void policy_finish_rank(struct policy *p, int64_t rank, const char *error, mono_
 void policy_set_view(struct policy *p, const struct policy_view *v, mono_t now);
 /* Why the lease cannot be granted to this node, which is drained, for example; NULL if it can. */
 void policy_set_obstacle(struct policy *p, const char *reason);
+/* Why this node is no standby, although it can run the service. It is then no target of a move, and takes the service
+ * only if no standby does. A holder is not affected. `reason` is static; NULL: none. */
+void policy_set_last_resort(struct policy *p, const char *reason);
 /* Reported as the reason while the service is running, and changes no decision. NULL: none. */
 void policy_set_notice(struct policy *p, const char *notice);
 

@@ -48,6 +48,7 @@ struct policy {
 	mono_t running_since;
 	mono_t order_until; /* the others may not know of a stop or start until then */
 	char obstacle[POLICY_TEXT_SIZE], notice[POLICY_TEXT_SIZE];
+	const char *last_resort_reason; /* may be NULL */
 
 	struct sm phase;
 	mono_t phase_since;

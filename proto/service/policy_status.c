@@ -39,6 +39,10 @@ enum report_state policy_assess_standby(const struct policy *p, char ret_reason[
 		policy_set_text(ret_reason, "the service is moving to another node");
 		return REPORT_NOT_READY;
 	}
+	if (p->last_resort_reason) {
+		policy_set_text(ret_reason, p->last_resort_reason);
+		return REPORT_NOT_READY;
+	}
 	policy_set_text(ret_reason, "");
 	return REPORT_STANDBY;
 }
@@ -130,6 +134,7 @@ void policy_update_status(struct policy *p)
 
 	s->reason[0] = '\0';
 	s->order = p->view.order.number;
+	s->is_last_resort = p->last_resort_reason != NULL;
 	switch (policy_get_phase(p)) {
 	case PHASE_WAITING: update_waiting_status(p); break;
 	case PHASE_ELECTING: update_holder_status(p, REPORT_ELECTING, ""); break;

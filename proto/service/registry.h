@@ -163,7 +163,7 @@ struct registry_view {
 	/* Why the level is not ok: the name of the holder if `names_holder`, then `problem`, then `detail`. */
 	bool names_holder;
 	const char *problem, *detail; /* either may be NULL */
-	struct peer_id copy;      /* if set, the problem is about this node's PostgreSQL copy, and follows its name */
+	struct peer_id copy;      /* if set, the problem is about this node or its PostgreSQL copy, after its name */
 	struct pg_status primary; /* of the holder; zero if it reports none */
 	struct peer_id holder;
 	uint64_t token;    /* 0 without a holder */

@@ -142,6 +142,7 @@ static void set_state(struct registry_view *v, enum registry_state state, const 
 	v->state = state;
 	v->level = state == REGISTRY_STATE_STARTING ? REGISTRY_LEVEL_WARNING : REGISTRY_LEVEL_CRITICAL;
 	v->names_holder = state != REGISTRY_STATE_NO_HOLDER;
+	v->copy = PEER_ID_NONE;
 	v->problem = problem;
 	v->detail = detail && detail[0] ? detail : NULL;
 }
@@ -313,6 +314,34 @@ static void describe_two_owners(
 	v->names_holder = false;
 }
 
+/* The lease does not need the tiebreaker, so nothing else would show that the next failure ends the service. */
+static void describe_silent_tiebreaker(
+	const struct registry *r, const struct registry_service *s, mono_t now, struct registry_view *v)
+{
+	struct registry_candidate c, silent = {0};
+	size_t live_count = 0, silent_count = 0;
+
+	for (size_t i = 0; registry_candidate_at(r, s->name, i, now, &c); i++) {
+		if (c.state == REPORT_STOPPED)
+			continue;
+		live_count++;
+		if (!json_object_get(c.report->details, REPORT_TIEBREAKER_SILENT_KEY))
+			continue;
+		silent_count++;
+		silent = c;
+	}
+	if (silent_count == 0)
+		return;
+	v->level = REGISTRY_LEVEL_WARNING;
+	if (silent_count < live_count) {
+		v->copy = silent.peer;
+		v->problem = "cannot reach the tiebreaker";
+	} else {
+		v->problem = "the tiebreaker does not answer";
+		v->detail = json_string_value(json_object_get(silent.report->details, REPORT_TIEBREAKER_KEY));
+	}
+}
+
 static void describe_order(const struct record *order, struct registry_view *v)
 {
 	if (!order)
@@ -383,6 +412,8 @@ static void describe_service(const struct registry *r, const struct registry_ser
 	}
 	if (v->state != REGISTRY_STATE_RUNNING)
 		describe_tiebreak(r, s, now, v);
+	else if (!v->is_paused)
+		describe_silent_tiebreaker(r, s, now, v);
 	describe_two_owners(r, s, now, v);
 	describe_order(registry_find_record(s, RECORD_ORDER, NULL), v);
 	if (v->state == REGISTRY_STATE_RUNNING)

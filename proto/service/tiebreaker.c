@@ -189,6 +189,8 @@ static enum tiebreaker_role choose_waiting_role(struct tiebreaker *t)
 
 	if (!s->competes || !is_fit(t))
 		return TIEBREAKER_UNFIT;
+	if (s->is_last_resort) /* the policy has not run since the reply, and a role in between would cost a round */
+		return TIEBREAKER_UNFIT;
 	return s->state == REPORT_STANDBY ? TIEBREAKER_READY : TIEBREAKER_LAST_RESORT;
 }
 
@@ -402,7 +404,8 @@ static struct tiebreaker_note choose_note(struct tiebreaker *t)
 {
 	struct tiebreaker_note n = {
 		.is_failing = policy_status(t->policy)->state == REPORT_FAILING, .priority = t->self.note.priority,
-		.stop = t->view.order.is_stopped ? t->view.order.number : 0};
+		.stop = t->view.order.is_stopped ? t->view.order.number : 0,
+		.misses_tiebreaker = t->status.is_unreachable};
 
 	switch (t->phase) {
 	case PHASE_WAITING: n.role = choose_waiting_role(t); break;
@@ -492,6 +495,38 @@ static void update_status(struct tiebreaker *t)
 		memcpy(s->rival, first->mac, sizeof(s->rival));
 }
 
+/* The two hear each other and neither hears the tiebreaker, so the tiebreaker is at fault. */
+static bool can_relieve_failing_holder(const struct tiebreaker *t)
+{
+	const struct peer *holder = find_first_peer(t, TIEBREAKER_LEASED);
+
+	if (!holder)
+		return false;
+	if (!holder->note.is_failing)
+		return false;
+	return holder->note.misses_tiebreaker;
+}
+
+static const char *find_last_resort_reason(struct tiebreaker *t)
+{
+	if (!is_due(t, t->reachable_until))
+		return NULL;
+	if (!t->status.is_unreachable)
+		return "the tiebreaker has not answered yet";
+	return can_relieve_failing_holder(t) ? NULL : "the tiebreaker does not answer";
+}
+
+static bool update_readiness(struct tiebreaker *t)
+{
+	const char *reason = find_last_resort_reason(t);
+
+	if (reason == t->last_resort_reason)
+		return false;
+	t->last_resort_reason = reason;
+	policy_set_last_resort(t->policy, reason);
+	return true;
+}
+
 static bool take_flag(bool *flag)
 {
 	bool was_set = *flag;
@@ -525,6 +560,8 @@ bool tiebreaker_next(struct tiebreaker *t, mono_t now, struct tiebreaker_decisio
 		update_view(t);
 		return decide(t, TIEBREAKER_POLICY_CHANGED, ret);
 	}
+	if (update_readiness(t))
+		return decide(t, TIEBREAKER_POLICY_CHANGED, ret);
 	if (update_grant(t))
 		return decide(t, TIEBREAKER_SET_DEADLINES, ret);
 	if (take_flag(&t->must_release))

@@ -32,6 +32,9 @@
  * A candidate of an earlier release sends no claims. Its report of a service without a token stands in for one under
  * rules 2 and 3, but has no end. A node with the lease therefore treats it like a note from the segment.
  *
+ * A candidate without an answer from the tiebreaker is no standby, because its port may pass nothing. It still takes
+ * a lease that no standby wants.
+ *
  * The module is pure. The owner reports facts. Before it calls policy_next(), and again once that has returned false,
  * it calls tiebreaker_next() until that returns false. It arms a timer at tiebreaker_deadline(). */
 #ifndef P2POS_SERVICE_TIEBREAKER_H
@@ -61,6 +64,7 @@ struct tiebreaker_note {
 	int priority;
 	/* The number of an operator's stop, or 0. A candidate that has not seen it does not start without a lease. */
 	uint64_t stop;
+	bool misses_tiebreaker; /* an earlier release never says so */
 };
 void tiebreaker_encode_note(const struct tiebreaker_note *n, uint8_t ret[TIEBREAKER_NOTE_SIZE]);
 /* Returns false for anything else, such as the padding of an ordinary request. */

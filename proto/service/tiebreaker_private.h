@@ -31,6 +31,7 @@ struct tiebreaker {
 	mono_t reachable_until; /* the last reply counts until then */
 	mono_t silent_since;    /* the first round after which no owner was heard; MONO_NEVER: none was sent yet */
 	mono_t owner_heard_at;
+	const char *last_resort_reason; /* as the policy has it */
 	bool must_read_lease, must_announce;
 	mono_t announce_after;
 

@@ -487,9 +487,41 @@ static void two_nodes_that_report_running_are_an_alarm(void **state)
 	json_decref(details);
 }
 
+static void a_tiebreaker_that_does_not_answer_is_a_warning(void **state)
+{
+	json_t *answers = json_pack("{s:s}", REPORT_TIEBREAKER_KEY, "192.0.2.1");
+	json_t *silent = json_pack("{s:s, s:s}", REPORT_TIEBREAKER_KEY, "192.0.2.1", REPORT_TIEBREAKER_SILENT_KEY, "true");
+
+	(void)state;
+	link_all();
+	REPORT(1, .state = REPORT_STANDBY, .details = answers);
+	run_for(500);
+	set_lease(0, 7, 100000);
+	REPORT(0, .state = REPORT_RUNNING, .token = 7, .details = silent);
+	run_for(500);
+	assert_int_equal(view_at(3).level, REGISTRY_LEVEL_WARNING);
+	assert_string_equal(view_at(3).problem, "cannot reach the tiebreaker");
+	assert_memory_equal(view_at(3).copy.at, view_at(3).holder.at, view_at(3).holder.len);
+
+	REPORT(1, .state = REPORT_NOT_READY, .details = silent);
+	run_for(500);
+	assert_int_equal(view_at(3).level, REGISTRY_LEVEL_WARNING);
+	assert_string_equal(view_at(3).problem, "the tiebreaker does not answer");
+	assert_string_equal(view_at(3).detail, "192.0.2.1");
+
+	REPORT(0, .state = REPORT_RUNNING, .token = 7, .details = answers);
+	REPORT(1, .state = REPORT_STOPPED, .details = silent);
+	REPORT(2, .state = REPORT_STANDBY, .details = answers);
+	run_for(500);
+	assert_int_equal(view_at(3).level, REGISTRY_LEVEL_OK);
+	json_decref(answers);
+	json_decref(silent);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		TEST(a_tiebreaker_that_does_not_answer_is_a_warning),
 		TEST(the_downtime_includes_the_detection),
 		TEST(a_stall_stays_the_cause_when_the_supervisor_continues_or_restarts),
 		TEST(a_total_power_cut_is_an_outage_with_its_length),
