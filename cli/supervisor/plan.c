@@ -56,7 +56,7 @@ bool plan_enforces_deadlines(const struct plan *p)
 }
 
 /* A service from a file starts even while its tiebreaker is down, because the lease does not need that. */
-static bool add_tiebreaker(struct plan *p, const struct cli *c, enum plan_source source, struct resource_error *ret)
+static bool add_tiebreaker(struct plan *p, struct cli *c, enum plan_source source, struct resource_error *ret)
 {
 	bool is_new = source == PLAN_SET ? cli_given(c, "tiebreaker") || cli_given(c, "address")
 					 : !p->context.is_from_file;
@@ -64,7 +64,11 @@ static bool add_tiebreaker(struct plan *p, const struct cli *c, enum plan_source
 	if (!p->definition.tiebreaker)
 		return true;
 	p->segment = segment_new(&p->definition, ret);
-	return p->segment && (!is_new || segment_check(p->segment, ret));
+	if (!p->segment)
+		return false;
+	if (!plan_check_tiebreaker(p, c, is_new, ret))
+		return false;
+	return !is_new || segment_check(p->segment, ret);
 }
 
 /* A resource may need a longer term than the default. A term that the user chose is never changed. */
