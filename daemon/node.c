@@ -21,6 +21,7 @@
 #include "proto/base/mem.h"
 #include "proto/p2pos/history.h"
 #include "proto/p2pos/restart.h"
+#include "proto/service/move.h"
 
 #define FIRST_SNAPSHOT "first-snapshot.json" /* `p2posctl init` leaves it (p2pos.md section 10) */
 #define STOP_POLL_MS   20
@@ -113,11 +114,18 @@ static void say_goodbye(struct node *n)
 	stop_step(n, on_goodbyes);
 }
 
+static bool has_handed_over(const struct node *n, mono_t now)
+{
+	if (!lease_drive_is_drained(n->leases))
+		return false;
+	return !n->services || !move_awaits_vote(service_drive_read(n->services), now);
+}
+
 static void on_leases(void *arg, mono_t now)
 {
 	struct node *n = arg;
 
-	if (lease_drive_is_drained(n->leases) || mono_since_ms(now, n->started) >= NODE_GIVE_MS)
+	if (has_handed_over(n, now) || mono_since_ms(now, n->started) >= NODE_GIVE_MS)
 		say_goodbye(n);
 	else
 		stop_step(n, on_leases);

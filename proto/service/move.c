@@ -52,3 +52,29 @@ struct move_outcome move_check(const struct move *m, const struct registry *r, m
 		return fail(NULL, "it is paused", "");
 	return pending;
 }
+
+static bool awaits_standby(const struct registry *r, const char *name, mono_t now)
+{
+	struct registry_candidate c;
+	bool has_standby = false;
+
+	for (size_t i = 0; registry_candidate_at(r, name, i, now, &c); i++) {
+		if (c.is_self)
+			continue;
+		if (!c.is_online)
+			continue;
+		if (c.report->token) /* as reported, because only the candidate knows that it has every vote */
+			return false;
+		if (json_object_get(c.report->details, REPORT_TIEBREAKER_KEY))
+			has_standby |= c.state == REPORT_STANDBY;
+	}
+	return has_standby;
+}
+
+bool move_awaits_vote(const struct registry *r, mono_t now)
+{
+	for (const char *name = registry_after(r, ""); name; name = registry_after(r, name))
+		if (awaits_standby(r, name, now))
+			return true;
+	return false;
+}

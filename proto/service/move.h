@@ -25,4 +25,8 @@ struct move move_begin(const struct registry_view *v, const struct peer_id *targ
 /* After each change of the service. */
 struct move_outcome move_check(const struct move *m, const struct registry *r, mono_t now);
 
+/* Has a service with a tiebreaker left this node, and its standby not got the lease yet? A daemon that stops must vote
+ * until then, because a pair grants no lease without it, and the tiebreaker takes a term. */
+bool move_awaits_vote(const struct registry *r, mono_t now);
+
 #endif
