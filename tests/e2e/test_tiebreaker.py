@@ -8,20 +8,24 @@ import contextlib
 import os
 import select
 import socket
+import sqlite3
 import struct
 import tempfile
+import time
 import unittest
 
 import sites
 from advice import heeded, runs
 from namespaces import Prober, mac_of, open_socket
-from p2pos import P2POSCTL, Answer, Cluster, Line, Net, run, timed, wait_until
+from p2pos import OLDER, P2POSCTL, PATIENCE, Answer, Cluster, Line, Net, needs_older, run, timed, wait_until
 from sites import Server
 from test_lease_voters import wait_voters
+from test_previous_release import OLDER_RUNNER
 
 SHORT_TERM = ("--term", "3s")
 LONG_TERM = ("--term", "12s")  # longer than the stalls of a busy test host
 ANSWER_S = 0.05  # a missed answer only repeats a wait
+SLOW_DISK_S = 0.2
 RTMGRP_IFADDR, RTM_NEWADDR, RTM_DELADDR, SO_RCVBUFFORCE = 0x110, 20, 21, 33
 
 
@@ -29,7 +33,7 @@ class Pair(unittest.TestCase):
     """Two members, and a gateway that is also the client."""
 
     VIP, CIDR, GATEWAY = "10.77.0.100", "10.77.0.100/16", "10.77.0.3"
-    term = SHORT_TERM
+    term, program = SHORT_TERM, P2POSCTL
 
     def setUp(self):
         self.net = self.enterContext(Net(3))
@@ -40,7 +44,7 @@ class Pair(unittest.TestCase):
         self.a, self.b = (Server(self.site, slot, node) for slot, node in enumerate(self.cluster))
 
     def supervise(self, server: Server, *options: str):
-        server.start_program([P2POSCTL, "--socket", server.node.socket, "service", "run", "web", "--address", self.CIDR,
+        server.start_program([self.program, "--socket", server.node.socket, "service", "run", "web", "--address", self.CIDR,
                               "--tiebreaker", self.GATEWAY, *self.term, *options], server.node.dir / "web.log")
 
     def start_pair(self, *options: str):
@@ -132,6 +136,30 @@ class IPv4(Pair):
         self.wait_owners(self.b)
 
     @timed
+    def test_a_server_that_cannot_reach_the_tiebreaker_is_no_target_and_a_dead_one_is_a_warning(self):
+        broken = self.a.node.dir / "broken"
+        self.start_pair("--check", f"test ! -e {broken}", "--check-timeout", "1m")
+        run(["nft", "-f", "-"], netns=self.net.names[2], stdin=f"""table arp fault {{
+            chain input {{ type filter hook input priority 0; arp saddr ether {self.macs[1]} drop; }}\n}}\n""")
+        self.wait_view(self.a, state="running", level="warning", standbys=0,
+                       reason=f"vm-{self.b.name} cannot reach the tiebreaker")
+        for command, error in ((f"service move web vm-{self.b.name}", "not a ready standby: the tiebreaker does not answer"),
+                               ("service move web", "no standby is ready"), ("can restart", "tiebreaker"),
+                               ("node drain --wait", "tiebreaker")):
+            answer = self.ctl(self.a, *command.split())
+            self.assertNotEqual(answer.code, 0, command)
+            self.assertIn(error, answer.out + answer.err, command)
+
+        run(["ip", "-n", self.net.names[2], "address", "flush", "dev", "eth0"])
+        reason = f"the tiebreaker does not answer: {self.GATEWAY}"
+        self.wait_view(self.a, state="running", level="warning", reason=reason)
+        for command in ("status", "service list", "service show web", "doctor"):
+            self.assertIn(reason, self.ctl(self.a, *command.split()).out, command)
+        self.assert_only_a_has_served_without_a_gap()
+        broken.touch()
+        self.wait_view(self.a, state="running", holder=self.b.node.peer_id, reason=reason)
+
+    @timed
     def test_blocked_cluster_traffic_leaves_one_owner_and_a_failed_check_still_moves_it(self):
         broken = self.a.node.dir / "broken"
         self.start_pair("--check", f"test ! -e {broken}", "--check-timeout", "1m")
@@ -192,10 +220,16 @@ class IPv4(Pair):
         self.assertEqual(change("set", "--priority", "3").code, 0)
 
     @timed
-    def test_a_server_whose_daemon_was_stopped_still_takes_over(self):
+    def test_a_server_whose_daemon_is_stopped_hands_over_the_lease_and_still_takes_over(self):
         self.start_pair()
-        self.a.node.stop()
+        with contextlib.closing(sqlite3.connect(self.a.node.dir / "p2pos.db", timeout=PATIENCE)) as database:
+            database.execute("BEGIN IMMEDIATE")  # like a slow disk, this delays its vote for the successor
+            self.a.node.proc.terminate()
+            wait_until("it has given the lease back", lambda: "lease_given" in self.a.node.log(), pause=0.01)
+            time.sleep(SLOW_DISK_S)
+        self.a.node.proc.wait(PATIENCE)
         self.wait_owners(self.b)
+        self.assertIn("starting (fencing token", (self.b.node.dir / "web.log").read_text())
         self.b.cut_power()
         self.wait_owners(self.a)
 
@@ -222,6 +256,11 @@ class IPv4(Pair):
             answer = add("run", tiebreaker)
             self.assertEqual(answer.code, 64, answer.err)
             self.assertIn(error, answer.err)
+        for server, owner in (self.a, "this server"), (self.b, f"the member vm-{self.b.name}"):
+            for verb in ("add", "run"):
+                answer = add(verb, server.host)
+                self.assertEqual(answer.code, 78, answer.err)
+                self.assertIn(f"--tiebreaker {server.host} is an address of {owner}", answer.err)
         answer = add("add", "10.77.0.99")
         self.assertEqual(answer.code, 78, answer.err)
         self.assertIn("--tiebreaker 10.77.0.99 does not answer ARP on eth0", answer.err)
@@ -231,6 +270,68 @@ class IPv4(Pair):
         added = self.ctl(self.a, "service", "add", "web", "--dir", directory, "--address", self.CIDR)
         self.assertIn("--tiebreaker prevents that", added.err)
         heeded(answer.err)
+
+    def test_a_file_that_names_a_member_as_the_tiebreaker_starts_with_a_warning(self):
+        self.term = LONG_TERM
+        directory, log = self.a.node.dir / "services", self.a.node.dir / "web.log"
+        self.ctl(self.a, "service", "add", "web", "--dir", str(directory), "--address", self.CIDR, "--tiebreaker",
+                 self.GATEWAY, *self.term)
+        file, = directory.iterdir()
+        file.write_text(file.read_text().replace(self.GATEWAY, self.b.host))
+        self.a.start_program([P2POSCTL, "--socket", self.a.node.socket, "service", "run", "web", "--dir", directory], log)
+        self.wait_view(self.a, state="running")
+        self.assertIn(f"warning: the tiebreaker {self.b.host} is an address of the member vm-{self.b.name}", log.read_text())
+
+
+@timed
+@needs_older
+class Upgrade(Pair):
+    def restart_daemon(self, server: Server, runner: list[str]):
+        server.node.rpc("node.restarting")
+        server.node.stop()
+        server.node.runner = runner
+        server.node.start()
+
+    def restart_supervisor(self, server: Server, *options: str):
+        for program in server.programs:
+            program.terminate()
+            program.wait(PATIENCE)
+        self.supervise(server, *options)
+
+    def wait_healthy(self, holder: Server):
+        for server in (self.a, self.b):
+            self.wait_view(server, state="running", level="ok", holder=holder.node.peer_id)
+
+    def test_a_pair_is_upgraded_one_server_at_a_time_with_its_address_in_service(self):
+        self.program, current = f"{OLDER}/p2posctl", self.a.node.runner
+        if "--tiebreaker" not in run([self.program, "help", "service", "run"]).out:
+            self.skipTest("the earlier release has no tiebreaker")
+        for server in (self.a, self.b):
+            self.restart_daemon(server, OLDER_RUNNER)
+        self.start_pair()
+        self.program = P2POSCTL
+
+        self.restart_daemon(self.b, current)
+        self.restart_supervisor(self.b)
+        self.wait_healthy(self.a)
+        self.site.cut_off(self.a)  # the new standby understands the notes of the old holder
+        self.wait_view(self.b, state="running", without_quorum=True, holder=None)
+        self.site.heal()
+        self.wait_healthy(self.a)
+        self.assert_only_a_has_served_without_a_gap()
+
+        self.b.node.ctl("service", "move", "web")
+        self.wait_healthy(self.b)
+        self.count_changes(self.a, RTM_NEWADDR)
+        self.site.cut_off(self.a)  # and the old standby those of the new holder
+        self.wait_view(self.a, state="running", without_quorum=True, holder=None)
+        self.site.heal()
+        self.wait_healthy(self.b)
+        self.restart_daemon(self.a, current)
+        self.restart_supervisor(self.a)
+        self.wait_healthy(self.b)
+        self.assertEqual((self.count_changes(self.a, RTM_NEWADDR), self.count_changes(self.b, RTM_DELADDR)), (0, 0))
+        self.wait_owners(self.b)
 
 
 class TwoNetworks(Pair):
@@ -252,7 +353,7 @@ class TwoNetworks(Pair):
         self.supervise(self.a, "--priority", "20")
         self.wait_view(self.a, standbys=1, without_quorum=True)  # without a file, the start needs the tiebreaker
         run(["ip", "-n", self.net.hub, "link", "set", "w0", "nomaster"])
-        self.wait_view(self.a, standbys=1, state="no_holder")
+        self.wait_view(self.a, standbys=0, state="no_holder")
         for server in (self.a, self.b):
             self.count_changes(server, RTM_NEWADDR)
         self.site.heal()
