@@ -379,9 +379,11 @@ static bool apply_tiebreaker(struct run *r)
 	for (; tiebreaker_next(r->tiebreaker, read_clock(), &d); has_decided = true)
 		switch (d.kind) {
 		case TIEBREAKER_SEND_ROUND:
-			segment_send_round(r->plan.segment, r->tiebreaker, &d.note);
+			segment_send_round(r->plan.segment, r->tiebreaker, &d);
 			reporter_send_claim(&r->reporter, d.claim, policy_status(r->policy));
 			break;
+		case TIEBREAKER_REPORT_CLAIM: reporter_send_claim(&r->reporter, d.claim, policy_status(r->policy)); break;
+		case TIEBREAKER_ASK_AGAIN: segment_ask_tiebreaker(r->plan.segment); break;
 		case TIEBREAKER_SET_DEADLINES:
 			set_deadlines(r, (struct process_deadlines){
 						 .term_at = d.grant.stop_at.ns, .kill_at = d.grant.kill_at.ns});

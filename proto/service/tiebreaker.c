@@ -13,15 +13,6 @@
 #define ABSTAIN_MS 1000 /* added to two terms, for the serving node to get the lease */
 #define YIELDS_MAX 2    /* in a row; this node then keeps the lease */
 
-/* Every comparison with the clock goes through here, so that the deadline is always the next time that matters. */
-static bool is_due(struct tiebreaker *t, mono_t at)
-{
-	if (mono_reached(at, t->now))
-		return true;
-	t->deadline = mono_min(t->deadline, at);
-	return false;
-}
-
 static int64_t abstain_ms(const struct tiebreaker *t)
 {
 	return 2 * t->term_ms + ABSTAIN_MS;
@@ -228,8 +219,9 @@ static void accept_lease(struct tiebreaker *t)
 		t->abstain_until = mono_add_ms(t->now, abstain_ms(t));
 		drop_lease(t);
 		enter_phase(t, PHASE_WAITING);
-	} else {
+	} else if (tiebreaker_can_send_note(t, TIEBREAKER_LEASED)) {
 		enter_phase(t, PHASE_EVICTING);
+		t->must_send_note = true;
 	}
 }
 
@@ -312,13 +304,26 @@ static void advance_eviction(struct tiebreaker *t)
 
 static void advance_claim(struct tiebreaker *t)
 {
-	if (!may_claim(t))
+	if (!may_claim(t)) {
 		enter_phase(t, PHASE_WAITING);
-	else if (is_due(t, mono_add_ms(t->phase_since, tenth_ms(t))))
+		return;
+	}
+	if (!is_due(t, mono_add_ms(t->phase_since, tenth_ms(t))))
+		return;
+	if (tiebreaker_can_send_note(t, TIEBREAKER_SERVING))
 		begin_serving(t);
 }
 
-/* CLAIMING and EVICTING count from the note that announces them, which is the next decision. */
+static void begin_claim(struct tiebreaker *t)
+{
+	if (!tiebreaker_can_send_note(t, TIEBREAKER_CLAIMING))
+		return;
+	enter_phase(t, PHASE_CLAIMING);
+	t->must_send_note = true;
+}
+
+/* CLAIMING and EVICTING count from the note that announces them, which is the next decision. A phase waits
+ * until the packet budget has room for its note, which takes a round at most. */
 static void advance_phase(struct tiebreaker *t)
 {
 	if (t->phase == PHASE_CLAIMING)
@@ -328,7 +333,7 @@ static void advance_phase(struct tiebreaker *t)
 	if (t->phase == PHASE_EVICTING)
 		advance_eviction(t);
 	if (t->phase == PHASE_WAITING && may_claim(t))
-		enter_phase(t, PHASE_CLAIMING);
+		begin_claim(t);
 }
 
 /* ---- serving ---- */
@@ -416,17 +421,6 @@ static struct tiebreaker_note choose_note(struct tiebreaker *t)
 	return n;
 }
 
-/* Rounds are repeated sooner while one more lost packet could change a decision. */
-static bool is_round_due(struct tiebreaker *t)
-{
-	bool counts_silence = t->phase != PHASE_SERVING && !mono_is_never(t->silent_since) &&
-			      mono_since_ms(t->now, t->silent_since) < t->term_ms;
-	bool is_urgent = mono_before(t->now, t->reachable_until) &&
-			 (!t->has_reply || counts_silence || !mono_before(t->stranger_since, t->round_at));
-
-	return is_due(t, mono_add_ms(t->round_at, is_urgent ? retry_ms(t) : round_ms(t)));
-}
-
 /* While the lease decides alone, the cluster carries no claim. */
 static bool needs_claim(const struct tiebreaker *t, enum tiebreaker_role role)
 {
@@ -435,10 +429,11 @@ static bool needs_claim(const struct tiebreaker *t, enum tiebreaker_role role)
 	return role >= TIEBREAKER_CLAIMING;
 }
 
-static void update_claim(struct tiebreaker *t)
+static void update_claim(struct tiebreaker *t, enum tiebreaker_role role)
 {
-	struct claim own = make_claim(&t->self, t->self.note.role);
+	struct claim own = make_claim(&t->self, role);
 
+	t->claim_role = role;
 	if (t->view.count > 0) /* the daemon stores each new report, and a lone survivor has no reader */
 		t->serial++;
 	if (needs_claim(t, own.role))
@@ -447,15 +442,49 @@ static void update_claim(struct tiebreaker *t)
 		t->claim[0] = '\0';
 }
 
-static bool needs_round(struct tiebreaker *t, const struct tiebreaker_note *n)
+/* The packet budget may delay a note, but not a claim: a holder must object to another claim in time. */
+static bool step_claim(struct tiebreaker *t)
 {
+	enum tiebreaker_role role = choose_note(t).role;
+	bool has_claim = t->claim[0] != '\0';
+
+	if (!needs_claim(t, role) && !has_claim)
+		return false;
+	if (needs_claim(t, role) && has_claim && role == t->claim_role)
+		return false;
+	update_claim(t, role);
+	return true;
+}
+
+/* Other nodes then need no notes, and the packets of one service can stand for those of all. */
+static bool decides_by_lease_alone(struct tiebreaker *t, const struct tiebreaker_note *n)
+{
+	if (is_contested(t))
+		return false;
+	if (t->has_new_peer)
+		return false;
+	if (t->phase == PHASE_SERVING)
+		return n->role == TIEBREAKER_LEASED && !needs_extension(t);
+	if (t->phase != PHASE_WAITING)
+		return false;
+	if (is_out_of_touch(t))
+		return false;
+	if (!t->rivals.has_holder_serving)
+		return false;
+	return mono_is_never(t->silent_since);
+}
+
+static enum round_need find_round_need(struct tiebreaker *t, const struct tiebreaker_note *n)
+{
+	if (t->must_send_note)
+		return ROUND_REQUIRED;
 	if (n->role != t->self.note.role)
-		return true;
+		return n->role == TIEBREAKER_SERVING ? ROUND_REQUIRED : ROUND_CHANGED;
 	if (n->is_failing != t->self.note.is_failing)
-		return true;
-	if (needs_claim(t, n->role) != (t->claim[0] != '\0'))
-		return true;
-	return is_round_due(t);
+		return ROUND_CHANGED;
+	if (n->stop != t->self.note.stop)
+		return ROUND_REGULAR;
+	return decides_by_lease_alone(t, n) ? ROUND_IDLE : ROUND_REGULAR;
 }
 
 /* `held_until` is only as new as the last reading. */
@@ -466,20 +495,20 @@ static bool depends_on_other_lease(const struct tiebreaker *t)
 	return !t->has_lease && t->rivals.has_holder_serving;
 }
 
-static bool step_round(struct tiebreaker *t)
+static struct round step_round(struct tiebreaker *t)
 {
 	struct tiebreaker_note n = choose_note(t);
+	struct round r = tiebreaker_plan_round(t, find_round_need(t, &n), n.role);
 
-	if (!needs_round(t, &n))
-		return false;
+	if (!r.has_note)
+		return r;
 	t->must_read_lease = depends_on_other_lease(t);
 	/* Silence counts only while the tiebreaker answers. Otherwise this node may be the one that is cut off. */
 	t->silent_since = is_due(t, t->reachable_until) ? MONO_NEVER : mono_min(t->silent_since, t->now);
 	t->self.note = n;
-	t->round_at = t->now;
-	t->has_reply = false;
-	update_claim(t);
-	return true;
+	t->must_send_note = t->has_new_peer = false;
+	update_claim(t, n.role);
+	return r;
 }
 
 static void update_status(struct tiebreaker *t)
@@ -537,7 +566,19 @@ static bool take_flag(bool *flag)
 
 static bool decide(const struct tiebreaker *t, enum tiebreaker_decision_kind kind, struct tiebreaker_decision *ret)
 {
-	*ret = (struct tiebreaker_decision){kind, t->self.note, t->granted, t->claim};
+	*ret = (struct tiebreaker_decision){.kind = kind, .note = t->self.note, .grant = t->granted, .claim = t->claim};
+	return true;
+}
+
+static bool decide_round(struct tiebreaker *t, struct tiebreaker_decision *ret)
+{
+	struct round r = step_round(t);
+
+	if (!r.has_note && !r.has_request)
+		return false;
+	(void)decide(t, r.has_note ? TIEBREAKER_SEND_ROUND : TIEBREAKER_ASK_AGAIN, ret);
+	ret->asks_tiebreaker = r.has_request;
+	ret->is_idle = r.is_idle;
 	return true;
 }
 
@@ -554,8 +595,10 @@ bool tiebreaker_next(struct tiebreaker *t, mono_t now, struct tiebreaker_decisio
 		drop_lease(t);
 	update_status(t);
 	/* The note comes first: the others must know of a deadline before it applies. */
-	if (step_round(t))
-		return decide(t, TIEBREAKER_SEND_ROUND, ret);
+	if (decide_round(t, ret))
+		return true;
+	if (step_claim(t))
+		return decide(t, TIEBREAKER_REPORT_CLAIM, ret);
 	if (t->has_view && t->is_view_outdated) {
 		update_view(t);
 		return decide(t, TIEBREAKER_POLICY_CHANGED, ret);

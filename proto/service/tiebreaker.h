@@ -7,9 +7,9 @@
  *   WAITING --silence--> CLAIMING --no objection--> SERVING --the policy has stopped--> WAITING
  *   WAITING --lease----> EVICTING --no other claim-^        (at once, unless a node serves without a lease)
  *
- * In every round a candidate asks for the tiebreaker and for the address. The second request carries a note with its
- * role and priority. A node that is CLAIMING or SERVING also puts the note into its report to the cluster, as a claim
- * (rivals.h). A node that says LEASED does so while it sees such a claim.
+ * In every round a candidate asks for the address, with a note that has its role and priority. In every second round
+ * it also asks for the tiebreaker. A node that is CLAIMING or SERVING also puts the note into its report to the
+ * cluster, as a claim (rivals.h). A node that says LEASED does so while it sees such a claim.
  *
  * Two nodes never serve at once while either network carries their notes within a twentieth of the term. Each rule
  * holds for both networks, and a note on one of them is enough:
@@ -47,6 +47,8 @@
 #define TIEBREAKER_CLAIM_SIZE 23  /* as text, with the NUL */
 #define TIEBREAKER_PEERS_MAX  32  /* a further one replaces the one that was heard longest ago */
 #define TIEBREAKER_ROUND_MS   500 /* at most; otherwise a quarter of the term */
+/* In any second, or in any term if that is shorter. Further packets wait, and so does a start that needs one. */
+#define TIEBREAKER_PACKETS_MAX 8
 
 /* On the wire, and in the order of precedence. */
 enum tiebreaker_role {
@@ -76,6 +78,7 @@ struct tiebreaker;
 struct tiebreaker *tiebreaker_new(struct policy *policy, int64_t term_ms, int priority, mono_t now);
 void tiebreaker_free(struct tiebreaker *t);
 void tiebreaker_set_priority(struct tiebreaker *t, int priority);
+int64_t tiebreaker_round_ms(const struct tiebreaker *t);
 
 /* ---- facts from the clients' network ---- */
 
@@ -104,7 +107,9 @@ void tiebreaker_finish_release(struct tiebreaker *t, mono_t now);
 /* ---- decisions ---- */
 
 enum tiebreaker_decision_kind {
-	TIEBREAKER_SEND_ROUND,     /* ask for the tiebreaker, and for the address with `note`; report `claim` */
+	TIEBREAKER_SEND_ROUND,     /* ask for the address with `note`, and report `claim` */
+	TIEBREAKER_ASK_AGAIN,      /* for the tiebreaker alone, unless the last note could not be sent */
+	TIEBREAKER_REPORT_CLAIM,   /* report `claim`, and send no packet */
 	TIEBREAKER_SET_DEADLINES,  /* of the resources, to those of `grant` */
 	TIEBREAKER_ANNOUNCE,       /* the addresses again, because clients may have learned another owner */
 	TIEBREAKER_READ_LEASE,     /* report tiebreaker_await_lease() anew, if the daemon answers */
@@ -117,6 +122,12 @@ struct tiebreaker_decision {
 	struct tiebreaker_note note;
 	struct policy_grant grant;
 	const char *claim; /* empty if the report is to have none; valid until the next call */
+
+	/* Of TIEBREAKER_SEND_ROUND. */
+	bool asks_tiebreaker; /* after the note, unless that could not be sent */
+	/* The lease decides alone, and no node depends on the note. One service of an interface may send the round for
+	 * all. Such rounds fall on the multiples of tiebreaker_round_ms(), and ask for the tiebreaker on the even ones. */
+	bool is_idle;
 };
 
 struct tiebreaker_status {

@@ -11,11 +11,11 @@ void tiebreaker_set_mac(struct tiebreaker *t, const uint8_t mac[TIEBREAKER_MAC_S
 	memcpy(t->self.mac, mac, TIEBREAKER_MAC_SIZE);
 }
 
-/* Counted from the request, so that a slow reply can only shorten the deadline. */
+/* Counted from the note before the request, so that a slow reply can only shorten the deadline. */
 void tiebreaker_hear_reply(struct tiebreaker *t)
 {
 	t->has_reply = true;
-	t->reachable_until = mono_add_ms(t->round_at, t->term_ms - tenth_ms(t));
+	t->reachable_until = mono_add_ms(t->asked_round_at, t->term_ms - tenth_ms(t));
 }
 
 static struct peer *find_peer(struct tiebreaker *t, const uint8_t mac[TIEBREAKER_MAC_SIZE])
@@ -50,6 +50,14 @@ static int64_t choose_extra_silence_ms(const struct tiebreaker *t, mono_t now)
 	return (int64_t)(seed >> 32) % t->term_ms;
 }
 
+static bool hears_serving_peer(const struct tiebreaker *t)
+{
+	for (const struct peer *p = t->peers; p < t->peers + TIEBREAKER_PEERS_MAX; p++)
+		if (p->is_current && p->note.role >= TIEBREAKER_SERVING)
+			return true;
+	return false;
+}
+
 /* A candidate's kernel may answer before its note arrives, so an owner without a note counts when it answers again. */
 void tiebreaker_hear_owner(struct tiebreaker *t, const uint8_t mac[TIEBREAKER_MAC_SIZE], mono_t now)
 {
@@ -61,7 +69,9 @@ void tiebreaker_hear_owner(struct tiebreaker *t, const uint8_t mac[TIEBREAKER_MA
 	note_other_owner(t, now);
 	if (!p && mono_since_ms(now, t->awake_since) < t->term_ms) /* a frozen candidate, whose last note was missed */
 		listen_for_a_round(t, now);
-	if (t->phase != PHASE_SERVING || (p && p->note.role >= TIEBREAKER_SERVING))
+	if (t->phase != PHASE_SERVING)
+		return;
+	if (hears_serving_peer(t)) /* the notes decide; its other ports on the switch answer too, and send none */
 		return;
 	if (heard_ms > t->term_ms) {
 		t->stranger_since = now;
@@ -84,6 +94,7 @@ void tiebreaker_hear_note(
 			if (mono_before(other->heard_at, p->heard_at))
 				p = other;
 		*p = (struct peer){0};
+		t->has_new_peer = true;
 		memcpy(p->mac, mac, TIEBREAKER_MAC_SIZE);
 	}
 	if (!p->is_current || p->note.role != n->role || p->note.is_failing != n->is_failing) {

@@ -26,14 +26,21 @@ struct tiebreaker {
 
 	struct peer self; /* its note is the one that was sent last */
 	struct peer peers[TIEBREAKER_PEERS_MAX];
-	mono_t round_at;        /* when the last round was sent */
-	bool has_reply;         /* from the tiebreaker, to that round */
+	mono_t round_at;        /* when the last note was sent */
+	mono_t asked_at;        /* and the last request for the tiebreaker */
+	mono_t asked_round_at;  /* the last note before that request */
+	bool has_reply;         /* to that request */
 	mono_t reachable_until; /* the last reply counts until then */
 	mono_t silent_since;    /* the first round after which no owner was heard; MONO_NEVER: none was sent yet */
 	mono_t owner_heard_at;
 	const char *last_resort_reason; /* as the policy has it */
 	bool must_read_lease, must_announce;
 	mono_t announce_after;
+	bool must_send_note;                    /* it announces a phase */
+	bool was_idle;                          /* the last round */
+	bool has_new_peer;                      /* since then; it may not have heard this node's note */
+	mono_t sent_at[TIEBREAKER_PACKETS_MAX]; /* of the last packets, newest first */
+	int64_t sent_count;
 
 	/* An owner that sends no notes: a foreign host, or a candidate behind a switch that rewrites requests. */
 	mono_t stranger_since, stranger_until;
@@ -52,8 +59,18 @@ struct tiebreaker {
 	bool has_missed_renewal;           /* its lease ran out, and it has not seen a holder since */
 	struct rivals rivals;              /* of the others */
 	char claim[TIEBREAKER_CLAIM_SIZE]; /* its own, as sent last; may be empty */
+	enum tiebreaker_role claim_role;
 	uint16_t serial;
 };
+
+/* Every comparison with the clock goes through here, so that the deadline is always the next time that matters. */
+static inline bool is_due(struct tiebreaker *t, mono_t at)
+{
+	if (mono_reached(at, t->now))
+		return true;
+	t->deadline = mono_min(t->deadline, at);
+	return false;
+}
 
 static inline int64_t tenth_ms(const struct tiebreaker *t)
 {
@@ -92,5 +109,23 @@ static inline void drop_lease(struct tiebreaker *t)
 	t->has_lease = false;
 	t->must_release = t->is_view_outdated = true;
 }
+
+/* ---- tiebreaker_rounds.c ---- */
+
+enum round_need {
+	ROUND_IDLE,     /* the lease decides alone */
+	ROUND_REGULAR,  /* one note per round */
+	ROUND_CHANGED,  /* a note at once, if the budget has room */
+	ROUND_REQUIRED, /* a note at once, because safety depends on it */
+};
+
+struct round {
+	bool has_note, has_request, is_idle;
+};
+
+/* Returns the packets that are due, and counts them as sent. `role` is that of the next note. */
+struct round tiebreaker_plan_round(struct tiebreaker *t, enum round_need need, enum tiebreaker_role role);
+/* Has the budget room for a ROUND_REQUIRED with this role now? */
+bool tiebreaker_can_send_note(struct tiebreaker *t, enum tiebreaker_role role);
 
 #endif

@@ -7,6 +7,7 @@
  * - Two machines answer for the address only if both networks failed between them within the last term and a bit.
  * - A machine says that it serves only while its deadline or its lease lasts, or as it begins.
  * - A machine answers only under a lease, or within a term of a reply from the tiebreaker.
+ * - A machine sends at most TIEBREAKER_PACKETS_MAX requests in any second.
  * The scenarios add limits for gaps. */
 #include <stdio.h>
 #include <stdlib.h>
@@ -57,6 +58,7 @@ struct machine {
 	struct policy_order order;
 	mono_t kill_at, lease_end;
 	int64_t reply_ms;
+	mono_t sent_at[TIEBREAKER_PACKETS_MAX]; /* newest first */
 	struct frame inbox[INBOX];
 	size_t frame_count;
 	struct sim_report report; /* the last report that its daemon got */
@@ -79,7 +81,8 @@ static struct site {
 	int64_t now_ms;
 	int64_t lost_ms[MACHINES][MACHINES], cut_ms[MACHINES][MACHINES]; /* the last failure of each network */
 	int64_t gap_ms, overlap_ms; /* in total */
-	unsigned starts;
+	unsigned starts, busy_rounds;
+	bool shares_idle_rounds;
 
 	unsigned sides_with_tiebreaker; /* fault: a mask */
 	unsigned loss_percent;          /* fault */
@@ -131,20 +134,42 @@ static bool send_frame(unsigned from, unsigned to, struct frame f)
 	return true;
 }
 
-static void send_round(unsigned i, const struct tiebreaker_note *note)
+static void count_packet(unsigned i)
+{
+	mono_t *sent_at = w->machines[i].sent_at, oldest = sent_at[TIEBREAKER_PACKETS_MAX - 1];
+
+	if (oldest.ns && mono_since_ms(read_clock(i), oldest) < 1000)
+		fail_msg("SEED=%llu, %lld ms: %u exceeds the packet budget", (unsigned long long)w->seed,
+			(long long)w->now_ms, i);
+	memmove(sent_at + 1, sent_at, (TIEBREAKER_PACKETS_MAX - 1) * sizeof(*sent_at));
+	sent_at[0] = read_clock(i);
+}
+
+static void ask_tiebreaker(unsigned i)
+{
+	count_packet(i);
+	if ((w->sides_with_tiebreaker & NODE(w->machines[i].side)) &&
+		send_frame(i, i, (struct frame){.kind = FRAME_REPLY}))
+		w->machines[i].reply_ms = w->now_ms;
+}
+
+/* Another service may send an idle round, which then has the same answers but no note. */
+static void send_round(unsigned i, const struct tiebreaker_decision *d)
 {
 	struct frame f = {.kind = FRAME_NOTE};
 
 	if (w->s->traces)
-		printf("%lld ms: %u sends role %d\n", (long long)w->now_ms, i, note->role);
-	if (!w->strips_notes)
-		tiebreaker_encode_note(note, f.note);
+		printf("%lld ms: %u sends role %d%s%s\n", (long long)w->now_ms, i, d->note.role,
+			d->is_idle ? ", idle" : "", d->asks_tiebreaker ? ", asks" : "");
+	if (!w->strips_notes && !(d->is_idle && w->shares_idle_rounds))
+		tiebreaker_encode_note(&d->note, f.note);
+	count_packet(i);
+	w->busy_rounds += !d->is_idle;
 	for (unsigned k = 0; k < w->count; k++)
 		if (k != i && send_frame(i, k, f) && answers(k))
 			(void)send_frame(k, i, (struct frame){.kind = FRAME_OWNER});
-	if ((w->sides_with_tiebreaker & NODE(w->machines[i].side)) &&
-		send_frame(i, i, (struct frame){.kind = FRAME_REPLY}))
-		w->machines[i].reply_ms = w->now_ms;
+	if (d->asks_tiebreaker)
+		ask_tiebreaker(i);
 }
 
 static void receive_frames(unsigned i)
@@ -296,8 +321,12 @@ static bool apply_tiebreaker(unsigned i)
 		assert_true(count < 20);
 		if (d.kind == TIEBREAKER_SEND_ROUND) {
 			check_note(i, &d.note);
-			send_round(i, &d.note);
+			send_round(i, &d);
 			(void)snprintf(m->claim, sizeof(m->claim), "%s", d.claim);
+		} else if (d.kind == TIEBREAKER_REPORT_CLAIM) {
+			(void)snprintf(m->claim, sizeof(m->claim), "%s", d.claim);
+		} else if (d.kind == TIEBREAKER_ASK_AGAIN) {
+			ask_tiebreaker(i);
 		} else if (d.kind == TIEBREAKER_SET_DEADLINES) {
 			m->kill_at = d.grant.kill_at;
 		} else if (d.kind == TIEBREAKER_RELEASE_LEASE) {
@@ -462,7 +491,7 @@ static int end_site(void **state)
 static void reset_counts(void)
 {
 	w->gap_ms = w->overlap_ms = 0;
-	w->starts = 0;
+	w->starts = w->busy_rounds = 0;
 }
 
 static void expect_undisturbed_service(void)
@@ -486,6 +515,7 @@ static unsigned start_site(uint64_t seed, unsigned count, int priority_step)
 	w->s = sim_new(seed, NODE(count) - 1);
 	w->seed = seed;
 	w->count = count;
+	w->shares_idle_rounds = sim_random(w->s, 2);
 	w->sides_with_tiebreaker = NODE(0);
 	sim_run(w->s, 3000);
 	for (unsigned i = 0; i < count; i++) {
@@ -964,16 +994,30 @@ static void candidates_whose_notes_are_stripped_settle_on_one_owner(void **state
 	}
 }
 
+static void every_round_is_idle_while_the_lease_decides_alone(void **state)
+{
+	(void)state;
+	FOR_SEEDS(SEEDS / 2)
+	{
+		(void)start_site(seed, 2 + seed % 2, 1);
+		run_for(2000);
+		reset_counts();
+		run_for(10000);
+		assert_int_equal(w->busy_rounds, 0);
+	}
+}
+
 static void a_note_has_a_fixed_encoding(void **state)
 {
 	uint8_t bytes[TIEBREAKER_NOTE_SIZE];
 	struct tiebreaker_note note;
 
 	(void)state;
-	tiebreaker_encode_note(&(struct tiebreaker_note){TIEBREAKER_SERVING, true, 1000, 0x010203040506}, bytes);
-	assert_memory_equal(bytes, "p2TB\x04\x01\x03\xe8\1\2\3\4\5\6", sizeof(bytes));
+	tiebreaker_encode_note(&(struct tiebreaker_note){TIEBREAKER_SERVING, true, 1000, 0x010203040506, true}, bytes);
+	assert_memory_equal(bytes, "p2TB\x04\x03\x03\xe8\1\2\3\4\5\6", sizeof(bytes));
 	assert_true(tiebreaker_decode_note(bytes, &note) && note.is_failing && note.priority == 1000);
 	assert_int_equal(note.stop, 0x010203040506);
+	assert_true(note.misses_tiebreaker);
 	assert_false(tiebreaker_decode_note((const uint8_t *)"p2TB\x06\x00\x00\x00\0\0\0\0\0", &note));
 	assert_false(tiebreaker_decode_note((const uint8_t *)"p2TB\x04\x00\x03\xe9\0\0\0\0\0", &note));
 }
@@ -1002,6 +1046,7 @@ int main(void)
 		cmocka_unit_test(a_standby_that_missed_a_stop_hears_of_it_on_the_segment),
 		cmocka_unit_test(a_drained_standby_does_not_take_over),
 		cmocka_unit_test(candidates_whose_notes_are_stripped_settle_on_one_owner),
+		cmocka_unit_test(every_round_is_idle_while_the_lease_decides_alone),
 		cmocka_unit_test(a_note_has_a_fixed_encoding),
 	};
 

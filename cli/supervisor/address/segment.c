@@ -28,6 +28,7 @@ struct segment {
 	struct mnl_socket *requests;
 	struct link_state link;
 	int fd;
+	bool has_sent_note;
 	struct vip source;
 	int64_t source_at;
 };
@@ -50,18 +51,26 @@ static void follow_interface(struct segment *s)
 	}
 }
 
-void segment_send_round(struct segment *s, struct tiebreaker *t, const struct tiebreaker_note *note)
+/* A reply moves the deadline, so the tiebreaker is not asked unless the note has left. */
+void segment_ask_tiebreaker(struct segment *s)
+{
+	if (s->has_sent_note)
+		(void)probe_send(s->fd, &s->link, &s->source, &s->targets[TARGET_TIEBREAKER], NULL);
+}
+
+void segment_send_round(struct segment *s, struct tiebreaker *t, const struct tiebreaker_decision *d)
 {
 	const struct vip *address = &s->targets[TARGET_ADDRESS];
 	uint8_t bytes[TIEBREAKER_NOTE_SIZE];
 
 	follow_interface(s);
 	tiebreaker_set_mac(t, s->link.mac);
-	tiebreaker_encode_note(note, bytes);
-	/* An ARP request without a source is answered whatever the owner's routes and rp_filter say. A reply from the
-	 * tiebreaker moves the deadline, so it is not asked unless the note has left. */
-	if (s->fd >= 0 && probe_send(s->fd, &s->link, address->family == AF_INET ? NULL : &s->source, address, bytes))
-		(void)probe_send(s->fd, &s->link, &s->source, &s->targets[TARGET_TIEBREAKER], NULL);
+	tiebreaker_encode_note(&d->note, bytes);
+	/* An ARP request without a source is answered whatever the owner's routes and rp_filter say. */
+	s->has_sent_note =
+		s->fd >= 0 && probe_send(s->fd, &s->link, address->family == AF_INET ? NULL : &s->source, address, bytes);
+	if (d->asks_tiebreaker)
+		segment_ask_tiebreaker(s);
 }
 
 static bool read_note(const struct probe_packet *p, struct tiebreaker_note *ret)

@@ -30,6 +30,7 @@ int segment_fd(const struct segment *s);
 /* Reports what has arrived. */
 void segment_receive(struct segment *s, struct tiebreaker *t);
 /* Carries out TIEBREAKER_SEND_ROUND. A failure counts as packet loss. */
-void segment_send_round(struct segment *s, struct tiebreaker *t, const struct tiebreaker_note *note);
+void segment_send_round(struct segment *s, struct tiebreaker *t, const struct tiebreaker_decision *d);
+void segment_ask_tiebreaker(struct segment *s);
 
 #endif
