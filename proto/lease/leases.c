@@ -115,7 +115,7 @@ static void deliver_to_self(struct leases *l, const struct leases_decision *d, m
 	if (d->kind == LEASES_ASK)
 		(void)voter_handle_request(l, d->id | LEASE_OWN_REF, &l->self, &d->ask, now);
 	else if (d->kind == LEASES_ANSWER)
-		wants_handle_answer(l, d->id, 0, &d->answer, now);
+		(void)wants_handle_answer(l, d->id, 0, &d->answer, now);
 	else if (d->kind == LEASES_VOTERS_ASK)
 		voters_handle_request(l, d->id | LEASE_OWN_REF, &l->self, d->text, now);
 	else if (d->kind == LEASES_VOTERS_ANSWER)
@@ -140,6 +140,18 @@ static void advance(struct leases *l, wall_t wall, mono_t now)
 		wants_tick(l, wall, now);
 		value_ops_tick(l, now);
 	} while (l->to_self.end > 0);
+}
+
+/* The same after a message that affects only one lease, whose want may be NULL. The renewals of all leases arrive
+ * together, so visiting every lease for each would take quadratic time. The others have their own deadlines. */
+static void advance_one(struct leases *l, struct want *w, wall_t wall, mono_t now)
+{
+	voters_tick(l, wall, now);
+	if (w)
+		want_tick(l, w, wall, now);
+	value_ops_tick(l, now);
+	if (l->to_self.end > 0)
+		advance(l, wall, now);
 }
 
 /* ---- life cycle ---- */
@@ -380,15 +392,19 @@ void leases_asked(
 		if (voter_handle_request(l, ref, sender, a, now) && a->what == LEASE_GIVE)
 			candidate_handle_release(l, a, wall, now);
 	}
-	advance(l, wall, now);
+	if (a->what == LEASE_TAKE || a->what == LEASE_LOOK)
+		advance_one(l, want_find(l, a->name), wall, now);
+	else
+		advance(l, wall, now);
 }
 
 void leases_answered(struct leases *l, uint64_t id, int err, const struct lease_answer *a, wall_t wall, mono_t now)
 {
 	read_clocks(l, wall, now);
-	if (!forward_answer(l, id, err, a) && !round_handle_probe(l, id, err, a))
-		wants_handle_answer(l, id, err, a, now);
-	advance(l, wall, now);
+	if (forward_answer(l, id, err, a) || round_handle_probe(l, id, err, a))
+		advance(l, wall, now);
+	else
+		advance_one(l, wants_handle_answer(l, id, err, a, now), wall, now);
 }
 
 void leases_voters_asked(

@@ -34,6 +34,15 @@ struct lease_name *table_find(const struct leases *l, const char *name)
 	return found ? l->voter.names[i] : NULL;
 }
 
+struct lease_name *table_find_after(const struct leases *l, const char *name)
+{
+	bool found;
+	size_t i = find_index(&l->voter, name, &found);
+
+	i += found;
+	return i < l->voter.name_count ? l->voter.names[i] : NULL;
+}
+
 void table_drop_stale_waiters(struct lease_name *n, mono_t now)
 {
 	size_t kept = 0;

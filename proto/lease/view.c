@@ -109,18 +109,12 @@ bool leases_waiter_at(const struct leases *l, const char *name, size_t i, mono_t
 
 static const char *next_name(const struct leases *l, const char *name)
 {
-	const char *next = NULL;
+	const struct lease_name *n = table_find_after(l, name);
+	const struct want *w = want_find_after(l, name);
 
-	for (size_t i = 0; i < l->voter.name_count && !next; i++)
-		if (strcmp(l->voter.names[i]->name, name) > 0)
-			next = l->voter.names[i]->name;
-	list_each (node, &l->wants.all) {
-		const char *other = list_entry(node, struct want, node)->name;
-
-		if (strcmp(other, name) > 0 && (!next || strcmp(other, next) < 0))
-			next = other;
-	}
-	return next;
+	if (n && (!w || strcmp(n->name, w->name) <= 0))
+		return n->name;
+	return w ? w->name : NULL;
 }
 
 bool leases_after(const struct leases *l, const char *name, mono_t now, struct leases_view *ret)

@@ -118,6 +118,8 @@ const struct waiter *voter_first_waiter(const struct lease_name *n, const struct
 /* ---- table.c ---- */
 
 struct lease_name *table_find(const struct leases *l, const char *name);
+/* The first entry whose name sorts after `name`; NULL if there is none. */
+struct lease_name *table_find_after(const struct leases *l, const char *name);
 /* Finds or adds the name. Returns NULL if the table is full of names that are in use. */
 struct lease_name *table_get(struct leases *l, const char *name, mono_t now);
 void table_load(struct leases *l, const struct leases_kept *k, mono_t now);

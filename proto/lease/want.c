@@ -7,15 +7,35 @@
 #define RETRY_MS      250  /* the longest want_retry_ms() */
 #define SOON_MS       20   /* the longest want_soon_ms() */
 
+/* The number of wants whose names do not sort after `name`. */
+static size_t count_up_to(const struct wants *wants, const char *name)
+{
+	size_t low = 0, high = wants->count;
+
+	while (low < high) {
+		size_t mid = (low + high) / 2;
+
+		if (strcmp(wants->by_name[mid]->name, name) <= 0)
+			low = mid + 1;
+		else
+			high = mid;
+	}
+	return low;
+}
+
 struct want *want_find(const struct leases *l, const char *name)
 {
-	list_each (node, &l->wants.all) {
-		struct want *w = list_entry(node, struct want, node);
+	size_t count = count_up_to(&l->wants, name);
+	struct want *w = count > 0 ? l->wants.by_name[count - 1] : NULL;
 
-		if (strcmp(w->name, name) == 0)
-			return w;
-	}
-	return NULL;
+	return w && strcmp(w->name, name) == 0 ? w : NULL;
+}
+
+struct want *want_find_after(const struct leases *l, const char *name)
+{
+	size_t i = count_up_to(&l->wants, name);
+
+	return i < l->wants.count ? l->wants.by_name[i] : NULL;
 }
 
 bool want_is_drained(const struct leases *l, const struct want *w)
@@ -75,25 +95,44 @@ void wants_change_voters(struct leases *l, bool is_new_epoch, mono_t now)
 		follow_electorate(l, list_entry(node, struct want, node), is_new_epoch, now);
 }
 
+static void find_shortest_term(struct wants *wants)
+{
+	wants->shortest_term_ms = LEASE_TERM_MS_MAX;
+	for (size_t i = 0; i < wants->count; i++)
+		wants->shortest_term_ms = min_ms(wants->shortest_term_ms, wants->by_name[i]->how.term_ms);
+}
+
 struct want *want_new(struct leases *l, const char *name, const struct leases_want *how, mono_t now)
 {
+	struct wants *wants = &l->wants;
 	struct want *w = xcalloc(1, sizeof(*w));
+	size_t i = count_up_to(wants, name);
 
+	assert(wants->count < LEASES_WANTS_MAX);
 	(void)text_copy(w->name, sizeof(w->name), bytes_str(name));
 	w->how = *how;
 	w->client = 1 + rng_below(l->rng, (uint64_t)LEASE_NUMBER_MAX - 1);
 	w->since = now;
 	w->state = WANT_READY;
-	list_append(&l->wants.all, &w->node);
-	l->wants.count++;
+	list_append(&wants->all, &w->node);
+	memmove(&wants->by_name[i + 1], &wants->by_name[i], (wants->count - i) * sizeof(struct want *));
+	wants->by_name[i] = w;
+	wants->count++;
+	find_shortest_term(wants);
 	follow_electorate(l, w, false, now);
 	return w;
 }
 
 void want_free(struct leases *l, struct want *w)
 {
+	struct wants *wants = &l->wants;
+	size_t next = count_up_to(wants, w->name);
+
+	assert(next > 0 && wants->by_name[next - 1] == w);
+	memmove(&wants->by_name[next - 1], &wants->by_name[next], (wants->count - next) * sizeof(struct want *));
+	wants->count--;
+	find_shortest_term(wants);
 	list_remove(&w->node);
-	l->wants.count--;
 	free(w->voters);
 	free(w);
 }
@@ -404,58 +443,66 @@ static bool counts_late_promises(const struct leases *l, const struct want *w)
 	       (w->state == WANT_HELD || (w->state == WANT_TAKING && voters_are_agreed(l)));
 }
 
-void wants_handle_answer(struct leases *l, uint64_t id, int err, const struct lease_answer *a, mono_t now)
+/* Returns false if `id` is no request to this voter. */
+static bool handle_answer(struct leases *l, struct want *w, struct want_voter *v, uint64_t id, int err,
+	const struct lease_answer *a, mono_t now)
 {
-	list_each (node, &l->wants.all) {
-		struct want *w = list_entry(node, struct want, node);
-
-		for (size_t i = 0; i < w->voter_count; i++) {
-			struct want_voter *v = &w->voters[i];
-
-			if (v->extension_id == id) {
-				v->extension_id = 0;
-				if (!err && a->vote == LEASE_YES && a->version >= LEASE_WIRE_VERSION)
-					count_promise(l, w, v, v->extension_asked_at, LEASE_EXTENSION_MS, now);
-				return;
-			}
-			if (v->late_id == id) {
-				v->late_id = 0;
-				if (!err && a->vote == LEASE_YES && counts_late_promises(l, w))
-					count_promise(l, w, v, v->late_asked_at, want_term_ms(w), now);
-				if (!err && a->is_writing) {
-					v->is_unreachable &= v->was_forwarded;
-					candidate_wait_for_disk(w, v, now);
-				}
-				return;
-			}
-			if (v->id != id)
-				continue;
-			v->id = v->late_id = 0;
-			if (v->what == LEASE_GIVE)
-				return;
-			if (err || a->vote == LEASE_UNREACHABLE) {
-				note_failure(v);
-				v->next = mono_add_ms(now, want_retry_ms(w));
-			} else {
-				record_answer(l, w, v, a, now);
-			}
-			return;
-		}
+	if (v->extension_id == id) {
+		v->extension_id = 0;
+		if (!err && a->vote == LEASE_YES && a->version >= LEASE_WIRE_VERSION)
+			count_promise(l, w, v, v->extension_asked_at, LEASE_EXTENSION_MS, now);
+		return true;
 	}
+	if (v->late_id == id) {
+		v->late_id = 0;
+		if (!err && a->vote == LEASE_YES && counts_late_promises(l, w))
+			count_promise(l, w, v, v->late_asked_at, want_term_ms(w), now);
+		if (!err && a->is_writing) {
+			v->is_unreachable &= v->was_forwarded;
+			candidate_wait_for_disk(w, v, now);
+		}
+		return true;
+	}
+	if (v->id != id)
+		return false;
+	v->id = v->late_id = 0;
+	if (v->what == LEASE_GIVE)
+		return true;
+	if (err || a->vote == LEASE_UNREACHABLE) {
+		note_failure(v);
+		v->next = mono_add_ms(now, want_retry_ms(w));
+	} else {
+		record_answer(l, w, v, a, now);
+	}
+	return true;
+}
+
+struct want *wants_handle_answer(struct leases *l, uint64_t id, int err, const struct lease_answer *a, mono_t now)
+{
+	for (size_t k = 0; k < l->wants.count; k++) {
+		struct want *w = l->wants.by_name[k];
+
+		for (size_t i = 0; i < w->voter_count; i++)
+			if (handle_answer(l, w, &w->voters[i], id, err, a, now))
+				return w;
+	}
+	return NULL;
 }
 
 /* ---- time ---- */
 
+void want_tick(struct leases *l, struct want *w, wall_t wall, mono_t now)
+{
+	if (!want_is_held(w))
+		candidate_tick(l, w, wall, now);
+	if (want_is_held(w))
+		holder_tick(l, w, now);
+}
+
 void wants_tick(struct leases *l, wall_t wall, mono_t now)
 {
-	list_each (node, &l->wants.all) {
-		struct want *w = list_entry(node, struct want, node);
-
-		if (!want_is_held(w))
-			candidate_tick(l, w, wall, now);
-		if (want_is_held(w))
-			holder_tick(l, w, now);
-	}
+	list_each (node, &l->wants.all)
+		want_tick(l, list_entry(node, struct want, node), wall, now);
 }
 
 static mono_t want_deadline(const struct leases *l, const struct want *w)

@@ -100,6 +100,8 @@ struct prefer_backoff {
 struct wants {
 	struct list all;
 	size_t count;
+	struct want *by_name[LEASES_WANTS_MAX]; /* the same, in byte order */
+	int64_t shortest_term_ms;               /* of all */
 	bool is_drained;
 	bool is_extending;
 	mono_t extending_since;
@@ -110,6 +112,8 @@ struct wants {
 /* ---- want.c ---- */
 
 struct want *want_find(const struct leases *l, const char *name);
+/* The first want whose name sorts after `name`; NULL if there is none. */
+struct want *want_find_after(const struct leases *l, const char *name);
 struct want *want_new(struct leases *l, const char *name, const struct leases_want *how, mono_t now);
 void want_free(struct leases *l, struct want *w);
 bool want_is_drained(const struct leases *l, const struct want *w);
@@ -129,11 +133,14 @@ void want_ask_all(struct leases *l, struct want *w, enum lease_do what, mono_t n
 void want_give_back(struct leases *l, struct want *w, const struct peer_id *next, mono_t now);
 struct leases_decision *want_report(struct leases *l, const struct want *w, enum leases_decision_kind kind);
 
-void wants_handle_answer(struct leases *l, uint64_t id, int err, const struct lease_answer *a, mono_t now);
+/* Returns the want that sent the request; NULL if none awaits the answer. */
+struct want *wants_handle_answer(struct leases *l, uint64_t id, int err, const struct lease_answer *a, mono_t now);
 /* The electorate has changed. Promises of different epochs never count together (L-08). */
 void wants_change_voters(struct leases *l, bool is_new_epoch, mono_t now);
 /* Asks this voter again at once; NULL means all. */
 void wants_wake(struct leases *l, const struct peer_id *peer, mono_t now);
+/* May free the want. */
+void want_tick(struct leases *l, struct want *w, wall_t wall, mono_t now);
 void wants_tick(struct leases *l, wall_t wall, mono_t now);
 mono_t wants_deadline(const struct leases *l);
 
