@@ -376,11 +376,13 @@ static bool gives_back_own_promise(
 bool voter_handle_request(
 	struct leases *l, uint64_t ref, const struct peer_id *from, const struct lease_ask *a, mono_t now)
 {
-	struct lease_answer answer = {.list = l->list, .vote = LEASE_YES, .version = LEASE_WIRE_VERSION};
+	struct lease_answer answer = {.vote = LEASE_YES, .version = LEASE_WIRE_VERSION};
 	struct lease_name *n = NULL;
 	uint64_t store_id = 0;
 	bool may_ask = lease_is_member(l, from) || gives_back_own_promise(l, from, a, now);
 
+	if (a->epoch == 0) /* otherwise the sender has no use for it */
+		answer.list = l->list;
 	if (!may_ask || lease_is_duplicate(l, &l->self) || lease_is_duplicate(l, from))
 		answer.vote = LEASE_NO_VOTE;
 	else if (a->what == LEASE_GIVE)

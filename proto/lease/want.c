@@ -245,6 +245,15 @@ static void give_up_request(const struct leases *l, const struct want *w, struct
 	}
 }
 
+/* A voter of version 2 compares snapshots only without an agreed voter set (L-04). It may have been downgraded since
+ * its last answer, so the snapshot is named again after any failure. */
+static bool needs_snapshot(const struct leases *l, const struct want_voter *v)
+{
+	bool has_agreed = v->has_answered && v->answer.vote == LEASE_YES && !v->is_unreachable;
+
+	return !voters_are_agreed(l) || !has_agreed || v->answer.version < LEASE_WIRE_VERSION;
+}
+
 static struct leases_decision *queue_ask(
 	struct leases *l, const struct want *w, struct want_voter *v, enum lease_do what)
 {
@@ -254,7 +263,7 @@ static struct leases_decision *queue_ask(
 
 	d->ask = (struct lease_ask){.what = what,
 		.longest_ms = longest_ms > LEASE_TERM_MS ? longest_ms : 0,
-		.list = l->list,
+		.list = needs_snapshot(l, v) ? l->list : (struct lease_list){0},
 		.version = LEASE_WIRE_VERSION,
 		.epoch = voters_are_agreed(l) ? l->voters.config.epoch : 0,
 		.client = w->client,
