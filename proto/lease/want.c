@@ -371,12 +371,21 @@ void wants_wake(struct leases *l, const struct peer_id *peer, mono_t now)
 
 /* ---- answers ---- */
 
-/* A third of the term after the request, or a little earlier: all leases of one term renew together, so that the voters
- * wake up once for them. Each node has its own phase. */
+/* A third of the term. It is shortened by up to a tenth if that makes it a multiple of the node's shortest period. */
+static int64_t renewal_period_ms(const struct leases *l, int64_t term_ms)
+{
+	int64_t period_ms = term_ms / 3, excess_ms = period_ms % (l->wants.shortest_term_ms / 3);
+
+	return excess_ms <= period_ms / 10 ? period_ms - excess_ms : period_ms;
+}
+
+/* At most one period after the request. All periods count from one origin, so that the leases of a node renew together
+ * and share wakeups and packets. Each node has its own origin. */
 static mono_t next_renewal(const struct leases *l, mono_t asked_at, int64_t term_ms)
 {
-	int64_t period = term_ms / 3 * NS_PER_MS;
-	int64_t phase = (asked_at.ns - (int64_t)(l->secret[0] * period / 256)) % period;
+	int64_t period = renewal_period_ms(l, term_ms) * NS_PER_MS;
+	int64_t origin = (l->secret[0] << 8 | l->secret[1]) * NS_PER_MS;
+	int64_t phase = (asked_at.ns - origin) % period;
 
 	return mono_add_ns(asked_at, period - (phase < 0 ? phase + period : phase));
 }

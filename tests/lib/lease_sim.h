@@ -48,6 +48,7 @@ struct sim_node {
 	struct peer_id id;
 	struct rng_seeded rng;
 	unsigned overdue_ticks;
+	uint64_t ticks;            /* of the lease module, at its deadline */
 	enum leases_origin origin; /* of its next start */
 	int64_t timer_at[3];       /* of the lease module, the registry and the channels; 0 = not set */
 	int64_t started_at, sync_after;
@@ -63,6 +64,7 @@ struct sim_node {
 	int64_t disk_delay_ms; /* fault: added to each write */
 	bool is_old;         /* it sends and understands only wire version 1; set it while the daemon is down */
 	bool lacks_channels; /* it has one stream per request, as protocol version 2 does; set it before it runs */
+	uint64_t channel_writes, channel_bytes; /* of its requests */
 	uint64_t written_channel; /* the one that it wrote to last */
 	uint64_t stalled_channel; /* fault: what it writes to this one never arrives */
 };

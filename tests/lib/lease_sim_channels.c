@@ -81,6 +81,8 @@ static void execute_decision(struct lease_sim *s, unsigned node, const struct ch
 		break;
 	case CHANNEL_WRITE:
 		n->written_channel = d->channel;
+		n->channel_writes++;
+		n->channel_bytes += d->text.len;
 		if (d->channel != n->stalled_channel)
 			town_write_stream(s->town, node, d->channel, false, d->text);
 		break;

@@ -248,6 +248,7 @@ static void on_timer(void *arg, unsigned node, uint32_t what)
 		channels_tick(n->channels, sim_mono(s, n));
 	} else if (mono_reached(leases_deadline(n->leases), sim_mono(s, n))) {
 		leases_tick(n->leases, CLOCKS(s, n));
+		n->ticks++;
 		/* A deadline that stays in the past would make the daemon spin. */
 		assert_true(++n->overdue_ticks < 20);
 	}

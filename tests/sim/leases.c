@@ -339,6 +339,85 @@ static void a_change_without_a_copy_of_the_values_is_found(void **state)
 	expect_to_find(SIM_BUG_NO_COPY);
 }
 
+/* ---- the cost of renewals ---- */
+
+#define IDLE_MS 30000
+
+struct cost {
+	uint64_t wakeups, writes, requests, bytes; /* of the holder, in IDLE_MS */
+};
+
+/* The first of three nodes takes every name at a random time, with the terms in turn. */
+static struct cost measure_renewals(uint64_t seed, const int64_t *terms_ms, size_t term_count, unsigned loss_percent)
+{
+	struct lease_sim *s = sim_new_with_cores(seed, 7, true);
+	struct sim_node *holder = &s->nodes[0];
+	struct cost cost;
+
+	sim_run(s, 15000);
+	for (unsigned name = 0; name < SIM_NAMES_MAX; name++) {
+		int64_t term_ms = terms_ms[name % term_count];
+
+		sim_take(s, 0, name, (struct leases_want){.term_ms = term_ms, .margin_ms = 10}, false);
+		sim_run(s, (int64_t)sim_random(s, 100));
+	}
+	sim_run(s, 5000);
+	s->loss_percent = loss_percent;
+	s->messages = holder->ticks = holder->channel_writes = holder->channel_bytes = 0;
+	sim_run(s, IDLE_MS);
+	/* Half of the messages are answers. */
+	cost = (struct cost){holder->ticks, holder->channel_writes, s->messages / 2, holder->channel_bytes};
+	printf("%llu wakeups, %llu writes, %llu requests, %llu bytes\n", (unsigned long long)cost.wakeups,
+		(unsigned long long)cost.writes, (unsigned long long)cost.requests, (unsigned long long)cost.bytes);
+	for (unsigned name = 0; name < SIM_NAMES_MAX; name++) {
+		assert_int_equal(sim_holder(s, name), 0);
+		assert_int_equal(holder->clients[name].losses, 0);
+	}
+	assert_string_equal(s->violation, "");
+	sim_free(s);
+	return cost;
+}
+
+static void all_leases_of_a_term_share_one_wakeup_and_one_write_per_voter(void **state)
+{
+	const uint64_t rounds = IDLE_MS / 333;
+	struct cost c = measure_renewals(seeds_first(), (int64_t[]){1000}, 1, 0);
+
+	(void)state;
+	assert_in_range(c.wakeups, rounds - 1, rounds + 2);
+	assert_int_equal(c.writes, 2 * c.wakeups);
+	assert_int_equal(c.requests, SIM_NAMES_MAX * c.writes);
+	assert_in_range(c.bytes / c.requests, 100, 220); /* with the snapshot, a request has over 300 */
+}
+
+static void longer_terms_join_the_renewals_of_the_shortest(void **state)
+{
+	const uint64_t rounds = IDLE_MS / 333;
+	struct cost c = measure_renewals(seeds_first(), (int64_t[]){1000, 2000, 5000, 10000}, 4, 0);
+
+	(void)state;
+	assert_in_range(c.wakeups, rounds - 1, rounds + 2);
+	assert_int_equal(c.writes, 2 * c.wakeups);
+}
+
+static void a_term_is_not_renewed_much_more_often_to_join_another(void **state)
+{
+	const uint64_t rounds = IDLE_MS / 333 + IDLE_MS / 500;
+	struct cost c = measure_renewals(seeds_first(), (int64_t[]){1000, 1500}, 2, 0);
+
+	(void)state;
+	assert_in_range(c.requests, SIM_NAMES_MAX * (rounds - 2), SIM_NAMES_MAX * (rounds + 3));
+}
+
+static void lost_packets_do_not_scatter_the_renewals(void **state)
+{
+	const uint64_t rounds = IDLE_MS / 333;
+	struct cost c = measure_renewals(seeds_first(), (int64_t[]){1000, 10000}, 2, 5);
+
+	(void)state;
+	assert_in_range(c.wakeups, rounds - 1, 2 * rounds);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -347,6 +426,10 @@ int main(void)
 		cmocka_unit_test(a_voter_that_forgets_its_promises_is_found),
 		cmocka_unit_test(a_change_without_import_is_found),
 		cmocka_unit_test(a_change_without_a_copy_of_the_values_is_found),
+		cmocka_unit_test(all_leases_of_a_term_share_one_wakeup_and_one_write_per_voter),
+		cmocka_unit_test(longer_terms_join_the_renewals_of_the_shortest),
+		cmocka_unit_test(a_term_is_not_renewed_much_more_often_to_join_another),
+		cmocka_unit_test(lost_packets_do_not_scatter_the_renewals),
 	};
 
 	if (getenv("SEED") || getenv("LEASE_SEEDS") || sample_only())
