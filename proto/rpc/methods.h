@@ -169,6 +169,10 @@
 		(P(lease, TEXT, MUST, "the lease name")                                            \
 		 P(wait_ms, UINT, MAY, "for its holder: wait this long for a renewal or a loss; at most 30000") \
 		 P(confirm, BOOL, MAY, "for its holder: the last reply's deadlines have replaced all earlier ones")), ()) \
+	X(LEASE_RENEWAL, "lease.renewal", READER,                                                  \
+		"Wait for the next renewal of this connection's lease, and show its deadlines; counts as progress", \
+		(P(lease, TEXT, MUST, "the lease name")                                            \
+		 P(wait_ms, UINT, MUST, "the longest wait; at most 30000")), ())                   \
 	X(LEASE_TAKE, "lease.take", ADMIN,                                                         \
 		"Wait for a lease and hold it until lease.leave or the end of this connection; events report changes", \
 		(P(lease, TEXT, MUST, "the lease name")                                            \

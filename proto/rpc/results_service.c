@@ -74,6 +74,14 @@ RESULT(lease.get,
 	FIELD(unconfirmed, bool, "true for a [resumed lease](../guides/leases.md) until its client passes `confirm`")
 	OPTIONAL(stopping, bool, "true while the daemon shuts down")
 
+RESULT(lease.renewal, "A cheaper form of `lease.get` with `wait_ms`. The fields have the same meaning.")
+	FIELD(token, uint|null, "null unless this connection holds the lease; then call `lease.get`")
+	FIELD(left_ms, uint, "")
+	FIELD(hard_ms, uint, "")
+	FIELD(waited_ms, uint, "")
+	FIELD(pinned, bool, "")
+	FIELD(promise, text|null, "")
+
 RESULT_IS(lease.take, Changed,
 	"Events of type `lease` report the outcome. If the connection closes without `lease.leave`, the lease "
 	"expires. `busy` has `data.free_in_ms` if another client on this node has the lease, or `data.limit` if the "

@@ -56,6 +56,24 @@ int view_decode_lease(const json_t *reply, struct view_lease *ret, struct view_e
 	return 0;
 }
 
+int view_decode_lease_renewal(const json_t *reply, struct view_lease *ret, struct view_error *ret_error)
+{
+	struct view_reader r = view_open(reply, ret_error);
+	struct view_lease l = {.json = reply};
+
+	l.token = (uint64_t)view_read_number(&r, "token", VIEW_NULLABLE);
+	l.here = l.token ? LEASES_HELD : LEASES_WAITING;
+	l.left_ms = view_read_number(&r, "left_ms", VIEW_REQUIRED);
+	l.hard_ms = view_read_number(&r, "hard_ms", VIEW_REQUIRED);
+	l.waited_ms = view_read_number(&r, "waited_ms", VIEW_REQUIRED);
+	l.is_pinned = view_read_flag(&r, "pinned", VIEW_REQUIRED);
+	l.promise = view_read_text(&r, "promise", VIEW_NULLABLE);
+	if (view_check(&r))
+		return P2P_ERR_PROTOCOL;
+	*ret = l;
+	return 0;
+}
+
 static void read_event(const struct view_reader *r, struct view_lease_event *e)
 {
 	e->lease = view_read_text(r, "lease", VIEW_REQUIRED);

@@ -30,6 +30,10 @@ struct view_lease {
 
 int view_decode_lease(const json_t *reply, struct view_lease *ret, struct view_error *ret_error);
 
+/* The reply to lease.renewal. It sets only the token, the times, `is_pinned` and `promise`. `here` is LEASES_HELD if
+ * there is a token, and otherwise LEASES_WAITING. */
+int view_decode_lease_renewal(const json_t *reply, struct view_lease *ret, struct view_error *ret_error);
+
 struct view_lease_event {
 	const char *lease;        /* NULL: the event is of another type */
 	bool is_wanted;           /* the holder is asked to hand the lease over ... */

@@ -54,6 +54,8 @@ static void check_small_replies(const json_t *reply)
 		CHECK(health.state_name);
 	if (is_decoded(view_decode_lease(reply, &lease, &error), &error))
 		CHECK(lease.name);
+	if (is_decoded(view_decode_lease_renewal(reply, &lease, &error), &error))
+		CHECK(lease.token || lease.here != LEASES_HELD);
 	if (is_decoded(view_decode_lease_event(reply, &event, &error), &error))
 		CHECK(event.lease || !event.is_wanted);
 	if (is_decoded(view_decode_service_event(reply, &service_event, &error), &error))

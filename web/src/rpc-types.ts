@@ -1829,6 +1829,15 @@ export interface Results {
 		holder_name?: string;
 		waiting_names?: (string | null)[];
 	};
+	'lease.renewal': {
+		/** null unless this connection holds the lease; then call `lease.get` */
+		token: number | null;
+		left_ms: number;
+		hard_ms: number;
+		waited_ms: number;
+		pinned: boolean;
+		promise: string | null;
+	};
 	'lease.take': Changed;
 	'lease.leave': Changed;
 	'lease.move': {

@@ -25,20 +25,29 @@ enum link_state {
 	LINK_REGISTERED, /* the daemon waits for the lease, or holds it, for this client */
 };
 
-enum request { REQUEST_NONE, REQUEST_SUBSCRIBE, REQUEST_TAKE, REQUEST_GET, REQUEST_ALERT, REQUEST_LEAVE };
+enum request {
+	REQUEST_NONE,
+	REQUEST_SUBSCRIBE,
+	REQUEST_TAKE,
+	REQUEST_GET,
+	REQUEST_RENEWAL,
+	REQUEST_ALERT,
+	REQUEST_LEAVE,
+};
 
 struct lease_link {
 	struct lease_link_opts o;
 	enum link_state state;
 	bool is_old_daemon; /* it rejects the parameters for supervision */
 	bool filters_events; /* the daemon leaves out the events of other leases; older ones cannot */
+	bool lacks_renewal;  /* the daemon does not know lease.renewal */
 	bool competes, has_work, must_leave;
 	bool is_granted; /* the last reply showed the lease as held */
 	bool is_wanted;  /* the lease is to be handed over ... */
 	char *successor; /* ... to this peer; NULL: to the first in the queue */
 	bool is_stuck, needs_alert;
 	bool confirms; /* the next lease.get confirms the deadlines of the last reply */
-	json_t *held_reply;     /* the last reply to lease.get in which this client held the lease; may be NULL */
+	json_t *held_reply;     /* the last reply in which this client held the lease; may be NULL */
 	struct view_lease held; /* points into it */
 	bool is_unreadable;     /* the last reply to lease.get was invalid */
 	int64_t rejoin_at;      /* after such a reply, the link stays out of the queue until then */
@@ -133,6 +142,17 @@ static json_t *make_get_params(const struct lease_link *l)
 	return p;
 }
 
+/* The same wait with a much smaller reply, for a lease that needs nothing but new deadlines. */
+static bool awaits_only_renewal(const struct lease_link *l)
+{
+	return l->is_granted && has_short_term(l) && !l->held.is_unconfirmed && !l->lacks_renewal;
+}
+
+static json_t *make_renewal_params(const struct lease_link *l)
+{
+	return json_pack("{s:s, s:I}", "lease", l->o.lease, "wait_ms", (json_int_t)l->o.term_ms);
+}
+
 static json_t *make_leave_params(const struct lease_link *l)
 {
 	return json_pack("{s:s, s:s*}", "lease", l->o.lease, "peer", l->successor);
@@ -145,7 +165,7 @@ static void disconnect(struct lease_link *l)
 		l->pending = LEASE_LINK_DISCONNECTED;
 	l->state = LINK_DOWN;
 	l->request = REQUEST_NONE;
-	l->is_old_daemon = false; /* it may come back upgraded */
+	l->is_old_daemon = l->lacks_renewal = false; /* it may come back upgraded */
 	l->needs_alert = l->is_stuck;
 	l->is_granted = l->is_outdated = l->is_unreadable = false;
 	if (!l->has_work)
@@ -165,7 +185,7 @@ static enum request choose_request(const struct lease_link *l)
 		return REQUEST_LEAVE;
 	if (l->state == LINK_REGISTERED && l->needs_alert && !l->is_old_daemon)
 		return REQUEST_ALERT;
-	return REQUEST_GET;
+	return awaits_only_renewal(l) ? REQUEST_RENEWAL : REQUEST_GET;
 }
 
 static int send_take(struct lease_link *l)
@@ -198,6 +218,7 @@ static void send_request(struct lease_link *l)
 	case REQUEST_SUBSCRIBE: code = rpc_ask(c, "events.subscribe", make_subscribe_params(l), &l->request_id); break;
 	case REQUEST_TAKE: code = send_take(l); break;
 	case REQUEST_GET: code = rpc_ask(c, "lease.get", make_get_params(l), &l->request_id); break;
+	case REQUEST_RENEWAL: code = rpc_ask(c, "lease.renewal", make_renewal_params(l), &l->request_id); break;
 	case REQUEST_LEAVE: code = rpc_ask(c, "lease.leave", make_leave_params(l), &l->request_id); break;
 	case REQUEST_ALERT:
 		l->needs_alert = false;
@@ -212,9 +233,10 @@ static void send_request(struct lease_link *l)
 static int64_t next_request_at(const struct lease_link *l)
 {
 	enum request next = choose_request(l);
+	bool is_reading = l->request == REQUEST_GET || l->request == REQUEST_RENEWAL;
 
-	/* A release does not wait for the reply to lease.get, which is then ignored. */
-	if (next == REQUEST_LEAVE && (l->request == REQUEST_NONE || l->request == REQUEST_GET))
+	/* A release does not wait for the reply to a read, which is then ignored. */
+	if (next == REQUEST_LEAVE && (l->request == REQUEST_NONE || is_reading))
 		return 0;
 	if (l->request != REQUEST_NONE || next == REQUEST_NONE)
 		return INT64_MAX;
@@ -340,6 +362,18 @@ static void handle_get_result(struct lease_link *l, const json_t *result, struct
 	handle_lease(l, &lease, e);
 }
 
+/* Anything but a renewal of the same grant moves no deadline, and lease.get follows at once. */
+static void handle_renewal_result(struct lease_link *l, const json_t *result, struct lease_link_event *e)
+{
+	struct view_error error;
+	struct view_lease lease;
+
+	if (view_decode_lease_renewal(result, &lease, &error) == 0 && lease.token == l->held.token)
+		report_held(l, &lease, e);
+	else
+		l->is_granted = false;
+}
+
 static void handle_take_error(struct lease_link *l, const struct rpc_reply *reply, struct lease_link_event *e)
 {
 	bool is_full = view_read_lease_refusal(reply->data).is_node_full;
@@ -374,6 +408,8 @@ static void handle_reply(struct lease_link *l, const struct rpc_reply *reply, st
 		disconnect(l);
 	} else if (failed && request == REQUEST_TAKE) {
 		handle_take_error(l, reply, e);
+	} else if (failed && request == REQUEST_RENEWAL && reply->code == RPC_ERR_METHOD) {
+		l->lacks_renewal = true;
 	} else if (failed) {
 		send_in(l, retry_ms(l));
 	} else if (request == REQUEST_SUBSCRIBE) {
@@ -383,6 +419,8 @@ static void handle_reply(struct lease_link *l, const struct rpc_reply *reply, st
 		l->state = LINK_REGISTERED;
 	} else if (request == REQUEST_GET) {
 		handle_get_result(l, reply->result, e);
+	} else if (request == REQUEST_RENEWAL) {
+		handle_renewal_result(l, reply->result, e);
 	} else if (request == REQUEST_LEAVE) {
 		l->state = LINK_CONNECTED;
 		forget_grant(l);

@@ -178,7 +178,7 @@ struct answer *control_lease_name_param(struct call *c, const char **ret)
 	return NULL;
 }
 
-json_t *control_shape_lease(const struct control *c, const char *name, bool is_mine, int64_t waited_ms)
+static json_t *shape_own_lease(const struct control *c, const char *name, bool is_mine, int64_t waited_ms)
 {
 	struct leases_view v;
 	json_t *lease;
@@ -199,7 +199,6 @@ struct answer *do_LEASE_GET(struct call *c)
 	const char *name;
 	struct answer *answer = control_lease_name_param(c, &name);
 	uint64_t wait_ms;
-	bool is_mine;
 
 	if (!answer)
 		answer = call_uint(c, "wait_ms", 0, WAIT_MS_MAX, 0, &wait_ms);
@@ -207,10 +206,33 @@ struct answer *do_LEASE_GET(struct call *c)
 		return answer;
 	if (call_flag(c, "confirm"))
 		lease_clients_confirm(client, name);
-	if (wait_ms > 0 && (answer = lease_clients_await_renewal(c, name, (int64_t)wait_ms)))
-		return answer;
-	is_mine = lease_clients_note_progress(client, name);
-	return call_ok(c, control_shape_lease(client->control, name, is_mine, 0));
+	return lease_clients_await_renewal(c, name, (int64_t)wait_ms, shape_own_lease);
+}
+
+static json_t *shape_renewal(const struct control *c, const char *name, bool is_mine, int64_t waited_ms)
+{
+	struct leases_view v;
+
+	(void)lease_drive_get(c->node->leases, name, &v);
+	if (!is_mine || v.state != LEASES_HELD)
+		v = (struct leases_view){0};
+	return json_pack("{s:o, s:I, s:I, s:I, s:b, s:o}", "token",
+		v.token ? json_integer((json_int_t)v.token) : json_null(), "left_ms", (json_int_t)v.left_ms, "hard_ms",
+		(json_int_t)v.hard_ms, "waited_ms", (json_int_t)waited_ms, "pinned", v.is_pinned, "promise",
+		shape_promise(&v.own));
+}
+
+struct answer *do_LEASE_RENEWAL(struct call *c)
+{
+	const char *name;
+	struct answer *refused = control_lease_name_param(c, &name);
+	uint64_t wait_ms;
+
+	if (!refused)
+		refused = call_uint(c, "wait_ms", 0, WAIT_MS_MAX, 0, &wait_ms);
+	if (refused)
+		return refused;
+	return lease_clients_await_renewal(c, name, (int64_t)wait_ms, shape_renewal);
 }
 
 /* ---- taking ---- */

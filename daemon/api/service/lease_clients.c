@@ -34,7 +34,8 @@ struct record {
 	bool was_told_of_extension, has_read_extension;
 
 	mono_t reported_until;     /* the end of the lease, as the client last read it */
-	struct ticket *ticket; /* a lease.get that waits for a later end; may be NULL */
+	struct ticket *ticket; /* a call that waits for a later end; may be NULL */
+	lease_shape_fn *shape; /* of its result */
 	mono_t asked_at, answer_by;
 };
 
@@ -71,7 +72,7 @@ static void answer_waiting_get(struct record *r)
 
 	r->ticket = NULL;
 	if (ticket)
-		ticket_ok(ticket, control_shape_lease(r->control, r->name, r->client != NULL, waited_ms));
+		ticket_ok(ticket, r->shape(r->control, r->name, r->client != NULL, waited_ms));
 }
 
 static bool has_news(const struct record *r, const struct leases_view *v, mono_t now)
@@ -267,32 +268,25 @@ bool lease_clients_leave(struct client *client, const char *name, const struct p
 	return true;
 }
 
-bool lease_clients_note_progress(struct client *client, const char *name)
+struct answer *lease_clients_await_renewal(struct call *c, const char *name, int64_t wait_ms, lease_shape_fn *shape)
 {
-	struct record *r = find_own_record(client, name);
-	struct leases_view v;
-
-	if (!r)
-		return false;
-	(void)lease_drive_get(r->control->node->leases, name, &v);
-	note_progress(r, &v, loop_now(r->control->loop));
-	schedule_review(r, loop_now(r->control->loop));
-	return true;
-}
-
-struct answer *lease_clients_await_renewal(struct call *c, const char *name, int64_t wait_ms)
-{
+	struct control *control = call_client(c)->control;
 	struct record *r = find_own_record(call_client(c), name);
+	mono_t now = loop_clock(control->loop);
 	struct leases_view v;
 	struct answer *later;
 
-	if (!r || r->ticket)
-		return NULL;
-	r->asked_at = loop_clock(r->control->loop);
-	(void)lease_drive_get(r->control->node->leases, name, &v);
-	if (has_news(r, &v, r->asked_at))
-		return NULL;
-	r->answer_by = mono_add_ms(r->asked_at, wait_ms);
+	if (!r)
+		return call_ok(c, shape(control, name, false, 0));
+	(void)lease_drive_get(control->node->leases, name, &v);
+	if (wait_ms == 0 || r->ticket || has_news(r, &v, now)) {
+		note_progress(r, &v, loop_now(control->loop));
+		schedule_review(r, loop_now(control->loop));
+		return call_ok(c, shape(control, name, true, 0));
+	}
+	r->asked_at = now;
+	r->answer_by = mono_add_ms(now, wait_ms);
+	r->shape = shape;
 	later = call_later(c, &r->ticket);
 	schedule_review(r, mono_min(r->due, r->answer_by));
 	return later;

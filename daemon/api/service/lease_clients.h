@@ -30,12 +30,12 @@ int lease_clients_add(struct client *client, const char *name, const struct leas
  * client does not own the name. */
 bool lease_clients_leave(struct client *client, const char *name, const struct peer_id *next);
 
-/* The client is about to read the state of the lease, which counts as progress. Returns whether it owns the name. */
-bool lease_clients_note_progress(struct client *client, const char *name);
+/* Builds the result of lease.get or of lease.renewal. */
+typedef json_t *lease_shape_fn(const struct control *c, const char *name, bool is_mine, int64_t waited_ms);
 
-/* Holds the answer to lease.get until the caller's lease has been renewed or lost, for `wait_ms` at most. The wait
- * counts as progress. Returns NULL if there is nothing to wait for. */
-struct answer *lease_clients_await_renewal(struct call *c, const char *name, int64_t wait_ms);
+/* Answers when the caller's lease has been renewed or lost, after `wait_ms` at most, and at once if there is nothing to
+ * wait for. The call and the wait count as progress. */
+struct answer *lease_clients_await_renewal(struct call *c, const char *name, int64_t wait_ms, lease_shape_fn *shape);
 /* A lease may have been renewed. */
 void lease_clients_check_renewals(struct control *c);
 
@@ -77,9 +77,6 @@ void control_send_lease_event(struct control *c, const struct leases_decision *d
 
 /* Reads the parameter `lease`. Returns NULL, or the answer that refuses it. */
 struct answer *control_lease_name_param(struct call *c, const char **ret);
-
-/* The result of lease.get. */
-json_t *control_shape_lease(const struct control *c, const char *name, bool is_mine, int64_t waited_ms);
 
 /* For explain: one line for each lease that this node holds or waits for. */
 void control_explain_leases(const struct control_node *n, json_t *lines);

@@ -177,6 +177,11 @@ static int decode_lease(const json_t *reply, struct view_error *error)
 	return view_decode_lease(reply, &(struct view_lease){0}, error);
 }
 
+static int decode_renewal(const json_t *reply, struct view_error *error)
+{
+	return view_decode_lease_renewal(reply, &(struct view_lease){0}, error);
+}
+
 static int decode_value(const json_t *reply, struct view_error *error)
 {
 	return view_decode_lease_value(reply, &(struct view_lease_value){0}, error);
@@ -404,6 +409,28 @@ static void every_field_of_a_lease_is_checked(void **state)
 	json_decref(reply);
 }
 
+static void a_renewal_has_deadlines_only_for_the_holder(void **state)
+{
+	struct fixture *f = *state;
+	uint64_t token = take_lease(f);
+	json_t *params = name_lease(), *reply;
+	struct view_error error;
+	struct view_lease l;
+
+	json_object_set_new(params, "wait_ms", json_integer(0));
+	reply = call(f, "lease.renewal", params);
+	assert_ok(view_decode_lease_renewal(reply, &l, &error));
+	assert_true(l.here == LEASES_HELD && l.token == token);
+	assert_true(l.left_ms > 0 && l.hard_ms > l.left_ms);
+	check_fields(reply, decode_renewal, "token left_ms hard_ms waited_ms pinned promise");
+	json_decref(reply);
+
+	reply = call(f, "lease.renewal", json_pack("{s:s, s:i}", "lease", "other", "wait_ms", 30000));
+	assert_ok(view_decode_lease_renewal(reply, &l, &error));
+	assert_true(l.here != LEASES_HELD && l.token == 0 && l.hard_ms == 0);
+	json_decref(reply);
+}
+
 static void a_stored_value_is_decoded(void **state)
 {
 	uint64_t token = take_lease(*state);
@@ -549,6 +576,7 @@ int main(void)
 		TEST(a_ready_candidate_of_a_stopped_service_is_recognized),
 		TEST(values_of_a_later_release_read_as_the_cautious_ones),
 		TEST(every_field_of_a_lease_is_checked),
+		TEST(a_renewal_has_deadlines_only_for_the_holder),
 		TEST(a_stored_value_is_decoded),
 		TEST(events_are_decoded),
 		cmocka_unit_test_setup_teardown(every_field_of_the_status_is_checked, set_up_waiting, tear_down),
