@@ -463,6 +463,8 @@ static bool decides_by_lease_alone(struct tiebreaker *t, const struct tiebreaker
 		return false;
 	if (t->has_new_peer)
 		return false;
+	if (n->is_failing && n->misses_tiebreaker) /* a standby relieves the holder only while it hears that */
+		return false;
 	if (t->phase == PHASE_SERVING)
 		return n->role == TIEBREAKER_LEASED && !needs_extension(t);
 	if (t->phase != PHASE_WAITING)
@@ -471,7 +473,8 @@ static bool decides_by_lease_alone(struct tiebreaker *t, const struct tiebreaker
 		return false;
 	if (!t->rivals.has_holder_serving)
 		return false;
-	return mono_is_never(t->silent_since);
+	/* One lost packet must not make all services of an interface send. */
+	return mono_before(t->now, mono_add_ms(t->silent_since, round_ms(t) * 3 / 2));
 }
 
 static enum round_need find_round_need(struct tiebreaker *t, const struct tiebreaker_note *n)

@@ -88,10 +88,8 @@ static bool is_even_round(const struct tiebreaker *t)
 }
 
 /* Idle rounds have fixed times. The wait for the first one begins at a request, so that its reply lasts until then. */
-static bool can_be_idle(struct tiebreaker *t)
+static bool can_be_idle(const struct tiebreaker *t)
 {
-	if (!t->has_reply)
-		return false;
 	if (!t->was_idle && t->asked_round_at.ns != t->round_at.ns)
 		return false;
 	return mono_since_ms(t->now, t->asked_round_at) < 3 * round_ms(t) + retry_ms(t) / 2;
@@ -114,6 +112,23 @@ static bool is_note_due(struct tiebreaker *t, enum round_need need, enum tiebrea
 	return need == ROUND_CHANGED && fits_budget(t, 1 + count_reserve(role), t->now);
 }
 
+static bool plan_request(struct tiebreaker *t, bool is_wanted, enum tiebreaker_role role)
+{
+	if (!is_wanted)
+		return false;
+	if (!fits_budget(t, 1 + count_reserve(role), t->round_at))
+		return false;
+	count_request(t);
+	return true;
+}
+
+static bool fits_idle_round(struct tiebreaker *t, enum tiebreaker_role role)
+{
+	int64_t count = is_even_round(t) ? 2 : 1;
+
+	return fits_budget(t, role == TIEBREAKER_LEASED ? count + 1 : count, t->now);
+}
+
 static struct round plan_idle_round(struct tiebreaker *t)
 {
 	struct round r = {.has_note = true, .has_request = is_even_round(t), .is_idle = true};
@@ -130,17 +145,14 @@ struct round tiebreaker_plan_round(struct tiebreaker *t, enum round_need need, e
 
 	if (need == ROUND_IDLE && can_be_idle(t)) {
 		if (!is_due(t, find_idle_round(t)))
-			return r;
-		if (fits_budget(t, is_even_round(t) ? 2 : 1, t->now))
+			return (struct round){.has_request = plan_request(t, is_repetition_due(t), role), .is_idle = true};
+		if (fits_idle_round(t, role))
 			return plan_idle_round(t);
 	}
 	r.has_note = is_note_due(t, need, role);
 	if (r.has_note)
 		count_note(t, false);
-	if (r.has_note ? is_request_due(t) : is_repetition_due(t))
-		r.has_request = fits_budget(t, 1 + count_reserve(role), t->round_at);
-	if (r.has_request)
-		count_request(t);
+	r.has_request = plan_request(t, r.has_note ? is_request_due(t) : is_repetition_due(t), role);
 	return r;
 }
 

@@ -1002,7 +1002,13 @@ static void every_round_is_idle_while_the_lease_decides_alone(void **state)
 		(void)start_site(seed, 2 + seed % 2, 1);
 		run_for(2000);
 		reset_counts();
-		run_for(10000);
+		run_for(5000);
+		assert_int_equal(w->busy_rounds, 0);
+		w->sides_with_tiebreaker = 0;
+		run_for(2 * TERM_MS);
+		assert_true(w->busy_rounds <= 4 * w->count); /* the standbys say that they are unfit */
+		reset_counts();
+		run_for(5000);
 		assert_int_equal(w->busy_rounds, 0);
 	}
 }
