@@ -1,0 +1,353 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The supervisors, the power and the invariants. */
+#include "tests/lib/site_sim.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "proto/base/mem.h"
+#include "tests/lib/p2ptest.h"
+
+struct site *site;
+
+mono_t site_read_clock(unsigned i)
+{
+	return sim_mono(site->s, &site->s->nodes[i]);
+}
+
+bool site_answers(unsigned i)
+{
+	return site->machines[i].has_address && mono_before(site_read_clock(i), site->machines[i].kill_at);
+}
+
+int site_find_owner(void)
+{
+	int owner = -1, count = 0;
+
+	for (unsigned i = 0; i < site->count; i++)
+		if (site_answers(i)) {
+			owner = (int)i;
+			count++;
+		}
+	return count == 1 ? owner : -1;
+}
+
+/* ---- one supervisor ---- */
+
+/* As the registry does. */
+static enum report_state correct_state(const struct sim_report *r, bool is_holder, uint64_t lease_token)
+{
+	if (!r->token || r->token > lease_token || r->state == REPORT_STOPPING)
+		return r->state;
+	return is_holder && r->token == lease_token ? r->state : REPORT_NOT_READY;
+}
+
+static void read_view(unsigned i, const struct leases_view *lease)
+{
+	static struct policy_view view;
+	const char *claims[MACHINES];
+	struct machine *m = &site->machines[i];
+
+	view.count = 0;
+	view.order = m->order;
+	view.is_catching_up = true;
+	for (unsigned k = 0; k < site->count; k++) {
+		const struct member *known = &m->members[k];
+		bool is_holder = peer_id_eq(&site->s->nodes[k].id, &lease->holder);
+
+		if (site->now_ms >= known->online_until_ms)
+			continue;
+		view.is_catching_up &= !known->has_sent_records;
+		claims[view.count] = known->report.claim;
+		view.peers[view.count++] = (struct policy_peer){.id = {(char)('0' + k)},
+			.state = correct_state(&known->report, is_holder, lease->token),
+			.is_holder = is_holder,
+			.token = known->report.token};
+	}
+	tiebreaker_set_view(m->tiebreaker, &view, claims, site_read_clock(i));
+}
+
+static void send_report(unsigned i)
+{
+	struct machine *m = &site->machines[i];
+
+	m->report.state = policy_status(m->policy)->state;
+	m->report.token = policy_status(m->policy)->token;
+	if (!m->is_old)
+		memcpy(m->report.claim, m->claim, sizeof(m->claim));
+}
+
+static void read_daemon(unsigned i)
+{
+	const struct sim_client *client = &site->s->nodes[i].clients[0];
+	struct machine *m = &site->machines[i];
+	struct leases_view lease = sim_view(site->s, i, 0);
+	mono_t now = site_read_clock(i);
+
+	read_view(i, &lease);
+	if (client->state == CLIENT_RUNNING && lease.state == LEASES_HELD) {
+		m->has_lease = true;
+		m->lease_end = mono_add_ms(now, lease.hard_ms);
+		tiebreaker_hold_lease(m->tiebreaker, &(struct policy_grant){.token = client->want.token,
+							     .stop_at = mono_add_ms(now, lease.left_ms),
+							     .kill_at = m->lease_end});
+	} else if (client->state == CLIENT_WAITING) {
+		tiebreaker_await_lease(m->tiebreaker, mono_add_ms(now, lease.left_ms), lease.why == LEASES_WHY_DRAINED,
+			lease.why == LEASES_WHY_MAJORITY);
+	} else if (client->state != CLIENT_RUNNING && m->has_lease) {
+		tiebreaker_lose_lease(m->tiebreaker, m->lease_end, now);
+	} else if (client->state == CLIENT_STOPPING) {
+		sim_leave(site->s, i, 0);
+	}
+}
+
+static void release_lease(unsigned i)
+{
+	site->machines[i].has_lease = false;
+	site->machines[i].lease_end = MONO_ZERO;
+	sim_leave(site->s, i, 0);
+}
+
+static void check_note(unsigned i, const struct tiebreaker_note *note)
+{
+	const struct machine *m = &site->machines[i];
+
+	if (note->role < TIEBREAKER_SERVING || !m->has_address)
+		return;
+	if (mono_reached(mono_max(m->kill_at, m->lease_end), site_read_clock(i)))
+		fail_msg("SEED=%llu, %lld ms: %u announces a claim that has expired", (unsigned long long)site->seed,
+			(long long)site->now_ms, i);
+}
+
+static bool apply_tiebreaker(unsigned i)
+{
+	struct machine *m = &site->machines[i];
+	struct tiebreaker_decision d;
+	unsigned count = 0;
+
+	for (; tiebreaker_next(m->tiebreaker, site_read_clock(i), &d); count++) {
+		assert_true(count < 20);
+		if (d.kind == TIEBREAKER_SEND_ROUND) {
+			check_note(i, &d.note);
+			site_send_round(i, &d);
+			(void)snprintf(m->claim, sizeof(m->claim), "%s", d.claim);
+		} else if (d.kind == TIEBREAKER_REPORT_CLAIM) {
+			(void)snprintf(m->claim, sizeof(m->claim), "%s", d.claim);
+		} else if (d.kind == TIEBREAKER_ASK_AGAIN) {
+			site_ask_tiebreaker(i);
+		} else if (d.kind == TIEBREAKER_SET_DEADLINES) {
+			m->kill_at = d.grant.kill_at;
+		} else if (d.kind == TIEBREAKER_RELEASE_LEASE) {
+			release_lease(i);
+		}
+	}
+	assert_true(mono_before(site_read_clock(i), tiebreaker_deadline(m->tiebreaker)));
+	return count > 0;
+}
+
+static void execute_decision(unsigned i, const struct policy_decision *d)
+{
+	struct machine *m = &site->machines[i];
+
+	if (d->kind == POLICY_START || d->kind == POLICY_STOP) {
+		m->has_address = d->kind == POLICY_START;
+		site->starts += m->has_address;
+		policy_set_resource(m->policy, 0, m->has_address ? RESOURCE_RUNNING : RESOURCE_STOPPED, true, "");
+	} else if (d->kind == POLICY_RUN_CHECK) {
+		policy_finish_check(m->policy, d->index, !m->fails_check, "fault");
+	} else if (d->kind == POLICY_RELEASE) {
+		release_lease(i);
+		tiebreaker_finish_release(m->tiebreaker, site_read_clock(i));
+	}
+}
+
+static void step_machine(unsigned i)
+{
+	struct machine *m = &site->machines[i];
+	const struct sim_client *client = &site->s->nodes[i].clients[0];
+	struct policy_decision d;
+	bool competes;
+
+	if (site->s->nodes[i].leases)
+		read_daemon(i);
+	else
+		tiebreaker_set_view(m->tiebreaker, &(struct policy_view){0}, NULL, site_read_clock(i));
+	site_receive_frames(i);
+	(void)apply_tiebreaker(i);
+	do
+		while (policy_next(m->policy, site_read_clock(i), &d))
+			execute_decision(i, &d);
+	while (apply_tiebreaker(i));
+	if (site->s->nodes[i].leases)
+		send_report(i);
+	competes = policy_status(m->policy)->competes && !tiebreaker_status(m->tiebreaker)->abstains &&
+		   site->now_ms >= m->asks_from_ms;
+	if (competes && site->s->nodes[i].leases && client->state == CLIENT_IDLE && !m->has_lease)
+		sim_take(site->s, i, 0, (struct leases_want){.term_ms = TERM_MS, .margin_ms = 10}, false);
+	else if (!competes && client->state == CLIENT_WAITING)
+		sim_leave(site->s, i, 0);
+}
+
+/* ---- the site ---- */
+
+static void check_two_owners(unsigned i, unsigned k)
+{
+	bool is_new = !site->machines[i].has_answered || !site->machines[k].has_answered;
+	int64_t contact_ms = site_measure_contact_ms(i, k);
+
+	if (contact_ms > (is_new ? TERM_MS * 4 / 10 : TERM_MS * 13 / 10))
+		fail_msg("SEED=%llu, %lld ms: %u and %u %s, and have been in contact for %lld ms",
+			(unsigned long long)site->seed, (long long)site->now_ms, k, i,
+			is_new ? "begin to answer together" : "still answer", (long long)contact_ms);
+}
+
+static void check_invariants(void)
+{
+	unsigned owners = 0;
+
+	for (unsigned i = 0; i < site->count; i++) {
+		const struct machine *m = &site->machines[i];
+
+		if (!site_answers(i))
+			continue;
+		owners++;
+		if (mono_reached(m->lease_end, site_read_clock(i)) && site->now_ms - m->reply_ms > TERM_MS)
+			fail_msg("%lld ms: %u answers without a lease and without the tiebreaker", (long long)site->now_ms,
+				i);
+		for (unsigned k = 0; k < i; k++)
+			if (site_answers(k))
+				check_two_owners(i, k);
+	}
+	for (unsigned i = 0; i < site->count; i++)
+		site->machines[i].has_answered = site_answers(i);
+	site->gap_ms += owners == 0 ? STEP_MS : 0;
+	site->overlap_ms += owners > 1 ? STEP_MS : 0;
+	assert_string_equal(site->s->violation, "");
+}
+
+void site_run(int64_t ms)
+{
+	for (; ms > 0; ms -= STEP_MS) {
+		sim_run(site->s, STEP_MS);
+		site->now_ms += STEP_MS;
+		site_carry_reports();
+		for (unsigned i = 0; i < site->count; i++)
+			if (site->machines[i].policy && !site->s->nodes[i].is_frozen && !site->machines[i].is_stalled)
+				step_machine(i);
+		check_invariants();
+	}
+}
+
+void site_power_on(unsigned i)
+{
+	struct machine *m = &site->machines[i];
+
+	site->s->nodes[i].is_frozen = m->is_stalled = false;
+	sim_start(site->s, i);
+	site->s->nodes[i].clients[0].is_external = true;
+	if (m->policy)
+		return;
+	m->policy = policy_new(&(struct policy_opts){.resources = {{POLICY_ADDRESS, "address"}},
+		.checks = {{POLICY_EVERYWHERE, "check"}},
+		.resource_count = 1,
+		.check_count = 1,
+		.health = {100, 2, 2},
+		.term_ms = TERM_MS,
+		.start_timeout_ms = 3000,
+		.priority = m->priority});
+	policy_set_resource(m->policy, 0, RESOURCE_STOPPED, true, "");
+	m->tiebreaker = tiebreaker_new(m->policy, TERM_MS, m->priority, site_read_clock(i));
+	tiebreaker_set_mac(m->tiebreaker, (const uint8_t[TIEBREAKER_MAC_SIZE]){[5] = (uint8_t)(i + 1)});
+}
+
+void site_power_off(unsigned i)
+{
+	struct machine *m = &site->machines[i];
+
+	site->s->nodes[i].is_frozen = false;
+	sim_power_off(site->s, i);
+	sim_leave(site->s, i, 0);
+	tiebreaker_free(m->tiebreaker);
+	policy_free(m->policy);
+	*m = (struct machine){.priority = m->priority, .side = m->side};
+}
+
+int site_end(void **state)
+{
+	(void)state;
+	if (!site)
+		return 0;
+	for (unsigned i = 0; i < site->count; i++) {
+		tiebreaker_free(site->machines[i].tiebreaker);
+		policy_free(site->machines[i].policy);
+	}
+	sim_free(site->s);
+	free(site);
+	site = NULL;
+	return 0;
+}
+
+void site_reset_counts(void)
+{
+	site->gap_ms = site->overlap_ms = 0;
+	site->starts = site->busy_rounds = 0;
+}
+
+void site_expect_undisturbed_service(void)
+{
+	if (site->gap_ms || site->overlap_ms || site->starts)
+		fail_msg("SEED=%llu: a gap of %lld ms, two owners for %lld ms, and %u starts",
+			(unsigned long long)site->seed, (long long)site->gap_ms, (long long)site->overlap_ms, site->starts);
+}
+
+void site_expect_leased_owner(void)
+{
+	assert_true(site_find_owner() >= 0);
+	assert_true(policy_status(site->machines[site_find_owner()].policy)->token != 0);
+}
+
+unsigned site_start(uint64_t seed, unsigned count, int priority_step)
+{
+	(void)site_end(NULL);
+	site = xcalloc(1, sizeof(*site));
+	site->s = sim_new(seed, NODE(count) - 1);
+	site->seed = seed;
+	site->count = count;
+	site->shares_idle_rounds = sim_random(site->s, 2);
+	site->sides_with_tiebreaker = NODE(0);
+	sim_run(site->s, 3000);
+	for (unsigned i = 0; i < count; i++) {
+		site->machines[i].priority = (int)i * priority_step;
+		site_power_on(i);
+	}
+	site_run(2000 + (int64_t)sim_random(site->s, 1000));
+	site_expect_leased_owner();
+	site_reset_counts();
+	return (unsigned)site_find_owner();
+}
+
+void site_cut_cluster(void)
+{
+	for (unsigned i = 0; i < site->count; i++)
+		sim_partition(site->s, NODE(i));
+}
+
+void site_repair_cluster(void)
+{
+	sim_heal(site->s);
+	site->s->loss_percent = 0;
+	for (unsigned i = 0; i < site->count; i++)
+		site_power_on(i);
+}
+
+void site_repair(void)
+{
+	site_repair_cluster();
+	site->loss_percent = 0;
+	site->sides_with_tiebreaker = NODE(0);
+	for (unsigned i = 0; i < site->count; i++) {
+		site->machines[i].side = 0;
+		site->machines[i].fails_check = false;
+	}
+}
