@@ -140,6 +140,8 @@ bool plan_check_tiebreaker(const struct plan *p, struct cli *c, bool is_new, str
 			tiebreaker, owner);
 		return true;
 	}
-	return address_refuse(ret, CLI_CONFIG, "name another host on the network of the virtual IP, such as its gateway",
-		"--tiebreaker %s is an address of %s, so the service would end if that server failed", tiebreaker, owner);
+	return address_refuse(ret, CLI_CONFIG,
+		"name another host on the network of the virtual IP, such as its gateway",
+		"--tiebreaker %s is an address of %s, so the service would end if that server failed", tiebreaker,
+		owner);
 }

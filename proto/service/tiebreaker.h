@@ -125,8 +125,9 @@ struct tiebreaker_decision {
 
 	/* Of TIEBREAKER_SEND_ROUND and TIEBREAKER_ASK_AGAIN. */
 	bool asks_tiebreaker; /* after the note, unless that could not be sent */
-	/* The lease decides alone, and no node depends on the note. One service of an interface may send the packets for
-	 * all. Idle rounds fall on the multiples of tiebreaker_round_ms(), and ask for the tiebreaker on the even ones. */
+	/* The lease decides alone, and no node depends on the note. One service of an interface may send the packets
+	 * for all. Idle rounds fall on the multiples of tiebreaker_round_ms(), and ask for the tiebreaker on the even
+	 * ones. */
 	bool is_idle;
 };
 

@@ -144,8 +144,11 @@ struct round tiebreaker_plan_round(struct tiebreaker *t, enum round_need need, e
 	struct round r = {0};
 
 	if (need == ROUND_IDLE && can_be_idle(t)) {
-		if (!is_due(t, find_idle_round(t)))
-			return (struct round){.has_request = plan_request(t, is_repetition_due(t), role), .is_idle = true};
+		if (!is_due(t, find_idle_round(t))) {
+			r.has_request = plan_request(t, is_repetition_due(t), role);
+			r.is_idle = true;
+			return r;
+		}
 		if (fits_idle_round(t, role))
 			return plan_idle_round(t);
 	}

@@ -490,7 +490,8 @@ static void two_nodes_that_report_running_are_an_alarm(void **state)
 static void a_tiebreaker_that_does_not_answer_is_a_warning(void **state)
 {
 	json_t *answers = json_pack("{s:s}", REPORT_TIEBREAKER_KEY, "192.0.2.1");
-	json_t *silent = json_pack("{s:s, s:s}", REPORT_TIEBREAKER_KEY, "192.0.2.1", REPORT_TIEBREAKER_SILENT_KEY, "true");
+	json_t *silent =
+		json_pack("{s:s, s:s}", REPORT_TIEBREAKER_KEY, "192.0.2.1", REPORT_TIEBREAKER_SILENT_KEY, "true");
 
 	(void)state;
 	link_all();
