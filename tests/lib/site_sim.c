@@ -62,6 +62,7 @@ static void read_view(unsigned i, const struct leases_view *lease)
 		claims[view.count] = known->report.claim;
 		view.peers[view.count++] = (struct policy_peer){.id = {(char)('0' + k)},
 			.state = correct_state(&known->report, is_holder, lease->token),
+			.priority = site->machines[k].priority,
 			.is_holder = is_holder,
 			.token = known->report.token};
 	}
@@ -213,8 +214,8 @@ static void check_invariants(void)
 			continue;
 		owners++;
 		if (mono_reached(m->lease_end, site_read_clock(i)) && site->now_ms - m->reply_ms > TERM_MS)
-			fail_msg("%lld ms: %u answers without a lease and without the tiebreaker", (long long)site->now_ms,
-				i);
+			fail_msg("%lld ms: %u answers without a lease and without the tiebreaker",
+				(long long)site->now_ms, i);
 		for (unsigned k = 0; k < i; k++)
 			if (site_answers(k))
 				check_two_owners(i, k);
@@ -229,6 +230,7 @@ static void check_invariants(void)
 void site_run(int64_t ms)
 {
 	for (; ms > 0; ms -= STEP_MS) {
+		site_update_links();
 		sim_run(site->s, STEP_MS);
 		site->now_ms += STEP_MS;
 		site_carry_reports();
@@ -255,6 +257,7 @@ void site_power_on(unsigned i)
 		.health = {100, 2, 2},
 		.term_ms = TERM_MS,
 		.start_timeout_ms = 3000,
+		.failback_ms = site->has_failback ? FAILBACK_MS : 0,
 		.priority = m->priority});
 	policy_set_resource(m->policy, 0, RESOURCE_STOPPED, true, "");
 	m->tiebreaker = tiebreaker_new(m->policy, TERM_MS, m->priority, site_read_clock(i));
@@ -270,7 +273,9 @@ void site_power_off(unsigned i)
 	sim_leave(site->s, i, 0);
 	tiebreaker_free(m->tiebreaker);
 	policy_free(m->policy);
-	*m = (struct machine){.priority = m->priority, .side = m->side};
+	*m = (struct machine){.priority = m->priority,
+		.ports = {m->ports[PORT_ADDRESS], m->ports[PORT_SECOND], m->ports[PORT_BACKEND]},
+		.has_second_port = m->has_second_port};
 }
 
 int site_end(void **state)
@@ -298,7 +303,8 @@ void site_expect_undisturbed_service(void)
 {
 	if (site->gap_ms || site->overlap_ms || site->starts)
 		fail_msg("SEED=%llu: a gap of %lld ms, two owners for %lld ms, and %u starts",
-			(unsigned long long)site->seed, (long long)site->gap_ms, (long long)site->overlap_ms, site->starts);
+			(unsigned long long)site->seed, (long long)site->gap_ms, (long long)site->overlap_ms,
+			site->starts);
 }
 
 void site_expect_leased_owner(void)
@@ -314,6 +320,7 @@ unsigned site_start(uint64_t seed, unsigned count, int priority_step)
 	site->s = sim_new(seed, NODE(count) - 1);
 	site->seed = seed;
 	site->count = count;
+	site->cluster_segments = 1u << SEGMENT_BACKEND;
 	site->shares_idle_rounds = sim_random(site->s, 2);
 	site->sides_with_tiebreaker = NODE(0);
 	sim_run(site->s, 3000);
@@ -330,12 +337,12 @@ unsigned site_start(uint64_t seed, unsigned count, int priority_step)
 void site_cut_cluster(void)
 {
 	for (unsigned i = 0; i < site->count; i++)
-		sim_partition(site->s, NODE(i));
+		site_partition(NODE(i));
 }
 
 void site_repair_cluster(void)
 {
-	sim_heal(site->s);
+	site_heal();
 	site->s->loss_percent = 0;
 	for (unsigned i = 0; i < site->count; i++)
 		site_power_on(i);
@@ -347,7 +354,7 @@ void site_repair(void)
 	site->loss_percent = 0;
 	site->sides_with_tiebreaker = NODE(0);
 	for (unsigned i = 0; i < site->count; i++) {
-		site->machines[i].side = 0;
+		memset(site->machines[i].ports, 0, sizeof(site->machines[i].ports));
 		site->machines[i].fails_check = false;
 	}
 }

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* site_sim.h: the tiebreaker and the failover policy on real leases, on two networks that fail separately.
- * The clients' segment carries frames, and the cluster's network carries leases and reports.
+/* site_sim.h: the tiebreaker and the failover policy on real leases, in servers with several ports.
+ * The clients' segment carries frames. Leases and reports take any segment that the cluster uses.
  *
  * Checked after every step:
- * - A machine begins to answer beside another only if both networks have just failed between them.
- * - Two machines answer for the address only if both networks failed between them within the last term and a bit.
+ * - A machine begins to answer beside another only if all networks have just failed between them.
+ * - Two machines answer for the address only if all networks failed between them within the last term and a bit.
  * - A machine says that it serves only while its deadline or its lease lasts, or as it begins.
  * - A machine answers only under a lease, or within a term of a reply from the tiebreaker.
  * - A machine sends at most TIEBREAKER_PACKETS_MAX requests in any second. */
@@ -20,9 +20,23 @@
 #define INBOX    64 /* a frozen supervisor's socket drops further frames */
 #define NODE(i)  (1u << (i))
 
+#define FAILBACK_MS  2000 /* if the site has a failback */
 #define OFFLINE_MS   2000 /* a silent member still counts as online for so long */
 #define RESEND_MS    250  /* at most: after a repair, reports flow later than leases */
-#define DEAD_PORT(i) (2 + (i)) /* a side on which the machine is alone: its port has a carrier and passes nothing */
+
+enum segment { SEGMENT_CLIENTS, SEGMENT_BACKEND };
+
+enum port_index {
+	PORT_ADDRESS, /* on the clients' segment; the supervisor sends and listens there */
+	PORT_SECOND,  /* on the same switch, if the machine has one; its kernel answers for the address there too */
+	PORT_BACKEND,
+	PORTS,
+};
+
+struct port {
+	unsigned side; /* fault: packets pass only within a side of the segment */
+	bool is_dead;  /* fault: it has a carrier, and passes nothing */
+};
 
 struct frame {
 	enum { FRAME_NOTE, FRAME_OWNER, FRAME_REPLY } kind;
@@ -59,7 +73,8 @@ struct machine {
 	struct member members[MACHINES];
 	bool has_answered; /* in the previous step */
 
-	unsigned side;    /* fault: frames pass only within a side of the segment */
+	struct port ports[PORTS];
+	bool has_second_port;
 	bool fails_check; /* fault */
 	int64_t asks_from_ms; /* fault: it does not ask for the lease before */
 	bool is_old;      /* it sends no claims, like an earlier release */
@@ -76,7 +91,10 @@ struct site {
 	int64_t gap_ms, overlap_ms; /* in total */
 	unsigned starts, busy_rounds;
 	bool shares_idle_rounds;
+	bool has_failback; /* for the machines that start from now on */
 
+	unsigned cluster_segments;      /* a mask */
+	bool is_blocked[MACHINES][MACHINES]; /* fault: a firewall drops the cluster's traffic */
 	unsigned sides_with_tiebreaker; /* fault: a mask */
 	unsigned loss_percent;          /* fault */
 	bool strips_notes;              /* fault */
@@ -91,6 +109,9 @@ void site_run(int64_t ms);
 
 void site_power_on(unsigned i);
 void site_power_off(unsigned i);
+/* Blocks the cluster's traffic between these machines and the others, until site_heal(). */
+void site_partition(unsigned mask);
+void site_heal(void);
 void site_cut_cluster(void);
 /* Also starts and wakes every machine. */
 void site_repair_cluster(void);
@@ -110,6 +131,8 @@ void site_expect_leased_owner(void);
 void site_send_round(unsigned i, const struct tiebreaker_decision *d);
 void site_ask_tiebreaker(unsigned i);
 void site_receive_frames(unsigned i);
+/* Applies the state of the ports and the firewall. */
+void site_update_links(void);
 void site_carry_reports(void);
 /* For how long has one of the networks worked between the two? */
 int64_t site_measure_contact_ms(unsigned i, unsigned k);

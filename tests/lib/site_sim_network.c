@@ -1,31 +1,105 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The frames on the clients' segment, and the reports in the cluster. */
+/* The ports and switches, the frames on the clients' segment, and the reports in the cluster. */
 #include <stdio.h>
 #include <string.h>
 
 #include "tests/lib/p2ptest.h"
 #include "tests/lib/site_sim.h"
 
-/* ---- the segment ---- */
+/* ---- ports and switches ---- */
 
-static bool is_lost(void)
+static enum segment find_segment(enum port_index port)
 {
-	return site->loss_percent && sim_random(site->s, 100) < site->loss_percent;
+	return port == PORT_BACKEND ? SEGMENT_BACKEND : SEGMENT_CLIENTS;
 }
 
-static bool send_frame(unsigned from, unsigned to, struct frame f)
+static bool passes_packets(unsigned i, enum port_index port)
+{
+	if (port == PORT_SECOND && !site->machines[i].has_second_port)
+		return false;
+	return !site->machines[i].ports[port].is_dead;
+}
+
+static bool are_joined(unsigned i, enum port_index of_i, unsigned k, enum port_index of_k)
+{
+	if (!passes_packets(i, of_i) || !passes_packets(k, of_k))
+		return false;
+	if (find_segment(of_i) != find_segment(of_k))
+		return false;
+	return site->machines[i].ports[of_i].side == site->machines[k].ports[of_k].side;
+}
+
+static bool has_cluster_path(unsigned i, unsigned k)
+{
+	if (site->is_blocked[i][k])
+		return false;
+	for (enum port_index of_i = 0; of_i < PORTS; of_i++)
+		for (enum port_index of_k = 0; of_k < PORTS; of_k++)
+			if ((site->cluster_segments & 1u << find_segment(of_i)) && are_joined(i, of_i, k, of_k))
+				return true;
+	return false;
+}
+
+void site_update_links(void)
+{
+	/* sim_heal() connects the nodes whose link it repairs, so it must see only those links. */
+	for (unsigned i = 0; i < site->count; i++)
+		for (unsigned k = 0; k < site->count; k++)
+			site->s->cut[i][k] &= has_cluster_path(i, k);
+	sim_heal(site->s);
+	for (unsigned i = 0; i < site->count; i++)
+		for (unsigned k = 0; k < site->count; k++) {
+			site->s->cut[i][k] = i != k && !has_cluster_path(i, k);
+			if (!are_joined(i, PORT_ADDRESS, k, PORT_ADDRESS))
+				site->lost_ms[i][k] = site->now_ms;
+		}
+}
+
+void site_partition(unsigned mask)
+{
+	for (unsigned i = 0; i < site->count; i++)
+		for (unsigned k = 0; k < site->count; k++)
+			site->is_blocked[i][k] |= (mask >> i & 1) != (mask >> k & 1);
+	site_update_links();
+}
+
+void site_heal(void)
+{
+	memset(site->is_blocked, 0, sizeof(site->is_blocked));
+	site_update_links();
+}
+
+/* ---- frames on the clients' segment ---- */
+
+static bool is_delivered(unsigned from, enum port_index of_from, unsigned to, enum port_index of_to)
+{
+	if (!are_joined(from, of_from, to, of_to))
+		return false;
+	if (!site->loss_percent || sim_random(site->s, 100) >= site->loss_percent)
+		return true;
+	site->lost_ms[from][to] = site->lost_ms[to][from] = site->now_ms;
+	return false;
+}
+
+static void queue_frame(unsigned from, enum port_index port, unsigned to, struct frame f)
 {
 	struct machine *m = &site->machines[to];
 
-	if (m->side != site->machines[from].side || is_lost()) {
-		site->lost_ms[from][to] = site->lost_ms[to][from] = site->now_ms;
-		return false;
-	}
+	f.mac[4] = (uint8_t)port;
 	f.mac[5] = (uint8_t)(from + 1);
 	f.sent_ms = site->now_ms;
 	if (m->policy && m->frame_count < INBOX)
 		m->inbox[m->frame_count++] = f;
-	return true;
+}
+
+static void deliver_request(unsigned from, const struct frame *request, unsigned to, enum port_index port)
+{
+	if (!is_delivered(from, PORT_ADDRESS, to, port))
+		return;
+	if (port == PORT_ADDRESS)
+		queue_frame(from, PORT_ADDRESS, to, *request);
+	if (site_answers(to) && is_delivered(to, port, from, PORT_ADDRESS))
+		queue_frame(to, port, from, (struct frame){.kind = FRAME_OWNER});
 }
 
 static void count_packet(unsigned i)
@@ -42,9 +116,12 @@ static void count_packet(unsigned i)
 void site_ask_tiebreaker(unsigned i)
 {
 	count_packet(i);
-	if ((site->sides_with_tiebreaker & NODE(site->machines[i].side)) &&
-		send_frame(i, i, (struct frame){.kind = FRAME_REPLY}))
-		site->machines[i].reply_ms = site->now_ms;
+	if (!(site->sides_with_tiebreaker & NODE(site->machines[i].ports[PORT_ADDRESS].side)))
+		return;
+	if (!is_delivered(i, PORT_ADDRESS, i, PORT_ADDRESS))
+		return;
+	queue_frame(i, PORT_ADDRESS, i, (struct frame){.kind = FRAME_REPLY});
+	site->machines[i].reply_ms = site->now_ms;
 }
 
 /* Another service may send an idle round, which then has the same answers but no note. */
@@ -59,9 +136,12 @@ void site_send_round(unsigned i, const struct tiebreaker_decision *d)
 		tiebreaker_encode_note(&d->note, f.note);
 	count_packet(i);
 	site->busy_rounds += !d->is_idle;
-	for (unsigned k = 0; k < site->count; k++)
-		if (k != i && send_frame(i, k, f) && site_answers(k))
-			(void)send_frame(k, i, (struct frame){.kind = FRAME_OWNER});
+	for (unsigned k = 0; k < site->count; k++) {
+		if (k == i) /* the supervisor drops the answers of its own ports */
+			continue;
+		deliver_request(i, &f, k, PORT_ADDRESS);
+		deliver_request(i, &f, k, PORT_SECOND);
+	}
 	if (d->asks_tiebreaker)
 		site_ask_tiebreaker(i);
 }

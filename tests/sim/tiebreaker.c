@@ -17,7 +17,8 @@
 static void inject_fault(bool spares_segment)
 {
 	int owner = site_find_owner();
-	unsigned i = owner >= 0 && sim_random(site->s, 2) ? (unsigned)owner : (unsigned)sim_random(site->s, site->count);
+	unsigned i =
+		owner >= 0 && sim_random(site->s, 2) ? (unsigned)owner : (unsigned)sim_random(site->s, site->count);
 	uint64_t kind = sim_random(site->s, spares_segment ? 11 : 17);
 
 	if (site->s->traces)
@@ -26,18 +27,18 @@ static void inject_fault(bool spares_segment)
 	case 0: site_power_off(i); break;
 	case 1: sim_stop(site->s, i); break;
 	case 2: site->s->nodes[i].is_frozen = site->s->nodes[i].leases != NULL; break;
-	case 3: sim_partition(site->s, NODE(i)); break;
+	case 3: site_partition(NODE(i)); break;
 	case 4: site_cut_cluster(); break;
 	case 5: site->machines[i].fails_check = true; break;
 	case 6: site->sides_with_tiebreaker = 0; break;
 	case 7: site_power_on(i); break;
-	case 8: sim_heal(site->s); break;
+	case 8: site_heal(); break;
 	case 11:
-	case 12: site->machines[i].side = 1; break;
+	case 12: site->machines[i].ports[PORT_ADDRESS].side = 1; break;
 	case 13: site->sides_with_tiebreaker = NODE(0) | NODE(1); break;
 	case 14: site->loss_percent = 20; break;
 	case 15:
-	case 16: site->machines[i].side = DEAD_PORT(i); break;
+	case 16: site->machines[i].ports[PORT_ADDRESS].is_dead = true; break;
 	default: site_repair(); break;
 	}
 }
@@ -111,10 +112,10 @@ static void machines_that_talk_only_in_the_cluster_have_one_owner(void **state)
 			case 0: site_power_off(i); break;
 			case 1: sim_stop(site->s, i); break;
 			case 2: site->s->nodes[i].is_frozen = site->s->nodes[i].leases != NULL; break;
-			case 3: sim_partition(site->s, NODE(i)); break;
-			case 4: site->machines[i].side = DEAD_PORT(i); break;
+			case 3: site_partition(NODE(i)); break;
+			case 4: site->machines[i].ports[PORT_ADDRESS].is_dead = true; break;
 			case 5:
-			case 6: site->machines[i].side = i % 2; break;
+			case 6: site->machines[i].ports[PORT_ADDRESS].side = i % 2; break;
 			case 7: site->s->loss_percent = 100; break; /* of the leases' messages alone */
 			default: site_repair_cluster(); break;
 			}
@@ -126,7 +127,134 @@ static void machines_that_talk_only_in_the_cluster_have_one_owner(void **state)
 	}
 }
 
+static void inject_port_fault(void)
+{
+	unsigned i = (unsigned)sim_random(site->s, site->count);
+	uint64_t index = sim_random(site->s, PORTS), kind = sim_random(site->s, 16);
+	struct port *port = &site->machines[i].ports[index];
+
+	if (site->s->traces)
+		printf("%lld ms: fault %u on port %u of %u\n", (long long)site->now_ms, (unsigned)kind,
+			(unsigned)index, i);
+	switch (kind) {
+	case 0:
+	case 1:
+	case 2: port->is_dead = true; break;
+	case 3:
+	case 4: port->side = 1; break;
+	case 5:
+	case 6: *port = (struct port){0}; break;
+	case 7: site->sides_with_tiebreaker = (unsigned)sim_random(site->s, 4); break;
+	case 8: site_power_off(i); break;
+	case 9: sim_stop(site->s, i); break;
+	case 10: site->machines[i].fails_check = true; break;
+	case 11: site->loss_percent = 10; break;
+	case 12:
+	case 13: site_repair_cluster(); break;
+	default: site_repair(); break;
+	}
+}
+
+/* The model checks the two invariants of the name after every step. */
+static void servers_that_can_talk_never_both_serve_and_keep_to_the_budget_whatever_their_wiring(void **state)
+{
+	(void)state;
+	FOR_SEEDS(SEEDS)
+	{
+		(void)site_start(seed, seed % 4 ? 2 : 3, (int)(seed % 2));
+		site->cluster_segments = 1 + seed % 3; /* either segment, or both */
+		site->has_failback = sim_random(site->s, 2);
+		for (unsigned i = 0; i < site->count; i++)
+			site->machines[i].has_second_port = sim_random(site->s, 2);
+		for (int k = 0; k < FAULTS; k++) {
+			inject_port_fault();
+			site_run((int64_t)sim_random(site->s, sim_random(site->s, 2) ? 3000 : 300));
+		}
+		site_repair();
+		site_run(15000);
+		site_expect_leased_owner();
+	}
+}
+
 /* ---- scenarios ---- */
+
+static void the_second_port_of_a_frozen_rival_does_not_evict_the_winner(void **state)
+{
+	(void)state;
+	(void)site_start(seeds_first(), 2, 1);
+	site->machines[0].has_second_port = true;
+	site_cut_cluster();
+	site->machines[1].ports[PORT_ADDRESS].side = 1;
+	site->sides_with_tiebreaker = NODE(0) | NODE(1);
+	site_run(3000);
+	assert_true(site_answers(0) && site_answers(1));
+	site->machines[1].ports[PORT_ADDRESS].side = 0;
+	site->machines[1].is_stalled = true; /* until it has a note of the other one to read */
+	site_run(TERM_MS / 4 + STEP_MS);
+	site->machines[1].is_stalled = false;
+	site->machines[0].is_stalled = true;
+	site_run(3000);
+	assert_int_equal(site_find_owner(), 1);
+	assert_int_equal(site->gap_ms, 0);
+}
+
+static void neither_a_failback_nor_a_failed_check_moves_the_address_to_a_dead_port(void **state)
+{
+	(void)state;
+	FOR_SEEDS(SEEDS / 4)
+	{
+		(void)site_start(seed, 2, 1);
+		site->has_failback = true;
+		site_power_off(0);
+		site_power_off(1);
+		site->machines[1].ports[PORT_ADDRESS].is_dead = true;
+		site_repair_cluster();
+		site_run(5000);
+		assert_int_equal(site_find_owner(), 0);
+		site_reset_counts();
+		site_run(2 * FAILBACK_MS);
+		site->machines[0].fails_check = true;
+		site_run(3000);
+		site->machines[0].fails_check = false;
+		site_run(1000);
+		site_expect_undisturbed_service();
+		site_repair();
+		site_run(2 * FAILBACK_MS);
+		assert_int_equal(site_find_owner(), 1);
+	}
+}
+
+static void a_failed_check_moves_the_address_if_the_tiebreaker_is_dead_for_both(void **state)
+{
+	(void)state;
+	FOR_SEEDS(SEEDS / 4)
+	{
+		unsigned owner = site_start(seed, 2, 0);
+
+		site->sides_with_tiebreaker = 0;
+		site_run(3000);
+		assert_int_equal(policy_status(site->machines[1 - owner].policy)->state, REPORT_NOT_READY);
+		site->machines[owner].fails_check = true;
+		site_run(3000);
+		assert_int_equal(site_find_owner(), 1 - owner);
+		assert_int_equal(site->starts, 1);
+	}
+}
+
+static void a_pair_keeps_its_lease_while_either_segment_carries_the_cluster(void **state)
+{
+	unsigned owner = site_start(seeds_first(), 2, 0);
+
+	(void)state;
+	site->cluster_segments = 1u << SEGMENT_CLIENTS | 1u << SEGMENT_BACKEND;
+	site->machines[owner].ports[PORT_BACKEND].is_dead = true;
+	site_run(3000);
+	site_expect_leased_owner();
+	site->machines[1 - owner].ports[PORT_ADDRESS].is_dead = true;
+	site_run(3000);
+	assert_int_equal(policy_status(site->machines[owner].policy)->token, 0);
+	site_expect_undisturbed_service();
+}
 
 static void the_survivor_keeps_serving_when_its_peer_returns_with_a_dead_port(void **state)
 {
@@ -135,7 +263,7 @@ static void the_survivor_keeps_serving_when_its_peer_returns_with_a_dead_port(vo
 	{
 		unsigned first = site_start(seed, 2, 1), survivor = 1 - first;
 
-		site->machines[first].side = DEAD_PORT(first);
+		site->machines[first].ports[PORT_ADDRESS].is_dead = true;
 		if (seed % 2)
 			site_power_off(first);
 		else
@@ -161,7 +289,7 @@ static void a_survivor_that_sends_no_claims_gets_the_lease_too(void **state)
 
 	(void)state;
 	site->machines[survivor].is_old = true;
-	site->machines[first].side = DEAD_PORT(first);
+	site->machines[first].ports[PORT_ADDRESS].is_dead = true;
 	site_power_off(first);
 	site_run(3000);
 	site_reset_counts();
@@ -181,7 +309,7 @@ static void a_lease_evicts_through_the_cluster_a_node_that_never_gets_it(void **
 		unsigned first = site_start(seed, 2, (int)(seed % 2)), survivor = 1 - first;
 
 		site->sides_with_tiebreaker = NODE(0) | NODE(1);
-		site->machines[first].side = 1;
+		site->machines[first].ports[PORT_ADDRESS].side = 1;
 		site_power_off(first);
 		site_run(3000);
 		site_reset_counts();
@@ -204,7 +332,7 @@ static void a_split_segment_has_one_owner_while_reports_pass_and_leases_do_not(v
 		unsigned owner = site_start(seed, 3, (int)(seed % 2));
 
 		site->sides_with_tiebreaker = NODE(0) | NODE(1);
-		site->machines[(owner + 1) % 3].side = 1;
+		site->machines[(owner + 1) % 3].ports[PORT_ADDRESS].side = 1;
 		site->s->loss_percent = 100;
 		site_run(4000);
 		site_expect_undisturbed_service();
@@ -231,7 +359,7 @@ static void the_report_of_a_stalled_supervisor_neither_blocks_nor_evicts(void **
 		site_reset_counts();
 		site_cut_cluster();
 		site_run(2 * OFFLINE_MS);
-		sim_heal(site->s);
+		site_heal();
 		site->s->loss_percent = 100;
 		site_run(3000);
 		site_expect_undisturbed_service();
@@ -268,7 +396,7 @@ static void the_standby_of_a_pair_takes_over_after_one_term(void **state)
 			site_power_off(owner);
 		} else { /* it runs on, but its cable leads nowhere */
 			site_cut_cluster();
-			site->machines[owner].side = 1;
+			site->machines[owner].ports[PORT_ADDRESS].side = 1;
 		}
 		site_run(TERM_MS - 2 * STEP_MS);
 		assert_false(site_answers(1 - owner));
@@ -315,11 +443,11 @@ static void a_split_segment_has_two_owners_until_it_heals(void **state)
 	for (int step = 0; step < 2; step++) {
 		(void)site_start(seeds_first(), 2, step);
 		site_cut_cluster();
-		site->machines[1].side = 1;
+		site->machines[1].ports[PORT_ADDRESS].side = 1;
 		site->sides_with_tiebreaker = NODE(0) | NODE(1);
 		site_run(3000);
 		assert_true(site_answers(0) && site_answers(1));
-		site->machines[1].side = 0;
+		site->machines[1].ports[PORT_ADDRESS].side = 0;
 		site_run(TERM_MS / 4 + 3 * STEP_MS);
 		assert_int_equal(site_find_owner(), step);
 		site_run(3000);
@@ -333,12 +461,12 @@ static void a_lease_wins_against_a_higher_priority(void **state)
 	unsigned owner = site_start(seeds_first(), 3, 1), cut_off = owner == 2 ? 1 : 2;
 
 	(void)state;
-	sim_partition(site->s, NODE(cut_off));
-	site->machines[cut_off].side = 1;
+	site_partition(NODE(cut_off));
+	site->machines[cut_off].ports[PORT_ADDRESS].side = 1;
 	site->sides_with_tiebreaker = NODE(0) | NODE(1);
 	site_run(3000);
 	assert_true(site_answers(owner) && site_answers(cut_off));
-	site->machines[cut_off].side = 0;
+	site->machines[cut_off].ports[PORT_ADDRESS].side = 0;
 	site_run(TERM_MS / 4 + 3 * STEP_MS);
 	assert_int_equal(site_find_owner(), owner);
 }
@@ -349,8 +477,8 @@ static void a_lease_wins_through_the_cluster_even_if_its_holder_sends_no_claims(
 
 	(void)state;
 	site->machines[owner].is_old = true;
-	sim_partition(site->s, NODE(cut_off));
-	site->machines[cut_off].side = 1;
+	site_partition(NODE(cut_off));
+	site->machines[cut_off].ports[PORT_ADDRESS].side = 1;
 	site->sides_with_tiebreaker = NODE(0) | NODE(1);
 	site_run(3000);
 	assert_true(site_answers(owner) && site_answers(cut_off));
@@ -366,7 +494,7 @@ static void the_majority_takes_over_from_a_holder_that_stays_cut_off(void **stat
 	unsigned owner = site_start(seeds_first(), 3, 0);
 
 	(void)state;
-	sim_partition(site->s, NODE(owner));
+	site_partition(NODE(owner));
 	site_run(9000);
 	site_expect_leased_owner();
 	assert_int_not_equal(site_find_owner(), owner);
@@ -379,7 +507,7 @@ static void a_standby_that_hears_renewals_does_not_take_a_silent_address(void **
 	unsigned owner = site_start(seeds_first(), 2, 0);
 
 	(void)state;
-	site->machines[owner].side = 1;
+	site->machines[owner].ports[PORT_ADDRESS].side = 1;
 	site_run(5000);
 	assert_int_equal(site->starts, 0);
 }
@@ -440,10 +568,10 @@ static void candidates_whose_notes_are_stripped_settle_on_one_owner(void **state
 		(void)site_start(seed, 2, 0);
 		site->strips_notes = true;
 		site_cut_cluster();
-		site->machines[1].side = 1;
+		site->machines[1].ports[PORT_ADDRESS].side = 1;
 		site->sides_with_tiebreaker = NODE(0) | NODE(1);
 		site_run(3000);
-		site->machines[1].side = 0;
+		site->machines[1].ports[PORT_ADDRESS].side = 0;
 		site_reset_counts();
 		site_run(8000);
 		assert_true(site_find_owner() >= 0);
@@ -491,6 +619,11 @@ int main(void)
 		cmocka_unit_test(two_owners_need_lost_frames_and_a_lease_returns_after_the_faults),
 		cmocka_unit_test(a_pair_has_no_gap_whatever_happens_to_the_standby_and_the_cluster),
 		cmocka_unit_test(machines_that_talk_only_in_the_cluster_have_one_owner),
+		cmocka_unit_test(servers_that_can_talk_never_both_serve_and_keep_to_the_budget_whatever_their_wiring),
+		cmocka_unit_test(the_second_port_of_a_frozen_rival_does_not_evict_the_winner),
+		cmocka_unit_test(neither_a_failback_nor_a_failed_check_moves_the_address_to_a_dead_port),
+		cmocka_unit_test(a_failed_check_moves_the_address_if_the_tiebreaker_is_dead_for_both),
+		cmocka_unit_test(a_pair_keeps_its_lease_while_either_segment_carries_the_cluster),
 		cmocka_unit_test(the_survivor_keeps_serving_when_its_peer_returns_with_a_dead_port),
 		cmocka_unit_test(a_survivor_that_sends_no_claims_gets_the_lease_too),
 		cmocka_unit_test(a_lease_evicts_through_the_cluster_a_node_that_never_gets_it),
