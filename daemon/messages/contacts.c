@@ -432,7 +432,7 @@ static size_t add_address(const struct contacts *c, struct maddr *addrs, size_t 
 	struct peer_id relay;
 
 	/* Of two simultaneous connections, a relay may close the one that is about to make a reservation. */
-	if (!a->len || (maddr_split_circuit(a, NULL, &relay) && !swarm_find(c->o.swarm, &relay) &&
+	if (!a->len || (contact_find_relay(a, &relay) && !swarm_find(c->o.swarm, &relay) &&
 			       dialer_is_dialling(c->o.dialer, &relay)))
 		return count;
 	for (size_t i = 0; i < count; i++)
@@ -451,11 +451,14 @@ static size_t add_own_relays(const struct contacts *c, struct maddr *addrs, size
 
 	for (size_t i = 0; i < relay_count; i++) {
 		struct peer_id named;
+		struct swarm_conn conn;
 		bool is_listed = false;
 
 		if (!maddr_split_peer(&relays[i], &relay) || peer_id_eq(&relay, peer) ||
-			!swarm_find(c->o.swarm, &relay))
+			!swarm_get(c->o.swarm, swarm_find(c->o.swarm, &relay), &conn))
 			continue;
+		if (maddr_dns_name(&relays[i]).len)
+			relays[i] = conn.remote; /* maddr_to_circuit() needs an IP address */
 		for (size_t k = 0; k < count; k++)
 			is_listed |= maddr_split_circuit(&addrs[k], NULL, &named) && peer_id_eq(&named, &relay);
 		if (!is_listed && maddr_to_circuit(&relays[i], &relay, &circuit) == 0)

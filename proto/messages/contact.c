@@ -281,6 +281,16 @@ static bool is_dialable(const struct maddr *a)
 	       maddr_reach(a) != MADDR_REACH_NONE && maddr_reach(a) != MADDR_REACH_LINK;
 }
 
+bool contact_find_relay(const struct maddr *address, struct peer_id *ret)
+{
+	struct maddr resolved = *address;
+
+	/* Any IP address gives the same result. An address without a name stays as it is. */
+	if (maddr_replace_dns(&resolved, &(struct maddr_ip){.family = 4}))
+		(void)maddr_replace_dns(&resolved, &(struct maddr_ip){.family = 6});
+	return maddr_split_circuit(&resolved, NULL, ret);
+}
+
 size_t contact_learned(const struct contact *c, struct maddr ret[CONTACT_LEARNED_MAX])
 {
 	struct pb_reader pb = pb_begin(c->learned);

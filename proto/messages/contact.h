@@ -73,6 +73,8 @@ bool contact_needs_record(const struct contact *c);
 
 /* ---- dialling ---- */
 
+/* Like maddr_split_circuit(), but also for a relay that has a DNS name. */
+bool contact_find_relay(const struct maddr *address, struct peer_id *ret);
 /* Writes the learned addresses, best first, and returns their number. */
 size_t contact_learned(const struct contact *c, struct maddr ret[CONTACT_LEARNED_MAX]);
 /* Appends the next value of `learned`: the dialable addresses of `fresh`, public ones first, then the earlier ones. */

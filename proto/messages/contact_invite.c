@@ -15,7 +15,7 @@
 #define HASH_BYTES  sizeof(((struct contact_unused_invite *)NULL)->hash)
 
 /* The secret comes last, so that a truncated string is invalid. */
-enum { INVITE_ADDRESS = 1, INVITE_NAME, INVITE_EXPIRES, INVITE_SECRET };
+enum { INVITE_ADDRESS = 1, INVITE_NAME, INVITE_EXPIRES, INVITE_SECRET, INVITE_RELAY };
 /* Each STORED_HASH belongs to the STORED_EXPIRES before it. */
 enum { STORED_OPEN_UNTIL = 1, STORED_EXPIRES, STORED_HASH };
 
@@ -38,6 +38,8 @@ void contact_invite_print(struct buf *out, const struct contact_invite *invite)
 	size_t size;
 
 	(void)pb_put_bytes(&raw, INVITE_ADDRESS, maddr_bytes(&invite->address));
+	if (invite->relay.len)
+		(void)pb_put_bytes(&raw, INVITE_RELAY, maddr_bytes(&invite->relay));
 	(void)pb_put_bytes(&raw, INVITE_NAME, bytes_str(invite->name));
 	(void)pb_put_uint(&raw, INVITE_EXPIRES, (uint64_t)invite->expires_ms);
 	(void)pb_put_bytes(&raw, INVITE_SECRET, bytes_of(invite->secret, sizeof(invite->secret)));
@@ -48,22 +50,75 @@ void contact_invite_print(struct buf *out, const struct contact_invite *invite)
 	buf_deinit(&raw);
 }
 
-static bool is_dial_address(const struct maddr *address)
+/* A DNS name can contain any bytes, and an address is shown in terminals and stored as text. */
+static bool is_printable(const struct maddr *address)
 {
 	char text[MADDR_TEXT_MAX + 1];
 	const struct bytes printed = bytes_str(maddr_text(address, text));
-	struct peer_id peer;
-	struct maddr rest;
+	struct maddr back;
 
 	for (size_t i = 0; i < printed.len; i++)
 		if (printed.at[i] <= ' ' || printed.at[i] > '~')
 			return false;
-	return contact_address_parse(printed, &rest, &peer) == 0 && rest.len > 0;
+	return maddr_parse(printed, &back) == 0;
+}
+
+static bool is_dial_address(const struct maddr *address)
+{
+	char text[MADDR_TEXT_MAX + 1];
+	struct peer_id peer;
+	struct maddr rest;
+
+	return is_printable(address) && contact_address_parse(bytes_str(maddr_text(address, text)), &rest, &peer) == 0 &&
+	       rest.len > 0;
+}
+
+/* Whether `named` has a DNS name, and the ID of the relay through which `circuit` leads. */
+static bool names_relay(const struct maddr *named, const struct maddr *circuit)
+{
+	struct peer_id id, expected;
+	struct maddr bare = *named;
+
+	if (!maddr_split_circuit(circuit, NULL, &expected) || !maddr_split_peer(&bare, &id))
+		return false;
+	if (!maddr_dns_name(&bare).len || maddr_fault(&bare) || contact_find_relay(named, NULL))
+		return false;
+	return peer_id_eq(&id, &expected) && is_printable(named);
+}
+
+void contact_invite_name_relay(struct contact_invite *invite, const struct maddr *via, size_t via_count)
+{
+	for (size_t i = 0; i < via_count && !invite->relay.len; i++)
+		if (names_relay(&via[i], &invite->address))
+			invite->relay = via[i];
+}
+
+bool contact_invite_get_relay(const struct contact_invite *invite, struct maddr *ret)
+{
+	struct maddr relay;
+	struct peer_id id;
+
+	if (!maddr_split_circuit(&invite->address, &relay, &id) || maddr_append_peer(&relay, &id))
+		return false;
+	*ret = invite->relay.len ? invite->relay : relay;
+	return true;
+}
+
+struct maddr contact_invite_get_address(const struct contact_invite *invite)
+{
+	struct maddr named = invite->relay, bare = invite->address, circuit;
+	struct peer_id inviter;
+
+	if (!named.len || !maddr_split_peer(&bare, &inviter) || maddr_parse(BYTES_LIT("/p2p-circuit"), &circuit))
+		return invite->address;
+	if (maddr_append(&named, &circuit) || maddr_append_peer(&named, &inviter))
+		return invite->address;
+	return is_dial_address(&named) ? named : invite->address; /* a /dnsaddr name can only be in relay.via */
 }
 
 static int parse_invite_fields(struct bytes raw, struct contact_invite *ret)
 {
-	struct bytes address = BYTES_NONE, name = BYTES_NONE, secret = BYTES_NONE;
+	struct bytes address = BYTES_NONE, name = BYTES_NONE, secret = BYTES_NONE, relay = BYTES_NONE;
 	struct pb_reader pb = pb_begin(raw);
 	struct contact_invite invite = {0};
 	uint64_t expires_ms = 0;
@@ -78,10 +133,14 @@ static int parse_invite_fields(struct bytes raw, struct contact_invite *ret)
 			expires_ms = f.value;
 		else if (pb_is(&f, INVITE_SECRET, PB_BYTES))
 			secret = f.data;
+		else if (pb_is(&f, INVITE_RELAY, PB_BYTES))
+			relay = f.data;
 	}
 	if (pb.err || secret.len != sizeof(invite.secret) || !expires_ms || expires_ms > TIME_MS_MAX ||
 		!contact_claim_is_valid(name) || !address.len || maddr_from_bytes(address, &invite.address) ||
 		!is_dial_address(&invite.address))
+		return P2P_ERR_INVALID;
+	if (relay.len && (maddr_from_bytes(relay, &invite.relay) || !names_relay(&invite.relay, &invite.address)))
 		return P2P_ERR_INVALID;
 	(void)text_copy(invite.name, sizeof(invite.name), name);
 	memcpy(invite.secret, secret.at, sizeof(invite.secret));

@@ -30,6 +30,8 @@
 
 struct contact_invite {
 	struct maddr address; /* ends in /p2p/ID; a circuit address also names the relay */
+	/* The same relay by its DNS name, ending in /p2p/ID; may be empty. Earlier releases need an IP in `address`. */
+	struct maddr relay;
 	char name[NODE_NAME_SIZE];
 	uint8_t secret[CONTACT_SECRET_BYTES];
 	int64_t expires_ms; /* since 1970 */
@@ -37,6 +39,13 @@ struct contact_invite {
 
 /* Whether a node may propose this name for itself: a valid contact name that does not start like a peer ID. */
 bool contact_claim_is_valid(struct bytes name);
+
+/* Sets `relay` to the entry of `via` that gives the relay of `address` a DNS name, if there is one. */
+void contact_invite_name_relay(struct contact_invite *invite, const struct maddr *via, size_t via_count);
+/* Writes the relay's address with its ID, by name if possible. Returns false if the invitation has no relay. */
+bool contact_invite_get_relay(const struct contact_invite *invite, struct maddr *ret);
+/* Returns the address to store for the inviter. It uses the relay's name, which outlasts the relay's IP address. */
+struct maddr contact_invite_get_address(const struct contact_invite *invite);
 
 /* Appends the string to a buffer without a maximum. */
 void contact_invite_print(struct buf *out, const struct contact_invite *invite);

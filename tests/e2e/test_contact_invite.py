@@ -9,6 +9,7 @@ from collections.abc import Iterator
 from advice import Desk, heeded, runs, said
 from homes import start_home, transport
 from p2pos import Cluster, Node, long_test, timed, wait_until
+from test_dns import Server
 
 SEND = ("Send it over a private channel. The other person runs, with their own name:\n"
         "  p2posctl contact accept --as NAME %s\n")
@@ -74,6 +75,27 @@ class Invitations(unittest.TestCase):
         start_home(self.homes).ctl("contact", "add", through_relay)
         wait_until("the relay admits only contacts again", lambda: "not_a_member" in a.log())
         self.assertEqual(requests(a), {})
+
+    def test_an_invitation_still_works_after_the_relay_has_moved(self) -> None:
+        relay = start_home(self.homes, host="127.0.0.2", relay={"clients": 8})
+        named = f"/dns4/relay.test/tcp/{relay.port}/p2p/{relay.peer_id}"
+        with Server(hosts=[("relay.test", relay.host)]) as dns:
+            a = start_home(self.homes, dns={"servers": [dns.address]})
+            first, second = invite(a, "--relay", named), invite(a)
+        a.stop()
+        relay.stop()
+        relay.host = "127.0.0.3"
+        relay.configure(listen=[relay.listen])
+        relay.start()
+        with Server(hosts=[("relay.test", relay.host)], port=dns.port):
+            a.start()
+            wait_until("it has a reservation", lambda: "/p2p-circuit/" in a.json("node", "id", "--share")["address"])
+            b, c = (start_home(self.homes, dns={"servers": [dns.address]}) for _ in range(2))
+            b.ctl("contact", "accept", first, "--as", "bob")
+            c.ctl("contact", "accept", second, "--as", "carol", "--no-relay")
+            self.assertEqual(b.config["relay"]["via"], [named])
+            self.assertEqual(c.json("contact", "show", "alice")["contact"]["address"], f"{named}/p2p-circuit/p2p/{a.peer_id}")
+            c.ctl("msg", "send", "alice", "hello", "--wait", "delivered")
 
     @runs(DECIDE, LIST)
     def test_a_used_invitation_makes_a_request(self) -> None:

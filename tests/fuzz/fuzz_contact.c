@@ -35,6 +35,8 @@ static void check_invite(struct bytes text)
 	contact_invite_print(&printed, &invite);
 	CHECK(contact_invite_parse(buf_bytes(&printed), &again) == 0);
 	CHECK(maddr_eq(&again.address, &invite.address) && again.expires_ms == invite.expires_ms);
+	CHECK(maddr_eq(&again.relay, &invite.relay));
+	CHECK(contact_invite_get_address(&invite).len > 0);
 	buf_deinit(&printed);
 }
 

@@ -507,6 +507,7 @@ struct answer *do_CONTACT_INVITE(struct call *c)
 	if (!join_string_contact_address(c, &invite.address, &only_here) ||
 		maddr_append_peer(&invite.address, swarm_self(n->swarm)))
 		return call_fail(c, RPC_ERR_NOT_FOUND, "this node has no address and no relay to put into an invitation");
+	contact_invite_name_relay(&invite, n->config->relay.via, n->config->relay.via_count);
 	(void)text_copy(invite.name, sizeof(invite.name), name);
 	invite.expires_ms = unix_ms(n) + (int64_t)valid_ms;
 	x = start_change(c, json_pack("{s:s, s:o, s:s?}", "own_name", invite.name, "expires_at",
@@ -572,10 +573,9 @@ static json_t *suggest_relay(struct call *c, const struct contact_invite *invite
 
 	(void)join_string_contact_address(c, &own, &only_here);
 	if (!only_here || n->config->relay.via_count || core_is_member(n->core, swarm_self(n->swarm)) ||
-		!maddr_split_circuit(&invite->address, &relay, &id) || peer_id_eq(&id, swarm_self(n->swarm)))
+		!maddr_split_circuit(&invite->address, NULL, &id) || peer_id_eq(&id, swarm_self(n->swarm)))
 		return json_null();
-	(void)maddr_split_peer(&relay, NULL);
-	return maddr_append_peer(&relay, &id) ? json_null() : shape_addr(&relay);
+	return contact_invite_get_relay(invite, &relay) ? shape_addr(&relay) : json_null();
 }
 
 /* Adds the node at `typed`. `invite` is NULL for a request. */
@@ -609,6 +609,21 @@ static struct answer *accept_node(
 		"relay", invite ? suggest_relay(c, invite) : json_null()));
 }
 
+static struct answer *accept_invitation(struct call *c, const struct contact_invite *invite)
+{
+	const struct maddr address = contact_invite_get_address(invite);
+	struct contacts *contacts = call_node(c)->contacts;
+	struct maddr numeric = invite->address;
+	char text[MADDR_TEXT_MAX + 1];
+	struct answer *answer = accept_node(c, maddr_text(&address, text), invite->name, invite);
+	struct peer_id inviter;
+
+	/* This node may be unable to resolve the relay's name. */
+	if (invite->relay.len && maddr_split_peer(&numeric, &inviter))
+		contacts_add_hint(contacts, &inviter, &numeric);
+	return answer;
+}
+
 struct answer *do_CONTACT_ACCEPT(struct call *c)
 {
 	struct answer *answer = require_contacts(c);
@@ -628,7 +643,7 @@ struct answer *do_CONTACT_ACCEPT(struct call *c)
 		if (invite.expires_ms <= unix_ms(n))
 			return call_fail(c, RPC_ERR_NOT_FOUND, "the invitation has expired; ask %s for a new one",
 				invite.name);
-		return accept_node(c, maddr_text(&invite.address, text), invite.name, &invite);
+		return accept_invitation(c, &invite);
 	}
 	request = t && known_parse(from, &peer) == 0 ? contact_invites_find_request(t, &peer) : NULL;
 	if (!request)

@@ -54,6 +54,50 @@ static void an_invitation_survives_a_line_break_but_no_truncation(void **state)
 	buf_deinit(&wrapped);
 }
 
+static struct maddr make_address(const char *text, uint8_t person)
+{
+	const struct peer_id peer = person_id(person);
+	struct maddr address;
+
+	assert_ok(maddr_parse(bytes_str(text), &address));
+	assert_ok(maddr_append_peer(&address, &peer));
+	return address;
+}
+
+static void an_invitation_keeps_the_name_of_its_relay(void **state)
+{
+	static const char *const hosts[] = {"/dns4/relay.example/tcp/4100", "/dns6/relay.example/udp/4100/quic-v1",
+		"/dns/relay.example/tcp/443/tls/ws", "/dnsaddr/relay.example", "/ip4/192.0.2.7/tcp/4100"};
+	const struct peer_id relay_id = person_id(0x13);
+	char id[PEER_ID_TEXT_SIZE], circuit[200], lasting[200];
+
+	(void)state;
+	(void)snprintf(circuit, sizeof(circuit), "%s/p2p/%s/p2p-circuit", hosts[4], peer_id_text(&relay_id, id));
+	for (size_t i = 0; i < sizeof(hosts) / sizeof(hosts[0]); i++) {
+		const struct maddr via[] = {make_address("/dns4/other.example/tcp/1", 0x14), make_address(hosts[i], 0x13)};
+		struct contact_invite invite = make_invite(circuit, "alice", 7), back;
+		struct maddr relay, address, expected;
+		struct buf text = BUF_INIT;
+		struct peer_id found;
+
+		contact_invite_name_relay(&invite, via, 2);
+		contact_invite_print(&text, &invite);
+		assert_ok(contact_invite_parse(buf_bytes(&text), &back));
+		assert_true(maddr_split_circuit(&back.address, NULL, NULL)); /* as earlier releases need it */
+		assert_true(contact_invite_get_relay(&back, &relay) && maddr_eq(&relay, &via[1]));
+		(void)snprintf(lasting, sizeof(lasting), "%s/p2p/%s/p2p-circuit", hosts[i < 3 ? i : 4], id);
+		expected = make_address(lasting, 0x11);
+		address = contact_invite_get_address(&back);
+		assert_true(maddr_eq(&address, &expected));
+		assert_true(contact_find_relay(&address, &found) && peer_id_eq(&found, &relay_id));
+		for (size_t len = 0; len < text.len; len++)
+			assert_int_equal(contact_invite_parse(bytes_head(buf_bytes(&text), len), &back), P2P_ERR_INVALID);
+		invite.relay = via[0]; /* the name of another node */
+		assert_int_equal(print_and_parse(invite), P2P_ERR_INVALID);
+		buf_deinit(&text);
+	}
+}
+
 static void an_invitation_with_a_bad_field_is_invalid(void **state)
 {
 	static const char *const names[] = {"", "a b", "\033[2Jalice", "a\nb", "12D3KooWabc", "a\xff"};
@@ -194,6 +238,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(an_invitation_survives_a_line_break_but_no_truncation),
+		cmocka_unit_test(an_invitation_keeps_the_name_of_its_relay),
 		cmocka_unit_test(an_invitation_with_a_bad_field_is_invalid),
 		cmocka_unit_test(a_request_carries_only_a_valid_name_and_secret),
 		cmocka_unit_test(an_invitation_admits_one_node_until_it_expires),
