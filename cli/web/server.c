@@ -219,7 +219,7 @@ static void begin_upload(struct web *w, const struct rpc_reply *r)
 static bool is_allowed(const struct web *w, const struct rpc_method *m)
 {
 	return rpc_method_is_for_pages(m) ||
-	       (!w->ui->is_read_only && (rpc_method_is_for_operators(m) || rpc_method_is_for_talk(m)));
+	       (!w->ui->is_read_only && (rpc_method_is_for_operators(m) || rpc_method_is_for_local_page(m)));
 }
 
 static void forward_call(struct web *w, struct client *v, const struct rpc_request *q)

@@ -69,11 +69,14 @@ static const enum rpc_method_id for_operators[] = {
 	METHOD_SERVICE_STOP, METHOD_SERVICE_START, METHOD_SERVICE_RESTART,
 };
 
-static const enum rpc_method_id for_talk[] = {
+static const enum rpc_method_id for_local_page[] = {
 	METHOD_MSG_SEND, METHOD_MSG_LIST, METHOD_MSG_TALKS, METHOD_MSG_GET, METHOD_MSG_READ, METHOD_MSG_QUEUE, METHOD_MSG_RETRY,
 	METHOD_MSG_DROP, METHOD_FILE_NEW, METHOD_FILE_SEND, METHOD_FILE_LIST, METHOD_FILE_ACCEPT, METHOD_FILE_CANCEL,
 	METHOD_CONTACT_LIST, METHOD_GROUP_LIST, METHOD_GROUP_CREATE, METHOD_GROUP_ADD,
 	METHOD_GROUP_REMOVE, METHOD_GROUP_LEAVE,
+	METHOD_CONTACT_FIND, METHOD_CONTACT_INVITE, METHOD_CONTACT_REVOKE, METHOD_CONTACT_REQUESTS, METHOD_CONTACT_ACCEPT,
+	METHOD_CONTACT_BLOCK, METHOD_CONTACT_UNBLOCK, METHOD_CONTACT_REMOVE,
+	METHOD_BOOTSTRAP_LIST, METHOD_BOOTSTRAP_ADD, METHOD_BOOTSTRAP_DISABLE,
 };
 
 static bool is_among(const enum rpc_method_id *ids, size_t count, const struct rpc_method *m)
@@ -94,9 +97,9 @@ bool rpc_method_is_for_operators(const struct rpc_method *m)
 	return is_among(for_operators, sizeof(for_operators) / sizeof(for_operators[0]), m);
 }
 
-bool rpc_method_is_for_talk(const struct rpc_method *m)
+bool rpc_method_is_for_local_page(const struct rpc_method *m)
 {
-	return is_among(for_talk, sizeof(for_talk) / sizeof(for_talk[0]), m);
+	return is_among(for_local_page, sizeof(for_local_page) / sizeof(for_local_page[0]), m);
 }
 
 const char *rpc_method_nearest(const char *name)

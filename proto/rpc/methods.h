@@ -515,8 +515,8 @@ bool rpc_method_is_for_pages(const struct rpc_method *m);
 /* Operations that the page may request with the admin role or an admin proof: moving, pausing, draining, inviting and
  * rejecting. The read-only address refuses them. */
 bool rpc_method_is_for_operators(const struct rpc_method *m);
-/* These, too, by `p2posctl web` alone, for whoever may: messages and files between members. */
-bool rpc_method_is_for_talk(const struct rpc_method *m);
+/* Only the page of `p2posctl web` may call these: messages, files, contacts and bootstrap entries. */
+bool rpc_method_is_for_local_page(const struct rpc_method *m);
 
 /* "reader" or "admin"; "none" for nobody. */
 const char *rpc_role_name(enum rpc_role role);

@@ -9,10 +9,10 @@
 
 #define PAGE "docs/concepts/trust.md"
 
-enum column { VIEW, INSPECT, OPERATE, PUBLISH, MESSAGE, ADMINISTER, COLUMN_COUNT };
+enum column { VIEW, INSPECT, OPERATE, PUBLISH, MESSAGE, BOOTSTRAP, ADMINISTER, COLUMN_COUNT };
 
 static const char *const column_names[COLUMN_COUNT] = {
-	"View", "Inspect", "Operate", "Publish", "Message", "Administer"};
+	"View", "Inspect", "Operate", "Publish", "Message", "Bootstrap", "Administer"};
 
 struct cell {
 	char text[1024];
@@ -59,7 +59,7 @@ static bool is_listed(enum column column, const struct rpc_method *m)
 	return false;
 }
 
-static const enum column listing_columns[] = {VIEW, OPERATE, PUBLISH, MESSAGE};
+static const enum column listing_columns[] = {VIEW, OPERATE, PUBLISH, MESSAGE, BOOTSTRAP};
 
 static enum column find_column(const struct rpc_method *m)
 {
@@ -108,7 +108,7 @@ static bool reader_may_call(const struct rpc_method *m)
 /* As is_allowed() in cli/web/server.c. */
 static bool local_page_may_call(const struct rpc_method *m)
 {
-	return rpc_method_is_for_pages(m) || rpc_method_is_for_operators(m) || rpc_method_is_for_talk(m);
+	return rpc_method_is_for_pages(m) || rpc_method_is_for_operators(m) || rpc_method_is_for_local_page(m);
 }
 
 /* As is_allowed() in daemon/control/web_rpc.c. */

@@ -87,9 +87,9 @@ static void pages_ask_and_get_no_secrets(void **state)
 	}
 	assert_true(rpc_method_is_for_pages(rpc_method_find("node.status")));
 	assert_false(rpc_method_is_for_pages(rpc_method_find("msg.list")));
-	assert_true(rpc_method_is_for_talk(rpc_method_find("msg.list")));
-	assert_false(rpc_method_is_for_talk(rpc_method_find("msg.submit")));
-	assert_false(rpc_method_is_for_talk(rpc_method_find("member.publish")));
+	assert_true(rpc_method_is_for_local_page(rpc_method_find("msg.list")));
+	assert_false(rpc_method_is_for_local_page(rpc_method_find("msg.submit")));
+	assert_false(rpc_method_is_for_local_page(rpc_method_find("member.publish")));
 }
 
 static void changing_methods_are_for_admins(void **state)
