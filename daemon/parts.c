@@ -300,10 +300,10 @@ void node_build_cluster(struct node *n)
 	if (n->config->msg.mode == MSG_MODE_ON) {
 		wiring_mail(n, &messenger);
 		n->messenger = messenger_new(&messenger);
-		wiring_files(n, &files);
-		n->files = n->messenger ? files_new(&files) : NULL;
 		wiring_contacts(n, &contacts);
 		n->contacts = n->messenger ? contacts_new(&contacts) : NULL;
+		wiring_files(n, &files); /* after the contacts, which must be loaded before their offers are examined */
+		n->files = n->messenger ? files_new(&files) : NULL;
 		n->groups =
 			n->messenger ? groups_new(n->messenger, n->key.pair, n->core, n->contacts, &contacts) : NULL;
 		if (n->messenger) {

@@ -47,6 +47,8 @@ static void on_contact(void *arg, const struct peer_id *peer)
 
 	invitations_on_contact(n->invitations, peer);
 	groups_review(n->groups, peer);
+	if (n->files && swarm_find(n->swarm, peer))
+		files_on_connect(n->files, peer); /* its offers may no longer need approval */
 	on_participant(n, peer);
 }
 
@@ -80,9 +82,11 @@ static bool is_participant_of(void *arg, const struct peer_id *peer, const struc
 	return n->groups && groups_is_participant(n->groups, peer, group);
 }
 
-static bool is_participant(void *arg, const struct peer_id *peer)
+static bool is_contact(void *arg, const struct peer_id *peer)
 {
-	return is_participant_of(arg, peer, NULL);
+	const struct node *n = arg;
+
+	return n->contacts && contacts_get_status(n->contacts, peer) == CONTACTS_KNOWN;
 }
 
 /* A participant may not have the group's list yet, and an inviter may not have this node's request yet. */
@@ -91,7 +95,7 @@ static bool is_being_introduced(void *arg, const struct peer_id *peer)
 	const struct node *n = arg;
 	const struct contact *contact = n->contacts ? contacts_get(n->contacts, peer) : NULL;
 
-	return (contact && contact->secret.len) || is_participant(arg, peer);
+	return (contact && contact->secret.len) || is_participant_of(arg, peer, NULL);
 }
 
 static size_t list_relays(void *arg, struct maddr ret[CONTACTS_RELAYS_MAX])
@@ -197,5 +201,5 @@ void wiring_files(struct node *n, struct files_opts *ret)
 		.on_news = on_file,
 		.reserve_mib = n->config->file.reserve_mib,
 		.on_wanted = on_wanted,
-		.is_participant = is_participant};
+		.is_contact = is_contact};
 }

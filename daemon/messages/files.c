@@ -192,6 +192,7 @@ struct offer_scan {
 	struct files *f;
 	struct sender_usage usage[MSGDB_ROWS_MAX];
 	size_t count;
+	size_t waiting_count; /* of non-members' offers that need approval */
 };
 
 static bool reserve_quota(struct offer_scan *l, const struct peer_id *from, uint64_t size)
@@ -211,8 +212,30 @@ static bool reserve_quota(struct offer_scan *l, const struct peer_id *from, uint
 
 static bool needs_approval(const struct files *f, const struct peer_id *from)
 {
-	return f->accept == FILE_ACCEPT_ASK ||
-	       (f->accept == FILE_ACCEPT_CONTACTS && f->o.is_participant(f->o.arg, from));
+	switch (f->accept) {
+	case FILE_ACCEPT_MEMBERS: return !core_is_member(f->o.core, from);
+	case FILE_ACCEPT_CONTACTS: return !core_is_member(f->o.core, from) && !f->o.is_contact(f->o.arg, from);
+	case FILE_ACCEPT_ASK: return true;
+	case FILE_ACCEPT_OFF: break; /* the offer is refused */
+	}
+	return false;
+}
+
+static void hold_for_approval(struct offer_scan *l, const struct message *m, const struct file_offer *offer)
+{
+	if (core_is_member(l->f->o.core, &m->from))
+		return;
+	if (l->waiting_count < FILES_WAITING_MAX)
+		l->waiting_count++;
+	else
+		files_refuse(l->f, &m->id, &m->from, offer, "the recipient has too many files that wait to be accepted");
+}
+
+/* The sender has deleted the file. Without a reason, the offer would be listed as if the file had arrived. */
+static void expire_offer(struct files *f, const struct message *m, const struct file_offer *offer)
+{
+	end_offer(f, &m->id, &m->from);
+	files_refuse(f, &m->id, &m->from, offer, FILES_EXPIRED);
 }
 
 static void process_offer(struct offer_scan *l, const struct message *m)
@@ -226,7 +249,7 @@ static void process_offer(struct offer_scan *l, const struct message *m)
 	if (m->is_reply)
 		handle_reply(f, m);
 	else if (m->expires_ms <= files_unix_ms(f) && !download_exists(f, &m->id))
-		end_offer(f, &m->id, &m->from); /* the sender has deleted the file */
+		expire_offer(f, m, &offer);
 	else if (is_bad)
 		files_refuse(f, &m->id, &m->from, &offer, "its name or size is not allowed");
 	else if (!reserve_quota(l, &m->from, offer.size) && !is_accepted && !download_exists(f, &m->id))
@@ -236,11 +259,9 @@ static void process_offer(struct offer_scan *l, const struct message *m)
 	else if (f->accept == FILE_ACCEPT_OFF && !is_accepted)
 		files_refuse(f, &m->id, &m->from, &offer,
 			"the recipient does not accept files; it can set file.accept to members, contacts or ask");
-	else if (f->accept == FILE_ACCEPT_MEMBERS && !is_accepted && !core_is_member(f->o.core, &m->from))
-		files_refuse(f, &m->id, &m->from, &offer,
-			"the recipient accepts files only from cluster members; "
-			"it can set file.accept to contacts or ask");
-	else if ((needs_approval(f, &m->from) && !is_accepted) || f->download_count >= FILES_DOWNLOADS_MAX)
+	else if (needs_approval(f, &m->from) && !is_accepted)
+		hold_for_approval(l, m, &offer);
+	else if (f->download_count >= FILES_DOWNLOADS_MAX)
 		return; /* a later scan starts it */
 	else if (!swarm_find(f->o.swarm, &m->from) && !is_ours)
 		f->o.on_wanted(f->o.arg, &m->from);

@@ -16,9 +16,14 @@
 #define FILES_DOWNLOADS_MAX 4   /* at once; further offers wait, and the oldest MSGDB_ROWS_MAX are examined */
 #define FILES_OFFERS_MAX    100 /* unfinished offers from one sender; the next one is refused */
 #define FILES_OFFERED_MAX   (UINT64_C(64) << 30) /* the same limit in bytes */
+/* Offers of all non-members that wait for approval; the next one is refused. It is well below MSGDB_ROWS_MAX, so that
+ * they cannot hide the offers of members. */
+#define FILES_WAITING_MAX   200
 #define FILES_ACCEPTED_MAX  500                  /* unfinished offers that a user has accepted; then P2P_ERR_FULL */
 #define FILES_CODES_MAX     100                  /* valid download codes; then P2P_ERR_FULL */
 #define FILES_STREAMS_MAX   256                  /* uploads; a further client retries later */
+
+#define FILES_EXPIRED "the offer expired before the file was downloaded"
 
 struct files;
 
@@ -52,8 +57,8 @@ struct files_opts {
 	void (*on_news)(void *arg, const struct files_event *event);
 	/* Called when a download needs a connection to `from`. */
 	void (*on_wanted)(void *arg, const struct peer_id *from);
-	/* Returns true if this node knows `peer` only from a group. */
-	bool (*is_participant)(void *arg, const struct peer_id *peer);
+	/* Returns true if `peer` is a contact, and is not blocked. */
+	bool (*is_contact)(void *arg, const struct peer_id *peer);
 };
 
 /* Registers the protocol and resumes unfinished transfers. */

@@ -15,6 +15,7 @@ LISTED = "list the contacts: p2posctl contact list"
 PRINTED = "to print the address, run on that node: p2posctl node id --share"
 UNBLOCK = "unblock it: p2posctl contact unblock NAME"
 ROOM = "remove a contact first: p2posctl contact remove NAME --purge"
+DECIDE = "to accept a file: p2posctl file accept NO; to decline one: p2posctl file cancel NO"
 COMPARE = ("compare the words by phone with the output on that node: p2posctl node id --share; if they match: "
            "p2posctl contact verify %s %s")
 
@@ -279,7 +280,7 @@ class Contacts(unittest.TestCase):
         a.ctl("contact", "remove", "bob", "--purge")  # --purge releases the name
         a.ctl("contact", "add", b.addr, "--name", "bob")
 
-    def test_a_contact_cannot_run_commands_or_send_files_by_default(self) -> None:
+    def test_a_contact_cannot_run_commands_by_default(self) -> None:
         a, b = self.a, self.b
         self.add_each_other()
         b.ctl("msg", "send", "alice", "rm -rf", "--topic", "deploy", "--wait", "delivered")
@@ -287,12 +288,43 @@ class Contacts(unittest.TestCase):
         a.wait_log("sender_not_wanted")
         b.ctl("msg", "send", "alice", "ls", "--topic", "deploy", "--wait", "delivered")
         self.assertEqual(a.rpc("msg.take", topic="deploy", **{"from": ["bob"]})["messages"][0]["body"], "ls")
-        told = b.json("file", "send", b.socket.parent / "config.json", "alice", check=False)
-        self.assertEqual(told["messages"][0]["reason"],
-                         "the recipient accepts files only from cluster members; it can set file.accept to contacts or ask")
         peer = a.json("peer", "identify", "bob")
         self.assertIn("/p2pos/message/1.0.0", peer["protocols"])
         self.assertTrue(a.rpc("peer.get", peer=b.peer_id)["peer"]["contact"])
+
+    def offers(self, node: Node, state: str = "offered") -> dict:
+        return {m["file"]["name"]: m for m in node.json("file", "list")["messages"] if m["file"]["state"] == state}
+
+    @runs(DECIDE)
+    def test_the_files_of_a_contact_wait_as_offers(self) -> None:
+        a, b = self.a, self.b
+        self.add_each_other()
+        b.ctl("msg", "send", "alice", "two files follow", "--wait", "delivered")
+        b.ctl("file", "send", b.dir / "config.json", "alice", "--name", "unwanted", "--no-wait")
+        sender = Terminal([P2POSCTL, "--socket", b.socket, "file", "send", b.dir / "config.json", "alice", "--name", "wanted"])
+        sender.wait("waiting for alice.* to accept the file")
+        wait_until("both are offered", lambda: len(self.offers(a)) == 2)
+        self.assertEqual(list(a.dir.glob("inbox/*")), [])
+        printed = said(DECIDE, a.ctl("file", "list"))
+        for command, name in zip(commands(printed), ("wanted", "unwanted"), strict=True):
+            Desk(a, NO=self.offers(a)[name]["number"]).type(command)
+        heeded(printed)
+        self.assertEqual(sender.end(), 0)
+        self.assertEqual([p.name for p in a.dir.glob("inbox/*")], ["wanted"])
+        wait_until("the sender knows", lambda: list(self.offers(b, "ended")) == ["unwanted"])
+
+    def test_the_waiting_offers_of_all_contacts_are_limited(self) -> None:
+        a, senders = self.a, [self.b, self.node("c"), self.node("d")]
+        for i, sender in enumerate(senders):
+            a.ctl("contact", "add", sender.addr)
+            sender.ctl("contact", "add", a.addr, "--name", "alice")
+            if i < 2:
+                sender.ctl("file", "send", *[sender.dir / "config.json"] * 100, "--to", "alice", "--no-wait")
+        wait_until("200 wait", lambda: len(a.json("file", "list")["messages"]) == 200)
+        senders[2].ctl("msg", "send", "alice", "one more", "--wait", "delivered")
+        told = senders[2].json("file", "send", senders[2].dir / "config.json", "alice", check=False)
+        self.assertEqual(told["messages"][0]["reason"], "the recipient has too many files that wait to be accepted")
+        self.assertEqual(sum(m["file"]["state"] == "offered" for m in a.json("file", "list")["messages"]), 200)
 
     @timed  # the offer must arrive before --timeout expires
     def test_files_from_contacts_follow_file_accept(self) -> None:

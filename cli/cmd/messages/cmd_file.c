@@ -16,6 +16,7 @@
 
 #define IDLE_TIMEOUT_MS 60000 /* after this long without progress, the daemon continues alone */
 #define RECHECK_MS      100   /* while the daemon is identifying a recipient */
+#define UNSTARTED_MS    2000  /* after that, a contact's download probably waits for approval */
 #define PATHS_MAX       100   /* per command; a recipient refuses more pending files than this from one sender */
 
 struct transfer {
@@ -187,10 +188,29 @@ static void draw_progress(struct transfer *s)
 	progress_draw(&s->progress);
 }
 
+/* By default, a node holds the files of non-members for approval, and does not report that. */
+static void note_unstarted_contacts(struct transfer *s)
+{
+	char who[OUT_WHO_SIZE], reason[32];
+	json_t *m, *r;
+	size_t i;
+
+	json_array_foreach(json_object_get(s->result, "messages"), i, m) {
+		if (!is_outstanding(m) || out_number(m, "bytes") > 0)
+			continue;
+		if (rpc_try(s->c, "contact.show", json_pack("{s:s}", "contact", out_text(m, "peer_id")), 0, &r, reason))
+			continue;
+		json_decref(r);
+		progress_clear(&s->progress);
+		out_note(s->c, "waiting for %s to accept the file with 'file accept' or in the web UI; "
+			       "the offer stays valid if you press Ctrl-C", out_who(s->c, m, "peer_id", who));
+	}
+}
+
 static int wait_for_recipients(struct transfer *s)
 {
 	int64_t timeout_ms = s->c->timeout_ms ? s->c->timeout_ms : IDLE_TIMEOUT_MS, until = cli_clock_ms() + timeout_ms;
-	int64_t recheck_at = 0;
+	int64_t recheck_at = 0, note_at = cli_clock_ms() + UNSTARTED_MS, wake_at;
 	json_t *e, *m;
 	int code = 0;
 	bool all_ok = json_array_size(json_object_get(s->result, "failed")) == 0;
@@ -203,7 +223,12 @@ static int wait_for_recipients(struct transfer *s)
 			recheck_at = finish_offline_recipients(s, true);
 			continue;
 		}
-		code = rpc_next_event(s->c, (recheck_at < until ? recheck_at : until) - now, &e);
+		if (now >= note_at) {
+			note_unstarted_contacts(s);
+			note_at = INT64_MAX;
+		}
+		wake_at = recheck_at < note_at ? recheck_at : note_at;
+		code = rpc_next_event(s->c, (wake_at < until ? wake_at : until) - now, &e);
 		if (code == CLI_TEMPFAIL)
 			continue;
 		if (code)
@@ -413,6 +438,7 @@ static void print_list(struct cli *c, json_t *r)
 	const json_t *list = json_object_get(r, "messages"), *m;
 	struct buf name = BUF_INIT, state = BUF_INIT;
 	struct out_table *t;
+	bool has_waiting = false;
 	size_t i;
 
 	if (!json_array_size(list)) {
@@ -425,6 +451,7 @@ static void print_list(struct cli *c, json_t *r)
 		const char *stored = json_string_value(json_object_get(file, "stored_as"));
 		char no[24], age[32], who[OUT_WHO_SIZE], last[OUT_WHO_SIZE], size[32];
 
+		has_waiting |= strcmp(out_text(m, "direction"), "in") == 0 && strcmp(out_text(file, "state"), "offered") == 0;
 		buf_reset(&name);
 		escape_text(&name, bytes_str(out_text(file, "name")), false);
 		if (c->tty && stored && strcmp(stored, out_text(file, "name")) != 0) {
@@ -438,6 +465,8 @@ static void print_list(struct cli *c, json_t *r)
 					 out_last(c, m, "peer_id", last)});
 	}
 	out_table_print(t);
+	if (has_waiting)
+		out_note(c, "to accept a file: p2posctl file accept NO; to decline one: p2posctl file cancel NO");
 	buf_deinit(&name);
 	buf_deinit(&state);
 }

@@ -185,6 +185,11 @@ static void add_file(json_t *list, const struct control_node *n, const struct ms
 	if (m->is_reply || file_offer_read(m, &o))
 		return;
 	state = state_name(n, row, m, why.len != 0, &received);
+	/* The recipient ends an expired offer only when it next examines its offers. */
+	if (strcmp(state, "offered") == 0 && m->expires_ms <= wall_to_ms(loop_wall(n->loop))) {
+		state = "ended";
+		why = BYTES_LIT(FILES_EXPIRED);
+	}
 	message = message_json(n, row, MESSAGE_JSON_PREVIEW);
 	json_object_set_new(message, "file",
 		json_pack("{s:o, s:I, s:s, s:I, s:o}", "name", shape_file_name(o.name), "size", (json_int_t)o.size,
