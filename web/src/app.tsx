@@ -6,8 +6,11 @@ import type { Status } from './answers';
 import { BackendContext, usePolling } from './polling';
 import { quote } from './commands';
 import { AdminsPage, RevokePage } from './pages/admins';
+import { BootstrapLink, BootstrapPage } from './pages/bootstrap';
 import { ChangePage } from './pages/change';
 import { ClusterPage } from './pages/cluster';
+import { AcceptContactPage, InviteContactPage } from './pages/contact-invite';
+import { ContactsPage } from './pages/contacts';
 import { DrainPage, UndrainPage } from './pages/drain';
 import { GroupPage } from './pages/group';
 import { HistoryPage } from './pages/history';
@@ -30,19 +33,22 @@ import { usePolledWorkloads, WorkloadsContext } from './workloads';
 const COMMANDS: Record<string, string> = {
 	'': 'p2posctl status', members: 'p2posctl member list', history: 'p2posctl member history', admins: 'p2posctl admin list', why: 'p2posctl explain', member: 'p2posctl explain ID',
 	service: 'p2posctl service show ID', messages: 'p2posctl msg list', group: 'p2posctl group list', talk: 'p2posctl msg list --with ID', 'group-talk': 'p2posctl msg list --group ID',
+	contacts: 'p2posctl contact list', bootstrap: 'p2posctl bootstrap list',
 };
 
 /** The navigation entry to which each page belongs. */
 const PARENTS: Record<string, string> = {
 	members: 'members', member: 'members', approve: 'members', remove: 'members', change: 'members', history: 'history', back: 'history',
-	invite: 'members', reject: 'members', drain: 'members', undrain: 'members',
+	invite: 'members', reject: 'members', drain: 'members', undrain: 'members', bootstrap: 'members',
+	contacts: 'contacts', 'invite-contact': 'contacts', 'accept-contact': 'contacts',
 	messages: 'messages', talk: 'messages', group: 'messages', admins: 'admins', revoke: 'admins', 'new-admin': 'admins', renew: 'admins', why: 'why',
 };
 
 function Page({ route, status }: { route: string[]; status: Status }): JSX.Element {
 	const [at = '', id = ''] = route;
 	switch (at) {
-		case 'members': return <MembersPage status={status} route={route} />;
+		case 'members': return <><MembersPage status={status} route={route} /><BootstrapLink /></>;
+		case 'bootstrap': return <BootstrapPage />;
 		case 'member': return <MemberPage key={id} status={status} id={id} />;
 		case 'service': return <ServicePage status={status} name={id} />;
 		case 'move': return <MovePage key={route.join()} status={status} name={id} to={route[2] ?? ''} />;
@@ -57,6 +63,9 @@ function Page({ route, status }: { route: string[]; status: Status }): JSX.Eleme
 		case 'reject': return <RejectPage key={id} status={status} id={id} />;
 		case 'invite': return <InvitePage status={status} />;
 		case 'messages': return <MessagesPage status={status} text={id} />;
+		case 'contacts': return <ContactsPage status={status} />;
+		case 'invite-contact': return <InviteContactPage status={status} />;
+		case 'accept-contact': return <AcceptContactPage status={status} />;
 		case 'group': return <GroupPage key={id} status={status} id={id} />;
 		case 'talk': return <ConversationPage key={route.join()} status={status} id={id} at={Number(route[2] ?? 0) || 0} />;
 		case 'history': return <HistoryPage status={status} />;
@@ -80,9 +89,9 @@ function Title({ text }: { text: string }): null {
 	return null;
 }
 
-/** The number of unread messages, shown on every page. */
+/** The number of unread messages and waiting files, shown on every page. */
 function Unread(): JSX.Element | null {
-	const count = useMessaging()?.talks.reduce((sum, t) => sum + t.unread, 0);
+	const messaging = useMessaging(), count = messaging?.talks.reduce((sum, t) => sum + t.unread, messaging.asking.size);
 	return count ? <b class="count">{count}</b> : null;
 }
 
@@ -109,7 +118,7 @@ export function App({ switchLanguage, tools }: { switchLanguage: () => void; too
 				<button type="button" class="language" lang={w.code === 'en' ? 'zh' : 'en'} onClick={switchLanguage}>{w.other}</button>
 			</header>
 			<nav>
-				{(Object.keys(w.nav) as (keyof typeof w.nav)[]).filter((page) => page !== 'messages' || backend?.messaging).map((page) => (
+				{(Object.keys(w.nav) as (keyof typeof w.nav)[]).filter((page) => !['messages', 'contacts'].includes(page) || backend?.messaging).map((page) => (
 					<a key={page} href={page === 'cluster' ? '#/' : `#/${page}`} aria-current={(PARENTS[at] ?? 'cluster') === page ? 'page' : undefined}>{w.nav[page]}{page === 'messages' ? <Unread /> : null}</a>
 				))}
 			</nav>

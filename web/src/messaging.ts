@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Tracks the node's message and file events while the page is open, and uploads files to the node. */
 import { useContext, useLayoutEffect, useState } from 'preact/hooks';
-import type { Contact, Group, Id, MessagingEvent, Conversation } from './answers';
+import type { Answers, Contact, Group, Id, MessagingEvent, Conversation } from './answers';
 import { BackendContext } from './polling';
 import { type Backend, Refused } from './backend';
 import { learn } from './names';
@@ -46,8 +46,8 @@ export class Messaging {
 	talks: Conversation[] = [];
 	groups: Group[] = [];
 	contacts: Contact[] = [];
-	/** The message IDs of the file offers that wait to be accepted on this node. */
-	asking = new Set<string>();
+	/** The file offers that wait to be accepted on this node, by message ID. */
+	asking = new Map<string, Answers['file.list']['messages'][number]>();
 	/** The error of the last refresh, if it failed. */
 	refused: Refused | null = null;
 	/** The first refresh has finished. */
@@ -128,7 +128,7 @@ export class Messaging {
 			}
 			this.groups = (await this.wire.ask('group.list')).groups;
 			this.contacts = (await this.wire.ask('contact.list')).contacts;
-			this.asking = new Set((await this.wire.ask('file.list', { limit: 200 })).messages.filter((m) => m.direction === 'in' && m.file.state === 'offered').map((m) => m.id));
+			this.asking = new Map((await this.wire.ask('file.list')).messages.filter((m) => m.direction === 'in' && m.file.state === 'offered').map((m) => [m.id, m]));
 			this.talks = talks;
 			this.refused = null;
 			learn(talks.filter((t) => !t.group));

@@ -8,6 +8,7 @@ import { Refused } from './backend';
 import { remoteEn, remoteZh } from './remote-words';
 import { operationsEn, operationsZh } from './operation-words';
 import { messagesEn, messagesZh } from './message-words';
+import { contactsEn, contactsZh } from './contact-words';
 import { parts, type Unit } from './time';
 
 type Text = ComponentChildren;
@@ -21,7 +22,7 @@ const en = {
 	code: 'en',
 	other: '中文',
 	span: enSpan,
-	nav: { cluster: 'Cluster', members: 'Members', messages: 'Messages', history: 'History', admins: 'Admins', why: 'Why' },
+	nav: { cluster: 'Cluster', members: 'Members', messages: 'Messages', contacts: 'Contacts', history: 'History', admins: 'Admins', why: 'Why' },
 	seenFrom: (node: string): Text => <>connected to <b>{node}</b> via its control socket</>,
 	sameOnTerminal: 'Equivalent command:',
 	copy: 'Copy',
@@ -253,6 +254,7 @@ const en = {
 	ops: operationsEn,
 	remote: remoteEn,
 	talk: messagesEn,
+	contacts: contactsEn,
 };
 export type Words = typeof en;
 
@@ -260,7 +262,7 @@ const zh: Words = {
 	code: 'zh',
 	other: 'English',
 	span: zhSpan,
-	nav: { cluster: '集群', members: '成员', messages: '消息', history: '历史', admins: '管理员', why: '原因' },
+	nav: { cluster: '集群', members: '成员', messages: '消息', contacts: '联系人', history: '历史', admins: '管理员', why: '原因' },
 	seenFrom: (node) => <>已通过控制套接字连接到 <b>{node}</b></>,
 	sameOnTerminal: '等效命令：',
 	copy: '复制',
@@ -509,6 +511,7 @@ const zh: Words = {
 	ops: operationsZh,
 	remote: remoteZh,
 	talk: messagesZh,
+	contacts: contactsZh,
 };
 
 /** Returns the text that describes an error. */

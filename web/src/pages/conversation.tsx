@@ -43,6 +43,8 @@ export function DeliveryStatus({ line, status }: { line: Line; status: Status })
 	const isAway = ['waits', 'held'].includes(fate);
 	const bytes = offer && (isAway || ['goes', 'fetched', 'comes'].includes(fate)) ? messaging?.bytes(m.direction, m.peer_id, offer.root, isAway) ?? null : null;
 	if (offer && bytes !== null) return <Progress done={bytes} size={offer.size} />;
+	// By default, a node holds the files of non-members until its user accepts them.
+	if (fate === 'fetched' && status.members.every((x) => x.peer_id !== m.peer_id)) return <span class="soft">{w.talk.awaitsAcceptance}</span>;
 	if (!w.talk.fate[fate]) return null;
 	const why = fate === 'dead' ? w.talk.why[m.reason ?? ''] ?? m.reason : line.refusal;
 	return <span class={why || fate === 'late' ? 'bad' : 'soft'} title={fate === 'held' ? w.talk.heldToo : m.changed_at}>{w.talk.fate[fate]}{why ? `: ${why}` : ''}</span>;

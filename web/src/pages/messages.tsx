@@ -8,6 +8,7 @@ import { type Messaging, sideOf, useMessaging } from '../messaging';
 import { displayName, nameOf } from '../names';
 import { focus, Section } from '../parts';
 import { amount, around, FILE_TOPIC, linesOf, offerOf, plain } from '../conversation';
+import { useRequests } from '../requests';
 import { compareText } from '../servers';
 import { faultText, useWords, type Words } from '../words';
 import { Preview, DeliveryStatus } from './conversation';
@@ -90,6 +91,23 @@ function Talks({ messaging, status }: { messaging: Messaging; status: Status }):
 				<a class="button" href="#/group">{w.talk.newGroup}</a>
 			</p>
 		</>
+	);
+}
+
+/** The files that wait for the user's decision, oldest first. */
+function Offers({ messaging }: { messaging: Messaging }): JSX.Element {
+	const w = useWords(), { send, isBusy, failure } = useRequests(), offers = [...messaging.asking.values()].reverse();
+	return (
+		<div class="offers">
+			{offers.slice(0, ROWS_AT_FIRST).map((m) => (
+				<div class="ask" key={m.id}>
+					<span class="wrap">{w.talk.offers(<b><bdi>{m.name ?? nameOf(m.peer_id)}</bdi></b>, <b><bdi>{plain(m.file.name)}</bdi></b>, amount(m.file.size))}</span>
+					<button type="button" disabled={isBusy} onClick={() => { void send('file.accept', { id: m.id }); }}>{w.talk.accept}</button>
+					<button type="button" disabled={isBusy} onClick={() => { void send('file.cancel', { id: m.id }); }}>{w.talk.decline}</button>
+				</div>
+			))}
+			{failure ? <p class="alert" role="alert">{faultText(w, failure)}</p> : null}
+		</div>
 	);
 }
 
@@ -191,6 +209,7 @@ export function MessagesPage({ status, text }: { status: Status; text: string })
 		<>
 			<h1>{fresh.length ? w.talk.unread(fresh.reduce((sum, t) => sum + t.unread, 0), names) : w.talk.allRead}</h1>
 			<p class="lead">{queue.length ? queue.slice(0, 5).map((p) => w.talk.waitFor(p.waiting, <b>{nameOf(p.peer_id)}</b>)) : w.talk.lead}</p>
+			<Offers messaging={messaging} />
 			<Find key={text} text={text} />
 			{text ? <Found messaging={messaging} text={text} status={status} /> : (
 				<>

@@ -1,0 +1,164 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Contacts and bootstrap entries on the page of `p2posctl web`. Two people use two browser contexts."""
+import os
+import unittest
+
+from advice import Desk
+from browser import Browser, Served
+from homes import start_home
+from p2pos import Cluster, Node, free_port, strangers, wait_until
+
+MARKUP = "<img src=x onerror=alert(1)><b>bold</b>"
+
+
+class Person(Browser):
+    """A further context of an open browser, with the page of one node."""
+
+    def __init__(self, browser: Browser, name: str, web: Served) -> None:
+        self.proc, self.name = browser.proc, name
+        browser.js("""const own = await browser.newContext({ viewport: { width: 1280, height: 700 }, locale: 'en-GB' });
+            own.setDefaultTimeout(1000 * Number(process.env.P2POS_PATIENCE));
+            const tab = globalThis[name] = await own.newPage();
+            tab.wrong = [];
+            tab.on('console', (m) => tab.wrong.push(m.text())).on('pageerror', (e) => tab.wrong.push(e.message));
+            await tab.goto(address);
+            await tab.click('nav a:has-text("Contacts")')""", name=name, address=web.address)
+
+    def js(self, code: str, **values: object):
+        return super().js(f"page = globalThis.{self.name}; {code}", **values)
+
+    def click(self, selector: str) -> None:
+        self.js("await page.click(selector)", selector=selector)
+
+    def fill(self, selector: str, text: str) -> None:
+        self.js("await page.fill(selector, text)", selector=selector, text=text)
+
+    def check_width(self, view: str) -> None:
+        """Checks that the view fits a phone and a desktop. P2POS_SCREENSHOTS names a directory for pictures of it."""
+        for width in 380, 1280:
+            self.js("await page.setViewportSize({ width, height: 700 })", width=width)
+            assert self.js("return page.evaluate(() => document.documentElement.scrollWidth)") <= width, (view, width)
+            if directory := os.environ.get("P2POS_SCREENSHOTS"):
+                self.js("await page.screenshot({ path, fullPage: true })", path=f"{directory}/{view}-{width}.png")
+
+    def __exit__(self, *exc: object) -> None:
+        wrong = self.js("await page.context().close(); return page.wrong")
+        assert not wrong, wrong
+
+
+class Contacts(unittest.TestCase):
+    def setUp(self) -> None:
+        self.homes = self.enterContext(Cluster())
+        self.browser = self.enterContext(Browser())
+
+    def open(self, name: str, node: Node) -> Person:
+        return self.enterContext(Person(self.browser, name, self.enterContext(Served(node))))
+
+    def test_two_people_become_contacts(self) -> None:
+        relay = start_home(self.homes, relay={"clients": 8})
+        a, b, c = start_home(self.homes, relay={"via": [relay.addr]}), start_home(self.homes), start_home(self.homes)
+        alice, bob = self.open("alice", a), self.open("bob", b)
+        alice.sees("h1", "No contacts yet.")
+        wait_until("it has a reservation", lambda: "/p2p-circuit/" in a.json("node", "id", "--share")["address"])
+        alice.click("text=Invite a contact…")
+        alice.fill("[name=own]", "alice")
+        Desk(a).type(alice.text(".command code"))
+        alice.click("text=Create invitation")
+        alice.sees("[role=alert]", "The relay in relay.via has a private address.")
+        alice.check_width("invitation")
+        invitation = alice.text(".command code")
+
+        bob.click("text=Accept an invitation…")
+        bob.fill("[name=own]", "小明")
+        bob.fill("textarea", invitation[:-8])
+        bob.click("button.go")
+        bob.sees("[role=alert]", "the invitation is incomplete or damaged")
+        bob.fill("textarea", f"p2posctl contact accept --as NAME {invitation}\n")
+        bob.check_width("accept")
+        accept = bob.text(".command code")
+        bob.click("button.go")
+        bob.sees("h1", "alice is now a contact.")
+        bob.check_width("accepted")
+        Desk(b).type(bob.text(".command code"))
+        self.assertEqual(b.config["relay"]["via"], [relay.addr])
+        alice.click("text=Back to contacts")
+        alice.sees("h1", "1 of 1 contact is online.")
+
+        # The first file waits, and both people see that.
+        bob.click("text=Write a message")
+        bob.js("await page.fill('textarea', text); await page.press('textarea', 'Enter')", text=MARKUP)
+        bob.js("await page.setInputFiles('[type=file]', { name: '<b>photo.jpg', mimeType: '', buffer: Buffer.from('x') })")
+        bob.sees(".pane li", "waiting for the recipient to accept it")
+        bob.check_width("sent")
+        alice.click("nav a:has-text('Messages')")
+        alice.sees(".offers", "小明 offers <b>photo.jpg")
+        self.assertEqual(alice.text("nav .count"), "2")
+        alice.check_width("offer")
+        alice.click(".offers >> text=Accept")
+        bob.sees(".pane li", "transferred")
+        self.assertEqual((a.dir / "inbox" / "<b>photo.jpg").read_text(), "x")
+
+        # The used invitation makes a request, under a name that is taken.
+        self.assertIn("Your request waits", Desk(c).type(accept, check=False).out)
+        alice.click("nav a:has-text('Contacts')")
+        alice.sees(".request", c.json("node", "id", "--share")["words"])
+        alice.click(".request button:text-is('Accept')")
+        alice.sees("[role=alert]", "Choose another name")
+        alice.check_width("request")
+        alice.fill(".request input", "carol")
+        alice.click(".request button:text-is('Accept')")
+        alice.sees("h1", "2 of 2 contacts are online.")
+        alice.click("text=Revoke all invitations")
+        alice.misses("text=Revoke all invitations")
+        self.assertIsNone(a.json("contact", "requests")["open_until"])
+
+        a.ctl("contact", "add", c.peer_id, "--notes", MARKUP)
+        c.stop()
+        alice.sees("tr:has-text('carol')", "offline")
+        alice.fill("[type=search]", "ONERROR")
+        alice.sees("tbody:not(:has-text('小明'))", MARKUP)
+        alice.fill("[type=search]", "")
+
+        bob.click("nav a:has-text('Contacts')")
+        alice.click("[aria-label='Block… 小明']")
+        alice.check_width("block")
+        block = alice.text("[role=alertdialog] code")
+        alice.click("text=Block now")
+        alice.sees("tr:has-text('小明')", "blocked")
+        bob.sees("h1", "0 of 1 contact is online.")
+        self.assertEqual(Desk(a).type(block).out, "nothing to change\n")
+        alice.click("[aria-label='Unblock… 小明']")
+        alice.click("text=Unblock now")
+        bob.sees("h1", "1 of 1 contact is online.")
+
+        a.ctl("contact", "block", strangers(1)[0])
+        alice.click(".language")
+        alice.sees("tr", "不是联系人")
+        alice.click("[aria-label='删除… carol']")
+        alice.check_width("chinese")
+        alice.click("text=立即删除")
+        alice.sees("h1", "1 位联系人中有 1 位在线。")
+        alice.click("text=取消屏蔽…")
+        alice.sees("[role=alertdialog]", "不会成为联系人")
+        alice.click("text=立即取消屏蔽")
+        alice.misses("text=不是联系人")
+        self.assertEqual([x["name"] for x in a.json("contact", "list")["contacts"]], ["小明"])
+
+    def test_the_page_edits_the_bootstrap_entries(self) -> None:
+        node = self.enterContext(Cluster(1)).form()[0]
+        address = f"/ip4/127.0.0.1/tcp/{free_port()}/p2p/{strangers(1)[0]}"
+        admin = self.open("admin", node)
+        admin.click("nav a:has-text('Members')")
+        admin.click("text=Bootstrap entries")
+        admin.fill("#entry", MARKUP)
+        admin.click("button.go")
+        admin.sees("[role=alert]", "must be a multiaddr or a DNS name")
+        admin.fill("#entry", address)
+        admin.click("button.go")
+        for button, is_disabled in ("Disable", True), ("Enable", False):
+            admin.click(f"button:text-is('{button}')")
+            admin.sees(f"tr:has-text('{address}')", "disabled" if is_disabled else "enabled")
+            entries = node.json("bootstrap", "list")["entries"]
+            self.assertEqual([e["disabled"] for e in entries if e["address"] == address], [is_disabled])
+        admin.check_width("bootstrap")
+        self.assertIn(address, Desk(node).type(admin.text("footer code")).out)
