@@ -14,7 +14,7 @@
 #include <unistd.h>
 
 #include "cli/supervisor/address/address.h"
-#include "cli/supervisor/address/cutoff.h"
+#include "cli/supervisor/address/group.h"
 #include "cli/supervisor/commands.h"
 #include "cli/supervisor/lease/lease_link.h"
 #include "cli/supervisor/hooks.h"
@@ -39,7 +39,6 @@ struct run {
 	struct lease_link *link;
 	struct reporter reporter;
 	struct notifier notifier;
-	struct cutoff *cutoff;
 	struct child rank;
 	struct hook on_change;
 	bool began_on_standby[POLICY_CHECKS_MAX]; /* the current run of each check */
@@ -69,9 +68,8 @@ static mono_t read_clock(void)
 static void note_resource(struct run *r, size_t i)
 {
 	const struct resource *res = r->plan.resources[i];
-	const char *obstacle = res->is_ready && !res->reason[0] ? cutoff_find_obstacle(r->cutoff, res) : NULL;
 
-	policy_set_resource(r->policy, i, res->state, res->is_ready && !obstacle, obstacle ? obstacle : res->reason);
+	policy_set_resource(r->policy, i, res->state, res->is_ready, res->reason);
 	if (res->copy)
 		reporter_set_postgres(&r->reporter, res->copy);
 }
@@ -81,24 +79,6 @@ static void announce_change(struct run *r)
 	for (size_t i = 0; i < r->plan.policy.resource_count; i++)
 		if (r->plan.resources[i]->ops->note_change)
 			r->plan.resources[i]->ops->note_change(r->plan.resources[i]);
-}
-
-static void note_interfaces(struct run *r)
-{
-	for (size_t i = 0; i < r->plan.policy.resource_count; i++)
-		note_resource(r, i);
-	reporter_set_details(&r->reporter, cutoff_encode_details(r->cutoff));
-}
-
-static void watch_interfaces(struct run *r)
-{
-	const struct definition *d = &r->plan.definition;
-	size_t first = r->plan.policy.resource_count - d->resource_count; /* after the watchdog */
-
-	r->cutoff = cutoff_new();
-	for (size_t i = 0; i < d->resource_count; i++)
-		if (d->resources[i].kind == DEFINITION_ADDRESS)
-			cutoff_add_address(r->cutoff, r->plan.resources[first + i], i, d->resources[i].argument);
 }
 
 /* A renewal sets a removed address again without noticing, so the address must read its events first. */
@@ -162,8 +142,8 @@ static void step_parts(struct run *r)
 			policy_finish_check(r->policy, k, result == CHECK_PASSED || tests_other_node(r, k),
 				check_reason(p->checks[k]));
 	}
-	if (cutoff_step(r->cutoff))
-		note_interfaces(r);
+	if (p->context.addresses->has_new_details)
+		reporter_set_details(&r->reporter, address_group_encode_details(p->context.addresses, &p->definition));
 	if (p->ranker && p->ranker->rank.is_new) {
 		struct resource_rank *result = &p->ranker->rank;
 
@@ -379,11 +359,11 @@ static bool apply_tiebreaker(struct run *r)
 	for (; tiebreaker_next(r->tiebreaker, read_clock(), &d); has_decided = true)
 		switch (d.kind) {
 		case TIEBREAKER_SEND_ROUND:
-			segment_send_round(r->plan.segment, r->tiebreaker, &d);
+			segment_send_round(r->plan.segment, &d);
 			reporter_send_claim(&r->reporter, d.claim, policy_status(r->policy));
 			break;
 		case TIEBREAKER_REPORT_CLAIM: reporter_send_claim(&r->reporter, d.claim, policy_status(r->policy)); break;
-		case TIEBREAKER_ASK_AGAIN: segment_ask_tiebreaker(r->plan.segment); break;
+		case TIEBREAKER_ASK_AGAIN: segment_send_round(r->plan.segment, &d); break;
 		case TIEBREAKER_SET_DEADLINES:
 			set_deadlines(r, (struct process_deadlines){
 						 .term_at = d.grant.stop_at.ns, .kill_at = d.grant.kill_at.ns});
@@ -461,8 +441,8 @@ static void apply_policy(struct run *r)
 		log_status(r);
 		if (r->has_news) {
 			update_environment(r);
-			cutoff_set_view(r->cutoff, &r->reporter.view, reporter_find_holder(&r->reporter),
-				policy_status(r->policy)->token);
+			address_group_set_view(r->plan.context.addresses, &r->plan.definition, &r->reporter.view,
+				reporter_find_holder(&r->reporter), policy_status(r->policy)->token);
 		}
 		r->has_news = false;
 		lease_link_compete(r->link, policy_status(r->policy)->competes &&
@@ -530,8 +510,6 @@ static void wait_for_events(struct run *r)
 		watch(r, count++, p->resources[i]->fd, p->resources[i]->wakeup, &at);
 	for (size_t k = 0; k < p->policy.check_count; k++)
 		watch(r, count++, check_fd(p->checks[k]), check_wakeup(p->checks[k]), &at);
-	if (cutoff_wakeup(r->cutoff) < at)
-		at = cutoff_wakeup(r->cutoff);
 	/* A timerfd, because the timeout of poll() does not count the time for which the machine was suspended. */
 	is_due = at <= process_now();
 	if (!is_due && at != r->timer_at) {
@@ -587,7 +565,7 @@ static void run_loop(struct run *r)
 		while (lease_link_next(r->link, &e) != LEASE_LINK_NOTHING)
 			handle_link_event(r, &e);
 		if (r->tiebreaker)
-			segment_receive(r->plan.segment, r->tiebreaker);
+			segment_receive(r->plan.segment);
 		(void)apply_tiebreaker(r);
 		step_parts(r);
 		if (r->reporter.must_reload)
@@ -628,9 +606,10 @@ static int supervise(struct run *r)
 	hooks_init_environment(p->name, rpc_socket_path(r->c));
 	hook_init(&r->on_change);
 	r->policy = policy_new(&p->policy);
-	if (p->segment)
+	if (p->segment) {
 		r->tiebreaker = tiebreaker_new(r->policy, p->context.term_ms, p->policy.priority, read_clock());
-	watch_interfaces(r);
+		segment_attach(p->segment, r->tiebreaker);
+	}
 	read_view(r);
 	update_environment(r);
 	code = claim_resources(r);
@@ -641,7 +620,6 @@ static int supervise(struct run *r)
 	child_cancel(&r->rank);
 	child_cancel(&r->on_change.child);
 	tiebreaker_free(r->tiebreaker);
-	cutoff_free(r->cutoff);
 	policy_free(r->policy);
 	return code;
 }

@@ -63,7 +63,7 @@ static bool add_tiebreaker(struct plan *p, struct cli *c, enum plan_source sourc
 
 	if (!p->definition.tiebreaker)
 		return true;
-	p->segment = segment_new(&p->definition, ret);
+	p->segment = segment_new(p->context.addresses, &p->definition, ret);
 	if (!p->segment)
 		return false;
 	if (!plan_check_tiebreaker(p, c, is_new, ret))

@@ -12,15 +12,11 @@
 
 #include "cli/supervisor/address/group.h"
 #include "cli/supervisor/address/leftovers.h"
-#include "cli/supervisor/address/neighbor.h"
 #include "proto/base/mem.h"
 
 #define RETRY_MS 100 /* of a removal that failed */
 /* The kernel removes an expired address up to a second late, and its timers are up to an eighth too long. */
 #define LIFETIME_DELAY_MS 1100
-
-/* Pauses between announcements, which may be lost. The last one repeats, for switches that were restarted. */
-static const int announce_pauses_ms[] = {20, 80, 200, 700, 1000, 3000, 10000};
 
 struct address {
 	struct resource base;
@@ -29,6 +25,8 @@ struct address {
 	char interface[IF_NAMESIZE];
 	struct address_group *group;
 	size_t index; /* in the group */
+	struct observer *observer;
+	struct target *target;
 	const struct conflict *conflict;
 
 	/* Copied from the group's survey of this number. */
@@ -39,8 +37,6 @@ struct address {
 	int64_t kill_at;
 	unsigned set_index;   /* the interface on which the address was set; 0: none */
 	int64_t lifetime_end; /* as requested from the kernel */
-	size_t announcements;
-	int64_t announce_at;
 	uint32_t carrier_changes; /* when the link last worked; a count shows even a flap that is already over */
 };
 
@@ -97,8 +93,7 @@ static int remove_address(struct address *a)
 
 static void begin_announcing(struct address *a)
 {
-	a->announcements = 0;
-	a->announce_at = 0;
+	announcer_begin_series(&a->target->announcer);
 }
 
 /* Adds the address or renews its lifetime. */
@@ -131,20 +126,6 @@ static void set_address(struct address *a)
 		fail(a, "add the route to its subnet", error);
 }
 
-static void announce_address(struct address *a)
-{
-	const size_t last = MNL_ARRAY_SIZE(announce_pauses_ms) - 1;
-	int64_t now = process_now();
-
-	if (now < a->announce_at || now >= a->kill_at)
-		return;
-	if (a->set_index && a->link.has_carrier && a->link.has_neighbors)
-		neighbor_announce(a->group->sender, &a->ip, &a->link, a->interface);
-	a->announce_at = now + announce_pauses_ms[a->announcements] * NS_PER_MS;
-	if (a->announcements < last)
-		a->announcements++;
-}
-
 /* Watching the interface and the network */
 
 /* Returns whether the group has surveyed the server since the last call. */
@@ -171,6 +152,11 @@ static void check_fence(struct address *a)
 		fail(a, "renew the nftables fence", error);
 }
 
+static bool is_cut_off(const struct address *a)
+{
+	return a->observer->reach.is_cut_off && a->target == a->observer->targets[OBSERVER_FIRST_ADDRESS];
+}
+
 static bool find_obstacle(const struct address *a, char ret[RESOURCE_TEXT_SIZE])
 {
 	if (!a->link.index)
@@ -185,6 +171,8 @@ static bool find_obstacle(const struct address *a, char ret[RESOURCE_TEXT_SIZE])
 		describe_answerer(a, ret);
 	else if (!a->conflict->is_unused)
 		snprintf(ret, RESOURCE_TEXT_SIZE, "checking that no other host uses %s", a->ip.text);
+	else if (is_cut_off(a))
+		snprintf(ret, RESOURCE_TEXT_SIZE, "%s is cut off from its network, which another server reaches", a->interface);
 	else
 		return false;
 	return true;
@@ -195,18 +183,22 @@ static int64_t earlier(int64_t a, int64_t b)
 	return a < b ? a : b;
 }
 
-/* Ends every operation. */
+/* Ends every operation. The first address wakes for the group. */
 static void publish_state(struct address *a)
 {
-	struct resource *r = &a->base;
+	struct resource *r = &a->base, *first = a->group->resources[0];
 	char obstacle[RESOURCE_TEXT_SIZE] = "";
 
 	r->is_ready = !find_obstacle(a, obstacle);
 	if (r->state != RESOURCE_FAILED && r->state != RESOURCE_STUCK)
 		memcpy(r->reason, obstacle, sizeof(obstacle));
-	r->wakeup = a->survey_count == a->group->survey_count ? address_group_wakeup(a->group) : 0;
+	a->target->held_until = r->state == RESOURCE_RUNNING && a->set_index ? (mono_t){a->kill_at} : MONO_ZERO;
+	r->wakeup = observer_announce(a->observer, a->target, (mono_t){process_now()}).ns;
+	if (a->survey_count != a->group->survey_count)
+		r->wakeup = 0;
+	first->wakeup = earlier(first->wakeup, address_group_wakeup(a->group));
 	if (r->state == RESOURCE_RUNNING)
-		r->wakeup = earlier(r->wakeup, earlier(a->announce_at, a->kill_at));
+		r->wakeup = earlier(r->wakeup, a->kill_at);
 	if (r->state == RESOURCE_STUCK)
 		r->wakeup = earlier(r->wakeup, process_now() + RETRY_MS * NS_PER_MS);
 }
@@ -249,8 +241,6 @@ static void move_deadline(struct resource *r, struct process_deadlines d)
 		(void)remove_address(a); /* the stop tries again */
 	else if (!a->set_index || is_shorter || a->lifetime_end < a->kill_at)
 		set_address(a);
-	if (r->state == RESOURCE_RUNNING)
-		announce_address(a);
 	publish_state(a);
 }
 
@@ -270,6 +260,7 @@ static void start_address(struct resource *r, uint64_t token, struct process_dea
 	}
 	r->state = RESOURCE_RUNNING;
 	a->kill_at = INT64_MIN;
+	a->target->announcer.sent_at = MONO_ZERO; /* clients must not wait because of an earlier tenure */
 	move_deadline(r, d);
 	r->was_restored = false;
 	a->carrier_changes = a->link.carrier_changes;
@@ -315,8 +306,6 @@ static void step_address(struct resource *r)
 		if (is_missing || needs_route(a))
 			set_address(a);
 	}
-	if (r->state == RESOURCE_RUNNING)
-		announce_address(a);
 	publish_state(a);
 }
 
@@ -361,7 +350,7 @@ static bool open_sender(struct address_group *g, const struct vip *ip, struct re
 	struct __user_cap_data_struct sets[_LINUX_CAPABILITY_U32S_3] = {0};
 	bool is_admin = syscall(SYS_capget, &header, sets) == 0 && (sets[0].effective & CAP_TO_MASK(CAP_NET_ADMIN));
 
-	g->sender = is_admin ? neighbor_open() : -1;
+	g->sender = is_admin ? packet_open() : -1;
 	if (!is_admin || (g->sender < 0 && errno == EPERM))
 		return address_refuse(ret, CLI_NOPERM, "run the command as root",
 			"--address %s: a virtual IP needs the capabilities CAP_NET_ADMIN and CAP_NET_RAW", ip->text);
@@ -402,7 +391,9 @@ struct resource *address_new(const struct resource_context *context, const char 
 		.group = g};
 	memcpy(a->interface, resolved.interface, sizeof(a->interface));
 	a->index = address_group_add(g, &a->base, &resolved);
-	a->conflict = &g->conflicts[a->index];
+	a->observer = g->observers[a->index];
+	a->target = g->targets[a->index];
+	a->conflict = &a->target->conflict;
 	snprintf(a->base.label, sizeof(a->base.label), "address %s", argument);
 	check_fence_support(a);
 	return &a->base;
@@ -427,11 +418,19 @@ bool address_check_unused(struct resource *r, struct resource_error *ret)
 	char text[RESOURCE_TEXT_SIZE];
 
 	(void)address_group_survey(g);
-	for (size_t i = 0; i < g->count; i++) /* this server is the holder of those that it has */
-		g->conflicts[i] = (struct conflict){.is_unused = g->surveys[i].virtual_index != 0};
-	for (int round = 0; round <= CONFLICT_PROBES && conflict_probe_all(&g->check); round++) {
+	for (size_t i = 0; i < g->count; i++) { /* this server is the holder of those that it has */
+		g->targets[i]->conflict = (struct conflict){.is_unused = g->surveys[i].virtual_index != 0};
+		g->targets[i]->evidence = (struct evidence){0};
+	}
+	for (int round = 0; round <= CONFLICT_PROBES; round++) {
+		bool is_probing = false;
+
+		for (size_t i = 0; i < g->interface_count; i++)
+			is_probing |= observer_probe_conflicts(g->interfaces[i].observer, g->context);
+		if (!is_probing)
+			break;
 		for (size_t i = 0; i < g->count; i++) {
-			if (g->conflicts[i].is_unused || !g->conflicts[i].foreign_answers)
+			if (g->targets[i]->conflict.is_unused || !g->targets[i]->conflict.foreign_answers)
 				continue;
 			describe_answerer((struct address *)g->resources[i], text);
 			return address_refuse(ret, CLI_CONFIG,

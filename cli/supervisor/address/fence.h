@@ -30,7 +30,7 @@ struct fence_opts {
 	size_t count;
 	int64_t term_ms;
 	struct mnl_socket *requests; /* from link_open() */
-	int sender;                  /* from neighbor_open(); borrowed for the life of the fence */
+	int sender;                  /* from packet_open(); borrowed for the life of the fence */
 };
 
 /* Checks that the kernel accepts the rules, without installing them. ENETDOWN: the loopback interface is down. */

@@ -4,6 +4,7 @@
 #include <assert.h>
 #include <errno.h>
 #include <libmnl/libmnl.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -11,15 +12,15 @@
 #include "proto/base/mem.h"
 
 #define RETRY_MS 100 /* of a survey that failed */
+#define KEY_SIZE 32
 
 struct address_group *address_group_new(const struct resource_context *context)
 {
 	struct address_group *g = xcalloc(1, sizeof(*g));
 
 	g->sender = g->fence_support[0] = g->fence_support[1] = -1;
-	g->survey_at = g->probe_at = INT64_MAX;
-	g->check = (struct conflict_check){
-		.context = context, .ips = g->ips, .links = g->links, .conflicts = g->conflicts, .listeners = {-1, -1}};
+	g->survey_at = INT64_MAX;
+	g->context = context;
 	return g;
 }
 
@@ -28,7 +29,10 @@ void address_group_free(struct address_group *g)
 	if (!g)
 		return;
 	fence_free(g->fence, g->keeps_rules);
-	conflict_close_listeners(&g->check);
+	for (size_t i = 0; i < g->interface_count; i++)
+		observer_free(g->interfaces[i].observer);
+	for (size_t i = 0; i < g->count; i++)
+		free(g->targets[i]);
 	if (g->sender >= 0)
 		close(g->sender);
 	if (g->events)
@@ -40,14 +44,22 @@ void address_group_free(struct address_group *g)
 
 size_t address_group_add(struct address_group *g, struct resource *r, const struct address_argument *a)
 {
+	struct group_interface *on = g->interfaces;
 	size_t i = g->count++;
 
 	assert(i < DEFINITION_ADDRESSES_MAX && !g->events);
 	g->resources[i] = r;
 	g->ips[i] = a->ip;
-	memcpy(g->interfaces[i], a->interface, IF_NAMESIZE);
-	g->check.count = g->count;
-	g->check.sender = g->sender;
+	while (on->observer && strcmp(on->observer->interface, a->interface) != 0)
+		on++;
+	if (!on->observer) {
+		*on = (struct group_interface){observer_new(a->interface, g->requests, g->sender), i};
+		g->interface_count++;
+	}
+	g->observers[i] = on->observer;
+	g->targets[i] = xcalloc(1, sizeof(struct target));
+	g->targets[i]->ip = a->ip;
+	observer_add_address(on->observer, g->targets[i]);
 	return i;
 }
 
@@ -70,26 +82,27 @@ int address_group_survey(struct address_group *g)
 {
 	int error = 0;
 
-	for (size_t i = 0; i < g->count && !error; i++) {
-		if (i > 0 && strcmp(g->interfaces[i], g->interfaces[i - 1]) == 0)
-			g->links[i] = g->links[i - 1];
-		else
-			error = link_read_state(g->requests, g->interfaces[i], &g->links[i]);
+	for (size_t i = 0; i < g->interface_count && !error; i++) {
+		struct observer *o = g->interfaces[i].observer;
+		struct link_state link;
+
+		error = link_read_state(g->requests, o->interface, &link);
+		if (!error)
+			observer_set_link(o, &link);
 	}
+	for (size_t i = 0; i < g->count; i++)
+		g->links[i] = g->observers[i]->link;
 	if (!error)
 		error = link_survey_all(g->requests, g->ips, g->links, g->count, g->surveys);
 	g->survey_at = error ? process_now() + RETRY_MS * NS_PER_MS : INT64_MAX;
 	g->survey_count++;
-	for (size_t i = 0; i < g->count; i++)
-		if (!g->conflicts[i].is_unused && g->probe_at == INT64_MAX) /* the carrier may have come */
-			g->probe_at = 0;
 	wake_resources(g);
 	return error;
 }
 
 bool address_group_claim(struct address_group *g, struct resource_error *ret)
 {
-	const struct fence_opts o = {g->ips, g->count, g->check.context->term_ms, g->requests, g->sender};
+	const struct fence_opts o = {g->ips, g->count, g->context->term_ms, g->requests, g->sender};
 	size_t at = 0;
 	int error = 0;
 
@@ -107,7 +120,7 @@ bool address_group_claim(struct address_group *g, struct resource_error *ret)
 	error = g->events ? address_group_survey(g) : errno;
 	if (error)
 		return address_refuse(ret, CLI_FAILED, "", "--address %s: cannot manage the addresses of %s: %s",
-			g->ips[0].text, g->interfaces[0], strerror(error));
+			g->ips[0].text, g->observers[0]->interface, strerror(error));
 	return true;
 }
 
@@ -115,20 +128,83 @@ void address_group_step(struct address_group *g)
 {
 	if (link_drain_events(g->events) || process_now() >= g->survey_at)
 		(void)address_group_survey(g);
-	if (process_now() >= g->probe_at) {
-		g->probe_at =
-			conflict_probe_all(&g->check) ? process_now() + CONFLICT_INTERVAL_MS * NS_PER_MS : INT64_MAX;
-		wake_resources(g);
-	}
+	for (size_t i = 0; i < g->interface_count; i++)
+		if (observer_step(g->interfaces[i].observer, g->context)) {
+			g->has_new_details = true;
+			wake_resources(g);
+		}
 	if (g->fence)
 		fence_step(g->fence);
 }
 
 int64_t address_group_wakeup(const struct address_group *g)
 {
-	int64_t at = g->survey_at < g->probe_at ? g->survey_at : g->probe_at;
+	mono_t first = {g->survey_at};
+	int64_t at;
 
+	for (size_t i = 0; i < g->interface_count; i++)
+		first = mono_min(first, observer_deadline(g->interfaces[i].observer));
+	at = first.ns;
 	return g->fence && fence_wakeup(g->fence) < at ? fence_wakeup(g->fence) : at;
+}
+
+/* The number in the key is the position of the address among the resources, which is the same on all candidates. */
+static void name_detail(const struct definition *d, size_t address, char ret[KEY_SIZE])
+{
+	size_t number = 0;
+
+	for (size_t seen = 0; number < d->resource_count; number++)
+		if (d->resources[number].kind == DEFINITION_ADDRESS && seen++ == address)
+			break;
+	(void)snprintf(ret, KEY_SIZE, "reach%zu", number);
+}
+
+/* What the other supervisors that are running say about an interface. */
+static void collect_messages(const struct view_service *view, const char *key, struct reach_view *v)
+{
+	for (size_t i = 0; i < view->candidate_count && v->count < POLICY_PEERS_MAX; i++) {
+		const struct view_candidate *c = &view->candidates[i];
+		const char *message = view_find_detail(c, key);
+
+		if (message && !c->is_self && c->is_online && c->state != REPORT_STOPPED)
+			v->messages[v->count++] = message;
+	}
+}
+
+void address_group_set_view(struct address_group *g, const struct definition *d, const struct view_service *view,
+	const struct view_candidate *holder, uint64_t token)
+{
+	for (size_t i = 0; i < g->interface_count && i < CUTOFF_INTERFACES_MAX; i++) {
+		const struct group_interface *on = &g->interfaces[i];
+		struct reach_view v = {0};
+		char key[KEY_SIZE];
+
+		if (token && g->resources[on->first]->state == RESOURCE_RUNNING)
+			v = (struct reach_view){.role = REACH_HOLDER, .token = token};
+		else if (!token && holder && holder->token)
+			v = (struct reach_view){.role = REACH_STANDBY, .token = holder->token};
+		v.is_held = token || view->holder_id;
+		name_detail(d, on->first, key);
+		collect_messages(view, key, &v);
+		reach_set_view(&on->observer->reach, &v, (mono_t){process_now()});
+		g->resources[on->first]->wakeup = 0;
+		g->has_new_details = true;
+	}
+}
+
+json_t *address_group_encode_details(struct address_group *g, const struct definition *d)
+{
+	json_t *details = NULL;
+	char key[KEY_SIZE];
+
+	for (const struct group_interface *on = g->interfaces; on < g->interfaces + g->interface_count; on++)
+		if (on->observer->reach.message[0]) {
+			name_detail(d, on->first, key);
+			details = details ? details : json_object();
+			json_object_set_new(details, key, json_string(on->observer->reach.message));
+		}
+	g->has_new_details = false;
+	return details;
 }
 
 void address_group_block_if_idle(struct address_group *g)

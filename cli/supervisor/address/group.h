@@ -1,17 +1,26 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* group.h: what the virtual IPs of one service share: the sockets, the survey of the server, the check for conflicts
- * and the fence. So 256 addresses need as many sockets, tables and waits as one.
+/* group.h: what the virtual IPs of one service share: the sockets, the survey of the server, an observer for each
+ * interface, and the fence. So 256 addresses need as many sockets, tables and waits as one.
  *
- * Only address.c uses the fields. Functions return 0 or an errno value. */
+ * Only address.c and segment.c use the fields. Functions return 0 or an errno value. */
 #ifndef P2POS_SUPERVISOR_ADDRESS_GROUP_H
 #define P2POS_SUPERVISOR_ADDRESS_GROUP_H
 
 #include "cli/supervisor/address/argument.h"
-#include "cli/supervisor/address/conflict.h"
 #include "cli/supervisor/address/fence.h"
+#include "cli/supervisor/address/observer.h"
 #include "proto/service/definition.h"
+#include "proto/view/service.h"
+
+#define CUTOFF_INTERFACES_MAX 3 /* a report has room for no more; others are only watched for their carrier */
+
+struct group_interface {
+	struct observer *observer;
+	size_t first; /* the index of its first address, which is the one that the cut-off check asks for */
+};
 
 struct address_group {
+	const struct resource_context *context;
 	struct mnl_socket *requests;
 	struct mnl_socket *events; /* NULL before the claim */
 	int sender;                /* packet socket; -1 until the first address is added */
@@ -21,17 +30,19 @@ struct address_group {
 	/* One element per address. After a survey or a round of probes, each resource is due. */
 	struct resource *resources[DEFINITION_ADDRESSES_MAX];
 	struct vip ips[DEFINITION_ADDRESSES_MAX];
-	char interfaces[DEFINITION_ADDRESSES_MAX][IF_NAMESIZE];
+	struct observer *observers[DEFINITION_ADDRESSES_MAX];
+	struct target *targets[DEFINITION_ADDRESSES_MAX];
 	struct link_state links[DEFINITION_ADDRESSES_MAX];
 	struct address_survey surveys[DEFINITION_ADDRESSES_MAX];
-	struct conflict conflicts[DEFINITION_ADDRESSES_MAX];
 	size_t count;
+
+	struct group_interface interfaces[DEFINITION_ADDRESSES_MAX];
+	size_t interface_count;
+	bool has_new_details; /* address_group_encode_details() clears this */
 
 	uint64_t survey_count;
 	int64_t survey_at; /* INT64_MAX unless the last survey failed */
-	struct conflict_check check;
-	int64_t probe_at; /* INT64_MAX unless an address is being probed */
-	bool keeps_rules; /* an address could not be removed at the end */
+	bool keeps_rules;  /* an address could not be removed at the end */
 };
 
 /* Opens nothing. `context` outlives the group, and the group outlives its addresses. */
@@ -51,6 +62,13 @@ int address_group_survey(struct address_group *g);
 /* Surveys the server if something has changed, and continues the probes and the fence. */
 void address_group_step(struct address_group *g);
 int64_t address_group_wakeup(const struct address_group *g);
+
+/* `view` is the daemon's view of the service, and `holder` its entry for another node that holds it, or NULL.
+ * `token` is this node's fencing token, or 0. */
+void address_group_set_view(struct address_group *g, const struct definition *d, const struct view_service *view,
+	const struct view_candidate *holder, uint64_t token);
+/* The messages of the cut-off check, as new `details` for this node's report; NULL if there are none. */
+json_t *address_group_encode_details(struct address_group *g, const struct definition *d);
 
 /* Blocks the fence unless an address is running. */
 void address_group_block_if_idle(struct address_group *g);

@@ -109,6 +109,29 @@ int link_read_state(struct mnl_socket *s, const char *name, struct link_state *r
 	return 0;
 }
 
+static int parse_mac(const struct nlmsghdr *h, void *arg)
+{
+	struct link_macs *macs = arg;
+	struct link_state state = {0};
+
+	(void)parse_link(h, &state);
+	if (state.is_up && state.has_neighbors && macs->count < LINK_MACS_MAX) {
+		macs->at = xrealloc(macs->at, (macs->count + 1) * ETH_ALEN);
+		memcpy(macs->at[macs->count++], state.mac, ETH_ALEN);
+	}
+	return MNL_CB_OK;
+}
+
+int link_list_macs(struct mnl_socket *s, struct link_macs *macs)
+{
+	struct netlink_request r;
+	struct nlmsghdr *h = netlink_begin(&r, RTM_GETLINK, NLM_F_DUMP);
+
+	mnl_nlmsg_put_extra_header(h, sizeof(struct ifinfomsg));
+	macs->count = 0;
+	return netlink_exchange(s, h, parse_mac, macs);
+}
+
 static void clear_host_bits(const uint8_t *address, unsigned size, unsigned prefix, uint8_t *ret)
 {
 	for (unsigned i = 0; i < size; i++) {
@@ -190,6 +213,50 @@ int link_survey_all(struct mnl_socket *s, const struct vip *ips, const struct li
 int link_survey_addresses(struct mnl_socket *s, const struct vip *ip, unsigned index, struct address_survey *ret)
 {
 	return link_survey_all(s, ip, &(struct link_state){.index = index}, 1, ret);
+}
+
+struct source_search {
+	const struct vip *target;
+	unsigned index;
+	struct vip found;
+	bool is_preferred;
+};
+
+static int parse_source(const struct nlmsghdr *h, void *arg)
+{
+	const struct ifaddrmsg *info = mnl_nlmsg_get_payload(h);
+	struct source_search *s = arg;
+	const uint8_t *subnet = find_attribute(h, sizeof(*info), IFA_ADDRESS, s->target->size);
+	const uint8_t *local = find_attribute(h, sizeof(*info), IFA_LOCAL, s->target->size);
+	bool is_virtual = (info->ifa_flags & MARK_MASK) == MARK;
+	struct address_survey survey = {0};
+	bool is_preferred;
+
+	if (!subnet || info->ifa_index != s->index || is_virtual || (info->ifa_flags & IFA_F_TENTATIVE))
+		return MNL_CB_OK;
+	local = local ? local : subnet;
+	compare_address(info, local, subnet, s->target, s->index, &survey);
+	is_preferred = s->target->family == AF_INET ? survey.subnet_index != 0 : info->ifa_scope == RT_SCOPE_LINK;
+	if (s->found.size == 0 || (is_preferred && !s->is_preferred)) {
+		s->found = (struct vip){.family = s->target->family, .size = s->target->size};
+		memcpy(s->found.bytes, local, s->found.size);
+		s->is_preferred = is_preferred;
+	}
+	return MNL_CB_OK;
+}
+
+int link_find_source(struct mnl_socket *s, const struct vip *target, unsigned index, struct vip *ret)
+{
+	struct source_search search = {.target = target, .index = index};
+	struct netlink_request r;
+	struct nlmsghdr *h = netlink_begin(&r, RTM_GETADDR, NLM_F_DUMP);
+	struct ifaddrmsg *info = mnl_nlmsg_put_extra_header(h, sizeof(*info));
+	int error;
+
+	info->ifa_family = (uint8_t)target->family;
+	error = netlink_exchange(s, h, parse_source, &search);
+	*ret = search.found;
+	return error;
 }
 
 static void put_address(struct nlmsghdr *h, const struct vip *ip, unsigned index)

@@ -63,6 +63,20 @@ int link_survey_addresses(struct mnl_socket *s, const struct vip *ip, unsigned i
 int link_survey_all(struct mnl_socket *s, const struct vip *ips, const struct link_state *links, size_t count,
 	struct address_survey *ret);
 
+/* The server's own address on the interface from which to ask for `target`: for IPv4 preferably one in its subnet, for
+ * IPv6 a link-local one. It is never a virtual IP, and has size 0 if there is none. */
+int link_find_source(struct mnl_socket *s, const struct vip *target, unsigned index, struct vip *ret);
+
+#define LINK_MACS_MAX 4096 /* further interfaces are left out */
+
+struct link_macs {
+	uint8_t (*at)[ETH_ALEN]; /* the caller frees it */
+	size_t count;
+};
+
+/* Replaces `macs`, which begins zeroed, with the MAC addresses of the interfaces that are up. */
+int link_list_macs(struct mnl_socket *s, struct link_macs *macs);
+
 /* Adds the address, or replaces its lifetime. */
 int link_set_address(struct mnl_socket *s, const struct vip *ip, unsigned index, uint32_t lifetime_s);
 /* Succeeds if the address is not there. */

@@ -2,104 +2,86 @@
 #include "cli/supervisor/address/segment.h"
 
 #include <arpa/inet.h>
-#include <errno.h>
-#include <libmnl/libmnl.h>
 #include <poll.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
-#include "cli/supervisor/address/argument.h"
-#include "cli/supervisor/address/probe.h"
+#include "cli/supervisor/address/group.h"
 #include "proto/base/mem.h"
 
-#define PACKETS_MAX    256 /* read per call; the socket then stays readable */
 #define CHECK_ATTEMPTS 8
 #define CHECK_WAIT_MS  250
-#define SOURCE_MS      2000 /* between two looks at the server's own addresses */
-
-_Static_assert(PROBE_NOTE_SIZE == TIEBREAKER_NOTE_SIZE && ETH_ALEN == TIEBREAKER_MAC_SIZE, "a probe carries a note");
-
-enum { TARGET_ADDRESS, TARGET_TIEBREAKER, TARGET_COUNT };
+#define RETRY_PARTS    3 /* of a round; a repeated request is shared within one part */
 
 struct segment {
-	struct vip targets[TARGET_COUNT];
-	char interface[IF_NAMESIZE], silence[RESOURCE_TEXT_SIZE];
-	struct mnl_socket *requests;
-	struct link_state link;
-	int fd;
-	bool has_sent_note;
-	struct vip source;
-	int64_t source_at;
+	struct observer *observer;
+	struct target *tiebreaker;
+	bool is_note_sent;
+	char silence[RESOURCE_TEXT_SIZE];
 };
 
-/* The interface may have been created anew, or have got other addresses. */
-static void follow_interface(struct segment *s)
+void segment_attach(struct segment *s, struct tiebreaker *t)
 {
-	unsigned index = s->link.index;
-
-	(void)link_read_state(s->requests, s->interface, &s->link);
-	if (s->fd >= 0 && s->link.index != index) {
-		close(s->fd);
-		s->fd = -1;
-	}
-	if (s->fd < 0 && s->link.index)
-		s->fd = probe_open(s->targets, TARGET_COUNT, s->link.index);
-	if (s->link.index != index || process_now() >= s->source_at) {
-		s->source = probe_find_source(s->requests, &s->targets[TARGET_TIEBREAKER], s->link.index);
-		s->source_at = process_now() + SOURCE_MS * NS_PER_MS;
-	}
+	s->observer->tiebreaker = t;
+	s->observer->budget.reserved = TIEBREAKER_PACKETS_MAX;
 }
 
-/* A reply moves the deadline, so the tiebreaker is not asked unless the note has left. */
-void segment_ask_tiebreaker(struct segment *s)
+/* Returns false if the note has neither been sent nor been left to another supervisor. */
+static bool send_note(struct observer *o, const struct tiebreaker_decision *d, int64_t period_ms, mono_t now)
 {
-	if (s->has_sent_note)
-		(void)probe_send(s->fd, &s->link, &s->source, &s->targets[TARGET_TIEBREAKER], NULL);
-}
-
-void segment_send_round(struct segment *s, struct tiebreaker *t, const struct tiebreaker_decision *d)
-{
-	const struct vip *address = &s->targets[TARGET_ADDRESS];
+	const struct turn_job job = {"leased", o->link.index, NULL, 0, period_ms};
+	const struct evidence *e = &o->noted->evidence;
+	bool is_holder = d->note.role == TIEBREAKER_LEASED;
 	uint8_t bytes[TIEBREAKER_NOTE_SIZE];
 
-	follow_interface(s);
-	tiebreaker_set_mac(t, s->link.mac);
+	if (d->is_idle && is_holder && !turn_take(&o->turns[TURN_NOTE], &job, now))
+		return true;
+	if (d->is_idle && !is_holder && observer_share_request(o, o->noted, ASK_OWNER, &o->turns[TURN_NOTE], period_ms)) {
+		if (evidence_is_answered(e, e->asked_at)) /* before this process woke */
+			tiebreaker_hear_owner(o->tiebreaker, e->owners.at[0], now);
+		return true;
+	}
 	tiebreaker_encode_note(&d->note, bytes);
-	/* An ARP request without a source is answered whatever the owner's routes and rp_filter say. */
-	s->has_sent_note =
-		s->fd >= 0 && probe_send(s->fd, &s->link, address->family == AF_INET ? NULL : &s->source, address, bytes);
+	return observer_ask(o, o->noted, ASK_OWNER, bytes);
+}
+
+/* A reply from the tiebreaker moves the deadline, so it is not asked unless the last note has left. */
+static void ask_tiebreaker(struct segment *s, bool is_idle, int64_t period_ms)
+{
+	struct observer *o = s->observer;
+	struct target *host = s->tiebreaker;
+
+	if (!s->is_note_sent)
+		return;
+	if (!is_idle || !observer_share_request(o, host, ASK_HOST, &o->turns[TURN_TIEBREAKER], period_ms))
+		(void)observer_ask(o, host, ASK_HOST, NULL);
+	else if (evidence_is_answered(&host->evidence, host->evidence.asked_at)) /* before this process woke */
+		tiebreaker_hear_reply(o->tiebreaker);
+}
+
+void segment_send_round(struct segment *s, const struct tiebreaker_decision *d)
+{
+	struct observer *o = s->observer;
+	int64_t round_ms = tiebreaker_round_ms(o->tiebreaker);
+
+	if (d->kind == TIEBREAKER_ASK_AGAIN) {
+		ask_tiebreaker(s, d->is_idle, round_ms / RETRY_PARTS);
+		return;
+	}
+	tiebreaker_set_mac(o->tiebreaker, o->link.mac);
+	s->is_note_sent = send_note(o, d, round_ms, (mono_t){process_now()});
 	if (d->asks_tiebreaker)
-		segment_ask_tiebreaker(s);
+		ask_tiebreaker(s, d->is_idle, round_ms);
 }
 
-static bool read_note(const struct probe_packet *p, struct tiebreaker_note *ret)
+void segment_receive(struct segment *s)
 {
-	return p->target == TARGET_ADDRESS && p->kind == PROBE_REQUEST && tiebreaker_decode_note(p->note, ret);
-}
-
-static bool is_reply(const struct probe_packet *p)
-{
-	return p->target == TARGET_TIEBREAKER && p->kind == PROBE_REPLY;
-}
-
-void segment_receive(struct segment *s, struct tiebreaker *t)
-{
-	struct tiebreaker_note note;
-	struct probe_packet p;
-
-	for (int i = 0; s->fd >= 0 && i < PACKETS_MAX && probe_read(s->fd, s->targets, TARGET_COUNT, &p); i++)
-		if (is_reply(&p))
-			tiebreaker_hear_reply(t);
-		else if (read_note(&p, &note))
-			tiebreaker_hear_note(t, p.sender, &note, (mono_t){process_now()});
-		else if (p.target == TARGET_ADDRESS && p.kind != PROBE_REQUEST)
-			tiebreaker_hear_owner(t, p.sender, (mono_t){process_now()});
+	(void)observer_receive(s->observer);
 }
 
 int segment_fd(const struct segment *s)
 {
-	return s->fd;
+	return s->observer->listeners[s->tiebreaker->ip.family == AF_INET6];
 }
 
 const char *segment_describe_silence(const struct segment *s)
@@ -109,44 +91,45 @@ const char *segment_describe_silence(const struct segment *s)
 
 /* ---- before the service runs ---- */
 
-static bool await_packet(struct segment *s, int64_t ms, bool (*matches)(const struct probe_packet *))
+/* Returns false once `end` has passed. */
+static bool await_packet(const struct segment *s, mono_t end)
 {
-	int64_t end = process_now() + ms * NS_PER_MS, left_ms;
-	struct probe_packet p;
+	int64_t left_ms = mono_since_ms(end, (mono_t){process_now()});
 
-	do {
-		left_ms = (end - process_now()) / NS_PER_MS;
-		(void)poll(&(struct pollfd){s->fd, POLLIN, 0}, 1, left_ms > 0 ? (int)left_ms : 0);
-		for (int i = 0; i < PACKETS_MAX && probe_read(s->fd, s->targets, TARGET_COUNT, &p); i++)
-			if (matches(&p))
-				return true;
-	} while (left_ms > 0);
-	return false;
+	if (left_ms > 0)
+		(void)poll(&(struct pollfd){segment_fd(s), POLLIN, 0}, 1, (int)left_ms);
+	return left_ms > 0;
 }
 
 bool segment_check(struct segment *s, struct resource_error *ret)
 {
-	for (int i = 0; i < CHECK_ATTEMPTS; i++) {
-		(void)probe_send(s->fd, &s->link, &s->source, &s->targets[TARGET_TIEBREAKER], NULL);
-		if (await_packet(s, CHECK_WAIT_MS, is_reply))
-			return true;
+	const mono_t start = {process_now()};
+	struct target *host = s->tiebreaker;
+	bool lacks_source;
+
+	for (int64_t attempt = 1; attempt <= CHECK_ATTEMPTS; attempt++) {
+		(void)observer_ask(s->observer, host, ASK_HOST, NULL);
+		do {
+			segment_receive(s);
+			if (evidence_is_answered(&host->evidence, start))
+				return true;
+		} while (await_packet(s, mono_add_ms(start, attempt * CHECK_WAIT_MS)));
 	}
-	return address_refuse(ret, CLI_CONFIG,
-		"name another host on the network of the virtual IP, such as its gateway",
-		"--tiebreaker %s does not answer %s on %s", s->targets[TARGET_TIEBREAKER].text,
-		s->targets->family == AF_INET ? "ARP" : "neighbor discovery", s->interface);
-}
-
-static bool is_owners_note(const struct probe_packet *p)
-{
-	struct tiebreaker_note note;
-
-	return read_note(p, &note) && note.role >= TIEBREAKER_SERVING;
+	lacks_source = host->knows_source && host->source.size == 0;
+	return address_refuse(ret, CLI_CONFIG, "name another host on the network of the virtual IP, such as its gateway",
+		"--tiebreaker %s does not answer %s on %s%s", host->ip.text,
+		host->ip.family == AF_INET ? "ARP" : "neighbor discovery", s->observer->interface,
+		lacks_source ? ", where this server has no address of its own" : "");
 }
 
 bool segment_hears_owner(struct segment *s)
 {
-	return await_packet(s, TIEBREAKER_ROUND_MS * 3 / 2, is_owners_note);
+	const mono_t end = mono_add_ms((mono_t){process_now()}, TIEBREAKER_ROUND_MS * 3 / 2);
+
+	while (await_packet(s, end))
+		if (observer_receive(s->observer))
+			return true;
+	return false;
 }
 
 static bool parse_tiebreaker(const char *text, struct vip *ip)
@@ -173,80 +156,68 @@ static bool has_prefix(const struct vip *ip, const struct vip *subnet, unsigned 
 	return true;
 }
 
-/* Returns the argument of an --address, or NULL with `ret`. */
-static const char *choose_address(const struct definition *d, const struct vip *tiebreaker, struct resource_error *ret)
+/* Finds the index of the address that carries the notes. */
+static bool choose_address(
+	const struct address_group *g, const struct vip *tiebreaker, size_t *ret, struct resource_error *ret_error)
 {
-	const char *first = NULL, *in_subnet = NULL;
+	size_t first = g->count, in_subnet = g->count;
 
-	for (const struct definition_resource *r = d->resources; r < d->resources + d->resource_count; r++) {
-		struct address_argument a = {0};
+	for (size_t i = g->count; i-- > 0;) {
+		const struct vip *ip = &g->ips[i];
 
-		if (r->kind != DEFINITION_ADDRESS || !address_parse(r->argument, &a, ret) ||
-			a.ip.family != tiebreaker->family)
+		if (ip->family != tiebreaker->family)
 			continue;
-		if (has_prefix(tiebreaker, &a.ip, 8 * a.ip.size)) {
-			(void)address_refuse(ret, CLI_USAGE, "", "--tiebreaker %s is a virtual IP of this service",
-				tiebreaker->text);
-			return NULL;
-		}
-		first = first ? first : r->argument;
-		if (!in_subnet && has_prefix(tiebreaker, &a.ip, a.ip.prefix))
-			in_subnet = r->argument;
+		if (has_prefix(tiebreaker, ip, 8 * ip->size))
+			return address_refuse(
+				ret_error, CLI_USAGE, "", "--tiebreaker %s is a virtual IP of this service", tiebreaker->text);
+		first = i;
+		if (has_prefix(tiebreaker, ip, ip->prefix))
+			in_subnet = i;
 	}
-	if (!first)
-		(void)address_refuse(ret, CLI_USAGE, "", "--tiebreaker %s needs an --address of the same IP version",
+	if (first == g->count)
+		return address_refuse(ret_error, CLI_USAGE, "", "--tiebreaker %s needs an --address of the same IP version",
 			tiebreaker->text);
-	return in_subnet ? in_subnet : first;
-}
-
-static bool open_segment(struct segment *s, const struct definition *d, struct resource_error *ret)
-{
-	struct vip *tiebreaker = &s->targets[TARGET_TIEBREAKER];
-	struct address_argument address;
-	const char *argument;
-
-	if (!parse_tiebreaker(d->tiebreaker, tiebreaker))
-		return address_refuse(ret, CLI_USAGE, "",
-			"--tiebreaker %.100s: not the IPv4 or IPv6 address of another host, without a prefix",
-			d->tiebreaker);
-	argument = choose_address(d, tiebreaker, ret);
-	if (!argument)
-		return false;
-	s->requests = link_open();
-	if (!s->requests)
-		return address_refuse(
-			ret, CLI_FAILED, "", "--tiebreaker: cannot open a netlink socket: %s", strerror(errno));
-	if (!address_resolve(s->requests, argument, &address, ret))
-		return false;
-	s->targets[TARGET_ADDRESS] = address.ip;
-	memcpy(s->interface, address.interface, sizeof(s->interface));
-	resource_format(s->silence, "the tiebreaker %s does not answer on %s", tiebreaker->text, s->interface);
-	follow_interface(s);
-	if (s->link.index && !s->link.has_neighbors)
-		return address_refuse(ret, CLI_CONFIG, "", "--tiebreaker %s: %s has neither ARP nor neighbor discovery",
-			tiebreaker->text, s->interface);
-	if (s->link.index && s->fd < 0)
-		return address_refuse(ret, CLI_FAILED, "", "--tiebreaker %s: cannot open a packet socket on %s",
-			tiebreaker->text, s->interface);
+	*ret = in_subnet < g->count ? in_subnet : first;
 	return true;
 }
 
-struct segment *segment_new(const struct definition *d, struct resource_error *ret)
+static bool open_segment(struct segment *s, struct address_group *g, const char *text, struct resource_error *ret)
+{
+	struct vip ip = {0};
+	struct observer *o;
+	size_t index = 0;
+
+	if (!parse_tiebreaker(text, &ip))
+		return address_refuse(ret, CLI_USAGE, "",
+			"--tiebreaker %.100s: not the IPv4 or IPv6 address of another host, without a prefix", text);
+	if (!choose_address(g, &ip, &index, ret))
+		return false;
+	o = s->observer = g->observers[index];
+	o->noted = g->targets[index];
+	observer_set_host(o, OBSERVER_TIEBREAKER, &ip);
+	s->tiebreaker = o->targets[OBSERVER_TIEBREAKER];
+	resource_format(s->silence, "the tiebreaker %s does not answer on %s", ip.text, o->interface);
+	(void)address_group_survey(g);
+	if (o->link.index && !o->link.has_neighbors)
+		return address_refuse(ret, CLI_CONFIG, "", "--tiebreaker %s: %s has neither ARP nor neighbor discovery",
+			ip.text, o->interface);
+	if (o->link.index && !observer_listen(o, ip.family))
+		return address_refuse(
+			ret, CLI_FAILED, "", "--tiebreaker %s: cannot open a packet socket on %s", ip.text, o->interface);
+	return true;
+}
+
+struct segment *segment_new(struct address_group *g, const struct definition *d, struct resource_error *ret)
 {
 	struct segment *s = xcalloc(1, sizeof(*s));
 
-	s->fd = -1;
-	if (open_segment(s, d, ret))
+	if (open_segment(s, g, d->tiebreaker, ret))
 		return s;
-	segment_free(s);
+	free(s);
 	return NULL;
 }
 
 void segment_free(struct segment *s)
 {
-	if (s && s->fd >= 0)
-		close(s->fd);
-	if (s && s->requests)
-		mnl_socket_close(s->requests);
 	free(s);
 }

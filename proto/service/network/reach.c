@@ -55,7 +55,7 @@ static void replace_hosts(struct reach *r, struct host_list list)
 
 static void forget_rounds(struct reach_host *h)
 {
-	h->has_answer = h->is_reached = false;
+	h->is_probed = h->has_answer = h->is_reached = false;
 	h->misses = 0;
 }
 
@@ -64,16 +64,19 @@ static void forget_evidence(struct reach *r)
 	forget_rounds(&r->vip);
 	for (size_t i = 0; i < r->count; i++)
 		forget_rounds(&r->hosts[i]);
+	r->knows_holder = false;
 	r->confirmations = 0;
+	r->first_probe = 0;
 	r->is_in_round = false;
 }
 
 static void count_round(struct reach_host *h)
 {
+	if (!h->is_probed)
+		return;
 	h->misses = h->has_answer ? 0 : h->misses + (h->misses < REACH_CONFIRM);
 	h->is_reached = h->has_answer || (h->is_reached && h->misses < REACH_LOST);
 	h->was_reached |= h->has_answer;
-	h->has_answer = false;
 }
 
 static bool is_settled(const struct reach_host *h)
@@ -182,9 +185,23 @@ static bool is_outreached(const struct reach *r)
 	return false;
 }
 
+static bool has_probed_lost_host(const struct reach *r)
+{
+	for (size_t i = 0; i < count_lost(r); i++)
+		if (r->hosts[i].is_probed)
+			return true;
+	return false;
+}
+
+/* The last confirmation needs a new probe, because the network may have returned since the one before. */
 static void decide_as_holder(struct reach *r)
 {
-	r->confirmations = is_outreached(r) ? r->confirmations + (r->confirmations < REACH_CONFIRM) : 0;
+	if (!is_outreached(r))
+		r->confirmations = 0;
+	else if (r->confirmations < REACH_CONFIRM - 1)
+		r->confirmations++;
+	else if (has_probed_lost_host(r))
+		r->confirmations = REACH_CONFIRM;
 	r->is_cut_off = r->confirmations == REACH_CONFIRM;
 }
 
@@ -316,10 +333,10 @@ static void finish_round(struct reach *r)
 {
 	r->is_in_round = false;
 	for (size_t i = 0; i < r->asked_count; i++)
-		if (r->hosts[i].is_probed)
-			count_round(&r->hosts[i]);
+		count_round(&r->hosts[i]);
 	if (r->role == REACH_STANDBY) {
 		count_round(&r->vip);
+		r->knows_holder |= r->vip.is_reached;
 		decide_as_standby(r);
 	} else {
 		decide_as_holder(r);
@@ -342,10 +359,29 @@ bool reach_step(struct reach *r, mono_t now)
 			return false;
 	}
 	for (size_t i = 0; i < r->count; i++)
-		r->hosts[i].is_probed = i < r->asked_count;
+		r->hosts[i].is_probed = false;
+	r->vip.is_probed = false;
 	r->is_in_round = true;
 	r->round_at = mono_add_ms(now, REACH_ANSWER_MS);
 	return true;
+}
+
+void reach_send_round(struct reach *r, bool (*send)(void *arg, const char *address), void *arg)
+{
+	size_t count = r->asked_count + (r->role == REACH_STANDBY), first = r->first_probe;
+	bool is_complete = true;
+
+	r->first_probe = 0;
+	for (size_t n = 0; n < count; n++) {
+		size_t i = (first + n) % count;
+		struct reach_host *h = i < r->asked_count ? &r->hosts[i] : &r->vip;
+
+		h->has_answer = false;
+		h->is_probed = send(arg, h == &r->vip ? NULL : h->address);
+		if (is_complete && !h->is_probed)
+			r->first_probe = i;
+		is_complete &= h->is_probed;
+	}
 }
 
 mono_t reach_deadline(const struct reach *r)

@@ -16,7 +16,8 @@
  * A node stays cut off as a standby, so that the service does not return to it. That ends when it hears the other side
  * again, or when the service has had no holder for REACH_VACANT_MS.
  *
- * The module is pure. Probes are sent in rounds, and rounds are counted rather than time, so a stall is no evidence. */
+ * The module is pure. Probes are sent in rounds, and rounds are counted rather than time, so a stall is no evidence.
+ * Neither is a probe for which the packet budget had no room. */
 #ifndef P2POS_SERVICE_NETWORK_REACH_H
 #define P2POS_SERVICE_NETWORK_REACH_H
 
@@ -28,8 +29,8 @@
 
 #define REACH_PERIOD_MS  1000 /* between rounds while nothing changes */
 #define REACH_ANSWER_MS  100  /* the length of a round */
-#define REACH_SILENT     5    /* unanswered rounds in a row, after which a standby reports the virtual IP */
-#define REACH_LOST       3    /* the same for a host */
+#define REACH_SILENT     3    /* unanswered probes in a row, after which a standby reports the virtual IP */
+#define REACH_LOST       2    /* the same for a host */
 #define REACH_CONFIRM    6    /* rounds for which the evidence must last before a node is cut off */
 #define REACH_REFRESH_MS 10000
 #define REACH_VACANT_MS  3000
@@ -48,7 +49,7 @@ struct reach_host {
 
 	/* Private. */
 	bool is_probed, has_answer; /* in the current round */
-	bool is_reached;  /* it answered in one of the last REACH_LOST rounds */
+	bool is_reached;  /* it answered one of the last REACH_LOST probes */
 	bool was_reached; /* ever */
 	bool is_claimed;  /* a standby on another node reaches it */
 	unsigned misses;
@@ -71,6 +72,7 @@ struct reach {
 	enum reach_role role;
 	struct reach_host hosts[REACH_HOSTS_MAX];
 	size_t asked_count;
+	bool knows_holder; /* the virtual IP has answered under this token */
 
 	/* Private. */
 	uint64_t token;
@@ -79,6 +81,7 @@ struct reach {
 	enum reach_kind holder_says, list_kind; /* now, and when it last named hosts */
 	bool is_asked, is_heard;                /* another standby says `silent`, or `hears` */
 	bool is_in_round;
+	size_t first_probe; /* of the next round: where the packet budget ended the last one */
 	unsigned confirmations;
 	mono_t round_at, refresh_at;
 	mono_t vacant_since; /* MONO_NEVER while the service is held */
@@ -93,12 +96,14 @@ void reach_set_neighbors(struct reach *r, const struct reach_host *hosts, size_t
 
 /* `address` is that of a host, or NULL for the virtual IP. */
 void reach_note_answer(struct reach *r, const char *address);
-/* Call it at reach_deadline(), after noting the answers. Returns true if a round begins and its probes are due. */
+/* Call it at reach_deadline(), after noting the answers. Returns true if a round begins. */
 bool reach_step(struct reach *r, mono_t now);
+/* Sends the probes of that round. `send` gets an address like reach_note_answer(), and returns false if it has not asked. */
+void reach_send_round(struct reach *r, bool (*send)(void *arg, const char *address), void *arg);
 mono_t reach_deadline(const struct reach *r);
-/* The round cannot be sent, or its interface has no carrier, which is handled elsewhere. Forgets all evidence. */
+/* The interface has no carrier, which is handled elsewhere. Forgets all evidence. */
 void reach_cancel_round(struct reach *r, mono_t now);
-/* True for a standby whose last round was answered, which shows that its interface is as it was. */
+/* True for a standby whose last round was answered, and which asks for nothing but the virtual IP. */
 bool reach_is_answered(const struct reach *r);
 
 #endif

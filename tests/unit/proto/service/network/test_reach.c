@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "proto/service/network/budget.h"
 #include "tests/lib/p2ptest.h"
 
 #define NODES   3
@@ -15,6 +16,8 @@ enum { GATEWAY, CLIENT, GUEST, HOSTS };
 
 struct site {
 	struct reach nodes[NODES];
+	struct budget budgets[NODES];
+	size_t sender;
 	char reports[NODES][REACH_TEXT_SIZE];
 	size_t count;
 	bool is_old[NODES];
@@ -43,6 +46,22 @@ static bool is_answered(struct site *s, size_t node, int side)
 	return passes(s) && has_arrived && s->node_side[node] == side;
 }
 
+static bool send_probe(void *arg, const char *address)
+{
+	struct site *s = arg;
+	struct reach *r = &s->nodes[s->sender];
+
+	s->budgets[s->sender].addresses = 1;
+	if (!budget_take(&s->budgets[s->sender], BUDGET_PROBE, s->now))
+		return false;
+	if (!address && is_answered(s, s->sender, s->node_side[s->holder]) && !s->has_port_isolation)
+		reach_note_answer(r, NULL);
+	for (size_t h = 0; address && h < HOSTS; h++)
+		if (strcmp(address, addresses[h]) == 0 && is_answered(s, s->sender, s->host_side[h]))
+			reach_note_answer(r, address);
+	return true;
+}
+
 static void step_node(struct site *s, size_t i)
 {
 	struct reach *r = &s->nodes[i];
@@ -58,14 +77,9 @@ static void step_node(struct site *s, size_t i)
 			}
 		reach_set_neighbors(r, hosts, count, s->now);
 	}
-	if (!reach_step(r, s->now))
-		return;
-	if (r->role == REACH_STANDBY && is_answered(s, i, s->node_side[s->holder]) && !s->has_port_isolation)
-		reach_note_answer(r, NULL);
-	for (size_t k = 0; k < r->asked_count; k++)
-		for (size_t h = 0; h < HOSTS; h++)
-			if (strcmp(r->hosts[k].address, addresses[h]) == 0 && is_answered(s, i, s->host_side[h]))
-				reach_note_answer(r, addresses[h]);
+	s->sender = i;
+	if (reach_step(r, s->now))
+		reach_send_round(r, send_probe, s);
 }
 
 static void deliver_reports(struct site *s)
@@ -130,7 +144,7 @@ static void an_idle_standby_sends_one_probe_a_second_and_no_message(void **state
 
 static void a_holder_that_is_cut_off_hands_over_once_within_three_seconds(void **state)
 {
-	static const unsigned tables[] = {1 << GATEWAY, 1 << CLIENT, 1 << GATEWAY | 1 << GUEST};
+	static const unsigned tables[] = {1 << GATEWAY, 1 << CLIENT, 1 << GATEWAY | 1 << GUEST, (1 << HOSTS) - 1};
 
 	(void)state;
 	for (size_t t = 0; t < sizeof(tables) / sizeof(tables[0]); t++)
