@@ -121,6 +121,11 @@ export const diagnosesZh: DiagnosisWords = {
 		packet_loss: { text: '到部分节点的路径上存在丢包。', fix: '请查找故障或饱和的链路，并查看本机的错误计数。' },
 		udp_blocked: { text: 'UDP 可能被防火墙拦截：部分成员只能通过 TCP 访问。', fix: '请在两端主机上为 UDP 开放相同的端口。' },
 		guests_full: { text: '访客连接数已达上限，新节点无法请求加入。', fix: '请提高 limits.guests，或处理现有的加入请求。' },
+		proxy_down: { text: '本节点无法使用代理：代理不可达、没有响应或协议不符。', fix: '请重启代理，或更正 proxy.url。' },
+		proxy_auth: { text: '代理要求凭据，或拒绝了当前凭据。', fix: '请更正 proxy.credentials_file 指向的文件，然后重新加载配置。' },
+		proxy_forbids: { text: '代理禁止连接到一个节点的地址。', fix: '请在代理规则中允许该地址，或让一个成员监听 443 端口。' },
+		proxy_no_tunnel: { text: '代理无法连接到一个节点，或未及时响应。', fix: '请检查该节点是否在运行、代理能否访问它；若都正常，请重启代理。' },
+		proxy_needs_doh: { text: '使用代理时，查询引导域名的 TXT 记录需要 DNS over HTTPS。', fix: '请将 dns.doh 设为 prefer，然后重启节点。' },
 	},
 	causes: {
 		no_system_pubkey: { text: '未设置 system_pubkey，本节点无法验证成员快照。', fix: '请使用任一成员的加入字符串进行设置。' },
@@ -166,6 +171,7 @@ export const diagnosesZh: DiagnosisWords = {
 		autotls_failed: '无法获取证书', storage: '数据库错误', queue_full: '该收件人的队列已满', unconfirmed: '成员变更未能得到确认',
 	},
 	commands: {
+		'p2posctl config set': '修改配置', 'systemctl restart': '在该主机上重启',
 		'systemctl start': '在该主机上启动', 'systemctl status': '在该主机上查看状态', 'journalctl': '在该主机上查看日志', 'timedatectl': '启用时间同步', 'chronyc': '检查时钟偏差',
 		'ip link': '降低 MTU', 'ip -s': '查看错误计数', 'p2posctl peer trace': '跟踪连接', 'p2posctl doctor': '检查本机', 'p2posctl join': '使用加入字符串',
 		'p2posctl node reload': '重新加载配置', 'p2posctl config get': '查看配置', 'p2posctl bootstrap': '测试节点发现', 'p2posctl admin rotate': '更换管理员密钥',
