@@ -60,7 +60,6 @@ function Table({ contacts, now, requests }: { contacts: Contact[]; now: number; 
 		<button type="button" class="small" aria-label={`${t[verb]} ${displayName(c)}`} onClick={() => { setAsked({ id: c.peer_id, verb }); }}>{t[verb]}</button>
 	);
 	const lastSeen = (c: Contact): string => (stateOf(c) === 'connected' ? w.now : c.last_seen_at ? w.span(Math.max(0, now - Date.parse(c.last_seen_at))) : '');
-	const remark = (c: Contact): string | null => (c.block_only ? t.noContact : c.answer && c.answer !== 'accepted' ? t.unanswered : null);
 	return (
 		<table class="contacts">
 			<thead><tr><th scope="col">{t.nameCol}</th><th scope="col">{t.stateCol}</th><th scope="col" class="hide">{t.seenCol}</th><td /></tr></thead>
@@ -71,7 +70,7 @@ function Table({ contacts, now, requests }: { contacts: Contact[]; now: number; 
 							<a href={`#/talk/${c.peer_id}`}><b><bdi>{displayName(c)}</bdi></b></a>{c.name ? <span class="id hide">{short(c.peer_id)}</span> : null}
 							{c.notes ? <small><bdi>{c.notes}</bdi></small> : null}
 						</th>
-						<td><span class={stateOf(c) === 'connected' ? 'state ok' : 'soft'}>{t.states[stateOf(c)]}</span>{remark(c) ? <small class="wrap">{remark(c)}</small> : null}</td>
+						<td><span class={stateOf(c) === 'connected' ? 'state ok' : 'soft'}>{t.states[stateOf(c)]}</span>{c.block_only ? <small class="wrap">{t.noContact}</small> : null}</td>
 						<td class="soft hide">{lastSeen(c)}</td>
 						<td class="n">{button(c, c.blocked ? 'unblock' : 'block')} {c.block_only ? null : button(c, 'remove')}</td>
 					</tr>
