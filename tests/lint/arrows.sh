@@ -18,7 +18,7 @@ set_rank() { # a variable, because a subshell for each include is slow
     proto/base*) rank=0 ;;
     proto/multi*) rank=1 ;;
     proto/keys*) rank=2 ;;
-    proto/yamux* | proto/noise* | proto/select* | proto/http* | proto/tls* | proto/portmap*) rank=3 ;;
+    proto/yamux* | proto/noise* | proto/select* | proto/http* | proto/tls* | proto/portmap* | proto/proxy*) rank=3 ;;
     proto/quic* | proto/ws*) rank=4 ;;
     proto/p2pos* | proto/libp2p* | proto/conn*) rank=5 ;;
     proto/service/postgres*) rank=6 ;;
