@@ -17,6 +17,7 @@
 #include "proto/keys/key.h"
 #include "proto/multi/maddr.h"
 #include "proto/p2pos/metadata.h"
+#include "proto/proxy/settings.h"
 
 #define CONFIG_BYTES_MAX       (256 * 1024) /* a larger file is refused */
 #define CONFIG_VALUES_MAX      8192         /* JSON values in it; more are refused */
@@ -161,6 +162,10 @@ struct config {
 		char doh_url[CONFIG_URL_SIZE];
 	} dns;
 	struct {
+		struct proxy_settings settings;
+		char credentials_file[CONFIG_PATH_SIZE]; /* absolute; "" = none */
+	} proxy;
+	struct {
 		char cert[CONFIG_PATH_SIZE], key[CONFIG_PATH_SIZE]; /* PEM files; "" = none */
 	} wss;
 	bool insecure_accept_any_issuer;
@@ -219,6 +224,9 @@ int config_write(const struct config *cfg, enum config_secrets secrets, struct b
 
 /* The file as written, secrets hidden. P2P_ERR_CONFIG when it is no JSON object. */
 int config_redact(struct bytes text, struct buf *out);
+
+/* Whether the key at this dotted path holds a secret. */
+bool config_is_secret(const char *path);
 
 /* One value in force as compact JSON; `path` is dotted ("log.level") or a section ("log").
  * P2P_ERR_NOT_FOUND. Secrets are hidden. */

@@ -141,6 +141,12 @@ const struct config_key config_keys[] = {
 	{"dns.doh_url", &kind_url, FIELD(dns.doh_url), 0, 0, NULL, "\"https://cloudflare-dns.com/dns-query\"", 0,
 		"URL of the DNS over HTTPS server (RFC 8484); with an IP address as the host, no name server is "
 		"needed"},
+	{"proxy.url", &kind_proxy_url, FIELD(proxy.settings), 0, 0, NULL, "\"\"", KEY_LIVE,
+		"Proxy for all outbound connections, as http://HOST:PORT or socks5://HOST:PORT; if empty, none"},
+	{"proxy.credentials_file", &kind_proxy_credentials, FIELD(proxy.credentials_file), 0, 0, NULL, "\"\"",
+		KEY_LIVE, "Absolute path of a file with USER:PASSWORD for the proxy; read at startup and on reload"},
+	{"proxy.except", &kind_proxy_exceptions, FIELD(proxy.settings), 0, PROXY_EXCEPTIONS_MAX, NULL, "[]", KEY_LIVE,
+		"Domains (with their subdomains), IP addresses and CIDR ranges that are reached without the proxy"},
 	{"wss.cert", &kind_text, FIELD(wss.cert), 0, 0, NULL, "\"\"", KEY_LIVE,
 		"PEM file with your own certificate for secure WebSocket"},
 	{"wss.key", &kind_text, FIELD(wss.key), 0, 0, NULL, "\"\"", KEY_LIVE,

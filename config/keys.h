@@ -75,6 +75,7 @@ extern const struct key_kind kind_text, kind_url, kind_cluster_id, kind_uint, ki
 extern const struct key_kind kind_word, kind_order, kind_bool, kind_switch;
 extern const struct key_kind kind_public_key, kind_private_key, kind_proof;
 extern const struct key_kind kind_name, kind_tags;
+extern const struct key_kind kind_proxy_url, kind_proxy_credentials, kind_proxy_exceptions;
 extern const struct key_kind kind_bootstrap, kind_listen, kind_multiaddrs, kind_dht, kind_via, kind_peers,
 	kind_servers, kind_endpoint, kind_origins;
 
@@ -89,5 +90,7 @@ json_t *config_json_at(json_t *root, const char *path);
 
 /* Overwrites every given secret in a document with "(set)". */
 void config_json_redact(json_t *root);
+/* The same for every invalid value in the section `proxy`, which may be a misplaced password. */
+void config_json_redact_proxy(json_t *root);
 
 #endif

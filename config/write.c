@@ -45,6 +45,7 @@ static json_t *to_json(const struct config *cfg)
 
 void config_json_redact(json_t *root)
 {
+	config_json_redact_proxy(root);
 	for (size_t i = 0; i < config_key_count; i++) {
 		json_t *v = config_json_at(root, config_keys[i].path);
 
@@ -131,6 +132,14 @@ static bool is_key(const char *path)
 	for (size_t i = 0; i < config_key_count; i++)
 		if (strcmp(config_keys[i].path, path) == 0)
 			return true;
+	return false;
+}
+
+bool config_is_secret(const char *path)
+{
+	for (size_t i = 0; i < config_key_count; i++)
+		if (strcmp(config_keys[i].path, path) == 0)
+			return config_keys[i].flags & KEY_SECRET;
 	return false;
 }
 

@@ -317,27 +317,9 @@ static int apply(struct cli *c, struct edit *e, bool asks)
 
 /* ---- set ---- */
 
-/* Does the redaction hide a value under this key? */
-static bool is_secret(const char *key)
-{
-	struct buf in = BUF_INIT, out = BUF_INIT;
-	const char *dot = strchr(key, '.');
-	bool hidden = false;
-
-	if (dot)
-		(void)buf_printf(&in, "{\"%.*s\":{\"%s\":\"x\"}}", (int)(dot - key), key, dot + 1);
-	else
-		(void)buf_printf(&in, "{\"%s\":\"x\"}", key);
-	if (config_redact(buf_bytes(&in), &out) == 0)
-		hidden = strstr(buf_cstr(&out), "(set)") != NULL;
-	buf_deinit(&in);
-	buf_deinit(&out);
-	return hidden;
-}
-
 static int read_value(struct cli *c, const char *key, const char *word, struct buf *ret)
 {
-	if (is_secret(key) && *word)
+	if (config_is_secret(key) && *word)
 		return secret_read(c, key, word, SECRET_MARKED, ret);
 	(void)buf_put_str(ret, word);
 	return 0;
