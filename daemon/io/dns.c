@@ -5,11 +5,16 @@
 
 #include "daemon/io/ares_dns.h"
 #include "daemon/io/doh.h"
+#include "daemon/io/proxy.h"
 #include "daemon/sys/metrics.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 
 enum resolver { BY_SERVERS, BY_HTTPS };
+
+struct resolvers {
+	bool servers, https;
+};
 
 static const char *const resolver_names[] = {[BY_SERVERS] = "servers", [BY_HTTPS] = "doh"};
 
@@ -18,6 +23,7 @@ struct dns {
 	enum doh_mode mode;
 	struct servers *servers;
 	struct doh *doh; /* NULL if DoH is disabled */
+	struct proxy *proxy;
 	struct list queries;
 };
 
@@ -129,16 +135,17 @@ static bool is_valid_name(const char *name)
 	return strspn(name, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_.") == len;
 }
 
-int dns_ask(
-	struct dns *d, enum dns_kind kind, const char *name, dns_done_fn *on_done, void *arg, struct dns_query **ret)
+static int start_query(struct dns *d, enum dns_kind kind, const char *name, struct resolvers allowed,
+	dns_done_fn *on_done, void *arg, struct dns_query **ret)
 {
-	bool has_https = d->doh && !servers_is_short(name);
-	bool is_https_first = has_https && d->mode == DOH_PREFER;
+	bool is_https_first = allowed.https && (d->mode == DOH_PREFER || !allowed.servers);
 	struct dns_query *q;
 	int err;
 
 	if (!is_valid_name(name))
 		return P2P_ERR_INVALID;
+	if (!allowed.servers && !allowed.https)
+		return P2P_ERR_UNSUPPORTED;
 	q = xcalloc(1, sizeof(*q));
 	q->dns = d;
 	q->kind = kind;
@@ -146,19 +153,40 @@ int dns_ask(
 	q->on_done = on_done;
 	q->arg = arg;
 	q->fallback_timer = TIMER(on_fallback_timer, q);
-	q->was_queried[BY_HTTPS] = !has_https;
+	q->was_queried[BY_SERVERS] = !allowed.servers;
+	q->was_queried[BY_HTTPS] = !allowed.https;
 	list_append(&d->queries, &q->node);
 	err = query_resolver(q, is_https_first ? BY_HTTPS : BY_SERVERS);
-	if (err && is_https_first)
+	if (err && is_https_first && allowed.servers)
 		err = query_resolver(q, BY_SERVERS);
 	if (err) {
 		dns_cancel(q);
 		return err;
 	}
-	if (has_https)
+	if (allowed.https && allowed.servers)
 		loop_timer_in_ms(d->loop, &q->fallback_timer, DNS_FALLBACK_MS);
 	*ret = q;
 	return 0;
+}
+
+int dns_ask(
+	struct dns *d, enum dns_kind kind, const char *name, dns_done_fn *on_done, void *arg, struct dns_query **ret)
+{
+	const struct resolvers allowed = {.servers = !proxy_is_required_for_name(d->proxy, bytes_str(name)),
+		.https = d->doh && !servers_is_short(name)};
+
+	return start_query(d, kind, name, allowed, on_done, arg, ret);
+}
+
+int dns_ask_servers(
+	struct dns *d, enum dns_kind kind, const char *name, dns_done_fn *on_done, void *arg, struct dns_query **ret)
+{
+	return start_query(d, kind, name, (struct resolvers){.servers = true}, on_done, arg, ret);
+}
+
+struct proxy *dns_get_proxy(const struct dns *d)
+{
+	return d ? d->proxy : NULL;
 }
 
 void dns_cancel(struct dns_query *q)
@@ -184,6 +212,7 @@ int dns_new(struct loop *l, const struct dns_opts *opts, struct dns **ret)
 
 	d->loop = l;
 	d->mode = opts->doh;
+	d->proxy = opts->proxy;
 	list_init(&d->queries);
 	if (!err && opts->doh != DOH_OFF)
 		err = doh_new(l, opts, &d->doh);

@@ -7,7 +7,10 @@
  * in the mode `prefer` are the name servers still queried after it, because they may know private names.
  *
  * Lookups through the name servers follow the system's search list and ndots, unless the name ends in a dot. Address
- * lookups also read /etc/hosts. DoH gets a name exactly as given, and never one without a dot. */
+ * lookups also read /etc/hosts. DoH gets a name exactly as given, and never one without a dot.
+ *
+ * A name that must be reached through a proxy (proxy.h) is never sent to the name servers. It is looked up only by
+ * DoH, whose requests use the proxy. */
 #ifndef P2POS_IO_DNS_H
 #define P2POS_IO_DNS_H
 
@@ -48,13 +51,15 @@ typedef void dns_done_fn(void *arg, int err, const struct dns_answer *a);
 
 struct dns;
 struct dns_query;
+struct proxy;
 struct web_cert;
 
 struct dns_opts {
 	/* "192.0.2.1", "192.0.2.1:53" or "[2001:db8::1]:53". If there are none, resolv.conf is used. */
 	const char *const *servers;
 	size_t server_count;
-	enum doh_mode doh; /* the remaining fields are ignored for DOH_OFF */
+	struct proxy *proxy; /* borrowed; may be NULL */
+	enum doh_mode doh;   /* the remaining fields are ignored for DOH_OFF */
 	const char *doh_url;
 	struct web_cert *(*authorities)(void *arg); /* the CAs for the DoH server, as in fetch.h */
 	void *arg;
@@ -65,8 +70,16 @@ int dns_new(struct loop *l, const struct dns_opts *opts, struct dns **ret);
 /* Drops running lookups without calling their callbacks. Accepts NULL. */
 void dns_free(struct dns *d);
 
-/* Starts a lookup. Returns P2P_ERR_INVALID for an invalid name, or P2P_ERR_FULL. */
+/* The proxy of dns_opts. Whatever connects to a host takes it from here, so that lookups and connections agree on which
+ * names are proxied. Returns NULL if `d` is NULL. */
+struct proxy *dns_get_proxy(const struct dns *d);
+
+/* Starts a lookup. Returns P2P_ERR_INVALID for an invalid name, P2P_ERR_UNSUPPORTED for a proxied name that DoH cannot
+ * look up, or P2P_ERR_FULL. */
 int dns_ask(
+	struct dns *d, enum dns_kind kind, const char *name, dns_done_fn *on_done, void *arg, struct dns_query **ret);
+/* Like dns_ask(), but always and only through the name servers. It is meant for the proxy's own name. */
+int dns_ask_servers(
 	struct dns *d, enum dns_kind kind, const char *name, dns_done_fn *on_done, void *arg, struct dns_query **ret);
 /* No callback follows. Must not be called after on_done. */
 void dns_cancel(struct dns_query *q);

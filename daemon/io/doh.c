@@ -227,7 +227,8 @@ void doh_record_timeout(struct doh *d)
 
 int doh_new(struct loop *l, const struct dns_opts *opts, struct doh **ret)
 {
-	const struct dns_opts servers = {.servers = opts->servers, .server_count = opts->server_count};
+	const struct dns_opts servers = {
+		.servers = opts->servers, .server_count = opts->server_count, .proxy = opts->proxy};
 	struct doh *d = xcalloc(1, sizeof(*d));
 	int err = dns_new(l, &servers, &d->bootstrap_dns);
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* doh.h: DNS over HTTPS (RFC 8484). Each query is a DNS message in a POST request.
  *
- * The DoH server's own name is resolved only through the name servers. */
+ * The DoH server's own name is resolved only through the name servers, or by the proxy. */
 #ifndef P2POS_IO_DOH_H
 #define P2POS_IO_DOH_H
 

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "daemon/io/proxy.h"
 #include "daemon/io/uv_tcp.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
@@ -46,6 +47,7 @@ struct fetch {
 	struct maddr_ip addrs[FETCH_ADDRS_MAX];
 	struct attempt attempts[FETCH_ADDRS_MAX];
 	unsigned addr_count, tried, dialling;
+	struct proxy_dial *tunnel; /* NULL unless the proxy is being asked */
 	struct flow *flow;
 	struct web web;
 	struct buf plain;
@@ -77,6 +79,8 @@ static void stop_fetch(struct fetch *f)
 	loop_timer_stop(r->o.loop, &f->next);
 	if (f->query)
 		dns_cancel(f->query);
+	if (f->tunnel)
+		proxy_dial_cancel(f->tunnel);
 	for (unsigned i = 0; i < FETCH_ADDRS_MAX; i++)
 		if (f->attempts[i].dial)
 			tcp_dial_cancel(f->attempts[i].dial);
@@ -259,6 +263,33 @@ static void on_resolved(void *arg, int err, const struct dns_answer *a)
 		connect_to(f, a->ips, a->ip_count);
 }
 
+static void on_tunnel(void *arg, const struct proxy_result *result, struct flow *take_flow)
+{
+	char why[PROXY_RESULT_TEXT_SIZE];
+	struct fetch *f = arg;
+
+	f->tunnel = NULL;
+	f->flow = take_flow;
+	if (take_flow)
+		begin_tls(f);
+	else
+		finish_fetch(f, P2P_ERR_UNREACHABLE, proxy_format_result(result, why));
+}
+
+/* Returns false if the server is to be reached directly. */
+static bool connect_through_proxy(struct fetch *f)
+{
+	struct dns *dns = f->fetcher->o.dns;
+	struct proxy_target server = {0};
+
+	(void)proxy_target_from_name(bytes_str(f->url.host), f->url.port, &server); /* url_parse() checked the host */
+	if (!proxy_is_required(dns_get_proxy(dns), &server))
+		return false;
+	f->step = STEP_CONNECT;
+	f->tunnel = proxy_dial(dns_get_proxy(dns), dns, &server, on_tunnel, f);
+	return true;
+}
+
 static void on_next(void *arg, mono_t now)
 {
 	struct fetch *f = arg;
@@ -267,6 +298,8 @@ static void on_next(void *arg, mono_t now)
 	(void)now;
 	if (f->step == STEP_CONNECT) {
 		dial_next_address(f, 0); /* an earlier dial is still running */
+	} else if (connect_through_proxy(f)) {
+		return;
 	} else if (f->url.family) {
 		struct maddr_ip ip = {.family = f->url.family};
 
@@ -281,8 +314,16 @@ static void on_next(void *arg, mono_t now)
 
 static void on_deadline(void *arg, mono_t now)
 {
+	struct fetch *f = arg;
+	const char *detail = NULL;
+
 	(void)now;
-	finish_fetch(arg, P2P_ERR_TIMEOUT, NULL);
+	if (f->tunnel) {
+		proxy_dial_expire(f->tunnel);
+		f->tunnel = NULL;
+		detail = proxy_outcome_text(PROXY_TIMED_OUT);
+	}
+	finish_fetch(f, P2P_ERR_TIMEOUT, detail);
 }
 
 /* ---- requests ---- */

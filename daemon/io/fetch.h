@@ -30,7 +30,7 @@ struct web_cert;
 
 struct fetcher_opts {
 	struct loop *loop;
-	struct dns *dns;                            /* resolves the names of servers */
+	struct dns *dns;                            /* resolves the names of servers, and has the proxy */
 	struct web_cert *(*authorities)(void *arg); /* returns the borrowed trusted CAs, or NULL if there are none */
 	void *arg;
 };

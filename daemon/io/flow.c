@@ -117,6 +117,8 @@ static void on_alloc(uv_handle_t *h, size_t suggested, uv_buf_t *ret)
 
 	(void)suggested;
 	*ret = uv_buf_init((char *)loop_read_buffer(f->loop), LOOP_READ_BYTES);
+	if (f->read_max && f->read_max < ret->len)
+		ret->len = f->read_max;
 }
 
 static void free_handle(uv_handle_t *h)
@@ -190,6 +192,20 @@ void flow_start(struct flow *f, const struct flow_handler *handler, void *arg)
 	f->handler = handler;
 	f->arg = arg;
 	flow_resume(f);
+}
+
+void flow_limit_reads(struct flow *f, size_t bytes)
+{
+	f->read_max = bytes;
+}
+
+void flow_restart(struct flow *f)
+{
+	flow_pause(f);
+	f->handler = NULL;
+	f->read_max = 0;
+	f->bytes_in = 0;
+	f->bytes_taken = flow_queued(f);
 }
 
 static void write_queue(struct flow *f);

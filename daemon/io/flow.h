@@ -54,6 +54,13 @@ size_t flow_queued(const struct flow *f);
 void flow_pause(struct flow *f);
 void flow_resume(struct flow *f);
 
+/* Each later read takes at most `bytes` from the kernel, so that a handshake does not consume what follows it. */
+void flow_limit_reads(struct flow *f, size_t bytes);
+
+/* Prepares a flow for a new owner, who calls flow_start(): stops reading, lifts the limit on reads and resets the byte
+ * counters. */
+void flow_restart(struct flow *f);
+
 /* Bytes so far: read, and taken by the kernel. */
 uint64_t flow_bytes_in(const struct flow *f);
 uint64_t flow_bytes_out(const struct flow *f);

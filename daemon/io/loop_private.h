@@ -43,6 +43,7 @@ struct flow {
 	struct timer linger;
 	struct turn_end send;     /* what is gathered leaves */
 	struct turn_end tell;     /* a write error is told at the end of the turn, not from a write */
+	size_t read_max;          /* 0: no limit of its own */
 	uint64_t bytes_in;
 	uint64_t bytes_taken;     /* from the owner, whether they have left yet or not */
 	int err;                  /* sticks; told by on_end */

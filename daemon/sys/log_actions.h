@@ -132,6 +132,7 @@
 	X(bootstrap_failed, FLOOD, "")                                                             \
 	X(dns_record_skipped, FLOOD, "")                                                           \
 	X(dns_cut, FLOOD, "")                                                                      \
+	X(proxy_failed, FLOOD, "")                                                                 \
 	X(doh_failed, FLOOD, "")                                                                   \
 	X(mdns_failed, FLOOD, "")                                                                  \
 	X(dht_found, FLOOD, "")                                                                    \
