@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "daemon/io/proxy.h"
 #include "daemon/sys/log.h"
 #include "proto/base/err.h"
 #include "proto/base/list.h"
@@ -89,7 +90,7 @@ static void add_result(struct resolution *r, const struct maddr *a)
 {
 	struct lookup *l;
 
-	if (maddr_kind(a) != MADDR_DNS) {
+	if (maddr_kind(a) != MADDR_DNS || proxy_is_enabled(dns_get_proxy(r->dns))) {
 		add_addr(r, a);
 		return;
 	}
@@ -269,6 +270,25 @@ static void on_host_answer(void *arg, int err, const struct dns_answer *a)
 	report_partial(r);
 }
 
+/* Only the proxy can tell whether the host exists. A failed TXT lookup is reported instead, because the name may well
+ * have records; a lookup that was not possible at all is not. */
+static void add_unresolved_host(struct resolution *r)
+{
+	char text[DNSADDR_NAME_SIZE + 32];
+	struct maddr m;
+
+	if (r->open)
+		return;
+	r->has_host_result = true;
+	if (r->first_err && r->first_err != P2P_ERR_NOT_FOUND && r->first_err != P2P_ERR_UNSUPPORTED)
+		return;
+	(void)snprintf(text, sizeof(text), "/dns/%s/tcp/%d", r->host, RESOLVE_PORT);
+	if (maddr_parse(bytes_str(text), &m))
+		return;
+	add_addr(r, &m);
+	r->was_host = true;
+}
+
 /* No TXT record told an address: then the name may be that of a node's host. */
 static void ask_host(struct resolution *r)
 {
@@ -277,6 +297,10 @@ static void ask_host(struct resolution *r)
 	loop_timer_stop(r->loop, &r->host_timer);
 	if (!r->host[0] || r->host_query)
 		return;
+	if (proxy_is_enabled(dns_get_proxy(r->dns))) {
+		add_unresolved_host(r);
+		return;
+	}
 	err = dns_ask(r->dns, DNS_ADDR, r->host, on_host_answer, r, &r->host_query);
 	if (err)
 		note_error(r, err);

@@ -5,7 +5,9 @@
  * `_dnsaddr.NAME` first, NAME second; nested /dnsaddr are followed, dns, dns4 and dns6 replaced by
  * what they resolve to. A domain without such a record that has addresses is taken for a node's host,
  * and its addresses are tried at the default port. DNS gives addresses and no trust. Answers are kept for their time to live,
- * not less than 30 s and not longer than an hour. */
+ * not less than 30 s and not longer than an hour.
+ *
+ * With a proxy, host names stay in the addresses: the dialer passes them to the proxy, or resolves the exceptions. */
 #ifndef P2POS_DISCOVER_DNS_H
 #define P2POS_DISCOVER_DNS_H
 

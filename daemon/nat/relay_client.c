@@ -9,6 +9,7 @@
 #include "proto/base/mem.h"
 #include "proto/libp2p/framed.h"
 #include "proto/libp2p/relay.h"
+#include "proto/proxy/settings.h"
 
 #define OFFERS_MAX 64 /* relays considered; that is enough for a random choice */
 #define TIME_MAX_SEC INT64_C(253402300799) /* caps the expiry that a relay claims at the end of year 9999 */
@@ -312,13 +313,24 @@ static void send_status(struct stream *s, enum relay_status status)
 	buf_deinit(&text);
 }
 
+/* The IP address of a relay that a proxy reached by its name is unknown, so it is left unspecified. */
+static int get_circuit_addr(const struct relay_client *r, uint64_t conn, struct maddr *ret)
+{
+	struct swarm_conn relay;
+	struct maddr at;
+
+	if (!swarm_get(r->swarm, conn, &relay))
+		return P2P_ERR_CLOSED;
+	at = proxy_mask_name(&relay.remote);
+	return maddr_to_circuit(&at, &relay.peer, ret);
+}
+
 /* The peer ID that the relay reports is ignored, because the handshake authenticates the source. */
 static void on_stop_data(struct stream *s, struct bytes in)
 {
 	struct exchange *t = stream_user(s);
 	struct relay_client *r = t->client;
 	struct relay_message m;
-	struct swarm_conn relay;
 	struct maddr remote;
 	struct bytes text;
 	int err;
@@ -327,8 +339,7 @@ static void on_stop_data(struct stream *s, struct bytes in)
 		return;
 	if (!err)
 		err = relay_stop_parse(text, &m);
-	if (err || m.type != RELAY_CONNECT || !swarm_get(r->swarm, t->conn, &relay) ||
-		maddr_to_circuit(&relay.remote, &relay.peer, &remote)) {
+	if (err || m.type != RELAY_CONNECT || get_circuit_addr(r, t->conn, &remote)) {
 		send_status(s, err ? RELAY_MALFORMED_MESSAGE : RELAY_UNEXPECTED_MESSAGE);
 		stream_end(s);
 		return;

@@ -38,6 +38,8 @@ void attempt_release(struct attempt *a)
 		dns_cancel(a->query);
 	if (a->tcp)
 		tcp_dial_cancel(a->tcp);
+	if (a->tunnel)
+		proxy_dial_cancel(a->tunnel);
 	if (a->to_relay)
 		dial_cancel(a->to_relay);
 	if (a->circuit)
@@ -54,6 +56,7 @@ void attempt_release(struct attempt *a)
 	}
 	a->query = NULL;
 	a->tcp = NULL;
+	a->tunnel = NULL;
 	a->to_relay = NULL;
 	a->circuit = NULL;
 	a->conn = 0;
@@ -100,6 +103,30 @@ static void fail(struct attempt *a, int err, const char *why)
 	dial_go_on(dial);
 }
 
+static struct proxy *get_proxy(const struct attempt *a)
+{
+	return dns_get_proxy(a->dial->dialer->dns);
+}
+
+/* The address with an IP in the place of a name that is not resolved here, so that its kind is known. */
+static struct maddr get_masked_addr(const struct attempt *a)
+{
+	return proxy_mask_name(&attempt_told(a)->addr);
+}
+
+/* Returns false for a tunnel that stayed empty. Its peer may never have been reached. */
+static bool note_tunnel(struct attempt *a, uint64_t conn)
+{
+	struct proxy_target target;
+	struct swarm_conn c;
+
+	if (!a->is_proxied || !swarm_get(a->dial->dialer->swarm, conn, &c))
+		return true;
+	if (proxy_target_from_maddr(&attempt_told(a)->addr, &target) == 0)
+		proxy_note_tunnel(get_proxy(a), &target, c.bytes_in > 0);
+	return c.bytes_in > 0;
+}
+
 static void on_state(void *arg, uint64_t conn, enum conn_at at)
 {
 	struct attempt *a = arg;
@@ -143,6 +170,11 @@ static void on_settled(void *arg, uint64_t conn, int err, const char *why,
 {
 	struct attempt *a = arg;
 
+	if (!note_tunnel(a, conn)) {
+		a->conn = 0;
+		fail(a, P2P_ERR_CLOSED, proxy_outcome_text(PROXY_NO_DATA));
+		return;
+	}
 	if (!err) {
 		a->conn = conn;
 		dial_won(a, peer);
@@ -190,11 +222,12 @@ static int ask_for_websocket(const struct attempt *a, struct swarm_birth *birth,
 	char proven[HOST_SIZE])
 {
 	const struct dialer_opts *o = &a->dial->dialer->opts;
+	struct maddr masked = get_masked_addr(a);
 
 	if (a->lane != DIAL_WS)
 		return 0;
 	birth->ws_host = host_of(a, host);
-	if (maddr_kind(&attempt_told(a)->addr) != MADDR_WSS)
+	if (maddr_kind(&masked) != MADDR_WSS)
 		return 0;
 	birth->web = o->authorities ? o->authorities(o->arg) : NULL;
 	birth->web_host = proven_host(a, proven);
@@ -220,12 +253,39 @@ static void on_connected(void *arg, int err, struct flow *take_flow)
 		return;
 	}
 	(void)tcp_addresses(take_flow, &local, &remote); /* for display; a dead one fails right after */
+	if (a->is_proxied) {
+		remote = a->ip; /* the socket's other end is the proxy */
+		birth.proxied = &attempt_told(a)->addr;
+	}
 	attempt_enter(a, DIAL_SECURITY);
 	a->state = ATTEMPT_UPGRADING;
 	a->conn = swarm_take(dial->dialer->swarm, take_flow, CONN_DIALER, &dial->expected, &remote,
 		&local, &birth);
 	if (!a->conn)
 		fail(a, P2P_ERR_FULL, "connections_full");
+}
+
+static void on_tunnel(void *arg, const struct proxy_result *result, struct flow *take_flow)
+{
+	struct attempt *a = arg;
+
+	a->tunnel = NULL;
+	if (take_flow)
+		on_connected(a, 0, take_flow);
+	else
+		fail(a, P2P_ERR_CLOSED, proxy_outcome_text(result->outcome));
+}
+
+static void start_tunnel(struct attempt *a)
+{
+	struct proxy_target target;
+
+	if (!proxy_is_enabled(get_proxy(a))) /* a reload has removed it */
+		attempt_end(a, P2P_ERR_CLOSED, "superseded");
+	else if (proxy_target_from_maddr(&attempt_told(a)->addr, &target))
+		attempt_end(a, P2P_ERR_UNREACHABLE, "address_unusable");
+	else
+		a->tunnel = proxy_dial(get_proxy(a), a->dial->dialer->dns, &target, on_tunnel, a);
 }
 
 static void start_quic(struct attempt *a)
@@ -256,6 +316,7 @@ static void on_circuit(void *arg, int err, const char *why, struct stream *take_
 	struct attempt *a = arg;
 	struct dial *dial = a->dial;
 	struct swarm_birth birth = birth_of(a);
+	struct maddr remote = get_masked_addr(a);
 	uint64_t conn;
 
 	a->circuit = NULL;
@@ -265,7 +326,7 @@ static void on_circuit(void *arg, int err, const char *why, struct stream *take_
 	}
 	attempt_enter(a, DIAL_SECURITY);
 	a->state = ATTEMPT_UPGRADING;
-	conn = circuit_take(take_stream, early, CONN_DIALER, &dial->expected, &attempt_told(a)->addr, &birth);
+	conn = circuit_take(take_stream, early, CONN_DIALER, &dial->expected, &remote, &birth);
 	if (!conn)
 		fail(a, P2P_ERR_FULL, "connections_full");
 	else
@@ -300,16 +361,17 @@ static int start_relay(struct attempt *a)
 {
 	struct dialer *d = a->dial->dialer;
 	struct dial_request req = {.addr_count = 1, .id = a->dial->relay_id, .on_done = on_relay_reached, .arg = a};
-	struct maddr at;
+	struct maddr masked = get_masked_addr(a), relay = attempt_told(a)->addr, at;
 	uint64_t conn;
 
-	if (!maddr_split_circuit(&attempt_told(a)->addr, &at, &req.expected) ||
+	if (!maddr_split_circuit(&masked, &at, &req.expected) ||
 		peer_id_eq(&req.expected, swarm_self(d->swarm)) || peer_id_is_none(&a->dial->expected))
 		return P2P_ERR_UNREACHABLE;
 	conn = swarm_find(d->swarm, &req.expected);
 	if (conn)
 		return ask_relay(a, conn);
-	req.addrs = &at;
+	relay.len -= masked.len - at.len; /* the same part of the address, but with its name */
+	req.addrs = &relay;
 	return dialer_dial(d, &req, &a->to_relay);
 }
 
@@ -329,27 +391,38 @@ void attempt_start(struct attempt *a)
 
 		if (err)
 			attempt_end(a, err, "relay_not_reached");
+	} else if (a->is_proxied) {
+		start_tunnel(a);
 	} else if (a->dial->small_segments) {
 		(void)tcp_dial_small(d->loop, &a->ip, DIAL_CONNECT_MS, on_connected, a, &a->tcp); /* reports later */
 	} else
 		(void)tcp_dial(d->loop, &a->ip, DIAL_CONNECT_MS, on_connected, a, &a->tcp); /* tells later */
 }
 
+/* It counts as a failure. While an address is untried, the cluster does not ask for others, such as a relay's. */
+static void refuse_quic(struct attempt *a)
+{
+	attempt_enter(a, DIAL_RESOLVE);
+	attempt_end(a, P2P_ERR_UNSUPPORTED, "the proxy cannot carry QUIC");
+}
+
 /* What an address is good for: ready, or over with the reason. */
 static void judge_address(struct attempt *a)
 {
-	struct dial_attempt *t = attempt_told(a);
-	enum maddr_kind kind = maddr_kind(&t->addr);
+	struct maddr at = get_masked_addr(a); /* where the first packet goes */
+	bool is_named = maddr_kind(&attempt_told(a)->addr) == MADDR_DNS;
+	enum maddr_kind kind = maddr_kind(&at);
 	bool is_ws = kind == MADDR_WS || kind == MADDR_WSS;
-	struct maddr at = t->addr; /* where the first packet goes */
 
 	a->lane = kind == MADDR_QUIC ? DIAL_QUIC : is_ws ? DIAL_WS : kind == MADDR_CIRCUIT ? DIAL_RELAY : DIAL_TCP;
 	if (kind == MADDR_CIRCUIT)
-		(void)maddr_split_circuit(&t->addr, &at, NULL); /* its kind says so */
+		(void)maddr_split_circuit(&at, &at, NULL); /* its kind says so */
 	if ((kind != MADDR_TCP && kind != MADDR_QUIC && kind != MADDR_CIRCUIT && !is_ws) ||
 		!a->dial->dialer->speaks[a->lane] || maddr_to_ip(&at, &a->ip) != 0)
 		attempt_end(a, P2P_ERR_UNSUPPORTED, "transport_unsupported");
-	else if (dial_rank(&a->ip) > 2 || a->ip.port == 0)
+	else if (a->is_proxied && a->lane == DIAL_QUIC)
+		refuse_quic(a);
+	else if ((!is_named && dial_rank(&a->ip) > 2) || a->ip.port == 0)
 		attempt_end(a, P2P_ERR_UNREACHABLE, "address_unusable");
 	else
 		a->state = ATTEMPT_READY;
@@ -411,6 +484,8 @@ static void on_resolved(void *arg, int err, const struct dns_answer *answer)
 		attempt_told(a)->ns[DIAL_RESOLVE] = ns;
 		judge_address(a);
 		keep_name(a, maddr_dns_name(&name));
+		if (proxy_is_enabled(get_proxy(a)))
+			attempt_told(a)->addr = name; /* the caller keeps its backoff under the name */
 		a = NULL;
 	}
 	if (a) { /* none fitted */
@@ -418,6 +493,21 @@ static void on_resolved(void *arg, int err, const struct dns_answer *answer)
 		return;
 	}
 	dial_go_on(dial);
+}
+
+/* Returns true if the address needs no lookup here. A relay is dialled separately, and that dial decides. */
+static bool choose_route(struct attempt *a)
+{
+	const struct maddr *addr = &attempt_told(a)->addr;
+	struct maddr masked = get_masked_addr(a);
+	struct proxy_target target;
+
+	if (!proxy_is_enabled(get_proxy(a)))
+		return false;
+	if (maddr_kind(&masked) == MADDR_CIRCUIT)
+		return true;
+	a->is_proxied = proxy_target_from_maddr(addr, &target) != 0 || proxy_is_required(get_proxy(a), &target);
+	return a->is_proxied;
 }
 
 /* Looks the name up, if it is one. */
@@ -432,6 +522,11 @@ static void resolve(struct attempt *a)
 	enum dns_kind kind;
 	int err;
 
+	if (choose_route(a)) {
+		judge_address(a);
+		keep_name(a, host);
+		return;
+	}
 	if (!maddr_next(&walk, &first) || !host.len || strncmp(first.name, "dns", 3) != 0 ||
 		strcmp(first.name, "dnsaddr") == 0) {
 		judge_address(a);

@@ -12,6 +12,9 @@
  * When all that were begun have failed, the next starts at once, whichever it is. What is no address
  * that can be dialled here fails with P2P_ERR_UNSUPPORTED, so that the result shows it.
  *
+ * With a proxy (daemon/io/proxy.h), TCP and WebSocket go through it, names are passed to it unresolved, and QUIC is
+ * dialled only to the exceptions. A failure of the proxy is P2P_ERR_CLOSED, which is no evidence about the peer.
+ *
  * Back-off is the asker's business (proto/cluster keeps it for each address, R-38); what is asked
  * for here is tried now.
  */
@@ -52,7 +55,7 @@ enum dial_stage {
 const char *dial_stage_name(enum dial_stage stage);
 
 struct dial_attempt {
-	struct maddr addr;       /* as dialled, names resolved, without /p2p */
+	struct maddr addr;       /* as dialled, without /p2p; names are resolved unless there is a proxy */
 	enum dial_stage stage;
 	int err;                 /* 0 = this one won */
 	const char *why;         /* static reason word; "" when the code says it all */
@@ -96,7 +99,7 @@ enum dial_lane { DIAL_QUIC, DIAL_TCP, DIAL_WS, DIAL_RELAY, DIAL_LANES };
 struct dialer_opts {
 	struct swarm *swarm;       /* all borrowed, outlive the dialer */
 	struct quic_ports *ports;  /* NULL: no QUIC */
-	struct dns *dns;           /* NULL: names fail */
+	struct dns *dns;           /* NULL: names fail, and there is no proxy */
 	struct streams *streams;   /* NULL: no relays */
 	struct identify_service *identify; /* NULL: nobody can wait for it */
 	/* Who may have signed the certificate behind an address with tls/ws; asked for when there is one,

@@ -7,6 +7,7 @@
 #ifndef P2POS_NET_DIALER_PRIVATE_H
 #define P2POS_NET_DIALER_PRIVATE_H
 
+#include "daemon/io/proxy.h"
 #include "daemon/net/circuit.h"
 #include "daemon/net/dialer.h"
 
@@ -24,10 +25,12 @@ struct attempt {
 	enum attempt_state state;
 	enum dial_lane lane;
 	uint8_t security_from;    /* how many securities were refused there */
-	struct maddr_ip ip;
+	bool is_proxied;          /* it must go through the proxy */
+	struct maddr_ip ip;       /* unspecified, except for the port, if the name is not resolved here */
 	char *host;               /* owned: the name that the address had, for the WebSocket's sake; NULL: none */
 	struct dns_query *query;  /* while resolving */
 	struct tcp_dial *tcp;     /* while connecting */
+	struct proxy_dial *tunnel; /* …through the proxy */
 	struct dial *to_relay;    /* …through a relay to which there is no connection yet */
 	struct circuit_dial *circuit; /* …and when there is one */
 	uint64_t conn;            /* while upgrading, and when won */

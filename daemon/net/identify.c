@@ -106,6 +106,12 @@ static bool has_job(const struct identify_service *i, uint64_t conn, int kind)
 
 /* --- saying --- */
 
+/* Behind a relay or a name, this node does not know the peer's address. */
+static bool is_observable(const struct maddr *remote)
+{
+	return maddr_kind(remote) != MADDR_CIRCUIT && maddr_kind(remote) != MADDR_DNS;
+}
+
 static int encode(struct identify_service *i, const struct acquaintance *a, struct buf *out)
 {
 	const struct self *self = i->opts.self;
@@ -123,7 +129,7 @@ static int encode(struct identify_service *i, const struct acquaintance *a, stru
 		.protocol_count = streams_protocols(i->opts.streams, protocols),
 		.protocol_version = PROTOCOL_VERSION,
 		.agent = self_agent(self),
-		.observed = maddr_kind(&a->remote) == MADDR_CIRCUIT ? MADDR_NONE : a->remote,
+		.observed = is_observable(&a->remote) ? a->remote : MADDR_NONE,
 	};
 	struct swarm_conn c;
 	int err;
@@ -277,10 +283,13 @@ static void news(struct job *j, const struct identify *said)
 		/* Through a relay it is the relay that is seen. */
 		.observed = maddr_kind(&said->observed) == MADDR_CIRCUIT ? MADDR_NONE : said->observed,
 	};
+	struct swarm_conn c;
 
 	for (const char *p = NULL; n.protocol_count < IDENTIFY_PROTOCOLS_MAX &&
 		(p = identify_next_protocol(said, p)) != NULL;)
 		protocols[n.protocol_count++] = bytes_str(p);
+	if (swarm_get(i->swarm, j->conn, &c) && c.is_proxied)
+		n.observed = MADDR_NONE; /* the peer sees the proxy's address */
 	j->is_told = true;
 	if (a)
 		keep(a, said, n.is_push);

@@ -46,6 +46,7 @@ void swarm_entry_free(struct swarm_entry *e)
 	s->stats.conns--;
 	conn_free(e->conn);
 	free(e->name);
+	free(e->proxied);
 	carrier_end(e, false);
 	free(e);
 }
@@ -190,7 +191,11 @@ void swarm_view(const struct swarm_entry *e, struct swarm_conn *ret)
 		ret->remote = e->relayed->remote;
 		return;
 	}
-	place(&e->remote, ret->transport, e->name, &ret->remote);
+	ret->is_proxied = e->proxied != NULL;
+	if (e->proxied)
+		ret->remote = *e->proxied;
+	else
+		place(&e->remote, ret->transport, e->name, &ret->remote);
 	place(&e->local, ret->transport, NULL, &ret->local);
 }
 
@@ -320,6 +325,10 @@ uint64_t swarm_take(struct swarm *s, struct flow *take_flow, enum conn_side side
 	if (birth && birth->web_host && !ip4_parse(bytes_str(birth->web_host), ip) &&
 		!ip6_parse(bytes_str(birth->web_host), ip))
 		e->name = xstrdup(birth->web_host);
+	if (birth && birth->proxied) {
+		e->proxied = xmalloc(sizeof(*e->proxied));
+		*e->proxied = *birth->proxied;
+	}
 	flow_start(take_flow, &swarm_flow_handler, e);
 	return enter(e, s, birth);
 }

@@ -81,6 +81,7 @@ struct swarm_conn {
 	const char *const *told;  /* as granted */
 	bool is_visit;            /* likewise */
 	unsigned taken;           /* swarm_note_taken() */
+	bool is_proxied;          /* `remote` is what the proxy was asked for, and may start with a DNS name */
 };
 
 /* Who ended it. */
@@ -204,6 +205,7 @@ struct swarm_birth {
 	struct bytes ws_host;
 	struct web_cert *web;
 	const char *web_host;
+	const struct maddr *proxied; /* the address that a proxy connected to, or NULL; borrowed by the call */
 	uint8_t security_from; /* a dialer's: swarm_opts.securities before that were refused there */
 	void *arg;
 	/* Each time conn_info's state word changes, the first time included. */

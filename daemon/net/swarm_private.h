@@ -19,6 +19,7 @@ struct swarm_entry {
 	struct peer_id peer;
 	struct maddr_ip remote, local;
 	char *name;         /* owned: the host that proved itself by TLS around a WebSocket; NULL: none */
+	struct maddr *proxied; /* owned: swarm_birth.proxied; NULL: none */
 	enum conn_side side;
 	uint64_t dial;
 	mono_t since, proven_at, up_at;

@@ -133,7 +133,8 @@ static bool make_loose_room(struct addrs *as)
 	return true;
 }
 
-static bool is_dialable(const struct maddr *a)
+/* Names come from the bootstrap entries of a node behind a proxy, which does not resolve them itself. */
+static bool is_dialable(const struct maddr *a, enum core_addr_from from)
 {
 	switch (maddr_kind(a)) {
 	case MADDR_TCP:
@@ -141,9 +142,9 @@ static bool is_dialable(const struct maddr *a)
 	case MADDR_WS:
 	case MADDR_WSS:
 	case MADDR_CIRCUIT: return maddr_reach(a) != MADDR_REACH_NONE;
+	case MADDR_DNS: return from == CORE_ADDR_DNS || from == CORE_ADDR_SEEN;
 	case MADDR_OTHER:
-	case MADDR_DNSADDR:
-	case MADDR_DNS: break;
+	case MADDR_DNSADDR: break;
 	}
 	return false;
 }
@@ -157,7 +158,7 @@ bool addrs_add(struct addrs *as, const struct maddr *a, enum core_addr_from from
 			e->from = (uint8_t)from;
 		return false;
 	}
-	if (!is_dialable(a))
+	if (!is_dialable(a, from))
 		return false;
 	if (from > CORE_ADDR_HINT && !make_loose_room(as))
 		return false;
