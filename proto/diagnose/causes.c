@@ -95,6 +95,29 @@ static const struct cause causes[CAUSE_COUNT] = {
 		.text = "the admin proof of the current snapshot is not valid yet: it is valid from %t",
 		.fix = "check the clocks of %i and of the signing host"},
 
+	[CAUSE_PROXY_DOWN] = {.word = "proxy_down",
+		.text = "this node cannot connect through %q: %s",
+		.where = ON_SELF,
+		.fix = "restart the proxy, or correct its scheme, host and port: p2posctl config set proxy.url URL"},
+	[CAUSE_PROXY_AUTH] = {.word = "proxy_auth",
+		.text = "this node cannot connect through %q: %s",
+		.where = ON_SELF,
+		.fix = "write the correct USER:PASSWORD to the file that proxy.credentials_file names; then reload: "
+		       "p2posctl node reload"},
+	[CAUSE_PROXY_FORBIDS] = {.word = "proxy_forbids",
+		.text = "this node cannot connect to %a through %q: %s",
+		.fix = "allow %a in the proxy's rules, or let a member listen on a port that the proxy allows (usually "
+		       "443), or list the host in proxy.except"},
+	[CAUSE_PROXY_NO_TUNNEL] = {.word = "proxy_no_tunnel",
+		.text = "this node cannot connect to %a through %q: %s",
+		.fix = "check that p2posd runs at %a and that the proxy can reach it; if so, restart the proxy"},
+	[CAUSE_PROXY_NEEDS_DOH] = {.word = "proxy_needs_doh",
+		.against = INSIDE | SYMPTOM_STARTING,
+		.text = "the TXT records of bootstrap name %a were not looked up: behind a proxy, that requires DNS "
+			"over HTTPS",
+		.where = ON_SELF,
+		.fix = "enable it: p2posctl config set dns.doh prefer; then restart: systemctl restart p2posd"},
+
 	[CAUSE_OTHER_PEER_ID] = {.word = "other_peer_id",
 		.against = INSIDE,
 		.text = "the node at %a has a different peer ID than %p, which the configuration or DNS specifies",

@@ -193,7 +193,7 @@ static void look_at_dns(const struct core_surroundings *a, uint32_t signs, struc
 	bool has_fault = a->doh_fault && *a->doh_fault;
 	char why[256];
 
-	if (!a->dns_failed)
+	if (!a->dns_failed || a->txt_skipped)
 		return;
 	(void)snprintf(why, sizeof(why), "%s%s%s", err_text(a->dns_err), has_fault ? "; over HTTPS: " : "",
 		has_fault ? a->doh_fault : "");
@@ -230,6 +230,7 @@ void findings_make(const struct core *c, const struct core_view *v,
 	look_at_clock(v, signs, f);
 	look_at_refused(&d, v, signs, wall, f);
 	look_at_proof(&d, v, signs, f);
+	findings_check_proxy(c, a, signs, now, f);
 	look_at_mismatch(&d, signs, wall, f);
 	look_at_dns(a, signs, f);
 	way_seeds(c, d.seeds, a, signs, now, f);

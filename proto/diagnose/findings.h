@@ -18,6 +18,7 @@ struct core_network {
 	struct maddr_ip ip; /* an address of this machine */
 	uint8_t bits;       /* of it are the network's */
 };
+struct proxy_health;
 struct core_surroundings {
 	const struct core_network *networks; /* of this machine's interfaces */
 	size_t network_count;
@@ -26,6 +27,9 @@ struct core_surroundings {
 	int dns_err;
 	const char *doh_fault;    /* what the last question over HTTPS came to; "" or NULL: nothing is wrong */
 	const char *dns_host; /* a name of them without a TXT record, taken for a host's; NULL = none */
+	const struct proxy_health *proxy; /* NULL if no proxy is configured */
+	const char *proxy_url;
+	const char *txt_skipped; /* a proxied bootstrap name whose TXT records need DoH, which is off; or NULL */
 	bool is_disk_full;
 	wall_t starved_at;               /* out of descriptors then; WALL_ZERO = never */
 	const struct core_alert *alerts; /* newest first */

@@ -11,6 +11,9 @@
 /* Names a cause with its words, unless something speaks against it, or FINDINGS_MAX are named. */
 void finding_name(struct findings *f, enum cause_id id, uint32_t signs, const struct cause_args *w);
 
+/* Failures of the outbound proxy that keep this node from connecting. */
+void findings_check_proxy(
+	const struct core *c, const struct core_surroundings *a, uint32_t signs, mono_t now, struct findings *f);
 /* Members that are not reached, and why. */
 void way_members(const struct core *c, const struct core_surroundings *a, uint32_t signs, mono_t now,
 	struct findings *f);

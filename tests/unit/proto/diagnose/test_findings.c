@@ -4,6 +4,7 @@
 #include "proto/cluster/core_parts.h"
 #include "proto/cluster/relays.h"
 #include "proto/diagnose/findings.h"
+#include "proto/proxy/health.h"
 
 #include "tests/lib/core_rig.h"
 
@@ -315,6 +316,35 @@ static void guests_beyond_the_limit_are_told_of(void **state)
 	rig_end(&p.r);
 }
 
+static void proxy_fails(struct patient *p, struct proxy_health *h, const char *host, enum proxy_outcome outcome)
+{
+	struct proxy_target target;
+
+	assert_ok(proxy_target_from_name(bytes_str(host), 4100, &target));
+	(void)proxy_health_note(h, &target, &(struct proxy_result){.outcome = outcome}, p->r.now);
+}
+
+static void a_proxy_failure_is_named_only_if_it_keeps_a_member_away(void **state)
+{
+	struct proxy_health health = {0};
+	struct patient p;
+
+	(void)state;
+	begin(&p, 3);
+	p.around.proxy = &health;
+	up(&p, 1, FRIEND);
+	proxy_fails(&p, &health, "10.9.9.9", PROXY_FORBIDDEN);
+	assert_string_equal(first(&p), "");
+	dial_fails_from(&p.r, CORE_ADDR_DNS, FRIEND + 1, "/dns4/member.test/tcp/4100", P2P_ERR_CLOSED, CORE_AT_CONNECT);
+	proxy_fails(&p, &health, "member.test", PROXY_TARGET_FAILED);
+	assert_string_equal(first(&p), "proxy_no_tunnel");
+	up(&p, 2, FRIEND + 1);
+	assert_string_equal(first(&p), "");
+	proxy_fails(&p, &health, "member.test", PROXY_WRONG_CREDENTIALS);
+	assert_string_equal(first(&p), "proxy_auth");
+	rig_end(&p.r);
+}
+
 static void a_refused_list_is_told_of_until_a_good_one_comes(void **state)
 {
 	struct snapshot s = snapshot_of("2026-06-02T12:00:00Z", 3); /* tomorrow */
@@ -555,6 +585,7 @@ int main(void)
 		cmocka_unit_test(udp_is_blocked_only_where_a_dial_got_no_answer),
 		cmocka_unit_test(answers_that_come_late_are_packet_loss),
 		cmocka_unit_test(guests_beyond_the_limit_are_told_of),
+		cmocka_unit_test(a_proxy_failure_is_named_only_if_it_keeps_a_member_away),
 		cmocka_unit_test(a_refused_list_is_told_of_until_a_good_one_comes),
 		cmocka_unit_test(what_the_machine_lacks_comes_first),
 		cmocka_unit_test(a_newcomer_without_anywhere_to_go_is_told_what_is_missing),
