@@ -11,6 +11,7 @@
 #include "config/file.h"
 #include "daemon/api/service/lease_clients.h"
 #include "daemon/net/quic_ports.h"
+#include "daemon/io/proxy.h"
 #include "daemon/node_private.h"
 #include "daemon/sys/handover.h"
 #include "daemon/sys/last_words.h"
@@ -240,6 +241,8 @@ static int build(struct node *n)
 	if (!code)
 		code = node_open_store(n);
 	if (!code)
+		code = node_open_proxy(n);
+	if (!code)
 		code = node_open_dns(n);
 	if (code)
 		return code;
@@ -324,6 +327,7 @@ static void tear_down(struct node *n)
 	if (n->self)
 		self_free(n->self);
 	dns_free(n->dns);
+	proxy_free(n->proxy);
 	store_start_deinit(&n->start);
 	store_close(n->store);
 	n->store = NULL;

@@ -95,6 +95,7 @@ struct node {
 	struct wake *store_wake;
 	struct store *store;
 	struct store_start start; /* what the database remembered; emptied once the core has it */
+	struct proxy *proxy;
 	struct dns *dns;
 	struct swarm *swarm;
 	struct quic_ports *ports;
@@ -166,6 +167,7 @@ void node_stop(struct node *n, const char *why);
 int node_load_key(struct node *n);
 int node_make_certificate(struct node *n);
 int node_open_store(struct node *n);
+int node_open_proxy(struct node *n);
 int node_open_dns(struct node *n);
 void node_build_net(struct node *n);
 void node_build_cluster(struct node *n);

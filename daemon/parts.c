@@ -7,9 +7,11 @@
 #include <string.h>
 
 #include "config/new_key.h"
+#include "config/proxy.h"
 #include "daemon/api/api.h"
 #include "daemon/io/clocks.h"
 #include "daemon/io/inherited.h"
+#include "daemon/io/proxy.h"
 #include "daemon/io/rng_sodium.h"
 #include "daemon/net/quic_ports.h"
 #include "daemon/node_private.h"
@@ -86,11 +88,24 @@ int node_open_store(struct node *n)
 	return 0;
 }
 
+int node_open_proxy(struct node *n)
+{
+	struct proxy_credentials credentials;
+	const char *problem = config_read_proxy_credentials(n->config, &credentials);
+
+	if (problem)
+		return node_fail(NODE_EXIT_CONFIG, "proxy.credentials_file", problem);
+	n->proxy = proxy_new(n->loop);
+	(void)proxy_configure(n->proxy, &n->config->proxy.settings, &credentials);
+	mem_wipe(&credentials, sizeof(credentials));
+	return 0;
+}
+
 int node_open_dns(struct node *n)
 {
 	char texts[CONFIG_DNS_SERVERS_MAX][CONFIG_ENDPOINT_SIZE];
 	const char *servers[CONFIG_DNS_SERVERS_MAX];
-	struct dns_opts opts = {.servers = servers, .server_count = n->config->dns.server_count,
+	struct dns_opts opts = {.servers = servers, .server_count = n->config->dns.server_count, .proxy = n->proxy,
 		.doh = n->config->dns.doh, .doh_url = n->config->dns.doh_url, .authorities = node_authorities, .arg = n};
 
 	for (size_t i = 0; i < opts.server_count; i++)

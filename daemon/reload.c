@@ -4,7 +4,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "config/proxy.h"
 #include "daemon/io/clocks.h"
+#include "daemon/io/proxy.h"
 #include "daemon/node_private.h"
 #include "daemon/sys/log.h"
 #include "daemon/sys/notify.h"
@@ -26,12 +28,13 @@ static void log_faults(const struct config_report *report)
 }
 
 /* Doors first: they are all that can fail, and nothing has changed yet when they do. */
-static int apply(struct node *n, struct config *fresh, struct config_report *report)
+static int apply(struct node *n, struct config *fresh, const struct proxy_credentials *credentials,
+	struct config_report *report)
 {
 	struct maddr_ip failed;
 	struct core_opts opts;
 	char text[CONFIG_ENDPOINT_SIZE];
-	bool asks_anew;
+	bool asks_anew, is_new_proxy;
 	int err = listener_set(n->listener, fresh->listen, fresh->listen_count, &failed);
 
 	if (err) {
@@ -42,10 +45,15 @@ static int apply(struct node *n, struct config *fresh, struct config_report *rep
 	asks_anew = memcmp(&fresh->auto_tls, &n->config->auto_tls, sizeof(fresh->auto_tls)) != 0 ||
 		    !*fresh->wss.cert != !*n->config->wss.cert;
 	*n->config = *fresh;
+	is_new_proxy = proxy_configure(n->proxy, &fresh->proxy.settings, credentials);
 	node_core_opts(n, &opts);
 	drive_configure(n->drive, &opts);
 	swarm_set_conns_max(n->swarm, fresh->limits.connections);
 	node_apply_bootstrap_entries(n);
+	if (is_new_proxy) {
+		(void)bootstrap_run(n->bootstrap, true);
+		drive_retry_dials(n->drive);
+	}
 	(void)log_set_level(NULL, fresh->log.level); /* NULL is always known */
 	if (n->files)
 		files_configure(n->files, fresh->file.accept, fresh->msg.inbox, fresh->file.reserve_mib);
@@ -61,6 +69,21 @@ static int apply(struct node *n, struct config *fresh, struct config_report *rep
 	node_publish_metadata(n);
 	chores_review(n);
 	return 0;
+}
+
+static int apply_with_credentials(struct node *n, struct config *fresh, struct config_report *report)
+{
+	struct proxy_credentials credentials;
+	const char *problem = config_read_proxy_credentials(fresh, &credentials);
+	int err;
+
+	if (problem) {
+		config_error(report, "/proxy/credentials_file", "%s", problem);
+		return P2P_ERR_CONFIG;
+	}
+	err = apply(n, fresh, &credentials, report);
+	mem_wipe(&credentials, sizeof(credentials));
+	return err;
 }
 
 int node_reload(struct node *n, struct config_report *report, struct config_change *ret_changes,
@@ -79,7 +102,7 @@ int node_reload(struct node *n, struct config_report *report, struct config_chan
 	}
 	if (!err) {
 		*ret_count = config_diff(n->config, fresh, ret_changes);
-		err = n->is_stopping ? P2P_ERR_BUSY : apply(n, fresh, report);
+		err = n->is_stopping ? P2P_ERR_BUSY : apply_with_credentials(n, fresh, report);
 	}
 	log_faults(report);
 	if (err)

@@ -581,7 +581,7 @@ void wiring_face(struct node *n)
 	n->face = (struct control_node){.loop = n->loop, .core = n->core, .store = n->store, .swarm = n->swarm,
 		.streams = n->streams, .dialer = n->dialer, .pings = n->pings, .perfs = n->perfs, .reach = n->reach, .router = n->router, .identify = n->identify,
 		.on_client_stall = wiring_client_stall,
-		.jobs = n->jobs,
+		.jobs = n->jobs, .proxy = n->proxy,
 		.self = n->self, .leases = n->leases, .services = n->services, .invites = n->invites, .messenger = n->messenger, .files = n->files, .contacts = n->contacts, .groups = n->groups, .listener = n->listener, .config = n->config,
 		.relay_server = n->relays.server, .relay_client = n->relays.client, .punches = n->relays.punches,
 		.named_relays = n->relays.named, .invitations = n->invitations,

@@ -8,6 +8,7 @@
 
 #include "daemon/api/cluster/reachability_status.h"
 #include "daemon/io/interfaces.h"
+#include "daemon/io/proxy.h"
 #include "daemon/node_private.h"
 #include "daemon/sys/log.h"
 #include "daemon/sys/metrics.h"
@@ -93,6 +94,8 @@ static bool needs_mapping(const struct node *n)
 {
 	if (n->config->port_mapping == PORT_MAPPING_ON)
 		return true;
+	if (proxy_is_enabled(n->proxy)) /* an open port would be a way around the proxy */
+		return false;
 	return n->config->port_mapping == PORT_MAPPING_AUTO && !n->config->announce_count &&
 		(reach_get_state(n->reach) == REACH_PRIVATE ||
 			(!n->was_mapping_on && has_mapping(port_mapper_view(n->router))));
@@ -138,6 +141,7 @@ void node_build_nat(struct node *n)
 		.streams = n->streams,
 		.identify = n->identify,
 		.self = n->self,
+		.proxy = n->proxy,
 		.speaks_tcp = node_speaks(n, NET_TCP),
 		.speaks_quic = node_speaks(n, NET_QUIC),
 		.is_member = is_member,

@@ -6,6 +6,7 @@
  * a public address. A public node relays for the members. Any other node requests reservations at them. In a cluster
  * within one network there are no relays, and nothing happens. */
 #include "daemon/io/interfaces.h"
+#include "daemon/io/proxy.h"
 #include "daemon/io/rng_sodium.h"
 #include "daemon/node_private.h"
 #include "proto/cluster/relays.h"
@@ -188,7 +189,9 @@ static bool is_public(struct node *n)
 	case REACH_PRIVATE: return false;
 	case REACH_UNKNOWN: break;
 	}
-	return c->announce_count || looks_public(n);
+	if (c->announce_count)
+		return true;
+	return !proxy_is_enabled(n->proxy) && looks_public(n); /* a network with a proxy is rarely open inbound */
 }
 
 static void update_roles(void *arg)
@@ -247,7 +250,8 @@ void node_build_relays(struct node *n)
 	struct relay_client_opts client = {.streams = n->streams, .identify = n->identify, .self = n->self,
 		.rng = rng_system(), .may_ask = may_ask, .on_changed = on_changed, .arg = n};
 	const struct hole_puncher_opts punches = {.streams = n->streams, .dialer = n->dialer, .ports = n->ports,
-		.identify = n->identify, .self = n->self, .rng = rng_system(), .listens = list_peer_addrs, .arg = n};
+		.identify = n->identify, .self = n->self, .rng = rng_system(), .proxy = n->proxy,
+		.listens = list_peer_addrs, .arg = n};
 
 	n->relays.look = (struct turn_end){.run = update_roles, .arg = n};
 	n->relays.server = relay_server_new(&server);

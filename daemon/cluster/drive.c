@@ -179,6 +179,12 @@ void drive_bootstrap_now(struct drive *d)
 	drive_wake(d);
 }
 
+void drive_retry_dials(struct drive *d)
+{
+	core_retry_dials(d->o.core, drive_wall(d), drive_now(d));
+	drive_wake(d);
+}
+
 unsigned drive_sync_now(struct drive *d)
 {
 	struct core_view v;

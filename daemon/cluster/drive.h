@@ -86,6 +86,7 @@ void drive_stop(struct drive *d);
 void drive_addrs(struct drive *d, const struct peer_id *peer, const struct maddr *addrs,
 	size_t count, enum core_addr_from from);
 void drive_bootstrap_now(struct drive *d);
+void drive_retry_dials(struct drive *d);
 /* Pulls from connected members now; returns how many are asked (the core chooses them). */
 unsigned drive_sync_now(struct drive *d);
 /* Tells the members that this node is about to restart; `on_done` is called once, now or within two

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "daemon/io/proxy.h"
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
 #include "proto/diagnose/findings.h"
@@ -34,12 +35,32 @@ static void look_at_alerts(const struct control *c, struct around *a)
 	a->facts.alert_count = n;
 }
 
+/* Notes a bootstrap entry whose TXT records cannot be looked up (daemon/io/dns.h). */
+static void note_skipped_txt(const struct control_node *n, const struct control_seed *s, struct around *a)
+{
+	struct bytes name = bytes_str(s->address);
+	struct maddr m;
+
+	if (!proxy_is_enabled(n->proxy) || n->config->dns.doh != DOH_OFF)
+		return;
+	if (!s->is_dns) {
+		if (maddr_parse(name, &m) || maddr_kind(&m) != MADDR_DNSADDR)
+			return;
+		name = maddr_dns_name(&m);
+	}
+	if (!proxy_is_required_for_name(n->proxy, name))
+		return;
+	(void)text_copy(a->txt_skipped, sizeof(a->txt_skipped), name);
+	a->facts.txt_skipped = a->txt_skipped;
+}
+
 static void look_at_bootstrap(const struct control_node *n, struct around *a)
 {
 	struct control_seed *s = xcalloc(1, sizeof(*s));
 
 	for (size_t i = 0; n->seed_at(n->arg, i, s); i++) {
 		a->facts.bootstrap_entries++;
+		note_skipped_txt(n, s, a);
 		if (s->was_host && !a->facts.dns_host) {
 			(void)text_copy(a->dns_host, sizeof(a->dns_host), bytes_str(s->address));
 			a->facts.dns_host = a->dns_host;
@@ -77,6 +98,10 @@ void around_look(struct control *c, struct around *ret)
 	look_at_alerts(c, ret);
 	look_at_bootstrap(n, ret);
 	look_at_networks(ret);
+	if (proxy_is_enabled(n->proxy)) {
+		ret->facts.proxy = proxy_get_health(n->proxy);
+		ret->facts.proxy_url = proxy_format_url(&n->config->proxy.settings, ret->proxy_url);
+	}
 	store_figures(n->store, &store);
 	ret->facts.is_disk_full = store.is_disk_full;
 }

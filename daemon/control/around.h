@@ -14,6 +14,7 @@ struct around {
 	struct core_alert alerts[ALERTS_KEPT];
 	struct core_network networks[INTERFACE_IPS_MAX];
 	char dns_failed[MADDR_TEXT_MAX + 1], dns_host[MADDR_TEXT_MAX + 1];
+	char proxy_url[PROXY_URL_SIZE], txt_skipped[CONFIG_NAME_SIZE];
 };
 
 /* Texts of alerts are borrowed from the control socket until the next one is noted. */

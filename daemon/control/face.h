@@ -85,6 +85,7 @@ struct control_node {
 	struct swarm *swarm;
 	struct streams *streams;
 	struct dialer *dialer;
+	const struct proxy *proxy; /* may be NULL */
 	struct pings *pings;
 	struct perfs *perfs;
 	struct reach *reach;

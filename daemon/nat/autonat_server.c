@@ -6,6 +6,7 @@
  * therefore displaces no connection on either side, and the client's NAT cannot mistake it for return traffic. */
 #include <stdlib.h>
 
+#include "daemon/io/proxy.h"
 #include "daemon/nat/reachability_private.h"
 #include "daemon/net/dialer.h"
 #include "daemon/net/quic_ports.h"
@@ -334,6 +335,10 @@ static bool accept_request(struct reach_server *s, struct stream *st, bool is_v1
 	unsigned same = 0;
 	struct job *j;
 
+	if (proxy_is_enabled(s->r->o.proxy)) { /* dialling back would bypass the proxy */
+		s->stats.refused++;
+		return false;
+	}
 	list_each(node, &s->jobs)
 		same += peer_id_eq(&list_entry(node, struct job, node)->peer, stream_peer(st));
 	if (s->job_count == REACH_JOBS_MAX || same >= REACH_JOBS_PER_PEER ||

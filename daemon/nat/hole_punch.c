@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "daemon/io/proxy.h"
 #include "daemon/nat/hole_punch_private.h"
 #include "daemon/sys/log.h"
 #include "daemon/sys/metrics.h"
@@ -243,6 +244,10 @@ static void start_attempt(struct punch *h)
 	struct hole_puncher *p = h->owner;
 	struct dcutr_message ours = {.type = DCUTR_CONNECT};
 
+	if (proxy_is_enabled(p->opts.proxy)) {
+		postpone_attempt(h);
+		return;
+	}
 	if (!h->tries && !h->postponements)
 		dial_directly(h);
 	add_own_addrs(p, &ours);
@@ -325,6 +330,8 @@ static bool on_open(void *arg, struct stream *s)
 	struct swarm_conn c;
 	struct punch *h = find_punch(p, stream_conn(s));
 
+	if (proxy_is_enabled(p->opts.proxy))
+		return false;
 	if (!swarm_get(p->swarm, stream_conn(s), &c) || maddr_kind(&c.remote) != MADDR_CIRCUIT ||
 		c.side != CONN_DIALER || is_direct(p, &c.peer) || (h && h->step != PUNCH_IDLE) ||
 		(!h && p->count >= HOLE_PUNCHES_MAX))

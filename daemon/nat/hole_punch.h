@@ -16,6 +16,7 @@
 #define HOLE_PUNCH_OBSERVED_MAX 8  /* observed addresses of this node; the newest are kept */
 
 struct hole_puncher;
+struct proxy;
 
 struct hole_puncher_opts {
 	struct streams *streams;
@@ -24,6 +25,7 @@ struct hole_puncher_opts {
 	struct identify_service *identify;
 	struct self *self;
 	struct rng *rng;
+	const struct proxy *proxy; /* may be NULL; while it is enabled, no upgrade is attempted */
 	/* Writes up to `max` of the peer's advertised addresses, and returns their number. */
 	size_t (*listens)(void *arg, const struct peer_id *peer, struct maddr *ret, size_t max);
 	void *arg;

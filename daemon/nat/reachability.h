@@ -21,11 +21,14 @@
 
 struct reach;
 
+struct proxy;
+
 struct reach_opts {
 	struct swarm *swarm; /* all pointers are borrowed and must outlive the module */
 	struct streams *streams;
 	struct identify_service *identify;
 	struct self *self;
+	const struct proxy *proxy; /* may be NULL; while it is enabled, requests to dial back are refused */
 	bool speaks_tcp, speaks_quic;
 	bool (*is_member)(void *arg, const struct peer_id *peer);
 	/* Called when the state of one of this node's addresses changes. */

@@ -56,6 +56,17 @@ void core_withdraw_addr(struct core *c, const struct peer_id *peer, const struct
 		peer_let_go(c, p);
 }
 
+void core_retry_dials(struct core *c, wall_t wall, mono_t now)
+{
+	for (struct peer *p = c->peers; p; p = p->hh.next) {
+		scheduler_wake(&p->dialing, now);
+		mesh_plan(c, p, now);
+	}
+	addrs_wake(&c->scheduler.seeds, now);
+	mesh_seeds(c, now);
+	core_settle(c, wall, now);
+}
+
 /* The newest record replaces what older ones said. */
 static void take_record(struct core *c, struct peer *p, const struct peer_record *r,
 	struct bytes sealed, enum maddr_reach teller, mono_t now)

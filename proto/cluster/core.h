@@ -295,6 +295,8 @@ size_t core_restarting(struct core *c, wall_t wall, mono_t now);
 /* Operator: pull from members now; ask the bootstrap entries now. */
 void core_sync_now(struct core *c, wall_t wall, mono_t now);
 void core_bootstrap_now(struct core *c, wall_t wall, mono_t now);
+/* Ends the backoff of all addresses, because this node now dials them by another route. */
+void core_retry_dials(struct core *c, wall_t wall, mono_t now);
 
 /* ---- decisions ---------------------------------------------------------------------------- */
 
