@@ -71,6 +71,8 @@ static const struct cli_command operation[] = {
 		{{"wait", "TIME", "wait up to this long for an admin to approve the node", 0, false},
 			{"local", NULL, "find a cluster on the local network (mDNS) instead of using a join string", 0, false},
 			{"key", "FINGERPRINT", "with --local, choose the cluster with this key; add --yes to skip the prompt", 0, false},
+			{"proxy", "URL", "connect through this proxy: http://HOST:PORT or socks5://HOST:PORT", 0, false},
+			{"proxy-credentials", "FILE", "let the node read USER:PASSWORD for the proxy from FILE", 0, false},
 			OPT_DATA_DIR, OPT_LISTEN, OPT_ANNOUNCE},
 		cmd_join},
 	{"invite", "", 0, 0, "invite.make", "Create an invitation: a join string with a secret that identifies the invited node",

@@ -11,11 +11,14 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "cli/admin/tunnel.h"
 #include "proto/base/err.h"
+#include "proto/base/mem.h"
 #include "proto/conn/conn.h"
 #include "proto/multi/maddr.h"
 #include "proto/noise/noise.h"
 #include "proto/p2pos/protocols.h"
+#include "proto/proxy/handshake.h"
 
 #define SEND_BYTES_MAX   (4u * 1024 * 1024) /* a whole list waits in the conn */
 #define READ_BYTES       65536
@@ -110,6 +113,37 @@ static int connect_name(struct dialer *d, const char *address)
 		err = connect_to(d, a->ai_addr, a->ai_addrlen);
 	}
 	freeaddrinfo(all);
+	return err;
+}
+
+static int connect_proxy(struct dialer *d, const struct tunnel_config *config, const struct proxy_target *to)
+{
+	const struct proxy_target *server = &config->settings.server;
+	char address[PROXY_HOST_SIZE + 16];
+	const char *problem;
+
+	(void)snprintf(address, sizeof(address), "/dns/%s/tcp/%u", server->name, server->ip.port);
+	if (server->name[0] ? connect_name(d, address) : connect_ip(d, &server->ip))
+		return fail(d, P2P_ERR_UNREACHABLE, proxy_outcome_text(PROXY_DOWN));
+	problem = tunnel_open(d->fd, config, to, d->until);
+	return problem ? fail(d, P2P_ERR_UNREACHABLE, problem) : fail(d, 0, ""); /* an earlier address may have failed */
+}
+
+static int connect_peer(struct dialer *d, const struct maddr *m, const char *address)
+{
+	struct tunnel_config config;
+	const char *problem = tunnel_load_config(d->c, &config);
+	struct proxy_target to;
+	struct maddr_ip ip;
+	int err;
+
+	if (problem)
+		err = fail(d, P2P_ERR_CONFIG, problem);
+	else if (proxy_target_from_maddr(m, &to) == 0 && proxy_covers(&config.settings, &to))
+		err = connect_proxy(d, &config, &to);
+	else
+		err = maddr_to_ip(m, &ip) == 0 ? connect_ip(d, &ip) : connect_name(d, address);
+	mem_wipe(&config.credentials, sizeof(config.credentials));
 	return err;
 }
 
@@ -266,7 +300,6 @@ static int open_conn(struct dialer *d, const char *address, const struct key_pai
 		.securities = {CONN_NOISE}, .security_count = 1, .wall = cli_now(), .rng = d->c->rng};
 	struct key_public pub;
 	struct maddr m;
-	struct maddr_ip ip;
 	int err = maddr_parse(bytes_str(address), &m);
 
 	if (err)
@@ -276,7 +309,7 @@ static int open_conn(struct dialer *d, const char *address, const struct key_pai
 			"address: must end with /p2p/ID, so that the node can be authenticated");
 	if (maddr_kind(&m) == MADDR_QUIC || strstr(address, "/udp/"))
 		return fail(d, P2P_ERR_UNSUPPORTED, "address: only TCP addresses can be dialled without a daemon");
-	err = maddr_to_ip(&m, &ip) == 0 ? connect_ip(d, &ip) : connect_name(d, address);
+	err = connect_peer(d, &m, address);
 	if (err)
 		return err;
 	key_public_of(identity, &pub);

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "cli/admin/dialer.h"
+#include "cli/admin/tunnel.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "proto/multi/dnsaddr.h"
@@ -88,8 +89,11 @@ static void resolve_dnsaddrs(struct fetch *s)
 	uint8_t *answer = xmalloc(DNS_BYTES_MAX);
 	struct __res_state *state = xcalloc(1, sizeof(*state));
 	struct dnsaddr *d = xcalloc(1, sizeof(*d));
+	struct tunnel_config local;
+	const char *problem = tunnel_load_config(s->c, &local);
 	struct dnsaddr_ask ask;
 
+	mem_wipe(&local.credentials, sizeof(local.credentials));
 	dnsaddr_init(d);
 	for (size_t i = 0; i < s->cfg->bootstrap_count; i++) {
 		const struct config_bootstrap *b = &s->cfg->bootstrap[i];
@@ -97,12 +101,14 @@ static void resolve_dnsaddrs(struct fetch *s)
 		/* As in the daemon, entries that are not DNS names or exceed the limit are skipped. */
 		(void)(b->type == BOOTSTRAP_DNS ? dnsaddr_add_name(d, bytes_str(b->name)) : dnsaddr_add(d, &b->maddr));
 	}
-	if (res_ninit(state) == 0) {
+	if (!problem && res_ninit(state) == 0) {
 		state->retrans = 1;
 		state->retry = 2;
 		while (dnsaddr_next(d, &ask)) {
-			int len = res_nquery(state, ask.name, ns_c_in, ns_t_txt, answer, DNS_BYTES_MAX);
+			int len = 0;
 
+			if (!proxy_covers_name(&local.settings, bytes_str(ask.name)))
+				len = res_nquery(state, ask.name, ns_c_in, ns_t_txt, answer, DNS_BYTES_MAX);
 			if (len > 0)
 				add_txt_records(s, d, ask.id, bytes_of(answer, (size_t)len));
 			dnsaddr_done(d, ask.id);

@@ -238,6 +238,18 @@ int place_write_config(struct cli *c, const struct place *p, json_t *take_config
 	return code ? code : place_hand_over_config(c, p);
 }
 
+/* Dropping a configured proxy would make the node connect directly. */
+static void keep_proxy(json_t *kept, json_t *config)
+{
+	json_t *proxy = json_object_get(kept, "proxy");
+
+	if (json_string_length(json_object_get(proxy, "url")) == 0)
+		return;
+	(void)json_object_update(proxy, json_object_get(config, "proxy")); /* fails if no option was given */
+	(void)json_object_set(config, "proxy", proxy);
+	(void)json_object_set(config, "dns", json_object_get(kept, "dns")); /* fails if there is none */
+}
+
 int place_extend_config(struct cli *c, const struct place *p, json_t *take_config)
 {
 	json_t *kept;
@@ -249,6 +261,7 @@ int place_extend_config(struct cli *c, const struct place *p, json_t *take_confi
 	}
 	/* The file that p2posd writes has every key, with an empty system_pubkey. Keeping it would pin the defaults. */
 	if (!json_is_object(kept) || json_object_get(kept, "system_pubkey")) {
+		keep_proxy(kept, take_config);
 		json_decref(kept);
 		return place_write_config(c, p, take_config);
 	}

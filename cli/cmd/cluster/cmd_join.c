@@ -14,7 +14,9 @@
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
 #include "config/config.h"
+#include "config/proxy.h"
 #include "proto/base/err.h"
+#include "proto/base/mem.h"
 #include "proto/base/plain.h"
 #include "proto/base/rfc3339.h"
 #include "proto/base/text.h"
@@ -163,10 +165,10 @@ static json_t *config_of(const struct join_token *t)
 	return config;
 }
 
-/* A node of this cluster already: it learns the addresses that it does not have. */
-static int learn(struct cli *c, const struct place *p, const struct join_token *t, bool *ret_changed)
+/* A node of this cluster already: it learns the addresses that it does not have, and the proxy. */
+static int learn(struct cli *c, const struct place *p, const struct join_token *t, json_t *proxy, bool *ret_changed)
 {
-	json_t *config, *entries;
+	json_t *config, *entries, *before;
 	int code = place_read_config(c, p, &config);
 
 	*ret_changed = false;
@@ -177,7 +179,11 @@ static int learn(struct cli *c, const struct place *p, const struct join_token *
 		entries = json_array();
 		json_object_set_new(config, "init_connections", entries);
 	}
-	*ret_changed = add_entries(t, entries) > 0;
+	before = json_deep_copy(config);
+	(void)add_entries(t, entries);
+	(void)json_object_update_recursive(config, proxy);
+	*ret_changed = !json_equal(config, before);
+	json_decref(before);
 	if (*ret_changed)
 		return place_write_config(c, p, config);
 	json_decref(config);
@@ -318,6 +324,7 @@ static int leave_invitation(struct cli *c, const struct place *p, const struct j
 struct wishes {
 	int64_t wait_ms;   /* for admission; negative: not at all */
 	json_t *addresses; /* for the configuration: --listen and --announce */
+	json_t *proxy;     /* likewise: --proxy and --proxy-credentials */
 	bool is_valid_now; /* otherwise the node is already set up, and the join string is not used */
 };
 
@@ -339,9 +346,10 @@ static int write_files(struct cli *c, const struct place *p, const struct join_t
 	if (!done) {
 		config = config_of(t);
 		json_object_update(config, w->addresses);
+		json_object_update(config, w->proxy);
 		code = place_extend_config(c, p, config);
 	} else {
-		code = learn(c, p, t, ret_changed);
+		code = learn(c, p, t, w->proxy, ret_changed);
 	}
 	if (!code && t->is_invitation)
 		code = leave_invitation(c, p, t, ret_id);
@@ -396,11 +404,49 @@ static int join(struct cli *c, const struct place *p, const struct join_token *t
 	return out_result(c, result, CLI_OK, print_join);
 }
 
+/* The errors do not repeat the values, which may contain a password. */
+static int check_proxy(struct cli *c, const char *url, const char *file, struct config *cfg)
+{
+	struct proxy_credentials credentials;
+	const char *problem = proxy_parse_url(bytes_str(url), &cfg->proxy.settings);
+
+	if (problem)
+		return out_fail(c, CLI_USAGE, NULL, "--proxy %s",
+			strchr(url, '@') ? "must not contain a user name or password: write USER:PASSWORD to a file, "
+					   "and pass its path with --proxy-credentials"
+					 : problem);
+	if (!file)
+		return 0;
+	if (cfg->proxy.settings.kind == PROXY_NONE)
+		return out_fail(c, CLI_USAGE, NULL, "--proxy-credentials requires --proxy");
+	if (file[0] != '/' || !text_is_utf8(bytes_str(file)) ||
+		!text_copy(cfg->proxy.credentials_file, sizeof(cfg->proxy.credentials_file), bytes_str(file)))
+		return out_fail(c, CLI_USAGE, NULL, "--proxy-credentials must be the absolute path of a file");
+	problem = config_read_proxy_credentials(cfg, &credentials);
+	mem_wipe(&credentials, sizeof(credentials));
+	return problem ? out_fail(c, CLI_NOINPUT, NULL, "--proxy-credentials: %s", problem) : 0;
+}
+
+static int read_proxy(struct cli *c, json_t *config)
+{
+	const char *url = cli_value(c, "proxy"), *file = cli_value(c, "proxy-credentials");
+	struct config *cfg = xcalloc(1, sizeof(*cfg));
+	int code = check_proxy(c, url ? url : "", file, cfg);
+
+	if (!code && url)
+		json_object_set_new(config, "proxy", json_pack("{s:s,s:s*}", "url", url, "credentials_file", file));
+	free(cfg);
+	return code;
+}
+
 /* Before anything is made. */
 static int read_wishes(struct cli *c, struct wishes *w)
 {
 	const char *wait = cli_value(c, "wait");
+	int code = read_proxy(c, w->proxy);
 
+	if (code)
+		return code;
 	if (cli_given(c, "wait") && cli_duration_ms(wait, &w->wait_ms))
 		return out_fail(c, CLI_USAGE, "use a duration such as 60s or 5m",
 			"--wait: '%s' is not a valid duration", wait);
@@ -409,7 +455,7 @@ static int read_wishes(struct cli *c, struct wishes *w)
 
 int cmd_join(struct cli *c)
 {
-	struct wishes w = {.wait_ms = -1, .addresses = json_object()};
+	struct wishes w = {.wait_ms = -1, .addresses = json_object(), .proxy = json_object()};
 	struct join_token t = {0};
 	struct place p = {0};
 	int code = read_wishes(c, &w);
@@ -429,5 +475,6 @@ int cmd_join(struct cli *c)
 	place_deinit(&p);
 	join_token_deinit(&t);
 	json_decref(w.addresses);
+	json_decref(w.proxy);
 	return code;
 }
