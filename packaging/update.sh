@@ -81,11 +81,32 @@ check_machine() {
 
 # Only the updater needs curl, so it is installed on first use and not on every server.
 install_curl() {
+  [ -z "$proxy" ] || die 69 "curl is not installed, and apt does not use proxy.url: install curl first"
   command -v apt-get >/dev/null || die 69 "curl is not installed: install it with the system's package manager"
   echo "p2pos-update: installing curl" >&2
   apt-get update -qq </dev/null >&2 || true # the existing package lists may be good enough
   DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends -o DPkg::Lock::Timeout=300 \
     curl ca-certificates </dev/null >/dev/null || die 69 "could not install curl (see above): apt-get install curl"
+}
+
+# Sets `proxy` to the node's proxy in the form that curl needs, or to "".
+find_proxy() {
+  proxy=
+  grep -qs '"proxy"' "$CONFIG" || return 0
+  proxy=$(ctl config get proxy.url --file "$CONFIG" 2>/dev/null) ||
+    die 1 "cannot read proxy.url; to find the error: p2posctl config check"
+  proxy=$(printf '%s' "$proxy" | sed 's|^socks5:|socks5h:|') # with socks5:, curl would resolve the names itself
+  proxy_except=$(setting proxy.except | tr -d '][" \n')
+  proxy_file=$(setting proxy.credentials_file)
+  [ -z "$proxy" ] || [ -z "$proxy_file" ] || [ -r "$proxy_file" ] || die 1 "cannot read proxy.credentials_file"
+}
+
+# Prints options for `curl --config`, because every user can read a command line.
+proxy_options() {
+  [ -n "$proxy" ] || return 0
+  printf 'proxy = "%s"\nnoproxy = "localhost,127.0.0.0/8,::1,%s"\n' "$proxy" "$proxy_except"
+  # curl decodes %XX in credentials.
+  [ -z "$proxy_file" ] || sed -n '1{s/\r$//; s/%/%25/g; s/[\\"]/\\&/g; s/.*/proxy-user = "&"\n/p;}' "$proxy_file"
 }
 
 find_site() {
@@ -100,6 +121,7 @@ find_site() {
   esac
   channel=$(setting update_channel)
   [ -n "$channel" ] || channel=stable
+  find_proxy
   command -v curl >/dev/null || install_curl
   getent passwd "$CURL_USER" >/dev/null ||
     useradd --system --user-group --no-create-home --home-dir /nonexistent --shell /usr/sbin/nologin "$CURL_USER"
@@ -107,8 +129,8 @@ find_site() {
 
 # curl handles untrusted input, so it runs as an unprivileged user, and its output is limited to the expected size.
 fetch() { # name, size limit, file
-  { setpriv --reuid="$CURL_USER" --regid="$CURL_USER" --clear-groups --no-new-privs \
-    curl -q --fail --silent --show-error --location --max-redirs 5 --proto =https --proto-redir =https \
+  { proxy_options | setpriv --reuid="$CURL_USER" --regid="$CURL_USER" --clear-groups --no-new-privs \
+    curl -q --config - --fail --silent --show-error --location --max-redirs 5 --proto =https --proto-redir =https \
     --connect-timeout 30 --speed-limit 1024 --speed-time "${SLOW:-30}" --max-time 600 -- "$url/$1" 2>"$STATE/curl" || true; } |
     head -c $(($2 + 1)) >"$3"
   [ "$(stat -c %s "$3")" -le "$2" ] || die 65 "$url/$1 exceeds the size limit of $2 bytes"

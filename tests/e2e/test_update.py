@@ -209,7 +209,7 @@ class WithMachine(unittest.TestCase):
         cls.material = cls.dir / "material"
         cls.material.mkdir()
         authority = Authority(cls.dir)
-        authority.sign(cls.material / "site.pem", cls.material / "site.key")
+        authority.sign(cls.material / "site.pem", cls.material / "site.key", "DNS:localhost,IP:127.0.0.1,DNS:releases.test")
         for file in (authority.path, ROOT / "install.sh", ROOT / "tests/e2e/release_site.py"):
             shutil.copy(file, cls.material)
         release(CURRENT, cls.material, cls.publisher.trust)
@@ -234,6 +234,21 @@ class WithMachine(unittest.TestCase):
 
 
 class Updates(WithMachine):
+    def test_the_download_uses_the_proxy_of_the_node(self) -> None:
+        m = self.machine
+        self.publish(self.publisher.manifest(self.new, NEW))
+        m.write("/root/tinyproxy.conf", "Port 3128\nListen 127.0.0.1\nTimeout 600\nMaxClients 9\nBasicAuth alice secret\n")
+        m.write("/root/hosts", "127.0.0.1 releases.test\n")  # only the proxy knows this name
+        m.do("unshare -m sh -c 'mount --bind /root/hosts /etc/hosts && tinyproxy -c /root/tinyproxy.conf' >/dev/null 2>&1")
+        wait_until("the proxy listens", lambda: m.do("ss -Hltn sport = 3128"))
+        m.do("echo alice:secret | install -m 640 -g p2pos /dev/stdin /etc/p2pos/proxy")
+        m.do("p2posctl config set update_feed_url https://releases.test:4443 && p2posctl config set proxy.url http://127.0.0.1:3128")
+        self.assertIn("407", m.update("check").err)
+        m.do("p2posctl config set proxy.credentials_file /etc/p2pos/proxy && p2posctl update check")
+        self.assertEqual(m.status()["available"], NEW)
+        m.do("""p2posctl config set proxy.except '["10.0.0.0/8", ".test"]'""")
+        self.assertIn("resolve", m.update("check").err)
+
     @advice.runs("check the update state: p2posctl update status")
     def test_the_update_and_its_rollback_work(self) -> None:
         m = self.machine

@@ -15,7 +15,7 @@ BUILD_PACKAGES="gcc make pkg-config libc6-dev libuv1-dev libsodium-dev libsqlite
 NETWORK_PACKAGES="iproute2 nftables sqlite3 openssl curl"
 E2E_PACKAGES="$NETWORK_PACKAGES git iputils-arping cron postgresql miniupnpd dnsmasq-base nginx-light haproxy xz-utils rpm
   scdoc debootstrap systemd-container dbus resource-agents e2fsprogs kmod psmisc apt-utils gpg gpg-agent
-  openssh-server pgbackrest strace"
+  openssh-server pgbackrest strace tinyproxy-bin shadowsocks-libev"
 
 has() { command -v "$1" >/dev/null; }
 # A source archive may have been unpacked inside another repository.
