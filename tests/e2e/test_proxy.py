@@ -1,0 +1,301 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Nodes whose only way out is a proxy: tinyproxy, `ssh -D` or Shadowsocks. Needs root.
+
+The member listens on port 443. A firewall in each client's namespace counts and drops every TCP or UDP packet that is
+not for the proxy. Only the proxies know the member's name.
+"""
+import json
+import os
+import pathlib
+import re
+import signal
+import socket
+import subprocess
+import tarfile
+import tempfile
+import unittest
+
+import test_doh
+from advice import Desk, heeded, runs, said
+from certificates import Authority
+from namespaces import open_socket
+from p2pos import PROGRAMS, ROOT, Cluster, Formed, Net, Node, ctl, join_string, run, wait_until
+from test_file import inbox
+from test_tutorial import Container
+
+HOSTS = MEMBER, GATEWAY, CLIENT, SECOND = [f"11.77.0.{i}" for i in (1, 2, 3, 4)]  # public, so that NAT traversal runs
+PASSWORD = "hunter2secret"
+HTTP, SOCKS = f"http://{GATEWAY}:3128", f"socks5://{GATEWAY}:1080"
+FIREWALL = f"""table inet closed {{
+chain output {{ type filter hook output priority 0; oifname lo accept; ip daddr {GATEWAY} tcp dport {{ 1080, 3128 }} accept
+meta l4proto {{ tcp, udp }} counter drop; }}
+chain input {{ type filter hook input priority 0; iifname lo accept; ip saddr {GATEWAY} accept
+meta l4proto {{ tcp, udp }} drop; }}
+}}
+"""
+PRIVATE_FILES = 'mount --bind "$0" /etc/hosts && mount -t tmpfs -o mode=755 none /run && mkdir /run/sshd && exec "$@"'
+
+RESTART = "restart the proxy, or correct its scheme, host and port: p2posctl config set proxy.url URL"
+CORRECT = ("write the correct USER:PASSWORD to the file that proxy.credentials_file names; then reload: "
+           "p2posctl node reload")
+ALLOW = ("allow %a in the proxy's rules, or let a member listen on a port that the proxy allows (usually 443), or list the "
+         "host in proxy.except")
+CHECK = "check that p2posd runs at %a and that the proxy can reach it; if so, restart the proxy"
+ENABLE = "enable it: p2posctl config set dns.doh prefer; then restart: systemctl restart p2posd"
+
+
+@unittest.skipIf(os.geteuid() != 0, "needs root")
+class ClosedNetwork(unittest.TestCase):
+    def setUp(self):
+        self.net = self.enterContext(Net(len(HOSTS), hosts=HOSTS))
+        self.gateway = self.net.names[1]
+        self.cluster = self.enterContext(Cluster())
+        self.dir = self.cluster.dir
+        self.member = self.cluster.add(host=MEMBER, port=443, netns=self.net.names[0])
+        self.member.init()
+        self.member.start().wait_state("healthy")
+        self.credentials = self.write("credentials", f"alice:{PASSWORD}\n")
+        self.write("hosts", f"127.0.0.1 localhost\n{MEMBER} member.test doh.test\n")
+
+    def write(self, name: str, text: str) -> pathlib.Path:
+        path = self.dir / name
+        path.write_text(text)
+        path.chmod(0o600)
+        return path
+
+    def serve(self, port: int, *argv: object) -> subprocess.Popen[bytes]:
+        """Starts a program on the gateway, and waits until it listens."""
+        with open(self.dir / "gateway.log", "ab") as log:
+            proc = subprocess.Popen(["ip", "netns", "exec", self.gateway, "sh", "-c", PRIVATE_FILES, self.dir / "hosts",
+                                     *map(str, argv)], stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+        self.addCleanup(proc.wait)
+        self.addCleanup(proc.kill)
+
+        def listens():
+            self.assertIsNone(proc.poll(), (self.dir / "gateway.log").read_text())
+            return run(["ss", "-Hltn", f"sport = {port}"], netns=self.gateway).out
+        wait_until(f"{argv[0]} listens", listens)
+        return proc
+
+    def start_tinyproxy(self, allowed_port: int = 443) -> subprocess.Popen[bytes]:
+        config = self.write("tinyproxy.conf", f"Port 3128\nListen {GATEWAY}\nTimeout 600\nMaxClients 50\n"
+                                              f"ConnectPort {allowed_port}\nBasicAuth alice {PASSWORD}\n")
+        return self.serve(3128, "tinyproxy", "-d", "-c", config)
+
+    def start_shadowsocks_server(self):
+        self.serve(8388, "ss-server", "-s", "127.0.0.1", "-p", 8388, "-k", PASSWORD, "-m", "aes-128-gcm", "-d", "127.0.0.1")
+
+    def start_shadowsocks_client(self):
+        self.serve(1080, "ss-local", "-s", "127.0.0.1", "-p", 8388, "-k", PASSWORD, "-m", "aes-128-gcm", "-b", GATEWAY,
+                   "-l", 1080)
+
+    def add_client(self, url: str, host: str = CLIENT, entry: str = "") -> Node:
+        node = self.cluster.add(host=host, netns=self.net.names[HOSTS.index(host)])
+        run(["nft", "-f", "-"], netns=node.netns, stdin=FIREWALL)
+        entry = entry or f"/dns4/member.test/tcp/443/p2p/{self.member.peer_id}"
+        node.join(join_string("demo", self.member.config["system_pubkey"], entry), "--proxy", url,
+                  "--proxy-credentials", self.credentials)
+        node.configure(dns={"servers": [GATEWAY]}, log={"level": "debug"})  # the firewall would count a query
+        return node
+
+    def count_bypasses(self, node: Node) -> int:
+        return int(re.findall(r"counter packets (\d+)", run(["nft", "list", "ruleset"], netns=node.netns).out)[0])
+
+    def find_connection(self, node: Node, peer: Node) -> dict[str, object] | None:
+        return next((p for p in node.ask("peer.list")["peers"] if p["peer_id"] == peer.peer_id), None)
+
+    def admit(self, *nodes: Node):
+        self.cluster.approve(*[n.peer_id for n in nodes])
+        self.cluster.wait_full()
+        self.cluster.wait_voters()
+
+    def check_cluster_work(self, node: Node, recipient: Node):
+        node.ctl("lease", "run", "job", "--timeout", "60s", "--", "true")
+        data = os.urandom(300_000)
+        (node.dir / "report").write_bytes(data)
+        node.ctl("file", "send", node.dir / "report", recipient.peer_id)
+        wait_until("the file has arrived", lambda: inbox(recipient).get("report") == data)
+        self.assertNotIn(GATEWAY, json.dumps([node.ask("node.addresses"), node.ask("peer.list")]))
+        self.assertEqual([f for f in node.json("explain", check=False)["findings"] if f.startswith("proxy")], [])
+        self.assertEqual(self.count_bypasses(node), 0)
+
+
+class Work(ClosedNetwork):
+    def test_two_members_behind_tinyproxy_use_the_third_as_a_relay(self):
+        self.start_tinyproxy()
+        one = self.add_client(HTTP).start()
+        two = self.add_client(HTTP, SECOND, f"/dns/member.test/tcp/443/ws/p2p/{self.member.peer_id}")
+        two.start()
+        self.admit(one, two)
+        self.assertIn("p2p-circuit", wait_until("a relayed connection", lambda: self.find_connection(one, two))["address"])
+        self.check_cluster_work(one, two)
+        self.assertEqual(self.count_bypasses(two), 0)
+
+        held = self.member.ctl("member", "export").out
+        one.ctl("member", "publish", "-", "--to", f"/dns4/member.test/tcp/443/p2p/{self.member.peer_id}",
+                "--admin-key", self.cluster.admin_key, stdin=held)
+        self.assertEqual(self.count_bypasses(one), 0)
+
+    def test_ssh(self):
+        for key in ("host_key", "id"):
+            run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", self.dir / key])
+        config = self.write("sshd_config", f"ListenAddress 127.0.0.1\nHostKey {self.dir}/host_key\nStrictModes no\n"
+                                           f"AuthorizedKeysFile {self.dir}/id.pub\nPidFile none\n")
+        known = self.write("known_hosts", "127.0.0.1 " + (self.dir / "host_key.pub").read_text())
+        self.serve(22, "/usr/sbin/sshd", "-D", "-e", "-f", config)
+        self.serve(1080, "ssh", "-F", "none", "-N", "-i", self.dir / "id", "-o", f"UserKnownHostsFile={known}",
+                   "-o", "BatchMode=yes", "-D", f"{GATEWAY}:1080", "root@127.0.0.1")
+        node = self.add_client(SOCKS).start()
+        self.admit(node)
+        self.check_cluster_work(node, self.member)
+
+    @runs(CHECK)
+    def test_shadowsocks(self):
+        self.start_shadowsocks_client()  # it reports success although its server is down
+        node = self.add_client(SOCKS).start()
+        printed = wait_until("the hint", lambda: said(CHECK, node.ctl("explain", check=False)), pause=0.2)
+        self.assertEqual(node.json("explain", check=False)["findings"], ["proxy_no_tunnel"])
+        self.start_shadowsocks_server()
+        heeded(printed)
+        self.admit(node)
+        self.check_cluster_work(node, self.member)
+
+    def test_an_exception_is_dialled_directly(self):
+        node = self.add_client(HTTP, entry=self.member.addr).start()
+        wait_until("the proxy has failed", lambda: "proxy_failed" in node.log())
+        self.assertEqual(self.count_bypasses(node), 0)
+        node.ctl("config", "set", "proxy.except", '["11.77.0.0/30"]')
+        wait_until("the firewall counts the dial", lambda: self.count_bypasses(node))
+        run(["nft", "delete", "table", "inet", "closed"], netns=node.netns)
+        wait_until("a direct connection", lambda: self.find_connection(node, self.member))
+
+    @runs(ENABLE)
+    def test_txt_records_are_looked_up_by_doh_through_the_proxy(self):
+        authority = Authority(self.dir)
+        https = test_doh.Https(authority, "DNS:doh.test")
+        with open_socket(self.member.netns, socket.AF_INET, socket.SOCK_STREAM) as plain:
+            plain.bind((MEMBER, 8443))
+            plain.listen()
+            os.dup2(plain.fileno(), https.socket.fileno(), inheritable=False)  # moves the resolver into the namespace
+        self.enterContext(https)
+        records = test_doh.RECORDS
+        records["_dnsaddr.cluster.test", test_doh.TXT] = [f"dnsaddr=/dns4/member.test/tcp/443/p2p/{self.member.peer_id}"]
+        self.addCleanup(records.pop, ("_dnsaddr.cluster.test", test_doh.TXT))
+        self.start_shadowsocks_server()
+        self.start_shadowsocks_client()
+        node = self.add_client(SOCKS, entry="cluster.test")
+        node.configure(dns={"servers": [GATEWAY], "doh_url": "https://doh.test:8443/dns-query"})
+        node.extra_env = {"SSL_CERT_FILE": str(authority.path)}
+        node.start()
+        Desk(node).follow(wait_until("the hint", lambda: said(ENABLE, node.ctl("explain", check=False)), pause=0.2))
+        wait_until("a connection", lambda: self.find_connection(node, self.member))
+        self.assertEqual({kind for _, kind in https.asked}, {test_doh.TXT})
+        self.assertEqual(self.count_bypasses(node), 0)
+
+
+class Failures(ClosedNetwork):
+    def wait_for(self, node: Node, hint: str, symptom: str) -> str:
+        def explained():
+            answer = node.ctl("explain", check=False)
+            return symptom in answer.out.splitlines()[0] and said(hint, answer)
+        return wait_until(f"explain names {symptom!r}", explained, pause=0.2)
+
+    @runs(RESTART, CORRECT, ALLOW)
+    def test_explain_names_each_refusal_and_its_fix_works(self):
+        self.write("credentials", f"alice:wrong{PASSWORD}\n")
+        proxy = self.start_tinyproxy(allowed_port=563)
+        node = self.add_client(SOCKS).start()
+        Desk(node, URL=HTTP).follow(self.wait_for(node, RESTART, "is down"))
+
+        printed = self.wait_for(node, CORRECT, "rejects the credentials")
+        self.write("credentials", f"alice:{PASSWORD}\n")
+        Desk(node).follow(printed)
+
+        printed = self.wait_for(node, ALLOW, "member.test:443 through " + HTTP + ": the proxy forbids")
+        proxy.kill()
+        proxy.wait()
+        self.start_tinyproxy()
+        heeded(printed)
+        wait_until("a connection", lambda: self.find_connection(node, self.member))
+        self.assertEqual(node.json("explain", check=False)["findings"], [])
+        self.assertEqual(self.count_bypasses(node), 0)
+
+        node.ctl("debug", "bundle", "--out", self.dir / "bundle.tar.gz")
+        with tarfile.open(self.dir / "bundle.tar.gz") as bundle:
+            texts = [bundle.extractfile(m).read().decode(errors="replace") for m in bundle if m.isfile()]
+        for text in (node.log(), *texts):
+            self.assertNotRegex(text, f"{PASSWORD}|YWxpY2U6")  # "alice:" in base64
+
+    def test_explain_names_a_proxy_that_hangs(self):
+        self.start_tinyproxy().send_signal(signal.SIGSTOP)
+        nodes = self.add_client(HTTP).start(), self.add_client(f"socks5://{GATEWAY}:3128", SECOND).start()
+        self.wait_for(nodes[0], CHECK, "did not respond in time")
+        self.wait_for(nodes[1], RESTART, "does not respond")
+        self.assertEqual([self.count_bypasses(n) for n in nodes], [0, 0])
+
+
+class Credentials(Formed):
+    def test_no_error_repeats_a_misplaced_password(self):
+        url, node = f"http://alice:{PASSWORD}@127.0.0.1:3128", self.node
+        wrong = node.dir / "wrong.json"
+        answers = [node.ctl("config", "set", "proxy.url", url, check=False),
+                   node.ctl("config", "set", "proxy.credentials_file", f"alice:{PASSWORD}", check=False),
+                   node.ctl("rpc", "call", "config.set", json.dumps({"key": "proxy.url", "value": url}), check=False),
+                   ctl("join", self.cluster.join_string, "--data-dir", node.dir / "new", "--proxy", url, check=False)]
+        self.assertNotIn(0, [a.code for a in answers])
+        self.assertIn("must not contain a user name or password", answers[0].err)
+        for section in (url, {"url": url}, {"password": PASSWORD}, {"except": [url]}):
+            wrong.write_text(json.dumps({"proxy": section}))
+            answers += [node.ctl("config", "check", wrong, check=False), node.ctl("config", "show", "--file", wrong, check=False)]
+        for text in (node.log(), *(a.out + a.err for a in answers)):
+            self.assertNotIn(PASSWORD, text)
+
+    def test_an_unusable_file_fails_the_reload_and_the_start(self):
+        with Cluster(1) as cluster:
+            node = cluster.form()[0]
+            file = node.dir / "credentials"
+            node.configure(proxy={"url": "http://127.0.0.1:1", "credentials_file": str(file)})
+            self.assertIn("does not exist", node.ctl("node", "reload", check=False).err)
+            file.write_text(PASSWORD)
+            file.chmod(0o644)
+            self.assertIn("every user has access", node.ctl("node", "reload", check=False).err)
+            file.chmod(0o640)
+            node.stop()
+            self.assertEqual(node.start(wait=False).proc.wait(), 78)
+            self.assertIn("one line, USER:PASSWORD", node.log())
+            self.assertNotIn(PASSWORD, node.log())
+
+    def test_join_keeps_a_configured_proxy_and_changes_it_on_request(self):
+        node = Node(self.cluster.dir / "joining")
+        node.dir.mkdir()
+        (node.dir / "config.json").write_text(json.dumps({"system_pubkey": "", "proxy": {"url": HTTP}}))
+        node.join(self.cluster.join_string)
+        self.assertEqual(node.config["proxy"], {"url": HTTP})
+        self.assertEqual([node.join(self.cluster.join_string, "--proxy", SOCKS)["changed"] for _ in range(2)], [True, False])
+        self.assertEqual(node.config["proxy"], {"url": SOCKS})
+
+
+@unittest.skipIf(os.geteuid() != 0, "needs root")
+class ShippedUnit(unittest.TestCase):
+    def test_the_service_listens_on_port_443_and_reads_the_credentials(self):
+        guide = (ROOT / "docs/guides/proxy.md").read_text()
+        net = self.enterContext(Net(1))
+        tmp = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(prefix="p2pos-proxy-")))
+        for program in PROGRAMS:
+            (tmp / program.name).symlink_to(program)
+        run(["make", "-s", "-C", ROOT, "-o", "all", "install", f"BUILD={tmp}", f"DESTDIR={tmp}", "PREFIX=/usr/local", "MAKE=true"])
+        server = self.enterContext(Container("web1", net.names[0], tmp / "web1", tmp / "usr/local"))
+        server.wait_for_boot()
+        server.do("systemd-sysusers p2pos.conf && systemd-tmpfiles --create p2pos.conf")
+        server.do("p2posctl init --cluster demo && systemctl start p2posd")
+
+        server.do("echo alice:secret | install -m 640 -g p2pos /dev/stdin /etc/p2pos/proxy")
+        server.do("p2posctl config set proxy.credentials_file /etc/p2pos/proxy")
+        server.do("p2posctl config set proxy.url http://127.0.0.1:3128")
+
+        self.assertIn("CAP_NET_BIND_SERVICE", server.shell("p2posctl config set listen '[\"443\"]'").err)
+        server.write(*re.findall(r"```ini\n# (\S+)\n(.*?)```", guide, re.DOTALL)[0])
+        printed = [server.do(line) for line in re.findall(r"^web1\$ sudo (.*)", guide, re.MULTILINE)]
+        server.do(f"p2posctl join {re.findall(r'p2pos-join://[-_0-9A-Za-z]+', printed[-1])[0]} --data-dir /root/new")
+        self.assertIn("/tcp/443/", server.do("cat /root/new/config.json"))
+        self.assertTrue(run(["ss", "-Hltn", "sport = 443"], netns=net.names[0]).out)
