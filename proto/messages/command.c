@@ -1,0 +1,90 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "proto/messages/command.h"
+
+#include <assert.h>
+#include <limits.h>
+
+#define RESERVED_PREFIX "p2pos."
+
+/* A result is accepted in each of these states, because a handler can outlive the daemon, and because a client need
+ * not announce the start. A start is accepted too, because the daemon may not have noticed an interruption yet. */
+#define WHILE_UNFINISHED                                                                                               \
+	[COMMAND_ON_TAKE] = COMMAND_RUNNING, [COMMAND_ON_START] = COMMAND_RUNNING,                                     \
+	[COMMAND_ON_SUCCESS] = COMMAND_DONE, [COMMAND_ON_FAILURE] = COMMAND_RETRYING,                                  \
+	[COMMAND_ON_LAST_FAILURE] = COMMAND_FAILED, [COMMAND_ON_REJECT] = COMMAND_REJECTED,                            \
+	[COMMAND_ON_READ] = COMMAND_DONE
+
+/* An event without an entry is refused. No entry leads back to COMMAND_WAITING, so a command that can be withdrawn
+ * has never run. */
+static const enum command_state transitions[COMMAND_STATE_COUNT][COMMAND_EVENT_COUNT] = {
+	[COMMAND_WAITING] = {WHILE_UNFINISHED, [COMMAND_ON_WITHDRAW] = COMMAND_WITHDRAWN},
+	[COMMAND_RUNNING] = {WHILE_UNFINISHED, [COMMAND_ON_INTERRUPT] = COMMAND_INTERRUPTED},
+	[COMMAND_INTERRUPTED] = {WHILE_UNFINISHED},
+	[COMMAND_RETRYING] = {WHILE_UNFINISHED},
+	[COMMAND_FAILED] = {[COMMAND_ON_REVIVE] = COMMAND_RETRYING},
+};
+
+static const char *const names[COMMAND_STATE_COUNT] = {
+	[COMMAND_UNKNOWN] = "unknown",
+	[COMMAND_WAITING] = "waiting",
+	[COMMAND_RUNNING] = "running",
+	[COMMAND_INTERRUPTED] = "interrupted",
+	[COMMAND_RETRYING] = "retrying",
+	[COMMAND_DONE] = "done",
+	[COMMAND_FAILED] = "failed",
+	[COMMAND_REJECTED] = "rejected",
+	[COMMAND_WITHDRAWN] = "withdrawn",
+};
+
+bool command_is_topic(struct bytes topic)
+{
+	return topic.len > 0 && !bytes_starts(topic, BYTES_LIT(RESERVED_PREFIX));
+}
+
+static bool is_result(enum command_event event)
+{
+	return event == COMMAND_ON_SUCCESS || event == COMMAND_ON_FAILURE || event == COMMAND_ON_LAST_FAILURE;
+}
+
+bool command_apply(struct command_status *s, enum command_event event)
+{
+	enum command_state next;
+
+	assert(s->state < COMMAND_STATE_COUNT && event < COMMAND_EVENT_COUNT);
+	next = transitions[s->state][event];
+	if (next == COMMAND_UNKNOWN)
+		return false;
+	s->state = next;
+	if (event == COMMAND_ON_START && s->attempts < INT_MAX)
+		s->attempts++;
+	if (is_result(event) && s->attempts == 0)
+		s->attempts = 1; /* the client did not announce the start */
+	return true;
+}
+
+bool command_is_final(enum command_state state)
+{
+	return state != COMMAND_UNKNOWN && transitions[state][COMMAND_ON_START] == COMMAND_UNKNOWN;
+}
+
+struct command_status command_merge(struct command_status known, struct command_status reported)
+{
+	if (reported.state == COMMAND_UNKNOWN)
+		return known;
+	if (known.state == COMMAND_FAILED)
+		return command_is_final(reported.state) ? reported : known; /* it can be revived */
+	return command_is_final(known.state) ? known : reported;
+}
+
+const char *command_state_name(enum command_state state)
+{
+	return names[state];
+}
+
+enum command_state command_parse_state(struct bytes name)
+{
+	for (size_t i = 0; i < COMMAND_STATE_COUNT; i++)
+		if (bytes_eq(name, bytes_str(names[i])))
+			return (enum command_state)i;
+	return COMMAND_UNKNOWN;
+}

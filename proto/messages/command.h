@@ -1,0 +1,61 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* command.h: the states of a command on its recipient, and the transitions between them. Pure.
+ *
+ * A command is a message with a topic. The recipient applies each event in one database transaction, and acts on it
+ * only after the commit. Two events for one command therefore have an order, and the table decides which one wins.
+ * docs/guides/messages.md, "States of a command", describes the guarantees. */
+#ifndef P2POS_MESSAGES_COMMAND_H
+#define P2POS_MESSAGES_COMMAND_H
+
+#include "proto/base/buf.h"
+
+/* The values are stored on disk. */
+enum command_state {
+	COMMAND_UNKNOWN,     /* not a command, or its recipient has not reported a state */
+	COMMAND_WAITING,     /* it has never been started */
+	COMMAND_RUNNING,     /* a handler was started, or a reader has taken it */
+	COMMAND_INTERRUPTED, /* the client or the daemon stopped before a result was stored */
+	COMMAND_RETRYING,    /* an attempt has failed, and another one is due */
+	COMMAND_DONE,
+	COMMAND_FAILED, /* its last attempt has failed */
+	COMMAND_REJECTED,
+	COMMAND_WITHDRAWN,
+};
+#define COMMAND_STATE_COUNT (COMMAND_WITHDRAWN + 1)
+
+enum command_event {
+	COMMAND_ON_TAKE,  /* a reader gets it and will not announce the start */
+	COMMAND_ON_START, /* counts an attempt */
+	COMMAND_ON_SUCCESS,
+	COMMAND_ON_FAILURE, /* of an attempt that will be repeated */
+	COMMAND_ON_LAST_FAILURE,
+	COMMAND_ON_INTERRUPT,
+	COMMAND_ON_REJECT, /* the reader does not accept its sender */
+	COMMAND_ON_WITHDRAW,
+	COMMAND_ON_READ,   /* msg.read */
+	COMMAND_ON_REVIVE, /* msg.retry */
+};
+#define COMMAND_EVENT_COUNT (COMMAND_ON_REVIVE + 1)
+
+struct command_status {
+	enum command_state state;
+	unsigned attempts;
+};
+
+/* Returns true if messages with this topic are commands. Topics that start with "p2pos." are reserved. */
+bool command_is_topic(struct bytes topic);
+
+/* Applies an event. Returns false, and leaves `s` unchanged, if its state does not allow the event. */
+bool command_apply(struct command_status *s, enum command_event event);
+
+/* Returns true if the command is no longer offered to handlers. */
+bool command_is_final(enum command_state state);
+
+/* Returns what the sender knows after a report from the recipient. Reports can overtake each other. */
+struct command_status command_merge(struct command_status known, struct command_status reported);
+
+const char *command_state_name(enum command_state state);
+/* Returns COMMAND_UNKNOWN for a name of a later version. */
+enum command_state command_parse_state(struct bytes name);
+
+#endif
