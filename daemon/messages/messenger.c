@@ -137,6 +137,7 @@ struct sending {
 	struct message_id id;
 	struct peer_id to;
 	bool is_sealed;
+	bool must_fetch; /* its route is not stored yet, which the fetch does */
 	messenger_stored_fn *on_stored;
 	void *arg;
 };
@@ -148,6 +149,9 @@ static void on_written(void *arg, const struct msgdb_result *a)
 
 	if (!a->err && s->is_sealed && !messenger_can_reach(s->m, &s->to)) { /* a mailbox copy is not forwarded again */
 		delivery_on_backlog(s->m->delivery, &s->to, now(s->m));
+	} else if (!a->err && s->must_fetch) {
+		delivery_on_backlog(s->m->delivery, &s->to, now(s->m));
+		forwarder_request_route(s->m->forwarder, &s->to);
 	} else if (!a->err) {
 		delivery_on_stored(s->m->delivery, &s->to, &l, now(s->m));
 		forwarder_request_route(s->m->forwarder, &s->to);
@@ -171,11 +175,15 @@ static void store_outgoing(struct messenger *m, const struct message *msg, struc
 	s->id = msg->id;
 	s->to = msg->to;
 	s->is_sealed = sealed_is_wrapped_id(&msg->id);
+	s->must_fetch = msgdb_tracks_sending(msg) && !messenger_can_reach(m, &msg->to);
 	s->on_stored = is_lazy ? NULL : on_stored;
 	s->arg = arg;
 	if (is_lazy)
 		on_stored(arg, 0, &s->id);
-	msgdb_put(m->msgdb, true, msg, take_raw, messenger_unix_ms(m), is_lazy, on_written, s);
+	if (msgdb_tracks_sending(msg) && !s->must_fetch)
+		msgdb_put_sent(m->msgdb, msg, take_raw, messenger_unix_ms(m), is_lazy, on_written, s);
+	else
+		msgdb_put(m->msgdb, true, msg, take_raw, messenger_unix_ms(m), is_lazy, on_written, s);
 	messenger_schedule_maintenance(m);
 }
 
@@ -256,7 +264,7 @@ static void on_receipt_stored(void *arg, int err, const struct message_id *id)
 	(void)id;
 }
 
-static void send_receipt(struct messenger *m, const struct msgdb_result *a)
+void messenger_send_receipt(struct messenger *m, const struct msgdb_result *a)
 {
 	struct message msg, receipt = {0};
 
@@ -272,7 +280,7 @@ static void on_read(void *arg, const struct msgdb_result *a)
 	struct state_change *r = arg;
 
 	if (!a->err && a->is_new)
-		send_receipt(r->m, a);
+		messenger_send_receipt(r->m, a);
 	r->fn(r->arg, a);
 	free(r);
 }
@@ -287,18 +295,22 @@ void messenger_mark_read(struct messenger *m, const struct message_id *id, msgdb
 	msgdb_mark(m->msgdb, &mark, on_read, r);
 }
 
+void messenger_resume_sending(struct messenger *m, const struct peer_id *to)
+{
+	delivery_on_backlog(m->delivery, to, now(m));
+	forwarder_request_route(m->forwarder, to);
+	if (!messenger_can_reach(m, to))
+		m->o.on_waiting(m->o.arg, to);
+	messenger_schedule_delivery(m);
+}
+
 static void on_retried(void *arg, const struct msgdb_result *a)
 {
 	struct state_change *r = arg;
 	struct message msg;
 
-	if (!a->err && a->is_new && message_parse(a->rows[0].raw, &msg) == 0) {
-		delivery_on_backlog(r->m->delivery, &msg.to, now(r->m));
-		forwarder_request_route(r->m->forwarder, &msg.to);
-		if (!messenger_can_reach(r->m, &msg.to))
-			r->m->o.on_waiting(r->m->o.arg, &msg.to);
-		messenger_schedule_delivery(r->m);
-	}
+	if (!a->err && a->is_new && message_parse(a->rows[0].raw, &msg) == 0)
+		messenger_resume_sending(r->m, &msg.to);
 	r->fn(r->arg, a);
 	free(r);
 }
@@ -424,11 +436,13 @@ struct messenger *messenger_new(const struct messenger_opts *o)
 	m->maintenance = TIMER(on_maintenance, m);
 	list_init(&m->inbounds);
 	list_init(&m->withdrawals);
+	list_init(&m->queries);
 	(void)streams_serve(o->streams, PROTOCOL_MESSAGE, messenger_accept_stream, m);
 	m->forwarder = forwarder_new(m);
 	m->summaries = summaries_new(m);
 	m->has_backlogs = !msgdb_exists(m->msgdb);
 	if (!m->has_backlogs) {
+		msgdb_interrupt_commands(m->msgdb);
 		msgdb_get_backlogs(m->msgdb, on_backlogs, m);
 		messenger_schedule_maintenance(m);
 	}
@@ -441,6 +455,7 @@ void messenger_free(struct messenger *m)
 		return;
 	/* The database goes first, because its last callbacks use everything else. Requests that they make fail. */
 	msgdb_free(m->msgdb);
+	command_queries_free(m);
 	withdrawals_free(m);
 	messenger_free_outbounds(m);
 	messenger_free_inbounds(m);

@@ -89,11 +89,32 @@ void messenger_mark_read(struct messenger *m, const struct message_id *id, msgdb
 /* Queues a dead message again. P2P_ERR_STALE if it has expired or was cancelled, because it could never arrive. */
 void messenger_retry(struct messenger *m, const struct message_id *id, msgdb_fn *fn, void *arg);
 
+/* Applies an event to the received message `number`, as msgdb_apply_event() does, and sends the report and the receipt.
+ * `outcome` is copied; without it, there is no report. `fn` may be NULL. */
+void messenger_apply_event(struct messenger *m, int64_t number, enum command_event event, const struct outcome *outcome,
+	msgdb_fn *fn, void *arg);
+
+#define MESSENGER_QUERY_MS  2000  /* a recipient must report states within this time */
+#define MESSENGER_RECALL_MS 10000 /* the same for a withdrawal, which it must write to disk */
+
+enum messenger_query_result {
+	MESSENGER_QUERY_NONE, /* no request was needed */
+	MESSENGER_QUERY_ANSWERED,
+	MESSENGER_QUERY_OFFLINE,
+	MESSENGER_QUERY_UNSUPPORTED, /* the recipient runs an earlier release */
+	MESSENGER_QUERY_FAILED,      /* no response, or a storage error; the recipient may have acted on the request */
+};
+typedef void messenger_queried_fn(void *arg, enum messenger_query_result result);
+/* Asks `peer` for the states of the commands in `summary`, and stores them. `summary` is borrowed until `fn` is called,
+ * which can happen inside this call. */
+void messenger_query_commands(struct messenger *m, const struct peer_id *peer, struct summary *summary,
+	messenger_queried_fn *fn, void *arg);
+
 #define MESSENGER_WITHDRAW_MS 30000 /* a mailbox node that has not responded by then is reported as unconfirmed */
 
-/* The message will never arrive if neither `may_have_arrived` nor `unconfirmed_count` is set. */
+/* If none of `err`, `may_have_arrived` and `unconfirmed_count` is set, the message will never reach a reader. */
 struct messenger_withdrawal {
-	/* 0, P2P_ERR_NOT_FOUND, P2P_ERR_STORAGE, P2P_ERR_STALE if the message is no longer queued, or P2P_ERR_INVALID
+	/* 0, P2P_ERR_NOT_FOUND, P2P_ERR_STORAGE, P2P_ERR_STALE if it is too late, or P2P_ERR_INVALID
 	 * if it is an incoming message, a file offer or a control message. */
 	int err;
 	struct message_id id;
@@ -101,10 +122,13 @@ struct messenger_withdrawal {
 	bool may_have_arrived; /* it was sent without an acknowledgement, or a mailbox node has forwarded it */
 	struct peer_id unconfirmed[MAILBOX_NODES_MAX + 1]; /* mailbox nodes that may still have a copy */
 	size_t unconfirmed_count;
+	bool was_withdrawn;                /* by an earlier call */
+	enum messenger_query_result query; /* of the request to the recipient of a command */
+	struct command_status command;     /* the last one that the recipient has reported */
 };
 typedef void messenger_withdrawn_fn(void *arg, const struct messenger_withdrawal *result);
-/* Marks the queued message that `q` finds as cancelled, and asks the mailbox nodes to delete their copies. `fn` is
- * called once. */
+/* Marks the queued message that `q` finds as cancelled, and asks the mailbox nodes to delete their copies. If it is
+ * a command that may have arrived, the recipient is asked to withdraw it. `fn` is called once. */
 void messenger_withdraw(struct messenger *m, const struct msgdb_query *q, messenger_withdrawn_fn *fn, void *arg);
 
 /* Returns the database, for queries and records. */

@@ -4,6 +4,7 @@
 #define P2POS_MESSAGES_MESSENGER_PRIVATE_H
 
 #include "daemon/messages/messenger.h"
+#include "daemon/net/ask.h"
 #include "proto/base/list.h"
 #include "proto/base/mem.h"
 #include "proto/messages/mailbox_route.h"
@@ -34,6 +35,7 @@ struct messenger {
 	struct outbound *outbounds; /* by peer: connected peers that support messages */
 	struct list inbounds;       /* struct inbound: streams that peers have opened */
 	struct list withdrawals;    /* struct withdrawal: those that wait for mailbox nodes */
+	struct list queries;        /* struct command_query: those that wait for a recipient */
 	struct forwarder *forwarder;
 	struct summaries *summaries;
 	struct inbound *own;   /* for messages from this node to itself; NULL until the first */
@@ -52,6 +54,11 @@ void unsent_flush(struct unsent *u, struct stream *s);
 void messenger_schedule_delivery(struct messenger *m);
 /* Starts the periodic maintenance, which a node does not need before it uses messages. */
 void messenger_schedule_maintenance(struct messenger *m);
+
+/* Delivers the messages to `to` that were queued directly in the database. */
+void messenger_resume_sending(struct messenger *m, const struct peer_id *to);
+/* Sends a read receipt for the row in `a`, if its sender requested one. */
+void messenger_send_receipt(struct messenger *m, const struct msgdb_result *a);
 
 /* outbound.c. Sends `raw` to `peer`, and opens a stream if necessary. A failure makes the peer unreachable for a
  * while. `is_retry` means that the last attempt got no acknowledgement, so the old stream is replaced. */
@@ -108,6 +115,14 @@ struct summaries *summaries_new(struct messenger *m);
 void summaries_free(struct summaries *s);
 void summaries_compare_now(struct summaries *s, const struct peer_id *peer);
 void summaries_compare_later(struct summaries *s, const struct peer_id *peer);
+/* Sends the request for `summary`. Only the timeout and the callback are taken from `opts`. */
+int summaries_send(struct messenger *m, const struct peer_id *peer, const struct summary *summary, struct ask_opts opts,
+	void *arg, struct ask **ret);
+/* Executes the action that msgdb_apply_summary() has chosen for a message to `peer`. */
+void summaries_execute(struct messenger *m, const struct peer_id *peer, const struct summary_entry *e);
+
+/* command_query.c */
+void command_queries_free(struct messenger *m);
 
 /* inbound.c */
 /* Accepts a message that came through a mailbox node and whose sender has been verified. `then` is called once,

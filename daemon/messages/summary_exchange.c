@@ -7,7 +7,6 @@
 #include <stdlib.h>
 
 #include "daemon/messages/messenger_private.h"
-#include "daemon/net/ask.h"
 #include "proto/p2pos/protocols.h"
 
 #define REQUESTS_MAX 64 /* incoming requests that wait for the database; further ones are reset */
@@ -81,31 +80,37 @@ static void finish_page(struct comparison *c, int err)
 		finish_comparison(c, err);
 }
 
+void summaries_execute(struct messenger *m, const struct peer_id *peer, const struct summary_entry *e)
+{
+	struct messenger_event event = {.kind = MESSENGER_DELIVERED, .id = e->id, .peer = *peer};
+
+	switch (e->action) {
+	case SUMMARY_SETTLE:
+	case SUMMARY_WAIT: return;
+	case SUMMARY_RESEND:
+		delivery_on_backlog(m->delivery, peer, loop_now(m->o.loop));
+		messenger_schedule_delivery(m);
+		return;
+	case SUMMARY_MARK_DELIVERED: break;
+	case SUMMARY_MARK_READ: event.kind = MESSENGER_READ; break;
+	case SUMMARY_MARK_CANCELLED:
+		event.kind = MESSENGER_DEAD;
+		event.why = MESSAGE_CANCELLED;
+		break;
+	}
+	m->o.on_news(m->o.arg, &event);
+}
+
 static void on_applied(void *arg, const struct msgdb_result *a)
 {
 	struct comparison *c = arg;
-	struct messenger *m = c->owner->m;
 
 	for (size_t i = 0; i < c->page->count && !a->err; i++) {
 		const struct summary_entry *e = &c->page->entries[i];
-		struct messenger_event event = {.kind = MESSENGER_DELIVERED, .id = e->id, .peer = c->peer};
 
-		switch (e->action) {
-		case SUMMARY_SETTLE: break;
-		case SUMMARY_WAIT: c->is_unsettled = true; break;
-		case SUMMARY_RESEND:
-			delivery_on_backlog(m->delivery, &c->peer, loop_now(m->o.loop));
-			messenger_schedule_delivery(m);
-			break;
-		case SUMMARY_MARK_DELIVERED:
-			c->must_repeat = true; /* it may have been read as well */
-			m->o.on_news(m->o.arg, &event);
-			break;
-		case SUMMARY_MARK_READ:
-			event.kind = MESSENGER_READ;
-			m->o.on_news(m->o.arg, &event);
-			break;
-		}
+		c->is_unsettled |= e->action == SUMMARY_WAIT;
+		c->must_repeat |= e->action == SUMMARY_MARK_DELIVERED; /* it may have been read as well */
+		summaries_execute(c->owner->m, &c->peer, e);
 	}
 	finish_page(c, a->err);
 }
@@ -124,17 +129,27 @@ static void on_response(void *arg, int err, struct bytes response)
 		msgdb_apply_summary(m->msgdb, &c->peer, c->page, messenger_unix_ms(m), on_applied, c);
 }
 
+int summaries_send(struct messenger *m, const struct peer_id *peer, const struct summary *summary, struct ask_opts opts,
+	void *arg, struct ask **ret)
+{
+	struct buf request = BUF_INIT;
+	int err;
+
+	summary_encode_request(&request, summary);
+	opts.conn = swarm_find(m->o.swarm, peer);
+	opts.protocol = PROTOCOL_MESSAGE_SUMMARY;
+	opts.question = buf_bytes(&request);
+	opts.answer_limits = &summary_limits;
+	opts.arg = arg;
+	err = ask_send(m->o.streams, &opts, ret);
+	buf_deinit(&request);
+	return err;
+}
+
 static void on_listed(void *arg, const struct msgdb_result *a)
 {
+	const struct ask_opts opts = {.timeout_ms = ASK_ANSWER_MS, .on_done = on_response};
 	struct comparison *c = arg;
-	struct messenger *m = c->owner->m;
-	struct ask_opts opts = {.conn = swarm_find(m->o.swarm, &c->peer),
-		.protocol = PROTOCOL_MESSAGE_SUMMARY,
-		.answer_limits = &summary_limits,
-		.timeout_ms = ASK_ANSWER_MS,
-		.on_done = on_response,
-		.arg = c};
-	struct buf request = BUF_INIT;
 	int err;
 
 	c->cursor = a->last;
@@ -143,10 +158,8 @@ static void on_listed(void *arg, const struct msgdb_result *a)
 		finish_page(c, a->err);
 		return;
 	}
-	summary_encode_request(&request, c->page);
-	opts.question = buf_bytes(&request);
-	err = ask_send(m->o.streams, &opts, &c->request);
-	buf_deinit(&request);
+	c->page->has_commands = true;
+	err = summaries_send(c->owner->m, &c->peer, c->page, opts, c, &c->request);
 	if (err) {
 		c->request = NULL;
 		finish_comparison(c, err);
@@ -245,7 +258,7 @@ static void on_request(void *arg, struct ask_call *call, int err, struct bytes t
 	r->owner = s;
 	r->call = call;
 	s->request_count++;
-	msgdb_get_states(s->m->msgdb, ask_call_peer(call), &r->summary, on_states, r);
+	msgdb_get_states(s->m->msgdb, ask_call_peer(call), &r->summary, messenger_unix_ms(s->m), on_states, r);
 }
 
 struct summaries *summaries_new(struct messenger *m)

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* withdrawal.c: takes a message out of the sender's queue, and its copies out of the mailbox nodes.
+/* withdrawal.c: takes a message out of the sender's queue, and its copies out of the mailbox nodes. A command that
+ * may have arrived is withdrawn by its recipient, whose database orders the withdrawal against the start.
  *
  * The sender does not record which mailbox node has a copy, so it asks all of them. The request has the topic of a
  * copy, which makes an earlier release refuse it instead of storing it (docs/internals/messages.proto). */
@@ -16,6 +17,9 @@ struct withdrawal {
 	struct list node; /* in messenger.withdrawals */
 	struct messenger *m;
 	bool is_copy;   /* this node is the mailbox node */
+	bool is_command;
+	bool is_unqueued;        /* this call has taken it out of the queue */
+	struct summary *summary; /* of the request to the recipient; NULL before it */
 	bool was_held;  /* and no mailbox node has reported yet that it deleted the copy */
 	struct request {
 		struct message_id id;
@@ -35,23 +39,65 @@ static void add_unconfirmed(struct withdrawal *w, const struct peer_id *mailbox)
 
 static void finish(struct withdrawal *w, int err)
 {
+	w->result.err = err;
+	w->fn(w->arg, &w->result);
+	free(w->summary);
+	free(w);
+}
+
+/* ---- the request to the recipient ---- */
+
+static void on_recipient_answered(void *arg, enum messenger_query_result query)
+{
+	struct withdrawal *w = arg;
+
+	w->result.query = query;
+	if (query == MESSENGER_QUERY_ANSWERED)
+		w->result.command = w->summary->entries[0].command;
+	if (w->result.command.state != COMMAND_WITHDRAWN) {
+		w->result.may_have_arrived |= w->summary->entries[0].state != SUMMARY_MISSING;
+		finish(w, w->is_unqueued ? 0 : P2P_ERR_STALE);
+		return;
+	}
+	/* The recipient now discards every copy as a duplicate. */
+	w->result.may_have_arrived = false;
+	w->result.unconfirmed_count = 0;
+	finish(w, 0);
+}
+
+static void ask_recipient(struct withdrawal *w)
+{
+	w->summary = xcalloc(1, sizeof(*w->summary));
+	w->summary->withdraws = true;
+	w->summary->entries[w->summary->count++].id = w->result.id;
+	messenger_query_commands(w->m, &w->result.to, w->summary, on_recipient_answered, w);
+}
+
+/* ---- requests to the mailbox nodes ---- */
+
+static void stop_waiting(struct withdrawal *w)
+{
 	for (size_t i = 0; i < w->awaited_count; i++)
 		add_unconfirmed(w, &w->awaited[i].to);
-	w->result.err = err;
 	w->result.may_have_arrived |= w->was_held;
 	loop_timer_stop(w->m->o.loop, &w->timer);
 	list_remove(&w->node);
-	w->fn(w->arg, &w->result);
-	free(w);
+}
+
+static void finish_mailboxes(struct withdrawal *w)
+{
+	stop_waiting(w);
+	if (w->is_command)
+		ask_recipient(w);
+	else
+		finish(w, 0);
 }
 
 static void on_timeout(void *arg, mono_t now)
 {
 	(void)now;
-	finish(arg, 0);
+	finish_mailboxes(arg);
 }
-
-/* ---- requests to the mailbox nodes ---- */
 
 static void on_request_stored(void *arg, int err, const struct message_id *id)
 {
@@ -108,7 +154,7 @@ bool withdrawal_on_answer(struct messenger *m, const struct message_id *id, enum
 				add_unconfirmed(w, &w->awaited[i].to);
 			w->awaited[i] = w->awaited[--w->awaited_count];
 			if (w->awaited_count == 0)
-				finish(w, 0);
+				finish_mailboxes(w);
 			return true;
 		}
 	}
@@ -137,18 +183,24 @@ static void on_marked(void *arg, const struct msgdb_result *a)
 	if (a->err || !a->is_new) {
 		delivery_on_backlog(m->delivery, &w->result.to, loop_now(m->o.loop)); /* it may still be pending */
 		messenger_schedule_delivery(m);
-		finish(w, a->err ? P2P_ERR_STORAGE : P2P_ERR_STALE);
+		if (!a->err && w->is_command)
+			ask_recipient(w);
+		else
+			finish(w, a->err ? P2P_ERR_STORAGE : P2P_ERR_STALE);
 		return;
 	}
 	stop_delivery(w); /* a fetch that preceded the mark may have returned it */
 	w->result.may_have_arrived |= a->rows[0].tries > 0;
-	w->was_held = a->rows[0].state == MSGDB_HELD;
+	if (!messenger_is_peer_full(m, &w->result.to))
+		w->result.may_have_arrived |= (a->rows[0].sent & MSGDB_SENT_DIRECTLY) != 0;
+	w->was_held = a->rows[0].state == MSGDB_HELD || (a->rows[0].sent & MSGDB_SENT_TO_MAILBOX);
+	w->is_unqueued = true;
 	if (!w->is_copy) {
 		m->o.on_news(m->o.arg, &event);
 		send_requests(w);
 	}
 	if (w->awaited_count == 0) {
-		finish(w, 0);
+		finish_mailboxes(w);
 		return;
 	}
 	list_append(&m->withdrawals, &w->node);
@@ -162,7 +214,23 @@ static int check_row(const struct withdrawal *w, const struct msgdb_row *row, st
 	if (w->is_copy ? !bytes_eq(ret->topic, BYTES_LIT(SEALED_TOPIC))
 		       : !summary_covers_topic(ret->topic) || bytes_eq(ret->topic, BYTES_LIT(FILE_TOPIC)))
 		return P2P_ERR_INVALID;
-	return row->state < MSGDB_DELIVERED ? 0 : P2P_ERR_STALE;
+	return 0;
+}
+
+static void withdraw_unqueued(struct withdrawal *w, const struct msgdb_row *row)
+{
+	if (!w->is_command) {
+		finish(w, P2P_ERR_STALE);
+		return;
+	}
+	w->result.command = row->command;
+	w->result.was_withdrawn = row->command.state == COMMAND_WITHDRAWN;
+	if (w->result.was_withdrawn)
+		finish(w, 0);
+	else if (row->state == MSGDB_DEAD && !messenger_can_reach(w->m, &w->result.to))
+		finish(w, P2P_ERR_STALE);
+	else
+		ask_recipient(w);
 }
 
 static void on_found(void *arg, const struct msgdb_result *a)
@@ -179,6 +247,11 @@ static void on_found(void *arg, const struct msgdb_result *a)
 	}
 	w->result.id = mark.id = msg.id;
 	w->result.to = msg.to;
+	w->is_command = command_is_topic(msg.topic);
+	if (a->rows[0].state >= MSGDB_DELIVERED) {
+		withdraw_unqueued(w, &a->rows[0]);
+		return;
+	}
 	stop_delivery(w);
 	msgdb_mark(w->m->msgdb, &mark, on_marked, w);
 }
@@ -202,8 +275,12 @@ void messenger_withdraw(struct messenger *m, const struct msgdb_query *q, messen
 
 void withdrawals_free(struct messenger *m)
 {
-	list_each(node, &m->withdrawals)
-		finish(list_entry(node, struct withdrawal, node), 0);
+	list_each(node, &m->withdrawals) {
+		struct withdrawal *w = list_entry(node, struct withdrawal, node);
+
+		stop_waiting(w);
+		finish(w, 0);
+	}
 }
 
 /* ---- the mailbox node ---- */

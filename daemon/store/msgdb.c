@@ -42,6 +42,11 @@ const char *msgdb_state_name(enum msgdb_state s)
 	return "unknown";
 }
 
+bool msgdb_tracks_sending(const struct message *m)
+{
+	return command_is_topic(m->topic) || bytes_eq(m->topic, BYTES_LIT(SEALED_TOPIC));
+}
+
 static void job_free(struct msgdb_job *j)
 {
 	if ((j->of == MSGDB_RECORD_SECRET || j->of == MSGDB_RECORD_FALLBACK) && j->bytes.len)
@@ -162,16 +167,7 @@ static struct msgdb_job *job_new(enum msgdb_job_kind kind, msgdb_fn *fn, void *a
 static void enqueue_message(struct msgdb *s, struct msgdb_job *j, bool is_out, const struct message *m,
 	struct buf *take_raw, int64_t now_ms)
 {
-	j->now_ms = now_ms;
-	j->mark = (struct msgdb_mark){.id = m->id, .is_out = is_out};
-	j->peer = is_out ? m->to : m->from;
-	(void)text_copy(j->topic, sizeof(j->topic), m->read.len ? BYTES_LIT(MSGDB_RECEIPT_TOPIC) : m->topic);
-	j->created_ms = m->created_ms;
-	j->expires_ms = m->expires_ms;
-	j->limits = &s->o.limits;
-	j->has_group = m->has_group;
-	j->wants_receipt = m->wants_receipt;
-	j->group = m->group;
+	msgdb_describe_put(j, is_out, m, now_ms, &s->o.limits);
 	j->bytes = *take_raw;
 	*take_raw = (struct buf)BUF_INIT;
 	enqueue(s, j);
@@ -184,6 +180,16 @@ void msgdb_put(struct msgdb *s, bool is_out, const struct message *m, struct buf
 
 	j->is_lazy = is_lazy;
 	enqueue_message(s, j, is_out, m, take_raw, now_ms);
+}
+
+void msgdb_put_sent(struct msgdb *s, const struct message *m, struct buf *take_raw, int64_t now_ms, bool is_lazy,
+	msgdb_fn *fn, void *arg)
+{
+	struct msgdb_job *j = job_new(MSGDB_JOB_PUT, fn, arg);
+
+	j->is_lazy = is_lazy;
+	j->is_sent = true;
+	enqueue_message(s, j, true, m, take_raw, now_ms);
 }
 
 void msgdb_put_after(struct msgdb *s, const struct message_id *previous, const struct message *m, struct buf *take_raw,
@@ -220,9 +226,13 @@ void msgdb_list_unsettled(
 	enqueue(s, j);
 }
 
-void msgdb_get_states(struct msgdb *s, const struct peer_id *from, struct summary *summary, msgdb_fn *fn, void *arg)
+void msgdb_get_states(
+	struct msgdb *s, const struct peer_id *from, struct summary *summary, int64_t now_ms, msgdb_fn *fn, void *arg)
 {
-	enqueue(s, new_peer_job(MSGDB_JOB_STATES, from, summary, fn, arg));
+	struct msgdb_job *j = new_peer_job(MSGDB_JOB_STATES, from, summary, fn, arg);
+
+	j->now_ms = now_ms;
+	enqueue(s, j);
 }
 
 void msgdb_apply_summary(
@@ -240,6 +250,32 @@ void msgdb_mark(struct msgdb *s, const struct msgdb_mark *m, msgdb_fn *fn, void 
 
 	j->is_lazy = fn == NULL;
 	j->mark = *m;
+	enqueue(s, j);
+}
+
+void msgdb_apply_event(struct msgdb *s, const struct msgdb_event *e, msgdb_fn *fn, void *arg)
+{
+	struct msgdb_job *j = job_new(MSGDB_JOB_EVENT, fn, arg);
+
+	j->command = *e;
+	j->limits = &s->o.limits;
+	enqueue(s, j);
+}
+
+void msgdb_interrupt_commands(struct msgdb *s)
+{
+	enqueue(s, job_new(MSGDB_JOB_INTERRUPT, NULL, NULL));
+}
+
+void msgdb_note_command(struct msgdb *s, const struct peer_id *peer, const struct message_id *id,
+	struct command_status status, int64_t now_ms)
+{
+	struct msgdb_job *j = new_peer_job(MSGDB_JOB_NOTE_COMMAND, peer, NULL, NULL, NULL);
+
+	j->is_lazy = true;
+	j->mark.id = *id;
+	j->reported = status;
+	j->now_ms = now_ms;
 	enqueue(s, j);
 }
 

@@ -11,6 +11,7 @@
 #define P2POS_STORE_MSGDB_H
 
 #include "proto/messages/message.h"
+#include "proto/messages/outcome.h"
 #include "proto/messages/summary.h"
 
 #define MSGDB_MAILBOX_MAX 1000                     /* mailbox copies stored for one recipient */
@@ -38,6 +39,12 @@ enum msgdb_state {
 };
 const char *msgdb_state_name(enum msgdb_state s);
 
+/* The routes by which a message may have left this node, as bits. They are stored before it is sent, because after a
+ * crash a missing acknowledgement proves nothing. */
+enum msgdb_route { MSGDB_SENT_DIRECTLY = 1, MSGDB_SENT_TO_MAILBOX = 2 };
+/* Returns true if the routes of `m` are stored: it is a command, or a mailbox copy that may contain one. */
+bool msgdb_tracks_sending(const struct message *m);
+
 struct msgdb_row {
 	int64_t number; /* increases in the order in which this node stored the messages */
 	bool is_out;
@@ -47,6 +54,8 @@ struct msgdb_row {
 	int64_t changed_ms;
 	int64_t delivered_ms, read_ms; /* when this node learned of it; 0: not yet */
 	size_t unread;                 /* for MSGDB_FIND_CONVERSATIONS: the unread messages in that conversation */
+	struct command_status command; /* of an outgoing message: as the recipient last reported it */
+	unsigned sent;                 /* enum msgdb_route */
 	struct bytes raw;
 };
 
@@ -63,6 +72,7 @@ struct msgdb_backlog {
 struct msgdb_result {
 	int err;          /* 0, P2P_ERR_FULL (a limit or the disk), P2P_ERR_STORAGE or P2P_ERR_NOT_FOUND */
 	bool is_new;      /* false if nothing changed, for example for a duplicate */
+	bool has_report;  /* for msgdb_apply_event(): a message to the command's sender was queued */
 	struct bytes raw; /* for msgdb_put(): the encoded message */
 	const struct msgdb_row *rows;
 	size_t count;
@@ -103,6 +113,10 @@ bool msgdb_exists(const struct msgdb *s);
 void msgdb_put(struct msgdb *s, bool is_out, const struct message *m, struct buf *take_raw, int64_t now_ms,
 	bool is_lazy, msgdb_fn *fn, void *arg);
 
+/* Like msgdb_put(), for an outgoing message that the caller sends without fetching it: it is MSGDB_SENT_DIRECTLY. */
+void msgdb_put_sent(struct msgdb *s, const struct message *m, struct buf *take_raw, int64_t now_ms, bool is_lazy,
+	msgdb_fn *fn, void *arg);
+
 /* Stores an incoming message only if the incoming message `previous` is stored already; P2P_ERR_NOT_FOUND otherwise. */
 void msgdb_put_after(struct msgdb *s, const struct message_id *previous, const struct message *m, struct buf *take_raw,
 	int64_t now_ms, msgdb_fn *fn, void *arg);
@@ -115,7 +129,8 @@ void msgdb_unhold(struct msgdb *s, const struct peer_id *peer);
  * page. The recipient fills in their states. The sender applies the states, and each entry then names the action. */
 void msgdb_list_unsettled(
 	struct msgdb *s, const struct peer_id *to, int64_t after, struct summary *summary, msgdb_fn *fn, void *arg);
-void msgdb_get_states(struct msgdb *s, const struct peer_id *from, struct summary *summary, msgdb_fn *fn, void *arg);
+void msgdb_get_states(
+	struct msgdb *s, const struct peer_id *from, struct summary *summary, int64_t now_ms, msgdb_fn *fn, void *arg);
 void msgdb_apply_summary(
 	struct msgdb *s, const struct peer_id *to, struct summary *summary, int64_t now_ms, msgdb_fn *fn, void *arg);
 
@@ -135,11 +150,27 @@ struct msgdb_mark {
 };
 void msgdb_mark(struct msgdb *s, const struct msgdb_mark *m, msgdb_fn *fn, void *arg);
 
+/* Applies an event to an unread incoming message, and queues the report of `outcome` in the same transaction. The
+ * result has the row as before, but with its new `command`. `is_new` is false if the event was refused. */
+struct msgdb_event {
+	int64_t number;
+	enum command_event event;
+	const struct outcome *outcome; /* NULL, or borrowed until `fn` is called; its ID and attempt are ignored */
+	struct message_id report_id;
+	int64_t now_ms;
+};
+void msgdb_apply_event(struct msgdb *s, const struct msgdb_event *e, msgdb_fn *fn, void *arg);
+/* Marks all running commands as interrupted. Call it at startup. */
+void msgdb_interrupt_commands(struct msgdb *s);
+/* Stores the status that `peer` has reported for a command that was sent to it. */
+void msgdb_note_command(struct msgdb *s, const struct peer_id *peer, const struct message_id *id,
+	struct command_status status, int64_t now_ms);
+
 /* Deletes a dead outgoing message. The result is P2P_ERR_NOT_FOUND if there is none. */
 void msgdb_delete_dead(struct msgdb *s, const struct message_id *id, msgdb_fn *fn, void *arg);
 
 enum msgdb_query_kind {
-	MSGDB_FIND_PENDING,       /* to `peer`, oldest first, up to MESSAGE_BYTES_MAX in total */
+	MSGDB_FIND_PENDING,       /* to `peer`, oldest first, up to MESSAGE_BYTES_MAX in total; stores their route */
 	MSGDB_FIND_OWN,           /* likewise, without mailbox copies */
 	MSGDB_FIND_HELD,          /* likewise, the messages that a mailbox node holds */
 	MSGDB_FIND_UNREAD,        /* with `topic` ("" for no topic), oldest first */
@@ -163,6 +194,7 @@ struct msgdb_query {
 	size_t limit;        /* 1 to MSGDB_ROWS_MAX */
 	const int64_t *skip; /* for MSGDB_FIND_UNREAD: the numbers of the messages to omit */
 	size_t skip_count;
+	bool takes; /* for MSGDB_FIND_UNREAD: applies COMMAND_ON_TAKE to the results */
 };
 void msgdb_find(struct msgdb *s, const struct msgdb_query *q, msgdb_fn *fn, void *arg);
 

@@ -52,6 +52,12 @@ static const char delivery_columns[] =
 	"ALTER TABLE messages ADD COLUMN settled INTEGER;"
 	"CREATE INDEX messages_unsettled ON messages(peer,number) WHERE " MSGDB_UNSETTLED_ROWS ";COMMIT";
 
+/* The state of a command and its attempts (msgdb_commands.c), and enum msgdb_route. Earlier releases ignore them. */
+static const char command_columns[] =
+	"BEGIN;ALTER TABLE messages ADD COLUMN command INTEGER;ALTER TABLE messages ADD COLUMN attempts INTEGER;"
+	"ALTER TABLE messages ADD COLUMN sent INTEGER;"
+	"UPDATE messages SET command=6,attempts=tries WHERE state=4 AND out=0;COMMIT";
+
 static const char *const sql[] = {
 #define X(id, text) text,
 	MSGDB_STATEMENTS(X)
@@ -191,23 +197,14 @@ static int upgrade_schema(struct msgdb_conn *db, int version)
 	return rc == SQLITE_OK ? exec(db, "COMMIT") : rc;
 }
 
-/* Adds the column with a message's group. Earlier releases ignore it. */
-static int add_groups(struct msgdb_conn *db)
+/* Runs `change` if `probe` names a column that does not exist. Earlier releases ignore the added columns. */
+static int add_columns(struct msgdb_conn *db, const char *probe, const char *change)
 {
 	sqlite3_stmt *row = NULL;
-	int rc = sqlite3_prepare_v2(db->handle, "SELECT grp FROM messages", -1, &row, NULL);
+	int rc = sqlite3_prepare_v2(db->handle, probe, -1, &row, NULL);
 
 	sqlite3_finalize(row);
-	return rc == SQLITE_ERROR ? exec(db, "ALTER TABLE messages ADD COLUMN grp BLOB") : rc;
-}
-
-static int add_delivery_columns(struct msgdb_conn *db)
-{
-	sqlite3_stmt *row = NULL;
-	int rc = sqlite3_prepare_v2(db->handle, "SELECT settled FROM messages", -1, &row, NULL);
-
-	sqlite3_finalize(row);
-	return rc == SQLITE_ERROR ? exec(db, delivery_columns) : rc;
+	return rc == SQLITE_ERROR ? exec(db, change) : rc;
 }
 
 /* A log that is not empty was left by a crash, perhaps between a deletion and its erasure. */
@@ -245,9 +242,11 @@ static int try_open(struct msgdb_conn *db, const char *path)
 	if (rc == SQLITE_OK)
 		rc = exec(db, additions);
 	if (rc == SQLITE_OK)
-		rc = add_groups(db);
+		rc = add_columns(db, "SELECT grp FROM messages", "ALTER TABLE messages ADD COLUMN grp BLOB");
 	if (rc == SQLITE_OK)
-		rc = add_delivery_columns(db);
+		rc = add_columns(db, "SELECT settled FROM messages", delivery_columns);
+	if (rc == SQLITE_OK)
+		rc = add_columns(db, "SELECT sent FROM messages", command_columns);
 	for (size_t i = 0; i < MSGDB_STATEMENT_COUNT && rc == SQLITE_OK; i++)
 		rc = sqlite3_prepare_v3(db->handle, sql[i], -1, SQLITE_PREPARE_PERSISTENT, &db->statements[i], NULL);
 	if (rc == SQLITE_OK)
@@ -389,6 +388,8 @@ void msgdb_add_row(struct msgdb_job *j, sqlite3_stmt *row)
 		r->delivered_ms = r->changed_ms;
 	else if (r->state == MSGDB_READ && !r->delivered_ms) /* an earlier version kept only the last time */
 		r->read_ms = r->changed_ms;
+	r->command = msgdb_read_command(r, row, 9);
+	r->sent = (unsigned)sqlite3_column_int(row, 11);
 	(void)buf_put(&j->bytes, raw); /* no maximum; bounded by the callers */
 }
 
@@ -480,6 +481,7 @@ static int run_query(struct msgdb_conn *db, struct msgdb_job *j)
 {
 	const struct msgdb_query *q = &j->query;
 	sqlite3_stmt *row;
+	int rc;
 
 	switch (q->what) {
 	case MSGDB_FIND_PENDING:
@@ -491,8 +493,13 @@ static int run_query(struct msgdb_conn *db, struct msgdb_job *j)
 		msgdb_bind_bytes(row, 1, peer_id_bytes(&q->peer));
 		(void)sqlite3_bind_int64(row, 2, q->now_ms);
 		(void)sqlite3_bind_int64(row, 3, (int64_t)q->limit + 1);
-		return msgdb_collect_rows(j, row, q->limit);
-	case MSGDB_FIND_UNREAD: return find_unread(db, j);
+		rc = msgdb_collect_rows(j, row, q->limit);
+		if (rc != SQLITE_OK)
+			return rc;
+		return msgdb_mark_sent(db, j, q->what == MSGDB_FIND_OWN ? MSGDB_SENT_TO_MAILBOX : MSGDB_SENT_DIRECTLY);
+	case MSGDB_FIND_UNREAD:
+		rc = find_unread(db, j);
+		return rc == SQLITE_OK && q->takes ? msgdb_take_commands(db, j) : rc;
 	case MSGDB_FIND_HISTORY:
 	case MSGDB_FIND_DEAD: return msgdb_search(db, j);
 	case MSGDB_FIND_CONVERSATIONS: return msgdb_list_conversations(db, j);
@@ -571,11 +578,26 @@ static int run_one(struct msgdb_conn *db, struct msgdb_job *j)
 	case MSGDB_JOB_UNSETTLED: return msgdb_find_unsettled(db, j);
 	case MSGDB_JOB_STATES: return msgdb_fill_states(db, j);
 	case MSGDB_JOB_APPLY_SUMMARY: return msgdb_apply_states(db, j);
+	case MSGDB_JOB_EVENT: return msgdb_change_command(db, j);
+	case MSGDB_JOB_INTERRUPT: return msgdb_execute(msgdb_get_statement(db, MSGDB_SQL_INTERRUPT));
+	case MSGDB_JOB_NOTE_COMMAND: return msgdb_store_reported(db, j, &j->mark.id, j->reported);
 	}
 	return SQLITE_MISUSE;
 }
 
-/* The commit is synchronous only if a write in the transaction has a callback. */
+/* Returns true if the job's callback may act on what the job has written. */
+static bool needs_sync(const struct msgdb_job *j)
+{
+	if (!j->fn)
+		return false;
+	if (j->kind == MSGDB_JOB_FIND)
+		return j->query.takes || j->query.what <= MSGDB_FIND_HELD;
+	if (j->kind == MSGDB_JOB_STATES || j->kind == MSGDB_JOB_APPLY_SUMMARY)
+		return j->summary->withdraws;
+	return j->kind == MSGDB_JOB_PUT || j->kind == MSGDB_JOB_MARK || j->kind == MSGDB_JOB_PUT_RECORD ||
+	       j->kind == MSGDB_JOB_EVENT;
+}
+
 static int begin_transaction(struct msgdb_conn *db, const struct list *jobs)
 {
 	bool must_sync = false, writes = false;
@@ -584,12 +606,11 @@ static int begin_transaction(struct msgdb_conn *db, const struct list *jobs)
 	list_each(node, jobs) {
 		const struct msgdb_job *j = list_entry(node, struct msgdb_job, node);
 
-		must_sync |= j->fn &&
-			     (j->kind == MSGDB_JOB_PUT || j->kind == MSGDB_JOB_MARK || j->kind == MSGDB_JOB_PUT_RECORD);
+		must_sync |= needs_sync(j);
 		writes |=
 			j->kind != MSGDB_JOB_FIND && j->kind != MSGDB_JOB_BACKLOGS && j->kind != MSGDB_JOB_LIST_RECORDS;
 	}
-	if (writes && must_sync != db->is_synced) {
+	if ((writes || must_sync) && must_sync != db->is_synced) {
 		rc = exec(db, must_sync ? "PRAGMA synchronous=FULL" : "PRAGMA synchronous=NORMAL");
 		db->is_synced = must_sync;
 	}

@@ -31,7 +31,10 @@ enum msgdb_job_kind {
 	MSGDB_JOB_UNHOLD,
 	MSGDB_JOB_UNSETTLED,
 	MSGDB_JOB_STATES,
-	MSGDB_JOB_APPLY_SUMMARY
+	MSGDB_JOB_APPLY_SUMMARY,
+	MSGDB_JOB_EVENT,
+	MSGDB_JOB_INTERRUPT,
+	MSGDB_JOB_NOTE_COMMAND
 };
 
 struct msgdb_job {
@@ -49,6 +52,9 @@ struct msgdb_job {
 	const struct msgdb_limits *limits; /* for MSGDB_JOB_PUT and MSGDB_JOB_RETENTION */
 	bool has_group, wants_receipt;
 	struct message_id group;
+	bool is_sent;                   /* of msgdb_put_sent() */
+	struct msgdb_event command;     /* for MSGDB_JOB_EVENT */
+	struct command_status reported; /* for MSGDB_JOB_NOTE_COMMAND */
 	bool has_previous;
 	struct message_id previous; /* of msgdb_put_after() */
 	struct summary *summary;    /* borrowed */
@@ -76,8 +82,9 @@ struct msgdb_peer {
 #define MSGDB_LARGE_BYTES 512
 #define MSGDB_RAW                                                                                                      \
 	"CASE length(raw) WHEN 0 THEN (SELECT b.raw FROM bodies b WHERE b.number=messages.number) ELSE raw END"
-#define MSGDB_ROW            "number,out,state,tries,why,changed," MSGDB_RAW ",delivered,read"
-#define MSGDB_ROW_COLUMNS    9
+#define MSGDB_ROW                                                                                                      \
+	"number,out,state,tries,why,changed," MSGDB_RAW ",delivered,read,command,attempts,sent"
+#define MSGDB_ROW_COLUMNS    12
 #define MSGDB_UNSETTLED_ROWS "out=1 AND (state=2 OR state=4) AND settled IS NULL"
 /* The finished messages among the ?3 oldest that last changed before ?1 (outgoing) or ?2 (incoming). */
 #define MSGDB_OLD_ROWS                                                                                                 \
@@ -85,9 +92,9 @@ struct msgdb_peer {
 	"WHERE changed<CASE out WHEN 1 THEN ?1 ELSE ?2 END AND (state>2 OR (out=1 AND state=2)))"
 
 #define MSGDB_PUT_ROWS    8 /* of one statement */
-#define MSGDB_PUT_COLUMNS 11
-#define MSGDB_PUT_INTO    "INTO messages(id,out,peer,state,at,expires,changed,topic,size,raw,grp) VALUES"
-#define MSGDB_PUT_ROW     "(?,?,?,?,?,?,?,?,?,?,?)"
+#define MSGDB_PUT_COLUMNS 12
+#define MSGDB_PUT_INTO    "INTO messages(id,out,peer,state,at,expires,changed,topic,size,raw,grp,sent) VALUES"
+#define MSGDB_PUT_ROW     "(?,?,?,?,?,?,?,?,?,?,?,?)"
 
 #define MSGDB_STATEMENTS(X)                                                                                            \
 	X(BEGIN, "BEGIN")                                                                                              \
@@ -102,11 +109,16 @@ struct msgdb_peer {
 	X(SET_STATE, "UPDATE OR FAIL messages SET state=?3,tries=?4,why=?5,changed=?6,settled=NULL,"                   \
 		     "read=CASE WHEN ?7 THEN ?6 END,delivered=CASE WHEN ?3<2 THEN NULL ELSE coalesce(delivered,"       \
 		     "CASE WHEN state=2 THEN changed WHEN ?3=3 THEN ?6 END) END WHERE number BETWEEN ?1 AND ?2")       \
+	X(SET_COMMAND, "UPDATE messages SET command=?2,attempts=?3 WHERE number=?1")                                   \
+	X(INTERRUPT, "UPDATE messages INDEXED BY messages_unread SET command=3 "                                       \
+	             "WHERE out=0 AND state=2 AND command=2")                                                          \
+	X(MARK_SENT, "UPDATE messages SET sent=coalesce(sent,0)|?2 WHERE number=?1")                                   \
 	X(UNHOLD, "UPDATE messages SET state=0 WHERE out=1 AND state=1 AND peer=?1")                                   \
 	/* Of the dead messages, only those that expired or got no answer can have arrived. */                         \
 	X(UNSETTLED, "SELECT number,id,topic,state=2 OR why IN (2,5) FROM messages INDEXED BY messages_unsettled "     \
 		     "WHERE " MSGDB_UNSETTLED_ROWS " AND peer=?1 AND number>?2 ORDER BY number")                       \
-	X(STATE, "SELECT number,state,read IS NOT NULL,at,expires FROM messages WHERE id=?1 AND out=?2 AND peer=?3")   \
+	X(STATE, "SELECT number,state,read IS NOT NULL,at,expires,topic FROM messages "                                \
+	         "WHERE id=?1 AND out=?2 AND peer=?3")                                                                 \
 	X(SETTLE, "UPDATE messages SET settled=1 WHERE number=?1")                                                     \
 	X(DELETE_COPIES, "DELETE FROM messages WHERE topic='" SEALED_TOPIC "' AND topic<>'' AND out=1 AND state>1")    \
 	X(DELETE_DEAD, "DELETE FROM messages WHERE id=?1 AND out=1 AND state=4")                                       \
@@ -125,7 +137,7 @@ struct msgdb_peer {
 	X(PUT_RECORD,                                                                                                  \
 		"INSERT INTO records(kind,key,value) VALUES(?1,?2,?3) ON CONFLICT(kind,key) DO UPDATE SET value=?3")   \
 	X(DELETE_RECORD, "DELETE FROM records WHERE kind=?1 AND key=?2")                                               \
-	X(LIST_RECORDS, "SELECT 0,0,0,0,0,0,value,0,0 FROM records WHERE kind=?1 ORDER BY key")                        \
+	X(LIST_RECORDS, "SELECT 0,0,0,0,0,0,value,0,0,0,0,0 FROM records WHERE kind=?1 ORDER BY key")                  \
 	X(DELETE_OLD, "DELETE FROM messages WHERE " MSGDB_OLD_ROWS)                                                    \
 	/* Until an incoming message expires, only its row or its tombstone prevents a replay. */                      \
 	X(ADD_TOMBSTONES, "INSERT OR REPLACE INTO tombstones(id,expires) SELECT id,min(expires,?5) FROM messages "     \
@@ -193,11 +205,26 @@ void msgdb_update_backlog(struct msgdb_conn *db, struct msgdb_backlog *t, bool i
 	int64_t size, int sign);
 
 /* msgdb_rows.c. Inserts and updates are buffered. Call msgdb_flush_rows() before any other read or write. */
+void msgdb_describe_put(
+	struct msgdb_job *j, bool is_out, const struct message *m, int64_t now_ms, const struct msgdb_limits *limits);
 int msgdb_put_row(struct msgdb_conn *db, struct msgdb_job *j);
 int msgdb_mark_row(struct msgdb_conn *db, struct msgdb_job *j);
 int msgdb_flush_rows(struct msgdb_conn *db);
 /* Frees the cache. It must be called whenever rows are deleted or changed by other statements. */
 void msgdb_clear_row_cache(struct msgdb_conn *db);
+
+/* msgdb_commands.c */
+/* Returns the status of `row`, whose columns `command` and `attempts` start at `column` of `st`. */
+struct command_status msgdb_read_command(const struct msgdb_row *row, sqlite3_stmt *st, int column);
+int msgdb_change_command(struct msgdb_conn *db, struct msgdb_job *j);
+/* These two change the rows in the result of `j`. */
+int msgdb_take_commands(struct msgdb_conn *db, struct msgdb_job *j);
+int msgdb_mark_sent(struct msgdb_conn *db, struct msgdb_job *j, enum msgdb_route route);
+/* Fills in the status of a command from the peer of `j`, after withdrawing it if the summary says so. */
+int msgdb_fill_command(struct msgdb_conn *db, const struct msgdb_job *j, struct summary_entry *e);
+/* Stores the status of a command to the peer of `j`. A withdrawn command becomes a cancelled message. */
+int msgdb_store_reported(
+	struct msgdb_conn *db, const struct msgdb_job *j, const struct message_id *id, struct command_status reported);
 
 /* msgdb_retention.c */
 int msgdb_apply_retention(struct msgdb_conn *db, struct msgdb_job *j);

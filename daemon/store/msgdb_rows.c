@@ -8,6 +8,7 @@
 
 #include "daemon/store/msgdb_private.h"
 #include "proto/base/err.h"
+#include "proto/base/text.h"
 
 #define REFUSED_MS    45000 /* longer than the longest backoff of a sender; later messages wait at most this long */
 #define ROW_CACHE_MAX 32768 /* a power of two; an evicted row is read from the database */
@@ -44,6 +45,21 @@ void msgdb_clear_row_cache(struct msgdb_conn *db)
 }
 
 /* ---- inserts ---- */
+
+void msgdb_describe_put(
+	struct msgdb_job *j, bool is_out, const struct message *m, int64_t now_ms, const struct msgdb_limits *limits)
+{
+	j->now_ms = now_ms;
+	j->mark = (struct msgdb_mark){.id = m->id, .is_out = is_out};
+	j->peer = is_out ? m->to : m->from;
+	(void)text_copy(j->topic, sizeof(j->topic), m->read.len ? BYTES_LIT(MSGDB_RECEIPT_TOPIC) : m->topic);
+	j->created_ms = m->created_ms;
+	j->expires_ms = m->expires_ms;
+	j->limits = limits;
+	j->has_group = m->has_group;
+	j->wants_receipt = m->wants_receipt;
+	j->group = m->group;
+}
 
 static bool is_for_others(const struct msgdb_job *j)
 {
@@ -93,6 +109,7 @@ static void bind_new(sqlite3_stmt *st, int at, const struct msgdb_job *j)
 		msgdb_bind_bytes(st, ++at, bytes_of(j->group.at, sizeof(j->group.at)));
 	else
 		(void)sqlite3_bind_null(st, ++at);
+	(void)sqlite3_bind_int(st, ++at, j->is_sent ? MSGDB_SENT_DIRECTLY : 0);
 }
 
 /* Caches an inserted row, and stores the body of a large message. */

@@ -41,7 +41,7 @@ int msgdb_find_unsettled(struct msgdb_conn *db, struct msgdb_job *j)
 }
 
 /* The columns of MSGDB_SQL_STATE. */
-enum { STATE_NUMBER, STATE_STATE, STATE_WAS_READ, STATE_CREATED, STATE_EXPIRES };
+enum { STATE_NUMBER, STATE_STATE, STATE_WAS_READ, STATE_CREATED, STATE_EXPIRES, STATE_TOPIC };
 
 static int find_state(struct msgdb_conn *db, const struct msgdb_job *j, const struct message_id *id, bool is_out)
 {
@@ -60,6 +60,8 @@ int msgdb_fill_states(struct msgdb_conn *db, struct msgdb_job *j)
 	for (size_t i = 0; i < j->summary->count; i++) {
 		struct summary_entry *e = &j->summary->entries[i];
 		int rc = find_state(db, j, &e->id, false);
+		const char *topic = rc == SQLITE_ROW ? (const char *)sqlite3_column_text(row, STATE_TOPIC) : NULL;
+		const bool is_command = topic && command_is_topic(bytes_str(topic));
 
 		if (rc != SQLITE_ROW)
 			e->state = SUMMARY_MISSING;
@@ -70,6 +72,11 @@ int msgdb_fill_states(struct msgdb_conn *db, struct msgdb_job *j)
 		(void)sqlite3_reset(row);
 		if (rc != SQLITE_ROW && rc != SQLITE_DONE)
 			return rc;
+		rc = is_command && j->summary->has_commands ? msgdb_fill_command(db, j, e) : SQLITE_OK;
+		if (rc != SQLITE_OK)
+			return rc;
+		if (e->command.state == COMMAND_WITHDRAWN)
+			e->state = SUMMARY_CLOSED;
 	}
 	return SQLITE_OK;
 }
@@ -119,6 +126,14 @@ static int apply_entry(struct msgdb_conn *db, const struct msgdb_job *j, struct 
 	(void)sqlite3_reset(row);
 	rc = rc == SQLITE_ROW || rc == SQLITE_DONE ? SQLITE_OK : rc;
 	e->action = SUMMARY_SETTLE;
+	if (rc == SQLITE_OK && e->command.state != COMMAND_UNKNOWN)
+		rc = msgdb_store_reported(db, j, &e->id, e->command);
+	if (rc != SQLITE_OK)
+		return rc;
+	if (e->command.state == COMMAND_WITHDRAWN) {
+		e->action = state == MSGDB_DELIVERED ? SUMMARY_MARK_CANCELLED : SUMMARY_SETTLE;
+		return SQLITE_OK;
+	}
 	if (state != MSGDB_DELIVERED && state != MSGDB_DEAD)
 		return rc; /* it was read, retried or deleted during the request */
 	if (e->state == SUMMARY_READ)
@@ -127,7 +142,8 @@ static int apply_entry(struct msgdb_conn *db, const struct msgdb_job *j, struct 
 		return rc;
 	e->action = summary_decide(&sent, e->state, j->now_ms);
 	switch (e->action) {
-	case SUMMARY_WAIT: break;
+	case SUMMARY_WAIT:
+	case SUMMARY_MARK_CANCELLED: break;
 	case SUMMARY_SETTLE: return settle_row(db, number);
 	case SUMMARY_RESEND: return correct_state(db, j, &e->id, state, MSGDB_PENDING);
 	case SUMMARY_MARK_DELIVERED: return correct_state(db, j, &e->id, state, MSGDB_DELIVERED);

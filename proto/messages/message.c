@@ -17,7 +17,10 @@ enum {
 	FIELD_REPLY,
 	FIELD_WANTS_RECEIPT,
 	FIELD_READ,
-	FIELD_SIGNATURE, /* must be the last field */
+	FIELD_SIGNATURE, /* must be written last */
+	FIELD_ATTEMPT,
+	FIELD_OUTPUT,
+	FIELD_ERRORS,
 };
 
 enum { SIGNATURE_PROOF = 1, SIGNATURE_SIG };
@@ -175,6 +178,12 @@ int message_encode(struct buf *out, const struct message *m)
 		PUT_UINT(FIELD_WANTS_RECEIPT, 1);
 	if (m->read.len)
 		PUT(FIELD_READ, m->read);
+	if (m->attempt)
+		PUT_UINT(FIELD_ATTEMPT, m->attempt);
+	if (m->output.len)
+		PUT(FIELD_OUTPUT, m->output);
+	if (m->errors.len)
+		PUT(FIELD_ERRORS, m->errors);
 #undef PUT
 #undef PUT_UINT
 	if (!err && out->len - before > MESSAGE_BYTES_MAX)
@@ -249,12 +258,15 @@ static int parse_field(const struct pb_field *f, struct message *m, bool *has_id
 		case FIELD_CREATED: return parse_time(f->value, &m->created_ms);
 		case FIELD_EXPIRES: return parse_time(f->value, &m->expires_ms);
 		case FIELD_WANTS_RECEIPT: m->wants_receipt = f->value != 0; return 0;
+		case FIELD_ATTEMPT: m->attempt = f->value <= INT32_MAX ? (unsigned)f->value : 0; return 0;
 		default: return 0;
 		}
 	if (f->wire != PB_BYTES)
 		return 0;
 	switch (f->number) {
 	case FIELD_ID: *has_id = true; return parse_id(f->data, &m->id);
+	case FIELD_OUTPUT: m->output = f->data; return 0;
+	case FIELD_ERRORS: m->errors = f->data; return 0;
 	case FIELD_FROM: return peer_id_from_bytes(f->data, &m->from);
 	case FIELD_TO: return peer_id_from_bytes(f->data, &m->to);
 	case FIELD_GROUP: m->has_group = true; return parse_id(f->data, &m->group);

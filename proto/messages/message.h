@@ -42,6 +42,10 @@ struct message {
 	struct message_id in_reply_to;
 	bool wants_receipt; /* the sender requests a read receipt */
 	struct bytes read;  /* in a read receipt, which has no body: the 16-byte IDs of the messages */
+	/* In the result of a handler (outcome.h). */
+	unsigned attempt;    /* 0: not stated */
+	struct bytes output; /* its standard output, unless the body is exactly that */
+	struct bytes errors; /* its standard error */
 	bool is_signed;     /* by an admin; message_verify() checks the signature */
 	struct bytes before_signature, proof, sig;
 };

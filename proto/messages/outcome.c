@@ -1,12 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "proto/messages/outcome.h"
 
+#include <assert.h>
+
 #include "proto/base/err.h"
 #include "proto/base/text.h"
 #include "proto/messages/scan.h"
 
-#define BACKOFF_MS_MIN 1000
-#define BACKOFF_MS_MAX 60000
+#define BACKOFF_MS_MIN   1000
+#define BACKOFF_MS_MAX   60000
+#define HEADER_BYTES_MAX 1024 /* of a reply, without its body and standard error */
 
 static const char *const states[] = {[OUTCOME_OK] = "ok", [OUTCOME_RETRYING] = "retrying", [OUTCOME_FAILED] = "failed"};
 
@@ -15,16 +18,28 @@ const char *outcome_state_name(enum outcome_state state)
 	return states[state];
 }
 
+static struct bytes keep_end(struct bytes text, size_t max)
+{
+	return text.len > max ? bytes_from(text, text.len - max) : text;
+}
+
+size_t outcome_errors_room(size_t output_len)
+{
+	const size_t room = MESSAGE_BYTES_MAX - HEADER_BYTES_MAX - output_len;
+
+	assert(output_len <= (size_t)MESSAGE_BODY_MAX);
+	return room < OUTCOME_ERRORS_MAX ? room : OUTCOME_ERRORS_MAX;
+}
+
 void outcome_print(struct buf *out, const struct outcome *o)
 {
-	struct bytes output = o->output;
+	const struct bytes errors = keep_end(o->errors, o->state == OUTCOME_OK ? 0 : OUTCOME_OUTPUT_MAX);
 	char id[MESSAGE_ID_TEXT_SIZE];
 
-	if (output.len > OUTCOME_OUTPUT_MAX)
-		output = bytes_from(output, output.len - OUTCOME_OUTPUT_MAX);
 	(void)buf_printf(out, "%s exit=%u attempt=%u id=%s\n", states[o->state], o->exit_code, o->attempt,
 		message_id_text(&o->id, id));
-	(void)buf_put(out, output);
+	(void)buf_put(out, keep_end(o->output, OUTCOME_OUTPUT_MAX - errors.len));
+	(void)buf_put(out, errors);
 }
 
 int outcome_parse(struct bytes body, struct outcome *ret)
@@ -59,6 +74,8 @@ bool outcome_make_message(const struct message *command, const struct outcome *o
 	if (o->state == OUTCOME_OK && o->output.len) {
 		*ret = (struct message){.to = command->from,
 			.body = o->output,
+			.errors = keep_end(o->errors, outcome_errors_room(o->output.len)),
+			.attempt = o->attempt,
 			.is_reply = true,
 			.in_reply_to = command->id,
 			.type = command->wants_receipt ? BYTES_LIT(OUTCOME_REPLY_TYPE) : BYTES_NONE};
@@ -69,6 +86,31 @@ bool outcome_make_message(const struct message *command, const struct outcome *o
 		return false;
 	outcome_print(body, o);
 	*ret = (struct message){.to = command->from, .topic = BYTES_LIT(OUTCOME_TOPIC), .body = buf_bytes(body)};
+	if (o->state == OUTCOME_RETRYING)
+		return true;
+	ret->errors = keep_end(o->errors, OUTCOME_ERRORS_MAX);
+	if (o->errors.len || o->output.len > OUTCOME_OUTPUT_MAX)
+		ret->output = keep_end(o->output, OUTCOME_FAILURE_OUTPUT_MAX);
+	return true;
+}
+
+bool outcome_read_status(const struct message *m, struct message_id *ret_id, struct command_status *ret)
+{
+	struct outcome o;
+
+	if (m->is_reply && m->attempt) {
+		*ret_id = m->in_reply_to;
+		*ret = (struct command_status){COMMAND_DONE, m->attempt};
+		return true;
+	}
+	if (!bytes_eq(m->topic, BYTES_LIT(OUTCOME_TOPIC)) || outcome_parse(m->body, &o))
+		return false;
+	if (o.state == OUTCOME_RETRYING)
+		return false;
+	*ret_id = o.id;
+	*ret = (struct command_status){COMMAND_DONE, o.attempt};
+	if (o.state == OUTCOME_FAILED)
+		ret->state = o.attempt ? COMMAND_FAILED : COMMAND_REJECTED;
 	return true;
 }
 

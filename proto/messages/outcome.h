@@ -2,12 +2,13 @@
 /* outcome.h: the result of a handler, how it is reported to the sender, and which file a command refers to.
  *
  * A report is a message with the topic OUTCOME_TOPIC. It is not a reply, because senders of earlier releases take
- * every reply as success. Its body is one line, followed by the handler's output:
+ * every reply as success. Its body is one line, followed by the end of the handler's output:
  *
  *     ok|retrying|failed exit=N attempt=N id=MESSAGE-ID */
 #ifndef P2POS_MESSAGES_OUTCOME_H
 #define P2POS_MESSAGES_OUTCOME_H
 
+#include "proto/messages/command.h"
 #include "proto/messages/file.h"
 #include "proto/messages/message.h"
 
@@ -18,6 +19,7 @@
 #define OUTCOME_ATTEMPTS_DEFAULT 5
 #define OUTCOME_ATTEMPTS_MAX     1000
 #define OUTCOME_OUTPUT_MAX       16384 /* in a report; of longer output, the end is kept */
+#define OUTCOME_ERRORS_MAX       65536 /* of standard error; the end is kept */
 #define OUTCOME_NOT_RUN          126   /* the exit code if the handler was not run or its status is unknown */
 
 enum outcome_state { OUTCOME_OK, OUTCOME_RETRYING, OUTCOME_FAILED };
@@ -27,8 +29,14 @@ struct outcome {
 	enum outcome_state state;
 	unsigned exit_code;  /* 0 to 255; 0 exactly if the state is OUTCOME_OK */
 	unsigned attempt;    /* from 1; 0 if the command was rejected before its first attempt */
-	struct bytes output; /* borrowed */
+	struct bytes output; /* borrowed, like `errors` */
+	struct bytes errors; /* standard error, if the client has kept it apart from `output` */
 };
+
+/* The bytes of standard error that fit into a reply with `output_len` bytes of standard output. */
+size_t outcome_errors_room(size_t output_len);
+/* The bytes of standard output that fit into the report of a failure. */
+#define OUTCOME_FAILURE_OUTPUT_MAX (MESSAGE_BODY_MAX - OUTCOME_ERRORS_MAX - OUTCOME_OUTPUT_MAX)
 
 /* "ok", "retrying" or "failed". */
 const char *outcome_state_name(enum outcome_state state);
@@ -43,6 +51,9 @@ int outcome_parse(struct bytes body, struct outcome *ret);
  * receipt, so commands that no client waits for cause no traffic. */
 bool outcome_make_message(
 	const struct message *command, const struct outcome *o, struct buf *body, struct message *ret);
+
+/* Returns true if `m` is the final result of a command, and gets the ID and the status of that command. */
+bool outcome_read_status(const struct message *m, struct message_id *ret_id, struct command_status *ret);
 
 /* The delay after failed attempt number `attempt`: 1 s, doubling up to 1 minute. */
 int64_t outcome_backoff_ms(unsigned attempt);

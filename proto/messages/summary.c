@@ -8,7 +8,7 @@
 #define CONTROL_PREFIX "p2pos."
 
 const struct json_limits summary_limits = {
-	.bytes_max = 32768, .values_max = 2 * (size_t)SUMMARY_IDS_MAX, .string_max = 256};
+	.bytes_max = 32768, .values_max = 4 * (size_t)SUMMARY_IDS_MAX, .string_max = 256};
 
 static const char *const state_names[] = {[SUMMARY_MISSING] = "missing",
 	[SUMMARY_STORED] = "stored",
@@ -44,7 +44,19 @@ void summary_encode_request(struct buf *out, const struct summary *s)
 	(void)buf_put_str(out, "{\"ids\":["); /* the buffer has no maximum */
 	for (size_t i = 0; i < s->count; i++)
 		(void)buf_printf(out, "%s\"%s\"", i ? "," : "", message_id_text(&s->entries[i].id, id));
-	(void)buf_put_str(out, "]}");
+	(void)buf_printf(out, "]%s%s}", s->has_commands ? ",\"commands\":true" : "",
+		s->withdraws ? ",\"withdraw\":true" : "");
+}
+
+/* Sent only on request, because these lists could exceed the limits of an earlier release. */
+static void encode_commands(struct buf *out, const struct summary *s)
+{
+	(void)buf_put_str(out, "],\"commands\":[");
+	for (size_t i = 0; i < s->count; i++)
+		(void)buf_printf(out, "%s\"%s\"", i ? "," : "", command_state_name(s->entries[i].command.state));
+	(void)buf_put_str(out, "],\"attempts\":[");
+	for (size_t i = 0; i < s->count; i++)
+		(void)buf_printf(out, "%s%u", i ? "," : "", s->entries[i].command.attempts);
 }
 
 void summary_encode_response(struct buf *out, const struct summary *s)
@@ -52,6 +64,8 @@ void summary_encode_response(struct buf *out, const struct summary *s)
 	(void)buf_put_str(out, "{\"states\":["); /* the buffer has no maximum */
 	for (size_t i = 0; i < s->count; i++)
 		(void)buf_printf(out, "%s\"%s\"", i ? "," : "", state_names[s->entries[i].state]);
+	if (s->has_commands)
+		encode_commands(out, s);
 	(void)buf_put_str(out, "]}");
 }
 
@@ -68,6 +82,8 @@ int summary_parse_request(struct bytes text, struct summary *ret)
 	const json_t *ids = json_object_get(doc, "ids");
 	int err = json_is_array(ids) && json_array_size(ids) <= SUMMARY_IDS_MAX ? 0 : P2P_ERR_INVALID;
 
+	ret->has_commands = json_is_true(json_object_get(doc, "commands"));
+	ret->withdraws = ret->has_commands && json_is_true(json_object_get(doc, "withdraw"));
 	ret->count = err ? 0 : json_array_size(ids);
 	for (size_t i = 0; i < ret->count && !err; i++) {
 		ret->entries[i] = (struct summary_entry){0};
@@ -77,15 +93,25 @@ int summary_parse_request(struct bytes text, struct summary *ret)
 	return err;
 }
 
+static struct command_status parse_command(const json_t *doc, size_t i)
+{
+	const json_int_t attempts = json_integer_value(json_array_get(json_object_get(doc, "attempts"), i));
+
+	return (struct command_status){.state = command_parse_state(get_string(json_object_get(doc, "commands"), i)),
+		.attempts = attempts > 0 && attempts <= INT32_MAX ? (unsigned)attempts : 0};
+}
+
 int summary_parse_response(struct bytes text, struct summary *s)
 {
 	json_t *doc = jsontext_parse(text);
 	const json_t *states = json_object_get(doc, "states");
 	int err = json_is_array(states) && json_array_size(states) == s->count ? 0 : P2P_ERR_INVALID;
 
+	s->has_commands = json_is_array(json_object_get(doc, "commands"));
 	for (size_t i = 0; i < s->count && !err; i++) {
 		struct bytes name = get_string(states, i);
 
+		s->entries[i].command = parse_command(doc, i);
 		if (name.len == 0)
 			err = P2P_ERR_INVALID;
 		s->entries[i].state = SUMMARY_STORED; /* a state of a later version must not cause a resend */

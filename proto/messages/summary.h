@@ -3,11 +3,14 @@
  *
  * A sent message is unsettled until the sender knows that the recipient has finished with it. The sender lists the IDs
  * of its unsettled messages on /p2pos/message-summary/1.0.0, and the recipient reports the state of each. This repairs
- * lost acknowledgements, lost read receipts, and a database that was restored from a backup on either side. */
+ * lost acknowledgements, lost read receipts, and a database that was restored from a backup on either side.
+ *
+ * The same exchange reports the states of commands (command.h), and withdraws commands that have not started. */
 #ifndef P2POS_MESSAGES_SUMMARY_H
 #define P2POS_MESSAGES_SUMMARY_H
 
 #include "proto/base/jsonscan.h"
+#include "proto/messages/command.h"
 #include "proto/messages/message.h"
 
 #define SUMMARY_IDS_MAX     500   /* per request; further IDs go into the next request */
@@ -31,13 +34,17 @@ enum summary_action {
 	SUMMARY_RESEND,
 	SUMMARY_MARK_DELIVERED,
 	SUMMARY_MARK_READ,
+	SUMMARY_MARK_CANCELLED, /* the recipient has withdrawn the command */
 };
 
 struct summary {
+	bool has_commands; /* the request asks for `command`; false after a response from an earlier release */
+	bool withdraws;    /* the recipient first withdraws those commands that have not started */
 	size_t count;
 	struct summary_entry {
 		struct message_id id;
 		enum summary_state state;
+		struct command_status command;
 		enum summary_action action; /* the action taken; local only */
 	} entries[SUMMARY_IDS_MAX];
 };

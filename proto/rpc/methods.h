@@ -305,25 +305,30 @@
 		 P(from, TEXTS, MAY,                                                               \
 		   "only from these nodes, or signed by one of the \"admins\"; other messages are logged and " \
 		   "marked as read")                                                               \
-		 P(hold, BOOL, MAY, "redeliver when this connection closes instead of after 30 s")), (E(STORAGE))) \
+		 P(hold, BOOL, MAY, "redeliver when this connection closes instead of after 30 s") \
+		 P(defer_start, BOOL, MAY,                                                         \
+		   "leave commands `waiting`; the client must call msg.start before it acts on one")), (E(STORAGE))) \
 	X(MSG_READ, "msg.read", ADMIN, "Mark messages as read, and send the read receipts that were requested", \
 		(P(ids, TEXTS, MUST,                                                               \
 			"the message IDs, or their numbers on this node")), (E(NOT_FOUND) E(STORAGE))) \
 	X(MSG_START, "msg.start", ADMIN,                                                           \
-		"Count an attempt to handle a message, and find the file that it refers to",       \
+		"Mark a message as running, count the attempt, and find the file that it refers to", \
 		(P(number, UINT, MUST, "the number of an unread message on this node")), (E(NOT_FOUND) E(STORAGE))) \
 	X(MSG_FINISH, "msg.finish", ADMIN,                                                         \
 		"Report the result of a handler to the sender, and mark the message as read or dead", \
 		(P(number, UINT, MUST, "the number of an unread message on this node")             \
 		 P(exit_code, UINT, MUST, "0 for success, or 1 to 255")                            \
 		 P(output_base64, TEXT, MAY, "the handler's output, at most 1 MiB, in base64")     \
+		 P(stderr_base64, TEXT, MAY, "its standard error, at most 64 KiB, in base64")      \
 		 P(retry, BOOL, MAY, "after a failure, leave the message unread for another attempt")), (E(NOT_FOUND) E(STORAGE))) \
+	X(MSG_REFRESH, "msg.refresh", ADMIN, "Ask the recipients of sent commands for their current states", \
+		(P(ids, TEXTS, MUST, "1 to 500 message IDs, or their numbers on this node")), ())  \
 	X(MSG_QUEUE, "msg.queue", READER, "Show the outgoing queue and the unread messages for each peer", (), (E(STORAGE))) \
 	X(MSG_RETRY, "msg.retry", ADMIN, "Resend messages whose delivery failed",                  \
 		(P(ids, TEXTS, MUST,                                                               \
 			"the message IDs, or their numbers on this node")),                        \
 		(E(NOT_FOUND) E(UNSUPPORTED) E(STORAGE)))                                          \
-	X(MSG_CANCEL, "msg.cancel", ADMIN, "Withdraw a sent message that is still queued",         \
+	X(MSG_CANCEL, "msg.cancel", ADMIN, "Withdraw a queued message, or a command that has not started", \
 		(P(id, TEXT, MUST, "the message ID, or its number on this node")), (E(NOT_FOUND) E(STORAGE))) \
 	X(MSG_DROP, "msg.drop", ADMIN, "Delete messages whose delivery failed",                    \
 		(P(ids, TEXTS, MUST,                                                               \

@@ -6,6 +6,12 @@
 const char rpc_results_messages[] =
 ENUM(MessageState, "pending held delivered read dead", "")
 
+ENUM(CommandState, "waiting running interrupted retrying done failed rejected withdrawn", "")
+
+TYPE(CommandStatus, "The [state of a command](../guides/messages.md#states-of-a-command) on its recipient.")
+	FIELD(state, CommandState, "")
+	FIELD(attempts, uint, "how often a handler was started")
+
 TYPE(MessageHeader, "")
 	FIELD(id, text, "")
 	FIELD(number, uint, "the sequence number on this node")
@@ -25,6 +31,7 @@ TYPE(MessageHeader, "")
 	FIELD(delivered_at, Time|null, "when this node learned of the delivery")
 	FIELD(read_at, Time|null, "when this node learned that it was read")
 	OPTIONAL(delayed, text, "`receiver_full` while the recipient's queue is full")
+	OPTIONAL(command, CommandStatus, "for a message with a topic; on the sender, as the recipient last reported it")
 
 TYPE(ListedMessage, "")
 	INCLUDE(MessageHeader)
@@ -34,6 +41,8 @@ TYPE(WholeMessage, "")
 	INCLUDE(MessageHeader)
 	OPTIONAL(body, text, "")
 	OPTIONAL(body_base64, text, "instead of `body`, for binary data")
+	OPTIONAL(stdout_base64, text, "in a failure report: the handler's standard output, unless the body has exactly that")
+	OPTIONAL(stderr_base64, text, "in a handler's result: its standard error")
 	FIELD(signed_by, Id|null, "the signer, if it is a currently valid admin")
 
 TYPE(SentMessage, "")
@@ -108,8 +117,11 @@ RESULT(msg.start, "")
 	FIELD(file, Attachment|null, "")
 
 RESULT_IS(msg.finish, Changed,
-	"Sends the reply or the [report](../internals/messages.proto). Then marks the message as `read` if "
-	"`exit_code` is 0, and otherwise as `dead` unless `retry` is set.")
+	"Sends the reply or the [report](../internals/messages.proto). The same transaction marks the "
+	"message as `read` if `exit_code` is 0, and otherwise as `dead` unless `retry` is set.")
+
+RESULT(msg.refresh, "Updates `command` of the delivered commands, and ignores other messages. Waits up to 2 s.")
+	FIELD(unconfirmed, [PeerRef], "recipients that did not report a state")
 
 TYPE(PeerQueue, "")
 	FIELD(peer_id, Id, "")
@@ -131,13 +143,14 @@ RESULT_IS(msg.retry, Changed,
 	"Applies to `dead` messages. Fails with `unsupported` if one has expired or was cancelled.")
 
 RESULT(msg.cancel,
-	"[Withdraws](../guides/messages.md#withdraw-a-message) a `pending` or `held` message. Waits up to 30 s for "
-	"the mailbox nodes.")
-	FIELD(changed, bool, "always true")
+	"[Withdraws](../guides/messages.md#withdraw-a-message) a `pending` or `held` message, or a `waiting` command. "
+	"Waits up to 30 s for the mailbox nodes, and 10 s for the recipient. Fails with `not_found` if it is too late.")
+	FIELD(changed, bool, "false if the recipient had already withdrawn the command")
 	FIELD(id, text, "")
 	FIELD(peer_id, Id, "")
 	FIELD(may_have_arrived, bool, "")
 	FIELD(unconfirmed, [PeerRef], "mailbox nodes that may still have a copy")
+	OPTIONAL(command, CommandStatus, "if the command has reached its recipient")
 
 RESULT_IS(msg.drop, Changed, "Applies to `dead` messages.")
 

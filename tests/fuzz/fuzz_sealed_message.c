@@ -51,7 +51,7 @@ static void check_summary(struct bytes in)
 
 	s.count = 1;
 	if (summary_parse_response(in, &s) == 0)
-		CHECK(s.entries[0].state <= SUMMARY_CLOSED);
+		CHECK(s.entries[0].state <= SUMMARY_CLOSED && s.entries[0].command.state < COMMAND_STATE_COUNT);
 	if (summary_parse_request(in, &s))
 		return;
 	summary_encode_response(&response, &s);

@@ -1038,6 +1038,15 @@ export interface ServiceChange {
 
 export type MessageState = 'pending' | 'held' | 'delivered' | 'read' | 'dead';
 
+export type CommandState = 'waiting' | 'running' | 'interrupted' | 'retrying' | 'done' | 'failed' | 'rejected' | 'withdrawn';
+
+/** The state of a command on its recipient. */
+export interface CommandStatus {
+	state: CommandState;
+	/** how often a handler was started */
+	attempts: number;
+}
+
 export interface MessageHeader {
 	id: string;
 	/** the sequence number on this node */
@@ -1064,6 +1073,8 @@ export interface MessageHeader {
 	read_at: Time | null;
 	/** `receiver_full` while the recipient's queue is full */
 	delayed?: string;
+	/** for a message with a topic; on the sender, as the recipient last reported it */
+	command?: CommandStatus;
 	name?: string;
 }
 
@@ -1093,6 +1104,8 @@ export interface ListedMessage {
 	read_at: Time | null;
 	/** `receiver_full` while the recipient's queue is full */
 	delayed?: string;
+	/** for a message with a topic; on the sender, as the recipient last reported it */
+	command?: CommandStatus;
 	/** the beginning of the body; null if that is not text */
 	preview: string | null;
 	name?: string;
@@ -1124,9 +1137,15 @@ export interface WholeMessage {
 	read_at: Time | null;
 	/** `receiver_full` while the recipient's queue is full */
 	delayed?: string;
+	/** for a message with a topic; on the sender, as the recipient last reported it */
+	command?: CommandStatus;
 	body?: string;
 	/** instead of `body`, for binary data */
 	body_base64?: string;
+	/** in a failure report: the handler's standard output, unless the body has exactly that */
+	stdout_base64?: string;
+	/** in a handler's result: its standard error */
+	stderr_base64?: string;
 	/** the signer, if it is a currently valid admin */
 	signed_by: Id | null;
 	name?: string;
@@ -1341,6 +1360,8 @@ export interface FileOffer {
 	read_at: Time | null;
 	/** `receiver_full` while the recipient's queue is full */
 	delayed?: string;
+	/** for a message with a topic; on the sender, as the recipient last reported it */
+	command?: CommandStatus;
 	/** the beginning of the body; null if that is not text */
 	preview: string | null;
 	file: Transfer;
@@ -1946,18 +1967,24 @@ export interface Results {
 		file: Attachment | null;
 	};
 	'msg.finish': Changed;
+	'msg.refresh': {
+		/** recipients that did not report a state */
+		unconfirmed: PeerRef[];
+	};
 	'msg.queue': {
 		peers: PeerQueue[];
 	};
 	'msg.retry': Changed;
 	'msg.cancel': {
-		/** always true */
+		/** false if the recipient had already withdrawn the command */
 		changed: boolean;
 		id: string;
 		peer_id: Id;
 		may_have_arrived: boolean;
 		/** mailbox nodes that may still have a copy */
 		unconfirmed: PeerRef[];
+		/** if the command has reached its recipient */
+		command?: CommandStatus;
 		name?: string;
 	};
 	'msg.drop': Changed;

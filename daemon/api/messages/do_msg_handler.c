@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* msg.start and msg.finish: count the attempts of a handler, report its result, and keep its dead letters. */
+/* msg.start and msg.finish: store the start and the result of a handler, and keep its dead letters. */
 #include <stdlib.h>
 
 #include "daemon/api/dispatch.h"
@@ -21,18 +21,10 @@ struct handling {
 	struct message_clients *box;
 	struct messenger *messenger;
 	int64_t number;
-	struct outcome outcome;
 	struct peer_id from;
-	struct buf output;
 	struct command_file file;
 	unsigned pages;
 };
-
-static void handling_free(struct handling *h)
-{
-	buf_deinit(&h->output);
-	free(h);
-}
 
 /* Ends the call if `err` is set or its client is gone. */
 static bool end_on_error(struct handling *h, int err)
@@ -43,49 +35,46 @@ static bool end_on_error(struct handling *h, int err)
 		ticket_fail(h->ticket, RPC_ERR_NOT_FOUND, "this node has no unread message with that number");
 	else
 		ticket_fail(h->ticket, RPC_ERR_STORAGE, NULL);
-	handling_free(h);
+	free(h);
 	return true;
 }
 
-static struct answer *load_command(struct call *c, struct handling *take_h, msgdb_fn *fn)
+static struct answer *read_number(struct call *c, int64_t *ret)
 {
-	struct msgdb_query q = {.what = MSGDB_FIND_ONE, .limit = 1};
 	struct answer *answer = call_require_messaging(c);
-	uint64_t number;
+	uint64_t number = 0;
 
 	if (!answer)
 		answer = call_uint(c, "number", 1, INT64_MAX, 0, &number);
-	if (answer) {
-		handling_free(take_h);
-		return answer;
-	}
-	q.before = take_h->number = (int64_t)number;
-	take_h->messenger = call_node(c)->messenger;
-	take_h->box = call_client(c)->control->message_clients;
-	answer = call_later(c, &take_h->ticket);
-	msgdb_find(messenger_db(take_h->messenger), &q, fn, take_h);
+	*ret = (int64_t)number;
 	return answer;
 }
 
-static int read_command(struct handling *h, const struct msgdb_result *a, struct message *ret)
+static struct handling *handling_new(struct call *c, int64_t number)
+{
+	struct handling *h = xcalloc(1, sizeof(*h));
+
+	h->number = number;
+	h->messenger = call_node(c)->messenger;
+	h->box = call_client(c)->control->message_clients;
+	return h;
+}
+
+static int read_command(const struct msgdb_result *a, struct message *ret)
 {
 	if (a->err)
 		return a->err;
 	if (a->rows[0].is_out || a->rows[0].state != MSGDB_DELIVERED || message_parse(a->rows[0].raw, ret))
 		return P2P_ERR_NOT_FOUND;
-	h->outcome.id = ret->id;
-	h->outcome.attempt = a->rows[0].tries;
-	h->from = ret->from;
 	return 0;
 }
 
-static void mark_command(struct handling *h, enum msgdb_state state, msgdb_fn *fn)
+/* For the result of an event. A command that refuses it is finished or withdrawn. */
+static int read_changed_command(const struct msgdb_result *a, struct message *ret)
 {
-	const struct msgdb_mark mark = {.id = h->outcome.id, .only_from = MSGDB_DELIVERED, .state = state,
-		.tries = h->outcome.attempt, .why = state == MSGDB_DEAD ? MESSAGE_HANDLER_FAILED : MESSAGE_NONE,
-		.now_ms = messenger_unix_ms(h->messenger)};
+	const int err = read_command(a, ret);
 
-	msgdb_mark(messenger_db(h->messenger), &mark, fn, h);
+	return !err && !a->is_new ? P2P_ERR_NOT_FOUND : err;
 }
 
 /* ---- msg.start ---- */
@@ -107,22 +96,32 @@ static json_t *serialize_file(const struct handling *h)
 static void answer_start(struct handling *h, unsigned attempt)
 {
 	ticket_ok(h->ticket, json_pack("{s:I, s:o}", "attempt", (json_int_t)attempt, "file", serialize_file(h)));
-	handling_free(h);
+	free(h);
+}
+
+/* The client still holds a command that was withdrawn after it took it, and will not mention it again. */
+static bool end_if_refused(struct handling *h, const struct msgdb_result *a, int err)
+{
+	struct message m;
+
+	if (err == P2P_ERR_NOT_FOUND && a->count && ticket_is_wanted(h->ticket) && !message_parse(a->rows[0].raw, &m))
+		message_clients_release(h->box, &m.id);
+	return end_on_error(h, err);
 }
 
 static void on_attempt_counted(void *arg, const struct msgdb_result *a)
 {
 	struct handling *h = arg;
+	struct message m;
 
-	if (!end_on_error(h, a->err))
-		answer_start(h, h->outcome.attempt);
+	if (!end_if_refused(h, a, read_changed_command(a, &m)))
+		answer_start(h, a->rows[0].command.attempts);
 }
 
 /* The count is stored before the handler runs, so it also limits a handler that crashes or reboots the machine. */
 static void count_attempt(struct handling *h)
 {
-	h->outcome.attempt++;
-	mark_command(h, MSGDB_DELIVERED, on_attempt_counted);
+	messenger_apply_event(h->messenger, h->number, COMMAND_ON_START, NULL, on_attempt_counted, h);
 }
 
 static void search_offers(struct handling *h, int64_t before);
@@ -169,8 +168,9 @@ static void on_command_to_start(void *arg, const struct msgdb_result *a)
 	struct handling *h = arg;
 	struct message m = {0};
 
-	if (end_on_error(h, read_command(h, a, &m)))
+	if (end_if_refused(h, a, read_command(a, &m)))
 		return;
+	h->from = m.from;
 	if (command_file_init(&h->file, &m))
 		search_offers(h, 0);
 	else
@@ -179,7 +179,16 @@ static void on_command_to_start(void *arg, const struct msgdb_result *a)
 
 struct answer *do_MSG_START(struct call *c)
 {
-	return load_command(c, xcalloc(1, sizeof(struct handling)), on_command_to_start);
+	struct msgdb_query q = {.what = MSGDB_FIND_ONE, .limit = 1};
+	struct answer *answer = read_number(c, &q.before);
+	struct handling *h;
+
+	if (answer)
+		return answer;
+	h = handling_new(c, q.before);
+	answer = call_later(c, &h->ticket);
+	msgdb_find(messenger_db(h->messenger), &q, on_command_to_start, h);
+	return answer;
 }
 
 /* ---- msg.finish ---- */
@@ -188,95 +197,66 @@ static void on_finished(void *arg, const struct msgdb_result *a)
 {
 	struct handling *h = arg;
 	char id[MESSAGE_ID_TEXT_SIZE];
+	struct message m = {0};
+	const int err = read_changed_command(a, &m);
+	const enum command_state state = err ? COMMAND_UNKNOWN : a->rows[0].command.state;
 
-	if (!a->err && h->outcome.state == OUTCOME_FAILED)
-		log_info("MESSAGE", "message_dead", kv_text("id", message_id_text(&h->outcome.id, id)),
-			kv_peer("peer_id", &h->from), kv_text("reason", message_refusal_name(MESSAGE_HANDLER_FAILED)));
-	if (end_on_error(h, a->err))
+	if (state == COMMAND_FAILED)
+		log_info("MESSAGE", "message_dead", kv_text("id", message_id_text(&m.id, id)),
+			kv_peer("peer_id", &m.from), kv_text("reason", message_refusal_name(MESSAGE_HANDLER_FAILED)));
+	if (end_on_error(h, err))
 		return;
-	if (h->outcome.state != OUTCOME_RETRYING)
-		message_clients_release(h->box, &h->outcome.id);
-	ticket_ok(h->ticket, json_pack("{s:b}", "changed", a->is_new));
-	handling_free(h);
+	if (command_is_final(state))
+		message_clients_release(h->box, &m.id);
+	ticket_ok(h->ticket, json_pack("{s:b}", "changed", command_is_final(state)));
+	free(h);
 }
 
-/* The report is stored first. A crash in between repeats the attempt, but never hides its result. If the queue to
- * the sender is full, the report is dropped: otherwise the handler would run again and again. */
-static void on_report_queued(void *arg, int err, const struct message_id *id)
+static struct answer *read_output(struct call *c, const char *param, size_t max, struct buf *ret)
 {
-	struct handling *h = arg;
+	const char *coded = call_text(c, param);
 
-	(void)id;
-	if (end_on_error(h, err == P2P_ERR_FULL ? 0 : err))
-		return;
-	switch (h->outcome.state) {
-	case OUTCOME_OK: messenger_mark_read(h->messenger, &h->outcome.id, on_finished, h); break;
-	case OUTCOME_FAILED: mark_command(h, MSGDB_DEAD, on_finished); break;
-	case OUTCOME_RETRYING: on_finished(h, &(struct msgdb_result){0}); break;
+	if (coded && (text_unbase64(ret, bytes_str(coded)) || ret->len > max))
+		return call_refuse_param(c, param, "must be at most %zu bytes in base64", max);
+	return NULL;
+}
+
+/* The result goes to the database at once and in one request, so it is stored even if the client is gone by then. */
+static struct answer *store_result(struct call *c, int64_t number, struct outcome *o)
+{
+	struct handling *h = handling_new(c, number);
+	struct answer *answer = call_later(c, &h->ticket);
+	enum command_event event = COMMAND_ON_SUCCESS;
+
+	if (o->exit_code) {
+		o->state = call_flag(c, "retry") ? OUTCOME_RETRYING : OUTCOME_FAILED;
+		event = call_flag(c, "retry") ? COMMAND_ON_FAILURE : COMMAND_ON_LAST_FAILURE;
 	}
-}
-
-static void on_command_to_finish(void *arg, const struct msgdb_result *a)
-{
-	struct handling *h = arg;
-	struct message m = {0}, report;
-	struct buf body = BUF_INIT;
-	bool is_due;
-	int err = 0;
-
-	if (end_on_error(h, read_command(h, a, &m)))
-		return;
-	h->outcome.output = buf_bytes(&h->output);
-	if (h->outcome.attempt == 0)
-		h->outcome.attempt = 1; /* the client did not call msg.start */
-	is_due = outcome_make_message(&m, &h->outcome, &body, &report);
-	if (is_due)
-		err = messenger_send(h->messenger, &report, MESSAGE_LIFE_MS_DEFAULT, false, on_report_queued, h);
-	if (!is_due || err)
-		on_report_queued(h, err, NULL);
-	buf_deinit(&body);
+	messenger_apply_event(h->messenger, number, event, o, on_finished, h);
+	return answer;
 }
 
 struct answer *do_MSG_FINISH(struct call *c)
 {
-	const char *coded = call_text(c, "output_base64");
-	struct buf output = BUF_WITH_MAX(MESSAGE_BODY_MAX + 3); /* base64 is decoded in groups of three bytes */
-	uint64_t code;
+	struct buf output = BUF_INIT, errors = BUF_INIT; /* bounded by the size of a request */
+	uint64_t code = 0;
+	int64_t number = 0;
 	struct answer *answer = call_uint(c, "exit_code", 0, 255, 0, &code);
-	struct handling *h;
 
-	if (!answer && coded && (text_unbase64(&output, bytes_str(coded)) || output.len > MESSAGE_BODY_MAX))
-		answer = call_refuse_param(c, "output_base64", "must be at most %d bytes in base64", MESSAGE_BODY_MAX);
-	if (answer) {
-		buf_deinit(&output);
-		return answer;
-	}
-	h = xcalloc(1, sizeof(*h));
-	h->output = output;
-	h->outcome.exit_code = (unsigned)code;
-	h->outcome.state = code == 0 ? OUTCOME_OK : call_flag(c, "retry") ? OUTCOME_RETRYING : OUTCOME_FAILED;
-	return load_command(c, h, on_command_to_finish);
-}
-
-/* ---- rejected commands ---- */
-
-static void ignore_result(void *arg, int err, const struct message_id *id)
-{
-	(void)arg;
-	(void)err;
-	(void)id;
-}
-
-void report_rejected_command(const struct control_node *n, const struct message *command, const char *why)
-{
-	const struct outcome o = {.id = command->id, .state = OUTCOME_FAILED, .exit_code = OUTCOME_NOT_RUN,
-		.output = bytes_str(why)};
-	struct buf body = BUF_INIT;
-	struct message report;
-
-	if (core_is_member(n->core, &command->from) && outcome_make_message(command, &o, &body, &report))
-		(void)messenger_send(n->messenger, &report, MESSAGE_LIFE_MS_DEFAULT, true, ignore_result, NULL);
-	buf_deinit(&body);
+	if (!answer)
+		answer = read_output(c, "output_base64", (size_t)MESSAGE_BODY_MAX, &output);
+	if (!answer)
+		answer = read_output(c, "stderr_base64", OUTCOME_ERRORS_MAX, &errors);
+	if (!answer)
+		answer = read_number(c, &number);
+	if (!answer)
+		answer = store_result(c, number,
+			&(struct outcome){.exit_code = (unsigned)code,
+				.output = buf_bytes(&output),
+				.errors = buf_bytes(&errors)});
+	buf_deinit(&output);
+	buf_deinit(&errors);
+	return answer;
 }
 
 /* ---- dead letters ---- */

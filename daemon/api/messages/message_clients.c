@@ -30,6 +30,7 @@ struct claim {
 	struct message_id id;
 	int64_t number;
 	const struct client *client;
+	bool is_command;
 	mono_t until;
 	UT_hash_handle hh; /* in message_clients.by_id */
 };
@@ -46,8 +47,10 @@ struct take_call {
 	struct peer_id *from;
 	size_t from_count;
 	bool holds;
+	bool defers_start; /* the client calls msg.start before it acts on a message */
 	mono_t until;
 	bool is_querying;      /* a database query is running */
+	bool is_taking;        /* that query marks its results as running */
 	bool must_requery;      /* a message may have arrived or been skipped meanwhile */
 	struct timer timer;
 };
@@ -114,6 +117,7 @@ static void claim_message(struct take_call *k, const struct message_id *id, int6
 	t->id = *id;
 	t->number = number;
 	t->client = k->client;
+	t->is_command = command_is_topic(bytes_str(k->topic));
 	t->until = k->holds ? MONO_NEVER : mono_add_ms(now(k->owner), MESSAGE_CLAIM_MS);
 	list_append(&k->owner->claims, &t->node);
 	HASH_ADD(hh, k->owner->by_id, id, sizeof(t->id), t);
@@ -145,16 +149,33 @@ static bool accepts_sender(const struct take_call *k, const struct message *m)
 }
 
 /* Marks the message as read, so that no client acts on it later. */
-static void reject_message(const struct take_call *k, const struct message *m)
+static void reject_message(const struct take_call *k, const struct message *m, int64_t number)
 {
-	const struct msgdb_mark mark = {.id = m->id, .state = MSGDB_READ, .now_ms = m->created_ms};
+	const struct control_node *n = k->owner->control->node;
+	const struct outcome outcome = {.state = OUTCOME_FAILED,
+		.exit_code = OUTCOME_NOT_RUN,
+		.output = bytes_str(k->admins ? "the command is not signed by an admin"
+					      : "the handler does not accept this sender")};
+	const bool is_reported = k->topic[0] && core_is_member(n->core, &m->from);
 
 	log_warn("MESSAGE", "message_refused", kv_peer("peer_id", &m->from), kv_text("topic", k->topic),
 		kv_text("reason", k->admins ? "not_signed_by_an_admin" : "sender_not_wanted"));
-	msgdb_mark(messenger_db(k->owner->control->node->messenger), &mark, NULL, NULL);
-	if (k->topic[0])
-		report_rejected_command(k->owner->control->node, m, k->admins ? "the command is not signed by an admin"
-			: "the handler does not accept this sender");
+	messenger_apply_event(n->messenger, number, COMMAND_ON_REJECT, is_reported ? &outcome : NULL, NULL, NULL);
+}
+
+static void interrupt_command(const struct message_clients *b, int64_t number)
+{
+	messenger_apply_event(b->control->node->messenger, number, COMMAND_ON_INTERRUPT, NULL, NULL, NULL);
+}
+
+/* The query has marked these commands as running, but its client is gone. */
+static void interrupt_unclaimed(const struct message_clients *b, const struct msgdb_result *a)
+{
+	struct message m;
+
+	for (size_t i = 0; i < a->count; i++)
+		if (message_parse(a->rows[i].raw, &m) == 0 && !find_claim(b, &m.id))
+			interrupt_command(b, a->rows[i].number);
 }
 
 /* Waits for a new message, or for a claim to expire. */
@@ -184,6 +205,8 @@ static void on_unread(void *arg, const struct msgdb_result *a)
 	size_t count = 0;
 
 	k->is_querying = false;
+	if (k->owner && k->is_taking && !ticket_is_wanted(k->ticket))
+		interrupt_unclaimed(k->owner, a);
 	if (!k->owner || a->err || !ticket_is_wanted(k->ticket)) {
 		finish_take(k, NO_MESSAGES); /* a storage error is reported by msg.send */
 		return;
@@ -198,7 +221,7 @@ static void on_unread(void *arg, const struct msgdb_result *a)
 			continue;
 		}
 		if (!accepts_sender(k, &m)) {
-			reject_message(k, &m);
+			reject_message(k, &m, a->rows[i].number);
 			k->must_requery = true;
 			continue;
 		}
@@ -216,6 +239,12 @@ static void on_unread(void *arg, const struct msgdb_result *a)
 	buf_deinit(&result);
 }
 
+/* A command must be marked on disk before such a client gets it. Otherwise it could still be withdrawn. */
+static bool will_act_at_once(const struct take_call *k)
+{
+	return !k->defers_start && command_is_topic(bytes_str(k->topic)) && ticket_is_wanted(k->ticket);
+}
+
 static void query_unread(struct take_call *k)
 {
 	int64_t taken[MESSAGE_CLAIMS_MAX];
@@ -230,7 +259,14 @@ static void query_unread(struct take_call *k)
 		if (!mono_reached(t->until, now(k->owner)))
 			taken[q.skip_count++] = t->number;
 	}
+	if (will_act_at_once(k) && q.limit > MESSAGE_CLAIMS_MAX - k->owner->claim_count)
+		q.limit = MESSAGE_CLAIMS_MAX - k->owner->claim_count; /* marks only what the client can get */
+	if (q.limit == 0) {
+		wait_more(k);
+		return;
+	}
 	k->is_querying = true;
+	k->is_taking = q.takes = will_act_at_once(k);
 	msgdb_find(messenger_db(k->owner->control->node->messenger), &q, on_unread, k);
 }
 
@@ -279,6 +315,7 @@ struct answer *do_MSG_TAKE(struct call *c)
 	k->client = call_client(c);
 	k->limit = (size_t)limit;
 	k->holds = call_flag(c, "hold");
+	k->defers_start = call_flag(c, "defer_start");
 	k->until = mono_add_ms(now(b), (int64_t)wait_ms);
 	k->timer = TIMER(on_timer, k);
 	if (topic)
@@ -334,11 +371,16 @@ void message_clients_disconnect(struct control *c, const struct client *client)
 
 	if (!c->message_clients)
 		return;
-	list_each (node, &c->message_clients->claims)
-		if (list_entry(node, struct claim, node)->client == client) {
-			release_claim(c->message_clients, list_entry(node, struct claim, node));
-			any = true;
-		}
+	list_each (node, &c->message_clients->claims) {
+		struct claim *t = list_entry(node, struct claim, node);
+
+		if (t->client != client)
+			continue;
+		if (t->is_command)
+			interrupt_command(c->message_clients, t->number);
+		release_claim(c->message_clients, t);
+		any = true;
+	}
 	list_each (node, &c->message_clients->take_calls) {
 		struct take_call *k = list_entry(node, struct take_call, node);
 

@@ -59,8 +59,6 @@ void revive_dead_letter(struct messenger *m, const struct message_id *id, enum m
 	message_action_fn *if_outgoing, msgdb_fn *fn, void *arg);
 /* Makes the waiting calls of msg.take look for unread messages again. */
 void message_clients_wake(struct message_clients *b);
-/* Tells a member that waits for the result of `command` that it was not run. */
-void report_rejected_command(const struct control_node *n, const struct message *command, const char *why);
 
 /* Reads `kind`, `mtime_s` and `mtime_ns` for the file `name`. Returns NULL, or the answer that refuses them. */
 struct answer *call_file_attributes(struct call *c, const char *name, struct file_attributes *ret);

@@ -123,6 +123,20 @@ static void put_message(struct buf *out, const struct message *m, const struct m
 	put_id(out, ",\"group\":", m->has_group ? &m->group : NULL);
 	put_time(out, ",\"delivered_at\":", row->delivered_ms);
 	put_time(out, ",\"read_at\":", row->read_ms);
+	if (row->command.state == COMMAND_UNKNOWN || !command_is_topic(m->topic))
+		return;
+	put_text(out, ",\"command\":{\"state\":", command_state_name(row->command.state));
+	put_int(out, ",\"attempts\":", row->command.attempts);
+	(void)buf_put_str(out, "}");
+}
+
+static void put_base64(struct buf *out, const char *key, struct bytes data)
+{
+	if (data.len == 0)
+		return;
+	(void)buf_printf(out, ",\"%s\":\"", key);
+	(void)text_base64(out, data);
+	(void)buf_put_str(out, "\"");
 }
 
 static void put_whole(
@@ -130,6 +144,8 @@ static void put_whole(
 {
 	put_message(out, m, row);
 	put_body(out, m->body);
+	put_base64(out, "stdout_base64", m->output);
+	put_base64(out, "stderr_base64", m->errors);
 	put_peer(out, ",\"signed_by\":", signer);
 }
 

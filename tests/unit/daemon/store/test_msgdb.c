@@ -276,11 +276,11 @@ static void summaries_correct_and_settle_messages(void **state)
 	assert_int_equal(s.count, 1);
 	/* A peer learns nothing about the messages of another peer. */
 	assert_ok(put(2, false, &bob, ""));
-	msgdb_get_states(msgdb, &eve, &s, on_answer, NULL);
+	msgdb_get_states(msgdb, &eve, &s, NOW_MS, on_answer, NULL);
 	await();
 	assert_int_equal(s.entries[0].state, SUMMARY_MISSING);
 	assert_ok(mark(2, false, MSGDB_READ)); /* discarded, not read by a client */
-	msgdb_get_states(msgdb, &bob, &s, on_answer, NULL);
+	msgdb_get_states(msgdb, &bob, &s, NOW_MS, on_answer, NULL);
 	await();
 	assert_int_equal(s.entries[0].state, SUMMARY_CLOSED);
 }

@@ -207,11 +207,14 @@ static void message(struct rng *rng, struct texts *t)
 		v.body = bytes_of(body, 1 + rng_below(rng, sizeof(body)));
 	else
 		v.read = bytes_of(ids, sizeof(ids));
+	v.attempt = 1 + (unsigned)rng_below(rng, 1000);
+	v.output = bytes_of(body, 1 + rng_below(rng, sizeof(body)));
+	v.errors = bytes_of(ids, 1 + rng_below(rng, sizeof(ids)));
 	/* message_sign() appends the signature later; test_message.c covers it. */
 	assert_filled(v, FIELD(id), FIELD(from), FIELD(to), FIELD(topic), FIELD(type), FIELD(body),
 		FIELD(created_ms), FIELD(expires_ms), FIELD(has_group), FIELD(group), FIELD(is_reply),
-		FIELD(in_reply_to), FIELD(wants_receipt), FIELD(read), LOCAL_FIELD(is_signed),
-		LOCAL_FIELD(before_signature), LOCAL_FIELD(proof), LOCAL_FIELD(sig));
+		FIELD(in_reply_to), FIELD(wants_receipt), FIELD(read), FIELD(attempt), FIELD(output), FIELD(errors),
+		LOCAL_FIELD(is_signed), LOCAL_FIELD(before_signature), LOCAL_FIELD(proof), LOCAL_FIELD(sig));
 	assert_ok(message_encode(&t->meant, &v));
 	assert_ok(message_parse(buf_bytes(&t->meant), &w));
 	assert_true(message_id_eq(&v.id, &w.id) && peer_id_eq(&v.from, &w.from) && peer_id_eq(&v.to, &w.to));
@@ -222,6 +225,9 @@ static void message(struct rng *rng, struct texts *t)
 	assert_bytes(v.type, w.type);
 	assert_bytes(v.body, w.body);
 	assert_bytes(v.read, w.read);
+	assert_int_equal(v.attempt, w.attempt);
+	assert_bytes(v.output, w.output);
+	assert_bytes(v.errors, w.errors);
 	assert_ok(message_encode(&t->read, &w));
 }
 

@@ -33,6 +33,35 @@ static void a_failure_is_never_sent_as_a_reply(void **state)
 	buf_deinit(&body);
 }
 
+static void the_largest_outputs_fit_into_one_message(void **state)
+{
+	static const uint8_t text[MESSAGE_BODY_MAX];
+	const struct peer_id longest = {.len = sizeof(longest.at)};
+	const struct message command = {.from = longest, .wants_receipt = true};
+
+	(void)state;
+	for (unsigned code = 0; code < 2; code++) {
+		const struct outcome o = {.state = code ? OUTCOME_FAILED : OUTCOME_OK, .exit_code = code, .attempt = 3,
+			.output = bytes_of(text, sizeof(text)), .errors = bytes_of(text, OUTCOME_ERRORS_MAX)};
+		struct buf body = BUF_INIT, raw = BUF_INIT;
+		struct command_status status;
+		struct message_id id;
+		struct message m;
+
+		assert_true(outcome_make_message(&command, &o, &body, &m));
+		m.from = longest;
+		m.created_ms = 1;
+		m.expires_ms = 1 + MESSAGE_LIFE_MS_DEFAULT;
+		assert_ok(message_encode(&raw, &m));
+		assert_true(m.errors.len >= 3072);
+		assert_true(outcome_read_status(&m, &id, &status));
+		assert_int_equal(status.state, code ? COMMAND_FAILED : COMMAND_DONE);
+		assert_int_equal(status.attempts, 3);
+		buf_deinit(&body);
+		buf_deinit(&raw);
+	}
+}
+
 static void malformed_reports_are_refused(void **state)
 {
 	static const char *const bad[] = {"", "ok", "ok exit=1 attempt=1 id=" ID "\n",
@@ -107,6 +136,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_failure_is_never_sent_as_a_reply),
+		cmocka_unit_test(the_largest_outputs_fit_into_one_message),
 		cmocka_unit_test(malformed_reports_are_refused),
 		cmocka_unit_test(the_backoff_doubles_up_to_a_minute),
 		cmocka_unit_test(a_name_means_the_last_offer_before_the_command),

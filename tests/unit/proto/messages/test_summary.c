@@ -58,15 +58,19 @@ static void a_full_page_survives_encoding(void **state)
 
 	(void)state;
 	sent.count = SUMMARY_IDS_MAX;
+	sent.has_commands = sent.withdraws = true;
 	for (size_t i = 0; i < sent.count; i++)
 		sent.entries[i].id.at[15] = (uint8_t)i;
 	summary_encode_request(&text, &sent);
 	assert_true(text.len < summary_limits.bytes_max);
 	assert_ok(summary_parse_request(buf_bytes(&text), &received));
-	for (size_t i = 0; i < received.count; i++)
+	for (size_t i = 0; i < received.count; i++) {
 		received.entries[i].state = (enum summary_state)(i % (SUMMARY_CLOSED + 1));
+		received.entries[i].command = (struct command_status){i % COMMAND_STATE_COUNT, INT32_MAX};
+	}
 	buf_reset(&text);
 	summary_encode_response(&text, &received);
+	assert_true(text.len < summary_limits.bytes_max);
 	assert_ok(summary_parse_response(buf_bytes(&text), &sent));
 	assert_memory_equal(&sent, &received, sizeof(sent));
 	buf_deinit(&text);
@@ -84,6 +88,8 @@ static void bad_input_never_causes_a_resend(void **state)
 	assert_int_equal(summary_parse_response(BYTES_LIT("{\"states\":[0]}"), &s), P2P_ERR_INVALID);
 	assert_ok(summary_parse_response(BYTES_LIT("{\"states\":[\"archived\"]}"), &s));
 	assert_int_equal(s.entries[0].state, SUMMARY_STORED);
+	assert_false(s.has_commands);
+	assert_int_equal(s.entries[0].command.state, COMMAND_UNKNOWN);
 }
 
 int main(void)

@@ -1,0 +1,255 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* msgdb_commands.c: stores the states of commands (proto/messages/command.h), on the database thread.
+ *
+ * Earlier releases know only the state of the message, and may have changed it since the column `command` was written.
+ * msg.read and msg.retry do the same. So the message's state decides whether a command is finished. */
+#include <stdlib.h>
+
+#include "daemon/store/msgdb_private.h"
+#include "proto/base/err.h"
+
+_Static_assert(COMMAND_RUNNING == 2 && COMMAND_INTERRUPTED == 3 && COMMAND_FAILED == 6, "as in the SQL statements");
+
+static struct command_status derive_incoming(const struct msgdb_row *row, enum command_state stored)
+{
+	struct command_status s = {stored, row->tries};
+
+	if (s.state == COMMAND_UNKNOWN)
+		s.state = s.attempts ? COMMAND_INTERRUPTED : COMMAND_WAITING;
+	if (row->state == MSGDB_DELIVERED)
+		(void)command_apply(&s, COMMAND_ON_REVIVE);
+	else if (row->state == MSGDB_DEAD)
+		(void)command_apply(&s, COMMAND_ON_LAST_FAILURE);
+	else
+		(void)command_apply(&s, COMMAND_ON_READ);
+	return s;
+}
+
+struct command_status msgdb_read_command(const struct msgdb_row *row, sqlite3_stmt *st, int column)
+{
+	const int64_t value = sqlite3_column_int64(st, column);
+	const enum command_state stored =
+		value > 0 && value < COMMAND_STATE_COUNT ? (enum command_state)value : COMMAND_UNKNOWN;
+	struct command_status s = {stored, (unsigned)sqlite3_column_int(st, column + 1)};
+
+	if (!row->is_out) {
+		const unsigned counted = s.attempts;
+
+		s = derive_incoming(row, stored);
+		if (command_is_final(s.state) && s.attempts == 0)
+			s.attempts = counted; /* marking a message as read clears `tries` */
+	} else if (row->state == MSGDB_READ) {
+		(void)command_apply(&s, COMMAND_ON_READ);
+	}
+	return s;
+}
+
+/* Reads the row that `st` finds into the empty result of `j`. */
+static int load_row(struct msgdb_job *j, sqlite3_stmt *st, struct message *ret)
+{
+	int rc = msgdb_collect_rows(j, st, 1);
+
+	if (rc != SQLITE_OK)
+		return rc;
+	if (j->result.count == 0 || message_parse(j->rows[0].raw, ret))
+		j->result.err = P2P_ERR_NOT_FOUND;
+	return SQLITE_OK;
+}
+
+static int load_by_number(struct msgdb_conn *db, struct msgdb_job *j, int64_t number, struct message *ret)
+{
+	sqlite3_stmt *st = msgdb_get_statement(db, MSGDB_SQL_ROW);
+
+	(void)sqlite3_bind_int64(st, 1, number);
+	return load_row(j, st, ret);
+}
+
+static int load_by_id(
+	struct msgdb_conn *db, struct msgdb_job *j, const struct message_id *id, bool is_out, struct message *ret)
+{
+	sqlite3_stmt *st = msgdb_get_statement(db, MSGDB_SQL_FIND);
+
+	msgdb_bind_bytes(st, 1, bytes_of(id->at, sizeof(id->at)));
+	(void)sqlite3_bind_int(st, 2, is_out);
+	return load_row(j, st, ret);
+}
+
+static void release_row(struct msgdb_job *j)
+{
+	free(j->rows);
+	buf_deinit(&j->bytes);
+}
+
+static int write_status(struct msgdb_conn *db, int64_t number, struct command_status s)
+{
+	sqlite3_stmt *st = msgdb_get_statement(db, MSGDB_SQL_SET_COMMAND);
+
+	(void)sqlite3_bind_int64(st, 1, number);
+	(void)sqlite3_bind_int(st, 2, (int)s.state);
+	(void)sqlite3_bind_int64(st, 3, s.attempts);
+	return msgdb_execute(st);
+}
+
+static int write_mark(struct msgdb_conn *db, const struct msgdb_mark *mark)
+{
+	struct msgdb_job j = {.mark = *mark};
+	int rc = msgdb_mark_row(db, &j);
+
+	return rc == SQLITE_OK ? msgdb_flush_rows(db) : rc;
+}
+
+/* ---- the recipient ---- */
+
+/* A withdrawn command is not a dead letter, so that no release can run it again. */
+static struct msgdb_mark make_mark(const struct message *m, struct command_status s, int64_t now_ms)
+{
+	struct msgdb_mark mark = {
+		.id = m->id, .only_from = MSGDB_DELIVERED, .state = MSGDB_DELIVERED, .now_ms = now_ms};
+
+	if (s.state == COMMAND_FAILED) {
+		mark.state = MSGDB_DEAD;
+		mark.why = MESSAGE_HANDLER_FAILED;
+	} else if (command_is_final(s.state)) {
+		mark.state = MSGDB_READ;
+		mark.was_read = s.state == COMMAND_DONE;
+	}
+	mark.tries = mark.state == MSGDB_READ ? 0 : s.attempts;
+	return mark;
+}
+
+static int apply_event(
+	struct msgdb_conn *db, struct msgdb_job *j, const struct message *m, enum command_event event, int64_t now_ms)
+{
+	struct msgdb_row *row = &j->rows[0];
+	struct msgdb_mark mark;
+	int rc;
+
+	if (row->is_out || row->state != MSGDB_DELIVERED)
+		return SQLITE_OK;
+	if (!command_apply(&row->command, event))
+		return SQLITE_OK;
+	j->result.is_new = true;
+	mark = make_mark(m, row->command, now_ms);
+	rc = write_mark(db, &mark);
+	return rc == SQLITE_OK ? write_status(db, row->number, row->command) : rc;
+}
+
+/* If the queue to the sender is full, the report is dropped: otherwise the handler would run again and again. */
+static int put_report(struct msgdb_conn *db, struct msgdb_job *j, const struct message *command)
+{
+	struct msgdb_job put = {.bytes = BUF_INIT};
+	struct outcome outcome = *j->command.outcome;
+	struct buf body = BUF_INIT;
+	struct message report;
+	int rc;
+
+	outcome.id = command->id;
+	outcome.attempt = j->command.event == COMMAND_ON_REJECT ? 0 : j->rows[0].command.attempts;
+	if (outcome_make_message(command, &outcome, &body, &report)) {
+		report.id = j->command.report_id;
+		report.from = command->to;
+		report.created_ms = j->command.now_ms;
+		report.expires_ms = report.created_ms + MESSAGE_LIFE_MS_DEFAULT;
+		(void)message_encode(&put.bytes, &report); /* it appends nothing if it fails */
+	}
+	buf_deinit(&body);
+	if (put.bytes.len == 0)
+		return SQLITE_OK;
+	msgdb_describe_put(&put, true, &report, j->command.now_ms, j->limits);
+	rc = msgdb_put_row(db, &put);
+	if (rc == SQLITE_OK)
+		rc = msgdb_flush_rows(db);
+	j->result.has_report = put.result.is_new;
+	buf_deinit(&put.bytes);
+	return rc;
+}
+
+int msgdb_change_command(struct msgdb_conn *db, struct msgdb_job *j)
+{
+	struct message m = {0};
+	int rc = load_by_number(db, j, j->command.number, &m);
+
+	if (rc != SQLITE_OK || j->result.err)
+		return rc;
+	rc = apply_event(db, j, &m, j->command.event, j->command.now_ms);
+	if (rc != SQLITE_OK || !j->result.is_new)
+		return rc;
+	return j->command.outcome ? put_report(db, j, &m) : SQLITE_OK;
+}
+
+int msgdb_take_commands(struct msgdb_conn *db, struct msgdb_job *j)
+{
+	int rc = SQLITE_OK;
+
+	for (size_t i = 0; i < j->result.count && rc == SQLITE_OK; i++)
+		if (command_apply(&j->rows[i].command, COMMAND_ON_TAKE))
+			rc = write_status(db, j->rows[i].number, j->rows[i].command);
+	return rc;
+}
+
+int msgdb_fill_command(struct msgdb_conn *db, const struct msgdb_job *j, struct summary_entry *e)
+{
+	struct msgdb_job one = {.bytes = BUF_INIT};
+	struct message m = {0};
+	int rc = load_by_id(db, &one, &e->id, false, &m);
+
+	if (rc == SQLITE_OK && !one.result.err && peer_id_eq(&m.from, &j->peer) && command_is_topic(m.topic)) {
+		if (j->summary->withdraws)
+			rc = apply_event(db, &one, &m, COMMAND_ON_WITHDRAW, j->now_ms);
+		e->command = one.rows[0].command;
+	}
+	release_row(&one);
+	return rc;
+}
+
+/* ---- the sender ---- */
+
+int msgdb_mark_sent(struct msgdb_conn *db, struct msgdb_job *j, enum msgdb_route route)
+{
+	int rc = SQLITE_OK;
+
+	for (size_t i = 0; i < j->result.count && rc == SQLITE_OK; i++) {
+		sqlite3_stmt *st = msgdb_get_statement(db, MSGDB_SQL_MARK_SENT);
+		struct message m;
+
+		if (j->rows[i].sent & route)
+			continue;
+		if (message_parse(j->rows[i].raw, &m) || !msgdb_tracks_sending(&m))
+			continue;
+		(void)sqlite3_bind_int64(st, 1, j->rows[i].number);
+		(void)sqlite3_bind_int(st, 2, (int)route);
+		rc = msgdb_execute(st);
+	}
+	return rc;
+}
+
+static int merge_status(struct msgdb_conn *db, const struct msgdb_row *row, const struct message_id *id,
+	struct command_status reported, int64_t now_ms)
+{
+	const struct command_status s = command_merge(row->command, reported);
+	const struct msgdb_mark cancel = {.id = *id,
+		.is_out = true,
+		.only_from = row->state,
+		.state = MSGDB_DEAD,
+		.why = MESSAGE_CANCELLED,
+		.now_ms = now_ms};
+	int rc;
+
+	if (s.state == row->command.state && s.attempts == row->command.attempts)
+		return SQLITE_OK;
+	rc = write_status(db, row->number, s);
+	return rc == SQLITE_OK && s.state == COMMAND_WITHDRAWN ? write_mark(db, &cancel) : rc;
+}
+
+int msgdb_store_reported(
+	struct msgdb_conn *db, const struct msgdb_job *j, const struct message_id *id, struct command_status reported)
+{
+	struct msgdb_job one = {.bytes = BUF_INIT};
+	struct message m = {0};
+	int rc = load_by_id(db, &one, id, true, &m);
+
+	if (rc == SQLITE_OK && !one.result.err && peer_id_eq(&m.to, &j->peer))
+		rc = merge_status(db, &one.rows[0], id, reported, j->now_ms);
+	release_row(&one);
+	return rc;
+}

@@ -1,0 +1,291 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The states of commands on disk. A kill of the daemon is simulated by failing every write from a chosen one on. */
+#include <errno.h>
+#include <stdatomic.h>
+
+#include "tests/lib/seeds.h"
+#include "tests/unit/daemon/store/msgdb_fixture.h"
+
+#define COMMANDS 6
+#define ALIVE    (-1)
+
+static atomic_int writes_left = ALIVE;
+static struct summary summary;
+
+static ssize_t write_until_killed(int fd, const void *data, size_t len, off_t at)
+{
+	if (writes_left == 0) {
+		errno = EIO;
+		return -1;
+	}
+	if (writes_left > 0)
+		writes_left--;
+	return pwrite(fd, data, len, at);
+}
+
+static void restart(void)
+{
+	writes_left = 0; /* it gets no chance to clean up */
+	msgdb_free(msgdb);
+	writes_left = ALIVE;
+	open_db();
+	msgdb_interrupt_commands(msgdb);
+	msgdb_wait_idle(msgdb);
+}
+
+static struct msgdb_row get_row(unsigned n)
+{
+	ask((struct msgdb_query){.what = MSGDB_FIND_ONE, .id = id_of(n), .has_id = true});
+	return answer.rows[0];
+}
+
+/* Returns true if the caller may act on the event. The report of command `n` is message 100 + `n`. */
+static bool apply(unsigned n, int64_t number, enum command_event event)
+{
+	static const struct outcome ok = {.output = {(const uint8_t *)"out", 3}};
+	static const struct outcome failed = {.state = OUTCOME_FAILED, .exit_code = 1};
+	struct msgdb_event e = {.number = number, .event = event, .report_id = id_of(100 + n), .now_ms = NOW_MS};
+
+	if (event == COMMAND_ON_SUCCESS)
+		e.outcome = &ok;
+	if (event == COMMAND_ON_LAST_FAILURE)
+		e.outcome = &failed;
+	msgdb_apply_event(msgdb, &e, on_answer, NULL);
+	await();
+	return !answer.err && answer.is_new;
+}
+
+static bool withdraw(unsigned n, const struct peer_id *sender)
+{
+	summary.has_commands = summary.withdraws = true;
+	summary.count = 1;
+	summary.entries[0] = (struct summary_entry){.id = id_of(n)};
+	msgdb_get_states(msgdb, sender, &summary, NOW_MS, on_answer, NULL);
+	await();
+	return !answer.err && summary.entries[0].command.state == COMMAND_WITHDRAWN;
+}
+
+static bool has_report(unsigned n)
+{
+	const struct msgdb_query q = {.what = MSGDB_FIND_ONE, .id = id_of(100 + n), .has_id = true, .limit = 1};
+
+	msgdb_find(msgdb, &q, on_answer, NULL);
+	await();
+	return answer.err == 0;
+}
+
+/* What the clients and the sender were told. */
+struct told {
+	int64_t number;
+	unsigned starts;
+	bool has_run, is_finished, is_withdrawn;
+};
+
+static void check_after_restart(unsigned n, const struct told *t)
+{
+	const struct msgdb_row row = get_row(n);
+	const enum command_state state = row.command.state;
+	const bool has_result = state == COMMAND_DONE || state == COMMAND_FAILED;
+
+	assert_int_not_equal(state, COMMAND_RUNNING);
+	assert_int_equal(has_report(n), has_result);
+	assert_int_equal(row.state == MSGDB_DELIVERED, !command_is_final(state));
+	assert_true(row.command.attempts >= t->starts);
+	assert_true(!t->is_finished || has_result);
+	assert_true(!t->is_withdrawn || state == COMMAND_WITHDRAWN);
+	assert_true(!t->has_run || (state != COMMAND_WAITING && state != COMMAND_WITHDRAWN));
+}
+
+static void note_run(struct told *t)
+{
+	assert_false(t->is_finished);
+	assert_false(t->is_withdrawn);
+	t->has_run = true;
+}
+
+static void take_step(unsigned n, struct told *t, enum command_event event)
+{
+	if (event == COMMAND_ON_WITHDRAW) {
+		t->is_withdrawn |= withdraw(n, &bob);
+		assert_false(t->is_withdrawn && t->has_run);
+		return;
+	}
+	if (!apply(n, t->number, event) || event == COMMAND_ON_INTERRUPT)
+		return;
+	note_run(t);
+	t->starts += event == COMMAND_ON_START;
+	t->is_finished = event == COMMAND_ON_SUCCESS || event == COMMAND_ON_LAST_FAILURE;
+}
+
+static struct told receive(unsigned n)
+{
+	assert_ok(put(n, false, &bob, "job"));
+	return (struct told){.number = get_row(n).number};
+}
+
+static void start_afresh(void)
+{
+	tear_down(NULL);
+	set_up(NULL);
+}
+
+static void a_kill_at_any_write_keeps_the_result_and_its_report_together(void **state)
+{
+	static const enum command_event steps[] = {COMMAND_ON_START, COMMAND_ON_INTERRUPT, COMMAND_ON_START,
+		COMMAND_ON_FAILURE, COMMAND_ON_START, COMMAND_ON_SUCCESS};
+	struct told t = {0};
+	int kill_at = 0;
+
+	(void)state;
+	for (; !t.is_finished; kill_at++) {
+		start_afresh();
+		t = receive(1);
+		writes_left = kill_at;
+		for (size_t i = 0; i < sizeof(steps) / sizeof(steps[0]) && writes_left != 0; i++)
+			take_step(1, &t, steps[i]);
+		restart();
+		check_after_restart(1, &t);
+	}
+	assert_true(kill_at > 6); /* the injection works */
+	assert_int_equal(get_row(1).command.attempts, 3);
+	assert_false(apply(1, t.number, COMMAND_ON_START));
+}
+
+static void take_oldest(struct told *all)
+{
+	msgdb_find(msgdb, &(struct msgdb_query){.what = MSGDB_FIND_UNREAD, .topic = "job", .limit = 1, .takes = true},
+		on_answer, NULL);
+	await();
+	for (unsigned n = 0; n < COMMANDS && answer.count; n++)
+		if (all[n].number == answer.rows[0].number)
+			note_run(&all[n]);
+}
+
+static void random_events_and_kills_keep_every_promise(void **state)
+{
+	static const enum command_event events[] = {COMMAND_ON_START, COMMAND_ON_START, COMMAND_ON_WITHDRAW,
+		COMMAND_ON_WITHDRAW, COMMAND_ON_INTERRUPT, COMMAND_ON_FAILURE, COMMAND_ON_SUCCESS,
+		COMMAND_ON_LAST_FAILURE};
+
+	(void)state;
+	for (uint64_t seed = seeds_first(); seed < seeds_end(20); seed++) {
+		struct told all[COMMANDS];
+		struct rng_seeded rng;
+
+		rng_seed(&rng, seed);
+		start_afresh();
+		for (unsigned n = 0; n < COMMANDS; n++)
+			all[n] = receive(n);
+		for (int life = 0; life < 4; life++) {
+			writes_left = (int)rng_below(&rng.rng, 40);
+			for (int step = 0; step < 12 && writes_left != 0; step++) {
+				const unsigned n = (unsigned)rng_below(&rng.rng, COMMANDS);
+				const size_t pick = rng_below(&rng.rng, sizeof(events) / sizeof(events[0]));
+
+				if (rng_below(&rng.rng, 8) == 0)
+					take_oldest(all);
+				else
+					take_step(n, &all[n], events[pick]);
+			}
+			restart();
+			for (unsigned n = 0; n < COMMANDS; n++)
+				check_after_restart(n, &all[n]);
+		}
+	}
+}
+
+static void only_the_sender_withdraws_and_only_a_command(void **state)
+{
+	(void)state;
+	receive(1);
+	assert_ok(put(2, false, &bob, ""));
+	assert_false(withdraw(1, &eve));
+	assert_int_equal(summary.entries[0].command.state, COMMAND_UNKNOWN);
+	assert_false(withdraw(2, &bob));
+	assert_true(withdraw(1, &bob));
+	assert_true(withdraw(1, &bob));
+	assert_ok(put(1, false, &bob, "job"));
+	assert_false(answer.is_new);
+	assert_int_equal(get_row(1).state, MSGDB_READ);
+}
+
+static void a_full_queue_drops_the_report_but_not_the_result(void **state)
+{
+	struct told t;
+
+	(void)state;
+	limits.count = 1;
+	restart();
+	t = receive(1);
+	assert_ok(put(2, true, &bob, ""));
+	assert_true(apply(1, t.number, COMMAND_ON_SUCCESS));
+	assert_false(has_report(1));
+	assert_int_equal(get_row(1).command.state, COMMAND_DONE);
+}
+
+static void the_sender_stores_the_route_before_sending_and_the_reported_state(void **state)
+{
+	const struct message_id id = id_of(1);
+
+	(void)state;
+	assert_ok(put(1, true, &bob, "job"));
+	assert_int_equal(get_row(1).sent, 0);
+	ask((struct msgdb_query){.what = MSGDB_FIND_PENDING, .peer = bob, .now_ms = NOW_MS});
+	restart();
+	assert_int_equal(get_row(1).sent, MSGDB_SENT_DIRECTLY);
+	assert_ok(mark(1, true, MSGDB_DELIVERED));
+	msgdb_note_command(msgdb, &eve, &id, (struct command_status){COMMAND_DONE, 1}, NOW_MS);
+	assert_int_equal(get_row(1).command.state, COMMAND_UNKNOWN);
+	msgdb_note_command(msgdb, &bob, &id, (struct command_status){COMMAND_WITHDRAWN, 0}, NOW_MS);
+	assert_int_equal(get_row(1).why, MESSAGE_CANCELLED);
+}
+
+static void change_as_earlier_release(const char *sql)
+{
+	sqlite3 *db;
+
+	msgdb_free(msgdb);
+	assert_int_equal(sqlite3_open(tempdir_path(&dir, MSGDB_FILE_NAME), &db), SQLITE_OK);
+	assert_int_equal(sqlite3_exec(db, sql, NULL, NULL, NULL), SQLITE_OK);
+	(void)sqlite3_close(db);
+	open_db();
+}
+
+static void commands_of_an_earlier_release_get_a_state(void **state)
+{
+	(void)state;
+	for (unsigned n = 1; n <= 4; n++)
+		receive(n);
+	change_as_earlier_release("ALTER TABLE messages DROP COLUMN command;ALTER TABLE messages DROP COLUMN attempts;"
+				  "ALTER TABLE messages DROP COLUMN sent;UPDATE messages SET tries=2 WHERE number=2;"
+				  "UPDATE messages SET state=3 WHERE number=3;"
+				  "UPDATE messages SET state=4,tries=5,why=20 WHERE number=4");
+	assert_int_equal(get_row(1).command.state, COMMAND_WAITING);
+	assert_int_equal(get_row(2).command.state, COMMAND_INTERRUPTED);
+	assert_int_equal(get_row(3).command.state, COMMAND_DONE);
+	assert_int_equal(get_row(4).command.state, COMMAND_FAILED);
+	assert_true(apply(1, 1, COMMAND_ON_START));
+	/* After a downgrade, it finishes the first and retries the last. */
+	change_as_earlier_release(
+		"UPDATE messages SET state=3,tries=0 WHERE number=1;UPDATE messages SET state=2,tries=0 WHERE number=4");
+	assert_int_equal(get_row(1).command.state, COMMAND_DONE);
+	assert_int_equal(get_row(4).command.state, COMMAND_RETRYING);
+	assert_false(withdraw(4, &bob));
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		TEST(a_kill_at_any_write_keeps_the_result_and_its_report_together),
+		TEST(random_events_and_kills_keep_every_promise),
+		TEST(only_the_sender_withdraws_and_only_a_command),
+		TEST(a_full_queue_drops_the_report_but_not_the_result),
+		TEST(the_sender_stores_the_route_before_sending_and_the_reported_state),
+		TEST(commands_of_an_earlier_release_get_a_state),
+	};
+	sqlite3_vfs *vfs = sqlite3_vfs_find(NULL);
+
+	(void)vfs->xSetSystemCall(vfs, "pwrite", (sqlite3_syscall_ptr)write_until_killed);
+	(void)vfs->xSetSystemCall(vfs, "pwrite64", (sqlite3_syscall_ptr)write_until_killed);
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
