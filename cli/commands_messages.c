@@ -23,7 +23,8 @@
 	{"from", "WHO", "accept only these senders ('admins': admin-signed); log and discard the rest", 0, true},      \
 	{"once", NULL, "exit after the first message", 0, false},                                                      \
 	{"attempts", "N", "give up on a message after CMD has failed N times (default 5)", 0, false},             \
-	{"exec-timeout", "TIME", "stop CMD after this time and count a failed attempt (default: no limit)", 0, false}
+	{"exec-timeout", "TIME", "stop CMD after this time and count a failed attempt (default: no limit)", 0, false},  \
+	{"result-file", "PATH", "keep the result of CMD in this file until p2posd has stored it", 0, false}
 
 #define OPTS_FILE_SEND                                                                                                 \
 	{"name", "FILENAME", "set the file name at the receiver (default: the local name)", 0, false},                 \
@@ -48,7 +49,7 @@ static const struct cli_command messages[] = {
 		"p2posctl msg read NO", {{0}}, cmd_msg_show},
 	{"msg read", "NO|ID...", 1, MANY, "msg.read", "Mark messages as read",
 		{"p2posctl msg read 12", "p2posctl msg read 12 13 14"}, "p2posctl msg queue", {{0}}, cmd_msg_read},
-	{"msg cancel", "NO|ID", 1, 1, "msg.cancel", "Withdraw a sent message or command that is still queued",
+	{"msg cancel", "NO|ID", 1, 1, "msg.cancel", "Withdraw a queued message, or a command that has not started",
 		{"p2posctl msg cancel 12", "p2posctl --json msg cancel 12"}, "p2posctl msg queue", {{0}},
 		cmd_msg_cancel},
 	{"msg watch", "", 0, 0, "msg.take", "Receive messages as they arrive; each goes to only one watcher",

@@ -92,8 +92,10 @@ static void collect_output(struct pollfd p[WATCHED], struct handler_output *outp
 	text = read_pipe(&p[ERRORS], chunk);
 	copy_to_stderr(text);
 	(void)buf_put(&output->errors, text);
-	if (output->errors.len > HANDLER_ERRORS_MAX)
+	if (output->errors.len > HANDLER_ERRORS_MAX) {
 		buf_drop(&output->errors, output->errors.len - HANDLER_ERRORS_MAX);
+		output->has_dropped_errors = true;
+	}
 }
 
 static bool has_writers(const struct pollfd p[WATCHED])
@@ -175,6 +177,7 @@ static void forward_later_output(struct pollfd p[WATCHED])
 {
 	uint8_t chunk[CHUNK_BYTES];
 	pid_t pid = fork();
+	sigset_t none;
 
 	if (pid != 0) {
 		if (pid > 0)
@@ -183,6 +186,8 @@ static void forward_later_output(struct pollfd p[WATCHED])
 	}
 	if (fork() != 0)
 		_exit(0);
+	(void)sigemptyset(&none);
+	(void)sigprocmask(SIG_SETMASK, &none, NULL); /* the caller may have blocked SIGTERM */
 	for (int i = OUTPUT; i <= ERRORS; i++) {
 		close(i - OUTPUT);
 		p[i].fd = p[i].fd < 0 ? -1 : dup2(p[i].fd, i - OUTPUT);

@@ -5,9 +5,9 @@
 
 #include "proto/base/buf.h"
 
-#define HANDLER_ERRORS_MAX 4096 /* bytes at the end of standard error that are kept */
-#define HANDLER_GRACE_MS   5000 /* between SIGTERM and SIGKILL for a command that exceeds its time limit */
-#define HANDLER_TIMED_OUT  124  /* the exit status of such a command, as in timeout(1) */
+#define HANDLER_ERRORS_MAX 65536 /* bytes at the end of standard error that are kept */
+#define HANDLER_GRACE_MS   5000  /* between SIGTERM and SIGKILL for a command that exceeds its time limit */
+#define HANDLER_TIMED_OUT  124   /* the exit status of such a command, as in timeout(1) */
 
 struct handler_opts {
 	const char *command;   /* for the shell */
@@ -23,6 +23,7 @@ struct handler_output {
 	bool is_cut;
 	bool has_timed_out;
 	struct buf errors; /* the end of standard error, all of which is also copied to ours */
+	bool has_dropped_errors;
 };
 
 /* Runs the command with default signal handling, and returns when it has exited. It gets SIGTERM if the caller dies.

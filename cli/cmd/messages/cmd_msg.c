@@ -12,7 +12,7 @@
 #include "proto/base/rfc3339.h"
 #include "proto/base/text.h"
 
-#define CANCEL_MS      60000 /* the daemon waits for the mailbox nodes */
+#define CANCEL_MS      60000 /* the daemon waits for the mailbox nodes and the recipient */
 #define EXPORT_ROWS    100 /* per request */
 #define LINE_BYTES_MAX 60  /* of a message in a table; `msg show` prints all of it */
 
@@ -23,6 +23,13 @@ int msg_body(const json_t *m, struct buf *out)
 	if (encoded)
 		return text_unbase64(out, bytes_str(json_string_value(encoded)));
 	return buf_put(out, bytes_of(json_string_value(body), json_string_length(body)));
+}
+
+bool msg_decode(const json_t *m, const char *key, struct buf *out)
+{
+	const json_t *encoded = json_object_get(m, key);
+
+	return json_string_length(encoded) && text_unbase64(out, bytes_str(json_string_value(encoded))) == 0;
 }
 
 bool msg_fetch_body(struct cli *c, const char *id, struct buf *out)
@@ -66,6 +73,36 @@ static const char *first_line(const json_t *m, struct buf *to)
 	return buf_cstr(to);
 }
 
+static const char *describe_state(const json_t *m, char to[MSG_COMMAND_TEXT_SIZE])
+{
+	const char *command = msg_describe_command(m, to);
+
+	if (json_object_get(m, "delayed"))
+		return out_text(m, "delayed");
+	if (json_is_string(json_object_get(m, "reason")))
+		return out_text(m, "reason");
+	return command ? command : out_text(m, "state");
+}
+
+/* Calls msg.list or msg.get, and calls it again if the recipients of commands have reported newer states. */
+static int fetch_with_states(struct cli *c, const char *method, json_t *take_params, json_t **ret)
+{
+	int code = rpc_call(c, method, json_incref(take_params), 0, ret);
+	json_t *messages = NULL;
+
+	if (!code && json_object_get(*ret, "message"))
+		messages = json_pack("[O]", json_object_get(*ret, "message"));
+	else if (!code)
+		messages = json_incref(json_object_get(*ret, "messages"));
+	if (msg_refresh_commands(c, messages, true)) {
+		json_decref(*ret);
+		code = rpc_call(c, method, json_incref(take_params), 0, ret);
+	}
+	json_decref(messages);
+	json_decref(take_params);
+	return code;
+}
+
 static void print_list(struct cli *c, json_t *r)
 {
 	/* A terminal shows the name first and keeps its width for the text. */
@@ -83,12 +120,12 @@ static void print_list(struct cli *c, json_t *r)
 	t = out_table_new(c, headings);
 	json_array_foreach(list, i, m) {
 		char no[24], age[32], who[OUT_WHO_SIZE], last[OUT_WHO_SIZE];
-		const char *reason = out_text(m, json_object_get(m, "delayed") ? "delayed" : "reason");
+		char state[MSG_COMMAND_TEXT_SIZE];
 
 		(void)snprintf(no, sizeof(no), "%lld", out_number(m, "number"));
 		out_table_row(t, (const char *const[]){no, out_age(out_text(m, "created_at"), age),
 					 strcmp(out_text(m, "direction"), "out") == 0 ? "to" : "from", out_first(c, m, "peer_id", who),
-					 strcmp(reason, "-") == 0 ? out_text(m, "state") : reason, out_text(m, "topic"),
+					 describe_state(m, state), out_text(m, "topic"),
 					 first_line(m, &text), out_last(c, m, "peer_id", last)});
 	}
 	out_table_print(t);
@@ -117,14 +154,15 @@ int cmd_msg_list(struct cli *c)
 		json_object_set_new(params, "before", json_integer(strtoll(before, NULL, 10)));
 	if (limit)
 		json_object_set_new(params, "limit", json_integer(strtoll(limit, NULL, 10)));
-	code = rpc_call(c, "msg.list", params, 0, &r);
+	code = fetch_with_states(c, "msg.list", params, &r);
 	return code ? code : out_result(c, r, CLI_OK, print_list);
 }
 
 void msg_print(struct cli *c, const json_t *m)
 {
 	struct buf body = BUF_INIT, text = BUF_INIT;
-	char who[OUT_WHO_SIZE], time[32];
+	char who[OUT_WHO_SIZE], time[32], state[MSG_COMMAND_TEXT_SIZE];
+	const char *command = msg_describe_command(m, state);
 
 	printf("%-9s %s\n", strcmp(out_text(m, "direction"), "out") == 0 ? "To" : "From", out_who(c, m, "peer_id", who));
 	printf("Created   %s\n", out_time(c, out_text(m, "created_at"), time));
@@ -134,6 +172,8 @@ void msg_print(struct cli *c, const json_t *m)
 	if (json_object_get(m, "delayed"))
 		printf(": the recipient's queue is full");
 	putchar('\n');
+	if (command)
+		printf("Command   %s\n", command);
 	if (json_is_string(json_object_get(m, "delivered_at")))
 		printf("Delivered %s\n", out_time(c, out_text(m, "delivered_at"), time));
 	if (json_is_string(json_object_get(m, "read_at")))
@@ -149,6 +189,13 @@ void msg_print(struct cli *c, const json_t *m)
 		buf_reset(&body); /* not expected: the daemon sends valid base64 */
 	escape_text(&text, buf_bytes(&body), true);
 	printf("\n%s%s", buf_cstr(&text), text.len && text.data[text.len - 1] == '\n' ? "" : "\n");
+	buf_reset(&text);
+	buf_reset(&body);
+	/* The body of a failure report already ends with it. */
+	if (json_is_string(json_object_get(m, "in_reply_to")) && msg_decode(m, "stderr_base64", &body)) {
+		escape_text(&text, buf_bytes(&body), true);
+		printf("\nStandard error:\n%s%s", buf_cstr(&text), text.data[text.len - 1] == '\n' ? "" : "\n");
+	}
 	buf_deinit(&text);
 	buf_deinit(&body);
 }
@@ -161,7 +208,7 @@ static void print_message(struct cli *c, json_t *r)
 int cmd_msg_show(struct cli *c)
 {
 	json_t *r;
-	int code = rpc_call(c, "msg.get", json_pack("{s:s}", "id", c->argv[0]), 0, &r);
+	int code = fetch_with_states(c, "msg.get", json_pack("{s:s}", "id", c->argv[0]), &r);
 
 	return code ? code : out_result(c, r, CLI_OK, print_message);
 }
@@ -206,6 +253,10 @@ static void print_cancelled(struct cli *c, json_t *r)
 	char who[OUT_WHO_SIZE];
 	size_t i;
 
+	if (strcmp(out_text(json_object_get(r, "command"), "state"), "withdrawn") == 0) {
+		printf("%s: withdrawn; the command has not run and will not run\n", out_who(c, r, "peer_id", who));
+		return;
+	}
 	printf("%s: removed from the queue%s\n", out_who(c, r, "peer_id", who),
 		json_is_true(json_object_get(r, "may_have_arrived")) ? ", but it may still arrive or have arrived"
 								     : "");

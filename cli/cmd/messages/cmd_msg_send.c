@@ -9,7 +9,6 @@
 #include "cli/local/secret.h"
 #include "cli/messages/file_upload.h"
 #include "cli/rpc.h"
-#include "cli/ui/escape.h"
 #include "cli/ui/out.h"
 #include "proto/base/err.h"
 #include "proto/base/text.h"
@@ -26,7 +25,7 @@ struct delivery {
 	struct cli *c;
 	enum goal goal;
 	json_t *result; /* of msg.send; each message gets a `state`, a `reason` and perhaps an `answer`, an `outcome`,
-			 * an `exit_code` and a count of `attempts` */
+			 * an `exit_code`, a count of `attempts`, a `command`, `stdout` and `stderr` */
 	size_t outstanding; /* messages that are still waited for */
 };
 
@@ -242,57 +241,18 @@ static json_t *find_message(struct delivery *s, const char *id)
 	return NULL;
 }
 
-static bool has_outcome(const json_t *m, const char *outcome)
-{
-	return strcmp(out_text(m, "outcome"), outcome) == 0;
-}
-
-static void describe_result(const json_t *m, struct buf *out)
-{
-	const json_t *answer = json_object_get(m, "answer");
-	const long long attempts = out_number(m, "attempts");
-	const char *separator = "";
-
-	if (has_outcome(m, "failed") && attempts == 0)
-		(void)buf_put_str(out, "FAILED: not run");
-	else if (has_outcome(m, "failed") || has_outcome(m, "retrying"))
-		(void)buf_printf(out, "FAILED: exit code %lld after %lld attempt%s%s", out_number(m, "exit_code"),
-			attempts, attempts == 1 ? "" : "s",
-			has_outcome(m, "retrying") ? ", and it will be retried" : "");
-	else if (!answer)
-		(void)buf_put_str(out, out_text(m, "state"));
-	else if (has_outcome(m, "ok") && json_string_length(answer) == 0)
-		(void)buf_put_str(out, "ok (exit code 0, no output)");
-	if (out->len)
-		separator = ": ";
-	if (json_string_length(answer)) {
-		(void)buf_put_str(out, separator);
-		escape_text(out, bytes_of(json_string_value(answer), json_string_length(answer)), true);
-	}
-	while (out->len && out->data[out->len - 1] == '\n')
-		buf_truncate(out, out->len - 1);
-	if (json_is_string(json_object_get(m, "reason")))
-		(void)buf_printf(out, ": %s", out_text(m, "reason"));
-}
-
 /* Prints one recipient's result at once, while others may still be outstanding. */
 static void finish_recipient(struct delivery *s, json_t *m)
 {
-	struct buf text = BUF_INIT;
-	char who[OUT_WHO_SIZE];
-
 	s->outstanding--;
 	if (s->c->json || s->c->quiet || s->c->field)
 		return;
-	describe_result(m, &text);
-	printf("%s: %s\n", out_who(s->c, m, "peer_id", who), buf_cstr(&text));
-	(void)fflush(stdout);
-	buf_deinit(&text);
+	msg_print_answer(s->c, m);
 }
 
 static bool has_failed(const json_t *m)
 {
-	return strcmp(out_text(m, "state"), "dead") == 0 || has_outcome(m, "failed");
+	return strcmp(out_text(m, "state"), "dead") == 0 || msg_has_outcome(m, "failed");
 }
 
 static bool is_finished(const struct delivery *s, const json_t *m)
@@ -303,33 +263,18 @@ static bool is_finished(const struct delivery *s, const json_t *m)
 		return true;
 	/* Any other reply may be a progress report from a handler that fails later. */
 	if (cli_given(s->c, "batch"))
-		return has_outcome(m, "ok");
-	return s->goal == GOAL_REPLY  ? json_object_get(m, "answer") && !has_outcome(m, "retrying")
+		return msg_has_outcome(m, "ok");
+	return s->goal == GOAL_REPLY  ? json_object_get(m, "answer") && !msg_has_outcome(m, "retrying")
 	       : s->goal == GOAL_READ ? strcmp(state, "read") == 0
 				    : strcmp(state, "delivered") == 0 || strcmp(state, "read") == 0;
 }
 
 static void forget_failed_attempt(json_t *m)
 {
-	static const char *const keys[] = {"outcome", "exit_code", "attempts", "answer"};
+	static const char *const keys[] = {"outcome", "exit_code", "attempts", "answer", "stdout", "stderr"};
 
 	for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++)
 		(void)json_object_del(m, keys[i]);
-}
-
-/* Output may be binary, or cut within a character. It is then escaped. */
-static json_t *output_to_json(struct bytes output)
-{
-	struct buf text = BUF_INIT;
-	json_t *value;
-
-	if (text_is_utf8(output))
-		(void)buf_put(&text, output);
-	else
-		escape_text(&text, output, true);
-	value = json_stringn(buf_cstr(&text), text.len);
-	buf_deinit(&text);
-	return value ? value : json_string("(no text)");
 }
 
 static void handle_reply(struct delivery *s, json_t *m, const char *id)
@@ -344,9 +289,12 @@ static void handle_reply(struct delivery *s, json_t *m, const char *id)
 	if (strcmp(out_text(json_object_get(r, "message"), "type"), OUTCOME_REPLY_TYPE) == 0)
 		json_object_update_new(m, json_pack("{s:s, s:i}", "outcome", "ok", "exit_code", 0));
 	if (msg_body(json_object_get(r, "message"), &body) == 0)
-		json_object_set_new(m, "answer", output_to_json(buf_bytes(&body)));
+		json_object_set_new(m, "answer", msg_output_to_json(buf_bytes(&body)));
 	else
 		json_object_set_new(m, "answer", json_string("(no text)"));
+	msg_copy_outputs(m, json_object_get(r, "message"));
+	if (msg_has_outcome(m, "ok"))
+		msg_copy_command(s->c, m);
 	json_object_set_new(m, "answer_id", json_string(id));
 	/* The reply is part of this command's result, so it counts as read. */
 	if (rpc_try(s->c, "msg.read", json_pack("{s:[s]}", "ids", id), 0, &read, reason) == 0)
@@ -360,18 +308,25 @@ static void handle_report(struct delivery *s, const json_t *e)
 	char id[MESSAGE_ID_TEXT_SIZE];
 	struct buf body = BUF_INIT;
 	struct outcome o = {0};
-	json_t *m = NULL;
+	json_t *m = NULL, *r = NULL;
+	char reason[32];
 
-	if (msg_fetch_body(s->c, out_text(e, "id"), &body) && outcome_parse(buf_bytes(&body), &o) == 0)
+	if (rpc_try(s->c, "msg.get", json_pack("{s:s}", "id", out_text(e, "id")), 0, &r, reason))
+		return;
+	if (msg_body(json_object_get(r, "message"), &body) == 0 && outcome_parse(buf_bytes(&body), &o) == 0)
 		m = find_message(s, message_id_text(&o.id, id));
 	if (m && !is_finished(s, m) && strcmp(out_text(m, "peer_id"), out_text(e, "peer_id")) == 0 &&
 		(s->goal == GOAL_REPLY || o.state == OUTCOME_FAILED)) {
 		json_object_update_new(m, json_pack("{s:s, s:I, s:I, s:o}", "outcome", outcome_state_name(o.state),
 			"exit_code", (json_int_t)o.exit_code, "attempts", (json_int_t)o.attempt,
-			"answer", output_to_json(o.output)));
-		if (is_finished(s, m))
+			"answer", msg_output_to_json(o.output)));
+		msg_copy_outputs(m, json_object_get(r, "message"));
+		if (is_finished(s, m)) {
+			msg_copy_command(s->c, m);
 			finish_recipient(s, m);
+		}
 	}
+	json_decref(r);
 	buf_deinit(&body);
 }
 
@@ -395,6 +350,31 @@ static void handle_event(struct delivery *s, const json_t *e)
 		finish_recipient(s, m);
 }
 
+static void refresh_remaining(struct delivery *s)
+{
+	json_t *open = json_array(), *m;
+	size_t i;
+
+	json_array_foreach (json_object_get(s->result, "messages"), i, m)
+		if (!is_finished(s, m))
+			json_array_append_new(open,
+				json_pack("{s:s, s:s, s:s, s:s*}", "id", out_text(m, "id"), "direction", "out",
+					"state", "delivered", "topic", cli_value(s->c, "topic")));
+	(void)msg_refresh_commands(s->c, open, false);
+	json_decref(open);
+}
+
+static json_t *explain_timeout(const struct delivery *s, const json_t *m)
+{
+	char text[MSG_COMMAND_TEXT_SIZE];
+	const char *command = msg_describe_command(m, text);
+	const char *missing = s->goal == GOAL_REPLY ? "no reply yet" : "not read yet";
+
+	if (json_object_get(m, "answer"))
+		missing = "no result yet";
+	return command ? json_sprintf("%s; the command's state is %s", missing, command) : json_string(missing);
+}
+
 /* After the timeout, reports the current state of each message that is still outstanding. */
 static void finish_remaining(struct delivery *s)
 {
@@ -404,17 +384,17 @@ static void finish_remaining(struct delivery *s)
 
 	if (s->outstanding > 0)
 		(void)rpc_try(s->c, "msg.queue", NULL, 0, &queues, reason); /* it only improves the explanations */
+	refresh_remaining(s);
 	json_array_foreach(json_object_get(s->result, "messages"), i, m) {
 		bool is_queued;
 
 		if (is_finished(s, m))
 			continue;
 		is_queued = msg_update_state(s->c, m, queues);
-		if (!is_queued && !is_finished(s, m) && !has_outcome(m, "retrying"))
-			json_object_set_new(m, "reason", json_string(json_object_get(m, "answer") ? "no result yet"
-					: s->goal == GOAL_REPLY ? "no reply yet" : "not read yet"));
+		if (!is_queued && !is_finished(s, m) && !msg_has_outcome(m, "retrying"))
+			json_object_set_new(m, "reason", explain_timeout(s, m));
 		finish_recipient(s, m);
-		if (is_queued)
+		if (is_queued || strcmp(out_text(json_object_get(m, "command"), "state"), "waiting") == 0)
 			out_note(s->c, "to withdraw it: p2posctl msg cancel %s", out_text(m, "id"));
 	}
 	json_decref(queues);

@@ -2,6 +2,8 @@
 /* msg watch: prints messages as they arrive, or runs a command for each. */
 #include <fcntl.h>
 #include <limits.h>
+#include <pwd.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -17,10 +19,12 @@
 #include "proto/messages/outcome.h"
 
 #define WAIT_MS          45000 /* duration of one long poll */
+#define TAKE_MS          (WAIT_MS + RPC_TIMEOUT_MS_DEFAULT)
 #define KEEPALIVE_MS     60000 /* the daemon closes a connection that is idle for some minutes */
 #define FILE_POLL_MS_MIN 50    /* between checks for a file that is still arriving; it doubles */
 #define FILE_POLL_MS_MAX 2000
 #define RESTART_MS       3600000 /* a result waits this long for the daemon; then the attempt counts as interrupted */
+#define STOP_GRACE_MS    10000   /* after SIGTERM, a running handler has this long to exit by itself */
 #define TIMEOUT_MS_MAX   MESSAGE_LIFE_MS_MAX
 
 /* One message and its handler. */
@@ -28,15 +32,34 @@ struct job {
 	struct cli *c;
 	const json_t *message;
 	int64_t alive_at;
+	int64_t stop_at; /* the end of the grace period; 0: there was no SIGTERM */
 	int64_t timeout_ms; /* of one attempt; 0: no limit */
+	unsigned attempt; /* the last one that was started, by any process */
 	json_t *start; /* the result of msg.start for the current attempt */
 	char file_path[PATH_MAX + FILE_STORED_MAX + 2]; /* empty if it has no verified file */
 };
 
-/* Keeps the connection to the daemon open while a command runs. */
-static void send_keepalive(void *arg)
+/* A handler that reboots its machine makes systemd stop this process at once. So SIGTERM is blocked from the start of
+ * an attempt until its result is stored. Unblocking a pending SIGTERM ends the process. */
+static void mask_sigterm(int how)
 {
-	struct job *j = arg;
+	sigset_t set;
+
+	(void)sigemptyset(&set);
+	(void)sigaddset(&set, SIGTERM);
+	(void)sigprocmask(how, &set, NULL);
+}
+
+static bool is_stopping(void)
+{
+	sigset_t pending;
+
+	return sigpending(&pending) == 0 && sigismember(&pending, SIGTERM) == 1;
+}
+
+/* Keeps the connection to the daemon open while a command runs. */
+static void send_keepalive(struct job *j)
+{
 	const int64_t wait_ms = j->c->wait_ms;
 	char reason[32];
 	json_t *r;
@@ -48,6 +71,33 @@ static void send_keepalive(void *arg)
 	if (rpc_try(j->c, "rpc.hello", NULL, 0, &r, reason) == 0)
 		json_decref(r);
 	j->c->wait_ms = wait_ms;
+}
+
+static void on_tick(void *arg)
+{
+	struct job *j = arg;
+
+	if (!is_stopping()) {
+		send_keepalive(j);
+	} else if (!j->stop_at) {
+		j->stop_at = cli_clock_ms() + STOP_GRACE_MS;
+		out_note(j->c, "stopping; the handler has %d s to finish", STOP_GRACE_MS / 1000);
+	} else if (cli_clock_ms() >= j->stop_at) {
+		mask_sigterm(SIG_UNBLOCK);
+	}
+}
+
+/* systemd does not set these variables for a unit without User=. */
+static void export_user_env(void)
+{
+	const struct passwd *user = getpwuid(geteuid());
+
+	if (!user)
+		return;
+	(void)setenv("HOME", user->pw_dir, 0);
+	(void)setenv("USER", user->pw_name, 0);
+	(void)setenv("LOGNAME", user->pw_name, 0);
+	(void)setenv("SHELL", user->pw_shell, 0);
 }
 
 static void export_message_env(const json_t *m)
@@ -69,7 +119,7 @@ static void export_message_env(const json_t *m)
 static void keepalive_while_hashing(void *arg, uint64_t bytes)
 {
 	(void)bytes;
-	send_keepalive(arg);
+	on_tick(arg);
 }
 
 static bool has_content(struct job *j, const json_t *file, bool needs_same_kind)
@@ -116,41 +166,38 @@ static const char *find_file(struct job *j, const json_t *file)
 
 /* ---- attempts ---- */
 
-/* Like rpc_call(), but `ret` stays NULL if an operator has marked the message as read meanwhile. It waits up to
- * `wait_ms` for a daemon that is restarting. */
-static int call_for_message(struct job *j, const char *method, json_t *take_params, int64_t wait_ms, json_t **ret)
+static int fail_call(struct job *j, int code, const char *method, const char *reason)
 {
-	char reason[32] = "";
-	int code;
-
-	json_object_set(take_params, "number", json_object_get(j->message, "number"));
-	code = msg_call_across_restart(j->c, method, take_params, cli_clock_ms() + wait_ms, ret, reason);
-	if (!code || strcmp(reason, "not_found") == 0)
-		return 0;
 	return out_fail(j->c, code, NULL, "%s failed for message %s: %s", method, out_text(j->message, "id"),
 		reason[0] ? reason : "p2posd does not respond");
 }
 
-/* Waits while the command's file is still arriving. Returns 0 or the exit code. */
+/* Waits while the command's file is still arriving. Returns 0 or the exit code. `start` stays NULL if the command was
+ * withdrawn or marked as read meanwhile. */
 static int start_attempt(struct job *j)
 {
 	for (int ms = FILE_POLL_MS_MIN;; ms = ms * 2 < FILE_POLL_MS_MAX ? ms * 2 : FILE_POLL_MS_MAX) {
+		json_t *params = json_pack("{s:O}", "number", json_object_get(j->message, "number"));
+		char reason[32];
 		int code;
 
 		json_decref(j->start);
 		j->start = NULL;
-		code = call_for_message(j, "msg.start", json_object(), 0, &j->start);
-		if (code || !j->start || out_number(j->start, "attempt") > 0)
-			return code;
+		code = rpc_try(j->c, "msg.start", params, 0, &j->start, reason);
+		if (code)
+			return strcmp(reason, "not_found") == 0 ? 0 : fail_call(j, code, "msg.start", reason);
+		j->attempt = (unsigned)out_number(j->start, "attempt");
+		if (j->attempt > 0)
+			return 0;
 		cli_pause_ms(ms);
 	}
 }
 
-/* Replaces the end of a full buffer with a notice. It is part of the text, so senders of every release show it. */
-static void mark_truncated(struct buf *out)
+/* Shortens standard output to `max` bytes. The notice is part of the text, so senders of every release show it. */
+static void truncate_output(struct buf *out, size_t max)
 {
 	static const char notice[] = "\n[output truncated: the limit is 1 MiB]\n";
-	size_t len = out->len - strlen(notice);
+	size_t len = max - strlen(notice);
 
 	_Static_assert(MESSAGE_BODY_MAX == 1048576, "the notice names the limit");
 	for (int i = 0; i < 3 && (out->data[len] & 0xc0) == 0x80; i++)
@@ -159,12 +206,45 @@ static void mark_truncated(struct buf *out)
 	(void)buf_put_str(out, notice);
 }
 
+/* Shortens standard error to its last `max` bytes or fewer, which start with a notice. */
+static void truncate_errors(struct buf *errors, size_t max)
+{
+	static const char notice[] = "[standard error truncated: this is its end]\n";
+	struct bytes end = buf_bytes(errors);
+	struct buf shorter = BUF_INIT;
+
+	if (end.len > max - strlen(notice))
+		end = bytes_from(end, end.len - (max - strlen(notice)));
+	for (int i = 0; i < 3 && end.len && (end.at[0] & 0xc0) == 0x80; i++)
+		end = bytes_from(end, 1);
+	(void)buf_put_str(&shorter, notice);
+	(void)buf_put(&shorter, end);
+	buf_deinit(errors);
+	*errors = shorter;
+}
+
+/* Makes both outputs fit into one message. After a success, only an admin gets standard error. */
+static void limit_output(const struct job *j, int status, struct handler_output *output)
+{
+	const size_t max = status ? OUTCOME_FAILURE_OUTPUT_MAX : MESSAGE_BODY_MAX;
+	size_t room;
+
+	output->is_cut |= output->out.len > max;
+	if (output->is_cut)
+		truncate_output(&output->out, max);
+	room = outcome_errors_room(output->out.len);
+	if (!status && !json_is_string(json_object_get(j->message, "signed_by")))
+		buf_reset(&output->errors);
+	else if (output->has_dropped_errors || output->errors.len > room)
+		truncate_errors(&output->errors, room);
+}
+
 /* Returns the handler's exit status, or -1 if it could not be started. */
 static int run_attempt(struct job *j, struct handler_output *output)
 {
 	const json_t *file = json_object_get(j->start, "file");
 	const bool needs_file = strcmp(out_text(j->message, "type"), OUTCOME_FILE_TYPE) == 0;
-	struct handler_opts o = {.command = cli_value(j->c, "exec"), .umask = j->c->caller_umask, .on_tick = send_keepalive,
+	struct handler_opts o = {.command = cli_value(j->c, "exec"), .umask = j->c->caller_umask, .on_tick = on_tick,
 		.arg = j, .timeout_ms = j->timeout_ms};
 	const char *problem = needs_file ? "the command does not name a valid file" : NULL;
 	struct buf body = BUF_INIT;
@@ -190,8 +270,6 @@ static int run_attempt(struct job *j, struct handler_output *output)
 	(void)setenv("P2POS_MSG_FILE_NAME", json_is_object(file) ? out_text(file, "name") : "", 1);
 	(void)setenv("P2POS_MSG_FILE_ERROR", problem ? problem : "", 1);
 	status = handler_run(&o, output);
-	if (output->is_cut)
-		mark_truncated(&output->out);
 	if (output->has_timed_out) {
 		const bool ends_line = !output->errors.len || output->errors.data[output->errors.len - 1] == '\n';
 
@@ -202,59 +280,72 @@ static int run_attempt(struct job *j, struct handler_output *output)
 	return status;
 }
 
-/* The reply to a success is the standard output. A failure is reported with the end of both outputs. */
-static int finish_attempt(struct job *j, int status, bool will_retry, struct handler_output *output)
+static int store_result(struct job *j, const struct outcome *o)
 {
-	struct buf failure = BUF_INIT, encoded = BUF_INIT;
-	struct bytes text = buf_bytes(&output->out);
-	json_t *r = NULL;
+	json_t *result = msg_make_result(j->message, j->attempt, o);
+	const int64_t wait_ms = j->c->wait_ms;
+	char reason[32];
 	int code;
 
+	msg_save_result(j->c, result);
+	j->c->wait_ms = 0; /* a daemon that is down must not delay SIGTERM */
+	code = msg_send_result(j->c, result, 0, reason);
+	j->c->wait_ms = wait_ms;
+	mask_sigterm(SIG_UNBLOCK);
+	if (code)
+		code = msg_send_result(j->c, result, RESTART_MS, reason);
+	json_decref(result);
+	return code ? fail_call(j, code, "msg.finish", reason) : 0;
+}
+
+static int finish_attempt(struct job *j, int status, bool will_retry, struct handler_output *output)
+{
+	struct outcome o = {.exit_code = (unsigned)status};
+
+	limit_output(j, status, output);
+	o.output = buf_bytes(&output->out);
+	o.errors = buf_bytes(&output->errors);
 	if (status) {
-		if (text.len > OUTCOME_OUTPUT_MAX)
-			text = bytes_from(text, text.len - OUTCOME_OUTPUT_MAX);
-		(void)buf_put(&failure, text);
-		(void)buf_put(&failure, buf_bytes(&output->errors));
-		text = buf_bytes(&failure);
+		o.state = will_retry ? OUTCOME_RETRYING : OUTCOME_FAILED;
 		out_note(j->c, "the command %s with status %d; message %s %s",
 			output->has_timed_out ? "timed out" : "exited", status, out_text(j->message, "id"),
 			will_retry ? "will be retried" : "is now a dead letter");
 	} else if (output->is_cut) {
 		out_note(j->c, "the command's output exceeds the message size limit; the reply was truncated");
 	}
-	(void)text_base64(&encoded, text);
-	code = call_for_message(j, "msg.finish",
-		json_pack("{s:i, s:s, s:b}", "exit_code", status, "output_base64", buf_cstr(&encoded),
-			"retry", will_retry), RESTART_MS, &r);
-	json_decref(r);
-	buf_deinit(&failure);
-	buf_deinit(&encoded);
-	return code;
+	return store_result(j, &o);
 }
 
 /* Makes one attempt, and waits for the backoff if another one follows. Returns 0 or our own exit code. */
 static int attempt_message(struct job *j, unsigned attempts_max, int *ret_status, bool *ret_will_retry)
 {
 	struct handler_output output = {.out = BUF_WITH_MAX(MESSAGE_BODY_MAX)};
-	int code = start_attempt(j), status = OUTCOME_NOT_RUN;
-	unsigned attempt;
+	bool has_attempt = j->attempt < attempts_max;
+	int code = 0, status = OUTCOME_NOT_RUN;
 
 	*ret_will_retry = false;
-	if (code || !j->start)
-		return code;
-	attempt = (unsigned)out_number(j->start, "attempt");
-	if (attempt > attempts_max)
+	if (has_attempt) {
+		code = start_attempt(j);
+		if (code || !j->start)
+			return code;
+		has_attempt = j->attempt <= attempts_max; /* another watcher may have made one meanwhile */
+	}
+	if (!has_attempt) {
 		(void)buf_put_str(&output.errors, "no attempt is left; the last one was interrupted");
-	else
+	} else {
+		mask_sigterm(SIG_BLOCK);
 		status = run_attempt(j, &output);
+	}
+	if (status == 128 + SIGTERM && is_stopping())
+		mask_sigterm(SIG_UNBLOCK); /* the same signal has interrupted the handler, so this is not its result */
 	*ret_status = status;
-	*ret_will_retry = status > 0 && attempt < attempts_max;
+	*ret_will_retry = status > 0 && j->attempt < attempts_max;
 	code = status < 0 ? out_fail(j->c, CLI_SOFTWARE, "raise the limit on open files: ulimit -n 1024",
 		"cannot start the command") : finish_attempt(j, status, *ret_will_retry, &output);
 	buf_deinit(&output.out);
 	buf_deinit(&output.errors);
 	if (!code && *ret_will_retry && !cli_given(j->c, "once"))
-		cli_pause_ms((int)outcome_backoff_ms(attempt));
+		cli_pause_ms((int)outcome_backoff_ms(j->attempt));
 	return code;
 }
 
@@ -266,6 +357,7 @@ static int run_handler(struct cli *c, const json_t *m, unsigned attempts_max, in
 	bool will_retry = false;
 	int code, status = 0;
 
+	j.attempt = (unsigned)out_number(m, "tries");
 	do
 		code = attempt_message(&j, attempts_max, &status, &will_retry);
 	while (!code && will_retry && !once);
@@ -277,6 +369,28 @@ static void print_message(struct cli *c, json_t *m)
 {
 	msg_print(c, m);
 	putchar('\n');
+}
+
+/* With `defer_start`, the command can be withdrawn until msg.start. An earlier daemon refuses that parameter. */
+static int take_for_handler(struct cli *c, json_t *take_params, json_t **ret)
+{
+	const int64_t wait_ms = c->wait_ms;
+	char reason[32];
+	int code;
+
+	json_object_set_new(take_params, "defer_start", json_true());
+	code = rpc_try(c, "msg.take", json_incref(take_params), TAKE_MS, ret, reason);
+	if (!code || (code == CLI_TEMPFAIL && !reason[0])) {
+		json_decref(take_params);
+		return code ? out_fail(c, code, NULL, "timed out waiting for a message from p2posd") : 0;
+	}
+	if (strcmp(reason, "invalid_params") == 0)
+		(void)json_object_del(take_params, "defer_start");
+	else
+		c->wait_ms = 0; /* the first call has waited, and the second one prints the error */
+	code = rpc_call(c, "msg.take", take_params, TAKE_MS, ret);
+	c->wait_ms = wait_ms;
+	return code;
 }
 
 /* Waits up to WAIT_MS for the oldest unread message. `ret` is NULL if none arrived. Returns 0 or the exit code. */
@@ -292,7 +406,7 @@ static int take_message(struct cli *c, json_t **ret)
 	if (json_array_size(from))
 		json_object_set(params, "from", from);
 	json_decref(from);
-	code = rpc_call(c, "msg.take", params, WAIT_MS + RPC_TIMEOUT_MS_DEFAULT, &r);
+	code = cli_given(c, "exec") ? take_for_handler(c, params, &r) : rpc_call(c, "msg.take", params, TAKE_MS, &r);
 	if (code)
 		return code;
 	*ret = json_incref(json_array_get(json_object_get(r, "messages"), 0));
@@ -319,12 +433,18 @@ int cmd_msg_watch(struct cli *c)
 	int64_t timeout_ms = 0;
 	bool is_over = false;
 
+	if (!code && cli_given(c, "result-file") && !executes)
+		return out_fail(c, CLI_USAGE, NULL, "--result-file requires --exec");
 	if (!code && cli_given(c, "attempts") && !executes)
 		return out_fail(c, CLI_USAGE, NULL, "--attempts requires --exec");
 	if (!code && timeout && !executes)
 		return out_fail(c, CLI_USAGE, NULL, "--exec-timeout requires --exec");
 	if (!code && timeout && (cli_duration_ms(timeout, &timeout_ms) || timeout_ms < 1 || timeout_ms > TIMEOUT_MS_MAX))
 		return out_fail(c, CLI_USAGE, NULL, "--exec-timeout must be between 1ms and 30d, not '%s'", timeout);
+	if (!code && executes) {
+		export_user_env();
+		code = msg_recover_result(c);
+	}
 	while (!code && !is_over) {
 		json_t *m = NULL;
 

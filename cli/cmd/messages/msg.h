@@ -11,6 +11,9 @@
 /* Appends the decoded body of a message. */
 int msg_body(const json_t *m, struct buf *out);
 
+/* Appends the decoded base64 field `key`. Returns false if it is missing or empty. */
+bool msg_decode(const json_t *m, const char *key, struct buf *out);
+
 /* Fetches the message `id` and appends its body. Returns false if that fails, without printing an error. */
 bool msg_fetch_body(struct cli *c, const char *id, struct buf *out);
 
@@ -33,8 +36,8 @@ int msg_put_body(struct cli *c, json_t *params, struct bytes body);
 const char *msg_explain_wait(const json_t *queue);
 
 /* Adds to `m`, an entry in the result of msg.send, its current `state`. If it is still queued, it also gets
- * `expires_at` and a `reason` that says why and until when, and the result is true. `queues` is the result of
- * msg.queue, or NULL. */
+ * `expires_at` and a `reason` that says why and until when, and the result is true. A command also gets its `command`.
+ * `queues` is the result of msg.queue, or NULL. */
 bool msg_update_state(struct cli *c, json_t *m, const json_t *queues);
 
 /* Like rpc_try(), but repeats the call while the daemon is stopped, stopping or starting, until cli_clock_ms() reaches
@@ -45,5 +48,32 @@ int msg_call_across_restart(
 /* Returns the events about the sent message `m` that a client has missed while it was disconnected, oldest first. It
  * may have seen some of them. */
 json_t *msg_list_missed_events(struct cli *c, const json_t *m);
+
+/* Asks the recipients for the current states of the sent commands among `messages`. Returns true if it did, so that
+ * the caller should fetch them again. With `warns`, it names each recipient that did not respond. */
+bool msg_refresh_commands(struct cli *c, const json_t *messages, bool warns);
+/* Returns the state of a command for people, as in "running (2 attempts)", or NULL if `m` has none. */
+#define MSG_COMMAND_TEXT_SIZE 64
+const char *msg_describe_command(const json_t *m, char to[MSG_COMMAND_TEXT_SIZE]);
+
+/* msg_answer.c. `m` is an entry in the result of msg.send. */
+bool msg_has_outcome(const json_t *m, const char *outcome);
+json_t *msg_output_to_json(struct bytes output);
+/* Sets `stdout` and `stderr` to the outputs that the message `result` has beside its body. */
+void msg_copy_outputs(json_t *m, const json_t *result);
+/* Sets `command`, and `attempts` after a success. */
+void msg_copy_command(struct cli *c, json_t *m);
+void msg_print_answer(struct cli *c, const json_t *m);
+
+/* msg_result.c. A result is the ID of a message, the number of the attempt, and the parameters of msg.finish. */
+struct outcome;
+json_t *msg_make_result(const json_t *message, long long attempt, const struct outcome *o);
+/* Writes --result-file, if that is given. A failure is only noted, because the daemon may still get the result. */
+void msg_save_result(struct cli *c, const json_t *result);
+/* Calls msg.finish, for up to `wait_ms` if the daemon is restarting, and then deletes --result-file. Returns 0, or the
+ * exit code without printing an error. */
+int msg_send_result(struct cli *c, json_t *result, int64_t wait_ms, char ret_reason[32]);
+/* Sends the result that an earlier process has left in --result-file. Returns 0 or the exit code. */
+int msg_recover_result(struct cli *c);
 
 #endif

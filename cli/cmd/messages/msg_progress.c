@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* msg_progress.c: asks the daemon what has become of sent messages, where no event says so. */
+#include <stdio.h>
 #include <string.h>
 
 #include "cli/cmd/messages/msg.h"
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
+#include "proto/messages/summary.h"
 
 #define RECONNECT_MS 200
 #define MISSED_MAX   100 /* of the newest messages from a recipient; an older reply is found only by `msg list` */
@@ -42,6 +44,8 @@ bool msg_update_state(struct cli *c, json_t *m, const json_t *queues)
 	is_held = strcmp(out_text(stored, "state"), "held") == 0;
 	is_queued = is_held || strcmp(out_text(stored, "state"), "pending") == 0;
 	json_object_set(m, "state", json_object_get(stored, "state"));
+	if (json_object_get(stored, "command"))
+		json_object_set(m, "command", json_object_get(stored, "command"));
 	if (is_queued) {
 		json_object_set(m, "expires_at", json_object_get(stored, "expires_at"));
 		json_object_set_new(m, "reason",
@@ -52,6 +56,58 @@ bool msg_update_state(struct cli *c, json_t *m, const json_t *queues)
 	}
 	json_decref(r);
 	return is_queued;
+}
+
+static bool is_open_command(const json_t *m)
+{
+	const json_t *topic = json_object_get(m, "topic");
+
+	if (strcmp(out_text(m, "direction"), "out") != 0 || strcmp(out_text(m, "state"), "delivered") != 0)
+		return false;
+	if (!json_is_string(topic) || !command_is_topic(bytes_str(json_string_value(topic))))
+		return false;
+	return !command_is_final(command_parse_state(bytes_str(out_text(json_object_get(m, "command"), "state"))));
+}
+
+bool msg_refresh_commands(struct cli *c, const json_t *messages, bool warns)
+{
+	json_t *ids = json_array(), *r = NULL;
+	char reason[32], who[OUT_WHO_SIZE];
+	const json_t *m;
+	bool has_asked;
+	size_t i;
+
+	json_array_foreach (messages, i, m)
+		if (is_open_command(m) && json_array_size(ids) < SUMMARY_IDS_MAX)
+			json_array_append(ids, json_object_get(m, "id"));
+	/* An earlier daemon lacks the method, and has no states to show. */
+	has_asked = json_array_size(ids) && !rpc_try(c, "msg.refresh", json_pack("{s:O}", "ids", ids), 0, &r, reason);
+	json_array_foreach (json_object_get(r, "unconfirmed"), i, m)
+		if (warns)
+			out_note(c,
+				"%s did not report the state of its commands: it is unreachable, or runs an "
+				"earlier version",
+				out_who(c, m, "peer_id", who));
+	json_decref(ids);
+	json_decref(r);
+	return has_asked;
+}
+
+const char *msg_describe_command(const json_t *m, char to[MSG_COMMAND_TEXT_SIZE])
+{
+	const json_t *command = json_object_get(m, "command");
+	const enum command_state state = command_parse_state(bytes_str(out_text(command, "state")));
+	const long long attempts = out_number(command, "attempts");
+
+	if (state == COMMAND_UNKNOWN)
+		return NULL;
+	if (state == COMMAND_DONE && attempts == 0)
+		return NULL; /* it was only read */
+	if (attempts == 0)
+		return command_state_name(state);
+	(void)snprintf(to, MSG_COMMAND_TEXT_SIZE, "%s (%lld attempt%s)", command_state_name(state), attempts,
+		attempts == 1 ? "" : "s");
+	return to;
 }
 
 /* A daemon that stops also fails the requests that are waiting for its database. */
