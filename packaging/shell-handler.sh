@@ -25,4 +25,13 @@ case $(head -n 1 "$script") in
   *"$(printf '\r')") refuse "the script has Windows line endings (CRLF); save it with LF" ;;
   "$(printf '\357\273\277')"*) refuse "the script starts with a byte-order mark; save it without one" ;;
 esac
+
+# The same environment and working directory as sshd gives a command. With an empty HOME, $HOME/bin would be /bin.
+account=$(getent passwd "$(id -u)") || refuse "user $(id -u) is not in the password database"
+IFS=: read -r USER _ _ _ _ HOME SHELL <<END
+$account
+END
+export USER LOGNAME="$USER" HOME="${HOME:-/}" SHELL="${SHELL:-/bin/sh}" PATH
+unset STATE_DIRECTORY
+cd "$HOME" || cd /
 /bin/sh "$script" </dev/null
