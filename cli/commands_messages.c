@@ -23,7 +23,7 @@
 	{"from", "WHO", "accept only these senders ('admins': admin-signed); log and discard the rest", 0, true},      \
 	{"once", NULL, "exit after the first message", 0, false},                                                      \
 	{"attempts", "N", "give up on a message after CMD has failed N times (default 5)", 0, false},             \
-	{"exec-timeout", "TIME", "stop CMD after this time and count a failed attempt (default: no limit)", 0, false},  \
+	{"exec-timeout", "TIME", "stop CMD after this time and count a failed attempt (default: no limit)", 0, false}, \
 	{"result-file", "PATH", "keep the result of CMD in this file until p2posd has stored it", 0, false}
 
 #define OPTS_FILE_SEND                                                                                                 \

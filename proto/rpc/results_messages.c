@@ -41,7 +41,8 @@ TYPE(WholeMessage, "")
 	INCLUDE(MessageHeader)
 	OPTIONAL(body, text, "")
 	OPTIONAL(body_base64, text, "instead of `body`, for binary data")
-	OPTIONAL(stdout_base64, text, "in a failure report: the handler's standard output, unless the body has exactly that")
+	OPTIONAL(stdout_base64, text,
+		"in a failure report: the handler's standard output, unless the body has exactly that")
 	OPTIONAL(stderr_base64, text, "in a handler's result: its standard error")
 	FIELD(signed_by, Id|null, "the signer, if it is a currently valid admin")
 

@@ -266,8 +266,8 @@ static void commands_of_an_earlier_release_get_a_state(void **state)
 	assert_int_equal(get_row(4).command.state, COMMAND_FAILED);
 	assert_true(apply(1, 1, COMMAND_ON_START));
 	/* After a downgrade, it finishes the first and retries the last. */
-	change_as_earlier_release(
-		"UPDATE messages SET state=3,tries=0 WHERE number=1;UPDATE messages SET state=2,tries=0 WHERE number=4");
+	change_as_earlier_release("UPDATE messages SET state=3,tries=0 WHERE number=1;"
+				  "UPDATE messages SET state=2,tries=0 WHERE number=4");
 	assert_int_equal(get_row(1).command.state, COMMAND_DONE);
 	assert_int_equal(get_row(4).command.state, COMMAND_RETRYING);
 	assert_false(withdraw(4, &bob));
