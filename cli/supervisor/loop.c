@@ -13,8 +13,6 @@
 #include <sys/timerfd.h>
 #include <unistd.h>
 
-#include "cli/supervisor/address/address.h"
-#include "cli/supervisor/address/group.h"
 #include "cli/supervisor/commands.h"
 #include "cli/supervisor/lease/lease_link.h"
 #include "cli/supervisor/hooks.h"
@@ -22,7 +20,6 @@
 #include "cli/supervisor/notify.h"
 #include "cli/supervisor/process/cgroup.h"
 #include "cli/supervisor/reporter.h"
-#include "cli/supervisor/unit/unit.h"
 #include "cli/ui/out.h"
 #include "proto/base/text.h"
 #include "proto/lease/wire.h"
@@ -67,11 +64,14 @@ static mono_t read_clock(void)
 
 static void note_resource(struct run *r, size_t i)
 {
-	const struct resource *res = r->plan.resources[i];
+	struct resource *res = r->plan.resources[i];
 
 	policy_set_resource(r->policy, i, res->state, res->is_ready, res->reason);
 	if (res->copy)
 		reporter_set_postgres(&r->reporter, res->copy);
+	if (res->has_new_details)
+		reporter_set_details(&r->reporter, json_incref(res->details));
+	res->has_new_details = false;
 }
 
 static void announce_change(struct run *r)
@@ -81,20 +81,18 @@ static void announce_change(struct run *r)
 			r->plan.resources[i]->ops->note_change(r->plan.resources[i]);
 }
 
-/* A renewal sets a removed address again without noticing, so the address must read its events first. */
-static void find_lost_addresses(struct run *r)
+static void share_view(struct run *r)
 {
-	const struct plan *p = &r->plan;
+	const struct resource_view view = {
+		&r->reporter.view, reporter_find_holder(&r->reporter), policy_status(r->policy)->token};
 
-	for (size_t i = 0; p->definition.on_change && i < p->policy.resource_count; i++)
-		if (p->policy.resources[i].kind == POLICY_ADDRESS && p->resources[i]->state == RESOURCE_RUNNING &&
-			process_now() < r->deadlines.kill_at)
-			p->resources[i]->ops->step(p->resources[i]);
+	for (size_t i = 0; i < r->plan.policy.resource_count; i++)
+		if (r->plan.resources[i]->ops->set_view)
+			r->plan.resources[i]->ops->set_view(r->plan.resources[i], &view);
 }
 
 static void set_deadlines(struct run *r, struct process_deadlines d)
 {
-	find_lost_addresses(r);
 	r->deadlines = d;
 	for (size_t i = 0; i < r->plan.policy.resource_count; i++)
 		if (r->plan.resources[i]->state != RESOURCE_STOPPED) {
@@ -142,8 +140,6 @@ static void step_parts(struct run *r)
 			policy_finish_check(r->policy, k, result == CHECK_PASSED || tests_other_node(r, k),
 				check_reason(p->checks[k]));
 	}
-	if (p->context.addresses->has_new_details)
-		reporter_set_details(&r->reporter, address_group_encode_details(p->context.addresses, &p->definition));
 	if (p->ranker && p->ranker->rank.is_new) {
 		struct resource_rank *result = &p->ranker->rank;
 
@@ -370,7 +366,8 @@ static bool apply_tiebreaker(struct run *r)
 			break;
 		case TIEBREAKER_ANNOUNCE:
 			for (size_t i = 0; i < r->plan.policy.resource_count; i++)
-				address_announce_again(r->plan.resources[i]);
+				if (r->plan.resources[i]->ops->announce)
+					r->plan.resources[i]->ops->announce(r->plan.resources[i]);
 			break;
 		case TIEBREAKER_READ_LEASE: lease_link_refresh(r->link); break;
 		case TIEBREAKER_RELEASE_LEASE: lease_link_release(r->link, NULL); break;
@@ -441,8 +438,7 @@ static void apply_policy(struct run *r)
 		log_status(r);
 		if (r->has_news) {
 			update_environment(r);
-			address_group_set_view(r->plan.context.addresses, &r->plan.definition, &r->reporter.view,
-				reporter_find_holder(&r->reporter), policy_status(r->policy)->token);
+			share_view(r);
 		}
 		r->has_news = false;
 		lease_link_compete(r->link, policy_status(r->policy)->competes &&
@@ -582,8 +578,7 @@ static void run_loop(struct run *r)
 /* Last to first, which is the order in which leftovers must stop. */
 static int claim_resources(struct run *r)
 {
-	if (r->plan.context.is_installed) /* configuration management may have removed a unit from the file */
-		unit_unbind(r->plan.name, &r->plan.definition);
+	plan_unbind_removed(&r->plan);
 	for (size_t i = r->plan.policy.resource_count; i-- > 0;) {
 		struct resource *res = r->plan.resources[i];
 

@@ -146,6 +146,7 @@ int plan_init(struct plan *p, struct cli *c, enum plan_source source)
 			p->reload_key);
 	definition_summarize(d, p->summary);
 	p->context = (struct resource_context){.service = p->name,
+		.definition = d,
 		.term_ms = d->term_ms,
 		.margin_ms = d->margin_ms,
 		.is_installed = p->context.is_installed,

@@ -15,6 +15,8 @@
 #ifndef P2POS_SUPERVISOR_RESOURCE_H
 #define P2POS_SUPERVISOR_RESOURCE_H
 
+#include <jansson.h>
+
 #include "cli/cli.h"
 #include "cli/supervisor/process/process.h"
 #include "proto/service/resource_state.h"
@@ -22,11 +24,15 @@
 #define RESOURCE_TEXT_SIZE 256
 
 struct address_group;
+struct definition;
 struct pg_status;
+struct view_candidate;
+struct view_service;
 
 /* What all resources of a service share. It outlives them. */
 struct resource_context {
 	const char *service;
+	const struct definition *definition; /* a reload changes it */
 	int64_t term_ms, margin_ms;
 	int64_t check_interval_ms, check_timeout_ms, start_timeout_ms;
 	bool runs_elsewhere; /* another node holds the service now; the owner keeps this current */
@@ -44,6 +50,13 @@ struct resource_error {
 	enum cli_exit code;
 	char message[RESOURCE_TEXT_SIZE];
 	char hint[RESOURCE_TEXT_SIZE]; /* may be empty */
+};
+
+/* What is known about the other candidates. It is borrowed for one call. */
+struct resource_view {
+	const struct view_service *service;  /* from the daemon */
+	const struct view_candidate *holder; /* its entry for another node that holds the service; may be NULL */
+	uint64_t token;                      /* this node's fencing token, or 0 */
 };
 
 struct resource;
@@ -66,6 +79,10 @@ struct resource_ops {
 	void (*note_change)(struct resource *r);
 	/* Takes the place of --rank in the election of `token`. A later step sets `rank`, within the check timeout. */
 	void (*rank)(struct resource *r, uint64_t token);
+	/* The view or this node's state has changed. It changes only `wakeup`. */
+	void (*set_view)(struct resource *r, const struct resource_view *view);
+	/* Clients may have learned of another holder. It changes only `wakeup`. */
+	void (*announce)(struct resource *r);
 };
 
 struct resource_rank {
@@ -89,6 +106,8 @@ struct resource {
 	bool must_finish;                /* the supervisor's exit waits for this, unless a second signal arrives */
 	struct resource_rank rank;
 	const struct pg_status *copy; /* for the node's report; may be NULL */
+	json_t *details;              /* likewise; at most one resource of a service has them */
+	bool has_new_details;         /* the owner clears this */
 
 	/* Set by the constructor. The owner logs the warning, and raises a default term before it calls `claim`. */
 	int64_t min_term_ms; /* 0: any term is safe */

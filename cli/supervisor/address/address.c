@@ -309,21 +309,50 @@ static void step_address(struct resource *r)
 	publish_state(a);
 }
 
+/* A renewal sets a removed address again without noticing, so the events are read first if a hook must know. */
+static void renew_address(struct resource *r, struct process_deadlines d)
+{
+	struct address *a = (struct address *)r;
+
+	if (a->context->definition->on_change && r->state == RESOURCE_RUNNING && process_now() < a->kill_at)
+		step_address(r);
+	move_deadline(r, d);
+}
+
+static void set_view(struct resource *r, const struct resource_view *view)
+{
+	struct address *a = (struct address *)r;
+
+	if (a->index == 0)
+		address_group_set_view(a->group, view);
+}
+
+static void announce_again(struct resource *r)
+{
+	if (r->state != RESOURCE_RUNNING)
+		return;
+	begin_announcing((struct address *)r);
+	r->wakeup = 0;
+}
+
 static void free_address(struct resource *r)
 {
 	struct address *a = (struct address *)r;
 
 	a->group->keeps_rules |= remove_address(a) != 0;
+	json_decref(r->details);
 	free(a);
 }
 
 static const struct resource_ops address_ops = {
 	.claim = claim_address,
 	.start = start_address,
-	.set_deadlines = move_deadline,
+	.set_deadlines = renew_address,
 	.stop = stop_address,
 	.step = step_address,
 	.free = free_address,
+	.set_view = set_view,
+	.announce = announce_again,
 };
 
 /* Construction */
@@ -402,14 +431,6 @@ struct resource *address_new(const struct resource_context *context, const char 
 const char *address_text(const struct resource *r)
 {
 	return ((const struct address *)r)->ip.text;
-}
-
-void address_announce_again(struct resource *r)
-{
-	if (r->ops != &address_ops || r->state != RESOURCE_RUNNING)
-		return;
-	begin_announcing((struct address *)r);
-	r->wakeup = 0;
 }
 
 bool address_check_unused(struct resource *r, struct resource_error *ret)

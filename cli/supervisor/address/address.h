@@ -23,9 +23,6 @@ struct resource *address_new(const struct resource_context *context, const char 
 /* The IP address without the prefix, as inet_ntop() writes it. */
 const char *address_text(const struct resource *r);
 
-/* Repeats the announcements that follow a start. Does nothing for a resource of another kind. */
-void address_announce_again(struct resource *r);
-
 /* Probes all addresses of the service, which blocks for a fraction of a second. Returns false and fills `ret` if a
  * foreign host answers for one. The context must say whether the service runs elsewhere. */
 bool address_check_unused(struct resource *r, struct resource_error *ret);

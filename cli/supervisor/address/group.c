@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "proto/base/mem.h"
+#include "proto/view/service.h"
 
 #define RETRY_MS 100 /* of a survey that failed */
 #define KEY_SIZE 32
@@ -124,30 +125,6 @@ bool address_group_claim(struct address_group *g, struct resource_error *ret)
 	return true;
 }
 
-void address_group_step(struct address_group *g)
-{
-	if (link_drain_events(g->events) || process_now() >= g->survey_at)
-		(void)address_group_survey(g);
-	for (size_t i = 0; i < g->interface_count; i++)
-		if (observer_step(g->interfaces[i].observer, g->context)) {
-			g->has_new_details = true;
-			wake_resources(g);
-		}
-	if (g->fence)
-		fence_step(g->fence);
-}
-
-int64_t address_group_wakeup(const struct address_group *g)
-{
-	mono_t first = {g->survey_at};
-	int64_t at;
-
-	for (size_t i = 0; i < g->interface_count; i++)
-		first = mono_min(first, observer_deadline(g->interfaces[i].observer));
-	at = first.ns;
-	return g->fence && fence_wakeup(g->fence) < at ? fence_wakeup(g->fence) : at;
-}
-
 /* The number in the key is the position of the address among the resources, which is the same on all candidates. */
 static void name_detail(const struct definition *d, size_t address, char ret[KEY_SIZE])
 {
@@ -171,40 +148,64 @@ static void collect_messages(const struct view_service *view, const char *key, s
 	}
 }
 
-void address_group_set_view(struct address_group *g, const struct definition *d, const struct view_service *view,
-	const struct view_candidate *holder, uint64_t token)
+static void publish_messages(struct address_group *g)
+{
+	struct resource *first = g->resources[0];
+	char key[KEY_SIZE];
+
+	json_decref(first->details);
+	first->details = NULL;
+	first->has_new_details = true;
+	for (const struct group_interface *on = g->interfaces; on < g->interfaces + g->interface_count; on++)
+		if (on->observer->reach.message[0]) {
+			name_detail(g->context->definition, on->first, key);
+			first->details = first->details ? first->details : json_object();
+			json_object_set_new(first->details, key, json_string(on->observer->reach.message));
+		}
+}
+
+void address_group_set_view(struct address_group *g, const struct resource_view *view)
 {
 	for (size_t i = 0; i < g->interface_count && i < CUTOFF_INTERFACES_MAX; i++) {
 		const struct group_interface *on = &g->interfaces[i];
 		struct reach_view v = {0};
 		char key[KEY_SIZE];
 
-		if (token && g->resources[on->first]->state == RESOURCE_RUNNING)
-			v = (struct reach_view){.role = REACH_HOLDER, .token = token};
-		else if (!token && holder && holder->token)
-			v = (struct reach_view){.role = REACH_STANDBY, .token = holder->token};
-		v.is_held = token || view->holder_id;
-		name_detail(d, on->first, key);
-		collect_messages(view, key, &v);
+		if (view->token && g->resources[on->first]->state == RESOURCE_RUNNING)
+			v = (struct reach_view){.role = REACH_HOLDER, .token = view->token};
+		else if (!view->token && view->holder && view->holder->token)
+			v = (struct reach_view){.role = REACH_STANDBY, .token = view->holder->token};
+		v.is_held = view->token || view->service->holder_id;
+		name_detail(g->context->definition, on->first, key);
+		collect_messages(view->service, key, &v);
 		reach_set_view(&on->observer->reach, &v, (mono_t){process_now()});
 		g->resources[on->first]->wakeup = 0;
-		g->has_new_details = true;
 	}
+	publish_messages(g);
 }
 
-json_t *address_group_encode_details(struct address_group *g, const struct definition *d)
+void address_group_step(struct address_group *g)
 {
-	json_t *details = NULL;
-	char key[KEY_SIZE];
-
-	for (const struct group_interface *on = g->interfaces; on < g->interfaces + g->interface_count; on++)
-		if (on->observer->reach.message[0]) {
-			name_detail(d, on->first, key);
-			details = details ? details : json_object();
-			json_object_set_new(details, key, json_string(on->observer->reach.message));
+	if (link_drain_events(g->events) || process_now() >= g->survey_at)
+		(void)address_group_survey(g);
+	for (size_t i = 0; i < g->interface_count; i++)
+		if (observer_step(g->interfaces[i].observer, g->context)) {
+			publish_messages(g);
+			wake_resources(g);
 		}
-	g->has_new_details = false;
-	return details;
+	if (g->fence)
+		fence_step(g->fence);
+}
+
+int64_t address_group_wakeup(const struct address_group *g)
+{
+	mono_t first = {g->survey_at};
+	int64_t at;
+
+	for (size_t i = 0; i < g->interface_count; i++)
+		first = mono_min(first, observer_deadline(g->interfaces[i].observer));
+	at = first.ns;
+	return g->fence && fence_wakeup(g->fence) < at ? fence_wakeup(g->fence) : at;
 }
 
 void address_group_block_if_idle(struct address_group *g)

@@ -10,7 +10,6 @@
 #include "cli/supervisor/address/fence.h"
 #include "cli/supervisor/address/observer.h"
 #include "proto/service/definition.h"
-#include "proto/view/service.h"
 
 #define CUTOFF_INTERFACES_MAX 3 /* a report has room for no more; others are only watched for their carrier */
 
@@ -38,7 +37,6 @@ struct address_group {
 
 	struct group_interface interfaces[DEFINITION_ADDRESSES_MAX];
 	size_t interface_count;
-	bool has_new_details; /* address_group_encode_details() clears this */
 
 	uint64_t survey_count;
 	int64_t survey_at; /* INT64_MAX unless the last survey failed */
@@ -63,12 +61,8 @@ int address_group_survey(struct address_group *g);
 void address_group_step(struct address_group *g);
 int64_t address_group_wakeup(const struct address_group *g);
 
-/* `view` is the daemon's view of the service, and `holder` its entry for another node that holds it, or NULL.
- * `token` is this node's fencing token, or 0. */
-void address_group_set_view(struct address_group *g, const struct definition *d, const struct view_service *view,
-	const struct view_candidate *holder, uint64_t token);
-/* The messages of the cut-off check, as new `details` for this node's report; NULL if there are none. */
-json_t *address_group_encode_details(struct address_group *g, const struct definition *d);
+/* For the cut-off check, whose messages are the `details` of the first address. */
+void address_group_set_view(struct address_group *g, const struct resource_view *view);
 
 /* Blocks the fence unless an address is running. */
 void address_group_block_if_idle(struct address_group *g);
