@@ -6,7 +6,7 @@ import unittest
 
 import test_service_address
 from namespaces import open_socket
-from p2pos import PATIENCE, run, wait_until
+from p2pos import OLDER, PATIENCE, needs_older, run, wait_until
 from test_lease_voters import wait_voters
 from test_service_address import CIDR, LONG_TERM, V4, V6
 
@@ -56,6 +56,19 @@ class CutOff(test_service_address.Case):
         self.set_gateway("fd00:77::3")
         self.start_pair(V6)
         self.assert_moves_and_returns(V6, "*fd00:77::3")
+
+    @needs_older
+    def test_the_address_moves_from_an_earlier_release_and_to_it(self):
+        self.set_gateway("10.77.0.3")
+        self.supervise(0, "--address", CIDR[V4], *LONG_TERM, through=["sh", "-c", 'shift; exec "$0" "$@"', f"{OLDER}/p2posctl"])
+        self.wait_served(0, [V4])
+        self.supervise(1, "--address", CIDR[V4], *LONG_TERM)
+        for holder, standby in (0, 1), (1, 0):
+            self.wait_candidate(standby, "standby")
+            self.disconnect(holder)
+            self.wait_served(standby, [V4])
+            self.wait_candidate(holder, "not_ready", CUT_OFF)
+            self.connect(holder, True)
 
     def test_a_standby_without_the_gateway_is_not_ready(self):
         self.set_gateway("10.77.0.3")
