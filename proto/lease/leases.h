@@ -226,6 +226,7 @@ struct leases_view {
 	struct peer_id holder;   /* none if this node knows of no holder */
 	int64_t left_ms;     /* on the holder: until the work must begin to stop; elsewhere: until the promise ends */
 	int64_t hard_ms;     /* on the holder: until another node may hold it */
+	mono_t until;        /* the same as a time, without rounding */
 	int64_t fresh_ms;    /* this voter admits no new holder for so long */
 	size_t waiting;      /* candidates that this voter knows of */
 	size_t yes, answers; /* if it is wanted here: voters that have promised it, and that have answered */

@@ -75,6 +75,7 @@ static void view_as_client(const struct leases *l, const struct want *w, mono_t 
 	ret->is_pinned = w->is_pinned;
 	ret->is_extended = extension_is_granted(l, w);
 	ret->needs_confirmation = w->state == WANT_HELD && w->may_be_extended;
+	ret->until = w->until;
 	ret->hard_ms = mono_since_ms(w->until, now);
 	ret->left_ms = max_ms(ret->hard_ms - w->how.margin_ms, 0);
 }

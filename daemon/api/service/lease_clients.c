@@ -17,7 +17,7 @@
 
 #define STUCK_MS 2000 /* work that survives SIGKILL for this long raises an alert */
 #define LATE_MS  250  /* a timer that fires this late shows that the daemon itself stalled */
-#define RENEWED_MS 5 /* a smaller extension of the lease may be a rounding error */
+#define RENEWED_MS 5 /* a smaller extension of the lease is not worth a reply */
 
 struct record {
 	struct list node; /* in control.lease_clients */
@@ -60,7 +60,7 @@ static struct record *find_own_record(const struct client *client, const char *n
 static void note_progress(struct record *r, const struct leases_view *v, mono_t now)
 {
 	lease_client_note_progress(&r->rules, v, now);
-	r->reported_until = mono_add_ms(now, v->hard_ms);
+	r->reported_until = v->until;
 	r->has_read_extension = v->is_extended;
 }
 
@@ -75,9 +75,9 @@ static void answer_waiting_get(struct record *r)
 		ticket_ok(ticket, r->shape(r->control, r->name, r->client != NULL, waited_ms));
 }
 
-static bool has_news(const struct record *r, const struct leases_view *v, mono_t now)
+static bool has_news(const struct record *r, const struct leases_view *v)
 {
-	return v->state != LEASES_HELD || mono_since_ms(mono_add_ms(now, v->hard_ms), r->reported_until) >= RENEWED_MS;
+	return v->state != LEASES_HELD || mono_since_ms(v->until, r->reported_until) >= RENEWED_MS;
 }
 
 static void free_record(struct record *r)
@@ -137,7 +137,7 @@ static void review_record(struct record *r)
 	(void)lease_drive_get(leases, r->name, &v);
 	if (r->ticket) /* the client has nothing to do until it gets the answer */
 		lease_client_note_progress(&r->rules, &v, now);
-	if (r->ticket && (has_news(r, &v, now) || mono_reached(r->answer_by, now))) {
+	if (r->ticket && (has_news(r, &v) || mono_reached(r->answer_by, now))) {
 		note_progress(r, &v, now);
 		answer_waiting_get(r);
 	}
@@ -279,7 +279,7 @@ struct answer *lease_clients_await_renewal(struct call *c, const char *name, int
 	if (!r)
 		return call_ok(c, shape(control, name, false, 0));
 	(void)lease_drive_get(control->node->leases, name, &v);
-	if (wait_ms == 0 || r->ticket || has_news(r, &v, now)) {
+	if (wait_ms == 0 || r->ticket || has_news(r, &v)) {
 		note_progress(r, &v, loop_now(control->loop));
 		schedule_review(r, loop_now(control->loop));
 		return call_ok(c, shape(control, name, true, 0));
@@ -301,7 +301,7 @@ void lease_clients_check_renewals(struct control *c)
 		if (!r->ticket)
 			continue;
 		(void)lease_drive_get(c->node->leases, r->name, &v);
-		if (has_news(r, &v, loop_now(c->loop)))
+		if (has_news(r, &v))
 			schedule_review(r, loop_now(c->loop));
 	}
 }
