@@ -4,19 +4,32 @@
 #include "proto/base/err.h"
 #include "proto/base/text.h"
 
+/* These run for every renewal, and buf_printf() would take most of the time. */
+static int put_key(struct buf *out, const char *key)
+{
+	return buf_put_str(out, ",\"") || buf_put_str(out, key) || buf_put_str(out, "\":");
+}
+
 int field_put_number(struct buf *out, const char *key, uint64_t value)
 {
-	return value ? buf_printf(out, ",\"%s\":%llu", key, (unsigned long long)value) : 0;
+	char digits[sizeof("18446744073709551615")];
+	size_t first = sizeof(digits);
+
+	if (value == 0)
+		return 0;
+	for (; value > 0; value /= 10)
+		digits[--first] = (char)('0' + value % 10);
+	return put_key(out, key) || buf_put(out, bytes_of(digits + first, sizeof(digits) - first));
 }
 
 int field_put_flag(struct buf *out, const char *key, bool value)
 {
-	return value ? buf_printf(out, ",\"%s\":true", key) : 0;
+	return value && (put_key(out, key) || buf_put_str(out, "true"));
 }
 
 int field_put_peer(struct buf *out, const char *key, const struct peer_id *id)
 {
-	return !peer_id_is_none(id) && (buf_printf(out, ",\"%s\":", key) || message_put_peer(out, id));
+	return !peer_id_is_none(id) && (put_key(out, key) || message_put_peer(out, id));
 }
 
 int field_put_list(struct buf *out, const struct lease_list *list)

@@ -99,7 +99,8 @@ int lease_ask_print(struct buf *out, const struct lease_ask *a)
 
 	/* Both go into the text without escaping. */
 	assert(a->what < COUNT(request_names) && lease_name_is_valid(bytes_str(a->name)));
-	if (buf_printf(out, "{\"do\":\"%s\",\"name\":\"%s\"", request_names[a->what], a->name) ||
+	if (buf_put_str(out, "{\"do\":\"") || buf_put_str(out, request_names[a->what]) ||
+		buf_put_str(out, "\",\"name\":\"") || buf_put_str(out, a->name) || buf_put_str(out, "\"") ||
 		field_put_number(out, "token", a->token) || put_ms(out, "term_ms", a->term_ms) ||
 		put_ms(out, "longest_ms", a->longest_ms) || put_ms(out, "waited_ms", a->waited_ms) ||
 		field_put_flag(out, "prefer", a->prefer) || field_put_list(out, &a->list) ||
