@@ -5,10 +5,12 @@
     tests/bench/failover_scale.py firewall [--elements N]             how long nft takes on the holder and on a standby
 
 All services start on the first server. After its power loss, a client asks every address that has not answered yet, every
-10 ms. The outage ends with the last first answer. The contenders run one after the other.
+10 ms. The outage ends with the last first answer. The contenders run one after the other. The CPU time of a server is that
+of all its processes: for p2pos, p2posd and every supervisor.
 """
 import argparse
 import contextlib
+import itertools
 import random
 import shutil
 import socket
@@ -77,7 +79,7 @@ def wait_for_answers(client: socket.socket, echoes: list[socket.socket], address
 
 
 def measure_power_loss(contender: Contender, services: list[list[str]], seconds: float) -> tuple[float, ...]:
-    """The outage in ms, and the CPU time in ms/s of the busiest node and of all nodes."""
+    """The outage in ms, and the CPU time in ms/s of all processes of the holder, of its p2posd, and of all nodes."""
     with contextlib.ExitStack() as stack:
         site = FailoverSite(stack, contender)
         *echoes, client = (stack.enter_context(open_socket(name, socket.AF_INET, socket.SOCK_DGRAM))
@@ -89,16 +91,17 @@ def measure_power_loss(contender: Contender, services: list[list[str]], seconds:
         wait_for_answers(client, echoes[:1], addresses)
         time.sleep(min(seconds, 6) + random.random())  # past the first announcements, to any point between two renewals
         nodes = [server.list_processes() for server in site.servers]
-        before, began = [sum(map(cpu_ms, pids)) for pids in nodes], time.monotonic()
+        groups = [nodes[0], [] if contender.advert_s else [site.cluster[0].proc.pid], [*itertools.chain(*nodes)]]
+        before, began = [sum(map(cpu_ms, pids)) for pids in groups], time.monotonic()
         time.sleep(seconds)
-        cpu = [(sum(map(cpu_ms, pids)) - used) / (time.monotonic() - began) for pids, used in zip(nodes, before)]
+        cpu = [(sum(map(cpu_ms, pids)) - used) / (time.monotonic() - began) for pids, used in zip(groups, before)]
         if count_addresses(site, 0) != len(addresses):
             sys.exit(f"{contender.name}: an address has moved without a fault")
         site.servers[0].set_link(False)
         began = time.monotonic()
         site.servers[0].freeze()
         wait_for_answers(client, echoes[1:], addresses)
-        return (time.monotonic() - began) * 1000, max(cpu), sum(cpu)
+        return (time.monotonic() - began) * 1000, *cpu
 
 
 def time_firewall_tools(contender: Contender, elements: int) -> None:
@@ -134,11 +137,11 @@ def main() -> None:
         return
     numbers = [range(k * args.addresses, (k + 1) * args.addresses) for k in range(args.services)]
     services = [[f"10.77.{128 + n // 250}.{1 + n % 250}" for n in service] for service in numbers]
-    print_header("Contender", "Outage: median (range)", "Idle CPU: busiest node", "All nodes")
+    print_header("Contender", "Outage: median (range)", "Idle CPU: holder", "Its p2posd", "All nodes")
     for contender in contenders:
-        outages, busiest, total = zip(*(measure_power_loss(contender, services, args.seconds) for _ in range(args.rounds)))
+        outages, *cpu = zip(*(measure_power_loss(contender, services, args.seconds) for _ in range(args.rounds)))
         print_row(contender.name, f"{statistics.median(outages):.0f} ms ({min(outages):.0f} to {max(outages):.0f})",
-                  f"{statistics.median(busiest):.1f} ms/s", f"{statistics.median(total):.1f} ms/s")
+                  *(f"{statistics.median(rounds):.1f} ms/s" for rounds in cpu))
 
 
 if __name__ == "__main__":
