@@ -144,8 +144,8 @@ class IPv4(Pair):
         self.wait_view(self.a, state="running", level="warning", standbys=0,
                        reason=f"vm-{self.b.name} cannot reach the tiebreaker")
         for command, error in ((f"service move web vm-{self.b.name}", "not a ready standby: the tiebreaker does not answer"),
-                               ("service move web", "no standby is ready"), ("can restart", "tiebreaker"),
-                               ("node drain --wait", "tiebreaker")):
+                               ("service move web", "no standby is ready"), ("can restart", "no ready standby"),
+                               ("node drain --wait --timeout 2s", "quorum")):
             answer = self.ctl(self.a, *command.split())
             self.assertNotEqual(answer.code, 0, command)
             self.assertIn(error, answer.out + answer.err, command)

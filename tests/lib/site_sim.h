@@ -97,6 +97,7 @@ struct site {
 	bool is_blocked[MACHINES][MACHINES]; /* fault: a firewall drops the cluster's traffic */
 	unsigned sides_with_tiebreaker; /* fault: a mask */
 	unsigned loss_percent;          /* fault */
+	unsigned lost_requests;         /* fault: so many of the next requests for the tiebreaker are lost */
 	bool strips_notes;              /* fault */
 };
 

@@ -116,6 +116,10 @@ static void count_packet(unsigned i)
 void site_ask_tiebreaker(unsigned i)
 {
 	count_packet(i);
+	if (site->lost_requests) {
+		site->lost_requests--;
+		return;
+	}
 	if (!(site->sides_with_tiebreaker & NODE(site->machines[i].ports[PORT_ADDRESS].side)))
 		return;
 	if (!is_delivered(i, PORT_ADDRESS, i, PORT_ADDRESS))

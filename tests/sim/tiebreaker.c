@@ -598,6 +598,21 @@ static void every_round_is_idle_while_the_lease_decides_alone(void **state)
 	}
 }
 
+static void a_survivor_outlasts_two_lost_requests_in_a_row(void **state)
+{
+	(void)state;
+	FOR_SEEDS(SEEDS / 4)
+	{
+		site_power_off(1 - site_start(seed, 2, 0));
+		for (int k = 0; k < 5; k++) {
+			site_run(2000 + (int64_t)sim_random(site->s, 500));
+			site->lost_requests = 2;
+		}
+		site_run(2000);
+		site_expect_undisturbed_service();
+	}
+}
+
 static void a_note_has_a_fixed_encoding(void **state)
 {
 	uint8_t bytes[TIEBREAKER_NOTE_SIZE];
@@ -643,6 +658,7 @@ int main(void)
 		cmocka_unit_test(a_drained_standby_does_not_take_over),
 		cmocka_unit_test(candidates_whose_notes_are_stripped_settle_on_one_owner),
 		cmocka_unit_test(every_round_is_idle_while_the_lease_decides_alone),
+		cmocka_unit_test(a_survivor_outlasts_two_lost_requests_in_a_row),
 		cmocka_unit_test(a_note_has_a_fixed_encoding),
 	};
 
