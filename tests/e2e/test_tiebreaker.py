@@ -153,8 +153,10 @@ class IPv4(Pair):
         run(["ip", "-n", self.net.names[2], "address", "flush", "dev", "eth0"])
         reason = f"the tiebreaker does not answer: {self.GATEWAY}"
         self.wait_view(self.a, state="running", level="warning", reason=reason)
-        for command in ("status", "service list", "service show web", "doctor"):
-            self.assertIn(reason, self.ctl(self.a, *command.split()).out, command)
+        for command in ("service list", "service show web", "doctor"):
+            answer = self.ctl(self.a, *command.split())
+            self.assertIn(reason, answer.out + answer.err, command)
+        self.assertIn("the tiebreaker does not answer", self.a.node.rpc("node.status")["verdict"]["text"])
         self.assert_only_a_has_served_without_a_gap()
         broken.touch()
         self.wait_view(self.a, state="running", holder=self.b.node.peer_id, reason=reason)
