@@ -23,6 +23,7 @@ enum code {
 	HOLDER_UNKNOWN,
 	WITHOUT_QUORUM,
 	STARTING,
+	TIEBREAKER_SILENT,
 	NO_STANDBY,
 	STOPPED,
 	PAUSED,
@@ -48,6 +49,8 @@ static const struct {
 	[HOLDER_UNKNOWN] = {"holder_unknown", "warning", "has no known holder yet", "have no known holder yet"},
 	[WITHOUT_QUORUM] = {"without_quorum", "warning", "is running without quorum", "are running without quorum"},
 	[STARTING] = {"service_starting", "warning", "is starting", "are starting"},
+	[TIEBREAKER_SILENT] = {"tiebreaker_silent", "warning", "has a tiebreaker that does not answer every server",
+		"have a tiebreaker that does not answer every server"},
 	[NO_STANDBY] = {"no_standby", "warning", "has no ready standby", "have no ready standby"},
 	[STOPPED] = {"service_stopped", "warning", "was stopped by an operator", "were stopped by an operator"},
 	[PAUSED] = {"service_paused", "warning", "is paused", "are paused"},
@@ -122,6 +125,14 @@ static void read_outage(struct facts *f, const char *name, const struct view_out
 	}
 }
 
+static bool has_silent_tiebreaker(const struct view_service *service)
+{
+	view_each_candidate (service, c)
+		if (c->state != REPORT_STOPPED && view_find_detail(c, REPORT_TIEBREAKER_SILENT_KEY))
+			return true;
+	return false;
+}
+
 static void read_service(struct facts *f, const struct view_service *s)
 {
 	f->services++;
@@ -138,6 +149,8 @@ static void read_service(struct facts *f, const struct view_service *s)
 		note_code(f, WITHOUT_QUORUM, s->name);
 	if (s->state == REGISTRY_STATE_STARTING)
 		note_code(f, STARTING, s->name);
+	if (has_silent_tiebreaker(s))
+		note_code(f, TIEBREAKER_SILENT, s->name);
 	if (s->standby_count == 0)
 		note_code(f, NO_STANDBY, s->name);
 	if (s->is_paused)

@@ -156,7 +156,7 @@ class IPv4(Pair):
         for command in ("service list", "service show web", "doctor"):
             answer = self.ctl(self.a, *command.split())
             self.assertIn(reason, answer.out + answer.err, command)
-        self.assertIn("the tiebreaker does not answer", self.a.node.rpc("node.status")["verdict"]["text"])
+        self.assertEqual(self.a.node.rpc("node.status")["verdict"]["code"], "tiebreaker_silent")
         self.assert_only_a_has_served_without_a_gap()
         broken.touch()
         self.wait_view(self.a, state="running", holder=self.b.node.peer_id, reason=reason)

@@ -60,6 +60,7 @@ export const diagnosesZh: DiagnosisWords = {
 		service_stopped: about('服务', '已被运维人员停止'),
 		service_paused: about('服务', '已暂停'),
 		definitions_differ: about('服务', '在各服务器上的定义不一致'),
+		tiebreaker_silent: about('服务', '的仲裁地址未响应部分或全部服务器'),
 		copy_problem: about('服务', '存在复制问题'),
 		job_failed: about('任务', '失败'),
 		no_tolerance: (v) => `${running(v)}，但任何服务器都不能再故障。`,

@@ -68,6 +68,19 @@ static void standbys_limit_the_tolerance(void **state)
 		"quorum tolerates 1 more failure, service web none");
 }
 
+static void a_silent_tiebreaker_is_a_warning_although_a_standby_is_ready(void **state)
+{
+#define SILENT(state)                                                                                                  \
+	"[" SERVICE("web", "running", 1,                                                                               \
+		",'candidates':[{'state':'" state "','details':{'tiebreaker_silent':'true'}}]") "]"
+	(void)state;
+	assert_string_equal(decide("healthy", 3, 3, "null", SILENT("running")),
+		"warning tiebreaker_silent 1: service web has a tiebreaker that does not answer every server; "
+		"tolerates 1 more failure");
+	assert_string_equal(decide("healthy", 3, 3, "null", SILENT("stopped")),
+		"ok ok 1: service web is running; tolerates 1 more failure");
+}
+
 static void an_outage_is_critical_also_during_the_next_attempt(void **state)
 {
 #define DOWN(name, state, ms) SERVICE(name, state, 1, ",'level':'critical','outage':{'down_ms':" #ms "}")
@@ -182,6 +195,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(without_services_the_quorum_decides),
 		cmocka_unit_test(standbys_limit_the_tolerance),
+		cmocka_unit_test(a_silent_tiebreaker_is_a_warning_although_a_standby_is_ready),
 		cmocka_unit_test(an_outage_is_critical_also_during_the_next_attempt),
 		cmocka_unit_test(a_service_that_runs_without_quorum_is_named),
 		cmocka_unit_test(the_most_serious_problem_is_the_verdict),
