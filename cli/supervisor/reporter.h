@@ -6,7 +6,7 @@
 
 #include "cli/rpc.h"
 #include "cli/supervisor/plan.h"
-#include "proto/service/tiebreaker.h"
+#include "proto/service/network/tiebreaker.h"
 #include "proto/view/service.h"
 
 struct reporter {

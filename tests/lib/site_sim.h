@@ -11,7 +11,7 @@
 #ifndef P2POS_TESTS_LIB_SITE_SIM_H
 #define P2POS_TESTS_LIB_SITE_SIM_H
 
-#include "proto/service/tiebreaker.h"
+#include "proto/service/network/tiebreaker.h"
 #include "tests/lib/lease_sim.h"
 
 #define MACHINES 3

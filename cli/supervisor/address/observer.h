@@ -18,7 +18,7 @@
 #include "proto/service/network/budget.h"
 #include "proto/service/network/conflict.h"
 #include "proto/service/network/reach.h"
-#include "proto/service/tiebreaker.h"
+#include "proto/service/network/tiebreaker.h"
 
 /* An address that the observer asks for: a virtual IP, or that of another host. */
 struct target {

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* segment.h: the clients' network of a service with --tiebreaker. It carries the rounds of proto/service/tiebreaker.
+/* segment.h: the clients' network of a service with --tiebreaker. It carries the rounds of proto/service/network/tiebreaker.
  *
  * The rounds use one address of the service: the first whose subnet contains the tiebreaker, or else the first of the
  * same family. Only segment_check() and segment_hears_owner() block. */
@@ -8,7 +8,7 @@
 
 #include "cli/supervisor/resource.h"
 #include "proto/service/definition.h"
-#include "proto/service/tiebreaker.h"
+#include "proto/service/network/tiebreaker.h"
 
 struct segment;
 

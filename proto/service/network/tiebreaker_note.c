@@ -2,7 +2,7 @@
 /* The encoding of a note on the clients' network. */
 #include <string.h>
 
-#include "proto/service/tiebreaker.h"
+#include "proto/service/network/tiebreaker.h"
 
 #define NOTE_MAGIC   "p2TB"
 #define NOTE_FAILING 0x01

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Level-triggered like the policy: each call of tiebreaker_next() moves the phase as far as the facts allow, and then
  * returns the first thing that is not as the phase requires. */
-#include "proto/service/tiebreaker.h"
+#include "proto/service/network/tiebreaker.h"
 
 #include <stdlib.h>
 #include <string.h>
 
 #include "proto/base/mem.h"
-#include "proto/service/tiebreaker_private.h"
+#include "proto/service/network/tiebreaker_private.h"
 
 #define MARGIN_MS  10   /* between the stop and the fence */
 #define ABSTAIN_MS 1000 /* added to two terms, for the serving node to get the lease */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include <string.h>
 
-#include "proto/service/rivals.h"
+#include "proto/service/network/rivals.h"
 #include "tests/lib/p2ptest.h"
 
 #define TERM_MS 1000

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* tiebreaker_private.h: the state that tiebreaker_facts.c records, and from which tiebreaker.c decides. */
-#ifndef P2POS_SERVICE_TIEBREAKER_PRIVATE_H
-#define P2POS_SERVICE_TIEBREAKER_PRIVATE_H
+#ifndef P2POS_SERVICE_NETWORK_TIEBREAKER_PRIVATE_H
+#define P2POS_SERVICE_NETWORK_TIEBREAKER_PRIVATE_H
 
-#include "proto/service/rivals.h"
+#include "proto/service/network/rivals.h"
 
 enum phase { PHASE_WAITING, PHASE_CLAIMING, PHASE_EVICTING, PHASE_SERVING };
 

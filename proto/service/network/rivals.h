@@ -8,10 +8,10 @@
  *   SEEN, CONFIRMED --a term without a new text, or a report without a claim--> EXPIRED
  *
  * A claim that is only SEEN may be old. It is a reason not to start, but no reason to stop. The module is pure. */
-#ifndef P2POS_SERVICE_RIVALS_H
-#define P2POS_SERVICE_RIVALS_H
+#ifndef P2POS_SERVICE_NETWORK_RIVALS_H
+#define P2POS_SERVICE_NETWORK_RIVALS_H
 
-#include "proto/service/tiebreaker.h"
+#include "proto/service/network/tiebreaker.h"
 
 struct claim {
 	enum tiebreaker_role role;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "proto/service/rivals.h"
+#include "proto/service/network/rivals.h"
 
 #include <string.h>
 

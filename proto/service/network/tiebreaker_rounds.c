@@ -6,7 +6,7 @@
  * changed. A node that may have to say SERVING at once keeps room for that too. */
 #include <string.h>
 
-#include "proto/service/tiebreaker_private.h"
+#include "proto/service/network/tiebreaker_private.h"
 
 #define WINDOW_MS 1000 /* of the budget; a shorter term shortens it */
 

@@ -37,8 +37,8 @@
  *
  * The module is pure. The owner reports facts. Before it calls policy_next(), and again once that has returned false,
  * it calls tiebreaker_next() until that returns false. It arms a timer at tiebreaker_deadline(). */
-#ifndef P2POS_SERVICE_TIEBREAKER_H
-#define P2POS_SERVICE_TIEBREAKER_H
+#ifndef P2POS_SERVICE_NETWORK_TIEBREAKER_H
+#define P2POS_SERVICE_NETWORK_TIEBREAKER_H
 
 #include "proto/service/policy.h"
 

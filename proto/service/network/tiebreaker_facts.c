@@ -2,7 +2,7 @@
 /* Records what the owner reports from the clients' network and from the cluster. */
 #include <string.h>
 
-#include "proto/service/tiebreaker_private.h"
+#include "proto/service/network/tiebreaker_private.h"
 
 #define ANNOUNCE_MS 2000 /* between two series of announcements that other owners cause */
 
