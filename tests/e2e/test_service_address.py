@@ -28,6 +28,7 @@ from sites import Process, Server
 from test_lease_voters import wait_voters
 
 V4, V6 = "10.77.0.100", "fd00:77::100"
+V6_IN_SET = "0xfd000077000000000000000000000100"  # as nft prints it in the fence
 CIDR = {V4: f"{V4}/16", V6: f"{V6}/64"}
 BOTH = ("--address", CIDR[V4], "--address", CIDR[V6])
 LONG_TERM = ("--term", "20s")  # no stall of a busy test host ends the lease
@@ -36,7 +37,7 @@ ANSWER_S = 0.05  # a missed answer only repeats a wait
 # Too many for a service's summary, of both families, and with V4 and V6 at the end.
 MANY = [*(f"10.77.1.{i}" for i in range(200)), *(f"fd00:77::1:{i}" for i in range(1, 55)), V4, V6]
 NETLINK_NETFILTER, NFT_GETGEN, NLM_F_REQUEST = 12, 10 << 8 | 16, 1
-ETH_P_IP, FENCE_PROTOCOL, FENCE_BLOCK = 0x0800, 253, 200  # see cli/supervisor/address/ruleset.h
+ETH_P_IP, FENCE_PROTOCOL, FENCE_BLOCK = 0x0800, 253, 0x8102  # see cli/supervisor/address/control.h
 RENEWALS = 5  # more than one term
 SYS_SOCKET = {"x86_64": 41, "aarch64": 198}
 # Runs a command as on a kernel without nftables: a seccomp filter fails socket(AF_NETLINK, *, NETLINK_NETFILTER).
@@ -223,33 +224,10 @@ class OneServer(Case):
         self.supervise(0, *BOTH, *SHORT_TERM)
         self.wait_served(0)
         self.nft(0, "flush ruleset")
-        wait_until("all four tables are back", lambda: self.nft(0, "list tables").count("p2pos") == 4)
+        wait_until("the ordinary tables are back", lambda: self.nft(0, "list tables").count("p2pos_fence1 ") == 2)
         generation = self.read_generation(0)
         self.assert_no_loss_during_renewals()
         self.assertEqual(self.read_generation(0), generation, "a renewal has changed the ruleset")
-        run(["nft", "-f", "-"], netns=self.client, stdin=self.nft(0, "list table inet p2pos_10_77_0_100"))
-        self.nft(-1, "delete table inet p2pos_10_77_0_100")
-
-    def test_a_renewal_that_arrives_after_its_ticket_has_expired_is_ignored(self):
-        supervisor = self.supervise(0, *BOTH, *SHORT_TERM)
-        self.wait_served(0)
-        self.kill(supervisor)
-        self.prolong_addresses(0)
-        wait_until("the address is silent", lambda: not self.answerers(V4))
-        table = "arp p2pos_10_77_0_100"
-        fence = socket.inet_aton(re.search(r"saddr ip ([\d.]+) jump", self.nft(0, f"list table {table}"))[1])
-        loopback = self.enterContext(open_socket(self.net.names[0], socket.AF_PACKET, socket.SOCK_DGRAM))
-        ticket, renewal = 100, 216
-
-        def answers_after(*commands: int) -> list[int]:
-            for command in commands:
-                loopback.sendto(struct.pack("!HHBBH6x4s6x4s", 1, 0x0800, 6, 4, command, fence, b"\x7f\xff\xff\xfe"),
-                                ("lo", 0x0806, 0, 0, bytes(6)))
-            return self.answerers(V4)
-        answers_after(ticket)
-        wait_until("the ticket has expired", lambda: "elements" not in self.nft(0, f"list set {table} tickets"))
-        self.assertEqual(answers_after(renewal), [])
-        wait_until("a renewal in time is accepted", lambda: answers_after(ticket, renewal))
 
     def test_the_tables_of_an_earlier_version_are_removed(self):
         self.addCleanup(self.remove_leftovers, 0)
@@ -271,7 +249,6 @@ class OneServer(Case):
         self.wait_served(0)
         for address in MANY:
             wait_until(f"{address} is served", lambda a=address: self.accepts_traffic(a))
-        self.assertEqual(self.nft(0, "list tables").count("p2pos"), 4)
         code, error = self.refusal(*name_addresses(["10.77.2.1", V6]), service="other")
         self.assertEqual(code, 75, error)
         self.assertIn(f"{V6}: another service on this server already manages", error)
@@ -343,9 +320,9 @@ class OneServer(Case):
         self.prolong_addresses(0)
         self.wait_candidate(0, "stopped")
         edit("add", "--address", CIDR[V6])
-        self.assert_nothing_is_left(0)  # the two addresses had one fence
+        self.assert_nothing_is_left(0)  # no supervisor claims the other address either
         supervisor = self.supervise(0, "--address", CIDR[V6], *LONG_TERM)
-        wait_until("it has installed its fence", lambda: "p2pos" in self.nft(0, "list tables"))
+        wait_until("it has installed its fence", lambda: V6_IN_SET in self.nft(0, "list ruleset"))
         self.kill(supervisor)
         self.wait_candidate(0, "stopped")
         edit("remove")

@@ -7,189 +7,68 @@
 #include <pthread.h>
 #include <signal.h>
 #include <stdlib.h>
-#include <sys/random.h>
+#include <string.h>
 
+#include "cli/cli.h"
+#include "cli/supervisor/address/claim.h"
+#include "cli/supervisor/address/copies.h"
 #include "cli/supervisor/address/leftovers.h"
 #include "cli/supervisor/process/process.h"
 #include "proto/base/clock.h"
 #include "proto/base/mem.h"
 
 #define BLOCKED         INT64_MIN
-#define TICK_MS         10  /* the kernel counts a timeout in ticks of up to this length */
-#define POLL_MS         2   /* for a packet that the kernel has not handled within the system call */
-#define TRIES_MAX       100 /* unconfirmed in a row, which takes 2 s; then the fence reports an error */
+#define FAMILIES_MAX    2    /* inet, and arp if there is an IPv4 address */
+#define TRIES_MAX       100  /* unconfirmed in a row, which takes 2 s; then the fence reports an error */
+#define SURVEY_MS       2000 /* a renewal looks for a missing owned copy at most this often */
 #define RESTORE_POLL_MS 20
 #define RESTORE_STACK   262144 /* the default would be 8 MB of locked memory */
 
 enum phase { PHASE_IDLE, PHASE_TICKET_SENT, PHASE_COMMAND_SENT };
 
-/* Creates the ordinary tables again. While the thread runs, it alone uses `socket`, `batch` and `error`. */
+/* Creates missing copies. While the thread runs, it alone uses the fields after `is_running`. */
 struct restorer {
-	struct mnl_socket *socket;
-	struct nft_batch *batch; /* NULL unless the thread has been started */
-	int error;
 	pthread_t thread;
+	bool is_running;
+	struct mnl_socket *socket; /* owns the claim and the copies of this process */
+	struct copies copies[FAMILIES_MAX];
+	size_t family_count;
+	int error;
 };
 
 struct fence {
-	struct mnl_socket *socket;
-	int sender;
-	struct ruleset ruleset;
-	struct nft_table owned[2], ordinary[2]; /* inet, and arp if there is an IPv4 address */
+	struct fence_opts o;
+	struct control control;
+	struct copies copies[FAMILIES_MAX];
 	size_t family_count;
+	int64_t survey_at;
 	struct restorer restorer;
 
 	int64_t deadline; /* or BLOCKED */
+	int64_t renew_at; /* for a deadline that is more than a term away; INT64_MAX otherwise */
+	/* The addresses are renewed in batches. A new deadline continues with the current one, so that each gets its turn. */
+	size_t batch_start, addresses_left;
 	enum phase phase;
-	int64_t sent_at, timeout_ms; /* of the last packet; the timeout is 0 for a block */
-	uint32_t serial;             /* of the ticket; each is sent once, so that a late copy cannot revive it */
-	int64_t renew_at;            /* for a deadline that is more than a term away; INT64_MAX otherwise */
+	int64_t ticket_sent_at;
+	int64_t sent_at, timeout_ms; /* of the last packets; the timeout is 0 for a block */
 	int64_t wakeup;
 	int tries, send_error, error;
 };
 
-/* Installing and removing the rules */
+static const uint16_t families[FAMILIES_MAX] = {NFPROTO_INET, NFPROTO_ARP};
 
-static void init_fence(struct fence *f, const struct fence_opts *o)
-{
-	static const uint16_t families[] = {NFPROTO_INET, NFPROTO_ARP};
+/* Restoring missing copies */
 
-	*f = (struct fence){.sender = o->sender,
-		.ruleset = {.ips = o->ips, .count = o->count, .step_ms = o->term_ms / RULESET_STEPS},
-		.family_count = 1,
-		.deadline = BLOCKED,
-		.renew_at = INT64_MAX,
-		.wakeup = INT64_MAX};
-	for (size_t i = 0; i < o->count; i++)
-		if (o->ips[i].family == AF_INET)
-			f->family_count = 2;
-	for (size_t i = 0; i < f->family_count; i++) {
-		f->owned[i] = ruleset_name_table(o->ips, families[i], true);
-		f->ordinary[i] = ruleset_name_table(o->ips, families[i], false);
-	}
-}
-
-static void put_ordinary_tables(struct nft_batch *b, const struct fence *f, bool is_open)
-{
-	for (size_t i = 0; i < f->family_count; i++) {
-		nft_put_table_removal(b, &f->ordinary[i]);
-		ruleset_put(b, &f->ordinary[i], &f->ruleset, is_open);
-	}
-}
-
-static void put_owned_tables(struct nft_batch *b, const struct fence *f)
-{
-	for (size_t i = 0; i < f->family_count; i++)
-		ruleset_put(b, &f->owned[i], &f->ruleset, false);
-}
-
-int fence_check_support(struct mnl_socket *requests, const struct vip *ip)
-{
-	struct vip renamed = {.family = ip->family, .size = ip->size, .text = "check"};
-	struct link_state loopback;
-	struct nft_batch *b;
-	struct fence f;
-	int error;
-
-	if (link_read_state(requests, "lo", &loopback) == 0 && loopback.index && !loopback.is_up)
-		return ENETDOWN;
-	init_fence(&f, &(struct fence_opts){.ips = &renamed, .count = 1, .term_ms = 1000});
-	f.socket = nft_open();
-	if (!f.socket)
-		return errno;
-	b = nft_batch_new();
-	put_owned_tables(b, &f);
-	error = nft_try_batch(f.socket, b);
-	free(b);
-	mnl_socket_close(f.socket);
-	return error;
-}
-
-static int install_tables(struct fence *f, struct mnl_socket *requests, size_t *ret_busy)
-{
-	struct nft_batch *b = nft_batch_new();
-	int error = leftovers_check_owners(f->socket, &f->ruleset, NULL, ret_busy);
-
-	if (!error)
-		error = leftovers_put_removal(f->socket, requests, &f->ruleset, b, &(size_t){0});
-	if (!error) {
-		put_owned_tables(b, f);
-		put_ordinary_tables(b, f, false);
-		error = nft_commit_batch(f->socket, b);
-		if (error == EPERM || error == EEXIST) /* the table has another owner */
-			error = EBUSY;
-	}
-	free(b);
-	return error;
-}
-
-static void close_fence(struct fence *f)
-{
-	if (f->restorer.socket)
-		mnl_socket_close(f->restorer.socket);
-	if (f->socket)
-		mnl_socket_close(f->socket);
-	free(f);
-}
-
-int fence_new(const struct fence_opts *o, struct fence **ret, size_t *ret_busy)
-{
-	struct fence *f = xmalloc(sizeof(*f));
-	int error;
-
-	init_fence(f, o);
-	f->socket = nft_open();
-	f->restorer.socket = f->socket ? nft_open() : NULL;
-	if (!f->restorer.socket || getrandom(&f->ruleset.id, sizeof(f->ruleset.id), 0) < 0)
-		error = errno;
-	else
-		error = install_tables(f, o->requests, ret_busy);
-	if (error) {
-		close_fence(f);
-		return error;
-	}
-	/* Of two supervisors that have passed the first check together, at least one fails this one. */
-	error = leftovers_check_owners(f->socket, &f->ruleset, f->owned[0].name, ret_busy);
-	if (error)
-		fence_free(f, false);
-	else
-		*ret = f;
-	return error;
-}
-
-void fence_free(struct fence *f, bool keep_rules)
-{
-	struct nft_batch *b;
-
-	if (!f)
-		return;
-	if (f->restorer.batch)
-		(void)pthread_join(f->restorer.thread, NULL);
-	free(f->restorer.batch);
-	/* Closing the socket is not enough for an owned table: a child process may have inherited it. */
-	b = nft_batch_new();
-	for (size_t i = 0; i < f->family_count; i++) {
-		nft_put_table_removal(b, &f->owned[i]);
-		if (!keep_rules)
-			nft_put_table_removal(b, &f->ordinary[i]);
-	}
-	(void)nft_commit_batch(f->socket, b);
-	free(b);
-	close_fence(f);
-}
-
-/* Restoring flushed tables */
-
-static void *commit_restoration(void *arg)
+static void *create_copies(void *arg)
 {
 	struct restorer *r = arg;
 
-	r->error = nft_commit_batch(r->socket, r->batch);
+	r->error = 0;
+	for (size_t i = 0; i < r->family_count && !r->error; i++)
+		r->error = copies_create(r->socket, &r->copies[i]);
 	return NULL;
 }
 
-/* The new tables are open, because they must not interrupt the traffic. The owned copy enforces the deadline until they
- * have been renewed. */
 static void begin_restoring(struct fence *f)
 {
 	struct restorer *r = &f->restorer;
@@ -197,20 +76,17 @@ static void begin_restoring(struct fence *f)
 	sigset_t all, before;
 	int error;
 
-	r->batch = nft_batch_new();
-	put_ordinary_tables(r->batch, f, true);
+	if (r->is_running || f->error)
+		return;
 	(void)pthread_attr_init(&attributes);
 	(void)pthread_attr_setstacksize(&attributes, RESTORE_STACK);
 	sigfillset(&all);
 	(void)pthread_sigmask(SIG_SETMASK, &all, &before);
-	error = pthread_create(&r->thread, &attributes, commit_restoration, r);
+	error = pthread_create(&r->thread, &attributes, create_copies, r);
 	(void)pthread_sigmask(SIG_SETMASK, &before, NULL);
 	(void)pthread_attr_destroy(&attributes);
-	if (error) {
-		free(r->batch);
-		r->batch = NULL;
-		f->error = error;
-	}
+	r->is_running = !error;
+	f->error = error;
 }
 
 /* Returns whether the thread has just ended. */
@@ -218,101 +94,166 @@ static bool finish_restoring(struct fence *f)
 {
 	struct restorer *r = &f->restorer;
 
-	if (!r->batch || pthread_tryjoin_np(r->thread, NULL) != 0)
+	if (!r->is_running || pthread_tryjoin_np(r->thread, NULL) != 0)
 		return false;
-	free(r->batch);
-	r->batch = NULL;
+	r->is_running = false;
+	memcpy(f->copies, r->copies, sizeof(f->copies));
 	if (r->error)
 		f->error = r->error;
 	return true;
 }
 
+static void survey_copies(struct fence *f)
+{
+	f->survey_at = process_now() + SURVEY_MS * NS_PER_MS;
+	for (size_t i = 0; i < f->family_count; i++)
+		if (copies_survey(f->control.queries, &f->copies[i]) == 0 && copies_are_incomplete(&f->copies[i]))
+			begin_restoring(f);
+}
+
 /* Renewing */
 
-static void send_command(struct fence *f, enum phase phase, int command)
+static size_t count_batch(const struct fence *f)
+{
+	size_t rest = f->o.count - f->batch_start;
+
+	return rest < CONTROL_BATCH_MAX ? rest : CONTROL_BATCH_MAX;
+}
+
+static void enter_phase(struct fence *f, enum phase phase)
 {
 	f->phase = phase;
 	f->sent_at = process_now();
 	f->send_error = 0;
+}
+
+static void send_ticket(struct fence *f)
+{
+	enter_phase(f, PHASE_TICKET_SENT);
+	f->ticket_sent_at = f->sent_at;
 	for (size_t i = 0; i < f->family_count && !f->send_error; i++)
-		f->send_error = ruleset_send(
-			f->sender, &f->ruleset, f->owned[i].family, (uint16_t)command, ruleset_make_ticket(f->serial));
+		f->send_error = control_send_ticket(&f->control, families[i]);
 }
 
 /* Unless the deadline has passed, the ticket must have been seen before this reads the clock. */
 static void send_timeout(struct fence *f)
 {
-	const int64_t step_ms = f->ruleset.step_ms;
 	int64_t now = process_now();
-	int64_t left_ms = f->deadline > now ? (f->deadline - now) / NS_PER_MS - RULESET_TICKET_MS : 0;
-	int64_t steps = left_ms > 0 ? left_ms / step_ms : 0;
+	int64_t left_ms = f->deadline > now ? (f->deadline - now) / NS_PER_MS - CONTROL_TICKET_MS : 0;
+	int step;
 
-	f->renew_at = INT64_MAX;
-	if (steps > RULESET_STEPS) {
-		steps = RULESET_STEPS;
-		f->renew_at = now + steps / 3 * step_ms * NS_PER_MS;
+	if (left_ms > f->o.term_ms) {
+		left_ms = f->o.term_ms;
+		f->renew_at = now + left_ms / 3 * NS_PER_MS;
 	}
-	f->timeout_ms = steps * step_ms;
-	send_command(f, PHASE_COMMAND_SENT, RULESET_BLOCK + (int)steps);
+	step = control_find_step(left_ms);
+	f->timeout_ms = control_step_ms(step);
+	enter_phase(f, PHASE_COMMAND_SENT);
+	for (size_t i = 0; i < f->family_count && !f->send_error; i++)
+		f->send_error = control_send(
+			&f->control, families[i], CONTROL_BLOCK + step, f->o.ips + f->batch_start, count_batch(f));
+}
+
+static void begin_batch(struct fence *f)
+{
+	control_change_ticket(&f->control);
+	if (f->deadline <= process_now())
+		send_timeout(f);
+	else
+		send_ticket(f);
 }
 
 static void begin_renewal(struct fence *f)
 {
-	f->serial++;
-	if (f->deadline <= process_now())
-		send_timeout(f);
+	if (process_now() >= f->survey_at)
+		survey_copies(f);
+	f->renew_at = INT64_MAX;
+	f->addresses_left = f->o.count;
+	begin_batch(f);
+}
+
+static void finish_batch(struct fence *f)
+{
+	const size_t count = count_batch(f);
+
+	f->tries = 0;
+	f->addresses_left -= count;
+	f->batch_start = (f->batch_start + count) % f->o.count;
+	if (f->addresses_left > 0)
+		begin_batch(f);
 	else
-		send_command(f, PHASE_TICKET_SENT, RULESET_TICKET);
+		f->phase = PHASE_IDLE;
 }
 
-static int read_ticket(struct fence *f, const struct nft_table *t)
+static bool has_timeout(const struct fence *f, const struct nft_table *t)
 {
-	return nft_read_element(f->socket, t, RULESET_TICKETS, ruleset_make_ticket(f->serial), &(int64_t){0});
+	const int64_t wanted = f->sent_at + f->timeout_ms * NS_PER_MS, tolerance = 2 * CONTROL_TICK_MS * NS_PER_MS;
+	const int64_t before = process_now();
+	const struct vip *ips = f->o.ips + f->batch_start;
+	struct nft_timeouts left;
+
+	if (f->timeout_ms == 0)
+		return control_are_blocked(&f->control, t, ips, count_batch(f));
+	if (control_read_timeouts(&f->control, t, ips, count_batch(f), &left) != 0)
+		return false;
+	if (left.count == 0) /* an arp table, and no IPv4 address in this batch */
+		return true;
+	if (process_now() + left.shortest_ms * NS_PER_MS < wanted - tolerance)
+		return false;
+	return before + left.longest_ms * NS_PER_MS <= f->deadline + tolerance;
 }
 
-static bool confirm_ticket(struct fence *f)
+static bool confirm_timeout(const struct fence *f, const struct copies *c, const struct nft_table *last)
 {
-	for (size_t i = 0; i < f->family_count; i++) {
-		if (read_ticket(f, &f->owned[i]) != 0)
+	if (!has_timeout(f, last))
+		return false;
+	if (process_now() - f->ticket_sent_at < CONTROL_TICK_MS * NS_PER_MS)
+		return true;
+	/* The ticket may have expired in some copies only. */
+	for (enum ruleset_copy copy = 0; copy < RULESET_COPIES; copy++) {
+		const struct nft_table t = ruleset_name_table(c->family, copy);
+
+		if (c->exists[copy] && !has_timeout(f, &t))
 			return false;
-		if (f->restorer.batch || f->error || read_ticket(f, &f->ordinary[i]) != ENOENT)
-			continue;
-		/* The packet has passed the ordinary table. Either that is damaged, or the ticket has just expired. */
-		if (read_ticket(f, &f->owned[i]) != 0)
-			return false;
-		begin_restoring(f);
 	}
 	return true;
 }
 
-static bool confirm_timeout(struct fence *f)
+static bool confirm_packets(const struct fence *f)
 {
-	const int64_t wanted = f->sent_at + f->timeout_ms * NS_PER_MS, tolerance = 2 * TICK_MS * NS_PER_MS;
-
 	for (size_t i = 0; i < f->family_count; i++) {
-		int64_t left_ms = 0, before = process_now();
-		int error = nft_read_element(f->socket, &f->owned[i], RULESET_HELD, 0, &left_ms);
+		struct nft_table last;
 
-		if (error != (f->timeout_ms ? 0 : ENOENT))
+		if (!copies_find_last(&f->copies[i], &last))
 			return false;
-		if (f->timeout_ms && (process_now() + left_ms * NS_PER_MS < wanted - tolerance ||
-					     before + left_ms * NS_PER_MS > f->deadline + tolerance))
+		if (f->phase == PHASE_TICKET_SENT && !control_has_ticket(&f->control, &last))
+			return false;
+		if (f->phase == PHASE_COMMAND_SENT && !confirm_timeout(f, &f->copies[i], &last))
 			return false;
 	}
 	return true;
+}
+
+/* If the packets had no effect, they are late or lost, or the table in which it was expected has gone. */
+static bool confirm_phase(struct fence *f)
+{
+	if (confirm_packets(f))
+		return true;
+	survey_copies(f);
+	return confirm_packets(f);
 }
 
 static void advance_renewal(struct fence *f)
 {
-	if (f->phase == PHASE_TICKET_SENT && confirm_ticket(f))
-		send_timeout(f);
-	if (f->phase == PHASE_COMMAND_SENT && confirm_timeout(f)) {
-		f->phase = PHASE_IDLE;
-		f->tries = 0;
+	while (f->phase != PHASE_IDLE && confirm_phase(f)) {
+		if (f->phase == PHASE_TICKET_SENT)
+			send_timeout(f);
+		else
+			finish_batch(f);
 	}
-	if (f->phase != PHASE_IDLE && process_now() - f->sent_at >= RULESET_TICKET_MS * NS_PER_MS) {
+	if (f->phase != PHASE_IDLE && process_now() - f->sent_at >= CONTROL_TICKET_MS * NS_PER_MS) {
 		if (++f->tries < TRIES_MAX) {
-			begin_renewal(f);
+			begin_batch(f);
 		} else {
 			f->error = f->send_error ? f->send_error : ETIMEDOUT;
 			f->phase = PHASE_IDLE;
@@ -320,9 +261,9 @@ static void advance_renewal(struct fence *f)
 		}
 	}
 	if (f->phase != PHASE_IDLE)
-		f->wakeup = process_now() + POLL_MS * NS_PER_MS;
+		f->wakeup = process_now() + CONTROL_POLL_MS * NS_PER_MS;
 	else
-		f->wakeup = f->restorer.batch ? process_now() + RESTORE_POLL_MS * NS_PER_MS : f->renew_at;
+		f->wakeup = f->restorer.is_running ? process_now() + RESTORE_POLL_MS * NS_PER_MS : f->renew_at;
 }
 
 void fence_allow_until(struct fence *f, int64_t deadline)
@@ -358,4 +299,108 @@ int64_t fence_wakeup(const struct fence *f)
 int fence_error(const struct fence *f)
 {
 	return f->error;
+}
+
+/* Joining and leaving the shared tables */
+
+int fence_check_support(struct mnl_socket *requests, const struct vip *ip)
+{
+	struct link_state loopback;
+	struct mnl_socket *s;
+	int error = 0;
+
+	if (link_read_state(requests, "lo", &loopback) == 0 && loopback.index && !loopback.is_up)
+		return ENETDOWN;
+	s = nft_open();
+	if (!s)
+		return errno;
+	for (size_t i = 0; i < FAMILIES_MAX && !error; i++)
+		if (ruleset_covers(families[i], ip->size))
+			error = copies_check_support(s, families[i]);
+	mnl_socket_close(s);
+	return error;
+}
+
+static void init_fence(struct fence *f, const struct fence_opts *o)
+{
+	*f = (struct fence){.o = *o, .family_count = 1, .deadline = BLOCKED, .renew_at = INT64_MAX, .wakeup = INT64_MAX};
+	for (size_t i = 0; i < o->count; i++)
+		if (o->ips[i].family == AF_INET)
+			f->family_count = 2;
+	f->restorer.family_count = f->family_count;
+	for (size_t i = 0; i < f->family_count; i++)
+		f->restorer.copies[i] = copies_make(families[i]);
+}
+
+static int open_sockets(struct fence *f)
+{
+	struct mnl_socket *queries;
+
+	f->restorer.socket = nft_open();
+	queries = f->restorer.socket ? nft_open() : NULL;
+	return queries ? control_init(&f->control, f->o.sender, queries) : errno;
+}
+
+static void close_fence(struct fence *f)
+{
+	if (f->restorer.socket)
+		mnl_socket_close(f->restorer.socket);
+	if (f->control.queries)
+		mnl_socket_close(f->control.queries);
+	free(f);
+}
+
+/* The addresses have been claimed. */
+static int join_tables(struct fence *f)
+{
+	(void)create_copies(&f->restorer);
+	if (f->restorer.error)
+		return f->restorer.error;
+	memcpy(f->copies, f->restorer.copies, sizeof(f->copies));
+	(void)leftovers_sweep(&f->control, f->o.requests); /* what remains stays blocked */
+	cli_pause_ms(LEFTOVERS_SETTLE_MS);
+	begin_renewal(f);
+	advance_renewal(f);
+	return leftovers_remove_old_tables(f->control.queries, f->o.requests, f->o.ips, f->o.count);
+}
+
+int fence_new(const struct fence_opts *o, struct fence **ret, size_t *ret_busy)
+{
+	struct fence *f = xmalloc(sizeof(*f));
+	int error;
+
+	init_fence(f, o);
+	error = open_sockets(f);
+	if (!error)
+		error = claim_acquire(f->restorer.socket, o->ips, o->count, ret_busy);
+	if (error) {
+		close_fence(f);
+		return error;
+	}
+	error = join_tables(f);
+	if (error)
+		fence_free(f, false);
+	else
+		*ret = f;
+	return error;
+}
+
+void fence_free(struct fence *f, bool keep_rules)
+{
+	struct nft_batch *b;
+
+	if (!f)
+		return;
+	if (f->restorer.is_running)
+		(void)pthread_join(f->restorer.thread, NULL);
+	/* Closing the socket is not enough for an owned table: a child process may have inherited it. */
+	b = nft_batch_new();
+	claim_put_removal(b, f->o.ips);
+	for (size_t i = 0; i < f->family_count; i++)
+		copies_put_removal(b, &f->restorer.copies[i]);
+	(void)nft_commit_batch(f->restorer.socket, b);
+	free(b);
+	if (!keep_rules)
+		(void)leftovers_sweep(&f->control, f->o.requests);
+	close_fence(f);
 }

@@ -1,18 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* fence.h: silences the virtual IPs of a service at a deadline, even if this process is frozen or dead.
  *
- * nftables rules (ruleset.h) drop the traffic of the addresses unless a set element with a timeout exists. A packet on
- * the loopback interface refreshes that element, so a renewal neither changes the ruleset nor waits for its lock.
+ * nftables rules (ruleset.h) drop the traffic of an address unless it has a set element with a timeout. All services of a
+ * server share the rules, so the cost of a packet does not depend on their number. A packet on the loopback interface
+ * (control.h) refreshes the element, so a renewal needs neither another supervisor nor the lock of the ruleset.
  *
- * The timeout is relative, and a packet can be late. Therefore the rules accept a renewal only with a ticket, which
- * lasts for 20 ms. This process reads the clock after it has seen the ticket in the kernel, and asks for 20 ms less
- * than remains. However long it is stalled, the element ends by the deadline.
+ * The timeout is relative, and a packet can be late. This process reads the clock after it has seen its ticket in the
+ * kernel, and asks for what remains less the 20 ms of a ticket. However long it is stalled, the element ends by the
+ * deadline.
  *
  *   IDLE -> TICKET_SENT -> COMMAND_SENT -> IDLE       usually within one call; an unconfirmed packet starts it again
  *
- * Each table exists twice. The copy named "..._owned" belongs to this process's socket: it survives
- * `nft flush ruleset`, but not the process. The other copy survives the process, but not a flush. A renewal that finds
- * it missing has a thread create it again.
+ * The rules exist in several copies (copies.h). A renewal that finds one missing has a thread create it again. The new
+ * copy covers each service from its next renewal on.
  *
  * Only fence_check_support(), fence_new() and fence_free() can block. Functions return 0 or an errno value. Times are
  * on the clock of process_now(). */
@@ -29,17 +29,17 @@ struct fence_opts {
 	const struct vip *ips; /* borrowed for the life of the fence */
 	size_t count;
 	int64_t term_ms;
-	struct mnl_socket *requests; /* from link_open() */
+	struct mnl_socket *requests; /* from link_open(); borrowed for the life of the fence */
 	int sender;                  /* from packet_open(); borrowed for the life of the fence */
 };
 
 /* Checks that the kernel accepts the rules, without installing them. ENETDOWN: the loopback interface is down. */
 int fence_check_support(struct mnl_socket *requests, const struct vip *ip);
 
-/* Installs the rules, which block the addresses, in place of any that a dead process left. Fails with EBUSY if a living
- * process has a fence for one of them, and may then set `ret_busy` to its index. */
+/* Claims and blocks the addresses, and removes what dead processes have left (leftovers.h). Fails with EBUSY if a living
+ * process has claimed one of them, and may then set `ret_busy` to its index. */
 int fence_new(const struct fence_opts *o, struct fence **ret, size_t *ret_busy);
-/* With `keep_rules`, the copy that survives the process stays. */
+/* With `keep_rules`, the addresses stay in the fence, as after a kill. */
 void fence_free(struct fence *f, bool keep_rules);
 
 /* Lets traffic pass until `deadline`, or up to 20 ms and a sixteenth of the term less. */

@@ -6,15 +6,34 @@
 #include <linux/netfilter.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
+
+#include "cli/cli.h"
+#include "cli/supervisor/address/claim.h"
+#include "cli/supervisor/address/copies.h"
+#include "proto/base/mem.h"
 
 /* Each address can have left two tables of an earlier version. With more, the claim fails with E2BIG. */
-#define TABLES_MAX 600
+#define OLD_TABLES_MAX 600
+/* Of a sweep that other transactions interrupt, and of one whose packets are lost. It then fails, and the addresses stay
+ * blocked until the next one. */
+#define RESTARTS_MAX 200
+#define LOSSES_MAX   20
+#define POLLS_MAX    (CONTROL_TICKET_MS / CONTROL_POLL_MS)
+#define FAMILIES     2
 
-struct scan {
-	const struct ruleset *ruleset;
-	size_t shared;               /* the index of an address that the table covers too; the count if there is none */
-	struct mnl_socket *requests; /* unless NULL, the other addresses of the table are removed */
-	int error;
+/* As large as the kernel's sets, which have at most 65535 elements each. */
+struct address_list {
+	struct vip *ips;
+	size_t count;
+};
+
+struct sweep {
+	struct control *control;
+	struct copies copies[FAMILIES];
+	uint32_t generation; /* the fields below hold while the ruleset has it */
+	struct address_list abandoned;
+	bool has_claims;
 };
 
 static int remove_address(struct mnl_socket *requests, const struct vip *ip)
@@ -29,112 +48,284 @@ static int remove_address(struct mnl_socket *requests, const struct vip *ip)
 	return link_remove_address(requests, ip, survey.virtual_index);
 }
 
-static void visit_address(const void *key, size_t size, void *arg)
+/* The count if the list does not have the address. */
+static size_t find_address(const struct address_list *list, const void *address, size_t size)
 {
-	struct scan *scan = arg;
-	const struct ruleset *r = scan->ruleset;
+	for (size_t i = 0; i < list->count; i++)
+		if (list->ips[i].size == size && memcmp(list->ips[i].bytes, address, size) == 0)
+			return i;
+	return list->count;
+}
+
+static void include_address(const void *address, size_t size, void *arg)
+{
+	struct address_list *list = arg;
 	struct vip ip = {
 		.family = size == 4 ? AF_INET : AF_INET6, .size = (unsigned)size, .prefix = 8 * (unsigned)size};
 
 	if (size != 4 && size != 16)
 		return;
-	for (size_t i = 0; i < r->count; i++)
-		if (r->ips[i].size == size && memcmp(r->ips[i].bytes, key, size) == 0) {
-			scan->shared = i;
-			return;
-		}
-	memcpy(ip.bytes, key, size);
-	if (scan->requests && !scan->error)
-		scan->error = remove_address(scan->requests, &ip);
+	if (find_address(list, address, size) < list->count)
+		return;
+	memcpy(ip.bytes, address, size);
+	list->ips = xrealloc(list->ips, (list->count + 1) * sizeof(ip));
+	list->ips[list->count++] = ip;
 }
 
-static int scan_table(struct mnl_socket *nft, const struct nft_table *t, struct scan *scan)
+static void exclude_address(const void *address, size_t size, void *arg)
 {
-	const struct ruleset *r = scan->ruleset;
-	int error;
+	struct address_list *list = arg;
+	size_t i = find_address(list, address, size);
 
-	scan->shared = 0;
-	while (scan->shared < r->count &&
-		strcmp(ruleset_name_table(&r->ips[scan->shared], t->family, t->is_owned).name, t->name) != 0)
-		scan->shared++;
-	if (t->family != NFPROTO_INET)
-		return 0;
-	error = nft_list_elements(nft, t, RULESET_IPV4, visit_address, scan);
-	if (!error)
-		error = nft_list_elements(nft, t, RULESET_IPV6, visit_address, scan);
-	return error ? error : scan->error;
+	if (i < list->count)
+		list->ips[i] = list->ips[--list->count];
 }
 
-int leftovers_check_owners(struct mnl_socket *nft, const struct ruleset *r, const char *own, size_t *ret_busy)
+/* Abandoned addresses */
+
+static int include_guarded(struct sweep *s, struct copies *copies)
 {
+	struct mnl_socket *nft = s->control->queries;
+	int error = copies_survey(nft, copies);
+
+	for (enum ruleset_copy copy = 0; copy < RULESET_COPIES && !error; copy++) {
+		const struct nft_table t = ruleset_name_table(copies->family, copy);
+
+		error = nft_list_elements(nft, &t, ruleset_name_set(RULESET_GUARDED, 4), include_address, &s->abandoned);
+		if (!error)
+			error = nft_list_elements(
+				nft, &t, ruleset_name_set(RULESET_GUARDED, 16), include_address, &s->abandoned);
+	}
+	return error;
+}
+
+/* A supervisor claims an address before it guards it, so the claims are read last. */
+static int find_abandoned(struct sweep *s)
+{
+	struct mnl_socket *nft = s->control->queries;
 	struct nft_table *tables = NULL;
-	struct scan scan = {.ruleset = r};
 	size_t count = 0;
-	int error = nft_list_tables(nft, RULESET_PREFIX, &tables, &count);
+	int error = nft_read_generation(nft, &s->generation);
 
+	s->abandoned.count = 0;
+	s->has_claims = false;
+	for (size_t i = 0; i < FAMILIES && !error; i++)
+		error = include_guarded(s, &s->copies[i]);
+	if (!error)
+		error = nft_list_tables(nft, RULESET_PREFIX, &tables, &count);
 	for (size_t i = 0; i < count && !error; i++) {
-		if (!tables[i].is_owned || (own && strcmp(tables[i].name, own) == 0))
+		if (!tables[i].is_owned)
 			continue;
-		error = scan_table(nft, &tables[i], &scan);
-		if (!error && scan.shared < r->count) {
-			*ret_busy = scan.shared;
-			error = EBUSY;
-		}
+		s->has_claims |= strstr(tables[i].name, CLAIM_SUFFIX) != NULL;
+		error = claim_list_addresses(nft, &tables[i], exclude_address, &s->abandoned);
 	}
 	free(tables);
 	return error;
 }
 
-int leftovers_put_removal(struct mnl_socket *nft, struct mnl_socket *requests, const struct ruleset *r,
-	struct nft_batch *b, size_t *ret_count)
+static int check_generation(const struct sweep *s)
 {
-	struct nft_table *tables = NULL;
-	size_t count = 0, removed = 0;
-	int error = nft_list_tables(nft, RULESET_PREFIX, &tables, &count);
+	uint32_t generation = 0;
+	int error = nft_read_generation(s->control->queries, &generation);
 
-	for (size_t i = 0; i < count && !error; i++) {
-		struct scan scan = {.ruleset = r, .shared = r->count};
+	if (error)
+		return error;
+	return generation == s->generation ? 0 : ERESTART;
+}
+
+static int await_ticket(const struct sweep *s, const struct nft_table *t)
+{
+	for (int i = 0; i < POLLS_MAX; i++) {
+		if (control_has_ticket(s->control, t))
+			return 0;
+		cli_pause_ms(CONTROL_POLL_MS);
+	}
+	return ETIMEDOUT;
+}
+
+static bool are_released(const struct sweep *s, const struct copies *copies, const struct vip *ips, size_t count)
+{
+	for (enum ruleset_copy copy = 0; copy < RULESET_COPIES; copy++) {
+		const struct nft_table t = ruleset_name_table(copies->family, copy);
+
+		if (!control_are_released(s->control, &t, ips, count))
+			return false;
+	}
+	return true;
+}
+
+/* The generation is checked after the ticket has been seen. A later claim thus outlasts the release by waiting for
+ * LEFTOVERS_SETTLE_MS. */
+static int release_addresses(const struct sweep *s, const struct copies *copies, const struct vip *ips, size_t count)
+{
+	struct nft_table last;
+	int error;
+
+	if (!copies_find_last(copies, &last))
+		return 0;
+	control_change_ticket(s->control);
+	error = control_send_ticket(s->control, copies->family);
+	if (!error)
+		error = await_ticket(s, &last);
+	if (!error)
+		error = check_generation(s);
+	if (!error)
+		error = control_send(s->control, copies->family, CONTROL_RELEASE, ips, count);
+	if (error)
+		return error;
+	for (int i = 0; i < POLLS_MAX; i++) {
+		if (are_released(s, copies, ips, count))
+			return 0;
+		cli_pause_ms(CONTROL_POLL_MS);
+	}
+	return ETIMEDOUT;
+}
+
+static int remove_ordinary_tables(const struct sweep *s)
+{
+	struct nft_batch *b = nft_batch_new_at(s->generation);
+	bool has_tables = false;
+	int error = 0;
+
+	for (size_t i = 0; i < FAMILIES; i++) {
+		const struct nft_table ordinary = ruleset_name_table(s->copies[i].family, RULESET_ORDINARY);
+		const struct nft_table loaded = ruleset_name_loaded_table(s->copies[i].family);
+
+		if (!s->copies[i].exists[RULESET_ORDINARY])
+			continue;
+		nft_put_table_removal(b, &ordinary);
+		nft_put_table_removal(b, &loaded);
+		has_tables = true;
+	}
+	if (has_tables)
+		error = nft_commit_batch(s->control->queries, b);
+	free(b);
+	return error;
+}
+
+/* An address that cannot be removed stays in the fence, and leaves the list. */
+static int remove_abandoned(struct sweep *s, struct mnl_socket *requests, bool *ret_is_stuck)
+{
+	struct address_list *list = &s->abandoned;
+	size_t removed = 0;
+
+	for (size_t i = 0; i < list->count; i++) {
+		int error = check_generation(s);
+
+		if (error)
+			return error;
+		if (remove_address(requests, &list->ips[i]) == 0)
+			list->ips[removed++] = list->ips[i];
+	}
+	*ret_is_stuck = removed < list->count;
+	list->count = removed;
+	return 0;
+}
+
+static int sweep_once(struct sweep *s, struct mnl_socket *requests)
+{
+	const struct address_list *list = &s->abandoned;
+	bool is_stuck = false;
+	int error = find_abandoned(s);
+
+	if (!error)
+		error = remove_abandoned(s, requests, &is_stuck);
+	if (error)
+		return error;
+	if (!s->has_claims && !is_stuck)
+		return remove_ordinary_tables(s);
+	for (size_t at = 0; at < list->count && !error; at += CONTROL_BATCH_MAX) {
+		size_t count = list->count - at < CONTROL_BATCH_MAX ? list->count - at : CONTROL_BATCH_MAX;
+
+		for (size_t i = 0; i < FAMILIES && !error; i++)
+			error = release_addresses(s, &s->copies[i], list->ips + at, count);
+	}
+	return error;
+}
+
+int leftovers_sweep(struct control *c, struct mnl_socket *requests)
+{
+	struct sweep s = {.control = c, .copies = {copies_make(NFPROTO_INET), copies_make(NFPROTO_ARP)}};
+	int error, restarts = 0, losses = 0;
+
+	do {
+		error = sweep_once(&s, requests);
+		restarts += error == ERESTART;
+		losses += error == ETIMEDOUT;
+	} while ((error == ERESTART && restarts < RESTARTS_MAX) || (error == ETIMEDOUT && losses < LOSSES_MAX));
+	free(s.abandoned.ips);
+	return error;
+}
+
+/* The tables of earlier versions */
+
+static int remove_other_addresses(struct mnl_socket *nft, struct mnl_socket *requests, const struct nft_table *t,
+	const struct vip *ips, size_t count)
+{
+	struct address_list others = {0};
+	int error = claim_list_addresses(nft, t, include_address, &others);
+
+	for (size_t i = 0; i < count; i++)
+		exclude_address(ips[i].bytes, ips[i].size, &others);
+	for (size_t i = 0; i < others.count && !error; i++)
+		error = remove_address(requests, &others.ips[i]);
+	free(others.ips);
+	return error;
+}
+
+int leftovers_remove_old_tables(
+	struct mnl_socket *nft, struct mnl_socket *requests, const struct vip *ips, size_t count)
+{
+	struct nft_batch *b = nft_batch_new();
+	struct nft_table *tables = NULL;
+	size_t table_count = 0, removed = 0;
+	int error = nft_list_tables(nft, RULESET_PREFIX, &tables, &table_count);
+
+	for (size_t i = 0; i < table_count && !error; i++) {
+		size_t shared = count;
 
 		if (!tables[i].is_owned && tables[i].family != NFPROTO_ARP)
-			error = scan_table(nft, &tables[i], &scan);
-		if (error || scan.shared == r->count)
+			error = claim_find_shared(nft, &tables[i], ips, count, &shared);
+		if (shared == count)
 			continue;
-		scan.requests = requests;
-		error = scan_table(nft, &tables[i], &scan);
+		error = remove_other_addresses(nft, requests, &tables[i], ips, count);
 		/* The arp table of a fence has the same name. */
-		for (size_t k = 0; k < count && !error; k++) {
+		for (size_t k = 0; k < table_count && !error; k++) {
 			if (k != i && (tables[k].family != NFPROTO_ARP || strcmp(tables[k].name, tables[i].name) != 0))
 				continue;
-			if (++removed > TABLES_MAX)
+			if (++removed > OLD_TABLES_MAX)
 				error = E2BIG;
 			else
 				nft_put_table_removal(b, &tables[k]);
 		}
 	}
+	if (!error && removed > 0)
+		error = nft_commit_batch(nft, b);
 	free(tables);
-	if (!error)
-		*ret_count = removed;
+	free(b);
 	return error;
 }
 
 int leftovers_remove(const struct vip *ip)
 {
-	const struct ruleset r = {.ips = ip, .count = 1};
-	struct nft_batch *b = nft_batch_new();
 	struct mnl_socket *nft = nft_open(), *requests = nft ? link_open() : NULL;
-	size_t count = 0;
-	int error = requests ? leftovers_check_owners(nft, &r, NULL, &(size_t){0}) : errno;
+	int error = requests ? claim_check(nft, ip, 1, &(size_t){0}) : errno;
+	int packets = socket(AF_PACKET, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0); /* a failure shows if it is used */
+	struct control control;
 
 	if (!error)
 		error = remove_address(requests, ip);
 	if (!error)
-		error = leftovers_put_removal(nft, requests, &r, b, &count);
-	if (!error && count > 0)
-		error = nft_commit_batch(nft, b);
+		error = leftovers_remove_old_tables(nft, requests, ip, 1);
+	if (!error)
+		error = control_init(&control, packets, nft);
+	if (!error)
+		error = leftovers_sweep(&control, requests);
+	if (packets >= 0)
+		close(packets);
 	if (requests)
 		mnl_socket_close(requests);
 	if (nft)
 		mnl_socket_close(nft);
-	free(b);
 	return error;
 }

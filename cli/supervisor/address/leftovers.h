@@ -1,25 +1,27 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* leftovers.h: finds the other fences on this server that cover one of a service's addresses.
+/* leftovers.h: removes what supervisors have left that have exited or were killed.
  *
- * A fence with an owned table belongs to a living supervisor. Any other was left by one that was killed. Earlier
- * versions had one fence per address, in tables of the ip, ip6 and arp families; those are recognized by their names.
+ * An address is abandoned if the fence guards it and no supervisor claims it (claim.h). It leaves the fence only after it
+ * has been removed from its interface.
  *
- * Functions return 0 or an errno value. */
+ * Functions return 0 or an errno value, and may wait for the lock of the ruleset. */
 #ifndef P2POS_SUPERVISOR_ADDRESS_LEFTOVERS_H
 #define P2POS_SUPERVISOR_ADDRESS_LEFTOVERS_H
 
-#include "cli/supervisor/address/ruleset.h"
+#include "cli/supervisor/address/control.h"
 
-/* Fails with EBUSY, and sets `ret_busy` to the index of the address, if a living supervisor has one of the addresses.
- * The tables named `own` are ignored; it may be NULL. */
-int leftovers_check_owners(struct mnl_socket *nft, const struct ruleset *r, const char *own, size_t *ret_busy);
+/* A release that was decided before a claim existed has no effect from this long after the claim. */
+#define LEFTOVERS_SETTLE_MS (CONTROL_TICKET_MS + CONTROL_TICK_MS)
 
-/* Adds the removal of the abandoned fences to `b`, and counts its tables. Their addresses that `r` does not have would
- * lose their fence, so they are removed from their interfaces now. */
-int leftovers_put_removal(struct mnl_socket *nft, struct mnl_socket *requests, const struct ruleset *r,
-	struct nft_batch *b, size_t *ret_count);
+/* Removes all abandoned addresses. If no supervisor is left, it removes the ordinary tables too. */
+int leftovers_sweep(struct control *c, struct mnl_socket *requests);
 
-/* Removes the address and its abandoned fences, unless a living supervisor has it. */
+/* Removes the tables that killed supervisors of earlier versions have left for these addresses, which no other supervisor
+ * may have claimed. The other addresses in those tables would lose their fence, so they are removed first. */
+int leftovers_remove_old_tables(
+	struct mnl_socket *nft, struct mnl_socket *requests, const struct vip *ips, size_t count);
+
+/* Removes the address and does both of the above, unless a living supervisor has it. */
 int leftovers_remove(const struct vip *ip);
 
 #endif

@@ -1,26 +1,39 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cli/supervisor/address/nft.h"
 
+#include <arpa/inet.h>
 #include <assert.h>
 #include <errno.h>
 #include <libmnl/libmnl.h>
 #include <libnftnl/chain.h>
+#include <libnftnl/gen.h>
 #include <libnftnl/rule.h>
 #include <libnftnl/set.h>
 #include <libnftnl/table.h>
+#include <libnftnl/udata.h>
 #include <linux/netfilter.h>
 #include <linux/netfilter/nf_tables.h>
+#include <linux/netfilter/nfnetlink.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "proto/base/mem.h"
 
-#define BATCH_SIZE   196608 /* four times the largest fence, and below the default send buffer */
-#define MESSAGE_SIZE 16384  /* the largest message has the elements of a set */
-#define QUERY_SIZE   512
-#define REPLY_SIZE   32768 /* the largest message of a dump */
-#define DUMP_TRIES   100   /* a dump that concurrent transactions interrupt this often fails with EINTR */
+#define BATCH_SIZE     196608 /* twice the largest table, and below the default send buffer */
+#define MESSAGE_SIZE   16384  /* the largest message has the elements of a set */
+#define QUERY_SIZE     1024
+#define USER_DATA_SIZE 128
+#define REPLY_SIZE     32768 /* the largest message of a dump */
+#define DUMP_TRIES     100   /* a dump that concurrent transactions interrupt this often fails with EINTR */
+#define UNKNOWN_COUNT  SIZE_MAX
+
+/* How nft(8) describes the keys of a set. The kernel only stores these numbers. */
+enum { TYPE_INTEGER = 4, TYPE_IPV4 = 7, TYPE_IPV6 = 8 };
+enum { PAYLOAD_PROTOCOL, PAYLOAD_FIELD, PAYLOAD_BASE, PAYLOAD_OFFSET, PAYLOAD_BITS };
+#define BYTE_ORDER_BIG      2
+#define EXPRESSION_PAYLOAD  7
+#define BASE_NETWORK_HEADER 2
 
 struct nft_batch {
 	size_t size;
@@ -48,8 +61,56 @@ void *nft_require(void *object)
 	return object;
 }
 
-/* The kernel replies within the system calls. This reads until the socket is empty, and returns the first error. */
-static int exchange(struct mnl_socket *s, const void *request, size_t request_size, mnl_cb_t on_reply, void *arg)
+static struct nftnl_set *new_set(const char *name, uint32_t type, size_t size)
+{
+	struct nftnl_set *set = nft_require(nftnl_set_alloc());
+
+	nftnl_set_set_str(set, NFTNL_SET_NAME, name);
+	nftnl_set_set_u32(set, NFTNL_SET_KEY_TYPE, type);
+	nftnl_set_set_u32(set, NFTNL_SET_KEY_LEN, (uint32_t)size);
+	return set;
+}
+
+struct nftnl_set *nft_new_address_set(const char *name, size_t size)
+{
+	return new_set(name, size == 4 ? TYPE_IPV4 : TYPE_IPV6, size);
+}
+
+/* This is `typeof @nh,0,BITS`. */
+struct nftnl_set *nft_new_raw_set(const char *name, size_t size)
+{
+	struct nftnl_set *set = new_set(name, TYPE_INTEGER, size);
+	struct nftnl_udata_buf *data = nft_require(nftnl_udata_buf_alloc(USER_DATA_SIZE));
+	struct nftnl_udata *key, *payload;
+
+	(void)nftnl_udata_put_u32(data, NFTNL_UDATA_SET_KEYBYTEORDER, BYTE_ORDER_BIG);
+	key = nftnl_udata_nest_start(data, NFTNL_UDATA_SET_KEY_TYPEOF);
+	(void)nftnl_udata_put_u32(data, NFTNL_UDATA_SET_TYPEOF_EXPR, EXPRESSION_PAYLOAD);
+	payload = nftnl_udata_nest_start(data, NFTNL_UDATA_SET_TYPEOF_DATA);
+	(void)nftnl_udata_put_u32(data, PAYLOAD_PROTOCOL, 0);
+	(void)nftnl_udata_put_u32(data, PAYLOAD_FIELD, 0);
+	(void)nftnl_udata_put_u32(data, PAYLOAD_BASE, BASE_NETWORK_HEADER);
+	(void)nftnl_udata_put_u32(data, PAYLOAD_OFFSET, 0);
+	(void)nftnl_udata_put_u32(data, PAYLOAD_BITS, 8 * (uint32_t)size);
+	nftnl_udata_nest_end(data, payload);
+	nftnl_udata_nest_end(data, key);
+	nftnl_set_set_data(set, NFTNL_SET_USERDATA, nftnl_udata_buf_data(data), nftnl_udata_buf_len(data));
+	nftnl_udata_buf_free(data);
+	return set;
+}
+
+void nft_add_element(struct nftnl_set *set, const void *key, size_t size)
+{
+	struct nftnl_set_elem *element = nft_require(nftnl_set_elem_alloc());
+
+	nftnl_set_elem_set(element, NFTNL_SET_ELEM_KEY, key, (uint32_t)size);
+	nftnl_set_elem_add(set, element);
+}
+
+/* The kernel replies within the system calls. This reads until the socket is empty, or until `reply_count` replies have
+ * come without an error; that may be UNKNOWN_COUNT. Returns the first error. */
+static int exchange(
+	struct mnl_socket *s, const void *request, size_t request_size, size_t reply_count, mnl_cb_t on_reply, void *arg)
 {
 	_Alignas(struct nlmsghdr) char reply[REPLY_SIZE];
 	ssize_t size;
@@ -57,9 +118,12 @@ static int exchange(struct mnl_socket *s, const void *request, size_t request_si
 
 	if (mnl_socket_sendto(s, request, request_size) < 0)
 		return errno;
-	while ((size = mnl_socket_recvfrom(s, reply, sizeof(reply))) > 0)
+	while ((size = mnl_socket_recvfrom(s, reply, sizeof(reply))) > 0) {
 		if (!error && mnl_cb_run(reply, (size_t)size, 0, 0, on_reply, arg) == MNL_CB_ERROR)
 			error = errno;
+		if (!error && --reply_count == 0)
+			return 0;
+	}
 	return error || size == 0 || errno == EAGAIN ? error : errno;
 }
 
@@ -76,13 +140,19 @@ static void end_message(struct nft_batch *b)
 	b->size += NLMSG_ALIGN(((const struct nlmsghdr *)(b->bytes + b->size))->nlmsg_len);
 }
 
-struct nft_batch *nft_batch_new(void)
+struct nft_batch *nft_batch_new_at(uint32_t generation)
 {
 	struct nft_batch *b = xcalloc(1, sizeof(*b)); /* libmnl leaves padding as it is */
 
 	nftnl_batch_begin(b->bytes, 0);
+	mnl_attr_put_u32((struct nlmsghdr *)b->bytes, NFNL_BATCH_GENID, htonl(generation));
 	end_message(b);
 	return b;
+}
+
+struct nft_batch *nft_batch_new(void)
+{
+	return nft_batch_new_at(0); /* no ruleset has this generation, and the kernel does not check it */
 }
 
 static void put_table_message(struct nft_batch *b, const struct nft_table *t, uint16_t type, uint16_t flags)
@@ -151,42 +221,66 @@ void nft_put_set(struct nft_batch *b, const struct nft_table *t, struct nftnl_se
 /* The kernel rolls back a batch that has no end. */
 int nft_try_batch(struct mnl_socket *s, struct nft_batch *b)
 {
-	return exchange(s, b->bytes, b->size, NULL, NULL);
+	return exchange(s, b->bytes, b->size, UNKNOWN_COUNT, NULL, NULL);
 }
 
 int nft_commit_batch(struct mnl_socket *s, struct nft_batch *b)
 {
 	nftnl_batch_end(b->bytes + b->size, 0);
 	end_message(b);
-	return exchange(s, b->bytes, b->size, NULL, NULL);
+	return exchange(s, b->bytes, b->size, UNKNOWN_COUNT, NULL, NULL);
 }
 
 /* Queries */
+
+static int parse_generation(const struct nlmsghdr *h, void *generation)
+{
+	return nftnl_gen_nlmsg_parse(h, generation) < 0 ? MNL_CB_ERROR : MNL_CB_OK;
+}
+
+int nft_read_generation(struct mnl_socket *s, uint32_t *ret)
+{
+	struct nftnl_gen *generation = nft_require(nftnl_gen_alloc());
+	struct query q = {0};
+	struct nlmsghdr *h = nftnl_nlmsg_build_hdr(q.bytes, NFT_MSG_GETGEN, NFPROTO_UNSPEC, 0, 0);
+	int error = exchange(s, h, h->nlmsg_len, 1, parse_generation, generation);
+
+	if (!error)
+		*ret = nftnl_gen_get_u32(generation, NFTNL_GEN_ID);
+	nftnl_gen_free(generation);
+	return error;
+}
+
+int nft_find_table(struct mnl_socket *s, const struct nft_table *t)
+{
+	struct query q = {0};
+	struct nlmsghdr *h = nftnl_nlmsg_build_hdr(q.bytes, NFT_MSG_GETTABLE, t->family, 0, 0);
+
+	mnl_attr_put_strz(h, NFTA_TABLE_NAME, t->name);
+	return exchange(s, h, h->nlmsg_len, 1, NULL, NULL);
+}
 
 static int parse_elements(const struct nlmsghdr *h, void *set)
 {
 	return nftnl_set_elems_nlmsg_parse(h, set) < 0 ? MNL_CB_ERROR : MNL_CB_OK;
 }
 
-/* Without `key`, all elements are read. */
-static int visit_elements(struct mnl_socket *s, const struct nft_table *t, const char *name, const uint32_t *key,
+/* Without keys, all elements are read. */
+static int visit_elements(struct mnl_socket *s, const struct nft_table *t, const char *name, struct nft_keys keys,
 	int (*visit)(struct nftnl_set_elem *element, void *arg), void *arg)
 {
 	struct nftnl_set *wanted = nft_require(nftnl_set_alloc()), *found = nft_require(nftnl_set_alloc());
 	struct query q = {0};
-	struct nlmsghdr *h = nftnl_nlmsg_build_hdr(q.bytes, NFT_MSG_GETSETELEM, t->family, key ? 0 : NLM_F_DUMP, 0);
+	struct nlmsghdr *h =
+		nftnl_nlmsg_build_hdr(q.bytes, NFT_MSG_GETSETELEM, t->family, keys.count ? 0 : NLM_F_DUMP, 0);
 	int error;
 
 	nftnl_set_set_str(wanted, NFTNL_SET_TABLE, t->name);
 	nftnl_set_set_str(wanted, NFTNL_SET_NAME, name);
-	if (key) {
-		struct nftnl_set_elem *element = nft_require(nftnl_set_elem_alloc());
-
-		nftnl_set_elem_set(element, NFTNL_SET_ELEM_KEY, key, sizeof(*key));
-		nftnl_set_elem_add(wanted, element);
-	}
+	for (size_t i = 0; i < keys.count; i++)
+		nft_add_element(wanted, (const char *)keys.bytes + i * keys.size, keys.size);
 	nftnl_set_elems_nlmsg_build_payload(h, wanted);
-	error = exchange(s, h, h->nlmsg_len, parse_elements, found);
+	error = exchange(s, h, h->nlmsg_len, keys.count ? keys.count : UNKNOWN_COUNT, parse_elements, found);
 	if (!error)
 		(void)nftnl_set_elem_foreach(found, visit, arg);
 	nftnl_set_free(wanted);
@@ -194,21 +288,26 @@ static int visit_elements(struct mnl_socket *s, const struct nft_table *t, const
 	return error;
 }
 
-static int read_expiration(struct nftnl_set_elem *element, void *ms)
+static int add_timeout(struct nftnl_set_elem *element, void *arg)
 {
+	struct nft_timeouts *timeouts = arg;
+	int64_t ms = 0;
+
 	if (nftnl_set_elem_is_set(element, NFTNL_SET_ELEM_EXPIRATION))
-		*(int64_t *)ms = (int64_t)nftnl_set_elem_get_u64(element, NFTNL_SET_ELEM_EXPIRATION);
+		ms = (int64_t)nftnl_set_elem_get_u64(element, NFTNL_SET_ELEM_EXPIRATION);
+	if (timeouts->count == 0 || ms < timeouts->shortest_ms)
+		timeouts->shortest_ms = ms;
+	if (ms > timeouts->longest_ms)
+		timeouts->longest_ms = ms;
+	timeouts->count++;
 	return 0;
 }
 
-int nft_read_element(struct mnl_socket *s, const struct nft_table *t, const char *set, uint32_t key, int64_t *ret_ms)
+int nft_read_elements(struct mnl_socket *s, const struct nft_table *t, const char *set, struct nft_keys keys,
+	struct nft_timeouts *timeouts)
 {
-	int64_t ms = 0;
-	int error = visit_elements(s, t, set, &key, read_expiration, &ms);
-
-	if (!error)
-		*ret_ms = ms;
-	return error;
+	assert(keys.count > 0 && keys.count <= NFT_KEYS_MAX && keys.size <= 16);
+	return visit_elements(s, t, set, keys, add_timeout, timeouts);
 }
 
 struct key_visitor {
@@ -233,7 +332,7 @@ int nft_list_elements(struct mnl_socket *s, const struct nft_table *t, const cha
 	int error = EINTR;
 
 	for (int i = 0; i < DUMP_TRIES && error == EINTR; i++)
-		error = visit_elements(s, t, set, NULL, visit_key, &(struct key_visitor){visit, arg});
+		error = visit_elements(s, t, set, (struct nft_keys){0}, visit_key, &(struct key_visitor){visit, arg});
 	return error == ENOENT ? 0 : error;
 }
 
@@ -270,7 +369,7 @@ int nft_list_tables(struct mnl_socket *s, const char *prefix, struct nft_table *
 
 	for (int i = 0; i < DUMP_TRIES && error == EINTR; i++) {
 		list.count = 0;
-		error = exchange(s, h, h->nlmsg_len, parse_table, &list);
+		error = exchange(s, h, h->nlmsg_len, UNKNOWN_COUNT, parse_table, &list);
 	}
 	if (error) {
 		free(list.tables);

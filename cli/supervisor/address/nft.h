@@ -13,6 +13,7 @@
 #include <stdint.h>
 
 #define NFT_NAME_SIZE 64
+#define NFT_KEYS_MAX  16 /* each has its own reply, and all must fit into the receive buffer */
 
 struct mnl_socket;
 struct nftnl_chain;
@@ -25,15 +26,35 @@ struct nft_table {
 	char name[NFT_NAME_SIZE];
 };
 
+/* `count` keys of `size` bytes, one after the other. */
+struct nft_keys {
+	const void *bytes;
+	size_t size, count;
+};
+
+/* The time that `count` elements have left. An element without a timeout counts as 0. */
+struct nft_timeouts {
+	size_t count;
+	int64_t shortest_ms, longest_ms;
+};
+
 /* NULL with errno on failure. */
 struct mnl_socket *nft_open(void);
 
 /* Returns the object that libnftnl has allocated, and ends the process if there was no memory. */
 void *nft_require(void *object);
 
+/* `size` is that of an address: 4 or 16. */
+struct nftnl_set *nft_new_address_set(const char *name, size_t size);
+/* A set whose keys nft(8) takes for `size` raw bytes of a packet. It loads a rule only if key and set have one type. */
+struct nftnl_set *nft_new_raw_set(const char *name, size_t size);
+void nft_add_element(struct nftnl_set *set, const void *key, size_t size);
+
 /* One transaction. The kernel applies all of its messages or none. Release it with free(). */
 struct nft_batch;
 struct nft_batch *nft_batch_new(void);
+/* The same, but it fails with ERESTART unless the ruleset still has this generation. */
+struct nft_batch *nft_batch_new_at(uint32_t generation);
 
 void nft_put_table(struct nft_batch *b, const struct nft_table *t);
 /* A table that is not owned may be missing. */
@@ -47,8 +68,15 @@ void nft_put_set(struct nft_batch *b, const struct nft_table *t, struct nftnl_se
 int nft_try_batch(struct mnl_socket *s, struct nft_batch *b);
 int nft_commit_batch(struct mnl_socket *s, struct nft_batch *b);
 
-/* Reads how long a 4-byte element has left. Fails with ENOENT if it has expired, or if its table is missing. */
-int nft_read_element(struct mnl_socket *s, const struct nft_table *t, const char *set, uint32_t key, int64_t *ret_ms);
+/* Each transaction changes the generation. The end of an owned table with its socket does not. */
+int nft_read_generation(struct mnl_socket *s, uint32_t *ret);
+
+/* Fails with ENOENT if the table is missing. */
+int nft_find_table(struct mnl_socket *s, const struct nft_table *t);
+
+/* Adds up to NFT_KEYS_MAX elements to `timeouts`. Fails with ENOENT if one has expired, or if the table is missing. */
+int nft_read_elements(struct mnl_socket *s, const struct nft_table *t, const char *set, struct nft_keys keys,
+	struct nft_timeouts *timeouts);
 
 /* Lists the tables whose names begin with `prefix`. The caller frees `ret`. */
 int nft_list_tables(struct mnl_socket *s, const char *prefix, struct nft_table **ret, size_t *ret_count);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cli/supervisor/address/ruleset.h"
 
-#include <errno.h>
+#include <arpa/inet.h>
 #include <libnftnl/chain.h>
 #include <libnftnl/expr.h>
 #include <libnftnl/rule.h>
@@ -13,94 +13,61 @@
 #include <netinet/if_ether.h>
 #include <netinet/ip.h>
 #include <netinet/ip6.h>
-#include <netpacket/packet.h>
 #include <stdio.h>
-#include <string.h>
 
-#define TYPE_IPV4        7 /* how nft(8) prints the elements */
-#define TYPE_IPV6        8
-#define TYPE_MARK        19
-#define SET_GC_MS        2000   /* expired elements with one key share a hash bucket, which must stay short */
-#define PRIORITY_FIRST   (-350) /* before connection tracking and destination NAT */
-#define PRIORITY_LAST    350    /* after source NAT */
-#define LOOPBACK_INDEX   1      /* in every network namespace */
-#define CONTROL_PROTOCOL 253    /* reserved for experiments (RFC 3692) */
-#define CONTROL_CHAIN    "control"
+#include "cli/supervisor/address/control.h"
 
-/* Offsets in the network header of a control packet. */
-struct control_layout {
-	size_t id, ticket, command;
+#define TABLE_NAME     RULESET_PREFIX "fence1"
+#define SET_GC_MS      2000   /* expired elements with one key share a hash bucket, which must stay short */
+#define PRIORITY_FIRST (-350) /* before connection tracking and destination NAT */
+#define PRIORITY_LAST  350    /* after source NAT */
+#define TICKET_SIZE    sizeof(uint64_t)
+#define CONTROL_CHAIN  "control"
+#define FENCED_CHAIN   "fenced"
+#define LOADED_CHAIN   "disabled_if_loaded_from_file"
+
+/* The table that is being added to a batch. */
+struct builder {
+	struct nft_batch *batch;
+	struct nft_table table;
+	enum ruleset_copy copy;
+	const struct control_layout *at;
 };
 
-static const struct control_layout ip_layout = {
-	offsetof(struct ip, ip_src), offsetof(struct ip, ip_dst), offsetof(struct ip, ip_id)};
-static const struct control_layout arp_layout = {
-	offsetof(struct ether_arp, arp_spa), offsetof(struct ether_arp, arp_tpa), offsetof(struct arphdr, ar_op)};
-
-struct nft_table ruleset_name_table(const struct vip *ip, uint16_t family, bool is_owned)
+struct nft_table ruleset_name_table(uint16_t family, enum ruleset_copy copy)
 {
-	struct nft_table t = {.family = family, .is_owned = is_owned};
+	static const char *const suffixes[RULESET_COPIES] = {"_a", "_b", ""};
+	struct nft_table t = {.family = family, .is_owned = copy != RULESET_ORDINARY};
 
-	snprintf(t.name, sizeof(t.name), RULESET_PREFIX "%s%s", ip->text, is_owned ? "_owned" : "");
-	for (char *c = t.name; (c = strpbrk(c, ".:"));)
-		*c = '_';
+	(void)snprintf(t.name, sizeof(t.name), TABLE_NAME "%s ", suffixes[copy]);
 	return t;
 }
 
-/* Sets */
-
-static struct nftnl_set *new_set(const char *name, uint32_t type, uint32_t key_size)
+struct nft_table ruleset_name_loaded_table(uint16_t family)
 {
-	struct nftnl_set *set = nft_require(nftnl_set_alloc());
-
-	nftnl_set_set_str(set, NFTNL_SET_NAME, name);
-	nftnl_set_set_u32(set, NFTNL_SET_KEY_TYPE, type);
-	nftnl_set_set_u32(set, NFTNL_SET_KEY_LEN, key_size);
-	return set;
+	return (struct nft_table){.family = family, .name = TABLE_NAME};
 }
 
-static struct nftnl_set *new_dynamic_set(const char *name, uint32_t type)
+const char *ruleset_name_set(enum ruleset_set set, size_t size)
 {
-	struct nftnl_set *set = new_set(name, type, 4);
+	if (set == RULESET_GUARDED)
+		return size == 4 ? "guarded4" : "guarded6";
+	return size == 4 ? "held4" : "held6";
+}
+
+bool ruleset_covers(uint16_t family, size_t size)
+{
+	return family != NFPROTO_ARP || size == 4;
+}
+
+/* Only an IPv4 address is in a field of the control packets that nft(8) knows. */
+static void put_dynamic_set(const struct builder *b, const char *name, size_t key_size)
+{
+	struct nftnl_set *set = key_size == 4 ? nft_new_address_set(name, key_size) : nft_new_raw_set(name, key_size);
 
 	nftnl_set_set_u32(set, NFTNL_SET_FLAGS, NFT_SET_TIMEOUT | NFT_SET_EVAL);
 	nftnl_set_set_u32(set, NFTNL_SET_GC_INTERVAL, SET_GC_MS);
-	return set;
-}
-
-static struct nftnl_set_elem *add_element(struct nftnl_set *set, const void *key, uint32_t size)
-{
-	struct nftnl_set_elem *element = nft_require(nftnl_set_elem_alloc());
-
-	nftnl_set_elem_set(element, NFTNL_SET_ELEM_KEY, key, size);
-	nftnl_set_elem_add(set, element);
-	return element;
-}
-
-static const char *name_address_set(int family)
-{
-	return family == AF_INET ? RULESET_IPV4 : RULESET_IPV6;
-}
-
-/* Returns false, and creates no set, if there is no address of this family. */
-static bool put_addresses(struct nft_batch *b, const struct nft_table *t, const struct ruleset *r, int family)
-{
-	bool is_ipv4 = family == AF_INET;
-	struct nftnl_set *set = new_set(name_address_set(family), is_ipv4 ? TYPE_IPV4 : TYPE_IPV6, is_ipv4 ? 4 : 16);
-	uint32_t count = 0;
-
-	for (const struct vip *ip = r->ips; ip < r->ips + r->count; ip++)
-		if (ip->family == family) {
-			(void)add_element(set, ip->bytes, ip->size);
-			count++;
-		}
-	if (count == 0) {
-		nftnl_set_free(set);
-		return false;
-	}
-	nftnl_set_set_u32(set, NFTNL_SET_DESC_SIZE, count); /* selects the fastest kind of hash table */
-	nft_put_set(b, t, set);
-	return true;
+	nft_put_set(b->batch, &b->table, set);
 }
 
 /* Expressions. Each loads its own value, because nft(8) cannot list a rule that uses a register twice. */
@@ -121,13 +88,13 @@ static struct nftnl_expr *add_expression(struct nftnl_rule *rule, const char *na
 	return e;
 }
 
-static void load_header(struct nftnl_rule *rule, size_t offset, uint32_t size)
+static void load_header(struct nftnl_rule *rule, size_t offset, size_t size)
 {
 	struct nftnl_expr *e = add_expression(rule, "payload");
 
 	nftnl_expr_set_u32(e, NFTNL_EXPR_PAYLOAD_BASE, NFT_PAYLOAD_NETWORK_HEADER);
 	nftnl_expr_set_u32(e, NFTNL_EXPR_PAYLOAD_OFFSET, (uint32_t)offset);
-	nftnl_expr_set_u32(e, NFTNL_EXPR_PAYLOAD_LEN, size);
+	nftnl_expr_set_u32(e, NFTNL_EXPR_PAYLOAD_LEN, (uint32_t)size);
 	nftnl_expr_set_u32(e, NFTNL_EXPR_PAYLOAD_DREG, NFT_REG_1);
 }
 
@@ -139,28 +106,18 @@ static void load_meta(struct nftnl_rule *rule, uint32_t key)
 	nftnl_expr_set_u32(e, NFTNL_EXPR_META_DREG, NFT_REG_1);
 }
 
-/* The syntax of nft(8) cannot look up a constant, so this is `meta mark & 0`. */
-static void load_zero(struct nftnl_rule *rule)
-{
-	const uint32_t zero = 0;
-	struct nftnl_expr *e;
-
-	load_meta(rule, NFT_META_MARK);
-	e = add_expression(rule, "bitwise");
-	nftnl_expr_set_u32(e, NFTNL_EXPR_BITWISE_SREG, NFT_REG_1);
-	nftnl_expr_set_u32(e, NFTNL_EXPR_BITWISE_DREG, NFT_REG_1);
-	nftnl_expr_set_u32(e, NFTNL_EXPR_BITWISE_LEN, sizeof(zero));
-	nftnl_expr_set(e, NFTNL_EXPR_BITWISE_MASK, &zero, sizeof(zero));
-	nftnl_expr_set(e, NFTNL_EXPR_BITWISE_XOR, &zero, sizeof(zero));
-}
-
-static void match_value(struct nftnl_rule *rule, const void *value, uint32_t size)
+static void compare_value(struct nftnl_rule *rule, uint32_t operation, const void *value, uint32_t size)
 {
 	struct nftnl_expr *e = add_expression(rule, "cmp");
 
 	nftnl_expr_set_u32(e, NFTNL_EXPR_CMP_SREG, NFT_REG_1);
-	nftnl_expr_set_u32(e, NFTNL_EXPR_CMP_OP, NFT_CMP_EQ);
+	nftnl_expr_set_u32(e, NFTNL_EXPR_CMP_OP, operation);
 	nftnl_expr_set(e, NFTNL_EXPR_CMP_DATA, value, size);
+}
+
+static void match_value(struct nftnl_rule *rule, const void *value, uint32_t size)
+{
+	compare_value(rule, NFT_CMP_EQ, value, size);
 }
 
 static void match_set(struct nftnl_rule *rule, const char *set, uint32_t flags)
@@ -172,12 +129,26 @@ static void match_set(struct nftnl_rule *rule, const char *set, uint32_t flags)
 	nftnl_expr_set_u32(e, NFTNL_EXPR_LOOKUP_FLAGS, flags);
 }
 
-static void match_family(struct nftnl_rule *rule, int family)
+/* IPv6 is "not IPv4". nft(8) then lists its addresses as raw bytes, which is the type of their sets. */
+static void match_family(const struct builder *b, struct nftnl_rule *rule, size_t address_size)
 {
+	if (b->table.family == NFPROTO_ARP)
+		return;
 	load_meta(rule, NFT_META_NFPROTO);
-	match_value(rule, &(uint8_t){family == AF_INET ? NFPROTO_IPV4 : NFPROTO_IPV6}, 1);
+	compare_value(rule, address_size == 4 ? NFT_CMP_EQ : NFT_CMP_NEQ, &(uint8_t){NFPROTO_IPV4}, 1);
 }
 
+static void match_local(struct nftnl_rule *rule, uint32_t fib_flags)
+{
+	struct nftnl_expr *e = add_expression(rule, "fib");
+
+	nftnl_expr_set_u32(e, NFTNL_EXPR_FIB_FLAGS, fib_flags);
+	nftnl_expr_set_u32(e, NFTNL_EXPR_FIB_RESULT, NFT_FIB_RESULT_ADDRTYPE);
+	nftnl_expr_set_u32(e, NFTNL_EXPR_FIB_DREG, NFT_REG_1);
+	match_value(rule, &(uint32_t){RTN_LOCAL}, 4);
+}
+
+/* If the element cannot be added, the rest of the rule is skipped. */
 static void change_set(struct nftnl_rule *rule, const char *set, uint32_t operation, int64_t timeout_ms)
 {
 	struct nftnl_expr *e = add_expression(rule, "dynset");
@@ -189,13 +160,16 @@ static void change_set(struct nftnl_rule *rule, const char *set, uint32_t operat
 		nftnl_expr_set_u64(e, NFTNL_EXPR_DYNSET_TIMEOUT, (uint64_t)timeout_ms);
 }
 
-static struct nftnl_expr *add_verdict(struct nftnl_rule *rule, int verdict)
+/* Ends the rule. `chain` is NULL unless the verdict is a jump or a goto. */
+static void put_rule(const struct builder *b, struct nftnl_rule *take_rule, int verdict, const char *chain)
 {
-	struct nftnl_expr *e = add_expression(rule, "immediate");
+	struct nftnl_expr *e = add_expression(take_rule, "immediate");
 
 	nftnl_expr_set_u32(e, NFTNL_EXPR_IMM_DREG, NFT_REG_VERDICT);
 	nftnl_expr_set_u32(e, NFTNL_EXPR_IMM_VERDICT, (uint32_t)verdict);
-	return e;
+	if (chain)
+		nftnl_expr_set_str(e, NFTNL_EXPR_IMM_CHAIN, chain);
+	nft_put_rule(b->batch, &b->table, take_rule);
 }
 
 /* Chains */
@@ -208,180 +182,220 @@ static struct nftnl_chain *new_chain(const char *name)
 	return chain;
 }
 
-/* The owned copy comes second, so that it can drop a control packet that both copies have seen. */
-static void put_hook(struct nft_batch *b, const struct nft_table *t, const char *name, uint32_t hook, int32_t priority)
+static void put_chain(const struct builder *b, const char *name)
+{
+	nft_put_chain(b->batch, &b->table, new_chain(name));
+}
+
+static void put_hook(const struct builder *b, const char *name, uint32_t hook, int32_t priority)
 {
 	struct nftnl_chain *chain = new_chain(name);
 
 	nftnl_chain_set_str(chain, NFTNL_CHAIN_TYPE, "filter");
 	nftnl_chain_set_u32(chain, NFTNL_CHAIN_HOOKNUM, hook);
-	nftnl_chain_set_s32(chain, NFTNL_CHAIN_PRIO, priority + t->is_owned);
-	nft_put_chain(b, t, chain);
+	nftnl_chain_set_s32(chain, NFTNL_CHAIN_PRIO, priority + (int32_t)b->copy);
+	nft_put_chain(b->batch, &b->table, chain);
 }
 
-static struct nftnl_rule *new_command_rule(const struct control_layout *at, int command)
+/* Every drop comes after a jump to an empty chain. Loaded from a file, that chain has the rule of its namesake. */
+static void put_dropping_chains(const struct builder *b)
 {
-	struct nftnl_rule *rule = new_rule(CONTROL_CHAIN);
+	put_chain(b, LOADED_CHAIN " ");
+	put_chain(b, LOADED_CHAIN);
+	put_rule(b, new_rule(LOADED_CHAIN), NF_ACCEPT, NULL);
+	put_chain(b, FENCED_CHAIN);
+	put_rule(b, new_rule(FENCED_CHAIN), NFT_JUMP, LOADED_CHAIN " ");
+	put_rule(b, new_rule(FENCED_CHAIN), NF_DROP, NULL);
+	put_chain(b, CONTROL_CHAIN);
+	put_rule(b, new_rule(CONTROL_CHAIN), NFT_JUMP, LOADED_CHAIN " ");
+}
 
-	if (at == &ip_layout) /* otherwise nft(8) lists the rule in a form that it cannot load */
-		match_family(rule, AF_INET);
-	load_header(rule, at->command, 2);
+/* Rules for traffic */
+
+/* `fib_flags` says which address must be local. It is 0 for a hook that sees no forwarded packets. */
+static void put_filter(const struct builder *b, const char *hook, size_t offset, size_t size, uint32_t fib_flags)
+{
+	struct nftnl_rule *rule = new_rule(hook);
+
+	match_family(b, rule, size);
+	load_header(rule, offset, size);
+	match_set(rule, ruleset_name_set(RULESET_HELD, size), 0);
+	put_rule(b, rule, NF_ACCEPT, NULL);
+
+	rule = new_rule(hook);
+	match_family(b, rule, size);
+	load_header(rule, offset, size);
+	match_set(rule, ruleset_name_set(RULESET_GUARDED, size), 0);
+	if (fib_flags)
+		match_local(rule, fib_flags);
+	put_rule(b, rule, NFT_GOTO, FENCED_CHAIN);
+}
+
+static void put_ip_filters(const struct builder *b, size_t size, size_t source, size_t destination)
+{
+	put_filter(b, "prerouting", destination, size, NFTA_FIB_F_DADDR);
+	put_filter(b, "postrouting", source, size, NFTA_FIB_F_SADDR);
+}
+
+/* An open IPv6 connection goes on sending after its address has been removed. Such a packet has no input interface. A
+ * chain in the output hook would find it too, but would make every packet more expensive. */
+static void put_removed_address_filter(const struct builder *b)
+{
+	struct nftnl_rule *rule = new_rule("postrouting");
+
+	match_family(b, rule, 16);
+	load_meta(rule, NFT_META_IIF);
+	match_value(rule, &(uint32_t){0}, 4);
+	load_meta(rule, NFT_META_OIF);
+	compare_value(rule, NFT_CMP_NEQ, &(uint32_t){CONTROL_INTERFACE}, 4);
+	load_header(rule, offsetof(struct ip6_hdr, ip6_src), 16);
+	match_set(rule, ruleset_name_set(RULESET_GUARDED, 16), 0);
+	put_rule(b, rule, NFT_GOTO, FENCED_CHAIN);
+}
+
+/* Rules for control packets */
+
+/* Without the match of the family, nft(8) lists a rule for these packets in a form that it cannot load. */
+static struct nftnl_rule *new_control_rule(const struct builder *b, const char *chain)
+{
+	struct nftnl_rule *rule = new_rule(chain);
+
+	match_family(b, rule, 4);
+	return rule;
+}
+
+static struct nftnl_rule *new_command_rule(const struct builder *b, const char *chain, int command)
+{
+	struct nftnl_rule *rule = new_control_rule(b, chain);
+
+	load_header(rule, b->at->command, 2);
 	match_value(rule, &(uint16_t){htons((uint16_t)command)}, 2);
 	return rule;
 }
 
-static void put_control(struct nft_batch *b, const struct nft_table *t, const struct ruleset *r, const char *hook)
+/* The last copy drops the packet, which the others must pass on. */
+static void put_final_rule(const struct builder *b, struct nftnl_rule *take_rule)
 {
-	const struct control_layout *at = t->family == NFPROTO_ARP ? &arp_layout : &ip_layout;
+	put_rule(b, take_rule, b->copy == RULESET_ORDINARY ? NF_DROP : NF_ACCEPT, NULL);
+}
+
+static void change_address(const struct builder *b, struct nftnl_rule *rule, size_t size, enum ruleset_set set,
+	uint32_t operation, int64_t timeout_ms)
+{
+	load_header(rule, size == 4 ? b->at->ipv4 : b->at->ipv6, size);
+	change_set(rule, ruleset_name_set(set, size), operation, timeout_ms);
+}
+
+static void put_timeouts(const struct builder *b, const char *chain, size_t size)
+{
+	struct nftnl_rule *rule;
+
+	put_chain(b, chain);
+	for (int step = 1; step <= CONTROL_STEPS; step++) {
+		rule = new_command_rule(b, chain, CONTROL_BLOCK + step);
+		change_address(b, rule, size, RULESET_HELD, NFT_DYNSET_OP_UPDATE, control_step_ms(step));
+		put_final_rule(b, rule);
+	}
+	rule = new_control_rule(b, chain);
+	change_address(b, rule, size, RULESET_HELD, NFT_DYNSET_OP_DELETE, 0);
+	put_final_rule(b, rule);
+}
+
+/* The sets for the addresses of one size, and the commands that change them. */
+static void put_address_commands(const struct builder *b, size_t size)
+{
+	const char *chain = size == 4 ? "control4" : "control6", *timeouts = size == 4 ? "timeouts4" : "timeouts6";
+	struct nftnl_rule *rule;
+
+	put_dynamic_set(b, ruleset_name_set(RULESET_GUARDED, size), size);
+	put_dynamic_set(b, ruleset_name_set(RULESET_HELD, size), size);
+	put_chain(b, chain);
+	put_timeouts(b, timeouts, size);
+
+	rule = new_rule(CONTROL_CHAIN);
+	load_header(rule, b->at->address_size, 1);
+	match_value(rule, &(uint8_t){(uint8_t)size}, 1);
+	put_rule(b, rule, NFT_GOTO, chain);
+
+	rule = new_command_rule(b, chain, CONTROL_BLOCK);
+	change_address(b, rule, size, RULESET_GUARDED, NFT_DYNSET_OP_ADD, 0);
+	change_address(b, rule, size, RULESET_HELD, NFT_DYNSET_OP_DELETE, 0);
+	put_final_rule(b, rule);
+
+	rule = new_control_rule(b, chain);
+	load_header(rule, b->at->ticket, TICKET_SIZE);
+	match_set(rule, RULESET_TICKETS, NFT_LOOKUP_F_INV);
+	put_final_rule(b, rule);
+
+	rule = new_command_rule(b, chain, CONTROL_RELEASE);
+	change_address(b, rule, size, RULESET_GUARDED, NFT_DYNSET_OP_DELETE, 0);
+	change_address(b, rule, size, RULESET_HELD, NFT_DYNSET_OP_DELETE, 0);
+	put_final_rule(b, rule);
+
+	/* The address is held before it is guarded, so that a new table does not interrupt its traffic. An element keeps
+	 * its first timeout as an attribute, and cannot be loaded from a file if it has more time left than that. */
+	rule = new_control_rule(b, chain);
+	change_address(b, rule, size, RULESET_HELD, NFT_DYNSET_OP_ADD, control_step_ms(CONTROL_STEPS));
+	change_address(b, rule, size, RULESET_GUARDED, NFT_DYNSET_OP_ADD, 0);
+	put_rule(b, rule, NFT_GOTO, timeouts);
+
+	/* A set is full. The sender must not find an address held that is not guarded. */
+	rule = new_control_rule(b, chain);
+	change_address(b, rule, size, RULESET_HELD, NFT_DYNSET_OP_DELETE, 0);
+	put_final_rule(b, rule);
+}
+
+static void put_commands(const struct builder *b)
+{
+	struct nftnl_rule *rule = new_command_rule(b, CONTROL_CHAIN, CONTROL_TICKET);
+
+	put_dynamic_set(b, RULESET_TICKETS, TICKET_SIZE);
+	load_header(rule, b->at->ticket, TICKET_SIZE);
+	change_set(rule, RULESET_TICKETS, NFT_DYNSET_OP_ADD, CONTROL_TICKET_MS);
+	put_final_rule(b, rule);
+	put_address_commands(b, 4);
+	if (ruleset_covers(b->table.family, 16))
+		put_address_commands(b, 16);
+}
+
+static void put_control_entry(const struct builder *b, const char *hook)
+{
 	struct nftnl_rule *rule = new_rule(hook);
 
-	nft_put_chain(b, t, new_chain(CONTROL_CHAIN));
 	load_meta(rule, NFT_META_IIF);
-	match_value(rule, &(uint32_t){LOOPBACK_INDEX}, 4);
-	if (t->family != NFPROTO_ARP) {
-		match_family(rule, AF_INET);
+	match_value(rule, &(uint32_t){CONTROL_INTERFACE}, 4);
+	if (b->table.family != NFPROTO_ARP) {
+		match_family(b, rule, 4);
 		load_header(rule, offsetof(struct ip, ip_p), 1);
 		match_value(rule, &(uint8_t){CONTROL_PROTOCOL}, 1);
 	}
-	load_header(rule, at->id, 4);
-	match_value(rule, &r->id, 4);
-	nftnl_expr_set_str(add_verdict(rule, NFT_JUMP), NFTNL_EXPR_IMM_CHAIN, CONTROL_CHAIN);
-	nft_put_rule(b, t, rule);
-
-	rule = new_command_rule(at, RULESET_TICKET);
-	load_header(rule, at->ticket, 4);
-	change_set(rule, RULESET_TICKETS, NFT_DYNSET_OP_ADD, RULESET_TICKET_MS);
-	nft_put_rule(b, t, rule);
-
-	rule = new_command_rule(at, RULESET_BLOCK);
-	load_zero(rule);
-	change_set(rule, RULESET_HELD, NFT_DYNSET_OP_DELETE, 0);
-	nft_put_rule(b, t, rule);
-
-	for (int steps = 1; steps <= RULESET_STEPS; steps++) {
-		rule = new_command_rule(at, RULESET_BLOCK + steps);
-		load_header(rule, at->ticket, 4);
-		match_set(rule, RULESET_TICKETS, 0);
-		load_zero(rule);
-		change_set(rule, RULESET_HELD, NFT_DYNSET_OP_UPDATE, steps * r->step_ms);
-		nft_put_rule(b, t, rule);
-	}
-	if (t->is_owned) {
-		rule = new_rule(CONTROL_CHAIN);
-		(void)add_verdict(rule, NF_DROP);
-		nft_put_rule(b, t, rule);
-	}
+	load_header(rule, b->at->command, 2);
+	compare_value(rule, NFT_CMP_GTE, &(uint16_t){htons(CONTROL_TICKET)}, 2);
+	compare_value(rule, NFT_CMP_LTE, &(uint16_t){htons(CONTROL_LAST)}, 2);
+	put_rule(b, rule, NFT_GOTO, CONTROL_CHAIN);
 }
 
-/* `fib_flags` says which address must be local. It is 0 for a hook that sees no forwarded packets. */
-static void put_drop(
-	struct nft_batch *b, const struct nft_table *t, const char *hook, int family, size_t offset, uint32_t fib_flags)
+void ruleset_put(struct nft_batch *batch, const struct nft_table *t, enum ruleset_copy copy)
 {
-	struct nftnl_rule *rule = new_rule(hook);
+	const struct builder b = {batch, *t, copy, control_get_layout(t->family)};
 
-	if (t->family != NFPROTO_ARP)
-		match_family(rule, family);
-	load_header(rule, offset, family == AF_INET ? 4 : 16);
-	match_set(rule, name_address_set(family), 0);
-	load_zero(rule);
-	match_set(rule, RULESET_HELD, NFT_LOOKUP_F_INV);
-	if (fib_flags) {
-		struct nftnl_expr *e = add_expression(rule, "fib");
-
-		nftnl_expr_set_u32(e, NFTNL_EXPR_FIB_FLAGS, fib_flags);
-		nftnl_expr_set_u32(e, NFTNL_EXPR_FIB_RESULT, NFT_FIB_RESULT_ADDRTYPE);
-		nftnl_expr_set_u32(e, NFTNL_EXPR_FIB_DREG, NFT_REG_1);
-		match_value(rule, &(uint32_t){RTN_LOCAL}, 4);
-	}
-	(void)add_verdict(rule, NF_DROP);
-	nft_put_rule(b, t, rule);
-}
-
-static void put_ip_rules(struct nft_batch *b, const struct nft_table *t, const struct ruleset *r, int family)
-{
-	size_t source = family == AF_INET ? offsetof(struct ip, ip_src) : offsetof(struct ip6_hdr, ip6_src);
-	size_t destination = family == AF_INET ? offsetof(struct ip, ip_dst) : offsetof(struct ip6_hdr, ip6_dst);
-
-	if (!put_addresses(b, t, r, family))
-		return;
-	put_drop(b, t, "prerouting", family, destination, NFTA_FIB_F_DADDR);
-	put_drop(b, t, "output", family, source, 0);
-	put_drop(b, t, "postrouting", family, source, NFTA_FIB_F_SADDR);
-}
-
-void ruleset_put(struct nft_batch *b, const struct nft_table *t, const struct ruleset *r, bool is_open)
-{
-	struct nftnl_set *held = new_dynamic_set(RULESET_HELD, TYPE_MARK);
-
-	if (is_open)
-		nftnl_set_elem_set_u64(add_element(held, &(uint32_t){0}, 4), NFTNL_SET_ELEM_TIMEOUT,
-			(uint64_t)(RULESET_STEPS * r->step_ms));
-	nft_put_table(b, t);
-	nft_put_set(b, t, held);
-	nft_put_set(b, t, new_dynamic_set(RULESET_TICKETS, TYPE_IPV4));
+	nft_put_table(batch, t);
 	if (t->family == NFPROTO_ARP) {
-		put_hook(b, t, "input", NF_ARP_IN, PRIORITY_FIRST);
-		put_hook(b, t, "output", NF_ARP_OUT, 0);
-		put_control(b, t, r, "input");
-		if (put_addresses(b, t, r, AF_INET))
-			put_drop(b, t, "output", AF_INET, offsetof(struct ether_arp, arp_spa), 0);
-		return;
+		put_hook(&b, "input", NF_ARP_IN, PRIORITY_FIRST);
+		put_hook(&b, "output", NF_ARP_OUT, 0);
+	} else {
+		put_hook(&b, "prerouting", NF_INET_PRE_ROUTING, PRIORITY_FIRST);
+		put_hook(&b, "postrouting", NF_INET_POST_ROUTING, PRIORITY_LAST);
 	}
-	put_hook(b, t, "prerouting", NF_INET_PRE_ROUTING, PRIORITY_FIRST);
-	put_hook(b, t, "output", NF_INET_LOCAL_OUT, PRIORITY_FIRST);
-	put_hook(b, t, "postrouting", NF_INET_POST_ROUTING, PRIORITY_LAST);
-	put_control(b, t, r, "prerouting");
-	put_ip_rules(b, t, r, AF_INET);
-	put_ip_rules(b, t, r, AF_INET6);
-}
-
-/* Control packets */
-
-/* It is the destination of the packet. As a loopback address, it cannot be routed to another host. */
-uint32_t ruleset_make_ticket(uint32_t serial)
-{
-	return htonl((uint32_t)IN_LOOPBACKNET << 24 | (serial & 0xffffff));
-}
-
-static uint16_t sum_header(const struct ip *header)
-{
-	uint16_t words[sizeof(*header) / 2];
-	uint32_t sum = 0;
-
-	memcpy(words, header, sizeof(words));
-	for (size_t i = 0; i < sizeof(*header) / 2; i++)
-		sum += words[i];
-	while (sum >> 16)
-		sum = (sum & 0xffff) + (sum >> 16);
-	return (uint16_t)~sum;
-}
-
-int ruleset_send(int fd, const struct ruleset *r, uint16_t family, uint16_t command, uint32_t ticket)
-{
-	bool is_arp = family == NFPROTO_ARP;
-	const struct sockaddr_ll to = {.sll_family = AF_PACKET,
-		.sll_protocol = htons(is_arp ? ETH_P_ARP : ETH_P_IP),
-		.sll_ifindex = LOOPBACK_INDEX,
-		.sll_halen = ETH_ALEN};
-	struct ether_arp arp = {.ea_hdr = {.ar_hrd = htons(ARPHRD_ETHER),
-					.ar_pro = htons(ETH_P_IP),
-					.ar_hln = ETH_ALEN,
-					.ar_pln = 4,
-					.ar_op = htons(command)}};
-	struct ip ip = {.ip_v = 4,
-		.ip_hl = sizeof(ip) / 4,
-		.ip_len = htons(sizeof(ip)),
-		.ip_id = htons(command),
-		.ip_ttl = 1,
-		.ip_p = CONTROL_PROTOCOL,
-		.ip_src = {r->id},
-		.ip_dst = {ticket}};
-	const void *packet = is_arp ? (const void *)&arp : &ip;
-
-	memcpy(arp.arp_spa, &r->id, 4);
-	memcpy(arp.arp_tpa, &ticket, 4);
-	ip.ip_sum = sum_header(&ip);
-	if (sendto(fd, packet, is_arp ? sizeof(arp) : sizeof(ip), 0, (const struct sockaddr *)&to, sizeof(to)) < 0)
-		return errno;
-	return 0;
+	put_dropping_chains(&b);
+	put_commands(&b);
+	if (t->family == NFPROTO_ARP) {
+		put_filter(&b, "output", offsetof(struct ether_arp, arp_spa), 4, 0);
+		put_control_entry(&b, "input");
+	} else {
+		put_ip_filters(&b, 4, offsetof(struct ip, ip_src), offsetof(struct ip, ip_dst));
+		put_ip_filters(&b, 16, offsetof(struct ip6_hdr, ip6_src), offsetof(struct ip6_hdr, ip6_dst));
+		put_removed_address_filter(&b);
+		put_control_entry(&b, "prerouting");
+	}
 }

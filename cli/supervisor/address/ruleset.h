@@ -1,63 +1,59 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* ruleset.h: the nftables rules of a fence (fence.h), and the packets that control them.
+/* ruleset.h: the nftables rules of the fence (fence.h). They are the same for all services and never change. Control
+ * packets (control.h) fill the sets.
  *
- *   table inet p2pos_192_0_2_10 {
- *       set ipv4    { 192.0.2.10, 192.0.2.11 }
- *       set held    { flags dynamic,timeout }      has the element 0 while traffic may pass
- *       set tickets { flags dynamic,timeout }
+ *   table inet p2pos_fence1 {
+ *       set guarded4      the addresses of all services
+ *       set held4         those whose traffic may pass, each with a timeout
+ *       set tickets
  *       chain prerouting {
- *           iif lo ip protocol 253 ip saddr ID jump control
- *           ip daddr @ipv4  0 != @held  fib daddr type local  drop
+ *           ip daddr @held4 accept
+ *           ip daddr @guarded4  fib daddr type local  goto fenced
+ *           iif lo  ip protocol 253  ip id is a command  goto control
  *       }
- *       chain output      { ip saddr @ipv4  0 != @held  drop }
- *       chain postrouting { ip saddr @ipv4  0 != @held  fib saddr type local  drop }
+ *       chain postrouting { likewise for ip saddr }
+ *       chain fenced      { drop }
  *       chain control {
- *           ip id TICKET    add @tickets { ip daddr timeout 20ms }
- *           ip id BLOCK     delete @held { 0 }
- *           ip id BLOCK+N   ip daddr @tickets  update @held { 0 timeout N/16 of the term }     for N from 1 to 16
+ *           TICKET    add @tickets { ticket timeout 20ms }
+ *           BLOCK     add @guarded4 { address }  delete @held4 { address }
+ *           the rest needs ticket @tickets:
+ *           RELEASE   delete @guarded4 { address }  delete @held4 { address }
+ *           BLOCK+N   add @guarded4 { address }  update @held4 { address timeout of step N }
  *       }
  *   }
  *
- * IPv6 addresses have a set and rules of the same form. Neighbor advertisements have the address as their source, so
- * these rules cover them. For IPv4, a table of the arp family drops outgoing ARP packets likewise, and is controlled by
- * ARP packets. The rules apply only to an address that is on this server: a standby still reaches the holder, routes to
- * it, and receives its announcements.
+ * IPv6 addresses have sets and rules of the same form. Neighbor advertisements have the address as their source, so
+ * these rules cover them. For IPv4, a table of the arp family drops outgoing ARP packets likewise. The rules apply only
+ * to an address that is on this server: a standby still reaches the holder, routes to it, and receives its
+ * announcements. A new table is empty, and lets everything pass.
  *
- * Only a process with CAP_NET_RAW can send a control packet. */
+ * `nft list ruleset` must give a file that loads, and that cannot change the fence. The name of each table therefore
+ * ends with a space, which nft(8) prints but does not parse, so the file describes other tables. Those with the flag
+ * "owner" end with the nft process. The others stay, but drop nothing: two of their chains, whose names differ only by
+ * such a space, have become one.
+ *
+ * A change of the rules or packets needs a new format number, in the names and in enum control_command. */
 #ifndef P2POS_SUPERVISOR_ADDRESS_RULESET_H
 #define P2POS_SUPERVISOR_ADDRESS_RULESET_H
 
-#include "cli/supervisor/address/link.h"
 #include "cli/supervisor/address/nft.h"
 
-#define RULESET_PREFIX    "p2pos_"
-#define RULESET_IPV4      "ipv4"
-#define RULESET_IPV6      "ipv6"
-#define RULESET_HELD      "held"
-#define RULESET_TICKETS   "tickets"
-#define RULESET_TICKET_MS 20 /* two ticks of the slowest kernel timer, so a ticket lasts for at least one */
-#define RULESET_STEPS     16 /* a timeout is a constant of its rule, so each length needs a rule */
+#define RULESET_PREFIX  "p2pos_"
+#define RULESET_TICKETS "tickets"
 
-/* RULESET_BLOCK + N lets traffic pass for N steps. The values are not ARP operations that a kernel would act on. */
-enum { RULESET_TICKET = 100, RULESET_BLOCK = 200 };
+/* In the order in which a packet passes them. See copies.h. */
+enum ruleset_copy { RULESET_OWNED_A, RULESET_OWNED_B, RULESET_ORDINARY, RULESET_COPIES };
+enum ruleset_set { RULESET_GUARDED, RULESET_HELD };
 
-struct ruleset {
-	const struct vip *ips;
-	size_t count;
-	uint32_t id;     /* distinguishes the control packets of the fences on one server */
-	int64_t step_ms; /* at least 10: a timeout of zero ticks would never expire */
-};
+struct nft_table ruleset_name_table(uint16_t family, enum ruleset_copy copy);
+/* What the ordinary table becomes when it is saved and loaded. */
+struct nft_table ruleset_name_loaded_table(uint16_t family);
 
-/* The table that is named after this address. */
-struct nft_table ruleset_name_table(const struct vip *ip, uint16_t family, bool is_owned);
+/* `size` is that of an address: 4 or 16. */
+const char *ruleset_name_set(enum ruleset_set set, size_t size);
+bool ruleset_covers(uint16_t family, size_t size);
 
-/* Creates the table. With `is_open` traffic passes for all steps, and otherwise it is blocked. */
-void ruleset_put(struct nft_batch *b, const struct nft_table *t, const struct ruleset *r, bool is_open);
-
-/* The element of RULESET_TICKETS for a serial number. */
-uint32_t ruleset_make_ticket(uint32_t serial);
-
-/* Sends a control packet through a packet socket to the tables of one family. Returns 0 or an errno value. */
-int ruleset_send(int fd, const struct ruleset *r, uint16_t family, uint16_t command, uint32_t ticket);
+/* Creates the table `t` with the rules of this copy. */
+void ruleset_put(struct nft_batch *b, const struct nft_table *t, enum ruleset_copy copy);
 
 #endif

@@ -1,0 +1,128 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/supervisor/address/claim.h"
+
+#include <errno.h>
+#include <linux/netfilter.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "cli/supervisor/address/ruleset.h"
+
+#define SET_IPV4 "ipv4"
+#define SET_IPV6 "ipv6"
+
+struct search {
+	const struct vip *ips;
+	size_t count, found;
+};
+
+struct nft_table claim_name_table(const struct vip *ip, uint16_t family, const char *suffix)
+{
+	struct nft_table t = {.family = family, .is_owned = suffix[0] != '\0'};
+
+	(void)snprintf(t.name, sizeof(t.name), RULESET_PREFIX "%s%s", ip->text, suffix);
+	for (char *c = t.name; (c = strpbrk(c, ".:"));)
+		*c = '_';
+	return t;
+}
+
+int claim_list_addresses(struct mnl_socket *s, const struct nft_table *t,
+	void (*visit)(const void *address, size_t size, void *arg), void *arg)
+{
+	int error;
+
+	if (t->family != NFPROTO_INET)
+		return 0;
+	error = nft_list_elements(s, t, SET_IPV4, visit, arg);
+	return error ? error : nft_list_elements(s, t, SET_IPV6, visit, arg);
+}
+
+static void search_address(const void *address, size_t size, void *arg)
+{
+	struct search *search = arg;
+
+	for (size_t i = 0; i < search->count; i++)
+		if (search->ips[i].size == size && memcmp(search->ips[i].bytes, address, size) == 0)
+			search->found = i;
+}
+
+/* The oldest versions had one fence per address, without sets, in the families ip, ip6 and arp. */
+int claim_find_shared(struct mnl_socket *s, const struct nft_table *t, const struct vip *ips, size_t count, size_t *ret)
+{
+	struct search search = {ips, count, count};
+	int error;
+
+	for (size_t i = 0; i < count; i++)
+		if (strcmp(claim_name_table(&ips[i], t->family, t->is_owned ? "_owned" : "").name, t->name) == 0)
+			search.found = i;
+	error = claim_list_addresses(s, t, search_address, &search);
+	if (!error)
+		*ret = search.found;
+	return error;
+}
+
+static int check_others(struct mnl_socket *s, const struct vip *ips, size_t count, const char *own, size_t *ret_busy)
+{
+	struct nft_table *tables = NULL;
+	size_t table_count = 0, shared = count;
+	int error = nft_list_tables(s, RULESET_PREFIX, &tables, &table_count);
+
+	for (size_t i = 0; i < table_count && !error && shared == count; i++)
+		if (tables[i].is_owned && strcmp(tables[i].name, own) != 0)
+			error = claim_find_shared(s, &tables[i], ips, count, &shared);
+	free(tables);
+	if (shared == count)
+		return error;
+	*ret_busy = shared;
+	return EBUSY;
+}
+
+int claim_check(struct mnl_socket *s, const struct vip *ips, size_t count, size_t *ret_busy)
+{
+	return check_others(s, ips, count, "", ret_busy);
+}
+
+static int create_table(struct mnl_socket *s, const struct nft_table *t, const struct vip *ips, size_t count)
+{
+	struct nftnl_set *ipv4 = nft_new_address_set(SET_IPV4, 4), *ipv6 = nft_new_address_set(SET_IPV6, 16);
+	struct nft_batch *b = nft_batch_new();
+	int error;
+
+	for (size_t i = 0; i < count; i++)
+		nft_add_element(ips[i].family == AF_INET ? ipv4 : ipv6, ips[i].bytes, ips[i].size);
+	nft_put_table(b, t);
+	nft_put_set(b, t, ipv4);
+	nft_put_set(b, t, ipv6);
+	error = nft_commit_batch(s, b);
+	free(b);
+	return error == EPERM || error == EEXIST ? EBUSY : error; /* the table has another owner */
+}
+
+int claim_acquire(struct mnl_socket *s, const struct vip *ips, size_t count, size_t *ret_busy)
+{
+	const struct nft_table t = claim_name_table(ips, NFPROTO_INET, CLAIM_SUFFIX);
+	struct nft_batch *b;
+	int error = claim_check(s, ips, count, ret_busy);
+
+	if (!error)
+		error = create_table(s, &t, ips, count);
+	if (error)
+		return error;
+	/* Of two supervisors that have passed the first check together, at least one fails this one. */
+	error = check_others(s, ips, count, t.name, ret_busy);
+	if (!error)
+		return 0;
+	b = nft_batch_new();
+	claim_put_removal(b, ips);
+	(void)nft_commit_batch(s, b);
+	free(b);
+	return error;
+}
+
+void claim_put_removal(struct nft_batch *b, const struct vip *ips)
+{
+	const struct nft_table t = claim_name_table(ips, NFPROTO_INET, CLAIM_SUFFIX);
+
+	nft_put_table_removal(b, &t);
+}

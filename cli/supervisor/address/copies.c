@@ -1,0 +1,113 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/supervisor/address/copies.h"
+
+#include <errno.h>
+#include <stdlib.h>
+
+#define TRIES_MAX 1000 /* if other transactions always come first, the creation fails with EAGAIN */
+
+struct copies copies_make(uint16_t family)
+{
+	return (struct copies){.family = family, .own = RULESET_COPIES};
+}
+
+int copies_survey(struct mnl_socket *s, struct copies *c)
+{
+	for (enum ruleset_copy copy = 0; copy < RULESET_COPIES; copy++) {
+		const struct nft_table t = ruleset_name_table(c->family, copy);
+		int error = nft_find_table(s, &t);
+
+		if (error && error != ENOENT)
+			return error;
+		c->exists[copy] = !error;
+	}
+	return 0;
+}
+
+bool copies_find_last(const struct copies *c, struct nft_table *ret)
+{
+	for (int copy = RULESET_COPIES - 1; copy >= 0; copy--)
+		if (c->exists[copy]) {
+			*ret = ruleset_name_table(c->family, (enum ruleset_copy)copy);
+			return true;
+		}
+	return false;
+}
+
+/* RULESET_COPIES if this process has nothing to create. */
+static enum ruleset_copy choose_missing(const struct copies *c)
+{
+	if (!c->exists[RULESET_ORDINARY])
+		return RULESET_ORDINARY;
+	if (c->own != RULESET_COPIES)
+		return RULESET_COPIES;
+	if (!c->exists[RULESET_OWNED_A])
+		return RULESET_OWNED_A;
+	if (!c->exists[RULESET_OWNED_B])
+		return RULESET_OWNED_B;
+	return RULESET_COPIES;
+}
+
+bool copies_are_incomplete(const struct copies *c)
+{
+	return choose_missing(c) != RULESET_COPIES;
+}
+
+/* After a flush all holders try this. The generation rejects all but one before the kernel has read their rules. */
+static int create_copy(struct mnl_socket *s, struct copies *c, enum ruleset_copy copy, uint32_t generation)
+{
+	const struct nft_table t = ruleset_name_table(c->family, copy), loaded = ruleset_name_loaded_table(c->family);
+	struct nft_batch *b = nft_batch_new_at(generation);
+	int error;
+
+	nft_put_table_removal(b, &loaded);
+	ruleset_put(b, &t, copy);
+	error = nft_commit_batch(s, b);
+	free(b);
+	if (!error && copy != RULESET_ORDINARY)
+		c->own = copy;
+	return error;
+}
+
+int copies_create(struct mnl_socket *s, struct copies *c)
+{
+	for (int i = 0; i < TRIES_MAX; i++) {
+		uint32_t generation = 0;
+		int error = nft_read_generation(s, &generation);
+
+		if (!error)
+			error = copies_survey(s, c);
+		if (error || !copies_are_incomplete(c))
+			return error;
+		error = create_copy(s, c, choose_missing(c), generation);
+		if (error && error != ERESTART)
+			return error;
+	}
+	return EAGAIN;
+}
+
+void copies_put_removal(struct nft_batch *b, const struct copies *c)
+{
+	struct nft_table t;
+
+	if (c->own == RULESET_COPIES)
+		return;
+	t = ruleset_name_table(c->family, c->own);
+	nft_put_table_removal(b, &t);
+}
+
+int copies_check_support(struct mnl_socket *s, uint16_t family)
+{
+	const struct nft_table in_use = ruleset_name_table(family, RULESET_OWNED_A);
+	const struct nft_table trial = {.family = family, .is_owned = true, .name = RULESET_PREFIX "check"};
+	struct nft_batch *b;
+	int error;
+
+	if (nft_find_table(s, &in_use) == 0) /* a trial would hold the lock for several milliseconds */
+		return 0;
+	b = nft_batch_new();
+	ruleset_put(b, &trial, RULESET_OWNED_A);
+	error = nft_try_batch(s, b);
+	free(b);
+	return error;
+}

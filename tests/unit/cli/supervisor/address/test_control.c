@@ -1,0 +1,35 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/supervisor/address/control.h"
+
+#include "proto/lease/wire.h"
+#include "tests/lib/p2ptest.h"
+
+static void a_timeout_is_rounded_down_by_at_most_a_sixteenth_of_the_term(void **state)
+{
+	(void)state;
+	for (int64_t ms = 0; ms <= LEASE_TERM_MS_MAX; ms++) {
+		int64_t lost_ms = ms - control_step_ms(control_find_step(ms));
+		int64_t shortest_term_ms = ms > LEASE_TERM_MS_MIN ? ms : LEASE_TERM_MS_MIN;
+
+		assert_in_range(lost_ms, 0, shortest_term_ms / 16);
+	}
+}
+
+static void every_step_has_a_command_and_expires(void **state)
+{
+	(void)state;
+	assert_int_equal(control_find_step(-CONTROL_TICKET_MS), 0);
+	assert_int_equal(control_find_step(INT64_MAX), CONTROL_STEPS);
+	assert_true(control_step_ms(1) >= CONTROL_TICK_MS);
+	assert_int_equal(CONTROL_LAST >> 8, CONTROL_TICKET >> 8);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(a_timeout_is_rounded_down_by_at_most_a_sixteenth_of_the_term),
+		cmocka_unit_test(every_step_has_a_command_and_expires),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
