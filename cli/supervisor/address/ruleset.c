@@ -212,29 +212,32 @@ static void put_dropping_chains(const struct builder *b)
 
 /* Rules for traffic */
 
-/* `fib_flags` says which address must be local. It is 0 for a hook that sees no forwarded packets. */
-static void put_filter(const struct builder *b, const char *hook, size_t offset, size_t size, uint32_t fib_flags)
+static void put_lookup(
+	const struct builder *b, const char *hook, size_t offset, size_t size, enum ruleset_set set, uint32_t flags)
 {
 	struct nftnl_rule *rule = new_rule(hook);
 
 	match_family(b, rule, size);
 	load_header(rule, offset, size);
-	match_set(rule, ruleset_name_set(RULESET_HELD, size), 0);
+	match_set(rule, ruleset_name_set(set, size), flags);
 	put_rule(b, rule, NF_ACCEPT, NULL);
+}
 
-	rule = new_rule(hook);
+static void put_accept_held(const struct builder *b, const char *hook, size_t offset, size_t size)
+{
+	put_lookup(b, hook, offset, size, RULESET_HELD, 0);
+}
+
+/* `fib_flags` says which address must be local. It is 0 for a hook that sees no forwarded packets. */
+static void put_drop_guarded(const struct builder *b, const char *hook, size_t offset, size_t size, uint32_t fib_flags)
+{
+	struct nftnl_rule *rule = new_rule(hook);
+
+	put_lookup(b, hook, offset, size, RULESET_GUARDED, NFT_LOOKUP_F_INV);
 	match_family(b, rule, size);
-	load_header(rule, offset, size);
-	match_set(rule, ruleset_name_set(RULESET_GUARDED, size), 0);
 	if (fib_flags)
 		match_local(rule, fib_flags);
 	put_rule(b, rule, NFT_GOTO, FENCED_CHAIN);
-}
-
-static void put_ip_filters(const struct builder *b, size_t size, size_t source, size_t destination)
-{
-	put_filter(b, "prerouting", destination, size, NFTA_FIB_F_DADDR);
-	put_filter(b, "postrouting", source, size, NFTA_FIB_F_SADDR);
 }
 
 /* An open IPv6 connection goes on sending after its address has been removed. Such a packet has no input interface. A
@@ -248,8 +251,6 @@ static void put_removed_address_filter(const struct builder *b)
 	match_value(rule, &(uint32_t){0}, 4);
 	load_meta(rule, NFT_META_OIF);
 	compare_value(rule, NFT_CMP_NEQ, &(uint32_t){CONTROL_INTERFACE}, 4);
-	load_header(rule, offsetof(struct ip6_hdr, ip6_src), 16);
-	match_set(rule, ruleset_name_set(RULESET_GUARDED, 16), 0);
 	put_rule(b, rule, NFT_GOTO, FENCED_CHAIN);
 }
 
@@ -375,27 +376,45 @@ static void put_control_entry(const struct builder *b, const char *hook)
 	put_rule(b, rule, NFT_GOTO, CONTROL_CHAIN);
 }
 
+/* Tables */
+
+static void put_arp_hooks(const struct builder *b)
+{
+	put_hook(b, "input", NF_ARP_IN, PRIORITY_FIRST);
+	put_control_entry(b, "input");
+
+	put_hook(b, "output", NF_ARP_OUT, 0);
+	put_accept_held(b, "output", offsetof(struct ether_arp, arp_spa), 4);
+	put_drop_guarded(b, "output", offsetof(struct ether_arp, arp_spa), 4, 0);
+}
+
+/* Every rule that a packet passes costs time, so the most common traffic leaves first. */
+static void put_inet_hooks(const struct builder *b)
+{
+	put_hook(b, "prerouting", NF_INET_PRE_ROUTING, PRIORITY_FIRST);
+	put_accept_held(b, "prerouting", offsetof(struct ip, ip_dst), 4);
+	put_control_entry(b, "prerouting");
+	put_drop_guarded(b, "prerouting", offsetof(struct ip, ip_dst), 4, NFTA_FIB_F_DADDR);
+	put_accept_held(b, "prerouting", offsetof(struct ip6_hdr, ip6_dst), 16);
+	put_drop_guarded(b, "prerouting", offsetof(struct ip6_hdr, ip6_dst), 16, NFTA_FIB_F_DADDR);
+
+	put_hook(b, "postrouting", NF_INET_POST_ROUTING, PRIORITY_LAST);
+	put_accept_held(b, "postrouting", offsetof(struct ip, ip_src), 4);
+	put_drop_guarded(b, "postrouting", offsetof(struct ip, ip_src), 4, NFTA_FIB_F_SADDR);
+	put_accept_held(b, "postrouting", offsetof(struct ip6_hdr, ip6_src), 16);
+	put_drop_guarded(b, "postrouting", offsetof(struct ip6_hdr, ip6_src), 16, NFTA_FIB_F_SADDR);
+	put_removed_address_filter(b);
+}
+
 void ruleset_put(struct nft_batch *batch, const struct nft_table *t, enum ruleset_copy copy)
 {
 	const struct builder b = {batch, *t, copy, control_get_layout(t->family)};
 
 	nft_put_table(batch, t);
-	if (t->family == NFPROTO_ARP) {
-		put_hook(&b, "input", NF_ARP_IN, PRIORITY_FIRST);
-		put_hook(&b, "output", NF_ARP_OUT, 0);
-	} else {
-		put_hook(&b, "prerouting", NF_INET_PRE_ROUTING, PRIORITY_FIRST);
-		put_hook(&b, "postrouting", NF_INET_POST_ROUTING, PRIORITY_LAST);
-	}
 	put_dropping_chains(&b);
 	put_commands(&b);
-	if (t->family == NFPROTO_ARP) {
-		put_filter(&b, "output", offsetof(struct ether_arp, arp_spa), 4, 0);
-		put_control_entry(&b, "input");
-	} else {
-		put_ip_filters(&b, 4, offsetof(struct ip, ip_src), offsetof(struct ip, ip_dst));
-		put_ip_filters(&b, 16, offsetof(struct ip6_hdr, ip6_src), offsetof(struct ip6_hdr, ip6_dst));
-		put_removed_address_filter(&b);
-		put_control_entry(&b, "prerouting");
-	}
+	if (t->family == NFPROTO_ARP)
+		put_arp_hooks(&b);
+	else
+		put_inet_hooks(&b);
 }

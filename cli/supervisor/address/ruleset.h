@@ -8,8 +8,9 @@
  *       set tickets
  *       chain prerouting {
  *           ip daddr @held4 accept
- *           ip daddr @guarded4  fib daddr type local  goto fenced
  *           iif lo  ip protocol 253  ip id is a command  goto control
+ *           ip daddr != @guarded4 accept
+ *           fib daddr type local  goto fenced
  *       }
  *       chain postrouting { likewise for ip saddr }
  *       chain fenced      { drop }
