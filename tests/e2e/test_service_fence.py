@@ -19,7 +19,7 @@ TICKET, RELEASE, LONG_RENEWAL = FENCE_BLOCK - 2, FENCE_BLOCK - 1, FENCE_BLOCK + 
 ETH_P_ARP, IP_FREEBIND = 0x0806, 15
 
 
-class Fence(test_service_address.Case):
+class Case(test_service_address.Case):
     def setUp(self):
         super().setUp()
         self.addCleanup(self.remove_leftovers, 0)
@@ -62,6 +62,8 @@ class Fence(test_service_address.Case):
         finally:
             process.send_signal(signal.SIGCONT)
 
+
+class Fence(Case):
     def test_more_services_add_no_rules_and_each_leaves_no_trace(self):
         def count_rules() -> int:
             return len(re.findall(r"hook|accept|drop|goto", self.nft(0, "list ruleset")))
@@ -172,7 +174,9 @@ class Fence(test_service_address.Case):
             self.load(text)
             self.assertEqual([self.answerers(V4), self.answerers(V6)], [[], []])
 
-    @needs_older
+
+@needs_older
+class TwoReleases(Case):
     def test_supervisors_of_two_releases_share_a_server(self):
         older = f"{OLDER}/p2posctl"
         old = self.start_other(OTHERS[0], program=older)
