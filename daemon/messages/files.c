@@ -228,7 +228,8 @@ static void hold_for_approval(struct offer_scan *l, const struct message *m, con
 	if (l->waiting_count < FILES_WAITING_MAX)
 		l->waiting_count++;
 	else
-		files_refuse(l->f, &m->id, &m->from, offer, "the recipient has too many files that wait to be accepted");
+		files_refuse(l->f, &m->id, &m->from, offer,
+			"the recipient has too many files that wait to be accepted");
 }
 
 /* The sender has deleted the file. Without a reason, the offer would be listed as if the file had arrived. */

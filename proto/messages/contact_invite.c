@@ -69,8 +69,9 @@ static bool is_dial_address(const struct maddr *address)
 	struct peer_id peer;
 	struct maddr rest;
 
-	return is_printable(address) && contact_address_parse(bytes_str(maddr_text(address, text)), &rest, &peer) == 0 &&
-	       rest.len > 0;
+	if (!is_printable(address))
+		return false;
+	return contact_address_parse(bytes_str(maddr_text(address, text)), &rest, &peer) == 0 && rest.len > 0;
 }
 
 /* Whether `named` has a DNS name, and the ID of the relay through which `circuit` leads. */

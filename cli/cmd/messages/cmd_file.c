@@ -451,7 +451,8 @@ static void print_list(struct cli *c, json_t *r)
 		const char *stored = json_string_value(json_object_get(file, "stored_as"));
 		char no[24], age[32], who[OUT_WHO_SIZE], last[OUT_WHO_SIZE], size[32];
 
-		has_waiting |= strcmp(out_text(m, "direction"), "in") == 0 && strcmp(out_text(file, "state"), "offered") == 0;
+		has_waiting |= strcmp(out_text(m, "direction"), "in") == 0 &&
+			       strcmp(out_text(file, "state"), "offered") == 0;
 		buf_reset(&name);
 		escape_text(&name, bytes_str(out_text(file, "name")), false);
 		if (c->tty && stored && strcmp(stored, out_text(file, "name")) != 0) {
@@ -465,6 +466,7 @@ static void print_list(struct cli *c, json_t *r)
 					 out_last(c, m, "peer_id", last)});
 	}
 	out_table_print(t);
+	(void)fflush(stdout); /* the note follows the table in a pipe, too */
 	if (has_waiting)
 		out_note(c, "to accept a file: p2posctl file accept NO; to decline one: p2posctl file cancel NO");
 	buf_deinit(&name);

@@ -47,8 +47,8 @@ static json_t *shape_contact(const struct control_node *n, const struct contact 
 	char groups[CONTACT_GROUPS_SIZE], words[CONTACT_WORDS_SIZE];
 
 	contact_fingerprint(&c->peer, groups, words);
-	return json_pack("{s:o, s:o, s:o, s:s, s:o, s:o, s:o, s:b, s:b, s:s, s:s, s:o, s:s?, s:o, s:s?, s:b}", "peer_id",
-		shape_peer(&c->peer), "name",
+	return json_pack("{s:o, s:o, s:o, s:s, s:o, s:o, s:o, s:b, s:b, s:s, s:s, s:o, s:s?, s:o, s:s?, s:b}",
+		"peer_id", shape_peer(&c->peer), "name",
 		c->name.len ? json_stringn((const char *)c->name.at, c->name.len) : json_null(), "address",
 		shape_bytes(c->address), "status", status, "last_seen_at",
 		shape_unix_ms(is_connected ? unix_ms(n) : c->seen_ms), "added_at", shape_unix_ms(c->added_ms), "notes",

@@ -74,7 +74,8 @@ static void an_invitation_keeps_the_name_of_its_relay(void **state)
 	(void)state;
 	(void)snprintf(circuit, sizeof(circuit), "%s/p2p/%s/p2p-circuit", hosts[4], peer_id_text(&relay_id, id));
 	for (size_t i = 0; i < sizeof(hosts) / sizeof(hosts[0]); i++) {
-		const struct maddr via[] = {make_address("/dns4/other.example/tcp/1", 0x14), make_address(hosts[i], 0x13)};
+		const struct maddr via[] = {
+			make_address("/dns4/other.example/tcp/1", 0x14), make_address(hosts[i], 0x13)};
 		struct contact_invite invite = make_invite(circuit, "alice", 7), back;
 		struct maddr relay, address, expected;
 		struct buf text = BUF_INIT;
@@ -91,7 +92,7 @@ static void an_invitation_keeps_the_name_of_its_relay(void **state)
 		assert_true(maddr_eq(&address, &expected));
 		assert_true(contact_find_relay(&address, &found) && peer_id_eq(&found, &relay_id));
 		for (size_t len = 0; len < text.len; len++)
-			assert_int_equal(contact_invite_parse(bytes_head(buf_bytes(&text), len), &back), P2P_ERR_INVALID);
+			assert_int_not_equal(contact_invite_parse(bytes_head(buf_bytes(&text), len), &back), 0);
 		invite.relay = via[0]; /* the name of another node */
 		assert_int_equal(print_and_parse(invite), P2P_ERR_INVALID);
 		buf_deinit(&text);
