@@ -18,6 +18,8 @@ class Proxy:
     def __init__(self, node: Node, path: pathlib.Path):
         self.upstream, self.path = str(node.socket), str(path)
         self.dropped = ""  # the field that results lose
+        self.hides_renewal = False  # as an earlier release, the daemon does not know lease.renewal
+        self.requests = b""
         self.listener = socket.create_server(self.path, family=socket.AF_UNIX)
         threading.Thread(target=self.accept, daemon=True).start()
 
@@ -36,7 +38,9 @@ class Proxy:
             daemon.connect(self.upstream)
             threading.Thread(target=self.pass_replies, args=(daemon, client), daemon=True).start()
             while (request := socket.recv_fds(client, 65536, 2))[0]:
-                socket.send_fds(daemon, [request[0]], request[1])
+                self.requests += request[0]
+                text = request[0].replace(b"lease.renewal", b"lease.unknown") if self.hides_renewal else request[0]
+                socket.send_fds(daemon, [text], request[1])
                 for fd in request[1]:
                     os.close(fd)
             daemon.shutdown(socket.SHUT_RDWR)
@@ -98,6 +102,22 @@ class InvalidReplies(unittest.TestCase):
         error = proc.communicate(timeout=PATIENCE)[1]
         self.assertEqual(error.count("field 'hard_ms' is missing"), 1)
         self.assertIn("was lost, so the command was stopped", error)
+
+    def test_a_short_term_ends_when_no_renewal_is_readable(self):
+        proc = self.start("lease", "run", "short", "--term", "4s", "--", "sh", "-c", "echo started; exec sleep 1000")
+        self.assertEqual(proc.stdout.readline(), "started\n")
+        wait_until("a renewal has arrived", lambda: self.proxy.requests.count(b"lease.renewal") >= 2)
+        self.proxy.dropped = "hard_ms"
+        error = proc.communicate(timeout=PATIENCE)[1]
+        self.assertEqual(error.count("field 'hard_ms' is missing"), 1)
+        self.assertIn("was lost, so the command was stopped", error)
+
+    def test_a_short_term_is_renewed_by_a_daemon_without_lease_renewal(self):
+        self.proxy.hides_renewal = True
+        proc = self.start("lease", "run", "older", "--term", "4s", "--", "sleep", "1000")
+        wait_until("more than a term has passed", lambda: self.proxy.requests.count(b"wait_ms") >= 7)
+        self.assertIsNone(proc.poll())
+        self.assertEqual(self.proxy.requests.count(b"lease.renewal"), 1)
 
     def test_commands_that_decide_name_the_field(self):
         for field, args in (("here", ("lease", "run", "never", "--", "echo", "started")),

@@ -91,6 +91,8 @@ class Commands(unittest.TestCase):
             call(line, "lease.take", lease="renewed", term_ms=4000, margin_ms=0)
             wait_until("it is held", lambda: call(line, "lease.get", lease="renewed")["here"] == "held")
             replies = [call(line, "lease.get", lease="renewed", wait_ms=30000) for _ in range(3)]
+            self.assertEqual(call(line, "lease.renewal", lease="renewed", wait_ms=30000)["token"], replies[0]["token"])
+            self.assertIsNone(self.cluster[0].rpc("lease.renewal", lease="renewed", wait_ms=30000)["token"])
         self.assertEqual([r["here"] for r in replies], ["held"] * 3)
         self.assertGreater(max(r["waited_ms"] for r in replies), 0)
 
