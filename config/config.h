@@ -16,6 +16,7 @@
 #include "config/report.h"
 #include "proto/keys/key.h"
 #include "proto/multi/maddr.h"
+#include "proto/multi/subnet.h"
 #include "proto/p2pos/metadata.h"
 #include "proto/proxy/settings.h"
 
@@ -26,6 +27,7 @@
 #define CONFIG_ANNOUNCE_MAX    16
 #define CONFIG_ADMIN_PEERS_MAX 16
 #define CONFIG_DHT_MAX         16
+#define CONFIG_IGNORED_MAX     16
 #define CONFIG_VIA_MAX         2
 #define CONFIG_DNS_SERVERS_MAX 8
 #define CONFIG_ORIGINS_MAX     8
@@ -123,6 +125,9 @@ struct config {
 		uint32_t dead_after_ms; /* silence after a probe that closes a connection */
 		struct config_order transports; /* enum net_transport: which are spoken, dialled in this order */
 		struct config_order security;   /* enum net_security, likewise: of TCP connections */
+		struct subnet prefer_network;   /* zero: none */
+		uint16_t ignored_count;
+		struct subnet ignored[CONFIG_IGNORED_MAX];
 	} net;
 	struct {
 		bool mdns; /* nodes of the same network segment are looked for */

@@ -77,7 +77,7 @@ extern const struct key_kind kind_public_key, kind_private_key, kind_proof;
 extern const struct key_kind kind_name, kind_tags;
 extern const struct key_kind kind_proxy_url, kind_proxy_credentials, kind_proxy_exceptions;
 extern const struct key_kind kind_bootstrap, kind_listen, kind_multiaddrs, kind_dht, kind_via, kind_peers,
-	kind_servers, kind_endpoint, kind_origins;
+	kind_servers, kind_endpoint, kind_origins, kind_subnet, kind_ignored;
 
 /* The i-th word of "a|b|c" into `to`; false past the end. */
 bool key_word(const char *words, size_t i, char *to, size_t size);

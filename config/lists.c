@@ -334,6 +334,69 @@ static json_t *get_origins(const struct config_key *k, const void *at)
 
 const struct key_kind kind_origins = {set_origins, get_origins, schema_texts};
 
+/* ---- networks ---- */
+
+#define SUBNET_FAULT "must be a network, such as 10.0.1.0/24"
+
+static json_t *get_subnet(const struct config_key *k, const void *at)
+{
+	char text[SUBNET_TEXT_SIZE];
+
+	(void)k;
+	return key_new_text(subnet_text(at, text));
+}
+
+static bool set_subnet(const struct config_key *k, const json_t *v, void *at, struct config_report *r)
+{
+	struct subnet *net = at;
+
+	if (!json_is_string(v))
+		return key_wrong_type(k, -1, "a string", r);
+	*net = (struct subnet){0};
+	if (key_text(v).len > 0 && !subnet_parse(key_text(v), net))
+		return item_fault(k, -1, r, SUBNET_FAULT, key_text(v));
+	return true;
+}
+
+static json_t *schema_subnet(const struct config_key *k)
+{
+	(void)k;
+	return json_pack("{s:s}", "type", "string");
+}
+
+const struct key_kind kind_subnet = {set_subnet, get_subnet, schema_subnet};
+
+static bool add_ignored(
+	const struct config_key *k, int i, struct bytes text, struct config *cfg, struct config_report *r)
+{
+	if (is_full(k, i, cfg->net.ignored_count, r))
+		return false;
+	if (!subnet_parse(text, &cfg->net.ignored[cfg->net.ignored_count]))
+		return item_fault(k, i, r, SUBNET_FAULT, text);
+	cfg->net.ignored_count++;
+	return true;
+}
+
+static bool set_ignored(const struct config_key *k, const json_t *v, void *at, struct config_report *r)
+{
+	struct config *cfg = CONFIG_OF(at, net.ignored_count);
+
+	cfg->net.ignored_count = 0;
+	return each_text(k, v, cfg, r, add_ignored);
+}
+
+static json_t *get_ignored(const struct config_key *k, const void *at)
+{
+	const struct config *cfg = CONFIG_OF(at, net.ignored_count);
+	json_t *list = json_array();
+
+	for (size_t i = 0; i < cfg->net.ignored_count; i++)
+		json_array_append_new(list, get_subnet(k, &cfg->net.ignored[i]));
+	return list;
+}
+
+const struct key_kind kind_ignored = {set_ignored, get_ignored, schema_texts};
+
 /* ---- announce ---- */
 
 static bool add_multiaddr(const struct config_key *k, int i, struct bytes text,

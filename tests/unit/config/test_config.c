@@ -282,6 +282,11 @@ static void durations_have_units_and_ranges(void **state)
 	assert_err(config_parse_duration(BYTES_LIT("25h"), &ms), P2P_ERR_TOO_LARGE);
 	assert_refused("{\"net\":{\"dead_after\":\"2m\"}}", "/net/dead_after", "between 1s and 60s");
 	assert_refused("{\"net\":{\"dead_after\":4}}", "/net/dead_after", "\"30s\"");
+	assert_refused("{\"net\":{\"prefer_network\":\"eth1\"}}", "/net/prefer_network", "10.0.1.0/24");
+	assert_refused("{\"net\":{\"ignore_networks\":[\"10.0.0.0/33\"]}}", "/net/ignore_networks/0", "network");
+	assert_ok(parse("{\"net\":{\"prefer_network\":\"10.1.0.0/16\",\"ignore_networks\":[\"fd00::/8\"]}}"));
+	assert_int_equal(cfg.net.prefer_network.bits, 16);
+	assert_int_equal(cfg.net.ignored[0].ip.family, 6);
 	assert_refused("{\"perf\":{\"serve\":\"all\"}}", "/perf/serve", "members|off");
 	assert_ok(parse("{\"perf\":{\"serve\":\"off\"}}"));
 	assert_int_equal(cfg.perf.serve, PERF_SERVE_OFF);
