@@ -37,6 +37,9 @@ void node_announce(struct node *n)
 	if (n->is_stopping) /* the listener may have been freed */
 		return;
 	count = listener_doors(n->listener, sockets, LISTEN_DOORS_MAX);
+	path_drive_configure(n->networks, sockets, count,
+		&(struct network_policy){
+			n->config->net.prefer_network, n->config->net.ignored, n->config->net.ignored_count});
 	for (size_t i = 0; i < count; i++) {
 		bool is_here = interface_has(&sockets[i].ip);
 		uint32_t bit = UINT32_C(1) << i;

@@ -404,6 +404,7 @@ void chores_measure(struct node *n)
 	metrics_named_begin();
 	service_metrics_measure(&n->face);
 	measure_conns(n);
+	path_drive_measure(n->networks);
 	measure_udp(n);
 	measure_relay(n);
 	measure_autotls(n);

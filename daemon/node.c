@@ -302,6 +302,8 @@ static void tear_down(struct node *n)
 	n->services = NULL; /* connections still close */
 	lease_drive_free(n->leases);
 	job_drive_free(n->jobs);
+	path_drive_free(n->networks);
+	n->networks = NULL;
 	dht_free(n->dht);
 	n->dht = NULL;
 	drive_free(n->drive);

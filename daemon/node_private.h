@@ -8,6 +8,7 @@
 #include "daemon/cluster/invite.h"
 #include "daemon/cluster/jobs.h"
 #include "daemon/cluster/lease.h"
+#include "daemon/cluster/paths.h"
 #include "daemon/cluster/services.h"
 #include "daemon/control/control.h"
 #include "daemon/control/metrics_http.h"
@@ -114,6 +115,7 @@ struct node {
 	struct uplinks uplinks;
 	struct core *core;
 	struct drive *drive;
+	struct path_drive *networks;
 	struct lease_drive *leases;
 	struct service_drive *services;
 	struct job_drive *jobs;

@@ -27,6 +27,8 @@ static void on_decision(void *arg, const struct core_decision *x)
 	if (x->kind == CORE_STATE || x->kind == CORE_MEMBER_UP || x->kind == CORE_MEMBER_DOWN || x->kind == CORE_MEMBERSHIP)
 		chores_look_at_clock(n);
 	lease_drive_notify(n->leases, x);
+	if (x->kind == CORE_GRANT && n->networks)
+		path_drive_note_conn(n->networks, x->conn);
 	if (x->kind == CORE_MEMBER_UP || x->kind == CORE_MEMBER_DOWN || x->kind == CORE_MEMBERSHIP || x->kind == CORE_MEMBER_DRAINED)
 		service_drive_notify_members(n->services);
 	invite_drive_notify(n->invites, x);
@@ -201,6 +203,8 @@ static void on_gone(void *arg, const struct swarm_conn *c, enum swarm_end how, i
 	(void)err;
 	service_drive_notify_members(n->services);
 	uplinks_note_gone(n, c);
+	if (n->networks)
+		path_drive_note_gone(n->networks, c->id);
 	if (n->messenger)
 		messenger_on_disconnect(n->messenger, &c->peer);
 	if (n->contacts)
@@ -217,6 +221,8 @@ static void on_identified(void *arg, const struct identify_news *news)
 	struct node *n = arg;
 
 	invite_drive_note_identify(n->invites, news);
+	if (n->networks)
+		path_drive_note_conn(n->networks, news->conn);
 	service_drive_notify_members(n->services);
 	/* A punch was let in as an answer: nobody else would be. */
 	if (!hole_puncher_made_conn(n->relays.punches, news->conn) && reach_on_identify(n->reach, news))
@@ -585,7 +591,7 @@ void wiring_face(struct node *n)
 		.self = n->self, .leases = n->leases, .services = n->services, .invites = n->invites, .messenger = n->messenger, .files = n->files, .contacts = n->contacts, .groups = n->groups, .listener = n->listener, .config = n->config,
 		.relay_server = n->relays.server, .relay_client = n->relays.client, .punches = n->relays.punches,
 		.named_relays = n->relays.named, .invitations = n->invitations,
-		.http = n->http, .paths = n->routes,
+		.http = n->http, .paths = n->routes, .networks = n->networks,
 		.identity = n->key.pair, .config_path = n->paths.config, .version = P2POS_VERSION,
 		.name = n->name, .started = n->started,
 		.under_systemd = getenv("INVOCATION_ID") != NULL && n->paths.is_system,

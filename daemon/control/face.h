@@ -15,6 +15,7 @@
 #include "daemon/cluster/history.h"
 #include "daemon/cluster/invite.h"
 #include "daemon/cluster/lease.h"
+#include "daemon/cluster/paths.h"
 #include "daemon/io/uv_loop.h"
 #include "daemon/messages/contacts.h"
 #include "daemon/messages/files.h"
@@ -106,6 +107,7 @@ struct control_node {
 	struct invitations *invitations; /* likewise */
 	struct groups *groups;          /* likewise */
 	struct path_prober *paths;
+	struct path_drive *networks; /* may be NULL */
 	struct http *http;              /* the HTTP door, maybe closed */
 	struct listener *listener;      /* NULL when it listens nowhere */
 	const struct config *config;    /* in force */

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "daemon/io/loop_private.h"
+#include "proto/base/text.h"
 #include "proto/multi/netif.h"
 
 static bool is_among(const struct maddr_ip *ips, size_t count, const struct maddr_ip *ip)
@@ -87,7 +88,15 @@ bool interface_is_expiring(const struct expiring_ips *list, const struct maddr_i
 	return is_among(list->at, list->count, ip);
 }
 
-size_t interface_networks(struct maddr_ip *ret, uint8_t *ret_bits, size_t max)
+static bool is_listed(const struct interface_address *list, size_t count, const struct maddr_ip *ip)
+{
+	for (size_t i = 0; i < count; i++)
+		if (subnet_is_same_ip(&list[i].address.ip, ip))
+			return true;
+	return false;
+}
+
+size_t interface_list_addresses(struct interface_address *ret, size_t max)
 {
 	struct ifaddrs *all;
 	struct expiring_ips expiring;
@@ -104,12 +113,25 @@ size_t interface_networks(struct maddr_ip *ret, uint8_t *ret_bits, size_t max)
 				!ip_from_sockaddr(i->ifa_addr, &ip))
 				continue;
 			ip.port = 0;
-			if (is_among(ret, count, &ip) || interface_is_expiring(&expiring, &ip))
+			if (is_listed(ret, count, &ip) || interface_is_expiring(&expiring, &ip))
 				continue;
-			ret[count] = ip;
-			ret_bits[count++] = bits_of(i->ifa_netmask);
+			(void)text_copy(ret[count].name, sizeof(ret[count].name),
+				bytes_of(i->ifa_name, strcspn(i->ifa_name, ":")));
+			ret[count++].address = (struct subnet){ip, bits_of(i->ifa_netmask)};
 		}
 	freeifaddrs(all);
+	return count;
+}
+
+size_t interface_networks(struct maddr_ip *ret, uint8_t *ret_bits, size_t max)
+{
+	struct interface_address all[INTERFACE_IPS_MAX];
+	size_t count = interface_list_addresses(all, max < INTERFACE_IPS_MAX ? max : INTERFACE_IPS_MAX);
+
+	for (size_t i = 0; i < count; i++) {
+		ret[i] = all[i].address.ip;
+		ret_bits[i] = all[i].address.bits;
+	}
 	return count;
 }
 

@@ -3,7 +3,7 @@
 #ifndef P2POS_IO_INTERFACES_H
 #define P2POS_IO_INTERFACES_H
 
-#include "proto/multi/maddr.h"
+#include "proto/multi/subnet.h"
 
 #define INTERFACE_IPS_MAX 64 /* the rest is left out */
 
@@ -15,6 +15,13 @@ size_t interface_ips(struct maddr_ip *ret, size_t max);
 
 /* The same with the number of bits of each that belong to its network. */
 size_t interface_networks(struct maddr_ip *ret, uint8_t *ret_bits, size_t max);
+
+struct interface_address {
+	char name[16]; /* of the interface, without an alias label */
+	struct subnet address;
+};
+/* The same with the interface of each. */
+size_t interface_list_addresses(struct interface_address *ret, size_t max);
 
 /* The addresses that are left out above because they are deprecated and have a limited lifetime. */
 struct expiring_ips {

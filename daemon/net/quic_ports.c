@@ -119,15 +119,40 @@ static void knock(struct quic_port *port, const struct datagram *in, bool is_val
 	port->door->on_accept(port->door_arg, port, conn, &in->path);
 }
 
+/* A connection with several paths gets datagrams on other ports than its own. */
+static struct swarm_entry *find_routed(const struct quic_port *port, struct bytes datagram)
+{
+	if (port->ports->opts.swarm->routed == 0)
+		return NULL;
+	list_each(node, &port->ports->ports) {
+		const struct quic_port *other = list_entry(node, struct quic_port, node);
+		const struct quic_conn *conn = other == port ? NULL : quic_find_conn(other->endpoint, datagram);
+		struct swarm_entry *e = conn ? quic_user(conn) : NULL;
+
+		if (e && e->route)
+			return e;
+	}
+	return NULL;
+}
+
 static void on_datagram(void *arg, const struct datagram *in)
 {
 	struct quic_port *port = arg;
 	struct quic_ports *p = port->ports;
 	struct datagram_train train;
+	const struct swarm_router *router = &p->opts.swarm->router;
+	struct swarm_entry *routed;
 	struct quic_found found;
 
 	if (in->data.len <= sizeof(poke))
 		return;
+	if (router->on_datagram && router->on_datagram(router->arg, in))
+		return;
+	routed = find_routed(port, in->data);
+	if (routed) {
+		swarm_datagram(routed, in);
+		return;
+	}
 	switch (quic_sort(port->endpoint, in, loop_now(swarm_loop(p->opts.swarm)), &found, &p->answer,
 		&train)) {
 	case QUIC_FOR_CONN:
@@ -287,6 +312,32 @@ static bool fits(const struct quic_port *port, const struct maddr_ip *source)
 		return false;
 	udp_addr(port->udp, &bound);
 	return is_any(&bound) || memcmp(bound.ip, source->ip, sizeof(bound.ip)) == 0;
+}
+
+static struct quic_port *find_port(const struct quic_ports *p, const struct maddr_ip *local)
+{
+	list_each(node, &p->ports) {
+		struct quic_port *port = list_entry(node, struct quic_port, node);
+		struct maddr_ip bound;
+
+		udp_addr(port->udp, &bound);
+		if (bound.port == local->port && fits(port, local))
+			return port;
+	}
+	return NULL;
+}
+
+struct quic_port *quic_port_find_sibling(const struct quic_port *port, const struct maddr_ip *local)
+{
+	return find_port(port->ports, local);
+}
+
+void quic_ports_send(struct quic_ports *p, const struct datagram_path *path, struct bytes data)
+{
+	struct quic_port *port = find_port(p, &path->local);
+
+	if (port)
+		udp_send(port->udp, &(struct datagram_train){.path = *path, .ecn = ECN_NONE, .segment = data.len}, data);
 }
 
 /* One that listens, else one that dials already, else a new one. */

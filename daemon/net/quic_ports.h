@@ -66,6 +66,9 @@ int quic_ports_dial(struct quic_ports *p, const struct maddr_ip *to, const struc
  * (quic.md section 9). Nothing of it looks like QUIC. */
 void quic_ports_punch(struct quic_ports *p, const struct maddr_ip *to);
 
+/* Sends one datagram that is not QUIC's from the port at `path->local`. Does nothing if there is no such port. */
+void quic_ports_send(struct quic_ports *p, const struct datagram_path *path, struct bytes data);
+
 /* All endpoints and sockets together. */
 struct quic_ports_stats {
 	struct quic_stats quic;
@@ -81,6 +84,9 @@ void quic_ports_stats(const struct quic_ports *p, struct quic_ports_stats *ret);
  * be gone, too. */
 void quic_port_hold(struct quic_port *port);
 void quic_port_release(struct quic_port *port);
+
+/* The port that can send from `local`, which may be `port` itself; NULL if there is none. */
+struct quic_port *quic_port_find_sibling(const struct quic_port *port, const struct maddr_ip *local);
 
 void quic_port_send(struct quic_port *port, const struct datagram_train *train, struct bytes data);
 

@@ -12,7 +12,7 @@
 
 #define STREAMS_MAX           8192 /* of the process (R-25); the next inbound one is reset, the next
                                     * outbound one P2P_ERR_FULL */
-#define STREAMS_PROTOCOLS_MAX 40   /* names served */
+#define STREAMS_PROTOCOLS_MAX 48   /* names served */
 
 struct stream;
 

@@ -45,6 +45,7 @@ void swarm_entry_free(struct swarm_entry *e)
 	s->paused -= e->is_paused;
 	s->stats.conns--;
 	conn_free(e->conn);
+	route_free(e);
 	free(e->name);
 	free(e->proxied);
 	carrier_end(e, false);

@@ -32,6 +32,7 @@
 #define SWARM_WATCHES_MAX        12
 #define SWARM_UNREACHABLE_MS     10 /* QUIC: for an answer, or four round trips if that is longer, after a
                                      * report that nobody is there (performance.md D10) */
+#define SWARM_LATE_MS            40 /* plus two round trips: an acknowledgement is late; QUIC may delay it by 25 ms */
 
 /* Why a connection was not taken or did not stay, counted; and what was moved. */
 struct swarm_stats {
@@ -182,6 +183,30 @@ void swarm_ping(struct swarm *s, uint64_t conn);
 /* Sends a datagram that means nothing (quic_port_poke()): where the process at the other end is gone, its
  * kernel says so. Over TCP, where it does that unasked, nothing is sent. */
 void swarm_poke(struct swarm *s, uint64_t conn);
+
+/* --- a QUIC connection with several paths (swarm_route.c) --- */
+
+struct swarm_router {
+	void *arg;
+	/* Sees each datagram before QUIC does, and returns true if it has taken it. */
+	bool (*on_datagram)(void *arg, const struct datagram *in);
+	/* The peer has been silent for SWARM_LATE_MS while data is unacknowledged, or its address is reported as
+	 * unreachable. Repeated with a backoff while the silence lasts. */
+	void (*on_late)(void *arg, uint64_t conn);
+};
+/* `router` is copied, and may be NULL. */
+void swarm_set_router(struct swarm *s, const struct swarm_router *router);
+
+struct swarm_route {
+	struct datagram_path origin; /* the path that QUIC knows */
+	struct datagram_path in_use; /* the path on which datagrams leave */
+};
+/* Returns false unless `conn` is a QUIC connection. */
+bool swarm_get_route(struct swarm *s, uint64_t conn, struct swarm_route *ret);
+/* From now on the connection accepts datagrams from any path, and sends on `path` (NULL: as before). */
+void swarm_set_route(struct swarm *s, uint64_t conn, const struct datagram_path *path, bool reports_lateness);
+/* The peer has just proved to be alive on some path, so reports that it is unreachable are ignored for a moment. */
+void swarm_vouch(struct swarm *s, uint64_t conn);
 
 /* Remembers for the owner above which protocols the peer has taken on it, in bits of the owner's choice. */
 void swarm_note_taken(struct swarm *s, uint64_t conn, unsigned bits);

@@ -43,17 +43,21 @@ static bool port_send(struct swarm_entry *e)
 	mono_t now = loop_now(s->opts.loop);
 
 	for (int i = 0; i < SENDS_PER_TURN; i++) {
+		const struct datagram_path *path;
+		struct quic_port *port = route_find_port(e, &path);
 		struct datagram_train train;
 
 		/* A blocked port says when it takes more. */
-		if (quic_port_is_blocked(e->port) || (!e->is_over && !conn_wants_send(e->conn)))
+		if (quic_port_is_blocked(port) || (!e->is_over && !conn_wants_send(e->conn)))
 			return false;
 		buf_reset(&s->out);
 		if (!conn_send_train(e->conn, &s->out, SWARM_SEND_BYTES, now, &train))
 			return false;
 		s->stats.quic_bytes_out += s->out.len;
 		e->bytes_out += s->out.len;
-		quic_port_send(e->port, &train, buf_bytes(&s->out));
+		if (path)
+			train.path = *path;
+		quic_port_send(port, &train, buf_bytes(&s->out));
 		sent(e);
 	}
 	return true;
@@ -101,13 +105,16 @@ bool carrier_send(struct swarm_entry *e)
 
 void carrier_poke(struct swarm_entry *e)
 {
+	const struct datagram_path *path;
+	struct quic_port *port;
 	struct conn_info info;
 	size_t sent;
 
 	if (!e->port)
 		return;
 	conn_info(e->conn, &info);
-	sent = quic_port_poke(e->port, &info.path);
+	port = route_find_port(e, &path);
+	sent = quic_port_poke(port, path ? path : &info.path);
 	e->swarm->stats.quic_bytes_out += sent;
 	e->bytes_out += sent;
 }

@@ -16,6 +16,7 @@ struct swarm_entry {
 	struct quic_port *port; /* held */
 	struct relayed *relayed; /* owned */
 	struct conn *conn; /* owned */
+	struct route *route; /* owned; NULL before swarm_set_route() */
 	struct peer_id peer;
 	struct maddr_ip remote, local;
 	char *name;         /* owned: the host that proved itself by TLS around a WebSocket; NULL: none */
@@ -65,6 +66,16 @@ struct relayed {
 	bool is_held;     /* nothing is taken in for now */
 };
 
+/* What a QUIC connection with several paths has besides. */
+struct route {
+	struct swarm_route ends;
+	bool reports_lateness;
+	unsigned late_steps;
+	mono_t heard;   /* when the present silence began */
+	mono_t late_at; /* MONO_NEVER: all data is acknowledged */
+	mono_t vouched_until;
+};
+
 struct swarm {
 	struct swarm_opts opts;
 	struct peer_id self;
@@ -80,6 +91,8 @@ struct swarm {
 	struct swarm_watch watches[SWARM_WATCHES_MAX];
 	unsigned watch_count;
 	struct swarm_sink sink;
+	struct swarm_router router;
+	unsigned routed;           /* entries with a route */
 	unsigned paused;           /* entries with is_paused */
 	size_t memory_soft, memory_hard;
 	struct swarm_stats stats;
@@ -104,6 +117,16 @@ uint64_t carrier_bytes_in(const struct swarm_entry *e);
 uint64_t carrier_bytes_out(const struct swarm_entry *e);
 /* Lets go of it, after what was queued has left (`gently`) or at once. */
 void carrier_end(struct swarm_entry *e, bool gently);
+
+/* ---- swarm_route.c; each accepts an entry without a route ---- */
+
+void route_free(struct swarm_entry *e);
+/* The port to send from. `*ret_path` replaces the path that QUIC names, unless it is NULL. */
+struct quic_port *route_find_port(const struct swarm_entry *e, const struct datagram_path **ret_path);
+/* Returns whether a report that the peer is unreachable counts. */
+bool route_note_unreachable(const struct swarm_entry *e, mono_t now);
+/* Reports late acknowledgements. Returns when to call it again. */
+mono_t route_watch_silence(struct swarm_entry *e, const struct conn_info *info, mono_t now);
 
 /* ---- swarm_pump.c ---- */
 

@@ -199,12 +199,16 @@ static void settle_doubt(struct swarm_entry *e)
 
 void swarm_datagram(struct swarm_entry *e, const struct datagram *in)
 {
+	struct datagram seen = *in;
+
 	if (e->is_over)
 		return;
+	if (e->route)
+		seen.path = e->route->ends.origin;
 	e->swarm->stats.quic_bytes_in += in->data.len;
 	e->bytes_in += in->data.len;
 	/* CONN_CLOSED says it */
-	(void)conn_recv_datagram(e->conn, in, loop_now(e->swarm->opts.loop));
+	(void)conn_recv_datagram(e->conn, &seen, loop_now(e->swarm->opts.loop));
 	swarm_drain(e);
 	settle_doubt(e);
 	swarm_touch(e);
@@ -250,7 +254,7 @@ void swarm_port_has_room(struct swarm *s, const struct quic_port *port)
 	list_each(node, &s->by_age) {
 		struct swarm_entry *e = list_entry(node, struct swarm_entry, by_age);
 
-		if (e->port == port)
+		if (e->port == port || e->route)
 			swarm_touch(e);
 	}
 }
@@ -270,13 +274,15 @@ void swarm_port_unreachable(struct swarm *s, const struct quic_port *port,
 		struct swarm_entry *e = list_entry(node, struct swarm_entry, by_age);
 		int64_t patience_ns = SWARM_UNREACHABLE_MS * NS_PER_MS;
 
-		if (e->port != port || e->is_over || !is_at(e, remote))
+		if ((e->port != port && !e->route) || e->is_over || !is_at(e, remote))
 			continue;
 		if (!e->is_up && e->side == CONN_DIALER && !e->bytes_in) {
 			swarm_abort(e, err, "");
 			continue;
 		}
 		if (!e->is_up || !mono_is_never(e->nobody_by))
+			continue;
+		if (!route_note_unreachable(e, now))
 			continue;
 		if (4 * e->rtt_ns > patience_ns)
 			patience_ns = 4 * e->rtt_ns;
@@ -418,12 +424,13 @@ static void flush_one(struct swarm_entry *e)
 	carrier_read(e, conn_wants_recv(e->conn) && !e->is_paused);
 	leave_at = e->is_ours ? MONO_NEVER : e->leave_at;
 	conn_info(e->conn, &info);
-	if (e->port && e->is_up)
+	if (e->port && e->is_up && !e->route)
 		e->remote = info.path.remote; /* it may have moved (RFC 9000 section 9) */
 	count_memory(e, info.memory);
 	if (e->is_half_open && e->side == CONN_LISTENER && e->memory > CONN_UNPROVEN_BYTES_MAX)
 		swarm_abort(e, P2P_ERR_FULL, "memory"); /* */
 	tell_heard(e, info.last_heard);
+	give_up = mono_min(give_up, route_watch_silence(e, &info, now));
 	loop_timer_set(s->opts.loop, &e->timer,
 		goes_on ? now : mono_min(mono_min(conn_deadline(e->conn), give_up), mono_min(e->close_by, leave_at)));
 }

@@ -53,6 +53,10 @@
 	X(UDP_ERRORS, "p2pos_udp_receive_errors", COUNTER, NONE, NONE, NONE,                       \
 		"UDP datagrams that were not QUIC or matched no connection")                       \
 	X(PING_RTT, "p2pos_ping_rtt_seconds", HISTOGRAM, NONE, NONE, NONE, "Ping round-trip time") \
+	X(PATHS, "p2pos_paths", GAUGE, PATH_STATE, NONE, NONE,                                     \
+		"Network paths to the members that have more than one, by state")                  \
+	X(PATH_SWITCHES, "p2pos_path_switches", COUNTER, NONE, NONE, NONE,                         \
+		"Moves of the traffic to a member from one network to another")                    \
 	X(RELAY_RESERVATIONS, "p2pos_relay_reservations", GAUGE, NONE, NONE, NONE,                 \
 		"Relay reservations in use")                                                       \
 	X(HOLEPUNCH, "p2pos_holepunch", COUNTER, TRIED, NONE, NONE, "Hole punching attempts")      \
@@ -143,6 +147,7 @@ enum metric {
 	X(CONN_REASON, "reason", METRIC_WORDS_CONN)                                                \
 	X(PROTOCOL, "protocol", METRIC_WORDS_PROTOCOL)                                             \
 	X(REACH, "state", "public private unknown")                                                \
+	X(PATH_STATE, "state", "up down unverified")                                               \
 	X(RESOLVER, "resolver", "system servers doh")                                              \
 	X(STEP, "step", "reachability registration order certificate")                             \
 	X(METHOD, "method", "")                                                                    \

@@ -32,7 +32,7 @@
 	PROTOCOL_PEERS " " PROTOCOL_ADMIN " "                                                      \
 	PROTOCOL_SUSPECT " " PROTOCOL_RESTART " " PROTOCOL_LEASE " " PROTOCOL_INVITE " "           \
 	PROTOCOL_LEASE_VOTERS " " PROTOCOL_LEASE_FORWARD " " PROTOCOL_LEASE_VALUE " "              \
-	PROTOCOL_LEASE_CHANNEL " "                                                                 \
+	PROTOCOL_LEASE_CHANNEL " " PROTOCOL_PATHS " "                                              \
 	PROTOCOL_SERVICES " " PROTOCOL_INDIRECT_PROBE " " PROTOCOL_HISTORY " "                     \
 	PROTOCOL_ASK " " PROTOCOL_MESSAGE " " PROTOCOL_MESSAGE_SUMMARY                             \
 	" " PROTOCOL_FILE " " AUTONAT_PROTOCOL " " AUTONAT_BACK_PROTOCOL " " AUTONAT_1_PROTOCOL \

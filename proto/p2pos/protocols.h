@@ -13,6 +13,7 @@
 #define PROTOCOL_SUSPECT          "/p2pos/suspect/1.0.0"
 #define PROTOCOL_RESTART          "/p2pos/restart/1.0.0"
 #define PROTOCOL_INDIRECT_PROBE   "/p2pos/ask-through/1.0.0"
+#define PROTOCOL_PATHS            "/p2pos/paths/1.0.0"
 #define PROTOCOL_LEASE            "/p2pos/lease/1.0.0"
 #define PROTOCOL_LEASE_VOTERS     "/p2pos/lease-voters/1.0.0"
 #define PROTOCOL_LEASE_VALUE      "/p2pos/lease-value/1.0.0"

@@ -15,6 +15,16 @@ struct datagram_path {
 	struct maddr_ip local, remote;
 };
 
+static inline bool datagram_end_eq(const struct maddr_ip *a, const struct maddr_ip *b)
+{
+	return a->family == b->family && a->port == b->port && memcmp(a->ip, b->ip, sizeof(a->ip)) == 0;
+}
+
+static inline bool datagram_path_eq(const struct datagram_path *a, const struct datagram_path *b)
+{
+	return datagram_end_eq(&a->local, &b->local) && datagram_end_eq(&a->remote, &b->remote);
+}
+
 #define ECN_NONE 0 /* else the two bits of the IP header that routers report congestion with (RFC 3168) */
 
 /* One that arrived. */

@@ -279,6 +279,16 @@ static bool is_other_version(const struct datagram *in, const ngtcp2_version_cid
 		head->version != 0;
 }
 
+struct quic_conn *quic_find_conn(struct quic_endpoint *ep, struct bytes datagram)
+{
+	const struct quic_route *r;
+
+	if (datagram.len <= QUIC_CID_BYTES || (datagram.at[0] & 0x80))
+		return NULL;
+	r = quic_routes_find(&ep->routes, QUIC_NAME_CID, bytes_of(datagram.at + 1, QUIC_CID_BYTES));
+	return r ? r->conn : NULL;
+}
+
 enum quic_sorted quic_sort(struct quic_endpoint *ep, const struct datagram *in, mono_t now,
 	struct quic_found *ret, struct buf *out, struct datagram_train *ret_train)
 {

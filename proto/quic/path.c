@@ -64,14 +64,3 @@ void quic_path_get(const ngtcp2_path *from, struct datagram_path *ret)
 	get_addr(&from->local, &ret->local);
 	get_addr(&from->remote, &ret->remote);
 }
-
-static bool addr_eq(const struct maddr_ip *a, const struct maddr_ip *b)
-{
-	return a->family == b->family && a->port == b->port &&
-		memcmp(a->ip, b->ip, sizeof(a->ip)) == 0;
-}
-
-bool quic_path_eq(const struct datagram_path *a, const struct datagram_path *b)
-{
-	return addr_eq(&a->local, &b->local) && addr_eq(&a->remote, &b->remote);
-}

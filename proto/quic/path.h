@@ -10,6 +10,4 @@
 void quic_path_set(ngtcp2_path_storage *to, const struct datagram_path *from);
 void quic_path_get(const ngtcp2_path *from, struct datagram_path *ret);
 
-bool quic_path_eq(const struct datagram_path *a, const struct datagram_path *b);
-
 #endif

@@ -125,6 +125,9 @@ struct quic_found {
 enum quic_sorted quic_sort(struct quic_endpoint *ep, const struct datagram *in, mono_t now,
 	struct quic_found *ret, struct buf *out, struct datagram_train *ret_train);
 
+/* The live connection that a datagram with a short header names, or NULL. Nothing is counted or answered. */
+struct quic_conn *quic_find_conn(struct quic_endpoint *ep, struct bytes datagram);
+
 /* Asks a knocking stranger to come again with a token, without keeping anything (R-41): one Retry
  * packet. P2P_ERR_INVALID when `in` is no knock. */
 int quic_retry(struct quic_endpoint *ep, const struct datagram *in, mono_t now, struct buf *out,

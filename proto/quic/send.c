@@ -166,7 +166,7 @@ static bool couple(struct quic_conn *q, struct train *t, const struct written *w
 	quic_path_get(&w->along.path, &path);
 	if (t->count == 0) {
 		t->head = (struct datagram_train){path, w->info.ecn, len};
-	} else if (!quic_path_eq(&path, &t->head.path) || w->info.ecn != t->head.ecn ||
+	} else if (!datagram_path_eq(&path, &t->head.path) || w->info.ecn != t->head.ecn ||
 		len > t->head.segment) {
 		hold(q, w, len);
 		return false;

@@ -269,13 +269,13 @@ static void addresses_of_both_families_come_back_as_they_were(void **state)
 	(void)state;
 	quic_path_set(&along, &four);
 	quic_path_get(&along.path, &got);
-	assert_true(quic_path_eq(&four, &got));
+	assert_true(datagram_path_eq(&four, &got));
 	quic_path_set(&along, &six);
 	quic_path_get(&along.path, &got);
-	assert_true(quic_path_eq(&six, &got));
-	assert_false(quic_path_eq(&six, &four));
+	assert_true(datagram_path_eq(&six, &got));
+	assert_false(datagram_path_eq(&six, &four));
 	got.remote.port++;
-	assert_false(quic_path_eq(&six, &got));
+	assert_false(datagram_path_eq(&six, &got));
 }
 
 static void two_shake_hands_over_ipv6(void **state)

@@ -1,0 +1,500 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "daemon/cluster/paths.h"
+
+#include <stdlib.h>
+#include <uthash.h>
+
+#include "daemon/io/interfaces.h"
+#include "daemon/io/udp_source.h"
+#include "daemon/net/ask.h"
+#include "daemon/sys/log.h"
+#include "daemon/sys/metrics.h"
+#include "proto/base/mem.h"
+#include "proto/base/text.h"
+#include "proto/p2pos/protocols.h"
+
+#define NOTE_KEY        "networks"
+#define OFFER_MS        5000 /* for the answer */
+#define OFFER_RETRY_MS  1000 /* doubles */
+#define OFFER_TRIES_MAX 6    /* then the peer gets none until something changes */
+#define READ_AGAIN_MS   1000 /* the interfaces are read at most this often for new connections */
+
+static const struct json_limits offer_limits = PATH_OFFER_LIMITS;
+
+/* The paths of one QUIC connection to a member. */
+struct session {
+	uint64_t conn; /* the key of the table, and the session number in our offers */
+	struct path_drive *d;
+	struct peer_id peer;
+	uint8_t key[PATH_KEY_BYTES];
+	struct path_offer theirs; /* its session is 0 before the first one */
+	uint64_t newest_request;  /* the stamp of the peer's latest round */
+
+	uint64_t offered_seq, offering_seq; /* of our offer that the peer has, and of the one in `ask` */
+	struct ask *ask;
+	unsigned offer_tries;
+	struct timer offer_timer;
+
+	struct paths paths;
+	enum path_state logged[PATHS_MAX];
+	struct timer timer;
+	UT_hash_handle hh;
+};
+
+struct path_drive {
+	struct path_drive_opts o;
+	struct swarm *swarm;
+	struct loop *loop;
+	struct maddr_ip listeners[LISTEN_DOORS_MAX];
+	size_t listener_count;
+	struct network_policy policy; /* owns `ignored` */
+	struct networks networks;
+	mono_t read_at;
+	uint64_t seq; /* of our offer */
+	struct session *sessions;
+	struct turn_end publish;
+};
+
+static struct session *find_session(const struct path_drive *d, uint64_t conn)
+{
+	struct session *s;
+
+	HASH_FIND(hh, d->sessions, &conn, sizeof(conn), s);
+	return s;
+}
+
+static void save_networks(const struct path_drive *d)
+{
+	struct buf text = BUF_INIT;
+
+	networks_save(&d->networks, &text);
+	store_put_note(d->o.store, &(struct store_note){.key = NOTE_KEY, .value = buf_bytes(&text)});
+	buf_deinit(&text);
+}
+
+/* The peers get the new offer at the end of the turn. */
+static void change_offer(struct path_drive *d)
+{
+	d->seq++;
+	loop_at_turn_end(d->loop, &d->publish);
+}
+
+/* ---- probes ---- */
+
+static void send_probe(const struct session *s, struct path_probe probe, const struct datagram_path *path)
+{
+	uint8_t datagram[PATH_PROBE_BYTES];
+
+	probe.session = s->theirs.session;
+	path_probe_seal(&probe, s->theirs.key, datagram);
+	quic_ports_send(s->d->o.ports, path, bytes_of(datagram, sizeof(datagram)));
+}
+
+static void log_path(const struct session *s, const struct path *p, const char *action)
+{
+	const struct subnet network = subnet_mask(&p->plan.local.address);
+	char text[SUBNET_TEXT_SIZE];
+
+	subnet_text(&network, text);
+	if (p->state == PATH_DOWN)
+		log_warn("NETWORK", action, kv_peer("peer_id", &s->peer), kv_text("network", text),
+			kv_text("interface", p->plan.local.interface));
+	else
+		log_info("NETWORK", action, kv_peer("peer_id", &s->peer), kv_text("network", text),
+			kv_text("interface", p->plan.local.interface));
+}
+
+static void record_states(struct session *s)
+{
+	for (size_t i = 0; i < s->paths.count; i++) {
+		const struct path *p = &s->paths.at[i];
+
+		if (p->state == PATH_DOWN && s->logged[i] != PATH_DOWN)
+			log_path(s, p, "path_down");
+		if (p->state == PATH_UP && s->logged[i] == PATH_DOWN)
+			log_path(s, p, "path_up");
+		s->logged[i] = p->state;
+		if (p->state != PATH_UP || !paths_have_spare(&s->paths))
+			continue;
+		if (networks_note_working(&s->d->networks, &p->plan.ends.local)) {
+			save_networks(s->d);
+			change_offer(s->d);
+		}
+	}
+}
+
+static void apply_route(const struct session *s)
+{
+	const struct path *active = paths_get_active(&s->paths);
+	struct swarm_route route;
+
+	if (!active || !swarm_get_route(s->d->swarm, s->conn, &route))
+		return;
+	if (!datagram_path_eq(&route.in_use, &active->plan.ends)) {
+		log_path(s, active, "path_switched");
+		metric_inc(M_PATH_SWITCHES);
+	} else if (s->paths.count < 2 && datagram_path_eq(&route.in_use, &route.origin)) {
+		return; /* a connection with one path is left to QUIC, which follows a NAT router's new port */
+	}
+	swarm_set_route(s->d->swarm, s->conn, &active->plan.ends, paths_have_spare(&s->paths));
+}
+
+static void run_session(struct session *s)
+{
+	int64_t interval_ms = paths_interval_ms(HASH_COUNT(s->d->sessions));
+	struct path_probe probe;
+
+	if (paths_tick(&s->paths, interval_ms, loop_clock(s->d->loop), &probe))
+		for (size_t i = 0; i < s->paths.count; i++)
+			send_probe(s, probe, &s->paths.at[i].plan.ends);
+	apply_route(s);
+	record_states(s);
+	loop_timer_set(s->d->loop, &s->timer, paths_deadline(&s->paths, interval_ms));
+}
+
+static void on_timer(void *arg, mono_t now)
+{
+	(void)now;
+	run_session(arg);
+}
+
+static void on_late(void *arg, uint64_t conn)
+{
+	struct session *s = find_session(arg, conn);
+
+	if (!s)
+		return;
+	paths_note_lateness(&s->paths, PATHS_LATE);
+	run_session(s);
+}
+
+static void answer_request(struct session *s, const struct path_probe *request, const struct datagram_path *path)
+{
+	if (request->stamp < s->newest_request) /* a replay, or too late to be of use */
+		return;
+	if (request->kind == PATH_PROBE_URGENT && request->stamp > s->newest_request)
+		paths_note_lateness(&s->paths, PATHS_ASKED);
+	s->newest_request = request->stamp;
+	/* The answer invites the peer to send on this path, which QUIC must then not see. */
+	swarm_set_route(s->d->swarm, s->conn, NULL, paths_have_spare(&s->paths));
+	send_probe(s, (struct path_probe){.kind = PATH_PROBE_ANSWER, .stamp = request->stamp}, path);
+}
+
+static bool on_datagram(void *arg, const struct datagram *in)
+{
+	struct path_drive *d = arg;
+	struct path_probe probe;
+	struct session *s;
+
+	if (!path_probe_parse(in->data, &probe))
+		return false;
+	s = find_session(d, probe.session);
+	if (!s || !s->theirs.session || !path_probe_is_authentic(in->data, s->key))
+		return true;
+	if (probe.kind != PATH_PROBE_ANSWER)
+		answer_request(s, &probe, &in->path);
+	else if (paths_note_answer(&s->paths, &in->path.remote, probe.stamp, loop_clock(d->loop)))
+		swarm_vouch(d->swarm, s->conn);
+	run_session(s);
+	return true;
+}
+
+/* ---- offers ---- */
+
+static void plan_paths(struct session *s)
+{
+	struct maddr_ip sources[PATH_ADDRESSES_MAX] = {0};
+	struct network_peer peer = {.offer = &s->theirs, .sources = sources};
+	struct path_plan plans[PATHS_MAX];
+	struct swarm_route route;
+	size_t count;
+
+	if (!s->theirs.session || !swarm_get_route(s->d->swarm, s->conn, &route))
+		return;
+	peer.origin = route.origin;
+	for (size_t i = 0; i < s->theirs.count; i++)
+		if (udp_source(&s->theirs.addresses[i].ip, &sources[i]))
+			sources[i] = (struct maddr_ip){0};
+	count = networks_plan_paths(&s->d->networks, &s->d->policy, &peer, plans);
+	paths_set(&s->paths, plans, count, &route.in_use, loop_clock(s->d->loop));
+	for (size_t i = 0; i < count; i++)
+		s->logged[i] = s->paths.at[i].state;
+	/* Not at once: the answer to an offer must leave before the first probe. */
+	loop_timer_in_ms(s->d->loop, &s->timer, 1);
+}
+
+static void print_offer(const struct session *s, struct buf *out)
+{
+	struct path_offer offer = {.session = s->conn, .seq = s->d->seq};
+
+	memcpy(offer.key, s->key, sizeof(offer.key));
+	networks_describe(&s->d->networks, &s->d->policy, &offer);
+	(void)path_offer_print(out, &offer); /* the buffer has no maximum */
+}
+
+static int accept_offer(struct session *s, struct bytes json)
+{
+	struct path_offer offer;
+	int err = path_offer_parse(json, &offer);
+
+	if (err) {
+		log_info("NETWORK", "message_refused", kv_peer("peer_id", &s->peer), kv_text("protocol", "paths"),
+			kv_err("reason", err));
+		return err;
+	}
+	if (s->theirs.session && offer.seq <= s->theirs.seq)
+		return 0;
+	s->theirs = offer;
+	plan_paths(s);
+	return 0;
+}
+
+static void send_offer(struct session *s);
+
+static void on_offer_answered(void *arg, int err, struct bytes json)
+{
+	struct session *s = arg;
+
+	s->ask = NULL;
+	if (err || accept_offer(s, json)) {
+		if (s->offer_tries < OFFER_TRIES_MAX)
+			loop_timer_in_ms(s->d->loop, &s->offer_timer, (int64_t)OFFER_RETRY_MS << s->offer_tries++);
+		return;
+	}
+	s->offered_seq = s->offering_seq;
+	s->offer_tries = 0;
+	send_offer(s);
+}
+
+static void send_offer(struct session *s)
+{
+	struct buf text = BUF_INIT;
+	struct ask_opts opts = {.conn = s->conn,
+		.protocol = PROTOCOL_PATHS,
+		.answer_limits = &offer_limits,
+		.timeout_ms = OFFER_MS,
+		.on_done = on_offer_answered,
+		.arg = s};
+
+	if (s->ask || s->offered_seq == s->d->seq)
+		return;
+	print_offer(s, &text);
+	opts.question = buf_bytes(&text);
+	s->offering_seq = s->d->seq;
+	if (ask_send(s->d->o.streams, &opts, &s->ask)) {
+		s->ask = NULL;
+		if (s->offer_tries < OFFER_TRIES_MAX)
+			loop_timer_in_ms(s->d->loop, &s->offer_timer, (int64_t)OFFER_RETRY_MS << s->offer_tries++);
+	}
+	buf_deinit(&text);
+}
+
+static void on_offer_timer(void *arg, mono_t now)
+{
+	(void)now;
+	send_offer(arg);
+}
+
+/* ---- sessions ---- */
+
+/* Returns NULL unless this is a QUIC connection to a member on another host. */
+static struct session *open_session(struct path_drive *d, uint64_t conn)
+{
+	struct session *s = find_session(d, conn);
+	struct swarm_conn c;
+
+	if (s)
+		return s;
+	if (core_conn_class(d->o.core, conn) != CORE_MEMBER || !swarm_get(d->swarm, conn, &c) || !c.is_up)
+		return NULL;
+	if (maddr_kind(&c.remote) != MADDR_QUIC || maddr_reach(&c.remote) == MADDR_REACH_LOOPBACK)
+		return NULL;
+	s = xcalloc(1, sizeof(*s));
+	*s = (struct session){.conn = conn, .d = d, .peer = c.peer};
+	s->timer = TIMER(on_timer, s);
+	s->offer_timer = TIMER(on_offer_timer, s);
+	rng_fill(swarm_rng(d->swarm), s->key, sizeof(s->key));
+	paths_init(&s->paths, loop_clock(d->loop));
+	HASH_ADD(hh, d->sessions, conn, sizeof(s->conn), s);
+	return s;
+}
+
+static void free_session(struct path_drive *d, struct session *s)
+{
+	if (s->ask)
+		ask_cancel(s->ask);
+	loop_timer_stop(d->loop, &s->timer);
+	loop_timer_stop(d->loop, &s->offer_timer);
+	HASH_DEL(d->sessions, s);
+	free(s);
+}
+
+static void on_offer(void *arg, struct ask_call *call, int err, struct bytes json)
+{
+	struct session *s = open_session(arg, ask_call_conn(call));
+	struct buf text = BUF_INIT;
+
+	if (err || !s || accept_offer(s, json)) {
+		ask_refuse(call);
+		return;
+	}
+	print_offer(s, &text);
+	ask_answer(call, buf_bytes(&text));
+	buf_deinit(&text);
+}
+
+static bool has_several_networks(const struct path_drive *d, uint64_t conn)
+{
+	for (const char *name = NULL; (name = identify_next(d->o.identify, conn, name)) != NULL;)
+		if (strcmp(name, PROTOCOL_PATHS) == 0)
+			return true;
+	return false;
+}
+
+static void offer_if_useful(struct path_drive *d, uint64_t conn)
+{
+	struct session *s = find_session(d, conn);
+
+	if (!s && networks_are_redundant(&d->networks) && has_several_networks(d, conn))
+		s = open_session(d, conn);
+	if (s)
+		send_offer(s);
+}
+
+static void publish_offer(void *arg)
+{
+	struct path_drive *d = arg;
+
+	for (uint64_t conn = 0; (conn = swarm_next(d->swarm, conn)) != 0;)
+		offer_if_useful(d, conn);
+}
+
+static void plan_all_paths(struct path_drive *d)
+{
+	for (struct session *s = d->sessions; s; s = s->hh.next)
+		plan_paths(s);
+}
+
+/* Returns whether the networks have changed. */
+static bool read_interfaces(struct path_drive *d)
+{
+	struct interface_address found[INTERFACE_IPS_MAX];
+	struct network_address host[INTERFACE_IPS_MAX] = {0};
+	const struct network_facts facts = {.host = host,
+		.host_count = interface_list_addresses(found, INTERFACE_IPS_MAX),
+		.listeners = d->listeners,
+		.listener_count = d->listener_count};
+	bool was_redundant = networks_are_redundant(&d->networks);
+
+	d->read_at = loop_now(d->loop);
+	if (facts.host_count == 0) /* not even loopback: the kernel did not answer */
+		return false;
+	for (size_t i = 0; i < facts.host_count; i++) {
+		(void)text_copy(host[i].interface, sizeof(host[i].interface), bytes_str(found[i].name));
+		host[i].address = found[i].address;
+	}
+	if (!networks_update(&d->networks, &facts, &d->policy))
+		return false;
+	if (was_redundant)
+		save_networks(d);
+	change_offer(d);
+	return true;
+}
+
+static void announce_protocol(const struct path_drive *d)
+{
+	if (streams_tell(d->o.streams, PROTOCOL_PATHS, networks_are_redundant(&d->networks)))
+		identify_push_all(d->o.identify);
+}
+
+void path_drive_configure(
+	struct path_drive *d, const struct listen_door *doors, size_t door_count, const struct network_policy *policy)
+{
+	struct subnet *ignored = xcalloc(policy->ignored_count + 1, sizeof(*ignored));
+	char was[SUBNET_TEXT_SIZE], is[SUBNET_TEXT_SIZE];
+
+	if (strcmp(subnet_text(&d->policy.preferred, was), subnet_text(&policy->preferred, is)) != 0)
+		change_offer(d);
+	for (size_t i = 0; i < policy->ignored_count; i++)
+		ignored[i] = policy->ignored[i];
+	free((void *)d->policy.ignored);
+	d->policy = *policy;
+	d->policy.ignored = ignored;
+	d->listener_count = 0;
+	for (size_t i = 0; i < door_count && d->listener_count < LISTEN_DOORS_MAX; i++)
+		if (doors[i].has_quic)
+			d->listeners[d->listener_count++] = doors[i].ip;
+	(void)read_interfaces(d);
+	announce_protocol(d);
+	plan_all_paths(d); /* the policy or the routing table may have changed, too */
+}
+
+void path_drive_note_conn(struct path_drive *d, uint64_t conn)
+{
+	/* The peer may have been given a second network together with this node. */
+	if (has_several_networks(d, conn) && mono_since_ms(loop_now(d->loop), d->read_at) >= READ_AGAIN_MS &&
+		read_interfaces(d)) {
+		announce_protocol(d);
+		plan_all_paths(d);
+	}
+	offer_if_useful(d, conn);
+}
+
+void path_drive_note_gone(struct path_drive *d, uint64_t conn)
+{
+	struct session *s = find_session(d, conn);
+
+	if (s)
+		free_session(d, s);
+}
+
+const struct paths *path_drive_get(const struct path_drive *d, uint64_t conn)
+{
+	const struct session *s = find_session(d, conn);
+
+	return s && s->paths.count >= 2 ? &s->paths : NULL;
+}
+
+void path_drive_measure(const struct path_drive *d)
+{
+	unsigned counts[PATH_DOWN + 1] = {0};
+
+	for (const struct session *s = d->sessions; s; s = s->hh.next)
+		for (size_t i = 0; s->paths.count >= 2 && i < s->paths.count; i++)
+			counts[s->paths.at[i].state]++;
+	for (enum path_state state = PATH_UNVERIFIED; state <= PATH_DOWN; state++)
+		metric_set(M_PATHS, counts[state], path_state_name(state));
+}
+
+/* ---- life cycle ---- */
+
+struct path_drive *path_drive_new(const struct path_drive_opts *opts)
+{
+	struct path_drive *d = xcalloc(1, sizeof(*d));
+	const struct ask_service service = {
+		.protocol = PROTOCOL_PATHS, .limits = &offer_limits, .on_question = on_offer, .arg = d};
+
+	*d = (struct path_drive){.o = *opts, .swarm = streams_swarm(opts->streams), .seq = 1};
+	d->loop = swarm_loop(d->swarm);
+	d->publish = (struct turn_end){.run = publish_offer, .arg = d};
+	for (size_t i = 0; i < opts->start->note_count; i++)
+		if (strcmp(opts->start->notes[i].key, NOTE_KEY) == 0)
+			networks_load(&d->networks, opts->start->notes[i].value);
+	d->o.start = NULL;
+	(void)ask_serve(opts->streams, &service);
+	(void)streams_tell(opts->streams, PROTOCOL_PATHS, false);
+	swarm_set_router(d->swarm, &(struct swarm_router){.arg = d, .on_datagram = on_datagram, .on_late = on_late});
+	return d;
+}
+
+void path_drive_free(struct path_drive *d)
+{
+	if (!d)
+		return;
+	swarm_set_router(d->swarm, NULL);
+	loop_turn_end_cancel(&d->publish);
+	while (d->sessions)
+		free_session(d, d->sessions);
+	free((void *)d->policy.ignored);
+	free(d);
+}

@@ -1,0 +1,44 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* paths.h: the driver of proto/mesh/networks.h and proto/mesh/paths.h. It exchanges offers with members, sends and
+ * answers probes, and tells the swarm where to send.
+ *
+ * A node with one network does not announce the protocol, so it neither sends nor receives anything here. */
+#ifndef P2POS_CLUSTER_PATHS_H
+#define P2POS_CLUSTER_PATHS_H
+
+#include "daemon/net/identify.h"
+#include "daemon/net/listener.h"
+#include "daemon/net/quic_ports.h"
+#include "daemon/store/store.h"
+#include "proto/cluster/core.h"
+#include "proto/mesh/paths.h"
+
+struct path_drive;
+
+struct path_drive_opts {
+	struct streams *streams; /* all borrowed; all outlive the driver */
+	struct quic_ports *ports;
+	struct identify_service *identify;
+	struct store *store;
+	const struct core *core;
+	const struct store_start *start; /* borrowed for the call */
+};
+
+struct path_drive *path_drive_new(const struct path_drive_opts *opts);
+/* Call it before streams_free(). Accepts NULL. */
+void path_drive_free(struct path_drive *d);
+
+/* Reads the interfaces again. The arguments are copied. */
+void path_drive_configure(
+	struct path_drive *d, const struct listen_door *doors, size_t door_count, const struct network_policy *policy);
+
+/* The peer on `conn` has listed its protocols, or has become a member. */
+void path_drive_note_conn(struct path_drive *d, uint64_t conn);
+void path_drive_note_gone(struct path_drive *d, uint64_t conn);
+
+/* The paths of a connection, borrowed until the next turn of the loop. NULL unless it has at least two. */
+const struct paths *path_drive_get(const struct path_drive *d, uint64_t conn);
+/* Sets the gauges. */
+void path_drive_measure(const struct path_drive *d);
+
+#endif
