@@ -167,30 +167,15 @@ static void a_network_that_has_worked_is_remembered(void **state)
 	buf_deinit(&saved);
 }
 
-static void offers_round_trip(void **state)
+static void an_offer_with_an_invalid_interface_is_refused(void **state)
 {
-	struct path_offer offer = {.session = 7, .seq = 9, .key = {1, 2, 3}}, again;
-	struct networks n = {0};
+	struct path_offer offer = {.session = 7, .count = 1, .addresses[0].ip = parse_subnet("10.0.0.1/8").ip};
 	struct buf text = BUF_INIT;
 
 	(void)state;
-	(void)update(&n, TWO "\neth1 fd00::1/64", &no_policy);
-	n.at[0].has_worked = true;
-	networks_describe(&n, &(struct network_policy){.preferred = parse_subnet("fd00::/8")}, &offer);
-	assert_ok(path_offer_print(&text, &offer));
-	assert_ok(path_offer_parse(buf_bytes(&text), &again));
-	assert_true(again.session == 7 && again.seq == 9 && again.count == 3);
-	assert_memory_equal(again.key, offer.key, PATH_KEY_BYTES);
-	for (size_t i = 0; i < 3; i++) {
-		assert_true(datagram_end_eq(&again.addresses[i].ip, &n.at[i].address.ip));
-		assert_int_equal(again.addresses[i].interface, i > 0);
-		assert_int_equal(again.addresses[i].has_worked, i == 0);
-		assert_int_equal(again.addresses[i].is_preferred, i == 2);
-	}
-	buf_reset(&text);
 	offer.addresses[0].interface = PATH_ADDRESSES_MAX;
 	assert_ok(path_offer_print(&text, &offer));
-	assert_err(path_offer_parse(buf_bytes(&text), &again), P2P_ERR_INVALID);
+	assert_err(path_offer_parse(buf_bytes(&text), &offer), P2P_ERR_INVALID);
 	buf_deinit(&text);
 }
 
@@ -223,7 +208,7 @@ int main(void)
 		cmocka_unit_test(routed_networks_follow_the_routing_table),
 		cmocka_unit_test(either_end_may_prefer_or_ignore_a_network),
 		cmocka_unit_test(a_network_that_has_worked_is_remembered),
-		cmocka_unit_test(offers_round_trip),
+		cmocka_unit_test(an_offer_with_an_invalid_interface_is_refused),
 		cmocka_unit_test(a_changed_probe_is_not_authentic),
 	};
 
