@@ -9,6 +9,7 @@
 #include "daemon/net/ask.h"
 #include "daemon/sys/log.h"
 #include "daemon/sys/metrics.h"
+#include "daemon/sys/metrics_named.h"
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
 #include "proto/p2pos/protocols.h"
@@ -90,29 +91,25 @@ static void send_probe(const struct session *s, struct path_probe probe, const s
 	quic_ports_send(s->d->o.ports, path, bytes_of(datagram, sizeof(datagram)));
 }
 
-static void log_path(const struct session *s, const struct path *p, const char *action)
+static const char *name_network(const struct path *p, char to[SUBNET_TEXT_SIZE])
 {
 	const struct subnet network = subnet_mask(&p->plan.local.address);
-	char text[SUBNET_TEXT_SIZE];
 
-	subnet_text(&network, text);
-	if (p->state == PATH_DOWN)
-		log_warn("NETWORK", action, kv_peer("peer_id", &s->peer), kv_text("network", text),
-			kv_text("interface", p->plan.local.interface));
-	else
-		log_info("NETWORK", action, kv_peer("peer_id", &s->peer), kv_text("network", text),
-			kv_text("interface", p->plan.local.interface));
+	return subnet_text(&network, to);
 }
 
 static void record_states(struct session *s)
 {
 	for (size_t i = 0; i < s->paths.count; i++) {
 		const struct path *p = &s->paths.at[i];
+		char network[SUBNET_TEXT_SIZE];
 
 		if (p->state == PATH_DOWN && s->logged[i] != PATH_DOWN)
-			log_path(s, p, "path_down");
+			log_warn("NETWORK", "path_down", kv_peer("peer_id", &s->peer),
+				kv_text("network", name_network(p, network)));
 		if (p->state == PATH_UP && s->logged[i] == PATH_DOWN)
-			log_path(s, p, "path_up");
+			log_info("NETWORK", "path_up", kv_peer("peer_id", &s->peer),
+				kv_text("network", name_network(p, network)));
 		s->logged[i] = p->state;
 		if (p->state != PATH_UP || !paths_have_spare(&s->paths))
 			continue;
@@ -126,12 +123,14 @@ static void record_states(struct session *s)
 static void apply_route(const struct session *s)
 {
 	const struct path *active = paths_get_active(&s->paths);
+	char network[SUBNET_TEXT_SIZE];
 	struct swarm_route route;
 
 	if (!active || !swarm_get_route(s->d->swarm, s->conn, &route))
 		return;
 	if (!datagram_path_eq(&route.in_use, &active->plan.ends)) {
-		log_path(s, active, "path_switched");
+		log_info("NETWORK", "path_switched", kv_peer("peer_id", &s->peer),
+			kv_text("network", name_network(active, network)));
 		metric_inc(M_PATH_SWITCHES);
 	} else if (s->paths.count < 2 && datagram_path_eq(&route.in_use, &route.origin)) {
 		return; /* a connection with one path is left to QUIC, which follows a NAT router's new port */
@@ -251,14 +250,19 @@ static int accept_offer(struct session *s, struct bytes json)
 
 static void send_offer(struct session *s);
 
+static void retry_offer(struct session *s)
+{
+	if (s->offer_tries < OFFER_TRIES_MAX)
+		loop_timer_in_ms(s->d->loop, &s->offer_timer, (int64_t)OFFER_RETRY_MS << s->offer_tries++);
+}
+
 static void on_offer_answered(void *arg, int err, struct bytes json)
 {
 	struct session *s = arg;
 
 	s->ask = NULL;
 	if (err || accept_offer(s, json)) {
-		if (s->offer_tries < OFFER_TRIES_MAX)
-			loop_timer_in_ms(s->d->loop, &s->offer_timer, (int64_t)OFFER_RETRY_MS << s->offer_tries++);
+		retry_offer(s);
 		return;
 	}
 	s->offered_seq = s->offering_seq;
@@ -283,8 +287,7 @@ static void send_offer(struct session *s)
 	s->offering_seq = s->d->seq;
 	if (ask_send(s->d->o.streams, &opts, &s->ask)) {
 		s->ask = NULL;
-		if (s->offer_tries < OFFER_TRIES_MAX)
-			loop_timer_in_ms(s->d->loop, &s->offer_timer, (int64_t)OFFER_RETRY_MS << s->offer_tries++);
+		retry_offer(s);
 	}
 	buf_deinit(&text);
 }
@@ -448,22 +451,73 @@ void path_drive_note_gone(struct path_drive *d, uint64_t conn)
 		free_session(d, s);
 }
 
+static bool is_reported(const struct session *s)
+{
+	return s->paths.count >= 2;
+}
+
 const struct paths *path_drive_get(const struct path_drive *d, uint64_t conn)
 {
 	const struct session *s = find_session(d, conn);
 
-	return s && s->paths.count >= 2 ? &s->paths : NULL;
+	return s && is_reported(s) ? &s->paths : NULL;
+}
+
+/* ---- reports ---- */
+
+/* Returns the number of summaries, which grows by one if the path is the first on its network. */
+static size_t add_to_summary(const struct session *s, const struct path *p, struct network_summary *all, size_t count)
+{
+	struct network_summary fresh = {.down_since = MONO_NEVER}, *sum = all;
+
+	(void)name_network(p, fresh.name);
+	memcpy(fresh.interface, p->plan.local.interface, sizeof(fresh.interface));
+	while (sum < all + count && strcmp(sum->name, fresh.name) != 0)
+		sum++;
+	if (sum == all + PATH_ADDRESSES_MAX)
+		return count;
+	if (sum == all + count)
+		all[count++] = fresh;
+	sum->up += p->state == PATH_UP;
+	sum->active += p == paths_get_active(&s->paths);
+	if (p->state != PATH_DOWN)
+		return count;
+	sum->down++;
+	sum->was_last_spare |= paths_count(&s->paths, PATH_UP) < 2;
+	if (mono_before(p->since, sum->down_since)) {
+		sum->down_since = p->since;
+		sum->first_down = s->peer;
+	}
+	return count;
+}
+
+size_t path_drive_summarize(const struct path_drive *d, struct network_summary ret[PATH_ADDRESSES_MAX])
+{
+	size_t count = 0;
+
+	for (const struct session *s = d->sessions; s; s = s->hh.next)
+		for (size_t i = 0; is_reported(s) && i < s->paths.count; i++)
+			count = add_to_summary(s, &s->paths.at[i], ret, count);
+	return count;
 }
 
 void path_drive_measure(const struct path_drive *d)
 {
-	unsigned counts[PATH_DOWN + 1] = {0};
+	struct network_summary all[PATH_ADDRESSES_MAX];
+	size_t count = path_drive_summarize(d, all);
 
-	for (const struct session *s = d->sessions; s; s = s->hh.next)
-		for (size_t i = 0; s->paths.count >= 2 && i < s->paths.count; i++)
-			counts[s->paths.at[i].state]++;
-	for (enum path_state state = PATH_UNVERIFIED; state <= PATH_DOWN; state++)
-		metric_set(M_PATHS, counts[state], path_state_name(state));
+	for (size_t i = 0; i < count; i++) {
+		metric_named(NAMED_PATHS_UP, all[i].name, all[i].up);
+		metric_named(NAMED_PATHS_DOWN, all[i].name, all[i].down);
+		metric_named(NAMED_PATHS_ACTIVE, all[i].name, all[i].active);
+	}
+	for (enum path_state state = PATH_UNVERIFIED; state <= PATH_DOWN; state++) {
+		size_t total = 0;
+
+		for (const struct session *s = d->sessions; s; s = s->hh.next)
+			total += is_reported(s) ? paths_count(&s->paths, state) : 0;
+		metric_set(M_PATHS, (double)total, path_state_name(state));
+	}
 }
 
 /* ---- life cycle ---- */

@@ -38,6 +38,17 @@ void path_drive_note_gone(struct path_drive *d, uint64_t conn);
 
 /* The paths of a connection, borrowed until the next turn of the loop. NULL unless it has at least two. */
 const struct paths *path_drive_get(const struct path_drive *d, uint64_t conn);
+
+/* The paths on one of this node's networks. */
+struct network_summary {
+	char name[SUBNET_TEXT_SIZE], interface[NETWORK_NAME_SIZE];
+	unsigned up, active, down; /* `active` is a part of `up` or `down` */
+	struct peer_id first_down; /* the member whose path has been down longest */
+	mono_t down_since;
+	bool was_last_spare; /* a member that it does not reach has only one path left */
+};
+/* Returns the number of networks that have paths. */
+size_t path_drive_summarize(const struct path_drive *d, struct network_summary ret[PATH_ADDRESSES_MAX]);
 /* Sets the gauges. */
 void path_drive_measure(const struct path_drive *d);
 

@@ -173,6 +173,28 @@ json_t *shape_relay(const struct maddr *a)
 	return maddr_split_circuit(a, NULL, &relay) ? shape_peer(&relay) : json_null();
 }
 
+json_t *shape_network_paths(const struct control_node *n, uint64_t conn)
+{
+	const struct paths *paths = n->networks ? path_drive_get(n->networks, conn) : NULL;
+	json_t *list = json_array();
+
+	for (size_t i = 0; paths && i < paths->count; i++) {
+		const struct path *p = &paths->at[i];
+		const struct subnet network = subnet_mask(&p->plan.local.address);
+		char text[SUBNET_TEXT_SIZE];
+		struct maddr remote;
+
+		maddr_from_ip_quic(&p->plan.ends.remote, &remote);
+		json_array_append_new(list,
+			json_pack("{s:s, s:o, s:o, s:s, s:o, s:b, s:b, s:o}", "network", subnet_text(&network, text),
+				"interface", shape_text(p->plan.local.interface), "address", shape_addr(&remote), "state",
+				path_state_name(p->state), "since", shape_mono(n, p->since), "active",
+				p == paths_get_active(paths), "preferred", p->plan.is_preferred, "rtt_ms",
+				p->state == PATH_UP ? shape_ms(p->rtt_ns) : json_null()));
+	}
+	return list;
+}
+
 json_t *shape_member(const struct control_node *n, const struct core_member *m)
 {
 	struct metadata card = {0};
@@ -180,7 +202,7 @@ json_t *shape_member(const struct control_node *n, const struct core_member *m)
 	bool connected = m->conn != 0 && n->swarm && swarm_get(n->swarm, m->conn, &conn);
 
 	(void)core_metadata(n->core, &m->peer, &card); /* it may have none */
-	return json_pack("{s:o, s:o, s:s, s:o, s:b, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "peer_id", member_id(m), "name",
+	return json_pack("{s:o, s:o, s:s, s:o, s:b, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "peer_id", member_id(m), "name",
 		m->self ? shape_text(n->name) : json_null(), "state", member_state(m), "drained_at",
 		shape_time(m->drained_at), "restarting",
 		m->is_restarting ? 1 : 0,
@@ -188,7 +210,7 @@ json_t *shape_member(const struct control_node *n, const struct core_member *m)
 		m->has_rtt ? shape_ms(m->rtt_ns) : json_null(), "transport",
 		connected ? shape_text(conn.transport) : json_null(), "address",
 		shape_addr(connected ? &conn.remote : &m->addr), "relay_peer_id", shape_relay(&conn.remote), "error", dial_error(m), "version",
-		shape_bytes(card.version), "tags", shape_tags(&card));
+		shape_bytes(card.version), "tags", shape_tags(&card), "paths", shape_network_paths(n, m->conn));
 }
 
 /* A member with its place in the snapshot, for sorting without copying whole structs about. */

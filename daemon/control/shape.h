@@ -32,6 +32,8 @@ json_t *shape_snapinfo(const struct snapshot *s, const char *source);
 json_t *shape_snapinfo_now(const struct core_view *view);
 
 /* MEMBER, and an array of all: this node first, then in order of peer id. */
+/* The paths of a connection on several networks, or an empty array. */
+json_t *shape_network_paths(const struct control_node *n, uint64_t conn);
 json_t *shape_member(const struct control_node *n, const struct core_member *m);
 json_t *shape_tags(const struct metadata *card);
 json_t *shape_members(const struct control_node *n, const struct core_view *view);

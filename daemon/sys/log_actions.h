@@ -104,6 +104,9 @@
 	X(port_not_mapped, FLOOD, "")                                                              \
 	X(reachability_asked, FLOOD, "")                                                           \
 	X(peer_disconnected, FLOOD, "")                                                            \
+	X(path_down, FLOOD, "")                                                                    \
+	X(path_up, FLOOD, "")                                                                      \
+	X(path_switched, FLOOD, "")                                                                \
 	X(peer_moved, FLOOD, "")                                                                   \
 	X(reject_peer, FLOOD, "")                                                                  \
 	X(close_peer, FLOOD, "")                                                                   \

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* metrics_named.h: the metrics whose label is the name of a lease, service or job.
+/* metrics_named.h: the metrics whose label is the name of a lease, service, job or network.
  *
  * Their series are listed anew before each print, so they disappear with the name. The limits on leases and services
  * bound their number. */
@@ -48,6 +48,11 @@
 		"1 if this node's copy can never catch up")                                        \
 	X(PG_SETTINGS_DIFFER, "p2pos_postgres_settings_differ", GAUGE, "service",                  \
 		"1 if a setting that must agree differs from the primary's")                       \
+	X(PATHS_UP, "p2pos_network_paths_up", GAUGE, "network", "Members that the network reaches") \
+	X(PATHS_DOWN, "p2pos_network_paths_down", GAUGE, "network",                                \
+		"Connected members that the network no longer reaches")                            \
+	X(PATHS_ACTIVE, "p2pos_network_paths_active", GAUGE, "network",                            \
+		"Members to which this node sends over the network")                               \
 	X(JOB_SUCCEEDED, "p2pos_job_last_success_timestamp_seconds", GAUGE, "name",                \
 		"End of the job's last run that succeeded; 0 if there is none")                    \
 	X(JOB_FAILED, "p2pos_job_last_failure_timestamp_seconds", GAUGE, "name",                   \

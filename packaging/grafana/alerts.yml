@@ -46,6 +46,14 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has been unable to get leases for 1 minute"
           description: "To find the cause and the fix, run there: p2posctl explain"
+      - alert: P2posNetworkDown
+        expr: p2pos_network_paths_down > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Network {{ $labels.network }} has not reached every member from {{ $labels.instance }} for 1 minute"
+          description: "To find the members, run there: p2posctl status"
       - alert: P2posLeaseWithoutHolder
         expr: p2pos_leases_without_holder > 0
         for: 1m

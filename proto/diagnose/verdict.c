@@ -30,6 +30,7 @@ enum code {
 	DEFINITIONS_DIFFER,
 	COPY_PROBLEM,
 	FAILED_JOB,
+	NETWORK_DOWN,
 	NO_TOLERANCE,
 	ALL_WELL,
 	CODE_COUNT
@@ -58,6 +59,7 @@ static const struct {
 		"are not defined identically on all servers"},
 	[COPY_PROBLEM] = {"copy_problem", "warning", "has a replication problem", "have replication problems"},
 	[FAILED_JOB] = {"job_failed", "warning", "has failed", "have failed"},
+	[NETWORK_DOWN] = {"network_down", "warning", "does not reach every server", "do not reach every server"},
 	[NO_TOLERANCE] = {"no_tolerance", "warning", NULL, NULL},
 	[ALL_WELL] = {"ok", "ok", NULL, NULL},
 };
@@ -175,9 +177,10 @@ static void put_running(const struct facts *f, const struct view_services *servi
 static void put_subject(const struct facts *f, enum code code, struct buf *out)
 {
 	(void)buf_printf(out, "%s %s ",
-		code == LEASE_VACANT ? "lease"
-		: code == FAILED_JOB ? "job"
-				     : "service",
+		code == LEASE_VACANT   ? "lease"
+		: code == FAILED_JOB   ? "job"
+		: code == NETWORK_DOWN ? "network"
+				       : "service",
 		f->subject[code]);
 	if (f->count[code] > 1)
 		(void)buf_printf(out, "and %zu more ", f->count[code] - 1);
@@ -263,6 +266,8 @@ static json_t *decide(const struct view_status *status, const struct view_servic
 		read_service(&f, &services->at[i]);
 	f.subject[FAILED_JOB] = status->first_failed_job;
 	f.count[FAILED_JOB] = status->failed_job_count;
+	f.subject[NETWORK_DOWN] = status->first_failed_network;
+	f.count[NETWORK_DOWN] = status->failed_network_count;
 	if (f.tolerates == 0)
 		note_code(&f, NO_TOLERANCE, NULL);
 	while (code < ALL_WELL && f.count[code] == 0)

@@ -70,13 +70,23 @@ const struct path *paths_get_active(const struct paths *ps)
 	return ps->active == NO_PATH ? NULL : &ps->at[ps->active];
 }
 
-bool paths_have_spare(const struct paths *ps)
+mono_t paths_answered_at(const struct paths *ps, const struct path *p)
 {
-	size_t known = 0;
+	return mono_add_ns(ps->born, (int64_t)p->answered - 1);
+}
+
+size_t paths_count(const struct paths *ps, enum path_state state)
+{
+	size_t count = 0;
 
 	for (size_t i = 0; i < ps->count; i++)
-		known += ps->at[i].state != PATH_UNVERIFIED;
-	return known >= 2;
+		count += ps->at[i].state == state;
+	return count;
+}
+
+bool paths_have_spare(const struct paths *ps)
+{
+	return ps->count - paths_count(ps, PATH_UNVERIFIED) >= 2;
 }
 
 /* ---- the state of a path ---- */
@@ -172,7 +182,8 @@ static void compare_with_active(struct paths *ps, size_t i, mono_t now)
 	if (!active || i == ps->active) {
 		activate(ps, i);
 	} else if (!active->plan.is_preferred && may_return_to(&ps->at[i], now)) {
-		ps->at[i].returned_at = now;
+		if (ps->at[i].usable_at.ns != MONO_ZERO.ns) /* otherwise it has never failed */
+			ps->at[i].returned_at = now;
 		activate(ps, i);
 	} else if (!has_answered(ps, ps->active)) {
 		mono_t due = mono_max(now, mono_add_ns(ps->round_at, 2 * active->rtt_ns));
@@ -198,7 +209,7 @@ bool paths_note_answer(struct paths *ps, const struct maddr_ip *from, uint64_t s
 		return false;
 	p = &ps->at[i];
 	p->answered = stamp;
-	p->rtt_ns = mono_since_ns(now, ps->born) - (int64_t)(stamp - 1);
+	p->rtt_ns = mono_since_ns(now, paths_answered_at(ps, p));
 	count_hit(p, now);
 	if (stamp != ps->stamp)
 		return false;

@@ -76,6 +76,9 @@ void paths_set(
 
 /* The path on which to send. NULL: the connection stays on a path that is not listed. */
 const struct path *paths_get_active(const struct paths *ps);
+/* When the last answered probe was sent. `p` must have answered. */
+mono_t paths_answered_at(const struct paths *ps, const struct path *p);
+size_t paths_count(const struct paths *ps, enum path_state state);
 /* Are there two paths that work or have worked? Otherwise lateness need not be reported. */
 bool paths_have_spare(const struct paths *ps);
 

@@ -115,14 +115,14 @@ TYPE(Alert, "")
 ENUM(VerdictCode,
 	"unconfigured no_quorum leases_unavailable no_holder service_failing commits_blocked service_down "
 	"lease_vacant holder_unknown without_quorum service_starting tiebreaker_silent no_standby service_stopped "
-	"service_paused definitions_differ copy_problem job_failed no_tolerance ok",
+	"service_paused definitions_differ copy_problem job_failed network_down no_tolerance ok",
 	"The first that applies. The codes from `no_quorum` to `lease_vacant` are critical, and all others except "
 	"`ok` are warnings.")
 
 TYPE(Verdict, "Whether the services are running, and whether another server may fail.")
 	FIELD(level, Level, "")
 	FIELD(code, VerdictCode, "")
-	FIELD(subject, text|null, "the first service, lease or job to which the code applies")
+	FIELD(subject, text|null, "the first service, lease, job or network to which the code applies")
 	FIELD(count, uint, "the number of those")
 	FIELD(services, uint, "all services")
 	ADDED(down, uint, "services in an outage")

@@ -82,6 +82,8 @@ struct view_status {
 	struct view_lease_status leases;
 	size_t failed_job_count;
 	const char *first_failed_job; /* NULL if none has failed */
+	size_t failed_network_count;
+	const char *first_failed_network; /* NULL if no path is down */
 	struct view_verdict verdict;
 };
 

@@ -166,13 +166,13 @@ export interface Alert {
  * The first that applies. The codes from `no_quorum` to `lease_vacant` are critical, and all others except `ok` are
  * warnings.
  */
-export type VerdictCode = 'unconfigured' | 'no_quorum' | 'leases_unavailable' | 'no_holder' | 'service_failing' | 'commits_blocked' | 'service_down' | 'lease_vacant' | 'holder_unknown' | 'without_quorum' | 'service_starting' | 'tiebreaker_silent' | 'no_standby' | 'service_stopped' | 'service_paused' | 'definitions_differ' | 'copy_problem' | 'job_failed' | 'no_tolerance' | 'ok';
+export type VerdictCode = 'unconfigured' | 'no_quorum' | 'leases_unavailable' | 'no_holder' | 'service_failing' | 'commits_blocked' | 'service_down' | 'lease_vacant' | 'holder_unknown' | 'without_quorum' | 'service_starting' | 'tiebreaker_silent' | 'no_standby' | 'service_stopped' | 'service_paused' | 'definitions_differ' | 'copy_problem' | 'job_failed' | 'network_down' | 'no_tolerance' | 'ok';
 
 /** Whether the services are running, and whether another server may fail. */
 export interface Verdict {
 	level: Level;
 	code: VerdictCode;
-	/** the first service, lease or job to which the code applies */
+	/** the first service, lease, job or network to which the code applies */
 	subject: string | null;
 	/** the number of those */
 	count: number;
@@ -448,6 +448,26 @@ export interface StoredSnapshot {
 
 export type MemberState = 'self' | 'online' | 'offline';
 
+/** See redundant networks. */
+export type PathState = 'up' | 'down' | 'unverified';
+
+/** One of several networks between this node and a member. */
+export interface NetworkPath {
+	/** this node's subnet, such as `10.0.1.0/24` */
+	network: string;
+	/** on this node */
+	interface: string;
+	/** of the member */
+	address: Address;
+	state: PathState;
+	since: Time | null;
+	/** this node sends on it */
+	active: boolean;
+	preferred: boolean;
+	/** null unless it is up */
+	rtt_ms: number | null;
+}
+
 export interface Member {
 	peer_id: Id;
 	name: string | null;
@@ -467,6 +487,8 @@ export interface Member {
 	drained_at: Time | null;
 	/** it has announced a restart */
 	restarting: boolean;
+	/** empty unless the connection has several */
+	paths?: NetworkPath[];
 	/** one IP address of the member itself; only in `member.list` and `member.get` */
 	ip?: string | null;
 	peer_name?: string;
@@ -497,6 +519,8 @@ export interface MemberDetails {
 	drained_at: Time | null;
 	/** it has announced a restart */
 	restarting: boolean;
+	/** empty unless the connection has several */
+	paths?: NetworkPath[];
 	/** one IP address of the member itself; only in `member.list` and `member.get` */
 	ip?: string | null;
 	/** a code */
@@ -2086,6 +2110,8 @@ export interface Results {
 		peer_id: Id;
 		/** the addresses that responded to a probe, best first */
 		paths: MeasuredPath[];
+		/** the paths of this node's connection to the member, including failed ones */
+		networks?: NetworkPath[];
 		/** this node's reservations */
 		relays: Reservation[];
 		/** 30 */

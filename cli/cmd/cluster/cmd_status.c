@@ -6,6 +6,7 @@
 
 #include "cli/absent.h"
 #include "cli/cmd.h"
+#include "cli/cmd/cluster/cmd_status_networks.h"
 #include "cli/reply.h"
 #include "cli/rpc.h"
 #include "cli/ui/hint.h"
@@ -176,6 +177,7 @@ void status_print_node(struct cli *c, const json_t *r)
 	json_array_foreach(json_object_get(node, "listen"), i, a)
 		printf("%s%s", !i ? "" : c->tty ? "\n          " : "  ", json_string_value(a));
 	printf("  (%s)\n", out_text(node, "network_mode"));
+	status_print_networks(c, json_object_get(r, "members"));
 	print_reach(c, json_object_get(r, "reachability"));
 	print_mapping(json_object_get(json_object_get(r, "reachability"), "mapping"));
 	print_relay(c, json_object_get(r, "relay"));

@@ -14,10 +14,20 @@
 #define RECONNECT_MS    1000
 #define RECONNECT_MS_MAX 60000
 
+struct targets {
+	struct path_probe_target at[PATH_PROBE_ADDRS_MAX];
+	size_t count;
+	/* The paths of connections on several networks. They are checked all the time, so they need no probe. */
+	struct ranked_path checked[PATH_PROBE_ADDRS_MAX];
+	size_t checked_count;
+};
+
 struct assist {
 	const struct control_node *n;
 	struct peer_id peer;
 	json_t *unsupported; /* owned */
+	json_t *networks;    /* owned */
+	struct targets targets;
 	bool shows_members;
 	assist_done_fn *on_done;
 	void *arg;
@@ -25,10 +35,44 @@ struct assist {
 
 /* ---- targets ---- */
 
-struct targets {
-	struct path_probe_target at[PATH_PROBE_ADDRS_MAX];
-	size_t count;
-};
+static bool is_checked(const struct targets *t, const struct maddr *addr)
+{
+	for (size_t i = 0; i < t->checked_count; i++)
+		if (maddr_eq(&t->checked[i].addr, addr))
+			return true;
+	return false;
+}
+
+/* Adds the remote or the local end of each working path. */
+static void add_checked(const struct control_node *n, const struct paths *paths, bool is_remote, struct targets *t)
+{
+	for (size_t i = 0; paths && i < paths->count && t->checked_count < PATH_PROBE_ADDRS_MAX; i++) {
+		const struct path *p = &paths->at[i];
+		struct ranked_path r = {
+			.tries = PATHS_STREAK, .answered = PATHS_STREAK - p->misses, .rtt_ns = p->rtt_ns};
+
+		maddr_from_ip_quic(is_remote ? &p->plan.ends.remote : &p->plan.ends.local, &r.addr);
+		r.transport = ranked_path_transport(&r.addr);
+		r.at = wall_add_ns(loop_wall(n->loop), -mono_since_ns(loop_now(n->loop), paths_answered_at(paths, p)));
+		if (p->state == PATH_UP && !is_checked(t, &r.addr))
+			t->checked[t->checked_count++] = r;
+	}
+}
+
+static bool is_on_failed_path(const struct paths *paths, const struct maddr *addr)
+{
+	struct maddr_ip ip;
+
+	for (size_t i = 0; paths && i < paths->count && maddr_to_ip(addr, &ip) == 0; i++)
+		if (paths->at[i].state == PATH_DOWN && subnet_is_same_ip(&paths->at[i].plan.ends.remote, &ip))
+			return true;
+	return false;
+}
+
+static const struct paths *find_paths(const struct control_node *n, uint64_t conn)
+{
+	return n->networks ? path_drive_get(n->networks, conn) : NULL;
+}
 
 static void add_target(struct targets *t, const struct maddr *addr, uint64_t conn)
 {
@@ -39,6 +83,8 @@ static void add_target(struct targets *t, const struct maddr *addr, uint64_t con
 		(void)maddr_split_peer(&bare, NULL);
 	if (t->count == PATH_PROBE_ADDRS_MAX || kind == MADDR_OTHER || kind == MADDR_DNS || kind == MADDR_DNSADDR)
 		return;
+	if (is_checked(t, &bare))
+		return;
 	for (size_t i = 0; i < t->count; i++)
 		if (maddr_eq(&t->at[i].addr, &bare))
 			return;
@@ -48,20 +94,25 @@ static void add_target(struct targets *t, const struct maddr *addr, uint64_t con
 /* The current connection comes first if we dialed it. The source address of an inbound connection cannot be dialed. */
 static void add_member(const struct control_node *n, const struct peer_id *peer, struct targets *t)
 {
+	const struct paths *paths = find_paths(n, swarm_find(n->swarm, peer));
 	struct swarm_conn c;
 	struct core_addr a;
 
+	add_checked(n, paths, true, t);
 	if (swarm_get(n->swarm, swarm_find(n->swarm, peer), &c) && c.side == CONN_DIALER)
 		add_target(t, &c.remote, c.id);
 	for (size_t i = 0; core_addr_at(n->core, peer, i, &a); i++)
-		add_target(t, &a.addr, 0);
+		if (!is_on_failed_path(paths, &a.addr))
+			add_target(t, &a.addr, 0);
 }
 
-/* Adds the local addresses of the current inbound connections. */
+/* Adds the local addresses of the checked paths and of the current inbound connections. */
 static void add_self(const struct control_node *n, struct targets *t)
 {
 	struct swarm_conn c;
 
+	for (uint64_t id = swarm_next(n->swarm, 0); id; id = swarm_next(n->swarm, id))
+		add_checked(n, find_paths(n, id), false, t);
 	for (uint64_t id = swarm_next(n->swarm, 0); id; id = swarm_next(n->swarm, id))
 		if (swarm_get(n->swarm, id, &c) && c.is_up && c.side == CONN_LISTENER)
 			add_target(t, &c.local, id);
@@ -116,15 +167,23 @@ static json_t *shape_relays(const struct control_node *n)
 	return list;
 }
 
-static void on_measured(void *arg, const struct ranked_path *paths, size_t count)
+static void on_measured(void *arg, const struct ranked_path *probed, size_t probed_count)
 {
 	struct assist *a = arg;
+	struct ranked_path paths[2 * PATH_PROBE_ADDRS_MAX];
+	size_t count = a->targets.checked_count;
 
+	memcpy(paths, a->targets.checked, count * sizeof(*paths));
+	for (size_t i = 0; i < probed_count; i++)
+		paths[count++] = probed[i];
+	ranked_paths_sort(paths, count);
+	if (count > PATH_PROBE_ADDRS_MAX)
+		count = PATH_PROBE_ADDRS_MAX;
 	a->on_done(a->arg,
-		json_pack("{s:o, s:o, s:o, s:i, s:{s:i, s:i}, s:o}", "peer_id", shape_peer(&a->peer), "paths",
+		json_pack("{s:o, s:o, s:o, s:i, s:{s:i, s:i}, s:o, s:o}", "peer_id", shape_peer(&a->peer), "paths",
 			shape_paths(paths, count), "relays", a->shows_members ? shape_relays(a->n) : json_array(),
 			"keep_alive_s", KEEP_ALIVE_S, "reconnect", "first_ms", RECONNECT_MS, "max_ms", RECONNECT_MS_MAX,
-			"unsupported", a->unsupported));
+			"unsupported", a->unsupported, "networks", a->networks));
 	free(a);
 }
 
@@ -201,9 +260,12 @@ int assist_start(const struct control_node *n, const struct assist_request *q, a
 	*a = (struct assist){
 		.n = n, .peer = peer, .unsupported = list_unsupported(q->params), .on_done = on_done, .arg = arg};
 	a->shows_members = may_see_members(n, q->client);
+	a->networks = a->shows_members ? shape_network_paths(n, swarm_find(n->swarm, &peer)) : json_array();
+	a->targets = t;
 	err = path_probe_start(n->paths, &peer, t.at, t.count, on_measured, a);
 	if (err) {
 		json_decref(a->unsupported);
+		json_decref(a->networks);
 		free(a);
 	}
 	return err;

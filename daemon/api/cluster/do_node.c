@@ -5,6 +5,7 @@
 #include "daemon/api/cluster/autotls_status.h"
 #include "daemon/api/cluster/drain_run.h"
 #include "daemon/api/cluster/join_string.h"
+#include "daemon/api/cluster/network_status.h"
 #include "daemon/api/cluster/reachability_status.h"
 #include "daemon/api/cluster/relay_status.h"
 #include "daemon/api/cluster/wss_status.h"
@@ -110,6 +111,7 @@ struct answer *do_NODE_STATUS(struct call *c)
 	around_look(call_client(c)->control, &around);
 	around_add_alerts(call_client(c)->control, &around, alerts);
 	lease_status_add_alerts(n, alerts);
+	network_status_add_alerts(n, alerts);
 	status =
 		json_pack("{s:o, s:b, s:o, s:o, s:o, s:o, s:o, s:o, s:n, s:o, s:I, s:o, s:o}", "generated_at",
 			shape_time(wall), "complete", 1, "node", node_part(n, &view), "cluster",
@@ -489,6 +491,7 @@ struct answer *do_NODE_EXPLAIN(struct call *c)
 	add_invitation(n, json_object_get(result, "notes"));
 	lease_status_explain(n, result);
 	explain_services(n, result);
+	network_status_explain(n, result);
 	control_explain_leases(n, json_object_get(result, "notes"));
 	reach_explain(n, json_object_get(result, "notes"));
 	if (call_text(c, "peer"))

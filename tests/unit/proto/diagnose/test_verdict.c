@@ -56,6 +56,25 @@ static void without_services_the_quorum_decides(void **state)
 		"warning unconfigured 0: this server is not a member of a cluster; -");
 }
 
+static void a_failed_network_is_a_warning(void **state)
+{
+	json_t *status = replies_complete_status(parse("{'node':{'state':'healthy'},"
+						       "'cluster':{'online':3,'members':3,'quorum':2}}"));
+	const char *member = "{'peer_id':'a','name':null,'version':null,'state':'online','drained_at':null,"
+			     "'restarting':false,'paths':[{'network':'10.0.0.0/24','state':'unverified'},"
+			     "{'network':'10.1.0.0/24','state':'down'}]}";
+	json_t *v;
+
+	(void)state;
+	json_object_set_new(status, "members", json_pack("[o, o]", parse(member), parse(member)));
+	v = verdict_decide(status, NULL);
+	assert_string_equal(json_string_value(json_object_get(v, "level")), "warning");
+	assert_string_equal(
+		json_string_value(json_object_get(v, "text")), "network 10.1.0.0/24 does not reach every server");
+	json_decref(v);
+	json_decref(status);
+}
+
 static void standbys_limit_the_tolerance(void **state)
 {
 	(void)state;
@@ -194,6 +213,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(without_services_the_quorum_decides),
+		cmocka_unit_test(a_failed_network_is_a_warning),
 		cmocka_unit_test(standbys_limit_the_tolerance),
 		cmocka_unit_test(a_silent_tiebreaker_is_a_warning_although_a_standby_is_ready),
 		cmocka_unit_test(an_outage_is_critical_also_during_the_next_attempt),

@@ -1,0 +1,15 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* network_status.h: the alerts and the advice about failed cluster networks. */
+#ifndef P2POS_API_NETWORK_STATUS_H
+#define P2POS_API_NETWORK_STATUS_H
+
+#include <jansson.h>
+
+#include "daemon/control/face.h"
+
+/* Appends one alert for each network that has a path down. */
+void network_status_add_alerts(const struct control_node *n, json_t *alerts);
+/* Adds the same to the notes of node.explain, and a remedy. */
+void network_status_explain(const struct control_node *n, json_t *result);
+
+#endif
