@@ -27,6 +27,15 @@ function DrainButton({ m, isSmall = false }: { m: Member; isSmall?: boolean }): 
 	return <Action to={`${m.drained_at ? 'undrain' : 'drain'}/${m.peer_id}`} of={displayName(m)} isSmall={isSmall}>{m.drained_at ? w.ops.undrain : w.ops.drain}</Action>;
 }
 
+function PathList({ paths }: { paths: NonNullable<Member['paths']> }): JSX.Element {
+	const w = useWords();
+	return <>{paths.map((p) => {
+		const state = w.pathStates[p.state === 'up' && p.active ? 'active' : p.state];
+		const notes = [p.interface, p.preferred && w.preferredPath, p.rtt_ms !== null && `${ms(p.rtt_ms)} ms`].filter(Boolean);
+		return <div key={p.address}><code>{p.network}</code> {p.state === 'down' ? <b>{state}</b> : state} <span class="soft">({notes.join(', ')})</span></div>;
+	})}</>;
+}
+
 /** Adds a peer by its ID, without a join request. */
 function AddById({ draft }: { draft: Draft }): JSX.Element {
 	const w = useWords();
@@ -70,7 +79,8 @@ export function MembersPage({ status, route }: { status: Status; route: string[]
 					<tbody>{rows.map((m) => (
 						<tr key={m.peer_id} class={isMissed(m) ? 'missed' : ''}>
 							<th scope="row"><PeerName of={m} /></th>
-							<td class="soft seen">{seen(m, now, w)}</td>
+							<td class="soft seen">{seen(m, now, w)}
+								{m.paths?.filter((p) => p.state === 'down').map((p) => <div key={p.address}><b>{w.networkDown(p.network)}</b></div>)}</td>
 							<td class="soft hide">{m.version}</td>
 							<td class="soft hide">{m.relay_peer_id ? w.through(nameOf(m.relay_peer_id)) : endpoint(m.address)}</td>
 							<td class="soft wrap hide">{tagsOf(m).join(', ')}</td>
@@ -100,6 +110,7 @@ export function MemberPage({ status, id }: { status: Status; id: Id }): JSX.Elem
 		[w.seen, seen(m, to, w)],
 		[w.address, m.relay_peer_id ? w.through(nameOf(m.relay_peer_id)) : m.address ? <code>{m.address}</code> : null],
 		[w.roundTrip, m.rtt_ms === null || m.state !== 'online' ? null : `${ms(m.rtt_ms)} ms`],
+		[w.networks, m.paths?.length ? <PathList paths={m.paths} /> : null],
 		[w.version, m.version],
 		[w.tags, tagsOf(m).join(', ')],
 		[w.holds, held.join(', ')],
