@@ -113,6 +113,22 @@ class States(Base):
         result = self.command("reboot", b.peer_id, "x")[0]
         self.assertEqual((result["answer"], result["attempts"], watcher.wait()), ("rebooting\n", 1, -signal.SIGTERM))
 
+    def test_a_handler_that_sigterm_stops_is_interrupted_and_has_not_failed(self) -> None:
+        _, b = self.cluster
+        for topic, handler in (("along", "kill $PPID $$"), ("outlasts", "kill $PPID; exec sleep 1000")):
+            sent = self.send(topic)
+            self.assertEqual(self.watch(b, topic, handler, "--attempts", "1").wait(), -signal.SIGTERM)
+            self.wait_state(sent, "interrupted", 1)
+
+    def test_the_sender_sees_that_a_failed_command_was_retried(self) -> None:
+        _, b = self.cluster
+        sent = self.send("again")
+        self.watch(b, "again", "false", "--attempts", "1", "--once").wait()
+        self.wait_state(sent, "failed", 1)
+        b.ctl("msg", "dead", "retry", sent)
+        self.watch(b, "again", "true")
+        self.wait_state(sent, "done", 1)
+
     def test_a_result_survives_a_kill_of_the_daemon_and_the_watcher(self) -> None:
         _, b = self.cluster
         handler, log, gate = self.gated("both")

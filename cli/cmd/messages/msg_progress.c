@@ -60,13 +60,14 @@ bool msg_update_state(struct cli *c, json_t *m, const json_t *queues)
 
 static bool is_open_command(const json_t *m)
 {
-	const json_t *topic = json_object_get(m, "topic");
+	const json_t *topic = json_object_get(m, "topic"), *command = json_object_get(m, "command");
+	const enum command_state state = command_parse_state(bytes_str(out_text(command, "state")));
 
 	if (strcmp(out_text(m, "direction"), "out") != 0 || strcmp(out_text(m, "state"), "delivered") != 0)
 		return false;
 	if (!json_is_string(topic) || !command_is_topic(bytes_str(json_string_value(topic))))
 		return false;
-	return !command_is_final(command_parse_state(bytes_str(out_text(json_object_get(m, "command"), "state"))));
+	return !command_is_final(state) || state == COMMAND_FAILED; /* its recipient may have retried it */
 }
 
 bool msg_refresh_commands(struct cli *c, const json_t *messages, bool warns)
