@@ -25,11 +25,16 @@ static struct command_status derive_incoming(const struct msgdb_row *row, enum c
 	return s;
 }
 
-struct command_status msgdb_read_command(const struct msgdb_row *row, sqlite3_stmt *st, int column)
+enum command_state msgdb_read_command_state(sqlite3_stmt *st, int column)
 {
 	const int64_t value = sqlite3_column_int64(st, column);
-	const enum command_state stored =
-		value > 0 && value < COMMAND_STATE_COUNT ? (enum command_state)value : COMMAND_UNKNOWN;
+
+	return value > 0 && value < COMMAND_STATE_COUNT ? (enum command_state)value : COMMAND_UNKNOWN;
+}
+
+struct command_status msgdb_read_command(const struct msgdb_row *row, sqlite3_stmt *st, int column)
+{
+	const enum command_state stored = msgdb_read_command_state(st, column);
 	struct command_status s = {stored, (unsigned)sqlite3_column_int(st, column + 1)};
 
 	if (!row->is_out) {

@@ -117,7 +117,7 @@ struct msgdb_peer {
 	/* Of the dead messages, only those that expired or got no answer can have arrived. */                         \
 	X(UNSETTLED, "SELECT number,id,topic,state=2 OR why IN (2,5) FROM messages INDEXED BY messages_unsettled "     \
 		     "WHERE " MSGDB_UNSETTLED_ROWS " AND peer=?1 AND number>?2 ORDER BY number")                       \
-	X(STATE, "SELECT number,state,read IS NOT NULL,at,expires,topic FROM messages "                                \
+	X(STATE, "SELECT number,state,read IS NOT NULL,at,expires,topic,settled,command FROM messages "                \
 	         "WHERE id=?1 AND out=?2 AND peer=?3")                                                                 \
 	X(SETTLE, "UPDATE messages SET settled=1 WHERE number=?1")                                                     \
 	X(DELETE_COPIES, "DELETE FROM messages WHERE topic='" SEALED_TOPIC "' AND topic<>'' AND out=1 AND state>1")    \
@@ -214,6 +214,7 @@ int msgdb_flush_rows(struct msgdb_conn *db);
 void msgdb_clear_row_cache(struct msgdb_conn *db);
 
 /* msgdb_commands.c */
+enum command_state msgdb_read_command_state(sqlite3_stmt *st, int column);
 /* Returns the status of `row`, whose columns `command` and `attempts` start at `column` of `st`. */
 struct command_status msgdb_read_command(const struct msgdb_row *row, sqlite3_stmt *st, int column);
 int msgdb_change_command(struct msgdb_conn *db, struct msgdb_job *j);

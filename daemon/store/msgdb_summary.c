@@ -41,7 +41,16 @@ int msgdb_find_unsettled(struct msgdb_conn *db, struct msgdb_job *j)
 }
 
 /* The columns of MSGDB_SQL_STATE. */
-enum { STATE_NUMBER, STATE_STATE, STATE_WAS_READ, STATE_CREATED, STATE_EXPIRES, STATE_TOPIC };
+enum {
+	STATE_NUMBER,
+	STATE_STATE,
+	STATE_WAS_READ,
+	STATE_CREATED,
+	STATE_EXPIRES,
+	STATE_TOPIC,
+	STATE_SETTLED,
+	STATE_COMMAND,
+};
 
 static int find_state(struct msgdb_conn *db, const struct msgdb_job *j, const struct message_id *id, bool is_out)
 {
@@ -120,6 +129,8 @@ static int apply_entry(struct msgdb_conn *db, const struct msgdb_job *j, struct 
 		number = sqlite3_column_int64(row, STATE_NUMBER);
 		state = (enum msgdb_state)sqlite3_column_int(row, STATE_STATE);
 		sent.is_dead = state == MSGDB_DEAD;
+		sent.is_finished = sqlite3_column_int(row, STATE_SETTLED) != 0 ||
+				   command_is_final(msgdb_read_command_state(row, STATE_COMMAND));
 		sent.created_ms = sqlite3_column_int64(row, STATE_CREATED);
 		sent.expires_ms = sqlite3_column_int64(row, STATE_EXPIRES);
 	}

@@ -21,6 +21,8 @@ enum summary_action summary_decide(const struct summary_record *sent, enum summa
 
 	if (sent->is_dead)
 		return remote == SUMMARY_MISSING ? SUMMARY_SETTLE : SUMMARY_MARK_DELIVERED;
+	if (sent->is_finished && remote == SUMMARY_MISSING)
+		return SUMMARY_SETTLE;
 	switch (remote) {
 	case SUMMARY_MISSING: return is_recent && sent->expires_ms > now_ms ? SUMMARY_RESEND : SUMMARY_SETTLE;
 	case SUMMARY_STORED: return is_recent ? SUMMARY_WAIT : SUMMARY_SETTLE;

@@ -52,6 +52,7 @@ struct summary {
 /* The sender's record of a message that is delivered or dead. */
 struct summary_record {
 	bool is_dead, wants_receipt;
+	bool is_finished; /* the recipient has reported that before, so sending it again could run it twice */
 	int64_t created_ms, expires_ms;
 };
 

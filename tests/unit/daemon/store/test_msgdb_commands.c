@@ -240,6 +240,24 @@ static void the_sender_stores_the_route_before_sending_and_the_reported_state(vo
 	assert_int_equal(get_row(1).why, MESSAGE_CANCELLED);
 }
 
+static void a_finished_command_is_not_sent_again_to_a_recipient_that_lost_it(void **state)
+{
+	const struct message_id first = id_of(1);
+
+	(void)state;
+	summary = (struct summary){.count = 2};
+	for (unsigned n = 1; n <= 2; n++) {
+		assert_ok(put(n, true, &bob, "job"));
+		assert_ok(mark(n, true, MSGDB_DELIVERED));
+		summary.entries[n - 1] = (struct summary_entry){.id = id_of(n), .state = SUMMARY_MISSING};
+	}
+	msgdb_note_command(msgdb, &bob, &first, (struct command_status){COMMAND_DONE, 1}, NOW_MS);
+	msgdb_apply_summary(msgdb, &bob, &summary, NOW_MS, on_answer, NULL);
+	await();
+	assert_int_equal(summary.entries[0].action, SUMMARY_SETTLE);
+	assert_int_equal(summary.entries[1].action, SUMMARY_RESEND);
+}
+
 static void change_as_earlier_release(const char *sql)
 {
 	sqlite3 *db;
@@ -281,6 +299,7 @@ int main(void)
 		TEST(only_the_sender_withdraws_and_only_a_command),
 		TEST(a_full_queue_drops_the_report_but_not_the_result),
 		TEST(the_sender_stores_the_route_before_sending_and_the_reported_state),
+		TEST(a_finished_command_is_not_sent_again_to_a_recipient_that_lost_it),
 		TEST(commands_of_an_earlier_release_get_a_state),
 	};
 	sqlite3_vfs *vfs = sqlite3_vfs_find(NULL);
