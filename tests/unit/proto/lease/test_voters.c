@@ -564,6 +564,23 @@ static void a_node_that_is_downgraded_still_votes_and_holds(void **state)
 	assert_granted_within(VIP, MOMENT);
 }
 
+/* Such a voter needs the snapshot, which the renewals have left out so far. */
+static void a_holder_keeps_the_vote_of_a_node_that_is_downgraded(void **state)
+{
+	(void)state;
+	form(3);
+	sim_take(s, 0, DB, plain, false);
+	assert_granted_within(DB, MOMENT);
+	sim_run(s, TERM);
+	sim_stop(s, 2);
+	s->nodes[2].is_old = true;
+	sim_start(s, 2);
+	sim_run(s, 2 * (int64_t)TERM);
+	sim_power_off(s, 1);
+	sim_run(s, 2 * (int64_t)TERM);
+	assert_int_equal(sim_holder(s, DB), 0);
+}
+
 int main(void)
 {
 #define TEST(f) cmocka_unit_test_teardown(f, tear_down)
@@ -600,6 +617,7 @@ int main(void)
 		TEST(a_rolling_upgrade_keeps_the_holder_and_ends_with_an_agreed_set),
 		TEST(adding_an_old_node_returns_to_the_old_rules),
 		TEST(a_node_that_is_downgraded_still_votes_and_holds),
+		TEST(a_holder_keeps_the_vote_of_a_node_that_is_downgraded),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
