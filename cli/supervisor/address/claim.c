@@ -2,6 +2,7 @@
 #include "cli/supervisor/address/claim.h"
 
 #include <errno.h>
+#include <libnftnl/set.h>
 #include <linux/netfilter.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -83,17 +84,27 @@ int claim_check(struct mnl_socket *s, const struct vip *ips, size_t count, size_
 	return check_others(s, ips, count, "", ret_busy);
 }
 
+static void put_addresses(
+	struct nft_batch *b, const struct nft_table *t, const struct vip *ips, size_t count, size_t size)
+{
+	struct nftnl_set *set = nft_new_address_set(size == 4 ? SET_IPV4 : SET_IPV6, size);
+
+	/* Without a size the kernel would resize the set in the background, and a dump could then miss an element. */
+	nftnl_set_set_u32(set, NFTNL_SET_DESC_SIZE, (uint32_t)count);
+	for (size_t i = 0; i < count; i++)
+		if (ips[i].size == size)
+			nft_add_element(set, ips[i].bytes, size);
+	nft_put_set(b, t, set);
+}
+
 static int create_table(struct mnl_socket *s, const struct nft_table *t, const struct vip *ips, size_t count)
 {
-	struct nftnl_set *ipv4 = nft_new_address_set(SET_IPV4, 4), *ipv6 = nft_new_address_set(SET_IPV6, 16);
 	struct nft_batch *b = nft_batch_new();
 	int error;
 
-	for (size_t i = 0; i < count; i++)
-		nft_add_element(ips[i].family == AF_INET ? ipv4 : ipv6, ips[i].bytes, ips[i].size);
 	nft_put_table(b, t);
-	nft_put_set(b, t, ipv4);
-	nft_put_set(b, t, ipv6);
+	put_addresses(b, t, ips, count, 4);
+	put_addresses(b, t, ips, count, 16);
 	error = nft_commit_batch(s, b);
 	free(b);
 	return error == EPERM || error == EEXIST ? EBUSY : error; /* the table has another owner */
