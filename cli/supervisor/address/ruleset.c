@@ -26,6 +26,8 @@
 #define FENCED_CHAIN   "fenced"
 #define LOADED_CHAIN   "disabled_if_loaded_from_file"
 
+#define COMMON_TIMEOUT_MS 1000
+
 /* The table that is being added to a batch. */
 struct builder {
 	struct nft_batch *batch;
@@ -287,16 +289,25 @@ static void change_address(const struct builder *b, struct nftnl_rule *rule, siz
 	change_set(rule, ruleset_name_set(set, size), operation, timeout_ms);
 }
 
+static void put_timeout(const struct builder *b, const char *chain, size_t size, int step)
+{
+	struct nftnl_rule *rule = new_command_rule(b, chain, CONTROL_BLOCK + step);
+
+	change_address(b, rule, size, RULESET_HELD, NFT_DYNSET_OP_UPDATE, control_step_ms(step));
+	put_final_rule(b, rule);
+}
+
+/* The rules are tried in turn, so those for the default term come first. Longer terms are renewed less often. */
 static void put_timeouts(const struct builder *b, const char *chain, size_t size)
 {
+	const int first = control_find_step(COMMON_TIMEOUT_MS);
 	struct nftnl_rule *rule;
 
 	put_chain(b, chain);
-	for (int step = 1; step <= CONTROL_STEPS; step++) {
-		rule = new_command_rule(b, chain, CONTROL_BLOCK + step);
-		change_address(b, rule, size, RULESET_HELD, NFT_DYNSET_OP_UPDATE, control_step_ms(step));
-		put_final_rule(b, rule);
-	}
+	for (int step = first; step >= 1; step--)
+		put_timeout(b, chain, size, step);
+	for (int step = first + 1; step <= CONTROL_STEPS; step++)
+		put_timeout(b, chain, size, step);
 	rule = new_control_rule(b, chain);
 	change_address(b, rule, size, RULESET_HELD, NFT_DYNSET_OP_DELETE, 0);
 	put_final_rule(b, rule);
