@@ -24,7 +24,8 @@ int claim_list_addresses(struct mnl_socket *s, const struct nft_table *t,
 int claim_find_shared(
 	struct mnl_socket *s, const struct nft_table *t, const struct vip *ips, size_t count, size_t *ret);
 
-/* Fails with EBUSY, and sets `ret_busy` to the index of the address, if a living supervisor has one of the addresses. */
+/* Fails with EBUSY, and sets `ret_busy` to the index of the address, if a living supervisor has one of the
+ * addresses. */
 int claim_check(struct mnl_socket *s, const struct vip *ips, size_t count, size_t *ret_busy);
 /* Fails likewise, but may leave `ret_busy` as it is. `s` owns the claim. Waits for the lock of the ruleset. */
 int claim_acquire(struct mnl_socket *s, const struct vip *ips, size_t count, size_t *ret_busy);

@@ -4,9 +4,9 @@
  * A control packet passes every copy of the rules, whichever process owns it, and neither changes the ruleset nor waits
  * for its lock. It is sent on the loopback interface, which needs CAP_NET_RAW.
  *
- * It is an IPv4 packet of protocol 253 for the inet tables, because the interface may lack IPv6, and an ARP packet for the
- * arp tables. The command is in the field "identification" or "operation", and an IPv4 address is the source. The ticket,
- * the size of the address and an IPv6 address follow the header.
+ * It is an IPv4 packet of protocol 253 for the inet tables, because the interface may lack IPv6, and an ARP packet for
+ * the arp tables. The command is in the field "identification" or "operation", and an IPv4 address is the source. The
+ * ticket, the size of the address and an IPv6 address follow the header.
  *
  * A packet can be late. Therefore the rules accept a command that lets traffic pass only with a ticket, which lasts for
  * 20 ms. What the sender finds out after it has seen the ticket in the kernel is at most that old when the command
@@ -41,8 +41,8 @@ struct control_layout {
 };
 const struct control_layout *control_get_layout(uint16_t family);
 
-/* A timeout is a constant of its rule, so each length needs a rule. Step 0 is 0 ms, and the last covers the longest term.
- * Rounding down to a step loses at most a sixteenth of the time or of the shortest term. */
+/* A timeout is a constant of its rule, so each length needs a rule. Step 0 is 0 ms, and the last covers the longest
+ * term. Rounding down to a step loses at most a sixteenth of the time or of the shortest term. */
 int64_t control_step_ms(int step);
 /* The last step that is no longer than `ms`, or 0. */
 int control_find_step(int64_t ms);

@@ -46,7 +46,7 @@ struct fence {
 
 	int64_t deadline; /* or BLOCKED */
 	int64_t renew_at; /* for a deadline that is more than a term away; INT64_MAX otherwise */
-	/* The addresses are renewed in batches. A new deadline continues with the current one, so that each gets its turn. */
+	/* The addresses are renewed in batches. A new deadline begins with the current one, so none starves. */
 	size_t batch_start, addresses_left;
 	enum phase phase;
 	int64_t ticket_sent_at;
@@ -132,7 +132,7 @@ static void send_ticket(struct fence *f)
 	enter_phase(f, PHASE_TICKET_SENT);
 	f->ticket_sent_at = f->sent_at;
 	for (size_t i = 0; i < f->family_count && !f->send_error; i++)
-		f->send_error = control_send_ticket(&f->control, families[i]);
+		f->send_error = control_send_ticket(&f->control, f->copies[i].family);
 }
 
 /* Unless the deadline has passed, the ticket must have been seen before this reads the clock. */
@@ -150,8 +150,8 @@ static void send_timeout(struct fence *f)
 	f->timeout_ms = control_step_ms(step);
 	enter_phase(f, PHASE_COMMAND_SENT);
 	for (size_t i = 0; i < f->family_count && !f->send_error; i++)
-		f->send_error = control_send(
-			&f->control, families[i], CONTROL_BLOCK + step, f->o.ips + f->batch_start, count_batch(f));
+		f->send_error = control_send(&f->control, f->copies[i].family, CONTROL_BLOCK + step,
+			f->o.ips + f->batch_start, count_batch(f));
 }
 
 static void begin_batch(struct fence *f)
@@ -323,7 +323,8 @@ int fence_check_support(struct mnl_socket *requests, const struct vip *ip)
 
 static void init_fence(struct fence *f, const struct fence_opts *o)
 {
-	*f = (struct fence){.o = *o, .family_count = 1, .deadline = BLOCKED, .renew_at = INT64_MAX, .wakeup = INT64_MAX};
+	*f = (struct fence){
+		.o = *o, .family_count = 1, .deadline = BLOCKED, .renew_at = INT64_MAX, .wakeup = INT64_MAX};
 	for (size_t i = 0; i < o->count; i++)
 		if (o->ips[i].family == AF_INET)
 			f->family_count = 2;

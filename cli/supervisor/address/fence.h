@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* fence.h: silences the virtual IPs of a service at a deadline, even if this process is frozen or dead.
  *
- * nftables rules (ruleset.h) drop the traffic of an address unless it has a set element with a timeout. All services of a
- * server share the rules, so the cost of a packet does not depend on their number. A packet on the loopback interface
+ * nftables rules (ruleset.h) drop the traffic of an address unless it has a set element with a timeout. All services of
+ * a server share the rules, so the cost of a packet does not depend on their number. A packet on the loopback interface
  * (control.h) refreshes the element, so a renewal needs neither another supervisor nor the lock of the ruleset.
  *
  * The timeout is relative, and a packet can be late. This process reads the clock after it has seen its ticket in the
@@ -36,8 +36,8 @@ struct fence_opts {
 /* Checks that the kernel accepts the rules, without installing them. ENETDOWN: the loopback interface is down. */
 int fence_check_support(struct mnl_socket *requests, const struct vip *ip);
 
-/* Claims and blocks the addresses, and removes what dead processes have left (leftovers.h). Fails with EBUSY if a living
- * process has claimed one of them, and may then set `ret_busy` to its index. */
+/* Claims and blocks the addresses, and removes what dead processes have left (leftovers.h). Fails with EBUSY if a
+ * living process has claimed one of them, and may then set `ret_busy` to its index. */
 int fence_new(const struct fence_opts *o, struct fence **ret, size_t *ret_busy);
 /* With `keep_rules`, the addresses stay in the fence, as after a kill. */
 void fence_free(struct fence *f, bool keep_rules);

@@ -11,12 +11,13 @@
 #include "cli/cli.h"
 #include "cli/supervisor/address/claim.h"
 #include "cli/supervisor/address/copies.h"
+#include "cli/supervisor/address/packet.h"
 #include "proto/base/mem.h"
 
 /* Each address can have left two tables of an earlier version. With more, the claim fails with E2BIG. */
 #define OLD_TABLES_MAX 600
-/* Of a sweep that other transactions interrupt, and of one whose packets are lost. It then fails, and the addresses stay
- * blocked until the next one. */
+/* Of a sweep that other transactions interrupt, and of one whose packets are lost. It then fails, and the addresses
+ * stay blocked until the next one. */
 #define RESTARTS_MAX 200
 #define LOSSES_MAX   20
 #define POLLS_MAX    (CONTROL_TICKET_MS / CONTROL_POLL_MS)
@@ -91,7 +92,8 @@ static int include_guarded(struct sweep *s, struct copies *copies)
 	for (enum ruleset_copy copy = 0; copy < RULESET_COPIES && !error; copy++) {
 		const struct nft_table t = ruleset_name_table(copies->family, copy);
 
-		error = nft_list_elements(nft, &t, ruleset_name_set(RULESET_GUARDED, 4), include_address, &s->abandoned);
+		error = nft_list_elements(
+			nft, &t, ruleset_name_set(RULESET_GUARDED, 4), include_address, &s->abandoned);
 		if (!error)
 			error = nft_list_elements(
 				nft, &t, ruleset_name_set(RULESET_GUARDED, 16), include_address, &s->abandoned);
@@ -310,7 +312,7 @@ int leftovers_remove(const struct vip *ip)
 {
 	struct mnl_socket *nft = nft_open(), *requests = nft ? link_open() : NULL;
 	int error = requests ? claim_check(nft, ip, 1, &(size_t){0}) : errno;
-	int packets = socket(AF_PACKET, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0); /* a failure shows if it is used */
+	int packets = packet_open(); /* a failure shows if it is used */
 	struct control control;
 
 	if (!error)

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* leftovers.h: removes what supervisors have left that have exited or were killed.
  *
- * An address is abandoned if the fence guards it and no supervisor claims it (claim.h). It leaves the fence only after it
- * has been removed from its interface.
+ * An address is abandoned if the fence guards it and no supervisor claims it (claim.h). It leaves the fence only after
+ * it has been removed from its interface.
  *
  * Functions return 0 or an errno value, and may wait for the lock of the ruleset. */
 #ifndef P2POS_SUPERVISOR_ADDRESS_LEFTOVERS_H
@@ -16,8 +16,9 @@
 /* Removes all abandoned addresses. If no supervisor is left, it removes the ordinary tables too. */
 int leftovers_sweep(struct control *c, struct mnl_socket *requests);
 
-/* Removes the tables that killed supervisors of earlier versions have left for these addresses, which no other supervisor
- * may have claimed. The other addresses in those tables would lose their fence, so they are removed first. */
+/* Removes the tables that killed supervisors of earlier versions have left for these addresses, which no other
+ * supervisor may have claimed. The other addresses in those tables would lose their fence, so they are removed
+ * first. */
 int leftovers_remove_old_tables(
 	struct mnl_socket *nft, struct mnl_socket *requests, const struct vip *ips, size_t count);
 

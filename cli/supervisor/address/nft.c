@@ -109,8 +109,8 @@ void nft_add_element(struct nftnl_set *set, const void *key, size_t size)
 
 /* The kernel replies within the system calls. This reads until the socket is empty, or until `reply_count` replies have
  * come without an error; that may be UNKNOWN_COUNT. Returns the first error. */
-static int exchange(
-	struct mnl_socket *s, const void *request, size_t request_size, size_t reply_count, mnl_cb_t on_reply, void *arg)
+static int exchange(struct mnl_socket *s, const void *request, size_t request_size, size_t reply_count,
+	mnl_cb_t on_reply, void *arg)
 {
 	_Alignas(struct nlmsghdr) char reply[REPLY_SIZE];
 	ssize_t size;

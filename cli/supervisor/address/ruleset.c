@@ -344,8 +344,9 @@ static void put_address_commands(const struct builder *b, size_t size)
 	change_address(b, rule, size, RULESET_HELD, NFT_DYNSET_OP_DELETE, 0);
 	put_final_rule(b, rule);
 
-	/* The address is held before it is guarded, so that a new table does not interrupt its traffic. An element keeps
-	 * its first timeout as an attribute, and cannot be loaded from a file if it has more time left than that. */
+	/* The address is held before it is guarded, so that a new table does not interrupt its traffic. An element
+	 * keeps its first timeout as an attribute, and cannot be loaded from a file if it has more time left than
+	 * that. */
 	rule = new_control_rule(b, chain);
 	change_address(b, rule, size, RULESET_HELD, NFT_DYNSET_OP_ADD, control_step_ms(CONTROL_STEPS));
 	change_address(b, rule, size, RULESET_GUARDED, NFT_DYNSET_OP_ADD, 0);
