@@ -129,12 +129,27 @@ class Work(ClosedNetwork):
         self.admit(one, two)
         self.assertIn("p2p-circuit", wait_until("a relayed connection", lambda: self.find_connection(one, two))["address"])
         self.check_cluster_work(one, two)
+        one.ctl("peer", "trace", f"/dns4/member.test/tcp/443/p2p/{self.member.peer_id}/p2p-circuit/p2p/{two.peer_id}")
         self.assertEqual(self.count_bypasses(two), 0)
 
         held = self.member.ctl("member", "export").out
         one.ctl("member", "publish", "-", "--to", f"/dns4/member.test/tcp/443/p2p/{self.member.peer_id}",
                 "--admin-key", self.cluster.admin_key, stdin=held)
         self.assertEqual(self.count_bypasses(one), 0)
+
+    def test_secure_websocket_on_port_443_through_a_proxy_with_a_name(self):
+        authority, cert, key = Authority(self.dir), self.dir / "wss.pem", self.dir / "wss.key"
+        authority.sign(cert, key, "DNS:member.test")
+        self.member.stop()
+        self.member.configure(listen=[f"{MEMBER}:4100"], auto_tls={"port": 443}, wss={"cert": str(cert), "key": str(key)})
+        self.member.start()
+        self.start_tinyproxy()
+        node = self.add_client("http://proxy.test:3128", entry=f"/dns4/member.test/tcp/443/tls/ws/p2p/{self.member.peer_id}")
+        node.extra_env = {"SSL_CERT_FILE": str(authority.path)}
+        node.runner = ["sh", "-c", PRIVATE_FILES, str(self.write("client-hosts", f"::1 proxy.test\n{GATEWAY} proxy.test\n"))]
+        node.start()
+        found = wait_until("a connection", lambda: self.find_connection(node, self.member))
+        self.assertEqual((found["address"], self.count_bypasses(node)), ("/dns4/member.test/tcp/443/tls/ws", 0))
 
     def test_ssh(self):
         for key in ("host_key", "id"):
