@@ -263,26 +263,36 @@ static void on_resolved(void *arg, int err, const struct dns_answer *a)
 		connect_to(f, a->ips, a->ip_count);
 }
 
+static struct proxy_target get_server(const struct fetch *f)
+{
+	struct proxy_target server = {0};
+
+	(void)proxy_target_from_name(bytes_str(f->url.host), f->url.port, &server); /* url_parse() checked the host */
+	return server;
+}
+
 static void on_tunnel(void *arg, const struct proxy_result *result, struct flow *take_flow)
 {
 	char why[PROXY_RESULT_TEXT_SIZE];
 	struct fetch *f = arg;
+	struct proxy_target server = get_server(f);
 
 	f->tunnel = NULL;
-	f->flow = take_flow;
-	if (take_flow)
-		begin_tls(f);
-	else
+	if (!take_flow) {
 		finish_fetch(f, P2P_ERR_UNREACHABLE, proxy_format_result(result, why));
+		return;
+	}
+	proxy_forget_failure(dns_get_proxy(f->fetcher->o.dns), &server);
+	f->flow = take_flow;
+	begin_tls(f);
 }
 
 /* Returns false if the server is to be reached directly. */
 static bool connect_through_proxy(struct fetch *f)
 {
 	struct dns *dns = f->fetcher->o.dns;
-	struct proxy_target server = {0};
+	struct proxy_target server = get_server(f);
 
-	(void)proxy_target_from_name(bytes_str(f->url.host), f->url.port, &server); /* url_parse() checked the host */
 	if (!proxy_is_required(dns_get_proxy(dns), &server))
 		return false;
 	f->step = STEP_CONNECT;

@@ -44,6 +44,11 @@ static void record_result(struct proxy *p, const struct proxy_target *target, co
 			kv_text("reason", proxy_format_result(result, reason)));
 }
 
+void proxy_forget_failure(struct proxy *p, const struct proxy_target *target)
+{
+	proxy_health_forget(&p->health, target, loop_now(p->loop));
+}
+
 void proxy_note_tunnel(struct proxy *p, const struct proxy_target *target, bool has_data)
 {
 	if (has_data)

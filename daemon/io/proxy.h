@@ -43,7 +43,9 @@ void proxy_dial_cancel(struct proxy_dial *d);
 /* Likewise, but records that the proxy did not respond before the caller's own deadline. */
 void proxy_dial_expire(struct proxy_dial *d);
 
-/* Records whether an open tunnel delivered any data. */
+/* Forgets the failure for a server that is not a peer, because it was reached. */
+void proxy_forget_failure(struct proxy *p, const struct proxy_target *target);
+/* Records whether an open tunnel to a peer delivered any data. */
 void proxy_note_tunnel(struct proxy *p, const struct proxy_target *target, bool has_data);
 
 #endif

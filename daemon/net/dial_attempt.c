@@ -72,6 +72,8 @@ void attempt_end(struct attempt *a, int err, const char *why)
 
 	if (stage != DIAL_WAITING)
 		t->ns[stage] += mono_since_ns(loop_clock(d->loop), a->stage_since);
+	if (a->tunnel && err == P2P_ERR_TIMEOUT)
+		err = P2P_ERR_CLOSED; /* a slow proxy is no evidence about the peer */
 	t->err = err;
 	t->why = why;
 	d->stats.failed[stage]++;

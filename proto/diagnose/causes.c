@@ -110,7 +110,7 @@ static const struct cause causes[CAUSE_COUNT] = {
 		       "443), or list the host in proxy.except"},
 	[CAUSE_PROXY_NO_TUNNEL] = {.word = "proxy_no_tunnel",
 		.text = "this node cannot connect to %a through %q: %s",
-		.fix = "check that p2posd runs at %a and that the proxy can reach it; if so, restart the proxy"},
+		.fix = "check that the server at %a is up and that the proxy can reach it; if so, restart the proxy"},
 	[CAUSE_PROXY_NEEDS_DOH] = {.word = "proxy_needs_doh",
 		.against = INSIDE | SYMPTOM_STARTING,
 		.text = "the TXT records of bootstrap name %a were not looked up: behind a proxy, that requires DNS "

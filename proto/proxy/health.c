@@ -56,12 +56,17 @@ bool proxy_health_note(
 	return is_new;
 }
 
-void proxy_health_note_data(struct proxy_health *h, const struct proxy_target *target, mono_t now)
+void proxy_health_forget(struct proxy_health *h, const struct proxy_target *target, mono_t now)
 {
 	const struct proxy_failure *known = proxy_health_find(h, target, now);
 
 	if (known)
 		h->failures[known - h->failures] = (struct proxy_failure){0};
+}
+
+void proxy_health_note_data(struct proxy_health *h, const struct proxy_target *target, mono_t now)
+{
+	proxy_health_forget(h, target, now);
 	h->has_worked = true;
 	h->worked_at = now;
 }

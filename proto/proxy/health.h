@@ -29,13 +29,15 @@ struct proxy_health {
 /* Records the end of a handshake, or PROXY_NO_DATA. Returns true if it is a failure that was not known yet. */
 bool proxy_health_note(
 	struct proxy_health *h, const struct proxy_target *target, const struct proxy_result *result, mono_t now);
-/* Records that data has arrived from the destination. */
+/* Forgets the failure for this destination, if there is one. */
+void proxy_health_forget(struct proxy_health *h, const struct proxy_target *target, mono_t now);
+/* Likewise, and records that a peer has sent data. */
 void proxy_health_note_data(struct proxy_health *h, const struct proxy_target *target, mono_t now);
 
 /* Returns the failure for this destination, or NULL. */
 const struct proxy_failure *proxy_health_find(
 	const struct proxy_health *h, const struct proxy_target *target, mono_t now);
-/* Returns the most specific failure since any destination last sent data, or NULL. */
+/* Returns the most specific failure since any peer last sent data, or NULL. */
 const struct proxy_failure *proxy_health_find_blocking(const struct proxy_health *h, mono_t now);
 
 #endif

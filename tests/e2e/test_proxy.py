@@ -40,7 +40,7 @@ CORRECT = ("write the correct USER:PASSWORD to the file that proxy.credentials_f
            "p2posctl node reload")
 ALLOW = ("allow %a in the proxy's rules, or let a member listen on a port that the proxy allows (usually 443), or list the "
          "host in proxy.except")
-CHECK = "check that p2posd runs at %a and that the proxy can reach it; if so, restart the proxy"
+CHECK = "check that the server at %a is up and that the proxy can reach it; if so, restart the proxy"
 ENABLE = "enable it: p2posctl config set dns.doh prefer; then restart: systemctl restart p2posd"
 
 
