@@ -126,7 +126,10 @@ static int connect_proxy(struct dialer *d, const struct tunnel_config *config, c
 	if (server->name[0] ? connect_name(d, address) : connect_ip(d, &server->ip))
 		return fail(d, P2P_ERR_UNREACHABLE, proxy_outcome_text(PROXY_DOWN));
 	problem = tunnel_open(d->fd, config, to, d->until);
-	return problem ? fail(d, P2P_ERR_UNREACHABLE, problem) : fail(d, 0, ""); /* an earlier address may have failed */
+	if (problem)
+		return fail(d, P2P_ERR_UNREACHABLE, problem);
+	d->err = 0; /* an earlier address of the proxy may have failed */
+	return 0;
 }
 
 static int connect_peer(struct dialer *d, const struct maddr *m, const char *address)

@@ -11,8 +11,8 @@ static void urls_are_parsed_and_normalised(void **state)
 	static const char *const good[][2] = {{"", ""}, {"http://proxy.test:3128/", "http://proxy.test:3128"},
 		{"socks5h://127.0.0.1:1080", "socks5://127.0.0.1:1080"}, {"socks5://[::1]:1", "socks5://[::1]:1"}};
 	static const char *const bad[] = {"proxy:3128", "https://proxy:3128", "http://proxy", "http://proxy:0",
-		"http://proxy:65536", "http://:1", "http://::1:1", "http://[proxy]:1", "http://a b:1", "http://p:1/path",
-		"http://user:hunter2@proxy:1", "user:hunter2@proxy", "http://user:hunter2"};
+		"http://proxy:65536", "http://:1", "http://::1:1", "http://[proxy]:1", "http://a b:1",
+		"http://p:1/path", "http://user:hunter2@proxy:1", "user:hunter2@proxy", "http://user:hunter2"};
 	struct proxy_settings s = {0};
 	char url[PROXY_URL_SIZE];
 
@@ -28,8 +28,8 @@ static void urls_are_parsed_and_normalised(void **state)
 static void exceptions_match_whole_labels_and_prefixes(void **state)
 {
 	static const char *const exceptions[] = {"corp.test", ".Lab.test", "10.64.0.0/10", "11.0.0.7", "fd00::/8"};
-	static const char *const direct[] = {"corp.test", "a.b.CORP.test.", "_dnsaddr.corp.test", "lab.test", "localhost",
-		"10.64.0.0", "10.127.255.255", "11.0.0.7", "fd12::1", "127.0.0.9", "::1"};
+	static const char *const direct[] = {"corp.test", "a.b.CORP.test.", "_dnsaddr.corp.test", "lab.test",
+		"localhost", "10.64.0.0", "10.127.255.255", "11.0.0.7", "fd12::1", "127.0.0.9", "::1"};
 	static const char *const proxied[] = {"xcorp.test", "corp.test.org", "test", "10.63.255.255", "10.128.0.0",
 		"11.0.0.8", "x.11.0.0.7", "fe00::1", "a40::1"};
 	static const char *const bad[] = {"", ".", "*", "*.test", "10.0.0", "10.0.0.0/33", "10.0.0.0/", "x.test:443"};
