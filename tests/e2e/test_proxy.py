@@ -71,7 +71,7 @@ class ClosedNetwork(unittest.TestCase):
         self.addCleanup(proc.wait)
         self.addCleanup(proc.kill)
 
-        def listens():
+        def listens() -> str:
             self.assertIsNone(proc.poll(), (self.dir / "gateway.log").read_text())
             return run(["ss", "-Hltn", f"sport = {port}"], netns=self.gateway).out
         wait_until(f"{argv[0]} listens", listens)
@@ -210,7 +210,7 @@ class Work(ClosedNetwork):
 
 class Failures(ClosedNetwork):
     def wait_for(self, node: Node, hint: str, symptom: str) -> str:
-        def explained():
+        def explained() -> str | bool:
             answer = node.ctl("explain", check=False)
             return symptom in answer.out.splitlines()[0] and said(hint, answer)
         return wait_until(f"explain names {symptom!r}", explained, pause=0.2)
