@@ -63,14 +63,17 @@ class Port:
                 f.data[54] in (SOLICITATION, ADVERTISEMENT)]
 
     def wait_rate(self, limit: int, seconds: int = 2):
-        """Waits for a time in which requests flow, at no more than `limit` a second."""
+        """Waits for a time in which requests flow, at no more than `limit` a second and without notes."""
         self.requests()
         self.frames.clear()
 
         def is_quiet() -> bool:
             times = [r.at for r in self.requests()]
-            return bool(times) and times[-1] - times[0] >= seconds and \
-                sum(t > times[-1] - seconds for t in times) <= limit * seconds
+            if not times or times[-1] - times[0] < seconds:
+                return False
+            since = times[-1] - seconds
+            has_notes = any(f.at > since and b"p2TB" in f.data for f in self.frames)
+            return not has_notes and sum(t > since for t in times) <= limit * seconds
         wait_until(f"at most {limit} requests a second are sent", is_quiet, pause=0.1)
 
 
@@ -106,7 +109,7 @@ class Servers(test_service_address.Case):
 
         for numbers in range(1), range(1, 16):
             start(numbers)
-            holder.wait_rate(3)
+            holder.wait_rate(2)
             standby.wait_rate(5)
         for end in signal.SIGSTOP, signal.SIGKILL:
             sender = next(r.target for r in reversed(standby.requests()) if (1, r.target) in supervisors)
@@ -161,6 +164,7 @@ class Servers(test_service_address.Case):
         wait_until("the series has ended", lambda: len(announcements()) >= 3, pause=0.1)
         times = announcements()
         self.assertGreater(min(times[1] - times[0], times[2] - times[1]), 0.9)
+        self.assertIn(OPTION_NOTE, {f.data[86] for f in multicasts(0) if len(f.data) > 86})
         self.assertIn("::", {f.ip(22, 16) for f in multicasts(0)})
         for server in (0, 1):
             self.assertEqual({f.ip(62, 16) for f in multicasts(server)}, {V6, GATEWAY6})

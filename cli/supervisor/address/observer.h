@@ -35,7 +35,7 @@ struct target {
 	mono_t held_until; /* set by the owner: no packet claims the address from then on */
 };
 
-enum { TURN_NOTE, TURN_TIEBREAKER, TURN_REFRESH_V4, TURN_REFRESH_V6, TURNS };
+enum { TURN_HOLDER, TURN_TIEBREAKER, TURN_REFRESH_V4, TURN_REFRESH_V6, TURNS };
 
 /* Only observer.c and its two clients, observer_checks.c and segment.c, change the fields. */
 struct observer {

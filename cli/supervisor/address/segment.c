@@ -16,7 +16,7 @@
 struct segment {
 	struct observer *observer;
 	struct target *tiebreaker;
-	bool is_note_sent;
+	bool has_begun_round;
 	char silence[RESOURCE_TEXT_SIZE];
 };
 
@@ -26,32 +26,28 @@ void segment_attach(struct segment *s, struct tiebreaker *t)
 	s->observer->budget.reserved = TIEBREAKER_PACKETS_MAX;
 }
 
-/* Returns false if the note has neither been sent nor been left to another supervisor. */
-static bool send_note(struct observer *o, const struct tiebreaker_decision *d, int64_t period_ms, mono_t now)
+/* An idle round carries no note. The turns pass between the services, so each note would come from a peer that had
+ * expired, and its receiver would answer with rounds of its own. The holder is then left with nothing to ask. */
+static bool ask_idly(struct observer *o, const struct tiebreaker_decision *d, int64_t period_ms)
 {
-	const struct turn_job job = {"leased", o->link.index, NULL, 0, period_ms};
 	const struct evidence *e = &o->noted->evidence;
-	bool is_holder = d->note.role == TIEBREAKER_LEASED;
-	uint8_t bytes[TIEBREAKER_NOTE_SIZE];
 
-	if (d->is_idle && is_holder && !turn_take(&o->turns[TURN_NOTE], &job, now))
+	if (d->note.role == TIEBREAKER_LEASED)
 		return true;
-	if (d->is_idle && !is_holder && observer_share_request(o, o->noted, ASK_OWNER, &o->turns[TURN_NOTE], period_ms)) {
-		if (evidence_is_answered(e, e->asked_at)) /* before this process woke */
-			tiebreaker_hear_owner(o->tiebreaker, e->owners.at[0], now);
-		return true;
-	}
-	tiebreaker_encode_note(&d->note, bytes);
-	return observer_ask(o, o->noted, ASK_OWNER, bytes);
+	if (!observer_share_request(o, o->noted, ASK_OWNER, &o->turns[TURN_HOLDER], period_ms))
+		return observer_ask(o, o->noted, ASK_OWNER, NULL);
+	if (evidence_is_answered(e, e->asked_at)) /* before this process woke */
+		tiebreaker_hear_owner(o->tiebreaker, e->owners.at[0], (mono_t){process_now()});
+	return true;
 }
 
-/* A reply from the tiebreaker moves the deadline, so it is not asked unless the last note has left. */
+/* A reply from the tiebreaker moves the deadline, so it is not asked if the last note could not be sent. */
 static void ask_tiebreaker(struct segment *s, bool is_idle, int64_t period_ms)
 {
 	struct observer *o = s->observer;
 	struct target *host = s->tiebreaker;
 
-	if (!s->is_note_sent)
+	if (!s->has_begun_round)
 		return;
 	if (!is_idle || !observer_share_request(o, host, ASK_HOST, &o->turns[TURN_TIEBREAKER], period_ms))
 		(void)observer_ask(o, host, ASK_HOST, NULL);
@@ -63,13 +59,15 @@ void segment_send_round(struct segment *s, const struct tiebreaker_decision *d)
 {
 	struct observer *o = s->observer;
 	int64_t round_ms = tiebreaker_round_ms(o->tiebreaker);
+	uint8_t note[TIEBREAKER_NOTE_SIZE];
 
 	if (d->kind == TIEBREAKER_ASK_AGAIN) {
 		ask_tiebreaker(s, d->is_idle, round_ms / RETRY_PARTS);
 		return;
 	}
 	tiebreaker_set_mac(o->tiebreaker, o->link.mac);
-	s->is_note_sent = send_note(o, d, round_ms, (mono_t){process_now()});
+	tiebreaker_encode_note(&d->note, note);
+	s->has_begun_round = d->is_idle ? ask_idly(o, d, round_ms) : observer_ask(o, o->noted, ASK_OWNER, note);
 	if (d->asks_tiebreaker)
 		ask_tiebreaker(s, d->is_idle, round_ms);
 }
