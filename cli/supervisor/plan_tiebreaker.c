@@ -58,8 +58,6 @@ static bool is_same_host(const char *multiaddress, const struct maddr_ip *ip)
 	struct maddr_ip host;
 	struct maddr a;
 
-	if (!multiaddress)
-		return false;
 	if (maddr_parse(bytes_str(multiaddress), &a) != 0)
 		return false;
 	if (maddr_to_ip(&a, &host) != 0)
@@ -70,16 +68,19 @@ static bool is_same_host(const char *multiaddress, const struct maddr_ip *ip)
 /* The address of the connection does not count, because it may be that of a gateway with NAT. */
 static bool has_address(struct cli *c, const struct view_member *m, const struct maddr_ip *ip)
 {
+	struct view_member_details details = {0};
+	struct view_error error;
 	json_t *reply = NULL;
-	const json_t *addresses;
+	const char *address;
 	char reason[32];
 	bool is_listed = false;
 
 	if (rpc_try(c, "member.get", json_pack("{s:s}", "peer", m->peer_id), DAEMON_MS, &reply, reason))
 		return false;
-	addresses = json_object_get(json_object_get(reply, "member"), "addresses");
-	for (size_t i = 0; i < json_array_size(addresses); i++)
-		is_listed |= is_same_host(json_string_value(json_array_get(addresses, i)), ip);
+	(void)view_decode_member_details(reply, &details, &error);
+	for (size_t i = 0; (address = view_find_member_address(&details, i)); i++)
+		is_listed |= is_same_host(address, ip);
+	view_member_details_deinit(&details);
 	json_decref(reply);
 	return is_listed;
 }

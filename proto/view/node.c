@@ -49,6 +49,11 @@ void view_member_details_deinit(struct view_member_details *d)
 	*d = (struct view_member_details){0};
 }
 
+const char *view_find_member_address(const struct view_member_details *d, size_t i)
+{
+	return json_string_value(json_array_get(json_object_get(json_object_get(d->json, "member"), "addresses"), i));
+}
+
 static struct view_members read_members(const struct view_reader *r)
 {
 	struct view_members list = {.count = view_read_count(r, "members", VIEW_REQUIRED)};

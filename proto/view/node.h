@@ -25,6 +25,8 @@ struct view_member_details {
 
 int view_decode_member_details(const json_t *reply, struct view_member_details *ret, struct view_error *ret_error);
 void view_member_details_deinit(struct view_member_details *d);
+/* Its multiaddress number `i`, from 0; NULL beyond the last. */
+const char *view_find_member_address(const struct view_member_details *d, size_t i);
 
 struct view_members {
 	json_t *json; /* a reference to the array, whose entries have the same order */
