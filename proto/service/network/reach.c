@@ -366,7 +366,7 @@ bool reach_step(struct reach *r, mono_t now)
 	return true;
 }
 
-void reach_send_round(struct reach *r, bool (*send)(void *arg, const char *address), void *arg)
+void reach_send_round(struct reach *r, bool (*probe)(void *arg, const char *address), void *arg)
 {
 	size_t count = r->asked_count + (r->role == REACH_STANDBY), first = r->first_probe;
 	bool is_complete = true;
@@ -377,7 +377,7 @@ void reach_send_round(struct reach *r, bool (*send)(void *arg, const char *addre
 		struct reach_host *h = i < r->asked_count ? &r->hosts[i] : &r->vip;
 
 		h->has_answer = false;
-		h->is_probed = send(arg, h == &r->vip ? NULL : h->address);
+		h->is_probed = probe(arg, h == &r->vip ? NULL : h->address);
 		if (is_complete && !h->is_probed)
 			r->first_probe = i;
 		is_complete &= h->is_probed;

@@ -98,8 +98,8 @@ void reach_set_neighbors(struct reach *r, const struct reach_host *hosts, size_t
 void reach_note_answer(struct reach *r, const char *address);
 /* Call it at reach_deadline(), after noting the answers. Returns true if a round begins. */
 bool reach_step(struct reach *r, mono_t now);
-/* Sends the probes of that round. `send` gets an address like reach_note_answer(), and returns false if it has not asked. */
-void reach_send_round(struct reach *r, bool (*send)(void *arg, const char *address), void *arg);
+/* Sends the probes of that round. `probe` gets an address like reach_note_answer(), and returns false if it has not asked. */
+void reach_send_round(struct reach *r, bool (*probe)(void *arg, const char *address), void *arg);
 mono_t reach_deadline(const struct reach *r);
 /* The interface has no carrier, which is handled elsewhere. Forgets all evidence. */
 void reach_cancel_round(struct reach *r, mono_t now);
