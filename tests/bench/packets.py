@@ -15,11 +15,23 @@ import subprocess
 import tempfile
 
 from failover import KEEPALIVED, P2POS, SERVERS, Contender, FailoverSite, print_header, print_row  # extends sys.path
-from failover_scale import start_services
+from failover_scale import count_addresses, start_keepalived
 from namespaces import open_socket
+from p2pos import P2POSCTL, wait_until
 
 PORT = 8082
 ROUND_TRIPS = 2000
+
+
+def start_holder(site: FailoverSite, addresses: list[str]) -> None:
+    """The term is long, so that the load of the measurement costs no lease."""
+    if site.contender.advert_s:
+        start_keepalived(site, 0, [[address] for address in addresses])
+    else:
+        for k, address in enumerate(addresses):
+            site.start_program(0, P2POSCTL, "--socket", site.cluster[0].socket, "service", "run", f"s{k}",
+                               f"--address={address}/16", "--term=10s")
+    wait_until("the first server has every address", lambda: count_addresses(site, 0) == len(addresses), pause=0.2)
 
 
 def measure_round_trip(program: pathlib.Path, client_netns: str, server_netns: str, address: str) -> float:
@@ -38,7 +50,7 @@ def measure_contender(program: pathlib.Path, contender: Contender, services: int
     addresses = [f"10.77.{128 + n // 250}.{1 + n % 250}" for n in range(services)]
     with contextlib.ExitStack() as stack:
         site = FailoverSite(stack, contender)
-        start_services(site, [[address] for address in addresses])
+        start_holder(site, addresses)
         names, hosts = site.net.names, site.net.hosts
         targets = [(names[SERVERS + 1], hosts[SERVERS + 1]), (names[0], addresses[0]), (names[0], hosts[0])]
         results = [[measure_round_trip(program, names[SERVERS], *target) for target in targets] for _ in range(rounds)]
