@@ -27,6 +27,7 @@ SECTIONS = re.compile(rf",? (?:sections? )?({NUMBER}(?:(?: to |, | and ){NUMBER}
 TITLE = re.compile(r',? "([A-Z][^"]*)"')
 DESIGN = re.compile(r" (D\d+(?:, D\d+)*)\b")
 ENTRY = re.compile(r"\b(R|FM|TA|G|P|N|B)-(\d{1,3})\b(?!-)")
+ROW = re.compile(r"^\| ([A-Z]{1,2}-?\d+(?:, [A-Z]{1,2}-?\d+)*) \|", re.MULTILINE)
 LINK = re.compile(r"\]\(([^)#\s]*)#([^)\s]+)\)")
 MANUAL = re.compile(r"\*(p2pos[a-z-]*)\*\((\d)\)")
 
@@ -48,7 +49,7 @@ class Cites:
     def __init__(self) -> None:
         self.pages = {p.stem: headings(p) for p in (ROOT / "docs").rglob("*.md")}
         self.entries = {entry for p in (ROOT / "docs").rglob("*.md")
-                        for entry in re.findall(r"^\| ([A-Z]{1,2}-?\d+) \|", p.read_text(), re.MULTILINE)}
+                        for cell in ROW.findall(p.read_text()) for entry in cell.split(", ")}
 
     def section(self, page: str, number: str) -> bool:
         return any(re.match(rf"{re.escape(number)}[. ]", h + " ") for h in self.pages[page])
