@@ -180,7 +180,8 @@ struct planner {
 };
 
 /* Both ends of the preferred network need not be in one subnet, and an interface may have several addresses. */
-static bool is_preferred(const struct planner *p, const struct network_address *local, const struct path_address *remote)
+static bool is_preferred(
+	const struct planner *p, const struct network_address *local, const struct path_address *remote)
 {
 	const struct path_offer *offer = p->peer->offer;
 
@@ -195,6 +196,16 @@ static bool is_preferred(const struct planner *p, const struct network_address *
 		if (offer->addresses[i].interface == remote->interface && offer->addresses[i].is_preferred)
 			return true;
 	return false;
+}
+
+/* An address in another subnet may be private to the peer, however well the local interface works. */
+static bool is_expected(const struct network_address *local, const struct path_address *remote)
+{
+	if (!remote)
+		return local->has_worked;
+	if (subnet_contains(&local->address, &remote->ip))
+		return local->has_worked || remote->has_worked;
+	return local->has_worked && remote->has_worked;
 }
 
 /* `remote` is NULL for an address that the peer has not offered, such as that of a NAT router. */
@@ -214,7 +225,7 @@ static void add_path(struct planner *p, const struct datagram_path *ends, const 
 	p->used_remote |= remote_bit;
 	p->plans[p->count++] = (struct path_plan){.ends = *ends,
 		.local = *local,
-		.is_expected = local->has_worked || (remote && remote->has_worked),
+		.is_expected = is_expected(local, remote),
 		.is_preferred = is_preferred(p, local, remote)};
 }
 

@@ -41,6 +41,7 @@ static bool is_redundant(const char *interfaces)
 struct scene {
 	const char *ours, *theirs;
 	struct network_policy policy, their_policy;
+	bool has_worked;        /* all our addresses */
 	const char *origin;     /* the remote end; NULL: their first address */
 	const char *sources[2]; /* of their first two addresses */
 };
@@ -54,6 +55,8 @@ static size_t plan(const struct scene *s, struct path_plan ret[PATHS_MAX])
 	struct network_peer peer = {.offer = &offer, .sources = sources};
 
 	(void)update(&ours, s->ours, &s->policy);
+	for (size_t i = 0; i < ours.count; i++)
+		ours.at[i].has_worked = s->has_worked;
 	(void)update(&theirs, s->theirs, &s->their_policy);
 	networks_describe(&theirs, &s->their_policy, &offer);
 	peer.origin.local = ours.at[0].address.ip;
@@ -97,7 +100,8 @@ static void paths_share_no_interface(void **state)
 	(void)state;
 	assert_int_equal(plan(&(struct scene){.ours = TWO, .theirs = TWO_FAR}, p), 2);
 	assert_string_equal(p[1].local.interface, "eth1");
-	assert_int_equal(plan(&(struct scene){.ours = TWO "\neth0 fd00::1/64", .theirs = TWO_FAR "\neth0 fd00::2/64"}, p), 2);
+	assert_int_equal(
+		plan(&(struct scene){.ours = TWO "\neth0 fd00::1/64", .theirs = TWO_FAR "\neth0 fd00::2/64"}, p), 2);
 	assert_int_equal(plan(&(struct scene){.ours = TWO, .theirs = "eth0 10.0.0.2/24\neth0 10.1.0.2/24"}, p), 1);
 	/* A private bridge with the same address on both hosts. */
 	assert_int_equal(plan(&(struct scene){.ours = TWO, .theirs = "eth0 10.0.0.2/24\nvm0 10.1.0.1/24"}, p), 1);
@@ -120,6 +124,19 @@ static void routed_networks_follow_the_routing_table(void **state)
 	s.origin = "192.168.9.7/32"; /* a NAT router */
 	assert_int_equal(plan(&s, p), 2);
 	assert_int_equal(p[0].ends.remote.ip[0], 192);
+}
+
+static void only_a_shared_subnet_is_expected_to_work_at_once(void **state)
+{
+	struct scene s = {.ours = TWO, .theirs = TWO_FAR, .sources = {NULL, "10.1.0.1/32"}};
+	struct path_plan p[PATHS_MAX];
+
+	(void)state;
+	assert_true(plan(&s, p) == 2 && !p[1].is_expected);
+	s.has_worked = true;
+	assert_true(plan(&s, p) == 2 && p[1].is_expected);
+	s.theirs = "eth0 10.0.0.2/24\nvm0 192.168.50.1/24";
+	assert_true(plan(&s, p) == 2 && !p[1].is_expected);
 }
 
 static void either_end_may_prefer_or_ignore_a_network(void **state)
@@ -206,6 +223,7 @@ int main(void)
 		cmocka_unit_test(one_interface_is_one_network),
 		cmocka_unit_test(paths_share_no_interface),
 		cmocka_unit_test(routed_networks_follow_the_routing_table),
+		cmocka_unit_test(only_a_shared_subnet_is_expected_to_work_at_once),
 		cmocka_unit_test(either_end_may_prefer_or_ignore_a_network),
 		cmocka_unit_test(a_network_that_has_worked_is_remembered),
 		cmocka_unit_test(an_offer_with_an_invalid_interface_is_refused),

@@ -64,7 +64,8 @@ static void start(struct rig *r, size_t count, size_t preferred)
 {
 	*r = (struct rig){.now = t0, .interval_ms = PATHS_INTERVAL_MS, .rtt_ms = {1, 1, 1, 1}};
 	for (size_t i = 0; i < count; i++)
-		r->plans[i] = (struct path_plan){.ends = {{4, {10, (uint8_t)i, 0, 1}, 1}, {4, {10, (uint8_t)i, 0, 2}, 1}},
+		r->plans[i] = (struct path_plan){
+			.ends = {{4, {10, (uint8_t)i, 0, 1}, 1}, {4, {10, (uint8_t)i, 0, 2}, 1}},
 			.is_preferred = i == preferred};
 	paths_init(&r->paths, t0);
 	paths_set(&r->paths, r->plans, count, &r->plans[0].ends, t0);
