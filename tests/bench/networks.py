@@ -4,7 +4,7 @@
     tests/bench/networks.py [--rounds N] [--clusters N]
 
 Each cluster has three servers and two switches. Server 1 holds a lease with a term of 1 s; Corosync has its default
-timers. In each round the switch in use stops forwarding for 3 s, and every cable keeps its carrier. A capture on
+timers. In each round the switch in use stops forwarding for 4 s, and every cable keeps its carrier. A capture on
 server 1's port of the other switch measures the time until payload has passed in both directions. The probes with which
 both programs check their links are not payload.
 """
@@ -28,7 +28,7 @@ from namespaces import open_socket  # noqa: E402
 from p2pos import P2POSCTL, Cluster, Net, run, wait_until  # noqa: E402
 
 SERVERS = 3
-OUTAGE_S = 3
+OUTAGE_S = 4
 PORTS = ("v", "w")  # the prefixes of the ports of each switch
 ETH_P_ALL = 3
 

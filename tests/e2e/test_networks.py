@@ -90,6 +90,8 @@ class Networks(unittest.TestCase):
         metrics = a.ctl("metrics").out
         self.assertIn(f'p2pos_network_paths_down{{network="{SECOND}"}} 1', metrics)
         self.assertIn(f'p2pos_network_paths_active{{network="{FIRST}"}} 1', metrics)
+        # assist.get also dials TCP, which would count as a simultaneous dial while the connection is new.
+        wait_until("the connection has settled", lambda: b.ask("node.status")["node"]["uptime_s"] >= 8)
         assisted = a.rpc("assist.get", peer=b.peer_id)
         self.assertEqual({p["address"].split("/")[2] for p in assisted["paths"]}, {b.host})
         self.assertEqual({p["network"]: p["state"] for p in assisted["networks"]}, get_states(a))
