@@ -411,7 +411,7 @@ static void announce_protocol(const struct path_drive *d)
 }
 
 void path_drive_configure(
-	struct path_drive *d, const struct listen_door *doors, size_t door_count, const struct network_policy *policy)
+	struct path_drive *d, const struct listen_door *sockets, size_t count, const struct network_policy *policy)
 {
 	struct subnet *ignored = xcalloc(policy->ignored_count + 1, sizeof(*ignored));
 	char was[SUBNET_TEXT_SIZE], is[SUBNET_TEXT_SIZE];
@@ -424,9 +424,9 @@ void path_drive_configure(
 	d->policy = *policy;
 	d->policy.ignored = ignored;
 	d->listener_count = 0;
-	for (size_t i = 0; i < door_count && d->listener_count < LISTEN_DOORS_MAX; i++)
-		if (doors[i].has_quic)
-			d->listeners[d->listener_count++] = doors[i].ip;
+	for (size_t i = 0; i < count && d->listener_count < LISTEN_DOORS_MAX; i++)
+		if (sockets[i].has_quic)
+			d->listeners[d->listener_count++] = sockets[i].ip;
 	(void)read_interfaces(d);
 	announce_protocol(d);
 	plan_all_paths(d); /* the policy or the routing table may have changed, too */

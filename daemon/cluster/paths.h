@@ -30,7 +30,7 @@ void path_drive_free(struct path_drive *d);
 
 /* Reads the interfaces again. The arguments are copied. */
 void path_drive_configure(
-	struct path_drive *d, const struct listen_door *doors, size_t door_count, const struct network_policy *policy);
+	struct path_drive *d, const struct listen_door *sockets, size_t count, const struct network_policy *policy);
 
 /* The peer on `conn` has listed its protocols, or has become a member. */
 void path_drive_note_conn(struct path_drive *d, uint64_t conn);

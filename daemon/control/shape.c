@@ -187,8 +187,8 @@ json_t *shape_network_paths(const struct control_node *n, uint64_t conn)
 		maddr_from_ip_quic(&p->plan.ends.remote, &remote);
 		json_array_append_new(list,
 			json_pack("{s:s, s:o, s:o, s:s, s:o, s:b, s:b, s:o}", "network", subnet_text(&network, text),
-				"interface", shape_text(p->plan.local.interface), "address", shape_addr(&remote), "state",
-				path_state_name(p->state), "since", shape_mono(n, p->since), "active",
+				"interface", shape_text(p->plan.local.interface), "address", shape_addr(&remote),
+				"state", path_state_name(p->state), "since", shape_mono(n, p->since), "active",
 				p == paths_get_active(paths), "preferred", p->plan.is_preferred, "rtt_ms",
 				p->state == PATH_UP ? shape_ms(p->rtt_ns) : json_null()));
 	}
@@ -202,7 +202,8 @@ json_t *shape_member(const struct control_node *n, const struct core_member *m)
 	bool connected = m->conn != 0 && n->swarm && swarm_get(n->swarm, m->conn, &conn);
 
 	(void)core_metadata(n->core, &m->peer, &card); /* it may have none */
-	return json_pack("{s:o, s:o, s:s, s:o, s:b, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "peer_id", member_id(m), "name",
+	return json_pack("{s:o, s:o, s:s, s:o, s:b, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o}",
+		"peer_id", member_id(m), "name",
 		m->self ? shape_text(n->name) : json_null(), "state", member_state(m), "drained_at",
 		shape_time(m->drained_at), "restarting",
 		m->is_restarting ? 1 : 0,

@@ -43,7 +43,7 @@ static bool put_members(struct cli *c, const json_t *members, const char *networ
 			continue;
 		if (count == 1)
 			(void)buf_printf(out, " %s to", state);
-		(void)buf_printf(out, "%s %s", count > 1 ? "," : "", out_who(c, member, "peer_id", who));
+		(void)buf_printf(out, "%s %s", count > 1 ? "," : "", out_first(c, member, "peer_id", who));
 	}
 	if (count > NAMES_SHOWN_MAX)
 		(void)buf_printf(out, " and %zu more", count - NAMES_SHOWN_MAX);

@@ -5,7 +5,8 @@
 
 static void add_alert(json_t *alerts, const char *type, json_t *take_text, json_t *take_since)
 {
-	json_array_append_new(alerts, json_pack("{s:s, s:o, s:o}", "type", type, "text", take_text, "since", take_since));
+	json_array_append_new(
+		alerts, json_pack("{s:s, s:o, s:o}", "type", type, "text", take_text, "since", take_since));
 }
 
 static json_t *describe_failure(const struct control_node *n, const struct network_summary *s)
@@ -33,7 +34,8 @@ void network_status_add_alerts(const struct control_node *n, json_t *alerts)
 
 	for (size_t i = 0; i < count; i++)
 		if (all[i].down > 0)
-			add_alert(alerts, "network_down", describe_failure(n, &all[i]), shape_mono(n, all[i].down_since));
+			add_alert(alerts, "network_down", describe_failure(n, &all[i]),
+				shape_mono(n, all[i].down_since));
 }
 
 void network_status_explain(const struct control_node *n, json_t *result)
@@ -46,7 +48,8 @@ void network_status_explain(const struct control_node *n, json_t *result)
 
 		if (all[i].down == 0)
 			continue;
-		remedy = json_sprintf("repair network %s; if it is retired, add it to net.ignore_networks on every server",
+		remedy = json_sprintf(
+			"repair network %s; if it is retired, add it to net.ignore_networks on every server",
 			all[i].name);
 		json_array_append_new(json_object_get(result, "notes"), describe_failure(n, &all[i]));
 		json_array_append(json_object_get(result, "remedies"), remedy);
