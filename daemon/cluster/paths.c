@@ -543,12 +543,14 @@ struct path_drive *path_drive_new(const struct path_drive_opts *opts)
 
 void path_drive_free(struct path_drive *d)
 {
+	struct session *s, *next;
+
 	if (!d)
 		return;
 	swarm_set_router(d->swarm, NULL);
 	loop_turn_end_cancel(&d->publish);
-	while (d->sessions)
-		free_session(d, d->sessions);
+	HASH_ITER(hh, d->sessions, s, next)
+		free_session(d, s);
 	free((void *)d->policy.ignored);
 	free(d);
 }

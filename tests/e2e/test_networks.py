@@ -5,30 +5,31 @@ import os
 import re
 import subprocess
 import unittest
+from collections.abc import Callable
 
-from p2pos import OLDER, P2POSCTL, Cluster, Net, needs_older, run, timed, wait_until
+from p2pos import OLDER, P2POSCTL, Cluster, Net, Node, needs_older, run, timed, wait_until
 
 FIRST, SECOND = "10.77.0.0/16", "10.78.0.0/16"
 COUNT_PROBES = "udp dport 4100 @th,64,56 0x00703270617468 counter"
 
 
-def list_paths(node):
+def list_paths(node: Node) -> list[dict]:
     return [path for member in node.ask("node.status")["members"] for path in member["paths"]]
 
 
-def get_states(node):
+def get_states(node: Node) -> dict[str, str]:
     return {path["network"]: path["state"] for path in list_paths(node)}
 
 
-def get_active(node):
+def get_active(node: Node) -> list[str]:
     return [path["network"] for path in list_paths(node) if path["active"]]
 
 
-def list_alerts(node):
+def list_alerts(node: Node) -> list[str]:
     return [a["text"] for a in node.ask("node.status")["alerts"] if a["type"] == "network_down"]
 
 
-def configure(node, **keys):
+def configure(node: Node, **keys: object) -> None:
     node.configure(net=keys)
     node.ctl("node", "reload")
 
@@ -40,7 +41,7 @@ class Networks(unittest.TestCase):
         self.addCleanup(self.stack.close)
         self.net = self.stack.enter_context(Net(2))
 
-    def form(self, listen=lambda i: ["4100"], older=False):
+    def form(self, listen: Callable[[int], list[str]] = lambda _: ["4100"], older: bool = False) -> Cluster:
         self.c = self.stack.enter_context(Cluster(2, hosts=self.net.hosts, netns=self.net.names)).form()
         for i, node in enumerate(self.c):
             node.configure(listen=listen(i))
@@ -53,13 +54,13 @@ class Networks(unittest.TestCase):
             [p["transport"] for p in n.ask("peer.list")["peers"]] == ["quic-v1"] for n in self.c))
         return self.c
 
-    def wait_states(self, states):
+    def wait_states(self, states: dict[str, str]) -> None:
         wait_until(f"the paths are {states}", lambda: all(get_states(n) == states for n in self.c))
 
-    def wait_active(self, network):
+    def wait_active(self, network: str) -> None:
         wait_until(f"{network} is in use", lambda: all(get_active(n) == [network] for n in self.c))
 
-    def hold_lease(self, node):
+    def hold_lease(self, node: Node) -> subprocess.Popen[bytes]:
         holder = subprocess.Popen([P2POSCTL, "--socket", node.socket, "lease", "run", "job", "--term", "1s", "--",
                                    "sh", "-c", "echo; exec sleep 600"], stdout=subprocess.PIPE)
         self.stack.enter_context(holder)
@@ -67,7 +68,7 @@ class Networks(unittest.TestCase):
         holder.stdout.readline()
         return holder
 
-    def count_connections(self, node):
+    def count_connections(self, node: Node) -> int:
         return sum(map(int, re.findall(r"^p2pos_connections_opened_total\S* (\d+)", node.ctl("metrics").out, re.M)))
 
     @timed
@@ -116,7 +117,7 @@ class Networks(unittest.TestCase):
         self.wait_states({})
         self.assertEqual(list_alerts(a) + list_alerts(b), [])
 
-    def add_bridge(self, netns, name, address):
+    def add_bridge(self, netns: str, name: str, address: str) -> None:
         run(["ip", "-b", "-"], netns=netns,
             stdin=f"link add {name} type bridge\naddr add {address} dev {name}\nlink set {name} up\n")
 

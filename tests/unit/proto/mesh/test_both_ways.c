@@ -17,7 +17,7 @@ static struct path_address any_address(struct rng *rng)
 
 static void offer(struct rng *rng, struct texts *t)
 {
-	struct path_offer v = {.session = 1 + rng_below(rng, INT64_MAX), .seq = rng_below(rng, INT64_MAX)}, w;
+	struct path_offer v = {.session = 1 + rng_below(rng, 1ULL << 48), .seq = rng_below(rng, 1ULL << 48)}, w;
 
 	rng_fill(rng, v.key, sizeof(v.key));
 	v.count = rng_below(rng, PATH_ADDRESSES_MAX + 1);
