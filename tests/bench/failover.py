@@ -45,6 +45,7 @@ OBSERVE_S = 5
 COST_S = 30
 LOSS_PERCENT = 10
 CHECK = ("--check", f"tcp://127.0.0.1:{PORT}")
+AS_KEEPALIVED = ("--check-interval", "1s", "--fall", "2")  # the settings of its vrrp_script
 IP_FREEBIND = 15
 RTMGRP_IPV4_IFADDR, RTM_NEWADDR = 0x10, 20
 
@@ -210,7 +211,7 @@ def measure_fault(contender: Contender, fault: str) -> tuple[float, float]:
     """The longest gap between replies and the time with two owners, in seconds."""
     with contextlib.ExitStack() as stack:
         site = FailoverSite(stack, contender)
-        site.start_failover(*CHECK)
+        site.start_failover(*CHECK, *AS_KEEPALIVED)
         client = Client(*site.net.names[SERVERS:])
         stack.callback(client.stop)
         wait_until("the client gets replies", lambda: client.replies)

@@ -3,12 +3,14 @@
 
     members.py       measures the time to form the cluster, the idle cost, and the time to detect a failure
     members.py 50    measures only this size
+    members.py loss  counts the live members of 5 that each declares dead at 30 % packet loss, in the same ten minutes
 
 All nodes start at once and join through the first. Traffic is measured at the interface, including the Ethernet, IP
 and UDP headers. Each round kills, freezes or disconnects a different member. A detection time is the median over the
 rounds of the time until the last other member has logged the failure. Serf (`apt install serf`) is skipped if it is
 missing or the host has too few cores. A full run takes an hour, and 200 members need two idle cores.
 """
+import concurrent.futures
 import os
 import pathlib
 import random
@@ -26,6 +28,7 @@ from p2pos import Cluster, Failed, Net, Node, wait_until  # noqa: E402
 SIZES = [5, 50, 200]
 ROUNDS = int(os.environ.get("ROUNDS", "5"))
 IDLE_S = 30
+LOSS_S = 600
 SERF_EACH_CORE = 50  # with 100 agents per core, each declares all others dead once a minute, and they never settle
 
 
@@ -33,7 +36,6 @@ class Ours:
     name = "p2posd"
     settle_s = 120  # a node sends extra requests just after it has joined
     rest_s = 10  # between two failures, because a series of them extends the timeouts
-    loss_s = 600
     gone = re.compile(r"action=member_offline .*?peer_id=(\w+)")
     back = re.compile(r"action=member_online .*?peer_id=(\w+)")
 
@@ -59,7 +61,6 @@ class Ours:
 class Serf(Ours):
     name = "Serf"
     settle_s, rest_s = 30, 2
-    loss_s = 60  # it has false positives within a minute
     gone = re.compile(r"EventMemberFailed: (\w+)")
     back = re.compile(r"EventMemberJoin: (\w+)")
 
@@ -143,16 +144,22 @@ def measure_detection(program: Ours, net: Net, victim: Node, how: str) -> float:
     return took
 
 
+def start_all(program: Ours) -> float:
+    """Returns the seconds until every node has a majority."""
+    nodes = list(program.cluster)
+    program.prepare()
+    began = time.monotonic()
+    for node in nodes[1:]:
+        program.start(node)
+    for node in nodes:
+        wait_until(f"{node.name} has a majority", lambda node=node: program.has_majority(node), 300, 0.1)
+    return time.monotonic() - began
+
+
 def measure(kind: type[Ours], net: Net) -> dict[str, float]:
     with Cluster(len(net.hosts), hosts=net.hosts, netns=net.names) as cluster:
         program, nodes = kind(cluster), list(cluster)
-        program.prepare()
-        began = time.monotonic()
-        for node in nodes[1:]:
-            program.start(node)
-        for node in nodes:
-            wait_until(f"{node.name} has a majority", lambda node=node: program.has_majority(node), 300, 0.1)
-        figures = {"all have a majority after, s": time.monotonic() - began}
+        figures = {"all have a majority after, s": start_all(program)}
         time.sleep(program.settle_s)
         figures |= idle(nodes)
         deaths = 0
@@ -162,22 +169,39 @@ def measure(kind: type[Ours], net: Net) -> dict[str, float]:
                 took.append(measure_detection(program, net, nodes[1 + deaths % (len(nodes) - 1)], how))
                 deaths += 1
             figures[f"{how}: known to all after, s"] = statistics.median(took)
-        time.sleep(IDLE_S)
-        nodes = [n for n in nodes if n.running]
-        logs = Logs(program, nodes)
-        net.loss(30)
-        time.sleep(program.loss_s)
-        figures["30 % loss: duration, s"] = program.loss_s
-        figures["30 % loss: members missed"] = len({who for node in nodes for who in logs.offline_peers(node)})
         for node in nodes:
             node.kill()
         net.heal()
     return figures
 
 
+def count_false_positives(kind: type[Ours]) -> int:
+    with Net(SIZES[0]) as net, Cluster(len(net.hosts), hosts=net.hosts, netns=net.names) as cluster:
+        program, nodes = kind(cluster), list(cluster)
+        start_all(program)
+        time.sleep(IDLE_S)
+        logs = Logs(program, nodes)
+        net.loss(30)
+        time.sleep(LOSS_S)
+        count = len({who for node in nodes for who in logs.offline_peers(node)})
+        for node in nodes:
+            node.kill()
+        return count
+
+
+def compare_loss() -> None:
+    kinds = [Ours, Serf] if shutil.which("serf") else [Ours]
+    with concurrent.futures.ProcessPoolExecutor(len(kinds)) as pool:
+        for kind, count in zip(kinds, pool.map(count_false_positives, kinds)):
+            print(f"{kind.name}: {count} of {SIZES[0]} live members declared dead in {LOSS_S} s")
+
+
 def main() -> None:
     if os.geteuid() != 0:
         print("members.py is left out: its machines need root")
+        return
+    if sys.argv[1:] == ["loss"]:
+        compare_loss()
         return
     for size in [int(a) for a in sys.argv[1:]] or SIZES:
         kinds = [Ours, Serf] if shutil.which("serf") and size <= SERF_EACH_CORE * (os.cpu_count() or 1) else [Ours]

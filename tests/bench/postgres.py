@@ -69,10 +69,10 @@ class Contender:
         wait_until("the standbys replay", lambda: len(self.query(primary, sql)) >= SERVERS - 1, PATIENCE_S, 0.2)
 
 
-def start_p2pos(stack: contextlib.ExitStack, net: Net, disk: pathlib.Path | None) -> Contender:
+def start_p2pos(stack: contextlib.ExitStack, net: Net, disk: pathlib.Path | None, options: tuple[str, ...]) -> Contender:
     address = f"{net.hosts[0].rpartition('.')[0]}.200"
     settings = "".join(f"{key} = '{value}'\n" for key, value in (SETTINGS | {"listen_addresses": "*"}).items())
-    site = start_site(stack, net, ("--address", f"{address}/24"), settings, [disk] if disk else [])
+    site = start_site(stack, net, ("--address", f"{address}/24", *options), settings, [disk] if disk else [])
 
     def move(old: int, new: int) -> None:
         wait_until("the standbys are ready", lambda: site.read_view(site.copies[old])["standbys"] == SERVERS - 1, pause=0.2)
@@ -196,7 +196,8 @@ def measure_case(case: str, args: argparse.Namespace, name: str) -> list[float]:
     with contextlib.ExitStack() as stack:
         net = stack.enter_context(Net(SERVERS))
         disk = make_disk(stack) if case == "hung-disk" else None
-        c = (start_patroni if name == "Patroni" else start_p2pos)(stack, net, disk)
+        options = ("--term", args.term)
+        c = start_patroni(stack, net, disk) if name == "Patroni" else start_p2pos(stack, net, disk, options)
         if not case.startswith("move"):
             return [measure_fault(stack, c, case, disk, args)]
         writers = start_writers(stack, c.sockets)
@@ -270,7 +271,7 @@ def main() -> int:
     parser.add_argument("--seed", type=int, default=random.randrange(10**6))
     parser.add_argument("--rounds", type=int, default=5)
     parser.add_argument("--count", type=int, default=100)
-    parser.add_argument("--term", default="10s")
+    parser.add_argument("--term", default="10s", help="of p2pos; the ttl of Patroni is 30s")
     args = parser.parse_args()
     is_safe = True
     if args.mode == "compare":
