@@ -193,6 +193,8 @@ static void on_marked(void *arg, const struct msgdb_result *a)
 	w->result.may_have_arrived |= a->rows[0].tries > 0;
 	if (!messenger_is_peer_full(m, &w->result.to))
 		w->result.may_have_arrived |= (a->rows[0].sent & MSGDB_SENT_DIRECTLY) != 0;
+	/* One mailbox node that deletes its copy does not prove that another has not forwarded its own. */
+	w->result.may_have_arrived |= (a->rows[0].sent & MSGDB_SENT_TO_MAILBOX_AGAIN) != 0;
 	w->was_held = a->rows[0].state == MSGDB_HELD || (a->rows[0].sent & MSGDB_SENT_TO_MAILBOX);
 	w->is_unqueued = true;
 	if (!w->is_copy) {

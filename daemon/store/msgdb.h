@@ -41,7 +41,11 @@ const char *msgdb_state_name(enum msgdb_state s);
 
 /* The routes by which a message may have left this node, as bits. They are stored before it is sent, because after a
  * crash a missing acknowledgement proves nothing. */
-enum msgdb_route { MSGDB_SENT_DIRECTLY = 1, MSGDB_SENT_TO_MAILBOX = 2 };
+enum msgdb_route {
+	MSGDB_SENT_DIRECTLY = 1,
+	MSGDB_SENT_TO_MAILBOX = 2,
+	MSGDB_SENT_TO_MAILBOX_AGAIN = 4, /* so more than one mailbox node may have a copy */
+};
 /* Returns true if the routes of `m` are stored: it is a command, or a mailbox copy that may contain one. */
 bool msgdb_tracks_sending(const struct message *m);
 

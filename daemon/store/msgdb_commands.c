@@ -215,14 +215,16 @@ int msgdb_mark_sent(struct msgdb_conn *db, struct msgdb_job *j, enum msgdb_route
 
 	for (size_t i = 0; i < j->result.count && rc == SQLITE_OK; i++) {
 		sqlite3_stmt *st = msgdb_get_statement(db, MSGDB_SQL_MARK_SENT);
+		const bool is_again = (j->rows[i].sent & route) == MSGDB_SENT_TO_MAILBOX;
+		const enum msgdb_route bit = is_again ? MSGDB_SENT_TO_MAILBOX_AGAIN : route;
 		struct message m;
 
-		if (j->rows[i].sent & route)
+		if (j->rows[i].sent & bit)
 			continue;
 		if (message_parse(j->rows[i].raw, &m) || !msgdb_tracks_sending(&m))
 			continue;
 		(void)sqlite3_bind_int64(st, 1, j->rows[i].number);
-		(void)sqlite3_bind_int(st, 2, (int)route);
+		(void)sqlite3_bind_int(st, 2, (int)bit);
 		rc = msgdb_execute(st);
 	}
 	return rc;

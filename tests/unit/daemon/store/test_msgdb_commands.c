@@ -223,6 +223,19 @@ static void a_full_queue_drops_the_report_but_not_the_result(void **state)
 	assert_int_equal(get_row(1).command.state, COMMAND_DONE);
 }
 
+static void the_sender_notes_that_a_second_mailbox_node_may_have_a_copy(void **state)
+{
+	const struct msgdb_query for_mailbox = {.what = MSGDB_FIND_OWN, .peer = bob, .now_ms = NOW_MS};
+
+	(void)state;
+	assert_ok(put(1, true, &bob, "job"));
+	ask(for_mailbox);
+	assert_int_equal(get_row(1).sent, MSGDB_SENT_TO_MAILBOX);
+	ask(for_mailbox);
+	restart();
+	assert_int_equal(get_row(1).sent, MSGDB_SENT_TO_MAILBOX | MSGDB_SENT_TO_MAILBOX_AGAIN);
+}
+
 static void the_sender_stores_the_route_before_sending_and_the_reported_state(void **state)
 {
 	const struct message_id id = id_of(1);
@@ -298,6 +311,7 @@ int main(void)
 		TEST(random_events_and_kills_keep_every_promise),
 		TEST(only_the_sender_withdraws_and_only_a_command),
 		TEST(a_full_queue_drops_the_report_but_not_the_result),
+		TEST(the_sender_notes_that_a_second_mailbox_node_may_have_a_copy),
 		TEST(the_sender_stores_the_route_before_sending_and_the_reported_state),
 		TEST(a_finished_command_is_not_sent_again_to_a_recipient_that_lost_it),
 		TEST(commands_of_an_earlier_release_get_a_state),
