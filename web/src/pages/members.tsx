@@ -32,7 +32,7 @@ function PathList({ paths }: { paths: NonNullable<Member['paths']> }): JSX.Eleme
 	return <>{paths.map((p) => {
 		const state = w.pathStates[p.state === 'up' && p.active ? 'active' : p.state];
 		const notes = [p.interface, p.preferred && w.preferredPath, p.rtt_ms !== null && `${ms(p.rtt_ms)} ms`].filter(Boolean);
-		return <div key={p.address}><code>{p.network}</code> {p.state === 'down' ? <b>{state}</b> : state} <span class="soft">({notes.join(', ')})</span></div>;
+		return <span key={p.address}><code>{p.network}</code> {p.state === 'down' ? <b>{state}</b> : state} <span class="soft">({notes.join(', ')})</span><br /></span>;
 	})}</>;
 }
 
