@@ -146,8 +146,8 @@ class Case(unittest.TestCase):
         self.ip(server, f"address replace {V6}/128 dev eth0 valid_lft 600 preferred_lft 0 nodad")
 
     def remove_leftovers(self, server: int):
-        for address in (V4, V6):
-            self.ip(server, f"address flush to {address}")
+        for address in (V4, V6):  # this fails if a supervisor still restores it; that one removes it when it ends
+            run(["ip", "-n", self.net.names[server], "address", "flush", "to", address], check=False)
         self.nft(server, "flush ruleset")
 
     def freeze(self, process: Process):
