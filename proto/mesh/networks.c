@@ -139,9 +139,10 @@ void networks_save(const struct networks *n, struct buf *out)
 /* Removes the text up to `separator` from `rest`, and returns it. */
 static struct bytes take_until(struct bytes *rest, char separator)
 {
-	const uint8_t *end = rest->len ? memchr(rest->at, separator, rest->len) : NULL;
-	struct bytes head = bytes_head(*rest, end ? (size_t)(end - rest->at) : rest->len);
+	struct bytes head = bytes_head(*rest, 0);
 
+	while (head.len < rest->len && rest->at[head.len] != (uint8_t)separator)
+		head.len++;
 	*rest = bytes_from(*rest, head.len + 1);
 	return head;
 }
