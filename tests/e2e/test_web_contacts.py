@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Contacts and bootstrap entries on the page of `p2posctl web`. Two people use two browser contexts."""
 import os
+import typing
 import unittest
 
 from advice import Desk
@@ -24,7 +25,7 @@ class Person(Browser):
             await tab.goto(address);
             await tab.click('nav a:has-text("Contacts")')""", name=name, address=web.address)
 
-    def js(self, code: str, **values: object):
+    def js(self, code: str, **values: object) -> typing.Any:
         return super().js(f"page = globalThis.{self.name}; {code}", **values)
 
     def click(self, selector: str) -> None:
