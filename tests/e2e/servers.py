@@ -59,6 +59,7 @@ case $1 in
   stop | disable) stop ;;
   restart) stop; start ;;
   reload) p2posctl node reload ;;
+  daemon-reload) ;;
   *) echo "systemctl: $1 is not needed here" >&2; exit 64 ;;
 esac
 """

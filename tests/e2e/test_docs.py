@@ -144,6 +144,16 @@ def one_asks_to_join(site: Site) -> None:
     site.wait("web1", "p2posctl member pending --field pending.0.peer_id")
 
 
+def one_has_founded(site: Site) -> None:
+    site.joined = site.form("demo", 1)
+
+
+def may_bind_low_ports(site: Site) -> None:
+    """These servers have no systemd. test_proxy.py runs the same commands with the drop-in."""
+    site.form("demo", 3)
+    site["web1"].do("echo 0 >/proc/sys/net/ipv4/ip_unprivileged_port_start")
+
+
 def two_were_killed(site: Site) -> None:
     site.form("demo", 3)
     for name in ("web2", "web3"):
@@ -309,6 +319,8 @@ STAGES: dict[tuple[str, str], Callable[[Site], None]] = {
     ("migrate.md", "All at once"): three_go_nodes,
     ("migrate.md", "One server at a time"): one_go_node,
     ("monitoring.md", "Prometheus"): collects_metrics,
+    ("proxy.md", "Configure the proxy"): one_has_founded,
+    ("proxy.md", "Let a member listen on port 443"): may_bind_low_ports,
     ("services.md", "Add a service"): on_the_example_subnet,
     ("services.md", "Change a service"): a_service_is_defined,
     ("services.md", "Move, stop, pause and remove"): a_service_runs,
