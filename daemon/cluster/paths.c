@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "daemon/cluster/paths.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <uthash.h>
 
@@ -328,6 +329,7 @@ static void free_session(struct path_drive *d, struct session *s)
 		ask_cancel(s->ask);
 	loop_timer_stop(d->loop, &s->timer);
 	loop_timer_stop(d->loop, &s->offer_timer);
+	assert(d->sessions && (s == d->sessions) == !s->hh.prev); /* the static analyzer cannot derive this */
 	HASH_DEL(d->sessions, s);
 	free(s);
 }
