@@ -203,8 +203,11 @@ static void on_prepare(uv_prepare_t *p)
 int loop_new(struct loop **ret)
 {
 	struct loop *l = xcalloc(1, sizeof(*l));
-	int err = uv_loop_init(&l->uv);
+	int err;
 
+	/* libuv calls abort() after some failed allocations. With ours, the process exits with a message and a code. */
+	(void)uv_replace_allocator(xmalloc, xrealloc, xcalloc, free);
+	err = uv_loop_init(&l->uv);
 	if (err) {
 		free(l);
 		return io_error(err);
