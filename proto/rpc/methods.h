@@ -118,7 +118,7 @@
 		 P(expect_hash, TEXT, MAY, "fail unless the current snapshot has this hash")),     \
 		(E(UNCONFIGURED) E(NO_QUORUM) E(ADMIN_PROOF_INVALID) E(SNAPSHOT_STALE)             \
 		 E(SNAPSHOT_REJECTED) E(WOULD_LOCK_OUT) E(LEASES_AT_RISK) E(UNCONFIRMED) E(STORAGE))) \
-	X(MEMBER_CONFIRM, "member.confirm", ADMIN, "Have a quorum confirm that this node's snapshot is in force", \
+	X(MEMBER_CONFIRM, "member.confirm", ADMIN, "Have a quorum confirm that this node's snapshot is current", \
 		(P(expect_hash, TEXT, MAY, "fail unless the current snapshot has this hash")),     \
 		(E(UNCONFIGURED) E(SNAPSHOT_STALE) E(UNCONFIRMED)))                                \
 	X(MEMBER_VERIFY, "member.verify", READER, "Check whether a snapshot would be accepted, without applying it", \

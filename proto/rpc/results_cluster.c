@@ -211,7 +211,7 @@ TYPE(Publication, "")
 	FIELD(changed, bool, "false if the snapshot is already current; nothing is pushed then")
 	FIELD(applied, bool, "this node has committed the snapshot to disk")
 	FIELD(confirmed, bool,
-		"the change is [in force](../guides/membership.md#concurrent-changes); false only with `force`, or "
+		"a quorum has [confirmed](../guides/membership.md#concurrent-changes) it; false only with `force`, or "
 		"where changes cannot be ordered")
 	FIELD(unconfirmed_because, text|null, "")
 	FIELD(snapshot, SnapshotInfo, "")

@@ -655,7 +655,7 @@ export interface Publication {
 	changed: boolean;
 	/** this node has committed the snapshot to disk */
 	applied: boolean;
-	/** the change is in force; false only with `force`, or where changes cannot be ordered */
+	/** a quorum has confirmed it; false only with `force`, or where changes cannot be ordered */
 	confirmed: boolean;
 	unconfirmed_because: string | null;
 	snapshot: SnapshotInfo;
