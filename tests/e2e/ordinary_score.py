@@ -86,6 +86,8 @@ class Observer:
             before = self.true.get("", set()) | self.true.get(node.name, set())
         words = read_findings(node)
         with self.lock:
+            if node not in self.nodes:  # it was taken out during this round, and its findings are no longer allowed
+                return words
             wrong = words - before - self.true.get("", set()) - self.true.get(node.name, set())
             for word in wrong:
                 at = f"{time.monotonic() - self.began:.0f} s"
