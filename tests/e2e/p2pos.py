@@ -67,10 +67,10 @@ def needs_older(test):
     return unittest.skipUnless(OLDER, "needs the build of an earlier release (P2POS_OLDER)")(test)
 
 
-def skip_unless_older_has_tiebreaker() -> None:
-    """Release 20261228-0000 added it, with the detection of a dead link and the fence that packets renew."""
-    if "--tiebreaker" not in run([f"{OLDER}/p2posctl", "help", "--reference"]).out:
-        raise unittest.SkipTest("needs release 20261228-0000 or later")
+def skip_unless_older_has(feature: str) -> None:
+    """`feature` is a command or option that came in the same release as what the test needs."""
+    if feature not in run([f"{OLDER}/p2posctl", "help", "--reference"]).out:
+        raise unittest.SkipTest(f"needs a release with {feature}")
 
 
 def timed(test):

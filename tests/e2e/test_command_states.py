@@ -10,7 +10,7 @@ import subprocess
 import unittest
 
 import test_handlers
-from p2pos import OLDER, ROOT, Cluster, Line, Node, needs_older, run, wait_until
+from p2pos import OLDER, ROOT, Cluster, Line, Node, needs_older, run, skip_unless_older_has, wait_until
 from test_file import wait_identified
 from test_previous_release import restart_as_older
 
@@ -201,6 +201,7 @@ class Shell(Base):
 @needs_older
 class Mixed(Base):
     def test_either_side_and_the_watcher_may_be_older(self) -> None:
+        skip_unless_older_has("--attempts")
         a, b = self.cluster
         log = b.dir / "runs"
         waiting, withdrawn = self.send("mixed", "waiting"), self.send("mixed", "withdrawn")

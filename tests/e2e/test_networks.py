@@ -7,7 +7,7 @@ import subprocess
 import unittest
 from collections.abc import Callable
 
-from p2pos import OLDER, P2POSCTL, Cluster, Net, Node, needs_older, run, timed, wait_until
+from p2pos import OLDER, P2POSCTL, Cluster, Net, Node, needs_older, run, skip_unless_older_has, timed, wait_until
 
 FIRST, SECOND = "10.77.0.0/16", "10.78.0.0/16"
 COUNT_PROBES = "udp dport 4100 @th,64,56 0x00703270617468 counter"
@@ -145,6 +145,7 @@ class Networks(unittest.TestCase):
 
     @needs_older
     def test_an_older_member_is_left_alone(self):
+        skip_unless_older_has("service run")  # and a term of 1s
         self.net.second()
         for name in self.net.names:
             self.net.rules(name, COUNT_PROBES)

@@ -6,7 +6,7 @@ import unittest
 
 import test_service_address
 from namespaces import open_socket
-from p2pos import OLDER, PATIENCE, needs_older, run, skip_unless_older_has_tiebreaker, wait_until
+from p2pos import OLDER, PATIENCE, needs_older, run, skip_unless_older_has, wait_until
 from test_lease_voters import wait_voters
 from test_service_address import CIDR, LONG_TERM, V4, V6
 
@@ -59,7 +59,7 @@ class CutOff(test_service_address.Case):
 
     @needs_older
     def test_the_address_moves_from_an_earlier_release_and_to_it(self):
-        skip_unless_older_has_tiebreaker()
+        skip_unless_older_has("--tiebreaker")
         self.set_gateway("10.77.0.3")
         self.supervise(0, "--address", CIDR[V4], *LONG_TERM, through=["sh", "-c", 'shift; exec "$0" "$@"', f"{OLDER}/p2posctl"])
         self.wait_served(0, [V4])

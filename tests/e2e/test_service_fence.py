@@ -10,7 +10,7 @@ from collections.abc import Iterator
 
 import test_service_address
 from namespaces import open_socket
-from p2pos import OLDER, P2POSCTL, needs_older, run, skip_unless_older_has_tiebreaker, timed, wait_until
+from p2pos import OLDER, P2POSCTL, needs_older, run, skip_unless_older_has, timed, wait_until
 from sites import Process
 from test_service_address import BOTH, FENCE_BLOCK, LONG_TERM, SHORT_TERM, V4, V6, V6_IN_SET
 
@@ -178,7 +178,7 @@ class Fence(Case):
 @needs_older
 class TwoReleases(Case):
     def test_supervisors_of_two_releases_share_a_server(self):
-        skip_unless_older_has_tiebreaker()
+        skip_unless_older_has("--tiebreaker")
         older = f"{OLDER}/p2posctl"
         old = self.start_other(OTHERS[0], program=older)
         new = self.start(*LONG_TERM)
