@@ -17,7 +17,20 @@ import unittest
 import sites
 from advice import heeded, runs
 from namespaces import Prober, mac_of, open_socket
-from p2pos import OLDER, P2POSCTL, PATIENCE, Answer, Cluster, Line, Net, needs_older, run, timed, wait_until
+from p2pos import (
+    OLDER,
+    P2POSCTL,
+    PATIENCE,
+    Answer,
+    Cluster,
+    Line,
+    Net,
+    needs_older,
+    run,
+    skip_unless_older_has,
+    timed,
+    wait_until,
+)
 from sites import Server
 from test_lease_voters import wait_voters
 from test_previous_release import OLDER_RUNNER
@@ -305,9 +318,8 @@ class Upgrade(Pair):
             self.wait_view(server, state="running", level="ok", holder=holder.node.peer_id)
 
     def test_a_pair_is_upgraded_one_server_at_a_time_with_its_address_in_service(self):
+        skip_unless_older_has("--tiebreaker")
         self.program, current = f"{OLDER}/p2posctl", self.a.node.runner
-        if "--tiebreaker" not in run([self.program, "help", "service", "run"]).out:
-            self.skipTest("the earlier release has no tiebreaker")
         for server in (self.a, self.b):
             self.restart_daemon(server, OLDER_RUNNER)
         self.start_pair()
