@@ -66,7 +66,7 @@ struct paths {
 	uint64_t stamp;              /* of the last round: nanoseconds since `born`, plus 1 */
 	mono_t born, round_at;
 	mono_t urgent_at;            /* the earliest time of the next urgent round */
-	mono_t decide_at;            /* the active path must answer by then; MONO_NEVER: it is not in doubt */
+	mono_t decide_at;            /* traffic moves unless the active path answers by then; or MONO_NEVER */
 };
 
 void paths_init(struct paths *ps, mono_t now);
