@@ -7,10 +7,7 @@ patience=${P2POS_PATIENCE:-60}
 
 # Once a run: the directory that --offline takes, without the libraries, which are here.
 make_material() {
-  [ "$(id -u)" -eq 0 ] || {
-    echo "these tests need root" >&2
-    return 1
-  }
+  "$repo/tests/lib/abilities" mounts netns users containers >&2 || return 1
   local new=$BATS_FILE_TMPDIR/material tree=$BATS_FILE_TMPDIR/tree
   [ ! -d "$BATS_SUITE_TMPDIR/material" ] || return 0
   "$repo/packaging/offline.sh" --build "${P2POS_BUILD:-build}" --no-packages "$new" >/dev/null

@@ -24,6 +24,7 @@ import tempfile
 import time
 from datetime import datetime, timedelta, timezone
 
+from abilities import explain_missing
 from p2pos import (PATIENCE, Cluster, Failed, Line, Net, Node, ctl, fault_library, free_port, join_string, run,
                    strangers, wait_until)
 from side_by_side import run_all
@@ -428,7 +429,7 @@ def main(names):
 
 
 if __name__ == "__main__":
-    if os.geteuid() != 0:
-        sys.exit("explain_score.py: network namespaces and file systems need root")
+    if reason := explain_missing("netns", "mounts"):
+        sys.exit(f"explain_score.py {reason}")
     score, of = main(sys.argv[1:])
     sys.exit(0 if score >= min(WANTED, of) else 1)

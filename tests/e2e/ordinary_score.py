@@ -9,7 +9,6 @@ During a situation, every node is polled for the findings of `explain` and the a
 (`w.expect_quiet`). From then on, every node must stop reporting findings. Needs root for network namespaces.
 """
 import contextlib
-import os
 import shutil
 import sys
 import threading
@@ -18,6 +17,7 @@ from collections.abc import Callable
 from types import TracebackType
 from typing import Any
 
+from abilities import explain_missing
 from explain_score import hosts
 from p2pos import (
     Cluster,
@@ -543,7 +543,7 @@ def main(names: list[str]) -> tuple[int, int]:
 
 
 if __name__ == "__main__":
-    if os.geteuid() != 0:
-        sys.exit("ordinary_score.py: network namespaces need root")
+    if reason := explain_missing("netns"):
+        sys.exit(f"ordinary_score.py {reason}")
     score, of = main(sys.argv[1:])
     sys.exit(0 if score >= min(WANTED, of) else 1)

@@ -27,6 +27,7 @@ import time
 import unittest
 
 import replies
+from abilities import require
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 BUILD = pathlib.Path(os.environ.get("P2POS_BUILD", ROOT / "build"))
@@ -177,8 +178,8 @@ class Answer:
 
 def run(argv, netns=None, stdin=None, env=None, check=True, patience=None):
     argv = [str(a) for a in argv]
-    if argv[:3] == ["ip", "netns", "add"] and os.geteuid() != 0:
-        raise unittest.SkipTest("network namespaces need root")
+    if argv[:3] == ["ip", "netns", "add"]:
+        require("netns")
     if netns:
         argv = ["ip", "netns", "exec", netns, *argv]
     done = subprocess.run(argv, input=stdin, capture_output=True, text=True, check=False,

@@ -20,6 +20,7 @@ sys.path += [str(HERE.parent / "lib"), str(HERE.parent / "faults")]
 
 import junit
 import schedule
+from abilities import probe_once
 from p2pos import build_fault_library
 
 
@@ -142,6 +143,7 @@ def main():
     is_parallel = args.parallel or not args.names
     if is_parallel:
         build_fault_library()
+    probe_once()
     env = dict(os.environ)  # before a test file can change it
     excluded = {test.id() for test in load_tests_named(args.without)}
     tests = [test for test in load_tests_named(args.names or ["@e2e"]) if test.id() not in excluded]

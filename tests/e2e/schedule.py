@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Runs test classes in parallel: each in its own process and, as root, in its own network namespace.
+"""Runs test classes in parallel: each in its own process and, where that is permitted, in its own network namespace.
 
 Some tests only wait and others compute, so no fixed number of processes suits them all. The next class starts when the
 CPUs have room for it.
@@ -15,6 +15,7 @@ import time
 import typing
 
 import junit
+from abilities import isolate
 
 CPUS = os.sched_getaffinity(0)
 SAMPLE_S = 0.25
@@ -65,11 +66,10 @@ class Job:
     cpu_s: float = 0  # includes every process that the job has waited for
 
     def start(self, limits: Limits) -> None:
-        isolate = ["unshare", "-n", "sh", "-c", 'ip link set lo up && exec "$@"', "-"] if os.geteuid() == 0 else []
         self.output = tempfile.TemporaryFile("a+", errors="replace")
         self.began = time.monotonic()
         self.process = subprocess.Popen(
-            [*isolate, sys.executable, str(pathlib.Path(__file__).with_name("run.py")), *self.tests],
+            isolate([sys.executable, str(pathlib.Path(__file__).with_name("run.py")), *self.tests]),
             stdin=subprocess.DEVNULL, stdout=self.output, stderr=subprocess.STDOUT,
             env={**self.env, "P2POS_POLL_MAX": str(limits.poll_max_s)})
 

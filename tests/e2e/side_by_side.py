@@ -11,17 +11,16 @@ import pathlib
 import subprocess
 import sys
 
+from abilities import isolate, require
 from p2pos import build_fault_library
 
 HERE = pathlib.Path(__file__).resolve().parent
 AT_ONCE = int(os.environ.get("P2POS_AT_ONCE", "0")) or 4 * (os.cpu_count() or 1)
-ALONE = ('ip link set lo up && exec "$@"', "-")
 
 
 def run_one(module: str, name: str) -> tuple[bool, str, float]:
     code = f"import json, sys; sys.path.insert(0, {str(HERE)!r}); import {module}; print(json.dumps({module}.judge({name!r})))"
-    done = subprocess.run(["unshare", "-n", "sh", "-c", *ALONE, sys.executable, "-c", code],
-                          capture_output=True, text=True, check=False)
+    done = subprocess.run(isolate([sys.executable, "-c", code]), capture_output=True, text=True, check=False)
     try:
         ok, seen, took = json.loads(done.stdout.splitlines()[-1])
     except (IndexError, ValueError):
@@ -33,6 +32,7 @@ def run_one(module: str, name: str) -> tuple[bool, str, float]:
 
 def run_all(module: str, names: list[str]) -> int:
     """Prints a line for each case and returns the number that passed. List the slow cases first."""
+    require("netns")
     right = 0
     build_fault_library()
     with concurrent.futures.ThreadPoolExecutor(AT_ONCE) as pool:

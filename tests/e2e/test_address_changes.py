@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Members find each other after address changes, through a TCP bootstrap address, and by host name."""
-import os
 import unittest
 
+from abilities import needs
 from p2pos import Cluster, Failed, Net, Node, long_test, run, timed, wait_until
 from test_dns import Server
 
@@ -15,7 +15,7 @@ def link(node: Node, to: Node) -> dict:
 
 
 @timed
-@unittest.skipUnless(os.geteuid() == 0, "makes network namespaces")
+@needs("netns")
 class Renumbered(unittest.TestCase):
     def move(self, net: Net, i: int, host: str) -> None:
         run(["ip", "addr", "flush", "dev", "eth0", "scope", "global"], netns=net.names[i])

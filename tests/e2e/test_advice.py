@@ -11,6 +11,7 @@ import tempfile
 import unittest
 
 import advice
+from abilities import needs
 from advice import Desk, Row, heeded, runs, said
 from p2pos import BUILD, Answer, Cluster, Formed, Line, Net, Node, fault_library, run, strangers, timed, wait_until
 from signing import Admin
@@ -206,7 +207,7 @@ class Joining(unittest.TestCase):
             again = Desk(c[0]).type("p2posctl init --cluster demo --data-dir $NODE --json")  # without the original options
             self.assertEqual(json.loads(again.out)["join"], c.join_string)
 
-    @unittest.skipUnless(os.geteuid() == 0, "network namespaces need root")
+    @needs("netns")
     def test_a_join_string_starts_with_the_address_that_members_use(self):
         with Net(2) as net, Cluster(2, hosts=["10.88.0.1", "10.88.0.2"], netns=net.names) as c:
             for name, host in zip(net.names, ("10.88.0.1", "10.88.0.2"), strict=True):
@@ -325,7 +326,7 @@ BACKUP = "choose a file that does not exist yet, in a directory that the service
 
 
 class Service(unittest.TestCase):
-    @unittest.skipUnless(os.geteuid() == 0, "chown needs root")
+    @needs("users")
     @runs(START, KEY_OPEN, KEY_OWNER)
     def test_the_hints_for_a_stopped_node_work(self):
         with Cluster(1) as c:
@@ -362,7 +363,7 @@ class Service(unittest.TestCase):
             desk.type(backup % f"{n.dir}/fresh.db")
             heeded(printed)
 
-    @unittest.skipUnless(os.geteuid() == 0, "mounts, and becomes another user")
+    @needs("mounts", "users")
     @runs(ELSEWHERE, "run the command where the node runs")
     def test_the_hints_for_a_node_in_a_container_work(self):
         with Cluster(1) as c:
@@ -381,7 +382,7 @@ class Service(unittest.TestCase):
                 heeded(printed)
             self.assertEqual(n.ctl("config", "get", "log.level").out, "debug\n")
 
-    @unittest.skipUnless(os.geteuid() == 0, "becomes another user")
+    @needs("users")
     @runs("the service has read-only access to the file, so run: sudo p2posctl config set KEY VALUE", BUFFER)
     def test_the_hints_for_a_read_only_configuration_work(self):
         with Cluster(1) as c, tempfile.TemporaryDirectory() as etc:
@@ -404,7 +405,7 @@ class Service(unittest.TestCase):
             else:
                 heeded(BUFFER)  # the limit is already high enough
 
-    @unittest.skipUnless(os.geteuid() == 0, "mounts")
+    @needs("mounts")
     @runs("install p2pos and run this as root; or set up a standalone node: --data-dir DIR", "run the installer to create it: ./install.sh",
           "if this is the right file, change its owner: chown p2pos:p2pos %s")
     def test_the_hints_about_the_service_directories_work(self):
@@ -420,7 +421,7 @@ class Service(unittest.TestCase):
             desk.heed(Row("if this is the right file, change its owner: chown p2pos:p2pos %s", init, init))
             self.assertEqual(key.stat().st_uid, 990)
 
-    @unittest.skipUnless(os.geteuid() == 0, "mounts")
+    @needs("mounts")
     @runs(STOP)
     def test_node_stop_points_to_systemctl_for_the_service(self):
         with Cluster(1) as c:

@@ -8,6 +8,7 @@ import sys
 import tempfile
 import unittest
 
+from abilities import needs
 from advice import Desk, Row, runs
 from p2pos import Formed, fault_library, join_string, strangers
 from signing import Admin
@@ -343,7 +344,7 @@ class Setup(WithDesk):
         self.desk.words.update(JOIN=self.cluster.join_string, MEMBER=self.other.dir)
         self.heed(SETTING_UP)
 
-    @unittest.skipUnless(os.geteuid() == 0, "becomes another user")
+    @needs("users")
     @runs(*[r.text for r in UNPRIVILEGED])
     def test_the_hints_for_unprivileged_users_work(self):
         with tempfile.TemporaryDirectory() as tmp:

@@ -7,6 +7,7 @@ import shutil
 import tempfile
 import unittest
 
+from abilities import needs
 from advice import Desk, Row, heeded, runs, said
 from explain_score import small_disk
 from p2pos import BUILD, Cluster, Formed, Node, fault_library, free_port, strangers, timed, wait_until
@@ -72,7 +73,7 @@ class Doctor(Formed):
             n.ctl("peer", "trace", other.addr)
         heeded(printed)
 
-    @unittest.skipUnless(os.geteuid() == 0, "mounts")
+    @needs("mounts")
     @runs(BUFFERS, INSTALLED, OWNER, "use sudo")
     def test_the_hints_about_file_owners_and_udp_buffers_work(self):
         desk = Desk(self.node)
@@ -138,7 +139,7 @@ class Dns(unittest.TestCase):
 
 
 class Disk(unittest.TestCase):
-    @unittest.skipUnless(os.geteuid() == 0, "mounts")
+    @needs("mounts")
     @runs("free up disk space", "remount it read-write")
     def test_the_hints_about_a_full_or_read_only_disk_work(self):
         with small_disk("2g") as (at, n):

@@ -14,6 +14,7 @@ import time
 import typing
 import unittest
 
+from abilities import needs
 from advice import Desk, heeded, runs, said
 from explain_score import FAULTS, hosts, newcomer, publish, small_disk, stamp
 from p2pos import PATIENCE, Cluster, Net, Node, fault_library, run, wait_until
@@ -155,7 +156,7 @@ def judge(name: str) -> tuple[bool, str, float]:
     return not wrong, "".join(wrong)[-2000:], time.monotonic() - began
 
 
-@unittest.skipUnless(os.geteuid() == 0, "network namespaces need root")
+@needs("netns")
 class SideBySide(unittest.TestCase):
     def test_the_fixes_for_network_faults_work(self):
         names = [name for name, f in vars(Network).items() if callable(f)]
@@ -210,7 +211,7 @@ class Nodes(unittest.TestCase):
             printed = wait_until("it is noticed", end)
             self.assertIn("action=start", Desk(c[2]).follow(printed)[0].out)
 
-    @unittest.skipUnless(os.geteuid() == 0, "network namespaces need root")
+    @needs("netns")
     @runs(ONE_KEY)
     def test_the_fix_for_a_duplicate_identity_works(self):
         with inject("two_nodes_with_one_key") as (n, of):
@@ -458,7 +459,7 @@ STALLED = "check whether it is paused (SIGSTOP), swapping or blocked on disk I/O
 
 
 class Machine(unittest.TestCase):
-    @unittest.skipUnless(os.geteuid() == 0, "mounts")
+    @needs("mounts")
     @runs(LOW_SPACE, FULL)
     def test_the_fixes_for_a_full_disk_work(self):
         with small_disk("200m") as (at, n):
@@ -482,7 +483,7 @@ class Machine(unittest.TestCase):
             n.start().wait_state("healthy")
             heeded(printed)
 
-    @unittest.skipUnless(os.geteuid() == 0, "mounts")
+    @needs("mounts")
     @runs(READ_ONLY)
     def test_the_fix_for_a_read_only_disk_works(self):
         with inject("database_read_only") as (n, of):
@@ -500,6 +501,7 @@ class Machine(unittest.TestCase):
             Desk(n).follow(printed)
             n.wait_state("healthy")
 
+    @needs("users")
     @runs(FILES)
     def test_the_fix_for_descriptor_exhaustion_works(self):
         with inject("descriptors_exhausted") as (n, _):

@@ -10,6 +10,7 @@ import tarfile
 import unittest
 from typing import Any
 
+from abilities import needs
 from advice import heeded, pattern, runs, said
 from p2pos import Cluster, Formed, Net, ctl, strangers, wait_until
 from servers import ManualSite
@@ -132,7 +133,7 @@ class Voter(unittest.TestCase):
             new.ctl("msg", "send", other.peer_id, "the new database takes messages")
 
 
-@unittest.skipUnless(os.geteuid() == 0, "needs an /etc of its own")
+@needs("mounts", "users")
 class System(unittest.TestCase):
     @runs(START, LOST)
     def test_a_server_is_restored_with_its_services_and_doctor_finds_a_later_one(self) -> None:

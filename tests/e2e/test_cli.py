@@ -10,6 +10,7 @@ import tempfile
 import threading
 import unittest
 
+from abilities import needs
 from p2pos import P2POSCTL, P2POSD, PATIENCE, Cluster, Formed, Node, ctl, run, strangers, wait_until
 
 # Reasons that `p2posctl` documents, from the table that the daemon itself uses.
@@ -330,7 +331,7 @@ class Errors(WithNode):
             s.listen(4)
             self.fails(75, "--socket", f"{d}/mute.sock", "--timeout", "300ms", "status", reason="timeout", node=False)
 
-    @unittest.skipUnless(os.geteuid() == 0, "needs another user")
+    @needs("users")
     def test_another_user_is_77(self):
         a = run(["setpriv", "--reuid=65534", "--clear-groups", P2POSCTL, "--socket", self.node.socket, "--json", "status"],
                 check=False)

@@ -12,6 +12,7 @@ import tempfile
 import time
 import unittest
 
+from abilities import needs
 from p2pos import P2POSD, PATIENCE, Cluster, Node, ctl, free_port, run, wait_until
 
 
@@ -189,7 +190,7 @@ class Start(Dir):
         self.assertEqual(self.node.state, "unconfigured")
         self.assertTrue([p for p in self.dir.iterdir() if p.name.startswith("p2pos.db.")], list(self.dir.iterdir()))
 
-    @unittest.skipUnless(os.geteuid() == 0, "needs another user")
+    @needs("users")
     def test_a_directory_that_cannot_be_written_is_73(self):
         self.node.init()
         os.chown(self.dir, 65534, 65534)

@@ -8,6 +8,7 @@ import struct
 import typing
 import unittest
 
+from abilities import needs
 from p2pos import LONG, P2POSCTL, P2POSD, ROOT, Answer, Cluster, ctl, run, wait_until
 
 USER, OTHER, FS_GROUP = 61234, 61235, 61236
@@ -22,7 +23,7 @@ def grant_by_acl(path: pathlib.Path, rights: int, *users: int) -> None:
     os.setxattr(path, "system.posix_acl_access", value)
 
 
-@unittest.skipUnless(os.geteuid() == 0, "needs other users")
+@needs("mounts", "users", "sysctl")
 class Container(unittest.TestCase):
     def setUp(self):
         self.cluster = self.enterContext(Cluster(1))

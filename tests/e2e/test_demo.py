@@ -11,6 +11,7 @@ import tempfile
 import unittest
 import xml.etree.ElementTree as ET
 
+from abilities import has_ability
 from p2pos import BUILD, PATIENCE, PROGRAMS, ROOT, run, timed, wait_until
 
 DEMO = ROOT / "packaging/demo.sh"
@@ -52,7 +53,8 @@ class Demo(unittest.TestCase):
             shutil.copy(path, self.dir)
         self.dir.chmod(0o755)
         self.tmp.chmod(0o777)
-        user = ["setpriv", "--reuid=65534", "--regid=65534", "--clear-groups"] if os.geteuid() == 0 else []
+        # Only with CAP_SYS_PTRACE can list_processes() read the environment of another user.
+        user = ["setpriv", "--reuid=65534", "--regid=65534", "--clear-groups"] if has_ability("users") and has_ability("ptrace") else []
         with subprocess.Popen([*user, str(self.dir / "demo.sh"), str(self.dir)], env=os.environ | self.env, cwd=self.dir,
                               stdout=subprocess.PIPE, text=True, start_new_session=True) as demo:
             assert demo.stdout

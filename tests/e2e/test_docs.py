@@ -8,12 +8,11 @@ server's peer ID. A prompt without a name means web1, and laptop is web5.
 When output is compared, all IDs, times and numbers are equal, and … matches anything. A p2posctl command without
 sudo runs as an unprivileged user.
 
-Each page is a test class, such as test_docs.BackupPage. Only the class Names runs without root.
+Each page is a test class, such as test_docs.BackupPage. Only the class Names runs without namespaces.
 """
 import functools
 import itertools
 import json
-import os
 import pathlib
 import re
 import shlex
@@ -22,6 +21,7 @@ from collections.abc import Callable, Iterator
 from typing import NamedTuple
 
 import go_node_files
+from abilities import needs
 from p2pos import ROOT, Net, ctl, strangers
 from servers import ManualSite as Site
 
@@ -378,7 +378,7 @@ class Names(unittest.TestCase):
                 self.assertEqual(used - read_options("help", "options") - read_options("--help", *command), set())
 
 
-@unittest.skipUnless(os.geteuid() == 0, "simulated servers need root")
+@needs("netns", "mounts", "users")
 class WithServers(unittest.TestCase):
     net: Net
 

@@ -1,11 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """Draining a node: its leases move, quorum is preserved, and its absence raises no alert."""
-import os
 import signal
 import threading
 import time
 import unittest
 
+from abilities import needs
 from advice import Desk, runs
 from nat import SYMMETRIC, World
 from p2pos import Cluster, Line, Node, timed, wait_until
@@ -182,7 +182,7 @@ class Drain(unittest.TestCase):
 
 
 @timed
-@unittest.skipUnless(os.geteuid() == 0, "needs root")
+@needs("netns")
 class Relays(unittest.TestCase):
     def test_the_last_relay_between_members_cannot_be_drained(self) -> None:
         world = self.enterContext(World(1, [SYMMETRIC] * 2))

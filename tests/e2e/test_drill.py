@@ -23,6 +23,7 @@ import time
 import unittest
 from collections.abc import Callable
 
+from abilities import needs
 from p2pos import BUILD, LONG, OLDER, Cluster, Line, Net, Node, run, strangers, timed, wait_until
 from test_hostile import descriptors, rss
 from test_previous_release import restart_as_older
@@ -271,7 +272,7 @@ class ResourceUse:
 
 
 @timed
-@unittest.skipUnless(os.geteuid() == 0, "needs root")
+@needs("netns")
 class Drill(unittest.TestCase):
     def test_no_node_stays_healthy_without_quorum(self) -> None:
         seed = int(os.environ.get("DRILL_SEED", str(random.randrange(10**6) if SECONDS >= WARM_S else SHORT_SEED)))

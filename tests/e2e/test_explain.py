@@ -6,6 +6,7 @@ import unittest
 
 import explain_score
 import ordinary_score
+from abilities import needs
 from advice import Desk, pattern, runs, said
 from p2pos import LONG, P2POSCTL, Cluster, Line, ctl, run, timed, wait_until
 
@@ -80,7 +81,7 @@ class NoAnswer(unittest.TestCase):
 
     ASKED = (["status"], ["health"], ["explain"], ["doctor"], ["member", "list"])
 
-    @unittest.skipUnless(os.geteuid() == 0, "needs another user")
+    @needs("users")
     def test_who_may_not_ask_is_told_so(self):
         with Cluster(1) as c:
             n = c.form()[0]
@@ -124,7 +125,7 @@ class NoAnswer(unittest.TestCase):
             Desk(n).follow(said(STANDS, a))
 
 
-@unittest.skipUnless(os.geteuid() == 0, "network namespaces and file systems need root")
+@needs("netns", "mounts")
 class Score(unittest.TestCase):
     """Without P2POS_LONG, only a sample runs. tests/unit/proto/diagnose selects every cause from its symptoms, and
     test_advice_explain.py has every other fault on real nodes.

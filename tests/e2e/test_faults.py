@@ -5,13 +5,13 @@ Each node lives in a network namespace of its own. P2POS_LONG=1 makes the loss t
 """
 import contextlib
 import datetime
-import os
 import re
 import select
 import statistics
 import time
 import unittest
 
+from abilities import needs
 from p2pos import LONG, PATIENCE, Cluster, Line, Net, timed, wait_until
 
 LOSS_SECONDS = 600 if LONG else 20  # the simulator covers hours of loss
@@ -25,7 +25,7 @@ def sees(node, other, state):
     return node.members().get(other.peer_id) == state
 
 
-@unittest.skipUnless(os.geteuid() == 0, "network namespaces need root")
+@needs("netns")
 class Faults(unittest.TestCase):
     def cluster(self, net, **kw):
         return Cluster(len(net.hosts), hosts=net.hosts, netns=net.names, **kw)

@@ -11,6 +11,7 @@ import unittest
 from collections.abc import Callable
 from typing import Any
 
+from abilities import needs
 from advice import heeded, runs
 from p2pos import Answer, Cluster, Net, ctl, long_test, wait_until
 from servers import ManualSite
@@ -184,7 +185,7 @@ class FirstStart(unittest.TestCase):
         self.assertEqual(second.ctl("lease", "run", "job", "--", "echo", "ran").out, "ran\n")
 
 
-@unittest.skipUnless(os.geteuid() == 0, "needs root")
+@needs("mounts", "users")
 class System(unittest.TestCase):
     @runs(INSTALL)
     def test_the_printed_command_installs_a_server_and_can_be_repeated(self):

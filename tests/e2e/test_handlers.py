@@ -15,6 +15,7 @@ import tempfile
 import threading
 import unittest
 
+from abilities import needs
 from advice import Desk, runs, said
 from p2pos import P2POSCTL, PROGRAMS, ROOT, Cluster, Line, Net, Node, ctl, run, timed, wait_until
 from test_file import root, wait_identified
@@ -272,7 +273,7 @@ class Moving(unittest.TestCase):
             server.join()
         return code
 
-    @unittest.skipUnless(os.geteuid() == 0, "chown needs root")
+    @needs("users")
     def test_only_files_of_the_daemons_user_are_moved(self) -> None:
         top = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         tree, to = top / "tree", top / "to"

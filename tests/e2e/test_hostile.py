@@ -9,6 +9,7 @@ import socket
 import time
 import unittest
 
+from abilities import needs
 from p2pos import PATIENCE, Cluster, timed, wait_until
 
 SELECT = b"\x13/multistream/1.0.0\n"
@@ -50,6 +51,7 @@ class Door(unittest.TestCase):
             self.assertIn("[NODE] action=ready", n.log())
         wait_until("all descriptors are free again", lambda: descriptors(c[0]) <= began_with + 8)
 
+    @needs("users")
     def test_garbage_of_every_kind(self):
         with Cluster(2) as c:
             c.form()
@@ -76,6 +78,7 @@ class Door(unittest.TestCase):
                 self.assertNotIn(secret.encode(), back)
 
     @timed  # test_flood.py has slow peers under the sanitizers
+    @needs("users")
     def test_a_hundred_slow_talkers_do_not_keep_a_member_out(self):
         with Cluster(2) as c:
             c.form()
@@ -118,6 +121,7 @@ class Door(unittest.TestCase):
                     s.close()
 
     @timed  # each response must arrive within 20 ms
+    @needs("users")
     def test_memory_and_descriptors_stay_flat(self):
         with Cluster(1) as c:
             n = c.form()[0]
@@ -172,6 +176,7 @@ class Door(unittest.TestCase):
 
 
 class Descriptors(unittest.TestCase):
+    @needs("users")
     def test_without_descriptors_members_stay_and_control_answers(self):
         with Cluster(2) as c:
             c.form()

@@ -13,6 +13,7 @@ import time
 import unittest
 from typing import Any
 
+from abilities import needs
 from advice import heeded, runs
 from certificates import Authority
 from http_api import NGINX, ApiClient, Nginx, Reply, Socket, enable_api
@@ -495,7 +496,7 @@ class Access(WithApi):
             self.assertEqual([ApiClient(api.port).ask(p, Host=by_name).status for p in ("/metrics", "/events")], [200, 421])
 
 
-@unittest.skipUnless(os.geteuid() == 0, "network namespaces need root")
+@needs("netns")
 class Exposed(unittest.TestCase):
     def test_a_listener_beyond_loopback_requires_tls(self):
         with Net(1) as net, Cluster(1, hosts=net.hosts, netns=net.names) as c:

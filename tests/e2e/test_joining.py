@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """Join requests by name, their rejection, the replacement of a server, and the restore of the first server at another address."""
-import os
 import shutil
 import unittest
 
+from abilities import needs
 from advice import Desk, heeded, runs, said
 from p2pos import Answer, Cluster, Line, Net, Node, join_string, strangers, wait_until
 from test_lease_voters import wait_voters
@@ -165,7 +165,7 @@ class Replacement(unittest.TestCase):
             wait_name(new, first.start())
 
 
-@unittest.skipUnless(os.geteuid() == 0, "needs network namespaces")
+@needs("netns")
 class Restore(unittest.TestCase):
     def test_the_first_server_is_restored_at_another_address(self) -> None:
         with Net(3) as net, Cluster(1, hosts=net.hosts[:1], netns=net.names[:1]) as c:

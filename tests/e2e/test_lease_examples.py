@@ -12,6 +12,7 @@ import tempfile
 import time
 import unittest
 
+from abilities import needs
 from p2pos import P2POSCTL, PATIENCE, ROOT, Cluster, Net, Node, run, timed, wait_until
 from test_lease import wait_settled
 
@@ -50,7 +51,7 @@ def children(pid: int) -> list[int]:
     return [int(word) for word in pathlib.Path(f"/proc/{pid}/task/{pid}/children").read_text().split()]
 
 
-@unittest.skipUnless(os.geteuid() == 0, "needs root")
+@needs("netns", "sysctl", "ipv6")
 class VirtualIp(unittest.TestCase):
     def hold(self, netns: str, address: str, **env: str) -> subprocess.Popen[bytes]:
         """Runs the script without a lease, and waits until it has added the address."""
@@ -163,8 +164,8 @@ class VirtualIp(unittest.TestCase):
             self.assertEqual(owners(), [])
 
 
-@unittest.skipUnless(os.geteuid() == 0 and list(pathlib.Path("/usr/lib/postgresql").glob("*/bin")),
-                     "needs root and PostgreSQL")
+@needs("netns", "mounts", "users")
+@unittest.skipUnless(list(pathlib.Path("/usr/lib/postgresql").glob("*/bin")), "needs PostgreSQL")
 class Postgres(unittest.TestCase):
     def setUp(self) -> None:
         self.bin = sorted(pathlib.Path("/usr/lib/postgresql").glob("*/bin"))[-1]

@@ -13,6 +13,7 @@ import threading
 import unittest
 from typing import Any
 
+from abilities import require
 from p2pos import P2POSCTL, PATIENCE, Cluster, Line, Node, timed, wait_until
 from test_lease import LONG_TERM, Run, leases, wait_shown
 
@@ -80,12 +81,8 @@ class Case(unittest.TestCase):
         return run
 
     def need_cgroup(self, lease: str) -> None:
-        if leases(self.a)[lease]["supervision"] != "cgroup":
-            self.skipTest("no cgroup can be created here")
-
-    def need_root(self) -> None:
-        if os.geteuid() != 0:
-            self.skipTest("needs root")
+        require("cgroups")
+        self.assertEqual(leases(self.a)[lease]["supervision"], "cgroup")
 
 
 class LeaseRun(Case):
@@ -169,7 +166,7 @@ class LeaseRun(Case):
             self.assertIn(text, answer.out + answer.err)
 
     def test_lease_run_kills_the_work_when_its_helper_dies(self) -> None:
-        self.need_root()
+        require("mounts")
         run, server = self.hold("helper", DETACHED, prefix=WITHOUT_CGROUPS)
         self.assertIn("supervision on this node: subreaper", self.a.ctl("lease", "show", "helper").out)
         os.kill(helper_of(run), signal.SIGKILL)
@@ -214,7 +211,7 @@ class LeaseRun(Case):
         paused.wait_held()
 
     def test_a_waiter_keeps_its_cgroup_when_another_pid_namespace_cleans_up(self) -> None:
-        self.need_root()
+        require("mounts")
         first, _ = self.hold("cleanup", "echo >{ready}; exec sleep 1000")
         self.need_cgroup("cleanup")
         waiter = self.wait_behind("cleanup")
@@ -224,16 +221,16 @@ class LeaseRun(Case):
         self.assertTrue(waiter.runs)
 
     def test_a_command_that_signals_cannot_reach_is_refused_or_killed_through_its_cgroup(self) -> None:
-        self.need_root()
+        require("mounts", "users")
         no_kill = ["setpriv", "--bounding-set", "-kill"]
         refused = self.start(self.a, "other-user", prefix=WITHOUT_CGROUPS + no_kill)
         self.assertIn("could not be killed", refused.said())
         self.assertEqual((refused.end(0), refused.began), (77, []))
+        require("cgroups")
         run = self.start(self.a, "other-user", "--stop-margin", "100ms", prefix=no_kill,
                          command="exec setpriv --reuid=65534 --regid=65534 --clear-groups sleep 1000")
         wait_until("it runs or is refused", lambda: run.runs or run.proc.poll() is not None)
-        if run.proc.poll() == 77:
-            self.skipTest("no cgroup can be created here")
+        self.assertIsNone(run.proc.poll())
         wait_until("it has switched users", lambda: "Uid:\t65534" in pathlib.Path(f"/proc/{run.began[0][2]}/status").read_text())
         self.assertEqual(run.end(), 128 + signal.SIGKILL)
 

@@ -10,6 +10,7 @@ import time
 import unittest
 from typing import Any
 
+from abilities import needs
 from p2pos import P2POSCTL, ROOT, Cluster, Failed, Line, Net, Node, timed, wait_until
 from test_lease import Run
 from test_lease_voters import holding, record, wait_voters
@@ -123,7 +124,7 @@ class Commands(unittest.TestCase):
 
 
 @timed
-@unittest.skipUnless(os.geteuid() == 0, "network namespaces need root")
+@needs("netns")
 class ThroughAThird(unittest.TestCase):
     def test_a_node_without_a_link_to_the_holder_reads_the_value_and_takes_over(self):
         with Net(3) as net, Cluster(3, netns=net.names, hosts=net.hosts) as c:

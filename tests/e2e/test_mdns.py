@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Nodes on one network segment find each other by multicast DNS."""
 import contextlib
-import os
 import shutil
 import subprocess
 import sys
@@ -9,6 +8,7 @@ import time
 import typing
 import unittest
 
+from abilities import needs
 from advice import Desk, commands, heeded, runs, said
 from p2pos import BUILD, Answer, Cluster, Net, Node, ctl, run, timed, wait_until
 
@@ -26,7 +26,7 @@ def linked(node: Node, to: Node) -> bool:
     return any(p["peer_id"] == to.peer_id for p in node.json("peer", "list")["peers"])
 
 
-@unittest.skipUnless(os.geteuid() == 0, "makes network namespaces")
+@needs("netns")
 class Segment(unittest.TestCase):
     @timed
     def test_members_reconnect_after_both_changed_their_addresses_while_down(self) -> None:
@@ -190,7 +190,7 @@ def fake_responder(name: str, *args: object, script: str = RESPONDER) -> typing.
 
 
 @timed  # `join --local` listens for 2 s, and a member may delay its response by 1 s
-@unittest.skipUnless(os.geteuid() == 0, "makes network namespaces")
+@needs("netns")
 class JoinLocal(unittest.TestCase):
     """Host 1 runs a member, host 2 joins, and host 3 sends false responses."""
 

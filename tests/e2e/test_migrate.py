@@ -3,7 +3,6 @@
 
 docs/guides/migrate.md describes the whole procedure, and test_docs.py runs its commands.
 """
-import os
 import pathlib
 import shlex
 import sqlite3
@@ -11,6 +10,7 @@ import subprocess
 import unittest
 
 import go_node_files
+from abilities import needs
 from advice import Desk, Row, heeded, runs, said
 from p2pos import P2POSCTL, Cluster, Net, Node, ctl, run, strangers
 from servers import UID, ManualSite
@@ -119,7 +119,7 @@ class Migrate(unittest.TestCase):
             running.close()
             self.assertEqual(ctl("--json", "migrate", old, "--data-dir", c[0].dir).json["changed"], True)
 
-    @unittest.skipUnless(os.geteuid() == 0, "puts a unit where systemd has them")
+    @needs("mounts")
     def test_migration_is_refused_while_the_old_unit_is_enabled(self) -> None:
         with Cluster(1) as c:
             c[0].init("demo")

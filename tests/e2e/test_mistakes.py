@@ -8,6 +8,7 @@ import pathlib
 import tempfile
 import unittest
 
+from abilities import needs
 from p2pos import P2POSCTL, P2POSD, Cluster, ctl, join_string, run, strangers
 
 PUBLIC = "CAESIGgxFFNJdREkI2WO7IMfEDb+/FQr1IpnuaV1Nf9T/mZi"  # any Ed25519 key
@@ -164,7 +165,7 @@ class Keys(Scratch):
         self.init()
         self.assertEqual(bundle.stat().st_mode & 0o777, 0o600)
 
-    @unittest.skipUnless(os.geteuid() == 0, "gives files to another user")
+    @needs("users")
     def test_a_key_of_another_user_is_78_with_the_command_that_helps(self):
         self.init()
         os.chown(self.place / "node.key", 65534, 65534)
@@ -202,7 +203,7 @@ class Keys(Scratch):
                 self.assertFalse((self.dir / "in").exists() or (self.dir / "out").exists())
 
 
-@unittest.skipUnless(os.geteuid() == 0, "mounts")
+@needs("mounts")
 class ReadOnly(Scratch):
     """A file system that takes nothing; where it is written to again, the same command goes on."""
 

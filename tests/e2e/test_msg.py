@@ -13,6 +13,7 @@ import subprocess
 import threading
 import unittest
 
+from abilities import needs
 from advice import Desk, runs, said
 from p2pos import P2POSCTL, Cluster, Failed, Line, Net, Node, long_test, wait_until
 from terminal import Terminal
@@ -290,7 +291,7 @@ class Messages(unittest.TestCase):
         self.assertEqual(b.json("msg", "list", "--topic", "evil")["messages"][0]["preview"], evil)
 
 
-@unittest.skipUnless(os.geteuid() == 0, "makes network namespaces")
+@needs("netns")
 class Partitioned(unittest.TestCase):
     def test_a_message_is_forwarded_by_the_node_that_reaches_both(self) -> None:
         with Net(6) as net, Cluster(6, hosts=net.hosts, netns=net.names) as c:

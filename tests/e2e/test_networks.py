@@ -1,12 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """Members on two networks: failover between them, the warning, the preference, and what one network costs."""
 import contextlib
-import os
 import re
 import subprocess
 import unittest
 from collections.abc import Callable
 
+from abilities import needs
 from p2pos import OLDER, P2POSCTL, Cluster, Net, Node, needs_older, run, skip_unless_older_has, timed, wait_until
 
 FIRST, SECOND = "10.77.0.0/16", "10.78.0.0/16"
@@ -34,7 +34,7 @@ def configure(node: Node, **keys: object) -> None:
     node.ctl("node", "reload")
 
 
-@unittest.skipUnless(os.geteuid() == 0, "network namespaces need root")
+@needs("netns")
 class Networks(unittest.TestCase):
     def setUp(self):
         self.stack = contextlib.ExitStack()

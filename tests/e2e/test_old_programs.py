@@ -9,6 +9,7 @@ import shutil
 import subprocess
 import unittest
 
+from abilities import needs
 from advice import Desk, runs, said
 from p2pos import P2POSCTL, ROOT, Cluster
 
@@ -23,7 +24,7 @@ esac
 """
 
 
-@unittest.skipUnless(os.geteuid() == 0, "needs root, to mount")
+@needs("mounts")
 class Upgrade(unittest.TestCase):
     def setUp(self) -> None:
         self.desk = Desk(self.enterContext(Cluster(1)).form()[0], machine=True)

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """`p2posctl once`: the same line on every node runs the job on one of them. tests/e2e/fleet has systemd timers."""
 import contextlib
-import os
 import pathlib
 import re
 import shutil
@@ -12,6 +11,7 @@ import unittest
 from datetime import datetime
 from typing import Any
 
+from abilities import needs
 from advice import Desk, runs
 from p2pos import P2POSCTL, PATIENCE, ROOT, Cluster, Line, Node, timed, wait_until
 from test_lease import LONG_TERM
@@ -187,7 +187,8 @@ class Once(unittest.TestCase):
         self.assertIn("--within", Desk(node).follow(answer.err.splitlines()[-1])[0].out)
         self.assertFalse(self.log.exists())
 
-    @unittest.skipUnless(os.geteuid() == 0 and shutil.which("cron"), "needs root and cron")
+    @needs("mounts", "users")
+    @unittest.skipUnless(shutil.which("cron"), "needs cron")
     def test_the_documented_line_under_a_real_cron(self):
         line = re.search(r"^0 3 \* \* \*(.* once .*)$", (ROOT / "docs/guides/scheduled-jobs.md").read_text(), re.M)[1]
         line = line.replace("/usr/local/bin/p2posctl", str(P2POSCTL)).replace("/usr/local/bin/backup", f"sh -c 'echo ran >>{self.log}'")

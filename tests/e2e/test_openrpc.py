@@ -9,6 +9,7 @@ import unittest
 from unittest import mock
 
 import replies
+from abilities import needs
 from p2pos import OLDER, ROOT, Cluster, Formed, Line, find_tool, needs_older, run
 
 TOOLS = pathlib.Path(__file__).resolve().parent / "openrpc"
@@ -47,6 +48,7 @@ class Discovery(Formed):
         self.assertEqual(self.node.json("rpc", "call", "node.id", "[]"), self.node.rpc("node.id"))
         self.fails(64, "rpc", "call", "node.id", "[true]", reason="invalid_params")
 
+    @needs("ptrace")
     def test_the_harness_checks_every_way_to_call(self):
         def subscribe(line: Line) -> None:
             line.ask("events.subscribe", types=["log"])

@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """A standby from which the other copies cannot replicate is refused as the target of a move."""
-import os
 import signal
 import unittest
 
+from abilities import needs
 from p2pos import Cluster, long_test, wait_until
 from postgres_site import BIN, Copy, PostgresSite
 from test_service_postgres import LONG_TERM, SMALL, with_stack
@@ -18,7 +18,8 @@ def allow_replication(copy: Copy, is_allowed: bool) -> None:
     copy.query("select pg_reload_conf()")
 
 
-@unittest.skipUnless(os.geteuid() == 0 and BIN, "needs root and PostgreSQL")
+@needs("netns", "mounts", "users")
+@unittest.skipUnless(BIN, "needs PostgreSQL")
 class Access(unittest.TestCase):
     def start_with_closed_standby(self) -> tuple[Copy, Copy]:
         self.site = PostgresSite(self.stack, self.stack.enter_context(Cluster(2)).form(), SMALL)

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """docs/guides/postgresql-copies.md with real PostgreSQL servers: status, `service postgres rebuild`, and slots."""
 import fcntl
-import os
 import pathlib
 import re
 import shutil
@@ -9,6 +8,7 @@ import signal
 import unittest
 from typing import Any
 
+from abilities import needs
 from advice import Desk, heeded, runs
 from p2pos import P2POSCTL, PATIENCE, Answer, Cluster, Failed, long_test, run, timed, wait_until
 from postgres_site import AS_POSTGRES, BIN, PASSWORD, Copy, PostgresSite, wait_unused
@@ -50,7 +50,8 @@ def list_leftovers(copy: Copy) -> list[str]:
     return [p.name for p in pathlib.Path(f"{copy.dir}.p2pos").iterdir() if p.is_dir() or p.name == "rebuilding"]
 
 
-@unittest.skipUnless(os.geteuid() == 0 and BIN, "needs root and PostgreSQL")
+@needs("netns", "mounts", "users")
+@unittest.skipUnless(BIN, "needs PostgreSQL")
 class Copies(unittest.TestCase):
     def make_site(self, settings: str = "") -> list[Copy]:
         self.site = PostgresSite(self.stack, self.stack.enter_context(Cluster(2)).form(), SMALL + settings)

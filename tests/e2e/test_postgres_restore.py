@@ -8,6 +8,7 @@ import shutil
 import signal
 import unittest
 
+from abilities import needs
 from p2pos import P2POSCTL, PATIENCE, Answer, Cluster, long_test, run, wait_until
 from postgres_site import AS_POSTGRES, BIN, Copy, PostgresSite, list_processes_in
 from test_postgres_copies import rebuild, wait_rows
@@ -41,7 +42,8 @@ def roll_back(copy: Copy, snapshot: pathlib.Path) -> None:
     os.truncate(copy.dir / "global/pgsql_tmp.p2pos-identity", 0)
 
 
-@unittest.skipUnless(os.geteuid() == 0 and BIN, "needs root and PostgreSQL")
+@needs("netns", "mounts", "users")
+@unittest.skipUnless(BIN, "needs PostgreSQL")
 class Restore(unittest.TestCase):
     def make_site(self, settings: str = "") -> list[Copy]:
         self.site = PostgresSite(self.stack, self.stack.enter_context(Cluster(2)).form(), SMALL + settings)

@@ -12,6 +12,7 @@ import unittest
 import unittest.mock
 
 import sites
+from abilities import needs
 from p2pos import P2POSCTL, P2POSD, PATIENCE, Cluster, timed, wait_until
 
 NICE, OOM_SCORE = -7, -900
@@ -29,7 +30,7 @@ def read_kb(pid: int, field: str) -> int:
     return int(re.search(rf"{field}:\s+(\d+)", pathlib.Path(f"/proc/{pid}/status").read_text())[1])
 
 
-@unittest.skipUnless(os.geteuid() == 0, "needs to raise priorities")
+@needs("priority")
 class Protection(unittest.TestCase):
     @classmethod
     def setUpClass(cls):

@@ -16,6 +16,7 @@ import tempfile
 import unittest
 
 import test_doh
+from abilities import needs
 from advice import Desk, heeded, runs, said
 from certificates import Authority
 from namespaces import open_socket
@@ -44,7 +45,7 @@ CHECK = "check that the server at %a is up and that the proxy can reach it; if s
 ENABLE = "enable it: p2posctl config set dns.doh prefer; then restart: systemctl restart p2posd"
 
 
-@unittest.skipIf(os.geteuid() != 0, "needs root")
+@needs("netns")
 class ClosedNetwork(unittest.TestCase):
     def setUp(self):
         self.net = self.enterContext(Net(len(HOSTS), hosts=HOSTS))
@@ -290,7 +291,7 @@ class Credentials(Formed):
         self.assertEqual(node.config["proxy"], {"url": SOCKS})
 
 
-@unittest.skipIf(os.geteuid() != 0, "needs root")
+@needs("netns")
 class ShippedUnit(unittest.TestCase):
     def test_the_service_listens_on_port_443_and_reads_the_credentials(self):
         guide = (ROOT / "docs/guides/proxy.md").read_text()

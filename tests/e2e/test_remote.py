@@ -13,6 +13,7 @@ import unittest
 from collections.abc import Iterator
 
 import advice
+from abilities import needs
 from advice import heeded, runs
 from p2pos import (BUILD, OLDER, P2POSCTL, PATIENCE, Answer, Cluster, Formed, Net, ctl, fault_library, long_test,
                    needs_older, run, wait_until)
@@ -24,7 +25,7 @@ SIGN = "--admin-key @admin.key --yes"
 CHECK_SSH = "check that ssh can run a command on that server"
 
 
-@unittest.skipUnless(os.geteuid() == 0, "sshd and its namespaces need root")
+@needs("netns", "mounts", "users")
 class WithSsh(unittest.TestCase):
     @classmethod
     def setUpClass(cls):

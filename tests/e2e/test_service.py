@@ -14,6 +14,7 @@ import tempfile
 import threading
 import unittest
 
+from abilities import needs
 from p2pos import BUILD, P2POSCTL, P2POSD, PATIENCE, ROOT, Cluster, free_port, install_programs, run, timed, wait_until
 
 ANALYZE = shutil.which("systemd-analyze")
@@ -85,7 +86,7 @@ class Units(unittest.TestCase):
             self.assertLessEqual(float(found[1]), EXPOSURE_MAX, name)
 
 
-@unittest.skipUnless(os.geteuid() == 0, "needs other users")
+@needs("users", "userns")
 class Readers(unittest.TestCase):
     """control.read_only_group where the daemon cannot see who calls, as under PrivateUsers=yes."""
 

@@ -11,6 +11,7 @@ import signal
 import unittest
 from collections.abc import Iterator
 
+from abilities import needs
 from advice import Test, heeded, runs
 from p2pos import (OLDER, P2POSCTL, PATIENCE, Cluster, Failed, build_fault_library, ctl, long_test, needs_older, run,
                    timed, wait_until)
@@ -49,7 +50,8 @@ def make_debian_layout(copy: Copy) -> tuple[pathlib.Path, tuple[str, ...]]:
     return cluster, ("unshare", "-m", "sh", "-c", script, "-")
 
 
-@unittest.skipUnless(os.geteuid() == 0 and BIN, "needs root and PostgreSQL")
+@needs("netns", "mounts", "users")
+@unittest.skipUnless(BIN, "needs PostgreSQL")
 class Case(unittest.TestCase):
     OPTIONS: tuple[str, ...] = LONG_TERM
 

@@ -11,6 +11,7 @@ import threading
 import unittest
 from typing import Any
 
+from abilities import needs
 from advice import Desk, Row, runs
 from candidate import read_service
 from p2pos import P2POSCTL, PATIENCE, Cluster, Failed, Formed, Line, Node, ctl, find_sanitizer_report, timed, wait_until
@@ -388,7 +389,7 @@ class Files(Formed):
         path.chmod(0o666)
         self.refuses(78, "other users can change it", "run", "web")
 
-    @unittest.skipUnless(os.geteuid() == 0, "changing an owner needs root")
+    @needs("users")
     def test_a_file_that_another_user_can_change_or_replace_is_refused(self):
         (real := self.dir / "real").mkdir(parents=True)
         path = real / "file"

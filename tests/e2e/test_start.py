@@ -1,16 +1,16 @@
 # SPDX-License-Identifier: Apache-2.0
 """A node starts despite temporary problems: a listen address that does not exist yet, or a full disk."""
 import contextlib
-import os
 import pathlib
 import unittest
 
+from abilities import needs
 from p2pos import Cluster, Net, run, wait_until
 
 BLOCK = 4096
 
 
-@unittest.skipUnless(os.geteuid() == 0, "network namespaces and file systems need root")
+@needs("netns", "mounts")
 class Start(unittest.TestCase):
     def test_a_listen_address_is_used_once_it_appears(self) -> None:
         with Net(2) as net, Cluster(2, netns=net.names, hosts=[net.hosts[0], "10.77.0.50"]) as c:

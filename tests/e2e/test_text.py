@@ -13,6 +13,7 @@ import tempfile
 import termios
 import unittest
 
+from abilities import needs
 from p2pos import P2POSCTL, P2POSD, PATIENCE, Cluster, Formed, Node, ctl, strangers, wait_until
 
 BOM = b"\xef\xbb\xbf"
@@ -161,7 +162,7 @@ class Paths(unittest.TestCase):
             a = ctl("--json", "config", "set", "log.level", "warn", socket_path=c.dir / "p2posd.sock", check=False)
             self.assertEqual(a.code, 69, a.out)
 
-    @unittest.skipUnless(os.geteuid() == 0, "makes a mount namespace")
+    @needs("mounts")
     def test_files_in_another_mount_namespace_are_passed_to_the_node_or_refused(self) -> None:
         """In a container or with PrivateTmp, the daemon sees different files under the same names."""
         with Cluster(1) as c:

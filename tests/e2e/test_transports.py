@@ -2,11 +2,11 @@
 """QUIC, TCP with Noise, TCP with TLS and WebSocket between real processes: which one is taken, what happens when one is
 blocked, and what strangers do to a UDP port."""
 import json
-import os
 import random
 import socket
 import unittest
 
+from abilities import needs
 from p2pos import PATIENCE, Cluster, Net, ctl, free_port, run, strangers, wait_until
 
 
@@ -140,7 +140,7 @@ class Trace(unittest.TestCase):
             self.assertIn("refused", json.dumps(t))
 
 
-@unittest.skipUnless(os.geteuid() == 0, "network namespaces need root")
+@needs("netns")
 class Blocked(unittest.TestCase):
     def test_without_udp_the_cluster_lives_over_tcp(self):
         with Net(3) as net, Cluster(3, hosts=net.hosts, netns=net.names) as c:

@@ -18,6 +18,7 @@ import unittest
 import uuid
 from typing import Self
 
+from abilities import require
 from p2pos import PATIENCE, PROGRAMS, ROOT, Answer, Failed, Net, run, timed, wait_until
 from servers import SUDO
 from test_docs import TUTORIAL, missing, sections
@@ -48,6 +49,7 @@ REPLACED = {
 
 class Container:
     def __init__(self, name: str, netns: str, root: pathlib.Path, installed: pathlib.Path) -> None:
+        require("mounts", "cgroups", "containers")
         self.name, self.netns, self.root = name, netns, root
         self.cgroups = [top / f"{root.parent.name}-{name}" for top in CGROUP_ROOTS]
         self.init = ""  # the PID of its systemd

@@ -20,6 +20,7 @@ import unittest
 from typing import Self
 
 import advice
+from abilities import needs
 from certificates import Authority
 from p2pos import LONG, P2POSCTL, P2POSD, PATIENCE, PLAIN_CTL, ROOT, Answer, Failed, run, wait_until
 
@@ -199,7 +200,7 @@ class Publisher:
         return text
 
 
-@unittest.skipIf(os.geteuid() != 0, "needs root")
+@needs("netns", "mounts", "containers", "users")
 class WithMachine(unittest.TestCase):
     @classmethod
     def setUpClass(cls) -> None:

@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """The layouts of status, explain, timeline, doctor and the tables on an 80-column terminal, and that pipes keep theirs."""
-import os
 import re
 import unicodedata
 import unittest
 
+from abilities import needs
 from advice import Desk, runs, said
 from candidate import Candidate, wait_service
 from p2pos import P2POSCTL, Cluster, Formed, Node, needs_older, strangers, timed, wait_until
@@ -216,7 +216,7 @@ class Services(unittest.TestCase):
             self.assertEqual(advice, "on web2, start the supervisor of db: systemctl start p2pos-service@db")
             Desk(second).follow(advice)
 
-    @unittest.skipUnless(os.geteuid() == 0, "needs an /etc of its own")
+    @needs("mounts", "users")
     @runs(ENABLE, UNIT_LOG)
     def test_doctor_checks_service_files_and_units(self) -> None:
         with Cluster(1) as c:

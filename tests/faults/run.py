@@ -18,6 +18,9 @@ import sys
 from collections import defaultdict
 from typing import NamedTuple
 
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
+
+from abilities import isolate
 from rows import ROWS, Row
 
 HERE = pathlib.Path(__file__).resolve().parent
@@ -61,10 +64,6 @@ def list_tests(name: str) -> set[str]:
                 for f in c.body if isinstance(f, ast.FunctionDef) and f.name.startswith("test_")}
     found = re.findall(r'^@test "(.*)" \{', text, re.M) if path.suffix == ".bats" else re.findall(r"^static void (\w+)\(void \*\*", text, re.M)
     return {f"{name}.{to_identifier(f)}" for f in found}
-
-
-def isolate(argv: list[str]) -> list[str]:
-    return ["unshare", "-n", "sh", "-c", 'ip link set lo up && exec "$@"', "-", *argv] if os.geteuid() == 0 else argv
 
 
 def run(name: str, tests: list[str]) -> dict[str, Result]:

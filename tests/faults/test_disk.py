@@ -7,6 +7,7 @@ import sqlite3
 import time
 import unittest
 
+from abilities import needs
 from p2pos import Cluster, Node, strangers, timed, wait_until
 from signing import Admin
 from test_durability import SYNC, Faults, died
@@ -25,7 +26,7 @@ def publish_snapshot(node: Node, count: int) -> str | None:
     return a.json["snapshot"]["hash"] if a.code == 0 else None
 
 
-@unittest.skipUnless(os.geteuid() == 0, "mounts")
+@needs("mounts", "loop")
 class SmallDisk(unittest.TestCase):
     def at(self, place: str) -> Node:
         node = Node(f"{place}/n1")

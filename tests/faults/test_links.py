@@ -7,6 +7,7 @@ import os
 import time
 import unittest
 
+from abilities import needs
 from p2pos import Cluster, Net, Node, run, timed, wait_until
 from test_transports import set_net_all
 from tools import offline_reports
@@ -18,7 +19,7 @@ def reaches(x: Node, y: Node) -> bool:
     return bool(x.json("explain", y.peer_id)["peer"]["connected"])
 
 
-@unittest.skipUnless(os.geteuid() == 0, "network namespaces need root")
+@needs("netns")
 class Links(unittest.TestCase):
     def measure_detection(self, c: Cluster, net: Net) -> float:
         """Silently cuts off the last node, then heals the network. Returns the time until the others marked it

@@ -15,6 +15,7 @@ import subprocess
 import time
 import unittest
 
+from abilities import needs
 from p2pos import BUILD, P2POSCTL, PATIENCE, ROOT, Cluster, Node, fault_library, run, strangers, timed, wait_until
 from signing import Admin
 from test_hostile import NOISE, SELECT, knock, rss
@@ -163,7 +164,7 @@ class Starved(unittest.TestCase):
 
 
 class Entropy(unittest.TestCase):
-    @unittest.skipUnless(os.geteuid() == 0, "mounts")
+    @needs("mounts")
     def test_without_random_numbers_there_is_no_key_and_no_start(self) -> None:
         nothing = ["unshare", "--mount", "sh", "-c",
                    'for f in random urandom; do mount --bind /dev/null /dev/$f || exit 9; done; exec "$@"', "-", *without("getrandom", 5)]

@@ -4,6 +4,7 @@ import os
 import time
 import unittest
 
+from abilities import needs
 from p2pos import Cluster, run, strangers, timed, wait_until
 from test_transports import QUIC, links, set_net_all
 from tools import offline_reports
@@ -28,7 +29,7 @@ class Seeds(unittest.TestCase):
 
 
 @timed
-@unittest.skipUnless(os.geteuid() == 0, "network namespaces need root")
+@needs("netns")
 class ImpairedLinks(unittest.TestCase):
     def assert_tolerates(self, c: Cluster, wire: Wire, impairment: Impairment) -> None:
         """Applies the impairment for a while. No member may be declared dead, and a change must reach every node."""

@@ -2,6 +2,7 @@
 """Peer discovery by mDNS and by the DHT, in both directions, and contacts behind NAT that use a go-libp2p relay."""
 import os
 
+from abilities import explain_missing, has_ability
 from homes import start_home, transport
 from nat import PORT, SYMMETRIC, World
 from p2pos import Cluster, Net, Node, run, wait_until
@@ -111,7 +112,7 @@ def members() -> None:
 @chapter
 def discovery() -> None:
     for kind in KINDS:
-        why = missing(kind) or (None if os.geteuid() == 0 else "makes network namespaces")
+        why = missing(kind) or explain_missing("netns")
         if why:
             skip(f"{kind} <-> p2posd", "multicast DNS", why)
         else:
@@ -121,8 +122,8 @@ def discovery() -> None:
         skip("go <-> p2posd", "DHT", why)
         return
     lookup()
-    if os.geteuid() == 0:
+    if has_ability("netns"):
         homes()
     else:
-        skip("go <- p2posd", "contacts behind NAT", "it needs root")
+        skip("go <- p2posd", "contacts behind NAT", explain_missing("netns"))
     members()

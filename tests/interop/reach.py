@@ -3,9 +3,9 @@
 
 Needs root, because each runs in its own network with a public address.
 """
-import os
 from typing import Any
 
+from abilities import explain_missing
 from p2pos import Cluster, Node, run, wait_until
 from peer import QUIC, TCP_NOISE, Peer, missing
 from rows import chapter, check, row, skip
@@ -17,7 +17,7 @@ OTHER = "22.0.0.9"  # a second address of the go-libp2p host
 
 @chapter
 def reach() -> None:
-    why = missing("go") or (os.geteuid() and "it needs root")
+    why = missing("go") or explain_missing("netns")
     if why:
         skip("go <-> p2posd", WHAT, why)
         return

@@ -2,8 +2,8 @@
 """Circuit relays and hole punching with go- and rust-libp2p: reservations, relayed connections in both directions,
 and the upgrade to a direct connection. Needs root to create the NAT routers.
 """
-import os
 
+from abilities import explain_missing
 from nat import PORT, SYMMETRIC, World
 from p2pos import Cluster, Node, wait_until
 from peer import KINDS, QUIC, TCP_NOISE, Peer, missing
@@ -41,7 +41,7 @@ def wait_for_relays(c: Cluster, peer: Peer) -> None:
 
 @chapter
 def relay() -> None:
-    why = missing("go") or (os.geteuid() and "it needs root")
+    why = missing("go") or explain_missing("netns")
     if why:
         skip(GO, WHAT, why)
         return

@@ -16,8 +16,8 @@ machines_die() {
 }
 
 machines_need() {
-  local tool
-  [ "$(id -u)" -eq 0 ] || machines_die "needs root"
+  local tool reason
+  reason=$("$(dirname "${BASH_SOURCE[0]}")/abilities" mounts users containers) || machines_die "$reason"
   for tool in debootstrap systemd-nspawn nsenter unshare ip; do
     command -v "$tool" >/dev/null ||
       machines_die "needs $tool: apt-get install debootstrap systemd-container util-linux iproute2"

@@ -5,15 +5,15 @@
 # shellcheck source=tests/lib/node.sh
 . tests/lib/node.sh
 
-NEED_ROOT="installer fleet deb packages faults web peers interop long-e2e long-interop postgres chaos older-releases debian
-  debian-tree asan-timed watchdog kernels arm64"
+NEED_ROOT="web peers interop long-e2e long-interop watchdog kernels arm64" # their tools are downloaded only by root
 NEED_GIT="fleet debian-tree deb packages debian" # they install a clone of HEAD
 
 BUILD_PACKAGES="gcc make pkg-config libc6-dev libuv1-dev libsodium-dev libsqlite3-dev libc-ares-dev libminiupnpc-dev
   libjansson-dev libgnutls28-dev libngtcp2-dev libngtcp2-crypto-gnutls-dev libsmartcols-dev libpq-dev uthash-dev zlib1g-dev
   libmnl-dev libnftnl-dev libsystemd-dev libunistring-dev libcmocka-dev python3 procps util-linux"
-NETWORK_PACKAGES="iproute2 nftables sqlite3 openssl curl"
-E2E_PACKAGES="$NETWORK_PACKAGES git iputils-arping cron postgresql miniupnpd dnsmasq-base nginx-light haproxy xz-utils rpm
+PROBE_PACKAGES="iproute2 nftables mount" # for abilities that only root can have
+MANUAL_PACKAGES="sqlite3 openssl curl"
+E2E_PACKAGES="$MANUAL_PACKAGES git iputils-arping cron postgresql miniupnpd dnsmasq-base nginx-light haproxy xz-utils rpm
   scdoc debootstrap systemd-container dbus resource-agents e2fsprogs kmod psmisc apt-utils gpg gpg-agent
   openssh-server pgbackrest strace tinyproxy-bin shadowsocks-libev"
 
@@ -31,7 +31,8 @@ list_packages() { # stage
   case $1 in
     download | build | quick-lint | web-lint | unit | sim | corpus | planted | sanitizers | *asan-* | seeds | mutants) ;;
     previous-build) echo git ;;
-    smoke | text) ! is_root || echo "$NETWORK_PACKAGES" ;;
+    smoke) ;;
+    text | restricted) ! tests/lib/abilities netns >/dev/null || echo "$MANUAL_PACKAGES" ;;
     named) ! is_root || echo "$E2E_PACKAGES" ;;
     lint) list_packages text && list_packages shell && list_packages tidy ;;
     tidy | deep-tidy) echo clang-tidy python3-pip ;;
@@ -49,8 +50,19 @@ list_packages() { # stage
   esac
 }
 
-# Prints why this user cannot run the stage in this tree, if there is a reason.
+# Prints the reason and fails if the machine permits no part of the stage. In other stages, single tests are skipped.
+check_abilities() { # stage
+  case $1 in
+    installer | deb | debian-tree) tests/lib/abilities mounts netns users containers ;;
+    packages | fleet | debian) tests/lib/abilities mounts netns users containers cgroups ;;
+    restricted) tests/lib/abilities mounts netns users sysctl ipv6 ;;
+    postgres | chaos) tests/lib/abilities mounts netns users ;;
+  esac
+}
+
+# Prints why the stage cannot run here, if there is a reason.
 find_obstacle() { # stage
+  check_abilities "$1" || return 0
   if contains "$NEED_GIT" "$1" && ! has_commit HEAD; then
     echo "needs a git checkout"
   elif is_root; then
@@ -70,7 +82,7 @@ find_obstacle() { # stage
 install_build_packages() {
   has dpkg-query || return 0
   if is_root; then
-    tests/lib/install-packages $BUILD_PACKAGES
+    tests/lib/install-packages $BUILD_PACKAGES $PROBE_PACKAGES
   else
     packaging/apt-packages.sh $BUILD_PACKAGES
   fi

@@ -63,7 +63,8 @@ stage_asan_sim() { SAMPLE=1 build check-asan-sim-small; }
 stage_fuzz() { build fuzz-build && FUZZ_SECONDS=${FUZZ_SECONDS:-1} make -s fuzz-smoke; }
 stage_shell() {
   shellcheck install.sh .ci/run packaging/{.,man,examples,examples/handlers,compat}/*.sh tests/{run,fresh-machine,packages} \
-    tests/lint/*.sh tests/lib/{*.sh,*.bash,install-packages,promtool,run-programs} tests/fuzz/smoke tests/shell/{*-packages,run} \
+    tests/lint/*.sh tests/lib/{*.sh,*.bash,abilities,install-packages,promtool,run-programs} \
+    tests/fuzz/smoke tests/shell/{*-packages,run} \
     tests/bats/{*.ba*,machine-init} tests/e2e/{fleet,fleet-site,fleet-postgres,fleet-provision,fleet-ansible} &&
     (cd packaging/ansible && LC_ALL=C.UTF-8 ansible-lint --offline --nocolor --profile production site.yml) &&
     tests/shell/apt-packages && tests/shell/install-packages && record run tests/shell/run && tests/lint/selftest.sh &&

@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "daemon/sys/handover.h"
+#include "tests/lib/abilities.h"
 #include "tests/lib/p2ptest.h"
 #include "tests/lib/tempdir.h"
 
@@ -108,8 +109,18 @@ static void sockets_are_found_again(void **state)
 	assert_int_equal(inheriting(fd, named("tcp", "127.0.0.1"), takes_stream), 0);
 	fd = bound(AF_INET, SOCK_DGRAM, false);
 	assert_int_equal(inheriting(fd, named("udp", "127.0.0.1"), takes_datagram), 0);
+}
+
+static void an_ipv6_socket_is_taken_only_if_it_excludes_ipv4(void **state)
+{
+	int fd;
+
+	(void)state;
+	require_ability("ipv6");
 	fd = bound(AF_INET6, SOCK_STREAM, true);
 	assert_int_equal(inheriting(fd, named("tcp", "__"), takes_stream), 0);
+	fd = bound(AF_INET6, SOCK_STREAM, false);
+	assert_int_equal(inheriting(fd, named("tcp", "__"), refuses_stream), 0);
 }
 
 static void what_is_not_what_its_name_says_is_closed(void **state)
@@ -122,10 +133,8 @@ static void what_is_not_what_its_name_says_is_closed(void **state)
 	fd = bound(AF_INET, SOCK_STREAM, false);
 	addr.port ^= 1;
 	assert_int_equal(inheriting(fd, named("tcp", "127.0.0.1"), refuses_stream), 0);
-	fd = bound(AF_INET6, SOCK_STREAM, false);
-	assert_int_equal(inheriting(fd, named("tcp", "__"), refuses_stream), 0);
 	fd = open("/dev/null", O_RDONLY);
-	assert_int_equal(inheriting(fd, named("tcp", "__"), refuses_stream), 0);
+	assert_int_equal(inheriting(fd, named("tcp", "127.0.0.1"), refuses_stream), 0);
 }
 
 static int local(const char *path, bool listens)
@@ -160,6 +169,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(sockets_are_found_again),
+		cmocka_unit_test(an_ipv6_socket_is_taken_only_if_it_excludes_ipv4),
 		cmocka_unit_test(what_is_not_what_its_name_says_is_closed),
 		cmocka_unit_test(a_control_socket_without_its_file_is_of_no_use),
 	};

@@ -9,6 +9,7 @@
 #include <sys/socket.h>
 
 #include "daemon/io/interfaces.h"
+#include "tests/lib/abilities.h"
 #include "tests/lib/turns.h"
 
 static struct loop *l;
@@ -378,8 +379,8 @@ static void both_families_share_a_port(void **state)
 	struct tcp_listener *six, *four;
 
 	(void)state;
-	if (tcp_listen(l, &v6, &doors, &door, &six) != 0)
-		skip(); /* a machine without IPv6 */
+	require_ability("ipv6");
+	assert_ok(tcp_listen(l, &v6, &doors, &door, &six));
 	tcp_listener_addr(six, &v6);
 	v4.port = v6.port;
 	assert_ok(tcp_listen(l, &v4, &doors, &door, &four));

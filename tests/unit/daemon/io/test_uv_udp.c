@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "daemon/io/udp_private.h"
+#include "tests/lib/abilities.h"
 #include "tests/lib/emulator.h"
 #include "tests/lib/turns.h"
 
@@ -151,6 +152,8 @@ static bool has_family(uint8_t family)
 	struct maddr_ip addr = loopback(family);
 	struct udp_socket *u;
 
+	if (family == 6 && !has_ability("ipv6"))
+		return false; /* udp_open() would succeed, because it binds absent addresses too */
 	if (udp_open(l, &addr, &handler, NULL, &u) != 0)
 		return false;
 	udp_close(u);
@@ -441,8 +444,9 @@ static void bound_to_any_of_ipv6_too(void **state)
 	struct end a, b;
 
 	(void)state;
+	require_ability("ipv6");
 	if (!has_family(6))
-		skip_without("IPv6 with IPV6_DONTFRAG");
+		skip_without("IPV6_DONTFRAG");
 	end_open_at(&a, any);
 	end_open_at(&b, loopback(6));
 	want.port = a.addr.port;
@@ -575,8 +579,9 @@ static void what_is_too_large_for_the_path_is_counted_and_never_cut(void **state
 	socklen_t len = sizeof(value);
 
 	(void)state;
+	require_ability("ipv6");
 	if (!has_family(6))
-		skip_without("IPv6 with IPV6_DONTFRAG");
+		skip_without("IPV6_DONTFRAG");
 	open_pair(6, &a, &b);
 	send_train(&a, &b, 65500, 65500); /* with its headers more than loopback's 65,536 */
 	s = stats_of(&a);
@@ -768,8 +773,9 @@ static void both_families_share_a_port(void **state)
 	int err = P2P_ERR_BUSY;
 
 	(void)state;
+	require_ability("ipv6");
 	if (!has_family(6))
-		skip_without("IPv6 with IPV6_DONTFRAG");
+		skip_without("IPV6_DONTFRAG");
 	for (int left = 10; left > 0 && err == P2P_ERR_BUSY; left--) { /* another program may have it for IPv4 */
 		end_open_at(&six, any6);
 		any4.port = six.addr.port;

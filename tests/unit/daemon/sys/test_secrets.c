@@ -2,6 +2,7 @@
 #include "daemon/sys/privs.h"
 #include "daemon/sys/secrets.h"
 
+#include "tests/lib/abilities.h"
 #include "tests/lib/p2ptest.h"
 #include "tests/lib/tempdir.h"
 
@@ -141,8 +142,7 @@ static void an_unsafe_link_in_place_of_a_key_is_refused(void **state)
 static void another_owners_key_is_refused(void **state)
 {
 	(void)state;
-	if (geteuid() != 0)
-		skip(); /* only root can give a file away */
+	require_ability("users");
 	tempdir_write(tempdir_path(&data, "node.key"), other_text, 0600);
 	assert_int_equal(chown(tempdir_path(&data, "node.key"), 12345, 12345), 0);
 	assert_err(load(NULL), P2P_ERR_CONFIG);

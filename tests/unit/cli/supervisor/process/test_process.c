@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+#include "tests/lib/abilities.h"
 #include "tests/lib/p2ptest.h"
 
 #include "cli/supervisor/process/process.h"
@@ -261,10 +262,10 @@ static void the_cgroup_kills_what_signals_cannot(void **state)
 	int never[2];
 
 	(void)state;
+	require_ability("cgroups");
 	o.name = "test";
 	process_init(&s, &o);
-	if (!s.cgroup.path)
-		skip();
+	assert_non_null(s.cgroup.path);
 	(void)snprintf(path, sizeof(path), "%s", s.cgroup.path);
 	open_pipe(never);
 	deny_kill = never[0];
