@@ -50,7 +50,9 @@ start() {
   install -d -o p2pos -g p2pos -m 0750 /var/lib/p2pos
   install -d -o p2pos -g p2pos /run/p2pos
   chown -R p2pos:p2pos /var/lib/p2pos
-  setsid setpriv --reuid=p2pos --regid=p2pos --init-groups p2posd >>/run/p2posd.log 2>&1 </dev/null &
+  capability=$(cat /etc/systemd/system/p2posd.service.d/*.conf 2>/dev/null | sed -n 's/^AmbientCapabilities=CAP_/+/p')
+  grant=${capability:+--inh-caps=$capability --ambient-caps=$capability}
+  setsid setpriv --reuid=p2pos --regid=p2pos --init-groups $grant p2posd >>/run/p2posd.log 2>&1 </dev/null &
   echo $! >$pid
   p2posctl --wait rpc call rpc.hello >/dev/null
 }

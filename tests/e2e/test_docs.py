@@ -149,9 +149,11 @@ def one_has_founded(site: Site) -> None:
 
 
 def may_bind_low_ports(site: Site) -> None:
-    """These servers have no systemd. test_proxy.py runs the same commands with the drop-in."""
+    """The stub of systemctl grants the capability that the drop-in names. test_proxy.py uses a real systemd."""
     site.form("demo", 3)
-    site["web1"].do("echo 0 >/proc/sys/net/ipv4/ip_unprivileged_port_start")
+    page = (ROOT / "docs/guides/proxy.md").read_text()
+    [(path, text)] = re.findall(r"```ini\n# (\S+/port-443\.conf)\n(.*?)```", page, re.S)
+    site["web1"].script(path, text)
 
 
 def two_were_killed(site: Site) -> None:
