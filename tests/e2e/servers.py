@@ -36,14 +36,20 @@ exec cp "SITE/${1%%:*}${1#*:}" "$2"
 SYSTEMCTL = """#!/bin/sh
 # As p2posd.service: its user, its directories, ready when it answers.
 pid=/run/p2posd.pid
+# In a container, process 1 may never reap a zombie. A zombie has closed its files when only one thread is left.
+is_running() {
+  [ -f $pid ] && stat=$(cat "/proc/$(cat $pid)/stat" 2>/dev/null) || return 1
+  set -- $stat
+  [ "$3" != Z ] || [ "${20}" -gt 1 ]
+}
 stop() {
   [ -f $pid ] || return 0
   kill "$(cat $pid)"
-  while kill -0 "$(cat $pid)" 2>/dev/null; do sleep 0.05; done
+  while is_running; do sleep 0.05; done
   rm $pid
 }
 start() {
-  while kill -0 "$(cat $pid 2>/dev/null)" 2>/dev/null; do # it runs, or is about to end
+  while is_running; do # it runs, or is about to end
     ! p2posctl rpc call rpc.hello >/dev/null 2>&1 || return 0
   done
   [ -f /etc/p2pos/config.json ] || exit 0
