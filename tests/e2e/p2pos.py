@@ -6,6 +6,7 @@ Cluster makes N of them: `init` on the first, `join` and `member approve` for th
 process that is started is remembered by its pid and ended with the test; waiting is for events
 (a line of p2posctl or of the log), never for a time to pass.
 """
+import atexit
 import base64
 import collections
 import contextlib
@@ -122,7 +123,16 @@ def wait_until(what, probe, patience=None, pause=0.02):
         time.sleep(max(pause, min((time.monotonic() - began) / 5, POLL_MAX)))
 
 
-given_ports = set()
+port_claims = contextlib.ExitStack()
+atexit.register(port_claims.close)
+
+
+def claim_port(port):
+    """Raises OSError if a running test has claimed the port, even if its node is stopped at the moment.
+
+    Without network namespaces, parallel tests share the ports. Abstract socket names have the same scope.
+    """
+    port_claims.enter_context(socket.socket(socket.AF_UNIX)).bind(f"\0p2pos-test-port-{port}")
 
 
 def free_port(host="127.0.0.1"):
@@ -130,13 +140,11 @@ def free_port(host="127.0.0.1"):
     family = socket.AF_INET6 if ":" in host else socket.AF_INET
     for _ in range(100):
         port = random.randrange(10000, 32000)
-        if port in given_ports:
-            continue
         with socket.socket(family) as tcp, socket.socket(family, socket.SOCK_DGRAM) as udp:
             with contextlib.suppress(OSError):
+                claim_port(port)
                 tcp.bind((host, port))
                 udp.bind((host, port))
-                given_ports.add(port)
                 return port
     raise Failed("no port is free")
 

@@ -6,11 +6,12 @@ import os
 import pathlib
 import signal
 import socket
+import sys
 import tempfile
 import unittest
 
 from namespaces import open_socket
-from p2pos import PATIENCE, Failed, Net, run, wait_until
+from p2pos import PATIENCE, Failed, Net, free_port, run, wait_until
 from servers import ManualSite
 from sites import Server, Site
 
@@ -23,6 +24,12 @@ class Harness(unittest.TestCase):
         self.assertEqual(run(["printenv", "PATH"]).out, "/usr/sbin:/usr/bin:/sbin:/bin\n")
         with Net(1) as net, ManualSite(net) as site:
             self.assertEqual(site["web1"].do("ls /usr/local").split(), ["bin", "libexec"])
+
+    def test_an_unused_port_is_not_given_to_another_test_process(self):
+        port = free_port()
+        code = f"import p2pos, random; random.randrange = lambda *_: {port}; p2pos.free_port()"
+        other = run([sys.executable, "-c", code], env={"PYTHONPATH": os.path.dirname(__file__)}, check=False)
+        self.assertIn("no port is free", other.err)
 
     def test_a_sanitizer_report_of_a_program_fails_the_test(self):
         with self.assertRaisesRegex(Failed, "LeakSanitizer"), contextlib.redirect_stdout(io.StringIO()), Site(None) as site:
