@@ -8,7 +8,6 @@ import base64
 import contextlib
 import errno
 import os
-import platform
 import re
 import select
 import signal
@@ -23,6 +22,7 @@ import sites
 from advice import heeded, runs
 from candidate import read_service
 from namespaces import Prober, mac_of, open_socket
+from deny import deny_calls
 from p2pos import P2POSCTL, PATIENCE, Cluster, Net, run, timed, wait_until
 from sites import Process, Server
 from test_lease_voters import wait_voters
@@ -39,16 +39,7 @@ MANY = [*(f"10.77.1.{i}" for i in range(200)), *(f"fd00:77::1:{i}" for i in rang
 NETLINK_NETFILTER, NFT_GETGEN, NLM_F_REQUEST = 12, 10 << 8 | 16, 1
 ETH_P_IP, FENCE_PROTOCOL, FENCE_BLOCK = 0x0800, 253, 0x8102  # see cli/supervisor/address/control.h
 RENEWALS = 5  # more than one term
-SYS_SOCKET = {"x86_64": 41, "aarch64": 198}
-# Runs a command as on a kernel without nftables: a seccomp filter fails socket(AF_NETLINK, *, NETLINK_NETFILTER).
-WITHOUT_NFTABLES = f"""
-import ctypes, os, struct, sys
-code = [(0x20, 0, 0, 0), (0x15, 0, 5, {SYS_SOCKET.get(platform.machine())}), (0x20, 0, 0, 16), (0x15, 0, 3, 16),
-        (0x20, 0, 0, 32), (0x15, 0, 1, 12), (6, 0, 0, 0x50000 | {errno.EPROTONOSUPPORT}), (6, 0, 0, 0x7FFF0000)]
-program = ctypes.create_string_buffer(b"".join(struct.pack("HBBI", *line) for line in code))
-assert ctypes.CDLL(None).prctl(22, 2, struct.pack("HP", len(code), ctypes.addressof(program))) == 0
-os.execv(sys.argv[1], sys.argv[1:])
-"""
+WITHOUT_NFTABLES = deny_calls(f"socket,0={socket.AF_NETLINK:d},2={NETLINK_NETFILTER}:EPROTONOSUPPORT")
 
 
 def name_addresses(addresses: Iterable[str]) -> list[str]:
@@ -411,9 +402,8 @@ class OneServer(Case):
         self.supervise(0, "--address", f"{V4}/16@eth0", *LONG_TERM)
         self.wait_served(0, [V4])
 
-    @unittest.skipUnless(platform.machine() in SYS_SOCKET, "the seccomp filter does not know this architecture")
     def test_without_nftables_the_term_is_longer_and_the_lifetime_ends_before_it(self):
-        through = (sys.executable, "-c", WITHOUT_NFTABLES)
+        through = WITHOUT_NFTABLES
         code, error = self.refusal(*BOTH, "--term", "1s", through=through)
         self.assertEqual(code, 64, error)
         self.assertRegex(error, "nftables is not available .* at least 5s")

@@ -16,11 +16,12 @@ import time
 import unittest
 
 from abilities import needs
+from deny import deny_calls
 from p2pos import BUILD, P2POSCTL, PATIENCE, ROOT, Cluster, Node, fault_library, run, strangers, timed, wait_until
 from signing import Admin
 from test_hostile import NOISE, SELECT, knock, rss
 from test_membership import held, publish, stamp
-from tools import offline_reports, spinning, without
+from tools import offline_reports, spinning
 
 LONG = bool(os.environ.get("P2POS_LONG"))
 SMALL_BYTES = 128 << 20
@@ -167,7 +168,7 @@ class Entropy(unittest.TestCase):
     @needs("mounts")
     def test_without_random_numbers_there_is_no_key_and_no_start(self) -> None:
         nothing = ["unshare", "--mount", "sh", "-c",
-                   'for f in random urandom; do mount --bind /dev/null /dev/$f || exit 9; done; exec "$@"', "-", *without("getrandom", 5)]
+                   'for f in random urandom; do mount --bind /dev/null /dev/$f || exit 9; done; exec "$@"', "-", *deny_calls("getrandom:EIO")]
         with Cluster(1) as c:
             node = c.form()[0]
             node.stop()

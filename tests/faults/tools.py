@@ -1,12 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """Helpers that the fault tests share."""
 import contextlib
-import ctypes
 import os
-import platform
 import struct
 import subprocess
-import sys
 import tempfile
 import time
 from collections.abc import Callable, Iterator
@@ -74,29 +71,6 @@ def small_disk(megabytes: int) -> Iterator[str]:
             run(["umount", "-l", place])
 
 
-# ---- running a program with a failing system call: tools.py CALL ERRNO PROGRAM…
-
-NUMBERS = {"x86_64": {"getrandom": 318}, "aarch64": {"getrandom": 278}}
-LOAD, IF_EQUAL, RETURN = 0x20, 0x15, 0x06
-ALLOW, FAIL = 0x7FFF0000, 0x00050000
-
-
-def refuse(call: str, error: int) -> None:
-    """Makes a system call fail in this process and its children, using seccomp."""
-    program = b"".join(struct.pack("HBBI", *line) for line in (
-        (LOAD, 0, 0, 0), (IF_EQUAL, 0, 1, NUMBERS[platform.machine()][call]), (RETURN, 0, 0, FAIL | error), (RETURN, 0, 0, ALLOW)))
-    text = ctypes.create_string_buffer(program, len(program))
-    filter_ = ctypes.create_string_buffer(struct.pack("HxxxxxxP", len(program) // 8, ctypes.addressof(text)))
-    libc = ctypes.CDLL(None, use_errno=True)
-    if libc.prctl(38, 1, 0, 0, 0) or libc.prctl(22, 2, filter_, 0, 0):
-        raise OSError(ctypes.get_errno(), "no seccomp")
-
-
-def without(call: str, error: int) -> list[str]:
-    """Returns a command prefix that makes the system call fail with this errno."""
-    return [sys.executable, __file__, call, str(error)]
-
-
 @contextlib.contextmanager
 def spinning(count: int, cpu: int) -> Iterator[None]:
     """Runs `count` busy loops on one CPU."""
@@ -107,8 +81,3 @@ def spinning(count: int, cpu: int) -> Iterator[None]:
         for job in jobs:
             job.kill()
             job.wait()
-
-
-if __name__ == "__main__":
-    refuse(sys.argv[1], int(sys.argv[2]))
-    os.execvp(sys.argv[3], sys.argv[3:])
