@@ -26,7 +26,7 @@ from datetime import datetime, timedelta, timezone
 
 from abilities import explain_missing
 from p2pos import (PATIENCE, Cluster, Failed, Line, Net, Node, ctl, fault_library, free_port, join_string, run,
-                   strangers, wait_until)
+                   strangers, wait_until, without_dns)
 from side_by_side import run_all
 from signing import Admin
 from test_clock import shorten_heartbeats
@@ -271,6 +271,7 @@ def newcomer(*bootstrap, **changes):
         c.form()
         n = c.add()
         n.join(join_string(c.cluster_id, c[0].config["system_pubkey"], *(b(c[0]) if callable(b) else b for b in bootstrap)))
+        n.configure(**without_dns())
         if changes:
             n.configure(**{k: v(c[0]) if callable(v) else v for k, v in changes.items()})
         n.start()
@@ -279,7 +280,7 @@ def newcomer(*bootstrap, **changes):
 
 @fault(r"the DNS lookup of bootstrap name init\.test failed")
 def dns_gone():
-    with newcomer("init.test", dns={"servers": [f"127.0.0.1:{free_port()}"]}) as (_, n):
+    with newcomer("init.test") as (_, n):
         yield n
 
 

@@ -149,6 +149,11 @@ def free_port(host="127.0.0.1"):
     raise Failed("no port is free")
 
 
+def without_dns():
+    """Configuration keys with a closed port as the name server. Outside a namespace, a node would query the host's."""
+    return {"dns": {"servers": [f"127.0.0.1:{free_port()}"]}}
+
+
 @functools.cache
 def build_fault_library():
     """Runs make once for this process and all that it starts, because make takes a second even with nothing to do."""
@@ -525,15 +530,19 @@ class Cluster:
         if reports:
             raise Failed(reports) from exc
 
-    def form(self):
+    def form(self, **config):
         """init, join, start, approve all at once, and wait until everybody is healthy and votes."""
         first = self.nodes[0]
         made = first.init(self.cluster_id)
         self.join_string = made["join"]
+        if config:
+            first.configure(**config)
         first.start()
         first.wait_state("healthy")
         for n in self.nodes[1:]:
             n.join(self.join_string)
+            if config:
+                n.configure(**config)
             n.start()
         if self.nodes[1:]:
             self.approve(*[n.peer_id for n in self.nodes[1:]])
@@ -593,11 +602,12 @@ class Formed(unittest.TestCase):
     """Tests that share one cluster of SIZE nodes."""
 
     SIZE = 1
+    CONFIG = {}
 
     @classmethod
     def setUpClass(cls):
         cls.cluster = Cluster(cls.SIZE)
-        cls.cluster.form()
+        cls.cluster.form(**cls.CONFIG)
         cls.node, cls.other = cls.cluster[0], cls.cluster[-1]
 
     @classmethod

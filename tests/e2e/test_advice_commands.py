@@ -339,6 +339,7 @@ class Setup(WithDesk):
     def test_the_hints_for_keys_and_files_work(self):
         self.heed(KEYS)
 
+    @needs("netns")  # join --local sends a multicast query
     @runs(*[r.text for r in SETTING_UP])
     def test_the_hints_for_setup_commands_work(self):
         self.desk.words.update(JOIN=self.cluster.join_string, MEMBER=self.other.dir)

@@ -4,7 +4,7 @@ import contextlib
 import sqlite3
 
 from advice import Desk, Row, runs
-from p2pos import Formed, Node, wait_until
+from p2pos import Formed, Node, wait_until, without_dns
 
 
 def known(node: Node, of: Node) -> list[dict]:
@@ -17,6 +17,7 @@ def entry(node: Node, address: str) -> dict:
 
 class Bootstrap(Formed):
     SIZE = 2
+    CONFIG = without_dns()
 
     def test_working_addresses_are_remembered_across_a_restart(self) -> None:
         a, b = self.node, self.other

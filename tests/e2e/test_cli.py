@@ -11,7 +11,7 @@ import threading
 import unittest
 
 from abilities import needs
-from p2pos import P2POSCTL, P2POSD, PATIENCE, Cluster, Formed, Node, ctl, run, strangers, wait_until
+from p2pos import P2POSCTL, P2POSD, PATIENCE, Cluster, Formed, Node, ctl, run, strangers, wait_until, without_dns
 
 # Reasons that `p2posctl` documents, from the table that the daemon itself uses.
 ERRORS_H = pathlib.Path(__file__).resolve().parents[2] / "proto" / "rpc" / "errors.h"
@@ -31,6 +31,8 @@ class WithNode(Formed):
 
 
 class EveryCommand(WithNode):
+    CONFIG = without_dns()
+
     def test_each_gives_an_object_with_its_api_or_a_documented_error(self):
         n, key, d = self.node, self.cluster.admin_key, self.cluster.dir
         draft = d / "draft.json"

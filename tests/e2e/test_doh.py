@@ -11,7 +11,7 @@ import typing
 import unittest
 
 from certificates import Authority
-from p2pos import Cluster, free_port, timed
+from p2pos import Cluster, free_port, timed, without_dns
 from test_dns import ID, Server, maddr
 
 A, TXT, AAAA = 1, 16, 28
@@ -112,6 +112,7 @@ class Doh(unittest.TestCase):
         self.authority = Authority(self.cluster.dir)
         self.https = stack.enter_context(Https(self.authority))
         self.node.init("demo", "--dns", "c.test")
+        self.node.configure(**without_dns())
         self.node.extra_env = {"SSL_CERT_FILE": str(self.authority.path)}
 
     def start(self, doh: str, server: str = "", **more: str):

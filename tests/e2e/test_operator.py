@@ -17,6 +17,7 @@ import time
 import unittest
 
 import openmetrics
+from abilities import needs
 from p2pos import P2POSCTL, PATIENCE, Cluster, Formed, ctl, find_tool, free_port, run, strangers, timed, wait_until
 from terminal import Terminal
 from test_cli import commands
@@ -379,6 +380,7 @@ class Straight(unittest.TestCase):
             self.assertTrue(ctl(*publish, base, "--admin-key", key, "--force").json["changed"])
             self.assertEqual(len(n.members()), 2)
 
+    @needs("netns")  # p2posctl queries the system's name server
     def test_what_cannot_be_done_is_said_in_one_line(self):
         with Cluster(1) as c:
             c.form()

@@ -17,7 +17,7 @@ import unittest
 
 from abilities import needs
 from deny import deny_calls
-from p2pos import BUILD, P2POSCTL, PATIENCE, ROOT, Cluster, Node, fault_library, run, strangers, timed, wait_until
+from p2pos import BUILD, P2POSCTL, PATIENCE, ROOT, Cluster, Node, fault_library, run, strangers, timed, wait_until, without_dns
 from signing import Admin
 from test_hostile import NOISE, SELECT, knock, rss
 from test_membership import held, publish, stamp
@@ -186,7 +186,7 @@ class Entropy(unittest.TestCase):
 class Reload(unittest.TestCase):
     def test_reloads_are_safe_during_publishing_lookups_and_shutdown(self) -> None:
         with Cluster(1) as c:
-            node = c.form()[0]
+            node = c.form(**without_dns())[0]
             admin = Admin(node.dir / "admin")
             for round_ in range(30 if LONG else 4):
                 jobs = [subprocess.Popen([P2POSCTL, "--socket", node.socket, *words], stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL,
