@@ -205,6 +205,8 @@ class Nodes(unittest.TestCase):
 
             def end() -> str:
                 c[2].kill()
+                # A crash counts once a dial was refused. Under systemd, RestartSec= leaves time for that.
+                wait_until("it is offline", lambda: c[0].members()[c[2].peer_id] == "offline")
                 c[2].start()
                 c.wait_mesh()
                 return said(ENDS, c[0].ctl("explain", check=False))
