@@ -263,7 +263,8 @@ class Leases(unittest.TestCase):
 
     @runs("restart, upgrade or remove ID", "write it like 2m, from 5s to 5m")
     def test_the_restart_check_refuses_an_unsafe_restart(self) -> None:
-        a, b, c = self.cluster
+        # Other tests restart the voters of the shared cluster, which then refuse a new holder for its term (L-03).
+        a, b, c = cluster = self.enterContext(Cluster(3)).form()
         self.assertEqual(a.ctl("can", "restart").code, 0)
         self.assertEqual(a.ctl("can", "remove", c.peer_id).code, 0)
         # Only one of two concurrent requests is granted.
@@ -277,8 +278,8 @@ class Leases(unittest.TestCase):
         refused = a.ctl("--json", "can", "restart", check=False)
         self.assertEqual((refused.code, refused.json["can"]), (1, False))
         c.start()
-        self.cluster.wait_full()
-        wait_settled(self.cluster)
+        cluster.wait_full()
+        wait_settled(cluster)
         desk = Desk(a, ID=c.peer_id)
         for row in (Row("restart, upgrade or remove ID", "p2posctl can fly", "p2posctl can remove ID"),
                     Row("write it like 2m, from 5s to 5m", "p2posctl can restart --hold 1s", "p2posctl can restart")):
