@@ -165,6 +165,8 @@ class States(Base):
         self.assertIn(": ok after 2 attempts: fine\n", a.ctl("msg", "send", b.peer_id, "x", "--topic", "twice", "--wait", "reply").out)
 
 
+@unittest.skipUnless(any(user.pw_uid == os.geteuid() and os.path.isdir(user.pw_dir) for user in pwd.getpwall()),
+                     "needs a user with a home directory")
 class Shell(Base):
     def test_the_environment_is_that_of_ssh(self) -> None:
         user = pwd.getpwuid(os.geteuid())

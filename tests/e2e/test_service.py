@@ -14,7 +14,7 @@ import tempfile
 import threading
 import unittest
 
-from abilities import needs
+from abilities import needs, require
 from p2pos import BUILD, P2POSCTL, P2POSD, PATIENCE, ROOT, Cluster, free_port, install_programs, run, timed, wait_until
 
 ANALYZE = shutil.which("systemd-analyze")
@@ -63,6 +63,8 @@ class Units(unittest.TestCase):
     def setUp(self):
         if not ANALYZE:
             self.skipTest("no systemd-analyze on this machine")
+        if not os.path.isdir("/run/systemd"):
+            require("users")  # systemd-analyze creates that directory
 
     def analyze(self, *args):
         return run([ANALYZE, *args], check=False, env={"SYSTEMD_UNIT_PATH": f"{self.units}:"})
