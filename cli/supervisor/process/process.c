@@ -88,6 +88,8 @@ const char *process_kill_obstacle(const struct process *s)
 {
 	struct stat st;
 
+	if (!s->opts.argv[0])
+		return NULL; /* `once --forget` takes the lease without a command */
 	if (s->cgroup.path || has_capability(CAP_KILL))
 		return NULL;
 	if (has_capability(CAP_SETUID))

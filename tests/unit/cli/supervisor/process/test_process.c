@@ -8,6 +8,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/capability.h>
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -254,6 +255,25 @@ static void work_that_survives_sigkill_is_reported_and_awaited(void **state)
 	close(allow[1]);
 }
 
+static void without_a_command_an_ordinary_user_meets_no_obstacle(void **state)
+{
+	struct __user_cap_header_struct header = {.version = _LINUX_CAPABILITY_VERSION_3};
+	struct __user_cap_data_struct none[_LINUX_CAPABILITY_U32S_3] = {{0}};
+	char *argv[] = {NULL};
+	struct process s;
+	int status;
+	pid_t child = fork();
+
+	(void)state;
+	if (child == 0) {
+		(void)signal(SIGSEGV, SIG_DFL); /* cmocka would go on with the next test */
+		process_init(&s, &(struct process_opts){.argv = argv});
+		_exit(syscall(SYS_capset, &header, none) != 0 || process_kill_obstacle(&s) != NULL);
+	}
+	assert_int_equal(waitpid(child, &status, 0), child);
+	assert_int_equal(status, 0);
+}
+
 static void the_cgroup_kills_what_signals_cannot(void **state)
 {
 	struct process_opts o = options("exec sleep 1000");
@@ -291,6 +311,7 @@ int main(void)
 		cmocka_unit_test(a_dead_helper_is_replaced_and_foreign_children_are_spared),
 		cmocka_unit_test(a_signal_is_forwarded),
 		cmocka_unit_test(work_that_survives_sigkill_is_reported_and_awaited),
+		cmocka_unit_test(without_a_command_an_ordinary_user_meets_no_obstacle),
 		cmocka_unit_test(the_cgroup_kills_what_signals_cannot),
 	};
 
