@@ -750,9 +750,10 @@ show_path() {
 # Builds in the checkout, so that a later installation need not build again.
 run_demo() {
   [ -n "$HERE" ] || die 66 "--demo: run install.sh from a checkout"
+  BUILD_PACKAGES=$(echo "$BUILD_PACKAGES" | sed 's/ scdoc//') # the demo builds no manual pages
   # shellcheck disable=SC2086 # a list of words
   [ "$DRY_RUN" = yes ] || [ "$(id -u)" -eq 0 ] || [ -z "$(missing_of $BUILD_PACKAGES)" ] ||
-    die 77 "--demo must be run as root to install the build packages: sudo ./install.sh --demo"
+    die 77 "--demo must be run as root to install these build packages:$(missing_of $BUILD_PACKAGES)"
   build_sources "$HERE"
   STEP="running the demo"
   run packaging/demo.sh "$build" || leave $?
