@@ -43,7 +43,7 @@ list_packages() { # stage
     watchdog | kernels) echo qemu-system-x86 busybox-static kmod xz-utils iproute2 nftables netbase ;;
     arm64) echo gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-user ;;
     shell) echo shellcheck ansible-lint ;;
-    debian) echo "$E2E_PACKAGES" openssh-client ;;
+    debian) echo "$E2E_PACKAGES" openssh-client podman runc ;;
     installer) echo "$E2E_PACKAGES" bats ;;
     web | timed | long-e2e | *interop) echo "$E2E_PACKAGES" chromium ;;
     *) echo "$E2E_PACKAGES" ;;
@@ -55,7 +55,7 @@ check_abilities() { # stage
   case $1 in
     installer | deb | debian-tree) tests/lib/abilities mounts netns users containers ;;
     packages | fleet | debian) tests/lib/abilities mounts netns users containers cgroups ;;
-    restricted) tests/lib/abilities mounts netns users sysctl ipv6 ;;
+    restricted) tests/lib/abilities mounts netns users sysctl userns cgroups containers loop priority ptrace ipv6 ;;
     postgres | chaos) tests/lib/abilities mounts netns users ;;
   esac
 }

@@ -8,7 +8,7 @@
 
 QUICK="build quick-lint text unit corpus smoke"
 SYSTEM="build quick-lint text shell tidy web-lint asan-unit count sim asan-sim peers previous-build debian-tree deb
-  installer packages e2e web faults interop timed"
+  installer packages e2e web faults interop timed restricted"
 LONG="build seeds long-asan-sim deep-tidy clang-build large-model long-e2e asan-timed long-interop postgres chaos watchdog
   kernels arm64 fleet debian older-releases planted mutants long-fuzz"
 BY_NAME="lint sanitizers clang model fuzz" # groups of stages, and short forms of long stages
@@ -22,6 +22,7 @@ PHASES=(
   "unit,corpus,asan-unit,asan-sim count,sim,peers,previous-build deb"
   "smoke,e2e web,faults packages installer,interop"
   "timed"
+  "restricted"
 )
 
 PREVIOUS_RELEASE=115e4a88
@@ -62,13 +63,20 @@ stage_sim() { build check-sim-small && SAMPLE=1 build check-sim-large; }
 stage_asan_sim() { SAMPLE=1 build check-asan-sim-small; }
 stage_fuzz() { build fuzz-build && FUZZ_SECONDS=${FUZZ_SECONDS:-1} make -s fuzz-smoke; }
 stage_shell() {
-  shellcheck install.sh .ci/run packaging/{.,man,examples,examples/handlers,compat}/*.sh tests/{run,fresh-machine,packages} \
-    tests/lint/*.sh tests/lib/{*.sh,*.bash,abilities,install-packages,promtool,run-programs} \
+  shellcheck install.sh .ci/run packaging/{.,man,examples,examples/handlers,compat}/*.sh tests/{run,fresh-machine,packages,restricted} \
+    tests/lint/*.sh tests/lib/{*.sh,*.bash,abilities,install-packages,promtool,restrict,run-programs} \
     tests/fuzz/smoke tests/shell/{*-packages,run} \
     tests/bats/{*.ba*,machine-init} tests/e2e/{fleet,fleet-site,fleet-postgres,fleet-provision,fleet-ansible} &&
     (cd packaging/ansible && LC_ALL=C.UTF-8 ansible-lint --offline --nocolor --profile production site.yml) &&
     tests/shell/apt-packages && tests/shell/install-packages && record run tests/shell/run && tests/lint/selftest.sh &&
     echo "shell: clean"
+}
+
+# The unit tests of proto/ and the simulator make no system calls that a restriction could affect.
+stage_restricted() {
+  local programs
+  mapfile -t programs < <(find tests/unit/{cli,config,daemon} -name 'test_*.c' | sed 's|^tests/unit|build/tests|; s|\.c$||')
+  build all build/libfault.so "${programs[@]}" && record restricted tests/restricted "${programs[@]}"
 }
 
 stage_deb() { tests/packages --build trixie; }
@@ -178,6 +186,7 @@ stage_debian() {
   done
   tests/fresh-machine --suite bookworm --source shallow --tests &&
     tests/fresh-machine --suite trixie --source archive --tests || return 1
+  tests/fresh-machine --suite bookworm --container-user && tests/fresh-machine --suite trixie --container || return 1
   tests/e2e/fleet --suite bookworm && tests/e2e/fleet-ansible
 }
 stage_planted() { build planted; }
