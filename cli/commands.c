@@ -262,7 +262,7 @@ static const struct cli_command operation[] = {
 		{"p2posctl lease transfer db-primary 12D3KooWEyop", "p2posctl lease transfer ip 12D3KooWEyop"},
 		"p2posctl lease list", {{0}}, cmd_lease_release},
 	{"service postgres", "verify|rebuild|adopt|force DATADIR", 2, 2, "service.get",
-		"Check a PostgreSQL copy, replace it, make it the database, or allow a lossy failover",
+		"Check a PostgreSQL copy, replace it, make it the database, or allow a lossy failover (experimental)",
 		{"p2posctl service postgres verify /var/lib/postgresql/15/main",
 			"sudo p2posctl service postgres rebuild /var/lib/postgresql/15/main"},
 		"p2posctl service show NAME",
