@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Follows the hints that p2posctl prints for wrong arguments, files and keys (see advice.py)."""
 import json
-import os
 import pathlib
 import shutil
 import sys
