@@ -8,7 +8,7 @@ import struct
 import typing
 import unittest
 
-from abilities import needs
+from abilities import needs, require
 from p2pos import LONG, P2POSCTL, P2POSD, ROOT, Answer, Cluster, ctl, run, wait_until
 
 USER, OTHER, FS_GROUP = 61234, 61235, 61236
@@ -23,7 +23,7 @@ def grant_by_acl(path: pathlib.Path, rights: int, *users: int) -> None:
     os.setxattr(path, "system.posix_acl_access", value)
 
 
-@needs("mounts", "users", "sysctl")
+@needs("users")
 class Container(unittest.TestCase):
     def setUp(self):
         self.cluster = self.enterContext(Cluster(1))
@@ -52,7 +52,8 @@ class Container(unittest.TestCase):
         return path
 
     def start(self, **env: str) -> str:
-        line = f"echo pod1 >/proc/sys/kernel/hostname && exec {' '.join(AS_USER)} container-entrypoint.sh"
+        require("mounts")
+        line = f"hostname pod1 && exec {' '.join(AS_USER)} container-entrypoint.sh"
         self.node.runner = ["unshare", "--uts", "sh", "-c", f"{line} --listen {self.node.listen}"]
         self.node.extra_env = {**self.env, **env}
         return self.node.start().ask("node.id")["peer_id"]
@@ -136,6 +137,7 @@ class Container(unittest.TestCase):
             outcomes.add(is_usable)
         self.assertEqual(outcomes, {True, False})
 
+    @needs("mounts")
     def test_a_shared_group_and_a_foreign_link_are_refused(self):
         for database, line in (("group", f"shared:x:{FS_GROUP}:nobody"), ("passwd", f"other:x:{OTHER}:{FS_GROUP}::/:")):
             (self.dir / database).write_text(pathlib.Path("/etc", database).read_text() + line + "\n")

@@ -51,7 +51,7 @@ def children(pid: int) -> list[int]:
     return [int(word) for word in pathlib.Path(f"/proc/{pid}/task/{pid}/children").read_text().split()]
 
 
-@needs("netns", "sysctl", "ipv6")
+@needs("netns", "ipv6")
 class VirtualIp(unittest.TestCase):
     def hold(self, netns: str, address: str, **env: str) -> subprocess.Popen[bytes]:
         """Runs the script without a lease, and waits until it has added the address."""
@@ -97,6 +97,7 @@ class VirtualIp(unittest.TestCase):
         wait_until("the other address returns", lambda: self.has(netns, "10.98.7.8"))
         self.assertIsNone(in_unit.poll())
 
+    @needs("sysctl")
     def test_the_servers_own_address_is_never_removed(self) -> None:
         netns, own = self.enterContext(Net(1)).names[0], "10.98.7.1/24"
         run(["sysctl", "-qw", "net.ipv4.conf.all.promote_secondaries=0", "net.ipv4.conf.eth0.promote_secondaries=0"],

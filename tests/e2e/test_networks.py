@@ -135,6 +135,7 @@ class Networks(unittest.TestCase):
             self.assertIn("counter packets 0 ", run(["nft", "list", "table", "inet", "fault"], netns=node.netns).out)
             self.assertNotRegex(node.ctl("metrics").out, r'protocol="/p2pos/paths/1.0.0".*} [1-9]')
 
+    @needs("ipv6")
     def test_one_network_costs_nothing(self):
         for i, name in enumerate(self.net.names):
             run(["ip", "addr", "add", f"fd00::{i + 1}/64", "dev", "eth0", "nodad"], netns=name)

@@ -18,6 +18,7 @@ import unittest
 from collections.abc import Iterable
 
 import sites
+from abilities import needs
 from advice import heeded, runs
 from candidate import read_service
 from namespaces import Prober, mac_of, open_socket
@@ -45,6 +46,7 @@ def name_addresses(addresses: Iterable[str]) -> list[str]:
     return [f"--address={address}" for address in addresses]
 
 
+@needs("ipv6")
 class Case(unittest.TestCase):
     """SERVERS members and a client. The cluster uses eth1, so that the tests may break eth0."""
 
@@ -257,6 +259,7 @@ class OneServer(Case):
         self.assertIn("the interface lo is down", error)
         self.assert_nothing_is_left(0)
 
+    @needs("sysctl")
     def test_the_servers_own_address_stays_primary_and_the_source(self):
         run(["sysctl", "-qw", "net.ipv4.conf.all.promote_secondaries=0", "net.ipv4.conf.eth0.promote_secondaries=0"],
             netns=self.net.names[0])

@@ -9,6 +9,7 @@ import unittest
 from collections.abc import Iterator
 
 import test_service_address
+from abilities import needs
 from namespaces import open_socket
 from p2pos import OLDER, P2POSCTL, needs_older, run, skip_unless_older_has, timed, wait_until
 from sites import Process
@@ -64,6 +65,7 @@ class Case(test_service_address.Case):
 
 
 class Fence(Case):
+    @needs("sysctl")
     def test_more_services_add_no_rules_and_each_leaves_no_trace(self):
         def count_rules() -> int:
             return len(re.findall(r"hook|accept|drop|goto", self.nft(0, "list ruleset")))

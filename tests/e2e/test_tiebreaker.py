@@ -15,6 +15,7 @@ import time
 import unittest
 
 import sites
+from abilities import needs
 from advice import heeded, runs
 from namespaces import Prober, mac_of, open_socket
 from p2pos import (
@@ -379,6 +380,7 @@ class TwoNetworks(Pair):
 
 
 @timed
+@needs("ipv6")
 class IPv6(Pair):
     VIP, CIDR, GATEWAY = "fd00:77::100", "fd00:77::100/64", "fe80::3"
 
