@@ -105,7 +105,7 @@ all: $(BUILD)/p2posd $(BUILD)/p2posctl $(BUILD)/p2pos-supervisor $(BUILD)/p2pos-
 $(BUILD)/gen/config/revision.h: LINE = P2POS_REVISION "$(REVISION)"
 $(BUILD)/gen/config/revision.h: FORCE
 	@mkdir -p $(@D)
-	@echo '#define $(LINE)' | cmp -s - $@ || echo '#define $(LINE)' >$@
+	@grep -qsxF '#define $(LINE)' $@ || echo '#define $(LINE)' >$@
 $(call obj,$(shell grep -rl --include='*.c' config/revision.h daemon cli)): $(BUILD)/gen/config/revision.h
 
 # So does the version, which they get by the command line.
