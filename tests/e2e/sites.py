@@ -12,6 +12,7 @@ import subprocess
 from collections.abc import Iterable, Mapping
 from typing import Any, Self
 
+from abilities import require
 from p2pos import Failed, Net, Node, find_sanitizer_report, run
 
 Process = subprocess.Popen[bytes]
@@ -97,6 +98,8 @@ class Site:
     """Leaving it kills the programs that still run. A sanitizer report in the log of a program fails the test."""
 
     def __init__(self, net: Net | None) -> None:
+        if net:
+            require("ptrace")  # otherwise `ip netns pids` omits p2posd, which would then survive
         self.net = net
         self.servers: list[Server] = []
         self.logs: set[pathlib.Path] = set()

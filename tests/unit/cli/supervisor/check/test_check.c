@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+#include "tests/lib/abilities.h"
 #include "tests/lib/p2ptest.h"
 
 #include "cli/supervisor/check/check.h"
@@ -331,7 +332,8 @@ static void a_network_check_has_one_process_without_privileges(void **state)
 
 	(void)state;
 	assert_int_equal(run_and_find_worker(c), worker);
-	assert_null(strstr(read_proc_field(worker, "status", "\nUid:"), "\t0"));
+	if (has_ability("users"))
+		assert_null(strstr(read_proc_field(worker, "status", "\nUid:"), "\t0"));
 	assert_string_equal(read_proc_field(worker, "status", "\nCapPrm:\t"), "0000000000000000");
 	assert_string_equal(read_proc_field(worker, "status", "\nNoNewPrivs:\t"), "1");
 	check_free(c);
