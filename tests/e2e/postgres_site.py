@@ -198,6 +198,10 @@ class Copy(sites.Server):
             self.run_program("pg_ctl", "stop", "-s", "-D", self.dir)
         wait_until(f"{self.node.name} has no server", lambda: not any(list_processes_in(self.dir)))
 
+    def wait_released(self) -> None:
+        """The driver still writes to a primary that was stopped in a pause. The guide's known problems give this wait."""
+        run(["flock", f"{self.dir}.p2pos/primary", "true"])
+
     def copy_files(self) -> None:
         """Replaces the stopped data directory with a file copy of itself."""
         old = self.dir.rename(self.base / "copied")
