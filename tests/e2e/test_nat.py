@@ -139,9 +139,13 @@ class BehindNat(unittest.TestCase):
                     return a, b
             return None
         a, b = wait_until("two find no room at a relay", refused)
+        # They may just have lost a circuit that ran over a duplicate connection to the relay. During the grace period
+        # that follows, a member is online without any indirect evidence.
+        wait_until("an indirect probe is answered",
+                   lambda: "seen only indirectly through other members" in a.ctl("status").out)
         self.assertEqual(a.members()[b.peer_id], "online")
-        self.assertIn("seen only indirectly through other members", a.ctl("status").out)
         apart = [(x, y) for x, y in itertools.permutations(inside, 2) if y.peer_id not in connections(x)]
+        self.assertTrue(apart)
         for x, y in apart:
             x.ctl("msg", "send", y.peer_id, f"by way of others, from {x.name}")
         wait_until("each message is there", lambda: all(
