@@ -97,6 +97,13 @@ def crossed(e, news):
         and 0 <= signed_at(x["heartbeat"]) - signed_at(e["heartbeat"]) <= 1 for x in news)
 
 
+def is_overtaken_push(push, news):
+    """A push can be in flight while its receiver applies a newer snapshot. The sender must not repeat it."""
+    stale = [e for e in news if e["event"] == "push" and e["answer"].get("error") == "stale issued_at"
+             and e["from"] == push["from"] and same(e["snapshot"], push["snapshot"])]
+    return stale == [push]
+
+
 def rows_of(c, draw, go):
     nodes = list(c)
     first = nodes[0]
@@ -168,7 +175,7 @@ def rows_of(c, draw, go):
         since = go.news.index(go.wait("applied"))
         refused = [e for e in go.news[since:] if e["event"] in ("beat_failed", "stream_error")
                    or e.get("refused") and not crossed(e, go.news)
-                   or e["event"] == "push" and not e["answer"]["applied"]]
+                   or e["event"] == "push" and not e["answer"]["applied"] and not is_overtaken_push(e, go.news)]
         check(not refused, refused[:5])
         for n in nodes:
             check(not refused_beats(n), n.name, refused_beats(n))
