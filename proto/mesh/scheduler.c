@@ -276,7 +276,7 @@ bool scheduler_withdraw_address(struct scheduler *s, struct scheduler_peer *p, c
 {
 	const struct addr *a = addrs_find(addrs_of(s, p), addr);
 
-	if (!a || a->busy || (a->from != CORE_ADDR_CONFIG && a->from != CORE_ADDR_DNS))
+	if (!a || (a->from != CORE_ADDR_CONFIG && a->from != CORE_ADDR_DNS))
 		return false;
 	addrs_drop(addrs_of(s, p), addr);
 	return true;

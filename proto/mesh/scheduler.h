@@ -117,7 +117,7 @@ void scheduler_add_seed(struct scheduler *s, const struct maddr *addr, enum core
 /* Forgets the seeds that the configuration lists, before a reload adds them again. */
 void scheduler_drop_configured_seeds(struct scheduler *s);
 /* Forgets an address of `p`, or a seed if `p` is NULL, that the configuration or DNS no longer lists. Returns false if
- * it is unknown, is being dialled, or has another source. */
+ * it is unknown or has another source. A dial to it that has already begun runs to its end. */
 bool scheduler_withdraw_address(struct scheduler *s, struct scheduler_peer *p, const struct maddr *addr);
 /* This node has dialled a connection to `remote` that is still open. A seed at that address offers nothing new. */
 void scheduler_postpone_seed(struct scheduler *s, const struct maddr *remote, mono_t now);

@@ -324,7 +324,7 @@ static void only_new_unauthenticated_addresses_use_up_the_rate(void **state)
 			scheduler_allow_unauthenticated(&s, &peers[i].state, &fresh, t0), i < CORE_LOOSE_BURST);
 }
 
-static void only_idle_configured_addresses_are_withdrawn(void **state)
+static void only_configured_addresses_are_withdrawn(void **state)
 {
 	const struct maddr a = parse(TCP);
 
@@ -336,15 +336,38 @@ static void only_idle_configured_addresses_are_withdrawn(void **state)
 	assert_true(scheduler_withdraw_address(&s, NULL, &a));
 	assert_int_equal(s.seeds.count, 0);
 	(void)add_address(1, a, CORE_ADDR_CONFIG);
-	assert_true(dial(1, 0));
-	assert_false(scheduler_withdraw_address(&s, &peers[1].state, &a));
-	(void)scheduler_end_dial(&s, last.id, t0);
 	assert_true(scheduler_withdraw_address(&s, &peers[1].state, &a));
 }
 
 static bool dial_seed(int64_t ms)
 {
 	return keep(scheduler_take_seed(&s, false, at_ms(ms)));
+}
+
+static void withdraw_during_last_dial(struct scheduler_peer *p, const struct maddr *a)
+{
+	const struct scheduler_failure failure = {.addr = a, .err = P2P_ERR_TIMEOUT};
+
+	assert_true(scheduler_withdraw_address(&s, p, a));
+	scheduler_note_failure(&s, last.id, &failure, WALL_ZERO, t0);
+	assert_int_equal(scheduler_end_dial(&s, last.id, t0), SCHEDULER_FAILED);
+	assert_int_equal(s.dial_count, 0);
+}
+
+static void an_address_is_withdrawn_while_it_is_dialled(void **state)
+{
+	const struct maddr a = parse(TCP);
+
+	(void)state;
+	(void)add_address(1, a, CORE_ADDR_CONFIG);
+	assert_true(dial(1, 0));
+	withdraw_during_last_dial(&peers[1].state, &a);
+	assert_null(addrs_find(&peers[1].state.book->addrs, &a));
+
+	scheduler_add_seed(&s, &a, CORE_ADDR_DNS, t0);
+	assert_true(dial_seed(0));
+	withdraw_during_last_dial(NULL, &a);
+	assert_false(dial_seed(ADDR_REST_MS_MAX));
 }
 
 static void eight_seeds_are_dialled_at_once(void **state)
@@ -414,7 +437,8 @@ int main(void)
 		TEST(an_awaited_relay_has_a_short_backoff),
 		TEST(an_address_at_which_another_peer_answers_is_dropped),
 		TEST(only_new_unauthenticated_addresses_use_up_the_rate),
-		TEST(only_idle_configured_addresses_are_withdrawn),
+		TEST(only_configured_addresses_are_withdrawn),
+		TEST(an_address_is_withdrawn_while_it_is_dialled),
 		TEST(eight_seeds_are_dialled_at_once),
 		TEST(a_seed_pauses_after_every_result_but_a_connection),
 		TEST(names_are_resolved_once_and_then_only_while_searching),
