@@ -22,8 +22,10 @@ class Records(unittest.TestCase):
             c.form()
             line = next(x for x in c[1].log().splitlines() if "next=healthy" in x)
             for part in ("[NODE] action=runtime_state", "cluster_id=demo", "members=2", "needed=2", "online=2",
-                         f"peer_id={c[1].peer_id}", "prev=unconfigured", "reason=quorum"):
+                         f"peer_id={c[1].peer_id}", "prev=unconfigured"):
                 self.assertIn(part, line)
+            # The reason is single_source if the node pulled its first snapshot before the push arrived.
+            self.assertRegex(line, " reason=(quorum|single_source) ")
 
     def test_a_node_that_stopped_left_nobody_online_and_a_fresh_one_begins_so(self):
         with Cluster(2) as c:
