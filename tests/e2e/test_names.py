@@ -89,7 +89,9 @@ class Names(Formed):
         self.assertRegex(a.ctl("member", "show", "fra1-x", check=False).err, r"similar names: fra1-[bc], fra1-[bc]\b")
         self.fails(1, "member", "remove", "role=web", "--dry-run", reason="not_found")
         self.fails(64, "member", "show", "role=db", reason="invalid_params")
-        self.assertEqual(sorted(a.ctl("completion", "words", "--", "peer", "ping", "fra1").out.split()), ["fra1-b", "fra1-c"])
+        # Completion offers nothing if the daemon takes more than 200 ms.
+        offered = wait_until("names are offered", lambda: a.ctl("completion", "words", "--", "peer", "ping", "fra1").out)
+        self.assertEqual(sorted(offered.split()), ["fra1-b", "fra1-c"])
 
     @runs(SEVERAL, REFUSED, CONTESTED, OTHERWISE)
     def test_e_a_name_cannot_be_taken_over_silently(self) -> None:

@@ -587,7 +587,9 @@ class Completion(Formed):
         self.assertEqual(self.words("member", "approve", "--admin-k"), ["--admin-key"])
         self.assertEqual(self.words("health", "--wait-for", "h"), ["healthy"])
         self.assertEqual(self.words("--color", "al"), ["always"])
-        self.assertEqual(self.words("member", "remove", "12D3"), [self.node.peer_id])
+        # Completion offers nothing if the daemon takes more than 200 ms.
+        offered = wait_until("a member is offered", lambda: self.words("member", "remove", "12D3"))
+        self.assertEqual(offered, [self.node.peer_id])
         self.assertEqual(self.words("--timeout", "5s", "db", ""), ["check", "backup", "compact"])
         self.assertEqual(self.words("member", "verify", "@"), [])
 

@@ -292,7 +292,8 @@ class Bridge(Formed):
     def test_completion_offers_no_local_members_after_host(self):
         def complete(*options: str) -> str:
             return ctl("completion", "words", "--", *options, "member", "show", "12D", socket_path=self.node.socket).out
-        self.assertIn(self.node.peer_id, complete())
+        # Completion offers nothing if the daemon takes more than 200 ms.
+        self.assertIn(self.node.peer_id, wait_until("a member is offered", complete))
         self.assertEqual(complete("--host", "web1"), "")
 
 
