@@ -6,6 +6,7 @@
 
 #include "daemon/control/effect.h"
 #include "proto/base/err.h"
+#include "proto/base/jsontext.h"
 #include "proto/base/mem.h"
 #include "proto/base/rfc3339.h"
 #include "proto/base/text.h"
@@ -161,7 +162,7 @@ json_t *shape_tags(const struct metadata *card)
 	json_t *tags = json_object();
 
 	for (size_t i = 0; i < card->tag_count; i++)
-		json_object_setn_new(tags, (const char *)card->tags[i].key.at, card->tags[i].key.len,
+		jsontext_set(tags, card->tags[i].key,
 			json_stringn((const char *)card->tags[i].value.at, card->tags[i].value.len));
 	return tags;
 }

@@ -2,8 +2,10 @@
 #include "proto/base/jsontext.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "proto/base/err.h"
+#include "proto/base/mem.h"
 
 json_t *jsontext_parse(struct bytes text)
 {
@@ -83,4 +85,21 @@ int jsontext_put_string(struct buf *out, struct bytes text)
 
 	json_decref(v);
 	return err;
+}
+
+json_t *jsontext_get(const json_t *object, struct bytes key)
+{
+	char *name = xstrndup((const char *)key.at, key.len);
+	json_t *value = json_object_get(object, name);
+
+	free(name);
+	return value;
+}
+
+void jsontext_set(json_t *object, struct bytes key, json_t *take_value)
+{
+	char *name = xstrndup((const char *)key.at, key.len);
+
+	json_object_set_new(object, name, take_value);
+	free(name);
 }

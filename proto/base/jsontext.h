@@ -24,4 +24,9 @@ int jsontext_put(struct buf *out, const json_t *v);
 /* Like jsontext_put(), for a string. `text` must be valid UTF-8. */
 int jsontext_put_string(struct buf *out, struct bytes text);
 
+/* json_object_get() and json_object_set_new() for a key that has no NUL, neither in it nor after it. Jansson has such
+ * functions only from 2.14 on. */
+json_t *jsontext_get(const json_t *object, struct bytes key);
+void jsontext_set(json_t *object, struct bytes key, json_t *take_value);
+
 #endif

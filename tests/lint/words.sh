@@ -18,13 +18,14 @@ find_lookups() {
   # shellcheck disable=SC2016 # an awk program
   echo "$src" | grep '^cli/supervisor/' | xargs -r awk '
     /^[a-z].*\(/ { may_look_up = /[ *](print_[a-z_]+|add_detail|add_postgres|make_report)\(/ }
-    /(json_object_getn?|json_unpack|out_text|out_number|out_name)\(/ && !may_look_up && !/definition\.json|"changed"/ {
+    /(json_object_get|jsontext_get|json_unpack|out_text|out_number|out_name)\(/ && !may_look_up && !/definition\.json|"changed"/ {
       print FILENAME ":" FNR ":" $0
     }'
 }
 # shellcheck disable=SC2086 # the file names are words
 {
   found "$(grep -nE '\b(strcpy|strcat|sprintf|vsprintf|gets|strtok|atoi|atol|alloca|system|popen)\(' $src)" 'forbidden call'
+  found "$(grep -nE '\bjson_object_((get|set|del)n|iter_key_len|keylen)' $all)" 'needs Jansson 2.14; use proto/base/jsontext.h'
   found "$(grep -nE '\b(TODO|FIXME|XXX|HACK)\b' $src)" 'a promise instead of work'
   found "$(grep -nE '[^_a-z](malloc|calloc|realloc|strdup)\(' $src | grep -vE '(sodium_|json_|x)(malloc|calloc|realloc|strdup)' | grep -v '^proto/base/mem.c')" 'use proto/base/mem.h'
   found "$(grep -lE '.' $src | xargs wc -l | awk '$2 != "total" && $1 > 700 { print $2 ": " $1 " lines" }')" 'look for the second idea'

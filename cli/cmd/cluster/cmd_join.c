@@ -16,6 +16,7 @@
 #include "config/config.h"
 #include "config/proxy.h"
 #include "proto/base/err.h"
+#include "proto/base/jsontext.h"
 #include "proto/base/mem.h"
 #include "proto/base/plain.h"
 #include "proto/base/rfc3339.h"
@@ -146,8 +147,7 @@ static void add_tags(const struct join_token *t, json_t *config)
 	struct metadata_tag tag;
 
 	while (invite_tag_next(&rest, &tag))
-		json_object_setn_new(tags, (const char *)tag.key.at, tag.key.len,
-			json_stringn((const char *)tag.value.at, tag.value.len));
+		jsontext_set(tags, tag.key, json_stringn((const char *)tag.value.at, tag.value.len));
 	if (json_object_size(tags))
 		json_object_set_new(config, "node", json_pack("{s:O}", "tags", tags));
 	json_decref(tags);

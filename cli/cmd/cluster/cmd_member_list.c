@@ -9,6 +9,7 @@
 #include "cli/rpc.h"
 #include "cli/ui/member_state.h"
 #include "cli/ui/out.h"
+#include "proto/base/jsontext.h"
 #include "proto/p2pos/metadata.h"
 
 #define OPTIONS_HINT "see the options: p2posctl member list --help"
@@ -55,7 +56,7 @@ static bool matches_tags(const struct cli *c, const json_t *member)
 	const char *pair;
 
 	for (int i = 0; (pair = cli_value_at(c, "tag", i)) && parse_tag(pair, &tag); i++) {
-		const char *value = json_string_value(json_object_getn(tags, pair, tag.key.len));
+		const char *value = json_string_value(jsontext_get(tags, tag.key));
 
 		if (!value || !bytes_eq(bytes_str(value), tag.value))
 			return false;

@@ -6,6 +6,7 @@
  * omits: the decoder must accept its absence, and refuse the absence of any other. */
 #include "daemon/api/service/lease_clients.h"
 #include "daemon/cluster/services.h"
+#include "proto/base/jsontext.h"
 #include "proto/service/outage.h"
 #include "proto/view/lease.h"
 #include "proto/view/node.h"
@@ -201,7 +202,7 @@ static int decode_service_event(const json_t *event, struct view_error *error)
 static void replace(json_t *object, const char *path, json_t *take_value)
 {
 	for (const char *dot; (dot = strchr(path, '.')); path = dot + 1) {
-		object = json_object_getn(object, path, strcspn(path, "[."));
+		object = jsontext_get(object, bytes_of(path, strcspn(path, "[.")));
 		if (json_is_array(object))
 			object = json_array_get(object, 0);
 	}
