@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "cli/cli.h"
+#include "cli/supervisor/process/descriptors.h"
 
 #define TICK_MS     1000
 #define STOPPING_MS 50    /* between checks whether a process group is empty; no event reports that */
@@ -192,7 +193,7 @@ static void forward_later_output(struct pollfd p[WATCHED])
 		close(i - OUTPUT);
 		p[i].fd = p[i].fd < 0 ? -1 : dup2(p[i].fd, i - OUTPUT);
 	}
-	closefrom(STDERR_FILENO + 1);
+	descriptors_close_from(STDERR_FILENO + 1);
 	while (has_writers(p))
 		if (poll(p, WATCHED, -1) > 0) {
 			copy_to_stderr(read_pipe(&p[OUTPUT], chunk));

@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "cli/supervisor/process/adopt.h"
+#include "cli/supervisor/process/descriptors.h"
 
 #define SOCKET_FD 3
 
@@ -148,7 +149,7 @@ int custodian_run(const void *opts)
 	(void)prctl(PR_SET_NAME, "p2pos-custodian");
 	if (dup2(c.opts->fd, SOCKET_FD) < 0 || fcntl(SOCKET_FD, F_SETFD, FD_CLOEXEC))
 		return 1;
-	closefrom(SOCKET_FD + 1);
+	descriptors_close_from(SOCKET_FD + 1);
 	fds[1].fd = watch_signals();
 	if (fds[1].fd < 0)
 		return 1;

@@ -19,6 +19,7 @@
 
 #include "cli/cli.h"
 #include "cli/supervisor/process/child.h"
+#include "cli/supervisor/process/descriptors.h"
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
 
@@ -248,7 +249,7 @@ static _Noreturn void exec_program(
 			(void)putenv((char *)p->variables.at + i);
 		/* Without exec, it would keep the connection to p2posd and the locks. */
 		if (p->function) {
-			closefrom(STDERR_FILENO + 1);
+			descriptors_close_from(STDERR_FILENO + 1);
 			_exit(p->function(p->argv));
 		}
 		exec_from_bindir(s, p->argv);

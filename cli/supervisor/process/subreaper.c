@@ -12,11 +12,11 @@
 #include <sys/signalfd.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
-#include <sys/syscall.h>
 #include <sys/timerfd.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "cli/supervisor/process/descriptors.h"
 #include "config/protection.h"
 #include "proto/base/text.h"
 
@@ -329,9 +329,7 @@ static bool close_inherited(int fd)
 
 	if (dup2(fd, SOCKET_FD) < 0 || fcntl(SOCKET_FD, F_SETFD, FD_CLOEXEC))
 		return false;
-	if (syscall(SYS_close_range, SOCKET_FD + 1, ~0u, 0) != 0) /* before Linux 5.9 */
-		for (long i = sysconf(_SC_OPEN_MAX) - 1; i > SOCKET_FD; i--)
-			close((int)i);
+	descriptors_close_from(SOCKET_FD + 1);
 	null = open("/dev/null", O_RDWR);
 	if (null < 0 || dup2(null, 0) < 0 || dup2(null, 1) < 0 || dup2(null, 2) < 0)
 		return false;
