@@ -28,46 +28,61 @@ VERSION := $(shell cat VERSION)
 # Of a checkout git knows it; what `git archive` made has it in the file.
 REVISION := $(shell grep -v Format packaging/REVISION || git rev-parse --short HEAD 2>/dev/null || echo unknown)
 
-PKGS        := libuv libsodium sqlite3 libcares jansson miniupnpc gnutls libngtcp2 libngtcp2_crypto_gnutls
-# The last three come with proto/conn, by which p2posctl publishes straight to a node.
-CLI_PKGS    := libsodium jansson smartcols zlib gnutls libngtcp2 libngtcp2_crypto_gnutls
+PKGS        := libuv libsodium sqlite3 libcares jansson miniupnpc gnutls
+# GnuTLS and ngtcp2 come with proto/conn, by which p2posctl publishes straight to a node.
+CLI_PKGS    := libsodium jansson smartcols zlib gnutls
 SUPERVISOR_PKGS := libsodium jansson libmnl libnftnl libsystemd gnutls
 # Only the headers are used. The library is loaded at run time, on the nodes that need it.
 LOADED_PKGS := libpq
 
-# An older ngtcp2 can be aborted by any peer (rule R-40).
-NGTCP2_MIN := 1.11
+# The versions and licences of the libraries that are linked statically.
+NOTICES :=
+
+# An older ngtcp2 can be aborted by any peer (rule R-40). Then, or with NGTCP2=static, the release that
+# packaging/ngtcp2.sh pins is built in NGTCP2_DIR and linked statically.
+NGTCP2_MIN  := 1.11
+NGTCP2_PKGS := libngtcp2 libngtcp2_crypto_gnutls
+NGTCP2_DIR  ?= $(BUILD)/ngtcp2
+NGTCP2      := $(shell $(PKG_CONFIG) --atleast-version=$(NGTCP2_MIN) $(NGTCP2_PKGS) 2>/dev/null || echo static)
+ifeq ($(NGTCP2),static)
+NGTCP2_BUILT  := $(NGTCP2_DIR)/version
+NOTICES       += $(NGTCP2_DIR)/notice
+NGTCP2_CFLAGS := -isystem $(NGTCP2_DIR)/include
+NGTCP2_LIBS   := $(NGTCP2_DIR)/lib/libngtcp2_crypto_gnutls.a $(NGTCP2_DIR)/lib/libngtcp2.a
+else
+PKGS     += $(NGTCP2_PKGS)
+CLI_PKGS += $(NGTCP2_PKGS)
+endif
+
+# The database has STRICT tables, which an older SQLite would refuse only at run time.
+MINIMUMS := gnutls >= 3.7.3, sqlite3 >= 3.37
 ifneq ($(filter-out clean format units dist deb web web-update check-web,$(or $(MAKECMDGOALS),all)),)
-ifneq ($(shell $(PKG_CONFIG) --atleast-version=$(NGTCP2_MIN) libngtcp2 libngtcp2_crypto_gnutls 2>/dev/null && echo yes),yes)
-$(error ngtcp2 $(or $(shell $(PKG_CONFIG) --modversion libngtcp2 2>/dev/null),none) found, >= $(NGTCP2_MIN) with \
-its GnuTLS helper needed; Debian 12: apt install -t bookworm-backports libngtcp2-dev libngtcp2-crypto-gnutls-dev)
+ifneq ($(shell $(PKG_CONFIG) --exists '$(MINIMUMS)' 2>/dev/null && echo yes),yes)
+$(error the build needs the development files of $(MINIMUMS); see docs/start/install.md)
 endif
 endif
 
 WARN     := -Wall -Wextra -Wshadow -Werror -Wstrict-prototypes -Wmissing-prototypes -Wvla
-HARDEN   := -fstack-protector-strong -D_FORTIFY_SOURCE=2 -fPIE
+# Ubuntu's compiler and package flags set a level of their own, and a second definition is an error.
+FORTIFY  := $(if $(findstring _FORTIFY_SOURCE,$(CFLAGS)),,-U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2)
+HARDEN   := -fstack-protector-strong $(FORTIFY) -fPIE
 OPT      ?= -O2 -g
 SAN      ?=
 ifneq ($(SAN),)
 HARDEN   := -fPIE
 endif
-CFLAGS_  := -std=gnu11 $(OPT) $(WARN) $(HARDEN) $(SAN) -I. -I$(BUILD)/gen \
+CFLAGS_  := -std=gnu11 $(OPT) $(WARN) $(HARDEN) $(SAN) -I. -I$(BUILD)/gen $(NGTCP2_CFLAGS) \
             -D_GNU_SOURCE -DP2POS_VERSION='"$(VERSION)"' $(shell $(PKG_CONFIG) --cflags $(PKGS) $(CLI_PKGS) $(SUPERVISOR_PKGS) $(LOADED_PKGS)) $(CFLAGS)
 LDFLAGS_ := -pie -Wl,-z,relro,-z,now -Wl,--as-needed -Wl,--gc-sections $(SAN) $(LDFLAGS)
 CFLAGS_  += -ffunction-sections -fdata-sections
 # Hundreds of test programs are linked, and gold does that in half the time.
 FAST_LINKER := $(if $(shell command -v ld.gold),-fuse-ld=gold)
 
-# NGTCP2=static takes the library into the programs, for machines whose own one is too old; and miniupnpc, which
-# has another name in each release of Debian.
-ngtcp2_libs  = $(if $(filter static,$(NGTCP2)),-l:libngtcp2_crypto_gnutls.a -l:libngtcp2.a \
-	$(patsubst -lminiupnpc,-l:libminiupnpc.a,$(filter-out -lngtcp2%,$(1))),$(1))
-# libunistring has no pkg-config file. With NGTCP2=static it is linked in as well, because its name also differs
-# between the releases of Debian.
-UNISTRING_LIBS := $(if $(filter static,$(NGTCP2)),-l:libunistring.a,-lunistring)
-DAEMON_LIBS := $(call ngtcp2_libs,$(shell $(PKG_CONFIG) --libs $(PKGS))) $(UNISTRING_LIBS) -lpthread -lm
-CLI_LIBS    := $(call ngtcp2_libs,$(shell $(PKG_CONFIG) --libs $(CLI_PKGS))) $(UNISTRING_LIBS) -lpthread -lm
-SUPERVISOR_LIBS := $(shell $(PKG_CONFIG) --libs $(SUPERVISOR_PKGS)) -lpthread -lm
+# libunistring has no pkg-config file. libdl and libresolv are separate from libc before glibc 2.34.
+LIBC_LIBS   := -lpthread -lm -ldl -lresolv
+DAEMON_LIBS := $(NGTCP2_LIBS) $(shell $(PKG_CONFIG) --libs $(PKGS)) -lunistring $(LIBC_LIBS)
+CLI_LIBS    := $(NGTCP2_LIBS) $(shell $(PKG_CONFIG) --libs $(CLI_PKGS)) -lunistring $(LIBC_LIBS)
+SUPERVISOR_LIBS := $(shell $(PKG_CONFIG) --libs $(SUPERVISOR_PKGS)) $(LIBC_LIBS)
 
 ifdef ONLY
 LIB_DIRS := $(ONLY)
@@ -114,7 +129,10 @@ $(call obj,$(shell grep -rl --include='*.c' P2POS_VERSION proto config daemon cl
 # Unit tests spend their time in the code under test, so optimizing them costs more than it saves.
 $(BUILD)/obj/tests/unit/%.o: CFLAGS_ += -O0 -U_FORTIFY_SOURCE
 
-$(BUILD)/obj/%.o: %.c
+$(NGTCP2_DIR)/version: packaging/ngtcp2.sh
+	$(Q)CC="$(CC)" PKG_CONFIG="$(PKG_CONFIG)" packaging/ngtcp2.sh $(@D)
+
+$(BUILD)/obj/%.o: %.c $(NGTCP2_BUILT)
 	@mkdir -p $(@D)
 	$(Q)$(CC) $(CFLAGS_) -MMD -MP -c -o $@ $<
 
@@ -167,7 +185,7 @@ check-sim-small check-sim-large:
 # -g1 is enough for stack traces with line numbers. A program without relocations and with one copy of the sanitizer
 # runtime starts and ends faster; Clang links the runtime statically by default.
 ASAN_LINK  := -no-pie $(if $(findstring clang,$(CC)),,$(FAST_LINKER) -static-libasan -static-libubsan)
-ASAN_BUILD := BUILD=$(BUILD)/asan OPT="-O1 -g1" LDFLAGS="$(ASAN_LINK) $(LDFLAGS)" \
+ASAN_BUILD := BUILD=$(BUILD)/asan NGTCP2_DIR=$(NGTCP2_DIR) OPT="-O1 -g1" LDFLAGS="$(ASAN_LINK) $(LDFLAGS)" \
 	SAN="-fsanitize=address,undefined -fno-sanitize-recover=all -fno-omit-frame-pointer"
 check-asan check-asan-unit check-asan-sim check-asan-sim-small check-asan-corpus:
 	$(MAKE) $(ASAN_BUILD) $(subst -asan,,$@)
@@ -215,7 +233,7 @@ check-e2e: all $(BUILD)/libfault.so
 # libFuzzer comes with clang; objects are built apart because they carry its instrumentation.
 FUZZ_FLAGS := -fsanitize=fuzzer-no-link,address,undefined -fno-sanitize-recover=all -fno-omit-frame-pointer
 fuzz-build:
-	$(MAKE) BUILD=$(BUILD)/fuzzing CC=clang OPT="-O1 -g1" SAN="$(FUZZ_FLAGS)" fuzz-programs
+	$(MAKE) BUILD=$(BUILD)/fuzzing NGTCP2_DIR=$(NGTCP2_DIR) CC=clang OPT="-O1 -g1" SAN="$(FUZZ_FLAGS)" fuzz-programs
 fuzz-programs: $(FUZZ_BIN)
 # Parsers of the programs themselves that stand alone.
 $(BUILD)/fuzz/fuzz_dns_txt: $(BUILD)/obj/daemon/io/dns_txt.o
@@ -250,21 +268,21 @@ generated: $(BUILD)/p2posctl $(BUILD)/tables
 lint: lint-quick lint-new
 lint-quick: $(BUILD)/p2posctl $(BUILD)/tables
 	tests/lint/arrows.sh
-	tests/lint/headers.sh $(CC)
+	tests/lint/headers.sh "$(CC) $(NGTCP2_CFLAGS)"
 	tests/lint/words.sh
 	tests/lint/docs.sh $(BUILD)/p2posctl
 	python3 tests/lint/generate.py --check $(BUILD)/tables
 	python3 tests/lint/cites.py
 	python3 tests/lint/bounds.py
 # Clang's warnings, without the time for a second build.
-lint-clang: $(BUILD)/gen/config/revision.h
+lint-clang: $(BUILD)/gen/config/revision.h $(NGTCP2_BUILT)
 	$(Q)find proto config daemon cli -name '*.c' | xargs -n 20 -P "$$(nproc)" clang $(CFLAGS_) -fsyntax-only
 # The files that tests/lint/exempt.txt does not list.
 lint-new: lint-python lint-c
 lint-python:
 	@files=$$(tests/lint/newer.sh '*.py') && tests/lint/python.sh $$files
 lint-c: export TIDY_FLAGS = $(subst ',,$(CFLAGS_))
-lint-c: $(BUILD)/gen/config/revision.h
+lint-c: $(BUILD)/gen/config/revision.h $(NGTCP2_BUILT)
 ifeq ($(shell command -v clang-tidy),)
 	@echo "skipped clang-tidy: it is not installed"
 else
@@ -351,6 +369,7 @@ install-reading: $(CTL)
 	$(CTL) completion zsh >$(SHAREDIR)/zsh/vendor-completions/_p2posctl
 	$(CTL) completion fish >$(SHAREDIR)/fish/vendor_completions.d/p2posctl.fish
 	$(CTL) config schema >$(SHAREDIR)/p2pos/config.schema.json
+	$(if $(NOTICES),cat $(NOTICES) >$(SHAREDIR)/p2pos/bundled-libraries)
 	install -m 0644 packaging/grafana/grafana-dashboard.json packaging/grafana/alerts.yml \
 		$(SHAREDIR)/doc/p2pos/grafana
 	@if command -v scdoc >/dev/null; then $(MAKE) --no-print-directory install-man; \

@@ -41,7 +41,7 @@ LOG=/var/log/p2posd.log
 LOCK=/run/p2pos-install.lock
 NGTCP2_MIN=1.11 # as the Makefile says
 BUILD_PACKAGES="gcc make pkg-config libc6-dev libuv1-dev libsodium-dev libsqlite3-dev libc-ares-dev libminiupnpc-dev
-  libjansson-dev libgnutls28-dev libngtcp2-dev libngtcp2-crypto-gnutls-dev libsmartcols-dev libpq-dev
+  libjansson-dev libgnutls28-dev libsmartcols-dev libpq-dev
   libmnl-dev libnftnl-dev libsystemd-dev libunistring-dev uthash-dev scdoc zlib1g-dev"
 
 HERE=
@@ -246,7 +246,7 @@ missing_of() { # packages
 # What the build needs from a Debian package. Any other source of it will do. Libraries have their pkg-config names.
 requirement_of() { # package
   case $1 in
-    gcc | make | pkg-config | scdoc) echo "program $1" ;;
+    gcc | make | patch | pkg-config | scdoc) echo "program $1" ;;
     xz-utils) echo "program xz" ;;
     libc6-dev) echo "header gnu/libc-version.h" ;;
     libunistring-dev) echo "header unicase.h" ;;
@@ -459,15 +459,30 @@ install_packages() { # packages
 
 # ---- files
 
+# APT's ngtcp2 is preferred, because it gets the system's updates. Where that is too old, make builds the library.
+provide_ngtcp2() {
+  set -- libngtcp2-dev libngtcp2-crypto-gnutls-dev
+  [ -n "$(missing_of "$@")" ] || return 0
+  if [ -n "$OFFLINE" ]; then
+    export P2POS_NGTCP2_SOURCE="${P2POS_NGTCP2_SOURCE:-$OFFLINE}"
+    ! ls "$OFFLINE/$1"_*.deb >/dev/null 2>&1 || install_packages "$@"
+  elif [ "$(id -u)" -eq 0 ] && has_program apt-get && [ -n "$(packaging/apt-packages.sh --dry-run "$@")" ]; then
+    install_packages "$@"
+  fi
+  [ -z "$(missing_of "$@")" ] || install_packages patch xz-utils
+}
+
 # Sets $build to the directory of the programs.
 build_sources() { # directory
   # shellcheck disable=SC2086 # a list of words
   install_packages $BUILD_PACKAGES
+  provide_ngtcp2
   STEP=building
   say "building"
   build=build
   is_writable "$1" || build=$TMP/build
-  run make -s -C "$1" BUILD="$build" -j "$(nproc)" all || die 1 "the build failed (see above)"
+  # A compiler that we have not tried may have new warnings.
+  run make -s -C "$1" BUILD="$build" CFLAGS="-Wno-error${CFLAGS:+ $CFLAGS}" -j "$(nproc)" all || die 1 "the build failed (see above)"
 }
 
 # Builds, and lays out in a directory of its own what belongs on the machine.

@@ -37,7 +37,7 @@ else
   set -- "$1" "$2"
 fi
 # shellcheck disable=SC2086 # a list of words; virtual ones come with debhelper
-"$here/apt-packages.sh" build-essential debhelper xz-utils $needs
+"$here/apt-packages.sh" build-essential debhelper xz-utils libngtcp2-dev libngtcp2-crypto-gnutls-dev $needs
 name=$(basename "$tarball" .tar.xz)
 version=${name#p2pos-}
 day=${version%%-*} rest=${version#*-}

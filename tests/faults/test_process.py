@@ -17,7 +17,7 @@ import unittest
 
 from abilities import needs
 from deny import deny_calls
-from p2pos import BUILD, P2POSCTL, PATIENCE, ROOT, Cluster, Node, fault_library, run, strangers, timed, wait_until, without_dns
+from p2pos import BUILD, P2POSCTL, P2POSD, PATIENCE, ROOT, Cluster, Node, fault_library, run, strangers, timed, wait_until, without_dns
 from signing import Admin
 from test_hostile import NOISE, SELECT, knock, rss
 from test_membership import held, publish, stamp
@@ -235,6 +235,8 @@ class Log(unittest.TestCase):
 
 class Library(unittest.TestCase):
     def test_an_old_ngtcp2_is_refused_with_a_clear_error(self) -> None:
+        if b"libngtcp2.so" not in P2POSD.read_bytes():
+            self.skipTest("ngtcp2 is linked statically, so no older one can replace it")
         with Cluster(1) as c:
             node = c[0]
             node.init()

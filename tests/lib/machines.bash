@@ -56,12 +56,12 @@ trees_lock() { mkdir -p "$(dirname "$1")" && exec 8>"$1.lock" && flock 8; } # ba
 trees_unlock() { exec 8>&-; }
 
 # Makes the tree of a suite, once: a minimal system that boots, and git as the README asks for.
-base_tree() { # suite, directory
+base_tree() { # suite, directory, [architecture, more packages]
   [ ! -d "$2" ] || return 0
   machines_say "debootstrap $1"
   rm -rf "$2.new"
   mkdir -p "$2.new"
-  debootstrap --variant=minbase --include=systemd,systemd-sysv,dbus,git,sudo,ca-certificates \
+  debootstrap --variant=minbase ${3:+"--arch=$3"} "--include=systemd,systemd-sysv,dbus,git,sudo,ca-certificates${4:+,$4}" \
     "$1" "$2.new" "$(machines_mirror)" >"$2.log" 2>&1 || {
     tail -n 20 "$2.log"
     machines_die "debootstrap failed"
@@ -75,8 +75,8 @@ base_tree() { # suite, directory
 tree_download_packages() { # base tree
   local top=$1.load wanted
   wanted="$(sed -n '/^BUILD_PACKAGES=/,/"$/p' install.sh)
-    ./apt-packages.sh \$BUILD_PACKAGES curl cloud-init build-essential debhelper xz-utils libcmocka-dev lintian \
-      autopkgtest apt-utils procps postgresql pgbackrest"
+    ./apt-packages.sh \$BUILD_PACKAGES libngtcp2-dev libngtcp2-crypto-gnutls-dev curl cloud-init build-essential \
+      debhelper xz-utils libcmocka-dev lintian autopkgtest apt-utils procps postgresql pgbackrest"
   [ "$(cat "$1.loaded" 2>/dev/null)" != "$wanted" ] || return 0
   machines_say "downloading packages"
   rm -rf "$top"

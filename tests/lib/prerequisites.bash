@@ -10,7 +10,7 @@ NEED_GIT="fleet debian-tree deb packages debian" # they install a clone of HEAD
 
 BUILD_PACKAGES="gcc make pkg-config libc6-dev libuv1-dev libsodium-dev libsqlite3-dev libc-ares-dev libminiupnpc-dev
   libjansson-dev libgnutls28-dev libngtcp2-dev libngtcp2-crypto-gnutls-dev libsmartcols-dev libpq-dev uthash-dev zlib1g-dev
-  libmnl-dev libnftnl-dev libsystemd-dev libunistring-dev libcmocka-dev python3 procps util-linux"
+  libmnl-dev libnftnl-dev libsystemd-dev libunistring-dev libcmocka-dev patch xz-utils python3 procps util-linux"
 PROBE_PACKAGES="iproute2 nftables mount" # for abilities that only root can have
 MANUAL_PACKAGES="sqlite3 openssl curl"
 E2E_PACKAGES="$MANUAL_PACKAGES git iputils-arping cron postgresql miniupnpd dnsmasq-base nginx-light haproxy xz-utils rpm

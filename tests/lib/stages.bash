@@ -41,7 +41,8 @@ stage_build() {
   strip -o build/p2posd.stripped build/p2posd
   size=$(stat -c %s build/p2posd.stripped)
   echo "stripped p2posd: $size bytes"
-  [ "$size" -lt 2500000 ]
+  # This finds a library that is linked in by accident. It leaves room for ngtcp2.
+  [ "$size" -lt 2900000 ]
 }
 stage_quick_lint() { make -s lint-quick && python3 tests/faults/run.py --check; }
 stage_unit() { build check; }
@@ -65,10 +66,11 @@ stage_fuzz() { build fuzz-build && FUZZ_SECONDS=${FUZZ_SECONDS:-1} make -s fuzz-
 stage_shell() {
   shellcheck install.sh .ci/run packaging/{.,man,examples,examples/handlers,compat}/*.sh tests/{run,fresh-machine,packages,restricted} \
     tests/lint/*.sh tests/lib/{*.sh,*.bash,abilities,install-packages,promtool,restrict,run-programs} \
-    tests/fuzz/smoke tests/shell/{*-packages,run} \
+    tests/fuzz/smoke tests/shell/{*-packages,ngtcp2,run} \
     tests/bats/{*.ba*,machine-init} tests/e2e/{fleet,fleet-site,fleet-postgres,fleet-provision,fleet-ansible} &&
     (cd packaging/ansible && LC_ALL=C.UTF-8 ansible-lint --offline --nocolor --profile production site.yml) &&
-    tests/shell/apt-packages && tests/shell/install-packages && record run tests/shell/run && tests/lint/selftest.sh &&
+    tests/shell/apt-packages && tests/shell/install-packages && tests/shell/ngtcp2 &&
+    record run tests/shell/run && tests/lint/selftest.sh &&
     echo "shell: clean"
 }
 
@@ -87,14 +89,20 @@ stage_packages() {
 stage_installer() { build all && record installer bats --tap tests/bats; }
 
 build_release() { # commit
-  local source=build/release-$1
+  local source=build/release-$1 settings=()
   [ ! -d "$source" ] || return 0
   if ! has_commit "$1"; then
     echo "skipped release $1: the git history lacks it; in a shallow clone, run git fetch --unshallow"
     return "$EXIT_SKIPPED"
   fi
+  # These releases cannot build ngtcp2 themselves.
+  build all || return 1
+  if [ -d build/ngtcp2 ]; then
+    settings=(NGTCP2=static "PKG_CONFIG=pkg-config --with-path=../ngtcp2/lib/pkgconfig"
+      CFLAGS=-I../ngtcp2/include LDFLAGS=-L../ngtcp2/lib)
+  fi
   rm -rf "$source.new" && mkdir -p "$source.new" && git archive "$1" | tar -x -C "$source.new" &&
-    build -C "$source.new" OPT=-O0 WARN=-w all && mv "$source.new" "$source"
+    build -C "$source.new" OPT=-O0 WARN=-w "${settings[@]}" all && mv "$source.new" "$source"
 }
 stage_previous_build() { build_release "$PREVIOUS_RELEASE"; }
 # Selects the release for the mixed-version tests that follow. Without it, they report themselves as skipped.
