@@ -37,6 +37,13 @@ LOADED_PKGS := libpq
 
 # The versions and licences of the libraries that are linked statically.
 NOTICES :=
+# A directory that packaging/portable/toolchain.py has written.
+TOOLCHAIN :=
+ifneq ($(TOOLCHAIN),)
+override CC         := $(abspath $(TOOLCHAIN))/gcc
+override PKG_CONFIG := $(abspath $(TOOLCHAIN))/pkg-config
+NOTICES += $(TOOLCHAIN)/notice
+endif
 
 # An older ngtcp2 can be aborted by any peer (rule R-40). Then, or with NGTCP2=static, the release that
 # packaging/ngtcp2.sh pins is built in NGTCP2_DIR and linked statically.
@@ -392,6 +399,7 @@ $(BUILD)/$(DIST).tar.xz: FORCE
 	@echo $@
 
 # Debian packages of what is committed, with debhelper. DEB_BUILD_OPTIONS= runs the unit tests, too.
+# LIBRARIES=system links this distribution's shared libraries instead of bundling them.
 DEB_BUILD_OPTIONS ?= nocheck
 deb: dist
 	@DEB_BUILD_OPTIONS="$(DEB_BUILD_OPTIONS)" packaging/build-deb.sh $(BUILD)/$(DIST).tar.xz $(BUILD)/deb

@@ -3,11 +3,10 @@
 # build-deb.sh TARBALL DIR [ARCHITECTURE]: Debian packages (source and binary) of a tarball that `make dist`
 # made, into DIR, which is emptied first. What it takes to build them is installed by root, and named for others.
 #
-# For another architecture than this machine's, a cross compiler does it, with the libraries of that one
-# beside our own; P2POSCTL is then a program that runs here, for the pages that p2posctl prints.
+# The programs are portable (packaging/portable). With LIBRARIES=system, they use this machine's shared libraries
+# instead, and so suit only its distribution. That is also the default on processors other than amd64 and arm64.
 #
-# Where ngtcp2 comes from backports, it is taken into the programs: such a package installs where backports
-# are not enabled.
+# For another architecture than this machine's, P2POSCTL is a program that runs here, for the pages that p2posctl prints.
 #
 # A version YYYYMMDD-HHMM[-dev] becomes YYYYMMDD.HHMM[~dev]-1: a hyphen begins Debian's own revision,
 # and what leads to a release sorts before it. The time in the changelog is that of the version, so
@@ -22,22 +21,31 @@ die() {
 [ $# -eq 2 ] || [ $# -eq 3 ] || die "usage: build-deb.sh TARBALL DIR [ARCHITECTURE]"
 tarball=$(realpath "$1")
 here=$(cd "$(dirname "$0")" && pwd)
-needs=$(tar -xOf "$tarball" --wildcards '*/packaging/debian/control' | sed -n '/^Build-Depends/,/^$/s/^ \(z\?lib[a-z0-9-]*\|pkgconf\|scdoc\|uthash-dev\)[ ,].*/\1/p')
-architecture=$(dpkg --print-architecture)
-if [ "${3:-$architecture}" != "$architecture" ]; then
-  architecture=$3
-  if ! dpkg --print-foreign-architectures | grep -qxF "$architecture"; then
-    dpkg --add-architecture "$architecture" || die "run this as root first: dpkg --add-architecture $architecture"
-    apt-get update -qq
-  fi
-  needs=$(printf '%s\n' "$needs" | grep -v cmocka | sed "s/^z\?lib.*\|^pkgconf/&:$architecture/")
-  needs="$needs crossbuild-essential-$architecture"
-  set -- "$1" "$2" -d "-a$architecture" -Pcross,nocheck
-else
-  set -- "$1" "$2"
-fi
+own=$(dpkg --print-architecture)
+architecture=${3:-$own}
+case $architecture in
+  amd64 | arm64) libraries=${LIBRARIES:-bundled} ;;
+  *) libraries=${LIBRARIES:-system} ;;
+esac
+case $libraries:$architecture in
+  "system:$own")
+    needs="libngtcp2-dev libngtcp2-crypto-gnutls-dev $(sed -n 's/^ \([a-z0-9-]*-dev\) .*/\1/p' "$here/debian/control")"
+    set -- "$1" "$2"
+    ;;
+  "bundled:$own")
+    # The libraries are for p2posctl and the unit tests, which run during the build.
+    needs="debian-archive-keyring python3 libcmocka-dev libnftnl11 libp11-kit0"
+    set -- "$1" "$2" -Ppkg.p2pos.portable
+    ;;
+  bundled:*)
+    needs="debian-archive-keyring python3 crossbuild-essential-$architecture"
+    set -- "$1" "$2" -d "-a$architecture" -Ppkg.p2pos.portable,cross,nocheck
+    ;;
+  system:*) die "a package with the system's libraries can only be built for $own" ;;
+  *) die "LIBRARIES must be bundled or system, not '$libraries'" ;;
+esac
 # shellcheck disable=SC2086 # a list of words; virtual ones come with debhelper
-"$here/apt-packages.sh" build-essential debhelper xz-utils libngtcp2-dev libngtcp2-crypto-gnutls-dev $needs
+"$here/apt-packages.sh" build-essential debhelper xz-utils pkgconf scdoc $needs
 name=$(basename "$tarball" .tar.xz)
 version=${name#p2pos-}
 day=${version%%-*} rest=${version#*-}

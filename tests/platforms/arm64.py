@@ -3,15 +3,13 @@
 import argparse
 import os
 import pathlib
-import platform
 import re
+import shutil
 import subprocess
 import sys
 
-import debian_tree
-from debian_tree import ROOT
-
-BUILD = (debian_tree.TREES / "arm64").relative_to(ROOT)
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+BUILD = pathlib.Path("build/platforms/arm64")
 TRIPLET = "aarch64-linux-gnu"
 EMULATOR = "qemu-aarch64"
 # A common server CPU. The default model has pointer authentication and SVE, which are slow to emulate.
@@ -19,28 +17,16 @@ CPU = "neoverse-n1"
 PROGRAM_SECONDS_MAX = 3600  # this ends only a unit test that hangs
 
 
-def unpack_sysroot(suite: str, is_backported: bool) -> pathlib.Path:
-    """The libraries are the build dependencies of the Debian package."""
-    needs = (ROOT / "packaging/debian/control").read_text().partition("\n\n")[0]
-    packages = ["libc6-dev", *re.findall(r"^ (\S+-dev)\b", needs, re.M)]
-    suites = [suite]
-    if is_backported:
-        suites.append(f"{suite}-backports")
-        packages = [f"{name}/{suites[1]}" if "ngtcp2" in name else name for name in packages]
-    return debian_tree.unpack("sysroot-arm64", suites, "arm64", packages)
-
-
 def prepare_make(jobs: int) -> list[str]:
-    """Returns the make command of the cross build."""
-    suite = platform.freedesktop_os_release()["VERSION_CODENAME"]  # the cross compiler's C library is of this release
-    is_backported = suite == "bookworm"
-    sysroot = unpack_sysroot(suite, is_backported)
-    libraries = sysroot / "usr/lib" / TRIPLET
+    """Returns the make command of the cross build, which uses the libraries of a release."""
+    toolchain = ROOT / BUILD / "toolchain"
+    if not (toolchain / "notice").exists():
+        shutil.rmtree(ROOT / BUILD, ignore_errors=True)
+        subprocess.run([sys.executable, ROOT / "packaging/portable/toolchain.py", "arm64", toolchain], check=True)
+    libraries = toolchain / "root/usr/lib" / TRIPLET
     # The programs name their loader and libraries. `qemu-aarch64 -L` would redirect all their other paths too.
     link = f"-Wl,--dynamic-linker={libraries}/ld-linux-aarch64.so.1,-rpath={libraries},--disable-new-dtags"
-    return ["make", "-s", f"-j{jobs}", f"BUILD={BUILD}", f"CC={TRIPLET}-gcc --sysroot={sysroot}", "OPT=-O2 -g0",
-            f"PKG_CONFIG=env PKG_CONFIG_SYSROOT_DIR={sysroot} PKG_CONFIG_LIBDIR={libraries}/pkgconfig pkg-config",
-            f"LDFLAGS={link}", f"NGTCP2={'static' if is_backported else ''}"]
+    return ["make", "-s", f"-j{jobs}", f"BUILD={BUILD}", f"TOOLCHAIN={toolchain}", "OPT=-O2 -g0", f"LDFLAGS={link}"]
 
 
 def run_tests(name: str, argv: list[str]) -> tuple[int, int]:

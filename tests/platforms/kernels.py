@@ -10,8 +10,7 @@ import subprocess
 import sys
 import tempfile
 
-from debian_tree import ROOT
-from vm import SERIES, Kernel
+from vm import ROOT, SERIES, Kernel
 
 TESTS = ("test_service_links", "test_service_route", "test_service_address", "test_service_fence.Fence")
 BUILD = pathlib.Path(os.environ.get("P2POS_BUILD", ROOT / "build")).resolve()

@@ -5,10 +5,14 @@ import pathlib
 import re
 import shutil
 import subprocess
+import sys
 import tempfile
 from collections.abc import Iterator, Sequence
 
-import debian_tree
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+sys.path.append(str(ROOT / "packaging/portable"))
+
+import debian_tree  # noqa: E402
 
 # The kernel series of each supported Debian release.
 SERIES = {"bookworm": "6.1", "trixie": "6.12"}
@@ -31,7 +35,12 @@ class Kernel:
     """The current kernel package of a Debian release, unpacked in `tree`."""
 
     def __init__(self, suite: str) -> None:
-        self.tree = debian_tree.unpack(f"kernel-{suite}", [suite], "amd64", ["linux-image-amd64"])
+        self.tree = ROOT / f"build/platforms/kernel-{suite}"
+        if not self.tree.exists():
+            partial = self.tree.with_suffix(".new")
+            shutil.rmtree(partial, ignore_errors=True)
+            debian_tree.unpack(partial, [suite], "amd64", ["linux-image-amd64"])
+            partial.rename(self.tree)
         (self.image,) = self.tree.glob("boot/vmlinuz-*")
         self.release = self.image.name.removeprefix("vmlinuz-")
         if not (self.tree / "lib/modules" / self.release / "modules.alias.bin").exists():

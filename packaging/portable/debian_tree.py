@@ -1,0 +1,80 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Unpacks Debian packages of any release and architecture into a directory, without installing them.
+
+APT runs with its own sources, lists and package status, so the host's packages are not changed. It uses the host's
+mirror, and verifies the downloads with Debian's archive keyring.
+"""
+import os
+import pathlib
+import shutil
+import subprocess
+import tempfile
+from collections.abc import Sequence
+
+KEYRING = "/usr/share/keyrings/debian-archive-keyring.gpg"
+EXTRACT = 'dpkg-deb --fsys-tarfile "$1" | tar -x --keep-directory-symlink -C "$2"'
+
+
+def list_mirrors(suite: str) -> list[str]:
+    """A release moves to Debian's archive some time after its support has ended."""
+    label = "Debian-Security" if suite.endswith("-security") else "Debian"
+    own = subprocess.run(["apt-get", "indextargets", "--format", "$(REPO_URI)", f"Label: {label}"],
+                         check=False, capture_output=True, text=True).stdout.split()
+    return [own[0] if own else f"http://deb.debian.org/{label.lower()}", f"http://archive.debian.org/{label.lower()}"]
+
+
+def prepare_apt(work: pathlib.Path, suites: Sequence[str], architecture: str) -> list[str]:
+    """Downloads the package lists, and returns the command that uses them."""
+    for folder in ("lists/partial", "archives/partial", "empty"):
+        (work / folder).mkdir(parents=True)
+    (work / "status").touch()
+    settings = {
+        "Dir::State": work, "Dir::State::status": work / "status", "Dir::Cache": work,
+        "Dir::Etc::SourceList": work / "sources.list", "Dir::Etc::SourceParts": work / "empty",
+        "Dir::Etc::Preferences": os.devnull, "Dir::Etc::PreferencesParts": work / "empty",
+        "APT::Architecture": architecture, "APT::Architectures": architecture, "APT::Install-Recommends": "false",
+    }
+    # The host's configuration may name a proxy, so it applies. Its hooks would act on the host's own caches.
+    hooks = [f"#clear APT::Update::{hook};\n" for hook in ("Pre-Invoke", "Post-Invoke", "Post-Invoke-Success")]
+    (work / "apt.conf").write_text("".join([*hooks, *(f'{key} "{value}";\n' for key, value in settings.items())]))
+    apt = ["apt-get", "-qq", "-c", str(work / "apt.conf")]
+    for mirrors in zip(*map(list_mirrors, suites)):
+        (work / "sources.list").write_text("".join(
+            f"deb [arch={architecture} signed-by={KEYRING} target=Packages] {mirror} {suite} main\n"
+            for mirror, suite in zip(mirrors, suites)))
+        if subprocess.run([*apt, "update", "--error-on=any"], check=False).returncode == 0:
+            return apt
+    raise OSError(f"cannot download and verify the package lists of Debian {suites[0]} (see above)")
+
+
+def make_links_relative(tree: pathlib.Path) -> None:
+    """An absolute link would lead to the host's files."""
+    for link in [path for path in tree.rglob("*") if path.is_symlink() and path.readlink().is_absolute()]:
+        target = tree / link.readlink().relative_to("/")
+        link.unlink()
+        link.symlink_to(os.path.relpath(target, link.parent))
+
+
+def unpack(tree: pathlib.Path, suites: Sequence[str], architecture: str, packages: Sequence[str],
+           with_dependencies: bool = True) -> dict[str, str]:
+    """Adds the packages to the tree. Returns the name and version of each one's source package."""
+    if not tree.exists():
+        (tree / "usr/lib").mkdir(parents=True)
+        (tree / "lib").symlink_to("usr/lib")  # Debian 12 still ships files under both names
+    sources = {}
+    with tempfile.TemporaryDirectory(prefix="p2pos-apt-") as temporary:
+        work = pathlib.Path(temporary)
+        work.chmod(0o755)  # APT downloads as the user _apt
+        apt = prepare_apt(work, suites, architecture)
+        if os.geteuid() == 0:
+            shutil.chown(work / "archives/partial", "_apt")
+        verb = ["install", "--download-only"] if with_dependencies else ["download"]
+        subprocess.run([*apt, *verb, *packages], cwd=work / "archives/partial", check=True)
+        for package in sorted((work / "archives").rglob("*.deb")):
+            subprocess.run(["bash", "-o", "pipefail", "-c", EXTRACT, "-", package, tree], check=True)
+            name, source = subprocess.check_output(
+                ["dpkg-deb", "--show", "--showformat=${Package} ${source:Package} ${source:Version}", package],
+                text=True).split(" ", 1)
+            sources[name] = source
+    make_links_relative(tree)
+    return sources
