@@ -7,6 +7,7 @@ Release:        1
 Summary:        Cluster membership, failure detection and failover daemon
 License:        Apache-2.0
 Requires(pre):  shadow-utils
+Conflicts:      systemd < 247
 Recommends:     ca-certificates
 
 %description
@@ -17,6 +18,9 @@ command-line tool that inspects and manages the cluster.
 
 %install
 cp -a %{tree}/. %{buildroot}
+rm -rf %{buildroot}/usr/share/lintian
+# The package owns only its own directories. The others belong to `filesystem`, with other modes.
+(cd %{buildroot} && find usr ! -type d -printf '/%%p\n' -o -path '*/p2pos*' -printf '%%%%dir /%%p\n' | sort) >files
 
 %pre
 getent group p2pos >/dev/null || groupadd --system p2pos
@@ -40,6 +44,5 @@ getent passwd p2pos-check >/dev/null || useradd --system --user-group --home-dir
 %posttrans
 /usr/libexec/p2pos/p2pos-restart-standbys || :
 
-%files
-/usr/*
+%files -f files
 %config(noreplace) /etc/needrestart/conf.d/p2pos.conf

@@ -62,7 +62,9 @@ class Releases(unittest.TestCase):
         files = run(["tar", "-tzf", out / f"p2pos-{VERSION}-linux-amd64.tar.gz"]).out
         for file in ("bin/p2posd", "libexec/p2pos/install.sh", "lib/systemd/system/p2pos-update.timer", "share/p2pos/releases"):
             self.assertIn(f"./{file}\n", files)
-        self.assertIn("/usr/bin/p2posd\n", run(["rpm", "-qpl", out / "p2pos-20260101.0000-1.x86_64.rpm"]).out)
+        owned = run(["rpm", "-qpl", out / "p2pos-20260101.0000-1.x86_64.rpm"]).out.split()
+        self.assertEqual(owned, ["/etc/needrestart/conf.d/p2pos.conf", "/usr/bin/p2posctl", "/usr/bin/p2posd",
+                                 "/usr/libexec/p2pos", "/usr/share/p2pos"])
 
     def download(self, suite: str, architecture: str) -> Answer:
         """Downloads the package with an apt that knows only this repository, and prints the name of the file."""
