@@ -19,7 +19,7 @@ BUILD   ?= build
 ifeq ($(origin CC),default)
 CC      := gcc
 endif
-PREFIX  ?= /usr
+PREFIX  ?= /usr/local
 PKG_CONFIG ?= pkg-config
 DESTDIR ?=
 # V=1 shows the commands.
