@@ -841,9 +841,10 @@ remove_programs() {
 purge() {
   STEP="removing data"
   id=$(cluster_here)
-  for path in "$(dirname "$CONFIG")" "$STATE" "$STATE-update" "$STATE-notify" "$CACHE" "$RUN" "$RUN-readers" "$LOG" /etc/apt/preferences.d/p2pos-backports \
+  for path in "$(dirname "$CONFIG")" "$STATE" "$STATE-update" "$STATE-notify" /var/lib/private/p2pos-web "$STATE-web" \
+    "$CACHE" "$RUN" "$RUN-readers" "$LOG" /etc/apt/preferences.d/p2pos-backports \
     /etc/apt/sources.list.d/p2pos-backports.list /etc/apt/sources.list.d/p2pos-backports.sources; do
-    [ -e "$path" ] || continue
+    [ -e "$path" ] || [ -L "$path" ] || continue
     run rm -rf "$path"
     CHANGED=yes
   done
