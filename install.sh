@@ -10,8 +10,8 @@
 # and only where a terminal answers; without one it never waits for anybody.
 #
 # Exit: 0, 1 (refused or failed), 64 usage, 65 damaged input, 66 missing input, 69 packages are not
-# to be had, 73 cannot write, 75 another run is at it, 77 not allowed, 130 and 143 when interrupted;
-# and what p2posctl said.
+# to be had or the system is unsupported, 73 cannot write, 75 another run is at it, 77 not allowed,
+# 130 and 143 when interrupted; and what p2posctl said.
 set -eu
 
 PREFIX=/usr/local
@@ -39,7 +39,11 @@ CACHE=/var/cache/p2pos
 RUN=/run/p2pos
 LOG=/var/log/p2posd.log
 LOCK=/run/p2pos-install.lock
-NGTCP2_MIN=1.11 # as the Makefile says
+GLIBC_MIN=2.31
+SYSTEMD_MIN=247
+NGTCP2_MIN=1.11 # these three as the Makefile says
+GNUTLS_MIN=3.7.3
+SQLITE_MIN=3.37
 BUILD_PACKAGES="gcc make pkg-config libc6-dev libuv1-dev libsodium-dev libsqlite3-dev libc-ares-dev libminiupnpc-dev
   libjansson-dev libgnutls28-dev libsmartcols-dev libpq-dev
   libmnl-dev libnftnl-dev libsystemd-dev libunistring-dev uthash-dev scdoc zlib1g-dev"
@@ -267,6 +271,30 @@ describe_missing() { # packages
   for package in $(missing_of "$@"); do
     [ "$package" = scdoc ] || printf ', %s' "$(requirement_of "$package")"
   done | cut -c 3-
+}
+
+# An unknown version passes.
+is_older() { [ -n "$1" ] && ! printf '%s\n' "$2" "$1" | sort -C -V; } # version, minimum
+unsupported() { die 69 "unsupported system: $1; nothing was changed (see 'Supported systems' in docs/start/install.md)"; }
+
+check_system() {
+  [ "$(uname -s)" = Linux ] || unsupported "p2pos needs Linux, not $(uname -s)"
+  found=$(getconf GNU_LIBC_VERSION 2>/dev/null) || unsupported "p2pos needs glibc $GLIBC_MIN or later, not another C library"
+  ! is_older "${found#* }" "$GLIBC_MIN" || unsupported "p2pos needs glibc $GLIBC_MIN or later, not ${found#* }"
+  [ "$DEMO" = no ] && has_systemd || return 0
+  found=$(systemctl --version | sed -n '1s/^systemd \([0-9]*\).*/\1/p')
+  ! is_older "$found" "$SYSTEMD_MIN" || unsupported "p2pos needs systemd $SYSTEMD_MIN or later, not $found"
+}
+
+# Before the development files are installed, the library's own package shows which version they would have.
+check_library() { # name, minimum, name for pkg-config, package
+  found=$(pkg-config --modversion "$3" 2>/dev/null || installed_version "$4")
+  ! is_older "$found" "$2" ||
+    unsupported "a build from source needs $1 $2 or later, not ${found%%-*}, so install a package of p2pos instead"
+}
+check_libraries() {
+  check_library GnuTLS "$GNUTLS_MIN" gnutls libgnutls30
+  check_library SQLite "$SQLITE_MIN" sqlite3 libsqlite3-0
 }
 
 check_programs() {
@@ -906,7 +934,9 @@ main() {
   fi
   cd "${HERE:-/}"
   TMP=$(mktemp -d) || die 73 "cannot create a temporary directory"
+  [ "$UNINSTALL" = yes ] || check_system
   if [ "$DEMO" = yes ]; then
+    check_libraries
     run_demo
   elif [ "$UNINSTALL" = yes ]; then
     check_machine
@@ -915,6 +945,7 @@ main() {
   else
     [ "$(id -u)" -ne 0 ] || check_programs # the PATH of other users lacks sbin
     find_material
+    case $SOURCE in checkout | archive) check_libraries ;; esac
     check_machine
     lock
     install_programs

@@ -154,6 +154,26 @@ join_string() {
   says "must be run as root"
 }
 
+@test "an unsupported system gets one message before anything changes" {
+  shell "mkdir -p /run/systemd/system /usr/local/stubs"
+  before=$(traces)
+  for row in 'uname|echo Darwin|Linux, not Darwin' 'getconf|false|not another C library' \
+    'getconf|echo glibc 2.30|glibc 2.31 or later, not 2.30' 'systemctl|echo systemd 246|systemd 247 or later, not 246'; do
+    IFS='|' read -r program script message <<<"$row"
+    printf '#!/bin/sh\n%s\n' "$script" | stub "$program"
+    run offline --init demo
+    exits 69
+    says "$message; nothing was changed"
+    says_one_line
+    inside rm "/usr/local/stubs/$program"
+  done
+  holds "nothing has changed" diff <(echo "$before") <(traces)
+  printf '#!/bin/sh\necho glibc 2.31\n' | stub getconf
+  printf '#!/bin/sh\necho systemd 247\n' | stub systemctl
+  run offline --dry-run
+  exits 0
+}
+
 @test "a read-only file system is seen before anything changes" {
   shell "mount --bind /etc /etc && umount /etc" # leaves its own traces once
   before=$(traces)
@@ -357,5 +377,5 @@ TEXT
   exits 0
   says_not "starting p2posd.service"
   holds "in order" diff <(printf '%s\n' "daemon-reload" "enable --quiet p2posd.service" "restart p2posd.service" "try-restart p2pos-state.service") \
-    <(inside grep -vE '^(is-|list-units)' /tmp/systemctl)
+    <(inside grep -vE '^(is-|list-units|--version)' /tmp/systemctl)
 }

@@ -173,6 +173,20 @@ TEXT
   holds "healthy" test "$(result state)" = healthy
 }
 
+@test "sources are refused where a library is too old for them" {
+  replace_programs_by_sources
+  sums
+  for row in 'gnutls|3.7.2|GnuTLS 3.7.3' 'sqlite3|3.36.0|SQLite 3.37'; do
+    IFS='|' read -r library version minimum <<<"$row"
+    printf '#!/bin/sh\n[ "$2" = %s ] && echo %s\n' "$library" "$version" | stub pkg-config
+    before=$(traces)
+    run offline --init demo
+    exits 69
+    says "needs $minimum or later, not $version, so install a package"
+    holds "nothing has changed" diff <(echo "$before") <(traces)
+  done
+}
+
 @test "without apt, it names exactly what is missing, and builds once that is there" {
   replace_programs_by_sources
   shell 'touch "/mnt/p2pos_1_$(dpkg --print-architecture).deb"; rm /usr/bin/{apt-get,dpkg,dpkg-deb,dpkg-query}
