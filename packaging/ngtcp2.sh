@@ -75,7 +75,7 @@ unpack() {
 
 # The variables of the calling make are not meant for this build.
 compile() (
-  unset MAKEFLAGS MFLAGS MAKELEVEL CPPFLAGS LDFLAGS V
+  unset MAKEFLAGS MFLAGS MAKELEVEL CPPFLAGS LDFLAGS INSTALL V
   cd "$work" &&
     sh configure --host="$(${CC:-gcc} -dumpmachine)" --prefix=/ --libdir=/lib --enable-lib-only --disable-shared \
       --disable-dependency-tracking --with-pic --with-gnutls --without-openssl \
