@@ -25,8 +25,8 @@ PHASES=(
   "restricted"
 )
 
-PREVIOUS_RELEASE=115e4a88
-OLDER_RELEASES="391946e4 96d1df0" # a cluster can also be upgraded from these, one node at a time
+PREVIOUS_RELEASE=98cdce4c
+OLDER_RELEASES="115e4a88 391946e4 96d1df0" # a cluster can also be upgraded from these, one node at a time
 
 build() { echo "make $*" && make -s -j "$(nproc)" ${P2POS_CC:+"CC=$P2POS_CC"} "$@"; }
 record() { python3 tests/lib/record.py "$@"; }
