@@ -68,7 +68,7 @@ rpm_package() { # architecture, tree
   esac
   rpmbuild -bb --quiet --target "$cpu-linux" --define "tree $2" --define "upstream $upstream" --define "_topdir $tmp/rpm" \
     --define "_rpmdir $tmp/rpm" --define "_rpmfilename %{NAME}-%{VERSION}-%{RELEASE}.%{ARCH}.rpm" --define "_buildhost localhost" \
-    --define "use_source_date_epoch_as_buildtime 1" --define "clamp_mtime_to_source_date_epoch 1" --define "__strip /bin/true" \
+    --define "use_source_date_epoch_as_buildtime 1" --define "clamp_mtime_to_source_date_epoch 1" --define "__os_install_post %{nil}" \
     --define "_build_id_links none" --define "debug_package %{nil}" "$here/rpm/p2pos.spec"
   mv "$tmp"/rpm/*.rpm "$out/"
 }
