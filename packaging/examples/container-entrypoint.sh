@@ -3,6 +3,7 @@
 # container-entrypoint.sh: joins a cluster and runs p2posd. It needs no root, and can be restarted.
 #
 #   P2POS_JOIN             an invitation or a join string, or @FILE for a mounted secret; needed at the first start
+#   P2POS_ARCHIVE          instead, this node's archive from `p2posctl init --hosts`
 #   P2POS_DATA_DIR         the volume for the node's key, configuration and database (default: /data)
 #   CREDENTIALS_DIRECTORY  optional: a mounted secret that contains the node's key as p2pos.node-key
 #
@@ -10,6 +11,8 @@
 set -eu
 
 dir=${P2POS_DATA_DIR:-/data}
+
+[ -z "${P2POS_ARCHIVE:-}" ] || p2posctl node restore "$P2POS_ARCHIVE" --data-dir "$dir"
 
 case ${P2POS_JOIN:-} in
 '')
