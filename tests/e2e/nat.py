@@ -5,7 +5,6 @@ One network with public addresses simulates the internet. It exists only in netw
 Needs root.
 """
 import os
-from typing import Self
 
 from p2pos import Failed, run
 
@@ -72,7 +71,7 @@ class World:
         self.add_veth(name, dev, address, self.hub, port)
         run(["ip", "link", "set", port, "master", "br0"], netns=self.hub)
 
-    def __enter__(self) -> Self:
+    def __enter__(self) -> "World":
         try:
             self.build()
         except Failed:

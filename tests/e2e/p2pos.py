@@ -10,6 +10,7 @@ import atexit
 import base64
 import collections
 import contextlib
+import datetime
 import functools
 import hashlib
 import json
@@ -67,6 +68,25 @@ def needs_older(test):
     """Marks a mixed-version test or class. The long tier repeats these with each earlier release."""
     test.is_mixed = True
     return unittest.skipUnless(OLDER, "needs the build of an earlier release (P2POS_OLDER)")(test)
+
+
+def parse_time(text: str) -> datetime.datetime:
+    """Python 3.10 accepts neither "Z" nor nanoseconds."""
+    seconds, _, fraction = text.removesuffix("Z").partition(".")
+    return datetime.datetime.fromisoformat(f"{seconds}.{fraction:0<6.6}+00:00")
+
+
+def enter_context(context, add_cleanup):
+    stack = contextlib.ExitStack()
+    entered = stack.enter_context(context)
+    add_cleanup(stack.close)
+    return entered
+
+
+# The quick tier also runs with Python 3.10, as on Ubuntu 22.04.
+if not hasattr(unittest.TestCase, "enterContext"):
+    unittest.TestCase.enterContext = lambda self, context: enter_context(context, self.addCleanup)
+    unittest.TestCase.enterClassContext = classmethod(lambda cls, context: enter_context(context, cls.addClassCleanup))
 
 
 def skip_unless_older_has(feature: str) -> None:

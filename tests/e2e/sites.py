@@ -10,7 +10,7 @@ import pathlib
 import signal
 import subprocess
 from collections.abc import Iterable, Mapping
-from typing import Any, Self
+from typing import Any
 
 from abilities import require
 from p2pos import Failed, Net, Node, find_sanitizer_report, run
@@ -106,7 +106,7 @@ class Site:
         self.deaf: Mapping[Server, list[Server]] = {}
         self.loss_percent = 0
 
-    def __enter__(self) -> Self:
+    def __enter__(self) -> "Site":
         return self
 
     def __exit__(self, failure: object, *_: object) -> None:

@@ -53,7 +53,7 @@ class Https(http.server.ThreadingHTTPServer):
     def url(self) -> str:
         return f"https://127.0.0.1:{self.server_port}/dns-query"
 
-    def __enter__(self) -> typing.Self:
+    def __enter__(self) -> "Https":
         threading.Thread(target=self.serve_forever, daemon=True).start()
         return self
 

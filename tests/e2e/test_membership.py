@@ -6,7 +6,7 @@ import sqlite3
 import time
 import unittest
 
-from p2pos import Cluster, ctl, strangers, wait_until
+from p2pos import Cluster, ctl, parse_time, strangers, wait_until
 from signing import Admin, hash_of
 
 
@@ -285,7 +285,7 @@ class Offline(unittest.TestCase):
             self.assertEqual(len(history), 3)
             self.assertEqual(history[0]["hash"], held(n))
             self.assertEqual(history[2]["hash"], before)
-            self.assertGreater(*(datetime.datetime.fromisoformat(s["issued_at"]) for s in history[:2]))
+            self.assertGreater(*(parse_time(s["issued_at"]) for s in history[:2]))
 
     def test_a_change_that_locks_out_needs_force(self):
         with Cluster(2) as c:

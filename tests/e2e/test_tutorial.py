@@ -16,7 +16,6 @@ import subprocess
 import tempfile
 import unittest
 import uuid
-from typing import Self
 
 from abilities import require
 from p2pos import PATIENCE, PROGRAMS, ROOT, Answer, Failed, Net, run, timed, wait_until
@@ -76,7 +75,7 @@ class Container:
             cgroup.mkdir()
             (cgroup / "cgroup.procs").write_text(str(os.getpid()))
 
-    def __enter__(self) -> Self:
+    def __enter__(self) -> "Container":
         with open(self.root / "console", "w") as console:
             self.nspawn = subprocess.Popen(
                 ["systemd-nspawn", "-q", "-b", "-D", self.root, "--bind-ro=/usr", f"--bind={self.root}/local:/usr/local",

@@ -17,7 +17,6 @@ import signal
 import subprocess
 import tempfile
 import unittest
-from typing import Self
 
 import advice
 from abilities import needs
@@ -126,7 +125,7 @@ class Machine:
         if self.site.stdout.readline() != "open\n":
             raise Failed(f"no release site: {(self.dir / 'log').read_text()}")
 
-    def __enter__(self) -> Self:
+    def __enter__(self) -> "Machine":
         return self
 
     def __exit__(self, *_: object) -> None:
