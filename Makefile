@@ -50,7 +50,7 @@ endif
 NGTCP2_MIN  := 1.11
 NGTCP2_PKGS := libngtcp2 libngtcp2_crypto_gnutls
 NGTCP2_DIR  ?= $(BUILD)/ngtcp2
-NGTCP2      := $(shell $(PKG_CONFIG) --atleast-version=$(NGTCP2_MIN) $(NGTCP2_PKGS) 2>/dev/null || echo static)
+NGTCP2      := $(shell $(PKG_CONFIG) --exists $(foreach p,$(NGTCP2_PKGS),'$(p) >= $(NGTCP2_MIN)') 2>/dev/null || echo static)
 ifeq ($(NGTCP2),static)
 NGTCP2_BUILT  := $(NGTCP2_DIR)/version
 NOTICES       += $(NGTCP2_DIR)/notice
