@@ -17,10 +17,19 @@
         mode: "0644"
       when: p2pos_package | length > 0
 
+    - name: Check whether the package file needs other packages # noqa: command-instead-of-module
+      ansible.builtin.command: apt-get install --simulate --no-install-recommends {{ p2pos__package_file }}
+      register: p2pos__simulation
+      changed_when: false
+      failed_when: false
+      when: p2pos_package | length > 0
+
+    # A server that lacks nothing but the package file needs no mirror.
     - name: Update the package lists
       ansible.builtin.apt:
         update_cache: true
         lock_timeout: "{{ p2pos_timeout }}"
+      when: p2pos__simulation.stdout_lines | default([]) | select('match', 'Inst ') | list | length != 1
 
     - name: Install the package on a new server
       ansible.builtin.import_tasks: package.yml
