@@ -72,7 +72,7 @@ clean_up() {
   local m
   for m in "${!machine_process[@]}"; do machine_halt "$m" 2>/dev/null; done
   for m in "${!machine_process[@]}"; do machine_off "$m"; done
-  for m in image $MACHINES; do umount "$(machine_root "$m")" 2>/dev/null || true; done
+  for m in image $MACHINES; do umount --lazy "$(machine_root "$m")" 2>/dev/null || true; done
   rm -rf "$machines_dir"
 }
 

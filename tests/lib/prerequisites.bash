@@ -6,7 +6,7 @@
 . tests/lib/node.sh
 
 NEED_ROOT="web peers interop long-e2e long-interop watchdog kernels arm64" # their tools are downloaded only by root
-NEED_GIT="fleet debian-tree deb packages debian" # they install a clone of HEAD
+NEED_GIT="fleet debian-tree deb packages debian release image" # they install a clone of HEAD
 
 BUILD_PACKAGES="gcc make pkg-config libc6-dev libuv1-dev libsodium-dev libsqlite3-dev libc-ares-dev libminiupnpc-dev
   libjansson-dev libgnutls28-dev libngtcp2-dev libngtcp2-crypto-gnutls-dev libsmartcols-dev libpq-dev uthash-dev zlib1g-dev
@@ -42,6 +42,8 @@ list_packages() { # stage
     count) echo valgrind ;;
     watchdog | kernels) echo qemu-system-x86 busybox-static kmod xz-utils iproute2 nftables netbase ;;
     arm64) echo gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-user ;;
+    release) echo debootstrap systemd-container e2fsprogs openssh-client qemu-system-arm qemu-user-static ;;
+    image) echo debootstrap systemd-container podman runc netavark aardvark-dns iptables docker-compose ;;
     shell) echo shellcheck ansible-lint ;;
     debian) echo "$E2E_PACKAGES" openssh-client podman runc ;;
     installer) echo "$E2E_PACKAGES" bats ;;
@@ -54,7 +56,7 @@ list_packages() { # stage
 check_abilities() { # stage
   case $1 in
     installer | deb | debian-tree) tests/lib/abilities mounts netns users containers ;;
-    packages | fleet | debian) tests/lib/abilities mounts netns users containers cgroups ;;
+    packages | fleet | debian | release | image) tests/lib/abilities mounts netns users containers cgroups ;;
     restricted) tests/lib/abilities mounts netns users sysctl userns cgroups containers loop priority ptrace ipv6 ;;
     postgres | chaos) tests/lib/abilities mounts netns users ;;
   esac

@@ -10,7 +10,7 @@ QUICK="build quick-lint text unit corpus smoke"
 SYSTEM="build quick-lint text shell tidy web-lint asan-unit count sim asan-sim peers previous-build debian-tree deb
   installer packages e2e web faults interop timed restricted"
 LONG="build seeds long-asan-sim deep-tidy clang-build large-model long-e2e asan-timed long-interop postgres chaos watchdog
-  kernels arm64 fleet debian older-releases planted mutants long-fuzz"
+  kernels arm64 release image fleet debian older-releases planted mutants long-fuzz"
 BY_NAME="lint sanitizers clang model fuzz" # groups of stages, and short forms of long stages
 
 # The schedule. The phases run one after the other, the lanes of a phase in parallel, and the comma-separated stages of
@@ -66,7 +66,7 @@ stage_fuzz() { build fuzz-build && FUZZ_SECONDS=${FUZZ_SECONDS:-1} make -s fuzz-
 stage_shell() {
   shellcheck install.sh .ci/run packaging/{.,man,examples,examples/handlers,compat}/*.sh tests/{run,fresh-machine,packages,restricted} \
     tests/lint/*.sh tests/lib/{*.sh,*.bash,abilities,install-packages,promtool,restrict,run-programs} \
-    tests/fuzz/smoke tests/shell/{*-packages,ngtcp2,run} \
+    tests/fuzz/smoke tests/platforms/{image,release} tests/shell/{*-packages,ngtcp2,run} \
     tests/bats/{*.ba*,machine-init} tests/e2e/{fleet,fleet-site,fleet-postgres,fleet-provision,fleet-ansible} &&
     (cd packaging/ansible && LC_ALL=C.UTF-8 ansible-lint --offline --nocolor --profile production site.yml) &&
     tests/shell/apt-packages && tests/shell/install-packages && tests/shell/ngtcp2 &&
@@ -186,9 +186,12 @@ run_on_amd64() { # Python script
 stage_watchdog() { run_on_amd64 tests/e2e/watchdog_vm.py; }
 stage_kernels() { run_on_amd64 tests/platforms/kernels.py; }
 stage_arm64() { run_on_amd64 tests/platforms/arm64.py; }
+stage_release() { make -s release && tests/platforms/release; }
+stage_image() { tests/platforms/image; }
 stage_fleet() { tests/e2e/fleet --machines 3 --suite trixie; }
 stage_debian() {
   local suite
+  LIBRARIES=system tests/packages --quick bookworm || return 1
   for suite in bookworm trixie; do
     tests/packages "$suite" && tests/e2e/fleet-postgres "$suite" && tests/e2e/fleet-provision "$suite" || return 1
   done
