@@ -155,6 +155,23 @@ class Stored(unittest.TestCase):
             self.start(node, expected)
             self.check_stopped_service(node, expected)
 
+    def test_release_20261231_keeps_the_states_of_commands(self) -> None:
+        with Cluster() as c:
+            node, expected = self.open(c, "format3-20261231")
+            self.assert_contains({message: node.json("msg", "show", message)["message"]["command"]
+                                  for message in expected["commands"]}, expected["commands"])
+            node.ctl("msg", "watch", "--once", "--topic", "waiting", "--exec", f"cat >{c.dir}/ran", env=node.extra_env)
+            self.assertEqual((c.dir / "ran").read_text(), "waiting")
+
+    def test_a_backup_and_a_generated_archive_of_release_20261231_are_restored(self) -> None:
+        with Cluster() as c:
+            expected = unpack("format3-20261231", c.dir)
+            for archive, reported in (("backup.tar.gz", expected), ("generated.tar.gz", expected["generated"])):
+                node = c.add()
+                clock = {**fault_library(), "P2POS_CLOCK_OFFSET_S": str(reported["made_at"] - int(time.time()))}
+                ctl("node", "restore", c.dir / archive, "--data-dir", node.dir, env=clock)
+                self.start(node, reported)
+
     def check_stopped_service(self, node: Node, expected: dict[str, Any]) -> None:
         self.assert_contains(node.rpc("service.get", service="app"),
                              {"state": "stopped", "stopped": True, "order": expected["service"]["order"]})
