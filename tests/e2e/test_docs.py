@@ -36,6 +36,7 @@ ELSEWHERE = {
     "./install.sh --join": "tests/bats/install.bats",
     "./tests/run": "tests/fresh-machine",
     "packaging/offline.sh": "tests/e2e/fleet",
+    "docker compose": "tests/platforms/image",
     "/srv/p2pos/install.sh --offline": "tests/bats/install.bats",
     "tests/run": "tests/README.md",
     "p2posctl web": "tests/e2e/test_web.py",
