@@ -180,6 +180,27 @@ static void store_snapshot(struct drive *d, const struct core_store *what)
 		on_stored(w, err);
 }
 
+static void on_revocations_stored(void *arg, int err)
+{
+	struct drive *d = wait_over(arg);
+
+	if (!d)
+		return;
+	if (err)
+		log_warn("STORE", "write_failed", kv_text("what", "revocations"), kv_err("reason", err));
+	core_revocations_stored(d->o.core, err == 0);
+	drive_wake(d);
+}
+
+static void store_revocations(struct drive *d, struct bytes text)
+{
+	struct stored_wait *w = wait_new(d, 0);
+	int err = store_commit_note(d->o.store, CORE_REVOCATIONS_NOTE, text, on_revocations_stored, w);
+
+	if (err)
+		on_revocations_stored(w, err);
+}
+
 void drive_store_again(struct drive *d)
 {
 	const struct snapshot *s = core_snapshot(d->o.core);
@@ -187,6 +208,8 @@ void drive_store_again(struct drive *d)
 	struct store_snapshot row;
 	struct bytes *texts;
 
+	core_store_revocations_again(d->o.core);
+	drive_wake(d);
 	if (!s)
 		return;
 	w = wait_new(d, 0);
@@ -319,6 +342,8 @@ void carry_out(struct drive *d, const struct core_decision *x)
 	case CORE_SEND_INDIRECT:
 		question_send(d, x->conn, PROTOCOL_INDIRECT_PROBE, x->json, NULL, SEND_MS, on_sent);
 		break;
+	case CORE_SYNC_REVOCATIONS: revocations_send_request(d, x->conn, x->json); break;
+	case CORE_STORE_REVOCATIONS: store_revocations(d, x->json); break;
 	case CORE_STORE_SNAPSHOT: store_snapshot(d, &x->u.store); break;
 	case CORE_STORE_RECORD: store_record(d, x); break;
 	case CORE_STORE_MARK: store_mark(d, x); break;

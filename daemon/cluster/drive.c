@@ -335,6 +335,7 @@ struct drive *drive_new(const struct drive_opts *opts, const struct drive_watch 
 	restart_serve(d);
 	status_serve(d);
 	history_serve(d);
+	revocations_serve(d);
 	return d;
 }
 

@@ -86,6 +86,8 @@ void heartbeat_request_sync(struct drive *d, uint64_t conn, struct bytes json);
 void peers_serve(struct drive *d);
 void peers_ask(struct drive *d, uint64_t conn);
 void peers_send_metadata(struct drive *d, uint64_t conn, struct bytes json); /* about cards */
+void revocations_serve(struct drive *d);
+void revocations_send_request(struct drive *d, uint64_t conn, struct bytes json);
 void restart_serve(struct drive *d);
 void restart_send(struct drive *d, uint64_t conn, struct bytes json);
 void restart_deinit(struct drive *d); /* tells of an announcement that is under way how far it came */

@@ -191,6 +191,8 @@ void tell(struct drive *d, const struct core_decision *x)
 	case CORE_SEND_HEARTBEAT:
 	case CORE_SEND_DIGEST:
 	case CORE_SYNC_BEATS:
+	case CORE_SYNC_REVOCATIONS:
+	case CORE_STORE_REVOCATIONS:
 	case CORE_SEND_SUSPECT:
 	case CORE_SEND_RESTART:
 	case CORE_SEND_LOST:

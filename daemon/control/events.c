@@ -233,6 +233,8 @@ void control_hear_decision(struct control *c, const struct core_decision *d)
 	case CORE_SEND_HEARTBEAT:
 	case CORE_SEND_DIGEST:
 	case CORE_SYNC_BEATS:
+	case CORE_SYNC_REVOCATIONS:
+	case CORE_STORE_REVOCATIONS:
 	case CORE_SEND_SUSPECT:
 	case CORE_SEND_RESTART:
 	case CORE_SEND_LOST:

@@ -40,12 +40,11 @@ const char *rules_detail(enum snapshot_reason reason)
 
 enum snapshot_reason rules_judge(const struct control_node *n, const struct snapshot *s)
 {
-	const struct snapshot *held = core_snapshot(n->core);
 	struct snapshot_rules rules = local(n);
 	enum snapshot_reason reason;
 
-	if (snapshot_check(s, &rules, &reason) == 0 && held && s->reset.number <= held->reset.number &&
-		reset_refuses(&held->reset, &s->issuer, s->hash))
+	if (snapshot_check(s, &rules, &reason) == 0 &&
+		revoked_keys_refuses(core_revoked_keys(n->core), &s->issuer, s->hash, &s->reset))
 		return SNAPSHOT_ISSUER_REVOKED;
 	return reason;
 }

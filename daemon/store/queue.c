@@ -287,19 +287,32 @@ void store_put_record(struct store *s, const struct store_record *row)
 	(void)enqueue(s, j); /* a refusal is counted as dropped */
 }
 
-void store_put_note(struct store *s, const struct store_note *row)
+static struct job *note_job_new(const struct store_note *row)
 {
 	size_t key = strlen(row->key) + 1;
-	struct job *j;
+	struct job *j = job_new(row->at_once ? JOB_NOTE_AT_ONCE : JOB_NOTE);
 
-	if (row->value.len > STORE_RECORD_BYTES_MAX)
-		return; /* whoever makes such a one cannot count on it */
-	j = job_new(row->at_once ? JOB_NOTE_AT_ONCE : JOB_NOTE);
 	reserve(j, key + row->value.len);
 	j->note.key = keep_text(j, row->key, key);
 	(void)buf_put(&j->bytes, row->value); /* fits: reserved */
 	j->note.value = bytes_from(buf_bytes(&j->bytes), key);
-	(void)enqueue(s, j); /* a refusal is counted as dropped */
+	return j;
+}
+
+void store_put_note(struct store *s, const struct store_note *row)
+{
+	if (row->value.len > STORE_RECORD_BYTES_MAX)
+		return; /* whoever makes such a one cannot count on it */
+	(void)enqueue(s, note_job_new(row)); /* a refusal is counted as dropped */
+}
+
+int store_commit_note(struct store *s, const char *key, struct bytes value, store_done_fn *done, void *arg)
+{
+	struct job *j = note_job_new(&(struct store_note){key, value, .at_once = true});
+
+	j->done = done;
+	j->arg = arg;
+	return enqueue(s, j);
 }
 
 void store_retain(struct store *s, wall_t now)

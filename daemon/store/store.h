@@ -247,6 +247,9 @@ int store_put_lease(struct store *s, const struct leases_kept *row, store_done_f
 /* Stores this voter's record of a lease's value, at once. The record is one line. */
 int store_put_lease_value(struct store *s, const char *name, struct bytes record, store_done_fn *done, void *arg);
 
+/* Stores a note at once. The caller limits its size. */
+int store_commit_note(struct store *s, const char *key, struct bytes value, store_done_fn *done, void *arg);
+
 /* Stores the record of the lease voter set, at once. */
 int store_put_lease_voters(struct store *s, struct bytes record, store_done_fn *done, void *arg);
 

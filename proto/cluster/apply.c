@@ -112,20 +112,6 @@ static void tell(struct core *c, struct diff *d)
 			m->held.odd_count, m->held.member_count);
 }
 
-/* Once: a list of an earlier run was told about then. */
-static void notify_revoked(struct core *c, const struct snapshot *old)
-{
-	const struct members *m = &c->members;
-	char id[PEER_ID_TEXT_SIZE];
-	struct peer_id admin;
-
-	for (size_t i = 0; m->held_source != SNAPSHOT_STORED && reset_revoked_at(&m->held.reset, i, &admin); i++)
-		if (!reset_is_revoked(&old->reset, &admin))
-			news_alert(c, "admin_revoked", &admin,
-				"admin %s was revoked with the system key and can no longer change the membership",
-				peer_id_text(&admin, id));
-}
-
 /* Those that joined the conns of members meet them now. */
 static void meet_members(struct core *c, mono_t now, wall_t wall)
 {
@@ -181,7 +167,7 @@ void apply_held(struct core *c, const struct snapshot *old, wall_t wall, mono_t 
 		liveness_count(c, p, wall, now);
 	indirect_probe_missing(c, now);
 	tell(c, &d);
-	notify_revoked(c, old);
+	revocations_sync_all(c);
 	mesh_plan_all(c, now);
 	anti_entropy_schedule(c, now);
 	snapshots_announce(c, wall, now);

@@ -160,6 +160,8 @@ void core_load(struct core *c, const struct core_memory *m, wall_t wall, mono_t 
 
 	accept_load(&c->accept, &m->floor, m->snapshot, wall);
 	news_from_membership(c);
+	revocations_load(c, m->notes, m->note_count);
+	revocations_review_issuer(c);
 	if (c->members.has_held)
 		apply_held(c, &none, wall, now);
 	for (size_t i = 0; i < m->mark_count; i++)
@@ -235,6 +237,8 @@ void core_protocols(struct core *c, uint64_t conn, unsigned speaks, wall_t wall,
 	}
 	if (met && l->side == CONN_DIALER)
 		metadata_compare(c, l);
+	revocation_sync_retry(&l->revocations);
+	revocations_sync_with(c, l);
 	snapshots_review(c, false, now);
 	core_settle(c, wall, now);
 }
@@ -257,6 +261,7 @@ void core_stalled(struct core *c, int64_t ms, wall_t wall, mono_t now)
 
 void core_settle(struct core *c, wall_t wall, mono_t now)
 {
+	revocations_apply(c, wall, now);
 	liveness_run(c, wall, now);
 	state_update(c, wall);
 }
@@ -270,6 +275,7 @@ static void review(struct core *c, wall_t wall, mono_t now)
 	gossip_review_names(&c->gossip, wall);
 	news_from_membership(c);
 	state_review_proof(c, wall);
+	revocations_review(c);
 }
 
 static void ring_link(struct core *c, struct link *l, wall_t wall, mono_t now)

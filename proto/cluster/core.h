@@ -29,6 +29,7 @@
 #include "proto/p2pos/heartbeat.h"
 #include "proto/p2pos/metadata.h"
 #include "proto/p2pos/snapshot.h"
+#include "proto/trust/revoked_keys.h"
 
 #define CORE_STRANGERS_MAX  1024  /* non-members with addresses; a disconnected one is evicted first */
 #define CORE_NEWS_MAX                                                                              \
@@ -148,6 +149,7 @@ void core_conn_idle(struct core *c, uint64_t conn, wall_t wall, mono_t now);
 #define CORE_SPEAKS_RESTART   (1u << 8)
 #define CORE_SPEAKS_INDIRECT  (1u << 9)
 #define CORE_SPEAKS_BEAT_SYNC (1u << 10)
+#define CORE_SPEAKS_REVOCATIONS (1u << 11)
 /* The bit of a protocol name, 0 for others. */
 unsigned core_speaks_of(struct bytes protocol);
 void core_protocols(struct core *c, uint64_t conn, unsigned speaks, wall_t wall, mono_t now);
@@ -249,6 +251,21 @@ void core_push_done(
 /* Appends our answer to a pull: the snapshot in force, or "membership not initialized". */
 int core_pull_print(const struct core *c, struct buf *out);
 
+/* ---- revocations -------------------------------------------------------------------------- */
+
+#define CORE_REVOCATIONS_NOTE "revocations" /* the key of CORE_STORE_REVOCATIONS among the notes of core_load() */
+
+const struct revoked_keys *core_revoked_keys(const struct core *c);
+/* Receives a request on /p2pos/revocations/1.0.0, and appends the response to a buffer without a size limit. Returns 0,
+ * P2P_ERR_DENIED (not from a member) or P2P_ERR_INVALID. */
+int core_revocations_request(struct core *c, uint64_t conn, struct bytes json, struct buf *response);
+/* Call this once for each CORE_SYNC_REVOCATIONS. `json` is empty if the request has failed. */
+void core_revocations_response(struct core *c, uint64_t conn, struct bytes json, wall_t wall, mono_t now);
+/* Call this once for each CORE_STORE_REVOCATIONS. A failed write is repeated within 15 s. */
+void core_revocations_stored(struct core *c, bool ok);
+/* Reports that the database has been replaced by an empty one. */
+void core_store_revocations_again(struct core *c);
+
 /* ---- messages ----------------------------------------------------------------------------- */
 
 /* /p2pos/heartbeat/1.0.0. The result is for counting and logging (heartbeat_reason_name());
@@ -325,6 +342,8 @@ enum core_decision_kind {
 	CORE_SEND_RESTART,   /* conn, json */
 	CORE_SEND_INDIRECT,  /* conn, json: an indirect probe, or its response */
 	CORE_SEND_LOST,      /* conn, json: a snapshot to push; the response is ignored */
+	CORE_SYNC_REVOCATIONS, /* conn, json; answered by core_revocations_response() */
+	CORE_STORE_REVOCATIONS, /* json: commit durably, then core_revocations_stored(). One at a time */
 	CORE_STORE_SNAPSHOT, /* u.store: commit durably, then core_stored(). One at a time */
 	/* Remember these; they are lost without harm. */
 	CORE_STORE_RECORD, /* peer, json = the sealed record, u.seq */

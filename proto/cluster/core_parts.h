@@ -288,6 +288,19 @@ void snapshots_offer_to_members(struct core *c);                  /* TIMER_SPREA
 void snapshots_start_pulls(struct core *c, mono_t now);           /* TIMER_PULLS */
 void snapshots_sync(struct core *c, bool force, mono_t now);      /* TIMER_SYNC; see spread_sync_with() */
 
+/* ---- revocations.c ------------------------------------------------------------------------ */
+
+/* Call this after the stored snapshot has been loaded. */
+void revocations_load(struct core *c, const struct core_note *notes, size_t count);
+/* Acts on a change of the set, if there was one. This may close connections. */
+void revocations_apply(struct core *c, wall_t wall, mono_t now);
+/* Both start the exchanges that are due. The second also repeats those that have failed. */
+void revocations_sync_with(struct core *c, struct link *l);
+void revocations_sync_all(struct core *c);
+/* Raises an alert, once, if a revocation has invalidated the current snapshot. */
+void revocations_review_issuer(struct core *c);
+void revocations_review(struct core *c); /* TIMER_REVIEW */
+
 /* ---- apply.c: a list comes into force ------------------------------------------------------ */
 
 /* The list in members.held is new; `old` is the one before (empty: none). */

@@ -33,6 +33,7 @@
 #include "proto/mesh/scheduler.h"
 #include "proto/mesh/sources.h"
 #include "proto/mesh/targets.h"
+#include "proto/trust/revocation_sync.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -142,6 +143,8 @@ struct link {
 	struct verify_conn verify;
 	struct gossip_conn gossip;
 
+	struct revocation_sync revocations;
+
 	struct bucket suspect_rate, indirect_rate, sync_rate;
 
 	mono_t lookup_at; /* when it was last asked for addresses */
@@ -218,6 +221,14 @@ struct neighbour_state {
 	mono_t lost_at;   /* when one was last lost, beyond a full mesh; MONO_ZERO = never */
 };
 
+/* revocations.c */
+struct revocation_state {
+	struct revoked_digest applied; /* the set on which the core has acted */
+	struct revoked_digest stored;  /* the set that is on disk, or is being written */
+	bool is_storing;
+	bool refuses_current; /* the issuer of the current snapshot, at the last review */
+};
+
 /* state.c */
 struct node_status {
 	enum core_state state;
@@ -274,6 +285,7 @@ struct core {
 	struct verify_limits verify;
 	struct gossip gossip;
 	struct former_members former;
+	struct revocation_state revocations;
 	wall_t invited_until; /* see core_expect_invited() */
 	struct join_requests joins;
 	bool configured; /* the current snapshot lists this node */

@@ -213,6 +213,7 @@ unsigned core_speaks_of(struct bytes protocol)
 		{PROTOCOL_HEARTBEAT_SYNC, CORE_SPEAKS_BEAT_SYNC},
 		{PROTOCOL_RESTART, CORE_SPEAKS_RESTART},
 		{PROTOCOL_INDIRECT_PROBE, CORE_SPEAKS_INDIRECT},
+		{PROTOCOL_REVOCATIONS, CORE_SPEAKS_REVOCATIONS},
 	};
 
 	for (size_t i = 0; i < sizeof(known) / sizeof(known[0]); i++)

@@ -73,9 +73,12 @@ static void refuse_busy(struct accept *a, uint64_t token, int64_t ms)
 	(void)buf_printf(&e->data, VERIFY_BUSY_TEXT, (long long)(ms + 999) / 1000); /* no maximum */
 }
 
-static void accept_pull_refused(struct accept *a, const struct membership_conn *from, enum snapshot_reason reason)
+static void reject(struct accept *a, uint64_t token, enum snapshot_source source, const struct membership_conn *from,
+	enum snapshot_reason reason)
 {
-	membership_emit_on(a->o.events, MEMBERSHIP_PULL_REFUSED, from->id)->u.reason = reason;
+	refuse(a, token, reason);
+	if (source == SNAPSHOT_PULLED && from)
+		membership_emit_on(a->o.events, MEMBERSHIP_PULL_REFUSED, from->id)->u.reason = reason;
 }
 
 /* Answers everyone who asked about it, and forgets it. */
@@ -155,6 +158,19 @@ static void drop_outdated(struct accept *a)
 	m->late = NULL;
 }
 
+void accept_drop_revoked(struct accept *a)
+{
+	struct members *m = a->o.members;
+	struct judged **slots[] = {&m->join, &m->late, &m->waiting};
+
+	for (size_t i = 0; i < sizeof(slots) / sizeof(slots[0]); i++) {
+		if (!*slots[i] || !members_refuses(m, &(*slots[i])->s))
+			continue;
+		answer_all(a, *slots[i], SNAPSHOT_ISSUER_REVOKED, snapshot_reason_text(SNAPSHOT_ISSUER_REVOKED));
+		*slots[i] = NULL;
+	}
+}
+
 bool accept_is_storing(const struct accept *a, uint64_t token)
 {
 	return a->o.members->storing && token == a->o.members->store_token;
@@ -225,10 +241,6 @@ void accept_load(struct accept *a, const struct snapshot_stamp *floor, struct by
 	m->held = s;
 	m->has_held = true;
 	m->held_source = SNAPSHOT_STORED;
-	if (reason == SNAPSHOT_ISSUER_REVOKED)
-		membership_alert(a->o.events, "admin_revoked", &m->held.issuer,
-			"the current snapshot was signed by a revoked admin: it stays in effect until another admin "
-			"signs a new one");
 	members_raise_floor(m, &stamp);
 }
 
@@ -382,9 +394,7 @@ static bool is_known(struct accept *a, const struct snapshot *s, uint64_t token)
 	case MEMBERS_STALE:
 		if (members_conflict(m, s) || lost_change_is_new(a->o.lost, s))
 			return false; /* it lost a tie, or its change: that has to be proven and told */
-		refuse(a, token, m->has_held && reset_refuses(&m->held.reset, &s->issuer, s->hash)
-					 ? SNAPSHOT_ISSUER_REVOKED
-					 : SNAPSHOT_STALE);
+		refuse(a, token, members_refuses(m, s) ? SNAPSHOT_ISSUER_REVOKED : SNAPSHOT_STALE);
 		return true;
 	case MEMBERS_NEWER: break;
 	}
@@ -445,7 +455,8 @@ static void keep_held(const struct accept *a, struct snapshot *s, wall_t wall)
 	struct snapshot same;
 
 	if (!a->o.members->has_held || r->number <= held->reset.number || reset_is_void(r, held->hash) ||
-		reset_refuses(r, &held->issuer, held->hash) || wall_cmp(held->issued_at, r->until) <= 0 ||
+		revoked_keys_refuses(&a->o.members->revoked, &held->issuer, held->hash, r) ||
+		wall_cmp(held->issued_at, r->until) <= 0 ||
 		wall_cmp(held->issued_at, s->issued_at) <= 0 ||
 		wall_cmp(held->issued_at, wall_add_sec(wall, SNAPSHOT_FUTURE_SEC)) > 0 ||
 		is_late(a, held, wall) || snapshot_parse(buf_bytes(&held->raw), &same, NULL))
@@ -456,6 +467,24 @@ static void keep_held(const struct accept *a, struct snapshot *s, wall_t wall)
 	}
 	snapshot_deinit(s);
 	*s = same;
+}
+
+/* A revocation counts whatever becomes of the snapshot that carries it. Returns 0, or the wait that R-14 requires. */
+static int64_t learn_revocations(
+	struct accept *a, const struct reset *r, const struct membership_conn *pusher, mono_t now)
+{
+	struct revoked_keys *set = &a->o.members->revoked;
+	int64_t busy;
+
+	if (!revoked_keys_lacks(set, r))
+		return 0;
+	busy = pusher ? verify_take_check(a->o.verify, pusher->verify, pusher->remote, now) : 0;
+	if (busy)
+		return busy;
+	if (revoked_keys_merge(set, r, &(struct trust_anchor){a->o.cluster_id, a->o.system}) && pusher)
+		verify_note_forged(pusher->verify, now);
+	accept_drop_revoked(a);
+	return 0;
 }
 
 static enum accept_result accept_offer(struct accept *a, struct snapshot *take_s, enum snapshot_source source,
@@ -470,20 +499,20 @@ static enum accept_result accept_offer(struct accept *a, struct snapshot *take_s
 	int64_t busy;
 
 	if (wall_is_zero(take_s->issued_at)) { /* without a time it has no place in the order, and would seem stale */
-		refuse(a, token, SNAPSHOT_ISSUED_AT_MISSING);
-		if (source == SNAPSHOT_PULLED && from)
-			accept_pull_refused(a, from, SNAPSHOT_ISSUED_AT_MISSING);
+		reject(a, token, source, from, SNAPSHOT_ISSUED_AT_MISSING);
 		goto out;
 	}
 	if (!from || is_member(from))
 		lost_change_learn_chain(a->o.lost, take_s, now);
-	if (is_known(a, take_s, token))
+	busy = learn_revocations(a, &take_s->reset, source == SNAPSHOT_PUSHED ? from : NULL, now);
+	if (!busy && is_known(a, take_s, token))
 		goto out;
 	if (source == SNAPSHOT_PULLED && m->late && snapshot_cmp(&m->late->s, take_s) == 0)
 		goto out; /* one more that has it; accept_review() counts */
 	if (source == SNAPSHOT_PULLED && m->join && snapshot_cmp(&m->join->s, take_s) == 0)
 		goto out;
-	busy = source == SNAPSHOT_PUSHED && from ? verify_take_check(a->o.verify, from->verify, from->remote, now) : 0;
+	if (!busy && source == SNAPSHOT_PUSHED && from)
+		busy = verify_take_check(a->o.verify, from->verify, from->remote, now);
 	if (busy) {
 		refuse_busy(a, token, busy);
 		if (is_member(from)) { /* at our own pace instead */
@@ -493,9 +522,7 @@ static enum accept_result accept_offer(struct accept *a, struct snapshot *take_s
 		goto out;
 	}
 	if (check(a, take_s, source, from, wall, now, &reason)) {
-		refuse(a, token, reason);
-		if (source == SNAPSHOT_PULLED && from)
-			accept_pull_refused(a, from, reason);
+		reject(a, token, source, from, reason);
 		if (from && spread_left_out(a->o.spread, from, take_s))
 			result = ACCEPT_EXCLUDES_US;
 		goto out;
@@ -511,9 +538,14 @@ static enum accept_result accept_offer(struct accept *a, struct snapshot *take_s
 		refuse(a, token, SNAPSHOT_STALE);
 		goto out;
 	}
-	if (source == SNAPSHOT_PUSHED && from && peer_id_eq(from->peer, &take_s->issuer))
+	if (source == SNAPSHOT_PUSHED && from && peer_id_eq(from->peer, &take_s->issuer) &&
+		!members_is_revoked(m, from->peer))
 		membership_emit_on(a->o.events, MEMBERSHIP_SENDER_IS_ADMIN, from->id)->u.since = now;
 	keep_held(a, take_s, wall);
+	if (members_refuses(m, take_s)) { /* only now, because a newer reset is adopted even from such a snapshot */
+		reject(a, token, source, from, SNAPSHOT_ISSUER_REVOKED);
+		goto out;
+	}
 	j = judged_new(take_s, source, from ? from->peer : NULL, token);
 	if (source == SNAPSHOT_PULLED) {
 		take_pulled(a, j, wall, now);
@@ -625,7 +657,7 @@ enum accept_result accept_pulled(
 		note_sender_has(a, from, &m->held);
 		confirm(a, from);
 	} else if (pull_answer_parse(json, &answer, &reason)) {
-		accept_pull_refused(a, from, reason);
+		reject(a, 0, SNAPSHOT_PULLED, from, reason);
 	} else if (answer.has_snapshot) {
 		accept_reset(a, &answer.snapshot, SNAPSHOT_PULLED, from);
 		note_sender_has(a, from, &answer.snapshot);

@@ -95,6 +95,8 @@ const struct snapshot *accept_stored(struct accept *a, wall_t wall);
 void accept_applied(struct accept *a, mono_t now);
 /* Starts to store the waiting snapshot, if its issuer's rate limit allows that. */
 void accept_next(struct accept *a, mono_t now);
+/* Rejects the pending snapshots that a new revocation invalidates, except the one that is already being stored. */
+void accept_drop_revoked(struct accept *a);
 
 /* ---- queries ---- */
 

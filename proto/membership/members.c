@@ -46,6 +46,7 @@ void members_deinit(struct members *m)
 	judged_free(m->late);
 	judged_free(m->waiting);
 	judged_free(m->storing);
+	revoked_keys_deinit(&m->revoked);
 	*m = (struct members){0};
 }
 
@@ -167,7 +168,12 @@ mono_t members_apply_at(const struct members *m, const struct peer_id *issuer)
 
 bool members_is_revoked(const struct members *m, const struct peer_id *admin)
 {
-	return m->has_held && reset_is_revoked(&m->held.reset, admin);
+	return revoked_keys_has(&m->revoked, admin) || reset_is_revoked(&m->held.reset, admin);
+}
+
+bool members_refuses(const struct members *m, const struct snapshot *s)
+{
+	return revoked_keys_refuses(&m->revoked, &s->issuer, s->hash, &s->reset);
 }
 
 void members_raise_floor(struct members *m, const struct snapshot_stamp *s)

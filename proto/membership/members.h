@@ -14,6 +14,7 @@
 
 #include "proto/base/bucket.h"
 #include "proto/p2pos/snapshot.h"
+#include "proto/trust/revoked_keys.h"
 
 #define MEMBERS_TOKENS_MAX    64 /* askers about one snapshot; further ones are told to come again */
 #define MEMBERS_ISSUERS_MAX   8  /* issuers with a rate of their own; the longest idle makes room */
@@ -41,6 +42,7 @@ struct members {
 	wall_t applied_at;           /* WALL_ZERO: in an earlier run */
 	struct snapshot_stamp floor; /* all zero = none. Never falls */
 	bool single_source;          /* */
+	struct revoked_keys revoked; /* */
 
 	struct judged *join, *late, *waiting, *storing; /* owned, NULL = empty */
 	uint64_t store_token;
@@ -87,8 +89,10 @@ bool members_may_apply(struct members *m, const struct peer_id *issuer, mono_t n
 /* When it has one again. */
 mono_t members_apply_at(const struct members *m, const struct peer_id *issuer);
 
-/* Has the system key ended the word of that admin, as far as the list in force says? */
+/* Returns whether this node knows that the admin is revoked. */
 bool members_is_revoked(const struct members *m, const struct peer_id *admin);
+/* Returns whether a revocation invalidates the snapshot. */
+bool members_refuses(const struct members *m, const struct snapshot *s);
 
 /* Raises the floor; a lower one changes nothing. */
 void members_raise_floor(struct members *m, const struct snapshot_stamp *s);

@@ -7,6 +7,8 @@
 /* Returns whether an earlier reset or revocation has invalidated the snapshot. */
 static bool is_already_void(const struct revocation *r, const struct revocation_entry *e)
 {
+	if (e->is_revoked)
+		return true;
 	return reset_is_void(&r->current->reset, e->hash) || reset_refuses(&r->current->reset, &e->issuer, e->hash);
 }
 
@@ -31,6 +33,24 @@ static const struct revocation_entry *find_standing(const struct revocation *r)
 	return newest;
 }
 
+/* Returns `revoked_count` if the admin is not listed. */
+static size_t find_admin(const struct revocation *r)
+{
+	size_t i = 0;
+
+	while (i < r->revoked_count && !peer_id_eq(&r->revoked[i], &r->admin))
+		i++;
+	return i;
+}
+
+/* A recent key that a concurrent reset has omitted is revoked again, so that earlier releases learn of it. */
+static bool is_admin_revoked(const struct revocation *r)
+{
+	if (reset_is_revoked(&r->current->reset, &r->admin))
+		return true;
+	return find_admin(r) + RESET_REVOKED_MAX < r->revoked_count;
+}
+
 enum revocation_verdict revocation_plan(struct revocation *r)
 {
 	const struct revocation_entry *standing = find_standing(r);
@@ -49,18 +69,40 @@ enum revocation_verdict revocation_plan(struct revocation *r)
 			r->may_keep_changes = true;
 	}
 	assert(!standing->is_voided);
-	if (reset_is_revoked(&r->current->reset, &r->admin) &&
-		memcmp(standing->hash, r->current->hash, SNAPSHOT_HASH_BYTES) == 0)
+	if (is_admin_revoked(r) && memcmp(standing->hash, r->current->hash, SNAPSHOT_HASH_BYTES) == 0)
 		return REVOCATION_ALREADY_DONE;
 	return REVOCATION_NEEDED;
+}
+
+size_t revocation_get_limit(const struct revocation *r)
+{
+	return r->revoked ? REVOKED_KEYS_MAX : RESET_REVOKED_MAX;
+}
+
+/* Returns a reset with the current number and the keys that the next one repeats. */
+static struct reset select_repeated_keys(const struct revocation *r)
+{
+	struct reset last = {.number = r->current->reset.number};
+	size_t first = r->revoked_count;
+
+	if (!r->revoked)
+		return r->current->reset;
+	for (size_t room = RESET_REVOKED_MAX - 1; first > 0 && room > 0; first--)
+		room -= !peer_id_eq(&r->revoked[first - 1], &r->admin);
+	for (size_t i = first; i < r->revoked_count; i++)
+		(void)reset_revoke(&last, &r->revoked[i]); /* they fit */
+	return last;
 }
 
 enum revocation_result revocation_sign(const struct revocation *r, const struct key_pair *system,
 	struct snapshot *standing)
 {
-	struct reset reset = reset_after(&r->current->reset, standing->issued_at, standing->hash);
+	const struct reset last = select_repeated_keys(r);
+	struct reset reset = reset_after(&last, standing->issued_at, standing->hash);
 
 	assert(r->standing < r->history_count);
+	if (r->revoked_count >= REVOKED_KEYS_MAX && find_admin(r) == r->revoked_count)
+		return REVOCATION_TOO_MANY_ADMINS;
 	if (!reset_revoke(&reset, &r->admin))
 		return REVOCATION_TOO_MANY_ADMINS;
 	/* Versions that do not know revocations reject only the snapshots that are named. Those that find no room are

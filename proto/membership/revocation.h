@@ -3,17 +3,21 @@
  *
  * A revocation is a reset (proto/p2pos/reset.h), signed with the system key. It invalidates every snapshot of that
  * admin, except possibly the standing snapshot: the newest one that this node has accepted and that the revocation does
- * not undo. The reset is attached to the standing snapshot and propagates with it. */
+ * not undo. The reset is attached to the standing snapshot and propagates with it.
+ *
+ * Earlier releases know only the keys in the current reset, so it repeats as many recently revoked keys as fit. */
 #ifndef P2POS_MEMBERSHIP_REVOCATION_H
 #define P2POS_MEMBERSHIP_REVOCATION_H
 
 #include "proto/p2pos/snapshot.h"
+#include "proto/trust/revoked_keys.h"
 
 /* A snapshot that this node has accepted. */
 struct revocation_entry {
 	struct peer_id issuer;
 	wall_t issued_at;
 	uint8_t hash[SNAPSHOT_HASH_BYTES];
+	bool is_revoked; /* the node knows an earlier revocation that invalidates it */
 	bool is_voided; /* set by revocation_plan() */
 };
 
@@ -23,6 +27,9 @@ struct revocation {
 	wall_t since;                     /* the admin's snapshots from this time on are undone */
 	struct revocation_entry *history; /* borrowed; newest first */
 	size_t history_count;
+	/* Borrowed; as from revoked_keys_list(). NULL if the node's release would forget a key that a reset omits. */
+	const struct peer_id *revoked;
+	size_t revoked_count;
 
 	/* Set by revocation_plan(), unless no snapshot would remain. */
 	size_t standing; /* index into `history` */
@@ -39,9 +46,12 @@ enum revocation_verdict {
 /* Selects the standing snapshot, and marks the snapshots that the revocation voids. */
 enum revocation_verdict revocation_plan(struct revocation *r);
 
+/* Returns how many admins can be revoked through this node. */
+size_t revocation_get_limit(const struct revocation *r);
+
 enum revocation_result {
 	REVOCATION_SIGNED,
-	REVOCATION_TOO_MANY_ADMINS, /* RESET_REVOKED_MAX are revoked already */
+	REVOCATION_TOO_MANY_ADMINS, /* see revocation_get_limit() */
 	REVOCATION_TOO_LARGE,       /* the snapshot has no room for the reset */
 };
 

@@ -28,7 +28,7 @@
 
 #define RESET_VOID_MAX    60 /* snapshots that one reset can void */
 #define RESET_VOID_BYTES  8  /* hash prefix of each */
-#define RESET_REVOKED_MAX 8  /* revoked admins; each takes the space of 5 snapshots */
+#define RESET_REVOKED_MAX 8  /* admins that one reset names; each takes the space of 5 snapshots */
 #define RESET_NUMBER_MAX  (INT64_C(1) << 53) /* the largest range that every JSON parser keeps exact */
 
 struct json_t;

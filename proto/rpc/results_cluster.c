@@ -17,6 +17,7 @@ TYPE(StoredSnapshot, "")
 	INCLUDE(SnapshotInfo)
 	FIELD(accepted_at, Time, "")
 	FIELD(current, bool, "")
+	ADDED(revoked, bool, "the revocation of its issuer has invalidated it")
 
 ENUM(MemberState, "self online offline", "")
 
@@ -129,6 +130,7 @@ RESULT(member.history, "")
 	FIELD(snapshots, [StoredSnapshot], "")
 	FIELD(lost, [StoredSnapshot],
 		"those whose change was [overwritten by a concurrent one](../guides/membership.md#two-admins)")
+	ADDED(revoked_admins, [Id], "every revoked admin key, ending with the most recent")
 
 TYPE(JoinRequest, "")
 	FIELD(peer_id, Id, "")

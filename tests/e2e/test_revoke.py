@@ -4,6 +4,7 @@ import json
 import pathlib
 import re
 import unittest
+from concurrent.futures import ThreadPoolExecutor
 
 from advice import Desk, runs, said
 from p2pos import Answer, Cluster, Formed, Node, ctl, needs_older, strangers, wait_until
@@ -129,20 +130,59 @@ class StolenKey(unittest.TestCase):
             self.assertEqual(states, {thief: "revoked", Admin(desk.dir).peer_id: "can sign"})
 
 
+def list_revoked(node: Node) -> set[str]:
+    return {a["peer_id"] for a in node.json("admin", "list")["admins"] if a["revoked"]}
+
+
+class Concurrent(unittest.TestCase):
+    def revoke(self, c: Cluster, node: Node, who: str, *more: str) -> None:
+        node.ctl("admin", "revoke", who, "--system-key", f"@{c[0].dir}/admin/system.key", "--yes", *more)
+
+    @needs_older
+    def test_parallel_revocations_all_hold_also_on_an_older_version(self) -> None:
+        with Cluster(2) as c, ThreadPoolExecutor(4) as pool:
+            c.form()
+            restart_as_older(c[1])
+            c.wait_full()
+            admins = set(strangers(4))
+            list(pool.map(lambda who: self.revoke(c, c[0], who), admins))
+            self.assertEqual(list_revoked(c[0]), admins)
+            wait_until("the older node knows them all", lambda: list_revoked(c[1]) == admins)
+
+    def test_revocations_of_separated_members_are_merged(self) -> None:
+        with Cluster(2) as c:
+            c.form()
+            good, thief, others = held(c[0]), Admin(c[0].dir / "admin"), strangers(9)
+            c[0].stop()
+            self.assertEqual(publish(c[1], thief.snapshot([*c[1].members(), *strangers(1)], stamp()), "--force").code, 0)
+            for who in others:
+                self.revoke(c, c[1], who)
+            c[1].stop()
+            c[0].start()
+            self.revoke(c, c[0], thief.peer_id)
+            c[1].start()
+            wait_until("both know all", lambda: all(list_revoked(n) == {thief.peer_id, *others} for n in c))
+            self.assertEqual(held(c[0]), good)
+            self.revoke(c, c[1], thief.peer_id)  # the remedy for the member that still has the attacker's snapshot
+            self.assertEqual({held(n) for n in c}, {good})
+
+
 class Limits(Formed):
     def revoke(self, who: str, key: pathlib.Path, *more: str) -> Answer:
         return self.node.ctl("--json", "admin", "revoke", who, "--system-key", f"@{key}", "--yes", *more, check=False)
 
-    def test_at_most_eight_admins_can_be_revoked(self) -> None:
-        key = self.node.dir / "admin" / "system.key"
-        *eight, last = strangers(9)
-        for who in eight:
+    def test_a_key_stays_revoked_when_the_reset_has_no_room_for_it(self) -> None:
+        key, first = self.node.dir / "admin" / "system.key", Admin(self.node.dir / "admin")
+        admins = [first.peer_id, *strangers(9)]
+        for who in admins:
             self.assertTrue(self.revoke(who, key).json["changed"])
-        self.assertFalse(self.revoke(eight[0], key).json["changed"])
-        refused = self.revoke(last, key)
-        self.assertEqual(refused.code, 1)
-        self.assertIn("the limit of 8 revoked admins is reached", refused.out)
-        self.assertEqual({a["peer_id"] for a in self.node.json("admin", "list")["admins"] if a["revoked"]}, set(eight))
+        self.node.kill()
+        self.node.start()
+        for who in admins[0], admins[-1]:
+            self.assertFalse(self.revoke(who, key).json["changed"])
+        self.assertEqual(list_revoked(self.node), set(admins))
+        refused = publish(self.node, first.snapshot([self.node.peer_id], stamp()), "--force")
+        self.assertEqual(refused.json["error"]["data"]["detail"], "issuer_revoked")
         self.assertEqual(len(self.node.json("member", "history")["snapshots"]), 1)
 
     def test_the_system_key_must_belong_to_the_cluster(self) -> None:

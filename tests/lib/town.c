@@ -294,6 +294,7 @@ void town_free(struct town *t)
 			buf_deinit(&n->disk.records[k]);
 		buf_deinit(&n->disk.snapshot);
 		buf_deinit(&n->disk.older);
+		buf_deinit(&n->disk.revocations);
 		buf_deinit(&n->own_record);
 		buf_deinit(&n->store_json);
 		free(n->disk.marks);

@@ -178,6 +178,7 @@ void town_wipe(struct town *t, unsigned node)
 
 	assert(!t->nodes[node].up);
 	town_clear_rows(d);
+	buf_reset(&d->revocations);
 	buf_reset(&d->snapshot);
 	d->floor = (struct snapshot_stamp){0};
 	d->unclean = false;
@@ -194,6 +195,7 @@ void town_lose_list(struct town *t, unsigned node)
 {
 	assert(!t->nodes[node].up);
 	buf_reset(&t->nodes[node].disk.snapshot);
+	buf_reset(&t->nodes[node].disk.revocations);
 }
 
 void town_tear_list(struct town *t, unsigned node)
@@ -261,6 +263,8 @@ void town_boot(struct town *t, struct node *n)
 		.floor = n->disk.floor,
 		.marks = n->disk.marks,
 		.mark_count = t->o.nodes,
+		.notes = &(struct core_note){CORE_REVOCATIONS_NOTE, buf_bytes(&n->disk.revocations)},
+		.note_count = 1,
 		.unclean = n->disk.unclean};
 	struct bytes *records = xcalloc(t->o.nodes, sizeof(*records));
 

@@ -44,6 +44,8 @@ bool town_overhears(struct town *t, enum word word, struct bytes m)
 	case DIGEST:
 	case BEAT_SYNC:
 	case BEAT_SYNC_ANSWER:
+	case REVOCATIONS:
+	case REVOCATIONS_ANSWER:
 	case SUSPECT:
 	case RESTART:
 	case LOST:

@@ -40,6 +40,8 @@ enum word {
 	METADATA_ANSWER,
 	STATUS,
 	STATUS_ANSWER,
+	REVOCATIONS,
+	REVOCATIONS_ANSWER,
 	STREAM, /* a frame of town_stream.c */
 };
 
@@ -54,7 +56,7 @@ struct wire {
 	bool quic, spare;
 	uint64_t dial;       /* 0 = accepted */
 	mono_t since;
-	bool pulling, pushing;
+	bool pulling, pushing, awaits_revocations;
 	uint64_t pull_turn, push_turn;
 	struct yamux_churn churn;
 	bool is_voter; /* the other node, when the connection last got its class */
@@ -81,6 +83,7 @@ struct disk {
 	int64_t delay_ms;
 	bool is_full;
 	struct buf snapshot, older; /* `older`: what was there when the node last started */
+	struct buf revocations;
 	struct snapshot_stamp floor, older_floor;
 	struct core_stored_mark *marks; /* by node */
 	struct buf *records;            /* by node */
@@ -201,6 +204,12 @@ bool town_admit_message(struct town *t, struct node *n, struct wire *w, enum wor
 void town_receive_frame(struct town *t, struct node *n, struct wire *w, unsigned from, struct bytes m);
 void town_expire_requests(struct town *t, struct node *n);
 void town_free_streams(struct node *n);
+
+/* town_revocations.c */
+void town_store_revocations(struct node *n, struct bytes text);
+void town_request_revocations(struct wire *w, struct bytes request); /* `w` may be NULL */
+void town_answer_revocations(struct node *n, struct wire *w, struct bytes request);
+void town_receive_revocations(struct town *t, struct node *n, struct wire *w, struct bytes response);
 
 /* town_liar.c */
 bool town_is_liar(const struct town *t, unsigned node);

@@ -179,6 +179,7 @@ bool town_admit_message(struct town *t, struct node *n, struct wire *w, enum wor
 		[LOST] = true,
 		[PEERS] = true,
 		[METADATA] = true,
+		[REVOCATIONS] = true,
 		[STATUS] = true};
 	uint32_t number;
 

@@ -15,7 +15,7 @@
 #define HANDSHAKE_US 15000000
 #define PULL_US      5000000
 #define PUSH_US      8000000
-#define SPEAKS_ALL   0x7ffu
+#define SPEAKS_ALL   0xfffu
 #define SPEAKS_PLAIN                                                                               \
 	(CORE_SPEAKS_PULL | CORE_SPEAKS_PUSH | CORE_SPEAKS_HEARTBEAT | CORE_SPEAKS_STATUS)
 
@@ -334,6 +334,8 @@ void town_hear(struct town *t, struct node *n, struct wire *w, enum word word, s
 	case PEERS_ANSWER: (void)core_peers_in(n->core, w->id, m, NOW(t, n)); break;
 	case STATUS: answer_status(t, n, w); break;
 	case STATUS_ANSWER: got_status(t, n, w, m); break;
+	case REVOCATIONS: town_answer_revocations(n, w, m); break;
+	case REVOCATIONS_ANSWER: town_receive_revocations(t, n, w, m); break;
 	case STREAM: town_receive_frame(t, n, w, w->other, m); break;
 	}
 	/* As the daemon does it: what a message says comes first, that there was one last. */
@@ -536,6 +538,8 @@ static void carry_out(struct town *t, struct node *n, const struct core_decision
 		if (w)
 			town_say(w, ASK, d->json);
 		break;
+	case CORE_SYNC_REVOCATIONS: town_request_revocations(w, d->json); break;
+	case CORE_STORE_REVOCATIONS: town_store_revocations(n, d->json); break;
 	case CORE_STORE_SNAPSHOT: town_store(t, n, &d->u.store); break;
 	case CORE_STORE_RECORD:
 	case CORE_STORE_MARK: town_remember(t, n, d); break;

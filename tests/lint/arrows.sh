@@ -19,8 +19,8 @@ set_rank() { # a variable, because a subshell for each include is slow
     proto/multi*) rank=1 ;;
     proto/keys*) rank=2 ;;
     proto/yamux* | proto/noise* | proto/select* | proto/http* | proto/tls* | proto/portmap* | proto/proxy*) rank=3 ;;
-    proto/quic* | proto/ws*) rank=4 ;;
-    proto/p2pos* | proto/libp2p* | proto/conn*) rank=5 ;;
+    proto/quic* | proto/ws* | proto/p2pos*) rank=4 ;;
+    proto/trust* | proto/libp2p* | proto/conn*) rank=5 ;;
     proto/service/postgres*) rank=6 ;;
     proto/service/network*) rank=8 ;;
     proto/membership* | proto/lease* | proto/rpc* | proto/release* | proto/autotls* | proto/messages*) rank=6 ;;

@@ -1,9 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* revoke.c: the system key revokes a stolen admin key (features.md P-078; R-16). The key of admin 0 is stolen, and
  * admin 1 is honest. */
+#include <stdlib.h>
+
+#include "proto/membership/revocation.h"
 #include "tests/lib/p2ptest.h"
 #include "tests/lib/seeds.h"
-#include "tests/lib/town.h"
+#include "tests/lib/town_parts.h"
 
 #define ALL 0x1f /* five nodes */
 
@@ -108,11 +111,117 @@ static void an_honest_change_behind_a_partition_survives(void **state)
 	}
 }
 
+/* Key 0 is the stolen one. The others never sign. */
+static struct peer_id get_key(const struct town *t, unsigned key)
+{
+	struct peer_id id = t->proofs[0].peer;
+
+	if (key > 0)
+		key_peer_id(&(struct key_public){{(uint8_t)key}}, &id);
+	return id;
+}
+
+static uint64_t read_revoked(struct town *t, unsigned node)
+{
+	uint64_t keys = 0;
+
+	for (unsigned key = 0; key < 64; key++) {
+		const struct peer_id id = get_key(t, key);
+
+		keys |= (uint64_t)revoked_keys_has(core_revoked_keys(town_core(t, node)), &id) << key;
+	}
+	return keys;
+}
+
+static void revoke_at(struct town *t, unsigned node, unsigned key)
+{
+	const struct core *core = town_core(t, node);
+	struct peer_id *revoked = revoked_keys_list(core_revoked_keys(core));
+	struct snapshot standing = copy_snapshot(core_snapshot(core));
+	const struct revocation r = {.current = core_snapshot(core), .admin = get_key(t, key),
+		.history = &(struct revocation_entry){.is_voided = false}, .history_count = 1,
+		.revoked = revoked, .revoked_count = core_revoked_keys(core)->count};
+
+	assert_int_equal(revocation_sign(&r, &t->system, &standing), REVOCATION_SIGNED);
+	(void)town_publish(t, node, &standing);
+	snapshot_deinit(&standing);
+	free(revoked);
+}
+
+static void sign_at(struct town *t, unsigned node, unsigned admin)
+{
+	bool must_reject = admin == 0 && (read_revoked(t, node) & 1);
+	struct snapshot s;
+	uint64_t token;
+
+	town_run(t, 1); /* gives it a date of its own */
+	s = town_list(t, ALL, admin, 0);
+	token = town_publish(t, node, &s);
+	town_run(t, 50);
+	if (must_reject && town_verdict(t, token).reason != SNAPSHOT_ISSUER_REVOKED)
+		town_fail(t, node, "a revoked key was not rejected");
+	snapshot_deinit(&s);
+}
+
+static void take_random_step(struct town *t, uint64_t known[5])
+{
+	struct rng *rng = net_rng(town_net(t));
+	unsigned node = (unsigned)rng_below(rng, 5), key = rng_below(rng, 12) ? (unsigned)rng_below(rng, 64) : 0;
+
+	switch (rng_below(rng, 8)) {
+	case 0:
+		town_heal(t);
+		town_split(t, rng_below(rng, ALL));
+		break;
+	case 1:
+		town_kill(t, node);
+		town_start(t, node);
+		break;
+	case 2: town_run(t, (int64_t)rng_below(rng, 8000)); break;
+	case 3: sign_at(t, node, 0); break;
+	case 4: sign_at(t, node, 1); break;
+	default:
+		revoke_at(t, node, key);
+		known[node] |= UINT64_C(1) << key;
+		break;
+	}
+	for (node = 0; node < 5; node++) {
+		if (known[node] & ~read_revoked(t, node))
+			town_fail(t, node, "a revocation was forgotten");
+		known[node] = read_revoked(t, node);
+	}
+}
+
+static void concurrent_revocations_are_never_forgotten_and_reach_every_member(void **state)
+{
+	(void)state;
+	for (uint64_t seed = seeds_first(); seed < seeds_end(8); seed++) {
+		struct town *t = town_new(&(struct town_opts){.nodes = 5, .members = 5, .seed = seed});
+		uint64_t known[5] = {0};
+
+		town_run(t, 20000);
+		for (unsigned step = 0; step < 80; step++)
+			take_random_step(t, known);
+		town_heal(t);
+		town_run(t, 60000);
+		for (unsigned node = 0; node < 5; node++)
+			if (read_revoked(t, node) != (known[0] | known[1] | known[2] | known[3] | known[4]))
+				town_fail(t, node, "a revocation has not arrived");
+		/* A node may have been left with a snapshot of the revoked admin, until the next change. */
+		sign_at(t, 0, 1);
+		town_run(t, 60000);
+		if (town_count_holding(t, core_snapshot(town_core(t, 0))) != 5)
+			town_fail(t, 0, "the members have different snapshots");
+		town_free(t);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_revocation_reaches_both_sides_of_a_partition_and_offline_nodes),
 		cmocka_unit_test(an_honest_change_behind_a_partition_survives),
+		cmocka_unit_test(concurrent_revocations_are_never_forgotten_and_reach_every_member),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

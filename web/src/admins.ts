@@ -16,8 +16,9 @@ export const createdAdmins = new Map<Id, Proof>();
 
 /** Lists the admins, with the signer of the current snapshot first and revoked admins last. `others` are known from
  * another source than `lists`. */
-export function adminsOf(lists: StoredSnapshot[], held: Document, others: Id[]): AdminLine[] {
-	const { revoked } = readVoid(held.reset), ids = new Set([held.issuer_peer_id, ...others, ...lists.map((l) => l.issuer_peer_id), ...revoked]);
+export function adminsOf(lists: StoredSnapshot[], held: Document, others: Id[], knownRevoked: Id[] = []): AdminLine[] {
+	const revoked = [...knownRevoked, ...readVoid(held.reset).revoked];
+	const ids = new Set([held.issuer_peer_id, ...others, ...lists.map((l) => l.issuer_peer_id), ...revoked]);
 	return [...ids].map((id) => ({
 		id, lists: lists.filter((l) => l.issuer_peer_id === id), isCurrent: id === held.issuer_peer_id, isRevoked: revoked.includes(id),
 	})).sort((a, b) => Number(a.isRevoked) - Number(b.isRevoked));

@@ -7,6 +7,7 @@ import { Fault, type Instant, instant, keyOf, type KeyPair } from './canon';
 import { type Snapshot, readVoid, REVOKED, signReset, STANDING } from './signed';
 
 const PIECES_MAX = 60, REVOKED_MAX = 8; // the capacity of a reset
+const KEYS_MAX = 1024; // the revoked keys of a cluster
 
 const at = (l: StoredSnapshot): Instant => instant(l.issued_at) ?? 0n;
 
@@ -17,23 +18,26 @@ export interface Revocation {
 	falls: StoredSnapshot[];
 	/** Other admins have built on this admin's snapshots, so those changes remain. */
 	hasSuccessors: boolean;
+	/** The revoked admins, ending with the most recent. Empty if the node knows only those in its current reset. */
+	known: Id[];
 }
 
 /** `lists` are the snapshots that the node has accepted. Those that `admin` signed at or after `since` become void. */
-export function planRevocation(admin: Id, since: Instant, held: Snapshot, lists: StoredSnapshot[]): Revocation {
+export function planRevocation(admin: Id, since: Instant, held: Snapshot, lists: StoredSnapshot[], known: Id[] = []): Revocation {
 	const said = readVoid(held.document.reset);
-	const good = lists.filter((l) => !said.lists.includes(l.hash.slice(0, 16)) && (!said.revoked.includes(l.issuer_peer_id) || said.standing.includes(l.hash.slice(32))));
+	const good = lists.filter((l) => !l.revoked && !said.lists.includes(l.hash.slice(0, 16)) && (!said.revoked.includes(l.issuer_peer_id) || said.standing.includes(l.hash.slice(32))));
 	const isAffected = (l: StoredSnapshot): boolean => l.issuer_peer_id === admin && at(l) >= since;
 	const [stands] = good.filter((l) => !isAffected(l)).sort((a, b) => (at(a) < at(b) ? 1 : -1)), affected = good.filter(isAffected);
 	if (!stands) throw new Fault('none_left', 'No valid snapshot would remain. Have another admin sign the membership first, or keep a snapshot of this admin.');
 	const falls = affected.filter((l) => at(l) >= at(stands));
-	return { stands, falls, hasSuccessors: falls.length < affected.length };
+	return { stands, falls, hasSuccessors: falls.length < affected.length, known };
 }
 
 /** Returns the remaining snapshot with a reset that revokes the admin. */
-export function signRevocation(admin: Id, { falls }: Revocation, stands: Snapshot, held: Snapshot, system: KeyPair): Snapshot {
-	const last = held.document.reset, said = readVoid(last), revoked = [...new Set([...said.revoked, admin])];
-	if (revoked.length > REVOKED_MAX) throw new Fault('revoked_many', `${REVOKED_MAX} admins are revoked already, as many as can be.`);
+export function signRevocation(admin: Id, { falls, known }: Revocation, stands: Snapshot, held: Snapshot, system: KeyPair): Snapshot {
+	const last = held.document.reset, said = readVoid(last), limit = known.length ? KEYS_MAX : REVOKED_MAX;
+	const all = [...(known.length ? known : said.revoked).filter((id) => id !== admin), admin], revoked = all.slice(-REVOKED_MAX);
+	if (all.length > limit) throw new Fault('revoked_many', `${limit} admins are revoked already, as many as can be.`);
 	const until = instant(last?.until ?? ''), isRunning = until !== null && until > stands.at;
 	const lists = [...new Set([...falls.map((l) => l.hash.slice(0, 16)), ...(isRunning ? said.lists : [])])];
 	const admins = STANDING + stands.hash.slice(32) + revoked.map((id) => REVOKED + bytesToHex(keyOf(id) ?? new Uint8Array())).join('');

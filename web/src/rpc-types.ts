@@ -443,6 +443,8 @@ export interface StoredSnapshot {
 	source: SnapshotSource | null;
 	accepted_at: Time;
 	current: boolean;
+	/** the revocation of its issuer has invalidated it */
+	revoked?: boolean;
 	issuer_name?: string;
 }
 
@@ -1705,6 +1707,9 @@ export interface Results {
 		snapshots: StoredSnapshot[];
 		/** those whose change was overwritten by a concurrent one */
 		lost: StoredSnapshot[];
+		/** every revoked admin key, ending with the most recent */
+		revoked_admins?: Id[];
+		revoked_admins_names?: (string | null)[];
 	};
 	'member.pending': {
 		/** newest first; at most 256 with an invitation and 64 without */

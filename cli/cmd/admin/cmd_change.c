@@ -257,12 +257,9 @@ int publish_list(struct cli *c, json_t *take_snapshot, const char *expect)
 	return code ? code : out_result(c, r, CLI_OK, c->yes || !cli_given(c, "admin-key") ? print_published_warned : print_published);
 }
 
-int publish_shown(struct cli *c, json_t *take_snapshot)
+int publish_show_result(struct cli *c, json_t *take_result)
 {
-	json_t *r;
-	int code = rpc_call(c, "member.publish", json_pack("{s:o,s:b}", "snapshot", take_snapshot, "force", 1), CHANGE_PUBLISH_MS, &r);
-
-	return code ? code : out_result(c, r, CLI_OK, print_published);
+	return out_result(c, take_result, CLI_OK, print_published);
 }
 
 int cmd_member_publish(struct cli *c)

@@ -9,6 +9,7 @@
 #include "cli/admin/history.h"
 #include "cli/admin/peer_select.h"
 #include "cli/cmd.h"
+#include "cli/cmd/admin/change.h"
 #include "cli/cmd/admin/sign.h"
 #include "cli/local/secret.h"
 #include "cli/rpc.h"
@@ -18,13 +19,20 @@
 #include "proto/base/rfc3339.h"
 #include "proto/base/text.h"
 #include "proto/membership/revocation.h"
+#include "proto/rpc/jsonrpc.h"
 
+#define ATTEMPTS_MAX 32 /* each is lost to one concurrent revocation; then the command fails */
+#define RETRY        (-1)
+
+/* The state of one attempt. */
 struct revoke_command {
-	struct key_pair system;
+	const struct key_pair *system;
 	struct revocation revocation;
 	struct snapshot current, standing;
 	json_t *history; /* the snapshots that this node has accepted, newest first */
-	json_t *voided;  /* those of them that the revocation voids */
+	json_t *revoked; /* the IDs of all revoked admins; NULL if p2posd runs an earlier release */
+	struct peer_id *revoked_ids;
+	json_t *voided;  /* the snapshots that the revocation voids */
 	json_t *plan;    /* the result of member.plan for the standing snapshot */
 };
 
@@ -44,8 +52,8 @@ static json_t *find_or_add_admin(json_t *admins, const char *id)
 	return a;
 }
 
-/* Collects the issuers in `history`, which is newest first, and the admins that the current snapshot revokes. */
-static json_t *collect_admins(const json_t *history, const struct snapshot *current)
+/* Collects the issuers in `history`, which is newest first, and the revoked admins. */
+static json_t *collect_admins(const json_t *history, const json_t *revoked, const struct snapshot *current)
 {
 	json_t *admins = json_array(), *a;
 	char id[PEER_ID_TEXT_SIZE];
@@ -62,10 +70,13 @@ static json_t *collect_admins(const json_t *history, const struct snapshot *curr
 	json_object_set_new(find_or_add_admin(admins, peer_id_text(&current->issuer, id)), "in_force", json_true());
 	for (i = 0; reset_revoked_at(&current->reset, i, &peer); i++)
 		json_object_set_new(find_or_add_admin(admins, peer_id_text(&peer, id)), "revoked", json_true());
+	json_array_foreach(revoked, i, l)
+		if (json_is_string(l))
+			json_object_set_new(find_or_add_admin(admins, json_string_value(l)), "revoked", json_true());
 	return admins;
 }
 
-static int fetch_history(struct cli *c, struct snapshot *ret_current, json_t **ret_history)
+static int fetch_history(struct cli *c, struct snapshot *ret_current, json_t **ret_history, json_t **ret_revoked)
 {
 	json_t *r;
 	int code = rpc_call(c, "member.export", NULL, 0, &r);
@@ -77,6 +88,7 @@ static int fetch_history(struct cli *c, struct snapshot *ret_current, json_t **r
 	if (code)
 		return code;
 	*ret_history = json_incref(json_object_get(r, "snapshots"));
+	*ret_revoked = json_incref(json_object_get(r, "revoked_admins"));
 	json_decref(r);
 	return 0;
 }
@@ -101,13 +113,14 @@ static void print_admins(struct cli *c, json_t *r)
 int cmd_admin_list(struct cli *c)
 {
 	struct snapshot current = {0};
-	json_t *history = NULL;
-	int code = fetch_history(c, &current, &history);
+	json_t *history = NULL, *revoked = NULL;
+	int code = fetch_history(c, &current, &history, &revoked);
 
 	if (!code)
-		code = out_result(
-			c, json_pack("{s:o}", "admins", collect_admins(history, &current)), CLI_OK, print_admins);
+		code = out_result(c, json_pack("{s:o}", "admins", collect_admins(history, revoked, &current)), CLI_OK,
+			print_admins);
 	json_decref(history);
+	json_decref(revoked);
 	snapshot_deinit(&current);
 	return code;
 }
@@ -116,7 +129,7 @@ int cmd_admin_list(struct cli *c)
 
 static int select_admin(struct cli *c, struct revoke_command *v)
 {
-	json_t *admins = collect_admins(v->history, &v->current), *ids = NULL;
+	json_t *admins = collect_admins(v->history, v->revoked, &v->current), *ids = NULL;
 	int code = peer_select_from(c, admins, &ids);
 
 	if (!code && peer_id_parse(bytes_str(json_string_value(json_array_get(ids, 0))), &v->revocation.admin))
@@ -134,6 +147,7 @@ static bool parse_entry(const json_t *info, struct revocation_entry *ret)
 	if (peer_id_parse(bytes_str(out_text(info, "issuer_peer_id")), &ret->issuer) || !history_parse_stamp(info, &stamp))
 		return false;
 	ret->issued_at = stamp.issued_at;
+	ret->is_revoked = json_is_true(json_object_get(info, "revoked"));
 	memcpy(ret->hash, stamp.hash, SNAPSHOT_HASH_BYTES);
 	return true;
 }
@@ -151,6 +165,21 @@ static void parse_history(struct revoke_command *v)
 			json_array_remove(v->history, r->history_count);
 }
 
+static void parse_revoked(struct revoke_command *v)
+{
+	struct revocation *r = &v->revocation;
+	const json_t *id;
+	size_t i;
+
+	if (json_array_size(v->revoked) == 0) /* also on a node without system_pubkey, which keeps no set */
+		return;
+	r->revoked = v->revoked_ids = xcalloc(json_array_size(v->revoked), sizeof(*v->revoked_ids));
+	json_array_foreach(v->revoked, i, id)
+		if (json_is_string(id) &&
+			!peer_id_parse(bytes_str(json_string_value(id)), &v->revoked_ids[r->revoked_count]))
+			r->revoked_count++;
+}
+
 static json_t *list_voided(const struct revoke_command *v)
 {
 	json_t *voided = json_array();
@@ -163,10 +192,11 @@ static json_t *list_voided(const struct revoke_command *v)
 
 static int sign_revocation(struct cli *c, struct revoke_command *v)
 {
-	switch (revocation_sign(&v->revocation, &v->system, &v->standing)) {
+	switch (revocation_sign(&v->revocation, v->system, &v->standing)) {
 	case REVOCATION_TOO_MANY_ADMINS:
 		return out_fail(c, CLI_FAILED, NULL,
-			"cannot revoke another admin: the limit of %d revoked admins is reached", RESET_REVOKED_MAX);
+			"cannot revoke another admin: the limit of %zu revoked admins is reached",
+			revocation_get_limit(&v->revocation));
 	case REVOCATION_TOO_LARGE:
 		return out_fail(c, CLI_DATAERR, NULL, "the snapshot is too large to include the revocation");
 	case REVOCATION_SIGNED: break;
@@ -227,6 +257,35 @@ static void print_already_revoked(struct cli *c, json_t *r)
 		out_text(r, "peer_id"));
 }
 
+/* Returns whether another reset with the same number has reached the node first. */
+static bool was_overtaken(const struct rpc_reply *reply)
+{
+	if (reply->kind == RPC_REPLY_RESULT)
+		return !json_is_true(json_object_get(reply->result, "changed"));
+	if (reply->code == RPC_ERR_SNAPSHOT_STALE)
+		return true;
+	return strcmp(out_text(reply->data, "detail"), snapshot_reason_name(SNAPSHOT_ISSUER_REVOKED)) == 0;
+}
+
+static int publish_revocation(struct cli *c, const struct revoke_command *v)
+{
+	json_t *snapshot = json_loadb((const char *)v->standing.raw.data, v->standing.raw.len, 0, NULL);
+	struct rpc_reply reply;
+	int code = rpc_call_for_reply(c, "member.publish", json_pack("{s:o,s:b}", "snapshot", snapshot, "force", 1),
+		CHANGE_PUBLISH_MS, &reply);
+
+	if (code)
+		return code;
+	if (was_overtaken(&reply))
+		code = RETRY;
+	else if (reply.kind == RPC_REPLY_RESULT)
+		code = publish_show_result(c, json_incref(reply.result));
+	else
+		code = rpc_fail(c, &reply);
+	rpc_reply_deinit(&reply);
+	return code;
+}
+
 static int revoke_admin(struct cli *c, struct revoke_command *v)
 {
 	char id[PEER_ID_TEXT_SIZE];
@@ -235,6 +294,7 @@ static int revoke_admin(struct cli *c, struct revoke_command *v)
 	int code;
 
 	parse_history(v);
+	parse_revoked(v);
 	verdict = revocation_plan(&v->revocation);
 	if (verdict == REVOCATION_LEAVES_NO_SNAPSHOT)
 		return out_fail(c, CLI_FAILED,
@@ -260,12 +320,15 @@ static int revoke_admin(struct cli *c, struct revoke_command *v)
 		json_object_set_new(v->plan, "stands", describe_snapshot(&v->standing));
 		return out_result(c, json_incref(v->plan), CLI_OK, NULL);
 	}
+	if (!code && v->revocation.revoked_count >= RESET_REVOKED_MAX)
+		out_note(c, "Nodes of release 20261231-0000 or earlier reject only the last %d revoked keys.",
+			RESET_REVOKED_MAX);
 	if (!code)
 		code = confirm_revocation(c, v);
 	if (!code)
 		code = sign_revocation(c, v);
 	if (!code)
-		code = publish_shown(c, json_loadb((const char *)v->standing.raw.data, v->standing.raw.len, 0, NULL));
+		code = publish_revocation(c, v);
 	return code;
 }
 
@@ -274,7 +337,7 @@ static int check_system_key(struct cli *c, const struct revoke_command *v)
 {
 	struct key_public system;
 
-	key_public_of(&v->system, &system);
+	key_public_of(v->system, &system);
 	return admin_proof_verify(&v->current.proof, &system) == 0
 		       ? 0
 		       : out_fail(c, CLI_DATAERR,
@@ -282,37 +345,53 @@ static int check_system_key(struct cli *c, const struct revoke_command *v)
 				 "this system key belongs to a different cluster");
 }
 
-int cmd_admin_revoke(struct cli *c)
+/* Returns the exit code, or RETRY. */
+static int attempt_revocation(struct cli *c, const struct key_pair *system, wall_t since)
 {
-	const char *where = cli_value(c, "system-key");
-	struct revoke_command v = {.revocation = {.current = &v.current, .since = cli_now()}};
+	struct revoke_command v = {.system = system, .revocation = {.current = &v.current, .since = since}};
 	char reason[32];
 	json_t *r = NULL;
-	int code = cli_time(c, "since", &v.revocation.since);
+	int code;
 
-	if (!code && !where)
-		code = out_fail(c, CLI_NOPERM, "specify the key file: --system-key @FILE",
-			"this command requires the system key");
-	if (!code)
-		code = secret_read_key(c, "the system key", where, &v.system);
 	/* Fetch newer snapshots first, or the revocation would undo them. A failure leaves the local ones. */
-	if (!code)
-		(void)rpc_try(c, "member.sync", NULL, 0, &r, reason);
+	(void)rpc_try(c, "member.sync", NULL, 0, &r, reason);
 	json_decref(r);
-	if (!code)
-		code = fetch_history(c, &v.current, &v.history);
+	code = fetch_history(c, &v.current, &v.history, &v.revoked);
 	if (!code)
 		code = check_system_key(c, &v);
 	if (!code)
 		code = select_admin(c, &v);
 	if (!code)
 		code = revoke_admin(c, &v);
-	key_pair_deinit(&v.system);
 	snapshot_deinit(&v.current);
 	snapshot_deinit(&v.standing);
 	free(v.revocation.history);
+	free(v.revoked_ids);
 	json_decref(v.history);
+	json_decref(v.revoked);
 	json_decref(v.voided);
 	json_decref(v.plan);
+	return code;
+}
+
+int cmd_admin_revoke(struct cli *c)
+{
+	const char *where = cli_value(c, "system-key");
+	struct key_pair system = {0};
+	wall_t since = cli_now();
+	int code = cli_time(c, "since", &since);
+
+	if (!code && !where)
+		code = out_fail(c, CLI_NOPERM, "specify the key file: --system-key @FILE",
+			"this command requires the system key");
+	if (!code)
+		code = secret_read_key(c, "the system key", where, &system);
+	if (!code)
+		code = RETRY;
+	for (int i = 0; i < ATTEMPTS_MAX && code == RETRY; i++)
+		code = attempt_revocation(c, &system, since);
+	key_pair_deinit(&system);
+	if (code == RETRY)
+		return out_fail_error(c, RPC_ERR_SNAPSHOT_STALE, NULL, NULL, "the membership keeps changing");
 	return code;
 }

@@ -32,8 +32,8 @@ int change_check_base(struct cli *c, const json_t *list, const char *hint);
 /* Hands a signed list to the node, and prints what became of it (cmd_change.c). `expect` (may be NULL):
  * the hash of the list that must be in force. */
 int publish_list(struct cli *c, json_t *take_snapshot, const char *expect);
-/* The same of one whose effect was shown: it is published whatever that is. */
-int publish_shown(struct cli *c, json_t *take_snapshot);
+/* Prints the result of member.publish for a change whose effect was already shown. */
+int publish_show_result(struct cli *c, json_t *take_result);
 
 /* Who comes and goes, and what becomes of the majority, of the result of member.plan (cmd_change.c). */
 void change_show_effect(FILE *to, const json_t *plan);

@@ -196,12 +196,27 @@ struct history_call {
 	size_t limit;
 };
 
-static json_t *history_row(const struct store_row *r)
+static json_t *list_revoked(const struct revoked_keys *set)
 {
-	return json_pack("{s:o, s:o, s:I, s:o, s:o, s:o, s:b}", "issued_at", shape_stamp(r->stamp.issued_at),
+	struct peer_id *admins = revoked_keys_list(set);
+	json_t *list = json_array();
+
+	for (size_t i = 0; i < set->count; i++)
+		json_array_append_new(list, shape_peer(&admins[i]));
+	free(admins);
+	return list;
+}
+
+static json_t *history_row(const struct core *core, const struct store_row *r)
+{
+	const struct snapshot *held = core_snapshot(core);
+	bool is_revoked =
+		revoked_keys_refuses(core_revoked_keys(core), &r->peer, r->stamp.hash, held ? &held->reset : NULL);
+
+	return json_pack("{s:o, s:o, s:I, s:o, s:o, s:o, s:b, s:b}", "issued_at", shape_stamp(r->stamp.issued_at),
 		"issuer_peer_id", shape_peer(&r->peer), "members", (json_int_t)r->members, "hash",
 		shape_hash(r->stamp.hash), "source", shape_text(r->what), "accepted_at", shape_time(r->at),
-		"current", r->is_current ? 1 : 0);
+		"current", r->is_current ? 1 : 0, "revoked", is_revoked);
 }
 
 /* Evidence that has no other list of its instant is no equivocation: its change was lost. */
@@ -220,22 +235,24 @@ static void on_history(void *arg, int err, const struct store_row *rows, size_t 
 	struct history_call *h = arg;
 	struct ticket *t = h->t;
 	size_t limit = h->limit;
+	const struct core *core;
 	json_t *list, *lost;
 
 	free(h);
 
-	if (err) {
+	if (err || !ticket_is_wanted(t)) {
 		ticket_fail(t, RPC_ERR_STORAGE, NULL);
 		return;
 	}
+	core = ticket_node(t)->core;
 	list = json_array();
 	lost = json_array();
 	for (size_t i = 0; i < count; i++)
 		if (rows[i].kind == STORE_ROW_SNAPSHOT && json_array_size(list) < limit)
-			json_array_append_new(list, history_row(&rows[i]));
+			json_array_append_new(list, history_row(core, &rows[i]));
 		else if (is_lost(rows, count, &rows[i]) && json_array_size(lost) < limit)
-			json_array_append_new(lost, history_row(&rows[i]));
-	ticket_ok(t, json_pack("{s:o, s:o}", "snapshots", list, "lost", lost));
+			json_array_append_new(lost, history_row(core, &rows[i]));
+	ticket_ok(t, json_pack("{s:o, s:o, s:o}", "snapshots", list, "lost", lost, "revoked_admins", list_revoked(core_revoked_keys(core))));
 }
 
 struct answer *do_MEMBER_HISTORY(struct call *c)

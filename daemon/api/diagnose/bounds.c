@@ -52,7 +52,7 @@ static const struct {
 	{"R-14", "read_of_guest_kib", VERIFY_READ_KIB, "asked to retry later"},
 	{"R-14", "next_kib_ms", VERIFY_READ_MS, "asked to retry later"},
 	{"R-15", "heartbeat_off_s", HEARTBEAT_WINDOW_SEC, "ignored"},
-	{"R-16", "revoked_admins", RESET_REVOKED_MAX, "further ones refused"},
+	{"R-16", "revoked_admins", REVOKED_KEYS_MAX, "further ones refused"},
 	{"R-17", "older_twin_ms", CHOICE_WAIT_MS, "the new connection is kept"},
 	{"R-18", "sources_asked", MEMBERS_JOIN_FROM, "others wait"},
 	{"R-20", "unproven_of_source", SLOTS_PER_SOURCE_MAX, "closed immediately"},

@@ -51,7 +51,7 @@ export function AdminsPage({ status }: { status: Status }): JSX.Element {
 	const w = useWords();
 	const backend = useContext(BackendContext), me = backend?.admin, connected = useGuests().filter((g) => g.admin_session).map((g) => g.peer_id), signers = useEarlierSigners(status);
 	const history = usePolling('member.history', 5000).data, lists = history && [...history.snapshots, ...history.lost], held = useCurrentSnapshot();
-	const admins = lists && held ? adminsOf(lists, held, [...me ? [me.id] : [], ...connected, ...createdAdmins.keys(), ...signers]) : [];
+	const admins = lists && held ? adminsOf(lists, held, [...me ? [me.id] : [], ...connected, ...createdAdmins.keys(), ...signers], history.revoked_admins) : [];
 	const documents = useDocuments(admins.flatMap((a) => a.lists[0]?.hash ?? []));
 	const at = Date.parse(status.generated_at), proof = status.cluster.admin_proof;
 	if (!status.cluster.snapshot) return <h1>{w.unconfigured}</h1>;
@@ -94,11 +94,11 @@ export function AdminsPage({ status }: { status: Status }): JSX.Element {
 export function RevokePage({ id, status }: { id: Id; status: Status }): JSX.Element {
 	const w = useWords();
 	const backend = useContext(BackendContext), admin = backend?.admin;
-	const lists = usePolling('member.history', 5000).data?.snapshots, held = useCurrentSnapshot();
+	const history = usePolling('member.history', 5000).data, lists = history?.snapshots, held = useCurrentSnapshot();
 	const [since, setSince] = useState('');
 	if (canonical(id) !== id) return <h1>{w.ops.badAdminId}</h1>;
 	if (!lists || !held) return <p class="lead">{w.loading}</p>;
-	const line = adminsOf(lists, held, []).find((a) => a.id === id), at = Date.parse(status.generated_at);
+	const line = adminsOf(lists, held, [], history.revoked_admins).find((a) => a.id === id), at = Date.parse(status.generated_at);
 	if (line?.isRevoked) return <><h1>{w.isRevoked(short(id))}</h1><p class="lead">{w.isRevokedLead}</p><p><a class="button" href="#/admins">{w.nav.admins}</a></p></>;
 	return (
 		<>
@@ -122,7 +122,8 @@ function RevokeHere({ id, since, backend, admin, status }: { id: Id; since: Inst
 	const when = found ? status.cluster.snapshot?.hash : status.generated_at;
 	useEffect(() => {
 		const read = async (): Promise<void> => {
-			const held = await readSnapshot(backend, admin), plan = planRevocation(id, since ?? now(), held, (await backend.ask('member.history')).snapshots);
+			const held = await readSnapshot(backend, admin), history = await backend.ask('member.history');
+			const plan = planRevocation(id, since ?? now(), held, history.snapshots, history.revoked_admins);
 			setFound({ plan, held, stands: await readSnapshot(backend, admin, plan.stands.hash) });
 		};
 		read().catch(setFailed);

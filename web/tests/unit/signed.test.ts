@@ -171,6 +171,10 @@ test('revocation matches p2posctl and voids the snapshots of the revoked admin',
 	const admin = { key: readKeyPair(v.admin_priv) ?? none, proof: v.next.admin_proof };
 	assert.equal(JSON.stringify(signSnapshot(v.next.members, stands, admin, now).document), JSON.stringify(v.next));
 	const his = { key: system, proof: makeProof('demo', idOf(system.public), at('2026-01-01T00:00:00Z'), at('2027-01-01T00:00:00Z'), system) };
+	const known = Array.from({ length: 1024 }, (_, i) => idOf(Uint8Array.of(i >> 8, i & 255, ...new Uint8Array(30))));
+	const last = signRevocation(v.thief, { ...plan, known: known.slice(1) }, stands, stands, key);
+	assert.deepEqual(readVoid(last.document.reset).revoked, [...known.slice(-7), v.thief]);
+	assert.throws(() => signRevocation(v.thief, { ...plan, known }, stands, stands, key), fault('revoked_many'));
 	const again = signRevocation(idOf(system.public), { ...plan, falls: [] }, stands, stands, key);
 	assert.deepEqual(readVoid(again.document.reset).revoked, [v.thief, idOf(system.public)]);
 	assert.throws(() => signSnapshot(v.next.members, again, his, now), fault('issuer_revoked'));

@@ -49,8 +49,12 @@ static void a_revoked_key_loses_its_snapshots_and_cannot_sign(void **state)
 	hold(&r, &evil);
 	assert_int_equal(rig_up(&r, 1, FRIEND), CORE_MEMBER);
 	assert_int_equal(rig_up(&r, 2, GOLDEN_ADMIN_SEED), CORE_ADMIN); /* the issuer of the current snapshot */
-	assert_int_equal(rig_push(&r, 1, &good), SNAPSHOT_OK);
-	assert_string_equal(r.alerts, "admin_revoked ");
+	core_snapshot_in(r.c, 1, SNAPSHOT_PUSHED, 1, buf_bytes(&good.raw), r.wall, r.now);
+	rig_look(&r);
+	assert_string_equal(r.alerts, "admin_revoked "); /* a revocation does not wait for the disk */
+	core_stored(r.c, r.store_token, true, r.wall, r.now);
+	rig_look(&r);
+	assert_true(r.verdict.applied);
 	assert_int_equal(core_snapshot(r.c)->member_count, 4);
 	assert_int_equal(core_conn_class(r.c, 2), CORE_GUEST);
 	for (uint64_t conn = 0; conn < 3; conn++) {
@@ -151,6 +155,80 @@ static void a_stored_revoked_snapshot_stays_until_the_next(void **state)
 	rig_end(&r);
 }
 
+/* Attaches a reset whose signer revokes another admin, and does not know of `reset`. */
+static void attach_concurrent_reset(struct snapshot *s)
+{
+	struct reset other = reset_after(&(struct reset){0}, s->issued_at, s->hash);
+	struct key_pair system = person(GOLDEN_SYSTEM_SEED);
+	struct peer_id admin = person_id(0x33);
+
+	assert_true(reset_revoke(&other, &admin));
+	reset_sign(&other, "prod", &system);
+	assert_ok(snapshot_put_reset(s, &other));
+}
+
+static void a_concurrent_revocation_does_not_revive_a_snapshot(void **state)
+{
+	struct rig r;
+
+	(void)state;
+	attach_concurrent_reset(&evil);
+	hold(&r, &good);
+	assert_int_equal(rig_push(&r, 0, &evil), SNAPSHOT_ISSUER_REVOKED);
+	assert_int_equal(core_revoked_keys(r.c)->count, 2);
+	rig_end(&r);
+}
+
+static void a_revocation_counts_even_if_its_snapshot_is_stale(void **state)
+{
+	struct rig r;
+
+	(void)state;
+	attach_concurrent_reset(&evil);
+	hold(&r, &evil);
+	assert_int_equal(rig_up(&r, 2, GOLDEN_ADMIN_SEED), CORE_ADMIN);
+	assert_int_equal(rig_push(&r, 0, &good), SNAPSHOT_STALE);
+	assert_int_equal(core_conn_class(r.c, 2), CORE_GUEST);
+	assert_int_equal(rig_push(&r, 2, &later), SNAPSHOT_ISSUER_REVOKED);
+	rig_pass(&r, 15000);
+	rig_look(&r);
+	assert_string_equal(r.alerts, "admin_revoked "); /* the current snapshot is affected */
+	rig_end(&r);
+}
+
+static void a_snapshot_that_waits_for_the_disk_is_dropped_by_a_revocation(void **state)
+{
+	struct snapshot first = snapshot_of("2026-06-01T12:40:00Z", 3);
+	struct rig r;
+
+	(void)state;
+	attach_concurrent_reset(&evil);
+	hold(&r, &evil);
+	core_snapshot_in(r.c, 0, SNAPSHOT_LOCAL, 0, buf_bytes(&first.raw), r.wall, r.now);
+	core_snapshot_in(r.c, 7, SNAPSHOT_LOCAL, 0, buf_bytes(&later.raw), r.wall, r.now);
+	core_snapshot_in(r.c, 0, SNAPSHOT_LOCAL, 0, buf_bytes(&good.raw), r.wall, r.now);
+	rig_look(&r);
+	assert_int_equal(r.verdict.reason, SNAPSHOT_ISSUER_REVOKED);
+	snapshot_deinit(&first);
+	rig_end(&r);
+}
+
+static void the_revocations_of_an_earlier_release_are_stored_until_that_succeeds(void **state)
+{
+	struct rig r;
+
+	(void)state;
+	hold(&r, &good);
+	for (int attempt = 0; attempt < 2; attempt++) {
+		assert_int_equal(r.said[CORE_STORE_REVOCATIONS], 1);
+		core_revocations_stored(r.c, attempt == 1);
+		rig_pass(&r, 15000);
+		rig_look(&r);
+	}
+	assert_int_equal(r.said[CORE_STORE_REVOCATIONS], 0);
+	rig_end(&r);
+}
+
 int main(void)
 {
 #define CASE(f) cmocka_unit_test_setup_teardown(f, make, drop)
@@ -159,6 +237,10 @@ int main(void)
 		CASE(a_revoked_proof_neither_opens_nor_keeps_a_session),
 		CASE(a_proven_admin_need_not_be_the_issuer),
 		CASE(a_stored_revoked_snapshot_stays_until_the_next),
+		CASE(a_concurrent_revocation_does_not_revive_a_snapshot),
+		CASE(a_revocation_counts_even_if_its_snapshot_is_stale),
+		CASE(a_snapshot_that_waits_for_the_disk_is_dropped_by_a_revocation),
+		CASE(the_revocations_of_an_earlier_release_are_stored_until_that_succeeds),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

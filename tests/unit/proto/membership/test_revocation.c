@@ -158,6 +158,32 @@ static void the_number_of_revoked_admins_is_limited(void **state)
 	free(r.history);
 }
 
+static void a_reset_repeats_the_most_recent_keys_of_the_set(void **state)
+{
+	static struct peer_id revoked[REVOKED_KEYS_MAX];
+	struct snapshot current, standing = snapshot_of("2026-03-01T00:00:02Z", 1);
+	struct revocation r = make_revocation("C3 B2", '0', &current);
+	struct key_pair system = person(GOLDEN_SYSTEM_SEED);
+
+	(void)state;
+	for (size_t i = 0; i < REVOKED_KEYS_MAX; i++)
+		key_peer_id(&(struct key_public){{(uint8_t)i, (uint8_t)(i >> 8)}}, &revoked[i]);
+	r.history[0].is_revoked = true;
+	r.revoked = revoked;
+	r.revoked_count = REVOKED_KEYS_MAX;
+	assert_int_equal(revocation_plan(&r), REVOCATION_NEEDED);
+	check_plan(&r, ".S", "an issuer that only the set knows as revoked");
+	assert_int_equal(revocation_sign(&r, &system, &standing), REVOCATION_TOO_MANY_ADMINS);
+	r.revoked_count--;
+	assert_int_equal(revocation_sign(&r, &system, &standing), REVOCATION_SIGNED);
+	assert_true(reset_is_revoked(&standing.reset, &r.admin));
+	for (size_t i = 0; i < r.revoked_count; i++)
+		assert_int_equal(reset_is_revoked(&standing.reset, &revoked[i]),
+			i + RESET_REVOKED_MAX > r.revoked_count);
+	snapshot_deinit(&standing);
+	free(r.history);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -167,6 +193,7 @@ int main(void)
 		cmocka_unit_test(a_second_revocation_is_needed_only_if_it_undoes_the_current_snapshot),
 		cmocka_unit_test(the_signed_reset_names_the_admin_and_the_voided_snapshots),
 		cmocka_unit_test(the_number_of_revoked_admins_is_limited),
+		cmocka_unit_test(a_reset_repeats_the_most_recent_keys_of_the_set),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
