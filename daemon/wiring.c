@@ -417,6 +417,13 @@ static unsigned face_sync(void *arg)
 	return drive_sync_now(n->drive);
 }
 
+static struct core_round face_catch_up(void *arg)
+{
+	struct node *n = arg;
+
+	return drive_catch_up(n->drive);
+}
+
 static int face_accept_name(void *arg, const char *name, const struct peer_id *peer)
 {
 	struct node *n = arg;
@@ -599,7 +606,7 @@ void wiring_face(struct node *n)
 		.stop = face_stop, .restarting = face_restarting, .leave = face_leave, .drain = face_drain,
 		.drained_at = face_drained_at, .wss = face_wss, .autotls = face_autotls,
 		.autotls_renew = face_autotls_renew, .autotls_probe = face_autotls_probe,
-		.reload = face_reload, .publish = face_publish, .sync = face_sync,
+		.reload = face_reload, .publish = face_publish, .sync = face_sync, .catch_up = face_catch_up,
 		.status_local = face_status_local, .status_cluster = face_status_cluster, .history = face_history,
 		.accept_name = face_accept_name, .seed_at = face_seed_at, .seed_off_at = face_seed_off_at,
 		.seed_change = face_seed_change, .lookup = face_lookup, .bootstrap = face_bootstrap,

@@ -185,6 +185,14 @@ void drive_retry_dials(struct drive *d)
 	drive_wake(d);
 }
 
+struct core_round drive_catch_up(struct drive *d)
+{
+	const struct core_round round = core_begin_catch_up(d->o.core, drive_now(d));
+
+	drive_wake(d);
+	return round;
+}
+
 unsigned drive_sync_now(struct drive *d)
 {
 	struct core_view v;

@@ -164,6 +164,8 @@ struct control_node {
 
 	/* core_sync_now(). Returns how many members were asked; control_hear_pull() tells of each. */
 	unsigned (*sync)(void *arg);
+	/* core_begin_catch_up(). */
+	struct core_round (*catch_up)(void *arg);
 
 	/* This node's own records. P2P_ERR_REFUSED while unconfigured. */
 	int (*status_local)(void *arg, struct status_answer *ret);

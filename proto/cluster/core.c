@@ -237,6 +237,7 @@ void core_protocols(struct core *c, uint64_t conn, unsigned speaks, wall_t wall,
 	}
 	if (met && l->side == CONN_DIALER)
 		metadata_compare(c, l);
+	catch_up_advance(c, l, now);
 	revocation_sync_retry(&l->revocations);
 	revocations_sync_with(c, l);
 	snapshots_review(c, false, now);

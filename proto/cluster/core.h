@@ -266,6 +266,21 @@ void core_revocations_stored(struct core *c, bool ok);
 /* Reports that the database has been replaced by an empty one. */
 void core_store_revocations_again(struct core *c);
 
+/* ---- catching up -------------------------------------------------------------------------- */
+
+#define CORE_CATCH_UP_MS        5000 /* then a round is over, so that a node without quorum can still be repaired */
+#define CORE_CATCH_UP_QUORUM_MS 1000 /* then a round that a quorum has answered no longer waits for silent members */
+
+struct core_round {
+	uint64_t number;
+	mono_t began;
+};
+
+/* Asks every member that is or becomes connected for its revocations and its snapshot. Rounds may overlap. */
+struct core_round core_begin_catch_up(struct core *c, mono_t now);
+/* Returns whether this node has applied what the reachable members knew when the round began, or the wait is over. */
+bool core_is_caught_up(const struct core *c, struct core_round round, mono_t now);
+
 /* ---- messages ----------------------------------------------------------------------------- */
 
 /* /p2pos/heartbeat/1.0.0. The result is for counting and logging (heartbeat_reason_name());

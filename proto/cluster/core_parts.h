@@ -269,6 +269,8 @@ wall_t peer_drained_at(const struct core *c, const struct peer *p); /* WALL_ZERO
 
 /* The peer's protocols are known. */
 void snapshots_note_conn(struct core *c, struct link *l, mono_t now);
+/* Starts or queues a pull. Returns false if the connection allows none. */
+bool snapshots_pull_from(struct core *c, struct link *l);
 /* Sends the snapshot whose change was lost, if the peer is a member. */
 void snapshots_forward_lost(struct core *c, struct link *l);
 /* The peer's heartbeat carried this mark of its snapshot; 0 = none. */
@@ -297,9 +299,18 @@ void revocations_apply(struct core *c, wall_t wall, mono_t now);
 /* Both start the exchanges that are due. The second also repeats those that have failed. */
 void revocations_sync_with(struct core *c, struct link *l);
 void revocations_sync_all(struct core *c);
+/* Starts or continues an exchange, even if none is due. */
+void revocations_request_page(struct core *c, struct link *l);
 /* Raises an alert, once, if a revocation has invalidated the current snapshot. */
 void revocations_review_issuer(struct core *c);
 void revocations_review(struct core *c); /* TIMER_REVIEW */
+
+/* ---- catch_up.c --------------------------------------------------------------------------- */
+
+/* Call this when the peer's protocols are known, and when an exchange of revocations has ended. */
+void catch_up_advance(struct core *c, struct link *l, mono_t now);
+void catch_up_note_pull(struct core *c, struct link *l, bool is_answered, mono_t now);
+void catch_up_note_close(struct core *c, const struct link *l, mono_t now);
 
 /* ---- apply.c: a list comes into force ------------------------------------------------------ */
 

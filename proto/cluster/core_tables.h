@@ -112,6 +112,14 @@ enum link_want { /* the pending decisions for a connection; each at most once */
 };
 _Static_assert(WANT_LOST <= UINT8_MAX, "the last of them fits into link.wants");
 
+enum catch_up_step { CATCH_UP_IDLE, CATCH_UP_COMPARE_DUE, CATCH_UP_COMPARING, CATCH_UP_PULL_DUE, CATCH_UP_PULLING };
+
+/* catch_up.c */
+struct catch_up_conn {
+	enum catch_up_step state;
+	uint64_t round, answered_round; /* the last one that was started, and the last one that was completed */
+};
+
 struct link {
 	uint64_t conn;     /* key of core.links */
 	struct peer *peer; /* NULL once it is closing */
@@ -144,6 +152,7 @@ struct link {
 	struct gossip_conn gossip;
 
 	struct revocation_sync revocations;
+	struct catch_up_conn catch_up;
 
 	struct bucket suspect_rate, indirect_rate, sync_rate;
 
@@ -229,6 +238,12 @@ struct revocation_state {
 	bool refuses_current; /* the issuer of the current snapshot, at the last review */
 };
 
+/* catch_up.c */
+struct catch_up_state {
+	struct core_round newest;
+	mono_t closed_at; /* when a connection to a member last ended */
+};
+
 /* state.c */
 struct node_status {
 	enum core_state state;
@@ -286,6 +301,7 @@ struct core {
 	struct gossip gossip;
 	struct former_members former;
 	struct revocation_state revocations;
+	struct catch_up_state catch_up;
 	wall_t invited_until; /* see core_expect_invited() */
 	struct join_requests joins;
 	bool configured; /* the current snapshot lists this node */

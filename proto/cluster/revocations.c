@@ -63,7 +63,7 @@ void revocations_load(struct core *c, const struct core_note *notes, size_t coun
 
 /* ---- the exchange ---- */
 
-static void send_request(struct core *c, struct link *l)
+void revocations_request_page(struct core *c, struct link *l)
 {
 	revocation_sync_request(
 		&l->revocations, &c->members.revoked, &news_link(c, CORE_SYNC_REVOCATIONS, l, NULL)->bytes);
@@ -76,7 +76,7 @@ void revocations_sync_with(struct core *c, struct link *l)
 	if (!(l->speaks & CORE_SPEAKS_REVOCATIONS))
 		return;
 	if (revocation_sync_is_due(&l->revocations, &c->members.revoked))
-		send_request(c, l);
+		revocations_request_page(c, l);
 }
 
 void revocations_sync_all(struct core *c)
@@ -111,9 +111,9 @@ void core_revocations_response(struct core *c, uint64_t conn, struct bytes json,
 		return;
 	revocation_sync_receive(&l->revocations, &c->members.revoked, &anchor, json);
 	if (l->revocations.state == REVOCATION_SYNC_FETCHING)
-		send_request(c, l);
-	else
-		revocations_sync_with(c, l);
+		revocations_request_page(c, l);
+	catch_up_advance(c, l, now);
+	revocations_sync_with(c, l);
 	core_settle(c, wall, now);
 }
 

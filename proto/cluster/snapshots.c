@@ -123,6 +123,7 @@ void snapshots_note_conn(struct core *c, struct link *l, mono_t now)
  * after each handshake. */
 void snapshots_note_close(struct core *c, struct link *l, mono_t now)
 {
+	catch_up_note_close(c, l, now);
 	if (timer_is_armed(&l->exclusion_timer) && spread_status(&l->spread).may_exclude_us &&
 		!spread_has_current(&c->spread, &l->spread))
 		mark_excluding(c, l, now);
@@ -278,6 +279,15 @@ void snapshots_start_pulls(struct core *c, mono_t now)
 	news_from_membership(c);
 }
 
+bool snapshots_pull_from(struct core *c, struct link *l)
+{
+	const struct membership_conn conn = describe_link(l);
+
+	spread_sync_with(&c->spread, &conn, 1, true);
+	news_from_membership(c);
+	return spread_status(&l->spread).is_pulling || spread_status(&l->spread).is_pull_queued;
+}
+
 /* Until a snapshot lists this node, all connected peers are asked (P-050). */
 static void pull_from_all(struct core *c, mono_t now)
 {
@@ -332,6 +342,7 @@ void core_pull_done(struct core *c, uint64_t conn, struct bytes json, int err, w
 	if (!err && accept_pulled(&c->accept, &from, json, wall, now) == ACCEPT_EXCLUDES_US)
 		excludes_us = true;
 	news_from_membership(c);
+	catch_up_note_pull(c, l, !err, now);
 	review_exclusion(c, l, excludes_us, now);
 	if (err == P2P_ERR_TIMEOUT && !c->configured && mono_since_ms(now, l->heard) >= SILENT_DEAD_AFTERS * c->dead_ms)
 		conn_give_up(c, l, CLOSE_SILENCE, LOSS_SILENCE, wall, now);

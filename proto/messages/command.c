@@ -67,6 +67,24 @@ bool command_is_final(enum command_state state)
 	return state != COMMAND_UNKNOWN && transitions[state][COMMAND_ON_START] == COMMAND_UNKNOWN;
 }
 
+enum command_verdict command_check_start(const struct command_facts *f)
+{
+	assert(f->state != COMMAND_UNKNOWN);
+	if (command_is_final(f->state))
+		return COMMAND_FINISHED;
+	if (f->is_node_stopping)
+		return COMMAND_NODE_STOPPING;
+	if (f->now_ms >= f->expires_ms)
+		return COMMAND_EXPIRED;
+	if (!f->is_caught_up)
+		return COMMAND_MUST_CATCH_UP;
+	if (f->needs_admin && !f->is_signed_by_admin)
+		return COMMAND_NO_ADMIN;
+	if (f->needs_member && !f->is_from_member)
+		return COMMAND_WRONG_SENDER;
+	return COMMAND_MAY_START;
+}
+
 struct command_status command_merge(struct command_status known, struct command_status reported)
 {
 	if (reported.state == COMMAND_UNKNOWN)

@@ -30,7 +30,7 @@ enum command_event {
 	COMMAND_ON_FAILURE, /* of an attempt that will be repeated */
 	COMMAND_ON_LAST_FAILURE,
 	COMMAND_ON_INTERRUPT,
-	COMMAND_ON_REJECT, /* the reader does not accept its sender */
+	COMMAND_ON_REJECT, /* the reader does not accept its sender, or command_check_start() rejects it */
 	COMMAND_ON_WITHDRAW,
 	COMMAND_ON_READ,   /* msg.read */
 	COMMAND_ON_REVIVE, /* msg.retry */
@@ -50,6 +50,31 @@ bool command_apply(struct command_status *s, enum command_event event);
 
 /* Returns true if the command is no longer offered to handlers. */
 bool command_is_final(enum command_state state);
+
+/* What is true immediately before an attempt. */
+struct command_facts {
+	enum command_state state;
+	int64_t expires_ms, now_ms; /* Unix time */
+	bool needs_admin, is_signed_by_admin;
+	bool needs_member, is_from_member;
+	bool is_node_stopping;
+	bool is_caught_up; /* core_is_caught_up(), for a round that began for this attempt */
+};
+
+enum command_verdict {
+	COMMAND_MAY_START,
+	/* These leave the command as it is. */
+	COMMAND_MUST_CATCH_UP,
+	COMMAND_NODE_STOPPING,
+	COMMAND_FINISHED, /* or withdrawn */
+	/* These reject it for good. */
+	COMMAND_EXPIRED,
+	COMMAND_NO_ADMIN,
+	COMMAND_WRONG_SENDER,
+};
+
+/* Decides whether a handler may make an attempt now. */
+enum command_verdict command_check_start(const struct command_facts *f);
 
 /* Returns what the sender knows after a report from the recipient. Reports can overtake each other. */
 struct command_status command_merge(struct command_status known, struct command_status reported);

@@ -113,7 +113,9 @@ TYPE(Attachment, "The [file that a message refers to](../guides/messages.md#comm
 	FIELD(kind, text, "`file`, `executable` or `directory`")
 	FIELD(inbox, text|null, "a path")
 
-RESULT(msg.start, "")
+RESULT(msg.start,
+	"Takes up to 5 s to [check a command](../guides/messages.md#checks-before-each-attempt). Fails with "
+	"`not_found` if the command is rejected, and with `shutting_down` while p2posd stops.")
 	FIELD(attempt, uint, "counts from 1 and survives restarts; 0 while the file is pending")
 	FIELD(file, Attachment|null, "")
 

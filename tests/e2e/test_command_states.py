@@ -10,7 +10,8 @@ import subprocess
 import unittest
 
 import test_handlers
-from p2pos import OLDER, ROOT, Cluster, Line, Node, needs_older, run, skip_unless_older_has, wait_until
+from p2pos import OLDER, ROOT, Cluster, Line, Node, fault_library, needs_older, run, skip_unless_older_has, timed, wait_until
+from signing import Admin
 from test_file import wait_identified
 from test_previous_release import restart_as_older
 
@@ -167,6 +168,96 @@ class States(Base):
 
 @unittest.skipUnless(any(user.pw_uid == os.geteuid() and os.path.isdir(user.pw_dir) for user in pwd.getpwall()),
                      "needs a user with a home directory")
+class Checks(unittest.TestCase):
+    """The checks before each attempt."""
+
+    def setUp(self) -> None:
+        self.cluster = Cluster(2).__enter__()
+        self.addCleanup(self.cluster.__exit__, None, None, None)
+        self.cluster.form()
+        wait_identified(self.cluster)
+        self.keys = self.cluster[0].dir / "admin"
+
+    def send(self, topic: str, *more: str) -> str:
+        a, b = self.cluster
+        return a.json("msg", "send", b.peer_id, "x", "--topic", topic, "--wait", "delivered", *more)["messages"][0]["id"]
+
+    def send_signed(self, topic: str) -> str:
+        return self.send(topic, "--admin-key", f"@{self.keys}/admin.key")
+
+    def revoke(self) -> None:
+        self.cluster[0].ctl("admin", "revoke", Admin(self.keys).peer_id, "--system-key", f"@{self.keys}/system.key", "--yes")
+
+    def take(self, watcher: Line, topic: str) -> int:
+        return watcher.ask("msg.take", topic=topic, defer_start=True, hold=True)["result"]["messages"][0]["number"]
+
+    def state(self, message: str) -> str:
+        return self.cluster[1].json("msg", "show", message)["message"]["command"]["state"]
+
+    @timed  # the nodes must connect while the commands wait
+    def test_a_returning_server_learns_of_a_revocation_before_it_starts_a_command(self) -> None:
+        a, b = self.cluster
+        commands = [self.send_signed(topic) for topic in ("started", "taken")]
+        b.stop()
+        self.revoke()
+        a.freeze()
+        b.start()
+        with Line(b) as watcher, Line(b) as reader:
+            watcher.send({"jsonrpc": "2.0", "id": 0, "method": "msg.start", "params": {"number": self.take(watcher, "started")}})
+            reader.send({"jsonrpc": "2.0", "id": 0, "method": "msg.take", "params": {"topic": "taken", "from": ["admins"]}})
+            before = [self.state(m) for m in commands]
+            a.thaw()
+            self.assertEqual(before, ["waiting"] * 2)
+            self.assertIn("error", watcher.read())
+            self.assertEqual(reader.read()["result"]["messages"], [])
+        self.assertEqual([self.state(m) for m in commands], ["rejected"] * 2)
+
+    def test_a_revocation_ends_the_retries_also_after_a_restart(self) -> None:
+        _, b = self.cluster
+        command = self.send_signed("job")
+        with Line(b) as watcher:
+            number = self.take(watcher, "job")
+            self.assertEqual(watcher.ask("msg.start", number=number)["result"]["attempt"], 1)
+            watcher.ask("msg.finish", number=number, exit_code=1, retry=True)
+        self.revoke()
+        b.stop()
+        b.start()
+        with Line(b) as watcher:
+            self.assertIn("error", watcher.ask("msg.start", number=number))
+        self.assertEqual(self.state(command), "rejected")
+
+    def test_the_command_of_a_removed_member_does_not_start(self) -> None:
+        a, b = self.cluster
+        command = self.send("job")
+        with Line(b) as watcher:
+            number = self.take(watcher, "job")
+            b.ctl("member", "remove", a.peer_id, "--admin-key", f"@{self.keys}/admin.key", "--yes", "--force")
+            self.assertIn("error", watcher.ask("msg.start", number=number))
+        self.assertEqual(self.state(command), "rejected")
+
+    def test_an_expired_command_does_not_start(self) -> None:
+        _, b = self.cluster
+        command = self.send("job", "--expires", "1m")
+        b.stop()
+        b.extra_env = {**fault_library(), "P2POS_CLOCK_OFFSET_S": "61"}
+        b.start()
+        b.ctl("msg", "watch", "--topic", "job", "--once", "--exec", "true")
+        self.assertEqual(self.state(command), "rejected")
+
+    @timed  # the daemon must stop while the command waits
+    def test_a_waiting_command_survives_a_stop_and_runs_without_quorum(self) -> None:
+        a, b = self.cluster
+        command = self.send_signed("job")
+        a.kill()
+        with Line(b) as watcher:
+            watcher.send({"jsonrpc": "2.0", "id": 0, "method": "msg.start", "params": {"number": self.take(watcher, "job")}})
+            self.assertEqual(self.state(command), "waiting")
+            b.stop()
+        b.start()
+        b.ctl("msg", "watch", "--topic", "job", "--from", "admins", "--attempts", "1", "--once", "--exec", "true")
+        self.assertEqual(self.state(command), "done")
+
+
 class Shell(Base):
     def test_the_environment_is_that_of_ssh(self) -> None:
         user = pwd.getpwuid(os.geteuid())

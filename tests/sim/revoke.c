@@ -216,12 +216,82 @@ static void concurrent_revocations_are_never_forgotten_and_reach_every_member(vo
 	}
 }
 
+static bool is_caught_up(struct town *t, void *round)
+{
+	return core_is_caught_up(town_core(t, 4), *(struct core_round *)round, town_now(t));
+}
+
+/* Lets node 4 catch up, and returns the milliseconds that this took. */
+static int64_t catch_up(struct town *t)
+{
+	struct core_round round = core_begin_catch_up(town_core(t, 4), town_now(t));
+
+	town_drain(t, &t->nodes[4]);
+	while (!is_caught_up(t, &round) && mono_since_ms(town_now(t), round.began) <= CORE_CATCH_UP_MS)
+		(void)town_run_until(t, is_caught_up, &round, 10);
+	assert_true(is_caught_up(t, &round));
+	return mono_since_ms(town_now(t), round.began);
+}
+
+static bool is_reconnected(struct town *t, void *unused)
+{
+	(void)unused;
+	return town_is_linked(t, 4, 0) || town_is_linked(t, 4, 1) || town_is_linked(t, 4, 2);
+}
+
+/* Nodes 3 and 4 are cut off together. With every third seed, the others have no extension protocols. */
+static void a_node_that_has_caught_up_knows_what_happened_while_it_was_cut_off(void **state)
+{
+	(void)state;
+	for (uint64_t seed = seeds_first(); seed < seeds_end(24); seed++) {
+		struct town *t = town_new(
+			&(struct town_opts){.nodes = 5, .members = 5, .seed = seed, .plain = seed % 3 ? 0 : 0x7});
+
+		town_run(t, 20000);
+		assert_true(catch_up(t) < 50);
+		town_split(t, 0x7);
+		revoke_at(t, 0, 0);
+		town_run(t, 50);
+		sign_at(t, 0, 1);
+		town_run(t, (int64_t)rng_below(net_rng(town_net(t)), seed % 2 ? 2000 : 20000));
+		town_heal(t);
+		assert_true(town_run_until(t, is_reconnected, NULL, 90000));
+		(void)catch_up(t);
+		if (read_revoked(t, 4) != 1 || !town_holds(t, 4, core_snapshot(town_core(t, 0))))
+			town_fail(t, 4, "it has not caught up");
+		town_free(t);
+	}
+}
+
+static void the_wait_for_unreachable_members_is_bounded(void **state)
+{
+	struct town *t = town_new(&(struct town_opts){.nodes = 5, .members = 5, .seed = 1});
+	int64_t ms;
+
+	(void)state;
+	town_run(t, 20000);
+	town_freeze(t, 0);
+	ms = catch_up(t);
+	assert_in_range(ms, CORE_CATCH_UP_QUORUM_MS, CORE_CATCH_UP_QUORUM_MS + 10);
+	town_kill(t, 1);
+	town_kill(t, 2);
+	ms = catch_up(t);
+	assert_in_range(ms, CORE_CATCH_UP_MS, CORE_CATCH_UP_MS + 10);
+	town_run(t, 60000);
+	assert_true(catch_up(t) < 50);
+	town_kill(t, 3);
+	assert_true(catch_up(t) >= CORE_CATCH_UP_MS);
+	town_free(t);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_revocation_reaches_both_sides_of_a_partition_and_offline_nodes),
 		cmocka_unit_test(an_honest_change_behind_a_partition_survives),
 		cmocka_unit_test(concurrent_revocations_are_never_forgotten_and_reach_every_member),
+		cmocka_unit_test(a_node_that_has_caught_up_knows_what_happened_while_it_was_cut_off),
+		cmocka_unit_test(the_wait_for_unreachable_members_is_bounded),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

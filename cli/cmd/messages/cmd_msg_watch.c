@@ -173,7 +173,7 @@ static int fail_call(struct job *j, int code, const char *method, const char *re
 }
 
 /* Waits while the command's file is still arriving. Returns 0 or the exit code. `start` stays NULL if the command was
- * withdrawn or marked as read meanwhile. */
+ * withdrawn, rejected or marked as read meanwhile. */
 static int start_attempt(struct job *j)
 {
 	for (int ms = FILE_POLL_MS_MIN;; ms = ms * 2 < FILE_POLL_MS_MAX ? ms * 2 : FILE_POLL_MS_MAX) {

@@ -18,12 +18,13 @@
 /* One call of either method. */
 struct handling {
 	struct ticket *ticket;
-	struct message_clients *box;
+	struct control *control;
 	struct messenger *messenger;
 	int64_t number;
 	struct peer_id from;
 	struct command_file file;
 	unsigned pages;
+	bool is_caught_up;
 };
 
 /* Ends the call if `err` is set or its client is gone. */
@@ -56,7 +57,7 @@ static struct handling *handling_new(struct call *c, int64_t number)
 
 	h->number = number;
 	h->messenger = call_node(c)->messenger;
-	h->box = call_client(c)->control->message_clients;
+	h->control = call_client(c)->control;
 	return h;
 }
 
@@ -105,7 +106,7 @@ static bool end_if_refused(struct handling *h, const struct msgdb_result *a, int
 	struct message m;
 
 	if (err == P2P_ERR_NOT_FOUND && a->count && ticket_is_wanted(h->ticket) && !message_parse(a->rows[0].raw, &m))
-		message_clients_release(h->box, &m.id);
+		message_clients_release(h->control->message_clients, &m.id);
 	return end_on_error(h, err);
 }
 
@@ -122,6 +123,57 @@ static void on_attempt_counted(void *arg, const struct msgdb_result *a)
 static void count_attempt(struct handling *h)
 {
 	messenger_apply_event(h->messenger, h->number, COMMAND_ON_START, NULL, on_attempt_counted, h);
+}
+
+static void load_command(struct handling *h, msgdb_fn *fn)
+{
+	const struct msgdb_query q = {.what = MSGDB_FIND_ONE, .before = h->number, .limit = 1};
+
+	msgdb_find(messenger_db(h->messenger), &q, fn, h);
+}
+
+static void on_command_to_check(void *arg, const struct msgdb_result *a);
+
+static void fail_stopping(struct handling *h)
+{
+	ticket_fail(h->ticket, RPC_ERR_SHUTTING_DOWN, NULL);
+	free(h);
+}
+
+static void on_caught_up(void *arg, bool is_caught_up)
+{
+	struct handling *h = arg;
+
+	h->is_caught_up = is_caught_up;
+	if (is_caught_up)
+		load_command(h, on_command_to_check);
+	else
+		fail_stopping(h);
+}
+
+static void on_command_to_check(void *arg, const struct msgdb_result *a)
+{
+	struct handling *h = arg;
+	enum command_verdict verdict = COMMAND_MAY_START;
+	struct message m = {0};
+
+	if (end_if_refused(h, a, read_command(a, &m)))
+		return;
+	if (command_is_topic(m.topic))
+		verdict = command_gate_check(h->control->node, &a->rows[0], &m,
+			message_clients_get_needs(h->control->message_clients, &m), h->is_caught_up);
+	switch (verdict) {
+	case COMMAND_MAY_START: count_attempt(h); break;
+	case COMMAND_MUST_CATCH_UP: command_gate_catch_up(h->control, on_caught_up, h); break;
+	case COMMAND_NODE_STOPPING: fail_stopping(h); break;
+	case COMMAND_FINISHED:
+	case COMMAND_EXPIRED:
+	case COMMAND_NO_ADMIN:
+	case COMMAND_WRONG_SENDER:
+		command_gate_reject(h->control->node, h->number, &m, verdict);
+		(void)end_if_refused(h, a, P2P_ERR_NOT_FOUND);
+		break;
+	}
 }
 
 static void search_offers(struct handling *h, int64_t before);
@@ -152,7 +204,7 @@ static void on_offers(void *arg, const struct msgdb_result *a)
 	if (command_file_result(&h->file) == COMMAND_FILE_PENDING)
 		answer_start(h, 0);
 	else
-		count_attempt(h);
+		load_command(h, on_command_to_check);
 }
 
 static void search_offers(struct handling *h, int64_t before)
@@ -174,20 +226,20 @@ static void on_command_to_start(void *arg, const struct msgdb_result *a)
 	if (command_file_init(&h->file, &m))
 		search_offers(h, 0);
 	else
-		count_attempt(h);
+		on_command_to_check(h, a);
 }
 
 struct answer *do_MSG_START(struct call *c)
 {
-	struct msgdb_query q = {.what = MSGDB_FIND_ONE, .limit = 1};
-	struct answer *answer = read_number(c, &q.before);
+	int64_t number;
+	struct answer *answer = read_number(c, &number);
 	struct handling *h;
 
 	if (answer)
 		return answer;
-	h = handling_new(c, q.before);
+	h = handling_new(c, number);
 	answer = call_later(c, &h->ticket);
-	msgdb_find(messenger_db(h->messenger), &q, on_command_to_start, h);
+	load_command(h, on_command_to_start);
 	return answer;
 }
 
@@ -207,7 +259,7 @@ static void on_finished(void *arg, const struct msgdb_result *a)
 	if (end_on_error(h, err))
 		return;
 	if (command_is_final(state))
-		message_clients_release(h->box, &m.id);
+		message_clients_release(h->control->message_clients, &m.id);
 	ticket_ok(h->ticket, json_pack("{s:b}", "changed", command_is_final(state)));
 	free(h);
 }

@@ -12,7 +12,6 @@
 #include "daemon/control/events.h"
 #include "daemon/control/server.h"
 #include "daemon/control/shape.h"
-#include "daemon/sys/log.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
@@ -31,6 +30,7 @@ struct claim {
 	int64_t number;
 	const struct client *client;
 	bool is_command;
+	struct command_needs needs;
 	mono_t until;
 	UT_hash_handle hh; /* in message_clients.by_id */
 };
@@ -49,9 +49,10 @@ struct take_call {
 	bool holds;
 	bool defers_start; /* the client calls msg.start before it acts on a message */
 	mono_t until;
-	bool is_querying;      /* a database query is running */
+	bool is_querying;      /* a database query is running, or the node is catching up for the next one */
 	bool is_taking;        /* that query marks its results as running */
 	bool must_requery;      /* a message may have arrived or been skipped meanwhile */
+	size_t cleared;        /* the number of commands for which the node has just caught up */
 	struct timer timer;
 };
 
@@ -107,7 +108,14 @@ void message_clients_release(struct message_clients *b, const struct message_id 
 		message_clients_wake(b);
 }
 
-static void claim_message(struct take_call *k, const struct message_id *id, int64_t number)
+struct command_needs message_clients_get_needs(const struct message_clients *b, const struct message *m)
+{
+	const struct claim *t = find_claim(b, &m->id);
+
+	return t ? t->needs : (struct command_needs){.admin = m->is_signed};
+}
+
+static void claim_message(struct take_call *k, const struct message_id *id, int64_t number, struct command_needs needs)
 {
 	struct claim *t = find_claim(k->owner, id);
 
@@ -116,6 +124,7 @@ static void claim_message(struct take_call *k, const struct message_id *id, int6
 	t = xcalloc(1, sizeof(*t));
 	t->id = *id;
 	t->number = number;
+	t->needs = needs;
 	t->client = k->client;
 	t->is_command = command_is_topic(bytes_str(k->topic));
 	t->until = k->holds ? MONO_NEVER : mono_add_ms(now(k->owner), MESSAGE_CLAIM_MS);
@@ -134,10 +143,9 @@ static void finish_take(struct take_call *k, struct bytes result)
 	free(k);
 }
 
-static bool accepts_sender(const struct take_call *k, const struct message *m)
+static bool accepts_sender(const struct take_call *k, const struct message *m, bool has_admin)
 {
 	const struct control_node *n = k->owner->control->node;
-	struct peer_id signer;
 
 	for (size_t i = 0; i < k->from_count; i++)
 		if (peer_id_eq(&k->from[i], &m->from))
@@ -145,22 +153,40 @@ static bool accepts_sender(const struct take_call *k, const struct message *m)
 	/* Without a filter, messages with a topic are accepted only from members. */
 	if (!k->has_filter)
 		return !k->topic[0] || core_is_member(n->core, &m->from);
-	return k->admins && find_admin_signer(n, m, &signer);
+	return k->admins && has_admin;
 }
 
-/* Marks the message as read, so that no client acts on it later. */
-static void reject_message(const struct take_call *k, const struct message *m, int64_t number)
+/* A command must be marked on disk before such a client gets it. Otherwise it could still be withdrawn. */
+static bool will_act_at_once(const struct take_call *k)
+{
+	return !k->defers_start && command_is_topic(bytes_str(k->topic)) && ticket_is_wanted(k->ticket);
+}
+
+/* Such a client runs the commands of admins without calling msg.start, so msg.take must make the same checks. */
+static bool is_gated(const struct take_call *k)
+{
+	return k->admins && will_act_at_once(k);
+}
+
+/* Claims or rejects the message. Returns whether the client gets it. */
+static bool admit_message(struct take_call *k, const struct msgdb_row *row, const struct message *m)
 {
 	const struct control_node *n = k->owner->control->node;
-	const struct outcome outcome = {.state = OUTCOME_FAILED,
-		.exit_code = OUTCOME_NOT_RUN,
-		.output = bytes_str(k->admins ? "the command is not signed by an admin"
-					      : "the handler does not accept this sender")};
-	const bool is_reported = k->topic[0] && core_is_member(n->core, &m->from);
+	struct peer_id signer;
+	/* The client is told the signer, and may rely on it whatever its filter is. */
+	const struct command_needs needs = {.admin = find_admin_signer(n, m, &signer), .member = !k->has_filter};
+	enum command_verdict verdict = COMMAND_MAY_START;
 
-	log_warn("MESSAGE", "message_refused", kv_peer("peer_id", &m->from), kv_text("topic", k->topic),
-		kv_text("reason", k->admins ? "not_signed_by_an_admin" : "sender_not_wanted"));
-	messenger_apply_event(n->messenger, number, COMMAND_ON_REJECT, is_reported ? &outcome : NULL, NULL, NULL);
+	if (!accepts_sender(k, m, needs.admin))
+		verdict = k->admins ? COMMAND_NO_ADMIN : COMMAND_WRONG_SENDER;
+	else if (is_gated(k))
+		verdict = command_gate_check(n, row, m, needs, k->cleared > 0);
+	if (verdict != COMMAND_MAY_START) {
+		command_gate_reject(n, row->number, m, verdict);
+		return false;
+	}
+	claim_message(k, &m->id, row->number, needs);
+	return true;
 }
 
 static void interrupt_command(const struct message_clients *b, int64_t number)
@@ -196,6 +222,17 @@ static void wait_more(struct take_call *k)
 	loop_timer_set(k->owner->control->loop, &k->timer, when);
 }
 
+static void on_caught_up(void *arg, bool is_caught_up)
+{
+	struct take_call *k = arg;
+
+	k->is_querying = false;
+	if (is_caught_up)
+		query_unread(k);
+	else
+		finish_take(k, NO_MESSAGES);
+}
+
 static void on_unread(void *arg, const struct msgdb_result *a)
 {
 	struct take_call *k = arg;
@@ -211,6 +248,12 @@ static void on_unread(void *arg, const struct msgdb_result *a)
 		finish_take(k, NO_MESSAGES); /* a storage error is reported by msg.send */
 		return;
 	}
+	if (is_gated(k) && !k->is_taking && a->count > 0) {
+		k->is_querying = true;
+		k->cleared = a->count;
+		command_gate_catch_up(k->owner->control, on_caught_up, k);
+		return;
+	}
 	(void)buf_put_str(&result, "{\"messages\":[");
 	for (size_t i = 0; i < a->count && count < k->limit; i++) {
 		if (message_parse(a->rows[i].raw, &m) || k->owner->claim_count >= MESSAGE_CLAIMS_MAX)
@@ -220,16 +263,15 @@ static void on_unread(void *arg, const struct msgdb_result *a)
 			k->must_requery = true;
 			continue;
 		}
-		if (!accepts_sender(k, &m)) {
-			reject_message(k, &m, a->rows[i].number);
+		if (!admit_message(k, &a->rows[i], &m)) {
 			k->must_requery = true;
 			continue;
 		}
-		claim_message(k, &m.id, a->rows[i].number);
 		(void)buf_put_str(&result, count++ ? "," : "");
 		message_json_write(&result, k->owner->control->node, &a->rows[i]);
 	}
 	(void)buf_put_str(&result, "]}");
+	k->cleared = 0;
 	if (count)
 		finish_take(k, buf_bytes(&result));
 	else if (k->must_requery)
@@ -237,12 +279,6 @@ static void on_unread(void *arg, const struct msgdb_result *a)
 	else
 		wait_more(k);
 	buf_deinit(&result);
-}
-
-/* A command must be marked on disk before such a client gets it. Otherwise it could still be withdrawn. */
-static bool will_act_at_once(const struct take_call *k)
-{
-	return !k->defers_start && command_is_topic(bytes_str(k->topic)) && ticket_is_wanted(k->ticket);
 }
 
 static void query_unread(struct take_call *k)
@@ -259,14 +295,19 @@ static void query_unread(struct take_call *k)
 		if (!mono_reached(t->until, now(k->owner)))
 			taken[q.skip_count++] = t->number;
 	}
+	if (k->cleared > 0)
+		q.limit = k->cleared;
+	if (is_gated(k) && k->owner->control->node->is_stopping)
+		q.limit = 0; /* the commands stay `waiting` */
 	if (will_act_at_once(k) && q.limit > MESSAGE_CLAIMS_MAX - k->owner->claim_count)
 		q.limit = MESSAGE_CLAIMS_MAX - k->owner->claim_count; /* marks only what the client can get */
 	if (q.limit == 0) {
+		k->cleared = 0;
 		wait_more(k);
 		return;
 	}
 	k->is_querying = true;
-	k->is_taking = q.takes = will_act_at_once(k);
+	k->is_taking = q.takes = is_gated(k) ? k->cleared > 0 : will_act_at_once(k);
 	msgdb_find(messenger_db(k->owner->control->node->messenger), &q, on_unread, k);
 }
 

@@ -6,6 +6,7 @@
 
 #include <jansson.h>
 
+#include "daemon/api/messages/command_gate.h"
 #include "daemon/control/call.h"
 #include "daemon/control/control.h"
 #include "daemon/messages/files.h"
@@ -23,6 +24,10 @@ void message_clients_free(struct message_clients *b);
 
 /* Releases the claim on a message that has been processed. */
 void message_clients_release(struct message_clients *b, const struct message_id *id);
+
+/* Returns what the client that holds the message relies on. A restart of the daemon loses that, and then any signature
+ * must be valid. */
+struct command_needs message_clients_get_needs(const struct message_clients *b, const struct message *m);
 
 /* Passes a message event to subscribers and to waiting calls. */
 void control_send_message_event(struct control *c, const struct messenger_event *event);

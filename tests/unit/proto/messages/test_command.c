@@ -63,12 +63,34 @@ static void names_and_topics_are_recognized(void **state)
 	assert_false(command_is_topic(BYTES_NONE));
 }
 
+static void a_command_starts_only_if_every_condition_holds(void **state)
+{
+	(void)state;
+	for (unsigned bits = 0; bits < 256; bits++) {
+		const struct command_facts f = {.state = bits & 1 ? COMMAND_WITHDRAWN : COMMAND_RETRYING,
+			.expires_ms = 1000,
+			.now_ms = bits & 2 ? 1000 : 999,
+			.is_node_stopping = bits & 4,
+			.is_caught_up = !(bits & 8),
+			.needs_admin = bits & 16,
+			.is_signed_by_admin = bits & 32,
+			.needs_member = bits & 64,
+			.is_from_member = bits & 128};
+		bool is_authorized = (f.is_signed_by_admin || !f.needs_admin) && (f.is_from_member || !f.needs_member);
+
+		assert_int_equal(command_check_start(&f) == COMMAND_MAY_START, (bits & 15) == 0 && is_authorized);
+		if (f.is_node_stopping && f.state == COMMAND_RETRYING)
+			assert_int_equal(command_check_start(&f), COMMAND_NODE_STOPPING);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_finished_command_never_starts_and_a_withdrawn_one_never_ran),
 		cmocka_unit_test(a_late_report_does_not_replace_a_final_state),
 		cmocka_unit_test(names_and_topics_are_recognized),
+		cmocka_unit_test(a_command_starts_only_if_every_condition_holds),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,0 +1,109 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "daemon/api/messages/command_gate.h"
+
+#include <stdlib.h>
+
+#include "daemon/api/messages/message_clients.h"
+#include "daemon/control/server.h"
+#include "daemon/sys/log.h"
+#include "proto/base/mem.h"
+#include "proto/base/text.h"
+
+#define POLL_DIVISOR 16 /* polling prolongs a wait by at most this fraction and 1 ms */
+
+enum command_verdict command_gate_check(const struct control_node *n, const struct msgdb_row *row,
+	const struct message *m, struct command_needs needs, bool is_caught_up)
+{
+	struct peer_id signer;
+	const struct command_facts facts = {.state = row->command.state,
+		.expires_ms = m->expires_ms,
+		.now_ms = messenger_unix_ms(n->messenger),
+		.needs_admin = needs.admin,
+		.is_signed_by_admin = find_admin_signer(n, m, &signer),
+		.needs_member = needs.member,
+		.is_from_member = core_is_member(n->core, &m->from),
+		.is_node_stopping = n->is_stopping,
+		.is_caught_up = is_caught_up};
+
+	return command_check_start(&facts);
+}
+
+static void reject(const struct control_node *n, int64_t number, const struct message *m, const char *reason,
+	const char *text)
+{
+	const struct outcome outcome = {
+		.state = OUTCOME_FAILED, .exit_code = OUTCOME_NOT_RUN, .output = bytes_str(text)};
+	const bool is_reported = m->topic.len > 0 && core_is_member(n->core, &m->from);
+	char topic[MESSAGE_TOPIC_MAX + 1];
+
+	(void)text_copy(topic, sizeof(topic), m->topic);
+	log_warn("MESSAGE", "message_refused", kv_peer("peer_id", &m->from), kv_text("topic", topic),
+		kv_text("reason", reason));
+	messenger_apply_event(n->messenger, number, COMMAND_ON_REJECT, is_reported ? &outcome : NULL, NULL, NULL);
+}
+
+void command_gate_reject(
+	const struct control_node *n, int64_t number, const struct message *m, enum command_verdict verdict)
+{
+	switch (verdict) {
+	case COMMAND_MAY_START:
+	case COMMAND_MUST_CATCH_UP:
+	case COMMAND_NODE_STOPPING:
+	case COMMAND_FINISHED: break;
+	case COMMAND_EXPIRED: reject(n, number, m, "expired", "the command has expired"); break;
+	case COMMAND_NO_ADMIN:
+		reject(n, number, m, "not_signed_by_an_admin", "the command is not signed by an admin");
+		break;
+	case COMMAND_WRONG_SENDER:
+		reject(n, number, m, "sender_not_wanted", "the handler does not accept this sender");
+		break;
+	}
+}
+
+/* ---- catching up ---- */
+
+struct catch_up {
+	struct wait wait;
+	struct control *control;
+	struct core_round round;
+	struct timer timer;
+	void (*fn)(void *arg, bool is_caught_up);
+	void *arg;
+};
+
+static void finish_wait(struct catch_up *u, bool is_caught_up)
+{
+	list_remove(&u->wait.node);
+	loop_timer_stop(u->control->loop, &u->timer);
+	u->fn(u->arg, is_caught_up);
+	free(u);
+}
+
+static void on_close(struct wait *w)
+{
+	finish_wait(list_entry(w, struct catch_up, wait), false);
+}
+
+static void on_poll(void *arg, mono_t now)
+{
+	struct catch_up *u = arg;
+
+	if (core_is_caught_up(u->control->node->core, u->round, now))
+		finish_wait(u, true);
+	else
+		loop_timer_in_ms(u->control->loop, &u->timer, 1 + mono_since_ms(now, u->round.began) / POLL_DIVISOR);
+}
+
+void command_gate_catch_up(struct control *c, void (*fn)(void *arg, bool is_caught_up), void *arg)
+{
+	struct catch_up *u = xcalloc(1, sizeof(*u));
+
+	*u = (struct catch_up){.wait = {.on_close = on_close},
+		.control = c,
+		.round = c->node->catch_up(c->node->arg),
+		.timer = TIMER(on_poll, u),
+		.fn = fn,
+		.arg = arg};
+	list_append(&c->waits, &u->wait.node);
+	loop_timer_in_ms(c->loop, &u->timer, 1);
+}
