@@ -3,7 +3,7 @@
 
 bool recovery_is_needed(const struct recovery *r)
 {
-	return wall_cmp(r->current->issued_at, r->now) > 0;
+	return wall_cmp(r->current->issued_at, r->now) > 0 || wall_cmp(r->reserved.issued_at, r->now) > 0;
 }
 
 bool recovery_may_start_here(const struct recovery_poll *poll)
@@ -12,18 +12,21 @@ bool recovery_may_start_here(const struct recovery_poll *poll)
 }
 
 /* Older snapshots need no entry, because they do not belong to the new epoch. */
+static void void_if_ahead(struct reset *reset, const struct snapshot_stamp *s)
+{
+	if (wall_cmp(s->issued_at, reset->from) <= 0 || !reset_void(reset, s->hash))
+		return;
+	if (wall_cmp(s->issued_at, reset->until) > 0)
+		reset->until = s->issued_at;
+}
+
 static struct reset build_reset(const struct recovery *r)
 {
 	struct reset reset = reset_after(&r->current->reset, r->now, NULL);
 
-	for (size_t i = 0; i < r->history_count; i++) {
-		const struct snapshot_stamp *s = &r->history[i];
-
-		if (wall_cmp(s->issued_at, r->now) <= 0 || !reset_void(&reset, s->hash))
-			continue;
-		if (wall_cmp(s->issued_at, reset.until) > 0)
-			reset.until = s->issued_at;
-	}
+	void_if_ahead(&reset, &r->reserved);
+	for (size_t i = 0; i < r->history_count; i++)
+		void_if_ahead(&reset, &r->history[i]);
 	reset_inherit_voided(&reset, &r->current->reset);
 	return reset;
 }

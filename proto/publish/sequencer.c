@@ -101,14 +101,33 @@ static bool is_unordered(const struct sequencer *s, const struct sequencer_facts
 }
 
 /* Returns whether the reserved snapshot would win against this change if it ever appeared. */
-static bool is_outranked(const struct sequencer *s, const struct sequencer_facts *f)
+static bool is_outranked(const struct sequencer *s)
 {
 	if (is_newer(&s->record.confirmed, &s->change.next))
 		return true;
-	/* The members reject such a date. One node with a wrong clock must not block all changes until then. */
-	if (wall_cmp(s->record.reserved.issued_at, wall_add_sec(f->wall, SNAPSHOT_FUTURE_SEC)) > 0)
-		return false;
 	return is_newer(&s->record.reserved, &s->change.next);
+}
+
+const struct snapshot_stamp *sequencer_find_dated_ahead(
+	const struct sequencer *s, const struct snapshot_stamp *next, const struct snapshot *current, wall_t wall)
+{
+	const struct snapshot_stamp *reserved = &s->record.reserved;
+
+	if (is_same(reserved, &s->record.confirmed))
+		return NULL;
+	if (wall_cmp(reserved->issued_at, next->issued_at) <= 0)
+		return NULL;
+	if (reserved->reset >= next->reset) /* with a date that the members accept, it is an ordinary conflict */
+		return wall_cmp(reserved->issued_at, wall_add_sec(wall, SNAPSHOT_FUTURE_SEC)) > 0 ? reserved : NULL;
+	if (reset_is_void(&current->reset, reserved->hash))
+		return NULL;
+	/* A higher reset number is no protection: the node that has the snapshot would attach that reset to it. */
+	return wall_cmp(reserved->issued_at, wall) > 0 ? reserved : NULL;
+}
+
+static bool is_blocked_by_date(const struct sequencer *s, const struct sequencer_facts *f)
+{
+	return sequencer_find_dated_ahead(s, &s->change.next, core_snapshot(f->core), f->wall) != NULL;
 }
 
 static bool has_removed_voter(const struct sequencer_facts *f)
@@ -219,7 +238,9 @@ static enum sequencer_action reserve(struct sequencer *s, const struct sequencer
 		return fetch_newer_snapshot(s, f);
 	if (must_wait_for_other_change(s, f->now))
 		return read_record(s, f);
-	if (is_outranked(s, f))
+	if (is_blocked_by_date(s, f))
+		return c->mode == SEQUENCER_FORCED ? apply(s) : finish(s, SEQUENCER_DATED_AHEAD);
+	if (is_outranked(s))
 		return finish(s, SEQUENCER_CONFLICT);
 	return swap_record(s, &(struct publish_record){.confirmed = s->record.confirmed, .reserved = c->next});
 }
@@ -262,7 +283,9 @@ static enum sequencer_action confirm(struct sequencer *s, const struct sequencer
 		return finish(s, SEQUENCER_CONFLICT);
 	if (is_newer(&s->record.confirmed, next))
 		return fetch_newer_snapshot(s, f);
-	if (is_outranked(s, f))
+	if (is_blocked_by_date(s, f))
+		return finish(s, SEQUENCER_DATED_AHEAD);
+	if (is_outranked(s))
 		return finish(s, SEQUENCER_SUPERSEDED);
 	if (!is_on_quorum(s, f))
 		return SEQUENCER_WAIT;

@@ -10,6 +10,8 @@
  * confirmed only while no newer one is reserved. Every snapshot that can replace a confirmed one is therefore derived
  * from it. The timeouts serve progress only.
  *
+ * The members reject a future-dated snapshot only until its date. Its reservation stays until a reset voids it.
+ *
  * The module is pure and handles one change at a time. While it has one, the owner calls sequencer_step() after each
  * result and every SEQUENCER_STEP_MS, and carries out the action. */
 #ifndef P2POS_PUBLISH_SEQUENCER_H
@@ -43,6 +45,7 @@ struct sequencer_change {
 	X(CONFIRMED, "confirmed", "a quorum has confirmed it")                                                         \
 	X(CONFLICT, "conflict", "another change came first")                                                           \
 	X(SUPERSEDED, "superseded", "another change was started after it")                                             \
+	X(DATED_AHEAD, "dated_ahead", "another node has a future-dated snapshot that would undo it later")             \
 	X(REFUSED, "refused", "this node did not accept the snapshot")                                                 \
 	X(BUSY, "busy", "other changes are still in progress")                                                         \
 	X(NO_QUORUM, "no_quorum", "no quorum of the members has answered")                                             \
@@ -99,6 +102,11 @@ struct sequencer_facts {
 /* The state must be SEQUENCER_IDLE. */
 void sequencer_start(struct sequencer *s, const struct sequencer_change *change, const struct sequencer_facts *f);
 enum sequencer_action sequencer_step(struct sequencer *s, const struct sequencer_facts *f);
+
+/* Returns the reservation, as last read, of a future-dated snapshot that would replace `next`; otherwise NULL.
+ * `current` is this node's snapshot. */
+const struct snapshot_stamp *sequencer_find_dated_ahead(
+	const struct sequencer *s, const struct snapshot_stamp *next, const struct snapshot *current, wall_t wall);
 
 void sequencer_note_value(struct sequencer *s, enum leases_value_outcome outcome, struct bytes text, mono_t now);
 void sequencer_note_verdict(struct sequencer *s, bool is_applied, mono_t now);

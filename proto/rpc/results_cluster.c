@@ -126,11 +126,17 @@ RESULT(member.list, "")
 RESULT(member.get, "")
 	FIELD(member, MemberDetails, "")
 
+TYPE(ReservedSnapshot, "A snapshot that a node has begun to publish.")
+	FIELD(issued_at, Time, "")
+	FIELD(hash, text, "")
+
 RESULT(member.history, "")
 	FIELD(snapshots, [StoredSnapshot], "")
 	FIELD(lost, [StoredSnapshot],
 		"those whose change was [overwritten by a concurrent one](../guides/membership.md#two-admins)")
 	ADDED(revoked_admins, [Id], "every revoked admin key, ending with the most recent")
+	ADDED(dated_ahead, ReservedSnapshot|null,
+		"a future-dated one that blocks changes, as of the last `member.publish` or `member.confirm` here")
 
 TYPE(JoinRequest, "")
 	FIELD(peer_id, Id, "")

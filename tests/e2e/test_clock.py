@@ -6,7 +6,8 @@ import unittest
 import unittest.mock
 
 from advice import Desk, runs, said
-from p2pos import Cluster, fault_library, strangers, wait_until
+from p2pos import Cluster, Line, fault_library, strangers, wait_until
+from signing import Admin
 
 AHEAD = ("correct this host's clock; if it is correct, the previous signer's clock was ahead: p2posctl member recover "
          "--system-key @system.key --admin-key @admin.key")
@@ -129,6 +130,31 @@ class Clock(unittest.TestCase):
             self.assertEqual(len(odd.members()), 2)
             Desk(c[0]).follow(printed, after=recover)
             wait_until("it follows", lambda: len(odd.members()) == 4)
+
+    @runs(AHEAD)
+    def test_no_change_is_confirmed_until_a_snapshot_that_is_dated_ahead_is_void(self):
+        with Cluster(3) as c:
+            c.form()
+            c.wait_voters()
+            odd, desk = c[2], Desk(c[0])
+            odd.stop()
+            odd.extra_env = an_hour_ahead()
+            odd.start()
+            c.wait_full()
+            date = datetime.datetime.now(datetime.timezone.utc) + datetime.timedelta(hours=1)
+            ahead = Admin(c[0].dir / "admin").snapshot([*odd.members(), *strangers(1)], f"{date:%Y-%m-%dT%H:%M:%SZ}")
+            with Line(odd) as line:
+                line.send({"jsonrpc": "2.0", "id": 0, "method": "member.publish", "params": {"snapshot": ahead}})
+                wait_until("it has reserved and applied it", lambda: len(odd.members()) == 4)
+                odd.stop()
+            # A reset that does not void the snapshot is not enough.
+            revoked = desk.type(f"p2posctl admin revoke {strangers(1)[0]} --system-key @system.key --yes")
+            self.assertIn("Not confirmed: another node has a future-dated snapshot", revoked.err)
+            change = "p2posctl member rollback 0 --admin-key @admin.key --yes"
+            Desk(c[1], admin=c[0].dir / "admin").follow(said(AHEAD, desk.type(change, check=False)))
+            self.assertNotIn("Not confirmed", desk.type(change).err)
+            odd.start()  # by its clock, the date has arrived
+            wait_until("it follows the others", lambda: len(odd.members()) == 3)
 
     def test_a_day_ahead_it_is_still_met_over_quic(self):
         # Its certificate is made while the clock is wrong, and shown as long as the process runs.

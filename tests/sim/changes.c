@@ -69,7 +69,8 @@ static int sign_change(unsigned node, const struct snapshot *base)
 	next->parent = find_current(node);
 	next->members = next->parent < 0 ? ALL : c->changes[next->parent].members;
 	next->members ^= 1u << (PERMANENT + sim_random(c->s, SIM_NODES - PERMANENT));
-	next->snapshot = town_list(c->s->town, next->members, 0, behind_ms < base_age_ms - 1 ? behind_ms : 0);
+	next->snapshot = town_list(c->s->town, next->members, 0,
+		(behind_ms < base_age_ms - 1 ? behind_ms : 0) - c->s->nodes[node].wall_offset / NS_PER_MS);
 	for (int i = 0; i < c->change_count; i++)
 		if (snapshot_cmp(&next->snapshot, &c->changes[i].snapshot) == 0) { /* real clocks are finer */
 			snapshot_deinit(&next->snapshot);
@@ -264,6 +265,27 @@ static void no_successful_change_is_lost_under_faults(void **state)
 	assert_true(unconfirmed > 0);
 }
 
+/* The other members reject the snapshot of node 0 at first, and accept it within a minute. */
+static void no_successful_change_is_lost_to_a_snapshot_that_is_dated_ahead(void **state)
+{
+	for (uint64_t seed = seeds_first(); seed < seeds_end(3); seed++) {
+		start_cluster(seed, SEQUENCER_ORDERED);
+		c->s->nodes[0].wall_offset =
+			(SNAPSHOT_FUTURE_SEC + 20 + (int64_t)sim_random(c->s, 40)) * 1000 * NS_PER_MS;
+		request_changes(1, 1);
+		while (find_current(0) < 0)
+			run(100);
+		request_changes(PERMANENT, 1);
+		c->admins[0].wanted = 0;
+		run(SEQUENCER_TAKEOVER_MS + (int64_t)sim_random(c->s, 8000));
+		request_changes(0, 0);
+		run(150000);
+		if (count_lost_changes() > 0)
+			fail_msg("a successful change was lost: " SEEDS_AGAIN, SEEDS_AGAIN_OF(seed));
+		(void)end_cluster(state);
+	}
+}
+
 static void twenty_concurrent_changes_are_confirmed_within_ten_seconds(void **state)
 {
 	for (uint64_t seed = seeds_first(); seed < seeds_end(SEEDS); seed++) {
@@ -300,6 +322,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_teardown(no_successful_change_is_lost_under_faults, end_cluster),
+		cmocka_unit_test_teardown(no_successful_change_is_lost_to_a_snapshot_that_is_dated_ahead, end_cluster),
 		cmocka_unit_test_teardown(twenty_concurrent_changes_are_confirmed_within_ten_seconds, end_cluster),
 		cmocka_unit_test_teardown(concurrent_changes_make_progress_on_slow_disks, end_cluster),
 		cmocka_unit_test_teardown(changes_without_a_reservation_are_seen_to_be_lost, end_cluster),

@@ -583,6 +583,12 @@ export interface NodeReport {
 	peer_name?: string;
 }
 
+/** A snapshot that a node has begun to publish. */
+export interface ReservedSnapshot {
+	issued_at: Time;
+	hash: string;
+}
+
 export interface JoinRequest {
 	peer_id: Id;
 	/** as the node states it */
@@ -1709,6 +1715,8 @@ export interface Results {
 		lost: StoredSnapshot[];
 		/** every revoked admin key, ending with the most recent */
 		revoked_admins?: Id[];
+		/** a future-dated one that blocks changes, as of the last `member.publish` or `member.confirm` here */
+		dated_ahead?: ReservedSnapshot | null;
 		revoked_admins_names?: (string | null)[];
 	};
 	'member.pending': {

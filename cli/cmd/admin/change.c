@@ -202,7 +202,9 @@ static int handle_confirm_error(struct run *r, const json_t *plan, const struct 
 	if (is_conflict && has_attempts_left(r))
 		return note_conflict(r);
 	if (error->code == RPC_ERR_UNCONFIRMED && !is_conflict && cli_given(r->c, "force"))
-		return accept_unconfirmed(r, plan, "no quorum has answered");
+		return accept_unconfirmed(r, plan,
+			has_detail(error, "dated_ahead") ? "another node has a future-dated snapshot"
+							 : "no quorum has answered");
 	return is_settling(r) ? RETRY : rpc_fail(r->c, error);
 }
 
@@ -250,6 +252,8 @@ static int handle_publish_error(struct run *r, const json_t *snapshot, const str
 
 	switch (error->code) {
 	case RPC_ERR_UNCONFIRMED:
+		if (has_detail(error, "dated_ahead"))
+			break;
 		r->outages += has_detail(error, "no_quorum") || has_detail(error, "no_voters");
 		if (r->outages < OUTAGES_MAX && may_retry(r))
 			return note_conflict(r);

@@ -6,6 +6,7 @@
 
 #include "cli/admin/history.h"
 #include "cli/cmd.h"
+#include "cli/cmd/admin/change.h"
 #include "cli/cmd/admin/sign.h"
 #include "cli/local/secret.h"
 #include "cli/reply.h"
@@ -35,6 +36,26 @@ static int fetch_current(struct cli *c, struct snapshot *ret)
 		code = out_fail(c, CLI_PROTOCOL, NULL, "the daemon's response contains no valid snapshot");
 	json_decref(r);
 	return code;
+}
+
+/* Leaves `ret` unchanged if no other node has reserved a future-dated snapshot. */
+static int fetch_reserved(struct cli *c, struct snapshot_stamp *ret)
+{
+	struct snapshot_stamp stamp = {0};
+	char reason[32];
+	json_t *r = NULL;
+	int code;
+
+	/* Makes the node read the reservation. Whether it can confirm its own snapshot does not matter. */
+	(void)rpc_try(c, "member.confirm", NULL, CHANGE_PUBLISH_MS, &r, reason);
+	json_decref(r);
+	code = rpc_call(c, "member.history", NULL, 0, &r);
+	if (code)
+		return code;
+	if (history_parse_stamp(json_object_get(r, "dated_ahead"), &stamp))
+		*ret = stamp;
+	json_decref(r);
+	return 0;
 }
 
 static int check_others(struct cli *c)
@@ -115,13 +136,16 @@ static int sign_snapshot(struct cli *c, struct recover_command *y)
 static int confirm_recovery(struct cli *c, const struct recover_command *y)
 {
 	char at[RFC3339_SIZE];
+	wall_t latest = y->current.issued_at;
 	bool asked;
 
 	if (c->yes)
 		return 0;
+	if (wall_cmp(y->recovery.reserved.issued_at, latest) > 0)
+		latest = y->recovery.reserved.issued_at;
 	out_note(c, "Cluster %s: the snapshot dated %s and all other future-dated snapshots become void on all nodes.\n"
 		"A new snapshot with the same %zu members is signed with the current time.", y->current.cluster_id,
-		rfc3339_text(y->current.issued_at, at), y->current.member_count);
+		rfc3339_text(latest, at), y->current.member_count);
 	if (out_confirm(c, "Publish? [y/N]", &asked))
 		return 0;
 	return asked ? out_fail(c, CLI_FAILED, NULL, "nothing was changed")
@@ -141,6 +165,12 @@ static int recover(struct cli *c, struct recover_command *y)
 	char at[RFC3339_SIZE];
 	int code = fetch_current(c, &y->current);
 
+	if (!code && !recovery_is_needed(&y->recovery)) {
+		code = fetch_reserved(c, &y->recovery.reserved);
+		snapshot_deinit(&y->current); /* the node may have received a newer one meanwhile */
+		if (!code)
+			code = fetch_current(c, &y->current);
+	}
 	if (code)
 		return code;
 	if (!cli_given(c, "force")) {

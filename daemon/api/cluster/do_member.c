@@ -3,7 +3,9 @@
 #include <stdlib.h>
 
 #include "daemon/api/cluster/member_ip.h"
+#include "daemon/api/cluster/publish_queue.h"
 #include "daemon/api/dispatch.h"
+#include "daemon/control/client.h"
 #include "daemon/control/departure.h"
 #include "daemon/control/history.h"
 #include "daemon/control/known.h"
@@ -192,6 +194,7 @@ struct answer *do_MEMBER_ACCEPT_NAME(struct call *c)
 /* The database gives evidence of equivocation among the snapshots, so all rows are fetched (there
  * are few, and without their bytes) and as many shown as were asked for. */
 struct history_call {
+	const struct control *control; /* valid while the ticket is wanted */
 	struct ticket *t;
 	size_t limit;
 };
@@ -205,6 +208,15 @@ static json_t *list_revoked(const struct revoked_keys *set)
 		json_array_append_new(list, shape_peer(&admins[i]));
 	free(admins);
 	return list;
+}
+
+static json_t *describe_dated_ahead(const struct control *c)
+{
+	const struct snapshot_stamp *s = publish_queue_find_dated_ahead(c);
+
+	if (!s)
+		return json_null();
+	return json_pack("{s:o, s:o}", "issued_at", shape_stamp(s->issued_at), "hash", shape_hash(s->hash));
 }
 
 static json_t *history_row(const struct core *core, const struct store_row *r)
@@ -235,6 +247,7 @@ static void on_history(void *arg, int err, const struct store_row *rows, size_t 
 	struct history_call *h = arg;
 	struct ticket *t = h->t;
 	size_t limit = h->limit;
+	const struct control *control = h->control;
 	const struct core *core;
 	json_t *list, *lost;
 
@@ -252,7 +265,9 @@ static void on_history(void *arg, int err, const struct store_row *rows, size_t 
 			json_array_append_new(list, history_row(core, &rows[i]));
 		else if (is_lost(rows, count, &rows[i]) && json_array_size(lost) < limit)
 			json_array_append_new(lost, history_row(core, &rows[i]));
-	ticket_ok(t, json_pack("{s:o, s:o, s:o}", "snapshots", list, "lost", lost, "revoked_admins", list_revoked(core_revoked_keys(core))));
+	ticket_ok(t,
+		json_pack("{s:o, s:o, s:o, s:o}", "snapshots", list, "lost", lost, "revoked_admins",
+			list_revoked(core_revoked_keys(core)), "dated_ahead", describe_dated_ahead(control)));
 }
 
 struct answer *do_MEMBER_HISTORY(struct call *c)
@@ -267,6 +282,7 @@ struct answer *do_MEMBER_HISTORY(struct call *c)
 	if (answer)
 		return answer;
 	h = xcalloc(1, sizeof(*h));
+	h->control = call_client(c)->control;
 	h->limit = (size_t)limit;
 	answer = call_later(c, &h->t);
 	if (store_query(call_node(c)->store, &q, on_history, h) != 0) {

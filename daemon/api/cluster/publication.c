@@ -91,8 +91,9 @@ static void fail_unconfirmed(struct publication *p, bool is_applied)
 	else if (is_applied)
 		what = "the change was applied on this node, but could not be confirmed";
 	ticket_fail_with(p->ticket, RPC_ERR_UNCONFIRMED,
-		json_pack("{s:s, s:b}", "detail", sequencer_outcome_name(p->outcome), "applied", is_applied), NULL,
-		"%s: %s", what, sequencer_outcome_text(p->outcome));
+		json_pack("{s:s, s:b}", "detail", sequencer_outcome_name(p->outcome), "applied", is_applied),
+		p->outcome == SEQUENCER_DATED_AHEAD ? RPC_HINT_AHEAD : NULL, "%s: %s", what,
+		sequencer_outcome_text(p->outcome));
 }
 
 static void fail_unapplied(struct publication *p)

@@ -20,6 +20,8 @@ struct publish_job {
 };
 
 bool publish_queue_is_full(const struct control *c);
+/* sequencer_find_dated_ahead() for the current snapshot. */
+const struct snapshot_stamp *publish_queue_find_dated_ahead(const struct control *c);
 /* The callbacks run after this has returned. */
 void publish_queue_add(struct control *c, struct publish_job *job);
 /* The owners of the jobs must have unlinked them. */

@@ -111,13 +111,22 @@ static void an_abandoned_reservation_is_replaced_only_by_a_newer_snapshot(void *
 	expect_swap(0, 3);
 }
 
-static void a_reservation_from_a_wrong_clock_blocks_nothing(void **state)
+static void a_reservation_from_a_wrong_clock_is_never_replaced_by_an_older_one(void **state)
 {
+	const int64_t ahead = rig.wall.sec - first.issued_at.sec + 3600;
+
 	(void)state;
 	start(SEQUENCER_ORDERED, 1);
-	answer(0, rig.wall.sec - first.issued_at.sec + 3600);
+	answer(0, ahead);
 	rig_pass(&rig, SEQUENCER_TAKEOVER_MS);
-	expect_swap(0, 1);
+	expect_outcome(SEQUENCER_DATED_AHEAD);
+	assert_false(s.is_applied);
+	start(SEQUENCER_CURRENT, 0);
+	answer(-1, ahead);
+	expect_outcome(SEQUENCER_DATED_AHEAD);
+	start(SEQUENCER_FORCED, 1);
+	answer(0, ahead);
+	assert_int_equal(step(), SEQUENCER_APPLY);
 }
 
 static void a_node_that_lacks_the_confirmed_snapshot_applies_nothing(void **state)
@@ -174,7 +183,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(a_snapshot_is_applied_only_after_its_own_reservation),
 		TEST(an_abandoned_reservation_is_replaced_only_by_a_newer_snapshot),
-		TEST(a_reservation_from_a_wrong_clock_blocks_nothing),
+		TEST(a_reservation_from_a_wrong_clock_is_never_replaced_by_an_older_one),
 		TEST(a_node_that_lacks_the_confirmed_snapshot_applies_nothing),
 		TEST(a_snapshot_whose_reservation_was_replaced_is_not_confirmed),
 		TEST(a_removal_is_confirmed_only_when_the_voters_have_changed),
