@@ -202,9 +202,14 @@ uint32_t spread_say(struct spread *s)
 
 void spread_said(struct spread *s, const struct membership_conn *l, uint32_t list)
 {
+	const struct snapshot_stamp mine = snapshot_stamp(&s->members->held);
+
 	l->spread->says_list = list;
 	if (list && list == s->said_list)
 		spread_knows(s, l, &s->said_stamp);
+	/* A member that was too busy for the push has pulled the snapshot, which this node has not announced yet. */
+	else if (list && !has_at_least(l->spread, &mine) && list == mark(s))
+		spread_knows(s, l, &mine);
 }
 
 /* ---- a new snapshot ---- */

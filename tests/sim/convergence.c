@@ -46,6 +46,36 @@ static void a_list_is_everywhere_within_a_second(void **state)
 	}
 }
 
+static bool publisher_knows_that_all_hold(struct town *t, void *of)
+{
+	struct core_member m;
+
+	for (size_t i = 0; core_member_at(town_core(t, 0), i, town_wall(t, 0), town_now(t), &m); i++)
+		if (!m.self && !m.has_snapshot)
+			return false;
+	return all_hold(t, of);
+}
+
+/* A confirmation waits for that knowledge (L-17). Beyond the limits of R-14, members refuse a push and pull instead. */
+static void a_publisher_learns_who_has_its_snapshot_also_beyond_the_rate_limits(void **state)
+{
+	(void)state;
+	for (uint64_t seed = seeds_first(); seed < seeds_end(3); seed++) {
+		struct town *t = town_new(&(struct town_opts){.nodes = 4, .members = 4, .seed = seed});
+
+		town_run(t, 20000);
+		for (unsigned i = 0; i < 100; i++) {
+			struct snapshot s = town_list_of(t, 4, i % 2, 0);
+
+			(void)town_publish(t, 0, &s);
+			if (!town_run_until(t, publisher_knows_that_all_hold, &(struct lists){4, &s}, 3000))
+				town_fail(t, 0, "the change has stalled");
+			snapshot_deinit(&s);
+		}
+		town_free(t);
+	}
+}
+
 static void with_a_third_of_packets_lost_it_takes_ten_seconds(void **state)
 {
 	(void)state;
@@ -249,6 +279,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_list_is_everywhere_within_a_second),
+		cmocka_unit_test(a_publisher_learns_who_has_its_snapshot_also_beyond_the_rate_limits),
 		cmocka_unit_test(with_a_third_of_packets_lost_it_takes_ten_seconds),
 		cmocka_unit_test(two_admins_who_publish_at_once_end_with_one_list),
 		cmocka_unit_test(an_older_list_is_stale_and_one_from_the_future_is_refused),
