@@ -62,6 +62,19 @@ static void find_lease_risks(const struct control_node *n, const struct snapshot
 	e->change.uses_leases = lease_drive_is_used(n->leases);
 }
 
+static size_t count_revoked_invitations(const struct control_node *n, const struct peer_id *sorted, size_t peer_count)
+{
+	const struct invite *invite;
+	size_t count = 0;
+
+	if (!n->invites)
+		return 0;
+	for (size_t i = 0; (invite = invites_at(invite_drive_table(n->invites), i)); i++)
+		if (invites_state(invite, loop_wall(n->loop)) == INVITES_OPEN)
+			count += !bsearch(&invite->by, sorted, peer_count, sizeof(*sorted), by_id);
+	return count;
+}
+
 static struct effect judged(const struct control_node *n, const struct peer_id *sorted,
 	size_t peer_count, size_t text_count)
 {
@@ -83,6 +96,7 @@ static struct effect judged(const struct control_node *n, const struct peer_id *
 	facts.cut_off = departure_cut_off_by_change(n, sorted, peer_count);
 	if (held) {
 		find_lease_risks(n, held, sorted, peer_count, &e);
+		e.change.revoked_invitations = count_revoked_invitations(n, sorted, peer_count);
 	} else {
 		facts.known = known;
 		facts.known_count = core_nodes_known(n->core, known, EFFECT_NODES_MAX);

@@ -50,6 +50,7 @@ struct operation_change {
 	bool is_plan;                /* there is still time to follow advice */
 	const struct peer_id *peers; /* the next membership */
 	size_t peer_count;
+	size_t revoked_invitations; /* the open ones that the removed members have issued */
 };
 
 struct operation {
@@ -92,6 +93,7 @@ struct operation {
 	X(LEASES_MAJORITIES, "leases_majorities")                                                                      \
 	X(LEASES_RESET, "leases_reset")                                                                                \
 	X(NO_SPARE, "no_spare")                                                                                        \
+	X(REVOKES_INVITATIONS, "revokes_invitations")                                                                  \
 	X(REMOVES_LEASE_HOLDER, "removes_lease_holder")
 
 enum consequence_type {

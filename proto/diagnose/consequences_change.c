@@ -106,4 +106,8 @@ void consequences_predict_change(struct consequences *list, const struct operati
 		consequences_add(list, CONSEQUENCE_NO_SPARE, SEVERITY_WARNING, NULL,
 			"the cluster would tolerate no failure: losing one more member would lose quorum");
 	predict_removed_holders(list, ch, f);
+	if (ch->revoked_invitations)
+		consequences_add(list, CONSEQUENCE_REVOKES_INVITATIONS, SEVERITY_WARNING, NULL,
+			"removing a member revokes the invitations that it issued: %zu %s still open",
+			ch->revoked_invitations, ch->revoked_invitations == 1 ? "is" : "are");
 }

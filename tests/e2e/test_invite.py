@@ -104,6 +104,18 @@ class Invitations(unittest.TestCase):
         n.wait_state("unconfigured")
         self.assert_refused(self.join_and_wait(n, string), 65, "used_up")  # this node has already used the invitation
 
+    def test_the_plan_of_a_removal_warns_of_open_invitations(self) -> None:
+        with Cluster(2) as c:
+            c.form()
+
+            def warns(removed: Node) -> bool:
+                return "revokes_invitations" in [w["type"] for w in c[0].rpc("member.plan", remove=[removed.peer_id])["warnings"]]
+            c[1].ctl("invite")
+            wait_until("it warns of the issuer's removal", lambda: warns(c[1]))
+            self.assertFalse(warns(c[0]))
+            c[0].ctl("invite", "revoke", c[0].json("invite", "list")["invites"][0]["id"])
+            self.assertFalse(warns(c[1]))
+
     @runs(FRESH, LIST, AGAIN)
     def test_expired_and_revoked_invitations_are_refused_with_their_reason(self) -> None:
         first, second, _ = self.cluster.nodes[:3]
