@@ -42,6 +42,19 @@ class Renumbered(unittest.TestCase):
     def test_the_mesh_recovers_when_two_of_three_addresses_change(self) -> None:
         self.renumber(3, 2)
 
+    @long_test
+    def test_the_remedy_of_the_guide_reconnects_all_nodes_when_all_addresses_change(self) -> None:
+        with Net(3) as net, Cluster(3, hosts=["0.0.0.0"] * 3, netns=net.names) as c:
+            c.form()
+            for i, n in enumerate(c):
+                n.stop()
+                self.move(net, i, f"10.77.1.{i + 1}")
+            for n in c:
+                n.start()
+            for n in c.nodes[1:]:
+                n.ctl("config", "set", "init_connections", f'[{{"type":"multiaddr","address":"/ip4/10.77.1.1/tcp/{c[0].port}"}}]')
+            c.wait_mesh()
+
     @long_test  # tests/sim/renumber.c has this case
     def test_the_mesh_recovers_when_three_of_five_addresses_change(self) -> None:
         self.renumber(5, 3)
