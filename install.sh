@@ -10,7 +10,7 @@
 # and only where a terminal answers; without one it never waits for anybody.
 #
 # Exit: 0, 1 (refused or failed), 64 usage, 65 damaged input, 66 missing input, 69 packages are not
-# to be had or the system is unsupported, 73 cannot write, 75 another run is at it, 77 not allowed,
+# available or the system is unsupported, 73 cannot write, 75 another run is at it, 77 not allowed,
 # 130 and 143 when interrupted; and what p2posctl said.
 set -eu
 
