@@ -457,6 +457,8 @@ class Services(unittest.TestCase):
         only.on_take = "starting"
         only.give_up("check_failed")
         wait_service([witness], "cache", state="starting")
+        # The grant alone gives that state, possibly before the candidate knows the token that it must report.
+        wait_until("the candidate starts", lambda: get_service(witness, "cache")["candidates"][0]["state"] == "starting")
         only.give_up("resource_failed")
         b.sees("h1 .critical", "Down.")
         b.sees("h1", "Service cache has been down for")
