@@ -10,6 +10,7 @@
 #include "proto/p2pos/digest.h"
 #include "proto/p2pos/heartbeat_sync.h"
 #include "proto/p2pos/member_list.h"
+#include "tests/lib/heap.h"
 #include "tests/lib/cheap_keys.h"
 #include "tests/lib/p2ptest.h"
 #include "tests/lib/seeds.h"

@@ -4,6 +4,7 @@
 #include <sodium.h>
 #include <stdlib.h>
 
+#include "tests/lib/heap.h"
 #include "tests/lib/p2ptest.h"
 #include "tests/lib/pair.h"
 

@@ -2,6 +2,7 @@
 /* What an idle connection costs (performance.md B-09), counted by the allocator. */
 #include <malloc.h>
 
+#include "tests/lib/heap.h"
 #include "tests/lib/p2ptest.h"
 #include "tests/lib/quic_pair.h"
 

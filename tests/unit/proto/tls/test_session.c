@@ -5,6 +5,7 @@
 #include <gnutls/crypto.h>
 #include <malloc.h>
 
+#include "tests/lib/heap.h"
 #include "tests/unit/proto/tls/side.h"
 
 static void assert_ready(const struct side *d, const struct side *l)
