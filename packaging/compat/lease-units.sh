@@ -69,7 +69,7 @@ kill_units() { [ -z "$units" ] || systemctl kill --signal=KILL -- $units 2>/dev/
 # Whether this process is sure of a full stop margin from now on. A suspended `lease run` no longer extends the
 # deadline at which its helper kills this process, even though p2posd may still hold the lease.
 has_full_margin() {
-  [ "$mode" = --patient ] && grep -qs '^State:.[RS]' "/proc/${SYSTEMD_EXEC_PID:-none}/status" &&
+  [ "$mode" = --patient ] && grep -qs '^State:.[RS]' "/proc/${main_pid:-none}/status" &&
     "$p2posctl" -q --timeout 250ms health --lease "$lease" >/dev/null 2>&1
 }
 
@@ -117,6 +117,8 @@ find_grace() {
 hold_target() {
   trap 'finish 0' TERM INT HUP QUIT
   find_grace
+  # systemd 247 does not set this variable.
+  main_pid=${SYSTEMD_EXEC_PID:-$(systemctl show --value -p MainPID "p2pos-lease@$lease.service")}
   # With another process name and session, one killall or one signal to the group does not end both.
   setsid sh "$0" --backup "$target" &
   backup=$!
@@ -155,6 +157,7 @@ target=${1:-}
 held=/run/$target.held # the target asserts that this file exists
 grace_ms=0
 backup=
+main_pid=
 case $mode:$# in
   :3 | --patient:3) p2posctl=$2 lease=$3 && hold_target ;;
   :1) stop_units 0 replace-irreversibly ;;
