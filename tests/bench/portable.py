@@ -9,6 +9,8 @@ import peers
 
 import p2pos  # peers has put it on the path
 
+ROUNDS = 25  # the throughput of single rounds varies by more than the difference to be found
+
 
 def measure(program: pathlib.Path, stack: str) -> tuple[float, ...]:
     """Each round has new processes, because their place in memory affects their speed."""
@@ -23,6 +25,7 @@ def measure(program: pathlib.Path, stack: str) -> tuple[float, ...]:
 
 
 def main(archive: str) -> None:
+    peers.ROUNDS_MAX = ROUNDS
     peers.Share.seconds = peers.BUDGET_S
     with tempfile.TemporaryDirectory() as directory:
         subprocess.run(["tar", "-xf", archive, "-C", directory, "./bin/p2posd"], check=True)
