@@ -195,6 +195,8 @@ stage_debian() {
   for suite in bookworm trixie; do
     tests/packages "$suite" && tests/e2e/fleet-postgres "$suite" && tests/e2e/fleet-provision "$suite" || return 1
   done
+  cp build/machines/{trixie,bullseye}.deb && tests/packages --install bullseye &&
+    tests/e2e/fleet-provision bullseye || return 1
   tests/fresh-machine --suite bookworm --source shallow --tests &&
     tests/fresh-machine --suite trixie --source archive --tests || return 1
   tests/fresh-machine --suite bookworm --container-user && tests/fresh-machine --suite trixie --container || return 1
