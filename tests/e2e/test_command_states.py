@@ -10,7 +10,7 @@ import subprocess
 import unittest
 
 import test_handlers
-from p2pos import OLDER, ROOT, Cluster, Line, Node, fault_library, needs_older, run, skip_unless_older_has, timed, wait_until
+from p2pos import OLDER, ROOT, Cluster, Line, Node, fault_library, is_older_before, needs_older, run, skip_unless_older_has, timed, wait_until
 from signing import Admin
 from test_file import wait_identified
 from test_previous_release import restart_as_older
@@ -301,8 +301,11 @@ class Mixed(Base):
         a.ctl("msg", "cancel", withdrawn)
         restart_as_older(b)
         wait_identified(self.cluster)
-        refused = a.ctl("msg", "cancel", waiting, check=False)
-        self.assertEqual((refused.code, "earlier version" in refused.err), (1, True))
+        if is_older_before("20261231-0000"):
+            refused = a.ctl("msg", "cancel", waiting, check=False)
+            self.assertEqual((refused.code, "earlier version" in refused.err), (1, True))
+        else:
+            self.assertIn("will not run", a.ctl("msg", "cancel", self.send("mixed", "also withdrawn")).out)
         self.watch(b, "mixed", f'echo "$(cat)" >>{log}; echo out; echo bad >&2; exit 3', "--attempts", "1")
         self.assertEqual(self.command("mixed", b.peer_id, "last", code=1)[0]["answer"], "out\nbad\n")
         self.assertEqual(log.read_text().split(), ["waiting", "last"])

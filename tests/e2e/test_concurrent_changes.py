@@ -8,8 +8,8 @@ import random
 import unittest
 
 from advice import Desk, runs, said
-from p2pos import (LONG, OLDER, Answer, Cluster, Formed, Line, Node, ctl, long_test, needs_older, strangers, timed,
-                   wait_until)
+from p2pos import (LONG, OLDER, Answer, Cluster, Formed, Line, Node, ctl, is_older_before, long_test, needs_older,
+                   strangers, timed, wait_until)
 
 UNCONFIRMED = "run the command again; to see which members are offline: p2posctl explain"
 RETRY = 75
@@ -192,4 +192,5 @@ class Failures(unittest.TestCase):
             if "lease_status" not in cluster[3].ask("node.status"):
                 self.skipTest("this release has no agreed voter set")
             make_random_changes(self, cluster, cluster.nodes[:2], 3)
-            self.assertFalse(change(cluster[3], "add", cluster[0].peer_id).json["confirmed"])
+            self.assertEqual(change(cluster[3], "add", cluster[0].peer_id).json["confirmed"],
+                             not is_older_before("20261231-0000"))

@@ -7,7 +7,7 @@ import unittest
 from collections.abc import Callable
 
 from abilities import needs
-from p2pos import OLDER, P2POSCTL, Cluster, Net, Node, needs_older, run, skip_unless_older_has, timed, wait_until
+from p2pos import OLDER, P2POSCTL, Cluster, Net, Node, is_older_before, needs_older, run, skip_unless_older_has, timed, wait_until
 
 FIRST, SECOND = "10.77.0.0/16", "10.78.0.0/16"
 COUNT_PROBES = "udp dport 4100 @th,64,56 0x00703270617468 counter"
@@ -145,13 +145,16 @@ class Networks(unittest.TestCase):
         self.assert_quiet()
 
     @needs_older
-    def test_an_older_member_is_left_alone(self):
+    def test_an_older_member_is_probed_only_if_it_can_answer(self):
         skip_unless_older_has("service run")  # and a term of 1s
         self.net.second()
         for name in self.net.names:
             self.net.rules(name, COUNT_PROBES)
         self.form(older=True)
-        self.assert_quiet()
+        if is_older_before("20261231-0000"):
+            self.assert_quiet()
+        else:
+            wait_until("both networks are up", lambda: all(get_states(n) == {FIRST: "up", SECOND: "up"} for n in self.c))
 
 
 if __name__ == "__main__":

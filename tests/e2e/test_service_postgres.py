@@ -13,8 +13,8 @@ from collections.abc import Iterator
 
 from abilities import needs
 from advice import Test, heeded, runs
-from p2pos import (OLDER, P2POSCTL, PATIENCE, Cluster, Failed, build_fault_library, ctl, long_test, needs_older, run,
-                   timed, wait_until)
+from p2pos import (OLDER, P2POSCTL, PATIENCE, Cluster, Failed, build_fault_library, ctl, is_older_before, long_test,
+                   needs_older, run, timed, wait_until)
 from postgres_site import AS_POSTGRES, BIN, REWIND_GRANT, Copy, Writer, count_overlaps, list_processes_in
 from postgres_site import make_directory, make_template
 from postgres_site import PostgresSite as Site
@@ -680,6 +680,8 @@ class Upgrades(Case):
     def setUp(self):
         if "--postgres" not in run([f"{OLDER}/p2posctl", "help", "--reference"]).out:
             self.skipTest("that release does not manage PostgreSQL")
+        # Later releases start a new timeline when the service is added.
+        self.next_timeline = 2 if is_older_before("20261231-0000") else 3
 
     @with_stack
     def test_a_running_service_is_upgraded_with_one_move(self):
@@ -710,7 +712,7 @@ class Upgrades(Case):
         for writer in writers:
             writer.stop()
         self.assertLessEqual({str(row) for w in writers for row, *_ in w.commits}, set(b.query("table log")))
-        self.assertEqual((count_overlaps(writers), self.site.read_record(b)["timeline"]), (0, 2))
+        self.assertEqual((count_overlaps(writers), self.site.read_record(b)["timeline"]), (0, self.next_timeline))
 
     @with_stack
     def test_a_standby_that_is_upgraded_without_a_primary_takes_over(self):
@@ -723,7 +725,7 @@ class Upgrades(Case):
         for copy in (b, a):
             copy.stop_service()
         b.start_service(*options)
-        self.wait_promoted(b, 2)
+        self.wait_promoted(b, self.next_timeline)
         self.assertEqual(b.query("table log"), ["1"])
 
 
