@@ -235,12 +235,14 @@ class Log(unittest.TestCase):
 
 class Library(unittest.TestCase):
     def test_an_old_ngtcp2_is_refused_with_a_clear_error(self) -> None:
-        if b"libngtcp2.so" not in P2POSD.read_bytes():
-            self.skipTest("ngtcp2 is linked statically, so no older one can replace it")
         with Cluster(1) as c:
             node = c[0]
             node.init()
             node.extra_env = {**fault_library(), "P2POS_NGTCP2": "1.3.0"}
+            if b"libngtcp2.so" not in P2POSD.read_bytes():
+                # A program that contains the library does not use the system's.
+                self.assertIn("/quic-v1", node.start().ctl("status").out)
+                return
             node.start(wait=False)
             self.assertEqual(node.proc.wait(timeout=PATIENCE), 69, node.log())
             node.proc = None
