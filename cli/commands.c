@@ -9,6 +9,7 @@
 
 #define MANY CLI_ARGS_MAX
 
+#define OPT_PUBLIC_KEY  {"public-key", "@FILE", "use this Ed25519 key (OpenSSH, PEM or libp2p format)", 0, false}
 #define OPT_SIGNER      {"signer", "CMD", "sign with CMD, which reads the text and prints a base64 signature", 0, false}
 #define OPT_FORCE       {"force", NULL, "proceed despite lost quorum, a conflicting change or a lockout", 0, false}
 #define OPT_EXPECT      {"expect-hash", "HASH", "fail unless the current snapshot has this hash", 0, false}
@@ -447,7 +448,7 @@ static const struct cli_command administration[] = {
 		{"p2posctl admin new --cluster prod --system-key @system.key --out alice",
 			"p2posctl admin new --cluster prod --system-key @system.key --out alice --valid 90d"},
 		"p2posctl admin proof verify @alice/admin.proof --system-pubkey KEY",
-		{{"cluster", "ID", "issue the proof for this cluster", 0, false}, OPT_SYSTEM_KEY, OPT_VALID,
+		{{"cluster", "ID", "issue the proof for this cluster", 0, false}, OPT_SYSTEM_KEY, OPT_VALID, OPT_PUBLIC_KEY,
 			{"out", "DIR", "write the key and proof to DIR", 0, false}},
 		cmd_admin_new},
 	{"admin proof", "show|verify|renew [@FILE]", 1, 2, NULL, "Show, verify or renew an admin proof",
@@ -479,7 +480,8 @@ static const struct cli_command administration[] = {
 		{"p2posctl admin rotate @admin.proof --system-key @system.key --out alice-2",
 			"p2posctl admin rotate @admin.proof --system-key @system.key --out alice-2 --valid 90d"},
 		"p2posctl admin proof show @admin.proof",
-		{OPT_SYSTEM_KEY, OPT_VALID, {"out", "DIR", "write the key and proof to DIR", 0, false}}, cmd_admin_rotate},
+		{OPT_SYSTEM_KEY, OPT_VALID, OPT_PUBLIC_KEY, {"out", "DIR", "write the key and proof to DIR", 0, false}},
+		cmd_admin_rotate},
 
 	{"key generate", "", 0, 0, NULL, "Generate an Ed25519 key",
 		{"p2posctl key generate --out node.key", "p2posctl key generate > node.key"},

@@ -30,7 +30,7 @@ struct cli_command {
 	int (*run)(struct cli *c); /* returns the exit code */
 };
 
-#define OPT_ADMIN_KEY   {"admin-key", "@FILE", "sign locally with this admin private key or bundle", 0, false}
+#define OPT_ADMIN_KEY   {"admin-key", "@FILE", "sign with this key or bundle; an SSH public key uses ssh-agent", 0, false}
 #define OPT_ADMIN_PROOF {"admin-proof", "@FILE", "use this admin proof (default: the one next to the key)", 0, false}
 
 /* Consecutive rows of the table. */

@@ -296,12 +296,10 @@ static void say_goodbye(struct dialer *d)
 		(void)poll(&p, 1, LINGER_MS);
 }
 
-static int open_conn(struct dialer *d, const char *address, const struct key_pair *identity, struct noise_static *noise,
-	uint8_t *pb)
+static int open_conn(struct dialer *d, const char *address, const struct noise_static *identity)
 {
-	struct conn_opts opts = {.side = CONN_DIALER, .identity = identity, .identity_pb = pb, .noise = noise,
+	struct conn_opts opts = {.side = CONN_DIALER, .noise = identity,
 		.securities = {CONN_NOISE}, .security_count = 1, .wall = cli_now(), .rng = d->c->rng};
-	struct key_public pub;
 	struct maddr m;
 	int err = maddr_parse(bytes_str(address), &m);
 
@@ -315,9 +313,6 @@ static int open_conn(struct dialer *d, const char *address, const struct key_pai
 	err = connect_peer(d, &m, address);
 	if (err)
 		return err;
-	key_public_of(identity, &pub);
-	key_public_pb(&pub, pb);
-	noise_static_init(noise, identity, d->c->rng);
 	opts.now = mono_now();
 	d->conn = conn_new(&opts);
 	return 0;
@@ -348,24 +343,21 @@ static void present_proof(struct dialer *d, const struct admin_proof *proof)
 		open_stream(d);
 }
 
-int dialer_ask_as_admin(struct cli *c, const char *address, const struct key_pair *identity,
+int dialer_ask_as_admin(struct cli *c, const char *address, const struct noise_static *identity,
 	const struct admin_proof *proof, const char *protocol, struct bytes question, struct buf *answer,
 	const char **ret_why)
 {
 	struct dialer d = {.c = c, .fd = -1, .protocol = protocol, .question = question, .answer = answer,
 		.out = BUF_WITH_MAX(SEND_BYTES_MAX), .why = "",
 		.until = cli_clock_ms() + (c->timeout_ms ? c->timeout_ms : DIALER_MS)};
-	uint8_t pb[KEY_PUBLIC_PB_BYTES];
-	struct noise_static noise = {0};
 
-	if (open_conn(&d, address, identity, &noise, pb) == 0) {
+	if (open_conn(&d, address, identity) == 0) {
 		if (proof)
 			present_proof(&d, proof);
 		converse(&d);
 		say_goodbye(&d);
 	}
 	conn_free(d.conn);
-	noise_static_deinit(&noise);
 	buf_deinit(&d.out);
 	if (d.fd >= 0)
 		close(d.fd);
@@ -373,7 +365,7 @@ int dialer_ask_as_admin(struct cli *c, const char *address, const struct key_pai
 	return d.err;
 }
 
-int dialer_ask(struct cli *c, const char *address, const struct key_pair *identity, const char *protocol,
+int dialer_ask(struct cli *c, const char *address, const struct noise_static *identity, const char *protocol,
 	struct bytes question, struct buf *answer, const char **ret_why)
 {
 	return dialer_ask_as_admin(c, address, identity, NULL, protocol, question, answer, ret_why);

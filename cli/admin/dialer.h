@@ -6,7 +6,7 @@
 
 #include "cli/cli.h"
 #include "proto/base/buf.h"
-#include "proto/keys/key.h"
+#include "proto/noise/noise.h"
 #include "proto/p2pos/exchange.h"
 
 #define DIALER_MS 20000 /* unless --timeout says otherwise */
@@ -15,11 +15,11 @@
  * opens a stream for `protocol`, sends `question`, and appends to `answer` what comes until the other
  * side ends or a newline (the answer's bound is the buffer's). 0; else an enum p2p_err, and `ret_why`
  * (static or borrowed from the call before; never NULL) says at which step it failed and why. */
-int dialer_ask(struct cli *c, const char *address, const struct key_pair *identity, const char *protocol,
+int dialer_ask(struct cli *c, const char *address, const struct noise_static *identity, const char *protocol,
 	struct bytes question, struct buf *answer, const char **ret_why);
 
 /* Likewise, but first presents `proof` on the same connection. P2P_ERR_DENIED if the node does not accept it. */
-int dialer_ask_as_admin(struct cli *c, const char *address, const struct key_pair *identity,
+int dialer_ask_as_admin(struct cli *c, const char *address, const struct noise_static *identity,
 	const struct admin_proof *proof, const char *protocol, struct bytes question, struct buf *answer,
 	const char **ret_why);
 

@@ -22,7 +22,7 @@
 struct fetch {
 	struct cli *c;
 	const struct config *cfg;
-	const struct key_pair *identity;
+	struct noise_static identity;
 	struct peer_id self;
 	struct maddr at[ADDRESSES_MAX]; /* distinct TCP addresses that end in /p2p/ID */
 	size_t count;
@@ -149,7 +149,7 @@ static bool request_snapshot(struct fetch *s, const struct maddr *addr, struct s
 	const char *why;
 	bool is_valid;
 
-	is_valid = dialer_ask(s->c, maddr_text(addr, text), s->identity, PROTOCOL_MEMBERSHIP, BYTES_NONE, &answer, &why) == 0 &&
+	is_valid = dialer_ask(s->c, maddr_text(addr, text), &s->identity, PROTOCOL_MEMBERSHIP, BYTES_NONE, &answer, &why) == 0 &&
 	       pull_answer_parse(buf_bytes(&answer), &a, NULL) == 0 && a.has_snapshot &&
 	       snapshot_check(&a.snapshot, &rules, NULL) == 0;
 	buf_deinit(&answer);
@@ -167,7 +167,8 @@ int fetch_snapshot(struct cli *c, const struct config *cfg, const struct key_pai
 	int64_t saved_timeout_ms = c->timeout_ms, until = cli_clock_ms() + TOTAL_TIMEOUT_MS;
 	int err = P2P_ERR_NOT_FOUND;
 
-	*s = (struct fetch){.c = c, .cfg = cfg, .identity = identity};
+	*s = (struct fetch){.c = c, .cfg = cfg};
+	noise_static_init(&s->identity, identity, c->rng);
 	key_pair_peer_id(identity, &s->self);
 	for (size_t i = 0; i < cfg->bootstrap_count; i++)
 		if (cfg->bootstrap[i].type == BOOTSTRAP_MULTIADDR)
@@ -182,6 +183,7 @@ int fetch_snapshot(struct cli *c, const struct config *cfg, const struct key_pai
 			err = 0;
 		}
 	c->timeout_ms = saved_timeout_ms;
+	noise_static_deinit(&s->identity);
 	free(s);
 	return err;
 }

@@ -6,6 +6,7 @@
 #include <strings.h>
 
 #include "cli/admin/dialer.h"
+#include "cli/admin/signer.h"
 #include "cli/local/secret.h"
 #include "proto/base/err.h"
 #include "proto/base/rfc3339.h"
@@ -18,7 +19,8 @@
 struct publication {
 	struct cli *c;
 	const struct snapshot *s;
-	struct key_pair identity; /* the admin's, else one for this run alone */
+	struct peer_id admin;         /* of --admin-key */
+	struct noise_static identity; /* the admin's, else one for this run alone */
 	json_t *pushed, *failed, *warnings;
 	const char *unchecked; /* why no node can be asked to check the change; NULL if they can */
 	struct rpc_reply refusal; /* of a node's checks; `doc` is NULL without one */
@@ -201,12 +203,9 @@ static void publish_to(struct publication *p, const char *to, const char *expect
 /* Only the signer may submit a snapshot, and the snapshot carries that admin's proof. */
 static const char *find_reason_not_to_check(const struct publication *p)
 {
-	struct peer_id admin;
-
 	if (!cli_given(p->c, "admin-key"))
 		return "that needs --admin-key";
-	key_pair_peer_id(&p->identity, &admin);
-	return peer_id_eq(&admin, &p->s->issuer) ? NULL : "that needs the key that signed the snapshot";
+	return peer_id_eq(&p->admin, &p->s->issuer) ? NULL : "that needs the key that signed the snapshot";
 }
 
 static int fail_refused(struct publication *p)
@@ -233,14 +232,34 @@ static json_t *snapinfo(const struct snapshot *s)
 	return info;
 }
 
+static int identify_as_admin(struct cli *c, struct publication *p)
+{
+	uint8_t text[NOISE_SIGNED_BYTES];
+	struct admin admin = {0};
+	struct signature sig;
+	int code = admin_read_key(c, cli_value(c, "admin-key"), &admin);
+
+	if (!code)
+		code = signer_sign(c, &admin, noise_static_prepare(&p->identity, c->rng, text), &sig);
+	if (!code)
+		noise_static_finish(&p->identity, &admin.public_key, sig.at);
+	p->admin = admin.id;
+	admin_deinit(&admin);
+	return code;
+}
+
 static int choose_identity(struct cli *c, struct publication *p)
 {
+	struct key_pair key;
+
 	if (cli_given(c, "admin-key"))
-		return secret_read_key(c, "the admin key", cli_value(c, "admin-key"), &p->identity);
+		return identify_as_admin(c, p);
 	if (cli_given(c, "expect-hash"))
 		return out_fail(c, CLI_USAGE, "also specify the admin key: --admin-key @FILE",
 			"--expect-hash with --to requires the admin key, to query the node's current snapshot");
-	key_generate(c->rng, &p->identity);
+	key_generate(c->rng, &key);
+	noise_static_init(&p->identity, &key, c->rng);
+	key_pair_deinit(&key);
 	return 0;
 }
 
@@ -272,7 +291,7 @@ int publish_straight(struct cli *c, struct bytes text, out_printer *print)
 	for (int i = 0; !code && !p.refusal.doc && (to = cli_value_at(c, "to", i)); i++)
 		if (!asks || holds_expected(&p, to, expected))
 			publish_to(&p, to, p.applied ? NULL : expected);
-	key_pair_deinit(&p.identity);
+	noise_static_deinit(&p.identity);
 	if (p.refusal.doc) {
 		code = fail_refused(&p);
 		rpc_reply_deinit(&p.refusal);

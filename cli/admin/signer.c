@@ -9,6 +9,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "cli/local/ssh_agent.h"
 #include "cli/ui/out.h"
 #include "proto/base/buf.h"
 #include "proto/base/text.h"
@@ -92,11 +93,12 @@ static bool converse(struct signer *s, struct bytes text, struct buf *answer, in
 	return true;
 }
 
-int signer_run(struct cli *c, const char *command, struct bytes text, uint8_t ret_sig[KEY_SIGNATURE_BYTES])
+/* Fails only if the program cannot start or times out. `ret_status` is that of waitpid(). */
+static int run_program(struct cli *c, struct bytes text, int *ret_status, struct signature *ret)
 {
 	struct signer s = {.c = c, .to = -1, .from = -1};
 	struct buf answer = BUF_WITH_MAX(ANSWER_BYTES_MAX);
-	int status = 0, code = start(&s, command);
+	int status = 0, code = start(&s, cli_value(c, "signer"));
 	bool in_time = true;
 
 	if (!code)
@@ -112,13 +114,89 @@ int signer_run(struct cli *c, const char *command, struct bytes text, uint8_t re
 	if (!code && !in_time)
 		code = out_fail_error(c, RPC_ERR_TIMEOUT, "allow more time: --timeout 1m", NULL,
 			"timed out waiting for the signer");
-	else if (!code && (!WIFEXITED(status) || WEXITSTATUS(status) != 0))
-		code = out_fail(c, CLI_FAILED, "test the signer manually: it receives the text on standard input",
-			"the signer failed (%s %d)", WIFEXITED(status) ? "exit code" : "signal",
-			WIFEXITED(status) ? WEXITSTATUS(status) : WTERMSIG(status));
-	else if (!code && key_signature_parse(text_trim(buf_bytes(&answer)), ret_sig))
-		code = out_fail(c, CLI_DATAERR, "the signer must print a 64-byte Ed25519 signature in base64",
-			"the signer did not print a valid signature");
+	*ret_status = status;
+	signature_parse(text_trim(buf_bytes(&answer)), ret);
 	buf_deinit(&answer);
 	return code;
+}
+
+static int sign_with_program(struct cli *c, const struct admin *a, struct bytes text, struct signature *ret)
+{
+	int status, code = run_program(c, text, &status, ret);
+
+	if (code)
+		return code;
+	if (status != 0)
+		return out_fail(c, CLI_FAILED, "test the signer manually: it receives the text on standard input",
+			"the signer failed (%s %d)", WIFEXITED(status) ? "exit code" : "signal",
+			WIFEXITED(status) ? WEXITSTATUS(status) : WTERMSIG(status));
+	if (ret->form != SIGNATURE_GIVEN)
+		return out_fail(c, CLI_DATAERR, "the signer must print a 64-byte Ed25519 signature in base64",
+			"the signer did not print a valid signature");
+	if (signature_verify_peer(&a->id, text, ret))
+		return out_fail(c, CLI_DATAERR,
+			"the signer must sign the exact input, with the key of the admin named in the proof",
+			"the signature does not match the admin's key");
+	return 0;
+}
+
+int signer_sign(struct cli *c, const struct admin *a, struct bytes text, struct signature *ret)
+{
+	switch (a->place) {
+	case ADMIN_KEY_IN_SIGNER: return sign_with_program(c, a, text, ret);
+	case ADMIN_KEY_IN_AGENT:
+		ret->form = SIGNATURE_GIVEN;
+		return ssh_agent_sign(c, &a->public_key, text, ret->at);
+	case ADMIN_KEY_IN_FILE: break;
+	}
+	signature_make(&a->key, text, ret);
+	return 0;
+}
+
+/* A program that was written for an earlier release may sign nothing but snapshots. The link is then omitted. */
+static int sign_link(struct cli *c, const struct admin *a, const struct snapshot *s, struct chain *link)
+{
+	struct buf text = BUF_INIT;
+	int status, code;
+
+	chain_signed_text(&text, link, s->cluster_id, s->hash);
+	if (a->place == ADMIN_KEY_IN_SIGNER) {
+		code = run_program(c, buf_bytes(&text), &status, &link->sig);
+		link->is_given = status == 0 && signature_verify_peer(&a->id, buf_bytes(&text), &link->sig) == 0;
+	} else {
+		code = signer_sign(c, a, buf_bytes(&text), &link->sig);
+	}
+	buf_deinit(&text);
+	return code;
+}
+
+int signer_refuse_snapshot(struct cli *c, enum snapshot_reason why)
+{
+	return out_fail_error(c, RPC_ERR_SNAPSHOT_REJECTED, NULL,
+		json_pack("{s:s}", "detail", snapshot_reason_name(why)), "cannot sign: %s", snapshot_reason_text(why));
+}
+
+int signer_sign_snapshot(struct cli *c, const struct admin *a, const struct chain *link, struct snapshot *s)
+{
+	struct chain signed_link = link ? *link : (struct chain){0};
+	struct buf text = BUF_INIT;
+	struct signature sig;
+	/* The link comes first, so that a program that saves its last input still saves the snapshot's text. */
+	int code = link ? sign_link(c, a, s, &signed_link) : 0;
+
+	if (code)
+		return code;
+	(void)snapshot_signed_text(&text, s); /* the buffer has no limit */
+	code = signer_sign(c, a, buf_bytes(&text), &sig);
+	buf_deinit(&text);
+	if (code)
+		return code;
+	if (snapshot_seal(s, sig.at))
+		return signer_refuse_snapshot(c, SNAPSHOT_TOO_LARGE);
+	if (signed_link.is_given)
+		(void)snapshot_put_chain(s, &signed_link); /* a snapshot of the largest size is valid without it */
+	else if (link)
+		out_note(c, "warning: the signer did not sign the text that starts with p2pos/chain, so an audit will "
+			"report this snapshot as unlinked");
+	return 0;
 }

@@ -1,17 +1,22 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* signer.h: an admin's key that is not here: an agent, a smartcard, a machine behind a program
- * (features.md N-05). The program gets the signed text on its standard input, and gives the base64 of
- * the 64 bytes of an Ed25519 signature of exactly these bytes on its standard output. */
+/* signer.h: signs as an admin, with a key from a file, through ssh-agent, or through the program of --signer
+ * (features.md N-05). That program gets the text on its standard input, and prints the Ed25519 signature in base64.
+ *
+ * The functions return 0, or the exit code after printing the error. */
 #ifndef P2POS_CLI_ADMIN_SIGNER_H
 #define P2POS_CLI_ADMIN_SIGNER_H
 
-#include "cli/cli.h"
-#include "proto/base/bytes.h"
-#include "proto/keys/key.h"
+#include "cli/local/secret.h"
+#include "proto/p2pos/snapshot.h"
 
 #define SIGNER_MS 300000 /* unless --timeout says otherwise: somebody may have to type a PIN */
 
-/* Runs `command` in a shell. 0 with the signature, not verified yet; or the exit code after the message. */
-int signer_run(struct cli *c, const char *command, struct bytes text, uint8_t ret_sig[KEY_SIGNATURE_BYTES]);
+/* A signature from another program is verified. */
+int signer_sign(struct cli *c, const struct admin *a, struct bytes text, struct signature *ret);
+/* Signs the result of snapshot_prepare(), and its link to the previous snapshot unless `link` is NULL. The caller
+ * releases `s`, also after a failure. */
+int signer_sign_snapshot(struct cli *c, const struct admin *a, const struct chain *link, struct snapshot *s);
+/* Prints why a snapshot cannot be signed. */
+int signer_refuse_snapshot(struct cli *c, enum snapshot_reason why);
 
 #endif

@@ -12,6 +12,8 @@
 
 #include "cli/local/passphrase.h"
 #include "cli/local/place.h"
+#include "cli/local/public_key.h"
+#include "cli/local/ssh_agent.h"
 #include "cli/ui/out.h"
 #include "config/file.h"
 #include "config/key_access.h"
@@ -20,6 +22,7 @@
 #include "proto/base/mem.h"
 #include "proto/base/plain.h"
 #include "proto/base/text.h"
+#include "proto/keys/openssh.h"
 #include "proto/p2pos/tokens.h"
 
 #define KEY_FILE_BYTES_MAX 16384
@@ -310,7 +313,9 @@ static char *proof_beside(const char *key_where)
 	size_t len = strlen(key_where);
 	char *path;
 
-	if (key_where[0] != '@' || len < 6 || strcmp(key_where + len - 4, ".key") != 0)
+	if (key_where[0] != '@' || len < 6)
+		return NULL;
+	if (strcmp(key_where + len - 4, ".key") != 0 && strcmp(key_where + len - 4, ".pub") != 0)
 		return NULL;
 	path = xmalloc(len + 8);
 	snprintf(path, len + 8, "%.*s.proof", (int)(len - 5), key_where + 1);
@@ -344,32 +349,47 @@ static int take_key_text(struct cli *c, const char *where, struct bytes text, st
 	return 0;
 }
 
+int admin_read_key(struct cli *c, const char *where, struct admin *ret)
+{
+	struct buf text = BUF_SECRET(KEY_FILE_BYTES_MAX);
+	int code = secret_read(c, "the admin key", where, SECRET_MARKED, &text);
+
+	if (!code && public_key_is_openssh(buf_bytes(&text))) {
+		ret->place = ADMIN_KEY_IN_AGENT;
+		code = public_key_parse(c, where, buf_bytes(&text), &ret->public_key);
+	} else if (!code) {
+		code = take_key_text(c, where, buf_bytes(&text), ret);
+		key_public_of(&ret->key, &ret->public_key);
+	}
+	buf_deinit(&text);
+	if (code)
+		return code;
+	key_peer_id(&ret->public_key, &ret->id);
+	if (ret->place == ADMIN_KEY_IN_AGENT)
+		return ssh_agent_check_key(c, &ret->public_key);
+	secret_warn_if_exposed(c, "the admin key", where);
+	return 0;
+}
+
 static int read_admin_at(struct cli *c, const char *where, const struct admin_proof *fallback, struct admin *ret)
 {
 	const char *proof = cli_value(c, "admin-proof");
-	struct buf text = BUF_SECRET(KEY_FILE_BYTES_MAX);
 	char *beside;
-	struct peer_id self;
 	int code;
 
 	if (!where)
 		return out_fail_error(c, RPC_ERR_ADMIN_KEY_MISSING, "specify the key file: --admin-key @FILE",
 			NULL, "signing requires the admin key");
-	code = secret_read(c, "the admin key", where, SECRET_MARKED, &text);
-	if (!code)
-		code = take_key_text(c, where, buf_bytes(&text), ret);
-	buf_deinit(&text);
+	code = admin_read_key(c, where, ret);
 	if (code)
 		return code;
-	secret_warn_if_exposed(c, "the admin key", where);
 	beside = proof ? NULL : proof_beside(where);
 	if (proof || beside) {
 		code = read_proof(c, proof ? proof : beside, &ret->proof);
 		ret->has_proof = code == 0;
 	}
 	free(beside);
-	key_pair_peer_id(&ret->key, &self);
-	if (!code && !ret->has_proof && fallback && peer_id_eq(&fallback->peer, &self)) {
+	if (!code && !ret->has_proof && fallback && peer_id_eq(&fallback->peer, &ret->id)) {
 		ret->proof = *fallback;
 		ret->has_proof = true;
 	}
@@ -377,6 +397,8 @@ static int read_admin_at(struct cli *c, const char *where, const struct admin_pr
 		code = out_fail_error(c, RPC_ERR_ADMIN_PROOF_INVALID,
 			"specify the proof file: --admin-proof @FILE",
 			NULL, "no admin proof was found for this admin key");
+	if (!code && ret->place == ADMIN_KEY_IN_AGENT && !peer_id_eq(&ret->proof.peer, &ret->id))
+		code = out_fail(c, CLI_DATAERR, NULL, "the admin key does not match the admin proof");
 	if (code)
 		admin_deinit(ret);
 	return code;
@@ -421,6 +443,8 @@ int admin_read_proof(struct cli *c, const struct admin_proof *fallback, struct a
 	else
 		code = out_fail_error(c, RPC_ERR_ADMIN_PROOF_INVALID, "specify the proof file: --admin-proof @FILE",
 			NULL, "--signer needs an admin proof to identify the admin, but none was found");
+	ret->place = ADMIN_KEY_IN_SIGNER;
+	ret->id = ret->proof.peer;
 	ret->has_proof = code == 0;
 	return code;
 }
@@ -445,17 +469,15 @@ int admin_read_files(struct cli *c, const char *dir, struct admin *ret)
 	return code;
 }
 
-int admin_write_files(struct cli *c, const char *dir, const struct key_pair *key,
-	const struct admin_proof *proof, json_t *r)
+static int write_files(struct cli *c, const char *dir, const char *key, const struct admin_proof *proof, json_t *r)
 {
-	char text[KEY_TEXT_SIZE], *key_path = secret_path(dir, "admin.key");
+	char *key_path = secret_path(dir, "admin.key");
 	char *proof_path = secret_path(dir, "admin.proof");
 	struct buf json = BUF_INIT;
 	int code = secret_mkdir(c, dir);
 
 	if (!code)
-		code = secret_create_line(c, key_path, key_private_text(key, text));
-	mem_wipe(text, sizeof(text));
+		code = secret_create_line(c, key_path, key);
 	(void)admin_proof_print(&json, proof);
 	if (!code)
 		code = secret_write_line(c, proof_path, buf_cstr(&json));
@@ -463,6 +485,16 @@ int admin_write_files(struct cli *c, const char *dir, const struct key_pair *key
 	buf_deinit(&json);
 	free(key_path);
 	free(proof_path);
+	return code;
+}
+
+int admin_write_files(struct cli *c, const char *dir, const struct key_pair *key,
+	const struct admin_proof *proof, json_t *r)
+{
+	char text[KEY_TEXT_SIZE];
+	int code = write_files(c, dir, key_private_text(key, text), proof, r);
+
+	mem_wipe(text, sizeof(text));
 	return code;
 }
 
@@ -479,7 +511,7 @@ int admin_validity_ms(struct cli *c, const char *valid, int64_t *ret_ms)
 		"'%s' is not a valid lifetime for an admin proof", valid);
 }
 
-int admin_make_proof(struct cli *c, const struct key_pair *system, const struct key_pair *key,
+static int issue_proof(struct cli *c, const struct key_pair *system, const struct key_public *key,
 	const char *cluster_id, const char *valid, struct admin_proof *ret)
 {
 	wall_t now = cli_now();
@@ -492,7 +524,7 @@ int admin_make_proof(struct cli *c, const struct key_pair *system, const struct 
 	*ret = ADMIN_PROOF_EMPTY;
 	text_copy(ret->cluster_id, sizeof(ret->cluster_id), bytes_str(cluster_id));
 	text_copy(ret->role, sizeof(ret->role), bytes_str(ADMIN_ROLE));
-	key_pair_peer_id(key, &ret->peer);
+	key_peer_id(key, &ret->peer);
 	ret->valid_from = wall_add_sec(now, -PROOF_BACKDATE_SEC);
 	ret->valid_to = wall_add_sec(now, ms / 1000);
 	if (admin_proof_sign(ret, system))
@@ -501,11 +533,64 @@ int admin_make_proof(struct cli *c, const struct key_pair *system, const struct 
 	return 0;
 }
 
+int admin_make_proof(struct cli *c, const struct key_pair *system, const struct key_pair *key,
+	const char *cluster_id, const char *valid, struct admin_proof *ret)
+{
+	struct key_public public_key;
+
+	key_public_of(key, &public_key);
+	return issue_proof(c, system, &public_key, cluster_id, valid, ret);
+}
+
+/* Gets the key of a new admin, and the line for its admin.key. A public key is stored under that name too, so that
+ * every suggested command works unchanged. */
+static int obtain_key(struct cli *c, struct key_public *ret, struct buf *line)
+{
+	const char *where = cli_value(c, "public-key");
+	struct buf text = BUF_SECRET(KEY_FILE_BYTES_MAX);
+	char secret[KEY_TEXT_SIZE];
+	struct key_pair pair;
+	int code;
+
+	if (!where) {
+		key_generate(c->rng, &pair);
+		key_public_of(&pair, ret);
+		(void)buf_put_str(line, key_private_text(&pair, secret));
+		mem_wipe(secret, sizeof(secret));
+		key_pair_deinit(&pair);
+		return 0;
+	}
+	code = secret_read(c, "the public key", where, SECRET_PLAIN, &text);
+	if (!code)
+		code = public_key_parse(c, where, buf_bytes(&text), ret);
+	if (!code)
+		openssh_encode_key(line, ret);
+	buf_deinit(&text);
+	return code;
+}
+
+int admin_create(struct cli *c, const struct key_pair *system, const char *cluster_id, const char *dir,
+	const struct peer_id *replaced, struct admin_proof *ret_proof, json_t *r)
+{
+	struct buf line = BUF_SECRET(0);
+	struct key_public key;
+	int code = obtain_key(c, &key, &line);
+
+	if (!code)
+		code = issue_proof(c, system, &key, cluster_id, cli_value(c, "valid"), ret_proof);
+	if (!code && replaced && peer_id_eq(replaced, &ret_proof->peer))
+		code = out_fail(c, CLI_DATAERR, NULL, "--public-key is the key that the rotation should replace");
+	if (!code)
+		code = write_files(c, dir, buf_cstr(&line), ret_proof, r);
+	buf_deinit(&line);
+	return code;
+}
+
 int admin_renew_proof(struct cli *c, const struct key_pair *system, const char *cluster_id, struct admin *a)
 {
 	const char *named = cli_value(c, "admin-proof");
 	char *beside = named ? NULL : proof_beside(cli_value(c, "admin-key"));
-	int code = admin_make_proof(c, system, &a->key, cluster_id, cli_value(c, "valid"), &a->proof);
+	int code = issue_proof(c, system, &a->public_key, cluster_id, cli_value(c, "valid"), &a->proof);
 	struct buf json = BUF_INIT;
 
 	(void)admin_proof_print(&json, &a->proof); /* no limit of its own */

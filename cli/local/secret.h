@@ -57,14 +57,22 @@ int secret_mkdir(struct cli *c, const char *path);
 /* "dir/name", to be freed. */
 char *secret_path(const char *dir, const char *name);
 
-/* An admin who signs here. */
+enum admin_key_place { ADMIN_KEY_IN_FILE, ADMIN_KEY_IN_AGENT, ADMIN_KEY_IN_SIGNER };
+
+/* An admin who signs here (cli/admin/signer.h). */
 struct admin {
-	struct key_pair key;
+	enum admin_key_place place;
+	struct key_pair key;          /* only for ADMIN_KEY_IN_FILE */
+	struct key_public public_key; /* set by admin_read() and admin_read_key() */
+	struct peer_id id;            /* also set by admin_read_proof() */
 	struct admin_proof proof;
 	bool has_proof;
 };
 
-/* --admin-key (a key or a bundle) and its proof: --admin-proof, else the file beside the key whose
+/* Reads a private key, a bundle, or an OpenSSH public key, whose private key ssh-agent must have. `ret` is zeroed by
+ * the caller. Returns 0 or the exit code. */
+int admin_read_key(struct cli *c, const char *where, struct admin *ret);
+/* --admin-key and its proof: --admin-proof, else the file beside the key whose
  * name ends in .proof, else the bundle's own, else `fallback` (may be NULL) when it is for this
  * key. The passphrase of a bundle is asked for at the terminal. "@admin.key" falls back to the key that `init`
  * wrote, if the working directory has no such file. Returns 0 or the exit code. */
@@ -77,6 +85,9 @@ int admin_read_files(struct cli *c, const char *dir, struct admin *ret);
  * their paths to `r`. 0 or the exit code. */
 int admin_write_files(struct cli *c, const char *dir, const struct key_pair *key,
 	const struct admin_proof *proof, json_t *r);
+/* Issues a proof for --public-key, or else for a new key, and writes the files likewise. `replaced` may be NULL. */
+int admin_create(struct cli *c, const struct key_pair *system, const char *cluster_id, const char *dir,
+	const struct peer_id *replaced, struct admin_proof *ret_proof, json_t *r);
 void admin_deinit(struct admin *a);
 
 /* How long a proof is to last, from --admin-valid or --valid (NULL = 365d): 0, or the exit code. */

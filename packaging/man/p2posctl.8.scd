@@ -42,7 +42,8 @@ Or publish it from any machine that can reach a node: *p2posctl member publish* 
 
 With *--expect-hash* _HASH_, publishing fails if the current snapshot is not the one that the review was based on.
 
-If the key is held by another program, such as an agent or a smartcard, use *--signer* _CMD_ instead of *--admin-key*.
+If *--admin-key* names an OpenSSH public key, *ssh-agent*(1) signs. If another program holds the key, use
+*--signer* _CMD_ instead. It runs twice: for the link to the previous snapshot, and for the snapshot.
 The command receives the text to sign on standard input. It must print the 64-byte Ed25519 signature of exactly those
 bytes in base64. The admin proof is not secret; it is taken from *--admin-proof* or from the current snapshot.
 

@@ -31,8 +31,8 @@ static struct reset build_reset(const struct recovery *r)
 	return reset;
 }
 
-enum snapshot_reason recovery_sign(const struct recovery *r, const struct key_pair *system,
-	const struct admin_proof *proof, const struct key_pair *admin, struct snapshot *ret)
+enum snapshot_reason recovery_prepare(const struct recovery *r, const struct key_pair *system,
+	const struct admin_proof *proof, const struct peer_id *admin, struct snapshot *ret)
 {
 	const struct snapshot *current = r->current;
 	struct reset reset = build_reset(r);
@@ -42,12 +42,10 @@ enum snapshot_reason recovery_sign(const struct recovery *r, const struct key_pa
 
 	reset_sign(&reset, current->cluster_id, system);
 	member_list_from_snapshot(&members, current, NULL);
-	err = snapshot_build(ret, current->cluster_id, r->now, &members, proof, admin, &why);
+	err = snapshot_prepare(ret, current->cluster_id, r->now, &members, proof, admin, &why);
 	member_list_deinit(&members);
 	if (err)
 		return why;
-	if (snapshot_put_reset(ret, &reset))
-		return SNAPSHOT_TOO_LARGE;
-	snapshot_link(ret, chain_after(current->hash, &current->chain), admin);
+	ret->reset = reset;
 	return SNAPSHOT_OK;
 }

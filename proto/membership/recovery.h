@@ -28,9 +28,9 @@ struct recovery_poll {
  * one of the other members. */
 bool recovery_may_start_here(const struct recovery_poll *poll);
 
-/* Builds the new snapshot with its reset. The caller releases `ret` with snapshot_deinit(), also after a failure.
+/* Builds the new snapshot with its signed reset. The admin must still sign it, as after snapshot_prepare().
  * Returns SNAPSHOT_OK, or the reason for which it cannot be signed. */
-enum snapshot_reason recovery_sign(const struct recovery *r, const struct key_pair *system,
-	const struct admin_proof *proof, const struct key_pair *admin, struct snapshot *ret);
+enum snapshot_reason recovery_prepare(const struct recovery *r, const struct key_pair *system,
+	const struct admin_proof *proof, const struct peer_id *admin, struct snapshot *ret);
 
 #endif

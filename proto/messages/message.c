@@ -193,18 +193,31 @@ int message_encode(struct buf *out, const struct message *m)
 	return err;
 }
 
+#define SIGNATURE_PURPOSE "p2pos-message|"
+
+void message_signed_text(struct buf *out, struct bytes raw)
+{
+	(void)buf_put_str(out, SIGNATURE_PURPOSE);
+	(void)buf_put(out, raw);
+}
+
 int message_sign(struct buf *raw, const struct key_pair *admin, const struct admin_proof *proof)
 {
-	struct buf json = BUF_INIT, inner = BUF_INIT;
 	struct signature sig;
-	int err;
 
-	signature_make_as(admin, "p2pos-message|", buf_bytes(raw), &sig);
-	err = admin_proof_print(&json, proof);
+	signature_make_as(admin, SIGNATURE_PURPOSE, buf_bytes(raw), &sig);
+	return message_attach_signature(raw, &sig, proof);
+}
+
+int message_attach_signature(struct buf *raw, const struct signature *sig, const struct admin_proof *proof)
+{
+	struct buf json = BUF_INIT, inner = BUF_INIT;
+	int err = admin_proof_print(&json, proof);
+
 	if (!err)
 		err = pb_put_bytes(&inner, SIGNATURE_PROOF, buf_bytes(&json));
 	if (!err)
-		err = pb_put_bytes(&inner, SIGNATURE_SIG, bytes_of(sig.at, sizeof(sig.at)));
+		err = pb_put_bytes(&inner, SIGNATURE_SIG, bytes_of(sig->at, sizeof(sig->at)));
 	if (!err && raw->len + inner.len + 8 > MESSAGE_BYTES_MAX)
 		err = P2P_ERR_TOO_LARGE;
 	if (!err)
@@ -218,7 +231,7 @@ int message_verify(const struct message *m, struct admin_proof *ret_proof)
 {
 	if (!m->is_signed || admin_proof_parse(m->proof, ret_proof))
 		return P2P_ERR_INVALID;
-	return signature_verify_as(&ret_proof->peer, "p2pos-message|", m->before_signature, m->sig);
+	return signature_verify_as(&ret_proof->peer, SIGNATURE_PURPOSE, m->before_signature, m->sig);
 }
 
 static int parse_signature(struct bytes raw, struct message *m)

@@ -43,6 +43,10 @@ struct noise_static {
 };
 
 void noise_static_init(struct noise_static *s, const struct key_pair *identity, struct rng *rng);
+/* The same in two steps, for an identity key that another program holds. The first returns the text to sign. */
+#define NOISE_SIGNED_BYTES (24 + NOISE_KEY_BYTES)
+struct bytes noise_static_prepare(struct noise_static *s, struct rng *rng, uint8_t text[NOISE_SIGNED_BYTES]);
+void noise_static_finish(struct noise_static *s, const struct key_public *key, const uint8_t sig[KEY_SIGNATURE_BYTES]);
 void noise_static_deinit(struct noise_static *s);
 
 /* ---- The primitives (cipher.c) ---- */

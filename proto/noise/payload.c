@@ -16,32 +16,27 @@ enum { FIELD_MUXERS = 2 };
 static const struct bytes signature_prefix = BYTES_LIT("noise-libp2p-static-key:");
 static const struct bytes yamux_name = BYTES_LIT("/yamux/1.0.0");
 
-#define SIGNED_BYTES (24 + NOISE_KEY_BYTES)
-
 /* What the identity key signs. */
-static struct bytes signed_text(const uint8_t static_public[32], uint8_t to[SIGNED_BYTES])
+static struct bytes signed_text(const uint8_t static_public[32], uint8_t to[NOISE_SIGNED_BYTES])
 {
-	assert(signature_prefix.len + NOISE_KEY_BYTES == SIGNED_BYTES);
+	assert(signature_prefix.len + NOISE_KEY_BYTES == NOISE_SIGNED_BYTES);
 	memcpy(to, signature_prefix.at, signature_prefix.len);
 	memcpy(to + signature_prefix.len, static_public, NOISE_KEY_BYTES);
-	return bytes_of(to, SIGNED_BYTES);
+	return bytes_of(to, NOISE_SIGNED_BYTES);
 }
 
 /* The payload is the same for every peer, so it is made once. Its parts have fixed sizes that fit
  * NOISE_PAYLOAD_MAX; an append that fails is our own mistake. */
-static void write_payload(struct noise_static *s, const struct key_pair *identity)
+static void write_payload(struct noise_static *s, const struct key_public *key, const uint8_t *sig)
 {
 	struct buf out = BUF_WITH_MAX(NOISE_PAYLOAD_MAX);
-	uint8_t key_pb[KEY_PUBLIC_PB_BYTES], sig[KEY_SIGNATURE_BYTES], text[SIGNED_BYTES];
-	struct key_public key;
+	uint8_t key_pb[KEY_PUBLIC_PB_BYTES];
 	int err;
 
-	key_public_of(identity, &key);
-	key_public_pb(&key, key_pb);
-	key_sign(identity, signed_text(s->public, text), sig);
+	key_public_pb(key, key_pb);
 	err = pb_put_bytes(&out, FIELD_KEY, bytes_of(key_pb, sizeof(key_pb)));
 	if (!err)
-		err = pb_put_bytes(&out, FIELD_SIGNATURE, bytes_of(sig, sizeof(sig)));
+		err = pb_put_bytes(&out, FIELD_SIGNATURE, bytes_of(sig, KEY_SIGNATURE_BYTES));
 	assert(!err);
 	(void)err; /* with assertions compiled out */
 	memcpy(s->payload, out.data, out.len);
@@ -64,13 +59,28 @@ static void write_extensions(struct noise_static *s)
 	s->payload_len = (uint8_t)out.len;
 }
 
-void noise_static_init(struct noise_static *s, const struct key_pair *identity, struct rng *rng)
+struct bytes noise_static_prepare(struct noise_static *s, struct rng *rng, uint8_t text[NOISE_SIGNED_BYTES])
 {
 	memset(s, 0, sizeof(*s));
 	rng_fill(rng, s->secret, sizeof(s->secret));
 	(void)crypto_scalarmult_base(s->public, s->secret); /* fails for no scalar */
-	write_payload(s, identity);
+	return signed_text(s->public, text);
+}
+
+void noise_static_finish(struct noise_static *s, const struct key_public *key, const uint8_t sig[KEY_SIGNATURE_BYTES])
+{
+	write_payload(s, key, sig);
 	write_extensions(s);
+}
+
+void noise_static_init(struct noise_static *s, const struct key_pair *identity, struct rng *rng)
+{
+	uint8_t sig[KEY_SIGNATURE_BYTES], text[NOISE_SIGNED_BYTES];
+	struct key_public key;
+
+	key_public_of(identity, &key);
+	key_sign(identity, noise_static_prepare(s, rng, text), sig);
+	noise_static_finish(s, &key, sig);
 }
 
 void noise_static_deinit(struct noise_static *s)
@@ -158,7 +168,7 @@ int noise_payload_verify(struct bytes payload, const uint8_t peer_static[32],
 {
 	struct claims c = {0};
 	struct noise_proof proof = {0};
-	uint8_t text[SIGNED_BYTES];
+	uint8_t text[NOISE_SIGNED_BYTES];
 	const char *why = "noise_handshake";
 	int err;
 

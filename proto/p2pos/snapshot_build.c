@@ -49,6 +49,7 @@ int snapshot_prepare(struct snapshot *ret, const char *cluster_id, wall_t issued
 	}
 	if (!err) {
 		fill_members(&s, members);
+		snapshot_hash(&s);
 		*ret = s;
 	}
 	if (ret_reason)
@@ -69,7 +70,6 @@ int snapshot_seal(struct snapshot *s, const uint8_t sig[KEY_SIGNATURE_BYTES])
 	buf_deinit(&text);
 	if (err)
 		return err;
-	snapshot_hash(s);
 	/* One byte less than a message may have, for its newline. */
 	s->raw = BUF_WITH_MAX(SNAPSHOT_BYTES_MAX - 1);
 	return snapshot_print(&s->raw, s);

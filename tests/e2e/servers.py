@@ -127,6 +127,7 @@ class ShellServer(sites.Server):
             if self.pid == 0:
                 os.environ.update(PATH="/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", HOME="/root", TERM="dumb", PS1=PROMPT)
                 os.environ.pop("P2POS_SOCKET", None)
+                os.environ["SSH_AUTH_SOCK"] = "/root/agent.sock"
                 os.execvp(argv[0], argv)
             ioctl(self.shell, termios.TIOCSWINSZ, struct.pack("HHHH", 50, 160, 0, 0))
             self.read("its shell")

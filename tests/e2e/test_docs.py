@@ -234,6 +234,12 @@ def keys_are_on_a_laptop(site: Site) -> None:
     site["web5"].do(f"cp {site['web1'].path('/root/p2pos-demo')}/* /root && chown -R 65534 /root")
 
 
+def an_agent_has_a_key(site: Site) -> None:
+    keys_are_on_a_laptop(site)
+    site["web5"].do("cd /root && ssh-keygen -q -t ed25519 -N '' -f bob_key && "
+                    f"{AS_USER} ssh-agent -a $SSH_AUTH_SOCK >/dev/null && ssh-add bob_key")
+
+
 def in_a_checkout(site: Site) -> None:
     site["web1"].do("ln -s /usr/local/bin build")
 
@@ -303,6 +309,7 @@ STAGES: dict[tuple[str, str], Callable[[Site], None]] = {
     ("SECURITY.md", "A stolen admin key"): a_stolen_key_signed,
     ("admin-keys.md", "Keep the keys on your own machine"): keys_are_on_a_laptop,
     ("admin-keys.md", "Add an admin"): keys_are_on_a_laptop,
+    ("admin-keys.md", "Sign with ssh-agent"): an_agent_has_a_key,
     ("admin-keys.md", "Renew an admin proof"): keys_are_on_a_laptop,
     ("admin-keys.md", "Rotate an admin key"): keys_are_on_a_laptop,
     ("backup.md", "Recover from permanent loss of quorum"): two_were_killed,

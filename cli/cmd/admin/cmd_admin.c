@@ -52,23 +52,12 @@ static int read_system_key(struct cli *c, struct key_pair *ret)
 	return secret_read_key(c, "the system key", where, ret);
 }
 
-static int write_admin(struct cli *c, const char *dir, const struct key_pair *key,
-	const struct admin_proof *proof)
-{
-	json_t *r = json_pack("{s:b,s:o}", "changed", 1, "proof", proof_json(proof));
-	int code = admin_write_files(c, dir, key, proof, r);
-
-	if (!code)
-		return out_result(c, r, CLI_OK, print_proof);
-	json_decref(r);
-	return code;
-}
-
 int cmd_admin_new(struct cli *c)
 {
 	const char *cluster = cli_value(c, "cluster"), *out = cli_value(c, "out");
-	struct key_pair system, admin;
+	struct key_pair system;
 	struct admin_proof proof;
+	json_t *r;
 	int code;
 
 	if (!cluster || !out)
@@ -76,13 +65,15 @@ int cmd_admin_new(struct cli *c)
 	code = read_system_key(c, &system);
 	if (code)
 		return code;
-	key_generate(c->rng, &admin);
-	code = admin_make_proof(c, &system, &admin, cluster, cli_value(c, "valid"), &proof);
-	if (!code)
-		code = write_admin(c, out, &admin, &proof);
+	r = json_pack("{s:b,s:n}", "changed", 1, "proof");
+	code = admin_create(c, &system, cluster, out, NULL, &proof, r);
 	key_pair_deinit(&system);
-	key_pair_deinit(&admin);
-	return code;
+	if (code) {
+		json_decref(r);
+		return code;
+	}
+	json_object_set_new(r, "proof", proof_json(&proof));
+	return out_result(c, r, CLI_OK, print_proof);
 }
 
 /* ---- proof ---- */
@@ -218,6 +209,8 @@ static int fill_bundle(struct cli *c, struct admin_bundle *b)
 
 	if (code)
 		return code;
+	if (a.place != ADMIN_KEY_IN_FILE)
+		return out_fail(c, CLI_DATAERR, NULL, "a bundle contains the private key, which ssh-agent does not reveal");
 	b->admin = a.key;
 	b->proof = a.proof;
 	text_copy(b->cluster_id, sizeof(b->cluster_id), bytes_str(a.proof.cluster_id));

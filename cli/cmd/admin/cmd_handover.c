@@ -97,7 +97,7 @@ int cmd_admin_rotate(struct cli *c)
 	const char *dir = cli_value(c, "out"), *system_at = cli_value(c, "system-key");
 	struct buf text = BUF_WITH_MAX(ADMIN_PROOF_BYTES_MAX + 64);
 	struct admin_proof old, fresh;
-	struct key_pair system, key;
+	struct key_pair system;
 	char id[PEER_ID_TEXT_SIZE], to[RFC3339_SIZE], flaw[JSON_FLAW_SIZE];
 	json_t *r;
 	int code;
@@ -114,16 +114,12 @@ int cmd_admin_rotate(struct cli *c)
 		code = secret_read_key(c, "the system key", system_at, &system);
 	if (code)
 		return code;
-	key_generate(c->rng, &key);
-	code = admin_make_proof(c, &system, &key, old.cluster_id, cli_value(c, "valid"), &fresh);
 	r = json_pack("{s:b,s:s,s:s}", "changed", 1, "old_peer_id", peer_id_text(&old.peer, id), "old_valid_to",
 		rfc3339_text(old.valid_to, to));
-	if (!code) {
+	code = admin_create(c, &system, old.cluster_id, dir, &old.peer, &fresh, r);
+	if (!code)
 		add_proof(r, &fresh);
-		code = admin_write_files(c, dir, &key, &fresh, r);
-	}
 	key_pair_deinit(&system);
-	key_pair_deinit(&key);
 	if (code) {
 		json_decref(r);
 		return code;

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "cli/cmd.h"
+#include "cli/local/public_key.h"
 #include "cli/local/secret.h"
 #include "cli/ui/out.h"
 #include "proto/base/err.h"
@@ -71,6 +72,8 @@ int cmd_key_show_id(struct cli *c)
 	if (!code && (key_private_parse_text(buf_bytes(&text), &k) == 0 || convert_parse_pem(buf_bytes(&text), &k) == 0)) {
 		key_public_of(&k, &pub);
 		key_pair_deinit(&k);
+	} else if (!code && public_key_is_openssh(buf_bytes(&text))) {
+		code = public_key_parse(c, c->argv[0], buf_bytes(&text), &pub);
 	} else if (!code && key_public_parse_text(buf_bytes(&text), &pub) != 0) {
 		code = out_fail(c, CLI_DATAERR, "a key file contains one line of base64",
 			"%s is not an Ed25519 key", c->argv[0]);

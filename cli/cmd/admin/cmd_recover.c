@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "cli/admin/history.h"
+#include "cli/admin/signer.h"
 #include "cli/cmd.h"
 #include "cli/cmd/admin/change.h"
 #include "cli/cmd/admin/sign.h"
@@ -120,6 +121,7 @@ static int ensure_valid_proof(struct cli *c, struct recover_command *y)
 
 static int sign_snapshot(struct cli *c, struct recover_command *y)
 {
+	const struct chain link = chain_after(y->current.hash, &y->current.chain);
 	struct recovery r = y->recovery;
 	struct snapshot_stamp *history;
 	enum snapshot_reason why;
@@ -128,9 +130,11 @@ static int sign_snapshot(struct cli *c, struct recover_command *y)
 	if (code)
 		return code;
 	r.history = history;
-	why = recovery_sign(&r, &y->system, &y->admin.proof, &y->admin.key, &y->fresh);
+	why = recovery_prepare(&r, &y->system, &y->admin.proof, &y->admin.id, &y->fresh);
 	free(history);
-	return why == SNAPSHOT_OK ? 0 : out_fail(c, CLI_DATAERR, NULL, "cannot sign: %s", snapshot_reason_text(why));
+	if (why != SNAPSHOT_OK)
+		return out_fail(c, CLI_DATAERR, NULL, "cannot sign: %s", snapshot_reason_text(why));
+	return signer_sign_snapshot(c, &y->admin, &link, &y->fresh);
 }
 
 static int confirm_recovery(struct cli *c, const struct recover_command *y)

@@ -70,30 +70,15 @@ static int choose_time(struct cli *c, const struct draft *d, wall_t *ret)
 	return 0;
 }
 
-static int refuse_draft(struct cli *c, enum snapshot_reason why)
+static int sign_draft(struct cli *c, const struct draft *d, const struct admin *a, wall_t at, struct snapshot *ret)
 {
-	return out_fail_error(c, RPC_ERR_SNAPSHOT_REJECTED, NULL,
-		json_pack("{s:s}", "detail", snapshot_reason_name(why)), "cannot sign: %s", snapshot_reason_text(why));
-}
-
-/* The key is elsewhere: the signer gets the text, and what it gives must be the proof's admin's. */
-static int sign_elsewhere(struct cli *c, const struct draft *d, const struct admin_proof *proof, wall_t at,
-	struct snapshot *ret)
-{
-	uint8_t sig[KEY_SIGNATURE_BYTES];
-	struct buf text = BUF_INIT;
+	const struct chain link = chain_after(d->has_base ? d->base.hash : NULL, &d->snapshot.chain);
 	enum snapshot_reason why;
 	int code;
 
-	if (snapshot_prepare(ret, d->cluster_id, at, &d->members, proof, &proof->peer, &why))
-		return refuse_draft(c, why);
-	(void)snapshot_signed_text(&text, ret); /* no limit of its own */
-	code = signer_run(c, cli_value(c, "signer"), buf_bytes(&text), sig);
-	if (!code && snapshot_seal(ret, sig))
-		code = out_fail(c, CLI_DATAERR,
-			"the signer must sign the exact input, with the key of the admin named in the proof",
-			"the signature does not match the admin's key");
-	buf_deinit(&text);
+	if (snapshot_prepare(ret, d->cluster_id, at, &d->members, &a->proof, &a->id, &why))
+		return signer_refuse_snapshot(c, why);
+	code = signer_sign_snapshot(c, a, &link, ret);
 	if (code)
 		snapshot_deinit(ret);
 	return code;
@@ -115,9 +100,7 @@ int draft_read_admin(struct cli *c, const struct draft *d, struct admin *a)
 
 int draft_sign_as(struct cli *c, const struct draft *d, struct admin *a, struct snapshot *ret)
 {
-	bool elsewhere = cli_given(c, "signer");
 	int code = draft_read_admin(c, d, a);
-	enum snapshot_reason why;
 	wall_t at;
 
 	if (code)
@@ -136,13 +119,8 @@ int draft_sign_as(struct cli *c, const struct draft *d, struct admin *a, struct 
 		code = out_fail_error(c, RPC_ERR_SNAPSHOT_REJECTED, RPC_HINT_REVOKED,
 			json_pack("{s:s}", "detail", snapshot_reason_name(SNAPSHOT_ISSUER_REVOKED)),
 			"this admin has been revoked: all nodes would reject the snapshot");
-	if (!code && elsewhere)
-		code = sign_elsewhere(c, d, &a->proof, at, ret);
-	else if (!code && snapshot_build(ret, d->cluster_id, at, &d->members, &a->proof, &a->key, &why))
-		code = refuse_draft(c, why);
-	/* A signer elsewhere is asked for the list alone: programs that keep what they sign count on it. */
-	else if (!code)
-		snapshot_link(ret, chain_after(d->has_base ? d->base.hash : NULL, &d->snapshot.chain), &a->key);
+	if (!code)
+		code = sign_draft(c, d, a, at, ret);
 	if (!code && d->has_snapshot && d->snapshot.reset.number)
 		(void)snapshot_put_reset(ret, &d->snapshot.reset); /* without room for it a node adds it */
 	return code;

@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "cli/admin/fetch.h"
+#include "cli/admin/signer.h"
 #include "cli/cmd.h"
 #include "cli/local/place.h"
 #include "cli/local/secret.h"
@@ -294,11 +295,13 @@ static int sign_snapshot(struct migration *m)
 	(void)member_list_add(&members, &self);
 	for (size_t i = 0; i < m->member_count; i++)
 		(void)member_list_add(&members, &m->members[i].peer); /* this node is a duplicate */
-	if (snapshot_build(&m->snapshot, m->cfg->cluster_id, cli_now(), &members, &admin.proof, &admin.key, &why) ==
+	if (snapshot_prepare(&m->snapshot, m->cfg->cluster_id, cli_now(), &members, &admin.proof, &admin.id, &why) ==
 		0) {
 		m->has_snapshot = true;
 		m->snapshot_from = "admin";
-		(void)snapshot_check(&m->snapshot, &rules, &why);
+		code = signer_sign_snapshot(m->c, &admin, NULL, &m->snapshot);
+		if (!code)
+			(void)snapshot_check(&m->snapshot, &rules, &why);
 	}
 	if (why != SNAPSHOT_OK)
 		code = out_fail_reason(m->c, CLI_DATAERR, 1103, "admin_proof_invalid",

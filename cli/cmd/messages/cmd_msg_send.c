@@ -4,6 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "cli/admin/signer.h"
 #include "cli/cmd.h"
 #include "cli/cmd/messages/msg.h"
 #include "cli/local/secret.h"
@@ -177,8 +178,9 @@ static int sign_all(struct cli *c, const json_t *who, struct message *m, const s
 	char type[MESSAGE_TYPE_MAX + 1];
 	const json_t *peer;
 	struct buf raw = BUF_INIT, text = BUF_INIT;
+	struct signature sig;
 	size_t i;
-	int err = peer_id_parse(bytes_str(out_text(who, "from")), &m->from);
+	int code = 0, err = peer_id_parse(bytes_str(out_text(who, "from")), &m->from);
 
 	m->has_group = message_id_parse(bytes_str(out_text(who, "group")), &m->group) == 0;
 	json_array_foreach(json_object_get(who, "peers"), i, peer) {
@@ -191,10 +193,15 @@ static int sign_all(struct cli *c, const json_t *who, struct message *m, const s
 			err = peer_id_parse(bytes_str(out_text(peer, "peer_id")), &m->to);
 		if (!err)
 			err = message_encode(&raw, m);
-		if (!err)
-			err = message_sign(&raw, &a->key, &a->proof);
 		if (err)
 			break;
+		message_signed_text(&text, buf_bytes(&raw));
+		code = signer_sign(c, a, buf_bytes(&text), &sig);
+		if (!code)
+			err = message_attach_signature(&raw, &sig, &a->proof);
+		if (code || err)
+			break;
+		buf_reset(&text);
 		(void)text_base64(&text, buf_bytes(&raw)); /* the buffer is unlimited, so this cannot fail */
 		json_array_append_new(list, json_string(buf_cstr(&text)));
 	}
@@ -206,7 +213,7 @@ static int sign_all(struct cli *c, const json_t *who, struct message *m, const s
 	return err ? out_fail(c, CLI_USAGE,
 		"a topic has 1 to 64 characters from a-z 0-9 . _ -; a media type looks like text/plain",
 			     "cannot create the message: %s", err_text(err))
-		   : 0;
+		   : code;
 }
 
 static int send_signed(struct cli *c, const json_t *params, const struct admin *a, json_t **ret)

@@ -21,8 +21,17 @@ static struct snapshot_stamp make_stamp(const char *issued_at, uint8_t id)
 static enum snapshot_reason sign(const struct recovery *r, struct snapshot *ret)
 {
 	struct key_pair system = person(GOLDEN_SYSTEM_SEED), admin = person(GOLDEN_ADMIN_SEED);
+	enum snapshot_reason why = recovery_prepare(r, &system, &r->current->proof, &r->current->issuer, ret);
+	struct buf text = BUF_INIT;
+	struct signature sig;
 
-	return recovery_sign(r, &system, &r->current->proof, &admin, ret);
+	if (why != SNAPSHOT_OK)
+		return why;
+	assert_ok(snapshot_signed_text(&text, ret));
+	signature_make(&admin, buf_bytes(&text), &sig);
+	buf_deinit(&text);
+	assert_ok(snapshot_seal(ret, sig.at));
+	return why;
 }
 
 static void only_a_snapshot_from_the_future_needs_a_recovery(void **state)
