@@ -86,7 +86,7 @@ static void check_secrets(const struct config *cfg, struct config_report *r)
 			"is missing: wss.cert and wss.key must be set together");
 	if (cfg->insecure_accept_any_issuer)
 		config_warning(r, "/insecure_accept_any_issuer",
-			cfg->has_system_key
+			cfg->system_keys.count
 				? "has no effect: system_pubkey is set"
 				: "is enabled: anyone can change the membership of this cluster");
 	if (is_exposed(&cfg->metrics.listen) && !cfg->metrics.expose)

@@ -19,6 +19,7 @@
 #include "proto/multi/subnet.h"
 #include "proto/p2pos/metadata.h"
 #include "proto/proxy/settings.h"
+#include "proto/trust/system_keys.h"
 
 #define CONFIG_BYTES_MAX       (256 * 1024) /* a larger file is refused */
 #define CONFIG_VALUES_MAX      8192         /* JSON values in it; more are refused */
@@ -84,8 +85,7 @@ struct config_endpoint {
 
 struct config {
 	char cluster_id[CONFIG_CLUSTER_ID_MAX + 1];
-	bool has_system_key; /* false: `system_pubkey` is empty */
-	struct key_public system_key;
+	struct system_keys system_keys;
 	uint16_t bootstrap_count;
 	struct config_bootstrap bootstrap[CONFIG_BOOTSTRAP_MAX];
 	uint16_t listen_count; /* duplicates merged, order kept; port 0 = the kernel chooses */

@@ -2,38 +2,37 @@
 /* credentials.c: keys and the admin proof as values of the configuration. */
 #include "config/keys.h"
 
+#include "proto/base/err.h"
 #include "proto/base/text.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
-/* ---- keys; `at` is the flag in front of the public one ---- */
-
-static struct config *config_of_system_key(void *at)
-{
-	return (struct config *)(void *)((char *)at - offsetof(struct config, has_system_key));
-}
+/* ---- keys ---- */
 
 static bool set_public_key(const struct config_key *k, const json_t *v, void *at,
 	struct config_report *r)
 {
-	struct config *cfg = config_of_system_key(at);
+	int err;
 
 	if (!json_is_string(v))
 		return key_wrong_type(k, -1, "a string", r);
-	cfg->has_system_key = key_text(v).len > 0;
-	if (cfg->has_system_key && key_public_parse_text(key_text(v), &cfg->system_key) != 0)
+	err = system_keys_parse(key_text(v), at);
+	if (err == P2P_ERR_FULL) {
+		config_error(r, "/system_pubkey", "has more than %d keys", SYSTEM_KEYS_MAX);
+		return false;
+	}
+	if (err)
 		return key_fault(k, r, "is not a base64-encoded Ed25519 public key", key_text(v));
 	return true;
 }
 
 static json_t *get_public_key(const struct config_key *k, const void *at)
 {
-	const struct config *cfg = config_of_system_key((void *)(uintptr_t)at);
-	char text[KEY_TEXT_SIZE];
+	char text[SYSTEM_KEYS_TEXT_SIZE];
 
 	(void)k;
-	return key_new_text(cfg->has_system_key ? key_public_text(&cfg->system_key, text) : "");
+	return key_new_text(system_keys_text(at, text));
 }
 
 static json_t *schema_key(const struct config_key *k)

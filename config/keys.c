@@ -15,8 +15,9 @@
 const struct config_key config_keys[] = {
 	{"cluster_id", &kind_cluster_id, FIELD(cluster_id), 0, 0, NULL, "\"default\"", 0,
 		"Cluster name, 1 to 64 characters from A-Z a-z 0-9 . _ -; included in every signature"},
-	{"system_pubkey", &kind_public_key, LIST(has_system_key), 0, 0, NULL, "\"\"", 0,
-		"Public system key (base64) that verifies admin proofs; without it, every snapshot is rejected"},
+	{"system_pubkey", &kind_public_key, FIELD(system_keys), 0, 0, NULL, "\"\"", KEY_LIVE,
+		"Public system key (base64) that verifies admin proofs; without it, every snapshot is rejected. While it "
+		"is being replaced, the new key follows after a comma"},
 	{"init_connections", &kind_bootstrap, LIST(bootstrap_count), 0, CONFIG_BOOTSTRAP_MAX, NULL,
 		"[]", KEY_LIVE,
 		"Bootstrap addresses of other nodes: {\"type\":\"dns\"|\"multiaddr\",\"address\":…}; listing a node "

@@ -198,6 +198,14 @@ int config_set(struct bytes text, const char *path, struct bytes value, struct b
 	return err;
 }
 
+/* A running node can replace its system key, but cannot enter or leave a cluster. */
+static bool is_live(const struct config_key *k, const struct config *a, const struct config *b)
+{
+	if (k->kind == &kind_public_key)
+		return a->system_keys.count > 0 && b->system_keys.count > 0;
+	return k->flags & KEY_LIVE;
+}
+
 size_t config_diff(const struct config *a, const struct config *b,
 	struct config_change ret[CONFIG_CHANGES_MAX])
 {
@@ -209,7 +217,7 @@ size_t config_diff(const struct config *a, const struct config *b,
 		json_t *is = k->kind->get(k, key_field_const(k, b));
 
 		if (!json_equal(was, is))
-			ret[n++] = (struct config_change){k->path, !(k->flags & KEY_LIVE)};
+			ret[n++] = (struct config_change){k->path, !is_live(k, a, b)};
 		json_decref(was);
 		json_decref(is);
 	}
@@ -224,7 +232,7 @@ void config_keep_running(struct config *fresh, const struct config *running)
 		const struct config_key *k = &config_keys[i];
 		json_t *was;
 
-		if (k->flags & KEY_LIVE)
+		if (is_live(k, fresh, running))
 			continue;
 		was = k->kind->get(k, key_field_const(k, running));
 		(void)k->kind->set(k, was, key_field(k, fresh), &ignored);

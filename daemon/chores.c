@@ -15,6 +15,7 @@
 #include "daemon/sys/metrics.h"
 #include "daemon/sys/metrics_named.h"
 #include "daemon/sys/notify.h"
+#include "proto/cluster/trust.h"
 #include "proto/diagnose/timeline_merge.h"
 
 #define MINUTE_MS             60000
@@ -137,7 +138,7 @@ static void review_proof(struct node *n)
 	struct admin_proof p;
 	enum admin_proof_reason why = ADMIN_PROOF_MISSING;
 	const struct admin_proof_rules rules = {.cluster_id = n->config->cluster_id, .peer = &n->key.id,
-		.system = n->config->has_system_key ? &n->config->system_key : NULL,
+		.system = core_system_key(n->core),
 		.at = loop_wall(n->loop), .slack_sec = ADMIN_PROOF_SLACK_SEC};
 
 	if (!n->config->admin_proof[0])

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* metadata.c: publishes this node's metadata to the members: name, tags, version, the drain and leave flags, and
- * whether its disk is slow. */
+/* metadata.c: publishes this node's metadata to the members: name, tags, version, the drain and leave flags, its
+ * system keys, and whether its disk is slow. */
 #include <string.h>
 #include <unistd.h>
 
@@ -74,6 +74,7 @@ void node_publish_metadata(struct node *n)
 
 	store_figures(n->store, &disk);
 	meta.slow_sync_ms = disk.slow_sync_ms;
+	meta.system_keys = system_keys_encode(&n->config->system_keys);
 	if (*n->config->node.name)
 		(void)text_copy(name, sizeof(name), bytes_str(n->config->node.name)); /* both have the same size */
 	else

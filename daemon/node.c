@@ -376,7 +376,7 @@ int node_run(const struct node_paths *paths, struct config *cfg)
 	last_words_open(n->paths.data_dir);
 	log_info("NODE", "start", kv_text("version", P2POS_VERSION), kv_text("config", paths->config),
 		kv_text("data_dir", paths->data_dir));
-	if (!cfg->has_system_key)
+	if (!cfg->system_keys.count)
 		log_warn("MEMBERSHIP", cfg->insecure_accept_any_issuer ? "insecure_accept_any_issuer"
 								       : "no_system_pubkey",
 			kv_text("text", cfg->insecure_accept_any_issuer

@@ -196,7 +196,7 @@ void node_core_opts(const struct node *n, struct core_opts *ret)
 	const struct config *c = n->config;
 
 	*ret = (struct core_opts){.identity = n->key.pair, .cluster_id = c->cluster_id,
-		.system = c->has_system_key ? &c->system_key : NULL,
+		.system = c->system_keys,
 		.insecure_accept_any_issuer = c->insecure_accept_any_issuer,
 		.heartbeat_interval_ms = c->heartbeat.interval_ms, .heartbeat_timeout_ms = c->heartbeat.timeout_ms,
 		.dead_after_ms = c->net.dead_after_ms, .mesh_full_limit = c->mesh.full_limit,

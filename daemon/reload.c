@@ -12,6 +12,7 @@
 #include "daemon/sys/notify.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
+#include "proto/cluster/trust.h"
 
 static void log_faults(const struct config_report *report)
 {
@@ -86,6 +87,24 @@ static int apply_with_credentials(struct node *n, struct config *fresh, struct c
 	return err;
 }
 
+static int check_system_keys(const struct node *n, const struct config *fresh, struct config_report *report)
+{
+	static const char *const problems[] = {
+		[TRUST_KEY_IS_CURRENT] = "must keep the current key until the membership is signed with a new one",
+		[TRUST_KEY_WAS_REPLACED] = "cannot have a key that has been replaced as its new key",
+		[TRUST_REVOCATIONS_ARE_OLD] = "must keep the old key until all revocations are signed with the new one",
+	};
+	enum trust_verdict verdict;
+
+	if (fresh->system_keys.count == 0) /* it takes effect only with a restart */
+		return 0;
+	verdict = core_check_system_keys(n->core, &fresh->system_keys);
+	if (verdict == TRUST_ALLOWED)
+		return 0;
+	config_error(report, "/system_pubkey", "%s", problems[verdict]);
+	return P2P_ERR_CONFIG;
+}
+
 int node_reload(struct node *n, struct config_report *report, struct config_change *ret_changes,
 	size_t *ret_count)
 {
@@ -100,6 +119,8 @@ int node_reload(struct node *n, struct config_report *report, struct config_chan
 		config_error(report, "/cluster_id", "changing cluster_id requires a restart");
 		err = P2P_ERR_CONFIG;
 	}
+	if (!err)
+		err = check_system_keys(n, fresh, report);
 	if (!err) {
 		*ret_count = config_diff(n->config, fresh, ret_changes);
 		err = n->is_stopping ? P2P_ERR_BUSY : apply_with_credentials(n, fresh, report);

@@ -424,6 +424,13 @@ static struct core_round face_catch_up(void *arg)
 	return drive_catch_up(n->drive);
 }
 
+static int face_add_revocations(void *arg, const struct reset *resets, size_t count)
+{
+	const struct node *n = arg;
+
+	return drive_add_revocations(n->drive, resets, count);
+}
+
 static int face_accept_name(void *arg, const char *name, const struct peer_id *peer)
 {
 	struct node *n = arg;
@@ -608,6 +615,7 @@ void wiring_face(struct node *n)
 		.autotls_renew = face_autotls_renew, .autotls_probe = face_autotls_probe,
 		.reload = face_reload, .publish = face_publish, .sync = face_sync, .catch_up = face_catch_up,
 		.status_local = face_status_local, .status_cluster = face_status_cluster, .history = face_history,
+		.add_revocations = face_add_revocations,
 		.accept_name = face_accept_name, .seed_at = face_seed_at, .seed_off_at = face_seed_off_at,
 		.seed_change = face_seed_change, .lookup = face_lookup, .bootstrap = face_bootstrap,
 		.set_claims = face_set_claims, .timer_at = face_timer_at, .measure = face_measure};

@@ -7,6 +7,7 @@
 #include "daemon/node_private.h"
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
+#include "proto/cluster/trust.h"
 
 #define BOOTSTRAP_NOTE "bootstrap" /* the key of the extra entries in the database */
 
@@ -26,10 +27,10 @@ static bool get_cluster(void *arg, struct cluster_note *ret)
 {
 	const struct node *n = arg;
 
-	if (!n->config->has_system_key || !core_is_member(n->core, &n->key.id))
+	if (!n->config->system_keys.count || !core_is_member(n->core, &n->key.id))
 		return false;
 	(void)text_copy(ret->cluster_id, sizeof(ret->cluster_id), bytes_str(n->config->cluster_id)); /* it fits */
-	ret->system = n->config->system_key;
+	ret->system = *core_system_key(n->core);
 	return true;
 }
 

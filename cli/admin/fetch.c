@@ -141,7 +141,7 @@ static void add_member(struct fetch *s, const struct fetch_source *m)
 /* Returns true if the node at `addr` provides a snapshot that this node's daemon will accept. */
 static bool request_snapshot(struct fetch *s, const struct maddr *addr, struct snapshot *ret)
 {
-	struct snapshot_rules rules = {.cluster_id = s->cfg->cluster_id, .system = &s->cfg->system_key,
+	struct snapshot_rules rules = {.cluster_id = s->cfg->cluster_id, .system = &s->cfg->system_keys.at[0],
 		.source = SNAPSHOT_PULLED, .now = cli_now()};
 	struct buf answer = BUF_WITH_MAX(SNAPSHOT_BYTES_MAX + 4096);
 	char text[MADDR_TEXT_MAX + 1];

@@ -106,6 +106,9 @@ void drive_release(struct drive *d, uint64_t conn);
 /* The core's options after a reload. */
 void drive_configure(struct drive *d, const struct core_opts *opts);
 
+/* core_add_revocations(). */
+int drive_add_revocations(struct drive *d, const struct reset *resets, size_t count);
+
 /* core_set_metadata() and core_accept_name(). */
 void drive_describe(struct drive *d, const struct metadata *what);
 int drive_accept_name(struct drive *d, const char *name, const struct peer_id *peer);

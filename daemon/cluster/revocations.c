@@ -2,6 +2,7 @@
 /* revocations.c: client and server of /p2pos/revocations/1.0.0 (p2pos.md 3.7). */
 #include "daemon/cluster/drive_private.h"
 #include "daemon/sys/log.h"
+#include "proto/cluster/trust.h"
 #include "proto/p2pos/protocols.h"
 #include "proto/trust/revocation_sync.h"
 
@@ -42,4 +43,12 @@ void revocations_send_request(struct drive *d, uint64_t conn, struct bytes json)
 	static const struct json_limits limits = REVOCATION_RESPONSE_LIMITS;
 
 	question_send(d, conn, PROTOCOL_REVOCATIONS, json, &limits, PULL_MS, on_response);
+}
+
+int drive_add_revocations(struct drive *d, const struct reset *resets, size_t count)
+{
+	int err = core_add_revocations(d->o.core, resets, count, drive_wall(d), drive_now(d));
+
+	drive_wake(d);
+	return err;
 }

@@ -178,6 +178,8 @@ struct control_node {
 	/* drive_set_claims(). */
 	bool (*set_claims)(void *arg, const char *hook, const json_t *claims);
 
+	/* core_add_revocations(). */
+	int (*add_revocations)(void *arg, const struct reset *resets, size_t count);
 	/* core_accept_name(). */
 	int (*accept_name)(void *arg, const char *name, const struct peer_id *peer);
 

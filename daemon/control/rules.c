@@ -3,11 +3,13 @@
 
 #include <string.h>
 
-static struct snapshot_rules local(const struct control_node *n)
+#include "proto/cluster/trust.h"
+
+static struct snapshot_rules local(const struct control_node *n, const struct snapshot *s)
 {
 	return (struct snapshot_rules){
 		.cluster_id = n->config->cluster_id,
-		.system = n->config->has_system_key ? &n->config->system_key : NULL,
+		.system = core_select_system_key(n->core, s),
 		.insecure_accept_any_issuer = n->config->insecure_accept_any_issuer,
 		.source = SNAPSHOT_LOCAL,
 		.now = loop_wall(n->loop),
@@ -40,7 +42,7 @@ const char *rules_detail(enum snapshot_reason reason)
 
 enum snapshot_reason rules_judge(const struct control_node *n, const struct snapshot *s)
 {
-	struct snapshot_rules rules = local(n);
+	struct snapshot_rules rules = local(n, s);
 	enum snapshot_reason reason;
 
 	if (snapshot_check(s, &rules, &reason) == 0 &&

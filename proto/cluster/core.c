@@ -32,7 +32,6 @@ static void take_opts(struct core *c, const struct core_opts *o)
 static void init_membership(struct core *c)
 {
 	const struct accept_opts accept = {.cluster_id = c->cluster_id,
-		.system = c->has_system ? &c->system : NULL,
 		.members = &c->members,
 		.spread = &c->spread,
 		.lost = &c->lost,
@@ -56,11 +55,8 @@ struct core *core_new(const struct core_opts *opts, wall_t wall, mono_t now)
 	c->instance = opts->instance;
 	key_pair_peer_id(opts->identity, &c->self);
 	(void)snprintf(c->cluster_id, sizeof(c->cluster_id), "%s", opts->cluster_id);
-	if (opts->system) {
-		c->has_system = true;
-		c->system = *opts->system;
-	}
 	init_membership(c);
+	accept_set_system_keys(&c->accept, &opts->system);
 	admission_init(&c->admission);
 	take_opts(c, opts);
 	scheduler_init(&c->scheduler, &c->self, c->rng);
@@ -115,6 +111,7 @@ void core_free(struct core *c)
 void core_configure(struct core *c, const struct core_opts *opts, wall_t wall, mono_t now)
 {
 	take_opts(c, opts);
+	trust_configure(c, &opts->system, now);
 	/* Entries of the configuration come anew; those that are gone are not dialled any more. */
 	scheduler_drop_configured_seeds(&c->scheduler);
 	for (struct peer *p = c->peers; p; p = p->hh.next)

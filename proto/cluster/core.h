@@ -30,6 +30,7 @@
 #include "proto/p2pos/metadata.h"
 #include "proto/p2pos/snapshot.h"
 #include "proto/trust/revoked_keys.h"
+#include "proto/trust/system_keys.h"
 
 #define CORE_STRANGERS_MAX  1024  /* non-members with addresses; a disconnected one is evicted first */
 #define CORE_NEWS_MAX                                                                              \
@@ -43,7 +44,7 @@ struct core;
 struct core_opts {
 	const struct key_pair *identity; /* borrowed, outlives the core */
 	const char *cluster_id;          /* valid (cluster_id.h); copied */
-	const struct key_public *system; /* NULL: none configured; copied */
+	struct system_keys system;
 	bool insecure_accept_any_issuer;
 	int64_t heartbeat_interval_ms;     /* 30,000 */
 	int64_t heartbeat_timeout_ms;      /* 90,000 */
@@ -64,7 +65,8 @@ void core_free(struct core *c);
 /* Asserts the invariants that hold between two calls. It visits every peer and connection, so only tests use it. */
 void core_check(const struct core *c);
 
-/* Takes new values after a reload; identity, cluster_id, system and rng must be as they were. */
+/* Takes new values after a reload; identity, cluster_id and rng must be as they were. For the system keys, see
+ * core_check_system_keys(). */
 void core_configure(struct core *c, const struct core_opts *opts, wall_t wall, mono_t now);
 
 /* What the database and the side file remember. Call once, before any other fact. */
@@ -445,6 +447,13 @@ bool core_next(struct core *c, struct core_decision *ret);
 
 /* ---- questions ---------------------------------------------------------------------------- */
 
+/* Why this node cannot accept the newer snapshot of a connected member. Such members do not count towards `healthy`. */
+enum core_outdated {
+	CORE_UP_TO_DATE,
+	CORE_OUTDATED_PROOF, /* its admin proof has expired, and too few members confirm it */
+	CORE_OUTDATED_KEY,   /* the system key has been replaced */
+};
+
 struct core_view {
 	struct peer_id self;
 	enum core_state state;
@@ -462,6 +471,7 @@ struct core_view {
 	struct snapshot_stamp floor;
 	bool insecure;                     /* snapshots of any issuer are taken (P-060) */
 	bool single_source;                /* only one source confirmed the first list */
+	enum core_outdated outdated;
 	enum admin_proof_reason proof_now; /* of the snapshot in force, at this moment */
 	bool self_doubt;                   /* it suspects a local fault, and ignores confirmations (N-09) */
 	const char *self_doubt_why;        /* "stalled", "many_links_silent"; NULL = none */

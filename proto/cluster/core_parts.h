@@ -8,6 +8,7 @@
 #define P2POS_CLUSTER_CORE_PARTS_H
 
 #include "proto/cluster/core_tables.h"
+#include "proto/cluster/trust.h"
 
 /* ---- peers and links (peers.c) ------------------------------------------------------------ */
 
@@ -289,6 +290,14 @@ void snapshots_announce(struct core *c, wall_t wall, mono_t now); /* a new snaps
 void snapshots_offer_to_members(struct core *c);                  /* TIMER_SPREAD */
 void snapshots_start_pulls(struct core *c, mono_t now);           /* TIMER_PULLS */
 void snapshots_sync(struct core *c, bool force, mono_t now);      /* TIMER_SYNC; see spread_sync_with() */
+
+/* ---- trust.c ------------------------------------------------------------------------------ */
+
+void trust_configure(struct core *c, const struct system_keys *keys, mono_t now);
+/* Another system key has become current. Call gate_review() afterwards. */
+void trust_note_new_key(struct core *c);
+/* Counts the online members whose newer snapshot this node cannot accept. */
+size_t trust_count_ahead(const struct core *c, enum core_outdated *ret_why);
 
 /* ---- revocations.c ------------------------------------------------------------------------ */
 

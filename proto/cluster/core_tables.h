@@ -252,6 +252,8 @@ struct node_status {
 	char trigger[CORE_REASON_SIZE];             /* what may have caused the next change */
 	bool reason_is_removal, trigger_is_removal; /* the text describes the removal of this node */
 	bool is_dirty, has_started;
+	size_t ahead; /* see trust_count_ahead() */
+	enum core_outdated outdated;
 	bool proof_expired;    /* of the current snapshot, at the last review */
 	int proof_warned_days; /* the smallest warning given: 30, 7, 1 days before (P-078) */
 };
@@ -273,8 +275,6 @@ struct core {
 	struct peer_id self;
 	uint32_t instance;
 	char cluster_id[CLUSTER_ID_SIZE];
-	bool has_system;
-	struct key_public system;
 	bool insecure;
 	int64_t beat_ms, timeout_ms, dead_ms;
 	unsigned full_limit, degree;

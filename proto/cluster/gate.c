@@ -10,7 +10,7 @@
 
 bool gate_is_standalone(const struct core *c)
 {
-	return !c->configured && !c->has_system && !c->insecure;
+	return !c->configured && !core_system_key(c) && !c->insecure;
 }
 
 /* `p` is NULL for a peer that is not in the table. */

@@ -7,7 +7,7 @@ void core_inspect(const struct core *c, mono_t now, struct core_details *ret)
 {
 	*ret = (struct core_details){
 		.cluster_id = c->cluster_id,
-		.has_system_key = c->has_system,
+		.has_system_key = core_system_key(c) != NULL,
 		.accepts_any_issuer = c->insecure,
 		.has_unconfirmed_snapshot = c->members.late != NULL,
 		.uptime_ms = mono_since_ms(now, c->born),

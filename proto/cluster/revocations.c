@@ -42,7 +42,7 @@ void core_store_revocations_again(struct core *c)
 
 static struct trust_anchor get_anchor(const struct core *c)
 {
-	return (struct trust_anchor){c->cluster_id, c->has_system ? &c->system : NULL};
+	return (struct trust_anchor){c->cluster_id, core_system_key(c)};
 }
 
 void revocations_load(struct core *c, const struct core_note *notes, size_t count)
@@ -59,6 +59,17 @@ void revocations_load(struct core *c, const struct core_note *notes, size_t coun
 	(void)revoked_keys_merge(set, &c->members.held.reset, &anchor);
 	while (revoked_keys_take_new(set, &admin))
 		continue; /* an earlier run has reported them */
+}
+
+int core_add_revocations(struct core *c, const struct reset *resets, size_t count, wall_t wall, mono_t now)
+{
+	const struct trust_anchor anchor = get_anchor(c);
+	int err = 0;
+
+	for (size_t i = 0; i < count && !err; i++)
+		err = revoked_keys_merge(&c->members.revoked, &resets[i], &anchor);
+	core_settle(c, wall, now);
+	return err;
 }
 
 /* ---- the exchange ---- */

@@ -199,6 +199,8 @@ void core_stored(struct core *c, uint64_t token, bool ok, wall_t wall, mono_t no
 		const struct snapshot *old = accept_stored(&c->accept, wall);
 
 		news_from_membership(c);
+		if (snapshot_is_later_generation(&c->members.held, old))
+			trust_note_new_key(c);
 		apply_held(c, old, wall, now);
 		accept_applied(&c->accept, now);
 	} else {

@@ -8,6 +8,8 @@
 #include "proto/base/rfc3339.h"
 #include "proto/cluster/core_parts.h"
 
+#define REASON_OUTDATED "membership_outdated"
+
 enum core_state state_of(const struct state_facts *f)
 {
 	if (!f->has_list || !f->is_member || f->members == 0)
@@ -82,7 +84,7 @@ void state_review_proof(struct core *c, wall_t wall)
 {
 	bool expired_now;
 
-	if (!c->members.has_held || !c->has_system)
+	if (!c->members.has_held || !core_system_key(c))
 		return;
 	expired_now = snapshot_proof_now(&c->members.held, wall) == ADMIN_PROOF_EXPIRED;
 	if (expired_now != c->status.proof_expired) {
@@ -106,7 +108,7 @@ static bool reason_of(struct core *c, enum core_state next, char *to, size_t siz
 
 	switch (next) {
 	case CORE_UNCONFIGURED:
-		if (!c->has_system && !c->insecure)
+		if (!core_system_key(c) && !c->insecure)
 			why = "no_system_pubkey";
 		else if (!c->members.has_held)
 			why = c->members.floor.issued_at.sec ? "list_lost" : "no_snapshot";
@@ -118,7 +120,9 @@ static bool reason_of(struct core *c, enum core_state next, char *to, size_t siz
 			why = "not_a_member";
 		break;
 	case CORE_DEGRADED:
-		if (c->status.state == CORE_DEGRADED)
+		if (c->online >= members_quorum(c->members.held.member_count))
+			why = REASON_OUTDATED;
+		else if (c->status.state == CORE_DEGRADED && strcmp(c->status.reason, REASON_OUTDATED) != 0)
 			why = c->status.reason;
 		else if (c->status.state == CORE_HEALTHY && c->status.trigger[0])
 			why = c->status.trigger;
@@ -170,7 +174,7 @@ static void evaluate(struct core *c, wall_t wall)
 	struct state_facts f = {.has_list = c->members.has_held,
 		.is_member = c->configured,
 		.members = c->members.has_held ? c->members.held.member_count : 0,
-		.online = c->online};
+		.online = c->online - c->status.ahead};
 	enum core_state next = state_of(&f);
 	char reason[sizeof(c->status.reason)];
 	bool is_removal = reason_of(c, next, reason, sizeof(reason));
@@ -190,8 +194,12 @@ static void evaluate(struct core *c, wall_t wall)
 
 void state_update(struct core *c, wall_t wall)
 {
-	if (!c->status.is_dirty)
+	size_t ahead = trust_count_ahead(c, &c->status.outdated);
+
+	assert(ahead <= c->online);
+	if (!c->status.is_dirty && ahead == c->status.ahead)
 		return;
+	c->status.ahead = ahead;
 	c->status.is_dirty = false;
 	evaluate(c, wall);
 	c->status.trigger[0] = '\0';

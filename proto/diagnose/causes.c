@@ -45,6 +45,18 @@ static const struct cause causes[CAUSE_COUNT] = {
 		.where = ON_SELF,
 		.fix = "enable time synchronisation: timedatectl set-ntp true; check the offset: chronyc tracking"},
 
+	[CAUSE_OUTDATED_KEY] = {.word = "system_key_replaced",
+		.text = "other nodes have a newer membership under a system key that this node does not trust",
+		.where = ON_SELF,
+		.fix = "add the key that your admin names: sudo p2posctl admin trust add KEY"},
+	[CAUSE_OUTDATED_PROOF] = {.word = "membership_outdated",
+		.text = "other members have a newer membership, but its admin proof has expired and too few members that "
+			"this node knows confirm it",
+		.where = "on a member that is up to date, ",
+		.fix = "renew the proof: p2posctl admin proof renew @admin.proof --system-key @system.key --out "
+		       "admin.proof; then sign the membership again: p2posctl member rollback 0 --admin-key "
+		       "@admin.key"},
+
 	/* A verified snapshot proves this node's cluster id and system key, so the other side must be wrong. */
 	[CAUSE_WRONG_CLUSTER_ID] = {.word = "wrong_cluster_id",
 		.against = SYMPTOM_CONFIGURED,

@@ -103,6 +103,8 @@ static void look_at_alerts(const struct core_view *v, const struct core_surround
 
 static enum cause_id cause_of_refusal(const struct accept_rejection *r)
 {
+	if (r->has_later_key)
+		return CAUSE_OUTDATED_KEY;
 	switch (r->why) {
 	case SNAPSHOT_CLUSTER_MISMATCH: return CAUSE_WRONG_CLUSTER_ID;
 	case SNAPSHOT_PROOF_SIGNATURE:
@@ -167,6 +169,20 @@ static void look_at_proof(
 			&(struct cause_args){.t = rfc3339_text(v->snapshot->proof.valid_from, at)});
 }
 
+/* On an outdated node, the other findings would advise to sign its old membership again. */
+static void look_at_membership(
+	const struct core_details *d, const struct core_view *v, uint32_t signs, wall_t wall, struct findings *f)
+{
+	switch (v->outdated) {
+	case CORE_OUTDATED_KEY: finding_name(f, CAUSE_OUTDATED_KEY, signs, &(struct cause_args){0}); break;
+	case CORE_OUTDATED_PROOF: finding_name(f, CAUSE_OUTDATED_PROOF, signs, &(struct cause_args){0}); break;
+	case CORE_UP_TO_DATE:
+		look_at_refused(d, v, signs, wall, f);
+		look_at_proof(d, v, signs, f);
+		break;
+	}
+}
+
 static void look_at_removal(const struct core_view *v, uint32_t signs, struct findings *f)
 {
 	char self[PEER_ID_TEXT_SIZE], issuer[PEER_ID_TEXT_SIZE], at[RFC3339_SIZE];
@@ -228,8 +244,7 @@ void findings_make(const struct core *c, const struct core_view *v,
 	look_at_removal(v, signs, f);
 	look_at_alerts(v, a, signs, wall, f);
 	look_at_clock(v, signs, f);
-	look_at_refused(&d, v, signs, wall, f);
-	look_at_proof(&d, v, signs, f);
+	look_at_membership(&d, v, signs, wall, f);
 	findings_check_proxy(c, a, signs, now, f);
 	look_at_mismatch(&d, signs, wall, f);
 	look_at_dns(a, signs, f);

@@ -241,6 +241,8 @@ static json_t *write_tolerance(const struct facts *f, enum code code)
 		return json_null();
 	if (code == NO_QUORUM && lacking > 0)
 		return json_sprintf("%lld more server%s must come online", lacking, lacking == 1 ? "" : "s");
+	if (code == NO_QUORUM)
+		return json_string("its membership is outdated");
 	if (f->tolerates > 0)
 		return json_sprintf("tolerates %lld more failure%s", f->tolerates, f->tolerates == 1 ? "" : "s");
 	if (lacking < 0 && f->count[DOWN])

@@ -48,6 +48,11 @@ void key_pair_deinit(struct key_pair *k)
 	mem_wipe(k, sizeof(*k));
 }
 
+bool key_public_eq(const struct key_public *a, const struct key_public *b)
+{
+	return memcmp(a->at, b->at, sizeof(a->at)) == 0;
+}
+
 void key_public_of(const struct key_pair *k, struct key_public *ret)
 {
 	memcpy(ret->at, k->secret + SEED_BYTES, sizeof(ret->at));

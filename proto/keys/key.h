@@ -34,6 +34,7 @@ void key_generate(struct rng *rng, struct key_pair *ret);
 void key_from_seed(const uint8_t seed[32], struct key_pair *ret);
 void key_pair_deinit(struct key_pair *k);
 
+bool key_public_eq(const struct key_public *a, const struct key_public *b);
 void key_public_of(const struct key_pair *k, struct key_public *ret);
 void key_peer_id(const struct key_public *k, struct peer_id *ret);
 void key_pair_peer_id(const struct key_pair *k, struct peer_id *ret);

@@ -4,7 +4,7 @@
  * The way of a snapshot is in members.h. Here is decided at each fork: is it newer, may it cost a
  * signature check, does it verify, does its proof still live or do enough others confirm it, may
  * its issuer change the list again already. */
-#include "proto/membership/accept.h"
+#include "proto/membership/accept_private.h"
 
 #include "proto/base/err.h"
 #include "proto/base/rfc3339.h"
@@ -14,8 +14,6 @@
 #include "proto/membership/verify_limits.h"
 #include "proto/p2pos/evidence.h"
 #include "proto/p2pos/exchange.h"
-
-#define STORE_FAILED "not stored: the database failed"
 
 void accept_init(struct accept *a, const struct accept_opts *opts)
 {
@@ -37,7 +35,7 @@ static int verify(const struct accept *a, const struct snapshot *s, enum snapsho
 	enum snapshot_reason *ret_reason)
 {
 	struct snapshot_rules rules = {.cluster_id = a->o.cluster_id,
-		.system = a->o.system,
+		.system = members_select_system_key(a->o.members, s),
 		.insecure_accept_any_issuer = a->allows_any_issuer,
 		.source = source,
 		.now = wall};
@@ -46,14 +44,6 @@ static int verify(const struct accept *a, const struct snapshot *s, enum snapsho
 }
 
 /* ---- verdicts ---- */
-
-static void accept_verdict(struct accept *a, uint64_t token, enum snapshot_reason reason, bool unchanged,
-	const char *error)
-{
-	if (token)
-		membership_emit(a->o.events, MEMBERSHIP_VERDICT, NULL)->u.verdict = (struct membership_verdict){
-			.token = token, .applied = !error, .unchanged = unchanged, .reason = reason, .error = error};
-}
 
 static void refuse(struct accept *a, uint64_t token, enum snapshot_reason reason)
 {
@@ -81,135 +71,7 @@ static void reject(struct accept *a, uint64_t token, enum snapshot_source source
 		membership_emit_on(a->o.events, MEMBERSHIP_PULL_REFUSED, from->id)->u.reason = reason;
 }
 
-/* Answers everyone who asked about it, and forgets it. */
-static void answer_all(
-	struct accept *a, struct judged *j, enum snapshot_reason reason, const char *error)
-{
-	for (size_t i = 0; j && i < j->token_count; i++)
-		accept_verdict(a, j->tokens[i], reason, i > 0 && !error, error);
-	judged_free(j);
-}
-
-/* ---- into force ---- */
-
-static void begin_store(struct accept *a, struct judged *j)
-{
-	struct members *m = a->o.members;
-	struct snapshot_stamp stamp = snapshot_stamp(&j->s);
-	struct membership_event *e;
-
-	assert(!m->storing);
-	/* Whatever way it took: nothing gets to the disk that is not above all before it. */
-	assert(members_place(m, &stamp) == MEMBERS_NEWER);
-	m->storing = j;
-	e = membership_emit(a->o.events, MEMBERSHIP_STORE_SNAPSHOT, &j->from);
-	e->u.store.token = ++m->store_token;
-	e->u.store.snapshot = &j->s;
-	e->u.store.source = j->source;
-}
-
-/* Accepted: to the disk now, or as soon as the disk and the issuer's rate allow. */
-static void commit(struct accept *a, struct judged *j, mono_t now)
-{
-	struct members *m = a->o.members;
-
-	if (!m->storing && !m->waiting && members_may_apply(m, &j->s.issuer, now)) {
-		begin_store(a, j);
-		return;
-	}
-	if (m->waiting) {
-		lost_change_check(a->o.lost, &j->s, &m->waiting->s, now);
-		answer_all(a, m->waiting, SNAPSHOT_STALE, snapshot_reason_text(SNAPSHOT_STALE));
-	}
-	m->waiting = j;
-	membership_advance_timer(a->o.events, MEMBERSHIP_TIMER_APPLY, mono_max(now, members_apply_at(m, &j->s.issuer)));
-}
-
-void accept_next(struct accept *a, mono_t now)
-{
-	struct members *m = a->o.members;
-	struct judged *j = m->waiting;
-
-	if (!j || m->storing)
-		return;
-	if (!members_may_apply(m, &j->s.issuer, now)) {
-		membership_set_timer(a->o.events, MEMBERSHIP_TIMER_APPLY, members_apply_at(m, &j->s.issuer));
-		return;
-	}
-	m->waiting = NULL;
-	begin_store(a, j);
-}
-
-/* A list is in force: what was gathered while there was none, or is not above it, has no business any
- * more. */
-static void drop_outdated(struct accept *a)
-{
-	struct members *m = a->o.members;
-	struct snapshot_stamp late = {0};
-
-	assert(m->has_held);
-	answer_all(a, m->join, SNAPSHOT_STALE, snapshot_reason_text(SNAPSHOT_STALE));
-	m->join = NULL;
-	if (m->late)
-		late = snapshot_stamp(&m->late->s);
-	if (!m->late || members_place(m, &late) == MEMBERS_NEWER)
-		return;
-	answer_all(a, m->late, SNAPSHOT_STALE, snapshot_reason_text(SNAPSHOT_STALE));
-	m->late = NULL;
-}
-
-void accept_drop_revoked(struct accept *a)
-{
-	struct members *m = a->o.members;
-	struct judged **slots[] = {&m->join, &m->late, &m->waiting};
-
-	for (size_t i = 0; i < sizeof(slots) / sizeof(slots[0]); i++) {
-		if (!*slots[i] || !members_refuses(m, &(*slots[i])->s))
-			continue;
-		answer_all(a, *slots[i], SNAPSHOT_ISSUER_REVOKED, snapshot_reason_text(SNAPSHOT_ISSUER_REVOKED));
-		*slots[i] = NULL;
-	}
-}
-
-bool accept_is_storing(const struct accept *a, uint64_t token)
-{
-	return a->o.members->storing && token == a->o.members->store_token;
-}
-
-void accept_store_failed(struct accept *a, mono_t now)
-{
-	struct judged *j = a->o.members->storing;
-
-	assert(j);
-	a->o.members->storing = NULL;
-	membership_alert(a->o.events, "storage_failed", NULL,
-		"a new membership snapshot could not be stored and was not applied");
-	answer_all(a, j, SNAPSHOT_OK, STORE_FAILED);
-	accept_next(a, now);
-}
-
-const struct snapshot *accept_stored(struct accept *a, wall_t wall)
-{
-	assert(!a->stored);
-	a->stored = members_commit(a->o.members, &a->replaced, wall);
-	drop_outdated(a);
-	return &a->replaced;
-}
-
-void accept_applied(struct accept *a, mono_t now)
-{
-	struct members *m = a->o.members;
-
-	assert(a->stored);
-	lost_change_check(a->o.lost, &m->held, &a->replaced, now);
-	snapshot_deinit(&m->before);
-	buf_deinit(&a->replaced.raw);
-	m->before = a->replaced;
-	a->replaced = (struct snapshot){0};
-	answer_all(a, a->stored, SNAPSHOT_OK, NULL);
-	a->stored = NULL;
-	accept_next(a, now);
-}
+/* ---- the stored snapshot ---- */
 
 void accept_load(struct accept *a, const struct snapshot_stamp *floor, struct bytes json, wall_t wall)
 {
@@ -240,6 +102,7 @@ void accept_load(struct accept *a, const struct snapshot_stamp *floor, struct by
 	}
 	m->held = s;
 	m->has_held = true;
+	members_find_current_key(m);
 	m->held_source = SNAPSHOT_STORED;
 	members_raise_floor(m, &stamp);
 }
@@ -279,7 +142,7 @@ void accept_review(struct accept *a, const struct snapshot_sources *sources, boo
 	assert(accept_needs_sources(a));
 	j = agreement_take(a->o.members, sources, time_is_up, now);
 	if (j)
-		commit(a, j, now);
+		accept_commit(a, j, now);
 }
 
 /* Keeps the newer of the two in the slot. They were pulled: nobody waits for a verdict. */
@@ -340,6 +203,11 @@ static bool is_recovered_from(const struct accept *a, const struct snapshot *s, 
 	return a->refused.reset_number < current_reset_number(a);
 }
 
+static bool has_later_key(const struct members *m, const struct snapshot *s, enum snapshot_reason why)
+{
+	return why == SNAPSHOT_PROOF_SIGNATURE && m->has_held && snapshot_is_later_generation(s, &m->held);
+}
+
 /* For the explanation: why others' lists are of no use here. */
 static void note_refused(
 	struct accept *a, const struct snapshot *s, enum snapshot_reason why, wall_t wall)
@@ -349,6 +217,7 @@ static void note_refused(
 	a->refused = (struct accept_rejection){.why = why,
 		.at = wall,
 		.reset_number = current_reset_number(a),
+		.has_later_key = has_later_key(a->o.members, s, why),
 		.issued_at = s->issued_at,
 		.proof_from = s->proof.valid_from,
 		.proof_to = s->proof.valid_to};
@@ -364,7 +233,14 @@ static int check(struct accept *a, const struct snapshot *s, enum snapshot_sourc
 	if (!err)
 		return 0;
 	note_refused(a, s, *ret_reason, wall);
-	blame(a, from, *ret_reason, now);
+	if (is_member(from) && has_later_key(a->o.members, s, *ret_reason))
+		a->o.members->lacks_key = true;
+	else
+		blame(a, from, *ret_reason, now);
+	if (is_member(from) && *ret_reason == SNAPSHOT_PROOF_EXPIRED) { /* R-13 applies only to a pulled snapshot */
+		spread_queue_pull(a->o.spread, from);
+		spread_pulls(a->o.spread, now);
+	}
 	if (*ret_reason == SNAPSHOT_FUTURE) {
 		char at[RFC3339_SIZE];
 
@@ -423,7 +299,7 @@ static void accept_reset(const struct accept *a, struct snapshot *s, enum snapsh
 
 static bool is_late(const struct accept *a, const struct snapshot *s, wall_t wall)
 {
-	return a->o.system && snapshot_proof_now(s, wall) != ADMIN_PROOF_OK;
+	return a->o.members->system.count > 0 && snapshot_proof_now(s, wall) != ADMIN_PROOF_OK;
 }
 
 /* Verified and pulled: straight on, or to be confirmed by others first. */
@@ -433,7 +309,7 @@ static void take_pulled(struct accept *a, struct judged *j, wall_t wall, mono_t 
 	bool late = is_late(a, &j->s, wall);
 
 	if (!late && m->has_held) {
-		commit(a, j, now);
+		accept_commit(a, j, now);
 		return;
 	}
 	if (!keep(late ? &m->late : &m->join, j))
@@ -454,6 +330,8 @@ static void keep_held(const struct accept *a, struct snapshot *s, wall_t wall)
 	const struct reset *r = &s->reset;
 	struct snapshot same;
 
+	if (snapshot_is_later_generation(s, held)) /* a reset is valid only with a proof from the same key */
+		return;
 	if (!a->o.members->has_held || r->number <= held->reset.number || reset_is_void(r, held->hash) ||
 		revoked_keys_refuses(&a->o.members->revoked, &held->issuer, held->hash, r) ||
 		wall_cmp(held->issued_at, r->until) <= 0 ||
@@ -471,17 +349,19 @@ static void keep_held(const struct accept *a, struct snapshot *s, wall_t wall)
 
 /* A revocation counts whatever becomes of the snapshot that carries it. Returns 0, or the wait that R-14 requires. */
 static int64_t learn_revocations(
-	struct accept *a, const struct reset *r, const struct membership_conn *pusher, mono_t now)
+	struct accept *a, const struct snapshot *s, const struct membership_conn *pusher, mono_t now)
 {
 	struct revoked_keys *set = &a->o.members->revoked;
+	struct trust_anchor anchor = {.cluster_id = a->o.cluster_id};
 	int64_t busy;
 
-	if (!revoked_keys_lacks(set, r))
+	if (!revoked_keys_lacks(set, &s->reset))
 		return 0;
 	busy = pusher ? verify_take_check(a->o.verify, pusher->verify, pusher->remote, now) : 0;
 	if (busy)
 		return busy;
-	if (revoked_keys_merge(set, r, &(struct trust_anchor){a->o.cluster_id, a->o.system}) && pusher)
+	anchor.system = members_select_system_key(a->o.members, s);
+	if (revoked_keys_merge(set, &s->reset, &anchor) && pusher)
 		verify_note_forged(pusher->verify, now);
 	accept_drop_revoked(a);
 	return 0;
@@ -504,7 +384,7 @@ static enum accept_result accept_offer(struct accept *a, struct snapshot *take_s
 	}
 	if (!from || is_member(from))
 		lost_change_learn_chain(a->o.lost, take_s, now);
-	busy = learn_revocations(a, &take_s->reset, source == SNAPSHOT_PUSHED ? from : NULL, now);
+	busy = learn_revocations(a, take_s, source == SNAPSHOT_PUSHED ? from : NULL, now);
 	if (!busy && is_known(a, take_s, token))
 		goto out;
 	if (source == SNAPSHOT_PULLED && m->late && snapshot_cmp(&m->late->s, take_s) == 0)
@@ -551,7 +431,7 @@ static enum accept_result accept_offer(struct accept *a, struct snapshot *take_s
 		take_pulled(a, j, wall, now);
 	} else {
 		m->single_source = false;
-		commit(a, j, now);
+		accept_commit(a, j, now);
 	}
 out:
 	snapshot_deinit(take_s);
@@ -678,7 +558,7 @@ int accept_check_proof(const struct accept *a, const struct admin_proof *proof, 
 	enum admin_proof_reason *ret_reason)
 {
 	const struct admin_proof_rules rules = {.cluster_id = a->o.cluster_id, .peer = peer,
-		.system = a->o.system, .at = wall, .slack_sec = ADMIN_PROOF_SLACK_SEC};
+		.system = members_system_key(a->o.members), .at = wall, .slack_sec = ADMIN_PROOF_SLACK_SEC};
 	int err = admin_proof_check(proof, &rules, ret_reason);
 
 	if (err || !members_is_revoked(a->o.members, peer))

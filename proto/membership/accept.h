@@ -26,14 +26,14 @@ struct accept_rejection {
 	enum snapshot_reason why; /* SNAPSHOT_OK: none was rejected */
 	wall_t at, issued_at, proof_from, proof_to;
 	int64_t reset_number; /* of the snapshot that was current at the time */
+	bool has_later_key;   /* it claims that the system key has been replaced */
 	char cluster_id[CLUSTER_ID_SIZE];
 };
 
 /* Everything is borrowed, and outlives the module. */
 struct accept_opts {
 	const char *cluster_id;
-	const struct key_public *system; /* NULL if none is configured */
-	struct members *members;         /* only this module and `lost` modify it */
+	struct members *members; /* only this module and `lost` modify it */
 	struct spread *spread;
 	struct lost_change *lost;
 	struct verify_limits *verify;
@@ -54,6 +54,8 @@ struct accept {
 void accept_init(struct accept *a, const struct accept_opts *opts);
 /* Whether snapshots of any issuer are accepted if there is no system key (P-060). */
 void accept_allow_any_issuer(struct accept *a, bool allow);
+/* The list must contain the key of the current snapshot, and of the one that is being stored. */
+void accept_set_system_keys(struct accept *a, const struct system_keys *keys);
 /* Asserts the invariants; for tests. */
 void accept_check(const struct accept *a);
 

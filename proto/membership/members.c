@@ -176,6 +176,27 @@ bool members_refuses(const struct members *m, const struct snapshot *s)
 	return revoked_keys_refuses(&m->revoked, &s->issuer, s->hash, &s->reset);
 }
 
+const struct key_public *members_system_key(const struct members *m)
+{
+	return m->system.count > 0 ? &m->system.at[m->current_key] : NULL;
+}
+
+const struct key_public *members_select_system_key(const struct members *m, const struct snapshot *s)
+{
+	if (!m->has_held)
+		return system_keys_select(&m->system, 0, &s->proof);
+	if (snapshot_is_later_generation(s, &m->held))
+		return system_keys_select(&m->system, m->current_key, &s->proof);
+	return members_system_key(m);
+}
+
+void members_find_current_key(struct members *m)
+{
+	const struct key_public *key = system_keys_select(&m->system, 0, &m->held.proof);
+
+	m->current_key = key ? system_keys_find(&m->system, key) : 0;
+}
+
 void members_raise_floor(struct members *m, const struct snapshot_stamp *s)
 {
 	if (snapshot_stamp_cmp(s, &m->floor) > 0)
@@ -196,6 +217,7 @@ struct judged *members_commit(struct members *m, struct snapshot *ret_old, wall_
 	m->held = j->s;
 	j->s = (struct snapshot){0};
 	m->has_held = true;
+	members_find_current_key(m);
 	m->held_source = j->source;
 	m->held_from = j->from;
 	m->applied_at = wall;

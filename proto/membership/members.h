@@ -15,6 +15,7 @@
 #include "proto/base/bucket.h"
 #include "proto/p2pos/snapshot.h"
 #include "proto/trust/revoked_keys.h"
+#include "proto/trust/system_keys.h"
 
 #define MEMBERS_TOKENS_MAX    64 /* askers about one snapshot; further ones are told to come again */
 #define MEMBERS_ISSUERS_MAX   8  /* issuers with a rate of their own; the longest idle makes room */
@@ -43,6 +44,9 @@ struct members {
 	struct snapshot_stamp floor; /* all zero = none. Never falls */
 	bool single_source;          /* */
 	struct revoked_keys revoked; /* */
+	struct system_keys system;   /* */
+	size_t current_key;          /* index into `system`; without a snapshot, the newest key */
+	bool lacks_key;              /* a member has shown a snapshot of a later generation that no key verifies */
 
 	struct judged *join, *late, *waiting, *storing; /* owned, NULL = empty */
 	uint64_t store_token;
@@ -93,6 +97,12 @@ mono_t members_apply_at(const struct members *m, const struct peer_id *issuer);
 bool members_is_revoked(const struct members *m, const struct peer_id *admin);
 /* Returns whether a revocation invalidates the snapshot. */
 bool members_refuses(const struct members *m, const struct snapshot *s);
+
+/* Both return NULL if no system key is configured. The second returns the key that must verify the snapshot. */
+const struct key_public *members_system_key(const struct members *m);
+const struct key_public *members_select_system_key(const struct members *m, const struct snapshot *s);
+/* Call this when `held` or `system` has changed. */
+void members_find_current_key(struct members *m);
 
 /* Raises the floor; a lower one changes nothing. */
 void members_raise_floor(struct members *m, const struct snapshot_stamp *s);

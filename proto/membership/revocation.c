@@ -84,9 +84,12 @@ static struct reset select_repeated_keys(const struct revocation *r)
 {
 	struct reset last = {.number = r->current->reset.number};
 	size_t first = r->revoked_count;
+	struct key_public former;
 
 	if (!r->revoked)
 		return r->current->reset;
+	if (reset_get_former_key(&r->current->reset, &former))
+		reset_put_former_key(&last, &former);
 	for (size_t room = RESET_REVOKED_MAX - 1; first > 0 && room > 0; first--)
 		room -= !peer_id_eq(&r->revoked[first - 1], &r->admin);
 	for (size_t i = first; i < r->revoked_count; i++)

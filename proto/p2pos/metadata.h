@@ -6,7 +6,8 @@
  * record. The protobuf payload is forwarded exactly as it was signed, so fields that this version does not know still
  * reach newer nodes.
  *
- *   1 peer, 2 seq, 3 name, 4 tag {1 key, 2 value} (up to 16), 5 version, 6 drained, 7 leaves, 8 slow_sync_ms
+ *   1 peer, 2 seq, 3 name, 4 tag {1 key, 2 value} (up to 16), 5 version, 6 drained, 7 leaves, 8 slow_sync_ms,
+ *   9 system_keys
  *
  * Metadata is the node's own claim and grants no rights. Its strings are safe to print, because the parser omits any
  * that are not. */
@@ -36,6 +37,7 @@ struct metadata {
 	int64_t drained_sec;
 	bool leaves;          /* the node asks an admin to remove it */
 	int64_t slow_sync_ms; /* the duration of its last fsync if its disk is slow, or 0 */
+	struct bytes system_keys; /* for system_keys_decode() */
 	uint8_t tag_count;
 	struct metadata_tag tags[METADATA_TAGS_MAX];
 };

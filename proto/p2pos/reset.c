@@ -18,8 +18,9 @@
 
 static const uint8_t revoked_mark[RESET_VOID_BYTES] = {'r', 'e', 'v', 'o', 'k', 'e', 'd', '!'};
 static const uint8_t exempt_mark[RESET_VOID_BYTES] = {'s', 't', 'a', 'n', 'd', 'i', 'n', 'g'};
+static const uint8_t former_mark[RESET_VOID_BYTES] = {'f', 'o', 'r', 'm', 'e', 'r', 'l', 'y'};
 
-enum item { ITEM_VOIDED, ITEM_REVOKED, ITEM_EXEMPT };
+enum item { ITEM_VOIDED, ITEM_REVOKED, ITEM_EXEMPT, ITEM_FORMER_KEY };
 
 /* Decodes the item at piece `*i`, and advances `*i` to the next item. A marker without enough pieces after it is read
  * as a snapshot hash. */
@@ -33,6 +34,11 @@ static enum item next_item(const struct reset *r, size_t *i, const uint8_t **ret
 		*ret_at = at + RESET_VOID_BYTES;
 		*i += 1 + KEY_PIECES;
 		return ITEM_REVOKED;
+	}
+	if (left >= KEY_PIECES && memcmp(at, former_mark, RESET_VOID_BYTES) == 0) {
+		*ret_at = at + RESET_VOID_BYTES;
+		*i += 1 + KEY_PIECES;
+		return ITEM_FORMER_KEY;
 	}
 	if (left >= EXEMPT_PIECES && memcmp(at, exempt_mark, RESET_VOID_BYTES) == 0) {
 		*ret_at = at + RESET_VOID_BYTES;
@@ -108,14 +114,36 @@ bool reset_revoke(struct reset *r, const struct peer_id *admin)
 	       (!reset_revoked_at(r, RESET_REVOKED_MAX - 1, &last) && append_item(r, revoked_mark, key.at, KEY_PIECES));
 }
 
+void reset_put_former_key(struct reset *r, const struct key_public *key)
+{
+	assert(r->void_count + 1 + KEY_PIECES <= RESET_VOID_MAX);
+	(void)append_item(r, former_mark, key->at, KEY_PIECES);
+}
+
+bool reset_get_former_key(const struct reset *r, struct key_public *ret)
+{
+	const uint8_t *at;
+
+	for (size_t i = 0; i < r->void_count;) {
+		if (next_item(r, &i, &at) != ITEM_FORMER_KEY)
+			continue;
+		memcpy(ret->at, at, sizeof(ret->at));
+		return true;
+	}
+	return false;
+}
+
 struct reset reset_after(const struct reset *last, wall_t from, const uint8_t *exempt_hash)
 {
 	struct reset r = {.number = last->number + 1, .from = from, .until = from};
+	struct key_public former;
 	struct peer_id admin;
 
 	if (exempt_hash)
 		(void)append_item(&r, exempt_mark, exempt_hash + EXEMPT_OFFSET,
 			EXEMPT_PIECES); /* all of this fits into an empty reset */
+	if (reset_get_former_key(last, &former))
+		reset_put_former_key(&r, &former);
 	for (size_t i = 0; reset_revoked_at(last, i, &admin); i++)
 		(void)reset_revoke(&r, &admin);
 	return r;
@@ -209,6 +237,19 @@ int reset_from_json(const struct json_t *o, struct reset *ret)
 	r.number = json_integer_value(number);
 	*ret = r;
 	return 0;
+}
+
+int reset_parse(struct bytes json, struct reset *ret)
+{
+	static const struct json_limits limits = {4096, 32, JSON_TEXT_MAX};
+	json_t *o;
+	int err;
+
+	if (message_load(json, &limits, &o))
+		return P2P_ERR_INVALID;
+	err = reset_from_json(o, ret);
+	json_decref(o);
+	return err;
 }
 
 static int print_void(struct buf *out, const struct reset *r)

@@ -19,7 +19,11 @@
  *
  *   7265766f6b656421  "revoked!": the next 64 digits are the public key of an admin whose snapshots are invalid
  *   7374616e64696e67  "standing": the snapshot whose hash ends with the next 32 digits is exempt from revocation
- *   anything else     a voided snapshot */
+ *   666f726d65726c79  "formerly": the next 64 digits are the public system key before the one that signs this reset
+ *   anything else     a voided snapshot
+ *
+ * Each system key uses its own range of numbers, a generation. Its snapshots thus win over those of the key before it,
+ * even if that one has signed further resets behind a partition. */
 #ifndef P2POS_P2POS_RESET_H
 #define P2POS_P2POS_RESET_H
 
@@ -30,6 +34,7 @@
 #define RESET_VOID_BYTES  8  /* hash prefix of each */
 #define RESET_REVOKED_MAX 8  /* admins that one reset names; each takes the space of 5 snapshots */
 #define RESET_NUMBER_MAX  (INT64_C(1) << 53) /* the largest range that every JSON parser keeps exact */
+#define RESET_GENERATION_SIZE INT64_C(1000000)
 
 struct json_t;
 
@@ -43,8 +48,13 @@ struct reset {
 	struct signature sig;
 };
 
-/* Returns the unsigned reset that follows `last`, for snapshots from `from` on. Revocations carry over. `exempt_hash`
- * is the hash of the snapshot to exempt, if only the system key vouches for it, and otherwise NULL. */
+static inline int64_t reset_generation(int64_t number)
+{
+	return number / RESET_GENERATION_SIZE;
+}
+
+/* Returns the unsigned reset that follows `last`, for snapshots from `from` on. Revocations and the former key carry
+ * over. `exempt_hash` is the hash of the snapshot to exempt, if only the system key vouches for it, or else NULL. */
 struct reset reset_after(const struct reset *last, wall_t from, const uint8_t *exempt_hash);
 /* Also voids the snapshots that `last` voided, unless their dates have passed. Call it last, because space is limited
  * and the newest entries matter most. */
@@ -61,6 +71,11 @@ bool reset_is_revoked(const struct reset *r, const struct peer_id *admin);
 /* Gets revoked admin number `i`. Returns false if there are fewer. */
 bool reset_revoked_at(const struct reset *r, size_t i, struct peer_id *ret);
 
+/* Names the former system key. There is room for it until a snapshot has been voided. */
+void reset_put_former_key(struct reset *r, const struct key_public *key);
+/* Returns false, and leaves `ret` unchanged, if the reset names none. */
+bool reset_get_former_key(const struct reset *r, struct key_public *ret);
+
 /* Returns whether this is the snapshot that is exempt from revocation. */
 bool reset_is_exempt(const struct reset *r, const uint8_t hash[32]);
 
@@ -73,6 +88,8 @@ int reset_verify(const struct reset *r, const char *cluster_id, const struct key
 
 /* Parses an object whose limits jsonscan.h has checked. Returns 0 or P2P_ERR_INVALID. */
 int reset_from_json(const struct json_t *o, struct reset *ret);
+/* The same for its text. */
+int reset_parse(struct bytes json, struct reset *ret);
 /* Appends the JSON object. On P2P_ERR_TOO_LARGE, a part of it may have been appended. */
 int reset_print(struct buf *out, const struct reset *r);
 

@@ -194,6 +194,9 @@ struct snapshot_stamp snapshot_stamp(const struct snapshot *s);
 int snapshot_stamp_cmp(const struct snapshot_stamp *a, const struct snapshot_stamp *b);
 int snapshot_cmp(const struct snapshot *a, const struct snapshot *b);
 
+/* Whether `s` may have been signed under a later system key than `than` (reset.h). */
+bool snapshot_is_later_generation(const struct snapshot *s, const struct snapshot *than);
+
 /* Two different statements for one instant (features.md P-064, N-03). */
 bool snapshot_is_conflict(const struct snapshot *a, const struct snapshot *b);
 

@@ -247,6 +247,11 @@ int snapshot_cmp(const struct snapshot *a, const struct snapshot *b)
 	return snapshot_stamp_cmp(&x, &y);
 }
 
+bool snapshot_is_later_generation(const struct snapshot *s, const struct snapshot *than)
+{
+	return reset_generation(s->reset.number) > reset_generation(than->reset.number);
+}
+
 bool snapshot_is_conflict(const struct snapshot *a, const struct snapshot *b)
 {
 	return wall_cmp(a->issued_at, b->issued_at) == 0 &&

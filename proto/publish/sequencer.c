@@ -240,6 +240,8 @@ static enum sequencer_action reserve(struct sequencer *s, const struct sequencer
 		return read_record(s, f);
 	if (is_blocked_by_date(s, f))
 		return c->mode == SEQUENCER_FORCED ? apply(s) : finish(s, SEQUENCER_DATED_AHEAD);
+	if (reset_generation(s->record.reserved.reset) > reset_generation(c->next.reset))
+		return c->mode == SEQUENCER_FORCED ? apply(s) : finish(s, SEQUENCER_KEY_CHANGE);
 	if (is_outranked(s))
 		return finish(s, SEQUENCER_CONFLICT);
 	return swap_record(s, &(struct publish_record){.confirmed = s->record.confirmed, .reserved = c->next});

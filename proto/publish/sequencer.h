@@ -46,6 +46,7 @@ struct sequencer_change {
 	X(CONFLICT, "conflict", "another change came first")                                                           \
 	X(SUPERSEDED, "superseded", "another change was started after it")                                             \
 	X(DATED_AHEAD, "dated_ahead", "another node has a future-dated snapshot that would undo it later")             \
+	X(KEY_CHANGE, "key_change", "the signing with a new system key was interrupted, and must be repeated first")   \
 	X(REFUSED, "refused", "this node did not accept the snapshot")                                                 \
 	X(BUSY, "busy", "other changes are still in progress")                                                         \
 	X(NO_QUORUM, "no_quorum", "no quorum of the members has answered")                                             \

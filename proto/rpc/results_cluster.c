@@ -230,6 +230,8 @@ TYPE(Publication, "")
 RESULT_IS(member.publish, Publication,
 	"With both `force` and `expect_hash`, the change is still ordered while there is a quorum. See also the "
 	"[refusals](rpc-methods.md#refusals-of-a-membership-change).")
+RESULT_IS(member.add_revocations, Changed, "")
+
 RESULT_IS(member.confirm, Publication, "As `member.publish`, for the current snapshot.")
 
 TYPE(UnverifiedSnapshot, "As SnapshotInfo, for a document that may be incomplete.")

@@ -132,6 +132,19 @@ TYPE(Verdict, "Whether the services are running, and whether another server may 
 	FIELD(text, text, "the code in English")
 	FIELD(tolerance_text, text|null, "`tolerates` in English")
 
+ENUM(SystemKeyState, "old current new", "Only the `current` key is in effect.")
+
+TYPE(SystemKey, "")
+	FIELD(public_key, text, "")
+	FIELD(state, SystemKeyState, "")
+	FIELD(local, bool, "this node's configuration lists it")
+	FIELD(count, uint, "the members that list it; earlier releases are not counted")
+	FIELD(trusted_by, text, "the names of the first 8 of them")
+
+TYPE(Trust, "")
+	FIELD(system_keys, [SystemKey], "at most 16, those of this node first")
+	FIELD(old_revocations, bool, "a revocation has yet to be signed with the current key")
+
 TYPE(Status, "")
 	FIELD(generated_at, Time, "")
 	FIELD(complete, bool, "always true")
@@ -147,6 +160,7 @@ TYPE(Status, "")
 	FIELD(alerts, [Alert], "")
 	ADDED(lease_status, LeaseStatus|null, "")
 	ADDED(failed_jobs, [text], "jobs whose last run failed or has no result; the first 8 have an alert")
+	ADDED(trust, Trust, "")
 	ADDED(verdict, Verdict, "")
 
 RESULT_IS(node.status, Status, "")

@@ -134,6 +134,12 @@ void revocation_sync_retry(struct revocation_sync *s)
 	s->is_wanted = true;
 }
 
+void revocation_sync_restart(struct revocation_sync *s)
+{
+	s->theirs = (struct revoked_digest){0}; /* an exchange in progress takes that for a change of the set */
+	s->is_wanted = true;
+}
+
 /* ---- the server ---- */
 
 static bool parse_request(struct bytes request, struct revoked_digest *ret_digest, uint32_t *ret_offset)

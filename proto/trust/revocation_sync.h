@@ -46,6 +46,8 @@ void revocation_sync_request(struct revocation_sync *s, const struct revoked_key
 void revocation_sync_receive(
 	struct revocation_sync *s, struct revoked_keys *set, const struct trust_anchor *anchor, struct bytes response);
 void revocation_sync_retry(struct revocation_sync *s);
+/* Reads the peer's whole set again, because resets that were skipped may be valid under a new system key. */
+void revocation_sync_restart(struct revocation_sync *s);
 
 /* Appends the response to a request. Returns 0 or P2P_ERR_INVALID. */
 int revocation_sync_respond(struct revocation_sync *s, const struct revoked_keys *set, uint32_t snapshot_mark,

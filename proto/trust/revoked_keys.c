@@ -8,7 +8,6 @@
 
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
-#include "proto/p2pos/json.h"
 
 struct reset_rank {
 	int64_t number;
@@ -264,26 +263,15 @@ void revoked_keys_encode(const struct revoked_keys *set, struct buf *out)
 	}
 }
 
-static void load_line(struct revoked_keys *set, struct bytes line)
-{
-	static const struct json_limits limits = {4096, 32, JSON_TEXT_MAX};
-	struct reset r;
-	json_t *o;
-
-	if (message_load(line, &limits, &o))
-		return;
-	if (reset_from_json(o, &r) == 0)
-		add_reset(set, &r);
-	json_decref(o);
-}
-
 void revoked_keys_load(struct revoked_keys *set, struct bytes stored)
 {
 	while (stored.len > 0) {
 		const uint8_t *end = memchr(stored.at, '\n', stored.len);
 		size_t len = end ? (size_t)(end - stored.at) + 1 : stored.len;
+		struct reset r;
 
-		load_line(set, bytes_head(stored, len));
+		if (reset_parse(bytes_head(stored, len), &r) == 0)
+			add_reset(set, &r);
 		stored = bytes_from(stored, len);
 	}
 }

@@ -75,7 +75,7 @@ static void make_yard(struct yard *y)
 	struct core_opts o = {
 		.identity = &y->keys[0],
 		.cluster_id = "prod",
-		.system = &system,
+		.system = system_keys_of(&system),
 		.heartbeat_interval_ms = INTERVAL_MS,
 		.heartbeat_timeout_ms = 3 * INTERVAL_MS,
 		.dead_after_ms = 4000,

@@ -40,7 +40,7 @@ struct core_opts rig_opts(struct rig *r)
 {
 	return (struct core_opts){.identity = &r->key,
 		.cluster_id = "prod",
-		.system = &r->system,
+		.system = system_keys_of(&r->system),
 		.heartbeat_interval_ms = 30000,
 		.heartbeat_timeout_ms = 90000,
 		.dead_after_ms = 4000,

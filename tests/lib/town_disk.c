@@ -249,7 +249,7 @@ void town_boot(struct town *t, struct node *n)
 {
 	struct core_opts o = {.identity = &n->key,
 		.cluster_id = "town",
-		.system = &t->system_public,
+		.system = system_keys_of(&t->system_public),
 		.heartbeat_interval_ms = 30000,
 		.heartbeat_timeout_ms = 90000,
 		.dead_after_ms = 4000,

@@ -357,7 +357,7 @@ static void start_cluster(struct crowd *w, unsigned count, bool uses_beat_sync)
 	rng_seed(&w->rng, 1);
 	make_members(w);
 	key_public_of(&w->system, &system);
-	o = (struct core_opts){.identity = &w->all[0].key, .cluster_id = "crowd", .system = &system, .heartbeat_interval_ms = BEAT_S * 1000,
+	o = (struct core_opts){.identity = &w->all[0].key, .cluster_id = "crowd", .system = system_keys_of(&system), .heartbeat_interval_ms = BEAT_S * 1000,
 		.heartbeat_timeout_ms = 90000, .dead_after_ms = 4000, .mesh_full_limit = 128, .mesh_degree = 24,
 			.guests_max = 16,
 		.connections_max = 1024, .rng = &w->rng.rng};

@@ -190,6 +190,27 @@ export interface Verdict {
 	tolerance_text: string | null;
 }
 
+/** Only the `current` key is in effect. */
+export type SystemKeyState = 'old' | 'current' | 'new';
+
+export interface SystemKey {
+	public_key: string;
+	state: SystemKeyState;
+	/** this node's configuration lists it */
+	local: boolean;
+	/** the members that list it; earlier releases are not counted */
+	count: number;
+	/** the names of the first 8 of them */
+	trusted_by: string;
+}
+
+export interface Trust {
+	/** at most 16, those of this node first */
+	system_keys: SystemKey[];
+	/** a revocation has yet to be signed with the current key */
+	old_revocations: boolean;
+}
+
 export interface Status {
 	generated_at: Time;
 	/** always true */
@@ -211,6 +232,7 @@ export interface Status {
 	lease_status?: LeaseStatus | null;
 	/** jobs whose last run failed or has no result; the first 8 have an alert */
 	failed_jobs?: string[];
+	trust?: Trust;
 	verdict?: Verdict;
 }
 
@@ -1746,6 +1768,7 @@ export interface Results {
 	};
 	'member.plan': Plan;
 	'member.publish': Publication;
+	'member.add_revocations': Changed;
 	'member.confirm': Publication;
 	'member.verify': {
 		/** the snapshot would be accepted if it is also newer */

@@ -252,7 +252,7 @@ static int handle_publish_error(struct run *r, const json_t *snapshot, const str
 
 	switch (error->code) {
 	case RPC_ERR_UNCONFIRMED:
-		if (has_detail(error, "dated_ahead"))
+		if (has_detail(error, "dated_ahead") || has_detail(error, "key_change"))
 			break;
 		r->outages += has_detail(error, "no_quorum") || has_detail(error, "no_voters");
 		if (r->outages < OUTAGES_MAX && may_retry(r))

@@ -62,8 +62,7 @@ static void review_proof(const struct config *cfg, struct config_report *r)
 	struct key_pair key;
 	struct peer_id own;
 	enum admin_proof_reason why = ADMIN_PROOF_MISSING;
-	struct admin_proof_rules rules = {.cluster_id = cfg->cluster_id, .peer = &own,
-		.system = cfg->has_system_key ? &cfg->system_key : NULL, .at = cli_now(),
+	struct admin_proof_rules rules = {.cluster_id = cfg->cluster_id, .peer = &own, .at = cli_now(),
 		.slack_sec = ADMIN_PROOF_SLACK_SEC};
 
 	if (!*cfg->admin_proof)
@@ -77,6 +76,7 @@ static void review_proof(const struct config *cfg, struct config_report *r)
 		key_pair_peer_id(&key, &own);
 		key_pair_deinit(&key);
 	}
+	rules.system = system_keys_select(&cfg->system_keys, 0, &p);
 	if (admin_proof_check(&p, &rules, &why))
 		config_warning(r, "/admin_proof", "cannot be used by this node: %s", admin_proof_reason_text(why));
 }

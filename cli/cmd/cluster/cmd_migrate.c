@@ -74,7 +74,7 @@ static int read_config(struct migration *m)
 		code = out_fail(m->c, CLI_DATAERR,
 			"a node that has never run has no identity to migrate: join the cluster as a new node",
 			"%s has no node_private_key", path);
-	else if (!m->cfg->has_system_key)
+	else if (!m->cfg->system_keys.count)
 		code = out_fail(m->c, CLI_CONFIG,
 			"add the system public key to that file: p2posd needs it to verify snapshots",
 			"%s has no system_pubkey", path);
@@ -232,7 +232,7 @@ static int check_existing(struct migration *m, bool *ret_done)
 		return code;
 	}
 	*ret_done = strcmp(out_text(existing, "cluster_id"), m->cfg->cluster_id) == 0 &&
-		    strcmp(out_text(existing, "system_pubkey"), key_public_text(&m->cfg->system_key, key)) == 0;
+		    strcmp(out_text(existing, "system_pubkey"), key_public_text(&m->cfg->system_keys.at[0], key)) == 0;
 	json_decref(existing);
 	return *ret_done ? 0 : out_fail(m->c, CLI_CANTCREAT, "nothing was changed; to start over, move that file away",
 		"%s already belongs to a node of another cluster", m->place.config);
@@ -281,7 +281,7 @@ static int write_config(struct migration *m)
 
 static int sign_snapshot(struct migration *m)
 {
-	struct snapshot_rules rules = {.cluster_id = m->cfg->cluster_id, .system = &m->cfg->system_key,
+	struct snapshot_rules rules = {.cluster_id = m->cfg->cluster_id, .system = &m->cfg->system_keys.at[0],
 		.source = SNAPSHOT_LOCAL, .now = cli_now()};
 	struct member_list members = {0};
 	enum snapshot_reason why;

@@ -10,6 +10,7 @@
 #include "daemon/control/server.h"
 #include "daemon/control/shape.h"
 #include "daemon/net/self.h"
+#include "proto/cluster/trust.h"
 
 #define OTHER_MEMBERS_MAX 4 /* members besides this node; further ones are omitted */
 #define ADDRS_PER_MEMBER  2 /* one for QUIC and one for TCP */
@@ -222,7 +223,7 @@ struct answer *join_string_fill(struct call *c, struct join_token *ret, json_t *
 {
 	const struct control_node *n = call_node(c);
 	const struct config *config = n->config;
-	struct join_token t = {.system = config->system_key};
+	struct join_token t = {0};
 	struct maddr addrs[SELF_ADDRS_MAX], others[OTHER_MEMBERS_MAX * ADDRS_PER_MEMBER];
 	char full[MADDR_TEXT_MAX + 1];
 	json_t *left_out;
@@ -230,8 +231,9 @@ struct answer *join_string_fill(struct call *c, struct join_token *ret, json_t *
 	size_t count, other_count;
 
 	key_pair_peer_id(n->identity, &self);
-	if (!config->has_system_key || !core_is_member(n->core, &self))
+	if (!config->system_keys.count || !core_is_member(n->core, &self))
 		return call_fail(c, RPC_ERR_UNCONFIGURED, "this node is not a member; run the command on a member");
+	t.system = *core_system_key(n->core);
 	(void)snprintf(t.cluster_id, sizeof(t.cluster_id), "%s", config->cluster_id);
 	for (size_t i = 0; i < config->bootstrap_count; i++)
 		if (config->bootstrap[i].type == BOOTSTRAP_DNS)

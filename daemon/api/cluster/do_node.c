@@ -8,6 +8,7 @@
 #include "daemon/api/cluster/network_status.h"
 #include "daemon/api/cluster/reachability_status.h"
 #include "daemon/api/cluster/relay_status.h"
+#include "daemon/api/cluster/trust_status.h"
 #include "daemon/api/cluster/wss_status.h"
 #include "daemon/api/dispatch.h"
 #include "daemon/api/service/job_status.h"
@@ -24,6 +25,7 @@
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
+#include "proto/cluster/trust.h"
 #include "proto/diagnose/explain.h"
 #include "proto/diagnose/verdict.h"
 
@@ -120,6 +122,7 @@ struct answer *do_NODE_STATUS(struct call *c)
 			shape_members(n, &view), "pending", (json_int_t)view.pending, "alerts",
 			alerts, "lease_status", lease_status_json(n));
 	job_status_add(n, status);
+	trust_status_add(n, &view, status);
 	json_object_set_new(status, "verdict", verdict_decide(status, services));
 	json_decref(services);
 	return call_ok(c, status);
@@ -156,14 +159,14 @@ static void add_share(struct call *c, const struct peer_id *self, json_t *result
 }
 
 /* What people compare before they join by `join --local`. */
-static json_t *system_fingerprint(const struct config *config)
+static json_t *system_fingerprint(const struct control_node *n)
 {
 	char groups[CONTACT_GROUPS_SIZE], words[CONTACT_WORDS_SIZE];
 	struct peer_id id;
 
-	if (!config->has_system_key)
+	if (!n->config->system_keys.count)
 		return json_null();
-	key_peer_id(&config->system_key, &id);
+	key_peer_id(n->core ? core_system_key(n->core) : &n->config->system_keys.at[0], &id);
 	contact_fingerprint(&id, groups, words);
 	return json_string(groups);
 }
@@ -181,7 +184,7 @@ struct answer *do_NODE_ID(struct call *c)
 	result = json_pack("{s:o, s:s, s:s, s:s, s:o}", "peer_id", shape_peer(&self), "peer_id_cid",
 		peer_id_cid36(&self, cid), "public_key", key_public_text(&public, key),
 		"cluster_id", n->config->cluster_id, "name", shape_text(n->name));
-	json_object_set_new(result, "cluster_fingerprint", system_fingerprint(n->config));
+	json_object_set_new(result, "cluster_fingerprint", system_fingerprint(n));
 	if (call_flag(c, "share"))
 		add_share(c, &self, result);
 	return call_ok(c, result);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* member.publish, member.confirm and member.sync: the membership changes, or might.
+/* member.publish, member.add_revocations, member.confirm and member.sync: the membership changes, or might.
  *
  * A publish goes through three gates: is the snapshot good and newer (the core judges that again),
  * is the cluster fit for it, and would it lock somebody out. Only the last two yield to `force`.
@@ -9,6 +9,7 @@
 #include <strings.h>
 
 #include "daemon/api/cluster/publication.h"
+#include "daemon/api/cluster/trust_status.h"
 #include "daemon/api/dispatch.h"
 #include "daemon/control/client.h"
 #include "daemon/control/effect.h"
@@ -19,7 +20,9 @@
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "proto/base/rfc3339.h"
+#include "proto/cluster/trust.h"
 #include "proto/membership/publish_check.h"
+#include "proto/trust/key_change.h"
 
 #define SYNC_MS        8000  /* a pull has 5 s */
 #define SYNC_SETTLE_MS 300   /* after the last answer: a newer snapshot is being stored */
@@ -29,6 +32,8 @@
 /* On which side of the proof's time it was signed. `s` is NULL when it could not be read. */
 static const char *reason_words(enum snapshot_reason reason, const struct snapshot *s)
 {
+	if (reason == SNAPSHOT_PROOF_SIGNATURE)
+		return "admin_proof signature is invalid: it was not made with the cluster's current system key";
 	if (reason != SNAPSHOT_PROOF_WINDOW || !s)
 		return snapshot_reason_text(reason);
 	return wall_cmp(s->issued_at, s->proof.valid_from) < 0
@@ -157,6 +162,27 @@ static bool may_submit(struct call *c, const struct snapshot *s)
 	return !remote || peer_id_eq(ask_call_peer(remote), &s->issuer);
 }
 
+/* A member that does not trust a new system key could follow no further change. */
+static struct answer *check_new_key(struct call *c, const struct snapshot *s)
+{
+	const struct control_node *n = call_node(c);
+	const struct key_public *key = core_select_system_key(n->core, s);
+	char text[KEY_TEXT_SIZE], hint[256];
+	struct answer *answer;
+	json_t *names;
+
+	if (!key || key_public_eq(key, core_system_key(n->core)))
+		return NULL;
+	names = trust_status_name_lacking(n, key);
+	if (!names)
+		return NULL;
+	(void)snprintf(hint, sizeof(hint), "add it there: sudo p2posctl admin trust add %s", key_public_text(key, text));
+	answer = call_fail_with(c, RPC_ERR_WOULD_LOCK_OUT, json_pack("{s:s}", "detail", "system_key"), hint,
+		"nothing was changed: the new system key is not trusted by %s", json_string_value(names));
+	json_decref(names);
+	return answer;
+}
+
 static struct answer *check_snapshot(struct call *c, const struct snapshot *s,
 	const struct snapshot *held, const struct outlook *o, json_t *warnings)
 {
@@ -166,6 +192,7 @@ static struct answer *check_snapshot(struct call *c, const struct snapshot *s,
 	const struct control_node *n = call_node(c);
 	struct publish_facts facts = {.next = s, .current = held, .is_forced = call_flag(c, "force")};
 	enum snapshot_reason reason = rules_judge(n, s);
+	struct answer *answer;
 	struct core_view view;
 
 	if (!may_submit(c, s))
@@ -177,13 +204,17 @@ static struct answer *check_snapshot(struct call *c, const struct snapshot *s,
 	key_pair_peer_id(n->identity, &facts.self);
 	switch (publish_check(&facts)) {
 	case PUBLISH_ALLOWED: break;
-	case PUBLISH_CHECK_EFFECT: return check_effect(c, o, warnings);
+	case PUBLISH_CHECK_EFFECT:
+		answer = check_new_key(c, s);
+		return answer ? answer : check_effect(c, o, warnings);
 	case PUBLISH_STALE: return refuse_stale(c, held, "the node already has a newer snapshot");
 	case PUBLISH_BASE_CHANGED: return refuse_changed_base(c, held);
 	case PUBLISH_UNCONFIGURED:
 		return call_fail(c, RPC_ERR_UNCONFIGURED,
 			"this node is not in a cluster, and the snapshot does not include it");
 	case PUBLISH_NO_QUORUM:
+		if (view.online >= view.needed)
+			return call_fail(c, RPC_ERR_NO_QUORUM, "no quorum: this node's membership is outdated");
 		return call_fail(c, RPC_ERR_NO_QUORUM, "no quorum: %zu of %zu members are online, %zu are needed",
 			view.online, view.members, view.needed);
 	}
@@ -192,8 +223,9 @@ static struct answer *check_snapshot(struct call *c, const struct snapshot *s,
 
 static enum sequencer_mode choose_mode(struct call *c, const struct snapshot *s, const struct snapshot *held)
 {
-	/* The system key has signed the reset. A stolen admin key must not be able to delay it with other changes. */
-	if (held && s->reset.number > held->reset.number)
+	/* The system key has signed the reset. A stolen admin key must not be able to delay it with other changes. A
+	 * new system key ends all concurrent changes, so it waits for its turn. */
+	if (held && s->reset.number > held->reset.number && !snapshot_is_later_generation(s, held))
 		return SEQUENCER_OVERRIDING;
 	/* The core must see a second snapshot with the same timestamp, to keep the evidence. */
 	if (held && wall_cmp(s->issued_at, held->issued_at) == 0 && memcmp(s->hash, held->hash, sizeof(s->hash)) != 0)
@@ -244,6 +276,32 @@ struct answer *do_MEMBER_PUBLISH(struct call *c)
 	json_decref(warnings);
 	snapshot_deinit(&s);
 	return answer;
+}
+
+struct answer *do_MEMBER_ADD_REVOCATIONS(struct call *c)
+{
+	const struct control_node *n = call_node(c);
+	const struct revoked_keys *set = core_revoked_keys(n->core);
+	const struct revoked_digest before = set->digest;
+	const json_t *texts = call_param(c, "resets");
+	const size_t count = json_array_size(texts);
+	struct reset *resets;
+	int err = 0;
+
+	if (count > KEY_CHANGE_RESETS_MAX)
+		return call_refuse_param(c, "resets", "has too many entries");
+	resets = xcalloc(count + 1, sizeof(*resets));
+	for (size_t i = 0; i < count && !err; i++)
+		err = reset_parse(bytes_str(json_string_value(json_array_get(texts, i))), &resets[i]);
+	if (!err && count > 0)
+		err = n->add_revocations(n->arg, resets, count);
+	free(resets);
+	if (err == P2P_ERR_SIGNATURE)
+		return call_fail_with(c, RPC_ERR_SNAPSHOT_REJECTED, json_pack("{s:s}", "detail", "reset"), NULL,
+			"a revocation is not signed with the current system key");
+	if (err)
+		return call_refuse_param(c, "resets", "has an entry that is not a reset");
+	return call_ok(c, json_pack("{s:b}", "changed", !revoked_digest_eq(&before, &set->digest)));
 }
 
 struct answer *do_MEMBER_CONFIRM(struct call *c)

@@ -299,7 +299,7 @@ static struct answer *require_contacts(struct call *c)
 	const struct control_node *n = call_node(c);
 
 	if (!answer && !core_is_member(n->core, swarm_self(n->swarm)) &&
-		(n->config->has_system_key || n->config->insecure_accept_any_issuer))
+		(n->config->system_keys.count || n->config->insecure_accept_any_issuer))
 		answer = call_fail(c, RPC_ERR_UNCONFIGURED,
 			"this node cannot have contacts while it waits to join a cluster");
 	return answer;

@@ -49,7 +49,7 @@ static void an_empty_object_gives_the_defaults(void **state)
 	assert_ok(parse("{}"));
 	assert_int_equal(report.count, 0);
 	assert_string_equal(cfg.cluster_id, "default");
-	assert_false(cfg.has_system_key);
+	assert_int_equal(cfg.system_keys.count, 0);
 	assert_int_equal(cfg.listen_count, 2);
 	assert_string_equal(config_endpoint_text(&cfg.listen[0], text), "0.0.0.0:4100");
 	assert_string_equal(config_endpoint_text(&cfg.listen[1], text), "[::]:4100");
@@ -330,8 +330,8 @@ static void keys_and_ids_are_parsed_or_refused(void **state)
 		"\"]}",
 		key_public_text(&pub, pub_text), key_private_text(&pair, priv_text));
 	assert_ok(parse(text));
-	assert_true(cfg.has_system_key);
-	assert_memory_equal(&cfg.system_key, &pub, sizeof(pub));
+	assert_int_equal(cfg.system_keys.count, 1);
+	assert_memory_equal(&cfg.system_keys.at[0], &pub, sizeof(pub));
 	assert_string_equal(cfg.node_private_key, priv_text);
 	assert_int_equal(cfg.admin_peer_count, 1);
 	assert_refused("{\"system_pubkey\":\"AAAA\"}", "/system_pubkey", "AAAA");

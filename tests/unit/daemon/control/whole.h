@@ -298,10 +298,9 @@ static inline void whole_init(struct whole *w)
 	w->perfs = perfs_new(w->self.streams, false);
 	w->others_perfs = perfs_new(w->other.streams, true);
 	w->system = person_public(GOLDEN_SYSTEM_SEED);
-	w->rig.config.has_system_key = true;
-	w->rig.config.system_key = w->system;
+	w->rig.config.system_keys = system_keys_of(&w->system);
 	core.identity = &w->self.key;
-	core.system = &w->system;
+	core.system = w->rig.config.system_keys;
 	core.rng = &w->rig.rng.rng;
 	w->core = core_new(&core, whole_wall(w), whole_now(w));
 	assert_ok(wake_open(w->rig.loop, whole_on_wake, w, &w->wake));

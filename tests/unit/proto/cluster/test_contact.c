@@ -99,7 +99,7 @@ static void the_oldest_contact_is_evicted(void **state)
 	(void)state;
 	rig_begin(&r, 3);
 	opts.identity = &r.key;
-	opts.system = &r.system;
+	opts.system = system_keys_of(&r.system);
 	opts.rng = &r.rng.rng;
 	core_configure(r.c, &opts, r.wall, r.now);
 	for (uint8_t i = 0; i < CORE_CONTACTS_MAX; i++)

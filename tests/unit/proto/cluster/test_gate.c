@@ -78,7 +78,7 @@ static void a_node_that_may_join_a_cluster_can_get_the_snapshot_from_a_contact(v
 	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
 		struct core_opts o = rig_opts(&r);
 
-		o.system = rows[i].has_system_key ? o.system : NULL;
+		o.system.count = rows[i].has_system_key;
 		o.insecure_accept_any_issuer = rows[i].is_insecure;
 		core_free(r.c);
 		r.c = core_new(&o, r.wall, r.now);

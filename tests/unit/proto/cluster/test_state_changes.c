@@ -118,7 +118,7 @@ static void without_a_system_key_only_an_insecure_node_waits_for_a_snapshot(void
 	for (int is_insecure = 0; is_insecure <= 1; is_insecure++) {
 		struct core_opts o = rig_opts(&r);
 
-		o.system = NULL;
+		o.system.count = 0;
 		o.insecure_accept_any_issuer = is_insecure;
 		core_free(r.c);
 		r.c = core_new(&o, r.wall, r.now);

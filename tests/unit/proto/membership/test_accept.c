@@ -69,7 +69,8 @@ static void start_node(struct node *n, enum membership_role role)
 	membership_events_init(&n->events);
 	spread_init(&n->spread, &n->members, &self, NULL, &n->events);
 	lost_change_init(&n->lost, &n->members, NULL, &n->events);
-	accept_init(&n->a, &(struct accept_opts){"prod", &n->system, &n->members, &n->spread, &n->lost, &n->verify,
+	n->members.system = system_keys_of(&n->system);
+	accept_init(&n->a, &(struct accept_opts){"prod", &n->members, &n->spread, &n->lost, &n->verify,
 				   &n->events});
 	for (uint8_t i = 0; i < CONNS; i++) {
 		n->peer[i] = person_id(SELF + 1 + i);

@@ -1,0 +1,15 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* trust_status.h: reports which members trust which system key, and who cannot accept the current membership. */
+#ifndef P2POS_API_TRUST_STATUS_H
+#define P2POS_API_TRUST_STATUS_H
+
+#include <jansson.h>
+
+#include "daemon/control/face.h"
+
+/* Adds `trust` and the alerts to the result of node.status. */
+void trust_status_add(const struct control_node *n, const struct core_view *view, json_t *status);
+/* Returns the names, as a new string, of the members that would reject a snapshot under `key`; NULL if there is none. */
+json_t *trust_status_name_lacking(const struct control_node *n, const struct key_public *key);
+
+#endif

@@ -1,0 +1,134 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "proto/cluster/trust.h"
+
+#include "proto/cluster/core_parts.h"
+
+const struct key_public *core_system_key(const struct core *c)
+{
+	return members_system_key(&c->members);
+}
+
+const struct key_public *core_select_system_key(const struct core *c, const struct snapshot *s)
+{
+	return members_select_system_key(&c->members, s);
+}
+
+struct system_keys core_system_keys_of(const struct core *c, const struct peer_id *member)
+{
+	struct metadata metadata;
+
+	if (peer_id_eq(member, &c->self))
+		return c->members.system;
+	return system_keys_decode(core_metadata(c, member, &metadata) ? metadata.system_keys : BYTES_NONE);
+}
+
+bool core_has_old_revocations(const struct core *c)
+{
+	const struct revoked_keys *set = &c->members.revoked;
+	const struct reset *oldest;
+
+	if (set->reset_count == 0)
+		return false;
+	oldest = revoked_keys_get_reset(set, set->reset_count - 1);
+	return reset_generation(oldest->number) < reset_generation(c->members.held.reset.number);
+}
+
+/* ---- a new list of keys ---- */
+
+static bool drops_former_key(const struct members *m, const struct system_keys *keys)
+{
+	for (size_t i = 0; i < m->current_key; i++)
+		if (!system_keys_has(keys, &m->system.at[i]))
+			return true;
+	return false;
+}
+
+/* A script that repeats an earlier step must not put a stolen key in a position to become current again. */
+static bool revives_former_key(const struct members *m, const struct system_keys *keys)
+{
+	struct key_public former;
+
+	if (!reset_get_former_key(&m->held.reset, &former))
+		return false;
+	if (system_keys_allows_change(&m->system, members_system_key(m), &former)) /* it is not this change's doing */
+		return false;
+	return system_keys_allows_change(keys, members_system_key(m), &former);
+}
+
+enum trust_verdict core_check_system_keys(const struct core *c, const struct system_keys *keys)
+{
+	const struct members *m = &c->members;
+
+	if (m->system.count == 0)
+		return TRUST_ALLOWED;
+	if (m->storing && !system_keys_has(keys, members_select_system_key(m, &m->storing->s)))
+		return TRUST_KEY_IS_CURRENT;
+	if (!m->has_held)
+		return TRUST_ALLOWED;
+	if (!system_keys_has(keys, members_system_key(m)))
+		return TRUST_KEY_IS_CURRENT;
+	if (revives_former_key(m, keys))
+		return TRUST_KEY_WAS_REPLACED;
+	if (drops_former_key(m, keys) && core_has_old_revocations(c))
+		return TRUST_REVOCATIONS_ARE_OLD;
+	return TRUST_ALLOWED;
+}
+
+void trust_configure(struct core *c, const struct system_keys *keys, mono_t now)
+{
+	if (bytes_eq(system_keys_encode(keys), system_keys_encode(&c->members.system)))
+		return;
+	assert(core_check_system_keys(c, keys) == TRUST_ALLOWED);
+	accept_set_system_keys(&c->accept, keys);
+	news_from_membership(c);
+	if (!c->members.has_held)
+		trust_note_new_key(c);
+	core_arm(c, TIMER_SYNC, now); /* a snapshot that was rejected may be valid now */
+}
+
+void trust_note_new_key(struct core *c)
+{
+	for (struct link *l = c->links; l; l = l->hh.next) {
+		admission_note_proof(&l->admission, WALL_ZERO);
+		revocation_sync_restart(&l->revocations);
+	}
+}
+
+/* ---- members whose snapshot this node cannot accept ---- */
+
+static enum core_outdated compare_with(const struct core *c, const struct link *l)
+{
+	const struct snapshot_stamp *theirs = spread_status(&l->spread).has;
+	const struct members *m = &c->members;
+	struct snapshot_stamp late;
+
+	if (!theirs)
+		return CORE_UP_TO_DATE;
+	if (m->lacks_key && reset_generation(theirs->reset) > reset_generation(m->held.reset.number))
+		return CORE_OUTDATED_KEY;
+	if (!m->late)
+		return CORE_UP_TO_DATE;
+	late = snapshot_stamp(&m->late->s);
+	return snapshot_stamp_cmp(theirs, &late) == 0 ? CORE_OUTDATED_PROOF : CORE_UP_TO_DATE;
+}
+
+size_t trust_count_ahead(const struct core *c, enum core_outdated *ret_why)
+{
+	size_t count = 0;
+
+	*ret_why = CORE_UP_TO_DATE;
+	if (!c->members.late && !c->members.lacks_key) /* this runs after every event */
+		return 0;
+	list_each (node, &c->member_links) {
+		const struct link *l = list_entry(node, struct link, order);
+		enum core_outdated why = compare_with(c, l);
+
+		if (why == CORE_UP_TO_DATE)
+			continue;
+		if (l->peer->link != l) /* a second connection must not count twice */
+			continue;
+		*ret_why = why;
+		count += l->peer->online;
+	}
+	return count;
+}

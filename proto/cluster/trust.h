@@ -1,0 +1,30 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* trust.h: the system keys of a node and of its members, and the order of the steps that replace one. */
+#ifndef P2POS_CLUSTER_TRUST_H
+#define P2POS_CLUSTER_TRUST_H
+
+#include "proto/cluster/core.h"
+
+/* The current system key; NULL if none is configured. Like the next result, it is borrowed until the core changes. */
+const struct key_public *core_system_key(const struct core *c);
+/* The key against which this node verifies the snapshot. */
+const struct key_public *core_select_system_key(const struct core *c, const struct snapshot *s);
+/* The keys that this node has, or that a member has last announced. Earlier releases announce none. */
+struct system_keys core_system_keys_of(const struct core *c, const struct peer_id *member);
+
+/* Returns whether this node knows a revocation that only a former system key has signed. New members would miss it. */
+bool core_has_old_revocations(const struct core *c);
+/* Adds revocations that were signed again, once their key is current. Returns 0 or P2P_ERR_SIGNATURE. */
+int core_add_revocations(struct core *c, const struct reset *resets, size_t count, wall_t wall, mono_t now);
+
+enum trust_verdict {
+	TRUST_ALLOWED,
+	TRUST_KEY_IS_CURRENT,
+	TRUST_KEY_WAS_REPLACED,
+	TRUST_REVOCATIONS_ARE_OLD,
+};
+
+/* Decides whether core_configure() may be called with these keys. */
+enum trust_verdict core_check_system_keys(const struct core *c, const struct system_keys *keys);
+
+#endif
