@@ -65,7 +65,10 @@ failed() { # host, task, what it said
 is_well() { ! grep -qxF "FAILED $1" "$TMP/told"; } # host
 
 copy_material() { # host
-  if on "$1" "cd $PLACE 2>/dev/null && sha256sum -c --quiet - 2>/dev/null" <"$MATERIAL/SHA256SUMS" >/dev/null; then
+  # Any user can create that name, and root runs what is in it.
+  if ! on "$1" "mkdir -p $PLACE && ls -ld $PLACE && [ ! -L $PLACE ] && [ -O $PLACE ]" </dev/null >"$TMP/said" 2>&1; then
+    failed "$1" "material copied" "$TMP/said"
+  elif on "$1" "cd $PLACE 2>/dev/null && sha256sum -c --quiet - 2>/dev/null" <"$MATERIAL/SHA256SUMS" >/dev/null; then
     tell "$1" ok "material is there"
   elif tar -C "$MATERIAL" -cf - . | on "$1" "mkdir -p $PLACE && tar -C $PLACE --no-same-owner -xf -" >"$TMP/said" 2>&1; then
     tell "$1" changed "material copied"
