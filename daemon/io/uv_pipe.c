@@ -28,6 +28,9 @@
  * after these we say BUSY, so that nobody can hold up a start by holding the lock. */
 #define LOCK_TRIES_MAX 1000 /* `join` and `init` hold the lock while they sync their files */
 #define LOCK_PAUSE_MS  2
+/* Every user who can read a directory can lock it, so in one like /run/p2pos the start goes on after these. The lock of
+ * the database still excludes a second daemon of the same node. */
+#define PUBLIC_LOCK_TRIES_MAX 50
 
 struct pipe_listener {
 	struct loop *loop;
@@ -54,14 +57,17 @@ static int path_to_sockaddr(const char *path, struct sockaddr_un *ret)
 static int lock_directory(const char *path, int *ret_fd)
 {
 	char copy[PIPE_PATH_MAX + 1];
+	struct stat st;
+	bool is_public;
 	int fd;
 
 	memcpy(copy, path, strlen(path) + 1);
 	fd = open(dirname(copy), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	if (fd < 0)
 		return io_error(-errno);
+	is_public = fstat(fd, &st) == 0 && (st.st_mode & (S_IRGRP | S_IROTH));
 	for (int try = 0; try < LOCK_TRIES_MAX; try++) {
-		if (flock(fd, LOCK_EX | LOCK_NB) == 0) {
+		if (flock(fd, LOCK_EX | LOCK_NB) == 0 || (is_public && try == PUBLIC_LOCK_TRIES_MAX)) {
 			*ret_fd = fd;
 			return 0;
 		}

@@ -291,6 +291,23 @@ static void an_inherited_socket_is_used_and_its_file_left(void **state)
 
 #define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
+static void a_lock_that_any_user_could_hold_prevents_no_start(void **state)
+{
+	struct caller c = {.accepts = 0};
+	struct pipe_listen_opts opts = opts_for(&c);
+	struct pipe_listener *p, *second;
+	int other = open(dir, O_RDONLY | O_DIRECTORY);
+
+	(void)state;
+	assert_int_equal(fchmod(other, 0755), 0);
+	assert_int_equal(flock(other, LOCK_SH), 0);
+	assert_ok(pipe_listen(l, &opts, &p));
+	assert_err(pipe_listen(l, &opts, &second), P2P_ERR_BUSY);
+	pipe_listener_close(p);
+	assert_int_equal(fchmod(other, 0700), 0);
+	close(other);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -304,6 +321,7 @@ int main(void)
 		TEST(a_name_that_became_anothers_is_not_removed),
 		TEST(bad_paths_have_their_own_errors),
 		TEST(an_inherited_socket_is_used_and_its_file_left),
+		TEST(a_lock_that_any_user_could_hold_prevents_no_start),
 	};
 
 	return cmocka_run_group_tests(tests, group_setup, group_teardown);
