@@ -52,6 +52,8 @@ class Outage(unittest.TestCase):
             self.assertRegex(view["reason"], r"^down for \d+ \w+: \S+ failed its health check: .*bad release.*; now ")
             self.assertEqual((verdict["level"], verdict["code"], verdict["tolerates"]), ("critical", "service_down", 0))
             self.assertIn("shop has been down for", node.ctl("status").out)
+            for command in "status", "explain":
+                self.assertRegex(node.ctl(command).out, r"\A(.*\n){1,3} *[Vv]erdict +critical: service shop has been down")
             doctor = node.ctl("doctor", check=False)
             self.assertNotEqual(doctor.code, 0)
             self.assertIn("shop: down for", doctor.out)

@@ -135,6 +135,15 @@ static void print_lease_voters(struct cli *c, const json_t *status)
 		printf("Leases    %s\n", overview_describe_voters(c, status, text));
 }
 
+void status_print_verdict_line(const char *lead, const json_t *status)
+{
+	const json_t *verdict = json_object_get(status, "verdict");
+
+	/* The level is "ok" and not "healthy", because scripts search for that word to find the state. */
+	if (json_is_object(verdict))
+		printf("%s%s: %s\n", lead, out_text(verdict, "level"), out_text(verdict, "text"));
+}
+
 void status_print_node(struct cli *c, const json_t *r)
 {
 	const json_t *node = json_object_get(r, "node"), *cluster = json_object_get(r, "cluster");
@@ -158,6 +167,8 @@ void status_print_node(struct cli *c, const json_t *r)
 		printf("          not in a cluster yet; %s\n", ABSENT_MAKE_ONE);
 	else if (strcmp(out_text(node, "state"), "healthy") != 0 && !c->tty)
 		hint_printf("          %s; for details: p2posctl explain\n", reason_of(node, "state_reason", why));
+	if (!c->tty)
+		status_print_verdict_line("Verdict   ", r);
 	if (json_is_string(json_object_get(node, "drained_at")))
 		hint_printf("Drained   by an operator since %s; to undo: p2posctl node undrain\n",
 			out_text(node, "drained_at"));

@@ -58,6 +58,16 @@ static void print_reason(struct cli *c, const json_t *r)
 		puts(reason);
 }
 
+static void print_verdict(struct cli *c)
+{
+	json_t *status = NULL;
+	char reason[32];
+
+	(void)rpc_try(c, "node.status", NULL, 0, &status, reason);
+	status_print_verdict_line("  verdict ", status);
+	json_decref(status);
+}
+
 static void print_explain(struct cli *c, json_t *r)
 {
 	const json_t *peer = json_object_get(r, "peer"), *missing = json_object_get(r, "missing"), *m;
@@ -69,6 +79,7 @@ static void print_explain(struct cli *c, json_t *r)
 		return;
 	}
 	print_reason(c, r);
+	print_verdict(c);
 	printf("  since   %s (%s)\n", out_text(r, "since"), out_age(out_text(r, "since"), age));
 	printf("  rule    %s\n", out_text(r, "rule"));
 	print_lines("\nservices:\n", "  ", json_object_get(r, "service_problems"));
