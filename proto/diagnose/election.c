@@ -15,7 +15,7 @@
 #define RESOLVE_MS 5000 /* for the other nodes to start after a power cut */
 
 enum phase {
-	PHASE_NEW,       /* not claimed: not confirmed yet, or behind an earlier incident of its service */
+	PHASE_NEW,       /* not claimed: not confirmed yet, or behind an earlier incident of its topic */
 	PHASE_RESOLVING, /* a start after a crash: the other timelines show whether it ends a total outage */
 	PHASE_WAITING,   /* claimed */
 	PHASE_SENDING,   /* elected */
@@ -116,24 +116,12 @@ static const struct entry *find_entry(const struct entry *entries, size_t count,
 	return NULL;
 }
 
-static bool is_about_outage_of_service(const struct entry *x)
-{
-	return x->incident.kind == INCIDENT_SERVICE_DOWN || x->incident.kind == INCIDENT_SERVICE_UP;
-}
-
-/* The last notification about a service must describe its present state, also after retries. */
+/* The last notification about a service, a member or the quorum must describe its present state, also after retries. */
 static bool must_wait_for_earlier(const struct election *e, const struct entry *x)
 {
-	const json_t *service = json_object_get(x->incident.event, "subject");
-
-	if (!is_about_outage_of_service(x))
-		return false;
-	for (const struct entry *earlier = e->entries; earlier < x; earlier++) {
-		if (is_finished(earlier) || !is_about_outage_of_service(earlier))
-			continue;
-		if (json_equal(json_object_get(earlier->incident.event, "subject"), service))
+	for (const struct entry *earlier = e->entries; earlier < x; earlier++)
+		if (!is_finished(earlier) && incident_has_same_topic(&earlier->incident, &x->incident))
 			return true;
-	}
 	return false;
 }
 

@@ -24,6 +24,8 @@ static const struct incident_rule rules[] = {
 	[INCIDENT_SERVICE_UP] = {"service_up", 2000, 0, true},
 	[INCIDENT_STANDBY_LOST] = {"standby_lost", 2000, 60000, true},
 	[INCIDENT_MEMBER_LOST] = {"member_lost", 2000, 60000, true},
+	[INCIDENT_MEMBER_BACK] = {"member_back", 2000, 60000, true},
+	[INCIDENT_QUORUM_BACK] = {"quorum_back", 5000, 15000, false},
 };
 
 const struct incident_rule *incident_get_rule(enum incident_kind kind)
@@ -86,6 +88,10 @@ static enum incident_kind classify(const json_t *e)
 		return INCIDENT_STANDBY_LOST;
 	if (has_text(e, "what", "started") && json_object_get(e, "down_ms"))
 		return INCIDENT_OUTAGE;
+	if (has_text(e, "to", "healthy"))
+		return INCIDENT_QUORUM_BACK;
+	if (has_text(e, "what", "up"))
+		return INCIDENT_MEMBER_BACK;
 	return is_unplanned_loss(e) ? INCIDENT_MEMBER_LOST : INCIDENT_NONE;
 }
 
@@ -179,15 +185,71 @@ static int64_t confirm_member_loss(const struct incident_source *s, size_t index
 	return has_quorum ? measure_missing_ms(since_ms, wall_to_ms(s->now), needed_ms) : needed_ms;
 }
 
+/* Does the event end a loss that has lasted? That must lie after the previous return. */
+static bool ends_loss(const struct incident_source *s, size_t index, enum incident_kind kind)
+{
+	const char *member = get_text(json_array_get(s->events, index), "peer_id");
+
+	for (size_t i = index; i-- > 0;) {
+		const json_t *e = json_array_get(s->events, i);
+		enum incident_kind earlier;
+
+		if (kind == INCIDENT_MEMBER_BACK && !has_text(e, "peer_id", member))
+			continue;
+		earlier = classify(e);
+		if (earlier == kind)
+			return false;
+		if (kind == INCIDENT_QUORUM_BACK && earlier == INCIDENT_QUORUM_LOST)
+			return confirm_quorum_loss(s, i) == 0;
+		if (kind == INCIDENT_MEMBER_BACK && earlier == INCIDENT_MEMBER_LOST && confirm_member_loss(s, i) == 0)
+			return true;
+	}
+	return false;
+}
+
 /* ---- incidents ---- */
+
+bool incident_names_member(enum incident_kind kind)
+{
+	return kind == INCIDENT_MEMBER_LOST || kind == INCIDENT_MEMBER_BACK;
+}
+
+static const char *get_subject(const struct incident *x)
+{
+	return get_text(x->event, incident_names_member(x->kind) ? "peer_id" : "subject");
+}
+
+/* The kind that begins the condition, or INCIDENT_NONE for an incident without an end. */
+static enum incident_kind find_beginning(enum incident_kind kind)
+{
+	if (kind == INCIDENT_SERVICE_DOWN || kind == INCIDENT_SERVICE_UP)
+		return INCIDENT_SERVICE_DOWN;
+	if (kind == INCIDENT_QUORUM_LOST || kind == INCIDENT_QUORUM_BACK)
+		return INCIDENT_QUORUM_LOST;
+	return incident_names_member(kind) ? INCIDENT_MEMBER_LOST : INCIDENT_NONE;
+}
+
+bool incident_has_same_topic(const struct incident *a, const struct incident *b)
+{
+	if (find_beginning(a->kind) == INCIDENT_NONE)
+		return false;
+	return find_beginning(a->kind) == find_beginning(b->kind) && strcmp(get_subject(a), get_subject(b)) == 0;
+}
 
 bool incident_read(const struct incident_source *s, size_t index, struct incident *ret)
 {
 	json_t *e = json_array_get(s->events, index);
 	struct incident x = {.kind = classify(e), .event = e};
-	const char *subject = get_text(e, x.kind == INCIDENT_MEMBER_LOST ? "peer_id" : "subject");
+	const char *subject = get_subject(&x);
+	bool is_return = x.kind == INCIDENT_MEMBER_BACK || x.kind == INCIDENT_QUORUM_BACK;
 
 	if (x.kind == INCIDENT_NONE || message_time(e, "at", &x.at))
+		return false;
+	if (wall_cmp(x.at, s->since) < 0)
+		return false;
+	if (is_return && wall_cmp(x.at, s->returns_since) < 0)
+		return false;
+	if (is_return && !ends_loss(s, index, x.kind))
 		return false;
 	if (x.kind == INCIDENT_QUORUM_LOST)
 		x.confirm_in_ms = confirm_quorum_loss(s, index);
@@ -216,6 +278,8 @@ bool incident_predates_claims(const struct incident *x)
 	case INCIDENT_SERVICE_DOWN:
 	case INCIDENT_SERVICE_UP:
 	case INCIDENT_STANDBY_LOST:
+	case INCIDENT_MEMBER_BACK:
+	case INCIDENT_QUORUM_BACK:
 	case INCIDENT_MEMBER_LOST: return false;
 	}
 	return false;

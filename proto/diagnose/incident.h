@@ -29,6 +29,8 @@ enum incident_kind {
 	INCIDENT_SERVICE_UP,
 	INCIDENT_STANDBY_LOST,
 	INCIDENT_MEMBER_LOST,
+	INCIDENT_MEMBER_BACK, /* these two end a loss that was an incident */
+	INCIDENT_QUORUM_BACK,
 };
 
 struct incident_rule {
@@ -54,10 +56,17 @@ struct incident_source {
 	const char *self;     /* the peer id of this node */
 	bool has_quorum;
 	wall_t now;
+	wall_t since;         /* earlier events are no incidents, but a later one may end the loss that they record */
+	wall_t returns_since; /* likewise for the ends of losses, which earlier releases did not report */
 };
 
 /* Returns false if the event at `index` is no incident, or if its condition did not last. */
 bool incident_read(const struct incident_source *s, size_t index, struct incident *ret);
+
+/* Whether the incident is about the member in the field `peer_id`. */
+bool incident_names_member(enum incident_kind kind);
+/* Whether both are the beginning or the end of an outage of one service, of a loss of one member, or of the quorum. */
+bool incident_has_same_topic(const struct incident *a, const struct incident *b);
 
 /* Whether notifiers that exchanged no claims have handled this incident. Their state files list no others. */
 bool incident_predates_claims(const struct incident *x);

@@ -105,6 +105,7 @@ class Incidents(unittest.TestCase):
         self.serve(b)
         self.assertRegex(self.wait_sent(cause="outage")["text"], "and other servers lost power or crashed, up to .* of downtime")
         self.wait_sent(event="outage", node=self.names[a])
+        self.wait_sent(event="quorum_back")
         wait_until("all have decided", lambda: all("outage" in (n.dir / "notify").read_text() for n in self.cluster))
         self.assertEqual([x["cause"] for x in self.sent(event="failover")], ["check_failed", "stalled", "outage"])
         self.assertEqual(len(self.sent(event="outage")), 1)
@@ -138,6 +139,9 @@ class Incidents(unittest.TestCase):
         wait_decided(a, b, event="member_lost")
         self.assertEqual(self.sent(event="member_lost")[0]["subjects"], [self.names[bare]])
         self.assertEqual(len(self.sent()), 2)
+        bare.start()
+        wait_decided(a, b, event="member_back")
+        self.assertEqual(self.sent(event="member_back")[0]["subjects"], [self.names[bare]])
 
     def test_a_failed_job_is_one_event_and_a_warning_until_it_succeeds(self):
         def outcomes(node: Node) -> list[str]:

@@ -22,6 +22,7 @@
 
 #define OPTIONS_HINT    "see the options: p2posctl events --help"
 #define AGE_MS_MAX      INT64_C(86400000) /* an older incident is dropped, as is one beyond TIMELINE_EVENTS_MAX */
+#define LOSS_MS_MAX     (30 * AGE_MS_MAX) /* the end of an older loss is not reported */
 #define COMMAND_MS      60000
 #define NODES_MS        12000 /* the daemon's own timeout is 8 s */
 #define COMPARED_MAX    200   /* events of each node; an older start after a power cut is not found */
@@ -32,7 +33,7 @@ struct notifier {
 	struct cli *c;
 	const char *path;           /* NULL: the state is not kept */
 	char hook[CLAIM_HOOK_SIZE]; /* equal on the nodes that run the same command */
-	json_int_t since_ms, claims_since_ms;
+	json_int_t since_ms, claims_since_ms, returns_since_ms;
 	json_t *saved; /* the finished incidents in the state file */
 	struct election *election;
 	bool has_warned; /* that the claims cannot be published */
@@ -48,8 +49,8 @@ static mono_t read_clock(void)
 
 static int save_state(const struct notifier *n)
 {
-	json_t *state = json_pack(
-		"{s:I, s:I, s:O}", "since_ms", n->since_ms, "claims_since_ms", n->claims_since_ms, "done", n->saved);
+	json_t *state = json_pack("{s:I, s:I, s:I, s:O}", "since_ms", n->since_ms, "claims_since_ms",
+		n->claims_since_ms, "returns_since_ms", n->returns_since_ms, "done", n->saved);
 	char *text = json_dumps(state, JSON_COMPACT);
 	int err = n->path ? file_replace(n->path, bytes_str(text), 0600) : 0;
 
@@ -74,15 +75,15 @@ static int load_state(struct notifier *n)
 	struct buf text = BUF_WITH_MAX(STATE_BYTES_MAX);
 	int err = n->path ? file_read(n->path, &text, NULL) : P2P_ERR_NOT_FOUND;
 	json_t *state = err ? NULL : json_loads(buf_cstr(&text), 0, NULL), *done = NULL;
-	bool is_valid = json_unpack(state, "{s:I, s?I, s:o}", "since_ms", &n->since_ms, "claims_since_ms",
-				&n->claims_since_ms, "done", &done) == 0 &&
+	bool is_valid = json_unpack(state, "{s:I, s?I, s?I, s:o}", "since_ms", &n->since_ms, "claims_since_ms",
+				&n->claims_since_ms, "returns_since_ms", &n->returns_since_ms, "done", &done) == 0 &&
 			json_object_update(n->saved, done) == 0;
-	bool is_current = json_object_get(state, "claims_since_ms") != NULL;
+	bool is_current = json_object_get(state, "returns_since_ms") != NULL;
 
 	json_decref(state);
 	buf_deinit(&text);
 	if (err == P2P_ERR_NOT_FOUND) {
-		n->claims_since_ms = 0;
+		n->claims_since_ms = n->returns_since_ms = 0;
 		return save_state(n);
 	}
 	if (!is_valid)
@@ -114,7 +115,7 @@ static json_t *name_node(const struct notifier *n, const char *id)
 /* Returns the service, lease, job or member that the event is about, as a new value; or NULL. */
 static json_t *name_subject(const struct notifier *n, const json_t *e, enum incident_kind kind)
 {
-	if (kind == INCIDENT_MEMBER_LOST)
+	if (incident_names_member(kind))
 		return name_node(n, out_text(e, "peer_id"));
 	return json_incref(json_object_get(e, "subject"));
 }
@@ -222,7 +223,7 @@ static int read_timeline(struct notifier *n)
 		n->since_ms = now_ms;
 	if (n->since_ms < now_ms - AGE_MS_MAX)
 		n->since_ms = now_ms - AGE_MS_MAX;
-	(void)rfc3339_text(wall_from_ms((uint64_t)n->since_ms), since);
+	(void)rfc3339_text(wall_from_ms(now_ms > LOSS_MS_MAX ? (uint64_t)(now_ms - LOSS_MS_MAX) : 0), since);
 	code = rpc_call(n->c, "node.status", NULL, 0, &status);
 	top_replace(&n->names.status, status);
 	if (code)
@@ -237,6 +238,8 @@ static int read_timeline(struct notifier *n)
 	source = (struct incident_source){.events = json_object_get(timeline, "events"),
 		.self = get_own_id(n),
 		.has_quorum = strcmp(out_text(json_object_get(status, "node"), "state"), "healthy") == 0,
+		.since = wall_from_ms((uint64_t)n->since_ms),
+		.returns_since = wall_from_ms((uint64_t)n->returns_since_ms),
 		.now = wall_from_ms((uint64_t)now_ms)};
 	election_update(n->election, &source, read_clock());
 	json_decref(timeline);
@@ -366,7 +369,7 @@ int events_notify(struct cli *c)
 	if (on && strcmp(on, "incidents") != 0)
 		return out_fail(c, CLI_USAGE, OPTIONS_HINT, "--on: '%s' is neither incidents nor members", on);
 	identify_hook(command, n.hook);
-	n.claims_since_ms = n.since_ms;
+	n.claims_since_ms = n.returns_since_ms = n.since_ms;
 	n.saved = json_object();
 	code = load_state(&n);
 	n.election = election_new(n.saved, wall_from_ms((uint64_t)n.claims_since_ms));

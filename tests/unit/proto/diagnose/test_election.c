@@ -122,7 +122,8 @@ static void end_hook(struct node *n)
 
 static void run_step(struct node *n)
 {
-	const struct incident_source source = {n->timeline, n->id, true, get_wall(n)};
+	const struct incident_source source = {
+		.events = n->timeline, .self = n->id, .has_quorum = true, .now = get_wall(n)};
 	json_t *claims;
 
 	if (n->hook == HOOK_NONE || n->is_dead || clock_ms < n->start_ms)

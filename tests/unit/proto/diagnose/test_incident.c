@@ -45,7 +45,7 @@ static size_t add_presence(int sec, const char *what, const char *peer, const ch
 /* Returns the seconds until the event is an incident on node b, or NO_INCIDENT. */
 static int64_t confirm(size_t index, int now_sec)
 {
-	const struct incident_source s = {events, "b", true, {EPOCH_SEC + now_sec, 0}};
+	const struct incident_source s = {.events = events, .self = "b", .has_quorum = true, .now = {EPOCH_SEC + now_sec, 0}};
 	struct incident x;
 
 	return incident_read(&s, index, &x) ? x.confirm_in_ms / 1000 : NO_INCIDENT;
@@ -131,6 +131,54 @@ static void a_lease_fails_over_only_if_it_has_expired(void **state)
 		confirm(add(0, json_pack("{s:s, s:s}", "what", "lease_moved", "cause", "released")), 0), NO_INCIDENT);
 }
 
+static void exactly_the_reported_losses_have_a_reported_end(void **state)
+{
+	static const char *const members[] = {"a", "c"};
+	size_t losses[3] = {0}, counts[2] = {0};
+	bool is_lost[3] = {false};
+	uint64_t random = 1;
+	int sec = 0;
+
+	(void)state;
+	for (int step = 0; step < 600; step++) {
+		size_t topic, index;
+		bool is_planned;
+
+		random = random * 6364136223846793005U + 1442695040888963407U;
+		topic = (random >> 33) % 3;
+		is_planned = (random >> 40) % 3 == 0;
+		sec += 1 + (int)((random >> 48) % 60);
+		if (topic < 2)
+			index = add_presence(sec, is_lost[topic] ? "up" : "down", members[topic], is_planned ? "drained" : NULL);
+		else if (is_lost[topic])
+			index = add_state(sec, "degraded", "healthy", "quorum");
+		else
+			index = add_state(sec, "healthy", "degraded", is_planned ? "membership_changed" : "silence:a");
+		if (is_lost[topic]) {
+			assert_int_equal(confirm(index, sec), confirm(losses[topic], sec));
+			counts[confirm(index, sec) == 0]++;
+		}
+		losses[topic] = index;
+		is_lost[topic] = !is_lost[topic];
+	}
+	assert_true(counts[0] > 50 && counts[1] > 50);
+}
+
+static void an_old_loss_has_an_end_unless_that_precedes_the_upgrade(void **state)
+{
+	size_t loss = add_presence(0, "down", "a", "silence"), end = add_presence(200000, "up", "a", NULL);
+	struct incident_source s = {.events = events, .self = "b", .has_quorum = true, .now = {EPOCH_SEC + 200001, 0}};
+	struct incident x, y;
+
+	(void)state;
+	assert_true(incident_read(&s, loss, &x) && incident_read(&s, end, &y) && incident_has_same_topic(&x, &y));
+	s.since = (wall_t){EPOCH_SEC + 100000, 0};
+	assert_false(incident_read(&s, loss, &x));
+	assert_true(incident_read(&s, end, &x));
+	s.returns_since = s.now;
+	assert_false(incident_read(&s, end, &x));
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -141,6 +189,8 @@ int main(void)
 		TEST(the_downtime_of_this_node_does_not_count_against_a_member),
 		TEST(a_flapping_member_is_reported_again_only_when_it_stays_offline),
 		TEST(a_lease_fails_over_only_if_it_has_expired),
+		TEST(exactly_the_reported_losses_have_a_reported_end),
+		TEST(an_old_loss_has_an_end_unless_that_precedes_the_upgrade),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
