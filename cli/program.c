@@ -58,7 +58,7 @@ int cli_main(int argc, char **argv, int (*parse)(struct cli *c, int argc, char *
 	if (code == 0 && c.host)
 		code = remote_begin(&c);
 	if (code == 0)
-		code = c.command->run(&c);
+		code = remote_runs_on_server(&c) ? remote_run(&c) : c.command->run(&c);
 	rpc_close(&c);
 	for (int i = 0; i < argc; i++)
 		free(copies[i]);

@@ -33,11 +33,15 @@ static const char *const remote_commands[] = {
 	"autotls status", "autotls renew", "autotls dns", "autotls test", "db check", "db compact",
 	"debug streams", "debug timers", "debug memory", "rpc list", "rpc call", NULL};
 
+/* These need only the server's own files, so they run there. */
+static const char *const server_commands[] = {"service add", "service set", "service export", "service remove",
+	"config check", "config set", "config diff", "config apply", "config schema", "doctor", NULL};
+
 /* These need no node, but the next steps that they print do. */
 static const char *const offline_commands[] = {"admin rotate", "admin proof", NULL};
 
 /* With arguments, these read files instead of querying the node. */
-static const char *const file_commands[] = {"timeline", "member log", NULL};
+static const char *const file_commands[] = {"timeline", "member log", "config check", NULL};
 
 static const struct {
 	const char *command, *options[LOCAL_OPTIONS_MAX], *reason;
@@ -49,8 +53,6 @@ static const struct {
 	{"msg send", {"file"}, "it writes into the node's data directory"},
 	{"member verify", {"system-pubkey"}, "it does not use a control socket"},
 	{"member publish", {"to"}, "it does not use a control socket"},
-	{"config show", {"show-secrets"}, "it reads a configuration file on this machine"},
-	{"config get", {"file"}, "it reads a configuration file on this machine"},
 };
 
 static bool is_listed(const char *const *list, const struct cli_command *command)
@@ -63,7 +65,19 @@ static bool is_listed(const char *const *list, const struct cli_command *command
 
 bool remote_accepts(const struct cli_command *command)
 {
-	return is_listed(remote_commands, command) || is_listed(offline_commands, command);
+	return is_listed(remote_commands, command) || is_listed(server_commands, command) ||
+	       is_listed(offline_commands, command);
+}
+
+bool remote_runs_on_server(const struct cli *c)
+{
+	if (!c->host)
+		return false;
+	if (strcmp(c->command->words, "config show") == 0)
+		return cli_given(c, "show-secrets");
+	if (strcmp(c->command->words, "config get") == 0)
+		return cli_given(c, "file");
+	return is_listed(server_commands, c->command);
 }
 
 static int check_command(struct cli *c)
@@ -111,7 +125,7 @@ int remote_begin(struct cli *c)
 
 	if (code)
 		return code;
-	if (is_listed(offline_commands, c->command))
+	if (is_listed(offline_commands, c->command) || remote_runs_on_server(c))
 		return 0;
 	/* Some commands tolerate a missing daemon, and would hide a failed login. */
 	code = rpc_connect(c);

@@ -30,6 +30,7 @@
 #define TICK_MS          500
 #define NOISE_BYTES_MAX  65536 /* before the greeting; more is a protocol error */
 #define STDERR_BYTES_MAX 65536 /* more is discarded */
+#define STDOUT_BYTES_MAX ((size_t)16 * 1024 * 1024) /* of a command; more is a protocol error */
 #define LINE_SIZE        256   /* a longer line is cut */
 
 #define STATUS_SSH_FAILED 255
@@ -52,6 +53,7 @@ struct ssh_session {
 	pid_t pid;     /* 0: not running */
 	int fd;        /* the other end is the standard input and output of ssh */
 	int stderr_fd; /* a file in memory, because a full pipe would block ssh */
+	const char *arguments; /* of p2posctl on the server; NULL: it runs the bridge */
 	int start_errno;
 	bool may_prompt;
 	size_t stderr_shown;
@@ -64,36 +66,66 @@ struct ssh_session {
 /* Shared by all sessions of the process, because servers ban clients that log in too often. */
 static int64_t next_login_ms, backoff_ms = BACKOFF_MS_MIN;
 
-void ssh_put_option(struct buf *out, const char *option, const char *value)
+/* The login shell may be fish, which interprets a backslash between single quotes, or csh, which interprets "!". */
+void ssh_put_word(struct buf *out, const char *word)
 {
 	static const char plain[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789._-@:/";
 
-	if (!value)
-		return;
-	if (*value && !value[strspn(value, plain)]) {
-		(void)buf_printf(out, " %s %s", option, value);
+	if (*word && !word[strspn(word, plain)]) {
+		(void)buf_printf(out, " %s", word);
 		return;
 	}
-	(void)buf_printf(out, " %s '", option);
-	for (; *value; value++) {
-		if (*value == '\'')
-			(void)buf_put_str(out, "'\\''");
+	(void)buf_put_str(out, " '");
+	for (; *word; word++) {
+		if (strchr("'\\!", *word))
+			(void)buf_printf(out, "'\\%c'", *word);
 		else
-			(void)buf_put_u8(out, (uint8_t)*value);
+			(void)buf_put_u8(out, (uint8_t)*word);
 	}
 	(void)buf_put_u8(out, '\'');
 }
 
+void ssh_put_option(struct buf *out, const char *option, const char *value)
+{
+	if (!value)
+		return;
+	ssh_put_word(out, option);
+	ssh_put_word(out, value);
+}
+
 /* ---- the process ---- */
+
+/* ssh does not pass BatchMode on to the ssh for a ProxyJump host. That one inherits the environment, which sends its
+ * prompts to a program that fails. The caller frees the array. */
+static char **make_environment(bool may_prompt)
+{
+	size_t count = 0;
+	char **env;
+
+	while (environ[count])
+		count++;
+	env = xcalloc(count + 3, sizeof(*env));
+	count = 0;
+	for (char **variable = environ; *variable; variable++)
+		if (may_prompt || strncmp(*variable, "SSH_ASKPASS", strlen("SSH_ASKPASS")) != 0)
+			env[count++] = *variable;
+	if (!may_prompt) {
+		env[count++] = "SSH_ASKPASS=/bin/false";
+		env[count] = "SSH_ASKPASS_REQUIRE=force";
+	}
+	return env;
+}
 
 /* Returns 0 or an errno. */
 static int spawn_ssh(struct ssh_session *s, const char *host, const char *command, int stdio_fd)
 {
 	/* These override the settings for interactive logins in the user's configuration. The process must not become
-	 * a connection master, because closing this session would then end others. It does use an existing master. */
+	 * a connection master, because closing this session would then end others. It does use an existing master.
+	 * classify_exit() needs the messages of the default log level. */
 	const char *argv[] = {"ssh", "-T", "-a", "-x", "-oClearAllForwardings=yes", "-oRemoteCommand=none",
-		"-oControlMaster=no", "-oServerAliveInterval=10", "-oServerAliveCountMax=3",
+		"-oControlMaster=no", "-oServerAliveInterval=10", "-oServerAliveCountMax=3", "-oLogLevel=INFO",
 		s->may_prompt ? "-oBatchMode=no" : "-oBatchMode=yes", "--", host, command, NULL};
+	char **env = make_environment(s->may_prompt);
 	posix_spawn_file_actions_t files;
 	posix_spawnattr_t attributes;
 	sigset_t signals;
@@ -115,11 +147,12 @@ static int spawn_ssh(struct ssh_session *s, const char *host, const char *comman
 	if (!e)
 		e = posix_spawn_file_actions_adddup2(&files, stdio_fd, STDOUT_FILENO);
 	if (!e) /* NOLINTNEXTLINE(performance-no-int-to-ptr): the arguments are not changed */
-		e = posix_spawnp(&pid, argv[0], &files, &attributes, (char **)(uintptr_t)argv, environ);
+		e = posix_spawnp(&pid, argv[0], &files, &attributes, (char **)(uintptr_t)argv, env);
 	if (!e)
 		s->pid = pid;
 	posix_spawn_file_actions_destroy(&files);
 	posix_spawnattr_destroy(&attributes);
+	free(env);
 	return e;
 }
 
@@ -127,6 +160,10 @@ static int spawn_ssh(struct ssh_session *s, const char *host, const char *comman
 static int start_ssh(struct ssh_session *s, const struct cli *c, int64_t wait_ms)
 {
 	static const char bridge_script[] = "p2posctl rpc bridge";
+	/* The shell greets, so that this works with every release. It then waits for a line, so that a login which this
+	 * side has given up runs nothing. */
+	static const char command_script[] =
+		"echo && echo " BRIDGE_GREETING "0 0 && /bin/sh -c 'read line' && exec p2posctl";
 	struct buf command = BUF_INIT;
 	int pair[2], e;
 
@@ -140,9 +177,13 @@ static int start_ssh(struct ssh_session *s, const struct cli *c, int64_t wait_ms
 	if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) != 0)
 		return errno;
 	s->fd = pair[0];
-	(void)buf_printf(&command, "%s --timeout %dms --wait=%lldms", bridge_script, BRIDGE_SILENCE_MS,
-		(long long)wait_ms);
-	ssh_put_option(&command, "--socket", c->socket);
+	if (s->arguments) {
+		(void)buf_printf(&command, "%s%s", command_script, s->arguments);
+	} else {
+		(void)buf_printf(&command, "%s --timeout %dms --wait=%lldms", bridge_script, BRIDGE_SILENCE_MS,
+			(long long)wait_ms);
+		ssh_put_option(&command, "--socket", c->socket);
+	}
 	e = spawn_ssh(s, c->host, buf_cstr(&command), pair[1]);
 	close(pair[1]);
 	buf_deinit(&command);
@@ -349,6 +390,8 @@ static enum login_result log_in(struct ssh_session *s, const struct cli *c, int6
 	if (result != LOGIN_CONNECTED)
 		return result;
 	show_stderr(s, c);
+	if (s->arguments)
+		return LOGIN_CONNECTED;
 	s->start_errno = start_keepalive(s);
 	return s->start_errno ? LOGIN_NO_SSH : LOGIN_CONNECTED;
 }
@@ -414,7 +457,7 @@ static void schedule_next_login(enum login_result result)
 		backoff_ms *= 2;
 }
 
-int ssh_open(struct cli *c, int64_t until, bool print, struct ssh_session **ret)
+static int open_session(struct cli *c, const char *arguments, int64_t until, bool print, struct ssh_session **ret)
 {
 	assert(c->host);
 	for (;;) {
@@ -427,6 +470,7 @@ int ssh_open(struct cli *c, int64_t until, bool print, struct ssh_session **ret)
 		if (pause_ms > 0)
 			cli_pause_ms((int)pause_ms);
 		s = xcalloc(1, sizeof(*s));
+		s->arguments = arguments;
 		result = log_in(s, c, until);
 		schedule_next_login(result);
 		if (result == LOGIN_CONNECTED) {
@@ -442,6 +486,64 @@ int ssh_open(struct cli *c, int64_t until, bool print, struct ssh_session **ret)
 		ssh_close(s);
 		return exit_code_of(result);
 	}
+}
+
+int ssh_open(struct cli *c, int64_t until, bool print, struct ssh_session **ret)
+{
+	return open_session(c, NULL, until, print, ret);
+}
+
+/* ---- a command on the server ---- */
+
+/* A command that fails early does not read its input, so errors are left to its exit status. */
+static void send_input(const struct ssh_session *s, struct bytes input)
+{
+	ssize_t n = send(s->fd, "\n", 1, MSG_NOSIGNAL);
+
+	for (size_t sent = 0; n > 0 && sent < input.len; sent += (size_t)n)
+		n = send(s->fd, input.at + sent, input.len - sent, MSG_NOSIGNAL);
+	(void)shutdown(s->fd, SHUT_WR);
+}
+
+static int await_command(struct ssh_session *s, struct cli *c, struct ssh_result *r)
+{
+	uint8_t chunk[4096];
+	ssize_t n;
+
+	while ((n = read(s->fd, chunk, sizeof(chunk))) > 0)
+		if (buf_put(&r->out, bytes_of(chunk, (size_t)n)))
+			return out_fail(c, CLI_PROTOCOL, NULL, "the command on %s printed more than 16 MiB", c->host);
+	r->code = reap_ssh(s);
+	if (r->code == STATUS_NOT_FOUND) {
+		print_failure(s, c, LOGIN_NO_PROGRAM);
+		return exit_code_of(LOGIN_NO_PROGRAM);
+	}
+	if (r->code == STATUS_SSH_FAILED)
+		return out_fail(c, CLI_UNAVAILABLE, "a change may have taken effect; check the node: p2posctl status",
+			"lost the connection to %s during the command", c->host);
+	return 0;
+}
+
+int ssh_run(struct cli *c, const char *arguments, struct bytes input, struct ssh_result *ret)
+{
+	struct ssh_result r = {.out = BUF_WITH_MAX(STDOUT_BYTES_MAX), .errors = BUF_INIT};
+	struct ssh_session *s = NULL;
+	int code = open_session(c, arguments, cli_clock_ms() + c->wait_ms, true, &s);
+	size_t login_bytes;
+
+	if (!s)
+		return code;
+	login_bytes = strlen(read_stderr(s));
+	send_input(s, input);
+	code = await_command(s, c, &r);
+	if (code) {
+		buf_deinit(&r.out);
+	} else {
+		(void)buf_put_str(&r.errors, read_stderr(s) + login_bytes);
+		*ret = r;
+	}
+	ssh_close(s);
+	return code;
 }
 
 int ssh_fd(const struct ssh_session *s)

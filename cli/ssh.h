@@ -16,6 +16,15 @@ struct ssh_session;
  * may retry as often as with a local socket. Returns 0 or an exit code; the error is printed if `print` is set. */
 int ssh_open(struct cli *c, int64_t until, bool print, struct ssh_session **ret);
 
+struct ssh_result {
+	int code;
+	struct buf out, errors; /* the caller frees them */
+};
+
+/* Runs p2posctl on the server. `arguments` are from ssh_put_word(). The login honours --wait, and the command is
+ * never repeated. Returns 0 if it has ended there, or else the exit code of an error that has been printed. */
+int ssh_run(struct cli *c, const char *arguments, struct bytes input, struct ssh_result *ret);
+
 /* A blocking stream socket, which belongs to the session. */
 int ssh_fd(const struct ssh_session *s);
 
@@ -25,6 +34,8 @@ int64_t ssh_clock_offset_s(const struct ssh_session *s);
 /* Ends the ssh process and frees the session. */
 void ssh_close(struct ssh_session *s);
 
+/* Appends a space and the word, quoted for a shell if necessary. */
+void ssh_put_word(struct buf *out, const char *word);
 /* Appends " OPTION VALUE", quoted for a shell if necessary. Does nothing if `value` is NULL. */
 void ssh_put_option(struct buf *out, const char *option, const char *value);
 

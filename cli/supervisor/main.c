@@ -27,6 +27,7 @@ static const struct cli_command commands[] = {
 static int parse_command_line(struct cli *c, int argc, char **argv)
 {
 	const char *words[2] = {NULL, NULL};
+	int code;
 
 	cli_find_words(argc, argv, words);
 	for (size_t i = 0; words[1] && i < sizeof(commands) / sizeof(commands[0]); i++)
@@ -34,7 +35,10 @@ static int parse_command_line(struct cli *c, int argc, char **argv)
 			c->command = &commands[i];
 	if (!c->command)
 		return out_fail(c, CLI_USAGE, NULL, "p2pos-supervisor is not meant to be started directly");
-	return cli_read_arguments(c, argc, argv, true);
+	code = cli_read_arguments(c, argc, argv, true);
+	if (!code && c->host)
+		return out_fail(c, CLI_USAGE, NULL, "p2pos-supervisor does not accept --host");
+	return code;
 }
 
 int main(int argc, char **argv)

@@ -12,7 +12,7 @@ import signal
 import subprocess
 import tempfile
 
-from p2pos import P2POSCTL, PATIENCE, Answer, Node, run, wait_until
+from p2pos import BUILD, PATIENCE, Answer, Node, run, wait_until
 from servers import link_or_copy
 
 ADMIN_UID = 61301
@@ -72,7 +72,8 @@ class SshServer(contextlib.ExitStack):
         shutil.copytree(node.dir / "admin", self.home)
         for path in (d / "id", self.home, *self.home.iterdir()):
             os.chown(path, ADMIN_UID, ADMIN_UID)
-        link_or_copy(P2POSCTL, d / "client/p2posctl")
+        for name in ("p2posctl", "p2pos-supervisor"):
+            link_or_copy(BUILD / name, d / "client" / name)
         self.write("passwd", "".join(f"{name}:*:{uid}:{gid}::/:/bin/sh\n" for name, (uid, gid) in USERS.items()))
         self.write("known_hosts", "127.0.0.1 " + (d / "host_key.pub").read_text())
         self.write("sshd_config", SSHD_CONFIG.format(dir=d, socket=node.socket))

@@ -149,7 +149,63 @@ class Roles(WithSsh):
         self.type(f"{program} --host web1 --timeout 100ms node drain --wait", 75)  # the only member is the quorum
 
 
+class ServerFiles(WithSsh):
+    def test_a_service_is_defined_with_the_arguments_as_they_were_typed(self):
+        rng, where = random.Random(1), f"web --dir {self.node.dir}/services"
+        words = ["/bin/echo", "", "--host", "$HOME", *("".join(rng.choices("'\"\\!$ \n*#~é", k=8)) for _ in range(100))]
+        with self.replaced("login", "echo Welcome"):
+            self.type(f"{CTL} service add {where} --check 'test $a' --check true -- {shlex.join(words)}", text="Wrote")
+            exported = self.type(f"{CTL} service export {where}").out
+        self.assertEqual(json.loads(exported), {"resources": [{"command": words}], "check": ["test $a", "true"]})
+        self.type(f"{CTL} service remove {where}", text="Removed")
+        self.assertIn(CTL, self.type(f"{CTL} --json service export {where}", 66).json["error"]["hint"])
+        self.ssh.write("home/web.json", exported)
+        self.type(f"{CTL} service add {where} @web.json")
+        self.type(f"{CTL} service set {where} --priority 7")
+        self.assertEqual(json.loads((self.node.dir / "services/web.json").read_text()), {**json.loads(exported), "priority": 7})
+
+    def test_a_key_that_is_named_by_mistake_is_not_sent(self):
+        before = self.ssh.list_logins()
+        for name in "admin.key", "admin.bundle":
+            self.type(f"{CTL} service add web @{name}", 65)
+            self.type(f"{CTL} config apply {name} --yes", 78)
+        self.assertEqual(self.ssh.list_logins(), before)
+
+    def test_the_configuration_is_changed_and_a_stopped_daemon_is_diagnosed(self):
+        self.ssh.write("home/saved.json", self.type(f"{CTL} config show --show-secrets --force").out)
+        self.type(f"{CTL} config set log.level error")
+        self.type(f"{CTL} config apply - <saved.json", 64, "add --yes")
+        self.assertEqual(self.node.ctl("config", "get", "log.level").out, "error\n")
+        terminal = Terminal(self.ssh.as_admin(f"{CTL} config apply saved.json"))
+        self.addCleanup(terminal.proc.kill)
+        terminal.wait(r"(?s)log\.level.*Write the configuration")
+        terminal.press("y\n")
+        self.assertEqual(terminal.end(), 0)
+        self.assertNotEqual(self.node.ctl("config", "get", "log.level").out, "error\n")
+        self.node.stop()
+        self.addCleanup(self.node.start)
+        self.type(f"{CTL} doctor", self.node.ctl("doctor", check=False).code, f"{self.node.dir}/node.key")
+
+    def test_failures_of_ssh_are_told_from_those_of_the_command(self):
+        for content, code, text in (None, 76, "has no p2posctl"), ("#!/bin/sh\nkill -9 $$\n", 69, "may have taken effect"):
+            with self.replaced("server/p2posctl", content):
+                self.type(f"{CTL} --wait config check", code, text)
+
+
 class Failures(WithSsh):
+    def test_a_quiet_ssh_does_not_hide_a_refusal(self):
+        config, before = (self.ssh.dir / "ssh_config").read_text(), len(self.ssh.list_logins())
+        with self.replaced("ssh_config", f"LogLevel QUIET\nUser absent\n{config}"):
+            self.type(f"{CTL} --wait=5s status", 77, "Permission denied")
+        self.assertEqual(len(self.ssh.list_logins()), before + 1)
+
+    def test_a_jump_host_does_not_prompt_with_no_input(self):
+        config = (self.ssh.dir / "ssh_config").read_text().replace("RemoteCommand tmux", "")
+        with self.replaced("ssh_config", f"{config}\nHost web1\nProxyJump other@jump\nHost jump\nHostKeyAlias unknown\n"):
+            terminal = Terminal(self.ssh.as_admin(f"{CTL} --no-input status"))
+            self.addCleanup(terminal.proc.kill)
+            self.assertEqual(terminal.end(), 77)
+
     @runs("use a destination such as web1, root@web1 or ssh://root@web1:2222",
           "run it directly on the machine where it should take effect")
     def test_a_refused_command_line_starts_no_ssh(self):

@@ -30,12 +30,12 @@ static int parse(const char *line)
 /* A new command belongs either here or in cli/remote.c. */
 static void every_command_is_either_remote_or_refused(void **state)
 {
-	static const char *const local[] = {"web", "init", "join", "migrate", "doctor", "node backup", "node restore",
-		"can", "service add", "service set", "service export", "service run", "service remove",
+	static const char *const local[] = {"web", "init", "join", "migrate", "node backup", "node restore",
+		"can", "service run",
 		"service sandbox", "service postgres", "once", "lease run", "msg watch", "msg chat", "contact invite",
 		"contact accept", "file send", "file get", "file accept", "member sign", "admin new", "admin import",
-		"key generate", "key show-id", "key convert", "keygen", "config check", "config set", "config diff",
-		"config apply", "config schema", "update", "release sign", "release verify", "db backup",
+		"key generate", "key show-id", "key convert", "keygen",
+		"update", "release sign", "release verify", "db backup",
 		"debug bundle", "rpc bridge", "completion", "help"};
 
 	(void)state;
@@ -60,7 +60,7 @@ static void local_options_of_remote_commands_are_refused(void **state)
 	static const char *const lines[] = {"health --lease db", "events --notify true", "events --state f",
 		"service show web --dir d", "lease value db --set x", "lease value db --delete",
 		"msg send web2 --file f", "member verify @f --system-pubkey k", "member publish @f --to a",
-		"config show --show-secrets", "config get listen --file f", "timeline f", "member log f"};
+		"config check f", "timeline f", "member log f"};
 
 	(void)state;
 	for (size_t i = 0; i < COUNT(lines); i++) {
