@@ -542,18 +542,23 @@ int definition_print(struct buf *out, const struct definition *d)
 	return 0;
 }
 
-void definition_summarize(const struct definition *d, char ret[DEFINITION_SUMMARY_SIZE])
+void definition_put_summary(struct buf *out, const struct definition *d)
 {
-	struct buf b = BUF_INIT;
-
 	for (const struct definition_resource *r = d->resources; r < d->resources + d->resource_count; r++) {
 		struct bytes shown = bytes_str(r->argument);
 
 		if (r->kind == DEFINITION_OCF)
 			shown.len = strcspn(r->argument, ",");
-		(void)buf_printf(&b, "%s%s ", b.len ? ", " : "", definition_kind_name(r->kind));
-		(void)text_escape(&b, shown, DEFINITION_SUMMARY_SIZE);
+		(void)buf_printf(out, "%s%s ", r > d->resources ? ", " : "", definition_kind_name(r->kind));
+		(void)text_escape(out, shown, DEFINITION_SUMMARY_SIZE);
 	}
+}
+
+void definition_summarize(const struct definition *d, char ret[DEFINITION_SUMMARY_SIZE])
+{
+	struct buf b = BUF_INIT;
+
+	definition_put_summary(&b, d);
 	if (!text_copy(ret, DEFINITION_SUMMARY_SIZE, buf_bytes(&b)))
 		memcpy(ret + DEFINITION_SUMMARY_SIZE - sizeof("..."), "...", sizeof("..."));
 	buf_deinit(&b);

@@ -115,5 +115,9 @@ enum settings_effect definition_find_effect(const struct definition *d, const ch
 /* The resources as one line of printable ASCII: "address 192.0.2.10/24, unit nginx.service". A command's arguments and
  * an agent's parameters are left out, because every member can read the summary. */
 void definition_summarize(const struct definition *d, char ret[DEFINITION_SUMMARY_SIZE]);
+/* Appends the summary without cutting it. */
+void definition_put_summary(struct buf *out, const struct definition *d);
+/* Appends the argument of --route for hashing: word by word, without the name of the interface. */
+void definition_put_route(struct buf *b, const char *text);
 
 #endif

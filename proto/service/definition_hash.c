@@ -13,8 +13,7 @@ static void put_setting(struct buf *b, const char *key, const char *text, size_t
 	(void)buf_printf(b, "%s %zu %.*s\n", key, len, (int)len, text);
 }
 
-/* Word by word, without the name of the interface. */
-static void put_route(struct buf *b, const char *text)
+void definition_put_route(struct buf *b, const char *text)
 {
 	bool is_interface = false;
 
@@ -47,7 +46,7 @@ static void put_field(struct buf *b, const struct definition *d, const struct fi
 	case FIELD_RESOURCES:
 		for (const struct definition_resource *r = d->resources; r < d->resources + d->resource_count; r++) {
 			if (r->kind == DEFINITION_ROUTE) {
-				put_route(b, r->argument);
+				definition_put_route(b, r->argument);
 				continue;
 			}
 			put_setting(b, definition_kind_name(r->kind), r->argument, count_shared_bytes(r));
