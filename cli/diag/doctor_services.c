@@ -200,7 +200,7 @@ void doctor_check_services(struct doctor *d)
 
 	if (d->has_daemon && rpc_try(d->c, "service.list", NULL, 0, &t.services, reason) == 0)
 		(void)rpc_try(d->c, "node.status", NULL, 0, &t.status, reason); /* for the names and the voters */
-	if (t.services && view_decode_services(json_object_get(t.services, "services"), &services, &error)) {
+	if (t.services && view_decode_service_list(t.services, &services, &error)) {
 		doctor_say(d, DOCTOR_FAIL, "service", NULL, REPLY_INVALID_FORMAT, "service.list", error.text);
 		top_deinit(&t);
 		return;

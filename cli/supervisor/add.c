@@ -268,14 +268,55 @@ static void warn_of_two_voters(struct cli *c, const struct definition *d)
 	json_decref(reply);
 }
 
-static void warn_of_difference(struct cli *c, const char *service)
+/* The plan is compared, because no supervisor may have reported it yet. */
+static void warn_of_difference(struct cli *c, const struct plan *p)
 {
 	struct view_service view;
+	bool differs = false;
 
-	(void)update_fetch_view(c, service, &view);
-	if (view.definitions_differ)
-		out_note(c, "the definitions differ; make the same change on the other servers");
+	(void)update_fetch_view(c, p->name, &view);
+	view_each_candidate (&view, other)
+		if (!other->is_self && other->definition)
+			differs |= !view_is_same(other->definition, p->hash);
+	if (differs)
+		out_note(c, "warning: the definitions differ; make the same change on the other servers");
 	view_service_deinit(&view);
+}
+
+/* Returns an address of the definition that the summary lists too, or NULL. */
+static const char *find_shared_address(const struct definition *d, const char *summary)
+{
+	struct resource_list list = resource_list_parse(summary, NULL);
+	const char *shared = NULL;
+
+	for (const struct definition_resource *r = d->resources; r < d->resources + d->resource_count && !shared; r++)
+		if (r->kind == DEFINITION_ADDRESS && resource_list_has(&list, resource_list_hash_address(r->argument)))
+			shared = r->argument;
+	resource_list_deinit(&list);
+	return shared;
+}
+
+static void warn_of_overlaps(struct cli *c, const struct plan *p)
+{
+	struct view_services services = {0};
+	struct view_error error;
+	json_t *reply = NULL;
+	char reason[32];
+
+	if (definition_count(&p->definition, DEFINITION_ADDRESS) == 0)
+		return;
+	if (rpc_try(c, "service.list", NULL, DAEMON_MS, &reply, reason) == 0)
+		(void)view_decode_service_list(reply, &services, &error);
+	for (size_t i = 0; i < services.count; i++)
+		view_each_candidate (&services.at[i], other) {
+			const char *shared = find_shared_address(&p->definition, other->summary);
+
+			if (shared && !view_is_same(services.at[i].name, p->name))
+				out_note(c, "warning: service '%s' on %s also defines %s, so only one of them can run on "
+					    "a network", services.at[i].name, view_name_candidate(other), shared);
+		}
+	view_services_deinit(&services);
+	json_decref(reply);
 }
 
 static int apply_change(struct cli *c, const struct plan *p, const char *unit, const struct change *change)
@@ -349,11 +390,13 @@ static int define_service(struct cli *c, enum plan_source source)
 	if (!code)
 		code = plan_check_daemon(c);
 	if (!code)
+		warn_of_overlaps(c, &p);
+	if (!code)
 		code = install(c, &p, source);
 	if (!code && source == PLAN_ADD && !p.definition.tiebreaker)
 		warn_of_two_voters(c, &p.definition);
-	if (!code && source == PLAN_SET)
-		warn_of_difference(c, p.name);
+	if (!code)
+		warn_of_difference(c, &p);
 	plan_deinit(&p);
 	return code;
 }

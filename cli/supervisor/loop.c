@@ -18,6 +18,7 @@
 #include "cli/supervisor/hooks.h"
 #include "cli/supervisor/log.h"
 #include "cli/supervisor/notify.h"
+#include "cli/supervisor/overlaps.h"
 #include "cli/supervisor/process/cgroup.h"
 #include "cli/supervisor/reporter.h"
 #include "cli/ui/out.h"
@@ -33,6 +34,7 @@ struct run {
 	struct plan plan;
 	struct policy *policy;
 	struct tiebreaker *tiebreaker; /* may be NULL; otherwise the lease reaches the policy through it */
+	struct exclusion *exclusion;
 	struct lease_link *link;
 	struct reporter reporter;
 	struct notifier notifier;
@@ -217,6 +219,7 @@ static void read_view(struct run *r)
 	if (r->reporter.error.text[0])
 		service_log(r->c, "warning: invalid reply from p2posd about this service: %s", r->reporter.error.text);
 	reporter_read_peers(&r->reporter, read_clock(), &view, claims);
+	exclusion_set_view(r->exclusion, &r->reporter.view.exclusion);
 	if (r->tiebreaker)
 		tiebreaker_set_view(r->tiebreaker, &view, claims, read_clock());
 	else
@@ -302,6 +305,7 @@ static void handle_link_event(struct run *r, const struct lease_link_event *e)
 	case LEASE_LINK_CONNECTED: reporter_set_connected(&r->reporter, true); break;
 	case LEASE_LINK_DISCONNECTED:
 		reporter_set_connected(&r->reporter, false);
+		exclusion_outdate_view(r->exclusion);
 		service_log(r->c, "lost the connection to p2posd; reconnecting");
 		if (r->tiebreaker) /* it can serve without the daemon, whose last view grows stale */
 			tiebreaker_set_view(r->tiebreaker,
@@ -433,6 +437,7 @@ static void apply_policy(struct run *r)
 
 	policy_set_notice(
 		r->policy, r->misses_tiebreaker ? segment_describe_silence(r->plan.segment) : plan_find_notice(&r->plan));
+	(void)overlaps_step(r->exclusion, &r->plan, &r->reporter);
 	do {
 		has_decision = policy_next(r->policy, read_clock(), &d);
 		log_status(r);
@@ -448,7 +453,7 @@ static void apply_policy(struct run *r)
 			reporter_send(&r->reporter, policy_status(r->policy));
 		if (has_decision)
 			execute_decision(r, &d);
-	} while (has_decision || apply_tiebreaker(r));
+	} while (has_decision || overlaps_step(r->exclusion, &r->plan, &r->reporter) || apply_tiebreaker(r));
 }
 
 /* ---- the loop ---- */
@@ -491,7 +496,7 @@ static void watch(struct run *r, size_t index, int fd, int64_t wakeup, int64_t *
 static void wait_for_events(struct run *r)
 {
 	const struct plan *p = &r->plan;
-	int64_t at = policy_deadline(r->policy).ns;
+	int64_t at = mono_min(policy_deadline(r->policy), exclusion_deadline(r->exclusion)).ns;
 	size_t count = FD_RESOURCES;
 	bool is_due;
 
@@ -601,6 +606,7 @@ static int supervise(struct run *r)
 	hooks_init_environment(p->name, rpc_socket_path(r->c));
 	hook_init(&r->on_change);
 	r->policy = policy_new(&p->policy);
+	r->exclusion = overlaps_new(p, r->policy);
 	if (p->segment) {
 		r->tiebreaker = tiebreaker_new(r->policy, p->context.term_ms, p->policy.priority, read_clock());
 		segment_attach(p->segment, r->tiebreaker);
@@ -615,6 +621,7 @@ static int supervise(struct run *r)
 	child_cancel(&r->rank);
 	child_cancel(&r->on_change.child);
 	tiebreaker_free(r->tiebreaker);
+	exclusion_free(r->exclusion);
 	policy_free(r->policy);
 	return code;
 }

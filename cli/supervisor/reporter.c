@@ -49,6 +49,11 @@ static json_t *make_report(const struct reporter *r, const struct policy_status 
 		json_object_set_new(p, "order", json_integer((json_int_t)s->order));
 	if (r->has_orders && plan->reload_key[0])
 		json_object_set_new(p, "reload_key", json_string(plan->reload_key));
+	if (r->has_orders && r->view.exclusion.is_supported) {
+		report_add_exclusion(p, &r->exclusion);
+		if (r->resources)
+			json_object_set(p, "resources", r->resources);
+	}
 	if (s->rank_token) {
 		json_object_set_new(p, "rank", json_integer(s->rank));
 		json_object_set_new(p, "rank_token", json_integer((json_int_t)s->rank_token));
@@ -85,13 +90,31 @@ static bool is_same_status(const struct policy_status *a, const struct policy_st
 	       a->order == b->order && strcmp(a->reason, b->reason) == 0;
 }
 
+static json_t *encode_resources(const struct definition *d)
+{
+	struct buf text = BUF_INIT;
+	json_t *keys = NULL;
+
+	definition_put_summary(&text, d);
+	if (text.len >= DEFINITION_SUMMARY_SIZE) {
+		struct resource_list list = resource_list_parse(buf_cstr(&text), NULL);
+
+		buf_reset(&text);
+		resource_list_encode(&text, &list);
+		keys = json_string(buf_cstr(&text));
+		resource_list_deinit(&list);
+	}
+	buf_deinit(&text);
+	return keys;
+}
+
 int reporter_init(struct reporter *r, struct cli *c, const struct plan *plan)
 {
 	static const struct policy_status first = {.state = REPORT_NOT_READY, .reason = "readiness is not known yet"};
 	json_t *reply = NULL;
 	int code;
 
-	*r = (struct reporter){.c = c, .plan = plan};
+	*r = (struct reporter){.c = c, .plan = plan, .resources = encode_resources(&plan->definition)};
 	code = rpc_call(c, "service.report", make_report(r, &first), 0, &reply);
 	if (!code && view_decode_service(reply, &r->view, &r->error))
 		code = reply_fail(c, "service.report", &r->error);
@@ -103,7 +126,8 @@ void reporter_deinit(struct reporter *r)
 {
 	view_service_deinit(&r->view);
 	json_decref(r->details);
-	r->details = NULL;
+	json_decref(r->resources);
+	r->details = r->resources = NULL;
 }
 
 void reporter_set_details(struct reporter *r, json_t *take_details)
@@ -145,6 +169,18 @@ void reporter_set_tiebreaker_silent(struct reporter *r, bool is_silent)
 {
 	r->has_sent &= is_silent == r->is_tiebreaker_silent;
 	r->is_tiebreaker_silent = is_silent;
+}
+
+void reporter_set_exclusion(struct reporter *r, const struct report_exclusion *x)
+{
+	r->has_sent &= x->announcement == r->exclusion.announcement && x->has_conflict == r->exclusion.has_conflict;
+	r->exclusion = *x;
+}
+
+void reporter_refresh(struct reporter *r, int64_t age_ms)
+{
+	if (!r->request_id && mono_since_ms((mono_t){process_now()}, r->viewed_at) >= age_ms)
+		r->is_outdated = true;
 }
 
 void reporter_set_served_by(struct reporter *r, const uint8_t *mac)
@@ -197,8 +233,11 @@ static bool receive_view(struct reporter *r, const json_t *result)
 		retry_later(r);
 		return was_valid;
 	}
+	if (view.exclusion.is_supported != r->view.exclusion.is_supported) /* the daemon was upgraded */
+		r->has_sent = false;
 	view_service_deinit(&r->view);
 	r->view = view;
+	r->viewed_at = (mono_t){process_now()};
 	if (!r->has_orders && view.has_orders) {
 		r->has_orders = true;
 		r->has_sent = false;
@@ -266,6 +305,7 @@ void reporter_read_peers(
 	ret->is_catching_up = v->is_catching_up || r->error.text[0]; /* an invalid reply may have held an order */
 	ret->order = (struct policy_order){
 		.number = v->order, .restart_token = v->restart_token, .is_stopped = v->is_stopped};
+	ret->lacks_resources = v->self && v->self->lacks;
 	ret->count = 0;
 	for (size_t i = 0; i < v->candidate_count && ret->count < POLICY_PEERS_MAX; i++) {
 		const struct view_candidate *c = &v->candidates[i];
@@ -278,6 +318,7 @@ void reporter_read_peers(
 			.ready_since = mono_add_ms(now, -c->ready_ms),
 			.is_holder = c->is_holder,
 			.lacks_order = c->order < v->order,
+			.lacks_resources = c->lacks != NULL,
 			.token = c->token,
 			.rank = c->rank,
 			.rank_token = c->rank_token};

@@ -27,7 +27,9 @@ struct reporter {
 	bool is_tiebreaker_silent;
 	bool has_postgres;
 	struct pg_status postgres, sent_postgres;
-	mono_t sent_at;
+	mono_t sent_at, viewed_at;
+	struct report_exclusion exclusion;
+	json_t *resources; /* NULL unless the summary is cut */
 };
 
 /* Registers this candidate, and blocks for the reply. It fails if the service already has a supervisor on this node.
@@ -39,6 +41,9 @@ void reporter_set_connected(struct reporter *r, bool is_connected);
 /* The MAC address of another node that serves without a lease; NULL if none does. */
 void reporter_set_served_by(struct reporter *r, const uint8_t *mac);
 void reporter_set_tiebreaker_silent(struct reporter *r, bool is_silent);
+void reporter_set_exclusion(struct reporter *r, const struct report_exclusion *x);
+/* Has reporter_send() fetch the view again if it is older than that. */
+void reporter_refresh(struct reporter *r, int64_t age_ms);
 /* Sends a claim at once, because it must be on its way before the deadline moves. An empty one ends the claim, and
  * waits for the next report, in which the service no longer runs without a lease. */
 void reporter_send_claim(struct reporter *r, const char *claim, const struct policy_status *status);

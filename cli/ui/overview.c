@@ -39,7 +39,7 @@ const char *overview_get_label(const json_t *verdict)
 static int decode_services(const struct top *t, struct view_services *ret, struct view_error *ret_error)
 {
 	*ret = (struct view_services){0};
-	return t->services ? view_decode_services(json_object_get(t->services, "services"), ret, ret_error) : 0;
+	return t->services ? view_decode_service_list(t->services, ret, ret_error) : 0;
 }
 
 const char *overview_find_witness_problem(const struct top *t)

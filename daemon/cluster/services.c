@@ -133,7 +133,8 @@ static void on_acknowledged(void *arg, int err, struct bytes answer)
 {
 	struct push *p = arg;
 
-	(void)answer;
+	if (!err)
+		registry_read_answer(p->d->registry, p->conn, answer);
 	registry_sent(p->d->registry, p->conn, err == 0, now(p->d));
 	wake(p->d);
 	list_remove(&p->node);
@@ -169,7 +170,7 @@ static void on_records(void *arg, struct ask_call *call, int err, struct bytes t
 		ask_refuse(call);
 		return;
 	}
-	ask_answer(call, BYTES_LIT("{}"));
+	ask_answer(call, registry_answer(d->registry));
 	wake(d);
 }
 

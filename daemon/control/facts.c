@@ -34,8 +34,10 @@ static void collect_members(const struct control_node *n, struct node_facts *f)
 		f->is_drained = !wall_is_zero(n->drained_at(n->arg));
 }
 
-static void collect_service(const struct registry *r, const struct registry_view *v, mono_t now, struct node_facts *f)
+static void collect_service(
+	const struct control_node *n, const struct registry *r, const struct registry_view *v, struct node_facts *f)
 {
+	char id[PEER_ID_TEXT_SIZE], loss[RESOURCE_LIST_LOSS_SIZE];
 	struct service_facts *s = node_facts_add_service(f, v->name);
 	struct registry_candidate c;
 
@@ -44,11 +46,14 @@ static void collect_service(const struct registry *r, const struct registry_view
 	s->is_stopped = v->is_stopped;
 	s->is_without_quorum = v->is_without_quorum;
 	s->problem = v->problem;
-	for (size_t i = 0; registry_candidate_at(r, v->name, i, now, &c); i++)
+	for (size_t i = 0; registry_candidate_at(r, v->name, i, loop_now(n->loop), &c); i++)
 		service_facts_add_candidate(s,
 			&(struct candidate_facts){.is_self = c.is_self,
 				.is_holder = peer_id_eq(&c.peer, &v->holder),
 				.has_tiebreaker = candidate_facts_show_tiebreaker(c.report->details),
+				.has_rank = c.report->has_rank,
+				.name = name_peer(n, &c.peer, id),
+				.loss = registry_find_loss(r, v->name, &c.peer, loss) ? loss : NULL,
 				.state = c.state,
 				.reported = c.report->state});
 }
@@ -60,7 +65,7 @@ static void collect_services(const struct control_node *n, struct node_facts *f)
 
 	for (const char *name = registry_after(r, ""); name; name = registry_after(r, name))
 		if (registry_get(r, name, loop_now(n->loop), &v))
-			collect_service(r, &v, loop_now(n->loop), f);
+			collect_service(n, r, &v, f);
 }
 
 static void collect_lease(const struct control_node *n, const struct leases_view *v, struct node_facts *f)
@@ -117,6 +122,7 @@ static void describe_target(const struct control_node *n, const char *service, c
 	if (!registry_find_candidate(r, service, peer, loop_now(n->loop), &c))
 		return;
 	target->reason = c.reason;
+	(void)registry_find_loss(r, service, peer, target->loss);
 	if (peer_id_eq(peer, &v.holder))
 		target->role = TARGET_HOLDER;
 	else

@@ -199,6 +199,24 @@ static void predict_quorum(struct consequences *list, const struct node_facts *f
 
 /* ---- the work of this node ---- */
 
+static void add_loss(struct consequences *list, enum consequence_severity severity, const char *service,
+	const char *node, const char *loss)
+{
+	consequences_add(list, CONSEQUENCE_LOSES_RESOURCES, severity, service,
+		"service '%s' loses %s on a move to %s, whose definition differs", service, loss, node);
+}
+
+/* For a move to the best standby. */
+static void predict_loss(struct consequences *list, enum consequence_severity severity, const struct service_facts *s)
+{
+	if (s->lacking_count == 0)
+		return;
+	if (s->lacking_count == s->standby_count)
+		add_loss(list, severity, s->name, s->lacking_name, s->loss);
+	else if (s->has_ranks)
+		add_loss(list, SEVERITY_WARNING, s->name, s->lacking_name, s->loss);
+}
+
 static void predict_held_service(struct consequences *list, const struct service_facts *s)
 {
 	/* It can never be handed over, so waiting for a standby would be pointless. */
@@ -212,6 +230,7 @@ static void predict_held_service(struct consequences *list, const struct service
 			"service '%s' runs on this node and has no ready standby, so it goes down", s->name);
 		return;
 	}
+	predict_loss(list, SEVERITY_BLOCKING, s);
 	if (s->is_paused) {
 		consequences_add(list, CONSEQUENCE_PAUSED, SEVERITY_WARNING, s->name,
 			"service '%s' is paused, but it moves to a standby all the same", s->name);
@@ -317,6 +336,11 @@ static void predict_move(struct consequences *list, const struct operation *op, 
 	if (list->count == 0)
 		consequences_add(list, CONSEQUENCE_SERVICE_MOVES, SEVERITY_INFO, s->name, "service '%s' moves to %s",
 			s->name, op->target.role == TARGET_ANY ? "a standby" : op->target.name);
+	/* A move is how an operator completes a rolling change, so it is not refused. */
+	if (op->target.role == TARGET_ANY)
+		predict_loss(list, SEVERITY_WARNING, s);
+	else if (op->target.loss[0])
+		add_loss(list, SEVERITY_WARNING, s->name, op->target.name, op->target.loss);
 }
 
 static void predict_release(struct consequences *list, const struct operation *op, const struct node_facts *f)

@@ -32,6 +32,7 @@ struct operation_target {
 	enum target_role role;
 	const char *name;
 	const char *reason; /* why it is not ready; may be empty */
+	char loss[RESOURCE_LIST_LOSS_SIZE]; /* the resources that it lacks; may be empty */
 };
 
 /* A candidate of the service to stop. */
@@ -73,6 +74,7 @@ struct operation {
 	X(LAST_STANDBY, "last_standby")                                                                                \
 	X(SERVICE_STOPS, "service_stops")                                                                              \
 	X(SERVICE_MOVES, "service_moves")                                                                              \
+	X(LOSES_RESOURCES, "loses_resources")                                                                          \
 	X(LEASE_VACANT, "lease_vacant")                                                                                \
 	X(LEASE_MOVES, "lease_moves")                                                                                  \
 	X(PAUSED, "paused")                                                                                            \

@@ -81,6 +81,12 @@ void service_facts_add_candidate(struct service_facts *s, const struct candidate
 
 	s->candidate_count++;
 	s->standby_count += is_standby;
+	s->has_ranks |= c->has_rank;
+	if (is_standby && c->loss) {
+		s->lacking_count++;
+		(void)text_copy(s->lacking_name, sizeof(s->lacking_name), bytes_str(c->name));
+		(void)text_copy(s->loss, sizeof(s->loss), bytes_str(c->loss));
+	}
 	if (c->is_self) {
 		s->is_candidate = true;
 		s->is_holder = c->is_holder;

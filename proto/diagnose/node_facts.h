@@ -19,6 +19,9 @@ struct service_facts {
 	size_t live_count;       /* candidates whose supervisor runs */
 	size_t tiebreaker_count; /* live candidates that have a tiebreaker which answers */
 	const char *problem;     /* static: why it has no holder; may be NULL */
+	size_t lacking_count;    /* standbys that lack resources of the running service */
+	bool has_ranks;          /* so such a standby may win over the others */
+	char lacking_name[PEER_ID_TEXT_SIZE], loss[RESOURCE_LIST_LOSS_SIZE]; /* of one of them */
 };
 
 struct lease_facts {
@@ -56,6 +59,8 @@ struct candidate_facts {
 	bool is_self, is_holder, has_tiebreaker;
 	enum report_state state;    /* as corrected by the registry */
 	enum report_state reported; /* by the candidate itself */
+	bool has_rank;
+	const char *name, *loss; /* `loss` names the resources that it lacks; both may be NULL if there are none */
 };
 
 /* Returns whether the `details` of a report show a tiebreaker that answers. */

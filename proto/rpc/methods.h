@@ -226,7 +226,11 @@
 		 P(cause_token, UINT, MAY, "the fencing token of the lease that it gave up")       \
 		 P(order, UINT, MAY, "the last order of the service that this supervisor has seen") \
 		 P(reload_key, TEXT, MAY, "a hash of the settings that it cannot reload")          \
-		 P(details, OBJECT, MAY, "up to 8 strings for the other candidates, such as a port")), (E(BUSY))) \
+		 P(details, OBJECT, MAY, "up to 8 strings for the other candidates, such as a port")  \
+		 P(resources, TEXT, MAY, "a hash of each resource, if the summary is cut")         \
+		 P(announcement, UINT, MAY, "a new number asks a majority to confirm this report") \
+		 P(contested, BOOL, MAY, "it knows that another service defines one of its addresses") \
+		 P(conflict, BOOL, MAY, "that keeps it from running the service")), (E(BUSY))) \
 	X(SERVICE_MOVE, "service.move", ADMIN, "Move a service to another node and wait until it runs there", \
 		(P(service, TEXT, MUST, "the service name")                                        \
 		 P(peer, PEER, MAY, "a ready standby; default: the next one")), (E(NOT_FOUND) E(NOT_CONNECTED) E(TIMEOUT))) \

@@ -156,6 +156,19 @@ TYPE(Candidate, "A node that can run a service.")
 	FIELD(reload_key, text|null, "a hash of the settings that it cannot reload")
 	FIELD(drained, bool, "")
 	ADDED(postgres, PostgresCopy|null, "null for a stopped candidate")
+	ADDED(lacks, text|null, "the resources of the running service that its definition lacks, in English")
+
+TYPE(Overlap, "A candidate on another node that defines an address of this node's candidate.")
+	FIELD(service, text, "")
+	FIELD(node, text, "its name, or else its ID")
+	FIELD(address, text|null, "as in Candidate")
+	FIELD(resources, text, "the hashes of the addresses that both define")
+	FIELD(state, CandidateState, "as it last reported")
+	FIELD(token, uint|null, "")
+	FIELD(announcement, uint|null, "null for an earlier release")
+	FIELD(contested, bool, "")
+	FIELD(online, bool, "")
+	FIELD(current, bool, "the lease under which it reported is not known to have ended")
 
 ENUM(Cause,
 	"moved drained check_failed resource_failed failback outranked stopped lease_lost stalled crashed outage "
@@ -204,6 +217,8 @@ TYPE(Service, "")
 	FIELD(candidates, [Candidate], "")
 	FIELD(failovers, [Failover], "the last 10, newest first")
 	ADDED(outage, Outage|null, "")
+	ADDED(announced, uint, "this node's `announcement` once a majority has confirmed it, and otherwise 0")
+	OPTIONAL(overlaps, [Overlap], "if another service defines one of its addresses; at most 257, and not in lists")
 
 TYPE(ServiceChange, "")
 	FIELD(changed, bool, "")

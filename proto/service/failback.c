@@ -16,6 +16,8 @@ static mono_t find_due_time(const struct failback *f, const struct failback_hold
 		return MONO_NEVER;
 	if (c->state != REPORT_STANDBY)
 		return MONO_NEVER;
+	if (c->lacks_resources)
+		return MONO_NEVER;
 	if (c->priority <= h->o->priority)
 		return MONO_NEVER;
 	if (h->o->can_preview_rank && c->rank_token != h->token) /* its preview is missing */

@@ -5,8 +5,13 @@
 
 bool peers_is_before(const struct policy_peer *a, const struct policy_peer *b)
 {
-	return !b ||
-	       (a->priority != b->priority ? a->priority > b->priority : mono_before(a->ready_since, b->ready_since));
+	if (!b)
+		return true;
+	if (a->lacks_resources != b->lacks_resources)
+		return b->lacks_resources;
+	if (a->priority != b->priority)
+		return a->priority > b->priority;
+	return mono_before(a->ready_since, b->ready_since);
 }
 
 const struct policy_peer *peers_find_by_id(const struct policy_view *v, const char *id)

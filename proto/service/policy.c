@@ -64,6 +64,8 @@ static bool step_start(struct policy *p, struct policy_decision *ret)
 		return false;
 	if (!policy_is_due(p, TIMER_CATCH_UP))
 		return false;
+	if (p->first_held_start && p->start_count >= p->first_held_start)
+		return false;
 	return group_start_next(&p->group, ret);
 }
 
@@ -240,11 +242,14 @@ void policy_set_view(struct policy *p, const struct policy_view *v, mono_t now)
 	accept_order(p, &v->order);
 	p->view.is_paused = v->is_paused;
 	p->view.is_catching_up = v->is_catching_up;
+	p->view.lacks_resources = v->lacks_resources;
 	p->view.count = v->count;
 	memcpy(p->view.peers, v->peers, v->count * sizeof(v->peers[0]));
 	p->has_view = true;
 	p->is_view_current = true;
 	succession_observe(&p->succession, v, now);
+	if (running || peers_find_by_state(v, REPORT_FAILING))
+		p->has_passed_on = false;
 	if (running || peers_find_by_state(v, REPORT_STARTING))
 		p->lost_elections = 0;
 	if (running && running->token != p->running_token)
@@ -260,6 +265,12 @@ void policy_set_obstacle(struct policy *p, const char *reason)
 void policy_set_last_resort(struct policy *p, const char *reason)
 {
 	p->last_resort_reason = reason;
+}
+
+void policy_set_exclusion(struct policy *p, uint64_t first_held, const char *conflict)
+{
+	p->first_held_start = first_held;
+	policy_set_text(p->conflict, conflict);
 }
 
 void policy_set_notice(struct policy *p, const char *notice)

@@ -94,6 +94,7 @@ struct policy_peer {
 	mono_t ready_since;
 	bool is_holder; /* according to the lease; a report keeps its token after that has expired */
 	bool lacks_order; /* it has not seen the last order yet */
+	bool lacks_resources; /* of the node that runs the service, or ran it last */
 	uint64_t token, rank_token;
 	int64_t rank;
 };
@@ -107,6 +108,7 @@ struct policy_order {
 struct policy_view {
 	bool is_paused;
 	bool is_catching_up; /* the daemon may have missed an order */
+	bool lacks_resources; /* as for a peer */
 	struct policy_order order;
 	struct policy_peer peers[POLICY_PEERS_MAX];
 	size_t count;
@@ -119,6 +121,7 @@ struct policy_status {
 	bool competes;                 /* it wants the lease */
 	bool is_last_resort;           /* because of policy_set_last_resort() */
 	uint64_t token;                /* 0 without the lease */
+	uint64_t start;                /* the number of the present or last start, from 1 */
 	uint64_t order;                /* the number of the last order that it has seen */
 	int64_t rank;
 	uint64_t rank_token; /* 0: no rank */
@@ -167,6 +170,9 @@ void policy_set_obstacle(struct policy *p, const char *reason);
 /* Why this node is no standby, although it can run the service. It is then no target of a move, and takes the service
  * only if no standby does. A holder is not affected. `reason` is static; NULL: none. */
 void policy_set_last_resort(struct policy *p, const char *reason);
+/* The starts from number `first_held` on wait before their first resource; 0: none does. Unless `conflict` is empty,
+ * the node neither takes nor keeps the service (network/exclusion.h). */
+void policy_set_exclusion(struct policy *p, uint64_t first_held, const char *conflict);
 /* Reported as the reason while the service is running, and changes no decision. NULL: none. */
 void policy_set_notice(struct policy *p, const char *notice);
 

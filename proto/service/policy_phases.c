@@ -42,6 +42,8 @@ static void enter_phase(struct policy *p, enum policy_phase phase)
 static void begin_start(struct policy *p)
 {
 	enter_phase(p, PHASE_STARTING);
+	p->start_count++;
+	p->has_passed_on = false;
 	p->group.target = p->o.resource_count;
 	p->lost_elections = 0;
 }
@@ -146,6 +148,13 @@ void policy_accept_grant(struct policy *p)
 		end_backoff_if_due(p);
 		is_second_choice = policy_assess_standby(p, reason) != REPORT_STANDBY;
 	}
+	if (standby && !is_second_choice && policy_is_last_choice(p)) {
+		policy_set_text(reason, "another standby has resources that this server lacks");
+		is_second_choice = true;
+		if (!p->has_passed_on) /* after a time without quorum, that standby has not had its turn yet */
+			p->succession.vacant_since = p->now;
+		p->has_passed_on = true;
+	}
 	if (!is_second_choice) {
 		p->succession.state = SUCCESSION_NORMAL;
 		begin_work(p);
@@ -171,7 +180,8 @@ static bool wins_election(const struct policy *p, bool has_best_rank)
 
 static void advance_election(struct policy *p)
 {
-	struct policy_peer self = {.rank = p->status.rank, .priority = p->o.priority};
+	struct policy_peer self = {
+		.rank = p->status.rank, .priority = p->o.priority, .lacks_resources = p->view.lacks_resources};
 	const struct policy_peer *best;
 	char reason[POLICY_TEXT_SIZE];
 	bool is_complete = p->is_view_current;
@@ -350,6 +360,8 @@ static void stop_if_required(struct policy *p)
 		begin_stop(p, REPORT_CAUSE_STOPPED, NULL, "the supervisor was asked to stop");
 	else if (p->view.order.is_stopped)
 		begin_stop(p, REPORT_CAUSE_STOPPED, NULL, POLICY_REASON_STOPPED);
+	else if (p->conflict[0])
+		begin_stop(p, REPORT_CAUSE_RESOURCE_FAILED, peers_find_best_standby(&p->view), p->conflict);
 	else if (group_fails_requirement(&p->group, reason)) /* no backoff: the check itself keeps the node out */
 		begin_stop(p, REPORT_CAUSE_CHECK_FAILED, peers_find_best_standby(&p->view), reason);
 }

@@ -49,6 +49,9 @@ struct policy {
 	mono_t order_until; /* the others may not know of a stop or start until then */
 	char obstacle[POLICY_TEXT_SIZE], notice[POLICY_TEXT_SIZE];
 	const char *last_resort_reason; /* may be NULL */
+	char conflict[POLICY_TEXT_SIZE];
+	uint64_t start_count, first_held_start;
+	bool has_passed_on; /* the vacant lease, to a standby that has all resources */
 
 	struct sm phase;
 	mono_t phase_since;
@@ -126,6 +129,8 @@ mono_t policy_find_deadline(const struct policy *p);
 bool policy_is_eligible(const struct policy *p, char ret_reason[POLICY_TEXT_SIZE]);
 /* The state of an eligible node without the lease. */
 enum report_state policy_assess_standby(const struct policy *p, char ret_reason[POLICY_TEXT_SIZE]);
+/* Does this node lack resources that a standby has, which should therefore take over? */
+bool policy_is_last_choice(const struct policy *p);
 void policy_update_status(struct policy *p);
 
 /* ---- policy_phases.c ---- */

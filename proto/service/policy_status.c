@@ -6,6 +6,10 @@
 
 bool policy_is_eligible(const struct policy *p, char ret_reason[POLICY_TEXT_SIZE])
 {
+	if (p->conflict[0]) {
+		policy_set_text(ret_reason, p->conflict);
+		return false;
+	}
 	if (!group_can_start(&p->group, ret_reason))
 		return false;
 	if (p->view.order.is_stopped) {
@@ -47,6 +51,19 @@ enum report_state policy_assess_standby(const struct policy *p, char ret_reason[
 	return REPORT_STANDBY;
 }
 
+bool policy_is_last_choice(const struct policy *p)
+{
+	const struct policy_peer *best = peers_find_best_standby(&p->view);
+
+	if (!p->view.lacks_resources)
+		return false;
+	if (p->o.rank_timeout_ms) /* the election decides, because a lower rank may mean lost data */
+		return false;
+	if (!p->grant.token) /* a tiebreaker's grant cannot be passed on */
+		return false;
+	return best && !best->lacks_resources;
+}
+
 /* After a start, the candidate that hears of it first must not win for that reason. */
 static bool defers_start(const struct policy *p)
 {
@@ -58,7 +75,7 @@ static bool defers_start(const struct policy *p)
 		return false;
 	if (peers_lack_order(&p->view))
 		return true;
-	return best && best->priority > p->o.priority;
+	return best && !best->lacks_resources && best->priority > p->o.priority;
 }
 
 /* For an eligible node. One that is no standby competes only as the last resort. */
@@ -66,6 +83,9 @@ static bool wants_lease(const struct policy *p, enum report_state state)
 {
 	if (defers_start(p))
 		return false;
+	/* The last choice competes until then, so that an operator can move the service to it. */
+	if (p->has_passed_on && policy_is_last_choice(p))
+		return policy_is_due(p, TIMER_TAKEOVER);
 	if (state == REPORT_STANDBY)
 		return true;
 	if (!peers_find_best_standby(&p->view))
@@ -134,6 +154,7 @@ void policy_update_status(struct policy *p)
 
 	s->reason[0] = '\0';
 	s->order = p->view.order.number;
+	s->start = p->start_count;
 	s->is_last_resort = p->last_resort_reason != NULL;
 	switch (policy_get_phase(p)) {
 	case PHASE_WAITING: update_waiting_status(p); break;

@@ -113,6 +113,7 @@ int record_parse(json_t *object, struct record *ret)
 		return P2P_ERR_TOO_LARGE;
 	r.text = xstrndup(text, len);
 	r.json = json_incref(object);
+	r.resources = resource_list_parse(r.report.summary, r.report.resources);
 	*ret = r;
 	return 0;
 }
@@ -121,6 +122,7 @@ void record_deinit(struct record *r)
 {
 	free(r->text);
 	json_decref(r->json);
+	resource_list_deinit(&r->resources);
 	*r = (struct record){0};
 }
 

@@ -8,6 +8,7 @@
 
 #include "proto/lease/wire.h"
 #include "proto/service/report.h"
+#include "proto/service/resource_list.h"
 
 #define RECORD_BYTES_MAX     4096 /* a longer one is refused */
 #define RECORD_FAILOVERS_MAX 10   /* older ones are dropped */
@@ -58,6 +59,7 @@ struct record {
 	/* Set by record_parse(), and owned. */
 	char *text;
 	json_t *json;
+	struct resource_list resources; /* of the report */
 };
 
 const char *record_kind_name(enum record_kind kind);

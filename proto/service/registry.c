@@ -100,7 +100,7 @@ struct registry_decision *registry_queue(struct registry *r, enum registry_decis
 }
 
 /* Without `text`, the record is deleted from the disk. */
-static void queue_store(struct registry *r, const struct record *record, const char *text)
+static struct registry_decision *queue_store(struct registry *r, const struct record *record, const char *text)
 {
 	struct registry_decision *d = registry_queue(r, REGISTRY_STORE, record->name);
 	char peer[PEER_ID_TEXT_SIZE];
@@ -109,6 +109,7 @@ static void queue_store(struct registry *r, const struct record *record, const c
 		record->kind == RECORD_CANDIDATE ? peer_id_text(&record->peer, peer) : record_kind_name(record->kind));
 	d->is_urgent = record->kind == RECORD_PAUSE || record->kind == RECORD_ORDER;
 	list_entry(d, struct registry_pending, decision)->text = text ? xstrdup(text) : NULL;
+	return d;
 }
 
 static void free_entry(struct registry_entry *e)
@@ -130,7 +131,7 @@ static void delete_entry(struct registry *r, struct registry_entry *e)
 	s->entry_count = kept;
 	s->has_changed |= registry_is_candidate(e);
 	r->entry_count--;
-	queue_store(r, &e->record, NULL);
+	(void)queue_store(r, &e->record, NULL);
 	free_entry(e);
 }
 
@@ -207,14 +208,18 @@ static struct registry_entry *insert_record(struct registry *r, struct record *t
 
 static struct registry_entry *apply_record(struct registry *r, struct record *take_record, mono_t send_at, mono_t now)
 {
-	struct registry_entry *e;
+	struct registry_entry *e = find_same_key(r, take_record);
+	uint64_t announcement = take_record->report.exclusion.announcement;
+	bool is_announcement = announcement && (!e || e->record.report.exclusion.announcement != announcement);
 
-	if (find_same_key(r, take_record) || make_room(r))
+	if (e || make_room(r))
 		registry_queue_events(r, take_record);
 	e = insert_record(r, take_record, send_at);
 	if (!e)
 		return NULL;
-	queue_store(r, &e->record, e->record.text);
+	queue_store(r, &e->record, e->record.text)->is_urgent |= is_announcement;
+	if (registry_is_candidate(e))
+		registry_note_candidate(r, e, is_announcement, now);
 	e->service->has_changed |= e->record.kind != RECORD_DISMISS;
 	registry_track(r, e->service, now);
 	return e;
@@ -262,7 +267,7 @@ static void mark_stopped(struct report *report)
 }
 
 /* This node knows its own state best. The delay bounds the traffic of two machines that share a key. */
-static void refute(struct registry *r, const struct registry_entry *own, const struct record *other, mono_t now)
+static void refute(struct registry *r, struct registry_entry *own, const struct record *other, mono_t now)
 {
 	struct record draft = own ? own->record : *other;
 
@@ -271,6 +276,8 @@ static void refute(struct registry *r, const struct registry_entry *own, const s
 	draft.seq = other->seq + 1;
 	/* Without room, it stays unknown here. */
 	(void)registry_publish(r, draft, mono_add_ms(now, REGISTRY_FORWARD_MS), now);
+	if (own && own->record.report.exclusion.announcement) /* other members may have dropped the report */
+		registry_note_candidate(r, own, true, now);
 }
 
 void registry_merge(struct registry *r, struct record *take_record, uint64_t conn, wall_t wall, mono_t now)
@@ -327,6 +334,8 @@ int registry_load(struct registry *r, struct bytes text, wall_t wall, mono_t now
 	if (!e)
 		return P2P_ERR_FULL;
 	r->was_loaded |= !is_tombstone(&e->record);
+	if (e->record.report.exclusion.announcement) /* confirmations are not stored */
+		registry_note_candidate(r, e, true, now);
 	if (has_expired(&e->record, wall))
 		delete_entry(r, e);
 	else if (registry_is_candidate(e) && peer_id_eq(&e->record.peer, &r->self))

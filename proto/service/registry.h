@@ -7,7 +7,8 @@
  * with a larger number, like a SWIM member that refutes a suspicion. So the order of reports depends neither on clocks
  * nor on the database. service-protocol.md has the rules.
  *
- * The registry is only informative: the lease decides which node holds a service, and the views follow the lease.
+ * The lease decides which node holds a service, and the views follow the lease. The registry also carries the
+ * announcements that keep two services from holding one address (network/exclusion.h).
  *
  * The module is pure. The owner reports facts, calls registry_tick(), pulls registry_next() until that returns false,
  * and arms one timer at registry_deadline(). An empty registry needs no facts. */
@@ -27,6 +28,7 @@
 #define REGISTRY_CAUSE_MS       1000 /* the description of a failover waits so long for the old holder's report */
 #define REGISTRY_VACANCY_MS     2000 /* REGISTRY_NO_HOLDER is not reported for a shorter gap */
 #define REGISTRY_NO_STANDBY_MS  10000 /* nor is REGISTRY_NO_STANDBY */
+#define REGISTRY_SPREAD_MS      2000 /* for a record to reach the members to which this node has no connection */
 #define REGISTRY_TOMBSTONE_MS   (INT64_C(30) * 24 * 3600 * 1000)
 #define REGISTRY_KEY_SIZE       (16 + LEASE_NAME_SIZE + PEER_ID_TEXT_SIZE)
 
@@ -73,6 +75,11 @@ void registry_set_lease(struct registry *r, const char *name, const struct regis
 int registry_receive(
 	struct registry *r, const struct peer_id *from, uint64_t conn, struct bytes text, wall_t wall, mono_t now);
 
+/* The answer to the message that registry_receive() has just taken. It is static. */
+struct bytes registry_answer(const struct registry *r);
+
+/* Reports the answer to a REGISTRY_SEND, before registry_sent(). */
+void registry_read_answer(struct registry *r, uint64_t conn, struct bytes answer);
 /* Reports the outcome of a REGISTRY_SEND. Every send must have one within a few seconds. */
 void registry_sent(struct registry *r, uint64_t conn, bool ok, mono_t now);
 
@@ -205,5 +212,26 @@ bool registry_find_candidate(
 	struct registry_candidate *ret);
 /* Its PostgreSQL copy, compared with the primary. Returns false if it reports none, or if its report is outdated. */
 bool registry_read_copy(const struct registry_view *v, const struct registry_candidate *c, struct pg_status *ret);
+/* Returns whether the candidate lacks resources of the node that runs the service, or ran it last, and names them. */
+bool registry_find_loss(
+	const struct registry *r, const char *name, const struct peer_id *peer, char ret[RESOURCE_LIST_LOSS_SIZE]);
+
+/* ---- addresses that more than one service defines ---- */
+
+/* The announcement in this node's report, once a majority has that report and this node has every overlapping report
+ * that those members had then. Otherwise 0. */
+uint64_t registry_find_announced(const struct registry *r, const char *name, mono_t now);
+
+/* A candidate on another node that defines an address of this node's candidate. */
+struct registry_overlap {
+	const struct record *record;
+	const char *addresses; /* the keys of those that both define */
+	bool is_online;
+	bool is_current; /* the lease under which it reported is not known to have ended */
+};
+
+/* Visits those of other services and, if there are any, those of the same service. */
+void registry_visit_overlaps(const struct registry *r, const char *name, mono_t now,
+	void (*visit)(void *arg, const struct registry_overlap *o), void *arg);
 
 #endif

@@ -23,6 +23,9 @@ struct registry_entry {
 	bool is_attached;   /* an own report whose supervisor is connected */
 	enum registry_availability availability;
 	mono_t lost_at;
+	mono_t changed_at;
+	uint64_t announcing; /* of an own report: the change that a majority has yet to confirm; 0: none */
+	mono_t announced_at;
 };
 
 /* This node's observations of the present or last gap in a service. */
@@ -68,6 +71,10 @@ struct registry_link {
 	bool has_skipped;  /* a record from it was dropped because its author was not a member yet */
 	bool wants_resend; /* the next message asks it for all records */
 	bool is_asking;    /* the message in flight does */
+
+	uint64_t confirmed;  /* when it had all changes up to this one, it owed this node no overlapping report */
+	uint64_t confirming; /* the message in flight asks it to confirm this change; 0 if it does not */
+	mono_t confirm_at;   /* it is not asked again before */
 };
 
 struct registry_pending {
@@ -85,6 +92,9 @@ struct registry {
 	size_t entry_count;
 	uint64_t last_change;
 	bool was_loaded; /* it has records from the disk */
+	bool is_sender_behind; /* for the answer to the last message */
+	uint64_t announcing;   /* the latest of all entries */
+	mono_t reached_at;     /* when a member last came online or connected */
 	size_t link_count, online_count;
 	struct registry_link *links; /* one for each member, in the order of peer ids */
 	struct list pending;         /* struct registry_pending; emptied after every fact */
@@ -118,6 +128,15 @@ struct registry_decision *registry_queue(struct registry *r, enum registry_decis
 struct registry_link *registry_find_link(const struct registry *r, const struct peer_id *peer);
 bool registry_next_send(struct registry *r, mono_t now, struct registry_decision *ret);
 mono_t registry_send_deadline(const struct registry *r);
+
+/* ---- registry_overlap.c ---- */
+
+/* Follows a change of a candidate's record. `is_announcement`: its announcement is new. */
+void registry_note_candidate(struct registry *r, struct registry_entry *e, bool is_announcement, mono_t now);
+/* Ends the announcements that a majority has confirmed. */
+void registry_count_confirmations(struct registry *r);
+/* Must the member have this record before it relies on its announcements? */
+bool registry_concerns_member(const struct registry *r, const struct registry_entry *e, const struct peer_id *peer);
 
 /* ---- registry_view.c ---- */
 

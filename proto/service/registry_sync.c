@@ -13,6 +13,7 @@
 
 #define FIRST_RETRY_MS   100 /* doubles with each failure, for as long as the connection lasts */
 #define LONGEST_RETRY_MS 10000
+#define BEHIND_ANSWER    "{\"behind\":true}"
 #define SOURCES_MAX      2 /* members to catch up with; a large cluster has no connections between most of them */
 
 /* ---- members ---- */
@@ -62,6 +63,8 @@ void registry_set_members(struct registry *r, const struct registry_member *memb
 			mark_changed(r, &m->peer);
 		links[i].is_behind =
 			old ? old->is_behind || (old->member.conn && !m->conn && r->service_count > 0) : r->was_loaded;
+		if (!old || (m->is_online && !old->member.is_online) || (m->conn && !old->member.conn))
+			r->reached_at = now;
 		links[i].member = *m;
 		has_grown |= !old;
 		r->online_count += m->is_online;
@@ -77,11 +80,48 @@ void registry_set_members(struct registry *r, const struct registry_member *memb
 	if (was_catching_up != registry_is_catching_up(r))
 		mark_changed(r, &r->self);
 	registry_drop_former_members(r);
+	if (r->announcing)
+		registry_count_confirmations(r);
 	for (size_t i = 0; i < r->service_count; i++)
 		registry_track(r, r->services[i], now);
 }
 
+static const struct registry_entry *entry_of(const struct list *node)
+{
+	return list_entry(node, struct registry_entry, node);
+}
+
+/* The oldest change that the member has not acknowledged, or else the head of the list. */
+static const struct list *find_unacknowledged(const struct registry *r, const struct registry_link *link)
+{
+	const struct list *node = &r->changes;
+
+	while (node->prev != &r->changes && entry_of(node->prev)->change > link->acknowledged)
+		node = node->prev;
+	return node;
+}
+
 /* ---- receiving ---- */
+
+static bool owes_overlap(const struct registry *r, const struct registry_link *link, uint64_t conn)
+{
+	for (const struct list *node = find_unacknowledged(r, link); node != &r->changes; node = node->next) {
+		const struct registry_entry *e = entry_of(node);
+
+		if (e->source == conn)
+			continue;
+		if (e->source && e->source == link->member.conn)
+			continue;
+		if (registry_concerns_member(r, e, &link->member.peer))
+			return true;
+	}
+	return false;
+}
+
+struct bytes registry_answer(const struct registry *r)
+{
+	return bytes_str(r->is_sender_behind ? BEHIND_ANSWER : "{}");
+}
 
 int registry_receive(
 	struct registry *r, const struct peer_id *from, uint64_t conn, struct bytes text, wall_t wall, mono_t now)
@@ -113,26 +153,12 @@ int registry_receive(
 			mark_changed(r, &r->self);
 		link->is_behind = false;
 	}
+	r->is_sender_behind = json_is_true(json_object_get(message, "confirm")) && owes_overlap(r, link, conn);
 	json_decref(message);
 	return 0;
 }
 
 /* ---- sending ---- */
-
-static const struct registry_entry *entry_of(const struct list *node)
-{
-	return list_entry(node, struct registry_entry, node);
-}
-
-/* The oldest change that the member has not acknowledged, or else the head of the list. */
-static const struct list *find_unacknowledged(const struct registry *r, const struct registry_link *link)
-{
-	const struct list *node = &r->changes;
-
-	while (node->prev != &r->changes && entry_of(node->prev)->change > link->acknowledged)
-		node = node->prev;
-	return node;
-}
 
 static mono_t find_send_time(const struct registry *r, const struct registry_link *link)
 {
@@ -140,6 +166,8 @@ static mono_t find_send_time(const struct registry *r, const struct registry_lin
 
 	if (link->member.conn == 0 || link->is_busy)
 		return MONO_NEVER;
+	if (link->confirmed < r->announcing && link->acknowledged >= r->announcing)
+		at = mono_min(at, link->confirm_at);
 	for (const struct list *node = find_unacknowledged(r, link); node != &r->changes; node = node->next)
 		if (entry_of(node)->source != link->member.conn)
 			at = mono_min(at, entry_of(node)->send_at);
@@ -153,12 +181,14 @@ static void write_message(struct registry *r, struct registry_link *link)
 
 	(void)buf_put_str(&r->text, link->wants_resend ? "{\"resend\":true,\"records\":[" : "{\"records\":[");
 	link->sending = link->acknowledged;
+	link->confirming = link->confirmed < r->announcing ? r->last_change : 0;
 	for (const struct list *node = find_unacknowledged(r, link); node != &r->changes; node = node->next) {
 		const struct registry_entry *e = entry_of(node);
 
 		if (e->source != link->member.conn) {
 			if (r->text.len + strlen(e->record.text) > REGISTRY_MESSAGE_BYTES) {
 				end = "],\"more\":true}";
+				link->confirming = 0;
 				break;
 			}
 			(void)buf_printf(&r->text, "%s%s", separator, e->record.text);
@@ -166,7 +196,7 @@ static void write_message(struct registry *r, struct registry_link *link)
 		}
 		link->sending = e->change;
 	}
-	(void)buf_put_str(&r->text, end);
+	(void)buf_put_str(&r->text, link->confirming ? "],\"confirm\":true}" : end);
 }
 
 bool registry_next_send(struct registry *r, mono_t now, struct registry_decision *ret)
@@ -178,12 +208,33 @@ bool registry_next_send(struct registry *r, mono_t now, struct registry_decision
 			continue;
 		write_message(r, link);
 		link->is_busy = true;
+		link->confirm_at = mono_add_ms(now, REGISTRY_FORWARD_MS);
 		link->is_asking = link->wants_resend;
 		link->wants_resend = false;
 		*ret = (struct registry_decision){.kind = REGISTRY_SEND, .conn = link->member.conn, .text = buf_bytes(&r->text)};
 		return true;
 	}
 	return false;
+}
+
+/* An earlier release is never behind by its own account. It sends what it owes within REGISTRY_FORWARD_MS. */
+void registry_read_answer(struct registry *r, uint64_t conn, struct bytes answer)
+{
+	static const struct json_limits limits = REGISTRY_LIMITS;
+
+	for (size_t i = 0; i < r->link_count; i++) {
+		struct registry_link *link = &r->links[i];
+		json_t *object;
+
+		if (link->member.conn != conn || !link->confirming)
+			continue;
+		if (message_load(answer, &limits, &object))
+			return;
+		if (!json_is_true(json_object_get(object, "behind")))
+			link->confirmed = link->confirming;
+		json_decref(object);
+		registry_count_confirmations(r);
+	}
 }
 
 void registry_sent(struct registry *r, uint64_t conn, bool ok, mono_t now)

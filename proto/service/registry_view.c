@@ -342,6 +342,26 @@ static void describe_silent_tiebreaker(
 	}
 }
 
+/* Only an operator can resolve it, so it comes before the other warnings, which it often causes. */
+static void describe_conflict(
+	const struct registry *r, const struct registry_service *s, mono_t now, struct registry_view *v)
+{
+	for (size_t i = 0; i < s->entry_count; i++) {
+		struct registry_candidate c;
+
+		if (!s->entries[i]->record.report.exclusion.has_conflict)
+			continue;
+		c = describe_candidate(r, s->entries[i], now);
+		if (c.state != REPORT_NOT_READY)
+			continue;
+		v->level = REGISTRY_LEVEL_WARNING;
+		v->copy = c.peer;
+		v->problem = "cannot take over";
+		v->detail = c.report->reason;
+		return;
+	}
+}
+
 static void describe_order(const struct record *order, struct registry_view *v)
 {
 	if (!order)
@@ -376,6 +396,7 @@ static void describe_copies(
 		v->level = REGISTRY_LEVEL_CRITICAL;
 		v->copy = v->holder;
 		v->problem = pg_problem_text(PG_PROBLEM_COMMITS_BLOCKED);
+		v->detail = NULL;
 	}
 	if (v->problem)
 		return;
@@ -410,10 +431,12 @@ static void describe_service(const struct registry *r, const struct registry_ser
 		v->token = s->lease.token;
 		describe_holder(r, s, now, v);
 	}
-	if (v->state != REGISTRY_STATE_RUNNING)
+	if (v->state != REGISTRY_STATE_RUNNING) {
 		describe_tiebreak(r, s, now, v);
-	else if (!v->is_paused)
+	} else if (!v->is_paused) {
 		describe_silent_tiebreaker(r, s, now, v);
+		describe_conflict(r, s, now, v);
+	}
 	describe_two_owners(r, s, now, v);
 	describe_order(registry_find_record(s, RECORD_ORDER, NULL), v);
 	if (v->state == REGISTRY_STATE_RUNNING)

@@ -8,6 +8,7 @@
 #include "proto/base/err.h"
 #include "proto/lease/wire.h"
 #include "proto/p2pos/json.h"
+#include "proto/service/resource_list.h"
 
 #define BACKOFF_KEY "backoff_until_ms" /* Unix time */
 #define DETECTION_KEY "detection_ms"
@@ -122,6 +123,8 @@ static int read_numbers(const json_t *object, struct report *r, struct report_er
 	r->takes_orders = get_field(object, "order") != NULL;
 	if (!read_number(object, "crashed_ms", LEASE_NUMBER_MAX, &r->crashed_ms))
 		return refuse(error, "crashed_ms", "must be a Unix time");
+	if (!read_number(object, "announcement", LEASE_NUMBER_MAX, &r->exclusion.announcement))
+		return refuse(error, "announcement", "must be at most 2^53");
 	if (rank && !json_is_integer(rank))
 		return refuse(error, "rank", "must be an integer");
 	r->has_rank = rank != NULL;
@@ -160,6 +163,11 @@ int report_parse(const json_t *object, bool is_lenient, struct report *ret, stru
 		return refuse(ret_error, "definition", "must be at most 128 bytes");
 	if (r.details && !report_accepts_details(r.details))
 		return refuse(ret_error, "details", "must be an object of at most 8 strings and 512 bytes");
+	if (json_string_length(get_field(object, "resources")) > RESOURCE_LIST_TEXT_MAX)
+		return refuse(ret_error, "resources", "must be at most 2176 bytes");
+	r.resources = json_string_value(get_field(object, "resources"));
+	r.exclusion.is_contested = json_is_true(get_field(object, "contested"));
+	r.exclusion.has_conflict = json_is_true(get_field(object, "conflict"));
 	if (read_line(object, "reason", r.reason, sizeof(r.reason), ret_error) ||
 		read_line(object, "summary", r.summary, sizeof(r.summary), ret_error) ||
 		read_line(object, "definition", r.definition, sizeof(r.definition), ret_error) ||
@@ -190,7 +198,20 @@ json_t *report_encode(const struct report *r)
 		json_object_set_new(object, "order", json_integer((json_int_t)r->order));
 	if (r->reload_key[0])
 		json_object_set_new(object, "reload_key", json_string(r->reload_key));
+	if (r->resources)
+		json_object_set_new(object, "resources", json_string(r->resources));
+	report_add_exclusion(object, &r->exclusion);
 	return object;
+}
+
+void report_add_exclusion(json_t *object, const struct report_exclusion *x)
+{
+	if (x->announcement)
+		json_object_set_new(object, "announcement", encode_number(x->announcement));
+	if (x->is_contested)
+		json_object_set_new(object, "contested", json_true());
+	if (x->has_conflict)
+		json_object_set_new(object, "conflict", json_true());
 }
 
 json_t *report_encode_backoff(wall_t until)

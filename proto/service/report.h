@@ -63,6 +63,13 @@ const char *report_cause_text(enum report_cause cause);
 bool report_state_parse(const char *name, enum report_state *ret);
 bool report_cause_parse(const char *name, enum report_cause *ret);
 
+/* What a candidate with addresses tells the candidates of other services (network/exclusion.h). */
+struct report_exclusion {
+	uint64_t announcement; /* 0: it has no address, or runs an earlier release */
+	bool is_contested;     /* it knows that another service defines one of its addresses */
+	bool has_conflict;     /* that keeps it from running the service, as its reason says */
+};
+
 struct report {
 	enum report_state state;
 	char reason[REPORT_TEXT_SIZE], summary[REPORT_TEXT_SIZE]; /* UTF-8 without control characters */
@@ -79,6 +86,8 @@ struct report {
 	uint64_t cause_token; /* the lease that `cause` ended */
 	uint64_t crashed_ms;  /* for REPORT_CAUSE_CRASHED: the Unix time of the last sign of life; set by the daemon */
 	json_t *details;      /* borrowed from the parsed object; may be NULL */
+	const char *resources; /* likewise: the keys of resource_list.h, if the summary is cut */
+	struct report_exclusion exclusion;
 };
 
 struct report_error {
@@ -97,6 +106,7 @@ bool report_accepts_details(json_t *details);
 
 /* A new object with the fields that are set. */
 json_t *report_encode(const struct report *r);
+void report_add_exclusion(json_t *object, const struct report_exclusion *x);
 
 /* The end of a backoff travels in `details`, which daemons of every release accept and pass on. Returns new details. */
 json_t *report_encode_backoff(wall_t until);

@@ -82,6 +82,7 @@ static void read_candidate(const struct view_reader *r, struct view_candidate *c
 	c->order = (uint64_t)view_read_number(r, "order", VIEW_OPTIONAL);
 	c->reload_key = view_read_text(r, "reload_key", VIEW_OPTIONAL);
 	c->copy = read_copy(r);
+	c->lacks = view_read_text(r, "lacks", VIEW_OPTIONAL);
 }
 
 static void read_candidates(const struct view_reader *r, struct view_service *s)
@@ -115,6 +116,32 @@ static struct view_outage read_outage(const struct view_reader *service)
 	return outage;
 }
 
+static struct exclusion_view read_exclusion(const struct view_reader *service)
+{
+	struct exclusion_view v = {.is_supported = view_has_value(service, "announced")};
+
+	v.announced = (uint64_t)view_read_number(service, "announced", VIEW_OPTIONAL);
+	v.count = view_read_count(service, "overlaps", VIEW_OPTIONAL);
+	v.peers = xcalloc(v.count + 1, sizeof(*v.peers));
+	for (size_t i = 0; i < v.count; i++) {
+		struct view_reader r = view_open_item(service, "overlaps", i);
+		struct exclusion_peer *p = &v.peers[i];
+
+		p->service = view_read_text(&r, "service", VIEW_REQUIRED);
+		p->node = view_read_text(&r, "node", VIEW_REQUIRED);
+		p->ip = view_read_text(&r, "address", VIEW_NULLABLE);
+		p->addresses = view_read_text(&r, "resources", VIEW_REQUIRED);
+		if (!report_state_parse(view_read_text(&r, "state", VIEW_REQUIRED), &p->state))
+			p->state = REPORT_RUNNING; /* the safe assumption */
+		p->token = (uint64_t)view_read_number(&r, "token", VIEW_NULLABLE);
+		p->announces = view_read_number(&r, "announcement", VIEW_NULLABLE) != 0;
+		p->is_contested = view_read_flag(&r, "contested", VIEW_REQUIRED);
+		p->is_online = view_read_flag(&r, "online", VIEW_REQUIRED);
+		p->is_current = view_read_flag(&r, "current", VIEW_REQUIRED);
+	}
+	return v;
+}
+
 int view_decode_service(const json_t *reply, struct view_service *ret, struct view_error *ret_error)
 {
 	struct view_reader r = view_open(reply, ret_error);
@@ -141,6 +168,7 @@ int view_decode_service(const json_t *reply, struct view_service *ret, struct vi
 	s.is_without_quorum = view_read_flag(&r, "without_quorum", VIEW_OPTIONAL);
 	s.is_catching_up = view_read_flag(&r, "catching_up", VIEW_OPTIONAL);
 	s.outage = read_outage(&r);
+	s.exclusion = read_exclusion(&r);
 	if (view_check(&r)) {
 		view_service_deinit(&s);
 		return P2P_ERR_PROTOCOL;
@@ -153,6 +181,7 @@ int view_decode_service(const json_t *reply, struct view_service *ret, struct vi
 void view_service_deinit(struct view_service *s)
 {
 	free(s->candidates);
+	free(s->exclusion.peers);
 	json_decref(s->json);
 	*s = (struct view_service){0};
 }
@@ -173,6 +202,11 @@ int view_decode_services(const json_t *array, struct view_services *ret, struct 
 		}
 	*ret = list;
 	return 0;
+}
+
+int view_decode_service_list(const json_t *reply, struct view_services *ret, struct view_error *ret_error)
+{
+	return view_decode_services(json_object_get(reply, "services"), ret, ret_error);
 }
 
 void view_services_deinit(struct view_services *list)

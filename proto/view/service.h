@@ -4,6 +4,7 @@
 #ifndef P2POS_VIEW_SERVICE_H
 #define P2POS_VIEW_SERVICE_H
 
+#include "proto/service/exclusion_view.h"
 #include "proto/service/registry.h"
 #include "proto/view/reader.h"
 
@@ -39,6 +40,7 @@ struct view_candidate {
 	uint64_t order;         /* the last one that it has seen */
 	const char *reload_key; /* may be NULL */
 	struct view_copy copy;
+	const char *lacks; /* resources of the running service; may be NULL */
 };
 
 struct view_outage {
@@ -67,6 +69,7 @@ struct view_service {
 	bool is_stopped, is_without_quorum, is_catching_up;
 	uint64_t order, restart_token;
 	struct view_outage outage;
+	struct exclusion_view exclusion;
 };
 
 #define view_each_candidate(service, c)                                                                                \
@@ -83,6 +86,8 @@ struct view_services {
 
 /* `array` is the field `services` of service.list. */
 int view_decode_services(const json_t *array, struct view_services *ret, struct view_error *ret_error);
+/* The same for the whole reply. */
+int view_decode_service_list(const json_t *reply, struct view_services *ret, struct view_error *ret_error);
 void view_services_deinit(struct view_services *list);
 /* NULL if there is none. */
 const struct view_service *view_find_service(const struct view_services *list, const char *name);

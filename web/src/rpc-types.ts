@@ -1021,7 +1021,29 @@ export interface Candidate {
 	drained: boolean;
 	/** null for a stopped candidate */
 	postgres?: PostgresCopy | null;
+	/** the resources of the running service that its definition lacks, in English */
+	lacks?: string | null;
 	peer_name?: string;
+}
+
+/** A candidate on another node that defines an address of this node's candidate. */
+export interface Overlap {
+	service: string;
+	/** its name, or else its ID */
+	node: string;
+	/** as in Candidate */
+	address: string | null;
+	/** the hashes of the addresses that both define */
+	resources: string;
+	/** as it last reported */
+	state: CandidateState;
+	token: number | null;
+	/** null for an earlier release */
+	announcement: number | null;
+	contested: boolean;
+	online: boolean;
+	/** the lease under which it reported is not known to have ended */
+	current: boolean;
 }
 
 /** Why a holder stopped serving. */
@@ -1083,6 +1105,10 @@ export interface Service {
 	/** the last 10, newest first */
 	failovers: Failover[];
 	outage?: Outage | null;
+	/** this node's `announcement` once a majority has confirmed it, and otherwise 0 */
+	announced?: number;
+	/** if another service defines one of its addresses; at most 257, and not in lists */
+	overlaps?: Overlap[];
 }
 
 export interface ServiceChange {

@@ -94,7 +94,7 @@ static int collect_services(struct cli *c, struct node_facts *f)
 
 	if (code)
 		return code;
-	if (view_decode_services(json_object_get(r, "services"), &services, &error))
+	if (view_decode_service_list(r, &services, &error))
 		code = refuse_reply(c, "service.list", &error);
 	for (size_t i = 0; i < services.count; i++)
 		add_service(f, &services.at[i]);

@@ -122,6 +122,8 @@ static void print_candidates(struct cli *c, const json_t *service)
 				backoff, sizeof(backoff), "%lld s of backoff left; ", (backoff_ms - 1) / 1000 + 1);
 		(void)snprintf(
 			reason, sizeof(reason), "%s%s", backoff, is_online ? out_text(candidate, "reason") : "-");
+		if (get_string(candidate, "lacks") && strcmp(out_text(candidate, "state"), "standby") == 0)
+			(void)snprintf(reason, sizeof(reason), "last choice: lacks %s", out_text(candidate, "lacks"));
 		(void)snprintf(priority, sizeof(priority), "%lld", out_number(candidate, "priority"));
 		out_table_row(t, (const char *const[]){name_node(c, candidate, "peer_id", node),
 					 is_online ? out_text(candidate, "state") : "offline", priority,
@@ -290,6 +292,8 @@ static void print_move(struct cli *c, json_t *r)
 		json_is_integer(json_object_get(last, "gap_ms")))
 		printf(", after a gap of %s", format_gap(last, gap, sizeof(gap)));
 	putchar('\n');
+	(void)fflush(stdout);
+	out_warnings(c, r);
 }
 
 int cmd_service_move(struct cli *c)

@@ -2,7 +2,7 @@
 /* group.h: what the virtual IPs of one service share: the sockets, the survey of the server, an observer for each
  * interface, and the fence. So 256 addresses need as many sockets, tables and waits as one.
  *
- * Only address.c and segment.c use the fields. Functions return 0 or an errno value. */
+ * Only address.c, segment.c and ../overlaps.c use the fields. Functions return 0 or an errno value. */
 #ifndef P2POS_SUPERVISOR_ADDRESS_GROUP_H
 #define P2POS_SUPERVISOR_ADDRESS_GROUP_H
 

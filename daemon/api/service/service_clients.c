@@ -163,12 +163,14 @@ struct answer *service_clients_await_order(struct call *c, const struct order *o
 	return begin_waiting(c, m);
 }
 
-struct answer *service_clients_move(struct call *c, const struct registry_view *from, const struct peer_id *target)
+struct answer *service_clients_move(
+	struct call *c, const struct registry_view *from, const struct peer_id *target, json_t *take_warnings)
 {
 	struct waiting_move *m = xcalloc(1, sizeof(*m));
 	struct answer *later = begin_waiting(c, m);
 
 	m->move = move_begin(from, target);
+	m->warnings = take_warnings;
 	m->is_asking = true;
 	lease_drive_move(call_node(c)->leases, from->name, target, on_holder_asked, m);
 	return later;

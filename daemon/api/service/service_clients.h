@@ -18,7 +18,8 @@ void service_clients_disconnect(struct client *client);
 
 /* Asks the holder in `from` to hand over to `target` (none: to the first in the queue), and answers the call when the
  * service runs there or cannot. */
-struct answer *service_clients_move(struct call *c, const struct registry_view *from, const struct peer_id *target);
+struct answer *service_clients_move(
+	struct call *c, const struct registry_view *from, const struct peer_id *target, json_t *take_warnings);
 
 /* Answers the call when the order, which is published, has succeeded or failed. `warnings` is for the result, and may
  * be NULL. */

@@ -8,6 +8,7 @@
 #include "daemon/control/server.h"
 #include "daemon/control/shape.h"
 #include "proto/base/quantity.h"
+#include "proto/service/exclusion_view.h"
 
 const char *service_status_name(const struct control_node *n, const struct peer_id *peer, char id[PEER_ID_TEXT_SIZE])
 {
@@ -79,7 +80,8 @@ static json_t *shape_problem(const struct control_node *n, const struct registry
 	if (!v->problem)
 		return json_null();
 	if (!peer_id_is_none(&v->copy))
-		return json_sprintf("%s %s", service_status_name(n, &v->copy, id), v->problem);
+		return json_sprintf("%s %s%s%s", service_status_name(n, &v->copy, id), v->problem,
+			v->detail ? ": " : "", v->detail ? v->detail : "");
 	return json_sprintf("%s%s%s%s%s", v->names_holder ? service_status_name(n, &v->holder, id) : "",
 		v->names_holder ? " " : "", v->problem, v->detail ? ": " : "", v->detail ? v->detail : "");
 }
@@ -138,8 +140,11 @@ static json_t *shape_service(const struct control_node *n, const struct registry
 	candidates = json_array();
 	for (size_t i = 0; registry_candidate_at(r, name, i, now, &c); i++) {
 		json_t *candidate = shape_candidate(n, &c);
+		char loss[RESOURCE_LIST_LOSS_SIZE];
 		struct pg_status copy;
 
+		json_object_set_new(
+			candidate, "lacks", registry_find_loss(r, name, &c.peer, loss) ? json_string(loss) : json_null());
 		json_object_set_new(candidate, "postgres",
 			registry_read_copy(&v, &c, &copy) ? pg_status_describe(&copy, &v.primary) : json_null());
 		json_array_append_new(candidates, candidate);
@@ -148,7 +153,7 @@ static json_t *shape_service(const struct control_node *n, const struct registry
 	for (size_t i = 0; i < v.failover_count; i++)
 		json_array_append_new(failovers, shape_failover(n, &v.failovers[i]));
 	return json_pack(
-		"{s:s, s:s, s:s, s:o, s:o, s:s?, s:o, s:o, s:b, s:b, s:b, s:I, s:o, s:o, s:o, s:b, s:I, s:o, s:b, s:o}",
+		"{s:s, s:s, s:s, s:o, s:o, s:s?, s:o, s:o, s:b, s:b, s:b, s:I, s:o, s:o, s:o, s:b, s:I, s:o, s:b, s:o, s:I}",
 		"service", v.name, "state",
 		registry_state_name(v.state), "level", registry_level_name(v.level), "reason", shape_reason(n, &v),
 		"holder",
@@ -159,12 +164,43 @@ static json_t *shape_service(const struct control_node *n, const struct registry
 		"summary", shape_text(v.summary), "candidates",
 		candidates, "failovers", failovers, "stopped", v.is_stopped, "order", (json_int_t)v.order,
 		"restart_token", shape_token(v.restart_token), "catching_up", registry_is_catching_up(r), "outage",
-		shape_outage(n, &v.outage));
+		shape_outage(n, &v.outage), "announced", (json_int_t)registry_find_announced(r, name, now));
+}
+
+struct overlap_list {
+	const struct control_node *node;
+	json_t *array;
+};
+
+/* One beyond the limit tells the supervisor that the list is incomplete. */
+static void add_overlap(void *arg, const struct registry_overlap *o)
+{
+	const struct overlap_list *list = arg;
+	const struct report *r = &o->record->report;
+	char id[PEER_ID_TEXT_SIZE];
+
+	if (json_array_size(list->array) > EXCLUSION_PEERS_MAX)
+		return;
+	json_array_append_new(list->array,
+		json_pack("{s:s, s:s, s:o, s:s, s:s, s:o, s:o, s:b, s:b, s:b}", "service", o->record->name, "node",
+			service_status_name(list->node, &o->record->peer, id), "address",
+			shape_ip(list->node, &o->record->peer), "resources", o->addresses, "state",
+			report_state_name(r->state), "token", shape_token(r->token), "announcement",
+			shape_token(r->exclusion.announcement), "contested", r->exclusion.is_contested, "online",
+			o->is_online, "current", o->is_current));
 }
 
 json_t *service_status_get(const struct control_node *n, const char *name)
 {
-	return shape_service(n, service_drive_read(n->services), name);
+	const struct registry *r = service_drive_read(n->services);
+	struct overlap_list overlaps = {n, json_array()};
+	json_t *service = shape_service(n, r, name);
+
+	registry_visit_overlaps(r, name, loop_now(n->loop), add_overlap, &overlaps);
+	if (json_array_size(overlaps.array) > 0)
+		json_object_set(service, "overlaps", overlaps.array);
+	json_decref(overlaps.array);
+	return service;
 }
 
 json_t *service_status_list(const struct control_node *n)

@@ -301,6 +301,28 @@ static void a_change_is_blocked_exactly_by_a_lockout_a_lease_risk_or_a_missing_q
 	}
 }
 
+static void a_loss_of_resources_blocks_a_drain_but_not_a_move(void **state)
+{
+	const struct operation drain = {.kind = OPERATION_DRAIN};
+	struct operation move = {.kind = OPERATION_MOVE, .name = "web"};
+	struct node_facts f = {0};
+	struct service_facts *s = add_service(&f, "web", "H", false);
+
+	(void)state;
+	add_members(&f, "oo");
+	service_facts_add_candidate(s, &(struct candidate_facts){.state = REPORT_STANDBY, .name = "b", .loss = "unit x"});
+	check_types(&drain, &f, "!loses_resources service_moves");
+	check_types(&move, &f, "loses_resources service_moves");
+	service_facts_add_candidate(s, &(struct candidate_facts){.state = REPORT_STANDBY});
+	check_types(&drain, &f, "service_moves");
+	check_types(&move, &f, "service_moves");
+	move.target = (struct operation_target){.role = TARGET_STANDBY, .name = "b", .loss = "unit x"};
+	check_types(&move, &f, "loses_resources service_moves");
+	s->has_ranks = true;
+	check_types(&drain, &f, "loses_resources service_moves");
+	node_facts_deinit(&f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -311,6 +333,7 @@ int main(void)
 		cmocka_unit_test(a_plain_lease_needs_a_waiter),
 		cmocka_unit_test(a_stop_is_safe_exactly_if_the_rest_carries_on_and_every_loss_is_named),
 		cmocka_unit_test(a_change_is_blocked_exactly_by_a_lockout_a_lease_risk_or_a_missing_quorum),
+		cmocka_unit_test(a_loss_of_resources_blocks_a_drain_but_not_a_move),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

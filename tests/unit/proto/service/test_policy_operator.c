@@ -222,6 +222,36 @@ static void pending_timings_end_a_supervisor_only_when_its_successor_is_stable(v
 	EXPECT(0, "", "stopped");
 }
 
+static void a_standby_that_lacks_resources_takes_over_only_if_no_other_does(void **state)
+{
+	(void)state;
+	begin(&application);
+	rig.view.lacks_resources = true;
+	set_peer(0, standby);
+	advance(60000); /* without quorum */
+	grant();
+	EXPECT(TERM_MS, ">b", "standby");
+	assert_false(policy_status(rig.p)->competes);
+	advance(POLICY_OVERDUE_MS);
+	assert_true(policy_status(rig.p)->competes);
+	grant();
+	EXPECT(0, "+0 +1", "running");
+}
+
+static void a_higher_priority_does_not_make_up_for_lacking_resources(void **state)
+{
+	struct policy_opts o = application;
+
+	(void)state;
+	o.failback_ms = 1000;
+	begin_running(&o);
+	set_peer(0, (struct policy_peer){.state = REPORT_STANDBY, .priority = 9, .lacks_resources = true});
+	set_peer(1, standby);
+	EXPECT(TERM_MS, "", "running");
+	policy_yield_lease(rig.p, REPORT_CAUSE_DRAINED, false);
+	EXPECT(0, "-1 -0 >c", "standby");
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -238,6 +268,8 @@ int main(void)
 		TEST(a_restart_does_not_hide_a_fence_that_has_just_failed),
 		TEST(a_new_check_on_the_holder_fails_only_after_the_new_fall),
 		TEST(pending_timings_end_a_supervisor_only_when_its_successor_is_stable),
+		TEST(a_standby_that_lacks_resources_takes_over_only_if_no_other_does),
+		TEST(a_higher_priority_does_not_make_up_for_lacking_resources),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
