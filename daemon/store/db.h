@@ -40,9 +40,11 @@
 		"kind='evidence' WHERE kind='past'")                                               \
 	/* Of two for one instant both stay longer than others: together they are evidence. */     \
 	X(SNAP_TRIM, "DELETE FROM snapshots WHERE kind=?1 AND id NOT IN (SELECT id FROM "          \
-		"snapshots WHERE kind=?1 ORDER BY id DESC LIMIT ?2) AND id NOT IN (SELECT id "     \
+		"(SELECT id,sum(length(raw)) OVER (ORDER BY id DESC) AS bytes FROM snapshots "     \
+		"WHERE kind=?1) WHERE bytes<=?3 ORDER BY id DESC LIMIT ?2) "                       \
+		"AND id NOT IN (SELECT id "                                                        \
 		"FROM snapshots WHERE kind='past' AND issued_at IN (SELECT issued_at FROM "        \
-		"snapshots GROUP BY issued_at HAVING count(*)>1) ORDER BY id DESC LIMIT ?2)")      \
+		"snapshots GROUP BY issued_at HAVING count(*)>1) ORDER BY id DESC LIMIT ?4)")      \
 	X(MEMBERS_CLEAR, "DELETE FROM temp.now_members")                                           \
 	X(MEMBERS_ADD, "INSERT OR IGNORE INTO temp.now_members(peer_id) VALUES(?1)")               \
 	X(PEERS_DROP, "DELETE FROM peers WHERE peer_id NOT IN (SELECT peer_id FROM "               \

@@ -116,6 +116,8 @@ static int trim(struct db *db, const char *kind, int keep)
 
 	db_bind_text(st, 1, kind);
 	sqlite3_bind_int(st, 2, keep);
+	sqlite3_bind_int(st, 3, STORE_SNAPSHOTS_BYTES);
+	sqlite3_bind_int(st, 4, STORE_SNAPSHOTS_KEPT);
 	return db_run(db, DB_SNAP_TRIM);
 }
 
@@ -154,7 +156,7 @@ int rows_put_snapshot(struct db *db, const struct store_snapshot *row)
 	if (rc == SQLITE_OK)
 		rc = put_snapshot(db, DB_SNAP_PUT, row);
 	if (rc == SQLITE_OK)
-		rc = trim(db, "past", STORE_SNAPSHOTS_KEPT - 1); /* and the one in force */
+		rc = trim(db, "past", STORE_SNAPSHOTS_MAX - 1); /* and the one in force */
 	if (rc == SQLITE_OK)
 		rc = meta_put_floor(db, &row->stamp);
 	if (rc == SQLITE_OK)

@@ -286,7 +286,7 @@ static void one_that_comes_back_in_force_is_the_newest(void **state)
 	assert_int_equal(b.rows[0].at.sec, 1650000009);
 }
 
-static void sixty_four_snapshots_are_kept_and_evidence_apart(void **state)
+static void eight_hundred_snapshots_are_kept_and_evidence_apart(void **state)
 {
 	struct store_snapshot loser = {.raw = BYTES_LIT("{\"loser\":1}"), .stamp = bench_stamp(69),
 		.issuer = bench_peer(0), .source = "push", .received_at = {1650000000, 0}};
@@ -296,7 +296,7 @@ static void sixty_four_snapshots_are_kept_and_evidence_apart(void **state)
 	for (unsigned n = 1; n <= 70; n++)
 		assert_ok(bench_put_snapshot(&b, n, 2));
 	bench_wait(&b, 70);
-	assert_int_equal(bench_sql_int(&b, "SELECT count(*) FROM snapshots"), 64);
+	assert_int_equal(bench_sql_int(&b, "SELECT count(*) FROM snapshots"), 70);
 	assert_int_equal(bench_sql_int(&b, "SELECT count(*) FROM snapshots WHERE kind='current'"),
 		1);
 	/* One that was in force before becomes evidence, as does one never accepted. */
@@ -313,17 +313,32 @@ static void sixty_four_snapshots_are_kept_and_evidence_apart(void **state)
 	loser.stamp = bench_stamp(70);
 	loser.stamp.hash[31] ^= 1;
 	assert_ok(store_put_evidence(b.store, &loser, bench_done, &b));
-	for (unsigned n = 71; n <= 150; n++)
+	for (unsigned n = 71; n <= 880; n++)
 		assert_ok(bench_put_snapshot(&b, n, 2));
-	bench_wait(&b, 81);
-	assert_int_equal(bench_sql_int(&b, "SELECT count(*) FROM snapshots WHERE kind='past'"), 64);
+	bench_wait(&b, 811);
+	assert_int_equal(bench_sql_int(&b, "SELECT count(*) FROM snapshots WHERE kind='past'"), 800);
 	assert_int_equal(bench_sql_int(&b, "SELECT count(*) FROM snapshots a, snapshots b WHERE "
 					   "a.kind='past' AND b.kind='evidence' AND "
 					   "a.issued_at=b.issued_at"), 1);
 	bench_close(&b);
 	assert_ok(bench_open(&b));
 	assert_true(b.start.has_snapshot);
-	assert_int_equal(b.start.stamp.issued_at.sec, 1600000150);
+	assert_int_equal(b.start.stamp.issued_at.sec, 1600000880);
+}
+
+static void large_snapshots_are_kept_up_to_64_mib(void **state)
+{
+	static uint8_t raw[SNAPSHOT_BYTES_MAX];
+	struct store_snapshot row = {.raw = bytes_of(raw, sizeof(raw)), .issuer = bench_peer(0), .source = "push"};
+
+	(void)state;
+	assert_ok(bench_open(&b));
+	for (unsigned n = 1; n <= 66; n++) {
+		row.stamp = bench_stamp(n);
+		assert_ok(store_put_snapshot(b.store, &row, bench_done, &b));
+		bench_wait(&b, 1);
+	}
+	assert_int_equal(bench_sql_int(&b, "SELECT count(*) FROM snapshots WHERE kind='past'"), 64);
 }
 
 /* The answer to the last row comes a moment before the writer has put its work down. */
@@ -650,7 +665,8 @@ int main(void)
 		TEST(the_timeline_is_in_order_and_filtered),
 		TEST(snapshots_can_be_read_back_by_hash),
 		TEST(one_that_comes_back_in_force_is_the_newest),
-		TEST(sixty_four_snapshots_are_kept_and_evidence_apart),
+		TEST(eight_hundred_snapshots_are_kept_and_evidence_apart),
+		TEST(large_snapshots_are_kept_up_to_64_mib),
 		TEST(observations_that_the_disk_does_not_take_are_waiting),
 		TEST(a_full_queue_drops_observations_and_keeps_room_for_snapshots),
 		TEST(lease_records_that_wait_share_one_commit),
