@@ -435,7 +435,7 @@ static const struct cli_command administration[] = {
 		{"p2posctl bootstrap run", "p2posctl --json bootstrap run"},
 		"p2posctl peer list", {{0}}, cmd_bootstrap_run},
 
-	{"admin list", "", 0, 0, "member.history", "List the admins that signed accepted snapshots, and the revoked admins",
+	{"admin list", "", 0, 0, "member.history", "List every admin that the cluster has seen, with its expiry",
 		{"p2posctl admin list", "p2posctl --json admin list"}, "p2posctl member log", {{0}}, cmd_admin_list},
 	{"admin revoke", "ID", 1, 1, "member.publish", "Revoke an admin key, for example after it was stolen",
 		{"p2posctl admin revoke 12D3KooW... --system-key @system.key",
@@ -456,6 +456,8 @@ static const struct cli_command administration[] = {
 			"p2posctl admin proof renew @admin.proof --system-key @system.key --out admin.proof"},
 		"p2posctl member rollback 0 --admin-key @admin.key",
 		{OPT_SYSTEM_KEY, OPT_VALID, {"system-pubkey", "KEY", "verify against this system public key", 0, false},
+			{"bundle", "FILE", "also renew this bundle (default: admin.bundle beside --out)", 0, false},
+			{"passphrase", "@FILE", "read the passphrase of the bundle from FILE; - prompts for it", 0, false},
 			{"out", "FILE", "write the renewed proof to FILE (default: standard output)", 0, false}},
 		cmd_admin_proof},
 	{"admin bundle", "", 0, 0, NULL, "Create an admin bundle for the web UI; it contains the admin key",

@@ -97,14 +97,19 @@ bool bundle_fetch_addresses(struct cli *c, struct admin_bundle *b)
 }
 
 /* Not file_replace(), which would follow a link and adopt the owner of a file that was swapped in since the check. */
-static void replace_secret(const char *path, struct bytes text)
+bool bundle_replace_file(const char *path, struct bytes text)
 {
 	struct buf fresh = BUF_INIT;
+	bool is_replaced = false;
 
 	(void)buf_printf(&fresh, "%s.%ld", path, (long)getpid());
-	if (file_create(buf_cstr(&fresh), text, S_IRUSR | S_IWUSR) == 0 && rename(buf_cstr(&fresh), path) != 0)
-		(void)unlink(buf_cstr(&fresh));
+	if (file_create(buf_cstr(&fresh), text, S_IRUSR | S_IWUSR) == 0) {
+		is_replaced = rename(buf_cstr(&fresh), path) == 0;
+		if (!is_replaced)
+			(void)unlink(buf_cstr(&fresh));
+	}
 	buf_deinit(&fresh);
+	return is_replaced;
 }
 
 void bundle_update_file(struct cli *c)
@@ -123,7 +128,7 @@ void bundle_update_file(struct cli *c)
 		admin_bundle_parse(buf_bytes(&before), &b) == 0 && bundle_fetch_addresses(c, &b) &&
 		b.address_count > 0 && admin_bundle_print(&after, &b) == 0 && buf_put_u8(&after, '\n') == 0 &&
 		!bytes_eq(buf_bytes(&before), buf_bytes(&after)))
-		replace_secret(path, buf_bytes(&after));
+		(void)bundle_replace_file(path, buf_bytes(&after));
 	admin_bundle_deinit(&b);
 	buf_deinit(&before);
 	buf_deinit(&after);

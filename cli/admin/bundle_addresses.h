@@ -14,5 +14,7 @@ bool bundle_fetch_addresses(struct cli *c, struct admin_bundle *b);
 /* Updates the addresses in the file admin.bundle beside --admin-key, if it is unencrypted and belongs to this user.
  * Reports no error, because the bundle remains usable with its old addresses. */
 void bundle_update_file(struct cli *c);
+/* Replaces a bundle atomically, with mode 0600. Returns false if the old file remains. */
+bool bundle_replace_file(const char *path, struct bytes text);
 
 #endif

@@ -90,21 +90,29 @@ int passphrase_new(struct cli *c, const char *where, struct buf *out)
 int passphrase_unseal(struct cli *c, const char *where, const char *name, struct bytes text, struct admin_bundle *ret)
 {
 	struct buf passphrase = BUF_SECRET(PASSPHRASE_TEXT_MAX);
+	int code = passphrase_unseal_and_keep(c, where, name, text, ret, &passphrase);
+
+	buf_deinit(&passphrase);
+	return code;
+}
+
+int passphrase_unseal_and_keep(struct cli *c, const char *where, const char *name, struct bytes text,
+	struct admin_bundle *ret, struct buf *passphrase)
+{
 	int code, err;
 
 	if (!where && (c->no_input || !isatty(STDIN_FILENO)))
 		return out_fail(c, CLI_USAGE,
 			"extract the key first: p2posctl admin import BUNDLE --passphrase @FILE --out DIR",
 			"%s is encrypted, and prompting for the passphrase is not possible", name);
-	code = read_passphrase(c, where ? where : "-", "Passphrase for the bundle", &passphrase);
+	code = read_passphrase(c, where ? where : "-", "Passphrase for the bundle", passphrase);
 	if (!code) {
-		err = admin_bundle_unseal(text, buf_bytes(&passphrase), ret);
+		err = admin_bundle_unseal(text, buf_bytes(passphrase), ret);
 		if (err == P2P_ERR_CRYPTO)
 			code = out_fail(c, CLI_DATAERR, NULL,
 				"cannot decrypt %s: the passphrase is wrong, or the bundle was modified", name);
 		else if (err)
 			code = out_fail(c, CLI_DATAERR, NULL, "cannot decrypt %s: %s", name, err_text(err));
 	}
-	buf_deinit(&passphrase);
 	return code;
 }

@@ -18,5 +18,8 @@ int passphrase_new(struct cli *c, const char *where, struct buf *out);
 /* Decrypts a bundle for which admin_bundle_parse() returned P2P_ERR_DENIED. `where` is as above, or NULL to prompt.
  * `name` identifies the bundle in error messages. */
 int passphrase_unseal(struct cli *c, const char *where, const char *name, struct bytes text, struct admin_bundle *ret);
+/* Also returns the passphrase, in a buffer as for passphrase_new(). */
+int passphrase_unseal_and_keep(struct cli *c, const char *where, const char *name, struct bytes text,
+	struct admin_bundle *ret, struct buf *passphrase);
 
 #endif

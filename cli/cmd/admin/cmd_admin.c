@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "cli/admin/bundle_addresses.h"
+#include "cli/admin/bundle_renewal.h"
 #include "cli/cmd.h"
 #include "cli/commands.h"
 #include "cli/local/passphrase.h"
@@ -154,6 +155,8 @@ static int renew_proof(struct cli *c, const struct admin_proof *old)
 	p.valid_to = wall_add_sec(now, ms / 1000);
 	if (admin_proof_sign(&p, &system))
 		code = out_fail(c, CLI_DATAERR, NULL, "this proof cannot be renewed");
+	if (!code)
+		code = bundle_renew(c, cli_value(c, "out"), &p, &system);
 	key_pair_deinit(&system);
 	return code ? code : give_proof(c, &p, cli_value(c, "out"));
 }

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cli/admin/bundle_renewal.h"
 #include "cli/admin/history.h"
 #include "cli/admin/signer.h"
 #include "cli/cmd.h"
@@ -114,9 +115,13 @@ static int fetch_history(struct cli *c, struct snapshot_stamp **ret, size_t *ret
 /* The admin proof may have been issued with the same wrong clock. */
 static int ensure_valid_proof(struct cli *c, struct recover_command *y)
 {
+	const char *key = cli_value(c, "admin-key");
+	int code;
+
 	if (admin_proof_period(&y->admin.proof, y->recovery.now, 0) == ADMIN_PROOF_OK)
 		return 0;
-	return admin_renew_proof(c, &y->system, y->current.cluster_id, &y->admin);
+	code = admin_renew_proof(c, &y->system, y->current.cluster_id, &y->admin);
+	return code ? code : bundle_renew(c, key[0] == '@' ? key + 1 : NULL, &y->admin.proof, &y->system);
 }
 
 static int sign_snapshot(struct cli *c, struct recover_command *y)
