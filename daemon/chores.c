@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "daemon/api/service/service_metrics.h"
+#include "daemon/cluster/admins.h"
 #include "daemon/io/clocks.h"
 #include "daemon/io/uv_udp.h"
 #include "daemon/node_private.h"
@@ -99,6 +100,29 @@ static void on_watchdog(void *arg, mono_t now)
 }
 
 /* ---- the admin's proof ---- */
+
+/* At the start, and then daily. */
+static void warn_of_other_admins(struct node *n)
+{
+	struct admin_summary a;
+
+	if (n->chores.minutes % (24 * 60) != 0)
+		return;
+	for (size_t i = 0; admin_drive_next_expiring(n->admins, &i, &a);)
+		log_warn("MEMBERSHIP", "admin_proof_expiry", kv_wall("valid_to", a.valid_to),
+			kv_int("days_left", wall_diff_ms(a.valid_to, loop_wall(n->loop)) / 86400000),
+			kv_peer("peer_id", &a.admin));
+}
+
+static size_t count_expiring_admins(const struct node *n)
+{
+	struct admin_summary a;
+	size_t count = 0;
+
+	for (size_t i = 0; admin_drive_next_expiring(n->admins, &i, &a);)
+		count++;
+	return count;
+}
 
 /* Once at each of these many days before the end (operator.md, "Logs"). */
 static void warn_of_expiry(struct node *n)
@@ -218,6 +242,7 @@ static void on_minute(void *arg, mono_t now)
 	probe_disk(n);
 	drive_store_own_row(n->drive);
 	warn_of_expiry(n);
+	warn_of_other_admins(n);
 	if (n->config->insecure_accept_any_issuer && n->chores.minutes % RETAIN_MINUTES == 0)
 		log_warn("MEMBERSHIP", "insecure_accept_any_issuer",
 			kv_text("text", "snapshots from ANY issuer are accepted"));
@@ -263,6 +288,7 @@ void chores_start(struct node *n)
 	if (notify_watchdog_ms() > 0)
 		expect_watchdog(n, notify_watchdog_ms());
 	warn_of_expiry(n);
+	warn_of_other_admins(n);
 	notify_ready(chores_status_text(n, text));
 }
 
@@ -346,6 +372,7 @@ static void measure_cluster(struct node *n)
 	metric_set(M_MEMBERS_ONLINE, (double)v.online);
 	metric_set(M_MEMBERS_DRAINED, (double)v.drained);
 	metric_set(M_MEMBERS_PENDING, (double)v.pending);
+	metric_set(M_PROOFS_EXPIRING, (double)count_expiring_admins(n));
 	if (s) {
 		metric_set(M_MEMBERSHIP_ISSUED, (double)s->issued_at.sec);
 		metric_set(M_PROOF_EXPIRY, (double)s->proof.valid_to.sec);

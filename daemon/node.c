@@ -10,6 +10,7 @@
 
 #include "config/file.h"
 #include "daemon/api/service/lease_clients.h"
+#include "daemon/cluster/admins.h"
 #include "daemon/net/quic_ports.h"
 #include "daemon/io/proxy.h"
 #include "daemon/node_private.h"
@@ -302,6 +303,8 @@ static void tear_down(struct node *n)
 	n->services = NULL; /* connections still close */
 	lease_drive_free(n->leases);
 	job_drive_free(n->jobs);
+	admin_drive_free(n->admins);
+	n->admins = NULL;
 	path_drive_free(n->networks);
 	n->networks = NULL;
 	dht_free(n->dht);

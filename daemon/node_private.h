@@ -120,6 +120,7 @@ struct node {
 	struct service_drive *services;
 	struct job_drive *jobs;
 	struct invite_drive *invites;
+	struct admin_drive *admins;
 	struct messenger *messenger;
 	struct files *files;
 	struct contacts *contacts;

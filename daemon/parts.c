@@ -9,6 +9,7 @@
 #include "config/new_key.h"
 #include "config/proxy.h"
 #include "daemon/api/api.h"
+#include "daemon/cluster/admins.h"
 #include "daemon/io/clocks.h"
 #include "daemon/io/inherited.h"
 #include "daemon/io/proxy.h"
@@ -296,6 +297,7 @@ void node_build_cluster(struct node *n)
 		.cluster_id = n->config->cluster_id,
 		.serves_perf = n->config->perf.serve == PERF_SERVE_MEMBERS};
 	n->drive = drive_new(&drive, &watch);
+	n->admins = admin_drive_new(&drive, &n->start);
 	n->networks = path_drive_new(&(struct path_drive_opts){.streams = n->streams, .ports = n->ports,
 		.identify = n->identify, .store = n->store, .core = n->core, .start = &n->start});
 	n->dht = dht_new(&(struct dht_opts){.loop = n->loop, .swarm = n->swarm, .streams = n->streams, .dialer = n->dialer,

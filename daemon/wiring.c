@@ -7,6 +7,7 @@
 
 #include "daemon/api/cluster/assist.h"
 #include "daemon/api/messages/message_clients.h"
+#include "daemon/cluster/admins.h"
 #include "daemon/control/events.h"
 #include "daemon/control/probes.h"
 #include "daemon/io/interfaces.h"
@@ -20,6 +21,13 @@
 
 /* ---- the drive's news go to the control socket ---- */
 
+static void on_admin(void *arg, const struct admin_proof *proof)
+{
+	struct node *n = arg;
+
+	admin_drive_add(n->admins, proof);
+}
+
 static void on_decision(void *arg, const struct core_decision *x)
 {
 	struct node *n = arg;
@@ -31,6 +39,10 @@ static void on_decision(void *arg, const struct core_decision *x)
 		path_drive_note_conn(n->networks, x->conn);
 	if (x->kind == CORE_MEMBER_UP || x->kind == CORE_MEMBER_DOWN || x->kind == CORE_MEMBERSHIP || x->kind == CORE_MEMBER_DRAINED)
 		service_drive_notify_members(n->services);
+	if (x->kind == CORE_GRANT)
+		admin_drive_note_conn(n->admins, x->conn);
+	if (x->kind == CORE_MEMBERSHIP && x->u.membership.snapshot)
+		admin_drive_add(n->admins, &x->u.membership.snapshot->proof);
 	invite_drive_notify(n->invites, x);
 	if (n->messenger)
 		messenger_on_decision(n->messenger, x);
@@ -134,7 +146,8 @@ static bool is_voter(void *arg, const struct peer_id *peer)
 
 struct drive_watch wiring_drive(struct node *n)
 {
-	return (struct drive_watch){.arg = n, .on_decision = on_decision, .on_rejected = on_rejected,
+	return (struct drive_watch){.arg = n, .on_decision = on_decision, .on_admin = on_admin,
+		.on_rejected = on_rejected,
 		.on_push = on_push, .on_pull = on_pull, .on_resolve = on_resolve, .who_is = who_is,
 		.expects = expects, .refuses_stranger = refuses_stranger, .relays_for_guests = relays_for_guests,
 		.is_voter = is_voter};
@@ -223,6 +236,7 @@ static void on_identified(void *arg, const struct identify_news *news)
 	invite_drive_note_identify(n->invites, news);
 	if (n->networks)
 		path_drive_note_conn(n->networks, news->conn);
+	admin_drive_note_conn(n->admins, news->conn);
 	service_drive_notify_members(n->services);
 	/* A punch was let in as an answer: nobody else would be. */
 	if (!hole_puncher_made_conn(n->relays.punches, news->conn) && reach_on_identify(n->reach, news))
@@ -266,6 +280,7 @@ void wiring_store_news(void *arg, const struct store_news *news)
 	case STORE_NEWS_REPLACED:
 		metric_inc(M_DB_ERRORS, "corrupt");
 		drive_store_again(n->drive);
+		admin_drive_store_again(n->admins);
 		break;
 	case STORE_NEWS_FATAL:
 		metric_inc(M_DB_ERRORS, "io");
@@ -605,7 +620,7 @@ void wiring_face(struct node *n)
 		.self = n->self, .leases = n->leases, .services = n->services, .invites = n->invites, .messenger = n->messenger, .files = n->files, .contacts = n->contacts, .groups = n->groups, .listener = n->listener, .config = n->config,
 		.relay_server = n->relays.server, .relay_client = n->relays.client, .punches = n->relays.punches,
 		.named_relays = n->relays.named, .invitations = n->invitations,
-		.http = n->http, .paths = n->routes, .networks = n->networks,
+		.http = n->http, .paths = n->routes, .networks = n->networks, .admins = n->admins,
 		.identity = n->key.pair, .config_path = n->paths.config, .version = P2POS_VERSION,
 		.name = n->name, .started = n->started,
 		.under_systemd = getenv("INVOCATION_ID") != NULL && n->paths.is_system,

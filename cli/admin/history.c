@@ -10,6 +10,7 @@
 #include "proto/base/rfc3339.h"
 #include "proto/base/text.h"
 #include "proto/rpc/errors.h"
+#include "proto/rpc/jsonrpc.h"
 
 #define PLACE_DIGITS_MAX 3 /* more is the beginning of a hash */
 
@@ -29,11 +30,33 @@ static int fail_unknown(struct cli *c, const char *which)
 		"snapshot %s is not in this node's history", which);
 }
 
+static json_t *make_params(bool with_admins)
+{
+	return json_pack("{s:b,s:b}", "all", 1, "admins", with_admins);
+}
+
+int history_list_all(struct cli *c, bool with_admins, json_t **ret)
+{
+	struct rpc_reply reply;
+	int code = rpc_call_for_reply(c, "member.history", make_params(with_admins), RPC_TIMEOUT_MS_DEFAULT, &reply);
+
+	if (code)
+		return code;
+	if (reply.kind == RPC_REPLY_RESULT)
+		*ret = json_incref(reply.result);
+	else if (reply.code == RPC_ERR_PARAMS) /* an earlier release lists all that it has by default */
+		code = rpc_call(c, "member.history", NULL, 0, ret);
+	else /* this call honours --wait, and reports the error */
+		code = rpc_call(c, "member.history", make_params(with_admins), 0, ret);
+	rpc_reply_deinit(&reply);
+	return code;
+}
+
 /* The list with an entry at that place. */
 static int list_with(struct cli *c, const char *which, size_t at, json_t **ret_list)
 {
 	json_t *r = NULL, *list;
-	int code = rpc_call(c, "member.history", NULL, 0, &r);
+	int code = history_list_all(c, false, &r);
 
 	if (code)
 		return code;
@@ -131,7 +154,7 @@ int history_each(struct cli *c, int (*on_list)(void *arg, const json_t *list), v
 {
 	static const char *const kinds[] = {"snapshots", "lost"};
 	json_t *history = NULL, *row, *r;
-	int code = rpc_call(c, "member.history", NULL, 0, &history);
+	int code = history_list_all(c, false, &history);
 	size_t i;
 
 	for (size_t k = 0; k < 2 && !code; k++)

@@ -11,6 +11,9 @@
 
 #define BUNDLE_LISTS "lists.json" /* of a support bundle, when they are wanted in it */
 
+/* Calls member.history for every stored snapshot. Returns 0 with its result, or the exit code. */
+int history_list_all(struct cli *c, bool with_admins, json_t **ret);
+
 /* The hash of a place; anything that is no place is taken for a hash, or the beginning of one. 0 with
  * `ret` (owned by the caller), or the exit code. */
 int history_hash(struct cli *c, const char *which, char **ret);

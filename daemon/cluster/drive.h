@@ -53,6 +53,8 @@ struct drive_watch {
 	/* A snapshot that came over the wire was refused. `from` may be none. */
 	void (*on_rejected)(void *arg, enum snapshot_reason reason, enum snapshot_source source,
 		const struct peer_id *from);
+	/* A peer has opened an admin session with this proof. */
+	void (*on_admin)(void *arg, const struct admin_proof *proof);
 	/* A push to, or a pull from, a member is over. */
 	void (*on_push)(void *arg, const struct peer_id *peer, int err, bool applied);
 	void (*on_pull)(void *arg, const struct peer_id *peer, int err);

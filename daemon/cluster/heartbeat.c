@@ -110,6 +110,7 @@ static void on_admin(void *arg, struct ask_call *call, int err, struct bytes jso
 {
 	struct drive *d = arg;
 	struct buf out = BUF_WITH_MAX(1024);
+	struct admin_proof proof;
 
 	(void)err;
 	err = core_admin_in(d->o.core, ask_call_conn(call), json, &out, drive_wall(d), drive_now(d));
@@ -117,6 +118,8 @@ static void on_admin(void *arg, struct ask_call *call, int err, struct bytes jso
 		log_info("NODE", "admin_refused", kv_peer("peer_id", ask_call_peer(call)), kv_err("reason", err));
 	else
 		log_info("NODE", "admin_session", kv_peer("peer_id", ask_call_peer(call)));
+	if (!err && d->watch.on_admin && admin_request_parse(json, &proof) == 0)
+		d->watch.on_admin(d->watch.arg, &proof);
 	if (out.len)
 		ask_answer(call, buf_bytes(&out));
 	else

@@ -101,6 +101,7 @@ struct control_node {
 	struct service_drive *services;
 	struct job_drive *jobs;
 	struct invite_drive *invites;
+	struct admin_drive *admins;
 	struct messenger *messenger;              /* NULL: this node takes no messages */
 	struct files *files;            /* likewise */
 	struct contacts *contacts;      /* likewise */

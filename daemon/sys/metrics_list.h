@@ -29,6 +29,8 @@
 		"Snapshots rejected, by reason")                                                   \
 	X(PROOF_EXPIRY, "p2pos_admin_proof_expiry_timestamp_seconds", GAUGE, NONE, NONE, NONE,     \
 		"Expiry time of the current snapshot's admin proof")                               \
+	X(PROOFS_EXPIRING, "p2pos_admin_proofs_expiring", GAUGE, NONE, NONE, NONE,                 \
+		"Admin proofs that expire soon, other than that of the current snapshot")          \
 	X(HEARTBEATS_SENT, "p2pos_heartbeats_sent", COUNTER, SENT, NONE, NONE, "Heartbeats sent")  \
 	X(HEARTBEATS_RECEIVED, "p2pos_heartbeats_received", COUNTER, HB_RESULT, NONE, NONE,        \
 		"Heartbeats received")                                                             \

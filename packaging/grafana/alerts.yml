@@ -170,6 +170,13 @@ groups:
         annotations:
           summary: "the admin proof expires in less than 14 days"
           description: "An expired proof cannot sign membership changes. To renew it: p2posctl admin proof renew @admin.proof --system-key @system.key --out admin.proof; then: p2posctl member rollback 0 --admin-key @admin.key"
+      - alert: P2posOtherAdminProofEnds
+        expr: p2pos_admin_proofs_expiring > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "the proof of an admin or an approver expires soon"
+          description: "To see which one: p2posctl admin list"
       - alert: P2posCertificateEnds
         expr: p2pos_autotls_certificate_expiry_timestamp_seconds > 0 and p2pos_autotls_certificate_expiry_timestamp_seconds - time() < 14 * 86400
         labels:

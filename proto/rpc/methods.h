@@ -90,7 +90,9 @@
 	X(MEMBER_GET, "member.get", READER, "Show the details of a member",                        \
 		(P(peer, PEER, MUST, "the member")), (E(NOT_FOUND)))                               \
 	X(MEMBER_HISTORY, "member.history", READER, "List the accepted snapshots, newest first",   \
-		(P(limit, UINT, MAY, "number of snapshots, 1 to 64; default: 64")),                \
+		(P(limit, UINT, MAY, "number of snapshots, 1 to 800; default: 64")                 \
+		 P(all, BOOL, MAY, "list every stored snapshot")                                   \
+		 P(admins, BOOL, MAY, "also list the known admins")),                              \
 		(E(STORAGE)))                                                                      \
 	X(MEMBER_PENDING, "member.pending", READER, "List pending join requests and leave requests", (), ()) \
 	X(MEMBER_REJECT, "member.reject", ADMIN, "Reject a pending join request on this node",     \

@@ -130,11 +130,17 @@ TYPE(ReservedSnapshot, "A snapshot that a node has begun to publish.")
 	FIELD(issued_at, Time, "")
 	FIELD(hash, text, "")
 
+TYPE(KnownAdmin, "An admin whose proof a member has seen in use.")
+	FIELD(peer_id, Id, "")
+	FIELD(valid_to, Time, "")
+	FIELD(state, text, "`valid`, `expiring`, `expired`, `not_yet_valid`, `untrusted` or `revoked`")
+
 RESULT(member.history, "")
 	FIELD(snapshots, [StoredSnapshot], "")
 	FIELD(lost, [StoredSnapshot],
 		"those whose change was [overwritten by a concurrent one](../guides/membership.md#two-admins)")
 	ADDED(revoked_admins, [Id], "every revoked admin key, ending with the most recent")
+	ADDED(admins, [KnownAdmin]|null, "null unless requested")
 	ADDED(dated_ahead, ReservedSnapshot|null,
 		"a future-dated one that blocks changes, as of the last `member.publish` or `member.confirm` here")
 

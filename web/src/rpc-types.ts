@@ -611,6 +611,15 @@ export interface ReservedSnapshot {
 	hash: string;
 }
 
+/** An admin whose proof a member has seen in use. */
+export interface KnownAdmin {
+	peer_id: Id;
+	valid_to: Time;
+	/** `valid`, `expiring`, `expired`, `not_yet_valid`, `untrusted` or `revoked` */
+	state: string;
+	name?: string;
+}
+
 export interface JoinRequest {
 	peer_id: Id;
 	/** as the node states it */
@@ -1763,6 +1772,8 @@ export interface Results {
 		lost: StoredSnapshot[];
 		/** every revoked admin key, ending with the most recent */
 		revoked_admins?: Id[];
+		/** null unless requested */
+		admins?: KnownAdmin[] | null;
 		/** a future-dated one that blocks changes, as of the last `member.publish` or `member.confirm` here */
 		dated_ahead?: ReservedSnapshot | null;
 		revoked_admins_names?: (string | null)[];

@@ -20,6 +20,7 @@
 #include "proto/base/text.h"
 #include "proto/membership/revocation.h"
 #include "proto/rpc/jsonrpc.h"
+#include "proto/trust/admin_record.h"
 
 #define ATTEMPTS_MAX 32 /* each is lost to one concurrent revocation; then the command fails */
 #define RETRY        (-1)
@@ -31,6 +32,7 @@ struct revoke_command {
 	struct snapshot current, standing;
 	json_t *history; /* the snapshots that this node has accepted, newest first */
 	json_t *revoked; /* the IDs of all revoked admins; NULL if p2posd runs an earlier release */
+	json_t *known;   /* the admin record; likewise */
 	struct peer_id *revoked_ids;
 	json_t *voided;  /* the snapshots that the revocation voids */
 	json_t *plan;    /* the result of member.plan for the standing snapshot */
@@ -46,82 +48,109 @@ static json_t *find_or_add_admin(json_t *admins, const char *id)
 	json_array_foreach(admins, i, a)
 		if (strcmp(out_text(a, "peer_id"), id) == 0)
 			return a;
-	a = json_pack("{s:s,s:i,s:n,s:b,s:b}", "peer_id", id, "lists", 0, "last_issued_at", "in_force", 0,
-		"revoked", 0);
+	a = json_pack("{s:s,s:i,s:n,s:b,s:b,s:n,s:s}", "peer_id", id, "lists", 0, "last_issued_at", "in_force", 0,
+		"revoked", 0, "valid_to", "state", "unknown");
 	json_array_append_new(admins, a);
 	return a;
 }
 
-/* Collects the issuers in `history`, which is newest first, and the revoked admins. */
-static json_t *collect_admins(const json_t *history, const json_t *revoked, const struct snapshot *current)
+static void mark_revoked(json_t *admin)
 {
+	json_object_set_new(admin, "revoked", json_true());
+	json_object_set_new(admin, "state", json_string(admin_state_name(ADMIN_REVOKED)));
+}
+
+/* Collects the issuers in the history, the admins in the record, and the revoked admins. */
+static json_t *collect_admins(const struct revoke_command *v)
+{
+	const struct snapshot *current = &v->current;
 	json_t *admins = json_array(), *a;
 	char id[PEER_ID_TEXT_SIZE];
 	struct peer_id peer;
 	const json_t *l;
 	size_t i;
 
-	json_array_foreach(history, i, l) {
+	json_array_foreach(v->history, i, l) {
 		a = find_or_add_admin(admins, out_text(l, "issuer_peer_id"));
 		if (json_is_null(json_object_get(a, "last_issued_at")))
 			json_object_set(a, "last_issued_at", json_object_get(l, "issued_at"));
 		json_object_set_new(a, "lists", json_integer(json_integer_value(json_object_get(a, "lists")) + 1));
 	}
 	json_object_set_new(find_or_add_admin(admins, peer_id_text(&current->issuer, id)), "in_force", json_true());
+	json_array_foreach(v->known, i, a)
+		json_object_update(find_or_add_admin(admins, out_text(a, "peer_id")), a);
 	for (i = 0; reset_revoked_at(&current->reset, i, &peer); i++)
-		json_object_set_new(find_or_add_admin(admins, peer_id_text(&peer, id)), "revoked", json_true());
-	json_array_foreach(revoked, i, l)
+		mark_revoked(find_or_add_admin(admins, peer_id_text(&peer, id)));
+	json_array_foreach(v->revoked, i, l)
 		if (json_is_string(l))
-			json_object_set_new(find_or_add_admin(admins, json_string_value(l)), "revoked", json_true());
+			mark_revoked(find_or_add_admin(admins, json_string_value(l)));
 	return admins;
 }
 
-static int fetch_history(struct cli *c, struct snapshot *ret_current, json_t **ret_history, json_t **ret_revoked)
+static int fetch_history(struct cli *c, struct revoke_command *v)
 {
 	json_t *r;
 	int code = rpc_call(c, "member.export", NULL, 0, &r);
 
 	if (!code)
-		code = history_parse(c, r, ret_current);
+		code = history_parse(c, r, &v->current);
 	if (!code)
-		code = rpc_call(c, "member.history", NULL, 0, &r);
+		code = history_list_all(c, true, &r);
 	if (code)
 		return code;
-	*ret_history = json_incref(json_object_get(r, "snapshots"));
-	*ret_revoked = json_incref(json_object_get(r, "revoked_admins"));
+	v->known = json_incref(json_object_get(r, "admins"));
+	v->history = json_incref(json_object_get(r, "snapshots"));
+	v->revoked = json_incref(json_object_get(r, "revoked_admins"));
 	json_decref(r);
 	return 0;
 }
 
+static void release_history(struct revoke_command *v)
+{
+	snapshot_deinit(&v->current);
+	json_decref(v->history);
+	json_decref(v->revoked);
+	json_decref(v->known);
+}
+
+static const char *describe_state(const char *name)
+{
+	static const char *const texts[] = {[ADMIN_REVOKED] = "revoked", [ADMIN_VALID] = "can sign",
+		[ADMIN_EXPIRING] = "can sign, expires soon", [ADMIN_NOT_YET_VALID] = "not valid yet",
+		[ADMIN_EXPIRED] = "expired", [ADMIN_UNTRUSTED] = "system key not trusted"};
+
+	for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++)
+		if (strcmp(name, admin_state_name((enum admin_state)i)) == 0)
+			return texts[i];
+	return "proof unknown";
+}
+
 static void print_admins(struct cli *c, json_t *r)
 {
-	const json_t *a, *last;
+	const json_t *a;
 	size_t i;
 
 	(void)c;
-	printf("%-52s  %5s  %-30s  %s\n", "ADMIN", "LISTS", "LAST SIGNED", "STATE");
+	printf("%-52s  %5s  %-30s  %-10s  %s\n", "ADMIN", "LISTS", "LAST SIGNED", "EXPIRES", "STATE");
 	json_array_foreach(json_object_get(r, "admins"), i, a) {
-		last = json_object_get(a, "last_issued_at");
-		printf("%-52s  %5lld  %-30s  %s%s\n", out_text(a, "peer_id"),
-			(long long)json_integer_value(json_object_get(a, "lists")),
-			json_is_string(last) ? json_string_value(last) : "-",
-			json_is_true(json_object_get(a, "revoked")) ? "revoked" : "can sign",
+		const char *last = json_string_value(json_object_get(a, "last_issued_at"));
+		const char *expiry = json_string_value(json_object_get(a, "valid_to"));
+
+		printf("%-52s  %5lld  %-30s  %-10.10s  %s%s\n", out_text(a, "peer_id"),
+			(long long)json_integer_value(json_object_get(a, "lists")), last ? last : "-",
+			expiry ? expiry : "-", describe_state(out_text(a, "state")),
 			json_is_true(json_object_get(a, "in_force")) ? ", signed the current snapshot" : "");
 	}
 }
 
 int cmd_admin_list(struct cli *c)
 {
-	struct snapshot current = {0};
-	json_t *history = NULL, *revoked = NULL;
-	int code = fetch_history(c, &current, &history, &revoked);
+	struct revoke_command v = {0};
+	int code = fetch_history(c, &v);
 
 	if (!code)
-		code = out_result(c, json_pack("{s:o}", "admins", collect_admins(history, revoked, &current)), CLI_OK,
-			print_admins);
-	json_decref(history);
-	json_decref(revoked);
-	snapshot_deinit(&current);
+		code = out_result(c, json_pack("{s:o}", "admins", collect_admins(&v)), CLI_OK, print_admins);
+	release_history(&v);
 	return code;
 }
 
@@ -129,7 +158,7 @@ int cmd_admin_list(struct cli *c)
 
 static int select_admin(struct cli *c, struct revoke_command *v)
 {
-	json_t *admins = collect_admins(v->history, v->revoked, &v->current), *ids = NULL;
+	json_t *admins = collect_admins(v), *ids = NULL;
 	int code = peer_select_from(c, admins, &ids);
 
 	if (!code && peer_id_parse(bytes_str(json_string_value(json_array_get(ids, 0))), &v->revocation.admin))
@@ -356,19 +385,17 @@ static int attempt_revocation(struct cli *c, const struct key_pair *system, wall
 	/* Fetch newer snapshots first, or the revocation would undo them. A failure leaves the local ones. */
 	(void)rpc_try(c, "member.sync", NULL, 0, &r, reason);
 	json_decref(r);
-	code = fetch_history(c, &v.current, &v.history, &v.revoked);
+	code = fetch_history(c, &v);
 	if (!code)
 		code = check_system_key(c, &v);
 	if (!code)
 		code = select_admin(c, &v);
 	if (!code)
 		code = revoke_admin(c, &v);
-	snapshot_deinit(&v.current);
+	release_history(&v);
 	snapshot_deinit(&v.standing);
 	free(v.revocation.history);
 	free(v.revoked_ids);
-	json_decref(v.history);
-	json_decref(v.revoked);
 	json_decref(v.voided);
 	json_decref(v.plan);
 	return code;

@@ -10,11 +10,14 @@
 #include "cli/reply.h"
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
+#include "proto/base/rfc3339.h"
 #include "proto/lease/change.h"
+#include "proto/trust/admin_record.h"
 
 #define POLL_MS      250 /* the requests that arrive meanwhile form one batch */
 #define PAUSE_MS_MAX 8000 /* after a failure, the pause doubles up to this */
 #define SETTLE_MS    1000 /* between two batches, if leases are in use */
+#define WARN_SEC     86400 /* between two warnings that the proof expires */
 #define COUNT_MAX    1000000
 
 struct watch {
@@ -24,6 +27,7 @@ struct watch {
 	bool is_confirmed;     /* the last change has been confirmed, so that the next batch may follow */
 	bool has_too_many;     /* there are more requests than uses, and that has been reported */
 	bool is_done, is_futile;
+	int64_t warn_at_sec; /* wall time */
 };
 
 /* ---- choosing a batch ---- */
@@ -297,6 +301,24 @@ static int check_key(struct watch *w)
 	return code;
 }
 
+/* An approver that can no longer sign must not appear to work. */
+static int check_expiry(struct watch *w)
+{
+	const struct admin_proof *proof = &w->change.admin.proof;
+	wall_t now = cli_now();
+	enum admin_state state = admin_state_at(proof, now);
+	char at[RFC3339_SIZE];
+
+	if (state == ADMIN_EXPIRED)
+		return check_key(w);
+	if (state == ADMIN_EXPIRING && now.sec >= w->warn_at_sec) {
+		out_note(w->c, "warning: the admin proof expires at %s; renew it and restart this approver",
+			rfc3339_text(proof->valid_to, at));
+		w->warn_at_sec = now.sec + WARN_SEC;
+	}
+	return 0;
+}
+
 static int check_daemon(struct cli *c)
 {
 	struct invite_view invite;
@@ -323,9 +345,12 @@ static int run_rounds(struct watch *w)
 	int pause_ms = POLL_MS;
 
 	for (;;) {
-		int code = run_round(w);
-		int64_t left_ms = ends_at - cli_clock_ms();
+		int code = check_expiry(w);
+		int64_t left_ms;
 
+		if (!code)
+			code = run_round(w);
+		left_ms = ends_at - cli_clock_ms();
 		if (!may_continue(w, code))
 			return code;
 		if (left_ms <= 0 && w->count == 0)

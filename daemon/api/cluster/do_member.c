@@ -5,6 +5,7 @@
 #include "daemon/api/cluster/member_ip.h"
 #include "daemon/api/cluster/publish_queue.h"
 #include "daemon/api/dispatch.h"
+#include "daemon/cluster/admins.h"
 #include "daemon/control/client.h"
 #include "daemon/control/departure.h"
 #include "daemon/control/history.h"
@@ -197,7 +198,22 @@ struct history_call {
 	const struct control *control; /* valid while the ticket is wanted */
 	struct ticket *t;
 	size_t limit;
+	bool with_admins;
 };
+
+static json_t *list_admins(const struct control_node *n)
+{
+	json_t *list = json_array();
+	struct admin_summary a;
+
+	for (size_t i = 0; admin_drive_next(n->admins, &i, &a);) {
+		if (revoked_keys_has(core_revoked_keys(n->core), &a.admin))
+			a.state = ADMIN_REVOKED; /* also if its proof is no longer trusted */
+		json_array_append_new(list, json_pack("{s:o, s:o, s:s}", "peer_id", shape_peer(&a.admin), "valid_to",
+			shape_stamp(a.valid_to), "state", admin_state_name(a.state)));
+	}
+	return list;
+}
 
 static json_t *list_revoked(const struct revoked_keys *set)
 {
@@ -247,6 +263,7 @@ static void on_history(void *arg, int err, const struct store_row *rows, size_t 
 	struct history_call *h = arg;
 	struct ticket *t = h->t;
 	size_t limit = h->limit;
+	bool with_admins = h->with_admins;
 	const struct control *control = h->control;
 	const struct core *core;
 	json_t *list, *lost;
@@ -266,8 +283,9 @@ static void on_history(void *arg, int err, const struct store_row *rows, size_t 
 		else if (is_lost(rows, count, &rows[i]) && json_array_size(lost) < limit)
 			json_array_append_new(lost, history_row(core, &rows[i]));
 	ticket_ok(t,
-		json_pack("{s:o, s:o, s:o, s:o}", "snapshots", list, "lost", lost, "revoked_admins",
-			list_revoked(core_revoked_keys(core)), "dated_ahead", describe_dated_ahead(control)));
+		json_pack("{s:o, s:o, s:o, s:o, s:o?}", "snapshots", list, "lost", lost, "revoked_admins",
+			list_revoked(core_revoked_keys(core)), "dated_ahead", describe_dated_ahead(control), "admins",
+			with_admins ? list_admins(ticket_node(t)) : NULL));
 }
 
 struct answer *do_MEMBER_HISTORY(struct call *c)
@@ -276,14 +294,15 @@ struct answer *do_MEMBER_HISTORY(struct call *c)
 		.until = WALL_ZERO, .limit = STORE_QUERY_ROWS_MAX};
 	struct history_call *h;
 	uint64_t limit;
-	struct answer *answer = call_uint(c, "limit", 1, STORE_SNAPSHOTS_KEPT, STORE_SNAPSHOTS_KEPT,
+	struct answer *answer = call_uint(c, "limit", 1, STORE_SNAPSHOTS_MAX, STORE_SNAPSHOTS_KEPT,
 		&limit);
 
 	if (answer)
 		return answer;
 	h = xcalloc(1, sizeof(*h));
 	h->control = call_client(c)->control;
-	h->limit = (size_t)limit;
+	h->limit = call_flag(c, "all") ? SIZE_MAX : (size_t)limit;
+	h->with_admins = call_flag(c, "admins");
 	answer = call_later(c, &h->t);
 	if (store_query(call_node(c)->store, &q, on_history, h) != 0) {
 		ticket_fail(h->t, RPC_ERR_BUSY, NULL);
@@ -341,6 +360,8 @@ struct answer *do_MEMBER_VERIFY(struct call *c)
 	if (snapshot_from_json(call_param(c, "snapshot"), &s, &reason) == 0) {
 		reason = rules_judge(n, &s);
 		valid = reason == SNAPSHOT_OK;
+		if (valid) /* this is how an approver becomes known before its first change */
+			admin_drive_add(n->admins, &s.proof);
 		if (held && !s.reset.number)
 			s.reset = held->reset; /* as it would be taken */
 		newer = !held || snapshot_cmp(&s, held) > 0;

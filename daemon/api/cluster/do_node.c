@@ -15,6 +15,7 @@
 #include "daemon/api/service/lease_clients.h"
 #include "daemon/api/service/lease_status.h"
 #include "daemon/api/service/service_status.h"
+#include "daemon/cluster/admins.h"
 #include "daemon/control/around.h"
 #include "daemon/control/client.h"
 #include "daemon/control/facts.h"
@@ -24,6 +25,7 @@
 #include "daemon/io/interfaces.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
+#include "proto/base/rfc3339.h"
 #include "proto/base/text.h"
 #include "proto/cluster/trust.h"
 #include "proto/diagnose/explain.h"
@@ -100,6 +102,23 @@ static json_t *cluster_part(const struct control_node *n, const struct core_view
 		proof_part(view, loop_wall(n->loop)));
 }
 
+/* One alert names the proof that expires first. */
+static void add_admin_alert(const struct control_node *n, json_t *alerts)
+{
+	struct admin_summary a, first = {0};
+	char id[PEER_ID_TEXT_SIZE], at[RFC3339_SIZE];
+	size_t count = 0;
+
+	for (size_t i = 0; admin_drive_next_expiring(n->admins, &i, &a); count++)
+		if (count == 0 || wall_cmp(a.valid_to, first.valid_to) < 0)
+			first = a;
+	if (count == 0)
+		return;
+	json_array_append_new(alerts, json_pack("{s:s, s:o, s:n}", "type", "admin_proof_ends", "text",
+		json_sprintf("the proof of admin %s expires at %s%s", peer_id_text(&first.admin, id),
+			rfc3339_text(first.valid_to, at), count > 1 ? ", and others expire soon" : ""), "since"));
+}
+
 struct answer *do_NODE_STATUS(struct call *c)
 {
 	const struct control_node *n = call_node(c);
@@ -112,6 +131,7 @@ struct answer *do_NODE_STATUS(struct call *c)
 
 	around_look(call_client(c)->control, &around);
 	around_add_alerts(call_client(c)->control, &around, alerts);
+	add_admin_alert(n, alerts);
 	lease_status_add_alerts(n, alerts);
 	network_status_add_alerts(n, alerts);
 	status =

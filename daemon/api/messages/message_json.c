@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "daemon/api/messages/message_clients.h"
+#include "daemon/cluster/admins.h"
 #include "daemon/control/peer_names.h"
 #include "proto/base/jsontext.h"
 #include "proto/base/rfc3339.h"
@@ -91,6 +92,7 @@ bool find_admin_signer(const struct control_node *n, const struct message *m, st
 	if (!m->is_signed || message_verify(m, &proof) ||
 		core_check_proof(n->core, &proof, loop_wall(n->loop), &reason))
 		return false;
+	admin_drive_add(n->admins, &proof);
 	*ret = proof.peer;
 	return true;
 }
