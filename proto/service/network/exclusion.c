@@ -30,6 +30,7 @@ struct address {
 	/* From the view. */
 	bool is_contested;
 	bool has_rival_holder;
+	uint64_t rival_tokens;    /* their sum, which changes with the holders */
 	bool has_own_holder;      /* another candidate of this service */
 	bool may_have_own_holder; /* its report says so, but is outdated */
 
@@ -128,6 +129,8 @@ static bool is_in_subnet(const char *ip, const char *argument)
 
 static void survey_address(const struct exclusion *x, struct address *a)
 {
+	uint64_t tokens = 0;
+
 	a->is_contested = a->has_rival_holder = a->has_own_holder = a->may_have_own_holder = false;
 	for (size_t i = 0; i < x->view.count; i++) {
 		const struct exclusion_peer *p = &x->view.peers[i];
@@ -137,11 +140,15 @@ static void survey_address(const struct exclusion *x, struct address *a)
 		if (is_rival(x, p)) {
 			a->is_contested = true;
 			a->has_rival_holder |= is_holding(x, p);
+			tokens += is_holding(x, p) ? p->token + 1 : 0;
 		} else {
 			a->has_own_holder |= is_holding(x, p);
 			a->may_have_own_holder |= may_have_addresses(p->state);
 		}
 	}
+	if (tokens != a->rival_tokens) /* the holders that remain may all be on other networks */
+		a->has_heard_rival = false;
+	a->rival_tokens = tokens;
 }
 
 /* ---- probes ---- */

@@ -355,6 +355,20 @@ static void a_holder_that_is_known_to_be_on_this_network_need_not_answer(void **
 	assert_true(serves(0) && !serves(1));
 }
 
+static void a_holder_on_another_network_does_not_prolong_a_conflict(void **state)
+{
+	(void)state;
+	world.network[0] = 1;
+	for (size_t i = 0; i < SERVICES; i++) {
+		define(i, i, 0);
+		advance(2000);
+	}
+	assert_true(serves(0) && serves(1) && !serves(2));
+	policy_shut_down(candidates[1].policy);
+	advance(2000);
+	assert_true(serves(2));
+}
+
 static void a_node_that_reaches_the_majority_only_through_another_starts_later(void **state)
 {
 	(void)state;
@@ -460,6 +474,7 @@ int main(void)
 		TEST(an_ordinary_failover_waits_for_no_message_and_no_probe),
 		TEST(an_offline_candidate_keeps_its_address_until_it_knows_of_the_rival),
 		TEST(a_holder_that_is_known_to_be_on_this_network_need_not_answer),
+		TEST(a_holder_on_another_network_does_not_prolong_a_conflict),
 		TEST(a_node_that_reaches_the_majority_only_through_another_starts_later),
 		TEST(a_candidate_with_too_many_rivals_does_not_start),
 		TEST(no_sequence_of_changes_and_faults_gives_an_address_two_holders),
