@@ -234,6 +234,18 @@ void group_stop_from(struct group *g, size_t first)
 		g->target = first;
 }
 
+void group_repeat_failed_checks(struct group *g)
+{
+	size_t k;
+
+	while ((k = find_check(g, false, HEALTH_FAILING)) < g->o->check_count) {
+		if (g->o->checks[k].kind == POLICY_REQUIRED) /* the service is about to stop */
+			return;
+		g->checks[k].health.verdict = HEALTH_UNKNOWN;
+		g->checks[k].health.due = MONO_ZERO;
+	}
+}
+
 void group_forget_stopped(struct group *g)
 {
 	for (size_t i = g->target; i < g->o->resource_count; i++)

@@ -72,6 +72,8 @@ struct fault group_describe_timeout(const struct group *g);
 
 /* Lowers the target, and never raises it. */
 void group_stop_from(struct group *g, size_t first);
+/* Discards the verdict of each failing --check, so that its next run is due at once and decides alone. */
+void group_repeat_failed_checks(struct group *g);
 /* Lets the stopped resources beyond the target be started again. */
 void group_forget_stopped(struct group *g);
 

@@ -25,6 +25,8 @@ struct order order_begin(const struct registry_view *v, enum order_kind kind)
 
 	memcpy(o.name, v->name, sizeof(o.name));
 	o.is_change = kind == ORDER_RESTART || v->is_stopped != (kind == ORDER_STOP);
+	if (kind == ORDER_START && v->state == REGISTRY_STATE_FAILING)
+		o.is_change = true;
 	o.restart_token = o.kind == ORDER_RESTART ? v->token : 0;
 	return o;
 }
@@ -91,7 +93,9 @@ static struct move_outcome check_start(
 			state != REPORT_STUCK)
 			return pending;
 		/* Candidates that are not ready may become so, for example once their first checks have run. */
-		if (state == REPORT_FAILING || state == REPORT_STUCK)
+		if (state == REPORT_FAILING && v->is_paused)
+			outcome = fail(&c.peer, "is failing, and the pause suspends its restarts", c.reason);
+		else if (state == REPORT_FAILING || state == REPORT_STUCK)
 			outcome = fail(&c.peer, "could not start it", c.reason);
 		else if (peer_id_is_none(&outcome.peer))
 			outcome = pending;

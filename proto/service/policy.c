@@ -222,6 +222,18 @@ static bool is_new_restart(const struct policy *p, const struct policy_order *o)
 	return o->restart_token == p->grant.token;
 }
 
+/* A start of a service that no operator had stopped. */
+static bool is_new_retry(const struct policy *p, const struct policy_order *o)
+{
+	if (!p->has_view)
+		return false;
+	if (o->number <= p->view.order.number)
+		return false;
+	if (o->restart_token)
+		return false;
+	return !o->is_stopped && !p->view.order.is_stopped;
+}
+
 static void accept_order(struct policy *p, const struct policy_order *o)
 {
 	if (o->is_stopped != p->view.order.is_stopped) {
@@ -239,6 +251,10 @@ void policy_set_view(struct policy *p, const struct policy_view *v, mono_t now)
 	const struct policy_peer *running = peers_find_by_state(v, REPORT_RUNNING);
 
 	p->now = now;
+	if (running)
+		p->is_retrying = false;
+	else if (is_new_retry(p, &v->order))
+		policy_begin_retry(p);
 	accept_order(p, &v->order);
 	p->view.is_paused = v->is_paused;
 	p->view.is_catching_up = v->is_catching_up;

@@ -46,11 +46,13 @@ static void begin_start(struct policy *p)
 	p->has_passed_on = false;
 	p->group.target = p->o.resource_count;
 	p->lost_elections = 0;
+	p->retry_until = MONO_NEVER;
 }
 
 static void begin_running(struct policy *p)
 {
 	enter_phase(p, PHASE_RUNNING);
+	p->is_retrying = false;
 	p->status.detection_ms = 0;
 	p->backoff.is_active = false;
 	p->failback.has_rank = false;
@@ -60,6 +62,7 @@ static void begin_running(struct policy *p)
 static void begin_failing(struct policy *p, struct fault f)
 {
 	enter_phase(p, PHASE_FAILING);
+	p->is_retrying = false;
 	p->fault = f;
 	p->failed_in_pause = policy_is_in_maintenance(p);
 	if (!p->failed_in_pause)
@@ -90,6 +93,24 @@ void policy_begin_restart(struct policy *p)
 		return;
 	enter_phase(p, PHASE_RESTARTING);
 	policy_set_text(p->stop_reason, "an operator restarts the service");
+}
+
+void policy_begin_retry(struct policy *p)
+{
+	if (policy_get_phase(p) == PHASE_RUNNING)
+		return;
+	if (policy_is_in_maintenance(p))
+		return;
+	p->backoff = (struct backoff){0};
+	p->is_retrying = true;
+	if (policy_get_phase(p) != PHASE_FAILING)
+		return;
+	if (p->fault.restart_from != GROUP_NO_RESTART) {
+		policy_begin_restart(p);
+	} else if (group_has_started(&p->group)) {
+		group_repeat_failed_checks(&p->group);
+		begin_start(p);
+	}
 }
 
 /* ---- waiting ---- */
@@ -215,6 +236,19 @@ static bool find_start_fault(const struct policy *p, struct fault *ret)
 	return true;
 }
 
+/* A command is up as soon as it has been executed, so one that still fails would pass for repaired. */
+static void finish_start(struct policy *p)
+{
+	if (!p->is_retrying) {
+		begin_running(p);
+		return;
+	}
+	if (mono_is_never(p->retry_until))
+		p->retry_until = mono_add_ms(p->now, POLICY_RETRY_MS);
+	if (policy_is_due(p, TIMER_RETRY))
+		begin_running(p);
+}
+
 static void advance_start(struct policy *p)
 {
 	struct fault f;
@@ -222,7 +256,7 @@ static void advance_start(struct policy *p)
 	if (find_start_fault(p, &f))
 		begin_failing(p, f);
 	else if (group_is_up(&p->group))
-		begin_running(p);
+		finish_start(p);
 	else if (policy_is_due(p, TIMER_START))
 		begin_failing(p, group_describe_timeout(&p->group));
 }

@@ -19,6 +19,7 @@
 #include "proto/service/succession.h"
 
 #define POLICY_REASON_LOST "the lease was lost"
+#define POLICY_RETRY_MS    1000 /* for which a service must stay up before an operator's retry has succeeded */
 
 enum policy_phase {
 	PHASE_WAITING,    /* the only phase without the lease */
@@ -64,6 +65,8 @@ struct policy {
 
 	struct fault fault; /* the last one */
 	bool failed_in_pause;
+	bool is_retrying;   /* an operator has started the service while it was down, and this node has not tried yet */
+	mono_t retry_until; /* MONO_NEVER until the resources of that attempt are up */
 
 	struct backoff backoff;
 	struct failback failback;
@@ -106,6 +109,7 @@ enum policy_timer {
 	TIMER_ELECTION,      /* the election ends without the missing ranks */
 	TIMER_CATCH_UP,      /* the start no longer waits for orders that the daemon may have missed */
 	TIMER_START,         /* the start has failed */
+	TIMER_RETRY,         /* an operator's retry has succeeded */
 	TIMER_ESTABLISHED,   /* a service that has started during a pause is past its start */
 	TIMER_RESTART,       /* a failing holder restarts the service in place */
 	TIMER_IGNORING,      /* standbys that did not take over count again */
@@ -143,6 +147,8 @@ void policy_accept_grant(struct policy *p);
 /* These two do nothing in a phase in which they do not apply. `to` may be NULL. */
 void policy_begin_restart(struct policy *p);
 void policy_stop_work(struct policy *p, enum report_cause cause, const struct policy_peer *to, const char *reason);
+/* Ends the backoff of a service that is down, and makes a failing holder try again. */
+void policy_begin_retry(struct policy *p);
 /* For PHASE_STOPPING, once every resource has stopped. */
 void policy_begin_waiting(struct policy *p);
 

@@ -69,6 +69,21 @@ class Running(unittest.TestCase):
         s.wait_starts(a, a, b)
         self.assertIn("already running", witness.ctl("service", "start", "web").out)
 
+    @timed  # the command must fail within a second
+    def test_a_start_tries_again_and_reports_the_result_of_that_attempt(self):
+        s = Service(self, "repaired")
+        self.addCleanup(self.remove, s, self.a, self.b)
+        for node in self.a, self.b:
+            s.run(node, command="echo {node} >>{dir}/tries; test -e {dir}/repaired-{node} && exec sleep 600")
+        wait_until("both have failed", lambda: {c["state"] for c in s.view(self.c)["candidates"]} == {"failing", "backoff"})
+        for node in self.a, self.b:
+            (s.dir / "tries").unlink()
+            self.assertIn("could not start it", self.c.ctl("service", "start", s.name, check=False).err)
+            self.assertIn(node.name, (s.dir / "tries").read_text())
+        (s.dir / f"repaired-{self.b.name}").touch()
+        self.assertIn("repaired: started on", self.c.ctl("service", "start", s.name).out)
+        self.assertEqual(s.view(self.c)["holder"], self.b.peer_id)
+
     def test_checks_and_priorities_change_without_a_failover(self):
         a, b, c = self.cluster
         s = self.deploy("tuned", b, c)

@@ -252,12 +252,67 @@ static void a_higher_priority_does_not_make_up_for_lacking_resources(void **stat
 	EXPECT(0, "-1 -0 >c", "standby");
 }
 
+static void a_start_retries_a_failed_service_unless_it_is_paused(void **state)
+{
+	(void)state;
+	begin_running(&application);
+	give_order(false, 0);
+	EXPECT(0, "", "running");
+	policy_set_resource(rig.p, 1, RESOURCE_FAILED, true, "exited");
+	EXPECT(0, "-1", "failing");
+	give_order(false, 0);
+	EXPECT(999, "-0 +0 +1", "starting");
+	EXPECT(1, "", "running");
+	set_paused(true);
+	policy_set_resource(rig.p, 1, RESOURCE_FAILED, true, "stopped");
+	EXPECT(0, "", "failing");
+	give_order(false, 0);
+	EXPECT(100000, "", "failing");
+}
+
+static void a_start_ends_a_backoff_only_while_the_service_is_down(void **state)
+{
+	(void)state;
+	begin_running(&application);
+	set_peer(0, standby);
+	policy_set_resource(rig.p, 1, RESOURCE_FAILED, true, "exited");
+	EXPECT(0, "-1 -0 >b", "backoff");
+	set_peer(0, (struct policy_peer){.state = REPORT_RUNNING, .token = 99});
+	give_order(false, 0);
+	EXPECT(0, "", "backoff");
+	set_peer(0, (struct policy_peer){.state = REPORT_FAILING, .token = 99});
+	EXPECT(0, "", "backoff");
+	give_order(false, 0);
+	EXPECT(0, "", "standby");
+}
+
+static void a_start_repeats_the_failed_check_of_an_address_without_removing_it(void **state)
+{
+	struct policy_opts o = application;
+
+	(void)state;
+	o.resources[1].kind = POLICY_ADDRESS;
+	o.checks[0].kind = POLICY_EVERYWHERE;
+	begin_running(&o);
+	rig.fails[0] = true;
+	EXPECT(10000, "", "failing");
+	give_order(false, 0);
+	EXPECT(0, "", "failing");
+	rig.fails[0] = false;
+	give_order(false, 0);
+	EXPECT(0, "", "starting");
+	EXPECT(1000, "", "running");
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(a_holder_that_fails_a_requirement_stops_even_alone_and_in_a_pause),
 		TEST(a_pause_suspends_checks_and_ends_with_a_restart_in_place),
 		TEST(a_failed_fence_stops_the_service_even_during_a_pause),
+		TEST(a_start_retries_a_failed_service_unless_it_is_paused),
+		TEST(a_start_ends_a_backoff_only_while_the_service_is_down),
+		TEST(a_start_repeats_the_failed_check_of_an_address_without_removing_it),
 		TEST(a_pause_keeps_a_new_holder_only_after_the_start_timeout),
 		TEST(a_standby_runs_its_checks_during_a_pause),
 		TEST(a_stop_keeps_the_lease_until_the_standbys_know_and_refuses_a_new_one),
