@@ -4,6 +4,7 @@
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -17,6 +18,7 @@
 
 #define DROP_IN_DIR       "/etc/systemd/system/p2pos-service@%s.service.d"
 #define DROP_IN_NAME      "/50-sandbox.conf"
+#define CREDENTIAL_STORE  "/etc/credstore"
 #define DROP_IN_BYTES_MAX 16384 /* a larger file is replaced */
 
 /* The user is root because the service file is private. The group gives access to the control socket. CAP_SETUID,
@@ -40,6 +42,10 @@ static const char settings[] = "SupplementaryGroups=p2pos\n"
 			       "ProtectProc=invisible\n"
 			       "ProtectSystem=strict\n"
 			       "InaccessiblePaths=-" CLI_STATE_DEFAULT " -/run/dbus -/run/systemd/private\n"
+			       "InaccessiblePaths=-" CREDENTIAL_STORE " -/run/credstore -/usr/lib/credstore\n"
+			       "InaccessiblePaths=-/usr/local/lib/credstore -/var/lib/systemd/credential.secret\n"
+			       "InaccessiblePaths=-/var/lib/private -/var/backups -/etc/ssh -/etc/ssl/private\n"
+			       "TemporaryFileSystem=/run/credentials:ro\n"
 			       "RestrictAddressFamilies=AF_UNIX AF_INET AF_INET6 AF_NETLINK AF_PACKET\n"
 			       "RestrictNamespaces=yes\n"
 			       "RestrictRealtime=yes\n"
@@ -77,16 +83,27 @@ bool sandbox_exists(const char *service)
 	return access(path, F_OK) == 0;
 }
 
+/* An empty /etc/p2pos also hides keys that arrive later. It would break a symbolic link to the service file. */
+static const char *choose_hidden_configuration(const char *service)
+{
+	char path[PATH_MAX], real[PATH_MAX];
+
+	(void)snprintf(path, sizeof(path), CLI_SERVICES_DEFAULT "/%s.json", service);
+	if (realpath(path, real) && strcmp(path, real) != 0)
+		return "InaccessiblePaths=-/etc/p2pos/approve -/etc/p2pos/notify.conf -" CLI_CONFIG_DEFAULT "\n";
+	return "TemporaryFileSystem=/etc/p2pos:ro\nBindReadOnlyPaths=" CLI_SERVICES_DEFAULT "\n";
+}
+
 /* Configuration management may later add a command to the service file, so each start decides again. */
-static bool format_drop_in(struct buf *out)
+static bool format_drop_in(struct buf *out, const char *service)
 {
 	char self[PATH_MAX];
 
 	return realpath("/proc/self/exe", self) &&
 	       buf_printf(out,
 		       "# Written by p2pos, and rewritten at each start. Override it in another drop-in.\n"
-		       "[Service]\nExecStartPre=-+%s --quiet service sandbox %%i\n%s",
-		       self, settings) == 0;
+		       "[Service]\nExecStartPre=-+%s --quiet service sandbox %%i\n%s%s",
+		       self, settings, choose_hidden_configuration(service)) == 0;
 }
 
 int sandbox_update(struct cli *c, const struct definition *d, bool *ret_is_changed)
@@ -97,7 +114,8 @@ int sandbox_update(struct cli *c, const struct definition *d, bool *ret_is_chang
 
 	(void)snprintf(dir, sizeof(dir), DROP_IN_DIR, c->argv[0]);
 	(void)snprintf(path, sizeof(path), "%s" DROP_IN_NAME, dir);
-	if (sandbox_fits(d) && format_drop_in(&text)) {
+	if (sandbox_fits(d) && format_drop_in(&text, c->argv[0])) {
+		(void)mkdir(CREDENTIAL_STORE, 0700); /* systemd hides only what exists at the start */
 		*ret_is_changed = file_read(path, &old, NULL) || !bytes_eq(buf_bytes(&old), buf_bytes(&text));
 		if (mkdir(dir, 0755) == 0)
 			(void)chmod(dir, 0755); /* despite the umask */

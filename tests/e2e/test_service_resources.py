@@ -601,6 +601,22 @@ class Units(Booted):
         self.assertGreaterEqual(values[2], 0)
         self.assertEqual(self.machine.do("cat /hook.nice"), "0\n")
 
+    def test_the_sandbox_hides_keys_also_if_they_arrive_after_its_start(self):
+        def find_readable() -> list[str]:
+            return self.machine.shell(f"nsenter --mount --target $(systemctl show --value -p MainPID {self.unit}) "
+                                      f"grep -l . {' '.join(keys)} {file}").out.split()
+        file = f"/etc/p2pos/services/{self.name}.json"
+        early = ["/var/lib/p2pos", "/var/backups", "/etc/ssh", "/etc/ssl/private", "/root/p2pos-demo"]
+        keys = [f"{folder}/key" for folder in (*early, "/etc/p2pos/approve", "/etc/credstore", "/run/credentials/x")]
+        self.machine.do(f"groupadd -f p2pos && mkdir -p {' '.join(early)}")
+        self.add("--address 10.77.0.100/24 --term 1m")
+        self.machine.do(" && ".join(f"install -D -m 600 /etc/hostname {key}" for key in keys))
+        self.assertEqual(find_readable(), [file])
+        self.assertIn("without a restart", self.machine.do(f"p2posctl service set {self.name} --rise 3"))
+        self.machine.do(f"mv {file} /etc/p2pos/linked && ln -s ../linked {file} && "
+                        f"p2posctl service sandbox {self.name} && systemctl restart {self.unit}")
+        self.assertEqual(find_readable(), [file])
+
     def test_a_unit_that_does_not_start_is_reported(self):
         self.add("--unit broken")
         self.wait_log("broken.service failed (result: exit-code)")
