@@ -358,6 +358,69 @@ const char *verdict_find_witness_problem(const struct view_status *status, const
 	return problem;
 }
 
+/* The name of a unit comes from a peer and goes into a command, so it must mean nothing to a shell. */
+#define UNIT_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789:-_.@"
+
+static bool is_plain_unit_name(const char *word, size_t len)
+{
+	static const char *const types[] = {".service", ".target", ".mount", ".socket", ".timer", ".path", ".swap"};
+
+	if (strspn(word, UNIT_CHARACTERS) < len)
+		return false;
+	for (size_t i = 0; i < sizeof(types) / sizeof(types[0]); i++)
+		if (len > strlen(types[i]) && strncmp(word + len - strlen(types[i]), types[i], strlen(types[i])) == 0)
+			return true;
+	return false;
+}
+
+/* The reason of a failed unit begins with that unit, and may name one of its parts. */
+static void put_failed_units(struct buf *out, const char *reason)
+{
+	struct bytes last = bytes_str("");
+
+	for (const char *at = reason; *at; at += strspn(at, " ")) {
+		struct bytes word = bytes_of(at, strcspn(at, " "));
+
+		if (is_plain_unit_name(at, word.len) && !bytes_eq(word, last)) {
+			(void)buf_printf(out, " -u %.*s", (int)word.len, at);
+			last = word;
+		}
+		at += word.len;
+	}
+}
+
+/* A failed check names no unit, so any unit of the service may be the cause. */
+static void put_defined_units(struct buf *out, const char *summary)
+{
+	for (const char *at = summary; at; at = strstr(at, ", ")) {
+		size_t len;
+
+		at += strspn(at, ", ");
+		if (!bytes_starts(bytes_str(at), bytes_str("unit ")))
+			continue;
+		at += strlen("unit ");
+		len = strcspn(at, ",");
+		if (len > 0 && strspn(at, UNIT_CHARACTERS) == len && at[len - 1] != '.') /* not cut */
+			(void)buf_printf(out, " -u %.*s", (int)len, at);
+	}
+}
+
+static json_t *advise_journal(const char *service, const struct view_candidate *c)
+{
+	struct buf units = BUF_INIT;
+	json_t *advice;
+
+	(void)buf_put_str(&units, service);
+	if (c->reason && begins_with_kind(c->reason, DEFINITION_UNIT))
+		put_failed_units(&units, c->reason);
+	else
+		put_defined_units(&units, c->summary);
+	advice = json_sprintf("on %s, find out what is wrong with %s: journalctl -u p2pos-service@%s -n 30",
+		view_name_candidate(c), service, buf_cstr(&units));
+	buf_deinit(&units);
+	return advice;
+}
+
 /* Returns NULL if the candidate needs no advice. */
 static json_t *advise_candidate(const char *service, const struct view_candidate *c)
 {
@@ -372,8 +435,7 @@ static json_t *advise_candidate(const char *service, const struct view_candidate
 		return json_sprintf("on %s, when its maintenance is over: p2posctl node undrain", server);
 	if (c->state == REPORT_FAILING || c->state == REPORT_STUCK || c->state == REPORT_BACKOFF ||
 		c->state == REPORT_NOT_READY)
-		return json_sprintf("on %s, find out what is wrong with %s: journalctl -u p2pos-service@%s -n 30",
-			server, service, service);
+		return advise_journal(service, c);
 	return NULL;
 }
 

@@ -620,6 +620,9 @@ class Units(Booted):
     def test_a_unit_that_does_not_start_is_reported(self):
         self.add("--unit broken")
         self.wait_log("broken.service failed (result: exit-code)")
+        command = f"journalctl -u {self.unit} -u broken.service -n 30"
+        self.wait("the advice", lambda: command in self.cluster[1].ctl("doctor", check=False).out)
+        self.assertIn("broken.service: Main process exited", self.machine.do(command))
 
     def test_an_existing_service_file_with_an_unfenced_mount_only_gets_a_warning(self):
         self.machine.write(f"etc/p2pos/services/{self.name}.json", '{"resources": [{"unit": "disk.mount"}]}')

@@ -209,9 +209,35 @@ static void a_tiebreaker_on_every_candidate_replaces_the_witness(void **state)
 	assert_string_equal(find_witness_problem("", "{}"), VERDICT_WITNESS_PROBLEM);
 }
 
+static void the_advice_names_the_units_and_nothing_that_a_shell_would_run(void **state)
+{
+	static const char *const cases[][3] = {
+		{"unit a.target failed: b@1.service failed", "unit a.target", "@web -u a.target -u b@1.service -n 30"},
+		{"unit a.service failed: a.service has stopped", "unit a, unit b", "@web -u a.service -n 30"},
+		{"check failed", "address 192.0.2.1, unit a, unit b.timer, unit c...", "@web -u a -u b.timer -n 30"},
+		{"unit $(id).service failed: a;b.service", NULL, "@web -n 30"},
+		{NULL, "unit a;id, unit a b, unit , unit", "@web -n 30"},
+		{NULL, NULL, "@web -n 30"},
+	};
+
+	(void)state;
+	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+		struct view_candidate c = {.name = "web1", .is_online = true, .state = REPORT_FAILING,
+			.reason = cases[i][0], .summary = cases[i][1]};
+		struct view_service service = {
+			.name = "web", .state = REGISTRY_STATE_FAILING, .candidates = &c, .candidate_count = 1};
+		json_t *advice = json_array();
+
+		verdict_advise(&service, advice);
+		assert_string_equal(strchr(json_string_value(json_array_get(advice, 0)), '@'), cases[i][2]);
+		json_decref(advice);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(the_advice_names_the_units_and_nothing_that_a_shell_would_run),
 		cmocka_unit_test(without_services_the_quorum_decides),
 		cmocka_unit_test(a_failed_network_is_a_warning),
 		cmocka_unit_test(standbys_limit_the_tolerance),
