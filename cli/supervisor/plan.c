@@ -43,6 +43,14 @@ const char *plan_find_notice(const struct plan *p)
 	return p->has_pending_timings ? "the term and the stop timings change after the next move" : NULL;
 }
 
+bool plan_is_stuck(const struct plan *p)
+{
+	for (size_t i = 0; i < p->policy.resource_count; i++)
+		if (p->resources[i]->state == RESOURCE_STUCK)
+			return true;
+	return false;
+}
+
 /* A resource that is starting, stopping or has failed may still depend on a later deadline. */
 bool plan_enforces_deadlines(const struct plan *p)
 {

@@ -53,6 +53,7 @@ void plan_unbind_removed(const struct plan *p);
 
 /* The first notice of a resource, or that of pending timings; NULL if there is none. */
 const char *plan_find_notice(const struct plan *p);
+bool plan_is_stuck(const struct plan *p);
 /* Have all resources passed their last deadlines on to whatever enforces them? */
 bool plan_enforces_deadlines(const struct plan *p);
 

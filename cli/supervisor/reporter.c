@@ -18,15 +18,20 @@ static void add_detail(json_t *report, const char *key, const char *value)
 	json_object_set_new(json_object_get(report, "details"), key, json_string(value));
 }
 
-/* No safety depends on the status, so it gives way to the other details if there is no room. */
+/* No safety depends on such a detail, so it gives way to the others if there is no room. */
+static void add_optional_detail(json_t *report, const char *key, const char *value)
+{
+	add_detail(report, key, value);
+	if (!report_accepts_details(json_object_get(report, "details")))
+		json_object_del(json_object_get(report, "details"), key);
+}
+
 static void add_postgres(json_t *report, const struct pg_status *status)
 {
 	char line[PG_STATUS_SIZE];
 
 	pg_status_encode(status, line);
-	add_detail(report, PG_STATUS_KEY, line);
-	if (!report_accepts_details(json_object_get(report, "details")))
-		json_object_del(json_object_get(report, "details"), PG_STATUS_KEY);
+	add_optional_detail(report, PG_STATUS_KEY, line);
 }
 
 static json_t *make_report(const struct reporter *r, const struct policy_status *s)
@@ -77,6 +82,8 @@ static json_t *make_report(const struct reporter *r, const struct policy_status 
 		add_detail(p, REPORT_SERVED_BY_KEY, r->served_by);
 	if (r->details && json_object_update(json_object_get(p, "details"), r->details) != 0)
 		json_object_set_new(p, "details", json_copy(r->details));
+	if (s->state == REPORT_NOT_READY && plan_is_stuck(plan))
+		add_optional_detail(p, REPORT_STUCK_KEY, "true");
 	report_add_detection(p, s->detection_ms);
 	if (r->has_postgres)
 		add_postgres(p, &r->postgres);

@@ -19,6 +19,7 @@ enum code {
 	FAILING,
 	COMMITS_BLOCKED,
 	DOWN,
+	STUCK,
 	LEASE_VACANT,
 	HOLDER_UNKNOWN,
 	WITHOUT_QUORUM,
@@ -46,6 +47,7 @@ static const struct {
 	[FAILING] = {"service_failing", "critical", "is failing", "are failing"},
 	[COMMITS_BLOCKED] = {"commits_blocked", "critical", "cannot commit", "cannot commit"},
 	[DOWN] = {"service_down", "critical", "is down", "are down"},
+	[STUCK] = {"service_stuck", "critical", "may still run on a former holder", "may still run on a former holder"},
 	[LEASE_VACANT] = {"lease_vacant", "critical", "has no holder", "have no holder"},
 	[HOLDER_UNKNOWN] = {"holder_unknown", "warning", "has no known holder yet", "have no known holder yet"},
 	[WITHOUT_QUORUM] = {"without_quorum", "warning", "is running without quorum", "are running without quorum"},
@@ -127,12 +129,20 @@ static void read_outage(struct facts *f, const char *name, const struct view_out
 	}
 }
 
-static bool has_silent_tiebreaker(const struct view_service *service)
+static bool has_detail(const struct view_service *service, const char *key)
 {
 	view_each_candidate (service, c)
-		if (c->state != REPORT_STOPPED && view_find_detail(c, REPORT_TIEBREAKER_SILENT_KEY))
+		if (c->state != REPORT_STOPPED && view_find_detail(c, key))
 			return true;
 	return false;
+}
+
+static bool has_stuck_candidate(const struct view_service *service)
+{
+	view_each_candidate (service, c)
+		if (c->state == REPORT_STUCK)
+			return true;
+	return has_detail(service, REPORT_STUCK_KEY);
 }
 
 static void read_service(struct facts *f, const struct view_service *s)
@@ -147,11 +157,13 @@ static void read_service(struct facts *f, const struct view_service *s)
 		note_code(f, s->level == REGISTRY_LEVEL_WARNING ? HOLDER_UNKNOWN : NO_HOLDER, s->name);
 	if (s->state == REGISTRY_STATE_FAILING)
 		note_code(f, FAILING, s->name);
+	if (has_stuck_candidate(s))
+		note_code(f, STUCK, s->name);
 	if (s->is_without_quorum)
 		note_code(f, WITHOUT_QUORUM, s->name);
 	if (s->state == REGISTRY_STATE_STARTING)
 		note_code(f, STARTING, s->name);
-	if (has_silent_tiebreaker(s))
+	if (has_detail(s, REPORT_TIEBREAKER_SILENT_KEY))
 		note_code(f, TIEBREAKER_SILENT, s->name);
 	if (s->standby_count == 0)
 		note_code(f, NO_STANDBY, s->name);

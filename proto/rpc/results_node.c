@@ -113,7 +113,7 @@ TYPE(Alert, "")
 	FIELD(since, Time|null, "")
 
 ENUM(VerdictCode,
-	"unconfigured no_quorum leases_unavailable no_holder service_failing commits_blocked service_down "
+	"unconfigured no_quorum leases_unavailable no_holder service_failing commits_blocked service_down service_stuck "
 	"lease_vacant holder_unknown without_quorum service_starting tiebreaker_silent no_standby service_stopped "
 	"service_paused definitions_differ copy_problem job_failed network_down no_tolerance ok",
 	"The first that applies. The codes from `no_quorum` to `lease_vacant` are critical, and all others except "

@@ -413,6 +413,24 @@ static void describe_copies(
 	}
 }
 
+/* The holder may be well while another candidate still runs the service. */
+static void describe_fencing(
+	const struct registry *r, const struct registry_service *s, mono_t now, struct registry_view *v)
+{
+	struct registry_candidate c;
+
+	for (size_t i = 0; registry_candidate_at(r, s->name, i, now, &c); i++) {
+		if (c.state == REPORT_STOPPED)
+			continue;
+		if (report_is_stuck(c.report)) {
+			v->level = REGISTRY_LEVEL_CRITICAL;
+			v->copy = c.peer;
+			v->problem = "may still run the service, because its stop is not confirmed";
+			return;
+		}
+	}
+}
+
 static void describe_service(const struct registry *r, const struct registry_service *s, mono_t now,
 	struct registry_view *v)
 {
@@ -441,6 +459,8 @@ static void describe_service(const struct registry *r, const struct registry_ser
 	describe_order(registry_find_record(s, RECORD_ORDER, NULL), v);
 	if (v->state == REGISTRY_STATE_RUNNING)
 		describe_copies(r, s, now, v);
+	if (v->state == REGISTRY_STATE_RUNNING || v->state == REGISTRY_STATE_STOPPED)
+		describe_fencing(r, s, now, v);
 	if (!start)
 		return;
 	v->since_ms = start->token == v->token ? start->time_ms : 0;

@@ -248,6 +248,11 @@ int64_t report_read_detection_ms(const struct report *r)
 	return ms > 0 && ms <= INT32_MAX ? ms : 0;
 }
 
+bool report_is_stuck(const struct report *r)
+{
+	return r->state == REPORT_STUCK || json_object_get(r->details, REPORT_STUCK_KEY);
+}
+
 bool report_is_without_quorum(const struct report *r)
 {
 	return r->token == 0 && json_object_get(r->details, REPORT_TIEBREAKER_KEY) &&

@@ -125,6 +125,9 @@ int64_t report_read_detection_ms(const struct report *r);
 #define REPORT_TIEBREAKER_SILENT_KEY "tiebreaker_silent"
 /* Present while the node serves without a lease, is about to, or tells such a node to stop (rivals.h). */
 #define REPORT_CLAIM_KEY "claim"
+/* Present while a resource does not stop. The state shows that only in the supervisor that had the lease. */
+#define REPORT_STUCK_KEY "stuck"
+bool report_is_stuck(const struct report *r);
 /* Does the node have the service by its tiebreaker, without a lease? */
 bool report_is_without_quorum(const struct report *r);
 

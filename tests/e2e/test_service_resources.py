@@ -493,6 +493,7 @@ class Booted(Case):
 
     def block_slow_stop(self) -> None:
         """The block ends before the service is removed, because the node may have won the lease again by then."""
+        self.addCleanup(self.machine.shell, "systemctl reset-failed slow")
         fcntl.flock(self.enterContext(open(self.root / "stop-gate", "w")), fcntl.LOCK_EX)
 
 
@@ -759,7 +760,21 @@ class UnitFencing(Booted):
         self.cluster[0].freeze()
         self.addCleanup(self.cluster[0].thaw)
         self.assertEqual(rival(), "alone", self.log())
-        self.wait("no confirmation is needed", lambda: "standby" in self.log().rpartition(": running")[2])
+        self.cluster[0].thaw()
+        self.spawn(self.command_line(1, "service", "run", self.name, "--", "sleep", "600"))
+        for state in ("stuck", "not_ready"):  # the second is the report of the next supervisor
+            self.wait(state, lambda state=state: any(
+                c["state"] == state and "reset-failed slow.service" in c["reason"]
+                for c in self.cluster[1].rpc("service.get", service=self.name)["candidates"]))
+            self.wait("the alarm", lambda: "may still run the service" in str(
+                self.cluster[1].rpc("service.get", service=self.name)))
+            self.assertNotIn("standby", self.log().rpartition(": running")[2])
+            if state == "stuck":
+                self.machine.do(f"systemctl daemon-reload && systemctl kill -s KILL {self.unit}")
+        self.assertIn("cannot stop it", self.cluster[1].ctl("service", "stop", self.name, "--yes", check=False).err)
+        self.cluster[1].ctl("service", "start", self.name)
+        self.machine.do("systemctl reset-failed slow")
+        self.wait("it is ready", lambda: "standby" in self.log().rpartition("reset-failed")[2])
 
     def test_without_the_bus_the_unit_stops_and_the_lease_stays_until_that_is_confirmed(self):
         rival = self.start_rival_of("app")

@@ -52,6 +52,7 @@ export const diagnosesZh: DiagnosisWords = {
 		service_down: about('服务', '已中断'),
 		service_failing: about('服务', '出现故障'),
 		commits_blocked: about('服务', '无法提交事务'),
+		service_stuck: about('服务', '可能仍在原持有者上运行'),
 		lease_vacant: about('租约', '没有持有者'),
 		holder_unknown: about('服务', '的持有者尚不明确'),
 		without_quorum: about('服务', '正在不足法定人数的情况下运行'),

@@ -43,6 +43,7 @@ struct unit_group {
 	bool has_changed;               /* members were added or removed; the owner clears it */
 	unsigned pending;               /* calls of the reading in progress */
 	char error[RESOURCE_TEXT_SIZE]; /* why the last reading failed; empty if it succeeded */
+	bool has_inherited_run;         /* an earlier supervisor started the members, and proved no stop */
 	bool has_overflowed;            /* the last reading found members for which there is no room */
 };
 

@@ -56,6 +56,7 @@ void unit_guard_init(struct unit_guard *g, const char *service, const char *argu
 	*g = (struct unit_guard){.service = service, .hash = resource_hash(argument), .fd = -1};
 	resource_format(g->directory, "p2pos-guard-%s-%08" PRIx32, service, g->hash);
 	resource_format(g->name, "%s.service", g->directory);
+	resource_format(g->run_path, "/run/p2pos-started-%s-%08" PRIx32, service, g->hash);
 	resource_format(g->order_name, "p2pos-order-%s-%08" PRIx32 ".service", service, g->hash);
 }
 
@@ -176,6 +177,8 @@ static int create_directory(const struct unit_guard *g, const struct unit_group 
 		err = write_runtime_file(g, "stop", stop_script);
 	if (!err)
 		err = write_runtime_file(g, "wait", wait_script);
+	if (!err)
+		err = replace_file(g->run_path, "");
 	return err ? err : unit_guard_set_members(g, group);
 }
 
@@ -189,6 +192,16 @@ void unit_guard_remove_directory(const struct unit_guard *g)
 	remove_runtime_file(g, "units");
 	(void)snprintf(path, sizeof(path), "/run/%s", g->directory);
 	(void)rmdir(path);
+}
+
+bool unit_guard_has_open_run(const struct unit_guard *g)
+{
+	return access(g->run_path, F_OK) == 0;
+}
+
+void unit_guard_close_run(const struct unit_guard *g)
+{
+	(void)unlink(g->run_path);
 }
 
 void unit_guard_forbid_start(const struct unit_guard *g)

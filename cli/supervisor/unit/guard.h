@@ -26,6 +26,7 @@ struct unit_guard {
 	char name[UNIT_NAME_SIZE];      /* of the transient service */
 	char order_name[UNIT_NAME_SIZE]; /* of the service that delays the members' stop at shutdown */
 	char directory[UNIT_NAME_SIZE]; /* its RuntimeDirectory= */
+	char run_path[UNIT_NAME_SIZE];  /* exists while a run is open */
 	int fd;                         /* its standard input; -1 if it was not started */
 	pid_t pid;                      /* 0 until it runs */
 	struct sockaddr_un notify;
@@ -49,6 +50,11 @@ bool unit_guard_is_running(struct unit_guard *g);
 /* Each returns 0 or an errno value. */
 int unit_guard_set_expiry(const struct unit_guard *g, int64_t expires_at);
 int unit_guard_set_members(const struct unit_guard *g, const struct unit_group *group);
+
+/* unit_guard_prepare() opens a run, and a proven stop closes it. That is recorded below /run, so it outlasts the
+ * supervisor and the guard, but not a reboot. */
+bool unit_guard_has_open_run(const struct unit_guard *g);
+void unit_guard_close_run(const struct unit_guard *g);
 
 /* From now on, the members cannot start. */
 void unit_guard_forbid_start(const struct unit_guard *g);

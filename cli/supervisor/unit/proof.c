@@ -92,7 +92,19 @@ static enum unit_fault find_fault(const struct unit_member *m)
 		return UNIT_FAULT_FAILED;
 	if (p->stop.are_required && !p->stop.started_us && (was_interrupted || (p->expects_stop && is_down)))
 		return UNIT_FAULT_SKIPPED;
+	/* A reload of systemd discards the results of commands. */
+	if (m->group->has_inherited_run && is_down && p->cleanup.are_required && !p->cleanup.started_us)
+		return UNIT_FAULT_UNKNOWN;
 	return UNIT_FAULT_NONE;
+}
+
+/* A stop that began before this supervisor knew the unit concerns the lease only if its predecessor started it. */
+static void judge_earlier_run(struct unit_member *m)
+{
+	if (m->group->has_inherited_run)
+		m->proof.expects_stop = m->is_part;
+	else if (unit_member_is_down(m) || strcmp(m->state, "deactivating") == 0)
+		unit_proof_close(&m->proof);
 }
 
 void unit_proof_update(struct unit_member *m)
@@ -100,9 +112,8 @@ void unit_proof_update(struct unit_member *m)
 	struct unit_proof *p = &m->proof;
 	bool has_failed = m->result[0] && strcmp(m->result, "success") != 0; /* a target has no result */
 
-	/* A stop that began before this supervisor knew the unit does not concern the lease. */
-	if (!p->was_read && (unit_member_is_down(m) || strcmp(m->state, "deactivating") == 0))
-		unit_proof_close(p);
+	if (!p->was_read)
+		judge_earlier_run(m);
 	p->was_read = true;
 	p->was_exited |= strcmp(m->sub_state, "exited") == 0;
 	if (strcmp(m->state, "active") == 0) {
@@ -111,7 +122,6 @@ void unit_proof_update(struct unit_member *m)
 		unit_proof_close(p);
 	} else if (has_failed && !p->fault && p->run_us != p->closed_run_us) {
 		p->fault = find_fault(m);
-		p->fault_at = process_now();
 	}
 }
 

@@ -6,7 +6,7 @@
  * ExecStop= after a crash or a failed start. That is accepted, or no such failure would lead to a failover.
  *
  * systemd does not repeat a stop command. A fault therefore lasts until the unit is active again, or until the operator
- * confirms the stop with `systemctl reset-failed`. */
+ * confirms the stop with `systemctl reset-failed`. Neither the expiry of the lease nor a new supervisor ends it. */
 #ifndef P2POS_SUPERVISOR_UNIT_PROOF_H
 #define P2POS_SUPERVISOR_UNIT_PROOF_H
 
@@ -19,6 +19,7 @@ enum unit_fault {
 	UNIT_FAULT_FAILED,  /* a stop command exited with an error */
 	UNIT_FAULT_KILLED,  /* a stop command timed out or was killed */
 	UNIT_FAULT_SKIPPED, /* ExecStop= did not run, because a start or a reload was interrupted */
+	UNIT_FAULT_UNKNOWN, /* no stop command is known to have succeeded */
 };
 
 /* The commands of one or more Exec…= settings, in the unit's latest run. */
@@ -40,7 +41,6 @@ struct unit_proof {
 	bool was_exited;        /* it was "active (exited)", so any failure is one of its stop */
 	bool expects_stop;      /* it had not ended when its stop was requested; the owner sets this */
 	enum unit_fault fault;
-	int64_t fault_at; /* on the clock of process_now() */
 };
 
 struct unit_member;

@@ -338,26 +338,18 @@ static bool are_all_down(const struct unit *u)
 	return true;
 }
 
-/* A stop that was only cut short by the end of the lease no longer counts once the lease has expired: the watchdog has
- * had its chance, and otherwise each loss of quorum would need an operator. A unit without a process gets no such
- * benefit. */
-static bool has_expired(const struct unit *u, const struct unit_proof *p)
-{
-	return p->fault != UNIT_FAULT_FAILED && !p->remains_after_exit && process_now() >= u->kill_at &&
-	       p->fault_at >= u->kill_at - u->context->margin_ms * NS_PER_MS;
-}
-
 static bool report_failed_stop(struct unit *u)
 {
 	static const char *const causes[] = {[UNIT_FAULT_FAILED] = "a stop command failed; ",
 		[UNIT_FAULT_KILLED] = "a stop command was killed; ",
-		[UNIT_FAULT_SKIPPED] = "systemd skipped ExecStop=; "};
+		[UNIT_FAULT_SKIPPED] = "systemd skipped ExecStop=; ",
+		[UNIT_FAULT_UNKNOWN] = "no stop command is known to have succeeded; "};
 	char detail[RESOURCE_TEXT_SIZE];
 
 	for (size_t i = 0; i < u->group.count; i++) {
 		const struct unit_member *m = &u->group.members[i];
 
-		if (!m->proof.fault || has_expired(u, &m->proof))
+		if (!m->proof.fault)
 			continue;
 		resource_format(detail, "clean up by hand, then run systemctl reset-failed %s", m->name);
 		mark_stuck(u, causes[m->proof.fault], detail);
@@ -377,6 +369,8 @@ static void finish_stop(struct unit *u)
 		unit_proof_close(&u->group.members[i].proof);
 		set_pinned(u, &u->group.members[i], false);
 	}
+	u->group.has_inherited_run = false;
+	unit_guard_close_run(&u->guard);
 	unit_guard_end(&u->guard, true);
 	/* The next start needs their names. */
 	if (!has_ended(&u->group.guard) || !has_ended(&u->group.order))
@@ -693,6 +687,7 @@ struct resource *unit_new(const struct resource_context *context, const char *ar
 	u->kill_at = u->read_at = INT64_MAX;
 	unit_guard_init(&u->guard, context->service, argument);
 	unit_group_init(&u->group, name, u->guard.name, u->guard.order_name);
+	u->group.has_inherited_run = unit_guard_has_open_run(&u->guard);
 	if (connect_and_validate(u, name, ret))
 		return &u->r;
 	free_unit(&u->r);
