@@ -13,6 +13,7 @@
 #include "cli/supervisor/process/child.h"
 #include "cli/ui/out.h"
 #include "cli/ui/overview.h"
+#include "proto/base/text.h"
 #include "proto/diagnose/verdict.h"
 
 #define ENABLED_UNITS "/etc/systemd/system/*.wants/"
@@ -51,6 +52,21 @@ static bool check_lost_definition(struct doctor *d, const struct view_service *s
 	return true;
 }
 
+static void check_fencing(struct doctor *d, const struct view_service *service)
+{
+	view_each_candidate (service, c) {
+		const char *risk = view_find_detail(c, REPORT_UNFENCED_KEY);
+		struct buf text = BUF_INIT;
+
+		if (!risk || c->state == REPORT_STOPPED)
+			continue;
+		(void)text_escape(&text, bytes_str(risk), REPORT_DETAILS_BYTES);
+		doctor_say(d, DOCTOR_WARN, "fencing", NULL, "%s on %s: %s", service->name, view_name_candidate(c),
+			buf_cstr(&text));
+		buf_deinit(&text);
+	}
+}
+
 static void check_service(struct doctor *d, const json_t *row, const struct view_service *service)
 {
 	json_t *advice = json_array();
@@ -64,6 +80,7 @@ static void check_service(struct doctor *d, const json_t *row, const struct view
 		doctor_say(d, service->level == REGISTRY_LEVEL_WARNING ? DOCTOR_WARN : DOCTOR_FAIL, "service",
 			json_string_value(json_array_get(advice, 0)), "%s: %s", out_text(row, "name"),
 			out_text(row, "reason"));
+	check_fencing(d, service);
 	json_decref(advice);
 }
 

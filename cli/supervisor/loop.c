@@ -435,6 +435,7 @@ static void apply_policy(struct run *r)
 	struct policy_decision d;
 	bool has_decision;
 
+	reporter_set_risk(&r->reporter, plan_find_risk(&r->plan));
 	policy_set_notice(
 		r->policy, r->misses_tiebreaker ? segment_describe_silence(r->plan.segment) : plan_find_notice(&r->plan));
 	(void)overlaps_step(r->exclusion, &r->plan, &r->reporter);

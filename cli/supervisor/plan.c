@@ -163,7 +163,7 @@ int plan_init(struct plan *p, struct cli *c, enum plan_source source)
 	copy_reloadable_settings(p);
 	p->context.addresses = address_group_new(&p->context);
 	if (plan_add_resources(p, c, &p->error) && plan_add_checks(p, &p->error) &&
-		add_tiebreaker(p, c, source, &p->error))
+		plan_check_risks(p, c, source, &p->error) && add_tiebreaker(p, c, source, &p->error))
 		code = fit_term(p, c);
 	else
 		code = plan_fail(c, &p->error);

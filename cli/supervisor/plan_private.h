@@ -14,6 +14,9 @@ void plan_free_checks(struct plan *p);
 /* The index in `p` of the check `index` of `next`, or POLICY_NEW_CHECK. */
 size_t plan_find_same_check(const struct plan *p, const struct plan *next, size_t index);
 
+/* plan_risks.c: refuses a new resource that has a `risk`, and warns of an existing one. */
+bool plan_check_risks(const struct plan *p, struct cli *c, enum plan_source source, struct resource_error *ret);
+
 /* plan_tiebreaker.c: refuses an address of a member if the tiebreaker `is_new`, and otherwise warns of it. */
 bool plan_check_tiebreaker(const struct plan *p, struct cli *c, bool is_new, struct resource_error *ret);
 

@@ -4,6 +4,7 @@
 #include "cli/supervisor/ocf/ocf.h"
 #include "cli/supervisor/plan_private.h"
 #include "cli/supervisor/postgres/postgres.h"
+#include "cli/supervisor/process/container.h"
 #include "cli/supervisor/route/route.h"
 #include "cli/supervisor/unit/unit.h"
 #include "cli/supervisor/watchdog/watchdog.h"
@@ -23,11 +24,28 @@ static struct process_opts describe_process(const struct plan *p, const struct c
 	return o;
 }
 
+/* A watchdog does not help: it is disarmed as soon as the command itself has ended. */
+static void find_container(struct resource *r, char *const *argv)
+{
+	struct container found = {0};
+	struct buf line = BUF_INIT;
+
+	for (; *argv; argv++)
+		(void)buf_printf(&line, "%s ", *argv);
+	container_scan(&found, buf_cstr(&line));
+	buf_deinit(&line);
+	if (found.place > CONTAINER_INSIDE)
+		resource_format(r->risk,
+			"its container would outlast a lost lease; run it in a --unit; --no-fencing accepts the risk");
+}
+
 static struct resource *make_command(struct plan *p, const struct cli *c, struct resource_error *ret)
 {
 	struct process_opts o = describe_process(p, c);
 	struct resource *r = command_new(&o, ret);
 
+	if (r && !p->definition.no_fencing)
+		find_container(r, p->argv);
 	p->cgroup = r ? command_cgroup(r) : NULL;
 	return r;
 }

@@ -34,6 +34,16 @@ static void add_postgres(json_t *report, const struct pg_status *status)
 	add_optional_detail(report, PG_STATUS_KEY, line);
 }
 
+static void add_risk(json_t *report, const struct resource *r)
+{
+	char text[RESOURCE_TEXT_SIZE];
+
+	resource_format(text, "%s: %s", r->label, r->risk);
+	add_optional_detail(report, REPORT_UNFENCED_KEY, text);
+	if (!json_object_get(json_object_get(report, "details"), REPORT_UNFENCED_KEY))
+		add_optional_detail(report, REPORT_UNFENCED_KEY, "see its log");
+}
+
 static json_t *make_report(const struct reporter *r, const struct policy_status *s)
 {
 	const struct plan *plan = r->plan;
@@ -87,6 +97,8 @@ static json_t *make_report(const struct reporter *r, const struct policy_status 
 	report_add_detection(p, s->detection_ms);
 	if (r->has_postgres)
 		add_postgres(p, &r->postgres);
+	if (r->at_risk)
+		add_risk(p, r->at_risk);
 	return p;
 }
 
@@ -188,6 +200,12 @@ void reporter_refresh(struct reporter *r, int64_t age_ms)
 {
 	if (!r->request_id && mono_since_ms((mono_t){process_now()}, r->viewed_at) >= age_ms)
 		r->is_outdated = true;
+}
+
+void reporter_set_risk(struct reporter *r, const struct resource *at_risk)
+{
+	r->has_sent &= at_risk == r->at_risk;
+	r->at_risk = at_risk;
 }
 
 void reporter_set_served_by(struct reporter *r, const uint8_t *mac)

@@ -25,6 +25,7 @@ struct reporter {
 	int64_t retry_at;
 	char served_by[18], claim[TIEBREAKER_CLAIM_SIZE];
 	bool is_tiebreaker_silent;
+	const struct resource *at_risk; /* may be NULL */
 	bool has_postgres;
 	struct pg_status postgres, sent_postgres;
 	mono_t sent_at, viewed_at;
@@ -44,6 +45,8 @@ void reporter_set_tiebreaker_silent(struct reporter *r, bool is_silent);
 void reporter_set_exclusion(struct reporter *r, const struct report_exclusion *x);
 /* Has reporter_send() fetch the view again if it is older than that. */
 void reporter_refresh(struct reporter *r, int64_t age_ms);
+/* The resource whose work could outlast the lease, or NULL. */
+void reporter_set_risk(struct reporter *r, const struct resource *at_risk);
 /* Sends a claim at once, because it must be on its way before the deadline moves. An empty one ends the claim, and
  * waits for the next report, in which the service no longer runs without a lease. */
 void reporter_send_claim(struct reporter *r, const char *claim, const struct policy_status *status);

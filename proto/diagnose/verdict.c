@@ -25,6 +25,7 @@ enum code {
 	WITHOUT_QUORUM,
 	STARTING,
 	TIEBREAKER_SILENT,
+	UNFENCED,
 	NO_STANDBY,
 	STOPPED,
 	PAUSED,
@@ -54,6 +55,8 @@ static const struct {
 	[STARTING] = {"service_starting", "warning", "is starting", "are starting"},
 	[TIEBREAKER_SILENT] = {"tiebreaker_silent", "warning", "has a tiebreaker that does not answer every server",
 		"have a tiebreaker that does not answer every server"},
+	[UNFENCED] = {"service_unfenced", "warning", "is not fenced, and could run on two servers after a failover",
+		"are not fenced, and could run on two servers after a failover"},
 	[NO_STANDBY] = {"no_standby", "warning", "has no ready standby", "have no ready standby"},
 	[STOPPED] = {"service_stopped", "warning", "was stopped by an operator", "were stopped by an operator"},
 	[PAUSED] = {"service_paused", "warning", "is paused", "are paused"},
@@ -165,6 +168,8 @@ static void read_service(struct facts *f, const struct view_service *s)
 		note_code(f, STARTING, s->name);
 	if (has_detail(s, REPORT_TIEBREAKER_SILENT_KEY))
 		note_code(f, TIEBREAKER_SILENT, s->name);
+	if (has_detail(s, REPORT_UNFENCED_KEY))
+		note_code(f, UNFENCED, s->name);
 	if (s->standby_count == 0)
 		note_code(f, NO_STANDBY, s->name);
 	if (s->is_paused)

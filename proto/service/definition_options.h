@@ -74,7 +74,7 @@
 	X("watchdog", "watchdog", watchdog, TEXT, 0, 0, "DEVICE",                                                      \
 		NO_DEFAULT, SHARED_PRESENCE, RESTART, ANY, "reset this machine if the service outlasts its lease")     \
 	X("no-fencing", "no_fencing", no_fencing, BOOL, 0, 0, NULL,                                                    \
-		NO_DEFAULT, SHARED, RESTART, ANY, "allow --ocf without --watchdog")                                    \
+		NO_DEFAULT, SHARED, RESTART, ANY, "allow work that could outlast the lease, without --watchdog")       \
 	X("synchronous", "synchronous", synchronous, NUMBER, 0, 8, "=1",                                               \
 		NO_DEFAULT, SHARED, RESTART, POSTGRES, "wait for this many standbys at each commit")                   \
 	X("max-lag", "max_lag", max_lag, SIZE, 0, 0, "SIZE",                                                           \

@@ -426,7 +426,13 @@ static void describe_fencing(
 			v->level = REGISTRY_LEVEL_CRITICAL;
 			v->copy = c.peer;
 			v->problem = "may still run the service, because its stop is not confirmed";
+			v->detail = NULL;
 			return;
+		}
+		if (!v->problem && json_object_get(c.report->details, REPORT_UNFENCED_KEY)) {
+			v->level = REGISTRY_LEVEL_WARNING;
+			v->copy = c.peer;
+			v->problem = "could keep running the service after a failover";
 		}
 	}
 }

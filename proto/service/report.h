@@ -128,6 +128,8 @@ int64_t report_read_detection_ms(const struct report *r);
 /* Present while a resource does not stop. The state shows that only in the supervisor that had the lease. */
 #define REPORT_STUCK_KEY "stuck"
 bool report_is_stuck(const struct report *r);
+/* Present if the work could outlast the lease: the resource, the cause and the remedy. */
+#define REPORT_UNFENCED_KEY "unfenced"
 /* Does the node have the service by its tiebreaker, without a lease? */
 bool report_is_without_quorum(const struct report *r);
 

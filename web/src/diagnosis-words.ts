@@ -57,6 +57,7 @@ export const diagnosesZh: DiagnosisWords = {
 		holder_unknown: about('服务', '的持有者尚不明确'),
 		without_quorum: about('服务', '正在不足法定人数的情况下运行'),
 		service_starting: about('服务', '正在启动'),
+		service_unfenced: about('服务', '缺少隔离保护，故障转移后可能同时在两台服务器上运行'),
 		no_standby: about('服务', '没有就绪的备用服务器'),
 		service_stopped: about('服务', '已被运维人员停止'),
 		service_paused: about('服务', '已暂停'),

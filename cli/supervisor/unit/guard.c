@@ -2,6 +2,7 @@
 #include "cli/supervisor/unit/guard.h"
 
 #include <errno.h>
+#include <fnmatch.h>
 #include <glob.h>
 #include <inttypes.h>
 #include <limits.h>
@@ -100,6 +101,8 @@ int unit_guard_bind(const struct unit_guard *g, const char *member, bool is_perm
 	char path[PATH_MAX], text[1024];
 	int len = snprintf(path, sizeof(path), "/%s/systemd/system/%s.d", is_permanent ? "etc" : "run", member), err;
 
+	if (fnmatch("*.scope", member, 0) == 0) /* its name is used only once, and its slice has the drop-in */
+		return 0;
 	if (mkdir(path, 0755) == 0)
 		(void)chmod(path, 0755); /* despite our umask */
 	(void)snprintf(path + len, sizeof(path) - (size_t)len, "/p2pos-%s@%08" PRIx32 ".conf", g->service, g->hash);

@@ -5,24 +5,51 @@
 #include <string.h>
 
 #include "cli/supervisor/unit/group.h"
+#include "proto/base/buf.h"
 
 void unit_proof_begin_reading(struct unit_proof *p)
 {
 	p->start = p->stop = p->cleanup = (struct unit_commands){0};
+	p->container = (struct container){0};
 }
 
-static int read_command(struct unit_commands *c, sd_bus_message *reply)
+/* Reads the path and the arguments of a command. The path takes the place of argv[0], which the prefix "@" sets. */
+static int read_line(sd_bus_message *reply, struct buf *line)
+{
+	const char *word = "";
+	int err = sd_bus_message_read(reply, "s", &word);
+
+	(void)buf_put_str(line, word);
+	if (err >= 0)
+		err = sd_bus_message_enter_container(reply, 'a', "s");
+	if (err >= 0)
+		err = sd_bus_message_read(reply, "s", &word);
+	while (err > 0 && (err = sd_bus_message_read(reply, "s", &word)) > 0)
+		(void)buf_printf(line, " %s", word);
+	return err < 0 ? err : sd_bus_message_exit_container(reply);
+}
+
+static int read_command(struct unit_proof *p, struct unit_commands *c, sd_bus_message *reply)
 {
 	uint64_t started_us = 0;
 	int32_t code = 0, status = 0; /* as in siginfo_t; the code is 0 until the command has ended */
-	int is_optional = 0, err = sd_bus_message_skip(reply, "sas");
+	struct buf line = BUF_INIT;
+	int is_optional = 0, err = read_line(reply, &line);
 
 	if (err >= 0)
 		err = sd_bus_message_read(
 			reply, "bttttuii", &is_optional, NULL, &started_us, NULL, NULL, NULL, &code, &status);
+	/* systemd lists the start commands first. An empty cgroup proves the stop of a container inside it. */
+	if (c == &p->start)
+		container_scan(&p->container, buf_cstr(&line));
+	else if (p->container.place == CONTAINER_INSIDE && container_is_podman_command(buf_cstr(&line)))
+		is_optional = 1;
+	buf_deinit(&line);
 	if (err < 0)
 		return err;
 	c->exist = true;
+	c->has_success |= code == CLD_EXITED && status == 0;
+	c->was_cut_short |= started_us && code != CLD_EXITED;
 	c->were_terminated |= code == CLD_KILLED && status == SIGTERM;
 	if (started_us && (!c->started_us || started_us < c->started_us))
 		c->started_us = started_us;
@@ -35,14 +62,14 @@ static int read_command(struct unit_commands *c, sd_bus_message *reply)
 	return sd_bus_message_exit_container(reply);
 }
 
-static int read_commands(struct unit_commands *c, sd_bus_message *reply)
+static int read_commands(struct unit_proof *p, struct unit_commands *c, sd_bus_message *reply)
 {
 	int err = sd_bus_message_enter_container(reply, 'v', "a(sasbttttuii)");
 
 	if (err >= 0)
 		err = sd_bus_message_enter_container(reply, 'a', "(sasbttttuii)");
 	while (err >= 0 && (err = sd_bus_message_enter_container(reply, 'r', "sasbttttuii")) > 0)
-		err = read_command(c, reply);
+		err = read_command(p, c, reply);
 	if (err < 0 || (err = sd_bus_message_exit_container(reply)) < 0)
 		return err;
 	return sd_bus_message_exit_container(reply);
@@ -53,11 +80,11 @@ int unit_proof_read_property(struct unit_proof *p, sd_bus_message *reply, const 
 	int err, flag = 0;
 
 	if (strcmp(key, "ExecStartPre") == 0 || strcmp(key, "ExecStart") == 0 || strcmp(key, "ExecStartPost") == 0)
-		return read_commands(&p->start, reply);
+		return read_commands(p, &p->start, reply);
 	if (strcmp(key, "ExecStop") == 0)
-		return read_commands(&p->stop, reply);
+		return read_commands(p, &p->stop, reply);
 	if (strcmp(key, "ExecStopPost") == 0)
-		return read_commands(&p->cleanup, reply);
+		return read_commands(p, &p->cleanup, reply);
 	if (strcmp(key, "InactiveExitTimestampMonotonic") == 0)
 		return sd_bus_message_read(reply, "v", "t", &p->run_us);
 	if (strcmp(key, "ActiveEnterTimestampMonotonic") == 0)
@@ -71,6 +98,29 @@ int unit_proof_read_property(struct unit_proof *p, sd_bus_message *reply, const 
 	err = sd_bus_message_read(reply, "v", "b", &flag);
 	p->remains_after_exit = flag;
 	return err;
+}
+
+bool unit_proof_has_loose_container(const struct unit_member *m)
+{
+	const struct container *c = &m->proof.container;
+
+	if (c->place == CONTAINER_IN_SLICE)
+		return !unit_group_find(m->group, c->slice);
+	return c->place == CONTAINER_OUTSIDE;
+}
+
+/* The client of an engine exits when its container ends. If the client is killed, the container keeps running. */
+static bool has_abandoned_container(const struct unit_member *m)
+{
+	static const char *const kills[] = {"signal", "core-dump", "timeout", "watchdog", "oom-kill", NULL};
+
+	if (!unit_proof_has_loose_container(m))
+		return false;
+	if (m->proof.stop.was_cut_short) /* after that, `podman rm --force` of Podman 4.3 leaves it running */
+		return true;
+	if (m->proof.stop.has_success || m->proof.cleanup.has_success)
+		return false;
+	return unit_is_one_of(m->result, kills);
 }
 
 /* For a unit whose result is a failure. */
@@ -92,6 +142,8 @@ static enum unit_fault find_fault(const struct unit_member *m)
 		return UNIT_FAULT_FAILED;
 	if (p->stop.are_required && !p->stop.started_us && (was_interrupted || (p->expects_stop && is_down)))
 		return UNIT_FAULT_SKIPPED;
+	if (is_down && has_abandoned_container(m))
+		return UNIT_FAULT_UNKNOWN;
 	/* A reload of systemd discards the results of commands. */
 	if (m->group->has_inherited_run && is_down && p->cleanup.are_required && !p->cleanup.started_us)
 		return UNIT_FAULT_UNKNOWN;

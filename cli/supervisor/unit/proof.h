@@ -14,6 +14,8 @@
 #include <stdint.h>
 #include <systemd/sd-bus.h>
 
+#include "cli/supervisor/process/container.h"
+
 enum unit_fault {
 	UNIT_FAULT_NONE,
 	UNIT_FAULT_FAILED,  /* a stop command exited with an error */
@@ -25,6 +27,8 @@ enum unit_fault {
 /* The commands of one or more Exec…= settings, in the unit's latest run. */
 struct unit_commands {
 	bool exist, were_terminated;
+	bool has_success;    /* one has exited with 0 */
+	bool was_cut_short;  /* one was killed, or has not ended */
 	uint64_t started_us; /* of the first that ran; 0: none did */
 	/* Only commands without the prefix "-" count for these. */
 	bool are_required, have_failed, were_killed, are_unfinished;
@@ -35,6 +39,7 @@ struct unit_proof {
 	struct unit_commands start, stop, cleanup;
 	uint64_t run_us, active_us, active_exit_us, main_exit_us;
 	bool remains_after_exit;
+	struct container container; /* of the start commands */
 
 	bool was_read;
 	uint64_t closed_run_us; /* the run that needs no proof any more */
@@ -50,6 +55,9 @@ struct unit_member;
 void unit_proof_begin_reading(struct unit_proof *p);
 int unit_proof_read_property(struct unit_proof *p, sd_bus_message *reply, const char *key);
 void unit_proof_update(struct unit_member *m);
+
+/* Does it start a container that the kill of the group would not reach? */
+bool unit_proof_has_loose_container(const struct unit_member *m);
 
 /* Accepts the latest run as stopped. */
 void unit_proof_close(struct unit_proof *p);

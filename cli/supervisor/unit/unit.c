@@ -38,6 +38,7 @@ struct unit {
 	struct unit_guard guard;
 	enum phase phase;
 	bool is_claimed;
+	bool has_escape; /* a risk that only the constructor can look for */
 
 	sd_bus *bus;               /* NULL while it is lost */
 	bool is_reading, is_stale; /* a reading is stale if we changed something after it began */
@@ -303,7 +304,8 @@ static void request_stop(struct unit *u)
 	for (size_t i = 0; i < u->group.count; i++) {
 		struct unit_member *m = &u->group.members[i];
 
-		set_pinned(u, m, m->proof.stop.are_required || m->proof.cleanup.are_required);
+		set_pinned(u, m, m->proof.stop.are_required || m->proof.cleanup.are_required ||
+					 unit_proof_has_loose_container(m));
 		must_wait |= may_wait && unit_member_is_starting(m) && m->proof.stop.exist;
 	}
 	if (must_wait || interrupt_starts(u))
@@ -443,6 +445,16 @@ static void note_unreachable(struct unit *u, const char *gap)
 	}
 }
 
+/* A unit file can change at any time. A repair counts only once the container that predates it has stopped. */
+static void update_risk(struct unit *u)
+{
+	if (u->has_escape)
+		return;
+	if (u->phase == PHASE_IDLE || u->phase == PHASE_GUARDING)
+		u->r.risk[0] = '\0';
+	(void)unit_group_find_container(&u->group, u->context->definition, u->r.risk);
+}
+
 static void finish_reading(struct unit *u)
 {
 	const char *gap = unit_group_find_gap(&u->group);
@@ -472,6 +484,7 @@ static void finish_reading(struct unit *u)
 	case PHASE_STARTED: check_running(u); break;
 	case PHASE_STOPPING: check_stopping(u); break;
 	}
+	update_risk(u);
 	read_within(u, u->phase == PHASE_STOPPING || u->r.state == RESOURCE_STARTING ? READ_BUSY_NS : READ_IDLE_NS);
 }
 
@@ -637,20 +650,6 @@ void unit_unbind(const char *service, const struct definition *keep)
 
 /* ---- construction ---- */
 
-/* Refusing a service file would leave the service without any candidate after an upgrade. */
-static bool check_escapes(struct unit *u, struct resource_error *ret)
-{
-	char reason[RESOURCE_TEXT_SIZE];
-
-	if (!unit_group_find_escape(&u->group, u->bus, u->context->has_fencing, reason))
-		return true;
-	if (u->context->is_from_file)
-		resource_format(u->r.warning, "%s: %s", u->r.label, reason);
-	else
-		resource_refuse(ret, CLI_CONFIG, "--%s: %s", u->r.label, reason);
-	return u->context->is_from_file;
-}
-
 static bool connect_and_validate(struct unit *u, const char *name, struct resource_error *ret)
 {
 	int err;
@@ -665,7 +664,7 @@ static bool connect_and_validate(struct unit *u, const char *name, struct resour
 		resource_refuse(ret, CLI_UNAVAILABLE, "--unit %s: cannot connect to the system bus (package dbus): %s",
 			name, strerror(-err));
 	else
-		return unit_group_validate(&u->group, u->bus, ret) && check_escapes(u, ret);
+		return unit_group_validate(&u->group, u->bus, ret);
 	return false;
 }
 
@@ -688,8 +687,11 @@ struct resource *unit_new(const struct resource_context *context, const char *ar
 	unit_guard_init(&u->guard, context->service, argument);
 	unit_group_init(&u->group, name, u->guard.name, u->guard.order_name);
 	u->group.has_inherited_run = unit_guard_has_open_run(&u->guard);
-	if (connect_and_validate(u, name, ret))
-		return &u->r;
-	free_unit(&u->r);
-	return NULL;
+	if (!connect_and_validate(u, name, ret)) {
+		free_unit(&u->r);
+		return NULL;
+	}
+	u->has_escape = unit_group_find_escape(&u->group, u->bus, context->has_fencing, u->r.risk);
+	update_risk(u);
+	return &u->r;
 }

@@ -7,6 +7,7 @@
 
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
+#include "proto/service/definition.h"
 
 #define ANCESTORS_MAX    256 /* further units are not searched for a start at boot */
 #define TARGET_DEPTH_MAX 4   /* a target that is nested deeper counts as work that does not stop */
@@ -263,6 +264,42 @@ bool unit_group_find_escape(
 				name);
 		else
 			continue;
+		return true;
+	}
+	return false;
+}
+
+static void describe_container(const struct unit_member *m, bool has_watchdog, char ret[RESOURCE_TEXT_SIZE])
+{
+	const struct container *c = &m->proof.container;
+	char fix[RESOURCE_TEXT_SIZE];
+
+	if (c->place == CONTAINER_IN_SLICE)
+		resource_format(fix, "add PartOf=%s to %s and list that in Requires=", m->name, c->slice);
+	else if (c->is_podman)
+		resource_format(fix, "use 'podman run --cgroups=split'");
+	else
+		resource_format(fix, "use 'docker run --cgroup-parent' with a slice that is PartOf= the unit");
+	resource_format(ret, "%s%s would outlast a lost lease; %s, or %s",
+		m == m->group->members ? "its container" : "the container of ", m == m->group->members ? "" : m->name, fix,
+		has_watchdog ? "stop it in an ExecStopPost= without '-', on which the watchdog depends"
+			     : "add --watchdog; --no-fencing accepts the risk");
+}
+
+bool unit_group_find_container(
+	const struct unit_group *g, const struct definition *d, char ret_reason[RESOURCE_TEXT_SIZE])
+{
+	if (d->no_fencing)
+		return false;
+	for (const struct unit_member *m = g->members; m < g->members + g->count; m++) {
+		/* Otherwise the watchdog would be disarmed while the container runs. */
+		bool proves_stop = m->proof.stop.are_required || m->proof.cleanup.are_required;
+
+		if (!m->is_work || !unit_proof_has_loose_container(m))
+			continue;
+		if (d->watchdog && proves_stop)
+			continue;
+		describe_container(m, d->watchdog != NULL, ret_reason);
 		return true;
 	}
 	return false;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* validate.h: checks that p2pos can control a group of units. Private to unit.c. Both functions block. */
+/* validate.h: checks that p2pos can control a group of units. Private to unit.c. The first two functions block. */
 #ifndef P2POS_SUPERVISOR_UNIT_VALIDATE_H
 #define P2POS_SUPERVISOR_UNIT_VALIDATE_H
 
@@ -12,6 +12,10 @@ bool unit_group_validate(struct unit_group *g, sd_bus *bus, struct resource_erro
  * which, and what to change. */
 bool unit_group_find_escape(
 	const struct unit_group *g, sd_bus *bus, bool has_fencing, char ret_reason[RESOURCE_TEXT_SIZE]);
+
+/* The same for containers, from the last reading. It does not block. */
+bool unit_group_find_container(
+	const struct unit_group *g, const struct definition *d, char ret_reason[RESOURCE_TEXT_SIZE]);
 
 /* Adds ".service" to a name without a type. Returns false if it is no name of a unit or of an instance. */
 bool unit_parse_name(const char *argument, char ret[UNIT_NAME_SIZE]);

@@ -1,0 +1,128 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/supervisor/process/container.h"
+
+#include <string.h>
+
+#include "proto/base/text.h"
+
+/* With these, the script of `sh -c` and both forms of an option's value become words too. */
+#define SEPARATORS " \t\n'\"`();&|="
+
+static const char *const engines[] = {
+	"podman", "podman-remote", "podman-compose", "docker", "docker-compose", "nerdctl", NULL};
+static const char *const wrappers[] = {
+	"sh", "bash", "dash", "env", "sudo", "su", "runuser", "setpriv", "flock", "nice", "timeout", NULL};
+static const char *const start_verbs[] = {"run", "start", "restart", "up", "play", NULL};
+static const char *const other_verbs[] = {"stop", "kill", "rm", "down", "pull", "build", "create", "exec", "logs",
+	"wait", "inspect", "ps", "healthcheck", NULL};
+/* Before the verb, these mean that the options of `run` are not the local engine's. */
+static const char *const indirections[] = {
+	"compose", "--remote", "-r", "--url", "--connection", "-c", "--context", "--host", "-H", NULL};
+
+/* The word is empty at the end of the line. */
+static struct bytes next_word(const char **at)
+{
+	const char *word = *at + strspn(*at, SEPARATORS);
+
+	*at = word + strcspn(word, SEPARATORS);
+	return bytes_of(word, (size_t)(*at - word));
+}
+
+static bool is_word(struct bytes word, const char *text)
+{
+	return bytes_eq(word, bytes_str(text));
+}
+
+static bool is_listed(struct bytes word, const char *const *list)
+{
+	while (*list && !is_word(word, *list))
+		list++;
+	return *list != NULL;
+}
+
+static struct bytes strip_directory(struct bytes path)
+{
+	size_t start = path.len;
+
+	while (start > 0 && path.at[start - 1] != '/')
+		start--;
+	return bytes_of(path.at + start, path.len - start);
+}
+
+/* Reads up to the verb of an engine. Returns an empty word unless that starts a container. */
+static struct bytes read_start_verb(const char **at, bool *is_direct)
+{
+	for (struct bytes word; (word = next_word(at)).len > 0;) {
+		if (is_listed(word, start_verbs))
+			return word;
+		if (is_listed(word, other_verbs))
+			break;
+		if (is_listed(word, indirections))
+			*is_direct = false;
+	}
+	return bytes_str("");
+}
+
+/* As in the engines, the last value of an option counts. */
+static void read_run_options(struct container *c, const char *at, const char *end)
+{
+	bool is_split = false, has_parent = false;
+
+	for (struct bytes word; (word = next_word(&at)).len > 0 && at <= end;) {
+		if (is_word(word, "--cgroups"))
+			is_split = is_word(next_word(&at), "split");
+		else if (is_word(word, "--cgroup-parent"))
+			has_parent = text_copy(c->slice, sizeof(c->slice), next_word(&at));
+	}
+	if (has_parent && strstr(c->slice, ".slice"))
+		c->place = CONTAINER_IN_SLICE;
+	else if (is_split)
+		c->place = CONTAINER_INSIDE;
+}
+
+static void keep_least_safe(struct container *c, struct container found)
+{
+	if (found.place == CONTAINER_IN_SLICE && c->place == CONTAINER_IN_SLICE && strcmp(found.slice, c->slice) != 0)
+		found.place = CONTAINER_OUTSIDE; /* only one slice is tracked */
+	if (found.place > c->place)
+		*c = found;
+}
+
+/* The engine's arguments reach from `at` to `end`. */
+static void scan_engine(struct container *c, struct bytes engine, const char *at, const char *end)
+{
+	struct container found = {.place = CONTAINER_OUTSIDE, .is_podman = bytes_starts(engine, bytes_str("podman"))};
+	bool is_direct = is_word(engine, "podman") || is_word(engine, "docker");
+	struct bytes verb = read_start_verb(&at, &is_direct);
+
+	if (verb.len == 0 || at > end)
+		return;
+	if (is_direct && is_word(verb, "run"))
+		read_run_options(&found, at, end);
+	keep_least_safe(c, found);
+}
+
+void container_scan(struct container *c, const char *line)
+{
+	const char *at = line;
+	struct bytes program = strip_directory(next_word(&at));
+
+	if (is_listed(program, engines))
+		scan_engine(c, program, at, at + strlen(at));
+	if (!is_listed(program, wrappers))
+		return;
+	for (struct bytes word; (word = next_word(&at)).len > 0;) {
+		const char *end;
+
+		if (!is_listed(strip_directory(word), engines))
+			continue;
+		end = at + strcspn(at, ";&|\n");
+		scan_engine(c, strip_directory(word), at, end);
+		at = end;
+	}
+}
+
+bool container_is_podman_command(const char *line)
+{
+	return is_word(strip_directory(next_word(&line)), "podman");
+}
