@@ -386,6 +386,25 @@ class Watchdog(Case):
         self.wait_running()
         self.stop()
 
+    def test_the_tco_watchdog_of_qemu_is_refused_unless_the_service_already_has_it(self):
+        def add(name: str) -> int:
+            return run(self.command_line(0, "service", "add", name, "--dir", self.tmp, *options), env=self.env, check=False).code
+        options = ("--watchdog", self.device, "--term", "1m", "--", "sleep", "600")
+        (self.tmp / "device").mkdir()
+        (self.tmp / "identity").write_text("iTCO_wdt\n")
+        (self.tmp / "subsystem_vendor").write_text("0x1028\n")
+        self.assertEqual(add("old"), 0)
+        self.start(*options)
+        self.wait_running()
+        self.stop()
+        (self.tmp / "subsystem_vendor").write_text("0x1af4\n")
+        self.assertEqual((add("old"), add("new")), (0, 78))
+        self.assert_refused(78, "i6300esb", "--watchdog", self.device, "--", "true")
+        self.start(*options)
+        self.wait_running()
+        self.wait("the warning", lambda: "resets the machine late or never" in self.cluster[1].ctl("doctor", check=False).out)
+        self.stop()
+
     def test_a_missing_device_and_a_short_term_are_refused(self):
         self.assert_refused(66, "No such file", "--watchdog", self.tmp / "missing", "--", "true")
         self.assert_refused(64, "--stop-margin of at least", "--watchdog", self.device, "--term", "1s", "--", "true")

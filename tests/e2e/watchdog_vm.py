@@ -5,7 +5,7 @@
 
 The machine boots the kernel of this Debian release, by default bookworm. It has an initramfs with busybox and the
 programs, and no network. Its last service is frozen and then killed, and the machine must reset before the lease
-expires.
+expires. A second machine, a q35, must refuse its TCO watchdog and pass the manual's test reset with an i6300esb.
 """
 import pathlib
 import re
@@ -13,7 +13,7 @@ import shutil
 import sys
 import tempfile
 
-from p2pos import PROGRAMS, run
+from p2pos import PROGRAMS, ROOT, run
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "platforms"))
 from vm import Kernel  # noqa: E402
@@ -49,6 +49,12 @@ echo "LEASE $(cut -d' ' -f1 /proc/uptime) $(p2posctl lease show c --field hard_m
 (sleep $(($(cat /sys/class/watchdog/watchdog0/timeout) - 6)); kill -KILL $!; echo KILLED) &
 for _ in $(seq 600); do echo "ALIVE $(cut -d' ' -f1 /proc/uptime)"; sleep 0.1; done
 """
+Q35_INIT = """
+for n in 0 1; do
+  p2posctl service add "s$n" --dir /services --watchdog /dev/watchdog$n -- sleep 9999
+  echo "ADDED $? $(cat /sys/class/watchdog/watchdog$n/identity)"
+done
+"""
 
 
 def copy_programs(root: pathlib.Path) -> None:
@@ -60,16 +66,31 @@ def copy_programs(root: pathlib.Path) -> None:
             shutil.copy(library, root / library[1:])
 
 
-def boot(kernel: Kernel) -> str:
+def boot(kernel: Kernel, machine: str, modules: list[str], script: str) -> str:
     """Returns what the machine printed until it was reset or switched off."""
     with tempfile.TemporaryDirectory() as root:
         copy_programs(pathlib.Path(root))
-        return "".join(kernel.boot(pathlib.Path(root), ["i6300esb"], INIT, BOOT_SECONDS_MAX,
-                                   ["-m", "384", "-device", "i6300esb", "-watchdog-action", "reset"]))
+        return "".join(kernel.boot(pathlib.Path(root), modules, script, BOOT_SECONDS_MAX,
+                                   ["-M", machine, "-m", "384", "-device", "i6300esb", "-watchdog-action", "reset"]))
+
+
+def check_q35(kernel: Kernel) -> bool:
+    page = (ROOT / "docs/guides/service-resources.md").read_text()
+    test_reset = page.partition("### Test the reset")[2].split("```")[1]
+    console = boot(kernel, "q35", ["i6300esb", "lpc_ich", "iTCO_wdt"], Q35_INIT + test_reset)
+    print(console)
+    timeout, count = re.search(r"^(\d+)$", console, re.M), re.findall(r"^\d+ s$", console, re.M)
+    if re.findall(r"ADDED (\d+ \w+)", console) != ["0 i6300ESB", "78 iTCO_wdt"]:
+        return False
+    return timeout is not None and 0 < len(count) <= int(timeout[1])
 
 
 def main() -> int:
-    console = boot(Kernel(sys.argv[1] if sys.argv[1:] else "bookworm"))
+    kernel = Kernel(sys.argv[1] if sys.argv[1:] else "bookworm")
+    if not check_q35(kernel):
+        print("watchdog: the q35 machine accepted the wrong device, or failed the test reset")
+        return 1
+    console = boot(kernel, "pc", ["i6300esb"], INIT)
     print(re.sub(r"ALIVE .*\n", "", console))
     states = re.findall(r"STATE (\w+ \w+)", console)
     lease, alive = re.search(r"LEASE (\S+) (\d+)", console), re.findall(r"ALIVE (\d+\.\d\d)", console)

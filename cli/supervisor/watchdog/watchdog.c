@@ -21,6 +21,9 @@
 #define SOON_NS      (1600 * NS_PER_MS)
 #define SHORTEST_MAX ((int)((lease_longest_margin_ms(LEASE_TERM_MS_MAX) - 2 * WATCHDOG_SLACK_MS) / 1000))
 
+#define ATTRIBUTE_SIZE  40
+#define QEMU_PCI_VENDOR "0x1af4"
+
 struct watchdog {
 	struct resource r;
 	const struct resource_context *context;
@@ -66,20 +69,32 @@ static int find_longest_usable_timeout(const struct resource_context *c)
 
 /* ---- the device ---- */
 
-/* Returns the first character of the attribute, or 0. */
-static char read_attribute(const struct watchdog *w, const char *attribute)
+/* Returns the first line of the attribute, which is empty if it cannot be read. */
+static const char *read_attribute(const struct watchdog *w, const char *attribute, char ret[ATTRIBUTE_SIZE])
 {
-	char path[PATH_MAX], first = 0;
+	char path[PATH_MAX];
 	int fd;
 
+	memset(ret, 0, ATTRIBUTE_SIZE);
 	(void)snprintf(path, sizeof(path), "/sys/class/watchdog/%s/%s", w->name, attribute);
 	fd = open(path, O_RDONLY | O_CLOEXEC);
 	if (fd < 0)
-		return 0;
-	if (read(fd, &first, 1) != 1)
-		first = 0;
+		return ret;
+	if (read(fd, ret, ATTRIBUTE_SIZE - 1) > 0)
+		ret[strcspn(ret, "\n")] = '\0';
 	close(fd);
-	return first;
+	return ret;
+}
+
+/* QEMU resets a q35 machine when the TCO timer runs out for the second time, or never with ICH9-LPC.noreboot, which
+ * the driver does not notice. No choice of timeouts allows for that. */
+static bool is_emulated_tco(const struct watchdog *w)
+{
+	char text[ATTRIBUTE_SIZE];
+
+	if (strcmp(read_attribute(w, "identity", text), "iTCO_wdt") != 0)
+		return false;
+	return strcmp(read_attribute(w, "device/../subsystem_vendor", text), QEMU_PCI_VENDOR) == 0;
 }
 
 static bool set_option(const struct watchdog *w, int option)
@@ -105,14 +120,15 @@ static void close_device(struct watchdog *w)
 /* Opening a watchdog arms it, so these are checked first. */
 static bool is_safe_to_open(struct watchdog *w)
 {
-	char nowayout = read_attribute(w, "nowayout");
+	char text[ATTRIBUTE_SIZE];
+	char nowayout = read_attribute(w, "nowayout", text)[0];
 
 	if (!nowayout)
 		resource_format(w->r.reason,
 			"not a watchdog, or the kernel does not describe it in /sys/class/watchdog/%s", w->name);
 	else if (nowayout != '0')
 		resource_format(w->r.reason, "the driver has nowayout set, so the watchdog could never be disarmed");
-	else if (read_attribute(w, "state") != 'i') /* "inactive" */
+	else if (strcmp(read_attribute(w, "state", text), "inactive") != 0)
 		resource_format(w->r.reason,
 			"the device is armed by another program, or by a supervisor that was killed");
 	else
@@ -326,5 +342,8 @@ struct resource *watchdog_new(const struct resource_context *context, const char
 	w->device = -1;
 	name = strrchr(path, '/') + 1;
 	(void)snprintf(w->name, sizeof(w->name), "%.255s", strcmp(name, "watchdog") == 0 ? "watchdog0" : name);
+	if (is_emulated_tco(w))
+		resource_format(w->r.risk, "QEMU's iTCO_wdt resets the machine late or never; "
+					   "give the virtual machine an i6300esb watchdog, and name that device");
 	return &w->r;
 }
