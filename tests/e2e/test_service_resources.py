@@ -465,10 +465,15 @@ class Booted(Case):
         machine.write("lock", "")
         for generator in pathlib.Path("/usr/lib/systemd/system-generators").iterdir():  # they slow down every reload
             machine.write(f"etc/systemd/system-generators/{generator.name}", "")
+        cls.prepare(machine)
         cls.machine = cls.enterClassContext(machine)
         machine.wait_for_boot()
         machine.do("systemd-sysusers && systemctl start dbus && mkdir -p /run/p2pos /etc/p2pos && "
                    "ln -s /n1/p2posd.sock /run/p2pos/p2posd.sock")
+
+    @classmethod
+    def prepare(cls, machine: Container) -> None:
+        """A subclass changes the machine here, before it boots."""
 
     def setUp(self):
         super().setUp()

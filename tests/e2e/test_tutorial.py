@@ -52,6 +52,7 @@ class Container:
         self.name, self.netns, self.root = name, netns, root
         self.cgroups = [top / f"{root.parent.name}-{name}" for top in CGROUP_ROOTS]
         self.init = ""  # the PID of its systemd
+        self.options: list[str] = []  # further ones for systemd-nspawn
         shutil.copytree(installed, root / "local")
         for folder in ("usr", "root", "var/www/html", "var/log/nginx", "var/lib/nginx"):
             (root / folder).mkdir(parents=True)
@@ -81,7 +82,7 @@ class Container:
                 ["systemd-nspawn", "-q", "-b", "-D", self.root, "--bind-ro=/usr", f"--bind={self.root}/local:/usr/local",
                  "--register=no", "--keep-unit", "-M", self.netns, "--resolv-conf=off", "--link-journal=no",
                  "--capability=CAP_NET_ADMIN", f"--network-namespace-path=/run/netns/{self.netns}",
-                 "systemd.unit=tutorial.target"],
+                 *self.options, "systemd.unit=tutorial.target"],
                 env={**os.environ, "SYSTEMD_NSPAWN_UNIFIED_HIERARCHY": "1"}, preexec_fn=self.enter_cgroups,
                 stdin=subprocess.DEVNULL, stdout=console, stderr=console)
         return self

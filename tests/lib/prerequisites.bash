@@ -47,7 +47,8 @@ list_packages() { # stage
     shell) echo shellcheck ansible-lint ;;
     debian) echo "$E2E_PACKAGES" openssh-client podman runc ;;
     installer) echo "$E2E_PACKAGES" bats ;;
-    web | timed | long-e2e | *interop) echo "$E2E_PACKAGES" chromium ;;
+    long-e2e) echo "$E2E_PACKAGES" chromium podman runc busybox-static ;;
+    web | timed | *interop) echo "$E2E_PACKAGES" chromium ;;
     *) echo "$E2E_PACKAGES" ;;
   esac
 }
