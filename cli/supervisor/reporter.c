@@ -18,30 +18,18 @@ static void add_detail(json_t *report, const char *key, const char *value)
 	json_object_set_new(json_object_get(report, "details"), key, json_string(value));
 }
 
-/* No safety depends on such a detail, so it gives way to the others if there is no room. */
-static void add_optional_detail(json_t *report, const char *key, const char *value)
-{
-	add_detail(report, key, value);
-	if (!report_accepts_details(json_object_get(report, "details")))
-		json_object_del(json_object_get(report, "details"), key);
-}
-
 static void add_postgres(json_t *report, const struct pg_status *status)
 {
 	char line[PG_STATUS_SIZE];
 
 	pg_status_encode(status, line);
-	add_optional_detail(report, PG_STATUS_KEY, line);
+	(void)report_add_optional_detail(report, PG_STATUS_KEY, json_string(line));
 }
 
 static void add_risk(json_t *report, const struct resource *r)
 {
-	char text[RESOURCE_TEXT_SIZE];
-
-	resource_format(text, "%s: %s", r->label, r->risk);
-	add_optional_detail(report, REPORT_UNFENCED_KEY, text);
-	if (!json_object_get(json_object_get(report, "details"), REPORT_UNFENCED_KEY))
-		add_optional_detail(report, REPORT_UNFENCED_KEY, "see its log");
+	if (!report_add_optional_detail(report, REPORT_UNFENCED_KEY, json_sprintf("%s: %s", r->label, r->risk)))
+		(void)report_add_optional_detail(report, REPORT_UNFENCED_KEY, json_string("see its log"));
 }
 
 static json_t *make_report(const struct reporter *r, const struct policy_status *s)
@@ -93,7 +81,7 @@ static json_t *make_report(const struct reporter *r, const struct policy_status 
 	if (r->details && json_object_update(json_object_get(p, "details"), r->details) != 0)
 		json_object_set_new(p, "details", json_copy(r->details));
 	if (s->state == REPORT_NOT_READY && plan_is_stuck(plan))
-		add_optional_detail(p, REPORT_STUCK_KEY, "true");
+		(void)report_add_optional_detail(p, REPORT_STUCK_KEY, json_string("true"));
 	report_add_detection(p, s->detection_ms);
 	if (r->has_postgres)
 		add_postgres(p, &r->postgres);

@@ -227,17 +227,23 @@ int64_t report_read_backoff_ms(const struct report *r, wall_t now)
 	return until_ms > now_ms ? until_ms - now_ms : 0;
 }
 
-void report_add_detection(json_t *object, int64_t ms)
+bool report_add_optional_detail(json_t *object, const char *key, json_t *take_value)
 {
-	json_t *details;
+	json_t *details = json_pack("{s:o}", key, take_value);
+	bool fits;
 
-	if (ms == 0)
-		return;
-	details = json_pack("{s:o}", DETECTION_KEY, json_sprintf("%" PRId64, ms));
 	json_object_update(details, json_object_get(object, "details"));
-	if (report_accepts_details(details))
+	fits = report_accepts_details(details);
+	if (fits)
 		json_object_set(object, "details", details);
 	json_decref(details);
+	return fits;
+}
+
+void report_add_detection(json_t *object, int64_t ms)
+{
+	if (ms != 0)
+		(void)report_add_optional_detail(object, DETECTION_KEY, json_sprintf("%" PRId64, ms));
 }
 
 int64_t report_read_detection_ms(const struct report *r)

@@ -108,6 +108,9 @@ bool report_accepts_details(json_t *details);
 json_t *report_encode(const struct report *r);
 void report_add_exclusion(json_t *object, const struct report_exclusion *x);
 
+/* Adds a detail on which no safety depends to an encoded report. Returns false if the others leave no room for it. */
+bool report_add_optional_detail(json_t *object, const char *key, json_t *take_value);
+
 /* The end of a backoff travels in `details`, which daemons of every release accept and pass on. Returns new details. */
 json_t *report_encode_backoff(wall_t until);
 /* The time that is left at `now`; 0 if the report names no end, or if that has passed. */

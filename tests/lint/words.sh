@@ -17,7 +17,7 @@ src=$(echo "$all" | grep -E '^(proto|config|daemon|cli)/')
 find_lookups() {
   # shellcheck disable=SC2016 # an awk program
   echo "$src" | grep '^cli/supervisor/' | xargs -r awk '
-    /^[a-z].*\(/ { may_look_up = /[ *](print_[a-z_]+|add_detail|add_postgres|make_report)\(/ }
+    /^[a-z].*\(/ { may_look_up = /[ *](print_[a-z_]+|add_detail|make_report)\(/ }
     /(json_object_get|jsontext_get|json_unpack|out_text|out_number|out_name)\(/ && !may_look_up && !/definition\.json|"changed"/ {
       print FILENAME ":" FNR ":" $0
     }'
