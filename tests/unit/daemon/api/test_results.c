@@ -345,7 +345,7 @@ static void numbers_out_of_range_are_refused(void **state)
 	struct rig_client c = rig_connect(&w->rig);
 
 	rig_assert_error(rig_call(&c, "member.history", "{\"limit\":0}"), RPC_ERR_PARAMS);
-	rig_assert_error(rig_call(&c, "member.history", "{\"limit\":65}"), RPC_ERR_PARAMS);
+	rig_assert_error(rig_call(&c, "member.history", "{\"limit\":801}"), RPC_ERR_PARAMS);
 	rig_assert_error(rig_call(&c, "timeline.get", "{\"limit\":1001}"), RPC_ERR_PARAMS);
 	rig_assert_error(rig_call(&c, "timeline.get", "{\"since\":\"yesterday\"}"), RPC_ERR_PARAMS);
 	rig_assert_error(rig_call(&c, "member.export", "{\"hash\":\"xyz\"}"), RPC_ERR_PARAMS);
