@@ -65,7 +65,7 @@ void core_check(const struct core *c)
 	struct state_facts f = {.has_list = c->members.has_held,
 		.is_member = c->configured,
 		.members = c->members.held.member_count,
-		.online = c->online};
+		.online = c->online - c->status.ahead};
 
 	accept_check(&c->accept);
 	detector_check(&c->detector);

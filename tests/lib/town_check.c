@@ -62,7 +62,7 @@ static void check_state(struct town *t, struct node *n, const struct core_state_
 static void check_list(struct town *t, struct node *n, const struct snapshot *s)
 {
 	struct snapshot_rules rules = {.cluster_id = "town",
-		.system = &t->system_public,
+		.system = system_keys_select(&n->system_keys, 0, &s->proof),
 		.source = SNAPSHOT_STORED,
 		.now = town_true_wall(t)};
 	enum snapshot_reason reason;
@@ -173,7 +173,7 @@ void town_check_node(struct town *t, struct node *n)
 	n->floor_seen = v.floor;
 	if (v.state == CORE_HEALTHY && (2 * v.online <= v.members || !v.is_member))
 		town_broken(t, n, "healthy with %zu of %zu", v.online, v.members);
-	if (v.state == CORE_DEGRADED && 2 * v.online > v.members)
+	if (v.state == CORE_DEGRADED && 2 * v.online > v.members && v.outdated == CORE_UP_TO_DATE)
 		town_broken(t, n, "degraded with %zu of %zu", v.online, v.members);
 	if (v.conns_guest > (t->o.guests ? t->o.guests : 16) || v.conns_admin > CORE_ADMINS_MAX ||
 		v.dials > CORE_DIALS_MAX || v.pending > JOIN_REQUESTS_MAX)

@@ -1,0 +1,247 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* One core goes from the golden system key to a new one, or meets members that have left it behind. */
+#include "proto/cluster/trust.h"
+
+#include <stdlib.h>
+
+#include "proto/trust/key_change.h"
+#include "tests/unit/proto/cluster/accept_fixture.h"
+
+#define OLD   GOLDEN_SYSTEM_SEED
+#define NEW   0x71
+#define ADMIN 0x72
+
+static struct system_keys make_keys(uint8_t first, uint8_t second)
+{
+	return (struct system_keys){second ? 2 : 1, {person_public(first), person_public(second)}};
+}
+
+static enum trust_verdict set_keys(struct rig *r, uint8_t first, uint8_t second)
+{
+	struct core_opts o = rig_opts(r);
+	enum trust_verdict verdict;
+
+	o.system = make_keys(first, second);
+	verdict = core_check_system_keys(r->c, &o.system);
+	if (verdict == TRUST_ALLOWED)
+		core_configure(r->c, &o, r->wall, r->now);
+	rig_look(r);
+	return verdict;
+}
+
+static struct snapshot sign_under(uint8_t system, const char *issued_at, int64_t reset_number)
+{
+	const struct key_pair key = person(system);
+	struct snapshot s = issued_by(ADMIN, "2027-01-01T00:00:00Z", issued_at, 3);
+	struct reset reset = {.number = reset_number, .from = s.issued_at, .until = s.issued_at};
+
+	assert_ok(admin_proof_sign(&s.proof, &key));
+	assert_ok(snapshot_put_chain(&s, &(struct chain){0})); /* prints it again */
+	if (!reset_number)
+		return s;
+	reset_sign(&reset, "prod", &key);
+	assert_ok(snapshot_put_reset(&s, &reset));
+	return s;
+}
+
+static enum snapshot_reason offer(struct rig *r, struct snapshot take)
+{
+	enum snapshot_reason reason = rig_push(r, 0, &take);
+
+	snapshot_deinit(&take);
+	return reason;
+}
+
+static struct core_view get_view(const struct rig *r)
+{
+	struct core_view v;
+
+	core_view(r->c, r->wall, r->now, &v);
+	return v;
+}
+
+static void the_steps_work_only_in_their_order(void **state)
+{
+	struct rig r;
+
+	(void)state;
+	rig_begin(&r, 3);
+	assert_int_equal(offer(&r, sign_under(NEW, "2026-06-01T12:10:00Z", RESET_GENERATION_SIZE)), SNAPSHOT_PROOF_SIGNATURE);
+	assert_int_equal(set_keys(&r, NEW, 0), TRUST_KEY_IS_CURRENT);
+	assert_int_equal(set_keys(&r, OLD, NEW), TRUST_ALLOWED);
+	assert_int_equal(set_keys(&r, NEW, 0), TRUST_KEY_IS_CURRENT);
+	/* An ordinary change, or a recovery, with a proof from the new key. */
+	assert_int_equal(offer(&r, sign_under(NEW, "2026-06-01T12:10:00Z", 0)), SNAPSHOT_PROOF_SIGNATURE);
+	assert_int_equal(offer(&r, sign_under(NEW, "2026-06-01T12:10:00Z", 1)), SNAPSHOT_PROOF_SIGNATURE);
+	assert_int_equal(offer(&r, sign_under(OLD, "2026-06-01T12:30:00Z", 0)), SNAPSHOT_OK);
+	assert_int_equal(offer(&r, sign_under(NEW, "2026-06-01T12:20:00Z", RESET_GENERATION_SIZE)), SNAPSHOT_OK);
+	assert_int_equal(offer(&r, sign_under(OLD, "2026-06-01T12:40:00Z", 0)), SNAPSHOT_PROOF_SIGNATURE);
+	assert_int_equal(offer(&r, sign_under(OLD, "2026-06-01T12:40:00Z", RESET_NUMBER_MAX)), SNAPSHOT_PROOF_SIGNATURE);
+	assert_int_equal(set_keys(&r, OLD, 0), TRUST_KEY_IS_CURRENT);
+	assert_int_equal(set_keys(&r, NEW, 0), TRUST_ALLOWED);
+	assert_int_equal(offer(&r, sign_under(NEW, "2026-06-01T12:50:00Z", 0)), SNAPSHOT_OK);
+	rig_end(&r);
+}
+
+static void the_old_key_cannot_slip_in_while_the_new_snapshot_is_stored(void **state)
+{
+	struct snapshot next = sign_under(NEW, "2026-06-01T12:10:00Z", RESET_GENERATION_SIZE);
+	struct snapshot thiefs = sign_under(OLD, "2026-06-01T12:20:00Z", RESET_NUMBER_MAX);
+	struct rig r;
+
+	(void)state;
+	rig_begin(&r, 3);
+	assert_int_equal(set_keys(&r, OLD, NEW), TRUST_ALLOWED);
+	push(&r, 1, &next);
+	push(&r, 2, &thiefs);
+	assert_int_equal(set_keys(&r, OLD, 0), TRUST_KEY_IS_CURRENT);
+	stored(&r);
+	assert_false(core_is_storing_snapshot(r.c));
+	assert_int_equal(snapshot_cmp(core_snapshot(r.c), &next), 0);
+	snapshot_deinit(&next);
+	snapshot_deinit(&thiefs);
+	rig_end(&r);
+}
+
+static void a_new_key_ends_the_admin_sessions_of_the_old_one(void **state)
+{
+	const struct admin_proof proof = proof_for("prod", STRANGER, OLD, "2026-01-01T00:00:00Z", "2027-01-01T00:00:00Z");
+	struct buf request = BUF_INIT, answer = BUF_INIT;
+	struct rig r;
+
+	(void)state;
+	rig_begin(&r, 3);
+	(void)rig_up(&r, 1, STRANGER);
+	assert_ok(admin_request_print(&request, &proof));
+	assert_ok(core_admin_in(r.c, 1, buf_bytes(&request), &answer, r.wall, r.now));
+	assert_int_equal(set_keys(&r, OLD, NEW), TRUST_ALLOWED);
+	assert_true(core_conn_is_proven(r.c, 1, r.wall));
+	assert_int_equal(offer(&r, sign_under(NEW, "2026-06-01T12:20:00Z", RESET_GENERATION_SIZE)), SNAPSHOT_OK);
+	assert_false(core_conn_is_proven(r.c, 1, r.wall));
+	assert_int_equal(core_conn_class(r.c, 1), CORE_GUEST);
+	assert_err(core_admin_in(r.c, 1, buf_bytes(&request), &answer, r.wall, r.now), P2P_ERR_SIGNATURE);
+	buf_deinit(&request);
+	buf_deinit(&answer);
+	rig_end(&r);
+}
+
+/* Applies the snapshot, and returns the number of further resets. */
+static size_t rekey(struct rig *r, uint8_t system, const struct peer_id *revoked, size_t count, struct reset *resets)
+{
+	const struct key_pair key = person(system);
+	const struct key_change k = {core_snapshot(r->c), *core_system_key(r->c), revoked, count, &key};
+	struct snapshot next = sign_under(system, system == OLD ? "2026-06-01T12:10:00Z" : "2026-06-01T12:20:00Z", 0);
+	size_t n = 0;
+
+	assert_ok(key_change_sign_snapshot(&k, &next));
+	while (key_change_sign_revocations(&k, &next, n, &resets[n]))
+		n++;
+	assert_int_equal(offer(r, next), SNAPSHOT_OK);
+	return n;
+}
+
+static void all_revocations_are_signed_again_in_their_order(void **state)
+{
+	static const size_t counts[] = {0, 1, 8, 9, 16, 17, REVOKED_KEYS_CAPACITY};
+	static struct peer_id revoked[REVOKED_KEYS_CAPACITY];
+	static struct reset resets[KEY_CHANGE_RESETS_MAX];
+
+	(void)state;
+	for (size_t i = 0; i < REVOKED_KEYS_CAPACITY; i++)
+		key_peer_id(&(struct key_public){{(uint8_t)i, (uint8_t)(i >> 8)}}, &revoked[i]);
+	for (size_t i = 0; i < sizeof(counts) / sizeof(counts[0]); i++) {
+		struct peer_id *listed;
+		struct rig r;
+		size_t n;
+
+		rig_begin(&r, 3);
+		assert_ok(core_add_revocations(r.c, resets, rekey(&r, OLD, revoked, counts[i], resets), r.wall, r.now));
+		assert_int_equal(set_keys(&r, OLD, NEW), TRUST_ALLOWED);
+		n = rekey(&r, NEW, revoked, counts[i], resets);
+		assert_int_equal(set_keys(&r, NEW, 0), counts[i] > 8 ? TRUST_REVOCATIONS_ARE_OLD : TRUST_ALLOWED);
+		assert_ok(core_add_revocations(r.c, resets, n, r.wall, r.now));
+		assert_int_equal(set_keys(&r, NEW, 0), TRUST_ALLOWED);
+		assert_int_equal(set_keys(&r, NEW, OLD), TRUST_KEY_WAS_REPLACED);
+		assert_int_equal(core_revoked_keys(r.c)->count, counts[i]);
+		listed = revoked_keys_list(core_revoked_keys(r.c));
+		for (size_t k = 0; k < counts[i]; k++)
+			assert_true(peer_id_eq(&listed[k], &revoked[k]));
+		free(listed);
+		rig_end(&r);
+	}
+}
+
+static void no_key_follows_the_last_generation(void **state)
+{
+	const struct key_pair key = person(NEW);
+	struct snapshot s = sign_under(OLD, "2026-06-01T12:10:00Z", RESET_NUMBER_MAX);
+
+	(void)state;
+	assert_err(key_change_sign_snapshot(&(struct key_change){.current = &s, .system = &key}, &s), P2P_ERR_FULL);
+	snapshot_deinit(&s);
+}
+
+/* A single member can take away only its own vote. */
+static void a_member_with_an_unacceptable_snapshot_does_not_count(void **state)
+{
+	(void)state;
+	for (unsigned i = 0; i < 4; i++) {
+		const unsigned peers = 1 + i / 2;
+		struct snapshot s = i % 2 ? expired_of("2026-06-01T12:30:00Z", 4)
+					  : sign_under(NEW, "2026-06-01T12:30:00Z", RESET_GENERATION_SIZE);
+		struct rig r;
+
+		rig_begin(&r, 3);
+		ask(&r, peers);
+		assert_int_equal(get_view(&r).state, CORE_HEALTHY);
+		give(&r, 1, &s);
+		assert_string_equal(r.alerts, "");
+		assert_int_equal(get_view(&r).outdated, i % 2 ? CORE_OUTDATED_PROOF : CORE_OUTDATED_KEY);
+		assert_int_equal(get_view(&r).state, peers == 1 ? CORE_DEGRADED : CORE_HEALTHY);
+		assert_string_equal(get_view(&r).reason, peers == 1 ? "membership_outdated" : "quorum");
+		core_conn_down(r.c, 1, CORE_DOWN_REMOTE, "", r.wall, r.now);
+		assert_int_equal(get_view(&r).outdated, CORE_UP_TO_DATE);
+		snapshot_deinit(&s);
+		rig_end(&r);
+	}
+}
+
+static void a_list_of_keys_has_a_limit_and_no_empty_entry(void **state)
+{
+	char text[SYSTEM_KEYS_TEXT_SIZE];
+	struct system_keys keys = {0}, read;
+	struct buf longer = BUF_INIT;
+
+	(void)state;
+	for (uint8_t i = 1; i <= SYSTEM_KEYS_MAX; i++) {
+		const struct key_public key = person_public(NEW + i);
+
+		assert_ok(system_keys_add(&keys, &key));
+		assert_ok(system_keys_add(&keys, &key));
+		assert_ok(system_keys_parse(bytes_str(system_keys_text(&keys, text)), &read));
+		assert_memory_equal(&read, &keys, sizeof(keys));
+		assert_int_equal(system_keys_decode(system_keys_encode(&keys)).count, i);
+	}
+	assert_int_equal(system_keys_decode(bytes_of(text, 33)).count, 0);
+	assert_int_equal(system_keys_decode(bytes_of(text, 160)).count, 0);
+	assert_ok(buf_printf(&longer, "%s,", text));
+	assert_err(system_keys_parse(buf_bytes(&longer), &read), P2P_ERR_INVALID);
+	assert_ok(buf_put_str(&longer, " " GOLDEN_SYSTEM_PUB));
+	assert_err(system_keys_parse(buf_bytes(&longer), &read), P2P_ERR_FULL);
+	buf_deinit(&longer);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(the_steps_work_only_in_their_order),
+		cmocka_unit_test(the_old_key_cannot_slip_in_while_the_new_snapshot_is_stored),
+		cmocka_unit_test(a_new_key_ends_the_admin_sessions_of_the_old_one),
+		cmocka_unit_test(all_revocations_are_signed_again_in_their_order),
+		cmocka_unit_test(no_key_follows_the_last_generation),
+		cmocka_unit_test(a_member_with_an_unacceptable_snapshot_does_not_count),
+		cmocka_unit_test(a_list_of_keys_has_a_limit_and_no_empty_entry),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
