@@ -299,7 +299,13 @@ static void accept_reset(const struct accept *a, struct snapshot *s, enum snapsh
 
 static bool is_late(const struct accept *a, const struct snapshot *s, wall_t wall)
 {
-	return a->o.members->system.count > 0 && snapshot_proof_now(s, wall) != ADMIN_PROOF_OK;
+	const struct members *m = a->o.members;
+
+	if (m->has_held && memcmp(s->hash, m->held.hash, sizeof(s->hash)) == 0) /* only its reset is new */
+		return false;
+	if (m->storing && memcmp(s->hash, m->storing->s.hash, sizeof(s->hash)) == 0)
+		return false;
+	return m->system.count > 0 && snapshot_proof_now(s, wall) != ADMIN_PROOF_OK;
 }
 
 /* Verified and pulled: straight on, or to be confirmed by others first. */
@@ -322,22 +328,37 @@ static void take_pulled(struct accept *a, struct judged *j, wall_t wall, mono_t 
 	membership_advance_timer(a->o.events, MEMBERSHIP_TIMER_SYNC, now);
 }
 
-/* Was the reset beside `s` made without knowledge of the list in force, which is of the same count and later,
- * by a date that has come? Then that goes on, and the reset stands beside it. */
+/* Returns whether the reset of `s` was signed without knowledge of `ours`, and gives no reason to undo it. */
+static bool survives_reset(const struct members *m, const struct snapshot *ours, const struct snapshot *s, wall_t wall)
+{
+	const struct reset *r = &s->reset;
+
+	if (r->number <= ours->reset.number)
+		return false;
+	if (snapshot_is_later_generation(s, ours)) /* a reset is valid only with a proof from the same key */
+		return false;
+	if (reset_is_void(r, ours->hash))
+		return false;
+	if (revoked_keys_refuses(&m->revoked, &ours->issuer, ours->hash, r))
+		return false;
+	if (wall_cmp(ours->issued_at, r->until) <= 0)
+		return false;
+	if (wall_cmp(ours->issued_at, s->issued_at) <= 0)
+		return false;
+	return wall_cmp(ours->issued_at, wall_add_sec(wall, SNAPSHOT_FUTURE_SEC)) <= 0;
+}
+
+/* Replaces `s` by this node's own snapshot with the reset of `s`, if that one survives the reset. */
 static void keep_held(const struct accept *a, struct snapshot *s, wall_t wall)
 {
-	const struct snapshot *held = &a->o.members->held;
+	const struct members *m = a->o.members;
+	const struct snapshot *ours = &m->held;
 	const struct reset *r = &s->reset;
 	struct snapshot same;
 
-	if (snapshot_is_later_generation(s, held)) /* a reset is valid only with a proof from the same key */
-		return;
-	if (!a->o.members->has_held || r->number <= held->reset.number || reset_is_void(r, held->hash) ||
-		revoked_keys_refuses(&a->o.members->revoked, &held->issuer, held->hash, r) ||
-		wall_cmp(held->issued_at, r->until) <= 0 ||
-		wall_cmp(held->issued_at, s->issued_at) <= 0 ||
-		wall_cmp(held->issued_at, wall_add_sec(wall, SNAPSHOT_FUTURE_SEC)) > 0 ||
-		is_late(a, held, wall) || snapshot_parse(buf_bytes(&held->raw), &same, NULL))
+	if (m->storing && survives_reset(m, &m->storing->s, s, wall))
+		ours = &m->storing->s;
+	if (!m->has_held || !survives_reset(m, ours, s, wall) || snapshot_parse(buf_bytes(&ours->raw), &same, NULL))
 		return;
 	if (snapshot_put_reset(&same, r)) { /* no room for it */
 		snapshot_deinit(&same);

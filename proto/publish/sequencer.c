@@ -227,6 +227,17 @@ static bool must_wait_for_other_change(const struct sequencer *s, mono_t now)
 	return mono_before(now, s->takeover_at);
 }
 
+/* A revocation on an outdated node gives an old snapshot a higher reset number than the confirmed one has. The members
+ * then attach that reset to the confirmed snapshot, unless it is void. Only in that case does a quorum take the old one. */
+static bool may_lack_confirmed(const struct sequencer *s, const struct sequencer_facts *f)
+{
+	if (is_newer(&s->record.confirmed, &s->change.base))
+		return true;
+	if (wall_cmp(s->record.confirmed.issued_at, s->change.base.issued_at) <= 0)
+		return false;
+	return !is_on_quorum(s, f);
+}
+
 /* L-16 */
 static enum sequencer_action reserve(struct sequencer *s, const struct sequencer_facts *f)
 {
@@ -234,7 +245,7 @@ static enum sequencer_action reserve(struct sequencer *s, const struct sequencer
 
 	if (is_same(&s->record.reserved, &c->next))
 		return apply(s);
-	if (is_newer(&s->record.confirmed, &c->base))
+	if (may_lack_confirmed(s, f))
 		return fetch_newer_snapshot(s, f);
 	if (must_wait_for_other_change(s, f->now))
 		return read_record(s, f);
