@@ -7,6 +7,7 @@
 
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
+#include "proto/trust/key_history.h"
 
 struct snapshot_log *snapshot_log_new(void)
 {
@@ -83,6 +84,10 @@ static struct older_snapshots mark_lost(struct snapshot_log *log, size_t index)
 
 		if (snapshot_left_out(s, &e->snapshot) || is_voided(&s->reset, &e->snapshot))
 			e->is_lost = true;
+	}
+	for (const struct snapshot_log_entry *e = log->entries; e < log->entries + log->count; e++) {
+		if (e->is_in_chain || wall_cmp(e->snapshot.issued_at, s->issued_at) >= 0)
+			continue;
 		older.count += !e->is_lost;
 		older.has_link = older.has_link || e->snapshot.chain.is_given;
 	}
@@ -104,19 +109,23 @@ static enum snapshot_log_end classify_end(const struct chain *link, const struct
 
 struct snapshot_log_proof snapshot_log_verify(struct snapshot_log *log, const struct key_public *system)
 {
-	const struct snapshot_rules rules = {
-		.cluster_id = log->entries[0].snapshot.cluster_id, .system = system, .source = SNAPSHOT_STORED};
+	struct key_history keys = {.key = system ? *system : (struct key_public){{0}}};
 	struct snapshot_log_proof proof = {.reason = SNAPSHOT_OK};
 
+	for (size_t i = 0; i < log->count; i++)
+		log->entries[i].is_in_chain = false;
 	for (;;) {
 		struct older_snapshots older;
 		struct snapshot *s;
 		size_t parent;
 
-		assert(proof.last < log->count && proof.verified_count <= proof.last);
+		assert(proof.last < log->count && proof.verified_count < log->count);
+		log->entries[proof.last].is_in_chain = true;
 		s = &log->entries[proof.last].snapshot;
 		older = mark_lost(log, proof.last);
-		if (system && snapshot_check(s, &rules, &proof.reason)) {
+		if (system)
+			proof.reason = key_history_verify(&keys, log->entries[0].snapshot.cluster_id, s);
+		if (proof.reason != SNAPSHOT_OK) {
 			proof.end = SNAPSHOT_LOG_INVALID;
 			return proof;
 		}
@@ -126,8 +135,8 @@ struct snapshot_log_proof snapshot_log_verify(struct snapshot_log *log, const st
 		}
 		proof.verified_count++;
 		parent = find_parent(log, s);
-		/* Only an older parent is followed, so that the walk ends on any input. */
-		if (parent <= proof.last || parent == log->count) {
+		/* A parent can precede its child in the log, if an outdated node has attached a later reset to it. */
+		if (parent == log->count || log->entries[parent].is_in_chain) {
 			proof.end = classify_end(&s->chain, &older);
 			proof.legacy_count = proof.end == SNAPSHOT_LOG_LEGACY ? older.count : 0;
 			return proof;

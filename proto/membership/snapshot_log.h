@@ -14,6 +14,7 @@
 struct snapshot_log_entry {
 	struct snapshot snapshot;
 	bool is_lost; /* it lost a conflict with another admin's snapshot, or the system key voided it */
+	bool is_in_chain;
 };
 
 /* Callers may read the fields. */
