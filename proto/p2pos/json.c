@@ -112,6 +112,18 @@ int message_signature(const json_t *o, struct signature *ret)
 	return 0;
 }
 
+int message_hex(const json_t *o, const char *key, uint8_t *to, size_t len)
+{
+	struct buf raw = BUF_INIT;
+	struct bytes hex;
+	bool is_valid = message_text(o, key, 2 * len, &hex) == 0 && text_unhex(&raw, hex) == 0 && raw.len == len;
+
+	if (is_valid)
+		memcpy(to, raw.data, len);
+	buf_deinit(&raw);
+	return is_valid ? 0 : P2P_ERR_INVALID;
+}
+
 int message_bool(const json_t *o, const char *key, bool absent, bool *ret)
 {
 	const json_t *v = json_object_get(o, key);

@@ -41,6 +41,9 @@ int message_peer(const json_t *o, const char *key, struct peer_id *ret);
 /* The member `sig`. P2P_ERR_INVALID when it is no string. */
 int message_signature(const json_t *o, struct signature *ret);
 
+/* Exactly `len` bytes in hex. P2P_ERR_INVALID, also when it is not there. */
+int message_hex(const json_t *o, const char *key, uint8_t *to, size_t len);
+
 /* A boolean; `absent` when not there. P2P_ERR_INVALID. */
 int message_bool(const json_t *o, const char *key, bool absent, bool *ret);
 

@@ -17,15 +17,7 @@ static void begin_message(struct buf *out, const struct revoked_keys *set)
 
 static bool read_digest(const json_t *o, struct revoked_digest *ret)
 {
-	struct buf raw = BUF_INIT;
-	struct bytes hex;
-	bool is_valid = message_text(o, "digest", 2 * sizeof(ret->at), &hex) == 0 && text_unhex(&raw, hex) == 0 &&
-			raw.len == sizeof(ret->at);
-
-	if (is_valid)
-		memcpy(ret->at, raw.data, raw.len);
-	buf_deinit(&raw);
-	return is_valid;
+	return message_hex(o, "digest", ret->at, sizeof(ret->at)) == 0;
 }
 
 static bool read_number(const json_t *o, const char *key, uint32_t *ret)

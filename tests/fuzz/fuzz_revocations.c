@@ -1,9 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* fuzz_revocations.c: the input is a stored set of revoked keys, and a request and a response of their exchange. A set
- * must round-trip, and a response without valid signatures must not change it. */
+ * must round-trip, and a response without valid signatures must not change it. The input is also a list of
+ * system keys, and a request for a past snapshot. */
 #include <stdlib.h>
 
+#include "proto/membership/backfill.h"
 #include "proto/trust/revocation_sync.h"
+#include "proto/trust/system_keys.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -14,6 +17,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	struct revocation_sync sync = {0};
 	struct buf out = BUF_INIT;
 
+	(void)system_keys_parse(bytes_of(data, size), &(struct system_keys){0});
+	(void)system_keys_decode(bytes_of(data, size));
+	(void)backfill_parse_request(bytes_of(data, size), (uint8_t[SNAPSHOT_HASH_BYTES]){0});
 	revoked_keys_load(&set, bytes_of(data, size));
 	revoked_keys_encode(&set, &out);
 	revoked_keys_load(&copy, buf_bytes(&out));
