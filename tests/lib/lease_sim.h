@@ -92,7 +92,8 @@ struct lease_sim {
 	uint64_t last_token[SIM_NAMES_MAX];
 	struct value_history histories[SIM_NAMES];
 	void (*on_membership_value)(unsigned node, const struct leases_decision *done);
-	uint64_t grants, messages, voters_messages;
+	void (*on_core_decision)(unsigned node, const struct core_decision *d);
+	uint64_t membership_ops, grants, messages, voters_messages;
 	char violation[160]; /* the first; empty if there was none */
 };
 

@@ -315,6 +315,8 @@ static void on_decision(void *arg, unsigned node, const struct core_decision *d)
 	struct sim_node *n = &s->nodes[node];
 
 	sim_read_clock(s);
+	if (s->on_core_decision)
+		s->on_core_decision(node, d);
 	if (d->kind == CORE_MEMBERSHIP) {
 		for (int i = 0; i < s->list_count; i++)
 			if (snapshot_cmp(&s->lists[i], d->u.membership.snapshot) == 0)

@@ -20,7 +20,7 @@
 
 wall_t town_true_wall(const struct town *t)
 {
-	return wall_add_ns((wall_t){TOWN_EPOCH_SEC, 0}, town_now(t).ns);
+	return wall_add_ns((wall_t){TOWN_EPOCH_SEC + t->calendar_sec, 0}, town_now(t).ns);
 }
 
 mono_t town_now(const struct town *t)
@@ -188,6 +188,7 @@ static void make_node(struct town *t, unsigned i)
 	unsigned at;
 
 	n->index = i;
+	n->system_keys = system_keys_of(&t->system_public);
 	make_key(t->o.seed, 100 + i, &n->key);
 	key_pair_peer_id(&n->key, &n->id);
 	rng_seed(&n->rng, t->o.seed * 1000003 + i);

@@ -245,11 +245,11 @@ void town_halt(struct town *t, struct node *n)
 	town_arm(t, n);
 }
 
-void town_boot(struct town *t, struct node *n)
+static struct core_opts make_opts(struct town *t, struct node *n)
 {
-	struct core_opts o = {.identity = &n->key,
+	return (struct core_opts){.identity = &n->key,
 		.cluster_id = "town",
-		.system = system_keys_of(&t->system_public),
+		.system = n->system_keys,
 		.heartbeat_interval_ms = 30000,
 		.heartbeat_timeout_ms = 90000,
 		.dead_after_ms = 4000,
@@ -259,6 +259,22 @@ void town_boot(struct town *t, struct node *n)
 		.connections_max = 1024,
 		.instance = n->index < 64 && (t->o.plain >> n->index & 1) ? 0 : ++t->boots,
 		.rng = &n->rng.rng};
+}
+
+void town_set_system_keys(struct town *t, unsigned node, const struct system_keys *keys)
+{
+	struct node *n = &t->nodes[node];
+	struct core_opts o;
+
+	n->system_keys = *keys;
+	o = make_opts(t, n);
+	core_configure(n->core, &o, NOW(t, n));
+	town_drain(t, n);
+}
+
+void town_boot(struct town *t, struct node *n)
+{
+	const struct core_opts o = make_opts(t, n);
 	struct core_memory m = {.snapshot = buf_bytes(&n->disk.snapshot),
 		.floor = n->disk.floor,
 		.marks = n->disk.marks,

@@ -99,6 +99,7 @@ struct node {
 	struct key_pair key;
 	struct peer_id id;
 	struct rng_seeded rng;
+	struct system_keys system_keys; /* of its configuration */
 	int64_t skew_ms;
 	uint8_t street; /* changes when it is renumbered */
 	struct wire *wires;
@@ -141,6 +142,7 @@ struct heard { /* by liars */
 
 struct town {
 	uint64_t watched; /* a bit a node */
+	int64_t calendar_sec; /* added to all wall clocks, to skip quiet months */
 	struct town_opts o;
 	struct net *net;
 	struct node *nodes;
@@ -182,6 +184,7 @@ void town_finish_write(struct town *t, struct node *n);
 void town_clear_rows(struct disk *d);
 void town_remember(struct town *t, struct node *n, const struct core_decision *d);
 void town_boot(struct town *t, struct node *n);
+void town_set_system_keys(struct town *t, unsigned node, const struct system_keys *keys); /* and reloads */
 void town_halt(struct town *t, struct node *n);
 /* Its core is asked again when it wants to be woken. */
 void town_arm(struct town *t, const struct node *n);

@@ -4,8 +4,7 @@
 #include <stdlib.h>
 
 #include "proto/base/mem.h"
-#include "proto/publish/sequencer.h"
-#include "tests/lib/lease_sim.h"
+#include "tests/lib/change_sim.h"
 #include "tests/lib/p2ptest.h"
 #include "tests/lib/seeds.h"
 #include "tests/lib/town_parts.h"
@@ -24,10 +23,9 @@ struct change {
 };
 
 struct admin {
-	struct sequencer sequencer;
+	struct sim_publisher publisher;
 	int change;
 	unsigned wanted; /* further changes that must succeed */
-	uint64_t op_id, verdict_token;
 };
 
 static struct cluster {
@@ -36,7 +34,6 @@ static struct cluster {
 	struct admin admins[SIM_NODES];
 	struct change changes[CHANGES_MAX];
 	int change_count;
-	uint64_t last_op_id;
 	unsigned successes, conflicts, unconfirmed;
 } *c;
 
@@ -52,10 +49,7 @@ static int find_current(unsigned node)
 
 static void on_value(unsigned node, const struct leases_decision *d)
 {
-	struct admin *a = &c->admins[node];
-
-	if (d->id == a->op_id)
-		sequencer_note_value(&a->sequencer, d->outcome, d->text, sim_mono(c->s, &c->s->nodes[node]));
+	sim_note_change_value(c->s, node, &c->admins[node].publisher, d);
 }
 
 /* Adds or removes one node. The admin's clock may be behind, but it dates the snapshot after its base. */
@@ -80,26 +74,23 @@ static int sign_change(unsigned node, const struct snapshot *base)
 	return c->change_count++;
 }
 
-static void start_change(unsigned node, const struct sequencer_facts *f)
+static void start_change(unsigned node)
 {
-	const struct snapshot *base = core_snapshot(f->core);
-	struct sequencer_change change = {.base = snapshot_stamp(base), .expects_quorum = true, .received_at = f->now};
+	const struct snapshot *base = core_snapshot(town_core(c->s->town, node));
 	struct admin *a = &c->admins[node];
 	bool has_nothing_to_change = sim_random(c->s, 4) == 0;
 
 	a->change = has_nothing_to_change ? find_current(node) : sign_change(node, base);
 	if (a->change < 0)
 		return;
-	change.mode = has_nothing_to_change ? SEQUENCER_CURRENT : c->mode;
-	change.next = snapshot_stamp(&c->changes[a->change].snapshot);
-	sequencer_start(&a->sequencer, &change, f);
+	sim_start_change(c->s, node, &a->publisher, &c->changes[a->change].snapshot,
+		has_nothing_to_change ? SEQUENCER_CURRENT : c->mode);
 }
 
 static void finish_change(struct admin *a)
 {
-	const struct sequencer *s = &a->sequencer;
+	const struct sequencer *s = &a->publisher.sequencer;
 
-	a->op_id = 0;
 	if (!s->is_applied) {
 		c->conflicts += s->outcome == SEQUENCER_CONFLICT;
 		return;
@@ -117,27 +108,13 @@ static void finish_change(struct admin *a)
 
 static void step_admin(unsigned node)
 {
-	const struct sim_node *n = &c->s->nodes[node];
-	struct town *t = c->s->town;
 	struct admin *a = &c->admins[node];
-	struct sequencer *s = &a->sequencer;
-	struct sequencer_facts f = {.core = town_core(t, node), .wall = sim_wall(c->s, n), .now = sim_mono(c->s, n)};
 
-	leases_status(n->leases, &f.leases);
-	if (s->state == SEQUENCER_IDLE && a->wanted && sim_random(c->s, 5) == 0 && town_state(t, node) == CORE_HEALTHY)
-		start_change(node, &f);
-	if (s->state == SEQUENCER_APPLYING && town_verdict(t, a->verdict_token).known)
-		sequencer_note_verdict(s, town_verdict(t, a->verdict_token).applied, f.now);
-	switch (sequencer_step(s, &f)) {
-	case SEQUENCER_WAIT: break;
-	case SEQUENCER_USE_VALUE:
-		s->op.id = a->op_id = ++c->last_op_id;
-		sim_use_membership_value(c->s, node, &s->op);
-		break;
-	case SEQUENCER_SYNC: town_sync(t, node); break;
-	case SEQUENCER_APPLY: a->verdict_token = town_publish(t, node, &c->changes[a->change].snapshot); break;
-	case SEQUENCER_DONE: finish_change(a); break;
-	}
+	if (a->publisher.sequencer.state == SEQUENCER_IDLE && a->wanted && sim_random(c->s, 5) == 0 &&
+		town_state(c->s->town, node) == CORE_HEALTHY)
+		start_change(node);
+	if (sim_step_change(c->s, node, &a->publisher))
+		finish_change(a);
 }
 
 static void run(int64_t ms)
@@ -213,7 +190,7 @@ static int end_cluster(void **state)
 static unsigned choose_victim(void)
 {
 	for (unsigned node = 0; node < SIM_NODES; node++)
-		if (c->admins[node].sequencer.state >= SEQUENCER_APPLYING)
+		if (c->admins[node].publisher.sequencer.state >= SEQUENCER_APPLYING)
 			return node;
 	return (unsigned)sim_random(c->s, SIM_NODES);
 }
