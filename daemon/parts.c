@@ -296,7 +296,7 @@ void node_build_cluster(struct node *n)
 		.dialer = n->dialer, .identify = n->identify, .self = n->self, .store = n->store,
 		.cluster_id = n->config->cluster_id,
 		.serves_perf = n->config->perf.serve == PERF_SERVE_MEMBERS};
-	n->drive = drive_new(&drive, &watch);
+	n->drive = drive_new(&drive, &watch, &n->start);
 	n->admins = admin_drive_new(&drive, &n->start);
 	n->networks = path_drive_new(&(struct path_drive_opts){.streams = n->streams, .ports = n->ports,
 		.identify = n->identify, .store = n->store, .core = n->core, .start = &n->start});

@@ -18,10 +18,7 @@
 
 static bool speaks_protocol(const struct node *n, uint64_t conn, const char *protocol)
 {
-	for (const char *p = NULL; (p = identify_next(n->identify, conn, p)) != NULL;)
-		if (strcmp(p, protocol) == 0)
-			return true;
-	return false;
+	return identify_has_protocol(n->identify, conn, protocol);
 }
 
 static bool is_member_conn(const struct node *n, uint64_t conn)

@@ -180,10 +180,7 @@ static bool is_recipient(const struct admin_drive *d, uint64_t conn)
 {
 	if (core_conn_class(d->o.core, conn) != CORE_MEMBER)
 		return false;
-	for (const char *name = NULL; (name = identify_next(d->o.identify, conn, name)) != NULL;)
-		if (strcmp(name, PROTOCOL_ADMINS) == 0)
-			return true;
-	return false;
+	return identify_has_protocol(d->o.identify, conn, PROTOCOL_ADMINS);
 }
 
 static void free_link(struct admin_link *l)

@@ -209,6 +209,7 @@ void drive_store_again(struct drive *d)
 	struct bytes *texts;
 
 	core_store_revocations_again(d->o.core);
+	fetch_note_loss(d);
 	drive_wake(d);
 	if (!s)
 		return;

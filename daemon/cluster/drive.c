@@ -27,6 +27,7 @@ static void pump(void *arg)
 		if (d->watch.on_decision)
 			d->watch.on_decision(d->watch.arg, &x);
 		tell(d, &x);
+		fetch_note_decision(d, &x);
 		carry_out(d, &x);
 	}
 	d->is_pumping = false;
@@ -318,7 +319,7 @@ void question_send(struct drive *d, uint64_t conn, const char *protocol, struct 
 
 /* ---- life ---- */
 
-struct drive *drive_new(const struct drive_opts *opts, const struct drive_watch *watch)
+struct drive *drive_new(const struct drive_opts *opts, const struct drive_watch *watch, const struct store_start *start)
 {
 	struct drive *d = xcalloc(1, sizeof(*d));
 	const struct swarm_watch sw = {.arg = d, .on_up = on_up, .on_gone = on_gone, .on_heard = on_heard,
@@ -344,6 +345,7 @@ struct drive *drive_new(const struct drive_opts *opts, const struct drive_watch 
 	status_serve(d);
 	history_serve(d);
 	revocations_serve(d);
+	fetch_serve(d, start);
 	return d;
 }
 
@@ -377,6 +379,7 @@ void drive_free(struct drive *d)
 	push_deinit(d);
 	status_deinit(d);
 	history_deinit(d);
+	fetch_deinit(d);
 	carry_deinit(d);
 	carry_forget_stored(d);
 	swarm_set_judge(d->o.swarm, NULL, NULL);

@@ -73,7 +73,7 @@ struct drive_watch {
 };
 
 /* Takes the swarm's judge, watches it, serves the protocols of p2pos.md section 3. */
-struct drive *drive_new(const struct drive_opts *opts, const struct drive_watch *watch);
+struct drive *drive_new(const struct drive_opts *opts, const struct drive_watch *watch, const struct store_start *start);
 /* Before streams_free() and swarm_free(): questions under way end without an answer. NULL is fine. */
 void drive_free(struct drive *d);
 

@@ -36,6 +36,7 @@ struct drive {
 	} restart;
 	struct gather *gather;  /* status of the cluster; NULL until first asked */
 	struct histories *histories;
+	struct history_fetch *fetch;
 	const char *const *member_protocols; /* kept by the streams: connections outlive the drive */
 };
 
@@ -94,6 +95,10 @@ void restart_deinit(struct drive *d); /* tells of an announcement that is under 
 void status_serve(struct drive *d);
 void status_ask(struct drive *d, uint64_t conn); /* where it has seen others */
 void status_deinit(struct drive *d);
+void fetch_serve(struct drive *d, const struct store_start *start);
+void fetch_note_decision(struct drive *d, const struct core_decision *x);
+void fetch_note_loss(struct drive *d); /* the database has been replaced by an empty one */
+void fetch_deinit(struct drive *d);
 void history_serve(struct drive *d);
 void history_deinit(struct drive *d); /* whoever waits is told that it ended */
 

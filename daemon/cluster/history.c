@@ -480,12 +480,7 @@ static void request_page(struct source *t)
 
 static bool supports_history(const struct drive *d, uint64_t conn)
 {
-	const char *p = NULL;
-
-	while ((p = identify_next(d->o.identify, conn, p)))
-		if (strcmp(p, PROTOCOL_HISTORY) == 0)
-			return true;
-	return false;
+	return identify_has_protocol(d->o.identify, conn, PROTOCOL_HISTORY);
 }
 
 /* Copies the version from the agent string of identify, such as "p2pos/20261120-0800". */

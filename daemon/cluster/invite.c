@@ -133,12 +133,7 @@ static struct request *send_request(
 
 static bool supports_invites(const struct invite_drive *d, uint64_t conn)
 {
-	const char *p = NULL;
-
-	while ((p = identify_next(d->o.identify, conn, p)))
-		if (strcmp(p, PROTOCOL_INVITE) == 0)
-			return true;
-	return false;
+	return identify_has_protocol(d->o.identify, conn, PROTOCOL_INVITE);
 }
 
 static bool is_recipient(struct invite_drive *d, uint64_t conn)

@@ -350,10 +350,7 @@ static void on_offer(void *arg, struct ask_call *call, int err, struct bytes jso
 
 static bool has_several_networks(const struct path_drive *d, uint64_t conn)
 {
-	for (const char *name = NULL; (name = identify_next(d->o.identify, conn, name)) != NULL;)
-		if (strcmp(name, PROTOCOL_PATHS) == 0)
-			return true;
-	return false;
+	return identify_has_protocol(d->o.identify, conn, PROTOCOL_PATHS);
 }
 
 static void offer_if_useful(struct path_drive *d, uint64_t conn)

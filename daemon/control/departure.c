@@ -15,10 +15,7 @@ static int compare_ids(const void *a, const void *b)
 
 static bool offers_relaying(const struct control_node *n, uint64_t conn)
 {
-	for (const char *p = NULL; (p = identify_next(n->identify, conn, p)) != NULL;)
-		if (strcmp(p, RELAY_HOP_PROTOCOL) == 0)
-			return true;
-	return false;
+	return identify_has_protocol(n->identify, conn, RELAY_HOP_PROTOCOL);
 }
 
 static struct departure_member describe_member(const struct control_node *n, const struct core_member *m, bool stays)

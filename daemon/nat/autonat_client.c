@@ -97,10 +97,7 @@ struct servers {
 
 static bool speaks_autonat(const struct reach *r, uint64_t conn)
 {
-	for (const char *p = NULL; (p = identify_next(r->o.identify, conn, p));)
-		if (strcmp(p, AUTONAT_PROTOCOL) == 0)
-			return true;
-	return false;
+	return identify_has_protocol(r->o.identify, conn, AUTONAT_PROTOCOL);
 }
 
 /* A server in our own network may reach addresses that others cannot, so its result would prove nothing. */

@@ -199,10 +199,7 @@ static void request_reservation(struct relay_client *r, uint64_t conn)
 
 static bool offers_relay(const struct relay_client *r, uint64_t conn)
 {
-	for (const char *p = NULL; (p = identify_next(r->opts.identify, conn, p)) != NULL;)
-		if (strcmp(p, RELAY_HOP_PROTOCOL) == 0)
-			return true;
-	return false;
+	return identify_has_protocol(r->opts.identify, conn, RELAY_HOP_PROTOCOL);
 }
 
 static size_t list_offers(const struct relay_client *r, struct relay_offer ret[OFFERS_MAX])

@@ -397,6 +397,14 @@ const char *identify_agent(const struct identify_service *i, uint64_t conn)
 	return a && a->agent ? a->agent : "";
 }
 
+bool identify_has_protocol(const struct identify_service *i, uint64_t conn, const char *protocol)
+{
+	for (const char *p = NULL; (p = identify_next(i, conn, p)) != NULL;)
+		if (strcmp(p, protocol) == 0)
+			return true;
+	return false;
+}
+
 const char *identify_next(const struct identify_service *i, uint64_t conn, const char *prev)
 {
 	const struct acquaintance *a = acquaintance(i, conn);

@@ -59,6 +59,7 @@ bool identify_is_pending(const struct identify_service *i, uint64_t conn);
 const char *identify_agent(const struct identify_service *i, uint64_t conn); /* "" = unknown */
 /* The protocol behind `prev` (NULL: the first), NULL at the end. Borrowed until the next turn. */
 const char *identify_next(const struct identify_service *i, uint64_t conn, const char *prev);
+bool identify_has_protocol(const struct identify_service *i, uint64_t conn, const char *protocol);
 
 /* Our addresses or protocols changed: tells every connected peer that takes pushes. */
 void identify_push_all(struct identify_service *i);

@@ -33,15 +33,22 @@
 		"snapshots(kind,issued_at,hash,issuer,source,received_at,members,raw,sum) "        \
 		"VALUES('current',?1,?2,?3,?4,?5,?6,?7,?8) ON CONFLICT(hash) DO UPDATE SET "       \
 		"received_at=CASE kind WHEN 'current' THEN received_at ELSE excluded.received_at END," \
+		"source=CASE source WHEN 'ancestor' THEN excluded.source ELSE source END,"         \
 		"kind='current',raw=excluded.raw,sum=excluded.sum")                                \
 	X(SNAP_EVIDENCE, "INSERT INTO "                                                            \
 		"snapshots(kind,issued_at,hash,issuer,source,received_at,members,raw,sum) "        \
 		"VALUES('evidence',?1,?2,?3,?4,?5,?6,?7,?8) ON CONFLICT(hash) DO UPDATE SET "      \
 		"kind='evidence' WHERE kind='past'")                                               \
+	X(SNAP_ANCESTOR, "INSERT INTO "                                                            \
+		"snapshots(kind,issued_at,hash,issuer,source,received_at,members,raw,sum) "        \
+		"VALUES('past',?1,?2,?3,?4,?5,?6,?7,?8) ON CONFLICT(hash) DO UPDATE SET "          \
+		"raw=excluded.raw,sum=excluded.sum WHERE kind<>'current'")                         \
+	/* Ancestors are inserted after their descendants, so past snapshots go by their date. */  \
 	/* Of two for one instant both stay longer than others: together they are evidence. */     \
 	X(SNAP_TRIM, "DELETE FROM snapshots WHERE kind=?1 AND id NOT IN (SELECT id FROM "          \
-		"(SELECT id,sum(length(raw)) OVER (ORDER BY id DESC) AS bytes FROM snapshots "     \
-		"WHERE kind=?1) WHERE bytes<=?3 ORDER BY id DESC LIMIT ?2) "                       \
+		"(SELECT id,sum(length(raw)) OVER (ORDER BY "                                      \
+		"CASE kind WHEN 'past' THEN rtrim(issued_at,'Z') END DESC,id DESC) AS bytes "      \
+		"FROM snapshots WHERE kind=?1) WHERE bytes<=?3 ORDER BY bytes LIMIT ?2) "          \
 		"AND id NOT IN (SELECT id "                                                        \
 		"FROM snapshots WHERE kind='past' AND issued_at IN (SELECT issued_at FROM "        \
 		"snapshots GROUP BY issued_at HAVING count(*)>1) ORDER BY id DESC LIMIT ?4)")      \

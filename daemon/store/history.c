@@ -173,6 +173,13 @@ int rows_put_evidence(struct db *db, const struct store_snapshot *row)
 	return rc == SQLITE_OK ? trim(db, "evidence", STORE_SNAPSHOTS_KEPT) : rc;
 }
 
+int rows_put_ancestor(struct db *db, const struct store_snapshot *row)
+{
+	int rc = put_snapshot(db, DB_SNAP_ANCESTOR, row);
+
+	return rc == SQLITE_OK ? trim(db, "past", STORE_SNAPSHOTS_MAX - 1) : rc;
+}
+
 int rows_put_state(struct db *db, const struct store_state *row)
 {
 	sqlite3_stmt *st = db_statement(db, DB_STATE_PUT);

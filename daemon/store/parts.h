@@ -31,6 +31,7 @@ enum job_kind {
 	JOB_PRESENCE,
 	JOB_SNAPSHOT,
 	JOB_EVIDENCE,
+	JOB_ANCESTOR,
 	JOB_STATE,
 	JOB_LEASE,
 	JOB_LEASE_VOTERS,
@@ -113,6 +114,7 @@ struct store {
 /* ---- rows to tables; SQLite's codes ---- */
 
 int rows_put_snapshot(struct db *db, const struct store_snapshot *row);   /* in a transaction */
+int rows_put_ancestor(struct db *db, const struct store_snapshot *row);
 int rows_put_evidence(struct db *db, const struct store_snapshot *row);   /* in a transaction */
 int rows_put_state(struct db *db, const struct store_state *row);
 int rows_put_presence(struct db *db, const struct store_presence *row);

@@ -24,7 +24,8 @@ static const char routine_sql[] = PRESENCE_SELECT
 	"AND at>=?1 AND at<=?2 AND " SCHEMA_IS_ROUTINE;
 static const char snapshots_sql[] =
 	"SELECT CASE kind WHEN 'evidence' THEN 3 ELSE 2 END,id,received_at,'','',0,members,'',"
-	"issuer,CASE source WHEN 'disk' THEN 'stored' ELSE source END,'',NULL,'',issued_at,hash,kind='current',CASE WHEN ?5 THEN raw END "
+	"issuer,CASE source WHEN 'disk' THEN 'stored' WHEN 'ancestor' THEN 'sync' ELSE source END,"
+	"'',NULL,'',issued_at,hash,kind='current',CASE WHEN ?5 THEN raw END "
 	"FROM snapshots WHERE received_at>=?1 AND received_at<=?2";
 
 static void add_part(struct buf *sql, const char *part, const char *extra)
@@ -61,6 +62,8 @@ static int prepare(struct db *db, const struct store_query *q, sqlite3_stmt **re
 			q->has_hash     ? " AND hash=?4"
 			: q->peer.len ? " AND issuer=?3"
 				      : "");
+	if (q->snapshots && q->states)
+		(void)buf_put_str(&sql, " AND source<>'ancestor'");
 	if (!sql.len)
 		add_part(&sql, states_sql, " AND 0"); /* nothing asked for, nothing found */
 	(void)buf_put_str(&sql, q->newest_first ? " ORDER BY 3 DESC,2 DESC" : " ORDER BY 3,2");

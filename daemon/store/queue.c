@@ -145,7 +145,7 @@ static int put_snapshot(struct store *s, enum job_kind kind, const struct store_
 		return P2P_ERR_TOO_LARGE;
 	if (row->member_count > MEMBERS_MAX)
 		return P2P_ERR_TOO_LARGE;
-	for (size_t i = 0; i < row->member_count; i++)
+	for (size_t i = 0; row->members && i < row->member_count; i++)
 		texts += row->members[i].len;
 	j = job_new(kind);
 	j->snapshot = *row;
@@ -156,7 +156,7 @@ static int put_snapshot(struct store *s, enum job_kind kind, const struct store_
 	j->snapshot.raw = bytes_of(j->bytes.data, row->raw.len);
 	j->snapshot.source = keep_text(j, row->source, 32);
 	j->members = xcalloc(row->member_count ? row->member_count : 1, sizeof(*j->members));
-	for (size_t i = 0; i < row->member_count; i++) {
+	for (size_t i = 0; row->members && i < row->member_count; i++) {
 		j->members[i] = bytes_of(j->bytes.data + j->bytes.len, row->members[i].len);
 		(void)buf_put(&j->bytes, row->members[i]); /* fits: reserved */
 	}
@@ -174,6 +174,14 @@ int store_put_evidence(struct store *s, const struct store_snapshot *row, store_
 	void *arg)
 {
 	return put_snapshot(s, JOB_EVIDENCE, row, done, arg);
+}
+
+int store_put_ancestor(struct store *s, const struct store_snapshot *row, store_done_fn *done, void *arg)
+{
+	struct store_snapshot ancestor = *row;
+
+	ancestor.source = "ancestor";
+	return put_snapshot(s, JOB_ANCESTOR, &ancestor, done, arg);
 }
 
 int store_put_state(struct store *s, const struct store_state *row, store_done_fn *done,
@@ -375,6 +383,7 @@ static void answer(struct store *s, struct job *j)
 	switch (j->kind) {
 	case JOB_SNAPSHOT:
 	case JOB_EVIDENCE:
+	case JOB_ANCESTOR:
 	case JOB_STATE:
 	case JOB_LEASE:
 	case JOB_LEASE_VOTERS:

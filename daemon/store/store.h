@@ -239,6 +239,10 @@ int store_put_snapshot(struct store *s, const struct store_snapshot *row, store_
 int store_put_evidence(struct store *s, const struct store_snapshot *row, store_done_fn *done,
 	void *arg);
 
+/* Adds a past snapshot that this node has missed. `source` and `members` are not used. Queries for `states` omit it,
+ * because it is no event of this node. */
+int store_put_ancestor(struct store *s, const struct store_snapshot *row, store_done_fn *done, void *arg);
+
 /* Records a change of state, at once. `done` may be NULL. */
 int store_put_state(struct store *s, const struct store_state *row, store_done_fn *done,
 	void *arg);

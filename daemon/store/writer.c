@@ -160,6 +160,7 @@ static int put_urgent(struct store *s, const struct job *j)
 	switch (j->kind) {
 	case JOB_SNAPSHOT: rc = rows_put_snapshot(&s->db, &j->snapshot); break;
 	case JOB_EVIDENCE: rc = rows_put_evidence(&s->db, &j->snapshot); break;
+	case JOB_ANCESTOR: rc = rows_put_ancestor(&s->db, &j->snapshot); break;
 	case JOB_STATE: rc = rows_put_state(&s->db, &j->state); break;
 	case JOB_LEASE: rc = rows_put_lease(&s->db, &j->lease); break;
 	case JOB_LEASE_VOTERS: rc = rows_put_lease_voters(&s->db, buf_bytes(&j->bytes)); break;
@@ -258,6 +259,7 @@ static int write_observation(struct store *s, const struct job *j, bool has_room
 	case JOB_PRESENCE: return has_room ? rows_put_presence(&s->db, &j->presence) : SQLITE_OK;
 	case JOB_SNAPSHOT:
 	case JOB_EVIDENCE:
+	case JOB_ANCESTOR:
 	case JOB_STATE:
 	case JOB_LEASE:
 	case JOB_LEASE_VOTERS:

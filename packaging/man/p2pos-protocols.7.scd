@@ -71,6 +71,9 @@ and so is the response. The message formats are in _docs/internals/p2pos.md_ in 
 */p2pos/invite/1.0.0*
 	Presents an invitation, and spreads invitations between members.
 
+*/p2pos/snapshot/1.0.0*
+	Fetches a past snapshot that a member has missed.
+
 */p2pos/admins/1.0.0*
 	Exchanges the known admin proofs between members.
 

@@ -451,7 +451,7 @@ bool core_next(struct core *c, struct core_decision *ret);
 enum core_outdated {
 	CORE_UP_TO_DATE,
 	CORE_OUTDATED_PROOF, /* its admin proof has expired, and too few members confirm it */
-	CORE_OUTDATED_KEY,   /* the system key has been replaced */
+	CORE_OUTDATED_KEY,   /* the system key has been replaced */
 };
 
 struct core_view {

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* trust.h: the system keys of a node and of its members, and the order of the steps that replace one. */
+/* trust.h: the system keys of a node and of its members, and the order of the steps that replace one. */
 #ifndef P2POS_CLUSTER_TRUST_H
 #define P2POS_CLUSTER_TRUST_H
 

@@ -44,7 +44,7 @@ struct members {
 	struct snapshot_stamp floor; /* all zero = none. Never falls */
 	bool single_source;          /* */
 	struct revoked_keys revoked; /* */
-	struct system_keys system;   /* */
+	struct system_keys system;   /* */
 	size_t current_key;          /* index into `system`; without a snapshot, the newest key */
 	bool lacks_key;              /* a member has shown a snapshot of a later generation that no key verifies */
 

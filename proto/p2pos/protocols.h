@@ -10,6 +10,7 @@
 /* Of this implementation: a peer that does not list them in identify is never asked. */
 #define PROTOCOL_PEERS            "/p2pos/peers/1.0.0"
 #define PROTOCOL_ADMIN            "/p2pos/admin/1.0.0"
+#define PROTOCOL_SNAPSHOT         "/p2pos/snapshot/1.0.0"
 #define PROTOCOL_ADMINS           "/p2pos/admins/1.0.0"
 #define PROTOCOL_REVOCATIONS      "/p2pos/revocations/1.0.0"
 #define PROTOCOL_SUSPECT          "/p2pos/suspect/1.0.0"

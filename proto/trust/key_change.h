@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* key_change.h: signs the membership and the revocations with a new system key (R-47).
+/* key_change.h: signs the membership and the revocations with a new system key (R-79).
  *
  * The result is a snapshot whose reset starts the next generation, and further resets for the revoked keys that do not
  * fit into that one. The old private key is not needed. */

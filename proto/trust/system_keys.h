@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* system_keys.h: the public system keys that a node's configuration lists (R-47).
+/* system_keys.h: the public system keys that a node's configuration lists (R-79).
  *
  * There is more than one only while the key is being replaced. Even then a single key is current: the one that signed
  * the proof of the current snapshot. A later key of the list becomes current with a snapshot of a later generation

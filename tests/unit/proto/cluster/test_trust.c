@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* One core goes from the golden system key to a new one, or meets members that have left it behind. */
+/* One core goes from the golden system key to a new one, or meets members that have left it behind. */
 #include "proto/cluster/trust.h"
 
 #include <stdlib.h>
