@@ -177,6 +177,10 @@ int cmd_bootstrap_run(struct cli *c);
 int cmd_admin_list(struct cli *c);
 int cmd_admin_revoke(struct cli *c);
 
+/* cmd_trust.c, cmd_rekey.c */
+int cmd_admin_trust(struct cli *c);
+int cmd_admin_rekey(struct cli *c);
+
 /* cmd_admin.c */
 int cmd_admin_new(struct cli *c);
 int cmd_admin_proof(struct cli *c);

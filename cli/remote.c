@@ -29,13 +29,13 @@ static const char *const remote_commands[] = {
 	"member evidence", "member export", "member log",
 	"peer list", "peer show", "peer ping", "peer perf", "peer connect", "peer disconnect", "peer identify",
 	"peer trace", "bootstrap list", "bootstrap add", "bootstrap disable", "bootstrap resolve", "bootstrap run",
-	"admin list", "admin revoke", "admin bundle", "config show", "config get", "log level", "log tail",
+	"admin list", "admin revoke", "admin rekey", "admin bundle", "config show", "config get", "log level", "log tail",
 	"autotls status", "autotls renew", "autotls dns", "autotls test", "db check", "db compact",
 	"debug streams", "debug timers", "debug memory", "rpc list", "rpc call", NULL};
 
 /* These need only the server's own files, so they run there. */
 static const char *const server_commands[] = {"service add", "service set", "service export", "service remove",
-	"config check", "config set", "config diff", "config apply", "config schema", "doctor", NULL};
+	"config check", "config set", "config diff", "config apply", "config schema", "admin trust", "doctor", NULL};
 
 /* These need no node, but the next steps that they print do. */
 static const char *const offline_commands[] = {"admin rotate", "admin proof", NULL};

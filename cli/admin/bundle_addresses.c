@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "cli/admin/trust.h"
 #include "cli/local/secret.h"
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
@@ -28,13 +29,9 @@ static json_t *query(struct cli *c, const char *method, json_t *take_params)
 
 static bool is_same_cluster(struct cli *c, const struct admin_bundle *b)
 {
-	json_t *r = query(c, "config.effective", json_pack("{s:s}", "key", "system_pubkey"));
 	struct key_public system;
-	bool is_same = r && key_public_parse_text(bytes_str(out_text(r, "value")), &system) == 0 &&
-		       admin_proof_verify(&b->proof, &system) == 0;
 
-	json_decref(r);
-	return is_same;
+	return trust_find_signer(c, &b->proof, &system);
 }
 
 /* The first direct address, preferably not a loopback address. NULL if there is none. */

@@ -118,6 +118,16 @@ void secret_warn_if_exposed(struct cli *c, const char *what, const char *where)
 	out_note(c, "warning: %s (%s) %s", path, what, access.why);
 }
 
+int secret_read_system_key(struct cli *c, struct key_pair *ret)
+{
+	const char *where = cli_value(c, "system-key");
+
+	if (!where)
+		return out_fail(c, CLI_NOPERM, "specify the key file: --system-key @FILE",
+			"this command requires the system key");
+	return secret_read_key(c, "the system key", where, ret);
+}
+
 int secret_read_key(struct cli *c, const char *what, const char *where, struct key_pair *ret)
 {
 	struct buf text = BUF_SECRET(KEY_FILE_BYTES_MAX);

@@ -32,6 +32,8 @@ const char *secret_json_flaw(struct bytes text, char *to);
 
 /* A private key from "@FILE" or "-". */
 int secret_read_key(struct cli *c, const char *what, const char *where, struct key_pair *ret);
+/* The one that --system-key names. */
+int secret_read_system_key(struct cli *c, struct key_pair *ret);
 
 /* The key in a file of this machine, else a fresh one, written there. What is there is never replaced:
  * a file that holds no key, or that others can read, is CLI_CONFIG. */

@@ -113,6 +113,8 @@ const char *out_state(const struct cli *c, const char *state);
 
 /* Asks y/N on the terminal. False without one (`ret_asked` says whether it could ask). */
 bool out_confirm(const struct cli *c, const char *question, bool *ret_asked);
+/* Asks likewise. Returns 0 for yes, or the exit code of an error that has been printed. */
+int out_require_consent(struct cli *c, const char *question);
 /* Asks to type `word`. */
 bool out_confirm_word(const struct cli *c, const char *question, const char *word, bool *ret_asked);
 

@@ -231,6 +231,18 @@ bool out_confirm(const struct cli *c, const char *question, bool *ret_asked)
 	return *ret_asked && (strcmp(answer, "y") == 0 || strcmp(answer, "yes") == 0);
 }
 
+int out_require_consent(struct cli *c, const char *question)
+{
+	bool was_asked;
+
+	if (out_confirm(c, question, &was_asked))
+		return 0;
+	if (was_asked)
+		return out_fail(c, CLI_FAILED, NULL, "nothing was changed");
+	return out_fail(c, CLI_USAGE, "run it on a terminal, or add --yes",
+		"confirmation is required, but prompting is not possible");
+}
+
 bool out_confirm_word(const struct cli *c, const char *question, const char *word, bool *ret_asked)
 {
 	char answer[ANSWER_MAX];

@@ -225,6 +225,9 @@ class ManualSite(sites.Site):
         """Replaces the manual's placeholders for the join string, the invitation and the peer IDs."""
         line = line.replace("p2pos-join://…", self.joined).replace("48075a597e72", self.invited)
         line = line.replace("p2pos-contact://…", self.contact_invitation)
+        for word, key in ("CAESIold", "system.key"), ("CAESInew", "next/system.key"):
+            if word in line:
+                line = line.replace(word, ctl("--json", "key", "show-id", f"@{self['web5'].path('/root') / key}").json["public_key"])
         line = re.sub(r"12D3KooWadmin", lambda _: self["web1"].id_of("/root/p2pos-demo/admin.key"), line)
         line = re.sub(r"12D3KooW(n\d)", lambda m: self["web1"].id_of(f"/root/{m[1]}/node.key"), line)
         return re.sub(r"12D3KooW(web\d)", lambda m: self[m[1]].id_of("/var/lib/p2pos/node.key"), line)

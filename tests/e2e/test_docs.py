@@ -29,6 +29,7 @@ GENERATED = "p2posctl.md"
 TUTORIAL = "first-failover.md"  # needs a real systemd: test_tutorial.py
 POSTGRES = ("postgresql.md", "postgresql-restore.md")  # also need systemd: fleet-postgres
 PROVISIONING = "provisioning.md"  # likewise: fleet-provision
+SYSTEM_KEY = "system-key.md"  # with a virtual IP: test_system_key.py
 # Commands that other tests cover, and the file that runs each.
 ELSEWHERE = {
     "./install.sh --init": "tests/fresh-machine",
@@ -52,7 +53,7 @@ EXAMPLE = re.compile(r"^    (p2posctl .+)", re.MULTILINE)
 EXAMPLE_ID = re.compile(r"12D3KooW(\w|\.\.\.)*")
 PROMPT = re.compile(r"(web\d|all|client|laptop)?\$ (.+)")
 FENCE = re.compile(r"```(\w*)")
-WITHOUT_SUDO = re.compile(r"(^|\$\()(p2posctl )")
+WITHOUT_SUDO = re.compile(r"(^|\$\()(p2posctl |mkdir )")
 # These commands run until they are interrupted, or wait for input.
 ENDLESS = re.compile(r"p2posctl (events|msg watch)|--watch|--follow|--passphrase -")
 OPTION = re.compile(r"--[a-z][a-z0-9-]*")
@@ -113,7 +114,8 @@ def sections(path: pathlib.Path) -> Iterator[Section]:
 
 def plain(text: str) -> str:
     """Replaces the parts that differ between runs with placeholders."""
-    for pattern, word in ((r"^~", ""), (r"p2pos-join://[\w-]+", "JOIN"), (r"12D3KooW\w*(\.\.\w+)?", "ID"), (r"\b[0-9a-f]{64}\b", "HASH"), (r"\b[0-9a-f]{12}\b", "INVITATION"),
+    for pattern, word in ((r"^~", ""), (r"CAESI[\w+/]+", "KEY"),
+                          (r"p2pos-join://[\w-]+", "JOIN"), (r"12D3KooW\w*(\.\.\w+)?", "ID"), (r"\b[0-9a-f]{64}\b", "HASH"), (r"\b[0-9a-f]{12}\b", "INVITATION"),
                           (r"\d{4}-\d\d-\d\dT[\d:.]+Z", "TIME"), (r"\d[\d.]*", "N"), (r"\s+", " ")):
         text = re.sub(pattern, word, text)
     return text.strip()
@@ -224,9 +226,9 @@ def one_relays_for_others(site: Site) -> None:
     site["web5"].do("p2posctl config set relay.clients 32")
 
 
-def keys_are_on_a_laptop(site: Site) -> None:
+def keys_are_on_a_laptop(site: Site, size: int = 1) -> None:
     """A stub replaces ssh here. test_remote.py uses the real one."""
-    site.form("demo", 1)
+    site.form("demo", size)
     control = site["web1"].path("/run/p2pos/p2posd.sock")
     site.dir.chmod(0o755)
     control.chmod(0o666)
@@ -399,13 +401,16 @@ class WithServers(unittest.TestCase):
     def run_section(self, section: Section) -> None:
         with Site(self.net) as site:
             STAGES.get((section.page, section.title), lambda s: s.form("demo", 3))(site)
-            site["web1"].path("/root").chmod(0o1777)  # also the working directory of the unprivileged user
-            for command in filter(is_run_here, section.commands):
-                if precondition := PRECONDITIONS.get((section.page, command.line)):
-                    site.wait(precondition[0], site.fill_in(precondition[1]))
-                fails = any(line.startswith("p2posctl: ") for line in command.answer)
-                answer = site.type(command.server.replace("laptop", "web5"), as_reader_types(command), fails)
-                self.assertIsNone(missing(command.answer, answer), f"{command.server}$ {command.line}\n{answer}")
+            self.run_commands(site, section)
+
+    def run_commands(self, site: Site, section: Section) -> None:
+        site["web1"].path("/root").chmod(0o1777)  # also the working directory of the unprivileged user
+        for command in filter(is_run_here, section.commands):
+            if precondition := PRECONDITIONS.get((section.page, command.line)):
+                site.wait(precondition[0], site.fill_in(precondition[1]))
+            fails = any(line.startswith("p2posctl: ") for line in command.answer)
+            answer = site.type(command.server.replace("laptop", "web5"), as_reader_types(command), fails)
+            self.assertIsNone(missing(command.answer, answer), f"{command.server}$ {command.line}\n{answer}")
 
     def assert_no_usage_error(self, lines: list[str]) -> None:
         self.assertTrue(lines)
@@ -436,7 +441,7 @@ class InlineCommands(WithServers):
 
 def define_page_classes() -> None:
     """Defines a class for each page, so that pages run in parallel, and a test for each section."""
-    for section in (s for path in pages() if path.name not in (TUTORIAL, *POSTGRES, PROVISIONING) for s in sections(path)):
+    for section in (s for path in pages() if path.name not in (TUTORIAL, *POSTGRES, PROVISIONING, SYSTEM_KEY) for s in sections(path)):
         if any(map(is_run_here, section.commands)):
             name = re.sub(r"\W", "", section.page.removesuffix(".md").title()) + "Page"
             page = globals().setdefault(name, type(name, (WithServers,), {}))

@@ -6,11 +6,11 @@
 
 #include "cli/admin/bundle_addresses.h"
 #include "cli/admin/bundle_renewal.h"
+#include "cli/admin/trust.h"
 #include "cli/cmd.h"
 #include "cli/commands.h"
 #include "cli/local/passphrase.h"
 #include "cli/local/secret.h"
-#include "cli/rpc.h"
 #include "cli/ui/out.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
@@ -43,16 +43,6 @@ static void print_proof(struct cli *c, json_t *r)
 			out_text(json_object_get(r, "files"), "admin_proof"));
 }
 
-static int read_system_key(struct cli *c, struct key_pair *ret)
-{
-	const char *where = cli_value(c, "system-key");
-
-	if (!where)
-		return out_fail(c, CLI_NOPERM, "specify the key file: --system-key @FILE",
-			"this command requires the system key");
-	return secret_read_key(c, "the system key", where, ret);
-}
-
 int cmd_admin_new(struct cli *c)
 {
 	const char *cluster = cli_value(c, "cluster"), *out = cli_value(c, "out");
@@ -63,7 +53,7 @@ int cmd_admin_new(struct cli *c)
 
 	if (!cluster || !out)
 		return out_fail(c, CLI_USAGE, c->command->examples[0], "admin new needs --cluster ID and --out DIR");
-	code = read_system_key(c, &system);
+	code = secret_read_system_key(c, &system);
 	if (code)
 		return code;
 	r = json_pack("{s:b,s:n}", "changed", 1, "proof");
@@ -96,17 +86,17 @@ static int load_proof(struct cli *c, const char *where, struct admin_proof *ret)
 static int verify_proof(struct cli *c, const struct admin_proof *p)
 {
 	const char *text = cli_value(c, "system-pubkey");
-	struct key_public system;
+	struct system_keys keys;
 	enum admin_proof_reason why;
-	struct admin_proof_rules rules = {.cluster_id = p->cluster_id, .peer = &p->peer, .system = &system,
-		.at = cli_now()};
+	struct admin_proof_rules rules = {.cluster_id = p->cluster_id, .peer = &p->peer, .at = cli_now()};
 	json_t *r;
 	int err;
 
-	if (!text || key_public_parse_text(bytes_str(text), &system))
+	if (!trust_parse_keys(text, &keys))
 		return out_fail(c, CLI_USAGE,
 			"get the key from a node's configuration: p2posctl config get system_pubkey",
 			"admin proof verify needs --system-pubkey KEY");
+	rules.system = system_keys_select(&keys, 0, p);
 	err = admin_proof_check(p, &rules, &why);
 	r = json_pack("{s:b,s:o}", "valid", err == 0, "proof", proof_json(p));
 	if (err) {
@@ -147,7 +137,7 @@ static int renew_proof(struct cli *c, const struct admin_proof *old)
 	if (cli_duration_ms(valid ? valid : "365d", &ms))
 		return out_fail(c, CLI_USAGE, "use a duration such as 365d",
 			"--valid: '%s' is not a valid duration", valid);
-	code = read_system_key(c, &system);
+	code = secret_read_system_key(c, &system);
 	if (code)
 		return code;
 	now.nsec = 0;
@@ -192,18 +182,6 @@ static void print_bundle(struct cli *c, json_t *r)
 		printf("File      %s\n", out_text(r, "file"));
 }
 
-/* The page verifies all lists under it. The node here may know it; the proof says whether it is the right one. */
-static bool system_of_node(struct cli *c, const struct admin_proof *proof, struct key_public *ret)
-{
-	char reason[32];
-	json_t *r = NULL;
-	bool is = rpc_try(c, "config.effective", json_pack("{s:s}", "key", "system_pubkey"), 0, &r, reason) == 0 &&
-		  key_public_parse_text(bytes_str(out_text(r, "value")), ret) == 0 && admin_proof_verify(proof, ret) == 0;
-
-	json_decref(r);
-	return is;
-}
-
 static int fill_bundle(struct cli *c, struct admin_bundle *b)
 {
 	const char *bootstrap = cli_value(c, "bootstrap"), *pub = cli_value(c, "system-pubkey");
@@ -222,7 +200,7 @@ static int fill_bundle(struct cli *c, struct admin_bundle *b)
 		return out_fail(c, CLI_USAGE, "use an address such as example.org or /ip4/192.0.2.7/tcp/4100",
 			"--bootstrap: '%s' is not a domain name or a multiaddr", bootstrap);
 	text_copy(b->bootstrap, sizeof(b->bootstrap), bytes_str(bootstrap ? bootstrap : ""));
-	b->has_system = pub || system_of_node(c, &b->proof, &b->system);
+	b->has_system = pub || trust_find_signer(c, &b->proof, &b->system);
 	if (pub && key_public_parse_text(bytes_str(pub), &b->system))
 		return out_fail(c, CLI_USAGE, NULL, "--system-pubkey: not a valid Ed25519 public key");
 	(void)bundle_fetch_addresses(c, b); /* a bundle can also be made without a daemon */

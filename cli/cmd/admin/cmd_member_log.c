@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "cli/admin/history.h"
+#include "cli/admin/trust.h"
 #include "cli/cmd.h"
 #include "cli/local/secret.h"
 #include "cli/local/tar.h"
@@ -183,11 +184,13 @@ static void print_proof(struct cli *c, json_t *r)
 	long long proven = (long long)json_integer_value(json_object_get(r, "proven"));
 	long long silent = (long long)json_integer_value(json_object_get(r, "silent"));
 
-	(void)c;
 	if (json_is_object(broken)) {
 		printf("broken at %s, hash %.12s: %s\n%lld newer snapshot%s\n",
 			out_text(broken, "issued_at"), out_text(broken, "hash"),
 			out_text(broken, "message"), proven, proven == 1 ? " is verified" : "s are verified");
+		if (!c->argc && strcmp(out_text(broken, "detail"), "missing") == 0)
+			printf("The node fetches missing snapshots from the members; if none has them, verify with older "
+			       "exports: p2posctl member log --verify FILES --system-pubkey KEY\n");
 		return;
 	}
 	printf("proven: unbroken chain of %lld snapshot%s since %s%s\n",
@@ -249,7 +252,7 @@ static int show_proof(struct cli *c, const struct snapshot_log *log, const struc
 }
 
 /* Takes the key from --system-pubkey, or from the daemon if the snapshots come from there too. */
-static int get_system_key(struct cli *c, struct key_public *ret)
+static int get_system_key(struct cli *c, struct system_keys *ret)
 {
 	const char *text = cli_value(c, "system-pubkey");
 	json_t *r = NULL;
@@ -259,7 +262,7 @@ static int get_system_key(struct cli *c, struct key_public *ret)
 		code = rpc_call(c, "config.effective", json_pack("{s:s}", "key", "system_pubkey"), 0, &r);
 		text = json_string_value(json_object_get(r, "value"));
 	}
-	if (!code && (!text || key_public_parse_text(bytes_str(text), ret)))
+	if (!code && !trust_parse_keys(text, ret))
 		code = out_fail(c, CLI_USAGE,
 			"get the key from a node's configuration: p2posctl config get system_pubkey",
 			"--system-pubkey: not a valid Ed25519 public key");
@@ -271,7 +274,7 @@ int cmd_member_log(struct cli *c)
 {
 	struct snapshot_log *log = snapshot_log_new();
 	bool must_verify = cli_given(c, "verify");
-	struct key_public system;
+	struct system_keys system = {0};
 	struct snapshot_log_proof proof;
 	json_t *entries, *names;
 	int code = 0;
@@ -285,7 +288,7 @@ int cmd_member_log(struct cli *c)
 	if (!code && !log->count)
 		code = out_fail_error(c, RPC_ERR_UNCONFIGURED, NULL, NULL, "this node has no membership snapshot yet");
 	if (!code) {
-		proof = snapshot_log_verify(log, must_verify ? &system : NULL);
+		proof = snapshot_log_verify(log, system_keys_select(&system, 0, &log->entries[0].snapshot.proof));
 		if (must_verify) {
 			code = show_proof(c, log, &proof);
 		} else {

@@ -146,7 +146,6 @@ static int confirm_recovery(struct cli *c, const struct recover_command *y)
 {
 	char at[RFC3339_SIZE];
 	wall_t latest = y->current.issued_at;
-	bool asked;
 
 	if (c->yes)
 		return 0;
@@ -155,11 +154,7 @@ static int confirm_recovery(struct cli *c, const struct recover_command *y)
 	out_note(c, "Cluster %s: the snapshot dated %s and all other future-dated snapshots become void on all nodes.\n"
 		"A new snapshot with the same %zu members is signed with the current time.", y->current.cluster_id,
 		rfc3339_text(latest, at), y->current.member_count);
-	if (out_confirm(c, "Publish? [y/N]", &asked))
-		return 0;
-	return asked ? out_fail(c, CLI_FAILED, NULL, "nothing was changed")
-		     : out_fail(c, CLI_USAGE, "run it on a terminal, or add --yes",
-		"confirmation is required, but prompting is not possible");
+	return out_require_consent(c, "Publish? [y/N]");
 }
 
 static void print_nothing_to_do(struct cli *c, json_t *r)
@@ -203,14 +198,10 @@ static int recover(struct cli *c, struct recover_command *y)
 
 int cmd_member_recover(struct cli *c)
 {
-	const char *where = cli_value(c, "system-key");
 	struct recover_command y = {.recovery = {.current = &y.current, .now = cli_now()}};
 	int code;
 
-	if (!where)
-		return out_fail(c, CLI_NOPERM, "specify the key file: --system-key @FILE",
-			"this command requires the system key");
-	code = secret_read_key(c, "the system key", where, &y.system);
+	code = secret_read_system_key(c, &y.system);
 	if (!code)
 		code = recover(c, &y);
 	key_pair_deinit(&y.system);

@@ -266,17 +266,11 @@ static void print_plan(FILE *to, const struct revoke_command *v)
 
 static int confirm_revocation(struct cli *c, const struct revoke_command *v)
 {
-	bool asked;
-
 	if (c->yes)
 		return 0;
 	if (!c->json && !c->quiet)
 		print_plan(stderr, v);
-	if (out_confirm(c, "Revoke? [y/N]", &asked))
-		return 0;
-	return asked ? out_fail(c, CLI_FAILED, NULL, "nothing was changed")
-		     : out_fail(c, CLI_USAGE, "run it on a terminal, or add --yes",
-		"confirmation is required, but prompting is not possible");
+	return out_require_consent(c, "Revoke? [y/N]");
 }
 
 static void print_already_revoked(struct cli *c, json_t *r)
@@ -315,6 +309,21 @@ static int publish_revocation(struct cli *c, const struct revoke_command *v)
 	return code;
 }
 
+static int fail_without_snapshot(struct cli *c, const char *which)
+{
+	return out_fail(c, CLI_FAILED,
+		"have another admin sign the membership first: p2posctl member rollback 0 --admin-key @admin.key",
+		"no valid snapshot would remain: the revocation would void every snapshot %s", which);
+}
+
+static bool is_signed_by(const struct snapshot *s, const struct key_pair *system)
+{
+	struct key_public key;
+
+	key_public_of(system, &key);
+	return admin_proof_verify(&s->proof, &key) == 0;
+}
+
 static int revoke_admin(struct cli *c, struct revoke_command *v)
 {
 	char id[PEER_ID_TEXT_SIZE];
@@ -326,15 +335,14 @@ static int revoke_admin(struct cli *c, struct revoke_command *v)
 	parse_revoked(v);
 	verdict = revocation_plan(&v->revocation);
 	if (verdict == REVOCATION_LEAVES_NO_SNAPSHOT)
-		return out_fail(c, CLI_FAILED,
-			"have another admin sign the membership first: p2posctl member rollback 0 --admin-key "
-			"@admin.key",
-			"no valid snapshot would remain: the revocation would void every snapshot that this node has");
+		return fail_without_snapshot(c, "that this node has");
 	v->voided = list_voided(v);
 	hash = out_text(json_array_get(v->history, v->revocation.standing), "hash");
 	code = history_fetch(c, hash, &v->standing);
 	if (code)
 		return code;
+	if (!is_signed_by(&v->standing, v->system))
+		return fail_without_snapshot(c, "since the system key was replaced");
 	(void)peer_id_text(&v->revocation.admin, id);
 	if (verdict == REVOCATION_ALREADY_DONE)
 		return out_result(
@@ -364,14 +372,11 @@ static int revoke_admin(struct cli *c, struct revoke_command *v)
 /* The cluster's system key is the one that signed the admin proof of the current snapshot. */
 static int check_system_key(struct cli *c, const struct revoke_command *v)
 {
-	struct key_public system;
-
-	key_public_of(v->system, &system);
-	return admin_proof_verify(&v->current.proof, &system) == 0
+	return is_signed_by(&v->current, v->system)
 		       ? 0
 		       : out_fail(c, CLI_DATAERR,
 		"get the key from a node's configuration: p2posctl config get system_pubkey",
-				 "this system key belongs to a different cluster");
+				 "this system key belongs to a different cluster, or is not its current key");
 }
 
 /* Returns the exit code, or RETRY. */
@@ -403,16 +408,12 @@ static int attempt_revocation(struct cli *c, const struct key_pair *system, wall
 
 int cmd_admin_revoke(struct cli *c)
 {
-	const char *where = cli_value(c, "system-key");
 	struct key_pair system = {0};
 	wall_t since = cli_now();
 	int code = cli_time(c, "since", &since);
 
-	if (!code && !where)
-		code = out_fail(c, CLI_NOPERM, "specify the key file: --system-key @FILE",
-			"this command requires the system key");
 	if (!code)
-		code = secret_read_key(c, "the system key", where, &system);
+		code = secret_read_system_key(c, &system);
 	if (!code)
 		code = RETRY;
 	for (int i = 0; i < ATTEMPTS_MAX && code == RETRY; i++)

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "cli/admin/discovery.h"
+#include "cli/admin/trust.h"
 #include "cli/cmd.h"
 #include "cli/local/place.h"
 #include "cli/local/secret.h"
@@ -194,7 +195,7 @@ static int learn(struct cli *c, const struct place *p, const struct join_token *
 static int check_existing(struct cli *c, const struct place *p, const struct join_token *t, bool *ret_done)
 {
 	json_t *config;
-	char key[KEY_TEXT_SIZE];
+	struct system_keys keys;
 	int code = place_read_config(c, p, &config);
 
 	*ret_done = false;
@@ -205,7 +206,7 @@ static int check_existing(struct cli *c, const struct place *p, const struct joi
 		return 0;
 	}
 	*ret_done = strcmp(out_text(config, "cluster_id"), t->cluster_id) == 0 &&
-		    strcmp(out_text(config, "system_pubkey"), key_public_text(&t->system, key)) == 0;
+		    trust_parse_keys(out_text(config, "system_pubkey"), &keys) && system_keys_has(&keys, &t->system);
 	json_decref(config);
 	return *ret_done ? 0 : out_fail(c, CLI_CANTCREAT, "nothing was changed; to start over, move that file away",
 		"%s already belongs to a node of another cluster", p->config);

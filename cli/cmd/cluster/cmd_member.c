@@ -6,6 +6,7 @@
 
 #include "cli/admin/history.h"
 #include "cli/admin/peer_select.h"
+#include "cli/admin/trust.h"
 #include "cli/cmd.h"
 #include "cli/local/secret.h"
 #include "cli/rpc.h"
@@ -298,7 +299,7 @@ static void print_verdict(struct cli *c, json_t *r)
 }
 
 /* On a machine that knows the system's public key and nothing else (features.md N-03). */
-static json_t *verify_here(struct bytes text, const struct key_public *system, const char *cluster)
+static json_t *verify_here(struct bytes text, const struct system_keys *system, const char *cluster)
 {
 	enum snapshot_reason why = SNAPSHOT_OK;
 	struct snapshot s;
@@ -307,8 +308,8 @@ static json_t *verify_here(struct bytes text, const struct key_public *system, c
 	json_t *r, *info = json_null();
 
 	if (snapshot_parse(text, &s, &why) == 0) {
-		struct snapshot_rules rules = {.cluster_id = cluster ? cluster : s.cluster_id, .system = system,
-			.source = SNAPSHOT_STORED, .now = cli_now()};
+		struct snapshot_rules rules = {.cluster_id = cluster ? cluster : s.cluster_id,
+			.system = system_keys_select(system, 0, &s.proof), .source = SNAPSHOT_STORED, .now = cli_now()};
 
 		(void)snapshot_check(&s, &rules, &why);
 		(void)text_hex(&hash, bytes_of(s.hash, sizeof(s.hash)));
@@ -338,7 +339,7 @@ static json_t *hash_of(const struct snapshot *s)
 }
 
 /* Two statements for one instant, if that is what the file holds; else NULL. */
-static json_t *verify_evidence(struct bytes text, const struct key_public *system, const char *cluster)
+static json_t *verify_evidence(struct bytes text, const struct system_keys *system, const char *cluster)
 {
 	enum snapshot_reason why = SNAPSHOT_OK;
 	char at[RFC3339_SIZE], id[PEER_ID_TEXT_SIZE];
@@ -350,7 +351,7 @@ static json_t *verify_evidence(struct bytes text, const struct key_public *syste
 	if (cluster && strcmp(cluster, e.a.cluster_id) != 0)
 		why = SNAPSHOT_CLUSTER_MISMATCH;
 	else
-		(void)evidence_check(&e, system, &why);
+		(void)evidence_check(&e, system_keys_select(system, 0, &e.a.proof), &why);
 	r = json_pack("{s:b,s:s,s:s,s:[s],s:[o,o]}", "valid", why == SNAPSHOT_OK, "kind", "equivocation", "issued_at",
 		rfc3339_text(e.a.issued_at, at), "issuers", peer_id_text(&e.a.issuer, id), "hashes", hash_of(&e.a),
 		hash_of(&e.b));
@@ -369,11 +370,11 @@ int cmd_member_verify(struct cli *c)
 	struct buf text = BUF_WITH_MAX(EVIDENCE_BYTES_MAX);
 	const char *pub = cli_value(c, "system-pubkey");
 	char flaw[JSON_FLAW_SIZE];
-	struct key_public system;
+	struct system_keys system;
 	json_t *r = NULL, *doc;
 	int code = secret_read(c, "the snapshot", c->argv[0], SECRET_PLAIN, &text);
 
-	if (!code && pub && key_public_parse_text(bytes_str(pub), &system))
+	if (!code && pub && !trust_parse_keys(pub, &system))
 		code = out_fail(c, CLI_USAGE,
 			"get the key from a node's configuration: p2posctl config get system_pubkey",
 			"--system-pubkey: not a valid Ed25519 public key");

@@ -1,0 +1,74 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/admin/trust.h"
+
+#include <string.h>
+
+#include "cli/rpc.h"
+#include "cli/ui/out.h"
+#include "proto/rpc/errors.h"
+
+bool trust_parse(json_t *report, struct trust *ret)
+{
+	bool has_current = false;
+	const json_t *entry;
+	size_t i;
+
+	*ret = (struct trust){.report = report};
+	ret->has_old_revocations = json_is_true(json_object_get(report, "old_revocations"));
+	json_array_foreach (json_object_get(report, "system_keys"), i, entry) {
+		struct key_public key;
+
+		if (!json_is_true(json_object_get(entry, "local")))
+			continue;
+		if (key_public_parse_text(bytes_str(out_text(entry, "public_key")), &key))
+			return false;
+		if (system_keys_add(&ret->keys, &key))
+			return false;
+		if (strcmp(out_text(entry, "state"), "current") == 0) {
+			ret->current = key;
+			has_current = true;
+		}
+	}
+	return has_current;
+}
+
+int trust_fetch(struct cli *c, struct trust *ret)
+{
+	json_t *status, *report;
+	int code = rpc_call(c, "node.status", NULL, 0, &status);
+
+	*ret = (struct trust){0};
+	if (code)
+		return code;
+	report = json_object_get(status, "trust");
+	if (!report)
+		code = out_fail_error(c, RPC_ERR_UNSUPPORTED, NULL, NULL,
+			"this release of p2posd cannot replace its system key; upgrade and restart it");
+	else if (!trust_parse(report, ret))
+		code = out_fail_error(c, RPC_ERR_UNCONFIGURED, NULL, NULL, "this node is not in a cluster");
+	ret->report = code ? NULL : json_incref(report);
+	ret->has_snapshot = json_is_object(json_object_get(json_object_get(status, "cluster"), "snapshot"));
+	json_decref(status);
+	return code;
+}
+
+bool trust_parse_keys(const char *text, struct system_keys *ret)
+{
+	return text && system_keys_parse(bytes_str(text), ret) == 0 && ret->count > 0;
+}
+
+/* Earlier releases show their key only in the configuration. */
+bool trust_find_signer(struct cli *c, const struct admin_proof *proof, struct key_public *ret)
+{
+	struct system_keys keys = {0};
+	json_t *r = NULL;
+	char reason[32];
+
+	if (rpc_try(c, "config.effective", json_pack("{s:s}", "key", "system_pubkey"), 0, &r, reason) == 0)
+		(void)system_keys_parse(bytes_str(out_text(r, "value")), &keys); /* otherwise it stays empty */
+	json_decref(r);
+	if (keys.count == 0)
+		return false;
+	*ret = *system_keys_select(&keys, 0, proof);
+	return admin_proof_verify(proof, ret) == 0;
+}

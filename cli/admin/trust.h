@@ -1,0 +1,29 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* trust.h: reads the system keys of the running node. */
+#ifndef P2POS_CLI_ADMIN_TRUST_H
+#define P2POS_CLI_ADMIN_TRUST_H
+
+#include <jansson.h>
+
+#include "cli/cli.h"
+#include "proto/trust/system_keys.h"
+
+#define TRUST_HINT_LIST "list the system keys: p2posctl admin trust list"
+
+struct trust {
+	struct system_keys keys; /* not empty */
+	struct key_public current;
+	bool has_snapshot, has_old_revocations;
+	json_t *report; /* `trust` of node.status */
+};
+
+/* Returns 0, and the caller owns `report`; or the exit code of an error that has been printed. */
+int trust_fetch(struct cli *c, struct trust *ret);
+/* Returns false if the report names no current key. `ret` borrows the report. */
+bool trust_parse(json_t *report, struct trust *ret);
+/* Parses --system-pubkey, which may be a node's whole `system_pubkey`. Returns false if it is NULL, empty or invalid. */
+bool trust_parse_keys(const char *text, struct system_keys *ret);
+/* Finds the node's key that has signed the proof. Returns false, and prints nothing, if there is none or no daemon. */
+bool trust_find_signer(struct cli *c, const struct admin_proof *proof, struct key_public *ret);
+
+#endif

@@ -1,0 +1,295 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The system key is replaced while the cluster runs, and a member that was away catches up or says why not (R-79)."""
+import json
+import pathlib
+import shutil
+import sys
+import unittest
+
+import test_docs
+from advice import Desk, runs, said
+from p2pos import ROOT, Cluster, Formed, Node, ctl, fault_library, is_older_before, needs_older, strangers, wait_until
+from servers import ManualSite
+from test_membership import held
+from test_previous_release import restart_as_older
+
+REKEY = "p2posctl admin rekey --system-key @next/system.key --admin-key @next/admin.key"
+HINT_REKEY = f"sign with the new key first: {REKEY}"
+HINT_LIST = "list the system keys: p2posctl admin trust list"
+HINT_ADD = "add it there: sudo p2posctl admin trust add %s"
+HINT_ADMIN = "create an admin with it: p2posctl admin new --cluster ID --system-key @next/system.key --out next"
+ALERT_MISSING = f"the %s system key is not trusted by %s; {HINT_ADD}"
+ALERT_OLD = "an old system key is still trusted by %s; remove it there: sudo p2posctl admin trust remove %s"
+ALERT_OUTDATED = "this node cannot accept the newer membership of other members; for details: p2posctl explain"
+ALERT_BEHIND = ("%s cannot accept the current membership until it is signed with a valid admin proof; for details: "
+                "p2posctl explain")
+FIX_KEY = "add the key that your admin names: sudo p2posctl admin trust add KEY"
+FIX_PROOF = ("renew the proof: p2posctl admin proof renew @admin.proof --system-key @system.key --out admin.proof; "
+             "then sign the membership again: p2posctl member rollback 0 --admin-key @admin.key")
+HINT_GAP = ("The node fetches missing snapshots from the members; if none has them, verify with older exports: "
+            "p2posctl member log --verify FILES --system-pubkey KEY\n")
+
+
+def make_key(desk: Desk, with_admin: bool = True) -> str:
+    desk.type("rm -rf next && mkdir next && p2posctl key generate --out next/system.key")
+    if with_admin:
+        desk.type("p2posctl admin new --cluster demo --system-key @next/system.key --out next")
+    return desk.type("p2posctl key show-id @next/system.key --field public_key").out.strip()
+
+
+def find_alert(node: Node, kind: str) -> str | None:
+    return next((a["text"] for a in node.status()["alerts"] if a["type"] == kind), None)
+
+
+def count_trusting(node: Node) -> dict[str, int]:
+    return {key["public_key"]: key["count"] for key in node.status()["trust"]["system_keys"]}
+
+
+def add_key(nodes: list[Node], key: str) -> None:
+    for n in nodes:
+        n.ctl("admin", "trust", "add", key)
+    wait_until("the key is announced", lambda: count_trusting(nodes[0])[key] == len(nodes))
+
+
+def remove_key(nodes: list[Node], key: str) -> None:
+    for n in nodes:
+        wait_until(f"{n.name} removes it", lambda n=n: n.ctl("admin", "trust", "remove", key, check=False).code == 0)
+
+
+def list_history(node: Node) -> list[str]:
+    return [s["hash"] for s in node.rpc("member.history", all=True)["snapshots"]]
+
+
+def wait_history(node: Node, reference: Node) -> None:
+    wait_until(f"{node.name} has the history", lambda: list_history(node) == list_history(reference))
+    proof = node.json("member", "log", "--verify")
+    assert proof["valid"] and proof["complete"], proof
+
+
+def restore(node: Node, backup: pathlib.Path) -> None:
+    node.stop()
+    shutil.rmtree(node.dir)
+    ctl("node", "restore", backup, "--data-dir", node.dir)
+    node.start()
+
+
+def join_new(c: Cluster) -> Node:
+    new = c.add()
+    new.join(c[0].json("node", "join-string")["join"])
+    new.start()
+    wait_until("it asks to join", lambda: new.peer_id in str(c[0].ask("member.pending")))
+    return new
+
+
+class Replacement(unittest.TestCase):
+    @runs(HINT_REKEY, HINT_LIST, HINT_ADD, HINT_ADMIN, ALERT_MISSING, ALERT_OLD)
+    def test_each_step_is_refused_until_its_turn_and_names_the_one_before(self):
+        with Cluster(3) as c:
+            c.form()
+            desk, old, before = Desk(c[0], ID="demo"), c[0].config["system_pubkey"], held(c[0])
+            new = make_key(desk, with_admin=False)
+            self.assertIn(old, desk.follow(said(HINT_LIST, desk.type(REKEY, check=False)))[0].out)
+            add_key([c[0]], new)
+            desk.follow(said(HINT_ADMIN, desk.type(REKEY.replace("next/admin", "admin"), check=False)))
+            Desk(c[1]).follow(said(ALERT_MISSING, c[0].ctl("status")))
+            wait_until("it is announced", lambda: count_trusting(c[0])[new] == 2)
+            refused = desk.type(REKEY, check=False)
+            self.assertRegex(refused.err, r"not trusted by \S*n3\n")
+            # A key that only other members name is never recommended.
+            self.assertNotIn(new, wait_until("n3 is told", lambda: find_alert(c[2], "system_key_new")))
+            Desk(c[2]).follow(said(HINT_ADD, refused))
+            wait_until("it is announced", lambda: count_trusting(c[0])[new] == 3)
+            for line, cause in {"p2posctl member rollback 0 --admin-key @next/admin.key": "current system key",
+                                REKEY.replace("next/", ""): "not the new one",
+                                f"p2posctl config set system_pubkey {new}": "must keep the current key"}.items():
+                self.assertIn(cause, desk.type(f"! {line}").err)
+            self.assertEqual((held(c[0]), c[0].config["system_pubkey"]), (before, f"{old},{new}"))
+
+            desk.follow(said(HINT_REKEY, desk.type(f"p2posctl admin trust remove {old}", check=False)))
+            self.assertIn("nothing to change", desk.type(REKEY).out)
+            self.assertIn("current system key", desk.type("! p2posctl member rollback 0 --admin-key @admin.key").err)
+            self.assertIn("system key not trusted", c[0].ctl("admin", "list").out)
+            self.assertIn("has been replaced", desk.type("! " + REKEY.replace("next/", "")).err)
+            self.assertIn("proven: unbroken", c[1].ctl("member", "log", "--verify").out)
+            remove_key(c[:2], old)
+            wait_until("it is announced", lambda: count_trusting(c[0])[old] == 1)
+            self.assertRegex(find_alert(c[0], "system_key_old"), r"trusted by \S*n3;")
+            Desk(c[2]).follow(said(ALERT_OLD, c[0].ctl("status")))
+            wait_until("the alert ends", lambda: not find_alert(c[0], "system_key_old"))
+            self.assertFalse(c[2].json("admin", "trust", "remove", old)["changed"])
+            self.assertIn("has been replaced", desk.type(f"! p2posctl admin trust add {old}").err)
+            desk.type("p2posctl admin proof renew @admin.proof --system-key @next/system.key --out admin.proof")
+            desk.type("p2posctl member rollback 0 --admin-key @admin.bundle")
+
+    @runs(ALERT_OUTDATED, FIX_KEY)
+    def test_everything_survives_two_replacements_with_a_member_away(self):
+        with Cluster(3) as c:
+            c.form()
+            desk, keys = Desk(c[0]), [c[0].config["system_pubkey"]]
+            revoked = [c[0].status()["cluster"]["admin_proof"]["peer_id"], *strangers(9)]
+            c[0].ctl("once", "job", "--key", "k", "--", "true")
+            c[2].stop()
+            c[0].ctl("msg", "send", c[2].peer_id, "still here")
+            for admin in revoked:
+                desk.type(f"p2posctl admin revoke {admin} --system-key @system.key")
+            for line in (f"{REKEY} --force",
+                         f"p2posctl admin rekey plan >plan && P2POS_SOCKET=none {REKEY} sign @plan >signed && "
+                         "p2posctl admin rekey publish @signed --force"):
+                keys.append(make_key(desk))
+                add_key(c[:2], keys[-1])
+                desk.type(line)
+                remove_key(c[:2], keys[-2])
+                revoked.append(strangers(len(revoked))[-1])  # this replaces the reset that names the former key
+                desk.type(f"p2posctl admin revoke {revoked[-1]} --system-key @next/system.key")
+            c[1].stop()
+            c[1].start()
+            c[2].start()
+            wait_until("it knows", lambda: c[2].status()["node"]["state_reason"] == "membership_outdated")
+            self.assertEqual(c[2].ctl("health", check=False).code, 1)
+            self.assertIn("n3", find_alert(c[0], "system_key_missing"))
+            away = Desk(c[2], KEY=keys[-1])
+            away.follow(said(FIX_KEY, away.follow(said(ALERT_OUTDATED, c[2].ctl("status")))[0]))
+            remove_key([c[2]], keys[0])
+            c.wait_full()
+            desk.type(f"p2posctl member add {join_new(c).peer_id} --admin-key @next/admin.key")
+            for n in c:
+                n.wait_state("healthy")
+                wait_history(n, c[0])
+                wait_until("it has the revocations", lambda n=n: n.rpc("member.history")["revoked_admins"] == revoked)
+            wait_until("the message arrives", lambda: "still here" in c[2].ctl("msg", "list").out)
+            self.assertNotIn("again", c[3].ctl("once", "job", "--key", "k", "--", "echo", "again").out)
+            desk.type("p2posctl admin proof renew @admin.proof --system-key @next/system.key --out admin.proof")
+            self.assertIn("revoked", desk.type(f"! p2posctl --socket {c[3].socket} member rollback 0 --admin-key @admin.key").err)
+
+    @needs_older
+    def test_a_member_of_an_earlier_release_must_be_upgraded_first(self):
+        if not is_older_before("20261231-0800"):
+            self.skipTest("the earlier release has this feature")
+        with Cluster(3) as c:
+            c.form()
+            restart_as_older(c[2])
+            c.wait_full()
+            desk = Desk(c[0])
+            new = make_key(desk)
+            add_key(c[:2], new)
+            self.assertIn("upgrade", Desk(c[2]).type(f"! p2posctl admin trust add {new}").err)
+            self.assertRegex(desk.type(f"! {REKEY}").err, r"not trusted by \S*n3\n")
+
+
+class Mistakes(Formed):
+    def test_a_wrong_key_or_document_names_the_cause_and_changes_nothing(self):
+        desk, config = Desk(self.node), self.node.config
+        keys = [make_key(desk) for _ in range(4)]
+        for line, cause in {f"admin trust add {keys[0][:-4]}": "public key", "admin trust add $(cat next/system.key)": "private key",
+                            "admin trust add": "KEY",
+                            "admin rekey --system-key @admin.proof": "key", "admin rekey": "requires the system key",
+                            "admin rekey sign @admin.proof": "not the output", "admin rekey publish @admin.proof": "not the output",
+                            "admin rekey publish @admin.key": "not valid JSON"}.items():
+            self.assertIn(cause, desk.type(f"! p2posctl {line}").err, line)
+        self.assertEqual(self.node.config, config)
+        for key in keys[1:]:
+            self.node.ctl("admin", "trust", "add", key)
+        self.assertIn("at most 4", self.fails(78, "admin", "trust", "add", keys[0])["message"])
+        self.assertIn("none of", desk.type(f"! p2posctl admin trust remove {keys[0]}").err)
+        plan = self.node.json("admin", "rekey", "plan")
+        plan["draft"]["members"] += strangers(1)
+        (desk.dir / "plan").write_text(json.dumps(plan))
+        self.assertIn("edited", desk.type(f"! {REKEY} sign @plan").err)
+        desk.type("p2posctl admin proof verify @admin.proof --system-pubkey $(p2posctl config get system_pubkey)")
+        self.node.join(self.cluster.join_string)
+        remove_key([self.node], keys[3])
+        self.assertIn("has not been added", desk.type(f"! {REKEY}").err)
+
+
+class CatchUp(unittest.TestCase):
+    @runs(ALERT_OUTDATED, ALERT_BEHIND)
+    def test_a_restore_after_the_proof_has_expired_names_the_remedy(self):
+        with Cluster(3) as c:
+            c.form()
+            c[2].ctl("node", "backup", c.dir / "backup")
+            new, desk = join_new(c), Desk(c[0])
+            desk.type(f"p2posctl member add {new.peer_id} --admin-key @admin.key")
+            c.wait_full()
+            desk.type(f"p2posctl member remove {c[1].peer_id} --admin-key @admin.key")
+            desk.env = {**fault_library(), "P2POS_CLOCK_OFFSET_S": str(400 * 86400)}
+            for n in c:
+                n.stop()
+                n.extra_env = desk.env
+            for n in c[0], new:
+                n.start()
+            restore(c[2], c.dir / "backup")
+            wait_until("it knows", lambda: c[2].status()["node"]["state_reason"] == "membership_outdated")
+            self.assertEqual(c[2].status()["verdict"]["level"], "critical")
+            wait_until("n1 knows", lambda: find_alert(c[0], "member_outdated"))
+            said(FIX_PROOF, desk.follow(said(ALERT_BEHIND, c[0].ctl("status")))[0])
+            c.wait_full([c[0], new])
+            desk.follow(said(FIX_PROOF, Desk(c[2]).follow(said(ALERT_OUTDATED, c[2].ctl("status")))[0]))
+            c.wait_full([c[0], c[2], new])
+            c[2].wait_state("healthy")
+            wait_history(c[2], c[0])
+
+    @runs(HINT_GAP)
+    def test_a_gap_in_the_history_is_filled_when_a_member_with_it_returns(self):
+        with Cluster(3) as c:
+            c.form()
+            wait_history(c[2], c[0])
+            c[2].stop()
+            desk = Desk(c[0], FILES="@all", KEY=c[0].config["system_pubkey"])
+            for _ in range(20):  # more than a snapshot names as its ancestors
+                c[0].ctl("member", "rollback", "0", "--admin-key", c.admin_key, "--force", "--yes")
+            desk.type("p2posctl member export >newest && p2posctl member export --all >all")
+            for n in c:
+                n.stop()
+            c[2].start()
+            c[2].ctl("member", "publish", f"@{desk.dir}/newest", "--force")
+            desk.follow(said(HINT_GAP, c[2].ctl("member", "log", "--verify", check=False)))
+            c[2].stop()
+            c[2].start()
+            c[0].start()
+            wait_history(c[2], c[0])
+            applied = [e for e in c[2].json("timeline")["events"] if e.get("hash") in list_history(c[0])]
+            self.assertEqual(len(applied), 2)
+
+
+ECHO_SERVER = """import socket
+s = socket.create_server(("", 7777)).accept()[0]
+while data := s.recv(1):
+    s.send(data)
+"""
+# A gap in the address or its fence loses a packet, which TCP counts as a retransmission.
+CLIENT = """import os, select, socket, struct
+s = socket.create_connection(("10.77.0.100", 7777))
+open("/root/connected", "w").close()
+while not os.path.exists("/root/done"):
+    s.send(b"x")
+    assert s.recv(1)
+    select.select([s], [], [], 0.005)
+print("retransmitted", struct.unpack_from("I", s.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, 104), 100)[0])
+"""
+
+
+class Guide(test_docs.WithServers):
+    def test_a_virtual_ip_has_no_gap_while_the_key_is_replaced_as_printed(self):
+        [section] = [s for s in test_docs.sections(ROOT / "docs/guides" / test_docs.SYSTEM_KEY) if s.commands]
+        python = shutil.which("python3", path="/usr/bin") or sys.executable
+        with ManualSite(self.net) as site:
+            test_docs.keys_are_on_a_laptop(site, 3)
+            site["web1"].do(f"p2posctl admin revoke {strangers(1)[0]} --system-key @/root/p2pos-demo/system.key --yes")
+            site["web1"].script("/root/server.py", ECHO_SERVER)
+            site["web4"].script("/root/client.py", CLIENT)
+            site["web1"].do(f"({python} /root/server.py &)")
+            for name, state in ("web1", "running"), ("web2", "standby"):
+                site[name].do("(p2posctl service run web --term 10s --address 10.77.0.100/24 >/dev/null 2>&1 &)")
+                site.wait("web1", f"p2posctl --json service show web | grep -q '\"state\":\"{state}\"'")
+            site.wait("web1", "ss -ltn | grep -q 7777")
+            site["web4"].do(f"({python} /root/client.py >/root/result 2>&1 &)")
+            site.wait("web4", "test -e /root/connected")
+            token = site["web1"].do("p2posctl lease show web --field token")
+            self.run_commands(site, section)
+            site.wait("web4", "touch /root/done && test -s /root/result")
+            self.assertEqual(site["web4"].path("/root/result").read_text(), "retransmitted 0\n")
+            self.assertEqual(site["web1"].do("p2posctl lease show web --field token"), token)
+
+
+if __name__ == "__main__":
+    unittest.main()
