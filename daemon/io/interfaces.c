@@ -7,18 +7,34 @@
 #include <linux/rtnetlink.h>
 #include <net/if.h>
 #include <netinet/in.h>
+#include <stdlib.h>
 #include <unistd.h>
 
 #include "daemon/io/loop_private.h"
+#include "proto/base/mem.h"
 #include "proto/base/text.h"
 #include "proto/multi/netif.h"
 
-static bool is_among(const struct maddr_ip *ips, size_t count, const struct maddr_ip *ip)
+/* It grows with the kernel's list, because an address that is left out would be advertised. */
+struct expiring_ips {
+	struct maddr_ip *at;
+	size_t count, capacity;
+};
+
+static void append_ip(struct expiring_ips *list, const struct maddr_ip *ip)
 {
-	for (size_t i = 0; i < count; i++)
-		if (ips[i].family == ip->family && memcmp(ips[i].ip, ip->ip, sizeof(ip->ip)) == 0)
-			return true;
-	return false;
+	if (list->count == list->capacity) {
+		list->capacity = 2 * list->capacity + INTERFACE_IPS_MAX;
+		list->at = xrealloc(list->at, list->capacity * sizeof(*ip));
+	}
+	list->at[list->count++] = *ip;
+}
+
+static int compare_ips(const void *left, const void *right)
+{
+	const struct maddr_ip *a = left, *b = right;
+
+	return a->family != b->family ? a->family - b->family : memcmp(a->ip, b->ip, sizeof(a->ip));
 }
 
 static uint8_t bits_of(const struct sockaddr *mask)
@@ -53,9 +69,9 @@ static bool parse_expiring(const struct nlmsghdr *h, struct maddr_ip *ret)
 	return found;
 }
 
-/* Lists the addresses that are about to leave this machine: virtual IPs, and IPv6 addresses of an old prefix.
+/* Appends the addresses that are about to leave this machine: virtual IPs, and IPv6 addresses of an old prefix.
  * getifaddrs() does not report these flags. The kernel produces each part of the reply within recv(). */
-static size_t list_expiring(struct maddr_ip *ret, size_t max)
+static void list_expiring(struct expiring_ips *list)
 {
 	const struct {
 		struct nlmsghdr header;
@@ -64,28 +80,42 @@ static size_t list_expiring(struct maddr_ip *ret, size_t max)
 			     .nlmsg_flags = NLM_F_REQUEST | NLM_F_DUMP}};
 	int fd = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC | SOCK_NONBLOCK, NETLINK_ROUTE);
 	struct nlmsghdr reply[8192 / sizeof(struct nlmsghdr)];
-	size_t count = 0;
+	struct maddr_ip ip;
 	ssize_t left;
 
 	if (fd < 0)
-		return 0;
+		return;
 	(void)send(fd, &request, sizeof(request), 0); /* if it fails, there is nothing to receive */
 	while ((left = recv(fd, reply, sizeof(reply), 0)) > 0)
 		for (const struct nlmsghdr *h = reply; NLMSG_OK(h, left); h = NLMSG_NEXT(h, left))
-			if (h->nlmsg_type == RTM_NEWADDR && count < max && parse_expiring(h, &ret[count]))
-				count++;
+			if (h->nlmsg_type == RTM_NEWADDR && parse_expiring(h, &ip))
+				append_ip(list, &ip);
 	close(fd);
-	return count;
 }
 
-void interface_list_expiring(struct expiring_ips *ret)
+/* The flags are read before and after the list, because a failover may add or remove an address in between. */
+struct ifaddrs *interface_read_lasting(void)
 {
-	ret->count = list_expiring(ret->at, INTERFACE_IPS_MAX);
-}
+	struct expiring_ips expiring = {0};
+	struct ifaddrs *all;
 
-bool interface_is_expiring(const struct expiring_ips *list, const struct maddr_ip *ip)
-{
-	return is_among(list->at, list->count, ip);
+	list_expiring(&expiring);
+	if (getifaddrs(&all) != 0)
+		all = NULL;
+	list_expiring(&expiring);
+	if (!expiring.at)
+		return all;
+	qsort(expiring.at, expiring.count, sizeof(*expiring.at), compare_ips);
+	for (struct ifaddrs *i = all; i; i = i->ifa_next) {
+		struct maddr_ip ip;
+
+		if (!i->ifa_addr || !ip_from_sockaddr(i->ifa_addr, &ip))
+			continue;
+		if (bsearch(&ip, expiring.at, expiring.count, sizeof(ip), compare_ips))
+			i->ifa_addr = NULL;
+	}
+	free(expiring.at);
+	return all;
 }
 
 static bool is_listed(const struct interface_address *list, size_t count, const struct maddr_ip *ip)
@@ -98,13 +128,11 @@ static bool is_listed(const struct interface_address *list, size_t count, const 
 
 size_t interface_list_addresses(struct interface_address *ret, size_t max)
 {
-	struct ifaddrs *all;
-	struct expiring_ips expiring;
+	struct ifaddrs *all = interface_read_lasting();
 	size_t count = 0;
 
-	if (getifaddrs(&all) != 0)
+	if (!all)
 		return 0;
-	interface_list_expiring(&expiring);
 	for (int inner = 0; inner < 2; inner++)
 		for (struct ifaddrs *i = all; i && count < max; i = i->ifa_next) {
 			struct maddr_ip ip;
@@ -113,7 +141,7 @@ size_t interface_list_addresses(struct interface_address *ret, size_t max)
 				!ip_from_sockaddr(i->ifa_addr, &ip))
 				continue;
 			ip.port = 0;
-			if (is_listed(ret, count, &ip) || interface_is_expiring(&expiring, &ip))
+			if (is_listed(ret, count, &ip))
 				continue;
 			(void)text_copy(ret[count].name, sizeof(ret[count].name),
 				bytes_of(i->ifa_name, strcspn(i->ifa_name, ":")));

@@ -23,13 +23,9 @@ struct interface_address {
 /* The same with the interface of each. */
 size_t interface_list_addresses(struct interface_address *ret, size_t max);
 
-/* The addresses that are left out above because they are deprecated and have a limited lifetime. */
-struct expiring_ips {
-	struct maddr_ip at[INTERFACE_IPS_MAX];
-	size_t count;
-};
-void interface_list_expiring(struct expiring_ips *ret);
-bool interface_is_expiring(const struct expiring_ips *list, const struct maddr_ip *ip);
+/* getifaddrs(), but `ifa_addr` is NULL for the addresses that are deprecated and have a limited lifetime, however many
+ * there are. Returns NULL on failure. The caller calls freeifaddrs(). */
+struct ifaddrs *interface_read_lasting(void);
 
 /* Whether this machine has the address now; "any" it always has. */
 bool interface_has(const struct maddr_ip *ip);

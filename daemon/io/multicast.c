@@ -53,21 +53,18 @@ static uint8_t get_prefix_length(const struct sockaddr *mask)
 
 size_t multicast_list_links(struct multicast_link ret[MULTICAST_LINKS_MAX])
 {
-	struct ifaddrs *all;
-	struct expiring_ips expiring;
+	struct ifaddrs *all = interface_read_lasting();
 	size_t count = 0;
 
-	if (getifaddrs(&all) != 0)
+	if (!all)
 		return 0;
-	interface_list_expiring(&expiring);
 	for (struct ifaddrs *i = all; i; i = i->ifa_next) {
 		const unsigned wanted = IFF_UP | IFF_MULTICAST;
 		struct multicast_link *link;
 		struct maddr_ip ip;
 
 		if (!i->ifa_addr || (i->ifa_flags & (wanted | IFF_LOOPBACK)) != wanted ||
-			netif_is_host_local(i->ifa_name) || !ip_from_sockaddr(i->ifa_addr, &ip) ||
-			interface_is_expiring(&expiring, &ip))
+			netif_is_host_local(i->ifa_name) || !ip_from_sockaddr(i->ifa_addr, &ip))
 			continue;
 		link = find_or_add_link(ret, &count, if_nametoindex(i->ifa_name), ip.family);
 		if (!link || link->ip_count == MULTICAST_IPS_MAX)
