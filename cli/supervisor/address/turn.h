@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* turn.h: lets one of a server's supervisors do a periodic job for all of them.
  *
- * Each period of a job has a name in the abstract socket namespace, and the first supervisor to bind it has the turn.
- * There is no leader to replace: one that freezes or dies has only the name of a period that passes. The names need no
- * file, so they work in the sandbox, and they are private to the network namespace, like the interfaces. */
+ * Each period of a job has a lock (name_lock.h), and the first supervisor to take it has the turn. There is no leader
+ * to replace: one that freezes or dies has only the lock of a period that passes. */
 #ifndef P2POS_SUPERVISOR_ADDRESS_TURN_H
 #define P2POS_SUPERVISOR_ADDRESS_TURN_H
 
@@ -25,8 +24,8 @@ struct turn_job {
 	int64_t period_ms;
 };
 
-/* Returns false if the turn of this period has been taken, even by this process. After an error it returns true, because
- * a job that is done twice does no harm. */
+/* Returns false if a supervisor, even this one, has taken the turn of this period. In any doubt it returns true,
+ * because a job that is done twice does no harm. */
 bool turn_take(struct turn *t, const struct turn_job *job, mono_t now);
 void turn_release(struct turn *t);
 

@@ -11,6 +11,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "cli/supervisor/netlink/name_lock.h"
 #include "cli/supervisor/route/fib.h"
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
@@ -54,37 +55,19 @@ static bool refuse_error(const struct route *t, int error, struct resource_error
 
 /* ---- ownership ---- */
 
-static bool is_held_by_supervisor(const struct sockaddr_un *name)
-{
-	int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-	struct ucred peer;
-	bool is_held = fd >= 0 && connect(fd, (const struct sockaddr *)name, sizeof(*name)) == 0 &&
-		       getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &(socklen_t){sizeof(peer)}) == 0 &&
-		       (peer.uid == 0 || peer.uid == geteuid());
-
-	if (fd >= 0)
-		close(fd);
-	return is_held;
-}
-
-/* The protocol number does not tell a leftover from the route of another service, so a supervisor also binds an
- * abstract socket. Like the route, that belongs to the network namespace, and it needs no writable directory. Any user
- * could take the name, which must not block the service. Returns EBUSY if another supervisor has it. */
+/* The protocol number does not tell a leftover from the route of another service, so a supervisor also takes a lock.
+ * Returns EBUSY if another supervisor has it. */
 static int lock_route(struct route *t)
 {
 	const struct route_prefix *to = &t->spec.destination;
 	struct sockaddr_un name = {.sun_family = AF_UNIX};
 	char text[INET6_ADDRSTRLEN];
+	int error;
 
 	(void)snprintf(name.sun_path + 1, sizeof(name.sun_path) - 1, "p2pos/route/%s/%u/%u/%u",
 		inet_ntop(to->family, to->bytes, text, sizeof(text)), to->length, t->spec.metric, t->spec.table);
-	t->lock = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
-	if (t->lock >= 0 && bind(t->lock, (struct sockaddr *)&name, sizeof(name)) == 0 &&
-		listen(t->lock, SOMAXCONN) == 0)
-		return 0;
-	if (errno != EADDRINUSE)
-		return errno;
-	return is_held_by_supervisor(&name) ? EBUSY : 0;
+	error = name_lock_take(&name, sizeof(name), &t->lock);
+	return error == EADDRINUSE ? 0 : error;
 }
 
 static int remove_route(struct route *t)
