@@ -37,7 +37,7 @@ ANSWER_S = 0.05  # a missed answer only repeats a wait
 # Too many for a service's summary, of both families, and with V4 and V6 at the end.
 MANY = [*(f"10.77.1.{i}" for i in range(200)), *(f"fd00:77::1:{i}" for i in range(1, 55)), V4, V6]
 NETLINK_NETFILTER, NFT_GETGEN, NLM_F_REQUEST = 12, 10 << 8 | 16, 1
-ETH_P_IP, FENCE_PROTOCOL, FENCE_BLOCK = 0x0800, 253, 0x8102  # see cli/supervisor/address/control.h
+ETH_P_IP, FENCE_PROTOCOL, FENCE_BLOCK = 0x0800, 253, 0x8202  # see cli/supervisor/address/control.h
 RENEWALS = 5  # more than one term
 WITHOUT_NFTABLES = deny_calls(f"socket,0={socket.AF_NETLINK:d},2={NETLINK_NETFILTER}:EPROTONOSUPPORT")
 
@@ -216,7 +216,7 @@ class OneServer(Case):
         self.supervise(0, *BOTH, *SHORT_TERM)
         self.wait_served(0)
         self.nft(0, "flush ruleset")
-        wait_until("the ordinary tables are back", lambda: self.nft(0, "list tables").count("p2pos_fence1 ") == 2)
+        wait_until("the ordinary tables are back", lambda: self.nft(0, "list tables").count("p2pos_fence2 ") == 2)
         generation = self.read_generation(0)
         self.assert_no_loss_during_renewals()
         self.assertEqual(self.read_generation(0), generation, "a renewal has changed the ruleset")
@@ -276,7 +276,7 @@ class OneServer(Case):
         self.assertIn(" 10.77.0.1/16 ", self.ip(0, "address show dev eth0"))
 
     def test_the_daemon_does_not_advertise_the_address(self):
-        self.supervise(0, *BOTH, *LONG_TERM)
+        self.supervise(0, *name_addresses(MANY), *LONG_TERM)
         self.wait_served(0)
         node = self.enterContext(Cluster()).add(host="0.0.0.0", port=4200, netns=self.net.names[0])
         encoded = node.init("other")["join"].removeprefix("p2pos-join://")
@@ -284,6 +284,7 @@ class OneServer(Case):
         for text in (base64.urlsafe_b64decode(encoded + "==").decode(), node.ctl("node", "addresses").out):
             self.assertIn("/10.77.0.1/", text)
             self.assertNotIn(V4, text)
+            self.assertEqual([address for address in MANY if f"/{address}/" in text], [])
 
     def test_a_killed_supervisors_address_is_silenced_and_then_removed_by_the_next(self):
         supervisor = self.supervise(0, *BOTH, *SHORT_TERM)

@@ -16,7 +16,7 @@ from sites import Process
 from test_service_address import BOTH, FENCE_BLOCK, LONG_TERM, SHORT_TERM, V4, V6, V6_IN_SET
 
 OTHERS = ("10.77.0.101", "10.77.0.102")
-TICKET, RELEASE, LONG_RENEWAL = FENCE_BLOCK - 2, FENCE_BLOCK - 1, FENCE_BLOCK + 100
+TICKET, RELEASE, LONG_RENEWAL = FENCE_BLOCK - 2, FENCE_BLOCK - 1, FENCE_BLOCK + 22
 ETH_P_ARP, IP_FREEBIND = 0x0806, 15
 
 
@@ -101,7 +101,7 @@ class Fence(Case):
         supervisor = self.start(*SHORT_TERM)
         for owner in owners:
             self.kill(owner)
-        wait_until("it has its own copy", lambda: V4 in self.read_set("arp p2pos_fence1_a", "guarded4"))
+        wait_until("it has its own copy", lambda: V4 in self.read_set("arp p2pos_fence2_a", "guarded4"))
         self.assertEqual(self.log(0).count("cannot"), 0)
         with self.frozen(supervisor):
             self.nft(0, "flush ruleset")
@@ -129,7 +129,7 @@ class Fence(Case):
             return self.answerers(V4)
         for command in (LONG_RENEWAL, RELEASE):
             answers_after(FENCE_BLOCK, TICKET)
-            wait_until("the ticket has expired", lambda: "elements" not in self.read_set("arp p2pos_fence1", "tickets"))
+            wait_until("the ticket has expired", lambda: "elements" not in self.read_set("arp p2pos_fence2", "tickets"))
             self.assertEqual(answers_after(command), [])
             wait_until("a command in time is accepted", lambda c=command: answers_after(TICKET, c))
 
@@ -139,12 +139,25 @@ class Fence(Case):
         sender.setsockopt(socket.IPPROTO_IP, IP_FREEBIND, 1)
         sender.bind((V6, 0))
         self.supervise(0, *BOTH, *LONG_TERM, "--ready", "false")
-        wait_until("the address is guarded", lambda: V6_IN_SET in self.read_set("inet p2pos_fence1", "guarded6"))
+        wait_until("the address is guarded", lambda: V6_IN_SET in self.read_set("inet p2pos_fence2", "guarded6"))
         self.assertRaises(PermissionError, sender.sendto, b"", ("fd00:77::2", 9))
+
+    def test_a_standby_restores_its_fence_after_a_flush(self):
+        self.supervise(0, *BOTH, *LONG_TERM, "--ready", "false")
+        self.wait_candidate(0, "not_ready")
+        for _ in range(2):
+            self.nft(0, "flush ruleset")
+            wait_until("the address is guarded", lambda: V4 in self.read_set("inet p2pos_fence2", "guarded4"))
+
+    def test_the_rules_are_short_and_do_not_turn_on_connection_tracking(self):
+        self.start(*LONG_TERM)
+        rules = self.nft(0, "list ruleset")
+        self.assertLess(len(rules.splitlines()), 600)
+        self.assertNotRegex(rules, r"\bct\b")
 
     def test_a_saved_ruleset_loads_and_blocks_nothing(self):
         standby = self.supervise(0, *BOTH, *LONG_TERM, "--ready", "false")
-        wait_until("the address is guarded", lambda: V4 in self.read_set("arp p2pos_fence1", "guarded4"))
+        wait_until("the address is guarded", lambda: V4 in self.read_set("arp p2pos_fence2", "guarded4"))
         saved = self.nft(0, "list ruleset")
         self.end(standby)
         self.load(saved)  # as at boot
@@ -196,6 +209,30 @@ class TwoReleases(Case):
         self.end(successor)
         self.end(new)
         self.assert_nothing_is_left(0)
+
+    @timed
+    def test_neither_release_opens_the_fence_of_the_other(self):
+        skip_unless_older_has("--tiebreaker")
+        programs = (f"{OLDER}/p2posctl", P2POSCTL)
+        for fenced, other in (programs, programs[::-1]):
+            self.service += "-next"
+            supervisor = self.start_other(V4, *SHORT_TERM, program=fenced)
+            with self.frozen(supervisor):
+                self.ip(0, f"address replace {V4}/32 dev eth0 valid_lft 600 preferred_lft 0")
+                wait_until("it is silent", lambda: not self.answerers(V4) and not self.accepts_traffic(V4))
+                self.end(self.start_other(OTHERS[0], program=other))
+                self.assertEqual((self.configured(0), self.answerers(V4), self.accepts_traffic(V4)), ([V4], [], False))
+            self.end(supervisor)
+
+    def test_an_address_leaves_the_tables_that_an_older_supervisor_owns(self):
+        skip_unless_older_has("--tiebreaker")
+        _, killed = (self.start_other(address, program=f"{OLDER}/p2posctl") for address in OTHERS)
+        self.kill(killed)
+        self.service += "-next"
+        self.start_other(OTHERS[1])
+        wait_until("the older fence has released it",
+                   lambda: OTHERS[1] not in self.read_set("inet p2pos_fence1_a", "guarded4"))
+        self.wait_served(0, OTHERS)
 
 
 if __name__ == "__main__":

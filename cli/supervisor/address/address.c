@@ -10,6 +10,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "cli/supervisor/address/flowtables.h"
 #include "cli/supervisor/address/group.h"
 #include "cli/supervisor/address/leftovers.h"
 #include "proto/base/mem.h"
@@ -157,13 +158,19 @@ static bool is_cut_off(const struct address *a)
 	return a->observer->reach.is_cut_off && a->target == a->observer->targets[OBSERVER_FIRST_ADDRESS];
 }
 
+/* A copy on a dummy interface has no lifetime, so only the fence can silence it. */
+static bool is_configured_by_another(const struct address *a)
+{
+	return a->survey.own_index || (a->survey.dummy_index && !a->group->fence);
+}
+
 static bool find_obstacle(const struct address *a, char ret[RESOURCE_TEXT_SIZE])
 {
 	if (!a->link.index)
 		snprintf(ret, RESOURCE_TEXT_SIZE, "interface %s does not exist", a->interface);
 	else if (!a->link.has_carrier)
 		snprintf(ret, RESOURCE_TEXT_SIZE, "%s %s", a->interface, a->link.is_up ? "has no carrier" : "is down");
-	else if (a->survey.own_index)
+	else if (is_configured_by_another(a))
 		snprintf(ret, RESOURCE_TEXT_SIZE, "another program has configured %s on this server", a->ip.text);
 	else if (a->base.state == RESOURCE_RUNNING && !a->set_index) /* the next renewal restores it */
 		snprintf(ret, RESOURCE_TEXT_SIZE, "too little of the lease remains to keep the address");
@@ -187,8 +194,10 @@ static int64_t earlier(int64_t a, int64_t b)
 static void publish_state(struct address *a)
 {
 	struct resource *r = &a->base, *first = a->group->resources[0];
+	const char *gap = a->group->fence ? fence_gap(a->group->fence) : NULL;
 	char obstacle[RESOURCE_TEXT_SIZE] = "";
 
+	resource_format(first->notice, "%s", gap && !a->context->has_fencing ? gap : "");
 	r->is_ready = !find_obstacle(a, obstacle);
 	if (r->state != RESOURCE_FAILED && r->state != RESOURCE_STUCK)
 		memcpy(r->reason, obstacle, sizeof(obstacle));
@@ -252,7 +261,7 @@ static void start_address(struct resource *r, uint64_t token, struct process_dea
 	/* Setting an address that is the server's own would give it our lifetime, and later remove it. */
 	address_group_step(a->group);
 	(void)read_survey(a);
-	if (a->survey.own_index || !a->conflict->is_unused) {
+	if (is_configured_by_another(a) || !a->conflict->is_unused) {
 		(void)find_obstacle(a, r->reason);
 		r->state = RESOURCE_FAILED;
 		publish_state(a);
@@ -274,7 +283,7 @@ static void stop_address(struct resource *r)
 	if (error)
 		fail(a, "remove the address", error);
 	r->state = error ? RESOURCE_STUCK : RESOURCE_STOPPED;
-	/* Without the address, the rules only hold back what open IPv6 connections still send. */
+	/* Without the address, the rules still hold back what NAT and open IPv6 connections send. */
 	address_group_block_if_idle(a->group);
 	publish_state(a);
 }
@@ -405,6 +414,21 @@ static void check_fence_support(struct address *a)
 		a->ip.text, error == ENETDOWN ? "the interface lo is down" : strerror(error));
 }
 
+/* The first address asks for all. A service that exists keeps running, and reports the gap. */
+static bool check_flowtables(struct address_group *g, const struct vip *ip, struct resource_error *ret)
+{
+	const char *gap;
+
+	if (g->count > 0 || g->context->has_fencing || g->context->is_from_file)
+		return true;
+	gap = flowtables_find_gap();
+	if (!gap)
+		return true;
+	return address_refuse(ret, CLI_CONFIG, "",
+		"--address %s needs --watchdog, because %s; --no-fencing accepts the risk of two active nodes",
+		ip->text, gap);
+}
+
 struct resource *address_new(const struct resource_context *context, const char *argument, struct resource_error *ret)
 {
 	struct address_group *g = context->addresses;
@@ -412,6 +436,8 @@ struct resource *address_new(const struct resource_context *context, const char 
 	struct address *a;
 
 	if (!read_argument(g, argument, &resolved, ret) || (g->sender < 0 && !open_sender(g, &resolved.ip, ret)))
+		return NULL;
+	if (!check_flowtables(g, &resolved.ip, ret))
 		return NULL;
 	a = xmalloc(sizeof(*a));
 	*a = (struct address){.base = {.ops = &address_ops, .fd = -1, .wakeup = INT64_MAX},

@@ -5,7 +5,8 @@
  * at `kill_at` without help from this process (fence.h), and removes it when its lifetime ends.
  *
  * It is ready if its interface has a carrier, nothing else has configured the address on this server, and no foreign
- * host uses it. The last is checked once (observer.h), after `claim`, so that a failover never waits for it.
+ * host uses it. The last is checked once (observer.h), after `claim`, so that a failover never waits for it. With the
+ * fence, `lo` or a dummy interface may have the address too.
  *
  * The addresses of a service share the `addresses` of their context (group.h). */
 #ifndef P2POS_SUPERVISOR_ADDRESS_ADDRESS_H

@@ -12,7 +12,15 @@
 
 #include "cli/supervisor/address/ruleset.h"
 
-#define STEP_MS_MIN 18 /* a sixteenth of the shortest term, and more than a tick: zero ticks would never expire */
+/* Reserved for experiments (RFC 3692). */
+#define PROTOCOL_INET   253
+#define PROTOCOL_NETDEV 254
+
+/* The first timeout is more than a tick, because zero ticks would never expire. Each common term has a step just below
+ * what a renewal leaves of it, and so needs no repetition. From 80 ms on, a step is at least two thirds of the next. */
+static const int64_t steps_ms[] = {0, 18, 40, 80, 120, 175, 260, 350, 450, 650, 920, 1300, 1860, 2790, 3600, 4680, 6500,
+	9400, 14000, 18800, 28200, 40000, 56400, 84000, 126000, 189000, 282000};
+static_assert(sizeof(steps_ms) / sizeof(steps_ms[0]) == CONTROL_STEPS + 1, "each step needs a timeout");
 
 struct payload {
 	uint8_t ticket[8], address_size, padding[3], ipv6[16];
@@ -44,36 +52,45 @@ const struct control_layout *control_get_layout(uint16_t family)
 	return family == NFPROTO_ARP ? &arp : &ip;
 }
 
-/* Timeouts */
-
-static int64_t lengthen_timeout(int64_t ms)
+uint8_t control_get_protocol(uint16_t family)
 {
-	return ms + (ms / 15 > STEP_MS_MIN ? ms / 15 : STEP_MS_MIN);
+	return family == NFPROTO_NETDEV ? PROTOCOL_NETDEV : PROTOCOL_INET;
 }
+
+/* Timeouts */
 
 int64_t control_step_ms(int step)
 {
-	int64_t ms = 0;
-
-	for (int i = 0; i < step; i++)
-		ms = lengthen_timeout(ms);
-	return ms;
+	assert(step >= 0 && step <= CONTROL_STEPS);
+	return steps_ms[step];
 }
 
 int control_find_step(int64_t ms)
 {
 	int step = 0;
 
-	for (int64_t next = lengthen_timeout(0); next <= ms && step < CONTROL_STEPS; next = lengthen_timeout(next))
+	while (step < CONTROL_STEPS && steps_ms[step + 1] <= ms)
 		step++;
 	return step;
+}
+
+int64_t control_find_repeat_ms(int64_t left_ms, int64_t term_ms)
+{
+	const int64_t timeout_ms = control_step_ms(control_find_step(left_ms));
+	const int64_t lost_ms = left_ms - timeout_ms;
+	const int64_t fits_in_ms = lost_ms - term_ms / 32; /* early, because the step no longer fits after `lost_ms` */
+	const int64_t longest_ms = timeout_ms / 6;         /* most of the timeout must be left when a stall begins */
+
+	if (lost_ms <= term_ms / 16)
+		return -1;
+	return fits_in_ms < longest_ms ? fits_in_ms : longest_ms;
 }
 
 /* Packets */
 
 int control_init(struct control *c, int packets, struct mnl_socket *queries)
 {
-	*c = (struct control){.packets = packets, .queries = queries};
+	*c = (struct control){.packets = packets, .queries = queries, .format = CONTROL_FORMAT};
 	return getrandom(&c->ticket, sizeof(c->ticket), 0) < 0 ? errno : 0;
 }
 
@@ -119,7 +136,7 @@ static size_t build_packet(
 		.ip_len = htons(sizeof(ret->ip)),
 		.ip_id = htons((uint16_t)command),
 		.ip_ttl = 1,
-		.ip_p = CONTROL_PROTOCOL,
+		.ip_p = control_get_protocol(family),
 		.ip_src = ipv4,
 		.ip_dst = {htonl(INADDR_LOOPBACK)}}; /* so that it cannot be routed to another host */
 	ret->ip.header.ip_sum = sum_header(&ret->ip.header);
@@ -134,7 +151,8 @@ static int send_packet(const struct control *c, uint16_t family, int command, co
 		.sll_ifindex = CONTROL_INTERFACE,
 		.sll_halen = ETH_ALEN};
 	union packet packet;
-	size_t size = build_packet(c, family, command, ip, &packet);
+	const int in_format = command - ((CONTROL_FORMAT - (int)c->format) << 8);
+	size_t size = build_packet(c, family, in_format, ip, &packet);
 
 	return sendto(c->packets, &packet, size, 0, (const struct sockaddr *)&to, sizeof(to)) < 0 ? errno : 0;
 }
@@ -149,6 +167,7 @@ int control_send(const struct control *c, uint16_t family, int command, const st
 	int error = 0;
 
 	assert(command > CONTROL_TICKET && command <= CONTROL_LAST && count <= CONTROL_BATCH_MAX);
+	assert(c->format == CONTROL_FORMAT || command == CONTROL_RELEASE);
 	for (size_t i = 0; i < count && !error; i++)
 		if (ruleset_covers(family, ips[i].size))
 			error = send_packet(c, family, command, &ips[i]);

@@ -6,15 +6,20 @@
 
 #define TRIES_MAX 1000 /* if other transactions always come first, the creation fails with EAGAIN */
 
-struct copies copies_make(uint16_t family)
+struct copies copies_make(enum control_format format, uint16_t family)
 {
-	return (struct copies){.family = family, .own = RULESET_COPIES};
+	return (struct copies){.format = format, .family = family, .own = RULESET_COPIES};
+}
+
+struct nft_table copies_name_table(const struct copies *c, enum ruleset_copy copy)
+{
+	return ruleset_name_table(c->format, c->family, copy);
 }
 
 int copies_survey(struct mnl_socket *s, struct copies *c)
 {
 	for (enum ruleset_copy copy = 0; copy < RULESET_COPIES; copy++) {
-		const struct nft_table t = ruleset_name_table(c->family, copy);
+		const struct nft_table t = copies_name_table(c, copy);
 		int error = nft_find_table(s, &t);
 
 		if (error && error != ENOENT)
@@ -28,7 +33,7 @@ bool copies_find_last(const struct copies *c, struct nft_table *ret)
 {
 	for (int copy = RULESET_COPIES - 1; copy >= 0; copy--)
 		if (c->exists[copy]) {
-			*ret = ruleset_name_table(c->family, (enum ruleset_copy)copy);
+			*ret = copies_name_table(c, (enum ruleset_copy)copy);
 			return true;
 		}
 	return false;
@@ -56,7 +61,7 @@ bool copies_are_incomplete(const struct copies *c)
 /* After a flush all holders try this. The generation rejects all but one before the kernel has read their rules. */
 static int create_copy(struct mnl_socket *s, struct copies *c, enum ruleset_copy copy, uint32_t generation)
 {
-	const struct nft_table t = ruleset_name_table(c->family, copy), loaded = ruleset_name_loaded_table(c->family);
+	const struct nft_table t = copies_name_table(c, copy), loaded = ruleset_name_loaded_table(c->format, c->family);
 	struct nft_batch *b = nft_batch_new_at(generation);
 	int error;
 
@@ -92,13 +97,13 @@ void copies_put_removal(struct nft_batch *b, const struct copies *c)
 
 	if (c->own == RULESET_COPIES)
 		return;
-	t = ruleset_name_table(c->family, c->own);
+	t = copies_name_table(c, c->own);
 	nft_put_table_removal(b, &t);
 }
 
 int copies_check_support(struct mnl_socket *s, uint16_t family)
 {
-	const struct nft_table in_use = ruleset_name_table(family, RULESET_OWNED_A);
+	const struct nft_table in_use = ruleset_name_table(CONTROL_FORMAT, family, RULESET_OWNED_A);
 	const struct nft_table trial = {.family = family, .is_owned = true, .name = RULESET_PREFIX "check"};
 	struct nft_batch *b;
 	int error;

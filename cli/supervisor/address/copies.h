@@ -12,12 +12,14 @@
 #include "cli/supervisor/address/ruleset.h"
 
 struct copies {
+	enum control_format format;
 	uint16_t family;
 	bool exists[RULESET_COPIES]; /* at the last survey */
 	enum ruleset_copy own;       /* of this process; RULESET_COPIES if it has none */
 };
 
-struct copies copies_make(uint16_t family);
+struct copies copies_make(enum control_format format, uint16_t family);
+struct nft_table copies_name_table(const struct copies *c, enum ruleset_copy copy);
 
 /* Finds out which copies exist. Does not block. */
 int copies_survey(struct mnl_socket *s, struct copies *c);

@@ -11,16 +11,19 @@
 
 #include "cli/cli.h"
 #include "cli/supervisor/address/claim.h"
+#include "cli/supervisor/address/conntrack.h"
 #include "cli/supervisor/address/copies.h"
+#include "cli/supervisor/address/flowtables.h"
 #include "cli/supervisor/address/leftovers.h"
 #include "cli/supervisor/process/process.h"
 #include "proto/base/clock.h"
 #include "proto/base/mem.h"
 
 #define BLOCKED         INT64_MIN
-#define FAMILIES_MAX    2    /* inet, and arp if there is an IPv4 address */
+#define FAMILIES_MAX    3    /* inet, arp if there is an IPv4 address, and netdev once there has been a flowtable */
 #define TRIES_MAX       100  /* unconfirmed in a row, which takes 2 s; then the fence reports an error */
 #define SURVEY_MS       2000 /* a renewal looks for a missing owned copy at most this often */
+#define WATCH_MS        1000 /* a step looks for a changed ruleset at most this often, and at least half as often */
 #define RESTORE_POLL_MS 20
 #define RESTORE_STACK   262144 /* the default would be 8 MB of locked memory */
 
@@ -29,10 +32,15 @@ enum phase { PHASE_IDLE, PHASE_TICKET_SENT, PHASE_COMMAND_SENT };
 /* Creates missing copies. While the thread runs, it alone uses the fields after `is_running`. */
 struct restorer {
 	pthread_t thread;
+	atomic_bool is_blocked;
 	bool is_running;
 	struct mnl_socket *socket; /* owns the claim and the copies of this process */
 	struct copies copies[FAMILIES_MAX];
 	size_t family_count;
+	size_t netdev; /* the index of the netdev copies, which come last */
+	const struct fence_opts *o;
+	bool deletes_connections;
+	const char *gap;
 	int error;
 };
 
@@ -41,11 +49,14 @@ struct fence {
 	struct control control;
 	struct copies copies[FAMILIES_MAX];
 	size_t family_count;
-	int64_t survey_at;
+	const char *gap;
+	int64_t survey_at, watch_at;
+	uint32_t generation;       /* of the ruleset, before the restorer last began */
+	bool may_have_connections; /* the restorer has not deleted them since the addresses were last held */
 	struct restorer restorer;
 
 	int64_t deadline; /* or BLOCKED */
-	int64_t renew_at; /* for a deadline that is more than a term away; INT64_MAX otherwise */
+	int64_t renew_at; /* for a timeout that ends well before the deadline; INT64_MAX otherwise */
 	/* The addresses are renewed in batches. A new deadline begins with the current one, so none starves. */
 	size_t batch_start, addresses_left;
 	enum phase phase;
@@ -55,38 +66,69 @@ struct fence {
 	int tries, send_error, error;
 };
 
-static const uint16_t families[FAMILIES_MAX] = {NFPROTO_INET, NFPROTO_ARP};
-
 /* Restoring missing copies */
 
-static void *create_copies(void *arg)
+static void create_copies(struct restorer *r)
 {
-	struct restorer *r = arg;
-
 	r->error = 0;
 	for (size_t i = 0; i < r->family_count && !r->error; i++)
 		r->error = copies_create(r->socket, &r->copies[i]);
+	if (r->error)
+		return;
+	r->gap = flowtables_cover(r->socket, &r->copies[r->netdev]);
+	if (copies_find_last(&r->copies[r->netdev], &(struct nft_table){0}))
+		r->family_count = r->netdev + 1;
+}
+
+static void *run_restorer(void *arg)
+{
+	struct restorer *r = arg;
+
+	if (r->deletes_connections) /* the fence drops the replies of any that remain */
+		(void)conntrack_delete_translated(r->o->ips, r->o->count, &r->is_blocked);
+	create_copies(r);
 	return NULL;
 }
 
-static void begin_restoring(struct fence *f)
+static void adopt_copies(struct fence *f)
+{
+	memcpy(f->copies, f->restorer.copies, sizeof(f->copies));
+	f->family_count = f->restorer.family_count;
+	f->gap = f->restorer.gap;
+}
+
+static bool must_delete_connections(const struct fence *f)
+{
+	return f->deadline == BLOCKED && f->may_have_connections;
+}
+
+/* After a failure, watch_ruleset() tries again. */
+static int begin_restoring(struct fence *f)
 {
 	struct restorer *r = &f->restorer;
 	pthread_attr_t attributes;
 	sigset_t all, before;
+	uint32_t generation = 0;
 	int error;
 
 	if (r->is_running || f->error)
-		return;
+		return f->error;
+	(void)nft_read_generation(f->control.queries, &generation);
+	r->deletes_connections = must_delete_connections(f);
 	(void)pthread_attr_init(&attributes);
 	(void)pthread_attr_setstacksize(&attributes, RESTORE_STACK);
 	sigfillset(&all);
 	(void)pthread_sigmask(SIG_SETMASK, &all, &before);
-	error = pthread_create(&r->thread, &attributes, create_copies, r);
+	error = pthread_create(&r->thread, &attributes, run_restorer, r);
 	(void)pthread_sigmask(SIG_SETMASK, &before, NULL);
 	(void)pthread_attr_destroy(&attributes);
-	r->is_running = !error;
-	f->error = error;
+	if (error)
+		return error;
+	r->is_running = true;
+	f->generation = generation;
+	if (must_delete_connections(f))
+		f->may_have_connections = false;
+	return 0;
 }
 
 /* Returns whether the thread has just ended. */
@@ -97,7 +139,7 @@ static bool finish_restoring(struct fence *f)
 	if (!r->is_running || pthread_tryjoin_np(r->thread, NULL) != 0)
 		return false;
 	r->is_running = false;
-	memcpy(f->copies, r->copies, sizeof(f->copies));
+	adopt_copies(f);
 	if (r->error)
 		f->error = r->error;
 	return true;
@@ -108,7 +150,22 @@ static void survey_copies(struct fence *f)
 	f->survey_at = process_now() + SURVEY_MS * NS_PER_MS;
 	for (size_t i = 0; i < f->family_count; i++)
 		if (copies_survey(f->control.queries, &f->copies[i]) == 0 && copies_are_incomplete(&f->copies[i]))
-			begin_restoring(f);
+			f->error = begin_restoring(f);
+}
+
+static void watch_ruleset(struct fence *f)
+{
+	uint32_t generation = f->generation;
+
+	f->watch_at = process_now() + WATCH_MS * NS_PER_MS;
+	(void)nft_read_generation(f->control.queries, &generation);
+	if (generation == f->generation && !must_delete_connections(f))
+		return;
+	if (f->deadline == BLOCKED) /* an earlier failure must not end the repairs of a standby */
+		f->tries = f->error = 0;
+	(void)begin_restoring(f);
+	if (f->restorer.is_running)
+		f->wakeup = 0;
 }
 
 /* Renewing */
@@ -135,17 +192,26 @@ static void send_ticket(struct fence *f)
 		f->send_error = control_send_ticket(&f->control, f->copies[i].family);
 }
 
+static int64_t earlier(int64_t a, int64_t b)
+{
+	return a < b ? a : b;
+}
+
 /* Unless the deadline has passed, the ticket must have been seen before this reads the clock. */
 static void send_timeout(struct fence *f)
 {
 	int64_t now = process_now();
 	int64_t left_ms = f->deadline > now ? (f->deadline - now) / NS_PER_MS - CONTROL_TICKET_MS : 0;
+	int64_t repeat_ms;
 	int step;
 
 	if (left_ms > f->o.term_ms) {
 		left_ms = f->o.term_ms;
-		f->renew_at = now + left_ms / 3 * NS_PER_MS;
+		f->renew_at = earlier(f->renew_at, now + left_ms / 3 * NS_PER_MS);
 	}
+	repeat_ms = control_find_repeat_ms(left_ms, f->o.term_ms);
+	if (repeat_ms >= 0)
+		f->renew_at = earlier(f->renew_at, now + repeat_ms * NS_PER_MS);
 	step = control_find_step(left_ms);
 	f->timeout_ms = control_step_ms(step);
 	enter_phase(f, PHASE_COMMAND_SENT);
@@ -211,7 +277,7 @@ static bool confirm_timeout(const struct fence *f, const struct copies *c, const
 		return true;
 	/* The ticket may have expired in some copies only. */
 	for (enum ruleset_copy copy = 0; copy < RULESET_COPIES; copy++) {
-		const struct nft_table t = ruleset_name_table(c->family, copy);
+		const struct nft_table t = copies_name_table(c, copy);
 
 		if (c->exists[copy] && !has_timeout(f, &t))
 			return false;
@@ -262,8 +328,10 @@ static void advance_renewal(struct fence *f)
 	}
 	if (f->phase != PHASE_IDLE)
 		f->wakeup = process_now() + CONTROL_POLL_MS * NS_PER_MS;
+	else if (f->restorer.is_running)
+		f->wakeup = earlier(f->renew_at, process_now() + RESTORE_POLL_MS * NS_PER_MS);
 	else
-		f->wakeup = f->restorer.is_running ? process_now() + RESTORE_POLL_MS * NS_PER_MS : f->renew_at;
+		f->wakeup = f->renew_at;
 }
 
 void fence_allow_until(struct fence *f, int64_t deadline)
@@ -273,7 +341,11 @@ void fence_allow_until(struct fence *f, int64_t deadline)
 	if (f->deadline == BLOCKED)
 		f->tries = f->error = 0;
 	f->deadline = deadline;
+	f->may_have_connections = true;
+	atomic_store(&f->restorer.is_blocked, deadline == BLOCKED);
 	begin_renewal(f);
+	if (must_delete_connections(f))
+		(void)begin_restoring(f);
 	advance_renewal(f);
 }
 
@@ -284,6 +356,8 @@ void fence_block(struct fence *f)
 
 void fence_step(struct fence *f)
 {
+	if (process_now() >= f->watch_at)
+		watch_ruleset(f);
 	if (process_now() < f->wakeup)
 		return;
 	if (finish_restoring(f) || (f->phase == PHASE_IDLE && process_now() >= f->renew_at))
@@ -291,14 +365,20 @@ void fence_step(struct fence *f)
 	advance_renewal(f);
 }
 
+/* Most supervisors wake for something else before the watch is overdue. */
 int64_t fence_wakeup(const struct fence *f)
 {
-	return f->wakeup;
+	return earlier(f->wakeup, f->watch_at + WATCH_MS * NS_PER_MS);
 }
 
 int fence_error(const struct fence *f)
 {
 	return f->error;
+}
+
+const char *fence_gap(const struct fence *f)
+{
+	return f->gap;
 }
 
 /* Joining and leaving the shared tables */
@@ -307,30 +387,33 @@ int fence_check_support(struct mnl_socket *requests, const struct vip *ip)
 {
 	struct link_state loopback;
 	struct mnl_socket *s;
-	int error = 0;
+	int error;
 
 	if (link_read_state(requests, "lo", &loopback) == 0 && loopback.index && !loopback.is_up)
 		return ENETDOWN;
 	s = nft_open();
 	if (!s)
 		return errno;
-	for (size_t i = 0; i < FAMILIES_MAX && !error; i++)
-		if (ruleset_covers(families[i], ip->size))
-			error = copies_check_support(s, families[i]);
+	error = copies_check_support(s, NFPROTO_INET);
+	if (!error && ruleset_covers(NFPROTO_ARP, ip->size))
+		error = copies_check_support(s, NFPROTO_ARP);
 	mnl_socket_close(s);
 	return error;
 }
 
 static void init_fence(struct fence *f, const struct fence_opts *o)
 {
-	*f = (struct fence){
-		.o = *o, .family_count = 1, .deadline = BLOCKED, .renew_at = INT64_MAX, .wakeup = INT64_MAX};
-	for (size_t i = 0; i < o->count; i++)
-		if (o->ips[i].family == AF_INET)
-			f->family_count = 2;
-	f->restorer.family_count = f->family_count;
-	for (size_t i = 0; i < f->family_count; i++)
-		f->restorer.copies[i] = copies_make(families[i]);
+	struct restorer *r = &f->restorer;
+
+	*f = (struct fence){.o = *o, .deadline = BLOCKED, .renew_at = INT64_MAX, .wakeup = INT64_MAX};
+	f->may_have_connections = true; /* of a supervisor that was killed */
+	atomic_init(&r->is_blocked, true);
+	r->o = &f->o;
+	r->copies[r->family_count++] = copies_make(CONTROL_FORMAT, NFPROTO_INET);
+	if (link_find_family(o->ips, o->count) != AF_INET6)
+		r->copies[r->family_count++] = copies_make(CONTROL_FORMAT, NFPROTO_ARP);
+	r->netdev = r->family_count;
+	r->copies[r->netdev] = copies_make(CONTROL_FORMAT, NFPROTO_NETDEV);
 }
 
 static int open_sockets(struct fence *f)
@@ -354,15 +437,21 @@ static void close_fence(struct fence *f)
 /* The addresses have been claimed. */
 static int join_tables(struct fence *f)
 {
-	(void)create_copies(&f->restorer);
+	create_copies(&f->restorer);
 	if (f->restorer.error)
 		return f->restorer.error;
-	memcpy(f->copies, f->restorer.copies, sizeof(f->copies));
+	adopt_copies(f);
 	(void)leftovers_sweep(&f->control, f->o.requests); /* what remains stays blocked */
 	cli_pause_ms(LEFTOVERS_SETTLE_MS);
 	begin_renewal(f);
 	advance_renewal(f);
-	return leftovers_remove_old_tables(f->control.queries, f->o.requests, f->o.ips, f->o.count);
+	while (f->phase != PHASE_IDLE) {
+		cli_pause_ms(CONTROL_POLL_MS);
+		advance_renewal(f);
+	}
+	if (f->error)
+		return f->error;
+	return leftovers_remove_old_fences(&f->control, f->o.requests, f->o.ips, f->o.count);
 }
 
 int fence_new(const struct fence_opts *o, struct fence **ret, size_t *ret_busy)
@@ -397,7 +486,7 @@ void fence_free(struct fence *f, bool keep_rules)
 	/* Closing the socket is not enough for an owned table: a child process may have inherited it. */
 	b = nft_batch_new();
 	claim_put_removal(b, f->o.ips);
-	for (size_t i = 0; i < f->family_count; i++)
+	for (size_t i = 0; i < f->restorer.family_count; i++)
 		copies_put_removal(b, &f->restorer.copies[i]);
 	(void)nft_commit_batch(f->restorer.socket, b);
 	free(b);

@@ -11,8 +11,10 @@
  *
  *   IDLE -> TICKET_SENT -> COMMAND_SENT -> IDLE       usually within one call; an unconfirmed packet starts it again
  *
- * The rules exist in several copies (copies.h). A renewal that finds one missing has a thread create it again. The new
- * copy covers each service from its next renewal on.
+ * The rules exist in several copies (copies.h). When one is missing or the ruleset has changed, a thread creates it
+ * again and covers new flowtables (flowtables.h). A standby does that too, because NAT rules or a second copy of the
+ * address can serve clients long after the address has been removed. After a block, the same thread ends the translated
+ * connections (conntrack.h).
  *
  * Only fence_check_support(), fence_new() and fence_free() can block. Functions return 0 or an errno value. Times are
  * on the clock of process_now(). */
@@ -46,10 +48,12 @@ void fence_free(struct fence *f, bool keep_rules);
 void fence_allow_until(struct fence *f, int64_t deadline);
 void fence_block(struct fence *f);
 
-/* Continues what these two have begun. Does nothing before fence_wakeup(), which is INT64_MAX if nothing is left. */
+/* Continues what these two have begun, and watches the ruleset. Call it by fence_wakeup(). */
 void fence_step(struct fence *f);
 int64_t fence_wakeup(const struct fence *f);
 /* Why the rules could not be renewed or restored, or 0. The first fence_allow_until() after a block resets it. */
 int fence_error(const struct fence *f);
+/* Why some traffic can pass the fence (flowtables.h), or NULL. */
+const char *fence_gap(const struct fence *f);
 
 #endif

@@ -10,6 +10,7 @@
 
 #include "cli/cli.h"
 #include "cli/supervisor/address/claim.h"
+#include "cli/supervisor/address/conntrack.h"
 #include "cli/supervisor/address/copies.h"
 #include "cli/supervisor/address/packet.h"
 #include "proto/base/mem.h"
@@ -21,7 +22,7 @@
 #define RESTARTS_MAX 200
 #define LOSSES_MAX   20
 #define POLLS_MAX    (CONTROL_TICKET_MS / CONTROL_POLL_MS)
-#define FAMILIES     2
+#define FAMILIES     3
 
 /* As large as the kernel's sets, which have at most 65535 elements each. */
 struct address_list {
@@ -29,12 +30,17 @@ struct address_list {
 	size_t count;
 };
 
+/* Of the tables of one format. */
 struct sweep {
 	struct control *control;
+	const struct vip *unwanted; /* these need this fence no longer, even if a dummy interface has them */
+	size_t unwanted_count;
+	bool is_takeover; /* the caller has claimed and fenced them, and the sweep releases no others */
+	struct address_list disconnected;
 	struct copies copies[FAMILIES];
 	uint32_t generation; /* the fields below hold while the ruleset has it */
 	struct address_list abandoned;
-	bool has_claims;
+	bool is_in_use;
 };
 
 static int remove_address(struct mnl_socket *requests, const struct vip *ip)
@@ -90,7 +96,7 @@ static int include_guarded(struct sweep *s, struct copies *copies)
 	int error = copies_survey(nft, copies);
 
 	for (enum ruleset_copy copy = 0; copy < RULESET_COPIES && !error; copy++) {
-		const struct nft_table t = ruleset_name_table(copies->family, copy);
+		const struct nft_table t = copies_name_table(copies, copy);
 
 		error = nft_list_elements(
 			nft, &t, ruleset_name_set(RULESET_GUARDED, 4), include_address, &s->abandoned);
@@ -101,7 +107,29 @@ static int include_guarded(struct sweep *s, struct copies *copies)
 	return error;
 }
 
-/* A supervisor claims an address before it guards it, so the claims are read last. */
+static bool is_unwanted(const struct sweep *s, const void *address, size_t size)
+{
+	for (size_t i = 0; i < s->unwanted_count; i++)
+		if (s->unwanted[i].size == size && memcmp(s->unwanted[i].bytes, address, size) == 0)
+			return true;
+	return false;
+}
+
+static void exclude_claimed(const void *address, size_t size, void *arg)
+{
+	struct sweep *s = arg;
+
+	if (find_address(&s->abandoned, address, size) == s->abandoned.count)
+		return;
+	if (s->is_takeover && is_unwanted(s, address, size))
+		return;
+	exclude_address(address, size, &s->abandoned);
+	s->is_in_use = true;
+}
+
+/* A supervisor claims an address before it guards it, so the claims are read last. A claim does not say which format
+ * its supervisor uses, so the tables are in use if they guard a claimed address or have an owner. A supervisor that has
+ * yet to guard its addresses restores missing tables first. */
 static int find_abandoned(struct sweep *s)
 {
 	struct mnl_socket *nft = s->control->queries;
@@ -110,7 +138,7 @@ static int find_abandoned(struct sweep *s)
 	int error = nft_read_generation(nft, &s->generation);
 
 	s->abandoned.count = 0;
-	s->has_claims = false;
+	s->is_in_use = false;
 	for (size_t i = 0; i < FAMILIES && !error; i++)
 		error = include_guarded(s, &s->copies[i]);
 	if (!error)
@@ -118,9 +146,10 @@ static int find_abandoned(struct sweep *s)
 	for (size_t i = 0; i < count && !error; i++) {
 		if (!tables[i].is_owned)
 			continue;
-		s->has_claims |= strstr(tables[i].name, CLAIM_SUFFIX) != NULL;
-		error = claim_list_addresses(nft, &tables[i], exclude_address, &s->abandoned);
+		error = claim_list_addresses(nft, &tables[i], exclude_claimed, s);
 	}
+	for (size_t i = 0; i < FAMILIES; i++)
+		s->is_in_use |= s->copies[i].exists[RULESET_OWNED_A] || s->copies[i].exists[RULESET_OWNED_B];
 	free(tables);
 	return error;
 }
@@ -148,7 +177,7 @@ static int await_ticket(const struct sweep *s, const struct nft_table *t)
 static bool are_released(const struct sweep *s, const struct copies *copies, const struct vip *ips, size_t count)
 {
 	for (enum ruleset_copy copy = 0; copy < RULESET_COPIES; copy++) {
-		const struct nft_table t = ruleset_name_table(copies->family, copy);
+		const struct nft_table t = copies_name_table(copies, copy);
 
 		if (!control_are_released(s->control, &t, ips, count))
 			return false;
@@ -190,8 +219,8 @@ static int remove_ordinary_tables(const struct sweep *s)
 	int error = 0;
 
 	for (size_t i = 0; i < FAMILIES; i++) {
-		const struct nft_table ordinary = ruleset_name_table(s->copies[i].family, RULESET_ORDINARY);
-		const struct nft_table loaded = ruleset_name_loaded_table(s->copies[i].family);
+		const struct nft_table ordinary = copies_name_table(&s->copies[i], RULESET_ORDINARY);
+		const struct nft_table loaded = ruleset_name_loaded_table(s->copies[i].format, s->copies[i].family);
 
 		if (!s->copies[i].exists[RULESET_ORDINARY])
 			continue;
@@ -205,7 +234,33 @@ static int remove_ordinary_tables(const struct sweep *s)
 	return error;
 }
 
-/* An address that cannot be removed stays in the fence, and leaves the list. */
+static bool is_served_from_dummy(const struct sweep *s, struct mnl_socket *requests, const struct vip *ip)
+{
+	struct address_survey survey;
+
+	if (is_unwanted(s, ip->bytes, ip->size))
+		return false;
+	return link_survey_addresses(requests, ip, 0, &survey) != 0 || survey.dummy_index;
+}
+
+/* The deletion can be slow, so it is not repeated when a transaction makes the sweep begin again. */
+static bool delete_connections(struct sweep *s, size_t count)
+{
+	static const atomic_bool is_wanted = true;
+	const struct vip *ips = s->abandoned.ips;
+	const size_t before = s->disconnected.count;
+
+	for (size_t i = 0; i < count; i++)
+		include_address(ips[i].bytes, ips[i].size, &s->disconnected);
+	if (s->disconnected.count == before)
+		return true;
+	if (conntrack_delete_translated(s->disconnected.ips + before, s->disconnected.count - before, &is_wanted))
+		return true;
+	s->disconnected.count = before;
+	return false;
+}
+
+/* An address that could still serve clients stays in the fence, and leaves the list. */
 static int remove_abandoned(struct sweep *s, struct mnl_socket *requests, bool *ret_is_stuck)
 {
 	struct address_list *list = &s->abandoned;
@@ -216,9 +271,15 @@ static int remove_abandoned(struct sweep *s, struct mnl_socket *requests, bool *
 
 		if (error)
 			return error;
-		if (remove_address(requests, &list->ips[i]) == 0)
+		if (s->is_takeover && !is_unwanted(s, list->ips[i].bytes, list->ips[i].size))
+			continue;
+		if (remove_address(requests, &list->ips[i]) != 0)
+			continue;
+		if (!is_served_from_dummy(s, requests, &list->ips[i]))
 			list->ips[removed++] = list->ips[i];
 	}
+	if (!s->is_takeover && !delete_connections(s, removed))
+		removed = 0;
 	*ret_is_stuck = removed < list->count;
 	list->count = removed;
 	return 0;
@@ -234,7 +295,7 @@ static int sweep_once(struct sweep *s, struct mnl_socket *requests)
 		error = remove_abandoned(s, requests, &is_stuck);
 	if (error)
 		return error;
-	if (!s->has_claims && !is_stuck)
+	if (!s->is_in_use && !is_stuck)
 		return remove_ordinary_tables(s);
 	for (size_t at = 0; at < list->count && !error; at += CONTROL_BATCH_MAX) {
 		size_t count = list->count - at < CONTROL_BATCH_MAX ? list->count - at : CONTROL_BATCH_MAX;
@@ -245,18 +306,36 @@ static int sweep_once(struct sweep *s, struct mnl_socket *requests)
 	return error;
 }
 
-int leftovers_sweep(struct control *c, struct mnl_socket *requests)
+static int sweep_format(struct sweep s, enum control_format format, struct mnl_socket *requests)
 {
-	struct sweep s = {.control = c, .copies = {copies_make(NFPROTO_INET), copies_make(NFPROTO_ARP)}};
+	static const uint16_t families[FAMILIES] = {NFPROTO_INET, NFPROTO_ARP, NFPROTO_NETDEV};
 	int error, restarts = 0, losses = 0;
 
+	for (size_t i = 0; i < FAMILIES; i++)
+		s.copies[i] = copies_make(format, families[i]);
+	s.control->format = format;
 	do {
 		error = sweep_once(&s, requests);
 		restarts += error == ERESTART;
 		losses += error == ETIMEDOUT;
 	} while ((error == ERESTART && restarts < RESTARTS_MAX) || (error == ETIMEDOUT && losses < LOSSES_MAX));
+	s.control->format = CONTROL_FORMAT;
 	free(s.abandoned.ips);
+	free(s.disconnected.ips);
 	return error;
+}
+
+static int sweep_all_formats(struct sweep s, struct mnl_socket *requests)
+{
+	int previous_error = sweep_format(s, CONTROL_FORMAT_PREVIOUS, requests);
+	int error = sweep_format(s, CONTROL_FORMAT, requests);
+
+	return error ? error : previous_error;
+}
+
+int leftovers_sweep(struct control *c, struct mnl_socket *requests)
+{
+	return sweep_all_formats((struct sweep){.control = c}, requests);
 }
 
 /* The tables of earlier versions */
@@ -275,8 +354,8 @@ static int remove_other_addresses(struct mnl_socket *nft, struct mnl_socket *req
 	return error;
 }
 
-int leftovers_remove_old_tables(
-	struct mnl_socket *nft, struct mnl_socket *requests, const struct vip *ips, size_t count)
+/* Before version 20261231-0000, each service had its own tables. */
+static int remove_old_tables(struct mnl_socket *nft, struct mnl_socket *requests, const struct vip *ips, size_t count)
 {
 	struct nft_batch *b = nft_batch_new();
 	struct nft_table *tables = NULL;
@@ -308,6 +387,14 @@ int leftovers_remove_old_tables(
 	return error;
 }
 
+int leftovers_remove_old_fences(struct control *c, struct mnl_socket *requests, const struct vip *ips, size_t count)
+{
+	const struct sweep s = {.control = c, .unwanted = ips, .unwanted_count = count, .is_takeover = true};
+	int error = sweep_format(s, CONTROL_FORMAT_PREVIOUS, requests);
+
+	return error ? error : remove_old_tables(c->queries, requests, ips, count);
+}
+
 int leftovers_remove(const struct vip *ip)
 {
 	struct mnl_socket *nft = nft_open(), *requests = nft ? link_open() : NULL;
@@ -318,11 +405,12 @@ int leftovers_remove(const struct vip *ip)
 	if (!error)
 		error = remove_address(requests, ip);
 	if (!error)
-		error = leftovers_remove_old_tables(nft, requests, ip, 1);
+		error = remove_old_tables(nft, requests, ip, 1);
 	if (!error)
 		error = control_init(&control, packets, nft);
 	if (!error)
-		error = leftovers_sweep(&control, requests);
+		error = sweep_all_formats(
+			(struct sweep){.control = &control, .unwanted = ip, .unwanted_count = 1}, requests);
 	if (packets >= 0)
 		close(packets);
 	if (requests)

@@ -2,7 +2,8 @@
 /* leftovers.h: removes what supervisors have left that have exited or were killed.
  *
  * An address is abandoned if the fence guards it and no supervisor claims it (claim.h). It leaves the fence only after
- * it has been removed from its interface.
+ * it has been removed from its interface, and its translated connections have been deleted (conntrack.h). While `lo` or
+ * a dummy interface has it too, it stays until its service is removed.
  *
  * Functions return 0 or an errno value, and may wait for the lock of the ruleset. */
 #ifndef P2POS_SUPERVISOR_ADDRESS_LEFTOVERS_H
@@ -16,11 +17,9 @@
 /* Removes all abandoned addresses. If no supervisor is left, it removes the ordinary tables too. */
 int leftovers_sweep(struct control *c, struct mnl_socket *requests);
 
-/* Removes the tables that killed supervisors of earlier versions have left for these addresses, which no other
- * supervisor may have claimed. The other addresses in those tables would lose their fence, so they are removed
- * first. */
-int leftovers_remove_old_tables(
-	struct mnl_socket *nft, struct mnl_socket *requests, const struct vip *ips, size_t count);
+/* Takes these addresses out of the fences that killed supervisors of earlier versions have left. No other supervisor
+ * may have claimed them. Other addresses that would lose their fence with a table are removed first. */
+int leftovers_remove_old_fences(struct control *c, struct mnl_socket *requests, const struct vip *ips, size_t count);
 
 /* Removes the address and does both of the above, unless a living supervisor has it. */
 int leftovers_remove(const struct vip *ip);

@@ -76,6 +76,27 @@ static const void *find_attribute(const struct nlmsghdr *h, unsigned header_size
 	return NULL;
 }
 
+static bool has_kind(const struct nlattr *link_info, const char *kind)
+{
+	const struct nlattr *a;
+
+	mnl_attr_for_each_nested(a, link_info)
+		if (mnl_attr_get_type(a) == IFLA_INFO_KIND)
+			return strcmp(mnl_attr_get_str(a), kind) == 0;
+	return false;
+}
+
+static bool is_dummy(const struct nlmsghdr *h)
+{
+	const struct ifinfomsg *info = mnl_nlmsg_get_payload(h);
+	const struct nlattr *a;
+
+	mnl_attr_for_each(a, h, sizeof(*info))
+		if (mnl_attr_get_type(a) == IFLA_LINKINFO)
+			return has_kind(a, "dummy");
+	return info->ifi_flags & IFF_LOOPBACK;
+}
+
 static int parse_link(const struct nlmsghdr *h, void *arg)
 {
 	const struct ifinfomsg *info = mnl_nlmsg_get_payload(h);
@@ -88,6 +109,7 @@ static int parse_link(const struct nlmsghdr *h, void *arg)
 	state->is_up = info->ifi_flags & IFF_UP;
 	state->has_carrier = (info->ifi_flags & (IFF_UP | IFF_LOWER_UP | IFF_DORMANT)) == (IFF_UP | IFF_LOWER_UP);
 	state->has_neighbors = mac && info->ifi_type == ARPHRD_ETHER && !(info->ifi_flags & IFF_NOARP);
+	state->is_dummy = is_dummy(h);
 	if (mac)
 		memcpy(state->mac, mac, ETH_ALEN);
 	return MNL_CB_OK;
@@ -146,7 +168,37 @@ struct survey_run {
 	const struct link_state *links;
 	struct address_survey *found;
 	size_t count;
+	struct link_state other; /* the last interface that had one of the addresses without the mark */
 };
+
+/* The socket of the survey is busy with its dump, so this opens another. */
+static bool is_on_dummy(struct survey_run *run, unsigned index)
+{
+	struct netlink_request r;
+	struct nlmsghdr *h = netlink_begin(&r, RTM_GETLINK, 0);
+	struct ifinfomsg *info = mnl_nlmsg_put_extra_header(h, sizeof(*info));
+	struct mnl_socket *s = run->other.index == index ? NULL : link_open();
+
+	if (s) {
+		info->ifi_index = (int)index;
+		(void)netlink_exchange(s, h, parse_link, &run->other);
+		mnl_socket_close(s);
+	}
+	return run->other.index == index && run->other.is_dummy;
+}
+
+static bool is_dummy_copy(struct survey_run *run, const struct ifaddrmsg *info, const uint8_t *local, size_t i)
+{
+	const struct vip *ip = &run->ips[i];
+
+	if (memcmp(local, ip->bytes, ip->size) != 0 || info->ifa_prefixlen != 8 * ip->size)
+		return false;
+	if ((info->ifa_flags & MARK_MASK) == MARK)
+		return false;
+	if (info->ifa_index == run->links[i].index) /* setting the virtual IP would replace it */
+		return false;
+	return is_on_dummy(run, info->ifa_index);
+}
 
 /* Notes what one address of this server says about `ip`. */
 static void compare_address(const struct ifaddrmsg *info, const uint8_t *local, const uint8_t *subnet,
@@ -177,23 +229,28 @@ static void compare_address(const struct ifaddrmsg *info, const uint8_t *local, 
 static int parse_address(const struct nlmsghdr *h, void *arg)
 {
 	const struct ifaddrmsg *info = mnl_nlmsg_get_payload(h);
-	const struct survey_run *run = arg;
+	struct survey_run *run = arg;
 	unsigned size = info->ifa_family == AF_INET ? 4 : 16;
 	/* On a point-to-point link IFA_ADDRESS is the other end, and IFA_LOCAL is ours. */
 	const uint8_t *subnet = find_attribute(h, sizeof(*info), IFA_ADDRESS, size);
 	const uint8_t *local = find_attribute(h, sizeof(*info), IFA_LOCAL, size);
 
-	for (size_t i = 0; i < run->count && subnet; i++)
-		if (run->ips[i].family == info->ifa_family)
-			compare_address(info, local ? local : subnet, subnet, &run->ips[i], run->links[i].index,
-				&run->found[i]);
+	local = local ? local : subnet;
+	for (size_t i = 0; i < run->count && subnet; i++) {
+		if (run->ips[i].family != info->ifa_family)
+			continue;
+		if (is_dummy_copy(run, info, local, i))
+			run->found[i].dummy_index = info->ifa_index;
+		else
+			compare_address(info, local, subnet, &run->ips[i], run->links[i].index, &run->found[i]);
+	}
 	return MNL_CB_OK;
 }
 
 int link_survey_all(struct mnl_socket *s, const struct vip *ips, const struct link_state *links, size_t count,
 	struct address_survey *ret)
 {
-	struct survey_run run = {ips, links, xcalloc(count, sizeof(*ret)), count};
+	struct survey_run run = {ips, links, xcalloc(count, sizeof(*ret)), count, {0}};
 	struct netlink_request r;
 	struct nlmsghdr *h = netlink_begin(&r, RTM_GETADDR, NLM_F_DUMP);
 	struct ifaddrmsg *info = mnl_nlmsg_put_extra_header(h, sizeof(*info));

@@ -34,12 +34,14 @@ struct link_state {
 	bool is_up, has_carrier;
 	uint32_t carrier_changes;
 	bool has_neighbors; /* Ethernet with ARP and neighbor discovery */
+	bool is_dummy;      /* or the loopback interface: it leads to no other host */
 	uint8_t mac[ETH_ALEN];
 };
 
 /* What the addresses of this server say about a virtual IP. */
 struct address_survey {
 	unsigned own_index;     /* an interface that has the address without the mark; 0: none */
+	unsigned dummy_index;   /* instead, if it is a host address on `lo` or a dummy interface, as for IPVS */
 	unsigned virtual_index; /* an interface that has it with the mark; 0: none */
 	unsigned subnet_index;  /* the interface with the narrowest subnet that contains it; 0: none */
 	unsigned subnet_prefix;

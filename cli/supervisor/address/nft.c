@@ -20,7 +20,7 @@
 
 #include "proto/base/mem.h"
 
-#define BATCH_SIZE     196608 /* twice the largest table, and below the default send buffer */
+#define BATCH_SIZE     196608 /* more than the largest transaction, and below the default send buffer */
 #define MESSAGE_SIZE   16384  /* the largest message has the elements of a set */
 #define QUERY_SIZE     1024
 #define USER_DATA_SIZE 128
@@ -127,6 +127,33 @@ static int exchange(struct mnl_socket *s, const void *request, size_t request_si
 	return error || size == 0 || errno == EAGAIN ? error : errno;
 }
 
+int nft_request(struct mnl_socket *s, const struct nlmsghdr *h, mnl_cb_t on_reply, void *arg)
+{
+	return exchange(s, h, h->nlmsg_len, UNKNOWN_COUNT, on_reply, arg);
+}
+
+const struct nlattr *nft_find_attribute(const struct nlmsghdr *h, uint16_t type)
+{
+	const struct nlattr *a;
+
+	mnl_attr_for_each(a, h, sizeof(struct nfgenmsg))
+		if (mnl_attr_get_type(a) == type)
+			return a;
+	return NULL;
+}
+
+const struct nlattr *nft_find_nested(const struct nlattr *nest, uint16_t type)
+{
+	const struct nlattr *a;
+
+	if (!nest)
+		return NULL;
+	mnl_attr_for_each_nested(a, nest)
+		if (mnl_attr_get_type(a) == type)
+			return a;
+	return NULL;
+}
+
 /* Transactions */
 
 static struct nlmsghdr *begin_message(struct nft_batch *b, const struct nft_table *t, uint16_t type, uint16_t flags)
@@ -184,6 +211,15 @@ void nft_put_chain(struct nft_batch *b, const struct nft_table *t, struct nftnl_
 	nftnl_chain_set_str(take_chain, NFTNL_CHAIN_TABLE, t->name);
 	nftnl_chain_nlmsg_build_payload(begin_message(b, t, NFT_MSG_NEWCHAIN, NLM_F_CREATE), take_chain);
 	nftnl_chain_free(take_chain);
+	end_message(b);
+}
+
+void nft_put_chain_removal(struct nft_batch *b, const struct nft_table *t, const char *chain)
+{
+	struct nlmsghdr *h = begin_message(b, t, NFT_MSG_DELCHAIN, 0);
+
+	mnl_attr_put_strz(h, NFTA_CHAIN_TABLE, t->name);
+	mnl_attr_put_strz(h, NFTA_CHAIN_NAME, chain);
 	end_message(b);
 }
 

@@ -19,6 +19,8 @@ struct mnl_socket;
 struct nftnl_chain;
 struct nftnl_rule;
 struct nftnl_set;
+struct nlattr;
+struct nlmsghdr;
 
 struct nft_table {
 	uint16_t family;
@@ -41,6 +43,13 @@ struct nft_timeouts {
 /* NULL with errno on failure. */
 struct mnl_socket *nft_open(void);
 
+/* Sends any netfilter request, and passes each reply to `on_reply`, which may be NULL and must not use the socket. */
+int nft_request(
+	struct mnl_socket *s, const struct nlmsghdr *h, int (*on_reply)(const struct nlmsghdr *, void *), void *arg);
+/* An attribute of a reply, or one within `nest`, which may be NULL. They return NULL if there is none. */
+const struct nlattr *nft_find_attribute(const struct nlmsghdr *h, uint16_t type);
+const struct nlattr *nft_find_nested(const struct nlattr *nest, uint16_t type);
+
 /* Returns the object that libnftnl has allocated, and ends the process if there was no memory. */
 void *nft_require(void *object);
 
@@ -60,6 +69,8 @@ void nft_put_table(struct nft_batch *b, const struct nft_table *t);
 /* A table that is not owned may be missing. */
 void nft_put_table_removal(struct nft_batch *b, const struct nft_table *t);
 void nft_put_chain(struct nft_batch *b, const struct nft_table *t, struct nftnl_chain *take_chain);
+/* Removes its rules too. */
+void nft_put_chain_removal(struct nft_batch *b, const struct nft_table *t, const char *chain);
 void nft_put_rule(struct nft_batch *b, const struct nft_table *t, struct nftnl_rule *take_rule);
 /* Creates the set with its elements. */
 void nft_put_set(struct nft_batch *b, const struct nft_table *t, struct nftnl_set *take_set);

@@ -6,6 +6,7 @@
 #include <libnftnl/expr.h>
 #include <libnftnl/rule.h>
 #include <libnftnl/set.h>
+#include <libnftnl/udata.h>
 #include <linux/netfilter.h>
 #include <linux/netfilter/nf_tables.h>
 #include <linux/netfilter_arp.h>
@@ -15,9 +16,7 @@
 #include <netinet/ip6.h>
 #include <stdio.h>
 
-#include "cli/supervisor/address/control.h"
-
-#define TABLE_NAME     RULESET_PREFIX "fence1"
+#define TABLE_NAME     RULESET_PREFIX "fence%d"
 #define SET_GC_MS      2000   /* expired elements with one key share a hash bucket, which must stay short */
 #define PRIORITY_FIRST (-350) /* before connection tracking and destination NAT */
 #define PRIORITY_LAST  350    /* after source NAT */
@@ -25,8 +24,16 @@
 #define CONTROL_CHAIN  "control"
 #define FENCED_CHAIN   "fenced"
 #define LOADED_CHAIN   "disabled_if_loaded_from_file"
+#define COMMENT_SIZE   128
 
-#define COMMON_TIMEOUT_MS 1000
+/* A set has at most 65535 elements. Further flows from the holder are dropped until others have expired. */
+#define FORWARDED_MS 1000
+
+#define TAG_CHAIN   "before_flowtables"
+#define UNTAG_CHAIN "after_flowtables"
+#define HOOK_EGRESS 1 /* NF_NETDEV_EGRESS, which the headers before Linux 5.16 lack */
+/* The tag is a packet priority, because marks select routes. It names no class, so queues treat it like none. */
+#define TAG 0x70320000U
 
 /* The table that is being added to a batch. */
 struct builder {
@@ -34,20 +41,24 @@ struct builder {
 	struct nft_table table;
 	enum ruleset_copy copy;
 	const struct control_layout *at;
+	const char **devices; /* for the hooks of a netdev table; ends with NULL */
 };
 
-struct nft_table ruleset_name_table(uint16_t family, enum ruleset_copy copy)
+struct nft_table ruleset_name_table(enum control_format format, uint16_t family, enum ruleset_copy copy)
 {
 	static const char *const suffixes[RULESET_COPIES] = {"_a", "_b", ""};
 	struct nft_table t = {.family = family, .is_owned = copy != RULESET_ORDINARY};
 
-	(void)snprintf(t.name, sizeof(t.name), TABLE_NAME "%s ", suffixes[copy]);
+	(void)snprintf(t.name, sizeof(t.name), TABLE_NAME "%s ", (int)format, suffixes[copy]);
 	return t;
 }
 
-struct nft_table ruleset_name_loaded_table(uint16_t family)
+struct nft_table ruleset_name_loaded_table(enum control_format format, uint16_t family)
 {
-	return (struct nft_table){.family = family, .name = TABLE_NAME};
+	struct nft_table t = {.family = family};
+
+	(void)snprintf(t.name, sizeof(t.name), TABLE_NAME, (int)format);
+	return t;
 }
 
 const char *ruleset_name_set(enum ruleset_set set, size_t size)
@@ -80,6 +91,15 @@ static struct nftnl_rule *new_rule(const char *chain)
 
 	nftnl_rule_set_str(rule, NFTNL_RULE_CHAIN, chain);
 	return rule;
+}
+
+static void add_comment(struct nftnl_rule *rule, const char *text)
+{
+	struct nftnl_udata_buf *data = nft_require(nftnl_udata_buf_alloc(COMMENT_SIZE));
+
+	(void)nftnl_udata_put_strz(data, NFTNL_UDATA_RULE_COMMENT, text);
+	nftnl_rule_set_data(rule, NFTNL_RULE_USERDATA, nftnl_udata_buf_data(data), nftnl_udata_buf_len(data));
+	nftnl_udata_buf_free(data);
 }
 
 static struct nftnl_expr *add_expression(struct nftnl_rule *rule, const char *name)
@@ -134,10 +154,15 @@ static void match_set(struct nftnl_rule *rule, const char *set, uint32_t flags)
 /* IPv6 is "not IPv4". nft(8) then lists its addresses as raw bytes, which is the type of their sets. */
 static void match_family(const struct builder *b, struct nftnl_rule *rule, size_t address_size)
 {
-	if (b->table.family == NFPROTO_ARP)
-		return;
-	load_meta(rule, NFT_META_NFPROTO);
-	compare_value(rule, address_size == 4 ? NFT_CMP_EQ : NFT_CMP_NEQ, &(uint8_t){NFPROTO_IPV4}, 1);
+	const uint32_t operation = address_size == 4 ? NFT_CMP_EQ : NFT_CMP_NEQ;
+
+	if (b->table.family == NFPROTO_INET) {
+		load_meta(rule, NFT_META_NFPROTO);
+		compare_value(rule, operation, &(uint8_t){NFPROTO_IPV4}, 1);
+	} else if (b->table.family == NFPROTO_NETDEV) {
+		load_meta(rule, NFT_META_PROTOCOL);
+		compare_value(rule, operation, &(uint16_t){htons(ETH_P_IP)}, 2);
+	}
 }
 
 static void match_local(struct nftnl_rule *rule, uint32_t fib_flags)
@@ -193,6 +218,8 @@ static void put_hook(const struct builder *b, const char *name, uint32_t hook, i
 {
 	struct nftnl_chain *chain = new_chain(name);
 
+	if (b->table.family == NFPROTO_NETDEV)
+		(void)nftnl_chain_set_array(chain, NFTNL_CHAIN_DEVICES, b->devices);
 	nftnl_chain_set_str(chain, NFTNL_CHAIN_TYPE, "filter");
 	nftnl_chain_set_u32(chain, NFTNL_CHAIN_HOOKNUM, hook);
 	nftnl_chain_set_s32(chain, NFTNL_CHAIN_PRIO, priority + (int32_t)b->copy);
@@ -230,30 +257,84 @@ static void put_accept_held(const struct builder *b, const char *hook, size_t of
 	put_lookup(b, hook, offset, size, RULESET_HELD, 0);
 }
 
-/* `fib_flags` says which address must be local. It is 0 for a hook that sees no forwarded packets. */
-static void put_drop_guarded(const struct builder *b, const char *hook, size_t offset, size_t size, uint32_t fib_flags)
+static void put_accept_unguarded(const struct builder *b, const char *hook, size_t offset, size_t size)
+{
+	put_lookup(b, hook, offset, size, RULESET_GUARDED, NFT_LOOKUP_F_INV);
+}
+
+static void put_drop_local(const struct builder *b, const char *hook, uint32_t fib_flags, const char *comment)
 {
 	struct nftnl_rule *rule = new_rule(hook);
 
-	put_lookup(b, hook, offset, size, RULESET_GUARDED, NFT_LOOKUP_F_INV);
-	match_family(b, rule, size);
-	if (fib_flags)
-		match_local(rule, fib_flags);
+	match_local(rule, fib_flags);
+	add_comment(rule, comment);
 	put_rule(b, rule, NFT_GOTO, FENCED_CHAIN);
 }
 
-/* An open IPv6 connection goes on sending after its address has been removed. Such a packet has no input interface. A
- * chain in the output hook would find it too, but would make every packet more expensive. */
-static void put_removed_address_filter(const struct builder *b)
+static size_t find_source(size_t size)
+{
+	return size == 4 ? offsetof(struct ip, ip_src) : offsetof(struct ip6_hdr, ip6_src);
+}
+
+/* Only packets from an address that is guarded and not held get past these rules. */
+static void put_accept_permitted_sources(const struct builder *b, const char *hook)
+{
+	put_accept_held(b, hook, find_source(4), 4);
+	put_accept_unguarded(b, hook, find_source(4), 4);
+	put_accept_held(b, hook, find_source(16), 16);
+	put_accept_unguarded(b, hook, find_source(16), 16);
+}
+
+/* A flow is the destination and the four bytes after it, which are normally the ports. The key leaves out the first
+ * four bytes of an IPv6 destination, because nft(8) handles at most 16 raw bytes. */
+static void put_forwarded_rules(const struct builder *b, size_t size)
+{
+	const char *set = size == 4 ? "forwarded4" : "forwarded6";
+	const size_t offset = size == 4 ? offsetof(struct ip, ip_dst) : offsetof(struct ip6_hdr, ip6_dst) + 4;
+	const size_t key_size = size == 4 ? 8 : 16;
+	struct nftnl_rule *rule = new_rule("forward");
+
+	put_dynamic_set(b, set, key_size);
+	match_family(b, rule, size);
+	load_header(rule, find_source(size), size);
+	match_set(rule, ruleset_name_set(RULESET_GUARDED, size), 0);
+	load_header(rule, offset, key_size);
+	change_set(rule, set, NFT_DYNSET_OP_UPDATE, FORWARDED_MS);
+	add_comment(rule, "from the holder: note destination and ports");
+	put_rule(b, rule, NF_ACCEPT, NULL);
+
+	rule = new_rule("postrouting");
+	match_family(b, rule, size);
+	load_header(rule, offset, key_size);
+	match_set(rule, set, NFT_LOOKUP_F_INV);
+	add_comment(rule, "not from the holder");
+	put_rule(b, rule, NFT_GOTO, FENCED_CHAIN);
+}
+
+/* A transparent proxy answers the clients on this server under the holder's address. */
+static void put_accept_loopback(const struct builder *b)
 {
 	struct nftnl_rule *rule = new_rule("postrouting");
 
-	match_family(b, rule, 16);
-	load_meta(rule, NFT_META_IIF);
-	match_value(rule, &(uint32_t){0}, 4);
 	load_meta(rule, NFT_META_OIF);
-	compare_value(rule, NFT_CMP_NEQ, &(uint32_t){CONTROL_INTERFACE}, 4);
-	put_rule(b, rule, NFT_GOTO, FENCED_CHAIN);
+	match_value(rule, &(uint32_t){CONTROL_INTERFACE}, 4);
+	put_rule(b, rule, NF_ACCEPT, NULL);
+}
+
+static void put_tag_change(const struct builder *b, const char *hook, uint32_t from, uint32_t to)
+{
+	struct nftnl_rule *rule = new_rule(hook);
+	struct nftnl_expr *e;
+
+	load_meta(rule, NFT_META_PRIORITY);
+	match_value(rule, &from, sizeof(from));
+	e = add_expression(rule, "immediate");
+	nftnl_expr_set_u32(e, NFTNL_EXPR_IMM_DREG, NFT_REG_1);
+	nftnl_expr_set(e, NFTNL_EXPR_IMM_DATA, &to, sizeof(to));
+	e = add_expression(rule, "meta");
+	nftnl_expr_set_u32(e, NFTNL_EXPR_META_KEY, NFT_META_PRIORITY);
+	nftnl_expr_set_u32(e, NFTNL_EXPR_META_SREG, NFT_REG_1);
+	put_rule(b, rule, NF_ACCEPT, NULL);
 }
 
 /* Rules for control packets */
@@ -297,16 +378,12 @@ static void put_timeout(const struct builder *b, const char *chain, size_t size,
 	put_final_rule(b, rule);
 }
 
-/* The rules are tried in turn, so those for the default term come first. Longer terms are renewed less often. */
 static void put_timeouts(const struct builder *b, const char *chain, size_t size)
 {
-	const int first = control_find_step(COMMON_TIMEOUT_MS);
 	struct nftnl_rule *rule;
 
 	put_chain(b, chain);
-	for (int step = first; step >= 1; step--)
-		put_timeout(b, chain, size, step);
-	for (int step = first + 1; step <= CONTROL_STEPS; step++)
+	for (int step = 1; step <= CONTROL_STEPS; step++)
 		put_timeout(b, chain, size, step);
 	rule = new_control_rule(b, chain);
 	change_address(b, rule, size, RULESET_HELD, NFT_DYNSET_OP_DELETE, 0);
@@ -330,6 +407,7 @@ static void put_address_commands(const struct builder *b, size_t size)
 	put_rule(b, rule, NFT_GOTO, chain);
 
 	rule = new_command_rule(b, chain, CONTROL_BLOCK);
+	add_comment(rule, "block");
 	change_address(b, rule, size, RULESET_GUARDED, NFT_DYNSET_OP_ADD, 0);
 	change_address(b, rule, size, RULESET_HELD, NFT_DYNSET_OP_DELETE, 0);
 	put_final_rule(b, rule);
@@ -337,9 +415,11 @@ static void put_address_commands(const struct builder *b, size_t size)
 	rule = new_control_rule(b, chain);
 	load_header(rule, b->at->ticket, TICKET_SIZE);
 	match_set(rule, RULESET_TICKETS, NFT_LOOKUP_F_INV);
+	add_comment(rule, "ignore a late command");
 	put_final_rule(b, rule);
 
 	rule = new_command_rule(b, chain, CONTROL_RELEASE);
+	add_comment(rule, "release");
 	change_address(b, rule, size, RULESET_GUARDED, NFT_DYNSET_OP_DELETE, 0);
 	change_address(b, rule, size, RULESET_HELD, NFT_DYNSET_OP_DELETE, 0);
 	put_final_rule(b, rule);
@@ -350,6 +430,7 @@ static void put_address_commands(const struct builder *b, size_t size)
 	rule = new_control_rule(b, chain);
 	change_address(b, rule, size, RULESET_HELD, NFT_DYNSET_OP_ADD, control_step_ms(CONTROL_STEPS));
 	change_address(b, rule, size, RULESET_GUARDED, NFT_DYNSET_OP_ADD, 0);
+	add_comment(rule, "renew");
 	put_rule(b, rule, NFT_GOTO, timeouts);
 
 	/* A set is full. The sender must not find an address held that is not guarded. */
@@ -380,11 +461,12 @@ static void put_control_entry(const struct builder *b, const char *hook)
 	if (b->table.family != NFPROTO_ARP) {
 		match_family(b, rule, 4);
 		load_header(rule, offsetof(struct ip, ip_p), 1);
-		match_value(rule, &(uint8_t){CONTROL_PROTOCOL}, 1);
+		match_value(rule, &(uint8_t){control_get_protocol(b->table.family)}, 1);
 	}
 	load_header(rule, b->at->command, 2);
 	compare_value(rule, NFT_CMP_GTE, &(uint16_t){htons(CONTROL_TICKET)}, 2);
 	compare_value(rule, NFT_CMP_LTE, &(uint16_t){htons(CONTROL_LAST)}, 2);
+	add_comment(rule, "commands from p2posctl");
 	put_rule(b, rule, NFT_GOTO, CONTROL_CHAIN);
 }
 
@@ -397,7 +479,8 @@ static void put_arp_hooks(const struct builder *b)
 
 	put_hook(b, "output", NF_ARP_OUT, 0);
 	put_accept_held(b, "output", offsetof(struct ether_arp, arp_spa), 4);
-	put_drop_guarded(b, "output", offsetof(struct ether_arp, arp_spa), 4, 0);
+	put_accept_unguarded(b, "output", offsetof(struct ether_arp, arp_spa), 4);
+	put_rule(b, new_rule("output"), NFT_GOTO, FENCED_CHAIN);
 }
 
 /* Every rule that a packet passes costs time, so the most common traffic leaves first. */
@@ -406,27 +489,70 @@ static void put_inet_hooks(const struct builder *b)
 	put_hook(b, "prerouting", NF_INET_PRE_ROUTING, PRIORITY_FIRST);
 	put_accept_held(b, "prerouting", offsetof(struct ip, ip_dst), 4);
 	put_control_entry(b, "prerouting");
-	put_drop_guarded(b, "prerouting", offsetof(struct ip, ip_dst), 4, NFTA_FIB_F_DADDR);
+	put_accept_unguarded(b, "prerouting", offsetof(struct ip, ip_dst), 4);
 	put_accept_held(b, "prerouting", offsetof(struct ip6_hdr, ip6_dst), 16);
-	put_drop_guarded(b, "prerouting", offsetof(struct ip6_hdr, ip6_dst), 16, NFTA_FIB_F_DADDR);
+	put_accept_unguarded(b, "prerouting", offsetof(struct ip6_hdr, ip6_dst), 16);
+	put_drop_local(b, "prerouting", NFTA_FIB_F_DADDR, "still configured here");
+	put_drop_local(b, "prerouting", NFTA_FIB_F_DADDR | NFTA_FIB_F_IIF, "still configured in a VRF");
 
+	put_hook(b, "forward", NF_INET_FORWARD, PRIORITY_FIRST);
 	put_hook(b, "postrouting", NF_INET_POST_ROUTING, PRIORITY_LAST);
-	put_accept_held(b, "postrouting", offsetof(struct ip, ip_src), 4);
-	put_drop_guarded(b, "postrouting", offsetof(struct ip, ip_src), 4, NFTA_FIB_F_SADDR);
-	put_accept_held(b, "postrouting", offsetof(struct ip6_hdr, ip6_src), 16);
-	put_drop_guarded(b, "postrouting", offsetof(struct ip6_hdr, ip6_src), 16, NFTA_FIB_F_SADDR);
-	put_removed_address_filter(b);
+	put_accept_permitted_sources(b, "postrouting");
+	put_drop_local(b, "postrouting", NFTA_FIB_F_SADDR, "still configured here");
+	put_accept_loopback(b);
+	put_forwarded_rules(b, 4);
+	put_forwarded_rules(b, 16);
+}
+
+static void put_netdev_hook(const struct builder *b)
+{
+	put_hook(b, "loopback", NF_NETDEV_INGRESS, PRIORITY_FIRST);
+	put_control_entry(b, "loopback");
 }
 
 void ruleset_put(struct nft_batch *batch, const struct nft_table *t, enum ruleset_copy copy)
 {
-	const struct builder b = {batch, *t, copy, control_get_layout(t->family)};
+	const char *loopback[] = {"lo", NULL};
+	const struct builder b = {batch, *t, copy, control_get_layout(t->family), loopback};
 
 	nft_put_table(batch, t);
 	put_dropping_chains(&b);
 	put_commands(&b);
 	if (t->family == NFPROTO_ARP)
 		put_arp_hooks(&b);
+	else if (t->family == NFPROTO_NETDEV)
+		put_netdev_hook(&b);
 	else
 		put_inet_hooks(&b);
+}
+
+/* A flowtable can have any priority, so the tag is set and removed at the ends of the range. */
+void ruleset_put_device_hooks(
+	struct nft_batch *batch, const struct nft_table *t, enum ruleset_copy copy, const char **devices)
+{
+	const struct builder b = {batch, *t, copy, control_get_layout(t->family), devices};
+	struct nftnl_rule *rule = new_rule(RULESET_EGRESS);
+
+	put_hook(&b, TAG_CHAIN, NF_NETDEV_INGRESS, -INT32_MAX);
+	put_lookup(&b, TAG_CHAIN, find_source(4), 4, RULESET_GUARDED, 0);
+	put_lookup(&b, TAG_CHAIN, find_source(16), 16, RULESET_GUARDED, 0);
+	put_tag_change(&b, TAG_CHAIN, 0, TAG);
+
+	put_hook(&b, UNTAG_CHAIN, NF_NETDEV_INGRESS, INT32_MAX - RULESET_COPIES);
+	put_tag_change(&b, UNTAG_CHAIN, TAG, 0);
+
+	put_hook(&b, RULESET_EGRESS, HOOK_EGRESS, PRIORITY_LAST);
+	load_meta(rule, NFT_META_PRIORITY);
+	compare_value(rule, NFT_CMP_NEQ, &(uint32_t){TAG}, 4);
+	add_comment(rule, "not offloaded, or from the holder");
+	put_rule(&b, rule, NF_ACCEPT, NULL);
+	put_accept_permitted_sources(&b, RULESET_EGRESS);
+	put_rule(&b, new_rule(RULESET_EGRESS), NFT_GOTO, FENCED_CHAIN);
+}
+
+void ruleset_put_device_hooks_removal(struct nft_batch *b, const struct nft_table *t)
+{
+	nft_put_chain_removal(b, t, TAG_CHAIN);
+	nft_put_chain_removal(b, t, UNTAG_CHAIN);
+	nft_put_chain_removal(b, t, RULESET_EGRESS);
 }

@@ -4,14 +4,31 @@
 #include "proto/lease/wire.h"
 #include "tests/lib/p2ptest.h"
 
+/* Repeats the timeout as the fence does, and returns how long before the deadline the last one ends. */
+static int64_t measure_loss_ms(int64_t left_ms, int64_t term_ms)
+{
+	for (int repeats = 0;; repeats++) {
+		int64_t timeout_ms = control_step_ms(control_find_step(left_ms));
+		int64_t repeat_ms = control_find_repeat_ms(left_ms, term_ms);
+
+		assert_in_range(timeout_ms, 0, left_ms);
+		if (repeat_ms < 0)
+			return left_ms - timeout_ms;
+		assert_in_range(repeats, 0, 3);
+		assert_in_range(repeat_ms, 1, timeout_ms / 6);
+		left_ms -= repeat_ms;
+		if (timeout_ms >= 80) /* the stall that it survives at the worst moment */
+			assert_true(timeout_ms - repeat_ms > left_ms * 6 / 10);
+	}
+}
+
 static void a_timeout_is_rounded_down_by_at_most_a_sixteenth_of_the_term(void **state)
 {
 	(void)state;
 	for (int64_t ms = 0; ms <= LEASE_TERM_MS_MAX; ms++) {
-		int64_t lost_ms = ms - control_step_ms(control_find_step(ms));
 		int64_t shortest_term_ms = ms > LEASE_TERM_MS_MIN ? ms : LEASE_TERM_MS_MIN;
 
-		assert_in_range(lost_ms, 0, shortest_term_ms / 16);
+		assert_in_range(measure_loss_ms(ms, shortest_term_ms), 0, shortest_term_ms / 16);
 	}
 }
 
