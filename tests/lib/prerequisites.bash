@@ -40,7 +40,7 @@ list_packages() { # stage
     fuzz | long-fuzz) echo clang libclang-rt-dev ;;
     model | large-model) echo spin ;;
     count) echo valgrind ;;
-    watchdog | kernels) echo qemu-system-x86 busybox-static kmod xz-utils iproute2 nftables netbase ;;
+    watchdog | kernels) echo qemu-system-x86 busybox-static kmod xz-utils iproute2 nftables netbase ipvsadm ;;
     arm64) echo gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-user ;;
     release) echo debootstrap systemd-container e2fsprogs openssh-client qemu-system-arm qemu-user-static ;;
     image) echo debootstrap systemd-container podman runc netavark aardvark-dns iptables docker-compose ;;

@@ -12,7 +12,8 @@ import tempfile
 
 from vm import ROOT, SERIES, Kernel
 
-TESTS = ("test_service_links", "test_service_route", "test_service_address", "test_service_fence.Fence")
+TESTS = ("test_service_links", "test_service_route", "test_service_address", "test_service_fence.Fence",
+         "test_service_paths.IpvsAndFlowtable", "test_service_paths.Vrf")
 BUILD = pathlib.Path(os.environ.get("P2POS_BUILD", ROOT / "build")).resolve()
 SECONDS_MAX = 7200  # for one machine; this ends only one that hangs
 # While the guest computes, its clock advances by 4 ns per instruction. A slow or busy host therefore makes the run
@@ -49,7 +50,7 @@ exec chroot /guest /usr/sbin/modprobe --config /dev/null --dirname {tree} "$@"
 def run_guest(suite: str, tests: list[str]) -> str:
     """Prints the console as it arrives, and returns it."""
     kernel = Kernel(suite)
-    env = {"PATH": "/usr/sbin:/usr/bin", "LANG": "C.UTF-8", "P2POS_BUILD": BUILD,
+    env = {"PATH": "/usr/sbin:/usr/bin", "LANG": "C.UTF-8", "P2POS_BUILD": BUILD, "P2POS_LONG": "1",
            "P2POS_FAULT_LIBRARY": BUILD / "libfault.so"}
     is_writable = dict.fromkeys([pathlib.Path("/usr"), ROOT, BUILD, kernel.tree.resolve()], False)
     if os.environ.get("P2POS_RESULTS"):
