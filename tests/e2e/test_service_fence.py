@@ -149,6 +149,13 @@ class Fence(Case):
             self.nft(0, "flush ruleset")
             wait_until("the address is guarded", lambda: V4 in self.read_set("inet p2pos_fence2", "guarded4"))
 
+    @timed
+    def test_one_timeout_covers_a_renewal_of_the_default_term(self):
+        """A shorter one would have to be repeated, which costs CPU time."""
+        self.start("--term", "1s")
+        wait_until("more than 700 ms are left",
+                   lambda: re.search(r"expires [789]\d\dms", self.read_set("inet p2pos_fence2", "held4")))
+
     def test_the_rules_are_short_and_do_not_turn_on_connection_tracking(self):
         self.start(*LONG_TERM)
         rules = self.nft(0, "list ruleset")

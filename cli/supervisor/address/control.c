@@ -18,8 +18,8 @@
 
 /* The first timeout is more than a tick, because zero ticks would never expire. Each common term has a step just below
  * what a renewal leaves of it, and so needs no repetition. From 80 ms on, a step is at least two thirds of the next. */
-static const int64_t steps_ms[] = {0, 18, 40, 80, 120, 175, 260, 350, 450, 650, 920, 1300, 1860, 2790, 3600, 4680, 6500,
-	9400, 14000, 18800, 28200, 40000, 56400, 84000, 126000, 189000, 282000};
+static const int64_t steps_ms[] = {0, 18, 40, 80, 120, 170, 245, 320, 420, 620, 860, 1250, 1820, 2720, 3640,
+	4570, 6500, 9300, 13900, 18540, 27800, 40000, 55600, 83000, 124000, 186000, 278200};
 static_assert(sizeof(steps_ms) / sizeof(steps_ms[0]) == CONTROL_STEPS + 1, "each step needs a timeout");
 
 struct payload {
