@@ -15,14 +15,19 @@ import select
 import shutil
 import socket
 import unittest
+from collections.abc import Iterable
 
 import test_service_address as address
 from abilities import needs
 from namespaces import open_socket
 from p2pos import PATIENCE, Net, long_test, run, timed, wait_until
+from sites import Process
 from test_lease_voters import wait_voters
 from test_service_address import BOTH, SHORT_TERM, V4, V6
 from test_service_links import require_driver, run_ip
+
+Ends = tuple[socket.socket, socket.socket]
+Connections = dict[tuple[str, str, int], Ends]  # by path, virtual IP and protocol
 
 TCP, UDP = socket.SOCK_STREAM, socket.SOCK_DGRAM
 ETH_P_ALL = 3
@@ -62,7 +67,7 @@ class Case(address.Case):
     """Server 0 has a container and is the first holder. Server 1 succeeds it, and server 2 is a witness."""
 
     SERVERS = 3
-    PATHS = ("local", "published", "dnat", "one-armed", "snat")
+    PATHS: tuple[str, ...] = ("local", "published", "dnat", "one-armed", "snat")
     FIREWALL = "".join(NAT.format(ip=ip, vip=vip, container=CONTAINER[vip], witness=WITNESS[vip], p=PORTS)
                        for ip, vip in (("ip", V4), ("ip6", V6)))
     DUMMY = "lo"
@@ -92,10 +97,10 @@ class Case(address.Case):
         self.addCleanup(self.remove_leftovers, 0)
         self.load_firewall()
 
-    def load_firewall(self, text=""):
+    def load_firewall(self, text: str = ""):
         run(["nft", "-f", "-"], netns=self.first, stdin=text or "flush ruleset\n" + self.FIREWALL)
 
-    def open(self, netns, vip, kind):
+    def open(self, netns: str, vip: str, kind: int) -> socket.socket:
         s = self.enterContext(open_socket(netns, socket.AF_INET if vip == V4 else socket.AF_INET6, kind))
         s.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         s.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, b"\1" + bytes(7))  # it must send nothing in a later test
@@ -104,7 +109,7 @@ class Case(address.Case):
         s.settimeout(PATIENCE)
         return s
 
-    def find_ends(self, path, vip):
+    def find_ends(self, path: str, vip: str) -> tuple[str, str, str, str]:
         """The namespace that connects and its destination, and the namespace that listens and its address."""
         if "snat" in path:
             return self.container, CLIENT[vip], self.client, CLIENT[vip]
@@ -113,7 +118,7 @@ class Case(address.Case):
         backends = {"local": (self.first, vip), "one-armed": (self.net.names[2], WITNESS[vip])}
         return self.client, vip, *backends.get(path, (self.container, CONTAINER[vip]))
 
-    def connect(self, path, vip, kind):
+    def connect(self, path: str, vip: str, kind: int) -> Ends:
         """Returns the end that sends from the virtual IP, and the other end."""
         source, destination, netns, bound = self.find_ends(path, vip)
         caller, callee = self.open(source, vip, kind), self.open(netns, vip, kind)
@@ -131,18 +136,18 @@ class Case(address.Case):
         self.assertEqual(ends[1].getpeername()[0], vip)
         return ends
 
-    def exchange(self, connections):
+    def exchange(self, connections: Connections):
         for ends in connections.values():
             for sender, receiver in (ends, ends[::-1]):
                 sender.send(b"x")
                 self.assertEqual(receiver.recv(1), b"x")
 
-    def connect_all(self, paths):
-        connections = {key: self.connect(*key) for key in itertools.product(paths, (V4, V6), (TCP, UDP))}
+    def connect_all(self, paths: Iterable[str]) -> Connections:
+        connections: Connections = {key: self.connect(*key) for key in itertools.product(paths, (V4, V6), (TCP, UDP))}
         self.exchange(connections)
         return connections
 
-    def start_pair(self, paths=()):
+    def start_pair(self, paths: Iterable[str] = ()) -> Process:
         """Returns the supervisor of the holder."""
         holder = self.supervise(0, *BOTH, *SHORT_TERM)
         self.wait_candidate(0, "running")
@@ -151,7 +156,7 @@ class Case(address.Case):
         self.connections = self.connect_all(paths or self.PATHS)
         return holder
 
-    def await_delivery(self, source, target, hosts):
+    def await_delivery(self, source: str, target: str, hosts: dict[str, str]):
         """A datagram that is sent after other packets also arrives after them."""
         for vip in (V4, V6):
             with self.open(source, vip, UDP) as sender, self.open(target, vip, UDP) as receiver:
@@ -159,7 +164,7 @@ class Case(address.Case):
                 sender.sendto(b"x", (hosts[vip], 7000))
                 receiver.recv(1)
 
-    def find_leaks(self):
+    def find_leaks(self) -> set[tuple[str, str]]:
         """Uses the open connections in both directions, and tries new ones. Returns the paths on which a packet left."""
         capture = self.enterContext(open_socket(self.client, socket.AF_PACKET, socket.SOCK_DGRAM))
         capture.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 1 << 20)
@@ -193,7 +198,7 @@ class Case(address.Case):
             self.open(self.first, vip, TCP).connect((vip, PORTS["routed"]))
         self.assert_silent()
 
-    def receives_requests(self, path, vip):
+    def receives_requests(self, path: str, vip: str) -> bool:
         server, client = self.connections[path, vip, UDP]
         for end in (server, client):
             end.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR)
@@ -263,7 +268,7 @@ class FurtherLosses:
         self.assert_silent()
 
     def test_a_copy_on_a_dummy_interface_is_no_failure_and_stays_fenced(self):
-        def edit(verb, *options):
+        def edit(verb: str, *options: str):
             self.cluster[0].ctl("--yes", "service", verb, self.service, *options, "--dir", self.cluster.dir)
         self.add_dummy_copies()
         edit("add", *BOTH)
@@ -304,11 +309,11 @@ class IpvsAndFlowtable(Losses, FurtherLosses, Case):
             service, backend = (form.format(host, PORTS["ipvs"]) for host in (vip, CONTAINER[vip]))
             run(["ipvsadm", "-R"], netns=cls.first, stdin=f"-A {flag} {service} -s rr\n-a {flag} {service} -r {backend} -m\n")
 
-    def connect_all(self, paths):
-        def count_forwarded():
+    def connect_all(self, paths: Iterable[str]) -> Connections:
+        def count_forwarded() -> list[str]:
             return re.findall(r"counter packets (\d+)", self.nft(0, "list table inet fast"))
 
-        def are_offloaded():
+        def are_offloaded() -> bool:
             before = count_forwarded()
             self.exchange(connections)
             return count_forwarded() == before
@@ -317,7 +322,7 @@ class IpvsAndFlowtable(Losses, FurtherLosses, Case):
         return connections
 
     def test_the_fence_follows_the_devices_of_the_flowtables(self):
-        def wait_hooks(*devices):
+        def wait_hooks(*devices: str):
             wait_until(f"both copies are on {devices}", lambda: [*devices] * 2 == [
                 name for hook in re.findall("hook egress (.*) priority", self.nft(0, "list ruleset"))
                 for name in sorted(re.findall(r"eth\d|box", hook))])
@@ -339,7 +344,7 @@ class IpvsAndFlowtable(Losses, FurtherLosses, Case):
         self.assert_silent()
 
     def test_flowtables_that_cannot_be_fenced_are_refused_or_reported(self):
-        def add_flowtable(name, devices):
+        def add_flowtable(name: str, devices: list[str]):
             self.nft(0, f"add flowtable inet fast {name} {{ hook ingress priority 0; devices = {{ {','.join(devices)} }}; }}")
         *fitting, extra = names = [f"many{i}" for i in range(254)]  # and eth0 and box
         run_ip(self.first, *(f"link add {name} group 7 type dummy" for name in names))
@@ -348,9 +353,10 @@ class IpvsAndFlowtable(Losses, FurtherLosses, Case):
         holder = self.supervise(0, *BOTH, *address.LONG_TERM)
         self.wait_candidate(0, "running")
         add_flowtable("h", [extra])
-        self.wait_candidate(0, "running", "more than 255 devices")
+        wait_until("status warns", lambda: "more than 255 devices" in self.cluster[0].ctl("status", check=False).out)
+        self.wait_candidate(0, "running")
         self.end(holder)
-        refused = run(self.command(0, *BOTH), netns=self.first, check=False)
+        refused = run(self.command(0, *BOTH, service="new"), netns=self.first, check=False)
         self.assertEqual(refused.code, 78, refused.err)
         self.assertIn("--no-fencing", refused.err)
         self.supervise(0, *BOTH, *address.LONG_TERM, "--no-fencing")

@@ -190,14 +190,25 @@ static int64_t earlier(int64_t a, int64_t b)
 	return a < b ? a : b;
 }
 
+/* The first address reports it for all. */
+static void report_gap(const struct address *a, const char *gap)
+{
+	char *risk = a->group->resources[0]->risk;
+
+	if (gap && !a->context->has_fencing)
+		resource_format(risk, "%s; change that, or add --watchdog or --no-fencing", gap);
+	else
+		risk[0] = '\0';
+}
+
 /* Ends every operation. The first address wakes for the group. */
 static void publish_state(struct address *a)
 {
 	struct resource *r = &a->base, *first = a->group->resources[0];
-	const char *gap = a->group->fence ? fence_gap(a->group->fence) : NULL;
 	char obstacle[RESOURCE_TEXT_SIZE] = "";
 
-	resource_format(first->notice, "%s", gap && !a->context->has_fencing ? gap : "");
+	if (a->group->fence)
+		report_gap(a, fence_gap(a->group->fence));
 	r->is_ready = !find_obstacle(a, obstacle);
 	if (r->state != RESOURCE_FAILED && r->state != RESOURCE_STUCK)
 		memcpy(r->reason, obstacle, sizeof(obstacle));
@@ -414,21 +425,6 @@ static void check_fence_support(struct address *a)
 		a->ip.text, error == ENETDOWN ? "the interface lo is down" : strerror(error));
 }
 
-/* The first address asks for all. A service that exists keeps running, and reports the gap. */
-static bool check_flowtables(struct address_group *g, const struct vip *ip, struct resource_error *ret)
-{
-	const char *gap;
-
-	if (g->count > 0 || g->context->has_fencing || g->context->is_from_file)
-		return true;
-	gap = flowtables_find_gap();
-	if (!gap)
-		return true;
-	return address_refuse(ret, CLI_CONFIG, "",
-		"--address %s needs --watchdog, because %s; --no-fencing accepts the risk of two active nodes",
-		ip->text, gap);
-}
-
 struct resource *address_new(const struct resource_context *context, const char *argument, struct resource_error *ret)
 {
 	struct address_group *g = context->addresses;
@@ -436,8 +432,6 @@ struct resource *address_new(const struct resource_context *context, const char 
 	struct address *a;
 
 	if (!read_argument(g, argument, &resolved, ret) || (g->sender < 0 && !open_sender(g, &resolved.ip, ret)))
-		return NULL;
-	if (!check_flowtables(g, &resolved.ip, ret))
 		return NULL;
 	a = xmalloc(sizeof(*a));
 	*a = (struct address){.base = {.ops = &address_ops, .fd = -1, .wakeup = INT64_MAX},
@@ -451,6 +445,8 @@ struct resource *address_new(const struct resource_context *context, const char 
 	a->conflict = &a->target->conflict;
 	snprintf(a->base.label, sizeof(a->base.label), "address %s", argument);
 	check_fence_support(a);
+	if (a->index == 0)
+		report_gap(a, flowtables_find_gap());
 	return &a->base;
 }
 

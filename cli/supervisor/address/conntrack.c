@@ -50,7 +50,9 @@ static struct nlmsghdr *begin_request(char bytes[REQUEST_SIZE], uint16_t type, u
 
 static bool is_address(const struct nlattr *a, const struct vip *ip)
 {
-	return a && mnl_attr_get_payload_len(a) == ip->size && memcmp(mnl_attr_get_payload(a), ip->bytes, ip->size) == 0;
+	if (!a || mnl_attr_get_payload_len(a) != ip->size)
+		return false;
+	return memcmp(mnl_attr_get_payload(a), ip->bytes, ip->size) == 0;
 }
 
 /* Whether the packets of one direction are sent to a virtual IP, and those of the other come from elsewhere. */
@@ -69,7 +71,9 @@ static bool is_translated(const struct deletion *d, uint8_t family, const struct
 
 static bool copy_attribute(struct nlmsghdr *h, const struct nlattr *a)
 {
-	return a && mnl_attr_put_check(h, REQUEST_SIZE, a->nla_type, mnl_attr_get_payload_len(a), mnl_attr_get_payload(a));
+	if (!a)
+		return false;
+	return mnl_attr_put_check(h, REQUEST_SIZE, a->nla_type, mnl_attr_get_payload_len(a), mnl_attr_get_payload(a));
 }
 
 static int delete_connection(struct mnl_socket *s, const struct nlmsghdr *entry, uint8_t family)

@@ -30,8 +30,8 @@
  *   }
  *
  * IPv6 addresses have sets and rules of the same form. Neighbor advertisements have the address as their source, so
- * these rules cover them. For IPv4, a table of the arp family drops outgoing ARP packets likewise. A new table is empty,
- * and lets everything pass.
+ * these rules cover them. For IPv4, a table of the arp family drops outgoing ARP packets likewise. A new table is
+ * empty, and lets everything pass.
  *
  * Without the lease, a packet may leave with the address as its source only if it has arrived with that source. So a
  * standby still routes between the holder and its own containers. The forward chain sees a packet before NAT or IPVS

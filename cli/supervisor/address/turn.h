@@ -24,8 +24,8 @@ struct turn_job {
 	int64_t period_ms;
 };
 
-/* Returns false if a supervisor, even this one, has taken the turn of this period. In any doubt it returns true,
- * because a job that is done twice does no harm. */
+/* Returns false if a supervisor, even this one, has taken the turn of this period. Otherwise it returns true, also
+ * after an error, because a job that is done twice does no harm. */
 bool turn_take(struct turn *t, const struct turn_job *job, mono_t now);
 void turn_release(struct turn *t);
 

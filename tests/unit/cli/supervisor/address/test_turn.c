@@ -6,7 +6,7 @@
 #include "tests/lib/abilities.h"
 #include "tests/lib/p2ptest.h"
 
-#define NOBODY 65534
+#define OTHER_UID 65534
 
 /* The name is that of no supervisor, and of no other run of this test. */
 static bool take(struct turn *t, int64_t now_ms)
@@ -36,7 +36,7 @@ static void another_user_cannot_take_a_turn_away(void **state)
 
 	(void)state;
 	require_ability("users");
-	assert_int_equal(seteuid(NOBODY), 0);
+	assert_int_equal(seteuid(OTHER_UID), 0);
 	(void)take(&theirs, 0);
 	assert_int_equal(seteuid(0), 0);
 	assert_true(theirs.is_held);
