@@ -19,6 +19,7 @@ from collections.abc import Iterable
 
 import test_service_address as address
 from abilities import needs
+from candidate import read_service
 from namespaces import open_socket
 from p2pos import PATIENCE, Net, long_test, run, timed, wait_until
 from sites import Process
@@ -352,8 +353,10 @@ class IpvsAndFlowtable(Losses, FurtherLosses, Case):
         add_flowtable("g", fitting)
         holder = self.supervise(0, *BOTH, *address.LONG_TERM)
         self.wait_candidate(0, "running")
+        self.assertNotIn("unfenced", str(read_service(self.cluster[0], self.service)))
         add_flowtable("h", [extra])
-        wait_until("status warns", lambda: "more than 255 devices" in self.cluster[0].ctl("status", check=False).out)
+        wait_until("it reports the gap", lambda: "more than 255 devices" in str(read_service(self.cluster[0], self.service)))
+        self.assertIn("service_unfenced", self.cluster[0].ctl("--json", "status", check=False).out)
         self.wait_candidate(0, "running")
         self.end(holder)
         refused = run(self.command(0, *BOTH, service="new"), netns=self.first, check=False)
