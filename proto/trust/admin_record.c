@@ -150,8 +150,11 @@ enum admin_state admin_state_at(const struct admin_proof *proof, wall_t now)
 
 static enum admin_state verify_state(const struct admin_record *r, const struct admin_proof *proof, wall_t now)
 {
-	enum admin_proof_reason reason = r->check(r->arg, proof, proof->valid_to);
+	enum admin_proof_reason reason;
 
+	if (admin_state_at(proof, now) == ADMIN_EXPIRED) /* most are, in an old cluster, and a check holds up the loop */
+		return ADMIN_EXPIRED;
+	reason = r->check(r->arg, proof, proof->valid_to);
 	if (reason == ADMIN_PROOF_REVOKED)
 		return ADMIN_REVOKED;
 	return reason == ADMIN_PROOF_OK ? admin_state_at(proof, now) : ADMIN_UNTRUSTED;

@@ -3,8 +3,8 @@
  * (p2pos.md 3.7).
  *
  * The record is a set that merges by union. It only informs the operator, and authorizes nothing. It also keeps proofs
- * that this node cannot verify, because a former system key may have signed them. A summary therefore verifies them
- * against what the node trusts at that moment.
+ * that this node cannot verify, because a former system key may have signed them. A summary therefore verifies those
+ * that have not expired against what the node trusts at that moment.
  *
  * All buffers that are passed in must have no size limit. */
 #ifndef P2POS_TRUST_ADMIN_RECORD_H
