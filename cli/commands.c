@@ -11,6 +11,7 @@
 
 #define OPT_PUBLIC_KEY  {"public-key", "@FILE", "use this Ed25519 key (OpenSSH, PEM or libp2p format)", 0, false}
 #define OPT_SIGNER      {"signer", "CMD", "sign with CMD, which reads the text and prints a base64 signature", 0, false}
+#define OPT_NEW_SYSTEM  {"force", NULL, "accept a system key that did not sign the old proof", 0, false}
 #define OPT_FORCE       {"force", NULL, "proceed despite lost quorum, a conflicting change or a lockout", 0, false}
 #define OPT_EXPECT      {"expect-hash", "HASH", "fail unless the current snapshot has this hash", 0, false}
 #define OPT_DRY_RUN     {"dry-run", NULL, "show what would change, without changing anything", 0, false}
@@ -458,7 +459,7 @@ static const struct cli_command administration[] = {
 		{OPT_SYSTEM_KEY, OPT_VALID, {"system-pubkey", "KEY", "verify against this system public key", 0, false},
 			{"bundle", "FILE", "also renew this bundle (default: admin.bundle beside --out)", 0, false},
 			{"passphrase", "@FILE", "read the passphrase of the bundle from FILE; - prompts for it", 0, false},
-			{"out", "FILE", "write the renewed proof to FILE (default: standard output)", 0, false}},
+			{"out", "FILE", "write the renewed proof to FILE (default: standard output)", 0, false}, OPT_NEW_SYSTEM},
 		cmd_admin_proof},
 	{"admin bundle", "", 0, 0, NULL, "Create an admin bundle for the web UI; it contains the admin key",
 		{"p2posctl admin bundle --admin-key @admin.key --bootstrap example.org --out admin.bundle",
@@ -482,7 +483,8 @@ static const struct cli_command administration[] = {
 		{"p2posctl admin rotate @admin.proof --system-key @system.key --out alice-2",
 			"p2posctl admin rotate @admin.proof --system-key @system.key --out alice-2 --valid 90d"},
 		"p2posctl admin proof show @admin.proof",
-		{OPT_SYSTEM_KEY, OPT_VALID, OPT_PUBLIC_KEY, {"out", "DIR", "write the key and proof to DIR", 0, false}},
+		{OPT_SYSTEM_KEY, OPT_VALID, OPT_PUBLIC_KEY, {"out", "DIR", "write the key and proof to DIR", 0, false},
+			OPT_NEW_SYSTEM},
 		cmd_admin_rotate},
 	{"admin trust", "list|add|remove [KEY]", 1, 2, "node.status", "List the public system keys, or add or remove one on this node",
 		{"p2posctl admin trust list", "p2posctl admin trust add CAESI..."},

@@ -72,3 +72,27 @@ bool trust_find_signer(struct cli *c, const struct admin_proof *proof, struct ke
 	*ret = *system_keys_select(&keys, 0, proof);
 	return admin_proof_verify(proof, ret) == 0;
 }
+
+bool trust_has_signed(const struct key_pair *system, const struct admin_proof *proof)
+{
+	struct key_public key;
+
+	key_public_of(system, &key);
+	return admin_proof_verify(proof, &key) == 0;
+}
+
+int trust_check_current(struct cli *c, const struct key_pair *system, const struct admin_proof *current)
+{
+	if (trust_has_signed(system, current))
+		return 0;
+	return out_fail(c, CLI_DATAERR, "get the key from a node's configuration: p2posctl config get system_pubkey",
+		"this system key belongs to a different cluster, or is not its current key");
+}
+
+int trust_check_issuer(struct cli *c, const struct key_pair *system, const struct admin_proof *proof)
+{
+	if (cli_given(c, "force") || trust_has_signed(system, proof))
+		return 0;
+	return out_fail(c, CLI_DATAERR, "if this is the cluster's new system key: --force",
+		"nothing was changed: the proof was signed with a different system key");
+}

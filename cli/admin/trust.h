@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* trust.h: reads the system keys of the running node. */
+/* trust.h: reads the system keys of the running node, and checks keys against proofs. */
 #ifndef P2POS_CLI_ADMIN_TRUST_H
 #define P2POS_CLI_ADMIN_TRUST_H
 
@@ -21,6 +21,11 @@ struct trust {
 int trust_fetch(struct cli *c, struct trust *ret);
 /* Returns false if the report names no current key. `ret` borrows the report. */
 bool trust_parse(json_t *report, struct trust *ret);
+/* Each returns 0, or the exit code of an error that has been printed. The first checks that `system` is the key of the
+ * current snapshot. The second checks that it has signed the proof, unless --force is given. */
+int trust_check_current(struct cli *c, const struct key_pair *system, const struct admin_proof *current);
+int trust_check_issuer(struct cli *c, const struct key_pair *system, const struct admin_proof *proof);
+bool trust_has_signed(const struct key_pair *system, const struct admin_proof *proof);
 /* Parses --system-pubkey, which may be a node's whole `system_pubkey`. Returns false if it is NULL, empty or invalid. */
 bool trust_parse_keys(const char *text, struct system_keys *ret);
 /* Finds the node's key that has signed the proof. Returns false, and prints nothing, if there is none or no daemon. */

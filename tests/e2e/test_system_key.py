@@ -5,15 +5,18 @@ import pathlib
 import shutil
 import sys
 import unittest
+from concurrent.futures import ThreadPoolExecutor
 
 import test_docs
 from advice import Desk, runs, said
-from p2pos import ROOT, Cluster, Formed, Node, ctl, fault_library, is_older_before, needs_older, strangers, wait_until
+from p2pos import ROOT, Cluster, Formed, Node, ctl, fault_library, is_older_before, long_test, needs_older, strangers, wait_until
 from servers import ManualSite
 from test_membership import held
 from test_previous_release import restart_as_older
 
 REKEY = "p2posctl admin rekey --system-key @next/system.key --admin-key @next/admin.key"
+RENEW = "p2posctl admin proof renew @admin.proof --system-key @next/system.key --out admin.proof"
+HINT_RENEW = "if this is the cluster's new system key: --force"
 HINT_REKEY = f"sign with the new key first: {REKEY}"
 HINT_LIST = "list the system keys: p2posctl admin trust list"
 HINT_ADD = "add it there: sudo p2posctl admin trust add %s"
@@ -82,7 +85,7 @@ def join_new(c: Cluster) -> Node:
 
 
 class Replacement(unittest.TestCase):
-    @runs(HINT_REKEY, HINT_LIST, HINT_ADD, HINT_ADMIN, ALERT_MISSING, ALERT_OLD)
+    @runs(HINT_REKEY, HINT_LIST, HINT_ADD, HINT_ADMIN, HINT_RENEW, ALERT_MISSING, ALERT_OLD)
     def test_each_step_is_refused_until_its_turn_and_names_the_one_before(self):
         with Cluster(3) as c:
             c.form()
@@ -118,7 +121,7 @@ class Replacement(unittest.TestCase):
             wait_until("the alert ends", lambda: not find_alert(c[0], "system_key_old"))
             self.assertFalse(c[2].json("admin", "trust", "remove", old)["changed"])
             self.assertIn("has been replaced", desk.type(f"! p2posctl admin trust add {old}").err)
-            desk.type("p2posctl admin proof renew @admin.proof --system-key @next/system.key --out admin.proof")
+            desk.follow(said(HINT_RENEW, desk.type(RENEW, check=False)), RENEW)
             desk.type("p2posctl member rollback 0 --admin-key @admin.bundle")
 
     @runs(ALERT_OUTDATED, FIX_KEY)
@@ -158,8 +161,34 @@ class Replacement(unittest.TestCase):
                 wait_until("it has the revocations", lambda n=n: n.rpc("member.history")["revoked_admins"] == revoked)
             wait_until("the message arrives", lambda: "still here" in c[2].ctl("msg", "list").out)
             self.assertNotIn("again", c[3].ctl("once", "job", "--key", "k", "--", "echo", "again").out)
-            desk.type("p2posctl admin proof renew @admin.proof --system-key @next/system.key --out admin.proof")
+            desk.type(f"{RENEW} --force")
             self.assertIn("revoked", desk.type(f"! p2posctl --socket {c[3].socket} member rollback 0 --admin-key @admin.key").err)
+
+    def test_what_the_old_key_has_authorized_ends_with_it(self):
+        with Cluster(1) as c, ThreadPoolExecutor() as pool:
+            c.form()
+            desk, invitation = Desk(c[0]), c[0].json("invite", "--uses", "2")
+            approver = pool.submit(c[0].ctl, "member", "approve", "--invite", invitation["invite"]["id"], "--watch",
+                                   "--admin-key", c.admin_key, "--yes", check=False)
+            c.add().join(invitation["join"])
+            c[1].start()
+            c.wait_full()
+            c.wait_voters()
+            add_key(c.nodes, make_key(desk))
+            desk.type(REKEY)
+            self.assertEqual(approver.result().code, 65)
+            self.assertIn("does not accept the admin key", approver.result().err)
+            signer = c[0].status()["cluster"]["admin_proof"]["peer_id"]
+            self.assertIn("since the system key was replaced",
+                          desk.type(f"! p2posctl admin revoke {signer} --system-key @next/system.key --since 1h").err)
+            # Only a reload checks the order, but a start with the wrong key loses nothing.
+            keys = c[0].config["system_pubkey"]
+            c[1].stop()
+            for listed, state in (keys.split(",")[0], "unconfigured"), (keys, "degraded"):
+                c[0].stop()
+                c[0].configure(system_pubkey=listed)
+                c[0].start()
+                self.assertEqual(c[0].state, state)
 
     @needs_older
     def test_a_member_of_an_earlier_release_must_be_upgraded_first(self):
@@ -181,7 +210,9 @@ class Mistakes(Formed):
         desk, config = Desk(self.node), self.node.config
         keys = [make_key(desk) for _ in range(4)]
         for line, cause in {f"admin trust add {keys[0][:-4]}": "public key", "admin trust add $(cat next/system.key)": "private key",
-                            "admin trust add": "KEY",
+                            "admin trust add": "KEY", RENEW.removeprefix("p2posctl "): "different system key",
+                            "admin rotate @admin.proof --system-key @admin.key --out x": "different system key",
+                            "member recover --force --system-key @next/system.key --admin-key @admin.key": "not its current key",
                             "admin rekey --system-key @admin.proof": "key", "admin rekey": "requires the system key",
                             "admin rekey sign @admin.proof": "not the output", "admin rekey publish @admin.proof": "not the output",
                             "admin rekey publish @admin.key": "not valid JSON"}.items():
@@ -220,6 +251,8 @@ class CatchUp(unittest.TestCase):
             restore(c[2], c.dir / "backup")
             wait_until("it knows", lambda: c[2].status()["node"]["state_reason"] == "membership_outdated")
             self.assertEqual(c[2].status()["verdict"]["level"], "critical")
+            signer = c[0].status()["cluster"]["admin_proof"]["peer_id"]
+            self.assertIn("outdated", Desk(c[2]).type(f"! p2posctl admin revoke {signer} --system-key @system.key").err)
             wait_until("n1 knows", lambda: find_alert(c[0], "member_outdated"))
             said(FIX_PROOF, desk.follow(said(ALERT_BEHIND, c[0].ctl("status")))[0])
             c.wait_full([c[0], new])
@@ -249,6 +282,21 @@ class CatchUp(unittest.TestCase):
             wait_history(c[2], c[0])
             applied = [e for e in c[2].json("timeline")["events"] if e.get("hash") in list_history(c[0])]
             self.assertEqual(len(applied), 2)
+
+    @long_test
+    def test_a_member_that_has_missed_more_than_is_kept_gets_the_latest_800(self):
+        with Cluster(2) as c:
+            c.form()
+            c[1].stop()
+            for i in range(810):
+                if i % 25 == 24:  # a restart resets the rate limit
+                    c[0].stop()
+                    c[0].start()
+                c[0].ctl("member", "rollback", "0", "--admin-key", c.admin_key, "--force", "--yes")
+            c[1].start()
+            wait_until("it has the history", lambda: list_history(c[1]) == list_history(c[0]))
+            proof = c[1].json("member", "log", "--verify")
+            self.assertEqual((proof["valid"], proof["complete"], proof["proven"]), (True, False, 800))
 
 
 ECHO_SERVER = """import socket

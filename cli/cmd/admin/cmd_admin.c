@@ -143,7 +143,8 @@ static int renew_proof(struct cli *c, const struct admin_proof *old)
 	now.nsec = 0;
 	p.valid_from = wall_cmp(old->valid_from, now) < 0 ? old->valid_from : now;
 	p.valid_to = wall_add_sec(now, ms / 1000);
-	if (admin_proof_sign(&p, &system))
+	code = trust_check_issuer(c, &system, old);
+	if (!code && admin_proof_sign(&p, &system))
 		code = out_fail(c, CLI_DATAERR, NULL, "this proof cannot be renewed");
 	if (!code)
 		code = bundle_renew(c, cli_value(c, "out"), &p, &system);

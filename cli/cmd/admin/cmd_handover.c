@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cli/admin/trust.h"
 #include "cli/cmd.h"
 #include "cli/commands.h"
 #include "cli/local/passphrase.h"
@@ -116,7 +117,9 @@ int cmd_admin_rotate(struct cli *c)
 		return code;
 	r = json_pack("{s:b,s:s,s:s}", "changed", 1, "old_peer_id", peer_id_text(&old.peer, id), "old_valid_to",
 		rfc3339_text(old.valid_to, to));
-	code = admin_create(c, &system, old.cluster_id, dir, &old.peer, &fresh, r);
+	code = trust_check_issuer(c, &system, &old);
+	if (!code)
+		code = admin_create(c, &system, old.cluster_id, dir, &old.peer, &fresh, r);
 	if (!code)
 		add_proof(r, &fresh);
 	key_pair_deinit(&system);

@@ -7,6 +7,7 @@
 #include "cli/admin/bundle_renewal.h"
 #include "cli/admin/history.h"
 #include "cli/admin/signer.h"
+#include "cli/admin/trust.h"
 #include "cli/cmd.h"
 #include "cli/cmd/admin/change.h"
 #include "cli/cmd/admin/sign.h"
@@ -183,6 +184,8 @@ static int recover(struct cli *c, struct recover_command *y)
 							 rfc3339_text(y->current.issued_at, at)), CLI_OK, print_nothing_to_do);
 		code = check_others(c);
 	}
+	if (!code)
+		code = trust_check_current(c, &y->system, &y->current.proof);
 	if (!code)
 		code = admin_read(c, &y->current.proof, &y->admin);
 	if (!code)

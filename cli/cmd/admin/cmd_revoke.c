@@ -8,6 +8,7 @@
 
 #include "cli/admin/history.h"
 #include "cli/admin/peer_select.h"
+#include "cli/admin/trust.h"
 #include "cli/cmd.h"
 #include "cli/cmd/admin/change.h"
 #include "cli/cmd/admin/sign.h"
@@ -316,14 +317,6 @@ static int fail_without_snapshot(struct cli *c, const char *which)
 		"no valid snapshot would remain: the revocation would void every snapshot %s", which);
 }
 
-static bool is_signed_by(const struct snapshot *s, const struct key_pair *system)
-{
-	struct key_public key;
-
-	key_public_of(system, &key);
-	return admin_proof_verify(&s->proof, &key) == 0;
-}
-
 static int revoke_admin(struct cli *c, struct revoke_command *v)
 {
 	char id[PEER_ID_TEXT_SIZE];
@@ -341,7 +334,7 @@ static int revoke_admin(struct cli *c, struct revoke_command *v)
 	code = history_fetch(c, hash, &v->standing);
 	if (code)
 		return code;
-	if (!is_signed_by(&v->standing, v->system))
+	if (!trust_has_signed(v->system, &v->standing.proof))
 		return fail_without_snapshot(c, "since the system key was replaced");
 	(void)peer_id_text(&v->revocation.admin, id);
 	if (verdict == REVOCATION_ALREADY_DONE)
@@ -369,14 +362,17 @@ static int revoke_admin(struct cli *c, struct revoke_command *v)
 	return code;
 }
 
-/* The cluster's system key is the one that signed the admin proof of the current snapshot. */
-static int check_system_key(struct cli *c, const struct revoke_command *v)
+/* The members would return to this node's snapshot, if the revoked admin has signed theirs. */
+static int check_up_to_date(struct cli *c)
 {
-	return is_signed_by(&v->current, v->system)
-		       ? 0
-		       : out_fail(c, CLI_DATAERR,
-		"get the key from a node's configuration: p2posctl config get system_pubkey",
-				 "this system key belongs to a different cluster, or is not its current key");
+	json_t *health = NULL;
+	int code = rpc_call(c, "node.health", NULL, 0, &health);
+
+	if (!code && strcmp(out_text(health, "reason"), "membership_outdated") == 0)
+		code = out_fail(c, CLI_FAILED, NULL,
+			"nothing was changed: this node's membership is outdated, so revoke on another member");
+	json_decref(health);
+	return code;
 }
 
 /* Returns the exit code, or RETRY. */
@@ -392,7 +388,9 @@ static int attempt_revocation(struct cli *c, const struct key_pair *system, wall
 	json_decref(r);
 	code = fetch_history(c, &v);
 	if (!code)
-		code = check_system_key(c, &v);
+		code = check_up_to_date(c);
+	if (!code)
+		code = trust_check_current(c, system, &v.current.proof);
 	if (!code)
 		code = select_admin(c, &v);
 	if (!code)

@@ -27,6 +27,7 @@ struct watch {
 	bool is_confirmed;     /* the last change has been confirmed, so that the next batch may follow */
 	bool has_too_many;     /* there are more requests than uses, and that has been reported */
 	bool is_done, is_futile;
+	char system_fingerprint[64]; /* empty before the first round */
 	int64_t warn_at_sec; /* wall time */
 };
 
@@ -319,6 +320,25 @@ static int check_expiry(struct watch *w)
 	return 0;
 }
 
+/* A new system key invalidates the proof. */
+static int check_system_key(struct watch *w)
+{
+	const char *fingerprint;
+	json_t *id = NULL;
+	char reason[32];
+	int code = 0;
+
+	if (rpc_try(w->c, "node.id", NULL, 0, &id, reason)) /* the round reports that */
+		return 0;
+	fingerprint = out_text(id, "cluster_fingerprint");
+	if (w->system_fingerprint[0] && strcmp(w->system_fingerprint, fingerprint) != 0)
+		code = check_key(w);
+	if (!code)
+		(void)snprintf(w->system_fingerprint, sizeof(w->system_fingerprint), "%s", fingerprint);
+	json_decref(id);
+	return code;
+}
+
 static int check_daemon(struct cli *c)
 {
 	struct invite_view invite;
@@ -348,6 +368,8 @@ static int run_rounds(struct watch *w)
 		int code = check_expiry(w);
 		int64_t left_ms;
 
+		if (!code)
+			code = check_system_key(w);
 		if (!code)
 			code = run_round(w);
 		left_ms = ends_at - cli_clock_ms();
