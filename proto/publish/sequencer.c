@@ -100,12 +100,29 @@ static bool is_unordered(const struct sequencer *s, const struct sequencer_facts
 	return f->leases.phase == LEASES_PHASE_LEGACY;
 }
 
-/* Returns whether the reserved snapshot would win against this change if it ever appeared. */
-static bool is_outranked(const struct sequencer *s)
+/* A higher reset number is no protection against a later date: the node that has the snapshot attaches that reset to it. */
+static bool could_adopt_reset(
+	const struct snapshot_stamp *reserved, const struct snapshot_stamp *next, const struct snapshot *current)
 {
-	if (is_newer(&s->record.confirmed, &s->change.next))
+	if (wall_cmp(reserved->issued_at, next->issued_at) <= 0)
+		return false;
+	if (reset_generation(reserved->reset) < reset_generation(next->reset))
+		return false;
+	return !reset_is_void(&current->reset, reserved->hash);
+}
+
+/* Returns whether the reserved snapshot would win against this change if it ever appeared. */
+static bool is_outranked(const struct sequencer *s, const struct sequencer_facts *f)
+{
+	const struct snapshot_stamp *reserved = &s->record.reserved, *next = &s->change.next;
+
+	if (is_newer(&s->record.confirmed, next))
 		return true;
-	return is_newer(&s->record.reserved, &s->change.next);
+	if (is_newer(reserved, next))
+		return true;
+	if (is_same(reserved, &s->record.confirmed))
+		return false;
+	return could_adopt_reset(reserved, next, core_snapshot(f->core));
 }
 
 const struct snapshot_stamp *sequencer_find_dated_ahead(
@@ -119,9 +136,8 @@ const struct snapshot_stamp *sequencer_find_dated_ahead(
 		return NULL;
 	if (reserved->reset >= next->reset) /* with a date that the members accept, it is an ordinary conflict */
 		return wall_cmp(reserved->issued_at, wall_add_sec(wall, SNAPSHOT_FUTURE_SEC)) > 0 ? reserved : NULL;
-	if (reset_is_void(&current->reset, reserved->hash))
+	if (!could_adopt_reset(reserved, next, current))
 		return NULL;
-	/* A higher reset number is no protection: the node that has the snapshot would attach that reset to it. */
 	return wall_cmp(reserved->issued_at, wall) > 0 ? reserved : NULL;
 }
 
@@ -253,7 +269,7 @@ static enum sequencer_action reserve(struct sequencer *s, const struct sequencer
 		return c->mode == SEQUENCER_FORCED ? apply(s) : finish(s, SEQUENCER_DATED_AHEAD);
 	if (reset_generation(s->record.reserved.reset) > reset_generation(c->next.reset))
 		return c->mode == SEQUENCER_FORCED ? apply(s) : finish(s, SEQUENCER_KEY_CHANGE);
-	if (is_outranked(s))
+	if (is_outranked(s, f))
 		return finish(s, SEQUENCER_CONFLICT);
 	return swap_record(s, &(struct publish_record){.confirmed = s->record.confirmed, .reserved = c->next});
 }
@@ -298,7 +314,7 @@ static enum sequencer_action confirm(struct sequencer *s, const struct sequencer
 		return fetch_newer_snapshot(s, f);
 	if (is_blocked_by_date(s, f))
 		return finish(s, SEQUENCER_DATED_AHEAD);
-	if (is_outranked(s))
+	if (is_outranked(s, f))
 		return finish(s, SEQUENCER_SUPERSEDED);
 	if (!is_on_quorum(s, f))
 		return SEQUENCER_WAIT;

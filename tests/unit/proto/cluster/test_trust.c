@@ -206,6 +206,23 @@ static void a_member_with_an_unacceptable_snapshot_does_not_count(void **state)
 	}
 }
 
+static void a_reset_from_an_outdated_node_does_not_undo_a_snapshot_with_an_expired_proof(void **state)
+{
+	struct snapshot held = expired_of("2026-06-01T12:30:00Z", 4), older = sign_under(OLD, "2026-06-01T12:10:00Z", 1);
+	struct rig r;
+
+	(void)state;
+	rig_begin(&r, 0);
+	core_load(r.c, &(struct core_memory){.snapshot = buf_bytes(&held.raw)}, r.wall, r.now);
+	ask(&r, 1);
+	give(&r, 1, &older);
+	assert_int_equal(taken(&r), 4);
+	assert_int_equal(core_snapshot(r.c)->reset.number, 1);
+	snapshot_deinit(&held);
+	snapshot_deinit(&older);
+	rig_end(&r);
+}
+
 static void a_list_of_keys_has_a_limit_and_no_empty_entry(void **state)
 {
 	char text[SYSTEM_KEYS_TEXT_SIZE];
@@ -240,6 +257,7 @@ int main(void)
 		cmocka_unit_test(all_revocations_are_signed_again_in_their_order),
 		cmocka_unit_test(no_key_follows_the_last_generation),
 		cmocka_unit_test(a_member_with_an_unacceptable_snapshot_does_not_count),
+		cmocka_unit_test(a_reset_from_an_outdated_node_does_not_undo_a_snapshot_with_an_expired_proof),
 		cmocka_unit_test(a_list_of_keys_has_a_limit_and_no_empty_entry),
 	};
 

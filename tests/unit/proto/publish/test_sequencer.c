@@ -129,6 +129,55 @@ static void a_reservation_from_a_wrong_clock_is_never_replaced_by_an_older_one(v
 	assert_int_equal(step(), SEQUENCER_APPLY);
 }
 
+/* Gives the node's snapshot a reset, which the stamps of the record lack, and starts a change after it. */
+static void start_after_revocation(int64_t next)
+{
+	const struct key_pair system = person(GOLDEN_SYSTEM_SEED);
+	struct reset reset = reset_after(&(struct reset){0}, first.issued_at, first.hash);
+	struct snapshot standing;
+
+	reset_sign(&reset, "prod", &system);
+	assert_ok(snapshot_parse(buf_bytes(&core_snapshot(rig.c)->raw), &standing, NULL));
+	assert_ok(snapshot_put_reset(&standing, &reset));
+	assert_int_equal(rig_push(&rig, 0, &standing), SNAPSHOT_OK);
+	first = snapshot_stamp(&standing);
+	snapshot_deinit(&standing);
+	start(SEQUENCER_ORDERED, next);
+	first.reset = 0;
+}
+
+static void a_reset_does_not_outrank_a_later_reservation(void **state)
+{
+	(void)state;
+	start_after_revocation(1);
+	answer(0, 2);
+	expect_outcome(SEQUENCER_CONFLICT);
+}
+
+static void a_reset_on_one_node_does_not_outrank_the_confirmed_snapshot(void **state)
+{
+	(void)state;
+	rig_end(&rig);
+	rig_begin(&rig, 3);
+	voters.count = 0;
+	start_after_revocation(2);
+	answer(1, 1);
+	assert_int_equal(step(), SEQUENCER_SYNC);
+}
+
+static void an_interrupted_change_of_the_system_key_is_named(void **state)
+{
+	struct publish_record record = {first, stamp_at(1)};
+	char text[PUBLISH_RECORD_SIZE];
+
+	(void)state;
+	start(SEQUENCER_ORDERED, 2);
+	record.reserved.reset = RESET_GENERATION_SIZE;
+	sequencer_note_value(&s, LEASES_VALUE_OK, publish_record_print(&record, text), rig.now);
+	rig_pass(&rig, SEQUENCER_TAKEOVER_MS);
+	expect_outcome(SEQUENCER_KEY_CHANGE);
+}
+
 static void a_node_that_lacks_the_confirmed_snapshot_applies_nothing(void **state)
 {
 	(void)state;
@@ -181,6 +230,9 @@ static void only_a_forced_change_proceeds_without_the_voters(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test_setup_teardown(a_reset_does_not_outrank_a_later_reservation, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(a_reset_on_one_node_does_not_outrank_the_confirmed_snapshot, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(an_interrupted_change_of_the_system_key_is_named, set_up, tear_down),
 		TEST(a_snapshot_is_applied_only_after_its_own_reservation),
 		TEST(an_abandoned_reservation_is_replaced_only_by_a_newer_snapshot),
 		TEST(a_reservation_from_a_wrong_clock_is_never_replaced_by_an_older_one),
