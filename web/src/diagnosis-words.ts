@@ -15,6 +15,8 @@ export interface DiagnosisWords {
 	verdicts: Record<string, (v: Verdict) => string>;
 	tolerates: (failures: number) => string;
 	lacking: (members: number) => string;
+	/** Replaces the verdict `no_quorum` on a server whose membership is outdated. */
+	outdated: (v: Verdict) => string;
 	flags: Record<'stopped' | 'without_quorum' | 'paused' | 'definitions_differ' | 'no_standby', string>;
 	/** The types of `consequences` in node.check, by their subject. */
 	consequences: Record<string, (subject: string) => string>;
@@ -37,6 +39,7 @@ export interface DiagnosisWords {
 }
 
 const SYNC_CLOCKS = '请检查本机和签名主机的时钟，并启用时间同步。';
+const LIST_KEYS = '查看各成员信任的密钥：p2posctl admin trust list';
 const RESTORE_VOTERS = '请恢复离线的投票节点。只有确认它们已永久关机，才可以强制变更。';
 
 const about = (noun: string, predicate: string) => (v: Verdict): string => `${noun} ${v.subject ?? ''} ${v.count > 1 ? `等 ${v.count} 个` : ''}${predicate}。`;
@@ -71,6 +74,7 @@ export const diagnosesZh: DiagnosisWords = {
 	},
 	tolerates: (failures) => (failures ? `还可容忍 ${failures} 个故障。` : '不能再容忍故障。'),
 	lacking: (members) => `还需 ${members} 个成员上线才能达到法定人数。`,
+	outdated: (v) => `本服务器无法参与集群${withoutQuorum(v) || (v.services ? '，无法运行任何服务' : '')}。`,
 	flags: { stopped: '已被运维人员停止', without_quorum: '不足法定人数', paused: '已暂停', definitions_differ: '各服务器上的定义不一致', no_standby: '没有就绪的备用服务器' },
 	consequences: {
 		not_member: () => '该服务器不是集群成员。',
@@ -82,6 +86,7 @@ export const diagnosesZh: DiagnosisWords = {
 		last_standby: (name) => `服务 ${name} 将失去最后一台就绪的备用服务器。`,
 		lease_vacant: (name) => `没有其他服务器在等待租约 ${name}，它将没有持有者。`,
 		service_moves: (name) => `服务 ${name} 将迁移到备用服务器。`,
+		loses_resources: (name) => `备用服务器上的定义不同，服务 ${name} 迁移过去后将缺少部分资源。`,
 		lease_moves: (name) => `租约 ${name} 将转交给正在等待的服务器。`,
 		stopped: (name) => `服务 ${name} 已被运维人员停止。`,
 		without_quorum: (name) => `服务 ${name} 正在不足法定人数的情况下运行，无法迁移。`,
@@ -98,6 +103,8 @@ export const diagnosesZh: DiagnosisWords = {
 		identity_conflict: { text: '两个节点使用了同一个密钥。', fix: '请停止其中一个，移走它的 node.key，然后重新加入。' },
 		equivocation: { text: '一位管理员签署了两份签发时间相同但内容不同的快照。', fix: '请查明谁持有该管理员密钥，必要时更换密钥。' },
 		clock_skew: { text: '节点的时钟与其他成员不一致。', fix: '请启用时间同步并检查偏差。' },
+		system_key_replaced: { text: '其他节点有更新的成员快照，但本节点不信任其系统密钥。', fix: '请向管理员索取新的系统公钥，并在本节点上添加。' },
+		membership_outdated: { text: '其他成员有更新的成员快照，但其管理员证明已过期，且本节点已知的成员中确认它的太少。', fix: '请在持有最新快照的成员上续期证明，然后重新签署成员快照。' },
 		wrong_cluster_id: { text: '其他节点提供的快照属于另一个集群。', fix: '请更正配置中的 cluster_id；如果 init_connections 指向了错误的集群，请更正它。' },
 		wrong_system_key: { text: '其他节点的快照无法用本节点的 system_pubkey 验证：该公钥属于另一个集群，或快照是伪造的。', fix: '请比较本节点和任一成员的 system_pubkey。' },
 		snapshot_from_future: { text: '一份快照的签发时间在未来，已被拒绝。', fix: '请校正签名主机或本机的时钟，然后签署新快照取代它。' },
@@ -160,11 +167,16 @@ export const diagnosesZh: DiagnosisWords = {
 		lease_vacant: '有租约没有已知的持有者。',
 		leases_unavailable: '本节点上的租约不可用。',
 		member_invalid: '快照中有无效或重复的节点 ID，它们永远不会上线。',
+		member_outdated: '有成员无法接受当前的成员快照。请用有效的管理员证明重新签署。',
+		membership_outdated: '本节点无法接受其他成员更新的成员快照。',
 		network_down: '一个集群网络无法连通所有服务器。请修复该网络；如果它已停用，请在每台服务器上将其加入 net.ignore_networks。',
 		self_doubt: '问题可能出在本节点：它刚刚停顿过，或许多连接同时停止了响应。',
 		single_source: '第一份成员快照只来自一个来源，尚未得到其他成员的确认。',
 		storage_failed: '新的成员快照无法保存，因此未生效。',
 		stored_snapshot_refused: '已保存的成员快照被拒绝。',
+		system_key_missing: `有成员尚未信任当前或新的系统密钥，请在这些成员上添加。${LIST_KEYS}`,
+		system_key_new: `系统密钥的更换尚未完成：本节点还不信任新密钥，或成员快照还未用它签署。${LIST_KEYS}`,
+		system_key_old: `有成员仍然信任旧的系统密钥，请在这些成员上移除。${LIST_KEYS}`,
 	},
 	errors: {
 		parse_error: '请求不是有效的 JSON', invalid_request: '请求无效', method_not_found: '该节点的版本不支持此操作', invalid_params: '参数无效', internal: '内部错误',
@@ -176,7 +188,7 @@ export const diagnosesZh: DiagnosisWords = {
 		autotls_failed: '无法获取证书', storage: '数据库错误', queue_full: '该收件人的队列已满', unconfirmed: '成员变更未能得到确认',
 	},
 	commands: {
-		'p2posctl config set': '修改配置', 'systemctl restart': '在该主机上重启',
+		'p2posctl config set': '修改配置', 'systemctl restart': '在该主机上重启', 'p2posctl admin trust add': '添加系统公钥',
 		'systemctl start': '在该主机上启动', 'systemctl status': '在该主机上查看状态', 'journalctl': '在该主机上查看日志', 'timedatectl': '启用时间同步', 'chronyc': '检查时钟偏差',
 		'ip link': '降低 MTU', 'ip -s': '查看错误计数', 'p2posctl peer trace': '跟踪连接', 'p2posctl doctor': '检查本机', 'p2posctl join': '使用加入字符串',
 		'p2posctl node reload': '重新加载配置', 'p2posctl config get': '查看配置', 'p2posctl bootstrap': '测试节点发现', 'p2posctl admin rotate': '更换管理员密钥',
