@@ -12,6 +12,8 @@ export const operationsEn = {
 	levels: { ok: 'Healthy.', warning: 'At risk.', critical: 'Failing.' } satisfies Record<Level, string>,
 	/** The codes of a verdict that have a more exact label than their level. */
 	labels: { no_holder: 'No holder.', lease_vacant: 'No holder.', service_down: 'Down.', service_stopped: 'Stopped.' },
+	outdated: 'Outdated.',
+	outdatedLead: 'This server cannot accept the newer membership of the other members.',
 	hasQuorum: 'Has quorum.',
 	noQuorum: 'This server has no quorum.',
 	noVerdict: 'This server runs an older release, which does not report whether the cluster is healthy.',
@@ -222,6 +224,8 @@ export const operationsEn = {
 export const operationsZh: typeof operationsEn = {
 	levels: { ok: '健康。', warning: '有风险。', critical: '故障。' },
 	labels: { no_holder: '无持有者。', lease_vacant: '无持有者。', service_down: '服务中断。', service_stopped: '已停止。' },
+	outdated: '成员快照已过时。',
+	outdatedLead: '本服务器无法接受其他成员更新的成员快照。',
 	hasQuorum: '满足法定人数。',
 	noQuorum: '本服务器不足法定人数。',
 	noVerdict: '本服务器运行的是旧版本，不报告集群是否健康。',

@@ -12,6 +12,13 @@ export interface Assessment {
 	tolerance: string;
 }
 
+/** The server cannot accept the membership of the others, so more online members would not help. Its state reason
+ * says so only while enough members are online. */
+export function isOutdated({ node, alerts }: Status): boolean {
+	if (node.state !== 'degraded') return false;
+	return node.state_reason === 'membership_outdated' || alerts.some((a) => a.type === 'membership_outdated');
+}
+
 /** An older daemon reports only whether it has quorum, which is too little to call the cluster healthy. */
 function describeQuorum(w: Words, { node }: Status): Assessment {
 	if (node.state === 'degraded') return { level: 'critical', label: w.state.degraded, text: w.ops.noQuorum, tolerance: '' };
@@ -29,6 +36,10 @@ function describeTolerance(w: Words, { cluster }: Status, verdict: Verdict): str
 export function describeVerdict(w: Words, status: Status): Assessment {
 	const { verdict } = status;
 	if (!verdict) return describeQuorum(w, status);
+	if (isOutdated(status)) {
+		const text = w.diagnoses?.outdated(verdict) ?? sentence(named(verdict.text));
+		return { level: verdict.level, label: w.ops.outdated, text, tolerance: w.ops.outdatedLead };
+	}
 	const labels: Record<string, string> = { ...w.ops.labels, no_quorum: w.state.degraded, unconfigured: w.state.unconfigured };
 	return {
 		level: verdict.level,

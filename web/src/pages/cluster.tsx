@@ -11,7 +11,7 @@ import { displayName, short } from '../names';
 import { Axis, Band, Section, seen, PeerName } from '../parts';
 import { compareText, isMissed, sortServers } from '../servers';
 import { ms } from '../time';
-import { describeVerdict } from '../verdict';
+import { describeVerdict, isOutdated } from '../verdict';
 import { useWords } from '../words';
 import { useWorkloads } from '../workloads';
 import { PendingRequests, FirstSnapshot } from './change';
@@ -48,7 +48,7 @@ export function Why({ status, explain, link = true }: { status: Status; explain:
 	const isTroubled = missed.length > 0 || status.alerts.length > 0 || level === 'critical' || !isMember || (explain?.findings.length ?? 0) > 0;
 	return (
 		<p class="lead">
-			{isMember ? <>{w.up(online, members, quorum)} </> : null}{who}{tolerance}{link && isTroubled ? <> <a href="#/why">{w.whyLink}</a></> : null}
+			{isMember && !isOutdated(status) ? <>{w.up(online, members, quorum)} </> : null}{who}{tolerance}{link && isTroubled ? <> <a href="#/why">{w.whyLink}</a></> : null}
 		</p>
 	);
 }
@@ -56,7 +56,7 @@ export function Why({ status, explain, link = true }: { status: Status; explain:
 function Votes({ status }: { status: Status }): JSX.Element | null {
 	const w = useWords();
 	const { members, online, quorum } = status.cluster;
-	if (members < 2) return null;
+	if (members < 2 || isOutdated(status)) return null;
 	const strokes = members <= VOTES_MAX ? Array.from({ length: members }, (_, i) => [1, i < online] as const)
 		: [[Math.min(online, quorum), true], [quorum - Math.min(online, quorum), false], [Math.max(0, online - quorum), true], [members - Math.max(online, quorum), false]] as const;
 	let sum = 0;

@@ -17,7 +17,7 @@ assert(en && zh);
 
 const member = (name: string, more: Partial<Member> = {}): Member => ({ peer_id: name, name, state: 'online', tags: {}, drained_at: null, last_seen_at: null, ...more } as Member);
 const status = (online: number, more: object = {}): Status =>
-	({ node: { state: online > 1 ? 'healthy' : 'degraded' }, cluster: { members: 3, online, quorum: 2 }, members: [], ...more } as unknown as Status);
+	({ node: { state: online > 1 ? 'healthy' : 'degraded' }, cluster: { members: 3, online, quorum: 2 }, members: [], alerts: [], ...more } as unknown as Status);
 const service = (name: string, more: Partial<Service> = {}): Service =>
 	({ service: name, state: 'running', level: 'ok', holder: 'a', standbys: 1, candidates: [{ peer_id: 'b', online: true, state: 'standby' }], ...more } as Service);
 
@@ -26,6 +26,16 @@ test('the level, text and tolerance are those of the daemon, also for an unknown
 	assert.deepEqual(describeVerdict(en, status(3, { verdict })), { level: 'critical', label: 'Failing.', text: 'Service db is on fire.', tolerance: 'Tolerates no more failures.' });
 	assert.deepEqual(describeVerdict(zh, status(3, { verdict })), { level: 'critical', label: '故障。', text: 'Service db is on fire.', tolerance: '不能再容忍故障。' });
 	assert.equal(describeVerdict(zh, status(3, { verdict: { ...verdict, code: 'service_failing' } })).text, '服务 db 等 2 个出现故障。');
+});
+
+test('an outdated server does not ask for more online members', () => {
+	const verdict = { level: 'critical', code: 'no_quorum', tolerates: 0, text: 'x', tolerance_text: '1 more server must come online' };
+	const all = status(3, { verdict, node: { state: 'degraded', state_reason: 'membership_outdated' } });
+	const few = status(1, { verdict, alerts: [{ type: 'membership_outdated' }] });
+	for (const w of [en, zh]) {
+		for (const v of [all, few].map((s) => describeVerdict(w, s))) assert.deepEqual([v.level, v.label, v.tolerance], ['critical', w.ops.outdated, w.ops.outdatedLead]);
+		assert.match(describeVerdict(w, status(1, { verdict })).tolerance, /1/);
+	}
 });
 
 test('a daemon without a verdict is never shown as healthy', () => {
