@@ -4,7 +4,7 @@
 import { bytesToHex } from '@noble/hashes/utils.js';
 import type { StoredSnapshot, Id } from './answers';
 import { Fault, type Instant, instant, keyOf, type KeyPair } from './canon';
-import { type Snapshot, readVoid, REVOKED, signReset, STANDING } from './signed';
+import { FORMERLY, type Snapshot, readVoid, REVOKED, signReset, STANDING } from './signed';
 
 const PIECES_MAX = 60, REVOKED_MAX = 8; // the capacity of a reset
 const KEYS_MAX = 1024; // the revoked keys of a cluster
@@ -40,6 +40,8 @@ export function signRevocation(admin: Id, { falls, known }: Revocation, stands: 
 	if (all.length > limit) throw new Fault('revoked_many', `${limit} admins are revoked already, as many as can be.`);
 	const until = instant(last?.until ?? ''), isRunning = until !== null && until > stands.at;
 	const lists = [...new Set([...falls.map((l) => l.hash.slice(0, 16)), ...(isRunning ? said.lists : [])])];
-	const admins = STANDING + stands.hash.slice(32) + revoked.map((id) => REVOKED + bytesToHex(keyOf(id) ?? new Uint8Array())).join('');
+	// This reset may replace the only one from which an audit can learn the former key.
+	const former = said.former ? FORMERLY + bytesToHex(said.former) : '';
+	const admins = STANDING + stands.hash.slice(32) + former + revoked.map((id) => REVOKED + bytesToHex(keyOf(id) ?? new Uint8Array())).join('');
 	return signReset(stands, { number: (last?.number ?? 0) + 1, until: isRunning ? until : stands.at, digits: (admins + lists.join('')).slice(0, PIECES_MAX * 16) }, system);
 }

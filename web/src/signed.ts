@@ -204,14 +204,19 @@ function readReset(of: unknown, cluster: string, system: Uint8Array): Reset | nu
 /** Markers in `void`. REVOKED precedes an admin's key, and STANDING the second half of the hash of the snapshot that
  * remains valid. */
 export const REVOKED = bytesToHex(utf8('revoked!')), STANDING = bytesToHex(utf8('standing'));
+/** Precedes the public system key before the one that signs the reset. */
+export const FORMERLY = bytesToHex(utf8('formerly'));
 
 /** Decodes `void` in groups of 16 digits. A marker without room for its payload is read as a snapshot hash. */
-export function readVoid(r: Reset | null | undefined): { lists: string[]; revoked: Id[]; standing: string[] } {
-	const digits = r?.void.join('') ?? '', found = { lists: [] as string[], revoked: [] as Id[], standing: [] as string[] };
+export function readVoid(r: Reset | null | undefined): { lists: string[]; revoked: Id[]; standing: string[]; former: Uint8Array | null } {
+	const digits = r?.void.join('') ?? '', found = { lists: [] as string[], revoked: [] as Id[], standing: [] as string[], former: null as Uint8Array | null };
 	for (let at = 0; at < digits.length;) {
 		const mark = digits.slice(at, at + 16), rest = digits.slice(at + 16);
 		if (mark === REVOKED && rest.length >= 64) {
 			found.revoked.push(idOf(hexToBytes(rest.slice(0, 64))));
+			at += 80;
+		} else if (mark === FORMERLY && rest.length >= 64) {
+			found.former ??= hexToBytes(rest.slice(0, 64));
 			at += 80;
 		} else if (mark === STANDING && rest.length >= 32) {
 			found.standing.push(rest.slice(0, 32));
