@@ -10,6 +10,7 @@ import { type Bundle, BUNDLE_ADDRESSES_MAX, bundleJson, bundleText, canonical, c
 import type { Line, Peer, Stack } from './stack';
 
 const ASK = '/p2pos/ask/1.0.0', ADMIN = '/p2pos/admin/1.0.0', PULL = '/p2pos/membership/1.0.0', PUSH = '/p2pos/membership-push/1.0.0', STATUS = '/p2pos/status/1.0.0';
+const OTHER_KEY = 'the proof is not signed by the system key'; // the ADMIN protocol has no error codes
 const DIAL_MS = 15_000; // per address, from the dial until the admin is accepted
 const ANSWER_MS = 35_000; // p2posd times out slightly earlier
 const REQUESTS_MAX = 3; // concurrent requests; an admin session has four streams
@@ -22,7 +23,7 @@ const BACKOFF_MS = [1000, 2000, 5000, 10_000]; // backoff between rounds in whic
 /** The progress of a candidate, in order. The last three states are final. */
 export type Step = 'name' | 'open' | 'prove' | 'admit' | 'in' | 'spare' | 'failed';
 /** Why a candidate failed. Each reason has a text in words.tsx. `detail` is a message from the node or the browser. */
-export type Why = 'not_an_address' | 'dns' | 'plain' | 'policy' | 'closed' | 'no_tls' | 'unproven' | 'other_peer' | 'refused' | 'lies' | 'old' | 'silent';
+export type Why = 'not_an_address' | 'dns' | 'plain' | 'policy' | 'closed' | 'no_tls' | 'unproven' | 'other_peer' | 'refused' | 'other_key' | 'lies' | 'old' | 'silent';
 export interface Candidate {
 	address: string;
 	step: Step;
@@ -540,6 +541,7 @@ export class Remote implements Backend {
 		if (this.#dishonest.has(line.peer)) throw new Failed('lies', this.#dishonest.get(line.peer));
 		try {
 			const { ok, error } = JSON.parse(await line.ask(ADMIN, JSON.stringify({ admin_proof: this.#bundle.proof }), signal)) as { ok?: boolean; error?: string };
+			if (!ok && error === OTHER_KEY) throw new Failed('other_key');
 			if (!ok) throw new Failed('refused', error ?? '');
 			await Promise.all([this.#pull(line), line.ask(ASK, '{"jsonrpc":"2.0","id":1,"method":"rpc.hello"}', signal)]);
 			return true;

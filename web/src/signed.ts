@@ -76,7 +76,7 @@ export function readSystemKey(text: string, system: Uint8Array): KeyPair {
 	if (!key) throw new Fault('no_key', 'This is not a valid private key. Paste the content of system.key.');
 	if (publicKeyText(key.public) === publicKeyText(system)) return key;
 	key.seed.fill(0);
-	throw new Fault('system_other', 'This is not the system key of this cluster.');
+	throw new Fault('system_other', 'This is not the current system key of this cluster.');
 }
 
 /* ---- admin bundles ---- */
@@ -186,6 +186,9 @@ export interface Reset {
 	sig: string;
 }
 
+/** Each system key has its own range of reset numbers. */
+export const generationOf = (d: Document): number => Math.floor((d.reset?.number ?? 0) / 1_000_000);
+
 /** Splits hex digits into strings of the length that p2posctl writes. */
 const chunks = (digits: string): string[] => digits.match(/.{1,240}/g) ?? [];
 const resetText = (cluster: string, r: Reset): string => `p2pos/reset|${cluster}|${r.number}|${r.from}|${r.until}|${r.void.join('')}`;
@@ -258,7 +261,7 @@ export function canonical(id: string): Id | null {
 }
 
 /** Returns the members that a successor can contain: the valid peer IDs, each once. */
-export const peersOf = (list: Snapshot | null): Id[] => [...new Set(list?.document.members.map(canonical))].filter((id) => id !== null);
+export const peersOf = (list: Pick<Snapshot, 'document'> | null): Id[] => [...new Set(list?.document.members.map(canonical))].filter((id) => id !== null);
 
 const snapshotText = (d: Document): string => [d.cluster_id, d.issued_at, d.issuer_peer_id, d.members.join(',')].join('|');
 

@@ -3,7 +3,7 @@
 import { useContext, useEffect, useMemo, useState } from 'preact/hooks';
 import { BackendContext, usePolling } from './polling';
 import { now } from './canon';
-import { readSnapshot } from './publish';
+import { readPast } from './key-history';
 import { type Document, verifySnapshot } from './signed';
 
 /** Returns the current snapshot, including its reset. */
@@ -27,7 +27,7 @@ export function useDocuments(hashes: string[]): Map<string, Document | null> {
 	useEffect(() => {
 		if (!next || !backend) return;
 		const take = (d: Document | null): void => { setKnown((was) => new Map(was).set(next, d)); };
-		const read = async (): Promise<Document> => (backend.admin ? (await readSnapshot(backend, backend.admin, next)).document : (await backend.ask('member.export', { hash: next })).snapshot);
+		const read = async (): Promise<Document> => (backend.admin ? readPast(backend, backend.admin, next) : (await backend.ask('member.export', { hash: next })).snapshot);
 		read().then(take, () => { take(null); });
 	}, [backend, next]);
 	return known;

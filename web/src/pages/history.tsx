@@ -7,6 +7,7 @@ import { difference } from '../draft';
 import { useDocuments } from '../snapshots';
 import { nameOf, short } from '../names';
 import { Action, Section } from '../parts';
+import { generationOf } from '../signed';
 import { useWords } from '../words';
 
 const COMPARED_MAX = 500; // members; larger snapshots are not fetched for comparison
@@ -14,12 +15,12 @@ const COMPARED_MAX = 500; // members; larger snapshots are not fetched for compa
 function Change({ list, before, lists }: { list: StoredSnapshot; before: StoredSnapshot | undefined; lists: ReturnType<typeof useDocuments> }): JSX.Element {
 	const w = useWords();
 	const now = lists.get(list.hash), then = before && lists.get(before.hash);
-	if (!before) return <>{w.first}</>;
+	if (!before) return <>{now?.chain?.prev ? '' : w.first}</>;
 	if (!now || !then) return <></>;
 	const { added, removed } = difference(then.members, now.members);
 	const say = (sign: string, ids: Id[]): string[] => ids.map((id) => `${sign}${nameOf(id)}`);
 	const all = [...say('+', added), ...say('−', removed)], shown = all.slice(0, 8);
-	if (!all.length) return <>{w.same}</>;
+	if (!all.length) return <>{generationOf(now) > generationOf(then) ? w.keyReplaced : w.same}</>;
 	return <>{shown.map((name, i) => <Fragment key={name}><span class="whole">{name}{i < shown.length - 1 ? ',' : ''}</span> </Fragment>)}{all.length > shown.length ? `… ${all.length}` : ''}</>;
 }
 

@@ -6,9 +6,10 @@ import type { Id, Plan, Status } from '../answers';
 import { usePolling } from '../polling';
 import { type Admin, type Backend, Refused } from '../backend';
 import { applied, difference, type Difference, type Draft, draftLink, listRefusals, needsConfirmation, majority, toggled } from '../draft';
+import { readPast } from '../key-history';
 import { displayName, nameOf, short } from '../names';
 import { EquivalentCommand } from '../parts';
-import { ConcurrentChange, isOverridable, publish, type Published, readCurrent, readSnapshot } from '../publish';
+import { ConcurrentChange, isOverridable, publish, type Published, readCurrent } from '../publish';
 import { type Snapshot, peersOf } from '../signed';
 import { faultText, useWords } from '../words';
 import { Effect, People } from './effect';
@@ -39,7 +40,7 @@ export function Signing({ backend, admin, draft, plan, status, question, done, c
 
 	useEffect(() => {
 		const read = async (): Promise<void> => {
-			const held = await readCurrent(backend, admin), wanted = draft.back ? peersOf(await readSnapshot(backend, admin, draft.back)) : [];
+			const held = await readCurrent(backend, admin), wanted = draft.back ? peersOf({ document: await readPast(backend, admin, draft.back) }) : [];
 			setLists((was) => ({ first: was ? was.first : held, held, wanted }));
 			setFailed(null);
 		};

@@ -3,12 +3,13 @@ import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { adminsOf, daysLeft } from '../../src/admins';
-import type { Answers, StoredSnapshot, Method } from '../../src/answers';
-import { Fault, idOf, keyOf, newKeyPair, now, SECOND } from '../../src/canon';
+import type { Answers, StoredSnapshot, Method, Params } from '../../src/answers';
+import { Fault, idOf, keyOf, type KeyPair, newKeyPair, now, SECOND } from '../../src/canon';
 import { type Admin, type Backend, Refused } from '../../src/backend';
 import { applied, commandFor, difference, draftLink, isEmpty, majority, readDraft, toggled } from '../../src/draft';
 import { ConcurrentChange, publish, type Published, readSnapshot } from '../../src/publish';
-import { type Snapshot, makeProof, signSnapshot } from '../../src/signed';
+import { readPast } from '../../src/key-history';
+import { FORMERLY, type Snapshot, makeProof, signReset, signSnapshot } from '../../src/signed';
 import { languages } from '../../src/words';
 
 const [a = '', b = '', c = '', d = ''] = Array.from({ length: 4 }, () => idOf(newKeyPair().public)).sort();
@@ -106,6 +107,26 @@ test('the admins are derived from the signed snapshots', () => {
 	assert.deepEqual(adminsOf([list(b, '3'), list(a, '2'), list(a, '1')], held, [c]).map((x) => [x.id, x.lists.map((l) => l.hash).join(), x.isCurrent, x.isRevoked]),
 		[[a, '2,1', true, false], [c, '', false, false], [b, '3', false, true]]);
 	assert.deepEqual(['2026-03-01T00:00:00Z', '2026-03-01T23:59:59Z', '2026-03-03T00:00:01Z'].map((at) => daysLeft({ ...document.admin_proof, valid_to: '2026-03-03T00:00:00Z' }, Date.parse(at))), [2, 1, -1]);
+});
+
+test('a former system key verifies only the ancestors of the current snapshot', async () => {
+	const key = newKeyPair(), oldest = newKeyPair(), old = newKeyPair(), current = newKeyPair(), stored: Snapshot[] = [];
+	const sign = (members: string[], base: Snapshot | null, system: KeyPair, former?: KeyPair): Snapshot => {
+		let s = signSnapshot(members, base, { key, proof: makeProof('demo', idOf(key.public), now() - SECOND, now() + 3600n * SECOND, system) }, now());
+		if (former) s = signReset(s, { number: stored.length * 1e6, until: s.at, digits: FORMERLY + Buffer.from(former.public).toString('hex') }, system);
+		stored.unshift(s);
+		return s;
+	};
+	const first = sign([a], null, oldest), second = sign([a], first, old, oldest), third = sign([a, b], second, old), branch = sign([d], third, old);
+	sign([c], sign([a, b], third, current, old), current);
+	const admin = { ...cluster().admin, system: current.public };
+	const backend: Backend = { ask: <M extends Method>(_: M, p?: Params) => Promise.resolve({ snapshot: (stored.find((s) => s.hash === p?.hash) ?? stored[0])?.document } as Answers[M]) };
+	for (const s of [second, first, third]) {
+		assert.deepEqual(await readPast(backend, admin, s.hash), s.document);
+		await assert.rejects(readSnapshot(backend, admin, s.hash), { reason: 'proof_signature' });
+	}
+	await assert.rejects(readPast(backend, admin, branch.hash), { reason: 'unlinked' });
+	await assert.rejects(readPast(backend, admin, 'f'.repeat(64)), { reason: 'mismatch' });
 });
 
 test('each fault has a sentence in Chinese', () => {
