@@ -3,7 +3,7 @@
  * be stolen, so it verifies only the ancestors of a snapshot under the current key. */
 import type { Admin, Backend } from './backend';
 import { Fault, now } from './canon';
-import { readSnapshot } from './publish';
+import { isUnderOtherKey, readSnapshot } from './publish';
 import { type Document, readVoid, verifySnapshot } from './signed';
 
 const ANCESTORS_MAX = 800; // a node stores no more; a longer search fails
@@ -20,8 +20,6 @@ interface Cache {
 	byHash: Map<string, Verified>;
 }
 const caches = new WeakMap<Admin, Cache>();
-
-export const isUnderOtherKey = (e: unknown): boolean => e instanceof Fault && e.reason === 'proof_signature';
 
 const download = async (backend: Backend, hash: string): Promise<unknown> => (await backend.ask('member.export', { hash })).snapshot;
 

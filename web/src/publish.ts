@@ -2,9 +2,9 @@
 /** Publishes a signed change and confirms that it was applied. Every snapshot from a node is verified with the
  * system key. */
 import type { Id } from './answers';
-import { Fault, type KeyPair, now } from './canon';
+import { Fault, type Instant, type KeyPair, now } from './canon';
 import { type Admin, type Backend, Refused } from './backend';
-import { type Revocation, signRevocation } from './revoke';
+import { planRevocation, type Revocation, signRevocation } from './revoke';
 import { type Snapshot, readVoid, verifySnapshot } from './signed';
 
 /** Fetches and verifies the node's current snapshot, or the stored one with this hash. */
@@ -14,6 +14,8 @@ export async function readSnapshot(backend: Backend, admin: Admin, hash?: string
 	if (hash && list.hash !== hash) throw new Fault('mismatch', 'The node returned a different snapshot than the one requested.');
 	return list;
 }
+
+export const isUnderOtherKey = (e: unknown): boolean => e instanceof Fault && e.reason === 'proof_signature';
 
 /** Returns the current snapshot, or null on a node that has none yet. */
 export async function readCurrent(backend: Backend, admin: Admin): Promise<Snapshot | null> {
@@ -74,8 +76,30 @@ export async function publish(backend: Backend, admin: Admin, base: Snapshot | n
 	return { list: after, isUnconfirmed: held !== null && !isConfirmed };
 }
 
+export interface PreparedRevocation {
+	plan: Revocation;
+	held: Snapshot;
+	stands: Snapshot;
+}
+
+/** Selects the remaining snapshot among all stored ones. It must verify under the current system key. */
+export async function prepareRevocation(backend: Backend, admin: Admin, id: Id, since: Instant): Promise<PreparedRevocation> {
+	const held = await readSnapshot(backend, admin);
+	const history = await backend.ask('member.history', { all: true }).catch((e: unknown) => {
+		if (e instanceof Refused && e.reason === 'invalid_params') return backend.ask('member.history'); // an earlier release
+		throw e;
+	});
+	const plan = planRevocation(id, since, held, history.snapshots, history.revoked_admins);
+	try {
+		return { plan, held, stands: await readSnapshot(backend, admin, plan.stands.hash) };
+	} catch (e) {
+		if (!isUnderOtherKey(e)) throw e;
+		throw new Fault('former_key', 'This would invalidate every snapshot since the system key was replaced. Have another admin sign the membership first, or invalidate fewer snapshots.');
+	}
+}
+
 /** Revokes an admin key by publishing the remaining snapshot with a reset from the system key. */
-export async function revoke(backend: Backend, admin: Admin, id: Id, of: { plan: Revocation; held: Snapshot; stands: Snapshot }, system: KeyPair): Promise<void> {
+export async function revoke(backend: Backend, admin: Admin, id: Id, of: PreparedRevocation, system: KeyPair): Promise<void> {
 	await admin.compare?.();
 	const list = signRevocation(id, of.plan, of.stands, of.held, system);
 	await admin.push(list);

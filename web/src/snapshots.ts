@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Fetches complete snapshots. With an admin bundle, they are verified with the system key. */
 import { useContext, useEffect, useMemo, useState } from 'preact/hooks';
-import { BackendContext, usePolling } from './polling';
+import type { Answers } from './answers';
+import { BackendContext, type Polled, usePolling } from './polling';
 import { now } from './canon';
 import { readPast } from './key-history';
 import { type Document, verifySnapshot } from './signed';
@@ -17,6 +18,15 @@ export function useCurrentSnapshot(): Document | null {
 			return null; // the backend reports the error and switches to another node
 		}
 	}, [data, admin]);
+}
+
+/** Lists every stored snapshot and the admin record. At their limits that is under 1 MB, which fits into a response
+ * over libp2p but is polled rarely. An earlier release rejects the parameters, and lists all that it has without them. */
+export function useFullHistory(withAdmins: boolean, turn: string): Polled<Answers['member.history']> {
+	const full = usePolling('member.history', 15_000, { all: true, admins: withAdmins }, turn);
+	const isEarlier = full.refused?.reason === 'invalid_params';
+	const plain = usePolling('member.history', 15_000, isEarlier ? {} : null, turn);
+	return isEarlier ? plain : full;
 }
 
 /** Fetches earlier snapshots by hash, one at a time. The value is null if the node no longer has that snapshot. */

@@ -2,7 +2,7 @@
 /** The admins: who may sign snapshots and until when, and the page that revokes one. */
 import type { JSX } from 'preact';
 import { useContext, useEffect, useState } from 'preact/hooks';
-import { type AdminLine, adminsOf, createdAdmins, daysLeft } from '../admins';
+import { adminsOf, canSign, createdAdmins, daysLeft, judgeAdmin, type Validity } from '../admins';
 import type { Id, Status } from '../answers';
 import { BackendContext, usePolling } from '../polling';
 import { type Instant, instant, now } from '../canon';
@@ -11,20 +11,21 @@ import type { Admin, Backend } from '../backend';
 import { difference } from '../draft';
 import { useGuests } from '../guests';
 import { MESH_MAX } from '../histories';
-import { useDocuments, useCurrentSnapshot } from '../snapshots';
+import { useDocuments, useCurrentSnapshot, useFullHistory } from '../snapshots';
 import { short } from '../names';
 import { Action, EquivalentCommand, Command } from '../parts';
-import { readSnapshot, revoke } from '../publish';
-import { planRevocation, type Revocation } from '../revoke';
-import { canonical, type Snapshot, peersOf } from '../signed';
+import { type PreparedRevocation, prepareRevocation, revoke } from '../publish';
+import { canonical, peersOf } from '../signed';
+import { isOutdated } from '../verdict';
 import { faultText, useWords } from '../words';
+import { Headline, Why } from './cluster';
 import { People } from './effect';
 import { SaveBundle } from './renew';
 import { SystemKey } from './system-key';
 
 /** The signers in the other members' timelines, which can reach further back than this server's snapshots. */
-function useEarlierSigners(status: Status): Id[] {
-	const nodes = usePolling('status.nodes', 60_000, status.members.length > MESH_MAX ? null : { limit: 1000 }).data?.nodes ?? [];
+function useEarlierSigners(status: Status, isNeeded: boolean): Id[] {
+	const nodes = usePolling('status.nodes', 60_000, !isNeeded || status.members.length > MESH_MAX ? null : { limit: 1000 }).data?.nodes ?? [];
 	return nodes.flatMap((n) => n.events ?? []).flatMap((e) => (e.kind === 'snapshot' && e.issuer_peer_id ? canonical(e.issuer_peer_id) ?? [] : []));
 }
 
@@ -47,34 +48,55 @@ function RevokeById(): JSX.Element {
 	);
 }
 
+function Waiting({ failure }: { failure: unknown }): JSX.Element {
+	const w = useWords();
+	return failure ? <p class="alert" role="alert">{faultText(w, failure)}</p> : <p class="lead">{w.loading}</p>;
+}
+
+function ProofValidity({ of, at }: { of: Validity; at: number }): JSX.Element {
+	const w = useWords(), date = of.valid_to.slice(0, 10);
+	if (canSign(of)) return <>{w.until(date)}<small>{w.daysMore(Math.max(0, daysLeft(of, at)))}</small>{of.state === 'expiring' ? <span class="warning">{w.expiring}</span> : null}</>;
+	switch (of.state) {
+		case 'revoked': return <>{w.revoked}</>;
+		case 'expired': return <>{w.endedOn(date)}</>;
+		case 'not_yet_valid': return <>{w.notYetValid}</>;
+		case 'untrusted': return <>{w.untrusted}</>;
+		default: return <span class="soft">{w.ops.proofUnknown}</span>;
+	}
+}
+
 export function AdminsPage({ status }: { status: Status }): JSX.Element {
 	const w = useWords();
-	const backend = useContext(BackendContext), me = backend?.admin, connected = useGuests().filter((g) => g.admin_session).map((g) => g.peer_id), signers = useEarlierSigners(status);
-	const history = usePolling('member.history', 5000).data, lists = history && [...history.snapshots, ...history.lost], held = useCurrentSnapshot();
-	const admins = lists && held ? adminsOf(lists, held, [...me ? [me.id] : [], ...connected, ...createdAdmins.keys(), ...signers], history.revoked_admins) : [];
-	const documents = useDocuments(admins.flatMap((a) => a.lists[0]?.hash ?? []));
+	const backend = useContext(BackendContext), me = backend?.admin, connected = useGuests().filter((g) => g.admin_session).map((g) => g.peer_id);
+	const held = useCurrentSnapshot(), { data: history, refused } = useFullHistory(true, [status.cluster.snapshot?.hash, ...connected].join());
+	const record = new Map(history?.admins?.map((a) => [a.peer_id, a]));
+	// An earlier release has no record. Its admins are known from timelines, and their proofs from their snapshots.
+	const lacksRecord = history !== null && !history.admins, signers = useEarlierSigners(status, lacksRecord);
+	const others = [...me ? [me.id] : [], ...connected, ...createdAdmins.keys(), ...record.keys(), ...signers];
+	const lines = history && held ? adminsOf([...history.snapshots, ...history.lost], held, others, history.revoked_admins) : [];
+	const documents = useDocuments(lacksRecord ? lines.flatMap((a) => a.lists[0]?.hash ?? []) : []);
 	const at = Date.parse(status.generated_at), proof = status.cluster.admin_proof;
 	if (!status.cluster.snapshot) return <h1>{w.unconfigured}</h1>;
-	if (!lists || !held) return <p class="lead">{w.loading}</p>;
+	// This server may judge the proofs by a system key that has been replaced.
+	if (isOutdated(status)) return <><Headline status={status} /><Why status={status} explain={null} /></>;
+	if (!history || !held) return <Waiting failure={refused} />;
 
-	const until = (a: AdminLine): JSX.Element | null => {
-		const p = a.id === me?.id ? me.proof : createdAdmins.get(a.id) ?? documents.get(a.lists[0]?.hash ?? '')?.admin_proof;
-		if (a.isRevoked) return <>{w.revoked}<small>{w.revokedSince(held.reset?.from.slice(0, 10) ?? '')}</small></>;
-		if (!p) return <span class="soft">{w.ops.proofUnknown}</span>;
-		const date = p.valid_to.slice(0, 10), days = daysLeft(p, at);
-		return days < 0 ? <>{w.endedOn(date)}</> : <>{w.until(date)}<small>{w.daysMore(days)}</small></>;
-	};
+	const admins = lines.map((a) => {
+		const own = a.id === me?.id ? me.proof : createdAdmins.get(a.id), signed = lacksRecord ? documents.get(a.lists[0]?.hash ?? '')?.admin_proof : undefined;
+		return { ...a, validity: judgeAdmin(a.isRevoked, record.get(a.id), own ?? signed, at) };
+	}).sort((a, b) => Number(canSign(b.validity)) - Number(canSign(a.validity)));
+	const isSignerRevoked = admins.some((a) => a.isCurrent && a.isRevoked);
 	return (
 		<>
-			<h1>{w.adminsHead(admins.filter((a) => !a.isRevoked).length)}</h1>
-			<p class="lead">{proof ? w.proofLeft(short(proof.peer_id), proof.days_left) : null} {w.adminsLead}</p>
+			<h1>{w.adminsHead(admins.filter((a) => canSign(a.validity)).length)}</h1>
+			<p class="lead">{proof && !isSignerRevoked ? w.proofLeft(short(proof.peer_id), proof.days_left) : null} {lacksRecord ? w.adminsLead : w.recordLead}</p>
 			<table class="admins">
 				<thead><tr><th scope="col">{w.adminCol}</th><th scope="col">{w.untilCol}</th><th scope="col" class="n hide">{w.listsCol}</th><th scope="col" class="hide">{w.lastSigned}</th><td /></tr></thead>
 				<tbody>{admins.map((a) => (
 					<tr key={a.id}>
 						<th scope="row" class="wrap"><code title={a.id}>{short(a.id)}</code>{a.id === me?.id ? <small>{w.you}</small> : connected.includes(a.id) ? <small>{w.ops.connected}</small> : null}
 							{createdAdmins.has(a.id) ? <small>{w.ops.createdHere}</small> : null}{a.isCurrent ? <small>{w.signedThis}</small> : null}</th>
-						<td>{until(a)}</td>
+						<td><ProofValidity of={a.validity} at={at} /></td>
 						<td class="n soft hide">{a.lists.length}</td>
 						<td class="soft hide">{a.lists[0] ? w.ago(w.span(at - Date.parse(a.lists[0].issued_at))) : ''}</td>
 						<td class="n">{a.isRevoked ? null : <Action to={`revoke/${a.id}`} of={short(a.id)} isSmall>{w.revoke}</Action>}</td>
@@ -94,10 +116,10 @@ export function AdminsPage({ status }: { status: Status }): JSX.Element {
 export function RevokePage({ id, status }: { id: Id; status: Status }): JSX.Element {
 	const w = useWords();
 	const backend = useContext(BackendContext), admin = backend?.admin;
-	const history = usePolling('member.history', 5000).data, lists = history?.snapshots, held = useCurrentSnapshot();
+	const { data: history, refused } = useFullHistory(false, status.cluster.snapshot?.hash ?? ''), lists = history?.snapshots, held = useCurrentSnapshot();
 	const [since, setSince] = useState('');
 	if (canonical(id) !== id) return <h1>{w.ops.badAdminId}</h1>;
-	if (!lists || !held) return <p class="lead">{w.loading}</p>;
+	if (!lists || !held) return <Waiting failure={refused} />;
 	const line = adminsOf(lists, held, [], history.revoked_admins).find((a) => a.id === id), at = Date.parse(status.generated_at);
 	if (line?.isRevoked) return <><h1>{w.isRevoked(short(id))}</h1><p class="lead">{w.isRevokedLead}</p><p><a class="button" href="#/admins">{w.nav.admins}</a></p></>;
 	return (
@@ -116,19 +138,17 @@ export function RevokePage({ id, status }: { id: Id; status: Status }): JSX.Elem
 
 function RevokeHere({ id, since, backend, admin, status }: { id: Id; since: Instant | null; backend: Backend; admin: Admin; status: Status }): JSX.Element {
 	const w = useWords();
-	const [found, setFound] = useState<{ plan: Revocation; held: Snapshot; stands: Snapshot } | null>(null);
+	const [found, setFound] = useState<PreparedRevocation | null>(null);
 	const [failed, setFailed] = useState<unknown>(null);
 	/** Reload when the snapshot changes, and keep retrying until the first load succeeds. */
 	const when = found ? status.cluster.snapshot?.hash : status.generated_at;
 	useEffect(() => {
-		const read = async (): Promise<void> => {
-			const held = await readSnapshot(backend, admin), history = await backend.ask('member.history');
-			const plan = planRevocation(id, since ?? now(), held, history.snapshots, history.revoked_admins);
-			setFound({ plan, held, stands: await readSnapshot(backend, admin, plan.stands.hash) });
-		};
-		read().catch(setFailed);
+		prepareRevocation(backend, admin, id, since ?? now()).then(setFound, (e: unknown) => {
+			setFound(null); // an earlier plan could undo the latest change
+			setFailed(e);
+		});
 	}, [backend, admin, id, since, when]);
-	if (!found) return failed ? <p class="alert" role="alert">{faultText(w, failed)}</p> : <p class="lead">{w.loading}</p>;
+	if (!found) return <Waiting failure={failed} />;
 	const { added, removed } = difference(peersOf(found.held), peersOf(found.stands));
 	return (
 		<>

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
 import { test } from 'node:test';
-import { adminsOf, daysLeft } from '../../src/admins';
+import { adminsOf, canSign, daysLeft, judgeAdmin } from '../../src/admins';
 import type { Answers, StoredSnapshot, Method, Params } from '../../src/answers';
 import { Fault, idOf, keyOf, type KeyPair, newKeyPair, now, SECOND } from '../../src/canon';
 import { type Admin, type Backend, Refused } from '../../src/backend';
@@ -107,6 +107,16 @@ test('the admins are derived from the signed snapshots', () => {
 	assert.deepEqual(adminsOf([list(b, '3'), list(a, '2'), list(a, '1')], held, [c]).map((x) => [x.id, x.lists.map((l) => l.hash).join(), x.isCurrent, x.isRevoked]),
 		[[a, '2,1', true, false], [c, '', false, false], [b, '3', false, true]]);
 	assert.deepEqual(['2026-03-01T00:00:00Z', '2026-03-01T23:59:59Z', '2026-03-03T00:00:01Z'].map((at) => daysLeft({ ...document.admin_proof, valid_to: '2026-03-03T00:00:00Z' }, Date.parse(at))), [2, 1, -1]);
+});
+
+test('only an admin with a valid and trusted proof can sign', () => {
+	const { proof } = cluster().admin, { valid_to } = proof, at = Date.now();
+	const states = ['valid', 'expiring', 'expired', 'not_yet_valid', 'untrusted', 'revoked', 'later_release'];
+	for (const own of [undefined, proof]) assert.deepEqual(states.filter((state) => canSign(judgeAdmin(false, { state, valid_to }, own, at))), ['valid', 'expiring']);
+	assert.deepEqual([at - 1e7, at, at + 1e7].map((t) => judgeAdmin(false, undefined, proof, t).state), ['not_yet_valid', 'valid', 'expired']);
+	assert.equal(judgeAdmin(false, undefined, undefined, at).state, 'unknown');
+	const expired = { state: 'expired', valid_to: '2020-01-01T00:00:00Z' };
+	assert.deepEqual([false, true].map((isRevoked) => judgeAdmin(isRevoked, expired, proof, at).state), ['valid', 'revoked']);
 });
 
 test('a former system key verifies only the ancestors of the current snapshot', async () => {
