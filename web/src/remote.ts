@@ -256,7 +256,12 @@ export class Remote implements Backend {
 	}
 
 	async #call<T>(session: Session, question: string): Promise<T> {
-		const reply = JSON.parse(await session.line.ask(ASK, question, AbortSignal.timeout(ANSWER_MS))) as Reply<T>;
+		const answer = await session.line.ask(ASK, question, AbortSignal.timeout(ANSWER_MS)).catch((e: unknown) => {
+			// A node withdraws the protocol when it no longer accepts the proof. A new connection shows the reason.
+			if (isUnsupported(e) && !session.isPlain) session.line.close();
+			throw e;
+		});
+		const reply = JSON.parse(answer) as Reply<T>;
 		if (!reply.result) throw new Refused(reply.error?.data?.reason ?? 'unknown', reply.error?.message ?? '');
 		return reply.result;
 	}
