@@ -4,4 +4,4 @@
 export const quote = (word: string): string => (/^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`);
 
 /** Does the command contain one of the placeholders in the daemon's advice, which the reader must replace first? */
-export const hasPlaceholder = (command: string): boolean => / @?(ID|DIR|FILE|IF|STRING)( |$)/.test(command);
+export const hasPlaceholder = (command: string): boolean => / @?(ID|DIR|FILE|IF|KEY|STRING)( |$)/.test(command);

@@ -61,7 +61,7 @@ export const remoteEn = {
 		unproven: 'the host responds, but did not authenticate as a p2pos server',
 		other_peer: 'the server at this address has a different peer ID',
 		refused: 'the server rejected this admin',
-		other_key: 'the server has another system key than this bundle. The key was probably replaced: use a bundle that was created or renewed with the new key. If this is one, the server has not changed to that key yet',
+		other_key: 'the server and this bundle have different system keys. The key was probably replaced: use a bundle that was created or renewed with the new key. If this bundle is new, the server still has the old key',
 		lies: 'the server reports members that no admin has signed: it is untrusted and will not be used again',
 		old: 'the server keeps an outdated snapshot, although it was sent the newer one',
 		silent: 'timed out',

@@ -96,5 +96,5 @@ test('the axis fits the data, and a band ends with the current status', () => {
 
 test('words are quoted for the shell, and templates are recognized', () => {
 	assert.deepEqual(['role=db', "a'; b"].map(quote), ['role=db', "'a'\\''; b'"]);
-	assert.deepEqual(['p2posctl join STRING', 'ip link set dev IF mtu 1280', 'p2posctl member add 12D3KooWAB', 'p2posctl invite --tag zone=EU', 'p2posctl service pause DB'].map(hasPlaceholder), [true, true, false, false, false]);
+	assert.deepEqual(['p2posctl admin trust add KEY', 'p2posctl join STRING', 'ip link set dev IF mtu 1280', 'p2posctl member add 12D3KooWAB', 'p2posctl invite --tag zone=EU', 'p2posctl service pause DB'].map(hasPlaceholder), [true, true, true, false, false, false]);
 });
