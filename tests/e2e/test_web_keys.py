@@ -4,7 +4,7 @@ import unittest
 
 from advice import Desk
 from browser import Browser, Served
-from p2pos import Cluster, needs_older, strangers, wait_until
+from p2pos import Cluster, long_test, needs_older, strangers, wait_until
 from signing import Admin
 from test_admin_record import create_admin
 from test_previous_release import restart_as_older
@@ -104,6 +104,7 @@ class Keys(unittest.TestCase):
         self.sign_revocation("system.key")
         wait_until("all return", lambda: all(n.status()["cluster"]["snapshot"]["hash"] == before for n in self.cluster))
 
+    @long_test
     def test_a_revocation_voids_more_than_64_changes(self):
         self.revoke_after(65)
 

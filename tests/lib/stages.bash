@@ -124,7 +124,7 @@ use_page() { use_node build/node 20.19 && build web; }
 
 stage_e2e() { use_sanitizers && use_previous_release && use_checker && run_e2e --only untimed @e2e --without @text; }
 stage_faults() { build all build/libnomem.so && run_e2e --only untimed @faults; }
-stage_web() { build all && use_page && run_e2e --only untimed @web; }
+stage_web() { build all && use_page && use_previous_release && run_e2e --only untimed @web; }
 stage_timed() {
   local groups=(@e2e)
   if is_root; then
