@@ -20,17 +20,17 @@ class Keys(unittest.TestCase):
         self.node, self.desk = self.cluster[0], Desk(self.cluster[0])
         self.browser = self.enterContext(Browser())
 
-    def connect(self, text):
+    def connect(self, text: str) -> None:
         self.browser.js("await page.goto('about:blank'); await page.goto(address); await page.fill('textarea', text); await page.click('.go')",
                         address=PAGE.resolve().as_uri(), text=text)
         self.browser.sees("header", "connected to")
 
-    def choose_revocation(self, admin, voided):
+    def choose_revocation(self, admin: str, voided: int) -> None:
         self.browser.go(f"revoke/{admin}")
         self.browser.sees("h1", admin[-4:])
         self.browser.js("await page.selectOption('select', { index })", index=voided)
 
-    def sign_revocation(self, key):
+    def sign_revocation(self, key: str) -> None:
         self.browser.js("await page.fill('[name=system-key]', key); await page.click('.go')", key=(self.desk.dir / key).read_text())
         self.browser.sees("h1", "is revoked.")
 
@@ -47,7 +47,7 @@ class Keys(unittest.TestCase):
         b.sees(".missed", "The key was probably replaced")
         self.assertNotIn("no admin has signed", b.text("main"))
 
-        desk.type("p2posctl admin proof renew @admin.proof --system-key @next/system.key --out admin.proof")
+        desk.type("p2posctl admin proof renew @admin.proof --system-key @next/system.key --out admin.proof --force")
         self.connect((desk.dir / "admin.bundle").read_text())
         b.go("admins")
         b.sees("td", "system key not trusted")
@@ -92,7 +92,7 @@ class Keys(unittest.TestCase):
             b.sees(".lead", "还可容忍 1 个故障")
             b.sees("section", "p2posctl admin trust list")
 
-    def revoke_after(self, changes):
+    def revoke_after(self, changes: int) -> None:
         b, desk, before = self.browser, self.desk, self.node.status()["cluster"]["snapshot"]["hash"]
         other, extra = create_admin(desk, "other").peer_id, strangers(1)[0]
         for i in range(changes):
