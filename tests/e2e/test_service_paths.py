@@ -211,6 +211,9 @@ class Case(address.Case):
     def add_dummy_copies(self):
         run_ip(self.first, f"address replace {V4}/32 dev {self.DUMMY}", f"address replace {V6}/128 dev {self.DUMMY} nodad")
 
+    def edit(self, verb: str, *options: str):
+        self.cluster[0].ctl("--yes", "service", verb, self.service, *options, "--dir", self.cluster.dir)
+
     def move(self):
         holder = self.cluster[0]
         wait_until("the holder knows the standby", lambda: holder.rpc("service.get", service=self.service)["standbys"])
@@ -264,15 +267,28 @@ class FurtherLosses:
         self.assert_silent()
 
     def test_a_supervisor_that_exits(self):
-        """It takes the fence with it, so this holds only for rules that depend on the address being local."""
-        self.end(self.start_pair([path for path in self.PATHS if path in ("published", "offloaded")]))
+        self.edit("add", *BOTH)
+        self.end(self.start_pair())
         self.assert_silent()
+        self.assert_reaches_successor()
+        self.load_firewall(self.nft(0, "list ruleset"))
+        self.assert_silent()
+        self.edit("remove")
+        self.assertNotIn("p2pos", self.nft(0, "list tables"))
+
+    def test_another_program_or_supervisor_can_use_the_address_after_an_exit(self):
+        for _ in range(2):
+            holder = self.supervise(0, *BOTH, *SHORT_TERM)
+            self.wait_candidate(0, "running")
+            self.assertNotIn("retired", self.nft(0, "list tables"))
+            self.end(holder)
+            self.assertIn("retired", self.nft(0, "list tables"))
+        run_ip(self.first, f"address add {V4}/32 dev eth0", f"address add {V6}/128 dev eth0 nodad")
+        self.connect_all(("local", "published", "dnat", "snat"))
 
     def test_a_copy_on_a_dummy_interface_is_no_failure_and_stays_fenced(self):
-        def edit(verb: str, *options: str):
-            self.cluster[0].ctl("--yes", "service", verb, self.service, *options, "--dir", self.cluster.dir)
         self.add_dummy_copies()
-        edit("add", *BOTH)
+        self.edit("add", *BOTH)
         holder = self.start_pair([path for path in self.PATHS if "offloaded" not in path])
         self.wait_candidate(0, "running")
         self.move()
@@ -281,13 +297,20 @@ class FurtherLosses:
         self.end(holder)
         self.assert_silent()
         self.assertNotIn("another program", self.log(0))
-        edit("remove")
+        self.edit("remove")
         self.assertNotIn("p2pos", self.nft(0, "list tables"))
 
 
 @timed
 class Nat(Losses, FurtherLosses, Case):
-    pass
+    @long_test
+    def test_an_address_beyond_1024_retired_ones_stays_in_the_fence(self):
+        for group, count in enumerate((256, 256, 256, 256, 1), 1):
+            self.assertNotIn("fence", self.nft(0, "list tables"))
+            holder = self.supervise(0, *address.name_addresses([f"fd00:77::{group}:{i}" for i in range(count)]))
+            wait_until("the fence exists", lambda: "fence" in self.nft(0, "list tables"))
+            self.end(holder)
+        self.assertIn("fence", self.nft(0, "list tables"))
 
 
 @timed

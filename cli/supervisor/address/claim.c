@@ -2,7 +2,6 @@
 #include "cli/supervisor/address/claim.h"
 
 #include <errno.h>
-#include <libnftnl/set.h>
 #include <linux/netfilter.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -89,11 +88,7 @@ static void put_addresses(
 {
 	struct nftnl_set *set = nft_new_address_set(size == 4 ? SET_IPV4 : SET_IPV6, size);
 
-	/* Without a size the kernel would resize the set in the background, and a dump could then miss an element. */
-	nftnl_set_set_u32(set, NFTNL_SET_DESC_SIZE, (uint32_t)count);
-	for (size_t i = 0; i < count; i++)
-		if (ips[i].size == size)
-			nft_add_element(set, ips[i].bytes, size);
+	nft_add_addresses(set, ips, count, size);
 	nft_put_set(b, t, set);
 }
 

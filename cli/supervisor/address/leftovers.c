@@ -13,6 +13,7 @@
 #include "cli/supervisor/address/conntrack.h"
 #include "cli/supervisor/address/copies.h"
 #include "cli/supervisor/address/packet.h"
+#include "cli/supervisor/address/retired.h"
 #include "proto/base/mem.h"
 
 /* Each address can have left two tables of an earlier version. With more, the claim fails with E2BIG. */
@@ -36,6 +37,7 @@ struct sweep {
 	const struct vip *unwanted; /* these need this fence no longer, even if a dummy interface has them */
 	size_t unwanted_count;
 	bool is_takeover; /* the caller has claimed and fenced them, and the sweep releases no others */
+	bool retires;     /* see retired.h */
 	struct address_list disconnected;
 	struct copies copies[FAMILIES];
 	uint32_t generation; /* the fields below hold while the ruleset has it */
@@ -98,11 +100,7 @@ static int include_guarded(struct sweep *s, struct copies *copies)
 	for (enum ruleset_copy copy = 0; copy < RULESET_COPIES && !error; copy++) {
 		const struct nft_table t = copies_name_table(copies, copy);
 
-		error = nft_list_elements(
-			nft, &t, ruleset_name_set(RULESET_GUARDED, 4), include_address, &s->abandoned);
-		if (!error)
-			error = nft_list_elements(
-				nft, &t, ruleset_name_set(RULESET_GUARDED, 16), include_address, &s->abandoned);
+		error = ruleset_list_guarded(nft, &t, include_address, &s->abandoned);
 	}
 	return error;
 }
@@ -285,6 +283,33 @@ static int remove_abandoned(struct sweep *s, struct mnl_socket *requests, bool *
 	return 0;
 }
 
+/* This comes before the release, so that no packet passes in between. A change is a transaction, after which the sweep
+ * must begin again. */
+static int update_retired(const struct sweep *s)
+{
+	struct address_list retired = {0};
+	int error = retired_list(s->control->queries, include_address, &retired);
+	const size_t before = retired.count;
+	size_t kept;
+
+	for (size_t i = 0; i < s->unwanted_count; i++)
+		exclude_address(s->unwanted[i].bytes, s->unwanted[i].size, &retired);
+	kept = retired.count;
+	for (size_t i = 0; i < s->abandoned.count && s->retires; i++) {
+		const struct vip *ip = &s->abandoned.ips[i];
+
+		if (!is_unwanted(s, ip->bytes, ip->size))
+			include_address(ip->bytes, ip->size, &retired);
+	}
+	if (!error && (kept < before || kept < retired.count)) {
+		error = retired_replace(s->control->queries, s->generation, retired.ips, retired.count);
+		if (!error)
+			error = ERESTART;
+	}
+	free(retired.ips);
+	return error;
+}
+
 static int sweep_once(struct sweep *s, struct mnl_socket *requests)
 {
 	const struct address_list *list = &s->abandoned;
@@ -293,6 +318,8 @@ static int sweep_once(struct sweep *s, struct mnl_socket *requests)
 
 	if (!error)
 		error = remove_abandoned(s, requests, &is_stuck);
+	if (!error)
+		error = update_retired(s);
 	if (error)
 		return error;
 	if (!s->is_in_use && !is_stuck)
@@ -327,9 +354,11 @@ static int sweep_format(struct sweep s, enum control_format format, struct mnl_s
 
 static int sweep_all_formats(struct sweep s, struct mnl_socket *requests)
 {
-	int previous_error = sweep_format(s, CONTROL_FORMAT_PREVIOUS, requests);
-	int error = sweep_format(s, CONTROL_FORMAT, requests);
+	int previous_error, error;
 
+	s.retires = retired_is_needed(s.control->queries);
+	previous_error = sweep_format(s, CONTROL_FORMAT_PREVIOUS, requests);
+	error = sweep_format(s, CONTROL_FORMAT, requests);
 	return error ? error : previous_error;
 }
 

@@ -3,7 +3,8 @@
  *
  * An address is abandoned if the fence guards it and no supervisor claims it (claim.h). It leaves the fence only after
  * it has been removed from its interface, and its translated connections have been deleted (conntrack.h). While `lo` or
- * a dummy interface has it too, it stays until its service is removed.
+ * a dummy interface has it too, it stays until its service is removed. On a server with NAT it is then retired
+ * (retired.h), until a supervisor has it again or its service is removed.
  *
  * Functions return 0 or an errno value, and may wait for the lock of the ruleset. */
 #ifndef P2POS_SUPERVISOR_ADDRESS_LEFTOVERS_H
@@ -17,8 +18,9 @@
 /* Removes all abandoned addresses. If no supervisor is left, it removes the ordinary tables too. */
 int leftovers_sweep(struct control *c, struct mnl_socket *requests);
 
-/* Takes these addresses out of the fences that killed supervisors of earlier versions have left. No other supervisor
- * may have claimed them. Other addresses that would lose their fence with a table are removed first. */
+/* Takes these addresses out of the retired ones, and out of the fences that killed supervisors of earlier versions have
+ * left. No other supervisor may have claimed them. Other addresses that would lose their fence with a table are removed
+ * first. */
 int leftovers_remove_old_fences(struct control *c, struct mnl_socket *requests, const struct vip *ips, size_t count);
 
 /* Removes the address and does both of the above, unless a living supervisor has it. */

@@ -18,6 +18,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cli/supervisor/address/link.h"
 #include "proto/base/mem.h"
 
 #define BATCH_SIZE     196608 /* more than the largest transaction, and below the default send buffer */
@@ -99,12 +100,21 @@ struct nftnl_set *nft_new_raw_set(const char *name, size_t size)
 	return set;
 }
 
-void nft_add_element(struct nftnl_set *set, const void *key, size_t size)
+static void add_element(struct nftnl_set *set, const void *key, size_t size)
 {
 	struct nftnl_set_elem *element = nft_require(nftnl_set_elem_alloc());
 
 	nftnl_set_elem_set(element, NFTNL_SET_ELEM_KEY, key, (uint32_t)size);
 	nftnl_set_elem_add(set, element);
+}
+
+void nft_add_addresses(struct nftnl_set *set, const struct vip *ips, size_t count, size_t size)
+{
+	/* Without a size the kernel would resize the set in the background, and a dump could then miss an element. */
+	nftnl_set_set_u32(set, NFTNL_SET_DESC_SIZE, (uint32_t)count);
+	for (size_t i = 0; i < count; i++)
+		if (ips[i].size == size)
+			add_element(set, ips[i].bytes, size);
 }
 
 /* The kernel replies within the system calls. This reads until the socket is empty, or until `reply_count` replies have
@@ -314,7 +324,7 @@ static int visit_elements(struct mnl_socket *s, const struct nft_table *t, const
 	nftnl_set_set_str(wanted, NFTNL_SET_TABLE, t->name);
 	nftnl_set_set_str(wanted, NFTNL_SET_NAME, name);
 	for (size_t i = 0; i < keys.count; i++)
-		nft_add_element(wanted, (const char *)keys.bytes + i * keys.size, keys.size);
+		add_element(wanted, (const char *)keys.bytes + i * keys.size, keys.size);
 	nftnl_set_elems_nlmsg_build_payload(h, wanted);
 	error = exchange(s, h, h->nlmsg_len, keys.count ? keys.count : UNKNOWN_COUNT, parse_elements, found);
 	if (!error)

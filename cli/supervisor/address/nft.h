@@ -21,6 +21,7 @@ struct nftnl_rule;
 struct nftnl_set;
 struct nlattr;
 struct nlmsghdr;
+struct vip;
 
 struct nft_table {
 	uint16_t family;
@@ -57,7 +58,8 @@ void *nft_require(void *object);
 struct nftnl_set *nft_new_address_set(const char *name, size_t size);
 /* A set whose keys nft(8) takes for `size` raw bytes of a packet. It loads a rule only if key and set have one type. */
 struct nftnl_set *nft_new_raw_set(const char *name, size_t size);
-void nft_add_element(struct nftnl_set *set, const void *key, size_t size);
+/* Fills a set that will not change with those of the addresses that have this size. */
+void nft_add_addresses(struct nftnl_set *set, const struct vip *ips, size_t count, size_t size);
 
 /* One transaction. The kernel applies all of its messages or none. Release it with free(). */
 struct nft_batch;

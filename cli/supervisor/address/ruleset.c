@@ -73,10 +73,23 @@ bool ruleset_covers(uint16_t family, size_t size)
 	return family != NFPROTO_ARP || size == 4;
 }
 
+int ruleset_list_guarded(struct mnl_socket *s, const struct nft_table *t,
+	void (*visit)(const void *address, size_t size, void *arg), void *arg)
+{
+	int error = nft_list_elements(s, t, ruleset_name_set(RULESET_GUARDED, 4), visit, arg);
+
+	return error ? error : nft_list_elements(s, t, ruleset_name_set(RULESET_GUARDED, 16), visit, arg);
+}
+
 /* Only an IPv4 address is in a field of the control packets that nft(8) knows. */
+static struct nftnl_set *new_set(const char *name, size_t key_size)
+{
+	return key_size == 4 ? nft_new_address_set(name, key_size) : nft_new_raw_set(name, key_size);
+}
+
 static void put_dynamic_set(const struct builder *b, const char *name, size_t key_size)
 {
-	struct nftnl_set *set = key_size == 4 ? nft_new_address_set(name, key_size) : nft_new_raw_set(name, key_size);
+	struct nftnl_set *set = new_set(name, key_size);
 
 	nftnl_set_set_u32(set, NFTNL_SET_FLAGS, NFT_SET_TIMEOUT | NFT_SET_EVAL);
 	nftnl_set_set_u32(set, NFTNL_SET_GC_INTERVAL, SET_GC_MS);
@@ -235,8 +248,6 @@ static void put_dropping_chains(const struct builder *b)
 	put_chain(b, FENCED_CHAIN);
 	put_rule(b, new_rule(FENCED_CHAIN), NFT_JUMP, LOADED_CHAIN " ");
 	put_rule(b, new_rule(FENCED_CHAIN), NF_DROP, NULL);
-	put_chain(b, CONTROL_CHAIN);
-	put_rule(b, new_rule(CONTROL_CHAIN), NFT_JUMP, LOADED_CHAIN " ");
 }
 
 /* Rules for traffic */
@@ -443,6 +454,8 @@ static void put_commands(const struct builder *b)
 {
 	struct nftnl_rule *rule = new_command_rule(b, CONTROL_CHAIN, CONTROL_TICKET);
 
+	put_chain(b, CONTROL_CHAIN);
+	put_rule(b, new_rule(CONTROL_CHAIN), NFT_JUMP, LOADED_CHAIN " ");
 	put_dynamic_set(b, RULESET_TICKETS, TICKET_SIZE);
 	load_header(rule, b->at->ticket, TICKET_SIZE);
 	change_set(rule, RULESET_TICKETS, NFT_DYNSET_OP_ADD, CONTROL_TICKET_MS);
@@ -555,4 +568,32 @@ void ruleset_put_device_hooks_removal(struct nft_batch *b, const struct nft_tabl
 	nft_put_chain_removal(b, t, TAG_CHAIN);
 	nft_put_chain_removal(b, t, UNTAG_CHAIN);
 	nft_put_chain_removal(b, t, RULESET_EGRESS);
+}
+
+static void put_retired_addresses(const struct builder *b, const struct vip *ips, size_t count, size_t size)
+{
+	struct nftnl_set *set = new_set(ruleset_name_set(RULESET_GUARDED, size), size);
+
+	nft_add_addresses(set, ips, count, size);
+	nft_put_set(b->batch, &b->table, set);
+	put_accept_unguarded(b, "postrouting", find_source(size), size);
+}
+
+void ruleset_put_retired(struct nft_batch *batch, const struct nft_table *t, const struct vip *ips, size_t count)
+{
+	const struct builder b = {.batch = batch, .table = *t, .copy = RULESET_ORDINARY};
+	struct nftnl_rule *rule = new_rule("postrouting");
+
+	nft_put_table(batch, t);
+	put_dropping_chains(&b);
+	put_hook(&b, "forward", NF_INET_FORWARD, PRIORITY_FIRST);
+	put_hook(&b, "postrouting", NF_INET_POST_ROUTING, PRIORITY_LAST);
+	put_retired_addresses(&b, ips, count, 4);
+	put_retired_addresses(&b, ips, count, 16);
+	match_local(rule, NFTA_FIB_F_SADDR);
+	add_comment(rule, "configured again");
+	put_rule(&b, rule, NF_ACCEPT, NULL);
+	put_accept_loopback(&b);
+	put_forwarded_rules(&b, 4);
+	put_forwarded_rules(&b, 16);
 }

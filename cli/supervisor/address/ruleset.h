@@ -68,6 +68,9 @@ struct nft_table ruleset_name_loaded_table(enum control_format format, uint16_t 
 /* `size` is that of an address: 4 or 16. */
 const char *ruleset_name_set(enum ruleset_set set, size_t size);
 bool ruleset_covers(uint16_t family, size_t size);
+/* Returns 0 or an errno value. A missing table guards nothing. */
+int ruleset_list_guarded(struct mnl_socket *s, const struct nft_table *t,
+	void (*visit)(const void *address, size_t size, void *arg), void *arg);
 
 /* Creates the table `t` with the rules of this copy. */
 void ruleset_put(struct nft_batch *b, const struct nft_table *t, enum ruleset_copy copy);
@@ -75,5 +78,7 @@ void ruleset_put(struct nft_batch *b, const struct nft_table *t, enum ruleset_co
 void ruleset_put_device_hooks(
 	struct nft_batch *b, const struct nft_table *t, enum ruleset_copy copy, const char **devices);
 void ruleset_put_device_hooks_removal(struct nft_batch *b, const struct nft_table *t);
+/* Creates the table of retired.h. It has the chains forward and postrouting, but accepts a source that is local. */
+void ruleset_put_retired(struct nft_batch *b, const struct nft_table *t, const struct vip *ips, size_t count);
 
 #endif
