@@ -120,7 +120,7 @@ static bool reason_of(struct core *c, enum core_state next, char *to, size_t siz
 			why = "not_a_member";
 		break;
 	case CORE_DEGRADED:
-		if (c->online >= members_quorum(c->members.held.member_count))
+		if (c->status.outdated != CORE_UP_TO_DATE)
 			why = REASON_OUTDATED;
 		else if (c->status.state == CORE_DEGRADED && strcmp(c->status.reason, REASON_OUTDATED) != 0)
 			why = c->status.reason;

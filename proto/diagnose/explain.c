@@ -280,8 +280,11 @@ static void explain_configured(
 			ago(v->state_since, wall, when, sizeof(when)), reason_called(c, v, why, sizeof(why)));
 	say_doubts(v, wall, e);
 	offline = say_offline_members(c, wall, now, e);
-	if (v->outdated != CORE_UP_TO_DATE) /* its counts are those of the old membership */
+	if (v->outdated != CORE_UP_TO_DATE) { /* its counts are those of the old membership */
+		if (v->state == CORE_DEGRADED)
+			e->cause = "membership_outdated";
 		return;
+	}
 	if (v->state == CORE_DEGRADED)
 		ADVISE(e, "the node becomes healthy when %zu more member%s online\n",
 			v->needed - v->online, v->needed - v->online == 1 ? " is" : "s are");

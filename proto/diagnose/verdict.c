@@ -73,6 +73,7 @@ struct facts {
 	json_int_t online, quorum;
 	json_int_t tolerates; /* failures of any server that leave the quorum and every service intact */
 	size_t services;
+	bool is_outdated;
 	const char *outage;
 	json_int_t down_ms; /* of subject[DOWN] */
 	size_t count[CODE_COUNT];        /* how often each code applies */
@@ -256,10 +257,10 @@ static json_t *write_tolerance(const struct facts *f, enum code code)
 
 	if (code == UNCONFIGURED)
 		return json_null();
-	if (code == NO_QUORUM && lacking > 0)
-		return json_sprintf("%lld more server%s must come online", lacking, lacking == 1 ? "" : "s");
-	if (code == NO_QUORUM)
+	if (code == NO_QUORUM && f->is_outdated)
 		return json_string("its membership is outdated");
+	if (code == NO_QUORUM)
+		return json_sprintf("%lld more server%s must come online", lacking, lacking == 1 ? "" : "s");
 	if (f->tolerates > 0)
 		return json_sprintf("tolerates %lld more failure%s", f->tolerates, f->tolerates == 1 ? "" : "s");
 	if (lacking < 0 && f->count[DOWN])
@@ -272,7 +273,7 @@ static json_t *write_tolerance(const struct facts *f, enum code code)
 
 static json_t *decide(const struct view_status *status, const struct view_services *services)
 {
-	struct facts f = {.online = status->online_count, .quorum = status->quorum};
+	struct facts f = {.online = status->online_count, .quorum = status->quorum, .is_outdated = status->is_outdated};
 	enum code code = UNCONFIGURED;
 
 	switch (status->state) {

@@ -205,6 +205,7 @@ int view_decode_status(const json_t *reply, struct view_status *ret, struct view
 	s.state = parse_state(view_read_text(&node, "state", VIEW_REQUIRED));
 	s.is_drained = view_read_text(&node, "drained_at", VIEW_NULLABLE) != NULL;
 	s.is_in_no_cluster = view_is_same(view_read_text(&node, "state_reason", VIEW_NULLABLE), "no_system_pubkey");
+	s.is_outdated = view_is_same(view_read_text(&node, "state_reason", VIEW_NULLABLE), "membership_outdated");
 	s.member_count = view_read_number(&cluster, "members", VIEW_REQUIRED);
 	s.online_count = view_read_number(&cluster, "online", VIEW_REQUIRED);
 	s.quorum = view_read_number(&cluster, "quorum", VIEW_REQUIRED);

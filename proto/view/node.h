@@ -77,6 +77,7 @@ struct view_status {
 	enum view_node_state state;
 	bool is_drained;
 	bool is_in_no_cluster; /* it has no system key */
+	bool is_outdated;      /* the counts are those of a membership that others have replaced */
 	int64_t member_count, online_count, quorum;
 	struct view_members members;
 

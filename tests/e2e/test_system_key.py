@@ -251,6 +251,8 @@ class CatchUp(unittest.TestCase):
             restore(c[2], c.dir / "backup")
             wait_until("it knows", lambda: c[2].status()["node"]["state_reason"] == "membership_outdated")
             self.assertEqual(c[2].status()["verdict"]["level"], "critical")
+            self.assertIn("its membership is outdated", c[2].status()["verdict"].values())
+            self.assertEqual(c[2].rpc("node.explain")["cause"], "membership_outdated")
             signer = c[0].status()["cluster"]["admin_proof"]["peer_id"]
             self.assertIn("outdated", Desk(c[2]).type(f"! p2posctl admin revoke {signer} --system-key @system.key").err)
             wait_until("n1 knows", lambda: find_alert(c[0], "member_outdated"))

@@ -7,7 +7,7 @@ import type { DiagnosisWords } from '../diagnosis-words';
 import { displayName } from '../names';
 import { Command, Section } from '../parts';
 import { type Advice, advice, named } from '../daemon-text';
-import { describeReason, isOutdated } from '../verdict';
+import { describeReason } from '../verdict';
 import { useWords } from '../words';
 import { useWorkloads } from '../workloads';
 import { Headline, Why } from './cluster';
@@ -17,7 +17,7 @@ const TOLERANCE = /^(the cluster tolerates|it stays healthy)/;
 
 /** Describes the problems by their codes, and keeps only the commands of the daemon's English advice. */
 function translateAdvice(d: DiagnosisWords, explain: Explanation, status: Status, original: Advice[]): Advice[] {
-	const cause = isOutdated(status) ? undefined : d.causes[explain.cause]; // `too_few_online`, for every degraded node
+	const cause = d.causes[explain.cause];
 	const diagnoses = [...new Set([...explain.findings.map((code) => d.findings[code]), cause, d.outages[status.lease_status?.problem?.reason_code ?? '']])];
 	const purposeOf = (command: string): string => Object.entries(d.commands).find(([start]) => command.includes(start))?.[1] ?? '';
 	return [

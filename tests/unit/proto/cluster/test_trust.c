@@ -206,6 +206,33 @@ static void a_member_with_an_unacceptable_snapshot_does_not_count(void **state)
 	}
 }
 
+static void an_outdated_node_says_so_also_without_a_majority(void **state)
+{
+	struct snapshot s = expired_of("2026-06-01T12:30:00Z", 4);
+	struct rig r;
+
+	(void)state;
+	rig_begin(&r, 5);
+	ask(&r, 1);
+	give(&r, 1, &s);
+	assert_string_equal(get_view(&r).reason, "membership_outdated");
+	snapshot_deinit(&s);
+	rig_end(&r);
+}
+
+static void a_later_reset_still_names_the_former_key(void **state)
+{
+	const struct key_public former = {{7}};
+	struct reset reset = reset_after(&(struct reset){0}, WALL_ZERO, NULL);
+	struct key_public found;
+
+	(void)state;
+	reset_put_former_key(&reset, &former);
+	reset = reset_after(&reset, WALL_ZERO, NULL);
+	assert_true(reset_get_former_key(&reset, &found));
+	assert_memory_equal(&found, &former, sizeof(found));
+}
+
 static void a_reset_from_an_outdated_node_does_not_undo_a_snapshot_with_an_expired_proof(void **state)
 {
 	struct snapshot held = expired_of("2026-06-01T12:30:00Z", 4), older = sign_under(OLD, "2026-06-01T12:10:00Z", 1);
@@ -257,6 +284,8 @@ int main(void)
 		cmocka_unit_test(all_revocations_are_signed_again_in_their_order),
 		cmocka_unit_test(no_key_follows_the_last_generation),
 		cmocka_unit_test(a_member_with_an_unacceptable_snapshot_does_not_count),
+		cmocka_unit_test(an_outdated_node_says_so_also_without_a_majority),
+		cmocka_unit_test(a_later_reset_still_names_the_former_key),
 		cmocka_unit_test(a_reset_from_an_outdated_node_does_not_undo_a_snapshot_with_an_expired_proof),
 		cmocka_unit_test(a_list_of_keys_has_a_limit_and_no_empty_entry),
 	};
