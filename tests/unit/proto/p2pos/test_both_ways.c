@@ -321,8 +321,9 @@ static void metadata(struct rng *rng, struct texts *t)
 	v.name = coin(rng) ? bytes_str(name) : BYTES_NONE;
 	v.version = coin(rng) ? BYTES_LIT("1.2.3") : BYTES_NONE;
 	v.tags[0] = (struct metadata_tag){bytes_str(name), bytes_str(value)};
+	v.system_keys = bytes_str(coin(rng) ? value : "");
 	assert_filled(v, FIELD(peer), FIELD(seq), FIELD(name), FIELD(version), FIELD(drained_sec),
-		FIELD(leaves), FIELD(slow_sync_ms), FIELD(tag_count), FIELD(tags));
+		FIELD(leaves), FIELD(slow_sync_ms), FIELD(system_keys), FIELD(tag_count), FIELD(tags));
 	assert_ok(metadata_seal(&t->meant, &key, &v));
 	assert_ok(metadata_open(buf_bytes(&t->meant), &w));
 	assert_true(peer_id_eq(&v.peer, &w.peer) && v.seq == w.seq && v.drained_sec == w.drained_sec &&
@@ -333,6 +334,7 @@ static void metadata(struct rng *rng, struct texts *t)
 		assert_bytes(v.tags[i].key, w.tags[i].key);
 		assert_bytes(v.tags[i].value, w.tags[i].value);
 	}
+	assert_bytes(v.system_keys, w.system_keys);
 	assert_ok(metadata_seal(&t->read, &key, &w));
 }
 
