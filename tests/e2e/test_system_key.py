@@ -137,7 +137,7 @@ class Replacement(unittest.TestCase):
                 desk.type(f"p2posctl admin revoke {admin} --system-key @system.key")
             for line in (f"{REKEY} --force",
                          f"p2posctl admin rekey plan >plan && P2POS_SOCKET=none {REKEY} sign @plan >signed && "
-                         "p2posctl admin rekey publish @signed --force"):
+                         "p2posctl admin rekey publish @signed --force && p2posctl admin rekey publish @signed"):
                 keys.append(make_key(desk))
                 add_key(c[:2], keys[-1])
                 desk.type(line)

@@ -224,27 +224,57 @@ static void print_unchanged(struct cli *c, json_t *r)
 	printf("nothing to change: the membership and the revocations are signed with this system key\n");
 }
 
+static int add_revocations(struct cli *c, json_t *resets)
+{
+	json_t *added = NULL;
+	int code = rpc_call(c, "member.add_revocations", json_pack("{s:O}", "resets", resets), 0, &added);
+
+	json_decref(added);
+	return code;
+}
+
+/* An earlier run may have been interrupted before its confirmation, or before it had added the revocations. */
+static int complete_earlier_run(struct cli *c, json_t *hash, json_t *resets)
+{
+	json_t *result = NULL;
+	int code = resets ? add_revocations(c, resets) : 0;
+
+	if (!code)
+		code = rpc_call(c, "member.confirm", json_pack("{s:O}", "expect_hash", hash), CHANGE_PUBLISH_MS, &result);
+	return code ? code : out_result(c, result, CLI_OK, print_unchanged);
+}
+
+static int publish_snapshot(struct cli *c, json_t *base, json_t *snapshot, json_t *resets)
+{
+	json_t *result = NULL;
+	int code = rpc_call(c, "member.publish",
+		json_pack("{s:O, s:O, s:b}", "snapshot", snapshot, "expect_hash", base, "force", cli_given(c, "force")),
+		CHANGE_PUBLISH_MS, &result);
+
+	if (!code)
+		code = add_revocations(c, resets);
+	if (!code)
+		return publish_show_result(c, result);
+	json_decref(result);
+	return code;
+}
+
 static int publish_signed(struct cli *c, const json_t *document)
 {
 	json_t *base = json_object_get(document, "base_hash"), *snapshot = json_object_get(document, "snapshot");
-	json_t *resets = json_object_get(document, "resets"), *result = NULL, *added = NULL;
+	json_t *resets = json_object_get(document, "resets"), *current = NULL;
 	int code;
 
 	if (!json_is_string(base) || json_is_object(snapshot) != json_is_array(resets) || json_object_get(document, "draft"))
 		return out_fail(c, CLI_DATAERR, NULL, "this is not the output of admin rekey sign");
-	if (!snapshot) { /* an earlier run may have been interrupted before its confirmation */
-		code = rpc_call(c, "member.confirm", json_pack("{s:O}", "expect_hash", base), CHANGE_PUBLISH_MS, &result);
-		return code ? code : out_result(c, result, CLI_OK, print_unchanged);
-	}
-	code = rpc_call(c, "member.publish",
-		json_pack("{s:O, s:O, s:b}", "snapshot", snapshot, "expect_hash", base, "force", cli_given(c, "force")),
-		CHANGE_PUBLISH_MS, &result);
-	if (!code)
-		code = rpc_call(c, "member.add_revocations", json_pack("{s:O}", "resets", resets), 0, &added);
-	json_decref(added);
-	if (!code)
-		return publish_show_result(c, result);
-	json_decref(result);
+	if (!snapshot)
+		return complete_earlier_run(c, base, NULL);
+	code = rpc_call(c, "member.export", NULL, 0, &current);
+	if (!code && json_equal(json_object_get(current, "snapshot"), snapshot))
+		code = complete_earlier_run(c, json_object_get(current, "hash"), resets);
+	else if (!code)
+		code = publish_snapshot(c, base, snapshot, resets);
+	json_decref(current);
 	return code;
 }
 
