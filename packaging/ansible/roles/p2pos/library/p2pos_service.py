@@ -129,6 +129,22 @@ def add_service(module: AnsibleModule, name: str, *options: str) -> dict[str, An
                    document=module.params["definitions"][name])
 
 
+def wait_for_holders(module: AnsibleModule, names: list[str]) -> None:
+    """A node that has just caught up learns the holder at the next renewal of the lease. Until then, `service add` takes
+    the holder for a foreign host with the same address. A real conflict is reported after one term."""
+    start = time.monotonic()
+    for name in names:
+        while not (view := read_views(module).get(name, {})).get("holder"):
+            term_ms = max((other["term_ms"] or 0 for other in view.get("candidates", []) if not other["self"]), default=0)
+            if time.monotonic() - start >= min(term_ms / 1000, module.params["timeout"]):
+                break
+            error = module.run_command(["p2posctl", "service", "add", name, "-", "--dry-run"],
+                                       data=json.dumps(module.params["definitions"][name]))[2]
+            if "is already in use by" not in error:
+                break
+            time.sleep(POLL_S)
+
+
 def is_due(module: AnsibleModule, name: str) -> bool:
     effect = add_service(module, name, "--dry-run")
     if any(effect.get(field) for field in ("changed", "reloaded", "restarted")):
@@ -147,6 +163,7 @@ def compare_file(name: str, definition: Any) -> dict[str, str]:
 
 
 def plan_services(module: AnsibleModule, names: list[str]) -> None:
+    wait_for_holders(module, names)
     module.exit_json(changed=False, due=[name for name in names if is_due(module, name)],
                      held=[name for name, view in read_views(module).items() if is_holder(view)])
 
