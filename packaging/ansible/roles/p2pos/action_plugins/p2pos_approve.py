@@ -98,7 +98,8 @@ class ActionModule(Signing):
     def check_joiners(self, joiners: list[Joiner]) -> dict[str, Any]:
         members = self.variables["p2pos__server"]["members"]
         replaced = find_replaced(joiners, members)
-        self.check_admin(self.keys, self.variables["p2pos__server"]["system_pubkey"])
+        server = self.variables["p2pos__server"]
+        self.check_admin(self.keys, server["current_key"] if server["peer_id"] else ",".join(server["system_keys"]))
         if not self._task.check_mode:
             return {"changed": False}
         return {"changed": True, "diff": make_diff(members, joiners, replaced)}

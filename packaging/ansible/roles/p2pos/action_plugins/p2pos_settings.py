@@ -15,6 +15,7 @@ from ansible.plugins.action import ActionBase
 SPECIFICATION = pathlib.Path(__file__).parents[1] / "meta/argument_specs.yml"
 SERVICE_NAME = re.compile(r"[A-Za-z0-9_][A-Za-z0-9._-]{0,63}")
 VARIABLE_NAME = re.compile(r"[A-Za-z_][A-Za-z0-9_]*")
+PUBLIC_KEY = re.compile(r"CAESI[A-Za-z0-9+/]{43}")
 HOOK_DIRECTORIES = {"notify_hooks": "/etc/p2pos/notify.d", "state_hooks": "/etc/p2pos/hooks.d"}
 
 
@@ -40,13 +41,15 @@ def check_values(args: dict[str, Any]) -> None:
     for name, kind, text in (("listen", list, "a list"), ("removed_services", list, "a list"), ("services", dict, "a mapping"),
                              ("metrics", dict, "a mapping"), ("notify_environment", dict, "a mapping"),
                              ("notify_hooks", dict, "a mapping"), ("state_hooks", dict, "a mapping"),
-                             ("notify_overrides", dict, "a mapping"),
+                             ("notify_overrides", dict, "a mapping"), ("removed_system_keys", list, "a list"),
                              ("hook_states", list, "a list"), ("removed_hooks", list, "a list"),
                              ("cluster", str, "a string"), ("package", str, "a string"), ("repository", str, "a string")):
         if not isinstance(args[name], kind):
             raise AnsibleActionFail(f"p2pos_{name} must be {text}")
     if int(args["timeout"]) < 1:
         raise AnsibleActionFail("p2pos_timeout must be at least 1")
+    if not all(PUBLIC_KEY.fullmatch(str(key)) for key in args["removed_system_keys"]):  # it may be a private key
+        raise AnsibleActionFail("p2pos_removed_system_keys must list public keys, as p2posctl admin trust list shows them")
     if args["package"] and args["repository"]:
         raise AnsibleActionFail("set only one of p2pos_package and p2pos_repository")
     for name in (*args["services"], *args["removed_services"]):
@@ -139,6 +142,7 @@ def check_settings(args: dict[str, Any], specification: dict[str, Any]) -> dict[
         "keys_dir": str(resolve(args["keys_dir"])),
         "has_services": bool(args["services"]),
         "may_replace": args["replace"],
+        "removed_system_keys": sorted(str(key) for key in args["removed_system_keys"]),
         "hook_files": find_hook_files(args),
         "package": read_package(resolve(args["package"])) if args["package"] else {},
         "repository_key": read_repository_key(args["repository_key"]) if args["repository"] else [],

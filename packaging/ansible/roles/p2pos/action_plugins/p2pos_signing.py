@@ -7,6 +7,7 @@ reads it from there.
 import contextlib
 import os
 import pathlib
+import shutil
 import subprocess
 from typing import Any
 
@@ -71,7 +72,12 @@ class ActionModule(ActionBase):
         return result["stdout"]
 
     def identify_key(self, path: pathlib.Path, field: str) -> str:
-        return self.run_locally(str(path), "key", "show-id", "-", f"--field={field}", stdin=self.read_file(path))
+        """Fails if the key is invalid, or is missing from ssh-agent."""
+        text = self.read_file(path)
+        value = self.run_locally(str(path), "key", "show-id", "-", f"--field={field}", stdin=text)
+        if text.startswith("ssh-") and shutil.which("ssh-add"):
+            check_agent(path, text)
+        return value
 
     def read_admin(self, directory: pathlib.Path) -> dict[str, str]:
         return {f"admin_{kind}": self.read_file(directory / f"admin.{kind}") for kind in ("key", "proof")}
@@ -83,8 +89,6 @@ class ActionModule(ActionBase):
                                    f"--system-pubkey={system_key}", stdin=self.read_file(proof))
         if peer_id not in verdict:
             raise AnsibleActionFail(f"{proof} is for another key than {key}")
-        if (text := self.read_file(key)).startswith("ssh-"):
-            check_agent(key, text)
 
     def check_conflict(self, result: dict[str, Any]) -> None:
         """Fails unless a new plan may succeed. Earlier releases report a changed base with the status 1."""

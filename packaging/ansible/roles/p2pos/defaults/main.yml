@@ -18,5 +18,6 @@ p2pos_notify_overrides: {}
 p2pos_state_hooks: {}
 p2pos_hook_states: [healthy, degraded]
 p2pos_removed_hooks: []
+p2pos_removed_system_keys: []
 p2pos_replace: false
 p2pos_timeout: 300

@@ -20,6 +20,23 @@ def ask(module: AnsibleModule, *words: str) -> dict[str, Any]:
     return json.loads(out) if code == 0 else {}
 
 
+def read_trust(module: AnsibleModule, config: dict[str, Any], status: dict[str, Any]) -> dict[str, Any]:
+    """A stopped node does not tell which of its keys is current, so the oldest stands for it."""
+    keys = (config.get("system_pubkey") or "").replace(",", " ").split()
+    trust = status.get("trust", {})
+    reported = trust.get("system_keys", [])
+    current = [entry["public_key"] for entry in reported if entry["state"] == "current"]
+    snapshot = ask(module, "member", "export").get("snapshot", {}) if trust else {}
+    return {
+        "system_keys": sorted({*keys, *(entry["public_key"] for entry in reported if entry["local"])}),
+        "current_key": next(iter(current + keys), ""),
+        "keys_of_members": [entry["public_key"] for entry in reported],
+        "can_rekey": bool(trust),
+        "has_old_revocations": trust.get("old_revocations", False),
+        "reset_number": snapshot.get("reset", {}).get("number", 0),
+    }
+
+
 def read_node(module: AnsibleModule) -> dict[str, Any]:
     try:
         config = json.loads(CONFIG.read_bytes()) if CONFIG.exists() else {}
@@ -31,7 +48,7 @@ def read_node(module: AnsibleModule) -> dict[str, Any]:
     return {
         "version": ask(module, "version").get("version", ""),
         "cluster": config.get("cluster_id", "") if config.get("system_pubkey") else "",
-        "system_pubkey": config.get("system_pubkey") or "",
+        **read_trust(module, config, status),
         "name": node.get("name") or config.get("node", {}).get("name") or socket.gethostname(),
         "peer_id": node.get("peer_id", ""),
         "node_state": node.get("state", "stopped"),

@@ -27,5 +27,6 @@ argument_specs:
         choices: [unconfigured, configured, degraded, healthy]
         description: The states that run the state hooks.
       p2pos_removed_hooks: {type: list, elements: str, description: The hooks to remove.}
+      p2pos_removed_system_keys: {type: list, elements: str, description: The public system keys to take out of use.}
       p2pos_replace: {type: bool, description: Let a reinstalled server replace the offline member of the same name.}
       p2pos_timeout: {type: int, description: Seconds after which a wait fails.}

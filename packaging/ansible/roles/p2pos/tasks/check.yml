@@ -19,6 +19,7 @@
     state_hooks: "{{ p2pos_state_hooks }}"
     hook_states: "{{ p2pos_hook_states }}"
     removed_hooks: "{{ p2pos_removed_hooks }}"
+    removed_system_keys: "{{ p2pos_removed_system_keys }}"
     replace: "{{ p2pos_replace | bool }}"
     timeout: "{{ p2pos_timeout }}"
   register: p2pos__settings
@@ -36,6 +37,14 @@
   p2pos_plan:
   run_once: true # noqa: run-once[task]
   register: p2pos__plan
+
+- name: Check that the system key can be replaced
+  p2pos_rekey:
+    step: check
+    timeout: "{{ p2pos_timeout }}"
+  run_once: true # noqa: run-once[task]
+  register: p2pos__rekey
+  when: p2pos_removed_system_keys | length > 0
 
 - name: Check that the new servers can be approved
   p2pos_approve:

@@ -9,6 +9,10 @@
     - name: Install p2pos
       ansible.builtin.import_tasks: install.yml
 
+    - name: Replace the system key
+      ansible.builtin.include_tasks: rekey.yml
+      when: p2pos__rekey.is_due | default(false) and not ansible_check_mode
+
     - name: Upgrade one server at a time
       ansible.builtin.include_tasks: upgrade.yml
       loop: "{{ p2pos__plan.upgrades }}"
