@@ -53,6 +53,7 @@ static struct cluster {
 	struct change changes[CHANGES_MAX];
 	int change_count, confirmed; /* the latest confirmed change */
 	unsigned away;
+	bool was_clock_ahead; /* since the faults last ended */
 } *c;
 
 #define TRACE(format, ...) \
@@ -266,7 +267,10 @@ static void inject_fault(void)
 	switch (kind) {
 	case 0:
 	case 1: sim_partition(c->s, side); break;
-	case 2: c->s->nodes[node].wall_offset = ((int64_t)draw(1800) - 900) * NS_PER_SEC; break;
+	case 2:
+		c->s->nodes[node].wall_offset = ((int64_t)draw(1800) - 900) * NS_PER_SEC;
+		c->was_clock_ahead |= c->s->nodes[node].wall_offset > 0;
+		break;
 	case 3: c->s->nodes[node].disk_delay_ms = draw(500); break;
 	default:
 		stop_server(node);
@@ -280,11 +284,11 @@ static void end_faults(void)
 {
 	TRACE("%s", "the faults end");
 	sim_heal(c->s);
-	for (unsigned node = 0; node < SIM_NODES; node++) {
-		if (c->s->nodes[node].wall_offset > 0)
-			c->t->calendar_sec += 3600;
+	if (c->was_clock_ahead)
+		c->t->calendar_sec += 3600;
+	c->was_clock_ahead = false;
+	for (unsigned node = 0; node < SIM_NODES; node++)
 		c->s->nodes[node].wall_offset = c->s->nodes[node].disk_delay_ms = 0;
-	}
 	run(SEQUENCER_STEP_MS);
 }
 
