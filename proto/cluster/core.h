@@ -534,6 +534,7 @@ struct core_member {
 	bool has_skew;
 	int64_t skew_ms;   /* its clock against ours; positive: ahead */
 	bool has_snapshot; /* known to hold the one in force */
+	bool has_shown_snapshot; /* see spread_has_shown_current() */
 	bool has_other;    /* known to hold a different snapshot */
 	size_t addr_count; /* addresses known */
 	bool dialling;

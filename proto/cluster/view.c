@@ -147,6 +147,7 @@ static void put_conn(const struct core *c, const struct peer *p, struct core_mem
 	ret->connected_since = l->up_wall;
 	if (c->members.has_held && spread_status(&l->spread).has) {
 		ret->has_snapshot = spread_has_current(&c->spread, &l->spread);
+		ret->has_shown_snapshot = spread_has_shown_current(&c->spread, &l->spread);
 		ret->has_other = !ret->has_snapshot;
 	}
 }

@@ -180,6 +180,16 @@ static void note_has(struct spread_conn *l, const struct snapshot_stamp *stamp)
 	if (!has_at_least(l, stamp))
 		l->has = *stamp;
 	l->has_stamp = true;
+	if (snapshot_stamp_cmp(&l->has, stamp) == 0)
+		l->has_only_accepted = false;
+}
+
+static void note_accepted(struct spread_conn *l)
+{
+	if (has_at_least(l, &l->offered))
+		return;
+	note_has(l, &l->offered);
+	l->has_only_accepted = true;
 }
 
 void spread_knows(struct spread *s, const struct membership_conn *l, const struct snapshot_stamp *stamp)
@@ -208,7 +218,7 @@ void spread_said(struct spread *s, const struct membership_conn *l, uint32_t lis
 	if (list && list == s->said_list)
 		spread_knows(s, l, &s->said_stamp);
 	/* A member that was too busy for the push has pulled the snapshot, which this node has not announced yet. */
-	else if (list && !has_at_least(l->spread, &mine) && list == mark(s))
+	else if (list && (l->spread->has_only_accepted || !has_at_least(l->spread, &mine)) && list == mark(s))
 		spread_knows(s, l, &mine);
 }
 
@@ -318,7 +328,8 @@ enum spread_push_result spread_push_done(struct spread *s, const struct membersh
 		report_failed_push(s, l, err_name(err));
 	} else if (a.applied) {
 		spread_welcomed(t);
-		spread_knows(s, l, &t->offered);
+		note_accepted(t);
+		push(s, l);
 	} else {
 		/* It may hold a newer one. */
 		report_failed_push(s, l, "refused");
@@ -368,6 +379,11 @@ bool spread_has_current(const struct spread *s, const struct spread_conn *l)
 	struct snapshot_stamp mine = snapshot_stamp(&s->members->held);
 
 	return s->members->has_held && l->has_stamp && snapshot_stamp_cmp(&l->has, &mine) == 0;
+}
+
+bool spread_has_shown_current(const struct spread *s, const struct spread_conn *l)
+{
+	return spread_has_current(s, l) && !l->has_only_accepted;
 }
 
 size_t spread_count_pulls(const struct spread *s)

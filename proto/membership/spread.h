@@ -41,6 +41,7 @@ struct spread_conn {
 	struct snapshot_stamp offered; /* the last one that was pushed to it */
 	uint32_t says_list;            /* heartbeat_list_mark() in its last heartbeat; 0 = none */
 	bool has_stamp;
+	bool has_only_accepted; /* `has` is known only from the answer to a push */
 	bool pull_wanted, pulling, pull_done;
 	bool push_wanted, pushing;
 	bool list_cut; /* the last transfer was interrupted */
@@ -121,6 +122,8 @@ struct spread_status {
 struct spread_status spread_status(const struct spread_conn *l);
 /* Whether the newest snapshot that the peer is known to hold is the current one. */
 bool spread_has_current(const struct spread *s, const struct spread_conn *l);
+/* The same, but the peer has sent or announced that snapshot. It also accepts a push from which it takes only the reset. */
+bool spread_has_shown_current(const struct spread *s, const struct spread_conn *l);
 size_t spread_count_pulls(const struct spread *s); /* in progress */
 
 #endif

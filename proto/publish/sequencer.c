@@ -69,14 +69,18 @@ static enum core_state read_state(const struct sequencer_facts *f)
 	return view.state;
 }
 
+enum evidence { EVIDENCE_ACCEPTED, EVIDENCE_SHOWN };
+
 /* L-17. Later changes must start from a confirmed snapshot, so it has to survive the loss of this node. */
-static bool is_on_quorum(const struct sequencer *s, const struct sequencer_facts *f)
+static bool is_on_quorum(const struct sequencer *s, const struct sequencer_facts *f, enum evidence evidence)
 {
 	size_t members = 0, copies = 0, copies_on_old_voters = 0;
 	struct core_member m;
 
 	for (; core_member_at(f->core, members, f->wall, f->now, &m); members++) {
-		if (!m.self && !m.has_snapshot)
+		const bool has_copy = evidence == EVIDENCE_SHOWN ? m.has_shown_snapshot : m.has_snapshot;
+
+		if (!m.self && !has_copy)
 			continue;
 		copies++;
 		copies_on_old_voters += voter_set_has(&s->old_voters, &m.peer);
@@ -95,7 +99,7 @@ static bool is_unordered(const struct sequencer *s, const struct sequencer_facts
 		return true;
 	/* The members that this node reaches would have told it of a voter set by now. They may be waiting for a member
 	 * that never starts (L-10), and only a change can remove that one. */
-	if (s->op_outcome == LEASES_VALUE_LEGACY && f->leases.voters->count == 0 && is_on_quorum(s, f))
+	if (s->op_outcome == LEASES_VALUE_LEGACY && f->leases.voters->count == 0 && is_on_quorum(s, f, EVIDENCE_ACCEPTED))
 		return true;
 	return f->leases.phase == LEASES_PHASE_LEGACY;
 }
@@ -245,13 +249,15 @@ static bool must_wait_for_other_change(const struct sequencer *s, mono_t now)
 
 /* A revocation on an outdated node gives an old snapshot a higher reset number than the confirmed one has. The members
  * then attach that reset to the confirmed snapshot, unless it is void. Only in that case does a quorum take the old one. */
-static bool may_lack_confirmed(const struct sequencer *s, const struct sequencer_facts *f)
+static bool may_lack_confirmed(
+	const struct sequencer *s, const struct sequencer_facts *f, const struct snapshot_stamp *current)
 {
-	if (is_newer(&s->record.confirmed, &s->change.base))
+	assert(is_current(f, current));
+	if (is_newer(&s->record.confirmed, current))
 		return true;
-	if (wall_cmp(s->record.confirmed.issued_at, s->change.base.issued_at) <= 0)
+	if (wall_cmp(s->record.confirmed.issued_at, current->issued_at) <= 0)
 		return false;
-	return !is_on_quorum(s, f);
+	return !is_on_quorum(s, f, EVIDENCE_SHOWN);
 }
 
 /* L-16 */
@@ -261,7 +267,7 @@ static enum sequencer_action reserve(struct sequencer *s, const struct sequencer
 
 	if (is_same(&s->record.reserved, &c->next))
 		return apply(s);
-	if (may_lack_confirmed(s, f))
+	if (may_lack_confirmed(s, f, &c->base))
 		return fetch_newer_snapshot(s, f);
 	if (must_wait_for_other_change(s, f->now))
 		return read_record(s, f);
@@ -310,13 +316,13 @@ static enum sequencer_action confirm(struct sequencer *s, const struct sequencer
 		return finish(s, SEQUENCER_CONFIRMED);
 	if (!is_current(f, next))
 		return finish(s, SEQUENCER_CONFLICT);
-	if (is_newer(&s->record.confirmed, next))
+	if (may_lack_confirmed(s, f, next))
 		return fetch_newer_snapshot(s, f);
 	if (is_blocked_by_date(s, f))
 		return finish(s, SEQUENCER_DATED_AHEAD);
 	if (is_outranked(s, f))
 		return finish(s, SEQUENCER_SUPERSEDED);
-	if (!is_on_quorum(s, f))
+	if (!is_on_quorum(s, f, EVIDENCE_ACCEPTED))
 		return SEQUENCER_WAIT;
 	/* The swap then needs a quorum of the new voters, which shows that the removed ones may be shut down. */
 	if (has_removed_voter(f))

@@ -165,6 +165,32 @@ static void a_reset_on_one_node_does_not_outrank_the_confirmed_snapshot(void **s
 	assert_int_equal(step(), SEQUENCER_SYNC);
 }
 
+static void an_accepted_push_does_not_show_that_the_confirmed_snapshot_is_void(void **state)
+{
+	(void)state;
+	rig_end(&rig);
+	rig_begin(&rig, 3);
+	voters.count = 0;
+	ask(&rig, 1);
+	core_protocols(rig.c, 1, CORE_SPEAKS_PULL | CORE_SPEAKS_PUSH, rig.wall, rig.now);
+	give(&rig, 1, core_snapshot(rig.c));
+	start_after_revocation(2);
+	core_push_done(rig.c, 1, BYTES_LIT("{\"applied\":true}"), 0, rig.wall, rig.now);
+	answer(1, 1);
+	assert_int_equal(step(), SEQUENCER_SYNC);
+
+	s = (struct sequencer){0};
+	first.reset = 1;
+	start(SEQUENCER_CURRENT, 0);
+	first.reset = 0;
+	answer(1, 1);
+	assert_int_equal(step(), SEQUENCER_SYNC);
+	core_sync_now(rig.c, rig.wall, rig.now);
+	give(&rig, 1, core_snapshot(rig.c));
+	assert_int_equal(step(), SEQUENCER_USE_VALUE);
+	assert_int_equal(s.op.what, LEASES_VALUE_SWAP);
+}
+
 static void an_interrupted_change_of_the_system_key_is_named(void **state)
 {
 	struct publish_record record = {first, stamp_at(1)};
@@ -232,6 +258,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup_teardown(a_reset_does_not_outrank_a_later_reservation, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(a_reset_on_one_node_does_not_outrank_the_confirmed_snapshot, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(an_accepted_push_does_not_show_that_the_confirmed_snapshot_is_void, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(an_interrupted_change_of_the_system_key_is_named, set_up, tear_down),
 		TEST(a_snapshot_is_applied_only_after_its_own_reservation),
 		TEST(an_abandoned_reservation_is_replaced_only_by_a_newer_snapshot),
