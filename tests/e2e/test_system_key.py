@@ -164,6 +164,9 @@ class Replacement(unittest.TestCase):
             desk.type(f"{RENEW} --force")
             self.assertIn("revoked", desk.type(f"! p2posctl --socket {c[3].socket} member rollback 0 --admin-key @admin.key").err)
 
+    def test_a_field_of_a_new_key_is_not_its_secret(self):
+        self.assertRegex(ctl("key", "generate", "--field", "peer_id").out, r"\A12D3KooW\w+\n\Z")
+
     def test_what_the_old_key_has_authorized_ends_with_it(self):
         with Cluster(1) as c, ThreadPoolExecutor() as pool:
             c.form()

@@ -35,6 +35,7 @@ static void print_identity(struct cli *c, json_t *r)
 int cmd_key_generate(struct cli *c)
 {
 	const char *out = cli_value(c, "out");
+	const bool has_fields = c->json || c->field;
 	struct key_pair k;
 	struct key_public pub;
 	char text[KEY_TEXT_SIZE];
@@ -48,14 +49,14 @@ int cmd_key_generate(struct cli *c)
 	if (out) {
 		code = secret_create_line(c, out, text);
 		json_object_set_new(r, "file", json_string(out));
-	} else if (c->json) {
+	} else if (has_fields) {
 		json_object_set_new(r, "private_key", json_string(text));
 	} else {
 		printf("%s\n", text);
 	}
 	mem_wipe(text, sizeof(text));
 	key_pair_deinit(&k);
-	if (code || (!out && !c->json)) {
+	if (code || (!out && !has_fields)) {
 		json_decref(r);
 		return code;
 	}
