@@ -331,16 +331,16 @@ static void audit(unsigned node)
 		town_fail(c->t, node, "the audit fails");
 }
 
-/* One server at a time is away or has lost its votes, and only a cluster of five can spare one for months. */
+/* One server at a time is offline or has lost its votes, and only a cluster of five can spare one for months. */
 static void disturb_a_server(bool may_stay_away)
 {
-	if (c->away != NOBODY && (!may_stay_away || draw(3) == 0)) {
+	if (c->away != NO_NODE && (!may_stay_away || draw(3) == 0)) {
 		TRACE("%u returns", c->away);
 		start_server(c->away);
-		c->away = NOBODY;
-	} else if (c->away == NOBODY && may_stay_away && draw(4) == 0) {
+		c->away = NO_NODE;
+	} else if (c->away == NO_NODE && may_stay_away && draw(4) == 0) {
 		stop_server(c->away = draw_member());
-	} else if (c->away == NOBODY && draw(2) == 0) {
+	} else if (c->away == NO_NODE && draw(2) == 0) {
 		restore(draw_member());
 	}
 }
@@ -397,7 +397,7 @@ static void start_cluster(uint64_t seed, unsigned size)
 	c = xcalloc(1, sizeof(*c));
 	c->changes[0] = (struct change){.members = (1u << size) - 1, .parent = -1};
 	c->change_count = 1;
-	c->away = NOBODY;
+	c->away = NO_NODE;
 	c->s = sim_new_with_cores(seed, c->changes[0].members, seed & 2);
 	c->s->on_membership_value = on_value;
 	c->s->on_core_decision = on_core_decision;

@@ -17,7 +17,7 @@
 #define ADMINS_MAX  (QUARTERS + 2)
 #define CHANGES_MAX 2048
 #define SETTLE_MS   180000
-#define NOBODY      SIM_NODES
+#define NO_NODE     SIM_NODES
 
 struct change {
 	struct snapshot snapshot;
