@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* key_history.h: verifies past snapshots across replacements of the system key.
  *
- * The resets of each system key name the key before it. Whoever follows the chain of snapshots back therefore needs
+ * The resets of each system key name the key before it. An audit that follows the snapshots back therefore needs
  * only the current key. A former key verifies only snapshots that a later one names as its ancestors. */
 #ifndef P2POS_TRUST_KEY_HISTORY_H
 #define P2POS_TRUST_KEY_HISTORY_H
