@@ -319,13 +319,20 @@ void policy_lose_lease(struct policy *p, mono_t kill_at, mono_t now)
 	policy_stop_work(p, REPORT_CAUSE_LEASE_LOST, NULL, POLICY_REASON_LOST);
 }
 
-/* With a rank, this node could win the election that follows the move, and the service would stay. */
+/* With a rank, this node could win the election that follows the move, and the service would stay. A standby that lacks
+ * resources would pass the lease back. */
 static bool must_skip_election(const struct policy *p, enum report_cause cause, bool has_successor)
 {
+	const struct policy_peer *best = peers_find_best_standby(&p->view);
+
 	if (cause != REPORT_CAUSE_MOVED)
 		return false;
 	if (has_successor)
 		return false;
+	if (!best) /* the daemon knows of a standby that is not in the view yet */
+		return true;
+	if (best->lacks_resources)
+		return true;
 	return p->o.rank_timeout_ms != 0;
 }
 

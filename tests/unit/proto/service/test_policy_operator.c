@@ -252,6 +252,17 @@ static void a_higher_priority_does_not_make_up_for_lacking_resources(void **stat
 	EXPECT(0, "-1 -0 >c", "standby");
 }
 
+static void a_move_to_a_standby_that_lacks_resources_is_not_passed_back(void **state)
+{
+	(void)state;
+	begin_running(&application);
+	set_peer(0, (struct policy_peer){.state = REPORT_STANDBY, .lacks_resources = true});
+	policy_yield_lease(rig.p, REPORT_CAUSE_MOVED, false);
+	EXPECT(0, "-1 -0 >b", "not_ready");
+	set_peer(0, (struct policy_peer){.state = REPORT_STARTING, .is_holder = true, .token = 9});
+	EXPECT(0, "", "standby");
+}
+
 static void a_start_retries_a_failed_service_unless_it_is_paused(void **state)
 {
 	(void)state;
@@ -325,6 +336,7 @@ int main(void)
 		TEST(pending_timings_end_a_supervisor_only_when_its_successor_is_stable),
 		TEST(a_standby_that_lacks_resources_takes_over_only_if_no_other_does),
 		TEST(a_higher_priority_does_not_make_up_for_lacking_resources),
+		TEST(a_move_to_a_standby_that_lacks_resources_is_not_passed_back),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
