@@ -97,7 +97,7 @@ static void a_command_that_hangs_or_floods_is_killed(void **state)
 
 static void a_command_inherits_no_descriptor(void **state)
 {
-	int fd = fcntl(1, F_DUPFD, 9);
+	int fd = fcntl(1, F_DUPFD, 100); /* above those that the helper opens itself */
 	char command[64];
 
 	(void)state;
