@@ -40,6 +40,16 @@ bool admin_proof_is_empty(const struct admin_proof *p)
 		p->sig.form == SIGNATURE_NONE;
 }
 
+bool admin_proof_is_limited(const struct admin_proof *p)
+{
+	return strcmp(p->role, ADMIN_ROLE_APPROVER) == 0;
+}
+
+static bool has_known_role(const struct admin_proof *p)
+{
+	return strcmp(p->role, ADMIN_ROLE) == 0 || admin_proof_is_limited(p);
+}
+
 static int read_role(const json_t *o, char *to)
 {
 	struct bytes text;
@@ -113,7 +123,7 @@ int admin_proof_sign(struct admin_proof *p, const struct key_pair *system)
 	struct bytes key;
 	int err;
 
-	if (!cluster_id_is_valid(bytes_str(p->cluster_id)) || strcmp(p->role, ADMIN_ROLE) != 0 ||
+	if (!cluster_id_is_valid(bytes_str(p->cluster_id)) || !has_known_role(p) ||
 		peer_id_ed25519(&p->peer, &key) || wall_is_zero(p->valid_from) ||
 		wall_cmp(p->valid_from, p->valid_to) > 0)
 		return P2P_ERR_INVALID;
@@ -139,7 +149,9 @@ enum admin_proof_reason admin_proof_check_fields(const struct admin_proof *p,
 {
 	if (admin_proof_is_empty(p))
 		return ADMIN_PROOF_MISSING;
-	if (strcmp(p->role, ADMIN_ROLE) != 0)
+	if (!has_known_role(p))
+		return ADMIN_PROOF_ROLE;
+	if (admin_proof_is_limited(p) && !rules->accepts_limited)
 		return ADMIN_PROOF_ROLE;
 	if (strcmp(p->cluster_id, rules->cluster_id) != 0)
 		return ADMIN_PROOF_CLUSTER;

@@ -3,7 +3,10 @@
  * (p2pos.md section 3.5; features.md P-056, P-058, P-059).
  *
  * JSON: {"cluster_id","peer_id","role","valid_from","valid_to","sig"}.
- * Signed text: cluster_id|peer_id|role|valid_from|valid_to, in printed form (R-10). */
+ * Signed text: cluster_id|peer_id|role|valid_from|valid_to, in printed form (R-10).
+ *
+ * The role "approver" limits the key to adding and removing non-voting members. The role is part of the signed text,
+ * and earlier releases accept only "admin". */
 #ifndef P2POS_P2POS_ADMIN_PROOF_H
 #define P2POS_P2POS_ADMIN_PROOF_H
 
@@ -18,6 +21,7 @@
 	((struct json_limits){ADMIN_PROOF_BYTES_MAX, ADMIN_PROOF_VALUES_MAX, 256})
 #define ADMIN_PROOF_SLACK_SEC  300 /* clocks of admin and node may differ by this much (P-059) */
 #define ADMIN_ROLE             "admin"
+#define ADMIN_ROLE_APPROVER    "approver"
 #define ADMIN_ROLE_SIZE        16
 
 struct json_t;
@@ -58,6 +62,8 @@ const char *admin_proof_reason_text(enum admin_proof_reason reason);
 /* True when no field is filled in (the form of an unset one in config.json). */
 bool admin_proof_is_empty(const struct admin_proof *p);
 
+bool admin_proof_is_limited(const struct admin_proof *p);
+
 /* Grammar only: a field that is there is well-formed. P2P_ERR_JSON, P2P_ERR_TRUNCATED,
  * P2P_ERR_TOO_LARGE, P2P_ERR_INVALID. */
 int admin_proof_parse(struct bytes json, struct admin_proof *ret);
@@ -70,7 +76,7 @@ int admin_proof_print(struct buf *out, const struct admin_proof *p);
 /* Appends the signed text. */
 int admin_proof_signed_text(struct buf *out, const struct admin_proof *p);
 
-/* Signs with the system key. P2P_ERR_INVALID when a field is missing, the role is not admin, the
+/* Signs with the system key. P2P_ERR_INVALID when a field is missing, the role is unknown, the
  * peer carries no Ed25519 key, or it would end before it begins. */
 int admin_proof_sign(struct admin_proof *p, const struct key_pair *system);
 
@@ -80,6 +86,7 @@ struct admin_proof_rules {
 	const struct key_public *system; /* NULL: refused with no_system_pubkey */
 	wall_t at;                       /* the instant that must lie in its period */
 	int64_t slack_sec;               /* either way */
+	bool accepts_limited;            /* only for a caller that enforces the limit, or grants nothing */
 };
 
 /* Checks in the order of the reasons above; `ret_reason` (may be NULL) is written always.
