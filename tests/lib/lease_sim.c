@@ -103,6 +103,7 @@ void sim_run(struct lease_sim *s, int64_t ms)
 {
 	int64_t end = s->now + ms * NS_PER_MS;
 
+	sim_trace_faults(s);
 	sim_apply_faults(s);
 	s->is_running = true;
 	while (s->now < end) {
@@ -171,6 +172,7 @@ void sim_start(struct lease_sim *s, unsigned node)
 	if (n->leases)
 		return;
 	sim_apply_faults(s);
+	sim_note(node, "starts its daemon");
 	n->is_powered_off = false;
 	load_leases(s, node);
 	if (s->has_cores)
@@ -226,12 +228,14 @@ void sim_stop(struct lease_sim *s, unsigned node)
 	if (!s->nodes[node].leases)
 		return;
 	sim_apply_faults(s);
+	sim_note(node, "stops its daemon");
 	(s->is_quic ? town_crash : town_kill)(s->town, node);
 	end_modules(s, node);
 }
 
 void sim_power_off(struct lease_sim *s, unsigned node)
 {
+	sim_note(node, "loses power");
 	town_vanish(s->town, node);
 	end_modules(s, node);
 	s->nodes[node].is_powered_off = true;
@@ -245,6 +249,7 @@ void sim_wipe(struct lease_sim *s, unsigned node)
 	struct sim_node *n = &s->nodes[node];
 
 	assert_null(n->leases);
+	sim_note(node, "loses its disk");
 	town_wipe(s->town, node);
 	n->origin = LEASES_ORIGIN_LOST;
 	n->list = -1;
@@ -300,6 +305,7 @@ void sim_publish(struct lease_sim *s, unsigned node, unsigned mask, int64_t rese
 {
 	int list = build_list(s, mask, reset, &s->lists[s->nodes[node].list < 0 ? 0 : s->nodes[node].list]);
 
+	sim_note(node, "%s the members %s", force ? "forces" : "publishes", sim_name_nodes(mask));
 	sim_apply_faults(s);
 	if (s->has_cores) {
 		assert_true(reset == 0 && !force);
@@ -314,18 +320,21 @@ void sim_publish(struct lease_sim *s, unsigned node, unsigned mask, int64_t rese
 
 void sim_drain(struct lease_sim *s, unsigned node, bool on)
 {
+	sim_watch_fault(node, "drained", on);
 	leases_drain(s->nodes[node].leases, on, CLOCKS(s, &s->nodes[node]));
 	sim_pump(s, node);
 }
 
 void sim_extend(struct lease_sim *s, unsigned node)
 {
+	sim_note(node, "extends its leases for a restart");
 	leases_extend(s->nodes[node].leases, CLOCKS(s, &s->nodes[node]));
 	sim_pump(s, node);
 }
 
 void sim_transfer(struct lease_sim *s, unsigned node, unsigned name, unsigned to)
 {
+	sim_note(node, "is asked to move %s to n%u", sim_names[name], to);
 	assert_ok(leases_move(s->nodes[node].leases, sim_names[name], &s->nodes[to].id));
 	sim_pump(s, node);
 }
@@ -349,6 +358,7 @@ enum leases_phase sim_phase(const struct lease_sim *s, unsigned node)
 static struct lease_sim *create_cluster(uint64_t seed, unsigned mask, bool has_cores, bool is_quic)
 {
 	struct lease_sim *s = xcalloc(1, sizeof(*s));
+	const char *trace = getenv("LEASE_TRACE");
 
 	sim_init_app(s);
 	s->town = town_new(&(struct town_opts){.nodes = SIM_NODES,
@@ -363,7 +373,8 @@ static struct lease_sim *create_cluster(uint64_t seed, unsigned mask, bool has_c
 	s->began = town_now(s->town);
 	rng_seed(&s->rng, ~seed); /* the network draws from `seed` */
 	s->delay_ms = 2;
-	s->traces = getenv("LEASE_TRACE") != NULL;
+	s->traces = trace && strcmp(trace, "json") == 0;
+	sim_start_trace(s, seed);
 	for (unsigned i = 0; i < SIM_NODES; i++) {
 		struct sim_node *n = &s->nodes[i];
 
@@ -398,6 +409,7 @@ struct lease_sim *sim_new_with_cores(uint64_t seed, unsigned mask, bool is_quic)
 
 void sim_free(struct lease_sim *s)
 {
+	sim_end_trace(s);
 	town_free(s->town);
 	for (unsigned i = 0; i < SIM_NODES; i++) {
 		leases_free(s->nodes[i].leases);

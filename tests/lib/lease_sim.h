@@ -13,6 +13,7 @@
 
 #include "proto/lease/channel.h"
 #include "proto/service/registry.h"
+#include "tests/lib/lease_sim_trace.h"
 #include "tests/lib/town_app.h"
 #include "tests/lib/value_history.h"
 
@@ -20,6 +21,7 @@
 #define SIM_NAMES     2 /* that most tests use */
 #define SIM_LISTS 256
 #define SIM_NAMES_MAX LEASES_WANTS_MAX
+#define SIM_VIOLATION_SIZE 200
 
 /* A seeded bug, to show that the simulator notices it. */
 enum sim_bug {
@@ -79,7 +81,7 @@ struct lease_sim {
 	int64_t spread_at; /* without cores: when snapshots next spread */
 	struct rng_seeded rng;
 	enum sim_bug bug;
-	bool traces; /* prints every message; set by LEASE_TRACE=1 */
+	bool traces; /* prints every encoded message; set by LEASE_TRACE=json */
 	struct sim_node nodes[SIM_NODES];
 	bool cut[SIM_NODES][SIM_NODES]; /* fault: [from][to] */
 	unsigned loss_percent;          /* fault */
@@ -94,7 +96,7 @@ struct lease_sim {
 	void (*on_membership_value)(unsigned node, const struct leases_decision *done);
 	void (*on_core_decision)(unsigned node, const struct core_decision *d);
 	uint64_t membership_ops, grants, messages, voters_messages;
-	char violation[160]; /* the first; empty if there was none */
+	char violation[SIM_VIOLATION_SIZE]; /* the first; empty if there was none */
 };
 
 extern const char *const sim_names[SIM_NAMES_MAX];

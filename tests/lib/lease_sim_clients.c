@@ -40,18 +40,18 @@ static void start_work(struct lease_sim *s, unsigned node, unsigned name, uint64
 	struct sim_client *c = &s->nodes[node].clients[name];
 	bool is_resumed = c->state == CLIENT_RUNNING && c->want.token == token;
 
-	for (unsigned i = 0; i < SIM_NODES && !s->violation[0]; i++)
+	for (unsigned i = 0; i < SIM_NODES; i++)
 		if (i != node && is_running(s, &s->nodes[i], name))
-			(void)snprintf(s->violation, sizeof(s->violation), "at %.3f s: %s starts on %u and runs on %u",
-				(double)s->now / 1e9, sim_names[name], node, i);
+			sim_note_violation(s, "a lease has two holders: %s starts on n%u and still runs on n%u",
+				sim_names[name], node, i);
 	c->until = MONO_ZERO;
 	if (is_resumed) {
 		leases_confirm(s->nodes[node].leases, sim_names[name], CLOCKS(s, &s->nodes[node]));
 		return;
 	}
-	if (token <= s->last_token[name] && !s->violation[0])
-		(void)snprintf(s->violation, sizeof(s->violation), "at %.3f s: the token of %s does not grow on %u",
-			(double)s->now / 1e9, sim_names[name], node);
+	if (token <= s->last_token[name])
+		sim_note_violation(s, "the fencing token does not grow: %s starts on n%u with %llu, after %llu",
+			sim_names[name], node, (unsigned long long)token, (unsigned long long)s->last_token[name]);
 	s->last_token[name] = c->want.token = token;
 	s->grants++;
 	c->state = CLIENT_RUNNING;
@@ -87,9 +87,8 @@ static void notify_lease_client(struct lease_sim *s, unsigned node, const struct
 	struct sim_client *c = &s->nodes[node].clients[name];
 	const char *problem = d->kind == LEASES_VALUE_DONE ? value_history_end(&s->histories[name], d->id, d) : NULL;
 
-	if (problem && !s->violation[0])
-		(void)snprintf(s->violation, sizeof(s->violation), "at %.3f s: %s on %u: %s", (double)s->now / 1e9,
-			d->name, node, problem);
+	if (problem)
+		sim_note_violation(s, "the stored value of %s is wrong on n%u: %s", d->name, node, problem);
 	s->nodes[node].is_registry_due = true;
 	if (d->kind == LEASES_TAKEN)
 		start_work(s, node, name, d->token);

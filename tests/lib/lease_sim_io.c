@@ -39,10 +39,17 @@ void sim_deliver_answer(struct lease_sim *s, unsigned node, const struct town_re
 	case TOWN_LEASE_FORWARD:
 		if (!err)
 			assert_ok(lease_answer_parse(r->text, &answer));
+		sim_trace_answer(node, r, err, &answer);
 		leases_answered(n->leases, r->id, err, err ? NULL : &answer, CLOCKS(s, n));
 		break;
-	case TOWN_LEASE_VOTERS: leases_voters_answered(n->leases, r->id, err, r->text, CLOCKS(s, n)); break;
-	case TOWN_LEASE_VALUE: leases_value_answered(n->leases, r->id, err, r->text, CLOCKS(s, n)); break;
+	case TOWN_LEASE_VOTERS:
+		sim_trace_answer(node, r, err, NULL);
+		leases_voters_answered(n->leases, r->id, err, r->text, CLOCKS(s, n));
+		break;
+	case TOWN_LEASE_VALUE:
+		sim_trace_answer(node, r, err, NULL);
+		leases_value_answered(n->leases, r->id, err, r->text, CLOCKS(s, n));
+		break;
 	case TOWN_SERVICES:
 		registry_sent(n->registry, r->id, err == 0, sim_mono(s, n));
 		n->is_registry_due = true;
@@ -260,7 +267,8 @@ static bool execute_decisions(struct lease_sim *s, unsigned node)
 	bool needs_sync = false;
 	struct leases_decision d;
 
-	while (leases_next(s->nodes[node].leases, &d))
+	while (leases_next(s->nodes[node].leases, &d)) {
+		sim_trace_decision(s, node, &d);
 		if (d.kind == LEASES_ASK || d.kind == LEASES_VOTERS_ASK || d.kind == LEASES_VALUE_ASK)
 			send_request(s, node, &d);
 		else if (d.kind == LEASES_ANSWER || d.kind == LEASES_VOTERS_ANSWER || d.kind == LEASES_VALUE_ANSWER)
@@ -271,6 +279,7 @@ static bool execute_decisions(struct lease_sim *s, unsigned node)
 			needs_sync = true;
 		else
 			sim_notify_client(s, node, &d);
+	}
 	return needs_sync;
 }
 
@@ -335,6 +344,7 @@ static void on_conn(void *arg, unsigned node, unsigned peer)
 	struct sim_node *n = &s->nodes[node];
 
 	sim_read_clock(s);
+	sim_note_detail(node, "has a new connection to n%u", peer);
 	leases_met(n->leases, &s->nodes[peer].id, CLOCKS(s, n));
 	n->is_registry_due = true;
 }

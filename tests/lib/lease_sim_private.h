@@ -59,4 +59,14 @@ void sim_request_lease(struct lease_sim *s, unsigned node, unsigned name);
 void sim_notify_client(struct lease_sim *s, unsigned node, const struct leases_decision *d);
 void sim_finish_stop(struct lease_sim *s, unsigned node, unsigned name);
 
+/* ---- lease_sim_trace.c ---- */
+
+void sim_start_trace(const struct lease_sim *s, uint64_t seed);
+void sim_end_trace(const struct lease_sim *s);
+/* Records what has changed in the fields that tests set. */
+void sim_trace_faults(const struct lease_sim *s);
+void sim_trace_decision(const struct lease_sim *s, unsigned node, const struct leases_decision *d);
+/* `vote` is NULL in the voter set and value protocols. */
+void sim_trace_answer(unsigned node, const struct town_request *r, int err, const struct lease_answer *vote);
+
 #endif

@@ -117,8 +117,7 @@ static void check_note(unsigned i, const struct tiebreaker_note *note)
 	if (note->role < TIEBREAKER_SERVING || !m->has_address)
 		return;
 	if (mono_reached(mono_max(m->kill_at, m->lease_end), site_read_clock(i)))
-		fail_msg("SEED=%llu, %lld ms: %u announces a claim that has expired", (unsigned long long)site->seed,
-			(long long)site->now_ms, i);
+		sim_fail(site->s, "n%u announces a claim that has expired", i);
 }
 
 static bool apply_tiebreaker(unsigned i)
@@ -154,6 +153,7 @@ static void execute_decision(unsigned i, const struct policy_decision *d)
 	if (d->kind == POLICY_START || d->kind == POLICY_STOP) {
 		m->has_address = d->kind == POLICY_START;
 		site->starts += m->has_address;
+		sim_note(i, "%s the address", m->has_address ? "adds" : "removes");
 		policy_set_resource(m->policy, 0, m->has_address ? RESOURCE_RUNNING : RESOURCE_STOPPED, true, "");
 	} else if (d->kind == POLICY_RUN_CHECK) {
 		policy_finish_check(m->policy, d->index, !m->fails_check, "fault");
@@ -198,8 +198,7 @@ static void check_two_owners(unsigned i, unsigned k)
 	int64_t contact_ms = site_measure_contact_ms(i, k);
 
 	if (contact_ms > (is_new ? TERM_MS * 4 / 10 : TERM_MS * 13 / 10))
-		fail_msg("SEED=%llu, %lld ms: %u and %u %s, and have been in contact for %lld ms",
-			(unsigned long long)site->seed, (long long)site->now_ms, k, i,
+		sim_fail(site->s, "n%u and n%u %s, and have been in contact for %lld ms", k, i,
 			is_new ? "begin to answer together" : "still answer", (long long)contact_ms);
 }
 
@@ -214,8 +213,7 @@ static void check_invariants(void)
 			continue;
 		owners++;
 		if (mono_reached(m->lease_end, site_read_clock(i)) && site->now_ms - m->reply_ms > TERM_MS)
-			fail_msg("%lld ms: %u answers without a lease and without the tiebreaker",
-				(long long)site->now_ms, i);
+			sim_fail(site->s, "n%u answers without a lease and without the tiebreaker", i);
 		for (unsigned k = 0; k < i; k++)
 			if (site_answers(k))
 				check_two_owners(i, k);
@@ -227,8 +225,30 @@ static void check_invariants(void)
 	assert_string_equal(site->s->violation, "");
 }
 
+static void trace_faults(void)
+{
+	static const char *const dead[PORTS] = {"dead port", "dead second port", "dead backend port"};
+	static const char *const sides[PORTS] = {"side of the port", "side of the second port", "side of the backend port"};
+
+	sim_watch_number(SIM_NETWORK, "frame loss in percent", site->loss_percent);
+	sim_watch_number(SIM_NETWORK, "mask of the sides that reach the tiebreaker", site->sides_with_tiebreaker);
+	sim_watch_number(SIM_NETWORK, "requests for the tiebreaker that will be lost", site->lost_requests);
+	sim_watch_fault(SIM_NETWORK, "the switch strips notes", site->strips_notes);
+	for (unsigned i = 0; i < site->count; i++) {
+		const struct machine *m = &site->machines[i];
+
+		sim_watch_fault(i, "failing check", m->fails_check);
+		sim_watch_fault(i, "stalled supervisor", m->is_stalled);
+		for (unsigned k = 0; k < PORTS; k++) {
+			sim_watch_fault(i, dead[k], m->ports[k].is_dead);
+			sim_watch_number(i, sides[k], m->ports[k].side);
+		}
+	}
+}
+
 void site_run(int64_t ms)
 {
+	trace_faults();
 	for (; ms > 0; ms -= STEP_MS) {
 		site_update_links();
 		sim_run(site->s, STEP_MS);
@@ -302,9 +322,8 @@ void site_reset_counts(void)
 void site_expect_undisturbed_service(void)
 {
 	if (site->gap_ms || site->overlap_ms || site->starts)
-		fail_msg("SEED=%llu: a gap of %lld ms, two owners for %lld ms, and %u starts",
-			(unsigned long long)site->seed, (long long)site->gap_ms, (long long)site->overlap_ms,
-			site->starts);
+		sim_fail(site->s, "the service was disturbed: a gap of %lld ms, two owners for %lld ms, and %u starts",
+			(long long)site->gap_ms, (long long)site->overlap_ms, site->starts);
 }
 
 void site_expect_leased_owner(void)
@@ -318,7 +337,6 @@ unsigned site_start(uint64_t seed, unsigned count, int priority_step)
 	(void)site_end(NULL);
 	site = xcalloc(1, sizeof(*site));
 	site->s = sim_new(seed, NODE(count) - 1);
-	site->seed = seed;
 	site->count = count;
 	site->cluster_segments = 1u << SEGMENT_BACKEND;
 	site->shares_idle_rounds = sim_random(site->s, 2);

@@ -83,7 +83,6 @@ struct machine {
 
 struct site {
 	struct lease_sim *s;
-	uint64_t seed;
 	unsigned count;
 	struct machine machines[MACHINES];
 	int64_t now_ms;

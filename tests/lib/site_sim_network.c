@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The ports and switches, the frames on the clients' segment, and the reports in the cluster. */
-#include <stdio.h>
 #include <string.h>
 
 #include "tests/lib/p2ptest.h"
@@ -107,8 +106,7 @@ static void count_packet(unsigned i)
 	mono_t *sent_at = site->machines[i].sent_at, oldest = sent_at[TIEBREAKER_PACKETS_MAX - 1];
 
 	if (oldest.ns && mono_since_ms(site_read_clock(i), oldest) < 1000)
-		fail_msg("SEED=%llu, %lld ms: %u exceeds the packet budget", (unsigned long long)site->seed,
-			(long long)site->now_ms, i);
+		sim_fail(site->s, "n%u exceeds the packet budget", i);
 	memmove(sent_at + 1, sent_at, (TIEBREAKER_PACKETS_MAX - 1) * sizeof(*sent_at));
 	sent_at[0] = site_read_clock(i);
 }
@@ -131,11 +129,17 @@ void site_ask_tiebreaker(unsigned i)
 /* Another service may send an idle round, which then has the same answers but no note. */
 void site_send_round(unsigned i, const struct tiebreaker_decision *d)
 {
+	static const char *const roles[] = {[TIEBREAKER_UNFIT] = "is unfit",
+		[TIEBREAKER_LAST_RESORT] = "is a last resort",
+		[TIEBREAKER_READY] = "is ready",
+		[TIEBREAKER_CLAIMING] = "claims the address",
+		[TIEBREAKER_SERVING] = "serves without a lease",
+		[TIEBREAKER_LEASED] = "has the lease"};
 	struct frame f = {.kind = FRAME_NOTE};
 
-	if (site->s->traces)
-		printf("%lld ms: %u sends role %d%s%s\n", (long long)site->now_ms, i, d->note.role,
-			d->is_idle ? ", idle" : "", d->asks_tiebreaker ? ", asks" : "");
+	if (!d->is_idle)
+		sim_note_detail(i, "announces on the segment that it %s%s", roles[d->note.role],
+			d->asks_tiebreaker ? ", and asks the tiebreaker" : "");
 	if (!site->strips_notes && !(d->is_idle && site->shares_idle_rounds))
 		tiebreaker_encode_note(&d->note, f.note);
 	count_packet(i);

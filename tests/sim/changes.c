@@ -95,6 +95,9 @@ static void finish_change(struct admin *a)
 		c->conflicts += s->outcome == SEQUENCER_CONFLICT;
 		return;
 	}
+	sim_note((unsigned)(a - c->admins), "has applied change %d on top of %d, with the members %s: %s", a->change,
+		c->changes[a->change].parent, sim_name_nodes(c->changes[a->change].members),
+		sequencer_is_success(&s->change, s->outcome) ? "success" : "not confirmed");
 	if (!sequencer_is_success(&s->change, s->outcome)) {
 		c->unconfirmed++;
 		return;
@@ -140,7 +143,7 @@ static void complete_changes(unsigned each, int64_t limit_ms)
 	for (unsigned node = 0; node < PERMANENT; node++)
 		for (; c->admins[node].wanted > 0; limit_ms -= 100) {
 			if (limit_ms <= 0)
-				town_fail(c->s->town, node, "the change is not confirmed in time");
+				sim_fail(c->s, "the change of n%u is not confirmed in time", node);
 			run(100);
 		}
 	run(2000);
@@ -154,10 +157,12 @@ static unsigned count_lost_changes(void)
 	for (unsigned node = 1; node < PERMANENT; node++)
 		assert_int_equal(find_current(node), ancestor);
 	for (int i = c->change_count - 1; i >= 0; i--) {
-		if (i == ancestor)
+		if (i == ancestor) {
 			ancestor = c->changes[i].parent;
-		else
-			lost += c->changes[i].is_success;
+		} else if (c->changes[i].is_success) {
+			sim_note(0, "has a snapshot that lacks change %d", i);
+			lost++;
+		}
 	}
 	return lost;
 }
@@ -235,7 +240,7 @@ static void no_successful_change_is_lost_under_faults(void **state)
 		request_changes(0, 0);
 		run(40000);
 		if (count_lost_changes() > 0)
-			fail_msg("a successful change was lost: " SEEDS_AGAIN, SEEDS_AGAIN_OF(seed));
+			sim_fail(c->s, "a successful change was lost");
 		unconfirmed += c->unconfirmed;
 		(void)end_cluster(state);
 	}
@@ -258,7 +263,7 @@ static void no_successful_change_is_lost_to_a_snapshot_that_is_dated_ahead(void 
 		request_changes(0, 0);
 		run(150000);
 		if (count_lost_changes() > 0)
-			fail_msg("a successful change was lost: " SEEDS_AGAIN, SEEDS_AGAIN_OF(seed));
+			sim_fail(c->s, "a successful change was lost");
 		(void)end_cluster(state);
 	}
 }
@@ -305,5 +310,5 @@ int main(void)
 		cmocka_unit_test_teardown(changes_without_a_reservation_are_seen_to_be_lost, end_cluster),
 	};
 
-	return cmocka_run_group_tests(tests, NULL, NULL);
+	return sim_run_tests(tests, NULL);
 }

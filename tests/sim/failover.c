@@ -130,10 +130,11 @@ static void execute_decision(unsigned i, unsigned name, const struct policy_deci
 	struct supervisor *v = &c->supervisors[i][name];
 
 	if (d->kind == POLICY_START && find_holder(name) >= 0)
-		town_fail(c->s->town, i, "the service starts while it runs elsewhere");
+		sim_fail(c->s, "%s starts on n%u while it runs on n%d", sim_names[name], i, find_holder(name));
 	if (d->kind == POLICY_START || d->kind == POLICY_STOP) {
 		v->has_address = d->kind == POLICY_START;
 		c->starts += v->has_address;
+		sim_note(i, "%s the service %s", v->has_address ? "starts" : "stops", sim_names[name]);
 		policy_set_resource(v->policy, 0, v->has_address ? RESOURCE_RUNNING : RESOURCE_STOPPED, true, "");
 	} else if (d->kind == POLICY_RUN_CHECK) {
 		policy_finish_check(v->policy, d->index, !c->fails_check[i], "fault");
@@ -214,7 +215,7 @@ static void fail_view(unsigned i, const char *problem)
 {
 	print_message("node %u is %s\n", i, core_state_name(town_state(c->s->town, i)));
 	print_views(NODE(i));
-	town_fail(c->s->town, i, problem);
+	sim_fail(c->s, "%s (n%u)", problem, i);
 }
 
 static void check_outage(unsigned i, unsigned name)
@@ -256,13 +257,15 @@ static void check_outages(void)
 
 static void run_for(int64_t ms)
 {
+	for (unsigned i = 0; i < MACHINES; i++)
+		sim_watch_fault(i, "failing check", c->fails_check[i]);
 	for (; ms > 0; ms -= STEP_MS) {
 		sim_run(c->s, STEP_MS);
 		for (unsigned i = 0; i < MACHINES; i++)
 			if (c->supervisors[i][0].policy && !c->s->nodes[i].is_frozen)
 				step_machine(i);
 		if (c->s->violation[0])
-			town_fail(c->s->town, 0, c->s->violation);
+			fail();
 		check_outages();
 	}
 }
@@ -333,7 +336,7 @@ static void await_services(unsigned members, int64_t limit_ms)
 	if (!find_problem(members))
 		return;
 	print_views(members);
-	town_fail(c->s->town, 0, find_problem(members));
+	sim_fail(c->s, "%s", find_problem(members));
 }
 
 /* Three members. Odd seeds use QUIC, and even ones TCP. */
@@ -396,8 +399,6 @@ static void inject_fault(void)
 	unsigned i = holder >= 0 && sim_random(s, 2) ? (unsigned)holder : (unsigned)sim_random(s, MACHINES);
 	unsigned kind = (unsigned)sim_random(s, 20);
 
-	if (s->traces)
-		printf("%.3f fault %u on %u\n", (double)s->now / 1e9, kind, i);
 	switch (kind) {
 	case 0: power_off(i); break;
 	case 1: sim_stop(s, i); break;
@@ -486,6 +487,12 @@ static void every_member_with_quorum_reports_an_outage_and_only_that(void **stat
 
 /* ---- scenarios ---- */
 
+static void expect_starts(unsigned count)
+{
+	if (c->starts != count)
+		sim_fail(c->s, "the services have started %u times instead of %u", c->starts, count);
+}
+
 static void a_dead_holder_is_replaced_and_its_replacement_takes_over(void **state)
 {
 	unsigned first, second, third, starts;
@@ -514,7 +521,7 @@ static void a_dead_holder_is_replaced_and_its_replacement_takes_over(void **stat
 	sim_publish(c->s, third, NODE(second) | NODE(third) | NODE(3), 0, false);
 	run_for(2000);
 	await_services(NODE(second) | NODE(third) | NODE(3), 10000);
-	assert_int_equal(c->starts, starts);
+	expect_starts(starts);
 
 	c->fails_check[third] = true;
 	run_for(2000);
@@ -533,7 +540,7 @@ static void start_all_on_one_machine(uint64_t seed, unsigned count)
 	run_for(3000);
 	for (unsigned name = 0; name < count; name++)
 		assert_int_equal(find_holder(name), 0);
-	assert_int_equal(c->starts, count);
+	expect_starts(count);
 }
 
 static void the_holder_continues_while_the_cluster_shrinks_to_one_member(void **state)
@@ -545,8 +552,8 @@ static void the_holder_continues_while_the_cluster_shrinks_to_one_member(void **
 			run_for(2000);
 			power_off(last);
 			run_for(2 * term_of(0));
-			assert_null(find_problem(NODE(last) - 1));
-			assert_int_equal(c->starts, 2);
+			await_services(NODE(last) - 1, 0);
+			expect_starts(2);
 		}
 		(void)end_cluster(state);
 	}
@@ -561,7 +568,7 @@ static void the_most_services_fail_over_within_one_and_a_half_seconds(void **sta
 		for (unsigned name = 1; name < REGISTRY_SERVICES_MAX; name++) /* the first has a long term */
 			assert_true(find_holder(name) > 0);
 		await_services(NODE(1) | NODE(2), term_of(0));
-		assert_int_equal(c->starts, 2 * REGISTRY_SERVICES_MAX);
+		expect_starts(2 * REGISTRY_SERVICES_MAX);
 		assert_int_equal(town_count(c->s->town).refused_streams, 0);
 		assert_int_equal(town_count(c->s->town).churn_excesses, 0);
 		(void)end_cluster(state);
@@ -583,8 +590,8 @@ static void a_stalled_channel_costs_no_lease(void **state)
 	stalled = holder->stalled_channel = holder->written_channel;
 	run_for(5000);
 	assert_true(stalled > 0 && holder->written_channel > stalled);
-	assert_int_equal(c->starts, 4);
-	assert_null(find_problem(NODE(0) | NODE(1)));
+	expect_starts(4);
+	await_services(NODE(0) | NODE(1), 0);
 }
 
 static void services_fail_over_between_nodes_with_and_without_channels(void **state)
@@ -651,5 +658,5 @@ int main(void)
 		cmocka_unit_test_teardown(the_simulated_connections_have_the_limits_of_the_daemon, end_cluster),
 	};
 
-	return cmocka_run_group_tests(tests, NULL, NULL);
+	return sim_run_tests(tests, NULL);
 }

@@ -128,8 +128,6 @@ static void inject_fault(struct run *r)
 	struct sim_node *n = &s->nodes[node];
 	unsigned kind = (unsigned)sim_random(s, 30);
 
-	if (s->traces)
-		printf("%.3f fault %u on %u\n", (double)s->now / 1e9, kind, node);
 	switch (kind) {
 	case 0: sim_stop(s, node); break;
 	case 1: sim_power_off(s, node); break;
@@ -282,6 +280,8 @@ static bool run_cluster(uint64_t seed, enum sim_bug bug, uint64_t *grants)
 	for (int i = 0; i < FAULTS && !s->violation[0]; i++)
 		inject_fault(&r);
 	problem = s->violation[0] || bug ? NULL : check_calm_cluster(&r);
+	if (problem)
+		sim_note_violation(s, "%s", problem);
 	if (s->violation[0])
 		problem = s->violation;
 	if (problem)
@@ -300,9 +300,11 @@ static void one_holder_at_a_time_and_never_stuck(void **state)
 
 	(void)state;
 	for (uint64_t seed = first; seed < first + count; seed++)
-		failed += !run_cluster(seed, SIM_BUG_NONE, &grants);
+		if (!run_cluster(seed, SIM_BUG_NONE, &grants) && failed++ == 0)
+			sim_print_trace();
 	printf("%llu clusters, %llu grants\n", (unsigned long long)count, (unsigned long long)grants);
-	assert_int_equal(failed, 0);
+	if (failed > 0)
+		fail_msg("%llu clusters failed", (unsigned long long)failed);
 	assert_true(grants > count);
 }
 
@@ -434,5 +436,5 @@ int main(void)
 
 	if (getenv("SEED") || getenv("LEASE_SEEDS") || sample_only())
 		cmocka_set_test_filter("one_holder*");
-	return cmocka_run_group_tests(tests, NULL, NULL);
+	return sim_run_tests(tests, NULL);
 }

@@ -61,6 +61,12 @@ struct cluster {
 	const char *violation;
 };
 
+static void note_violation(struct cluster *c, const char *text)
+{
+	c->violation = text;
+	sim_note_violation(c->s, "%s", text);
+}
+
 static mono_t read_clock(const struct cluster *c, unsigned i)
 {
 	return (mono_t){c->s->nodes[i].mono_offset + (int64_t)((double)c->s->now * c->s->nodes[i].rate)};
@@ -74,10 +80,19 @@ static bool is_active(const struct cluster *c, unsigned i)
 	       (n->states[0] != RESOURCE_STOPPED || n->states[1] != RESOURCE_STOPPED);
 }
 
+static const char *const state_texts[] = {[RESOURCE_STOPPED] = "has stopped",
+	[RESOURCE_STARTING] = "starts",
+	[RESOURCE_RUNNING] = "runs",
+	[RESOURCE_STOPPING] = "stops",
+	[RESOURCE_FAILED] = "has failed",
+	[RESOURCE_STUCK] = "is stuck"};
+
 static void set_state(struct cluster *c, unsigned i, size_t k, enum resource_state state)
 {
 	struct candidate *n = &c->nodes[i];
 
+	if (state != n->states[k])
+		sim_note(i, "resource %zu %s", k, state_texts[state]);
 	n->states[k] = state;
 	n->done_at[k] =
 		c->s->now + (int64_t)sim_random(c->s, state == RESOURCE_RUNNING ? CRASH_MS : ACTION_MS) * NS_PER_MS;
@@ -224,10 +239,10 @@ static void update_resources(struct cluster *c, unsigned i)
 static void start_resource(struct cluster *c, unsigned i, size_t k)
 {
 	if (k > 0 && c->nodes[i].states[k - 1] != RESOURCE_RUNNING)
-		c->violation = "a resource starts before the one in front of it";
+		note_violation(c, "a resource starts before the one in front of it");
 	for (unsigned other = 0; other < CANDIDATES; other++)
 		if (other != i && is_active(c, other))
-			c->violation = "the service starts while it runs elsewhere";
+			note_violation(c, "the service starts while it runs elsewhere");
 	if (k == 0) {
 		c->restarts += c->starts++ > 0 && c->started_on == i;
 		c->started_on = i;
@@ -283,7 +298,7 @@ static void check_requirement(struct cluster *c, const struct candidate *n)
 
 	if (n->fails_check[CHECK_REQUIRED] && c->s->now >= n->barred_at &&
 		(last == RESOURCE_STARTING || last == RESOURCE_RUNNING))
-		c->violation = "a node that fails a required check has the service";
+		note_violation(c, "a node that fails a required check has the service");
 }
 
 static void step_candidate(struct cluster *c, unsigned i)
@@ -316,8 +331,27 @@ static void step_candidate(struct cluster *c, unsigned i)
 
 /* ---- the cluster ---- */
 
+static void trace_faults(const struct cluster *c)
+{
+	sim_watch_fault(SIM_NETWORK, "paused service", c->is_paused);
+	for (unsigned i = 0; i < CANDIDATES; i++) {
+		const struct candidate *n = &c->nodes[i];
+
+		sim_watch_fault(i, "failing health check", n->fails_check[CHECK_HEALTH]);
+		sim_watch_fault(i, "failing readiness check", n->fails_check[CHECK_READY]);
+		sim_watch_fault(i, "failing required check", n->fails_check[CHECK_REQUIRED]);
+		sim_watch_fault(i, "failing rank command", n->fails_rank);
+		sim_watch_fault(i, "failing start", n->start == START_FAILS);
+		sim_watch_fault(i, "crash after the start", n->start == START_CRASHES);
+		sim_watch_fault(i, "hanging start", n->start == START_HANGS);
+		sim_watch_fault(i, "hanging stop", n->cannot_stop);
+		sim_watch_number(i, "rank", n->rank);
+	}
+}
+
 static void run_for(struct cluster *c, int64_t ms)
 {
+	trace_faults(c);
 	for (; ms > 0; ms -= STEP_MS) {
 		sim_run(c->s, STEP_MS);
 		for (unsigned i = 0; i < CANDIDATES; i++)
@@ -410,7 +444,7 @@ static void check_stated_time(struct cluster *c, bool awaits_backoff)
 		run_for(c, STEP_MS);
 	c->outages += ms > 0;
 	if (limit_ms >= 0 && ms > limit_ms && !c->violation)
-		c->violation = "a candidate could run the service, but it does not run within the stated time";
+		note_violation(c, "a candidate could run the service, but it does not run within the stated time");
 }
 
 /* ---- faults ---- */
@@ -540,14 +574,14 @@ static void check_calm_cluster(struct cluster *c)
 
 	run_for(c, 8000);
 	if (!c->opts.failback_ms && c->starts != starts)
-		c->violation = "the service moves without a fault";
+		note_violation(c, "the service moves without a fault");
 	holder = await_holder(c, REPORT_RUNNING);
 	for (unsigned i = 0; holder >= 0 && i < CANDIDATES; i++)
 		if (c->nodes[holder].seen[i].state == REPORT_STANDBY)
 			policy_yield_lease(c->nodes[holder].policy, REPORT_CAUSE_MOVED, false);
 	run_for(c, 3000);
 	if (c->restarts != restarts)
-		c->violation = "a working holder stops, and no other node takes over";
+		note_violation(c, "a working holder stops, and no other node takes over");
 }
 
 /* `c->violation` is NULL unless something went wrong. */
@@ -674,5 +708,5 @@ int main(void)
 		cmocka_unit_test(two_starts_that_hang_do_not_keep_the_service_from_a_third_node),
 	};
 
-	return cmocka_run_group_tests(tests, NULL, NULL);
+	return sim_run_tests(tests, NULL);
 }

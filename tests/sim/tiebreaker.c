@@ -21,8 +21,6 @@ static void inject_fault(bool spares_segment)
 		owner >= 0 && sim_random(site->s, 2) ? (unsigned)owner : (unsigned)sim_random(site->s, site->count);
 	uint64_t kind = sim_random(site->s, spares_segment ? 11 : 17);
 
-	if (site->s->traces)
-		printf("%lld ms: fault %llu on %u\n", (long long)site->now_ms, (unsigned long long)kind, i);
 	switch (kind) {
 	case 0: site_power_off(i); break;
 	case 1: sim_stop(site->s, i); break;
@@ -56,8 +54,7 @@ static void two_owners_need_lost_frames_and_a_lease_returns_after_the_faults(voi
 			site_run((int64_t)sim_random(site->s, sim_random(site->s, 2) ? 3000 : 300));
 		}
 		if (spares_segment && site->overlap_ms)
-			fail_msg("SEED=%llu: two owners for %lld ms", (unsigned long long)seed,
-				(long long)site->overlap_ms);
+			sim_fail(site->s, "two owners for %lld ms", (long long)site->overlap_ms);
 		site_repair();
 		site_run(15000);
 		site_expect_leased_owner();
@@ -74,8 +71,6 @@ static void a_pair_has_no_gap_whatever_happens_to_the_standby_and_the_cluster(vo
 		for (int k = 0; k < FAULTS; k++) {
 			uint64_t kind = sim_random(site->s, 8);
 
-			if (site->s->traces)
-				printf("%lld ms: fault %llu\n", (long long)site->now_ms, (unsigned long long)kind);
 			switch (kind) {
 			case 0: site_power_off(standby); break;
 			case 1: sim_stop(site->s, (unsigned)sim_random(site->s, 2)); break;
@@ -90,7 +85,7 @@ static void a_pair_has_no_gap_whatever_happens_to_the_standby_and_the_cluster(vo
 		site_run(8000);
 		site_expect_leased_owner();
 		if (site_find_owner() != (int)owner || site->gap_ms || site->overlap_ms || site->starts)
-			fail_msg("SEED=%llu: a gap of %lld ms", (unsigned long long)seed, (long long)site->gap_ms);
+			sim_fail(site->s, "a gap of %lld ms", (long long)site->gap_ms);
 	}
 }
 
@@ -106,8 +101,6 @@ static void machines_that_talk_only_in_the_cluster_have_one_owner(void **state)
 			unsigned i = (unsigned)sim_random(site->s, site->count);
 			uint64_t kind = sim_random(site->s, 12);
 
-			if (site->s->traces)
-				printf("%lld ms: fault %u on %u\n", (long long)site->now_ms, (unsigned)kind, i);
 			switch (kind) {
 			case 0: site_power_off(i); break;
 			case 1: sim_stop(site->s, i); break;
@@ -133,9 +126,6 @@ static void inject_port_fault(void)
 	uint64_t index = sim_random(site->s, PORTS), kind = sim_random(site->s, 16);
 	struct port *port = &site->machines[i].ports[index];
 
-	if (site->s->traces)
-		printf("%lld ms: fault %u on port %u of %u\n", (long long)site->now_ms, (unsigned)kind,
-			(unsigned)index, i);
 	switch (kind) {
 	case 0:
 	case 1:
@@ -662,5 +652,5 @@ int main(void)
 		cmocka_unit_test(a_note_has_a_fixed_encoding),
 	};
 
-	return cmocka_run_group_tests(tests, NULL, site_end);
+	return sim_run_tests(tests, site_end);
 }
