@@ -203,6 +203,7 @@ struct leases_decision {
 	struct leases_kept kept;
 	struct lease_ask ask;
 	struct lease_answer answer;
+	const char *refusal; /* why a voter's `answer` is not yes, for traces; static; may be NULL */
 	struct bytes text; /* valid until the next call of leases_next() */
 };
 

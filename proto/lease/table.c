@@ -53,6 +53,17 @@ void table_drop_stale_waiters(struct lease_name *n, mono_t now)
 	n->waiter_count = kept;
 }
 
+static bool is_in_use(const struct lease_name *n, mono_t now)
+{
+	if (n->waiter_count > 0)
+		return true;
+	if (n->long_term_ms > 0)
+		return true;
+	if (n->store_id)
+		return true;
+	return promise_is_live(&n->promise, now);
+}
+
 /* Evicts the unused name with the oldest token. The token floor keeps its next token larger. */
 static bool evict_name(struct leases *l, mono_t now)
 {
@@ -63,9 +74,9 @@ static bool evict_name(struct leases *l, mono_t now)
 	for (size_t i = 0; i < v->name_count; i++) {
 		n = v->names[i];
 		table_drop_stale_waiters(n, now);
-		if (n->waiter_count == 0 && n->long_term_ms == 0 && !n->store_id &&
-			!promise_is_live(&n->promise, now) &&
-			(oldest == v->name_count || n->token < v->names[oldest]->token))
+		if (is_in_use(n, now))
+			continue;
+		if (oldest == v->name_count || n->token < v->names[oldest]->token)
 			oldest = i;
 	}
 	if (oldest == v->name_count)
@@ -109,14 +120,25 @@ struct lease_name *table_get(struct leases *l, const char *name, mono_t now)
 	return n;
 }
 
+static bool is_damaged(const struct leases_kept *k)
+{
+	if (!lease_name_is_valid(bytes_str(k->name)))
+		return true;
+	if ((uint64_t)k->term_ms > LEASE_TERM_MS_MAX)
+		return true;
+	if ((uint64_t)k->promised_ms > LEASE_TERM_MS_MAX)
+		return true;
+	return max_u64(k->token, max_u64(k->granted, k->promised_token)) >= (uint64_t)LEASE_NUMBER_MAX;
+}
+
 void table_load(struct leases *l, const struct leases_kept *k, mono_t now)
 {
 	struct lease_name *n;
 
 	/* Peers would reject every message that repeated a damaged row's numbers. The hold-off covers its name. */
-	if (!lease_name_is_valid(bytes_str(k->name)) || l->voter.name_count == LEASES_NAMES_MAX ||
-		(uint64_t)k->term_ms > LEASE_TERM_MS_MAX || (uint64_t)k->promised_ms > LEASE_TERM_MS_MAX ||
-		max_u64(k->token, max_u64(k->granted, k->promised_token)) >= (uint64_t)LEASE_NUMBER_MAX)
+	if (is_damaged(k))
+		return;
+	if (l->voter.name_count == LEASES_NAMES_MAX)
 		return;
 	n = table_get(l, k->name, now);
 	n->kept = *k;
@@ -152,24 +174,46 @@ static const struct peer_id *holder_to_store(const struct promise *p)
 	return p->is_imported ? &none : &p->holder;
 }
 
+static bool names_promise(const struct leases_kept *k, const struct promise *p)
+{
+	if (k->token < p->token)
+		return false;
+	if (k->promised_token != p->token)
+		return false;
+	return peer_id_eq(&k->holder, holder_to_store(p));
+}
+
 /* Would a restart from this record keep the name's promise? */
 static bool covers(const struct leases_kept *k, const struct lease_name *n)
 {
-	return k->token >= n->promise.token && k->promised_token == n->promise.token &&
-	       k->promised_ms >= n->promise.term_ms && k->term_ms >= n->long_term_ms &&
-	       peer_id_eq(&k->holder, holder_to_store(&n->promise));
+	if (!names_promise(k, &n->promise))
+		return false;
+	if (k->promised_ms < n->promise.term_ms)
+		return false;
+	return k->term_ms >= n->long_term_ms;
 }
 
 /* `granted` is not worth a write of its own: the holder repeats it with every renewal. */
 static bool is_current(const struct leases_kept *k, const struct lease_name *n)
 {
-	return covers(k, n) && k->token == n->token && k->promised_ms == n->promise.term_ms &&
-	       k->term_ms == n->long_term_ms;
+	if (!names_promise(k, &n->promise))
+		return false;
+	if (k->token != n->token)
+		return false;
+	if (k->promised_ms != n->promise.term_ms)
+		return false;
+	return k->term_ms == n->long_term_ms;
 }
 
 bool table_is_on_disk(const struct lease_name *n)
 {
-	return covers(&n->kept, n) && (!n->store_id || (covers(&n->storing, n) && !n->writes_overlap));
+	if (!covers(&n->kept, n))
+		return false;
+	if (!n->store_id)
+		return true;
+	if (n->writes_overlap) /* a restart may find the earlier write */
+		return false;
+	return covers(&n->storing, n);
 }
 
 /* The term for which a restart at this moment would keep the name's promise; 0 if it might forget it. */
@@ -177,15 +221,16 @@ static int64_t durable_term_ms(const struct lease_name *n)
 {
 	const struct leases_kept *k = n->store_id ? &n->storing : &n->kept;
 
-	if (k->token < n->promise.token || k->promised_token != n->promise.token ||
-		!peer_id_eq(&k->holder, holder_to_store(&n->promise)))
+	if (!names_promise(k, &n->promise))
 		return 0;
 	return n->store_id ? n->durable_ms : k->promised_ms;
 }
 
 bool table_covers_term(const struct lease_name *n, int64_t term_ms)
 {
-	return term_ms <= LEASE_TERM_MS && term_ms <= durable_term_ms(n); /* a long term needs its own record (L-03) */
+	if (term_ms > LEASE_TERM_MS) /* a long term needs its own record (L-03) */
+		return false;
+	return term_ms <= durable_term_ms(n);
 }
 
 uint64_t table_store(struct leases *l, struct lease_name *n)

@@ -1,11 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* voter.c: decides how this node votes on a request. */
-#include <sodium.h>
-
 #include "proto/lease/internal.h"
-
-#define RECEIPT_TIMES_BYTES 16
-#define RECEIPT_MAC_BYTES   (LEASE_PROMISE_BYTES - RECEIPT_TIMES_BYTES)
 
 /* ---- waiting periods ---- */
 
@@ -43,132 +38,67 @@ mono_t voter_admits_at(const struct leases *l, const struct lease_name *n, int64
 {
 	const struct voter *v = &l->voter;
 
-	if (!v->has_hold_off || (n && n->is_confirmed))
+	if (!v->has_hold_off)
+		return v->wait_until;
+	if (n && n->is_confirmed)
 		return v->wait_until;
 	return mono_max(v->wait_until, mono_add_ms(v->hold_off_from, term_ms));
 }
 
-/* ---- the queue of candidates ---- */
-
-static bool comes_before(const struct waiter *a, const struct waiter *b)
-{
-	if (a->prefer != b->prefer)
-		return a->prefer;
-	if (a->priority != b->priority)
-		return a->priority > b->priority;
-	if (a->since.ns != b->since.ns)
-		return a->since.ns < b->since.ns;
-	return peer_id_cmp(&a->peer, &b->peer) < 0;
-}
-
-/* A `client` of 0 means any. */
-static void drop_waiter(struct lease_name *n, const struct peer_id *peer, uint64_t client)
-{
-	for (size_t i = 0; i < n->waiter_count; i++)
-		if (peer_id_eq(&n->waiters[i].peer, peer) && (!client || n->waiters[i].client == client)) {
-			n->waiters[i] = n->waiters[--n->waiter_count];
-			return;
-		}
-}
-
-/* Returns the number of candidates that come first. */
-static unsigned enqueue_waiter(struct lease_name *n, const struct peer_id *peer, const struct lease_ask *a, mono_t now)
-{
-	const struct waiter w = {.peer = *peer,
-		.client = a->client,
-		.since = mono_add_ms(now, -a->waited_ms),
-		.until = mono_add_ms(now, max_ms(a->term_ms, LEASE_TERM_MS_SHORT)),
-		.prefer = a->prefer,
-		.priority = a->priority,
-		.why = a->why};
-	unsigned ahead = 0;
-
-	drop_waiter(n, peer, 0);
-	table_drop_stale_waiters(n, now);
-	for (size_t i = 0; i < n->waiter_count; i++)
-		ahead += comes_before(&n->waiters[i], &w);
-	if (n->waiter_count < LEASES_WAITERS_MAX)
-		n->waiters[n->waiter_count++] = w;
-	return ahead;
-}
-
-const struct waiter *voter_first_waiter(const struct lease_name *n, const struct peer_id *except, mono_t now)
-{
-	const struct waiter *best = NULL;
-
-	for (size_t i = 0; n && i < n->waiter_count; i++) {
-		const struct waiter *w = &n->waiters[i];
-
-		if ((except && peer_id_eq(&w->peer, except)) || mono_reached(w->until, now))
-			continue;
-		if (!best || comes_before(w, best))
-			best = w;
-	}
-	return best;
-}
-
-/* ---- receipts: they let a voter recognise its promise after an upgrade, when the record lacks the holder ---- */
-
-static void authenticate(const struct leases *l, const char *name, const struct peer_id *to, uint64_t token,
-	const uint8_t times[RECEIPT_TIMES_BYTES], uint8_t ret[RECEIPT_MAC_BYTES])
-{
-	crypto_generichash_state h;
-
-	crypto_generichash_init(&h, l->secret, sizeof(l->secret), RECEIPT_MAC_BYTES);
-	crypto_generichash_update(&h, (const uint8_t *)name, strlen(name) + 1);
-	crypto_generichash_update(&h, (const uint8_t *)to, sizeof(*to));
-	crypto_generichash_update(&h, (const uint8_t *)&token, sizeof(token));
-	crypto_generichash_update(&h, times, RECEIPT_TIMES_BYTES);
-	crypto_generichash_final(&h, ret, RECEIPT_MAC_BYTES);
-}
-
-static struct lease_promise issue_receipt(const struct leases *l, const struct lease_name *n)
-{
-	struct lease_promise r;
-
-	memcpy(r.at, &n->promise.end.ns, 8);
-	memcpy(r.at + 8, &l->offset_ns, 8);
-	authenticate(l, n->name, &n->promise.holder, n->promise.token, r.at, r.at + RECEIPT_TIMES_BYTES);
-	return r;
-}
-
-static bool has_valid_receipt(const struct leases *l, const struct peer_id *from, const struct lease_ask *a)
-{
-	uint8_t expected[RECEIPT_MAC_BYTES];
-
-	authenticate(l, a->name, from, a->token, a->promise.at, expected);
-	return sodium_memcmp(expected, a->promise.at + RECEIPT_TIMES_BYTES, RECEIPT_MAC_BYTES) == 0;
-}
-
-static void restore_promise(
-	struct leases *l, struct lease_name *n, const struct peer_id *from, const struct lease_ask *a, mono_t now)
-{
-	int64_t offset, apart;
-	mono_t end;
-
-	if (a->token < n->token || a->token <= n->withdrawn || a->token <= n->released ||
-		!has_valid_receipt(l, from, a))
-		return;
-	memcpy(&end.ns, a->promise.at, 8);
-	memcpy(&offset, a->promise.at + 8, 8);
-	/* After a reboot or a clock step, the end on the receipt means nothing. */
-	if (__builtin_sub_overflow(offset, l->offset_ns, &apart) || apart > CLOCK_STEP_NS || apart < -CLOCK_STEP_NS ||
-		!mono_before(now, end) || mono_since_ms(end, now) > LEASE_TERM_MS_MAX)
-		return;
-	n->promise = (struct promise){.holder = *from, .token = a->token, .end = end, .term_ms = a->term_ms};
-	n->token = a->token;
-}
-
 /* ---- answers ---- */
 
-static void send_answer(struct leases *l, uint64_t ref, const struct lease_answer *a)
+/* Why a request gets no yes, and the vote that says so on the wire. */
+#define REFUSALS(X)                                                                                                    \
+	X(NONE, YES, NULL)                                                                                             \
+	X(NOT_MEMBER, NO_VOTE, "the sender is not a member")                                                           \
+	X(DUPLICATE_VOTER, NO_VOTE, "another machine uses this voter's key")                                           \
+	X(DUPLICATE_SENDER, NO_VOTE, "another machine uses the sender's key")                                          \
+	X(TABLE_FULL, FULL, "every name in the table is in use")                                                       \
+	X(PROMISED, HELD, "L-01: another client has a live promise")                                                   \
+	X(STORED_PROMISE, FRESH, "L-03: a promise from before the restart may be live")                                \
+	X(UNKNOWN_HOLDER, FRESH, "L-09: an imported promise to an unknown holder is live")                             \
+	X(WAITING, FRESH, "L-03: this voter may have forgotten a promise")                                             \
+	X(RESERVED, HELD, "L-06: the lease is reserved for a successor")                                               \
+	X(SUPERSEDED, TOKEN, "L-07: a larger token has been granted")                                                  \
+	X(RELEASED, TOKEN, "L-06: the holder has given this token back")                                               \
+	X(WITHDRAWN, TOKEN, "L-05: the candidate has given this token back")                                           \
+	X(OUTBID, TOKEN, "L-05: a larger token has been promised")                                                     \
+	X(TOKEN_USED, TOKEN, "L-05: this token may have been promised to another client")                              \
+	X(WRITING, BUSY, "L-01: the promise is not on disk yet")                                                       \
+	X(WRITE_FAILED, BUSY, "L-01: the promise could not be written")                                                \
+	X(TOO_MANY_WRITES, BUSY, "too many answers wait for the disk")
+enum refusal {
+#define X(id, vote, text) REFUSAL_##id,
+	REFUSALS(X)
+#undef X
+};
+
+static const struct {
+	enum lease_vote vote;
+	const char *text;
+} refusals[] = {
+#define X(id, vote, text) {LEASE_##vote, text},
+	REFUSALS(X)
+#undef X
+};
+
+static void send_vote(struct leases *l, uint64_t ref, const struct lease_answer *a, const char *refusal)
 {
 	struct leases_decision *d = queue_answer(l, LEASES_ANSWER, ref);
 
+	assert((a->vote == LEASE_YES) == (refusal == NULL));
+	d->refusal = refusal;
 	d->answer = *a;
 	d->answer.left_ms = min_ms(a->left_ms, LEASE_TERM_MS_MAX);
 	d->answer.longest_ms = table_longest_stored_ms(l);
 	d->answer.disk_failed = l->voter.disk_failed;
+}
+
+static void send_answer(struct leases *l, uint64_t ref, struct lease_answer a, enum refusal refusal)
+{
+	a.vote = refusals[refusal].vote;
+	a.is_writing = refusal == REFUSAL_WRITING;
+	send_vote(l, ref, &a, refusals[refusal].text);
 }
 
 /* A promise counts from the time of its request, so after a slow write only the newest request is worth a yes. The
@@ -180,20 +110,18 @@ static void defer_answer(struct leases *l, struct deferred_answer x)
 	for (size_t i = 0; i < v->deferred_count; i++) {
 		struct deferred_answer earlier = v->deferred[i];
 
-		if (earlier.store_id != x.store_id || earlier.term_ms != x.term_ms)
+		if (earlier.store_id != x.store_id)
+			continue;
+		if (earlier.term_ms != x.term_ms)
 			continue;
 		v->deferred[i] = x;
-		earlier.answer.vote = LEASE_BUSY;
-		earlier.answer.is_writing = true;
-		send_answer(l, earlier.ref, &earlier.answer);
+		send_answer(l, earlier.ref, earlier.answer, REFUSAL_WRITING);
 		return;
 	}
-	if (v->deferred_count < LEASES_LATER_MAX) {
+	if (v->deferred_count < LEASES_LATER_MAX)
 		v->deferred[v->deferred_count++] = x;
-		return;
-	}
-	x.answer.vote = LEASE_BUSY;
-	send_answer(l, x.ref, &x.answer);
+	else
+		send_answer(l, x.ref, x.answer, REFUSAL_TOO_MANY_WRITES);
 }
 
 void voter_handle_stored(struct leases *l, uint64_t id, bool ok)
@@ -206,150 +134,279 @@ void voter_handle_stored(struct leases *l, uint64_t id, bool ok)
 	for (size_t i = 0; i < v->deferred_count; i++) {
 		struct deferred_answer x = v->deferred[i];
 
-		if (x.store_id != id) {
+		if (x.store_id != id)
 			v->deferred[kept++] = x;
-			continue;
-		}
-		if (!ok) /* the promise stays in memory until the candidate gives it back or it expires */
-			x.answer.vote = LEASE_BUSY;
-		send_answer(l, x.ref, &x.answer);
+		else if (ok)
+			send_answer(l, x.ref, x.answer, REFUSAL_NONE);
+		else /* the promise stays in memory until the candidate gives it back or it expires */
+			send_answer(l, x.ref, x.answer, REFUSAL_WRITE_FAILED);
 	}
 	v->deferred_count = kept;
 }
 
-/* ---- votes ---- */
+/* ---- whose promise it is ---- */
 
-static bool is_renewal(const struct promise *p, const struct peer_id *from, const struct lease_ask *a)
+struct request {
+	uint64_t ref;
+	const struct peer_id *from;
+	const struct lease_ask *ask;
+	mono_t now;
+	struct lease_answer answer;
+};
+
+static bool is_renewal(const struct promise *p, const struct request *r)
 {
-	return peer_id_eq(&p->holder, from) && a->token == p->token && (!p->is_imported || a->holding || a->resumed);
+	if (!peer_id_eq(&p->holder, r->from))
+		return false;
+	if (r->ask->token != p->token)
+		return false;
+	if (p->is_imported) /* only a client that has been granted the lease renews a copy (L-09) */
+		return r->ask->holding || r->ask->resumed;
+	return true;
 }
 
-/* A promise belongs to one client (L-01). Version 1 does not name its clients, so there it belongs to the node. */
-static bool is_own_promise(const struct promise *p, const struct peer_id *from, const struct lease_ask *a)
+/* A promise belongs to one client (L-01). */
+static bool is_own_promise(const struct promise *p, const struct request *r)
 {
-	return is_renewal(p, from, a) ||
-	       (peer_id_eq(&p->holder, from) &&
-		       (a->version < LEASE_WIRE_VERSION || (a->client && a->client == p->client)));
+	if (is_renewal(p, r))
+		return true;
+	if (!peer_id_eq(&p->holder, r->from))
+		return false;
+	if (r->ask->version < LEASE_WIRE_VERSION) /* it does not name its clients, so the promise is the node's */
+		return true;
+	if (r->ask->client == 0)
+		return false;
+	return r->ask->client == p->client;
 }
 
-static enum lease_vote refuse_until(enum lease_vote vote, mono_t until, mono_t now, struct lease_answer *ret)
+/* The voter's last promise, from the point of view of a request. */
+enum promise_state {
+	PROMISE_ENDED,
+	PROMISE_OWN,
+	PROMISE_BEATEN, /* another client's, which can never win, because the sender has been granted the lease (L-07) */
+	PROMISE_BLOCKING,
+};
+
+static enum promise_state classify_promise(const struct promise *p, const struct request *r)
 {
-	ret->left_ms = mono_since_ms(until, now) + 1;
-	return vote;
+	if (!promise_is_live(p, r->now))
+		return PROMISE_ENDED;
+	if (is_own_promise(p, r))
+		return PROMISE_OWN;
+	if (!r->ask->holding)
+		return PROMISE_BLOCKING;
+	if (r->ask->token < p->token)
+		return PROMISE_BLOCKING;
+	return PROMISE_BEATEN;
 }
 
-/* Returns LEASE_YES if the sender may have a promise, and otherwise the reason. */
-static enum lease_vote check_free(const struct leases *l, const struct lease_name *n, const struct peer_id *from,
-	const struct lease_ask *a, mono_t now, struct lease_answer *ret)
+/* ---- look and take ---- */
+
+static enum refusal refuse_until(struct request *r, enum refusal refusal, mono_t until)
 {
-	const struct promise *p = &n->promise;
+	assert(mono_before(r->now, until));
+	r->answer.left_ms = mono_since_ms(until, r->now) + 1;
+	return refusal;
+}
+
+static enum refusal refuse_for_promise(const struct promise *p, struct request *r, mono_t admits_at)
+{
+	if (p->is_assumed)
+		return refuse_until(r, REFUSAL_STORED_PROMISE, mono_max(p->end, admits_at));
+	if (peer_id_is_none(&p->holder))
+		return refuse_until(r, REFUSAL_UNKNOWN_HOLDER, mono_max(p->end, admits_at));
+	r->answer.holder = p->holder;
+	return refuse_until(r, REFUSAL_PROMISED, p->end);
+}
+
+static bool is_reserved_for_other(const struct lease_name *n, const struct request *r)
+{
+	if (r->ask->holding)
+		return false;
+	if (mono_reached(n->next_until, r->now))
+		return false;
+	return !peer_id_eq(&n->next, r->from);
+}
+
+static enum refusal check_free(const struct leases *l, const struct lease_name *n, struct request *r)
+{
+	const struct lease_ask *a = r->ask;
 	/* A long term that no voter has stored cannot be running. */
 	mono_t admits_at = voter_admits_at(l, n, min_ms(a->term_ms, max_ms(a->longest_ms, LEASE_TERM_MS)));
 
-	if (promise_is_live(p, now)) {
-		if (is_own_promise(p, from, a))
-			return LEASE_YES;
-		/* The sender has been granted a larger token, so the promised one can never win (L-07). */
-		if (!a->holding || a->token < p->token) {
-			if (p->is_assumed || peer_id_is_none(&p->holder))
-				return refuse_until(LEASE_FRESH, mono_max(p->end, admits_at), now, ret);
-			ret->holder = p->holder;
-			return refuse_until(LEASE_HELD, p->end, now, ret);
-		}
+	switch (classify_promise(&n->promise, r)) {
+	case PROMISE_OWN: return REFUSAL_NONE;
+	case PROMISE_BLOCKING: return refuse_for_promise(&n->promise, r, admits_at);
+	case PROMISE_BEATEN:
+	case PROMISE_ENDED: break;
 	}
-	if (a->holding)
+	if (a->holding) /* the hold-off protects a forgotten holder, and this is the holder */
 		admits_at = l->voter.wait_until;
-	if (mono_before(now, admits_at))
-		return refuse_until(LEASE_FRESH, admits_at, now, ret);
-	if (!a->holding && mono_before(now, n->next_until) && !peer_id_eq(&n->next, from)) {
-		ret->holder = n->next;
-		return refuse_until(LEASE_HELD, n->next_until, now, ret);
+	if (mono_before(r->now, admits_at))
+		return refuse_until(r, REFUSAL_WAITING, admits_at);
+	if (is_reserved_for_other(n, r)) {
+		r->answer.holder = n->next;
+		return refuse_until(r, REFUSAL_RESERVED, n->next_until);
 	}
-	return LEASE_YES;
+	return REFUSAL_NONE;
 }
 
 /* A new holder needs a larger token than any that this voter has promised (L-05). */
-static bool is_token_acceptable(const struct leases *l, const struct lease_name *n, const struct peer_id *from,
-	const struct lease_ask *a, mono_t now)
+static enum refusal check_token(const struct leases *l, const struct lease_name *n, const struct request *r)
 {
-	bool renews = is_renewal(&n->promise, from, a);
+	uint64_t token = r->ask->token;
+	bool renews = is_renewal(&n->promise, r);
 
-	if (a->token < n->granted || a->token <= n->released)
-		return false;
+	if (token < n->granted)
+		return REFUSAL_SUPERSEDED;
+	if (token <= n->released)
+		return REFUSAL_RELEASED;
 	/* Another node's failed attempt with a larger token must not lock the holder out. */
-	if (a->holding || (renews && promise_is_live(&n->promise, now)))
+	if (r->ask->holding)
+		return REFUSAL_NONE;
+	if (renews && promise_is_live(&n->promise, r->now))
+		return REFUSAL_NONE;
+	if (token <= n->withdrawn)
+		return REFUSAL_WITHDRAWN;
+	if (token < n->token)
+		return REFUSAL_OUTBID;
+	if (token > max_u64(n->token, l->voter.token_floor))
+		return REFUSAL_NONE;
+	/* The token is not new, so it must be the sender's own. */
+	if (renews)
+		return REFUSAL_NONE;
+	if (receipt_is_valid(l, r->from, r->ask))
+		return REFUSAL_NONE;
+	return REFUSAL_TOKEN_USED;
+}
+
+static bool may_have_forgotten_holder(const struct promise *p, mono_t now)
+{
+	if (!promise_is_live(p, now))
 		return true;
-	if (a->token <= n->withdrawn || a->token < n->token)
+	if (!p->is_assumed)
 		return false;
-	return a->token > max_u64(n->token, l->voter.token_floor) || renews || has_valid_receipt(l, from, a);
+	return peer_id_is_none(&p->holder);
+}
+
+/* Brings back the promise that the sender has a receipt for, if that is still live and nothing has replaced it. */
+static void restore_promise(const struct leases *l, struct lease_name *n, const struct request *r)
+{
+	const struct lease_ask *a = r->ask;
+	mono_t end;
+
+	if (a->token < n->token)
+		return;
+	if (a->token <= max_u64(n->withdrawn, n->released))
+		return;
+	if (!receipt_is_valid(l, r->from, a))
+		return;
+	end = receipt_find_end(l, &a->promise);
+	if (mono_reached(end, r->now))
+		return;
+	if (mono_since_ms(end, r->now) > LEASE_TERM_MS_MAX)
+		return;
+	n->promise = (struct promise){.holder = *r->from, .token = a->token, .end = end, .term_ms = a->term_ms};
+	n->token = a->token;
 }
 
 /* L-15. The receipt proves that the sender has seen the present end of the promise, so a delayed request cannot undo a
  * later extension. */
-static bool may_shorten(
-	const struct leases *l, const struct promise *p, const struct peer_id *from, const struct lease_ask *a)
+static bool may_shorten(const struct leases *l, const struct promise *p, const struct request *r)
 {
-	return a->shorten && a->holding && memcmp(a->promise.at, &p->end.ns, sizeof(p->end.ns)) == 0 &&
-	       has_valid_receipt(l, from, a);
+	if (!r->ask->shorten)
+		return false;
+	if (!r->ask->holding)
+		return false;
+	if (!receipt_names_end(&r->ask->promise, p->end))
+		return false;
+	return receipt_is_valid(l, r->from, r->ask);
 }
 
-static void handle_take(struct leases *l, struct lease_name *n, const struct peer_id *from, const struct lease_ask *a,
-	mono_t now, struct lease_answer *ret)
+static struct promise draft_promise(const struct leases *l, const struct promise *last, const struct request *r)
 {
-	struct promise next = {.holder = *from,
+	const struct lease_ask *a = r->ask;
+	struct promise next = {.holder = *r->from,
 		.client = a->client,
 		.token = a->token,
-		.end = mono_add_ms(now, a->term_ms),
+		.end = mono_add_ms(r->now, a->term_ms),
 		.term_ms = a->term_ms};
 
-	if (!promise_is_live(&n->promise, now) || (n->promise.is_assumed && peer_id_is_none(&n->promise.holder)))
-		restore_promise(l, n, from, a, now);
-	ret->vote = check_free(l, n, from, a, now, ret);
-	if (ret->vote == LEASE_YES && !is_token_acceptable(l, n, from, a, now))
-		ret->vote = LEASE_TOKEN;
-	if (ret->vote != LEASE_YES)
-		return;
-	if (!mono_before(n->promise.end, next.end) && is_own_promise(&n->promise, from, a) &&
-		!may_shorten(l, &n->promise, from, a)) {
-		/* An extension always moves the end, which outdates the earlier receipts. */
-		next.end = mono_add_ns(n->promise.end, a->holding && a->term_ms == LEASE_EXTENSION_MS);
-		/* The term stays as it is on disk. Following the remaining time would cost a write for each renewal. */
-		next.term_ms = max_ms(next.term_ms, n->promise.term_ms);
-	}
-	n->promise = next;
-	n->token = max_u64(n->token, a->token);
-	n->next_until = MONO_ZERO;
-	if (a->holding) {
-		n->granted = a->token;
-		n->is_confirmed = true;
-	}
-	drop_waiter(n, from, 0);
-	ret->promise = issue_receipt(l, n);
+	if (mono_before(last->end, next.end))
+		return next;
+	if (!is_own_promise(last, r))
+		return next;
+	if (may_shorten(l, last, r))
+		return next;
+	next.end = last->end;
+	/* An extension always moves the end, which outdates the earlier receipts. */
+	if (a->holding && a->term_ms == LEASE_EXTENSION_MS)
+		next.end = mono_add_ns(next.end, 1);
+	/* The term stays as it is on disk. Following the remaining time would cost a write for each renewal. */
+	next.term_ms = max_ms(next.term_ms, last->term_ms);
+	return next;
 }
 
-static void handle_give(struct leases *l, const struct peer_id *from, const struct lease_ask *a, mono_t now)
+/* The rules for a new promise, stated without the functions that decided on it. */
+static void assert_rules(
+	const struct leases *l, const struct lease_name *n, const struct request *r, const struct promise *next)
 {
-	/* A holder's release is remembered even for an unknown name, because an import may still bring its promise. */
-	struct lease_name *n = a->holding ? table_get(l, a->name, now) : table_find(l, a->name);
+	const struct promise *last = &n->promise;
+	bool is_live = promise_is_live(last, r->now);
 
-	if (!n)
+	assert(mono_reached(mono_add_ms(r->now, r->ask->term_ms), next->end)); /* L-02: the holder counts on this */
+	assert(next->token >= n->granted);                                     /* L-07 */
+	assert(next->token > n->released);                                     /* L-06 */
+	if (is_live && peer_id_eq(&last->holder, r->from)) {
+		if (mono_before(next->end, last->end))
+			assert(r->ask->holding); /* L-15 */
 		return;
-	drop_waiter(n, from, a->client); /* the node's next client may have overtaken this request */
-	if (a->holding) {
-		n->is_confirmed |= a->token >= n->granted && a->token > n->released;
-		n->token = max_u64(n->token, a->token);
-		n->granted = max_u64(n->granted, a->token);
-		n->released = max_u64(n->released, a->token);
 	}
-	if (a->token < n->promise.token ||
-		(promise_is_live(&n->promise, now) && !a->holding && !is_own_promise(&n->promise, from, a)))
+	assert(mono_reached(l->voter.wait_until, r->now)); /* L-03 */
+	if (r->ask->holding) {
+		if (is_live)
+			assert(next->token >= last->token); /* L-07 */
 		return;
-	/* A delayed request with this token must not revive the promise. */
-	n->withdrawn = max_u64(n->withdrawn, a->token);
-	n->promise.end = mono_min(n->promise.end, now);
-	n->next = a->next;
-	n->next_until =
-		peer_id_is_none(&a->next) ? MONO_ZERO : mono_add_ms(now, lease_reservation_ms(n->promise.term_ms));
+	}
+	assert(!is_live);                   /* L-01 */
+	assert(next->token >= n->token);    /* L-05 */
+	assert(next->token > n->withdrawn); /* L-05 */
+	if (mono_before(r->now, n->next_until))
+		assert(peer_id_eq(&n->next, r->from)); /* L-06 */
+}
+
+static enum refusal handle_take(struct leases *l, struct lease_name *n, struct request *r)
+{
+	enum refusal refusal;
+	struct promise next;
+
+	if (may_have_forgotten_holder(&n->promise, r->now))
+		restore_promise(l, n, r);
+	refusal = check_free(l, n, r);
+	if (refusal)
+		return refusal;
+	refusal = check_token(l, n, r);
+	if (refusal)
+		return refusal;
+
+	next = draft_promise(l, &n->promise, r);
+	assert_rules(l, n, r, &next);
+	n->promise = next;
+	n->token = max_u64(n->token, next.token);
+	n->next_until = MONO_ZERO;
+	if (r->ask->holding) {
+		n->granted = next.token;
+		n->is_confirmed = true;
+	}
+	waiters_drop(n, r->from, ANY_CLIENT);
+	r->answer.promise = receipt_issue(l, n);
+	return REFUSAL_NONE;
+}
+
+static enum refusal handle_look(const struct leases *l, struct lease_name *n, struct request *r)
+{
+	r->answer.ahead = waiters_add(n, r->from, r->ask, r->now);
+	return check_free(l, n, r);
 }
 
 /* A voter that loses its disk learns the long terms from the others, so every voter stores them (L-03). */
@@ -357,61 +414,152 @@ static void note_long_term(struct leases *l, struct lease_name *n, const struct 
 {
 	if (!voters_are_agreed(l))
 		voter_extend_wait(l, a->longest_ms);
-	if (a->what != LEASE_TAKE || a->term_ms <= LEASE_TERM_MS)
+	if (a->what != LEASE_TAKE)
+		return;
+	if (a->term_ms <= LEASE_TERM_MS)
 		return;
 	n->long_term_ms = max_ms(n->long_term_ms, a->term_ms);
 	n->long_term_until = mono_max(n->long_term_until, mono_add_ms(now, a->term_ms));
 }
 
-/* This is all that a holder may still do after it has been removed from the membership. */
-static bool gives_back_own_promise(
-	const struct leases *l, const struct peer_id *from, const struct lease_ask *a, mono_t now)
-{
-	const struct lease_name *n = table_find(l, a->name);
+/* ---- give ---- */
 
-	return a->what == LEASE_GIVE && n && promise_is_live(&n->promise, now) && a->token == n->promise.token &&
-	       peer_id_eq(&n->promise.holder, from);
+static void note_release(struct lease_name *n, uint64_t token)
+{
+	if (token >= max_u64(n->granted, n->released + 1)) /* the newest holder speaks, and not for the second time */
+		n->is_confirmed = true;
+	n->token = max_u64(n->token, token);
+	n->granted = max_u64(n->granted, token);
+	n->released = max_u64(n->released, token);
+}
+
+static void handle_give(struct leases *l, const struct request *r)
+{
+	const struct lease_ask *a = r->ask;
+	/* A holder's release is remembered even for an unknown name, because an import may still bring its promise. */
+	struct lease_name *n = a->holding ? table_get(l, a->name, r->now) : table_find(l, a->name);
+
+	if (!n)
+		return;
+	waiters_drop(n, r->from, a->client); /* the node's next client may have overtaken this request */
+	if (a->holding)
+		note_release(n, a->token);
+	if (a->token < n->promise.token)
+		return;
+	if (classify_promise(&n->promise, r) == PROMISE_BLOCKING)
+		return;
+	/* A delayed request with this token must not revive the promise. */
+	n->withdrawn = max_u64(n->withdrawn, a->token);
+	n->promise.end = mono_min(n->promise.end, r->now);
+	n->next = a->next;
+	if (peer_id_is_none(&a->next))
+		n->next_until = MONO_ZERO;
+	else
+		n->next_until = mono_add_ms(r->now, lease_reservation_ms(n->promise.term_ms));
+}
+
+/* ---- requests ---- */
+
+/* A holder that has been removed from the membership may still give its own promise back. */
+static bool may_ask(const struct leases *l, const struct request *r)
+{
+	const struct lease_name *n;
+
+	if (lease_is_member(l, r->from))
+		return true;
+	if (r->ask->what != LEASE_GIVE)
+		return false;
+	n = table_find(l, r->ask->name);
+	if (!n)
+		return false;
+	if (!promise_is_live(&n->promise, r->now))
+		return false;
+	if (r->ask->token != n->promise.token)
+		return false;
+	return peer_id_eq(&n->promise.holder, r->from);
+}
+
+static void add_tokens(const struct leases *l, struct request *r)
+{
+	const struct lease_name *n = table_find(l, r->ask->name);
+
+	if (!n)
+		return;
+	r->answer.token = max_u64(n->token, l->voter.token_floor);
+	r->answer.granted = n->granted;
+	r->answer.released = n->released;
+}
+
+static void answer_now(struct leases *l, struct request *r, enum refusal refusal)
+{
+	add_tokens(l, r);
+	send_answer(l, r->ref, r->answer, refusal);
+}
+
+/* A restart must not forget a promise that the sender counts on (L-01). */
+static void answer_when_stored(struct leases *l, const struct lease_name *n, struct request *r, uint64_t store_id)
+{
+	if (store_id == 0) {
+		answer_now(l, r, REFUSAL_NONE);
+	} else if (table_covers_term(n, r->ask->term_ms)) {
+		answer_now(l, r, REFUSAL_NONE);
+	} else {
+		add_tokens(l, r);
+		defer_answer(l, (struct deferred_answer){r->ref, store_id, r->ask->term_ms, r->answer});
+	}
+}
+
+static void vote(struct leases *l, struct request *r)
+{
+	bool is_take = r->ask->what == LEASE_TAKE;
+	struct lease_name *n;
+	enum refusal refusal;
+	uint64_t store_id = 0;
+
+	r->answer.vote = voters_check_request(l, r->from, r->ask, r->now, &r->answer.left_ms);
+	if (r->answer.vote != LEASE_YES) {
+		add_tokens(l, r);
+		send_vote(l, r->ref, &r->answer, "L-04, L-08 to L-10: this node cannot vote in the sender's voter set");
+		return;
+	}
+	n = table_get(l, r->ask->name, r->now);
+	if (!n) {
+		answer_now(l, r, REFUSAL_TABLE_FULL);
+		return;
+	}
+	note_long_term(l, n, r->ask, r->now);
+	refusal = is_take ? handle_take(l, n, r) : handle_look(l, n, r);
+	if (n->token)
+		store_id = table_store(l, n);
+	if (refusal)
+		answer_now(l, r, refusal);
+	else if (is_take)
+		answer_when_stored(l, n, r, store_id);
+	else
+		answer_now(l, r, REFUSAL_NONE);
 }
 
 bool voter_handle_request(
 	struct leases *l, uint64_t ref, const struct peer_id *from, const struct lease_ask *a, mono_t now)
 {
-	struct lease_answer answer = {.vote = LEASE_YES, .version = LEASE_WIRE_VERSION};
-	struct lease_name *n = NULL;
-	uint64_t store_id = 0;
-	bool may_ask = lease_is_member(l, from) || gives_back_own_promise(l, from, a, now);
+	struct request r = {.ref = ref, .from = from, .ask = a, .now = now, .answer.version = LEASE_WIRE_VERSION};
 
+	assert(a->what != LEASE_MOVE);
 	if (a->epoch == 0) /* otherwise the sender has no use for it */
-		answer.list = l->list;
-	if (!may_ask || lease_is_duplicate(l, &l->self) || lease_is_duplicate(l, from))
-		answer.vote = LEASE_NO_VOTE;
-	else if (a->what == LEASE_GIVE)
-		handle_give(l, from, a, now);
-	else
-		answer.vote = voters_check_request(l, from, a, now, &answer.left_ms);
-	if (a->what != LEASE_GIVE && answer.vote == LEASE_YES && !(n = table_get(l, a->name, now)))
-		answer.vote = LEASE_FULL;
-	if (n) {
-		note_long_term(l, n, a, now);
-		if (a->what == LEASE_TAKE) {
-			handle_take(l, n, from, a, now, &answer);
-		} else {
-			answer.vote = check_free(l, n, from, a, now, &answer);
-			answer.ahead = enqueue_waiter(n, from, a, now);
-		}
-		store_id = n->token ? table_store(l, n) : 0;
-	} else if (may_ask) {
-		n = table_find(l, a->name);
+		r.answer.list = l->list;
+	if (!may_ask(l, &r)) {
+		send_answer(l, ref, r.answer, REFUSAL_NOT_MEMBER);
+		return false;
 	}
-	if (n) {
-		answer.token = max_u64(n->token, l->voter.token_floor);
-		answer.granted = n->granted;
-		answer.released = n->released;
+	if (lease_is_duplicate(l, &l->self)) {
+		answer_now(l, &r, REFUSAL_DUPLICATE_VOTER);
+	} else if (lease_is_duplicate(l, from)) {
+		answer_now(l, &r, REFUSAL_DUPLICATE_SENDER);
+	} else if (a->what == LEASE_GIVE) {
+		handle_give(l, &r);
+		answer_now(l, &r, REFUSAL_NONE);
+	} else {
+		vote(l, &r);
 	}
-	/* Only a promise has to wait for the disk. */
-	if (store_id && a->what == LEASE_TAKE && answer.vote == LEASE_YES && !table_covers_term(n, a->term_ms))
-		defer_answer(l, (struct deferred_answer){ref, store_id, a->term_ms, answer});
-	else
-		send_answer(l, ref, &answer);
-	return may_ask;
+	return true;
 }

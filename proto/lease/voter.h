@@ -93,8 +93,13 @@ static inline bool name_shows_holder(const struct lease_name *n, mono_t now)
 {
 	const struct promise *p = &n->promise;
 
-	return promise_is_live(p, now) && !p->is_assumed && !peer_id_is_none(&p->holder) &&
-	       (p->token == n->granted || p->client == 0);
+	if (!promise_is_live(p, now))
+		return false;
+	if (p->is_assumed)
+		return false;
+	if (peer_id_is_none(&p->holder))
+		return false;
+	return p->token == n->granted || p->client == 0;
 }
 
 /* ---- voter.c ---- */
@@ -112,6 +117,22 @@ void voter_start_hold_off(struct leases *l, mono_t now);
 /* The time until which a new holder with this term is refused. `n` may be NULL. */
 mono_t voter_admits_at(const struct leases *l, const struct lease_name *n, int64_t term_ms);
 
+/* ---- receipt.c ---- */
+
+struct lease_promise receipt_issue(const struct leases *l, const struct lease_name *n);
+/* Did this voter issue the request's receipt, to this sender and for this name and token? */
+bool receipt_is_valid(const struct leases *l, const struct peer_id *from, const struct lease_ask *a);
+bool receipt_names_end(const struct lease_promise *receipt, mono_t end);
+/* MONO_ZERO after a reboot or a clock step, when the end on a receipt means nothing. */
+mono_t receipt_find_end(const struct leases *l, const struct lease_promise *receipt);
+
+/* ---- waiters.c ---- */
+
+#define ANY_CLIENT 0
+
+/* Returns the number of candidates that come first. */
+unsigned waiters_add(struct lease_name *n, const struct peer_id *peer, const struct lease_ask *a, mono_t now);
+void waiters_drop(struct lease_name *n, const struct peer_id *peer, uint64_t client);
 /* The first candidate in the queue other than `except`; NULL if there is none. `n` may be NULL. */
 const struct waiter *voter_first_waiter(const struct lease_name *n, const struct peer_id *except, mono_t now);
 
