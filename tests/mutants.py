@@ -52,7 +52,8 @@ MODULES = {
                "membership/recovery", "membership/revocation", "membership/snapshot_log", "membership/stop_check",
                "diagnose/consequences", "diagnose/safe_drain"],
     "leases": ["lease/candidate", "lease/holder", "lease/import", "lease/leases", "lease/proposer", "lease/rounds",
-               "lease/table", "lease/voter", "lease/receipt", "lease/waiters", "lease/voters", "lease/want"],
+               "lease/table", "lease/voter", "lease/receipt", "lease/waiters", "lease/voters", "lease/want",
+               "lease/requests", "lease/answers"],
     "messages": ["messages/acceptance", "messages/mailbox_route", "messages/delivery"],
 }
 # The files that can only be tested through a whole core, and their tests in tests/unit/proto/cluster.

@@ -68,15 +68,19 @@ static void find_reason(struct leases *l, struct want *w, mono_t now)
 			continue;
 		answers++;
 		writable += !a->disk_failed;
-		if (a->vote != LEASE_YES && ++refusals[a->vote] > most) {
+		if (a->vote == LEASE_YES)
+			continue;
+		if (++refusals[a->vote] > most) {
 			most = refusals[a->vote];
 			w->why = reason_for(a);
 		}
-		if (a->vote == LEASE_HELD && a->left_ms > left_ms) {
+		if (a->vote != LEASE_HELD)
+			continue;
+		if (a->left_ms > left_ms) {
 			left_ms = a->left_ms;
 			w->holder = a->holder;
 			w->holder_token = a->version < LEASE_WIRE_VERSION ? a->token : a->granted;
-			w->is_reserved = a->released > 0 && a->released >= a->granted;
+			w->is_reserved = a->released >= max_u64(a->granted, 1);
 		}
 	}
 	w->has_quorum = answers >= quorum;
@@ -92,11 +96,11 @@ static void find_reason(struct leases *l, struct want *w, mono_t now)
 	report_refusal(l, w, now);
 }
 
-static void wait_until(struct want *w, mono_t at, bool takes_next)
+static void wait_until(struct want *w, mono_t at)
 {
-	w->state = WANT_READY;
+	assert(w->until.ns == 0); /* it has given back what it had collected */
+	want_enter(w, WANT_READY);
 	w->at = at;
-	w->takes_next = takes_next;
 }
 
 void candidate_withdraw(struct leases *l, struct want *w, mono_t now)
@@ -104,7 +108,7 @@ void candidate_withdraw(struct leases *l, struct want *w, mono_t now)
 	if (w->state != WANT_TAKING)
 		w->token = 1; /* no promise has this token, so the request only leaves the queue */
 	want_give_back(l, w, NULL, now);
-	wait_until(w, MONO_NEVER, false);
+	wait_until(w, MONO_NEVER);
 	w->holder = PEER_ID_NONE;
 	w->why = LEASES_WHY_DRAINED;
 	if (want_is_drained(l, w))
@@ -136,7 +140,10 @@ static void start_taking(struct leases *l, struct want *w, wall_t wall, mono_t i
 
 	/* Tokens follow the wall clock, so that they keep growing when every voter has forgotten the name. */
 	w->token = l->wants.last_token = max_u64(max_u64(used, l->voter.token_floor) + 1, wall_to_unsigned_ms(wall));
-	w->state = WANT_TAKING;
+	assert(w->token > w->seen_token); /* L-05 */
+	assert(!w->was_granted);          /* L-07: a new token does not carry the holding mark */
+	assert(want_count_promises(l, w, now) == 0); /* promises for another token do not count */
+	want_enter(w, WANT_TAKING);
 	w->is_spoiled = false;
 	w->insists_until = insists_until;
 	w->taking_since = now;
@@ -150,16 +157,22 @@ void candidate_handle_release(struct leases *l, const struct lease_ask *give, wa
 {
 	struct want *w = want_find(l, give->name);
 
-	if (!w || want_is_drained(l, w) || w->how.token)
+	if (!w)
+		return;
+	if (want_is_drained(l, w))
+		return;
+	if (want_is_resuming(w))
 		return;
 	if (!peer_id_eq(&give->next, &l->self)) {
-		if (give->holding && w->state == WANT_READY && !w->takes_next)
+		if (!give->holding)
+			return;
+		if (w->state == WANT_READY)
 			w->at = mono_min(w->at, mono_add_ms(now, want_retry_ms(w)));
 		return;
 	}
 	w->is_pinned = give->pinned;
 	w->seen_token = max_u64(w->seen_token, give->token);
-	if (w->state == WANT_LOOKING || w->state == WANT_READY)
+	if (want_is_waiting(w))
 		start_taking(l, w, wall, mono_add_ms(now, lease_reservation_ms(w->how.term_ms)), now);
 }
 
@@ -168,7 +181,7 @@ void candidate_resume(struct leases *l, struct want *w, mono_t now)
 	w->token = w->how.token;
 	w->was_resumed = true;
 	w->taking_since = now;
-	w->state = WANT_TAKING;
+	want_enter(w, WANT_TAKING);
 	w->may_be_extended = w->how.term_ms < LEASE_EXTENSION_MS;
 	/* The client stops its work by its own deadlines if this takes too long. */
 	w->at = w->insists_until = mono_add_ms(now, max_ms(w->how.term_ms, LEASE_EXTENSION_MS));
@@ -183,7 +196,20 @@ static bool has_refused(const struct want_voter *v)
 	return v->has_answered && v->answer.vote != LEASE_YES;
 }
 
-/* A request that has been unanswered for a while does not keep a contested round open. */
+static bool may_agree(const struct want_voter *v, bool is_contested, mono_t now)
+{
+	if (mono_before(now, v->until))
+		return true;
+	if (has_refused(v))
+		return false;
+	/* A request that has been unanswered for a while does not keep a contested round open. */
+	if (v->is_unreachable)
+		return is_contested ? false : v->id != 0;
+	if (v->has_answered) /* its yes took so long that it has to be renewed before it counts */
+		return true;
+	return v->id != 0;
+}
+
 static bool can_still_win(const struct leases *l, const struct want *w, mono_t now)
 {
 	size_t possible = 0;
@@ -191,15 +217,9 @@ static bool can_still_win(const struct leases *l, const struct want *w, mono_t n
 
 	for (size_t i = 0; i < w->voter_count; i++)
 		is_contested |= has_refused(&w->voters[i]);
-	for (size_t i = 0; i < w->voter_count; i++) {
-		const struct want_voter *v = &w->voters[i];
-		/* A yes may have taken so long that it has to be renewed before it counts. */
-		bool may_agree = v->has_answered && !v->is_unreachable
-					 ? !has_refused(v)
-					 : v->id != 0 && !has_refused(v) && !(is_contested && v->is_unreachable);
-
-		possible += !lease_is_duplicate(l, &v->peer) && (mono_before(now, v->until) || may_agree);
-	}
+	for (size_t i = 0; i < w->voter_count; i++)
+		if (!lease_is_duplicate(l, &w->voters[i].peer))
+			possible += may_agree(&w->voters[i], is_contested, now);
 	return possible >= lease_electorate(l).quorum;
 }
 
@@ -208,35 +228,47 @@ static void give_up(struct leases *l, struct want *w, mono_t now)
 	int64_t pause_ms = want_soon_ms(w) + (int64_t)rng_below(l->rng, (uint64_t)want_retry_ms(w));
 	size_t failed_disks = 0;
 
-	if (w->how.token) { /* the client's work is running and must stop */
+	if (want_is_resuming(w)) { /* the client's work is running and must stop */
 		holder_lose(l, w);
 		return;
 	}
 	for (size_t i = 0; i < w->voter_count; i++)
-		failed_disks += w->voters[i].has_answered && w->voters[i].answer.disk_failed;
+		if (w->voters[i].has_answered)
+			failed_disks += w->voters[i].answer.disk_failed;
 	if (failed_disks > 0)
 		find_reason(l, w, now);
 	want_give_back(l, w, NULL, now);
 	/* It looks again soon in any case, which keeps it in the voters' queues and tells them why it waits. */
 	w->takes_after = mono_add_ms(now, w->why == LEASES_WHY_DISK ? DISK_MS : 0);
-	wait_until(w, mono_add_ms(now, pause_ms), false);
+	wait_until(w, mono_add_ms(now, pause_ms));
+}
+
+enum round_outcome { ROUND_OPEN, ROUND_WON, ROUND_FAILED };
+
+static enum round_outcome judge_round(const struct leases *l, const struct want *w, mono_t now)
+{
+	/* The work needs time to start, so promises that waited for slow disks are renewed first. */
+	int64_t needed_ms = w->how.margin_ms + min_ms(w->how.term_ms, LEASE_TERM_MS) / 3;
+
+	if (w->is_spoiled)
+		return ROUND_FAILED;
+	if (mono_before(mono_add_ms(now, needed_ms), w->until))
+		return ROUND_WON;
+	if (mono_reached(w->at, now))
+		return ROUND_FAILED;
+	if (mono_before(now, w->insists_until))
+		return ROUND_OPEN;
+	return can_still_win(l, w, now) ? ROUND_OPEN : ROUND_FAILED;
 }
 
 static void check_promises(struct leases *l, struct want *w, mono_t now)
 {
-	bool insists = mono_before(now, w->insists_until);
-	int64_t needed_ms = w->how.margin_ms + min_ms(w->how.term_ms, LEASE_TERM_MS) / 3;
-
-	/* The work needs time to start, so promises that waited for slow disks are renewed first. */
-	if (!w->is_spoiled && mono_before(mono_add_ms(now, needed_ms), w->until)) {
-		holder_start(l, w, now);
-		return;
-	}
-	if (!insists)
+	if (mono_reached(w->insists_until, now))
 		w->insists_until = MONO_ZERO;
-	if (w->is_spoiled || mono_reached(w->at, now) || (!insists && !can_still_win(l, w, now))) {
-		give_up(l, w, now);
-		return;
+	switch (judge_round(l, w, now)) {
+	case ROUND_WON: holder_start(l, w, now); return;
+	case ROUND_FAILED: give_up(l, w, now); return;
+	case ROUND_OPEN: break;
 	}
 	/* This also renews a promise that is still being written, which would otherwise expire before it counts. */
 	for (size_t i = 0; i < w->voter_count; i++)
@@ -245,6 +277,11 @@ static void check_promises(struct leases *l, struct want *w, mono_t now)
 }
 
 /* ---- looking ---- */
+
+static bool says_when_free(enum lease_vote vote)
+{
+	return vote == LEASE_YES || vote == LEASE_HELD || vote == LEASE_FRESH;
+}
 
 /* The time at which a quorum expects to be free; MONO_ZERO if too few voters have said so. */
 static mono_t expected_free_at(const struct leases *l, const struct want *w)
@@ -255,10 +292,10 @@ static mono_t expected_free_at(const struct leases *l, const struct want *w)
 
 	for (size_t i = 0; i < w->voter_count; i++) {
 		const struct want_voter *v = &w->voters[i];
-		enum lease_vote vote = v->answer.vote;
 
-		/* Negated, because the earliest ones count. */
-		if (counts(l, v) && (vote == LEASE_YES || vote == LEASE_HELD || vote == LEASE_FRESH))
+		if (!counts(l, v))
+			continue;
+		if (says_when_free(v->answer.vote)) /* negated, because the earliest ones count */
 			times[count++].ns = -mono_add_ms(v->answered_at, v->answer.left_ms).ns;
 	}
 	at = nth_latest(times, count, lease_electorate(l).quorum);
@@ -274,6 +311,27 @@ static int64_t head_start_ms(struct leases *l, const struct want *w, unsigned ah
 	return ahead * min_ms(TURN_MS, w->how.term_ms / 15) + (int64_t)rng_below(l->rng, (uint64_t)want_soon_ms(w));
 }
 
+static void take_in_turn(struct leases *l, struct want *w, unsigned ahead, wall_t wall, mono_t now)
+{
+	mono_t at = mono_max(w->takes_after, mono_add_ms(now, head_start_ms(l, w, ahead)));
+
+	if (mono_reached(at, now)) {
+		start_taking(l, w, wall, MONO_ZERO, now);
+		return;
+	}
+	want_enter(w, WANT_YIELDING);
+	w->at = at;
+}
+
+static void finish_look(struct leases *l, struct want *w, mono_t free_at, mono_t now)
+{
+	find_reason(l, w, now);
+	if (free_at.ns)
+		wait_until(w, mono_min(free_at, mono_add_ms(now, want_term_ms(w) / 3)));
+	else
+		wait_until(w, mono_add_ms(now, min_ms(NO_QUORUM_MS, w->how.term_ms / 3)));
+}
+
 static void check_answers(struct leases *l, struct want *w, wall_t wall, mono_t now)
 {
 	size_t free_count = 0, pending = 0;
@@ -284,34 +342,24 @@ static void check_answers(struct leases *l, struct want *w, wall_t wall, mono_t 
 		const struct want_voter *v = &w->voters[i];
 
 		pending += v->id != 0;
-		if (counts(l, v) && v->answer.vote == LEASE_YES) {
-			free_count++;
-			ahead = v->answer.ahead > ahead ? v->answer.ahead : ahead;
-		}
+		if (!counts(l, v))
+			continue;
+		if (v->answer.vote != LEASE_YES)
+			continue;
+		free_count++;
+		ahead = v->answer.ahead > ahead ? v->answer.ahead : ahead;
 	}
 	if (free_count >= lease_electorate(l).quorum) {
-		mono_t at = mono_max(w->takes_after, mono_add_ms(now, head_start_ms(l, w, ahead)));
-
-		if (mono_reached(at, now))
-			start_taking(l, w, wall, MONO_ZERO, now);
-		else
-			wait_until(w, at, true);
+		take_in_turn(l, w, ahead, wall, now);
 		return;
 	}
 	free_at = expected_free_at(l, w);
-	if (pending > 0 && mono_before(now, w->at)) {
-		if (free_at.ns) /* a dead voter must not delay the next look */
-			w->at = mono_min(w->at, mono_max(free_at, mono_add_ms(now, want_soon_ms(w))));
-		return;
-	}
-	find_reason(l, w, now);
-	if (free_at.ns == 0)
-		wait_until(w, mono_add_ms(now, min_ms(NO_QUORUM_MS, w->how.term_ms / 3)), false);
-	else
-		wait_until(w,
-			mono_min(mono_max(free_at, mono_add_ms(now, want_soon_ms(w))),
-				mono_add_ms(now, want_term_ms(w) / 3)),
-			false);
+	if (free_at.ns)
+		free_at = mono_max(free_at, mono_add_ms(now, want_soon_ms(w)));
+	if (pending == 0 || mono_reached(w->at, now))
+		finish_look(l, w, free_at, now);
+	else if (free_at.ns) /* a dead voter must not delay the next look */
+		w->at = mono_min(w->at, free_at);
 }
 
 /* Looking every third of a short term would cost more than the renewals do. So while the local voter hears from the
@@ -321,8 +369,17 @@ static mono_t postpone_look(const struct leases *l, const struct want *w, mono_t
 	const struct lease_name *n = table_find(l, w->name);
 	mono_t latest = mono_next_period(w->looked_at, QUEUE_MS); /* the looks of all leases share packets */
 
-	if (!lease_term_is_short(w->how.term_ms) || w->why != LEASES_WHY_HELD || !n || !name_shows_holder(n, now) ||
-		!peer_id_eq(&n->promise.holder, &w->holder) || mono_reached(latest, now))
+	if (!lease_term_is_short(w->how.term_ms))
+		return MONO_ZERO;
+	if (w->why != LEASES_WHY_HELD)
+		return MONO_ZERO;
+	if (!n)
+		return MONO_ZERO;
+	if (!name_shows_holder(n, now))
+		return MONO_ZERO;
+	if (!peer_id_eq(&n->promise.holder, &w->holder))
+		return MONO_ZERO;
+	if (mono_reached(latest, now))
 		return MONO_ZERO;
 	return mono_min(mono_min(n->promise.end, latest), mono_add_ms(now, w->how.term_ms)); /* it may be shortened */
 }
@@ -339,7 +396,7 @@ static void start_looking(struct leases *l, struct want *w, mono_t now)
 		w->at = mono_add_ms(now, LOOK_MS);
 		return;
 	}
-	w->state = WANT_LOOKING;
+	want_enter(w, WANT_LOOKING);
 	w->looked_at = now;
 	w->at = mono_add_ms(now, min_ms(LOOK_MS, w->how.term_ms));
 	want_ask_all(l, w, LEASE_LOOK, now);
@@ -347,6 +404,7 @@ static void start_looking(struct leases *l, struct want *w, mono_t now)
 
 void candidate_tick(struct leases *l, struct want *w, wall_t wall, mono_t now)
 {
+	assert(!want_is_held(w));
 	if (w->state == WANT_TAKING) {
 		check_promises(l, w, now);
 	} else if (w->state == WANT_LOOKING) {
@@ -355,7 +413,7 @@ void candidate_tick(struct leases *l, struct want *w, wall_t wall, mono_t now)
 		return;
 	} else if (want_is_drained(l, w)) {
 		candidate_withdraw(l, w, now);
-	} else if (w->takes_next) {
+	} else if (w->state == WANT_YIELDING) {
 		start_taking(l, w, wall, MONO_ZERO, now);
 	} else {
 		start_looking(l, w, now);

@@ -14,14 +14,26 @@ static bool is_long_enough(const struct leases *l, mono_t until)
 
 bool extension_is_granted(const struct leases *l, const struct want *w)
 {
-	return l->wants.is_extending && w->state == WANT_HELD && is_long_enough(l, w->until);
+	if (!l->wants.is_extending)
+		return false;
+	if (w->state != WANT_HELD)
+		return false;
+	return is_long_enough(l, w->until);
 }
 
-/* A longer term needs only a renewal. A voter of version 1 may shorten its promise at the next renewal. */
 static bool must_ask(const struct leases *l, const struct want *w, const struct want_voter *v)
 {
-	return l->wants.is_extending && w->state == WANT_HELD && w->how.term_ms < LEASE_EXTENSION_MS &&
-	       v->answer.version >= LEASE_WIRE_VERSION && !v->extension_id && !is_long_enough(l, v->until);
+	if (!l->wants.is_extending)
+		return false;
+	if (w->state != WANT_HELD)
+		return false;
+	if (w->how.term_ms >= LEASE_EXTENSION_MS) /* a renewal is enough */
+		return false;
+	if (v->answer.version < LEASE_WIRE_VERSION) /* it may shorten its promise at the next renewal */
+		return false;
+	if (v->extension_id)
+		return false;
+	return !is_long_enough(l, v->until);
 }
 
 mono_t extension_due_at(const struct leases *l, const struct want *w, const struct want_voter *v)
@@ -40,7 +52,9 @@ void extension_start(struct leases *l, mono_t now)
 
 void extension_confirm(struct want *w, mono_t now)
 {
-	if (w->state != WANT_HELD || !w->may_be_extended)
+	if (w->state != WANT_HELD)
+		return;
+	if (!w->may_be_extended)
 		return;
 	w->may_be_extended = false;
 	w->shortens = true;

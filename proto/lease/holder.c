@@ -23,8 +23,13 @@ bool holder_may_evict(const struct leases *l, const struct want *w, mono_t now)
 {
 	size_t i = find_backoff(&l->wants, w->name);
 
-	return w->how.prefer && w->has_quorum &&
-	       (i == LEASES_WANTS_MAX || mono_reached(l->wants.backoffs[i].until, now));
+	if (!w->how.prefer)
+		return false;
+	if (!w->has_quorum)
+		return false;
+	if (i == LEASES_WANTS_MAX)
+		return true;
+	return mono_reached(l->wants.backoffs[i].until, now);
 }
 
 static void update_backoff(struct wants *wants, const struct want *w, mono_t now)
@@ -37,7 +42,11 @@ static void update_backoff(struct wants *wants, const struct want *w, mono_t now
 			wants->backoffs[i] = (struct prefer_backoff){0};
 		return;
 	}
-	if (!w->how.prefer || !w->was_contended || w->was_asked_to_go)
+	if (!w->how.prefer)
+		return;
+	if (!w->was_contended)
+		return;
+	if (w->was_asked_to_go)
 		return;
 	if (i == LEASES_WANTS_MAX) {
 		i = 0;
@@ -56,22 +65,29 @@ static void update_backoff(struct wants *wants, const struct want *w, mono_t now
 
 void holder_start(struct leases *l, struct want *w, mono_t now)
 {
+	assert(!w->is_spoiled);                                            /* L-03, L-08 */
+	assert(mono_before(mono_add_ms(now, w->how.margin_ms), w->until)); /* L-02 */
 	want_report(l, w, LEASES_TAKEN)->token = w->token;
-	w->state = WANT_HELD;
+	want_enter(w, WANT_HELD);
 	w->was_granted = true;
 	w->held_since = now;
 	w->why = w->reported_why = LEASES_WHY_NONE;
 	w->how.token = 0;
 	/* The voters learn at once who has won. */
-	for (size_t i = 0; i < w->voter_count; i++)
-		if (w->voters[i].id == 0 && w->voters[i].answer.version >= LEASE_WIRE_VERSION)
+	for (size_t i = 0; i < w->voter_count; i++) {
+		if (w->voters[i].id)
+			continue;
+		if (w->voters[i].answer.version >= LEASE_WIRE_VERSION)
 			w->voters[i].next = now;
+	}
 }
 
 void holder_lose(struct leases *l, struct want *w)
 {
+	if (!w->was_granted)
+		assert(want_is_resuming(w));
 	want_report(l, w, LEASES_LOST)->token = w->token;
-	w->state = WANT_LOST;
+	want_enter(w, WANT_LOST);
 }
 
 void holder_ask_to_go(struct leases *l, struct want *w, const struct peer_id *next)
@@ -83,21 +99,10 @@ void holder_ask_to_go(struct leases *l, struct want *w, const struct peer_id *ne
 	w->was_asked_to_go = true;
 }
 
-void holder_tick(struct leases *l, struct want *w, mono_t now)
+static void renew(struct leases *l, struct want *w, mono_t now)
 {
-	const struct waiter *first = voter_first_waiter(table_find(l, w->name), &l->self, now);
-
-	if (w->state == WANT_LOST) {
-		if (w->is_abandoned && mono_reached(w->until, now)) {
-			update_backoff(&l->wants, w, now);
-			want_free(l, w);
-		}
-		return;
-	}
-	if (mono_reached(w->until, mono_add_ms(now, w->how.margin_ms))) {
-		holder_lose(l, w);
-		return;
-	}
+	assert(w->was_granted);             /* L-07: the requests carry the holding mark ... */
+	assert(mono_before(now, w->until)); /* ... only while the lease lasts */
 	for (size_t i = 0; i < w->voter_count; i++) {
 		struct want_voter *v = &w->voters[i];
 
@@ -106,11 +111,69 @@ void holder_tick(struct leases *l, struct want *w, mono_t now)
 		if (mono_reached(extension_due_at(l, w, v), now))
 			want_ask_to_extend(l, w, v, now);
 	}
-	/* A restart forgets the pin. A preferred node that was waiting before it shows that there was one. */
-	w->is_pinned |= w->was_resumed && first && first->prefer && mono_before(first->since, w->since);
-	if (!w->was_asked_to_go && (want_is_drained(l, w) || !lease_is_member(l, &l->self) ||
-					   (first && first->prefer && !w->how.prefer && !w->is_pinned)))
+}
+
+/* A restart forgets the pin. A preferred node that was waiting before it shows that there was one. */
+static void recover_pin(struct want *w, const struct waiter *first)
+{
+	if (!w->was_resumed)
+		return;
+	if (!first->prefer)
+		return;
+	if (mono_before(first->since, w->since))
+		w->is_pinned = true;
+}
+
+/* `first` may be NULL. */
+static bool must_hand_over(const struct leases *l, const struct want *w, const struct waiter *first)
+{
+	if (want_is_drained(l, w))
+		return true;
+	if (!lease_is_member(l, &l->self))
+		return true;
+	if (!first)
+		return false;
+	if (w->how.prefer)
+		return false;
+	if (w->is_pinned)
+		return false;
+	return first->prefer;
+}
+
+static void advance_held(struct leases *l, struct want *w, mono_t now)
+{
+	const struct waiter *first = voter_first_waiter(table_find(l, w->name), &l->self, now);
+
+	if (mono_reached(w->until, mono_add_ms(now, w->how.margin_ms))) {
+		holder_lose(l, w);
+		return;
+	}
+	renew(l, w, now);
+	if (first)
+		recover_pin(w, first);
+	if (w->was_asked_to_go)
+		return;
+	if (must_hand_over(l, w, first))
 		holder_ask_to_go(l, w, first ? &first->peer : &PEER_ID_NONE);
+}
+
+static void advance_lost(struct leases *l, struct want *w, mono_t now)
+{
+	if (!w->is_abandoned) /* the client will give it back */
+		return;
+	if (mono_before(now, w->until))
+		return;
+	update_backoff(&l->wants, w, now);
+	want_free(l, w);
+}
+
+void holder_tick(struct leases *l, struct want *w, mono_t now)
+{
+	assert(want_is_held(w));
+	if (w->state == WANT_HELD)
+		advance_held(l, w, now);
+	else
+		advance_lost(l, w, now);
 }
 
 /* A client stops its work slightly before the margin begins, so it can release a lease that no quorum renews before
@@ -119,7 +182,9 @@ static bool is_about_to_be_lost(const struct want *w, mono_t now)
 {
 	int64_t near_ms = min_ms(want_term_ms(w) / 10, NEAR_LOSS_MS);
 
-	return w->state == WANT_HELD && mono_reached(w->until, mono_add_ms(now, w->how.margin_ms + near_ms));
+	if (w->state != WANT_HELD)
+		return false;
+	return mono_reached(w->until, mono_add_ms(now, w->how.margin_ms + near_ms));
 }
 
 void holder_leave(struct leases *l, struct want *w, const struct peer_id *next, mono_t now)
@@ -135,4 +200,5 @@ void holder_leave(struct leases *l, struct want *w, const struct peer_id *next, 
 	d->peer = successor;
 	update_backoff(&l->wants, w, now);
 	want_give_back(l, w, peer_id_is_none(&successor) ? NULL : &successor, now);
+	assert(!leases_holds(l, w->name, now)); /* L-06 */
 }

@@ -578,7 +578,7 @@ void leases_drain(struct leases *l, bool on, wall_t wall, mono_t now)
 		w->was_asked_to_go = false;
 		if (want_is_drained(l, w) && !want_is_held(w) && !w->how.token)
 			candidate_withdraw(l, w, now);
-		else if (w->state == WANT_READY)
+		else if (w->state == WANT_READY || w->state == WANT_YIELDING)
 			w->at = now;
 	}
 	advance(l, wall, now);

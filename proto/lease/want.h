@@ -1,16 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* want.h: a lease that a local client holds or waits for. Private to proto/lease.
  *
- *   LOOKING <-> READY          asks the voters whether it is free, and waits between the rounds
- *      \         / ^
- *       v       v  | no quorum
- *         TAKING --+           collects promises; a resumed lease starts here
- *           |
- *          HELD                renews them
- *           |
- *          LOST                the work is being stopped
- *
- * want.c talks to the voters, candidate.c has the first three states, and holder.c the last two. */
+ * want.c lists the permitted transitions between its states. requests.c and answers.c talk to the voters. candidate.c
+ * decides in the states before the grant, and holder.c in those after it. */
 #ifndef P2POS_LEASE_WANT_H
 #define P2POS_LEASE_WANT_H
 
@@ -47,19 +39,25 @@ struct want_voter {
 	unsigned forwards;   /* requests sent through other voters; chooses the next of them */
 };
 
-enum want_state { WANT_LOOKING, WANT_READY, WANT_TAKING, WANT_HELD, WANT_LOST };
+enum want_state {
+	WANT_READY,    /* waits for its next look */
+	WANT_LOOKING,  /* asks the voters whether the lease is free */
+	WANT_YIELDING, /* the lease is free, and the candidates that come first have a head start */
+	WANT_TAKING,   /* collects promises; a resumed lease begins with this */
+	WANT_HELD,     /* renews them */
+	WANT_LOST,     /* the work is being stopped */
+};
 
 struct want {
 	struct list node;
 	char name[LEASE_NAME_SIZE];
 	struct leases_want how;
 	uint64_t client;
-	enum want_state state;
+	enum want_state state; /* changed only by want_enter() */
 	uint64_t token;
 	uint64_t seen_token;  /* the largest that a voter reported */
 	mono_t since;         /* it began to wait */
 	mono_t at;            /* the next step, or the end of this round */
-	bool takes_next;      /* READY: the next step is to take, not to look */
 	mono_t looked_at;     /* the start of the last look */
 	mono_t takes_after;   /* failing disks are not tried again before */
 	mono_t taking_since;
@@ -117,7 +115,11 @@ struct want *want_find_after(const struct leases *l, const char *name);
 struct want *want_new(struct leases *l, const char *name, const struct leases_want *how, mono_t now);
 void want_free(struct leases *l, struct want *w);
 bool want_is_drained(const struct leases *l, const struct want *w);
-bool want_is_held(const struct want *w); /* HELD or LOST */
+void want_enter(struct want *w, enum want_state state);
+bool want_is_held(const struct want *w);    /* HELD or LOST */
+bool want_is_waiting(const struct want *w); /* READY, LOOKING or YIELDING */
+/* The client's work runs under the deadlines of the previous daemon, and the voters have not confirmed that. */
+bool want_is_resuming(const struct want *w);
 
 /* The term that a promise counts for. */
 int64_t want_term_ms(const struct want *w);
@@ -125,16 +127,8 @@ int64_t want_term_ms(const struct want *w);
 int64_t want_retry_ms(const struct want *w);
 int64_t want_soon_ms(const struct want *w);
 size_t want_count_promises(const struct leases *l, const struct want *w, mono_t now);
-
-void want_ask(struct leases *l, struct want *w, struct want_voter *v, enum lease_do what, mono_t now);
-void want_ask_to_extend(struct leases *l, struct want *w, struct want_voter *v, mono_t now);
-void want_ask_all(struct leases *l, struct want *w, enum lease_do what, mono_t now);
-/* `next` may be NULL. */
-void want_give_back(struct leases *l, struct want *w, const struct peer_id *next, mono_t now);
 struct leases_decision *want_report(struct leases *l, const struct want *w, enum leases_decision_kind kind);
 
-/* Returns the want that sent the request; NULL if none awaits the answer. */
-struct want *wants_handle_answer(struct leases *l, uint64_t id, int err, const struct lease_answer *a, mono_t now);
 /* The electorate has changed. Promises of different epochs never count together (L-08). */
 void wants_change_voters(struct leases *l, bool is_new_epoch, mono_t now);
 /* Asks this voter again at once; NULL means all. */
@@ -146,6 +140,21 @@ mono_t wants_deadline(const struct leases *l);
 
 /* The `rank`th latest of the times, from 1; MONO_ZERO if there are fewer. Reorders them. */
 mono_t nth_latest(mono_t *times, size_t count, size_t rank);
+
+/* ---- requests.c ---- */
+
+void want_ask(struct leases *l, struct want *w, struct want_voter *v, enum lease_do what, mono_t now);
+void want_ask_to_extend(struct leases *l, struct want *w, struct want_voter *v, mono_t now);
+void want_ask_all(struct leases *l, struct want *w, enum lease_do what, mono_t now);
+/* `next` may be NULL. */
+void want_give_back(struct leases *l, struct want *w, const struct peer_id *next, mono_t now);
+/* The voter has not answered, so the next request may take another path. */
+void want_note_failure(struct want_voter *v);
+
+/* ---- answers.c ---- */
+
+/* Returns the want that sent the request; NULL if none awaits the answer. */
+struct want *wants_handle_answer(struct leases *l, uint64_t id, int err, const struct lease_answer *a, mono_t now);
 
 /* ---- candidate.c ---- */
 

@@ -1,0 +1,172 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* requests.c: the requests that a want sends to the voters. */
+#include "proto/lease/internal.h"
+
+static int64_t longest_known_ms(const struct leases *l, const struct want *w)
+{
+	int64_t ms = table_longest_ms(l);
+
+	for (size_t i = 0; i < w->voter_count; i++)
+		ms = max_ms(ms, w->voters[i].stored_term_ms);
+	return ms;
+}
+
+/* The voter that is to forward the request; NULL to send it directly. Forwarding is used only while the direct
+ * connections do not reach a quorum, so a dead voter costs nothing extra. A successor must hear of its turn anyway. */
+static const struct peer_id *choose_forwarder(const struct leases *l, const struct want *w, struct want_voter *v)
+{
+	size_t reachable = 0, others = 0, turn;
+
+	if (!v->is_unreachable)
+		return NULL;
+	for (size_t i = 0; i < w->voter_count; i++)
+		if (!w->voters[i].is_unreachable) {
+			reachable++;
+			others += !peer_id_eq(&w->voters[i].peer, &l->self);
+		}
+	if (others == 0)
+		return NULL;
+	if (v->is_successor)
+		turn = v->forwards % others;
+	else if (reachable < lease_electorate(l).quorum)
+		turn = v->forwards % (others + 1); /* the last turn tries the direct path again */
+	else
+		return NULL;
+	for (size_t i = 0; i < w->voter_count; i++) {
+		if (w->voters[i].is_unreachable)
+			continue;
+		if (peer_id_eq(&w->voters[i].peer, &l->self))
+			continue;
+		if (turn-- == 0)
+			return &w->voters[i].peer;
+	}
+	return NULL;
+}
+
+void want_note_failure(struct want_voter *v)
+{
+	v->forwards += v->is_unreachable;
+	v->is_unreachable = true;
+}
+
+/* The last request is about to be replaced. One that is replaced at once has not had the time to fail. */
+static void give_up_request(const struct leases *l, const struct want *w, struct want_voter *v, mono_t now)
+{
+	bool has_failed = mono_since_ms(now, v->late_id ? v->late_asked_at : v->asked_at) >= 2 * want_retry_ms(w);
+
+	/* A voter with a slow disk answers the first request for a new promise only when it gets the second. */
+	if (has_failed && !peer_id_eq(&v->peer, &l->self) && (v->late_id || w->state != WANT_TAKING || w->how.token))
+		want_note_failure(v);
+	if (v->what == LEASE_TAKE && (!v->late_id || has_failed)) {
+		v->late_id = v->id;
+		v->late_asked_at = v->asked_at;
+	}
+}
+
+/* A voter of version 2 compares snapshots only without an agreed voter set (L-04). It may have been downgraded since
+ * its last answer, so the snapshot is named again after any failure. */
+static bool needs_snapshot(const struct leases *l, const struct want_voter *v)
+{
+	if (!voters_are_agreed(l))
+		return true;
+	if (!v->has_answered)
+		return true;
+	if (v->answer.vote != LEASE_YES)
+		return true;
+	if (v->is_unreachable)
+		return true;
+	return v->answer.version < LEASE_WIRE_VERSION;
+}
+
+static struct leases_decision *queue_ask(
+	struct leases *l, const struct want *w, struct want_voter *v, enum lease_do what)
+{
+	const struct peer_id *forwarder = choose_forwarder(l, w, v);
+	struct leases_decision *d = queue_request(l, LEASES_ASK, forwarder ? forwarder : &v->peer);
+	int64_t longest_ms = longest_known_ms(l, w);
+
+	d->ask = (struct lease_ask){.what = what,
+		.longest_ms = longest_ms > LEASE_TERM_MS ? longest_ms : 0,
+		.list = needs_snapshot(l, v) ? l->list : (struct lease_list){0},
+		.version = LEASE_WIRE_VERSION,
+		.epoch = voters_are_agreed(l) ? l->voters.config.epoch : 0,
+		.client = w->client,
+		.holding = w->was_granted,
+		.to = forwarder ? v->peer : PEER_ID_NONE};
+	memcpy(d->ask.name, w->name, sizeof(w->name));
+	memcpy(d->name, w->name, sizeof(w->name));
+	return d;
+}
+
+static struct lease_ask *send_request(
+	struct leases *l, struct want *w, struct want_voter *v, enum lease_do what, mono_t now)
+{
+	struct leases_decision *d;
+
+	if (v->id)
+		give_up_request(l, w, v, now);
+	d = queue_ask(l, w, v, what);
+	v->id = d->id;
+	v->what = what;
+	v->was_holding = w->was_granted;
+	v->was_forwarded = !peer_id_is_none(&d->ask.to);
+	v->longest_ms = max_ms(d->ask.longest_ms, LEASE_TERM_MS);
+	v->asked_at = now;
+	/* Unless it answers before. A request that waits for a slow disk must be repeated before it times out. */
+	v->next = mono_add_ms(now, min_ms(want_term_ms(w), want_is_held(w) ? LEASE_TERM_MS_MAX : LEASE_TERM_MS) / 6);
+	return &d->ask;
+}
+
+void want_ask_to_extend(struct leases *l, struct want *w, struct want_voter *v, mono_t now)
+{
+	struct leases_decision *d = queue_ask(l, w, v, LEASE_TAKE);
+
+	d->ask.term_ms = LEASE_EXTENSION_MS;
+	d->ask.token = w->token;
+	v->extension_id = d->id;
+	v->extension_asked_at = now;
+}
+
+void want_ask(struct leases *l, struct want *w, struct want_voter *v, enum lease_do what, mono_t now)
+{
+	struct lease_ask *a = send_request(l, w, v, what, now);
+
+	a->term_ms = w->how.term_ms;
+	if (what == LEASE_TAKE) {
+		a->token = w->token;
+		a->promise = v->receipt;
+		a->resumed = want_is_resuming(w);
+		a->shorten = w->shortens && !l->wants.is_extending;
+	} else {
+		a->waited_ms = mono_since_ms(now, w->since);
+		a->prefer = holder_may_evict(l, w, now);
+		a->priority = w->how.priority;
+		a->why = w->why;
+	}
+}
+
+void want_ask_all(struct leases *l, struct want *w, enum lease_do what, mono_t now)
+{
+	for (size_t i = 0; i < w->voter_count; i++) {
+		w->voters[i].has_answered = false;
+		want_ask(l, w, &w->voters[i], what, now);
+		w->voters[i].late_id = 0; /* it belongs to another round */
+	}
+}
+
+void want_give_back(struct leases *l, struct want *w, const struct peer_id *next, mono_t now)
+{
+	for (size_t i = 0; i < w->voter_count; i++) {
+		struct lease_ask *a;
+
+		w->voters[i].is_successor = next && peer_id_eq(next, &w->voters[i].peer);
+		a = send_request(l, w, &w->voters[i], LEASE_GIVE, now);
+		a->token = w->token;
+		a->next = next ? *next : PEER_ID_NONE;
+		a->pinned = next && peer_id_eq(next, &w->transfer_to);
+		w->voters[i].late_id = 0;
+		w->voters[i].until = MONO_ZERO;
+		w->voters[i].receipt = (struct lease_promise){{0}};
+	}
+	w->until = MONO_ZERO;
+}
