@@ -7,6 +7,7 @@
 #include "daemon/node_private.h"
 #include "daemon/sys/log.h"
 #include "proto/base/text.h"
+#include "proto/p2pos/versions.h"
 
 /* Appends the characters of `text` that are valid in a name: letters, digits, '.', '_' and '-'. */
 static void append_to_name(char name[NODE_NAME_SIZE], const char *text)
@@ -73,6 +74,7 @@ void node_publish_metadata(struct node *n)
 	bool is_renamed;
 
 	store_figures(n->store, &disk);
+	meta.protocol = CLUSTER_PROTOCOL_VERSION;
 	meta.slow_sync_ms = disk.slow_sync_ms;
 	meta.system_keys = system_keys_encode(&n->config->system_keys);
 	if (*n->config->node.name)

@@ -8,11 +8,6 @@
 #include "proto/membership/departure.h"
 #include "proto/membership/stop_check.h"
 
-static int compare_ids(const void *a, const void *b)
-{
-	return peer_id_cmp(a, b);
-}
-
 static bool offers_relaying(const struct control_node *n, uint64_t conn)
 {
 	return identify_has_protocol(n->identify, conn, RELAY_HOP_PROTOCOL);
@@ -45,8 +40,8 @@ static bool stays_during_restart(const struct core_member *m)
 	return stop_classify_member(&member) == STOP_MEMBER_STAYS;
 }
 
-/* `sorted` is the next membership, or NULL for a restart of this node. */
-static size_t count_cut_off(const struct control_node *n, const struct peer_id *sorted, size_t sorted_count)
+/* `after` is the next membership, or NULL for a restart of this node. */
+static size_t count_cut_off(const struct control_node *n, const struct member_list *after)
 {
 	const struct snapshot *held = core_snapshot(n->core);
 	struct relay_circuit *circuits;
@@ -59,12 +54,12 @@ static size_t count_cut_off(const struct control_node *n, const struct peer_id *
 		return 0;
 	members = xcalloc(held->member_count + 1, sizeof(*members));
 	for (size_t i = 0; core_member_at(n->core, i, loop_wall(n->loop), loop_now(n->loop), &m); i++) {
-		bool stays = sorted ? (m.self || m.online) &&
-					      bsearch(&m.peer, sorted, sorted_count, sizeof(*sorted), compare_ids)
-				    : stays_during_restart(&m);
+		bool stays = after ? (m.self || m.online) && member_list_has(after, &m.peer) : stays_during_restart(&m);
 
-		if (!peer_id_is_none(&m.peer))
-			members[count++] = describe_member(n, &m, stays);
+		if (peer_id_is_none(&m.peer))
+			continue;
+		members[count] = describe_member(n, &m, stays);
+		members[count++].is_non_voting = after ? !member_list_is_voter(after, &m.peer) : m.is_non_voting;
 	}
 	relay_server_stats(n->relay_server, &stats);
 	circuits = xcalloc(stats.circuits + 1, sizeof(*circuits));
@@ -77,10 +72,10 @@ static size_t count_cut_off(const struct control_node *n, const struct peer_id *
 
 size_t departure_cut_off_by_restart(const struct control_node *n)
 {
-	return count_cut_off(n, NULL, 0);
+	return count_cut_off(n, NULL);
 }
 
-size_t departure_cut_off_by_change(const struct control_node *n, const struct peer_id *sorted, size_t count)
+size_t departure_cut_off_by_change(const struct control_node *n, const struct member_list *after)
 {
-	return count_cut_off(n, sorted, count);
+	return count_cut_off(n, after);
 }

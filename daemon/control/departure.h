@@ -5,10 +5,10 @@
 
 #include "daemon/control/face.h"
 
-/* Counts the online members that would be cut off from the rest if this node and all drained members stopped. */
+/* Counts the online voters that would be cut off from the rest if this node and all drained members stopped. */
 size_t departure_cut_off_by_restart(const struct control_node *n);
 
-/* Counts them for the case that the membership becomes `sorted`, which is in the order of peer_id_cmp(). */
-size_t departure_cut_off_by_change(const struct control_node *n, const struct peer_id *sorted, size_t count);
+/* Counts them for the case that the membership becomes `after`. */
+size_t departure_cut_off_by_change(const struct control_node *n, const struct member_list *after);
 
 #endif

@@ -8,11 +8,6 @@
 #include "proto/base/mem.h"
 #include "proto/p2pos/draft.h"
 
-static int by_id(const void *a, const void *b)
-{
-	return peer_id_cmp(a, b);
-}
-
 bool effect_is_present(const struct control_node *n, const struct peer_id *peer)
 {
 	struct change_node node = {0};
@@ -41,11 +36,10 @@ static bool has_seeds(const struct control_node *n)
 	return found;
 }
 
-static void find_lease_risks(const struct control_node *n, const struct snapshot *held, const struct peer_id *sorted,
-	size_t peer_count, struct effect *e)
+static void find_lease_risks(const struct control_node *n, const struct snapshot *held, const struct member_list *after,
+	struct effect *e)
 {
-	const struct member_list after = {.count = peer_count, .peers = (struct peer_id *)sorted};
-	struct lease_change change = {.before = held, .after = &after};
+	struct lease_change change = {.before = held, .after = after};
 	struct leases_status status;
 	struct core_member m;
 
@@ -56,13 +50,14 @@ static void find_lease_risks(const struct control_node *n, const struct snapshot
 	for (size_t i = 0; i < status.voters->count; i++)
 		change.voters_online += effect_is_present(n, &status.voters->ids[i]);
 	for (size_t i = 0; core_member_at(n->core, i, loop_wall(n->loop), loop_now(n->loop), &m); i++)
-		change.members_up_to_date += m.self || (m.online && !m.has_other);
+		if (!m.is_non_voting)
+			change.members_up_to_date += m.self || (m.online && !m.has_other);
 	e->change.lease_risks = lease_change_risks(&change);
 	e->members_up_to_date = change.members_up_to_date;
 	e->change.uses_leases = lease_drive_is_used(n->leases);
 }
 
-static size_t count_revoked_invitations(const struct control_node *n, const struct peer_id *sorted, size_t peer_count)
+static size_t count_revoked_invitations(const struct control_node *n, const struct member_list *after)
 {
 	const struct invite *invite;
 	size_t count = 0;
@@ -71,32 +66,35 @@ static size_t count_revoked_invitations(const struct control_node *n, const stru
 		return 0;
 	for (size_t i = 0; (invite = invites_at(invite_drive_table(n->invites), i)); i++)
 		if (invites_state(invite, loop_wall(n->loop)) == INVITES_OPEN)
-			count += !bsearch(&invite->by, sorted, peer_count, sizeof(*sorted), by_id);
+			count += !member_list_has(after, &invite->by);
 	return count;
 }
 
-static struct effect judged(const struct control_node *n, const struct peer_id *sorted,
-	size_t peer_count, size_t text_count)
+struct effect effect_of(const struct control_node *n, const struct member_list *after, size_t odd_count)
 {
 	static const enum core_state states[] = {[CHANGE_NOT_MEMBER] = CORE_UNCONFIGURED,
 		[CHANGE_NO_QUORUM] = CORE_DEGRADED,
 		[CHANGE_QUORUM] = CORE_HEALTHY};
 	const struct snapshot *held = core_snapshot(n->core);
-	struct change_facts facts = {
-		.current = held, .peers = sorted, .peer_count = peer_count, .entry_count = text_count};
+	struct change_facts facts = {.current = held,
+		.peers = after->peers,
+		.peer_count = after->count,
+		.entry_count = after->count + odd_count,
+		.non_voting_count = after->count - member_list_voter_count(after)};
 	struct peer_id known[EFFECT_NODES_MAX];
-	struct effect e = {0};
+	struct effect e = {.change = {.peers = after->peers, .peer_count = after->count}};
 	struct core_view view;
 
 	core_view(n->core, loop_wall(n->loop), loop_now(n->loop), &view);
 	facts.skew_ms = view.has_skew ? view.skew_ms : 0;
 	key_pair_peer_id(n->identity, &facts.self);
-	for (size_t i = 0; i < peer_count; i++)
-		facts.present += peer_id_eq(&sorted[i], &facts.self) || effect_is_present(n, &sorted[i]);
-	facts.cut_off = departure_cut_off_by_change(n, sorted, peer_count);
+	for (size_t i = 0; i < after->count; i++)
+		if (!after->is_non_voting[i])
+			facts.present += peer_id_eq(&after->peers[i], &facts.self) || effect_is_present(n, &after->peers[i]);
+	facts.cut_off = departure_cut_off_by_change(n, after);
 	if (held) {
-		find_lease_risks(n, held, sorted, peer_count, &e);
-		e.change.revoked_invitations = count_revoked_invitations(n, sorted, peer_count);
+		find_lease_risks(n, held, after, &e);
+		e.change.revoked_invitations = count_revoked_invitations(n, after);
 	} else {
 		facts.known = known;
 		facts.known_count = core_nodes_known(n->core, known, EFFECT_NODES_MAX);
@@ -104,22 +102,6 @@ static struct effect judged(const struct control_node *n, const struct peer_id *
 	}
 	e.change.effect = change_predict_effect(&facts);
 	e.state = states[e.change.effect.outcome];
-	return e;
-}
-
-struct effect effect_of(const struct control_node *n, const struct peer_id *peers,
-	size_t peer_count, size_t text_count)
-{
-	struct peer_id *sorted = xcalloc(peer_count + 1, sizeof(*sorted));
-	struct effect e;
-
-	for (size_t i = 0; i < peer_count; i++)
-		sorted[i] = peers[i];
-	qsort(sorted, peer_count, sizeof(*sorted), by_id);
-	e = judged(n, sorted, peer_count, text_count);
-	free(sorted);
-	e.change.peers = peers;
-	e.change.peer_count = peer_count;
 	return e;
 }
 

@@ -12,12 +12,11 @@
 struct effect {
 	struct operation_change change; /* borrows the peers */
 	enum core_state state; /* after; of this node */
-	size_t members_up_to_date; /* members that are online and hold the current snapshot */
+	size_t members_up_to_date; /* voters that are online and hold the current snapshot */
 };
 
-/* `text_count` entries are counted (N of the quorum rule), of which `peers` are peer ids. */
-struct effect effect_of(const struct control_node *n, const struct peer_id *peers,
-	size_t peer_count, size_t text_count);
+/* `odd_count` further entries count as voters, but can never be online. */
+struct effect effect_of(const struct control_node *n, const struct member_list *after, size_t odd_count);
 
 /* The result needs consequences_deinit(). */
 struct consequences effect_predict(const struct control_node *n, const struct effect *e);

@@ -23,6 +23,13 @@ static struct peer *get_member(struct core *c, const struct peer_id *id)
 	return p;
 }
 
+static void set_role(struct core *c, struct peer *p, bool is_non_voting)
+{
+	if (p->online && p->is_non_voting != is_non_voting)
+		c->voters_online = is_non_voting ? c->voters_online - 1 : c->voters_online + 1;
+	p->is_non_voting = is_non_voting;
+}
+
 static void add_members(struct core *c, struct diff *d)
 {
 	const struct snapshot *s = &c->members.held;
@@ -40,6 +47,7 @@ static void add_members(struct core *c, struct diff *d)
 			continue; /* a second spelling of it */
 		p->list_generation = c->list_generation;
 		p->listed_at = i;
+		set_role(c, p, s->members[i].is_non_voting);
 		c->member_peers++;
 		if (p->is_member)
 			continue;
@@ -63,6 +71,7 @@ static void remove_members(struct core *c, const struct snapshot *old, struct di
 			continue;
 		p->is_member = false;
 		p->was_member = true;
+		set_role(c, p, false);
 		former_members_add(&c->former, &p->id, wall, &c->events);
 		detector_remove(&c->detector, &p->liveness);
 		c->stranger_count++;

@@ -106,6 +106,7 @@ struct core_round core_begin_catch_up(struct core *c, mono_t now)
 
 struct tally {
 	size_t answered, differing, silent;
+	size_t voters_answered; /* including this node */
 	mono_t changed_at; /* when this node started, or last gained or lost a connection to a member */
 };
 
@@ -121,7 +122,7 @@ static bool is_differing(const struct link *l)
 
 static struct tally count_responses(const struct core *c, uint64_t round)
 {
-	struct tally n = {.changed_at = mono_max(c->born, c->catch_up.closed_at)};
+	struct tally n = {.voters_answered = !c->me->is_non_voting, .changed_at = mono_max(c->born, c->catch_up.closed_at)};
 
 	list_each (node, &c->member_links) {
 		const struct link *l = list_entry(node, struct link, order);
@@ -129,6 +130,8 @@ static struct tally count_responses(const struct core *c, uint64_t round)
 		if (l->peer->link != l) /* a second connection must not count twice */
 			continue;
 		n.changed_at = mono_max(n.changed_at, l->up);
+		if (!l->peer->is_non_voting)
+			n.voters_answered += l->catch_up.answered_round >= round;
 		if (l->catch_up.answered_round >= round)
 			n.answered++;
 		else if (is_differing(l))
@@ -144,8 +147,8 @@ static bool has_quorum(const struct core *c, const struct tally *n)
 {
 	if (c->status.state != CORE_HEALTHY)
 		return false;
-	if (core_is_mesh(c))
-		return n->answered + 1 >= members_quorum(c->members.held.member_count);
+	if (snapshot_voter_count(&c->members.held) <= c->full_limit)
+		return n->voters_answered >= snapshot_quorum(&c->members.held);
 	return n->answered > n->silent;
 }
 

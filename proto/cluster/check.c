@@ -6,12 +6,13 @@
 
 static void check_peers(const struct core *c)
 {
-	size_t members = 0, online = 0, strangers = 0, targets = 0, linked = 0;
+	size_t members = 0, online = 0, voters_online = 0, strangers = 0, targets = 0, linked = 0;
 
 	for (const struct peer *p = c->peers; p; p = p->hh.next) {
 		members += p->is_member;
 		strangers += !p->is_member;
 		online += p->online;
+		voters_online += p->online && !p->is_non_voting;
 		targets += p->target.is_wanted;
 		linked += p->target.is_wanted && p->link;
 		assert(!p->online || p->is_member);
@@ -25,6 +26,7 @@ static void check_peers(const struct core *c)
 	}
 	assert(members == c->member_peers);
 	assert(online == c->online);
+	assert(voters_online == c->voters_online);
 	assert(strangers == c->stranger_count);
 	targets_check(&c->targets, targets, linked);
 	assert(c->configured == c->me->is_member);
@@ -64,8 +66,8 @@ void core_check(const struct core *c)
 {
 	struct state_facts f = {.has_list = c->members.has_held,
 		.is_member = c->configured,
-		.members = c->members.held.member_count,
-		.online = c->online - c->status.ahead};
+		.members = snapshot_voter_count(&c->members.held),
+		.online = c->voters_online - c->status.ahead};
 
 	accept_check(&c->accept);
 	detector_check(&c->detector);

@@ -403,9 +403,10 @@ struct core_state_change {
 	enum core_state prev, next;
 	const char
 		*reason; /* word with its argument, e.g. "quorum", "lost:12D3…", "removed_by:…" */
-	size_t online, members, needed;
+	size_t online, members;
+	size_t voters_online, voters, needed;
 	size_t missing_count;
-	const struct peer_id *missing; /* members not online; at most CORE_MISSING_MAX of them */
+	const struct peer_id *missing; /* voters not online; at most CORE_MISSING_MAX of them */
 };
 #define CORE_MISSING_MAX 64
 #define CORE_REASON_SIZE 128 /* a longer reason is cut */
@@ -460,11 +461,13 @@ struct core_view {
 	const char *reason; /* as in core_state_change; borrowed */
 	bool was_removed;   /* the reason is that an admin removed this node */
 	wall_t state_since;
-	size_t members, online, needed;  /* N, k, majority; 0 without a list */
+	size_t members, online;               /* voting or not; 0 without a list */
+	size_t voters, voters_online, needed; /* N, k and the quorum; 0 without a list */
 	size_t relayed; /* the online members that are known only through others */
 	int64_t relayed_age_ms; /* the age of the oldest evidence among those */
 	size_t drained;                  /* drained members that are offline */
 	bool is_member;                  /* this node is in the list in force */
+	bool is_non_voting;
 	const struct snapshot *snapshot; /* in force; NULL = none. Borrowed */
 	enum snapshot_source source;
 	wall_t applied_at; /* WALL_ZERO: before this start */
@@ -512,6 +515,7 @@ struct core_member {
 	const char *text;    /* as the snapshot spells it; borrowed */
 	struct peer_id peer; /* none: no peer ID, can never be online (P-067) */
 	bool self, online;
+	bool is_non_voting;
 	bool is_restarting; /* online only because it announced a restart */
 	const char *why;  /* the newest evidence or what ended it: "handshake", "heartbeat",
 			   * "carried", "bytes", "remote_close", "silence", "never", … */

@@ -56,6 +56,7 @@ struct indirect_probing {
 struct peer {
 	struct peer_id id; /* the key of core.peers; padded with zeros, so it is hashed whole */
 	bool is_member, is_self;
+	bool is_non_voting;       /* only for a member */
 	bool is_contact;          /* see core_contact() */
 	bool online;              /* counted in core.online */
 	bool told_online;         /* the state that was last reported to the driver */
@@ -308,6 +309,7 @@ struct core {
 	uint64_t list_generation;
 	size_t member_peers; /* entries of `peers` that are members */
 	size_t online;       /* online members, including this node if it is one */
+	size_t voters_online;
 	mono_t grown;        /* when members were last added; MONO_ZERO = never */
 
 	/* mesh */

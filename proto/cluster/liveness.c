@@ -66,6 +66,8 @@ void liveness_count(struct core *c, struct peer *p, wall_t wall, mono_t now)
 	assert(is_online || c->online > 0);
 	p->online = is_online;
 	c->online = is_online ? c->online + 1 : c->online - 1;
+	if (!p->is_non_voting)
+		c->voters_online = is_online ? c->voters_online + 1 : c->voters_online - 1;
 	p->changed_at = wall;
 	state_invalidate(c);
 	if (p->is_self)

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* state.c: derives the node's state from the number of online members, and reports each change with its reason.
+/* state.c: derives the node's state from the number of online voters, and reports each change with its reason.
  * It also warns of an expiring admin proof, because an expired one becomes that reason. */
 #include "proto/cluster/state.h"
 
@@ -14,7 +14,7 @@ enum core_state state_of(const struct state_facts *f)
 {
 	if (!f->has_list || !f->is_member || f->members == 0)
 		return CORE_UNCONFIGURED;
-	return 2 * f->online > f->members ? CORE_HEALTHY : CORE_DEGRADED;
+	return f->online >= members_quorum(f->members) ? CORE_HEALTHY : CORE_DEGRADED;
 }
 
 const char *core_state_name(enum core_state s)
@@ -43,6 +43,8 @@ void state_note_loss(struct core *c, const struct peer *p)
 {
 	char id[PEER_ID_TEXT_SIZE];
 
+	if (p->is_non_voting) /* it cannot be the reason for a loss of quorum */
+		return;
 	(void)snprintf(c->status.trigger, sizeof(c->status.trigger), "%s:%s", alive_loss_name(p->liveness.loss),
 		peer_id_text(&p->id, id));
 	c->status.trigger_is_removal = false;
@@ -146,7 +148,7 @@ static size_t missing_members(const struct core *c, struct peer_id *to, size_t m
 	size_t n = 0;
 
 	for (const struct peer *p = c->peers; p && n < max; p = p->hh.next)
-		if (p->is_member && !p->online)
+		if (p->is_member && !p->is_non_voting && !p->online)
 			to[n++] = p->id;
 	return n;
 }
@@ -160,7 +162,9 @@ static void tell_state(struct core *c, enum core_state next, const char *reason)
 	if (c->members.has_held) {
 		s->members = c->members.held.member_count;
 		s->online = c->online;
-		s->needed = members_quorum(s->members);
+		s->voters = snapshot_voter_count(&c->members.held);
+		s->voters_online = c->voters_online;
+		s->needed = snapshot_quorum(&c->members.held);
 	}
 	n->ids = xcalloc(CORE_MISSING_MAX, sizeof(*n->ids));
 	s->missing_count = missing_members(c, n->ids, CORE_MISSING_MAX);
@@ -173,8 +177,8 @@ static void evaluate(struct core *c, wall_t wall)
 {
 	struct state_facts f = {.has_list = c->members.has_held,
 		.is_member = c->configured,
-		.members = c->members.has_held ? c->members.held.member_count : 0,
-		.online = c->online - c->status.ahead};
+		.members = snapshot_voter_count(&c->members.held),
+		.online = c->voters_online - c->status.ahead};
 	enum core_state next = state_of(&f);
 	char reason[sizeof(c->status.reason)];
 	bool is_removal = reason_of(c, next, reason, sizeof(reason));
@@ -182,7 +186,7 @@ static void evaluate(struct core *c, wall_t wall)
 	if (next == c->status.state && strcmp(reason, c->status.reason) == 0 && c->status.has_started)
 		return;
 	/* Only a member with quorum may be healthy. */
-	assert(next != CORE_HEALTHY || (c->configured && 2 * c->online > c->members.held.member_count));
+	assert(next != CORE_HEALTHY || (c->configured && c->voters_online >= snapshot_quorum(&c->members.held)));
 	tell_state(c, next, reason);
 	if (next != c->status.state || !c->status.has_started)
 		c->status.since = wall;
@@ -196,7 +200,7 @@ void state_update(struct core *c, wall_t wall)
 {
 	size_t ahead = trust_count_ahead(c, &c->status.outdated);
 
-	assert(ahead <= c->online);
+	assert(ahead <= c->voters_online);
 	if (!c->status.is_dirty && ahead == c->status.ahead)
 		return;
 	c->status.ahead = ahead;

@@ -2,6 +2,7 @@
 #include "proto/cluster/trust.h"
 
 #include "proto/cluster/core_parts.h"
+#include "proto/p2pos/versions.h"
 
 const struct key_public *core_system_key(const struct core *c)
 {
@@ -31,6 +32,22 @@ bool core_has_old_revocations(const struct core *c)
 		return false;
 	oldest = revoked_keys_get_reset(set, set->reset_count - 1);
 	return reset_generation(oldest->number) < reset_generation(c->members.held.reset.number);
+}
+
+bool core_blocks_roles(const struct core *c, const struct peer_id *peer)
+{
+	struct metadata metadata;
+
+	if (peer_id_eq(peer, &c->self))
+		return false;
+	if (!core_is_member(c, peer))
+		return false;
+	return !core_metadata(c, peer, &metadata) || metadata.protocol < CLUSTER_PROTOCOL_ROLES;
+}
+
+bool core_refuses_basis(const struct core *c, const struct snapshot *s)
+{
+	return members_refuses_basis(&c->members, s, &s->reset) || members_has_newer_basis(&c->members, s);
 }
 
 /* ---- a new list of keys ---- */
@@ -108,6 +125,8 @@ static enum core_outdated compare_with(const struct core *c, const struct link *
 		return CORE_OUTDATED_KEY;
 	if (!m->late)
 		return CORE_UP_TO_DATE;
+	if (members_has_newer_basis(m, &m->late->s)) /* then the other member is behind */
+		return CORE_UP_TO_DATE;
 	late = snapshot_stamp(&m->late->s);
 	return snapshot_stamp_cmp(theirs, &late) == 0 ? CORE_OUTDATED_PROOF : CORE_UP_TO_DATE;
 }
@@ -128,7 +147,7 @@ size_t trust_count_ahead(const struct core *c, enum core_outdated *ret_why)
 		if (l->peer->link != l) /* a second connection must not count twice */
 			continue;
 		*ret_why = why;
-		count += l->peer->online;
+		count += l->peer->online && !l->peer->is_non_voting;
 	}
 	return count;
 }

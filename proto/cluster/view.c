@@ -49,6 +49,7 @@ void core_view(const struct core *c, wall_t wall, mono_t now, struct core_view *
 		.was_removed = c->status.reason_is_removal,
 		.state_since = c->status.since,
 		.is_member = c->configured,
+		.is_non_voting = c->me->is_non_voting,
 		.floor = m->floor,
 		.source = m->held_source,
 		.applied_at = m->applied_at,
@@ -90,7 +91,9 @@ void core_view(const struct core *c, wall_t wall, mono_t now, struct core_view *
 	count_by_others(c, now, ret);
 	for (const struct peer *p = c->peers; p; p = p->hh.next)
 		ret->drained += p->is_member && !p->online && !wall_is_zero(peer_drained_at(c, p));
-	ret->needed = members_quorum(ret->members);
+	ret->voters = snapshot_voter_count(&m->held);
+	ret->voters_online = c->voters_online;
+	ret->needed = snapshot_quorum(&m->held);
 	ret->proof_now = snapshot_proof_now(&m->held, wall);
 }
 
@@ -182,6 +185,7 @@ static void fill(const struct core *c, const struct peer *p, wall_t wall, mono_t
 	ret->peer = p->id;
 	ret->self = p->is_self;
 	ret->online = p->online;
+	ret->is_non_voting = p->is_non_voting;
 	ret->drained_at = peer_drained_at(c, p);
 	put_evidence(c, p, wall, now, ret);
 	put_conn(c, p, ret);

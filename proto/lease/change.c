@@ -9,12 +9,12 @@ struct lease_risks lease_change_risks(const struct lease_change *c)
 		.needs_reset = c->voters->count > 0 && c->voters_online < members_quorum(c->voters->count)};
 	struct member_diff diff;
 
-	if (c->voters->count > 0 && c->after->count <= LEASES_VOTERS_MAX)
+	if (c->voters->count > 0 && member_list_voter_count(c->after) <= LEASES_VOTERS_MAX)
 		return risks;
 	member_diff_make(c->before, c->after, &diff);
 	risks.splits_majority = member_diff_may_split(&diff);
 	member_diff_deinit(&diff);
-	risks.is_spreading = c->members_up_to_date < members_quorum(c->before->member_count);
+	risks.is_spreading = c->members_up_to_date < snapshot_quorum(c->before);
 	return risks;
 }
 

@@ -14,7 +14,7 @@ struct lease_change {
 	const struct member_list *after;
 	const struct voter_set *voters; /* the agreed set; may be empty */
 	size_t voters_online;
-	size_t members_up_to_date; /* members that are online and hold `before` */
+	size_t members_up_to_date; /* voting members that are online and hold `before` */
 };
 
 struct lease_risks {

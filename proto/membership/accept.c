@@ -145,11 +145,21 @@ void accept_review(struct accept *a, const struct snapshot_sources *sources, boo
 		accept_commit(a, j, now);
 }
 
+/* A limited key must not outbid a full admin's change of the voters with a later date. */
+static bool is_preferred(const struct snapshot *s, const struct snapshot *other)
+{
+	if (s->reset.number != other->reset.number)
+		return s->reset.number > other->reset.number;
+	if (snapshot_has_older_basis(s, other))
+		return false;
+	return snapshot_has_older_basis(other, s) || snapshot_cmp(s, other) > 0;
+}
+
 /* Keeps the newer of the two in the slot. They were pulled: nobody waits for a verdict. */
 static bool keep(struct judged **slot, struct judged *j)
 {
 	assert(j->token_count == 0 && (!*slot || snapshot_cmp(&(*slot)->s, &j->s) != 0));
-	if (*slot && snapshot_cmp(&(*slot)->s, &j->s) > 0) {
+	if (*slot && is_preferred(&(*slot)->s, &j->s)) {
 		judged_free(j);
 		return false;
 	}
@@ -297,6 +307,20 @@ static void accept_reset(const struct accept *a, struct snapshot *s, enum snapsh
 		(void)snapshot_put_reset(s, r); /* without room for it, it is an old one */
 }
 
+/* Returns whether other members must confirm the basis: it is outdated, or a former admin could have backdated it. */
+static bool has_doubtful_basis(const struct members *m, const struct snapshot *s, wall_t wall)
+{
+	if (members_has_newer_basis(m, s))
+		return true;
+	if (!s->basis || !m->has_held)
+		return false;
+	if (snapshot_has_same_voters(s, &m->held))
+		return false;
+	if (reset_is_exempt(&s->reset, s->hash))
+		return false;
+	return snapshot_proof_now(s->basis, wall) != ADMIN_PROOF_OK;
+}
+
 static bool is_late(const struct accept *a, const struct snapshot *s, wall_t wall)
 {
 	const struct members *m = a->o.members;
@@ -305,6 +329,8 @@ static bool is_late(const struct accept *a, const struct snapshot *s, wall_t wal
 		return false;
 	if (m->storing && memcmp(s->hash, m->storing->s.hash, sizeof(s->hash)) == 0)
 		return false;
+	if (has_doubtful_basis(m, s, wall))
+		return true;
 	return m->system.count > 0 && snapshot_proof_now(s, wall) != ADMIN_PROOF_OK;
 }
 
@@ -340,6 +366,8 @@ static bool survives_reset(const struct members *m, const struct snapshot *ours,
 	if (reset_is_void(r, ours->hash))
 		return false;
 	if (revoked_keys_refuses(&m->revoked, &ours->issuer, ours->hash, r))
+		return false;
+	if (members_refuses_basis(m, ours, r))
 		return false;
 	if (wall_cmp(ours->issued_at, r->until) <= 0)
 		return false;
@@ -386,6 +414,22 @@ static int64_t learn_revocations(
 		verify_note_forged(pusher->verify, now);
 	accept_drop_revoked(a);
 	return 0;
+}
+
+static bool check_basis(struct accept *a, const struct snapshot *s, enum snapshot_source source,
+	const struct membership_conn *from, wall_t wall, mono_t now)
+{
+	if (members_refuses_basis(a->o.members, s, &s->reset))
+		return false;
+	if (source == SNAPSHOT_PULLED) /* take_pulled() asks for confirmation */
+		return true;
+	if (!has_doubtful_basis(a->o.members, s, wall))
+		return true;
+	if (is_member(from)) {
+		spread_queue_pull(a->o.spread, from);
+		spread_pulls(a->o.spread, now);
+	}
+	return false;
 }
 
 static enum accept_result accept_offer(struct accept *a, struct snapshot *take_s, enum snapshot_source source,
@@ -440,11 +484,15 @@ static enum accept_result accept_offer(struct accept *a, struct snapshot *take_s
 		goto out;
 	}
 	if (source == SNAPSHOT_PUSHED && from && peer_id_eq(from->peer, &take_s->issuer) &&
-		!members_is_revoked(m, from->peer))
+		!members_is_revoked(m, from->peer) && !admin_proof_is_limited(&take_s->proof))
 		membership_emit_on(a->o.events, MEMBERSHIP_SENDER_IS_ADMIN, from->id)->u.since = now;
 	keep_held(a, take_s, wall);
 	if (members_refuses(m, take_s)) { /* only now, because a newer reset is adopted even from such a snapshot */
 		reject(a, token, source, from, SNAPSHOT_ISSUER_REVOKED);
+		goto out;
+	}
+	if (!check_basis(a, take_s, source, from, wall, now)) {
+		reject(a, token, source, from, SNAPSHOT_BASIS);
 		goto out;
 	}
 	j = judged_new(take_s, source, from ? from->peer : NULL, token);

@@ -102,9 +102,15 @@ static void drop_pending(
 	}
 }
 
+static bool has_revoked_basis(const struct members *m, const struct snapshot *s)
+{
+	return members_refuses_basis(m, s, &s->reset);
+}
+
 void accept_drop_revoked(struct accept *a)
 {
 	drop_pending(a, members_refuses, SNAPSHOT_ISSUER_REVOKED);
+	drop_pending(a, has_revoked_basis, SNAPSHOT_BASIS);
 }
 
 static bool has_untrusted_key(const struct members *m, const struct snapshot *s)

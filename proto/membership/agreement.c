@@ -10,7 +10,7 @@ struct tally {
 	size_t with_snapshot; /* connections that have answered a pull and hold any snapshot */
 	size_t agreeing;      /* connections that hold this one */
 	size_t open;          /* dials and connections from which a response is still expected */
-	size_t members, members_agreeing;
+	size_t members, members_agreeing; /* voters only, because a limited key can add any number of other members */
 };
 
 static struct tally count_sources(const struct snapshot_sources *from, const struct judged *j, mono_t now)
@@ -22,7 +22,7 @@ static struct tally count_sources(const struct snapshot_sources *from, const str
 		const struct membership_conn *l = &from->conns[i];
 		struct spread_status t = spread_status(l->spread);
 		bool agrees = t.has && snapshot_stamp_cmp(t.has, &s) == 0;
-		bool is_member = l->role == MEMBERSHIP_ROLE_MEMBER;
+		bool is_member = l->role == MEMBERSHIP_ROLE_MEMBER && !l->is_non_voting;
 
 		n.open += t.is_pulling || t.is_pull_queued ||
 			  (!l->is_identified && mono_since_ms(now, l->up) < MEMBERS_JOIN_MS);
@@ -66,11 +66,13 @@ static struct judged *take_first(struct members *m, const struct snapshot_source
 
 static struct judged *take_late(struct members *m, const struct snapshot_sources *from, mono_t now)
 {
-	size_t least = m->held.member_count <= 2 ? 1 : SOURCES_WANTED;
+	size_t least = snapshot_voter_count(&m->held) <= 2 ? 1 : SOURCES_WANTED;
 	struct tally n;
 
 	if (!m->late)
 		return NULL;
+	if (members_has_newer_basis(m, &m->late->s))
+		least = snapshot_quorum(&m->held);
 	n = count_sources(from, m->late, now);
 	if (2 * n.members_agreeing <= n.members || n.members_agreeing < least)
 		return NULL;

@@ -6,8 +6,9 @@
  * - `join`: the first snapshot of a node, which a single source could roll back (R-18). The node takes the newest of
  *   several responses.
  * - `late`: a snapshot whose admin proof has expired, so that a former admin could have backdated it (R-13). A node
- *   that has a snapshot takes it if more than half of its connected members hold it. A joining node takes it if all
- *   sources that responded in time hold it. */
+ *   that has a snapshot takes it if more than half of its connected voters hold it. A joining node takes it if all
+ *   sources that responded in time hold it. A snapshot on an outdated basis needs a quorum of the voters, which shows
+ *   that the newer basis was never confirmed. */
 #ifndef P2POS_MEMBERSHIP_AGREEMENT_H
 #define P2POS_MEMBERSHIP_AGREEMENT_H
 

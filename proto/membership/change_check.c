@@ -37,12 +37,13 @@ static void check_first_snapshot(const struct change_facts *f, struct change_eff
 
 struct change_effect change_predict_effect(const struct change_facts *f)
 {
+	size_t voters = f->entry_count - f->non_voting_count;
 	struct change_effect e = {
-		.members = f->entry_count, .quorum = members_quorum(f->entry_count), .cut_off = f->cut_off};
+		.members = f->entry_count, .voters = voters, .quorum = members_quorum(voters), .cut_off = f->cut_off};
 	bool has_self = is_listed(f, &f->self), has_quorum;
 
 	assert(f->present <= f->peer_count && f->peer_count <= f->entry_count);
-	assert(!has_self || f->present > 0);
+	assert(!has_self || f->present > 0 || f->non_voting_count > 0);
 	/* `cut_off` counts entries of the current snapshot, which may name one peer twice. */
 	e.online = f->present > f->cut_off ? f->present - f->cut_off : 0;
 	has_quorum = e.online >= e.quorum;

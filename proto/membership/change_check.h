@@ -35,8 +35,9 @@ struct change_facts {
 	const struct snapshot *current; /* NULL if this node has none */
 	const struct peer_id *peers;    /* the next membership, in the order of peer_id_cmp() */
 	size_t peer_count;
-	size_t entry_count; /* N of the quorum rule: it also counts entries that are not peer IDs */
-	size_t present;     /* how many of `peers` are this node, or present according to change_is_present() */
+	size_t entry_count; /* it also counts entries that are not peer IDs */
+	size_t non_voting_count;
+	size_t present;     /* how many of its voters are this node, or present according to change_is_present() */
 	size_t cut_off;     /* how many of those depend on a relay that the change removes */
 	int64_t skew_ms;    /* of this clock against the median of the members; positive if ahead, 0 if unknown */
 
@@ -51,7 +52,8 @@ enum change_outcome { CHANGE_NOT_MEMBER, CHANGE_NO_QUORUM, CHANGE_QUORUM };
 
 struct change_effect {
 	enum change_outcome outcome;    /* after the change */
-	size_t members, quorum, online; /* after the change */
+	size_t members;                 /* after the change */
+	size_t voters, quorum, online;  /* likewise; `online` counts voters */
 	size_t cut_off;                 /* present now, but not counted in `online` */
 	bool tolerates_no_failure;      /* the outcome is quorum, but one more failure would lose it */
 	int64_t skew_ms;                /* 0 unless it exceeds CHANGE_SKEW_MAX_MS */

@@ -26,6 +26,7 @@ struct membership_conn {
 	const struct peer_id *peer;
 	const struct maddr *remote; /* needed only by accept_pushed() */
 	enum membership_role role;
+	bool is_non_voting; /* only for a member */
 	mono_t up;          /* when it was established */
 	bool is_dialer;     /* this node dialled it */
 	bool is_identified; /* the peer has listed its protocols */

@@ -83,7 +83,7 @@ size_t departure_count_cut_off(struct departure_member *members, size_t member_c
 	for (size_t i = 0; i < member_count; i++) {
 		if (members[i].stays && members[i].is_relay)
 			return 0;
-		staying += members[i].stays;
+		staying += members[i].stays && !members[i].is_non_voting;
 		self_stays = self_stays || (members[i].is_self && members[i].stays);
 		g.has_unknown = g.has_unknown || (members[i].is_relay && !members[i].is_self);
 	}
@@ -96,7 +96,7 @@ size_t departure_count_cut_off(struct departure_member *members, size_t member_c
 	qsort(g.circuits, g.count, sizeof(*g.circuits), compare_circuits);
 	order = xcalloc(staying, sizeof(*order));
 	for (size_t i = 0; i < member_count; i++)
-		if (members[i].stays && !loses_its_relay(&members[i], members, member_count))
+		if (members[i].stays && !members[i].is_non_voting && !loses_its_relay(&members[i], members, member_count))
 			order[reachable++] = i;
 	largest = count_largest_group(&g, members, order, reachable);
 	free(order);

@@ -9,13 +9,14 @@
 struct departure_member {
 	struct peer_id peer;
 	bool is_self;
+	bool is_non_voting;   /* it matters only as a relay */
 	bool stays;           /* it is online and remains in service */
 	bool is_relay;        /* it offers relaying to members */
 	bool has_reservation; /* it uses this node as a relay */
 	struct peer_id via;   /* the relay that carries this node's connection to it; none if that is direct */
 };
 
-/* Counts the staying members that would be cut off from the largest connected group of staying members.
+/* Counts the staying voters that would be cut off from the largest connected group of staying voters.
  *
  * The result is 0 if a staying member is a relay, because connections move to it. Otherwise two members are assumed to
  * reach each other unless this node has seen that they need a relay. `circuits` are those that this node

@@ -176,6 +176,26 @@ bool members_refuses(const struct members *m, const struct snapshot *s)
 	return revoked_keys_refuses(&m->revoked, &s->issuer, s->hash, &s->reset);
 }
 
+bool members_refuses_basis(const struct members *m, const struct snapshot *s, const struct reset *r)
+{
+	if (!s->basis)
+		return false;
+	if (reset_is_exempt(r, s->hash))
+		return false;
+	if (reset_is_void(r, s->basis->hash))
+		return true;
+	return revoked_keys_refuses(&m->revoked, &s->basis->issuer, s->basis->hash, r);
+}
+
+bool members_has_newer_basis(const struct members *m, const struct snapshot *s)
+{
+	if (m->waiting)
+		return snapshot_has_older_basis(s, &m->waiting->s);
+	if (m->storing)
+		return snapshot_has_older_basis(s, &m->storing->s);
+	return m->has_held && snapshot_has_older_basis(s, &m->held);
+}
+
 const struct key_public *members_system_key(const struct members *m)
 {
 	return m->system.count > 0 ? &m->system.at[m->current_key] : NULL;

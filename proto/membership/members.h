@@ -5,7 +5,7 @@
  *   offered ──► join | late ──► waiting ──► storing ──► held
  *
  * join:    the newest of several sources' while no list is held (R-18)
- * late:    its proof has expired; others must confirm it (R-13)
+ * late:    its proof has expired, or its basis is outdated; others must confirm it (R-13)
  * waiting: accepted; the issuer's rate or the disk is not ready for it. One slot, the newest
  * storing: on its way to the disk. Nobody is told "applied" before it is there
  * held:    in force */
@@ -97,6 +97,10 @@ mono_t members_apply_at(const struct members *m, const struct peer_id *issuer);
 bool members_is_revoked(const struct members *m, const struct peer_id *admin);
 /* Returns whether a revocation invalidates the snapshot. */
 bool members_refuses(const struct members *m, const struct snapshot *s);
+/* Returns whether the snapshot has a basis that a revocation or the reset `r` invalidates. */
+bool members_refuses_basis(const struct members *m, const struct snapshot *s, const struct reset *r);
+/* Applies snapshot_has_older_basis() to `s` and the newest snapshot that has been accepted. */
+bool members_has_newer_basis(const struct members *m, const struct snapshot *s);
 
 /* Both return NULL if no system key is configured. The second returns the key that must verify the snapshot. */
 const struct key_public *members_system_key(const struct members *m);

@@ -329,7 +329,8 @@ static void sign_own(struct gossip *g, const struct metadata *own, wall_t wall, 
 static bool has_same_content(const struct metadata *a, const struct metadata *b)
 {
 	return has_same_name_and_tags(a, b) && bytes_eq(a->version, b->version) && a->drained_sec == b->drained_sec &&
-	       a->leaves == b->leaves && a->slow_sync_ms == b->slow_sync_ms && bytes_eq(a->system_keys, b->system_keys);
+	       a->leaves == b->leaves && a->slow_sync_ms == b->slow_sync_ms && a->protocol == b->protocol &&
+	       bytes_eq(a->system_keys, b->system_keys);
 }
 
 bool gossip_publish(struct gossip *g, const struct metadata *what, wall_t wall, mono_t now)

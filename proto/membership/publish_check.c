@@ -34,3 +34,10 @@ enum publish_verdict publish_check(const struct publish_facts *f)
 		return PUBLISH_UNCONFIGURED;
 	return f->state == CHANGE_NO_QUORUM ? PUBLISH_NO_QUORUM : PUBLISH_CHECK_EFFECT;
 }
+
+bool publish_drops_roles(const struct snapshot *next, const struct snapshot *current)
+{
+	if (next->reset.number <= current->reset.number)
+		return false;
+	return current->non_voting_count > 0 && next->non_voting_count == 0;
+}

@@ -51,4 +51,8 @@ enum publish_verdict {
 
 enum publish_verdict publish_check(const struct publish_facts *facts);
 
+/* A recovery or a new system key signs the same members again. Returns whether `next` does so without the non-voting
+ * members, as an earlier p2posctl would. */
+bool publish_drops_roles(const struct snapshot *next, const struct snapshot *current);
+
 #endif

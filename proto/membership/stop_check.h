@@ -26,8 +26,8 @@ enum stop_availability stop_classify_member(const struct stop_member *member);
 
 struct stop_facts {
 	size_t quorum;  /* 0 if this node has no membership */
-	size_t staying; /* members that are STOP_MEMBER_STAYS */
-	size_t cut_off; /* staying members that would have no relay left */
+	size_t staying; /* voters that are STOP_MEMBER_STAYS */
+	size_t cut_off; /* staying voters that would have no relay left */
 };
 
 enum stop_verdict { STOP_KEEPS_QUORUM, STOP_LOSES_QUORUM, STOP_NO_CLUSTER };

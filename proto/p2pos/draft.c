@@ -182,9 +182,11 @@ static int print_members(struct buf *out, const struct member_list *l)
 	int err = buf_put_str(out, " \"members\":[");
 
 	for (size_t i = 0; !err && i < l->count; i++) {
-		err = buf_put_str(out, i ? ",\n  " : "\n  ");
+		err = buf_put_str(out, i ? ",\n  \"" : "\n  \"");
 		if (!err)
-			err = message_put_peer(out, &l->peers[i]);
+			err = member_list_print_entry(out, l, i);
+		if (!err)
+			err = buf_put_u8(out, '"');
 	}
 	return err ? err : buf_put_str(out, "\n ]");
 }
@@ -222,6 +224,26 @@ void member_diff_deinit(struct member_diff *d)
 {
 	member_list_deinit(&d->added);
 	member_list_deinit(&d->removed);
+	member_list_deinit(&d->promoted);
+	member_list_deinit(&d->demoted);
+}
+
+static void copy_entry(const struct member_list *from, size_t i, struct member_list *to)
+{
+	if (member_list_add(to, &from->peers[i]) == 0)
+		(void)member_list_set_voting(to, &from->peers[i], !from->is_non_voting[i]); /* it was just added */
+}
+
+static void find_new_roles(const struct member_list *before, const struct member_list *after, struct member_diff *d)
+{
+	for (size_t i = 0; i < after->count; i++) {
+		bool is_voter = !after->is_non_voting[i];
+
+		if (!member_list_has(before, &after->peers[i]))
+			continue;
+		if (member_list_is_voter(before, &after->peers[i]) != is_voter)
+			copy_entry(after, i, is_voter ? &d->promoted : &d->demoted);
+	}
 }
 
 /* What is in `from` and not in `in`. */
@@ -230,24 +252,26 @@ static void difference(const struct member_list *from, const struct member_list 
 {
 	for (size_t i = 0; i < from->count; i++)
 		if (!member_list_has(in, &from->peers[i]))
-			(void)member_list_add(ret, &from->peers[i]); /* out of a list */
+			copy_entry(from, i, ret);
 }
 
 void member_diff_make(const struct snapshot *base, const struct member_list *after,
 	struct member_diff *ret)
 {
-	struct member_diff d = {.after = after->count};
+	struct member_diff d = {.after = after->count, .voters_after = member_list_voter_count(after)};
 	struct member_list before = {0};
 
 	if (base) {
 		member_list_from_snapshot(&before, base, &d.odd_removed);
 		d.before = base->member_count;
+		d.voters_before = snapshot_voter_count(base);
 	}
 	difference(after, &before, &d.added);
 	difference(&before, after, &d.removed);
+	find_new_roles(&before, after, &d);
 	assert(before.count + d.added.count == after->count + d.removed.count);
-	d.quorum_before = d.before ? members_quorum(d.before) : 0;
-	d.quorum_after = d.after ? members_quorum(d.after) : 0;
+	d.quorum_before = d.voters_before ? members_quorum(d.voters_before) : 0;
+	d.quorum_after = d.voters_after ? members_quorum(d.voters_after) : 0;
 	member_list_deinit(&before);
 	*ret = d;
 }
@@ -259,34 +283,35 @@ static size_t beyond(size_t quorum, size_t others)
 
 bool member_diff_may_split(const struct member_diff *d)
 {
-	size_t gone = d->removed.count + d->odd_removed, stay = d->before > gone ? d->before - gone : 0;
+	size_t leaving = member_list_voter_count(&d->removed) + d->demoted.count;
+	size_t joining = member_list_voter_count(&d->added) + d->promoted.count;
+	size_t stay = beyond(d->voters_before, leaving + d->odd_removed);
 
 	/* Each majority takes those first whom the other list does not have. */
-	return d->before && d->after &&
-	       beyond(d->quorum_before, d->removed.count) + beyond(d->quorum_after, d->added.count) <= stay;
+	return d->before && d->after && beyond(d->quorum_before, leaving) + beyond(d->quorum_after, joining) <= stay;
 }
 
 void member_diff_missing(const struct snapshot *base, const struct snapshot *one, const struct snapshot *other,
 	struct member_diff *ret)
 {
-	struct member_list changed, there, gone = {0};
+	struct member_list changed, merged;
 	struct member_diff d;
 
 	member_list_from_snapshot(&changed, one, NULL);
-	member_list_from_snapshot(&there, other, NULL);
+	member_list_from_snapshot(&merged, other, NULL);
 	member_diff_make(base, &changed, &d);
-	member_list_remove_all(&d.added, there.peers, there.count);
-	difference(&d.removed, &there, &gone);
-	member_list_remove_all(&d.removed, gone.peers, gone.count);
-	d.odd_removed = 0;
-	d.before = other->member_count;
-	d.after = d.before + d.added.count - d.removed.count;
-	d.quorum_before = members_quorum(d.before);
-	d.quorum_after = d.after ? members_quorum(d.after) : 0;
+	member_list_remove_all(&merged, d.removed.peers, d.removed.count);
+	for (size_t i = 0; i < d.added.count; i++)
+		copy_entry(&d.added, i, &merged);
+	for (size_t i = 0; i < d.promoted.count; i++)
+		(void)member_list_set_voting(&merged, &d.promoted.peers[i], true); /* `other` may have removed it */
+	for (size_t i = 0; i < d.demoted.count; i++)
+		(void)member_list_set_voting(&merged, &d.demoted.peers[i], false);
+	member_diff_make(other, &merged, ret);
+	ret->odd_removed = 0;
+	member_diff_deinit(&d);
 	member_list_deinit(&changed);
-	member_list_deinit(&there);
-	member_list_deinit(&gone);
-	*ret = d;
+	member_list_deinit(&merged);
 }
 
 int draft_diff(const struct draft *d, struct member_diff *ret)

@@ -61,9 +61,11 @@ int draft_print(struct buf *out, const struct draft *d);
 
 /* What changes, and what that means for the majority. */
 struct member_diff {
-	struct member_list added, removed;
+	struct member_list added, removed; /* with their roles */
+	struct member_list promoted, demoted;
 	size_t odd_removed;             /* of the base: entries that are no (first) spelling */
-	size_t before, after;           /* N */
+	size_t before, after;           /* members */
+	size_t voters_before, voters_after; /* N */
 	size_t quorum_before, quorum_after; /* 0 when N is 0 */
 };
 

@@ -13,6 +13,7 @@ void member_list_deinit(struct member_list *l)
 {
 	free(l->peers);
 	free(l->was_base58);
+	free(l->is_non_voting);
 	*l = (struct member_list){0};
 }
 
@@ -40,7 +41,7 @@ static size_t place_of(const struct member_list *l, const struct peer_id *peer, 
 	return low;
 }
 
-static void insert_at(struct member_list *l, size_t at, const struct peer_id *peer, bool base58)
+static void insert_at(struct member_list *l, size_t at, const struct peer_id *peer, bool base58, bool is_non_voting)
 {
 	assert(l->count < MEMBERS_MAX);
 	/* In order, and each once. */
@@ -50,11 +51,14 @@ static void insert_at(struct member_list *l, size_t at, const struct peer_id *pe
 		l->cap = l->cap ? l->cap * 2 : 16;
 		l->peers = xrealloc(l->peers, l->cap * sizeof(*l->peers));
 		l->was_base58 = xrealloc(l->was_base58, l->cap * sizeof(*l->was_base58));
+		l->is_non_voting = xrealloc(l->is_non_voting, l->cap * sizeof(*l->is_non_voting));
 	}
 	memmove(l->peers + at + 1, l->peers + at, (l->count - at) * sizeof(*l->peers));
 	memmove(l->was_base58 + at + 1, l->was_base58 + at,
 		(l->count - at) * sizeof(*l->was_base58));
+	memmove(l->is_non_voting + at + 1, l->is_non_voting + at, (l->count - at) * sizeof(*l->is_non_voting));
 	l->peers[at] = *peer;
+	l->is_non_voting[at] = is_non_voting;
 	l->was_base58[at] = base58;
 	l->count++;
 }
@@ -64,21 +68,26 @@ int member_list_add_text(struct member_list *l, struct bytes text)
 	char base58[PEER_ID_TEXT_SIZE];
 	struct peer_id peer;
 	struct bytes key;
-	bool is_base58, found;
+	bool is_base58, is_non_voting, found;
 	size_t at;
 
 	text = text_trim(text);
+	is_non_voting = bytes_starts(text, BYTES_LIT(MEMBER_NON_VOTING));
+	if (is_non_voting)
+		text = bytes_from(text, strlen(MEMBER_NON_VOTING));
 	if (peer_id_parse(text, &peer))
 		return P2P_ERR_INVALID;
 	if (peer_id_ed25519(&peer, &key))
 		return P2P_ERR_UNSUPPORTED;
 	is_base58 = bytes_eq(text, bytes_str(peer_id_text(&peer, base58)));
 	at = place_of(l, &peer, &found);
+	if (found && is_non_voting != l->is_non_voting[at])
+		return P2P_ERR_EXISTS;
 	if (found)
 		return is_base58 && l->was_base58[at] ? 0 : P2P_ERR_EXISTS;
 	if (l->count == MEMBERS_MAX)
 		return P2P_ERR_FULL;
-	insert_at(l, at, &peer, is_base58);
+	insert_at(l, at, &peer, is_base58, is_non_voting);
 	return 0;
 }
 
@@ -94,7 +103,7 @@ int member_list_add(struct member_list *l, const struct peer_id *peer)
 		return P2P_ERR_EXISTS;
 	if (l->count == MEMBERS_MAX)
 		return P2P_ERR_FULL;
-	insert_at(l, at, peer, true);
+	insert_at(l, at, peer, true, false);
 	return 0;
 }
 
@@ -109,6 +118,7 @@ int member_list_remove(struct member_list *l, const struct peer_id *peer)
 	memmove(l->peers + at, l->peers + at + 1, (l->count - at) * sizeof(*l->peers));
 	memmove(l->was_base58 + at, l->was_base58 + at + 1,
 		(l->count - at) * sizeof(*l->was_base58));
+	memmove(l->is_non_voting + at, l->is_non_voting + at + 1, (l->count - at) * sizeof(*l->is_non_voting));
 	return 0;
 }
 
@@ -142,9 +152,9 @@ int member_list_add_all(struct member_list *l, struct peer_id *peers, size_t cou
 		if (merged.count == MEMBERS_MAX)
 			err = P2P_ERR_FULL;
 		else if (c <= 0)
-			insert_at(&merged, merged.count, &l->peers[a], l->was_base58[a]);
+			insert_at(&merged, merged.count, &l->peers[a], l->was_base58[a], l->is_non_voting[a]);
 		else
-			insert_at(&merged, merged.count, &peers[b], true);
+			insert_at(&merged, merged.count, &peers[b], true, false);
 		a += c <= 0;
 		b += c >= 0;
 	}
@@ -166,6 +176,7 @@ void member_list_remove_all(struct member_list *l, struct peer_id *peers, size_t
 		if (count && bsearch(&l->peers[i], peers, count, sizeof(*peers), by_id))
 			continue;
 		l->peers[kept] = l->peers[i];
+		l->is_non_voting[kept] = l->is_non_voting[i];
 		l->was_base58[kept++] = l->was_base58[i];
 	}
 	l->count = kept;
@@ -179,6 +190,41 @@ bool member_list_has(const struct member_list *l, const struct peer_id *peer)
 	return found;
 }
 
+int member_list_set_voting(struct member_list *l, const struct peer_id *peer, bool is_voting)
+{
+	bool found;
+	size_t at = place_of(l, peer, &found);
+
+	if (!found)
+		return P2P_ERR_NOT_FOUND;
+	l->is_non_voting[at] = !is_voting;
+	return 0;
+}
+
+bool member_list_is_voter(const struct member_list *l, const struct peer_id *peer)
+{
+	bool found;
+	size_t at = place_of(l, peer, &found);
+
+	return found && !l->is_non_voting[at];
+}
+
+size_t member_list_voter_count(const struct member_list *l)
+{
+	size_t count = 0;
+
+	for (size_t i = 0; i < l->count; i++)
+		count += !l->is_non_voting[i];
+	return count;
+}
+
+int member_list_print_entry(struct buf *out, const struct member_list *l, size_t i)
+{
+	char text[PEER_ID_TEXT_SIZE];
+
+	return buf_printf(out, "%s%s", l->is_non_voting[i] ? MEMBER_NON_VOTING : "", peer_id_text(&l->peers[i], text));
+}
+
 void member_list_from_snapshot(struct member_list *ret, const struct snapshot *s,
 	size_t *ret_dropped)
 {
@@ -188,6 +234,8 @@ void member_list_from_snapshot(struct member_list *ret, const struct snapshot *s
 	for (size_t i = 0; i < s->member_count; i++)
 		if (member_list_add(&l, &s->members[i].peer))
 			dropped++;
+		else if (s->members[i].is_non_voting)
+			(void)member_list_set_voting(&l, &s->members[i].peer, false); /* it was just added */
 	*ret = l;
 	if (ret_dropped)
 		*ret_dropped = dropped;

@@ -10,6 +10,10 @@
 
 #define MEMBERS_MAX 16384 /* a longer list is refused, whoever signed it */
 
+/* Precedes the peer ID of a non-voting member in a snapshot or a draft. It is short enough for MEMBERS_MAX such entries
+ * to fit into a snapshot. */
+#define MEMBER_NON_VOTING "novote:"
+
 struct snapshot;
 
 /* Sorted, each peer once. Zero is the empty list. */
@@ -17,16 +21,18 @@ struct member_list {
 	size_t count, cap;
 	struct peer_id *peers; /* owned */
 	bool *was_base58;      /* owned; how entry i was spelled when it came as text */
+	bool *is_non_voting;   /* owned */
 };
 
 void member_list_deinit(struct member_list *l);
 
 /* Adds one from text; white space around is trimmed, and a text that is already there is dropped
  * quietly. P2P_ERR_INVALID (no peer ID, or empty), P2P_ERR_UNSUPPORTED (no Ed25519 key in it),
- * P2P_ERR_EXISTS (the same peer in another spelling), P2P_ERR_FULL. */
+ * P2P_ERR_EXISTS (the same peer in another spelling or role), P2P_ERR_FULL.
+ * The text may start with MEMBER_NON_VOTING. */
 int member_list_add_text(struct member_list *l, struct bytes text);
 
-/* Adds one; P2P_ERR_EXISTS when it is there, else as above. */
+/* Adds a voter; P2P_ERR_EXISTS when it is there, else as above. */
 int member_list_add(struct member_list *l, const struct peer_id *peer);
 
 /* Takes one out. P2P_ERR_NOT_FOUND. */
@@ -38,6 +44,14 @@ int member_list_add_all(struct member_list *l, struct peer_id *peers, size_t cou
 void member_list_remove_all(struct member_list *l, struct peer_id *peers, size_t count);
 
 bool member_list_has(const struct member_list *l, const struct peer_id *peer);
+
+/* Sets the role of a member. P2P_ERR_NOT_FOUND. */
+int member_list_set_voting(struct member_list *l, const struct peer_id *peer, bool is_voting);
+bool member_list_is_voter(const struct member_list *l, const struct peer_id *peer);
+size_t member_list_voter_count(const struct member_list *l);
+
+/* Appends entry `i` as it is signed. P2P_ERR_TOO_LARGE. */
+int member_list_print_entry(struct buf *out, const struct member_list *l, size_t i);
 
 /* The members of a snapshot as a start for an edit. Entries that could not be signed again (no
  * peer ID, or a second spelling) are left out and counted in `ret_dropped` (may be NULL). */

@@ -11,7 +11,16 @@
 #define DOMAIN       BYTES_LIT("p2pos-card")
 #define PAYLOAD_TYPE BYTES_LIT("/p2pos/card")
 
-enum { FIELD_NAME = 3, FIELD_TAG, FIELD_VERSION, FIELD_DRAINED, FIELD_LEAVES, FIELD_SLOW_SYNC, FIELD_SYSTEM_KEYS };
+enum {
+	FIELD_NAME = 3,
+	FIELD_TAG,
+	FIELD_VERSION,
+	FIELD_DRAINED,
+	FIELD_LEAVES,
+	FIELD_SLOW_SYNC,
+	FIELD_SYSTEM_KEYS,
+	FIELD_PROTOCOL,
+};
 enum { TAG_KEY = 1, TAG_VALUE };
 
 static bool is_alnum(uint8_t b)
@@ -112,6 +121,8 @@ static int put_payload(struct buf *out, const struct metadata *c)
 		err = pb_put_uint(out, FIELD_SLOW_SYNC, (uint64_t)c->slow_sync_ms);
 	if (!err && c->system_keys.len)
 		err = pb_put_bytes(out, FIELD_SYSTEM_KEYS, c->system_keys);
+	if (!err && c->protocol)
+		err = pb_put_uint(out, FIELD_PROTOCOL, c->protocol);
 	return err;
 }
 
@@ -170,6 +181,8 @@ static void read_fields(const struct signed_record *from, struct metadata *ret)
 			c.slow_sync_ms = f.value <= INT32_MAX ? (int64_t)f.value : 0;
 		} else if (pb_is(&f, FIELD_SYSTEM_KEYS, PB_BYTES)) {
 			c.system_keys = f.data;
+		} else if (pb_is(&f, FIELD_PROTOCOL, PB_VARINT)) {
+			c.protocol = f.value;
 		}
 	}
 	*ret = c;

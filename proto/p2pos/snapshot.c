@@ -13,11 +13,19 @@
 #include "proto/p2pos/json.h"
 #include "proto/p2pos/snapshot_inside.h"
 
-void snapshot_deinit(struct snapshot *s)
+static void free_parts(struct snapshot *s)
 {
 	free(s->members);
 	buf_deinit(&s->raw);
 	buf_deinit(&s->texts);
+}
+
+void snapshot_deinit(struct snapshot *s)
+{
+	if (s->basis)
+		free_parts(s->basis);
+	free(s->basis);
+	free_parts(s);
 	*s = (struct snapshot){0};
 }
 
@@ -34,8 +42,10 @@ static bool is_separable(struct bytes text)
 
 static int compare_texts(const void *a, const void *b)
 {
-	return strcmp(((const struct snapshot_member *)a)->text,
-		((const struct snapshot_member *)b)->text);
+	const struct snapshot_member *x = a, *y = b;
+	int order = strcmp(x->text, y->text);
+
+	return order ? order : x->is_non_voting - y->is_non_voting;
 }
 
 static int compare_peers(const void *a, const void *b)
@@ -60,6 +70,33 @@ static size_t count_odd(const struct snapshot *s)
 	return odd;
 }
 
+static struct snapshot_member read_entry(const char *entry)
+{
+	struct snapshot_member m = {.text = entry};
+
+	m.is_non_voting = bytes_starts(bytes_str(entry), BYTES_LIT(MEMBER_NON_VOTING));
+	if (m.is_non_voting)
+		m.text += strlen(MEMBER_NON_VOTING);
+	return m;
+}
+
+static const char *entry_of(const struct snapshot_member *m)
+{
+	return m->is_non_voting ? m->text - strlen(MEMBER_NON_VOTING) : m->text;
+}
+
+/* With roles, every entry must name another peer, in base58. Then no peer has two roles, and the voters' entries sort
+ * before the others. */
+static bool has_clear_roles(const struct snapshot *s)
+{
+	if (s->non_voting_count == 0)
+		return true;
+	for (size_t i = 0; i < s->member_count; i++)
+		if (s->members[i].text[0] != '1')
+			return false;
+	return s->odd_count == 0;
+}
+
 void snapshot_take_texts(struct snapshot *s, struct buf *take_texts, size_t count)
 {
 	const char *at;
@@ -72,16 +109,18 @@ void snapshot_take_texts(struct snapshot *s, struct buf *take_texts, size_t coun
 	s->members = xcalloc(count, sizeof(*s->members));
 	at = (const char *)s->texts.data;
 	for (size_t i = 0; i < count; i++, at += strlen(at) + 1)
-		s->members[i].text = at;
+		s->members[i] = read_entry(at);
 	assert((const uint8_t *)at == s->texts.data + s->texts.len); /* as many as were counted */
 	qsort(s->members, count, sizeof(*s->members), compare_texts);
 	for (size_t i = 0; i < count; i++)
-		if (!kept || strcmp(s->members[kept - 1].text, s->members[i].text) != 0)
+		if (!kept || compare_texts(&s->members[kept - 1], &s->members[i]) != 0)
 			s->members[kept++] = s->members[i];
 	s->member_count = kept;
-	for (size_t i = 0; i < kept; i++)
+	for (size_t i = 0; i < kept; i++) {
+		s->non_voting_count += s->members[i].is_non_voting;
 		if (peer_id_parse(bytes_str(s->members[i].text), &s->members[i].peer))
 			s->members[i].peer = PEER_ID_NONE;
+	}
 	s->odd_count = count_odd(s);
 }
 
@@ -113,6 +152,8 @@ static enum snapshot_reason read_members(const json_t *array, struct snapshot *s
 		count += text.len != 0;
 	}
 	snapshot_take_texts(s, &texts, count);
+	if (!has_clear_roles(s))
+		return SNAPSHOT_MEMBER_INVALID;
 	return s->member_count > MEMBERS_MAX ? SNAPSHOT_MEMBERS_TOO_MANY : SNAPSHOT_OK;
 }
 
@@ -134,12 +175,31 @@ static enum snapshot_reason read_fields(const json_t *o, struct snapshot *s)
 	return read_members(json_object_get(o, "members"), s);
 }
 
+static enum snapshot_reason read_basis(const json_t *o, struct snapshot *s)
+{
+	enum snapshot_reason reason;
+
+	if (!o || !admin_proof_is_limited(&s->proof))
+		return SNAPSHOT_OK;
+	s->basis = xmalloc(sizeof(*s->basis));
+	*s->basis = (struct snapshot){.issued_at = WALL_ZERO, .proof = ADMIN_PROOF_EMPTY};
+	reason = read_fields(o, s->basis);
+	if (reason != SNAPSHOT_OK)
+		return reason;
+	s->basis->reset = (struct reset){0};
+	s->basis->chain = (struct chain){0};
+	snapshot_hash(s->basis);
+	return s->member_count + s->basis->member_count > SNAPSHOT_WITH_BASIS_MAX ? SNAPSHOT_TOO_LARGE : SNAPSHOT_OK;
+}
+
 /* Everything but `raw`. On failure nothing is owned. */
 static int from_json(const json_t *o, struct snapshot *ret, enum snapshot_reason *reason)
 {
 	struct snapshot s = {.issued_at = WALL_ZERO, .proof = ADMIN_PROOF_EMPTY};
 
 	*reason = read_fields(o, &s);
+	if (*reason == SNAPSHOT_OK)
+		*reason = read_basis(json_object_get(o, "basis"), &s);
 	if (*reason != SNAPSHOT_OK) {
 		snapshot_deinit(&s);
 		return *reason == SNAPSHOT_TOO_LARGE || *reason == SNAPSHOT_MEMBERS_TOO_MANY
@@ -197,30 +257,47 @@ int snapshot_from_json(const struct json_t *o, struct snapshot *ret,
 	return err;
 }
 
-static int print_members(struct buf *out, const struct snapshot *s)
+/* Appends the entries in byte order, with commas between them. */
+static int put_entries(struct buf *out, const struct snapshot *s, int (*put)(struct buf *, struct bytes))
 {
-	int err = buf_put_u8(out, '[');
+	size_t count = 0;
+	int err = 0;
 
-	for (size_t i = 0; !err && i < s->member_count; i++) {
-		if (i)
-			err = buf_put_u8(out, ',');
-		if (!err)
-			err = message_put_string(out, bytes_str(s->members[i].text));
-	}
-	return err ? err : buf_put_u8(out, ']');
+	for (int non_voting = 0; non_voting <= 1; non_voting++)
+		for (size_t i = 0; !err && i < s->member_count; i++) {
+			if (s->members[i].is_non_voting != non_voting)
+				continue;
+			if (count++)
+				err = buf_put_u8(out, ',');
+			if (!err)
+				err = put(out, bytes_str(entry_of(&s->members[i])));
+		}
+	return err;
+}
+
+static bool print_statement(struct buf *out, const struct snapshot *s)
+{
+	return !buf_put_str(out, "\"cluster_id\":") && !message_put_string(out, bytes_str(s->cluster_id)) &&
+	       !buf_put_str(out, ",\"issued_at\":") && !message_put_time(out, s->issued_at) &&
+	       !buf_put_str(out, ",\"issuer_peer_id\":") && !message_put_peer(out, &s->issuer) &&
+	       !buf_put_str(out, ",\"members\":[") && !put_entries(out, s, message_put_string) &&
+	       !buf_put_str(out, "],\"admin_proof\":") && !admin_proof_print(out, &s->proof);
+}
+
+/* The signature comes first here. A node that finds the text of its own snapshot in a response does not parse it. */
+static bool print_basis(struct buf *out, const struct snapshot *basis)
+{
+	return !buf_put_str(out, ",\"basis\":{\"sig\":") && !message_put_signature(out, &basis->sig) &&
+	       !buf_put_u8(out, ',') && print_statement(out, basis) && !buf_put_u8(out, '}');
 }
 
 int snapshot_print(struct buf *out, const struct snapshot *s)
 {
 	size_t start = out->len;
 
-	if (!buf_put_str(out, "{\"cluster_id\":") &&
-		!message_put_string(out, bytes_str(s->cluster_id)) &&
-		!buf_put_str(out, ",\"issued_at\":") && !message_put_time(out, s->issued_at) &&
-		!buf_put_str(out, ",\"issuer_peer_id\":") && !message_put_peer(out, &s->issuer) &&
-		!buf_put_str(out, ",\"members\":") && !print_members(out, s) &&
-		!buf_put_str(out, ",\"admin_proof\":") && !admin_proof_print(out, &s->proof) &&
+	if (!buf_put_u8(out, '{') && print_statement(out, s) &&
 		!buf_put_str(out, ",\"sig\":") && !message_put_signature(out, &s->sig) &&
+		(!s->basis || print_basis(out, s->basis)) &&
 		(!s->reset.number ||
 			(!buf_put_str(out, ",\"reset\":") && !reset_print(out, &s->reset))) &&
 		(!s->chain.is_given ||
@@ -274,12 +351,12 @@ int snapshot_signed_text(struct buf *out, const struct snapshot *s)
 	int err = buf_printf(out, "%s|%s|%s|", s->cluster_id, rfc3339_text(s->issued_at, time),
 		peer_id_is_none(&s->issuer) ? "" : peer_id_text(&s->issuer, issuer));
 
-	for (size_t i = 0; !err && i < s->member_count; i++) {
-		if (i)
-			err = buf_put_u8(out, ',');
-		if (!err)
-			err = buf_put_str(out, s->members[i].text);
-	}
+	if (!err)
+		err = put_entries(out, s, buf_put);
+	if (!err && s->basis)
+		err = buf_put_u8(out, '|');
+	if (!err && s->basis)
+		err = text_hex(out, bytes_of(s->basis->hash, sizeof(s->basis->hash)));
 	if (err)
 		buf_truncate(out, start);
 	return err;
@@ -299,17 +376,80 @@ static int search_text(const void *key, const void *entry)
 	return strcmp(key, ((const struct snapshot_member *)entry)->text);
 }
 
-bool snapshot_has_member(const struct snapshot *s, const struct peer_id *peer)
+static const struct snapshot_member *find_member(const struct snapshot *s, const struct peer_id *peer)
 {
+	const struct snapshot_member *m;
 	char text[PEER_ID_TEXT_SIZE];
 
 	if (peer_id_is_none(peer) || !s->member_count)
-		return false;
-	if (bsearch(peer_id_text(peer, text), s->members, s->member_count, sizeof(*s->members),
-		    search_text))
-		return true;
-	for (size_t i = 0; i < s->member_count; i++)
+		return NULL;
+	m = bsearch(peer_id_text(peer, text), s->members, s->member_count, sizeof(*s->members), search_text);
+	for (size_t i = 0; !m && i < s->member_count; i++)
 		if (peer_id_eq(&s->members[i].peer, peer))
-			return true;
-	return false;
+			m = &s->members[i];
+	return m;
+}
+
+bool snapshot_has_member(const struct snapshot *s, const struct peer_id *peer)
+{
+	return find_member(s, peer) != NULL;
+}
+
+bool snapshot_is_voter(const struct snapshot *s, const struct peer_id *peer)
+{
+	const struct snapshot_member *m = find_member(s, peer);
+
+	return m && !m->is_non_voting;
+}
+
+bool snapshot_has_same_voters(const struct snapshot *a, const struct snapshot *b)
+{
+	size_t k = 0;
+
+	if (snapshot_voter_count(a) != snapshot_voter_count(b))
+		return false;
+	for (size_t i = 0; i < a->member_count; i++) {
+		if (a->members[i].is_non_voting)
+			continue;
+		while (b->members[k].is_non_voting)
+			k++;
+		if (strcmp(a->members[i].text, b->members[k++].text) != 0)
+			return false;
+	}
+	return true;
+}
+
+const struct snapshot *snapshot_basis(const struct snapshot *s)
+{
+	return s->basis ? s->basis : s;
+}
+
+static struct snapshot *copy_statement(const struct snapshot *s)
+{
+	struct snapshot *copy = xmalloc(sizeof(*copy));
+	struct buf texts = BUF_INIT;
+
+	*copy = (struct snapshot){.issued_at = s->issued_at, .issuer = s->issuer, .proof = s->proof, .sig = s->sig};
+	memcpy(copy->cluster_id, s->cluster_id, sizeof(s->cluster_id));
+	for (size_t i = 0; i < s->member_count; i++) {
+		(void)buf_put_str(&texts, entry_of(&s->members[i])); /* no limit */
+		(void)buf_put_u8(&texts, '\0');
+	}
+	snapshot_take_texts(copy, &texts, s->member_count);
+	snapshot_hash(copy);
+	return copy;
+}
+
+enum snapshot_reason snapshot_put_basis(struct snapshot *s, const struct snapshot *base)
+{
+	assert(!s->basis && s->raw.len == 0);
+	if (!admin_proof_is_limited(&s->proof))
+		return SNAPSHOT_OK;
+	if (!base || !snapshot_has_same_voters(s, base))
+		return SNAPSHOT_PROOF_LIMITED;
+	if (s->member_count + snapshot_basis(base)->member_count > SNAPSHOT_WITH_BASIS_MAX)
+		return SNAPSHOT_TOO_LARGE;
+	s->basis = copy_statement(snapshot_basis(base));
+	snapshot_hash(s);
+	return SNAPSHOT_OK;
 }

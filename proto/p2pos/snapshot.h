@@ -6,6 +6,13 @@
  * empties and duplicates, in byte order. The time and the issuer are signed as printed (R-10);
  * the members as they are spelled, because the original counts and signs spellings.
  *
+ * The entry of a non-voting member is MEMBER_NON_VOTING and its peer ID, so the signature covers the roles. Earlier
+ * releases accept such a snapshot, and count the entry as a member that is never online. They thus never take a
+ * non-voting member for a voter, and need at least as many voters for a quorum as this release.
+ *
+ * A snapshot that is signed under a limited admin proof contains its "basis": the last snapshot that a full admin
+ * signed. Both must have the same voters, which any node can check. Its signed text ends with |hex hash of the basis.
+ *
  * Parsing checks the grammar; snapshot_check() holds a parsed one against the rules of one node
  * and names the rule that it breaks. Whether it is newer than the one held, and what to do with
  * a good one whose proof has expired meanwhile (R-13), is decided by proto/membership. */
@@ -36,6 +43,7 @@ struct snapshot_stamp {
 struct snapshot_member {
 	const char *text;    /* trimmed, NUL-terminated; lives as long as the snapshot */
 	struct peer_id peer; /* none when the text is no peer ID: counted all the same (P-067) */
+	bool is_non_voting;  /* `text` is then the entry without its prefix */
 };
 
 /* Made by snapshot_parse() or snapshot_build(); zero is "no snapshot". Copying the struct moves
@@ -44,13 +52,15 @@ struct snapshot {
 	char cluster_id[CLUSTER_ID_SIZE]; /* "" when not there, as every field */
 	wall_t issued_at;                 /* WALL_ZERO when not there */
 	struct peer_id issuer;
-	size_t member_count;              /* N of the quorum rule */
+	size_t member_count;              /* voting or not */
+	size_t non_voting_count;
 	struct snapshot_member *members;  /* owned; in byte order of their texts, each text once */
 	size_t odd_count;                 /* of these: no peer ID, or a second spelling: an alert */
 	struct admin_proof proof;
 	struct signature sig;
 	struct reset reset; /* the attached reset, which only its own signature covers */
 	struct chain chain; /* likewise; optional, and verified only by snapshot_check_chain() */
+	struct snapshot *basis; /* owned; only under a limited proof. It has no reset, chain or `raw` */
 	uint8_t hash[SNAPSHOT_HASH_BYTES]; /* SHA-256 of the signed text */
 	struct buf raw;                    /* the JSON as received (or built), for the database */
 	struct buf texts;                  /* owned storage behind members[].text */
@@ -67,6 +77,7 @@ struct snapshot {
 	X(MEMBERS_EMPTY, "members_empty", "members is empty")                                      \
 	X(MEMBERS_TOO_MANY, "members_too_many", "more than 16384 members")                         \
 	X(MEMBER_INVALID, "member_invalid", "a member entry is not acceptable")                    \
+	X(NO_VOTER, "no_voter", "a cluster must have at least one voting member")                  \
 	X(CLUSTER_MISMATCH, "cluster_mismatch", "cluster_id mismatch")                             \
 	X(ISSUER_KEY, "issuer_key", "the issuer's peer ID carries no Ed25519 key")                 \
 	X(FUTURE, "future", "issued_at in future")                                                 \
@@ -80,6 +91,8 @@ struct snapshot {
 	X(PROOF_EXPIRED, "proof_expired", "admin_proof has expired")                               \
 	X(SIGNATURE, "signature", "snapshot signature is invalid")                                 \
 	X(PROOF_SIGNATURE, "proof_signature", "admin_proof signature is invalid")                  \
+	X(PROOF_LIMITED, "proof_limited", "this admin key cannot change the voting members")       \
+	X(BASIS, "basis", "a full admin must sign the membership before a limited key can")        \
 	X(RESET, "reset", "it is not of the reset that it comes with")                             \
 	X(ISSUER_REVOKED, "issuer_revoked", "the issuer has been revoked")                         \
 	/* Given by proto/membership, which knows what is held and from whom. */                   \
@@ -155,6 +168,16 @@ int snapshot_prepare(struct snapshot *ret, const char *cluster_id, wall_t issued
 	enum snapshot_reason *ret_reason);
 int snapshot_seal(struct snapshot *s, const uint8_t sig[KEY_SIGNATURE_BYTES]);
 
+/* Call this between the two steps, with the snapshot that the change starts from, or NULL. It does nothing under a full
+ * proof. Returns SNAPSHOT_OK, SNAPSHOT_PROOF_LIMITED, or SNAPSHOT_TOO_LARGE beyond the limit below. */
+enum snapshot_reason snapshot_put_basis(struct snapshot *s, const struct snapshot *base);
+#define SNAPSHOT_WITH_BASIS_MAX 16000 /* members of a snapshot and of its basis together */
+
+/* Returns the snapshot by which a full admin chose the voters of `s`: its basis, or `s` itself. */
+const struct snapshot *snapshot_basis(const struct snapshot *s);
+/* Returns whether a limited key signed `s` on an older basis than that of `other`. It could bring back former voters. */
+bool snapshot_has_older_basis(const struct snapshot *s, const struct snapshot *other);
+
 enum snapshot_source {
 	SNAPSHOT_STORED, /* out of our database: accepted once, only proven again */
 	SNAPSHOT_PULLED,
@@ -202,5 +225,20 @@ bool snapshot_is_conflict(const struct snapshot *a, const struct snapshot *b);
 
 /* Is it named, in whatever spelling? */
 bool snapshot_has_member(const struct snapshot *s, const struct peer_id *peer);
+
+bool snapshot_is_voter(const struct snapshot *s, const struct peer_id *peer);
+bool snapshot_has_same_voters(const struct snapshot *a, const struct snapshot *b);
+
+/* N of the quorum rule. It includes entries that are not peer IDs. */
+static inline size_t snapshot_voter_count(const struct snapshot *s)
+{
+	return s->member_count - s->non_voting_count;
+}
+
+/* The quorum rule: more than half of the voting members. */
+static inline size_t snapshot_quorum(const struct snapshot *s)
+{
+	return members_quorum(snapshot_voter_count(s));
+}
 
 #endif

@@ -9,10 +9,9 @@
 static void fill_members(struct snapshot *s, const struct member_list *members)
 {
 	struct buf texts = BUF_INIT;
-	char text[PEER_ID_TEXT_SIZE];
 
 	for (size_t i = 0; i < members->count; i++) {
-		(void)buf_put_str(&texts, peer_id_text(&members->peers[i], text)); /* no limit */
+		(void)member_list_print_entry(&texts, members, i); /* no limit */
 		(void)buf_put_u8(&texts, '\0');
 	}
 	snapshot_take_texts(s, &texts, members->count);
@@ -26,6 +25,8 @@ static enum snapshot_reason judge(const struct snapshot *s, const struct member_
 		return SNAPSHOT_ISSUED_AT_MISSING;
 	if (!members->count)
 		return SNAPSHOT_MEMBERS_EMPTY;
+	if (member_list_voter_count(members) == 0)
+		return SNAPSHOT_NO_VOTER;
 	reason = snapshot_check_proof_fields(s, s->cluster_id);
 	if (reason == SNAPSHOT_OK && s->proof.sig.form != SIGNATURE_GIVEN)
 		return SNAPSHOT_PROOF_SIGNATURE;

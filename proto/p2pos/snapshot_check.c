@@ -59,6 +59,8 @@ static enum snapshot_reason check_fields(const struct snapshot *s)
 		return SNAPSHOT_MEMBERS_EMPTY;
 	if (s->member_count > MEMBERS_MAX)
 		return SNAPSHOT_MEMBERS_TOO_MANY;
+	if (snapshot_voter_count(s) == 0)
+		return SNAPSHOT_NO_VOTER;
 	return peer_id_ed25519(&s->issuer, &key) ? SNAPSHOT_ISSUER_KEY : SNAPSHOT_OK;
 }
 
@@ -81,6 +83,7 @@ enum snapshot_reason snapshot_check_proof_fields(const struct snapshot *s, const
 		.cluster_id = cluster_id,
 		.peer = &s->issuer,
 		.at = s->issued_at,
+		.accepts_limited = true, /* check_basis() enforces the limit */
 	};
 
 	switch (admin_proof_check_fields(&s->proof, &rules)) {
@@ -150,6 +153,27 @@ static enum snapshot_reason check_proven(const struct snapshot *s,
 	return reason;
 }
 
+/* Under a limited proof, a full admin must have signed the same voters before. */
+static enum snapshot_reason check_basis(const struct snapshot *s, const struct snapshot_rules *rules)
+{
+	struct snapshot_rules past = *rules;
+
+	if (!admin_proof_is_limited(&s->proof))
+		return SNAPSHOT_OK;
+	if (!s->basis)
+		return SNAPSHOT_PROOF_LIMITED;
+	if (!snapshot_has_same_voters(s, s->basis))
+		return SNAPSHOT_PROOF_LIMITED;
+	if (admin_proof_is_limited(&s->basis->proof))
+		return SNAPSHOT_BASIS;
+	if (strcmp(s->basis->cluster_id, s->cluster_id) != 0)
+		return SNAPSHOT_BASIS;
+	if (wall_cmp(s->basis->issued_at, s->issued_at) >= 0)
+		return SNAPSHOT_BASIS;
+	past.source = SNAPSHOT_STORED;
+	return check_proven(s->basis, &past) == SNAPSHOT_OK ? SNAPSHOT_OK : SNAPSHOT_BASIS;
+}
+
 static enum snapshot_reason judge(const struct snapshot *s, const struct snapshot_rules *rules)
 {
 	enum snapshot_reason reason = check_fields(s);
@@ -163,6 +187,8 @@ static enum snapshot_reason judge(const struct snapshot *s, const struct snapsho
 	if (!rules->system && !rules->insecure_accept_any_issuer)
 		return SNAPSHOT_NO_SYSTEM_PUBKEY;
 	reason = rules->system ? check_proven(s, rules) : check_signature(s);
+	if (reason == SNAPSHOT_OK && rules->system)
+		reason = check_basis(s, rules);
 	if (reason == SNAPSHOT_OK && !is_of_its_reset(s, rules))
 		return SNAPSHOT_RESET;
 	return reason == SNAPSHOT_OK && reset_refuses(&s->reset, &s->issuer, s->hash) ? SNAPSHOT_ISSUER_REVOKED : reason;
@@ -250,6 +276,24 @@ int snapshot_cmp(const struct snapshot *a, const struct snapshot *b)
 bool snapshot_is_later_generation(const struct snapshot *s, const struct snapshot *than)
 {
 	return reset_generation(s->reset.number) > reset_generation(than->reset.number);
+}
+
+bool snapshot_has_older_basis(const struct snapshot *s, const struct snapshot *other)
+{
+	struct snapshot_stamp ours = snapshot_stamp(snapshot_basis(s)), theirs = snapshot_stamp(snapshot_basis(other));
+
+	if (!s->basis)
+		return false;
+	if (reset_is_exempt(&s->reset, s->hash)) /* the system key has chosen this snapshot */
+		return false;
+	if (reset_is_void(&s->reset, theirs.hash))
+		return false;
+	if (reset_refuses(&s->reset, &snapshot_basis(other)->issuer, theirs.hash))
+		return false;
+	if (snapshot_is_later_generation(s, other))
+		return false;
+	theirs.reset = ours.reset; /* a basis is stored without its reset */
+	return snapshot_stamp_cmp(&ours, &theirs) < 0;
 }
 
 bool snapshot_is_conflict(const struct snapshot *a, const struct snapshot *b)

@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* versions.h: the two numbers by which operators tell what a node supports. upgrades.md lists their meanings.
  *
- * They only inform. Nodes negotiate each stream protocol separately, and each stored file has its own version. */
+ * Nodes negotiate each stream protocol separately, and each stored file has its own version. */
 #ifndef P2POS_P2POS_VERSIONS_H
 #define P2POS_P2POS_VERSIONS_H
 
 /* Raised when a feature or a guarantee depends on the upgrade of other members. */
-#define CLUSTER_PROTOCOL_VERSION 3
+#define CLUSTER_PROTOCOL_VERSION 4
+#define CLUSTER_PROTOCOL_ROLES   4 /* the first version that supports non-voting members */
 
 /* Raised when the data directory changes; tests/e2e/stored keeps a sample of each released format. */
 #define DATA_FORMAT_VERSION 3

@@ -109,7 +109,7 @@ static struct answer *check_publish(struct call *c, enum operation_kind kind)
 	if (!read_members(call_param(c, "members"), &after))
 		return call_refuse_param(c, "members", "must list the full peer IDs of all members after the change");
 	core_view(n->core, loop_wall(n->loop), loop_now(n->loop), &view);
-	op.change = effect_of(n, after.peers, after.count, after.count).change;
+	op.change = effect_of(n, &after, 0).change;
 	op.change.lacks_quorum = view.state == CORE_DEGRADED;
 	op.change.is_plan = true;
 	list = facts_predict(n, &op);

@@ -2,6 +2,7 @@
 /* member.plan: an unsigned draft and the effect that it would have. Nothing is changed. */
 #include <stdlib.h>
 
+#include "daemon/api/cluster/publication.h"
 #include "daemon/api/dispatch.h"
 #include "daemon/control/effect.h"
 #include "daemon/control/history.h"
@@ -41,7 +42,7 @@ static json_t *two(const char *first, size_t a, const char *second, size_t b)
 
 static json_t *plan_json(const struct control_node *n, const struct member_list *after)
 {
-	struct effect e = effect_of(n, after->peers, after->count, after->count);
+	struct effect e = effect_of(n, after, 0);
 	struct consequences list;
 	struct member_diff diff;
 	struct core_view view;
@@ -191,6 +192,8 @@ static struct answer *answer_plan(struct call *c, struct member_list *after)
 			json_pack("{s:s}", "detail", "members_empty"), NULL,
 			"a cluster must have at least one member");
 	else
+		answer = refuse_roles(c, after);
+	if (!answer)
 		answer = call_ok(c, plan_json(call_node(c), after));
 	member_list_deinit(after);
 	return answer;

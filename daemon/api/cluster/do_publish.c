@@ -22,6 +22,7 @@
 #include "proto/base/rfc3339.h"
 #include "proto/cluster/trust.h"
 #include "proto/membership/publish_check.h"
+#include "proto/p2pos/versions.h"
 #include "proto/trust/key_change.h"
 
 #define SYNC_MS        8000  /* a pull has 5 s */
@@ -88,17 +89,13 @@ static struct answer *refuse_changed_base(struct call *c, const struct snapshot 
 		peer_id_text(&held->issuer, issuer), rfc3339_text(held->issued_at, at));
 }
 
-/* The caller frees `*ret_peers`, which the result borrows. */
-static struct effect find_effect(const struct control_node *n, const struct snapshot *s, struct peer_id **ret_peers)
+/* The caller frees `ret_after`, which the result borrows. */
+static struct effect find_effect(const struct control_node *n, const struct snapshot *s, struct member_list *ret_after)
 {
-	struct peer_id *peers = xcalloc(s->member_count + 1, sizeof(*peers));
-	size_t count = 0;
+	size_t odd_count;
 
-	for (size_t i = 0; i < s->member_count; i++)
-		if (!peer_id_is_none(&s->members[i].peer))
-			peers[count++] = s->members[i].peer;
-	*ret_peers = peers;
-	return effect_of(n, peers, count, s->member_count);
+	member_list_from_snapshot(ret_after, s, &odd_count);
+	return effect_of(n, ret_after, odd_count);
 }
 
 /* What a snapshot would do to the cluster. */
@@ -109,13 +106,13 @@ struct outlook {
 
 static struct outlook predict_outlook(const struct control_node *n, const struct snapshot *s)
 {
-	struct peer_id *peers;
-	struct outlook o = {.effect = find_effect(n, s, &peers)};
+	struct member_list after;
+	struct outlook o = {.effect = find_effect(n, s, &after)};
 
 	o.consequences = effect_predict(n, &o.effect);
 	o.effect.change.peers = NULL;
 	o.effect.change.peer_count = 0;
-	free(peers);
+	member_list_deinit(&after);
 	return o;
 }
 
@@ -183,6 +180,50 @@ static struct answer *check_new_key(struct call *c, const struct snapshot *s)
 	return answer;
 }
 
+struct answer *refuse_roles(struct call *c, const struct member_list *after)
+{
+	const struct snapshot *held = core_snapshot(call_node(c)->core);
+	size_t voters = member_list_voter_count(after);
+	struct answer *answer;
+	json_t *names;
+
+	if (voters == after->count)
+		return NULL;
+	if (voters == 0)
+		return call_fail_with(c, RPC_ERR_SNAPSHOT_REJECTED, json_pack("{s:s}", "detail", "no_voter"),
+			"make another member a voter first", "%s", snapshot_reason_text(SNAPSHOT_NO_VOTER));
+	if (held && held->non_voting_count > 0)
+		return NULL;
+	names = trust_status_name_without_roles(call_node(c), after);
+	if (!names)
+		return NULL;
+	answer = call_fail_with(c, RPC_ERR_SNAPSHOT_REJECTED, json_pack("{s:s}", "detail", "roles_unsupported"),
+		"upgrade and start those members, or remove them",
+		"non-voting members need protocol version %d on every member; it has not been announced by %s",
+		CLUSTER_PROTOCOL_ROLES, json_string_value(names));
+	json_decref(names);
+	return answer;
+}
+
+/* These refusals do not yield to `force`. */
+static struct answer *check_roles(struct call *c, const struct snapshot *s, const struct snapshot *held)
+{
+	struct member_list after;
+	struct answer *answer;
+
+	if (!held || reset_is_exempt(&s->reset, s->hash)) /* a revocation returns to an earlier snapshot */
+		return NULL;
+	if (publish_drops_roles(s, held))
+		return call_fail_with(c, RPC_ERR_SNAPSHOT_REJECTED, json_pack("{s:s}", "detail", "roles_dropped"),
+			"upgrade p2posctl, then run this again", "the snapshot omits the non-voting members");
+	if (core_refuses_basis(call_node(c)->core, s))
+		return snapshot_is_unaware(s, held) ? refuse_changed_base(c, held) : refuse_rule(c, SNAPSHOT_BASIS, s);
+	member_list_from_snapshot(&after, s, NULL);
+	answer = refuse_roles(c, &after);
+	member_list_deinit(&after);
+	return answer;
+}
+
 static struct answer *check_snapshot(struct call *c, const struct snapshot *s,
 	const struct snapshot *held, const struct outlook *o, json_t *warnings)
 {
@@ -199,6 +240,9 @@ static struct answer *check_snapshot(struct call *c, const struct snapshot *s,
 		return call_fail(c, RPC_ERR_PERMISSION_DENIED, "the snapshot was signed by another admin");
 	if (reason != SNAPSHOT_OK)
 		return refuse_rule(c, reason, s);
+	answer = check_roles(c, s, held);
+	if (answer)
+		return answer;
 	core_view(n->core, loop_wall(n->loop), loop_now(n->loop), &view);
 	facts.state = states[view.state];
 	key_pair_peer_id(n->identity, &facts.self);
@@ -213,10 +257,10 @@ static struct answer *check_snapshot(struct call *c, const struct snapshot *s,
 		return call_fail(c, RPC_ERR_UNCONFIGURED,
 			"this node is not in a cluster, and the snapshot does not include it");
 	case PUBLISH_NO_QUORUM:
-		if (view.online >= view.needed)
+		if (view.voters_online >= view.needed)
 			return call_fail(c, RPC_ERR_NO_QUORUM, "no quorum: this node's membership is outdated");
-		return call_fail(c, RPC_ERR_NO_QUORUM, "no quorum: %zu of %zu members are online, %zu are needed",
-			view.online, view.members, view.needed);
+		return call_fail(c, RPC_ERR_NO_QUORUM, "no quorum: %zu of %zu %s are online, %zu are needed",
+			view.voters_online, view.voters, view.voters < view.members ? "voters" : "members", view.needed);
 	}
 	return NULL;
 }
@@ -245,7 +289,8 @@ static struct answer *start_publishing(struct call *c, const struct snapshot *s,
 		.mode = choose_mode(c, s, held),
 		.expects_quorum = o->effect.state == CORE_HEALTHY && !o->effect.change.lease_risks.needs_reset,
 		/* `admin revoke` and `member recover` always set the flag, without the operator asking for it. */
-		.may_reset_voters = call_flag(c, "force") && (!held || s->reset.number == held->reset.number)};
+		.may_reset_voters = call_flag(c, "force") && !admin_proof_is_limited(&s->proof) &&
+				    (!held || s->reset.number == held->reset.number)};
 
 	if (opts.may_reset_voters && reset) /* the one warning that `force` does not silence */
 		json_array_append_new(warnings, consequence_encode_warning(reset));
@@ -308,14 +353,14 @@ struct answer *do_MEMBER_CONFIRM(struct call *c)
 {
 	struct publication_opts opts = {.snapshot = core_snapshot(call_node(c)->core), .mode = SEQUENCER_CURRENT};
 	struct answer *answer = check_expected(c, opts.snapshot);
-	struct peer_id *peers;
+	struct member_list after;
 
 	if (answer)
 		return answer;
 	if (!opts.snapshot)
 		return call_fail(c, RPC_ERR_UNCONFIGURED, NULL);
-	opts.expects_quorum = find_effect(call_node(c), opts.snapshot, &peers).state == CORE_HEALTHY;
-	free(peers);
+	opts.expects_quorum = find_effect(call_node(c), opts.snapshot, &after).state == CORE_HEALTHY;
+	member_list_deinit(&after);
 	opts.warnings = json_array();
 	answer = publication_start(c, &opts);
 	json_decref(opts.warnings);

@@ -18,4 +18,8 @@ struct publication_opts {
 
 struct answer *publication_start(struct call *c, const struct publication_opts *o);
 
+/* Refuses a membership without a voter, and a first non-voting member unless all members support roles. Otherwise it
+ * returns NULL. */
+struct answer *refuse_roles(struct call *c, const struct member_list *after);
+
 #endif

@@ -70,6 +70,16 @@ json_t *trust_status_name_lacking(const struct control_node *n, const struct key
 	return lacking.count > 0 ? format_names(n, &lacking) : NULL;
 }
 
+json_t *trust_status_name_without_roles(const struct control_node *n, const struct member_list *after)
+{
+	struct member_names lacking = {0};
+
+	for (size_t i = 0; i < after->count; i++)
+		if (core_blocks_roles(n->core, &after->peers[i]))
+			add_name(&lacking, &after->peers[i]);
+	return lacking.count > 0 ? format_names(n, &lacking) : NULL;
+}
+
 /* ---- the survey ---- */
 
 static void note_key(struct survey *s, const struct key_public *key, enum key_state state, const struct peer_id *member)

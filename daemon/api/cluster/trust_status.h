@@ -12,4 +12,7 @@ void trust_status_add(const struct control_node *n, const struct core_view *view
 /* Returns the names, as a new string, of the members that would reject a snapshot under `key`; NULL if there is none. */
 json_t *trust_status_name_lacking(const struct control_node *n, const struct key_public *key);
 
+/* Names the members that stay in `after` and have not announced support for roles. NULL if there is none. */
+json_t *trust_status_name_without_roles(const struct control_node *n, const struct member_list *after);
+
 #endif

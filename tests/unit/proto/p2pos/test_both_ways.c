@@ -314,7 +314,7 @@ static void metadata(struct rng *rng, struct texts *t)
 	char name[20], value[20];
 	struct metadata v = {.peer = person_id(who), .seq = 1 + rng_below(rng, UINT64_C(1) << 62), .leaves = coin(rng),
 		.drained_sec = coin(rng) ? any_time(rng).sec : 0, .slow_sync_ms = (int64_t)rng_below(rng, 30000),
-		.tag_count = coin(rng)}, w;
+		.protocol = rng_below(rng, 6), .tag_count = coin(rng)}, w;
 
 	any_name(rng, name, sizeof(name) - 1);
 	any_word(rng, value, sizeof(value) - 1);
@@ -323,7 +323,7 @@ static void metadata(struct rng *rng, struct texts *t)
 	v.tags[0] = (struct metadata_tag){bytes_str(name), bytes_str(value)};
 	v.system_keys = bytes_str(coin(rng) ? value : "");
 	assert_filled(v, FIELD(peer), FIELD(seq), FIELD(name), FIELD(version), FIELD(drained_sec),
-		FIELD(leaves), FIELD(slow_sync_ms), FIELD(system_keys), FIELD(tag_count), FIELD(tags));
+		FIELD(leaves), FIELD(slow_sync_ms), FIELD(system_keys), FIELD(protocol), FIELD(tag_count), FIELD(tags));
 	assert_ok(metadata_seal(&t->meant, &key, &v));
 	assert_ok(metadata_open(buf_bytes(&t->meant), &w));
 	assert_true(peer_id_eq(&v.peer, &w.peer) && v.seq == w.seq && v.drained_sec == w.drained_sec &&
@@ -334,6 +334,7 @@ static void metadata(struct rng *rng, struct texts *t)
 		assert_bytes(v.tags[i].key, w.tags[i].key);
 		assert_bytes(v.tags[i].value, w.tags[i].value);
 	}
+	assert_int_equal(v.protocol, w.protocol);
 	assert_bytes(v.system_keys, w.system_keys);
 	assert_ok(metadata_seal(&t->read, &key, &w));
 }
