@@ -59,7 +59,9 @@ void detector_deinit(struct detector *d)
 void detector_configure(struct detector *d, const struct detector_config *config, mono_t now)
 {
 	assert(config->dead_ms > 0 && config->idle_ms > 0 && config->backoff_ms_max > 0 && config->heartbeat_ms >= 0);
+	assert(config->non_voting <= config->members && (config->non_voting == 0 || config->heartbeat_ms > 0));
 	d->config = *config;
+	machine_recount(d);
 	settle_all(d, now);
 }
 
@@ -79,6 +81,15 @@ void detector_remove(struct detector *d, struct detector_member *m)
 	if (is_added(m))
 		machine_unlink(d, m);
 	*m = (struct detector_member){0};
+}
+
+void detector_set_non_voting(struct detector_member *m, bool is_non_voting)
+{
+	if (!is_added(m))
+		return;
+	if (m->is_non_voting && !is_non_voting) /* a promoted member stays online while it is probed for the first time */
+		m->has_only_heartbeat = false;
+	m->is_non_voting = is_non_voting;
 }
 
 bool detector_next(struct detector *d, struct detector_event *ret)
@@ -122,14 +133,14 @@ void detector_request_probe(struct detector *d, struct detector_member *m, mono_
 
 void detector_protect_quorum(struct detector *d, mono_t now)
 {
-	size_t responding = d->config.is_active + d->online_count;
-
-	if (!machine_is_full_mesh(d) || 2 * responding > d->config.members + 2 * (THIN_MARGIN + d->silent_path_count))
+	if (!machine_are_voters_meshed(d))
+		return;
+	if (2 * machine_count_online_voters(d) > machine_count_voters(d) + 2 * (THIN_MARGIN + d->silent_path_count))
 		return;
 	each_member (node, d) {
 		struct detector_member *m = member_at(node);
 
-		if (detector_is_online(m) && m->path == PATH_OK)
+		if (!m->is_non_voting && detector_is_online(m) && m->path == PATH_OK)
 			detector_request_probe(d, m, mono_add_ms(m->proof_ends_at, -timeout_overdue_ms(d->config.dead_ms)), now);
 	}
 }
@@ -275,7 +286,7 @@ void detector_note_heartbeat(
 	if (!is_added(m))
 		return;
 	note_seen(m, kind, signed_at);
-	if (machine_is_full_mesh(d) || m->is_excluded || !mono_before(m->lost_at, signed_at) ||
+	if (machine_is_meshed(d, m) || m->is_excluded || !mono_before(m->lost_at, signed_at) ||
 		mono_since_ms(now, signed_at) >= d->config.heartbeat_ms)
 		return;
 	record_proof(d, m, signed_at, true);
@@ -339,6 +350,8 @@ void detector_set_isolated(struct detector *d, bool is_isolated, mono_t now)
 	each_member (node, d) {
 		struct detector_member *m = member_at(node);
 
+		if (is_isolated && machine_is_meshed(d, m)) /* it does not count because of a heartbeat */
+			continue;
 		if (is_isolated && m->state == MEMBER_ALIVE && machine_is_path_bypassed(m)) {
 			machine_declare_dead(d, m, LOSS_UNREACHABLE, LONG_AGO, now);
 			m->was_isolated = true;
@@ -410,12 +423,14 @@ bool detector_sees_mass_failure(const struct detector *d)
 
 bool detector_needs_fresh_proofs(const struct detector *d, mono_t now)
 {
-	return d->config.members <= DETECTOR_SAMPLE && local_health_score(&d->health, now) > 0;
+	size_t probed = machine_are_voters_meshed(d) ? machine_count_voters(d) : d->config.members;
+
+	return probed <= DETECTOR_SAMPLE && local_health_score(&d->health, now) > 0;
 }
 
 bool detector_needs_second_probe(const struct detector *d, mono_t now)
 {
-	return !machine_is_full_mesh(d) && local_health_score(&d->health, now) == 0;
+	return !machine_are_voters_meshed(d) && local_health_score(&d->health, now) == 0;
 }
 
 bool detector_is_overloaded(const struct detector *d, mono_t now)
@@ -430,13 +445,14 @@ void detector_check(const struct detector *d)
 	each_member (node, d) {
 		const struct detector_member *m = member_at(node);
 		bool is_waiting = time_is_set(m->waiting_since), is_overdue = list_is_linked(&m->in_overdue);
+		bool is_listed = m->path != PATH_NONE && !machine_is_peripheral(d, m);
 
-		online += detector_is_online(m);
-		connected += m->path != PATH_NONE;
-		silent += m->path >= PATH_LATE;
-		overdue += is_overdue;
+		online += detector_is_online(m) && !m->is_non_voting;
+		connected += is_listed;
+		silent += is_listed && m->path >= PATH_LATE;
+		overdue += is_overdue && !m->is_non_voting;
 		overdue_connected += is_overdue && m->path != PATH_NONE;
-		assert(list_is_linked(&m->in_connected) == (m->path != PATH_NONE));
+		assert(list_is_linked(&m->in_connected) == is_listed);
 		assert(m->state != MEMBER_SUSPECT || is_waiting);
 		assert(m->state == MEMBER_SUSPECT || !(m->is_flooded || m->is_announced || time_is_set(m->grace_until)));
 		assert(detector_is_online(m) ? !m->is_excluded && deadline_is_set(&m->deadline) : !is_waiting);
@@ -446,5 +462,5 @@ void detector_check(const struct detector *d)
 	}
 	assert(online == d->online_count && connected == d->connected_count && silent == d->silent_path_count);
 	assert(overdue == d->overdue_count && overdue_connected == d->overdue_connected_count);
-	assert(overdue == 0 || 2 * (d->config.is_active + online - overdue) > d->config.members);
+	assert(overdue == 0 || 2 * (machine_count_online_voters(d) - overdue) > machine_count_voters(d));
 }

@@ -18,10 +18,13 @@
  *   come from a member that cannot hear this node, so it only restarts the suspicion timeout. Reports from other members
  *   trigger a probe and shorten that timeout, but never make a member dead.
  * - `healthy` has a hard time limit. A member is *overdue* when it has given no proof for too long (timeouts.h). If the
- *   other online members are no quorum, all overdue members are dead at once, whatever their suspicion timeouts.
+ *   other online voters are no quorum, all overdue members are dead at once, whatever their suspicion timeouts.
  *
  * Without a full mesh, a member cannot be probed indirectly. Its signed heartbeats take the place of the responses, and
  * a suspicion that is flooded through the cluster takes the place of the probe.
+ *
+ * Only voters count towards quorum. If this node connects to all of them, the rules of a full mesh apply to the voters,
+ * and the other members are *peripheral*: no number of their failures counts as a sign that this node is cut off.
  *
  * The detector also tracks the member's connection, its *path*, because a member can be alive while its path has failed:
  *
@@ -76,6 +79,7 @@ struct detector_member {
 
 	/* Private. */
 	bool is_reported, is_announced, is_flooded, is_confirmed_by_flood;
+	bool is_non_voting;
 	bool has_only_heartbeat; /* the newest proof is a heartbeat */
 	bool was_isolated;       /* it is dead only because of detector_set_isolated() */
 	uint8_t backoff;         /* probes since it died */
@@ -102,6 +106,12 @@ struct detector_config {
 	int64_t idle_ms;        /* how long a connection counts without any data */
 	int64_t backoff_ms_max; /* the longest interval between the probes of a dead member */
 	int64_t heartbeat_ms;   /* how long a heartbeat counts as proof; 0 in a full mesh */
+
+	/* All zero if all members vote. */
+	size_t non_voting;      /* of `members` */
+	bool is_non_voting;     /* this node */
+	bool are_voters_meshed; /* this node connects to all voters, although `heartbeat_ms` is set */
+	int64_t quiet_ms;       /* a peripheral member is probed after so long without data; 0 = only before `idle_ms` */
 };
 
 /* The fields are private. It must not be moved after detector_init(). */
@@ -111,10 +121,11 @@ struct detector {
 	struct deadline_heap deadlines;
 	uint64_t deadline_order;
 	struct list all;
-	struct list connected; /* members with a path, the least recently probed first */
+	struct list connected; /* members with a path, the least recently probed first; no peripheral ones */
 	struct list overdue;
 	struct list pending; /* members with events */
-	size_t online_count, connected_count, silent_path_count, overdue_count, overdue_connected_count;
+	size_t online_count, overdue_count;                                 /* of the voters */
+	size_t connected_count, silent_path_count, overdue_connected_count; /* of `connected` */
 	mono_t resumed_at;  /* the end of the last long stall; MONO_ZERO = never */
 	mono_t isolated_at; /* MONO_ZERO = it is not isolated */
 };
@@ -133,6 +144,8 @@ void detector_configure(struct detector *d, const struct detector_config *config
 void detector_add(struct detector *d, struct detector_member *m);
 /* Drops its pending events and zeroes it. detector_configure() must follow, with the new number of members. */
 void detector_remove(struct detector *d, struct detector_member *m);
+/* A member votes by default. detector_configure() must be the next call after those to this function. */
+void detector_set_non_voting(struct detector_member *m, bool is_non_voting);
 
 bool detector_next(struct detector *d, struct detector_event *ret);
 mono_t detector_deadline(const struct detector *d);
@@ -143,8 +156,8 @@ void detector_tick(struct detector *d, mono_t now);
 /* Requests a probe at `at` or soon after, and resets the backoff of a dead member. */
 void detector_request_probe(struct detector *d, struct detector_member *m, mono_t at, mono_t now);
 
-/* Call it in each turn of the regular probes. If the loss of two more members would end quorum, it schedules a probe of
- * each member early enough for the hard limit to hold exactly. */
+/* Call it in each turn of the regular probes. If the loss of two more voters would end quorum, it schedules a probe of
+ * each voter early enough for the hard limit to hold exactly. */
 void detector_protect_quorum(struct detector *d, mono_t now);
 
 /* The member has a new primary connection. One that is not `is_trusted` is BROKEN until it answers a ping. */

@@ -43,14 +43,14 @@ static struct timeout_inputs member_inputs(const struct detector *d, const struc
 
 	/* The round trip through a forwarder is not measured. A flood takes the fastest of many routes. */
 	if (machine_is_path_bypassed(m))
-		in.rto_ms = machine_is_full_mesh(d) ? INT64_MAX : 0;
+		in.rto_ms = machine_is_meshed(d, m) ? INT64_MAX : 0;
 	return in;
 }
 
 static int64_t suspicion_ms(const struct detector *d, const struct detector_member *m, mono_t now)
 {
 	struct timeout_inputs in = member_inputs(d, m, now);
-	size_t others = d->config.members > 2 ? d->config.members - 2 : 1;
+	size_t others = machine_count_voters(d) > 2 ? machine_count_voters(d) - 2 : 1;
 	unsigned needed = others < DETECTOR_CONFIRMATIONS ? (unsigned)others : DETECTOR_CONFIRMATIONS;
 	unsigned confirmations = m->confirmations < needed ? m->confirmations : needed;
 
@@ -93,7 +93,7 @@ static mono_t expires_at(const struct detector *d, const struct detector_member 
 {
 	if (!detector_is_online(m))
 		return MONO_NEVER;
-	if (machine_is_path_bypassed(m) && (!machine_is_full_mesh(d) || m->has_only_heartbeat))
+	if (machine_is_path_bypassed(m) && (!machine_is_meshed(d, m) || m->has_only_heartbeat))
 		return mono_add_ms(m->proven_at, d->config.heartbeat_ms);
 	return mono_add_ms(mono_max(m->heard_at, m->proven_at), d->config.idle_ms);
 }
@@ -102,12 +102,24 @@ static mono_t overdue_at(const struct detector *d, const struct detector_member 
 {
 	if (!time_is_set(m->waiting_since))
 		return MONO_NEVER;
+	if (machine_is_peripheral(d, m))
+		return MONO_NEVER;
 	return mono_max(m->proof_ends_at, mono_add_ms(m->waiting_since, timeout_overdue_ms(d->config.dead_ms)));
+}
+
+/* When an online member with a working path is probed because it has sent nothing. */
+static mono_t quiet_probe_at(const struct detector *d, const struct detector_member *m)
+{
+	mono_t at = mono_add_ms(expires_at(d, m), -d->config.idle_ms / 4);
+
+	if (d->config.quiet_ms == 0 || !machine_is_peripheral(d, m))
+		return at;
+	return mono_min(at, mono_add_ms(m->heard_at, d->config.quiet_ms));
 }
 
 static mono_t next_probe_at(const struct detector *d, const struct detector_member *m)
 {
-	bool is_probed_indirectly = detector_is_online(m) && m->path == PATH_NONE && machine_is_full_mesh(d);
+	bool is_probed_indirectly = detector_is_online(m) && m->path == PATH_NONE && machine_is_meshed(d, m);
 	mono_t at = m->probe_at;
 
 	if (!d->config.is_active)
@@ -115,7 +127,7 @@ static mono_t next_probe_at(const struct detector *d, const struct detector_memb
 	if (is_probed_indirectly || time_is_set(m->waiting_since) || time_is_set(m->pinged_since))
 		at = mono_min(at, mono_add_ms(m->probed_at, REPEAT_MS));
 	else if (detector_is_online(m) && m->path == PATH_OK) /* in a large mesh, its regular turn may come too late */
-		at = mono_min(at, mono_add_ms(expires_at(d, m), -d->config.idle_ms / 4));
+		at = mono_min(at, quiet_probe_at(d, m));
 	return mono_max(at, mono_add_ms(m->probed_at, TIMEOUT_RESPONSE_MS_MIN));
 }
 
@@ -129,28 +141,57 @@ static void set_overdue(struct detector *d, struct detector_member *m, bool is_o
 		return;
 	if (is_overdue) {
 		list_append(&d->overdue, &m->in_overdue);
-		d->overdue_count++;
+		d->overdue_count += !m->is_non_voting;
 		d->overdue_connected_count += connected;
 	} else {
 		list_remove(&m->in_overdue);
-		d->overdue_count--;
+		d->overdue_count -= !m->is_non_voting;
 		d->overdue_connected_count -= connected;
 	}
 }
 
-void machine_set_path(struct detector *d, struct detector_member *m, enum path_state next)
+static void count_path(struct detector *d, struct detector_member *m, enum path_state next)
 {
 	bool was_silent = m->path >= PATH_LATE, is_silent = next >= PATH_LATE;
 
-	if (next == m->path)
-		return;
-	set_overdue(d, m, false); /* its counts depend on the path; machine_advance() restores it */
 	if (m->path == PATH_NONE) {
 		list_prepend(&d->connected, &m->in_connected);
 		d->connected_count++;
 	} else if (next == PATH_NONE) {
 		list_remove(&m->in_connected);
 		d->connected_count--;
+	}
+	d->silent_path_count = d->silent_path_count - was_silent + is_silent;
+}
+
+void machine_recount(struct detector *d)
+{
+	d->online_count = d->overdue_count = 0;
+	d->connected_count = d->silent_path_count = d->overdue_connected_count = 0;
+	list_each (node, &d->all) {
+		struct detector_member *m = list_entry(node, struct detector_member, in_all);
+
+		list_remove(&m->in_overdue);
+		d->online_count += detector_is_online(m) && !m->is_non_voting;
+		if (m->path == PATH_NONE || machine_is_peripheral(d, m)) {
+			list_remove(&m->in_connected);
+			continue;
+		}
+		if (!list_is_linked(&m->in_connected))
+			list_prepend(&d->connected, &m->in_connected);
+		d->connected_count++;
+		d->silent_path_count += m->path >= PATH_LATE;
+	}
+}
+
+void machine_set_path(struct detector *d, struct detector_member *m, enum path_state next)
+{
+	if (next == m->path)
+		return;
+	set_overdue(d, m, false); /* its counts depend on the path; machine_advance() restores it */
+	if (!machine_is_peripheral(d, m))
+		count_path(d, m, next);
+	if (next == PATH_NONE) {
 		m->pinged_since = MONO_ZERO;
 		m->events &= (uint16_t)~PATH_EVENTS;
 	}
@@ -158,7 +199,6 @@ void machine_set_path(struct detector *d, struct detector_member *m, enum path_s
 		emit(d, m, DETECTOR_PATH_BROKEN);
 	else if (next == PATH_OK)
 		emit(d, m, DETECTOR_PATH_RECOVERED);
-	d->silent_path_count = d->silent_path_count - was_silent + is_silent;
 	m->path = next;
 }
 
@@ -175,7 +215,8 @@ static void set_state(struct detector *d, struct detector_member *m, enum member
 	}
 	if (was_online == detector_is_online(m))
 		return;
-	d->online_count = d->online_count - was_online + !was_online;
+	if (!m->is_non_voting)
+		d->online_count = d->online_count - was_online + !was_online;
 	emit(d, m, DETECTOR_CHANGED);
 }
 
@@ -235,8 +276,8 @@ static void probe_sample(struct detector *d, const struct detector_member *silen
 	/* If one response in 16 is late anyway, full samples would trigger each other without end. Without a full mesh, the
 	 * guaranteed limit comes from the age of the heartbeats, so the sample can shrink at the first sign of trouble.
 	 * It also shrinks after a flood, which makes all neighbours of the member take a sample at the same moment. */
-	bool is_cautious = machine_is_full_mesh(d) ? detector_is_overloaded(d, now)
-						   : silent->is_flooded || local_health_score(&d->health, now) > 0;
+	bool is_cautious = machine_are_voters_meshed(d) ? detector_is_overloaded(d, now)
+							: silent->is_flooded || local_health_score(&d->health, now) > 0;
 	size_t left = is_cautious ? SMALL_SAMPLE : DETECTOR_SAMPLE;
 
 	list_each (node, &d->connected) {
@@ -274,7 +315,8 @@ static void advance_path(struct detector *d, struct detector_member *m, mono_t n
 	if (m->path == PATH_OK && mono_reached(path_state_ends_at(d, m, now), now)) {
 		machine_set_path(d, m, PATH_LATE);
 		m->probe_at = now;
-		probe_sample(d, m, now);
+		if (!machine_is_peripheral(d, m))
+			probe_sample(d, m, now);
 	}
 	if (m->path == PATH_LATE && mono_reached(path_state_ends_at(d, m, now), now))
 		machine_set_path(d, m, PATH_BROKEN);
@@ -292,7 +334,8 @@ static void ping(struct detector *d, struct detector_member *m, mono_t now)
 	if (!time_is_set(m->pinged_since))
 		m->pinged_since = m->path_silent_since = now;
 	list_remove(&m->in_connected);
-	list_append(&d->connected, &m->in_connected);
+	if (!machine_is_peripheral(d, m))
+		list_append(&d->connected, &m->in_connected);
 	if (m->path == PATH_LATE && mono_since_ms(now, m->path_silent_since) >= timeout_report_ms(&in))
 		emit(d, m, DETECTOR_TRY_BACKUP);
 }
@@ -326,7 +369,7 @@ static void back_off(const struct detector *d, struct detector_member *m, mono_t
 
 static void probe(struct detector *d, struct detector_member *m, mono_t now)
 {
-	bool is_indirect = m->path != PATH_OK && machine_is_full_mesh(d);
+	bool is_indirect = m->path != PATH_OK && machine_is_meshed(d, m);
 
 	m->probed_at = now;
 	m->probe_at = MONO_NEVER;
@@ -377,16 +420,16 @@ void machine_advance(struct detector *d, struct detector_member *m, mono_t now)
 /* Without a full mesh, the neighbours are a random sample, and stand for all members. */
 static bool quorum_depends_on_overdue(const struct detector *d)
 {
-	size_t certain = d->config.is_active + d->online_count - d->overdue_count;
+	size_t certain = machine_count_online_voters(d) - d->overdue_count;
 
-	if (!machine_is_full_mesh(d) && 2 * d->overdue_connected_count >= d->connected_count)
+	if (!machine_are_voters_meshed(d) && 2 * d->overdue_connected_count >= d->connected_count)
 		return true;
-	return 2 * certain <= d->config.members;
+	return 2 * certain <= machine_count_voters(d);
 }
 
 void machine_enforce_limit(struct detector *d, mono_t now)
 {
-	if (d->overdue_count == 0 || !quorum_depends_on_overdue(d))
+	if (list_is_empty(&d->overdue) || !quorum_depends_on_overdue(d))
 		return;
 	list_each (node, &d->overdue) {
 		struct detector_member *m = list_entry(node, struct detector_member, in_overdue);

@@ -12,9 +12,31 @@ static inline bool time_is_set(mono_t t)
 	return t.ns != MONO_ZERO.ns;
 }
 
-static inline bool machine_is_full_mesh(const struct detector *d)
+static inline bool machine_are_voters_meshed(const struct detector *d)
 {
-	return d->config.heartbeat_ms == 0;
+	return d->config.heartbeat_ms == 0 || d->config.are_voters_meshed;
+}
+
+/* Do the rules of a full mesh apply to the member? */
+static inline bool machine_is_meshed(const struct detector *d, const struct detector_member *m)
+{
+	return machine_are_voters_meshed(d) && !m->is_non_voting;
+}
+
+static inline bool machine_is_peripheral(const struct detector *d, const struct detector_member *m)
+{
+	return machine_are_voters_meshed(d) && m->is_non_voting;
+}
+
+static inline size_t machine_count_voters(const struct detector *d)
+{
+	return d->config.members - d->config.non_voting;
+}
+
+/* Includes this node if it votes. */
+static inline size_t machine_count_online_voters(const struct detector *d)
+{
+	return (d->config.is_active && !d->config.is_non_voting) + d->online_count;
 }
 
 /* Has the member given a proof on another route since its path fell silent, or does it have no path? */
@@ -28,6 +50,8 @@ void machine_suspect(struct detector *d, struct detector_member *m, mono_t now);
 /* Makes the member DEAD. A forwarded proof revives it only if it is from after `lost_at`. */
 void machine_declare_dead(
 	struct detector *d, struct detector_member *m, enum alive_loss loss, mono_t lost_at, mono_t now);
+/* Rebuilds the lists and counts that depend on the roles. machine_advance() must follow for every member. */
+void machine_recount(struct detector *d);
 /* Takes the member out of all lists and counts. */
 void machine_unlink(struct detector *d, struct detector_member *m);
 
