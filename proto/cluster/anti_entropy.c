@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* anti_entropy.c: distributes heartbeats to nodes that are not connected to their signer, in clusters that are larger
- * than mesh.full_limit (features.md N-04).
+/* anti_entropy.c: distributes heartbeats to nodes that are not connected to their signer, in clusters without a
+ * full mesh (features.md N-04).
  *
  * Every one or two seconds, a node sends the age of each member's heartbeat to one neighbour, in round-robin order, and
  * receives the heartbeats that are newer there. Each heartbeat therefore reaches each node once. One that was lost, or
  * missed while the node was down, arrives with the next response. The number of nodes that have a heartbeat doubles in
  * each round: 200 members take 7 rounds and 16,384 take 13, well before the previous heartbeat expires.
+ *
+ * In a star, every voter has all heartbeats. The nodes therefore ask only voters, and the non-voting ones less often.
  *
  * Neighbours whose release lacks this exchange are sent heartbeats without a request (heartbeat_push.c). */
 #include "proto/cluster/core_parts.h"
@@ -13,6 +15,7 @@
 #include "proto/p2pos/heartbeat_sync.h"
 
 #define ROUNDS         15  /* per heartbeat interval; doubled if paths through the cluster are long */
+#define SPOKE_ROUNDS   6   /* the same for a non-voting member in a star */
 #define MANY_MEMBERS   512 /* paths are long above this number of members */
 #define FEW_NEIGHBOURS 8   /* or below this number of neighbours */
 #define STEPS          8   /* the resolution of heartbeat_sync_stamp(), per heartbeat interval */
@@ -46,11 +49,14 @@ static bool has_trusted_beat(const struct peer *p)
 
 static struct link *pick_neighbour(const struct core *c)
 {
+	bool only_voters = core_is_hub(c) || (core_is_star(c) && c->voters_online > 0);
 	struct link *best = NULL;
 
 	list_each (node, &c->member_links) {
 		struct link *l = list_entry(node, struct link, order);
 
+		if (only_voters && l->peer->is_non_voting)
+			continue;
 		if ((l->speaks & CORE_SPEAKS_BEAT_SYNC) && l->peer->link == l && !link_is_late(l) &&
 			(!best || mono_before(l->synced_at, best->synced_at)))
 			best = l;
@@ -79,24 +85,43 @@ static void send_request(struct core *c, struct link *l, wall_t wall, mono_t now
 	(void)heartbeat_sync_encode(&news_link(c, CORE_SYNC_BEATS, l, NULL)->bytes, &r);
 	heartbeat_sync_deinit(&r);
 	l->synced_at = now;
-	detector_request_probe(&c->detector, &l->peer->liveness, now, now); /* the probe shares the packet */
+	if (!core_is_star(c))
+		detector_request_probe(&c->detector, &l->peer->liveness, now, now); /* the probe shares the packet */
+}
+
+static int64_t choose_star_interval_ms(const struct core *c, mono_t now)
+{
+	int64_t usual_ms = 1 + c->beat_ms / (core_is_spoke(c) && c->voters_online > 0 ? SPOKE_ROUNDS : ROUNDS);
+	/* After a start or an addition, the missing members are about to connect. */
+	int64_t early_ms = AGAIN_MS + mono_since_ms(now, mono_max(c->born, c->grown)) / 2;
+
+	if (c->online == c->members.held.member_count || detector_is_overloaded(&c->detector, now))
+		return usual_ms;
+	return early_ms < usual_ms ? early_ms : usual_ms;
+}
+
+static int64_t choose_interval_ms(const struct core *c, mono_t now)
+{
+	bool is_far = c->members.held.member_count > MANY_MEMBERS || c->admission.count[CORE_MEMBER] < FEW_NEIGHBOURS;
+
+	return core_is_star(c) ? choose_star_interval_ms(c, now) : 1 + c->beat_ms / (is_far ? 2 * ROUNDS : ROUNDS);
 }
 
 void anti_entropy_timer(struct core *c, wall_t wall, mono_t now)
 {
-	bool is_far = c->members.held.member_count > MANY_MEMBERS || c->admission.count[CORE_MEMBER] < FEW_NEIGHBOURS;
 	struct link *l = pick_neighbour(c);
 
 	if (!c->configured || core_is_mesh(c))
 		return;
-	core_arm(c, TIMER_ANTI_ENTROPY,
-		mono_add_ms(now, rng_jitter(c->rng, 1 + c->beat_ms / (is_far ? 2 * ROUNDS : ROUNDS), 10)));
+	core_arm(c, TIMER_ANTI_ENTROPY, mono_add_ms(now, rng_jitter(c->rng, choose_interval_ms(c, now), 10)));
 	if (l)
 		send_request(c, l, wall, now);
 }
 
 void anti_entropy_schedule(struct core *c, mono_t now)
 {
+	if (c->configured && core_is_star(c))
+		core_arm_by(c, TIMER_ANTI_ENTROPY, mono_add_ms(now, choose_interval_ms(c, now)));
 	if (c->configured && !core_is_mesh(c) && (!timer_is_armed(&c->global[TIMER_ANTI_ENTROPY]) ||
 		(!is_working(c, now) && !detector_is_overloaded(&c->detector, now))))
 		core_arm_by(c, TIMER_ANTI_ENTROPY, mono_add_ms(now, AGAIN_MS));

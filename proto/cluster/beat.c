@@ -88,14 +88,21 @@ void beat_to_all(struct core *c, wall_t wall, mono_t now)
 	send_round(c, false, wall, now);
 }
 
+/* Whether a new connection to `p` may begin with a heartbeat that was signed up to an interval ago. */
+static bool reuses_old_beats(const struct core *c, const struct peer *p)
+{
+	return !peer_is_meshed(c, p) && !core_is_star(c);
+}
+
 void beat_to(struct core *c, struct link *l, wall_t wall, mono_t now)
 {
 	/* Beyond a full mesh everybody would verify it: there the last one does, unless who lost us doubts it. */
-	int64_t reuse_ms =
-		core_is_mesh(c) || mono_before(c->beat.signed_at, c->neighbours.lost_at) ? BEAT_REUSE_MS : c->beat_ms;
+	int64_t reuse_ms = BEAT_REUSE_MS;
 
 	if (!wants_beats(c, l))
 		return;
+	if (reuses_old_beats(c, l->peer) && !mono_before(c->beat.signed_at, c->neighbours.lost_at))
+		reuse_ms = c->beat_ms;
 	if (c->beat.json.len == 0 || mono_since_ms(now, c->beat.signed_at) > reuse_ms)
 		renew(c, wall, now);
 	link_want(c, l, WANT_BEAT);
@@ -152,7 +159,7 @@ static void accept(struct core *c, struct peer *p, const struct heartbeat *h, st
 	*p->beat = *h;
 	p->beat->list = 0; /* which was for us alone */
 	p->beat->instance = 0;
-	if (!core_is_mesh(c) && !p->link)
+	if (!peer_is_meshed(c, p) && !p->link)
 		peer_clock_forget(&p->clock); /* nothing would tell us that its clock was set */
 	p->beat_signed_at = note_heartbeat(c, p, h, from, wall, now);
 	if (!detector_is_online(&p->liveness)) /* others reach it: so may we, through them */
@@ -178,7 +185,7 @@ static void accept_overtaken(struct core *c, struct peer *p, const struct heartb
 /* Not one that may have waited: here, or beyond a full mesh at its signer, for a conn to come up (beat_to()). */
 static bool tells_time(const struct core *c, struct link *l, const struct heartbeat *h, wall_t wall, mono_t now)
 {
-	bool may_be_old = (!l->has_beaten && !core_is_mesh(c)) || detector_is_overloaded(&c->detector, now);
+	bool may_be_old = (!l->has_beaten && reuses_old_beats(c, l->peer)) || detector_is_overloaded(&c->detector, now);
 	int64_t age_ms = wall_diff_ms(wall, h->ts);
 	mono_t resumed_at = detector_resumed_at(&c->detector);
 
@@ -286,6 +293,7 @@ int core_digest_in(struct core *c, uint64_t conn, struct bytes json, wall_t wall
 		err = beat_receive_forwarded(c, p, &d.beats[i], l, wall, now);
 		if (d.is_suspicion && !err)
 			flood_receive(c, p, d.beats[i].ts, &answer, wall, now);
+		flood_note_source(c, p, l);
 	}
 	flood_send_reply(c, l, &answer);
 	digest_deinit(&d);

@@ -147,7 +147,7 @@ static bool has_quorum(const struct core *c, const struct tally *n)
 {
 	if (c->status.state != CORE_HEALTHY)
 		return false;
-	if (snapshot_voter_count(&c->members.held) <= c->full_limit)
+	if (core_are_voters_meshed(c))
 		return n->voters_answered >= snapshot_quorum(&c->members.held);
 	return n->answered > n->silent;
 }

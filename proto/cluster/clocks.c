@@ -9,7 +9,9 @@ static size_t measure_skew(const struct core *c, struct skew *skew, wall_t wall,
 
 	poll.members = poll.count = 0;
 	for (const struct peer *p = c->peers; p; p = p->hh.next) {
-		if (!p->is_member || p->is_self || !p->online || (!p->link && !core_is_mesh(c)))
+		if (!p->is_member || p->is_self || !p->online || (!p->link && !peer_is_meshed(c, p)))
+			continue;
+		if (peer_is_peripheral(c, p)) /* their number must not decide whose clock is right */
 			continue;
 		if (!skew_poll_add(&poll, &p->clock))
 			break;

@@ -112,7 +112,7 @@ static void note_last_close(struct core *c, struct peer *p, enum alive_loss loss
 {
 	bool is_first_to_know = p->liveness.confirmations == 0;
 
-	if (!core_is_mesh(c) && (loss != LOSS_REMOTE || can_refute_close(p))) {
+	if (!peer_is_meshed(c, p) && (loss != LOSS_REMOTE || can_refute_close(p))) {
 		detector_note_disconnect(&c->detector, &p->liveness, LOSS_NONE, MONO_ZERO, now);
 		flood_suspect(c, p, now);
 		return;
@@ -123,6 +123,8 @@ static void note_last_close(struct core *c, struct peer *p, enum alive_loss loss
 	if (p->is_member && (loss == LOSS_REMOTE || loss == LOSS_ERROR) && !detector_is_online(&p->liveness))
 		suspicion_report(c, p, was_quic && is_first_to_know && p->down_reason != CLOSE_REMOTE_SHUTDOWN,
 			wall, now);
+	if (p->is_member && !p->is_non_voting && core_is_spoke(c)) /* it sends no port probes, which would find others */
+		probe_voters(c, now);
 }
 
 /* What follows from the end of a conn, whoever ended it. It is detached then, not freed. */
@@ -178,6 +180,9 @@ static enum close_reason refusal(const struct core *c, const struct peer *p, enu
 {
 	if (second_conn_is_refused(c, p, side))
 		return CLOSE_DUPLICATE;
+	/* The transport has a few connections beyond the limit, which must stay free for the voters. */
+	if (p->is_non_voting && HASH_COUNT(c->links) >= c->admission.connections_max)
+		return CLOSE_CONNECTIONS_FULL;
 	return admission_screen(&c->admission, wish, side, HASH_COUNT(c->links));
 }
 

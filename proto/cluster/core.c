@@ -61,7 +61,6 @@ struct core *core_new(const struct core_opts *opts, wall_t wall, mono_t now)
 	take_opts(c, opts);
 	scheduler_init(&c->scheduler, &c->self, c->rng);
 	detector_init(&c->detector);
-	liveness_configure(c, now);
 	list_init(&c->member_links);
 	list_init(&c->news.dirty_links);
 	list_init(&c->news.dirty_peers);
@@ -72,6 +71,7 @@ struct core *core_new(const struct core_opts *opts, wall_t wall, mono_t now)
 		c->global[i] = (struct timer){.kind = i};
 	c->me = peer_get(c, &c->self);
 	c->me->is_self = true;
+	liveness_configure(c, now);
 	c->born = now;
 	state_init(c, wall);
 	core_arm(c, TIMER_PROBE, mono_add_ms(now, (int64_t)rng_below(c->rng, 1000)));
@@ -287,7 +287,10 @@ static void ring_link(struct core *c, struct link *l, wall_t wall, mono_t now)
 static void ring(struct core *c, struct timer *t, wall_t wall, mono_t now)
 {
 	switch ((enum core_timer)t->kind) {
-	case TIMER_PROBE: probe_next(c, wall, now); break;
+	case TIMER_PROBE:
+		probe_next(c, wall, now);
+		neighbours_request_fallback(c, now);
+		break;
 	case TIMER_BEAT: beat_timer(c, wall, now); break;
 	case TIMER_REFUTE: beat_to_all(c, wall, now); break;
 	case TIMER_SYNC: snapshots_sync(c, false, now); break;

@@ -68,6 +68,8 @@ static inline struct link *link_of_non_member(struct list *node)
 /* Picks up to `max` links of members that speak `speaks`, evenly, none of them of `but`. */
 size_t links_pick(
 	struct core *c, struct link **ret, size_t max, unsigned speaks, const struct peer *but);
+/* The same among the voters. */
+size_t links_pick_voters(struct core *c, struct link **ret, size_t max, unsigned speaks, const struct peer *but);
 
 /* ---- decisions (news.c) ------------------------------------------------------------------- */
 
@@ -159,6 +161,7 @@ void liveness_run(struct core *c, wall_t wall, mono_t now);
 
 /* ---- probe.c ------------------------------------------------------------------------------ */
 
+void probe_voters(struct core *c, mono_t now);             /* all of them, at once */
 void probe_next(struct core *c, wall_t wall, mono_t now); /* TIMER_PROBE */
 /* Returns the nodes that take part in the rotation, in the order of the snapshot. The caller frees the array. */
 struct peer **probe_list_ring(const struct core *c, mono_t now, struct rotation *ret);
@@ -170,11 +173,39 @@ void indirect_probe_member(struct core *c, struct peer *p, mono_t now);
 void indirect_probe_missing(struct core *c, mono_t now);
 void indirect_forget(struct peer *p);
 
-/* Whether all members connect to each other. Beyond mesh.full_limit, each connects only to its neighbours. */
+static inline enum topology core_topology(const struct core *c)
+{
+	return topology_choose(c->members.held.member_count, c->members.held.non_voting_count, c->full_limit);
+}
+
+/* Whether all members connect to each other. Otherwise heartbeats and suspicions are forwarded. */
 static inline bool core_is_mesh(const struct core *c)
 {
-	return c->members.held.member_count <= c->full_limit;
+	return core_topology(c) == TOPOLOGY_FULL;
 }
+
+static inline bool core_is_star(const struct core *c)
+{
+	return core_topology(c) == TOPOLOGY_STAR;
+}
+
+/* Whether this node is a voter in a star, on which the non-voting members depend for all news of each other. */
+static inline bool core_is_hub(const struct core *c)
+{
+	return core_is_star(c) && !c->me->is_non_voting;
+}
+
+static inline bool core_is_spoke(const struct core *c)
+{
+	return core_is_star(c) && c->me->is_non_voting;
+}
+
+/* Whether this node keeps a connection to every voter. */
+bool core_are_voters_meshed(const struct core *c);
+/* Whether the rules of a full mesh apply to the peer: it is always dialled, and only responses keep it online. */
+bool peer_is_meshed(const struct core *c, const struct peer *p);
+/* Whether it is a non-voting member, and this node does not need it to know of quorum. */
+bool peer_is_peripheral(const struct core *c, const struct peer *p);
 
 /* Whether a cluster beyond a full mesh is still forming, which takes many handshakes and signatures, or this node is
  * overloaded. Work that can wait is postponed meanwhile. */
@@ -205,6 +236,8 @@ void flood_timer(struct core *c, mono_t now); /* TIMER_FLOOD */
  * which flood_send_reply() sends. */
 void flood_receive(struct core *c, struct peer *about, wall_t ts, struct buf *answer, wall_t wall, mono_t now);
 void flood_send_reply(struct core *c, const struct link *to, struct buf *take_answer);
+/* Call it after each entry of a flood that `from` has forwarded. */
+void flood_note_source(struct core *c, struct peer *about, const struct link *from);
 /* A heartbeat has arrived that is newer than the suspected one. */
 void flood_note_refutation(struct core *c, struct peer *about, mono_t now);
 
@@ -231,6 +264,7 @@ void clocks_review(struct core *c, wall_t wall, mono_t now);
 void neighbours_choose(struct core *c); /* a list came into force */
 void neighbours_note_loss(struct core *c, struct peer *p, mono_t now); /* its connection has failed */
 void neighbours_review(struct core *c, mono_t now); /* TIMER_CUT_OFF */
+void neighbours_request_fallback(struct core *c, mono_t now); /* TIMER_PROBE */
 
 /* ---- mesh.c: the dial scheduler ----------------------------------------------------------- */
 

@@ -33,6 +33,7 @@
 #include "proto/mesh/scheduler.h"
 #include "proto/mesh/sources.h"
 #include "proto/mesh/targets.h"
+#include "proto/mesh/topology.h"
 #include "proto/trust/revocation_sync.h"
 
 #include <assert.h>
@@ -216,7 +217,7 @@ struct flood_state {
 
 /* indirect.c */
 struct indirect_state {
-	struct bucket probe_rate, forward_rate;
+	struct bucket probe_rate, forward_rate, non_voting_rate;
 };
 
 /* clocks.c */
@@ -229,6 +230,7 @@ struct clock_state {
 struct neighbour_state {
 	bool is_isolated; /* nearly all neighbours are lost */
 	mono_t lost_at;   /* when one was last lost, beyond a full mesh; MONO_ZERO = never */
+	mono_t stranded_since; /* see neighbours_request_fallback(); MONO_ZERO = it is not */
 };
 
 /* revocations.c */
@@ -289,7 +291,6 @@ struct core {
 	struct peer *me; /* our own entry */
 	uint64_t serials;
 	size_t stranger_count;    /* peers that are not members */
-	size_t quic_count;        /* QUIC connections to members */
 	struct list member_links; /* connections to members */
 
 	/* membership */

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* flood.c: floods suspicions through clusters that are larger than mesh.full_limit.
+/* flood.c: floods suspicions through clusters without a full mesh.
  *
  * In such a cluster a member counts as online because of heartbeats that others forward, each for up to a minute. When
  * a neighbour suspects the member, it floods the member's newest heartbeat, marked as suspected. No node takes that as
@@ -57,6 +57,8 @@ static void send_batch(struct core *c, bool is_suspicion, mono_t now)
 	(void)(is_suspicion ? digest_end_suspected : digest_end)(&json);
 	to_all = count > 0 && count <= BURST && !core_is_forming(c, now) &&
 		 bucket_take_many(&c->flood.all_rate, count, BURST, EACH_MS, now);
+	if (count > 0 && core_is_hub(c))
+		to_all = true;
 	if (count > 0 && !to_all)
 		left = links_pick(c, few, FANOUT, CORE_SPEAKS_DIGEST, NULL);
 	while (left-- > 0)
@@ -91,7 +93,7 @@ void flood_suspect(struct core *c, struct peer *about, mono_t now)
 {
 	unsigned members = (unsigned)c->members.held.member_count, most = members > BURST ? members : BURST;
 
-	if (core_is_mesh(c) || !about->is_member || !about->beat || about->beat_suspected ||
+	if (peer_is_meshed(c, about) || !about->is_member || !about->beat || about->beat_suspected ||
 		!bucket_take(&c->flood.rate, most, (AGAIN_MS + most - 1) / most, now))
 		return;
 	about->beat_suspected = true;
@@ -127,6 +129,13 @@ void flood_send_reply(struct core *c, const struct link *to, struct buf *take_an
 		send_digest(c, to, take_answer);
 	}
 	buf_deinit(take_answer);
+}
+
+/* A voter in a star sends each entry to all other voters itself. They need no copy from every non-voting member. */
+void flood_note_source(struct core *c, struct peer *about, const struct link *from)
+{
+	if (core_is_spoke(c) && !from->peer->is_non_voting)
+		list_remove(&about->fresh);
 }
 
 void flood_note_refutation(struct core *c, struct peer *about, mono_t now)

@@ -21,7 +21,7 @@
 #define OVERLOAD_COST    16   /* while this node is overloaded, a probe counts as this many */
 #define LINK_BURST       128  /* rate limit for messages from one member; further ones are dropped */
 #define LINK_EACH_MS     8
-#define TOTAL_BURST      512  /* the same for all members together */
+#define TOTAL_BURST      512  /* the same for all voters together, and for all other members */
 #define TOTAL_EACH_MS    2
 
 void indirect_forget(struct peer *p)
@@ -35,13 +35,14 @@ static bool can_forward(const struct link *l, const struct peer *about)
 	return link_is_member(l) && (l->speaks & CORE_SPEAKS_INDIRECT) && !link_is_broken(l) && l->peer != about;
 }
 
-/* Picks random forwarders, and includes the one that delivered the last response. */
+/* Picks random forwarders, and includes the one that delivered the last response. Only voters forward, as for lease
+ * requests, so that a node is not healthy by a route that its leases cannot use. */
 static size_t pick_forwarders(struct core *c, const struct peer *about, struct link *ret[FORWARDERS])
 {
 	const struct peer *last = about->indirect->has_forwarder ? peer_find(c, &about->indirect->forwarder) : NULL;
-	size_t n = links_pick(c, ret, FORWARDERS, CORE_SPEAKS_INDIRECT, about);
+	size_t n = links_pick_voters(c, ret, FORWARDERS, CORE_SPEAKS_INDIRECT, about);
 
-	if (!last || !can_forward(last->link, about))
+	if (!last || last->is_non_voting || !can_forward(last->link, about))
 		return n;
 	for (size_t i = 0; i < n; i++)
 		if (ret[i] == last->link)
@@ -91,10 +92,10 @@ static mono_t expected_until(const struct core *c, const struct peer *p)
 
 void indirect_probe_missing(struct core *c, mono_t now)
 {
-	if (!core_is_mesh(c) || c->online == c->members.held.member_count)
+	if (!core_are_voters_meshed(c) || c->voters_online == snapshot_voter_count(&c->members.held))
 		return;
 	for (struct peer *p = c->peers; p; p = p->hh.next)
-		if (!p->online && !p->link)
+		if (!p->is_non_voting && !p->online && !p->link)
 			detector_request_probe(&c->detector, &p->liveness,
 				mono_max(mono_add_ms(now, CONNECT_GRACE_MS), expected_until(c, p)), now);
 }
@@ -142,6 +143,17 @@ static int accept_response(struct core *c, const struct link *from, const struct
 	return 0;
 }
 
+/* The probes of many non-voting members must not use up the rates that the voters need among themselves. */
+static bool take_rate(struct core *c, struct link *from, const struct indirect_probe *what, mono_t now)
+{
+	const struct peer *asker = peer_find(c, &what->asker);
+
+	if (from->peer->is_non_voting || (asker && asker->is_non_voting))
+		return bucket_take(&c->indirect.non_voting_rate, TOTAL_BURST, TOTAL_EACH_MS, now);
+	return bucket_take(&from->indirect_rate, LINK_BURST, LINK_EACH_MS, now) &&
+	       bucket_take(&c->indirect.forward_rate, TOTAL_BURST, TOTAL_EACH_MS, now);
+}
+
 int core_indirect_in(struct core *c, uint64_t conn, struct bytes json, wall_t wall, mono_t now)
 {
 	struct link *l = link_find(c, conn);
@@ -150,12 +162,13 @@ int core_indirect_in(struct core *c, uint64_t conn, struct bytes json, wall_t wa
 
 	if (!link_is_member(l) || !c->configured)
 		return P2P_ERR_DENIED;
-	if (!bucket_take(&l->indirect_rate, LINK_BURST, LINK_EACH_MS, now) ||
-		!bucket_take(&c->indirect.forward_rate, TOTAL_BURST, TOTAL_EACH_MS, now))
+	if (l->peer->is_non_voting && !bucket_take(&l->indirect_rate, LINK_BURST, LINK_EACH_MS, now))
 		return P2P_ERR_FULL;
 	err = indirect_probe_parse(json, &a);
 	if (err)
 		return err;
+	if (!take_rate(c, l, &a, now))
+		return P2P_ERR_FULL;
 	if (a.sig.form == SIGNATURE_NONE) {
 		if (peer_id_eq(&a.peer, &c->self))
 			err = answer_probe(c, l, &a, now);

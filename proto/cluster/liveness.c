@@ -3,17 +3,33 @@
  * to the detector, carries out its events, and counts the online members. */
 #include "proto/cluster/core_parts.h"
 
+#define TURN_MS  1000 /* of the regular probes */
+#define SLACK_MS 500
+
 /* ---- inputs ---- */
+
+/* In a star, a non-voting member probes one voter in each turn. The voters notice when these probes stop, which costs no
+ * traffic, and the first of them does so within a turn. */
+static int64_t choose_quiet_ms(const struct core *c)
+{
+	return core_is_star(c) ? (int64_t)snapshot_voter_count(&c->members.held) * TURN_MS + SLACK_MS : 0;
+}
 
 void liveness_configure(struct core *c, mono_t now)
 {
 	const struct detector_config config = {.is_active = c->configured,
 		.members = c->members.held.member_count,
+		.non_voting = c->members.held.non_voting_count,
+		.is_non_voting = c->me->is_non_voting,
+		.are_voters_meshed = core_are_voters_meshed(c),
+		.quiet_ms = choose_quiet_ms(c),
 		.dead_ms = c->dead_ms,
 		.idle_ms = c->timeout_ms,
 		.backoff_ms_max = c->beat_ms,
 		.heartbeat_ms = core_is_mesh(c) ? 0 : 2 * c->beat_ms}; /* so that one heartbeat may be late */
 
+	for (struct peer *p = c->peers; p; p = p->hh.next)
+		detector_set_non_voting(&p->liveness, p->is_non_voting);
 	detector_configure(&c->detector, &config, now);
 }
 
@@ -83,7 +99,7 @@ void liveness_count(struct core *c, struct peer *p, wall_t wall, mono_t now)
 		/* It is back, so its addresses are worth trying at once. */
 		scheduler_wake(&p->dialing, now);
 		mesh_plan(c, p, now);
-		if (!core_is_mesh(c) && p->target.is_wanted && !p->link)
+		if (!peer_is_meshed(c, p) && p->target.is_wanted && !p->link)
 			lookup_schedule(c, now);
 	}
 }

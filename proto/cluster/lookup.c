@@ -17,7 +17,9 @@
  * that had reached any other one from a new address would have its heartbeats forwarded. */
 static bool can_do_without(const struct core *c, const struct peer *p, mono_t now)
 {
-	return !core_is_mesh(c) && targets_are_mostly_connected(&c->targets) && !target_is_requested(&p->target, now);
+	if (peer_is_meshed(c, p) || target_is_requested(&p->target, now))
+		return false;
+	return core_is_star(c) || targets_are_mostly_connected(&c->targets);
 }
 
 static bool is_missing(const struct core *c, const struct peer *p, mono_t now)

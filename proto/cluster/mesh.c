@@ -9,18 +9,28 @@ static struct peer *peer_of_dial(struct core *c, uint64_t dial)
 	return p ? (struct peer *)((char *)p - offsetof(struct peer, dialing)) : NULL;
 }
 
+/* An overloaded node postpones its handshakes. Those with a few voters add no load, and leases depend on them. */
+static bool must_slow_down(const struct core *c, const struct peer *p, mono_t now)
+{
+	if (p->is_member && !p->is_non_voting && snapshot_voter_count(&c->members.held) <= DETECTOR_SAMPLE)
+		return false;
+	return detector_is_overloaded(&c->detector, now);
+}
+
 static struct scheduler_facts collect_facts(const struct core *c, const struct peer *p, mono_t now)
 {
 	const struct link *l = p->link;
 
 	return (struct scheduler_facts){.is_member = c->configured,
 		.is_standalone = gate_is_standalone(c),
-		.is_overloaded = detector_is_overloaded(&c->detector, now),
-		.is_forming = core_is_forming(c, now),
+		.is_self_non_voting = c->me->is_non_voting,
+		.is_overloaded = must_slow_down(c, p, now),
+		.is_forming = !peer_is_meshed(c, p) && core_is_forming(c, now),
 		.member_conns = c->admission.count[CORE_MEMBER],
 		.open_conns = c->admission.count[CORE_OPEN],
 		.is_self = p->is_self,
 		.is_contact = p->is_contact,
+		.is_non_voting = p->is_non_voting,
 		.is_target = p->target.is_wanted,
 		.is_requested = target_is_requested(&p->target, now),
 		.remote = l ? l->remote : NULL,
@@ -102,7 +112,7 @@ void mesh_request_backup(struct core *c, struct peer *p, mono_t now)
 
 void mesh_lost(struct core *c, struct peer *p, mono_t now)
 {
-	scheduler_note_loss(&c->scheduler, &p->dialing, detector_is_overloaded(&c->detector, now), now);
+	scheduler_note_loss(&c->scheduler, &p->dialing, must_slow_down(c, p, now), now);
 	mesh_plan(c, p, now);
 	lookup_schedule(c, now);
 	plan_isolated(c, now);

@@ -16,10 +16,21 @@ static void send_metadata(struct core *c, struct link *l, const struct buf *json
 		gossip_note_sent(&c->gossip, &l->gossip);
 }
 
+/* In a star, the voters forward each record to all members. The others forward only while they reach no voter. */
+static enum gossip_audience flush_records(struct core *c, struct buf *out, mono_t now)
+{
+	bool is_one_hop = core_is_mesh(c) || core_is_star(c);
+	enum gossip_audience audience = gossip_flush(&c->gossip, is_one_hop, core_is_forming(c, now), out, now);
+
+	if (audience != GOSSIP_TO_SOME || !core_is_star(c))
+		return audience;
+	return core_is_spoke(c) && c->voters_online > 0 ? GOSSIP_TO_NONE : GOSSIP_TO_ALL;
+}
+
 void metadata_flush(struct core *c, mono_t now)
 {
 	struct buf json = BUF_WITH_MAX(PEERS_BYTES_MAX);
-	enum gossip_audience audience = gossip_flush(&c->gossip, core_is_mesh(c), core_is_forming(c, now), &json, now);
+	enum gossip_audience audience = flush_records(c, &json, now);
 	struct link *to[GOSSIP_FANOUT];
 
 	news_from_membership(c);
@@ -73,9 +84,15 @@ int core_accept_name(struct core *c, struct bytes name, const struct peer_id *pe
 
 bool core_metadata_reply(struct core *c, uint64_t conn, struct buf *out, mono_t now)
 {
-	const struct link *l = link_find(c, conn);
+	struct link *l = link_find(c, conn);
+	bool is_brief = core_is_forming(c, now);
 
-	return l && gossip_encode_response(&c->gossip, &l->gossip, core_is_forming(c, now), out, now);
+	if (!l)
+		return false;
+	if (core_is_spoke(c) && !l->peer->is_non_voting) /* a voter gets each record from its author */
+		is_brief = true;
+	gossip_set_dependent(&l->gossip, core_is_hub(c));
+	return gossip_encode_response(&c->gossip, &l->gossip, is_brief, out, now);
 }
 
 void core_metadata_response(struct core *c, uint64_t conn, struct bytes json, wall_t wall, mono_t now)

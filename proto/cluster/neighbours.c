@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* neighbours.c: chooses the members to which this node keeps a connection (p2pos.md section 5).
  *
- * Up to mesh.full_limit members, it connects to all. Beyond that, it chooses mesh.degree members
+ * proto/mesh/topology.h says which those are. A large cluster gives each node mesh.degree neighbours
  * (proto/mesh/rendezvous.h). It also connects to members for which it has a request. Other connections, such as the one
  * through which it joined or those from a smaller cluster, are closed by the side that dialled them. Neither end counts
  * that as a loss.
@@ -16,31 +16,67 @@
 #define CUT_OFF_LOST 3     /* recently lost neighbours for each remaining one */
 #define REVIEW_MS    250   /* while it is isolated, a node checks so often whether that has ended */
 #define FORMING_MS   30000 /* after a start or an addition, missing members are expected for this long */
+#define FALLBACK     6     /* members that a stranded node dials */
+#define ENOUGH_CONNS 4     /* with so many, a node is almost certainly connected to the rest of a large cluster */
 
 /* ---- selection ---- */
 
+bool core_are_voters_meshed(const struct core *c)
+{
+	switch (core_topology(c)) {
+	case TOPOLOGY_FULL:
+	case TOPOLOGY_STAR: return true;
+	case TOPOLOGY_BACKBONE: return !c->me->is_non_voting;
+	case TOPOLOGY_SPARSE: break;
+	}
+	return false;
+}
+
+bool peer_is_meshed(const struct core *c, const struct peer *p)
+{
+	return !p->is_non_voting && core_are_voters_meshed(c);
+}
+
+bool peer_is_peripheral(const struct core *c, const struct peer *p)
+{
+	return p->is_non_voting && core_are_voters_meshed(c);
+}
+
+static bool has_neighbours(const struct core *c)
+{
+	return !core_is_mesh(c) && !core_is_star(c);
+}
+
+static enum target_role choose_role(const struct core *c, const struct peer *p, const struct rendezvous *choice)
+{
+	if (!c->configured || !p->is_member || p->is_self)
+		return ROLE_NONE;
+	if (peer_is_meshed(c, p) || core_is_hub(c))
+		return ROLE_NEIGHBOUR;
+	if (has_neighbours(c) && rendezvous_is_chosen(choice, &p->id))
+		return ROLE_NEIGHBOUR;
+	return ROLE_DISTANT;
+}
+
 void neighbours_choose(struct core *c)
 {
-	bool full = !c->members.has_held || core_is_mesh(c);
 	struct rendezvous choice;
 
 	rendezvous_init(&choice, &c->self, c->degree);
-	for (const struct peer *p = full ? NULL : c->peers; p; p = p->hh.next)
+	for (const struct peer *p = has_neighbours(c) ? c->peers : NULL; p; p = p->hh.next)
 		if (p->is_member && !p->is_self)
 			rendezvous_add(&choice, &p->id);
 	for (struct peer *p = c->peers; p; p = p->hh.next) {
-		bool is_other = c->configured && p->is_member && !p->is_self;
-		bool is_chosen = is_other && (full || rendezvous_is_chosen(&choice, &p->id));
-
-		targets_set_role(&c->targets, &p->target,
-			is_chosen ? ROLE_NEIGHBOUR : is_other ? ROLE_DISTANT : ROLE_NONE);
+		if (p->online && !p->link && !p->target.is_wanted) /* if it becomes a target, one side must dial first */
+			scheduler_set_earliest(&p->dialing, MONO_ZERO);
+		targets_set_role(&c->targets, &p->target, choose_role(c, p, &choice));
 	}
 	rendezvous_deinit(&choice);
 }
 
 bool core_is_forming(const struct core *c, mono_t now)
 {
-	return !core_is_mesh(c) && (detector_is_overloaded(&c->detector, now) || (8 * c->online < 7 * c->members.held.member_count &&
+	return has_neighbours(c) && (detector_is_overloaded(&c->detector, now) || (8 * c->online < 7 * c->members.held.member_count &&
 		mono_since_ms(now, mono_max(c->born, c->grown)) < FORMING_MS));
 }
 
@@ -49,7 +85,7 @@ void core_request_conn(struct core *c, const struct peer_id *member, mono_t now)
 	struct peer *p = core_is_mesh(c) || !c->configured ? NULL : peer_find(c, member);
 	bool was_requested = p && target_is_requested(&p->target, now);
 
-	if (!p || !p->is_member || p->is_self)
+	if (!p || !p->is_member || p->is_self || peer_is_meshed(c, p))
 		return;
 	if (targets_request(&c->targets, &p->target, c->admission.connections_max, now)) {
 		scheduler_set_earliest(&p->dialing, now);
@@ -66,7 +102,7 @@ bool core_is_dialable(const struct core *c, const struct peer_id *member)
 {
 	const struct peer *p = core_is_mesh(c) ? NULL : peer_find(c, member);
 
-	return p && p->online && (!p->link || !p->link->identified) &&
+	return p && p->online && !peer_is_meshed(c, p) && (!p->link || !p->link->identified) &&
 	       (p->dialing.dial_count || !addrs_last_failure(&p->book.addrs));
 }
 
@@ -82,6 +118,55 @@ void core_conn_idle(struct core *c, uint64_t conn, wall_t wall, mono_t now)
 		return;
 	conn_give_up(c, l, CLOSE_IDLE, LOSS_NONE, wall, now);
 	core_settle(c, wall, now);
+}
+
+/* ---- the fallback of a non-voting member ---- */
+
+static bool is_stranded(const struct core *c)
+{
+	size_t working = 0;
+
+	if (!c->me->is_non_voting)
+		return false;
+	if (c->status.state == CORE_HEALTHY)
+		return false;
+	if (core_is_star(c))
+		return c->voters_online == 0;
+	list_each (node, &c->member_links)
+		working += !link_is_broken(list_entry(node, struct link, order));
+	return working < ENOUGH_CONNS;
+}
+
+static bool is_fallback(const struct core *c, const struct peer *p)
+{
+	if (!p->is_member || p->is_self)
+		return false;
+	return core_is_star(c) ? p->is_non_voting : !p->is_non_voting;
+}
+
+/* In a star without voters, the other members connect to each other, so that heartbeats and a repaired membership still
+ * spread. In a large cluster, all neighbours of a node can be switched off while the voters run, so it dials those. */
+void neighbours_request_fallback(struct core *c, mono_t now)
+{
+	struct rendezvous choice;
+
+	if (!is_stranded(c)) {
+		c->neighbours.stranded_since = MONO_ZERO;
+		return;
+	}
+	if (c->neighbours.stranded_since.ns == MONO_ZERO.ns)
+		c->neighbours.stranded_since = now;
+	if (mono_since_ms(now, c->neighbours.stranded_since) < c->dead_ms)
+		return;
+	c->neighbours.stranded_since = now;
+	rendezvous_init(&choice, &c->self, FALLBACK);
+	for (const struct peer *p = c->peers; p; p = p->hh.next)
+		if (is_fallback(c, p))
+			rendezvous_add(&choice, &p->id);
+	for (const struct peer *p = c->peers; p; p = p->hh.next)
+		if (is_fallback(c, p) && rendezvous_is_chosen(&choice, &p->id))
+			core_request_conn(c, &p->id, now);
+	rendezvous_deinit(&choice);
 }
 
 /* ---- isolation ---- */
@@ -107,6 +192,8 @@ void neighbours_review(struct core *c, mono_t now)
 	bool is_isolated;
 
 	for (const struct peer *p = core_is_mesh(c) ? NULL : c->peers; p; p = p->hh.next) {
+		if (core_is_star(c) && p->is_non_voting)
+			continue;
 		if (link_is_member(p->link) && !link_is_broken(p->link))
 			left++;
 		else
@@ -115,6 +202,8 @@ void neighbours_review(struct core *c, mono_t now)
 	/* New connections to other isolated nodes do not end the isolation. */
 	is_isolated = lost > 0 &&
 		      (c->neighbours.is_isolated ? CUT_OFF_LOST * lost > left : lost >= CUT_OFF_LOST * left);
+	if (core_is_star(c) && left > 0) /* one voter forwards every suspicion */
+		is_isolated = false;
 	if (is_isolated)
 		core_arm(c, TIMER_CUT_OFF, mono_add_ms(now, REVIEW_MS));
 	if (is_isolated == c->neighbours.is_isolated)

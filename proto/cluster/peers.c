@@ -126,13 +126,10 @@ void link_set_class(struct core *c, struct link *l, enum core_class klass)
 {
 	if (l->admission.klass == klass)
 		return;
-	if (l->admission.klass == CORE_MEMBER)
-		c->quic_count -= l->is_quic;
 	list_remove(&l->order);
 	admission_set_class(&c->admission, &l->admission, klass);
 	if (klass != CORE_MEMBER)
 		return;
-	c->quic_count += l->is_quic;
 	list_append(&c->member_links, &l->order);
 }
 
@@ -176,8 +173,8 @@ void link_want(struct core *c, struct link *l, enum link_want what)
 		list_append(&c->news.dirty_links, &l->dirty);
 }
 
-size_t links_pick(
-	struct core *c, struct link **ret, size_t max, unsigned speaks, const struct peer *but)
+static size_t pick_links(
+	struct core *c, struct link **ret, size_t max, unsigned speaks, const struct peer *but, bool only_voters)
 {
 	size_t seen = 0;
 
@@ -188,12 +185,24 @@ size_t links_pick(
 
 		if ((l->speaks & speaks) != speaks || l->peer == but || l->peer->link != l || link_is_late(l))
 			continue;
+		if (only_voters && l->peer->is_non_voting)
+			continue;
 		at = seen < max ? seen : rng_below(c->rng, seen + 1);
 		if (at < max)
 			ret[at] = l;
 		seen++;
 	}
 	return seen < max ? seen : max;
+}
+
+size_t links_pick(struct core *c, struct link **ret, size_t max, unsigned speaks, const struct peer *but)
+{
+	return pick_links(c, ret, max, speaks, but, false);
+}
+
+size_t links_pick_voters(struct core *c, struct link **ret, size_t max, unsigned speaks, const struct peer *but)
+{
+	return pick_links(c, ret, max, speaks, but, true);
 }
 
 unsigned core_speaks_of(struct bytes protocol)

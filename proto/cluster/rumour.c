@@ -53,7 +53,7 @@ static void report_to_few(struct core *c, const struct peer *about, wall_t wall,
 
 void suspicion_report(struct core *c, struct peer *about, bool to_all, wall_t wall, mono_t now)
 {
-	if (!c->configured || !core_is_mesh(c))
+	if (!c->configured || !peer_is_meshed(c, about))
 		return;
 	if (takes_reports(about))
 		link_want(c, about->link, WANT_URGE);
@@ -75,6 +75,11 @@ static void handle_own_suspicion(struct core *c, struct link *from, wall_t wall,
 
 static void handle_report(struct core *c, struct peer *about, struct link *from, mono_t now)
 {
+	if (from->peer->is_non_voting) { /* it has no say in how soon a voter is declared dead */
+		if (about->online)
+			detector_request_probe(&c->detector, &about->liveness, now, now);
+		return;
+	}
 	detector_note_report(&c->detector, &about->liveness, from->peer->serial, now);
 	/* A node of build 2af065a has no indirect probes, and counts forwarded heartbeats instead. */
 	if (!(from->speaks & CORE_SPEAKS_INDIRECT)) {

@@ -313,7 +313,10 @@ void snapshots_sync(struct core *c, bool force, mono_t now)
 		pull_from_all(c, now);
 		return;
 	}
-	count = links_pick(c, from, count, CORE_SPEAKS_PULL, NULL);
+	if (core_is_star(c) && c->voters_online > 1) /* the voters learn everything first */
+		count = links_pick_voters(c, from, count, CORE_SPEAKS_PULL, NULL);
+	else
+		count = links_pick(c, from, count, CORE_SPEAKS_PULL, NULL);
 	if (count == 0)
 		return;
 	metadata_compare(c, from[0]);

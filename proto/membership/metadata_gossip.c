@@ -17,6 +17,7 @@
 #define BROADCAST_EACH_MS 4000
 #define ALL_BURST         4     /* rate limit for responses with all records, which all nodes need at start */
 #define ALL_EACH_MS       1000
+#define DEPENDENT_EACH_MS 1000  /* the same for each dependent peer */
 #define CHANGE_BURST      32    /* rate limit for new records of one member; a comparison catches up later */
 #define CHANGE_EACH_MS    5000
 
@@ -499,13 +500,25 @@ static void add_all(const struct gossip *g, struct buf *out)
 			return;
 }
 
-bool gossip_encode_response(struct gossip *g, const struct gossip_conn *conn, bool is_forming, struct buf *out,
+void gossip_set_dependent(struct gossip_conn *conn, bool is_dependent)
+{
+	conn->is_dependent = is_dependent;
+}
+
+static bool may_send_all(struct gossip *g, struct gossip_conn *conn, mono_t now)
+{
+	if (conn->is_dependent)
+		return bucket_take(&conn->all_rate, 1, DEPENDENT_EACH_MS, now);
+	return bucket_take(&g->all_rate, ALL_BURST, ALL_EACH_MS, now);
+}
+
+bool gossip_encode_response(struct gossip *g, struct gossip_conn *conn, bool is_forming, struct buf *out,
 	mono_t now)
 {
 	if (!conn->is_request)
 		return false;
 	(void)peers_begin_metadata(out); /* `out` is empty, and has room for one */
-	if (conn->differs && !is_forming && bucket_take(&g->all_rate, ALL_BURST, ALL_EACH_MS, now))
+	if (conn->differs && !is_forming && may_send_all(g, conn, now))
 		add_all(g, out);
 	else if (conn->differs && g->self->metadata)
 		(void)peers_add(out, held_metadata_sealed(g->self->metadata));

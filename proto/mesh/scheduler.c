@@ -13,6 +13,8 @@
 #define REDIAL_MS            100    /* after a loss, before 50 % jitter */
 #define REDIAL_OVERLOADED_MS 10000  /* on an overloaded host, a handshake delays other connections */
 #define DIALS_OVERLOADED_MAX 4      /* concurrent dials on such a host; further ones wait */
+#define MINOR_DIALS_MAX      7      /* concurrent dials, beyond which one to a non-voting member waits; see must_yield() */
+#define MINOR_RETRY_MS       2000   /* it waits for up to twice this time, repeatedly */
 #define FORMING_CONNS        4      /* so many connections suffice while a large cluster forms */
 #define POSTPONE_MS          10000  /* a dial that can wait is postponed by up to twice this time, repeatedly */
 #define BUSY_MS              100    /* the retry interval while all slots are in use */
@@ -158,6 +160,8 @@ mono_t scheduler_plan(struct scheduler *s, struct scheduler_peer *p, const struc
 	if (p->earliest.ns == MONO_ZERO.ns) {
 		bool is_first = !f->is_member || goes_first(s, p);
 
+		if (f->is_member && f->is_self_non_voting != f->is_non_voting)
+			is_first = f->is_self_non_voting;
 		p->earliest = mono_add_ms(
 			now, is_first ? (int64_t)rng_below(s->rng, FIRST_MS) : rng_jitter(s->rng, LATER_MS, 25));
 	}
@@ -169,6 +173,16 @@ static bool can_wait(const struct scheduler *s, const struct scheduler_facts *f)
 {
 	return f->is_forming && !f->is_requested && f->member_conns > 0 &&
 	       f->member_conns + s->dial_count >= FORMING_CONNS;
+}
+
+/* Hundreds of non-voting members may be switched off, and each dial to one lasts until its timeout. They must leave a slot,
+ * and the transport's attempts for all its addresses, for a dial to a voter. */
+static bool must_yield(const struct scheduler *s, const struct scheduler_facts *f)
+{
+	_Static_assert((MINOR_DIALS_MAX + 1) * CORE_DIAL_ADDRS_MAX <= CORE_DIALS_MAX, "a dial to a voter always fits");
+	if (!f->is_non_voting || f->is_requested)
+		return false;
+	return s->dial_count >= (f->is_overloaded ? DIALS_OVERLOADED_MAX / 2 : MINOR_DIALS_MAX);
 }
 
 static struct core_dial *begin_second(struct scheduler *s, struct scheduler_dial *d, struct scheduler_peer *p,
@@ -204,6 +218,8 @@ struct core_dial *scheduler_take_dial(struct scheduler *s, struct scheduler_peer
 		return NULL;
 	if ((is_upgrade && f->is_overloaded) || can_wait(s, f)) {
 		*ret_retry_at = mono_add_ms(now, rng_jitter(s->rng, POSTPONE_MS, 100));
+	} else if (must_yield(s, f)) {
+		*ret_retry_at = mono_add_ms(now, 1 + rng_jitter(s->rng, MINOR_RETRY_MS, 100));
 	} else if (!d) {
 		*ret_retry_at = mono_add_ms(now, rng_jitter(s->rng, BUSY_MS, 50));
 	} else if (is_backup && !bucket_take(&s->backup_rate, BACKUP_BURST, BACKUP_EACH_MS, now)) {

@@ -9,7 +9,8 @@
  *     seed      this node is still searching for peers       one bootstrap address without a peer ID
  *
  * A member wants its targets (targets.h). Any other node wants every peer for which it has an address. If two nodes
- * want each other, the one with the smaller ID dials earlier, which avoids most simultaneous dials.
+ * want each other, the one with the smaller ID dials earlier, which avoids most simultaneous dials. A non-voting member
+ * dials earlier than a voter, whatever their IDs.
  *
  * The owner keeps one timer for each peer. It sets the timer to scheduler_plan() whenever a fact about the peer has
  * changed, and calls scheduler_take_dial() when the timer fires. Every dial ends with scheduler_end_dial(). */
@@ -37,14 +38,14 @@ struct scheduler_peer {
 /* What the owner knows at the time of a call. */
 struct scheduler_facts {
 	/* This node. */
-	bool is_member;
+	bool is_member, is_self_non_voting;
 	bool is_standalone; /* it is in no cluster, and cannot join one */
 	bool is_overloaded;
 	bool is_forming;    /* a large cluster is starting, so handshakes are expensive for all */
 	size_t member_conns, open_conns;
 
 	/* The peer. */
-	bool is_self, is_contact;
+	bool is_self, is_contact, is_non_voting;
 	bool is_target, is_requested; /* see targets.h */
 
 	/* Its primary connection. */
@@ -98,7 +99,7 @@ struct core_dial *scheduler_take_dial(struct scheduler *s, struct scheduler_peer
 
 /* The peer's connection has ended or is broken. It is dialled again after a short random delay. */
 void scheduler_note_loss(struct scheduler *s, struct scheduler_peer *p, bool is_overloaded, mono_t now);
-/* Replaces the earliest time of the next primary dial. The backoff of the addresses still applies. */
+/* Replaces the earliest time of the next primary dial; MONO_ZERO has it chosen anew. The backoff still applies. */
 void scheduler_set_earliest(struct scheduler_peer *p, mono_t at);
 /* The peer is known to be running again, so the backoff of its addresses is cut to the minimum. */
 void scheduler_wake(struct scheduler_peer *p, mono_t now);

@@ -52,8 +52,8 @@ static void check_state(struct town *t, struct node *n, const struct core_state_
 		town_broken(t, n, "a change of state without a reason");
 	if (n->state_known && s->prev == s->next && strcmp(s->reason, n->reason) == 0)
 		town_broken(t, n, "%s is told twice", s->reason);
-	if (s->next == CORE_HEALTHY && 2 * s->online <= s->members)
-		town_broken(t, n, "healthy with %zu of %zu", s->online, s->members);
+	if (s->next == CORE_HEALTHY && 2 * s->voters_online <= s->voters)
+		town_broken(t, n, "healthy with %zu of %zu", s->voters_online, s->voters);
 	n->state_known = true;
 	n->state = s->next;
 	(void)snprintf(n->reason, sizeof(n->reason), "%s", s->reason);
@@ -171,10 +171,10 @@ void town_check_node(struct town *t, struct node *n)
 	if (snapshot_stamp_cmp(&v.floor, &n->floor_seen) < 0)
 		town_broken(t, n, "its floor fell");
 	n->floor_seen = v.floor;
-	if (v.state == CORE_HEALTHY && (2 * v.online <= v.members || !v.is_member))
-		town_broken(t, n, "healthy with %zu of %zu", v.online, v.members);
-	if (v.state == CORE_DEGRADED && 2 * v.online > v.members && v.outdated == CORE_UP_TO_DATE)
-		town_broken(t, n, "degraded with %zu of %zu", v.online, v.members);
+	if (v.state == CORE_HEALTHY && (2 * v.voters_online <= v.voters || !v.is_member))
+		town_broken(t, n, "healthy with %zu of %zu", v.voters_online, v.voters);
+	if (v.state == CORE_DEGRADED && 2 * v.voters_online > v.voters && v.outdated == CORE_UP_TO_DATE)
+		town_broken(t, n, "degraded with %zu of %zu", v.voters_online, v.voters);
 	if (v.conns_guest > (t->o.guests ? t->o.guests : 16) || v.conns_admin > CORE_ADMINS_MAX ||
 		v.dials > CORE_DIALS_MAX || v.pending > JOIN_REQUESTS_MAX)
 		town_broken(t, n, "a table is over its bound");

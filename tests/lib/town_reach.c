@@ -187,6 +187,9 @@ static bool is_kill_reported(struct town *t, unsigned a, unsigned b)
 {
 	mono_t settled_at = mono_add_ms(town_now(t), -15000);
 
+	/* A non-voting member sends no port probes. */
+	if (town_lists(t, a, a) && !snapshot_is_voter(core_snapshot(t->nodes[a].core), &t->nodes[a].id))
+		return false;
 	/* A liar may have announced a restart. */
 	return is_running(t, a) && t->nodes[b].killed && !town_is_liar(t, b) && net_is_good(t->net) &&
 		town_is_linked(t, a, b) &&
@@ -230,6 +233,16 @@ static mono_t pair_deadline(const struct town *t, unsigned a, unsigned b, bool d
 		mono_max(p->until, t->nodes[a].thawed), ms + SLACK_MS + net_slowest_ms(t->net));
 }
 
+/* Whether the node counts voters because of forwarded heartbeats. */
+static bool relies_on_heartbeats(const struct town *t, unsigned node, const struct snapshot *s)
+{
+	size_t limit = t->o.full_limit ? t->o.full_limit : 128;
+
+	if (snapshot_voter_count(s) > limit)
+		return true;
+	return s->member_count > 4 * limit && !snapshot_is_voter(s, &t->nodes[node].id);
+}
+
 static mono_t healthy_deadline(struct town *t, unsigned node)
 {
 	const struct snapshot *s = core_snapshot(t->nodes[node].core);
@@ -238,15 +251,14 @@ static mono_t healthy_deadline(struct town *t, unsigned node)
 	for (size_t i = 0; s && i < s->member_count; i++) {
 		int other = town_index_of(t, &s->members[i].peer);
 
-		if (other >= 0)
-			t->reach->times[count++] = pair_deadline(t, node, (unsigned)other,
-				s->member_count > (t->o.full_limit ? t->o.full_limit : 128));
+		if (other >= 0 && !s->members[i].is_non_voting)
+			t->reach->times[count++] = pair_deadline(t, node, (unsigned)other, relies_on_heartbeats(t, node, s));
 	}
-	if (!s || count <= s->member_count / 2)
+	if (!s || count <= snapshot_voter_count(s) / 2)
 		return MONO_ZERO;
-	/* The node may be healthy as long as more than half of the members count. */
+	/* The node may be healthy as long as more than half of the voters count. */
 	qsort(t->reach->times, count, sizeof(mono_t), compare_latest_first);
-	return t->reach->times[s->member_count / 2];
+	return t->reach->times[snapshot_voter_count(s) / 2];
 }
 
 static void update(struct town *t)
@@ -278,8 +290,8 @@ bool town_has_majority(struct town *t, unsigned node)
 		return false;
 	for (unsigned i = 0; i < t->o.nodes; i++)
 		count += (i == node || is_direct(t, node, i)) && !town_is_liar(t, i) && town_holds(t, i, s) &&
-			 core_is_member(t->nodes[node].core, &t->nodes[i].id);
-	return 2 * count > s->member_count;
+			 snapshot_is_voter(s, &t->nodes[i].id);
+	return 2 * count > snapshot_voter_count(s);
 }
 
 /* Prints which members the node counts, and when it last reached each. */
