@@ -230,7 +230,7 @@ TYPE(Publication, "")
 	FIELD(unconfirmed_because, text|null, "")
 	FIELD(snapshot, SnapshotInfo, "")
 	FIELD(pushed, [Push], "the members that responded within 10 s")
-	FIELD(failed, [Failure], "the others; an offline member fetches the snapshot when it returns")
+	FIELD(failed, [Failure], "the others, except online non-neighbours; an offline member fetches the snapshot when it returns")
 	FIELD(warnings, [Warning], "none when forced")
 
 RESULT_IS(member.publish, Publication,

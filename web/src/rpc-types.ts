@@ -700,7 +700,7 @@ export interface Publication {
 	snapshot: SnapshotInfo;
 	/** the members that responded within 10 s */
 	pushed: Push[];
-	/** the others; an offline member fetches the snapshot when it returns */
+	/** the others, except online non-neighbours; an offline member fetches the snapshot when it returns */
 	failed: Failure[];
 	/** none when forced */
 	warnings: Warning[];

@@ -155,7 +155,7 @@ static void list_recipients(struct publication *p)
 			note_pushed(p, &m.peer, true);
 		else if (m.conn)
 			p->open[p->open_count++] = m.peer;
-		else
+		else if (!core_is_dialable(n->core, &m.peer)) /* otherwise another member forwards the snapshot */
 			json_array_append_new(p->failed, shape_failed(&m.peer, P2P_ERR_UNREACHABLE));
 	}
 	p->pushes_end_at = mono_add_ms(loop_now(n->loop), PUSH_WAIT_MS);
