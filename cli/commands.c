@@ -450,6 +450,7 @@ static const struct cli_command administration[] = {
 			"p2posctl admin new --cluster prod --system-key @system.key --out alice --valid 90d"},
 		"p2posctl admin proof verify @alice/admin.proof --system-pubkey KEY",
 		{{"cluster", "ID", "issue the proof for this cluster", 0, false}, OPT_SYSTEM_KEY, OPT_VALID, OPT_PUBLIC_KEY,
+			{"approver", NULL, "limit the key to adding and removing non-voting members", 0, false},
 			{"out", "DIR", "write the key and proof to DIR", 0, false}},
 		cmd_admin_new},
 	{"admin proof", "show|verify|renew [@FILE]", 1, 2, NULL, "Show, verify or renew an admin proof",

@@ -414,7 +414,7 @@ static int read_admin_at(struct cli *c, const char *where, const struct admin_pr
 	return code;
 }
 
-int admin_read(struct cli *c, const struct admin_proof *fallback, struct admin *ret)
+int admin_read_any(struct cli *c, const struct admin_proof *fallback, struct admin *ret)
 {
 	const char *where = cli_value(c, "admin-key");
 	struct stat st;
@@ -437,6 +437,26 @@ int admin_read(struct cli *c, const struct admin_proof *fallback, struct admin *
 	out_note(c, "Using the admin key %s", found + 1);
 	code = read_admin_at(c, found, fallback, ret);
 	free(found);
+	return code;
+}
+
+int admin_require_full(struct cli *c, const struct admin *a)
+{
+	if (!admin_proof_is_limited(&a->proof))
+		return 0;
+	return out_fail_error(c, RPC_ERR_ADMIN_PROOF_INVALID, "use the key of a full admin",
+		json_pack("{s:s}", "detail", admin_proof_reason_name(ADMIN_PROOF_ROLE)),
+		"this is an approver key, which can only add and remove non-voting members");
+}
+
+int admin_read(struct cli *c, const struct admin_proof *fallback, struct admin *ret)
+{
+	int code = admin_read_any(c, fallback, ret);
+
+	if (!code)
+		code = admin_require_full(c, ret);
+	if (code)
+		admin_deinit(ret);
 	return code;
 }
 
@@ -522,7 +542,7 @@ int admin_validity_ms(struct cli *c, const char *valid, int64_t *ret_ms)
 }
 
 static int issue_proof(struct cli *c, const struct key_pair *system, const struct key_public *key,
-	const char *cluster_id, const char *valid, struct admin_proof *ret)
+	const char *cluster_id, const char *role, const char *valid, struct admin_proof *ret)
 {
 	wall_t now = cli_now();
 	int64_t ms;
@@ -533,7 +553,7 @@ static int issue_proof(struct cli *c, const struct key_pair *system, const struc
 	now.nsec = 0;
 	*ret = ADMIN_PROOF_EMPTY;
 	text_copy(ret->cluster_id, sizeof(ret->cluster_id), bytes_str(cluster_id));
-	text_copy(ret->role, sizeof(ret->role), bytes_str(ADMIN_ROLE));
+	text_copy(ret->role, sizeof(ret->role), bytes_str(role));
 	key_peer_id(key, &ret->peer);
 	ret->valid_from = wall_add_sec(now, -PROOF_BACKDATE_SEC);
 	ret->valid_to = wall_add_sec(now, ms / 1000);
@@ -549,7 +569,7 @@ int admin_make_proof(struct cli *c, const struct key_pair *system, const struct 
 	struct key_public public_key;
 
 	key_public_of(key, &public_key);
-	return issue_proof(c, system, &public_key, cluster_id, valid, ret);
+	return issue_proof(c, system, &public_key, cluster_id, ADMIN_ROLE, valid, ret);
 }
 
 /* Gets the key of a new admin, and the line for its admin.key. A public key is stored under that name too, so that
@@ -580,15 +600,17 @@ static int obtain_key(struct cli *c, struct key_public *ret, struct buf *line)
 }
 
 int admin_create(struct cli *c, const struct key_pair *system, const char *cluster_id, const char *dir,
-	const struct peer_id *replaced, struct admin_proof *ret_proof, json_t *r)
+	const struct admin_proof *replaced, struct admin_proof *ret_proof, json_t *r)
 {
+	bool is_limited = replaced ? admin_proof_is_limited(replaced) : cli_given(c, "approver");
+	const char *role = is_limited ? ADMIN_ROLE_APPROVER : ADMIN_ROLE;
 	struct buf line = BUF_SECRET(0);
 	struct key_public key;
 	int code = obtain_key(c, &key, &line);
 
 	if (!code)
-		code = issue_proof(c, system, &key, cluster_id, cli_value(c, "valid"), ret_proof);
-	if (!code && replaced && peer_id_eq(replaced, &ret_proof->peer))
+		code = issue_proof(c, system, &key, cluster_id, role, cli_value(c, "valid"), ret_proof);
+	if (!code && replaced && peer_id_eq(&replaced->peer, &ret_proof->peer))
 		code = out_fail(c, CLI_DATAERR, NULL, "--public-key is the key that the rotation should replace");
 	if (!code)
 		code = write_files(c, dir, buf_cstr(&line), ret_proof, r);
@@ -600,7 +622,7 @@ int admin_renew_proof(struct cli *c, const struct key_pair *system, const char *
 {
 	const char *named = cli_value(c, "admin-proof");
 	char *beside = named ? NULL : proof_beside(cli_value(c, "admin-key"));
-	int code = issue_proof(c, system, &a->public_key, cluster_id, cli_value(c, "valid"), &a->proof);
+	int code = issue_proof(c, system, &a->public_key, cluster_id, ADMIN_ROLE, cli_value(c, "valid"), &a->proof);
 	struct buf json = BUF_INIT;
 
 	(void)admin_proof_print(&json, &a->proof); /* no limit of its own */

@@ -77,8 +77,11 @@ int admin_read_key(struct cli *c, const char *where, struct admin *ret);
 /* --admin-key and its proof: --admin-proof, else the file beside the key whose
  * name ends in .proof, else the bundle's own, else `fallback` (may be NULL) when it is for this
  * key. The passphrase of a bundle is asked for at the terminal. "@admin.key" falls back to the key that `init`
- * wrote, if the working directory has no such file. Returns 0 or the exit code. */
+ * wrote, if the working directory has no such file. Refuses an approver key. Returns 0 or the exit code. */
 int admin_read(struct cli *c, const struct admin_proof *fallback, struct admin *ret);
+/* The two steps of admin_read(), for the commands that an approver may run. */
+int admin_read_any(struct cli *c, const struct admin_proof *fallback, struct admin *ret);
+int admin_require_full(struct cli *c, const struct admin *a);
 /* The proof alone, for a key that is elsewhere: --admin-proof, else `fallback`. */
 int admin_read_proof(struct cli *c, const struct admin_proof *fallback, struct admin *ret);
 /* Both from admin.key and admin.proof of a directory that init or admin new made. */
@@ -87,9 +90,10 @@ int admin_read_files(struct cli *c, const char *dir, struct admin *ret);
  * their paths to `r`. 0 or the exit code. */
 int admin_write_files(struct cli *c, const char *dir, const struct key_pair *key,
 	const struct admin_proof *proof, json_t *r);
-/* Issues a proof for --public-key, or else for a new key, and writes the files likewise. `replaced` may be NULL. */
+/* Issues a proof for --public-key, or else for a new key, and writes the files likewise. The role is that of
+ * `replaced`. If that is NULL, --approver selects it. */
 int admin_create(struct cli *c, const struct key_pair *system, const char *cluster_id, const char *dir,
-	const struct peer_id *replaced, struct admin_proof *ret_proof, json_t *r);
+	const struct admin_proof *replaced, struct admin_proof *ret_proof, json_t *r);
 void admin_deinit(struct admin *a);
 
 /* How long a proof is to last, from --admin-valid or --valid (NULL = 365d): 0, or the exit code. */

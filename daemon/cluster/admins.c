@@ -43,10 +43,8 @@ static void schedule(struct admin_drive *d, int64_t delay_ms)
 static enum admin_proof_reason check_proof(void *arg, const struct admin_proof *proof, wall_t at)
 {
 	const struct admin_drive *d = arg;
-	enum admin_proof_reason reason = ADMIN_PROOF_MISSING;
 
-	(void)core_check_proof(d->o.core, proof, at, &reason);
-	return reason;
+	return core_describe_proof(d->o.core, proof, at);
 }
 
 /* The proof of the current snapshot is stored and distributed with it. */

@@ -311,6 +311,8 @@ int core_admin_in(struct core *c, uint64_t conn, struct bytes json, struct buf *
 /* Checks that the subject of the proof is currently an admin of this cluster. Returns 0, P2P_ERR_REFUSED or
  * P2P_ERR_SIGNATURE. `ret_reason` is always written. */
 int core_check_proof(const struct core *c, const struct admin_proof *proof, wall_t wall, enum admin_proof_reason *ret_reason);
+/* The same for display. It also accepts a limited proof, so the result must authorize nothing. */
+enum admin_proof_reason core_describe_proof(const struct core *c, const struct admin_proof *proof, wall_t wall);
 
 /* ---- time, self and operator -------------------------------------------------------------- */
 

@@ -258,6 +258,11 @@ int core_check_proof(const struct core *c, const struct admin_proof *proof, wall
 	return accept_check_proof(&c->accept, proof, &proof->peer, wall, ret_reason);
 }
 
+enum admin_proof_reason core_describe_proof(const struct core *c, const struct admin_proof *proof, wall_t wall)
+{
+	return accept_describe_proof(&c->accept, proof, wall);
+}
+
 int core_admin_in(struct core *c, uint64_t conn, struct bytes json, struct buf *answer, wall_t wall,
 	mono_t now)
 {

@@ -623,17 +623,32 @@ enum accept_result accept_pulled(
 
 /* ---- queries ---- */
 
-int accept_check_proof(const struct accept *a, const struct admin_proof *proof, const struct peer_id *peer, wall_t wall,
-	enum admin_proof_reason *ret_reason)
+static int check_admin(const struct accept *a, const struct admin_proof *proof, const struct peer_id *peer, wall_t wall,
+	bool accepts_limited, enum admin_proof_reason *ret_reason)
 {
 	const struct admin_proof_rules rules = {.cluster_id = a->o.cluster_id, .peer = peer,
-		.system = members_system_key(a->o.members), .at = wall, .slack_sec = ADMIN_PROOF_SLACK_SEC};
+		.system = members_system_key(a->o.members), .at = wall, .slack_sec = ADMIN_PROOF_SLACK_SEC,
+		.accepts_limited = accepts_limited};
 	int err = admin_proof_check(proof, &rules, ret_reason);
 
 	if (err || !members_is_revoked(a->o.members, peer))
 		return err;
 	*ret_reason = ADMIN_PROOF_REVOKED;
 	return P2P_ERR_REFUSED;
+}
+
+int accept_check_proof(const struct accept *a, const struct admin_proof *proof, const struct peer_id *peer, wall_t wall,
+	enum admin_proof_reason *ret_reason)
+{
+	return check_admin(a, proof, peer, wall, false, ret_reason);
+}
+
+enum admin_proof_reason accept_describe_proof(const struct accept *a, const struct admin_proof *proof, wall_t wall)
+{
+	enum admin_proof_reason reason;
+
+	(void)check_admin(a, proof, &proof->peer, wall, true, &reason);
+	return reason;
 }
 
 const struct accept_rejection *accept_last_rejection(const struct accept *a)

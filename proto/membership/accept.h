@@ -106,6 +106,8 @@ void accept_drop_revoked(struct accept *a);
  * always written. */
 int accept_check_proof(const struct accept *a, const struct admin_proof *proof, const struct peer_id *peer, wall_t wall,
 	enum admin_proof_reason *ret_reason);
+/* The same for display. It also accepts a limited proof, so the result must authorize nothing. */
+enum admin_proof_reason accept_describe_proof(const struct accept *a, const struct admin_proof *proof, wall_t wall);
 const struct accept_rejection *accept_last_rejection(const struct accept *a);
 
 #endif

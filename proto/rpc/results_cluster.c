@@ -134,6 +134,7 @@ TYPE(KnownAdmin, "An admin whose proof a member has seen in use.")
 	FIELD(peer_id, Id, "")
 	FIELD(valid_to, Time, "")
 	FIELD(state, text, "`valid`, `expiring`, `expired`, `not_yet_valid`, `untrusted` or `revoked`")
+	ADDED(role, text, "`admin`, or `approver` if it can only add and remove non-voting members")
 
 RESULT(member.history, "")
 	FIELD(snapshots, [StoredSnapshot], "")

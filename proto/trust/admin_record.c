@@ -172,17 +172,20 @@ bool admin_record_next(const struct admin_record *r, size_t *position, wall_t no
 	if (*position >= r->count)
 		return false;
 	proof = &r->proofs[(*position)++].proof;
-	*ret = (struct admin_summary){proof->peer, verify_state(r, proof, now), proof->valid_to};
+	*ret = (struct admin_summary){
+		proof->peer, verify_state(r, proof, now), proof->valid_to, admin_proof_is_limited(proof)};
 	while (is_of_admin(r, *position, &ret->admin)) {
 		enum admin_state state;
 
 		proof = &r->proofs[(*position)++].proof;
+		if (admin_state_at(proof, now) != ADMIN_EXPIRED)
+			ret->is_limited &= admin_proof_is_limited(proof);
 		/* In the other states, a proof with an earlier expiry cannot change the result. */
 		if (ret->state != ADMIN_UNTRUSTED && ret->state != ADMIN_NOT_YET_VALID)
 			continue;
 		state = verify_state(r, proof, now);
 		if (state < ret->state)
-			*ret = (struct admin_summary){proof->peer, state, proof->valid_to};
+			*ret = (struct admin_summary){proof->peer, state, proof->valid_to, ret->is_limited};
 	}
 	return true;
 }

@@ -46,6 +46,7 @@ struct admin_summary {
 	struct peer_id admin;
 	enum admin_state state;
 	wall_t valid_to;
+	bool is_limited; /* all of its unexpired proofs are */
 };
 
 const char *admin_state_name(enum admin_state state);

@@ -36,6 +36,8 @@ static void print_proof(struct cli *c, json_t *r)
 	printf("Admin     %s\nCluster   %s\nValid     %s to %s (%lld days left)\n", out_text(p, "peer_id"),
 		out_text(p, "cluster_id"), out_text(p, "valid_from"), out_text(p, "valid_to"),
 		(long long)json_integer_value(json_object_get(p, "days_left")));
+	if (strcmp(out_text(p, "role"), ADMIN_ROLE_APPROVER) == 0)
+		printf("Role      approver: can only add and remove non-voting members\n");
 	if (json_object_get(r, "valid"))
 		printf("%s\n", json_is_true(json_object_get(r, "valid")) ? "valid" : out_text(r, "message"));
 	if (json_object_get(r, "files"))
@@ -88,7 +90,8 @@ static int verify_proof(struct cli *c, const struct admin_proof *p)
 	const char *text = cli_value(c, "system-pubkey");
 	struct system_keys keys;
 	enum admin_proof_reason why;
-	struct admin_proof_rules rules = {.cluster_id = p->cluster_id, .peer = &p->peer, .at = cli_now()};
+	struct admin_proof_rules rules = {
+		.cluster_id = p->cluster_id, .peer = &p->peer, .at = cli_now(), .accepts_limited = true};
 	json_t *r;
 	int err;
 

@@ -128,6 +128,8 @@ static int read_admin(struct cli *c, struct signing *s)
 {
 	int code = draft_read_admin(c, &s->draft, &s->admin);
 
+	if (!code)
+		code = admin_require_full(c, &s->admin);
 	if (code || admin_proof_verify(&s->admin.proof, &s->new_key) == 0)
 		return code;
 	return out_fail_error(c, RPC_ERR_ADMIN_PROOF_INVALID,

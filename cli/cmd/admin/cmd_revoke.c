@@ -137,9 +137,10 @@ static void print_admins(struct cli *c, json_t *r)
 		const char *last = json_string_value(json_object_get(a, "last_issued_at"));
 		const char *expiry = json_string_value(json_object_get(a, "valid_to"));
 
-		printf("%-52s  %5lld  %-30s  %-10.10s  %s%s\n", out_text(a, "peer_id"),
+		printf("%-52s  %5lld  %-30s  %-10.10s  %s%s%s\n", out_text(a, "peer_id"),
 			(long long)json_integer_value(json_object_get(a, "lists")), last ? last : "-",
 			expiry ? expiry : "-", describe_state(out_text(a, "state")),
+			strcmp(out_text(a, "role"), ADMIN_ROLE_APPROVER) == 0 ? ", approver only" : "",
 			json_is_true(json_object_get(a, "in_force")) ? ", signed the current snapshot" : "");
 	}
 }

@@ -91,7 +91,7 @@ int draft_read_admin(struct cli *c, const struct draft *d, struct admin *a)
 	if (a->has_proof)
 		return 0;
 	if (!cli_given(c, "signer"))
-		return admin_read(c, fallback, a);
+		return admin_read_any(c, fallback, a);
 	if (cli_given(c, "admin-key"))
 		return out_fail(c, CLI_USAGE, "use only one of the two",
 			"--signer cannot be combined with --admin-key");

@@ -209,8 +209,9 @@ static json_t *list_admins(const struct control_node *n)
 	for (size_t i = 0; admin_drive_next(n->admins, &i, &a);) {
 		if (revoked_keys_has(core_revoked_keys(n->core), &a.admin))
 			a.state = ADMIN_REVOKED; /* also if its proof is no longer trusted */
-		json_array_append_new(list, json_pack("{s:o, s:o, s:s}", "peer_id", shape_peer(&a.admin), "valid_to",
-			shape_stamp(a.valid_to), "state", admin_state_name(a.state)));
+		json_array_append_new(list, json_pack("{s:o, s:o, s:s, s:s}", "peer_id", shape_peer(&a.admin),
+			"valid_to", shape_stamp(a.valid_to), "state", admin_state_name(a.state), "role",
+			a.is_limited ? ADMIN_ROLE_APPROVER : ADMIN_ROLE));
 	}
 	return list;
 }
