@@ -38,6 +38,8 @@ static void put_away(const struct node *n, char *to, size_t size)
 	for (size_t i = 0; core_member_at(n->core, i, loop_wall(n->loop), loop_now(n->loop), &m); i++) {
 		const char *name = m.online ? NULL : core_name(n->core, &m.peer);
 
+		if (m.is_non_voting)
+			continue;
 		if (name && shown < AWAY_NAMED_MAX && len + strlen(name) + 32 < size)
 			len += (size_t)snprintf(to + len, size - len, "%s%s", shown++ ? ", " : "; away: ", name);
 		else
@@ -55,6 +57,9 @@ char *chores_status_text(struct node *n, char *to)
 	core_view(n->core, loop_wall(n->loop), loop_now(n->loop), &v);
 	len = snprintf(to, NOTIFY_STATUS_MAX, "%s, %zu/%zu members online, %zu peers", core_state_name(v.state),
 		v.online, v.members, v.conns);
+	if (v.voters < v.members && len > 0 && len < NOTIFY_STATUS_MAX)
+		len += snprintf(to + len, NOTIFY_STATUS_MAX - (size_t)len, ", %zu/%zu voters online", v.voters_online,
+			v.voters);
 	if (v.pending && len > 0 && len < NOTIFY_STATUS_MAX)
 		len += snprintf(to + len, NOTIFY_STATUS_MAX - (size_t)len, ", %zu pending join%s", v.pending,
 			v.pending == 1 ? "" : "s");
@@ -360,6 +365,19 @@ static void measure_relay(struct node *n)
 	node_measure_nat(n);
 }
 
+static void measure_voters(struct node *n, const struct core_view *v)
+{
+	struct core_member m;
+	size_t drained = 0;
+
+	for (size_t i = 0; v->drained && core_member_at(n->core, i, loop_wall(n->loop), loop_now(n->loop), &m); i++)
+		drained += !m.is_non_voting && !m.online && !wall_is_zero(m.drained_at);
+	metric_set(M_VOTING_MEMBERS, (double)v->voters);
+	metric_set(M_VOTING_ONLINE, (double)v->voters_online);
+	metric_set(M_VOTING_DRAINED, (double)drained);
+	metric_set(M_NODE_VOTING, v->snapshot && snapshot_is_voter(v->snapshot, &v->self));
+}
+
 static void measure_cluster(struct node *n)
 {
 	const struct snapshot *s = core_snapshot(n->core);
@@ -371,6 +389,7 @@ static void measure_cluster(struct node *n)
 	metric_set(M_MEMBERS, (double)v.members);
 	metric_set(M_MEMBERS_ONLINE, (double)v.online);
 	metric_set(M_MEMBERS_DRAINED, (double)v.drained);
+	measure_voters(n, &v);
 	metric_set(M_MEMBERS_PENDING, (double)v.pending);
 	metric_set(M_PROOFS_EXPIRING, (double)count_expiring_admins(n));
 	if (s) {

@@ -54,8 +54,8 @@ static void tell_state(struct drive *d, const struct core_state_change *s)
 {
 	struct buf missing = BUF_WITH_MAX(64 * 1024);
 	struct store_state row = {.at = drive_wall(d), .prev = core_state_name(s->prev),
-		.next = core_state_name(s->next), .reason = s->reason, .online = (uint32_t)s->online,
-		.members = (uint32_t)s->members};
+		.next = core_state_name(s->next), .reason = s->reason, .online = (uint32_t)s->voters_online,
+		.members = (uint32_t)s->voters};
 	char id[PEER_ID_TEXT_SIZE];
 
 	for (size_t i = 0; i < s->missing_count; i++)

@@ -138,10 +138,11 @@ void events_send(struct control *c, enum event_type type, json_t *take_fields)
 static void tell_state(struct control *c, const struct core_state_change *s)
 {
 	events_send(c, EVENT_STATE,
-		json_pack("{s:s, s:s, s:o, s:I, s:I, s:I}", "from", core_state_name(s->prev), "to",
+		json_pack("{s:s, s:s, s:o, s:I, s:I, s:I, s:I, s:I}", "from", core_state_name(s->prev), "to",
 			core_state_name(s->next), "reason", shape_text(s->reason), "members",
 			(json_int_t)s->members, "online", (json_int_t)s->online, "quorum",
-			(json_int_t)s->needed));
+			(json_int_t)s->needed, "voters", (json_int_t)s->voters, "voters_online",
+			(json_int_t)s->voters_online));
 }
 
 static void tell_member(struct control *c, const struct core_decision *d, bool online)

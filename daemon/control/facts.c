@@ -21,12 +21,17 @@ static void collect_members(const struct control_node *n, struct node_facts *f)
 	struct core_member m;
 	struct core_view view;
 
-	for (size_t i = 0; core_member_at(n->core, i, loop_wall(n->loop), loop_now(n->loop), &m); i++)
+	for (size_t i = 0; core_member_at(n->core, i, loop_wall(n->loop), loop_now(n->loop), &m); i++) {
+		if (m.is_non_voting)
+			continue;
 		node_facts_add_member(f, &(struct stop_member){.is_self = m.self,
 						 .is_online = m.online,
 						 .is_restarting = m.is_restarting,
 						 .is_drained = !wall_is_zero(m.drained_at)});
+	}
 	core_view(n->core, loop_wall(n->loop), loop_now(n->loop), &view);
+	f->has_roles = view.voters < view.members;
+	f->is_non_voting = view.is_non_voting;
 	f->stop.quorum = view.needed;
 	f->stop.cut_off = departure_cut_off_by_restart(n);
 	/* The node's own metadata may lag, and a node that is no member has none. */

@@ -212,6 +212,7 @@ static bool choose_many(const struct known *k, struct bytes word, struct known_c
 	const uint8_t *equals = memchr(word.at, '=', word.len);
 	bool all = bytes_eq(word, BYTES_LIT("@all")), online = bytes_eq(word, BYTES_LIT("@online"));
 	bool offline = bytes_eq(word, BYTES_LIT("@offline"));
+	bool voting = bytes_eq(word, BYTES_LIT("@voting")), non_voting = bytes_eq(word, BYTES_LIT("@non-voting"));
 	struct bytes key = equals ? bytes_head(word, (size_t)(equals - word.at)) : BYTES_NONE;
 	struct core_member m;
 
@@ -219,12 +220,13 @@ static bool choose_many(const struct known *k, struct bytes word, struct known_c
 		choose_group(k, bytes_from(word, 1), ret);
 		return true;
 	}
-	if (!all && !online && !offline && !equals)
+	if (!all && !online && !offline && !voting && !non_voting && !equals)
 		return false;
 	ret->may_be_many = true;
 	ret->peers = xrealloc(ret->peers, ((k->held ? k->held->member_count : 0) + 1) * sizeof(*ret->peers));
 	for (size_t i = 0; core_member_at(n->core, i, loop_wall(n->loop), loop_now(n->loop), &m); i++)
 		if (!peer_id_is_none(&m.peer) && (all || (online && m.online) || (offline && !m.online && !m.self) ||
+				(m.is_non_voting ? non_voting : voting) ||
 				(equals && has_tag(k, &m.peer, key, bytes_from(word, key.len + 1)))))
 			ret->peers[ret->count++] = m.peer;
 	return true;

@@ -6,6 +6,7 @@
  *   role=db          the members with that tag
  *   @all, @online    the members; those that count as online
  *   @offline         the other members
+ *   @voting, @non-voting   the members with that role
  *   %ops             the members of that group (daemon/messages/groups.h)
  *
  * An id goes before a name, so no name can stand in for one. */

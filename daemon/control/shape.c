@@ -133,6 +133,13 @@ json_t *shape_snapinfo_now(const struct core_view *view)
 	return shape_snapinfo(view->snapshot, snapshot_source_name(view->source));
 }
 
+json_t *shape_with_voters(const struct core_view *view, json_t *take_object)
+{
+	json_object_set_new(take_object, "voters", json_integer((json_int_t)view->voters));
+	json_object_set_new(take_object, "voters_online", json_integer((json_int_t)view->voters_online));
+	return take_object;
+}
+
 static const char *member_state(const struct core_member *m)
 {
 	if (m->self)
@@ -203,7 +210,7 @@ json_t *shape_member(const struct control_node *n, const struct core_member *m)
 	bool connected = m->conn != 0 && n->swarm && swarm_get(n->swarm, m->conn, &conn);
 
 	(void)core_metadata(n->core, &m->peer, &card); /* it may have none */
-	return json_pack("{s:o, s:o, s:s, s:o, s:b, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o}",
+	return json_pack("{s:o, s:o, s:s, s:o, s:b, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:b}",
 		"peer_id", member_id(m), "name",
 		m->self ? shape_text(n->name) : json_null(), "state", member_state(m), "drained_at",
 		shape_time(m->drained_at), "restarting",
@@ -212,7 +219,8 @@ json_t *shape_member(const struct control_node *n, const struct core_member *m)
 		m->has_rtt ? shape_ms(m->rtt_ns) : json_null(), "transport",
 		connected ? shape_text(conn.transport) : json_null(), "address",
 		shape_addr(connected ? &conn.remote : &m->addr), "relay_peer_id", shape_relay(&conn.remote), "error", dial_error(m), "version",
-		shape_bytes(card.version), "tags", shape_tags(&card), "paths", shape_network_paths(n, m->conn));
+		shape_bytes(card.version), "tags", shape_tags(&card), "paths", shape_network_paths(n, m->conn),
+		"voting", !m->is_non_voting);
 }
 
 /* A member with its place in the snapshot, for sorting without copying whole structs about. */
@@ -286,11 +294,12 @@ json_t *shape_join_request(const struct control_node *n, const struct join_reque
 	const struct invite *by = invites_of(invite_drive_table(n->invites), &k->peer, &name);
 	char id[INVITE_ID_SIZE];
 
-	return json_pack("{s:o, s:o, s:o, s:o, s:o, s:I, s:o, s:o, s:b}", "peer_id", shape_peer(&k->peer), "name",
+	return json_pack("{s:o, s:o, s:o, s:o, s:o, s:I, s:o, s:o, s:b, s:b}", "peer_id", shape_peer(&k->peer), "name",
 		shape_text(*k->name ? k->name : name), "address", shape_addr(&k->from), "first_seen_at", shape_time(k->first_seen),
 		"last_seen_at", shape_time(k->last_seen), "tries", (json_int_t)k->tries, "invitation",
 		by ? json_string(invite_id(&by->key, id)) : json_null(), "tags", shape_text(by ? by->tags : NULL),
-		"online", effect_is_present(n, &k->peer));
+		"online", effect_is_present(n, &k->peer), "voting",
+		!invites_is_non_voting(invite_drive_table(n->invites), &k->peer));
 }
 
 json_t *shape_failed(const struct peer_id *peer, int err)

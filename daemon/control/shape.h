@@ -30,6 +30,8 @@ char *shape_hash_text(const uint8_t hash[SNAPSHOT_HASH_BYTES], char to[SHAPE_HAS
 json_t *shape_snapinfo(const struct snapshot *s, const char *source);
 /* SNAPINFO of the snapshot in force. */
 json_t *shape_snapinfo_now(const struct core_view *view);
+/* Adds the fields of VoterCounts, and returns the object. */
+json_t *shape_with_voters(const struct core_view *view, json_t *take_object);
 
 /* MEMBER, and an array of all: this node first, then in order of peer id. */
 /* The paths of a connection on several networks, or an empty array. */

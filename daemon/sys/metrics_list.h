@@ -19,6 +19,14 @@
 		"Members online, including this node")                                             \
 	X(MEMBERS_DRAINED, "p2pos_members_drained", GAUGE, NONE, NONE, NONE,                       \
 		"Members that are offline after being drained")                                    \
+	X(VOTING_MEMBERS, "p2pos_voting_members", GAUGE, NONE, NONE, NONE,                         \
+		"Members that count for the quorum")                                               \
+	X(VOTING_ONLINE, "p2pos_voting_members_online", GAUGE, NONE, NONE, NONE,                   \
+		"Voting members online")                                                           \
+	X(VOTING_DRAINED, "p2pos_voting_members_drained", GAUGE, NONE, NONE, NONE,                 \
+		"Voting members that are offline after being drained")                             \
+	X(NODE_VOTING, "p2pos_node_voting", GAUGE, NONE, NONE, NONE,                               \
+		"1 if this node is a voting member")                                               \
 	X(MEMBERS_PENDING, "p2pos_members_pending", GAUGE, NONE, NONE, NONE,                       \
 		"Pending join requests")                                                           \
 	X(MEMBERSHIP_ISSUED, "p2pos_membership_issued_timestamp_seconds", GAUGE, NONE, NONE, NONE, \

@@ -148,8 +148,9 @@ groups:
         annotations:
           summary: "job {{ $labels.name }} has not succeeded for longer than usual"
           description: "To see its last run: p2posctl once --list"
+      # Only voters count in these two rules. Their second halves are for earlier releases, in which all members vote.
       - alert: P2posMemberDown
-        expr: p2pos_members_online + p2pos_members_drained < p2pos_members
+        expr: p2pos_voting_members_online + p2pos_voting_members_drained < p2pos_voting_members or (p2pos_members_online + p2pos_members_drained < p2pos_members unless p2pos_voting_members)
         for: 10m
         labels:
           severity: warning
@@ -157,7 +158,7 @@ groups:
           summary: "{{ $labels.instance }} has reported a member offline for 10 minutes"
           description: "To find the member: p2posctl member list; to find the cause: p2posctl explain PEER"
       - alert: P2posNoSpareMember
-        expr: p2pos_members > 2 and p2pos_members_online <= floor(p2pos_members / 2) + 1 and p2pos_members_online < p2pos_members
+        expr: (p2pos_voting_members > 2 and p2pos_voting_members_online <= floor(p2pos_voting_members / 2) + 1) or (p2pos_members > 2 and p2pos_members_online <= floor(p2pos_members / 2) + 1 unless p2pos_voting_members)
         for: 2m
         labels:
           severity: warning

@@ -30,7 +30,7 @@ static void set_role(struct core *c, struct peer *p, bool is_non_voting)
 	p->is_non_voting = is_non_voting;
 }
 
-static void add_members(struct core *c, struct diff *d)
+static void add_members(struct core *c, struct diff *d, mono_t now)
 {
 	const struct snapshot *s = &c->members.held;
 
@@ -53,6 +53,7 @@ static void add_members(struct core *c, struct diff *d)
 			continue;
 		assert(c->stranger_count > 0);
 		p->is_member = true;
+		p->unchanged_since = now;
 		gossip_add_member(&c->gossip, &p->id);
 		if (!p->is_self)
 			detector_add(&c->detector, &p->liveness);
@@ -162,7 +163,7 @@ void apply_held(struct core *c, const struct snapshot *old, wall_t wall, mono_t 
 	bool was_configured = c->configured;
 	struct diff d = {0};
 
-	add_members(c, &d);
+	add_members(c, &d, now);
 	remove_members(c, old, &d, wall);
 	c->configured = c->me->is_member;
 	if (d.added_count > 0 && c->members.held_source != SNAPSHOT_STORED)

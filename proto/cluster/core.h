@@ -523,6 +523,7 @@ struct core_member {
 			   * "carried", "bytes", "remote_close", "silence", "never", … */
 	enum alive_loss loss; /* the loss that `why` names; LOSS_NONE if it names something else */
 	wall_t since;     /* online or offline since; WALL_ZERO = before this start, never */
+	int64_t offline_ms; /* for how long this node has seen it offline, and has had quorum itself throughout */
 	wall_t drained_at; /* when its operator drained it; WALL_ZERO = it is not drained */
 	wall_t last_seen; /* newest evidence; WALL_ZERO = never */
 	bool relayed;     /* its evidence came through other members */

@@ -74,6 +74,7 @@ struct peer {
 	struct detector_member liveness; /* in core.detector while it is a member other than this node */
 	wall_t seen_before; /* the newest evidence from an earlier run; WALL_ZERO = none */
 	wall_t changed_at;  /* when `online` last changed */
+	mono_t unchanged_since; /* likewise, or when it became a member */
 	struct failures failures;
 	struct duplicate_hints duplicate_hints;
 	enum close_reason down_reason; /* why its last connection ended */

@@ -34,6 +34,7 @@ static bool view_peer(const struct core *c, const struct peer *p, mono_t now, st
 		.id = &p->id,
 		.is_self = p->is_self,
 		.is_member = p->is_member,
+		.is_non_voting = p->is_non_voting,
 		.is_online = p->online,
 		.is_drained = !wall_is_zero(peer_drained_at(c, p)),
 		.is_restarting = detector_is_restarting(&p->liveness),

@@ -33,7 +33,7 @@ void core_inspect(const struct core *c, mono_t now, struct core_details *ret);
 struct core_peer {
 	const struct peer_id *id;
 	bool is_self, is_member, is_online, is_drained;
-	bool is_restarting;
+	bool is_restarting, is_non_voting;
 	bool was_unresponsive;    /* it was last lost because it did not respond to probes */
 	mono_t heard_at;          /* when it was last heard on a connection of its own; MONO_ZERO = never */
 	const char *close_detail; /* the reason code of its last closed connection; "" if there is none */

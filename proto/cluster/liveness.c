@@ -85,6 +85,7 @@ void liveness_count(struct core *c, struct peer *p, wall_t wall, mono_t now)
 	if (!p->is_non_voting)
 		c->voters_online = is_online ? c->voters_online + 1 : c->voters_online - 1;
 	p->changed_at = wall;
+	p->unchanged_since = now;
 	state_invalidate(c);
 	if (p->is_self)
 		return;

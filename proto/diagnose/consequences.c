@@ -97,13 +97,16 @@ json_t *consequences_encode_warnings(const struct consequences *list)
 
 const char *consequences_describe_quorum(const struct node_facts *f, char to[CONSEQUENCES_QUORUM_SIZE])
 {
+	const char *noun = f->has_roles ? "voters" : "members";
+
 	if (f->stop.cut_off > 0)
 		(void)snprintf(to, CONSEQUENCES_QUORUM_SIZE,
-			"no relay would remain, so only %lld of %zu members would stay connected; quorum is %zu",
-			(long long)f->stop.staying - (long long)f->stop.cut_off, f->member_count, f->stop.quorum);
+			"no relay would remain, so only %lld of %zu %s would stay connected; quorum is %zu",
+			(long long)f->stop.staying - (long long)f->stop.cut_off, f->member_count, noun, f->stop.quorum);
 	else
-		(void)snprintf(to, CONSEQUENCES_QUORUM_SIZE, "%zu of %zu members would stay online%s; quorum is %zu",
-			f->stop.staying, f->member_count, f->drained_count ? " and not drained" : "", f->stop.quorum);
+		(void)snprintf(to, CONSEQUENCES_QUORUM_SIZE, "%zu of %zu %s would stay online%s; quorum is %zu",
+			f->stop.staying, f->member_count, noun, f->drained_count ? " and not drained" : "",
+			f->stop.quorum);
 	return to;
 }
 
@@ -181,6 +184,8 @@ static void predict_quorum(struct consequences *list, const struct node_facts *f
 {
 	char quorum[CONSEQUENCES_QUORUM_SIZE];
 
+	if (f->is_non_voting && f->stop.cut_off == 0)
+		return;
 	switch (stop_check_quorum(&f->stop)) {
 	case STOP_KEEPS_QUORUM: return;
 	case STOP_NO_CLUSTER:

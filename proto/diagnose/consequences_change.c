@@ -27,8 +27,8 @@ static void predict_lockouts(struct consequences *list, const struct change_effe
 			"the issuer of the current snapshot would no longer be a member");
 	if (e->loses_quorum)
 		consequences_add(list, CONSEQUENCE_LOCKS_OUT_QUORUM, SEVERITY_BLOCKING, NULL,
-			"only %zu of %zu members would be online, and %zu are needed", e->online, e->members,
-			e->quorum);
+			"only %zu of %zu %s would be online, and %zu are needed", e->online, e->voters,
+			e->voters < e->members ? "voters" : "members", e->quorum);
 }
 
 static void predict_lease_risks(struct consequences *list, const struct operation_change *ch)
@@ -104,7 +104,8 @@ void consequences_predict_change(struct consequences *list, const struct operati
 	predict_lease_risks(list, ch);
 	if (e->tolerates_no_failure)
 		consequences_add(list, CONSEQUENCE_NO_SPARE, SEVERITY_WARNING, NULL,
-			"the cluster would tolerate no failure: losing one more member would lose quorum");
+			"the cluster would tolerate no failure: losing one more %s would lose quorum",
+			e->voters < e->members ? "voter" : "member");
 	predict_removed_holders(list, ch, f);
 	if (ch->revoked_invitations)
 		consequences_add(list, CONSEQUENCE_REVOKES_INVITATIONS, SEVERITY_WARNING, NULL,

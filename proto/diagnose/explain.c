@@ -120,7 +120,7 @@ static size_t say_offline_members(const struct core *c, wall_t wall, mono_t now,
 	size_t offline = 0;
 
 	for (size_t i = 0; core_member_at(c, i, wall, now, &m); i++)
-		if (!m.online && ++offline <= EXPLAIN_MEMBERS_MAX)
+		if (!m.online && !m.is_non_voting && ++offline <= EXPLAIN_MEMBERS_MAX)
 			say_offline(e, &m, wall);
 	if (offline > EXPLAIN_MEMBERS_MAX)
 		SAY(e, "  … and %zu more are offline\n", offline - EXPLAIN_MEMBERS_MAX);
@@ -242,6 +242,11 @@ static void explain_unconfigured(
 
 /* ---- configured ---- */
 
+static const char *name_voter(const struct core_view *v)
+{
+	return v->voters < v->members ? "voter" : "member";
+}
+
 static void say_doubts(const struct core_view *v, wall_t wall, struct explain *e)
 {
 	if (v->self_doubt)
@@ -275,22 +280,25 @@ static void explain_configured(
 
 	e->cause = v->state == CORE_HEALTHY ? "quorum" : "too_few_online";
 	if (e->lines.len == 0)
-		SAY(e, "%s: %zu of %zu members are online, quorum is %zu; last state change %s (%s)\n",
-			core_state_name(v->state), v->online, v->members, v->needed,
+		SAY(e, "%s: %zu of %zu %ss are online, quorum is %zu; last state change %s (%s)\n",
+			core_state_name(v->state), v->voters_online, v->voters, name_voter(v), v->needed,
 			ago(v->state_since, wall, when, sizeof(when)), reason_called(c, v, why, sizeof(why)));
 	say_doubts(v, wall, e);
 	offline = say_offline_members(c, wall, now, e);
+	if (v->voters < v->members)
+		NOTE(e, "%zu of %zu non-voting members are online; they do not count for the quorum\n",
+			v->online - v->voters_online, v->members - v->voters);
 	if (v->outdated != CORE_UP_TO_DATE) { /* its counts are those of the old membership */
 		if (v->state == CORE_DEGRADED)
 			e->cause = "membership_outdated";
 		return;
 	}
 	if (v->state == CORE_DEGRADED)
-		ADVISE(e, "the node becomes healthy when %zu more member%s online\n",
-			v->needed - v->online, v->needed - v->online == 1 ? " is" : "s are");
+		ADVISE(e, "the node becomes healthy when %zu more %s%s online\n", v->needed - v->voters_online,
+			name_voter(v), v->needed - v->voters_online == 1 ? " is" : "s are");
 	else if (offline > 0)
-		ADVISE(e, "the cluster tolerates %zu more failure%s\n", v->online - v->needed,
-			v->online - v->needed == 1 ? "" : "s");
+		ADVISE(e, "the cluster tolerates %zu more failure%s\n", v->voters_online - v->needed,
+			v->voters_online - v->needed == 1 ? "" : "s");
 }
 
 /* The most telling finding is the first line. */
@@ -303,8 +311,8 @@ static void say_finding(const struct core *c, const struct core_view *v, const s
 		SAY(e, "unconfigured: %s\n", f->text);
 	else
 		SAY(e,
-			"%s: %s; %zu of %zu members are online, quorum is %zu; last state change %s (%s)\n",
-			core_state_name(v->state), f->text, v->online, v->members, v->needed,
+			"%s: %s; %zu of %zu %ss are online, quorum is %zu; last state change %s (%s)\n",
+			core_state_name(v->state), f->text, v->voters_online, v->voters, name_voter(v), v->needed,
 			ago(v->state_since, wall, when, sizeof(when)), reason_called(c, v, why, sizeof(why)));
 }
 

@@ -135,6 +135,12 @@ struct tally {
 	const struct addr *addr;
 };
 
+/* Such members may come and go, so their absence is no finding. */
+static bool is_absent_non_voter(const struct core_peer *p)
+{
+	return p->is_non_voting && !p->is_online;
+}
+
 /* Of one other member that cannot be reached, nobody knows on whose side that is. */
 static bool reaches_nobody(
 	const struct core *c, const struct core_surroundings *a, mono_t now, size_t *ret_others)
@@ -145,7 +151,7 @@ static bool reaches_nobody(
 
 	*ret_others = 0;
 	for (bool more = core_peer_first(c, now, &p); more; more = core_peer_next(c, now, &p))
-		if (p.is_member && !p.is_self) {
+		if (p.is_member && !p.is_self && !is_absent_non_voter(&p)) {
 			++*ret_others;
 			nobody = nobody && (signs_of_peer(c, a, &p, now, &addr) &
 						   (SYMPTOM_NO_REPLY | SYMPTOM_NO_ROUTE));
@@ -215,6 +221,8 @@ void way_members(const struct core *c, const struct core_surroundings *a, uint32
 
 		if (!p.is_member || p.is_self || p.is_drained)
 			continue; /* who was drained is not missed */
+		if (is_absent_non_voter(&p))
+			continue;
 		id = cause_select(CAUSE_MEMBER_FIRST, CAUSE_MEMBER_LAST,
 			signs | signs_of_peer(c, a, &p, now, &addr));
 		if (id == CAUSE_NONE)

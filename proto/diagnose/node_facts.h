@@ -36,10 +36,11 @@ struct lease_facts {
 
 /* Starts zeroed. The arrays are owned, and grow through node_facts_add_service() and node_facts_add_lease(). */
 struct node_facts {
-	size_t member_count;
+	size_t member_count;  /* only the voters are added */
 	size_t drained_count; /* other members that are STOP_MEMBER_DRAINED */
 	struct stop_facts stop;
-	bool is_drained;
+	bool is_drained, is_non_voting; /* this node */
+	bool has_roles;                 /* some members do not vote */
 	struct service_facts *services;
 	size_t service_count;
 	struct lease_facts *leases;

@@ -70,7 +70,8 @@ static const struct {
 };
 
 struct facts {
-	json_int_t online, quorum;
+	json_int_t online, quorum; /* of the voters */
+	bool has_roles;
 	json_int_t tolerates; /* failures of any server that leave the quorum and every service intact */
 	size_t services;
 	bool is_outdated;
@@ -244,7 +245,7 @@ static json_t *write_headline(const struct facts *f, enum code code, const struc
 	} else {
 		put_running(f, services, &out);
 		if (code == NO_TOLERANCE)
-			(void)buf_put_str(&out, ", but no server may fail");
+			(void)buf_printf(&out, ", but no %s may fail", f->has_roles ? "voter" : "server");
 	}
 	text = json_string(buf_cstr(&out));
 	buf_deinit(&out);
@@ -260,7 +261,8 @@ static json_t *write_tolerance(const struct facts *f, enum code code)
 	if (code == NO_QUORUM && f->is_outdated)
 		return json_string("its membership is outdated");
 	if (code == NO_QUORUM)
-		return json_sprintf("%lld more server%s must come online", lacking, lacking == 1 ? "" : "s");
+		return json_sprintf("%lld more %s%s must come online", lacking, f->has_roles ? "voter" : "server",
+			lacking == 1 ? "" : "s");
 	if (f->tolerates > 0)
 		return json_sprintf("tolerates %lld more failure%s", f->tolerates, f->tolerates == 1 ? "" : "s");
 	if (lacking < 0 && f->count[DOWN])
@@ -273,7 +275,10 @@ static json_t *write_tolerance(const struct facts *f, enum code code)
 
 static json_t *decide(const struct view_status *status, const struct view_services *services)
 {
-	struct facts f = {.online = status->online_count, .quorum = status->quorum, .is_outdated = status->is_outdated};
+	struct facts f = {.online = status->online_voter_count,
+		.quorum = status->quorum,
+		.has_roles = status->voter_count < status->member_count,
+		.is_outdated = status->is_outdated};
 	enum code code = UNCONFIGURED;
 
 	switch (status->state) {
@@ -326,7 +331,7 @@ bool verdict_needs_witness(const struct view_status *status)
 	int64_t voters = status->leases.voter_count;
 
 	/* A new member does not help until it votes. Earlier releases do not list the voters. */
-	return voters ? voters == 2 : status->member_count == 2;
+	return voters ? voters == 2 : status->voter_count == 2;
 }
 
 static bool has_tiebreaker(const struct view_service *service)

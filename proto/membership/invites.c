@@ -154,6 +154,26 @@ const struct invite *invites_of(const struct invites *b, const struct peer_id *p
 	return NULL;
 }
 
+bool invites_is_non_voting(const struct invites *b, const struct peer_id *peer)
+{
+	bool was_non_voting = false, is_voting = false;
+
+	for (size_t n = 0; n < b->count; n++) {
+		const struct invite *i = &b->at[n].invite;
+		const struct invite_request *k = find_request(i, peer);
+
+		if (!k || k->admitted)
+			continue;
+		if (i->revoked)
+			was_non_voting |= i->is_non_voting;
+		else if (i->is_non_voting)
+			return true;
+		else
+			is_voting = true;
+	}
+	return was_non_voting && !is_voting;
+}
+
 static uint64_t hash_fact(const struct invite *i, const struct peer_id *peer, bool flag)
 {
 	uint8_t text[1 + PEER_ID_BYTES_MAX] = {flag}, hash[crypto_shorthash_BYTES];

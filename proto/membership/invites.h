@@ -88,6 +88,10 @@ const struct invite *invites_at(const struct invites *b, size_t i);
  * `ret_name` may be NULL; it receives the name that the peer states, or "". */
 const struct invite *invites_of(const struct invites *b, const struct peer_id *peer, const char **ret_name);
 
+/* Returns whether the peer asks to join with an invitation for non-voting members. A request with a voting invitation
+ * overrides that only after the other invitation has been revoked. */
+bool invites_is_non_voting(const struct invites *b, const struct peer_id *peer);
+
 /* Returns the invitation with which `peer` was admitted, or NULL. Of several, it is the one that the peer used last.
  * `ret_at` may be NULL; it receives the time of that join request. */
 const struct invite *invites_find_admission(const struct invites *b, const struct peer_id *peer, wall_t *ret_at);

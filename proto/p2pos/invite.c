@@ -15,6 +15,7 @@
 #define BASIC_SEC_MAX  (30 * INT64_C(86400))
 #define COMPARISON_BYTES_MAX 1024 /* a longer message is of another kind, and need not be parsed to see that */
 #define DIGEST_DIGITS  16
+#define NON_VOTING_USES "non_voting_uses"
 
 void invite_deinit(struct invite *i)
 {
@@ -99,6 +100,8 @@ static void invite_text(struct buf *out, const struct invite *i)
 	(void)put_key(out, &i->key);
 	(void)buf_printf(out, "|%s|%s|%u|%s|%s", rfc3339_text(i->from, from), rfc3339_text(i->until, until), i->uses,
 		peer_id_text(&i->by, by), i->tags);
+	if (i->is_non_voting) /* tags contain no bar */
+		(void)buf_put_str(out, "|non-voting");
 }
 
 static void put_request_text(struct buf *out, const char *cluster_id, const struct invite_request *k)
@@ -118,7 +121,7 @@ static bool is_in_bounds(const struct invite *i)
 
 bool invite_is_extended(const struct invite *i)
 {
-	return i->uses > BASIC_USES_MAX || i->until.sec - i->from.sec > BASIC_SEC_MAX;
+	return i->is_non_voting || i->uses > BASIC_USES_MAX || i->until.sec - i->from.sec > BASIC_SEC_MAX;
 }
 
 int invite_sign(struct invite *i, const struct key_pair *k)
@@ -191,7 +194,7 @@ static int put_statement(struct buf *out, const struct invite *i)
 	return buf_printf(out, "{\"cluster_id\":\"%s\",\"key\":\"", i->cluster_id) || put_key(out, &i->key) ||
 			       buf_put_str(out, "\",\"from\":") || message_put_time(out, i->from) ||
 			       buf_put_str(out, ",\"until\":") || message_put_time(out, i->until) ||
-			       buf_printf(out, ",\"uses\":%u", i->uses) ||
+			       buf_printf(out, ",\"%s\":%u", i->is_non_voting ? NON_VOTING_USES : "uses", i->uses) ||
 			       (i->tags[0] && buf_printf(out, ",\"tags\":\"%s\"", i->tags)) ||
 			       buf_put_str(out, ",\"by\":") || message_put_peer(out, &i->by) ||
 			       buf_put_str(out, ",\"sig\":") || message_put_signature(out, &i->sig) ||
@@ -264,7 +267,8 @@ static int read_requests(const json_t *list, struct invite *i)
 
 static int read_statement(const json_t *o, struct invite *i)
 {
-	const json_t *uses = json_object_get(o, "uses");
+	bool is_non_voting = json_object_get(o, NON_VOTING_USES) != NULL;
+	const json_t *uses = json_object_get(o, is_non_voting ? NON_VOTING_USES : "uses");
 	struct bytes key, tags;
 
 	if (message_cluster_id(o, i->cluster_id) || message_text(o, "key", JSON_TEXT_MAX, &key) ||
@@ -275,6 +279,7 @@ static int read_statement(const json_t *o, struct invite *i)
 		message_peer(o, "by", &i->by) || message_signature(o, &i->sig) ||
 		message_bool(o, "revoked", false, &i->revoked))
 		return P2P_ERR_INVALID;
+	i->is_non_voting = is_non_voting;
 	i->uses = (unsigned)json_integer_value(uses);
 	(void)text_copy(i->tags, sizeof(i->tags), tags); /* its length was checked */
 	return is_in_bounds(i) ? 0 : P2P_ERR_INVALID;

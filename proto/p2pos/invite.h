@@ -14,7 +14,10 @@
  * or false. The prefixes of the signed texts contain a character that is invalid in a cluster_id:
  *
  *   signed by `by`:   p2pos/invite|cluster_id|key|from|until|uses|by|tags
- *   signed by `key`:  p2pos/knock|cluster_id|peer_id|at */
+ *   signed by `key`:  p2pos/knock|cluster_id|peer_id|at
+ *
+ * For non-voting members, the first text ends with "|non-voting", and `uses` is named "non_voting_uses". An earlier
+ * release therefore cannot read such an invitation, and cannot store it again without the role. */
 #ifndef P2POS_P2POS_INVITE_H
 #define P2POS_P2POS_INVITE_H
 
@@ -50,6 +53,7 @@ struct invite {
 	struct key_public key;
 	wall_t from, until;
 	unsigned uses;
+	bool is_non_voting; /* the role of the nodes that it admits */
 	char tags[INVITE_TAGS_SIZE]; /* such as "role=db,zone=fra1"; may be "" */
 	struct peer_id by;
 	struct signature sig;
@@ -66,8 +70,8 @@ void invite_copy(struct invite *ret, const struct invite *from);
  * . _ -, and values may also contain : / @ +. */
 bool invite_tags_are_valid(struct bytes text);
 
-/* Returns whether it has more than 64 uses or lasts more than 30 days. Earlier releases reject a whole message that
- * contains such an invitation. */
+/* Returns whether it has more than 64 uses, lasts more than 30 days or is non-voting. Earlier releases reject a whole
+ * message that contains such an invitation. */
 bool invite_is_extended(const struct invite *i);
 
 /* Writes the id that users see, which is the start of the key in hex. `to` has INVITE_ID_SIZE bytes. */

@@ -71,7 +71,7 @@
 		 P(service, TEXT, MAY, "the service to move or stop")                              \
 		 P(lease, TEXT, MAY, "the lease to release")                                       \
 		 P(peer, PEER, MAY, "the target of the move or release")                           \
-		 P(members, TEXTS, MAY, "the peer IDs of all members after the change to publish")), \
+		 P(members, TEXTS, MAY, "all members after the change to publish, as a draft lists them")), \
 		(E(NOT_FOUND)))                                                                    \
 	X(NODE_UNDRAIN, "node.undrain", ADMIN, "Return a drained node to service",                 \
 		(), (E(BUSY)))                                                                     \
@@ -112,7 +112,12 @@
 		 P(set, TEXTS, MAY, "the complete new membership; cannot be combined with add or remove") \
 		 P(rollback, TEXT, MAY,                                                            \
 		   "hash of an earlier snapshot whose members to restore; cannot be combined with other " \
-		   "parameters")),                                                                 \
+		   "parameters")                                                                   \
+		 P(add_non_voting, TEXTS, MAY, "peer IDs to add as non-voting members")            \
+		 P(promote, TEXTS, MAY, "members that become voters")                              \
+		 P(demote, TEXTS, MAY, "members that become non-voting")                           \
+		 P(only_non_voting, BOOL, MAY, "with remove: keep the voters")                     \
+		 P(offline_for_ms, UINT, MAY, "with remove: keep members that have not been offline this long")), \
 		(E(UNCONFIGURED) E(SNAPSHOT_REJECTED) E(NOT_FOUND) E(STORAGE)))                    \
 	X(MEMBER_PUBLISH, "member.publish", ADMIN, "Apply a signed snapshot and distribute it to the members", \
 		(P(snapshot, OBJECT, MUST, "the signed snapshot (p2pos.md 3.5)")                   \
@@ -257,7 +262,9 @@
 		 P(uses, UINT, MAY, "number of nodes that can use it, 1 to 1000; default: 1")      \
 		 P(tags, TEXT, MAY, "tags for the invited nodes, such as role=db,zone=fra1")       \
 		 P(instead, TEXT, MAY,                                                             \
-		   "ID of an invitation to revoke and replace; it supplies the omitted parameters")), (E(UNCONFIGURED) E(NOT_FOUND))) \
+		   "ID of an invitation to revoke and replace; it supplies the omitted parameters") \
+		 P(non_voting, BOOL, MAY, "the invited nodes become non-voting members")),         \
+		(E(UNCONFIGURED) E(NOT_FOUND) E(SNAPSHOT_REJECTED)))                               \
 	X(INVITE_LIST, "invite.list", READER, "List the invitations that this node knows", (), ()) \
 	X(INVITE_REVOKE, "invite.revoke", ADMIN, "Revoke an invitation",                           \
 		(P(id, TEXT, MUST, "the invitation ID, or a unique prefix of it")), (E(NOT_FOUND))) \

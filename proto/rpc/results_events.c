@@ -19,6 +19,7 @@ EVENT(state, "The state of this node changed.")
 	FIELD(members, uint, "")
 	FIELD(online, uint, "")
 	FIELD(quorum, uint, "")
+	INCLUDE(VoterCounts)
 
 EVENT(member, "")
 	FIELD(peer_id, Id, "")

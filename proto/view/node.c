@@ -23,6 +23,7 @@ static struct view_member read_member(const struct view_reader *r)
 	m.is_offline = view_is_same(state, "offline");
 	m.is_drained = view_read_text(r, "drained_at", VIEW_NULLABLE) != NULL;
 	m.is_restarting = view_read_flag(r, "restarting", VIEW_REQUIRED);
+	m.is_non_voting = view_has_value(r, "voting") && !view_read_flag(r, "voting", VIEW_REQUIRED);
 	return m;
 }
 
@@ -180,6 +181,8 @@ static void read_failed_networks(const struct view_reader *status, struct view_s
 		struct view_reader member = view_open_item(status, "members", i);
 		size_t count = view_read_count(&member, "paths", VIEW_OPTIONAL);
 
+		if (s->members.at[i].is_non_voting && s->members.at[i].is_offline)
+			continue;
 		for (size_t k = 0; k < count && s->failed_network_count < FAILED_NETWORKS_MAX; k++) {
 			struct view_reader path = view_open_item(&member, "paths", k);
 			const char *network = view_read_text(&path, "network", VIEW_REQUIRED);
@@ -209,6 +212,12 @@ int view_decode_status(const json_t *reply, struct view_status *ret, struct view
 	s.member_count = view_read_number(&cluster, "members", VIEW_REQUIRED);
 	s.online_count = view_read_number(&cluster, "online", VIEW_REQUIRED);
 	s.quorum = view_read_number(&cluster, "quorum", VIEW_REQUIRED);
+	s.voter_count = s.member_count;
+	s.online_voter_count = s.online_count;
+	if (view_has_value(&cluster, "voters")) {
+		s.voter_count = view_read_number(&cluster, "voters", VIEW_REQUIRED);
+		s.online_voter_count = view_read_number(&cluster, "voters_online", VIEW_REQUIRED);
+	}
 	s.members = read_members(&r);
 
 	s.leases = read_lease_status(&r);

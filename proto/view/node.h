@@ -12,6 +12,7 @@ struct view_member {
 	bool is_self;
 	bool is_online, is_offline; /* this node is online; an unknown state sets neither */
 	bool is_drained, is_restarting;
+	bool is_non_voting; /* newer */
 };
 
 /* The reply to member.get. */
@@ -79,6 +80,7 @@ struct view_status {
 	bool is_in_no_cluster; /* it has no system key */
 	bool is_outdated;      /* the counts are those of a membership that others have replaced */
 	int64_t member_count, online_count, quorum;
+	int64_t voter_count, online_voter_count; /* in an earlier release, all members vote */
 	struct view_members members;
 
 	/* Newer. */

@@ -64,6 +64,13 @@ export interface AdminProof {
 	name?: string;
 }
 
+/** `quorum` refers to these counts. Without them, all members vote. */
+export interface VoterCounts {
+	/** the voting members */
+	voters?: number;
+	voters_online?: number;
+}
+
 /** Without a snapshot, the counts are 0. */
 export interface ClusterSummary {
 	id: string;
@@ -74,6 +81,9 @@ export interface ClusterSummary {
 	/** the age of the oldest such evidence */
 	relayed_age_ms: number;
 	quorum: number;
+	/** the voting members */
+	voters?: number;
+	voters_online?: number;
 	snapshot: SnapshotInfo | null;
 	/** the proof of the current snapshot */
 	admin_proof: AdminProof | null;
@@ -291,6 +301,7 @@ export type EvidenceKind = 'direct' | 'relayed';
 /** What this node knows of a member that may be offline. */
 export interface Away {
 	peer_id: Id;
+	voting?: boolean;
 	/** the code of its newest evidence, or of the event that ended it */
 	why: string | null;
 	evidence: EvidenceKind | null;
@@ -316,6 +327,7 @@ export type PeerState = 'self' | 'online' | 'offline' | 'guest' | 'unknown';
 /** Here, `why` is the first of the lines. */
 export interface ExplainedPeer {
 	peer_id: Id;
+	voting?: boolean;
 	/** the code of its newest evidence, or of the event that ended it */
 	why: string | null;
 	evidence: EvidenceKind | null;
@@ -363,7 +375,10 @@ export interface Explanation {
 	members: number;
 	online: number;
 	quorum: number;
-	/** the offline members */
+	/** the voting members */
+	voters?: number;
+	voters_online?: number;
+	/** the offline members, voters first */
 	missing: Away[];
 	/** only with the parameter `peer` */
 	peer?: ExplainedPeer;
@@ -496,6 +511,8 @@ export interface Member {
 	peer_id: Id;
 	name: string | null;
 	state: MemberState;
+	/** it counts for the quorum */
+	voting?: boolean;
 	last_seen_at: Time | null;
 	rtt_ms: number | null;
 	/** null without a connection */
@@ -528,6 +545,8 @@ export interface MemberDetails {
 	peer_id: Id;
 	name: string | null;
 	state: MemberState;
+	/** it counts for the quorum */
+	voting?: boolean;
 	last_seen_at: Time | null;
 	rtt_ms: number | null;
 	/** null without a connection */
@@ -617,6 +636,8 @@ export interface KnownAdmin {
 	valid_to: Time;
 	/** `valid`, `expiring`, `expired`, `not_yet_valid`, `untrusted` or `revoked` */
 	state: string;
+	/** `admin`, or `approver` if it can only add and remove non-voting members */
+	role?: string;
 	name?: string;
 }
 
@@ -632,6 +653,8 @@ export interface JoinRequest {
 	invitation: string | null;
 	tags: string | null;
 	online: boolean;
+	/** false if its invitation is for non-voting members */
+	voting?: boolean;
 	peer_name?: string;
 }
 
@@ -674,13 +697,22 @@ export interface Plan {
 	changed: boolean;
 	added: Id[];
 	removed: Id[];
+	/** those of `added` that will not vote */
+	added_non_voting?: Id[];
+	promoted?: Id[];
+	demoted?: Id[];
 	members: BeforeAfter;
+	voters?: BeforeAfter;
 	quorum: BeforeAfter;
 	online: OnlineChange;
+	voters_online?: OnlineChange;
 	state_after: State;
 	warnings: Warning[];
 	added_names?: (string | null)[];
 	removed_names?: (string | null)[];
+	added_non_voting_names?: (string | null)[];
+	promoted_names?: (string | null)[];
+	demoted_names?: (string | null)[];
 }
 
 export interface Push {
@@ -728,6 +760,8 @@ export interface Invite {
 	/** the number of approved nodes */
 	used: number;
 	tags: string | null;
+	/** the role of the nodes that it admits */
+	voting?: boolean;
 	made_by: Id;
 	/** nodes that have asked to join with it */
 	pending: Id[];
@@ -1510,9 +1544,9 @@ export interface TimelineEvent {
 	from?: State;
 	/** state */
 	to?: State;
-	/** state */
+	/** state: the voters online */
 	online?: number;
-	/** state, snapshot */
+	/** state: the voters; snapshot: all members */
 	members?: number;
 	/** state, presence */
 	reason?: string | null;
@@ -1675,6 +1709,9 @@ export interface Results {
 		members: number;
 		online: number;
 		quorum: number;
+		/** the voting members */
+		voters?: number;
+		voters_online?: number;
 		since: Time;
 		reason: string | null;
 	};
@@ -1760,6 +1797,9 @@ export interface Results {
 		snapshot: SnapshotInfo | null;
 		online: number;
 		quorum: number;
+		/** the voting members */
+		voters?: number;
+		voters_online?: number;
 		/** online members that would be cut off for lack of a relay if this node and all drained members stopped */
 		cut_off_by_restart: number;
 	};
@@ -2271,6 +2311,9 @@ export interface Events {
 		members: number;
 		online: number;
 		quorum: number;
+		/** the voting members */
+		voters?: number;
+		voters_online?: number;
 	};
 	member: {
 		subscription: number;
@@ -2372,6 +2415,8 @@ export interface Events {
 		invitation: string | null;
 		tags: string | null;
 		online: boolean;
+		/** false if its invitation is for non-voting members */
+		voting?: boolean;
 		peer_name?: string;
 	};
 	lease: {

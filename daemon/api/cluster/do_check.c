@@ -82,18 +82,29 @@ static struct answer *check_move(struct call *c, enum operation_kind kind)
 	return answer_check(c, facts_predict_move(n, kind, name, &target), "no check of a move fails");
 }
 
-/* Returns false unless all texts are peer IDs that can be members. */
+static bool parse_entry(const json_t *entry, struct peer_id *ret, bool *ret_is_voting)
+{
+	struct bytes text = bytes_str(json_string_value(entry)), key;
+
+	*ret_is_voting = !bytes_starts(text, BYTES_LIT(MEMBER_NON_VOTING));
+	if (!*ret_is_voting)
+		text = bytes_from(text, strlen(MEMBER_NON_VOTING));
+	return peer_id_parse(text, ret) == 0 && peer_id_ed25519(ret, &key) == 0;
+}
+
+/* Returns false unless all texts are entries of a draft. */
 static bool read_members(const json_t *texts, struct member_list *list)
 {
 	struct peer_id *peers = xcalloc(json_array_size(texts) + 1, sizeof(*peers));
-	bool is_valid = json_array_size(texts) > 0;
-	struct bytes key;
+	bool is_valid = json_array_size(texts) > 0, is_voting;
 
 	for (size_t i = 0; is_valid && i < json_array_size(texts); i++)
-		is_valid = peer_id_parse(bytes_str(json_string_value(json_array_get(texts, i))), &peers[i]) == 0 &&
-			   peer_id_ed25519(&peers[i], &key) == 0;
+		is_valid = parse_entry(json_array_get(texts, i), &peers[i], &is_voting);
 	if (is_valid)
 		is_valid = member_list_add_all(list, peers, json_array_size(texts)) == 0;
+	for (size_t i = 0; is_valid && i < json_array_size(texts); i++)
+		if (parse_entry(json_array_get(texts, i), &peers[i], &is_voting))
+			(void)member_list_set_voting(list, &peers[i], is_voting); /* it has been added */
 	free(peers);
 	return is_valid;
 }

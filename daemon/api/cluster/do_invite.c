@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "daemon/api/cluster/join_string.h"
+#include "daemon/api/cluster/publication.h"
 #include "daemon/api/dispatch.h"
 #include "daemon/control/shape.h"
 #include "proto/base/err.h"
@@ -28,11 +29,11 @@ static json_t *shape_invite(const struct control_node *n, const struct invite *i
 			json_array_append_new(pending, shape_peer(peer));
 		}
 	}
-	return json_pack("{s:s, s:s, s:o, s:o, s:I, s:I, s:o, s:o, s:o, s:o, s:o}", "id", invite_id(&i->key, id),
+	return json_pack("{s:s, s:s, s:o, s:o, s:I, s:I, s:o, s:o, s:o, s:o, s:o, s:b}", "id", invite_id(&i->key, id),
 		"state", invites_state_name(invites_state(i, loop_wall(n->loop))), "made_at", shape_time(i->from),
 		"until", shape_time(i->until), "uses", (json_int_t)i->uses, "used", (json_int_t)invites_used(i), "tags",
 		shape_text(i->tags), "made_by", shape_peer(&i->by), "pending", pending, "admitted", admitted, "members",
-		members);
+		members, "voting", !i->is_non_voting);
 }
 
 /* Finds the invitation that the parameter names. Returns NULL, or the error response. */
@@ -109,8 +110,24 @@ static struct answer *read_invite_params(struct call *c, const struct invite *ol
 	ret->from = (wall_t){loop_wall(call_node(c)->loop).sec, 0};
 	ret->until = wall_add_sec(ret->from, (int64_t)ttl);
 	ret->uses = (unsigned)uses;
+	ret->is_non_voting = call_param(c, "non_voting") ? call_flag(c, "non_voting") : old && old->is_non_voting;
 	(void)text_copy(ret->tags, sizeof(ret->tags), bytes_str(tags)); /* its length was checked */
 	return NULL;
+}
+
+/* A member of an earlier release could neither read the invitation nor follow its approval. */
+static struct answer *require_roles(struct call *c)
+{
+	const struct snapshot *held = core_snapshot(call_node(c)->core);
+	struct member_list members;
+	struct answer *refused;
+
+	if (!held)
+		return call_fail(c, RPC_ERR_UNCONFIGURED, NULL);
+	member_list_from_snapshot(&members, held, NULL);
+	refused = refuse_unsupported_roles(c, &members);
+	member_list_deinit(&members);
+	return refused;
 }
 
 static struct answer *issue_invite(
@@ -149,6 +166,8 @@ struct answer *do_INVITE_MAKE(struct call *c)
 		answer = join_string_fill(c, &t, &left_out);
 	if (!answer)
 		answer = read_invite_params(c, found ? &old : NULL, &t.invite);
+	if (!answer && t.invite.is_non_voting)
+		answer = require_roles(c);
 	if (answer) {
 		json_decref(left_out);
 		join_token_deinit(&t);

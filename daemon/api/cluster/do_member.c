@@ -33,10 +33,10 @@ struct answer *do_MEMBER_LIST(struct call *c)
 
 	json_array_foreach (members, i, member)
 		member_ip_add(c, member);
-	return call_ok(c,
+	return call_ok(c, shape_with_voters(&view,
 		json_pack("{s:o, s:o, s:I, s:I, s:I}", "members", members, "snapshot",
 			shape_snapinfo_now(&view), "online", (json_int_t)view.online, "quorum",
-			(json_int_t)view.needed, "cut_off_by_restart", (json_int_t)departure_cut_off_by_restart(n)));
+			(json_int_t)view.needed, "cut_off_by_restart", (json_int_t)departure_cut_off_by_restart(n))));
 }
 
 static json_t *evidence_of(const struct core_member *m)

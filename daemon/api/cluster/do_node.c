@@ -137,8 +137,8 @@ struct answer *do_NODE_STATUS(struct call *c)
 	status =
 		json_pack("{s:o, s:b, s:o, s:o, s:o, s:o, s:o, s:o, s:n, s:o, s:I, s:o, s:o}", "generated_at",
 			shape_time(wall), "complete", 1, "node", node_part(n, &view), "cluster",
-			cluster_part(n, &view), "wss", wss, "autotls", autotls_json(n), "relay", relay_json(n),
-			"reachability", reach_json(n), "update", "members",
+			shape_with_voters(&view, cluster_part(n, &view)), "wss", wss, "autotls", autotls_json(n),
+			"relay", relay_json(n), "reachability", reach_json(n), "update", "members",
 			shape_members(n, &view), "pending", (json_int_t)view.pending, "alerts",
 			alerts, "lease_status", lease_status_json(n));
 	job_status_add(n, status);
@@ -152,12 +152,12 @@ struct answer *do_NODE_HEALTH(struct call *c)
 {
 	struct core_view view = view_of(call_node(c));
 
-	return call_ok(c,
+	return call_ok(c, shape_with_voters(&view,
 		json_pack("{s:s, s:b, s:I, s:I, s:I, s:o, s:o}", "state", core_state_name(view.state),
 			"healthy", view.state == CORE_HEALTHY ? 1 : 0, "members",
 			(json_int_t)view.members, "online", (json_int_t)view.online, "quorum",
 			(json_int_t)view.needed, "since", shape_time(view.state_since), "reason",
-			shape_text(view.reason)));
+			shape_text(view.reason))));
 }
 
 /* What somebody outside types to reach this node, and compares. */
@@ -356,8 +356,9 @@ static json_t *rule_of(const struct core_view *view)
 	if (view->state == CORE_UNCONFIGURED)
 		return json_string("a node is configured once it has a snapshot that includes it");
 	(void)snprintf(text, sizeof(text),
-		"quorum requires more than half of the members, including this node: %zu of %zu; %zu are online",
-		view->needed, view->members, view->online);
+		"quorum requires more than half of the %s: %zu of %zu; %zu are online",
+		view->voters < view->members ? "voting members" : "members, including this node", view->needed,
+		view->voters, view->voters_online);
 	return json_string(text);
 }
 
@@ -370,7 +371,7 @@ static json_t *away(const struct core_member *m)
 	if (failed)
 		(void)snprintf(error, sizeof(error), "%s: %s", core_stage_name(m->dial_stage),
 			err_text(m->dial_err));
-	return json_pack("{s:o, s:o, s:o, s:o, s:o, s:o, s:b, s:b, s:I, s:I, s:b, s:I, s:o, s:o, s:o, s:o}",
+	return json_pack("{s:o, s:o, s:o, s:o, s:o, s:o, s:b, s:b, s:I, s:I, s:b, s:I, s:o, s:o, s:o, s:o, s:b}",
 		"drained_at", shape_time(m->drained_at), "peer_id", peer_id_is_none(&m->peer) ? shape_text(m->text) : shape_peer(&m->peer),
 		"why", shape_text(m->why), "evidence",
 		wall_is_zero(m->last_seen) ? json_null()
@@ -381,17 +382,20 @@ static json_t *away(const struct core_member *m)
 		m->dialling ? 1 : 0, "dial_failures", (json_int_t)m->dial_failures, "dial_error",
 		shape_text(error), "dial_address", failed ? shape_addr(&m->dial_addr) : json_null(),
 		"dial_at", failed ? shape_time(m->dial_at) : json_null(), "next_dial_in_s",
-		m->dial_in_ms >= 0 ? json_integer((m->dial_in_ms + 999) / 1000) : json_null());
+		m->dial_in_ms >= 0 ? json_integer((m->dial_in_ms + 999) / 1000) : json_null(), "voting",
+		m->text && !m->is_non_voting);
 }
 
 static json_t *missing(const struct control_node *n)
 {
-	json_t *list = json_array();
+	json_t *list = json_array(), *non_voting = json_array();
 	struct core_member m;
 
 	for (size_t i = 0; core_member_at(n->core, i, loop_wall(n->loop), loop_now(n->loop), &m); i++)
 		if (!m.online)
-			json_array_append_new(list, away(&m));
+			json_array_append_new(m.is_non_voting ? non_voting : list, away(&m));
+	json_array_extend(list, non_voting);
+	json_decref(non_voting);
 	return list;
 }
 
@@ -519,7 +523,7 @@ struct answer *do_NODE_EXPLAIN(struct call *c)
 	reach_explain(n, json_object_get(result, "notes"));
 	if (call_text(c, "peer"))
 		json_object_set_new(result, "peer", peer_part(n, &peer));
-	return call_ok(c, result);
+	return call_ok(c, shape_with_voters(&view, result));
 }
 
 /* ---- status.* ---- */

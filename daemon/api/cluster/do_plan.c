@@ -12,6 +12,9 @@
 #include "proto/base/mem.h"
 #include "proto/p2pos/draft.h"
 
+#define OFFLINE_MS_MIN 1000
+#define OFFLINE_MS_MAX (365 * UINT64_C(86400000))
+
 /* ---- the result ---- */
 
 /* The document of draft.h as part of the answer. The base is lent, not copied: it is large. */
@@ -40,6 +43,28 @@ static json_t *two(const char *first, size_t a, const char *second, size_t b)
 	return json_pack("{s:I, s:I}", first, (json_int_t)a, second, (json_int_t)b);
 }
 
+static void add_roles(json_t *plan, const struct member_diff *d)
+{
+	json_t *non_voting = json_array();
+
+	for (size_t i = 0; i < d->added.count; i++)
+		if (d->added.is_non_voting[i])
+			json_array_append_new(non_voting, shape_peer(&d->added.peers[i]));
+	json_object_set_new(plan, "added_non_voting", non_voting);
+	json_object_set_new(plan, "promoted", shape_peers(d->promoted.peers, d->promoted.count));
+	json_object_set_new(plan, "demoted", shape_peers(d->demoted.peers, d->demoted.count));
+	json_object_set_new(plan, "voters", two("before", d->voters_before, "after", d->voters_after));
+}
+
+static size_t count_present_non_voters(const struct control_node *n, const struct member_list *after)
+{
+	size_t count = 0;
+
+	for (size_t i = 0; i < after->count; i++)
+		count += after->is_non_voting[i] && effect_is_present(n, &after->peers[i]);
+	return count;
+}
+
 static json_t *plan_json(const struct control_node *n, const struct member_list *after)
 {
 	struct effect e = effect_of(n, after, 0);
@@ -54,13 +79,15 @@ static json_t *plan_json(const struct control_node *n, const struct member_list 
 	member_diff_make(view.snapshot, after, &diff);
 	result = json_pack("{s:o, s:b, s:o, s:o, s:o, s:o, s:o, s:s, s:o}", "draft",
 		draft_of(n, after), "changed",
-		diff.added.count + diff.removed.count + diff.odd_removed > 0 ? 1 : 0, "added",
-		shape_peers(diff.added.peers, diff.added.count), "removed",
+		diff.added.count + diff.removed.count + diff.odd_removed + diff.promoted.count + diff.demoted.count > 0,
+		"added", shape_peers(diff.added.peers, diff.added.count), "removed",
 		shape_peers(diff.removed.peers, diff.removed.count), "members",
 		two("before", diff.before, "after", diff.after), "quorum",
 		two("before", diff.quorum_before, "after", diff.quorum_after), "online",
-		two("now", view.online, "after", e.change.effect.online), "state_after",
-		core_state_name(e.state), "warnings", consequences_encode_warnings(&list));
+		two("now", view.online, "after", e.change.effect.online + count_present_non_voters(n, after)),
+		"state_after", core_state_name(e.state), "warnings", consequences_encode_warnings(&list));
+	add_roles(result, &diff);
+	json_object_set_new(result, "voters_online", two("now", view.voters_online, "after", e.change.effect.online));
 	consequences_deinit(&list);
 	member_diff_deinit(&diff);
 	return result;
@@ -96,9 +123,24 @@ static struct answer *refuse_too_many(struct call *c)
 }
 
 /* For a word that matches no member: is that the result of a removal, and not a typing mistake? */
-static bool is_already_removed(const struct control_node *n, const char *text)
+static bool is_already_removed(struct call *c, const char *text)
 {
-	return strcmp(text, "@offline") == 0 || core_is_former_name(n->core, bytes_str(text));
+	if (strcmp(text, "@offline") == 0 || strcmp(text, "@non-voting") == 0)
+		return true;
+	if (call_param(c, "offline_for_ms") && strchr(text, '=')) /* a timer repeats this after the last one is gone */
+		return true;
+	return core_is_former_name(call_node(c)->core, bytes_str(text));
+}
+
+static bool selects_members(const char *param)
+{
+	return strcmp(param, "remove") == 0 || strcmp(param, "promote") == 0 || strcmp(param, "demote") == 0;
+}
+
+/* Returns the rest of an entry of a snapshot that marks a non-voting member, or NULL. */
+static const char *skip_role(const char *text)
+{
+	return bytes_starts(bytes_str(text), BYTES_LIT(MEMBER_NON_VOTING)) ? text + strlen(MEMBER_NON_VOTING) : NULL;
 }
 
 /* Appends whom a word means. NULL, or the refusal. */
@@ -110,10 +152,12 @@ static struct answer *read_word(struct call *c, const struct known *known, const
 	struct known_choice ch;
 	struct bytes key;
 
+	if (strcmp(param, "set") == 0 && skip_role(text))
+		text = skip_role(text);
 	known_choose(known, text, &ch);
-	if (ch.count == 0 && strcmp(param, "remove") == 0 && is_already_removed(call_node(c), text))
+	if (ch.count == 0 && strcmp(param, "remove") == 0 && is_already_removed(c, text))
 		refused = NULL;
-	else if (ch.count == 0 && (!*text || strcmp(param, "remove") != 0 || !may_name(bytes_str(text))))
+	else if (ch.count == 0 && (!*text || !selects_members(param) || !may_name(bytes_str(text))))
 		refused = refuse_member(c, index, text, "is not a valid peer ID");
 	else if (ch.count > 1 && !may_name(bytes_str(text)))
 		refused = call_fail_with(c, RPC_ERR_SNAPSHOT_REJECTED,
@@ -157,17 +201,100 @@ static struct answer *read_members(struct call *c, const struct known *known, co
 	return refused;
 }
 
+/* A member keeps its role. A new one gets that of its invitation, however it is approved. */
+static bool votes_by_default(const struct control_node *n, const struct peer_id *peer)
+{
+	if (core_is_member(n->core, peer))
+		return snapshot_is_voter(core_snapshot(n->core), peer);
+	return !n->invites || !invites_is_non_voting(invite_drive_table(n->invites), peer);
+}
+
+static struct answer *refuse_voter(struct call *c, const struct peer_id *peer)
+{
+	char id[PEER_ID_TEXT_SIZE];
+
+	return call_fail_with(c, RPC_ERR_SNAPSHOT_REJECTED, json_pack("{s:s}", "detail", "member_invalid"),
+		"to demote it: p2posctl member role non-voting ID --admin-key @admin.key",
+		"%s is already a voting member", peer_id_text(peer, id));
+}
+
 /* Twice the same peer, in whatever spelling, is one member: what is signed is our own spelling. */
 static struct answer *add_members(struct call *c, const struct known *known, const char *param,
 	struct member_list *list)
 {
+	bool is_non_voting = strcmp(param, "add_non_voting") == 0;
 	struct named named;
 	struct answer *refused = read_members(c, known, param, &named);
 
 	if (!refused && member_list_add_all(list, named.peers, named.count) != 0)
 		refused = refuse_too_many(c);
+	for (size_t i = 0; !refused && i < named.count; i++) {
+		const struct peer_id *peer = &named.peers[i];
+		bool is_voting = votes_by_default(call_node(c), peer);
+
+		if (is_non_voting && is_voting && core_is_member(call_node(c)->core, peer))
+			refused = refuse_voter(c, peer);
+		(void)member_list_set_voting(list, peer, is_voting && !is_non_voting); /* it has been added */
+	}
 	free(named.peers);
 	return refused;
+}
+
+static struct answer *set_members(struct call *c, const struct known *known, struct member_list *list)
+{
+	struct answer *refused = add_members(c, known, "set", list);
+	const json_t *entry;
+	struct peer_id peer;
+	size_t i;
+
+	if (refused)
+		return refused;
+	json_array_foreach (call_param(c, "set"), i, entry) {
+		const char *id = skip_role(json_string_value(entry));
+
+		if (id && (known_parse(id, &peer) || member_list_set_voting(list, &peer, false)))
+			return refuse_member(c, i, id, "is not a full peer ID");
+	}
+	return NULL;
+}
+
+static struct answer *set_roles(struct call *c, const struct known *known, bool is_voting, struct member_list *list)
+{
+	struct named named;
+	struct answer *refused = read_members(c, known, is_voting ? "promote" : "demote", &named);
+	char id[PEER_ID_TEXT_SIZE];
+
+	for (size_t i = 0; !refused && i < named.count; i++)
+		if (member_list_set_voting(list, &named.peers[i], is_voting))
+			refused = call_fail(c, RPC_ERR_NOT_FOUND, "%s is not a member", peer_id_text(&named.peers[i], id));
+	free(named.peers);
+	return refused;
+}
+
+/* Keeps the peers that meet all conditions of the removal. */
+static struct answer *filter_removal(struct call *c, struct named *named)
+{
+	const struct control_node *n = call_node(c);
+	struct answer *refused = NULL;
+	uint64_t offline_ms = 0;
+	size_t kept = 0;
+
+	if (call_param(c, "offline_for_ms"))
+		refused = call_uint(c, "offline_for_ms", OFFLINE_MS_MIN, OFFLINE_MS_MAX, 0, &offline_ms);
+	if (refused)
+		return refused;
+	for (size_t i = 0; i < named->count; i++) {
+		struct core_member m = {0};
+
+		(void)core_member_get(n->core, &named->peers[i], loop_wall(n->loop), loop_now(n->loop), &m);
+		if (call_flag(c, "only_non_voting") && !m.is_non_voting)
+			continue;
+		if (m.offline_ms < (int64_t)offline_ms)
+			continue;
+		named->peers[kept++] = named->peers[i];
+	}
+	named->count = kept;
+	return NULL;
 }
 
 /* Taking out who is not in changes nothing: so the same command can be run again. */
@@ -177,6 +304,8 @@ static struct answer *remove_members(struct call *c, const struct known *known,
 	struct named named;
 	struct answer *refused = read_members(c, known, "remove", &named);
 
+	if (!refused)
+		refused = filter_removal(c, &named);
 	if (!refused)
 		member_list_remove_all(list, named.peers, named.count);
 	free(named.peers);
@@ -230,7 +359,8 @@ static struct answer *rollback(struct call *c)
 struct answer *do_MEMBER_PLAN(struct call *c)
 {
 	const struct snapshot *held = core_snapshot(call_node(c)->core);
-	bool edits = call_param(c, "add") || call_param(c, "remove");
+	bool edits = call_param(c, "add") || call_param(c, "add_non_voting") || call_param(c, "remove") ||
+		     call_param(c, "promote") || call_param(c, "demote");
 	struct member_list after = {0};
 	struct answer *refused;
 	struct known known;
@@ -240,16 +370,22 @@ struct answer *do_MEMBER_PLAN(struct call *c)
 			       ? call_refuse_param(c, "rollback", "cannot be combined with other parameters")
 			       : rollback(c);
 	if (call_param(c, "set") && edits)
-		return call_refuse_param(c, "set", "cannot be combined with add or remove");
+		return call_refuse_param(c, "set", "cannot be combined with add or remove, or with a change of roles");
 	if (!held && !call_param(c, "set") && !call_param(c, "add"))
 		return call_fail(c, RPC_ERR_UNCONFIGURED, "this node has no membership to change yet");
 	known_init(&known, call_node(c));
 	if (call_param(c, "set")) {
-		refused = add_members(c, &known, "set", &after);
+		refused = set_members(c, &known, &after);
 	} else {
 		if (held)
 			member_list_from_snapshot(&after, held, NULL);
 		refused = add_members(c, &known, "add", &after);
+		if (!refused)
+			refused = add_members(c, &known, "add_non_voting", &after);
+		if (!refused)
+			refused = set_roles(c, &known, true, &after);
+		if (!refused)
+			refused = set_roles(c, &known, false, &after);
 		if (!refused)
 			refused = remove_members(c, &known, &after);
 	}

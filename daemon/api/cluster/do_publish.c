@@ -182,16 +182,22 @@ static struct answer *check_new_key(struct call *c, const struct snapshot *s)
 
 struct answer *refuse_roles(struct call *c, const struct member_list *after)
 {
-	const struct snapshot *held = core_snapshot(call_node(c)->core);
 	size_t voters = member_list_voter_count(after);
-	struct answer *answer;
-	json_t *names;
 
 	if (voters == after->count)
 		return NULL;
 	if (voters == 0)
 		return call_fail_with(c, RPC_ERR_SNAPSHOT_REJECTED, json_pack("{s:s}", "detail", "no_voter"),
 			"make another member a voter first", "%s", snapshot_reason_text(SNAPSHOT_NO_VOTER));
+	return refuse_unsupported_roles(c, after);
+}
+
+struct answer *refuse_unsupported_roles(struct call *c, const struct member_list *after)
+{
+	const struct snapshot *held = core_snapshot(call_node(c)->core);
+	struct answer *answer;
+	json_t *names;
+
 	if (held && held->non_voting_count > 0)
 		return NULL;
 	names = trust_status_name_without_roles(call_node(c), after);

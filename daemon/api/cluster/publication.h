@@ -21,5 +21,7 @@ struct answer *publication_start(struct call *c, const struct publication_opts *
 /* Refuses a membership without a voter, and a first non-voting member unless all members support roles. Otherwise it
  * returns NULL. */
 struct answer *refuse_roles(struct call *c, const struct member_list *after);
+/* The second of these checks, whatever the roles in `after`. */
+struct answer *refuse_unsupported_roles(struct call *c, const struct member_list *after);
 
 #endif
