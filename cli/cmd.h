@@ -146,6 +146,7 @@ int cmd_member_verify(struct cli *c);
 int cmd_member_approve(struct cli *c);
 int cmd_member_add(struct cli *c);
 int cmd_member_remove(struct cli *c);
+int cmd_member_role(struct cli *c);
 int cmd_member_set(struct cli *c);
 int cmd_member_rollback(struct cli *c);
 int cmd_member_plan(struct cli *c);

@@ -21,10 +21,11 @@
 #define OPT_ANNOUNCE    {"announce", "ADDR", "advertise this multiaddr to other nodes", 0, true}
 #define OPT_SYSTEM_KEY  {"system-key", "@FILE", "sign with this system private key", 0, false}
 #define OPT_VALID       {"valid", "TIME", "set how long the admin proof is valid (default 365d)", 0, false}
+#define OPT_NON_VOTING  {"non-voting", NULL, "add the nodes as members that do not count for the quorum", 0, false}
 #define INVITE_OPTIONS(ttl, uses)                                                                  \
 	{{"ttl", "TIME", "set how long it is valid, at most 730d (default " ttl ")", 0, false},           \
 		{"uses", "N", "set how many nodes can use it, at most 1000 (default " uses ")", 0, false},    \
-		{"tag", "NAME=VALUE", "assign a tag to the new node, such as role=db", 0, true}}
+		{"tag", "NAME=VALUE", "assign a tag to the new node, such as role=db", 0, true}, OPT_NON_VOTING}
 #define CHANGES         OPT_ADMIN_KEY, OPT_ADMIN_PROOF, OPT_SIGNER, OPT_EXPECT, OPT_FORCE, OPT_DRY_RUN
 #define CHANGE_OPTIONS  {CHANGES}
 
@@ -58,7 +59,7 @@ static const struct cli_command operation[] = {
 			"p2posctl init --cluster demo --data-dir n1 --listen 127.0.0.1:4101"},
 		"p2posctl doctor --first-node",
 		{{"cluster", "ID", "name the cluster: 1 to 64 characters from A-Z a-z 0-9 . _ -", 0, false},
-			{"hosts", "@FILE", "instead, generate every server's files from lines of NAME ADDRESS", 0, false},
+			{"hosts", "@FILE", "instead, generate every server's files from lines of NAME ADDRESS [ROLE]", 0, false},
 			{"no-cluster", NULL, "set up a node without a cluster, for contacts or as a relay", 0, false},
 			{"dns", "NAME", "use this DNS domain for node discovery", 0, false},
 			{"admin-valid", "TIME", "set how long the admin proof is valid (default 365d)", 0, false},
@@ -295,7 +296,7 @@ static const struct cli_command administration[] = {
 		{"p2posctl member approve 12D3KooWSvQ2 --admin-key @admin.key",
 			"p2posctl member approve --invite 48075a59 --admin-key @admin.key --yes"},
 		"p2posctl health --wait-for healthy",
-		{CHANGES, {"invite", "ID", "approve the nodes that used this invitation", 0, false},
+		{CHANGES, OPT_NON_VOTING, {"invite", "ID", "approve the nodes that used this invitation", 0, false},
 			{"watch", NULL, "keep approving them without a prompt, and remove those that ask to leave", 0, false},
 			{"count", "N", "with --watch, exit when N of them are members", 0, false}},
 		cmd_member_approve},
@@ -305,11 +306,18 @@ static const struct cli_command administration[] = {
 	{"member add", "ID...", 1, MANY, "member.plan", "Add members by their full peer IDs",
 		{"p2posctl member add 12D3KooW... --admin-key @admin.key",
 			"p2posctl member add 12D3KooW... --admin-key @admin.key --dry-run"},
-		"p2posctl member list", CHANGE_OPTIONS, cmd_member_add},
+		"p2posctl member list", {CHANGES, OPT_NON_VOTING}, cmd_member_add},
 	{"member remove", "ID...", 1, MANY, "member.plan", "Remove members from the cluster",
 		{"p2posctl member remove 12D3KooWKnGd --admin-key @admin.key",
 			"p2posctl member remove 12D3KooWKnGd --admin-key @admin.key --dry-run"},
-		"p2posctl member list", CHANGE_OPTIONS, cmd_member_remove},
+		"p2posctl member list",
+		{CHANGES, {"non-voting", NULL, "remove only those of them that do not vote", 0, false},
+			{"offline-for", "TIME", "remove only those of them that have been offline this long", 0, false}},
+		cmd_member_remove},
+	{"member role", "ROLE ID...", 2, MANY, "member.plan", "Promote or demote members; ROLE is voting or non-voting",
+		{"p2posctl member role non-voting web4 --admin-key @admin.key",
+			"p2posctl member role voting web4 --admin-key @admin.key --dry-run"},
+		"p2posctl member list", CHANGE_OPTIONS, cmd_member_role},
 	{"member replace", "OLD [NEW]", 1, 2, "member.plan",
 		"Replace a member with a new server, by default the one that asks to join under its name",
 		{"p2posctl member replace web3 --admin-key @admin.key",
@@ -343,6 +351,8 @@ static const struct cli_command administration[] = {
 			"p2posctl member plan --set @members.txt > draft.json"},
 		"p2posctl member diff draft.json",
 		{{"add", "ID", "add this peer", 0, true}, {"remove", "ID", "remove this member", 0, true},
+			{"promote", "ID", "make this member a voter", 0, true},
+			{"demote", "ID", "make this member, or this added peer, non-voting", 0, true},
 			{"set", "@FILE", "replace the membership with the peer IDs in this file", 0, false},
 			{"rollback", "N|HASH", "restore the membership of an earlier snapshot", 0, false}},
 		cmd_member_plan},

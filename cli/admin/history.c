@@ -186,7 +186,7 @@ json_t *history_names(struct cli *c)
 	return names;
 }
 
-void history_put_ids(json_t *o, const char *key, const struct member_list *l, const json_t *names)
+static void put_ids(json_t *o, const char *key, const struct member_list *l, const json_t *names)
 {
 	json_t *ids = json_array(), *beside = json_array(), *name;
 	char id[PEER_ID_TEXT_SIZE], at[64];
@@ -203,4 +203,19 @@ void history_put_ids(json_t *o, const char *key, const struct member_list *l, co
 	if (any)
 		json_object_set(o, at, beside);
 	json_decref(beside);
+}
+
+void history_put_diff(json_t *o, const struct member_diff *d, const json_t *names)
+{
+	struct member_list non_voting = {0};
+
+	for (size_t i = 0; i < d->added.count; i++)
+		if (d->added.is_non_voting[i])
+			(void)member_list_add(&non_voting, &d->added.peers[i]); /* it comes from a list */
+	put_ids(o, "added", &d->added, names);
+	put_ids(o, "removed", &d->removed, names);
+	put_ids(o, "added_non_voting", &non_voting, NULL);
+	put_ids(o, "promoted", &d->promoted, names);
+	put_ids(o, "demoted", &d->demoted, names);
+	member_list_deinit(&non_voting);
 }

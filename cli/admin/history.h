@@ -7,7 +7,7 @@
 #include <jansson.h>
 
 #include "cli/cli.h"
-#include "proto/p2pos/snapshot.h"
+#include "proto/p2pos/draft.h"
 
 #define BUNDLE_LISTS "lists.json" /* of a support bundle, when they are wanted in it */
 
@@ -37,7 +37,7 @@ int history_each(struct cli *c, int (*on_list)(void *arg, const json_t *list), v
 
 /* {id: name} of the members that have one; without a word empty when nobody answers. */
 json_t *history_names(struct cli *c);
-/* Puts the ids into `o` under that key, and their names beside them as the daemon would (its peer_names.h). */
-void history_put_ids(json_t *o, const char *key, const struct member_list *l, const json_t *names);
+/* Adds the lists of peer IDs that member.plan has, and their names as the daemon would. `names` may be NULL. */
+void history_put_diff(json_t *o, const struct member_diff *d, const json_t *names);
 
 #endif

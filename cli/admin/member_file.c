@@ -5,6 +5,7 @@
 #include "cli/ui/out.h"
 #include "proto/base/plain.h"
 #include "proto/multi/peer_id.h"
+#include "proto/p2pos/member_list.h"
 #include "proto/p2pos/short_id.h"
 
 #define BYTES_MAX (2 * 1024 * 1024)
@@ -16,6 +17,8 @@ static bool may_be_id(struct bytes word)
 	struct peer_id ignored;
 	struct short_id s;
 
+	if (bytes_starts(word, BYTES_LIT(MEMBER_NON_VOTING)))
+		word = bytes_from(word, strlen(MEMBER_NON_VOTING));
 	if (peer_id_parse(word, &ignored) == 0)
 		return true;
 	if (word.len >= FULL_ID_MIN || short_id_parse(word, &s))

@@ -280,7 +280,7 @@ static int find_successor(struct cli *c, const char *arg, json_t *to)
 	return out_fail(c, CLI_FAILED, LIST_REQUESTS, "%s is already a member", id);
 }
 
-int peer_select_replacement(struct cli *c, json_t **ret_removed, json_t **ret_added)
+int peer_select_replacement(struct cli *c, json_t **ret_removed, json_t **ret_added, bool *ret_is_non_voting)
 {
 	struct view_member_details old;
 	const char *name;
@@ -302,6 +302,7 @@ int peer_select_replacement(struct cli *c, json_t **ret_removed, json_t **ret_ad
 	} else {
 		*ret_removed = json_pack("[s]", old.member.peer_id);
 		*ret_added = added;
+		*ret_is_non_voting = old.member.is_non_voting;
 	}
 	view_member_details_deinit(&old);
 	return code;

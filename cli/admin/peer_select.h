@@ -20,7 +20,7 @@ int peer_select_from(struct cli *c, const json_t *peers, json_t **ret);
 int peer_select_requests(struct cli *c, json_t **ret);
 /* Resolves the arguments of `member replace` to two arrays of one ID each. Without a second argument, the member must
  * be offline, and exactly one join request must have its name. */
-int peer_select_replacement(struct cli *c, json_t **ret_removed, json_t **ret_added);
+int peer_select_replacement(struct cli *c, json_t **ret_removed, json_t **ret_added, bool *ret_is_non_voting);
 
 /* Returns the command that replaces the offline member called `name`, as a hint in `to`; NULL if `members` has none. */
 #define PEER_SELECT_HINT_SIZE 192

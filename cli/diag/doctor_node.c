@@ -12,6 +12,7 @@
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
 #include "cli/ui/overview.h"
+#include "cli/ui/roles.h"
 #include "proto/base/mem.h"
 #include "proto/multi/maddr.h"
 
@@ -42,6 +43,7 @@ static void ask_state(struct doctor *d)
 	json_t *r = ask(d, "node.explain", NULL, 0);
 	const char *state = out_text(r, "state");
 	const json_t *remedy = json_array_get(json_object_get(r, "remedies"), 0);
+	char online[ROLES_TEXT_SIZE];
 
 	if (!r)
 		return;
@@ -49,8 +51,7 @@ static void ask_state(struct doctor *d)
 		doctor_say(d, strcmp(state, "healthy") == 0 ? DOCTOR_WARN : DOCTOR_FAIL, "state",
 			remedy ? json_string_value(remedy) : "p2posctl explain", "%s", out_text(r, "reason"));
 	else
-		doctor_say(d, DOCTOR_OK, "state", NULL, "healthy, %lld of %lld members online", number(r, "online"),
-			number(r, "members"));
+		doctor_say(d, DOCTOR_OK, "state", NULL, "healthy, %s", roles_describe_online(r, "members", online));
 	json_decref(r);
 }
 

@@ -158,6 +158,7 @@ static int add_host(struct reader *r, const struct listed_host *h)
 				is_loopback(h) ? h->name : other->name);
 	}
 	r->list.hosts[r->list.count++] = *h;
+	r->list.voter_count += !h->is_non_voting;
 	return 0;
 }
 
@@ -165,7 +166,7 @@ static int add_host(struct reader *r, const struct listed_host *h)
 static int read_line(struct reader *r, char *line)
 {
 	struct listed_host h = {.line = r->line};
-	char fields[2][FIELD_SIZE];
+	char fields[3][FIELD_SIZE] = {[2] = "voting"};
 	size_t count = 0;
 	int code;
 
@@ -176,8 +177,8 @@ static int read_line(struct reader *r, char *line)
 			continue;
 		if (field.len >= 2 && field.at[0] == '"' && field.at[field.len - 1] == '"') /* from a spreadsheet */
 			field = bytes_of(field.at + 1, field.len - 2);
-		if (count == 2)
-			return refuse_line(r, "unexpected third field '%.*s'", (int)field.len, (const char *)field.at);
+		if (count == 3)
+			return refuse_line(r, "unexpected fourth field '%.*s'", (int)field.len, (const char *)field.at);
 		if (!text_copy(fields[count], FIELD_SIZE, field))
 			return refuse_line(r, "a field is longer than %d characters", FIELD_SIZE - 1);
 		count++;
@@ -189,6 +190,9 @@ static int read_line(struct reader *r, char *line)
 		return code;
 	if (count == 1)
 		return refuse_line(r, "%s has no address", h.name);
+	h.is_non_voting = strcasecmp(fields[2], "non-voting") == 0;
+	if (!h.is_non_voting && strcasecmp(fields[2], "voting") != 0)
+		return refuse_line(r, "unexpected third field '%s': the role must be voting or non-voting", fields[2]);
 	code = read_address(r, fields[1], &h);
 	return code ? code : add_host(r, &h);
 }
@@ -224,6 +228,8 @@ int host_list_read(struct cli *c, const char *where, struct host_list *ret)
 		code = read_lines(&r, buf_cstr(&text));
 	if (!code && r.list.count == 0)
 		code = out_fail(c, CLI_DATAERR, NULL, "%s lists no server", r.file);
+	if (!code && r.list.voter_count == 0)
+		code = out_fail(c, CLI_DATAERR, NULL, "%s lists no voting server", r.file);
 	buf_deinit(&text);
 	if (code)
 		host_list_deinit(&r.list);

@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* host_list.h: reads the list of servers for `init --hosts`.
  *
- * Each line has a name and an address, separated by white space, a comma or a semicolon. # starts a comment.
+ * Each line has a name, an address and an optional role, separated by white space, a comma or a semicolon.
+ * # starts a comment.
  *
  *   web1  10.0.0.1
  *   web2  [2001:db8::2]:4200
- *   web3  web3.example.org
+ *   web3  web3.example.org  non-voting
  *
  * A DNS name must contain a dot, or equal the name of the server. Otherwise a heading such as "name address" would
  * become a member that never starts. */
@@ -23,12 +24,14 @@ struct listed_host {
 	char name[NODE_NAME_SIZE];
 	struct maddr quic, tcp; /* both have room for a peer ID */
 	unsigned port;
+	bool is_non_voting;
 	size_t line;
 };
 
 struct host_list {
 	struct listed_host *hosts; /* owned; names and addresses are unique */
 	size_t count;              /* at least 1 */
+	size_t voter_count;        /* likewise */
 };
 
 /* Reads "@FILE", "FILE" or "-". Returns 0, or the exit code after an error that names the line and the cause. */

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "cli/ui/out.h"
+#include "cli/ui/roles.h"
 #include "proto/base/mem.h"
 #include "proto/diagnose/verdict.h"
 #include "proto/view/lease.h"
@@ -219,10 +220,14 @@ bool overview_put_cause(const struct top *t, struct buf *out)
 
 bool overview_put_offline(const struct top *t, size_t most, struct buf *out)
 {
-	const json_t *missing = json_object_get(t->explain, "missing"), *m;
-	size_t i;
+	const json_t *missing = json_object_get(t->explain, "missing");
+	size_t count = 0;
 
-	json_array_foreach(missing, i, m) {
+	/* The voters come first. The other members are no problem of the cluster. */
+	while (count < json_array_size(missing) && roles_is_voting(json_array_get(missing, count)))
+		count++;
+	for (size_t i = 0; i < count; i++) {
+		const json_t *m = json_array_get(missing, i);
 		const char *since = json_string_value(json_object_get(m, "since"));
 		size_t before = out->len;
 		char age[32];
@@ -233,11 +238,11 @@ bool overview_put_offline(const struct top *t, size_t most, struct buf *out)
 			(void)buf_printf(out, " for %s", top_age(t, since, age));
 		if (out->len + sizeof(" and 99 more") > most && i) {
 			buf_truncate(out, before);
-			(void)buf_printf(out, " and %zu more", json_array_size(missing) - i);
+			(void)buf_printf(out, " and %zu more", count - i);
 			break;
 		}
 	}
-	return json_array_size(missing) > 0;
+	return count > 0;
 }
 
 bool overview_is_advice(const char *remedy)

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "cli/ui/out.h"
+#include "cli/ui/roles.h"
 #include "cli/ui/screen.h"
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
@@ -130,7 +131,10 @@ static int state_rank(const json_t *m)
 {
 	const char *state = out_text(m, "state");
 
-	return strcmp(state, "online") == 0 ? 2 : strcmp(state, "self") == 0 ? 1 : 0;
+	if (strcmp(state, "self") == 0)
+		return 1;
+	/* Many non-voting members must not push the voters off the screen. */
+	return (strcmp(state, "online") == 0 ? 2 : 0) + (roles_is_voting(m) ? 0 : 3);
 }
 
 static int by_index(const struct sort_entry *a, const struct sort_entry *b)

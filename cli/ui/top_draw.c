@@ -7,6 +7,7 @@
 #include "cli/ui/hint.h"
 #include "cli/ui/out.h"
 #include "cli/ui/overview.h"
+#include "cli/ui/roles.h"
 #include "cli/ui/top.h"
 #include "proto/base/rfc3339.h"
 
@@ -65,16 +66,19 @@ static void draw_header(struct page *p, const json_t *verdict)
 {
 	const json_t *node = json_object_get(p->t->status, "node"), *cluster = json_object_get(p->t->status, "cluster");
 	const char *state = p->t->daemon_error[0] ? "unknown" : overview_get_label(verdict);
-	char text[128], right[128], at[RFC3339_SIZE];
+	char text[128], right[128], at[RFC3339_SIZE], online[ROLES_TEXT_SIZE];
 	int width = p->c->width, col = canvas_put(p->c, p->row, 0, 24, CANVAS_BOLD, out_text(cluster, "id")) + 2, len;
 
 	rfc3339_text(p->t->now, at);
 	len = snprintf(right, sizeof(right), "%s  %.8sZ", p->t->paused ? "PAUSED" : out_text(node, "name"), at + 11);
 
 	col = canvas_put(p->c, p->row, col, 16, style_of(state) | CANVAS_BOLD, state) + 2;
-	(void)snprintf(text, sizeof(text),
-		width < 72 ? "%lld/%lld online, need %lld" : "%lld of %lld servers online, need %lld",
-		out_number(cluster, "online"), out_number(cluster, "members"), out_number(cluster, "quorum"));
+	if (width < 72 && !roles_are_used(cluster))
+		(void)snprintf(online, sizeof(online), "%lld/%lld online", out_number(cluster, "online"),
+			out_number(cluster, "members"));
+	else
+		(void)roles_describe_online(cluster, "servers", online);
+	(void)snprintf(text, sizeof(text), "%s, need %lld", online, out_number(cluster, "quorum"));
 	if (!p->t->daemon_error[0] && out_number(cluster, "members"))
 		col = canvas_put(p->c, p->row, col, width, CANVAS_PLAIN, text) + 2;
 	if (col + len <= width)
@@ -206,7 +210,7 @@ static const char *format_address(const json_t *m, bool port, char to[64])
 
 /* Column widths. A column that does not fit has width 0. */
 struct columns {
-	int name, seen, rtt, plot, via, address;
+	int name, role, seen, rtt, plot, via, address;
 	bool port;
 };
 
@@ -258,6 +262,8 @@ static struct columns lay_out_columns(const struct top *t, int width, int least)
 
 	c.name = c.name > most ? most : c.name < least ? least : c.name;
 	left = width - c.name - 1 - STATE_WIDTH;
+	if (roles_are_used(json_object_get(t->status, "cluster")))
+		c.role = reserve_column(&left, (int)strlen("non-voting"), 0);
 	c.rtt = reserve_column(&left, RTT_WIDTH, 0);
 	c.seen = reserve_column(&left, SEEN_WIDTH, 0);
 	c.address = reserve_column(&left, widest(t, format_address, true), PLOT_WIDTH_MIN + 1 + VIA_WIDTH + 1);
@@ -307,6 +313,7 @@ static void draw_member(struct page *p, const struct columns *w, size_t at)
 		canvas_put(p->c, p->row, col, 1, CANVAS_PLAIN, ">");
 	col = put_left(
 		p, col, STATE_WIDTH, style_of(is_offline || self ? state : out_member_state(m)), out_member_state(m));
+	col = put_left(p, col, w->role, CANVAS_PLAIN, roles_name(m));
 	col = put_right(p, col, w->seen, CANVAS_PLAIN,
 		self ? "-" : top_age(p->t, json_string_value(json_object_get(m, "last_seen_at")), text));
 	col = put_right(p, col, w->rtt, CANVAS_PLAIN, out_ms(json_object_get(m, "rtt_ms"), text));
@@ -334,6 +341,7 @@ static void draw_headings(struct page *p, const struct columns *w, const char *t
 	int col = put_left(p, -1, w->name, CANVAS_BOLD, title);
 
 	col = put_left(p, col, STATE_WIDTH, CANVAS_BOLD, "STATE");
+	col = put_left(p, col, w->role, CANVAS_BOLD, "ROLE");
 	col = put_right(p, col, w->seen, CANVAS_BOLD, "SEEN");
 	col = put_right(p, col, w->rtt, CANVAS_BOLD, "RTT");
 	col = put_left(p, col, w->plot, CANVAS_BOLD, w->plot < PLOT_WIDTH_MIN ? "5 MIN" : "LAST 5 MIN");

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "cli/ui/out.h"
+#include "cli/ui/roles.h"
 #include "cli/ui/top.h"
 #include "proto/base/rfc3339.h"
 #include "proto/diagnose/causes.h"
@@ -349,7 +350,7 @@ static void put_snapshot(const struct top *t, const json_t *e, struct buf *out)
 static void put_state(const struct top *t, const json_t *e, struct buf *out)
 {
 	const char *to = out_text(e, "to");
-	char name[TOP_ID_SIZE];
+	char name[TOP_ID_SIZE], online[ROLES_TEXT_SIZE];
 
 	(void)buf_put_str(out, name_recorder(t, e, name));
 	if (strcmp(to, "unconfigured") == 0) {
@@ -357,11 +358,11 @@ static void put_state(const struct top *t, const json_t *e, struct buf *out)
 		put_reason(t, e, out);
 		return;
 	}
-	(void)buf_printf(out, " %s: %lld of %lld servers online",
+	(void)buf_printf(out, " %s: %s",
 		strcmp(to, "healthy") == 0                     ? "has quorum"
 		: strcmp(out_text(e, "from"), "healthy") == 0 ? "lost quorum"
 							       : "has no quorum",
-		out_number(e, "online"), out_number(e, "members"));
+		roles_describe_online(e, "servers", online));
 }
 
 bool top_put_event(const struct top *t, const json_t *e, struct buf *out)

@@ -94,6 +94,28 @@ static void pin_peers(json_t *params, const char *key, json_t *matched)
 	json_decref(ids);
 }
 
+/* A snapshot that loses a conflict still uses up the join requests, from which the daemon has taken the roles. */
+static void pin_roles(json_t *params, const json_t *plan)
+{
+	json_t *non_voting = json_object_get(plan, "added_non_voting");
+
+	if (json_object_get(params, "add_non_voting"))
+		pin_peers(params, "add_non_voting", non_voting);
+	else if (json_object_get(params, "add") && json_array_size(non_voting) > 0)
+		json_object_set(params, "add_non_voting", non_voting);
+}
+
+/* Returns whether the operator has seen every part of the plan. */
+static bool is_covered(const json_t *plan, const json_t *approved)
+{
+	static const char *const keys[] = {"added", "added_non_voting", "removed", "promoted", "demoted"};
+
+	for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++)
+		if (!is_subset(plan, approved, keys[i]))
+			return false;
+	return true;
+}
+
 /* ---- retries ---- */
 
 static bool has_attempts_left(const struct run *r)
@@ -162,6 +184,9 @@ static int make_plan(struct run *r, json_t **ret_plan)
 	if (code || !is_changed(*ret_plan))
 		return code;
 	pin_peers(params, "add", json_object_get(*ret_plan, "added"));
+	pin_roles(params, *ret_plan);
+	pin_peers(params, "promote", json_object_get(*ret_plan, "promoted"));
+	pin_peers(params, "demote", json_object_get(*ret_plan, "demoted"));
 	pin_peers(params, "remove", json_object_get(*ret_plan, "removed"));
 	return 0;
 }
@@ -229,18 +254,21 @@ static int confirm_current(struct run *r, const json_t *plan)
 
 static json_t *repeat_params(const struct change *change)
 {
-	return json_pack("{s:O, s:O}", "add", change->added, "remove", change->removed);
+	const json_t *plan = change->published;
+	json_t *params = json_pack(
+		"{s:O, s:O}", "add", json_object_get(plan, "added"), "remove", json_object_get(plan, "removed"));
+
+	pin_roles(params, plan);
+	return params;
 }
 
-static void note_applied(struct run *r, const json_t *plan)
+static void note_applied(struct run *r, json_t *plan)
 {
 	r->has_applied = true;
 	if (!is_changed(plan))
 		return;
-	json_decref(r->change->added);
-	json_decref(r->change->removed);
-	r->change->added = json_incref(json_object_get(plan, "added"));
-	r->change->removed = json_incref(json_object_get(plan, "removed"));
+	json_decref(r->change->published);
+	r->change->published = json_incref(plan);
 	/* These servers have no open request any more, so a new choice would omit them if this snapshot loses. */
 	if (!r->params)
 		r->params = repeat_params(r->change);
@@ -275,7 +303,7 @@ static int handle_publish_error(struct run *r, const json_t *snapshot, const str
 	return code ? code : rpc_fail(r->c, error);
 }
 
-static int publish(struct run *r, const json_t *plan, const struct snapshot *s)
+static int publish(struct run *r, json_t *plan, const struct snapshot *s)
 {
 	const char *expected = cli_value(r->c, "expect-hash");
 	json_t *snapshot = json_loadb((const char *)s->raw.data, s->raw.len, 0, NULL);
@@ -299,7 +327,7 @@ static int publish(struct run *r, const json_t *plan, const struct snapshot *s)
 
 static int review(struct run *r, json_t *plan)
 {
-	bool is_approved = r->approved && is_subset(plan, r->approved, "added") && is_subset(plan, r->approved, "removed");
+	bool is_approved = r->approved && is_covered(plan, r->approved);
 	int code;
 
 	if (!has_key(r->c))
@@ -375,9 +403,8 @@ static int attempt(struct run *r)
 
 static void forget_peers(struct change *change)
 {
-	json_decref(change->added);
-	json_decref(change->removed);
-	change->added = change->removed = NULL;
+	json_decref(change->published);
+	change->published = NULL;
 }
 
 int change_apply(struct cli *c, struct change *change, json_t **ret_result)
@@ -391,7 +418,7 @@ int change_apply(struct cli *c, struct change *change, json_t **ret_result)
 		forget_peers(change);
 	while ((code = attempt(&r)) == RETRY)
 		cli_pause_ms((int)rng_below(c->rng, PAUSE_MS));
-	change->is_unfinished = change->added && (code == CLI_TEMPFAIL || code == CLI_UNAVAILABLE);
+	change->is_unfinished = change->published && (code == CLI_TEMPFAIL || code == CLI_UNAVAILABLE);
 	json_decref(r.params);
 	json_decref(r.approved);
 	json_decref(r.superseded);

@@ -19,8 +19,8 @@ struct change {
 
 	/* The key is read at its first use and kept, because it may come from a pipe or need a passphrase. */
 	struct admin admin;
-	json_t *added, *removed; /* the peer IDs that the last change_apply() has published; may be NULL */
-	bool is_unfinished;      /* that was not confirmed, and the next change_apply() repeats it */
+	json_t *published;  /* the plan that the last change_apply() has published; may be NULL */
+	bool is_unfinished; /* that was not confirmed, and the next change_apply() repeats it */
 };
 
 /* Returns 0 with the result of member.publish, or with the plan for --dry-run. The caller owns it. Otherwise prints an
@@ -30,6 +30,8 @@ void change_deinit(struct change *change);
 
 /* ---- cmd_change.c ---- */
 
+/* Returns the parameter of member.plan that adds members with this role. */
+const char *change_name_add_param(bool is_non_voting);
 /* Checks the clock and, unless `is_approved`, asks the operator. A lockout is never approved in advance. */
 int change_review(struct cli *c, const json_t *plan, bool is_approved);
 /* Whether change_review() would refuse the plan, or ask for the cluster's name. */

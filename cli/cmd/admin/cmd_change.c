@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* member approve, add, replace, remove, set, rollback, plan, publish: every change of the membership goes the
+/* member approve, add, replace, remove, role, set, rollback, plan, publish: every change of the membership goes the
  * same way: the node plans, a person looks, this process signs, the node publishes. */
 #include <stdio.h>
 #include <stdlib.h>
@@ -17,6 +17,7 @@
 #include "cli/cmd/admin/sign.h"
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
+#include "cli/ui/roles.h"
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
 #include "proto/membership/publish_check.h"
@@ -45,8 +46,21 @@ static void print_ids(FILE *to, const char *sign, const json_t *plan, const char
 	json_array_foreach(json_object_get(plan, key), i, v) {
 		const char *name = json_string_value(json_array_get(json_object_get(plan, names), i));
 
-		fprintf(to, "  %s %s%s%s\n", sign, json_string_value(v), name ? "  " : "", name ? name : "");
+		fprintf(to, "  %s %s%s%s%s\n", sign, json_string_value(v), name ? "  " : "", name ? name : "",
+			strcmp(key, "added") == 0 ? roles_describe_added(plan, i) : "");
 	}
+}
+
+void change_show_difference(FILE *to, const json_t *plan)
+{
+	print_ids(to, "+", plan, "added", "added_names");
+	print_ids(to, "-", plan, "removed", "removed_names");
+	print_ids(to, "promote", plan, "promoted", "promoted_names");
+	print_ids(to, "demote", plan, "demoted", "demoted_names");
+	fprintf(to, "Members %lld -> %lld, ", at(plan, "members", "before"), at(plan, "members", "after"));
+	if (roles_are_planned(plan))
+		fprintf(to, "voters %lld -> %lld, ", at(plan, "voters", "before"), at(plan, "voters", "after"));
+	fprintf(to, "quorum %lld -> %lld", at(plan, "quorum", "before"), at(plan, "quorum", "after"));
 }
 
 void change_show_effect(FILE *to, const json_t *plan)
@@ -54,12 +68,13 @@ void change_show_effect(FILE *to, const json_t *plan)
 	const json_t *w;
 	size_t i;
 
-	print_ids(to, "+", plan, "added", "added_names");
-	print_ids(to, "-", plan, "removed", "removed_names");
-	fprintf(to, "Members %lld -> %lld, quorum %lld -> %lld, online now %lld of %lld: %s after the change.\n",
-		at(plan, "members", "before"), at(plan, "members", "after"), at(plan, "quorum", "before"),
-		at(plan, "quorum", "after"), at(plan, "online", "after"), at(plan, "members", "after"),
-		out_text(plan, "state_after"));
+	change_show_difference(to, plan);
+	if (roles_are_planned(plan))
+		fprintf(to, ".\nVoters online now %lld of %lld", at(plan, "voters_online", "after"),
+			at(plan, "voters", "after"));
+	else
+		fprintf(to, ", online now %lld of %lld", at(plan, "online", "after"), at(plan, "members", "after"));
+	fprintf(to, ": %s after the change.\n", out_text(plan, "state_after"));
 	json_array_foreach(json_object_get(plan, "warnings"), i, w)
 		fprintf(to, "Warning: %s\n", out_text(w, "text"));
 }
@@ -388,11 +403,17 @@ static int approve(struct cli *c, const json_t *ids, struct change *take_change)
 	return code;
 }
 
-/* `take_removed` may be NULL. */
-static int approve_peers(struct cli *c, json_t *take_ids, json_t *take_removed)
+const char *change_name_add_param(bool is_non_voting)
 {
-	return approve(
-		c, take_ids, &(struct change){.params = json_pack("{s:o,s:o*}", "add", take_ids, "remove", take_removed)});
+	return is_non_voting ? "add_non_voting" : "add";
+}
+
+/* `take_removed` may be NULL. */
+static int approve_peers(struct cli *c, json_t *take_ids, bool is_non_voting, json_t *take_removed)
+{
+	json_t *params = json_pack("{s:o,s:o*}", change_name_add_param(is_non_voting), take_ids, "remove", take_removed);
+
+	return approve(c, take_ids, &(struct change){.params = params});
 }
 
 static int approve_invited(struct cli *c)
@@ -408,7 +429,8 @@ static int approve_invited(struct cli *c)
 
 int cmd_member_add(struct cli *c)
 {
-	return change_members(c, json_pack("{s:o}", "add", words(c->argc, c->argv)));
+	return change_members(
+		c, json_pack("{s:o}", change_name_add_param(cli_given(c, "non-voting")), words(c->argc, c->argv)));
 }
 
 int cmd_member_approve(struct cli *c)
@@ -428,27 +450,50 @@ int cmd_member_approve(struct cli *c)
 	if (invite)
 		return cli_given(c, "watch") ? invite_watch(c) : approve_invited(c);
 	code = peer_select_requests(c, &ids);
-	return code ? code : approve_peers(c, ids, NULL);
+	return code ? code : approve_peers(c, ids, cli_given(c, "non-voting"), NULL);
 }
 
 /* One snapshot makes both changes, so the quorum does not grow while the old member is offline. */
 int cmd_member_replace(struct cli *c)
 {
 	json_t *done = replacement_find_done(c), *removed, *added;
+	bool is_non_voting;
 	int code;
 
 	if (done)
 		return change_members(c, done);
-	code = peer_select_replacement(c, &removed, &added);
-	return code ? code : approve_peers(c, added, removed);
+	code = peer_select_replacement(c, &removed, &added, &is_non_voting);
+	return code ? code : approve_peers(c, added, is_non_voting, removed);
 }
 
 int cmd_member_remove(struct cli *c)
 {
-	json_t *ids;
-	int code = peer_select_by_rpc(c, "member.list", "members", &ids);
+	const char *offline = cli_value(c, "offline-for");
+	json_t *ids, *params;
+	int64_t offline_ms = 0;
+	int code;
 
-	return code ? code : change_members(c, json_pack("{s:o}", "remove", ids));
+	if (offline && cli_duration_ms(offline, &offline_ms))
+		return out_fail(c, CLI_USAGE, NULL, "--offline-for: '%s' is not a duration such as 1h", offline);
+	code = peer_select_by_rpc(c, "member.list", "members", &ids);
+	if (code)
+		return code;
+	params = json_pack("{s:o}", "remove", ids);
+	if (offline)
+		json_object_set_new(params, "offline_for_ms", json_integer(offline_ms));
+	if (cli_given(c, "non-voting"))
+		json_object_set_new(params, "only_non_voting", json_true());
+	return change_members(c, params);
+}
+
+int cmd_member_role(struct cli *c)
+{
+	bool is_voting = strcmp(c->argv[0], "voting") == 0;
+
+	if (!is_voting && strcmp(c->argv[0], "non-voting") != 0)
+		return out_fail(c, CLI_USAGE, NULL, "the first argument must be voting or non-voting, not '%s'",
+			c->argv[0]);
+	return change_members(c, json_pack("{s:o}", is_voting ? "promote" : "demote", words(c->argc - 1, c->argv + 1)));
 }
 
 int cmd_member_set(struct cli *c)
@@ -481,14 +526,14 @@ int cmd_member_rollback(struct cli *c)
 
 int cmd_member_plan(struct cli *c)
 {
-	static const char *const lists[] = {"add", "remove"};
+	static const char *const lists[] = {"add", "remove", "promote", "demote"};
 	json_t *params = json_object(), *ids, *plan;
 	const char *v;
 	struct draft d;
 	struct buf text = BUF_INIT;
 	int code = 0;
 
-	for (int k = 0; k < 2; k++) {
+	for (size_t k = 0; k < sizeof(lists) / sizeof(lists[0]); k++) {
 		ids = json_array();
 		for (int i = 0; (v = cli_value_at(c, lists[k], i)); i++)
 			json_array_append_new(ids, json_string(v));

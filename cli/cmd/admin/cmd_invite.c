@@ -7,10 +7,12 @@
 #include <string.h>
 
 #include "cli/cmd.h"
+#include "cli/cmd/admin/change.h"
 #include "cli/local/place.h"
 #include "cli/rpc.h"
 #include "cli/ui/hint.h"
 #include "cli/ui/out.h"
+#include "cli/ui/roles.h"
 #include "proto/base/buf.h"
 
 static void print_created(struct cli *c, json_t *r)
@@ -23,6 +25,8 @@ static void print_created(struct cli *c, json_t *r)
 		out_time(c, out_text(i, "until"), until));
 	if (json_is_string(json_object_get(i, "tags")))
 		printf("Tags        %s\n", out_text(i, "tags"));
+	if (!roles_is_voting(i))
+		printf("Role        %s\n", roles_name(i));
 	hint_printf("\nRun this on the new server (the string contains a one-time secret):\n"
 		"  p2posctl join '%s'\n\n"
 		"Then approve the new server on any member:\n"
@@ -31,7 +35,7 @@ static void print_created(struct cli *c, json_t *r)
 	place_say_left_out(c, r);
 }
 
-/* Converts --ttl, --uses and --tag to parameters. Options that were not given are omitted. */
+/* Converts the options to parameters. Those that were not given are omitted. */
 static int read_options(struct cli *c, json_t *params)
 {
 	const char *ttl = cli_value(c, "ttl"), *uses = cli_value(c, "uses"), *tag;
@@ -48,6 +52,8 @@ static int read_options(struct cli *c, json_t *params)
 		json_object_set_new(params, "uses", json_integer(strtoll(uses, NULL, 10)));
 	for (int n = 0; (tag = cli_value_at(c, "tag", n)); n++)
 		(void)buf_printf(&tags, "%s%s", n ? "," : "", tag);
+	if (cli_given(c, "non-voting"))
+		json_object_set_new(params, "non_voting", json_true());
 	if (tags.len)
 		json_object_set_new(params, "tags", json_string(buf_cstr(&tags)));
 	buf_deinit(&tags);
@@ -98,8 +104,8 @@ int cmd_invite_revoke(struct cli *c)
 
 static void print_list(struct cli *c, json_t *r)
 {
-	static const char *const headings[] = {"ID", "STATE", "USED", "ASK", "UNTIL", "TAGS", "?BY", NULL};
 	const json_t *list = json_object_get(r, "invites"), *i;
+	const char *const headings[] = {"ID", "STATE", "USED", "ASK", "UNTIL", "TAGS", "?BY", roles_heading(list), NULL};
 	struct out_table *t;
 	size_t n;
 
@@ -115,7 +121,7 @@ static void print_list(struct cli *c, json_t *r)
 		(void)snprintf(pending, sizeof(pending), "%zu", json_array_size(json_object_get(i, "pending")));
 		out_table_row(t, (const char *const[]){out_text(i, "id"), out_text(i, "state"), used, pending,
 					 out_time(c, out_text(i, "until"), until), out_text(i, "tags"),
-					 out_first(c, i, "made_by", peer)});
+					 out_first(c, i, "made_by", peer), roles_name(i)});
 	}
 	out_table_print(t);
 }
@@ -171,6 +177,7 @@ int invite_fetch(struct cli *c, struct invite_view *ret)
 	ret->pending = json_object_get(i, "pending");
 	ret->uses_left = left > 0 ? (size_t)left : 0;
 	ret->members = json_array_size(json_object_get(i, "members"));
+	ret->is_non_voting = !roles_is_voting(i) || cli_given(c, "non-voting");
 	ret->is_open = strcmp(ret->state, "open") == 0;
 	ret->is_syncing = json_is_true(json_object_get(ret->reply, "syncing"));
 	ret->knows_members = json_is_array(json_object_get(i, "members"));
@@ -237,7 +244,7 @@ int invite_choose_requests(struct cli *c, json_t **ret_params)
 	if (!code)
 		code = check_requests(c, &v);
 	if (!code)
-		*ret_params = json_pack("{s:O}", "add", v.pending);
+		*ret_params = json_pack("{s:O}", change_name_add_param(v.is_non_voting), v.pending);
 	invite_view_deinit(&v);
 	return code;
 }

@@ -14,6 +14,7 @@
 #include "cli/local/tar.h"
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
+#include "cli/ui/roles.h"
 #include "proto/base/plain.h"
 #include "proto/base/rfc3339.h"
 #include "proto/base/text.h"
@@ -146,8 +147,7 @@ static json_t *describe_entry(const struct snapshot_log *log, size_t i, const js
 		peer_id_text(&s->issuer, id), "members", (json_int_t)s->member_count, "hash", format_hash(s->hash),
 		"prev", s->chain.is_given && !s->chain.is_first ? format_hash(s->chain.prev) : json_null(), "lost",
 		log->entries[i].is_lost);
-	history_put_ids(o, "added", &d.added, names);
-	history_put_ids(o, "removed", &d.removed, names);
+	history_put_diff(o, &d, names);
 	member_diff_deinit(&d);
 	member_list_deinit(&after);
 	return o;
@@ -158,7 +158,8 @@ static void print_ids(struct cli *c, const char *sign, const json_t *entry, cons
 	char who[OUT_WHO_SIZE];
 
 	for (size_t i = 0; i < json_array_size(json_object_get(entry, key)); i++)
-		printf("  %s %s\n", sign, out_who_at(c, entry, key, i, who));
+		printf("  %s %s%s\n", sign, out_who_at(c, entry, key, i, who),
+			strcmp(key, "added") == 0 ? roles_describe_added(entry, i) : "");
 }
 
 static void print_log(struct cli *c, json_t *r)
@@ -175,6 +176,8 @@ static void print_log(struct cli *c, json_t *r)
 			json_is_true(json_object_get(e, "lost")) ? "; lost a conflict" : "");
 		print_ids(c, "+", e, "added");
 		print_ids(c, "-", e, "removed");
+		print_ids(c, "promote", e, "promoted");
+		print_ids(c, "demote", e, "demoted");
 	}
 }
 

@@ -74,14 +74,19 @@ static int read_file(struct cli *c, const char *where, struct snapshot *ret)
 	return code;
 }
 
-static json_t *serialize_ids(const struct member_list *l)
+/* Returns the parameters of member.plan. Empty ones are omitted, because an earlier daemon knows no roles. */
+static json_t *encode_params(const struct member_diff *d)
 {
-	json_t *a = json_array();
-	char id[PEER_ID_TEXT_SIZE];
+	static const char *const names[][2] = {{"added", "add"}, {"removed", "remove"},
+		{"added_non_voting", "add_non_voting"}, {"promoted", "promote"}, {"demoted", "demote"}};
+	json_t *lists = json_object(), *params = json_object();
 
-	for (size_t i = 0; i < l->count; i++)
-		json_array_append_new(a, json_string(peer_id_text(&l->peers[i], id)));
-	return a;
+	history_put_diff(lists, d, NULL);
+	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+		if (json_array_size(json_object_get(lists, names[i][0])) > 0)
+			json_object_set(params, names[i][1], json_object_get(lists, names[i][0]));
+	json_decref(lists);
+	return params;
 }
 
 /* ---- conflict check before publishing ---- */
@@ -109,12 +114,13 @@ static int fail_changed(struct cli *c, const struct snapshot *s, const struct sn
 		member_diff_missing(&base, current, s, &lost);
 		what = json_object();
 		names = history_names(c);
-		history_put_ids(what, "added", &lost.added, names);
-		history_put_ids(what, "removed", &lost.removed, names);
+		history_put_diff(what, &lost, names);
 		json_decref(names);
 		out_note(c, "Publishing this would undo what %s changed:", issuer);
 		note_ids(c, "+", what, "added");
 		note_ids(c, "-", what, "removed");
+		note_ids(c, "promote", what, "promoted");
+		note_ids(c, "demote", what, "demoted");
 		json_object_set_new(data, "lost", what);
 	}
 	member_diff_deinit(&lost);
@@ -162,8 +168,7 @@ int cmd_member_merge(struct cli *c)
 			"this node does not have the snapshot that the change was based on");
 	if (!code) {
 		member_diff_missing(&base, &change, &current, &d);
-		code = change_members(
-			c, json_pack("{s:o,s:o}", "add", serialize_ids(&d.added), "remove", serialize_ids(&d.removed)));
+		code = change_members(c, encode_params(&d));
 		member_diff_deinit(&d);
 	}
 	snapshot_deinit(&change);

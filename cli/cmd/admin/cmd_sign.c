@@ -78,7 +78,11 @@ static int sign_draft(struct cli *c, const struct draft *d, const struct admin *
 
 	if (snapshot_prepare(ret, d->cluster_id, at, &d->members, &a->proof, &a->id, &why))
 		return signer_refuse_snapshot(c, why);
-	code = signer_sign_snapshot(c, a, &link, ret);
+	why = snapshot_put_basis(ret, d->has_snapshot ? &d->snapshot : NULL);
+	if (why == SNAPSHOT_OK)
+		code = signer_sign_snapshot(c, a, &link, ret);
+	else
+		code = signer_refuse_snapshot(c, why);
 	if (code)
 		snapshot_deinit(ret);
 	return code;
@@ -155,43 +159,27 @@ int cmd_member_sign(struct cli *c)
 
 /* ---- diff ---- */
 
-static json_t *ids_of(const struct member_list *l)
-{
-	json_t *a = json_array();
-
-	for (size_t i = 0; i < l->count; i++) {
-		char text[PEER_ID_TEXT_SIZE];
-
-		json_array_append_new(a, json_string(peer_id_text(&l->peers[i], text)));
-	}
-	return a;
-}
-
 static void print_diff(struct cli *c, json_t *r)
 {
-	const json_t *v;
-	size_t i;
-
 	(void)c;
-	json_array_foreach(json_object_get(r, "added"), i, v)
-		printf("  + %s\n", json_string_value(v));
-	json_array_foreach(json_object_get(r, "removed"), i, v)
-		printf("  - %s\n", json_string_value(v));
-	printf("Members %lld -> %lld, quorum %lld -> %lld\n",
-		(long long)json_integer_value(json_object_get(json_object_get(r, "members"), "before")),
-		(long long)json_integer_value(json_object_get(json_object_get(r, "members"), "after")),
-		(long long)json_integer_value(json_object_get(json_object_get(r, "quorum"), "before")),
-		(long long)json_integer_value(json_object_get(json_object_get(r, "quorum"), "after")));
+	change_show_difference(stdout, r);
+	putchar('\n');
+}
+
+static json_t *encode_change(size_t before, size_t after)
+{
+	return json_pack("{s:I,s:I}", "before", (json_int_t)before, "after", (json_int_t)after);
 }
 
 static int show_diff(struct cli *c, struct member_diff *diff)
 {
-	json_t *r = json_pack("{s:b,s:o,s:o,s:{s:I,s:I},s:{s:I,s:I}}", "changed",
-		diff->added.count + diff->removed.count > 0, "added", ids_of(&diff->added), "removed",
-		ids_of(&diff->removed), "members", "before", (json_int_t)diff->before, "after",
-		(json_int_t)diff->after, "quorum", "before", (json_int_t)diff->quorum_before, "after",
-		(json_int_t)diff->quorum_after);
+	json_t *r = json_pack("{s:b}", "changed",
+		diff->added.count + diff->removed.count + diff->promoted.count + diff->demoted.count > 0);
 
+	history_put_diff(r, diff, NULL);
+	json_object_set_new(r, "members", encode_change(diff->before, diff->after));
+	json_object_set_new(r, "voters", encode_change(diff->voters_before, diff->voters_after));
+	json_object_set_new(r, "quorum", encode_change(diff->quorum_before, diff->quorum_after));
 	member_diff_deinit(diff);
 	return out_result(c, r, CLI_OK, print_diff);
 }

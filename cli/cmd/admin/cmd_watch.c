@@ -48,7 +48,7 @@ static size_t count_addable(const struct view_status *status)
 {
 	if (!status->leases.is_used)
 		return SIZE_MAX;
-	return lease_change_count_addable((size_t)status->member_count, (size_t)status->online_count);
+	return lease_change_count_addable((size_t)status->voter_count, (size_t)status->online_voter_count);
 }
 
 /* A server that has died since its request would only raise the quorum. */
@@ -65,16 +65,19 @@ static json_t *choose_joiners(const struct invite_view *invite, const json_t *re
 	return ids;
 }
 
-/* This node is left to another admin, because it could not confirm its own removal. */
+/* This node is left to another admin, because it could not confirm its own removal. So is a server that was admitted as
+ * non-voting and has been promoted since, because an approver key could not remove it. */
 static json_t *choose_leavers(
 	const struct invite_view *invite, const json_t *requests, const struct view_members *members)
 {
 	json_t *ids = json_array(), *entry;
-	size_t i, online = 0, removable;
+	size_t i, voters = 0, online = 0, removable;
 
-	for (i = 0; i < members->count; i++)
-		online += members->at[i].is_online;
-	removable = lease_change_count_removable(members->count, online);
+	for (i = 0; i < members->count; i++) {
+		voters += !members->at[i].is_non_voting;
+		online += !members->at[i].is_non_voting && members->at[i].is_online;
+	}
+	removable = lease_change_count_removable(voters, online);
 	json_array_foreach (requests, i, entry) {
 		json_t *id = json_object_get(entry, "peer_id");
 		const struct view_member *member = view_find_member(members, json_string_value(id));
@@ -83,7 +86,9 @@ static json_t *choose_leavers(
 			continue;
 		if (!member || member->is_self)
 			continue;
-		if (member->is_offline) {
+		if (invite->is_non_voting && !member->is_non_voting)
+			continue;
+		if (member->is_offline || member->is_non_voting) {
 			json_array_append(ids, id);
 		} else if (member->is_online && removable > 0) {
 			json_array_append(ids, id);
@@ -103,7 +108,7 @@ static int choose_batch_of(struct cli *c, const struct invite_view *invite, json
 
 	if (!code && json_array_size(json_object_get(requests, "leaving")) > 0)
 		code = reply_fetch_members(c, &members);
-	if (!code && json_array_size(invite->pending) > 0)
+	if (!code && !invite->is_non_voting && json_array_size(invite->pending) > 0)
 		code = reply_fetch_status(c, &status);
 	if (code) {
 		json_decref(requests);
@@ -114,7 +119,7 @@ static int choose_batch_of(struct cli *c, const struct invite_view *invite, json
 	leavers = choose_leavers(invite, json_object_get(requests, "leaving"), &members);
 	*ret = json_object();
 	if (json_array_size(joiners) > 0)
-		json_object_set(*ret, "add", joiners);
+		json_object_set(*ret, change_name_add_param(invite->is_non_voting), joiners);
 	else if (json_array_size(leavers) > 0)
 		json_object_set(*ret, "remove", leavers);
 	json_decref(joiners);
@@ -165,8 +170,9 @@ static int apply(struct watch *w, int (*choose_params)(struct cli *c, json_t **r
 	w->change.choose_params = choose_params;
 	code = change_apply(w->c, &w->change, &result);
 	w->is_confirmed = code == CLI_OK;
-	if (!code && w->change.added) {
-		json_t *batch = json_pack("{s:O, s:O, s:b, s:O?}", "added", w->change.added, "removed", w->change.removed,
+	if (!code && w->change.published) {
+		json_t *batch = json_pack("{s:O, s:O, s:b, s:O?}", "added", json_object_get(w->change.published, "added"),
+			"removed", json_object_get(w->change.published, "removed"),
 			"confirmed", json_is_true(json_object_get(result, "confirmed")), "unconfirmed_because",
 			json_object_get(result, "unconfirmed_because"));
 
@@ -238,7 +244,7 @@ static int serve_requests(struct watch *w, const struct invite_view *invite)
 	if (code || !has_work)
 		return code;
 	code = apply(w, choose_batch);
-	return code ? code : let_voters_settle(w->c);
+	return code || invite->is_non_voting ? code : let_voters_settle(w->c);
 }
 
 static int run_round(struct watch *w)
@@ -339,13 +345,14 @@ static int check_system_key(struct watch *w)
 	return code;
 }
 
-static int check_daemon(struct cli *c)
+static int check_daemon(struct cli *c, bool *ret_adds_voters)
 {
 	struct invite_view invite;
 	int code = invite_fetch(c, &invite);
 
 	if (!code && !invite.knows_members)
 		code = out_fail_error(c, RPC_ERR_UNSUPPORTED, NULL, NULL, "--watch needs a newer release of p2posd");
+	*ret_adds_voters = !invite.is_non_voting;
 	invite_view_deinit(&invite);
 	return code;
 }
@@ -389,13 +396,16 @@ static int run_rounds(struct watch *w)
 int invite_watch(struct cli *c)
 {
 	struct watch w = {.c = c};
+	bool adds_voters = false;
 	int code = read_options(&w);
 
 	c->yes = true;
 	if (!code)
-		code = check_daemon(c);
+		code = check_daemon(c, &adds_voters);
 	if (!code)
 		code = check_key(&w);
+	if (!code && adds_voters)
+		code = admin_require_full(c, &w.change.admin);
 	if (!code) {
 		out_note(c, "Watching invitation %s.", cli_value(c, "invite"));
 		code = run_rounds(&w);

@@ -12,6 +12,7 @@ struct invite_view {
 	const char *id, *state;
 	json_t *pending; /* peer IDs */
 	size_t uses_left, members;
+	bool is_non_voting; /* by the invitation, or by --non-voting */
 	bool is_open;       /* it accepts new requests */
 	bool is_syncing;    /* the node is catching up with the other members, and withholds the requests */
 	bool knows_members; /* false if the daemon is too old to count `members` */

@@ -37,5 +37,7 @@ int publish_show_result(struct cli *c, json_t *take_result);
 
 /* Who comes and goes, and what becomes of the majority, of the result of member.plan (cmd_change.c). */
 void change_show_effect(FILE *to, const json_t *plan);
+/* The part of it that needs no daemon, without the last newline. */
+void change_show_difference(FILE *to, const json_t *plan);
 
 #endif

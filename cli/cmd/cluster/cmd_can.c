@@ -11,6 +11,7 @@
 #include "cli/cmd/cluster/older_daemon.h"
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
+#include "cli/ui/roles.h"
 #include "proto/lease/wire.h"
 
 /* The range of --hold, which becomes the term of the lease. */
@@ -157,13 +158,16 @@ static int check_removal(struct cli *c)
 	json_t *r, *answer;
 	int code = rpc_call(c, "member.plan", json_pack("{s:[s]}", "remove", c->argv[1]), 0, &r);
 	char reason[160];
-	bool can;
+	bool can, has_roles;
 
 	if (code)
 		return code;
+	has_roles = roles_are_planned(r);
 	can = strcmp(out_text(r, "state_after"), "healthy") == 0;
-	(void)snprintf(reason, sizeof(reason), "%lld of %lld members would be online; quorum is %lld",
-		out_number(json_object_get(r, "online"), "after"), out_number(json_object_get(r, "members"), "after"),
+	(void)snprintf(reason, sizeof(reason), "%lld of %lld %s would be online; quorum is %lld",
+		out_number(json_object_get(r, has_roles ? "voters_online" : "online"), "after"),
+		out_number(json_object_get(r, has_roles ? "voters" : "members"), "after"),
+		has_roles ? "voters" : "members",
 		out_number(json_object_get(r, "quorum"), "after"));
 	answer = json_pack("{s:b, s:s, s:O*}", "can", can, "reason", reason, "warnings",
 		json_object_get(r, "warnings"));

@@ -161,7 +161,7 @@ static void offer_value(struct cli *c, const struct cli_option *o, const char *p
 		offer_all("base64 pem hex protobuf", partial);
 }
 
-static void offer_argument(struct cli *c, const struct cli_command *cmd, const char *partial)
+static void offer_argument(struct cli *c, const struct cli_command *cmd, int position, const char *partial)
 {
 	const char *w = cmd->words;
 
@@ -175,9 +175,11 @@ static void offer_argument(struct cli *c, const struct cli_command *cmd, const c
 	else if (strcmp(w, "peer disconnect") == 0 || strcmp(w, "peer show") == 0 || strcmp(w, "peer ping") == 0 ||
 		strcmp(w, "peer identify") == 0 || strcmp(w, "peer perf") == 0)
 		offer_ids(c, "peer.list", "peers", partial);
+	else if (strcmp(w, "member role") == 0 && position == 0)
+		offer_all("voting non-voting", partial);
 	else if (strncmp(cmd->args, "ID", 2) == 0 || strncmp(cmd->args, "[PEER", 5) == 0 ||
 		 strcmp(w, "lease transfer") == 0 || strcmp(w, "member accept-name") == 0 ||
-		 strcmp(w, "member replace") == 0)
+		 strcmp(w, "member replace") == 0 || strcmp(w, "member role") == 0)
 		offer_ids(c, "member.list", "members", partial);
 	else if (strcmp(w, "contact accept") == 0)
 		offer_each(c, "contact.requests", "requests", "peer_id", partial);
@@ -201,6 +203,7 @@ static int offer_words(struct cli *c, int n, char **words)
 	const char *partial = n ? words[n - 1] : "", *first = NULL;
 	const struct cli_command *cmd = NULL;
 	const struct cli_option *o;
+	int position = 0; /* among the arguments */
 	bool may_go_on = false; /* a noun that is a command, too, may have its second word yet */
 
 	for (int i = 0; i + 1 < n; i++) {
@@ -214,8 +217,10 @@ static int offer_words(struct cli *c, int n, char **words)
 		}
 		if (o)
 			i++;
-		else if (words[i][0] == '-' || (cmd && !may_go_on))
+		else if (words[i][0] == '-')
 			continue;
+		else if (cmd && !may_go_on)
+			position++;
 		else if ((may_go_on = !first && cli_is_noun(words[i])))
 			cmd = cli_command_find(first = words[i], NULL);
 		else
@@ -224,7 +229,7 @@ static int offer_words(struct cli *c, int n, char **words)
 	if (partial[0] == '-')
 		offer_options(cmd, partial);
 	else if (cmd && !may_go_on)
-		offer_argument(c, cmd, partial);
+		offer_argument(c, cmd, position, partial);
 	else
 		offer_commands(first, partial);
 	return CLI_OK;

@@ -12,6 +12,7 @@
 #include "cli/rpc.h"
 #include "cli/ui/hint.h"
 #include "cli/ui/out.h"
+#include "cli/ui/roles.h"
 #include "proto/base/rfc3339.h"
 #include "proto/base/text.h"
 #include "proto/p2pos/evidence.h"
@@ -30,6 +31,8 @@ static void print_member(struct cli *c, json_t *r)
 
 	out_whole(c, "Member    ", m);
 	printf("State     %s\n", out_state(c, out_text(m, "state")));
+	if (!roles_is_voting(m))
+		printf("Role      %s\n", roles_name(m));
 	printf("Seen      %s (%s)\n", out_text(m, "last_seen_at"), out_age(out_text(m, "last_seen_at"), age));
 	if (json_is_object(evidence))
 		printf("Evidence  %s at %s\n", out_text(evidence, "kind"), out_text(evidence, "at"));
@@ -120,8 +123,8 @@ static void print_pending(struct cli *c, json_t *r)
 {
 	static const char *const plain[] = {"PEER|PEER ID", "?FROM|ADDRESS", "?FIRST SEEN", "?TRIES", "^NAME|NODE",
 		NULL};
-	static const char *const invited[] = {"PEER|PEER ID", "^NAME|NODE", "INVITED", "?TAGS", "?FIRST SEEN",
-		"?FROM|ADDRESS", NULL};
+	const char *const invited[] = {"PEER|PEER ID", "^NAME|NODE", "INVITED", "?TAGS", "?FIRST SEEN",
+		"?FROM|ADDRESS", roles_heading(json_object_get(r, "pending")), NULL};
 	const json_t *list = json_object_get(r, "pending"), *p;
 	const char *invitation = first_invitation(list);
 	struct out_table *t;
@@ -142,7 +145,7 @@ static void print_pending(struct cli *c, json_t *r)
 		/* In full, terminal or not: this is what the admin compares with the new server's screen. */
 		if (invitation)
 			out_table_row(t, (const char *const[]){out_text(p, "peer_id"), out_text(p, "name"), out_text(p, "invitation"),
-						 out_text(p, "tags"), age, out_text(p, "address")});
+						 out_text(p, "tags"), age, out_text(p, "address"), roles_name(p)});
 		else
 			out_table_row(t, (const char *const[]){out_text(p, "peer_id"), out_text(p, "address"), age, tries,
 						 out_text(p, "name")});

@@ -9,6 +9,7 @@
 #include "cli/rpc.h"
 #include "cli/ui/member_state.h"
 #include "cli/ui/out.h"
+#include "cli/ui/roles.h"
 #include "proto/base/jsontext.h"
 #include "proto/p2pos/metadata.h"
 
@@ -115,8 +116,9 @@ static void print_ips(struct cli *c, json_t *r)
 
 static void print_list(struct cli *c, json_t *r)
 {
-	static const char *const headings[] = {"MEMBER|NODE", "STATE", "SEEN", "?RTT", "?VIA", "ADDRESS",
-		"LAST DIAL|ERROR", OUT_LAST, NULL};
+	const char *const headings[] = {"MEMBER|NODE", "STATE", "SEEN", "?RTT", "?VIA", "ADDRESS",
+		"LAST DIAL|ERROR", OUT_LAST, roles_heading(json_object_get(r, "members")), NULL};
+	char online[ROLES_TEXT_SIZE];
 	struct out_table *t = out_table_new(c, headings);
 	const json_t *m;
 	size_t i;
@@ -127,14 +129,15 @@ static void print_list(struct cli *c, json_t *r)
 			out_member_state(m),
 			out_age(json_string_value(json_object_get(m, "last_seen_at")), age),
 			out_ms(json_object_get(m, "rtt_ms"), rtt), out_text(m, "transport"),
-			out_place(c, m, place), out_text(m, "error"), out_last(c, m, "peer_id", last)});
+			out_place(c, m, place), out_text(m, "error"), out_last(c, m, "peer_id", last), roles_name(m)});
 	}
 	out_table_print(t);
 	out_contested(json_object_get(r, "members"));
 	if (has_filter(c)) /* the totals describe the whole cluster */
 		return;
-	printf("\n%lld of %zu online, need %lld\n", out_number(r, "online"),
-		json_array_size(json_object_get(r, "members")), out_number(r, "quorum"));
+	printf("\n%s, need %lld\n", roles_describe_online(r, "", online), out_number(r, "quorum"));
+	if (roles_are_used(r))
+		puts(roles_describe_non_voting(r, online));
 }
 
 int cmd_member_list(struct cli *c)

@@ -12,6 +12,7 @@
 #include "cli/ui/hint.h"
 #include "cli/ui/out.h"
 #include "cli/ui/overview.h"
+#include "cli/ui/roles.h"
 #include "cli/ui/top.h"
 #include "cli/ui/wrap.h"
 #include "config/revision.h"
@@ -149,16 +150,18 @@ void status_print_node(struct cli *c, const json_t *r)
 	const json_t *node = json_object_get(r, "node"), *cluster = json_object_get(r, "cluster");
 	const json_t *snap = json_object_get(cluster, "snapshot");
 	const json_t *proof = json_object_get(cluster, "admin_proof"), *a;
-	char span[32], age[32], at[32], peer[OUT_WHO_SIZE], why[OUT_WHO_SIZE];
+	char span[32], age[32], at[32], peer[OUT_WHO_SIZE], why[OUT_WHO_SIZE], online[ROLES_TEXT_SIZE];
 	size_t i;
 
 	out_whole(c, "Node      ", node);
 	if (c->tty) /* the verdict has the rest */
 		printf("Cluster   %s\n", out_text(cluster, "id"));
 	else
-		printf("Cluster   %-16s State    %s  (%lld of %lld members online, need %lld)\n",
-			out_text(cluster, "id"), out_state(c, out_text(node, "state")), out_number(cluster, "online"),
-			out_number(cluster, "members"), out_number(cluster, "quorum"));
+		printf("Cluster   %-16s State    %s  (%s, need %lld)\n", out_text(cluster, "id"),
+			out_state(c, out_text(node, "state")), roles_describe_online(cluster, "members", online),
+			out_number(cluster, "quorum"));
+	if (!c->tty && roles_are_used(cluster))
+		printf("          %s\n", roles_describe_non_voting(cluster, online));
 	if (out_number(cluster, "relayed"))
 		printf("          %lld %s seen only indirectly through other members, up to %lld s ago\n",
 			out_number(cluster, "relayed"), c->tty ? "online but" : "of them",
@@ -201,8 +204,8 @@ static const char *via(const char *transport)
 
 void status_print_members(struct cli *c, const json_t *members)
 {
-	static const char *const headings[] = {"MEMBER|NODE", "STATE", "SEEN", "?RTT", "?VIA", "ADDRESS", OUT_LAST,
-		NULL};
+	const char *const headings[] = {"MEMBER|NODE", "STATE", "SEEN", "?RTT", "?VIA", "ADDRESS", OUT_LAST,
+		roles_heading(members), NULL};
 	struct out_table *t;
 	const json_t *m;
 	size_t i;
@@ -219,7 +222,7 @@ void status_print_members(struct cli *c, const json_t *members)
 			out_member_state(m),
 			self ? "-" : out_age(json_string_value(json_object_get(m, "last_seen_at")), age),
 			out_ms(json_object_get(m, "rtt_ms"), rtt), via(out_text(m, "transport")),
-			out_place(c, m, place), out_last(c, m, "peer_id", last)});
+			out_place(c, m, place), out_last(c, m, "peer_id", last), roles_name(m)});
 	}
 	putchar('\n');
 	out_table_print(t);
@@ -308,10 +311,10 @@ static int health_code(const char *state)
 
 static void print_health(struct cli *c, json_t *r)
 {
-	char why[OUT_WHO_SIZE];
+	char why[OUT_WHO_SIZE], online[ROLES_TEXT_SIZE];
 
-	printf("%s: %lld of %lld members online, need %lld (%s)\n", out_state(c, out_text(r, "state")),
-		out_number(r, "online"), out_number(r, "members"), out_number(r, "quorum"), reason_of(r, "reason", why));
+	printf("%s: %s, need %lld (%s)\n", out_state(c, out_text(r, "state")),
+		roles_describe_online(r, "members", online), out_number(r, "quorum"), reason_of(r, "reason", why));
 	if (strcmp(out_text(r, "reason"), "no_system_pubkey") == 0)
 		out_note(c, "%s", ABSENT_MAKE_ONE);
 }

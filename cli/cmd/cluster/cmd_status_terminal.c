@@ -9,6 +9,7 @@
 #include "cli/ui/hint.h"
 #include "cli/ui/out.h"
 #include "cli/ui/overview.h"
+#include "cli/ui/roles.h"
 #include "cli/ui/screen.h"
 #include "cli/ui/wrap.h"
 #include "proto/diagnose/causes.h"
@@ -42,6 +43,7 @@ static void print_verdict(struct cli *c, const struct top *t)
 	json_t *verdict = overview_get_verdict(t);
 	const char *label = overview_get_label(verdict), *color = out_has_color(c) ? out_color(label) : NULL;
 	struct buf text = BUF_INIT, lines = BUF_INIT;
+	char online[ROLES_TEXT_SIZE];
 	int width, height;
 
 	screen_size(&width, &height);
@@ -52,10 +54,11 @@ static void print_verdict(struct cli *c, const struct top *t)
 	buf_deinit(&lines);
 	buf_deinit(&text);
 	if (json_is_string(json_object_get(verdict, "tolerance_text"))) {
-		(void)buf_printf(&text, "%lld of %lld servers online, need %lld: %s.", out_number(cluster, "online"),
-			out_number(cluster, "members"), out_number(cluster, "quorum"),
-			out_text(verdict, "tolerance_text"));
+		(void)buf_printf(&text, "%s, need %lld: %s.", roles_describe_online(cluster, "servers", online),
+			out_number(cluster, "quorum"), out_text(verdict, "tolerance_text"));
 		print_text("", &text);
+		if (roles_are_used(cluster))
+			printf("%s.\n", roles_describe_non_voting(cluster, online));
 	}
 	json_decref(verdict);
 }
@@ -204,6 +207,8 @@ static void print_offline(const struct top *t, const json_t *m)
 	char age[32];
 
 	top_put_sentence(t, out_text(m, "peer_id"), &text);
+	if (!roles_is_voting(m))
+		(void)buf_put_str(&text, " (non-voting)");
 	if (json_is_string(json_object_get(m, "drained_at"))) {
 		(void)buf_printf(&text, " was drained by an operator %s.", out_age(out_text(m, "drained_at"), age));
 		print_text("- ", &text);

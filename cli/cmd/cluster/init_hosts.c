@@ -13,6 +13,7 @@
 #include "cli/local/place.h"
 #include "cli/local/secret.h"
 #include "cli/ui/out.h"
+#include "cli/ui/roles.h"
 #include "config/config.h"
 #include "config/file.h"
 #include "proto/base/mem.h"
@@ -70,10 +71,12 @@ static json_t *build_config(const struct generator *g, size_t index)
 		json_object_set_new(config, "listen", json_pack("[s]", config_endpoint_text(&ip, endpoint)));
 	else if (h->port != HOST_PORT_DEFAULT)
 		json_object_set_new(config, "listen", json_pack("[o]", json_sprintf(":%u", h->port)));
-	/* The servers that follow it in the list, so that the cluster depends on no particular one. */
-	for (size_t step = 1; step < g->list.count && step <= BOOTSTRAP_PEERS_MAX; step++) {
+	/* The voters that follow it in the list, so that the cluster depends on no particular server. */
+	for (size_t step = 1; step < g->list.count && json_array_size(entries) / 2 < BOOTSTRAP_PEERS_MAX; step++) {
 		size_t other = (index + step) % g->list.count;
 
+		if (g->list.hosts[other].is_non_voting)
+			continue;
 		add_bootstrap(entries, &g->list.hosts[other].quic, &g->keys[other]);
 		add_bootstrap(entries, &g->list.hosts[other].tcp, &g->keys[other]);
 	}
@@ -155,6 +158,7 @@ static int sign_snapshot(struct generator *g, const struct admin *admin)
 
 		key_pair_peer_id(&g->keys[i], &id);
 		(void)member_list_add(&members, &id); /* the keys are new, and fewer than MEMBERS_MAX */
+		(void)member_list_set_voting(&members, &id, !g->list.hosts[i].is_non_voting);
 	}
 	err = snapshot_build(&g->snapshot, g->cluster_id, cli_now(), &members, &admin->proof, &admin->key, &why);
 	member_list_deinit(&members);
@@ -173,8 +177,9 @@ static int write_manifest(const struct generator *g)
 
 	for (size_t i = 0; i < g->list.count; i++) {
 		const struct listed_host *h = &g->list.hosts[i];
-		json_t *server = json_pack("{s:s, s:s, s:s}", "name", h->name, "address", maddr_text(&h->tcp, address),
-			"peer_id", format_peer_id(&g->keys[i], id));
+		json_t *server = json_pack("{s:s, s:s, s:s, s:b}", "name", h->name, "address",
+			maddr_text(&h->tcp, address), "peer_id", format_peer_id(&g->keys[i], id), "voting",
+			!h->is_non_voting);
 
 		json_array_append_new(servers, server);
 	}
@@ -298,6 +303,8 @@ static int compare_manifest(const struct generator *g, const json_t *manifest)
 			return refuse_other_list(g, h->name, "is new");
 		if (strcmp(out_text(server, "address"), maddr_text(&h->tcp, address)) != 0)
 			return refuse_other_list(g, h->name, "had another address");
+		if (roles_is_voting(server) == h->is_non_voting)
+			return refuse_other_list(g, h->name, "had another role");
 	}
 	json_array_foreach (servers, i, server)
 		if (!is_listed(&g->list, out_text(server, "name")))
@@ -329,7 +336,8 @@ static void print_cluster(struct cli *c, json_t *r)
 	if (json_is_string(json_object_get(files, "system_key")))
 		printf("System    %s\n          Keep this key offline: anyone who has it controls the cluster.\n",
 			out_text(files, "system_key"));
-	printf("\nLeases and services become available after every listed server has started.\n");
+	printf("\nLeases and services become available after every %s server has started.\n",
+		roles_heading(json_object_get(r, "servers")) ? "voting" : "listed");
 	printf("\nEach archive contains a private key. Copy it to its server only, and run there as root:\n"
 	       "  p2posctl node restore FILE && systemctl enable --now p2posd\n");
 }
