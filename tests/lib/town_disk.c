@@ -14,15 +14,15 @@ struct write {
 
 /* ---- the disk ---- */
 
-/* Writes of snapshots and rows share one queue, and complete in order. As in the daemon, rows that wait for a slow disk
- * share one commit. */
+/* Writes of snapshots and rows share one queue, and complete in order. As in the daemon, rows that wait for the disk
+ * share one commit. Without cores they do so only on a slow disk, so that a crash can fall between any two rows. */
 static void queue_write(struct town *t, struct node *n, uint64_t what)
 {
 	int64_t us = 1000 + (int64_t)rng_below(net_rng(t->net), 4000) + n->disk.delay_ms * 1000;
 	mono_t begins_at = mono_max(n->disk.busy_until, town_now(t));
 	bool is_row = what >> 56 == AT_WRITTEN;
 
-	if (is_row && n->disk.delay_ms && mono_before(town_now(t), n->disk.rows_begin_at))
+	if (is_row && (n->disk.delay_ms || !t->o.coreless) && mono_before(town_now(t), n->disk.rows_begin_at))
 		us = 1;
 	else
 		n->disk.rows_begin_at = is_row ? begins_at : MONO_ZERO;
