@@ -368,6 +368,7 @@ static void pump(void *arg)
 		case LEASES_WANTED: report_event(d, &x); break;
 		}
 	lease_transport_flush(d->transport);
+	core_keep_removed_voters(d->o.core, leases_need_removed_voters(d->leases));
 	loop_timer_set(d->o.loop, &d->timer, leases_deadline(d->leases));
 	d->o.on_renewal(d->o.arg);
 	lease_monitor_notify_or_check(&d->monitor);

@@ -18,7 +18,7 @@ struct lease_opts {
 	struct swarm *swarm;
 	struct streams *streams;
 	struct store *store;
-	const struct core *core;
+	struct core *core;
 	const struct key_pair *identity;
 	const struct leases_kept *kept; /* borrowed for the call */
 	size_t kept_count;

@@ -161,6 +161,7 @@ struct link {
 
 	mono_t lookup_at; /* when it was last asked for addresses */
 	mono_t synced_at; /* when it was last asked for newer heartbeats */
+	mono_t dismissed_at; /* when its peer was removed */
 
 	uint8_t wants;     /* enum link_want */
 	uint32_t instance; /* of the process at the other end; 0: its release has none */
@@ -306,6 +307,7 @@ struct core {
 	struct revocation_state revocations;
 	struct catch_up_state catch_up;
 	wall_t invited_until; /* see core_expect_invited() */
+	bool needs_removed_voters; /* see core_keep_removed_voters() */
 	struct join_requests joins;
 	bool configured; /* the current snapshot lists this node */
 	uint64_t list_generation;

@@ -8,6 +8,8 @@
 
 #include "proto/p2pos/exchange.h"
 
+#define REMOVED_VOTER_CHECK_MS 100 /* between two checks whether its connection is still needed */
+
 bool gate_is_standalone(const struct core *c)
 {
 	return !c->configured && !core_system_key(c) && !c->insecure;
@@ -53,10 +55,28 @@ void gate_arm(struct core *c, struct link *l)
 	timer_arm(&c->timers, &l->timer, admission_deadline(&l->admission));
 }
 
+void core_keep_removed_voters(struct core *c, bool is_needed)
+{
+	c->needs_removed_voters = is_needed;
+}
+
+static bool must_keep_removed_voter(const struct core *c, const struct link *l, mono_t now)
+{
+	if (!l->admission.is_leaving)
+		return false;
+	if (!c->needs_removed_voters)
+		return false;
+	return mono_since_ms(now, l->dismissed_at) < CORE_REMOVED_VOTER_MS;
+}
+
 void gate_timer(struct core *c, struct link *l, wall_t wall, mono_t now)
 {
 	enum close_reason why;
 
+	if (must_keep_removed_voter(c, l, now)) {
+		timer_arm(&c->timers, &l->timer, mono_add_ms(now, REMOVED_VOTER_CHECK_MS));
+		return;
+	}
 	if (admission_extend_stay(&c->admission, &l->admission, now)) {
 		gate_arm(c, l);
 		return;
@@ -210,6 +230,7 @@ static void review_link(struct core *c, struct link *l, wall_t wall, mono_t now)
 	switch (admission_review(&c->admission, &l->admission, &facts)) {
 	case REVIEW_KEEP: break;
 	case REVIEW_DISMISS:
+		l->dismissed_at = now;
 		grant(c, l, CORE_GUEST);
 		timer_arm(&c->timers, &l->timer, mono_add_ms(now, ADMISSION_LEAVE_MS));
 		break;

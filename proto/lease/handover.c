@@ -21,6 +21,17 @@ void handover_note_refusal(struct leases *l, const struct round_peer *p)
 		l->voters.is_replaced = true;
 }
 
+bool leases_need_removed_voters(const struct leases *l)
+{
+	if (!voters_are_agreed(l))
+		return false;
+	if (!voters_are_members(l))
+		return true;
+	if (voters_must_import(l))
+		return true;
+	return value_copy_is_missing(l);
+}
+
 void leases_note_leaving(struct leases *l, size_t offline)
 {
 	l->voters.offline_at_leave = offline;

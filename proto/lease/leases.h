@@ -281,6 +281,8 @@ void leases_status(const struct leases *l, struct leases_status *ret);
 
 /* Is this peer a present or previous voter? It must be able to reach this node even if it is no longer a member. */
 bool leases_is_voter(const struct leases *l, const struct peer_id *peer);
+/* May this node still need removed members, to decide the next voter set or to copy their promises and values? */
+bool leases_need_removed_voters(const struct leases *l);
 
 /* Whether the members still need the votes of this node after its removal. */
 enum leases_handover {

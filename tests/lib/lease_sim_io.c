@@ -300,6 +300,7 @@ void sim_pump(struct lease_sim *s, unsigned node)
 	arm_timer(s, node, TIMER_LEASES, at);
 	if (!s->has_cores)
 		return;
+	core_keep_removed_voters(town_core(s->town, node), leases_need_removed_voters(n->leases));
 	if (n->is_registry_due) {
 		sim_pump_registry(s, node);
 		arm_timer(s, node, TIMER_REGISTRY, registry_deadline(n->registry));

@@ -545,7 +545,7 @@ static void start_all_on_one_machine(uint64_t seed, unsigned count)
 
 static void the_holder_continues_while_the_cluster_shrinks_to_one_member(void **state)
 {
-	for (uint64_t seed = seeds_first(); seed < seeds_end(2); seed++) {
+	for (uint64_t seed = seeds_first(); seed < seeds_end(32); seed++) {
 		start_all_on_one_machine(seed, 2);
 		for (unsigned last = 2; last > 0; last--) {
 			sim_publish(c->s, 0, NODE(last) - 1, 0, false);
@@ -554,6 +554,36 @@ static void the_holder_continues_while_the_cluster_shrinks_to_one_member(void **
 			run_for(2 * term_of(0));
 			await_services(NODE(last) - 1, 0);
 			expect_starts(2);
+		}
+		(void)end_cluster(state);
+	}
+}
+
+/* A removed member often reconnects fast enough to hide this fault. */
+static void check_disconnection(unsigned i, const struct core_decision *d)
+{
+	if (d->kind == CORE_CLOSE && d->u.close == CLOSE_REMOVED && sim_phase(c->s, i) != LEASES_PHASE_AGREED)
+		sim_note_violation(c->s, "n%u disconnects a removed member before the voters have changed", i);
+}
+
+/* Any member publishes, at any point between two renewals. */
+static void the_holder_continues_when_any_other_members_are_removed(void **state)
+{
+	for (uint64_t seed = seeds_first(); seed < seeds_end(SEEDS); seed++) {
+		start_all_on_one_machine(seed, 2);
+		c->s->on_core_decision = check_disconnection;
+		c->s->delay_ms = 1 + (int64_t)sim_random(c->s, 40);
+		for (unsigned i = 0; i < 3; i++)
+			c->s->nodes[i].disk_delay_ms = (int64_t)sim_random(c->s, 20);
+		for (unsigned count = 3; count > 1;) {
+			unsigned publisher = (unsigned)sim_random(c->s, count);
+
+			count = 1 + (unsigned)sim_random(c->s, count - 1);
+			run_for((int64_t)sim_random(c->s, 1000));
+			sim_publish(c->s, publisher, NODE(count) - 1, 0, false);
+			run_for(3000);
+			expect_starts(2);
+			await_services(NODE(count) - 1, 0);
 		}
 		(void)end_cluster(state);
 	}
@@ -652,6 +682,7 @@ int main(void)
 		cmocka_unit_test_teardown(every_member_with_quorum_reports_an_outage_and_only_that, end_cluster),
 		cmocka_unit_test_teardown(a_dead_holder_is_replaced_and_its_replacement_takes_over, end_cluster),
 		cmocka_unit_test_teardown(the_holder_continues_while_the_cluster_shrinks_to_one_member, end_cluster),
+		cmocka_unit_test_teardown(the_holder_continues_when_any_other_members_are_removed, end_cluster),
 		cmocka_unit_test_teardown(the_most_services_fail_over_within_one_and_a_half_seconds, end_cluster),
 		cmocka_unit_test_teardown(a_stalled_channel_costs_no_lease, end_cluster),
 		cmocka_unit_test_teardown(services_fail_over_between_nodes_with_and_without_channels, end_cluster),

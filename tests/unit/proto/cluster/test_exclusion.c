@@ -253,6 +253,37 @@ static void a_node_that_is_removed_too_disconnects_a_removed_member(void **state
 	snapshot_deinit(&neither);
 }
 
+static void remove_needed_voter(void)
+{
+	struct snapshot next = snapshot_with(SELF, NEWER);
+
+	connect_friend(SPEAKS_ALL);
+	assert_int_equal(rig_push(&r, 0, &next), SNAPSHOT_OK);
+	snapshot_deinit(&next);
+	core_keep_removed_voters(r.c, true);
+}
+
+static void a_removed_voter_stays_connected_as_a_guest_while_it_is_needed(void **state)
+{
+	(void)state;
+	remove_needed_voter();
+	rig_pass(&r, 3000);
+	assert_int_equal(core_conn_class(r.c, CONN), CORE_GUEST);
+	core_keep_removed_voters(r.c, false);
+	rig_pass(&r, 100);
+	assert_int_equal(core_conn_class(r.c, CONN), CORE_REFUSED);
+}
+
+static void a_removed_voter_cannot_stay_by_blocking_the_change(void **state)
+{
+	(void)state;
+	remove_needed_voter();
+	rig_pass(&r, CORE_REMOVED_VOTER_MS - 1);
+	assert_int_equal(core_conn_class(r.c, CONN), CORE_GUEST);
+	rig_pass(&r, 100);
+	assert_int_equal(core_conn_class(r.c, CONN), CORE_REFUSED);
+}
+
 /* ---- members that must keep counting ---- */
 
 static void a_member_that_refuses_each_connection_counts_only_until_the_refusal(void **state)
@@ -442,6 +473,8 @@ int main(void)
 		CASE(a_member_that_refuses_a_pull_and_ignores_the_push_stops_counting),
 		CASE(a_member_that_refused_a_pull_before_this_node_joined_is_asked_again),
 		CASE(a_node_that_is_removed_too_disconnects_a_removed_member),
+		CASE(a_removed_voter_stays_connected_as_a_guest_while_it_is_needed),
+		CASE(a_removed_voter_cannot_stay_by_blocking_the_change),
 		CASE(a_member_that_refuses_each_connection_counts_only_until_the_refusal),
 		CASE(a_heartbeat_makes_the_pull_unnecessary),
 		CASE(the_member_that_sent_the_first_snapshot_counts),
