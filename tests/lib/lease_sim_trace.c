@@ -370,6 +370,12 @@ static void trace_request(unsigned node, const struct leases_decision *d)
 	record_entry(&e, true);
 }
 
+/* The entry belongs to the sender, so that it is printed with the request. */
+static void trace_refusal(unsigned voter, const struct leases_decision *d)
+{
+	sim_note_detail((unsigned)(d->id % SIM_NODES), "is refused by n%u: %s", voter, d->refusal);
+}
+
 static void trace_holder(unsigned node, const struct leases_decision *d, const char *verb)
 {
 	struct entry e = {.node = node, .needs_context = d->kind != LEASES_GIVEN};
@@ -405,6 +411,8 @@ void sim_trace_decision(const struct lease_sim *s, unsigned node, const struct l
 		trace_holder(node, d, "loses");
 	else if (d->kind == LEASES_GIVEN)
 		trace_holder(node, d, "releases");
+	else if (d->kind == LEASES_ANSWER && d->refusal)
+		trace_refusal(node, d);
 	else if (d->kind == LEASES_REFUSED)
 		sim_note_detail(node, "waits for %s: %s", d->name, leases_why_text(d->why));
 	else if (d->kind == LEASES_STORE_VOTERS)

@@ -118,6 +118,7 @@ static void the_trace_of_a_seeded_bug_ends_with_the_votes_and_the_broken_rule(vo
 	expect_trace("*794.000  n2 disk delay in ms: 1\n*n1   -> n2  take db, token *n1   <- n2  yes*n1 holds db*"
 		     "Failed at 802.??? s: a lease has two holders: db starts on n1 and still runs on n0\n"
 		     "*SIM_TEST=voters_promise_twice SEED=7 *");
+	expect_trace("*n1   is refused by n2: L-01*");
 	assert_null(strstr(output, "loses power"));
 }
 
