@@ -381,7 +381,7 @@ static void check_fetch(struct leases *l, wall_t wall, mono_t now)
 		round_stop(l);
 	} else if (!must_fetch(l) || v->is_importing) {
 		/* The retry also repeats a write that fails. */
-		if (!must_copy(l) || l->values.is_storing || round_is_over(&v->round, now))
+		if (!must_copy(l) || l->values.copy_state == VALUE_COPY_STORING || round_is_over(&v->round, now))
 			retry_later(l, now);
 	} else if (round_is_over(&v->round, now)) {
 		const struct voter_set *previous = &v->config.previous;
@@ -411,11 +411,11 @@ static mono_t earliest_round(const struct leases *l)
 static void start_due_round(struct leases *l, mono_t now)
 {
 	struct voters *v = &l->voters;
-	bool may_copy = value_copy_is_due(l, now) && !l->values.is_storing;
+	bool may_copy = value_copy_is_due(l, now) && l->values.copy_state != VALUE_COPY_STORING;
 	bool must_poll = is_recovering(v) || v->may_be_behind || must_propose(l);
 
 	v->round.drops_agreement = false;
-	if (l->values.is_storing)
+	if (l->values.copy_state == VALUE_COPY_STORING)
 		values_store(l);
 	if (v->is_importing) {
 		import_store(l);

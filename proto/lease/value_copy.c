@@ -6,13 +6,20 @@
 
 bool value_copy_is_missing(const struct leases *l)
 {
-	return l->values.epoch != l->voters.config.epoch && voter_set_has(&l->voters.config.voters, &l->self);
+	if (l->values.epoch == l->voters.config.epoch)
+		return false;
+	return voter_set_has(&l->voters.config.voters, &l->self);
 }
 
 bool value_copy_is_due(const struct leases *l, mono_t began)
 {
-	return value_copy_is_missing(l) && (l->voters.standing == VOTER_KNOWN || l->voters.is_recovered) &&
-	       mono_reached(l->values.copy_after, began);
+	if (!value_copy_is_missing(l))
+		return false;
+	if (mono_before(began, l->values.copy_after))
+		return false;
+	if (l->voters.standing == VOTER_KNOWN)
+		return true;
+	return l->voters.is_recovered;
 }
 
 void value_copy_export(const struct leases *l, struct voters_message *m)
@@ -43,10 +50,14 @@ static struct tally count_sources(const struct round *r, const struct voter_set 
 	for (size_t i = 0; i < set->count; i++) {
 		const struct round_peer *p = round_reply_of(r, &set->ids[i]);
 
-		if (!p || (except && peer_id_eq(&p->id, except)))
+		if (!p)
 			continue;
-		t.intact += p->gave_values && !p->has_amnesia;
-		t.amnesic += p->has_amnesia;
+		if (peer_id_eq(&p->id, except))
+			continue;
+		if (p->has_amnesia)
+			t.amnesic++;
+		else if (p->gave_values)
+			t.intact++;
 	}
 	return t;
 }
@@ -55,33 +66,75 @@ static uint64_t newest_copy(const struct round *r)
 {
 	uint64_t epoch = 0;
 
-	for (size_t i = 0; i < r->peer_count; i++)
-		if (r->peers[i].outcome == PEER_REPLIED && r->peers[i].gave_values)
-			epoch = max_u64(epoch, r->peers[i].values_epoch);
+	for (size_t i = 0; i < r->peer_count; i++) {
+		const struct round_peer *p = &r->peers[i];
+
+		if (p->outcome != PEER_REPLIED)
+			continue;
+		if (p->gave_values)
+			epoch = max_u64(epoch, p->values_epoch);
+	}
 	return epoch;
 }
 
-/* Do the replies include everything that was confirmed before this epoch? */
-static bool has_earlier_values(const struct leases *l, bool has_asked_all)
+static bool has_asked_all(const struct round *r, mono_t now)
+{
+	if (!r->is_complete)
+		return false;
+	return round_is_over(r, now);
+}
+
+static bool has_previous_quorum(const struct voter_config *c, const struct round *r)
+{
+	if (count_sources(r, &c->previous, &PEER_ID_NONE).intact < members_quorum(c->previous.count))
+		return false;
+	/* One source must have the values of the epoch before the previous one. */
+	return newest_copy(r) == c->previous_epoch;
+}
+
+/* Could no further reply bring more values? */
+static bool are_sources_exhausted(const struct leases *l, mono_t now)
 {
 	const struct voter_config *c = &l->voters.config;
 	const struct round *r = &l->voters.round;
-	struct tally before = count_sources(r, &c->previous, NULL), present = count_sources(r, &c->voters, NULL);
-	size_t quorum = members_quorum(c->voters.count);
-	uint64_t newest = newest_copy(r);
+	struct tally before = count_sources(r, &c->previous, &PEER_ID_NONE);
+	struct tally present = count_sources(r, &c->voters, &PEER_ID_NONE);
 
-	if (newest >= c->epoch)
-		return true;
-	if (c->previous.count == 0) /* a reset takes what it can get */
-		return has_asked_all && present.intact + present.amnesic >= quorum;
-	/* One source must have the values of the epoch before the previous one. */
-	if (before.intact >= members_quorum(c->previous.count) && newest == c->previous_epoch)
-		return true;
 	if (present.intact + present.amnesic < c->voters.count)
 		return false;
-	/* Nothing more can be had: every source has answered, or a majority has lost its state. */
-	return before.intact + before.amnesic == c->previous.count ||
-	       (present.amnesic >= quorum && has_asked_all && !voters_must_import(l));
+	if (before.intact + before.amnesic == c->previous.count)
+		return true;
+	/* Silent previous voters are waited for, unless a majority has lost its state since the import. */
+	if (present.amnesic < members_quorum(c->voters.count))
+		return false;
+	if (voters_must_import(l))
+		return false;
+	return has_asked_all(r, now);
+}
+
+/* A reset has no previous voters, and takes what it can get from a quorum of the present ones. */
+static bool has_enough_for_reset(const struct voter_config *c, const struct round *r, mono_t now)
+{
+	struct tally present = count_sources(r, &c->voters, &PEER_ID_NONE);
+
+	if (!has_asked_all(r, now))
+		return false;
+	return present.intact + present.amnesic >= members_quorum(c->voters.count);
+}
+
+/* Do the replies include everything that was confirmed before this epoch? */
+static bool has_earlier_values(const struct leases *l, mono_t now)
+{
+	const struct voter_config *c = &l->voters.config;
+	const struct round *r = &l->voters.round;
+
+	if (newest_copy(r) >= c->epoch)
+		return true;
+	if (c->previous.count == 0)
+		return has_enough_for_reset(c, r, now);
+	if (has_previous_quorum(c, r))
+		return true;
+	return are_sources_exhausted(l, now);
 }
 
 /* Do they include one other voter of every quorum that this node may have been part of? */
@@ -90,24 +143,37 @@ static bool has_forgotten_values(const struct leases *l)
 	const struct voter_set *voters = &l->voters.config.voters;
 	struct tally others = count_sources(&l->voters.round, voters, &l->self);
 
-	return others.intact > voters->count - members_quorum(voters->count) ||
-	       others.intact + others.amnesic == voters->count - 1;
+	if (others.intact > voters->count - members_quorum(voters->count))
+		return true;
+	return others.intact + others.amnesic == voters->count - 1; /* there is no further source */
+}
+
+static bool is_copy_complete(const struct leases *l, mono_t now)
+{
+	if (!has_earlier_values(l, now))
+		return false;
+	if (l->values.has_amnesia)
+		return has_forgotten_values(l);
+	return true;
 }
 
 void value_copy_check_round(struct leases *l, mono_t now)
 {
 	const struct round *r = &l->voters.round;
-	bool has_asked_all = r->is_complete && round_is_over(r, now);
 	struct values *v = &l->values;
 
-	if (!value_copy_is_due(l, r->began) || v->is_storing)
+	/* L-14: only the replies to a fetch of this epoch come from voters that have left the previous one. */
+	assert(r->kind == VOTERS_FETCH);
+	assert(r->epoch == l->voters.config.epoch);
+	if (v->copy_state == VALUE_COPY_STORING)
 		return;
-	if (has_earlier_values(l, has_asked_all) && (!v->has_amnesia || has_forgotten_values(l))) {
-		v->is_storing = true;
-		v->is_blocked = false;
+	if (!value_copy_is_due(l, r->began))
+		return;
+	if (is_copy_complete(l, now)) {
+		v->copy_state = VALUE_COPY_STORING;
 		values_store(l);
-	} else if (has_asked_all) {
-		v->is_blocked = true;
+	} else if (has_asked_all(r, now)) {
+		v->copy_state = VALUE_COPY_BLOCKED;
 	}
 }
 
@@ -115,9 +181,13 @@ bool value_copy_finish(struct leases *l)
 {
 	struct values *v = &l->values;
 
-	if (!v->is_storing || !values_are_stored(l))
+	if (v->copy_state != VALUE_COPY_STORING)
 		return false;
-	v->is_storing = v->has_amnesia = false;
+	assert(value_copy_is_missing(l)); /* L-14: this voter answers nothing until the copy is on disk */
+	if (!values_are_stored(l))
+		return false;
+	v->copy_state = VALUE_COPY_IDLE;
+	v->has_amnesia = false;
 	v->epoch = l->voters.config.epoch;
 	voters_mark_changed(l);
 	return true;

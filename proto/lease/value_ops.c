@@ -1,5 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* value_ops.c: reads and writes a stored value for local clients (L-13). */
+/* value_ops.c: reads and writes a stored value for local clients (L-13).
+ *
+ *   WAITING --> READING --> done, if a quorum agrees
+ *      |           |
+ *      +------> PREPARING --> ACCEPTING --> done
+ *
+ * A round without a quorum returns to WAITING. */
 #include "proto/base/text.h"
 #include "proto/lease/internal.h"
 
@@ -8,6 +14,16 @@
 #define PATIENT_READS 2   /* a reader lets a write finish for so many attempts before it outbids the writer */
 #define STRAGGLER_MS  200 /* once one voter has outbid the request, a silent one is waited for so long */
 #define SWAP_WRITER   1   /* a swap has no fencing token, and 0 would mean that there is no value */
+
+enum op_kind { OP_READ, OP_WRITE, OP_SWAP }; /* a deletion writes "no value" */
+enum op_state { OP_WAITING, OP_READING, OP_PREPARING, OP_ACCEPTING, OP_STATE_COUNT };
+
+static const bool transitions[OP_STATE_COUNT][OP_STATE_COUNT] = {
+	[OP_WAITING] = {[OP_WAITING] = true, [OP_READING] = true, [OP_PREPARING] = true},
+	[OP_READING] = {[OP_WAITING] = true, [OP_PREPARING] = true},
+	[OP_PREPARING] = {[OP_WAITING] = true, [OP_ACCEPTING] = true},
+	[OP_ACCEPTING] = {[OP_WAITING] = true},
+};
 
 struct value_peer {
 	struct peer_id id;
@@ -21,14 +37,14 @@ struct value_peer {
 struct value_op {
 	struct list node;
 	uint64_t id;
-	bool is_write, is_swap;
+	enum op_kind kind;
 	uint64_t token; /* under which this node holds the lease; 0 for a reader that does not */
 	mono_t gives_up_at;
 	unsigned attempts;
 	bool may_be_written; /* an ACCEPT of this write has been sent */
 	struct lease_value new_value, expected;
 
-	bool has_round;
+	enum op_state state;
 	mono_t at;                    /* the end of the round, or the start of the next attempt */
 	struct value_message request; /* of the round */
 	struct value_ballot highest;  /* that any voter has promised */
@@ -42,6 +58,33 @@ static const char *name_of(const struct value_op *op)
 	return op->request.record.name;
 }
 
+static void enter_state(struct value_op *op, enum op_state next)
+{
+	assert(transitions[op->state][next]);
+	op->state = next;
+}
+
+static bool has_reply(const struct value_peer *p, enum value_kind kind)
+{
+	if (!p->has_replied)
+		return false;
+	return p->reply == kind;
+}
+
+static size_t count_replies(const struct value_op *op, enum value_kind kind)
+{
+	size_t count = 0;
+
+	for (size_t i = 0; i < op->peer_count; i++)
+		count += has_reply(&op->peers[i], kind);
+	return count;
+}
+
+static bool has_quorum(const struct value_op *op)
+{
+	return count_replies(op, VALUE_OK) >= members_quorum(op->peer_count);
+}
+
 /* The token under which this node holds the lease now; 0 if it does not. */
 static uint64_t held_token(const struct leases *l, const char *name, mono_t now)
 {
@@ -50,15 +93,18 @@ static uint64_t held_token(const struct leases *l, const char *name, mono_t now)
 
 static void finish(struct leases *l, struct value_op *op, enum leases_value_outcome outcome)
 {
-	const struct lease_value *value = op->is_write ? &op->new_value : &op->newest.value;
+	const struct lease_value *value = op->kind == OP_WRITE ? &op->new_value : &op->newest.value;
 	struct leases_decision *d = queue_event(l, LEASES_VALUE_DONE);
 
 	d->id = op->id;
 	memcpy(d->name, name_of(op), sizeof(d->name));
-	d->outcome = outcome != LEASES_VALUE_OK && op->may_be_written ? LEASES_VALUE_UNKNOWN : outcome;
+	d->outcome = outcome;
 	if (outcome == LEASES_VALUE_OK) {
-		d->token = op->is_write ? op->token : value->writer;
+		assert(has_quorum(op));
+		d->token = op->kind == OP_WRITE ? op->token : value->writer;
 		decision_set_text(d, bytes_of(value->text, value->len));
+	} else if (op->may_be_written) {
+		d->outcome = LEASES_VALUE_UNKNOWN;
 	}
 	list_remove(&op->node);
 	l->values.op_count--;
@@ -70,18 +116,27 @@ static void finish(struct leases *l, struct value_op *op, enum leases_value_outc
 /* L-12. On every second attempt, a voter that was silent is asked through one that replied. */
 static const struct peer_id *choose_path(const struct leases *l, const struct value_op *op, size_t voter)
 {
-	for (size_t i = 0; op->peers[voter].was_silent && op->attempts % 2 == 1 && i < op->peer_count; i++) {
+	const struct peer_id *direct = &op->peers[voter].id;
+
+	if (!op->peers[voter].was_silent)
+		return direct;
+	if (op->attempts % 2 == 0)
+		return direct;
+	for (size_t i = 0; i < op->peer_count; i++) {
 		const struct value_peer *p = &op->peers[(i + op->attempts / 2) % op->peer_count];
 
-		if (!p->was_silent && !peer_id_eq(&p->id, &l->self))
+		if (p->was_silent)
+			continue;
+		if (!peer_id_eq(&p->id, &l->self))
 			return &p->id;
 	}
-	return &op->peers[voter].id;
+	return direct;
 }
 
 static void start_round(struct leases *l, struct value_op *op, enum value_kind kind, mono_t now)
 {
-	op->has_round = true;
+	if (op->kind == OP_WRITE)
+		assert(op->request.record.promised.token == op->token); /* L-13 */
 	op->at = mono_add_ms(now, op->attempts == 0 ? VALUES_ROUND_MS / 2 : VALUES_ROUND_MS);
 	op->request.kind = kind;
 	if (kind != VALUE_ACCEPT) {
@@ -100,17 +155,26 @@ static void start_round(struct leases *l, struct value_op *op, enum value_kind k
 	}
 }
 
+/* A read or a swap continues under the newest token. A write must not. */
+static bool is_write_superseded(const struct value_op *op)
+{
+	if (op->kind != OP_WRITE)
+		return false;
+	return op->highest.token > op->token;
+}
+
 static void start_preparing(struct leases *l, struct value_op *op, mono_t now)
 {
 	struct value_ballot *b = &op->request.record.promised;
 
-	if (op->is_write && op->highest.token > op->token) {
+	if (is_write_superseded(op)) {
 		finish(l, op, LEASES_VALUE_NOT_HOLDER);
 		return;
 	}
 	*b = op->token > op->highest.token ? (struct value_ballot){op->token, 0} : op->highest;
 	b->round++;
 	op->highest = *b;
+	enter_state(op, OP_PREPARING);
 	start_round(l, op, VALUE_PREPARE, now);
 }
 
@@ -123,8 +187,21 @@ static void retry_later(struct leases *l, struct value_op *op, mono_t now)
 		op->peers[i].request_id = 0;
 	}
 	op->attempts++;
-	op->has_round = false;
+	enter_state(op, OP_WAITING);
 	op->at = mono_add_ms(now, pause_ms / 2 + (int64_t)rng_below(l->rng, (uint64_t)pause_ms));
+}
+
+static bool has_writer_lost_lease(const struct leases *l, const struct value_op *op, mono_t now)
+{
+	if (op->kind != OP_WRITE)
+		return false;
+	return held_token(l, name_of(op), now) != op->token;
+}
+
+static void note_ballot(struct value_op *op, struct value_ballot promised)
+{
+	if (value_ballot_cmp(promised, op->highest) > 0)
+		op->highest = promised;
 }
 
 static void start_attempt(struct leases *l, struct value_op *op, mono_t now)
@@ -132,7 +209,7 @@ static void start_attempt(struct leases *l, struct value_op *op, mono_t now)
 	const struct voter_config *c = &l->voters.config;
 	const struct value_slot *own = values_find(l, name_of(op));
 
-	if (op->is_write && held_token(l, name_of(op), now) != op->token) {
+	if (has_writer_lost_lease(l, op, now)) {
 		finish(l, op, LEASES_VALUE_NOT_HOLDER);
 		return;
 	}
@@ -146,23 +223,25 @@ static void start_attempt(struct leases *l, struct value_op *op, mono_t now)
 		for (size_t i = 0; i < op->peer_count; i++)
 			op->peers[i] = (struct value_peer){.id = c->voters.ids[i]};
 	}
-	if (own && value_ballot_cmp(own->record.promised, op->highest) > 0)
-		op->highest = own->record.promised;
-	if (op->is_write || op->is_swap)
-		start_preparing(l, op, now);
-	else
+	if (own)
+		note_ballot(op, own->record.promised);
+	if (op->kind == OP_READ) {
+		enter_state(op, OP_READING);
 		start_round(l, op, VALUE_READ, now);
+	} else {
+		start_preparing(l, op, now);
+	}
 }
 
 /* ---- replies ---- */
 
-static size_t count_replies(const struct value_op *op, enum value_kind kind)
+static bool has_settled_on(const struct value_peer *p, struct value_ballot ballot)
 {
-	size_t count = 0;
-
-	for (size_t i = 0; i < op->peer_count; i++)
-		count += op->peers[i].has_replied && op->peers[i].reply == kind;
-	return count;
+	if (!has_reply(p, VALUE_OK))
+		return false;
+	if (value_ballot_cmp(p->accepted, ballot) != 0)
+		return false;
+	return value_ballot_cmp(p->promised, ballot) == 0;
 }
 
 /* A quorum has accepted the newest value and promised nothing since, so no proposal that is under way can undo it. A
@@ -171,14 +250,11 @@ static bool is_settled(const struct value_op *op)
 {
 	size_t count = 0;
 
-	for (size_t i = 0; i < op->peer_count; i++) {
-		const struct value_peer *p = &op->peers[i];
-
-		count += p->has_replied && p->reply == VALUE_OK &&
-			 value_ballot_cmp(p->accepted, op->newest.accepted) == 0 &&
-			 value_ballot_cmp(p->promised, p->accepted) == 0;
-	}
-	return count >= members_quorum(op->peer_count) && op->newest.accepted.token >= op->token;
+	if (op->newest.accepted.token < op->token)
+		return false;
+	for (size_t i = 0; i < op->peer_count; i++)
+		count += has_settled_on(&op->peers[i], op->newest.accepted);
+	return count >= members_quorum(op->peer_count);
 }
 
 /* For the voters, a swap is a read that proposes the newest value again. */
@@ -192,39 +268,80 @@ static void swap_if_expected(struct value_op *op)
 	op->may_be_written = true;
 }
 
-static void finish_phase(struct leases *l, struct value_op *op, mono_t now)
+static void start_accepting(struct leases *l, struct value_op *op, mono_t now)
 {
-	if (op->request.kind == VALUE_PREPARE) {
-		if (op->is_swap)
-			swap_if_expected(op);
-		op->request.record.value = op->is_write ? op->new_value : op->newest.value;
-		op->may_be_written |= op->is_write;
-		start_round(l, op, VALUE_ACCEPT, now);
-	} else if (op->request.kind == VALUE_ACCEPT) {
+	assert(has_quorum(op)); /* L-13: a quorum has promised this ballot */
+	if (op->kind == OP_SWAP)
+		swap_if_expected(op);
+	if (op->kind == OP_WRITE) {
+		op->request.record.value = op->new_value;
+		op->may_be_written = true;
+	} else {
+		op->request.record.value = op->newest.value;
+	}
+	enter_state(op, OP_ACCEPTING);
+	start_round(l, op, VALUE_ACCEPT, now);
+}
+
+/* This node may have missed the write, and its own copy is what its metrics show. */
+static void update_own_copy(struct leases *l, const struct value_record *settled)
+{
+	if (settled->accepted.round == 0)
+		return;
+	if (values_merge(l, settled))
+		values_store(l);
+}
+
+static bool may_outbid_writer(const struct value_op *op)
+{
+	if (op->token) /* the writer is a former holder */
+		return true;
+	return op->attempts >= PATIENT_READS;
+}
+
+static void finish_reading(struct leases *l, struct value_op *op, mono_t now)
+{
+	assert(op->kind == OP_READ);
+	if (is_settled(op)) {
+		update_own_copy(l, &op->newest);
 		finish(l, op, LEASES_VALUE_OK);
-	} else if (is_settled(op)) {
-		/* This node may have missed the write, and its own copy is what its metrics show. */
-		if (op->newest.accepted.round && values_merge(l, &op->newest))
-			values_store(l);
-		finish(l, op, LEASES_VALUE_OK);
-	} else if (op->token || op->attempts >= PATIENT_READS) {
+	} else if (may_outbid_writer(op)) {
 		start_preparing(l, op, now);
 	} else {
 		retry_later(l, op, now);
 	}
 }
 
-static void check_round(struct leases *l, struct value_op *op, mono_t now)
+static void finish_phase(struct leases *l, struct value_op *op, mono_t now)
 {
-	size_t quorum = members_quorum(op->peer_count), agreed = count_replies(op, VALUE_OK), pending = 0;
+	if (op->state == OP_READING) {
+		finish_reading(l, op, now);
+	} else if (op->state == OP_PREPARING) {
+		start_accepting(l, op, now);
+	} else {
+		assert(op->state == OP_ACCEPTING);
+		finish(l, op, LEASES_VALUE_OK);
+	}
+}
 
+static bool can_still_succeed(const struct value_op *op, mono_t now)
+{
+	size_t pending = 0;
+
+	if (mono_reached(op->at, now))
+		return false;
 	for (size_t i = 0; i < op->peer_count; i++)
 		pending += op->peers[i].request_id != 0;
-	if (agreed >= quorum)
+	return count_replies(op, VALUE_OK) + pending >= members_quorum(op->peer_count);
+}
+
+static void check_round(struct leases *l, struct value_op *op, mono_t now)
+{
+	if (has_quorum(op))
 		finish_phase(l, op, now);
-	else if (count_replies(op, VALUE_FULL) > op->peer_count - quorum)
+	else if (count_replies(op, VALUE_FULL) > op->peer_count - members_quorum(op->peer_count))
 		finish(l, op, LEASES_VALUE_FULL);
-	else if (agreed + pending < quorum || mono_reached(op->at, now))
+	else if (!can_still_succeed(op, now))
 		retry_later(l, op, now);
 }
 
@@ -234,12 +351,14 @@ static void record_reply(struct value_op *op, struct value_peer *p, const struct
 	p->reply = m->kind;
 	p->promised = m->record.promised;
 	p->accepted = m->record.accepted;
-	if (value_ballot_cmp(p->promised, op->highest) > 0)
-		op->highest = p->promised;
+	note_ballot(op, p->promised);
 	if (m->kind == VALUE_OUTBID)
 		op->at = mono_min(op->at, mono_add_ms(now, STRAGGLER_MS));
-	if (m->kind == VALUE_OK && op->request.kind != VALUE_ACCEPT &&
-		value_ballot_cmp(p->accepted, op->newest.accepted) > 0)
+	if (m->kind != VALUE_OK)
+		return;
+	if (op->state == OP_ACCEPTING) /* `newest` is the result by now */
+		return;
+	if (value_ballot_cmp(p->accepted, op->newest.accepted) > 0)
 		op->newest = m->record;
 }
 
@@ -255,8 +374,13 @@ void value_ops_handle_reply(struct leases *l, uint64_t id, int err, struct bytes
 			if (p->request_id != id)
 				continue;
 			p->request_id = 0;
-			if (err || mono_reached(op->at, now) || lease_is_duplicate(l, &p->id) ||
-				value_message_parse(text, &m) != 0)
+			if (err)
+				return;
+			if (mono_reached(op->at, now)) /* L-14 relies on the length of a round */
+				return;
+			if (lease_is_duplicate(l, &p->id))
+				return;
+			if (value_message_parse(text, &m) != 0)
 				return;
 			if (m.epoch != op->request.epoch)
 				voters_suspect_lag(l, &p->id, now);
@@ -276,28 +400,46 @@ static void set_value(struct lease_value *value, uint64_t writer, struct bytes t
 		memcpy(value->text, text.at, text.len);
 }
 
+static enum op_kind choose_kind(const struct leases_value_op *how)
+{
+	if (how->what == LEASES_VALUE_READ)
+		return OP_READ;
+	return how->what == LEASES_VALUE_SWAP ? OP_SWAP : OP_WRITE;
+}
+
+/* `token` is the result of held_token(). */
+static bool is_permitted(const struct leases_value_op *how, uint64_t token)
+{
+	if (choose_kind(how) != OP_WRITE)
+		return true;
+	if (how->token)
+		return how->token == token;
+	return token != 0;
+}
+
 int value_ops_add(struct leases *l, const struct leases_value_op *how, mono_t now)
 {
 	uint64_t token = held_token(l, how->name, now);
-	bool is_write = how->what == LEASES_VALUE_WRITE || how->what == LEASES_VALUE_DELETE;
 	struct value_op *op;
 
-	if (!lease_name_is_valid(bytes_str(how->name)) || how->text.len > LEASE_VALUE_BYTES_MAX)
+	if (!lease_name_is_valid(bytes_str(how->name)))
 		return P2P_ERR_INVALID;
-	if (is_write && (!token || (how->token && how->token != token)))
+	if (how->text.len > LEASE_VALUE_BYTES_MAX)
+		return P2P_ERR_INVALID;
+	if (!is_permitted(how, token))
 		return P2P_ERR_REFUSED;
 	if (l->values.op_count == LEASES_VALUE_OPS_MAX)
 		return P2P_ERR_FULL;
 	op = xcalloc(1, sizeof(*op));
 	op->id = how->id;
-	op->is_write = op->request.is_write = is_write;
-	op->is_swap = how->what == LEASES_VALUE_SWAP;
+	op->kind = choose_kind(how);
+	op->request.is_write = op->kind == OP_WRITE;
 	op->token = token;
 	op->gives_up_at = mono_add_ms(now, LEASES_VALUE_MS);
 	(void)text_copy(op->request.record.name, LEASE_NAME_SIZE, bytes_str(how->name));
 	if (how->what == LEASES_VALUE_WRITE)
 		set_value(&op->new_value, token, how->text);
-	if (op->is_swap) {
+	if (op->kind == OP_SWAP) {
 		set_value(&op->new_value, SWAP_WRITER, how->text);
 		set_value(&op->expected, SWAP_WRITER, how->expected);
 	}
@@ -322,9 +464,11 @@ void value_ops_tick(struct leases *l, mono_t now)
 
 		if (mono_reached(op->gives_up_at, now))
 			finish(l, op, voters_are_agreed(l) ? LEASES_VALUE_NO_QUORUM : LEASES_VALUE_LEGACY);
-		else if (op->has_round)
+		else if (op->state != OP_WAITING)
 			check_round(l, op, now);
-		else if (mono_reached(op->at, now) && !must_queue(l, op))
+		else if (mono_before(now, op->at))
+			continue;
+		else if (!must_queue(l, op))
 			start_attempt(l, op, now);
 	}
 }

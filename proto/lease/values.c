@@ -19,8 +19,10 @@ static struct value_slot *find_or_add(struct leases *l, const char *name, size_t
 {
 	struct value_slot *s = values_find(l, name);
 
-	if (s || l->values.slot_count >= limit)
+	if (s)
 		return s;
+	if (l->values.slot_count >= limit)
+		return NULL;
 	s = xcalloc(1, sizeof(*s));
 	memcpy(s->record.name, name, strlen(name) + 1);
 	list_append(&l->values.slots, &s->node);
@@ -46,14 +48,22 @@ bool values_merge(struct leases *l, const struct value_record *r)
 	return true;
 }
 
+static bool load_record(struct leases *l, struct bytes line)
+{
+	struct value_message m;
+
+	if (value_message_parse(line, &m) != 0)
+		return false;
+	return values_merge(l, &m.record);
+}
+
 static void load_records(struct leases *l, struct bytes lines)
 {
 	while (lines.len > 0) {
 		const uint8_t *end = memchr(lines.at, '\n', lines.len);
 		size_t len = end ? (size_t)(end - lines.at) + 1 : lines.len;
-		struct value_message m;
 
-		if (value_message_parse(bytes_of(lines.at, len), &m) != 0 || !values_merge(l, &m.record))
+		if (!load_record(l, bytes_of(lines.at, len)))
 			l->values.has_amnesia = true;
 		lines = bytes_from(lines, len);
 	}
@@ -86,6 +96,8 @@ static void store_slot(struct leases *l, struct value_slot *s)
 
 	if (!s->is_dirty)
 		return;
+	/* The parser refuses any other record, from a peer as from the disk. */
+	assert(value_ballot_cmp(s->record.accepted, s->record.promised) <= 0);
 	d = queue_event(l, LEASES_STORE_VALUE);
 	d->id = s->store_id = ++l->last_id;
 	memcpy(d->name, s->record.name, sizeof(d->name));
@@ -99,14 +111,18 @@ void values_store(struct leases *l)
 		store_slot(l, list_entry(node, struct value_slot, node));
 }
 
+static bool is_on_disk(const struct value_slot *s)
+{
+	if (s->is_dirty)
+		return false;
+	return s->store_id == 0;
+}
+
 bool values_are_stored(const struct leases *l)
 {
-	list_each (node, &l->values.slots) {
-		const struct value_slot *s = list_entry(node, struct value_slot, node);
-
-		if (s->is_dirty || s->store_id)
+	list_each (node, &l->values.slots)
+		if (!is_on_disk(list_entry(node, struct value_slot, node)))
 			return false;
-	}
 	return true;
 }
 
@@ -140,16 +156,34 @@ static bool may_answer(const struct leases *l, uint64_t epoch)
 {
 	const struct voters *v = &l->voters;
 
-	return epoch == v->config.epoch && v->standing == VOTER_KNOWN && voter_set_has(&v->config.voters, &l->self) &&
-	       !voters_must_import(l) && !value_copy_is_missing(l) && l->values.deferred_count < VALUES_DEFERRED_MAX;
+	if (epoch != v->config.epoch) /* L-08 */
+		return false;
+	if (v->standing != VOTER_KNOWN) /* L-10 */
+		return false;
+	if (!voter_set_has(&v->config.voters, &l->self))
+		return false;
+	if (voters_must_import(l)) /* L-09: the promises fence former holders */
+		return false;
+	if (value_copy_is_missing(l)) /* L-14 */
+		return false;
+	return l->values.deferred_count < VALUES_DEFERRED_MAX;
 }
 
 /* This stops a former holder even if its successors have not touched the value. */
-static bool is_superseded(const struct leases *l, const char *name, uint64_t token)
+static bool is_fenced(const struct leases *l, const struct value_message *m)
 {
-	const struct lease_name *n = table_find(l, name);
+	const struct lease_name *n = table_find(l, m->record.name);
+	uint64_t token = m->record.promised.token;
 
-	return n && (n->promise.token > token || n->granted > token || n->released >= token);
+	if (!m->is_write)
+		return false;
+	if (!n)
+		return false;
+	if (n->promise.token > token)
+		return true;
+	if (n->granted > token)
+		return true;
+	return n->released >= token;
 }
 
 static size_t find_slot_limit(const struct leases *l, const char *name)
@@ -159,55 +193,89 @@ static size_t find_slot_limit(const struct leases *l, const char *name)
 	return LEASES_VALUES_MAX + (values_find(l, LEASE_VALUE_MEMBERSHIP) ? 1 : 0);
 }
 
-static enum value_kind carry_out(struct leases *l, const struct value_message *m)
+static enum value_kind promise_ballot(struct value_slot *s, struct value_ballot ballot)
 {
-	struct value_ballot ballot = m->record.promised;
-	struct value_slot *s;
-	int order;
-
-	if (m->kind == VALUE_READ)
-		return VALUE_OK;
-	if (m->is_write && is_superseded(l, m->record.name, ballot.token))
-		return VALUE_FENCED;
-	s = find_or_add(l, m->record.name, find_slot_limit(l, m->record.name));
-	if (!s)
-		return VALUE_FULL;
 	/* Two proposers may choose the same ballot. Only one of them can get a quorum of promises for it. */
-	order = value_ballot_cmp(ballot, s->record.promised);
-	if (order < 0 || (order == 0 && m->kind == VALUE_PREPARE))
+	if (value_ballot_cmp(ballot, s->record.promised) <= 0)
 		return VALUE_OUTBID;
 	s->record.promised = ballot;
-	if (m->kind == VALUE_ACCEPT) {
-		s->record.accepted = ballot;
-		s->record.value = m->record.value;
-	}
 	s->is_dirty = true;
 	return VALUE_OK;
 }
 
-/* Even a read waits for the disk: a reader must not return a value that a crash could take back. */
-void values_handle_request(struct leases *l, uint64_t ref, const struct value_message *m)
+static enum value_kind accept_value(struct value_slot *s, struct value_ballot ballot, const struct lease_value *value)
 {
-	struct value_reply reply = {.ref = ref, .message = {.kind = VALUE_BUSY, .epoch = l->voters.config.epoch}};
-	struct value_reply *copy;
+	if (value_ballot_cmp(ballot, s->record.promised) < 0)
+		return VALUE_OUTBID;
+	assert(ballot.token >= s->record.accepted.token); /* L-13: no later holder has used the value */
+	s->record.promised = ballot;
+	s->record.accepted = ballot;
+	s->record.value = *value;
+	s->is_dirty = true;
+	return VALUE_OK;
+}
+
+static enum value_kind carry_out(struct leases *l, const struct value_message *m)
+{
 	struct value_slot *s;
 
-	memcpy(reply.message.record.name, m->record.name, sizeof(m->record.name));
-	if (may_answer(l, m->epoch))
-		reply.message.kind = carry_out(l, m);
-	s = values_find(l, m->record.name);
-	if (s && reply.message.kind != VALUE_BUSY)
-		reply.message.record = s->record;
-	if (s && reply.message.kind == VALUE_OK) {
-		store_slot(l, s);
-		reply.store_id = s->store_id;
-	}
-	if (!reply.store_id) {
-		decision_set_value_message(queue_answer(l, LEASES_VALUE_ANSWER, ref), &reply.message);
+	assert(l->voters.imported == m->epoch); /* L-09 */
+	assert(l->values.epoch == m->epoch);    /* L-14 */
+	if (m->kind == VALUE_READ)
+		return VALUE_OK;
+	if (is_fenced(l, m))
+		return VALUE_FENCED;
+	s = find_or_add(l, m->record.name, find_slot_limit(l, m->record.name));
+	if (!s)
+		return VALUE_FULL;
+	if (m->kind == VALUE_PREPARE)
+		return promise_ballot(s, m->record.promised);
+	assert(m->kind == VALUE_ACCEPT); /* leases_value_asked() refuses the kinds of replies */
+	return accept_value(s, m->record.promised, &m->record.value);
+}
+
+static void send_reply(struct leases *l, uint64_t ref, const struct value_message *reply)
+{
+	decision_set_value_message(queue_answer(l, LEASES_VALUE_ANSWER, ref), reply);
+}
+
+/* Even a read waits for the disk: a reader must not return a value that a crash could take back. */
+static void reply_when_stored(struct leases *l, struct value_slot *s, uint64_t ref, const struct value_message *reply)
+{
+	struct value_reply *r;
+
+	store_slot(l, s);
+	if (is_on_disk(s)) {
+		send_reply(l, ref, reply);
 		return;
 	}
-	copy = xmalloc(sizeof(*copy));
-	*copy = reply;
-	list_append(&l->values.deferred, &copy->node);
+	assert(s->store_id != 0);
+	assert(l->values.deferred_count < VALUES_DEFERRED_MAX);
+	r = xmalloc(sizeof(*r));
+	*r = (struct value_reply){.ref = ref, .store_id = s->store_id, .message = *reply};
+	list_append(&l->values.deferred, &r->node);
 	l->values.deferred_count++;
+}
+
+void values_handle_request(struct leases *l, uint64_t ref, const struct value_message *m)
+{
+	struct value_message reply = {.kind = VALUE_BUSY, .epoch = l->voters.config.epoch};
+	struct value_slot *s;
+
+	memcpy(reply.record.name, m->record.name, sizeof(m->record.name));
+	if (!may_answer(l, m->epoch)) {
+		send_reply(l, ref, &reply);
+		return;
+	}
+	reply.kind = carry_out(l, m);
+	s = values_find(l, m->record.name);
+	if (!s) {
+		send_reply(l, ref, &reply);
+		return;
+	}
+	reply.record = s->record;
+	if (reply.kind == VALUE_OK)
+		reply_when_stored(l, s, ref, &reply);
+	else
+		send_reply(l, ref, &reply);
 }

@@ -30,6 +30,13 @@ struct value_reply {
 	struct value_message message;
 };
 
+/* IDLE -> STORING -> IDLE, or IDLE -> BLOCKED -> STORING -> IDLE. A new epoch returns to IDLE from any state. */
+enum value_copy_state {
+	VALUE_COPY_IDLE,    /* no copy is missing, or no attempt to fetch it has ended yet */
+	VALUE_COPY_BLOCKED, /* the last attempt did not reach enough voters */
+	VALUE_COPY_STORING, /* the copy is complete in memory, and is being written */
+};
+
 struct values {
 	struct list slots;
 	size_t slot_count;
@@ -43,8 +50,7 @@ struct values {
 	bool has_amnesia; /* it may have accepted values that it no longer has */
 
 	mono_t copy_after; /* every round that it answered before it lost its state has ended by then */
-	bool is_storing;   /* the copy is complete in memory, and is being written */
-	bool is_blocked;   /* the last attempt to copy did not reach enough voters */
+	enum value_copy_state copy_state;
 };
 
 /* ---- values.c ---- */

@@ -10,7 +10,12 @@ size_t leases_held(const struct leases *l)
 	list_each (node, &l->wants.all) {
 		const struct want *w = list_entry(node, struct want, node);
 
-		count += want_is_held(w) && strcmp(w->name, LEASE_RESTART) != 0 && !extension_is_granted(l, w);
+		if (!want_is_held(w))
+			continue;
+		if (strcmp(w->name, LEASE_RESTART) == 0)
+			continue;
+		if (!extension_is_granted(l, w))
+			count++;
 	}
 	return count;
 }
@@ -19,12 +24,20 @@ bool leases_holds(const struct leases *l, const char *name, mono_t now)
 {
 	const struct want *w = want_find(l, name);
 
-	return w && want_is_held(w) && mono_before(now, w->until);
+	if (!w)
+		return false;
+	if (!want_is_held(w))
+		return false;
+	return mono_before(now, w->until);
 }
 
 static bool is_waiting(const struct lease_name *n, const struct waiter *w, mono_t now)
 {
-	return mono_before(now, w->until) && !(name_shows_holder(n, now) && peer_id_eq(&w->peer, &n->promise.holder));
+	if (mono_reached(w->until, now))
+		return false;
+	if (!name_shows_holder(n, now))
+		return true;
+	return !peer_id_eq(&w->peer, &n->promise.holder);
 }
 
 static void view_as_voter(const struct lease_name *n, mono_t now, struct leases_view *ret)
@@ -36,8 +49,9 @@ static void view_as_voter(const struct lease_name *n, mono_t now, struct leases_
 		ret->holder = n->promise.holder;
 		ret->token = n->promise.token;
 		ret->left_ms = mono_since_ms(n->promise.end, now);
-	} else if (first && first->why != LEASES_WHY_HELD) {
-		ret->why = first->why;
+	} else if (first) {
+		/* This voter knows of no holder, so that reason is outdated. */
+		ret->why = first->why == LEASES_WHY_HELD ? LEASES_WHY_NONE : first->why;
 	}
 	for (size_t i = 0; i < n->waiter_count; i++)
 		ret->waiting += is_waiting(n, &n->waiters[i], now);
@@ -48,7 +62,28 @@ static bool has_heard_of_holder(const struct leases *l, const struct want *w)
 {
 	const struct lease_name *n = table_find(l, w->name);
 
-	return !peer_id_is_none(&w->holder) && !w->is_reserved && !(n && n->released && n->released >= w->holder_token);
+	if (peer_id_is_none(&w->holder))
+		return false;
+	if (w->is_reserved)
+		return false;
+	if (!n)
+		return true;
+	if (n->released == 0)
+		return true;
+	return n->released < w->holder_token;
+}
+
+static void view_as_candidate(const struct leases *l, const struct want *w, struct leases_view *ret)
+{
+	ret->state = LEASES_WAITING;
+	if (w->state == WANT_TAKING)
+		ret->is_resuming = w->how.token != 0;
+	if (!peer_id_is_none(&ret->holder)) /* the local voter's knowledge is newer */
+		return;
+	if (has_heard_of_holder(l, w)) {
+		ret->holder = w->holder;
+		ret->token = w->holder_token;
+	}
 }
 
 static void view_as_client(const struct leases *l, const struct want *w, mono_t now, struct leases_view *ret)
@@ -60,13 +95,8 @@ static void view_as_client(const struct leases *l, const struct want *w, mono_t 
 			ret->own = w->voters[i].receipt;
 	}
 	ret->why = w->why;
-	ret->is_resuming = w->state == WANT_TAKING && w->how.token;
 	if (!want_is_held(w)) {
-		ret->state = LEASES_WAITING;
-		if (peer_id_is_none(&ret->holder) && has_heard_of_holder(l, w)) {
-			ret->holder = w->holder;
-			ret->token = w->holder_token;
-		}
+		view_as_candidate(l, w, ret);
 		return;
 	}
 	ret->state = w->state == WANT_HELD ? LEASES_HELD : LEASES_ENDING;
@@ -74,7 +104,8 @@ static void view_as_client(const struct leases *l, const struct want *w, mono_t 
 	ret->holder = l->self;
 	ret->is_pinned = w->is_pinned;
 	ret->is_extended = extension_is_granted(l, w);
-	ret->needs_confirmation = w->state == WANT_HELD && w->may_be_extended;
+	if (w->state == WANT_HELD)
+		ret->needs_confirmation = w->may_be_extended;
 	ret->until = w->until;
 	ret->hard_ms = mono_since_ms(w->until, now);
 	ret->left_ms = max_ms(ret->hard_ms - w->how.margin_ms, 0);
@@ -91,20 +122,29 @@ bool leases_get(const struct leases *l, const char *name, mono_t now, struct lea
 	ret->fresh_ms = mono_since_ms(voter_admits_at(l, n, w ? w->how.term_ms : LEASE_TERM_MS), now);
 	if (n)
 		view_as_voter(n, now, ret);
-	if (w)
+	if (w) {
 		view_as_client(l, w, now, ret);
-	return w || !peer_id_is_none(&ret->holder) || ret->waiting > 0;
+		return true;
+	}
+	if (ret->waiting > 0)
+		return true;
+	return !peer_id_is_none(&ret->holder);
 }
 
 bool leases_waiter_at(const struct leases *l, const char *name, size_t i, mono_t now, struct peer_id *ret)
 {
 	const struct lease_name *n = table_find(l, name);
 
-	for (size_t k = 0; n && k < n->waiter_count; k++)
-		if (is_waiting(n, &n->waiters[k], now) && i-- == 0) {
+	if (!n)
+		return false;
+	for (size_t k = 0; k < n->waiter_count; k++) {
+		if (!is_waiting(n, &n->waiters[k], now))
+			continue;
+		if (i-- == 0) {
 			*ret = n->waiters[k].peer;
 			return true;
 		}
+	}
 	return false;
 }
 
@@ -113,17 +153,19 @@ static const char *next_name(const struct leases *l, const char *name)
 	const struct lease_name *n = table_find_after(l, name);
 	const struct want *w = want_find_after(l, name);
 
-	if (n && (!w || strcmp(n->name, w->name) <= 0))
+	if (!n)
+		return w ? w->name : NULL;
+	if (!w)
 		return n->name;
-	return w ? w->name : NULL;
+	return strcmp(n->name, w->name) <= 0 ? n->name : w->name;
 }
 
 bool leases_after(const struct leases *l, const char *name, mono_t now, struct leases_view *ret)
 {
-	do
-		name = next_name(l, name);
-	while (name && !leases_get(l, name, now, ret));
-	return name != NULL;
+	while ((name = next_name(l, name)) != NULL)
+		if (leases_get(l, name, now, ret))
+			return true;
+	return false;
 }
 
 const struct value_record *leases_value_at(const struct leases *l, size_t i)
@@ -138,10 +180,17 @@ bool leases_are_used(const struct leases *l, mono_t now)
 {
 	struct leases_view v;
 
-	if (leases_after(l, "", now, &v) || (l->voter.name_count && mono_before(now, l->voter.wait_until)))
+	if (leases_after(l, "", now, &v))
 		return true;
-	for (size_t i = 0; i < l->voter.name_count; i++)
-		if (promise_is_live(&l->voter.names[i]->promise, now) || l->voter.names[i]->long_term_ms)
+	if (l->voter.name_count == 0)
+		return false;
+	if (mono_before(now, l->voter.wait_until))
+		return true;
+	for (size_t i = 0; i < l->voter.name_count; i++) {
+		if (promise_is_live(&l->voter.names[i]->promise, now))
 			return true;
+		if (l->voter.names[i]->long_term_ms)
+			return true;
+	}
 	return false;
 }

@@ -198,7 +198,7 @@ void voters_adopt(struct leases *l, const struct voter_config *c, mono_t now)
 	v->config = *c;
 	v->promised_ballot = v->accepted_ballot = v->highest_ballot = 0;
 	v->is_importing = v->is_blocked = v->may_be_behind = v->is_replaced = false;
-	l->values.is_storing = l->values.is_blocked = false;
+	l->values.copy_state = VALUE_COPY_IDLE;
 	/* What a node has lost no longer matters if it has voted neither in this epoch nor in the one before. */
 	if ((v->standing == VOTER_KNOWN || v->is_recovered) && c->previous.count && !voter_set_has(&c->previous, &l->self))
 		l->values.has_amnesia = false;
@@ -321,7 +321,7 @@ static void print_reply(
 	m->is_recovered = l->voters.is_recovered;
 	m->stamp = l->stamp;
 	voters_describe_leases(l, m, now);
-	m->is_copy_blocked = l->values.is_blocked;
+	m->is_copy_blocked = l->values.copy_state == VALUE_COPY_BLOCKED;
 	if (is_ok && request && request->kind == VOTERS_FETCH) {
 		import_export(l, m, now);
 		value_copy_export(l, m);
