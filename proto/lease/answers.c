@@ -38,11 +38,14 @@ static mono_t quorum_until(const struct leases *l, const struct want *w)
 }
 
 static void count_promise(
-	struct leases *l, struct want *w, struct want_voter *v, mono_t asked_at, int64_t term_ms, mono_t now)
+	struct leases *l, struct want *w, struct want_voter *v, const struct want_request *r, mono_t now)
 {
+	int64_t term_ms = r->term_ms > LEASE_TERM_MS ? want_term_ms(w) : r->term_ms;
 	mono_t before = w->until;
 
-	v->until = mono_max(v->until, mono_add_ms(asked_at, term_ms - term_ms / 100)); /* L-02 */
+	assert(term_ms <= r->term_ms); /* L-02: no more than the voter has promised */
+	assert(!want_is_waiting(w));   /* L-06: it has not been given back */
+	v->until = mono_max(v->until, mono_add_ms(r->asked_at, term_ms - term_ms / 100)); /* L-02 */
 	if (w->state == WANT_TAKING)
 		w->until = quorum_until(l, w);
 	else if (w->state != WANT_HELD)
@@ -70,90 +73,147 @@ static void stop_if_superseded(struct leases *l, struct want *w, const struct le
 
 static int64_t refusal_pause_ms(const struct want *w, const struct lease_answer *a)
 {
+	bool insists = w->state == WANT_TAKING && w->insists_until.ns;
+
 	if (a->disk_failed)
 		return DISK_RETRY_MS;
-	/* A successor can be faster than the release that names it. */
-	if (w->state == WANT_TAKING && w->insists_until.ns && a->vote == LEASE_HELD)
+	if (insists && a->vote == LEASE_HELD) /* a successor can be faster than the release that names it */
 		return want_soon_ms(w);
 	return max_ms(want_retry_ms(w), min_ms(a->left_ms, want_term_ms(w) / 3));
 }
 
-static void record_answer(
-	struct leases *l, struct want *w, struct want_voter *v, const struct lease_answer *a, mono_t now)
+static bool is_version_1(const struct lease_answer *a)
 {
-	bool is_current = a->version >= LEASE_WIRE_VERSION;
+	return a->version < LEASE_WIRE_VERSION;
+}
 
-	v->is_unreachable = v->was_forwarded;
+/* A voter of version 1 votes as a member of the snapshot, which must be the set that this node counts in (L-04). */
+static enum lease_vote find_valid_vote(const struct leases *l, const struct lease_answer *a)
+{
+	if (!is_version_1(a))
+		return a->vote;
+	if (!voters_are_agreed(l))
+		return a->vote;
+	return voters_are_members(l) ? a->vote : LEASE_BUSY;
+}
+
+/* A voter that lost its disk would have waited longer, had the request told it of this term (L-03). */
+static bool spoils_round(const struct want *w, const struct want_request *r, const struct lease_answer *a)
+{
+	if (w->state != WANT_TAKING)
+		return false;
+	if (a->longest_ms <= r->longest_ms)
+		return false;
+	return want_is_resuming(w) ? is_version_1(a) : true;
+}
+
+/* When to ask a voter again that has answered the last request. */
+static mono_t find_next_request(const struct leases *l, const struct want *w, const struct want_voter *v,
+	const struct want_request *r, mono_t now)
+{
+	bool knows_winner = r->was_holding || is_version_1(&v->answer);
+
+	if (w->state == WANT_HELD && !knows_winner)
+		return now;
+	if (v->answer.vote != LEASE_YES)
+		return mono_add_ms(now, refusal_pause_ms(w, &v->answer));
+	return next_renewal(l, r->asked_at, want_term_ms(w));
+}
+
+static void note_sign_of_life(struct want_voter *v, const struct want_request *r)
+{
+	v->answered_id = r->id;
+	v->is_unreachable = r->was_forwarded;
+	v->silent_since = MONO_NEVER;
+	for (size_t i = 0; i < v->request_count; i++) {
+		if (v->requests[i].is_extension)
+			continue;
+		if (v->requests[i].id > r->id)
+			v->silent_since = mono_min(v->silent_since, v->requests[i].asked_at);
+	}
+}
+
+/* Keeps the voter's newest answer. */
+static void record_answer(struct leases *l, struct want *w, struct want_voter *v, const struct want_request *r,
+	const struct lease_answer *a, mono_t now)
+{
+	note_sign_of_life(v, r);
+	if (a->is_writing && r->id != v->id) { /* a later request gets the answer */
+		candidate_wait_for_disk(w, v, now);
+		return;
+	}
 	v->has_answered = true;
 	v->answer = *a;
+	v->answer.vote = find_valid_vote(l, a);
 	v->answered_at = now;
 	v->stored_term_ms = a->longest_ms;
 	w->seen_token = max_u64(w->seen_token, a->token);
-	/* A voter of version 1 votes as a member of the snapshot, which must be the set that this node counts in. */
-	if (!is_current && voters_are_agreed(l) && !voters_are_members(l))
-		v->answer.vote = LEASE_BUSY;
-	/* A voter that lost its disk would have waited longer, had the request told it of this term. */
-	if (w->state == WANT_TAKING && a->longest_ms > v->longest_ms && !(w->how.token && is_current))
-		w->is_spoiled = true;
+	if (r->what == LEASE_LOOK || r->was_holding)
+		v->round_trip_ms = mono_since_ms(now, r->asked_at);
+	if (r->id == v->id) {
+		v->id = 0;
+		v->next = find_next_request(l, w, v, r, now);
+	}
 	if (a->vote == LEASE_LIST && !peer_id_eq(&v->peer, &l->self))
 		queue_event(l, LEASES_SYNC)->peer = v->peer;
 	if (a->vote == LEASE_EPOCH)
 		voters_suspect_lag(l, &v->peer, now);
-
-	if (v->what == LEASE_TAKE && v->answer.vote == LEASE_YES) {
-		/* A request to shorten needs a receipt, and this may be the first one. */
-		bool can_shorten_now = w->shortens && !v->has_receipt;
-
-		v->receipt = a->promise;
-		v->has_receipt = true;
-		v->next = can_shorten_now ? now : next_renewal(l, v->asked_at, want_term_ms(w));
-		count_promise(l, w, v, v->asked_at, want_term_ms(w), now);
-	} else {
-		v->next = mono_add_ms(now, refusal_pause_ms(w, a));
-	}
-	if (w->state == WANT_HELD && is_current && !v->was_holding) /* the voter does not know yet who has won */
-		v->next = now;
-	stop_if_superseded(l, w, a);
 }
 
-static bool counts_late_promises(const struct leases *l, const struct want *w)
-{
-	return lease_term_is_short(w->how.term_ms) &&
-	       (w->state == WANT_HELD || (w->state == WANT_TAKING && voters_are_agreed(l)));
-}
-
-/* Returns false if `id` is no request to this voter. */
-static bool handle_answer(struct leases *l, struct want *w, struct want_voter *v, uint64_t id, int err,
+static void handle_vote(struct leases *l, struct want *w, struct want_voter *v, const struct want_request *r,
 	const struct lease_answer *a, mono_t now)
 {
-	if (v->extension_id == id) {
-		v->extension_id = 0;
-		if (!err && a->vote == LEASE_YES && a->version >= LEASE_WIRE_VERSION)
-			count_promise(l, w, v, v->extension_asked_at, LEASE_EXTENSION_MS, now);
+	bool is_newest = r->id > v->answered_id;
+
+	if (is_newest)
+		record_answer(l, w, v, r, a, now);
+	stop_if_superseded(l, w, a);
+	if (r->what != LEASE_TAKE)
+		return;
+	if (a->is_writing)
+		return;
+	if (spoils_round(w, r, a))
+		w->is_spoiled = true;
+	if (find_valid_vote(l, a) != LEASE_YES)
+		return;
+	count_promise(l, w, v, r, now);
+	if (!is_newest)
+		return;
+	if (w->shortens && !v->has_receipt) /* a request to shorten needs a receipt, and this is the first one */
+		v->next = now;
+	v->receipt = a->promise;
+	v->has_receipt = true;
+}
+
+static void handle_extension(struct leases *l, struct want *w, struct want_voter *v, const struct want_request *r,
+	const struct lease_answer *a, mono_t now)
+{
+	if (a->vote != LEASE_YES)
+		return;
+	if (is_version_1(a)) /* it may shorten its promise at the next renewal */
+		return;
+	count_promise(l, w, v, r, now);
+}
+
+static void handle_failure(const struct want *w, struct want_voter *v, const struct want_request *r, mono_t now)
+{
+	if (r->id != v->id) /* a later request may still succeed */
+		return;
+	v->id = 0;
+	v->next = mono_add_ms(now, want_retry_ms(w));
+	want_note_failure(v);
+}
+
+static bool take_request(struct want_voter *v, uint64_t id, struct want_request *ret)
+{
+	for (size_t i = 0; i < v->request_count; i++) {
+		if (v->requests[i].id != id)
+			continue;
+		*ret = v->requests[i];
+		want_forget_request(v, i);
 		return true;
 	}
-	if (v->late_id == id) {
-		v->late_id = 0;
-		if (!err && a->vote == LEASE_YES && counts_late_promises(l, w))
-			count_promise(l, w, v, v->late_asked_at, want_term_ms(w), now);
-		if (!err && a->is_writing) {
-			v->is_unreachable &= v->was_forwarded;
-			candidate_wait_for_disk(w, v, now);
-		}
-		return true;
-	}
-	if (v->id != id)
-		return false;
-	v->id = v->late_id = 0;
-	if (v->what == LEASE_GIVE)
-		return true;
-	if (err || a->vote == LEASE_UNREACHABLE) {
-		want_note_failure(v);
-		v->next = mono_add_ms(now, want_retry_ms(w));
-	} else {
-		record_answer(l, w, v, a, now);
-	}
-	return true;
+	return false;
 }
 
 struct want *wants_handle_answer(struct leases *l, uint64_t id, int err, const struct lease_answer *a, mono_t now)
@@ -161,9 +221,20 @@ struct want *wants_handle_answer(struct leases *l, uint64_t id, int err, const s
 	for (size_t k = 0; k < l->wants.count; k++) {
 		struct want *w = l->wants.by_name[k];
 
-		for (size_t i = 0; i < w->voter_count; i++)
-			if (handle_answer(l, w, &w->voters[i], id, err, a, now))
-				return w;
+		for (size_t i = 0; i < w->voter_count; i++) {
+			struct want_voter *v = &w->voters[i];
+			struct want_request r;
+
+			if (!take_request(v, id, &r))
+				continue;
+			if (err || a->vote == LEASE_UNREACHABLE)
+				handle_failure(w, v, &r, now);
+			else if (r.is_extension)
+				handle_extension(l, w, v, &r, a, now);
+			else
+				handle_vote(l, w, v, &r, a, now);
+			return w;
+		}
 	}
 	return NULL;
 }

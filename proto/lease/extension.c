@@ -31,8 +31,9 @@ static bool must_ask(const struct leases *l, const struct want *w, const struct 
 		return false;
 	if (v->answer.version < LEASE_WIRE_VERSION) /* it may shorten its promise at the next renewal */
 		return false;
-	if (v->extension_id)
-		return false;
+	for (size_t i = 0; i < v->request_count; i++)
+		if (v->requests[i].is_extension)
+			return false;
 	return !is_long_enough(l, v->until);
 }
 

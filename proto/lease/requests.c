@@ -49,18 +49,21 @@ void want_note_failure(struct want_voter *v)
 	v->is_unreachable = true;
 }
 
-/* The last request is about to be replaced. One that is replaced at once has not had the time to fail. */
-static void give_up_request(const struct leases *l, const struct want *w, struct want_voter *v, mono_t now)
+/* Has the last request failed, now that it is to be replaced? */
+static bool has_timed_out(const struct leases *l, const struct want *w, const struct want_voter *v, mono_t now)
 {
-	bool has_failed = mono_since_ms(now, v->late_id ? v->late_asked_at : v->asked_at) >= 2 * want_retry_ms(w);
-
+	if (v->id == 0)
+		return false;
+	if (peer_id_eq(&v->peer, &l->self))
+		return false;
+	if (mono_since_ms(now, v->silent_since) < v->round_trip_ms + 2 * want_retry_ms(w))
+		return false;
+	if (w->state != WANT_TAKING)
+		return true;
+	if (want_is_resuming(w))
+		return true;
 	/* A voter with a slow disk answers the first request for a new promise only when it gets the second. */
-	if (has_failed && !peer_id_eq(&v->peer, &l->self) && (v->late_id || w->state != WANT_TAKING || w->how.token))
-		want_note_failure(v);
-	if (v->what == LEASE_TAKE && (!v->late_id || has_failed)) {
-		v->late_id = v->id;
-		v->late_asked_at = v->asked_at;
-	}
+	return v->request_count > 1;
 }
 
 /* A voter of version 2 compares snapshots only without an agreed voter set (L-04). It may have been downgraded since
@@ -98,23 +101,33 @@ static struct leases_decision *queue_ask(
 	return d;
 }
 
-static struct lease_ask *send_request(
-	struct leases *l, struct want *w, struct want_voter *v, enum lease_do what, mono_t now)
+void want_forget_request(struct want_voter *v, size_t i)
 {
-	struct leases_decision *d;
+	assert(i < v->request_count);
+	v->request_count--;
+	memmove(&v->requests[i], &v->requests[i + 1], (v->request_count - i) * sizeof(*v->requests));
+}
 
-	if (v->id)
-		give_up_request(l, w, v, now);
-	d = queue_ask(l, w, v, what);
-	v->id = d->id;
-	v->what = what;
-	v->was_holding = w->was_granted;
-	v->was_forwarded = !peer_id_is_none(&d->ask.to);
-	v->longest_ms = max_ms(d->ask.longest_ms, LEASE_TERM_MS);
-	v->asked_at = now;
-	/* Unless it answers before. A request that waits for a slow disk must be repeated before it times out. */
-	v->next = mono_add_ms(now, min_ms(want_term_ms(w), want_is_held(w) ? LEASE_TERM_MS_MAX : LEASE_TERM_MS) / 6);
-	return &d->ask;
+static struct want_request *remember_request(struct want_voter *v, const struct leases_decision *d, mono_t now)
+{
+	if (v->request_count == WANT_REQUESTS_MAX)
+		want_forget_request(v, 0);
+	v->requests[v->request_count] = (struct want_request){.id = d->id,
+		.asked_at = now,
+		.term_ms = (int32_t)d->ask.term_ms,
+		.longest_ms = (int32_t)max_ms(d->ask.longest_ms, LEASE_TERM_MS),
+		.what = d->ask.what,
+		.was_holding = d->ask.holding,
+		.was_forwarded = !peer_id_is_none(&d->ask.to)};
+	return &v->requests[v->request_count++];
+}
+
+static struct leases_decision *replace_request(
+	struct leases *l, const struct want *w, struct want_voter *v, enum lease_do what, mono_t now)
+{
+	if (has_timed_out(l, w, v, now))
+		want_note_failure(v);
+	return queue_ask(l, w, v, what);
 }
 
 void want_ask_to_extend(struct leases *l, struct want *w, struct want_voter *v, mono_t now)
@@ -123,13 +136,14 @@ void want_ask_to_extend(struct leases *l, struct want *w, struct want_voter *v, 
 
 	d->ask.term_ms = LEASE_EXTENSION_MS;
 	d->ask.token = w->token;
-	v->extension_id = d->id;
+	remember_request(v, d, now)->is_extension = true;
 	v->extension_asked_at = now;
 }
 
 void want_ask(struct leases *l, struct want *w, struct want_voter *v, enum lease_do what, mono_t now)
 {
-	struct lease_ask *a = send_request(l, w, v, what, now);
+	struct leases_decision *d = replace_request(l, w, v, what, now);
+	struct lease_ask *a = &d->ask;
 
 	a->term_ms = w->how.term_ms;
 	if (what == LEASE_TAKE) {
@@ -143,14 +157,21 @@ void want_ask(struct leases *l, struct want *w, struct want_voter *v, enum lease
 		a->priority = w->how.priority;
 		a->why = w->why;
 	}
+	(void)remember_request(v, d, now);
+	v->id = d->id;
+	v->asked_at = now;
+	v->silent_since = mono_min(v->silent_since, now);
+	/* Unless it answers before. A request that waits for a slow disk must be repeated before it times out. */
+	v->next = mono_add_ms(now, min_ms(want_term_ms(w), want_is_held(w) ? LEASE_TERM_MS_MAX : LEASE_TERM_MS) / 6);
 }
 
 void want_ask_all(struct leases *l, struct want *w, enum lease_do what, mono_t now)
 {
 	for (size_t i = 0; i < w->voter_count; i++) {
 		w->voters[i].has_answered = false;
+		if (what == LEASE_TAKE) /* the answer to a look is no vote */
+			w->voters[i].request_count = 0;
 		want_ask(l, w, &w->voters[i], what, now);
-		w->voters[i].late_id = 0; /* it belongs to another round */
 	}
 }
 
@@ -160,11 +181,13 @@ void want_give_back(struct leases *l, struct want *w, const struct peer_id *next
 		struct lease_ask *a;
 
 		w->voters[i].is_successor = next && peer_id_eq(next, &w->voters[i].peer);
-		a = send_request(l, w, &w->voters[i], LEASE_GIVE, now);
+		a = &replace_request(l, w, &w->voters[i], LEASE_GIVE, now)->ask;
 		a->token = w->token;
 		a->next = next ? *next : PEER_ID_NONE;
 		a->pinned = next && peer_id_eq(next, &w->transfer_to);
-		w->voters[i].late_id = 0;
+		w->voters[i].id = 0;
+		w->voters[i].request_count = 0; /* a yes that is on its way is void (L-06) */
+		w->voters[i].silent_since = MONO_NEVER;
 		w->voters[i].until = MONO_ZERO;
 		w->voters[i].receipt = (struct lease_promise){{0}};
 	}

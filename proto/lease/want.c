@@ -101,10 +101,13 @@ static void follow_electorate(struct leases *l, struct want *w, bool is_new_epoc
 			old++;
 		if (old < w->voter_count && peer_id_eq(&w->voters[old].peer, &e.ids[i]))
 			voters[i] = w->voters[old];
+		else
+			voters[i].silent_since = MONO_NEVER;
 		voters[i].peer = e.ids[i];
 		voters[i].next = now;
 		if (is_new_epoch) {
-			voters[i].id = voters[i].late_id = voters[i].extension_id = 0;
+			voters[i].id = 0;
+			voters[i].request_count = 0;
 			voters[i].until = MONO_ZERO;
 			voters[i].has_answered = false;
 		}
@@ -220,6 +223,24 @@ size_t want_count_promises(const struct leases *l, const struct want *w, mono_t 
 
 /* ---- time ---- */
 
+/* A request on the old connection is no failure of the new one. Its answer would still count. */
+static void note_connection(const struct want *w, struct want_voter *v)
+{
+	v->is_unreachable = false;
+	v->silent_since = MONO_NEVER;
+	if (w->state == WANT_HELD)
+		v->id = 0;
+}
+
+static void wake_voter(struct want *w, struct want_voter *v, mono_t now)
+{
+	v->next = now;
+	if (w->state != WANT_READY)
+		return;
+	if (w->why != LEASES_WHY_DRAINED)
+		w->at = mono_min(w->at, mono_add_ms(now, want_soon_ms(w)));
+}
+
 void wants_wake(struct leases *l, const struct peer_id *peer, mono_t now)
 {
 	list_each (node, &l->wants.all) {
@@ -228,16 +249,12 @@ void wants_wake(struct leases *l, const struct peer_id *peer, mono_t now)
 		for (size_t i = 0; i < w->voter_count; i++) {
 			struct want_voter *v = &w->voters[i];
 
-			if (peer && !peer_id_eq(&v->peer, peer))
-				continue;
-			v->next = now;
-			if (peer) { /* a request on the old connection is given up, and is no failure of the new one */
-				v->is_unreachable = false;
-				v->id = w->state == WANT_HELD ? 0 : v->id;
-				v->late_id = 0;
+			if (!peer) {
+				wake_voter(w, v, now);
+			} else if (peer_id_eq(&v->peer, peer)) {
+				note_connection(w, v);
+				wake_voter(w, v, now);
 			}
-			if (w->state == WANT_READY && w->why != LEASES_WHY_DRAINED)
-				w->at = mono_min(w->at, mono_add_ms(now, want_soon_ms(w)));
 		}
 	}
 }

@@ -9,22 +9,33 @@
 #include "proto/base/list.h"
 #include "proto/lease/leases.h"
 
+/* More than a holder sends to a silent voter while the first of them is valid. Beyond that, the oldest is forgotten. */
+#define WANT_REQUESTS_MAX 20
+
+/* A look or a take that has no outcome yet. */
+struct want_request {
+	uint64_t id;
+	mono_t asked_at;
+	int32_t term_ms, longest_ms;
+	enum lease_do what;
+	bool was_holding, was_forwarded, is_extension;
+};
+
 /* One voter, as a want sees it. */
 struct want_voter {
 	struct peer_id peer;
 
-	/* The last request. */
-	uint64_t id; /* 0 once it has an outcome */
-	enum lease_do what;
-	bool was_holding, was_forwarded;
-	int64_t longest_ms;
-	mono_t asked_at;
-	/* An earlier request for this promise that is still unanswered; 0 = none. A short term is asked for again faster than a slow
-	 * voter answers, so that answer must count too. */
-	uint64_t late_id;
-	mono_t late_asked_at;
-	uint64_t extension_id; /* the request for an extension; 0 once it has an outcome */
+	/* Oldest first. A request may be repeated many times within one round trip, and each answer counts. */
+	size_t request_count;
+	struct want_request requests[WANT_REQUESTS_MAX];
 	mono_t extension_asked_at;
+
+	/* These leave out the requests for an extension. */
+	uint64_t id;          /* the last request; 0 once it has an outcome */
+	uint64_t answered_id; /* the newest request that it has answered */
+	mono_t asked_at;
+	mono_t silent_since;   /* the time of the first request after that one; MONO_NEVER if there is none */
+	int64_t round_trip_ms; /* of the last answer that needed no write */
 
 	mono_t next;       /* it is not asked again before */
 	mono_t until;      /* its promise counts until then, on our clock */
@@ -148,6 +159,7 @@ void want_ask_to_extend(struct leases *l, struct want *w, struct want_voter *v, 
 void want_ask_all(struct leases *l, struct want *w, enum lease_do what, mono_t now);
 /* `next` may be NULL. */
 void want_give_back(struct leases *l, struct want *w, const struct peer_id *next, mono_t now);
+void want_forget_request(struct want_voter *v, size_t i);
 /* The voter has not answered, so the next request may take another path. */
 void want_note_failure(struct want_voter *v);
 

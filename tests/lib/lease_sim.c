@@ -57,7 +57,7 @@ void sim_apply_faults(struct lease_sim *s)
 	if (s->is_running)
 		return;
 	net_loss(net, s->loss_percent);
-	net_latency(net, 100, 100 + s->delay_ms * 1000);
+	net_latency(net, 100 + s->round_trip_ms * 500, 100 + s->round_trip_ms * 500 + s->delay_ms * 1000);
 	for (unsigned a = 0; a < SIM_NODES; a++) {
 		const struct sim_node *n = &s->nodes[a];
 

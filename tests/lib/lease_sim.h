@@ -86,6 +86,7 @@ struct lease_sim {
 	bool cut[SIM_NODES][SIM_NODES]; /* fault: [from][to] */
 	unsigned loss_percent;          /* fault */
 	int64_t delay_ms;               /* fault: the longest usual delay of a message */
+	int64_t round_trip_ms;          /* fault: half of it is added to each message */
 
 	struct snapshot lists[SIM_LISTS];
 	unsigned masks[SIM_LISTS];

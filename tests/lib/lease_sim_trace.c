@@ -329,6 +329,7 @@ void sim_trace_faults(const struct lease_sim *s)
 	}
 	sim_watch_number(SIM_NETWORK, "packet loss in percent", s->loss_percent);
 	sim_watch_number(SIM_NETWORK, "network delay in ms", s->delay_ms);
+	sim_watch_number(SIM_NETWORK, "round trip in ms", s->round_trip_ms);
 	watch_links(s);
 }
 
