@@ -634,6 +634,7 @@ static int connect_and_supervise(struct run *r)
 		.lease = p->name,
 		.term_ms = p->context.term_ms,
 		.margin_ms = p->context.margin_ms,
+		.is_adaptive = p->has_adaptive_term,
 		.priority = p->policy.priority,
 		.event_type = "service",
 		.cgroup = p->cgroup};

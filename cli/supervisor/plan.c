@@ -13,6 +13,7 @@
 #include "cli/supervisor/plan_private.h"
 #include "cli/ui/out.h"
 #include "proto/base/quantity.h"
+#include "proto/lease/wire.h"
 
 #define INSTALLATION_SIZE (PATH_MAX + 8)
 
@@ -77,6 +78,15 @@ static bool add_tiebreaker(struct plan *p, struct cli *c, enum plan_source sourc
 	if (!plan_check_tiebreaker(p, c, is_new, ret))
 		return false;
 	return !is_new || segment_check(p->segment, ret);
+}
+
+static bool may_adapt_term(const struct plan *p)
+{
+	if (json_object_get(p->definition.json, "term"))
+		return false;
+	if (p->definition.tiebreaker) /* its servers rely on each other to stop within the term */
+		return false;
+	return p->context.term_ms < LEASE_SLOW_TERM_MS;
 }
 
 /* A resource may need a longer term than the default. A term that the user chose is never changed. */
@@ -167,6 +177,7 @@ int plan_init(struct plan *p, struct cli *c, enum plan_source source)
 		code = fit_term(p, c);
 	else
 		code = plan_fail(c, &p->error);
+	p->has_adaptive_term = may_adapt_term(p);
 	p->policy.term_ms = p->context.term_ms;
 	p->policy.needs_all_ranks = p->ranker && d->synchronous > 0;
 	p->policy.can_preview_rank = d->rank && !p->ranker; /* the rank of a database detaches the standby */

@@ -20,6 +20,7 @@ struct plan {
 	bool is_imported;                     /* it comes from @FILE or standard input */
 	bool has_pending_timings;             /* after a reload: `context` and the resources keep the former ones */
 	struct resource_context context;
+	bool has_adaptive_term;
 
 	struct policy_opts policy; /* has the counts of the next two */
 	struct resource *resources[POLICY_RESOURCES_MAX];

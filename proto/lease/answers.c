@@ -52,8 +52,11 @@ static void count_promise(
 		return;
 	else if (mono_before(now, w->until)) /* voters rely on a holder having held without a gap (L-07) */
 		w->until = mono_max(w->until, quorum_until(l, w));
-	if (mono_before(before, w->until)) /* L-02: a quorum of promises lasts to the end */
-		assert(want_count_promises(l, w, mono_add_ns(w->until, -1)) >= lease_electorate(l).quorum);
+	if (!mono_before(before, w->until))
+		return;
+	/* L-02: a quorum of promises lasts to the end. */
+	assert(want_count_promises(l, w, mono_add_ns(w->until, -1)) >= lease_electorate(l).quorum);
+	pace_note_renewal(l, w, r, now);
 }
 
 /* This machine was paused or rolled back, and the lease has moved on meanwhile. */
@@ -170,6 +173,8 @@ static void handle_vote(struct leases *l, struct want *w, struct want_voter *v, 
 	stop_if_superseded(l, w, a);
 	if (r->what != LEASE_TAKE)
 		return;
+	if (r->was_holding && a->vote == LEASE_BUSY) /* renewals must not depend on its disk */
+		v->has_slow_term = false;
 	if (a->is_writing)
 		return;
 	if (spoils_round(w, r, a))
@@ -179,7 +184,7 @@ static void handle_vote(struct leases *l, struct want *w, struct want_voter *v, 
 	count_promise(l, w, v, r, now);
 	if (!is_newest)
 		return;
-	if (w->shortens && !v->has_receipt) /* a request to shorten needs a receipt, and this is the first one */
+	if (extension_shortens(l, w, now) && !v->has_receipt) /* a request to shorten needs a receipt, and this is the first one */
 		v->next = now;
 	v->receipt = a->promise;
 	v->has_receipt = true;
@@ -192,6 +197,7 @@ static void handle_extension(struct leases *l, struct want *w, struct want_voter
 		return;
 	if (is_version_1(a)) /* it may shorten its promise at the next renewal */
 		return;
+	v->has_slow_term = true;
 	count_promise(l, w, v, r, now);
 }
 

@@ -148,8 +148,11 @@ static void start_taking(struct leases *l, struct want *w, wall_t wall, mono_t i
 	w->insists_until = insists_until;
 	w->taking_since = now;
 	w->at = round_ends_at(w, now);
-	for (size_t i = 0; i < w->voter_count; i++)
+	pace_choose_term(l, w, now);
+	for (size_t i = 0; i < w->voter_count; i++) {
 		w->voters[i].receipt = (struct lease_promise){{0}};
+		w->voters[i].has_slow_term = w->is_slow; /* the first promise is written with either term */
+	}
 	want_ask_all(l, w, LEASE_TAKE, now);
 }
 
@@ -182,7 +185,7 @@ void candidate_resume(struct leases *l, struct want *w, mono_t now)
 	w->was_resumed = true;
 	w->taking_since = now;
 	want_enter(w, WANT_TAKING);
-	w->may_be_extended = w->how.term_ms < LEASE_EXTENSION_MS;
+	extension_resume(w, now);
 	/* The client stops its work by its own deadlines if this takes too long. */
 	w->at = w->insists_until = mono_add_ms(now, max_ms(w->how.term_ms, LEASE_EXTENSION_MS));
 	for (size_t i = 0; i < w->voter_count; i++)
@@ -398,7 +401,7 @@ static void start_looking(struct leases *l, struct want *w, mono_t now)
 	}
 	want_enter(w, WANT_LOOKING);
 	w->looked_at = now;
-	w->at = mono_add_ms(now, min_ms(LOOK_MS, w->how.term_ms));
+	w->at = mono_add_ms(now, min_ms(LOOK_MS, w->how.term_ms + max_ms(pace_find_round_trip_ms(l, w, now), 0)));
 	want_ask_all(l, w, LEASE_LOOK, now);
 }
 

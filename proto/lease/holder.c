@@ -103,13 +103,14 @@ static void renew(struct leases *l, struct want *w, mono_t now)
 {
 	assert(w->was_granted);             /* L-07: the requests carry the holding mark ... */
 	assert(mono_before(now, w->until)); /* ... only while the lease lasts */
+	pace_choose_term(l, w, now);
 	for (size_t i = 0; i < w->voter_count; i++) {
 		struct want_voter *v = &w->voters[i];
 
 		if (mono_reached(v->next, now))
 			want_ask(l, w, v, LEASE_TAKE, now);
 		if (mono_reached(extension_due_at(l, w, v), now))
-			want_ask_to_extend(l, w, v, now);
+			extension_ask(l, w, v, now);
 	}
 }
 

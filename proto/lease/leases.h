@@ -109,6 +109,7 @@ mono_t leases_deadline(const struct leases *l);
 struct leases_want {
 	int64_t term_ms;          /* LEASE_TERM_MS_MIN to LEASE_TERM_MS_MAX */
 	int64_t margin_ms;        /* the time that the work needs to stop; at most half of the term */
+	bool is_adaptive;         /* a shorter term becomes LEASE_SLOW_TERM_MS while the network is slow */
 	bool prefer;              /* this node comes first, and a holder without `prefer` hands over to it */
 	unsigned priority;        /* up to LEASE_PRIORITY_MAX; orders the queue, and evicts no holder */
 	uint64_t token;           /* under which the client held the lease before this daemon started; 0 = it did not */
@@ -228,6 +229,7 @@ struct leases_view {
 	int64_t left_ms;     /* on the holder: until the work must begin to stop; elsewhere: until the promise ends */
 	int64_t hard_ms;     /* on the holder: until another node may hold it */
 	mono_t until;        /* the same as a time, without rounding */
+	int64_t term_ms;     /* on the holder: the term that it asks for at the moment */
 	int64_t fresh_ms;    /* this voter admits no new holder for so long */
 	size_t waiting;      /* candidates that this voter knows of */
 	size_t yes, answers; /* if it is wanted here: voters that have promised it, and that have answered */

@@ -95,6 +95,7 @@ static struct leases_decision *queue_ask(
 		.epoch = voters_are_agreed(l) ? l->voters.config.epoch : 0,
 		.client = w->client,
 		.holding = w->was_granted,
+		.adaptive = w->was_granted ? false : w->how.is_adaptive,
 		.to = forwarder ? v->peer : PEER_ID_NONE};
 	memcpy(d->ask.name, w->name, sizeof(w->name));
 	memcpy(d->name, w->name, sizeof(w->name));
@@ -130,11 +131,11 @@ static struct leases_decision *replace_request(
 	return queue_ask(l, w, v, what);
 }
 
-void want_ask_to_extend(struct leases *l, struct want *w, struct want_voter *v, mono_t now)
+void want_ask_to_extend(struct leases *l, struct want *w, struct want_voter *v, int64_t term_ms, mono_t now)
 {
 	struct leases_decision *d = queue_ask(l, w, v, LEASE_TAKE);
 
-	d->ask.term_ms = LEASE_EXTENSION_MS;
+	d->ask.term_ms = term_ms;
 	d->ask.token = w->token;
 	remember_request(v, d, now)->is_extension = true;
 	v->extension_asked_at = now;
@@ -147,10 +148,16 @@ void want_ask(struct leases *l, struct want *w, struct want_voter *v, enum lease
 
 	a->term_ms = w->how.term_ms;
 	if (what == LEASE_TAKE) {
+		if (!w->is_slow)
+			v->has_slow_term = false;
+		if (v->has_slow_term)
+			a->term_ms = LEASE_SLOW_TERM_MS;
 		a->token = w->token;
 		a->promise = v->receipt;
 		a->resumed = want_is_resuming(w);
-		a->shorten = w->shortens && !l->wants.is_extending;
+		a->shorten = extension_shortens(l, w, now);
+		if (a->shorten)
+			assert(a->term_ms == w->how.term_ms); /* L-15 */
 	} else {
 		a->waited_ms = mono_since_ms(now, w->since);
 		a->prefer = holder_may_evict(l, w, now);

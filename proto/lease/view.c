@@ -105,8 +105,9 @@ static void view_as_client(const struct leases *l, const struct want *w, mono_t 
 	ret->is_pinned = w->is_pinned;
 	ret->is_extended = extension_is_granted(l, w);
 	if (w->state == WANT_HELD)
-		ret->needs_confirmation = w->may_be_extended;
+		ret->needs_confirmation = w->shortening == SHORTENING_UNCONFIRMED;
 	ret->until = w->until;
+	ret->term_ms = pace_term_ms(w);
 	ret->hard_ms = mono_since_ms(w->until, now);
 	ret->left_ms = max_ms(ret->hard_ms - w->how.margin_ms, 0);
 }
@@ -119,7 +120,7 @@ bool leases_get(const struct leases *l, const char *name, mono_t now, struct lea
 
 	*ret = (struct leases_view){.members = e.size, .needed = e.quorum};
 	(void)text_copy(ret->name, sizeof(ret->name), bytes_str(name));
-	ret->fresh_ms = mono_since_ms(voter_admits_at(l, n, w ? w->how.term_ms : LEASE_TERM_MS), now);
+	ret->fresh_ms = mono_since_ms(voter_admits_at(l, n, w ? pace_longest_term_ms(w) : LEASE_TERM_MS), now);
 	if (n)
 		view_as_voter(n, now, ret);
 	if (w) {

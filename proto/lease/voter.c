@@ -228,11 +228,19 @@ static bool is_reserved_for_other(const struct lease_name *n, const struct reque
 	return !peer_id_eq(&n->next, r->from);
 }
 
+/* The term that a forgotten holder is assumed to have (L-03). */
+static int64_t hold_off_ms(const struct lease_ask *a)
+{
+	/* A long term that no voter has stored cannot be running. */
+	int64_t term_ms = min_ms(a->term_ms, max_ms(a->longest_ms, LEASE_TERM_MS));
+
+	return a->adaptive ? max_ms(term_ms, LEASE_SLOW_TERM_MS) : term_ms;
+}
+
 static enum refusal check_free(const struct leases *l, const struct lease_name *n, struct request *r)
 {
 	const struct lease_ask *a = r->ask;
-	/* A long term that no voter has stored cannot be running. */
-	mono_t admits_at = voter_admits_at(l, n, min_ms(a->term_ms, max_ms(a->longest_ms, LEASE_TERM_MS)));
+	mono_t admits_at = voter_admits_at(l, n, hold_off_ms(a));
 
 	switch (classify_promise(&n->promise, r)) {
 	case PROMISE_OWN: return REFUSAL_NONE;

@@ -151,6 +151,8 @@ struct want *want_new(struct leases *l, const char *name, const struct leases_wa
 	assert(wants->count < LEASES_WANTS_MAX);
 	(void)text_copy(w->name, sizeof(w->name), bytes_str(name));
 	w->how = *how;
+	if (how->term_ms >= LEASE_SLOW_TERM_MS)
+		w->how.is_adaptive = false;
 	w->client = 1 + rng_below(l->rng, (uint64_t)LEASE_NUMBER_MAX - 1);
 	w->since = now;
 	w->state = WANT_READY;

@@ -45,6 +45,7 @@ struct want_voter {
 	int64_t stored_term_ms; /* the longest term that it has on disk */
 	struct lease_promise receipt;
 	bool has_receipt;    /* it has said yes since this daemon started */
+	bool has_slow_term;  /* it has LEASE_SLOW_TERM_MS on disk, so a renewal with that term needs no write */
 	bool is_unreachable; /* the last direct request got no answer */
 	bool is_successor;   /* the lease is being given to it */
 	unsigned forwards;   /* requests sent through other voters; chooses the next of them */
@@ -57,6 +58,13 @@ enum want_state {
 	WANT_TAKING,   /* collects promises; a resumed lease begins with this */
 	WANT_HELD,     /* renews them */
 	WANT_LOST,     /* the work is being stopped */
+};
+
+/* What becomes of an extension that the previous daemon may have obtained (L-15). */
+enum want_shortening {
+	SHORTENING_NONE,        /* there is none, or it runs out by itself */
+	SHORTENING_UNCONFIRMED, /* the client may still rely on it */
+	SHORTENING_ACTIVE,      /* it no longer does, so the renewals ask the voters to drop it */
 };
 
 struct want {
@@ -82,11 +90,14 @@ struct want {
 	bool is_abandoned;    /* it is freed when it has expired */
 	bool is_pinned;       /* an operator moved it here, so it does not yield to a preferred node */
 	bool was_resumed;
-	bool may_be_extended; /* the client may still rely on an extension that the previous daemon obtained */
-	bool shortens;        /* it no longer does, so the renewals ask the voters to drop it */
+	enum want_shortening shortening;
+	mono_t shortens_until; /* no request to shorten is sent after this time, by this daemon or an earlier one */
 	bool was_contended;   /* another node held it while this one waited */
 	bool was_asked_to_go; /* LEASES_WANTED has been reported */
 	struct peer_id transfer_to;
+
+	bool is_slow;      /* it asks for LEASE_SLOW_TERM_MS */
+	mono_t slow_until; /* it does so at least until then */
 
 	/* Why it is not held here, and what the last LEASES_REFUSED said. */
 	struct peer_id holder, reported_holder;
@@ -155,7 +166,7 @@ mono_t nth_latest(mono_t *times, size_t count, size_t rank);
 /* ---- requests.c ---- */
 
 void want_ask(struct leases *l, struct want *w, struct want_voter *v, enum lease_do what, mono_t now);
-void want_ask_to_extend(struct leases *l, struct want *w, struct want_voter *v, mono_t now);
+void want_ask_to_extend(struct leases *l, struct want *w, struct want_voter *v, int64_t term_ms, mono_t now);
 void want_ask_all(struct leases *l, struct want *w, enum lease_do what, mono_t now);
 /* `next` may be NULL. */
 void want_give_back(struct leases *l, struct want *w, const struct peer_id *next, mono_t now);
@@ -186,7 +197,25 @@ void extension_start(struct leases *l, mono_t now);
 /* The time at which this voter is to be asked for the extension; MONO_NEVER if it is not. */
 mono_t extension_due_at(const struct leases *l, const struct want *w, const struct want_voter *v);
 bool extension_is_granted(const struct leases *l, const struct want *w);
+void extension_ask(struct leases *l, struct want *w, struct want_voter *v, mono_t now);
+void extension_resume(struct want *w, mono_t now);
 void extension_confirm(struct want *w, mono_t now);
+/* Does a renewal ask the voter to shorten its promise? */
+bool extension_shortens(const struct leases *l, const struct want *w, mono_t now);
+
+/* ---- pace.c ---- */
+
+/* The term that the want asks for at the moment, and the longest that it ever asks for. */
+int64_t pace_term_ms(const struct want *w);
+int64_t pace_longest_term_ms(const struct want *w);
+/* Chooses the term. Call it before a candidate takes the lease, and before each renewal. */
+void pace_choose_term(const struct leases *l, struct want *w, mono_t now);
+/* An answer has moved the end of the lease. */
+void pace_note_renewal(const struct leases *l, struct want *w, const struct want_request *r, mono_t now);
+/* Keeps the longer term for a while. */
+void pace_expect_delays(struct want *w, mono_t now);
+/* The time in which the fastest quorum has answered; -1 if no quorum answers in its usual time. */
+int64_t pace_find_round_trip_ms(const struct leases *l, const struct want *w, mono_t now);
 
 /* ---- holder.c ---- */
 

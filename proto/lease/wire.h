@@ -16,6 +16,7 @@
 #define LEASE_TERM_MS_MAX   300000
 #define LEASE_TERM_MS       10000 /* the default */
 #define LEASE_EXTENSION_MS  LEASE_TERM_MS /* for a restart; a voter that loses its disk waits so long anyway */
+#define LEASE_SLOW_TERM_MS  3000  /* of an adaptive lease while the network is slow */
 #define LEASE_MARGIN_MS     3000  /* the default, if the term is long enough */
 #define LEASE_PRIORITY_MAX  1000
 #define LEASE_PROMISE_BYTES 36
@@ -104,6 +105,7 @@ struct lease_ask {
 	bool holding;          /* the sender has been granted the lease under this token */
 	bool resumed;          /* it was granted before the sender restarted, and its work still runs */
 	bool shorten;          /* of a renewal: the sender no longer relies on more than `term_ms` */
+	bool adaptive;         /* of a candidate: a holder of this lease may use LEASE_SLOW_TERM_MS */
 	unsigned priority;     /* of a look: the highest comes first in the queue */
 	bool pinned;           /* of a give: an operator chose `next` */
 	enum leases_why why;   /* of a look: why the sender is still waiting */

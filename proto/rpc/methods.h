@@ -189,6 +189,7 @@
 		(P(lease, TEXT, MUST, "the lease name")                                            \
 		 P(term_ms, UINT, MAY, "300 to 300000; default: 10000")                            \
 		 P(margin_ms, UINT, MAY, "time to stop the work before expiry; at most half the term and 5000; default: 3000") \
+		 P(adaptive, BOOL, MAY, "raise a shorter term to 3000 while the network is slow")  \
 		 P(prefer, BOOL, MAY, "take precedence over nodes without it")                     \
 		 P(priority, UINT, MAY, "0 to 1000; the highest waiting node gets the lease next") \
 		 P(token, UINT, MAY, "to resume after a daemon restart: the token from lease.get") \

@@ -272,7 +272,7 @@ static bool run_cluster(uint64_t seed, enum sim_bug bug, uint64_t *grants)
 			term_ms = seed % 32 ? 1000 : LEASE_TERM_MS_MIN;
 			margin_ms = lease_default_margin_ms(term_ms);
 		}
-		r.wants[name] = (struct leases_want){.term_ms = term_ms, .margin_ms = margin_ms};
+		r.wants[name] = (struct leases_want){.term_ms = term_ms, .margin_ms = margin_ms, .is_adaptive = seed % 3};
 		for (unsigned i = 0; i < SIM_NODES; i++)
 			if (sim_random(s, 2))
 				sim_take(s, i, name, r.wants[name], true);

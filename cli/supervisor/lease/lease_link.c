@@ -41,6 +41,7 @@ struct lease_link {
 	bool is_old_daemon; /* it rejects the parameters for supervision */
 	bool filters_events; /* the daemon leaves out the events of other leases; older ones cannot */
 	bool lacks_renewal;  /* the daemon does not know lease.renewal */
+	bool sends_adaptive; /* false if the daemon rejects this parameter */
 	bool competes, has_work, must_leave;
 	bool is_granted; /* the last reply showed the lease as held */
 	bool is_wanted;  /* the lease is to be handed over ... */
@@ -116,6 +117,8 @@ static json_t *make_take_params(const struct lease_link *l)
 	json_t *p = json_pack("{s:s, s:b, s:I, s:I}", "lease", l->o.lease, "prefer", l->o.prefer, "term_ms",
 		(json_int_t)l->o.term_ms, "margin_ms", (json_int_t)l->o.margin_ms);
 
+	if (l->sends_adaptive)
+		json_object_set_new(p, "adaptive", json_true());
 	if (l->o.priority)
 		json_object_set_new(p, "priority", json_integer(l->o.priority));
 	if (l->has_work && l->held_reply) {
@@ -166,6 +169,7 @@ static void disconnect(struct lease_link *l)
 	l->state = LINK_DOWN;
 	l->request = REQUEST_NONE;
 	l->is_old_daemon = l->lacks_renewal = false; /* it may come back upgraded */
+	l->sends_adaptive = l->o.is_adaptive;
 	l->needs_alert = l->is_stuck;
 	l->is_granted = l->is_outdated = l->is_unreadable = false;
 	if (!l->has_work)
@@ -378,6 +382,10 @@ static void handle_take_error(struct lease_link *l, const struct rpc_reply *repl
 {
 	bool is_full = view_read_lease_refusal(reply->data).is_node_full;
 
+	if (reply->code == RPC_ERR_PARAMS && l->sends_adaptive) {
+		l->sends_adaptive = false;
+		return;
+	}
 	if (reply->code == RPC_ERR_PARAMS && !l->is_old_daemon) {
 		l->is_old_daemon = true;
 		return;
@@ -593,6 +601,7 @@ int lease_link_open(const struct lease_link_opts *o, struct lease_link **ret)
 	int code = 0;
 
 	l->o = *o;
+	l->sends_adaptive = o->is_adaptive;
 	l->filters_events = o->event_type != NULL;
 	if (l->filters_events && rpc_try(o->c, "events.subscribe", make_subscribe_params(l), 0, &result, reason))
 		l->filters_events = false;

@@ -16,6 +16,7 @@ struct lease_link_opts {
 	struct cli *c;
 	const char *lease;
 	int64_t term_ms, margin_ms;
+	bool is_adaptive; /* the daemon may use a longer term while the network is slow */
 	bool prefer;
 	int priority;                /* 0 to LEASE_PRIORITY_MAX; the highest comes first, but evicts no holder */
 	const char *event_type;      /* subscribed to besides "lease"; may be NULL */

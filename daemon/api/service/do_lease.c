@@ -118,6 +118,8 @@ static json_t *shape_lease(const struct control *c, const struct leases_view *v)
 		json_pack("{s:b, s:o, s:o}", "service", service_drive_knows(n->services, v->name), "last_holder",
 			orphan ? shape_peer(&orphan->peer) : json_null(), "vacant_since",
 			orphan ? shape_mono(n, orphan->seen_at) : json_null()));
+	if (v->term_ms)
+		json_object_set_new(lease, "term_ms", json_integer(v->term_ms));
 	return lease;
 }
 
@@ -257,6 +259,7 @@ static struct answer *read_want_params(struct call *c, struct leases_want *ret)
 	ret->term_ms = (int64_t)term;
 	ret->margin_ms = (int64_t)margin;
 	ret->priority = (unsigned)priority;
+	ret->is_adaptive = call_flag(c, "adaptive");
 	ret->prefer = call_flag(c, "prefer");
 	/* A promise that cannot be decoded counts as absent. */
 	if (promise && text_unbase64(&raw, bytes_str(promise)) == 0 && raw.len == LEASE_PROMISE_BYTES)

@@ -102,6 +102,7 @@ static void lease_question(struct rng *rng, struct texts *t)
 		.longest_ms = any_term(rng), .waited_ms = (int64_t)rng_below(rng, 1000000), .prefer = coin(rng),
 		.list = any_list(rng), .next = any_peer(rng), .version = LEASE_WIRE_VERSION, .epoch = any_number(rng),
 		.client = any_number(rng), .holding = coin(rng), .resumed = coin(rng), .shorten = coin(rng), .pinned = coin(rng),
+		.adaptive = coin(rng),
 		.priority = (unsigned)rng_below(rng, LEASE_PRIORITY_MAX + 1),
 		.why = (enum leases_why)rng_below(rng, LEASES_WHY_LEGACY + 1), .to = any_peer(rng), .origin = any_peer(rng)}, w;
 
@@ -113,7 +114,7 @@ static void lease_question(struct rng *rng, struct texts *t)
 	assert_true(v.what == w.what && v.token == w.token && v.term_ms == w.term_ms && v.longest_ms == w.longest_ms &&
 		    v.waited_ms == w.waited_ms && v.prefer == w.prefer && peer_id_eq(&v.next, &w.next));
 	assert_true(v.version == w.version && v.epoch == w.epoch && v.client == w.client && v.holding == w.holding &&
-		    v.resumed == w.resumed && v.shorten == w.shorten &&
+		    v.resumed == w.resumed && v.shorten == w.shorten && v.adaptive == w.adaptive &&
 		    v.pinned == w.pinned && v.why == w.why && peer_id_eq(&v.to, &w.to) &&
 		    peer_id_eq(&v.origin, &w.origin) && v.priority == w.priority);
 	assert_true(lease_list_eq(&v.list, &w.list));
