@@ -56,6 +56,7 @@ static void count_promise(
 		return;
 	/* L-02: a quorum of promises lasts to the end. */
 	assert(want_count_promises(l, w, mono_add_ns(w->until, -1)) >= lease_electorate(l).quorum);
+	w->granted_term_ms = term_ms;
 	pace_note_renewal(l, w, r, now);
 }
 
@@ -168,6 +169,8 @@ static void handle_vote(struct leases *l, struct want *w, struct want_voter *v, 
 {
 	bool is_newest = r->id > v->answered_id;
 
+	if (r->what == LEASE_LOOK)
+		lapse_handle_answer(l, w, a, now);
 	if (is_newest)
 		record_answer(l, w, v, r, a, now);
 	stop_if_superseded(l, w, a);

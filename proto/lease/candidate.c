@@ -169,6 +169,8 @@ void candidate_handle_release(struct leases *l, const struct lease_ask *give, wa
 	if (!peer_id_eq(&give->next, &l->self)) {
 		if (!give->holding)
 			return;
+		if (peer_id_is_none(&give->next)) /* the lease may have lapsed, and then its holder asks again */
+			w->defers_until = mono_max(w->defers_until, mono_add_ms(now, want_retry_ms(w)));
 		if (w->state == WANT_READY)
 			w->at = mono_min(w->at, mono_add_ms(now, want_retry_ms(w)));
 		return;
@@ -306,18 +308,26 @@ static mono_t expected_free_at(const struct leases *l, const struct want *w)
 	return (mono_t){-at.ns};
 }
 
-/* The time that is left to the candidates that come first. */
-static int64_t head_start_ms(struct leases *l, const struct want *w, unsigned ahead)
+/* The time that is left to the candidates that come first. Their requests may need as long as this look did. */
+static int64_t head_start_ms(struct leases *l, const struct want *w, unsigned ahead, mono_t now)
 {
+	int64_t jitter_ms;
+
 	if (ahead == 0)
 		return 0;
-	return ahead * min_ms(TURN_MS, w->how.term_ms / 15) + (int64_t)rng_below(l->rng, (uint64_t)want_soon_ms(w));
+	jitter_ms = (int64_t)rng_below(l->rng, (uint64_t)want_soon_ms(w));
+	return ahead * min_ms(TURN_MS, w->how.term_ms / 15) + mono_since_ms(now, w->looked_at) + jitter_ms;
 }
 
 static void take_in_turn(struct leases *l, struct want *w, unsigned ahead, wall_t wall, mono_t now)
 {
-	mono_t at = mono_max(w->takes_after, mono_add_ms(now, head_start_ms(l, w, ahead)));
+	mono_t at;
 
+	if (mono_before(now, w->defers_until)) {
+		wait_until(w, w->defers_until);
+		return;
+	}
+	at = mono_max(w->takes_after, mono_add_ms(now, head_start_ms(l, w, ahead, now)));
 	if (mono_reached(at, now)) {
 		start_taking(l, w, wall, MONO_ZERO, now);
 		return;
@@ -329,15 +339,19 @@ static void take_in_turn(struct leases *l, struct want *w, unsigned ahead, wall_
 static void finish_look(struct leases *l, struct want *w, mono_t free_at, mono_t now)
 {
 	find_reason(l, w, now);
+	if (!w->has_quorum)
+		w->lacks_quorum = true;
 	if (free_at.ns)
 		wait_until(w, mono_min(free_at, mono_add_ms(now, want_term_ms(w) / 3)));
+	else if (w->lapsed_token)
+		wait_until(w, mono_max(now, mono_add_ms(w->looked_at, want_retry_ms(w))));
 	else
 		wait_until(w, mono_add_ms(now, min_ms(NO_QUORUM_MS, w->how.term_ms / 3)));
 }
 
 static void check_answers(struct leases *l, struct want *w, wall_t wall, mono_t now)
 {
-	size_t free_count = 0, pending = 0;
+	size_t answers = 0, free_count = 0, pending = 0;
 	unsigned ahead = 0;
 	mono_t free_at;
 
@@ -347,11 +361,14 @@ static void check_answers(struct leases *l, struct want *w, wall_t wall, mono_t 
 		pending += v->id != 0;
 		if (!counts(l, v))
 			continue;
+		answers++;
 		if (v->answer.vote != LEASE_YES)
 			continue;
 		free_count++;
 		ahead = v->answer.ahead > ahead ? v->answer.ahead : ahead;
 	}
+	if (answers >= lease_electorate(l).quorum)
+		lapse_handle_quorum(w, now);
 	if (free_count >= lease_electorate(l).quorum) {
 		take_in_turn(l, w, ahead, wall, now);
 		return;
@@ -387,11 +404,22 @@ static mono_t postpone_look(const struct leases *l, const struct want *w, mono_t
 	return mono_min(mono_min(n->promise.end, latest), mono_add_ms(now, w->how.term_ms)); /* it may be shortened */
 }
 
+static int64_t look_timeout_ms(const struct leases *l, const struct want *w, mono_t now)
+{
+	if (w->lapsed_token) /* it must be heard soon after the quorum is back; a late answer counts for the next look */
+		return want_retry_ms(w);
+	return min_ms(LOOK_MS, w->how.term_ms + max_ms(pace_find_round_trip_ms(l, w, now), 0));
+}
+
 static void start_looking(struct leases *l, struct want *w, mono_t now)
 {
+	if (mono_since_ms(now, w->at) >= want_retry_ms(w)) /* this daemon has stalled, and may have cost the quorum */
+		w->lacks_quorum = true;
 	w->at = postpone_look(l, w, now);
-	if (w->at.ns)
+	if (w->at.ns) {
+		w->lacks_quorum = false; /* the holder still renews */
 		return;
+	}
 	if (lease_term_is_short(w->how.term_ms) && !voters_are_agreed(l)) { /* the first voter set wakes it */
 		w->why = LEASES_WHY_LEGACY;
 		w->holder = PEER_ID_NONE;
@@ -401,7 +429,7 @@ static void start_looking(struct leases *l, struct want *w, mono_t now)
 	}
 	want_enter(w, WANT_LOOKING);
 	w->looked_at = now;
-	w->at = mono_add_ms(now, min_ms(LOOK_MS, w->how.term_ms + max_ms(pace_find_round_trip_ms(l, w, now), 0)));
+	w->at = mono_add_ms(now, look_timeout_ms(l, w, now));
 	want_ask_all(l, w, LEASE_LOOK, now);
 }
 

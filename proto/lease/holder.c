@@ -73,6 +73,8 @@ void holder_start(struct leases *l, struct want *w, mono_t now)
 	w->held_since = now;
 	w->why = w->reported_why = LEASES_WHY_NONE;
 	w->how.token = 0;
+	if (w->lapsed_token) /* what has cost it the lease may happen again */
+		pace_expect_delays(w, now);
 	/* The voters learn at once who has won. */
 	for (size_t i = 0; i < w->voter_count; i++) {
 		if (w->voters[i].id)
@@ -146,6 +148,7 @@ static void advance_held(struct leases *l, struct want *w, mono_t now)
 	const struct waiter *first = voter_first_waiter(table_find(l, w->name), &l->self, now);
 
 	if (mono_reached(w->until, mono_add_ms(now, w->how.margin_ms))) {
+		lapse_note(l, w, now);
 		holder_lose(l, w);
 		return;
 	}
@@ -188,14 +191,25 @@ static bool is_about_to_be_lost(const struct want *w, mono_t now)
 	return mono_reached(w->until, mono_add_ms(now, w->how.margin_ms + near_ms));
 }
 
-void holder_leave(struct leases *l, struct want *w, const struct peer_id *next, mono_t now)
+static struct peer_id choose_successor(const struct leases *l, const struct want *w, mono_t now)
 {
 	const struct waiter *first = voter_first_waiter(table_find(l, w->name), &l->self, now);
-	struct peer_id successor = next ? *next : first ? first->peer : PEER_ID_NONE;
-	struct leases_decision *d;
 
-	if (is_about_to_be_lost(w, now))
+	if (w->has_lapsed) /* its client may ask again */
+		return PEER_ID_NONE;
+	return first ? first->peer : PEER_ID_NONE;
+}
+
+void holder_leave(struct leases *l, struct want *w, const struct peer_id *next, mono_t now)
+{
+	struct leases_decision *d;
+	struct peer_id successor;
+
+	if (is_about_to_be_lost(w, now)) {
+		lapse_note(l, w, now);
 		want_report(l, w, LEASES_LOST)->token = w->token;
+	}
+	successor = next ? *next : choose_successor(l, w, now);
 	d = want_report(l, w, LEASES_GIVEN);
 	d->token = w->token;
 	d->peer = successor;

@@ -185,6 +185,7 @@ void leases_free(struct leases *l)
 	table_free(l);
 	free_queue(&l->out);
 	free_queue(&l->to_self);
+	free(l->wants.lapses);
 	free(l->pulled_text);
 	free(l->members);
 	mem_wipe(l->secret, sizeof(l->secret));

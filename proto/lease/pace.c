@@ -70,6 +70,15 @@ static bool is_overdue(const struct want *w, const struct want_voter *v, mono_t 
 	return mono_since_ms(now, v->silent_since) >= v->round_trip_ms + want_retry_ms(w);
 }
 
+bool pace_lacks_quorum(const struct leases *l, const struct want *w, mono_t now)
+{
+	size_t count = 0;
+
+	for (size_t i = 0; i < w->voter_count; i++)
+		count += !is_overdue(w, &w->voters[i], now);
+	return count < lease_electorate(l).quorum;
+}
+
 int64_t pace_find_round_trip_ms(const struct leases *l, const struct want *w, mono_t now)
 {
 	mono_t *times = xmalloc((w->voter_count + 1) * sizeof(*times));

@@ -163,6 +163,7 @@ void want_ask(struct leases *l, struct want *w, struct want_voter *v, enum lease
 		a->prefer = holder_may_evict(l, w, now);
 		a->priority = w->how.priority;
 		a->why = w->why;
+		lapse_put_claim(w, a);
 	}
 	(void)remember_request(v, d, now);
 	v->id = d->id;

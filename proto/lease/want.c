@@ -162,6 +162,7 @@ struct want *want_new(struct leases *l, const char *name, const struct leases_wa
 	wants->count++;
 	find_shortest_term(wants);
 	follow_electorate(l, w, false, now);
+	lapse_claim(l, w, now);
 	return w;
 }
 

@@ -96,6 +96,12 @@ struct want {
 	bool was_asked_to_go; /* LEASES_WANTED has been reported */
 	struct peer_id transfer_to;
 
+	int64_t granted_term_ms; /* of the promise that last moved `until` */
+	bool has_lapsed;         /* it was lost because no quorum renewed it */
+	uint64_t lapsed_token;   /* this node's last lease lapsed, and it comes first until a larger token is granted */
+	bool lacks_quorum;       /* a candidate has not heard from a quorum since that last failed to answer in time */
+	mono_t defers_until;     /* a former holder gets until then to ask again */
+
 	bool is_slow;      /* it asks for LEASE_SLOW_TERM_MS */
 	mono_t slow_until; /* it does so at least until then */
 
@@ -117,6 +123,15 @@ struct prefer_backoff {
 	mono_t until;
 };
 
+/* The last time that this node lost a lease because no quorum renewed it. */
+struct lapse {
+	char name[LEASE_NAME_SIZE];
+	mono_t at;
+	uint64_t token; /* 0 once a client has asked again */
+	struct leases_want how;
+	bool was_pinned;
+};
+
 struct wants {
 	struct list all;
 	size_t count;
@@ -127,6 +142,7 @@ struct wants {
 	mono_t extending_since;
 	uint64_t last_token;                              /* the largest that this node has asked for */
 	struct prefer_backoff backoffs[LEASES_WANTS_MAX]; /* a new name replaces the one whose pause ends first */
+	struct lapse *lapses; /* owned; LEASES_WANTS_MAX of them, or NULL; a new name replaces the oldest */
 };
 
 /* ---- want.c ---- */
@@ -216,6 +232,21 @@ void pace_note_renewal(const struct leases *l, struct want *w, const struct want
 void pace_expect_delays(struct want *w, mono_t now);
 /* The time in which the fastest quorum has answered; -1 if no quorum answers in its usual time. */
 int64_t pace_find_round_trip_ms(const struct leases *l, const struct want *w, mono_t now);
+/* Have so many voters missed their usual time that the others are no quorum? */
+bool pace_lacks_quorum(const struct leases *l, const struct want *w, mono_t now);
+
+/* ---- lapse.c ---- */
+
+/* No quorum has renewed the lease in time. */
+void lapse_note(struct leases *l, struct want *w, mono_t now);
+/* Puts a new want first if it follows a lapse. */
+void lapse_claim(struct leases *l, struct want *w, mono_t now);
+/* Fills in the place in the voters' queues that a former holder asks for. */
+void lapse_put_claim(const struct want *w, struct lease_ask *look);
+/* Call it before a candidate's answer is recorded. */
+void lapse_handle_answer(const struct leases *l, struct want *w, const struct lease_answer *a, mono_t now);
+/* A quorum has answered a look. */
+void lapse_handle_quorum(struct want *w, mono_t now);
 
 /* ---- holder.c ---- */
 
