@@ -53,7 +53,7 @@ MODULES = {
                "diagnose/consequences", "diagnose/safe_drain"],
     "leases": ["lease/candidate", "lease/holder", "lease/import", "lease/leases", "lease/proposer", "lease/rounds",
                "lease/table", "lease/voter", "lease/receipt", "lease/waiters", "lease/voters", "lease/want",
-               "lease/requests", "lease/answers"],
+               "lease/requests", "lease/answers", "lease/extension", "lease/pace", "lease/lapse"],
     "messages": ["messages/acceptance", "messages/mailbox_route", "messages/delivery"],
 }
 # The files that can only be tested through a whole core, and their tests in tests/unit/proto/cluster.

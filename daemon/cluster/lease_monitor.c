@@ -32,6 +32,10 @@ static void log_problem(const struct lease_problem_event *e)
 	case LEASE_VACANCY_BEGAN:
 		log_warn("LEASE", "lease_vacant", kv_text("lease", e->name), kv_text("reason", e->code));
 		break;
+	case LEASE_WARNING_BEGAN:
+		log_warn("LEASE", "lease_term_too_short", kv_text("lease", e->name), kv_text("reason", e->code),
+			kv_text("text", e->text));
+		break;
 	case LEASE_VACANCY_ENDED:
 		log_info("LEASE", "lease_vacancy_ended", kv_text("lease", e->name), kv_int("after_ms", e->duration_ms));
 		break;

@@ -57,6 +57,7 @@
 	X(lease_client_stalled, ALWAYS, "")                                                        \
 	X(lease_work_killed, ALWAYS, "")                                                           \
 	X(lease_stuck, ALWAYS, "")                                                                 \
+	X(lease_term_too_short, ALWAYS, "")                                                        \
 	X(lease_vacant, ALWAYS, "")                                                                \
 	X(lease_vacancy_ended, ALWAYS, "")                                                         \
 	X(leases_unavailable, ALWAYS, "")                                                          \

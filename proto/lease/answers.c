@@ -152,8 +152,10 @@ static void record_answer(struct leases *l, struct want *w, struct want_voter *v
 	v->answered_at = now;
 	v->stored_term_ms = a->longest_ms;
 	w->seen_token = max_u64(w->seen_token, a->token);
-	if (r->what == LEASE_LOOK || r->was_holding)
+	if (r->what == LEASE_LOOK || r->was_holding) {
 		v->round_trip_ms = mono_since_ms(now, r->asked_at);
+		warnings_note_round_trip(l, w, v, now);
+	}
 	if (r->id == v->id) {
 		v->id = 0;
 		v->next = find_next_request(l, w, v, r, now);

@@ -368,7 +368,7 @@ static void check_answers(struct leases *l, struct want *w, wall_t wall, mono_t 
 		ahead = v->answer.ahead > ahead ? v->answer.ahead : ahead;
 	}
 	if (answers >= lease_electorate(l).quorum)
-		lapse_handle_quorum(w, now);
+		lapse_handle_quorum(l, w, now);
 	if (free_count >= lease_electorate(l).quorum) {
 		take_in_turn(l, w, ahead, wall, now);
 		return;

@@ -43,6 +43,7 @@ void lapse_note(struct leases *l, struct want *w, mono_t now)
 		return;
 	if (!x)
 		x = add_lapse(&l->wants, w->name);
+	warnings_count_loss(l, w, x, now);
 	x->at = now;
 	x->token = w->token;
 	x->how = w->how;
@@ -63,6 +64,7 @@ void lapse_claim(struct leases *l, struct want *w, mono_t now)
 		return;
 	if (mono_since_ms(now, x->at) > ASKS_AGAIN_MS)
 		return;
+	w->measures_lapse = true;
 	if (w->how.priority < x->how.priority) /* the client has become a worse choice */
 		return;
 	w->lapsed_token = token;
@@ -90,8 +92,13 @@ void lapse_handle_answer(const struct leases *l, struct want *w, const struct le
 	w->is_pinned = false;
 }
 
-void lapse_handle_quorum(struct want *w, mono_t now)
+void lapse_handle_quorum(struct leases *l, struct want *w, mono_t now)
 {
+	struct lapse *x = w->measures_lapse ? find_lapse(&l->wants, w->name) : NULL;
+
+	w->measures_lapse = false;
+	if (x)
+		warnings_extend_loss(&x->losses, now);
 	if (!w->lacks_quorum)
 		return;
 	w->lacks_quorum = false;

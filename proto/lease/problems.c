@@ -206,6 +206,12 @@ void lease_problems_update(struct lease_problems *p, const struct leases *l, con
 	if (before == LEASE_OUTAGE_NONE)
 		p->outage_since = now;
 	p->updated_at = now;
+	for (enum lease_warning_kind kind = 0; kind < LEASE_WARNING_COUNT; kind++) {
+		if (!leases_find_warning(l, kind, now, &p->warnings[kind].last))
+			p->warnings[kind].state = WARNING_ABSENT;
+		else if (p->warnings[kind].state == WARNING_ABSENT)
+			p->warnings[kind].state = WARNING_NEW;
+	}
 }
 
 mono_t lease_problems_deadline(const struct lease_problems *p)
@@ -264,9 +270,24 @@ static bool next_vacancy_event(struct lease_problems *p, struct lease_problem_ev
 	return false;
 }
 
+static bool next_warning_event(struct lease_problems *p, struct lease_problem_event *ret)
+{
+	for (size_t i = 0; i < LEASE_WARNING_COUNT; i++) {
+		const struct lease_warning *w = &p->warnings[i].last;
+
+		if (p->warnings[i].state != WARNING_NEW)
+			continue;
+		p->warnings[i].state = WARNING_REPORTED;
+		*ret = (struct lease_problem_event){.kind = LEASE_WARNING_BEGAN, .code = w->type, .text = w->text};
+		memcpy(ret->name, w->name, sizeof(ret->name));
+		return true;
+	}
+	return false;
+}
+
 bool lease_problems_next(struct lease_problems *p, struct lease_problem_event *ret)
 {
-	return next_outage_event(p, ret) || next_vacancy_event(p, ret);
+	return next_outage_event(p, ret) || next_vacancy_event(p, ret) || next_warning_event(p, ret);
 }
 
 const struct lease_vacancy *lease_problems_vacancy_at(const struct lease_problems *p, size_t i)

@@ -11,7 +11,7 @@
 #ifndef P2POS_LEASE_PROBLEMS_H
 #define P2POS_LEASE_PROBLEMS_H
 
-#include "proto/lease/leases.h"
+#include "proto/lease/warnings.h"
 
 #define LEASE_OUTAGE_AFTER_MS  5000 /* longer than a daemon restart, and than a forced reset of the voters */
 #define LEASE_VACANCY_AFTER_MS 2000
@@ -56,6 +56,10 @@ struct lease_problems {
 	mono_t found_at, updated_at;
 	size_t vacancy_count;
 	struct lease_vacancy *vacancies; /* owned; at most two for each name that the lease module knows */
+	struct {
+		enum { WARNING_ABSENT, WARNING_NEW, WARNING_REPORTED } state;
+		struct lease_warning last;
+	} warnings[LEASE_WARNING_COUNT];
 };
 
 void lease_problems_deinit(struct lease_problems *p);
@@ -76,12 +80,13 @@ enum lease_problem_kind {
 	LEASE_OUTAGE_ENDED,
 	LEASE_VACANCY_BEGAN,
 	LEASE_VACANCY_ENDED, /* the lease has a holder, or is no longer wanted */
+	LEASE_WARNING_BEGAN, /* see warnings.h; `code` is the type of the alert */
 };
 
 struct lease_problem_event {
 	enum lease_problem_kind kind;
 	char name[LEASE_NAME_SIZE]; /* empty for an outage */
-	const char *code, *text;    /* the cause; static; NULL when the problem has ended */
+	const char *code, *text;    /* the cause; valid until the next update; NULL when the problem has ended */
 	int64_t duration_ms;        /* so far */
 };
 

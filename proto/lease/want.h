@@ -105,6 +105,11 @@ struct want {
 	bool is_slow;      /* it asks for LEASE_SLOW_TERM_MS */
 	mono_t slow_until; /* it does so at least until then */
 
+	bool measures_lapse; /* it follows a lapse, and no quorum has answered yet */
+	/* The last round trip that was near the limit of the term, and the first and last time of an unbroken series. */
+	int64_t long_trip_ms;
+	mono_t long_trips_since, long_trip_at;
+
 	/* Why it is not held here, and what the last LEASES_REFUSED said. */
 	struct peer_id holder, reported_holder;
 	uint64_t holder_token;
@@ -123,6 +128,17 @@ struct prefer_backoff {
 	mono_t until;
 };
 
+enum loss_cause { LOSS_SILENCE, LOSS_DELAY, LOSS_REFUSAL, LOSS_STALL };
+
+/* A series of lapses of one lease. */
+struct lease_losses {
+	unsigned count;
+	mono_t since;
+	enum loss_cause cause; /* of the last one */
+	mono_t unrenewed_from; /* the time of the last successful renewal before it */
+	int64_t longest_ms;    /* from such a time until a quorum answered again, as far as that is known */
+};
+
 /* The last time that this node lost a lease because no quorum renewed it. */
 struct lapse {
 	char name[LEASE_NAME_SIZE];
@@ -130,6 +146,7 @@ struct lapse {
 	uint64_t token; /* 0 once a client has asked again */
 	struct leases_want how;
 	bool was_pinned;
+	struct lease_losses losses;
 };
 
 struct wants {
@@ -246,7 +263,14 @@ void lapse_put_claim(const struct want *w, struct lease_ask *look);
 /* Call it before a candidate's answer is recorded. */
 void lapse_handle_answer(const struct leases *l, struct want *w, const struct lease_answer *a, mono_t now);
 /* A quorum has answered a look. */
-void lapse_handle_quorum(struct want *w, mono_t now);
+void lapse_handle_quorum(struct leases *l, struct want *w, mono_t now);
+
+/* ---- warnings.c ---- */
+
+/* Call it while `x` still describes the previous lapse. */
+void warnings_count_loss(const struct leases *l, const struct want *w, struct lapse *x, mono_t now);
+void warnings_extend_loss(struct lease_losses *losses, mono_t now);
+void warnings_note_round_trip(const struct leases *l, struct want *w, const struct want_voter *v, mono_t now);
 
 /* ---- holder.c ---- */
 

@@ -114,6 +114,12 @@ void lease_status_add_alerts(const struct control_node *n, json_t *alerts)
 		add_alert(n, alerts, "leases_unavailable",
 			json_sprintf("leases are unavailable on this node: %s", lease_outage_text(p->outage)),
 			p->outage_since);
+	for (enum lease_warning_kind kind = 0; kind < LEASE_WARNING_COUNT; kind++) {
+		struct lease_warning w;
+
+		if (leases_find_warning(lease_drive_monitor(n->leases)->o.leases, kind, loop_now(n->loop), &w))
+			add_alert(n, alerts, w.type, json_string(w.text), w.since);
+	}
 	vacancies = list_vacancies(n);
 	json_array_foreach(vacancies, i, v) {
 		json_t *text = i < LEASE_STATUS_VACANCIES_SHOWN
@@ -171,7 +177,9 @@ void lease_status_send_event(struct control *c, const struct lease_problem_event
 		[LEASE_VACANCY_BEGAN] = "vacant",
 		[LEASE_VACANCY_ENDED] = "vacancy_ended"};
 
-	if (events_wanted(c, EVENT_LEASE))
+	if (e->kind == LEASE_WARNING_BEGAN)
+		events_send(c, EVENT_ALERT, json_pack("{s:s, s:s, s:n}", "alert", e->code, "text", e->text, "peer_id"));
+	else if (events_wanted(c, EVENT_LEASE))
 		events_send(c, EVENT_LEASE,
 			json_pack("{s:s, s:s, s:n, s:n, s:s?, s:s?}", "lease", e->name, "action", actions[e->kind],
 				"token", "peer_id", "reason", e->text, "reason_code", e->code));
