@@ -940,6 +940,8 @@ export interface Lease {
 	left_ms: number;
 	/** on the holder, time until another node may start */
 	hard_ms: number;
+	/** on the holder, the term that it asks for at the moment */
+	term_ms?: number;
 	/** time until this node may vote for a new holder */
 	fresh_ms: number;
 	waiting: Id[];
@@ -1964,6 +1966,8 @@ export interface Results {
 		left_ms: number;
 		/** on the holder, time until another node may start */
 		hard_ms: number;
+		/** on the holder, the term that it asks for at the moment */
+		term_ms?: number;
 		/** time until this node may vote for a new holder */
 		fresh_ms: number;
 		waiting: Id[];
