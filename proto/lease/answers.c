@@ -202,7 +202,9 @@ static void handle_extension(struct leases *l, struct want *w, struct want_voter
 		return;
 	if (is_version_1(a)) /* it may shorten its promise at the next renewal */
 		return;
-	v->has_slow_term = true;
+	/* After a very slow write, an ordinary renewal may outlast the extension, and replace it on the disk. */
+	if (mono_since_ms(now, r->asked_at) + v->round_trip_ms + w->how.term_ms < r->term_ms)
+		v->has_slow_term = true;
 	count_promise(l, w, v, r, now);
 }
 
