@@ -96,6 +96,43 @@ class Problems(unittest.TestCase):
                     witness.wait_log(f"action={action} after_ms=")
                 self.assertRegex(witness.log(), r"action=lease_voters_changed epoch=\d+ voters=2")
 
+    def test_repeated_losses_raise_one_alert_whose_term_ends_it(self) -> None:
+        def alerts():
+            return [a["text"] for a in holder.status()["alerts"] if a["type"] == "lease_lost_repeatedly"]
+
+        def take(**params):
+            client.ask("lease.leave", lease="db")
+            client.ask("lease.take", lease="db", margin_ms=10, **params)
+
+        def wait_here(*states):
+            wait_until(f"the lease is {states[0]}", lambda: holder.rpc("lease.get", lease="db")["here"] in states)
+
+        with Cluster(2) as c:
+            c.form()
+            holder, other = c
+            wait_voters(*c)
+            client, events = self.enterContext(Line(holder)), self.enterContext(Line(holder))
+            events.ask("events.subscribe", types=["alert"])
+            for _ in range(4):
+                take(term_ms=500)
+                other.thaw()
+                wait_here("held", "ending")
+                other.freeze()
+                wait_here("ending")
+            other.thaw()
+            self.assertEqual(events.read()["params"]["alert"], "lease_lost_repeatedly")
+            [text] = alerts()
+            self.assertRegex(text, r"^lease 'db' was lost 4 times, because .*; --term \d+s would hold$")
+            for command in "status", "explain":
+                answer = holder.ctl(command, check=False)
+                self.assertIn("lease 'db' was lost 4 times", answer.out + answer.err)
+            holder.wait_log("action=lease_term_too_short lease=db reason=lease_lost_repeatedly")
+            self.assertEqual(holder.log().count("reason=lease_lost_repeatedly"), 1)
+            term_ms = 1000 * int(text.split()[-3].removesuffix("s"))
+            take(term_ms=term_ms)
+            wait_here("held", "ending")
+            self.assertEqual((alerts(), holder.json("lease", "list")["leases"][0]["term_ms"]), ([], term_ms))
+
     @runs(RESET)
     def test_a_healthy_node_that_cannot_recover_its_voter_state_says_so(self) -> None:
         with Cluster(3) as c:

@@ -150,8 +150,9 @@ stage_interop() { use_sanitizers && P2POS_NO_RUST=1 P2POS_PERF_BYTES=$((16 << 20
 stage_seeds() {
   local first=$((RANDOM * 32768 + RANDOM))
   echo "SEEDS=$first-$((first + 3999))"
-  build build/sim/{mixed,leases,failover,postgres,years} && SEEDS=$first-$((first + 3999)) build/sim/mixed &&
+  build build/sim/{mixed,leases,failover,postgres,steady,years} && SEEDS=$first-$((first + 3999)) build/sim/mixed &&
     SEEDS=$first-$((first + 999)) build/sim/postgres && SEEDS=$first-$((first + 999)) build/sim/years &&
+    SEEDS=$first-$((first + 999)) build/sim/steady &&
     SEEDS=$first-$first LEASE_SEEDS=1000 build/sim/leases && SEEDS=$first-$((first + 999)) build/sim/failover
 }
 stage_long_asan_sim() { build check-asan-sim; }

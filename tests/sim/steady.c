@@ -189,6 +189,16 @@ static void a_standby_takes_over_on_a_slow_network(void **state)
 	}
 }
 
+/* L-03: their disks may have been rolled back, while a holder counts on the longer term. */
+static void restarted_voters_wait_for_the_longer_term(void **state)
+{
+	(void)state;
+	start_cluster(seeds_first(), adaptive);
+	sim_power_off(s, HOLDER);
+	restart_others(10);
+	assert_in_range(sim_await_holder(s, 0, 5000), LEASE_SLOW_TERM_MS * 99 / 100, LEASE_SLOW_TERM_MS + 100);
+}
+
 /* L-02 and L-15, where messages overtake each other. */
 static void expect_promises_to_cover_the_holder(void)
 {
@@ -354,6 +364,7 @@ int main(void)
 		cmocka_unit_test_teardown(a_chosen_term_never_changes, end_cluster),
 		cmocka_unit_test_teardown(a_silent_minority_does_not_lengthen_the_term, end_cluster),
 		cmocka_unit_test_teardown(a_standby_takes_over_on_a_slow_network, end_cluster),
+		cmocka_unit_test_teardown(restarted_voters_wait_for_the_longer_term, end_cluster),
 		cmocka_unit_test_teardown(a_late_request_to_shorten_does_not_undo_the_longer_term, end_cluster),
 		cmocka_unit_test_teardown(the_holder_comes_first_after_a_time_without_quorum, end_cluster),
 		cmocka_unit_test_teardown(a_dead_former_holder_does_not_block_its_successor, end_cluster),
