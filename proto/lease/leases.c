@@ -300,9 +300,14 @@ void leases_set_duplicate(struct leases *l, const struct peer_id *member, bool i
 	advance(l, wall, now);
 }
 
+static bool is_known_peer(const struct leases *l, const struct peer_id *peer)
+{
+	return lease_is_member(l, peer) || leases_is_voter(l, peer);
+}
+
 void leases_met(struct leases *l, const struct peer_id *peer, wall_t wall, mono_t now)
 {
-	if (!lease_is_member(l, peer) && !leases_is_voter(l, peer))
+	if (!is_known_peer(l, peer))
 		return;
 	read_clocks(l, wall, now);
 	wants_wake(l, peer, now);
@@ -324,8 +329,11 @@ static struct leases_decision *start_forward(
 {
 	struct leases_decision *d;
 
-	if (!(lease_is_member(l, to) || leases_is_voter(l, to)) || peer_id_eq(to, &l->self) ||
-		l->forward_count == LEASES_FORWARDS_MAX)
+	if (!is_known_peer(l, to))
+		return NULL;
+	if (peer_id_eq(to, &l->self))
+		return NULL;
+	if (l->forward_count == LEASES_FORWARDS_MAX)
 		return NULL;
 	d = queue_request(l, kind, to);
 	l->forwards[l->forward_count++] = (struct forward){d->id, ref};
@@ -365,32 +373,53 @@ static bool forward_answer(struct leases *l, uint64_t id, int err, const struct 
 {
 	uint64_t ref = finish_forward(l, id);
 
-	if (ref && err)
+	if (!ref)
+		return false;
+	if (err)
 		answer_briefly(l, ref, LEASE_UNREACHABLE);
-	else if (ref)
+	else
 		queue_answer(l, LEASES_ANSWER, ref)->answer = *a;
-	return ref != 0;
+	return true;
+}
+
+enum route { ROUTE_DIRECT, ROUTE_TO_FORWARD, ROUTE_FORWARDED, ROUTE_REFUSED };
+
+static enum route classify_route(const struct leases *l, const struct peer_id *from, const struct lease_ask *a)
+{
+	if (peer_id_is_none(&a->to) && peer_id_is_none(&a->origin))
+		return ROUTE_DIRECT;
+	if (!lease_is_member(l, from))
+		return ROUTE_REFUSED;
+	if (lease_is_duplicate(l, from))
+		return ROUTE_REFUSED;
+	if (peer_id_eq(&a->origin, &l->self))
+		return ROUTE_REFUSED;
+	return peer_id_is_none(&a->to) ? ROUTE_FORWARDED : ROUTE_TO_FORWARD;
+}
+
+static enum lease_vote handle_move(struct leases *l, const struct peer_id *from, const struct lease_ask *a)
+{
+	if (!lease_is_member(l, from))
+		return LEASE_NO_VOTE;
+	return leases_move(l, a->name, &a->next) == 0 ? LEASE_YES : LEASE_NO_VOTE;
 }
 
 void leases_asked(
 	struct leases *l, uint64_t ref, const struct peer_id *from, const struct lease_ask *a, wall_t wall, mono_t now)
 {
-	bool is_forwarded = !peer_id_is_none(&a->to) || !peer_id_is_none(&a->origin);
+	enum route route = classify_route(l, from, a);
+	const struct peer_id *sender = route == ROUTE_FORWARDED ? &a->origin : from;
 
 	assert(ref && !(ref & LEASE_OWN_REF));
 	read_clocks(l, wall, now);
-	if (is_forwarded &&
-		(!lease_is_member(l, from) || lease_is_duplicate(l, from) || peer_id_eq(&a->origin, &l->self))) {
+	if (route == ROUTE_REFUSED) {
 		answer_briefly(l, ref, LEASE_UNREACHABLE);
-	} else if (!peer_id_is_none(&a->to)) {
+	} else if (route == ROUTE_TO_FORWARD) {
 		forward_request(l, ref, from, a);
 	} else if (a->what == LEASE_MOVE) {
-		answer_briefly(l, ref,
-			lease_is_member(l, from) && leases_move(l, a->name, &a->next) == 0 ? LEASE_YES : LEASE_NO_VOTE);
-	} else {
-		const struct peer_id *sender = is_forwarded ? &a->origin : from;
-
-		if (voter_handle_request(l, ref, sender, a, now) && a->what == LEASE_GIVE)
+		answer_briefly(l, ref, handle_move(l, from, a));
+	} else if (voter_handle_request(l, ref, sender, a, now)) {
+		if (a->what == LEASE_GIVE)
 			candidate_handle_release(l, a, wall, now);
 	}
 	if (a->what == LEASE_TAKE || a->what == LEASE_LOOK)
@@ -424,21 +453,35 @@ void leases_voters_answered(struct leases *l, uint64_t id, int err, struct bytes
 	advance(l, wall, now);
 }
 
+static bool read_value_request(
+	const struct leases *l, const struct peer_id *from, struct bytes text, struct value_message *ret)
+{
+	if (!lease_is_member(l, from))
+		return false;
+	if (lease_is_duplicate(l, from))
+		return false;
+	if (lease_is_duplicate(l, &l->self))
+		return false;
+	if (value_message_parse(text, ret) != 0)
+		return false;
+	return ret->kind <= VALUE_ACCEPT;
+}
+
 void leases_value_asked(
 	struct leases *l, uint64_t ref, const struct peer_id *from, struct bytes text, wall_t wall, mono_t now)
 {
 	struct leases_decision *d;
 	struct value_message m;
-	bool is_valid = lease_is_member(l, from) && !lease_is_duplicate(l, from) && !lease_is_duplicate(l, &l->self) &&
-			value_message_parse(text, &m) == 0 && m.kind <= VALUE_ACCEPT;
 
 	assert(ref && !(ref & LEASE_OWN_REF));
 	read_clocks(l, wall, now);
-	if (is_valid && peer_id_is_none(&m.to)) {
+	if (!read_value_request(l, from, text, &m)) {
+		queue_answer(l, LEASES_VALUE_ANSWER, ref);
+	} else if (peer_id_is_none(&m.to)) {
 		if (m.epoch > l->voters.config.epoch)
 			voters_suspect_lag(l, from, now);
 		values_handle_request(l, ref, &m);
-	} else if (is_valid && (d = start_forward(l, LEASES_VALUE_ASK, ref, &m.to))) {
+	} else if ((d = start_forward(l, LEASES_VALUE_ASK, ref, &m.to))) {
 		m.to = PEER_ID_NONE;
 		decision_set_value_message(d, &m);
 	} else {
@@ -472,10 +515,15 @@ void leases_stored(struct leases *l, uint64_t id, bool ok, wall_t wall, mono_t n
 
 static bool is_valid_want(const char *name, const struct leases_want *w)
 {
-	return lease_name_is_valid(bytes_str(name)) && w->term_ms >= LEASE_TERM_MS_MIN &&
-	       w->term_ms <= LEASE_TERM_MS_MAX && w->margin_ms >= 0 &&
-	       w->margin_ms <= lease_longest_margin_ms(w->term_ms) && w->priority <= LEASE_PRIORITY_MAX &&
-	       w->token <= (uint64_t)LEASE_NUMBER_MAX / 2; /* later tokens must fit too */
+	if (!lease_name_is_valid(bytes_str(name)))
+		return false;
+	if (w->term_ms < LEASE_TERM_MS_MIN || w->term_ms > LEASE_TERM_MS_MAX)
+		return false;
+	if (w->margin_ms < 0 || w->margin_ms > lease_longest_margin_ms(w->term_ms))
+		return false;
+	if (w->priority > LEASE_PRIORITY_MAX)
+		return false;
+	return w->token <= (uint64_t)LEASE_NUMBER_MAX / 2; /* later tokens must fit too */
 }
 
 int leases_take(struct leases *l, const char *name, const struct leases_want *how, wall_t wall, mono_t now)

@@ -13,12 +13,16 @@
 
 static bool is_recovering(const struct voters *v)
 {
-	return v->standing == VOTER_NEW || (v->standing == VOTER_LOST && !v->is_recovered);
+	if (v->standing == VOTER_LOST)
+		return !v->is_recovered;
+	return v->standing == VOTER_NEW;
 }
 
 static bool must_fetch(const struct leases *l)
 {
-	return l->voters.standing == VOTER_KNOWN && voters_must_import(l) && l->voters.config.previous.count > 0;
+	if (l->voters.standing != VOTER_KNOWN)
+		return false;
+	return voters_must_import(l) && l->voters.config.previous.count > 0;
 }
 
 static bool must_copy(const struct leases *l)
@@ -36,13 +40,23 @@ static bool must_propose(const struct leases *l)
 	return l->member_count <= LEASES_VOTERS_MAX;
 }
 
+static bool must_catch_up(const struct leases *l)
+{
+	return is_recovering(&l->voters) || must_fetch(l) || must_copy(l);
+}
+
+static bool must_poll(const struct leases *l)
+{
+	return is_recovering(&l->voters) || l->voters.may_be_behind || must_propose(l);
+}
+
 bool proposer_has_work(const struct leases *l)
 {
 	const struct voters *v = &l->voters;
 
 	if (!lease_is_member(l, &l->self) && !voter_set_has(&v->config.voters, &l->self))
 		return v->may_be_behind; /* it may be a voter without knowing it */
-	return is_recovering(v) || v->may_be_behind || must_fetch(l) || must_copy(l) || must_propose(l);
+	return must_catch_up(l) || must_poll(l);
 }
 
 /* The present voters take their turns first, because they are connected to each other. */
@@ -67,7 +81,7 @@ void proposer_wake(struct leases *l, mono_t now)
 	v->attempts = 0;
 	if (!proposer_has_work(l))
 		v->next_round = now;
-	else if (is_recovering(v) || must_fetch(l) || must_copy(l))
+	else if (must_catch_up(l))
 		v->next_round = mono_min(mono_max(v->next_round, now), mono_add_ms(now, RETRY_MS / 5));
 	else if (mono_reached(v->next_round, now) || mono_since_ms(v->next_round, now) > turn_ms(l))
 		v->next_round = mono_add_ms(now, turn_ms(l));
@@ -122,7 +136,9 @@ static bool has_lost_state(const struct round *r, const struct round_peer *p)
 
 static bool will_be_ready(const struct round *r, const struct round_peer *p)
 {
-	return (has_state(r, p) || p->standing == VOTER_NEW || p->is_recovered) && !p->is_copy_blocked;
+	if (p->is_copy_blocked)
+		return false;
+	return has_lost_state(r, p) ? p->is_recovered : true;
 }
 
 static bool agrees(const struct round *r, const struct round_peer *p)
@@ -154,9 +170,16 @@ static bool all_have_answered(const struct leases *l, mono_t now)
 	bool foreign_counts = mono_since_ms(now, l->members_since) >= LEASE_TERM_MS;
 
 	for (size_t i = 0; i < r->peer_count; i++)
-		if (r->peers[i].outcome == PEER_PENDING || r->peers[i].outcome == PEER_FAILED ||
-			(r->peers[i].outcome == PEER_FOREIGN && !foreign_counts))
-			return false;
+		switch (r->peers[i].outcome) {
+		case PEER_PENDING:
+		case PEER_FAILED: return false;
+		case PEER_FOREIGN:
+			if (!foreign_counts)
+				return false;
+			break;
+		case PEER_REPLIED:
+		case PEER_OLD: break;
+		}
 	return r->is_complete;
 }
 
@@ -168,11 +191,28 @@ static bool shows_no_agreed_set(const struct leases *l)
 	for (size_t i = 0; i < r->peer_count; i++) {
 		const struct round_peer *p = &r->peers[i];
 
-		if (p->outcome == PEER_OLD ||
-			(p->outcome == PEER_REPLIED && p->standing == VOTER_KNOWN && p->ballot == 0))
+		if (p->outcome == PEER_OLD)
+			return true;
+		if (p->outcome != PEER_REPLIED)
+			continue;
+		if (has_state(r, p) && p->ballot == 0)
 			return true;
 	}
 	return false;
+}
+
+/* If no member has any state, the voters may be former members that this node cannot know of. */
+static bool may_have_unknown_voters(const struct leases *l)
+{
+	const struct round *r = &l->voters.round;
+
+	if (!l->is_later_list)
+		return false;
+	if (count_replies(r, l->members, l->member_count, has_state) > 0)
+		return false;
+	if (count_replies(r, l->members, l->member_count, has_lost_state) == l->member_count) /* they start anew */
+		return false;
+	return !find_outcome(l, PEER_FOREIGN);
 }
 
 /* Has the poll seen everything that this node may have promised or accepted before it lost its state? */
@@ -182,11 +222,12 @@ static bool has_seen_enough(const struct leases *l, mono_t now)
 	const struct round *r = &v->round;
 	struct electorate e = lease_electorate(l);
 
-	/* If no member has any state, the voters may be former members that this node cannot know of. A cluster in
-	 * which every member has lost its database starts anew. */
-	if (!voters_are_agreed(l) && l->is_later_list && count_replies(r, e.ids, e.count, has_state) == 0 &&
-		count_replies(r, e.ids, e.count, has_lost_state) < e.count && !find_outcome(l, PEER_FOREIGN))
-		return false;
+	if (!voters_are_agreed(l)) {
+		if (shows_no_agreed_set(l))
+			return true;
+		if (may_have_unknown_voters(l))
+			return false;
+	}
 	/* During the wait, a round or a candidate may still count on a forgotten answer. */
 	if (mono_before(r->began, l->voter.wait_until))
 		return all_have_answered(l, now) && v->highest_ballot == 0;
@@ -201,7 +242,7 @@ static void try_to_recover(struct leases *l, mono_t now)
 	const struct round *r = &v->round;
 	bool is_agreed = voters_are_agreed(l);
 
-	if (!(!is_agreed && shows_no_agreed_set(l)) && !has_seen_enough(l, now))
+	if (!has_seen_enough(l, now))
 		return;
 	v->promised_ballot = max_u64(v->promised_ballot, v->highest_ballot);
 	if (r->accepted_ballot > v->accepted_ballot) {
@@ -239,8 +280,11 @@ static bool has_both_quorums(const struct leases *l)
 
 	if (!voters_are_agreed(l)) /* the first agreed set needs every member */
 		return count_replies(r, l->members, l->member_count, agrees_with_same_list) == l->member_count;
-	return has_quorum(r, voters->ids, voters->count, agrees) &&
-	       (r->drops_agreement || has_quorum(r, l->members, l->member_count, agrees_with_same_list));
+	if (!has_quorum(r, voters->ids, voters->count, agrees))
+		return false;
+	if (r->drops_agreement)
+		return true;
+	return has_quorum(r, l->members, l->member_count, agrees_with_same_list);
 }
 
 static void announce(struct leases *l, mono_t now)
@@ -255,7 +299,11 @@ static bool try_to_reset(struct leases *l, wall_t wall, mono_t now)
 	struct voters *v = &l->voters;
 	struct round *r = &v->round;
 
-	if (!v->is_forced || mono_since_ms(r->began, v->forced_at) < RESET_AFTER_MS)
+	if (!v->is_forced)
+		return false;
+	if (!lease_is_member(l, &l->self))
+		return false;
+	if (mono_since_ms(r->began, v->forced_at) < RESET_AFTER_MS)
 		return false;
 	r->value = (struct voter_config){.epoch = starting_epoch(l, wall)};
 	if (!r->drops_agreement)
@@ -266,11 +314,39 @@ static bool try_to_reset(struct leases *l, wall_t wall, mono_t now)
 	return true;
 }
 
+static bool is_change_blocked(const struct leases *l)
+{
+	const struct voter_set *voters = &l->voters.config.voters;
+
+	if (!voters_are_agreed(l))
+		return false;
+	if (voters_are_members(l))
+		return false;
+	return !has_quorum(&l->voters.round, voters->ids, voters->count, will_be_ready);
+}
+
+/* The permission must not linger until some later outage. */
+static void end_permission_to_reset(struct leases *l)
+{
+	if (!l->voters.is_forced)
+		return;
+	l->voters.is_forced = false;
+	voters_mark_changed(l);
+}
+
+static bool may_prepare(const struct leases *l)
+{
+	if (!l->voters.round.is_complete)
+		return false;
+	if (!must_propose(l))
+		return false;
+	return has_both_quorums(l);
+}
+
 static void finish_poll(struct leases *l, wall_t wall, mono_t now)
 {
 	struct voters *v = &l->voters;
 	struct round *r = &v->round;
-	const struct voter_set *voters = &v->config.voters;
 	const struct round_peer *old = find_outcome(l, PEER_OLD);
 
 	v->may_be_behind = false;
@@ -284,17 +360,13 @@ static void finish_poll(struct leases *l, wall_t wall, mono_t now)
 		}
 	}
 	if (r->is_complete) {
-		v->is_blocked = voters_are_agreed(l) && !voters_are_members(l) &&
-				!has_quorum(r, voters->ids, voters->count, will_be_ready);
-		/* The permission must not linger until some later outage. */
-		if (v->is_forced && !v->is_blocked && !is_recovering(v)) {
-			v->is_forced = false;
-			voters_mark_changed(l);
-		}
-		if ((v->is_blocked || is_recovering(v)) && lease_is_member(l, &l->self) && try_to_reset(l, wall, now))
+		v->is_blocked = is_change_blocked(l);
+		if (!v->is_blocked && !is_recovering(v))
+			end_permission_to_reset(l);
+		if (try_to_reset(l, wall, now))
 			return;
 	}
-	if (!r->is_complete || !must_propose(l) || !has_both_quorums(l)) {
+	if (!may_prepare(l)) {
 		retry_later(l, now);
 		return;
 	}
@@ -308,7 +380,7 @@ static void check_poll(struct leases *l, wall_t wall, mono_t now)
 
 	if (round_is_over(r, now))
 		finish_poll(l, wall, now);
-	else if (r->is_complete && must_propose(l) && !is_recovering(&l->voters) && has_both_quorums(l))
+	else if (!is_recovering(&l->voters) && may_prepare(l))
 		r->ends = mono_min(r->ends, mono_add_ms(now, LATE_REPLY_MS));
 }
 
@@ -334,6 +406,9 @@ static void check_prepare(struct leases *l, wall_t wall, mono_t now)
 			r->value.previous = r->value.voters;
 		}
 	}
+	assert(r->value.epoch > current->epoch); /* L-08 */
+	if (voters_are_agreed(l))
+		assert(has_quorum(r, current->voters.ids, current->voters.count, agrees)); /* L-08 */
 	round_start(l, VOTERS_ACCEPT, true, now);
 }
 
@@ -367,32 +442,58 @@ static bool has_all_promises(const struct leases *l)
 	return has_earlier_ones && has_quorum(r, c->previous.ids, c->previous.count, agrees);
 }
 
+enum fetch_state {
+	FETCH_NEEDS_PROMISES,
+	FETCH_NEEDS_VALUES,
+	FETCH_STORING,
+	FETCH_DONE, /* or the round only announces the new set */
+};
+
+static enum fetch_state classify_fetch(const struct leases *l)
+{
+	if (must_fetch(l) && !l->voters.is_importing)
+		return FETCH_NEEDS_PROMISES;
+	if (must_copy(l))
+		return l->values.copy_state == VALUE_COPY_STORING ? FETCH_STORING : FETCH_NEEDS_VALUES;
+	return must_fetch(l) ? FETCH_STORING : FETCH_DONE;
+}
+
+static void fail_import(struct leases *l, wall_t wall, mono_t now)
+{
+	struct voters *v = &l->voters;
+	const struct voter_set *previous = &v->config.previous;
+
+	/* A quorum that has answered without completing the import lacks the earlier promises. */
+	if (v->round.is_complete)
+		v->is_blocked = !has_quorum(&v->round, previous->ids, previous->count, will_be_ready) ||
+				has_quorum(&v->round, previous->ids, previous->count, agrees);
+	v->round.drops_agreement = l->member_count > LEASES_VOTERS_MAX;
+	if (v->is_blocked && try_to_reset(l, wall, now))
+		return;
+	retry_later(l, now);
+}
+
 static void check_fetch(struct leases *l, wall_t wall, mono_t now)
 {
 	struct voters *v = &l->voters;
 
-	if (must_fetch(l) && !v->is_importing && has_all_promises(l)) {
+	if (classify_fetch(l) == FETCH_NEEDS_PROMISES && has_all_promises(l)) {
 		v->is_importing = true;
 		v->is_blocked = false;
 		import_store(l);
 	}
 	value_copy_check_round(l, now); /* second, so that the promises reach the disk first */
-	if (!must_fetch(l) && !must_copy(l)) { /* it only announced the new set */
-		round_stop(l);
-	} else if (!must_fetch(l) || v->is_importing) {
-		/* The retry also repeats a write that fails. */
-		if (!must_copy(l) || l->values.copy_state == VALUE_COPY_STORING || round_is_over(&v->round, now))
+	switch (classify_fetch(l)) {
+	case FETCH_DONE: round_stop(l); break;
+	case FETCH_STORING: retry_later(l, now); break; /* which repeats a write that fails */
+	case FETCH_NEEDS_VALUES:
+		if (round_is_over(&v->round, now))
 			retry_later(l, now);
-	} else if (round_is_over(&v->round, now)) {
-		const struct voter_set *previous = &v->config.previous;
-
-		/* A quorum that has answered without completing the import lacks the earlier promises. */
-		if (v->round.is_complete)
-			v->is_blocked = !has_quorum(&v->round, previous->ids, previous->count, will_be_ready) ||
-					has_quorum(&v->round, previous->ids, previous->count, agrees);
-		v->round.drops_agreement = l->member_count > LEASES_VOTERS_MAX;
-		if (!v->is_blocked || !lease_is_member(l, &l->self) || !try_to_reset(l, wall, now))
-			retry_later(l, now);
+		break;
+	case FETCH_NEEDS_PROMISES:
+		if (round_is_over(&v->round, now))
+			fail_import(l, wall, now);
+		break;
 	}
 }
 
@@ -407,12 +508,22 @@ static mono_t earliest_round(const struct leases *l)
 	return mono_min(mono_add_ms(v->round.began, LOST_POLL_MS * (int64_t)l->member_count), l->voter.wait_until);
 }
 
-/* A copy of the values that cannot complete takes turns with polls, so that it does not hold up a change. */
+static bool is_fetch_due(const struct leases *l, mono_t now)
+{
+	if (must_fetch(l))
+		return true;
+	if (!value_copy_is_due(l, now))
+		return false;
+	if (l->values.copy_state == VALUE_COPY_STORING)
+		return false;
+	/* A copy of the values that cannot complete takes turns with polls, so that it does not hold up a change. */
+	return !must_poll(l) || l->voters.attempts % 2 == 0;
+}
+
 static void start_due_round(struct leases *l, mono_t now)
 {
 	struct voters *v = &l->voters;
-	bool may_copy = value_copy_is_due(l, now) && l->values.copy_state != VALUE_COPY_STORING;
-	bool must_poll = is_recovering(v) || v->may_be_behind || must_propose(l);
+	bool fetches = is_fetch_due(l, now);
 
 	v->round.drops_agreement = false;
 	if (l->values.copy_state == VALUE_COPY_STORING)
@@ -420,14 +531,24 @@ static void start_due_round(struct leases *l, mono_t now)
 	if (v->is_importing) {
 		import_store(l);
 		retry_later(l, now);
-	} else if (must_fetch(l) || (may_copy && !(must_poll && v->attempts % 2 == 1))) {
+	} else if (fetches) {
 		round_start(l, VOTERS_FETCH, l->values.has_amnesia, now);
-	} else if (!must_poll) {
+	} else if (!must_poll(l)) {
 		retry_later(l, now);
+	} else if (v->standing == VOTER_KNOWN) {
+		round_start(l, VOTERS_POLL, must_propose(l), now);
 	} else {
-		round_start(l, VOTERS_POLL,
-			v->standing == VOTER_LOST || (v->standing == VOTER_KNOWN && must_propose(l)), now);
+		round_start(l, VOTERS_POLL, v->standing == VOTER_LOST, now);
 	}
+}
+
+static bool is_change_complete(const struct leases *l)
+{
+	if (is_recovering(&l->voters))
+		return false;
+	if (voters_must_import(l))
+		return false;
+	return voters_are_members(l) || !voters_are_agreed(l);
 }
 
 void proposer_tick(struct leases *l, wall_t wall, mono_t now)
@@ -445,10 +566,6 @@ void proposer_tick(struct leases *l, wall_t wall, mono_t now)
 	case VOTERS_ACCEPT: check_accept(l, now); break;
 	case VOTERS_FETCH: check_fetch(l, wall, now); break;
 	}
-	/* The permission to reset ends with the change that it was given for. */
-	if (v->is_forced && !is_recovering(v) && !voters_must_import(l) &&
-		(voters_are_members(l) || !voters_are_agreed(l))) {
-		v->is_forced = false;
-		voters_mark_changed(l);
-	}
+	if (v->is_forced && is_change_complete(l))
+		end_permission_to_reset(l);
 }

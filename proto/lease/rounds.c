@@ -121,7 +121,11 @@ const struct round_peer *round_reply_of(const struct round *r, const struct peer
 {
 	const struct round_peer *p = find_peer(r, id);
 
-	return p && p->outcome == PEER_REPLIED && p->epoch <= r->epoch ? p : NULL;
+	if (!p)
+		return NULL;
+	if (p->outcome != PEER_REPLIED)
+		return NULL;
+	return p->epoch <= r->epoch ? p : NULL;
 }
 
 static struct round_peer *find_request(const struct round *r, uint64_t id)
@@ -157,6 +161,20 @@ bool round_handle_probe(struct leases *l, uint64_t id, int err, const struct lea
 	return true;
 }
 
+static void merge_fetched(struct leases *l, struct round_peer *p, const struct voters_message *m, mono_t now)
+{
+	if (m->is_ok && value_copy_is_missing(l))
+		p->gave_values = value_copy_merge(l, m);
+	if (l->voters.standing != VOTER_KNOWN)
+		return;
+	if (!voters_must_import(l))
+		return;
+	if (l->voters.is_importing) /* the table is complete, and is being written */
+		return;
+	if (!peer_id_eq(&p->id, &l->self))
+		import_merge(l, m, now);
+}
+
 static void record_reply(struct leases *l, struct round_peer *p, const struct voters_message *m, mono_t now)
 {
 	struct voters *v = &l->voters;
@@ -175,7 +193,6 @@ static void record_reply(struct leases *l, struct round_peer *p, const struct vo
 	p->values_epoch = m->values_epoch;
 	p->has_amnesia = m->has_amnesia;
 	p->is_copy_blocked = m->is_copy_blocked;
-	p->gave_values = r->kind == VOTERS_FETCH && m->is_ok && value_copy_is_missing(l) && value_copy_merge(l, m);
 	v->has_heard_of_leases |= m->highest_token > 0;
 	if (order > 0)
 		queue_event(l, LEASES_SYNC)->peer = p->id;
@@ -191,9 +208,8 @@ static void record_reply(struct leases *l, struct round_peer *p, const struct vo
 	/* The floor reaches the disk with the change that ends the recovery or the import. */
 	if (v->standing == VOTER_LOST || r->kind == VOTERS_FETCH)
 		l->voter.token_floor = max_u64(l->voter.token_floor, m->highest_token);
-	if (r->kind == VOTERS_FETCH && v->standing == VOTER_KNOWN && voters_must_import(l) && !v->is_importing &&
-		!peer_id_eq(&p->id, &l->self))
-		import_merge(l, m, now);
+	if (r->kind == VOTERS_FETCH)
+		merge_fetched(l, p, m, now);
 }
 
 void round_handle_reply(struct leases *l, uint64_t id, int err, struct bytes text, mono_t now)
@@ -203,16 +219,22 @@ void round_handle_reply(struct leases *l, uint64_t id, int err, struct bytes tex
 	struct voters_message *m;
 	struct peer_id from;
 
-	if (!p || mono_reached(r->ends, now))
+	if (!p)
+		return;
+	assert(r->epoch == l->voters.config.epoch); /* L-08: a new epoch ends the round */
+	if (mono_reached(r->ends, now)) /* L-10 */
 		return;
 	if (err == P2P_ERR_UNSUPPORTED && r->kind == VOTERS_POLL) {
 		probe_version(l, p);
 		return;
 	}
-	if (err || lease_is_duplicate(l, &p->id) || voters_message_parse(text, &m) != 0) {
-		p->outcome = PEER_FAILED;
+	p->outcome = PEER_FAILED;
+	if (err)
 		return;
-	}
+	if (lease_is_duplicate(l, &p->id))
+		return;
+	if (voters_message_parse(text, &m) != 0)
+		return;
 	from = p->id; /* a newer epoch ends the round and frees `p` */
 	record_reply(l, p, m, now);
 	handover_note_reply(l, p);

@@ -41,8 +41,19 @@ bool voters_trust(const struct leases *l, const struct peer_id *peer)
 
 static bool is_ready(const struct leases *l, mono_t now)
 {
-	return l->voters.standing == VOTER_KNOWN && !voters_must_import(l) && !value_copy_is_missing(l) &&
-	       mono_reached(l->voter.wait_until, now);
+	if (l->voters.standing != VOTER_KNOWN) /* L-10 */
+		return false;
+	if (voters_must_import(l)) /* L-09 */
+		return false;
+	if (value_copy_is_missing(l)) /* L-14 */
+		return false;
+	return mono_reached(l->voter.wait_until, now); /* L-03 */
+}
+
+/* After a reset there are no previous voters to import from, so their promises are waited out (L-11). */
+static bool is_waiting_after_reset(const struct leases *l)
+{
+	return voters_must_import(l) && l->voters.config.previous.count == 0;
 }
 
 /* ---- the record ---- */
@@ -79,7 +90,11 @@ static void store_record(struct leases *l, mono_t now)
 	struct voters_message *m;
 	struct leases_decision *d;
 
-	if (v->store_id || v->stored_revision == v->revision || mono_before(now, v->store_retry_at))
+	if (v->store_id)
+		return;
+	if (v->stored_revision == v->revision)
+		return;
+	if (mono_before(now, v->store_retry_at))
 		return;
 	m = describe_state(l, true);
 	m->is_forced = v->is_forced;
@@ -115,6 +130,17 @@ static bool load_record(struct leases *l, struct bytes text, mono_t now)
 	return true;
 }
 
+/* The wait after a membership change or a reset is not stored, so it may have been running. */
+static bool must_wait_at_start(const struct leases *l)
+{
+	switch (l->voters.standing) {
+	case VOTER_NEW: return false;
+	case VOTER_LOST: return true;
+	case VOTER_KNOWN: break;
+	}
+	return !voters_are_agreed(l) || is_waiting_after_reset(l);
+}
+
 void voters_init(struct leases *l, const struct leases_opts *o, mono_t now)
 {
 	struct voters *v = &l->voters;
@@ -136,10 +162,7 @@ void voters_init(struct leases *l, const struct leases_opts *o, mono_t now)
 		l->values.copy_after = mono_add_ms(now, VALUES_ROUND_MS + VALUES_ROUND_MS / 10);
 	}
 	voter_start_hold_off(l, now);
-	/* The wait after a membership change or a reset is not stored, so it may have been running. */
-	if (v->standing == VOTER_LOST ||
-		(v->standing == VOTER_KNOWN &&
-			(!voters_are_agreed(l) || (voters_must_import(l) && !v->config.previous.count))))
+	if (must_wait_at_start(l))
 		voter_start_wait(l, now);
 }
 
@@ -156,6 +179,7 @@ void voters_assume_legacy(struct leases *l, mono_t now)
 {
 	struct voters *v = &l->voters;
 
+	assert(!voters_are_agreed(l));
 	/* No lease can be older than the cluster's first membership. */
 	if (!(v->is_unused_key && l->is_first_list))
 		voter_start_wait(l, l->members_since);
@@ -165,20 +189,37 @@ void voters_assume_legacy(struct leases *l, mono_t now)
 	wants_wake(l, NULL, now);
 }
 
+/* Returns whether a node without state can tell from its snapshot alone that there is no agreed voter set. */
+static bool rules_out_agreed_set(const struct leases *l)
+{
+	if (l->member_count > LEASES_VOTERS_MAX)
+		return true;
+	/* The first agreed set needs every voting member, and this one has not taken part yet. */
+	if (l->voters.standing != VOTER_NEW)
+		return false;
+	if (!l->is_first_list)
+		return false;
+	return lease_is_member(l, &l->self);
+}
+
+static void follow_legacy_list(struct leases *l, bool members_changed, mono_t now)
+{
+	if (l->voters.standing != VOTER_KNOWN) {
+		if (rules_out_agreed_set(l))
+			voters_assume_legacy(l, now);
+	} else if (members_changed) {
+		voter_start_wait(l, now); /* L-04 */
+	}
+	if (members_changed)
+		wants_change_voters(l, false, now);
+}
+
 void voters_handle_list(struct leases *l, bool members_changed, mono_t now)
 {
 	struct voters *v = &l->voters;
-	/* The first agreed set needs every member, and this one has not taken part yet. */
-	bool is_founder = v->standing == VOTER_NEW && l->is_first_list && lease_is_member(l, &l->self);
 
-	if (!voters_are_agreed(l)) {
-		if (v->standing == VOTER_KNOWN && members_changed) /* L-04 */
-			voter_start_wait(l, now);
-		else if (v->standing != VOTER_KNOWN && (is_founder || l->member_count > LEASES_VOTERS_MAX))
-			voters_assume_legacy(l, now);
-		if (members_changed)
-			wants_change_voters(l, false, now);
-	}
+	if (!voters_are_agreed(l))
+		follow_legacy_list(l, members_changed, now);
 	if (members_changed) {
 		handover_note_members(l);
 		v->is_blocked = false;
@@ -189,21 +230,41 @@ void voters_handle_list(struct leases *l, bool members_changed, mono_t now)
 	proposer_wake(l, now);
 }
 
+/* What a node has lost no longer matters if it has voted neither in this epoch nor in the one before. */
+static bool has_outlived_amnesia(const struct leases *l)
+{
+	const struct voters *v = &l->voters;
+
+	if (v->config.previous.count == 0)
+		return false;
+	if (voter_set_has(&v->config.previous, &l->self))
+		return false;
+	return v->standing == VOTER_KNOWN || v->is_recovered;
+}
+
+/* Promises that cannot be imported are waited out. */
+static bool must_wait_in_new_epoch(const struct leases *l, bool was_agreed)
+{
+	if (voters_are_agreed(l))
+		return l->voters.config.previous.count == 0; /* L-11 */
+	if (was_agreed)
+		return true; /* L-04 */
+	return l->voters.standing != VOTER_KNOWN;
+}
+
 void voters_adopt(struct leases *l, const struct voter_config *c, mono_t now)
 {
 	struct voters *v = &l->voters;
 	bool was_agreed = voters_are_agreed(l);
 
-	assert(c->epoch > v->config.epoch);
+	assert(c->epoch > v->config.epoch); /* L-08 */
 	v->config = *c;
 	v->promised_ballot = v->accepted_ballot = v->highest_ballot = 0;
 	v->is_importing = v->is_blocked = v->may_be_behind = v->is_replaced = false;
 	l->values.copy_state = VALUE_COPY_IDLE;
-	/* What a node has lost no longer matters if it has voted neither in this epoch nor in the one before. */
-	if ((v->standing == VOTER_KNOWN || v->is_recovered) && c->previous.count && !voter_set_has(&c->previous, &l->self))
+	if (has_outlived_amnesia(l))
 		l->values.has_amnesia = false;
-	/* Without previous voters to import from, their promises are waited out (L-11). */
-	if (voters_are_agreed(l) ? c->previous.count == 0 : was_agreed || v->standing != VOTER_KNOWN)
+	if (must_wait_in_new_epoch(l, was_agreed))
 		voter_start_wait(l, now);
 	if (v->standing == VOTER_NEW)
 		v->standing = VOTER_KNOWN;
@@ -230,14 +291,14 @@ void voters_learn(struct leases *l, const struct peer_id *from, const struct vot
 {
 	const struct voter_config *config = &l->voters.config;
 
-	if (m->epoch > config->epoch && m->config.epoch) {
+	if (m->config.epoch > config->epoch) {
 		l->voters.informer = *from;
 		voters_adopt(l, &m->config, now);
 	} else if (m->epoch > config->epoch) {
 		voters_suspect_lag(l, from, now);
 	}
 	/* After a reset there is no import, and a new member knows nothing of the leases that may still run. */
-	if (voters_must_import(l) && config->previous.count == 0) {
+	if (is_waiting_after_reset(l)) {
 		voter_extend_wait(l, m->longest_ms);
 		l->voter.token_floor = max_u64(l->voter.token_floor, m->highest_token);
 	}
@@ -251,58 +312,119 @@ void voters_describe_leases(const struct leases *l, struct voters_message *m, mo
 
 /* ---- lease requests ---- */
 
+static bool is_in_electorate(const struct leases *l)
+{
+	if (voters_are_agreed(l))
+		return voter_set_has(&l->voters.config.voters, &l->self);
+	return lease_is_member(l, &l->self);
+}
+
+/* The sender must count its quorum in the set in which this node votes. */
+static enum lease_vote check_electorate(const struct leases *l, const struct lease_ask *a)
+{
+	uint64_t epoch = voters_are_agreed(l) ? l->voters.config.epoch : 0;
+	bool knows_epochs = a->version >= LEASE_WIRE_VERSION || a->epoch != 0;
+
+	if (knows_epochs && a->epoch != epoch) /* L-08 */
+		return LEASE_EPOCH;
+	if (!is_in_electorate(l))
+		return LEASE_NO_VOTE;
+	if (a->epoch != 0)
+		return LEASE_YES;
+	if (!lease_list_eq(&a->list, &l->list)) /* L-04 */
+		return LEASE_LIST;
+	if (!voters_are_agreed(l))
+		return LEASE_YES;
+	return voters_are_members(l) ? LEASE_YES : LEASE_BUSY;
+}
+
+static enum lease_vote check_standing(const struct leases *l, const struct lease_ask *a, mono_t now)
+{
+	switch (l->voters.standing) {
+	case VOTER_KNOWN:
+		if (!voters_must_import(l)) /* L-09 */
+			return LEASE_YES;
+		break;
+	case VOTER_LOST:
+		if (!l->voters.is_recovered) /* L-10 */
+			return a->version >= LEASE_WIRE_VERSION ? LEASE_RECOVERING : LEASE_NO_VOTE;
+		break;
+	case VOTER_NEW: break;
+	}
+	return mono_reached(l->voter.wait_until, now) ? LEASE_BUSY : LEASE_FRESH;
+}
+
+/* The rules for a vote, stated without the functions that allowed it. */
+static void assert_may_vote(const struct leases *l, const struct lease_ask *a)
+{
+	const struct voters *v = &l->voters;
+
+	assert(v->standing == VOTER_KNOWN); /* L-10 */
+	if (a->epoch == 0)
+		assert(lease_list_eq(&a->list, &l->list)); /* L-04 */
+	else
+		assert(a->epoch == v->config.epoch); /* L-08 */
+	if (v->config.voters.count == 0)
+		return;
+	assert(voter_set_has(&v->config.voters, &l->self)); /* L-08 */
+	assert(v->imported == v->config.epoch);             /* L-09 */
+}
+
 enum lease_vote voters_check_request(
 	struct leases *l, const struct peer_id *from, const struct lease_ask *a, mono_t now, int64_t *ret_left_ms)
 {
-	const struct voters *v = &l->voters;
-	bool is_current = a->version >= LEASE_WIRE_VERSION, is_agreed = voters_are_agreed(l);
+	enum lease_vote vote = check_electorate(l, a);
 
 	l->voters.has_heard_of_leases = true;
-	if (is_current && a->epoch != (is_agreed ? v->config.epoch : 0)) { /* L-08 */
+	if (vote == LEASE_YES)
+		vote = check_standing(l, a, now);
+	if (vote == LEASE_YES)
+		assert_may_vote(l, a);
+	else if (vote == LEASE_EPOCH)
 		voters_suspect_lag(l, from, now);
-		return LEASE_EPOCH;
-	}
-	if (is_agreed ? !voter_set_has(&v->config.voters, &l->self) : !lease_is_member(l, &l->self))
-		return LEASE_NO_VOTE;
-	/* A node without an epoch counts a majority of its membership, which must be the set that this node votes in.
-	 */
-	if (a->epoch == 0 && !lease_list_eq(&a->list, &l->list)) {
-		if (!peer_id_eq(from, &l->self))
-			queue_event(l, LEASES_SYNC)->peer = *from;
-		return LEASE_LIST;
-	}
-	if (a->epoch == 0 && is_agreed && !voters_are_members(l))
-		return LEASE_BUSY;
-	if (v->standing == VOTER_KNOWN && !voters_must_import(l))
-		return LEASE_YES;
-	if (v->standing == VOTER_LOST && !v->is_recovered)
-		return is_current ? LEASE_RECOVERING : LEASE_NO_VOTE;
-	if (mono_reached(l->voter.wait_until, now))
-		return LEASE_BUSY;
-	*ret_left_ms = mono_since_ms(l->voter.wait_until, now) + 1;
-	return LEASE_FRESH;
+	else if (vote == LEASE_FRESH)
+		*ret_left_ms = mono_since_ms(l->voter.wait_until, now) + 1;
+	else if (vote == LEASE_LIST && !peer_id_eq(from, &l->self))
+		queue_event(l, LEASES_SYNC)->peer = *from;
+	return vote;
 }
 
 /* ---- voter set requests ---- */
+
+static bool may_promise(const struct leases *l, const struct voters_message *m, mono_t now)
+{
+	if (m->epoch != l->voters.config.epoch)
+		return false;
+	if (!is_ready(l, now))
+		return false;
+	if (m->ballot == 0)
+		return false;
+	if (m->kind == VOTERS_ACCEPT)
+		return m->ballot >= l->voters.promised_ballot;
+	if (snapshot_stamp_cmp(&m->stamp, &l->stamp) < 0) /* it would propose outdated voters */
+		return false;
+	/* Two proposers may choose the same number. Only one of them can get a quorum for it. */
+	return m->ballot > l->voters.promised_ballot;
+}
 
 /* Returns whether the request was carried out. */
 static bool carry_out(struct leases *l, const struct voters_message *m, mono_t now)
 {
 	struct voters *v = &l->voters;
 
+	if (v->deferred_count == VOTERS_DEFERRED_MAX)
+		return false;
 	if (m->kind == VOTERS_FETCH) /* this node has adopted the epoch, and no longer votes in an earlier one */
 		return v->standing == VOTER_KNOWN && m->epoch <= v->config.epoch;
-	if (m->epoch != v->config.epoch || !is_ready(l, now))
+	if (m->kind != VOTERS_PREPARE && m->kind != VOTERS_ACCEPT)
 		return false;
-	if (m->kind == VOTERS_PREPARE) {
-		/* Two proposers may choose the same number. Only one of them can get a quorum for it. */
-		if (m->ballot <= v->promised_ballot || snapshot_stamp_cmp(&m->stamp, &l->stamp) < 0)
-			return false;
-	} else if (m->kind == VOTERS_ACCEPT && m->ballot >= v->promised_ballot && m->ballot > 0) {
+	if (!may_promise(l, m, now))
+		return false;
+	assert(m->ballot >= v->promised_ballot); /* L-08 */
+	if (m->kind == VOTERS_ACCEPT) {
+		assert(m->value.epoch > v->config.epoch); /* L-08; the codec refuses any other proposal */
 		v->accepted_ballot = m->ballot;
 		v->accepted = m->value;
-	} else {
-		return false;
 	}
 	v->promised_ballot = m->ballot;
 	voters_mark_changed(l);
@@ -330,22 +452,34 @@ static void print_reply(
 	voters_message_free(m);
 }
 
+static bool read_request(
+	const struct leases *l, const struct peer_id *from, struct bytes text, struct voters_message **ret)
+{
+	if (!lease_is_member(l, from) && !leases_is_voter(l, from))
+		return false;
+	if (lease_is_duplicate(l, from))
+		return false;
+	if (lease_is_duplicate(l, &l->self))
+		return false;
+	return voters_message_parse(text, ret) == 0;
+}
+
 void voters_handle_request(struct leases *l, uint64_t ref, const struct peer_id *from, struct bytes text, mono_t now)
 {
 	struct voters *v = &l->voters;
 	struct buf reply = BUF_INIT;
 	struct voters_message *m;
-	bool is_ok, must_wait;
+	bool is_ok = false, must_wait;
 
-	if (!(lease_is_member(l, from) || leases_is_voter(l, from)) || lease_is_duplicate(l, from) ||
-		lease_is_duplicate(l, &l->self) || voters_message_parse(text, &m) != 0) {
+	if (!read_request(l, from, text, &m)) {
 		queue_answer(l, LEASES_VOTERS_ANSWER, ref);
 		return;
 	}
 	/* A previous voter may still read the state, and so learn that it has been replaced. */
 	if (voters_trust(l, from))
 		voters_learn(l, from, m, now);
-	is_ok = voters_trust(l, from) && v->deferred_count < VOTERS_DEFERRED_MAX && carry_out(l, m, now);
+	if (voters_trust(l, from)) /* the new epoch may have changed that */
+		is_ok = carry_out(l, m, now);
 	must_wait = is_ok && v->stored_revision != v->revision;
 	print_reply(l, m, is_ok, now, &reply);
 	voters_message_free(m);
@@ -396,7 +530,12 @@ static bool needs_only_wait(const struct leases *l)
 
 	if (v->standing == VOTER_LOST)
 		return v->is_recovered;
-	return voters_must_import(l) && v->config.previous.count == 0;
+	return is_waiting_after_reset(l);
+}
+
+static bool has_waited(const struct leases *l, mono_t now)
+{
+	return needs_only_wait(l) && mono_reached(l->voter.wait_until, now);
 }
 
 static void finish_import(struct leases *l, mono_t now)
@@ -412,12 +551,12 @@ void voters_tick(struct leases *l, wall_t wall, mono_t now)
 {
 	struct voters *v = &l->voters;
 
-	if (v->standing == VOTER_LOST && needs_only_wait(l) && mono_reached(l->voter.wait_until, now)) {
+	if (v->standing == VOTER_LOST && has_waited(l, now)) {
 		v->standing = VOTER_KNOWN;
 		voters_mark_changed(l);
 		proposer_wake(l, now);
 	}
-	if (needs_only_wait(l) && mono_reached(l->voter.wait_until, now))
+	if (has_waited(l, now))
 		finish_import(l, now);
 	proposer_tick(l, wall, now);
 	if (v->is_importing && import_is_stored(l, now))
@@ -467,21 +606,32 @@ const char *leases_phase_text(enum leases_phase phase)
 	return texts[phase];
 }
 
+static enum leases_phase find_phase(const struct leases *l)
+{
+	const struct voters *v = &l->voters;
+
+	if (v->is_blocked)
+		return LEASES_PHASE_BLOCKED;
+	if (v->standing != VOTER_KNOWN && !v->is_recovered)
+		return LEASES_PHASE_RECOVERING;
+	if (!voters_are_agreed(l))
+		return LEASES_PHASE_LEGACY;
+	if (!voters_are_members(l))
+		return LEASES_PHASE_CHANGING;
+	if (voters_must_import(l))
+		return LEASES_PHASE_CHANGING;
+	if (l->values.has_amnesia) /* the missing copy is not due to a change */
+		return LEASES_PHASE_AGREED;
+	return value_copy_is_missing(l) ? LEASES_PHASE_CHANGING : LEASES_PHASE_AGREED;
+}
+
 void leases_status(const struct leases *l, struct leases_status *ret)
 {
 	const struct voters *v = &l->voters;
 
-	*ret = (struct leases_status){.phase = LEASES_PHASE_CHANGING,
+	*ret = (struct leases_status){.phase = find_phase(l),
 		.epoch = v->config.epoch,
 		.voters = &v->config.voters,
 		.old_node = v->old_node,
 		.disk_failed = l->voter.disk_failed};
-	if (v->is_blocked)
-		ret->phase = LEASES_PHASE_BLOCKED;
-	else if (v->standing != VOTER_KNOWN && !v->is_recovered)
-		ret->phase = LEASES_PHASE_RECOVERING;
-	else if (!voters_are_agreed(l))
-		ret->phase = LEASES_PHASE_LEGACY;
-	else if (voters_are_members(l) && !voters_must_import(l) && (!value_copy_is_missing(l) || l->values.has_amnesia))
-		ret->phase = LEASES_PHASE_AGREED;
 }
