@@ -31,6 +31,7 @@ CONFIGURATIONS = {
     "second-change": "chain CHANGES=2 BALLOTS=2 WIPES=1 WIPEABLE=8 UNTIL_DECISION",
     "value-and-change": "value CHANGES=1",
     "value-and-wipe": "value CHANGES=0 WIPES=1 WIPEABLE=2",
+    "roles": "roles",
 }
 
 # These are too slow for every test run. They run with --large or by name.
@@ -63,6 +64,7 @@ GOALS = [
     ("SECOND_CHANGE_WINS", "competing-changes", ""),
     ("READ_AFTER_CHANGE", "value-and-change", ""),
     ("READ_AFTER_WIPE", "value-and-wipe", ""),
+    ("ROLES_ARE_SWAPPED", "roles", ""),
 ]
 
 # The switch that removes a rule, a configuration, the assertion that must then fail, and further definitions.
@@ -112,6 +114,9 @@ RULES = [
     ("NO_SEALED_VALUES", "value-and-change", "read_is_fresh", ""),
     ("NO_WIPED_COPY_QUORUM", "value-and-wipe", "read_is_fresh", ""),
     ("NO_ROUND_WAIT", "value-and-wipe", "read_is_fresh", ""),
+    ("NO_SIGNED_ROLES", "roles", "one_electorate", ""),
+    ("NO_READABLE_ROLES", "roles", "one_electorate", ""),
+    ("NO_VOTING_FOUNDERS", "roles", "one_electorate", ""),
 ]
 
 
