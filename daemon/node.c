@@ -302,6 +302,7 @@ static void tear_down(struct node *n)
 	service_drive_free(n->services);
 	n->services = NULL; /* connections still close */
 	lease_drive_free(n->leases);
+	n->leases = NULL;
 	job_drive_free(n->jobs);
 	admin_drive_free(n->admins);
 	n->admins = NULL;

@@ -215,6 +215,7 @@ static void on_gone(void *arg, const struct swarm_conn *c, enum swarm_end how, i
 	(void)how;
 	(void)err;
 	service_drive_notify_members(n->services);
+	lease_drive_note_loss(n->leases, &c->peer);
 	uplinks_note_gone(n, c);
 	if (n->networks)
 		path_drive_note_gone(n->networks, c->id);

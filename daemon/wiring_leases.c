@@ -106,7 +106,7 @@ static void on_voter(void *arg, const struct peer_id *voter)
 	struct node *n = arg;
 	const struct snapshot *s = core_snapshot(n->core);
 
-	if (s && s->member_count <= LEASES_MEMBERS_MAX)
+	if (s && snapshot_voter_count(s) <= LEASES_MEMBERS_MAX)
 		drive_need(n->drive, voter);
 }
 

@@ -161,7 +161,7 @@ static void send_text_alone(struct lease_drive *d, uint64_t conn, uint64_t id, b
 static void send_voters_request(struct lease_drive *d, const struct leases_decision *x)
 {
 	/* A cluster that uses no leases does not connect beyond its mesh for them. */
-	if (leases_are_used(d->leases, now(d)))
+	if (leases_need_conn(d->leases, &x->peer, now(d)))
 		d->o.on_voter(d->o.arg, &x->peer);
 	send_text_alone(d, swarm_find(d->o.swarm, &x->peer), x->id, false, x->text);
 }
@@ -397,6 +397,14 @@ void lease_drive_note_conn(struct lease_drive *d, const struct peer_id *peer)
 	wake(d);
 }
 
+void lease_drive_note_loss(struct lease_drive *d, const struct peer_id *peer)
+{
+	if (!d)
+		return;
+	leases_note_loss(d->leases, peer, now(d));
+	loop_timer_set(d->o.loop, &d->timer, leases_deadline(d->leases));
+}
+
 void lease_drive_notify(struct lease_drive *d, const struct core_decision *x)
 {
 	if (x->kind == CORE_MEMBERSHIP) {
@@ -405,6 +413,8 @@ void lease_drive_notify(struct lease_drive *d, const struct core_decision *x)
 		leases_set_duplicate(d->leases, &x->peer, x->u.is_duplicate, wall(d), now(d));
 		wake(d);
 	} else if (x->kind == CORE_MEMBER_UP || x->kind == CORE_MEMBER_DOWN) {
+		if (x->kind == CORE_MEMBER_DOWN)
+			lease_drive_note_loss(d, &x->peer);
 		lease_monitor_notify(&d->monitor);
 	}
 }

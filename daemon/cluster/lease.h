@@ -50,6 +50,7 @@ void lease_drive_free(struct lease_drive *d);
 void lease_drive_notify(struct lease_drive *d, const struct core_decision *x);
 /* Reports a new connection. */
 void lease_drive_note_conn(struct lease_drive *d, const struct peer_id *peer);
+void lease_drive_note_loss(struct lease_drive *d, const struct peer_id *peer); /* `d` may be NULL */
 /* Reports the membership that was loaded at start-up. */
 void lease_drive_set_membership(struct lease_drive *d, const struct snapshot *held);
 

@@ -79,6 +79,7 @@ static void update_members(struct service_drive *d)
 	for (size_t i = 0; core_member_at(d->o.core, i, at, loop_now(d->o.loop), &m); i++)
 		if (!peer_id_is_none(&m.peer))
 			members[count++] = (struct registry_member){.peer = m.peer, .is_online = m.self || m.online,
+				.is_non_voting = m.is_non_voting,
 				.is_drained = !wall_is_zero(m.drained_at), .conn = find_connection(d, &m.peer),
 				.heard_at = wall_is_zero(m.last_seen) ? MONO_ZERO : mono_add_ms(now(d),
 				wall_diff_ms(m.last_seen, at))};
@@ -93,7 +94,7 @@ static void update_lease(struct service_drive *d, const char *name)
 	int64_t uptime_ms = mono_since_ms(now(d), d->started_at);
 
 	(void)lease_drive_get(d->o.leases, name, &v);
-	lease = (struct registry_lease){.holder = v.holder, .token = v.token, .left_ms = v.left_ms,
+	lease = (struct registry_lease){.holder = v.holder, .token = v.token, .left_ms = v.left_ms, .lag_ms = v.lag_ms,
 		.unsure_ms = uptime_ms < LEASE_TERM_MS ? LEASE_TERM_MS - uptime_ms : 0};
 	if (v.state == LEASES_ENDING || (v.state == LEASES_HELD && v.left_ms == 0))
 		lease.holder = PEER_ID_NONE;

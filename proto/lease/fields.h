@@ -18,6 +18,8 @@ int field_get_number(const json_t *o, const char *key, uint64_t *ret);
 int field_get_ms(const json_t *o, const char *key, int64_t max, int64_t *ret);
 /* The index of the field's text in `words`. An absent field is an error. */
 int field_get_word(const json_t *o, const char *key, const char *const *words, size_t count, unsigned *ret);
+/* The reason is only displayed, and a later version may have more of them, so an unknown one is no error. */
+enum leases_why field_get_why(const json_t *o);
 int field_get_name(const json_t *o, char ret[LEASE_NAME_SIZE]);
 int field_get_list(const json_t *o, struct lease_list *ret);
 

@@ -44,7 +44,7 @@ static bool remaining_voters_are_quorum(const struct leases *l)
 	size_t remaining = 0;
 
 	for (size_t i = 0; i < own->count; i++)
-		remaining += lease_is_member(l, &own->ids[i]);
+		remaining += lease_is_voting(l, &own->ids[i]);
 	return remaining >= members_quorum(own->count) + l->voters.offline_at_leave;
 }
 
@@ -53,7 +53,7 @@ void handover_note_members(struct leases *l)
 {
 	struct voters *v = &l->voters;
 
-	if (lease_is_member(l, &l->self))
+	if (lease_is_voting(l, &l->self))
 		v->is_replaced = v->is_dispensable = false;
 	else if (remaining_voters_are_quorum(l))
 		v->is_dispensable = true;

@@ -145,7 +145,7 @@ static bool must_hand_over(const struct leases *l, const struct want *w, const s
 
 static void advance_held(struct leases *l, struct want *w, mono_t now)
 {
-	const struct waiter *first = voter_first_waiter(table_find(l, w->name), &l->self, now);
+	const struct waiter *first = voter_first_waiter(lease_find_known(l, w->name), &l->self, now);
 
 	if (mono_reached(w->until, mono_add_ms(now, w->how.margin_ms))) {
 		lapse_note(l, w, now);
@@ -193,7 +193,7 @@ static bool is_about_to_be_lost(const struct want *w, mono_t now)
 
 static struct peer_id choose_successor(const struct leases *l, const struct want *w, mono_t now)
 {
-	const struct waiter *first = voter_first_waiter(table_find(l, w->name), &l->self, now);
+	const struct waiter *first = voter_first_waiter(lease_find_known(l, w->name), &l->self, now);
 
 	if (w->has_lapsed) /* its client may ask again */
 		return PEER_ID_NONE;

@@ -45,7 +45,7 @@ static struct lease_holder *add_holder(struct lease_holders *h, const char name[
 /* A holder of wire version 1 does not say that it held the lease, so its release looks like a withdrawal. */
 static bool was_released(const struct lease_holder *e, const struct leases *l)
 {
-	const struct lease_name *n = table_find(l, e->name);
+	const struct lease_name *n = lease_find_known(l, e->name);
 
 	return e->is_released || (n && (n->released >= e->token || n->withdrawn == e->token));
 }
@@ -74,6 +74,7 @@ static void note_holder(struct lease_holders *h, const struct leases *l, const s
 	e->peer = v->holder;
 	e->token = v->token;
 	e->until = until;
+	e->lag_ms = v->lag_ms;
 	e->ended_at = MONO_NEVER;
 	e->is_reported = false;
 }
@@ -96,6 +97,9 @@ void lease_holders_update(struct lease_holders *h, const struct leases *l, mono_
 {
 	struct leases_view v = {0};
 
+	for (size_t i = 0; i < h->count; i++)
+		if (h->all[i].lag_ms > 0 && mono_is_never(h->all[i].ended_at))
+			h->all[i].seen_at = mono_max(h->all[i].seen_at, mono_add_ms(now, -h->all[i].lag_ms));
 	for (char name[LEASE_NAME_SIZE] = ""; leases_after(l, name, now, &v); memcpy(name, v.name, sizeof(name)))
 		if (!peer_id_is_none(&v.holder) && !lease_is_transient(v.name))
 			note_holder(h, l, &v, now);

@@ -39,6 +39,7 @@ struct lease_holder {
 
 	/* Private. */
 	mono_t until;     /* when its lease ends unless it is renewed */
+	int64_t lag_ms;   /* see leases_view */
 	mono_t ended_at;  /* MONO_NEVER while it holds the lease */
 	bool is_released; /* or dismissed */
 	struct holder_change change; /* not yet pulled */

@@ -19,6 +19,7 @@
 #include "proto/lease/voter.h"
 #include "proto/lease/voters.h"
 #include "proto/lease/want.h"
+#include "proto/lease/watch.h"
 #include "proto/p2pos/member_list.h"
 
 #define CLOCK_STEP_NS NS_PER_SEC /* a larger jump between the wall and the monotonic clock is a clock step */
@@ -47,10 +48,18 @@ struct leases {
 	struct snapshot_stamp stamp;
 	struct lease_list list;
 	bool is_first_list, is_later_list; /* as its chain says; a snapshot without a chain is neither */
-	size_t listed_count;               /* entries of the snapshot, including those that are not peer ids */
+	uint64_t basis_ms;                 /* when a full admin last signed it */
+	bool is_limited;                   /* it is signed under a limited proof */
+	/* Its voting members. */
+	size_t listed_count; /* including entries that are not peer ids */
 	size_t member_count;
 	struct peer_id *members; /* in byte order, each once */
 	mono_t members_since;
+	/* Its other members. */
+	size_t non_voting_count;
+	struct peer_id *non_voting; /* in byte order */
+	bool is_non_voting;         /* this node is one of them */
+
 	size_t duplicate_count;
 	struct peer_id duplicates[LEASES_CONFLICTS_MAX];
 
@@ -58,6 +67,8 @@ struct leases {
 	struct wants wants;
 	struct voters voters;
 	struct values values;
+	struct watchers watchers;
+	struct mirror mirror;
 
 	size_t forward_count;
 	struct forward forwards[LEASES_FORWARDS_MAX];
@@ -76,10 +87,17 @@ struct leases_decision *queue_answer(struct leases *l, enum leases_decision_kind
 void decision_set_text(struct leases_decision *d, struct bytes text);
 void decision_set_value_message(struct leases_decision *d, const struct value_message *m);
 
+/* ---- roles.c ---- */
+
+/* `held` may be NULL. Returns whether the voting members have changed. */
+bool lease_read_snapshot(struct leases *l, const struct snapshot *held);
+/* By the snapshot, which the voter set may not have followed yet. */
+bool lease_is_voting(const struct leases *l, const struct peer_id *id);
+bool lease_is_non_voting(const struct leases *l, const struct peer_id *id);
 bool lease_is_member(const struct leases *l, const struct peer_id *id);
 bool lease_is_duplicate(const struct leases *l, const struct peer_id *id);
 
-/* The nodes whose votes count: the agreed voters, or the members if there are none. */
+/* The nodes whose votes count: the agreed voters, or the voting members if there are none. */
 struct electorate {
 	const struct peer_id *ids;
 	size_t count;

@@ -108,10 +108,28 @@ static void read_clocks(struct leases *l, wall_t wall, mono_t now)
 	}
 }
 
+/* A holder sends its release only to the voters, so they pass it on to a non-voting successor. */
+static void pass_on_release(struct leases *l, const struct peer_id *sender, const struct lease_ask *a)
+{
+	struct leases_decision *d;
+
+	if (a->what != LEASE_GIVE)
+		return;
+	if (peer_id_eq(&a->next, &l->self))
+		return;
+	if (!lease_is_non_voting(l, &a->next))
+		return;
+	d = queue_request(l, LEASES_ASK, &a->next);
+	d->ask = *a;
+	d->ask.origin = *sender;
+}
+
 static void deliver_to_self(struct leases *l, const struct leases_decision *d, mono_t now)
 {
 	struct value_message m;
 
+	if (d->kind == LEASES_ASK)
+		pass_on_release(l, &l->self, &d->ask);
 	if (d->kind == LEASES_ASK)
 		(void)voter_handle_request(l, d->id | LEASE_OWN_REF, &l->self, &d->ask, now);
 	else if (d->kind == LEASES_ANSWER)
@@ -140,6 +158,8 @@ static void advance(struct leases *l, wall_t wall, mono_t now)
 		wants_tick(l, wall, now);
 		value_ops_tick(l, now);
 	} while (l->to_self.end > 0);
+	mirror_tick(l, now);
+	watchers_tick(l, now);
 }
 
 /* The same after a message that affects only one lease, whose want may be NULL. The renewals of all leases arrive
@@ -152,6 +172,8 @@ static void advance_one(struct leases *l, struct want *w, wall_t wall, mono_t no
 	value_ops_tick(l, now);
 	if (l->to_self.end > 0)
 		advance(l, wall, now);
+	else
+		watchers_tick(l, now);
 }
 
 /* ---- life cycle ---- */
@@ -188,6 +210,9 @@ void leases_free(struct leases *l)
 	free(l->wants.lapses);
 	free(l->pulled_text);
 	free(l->members);
+	free(l->non_voting);
+	free(l->watchers.all);
+	free(l->mirror.names);
 	mem_wipe(l->secret, sizeof(l->secret));
 	free(l);
 }
@@ -200,70 +225,20 @@ void leases_tick(struct leases *l, wall_t wall, mono_t now)
 
 mono_t leases_deadline(const struct leases *l)
 {
-	return mono_min(mono_min(table_deadline(l), value_ops_deadline(l)), mono_min(voters_deadline(l), wants_deadline(l)));
+	mono_t at = mono_min(table_deadline(l), value_ops_deadline(l));
+
+	at = mono_min(at, mono_min(mirror_deadline(l), watchers_deadline(l)));
+	return mono_min(at, mono_min(voters_deadline(l), wants_deadline(l)));
 }
 
 /* ---- the membership ---- */
-
-static int compare_ids(const void *a, const void *b)
-{
-	return peer_id_cmp(a, b);
-}
-
-bool lease_is_member(const struct leases *l, const struct peer_id *id)
-{
-	return l->member_count > 0 && bsearch(id, l->members, l->member_count, sizeof(*id), compare_ids) != NULL;
-}
-
-bool lease_is_duplicate(const struct leases *l, const struct peer_id *id)
-{
-	for (size_t i = 0; i < l->duplicate_count; i++)
-		if (peer_id_eq(&l->duplicates[i], id))
-			return true;
-	return false;
-}
-
-struct electorate lease_electorate(const struct leases *l)
-{
-	const struct voter_set *set = &l->voters.config.voters;
-
-	if (set->count > 0)
-		return (struct electorate){set->ids, set->count, set->count, members_quorum(set->count)};
-	return (struct electorate){l->members, l->member_count, l->listed_count, members_quorum(l->listed_count)};
-}
-
-/* Returns whether the set of members has changed. */
-static bool copy_members(struct leases *l, const struct snapshot *held)
-{
-	struct peer_id *ids = xcalloc(l->listed_count + 1, sizeof(*ids));
-	size_t found = 0, count = 0;
-	bool has_changed;
-
-	for (size_t i = 0; held && i < held->member_count; i++)
-		if (!peer_id_is_none(&held->members[i].peer))
-			ids[found++] = held->members[i].peer;
-	qsort(ids, found, sizeof(*ids), compare_ids);
-	for (size_t i = 0; i < found; i++)
-		if (count == 0 || !peer_id_eq(&ids[count - 1], &ids[i]))
-			ids[count++] = ids[i];
-	has_changed = count != l->member_count || (count > 0 && memcmp(ids, l->members, count * sizeof(*ids)) != 0);
-	free(l->members);
-	l->members = ids;
-	l->member_count = count;
-	return has_changed;
-}
 
 void leases_list(struct leases *l, const struct snapshot *held, wall_t wall, mono_t now)
 {
 	bool has_changed;
 
 	read_clocks(l, wall, now);
-	l->stamp = held ? snapshot_stamp(held) : (struct snapshot_stamp){0};
-	l->list = held ? lease_list_of(held) : (struct lease_list){0};
-	l->is_first_list = held && held->chain.is_given && held->chain.is_first;
-	l->is_later_list = held && held->chain.is_given && !held->chain.is_first;
-	l->listed_count = held ? held->member_count : 0;
-	has_changed = copy_members(l, held);
+	has_changed = lease_read_snapshot(l, held);
 	if (has_changed)
 		l->members_since = now;
 	voters_handle_list(l, has_changed, now);
@@ -300,19 +275,25 @@ void leases_set_duplicate(struct leases *l, const struct peer_id *member, bool i
 	advance(l, wall, now);
 }
 
-static bool is_known_peer(const struct leases *l, const struct peer_id *peer)
+static bool has_vote(const struct leases *l, const struct peer_id *peer)
 {
-	return lease_is_member(l, peer) || leases_is_voter(l, peer);
+	return lease_is_voting(l, peer) || leases_is_voter(l, peer);
 }
 
 void leases_met(struct leases *l, const struct peer_id *peer, wall_t wall, mono_t now)
 {
-	if (!is_known_peer(l, peer))
+	if (!has_vote(l, peer))
 		return;
 	read_clocks(l, wall, now);
+	mirror_note_conn(l, peer, now);
 	wants_wake(l, peer, now);
 	proposer_wake(l, now);
 	advance(l, wall, now);
+}
+
+void leases_note_loss(struct leases *l, const struct peer_id *peer, mono_t now)
+{
+	mirror_note_loss(l, peer, now);
 }
 
 /* ---- messages ---- */
@@ -329,7 +310,7 @@ static struct leases_decision *start_forward(
 {
 	struct leases_decision *d;
 
-	if (!is_known_peer(l, to))
+	if (!lease_is_member(l, to) && !leases_is_voter(l, to))
 		return NULL;
 	if (peer_id_eq(to, &l->self))
 		return NULL;
@@ -394,7 +375,10 @@ static enum route classify_route(const struct leases *l, const struct peer_id *f
 		return ROUTE_REFUSED;
 	if (peer_id_eq(&a->origin, &l->self))
 		return ROUTE_REFUSED;
-	return peer_id_is_none(&a->to) ? ROUTE_FORWARDED : ROUTE_TO_FORWARD;
+	if (!peer_id_is_none(&a->to))
+		return ROUTE_TO_FORWARD;
+	/* A non-voting member must not give back a lease in the name of its holder. */
+	return voters_trust(l, from) ? ROUTE_FORWARDED : ROUTE_REFUSED;
 }
 
 static enum lease_vote handle_move(struct leases *l, const struct peer_id *from, const struct lease_ask *a)
@@ -421,6 +405,7 @@ void leases_asked(
 	} else if (voter_handle_request(l, ref, sender, a, now)) {
 		if (a->what == LEASE_GIVE)
 			candidate_handle_release(l, a, wall, now);
+		pass_on_release(l, sender, a);
 	}
 	if (a->what == LEASE_TAKE || a->what == LEASE_LOOK)
 		advance_one(l, want_find(l, a->name), wall, now);
@@ -449,7 +434,8 @@ void leases_voters_asked(
 void leases_voters_answered(struct leases *l, uint64_t id, int err, struct bytes text, wall_t wall, mono_t now)
 {
 	read_clocks(l, wall, now);
-	round_handle_reply(l, id, err, text, now);
+	if (!mirror_handle_reply(l, id, err, text, now))
+		round_handle_reply(l, id, err, text, now);
 	advance(l, wall, now);
 }
 

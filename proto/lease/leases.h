@@ -22,7 +22,8 @@
 #define LEASES_WAITERS_MAX   16    /* queued in order for one name; further candidates come after them */
 #define LEASES_LATER_MAX     256   /* answers that wait for the disk; the next sender is told to try again */
 #define LEASES_FORWARDS_MAX  256   /* requests being forwarded for others; the next is answered as unreachable */
-#define LEASES_MEMBERS_MAX   512   /* a candidate connects to all members; beyond, only to its neighbours */
+#define LEASES_MEMBERS_MAX   512   /* a candidate connects to so many voters; beyond, only to its neighbours */
+#define LEASES_MIRRORS_MAX   1024  /* non-voting members; beyond, only those that use leases connect to a voter */
 #define LEASES_REFUSED_MS    10000 /* the shortest interval between two LEASES_REFUSED for one name */
 #define LEASES_VALUE_OPS_MAX 64    /* reads and writes of stored values that are under way; one more is refused */
 #define LEASES_VALUE_MS      5000  /* each of them ends after so long */
@@ -79,6 +80,8 @@ void leases_set_duplicate(struct leases *l, const struct peer_id *member, bool i
 
 /* Reports a new connection. The peer may have restarted, so it is asked again at once. */
 void leases_met(struct leases *l, const struct peer_id *peer, wall_t wall, mono_t now);
+/* Reports that a peer has gone offline, or that a connection to it has ended. */
+void leases_note_loss(struct leases *l, const struct peer_id *peer, mono_t now);
 
 /* Reports a request. Exactly one LEASES_ANSWER with `ref` (not 0, below 2^63) follows. */
 void leases_asked(
@@ -227,6 +230,7 @@ struct leases_view {
 	uint64_t token;          /* of the holder, or of the last one, as far as this node knows */
 	struct peer_id holder;   /* none if this node knows of no holder */
 	int64_t left_ms;     /* on the holder: until the work must begin to stop; elsewhere: until the promise ends */
+	int64_t lag_ms;      /* instead, on a non-voting member: the holder has renewed it within so long */
 	int64_t hard_ms;     /* on the holder: until another node may hold it */
 	mono_t until;        /* the same as a time, without rounding */
 	int64_t term_ms;     /* on the holder: the term that it asks for at the moment */
@@ -255,6 +259,8 @@ const struct value_record *leases_value_at(const struct leases *l, size_t i);
 
 /* Does the cluster use leases? Also true while a restarted voter cannot tell. */
 bool leases_are_used(const struct leases *l, mono_t now);
+/* Is a LEASES_VOTERS_ASK to this peer worth a connection beyond the mesh? */
+bool leases_need_conn(const struct leases *l, const struct peer_id *peer, mono_t now);
 
 /* The state of the voter set, as this node sees it. */
 #define LEASES_PHASES(X)                                                                                               \
@@ -292,7 +298,7 @@ enum leases_handover {
 	LEASES_HANDOVER_OPTIONAL, /* the voters that remain members are a quorum, even without the offline ones */
 	LEASES_HANDOVER_REQUIRED,
 };
-/* Reports how many members are offline as this node asks to leave. It cannot tell that after its removal. */
+/* Reports how many voters are offline as this node asks to leave. It cannot tell that after its removal. */
 void leases_note_leaving(struct leases *l, size_t offline);
 /* Until the result is LEASES_HANDOVER_DONE, each call also polls the voters. */
 enum leases_handover leases_check_handover(struct leases *l, mono_t now);

@@ -87,7 +87,7 @@ size_t leases_quorum(const struct leases *l)
 
 static bool is_vacant(const struct leases *l, const char *name, mono_t now, enum leases_why *ret_why)
 {
-	const struct waiter *first = voter_first_waiter(table_find(l, name), NULL, now);
+	const struct waiter *first = voter_first_waiter(lease_find_known(l, name), NULL, now);
 	struct leases_view v;
 
 	(void)leases_get(l, name, now, &v);
@@ -102,7 +102,7 @@ static bool is_vacant(const struct leases *l, const char *name, mono_t now, enum
 
 static void check_name(struct lease_problems *p, const struct leases *l, const char *name, mono_t now)
 {
-	const struct lease_name *n = table_find(l, name);
+	const struct lease_name *n = lease_find_known(l, name);
 	struct lease_vacancy found = {.since = now, .seen_at = now, .granted = n ? n->granted : 0, .is_current = true};
 
 	if (!is_vacant(l, name, now, &found.why))
@@ -125,7 +125,7 @@ static void check_name(struct lease_problems *p, const struct leases *l, const c
 /* A candidate that is collecting promises is not in the queue. That does not end the vacancy. */
 static bool may_be_between_attempts(const struct leases *l, const struct lease_vacancy *v, mono_t now)
 {
-	const struct lease_name *n = table_find(l, v->name);
+	const struct lease_name *n = lease_find_known(l, v->name);
 	struct leases_view view;
 
 	if (!n || n->granted != v->granted || leases_get(l, v->name, now, &view))
@@ -137,9 +137,9 @@ static void find_vacancies(struct lease_problems *p, const struct leases *l, mon
 {
 	for (size_t i = 0; i < p->vacancy_count; i++)
 		p->vacancies[i].is_current = may_be_between_attempts(l, &p->vacancies[i], now);
-	for (size_t i = 0; i < l->voter.name_count; i++)
-		if (l->voter.names[i]->waiter_count > 0)
-			check_name(p, l, l->voter.names[i]->name, now);
+	for (const struct lease_name *n = lease_find_known_after(l, ""); n; n = lease_find_known_after(l, n->name))
+		if (n->waiter_count > 0)
+			check_name(p, l, n->name, now);
 	list_each (node, &l->wants.all)
 		check_name(p, l, list_entry(node, struct want, node)->name, now);
 }
@@ -186,6 +186,8 @@ static enum lease_outage find_outage(
 	}
 	if (online < e.quorum)
 		return LEASE_OUTAGE_NO_QUORUM;
+	if (status.phase == LEASES_PHASE_RECOVERING && mirror_is_needed(l))
+		return LEASE_OUTAGE_VOTERS_RECOVERING;
 	/* A quorum of other voters grants leases during the wait, and the recovery normally ends with the next poll. */
 	if (status.phase == LEASES_PHASE_RECOVERING &&
 		(others < e.quorum || mono_reached(mono_add_ms(l->voter.wait_until, VOTERS_ROUND_MS), now)))

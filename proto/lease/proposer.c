@@ -34,6 +34,8 @@ static bool must_propose(const struct leases *l)
 {
 	if (!lease_is_member(l, &l->self))
 		return false;
+	if (mirror_is_needed(l)) /* it polls only to find out whether it must reset the voters */
+		return l->voters.is_forced;
 	/* An accepted value is settled now. Otherwise it would be decided at the next change, however outdated. */
 	if (voters_are_agreed(l))
 		return !voters_are_members(l) || l->voters.accepted_ballot;
@@ -56,6 +58,8 @@ bool proposer_has_work(const struct leases *l)
 
 	if (!lease_is_member(l, &l->self) && !voter_set_has(&v->config.voters, &l->self))
 		return v->may_be_behind; /* it may be a voter without knowing it */
+	if (l->is_non_voting && !voters_are_agreed(l)) /* its mirror brings the first voter set */
+		return false;
 	return must_catch_up(l) || must_poll(l);
 }
 
@@ -156,7 +160,7 @@ static const struct round_peer *find_outcome(const struct leases *l, enum peer_o
 	const struct round *r = &l->voters.round;
 
 	for (size_t i = 0; i < r->peer_count; i++)
-		if (r->peers[i].outcome == outcome && lease_is_member(l, &r->peers[i].id))
+		if (r->peers[i].outcome == outcome && lease_is_voting(l, &r->peers[i].id))
 			return &r->peers[i];
 	return NULL;
 }
@@ -169,7 +173,9 @@ static bool all_have_answered(const struct leases *l, mono_t now)
 	/* By then a peer that still refuses the protocol has had time to learn of this member. */
 	bool foreign_counts = mono_since_ms(now, l->members_since) >= LEASE_TERM_MS;
 
-	for (size_t i = 0; i < r->peer_count; i++)
+	for (size_t i = 0; i < r->peer_count; i++) {
+		if (!voters_trust(l, &r->peers[i].id))
+			continue;
 		switch (r->peers[i].outcome) {
 		case PEER_PENDING:
 		case PEER_FAILED: return false;
@@ -180,6 +186,7 @@ static bool all_have_answered(const struct leases *l, mono_t now)
 		case PEER_REPLIED:
 		case PEER_OLD: break;
 		}
+	}
 	return r->is_complete;
 }
 
@@ -191,6 +198,8 @@ static bool shows_no_agreed_set(const struct leases *l)
 	for (size_t i = 0; i < r->peer_count; i++) {
 		const struct round_peer *p = &r->peers[i];
 
+		if (lease_is_non_voting(l, &p->id))
+			continue;
 		if (p->outcome == PEER_OLD)
 			return true;
 		if (p->outcome != PEER_REPLIED)
@@ -223,6 +232,8 @@ static bool has_seen_enough(const struct leases *l, mono_t now)
 	struct electorate e = lease_electorate(l);
 
 	if (!voters_are_agreed(l)) {
+		if (l->is_non_voting)
+			return false;
 		if (shows_no_agreed_set(l))
 			return true;
 		if (may_have_unknown_voters(l))
@@ -303,6 +314,8 @@ static bool try_to_reset(struct leases *l, wall_t wall, mono_t now)
 		return false;
 	if (!lease_is_member(l, &l->self))
 		return false;
+	if (l->is_non_voting && !v->is_blocked) /* its own recovery is no reason */
+		return false;
 	if (mono_since_ms(r->began, v->forced_at) < RESET_AFTER_MS)
 		return false;
 	r->value = (struct voter_config){.epoch = starting_epoch(l, wall)};
@@ -340,7 +353,38 @@ static bool may_prepare(const struct leases *l)
 		return false;
 	if (!must_propose(l))
 		return false;
+	if (mirror_is_needed(l))
+		return false;
 	return has_both_quorums(l);
+}
+
+static bool knows_no_link(const struct round *r, const struct round_peer *p)
+{
+	(void)r;
+	return p->epoch == 0;
+}
+
+static bool is_stranded(const struct leases *l)
+{
+	if (l->voters.config.epoch > 0)
+		return false;
+	if (l->is_first_list) /* it had no other voters before */
+		return false;
+	return has_quorum(&l->voters.round, l->members, l->member_count, knows_no_link);
+}
+
+static bool has_settled_before(const struct round *r, const struct round_peer *p)
+{
+	if (p->epoch == r->epoch)
+		return false;
+	return p->is_settled && agrees_with_same_list(r, p);
+}
+
+/* L-20. One of that quorum would have accepted any successor of its link, so this node's link stems from a reset. The
+ * voters do not take it over from a non-voting member. */
+static bool is_on_rejected_chain(const struct leases *l)
+{
+	return l->is_non_voting && has_quorum(&l->voters.round, l->members, l->member_count, has_settled_before);
 }
 
 static void finish_poll(struct leases *l, wall_t wall, mono_t now)
@@ -350,6 +394,11 @@ static void finish_poll(struct leases *l, wall_t wall, mono_t now)
 	const struct round_peer *old = find_outcome(l, PEER_OLD);
 
 	v->may_be_behind = false;
+	if (is_on_rejected_chain(l)) {
+		voters_forget_chain(l, now);
+		return;
+	}
+	v->is_stranded = is_stranded(l);
 	v->old_node = old ? old->id : PEER_ID_NONE;
 	r->drops_agreement = old || l->member_count > LEASES_VOTERS_MAX;
 	if (is_recovering(v)) {
@@ -536,7 +585,7 @@ static void start_due_round(struct leases *l, mono_t now)
 	} else if (!must_poll(l)) {
 		retry_later(l, now);
 	} else if (v->standing == VOTER_KNOWN) {
-		round_start(l, VOTERS_POLL, must_propose(l), now);
+		round_start(l, VOTERS_POLL, must_propose(l) || l->is_non_voting, now);
 	} else {
 		round_start(l, VOTERS_POLL, v->standing == VOTER_LOST, now);
 	}
@@ -565,6 +614,8 @@ void proposer_tick(struct leases *l, wall_t wall, mono_t now)
 	case VOTERS_PREPARE: check_prepare(l, wall, now); break;
 	case VOTERS_ACCEPT: check_accept(l, now); break;
 	case VOTERS_FETCH: check_fetch(l, wall, now); break;
+	case VOTERS_WATCH:
+	case VOTERS_CHANGED: break;
 	}
 	if (v->is_forced && is_change_complete(l))
 		end_permission_to_reset(l);

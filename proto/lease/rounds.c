@@ -49,7 +49,7 @@ static void choose_peers(struct leases *l, struct round *r)
 		return;
 	}
 	add_peers(r, &l->self, 1);
-	if (voters_trust(l, &v->informer))
+	if (voters_may_inform(l, &v->informer))
 		add_peers(r, &v->informer, 1);
 	fixed = r->peer_count;
 	add_peers(r, v->config.voters.ids, v->config.voters.count);
@@ -87,6 +87,7 @@ void round_start(struct leases *l, enum voters_kind kind, bool is_complete, mono
 	choose_peers(l, r);
 
 	m->stamp = l->stamp;
+	m->basis_ms = l->is_limited ? l->basis_ms : 0;
 	voters_describe_leases(l, m, now);
 	if (kind != VOTERS_POLL)
 		m->config = v->config;
@@ -189,6 +190,7 @@ static void record_reply(struct leases *l, struct round_peer *p, const struct vo
 	p->is_ok = m->is_ok;
 	p->is_ready = m->is_ready;
 	p->is_recovered = m->is_recovered;
+	p->is_settled = m->is_settled;
 	p->has_same_list = order == 0;
 	p->values_epoch = m->values_epoch;
 	p->has_amnesia = m->has_amnesia;

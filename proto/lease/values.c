@@ -99,7 +99,7 @@ static void store_slot(struct leases *l, struct value_slot *s)
 	/* The parser refuses any other record, from a peer as from the disk. */
 	assert(value_ballot_cmp(s->record.accepted, s->record.promised) <= 0);
 	d = queue_event(l, LEASES_STORE_VALUE);
-	d->id = s->store_id = ++l->last_id;
+	d->id = s->store_id = s->change = ++l->last_id;
 	memcpy(d->name, s->record.name, sizeof(d->name));
 	decision_set_value_message(d, &(struct value_message){.kind = VALUE_OK, .record = s->record});
 	s->is_dirty = false;

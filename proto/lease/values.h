@@ -22,6 +22,7 @@ struct value_slot {
 	struct value_record record;
 	bool is_dirty;     /* the record differs from the last write that was started and has not failed */
 	uint64_t store_id; /* of that write, while it is under way */
+	uint64_t change;   /* the id of the last write in this run; see watch.h */
 };
 
 struct value_reply {

@@ -40,15 +40,26 @@ static bool is_waiting(const struct lease_name *n, const struct waiter *w, mono_
 	return !peer_id_eq(&w->peer, &n->promise.holder);
 }
 
-static void view_as_voter(const struct lease_name *n, mono_t now, struct leases_view *ret)
+static bool shows_holder(const struct leases *l, const struct lease_name *n, mono_t now)
+{
+	/* This node knows of its own release before the mirror does. */
+	if (l->mirror.is_filled && peer_id_eq(&n->promise.holder, &l->self))
+		return leases_holds(l, n->name, now);
+	return name_shows_holder(n, now);
+}
+
+static void view_as_voter(const struct leases *l, const struct lease_name *n, mono_t now, struct leases_view *ret)
 {
 	const struct waiter *first = voter_first_waiter(n, NULL, now);
 
 	ret->token = n->granted ? n->granted : n->token;
-	if (name_shows_holder(n, now)) {
+	if (shows_holder(l, n, now)) {
 		ret->holder = n->promise.holder;
 		ret->token = n->promise.token;
-		ret->left_ms = mono_since_ms(n->promise.end, now);
+		if (l->mirror.is_filled)
+			ret->lag_ms = n->promise.term_ms;
+		else
+			ret->left_ms = mono_since_ms(n->promise.end, now);
 	} else if (first) {
 		/* This voter knows of no holder, so that reason is outdated. */
 		ret->why = first->why == LEASES_WHY_HELD ? LEASES_WHY_NONE : first->why;
@@ -60,7 +71,7 @@ static void view_as_voter(const struct lease_name *n, mono_t now, struct leases_
 /* Do the candidate's last answers name a holder, which has not given the lease back since? */
 static bool has_heard_of_holder(const struct leases *l, const struct want *w)
 {
-	const struct lease_name *n = table_find(l, w->name);
+	const struct lease_name *n = lease_find_known(l, w->name);
 
 	if (peer_id_is_none(&w->holder))
 		return false;
@@ -78,6 +89,8 @@ static void view_as_candidate(const struct leases *l, const struct want *w, stru
 	ret->state = LEASES_WAITING;
 	if (w->state == WANT_TAKING)
 		ret->is_resuming = w->how.token != 0;
+	if (l->mirror.is_filled && w->holder_token > ret->token) /* the mirror's source may have failed */
+		ret->holder = PEER_ID_NONE;
 	if (!peer_id_is_none(&ret->holder)) /* the local voter's knowledge is newer */
 		return;
 	if (has_heard_of_holder(l, w)) {
@@ -102,6 +115,7 @@ static void view_as_client(const struct leases *l, const struct want *w, mono_t 
 	ret->state = w->state == WANT_HELD ? LEASES_HELD : LEASES_ENDING;
 	ret->token = w->token;
 	ret->holder = l->self;
+	ret->lag_ms = 0;
 	ret->is_pinned = w->is_pinned;
 	ret->is_extended = extension_is_granted(l, w);
 	if (w->state == WANT_HELD)
@@ -114,15 +128,16 @@ static void view_as_client(const struct leases *l, const struct want *w, mono_t 
 
 bool leases_get(const struct leases *l, const char *name, mono_t now, struct leases_view *ret)
 {
-	const struct lease_name *n = table_find(l, name);
+	const struct lease_name *n = lease_find_known(l, name);
 	const struct want *w = want_find(l, name);
 	struct electorate e = lease_electorate(l);
 
 	*ret = (struct leases_view){.members = e.size, .needed = e.quorum};
 	(void)text_copy(ret->name, sizeof(ret->name), bytes_str(name));
-	ret->fresh_ms = mono_since_ms(voter_admits_at(l, n, w ? pace_longest_term_ms(w) : LEASE_TERM_MS), now);
+	if (!mirror_is_needed(l))
+		ret->fresh_ms = mono_since_ms(voter_admits_at(l, n, w ? pace_longest_term_ms(w) : LEASE_TERM_MS), now);
 	if (n)
-		view_as_voter(n, now, ret);
+		view_as_voter(l, n, now, ret);
 	if (w) {
 		view_as_client(l, w, now, ret);
 		return true;
@@ -134,7 +149,7 @@ bool leases_get(const struct leases *l, const char *name, mono_t now, struct lea
 
 bool leases_waiter_at(const struct leases *l, const char *name, size_t i, mono_t now, struct peer_id *ret)
 {
-	const struct lease_name *n = table_find(l, name);
+	const struct lease_name *n = lease_find_known(l, name);
 
 	if (!n)
 		return false;
@@ -151,7 +166,7 @@ bool leases_waiter_at(const struct leases *l, const char *name, size_t i, mono_t
 
 static const char *next_name(const struct leases *l, const char *name)
 {
-	const struct lease_name *n = table_find_after(l, name);
+	const struct lease_name *n = lease_find_known_after(l, name);
 	const struct want *w = want_find_after(l, name);
 
 	if (!n)
@@ -194,4 +209,67 @@ bool leases_are_used(const struct leases *l, mono_t now)
 			return true;
 	}
 	return false;
+}
+
+/* ---- the voter set ---- */
+
+const char *leases_phase_name(enum leases_phase phase)
+{
+	static const char *const names[] = {
+#define X(id, name, text) name,
+		LEASES_PHASES(X)
+#undef X
+	};
+
+	return names[phase];
+}
+
+const char *leases_phase_text(enum leases_phase phase)
+{
+	static const char *const texts[] = {
+#define X(id, name, text) text,
+		LEASES_PHASES(X)
+#undef X
+	};
+
+	return texts[phase];
+}
+
+static enum leases_phase find_phase_without_vote(const struct leases *l)
+{
+	if (voters_are_agreed(l))
+		return voters_are_members(l) ? LEASES_PHASE_AGREED : LEASES_PHASE_CHANGING;
+	return l->mirror.is_legacy ? LEASES_PHASE_LEGACY : LEASES_PHASE_RECOVERING;
+}
+
+static enum leases_phase find_phase(const struct leases *l)
+{
+	const struct voters *v = &l->voters;
+
+	if (v->is_blocked)
+		return LEASES_PHASE_BLOCKED;
+	if (mirror_is_needed(l))
+		return find_phase_without_vote(l);
+	if (v->standing != VOTER_KNOWN && !v->is_recovered)
+		return LEASES_PHASE_RECOVERING;
+	if (!voters_are_agreed(l))
+		return LEASES_PHASE_LEGACY;
+	if (!voters_are_members(l))
+		return LEASES_PHASE_CHANGING;
+	if (voters_must_import(l))
+		return LEASES_PHASE_CHANGING;
+	if (l->values.has_amnesia) /* the missing copy is not due to a change */
+		return LEASES_PHASE_AGREED;
+	return value_copy_is_missing(l) ? LEASES_PHASE_CHANGING : LEASES_PHASE_AGREED;
+}
+
+void leases_status(const struct leases *l, struct leases_status *ret)
+{
+	const struct voters *v = &l->voters;
+
+	*ret = (struct leases_status){.phase = find_phase(l),
+		.epoch = v->config.epoch,
+		.voters = &v->config.voters,
+		.old_node = v->old_node,
+		.disk_failed = l->voter.disk_failed};
 }

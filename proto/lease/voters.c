@@ -10,16 +10,19 @@ bool voters_are_agreed(const struct leases *l)
 	return l->voters.config.voters.count > 0;
 }
 
-bool voters_are_members(const struct leases *l)
+static bool equals_members(const struct leases *l, const struct voter_set *set)
 {
-	const struct voter_set *set = &l->voters.config.voters;
-
 	if (set->count == 0 || set->count != l->member_count)
 		return false;
 	for (size_t i = 0; i < set->count; i++)
 		if (!peer_id_eq(&set->ids[i], &l->members[i]))
 			return false;
 	return true;
+}
+
+bool voters_are_members(const struct leases *l)
+{
+	return equals_members(l, &l->voters.config.voters);
 }
 
 bool voters_must_import(const struct leases *l)
@@ -36,7 +39,17 @@ bool leases_is_voter(const struct leases *l, const struct peer_id *peer)
 
 bool voters_trust(const struct leases *l, const struct peer_id *peer)
 {
-	return lease_is_member(l, peer) || voter_set_has(&l->voters.config.voters, peer);
+	return lease_is_voting(l, peer) || voter_set_has(&l->voters.config.voters, peer);
+}
+
+/* Links are not signed, so a non-voting member is the last resort. It may be a voter that this node has not heard of. */
+bool voters_may_inform(const struct leases *l, const struct peer_id *peer)
+{
+	if (voters_trust(l, peer))
+		return true;
+	if (!lease_is_non_voting(l, peer))
+		return false;
+	return l->voters.is_blocked || l->voters.is_stranded;
 }
 
 static bool is_ready(const struct leases *l, mono_t now)
@@ -180,6 +193,7 @@ void voters_assume_legacy(struct leases *l, mono_t now)
 	struct voters *v = &l->voters;
 
 	assert(!voters_are_agreed(l));
+	assert(!l->is_non_voting); /* L-19: the first voter set can come about without it */
 	/* No lease can be older than the cluster's first membership. */
 	if (!(v->is_unused_key && l->is_first_list))
 		voter_start_wait(l, l->members_since);
@@ -192,6 +206,8 @@ void voters_assume_legacy(struct leases *l, mono_t now)
 /* Returns whether a node without state can tell from its snapshot alone that there is no agreed voter set. */
 static bool rules_out_agreed_set(const struct leases *l)
 {
+	if (l->is_non_voting)
+		return false;
 	if (l->member_count > LEASES_VOTERS_MAX)
 		return true;
 	/* The first agreed set needs every voting member, and this one has not taken part yet. */
@@ -199,7 +215,7 @@ static bool rules_out_agreed_set(const struct leases *l)
 		return false;
 	if (!l->is_first_list)
 		return false;
-	return lease_is_member(l, &l->self);
+	return lease_is_voting(l, &l->self);
 }
 
 static void follow_legacy_list(struct leases *l, bool members_changed, mono_t now)
@@ -222,7 +238,8 @@ void voters_handle_list(struct leases *l, bool members_changed, mono_t now)
 		follow_legacy_list(l, members_changed, now);
 	if (members_changed) {
 		handover_note_members(l);
-		v->is_blocked = false;
+		mirror_refresh(l, now);
+		v->is_blocked = v->is_stranded = false;
 		v->old_node = PEER_ID_NONE;
 	}
 	if (v->round.kind == VOTERS_POLL || v->round.kind == VOTERS_PREPARE) /* they were about the old membership */
@@ -259,8 +276,9 @@ void voters_adopt(struct leases *l, const struct voter_config *c, mono_t now)
 
 	assert(c->epoch > v->config.epoch); /* L-08 */
 	v->config = *c;
+	v->adopted_at = now;
 	v->promised_ballot = v->accepted_ballot = v->highest_ballot = 0;
-	v->is_importing = v->is_blocked = v->may_be_behind = v->is_replaced = false;
+	v->is_importing = v->is_blocked = v->is_stranded = v->may_be_behind = v->is_replaced = false;
 	l->values.copy_state = VALUE_COPY_IDLE;
 	if (has_outlived_amnesia(l))
 		l->values.has_amnesia = false;
@@ -274,23 +292,53 @@ void voters_adopt(struct leases *l, const struct voter_config *c, mono_t now)
 	wants_change_voters(l, true, now);
 }
 
+void voters_forget_chain(struct leases *l, mono_t now)
+{
+	struct voters *v = &l->voters;
+
+	assert(l->is_non_voting);
+	v->config = (struct voter_config){0};
+	v->standing = VOTER_LOST;
+	v->imported = v->promised_ballot = v->accepted_ballot = v->highest_ballot = l->values.epoch = 0;
+	v->is_recovered = v->is_importing = v->is_blocked = v->is_forced = false;
+	l->values.copy_state = VALUE_COPY_IDLE;
+	l->values.has_amnesia = true;
+	voter_start_wait(l, now);
+	voters_mark_changed(l);
+	round_stop(l);
+	mirror_refresh(l, now);
+	wants_change_voters(l, true, now);
+}
+
 void voters_suspect_lag(struct leases *l, const struct peer_id *peer, mono_t now)
 {
 	struct voters *v = &l->voters;
 
 	if (peer_id_eq(peer, &l->self))
 		return;
-	v->informer = *peer;
+	mirror_refresh(l, now);
+	if (voters_may_inform(l, peer) || !lease_is_non_voting(l, peer))
+		v->informer = *peer;
 	v->may_be_behind = true;
 	/* The bound keeps a stream of mismatched requests from causing a stream of polls. */
 	v->next_round =
 		mono_min(v->next_round, mono_max(mono_add_ms(now, LAG_POLL_MS), mono_add_ms(v->round.began, 200)));
 }
 
+/* Voters that have all lost their state start anew, although a non-voting member remembers their last link. */
+static bool is_lost_link(const struct leases *l, const struct peer_id *from, const struct voter_config *c)
+{
+	if (!l->voters.is_stranded)
+		return false;
+	return lease_is_non_voting(l, from) && equals_members(l, &c->voters);
+}
+
 void voters_learn(struct leases *l, const struct peer_id *from, const struct voters_message *m, mono_t now)
 {
 	const struct voter_config *config = &l->voters.config;
 
+	if (is_lost_link(l, from, &m->config))
+		return;
 	if (m->config.epoch > config->epoch) {
 		l->voters.informer = *from;
 		voters_adopt(l, &m->config, now);
@@ -316,7 +364,16 @@ static bool is_in_electorate(const struct leases *l)
 {
 	if (voters_are_agreed(l))
 		return voter_set_has(&l->voters.config.voters, &l->self);
-	return lease_is_member(l, &l->self);
+	return lease_is_voting(l, &l->self);
+}
+
+bool voters_can_vote(const struct leases *l)
+{
+	if (l->voters.standing != VOTER_KNOWN)
+		return false;
+	if (voters_must_import(l))
+		return false;
+	return is_in_electorate(l);
 }
 
 /* The sender must count its quorum in the set in which this node votes. */
@@ -391,6 +448,12 @@ enum lease_vote voters_check_request(
 
 /* ---- voter set requests ---- */
 
+/* A limited key can sign former voters again with a later date, and give that snapshot to members that lag behind. */
+static bool has_older_basis(const struct leases *l, const struct voters_message *m)
+{
+	return m->basis_ms > 0 && m->basis_ms < l->basis_ms;
+}
+
 static bool may_promise(const struct leases *l, const struct voters_message *m, mono_t now)
 {
 	if (m->epoch != l->voters.config.epoch)
@@ -402,6 +465,8 @@ static bool may_promise(const struct leases *l, const struct voters_message *m, 
 	if (m->kind == VOTERS_ACCEPT)
 		return m->ballot >= l->voters.promised_ballot;
 	if (snapshot_stamp_cmp(&m->stamp, &l->stamp) < 0) /* it would propose outdated voters */
+		return false;
+	if (has_older_basis(l, m))
 		return false;
 	/* Two proposers may choose the same number. Only one of them can get a quorum for it. */
 	return m->ballot > l->voters.promised_ballot;
@@ -441,6 +506,8 @@ static void print_reply(
 	m->is_ok = is_ok;
 	m->is_ready = is_ready(l, now);
 	m->is_recovered = l->voters.is_recovered;
+	if (l->non_voting_count > 0)
+		m->is_settled = voters_are_members(l) && !l->voters.accepted_ballot;
 	m->stamp = l->stamp;
 	voters_describe_leases(l, m, now);
 	m->is_copy_blocked = l->values.copy_state == VALUE_COPY_BLOCKED;
@@ -448,6 +515,20 @@ static void print_reply(
 		import_export(l, m, now);
 		value_copy_export(l, m);
 	}
+	(void)voters_message_print(out, m); /* the buffer has no maximum */
+	voters_message_free(m);
+}
+
+static void print_table(
+	struct leases *l, const struct peer_id *from, const struct voters_message *request, mono_t now, struct buf *out)
+{
+	struct voters_message *m = voters_message_new(VOTERS_STATE);
+
+	m->epoch = l->voters.config.epoch;
+	if (request->epoch < m->epoch)
+		m->config = l->voters.config;
+	voters_describe_leases(l, m, now);
+	m->is_ok = watchers_add(l, from, request, m, now);
 	(void)voters_message_print(out, m); /* the buffer has no maximum */
 	voters_message_free(m);
 }
@@ -476,12 +557,21 @@ void voters_handle_request(struct leases *l, uint64_t ref, const struct peer_id 
 		return;
 	}
 	/* A previous voter may still read the state, and so learn that it has been replaced. */
-	if (voters_trust(l, from))
+	if (voters_may_inform(l, from))
 		voters_learn(l, from, m, now);
+	else if (lease_is_non_voting(l, from) && m->epoch > v->config.epoch)
+		voters_suspect_lag(l, from, now);
+	if (m->kind == VOTERS_CHANGED)
+		mirror_refresh(l, now);
 	if (voters_trust(l, from)) /* the new epoch may have changed that */
 		is_ok = carry_out(l, m, now);
 	must_wait = is_ok && v->stored_revision != v->revision;
-	print_reply(l, m, is_ok, now, &reply);
+	if (m->kind == VOTERS_WATCH)
+		print_table(l, from, m, now, &reply);
+	else if (m->kind == VOTERS_CHANGED)
+		(void)buf_put_str(&reply, "{}\n"); /* the buffer has no maximum */
+	else
+		print_reply(l, m, is_ok, now, &reply);
 	voters_message_free(m);
 	if (must_wait) {
 		v->deferred[v->deferred_count++] = (struct deferred_reply){ref, v->revision, reply};
@@ -580,58 +670,4 @@ mono_t voters_deadline(const struct leases *l)
 	if (!v->store_id && v->stored_revision != v->revision)
 		at = mono_min(at, v->store_retry_at);
 	return at;
-}
-
-/* ---- the view ---- */
-
-const char *leases_phase_name(enum leases_phase phase)
-{
-	static const char *const names[] = {
-#define X(id, name, text) name,
-		LEASES_PHASES(X)
-#undef X
-	};
-
-	return names[phase];
-}
-
-const char *leases_phase_text(enum leases_phase phase)
-{
-	static const char *const texts[] = {
-#define X(id, name, text) text,
-		LEASES_PHASES(X)
-#undef X
-	};
-
-	return texts[phase];
-}
-
-static enum leases_phase find_phase(const struct leases *l)
-{
-	const struct voters *v = &l->voters;
-
-	if (v->is_blocked)
-		return LEASES_PHASE_BLOCKED;
-	if (v->standing != VOTER_KNOWN && !v->is_recovered)
-		return LEASES_PHASE_RECOVERING;
-	if (!voters_are_agreed(l))
-		return LEASES_PHASE_LEGACY;
-	if (!voters_are_members(l))
-		return LEASES_PHASE_CHANGING;
-	if (voters_must_import(l))
-		return LEASES_PHASE_CHANGING;
-	if (l->values.has_amnesia) /* the missing copy is not due to a change */
-		return LEASES_PHASE_AGREED;
-	return value_copy_is_missing(l) ? LEASES_PHASE_CHANGING : LEASES_PHASE_AGREED;
-}
-
-void leases_status(const struct leases *l, struct leases_status *ret)
-{
-	const struct voters *v = &l->voters;
-
-	*ret = (struct leases_status){.phase = find_phase(l),
-		.epoch = v->config.epoch,
-		.voters = &v->config.voters,
-		.old_node = v->old_node,
-		.disk_failed = l->voter.disk_failed};
 }

@@ -2,7 +2,8 @@
 /* voters.h: how the voter set follows the membership. Private to proto/lease.
  *
  * Voter sets form a chain. Each link is decided by single-decree Paxos among the voters of the previous link. Any
- * member whose snapshot differs from the voter set proposes the next link, in rounds:
+ * voter or voting member whose snapshot differs from the voter set proposes the next link, in rounds. Non-voting members
+ * take no part, so "the members" are the voting ones here.
  *
  *   POLL     are a quorum of the present voters and a quorum of the members ready?
  *   PREPARE  Paxos phase 1; the members also show that they can write to their disks
@@ -38,7 +39,7 @@ struct round_peer {
 	enum peer_outcome outcome;
 	enum voter_standing standing;
 	uint64_t epoch, imported, ballot;
-	bool is_ok, is_ready, is_recovered, has_same_list;
+	bool is_ok, is_ready, is_recovered, is_settled, has_same_list;
 	uint64_t values_epoch;
 	bool gave_values, has_amnesia, is_copy_blocked;
 };
@@ -83,7 +84,8 @@ struct voters {
 	bool is_recovered;  /* LOST, and the chain is known; only the wait is left */
 	bool is_importing;  /* the promises have been fetched and are being written */
 	bool is_blocked;    /* in the last poll, no quorum of the present voters could take part */
-	mono_t forced_at;
+	bool is_stranded;   /* in the last poll, a quorum of the members knew of no voter set at all */
+	mono_t forced_at, adopted_at;
 	struct peer_id old_node;
 	struct peer_id informer; /* the last peer that showed a different epoch; it is asked first */
 	bool may_be_behind;
@@ -109,11 +111,15 @@ void voters_tick(struct leases *l, wall_t wall, mono_t now);
 mono_t voters_deadline(const struct leases *l);
 
 bool voters_are_agreed(const struct leases *l);
-/* Is the agreed voter set equal to the membership? */
+/* Is the agreed voter set equal to the voting members? */
 bool voters_are_members(const struct leases *l);
-/* Is the peer a member or a present voter? A removed member has no say once the next voter set has taken over. */
+/* Is the peer a voting member or a present voter? A removed or demoted member has no say once the next voter set has
+ * taken over (L-19). */
 bool voters_trust(const struct leases *l, const struct peer_id *peer);
 bool voters_must_import(const struct leases *l);
+bool voters_can_vote(const struct leases *l);
+/* May this node learn a newer link from the peer? */
+bool voters_may_inform(const struct leases *l, const struct peer_id *peer);
 
 /* May this node vote on the request? Returns LEASE_YES or the refusal. */
 enum lease_vote voters_check_request(
@@ -128,6 +134,8 @@ void voters_adopt(struct leases *l, const struct voter_config *c, mono_t now);
 void voters_suspect_lag(struct leases *l, const struct peer_id *peer, mono_t now);
 /* Ends the NEW or LOST standing of a node that has found no agreed voter set. */
 void voters_assume_legacy(struct leases *l, mono_t now);
+/* Returns to the state of a node that has lost its database. */
+void voters_forget_chain(struct leases *l, mono_t now);
 void voters_mark_changed(struct leases *l);
 
 /* ---- rounds.c ---- */

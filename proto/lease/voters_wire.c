@@ -13,7 +13,9 @@ static const char *const kind_names[] = {[VOTERS_STATE] = "state",
 	[VOTERS_POLL] = "poll",
 	[VOTERS_PREPARE] = "prepare",
 	[VOTERS_ACCEPT] = "accept",
-	[VOTERS_FETCH] = "fetch"};
+	[VOTERS_FETCH] = "fetch",
+	[VOTERS_WATCH] = "watch",
+	[VOTERS_CHANGED] = "changed"};
 
 static const char *const standing_names[] = {[VOTER_KNOWN] = "known", [VOTER_NEW] = "new", [VOTER_LOST] = "lost"};
 
@@ -39,6 +41,7 @@ void voters_message_free(struct voters_message *m)
 		return;
 	free(m->exports);
 	free(m->values);
+	free(m->waiters);
 	free(m);
 }
 
@@ -102,6 +105,24 @@ static int put_values(struct buf *out, const struct voters_message *m)
 	return m->value_count ? buf_put_str(out, "]") : 0;
 }
 
+static int put_watch(struct buf *out, const struct voters_message *m)
+{
+	if (field_put_number(out, "run", m->run) || field_put_number(out, "cursor", m->cursor) ||
+		field_put_flag(out, "candidate", m->is_candidate))
+		return P2P_ERR_TOO_LARGE;
+	for (size_t i = 0; i < m->waiter_count; i++) {
+		const struct waiter_export *w = &m->waiters[i];
+
+		if (buf_printf(out, "%s{\"why\":\"%s\"", i == 0 ? ",\"waiters\":[" : ",", leases_why_name(w->why)) ||
+			field_put_number(out, "lease", w->lease) || field_put_peer(out, "peer", &w->peer) ||
+			field_put_number(out, "waited_ms", (uint64_t)w->waited_ms) ||
+			field_put_number(out, "priority", (uint64_t)w->priority) ||
+			field_put_flag(out, "prefer", w->prefer) || buf_put_str(out, "}"))
+			return P2P_ERR_TOO_LARGE;
+	}
+	return m->waiter_count ? buf_put_str(out, "]") : 0;
+}
+
 int voters_message_print(struct buf *out, const struct voters_message *m)
 {
 	size_t start = out->len;
@@ -115,7 +136,8 @@ int voters_message_print(struct buf *out, const struct voters_message *m)
 		field_put_flag(out, "forced", m->is_forced) || field_put_flag(out, "ok", m->is_ok) ||
 		field_put_flag(out, "ready", m->is_ready) || field_put_flag(out, "recovered", m->is_recovered) ||
 		field_put_number(out, "longest_ms", (uint64_t)m->longest_ms) || put_exports(out, m) ||
-		put_values(out, m) || buf_put_str(out, "}\n")) {
+		field_put_number(out, "basis_ms", m->basis_ms) || field_put_flag(out, "settled", m->is_settled) ||
+		put_values(out, m) || put_watch(out, m) || buf_put_str(out, "}\n")) {
 		buf_truncate(out, start);
 		return P2P_ERR_TOO_LARGE;
 	}
@@ -211,6 +233,33 @@ static int get_values(const json_t *o, struct voters_message *m)
 	return 0;
 }
 
+static int get_watch(const json_t *o, struct voters_message *m)
+{
+	const json_t *all = json_object_get(o, "waiters");
+
+	if (field_get_number(o, "run", &m->run) || field_get_number(o, "cursor", &m->cursor) ||
+		message_bool(o, "candidate", false, &m->is_candidate))
+		return P2P_ERR_INVALID;
+	if (!all)
+		return 0;
+	if (!json_is_array(all) || json_array_size(all) > VOTERS_WAITERS_MAX)
+		return P2P_ERR_INVALID;
+	m->waiter_count = json_array_size(all);
+	m->waiters = xcalloc(m->waiter_count + 1, sizeof(*m->waiters));
+	for (size_t i = 0; i < m->waiter_count; i++) {
+		const json_t *one = json_array_get(all, i);
+		struct waiter_export *w = &m->waiters[i];
+
+		if (!json_is_object(one) || field_get_number(one, "lease", &w->lease) || w->lease >= m->export_count ||
+			message_peer(one, "peer", &w->peer) || message_bool(one, "prefer", false, &w->prefer) ||
+			field_get_ms(one, "waited_ms", VOTERS_WAITED_MS_MAX, &w->waited_ms) ||
+			field_get_ms(one, "priority", LEASE_PRIORITY_MAX, &w->priority))
+			return P2P_ERR_INVALID;
+		w->why = field_get_why(one);
+	}
+	return 0;
+}
+
 static int read_message(const json_t *o, struct voters_message *m)
 {
 	unsigned kind, standing;
@@ -226,7 +275,8 @@ static int read_message(const json_t *o, struct voters_message *m)
 		message_bool(o, "ready", false, &m->is_ready) ||
 		message_bool(o, "recovered", false, &m->is_recovered) ||
 		field_get_ms(o, "longest_ms", LEASE_TERM_MS_MAX, &m->longest_ms) || get_exports(o, m) ||
-		get_values(o, m))
+		field_get_number(o, "basis_ms", &m->basis_ms) || message_bool(o, "settled", false, &m->is_settled) ||
+		get_values(o, m) || get_watch(o, m))
 		return P2P_ERR_INVALID;
 	m->kind = (enum voters_kind)kind;
 	m->standing = (enum voter_standing)standing;

@@ -8,13 +8,17 @@
 
 #include "proto/lease/value_wire.h"
 
-#define LEASES_VOTERS_MAX 128 /* a larger cluster has no agreed voter set */
+#define LEASES_VOTERS_MAX 128 /* with more voting members there is no agreed voter set */
 #define LEASES_NAMES_MAX  256 /* that a voter keeps; one more is refused */
+#define VOTERS_WAITERS_MAX 4096 /* a full queue for each name */
+#define VOTERS_WAITED_MS_MAX (INT64_C(1) << 40) /* a longer time in a queue is shown as this */
 
-/* Room for four full voter sets and a full table of promises. A reply may also have all stored values. */
+/* Room for four full voter sets and a full table of promises. A reply may also have all stored values and
+ * all queues. */
 #define VOTERS_REQUEST_LIMITS ((struct json_limits){131072, 4096, 256})
 #define VOTERS_REPLY_LIMITS \
-	((struct json_limits){131072 + LEASES_COPIES_MAX * 1664, 4096 + LEASES_COPIES_MAX * 16, LEASE_VALUE_TEXT_MAX})
+	((struct json_limits){131072 + LEASES_COPIES_MAX * 1664 + VOTERS_WAITERS_MAX * 176, \
+		4096 + LEASES_COPIES_MAX * 16 + VOTERS_WAITERS_MAX * 8, LEASE_VALUE_TEXT_MAX})
 
 struct voter_set {
 	size_t count;
@@ -42,6 +46,8 @@ enum voters_kind {
 	VOTERS_PREPARE, /* Paxos phase 1 */
 	VOTERS_ACCEPT,  /* Paxos phase 2 */
 	VOTERS_FETCH,   /* announces `config` and asks for the receiver's promises and values */
+	VOTERS_WATCH,   /* these two are not rounds; see watch.h */
+	VOTERS_CHANGED,
 };
 
 /* What one voter knows about one name. */
@@ -54,11 +60,20 @@ struct lease_export {
 	int64_t left_ms, term_ms;
 };
 
+struct waiter_export {
+	uint64_t lease; /* an index into the exports */
+	struct peer_id peer;
+	int64_t waited_ms, priority;
+	bool prefer;
+	enum leases_why why;
+};
+
 struct voters_message {
 	enum voters_kind kind;
 	uint64_t epoch;              /* the sender's */
 	struct voter_config config;  /* the sender's; left out (epoch 0) if the receiver does not need it */
 	struct snapshot_stamp stamp; /* of the sender's membership */
+	uint64_t basis_ms;           /* the date of that snapshot's basis; 0 if it has none */
 	uint64_t ballot;             /* of a request: the proposal's; otherwise the highest promised */
 	uint64_t accepted_ballot;    /* under which `value` was accepted; 0 = none was */
 	struct voter_config value;   /* of an accept: the proposal; otherwise the accepted one */
@@ -72,6 +87,7 @@ struct voters_message {
 	bool is_ok;        /* reply: the request was carried out, and is on disk */
 	bool is_ready;     /* reply: the node can take part in a change now */
 	bool is_recovered; /* reply: the node is LOST, and only has its waiting period left */
+	bool is_settled;   /* reply: its voters are the voting members, and it has accepted no successor */
 	size_t export_count;
 	struct lease_export *exports; /* owned */
 
@@ -80,6 +96,12 @@ struct voters_message {
 	bool is_copy_blocked;  /* reply: too few voters answer for it to complete the copy */
 	size_t value_count;
 	struct value_record *values; /* owned */
+
+	/* Of VOTERS_WATCH and its reply. */
+	uint64_t run, cursor; /* a request that repeats them gets only the values that have changed since */
+	bool is_candidate;    /* request: the sender holds or waits for a lease */
+	size_t waiter_count;
+	struct waiter_export *waiters; /* owned */
 };
 
 bool voter_set_has(const struct voter_set *set, const struct peer_id *id);

@@ -164,9 +164,17 @@ static int get_count(const json_t *o, const char *key, int64_t max, unsigned *re
 	return err;
 }
 
+enum leases_why field_get_why(const json_t *o)
+{
+	unsigned why = LEASES_WHY_NONE;
+
+	(void)field_get_word(o, "why", why_names, COUNT(why_names), &why);
+	return (enum leases_why)why;
+}
+
 static int read_ask(const json_t *o, struct lease_ask *a)
 {
-	unsigned what, why = LEASES_WHY_NONE;
+	unsigned what;
 
 	if (field_get_word(o, "do", request_names, COUNT(request_names), &what) || field_get_name(o, a->name) ||
 		field_get_number(o, "token", &a->token) || field_get_ms(o, "term_ms", LEASE_TERM_MS_MAX, &a->term_ms) ||
@@ -181,10 +189,8 @@ static int read_ask(const json_t *o, struct lease_ask *a)
 		get_count(o, "priority", LEASE_PRIORITY_MAX, &a->priority) || message_peer(o, "to", &a->to) ||
 		message_peer(o, "origin", &a->origin))
 		return P2P_ERR_INVALID;
-	/* The reason is only displayed, and a later version may have more of them. */
-	(void)field_get_word(o, "why", why_names, COUNT(why_names), &why);
 	a->what = (enum lease_do)what;
-	a->why = (enum leases_why)why;
+	a->why = field_get_why(o);
 	if (a->what != LEASE_LOOK && a->token == 0)
 		return P2P_ERR_INVALID;
 	return (a->what == LEASE_LOOK || a->what == LEASE_TAKE) && a->term_ms < LEASE_TERM_MS_MIN ? P2P_ERR_INVALID : 0;

@@ -74,18 +74,19 @@ enum evidence { EVIDENCE_ACCEPTED, EVIDENCE_SHOWN };
 /* L-17. Later changes must start from a confirmed snapshot, so it has to survive the loss of this node. */
 static bool is_on_quorum(const struct sequencer *s, const struct sequencer_facts *f, enum evidence evidence)
 {
-	size_t members = 0, copies = 0, copies_on_old_voters = 0;
+	size_t voters = 0, copies = 0, copies_on_old_voters = 0;
 	struct core_member m;
 
-	for (; core_member_at(f->core, members, f->wall, f->now, &m); members++) {
+	for (size_t i = 0; core_member_at(f->core, i, f->wall, f->now, &m); i++) {
 		const bool has_copy = evidence == EVIDENCE_SHOWN ? m.has_shown_snapshot : m.has_snapshot;
 
+		voters += !m.is_non_voting;
 		if (!m.self && !has_copy)
 			continue;
-		copies++;
+		copies += !m.is_non_voting;
 		copies_on_old_voters += voter_set_has(&s->old_voters, &m.peer);
 	}
-	if (copies >= members_quorum(members))
+	if (copies >= members_quorum(voters))
 		return true;
 	return s->old_voters.count > 0 && copies_on_old_voters >= members_quorum(s->old_voters.count);
 }
@@ -150,10 +151,11 @@ static bool is_blocked_by_date(const struct sequencer *s, const struct sequencer
 	return sequencer_find_dated_ahead(s, &s->change.next, core_snapshot(f->core), f->wall) != NULL;
 }
 
+/* A demoted voter counts as removed. */
 static bool has_removed_voter(const struct sequencer_facts *f)
 {
 	for (size_t i = 0; i < f->leases.voters->count; i++)
-		if (!core_is_member(f->core, &f->leases.voters->ids[i]))
+		if (!snapshot_is_voter(core_snapshot(f->core), &f->leases.voters->ids[i]))
 			return true;
 	return false;
 }

@@ -51,7 +51,7 @@ void registry_note_stall(struct registry *r, const char *name, mono_t now);
 
 struct registry_member {
 	struct peer_id peer;
-	bool is_online, is_drained;
+	bool is_online, is_drained, is_non_voting;
 	mono_t heard_at; /* the last sign of life; MONO_ZERO if there was none */
 	uint64_t conn;   /* a connection on which it accepts records; 0 if there is none */
 };
@@ -64,6 +64,7 @@ struct registry_lease {
 	struct peer_id holder; /* none if the lease module knows of no holder */
 	uint64_t token;        /* of the holder, or of the last one */
 	int64_t left_ms;       /* until the lease ends, unless it is renewed; 0 if that is unknown */
+	int64_t lag_ms;        /* if this node hears no renewals: the last one was at most so long ago */
 	int64_t unsure_ms;     /* this node has just started, and may not hear of a holder for so long */
 	const char *why;       /* static: why the first candidate does not get the lease; may be NULL */
 };

@@ -14,7 +14,7 @@ static bool has_quorum(const struct registry *r)
 {
 	if (!registry_find_link(r, &r->self)) /* it has been removed, or is not approved yet */
 		return false;
-	return r->online_count > r->link_count / 2;
+	return r->voters_online >= members_quorum(r->voter_count);
 }
 
 /* The report counts and not the lease, because a member may hear no renewals. A holder that loses the lease reports

@@ -112,16 +112,18 @@ bool registry_concerns_member(const struct registry *r, const struct registry_en
 
 static bool is_majority(const struct registry *r, size_t count)
 {
-	return count > r->link_count / 2;
+	return count >= members_quorum(r->voter_count);
 }
 
-/* Includes this node. */
+/* Of voters, including this node. */
 static size_t count_confirmations(const struct registry *r, uint64_t change)
 {
-	size_t count = 1;
+	const struct registry_link *own = registry_find_link(r, &r->self);
+	size_t count = own && own->member.is_non_voting ? 0 : 1;
 
 	for (size_t i = 0; i < r->link_count; i++)
-		count += r->links[i].confirmed >= change;
+		if (!r->links[i].member.is_non_voting)
+			count += r->links[i].confirmed >= change;
 	return count;
 }
 
@@ -159,7 +161,7 @@ void registry_note_candidate(struct registry *r, struct registry_entry *e, bool 
  * to such a node, so it gives the records time to spread. */
 static bool has_spread(const struct registry *r, const struct registry_entry *e, mono_t now)
 {
-	if (!is_majority(r, r->online_count))
+	if (!is_majority(r, r->voters_online))
 		return false;
 	for (size_t i = 0; i < r->link_count; i++)
 		if (r->links[i].member.conn && r->links[i].confirmed < e->announcing)

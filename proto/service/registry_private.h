@@ -5,6 +5,7 @@
 #define P2POS_SERVICE_REGISTRY_PRIVATE_H
 
 #include "proto/base/list.h"
+#include "proto/p2pos/member_list.h"
 #include "proto/service/outage.h"
 #include "proto/service/registry.h"
 
@@ -95,7 +96,7 @@ struct registry {
 	bool is_sender_behind; /* for the answer to the last message */
 	uint64_t announcing;   /* the latest of all entries */
 	mono_t reached_at;     /* when a member last came online or connected */
-	size_t link_count, online_count;
+	size_t link_count, voter_count, voters_online;
 	struct registry_link *links; /* one for each member, in the order of peer ids */
 	struct list pending;         /* struct registry_pending; emptied after every fact */
 	struct buf text;             /* of the last decision */

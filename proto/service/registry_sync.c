@@ -37,11 +37,28 @@ static void mark_changed(struct registry *r, const struct peer_id *peer)
 
 bool registry_is_catching_up(const struct registry *r)
 {
-	size_t sources = 0;
+	const struct registry_link *own = registry_find_link(r, &r->self);
+	bool is_non_voting = own && own->member.is_non_voting;
+	size_t sources = 0, voters = !is_non_voting, connected_voters = 0;
 
-	for (size_t i = 0; i < r->link_count && sources < SOURCES_MAX; i++)
-		sources += !r->links[i].is_behind && !peer_id_eq(&r->links[i].member.peer, &r->self);
-	return sources < SOURCES_MAX && sources < r->link_count / 2;
+	for (size_t i = 0; i < r->link_count; i++) {
+		const struct registry_link *link = &r->links[i];
+
+		if (link == own)
+			continue;
+		if (link->member.is_non_voting) {
+			sources += link->member.conn && !link->is_behind;
+			continue;
+		}
+		connected_voters += link->member.conn != 0;
+		voters += !link->is_behind;
+		if (voters >= members_quorum(r->voter_count) || voters - !is_non_voting == SOURCES_MAX)
+			return false;
+	}
+	/* In a large cluster, a non-voting member has only its neighbours to ask. */
+	if (is_non_voting && connected_voters < members_quorum(r->voter_count) && sources >= SOURCES_MAX)
+		return r->voters_online < members_quorum(r->voter_count);
+	return voters < members_quorum(r->voter_count);
 }
 
 void registry_set_members(struct registry *r, const struct registry_member *members, size_t count, mono_t now)
@@ -49,7 +66,7 @@ void registry_set_members(struct registry *r, const struct registry_member *memb
 	struct registry_link *links = xcalloc(count + 1, sizeof(*links));
 	bool has_grown = false, was_catching_up = registry_is_catching_up(r);
 
-	r->online_count = 0;
+	r->voter_count = r->voters_online = 0;
 	for (size_t i = 0; i < count; i++) {
 		const struct registry_member *m = &members[i];
 		const struct registry_link *old = registry_find_link(r, &m->peer);
@@ -67,7 +84,8 @@ void registry_set_members(struct registry *r, const struct registry_member *memb
 			r->reached_at = now;
 		links[i].member = *m;
 		has_grown |= !old;
-		r->online_count += m->is_online;
+		r->voter_count += !m->is_non_voting;
+		r->voters_online += m->is_online && !m->is_non_voting;
 	}
 	qsort(links, count, sizeof(*links), compare_links);
 	free(r->links);

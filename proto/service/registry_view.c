@@ -575,6 +575,8 @@ void registry_set_lease(struct registry *r, const char *name, const struct regis
 	if (lease->token == s->running_token && !mono_is_never(until) &&
 		mono_since_ms(until, s->lease_until) >= RENEWAL_MS)
 		s->renewed_at = now;
+	if (s->lease.lag_ms > 0 && s->lease.token == s->running_token)
+		s->renewed_at = mono_max(s->renewed_at, mono_add_ms(now, -s->lease.lag_ms));
 	s->lease = *lease;
 	s->lease_until = until;
 	/* Not `now` for a node that is sure, because a reader's clock value may be slightly older. */

@@ -288,13 +288,29 @@ void sim_heal(struct lease_sim *s)
 
 /* ---- operators ---- */
 
+struct snapshot sim_sign(struct lease_sim *s, unsigned mask, int64_t back_ms)
+{
+	struct member_list members = {0};
+	struct snapshot list;
+
+	for (unsigned i = 0; i < SIM_NODES; i++)
+		if (mask >> i & 1) {
+			assert_ok(member_list_add(&members, &s->nodes[i].id));
+			assert_ok(member_list_set_voting(&members, &s->nodes[i].id, SIM_VOTERS_OF(mask) >> i & 1));
+		}
+	assert_ok(snapshot_build(&list, "town", wall_add_ns(town_true_wall(s->town), -back_ms * NS_PER_MS), &members,
+		&s->town->proofs[0], &s->town->admins[0], NULL));
+	member_list_deinit(&members);
+	return list;
+}
+
 /* `base` is the snapshot from which it is made; NULL for the first. */
 static int build_list(struct lease_sim *s, unsigned mask, int64_t reset, const struct snapshot *base)
 {
 	struct snapshot *list = &s->lists[s->list_count];
 
 	assert_true(s->list_count < SIM_LISTS);
-	*list = town_list(s->town, mask, 0, -s->list_count); /* each is newer than the last, even at one instant */
+	*list = sim_sign(s, mask, -s->list_count); /* each is newer than the last, even at one instant */
 	town_link(s->town, list, base, 0);
 	list->reset.number = reset;
 	s->masks[s->list_count] = mask;
@@ -306,6 +322,8 @@ void sim_publish(struct lease_sim *s, unsigned node, unsigned mask, int64_t rese
 	int list = build_list(s, mask, reset, &s->lists[s->nodes[node].list < 0 ? 0 : s->nodes[node].list]);
 
 	sim_note(node, "%s the members %s", force ? "forces" : "publishes", sim_name_nodes(mask));
+	if (mask != SIM_VOTERS_OF(mask))
+		sim_note(node, "with the voters %s", sim_name_nodes(SIM_VOTERS_OF(mask)));
 	sim_apply_faults(s);
 	if (s->has_cores) {
 		assert_true(reset == 0 && !force);

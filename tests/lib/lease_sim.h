@@ -19,6 +19,9 @@
 
 #define SIM_NODES 7
 #define SIM_NAMES     2 /* that most tests use */
+/* Added to a mask of members, it makes those in `mask` non-voting. */
+#define SIM_NON_VOTING(mask) ((mask) << 8)
+#define SIM_VOTERS_OF(mask)  ((mask) & ~((mask) >> 8) & 0xffu)
 #define SIM_LISTS 256
 #define SIM_NAMES_MAX LEASES_WANTS_MAX
 #define SIM_VIOLATION_SIZE 200
@@ -135,6 +138,8 @@ void sim_send(struct lease_sim *s, unsigned from, unsigned to, bool is_voters, s
 /* Publishes a membership at one node, from which it spreads. `reset` is the number that revocations raise.
  * With cores, `reset` must be 0 and `force` false. */
 void sim_publish(struct lease_sim *s, unsigned node, unsigned mask, int64_t reset, bool force);
+/* Signs a snapshot that is dated `back_ms` ago, without a chain. */
+struct snapshot sim_sign(struct lease_sim *s, unsigned mask, int64_t back_ms);
 
 void sim_take(struct lease_sim *s, unsigned node, unsigned name, struct leases_want want, bool restarts);
 /* Ends the work and gives the lease back, or stops waiting. */

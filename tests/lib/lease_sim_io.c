@@ -332,6 +332,8 @@ static void on_decision(void *arg, unsigned node, const struct core_decision *d)
 			if (snapshot_cmp(&s->lists[i], d->u.membership.snapshot) == 0)
 				n->list = i;
 		leases_list(n->leases, d->u.membership.snapshot, CLOCKS(s, n));
+	} else if (d->kind == CORE_MEMBER_DOWN) {
+		leases_note_loss(n->leases, &d->peer, sim_mono(s, n));
 	} else if (d->kind == CORE_DUPLICATE) {
 		leases_set_duplicate(n->leases, &d->peer, d->u.is_duplicate, CLOCKS(s, n));
 	}

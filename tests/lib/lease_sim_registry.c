@@ -20,6 +20,7 @@ static void update_members(struct lease_sim *s, unsigned node)
 	for (; core_member_at(core, count, wall, town_now(s->town), &m); count++)
 		members[count] = (struct registry_member){.peer = m.peer,
 			.is_online = m.self || m.online,
+			.is_non_voting = m.is_non_voting,
 			.heard_at = wall_is_zero(m.last_seen)
 					    ? MONO_ZERO
 					    : mono_add_ms(sim_mono(s, n), wall_diff_ms(m.last_seen, wall)),
@@ -39,6 +40,7 @@ static void update_lease(struct lease_sim *s, unsigned node, const char *name)
 	lease = (struct registry_lease){.holder = v.holder,
 		.token = v.token,
 		.left_ms = v.left_ms,
+		.lag_ms = v.lag_ms,
 		.unsure_ms = uptime_ms < LEASE_TERM_MS ? LEASE_TERM_MS - uptime_ms : 0};
 	if (v.state == LEASES_ENDING || (v.state == LEASES_HELD && v.left_ms == 0))
 		lease.holder = PEER_ID_NONE;

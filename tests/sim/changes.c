@@ -31,6 +31,7 @@ struct admin {
 static struct cluster {
 	struct lease_sim *s;
 	enum sequencer_mode mode;
+	bool has_roles, keeps_members;
 	struct admin admins[SIM_NODES];
 	struct change changes[CHANGES_MAX];
 	int change_count;
@@ -52,7 +53,7 @@ static void on_value(unsigned node, const struct leases_decision *d)
 	sim_note_change_value(c->s, node, &c->admins[node].publisher, d);
 }
 
-/* Adds or removes one node. The admin's clock may be behind, but it dates the snapshot after its base. */
+/* Adds, removes, promotes or demotes one node. The admin's clock may be behind, but it dates the snapshot after its base. */
 static int sign_change(unsigned node, const struct snapshot *base)
 {
 	struct change *next = &c->changes[c->change_count];
@@ -62,8 +63,11 @@ static int sign_change(unsigned node, const struct snapshot *base)
 	assert_true(c->change_count < CHANGES_MAX);
 	next->parent = find_current(node);
 	next->members = next->parent < 0 ? ALL : c->changes[next->parent].members;
-	next->members ^= 1u << (PERMANENT + sim_random(c->s, SIM_NODES - PERMANENT));
-	next->snapshot = town_list(c->s->town, next->members, 0,
+	if (c->has_roles && (c->keeps_members || sim_random(c->s, 3))) /* nodes 0 and 1 always vote */
+		next->members ^= SIM_NON_VOTING(1u << (2 + sim_random(c->s, SIM_NODES - 2)));
+	else
+		next->members ^= 1u << (PERMANENT + sim_random(c->s, SIM_NODES - PERMANENT));
+	next->snapshot = sim_sign(c->s, next->members,
 		(behind_ms < base_age_ms - 1 ? behind_ms : 0) - c->s->nodes[node].wall_offset / NS_PER_MS);
 	for (int i = 0; i < c->change_count; i++)
 		if (snapshot_cmp(&next->snapshot, &c->changes[i].snapshot) == 0) { /* real clocks are finer */
@@ -224,12 +228,13 @@ static void inject_fault(void)
 	sim_start(c->s, node);
 }
 
-static void no_successful_change_is_lost_under_faults(void **state)
+static void run_with_faults(void **state, bool has_roles)
 {
 	unsigned unconfirmed = 0;
 
 	for (uint64_t seed = seeds_first(); seed < seeds_end(SEEDS); seed++) {
 		start_cluster(seed, SEQUENCER_ORDERED);
+		c->has_roles = has_roles;
 		for (unsigned i = 0; i < FAULTS; i++) {
 			request_changes(SIM_NODES, 1);
 			run((int64_t)sim_random(c->s, 400));
@@ -245,6 +250,33 @@ static void no_successful_change_is_lost_under_faults(void **state)
 		(void)end_cluster(state);
 	}
 	assert_true(unconfirmed > 0);
+}
+
+static void no_successful_change_is_lost_under_faults(void **state)
+{
+	run_with_faults(state, false);
+}
+
+static void no_promotion_or_demotion_is_lost_under_faults(void **state)
+{
+	run_with_faults(state, true);
+}
+
+static void concurrent_promotions_and_demotions_interrupt_no_holder(void **state)
+{
+	for (uint64_t seed = seeds_first(); seed < seeds_end(SEEDS); seed++) {
+		unsigned holder = (unsigned)(seed % PERMANENT);
+
+		start_cluster(seed, SEQUENCER_ORDERED);
+		c->has_roles = c->keeps_members = true;
+		sim_take(c->s, holder, 0, (struct leases_want){.term_ms = 1000, .margin_ms = 100}, false);
+		assert_true(sim_await_holder(c->s, 0, 2000) >= 0);
+		complete_changes(5, 30000);
+		assert_int_equal(count_lost_changes(), 0);
+		if (sim_holder(c->s, 0) != (int)holder)
+			sim_fail(c->s, "the holder was interrupted");
+		(void)end_cluster(state);
+	}
 }
 
 /* The other members reject the snapshot of node 0 at first, and accept it within a minute. */
@@ -305,6 +337,8 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_teardown(no_successful_change_is_lost_under_faults, end_cluster),
 		cmocka_unit_test_teardown(no_successful_change_is_lost_to_a_snapshot_that_is_dated_ahead, end_cluster),
+		cmocka_unit_test_teardown(no_promotion_or_demotion_is_lost_under_faults, end_cluster),
+		cmocka_unit_test_teardown(concurrent_promotions_and_demotions_interrupt_no_holder, end_cluster),
 		cmocka_unit_test_teardown(twenty_concurrent_changes_are_confirmed_within_ten_seconds, end_cluster),
 		cmocka_unit_test_teardown(concurrent_changes_make_progress_on_slow_disks, end_cluster),
 		cmocka_unit_test_teardown(changes_without_a_reservation_are_seen_to_be_lost, end_cluster),

@@ -17,6 +17,7 @@ struct run {
 	struct lease_sim *s;
 	struct leases_want wants[SIM_NAMES];
 	int64_t reset;
+	bool has_roles;
 	int wiped; /* the node that lost its disk and has not recovered yet; -1 = none */
 };
 
@@ -39,6 +40,12 @@ static void change_members(struct run *r, unsigned node)
 		return;
 	for (uint64_t changes = sim_random(s, 4); changes > 0; changes--)
 		mask ^= 1u << sim_random(s, SIM_NODES);
+	if (r->has_roles) {
+		for (uint64_t changes = sim_random(s, 4); changes > 0; changes--)
+			mask ^= SIM_NON_VOTING(1u << sim_random(s, SIM_NODES));
+		if (SIM_VOTERS_OF(mask | 1u << node) == 0)
+			return;
+	}
 	r->reset += sim_random(s, 4) == 0; /* a revocation */
 	sim_publish(s, node, mask | 1u << node, r->reset, false);
 }
@@ -59,7 +66,7 @@ static void wipe_disk(struct run *r, unsigned node)
 			return;
 	}
 	for (int i = 0; i < s->list_count; i++)
-		if (s->masks[i] == 1u << node)
+		if (SIM_VOTERS_OF(s->masks[i]) == 1u << node)
 			return;
 	sim_power_off(s, node);
 	sim_wipe(s, node);
@@ -201,7 +208,7 @@ static int find_blocked_importer(const struct run *r, unsigned members)
 	bool was_in_pair = false;
 
 	for (int i = 0; r->wiped >= 0 && i < s->list_count; i++)
-		was_in_pair |= s->masks[i] >> r->wiped & 1 && __builtin_popcount(s->masks[i]) == 2;
+		was_in_pair |= s->masks[i] >> r->wiped & 1 && __builtin_popcount(SIM_VOTERS_OF(s->masks[i])) == 2;
 	for (unsigned i = 0; was_in_pair && i < SIM_NODES; i++)
 		if (members >> i & 1 && sim_phase(s, i) == LEASES_PHASE_BLOCKED)
 			return (int)i;
@@ -256,9 +263,10 @@ static const char *check_calm_cluster(struct run *r)
 }
 
 /* Returns whether the run was clean. */
-static bool run_cluster(uint64_t seed, enum sim_bug bug, uint64_t *grants)
+static bool run_cluster(uint64_t seed, enum sim_bug bug, bool has_roles, uint64_t *grants)
 {
-	struct run r = {.s = sim_new(seed, (1u << (1 + seed % 5)) - 1), .wiped = -1};
+	unsigned voters = (1u << (1 + seed % 5)) - 1, others = has_roles ? 0x60 | SIM_NON_VOTING(0x60u) : 0;
+	struct run r = {.s = sim_new(seed, voters | others), .wiped = -1, .has_roles = has_roles};
 	struct lease_sim *s = r.s;
 	const char *problem;
 
@@ -292,15 +300,14 @@ static bool run_cluster(uint64_t seed, enum sim_bug bug, uint64_t *grants)
 	return !problem;
 }
 
-static void one_holder_at_a_time_and_never_stuck(void **state)
+static void run_clusters(bool has_roles)
 {
 	const char *more = getenv("LEASE_SEEDS");
-	uint64_t count = more ? strtoull(more, NULL, 10) : getenv("SEED") ? 1 : sample_count(SEEDS);
+	uint64_t count = more ? strtoull(more, NULL, 10) : getenv("SEED") ? 1 : sample_count(has_roles ? SEEDS / 3 : SEEDS);
 	uint64_t first = seeds_first(), grants = 0, failed = 0;
 
-	(void)state;
 	for (uint64_t seed = first; seed < first + count; seed++)
-		if (!run_cluster(seed, SIM_BUG_NONE, &grants) && failed++ == 0)
+		if (!run_cluster(seed, SIM_BUG_NONE, has_roles, &grants) && failed++ == 0)
 			sim_print_trace();
 	printf("%llu clusters, %llu grants\n", (unsigned long long)count, (unsigned long long)grants);
 	if (failed > 0)
@@ -308,11 +315,23 @@ static void one_holder_at_a_time_and_never_stuck(void **state)
 	assert_true(grants > count);
 }
 
+static void one_holder_at_a_time_and_never_stuck(void **state)
+{
+	(void)state;
+	run_clusters(false);
+}
+
+static void one_holder_with_promotions_and_demotions(void **state)
+{
+	(void)state;
+	run_clusters(true);
+}
+
 static void expect_to_find(enum sim_bug bug)
 {
 	uint64_t seed = 1, grants = 0;
 
-	while (seed <= 300 && run_cluster(seed, bug, &grants))
+	while (seed <= 300 && run_cluster(seed, bug, false, &grants))
 		seed++;
 	assert_true(seed <= 300);
 }
@@ -424,6 +443,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(one_holder_at_a_time_and_never_stuck),
+		cmocka_unit_test(one_holder_with_promotions_and_demotions),
 		cmocka_unit_test(a_double_promise_is_found),
 		cmocka_unit_test(a_voter_that_forgets_its_promises_is_found),
 		cmocka_unit_test(a_change_without_import_is_found),

@@ -120,7 +120,7 @@ static void note_leaving(const struct control_node *n)
 
 	core_view(n->core, loop_wall(n->loop), loop_now(n->loop), &view);
 	if (n->leases)
-		lease_drive_note_leaving(n->leases, view.members - view.online);
+		lease_drive_note_leaving(n->leases, view.voters - view.voters_online);
 }
 
 struct answer *do_MEMBER_LEAVE(struct call *c)
