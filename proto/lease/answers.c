@@ -75,12 +75,15 @@ static void stop_if_superseded(struct leases *l, struct want *w, const struct le
 	holder_lose(l, w);
 }
 
-static int64_t refusal_pause_ms(const struct want *w, const struct lease_answer *a)
+static int64_t refusal_pause_ms(const struct leases *l, const struct want *w, const struct lease_answer *a, mono_t now)
 {
 	bool insists = w->state == WANT_TAKING && w->insists_until.ns;
 
 	if (a->disk_failed)
 		return DISK_RETRY_MS;
+	/* An import takes a few milliseconds, and the next change may begin before an ordinary retry. */
+	if (w->state == WANT_HELD && mono_since_ms(now, l->voters.adopted_at) < want_retry_ms(w))
+		return want_soon_ms(w);
 	if (insists && a->vote == LEASE_HELD) /* a successor can be faster than the release that names it */
 		return want_soon_ms(w);
 	return max_ms(want_retry_ms(w), min_ms(a->left_ms, want_term_ms(w) / 3));
@@ -120,7 +123,7 @@ static mono_t find_next_request(const struct leases *l, const struct want *w, co
 	if (w->state == WANT_HELD && !knows_winner)
 		return now;
 	if (v->answer.vote != LEASE_YES)
-		return mono_add_ms(now, refusal_pause_ms(w, &v->answer));
+		return mono_add_ms(now, refusal_pause_ms(l, w, &v->answer, now));
 	return next_renewal(l, r->asked_at, want_term_ms(w));
 }
 
