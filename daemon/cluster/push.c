@@ -149,10 +149,14 @@ static void on_pushed(struct question *q, int err, struct bytes reply)
 {
 	struct drive *d = q->d;
 	struct push_answer a = {0};
+	struct buf substitute = BUF_INIT;
 
 	core_push_done(d->o.core, q->conn, err ? BYTES_NONE : reply, err, drive_wall(d), drive_now(d));
 	if (!err)
 		err = push_answer_parse(reply, &a);
+	if (!err && push_print_substitute(&substitute, core_snapshot(d->o.core), &a))
+		lost_send(d, q->conn, buf_bytes(&substitute));
+	buf_deinit(&substitute);
 	if (d->watch.on_push)
 		d->watch.on_push(d->watch.arg, &q->peer, err, a.applied);
 	drive_wake(d);

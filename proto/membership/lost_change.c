@@ -63,21 +63,25 @@ static bool describe_change(const struct lost_change *lc, const struct snapshot 
 	char id[PEER_ID_TEXT_SIZE];
 	struct peer_id *one;
 	struct member_diff d;
-	size_t all;
+	size_t all, roles;
 
 	member_diff_missing(base, lost, s, &d);
 	all = d.added.count + d.removed.count;
+	roles = d.promoted.count + d.demoted.count;
 	(void)snprintf(to, size, "%s", "");
 	one = d.added.count ? d.added.peers : d.removed.peers;
 	if (all == 1)
 		name = gossip_find_label(lc->names, one);
-	if (base && all == 1)
+	if (roles > 0)
+		(void)snprintf(to, size, ": it added %zu, removed %zu, promoted %zu and demoted %zu", d.added.count,
+			d.removed.count, d.promoted.count, d.demoted.count);
+	else if (base && all == 1)
 		(void)snprintf(to, size, ": it %s %s", d.added.count ? "added" : "removed",
 			name ? name : peer_id_text(one, id));
 	else if (base)
 		(void)snprintf(to, size, ": it added %zu and removed %zu", d.added.count, d.removed.count);
 	member_diff_deinit(&d);
-	return all > 0;
+	return all + roles > 0;
 }
 
 void lost_change_report(struct lost_change *lc, const struct snapshot *s, const struct snapshot *lost)

@@ -180,3 +180,17 @@ int admin_answer_parse(struct bytes json, struct admin_answer *ret)
 		*ret = a;
 	return err;
 }
+
+bool push_print_substitute(struct buf *out, const struct snapshot *s, const struct push_answer *a)
+{
+	struct snapshot basis; /* borrows its members */
+
+	if (!s->basis)
+		return false;
+	if (strcmp(a->error, snapshot_reason_text(SNAPSHOT_PROOF_ROLE)) != 0)
+		return false;
+	basis = *s->basis;
+	if (wall_cmp(basis.issued_at, s->reset.from) >= 0)
+		basis.reset = s->reset;
+	return snapshot_print(out, &basis) == 0;
+}

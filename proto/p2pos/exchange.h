@@ -65,4 +65,8 @@ struct admin_answer {
 int admin_answer_print(struct buf *out, const struct admin_answer *a);
 int admin_answer_parse(struct bytes json, struct admin_answer *ret); /* without `ok`: invalid */
 
+/* An earlier release refuses a snapshot under a limited proof, and would keep its outdated voters for ever. If `a` is
+ * that refusal of `s`, this appends the basis of `s`, which such a node accepts, and returns true. */
+bool push_print_substitute(struct buf *out, const struct snapshot *s, const struct push_answer *a);
+
 #endif

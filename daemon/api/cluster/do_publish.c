@@ -225,7 +225,7 @@ static struct answer *check_roles(struct call *c, const struct snapshot *s, cons
 	if (core_refuses_basis(call_node(c)->core, s))
 		return snapshot_is_unaware(s, held) ? refuse_changed_base(c, held) : refuse_rule(c, SNAPSHOT_BASIS, s);
 	member_list_from_snapshot(&after, s, NULL);
-	answer = refuse_roles(c, &after);
+	answer = s->basis ? refuse_unsupported_roles(c, &after) : refuse_roles(c, &after);
 	member_list_deinit(&after);
 	return answer;
 }
