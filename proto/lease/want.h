@@ -128,7 +128,7 @@ struct prefer_backoff {
 	mono_t until;
 };
 
-enum loss_cause { LOSS_SILENCE, LOSS_DELAY, LOSS_REFUSAL, LOSS_STALL };
+enum loss_cause { LOSS_NO_ANSWER, LOSS_DELAY, LOSS_REFUSAL, LOSS_STALL };
 
 /* A series of lapses of one lease. */
 struct lease_losses {

@@ -58,7 +58,7 @@ static enum loss_cause find_cause(const struct leases *l, const struct want *w, 
 		return LOSS_STALL;
 	if (promises >= quorum)
 		return LOSS_DELAY;
-	return answers >= quorum ? LOSS_REFUSAL : LOSS_SILENCE;
+	return answers >= quorum ? LOSS_REFUSAL : LOSS_NO_ANSWER;
 }
 
 /* `w` may be NULL. A new term is the remedy, so it ends the series. */
@@ -90,7 +90,7 @@ void warnings_extend_loss(struct lease_losses *losses, mono_t now)
 
 static bool describe_losses(const struct leases *l, const struct lapse *x, mono_t now, struct lease_warning *ret)
 {
-	static const char *const causes[] = {[LOSS_SILENCE] = "no quorum of the voters answered in time",
+	static const char *const causes[] = {[LOSS_NO_ANSWER] = "no quorum of the voters answered in time",
 		[LOSS_DELAY] = "the network was too slow",
 		[LOSS_REFUSAL] = "the voters were restarting or changing",
 		[LOSS_STALL] = "p2posd on this node stalled"};

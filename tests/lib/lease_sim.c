@@ -293,6 +293,14 @@ struct snapshot sim_sign(struct lease_sim *s, unsigned mask, int64_t back_ms)
 	struct member_list members = {0};
 	struct snapshot list;
 
+	for (unsigned i = 0; i < s->absent_members; i++) {
+		const struct key_public key = {{(uint8_t)(i >> 8), (uint8_t)i}};
+		struct peer_id id;
+
+		key_peer_id(&key, &id);
+		assert_ok(member_list_add(&members, &id));
+		assert_ok(member_list_set_voting(&members, &id, false));
+	}
 	for (unsigned i = 0; i < SIM_NODES; i++)
 		if (mask >> i & 1) {
 			assert_ok(member_list_add(&members, &s->nodes[i].id));

@@ -94,6 +94,7 @@ struct lease_sim {
 	struct snapshot lists[SIM_LISTS];
 	unsigned masks[SIM_LISTS];
 	int list_count;
+	unsigned absent_members; /* without cores: later snapshots have so many further non-voting members */
 
 	uint64_t last_token[SIM_NAMES_MAX];
 	struct value_history histories[SIM_NAMES];

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "proto/base/mem.h"
+#include "proto/lease/leases.h"
 #include "tests/lib/p2ptest.h"
 #include "tests/lib/people.h"
 
@@ -27,6 +28,7 @@ static void the_largest_message_fits_and_every_field_survives(void **state)
 	struct voters_message *m = voters_message_new(VOTERS_FETCH), *read;
 	struct lease_export *exports;
 	struct value_record *values;
+	struct waiter_export *waiters;
 	struct buf text = BUF_INIT;
 
 	(void)state;
@@ -78,6 +80,22 @@ static void the_largest_message_fits_and_every_field_survives(void **state)
 		r->value.len = LEASE_VALUE_BYTES_MAX;
 		memset(r->value.text, (int)i, LEASE_VALUE_BYTES_MAX);
 	}
+	m->basis_ms = large - 6;
+	m->run = large - 7;
+	m->cursor = large - 8;
+	m->is_settled = m->is_candidate = true;
+	m->waiter_count = (size_t)LEASES_NAMES_MAX * LEASES_WAITERS_MAX;
+	m->waiters = xcalloc(m->waiter_count, sizeof(*m->waiters));
+	for (size_t i = 0; i < m->waiter_count; i++) {
+		struct waiter_export *w = &m->waiters[i];
+
+		w->lease = i % LEASES_NAMES_MAX;
+		w->peer = m->config.voters.ids[i % LEASES_VOTERS_MAX];
+		w->waited_ms = VOTERS_WAITED_MS_MAX;
+		w->priority = LEASE_PRIORITY_MAX;
+		w->prefer = true;
+		w->why = LEASES_WHY_RECOVERING;
+	}
 	assert_ok(voters_message_print(&text, m));
 	assert_ok(voters_message_parse(buf_bytes(&text), &read));
 	assert_memory_equal(read->values, m->values, m->value_count * sizeof(*m->values));
@@ -86,7 +104,11 @@ static void the_largest_message_fits_and_every_field_survives(void **state)
 	assert_memory_equal(read->exports, m->exports, m->export_count * sizeof(*m->exports));
 	exports = read->exports;
 	read->exports = m->exports;
+	assert_memory_equal(read->waiters, m->waiters, m->waiter_count * sizeof(*m->waiters));
+	waiters = read->waiters;
+	read->waiters = m->waiters;
 	assert_memory_equal(read, m, sizeof(*m));
+	read->waiters = waiters;
 	read->exports = exports;
 	read->values = values;
 	voters_message_free(read);
