@@ -71,11 +71,11 @@ class Timeline(unittest.TestCase):
     def test_each_member_reports_its_protocol_and_format_versions(self) -> None:
         self.settle()
         node = self.cluster[0]
-        self.assertEqual([(n["protocol"], n["data_format"]) for n in self.nodes(node).values()], [(3, 3)] * 3)
+        self.assertEqual([(n["protocol"], n["data_format"]) for n in self.nodes(node).values()], [(4, 3)] * 3)
         heading, *rows = (line.split() for line in node.ctl("status", "--cluster").out.splitlines())
         self.assertEqual(heading, ["MEMBER", "STATE", "UPTIME", "VERSION", "LIST", "NAME", "PROTOCOL", "FORMAT"])
         self.assertEqual([row[-2:] for row in rows[:3]], [["3", "3"]] * 3)
-        self.assertRegex(node.ctl("version").out, r"\Ap2posctl \S+\np2posd   \S+\nprotocol 3\nformat   3\ncommit   \w+\n\Z")
+        self.assertRegex(node.ctl("version").out, r"\Ap2posctl \S+\np2posd   \S+\nprotocol 4\nformat   3\ncommit   \w+\n\Z")
 
     def test_a_long_history_arrives_complete(self) -> None:
         """The history takes several pages. No event is lost or repeated at a page boundary."""
