@@ -95,7 +95,7 @@ struct admission_facts {
 	bool is_self_standalone; /* this node is in no cluster, and cannot join one */
 	const struct peer_id *id;
 	bool is_member, was_member, is_contact;
-	bool is_issuer;  /* it signed the current snapshot */
+	bool is_issuer;  /* it signed the current snapshot, as a full admin */
 	bool is_revoked; /* as an admin */
 };
 

@@ -116,6 +116,41 @@ static void an_admin_session_outlasts_the_limit_of_a_guest(void **state)
 	assert_int_equal(core_conn_class(r.c, 1), CORE_REFUSED);
 }
 
+static void an_approver_gets_no_session_and_signs_no_command(void **state)
+{
+	struct admin_proof proof = proof_for("prod", NON_MEMBER, GOLDEN_SYSTEM_SEED, "2026-01-01T00:00:00Z", PROOF_ENDS);
+	struct key_pair system = person(GOLDEN_SYSTEM_SEED), key = person(NON_MEMBER);
+	struct buf text = BUF_INIT, answer = BUF_INIT;
+	enum admin_proof_reason reason;
+	struct member_list members;
+	struct signature sig;
+	struct snapshot s;
+
+	(void)state;
+	rig_begin(&r, 3);
+	strcpy(proof.role, ADMIN_ROLE_APPROVER);
+	assert_ok(admin_proof_sign(&proof, &system));
+	member_list_from_snapshot(&members, core_snapshot(r.c), NULL);
+	assert_ok(snapshot_prepare(&s, "prod", r.wall, &members, &proof, &proof.peer, NULL));
+	assert_int_equal(snapshot_put_basis(&s, core_snapshot(r.c)), SNAPSHOT_OK);
+	assert_ok(snapshot_signed_text(&text, &s));
+	signature_make(&key, buf_bytes(&text), &sig);
+	assert_ok(snapshot_seal(&s, sig.at));
+	assert_int_equal(rig_push(&r, 0, &s), SNAPSHOT_OK);
+
+	connect_guest(1, NON_MEMBER); /* although it has signed the current snapshot */
+	buf_reset(&text);
+	assert_ok(admin_request_print(&text, &proof));
+	assert_err(core_admin_in(r.c, 1, buf_bytes(&text), &answer, r.wall, r.now), P2P_ERR_REFUSED);
+	assert_false(core_conn_is_proven(r.c, 1, r.wall));
+	assert_err(core_check_proof(r.c, &proof, r.wall, &reason), P2P_ERR_REFUSED);
+	assert_int_equal(core_describe_proof(r.c, &proof, r.wall), ADMIN_PROOF_OK);
+	member_list_deinit(&members);
+	snapshot_deinit(&s);
+	buf_deinit(&text);
+	buf_deinit(&answer);
+}
+
 static void a_connection_is_proven_until_its_proof_expires(void **state)
 {
 	wall_t last = wall_add_sec(at(PROOF_ENDS), ADMIN_PROOF_SLACK_SEC);
@@ -324,6 +359,7 @@ int main(void)
 		CASE(a_node_that_may_join_a_cluster_can_get_the_snapshot_from_a_contact),
 		CASE(a_former_contact_may_stay_as_long_as_a_new_guest),
 		CASE(an_admin_session_outlasts_the_limit_of_a_guest),
+		CASE(an_approver_gets_no_session_and_signs_no_command),
 		CASE(a_connection_is_proven_until_its_proof_expires),
 		CASE(a_guest_that_is_added_gets_no_request_before_it_has_named_its_protocols),
 		CASE(an_admin_proof_drops_only_the_request_of_that_admin),
