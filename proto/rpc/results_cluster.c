@@ -120,10 +120,10 @@ RESULT(member.list, "")
 	FIELD(snapshot, SnapshotInfo|null, "")
 	FIELD(online, uint, "")
 	FIELD(quorum, uint, "")
-	INCLUDE(VoterCounts)
 	FIELD(cut_off_by_restart, uint,
 		"online members that would be cut off for lack of a relay if this node and all drained members "
 		"stopped")
+	INCLUDE(VoterCounts)
 
 RESULT(member.get, "")
 	FIELD(member, MemberDetails, "")

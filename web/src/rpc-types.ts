@@ -1799,11 +1799,11 @@ export interface Results {
 		snapshot: SnapshotInfo | null;
 		online: number;
 		quorum: number;
+		/** online members that would be cut off for lack of a relay if this node and all drained members stopped */
+		cut_off_by_restart: number;
 		/** the voting members */
 		voters?: number;
 		voters_online?: number;
-		/** online members that would be cut off for lack of a relay if this node and all drained members stopped */
-		cut_off_by_restart: number;
 	};
 	'member.get': {
 		member: MemberDetails;

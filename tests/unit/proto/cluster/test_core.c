@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* One core, driven by hand: who may stay, what is answered, where the bounds are. How many cores
  * behave together is tested in tests/sim. */
+#include "proto/base/rfc3339.h"
 #include "proto/cluster/core.h"
 
 #include "proto/diagnose/explain.h"
@@ -671,12 +672,37 @@ static void without_malloc_cache(char **argv)
 	execv("/proc/self/exe", argv);
 }
 
+static void a_member_is_offline_only_since_its_addition_and_while_this_node_has_quorum(void **state)
+{
+	struct snapshot larger;
+	char text[RFC3339_SIZE];
+	struct rig own;
+
+	(void)state;
+	rig_begin(&own, 4);
+	rig_pass(&own, 60000);
+	assert_int_equal(rig_member(&own, THIRD + 1).offline_ms, 0);
+	assert_int_equal(rig_up(&own, 1, FRIEND), CORE_MEMBER);
+	assert_int_equal(rig_up(&own, 2, THIRD), CORE_MEMBER);
+	rig_pass_responding(&own, 9000, 2);
+	assert_in_range(rig_member(&own, THIRD + 1).offline_ms, 2000, 9000);
+	assert_int_equal(rig_member(&own, THIRD).offline_ms, 0);
+	larger = snapshot_of(rfc3339_text(own.wall, text), 5);
+	assert_int_equal(rig_push(&own, 0, &larger), SNAPSHOT_OK);
+	rig_pass_responding(&own, 1000, 2);
+	own.wall = wall_add_sec(own.wall, 3600);
+	assert_int_equal(rig_member(&own, THIRD + 2).offline_ms, 1000);
+	snapshot_deinit(&larger);
+	rig_end(&own);
+}
+
 int main(int argc, char **argv)
 {
 	(void)argc;
 	without_malloc_cache(argv);
 
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(a_member_is_offline_only_since_its_addition_and_while_this_node_has_quorum),
 		cmocka_unit_test(members_strangers_and_ourselves_are_told_apart),
 		cmocka_unit_test(an_unconfigured_node_talks_to_anyone),
 		cmocka_unit_test(guests_are_few_and_stay_a_minute),

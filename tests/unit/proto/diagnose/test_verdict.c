@@ -171,7 +171,7 @@ static void an_invalid_reply_is_critical(void **state)
 
 static bool needs_witness(int members, int voters)
 {
-	return verdict_needs_witness(&(struct view_status){.member_count = members, .leases.voter_count = voters});
+	return verdict_needs_witness(&(struct view_status){.voter_count = members, .leases.voter_count = voters});
 }
 
 static void exactly_two_voters_need_a_witness(void **state)
@@ -192,7 +192,7 @@ static const char *find_witness_problem(const char *summary, const char *second_
 	const char *problem;
 
 	assert_ok(view_decode_services(replies_complete_services(services), &list, &error));
-	problem = verdict_find_witness_problem(&(struct view_status){.member_count = 2}, &list);
+	problem = verdict_find_witness_problem(&(struct view_status){.voter_count = 2}, &list);
 	view_services_deinit(&list);
 	json_decref(services);
 	return problem;

@@ -70,6 +70,30 @@ static void let_in(struct invites *b, unsigned members)
 	invites_set_membership(b, &held, now);
 }
 
+static void a_joining_node_cannot_change_its_role(void **state)
+{
+	struct invite i = made(0x11, 0x31, 2), altered, voting = made(0x11, 0x32, 1);
+	struct peer_id peer = person_id(0x14);
+	struct key_pair maker = person(0x11);
+
+	i.is_non_voting = true;
+	assert_ok(invite_sign(&i, &maker));
+	altered = i;
+	altered.is_non_voting = false;
+	assert_int_equal(comes(*state, &altered, 0x14), INVITES_FORGED);
+	assert_int_equal(comes(*state, &i, 0x13), INVITES_TAKEN);
+	assert_false(invites_is_non_voting(*state, &peer));
+	assert_int_equal(comes(*state, &altered, 0x14), INVITES_TAKEN); /* the stored invitation counts */
+	assert_true(invites_is_non_voting(*state, &peer));
+	secret = person(0x32);
+	assert_int_equal(comes(*state, &voting, 0x14), INVITES_TAKEN);
+	assert_true(invites_is_non_voting(*state, &peer));
+	assert_true(invites_revoke(*state, &i));
+	assert_false(invites_is_non_voting(*state, &peer));
+	peer = person_id(0x13);
+	assert_true(invites_is_non_voting(*state, &peer));
+}
+
 static void any_member_recognizes_an_invited_node(void **state)
 {
 	struct peer_id newcomer = person_id(0x13), other = person_id(0x14);
@@ -467,6 +491,7 @@ int main(void)
 		CASE(any_member_recognizes_an_invited_node),
 		CASE(a_request_of_another_peer_cannot_be_replayed),
 		CASE(only_members_invite_and_only_to_their_cluster),
+		CASE(a_joining_node_cannot_change_its_role),
 		CASE(an_invitation_expires),
 		CASE(an_approved_request_consumes_a_use_permanently),
 		CASE(a_stolen_invitation_is_visible_and_displaces_no_request),

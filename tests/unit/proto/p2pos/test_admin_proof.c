@@ -18,7 +18,7 @@ static enum admin_proof_reason reason_at(
 {
 	struct key_public system = person_public(GOLDEN_SYSTEM_SEED);
 	struct peer_id admin = person_id(GOLDEN_ADMIN_SEED);
-	struct admin_proof_rules rules = {"prod", &admin, &system, at(when), slack};
+	struct admin_proof_rules rules = {"prod", &admin, &system, at(when), slack, false};
 	enum admin_proof_reason reason;
 	int err = admin_proof_check(p, &rules, &reason);
 
@@ -94,11 +94,29 @@ static void each_broken_rule_has_its_own_reason(void **state)
 	assert_int_equal(reason_at(&p, "2026-06-01T00:00:00Z", 0), ADMIN_PROOF_SIGNATURE);
 }
 
+static void a_limited_proof_is_refused_by_default_and_cannot_be_widened(void **state)
+{
+	struct key_pair system = person(GOLDEN_SYSTEM_SEED);
+	struct admin_proof p = golden();
+	const struct admin_proof_rules lenient = {
+		.cluster_id = "prod", .peer = &p.peer, .at = p.valid_from, .accepts_limited = true};
+
+	(void)state;
+	strcpy(p.role, ADMIN_ROLE_APPROVER);
+	assert_ok(admin_proof_sign(&p, &system));
+	assert_int_equal(reason_at(&p, "2026-06-01T00:00:00Z", 0), ADMIN_PROOF_ROLE);
+	assert_int_equal(admin_proof_check_fields(&p, &lenient), ADMIN_PROOF_OK);
+	strcpy(p.role, ADMIN_ROLE);
+	assert_int_equal(reason_at(&p, "2026-06-01T00:00:00Z", 0), ADMIN_PROOF_SIGNATURE);
+	strcpy(p.role, "owner");
+	assert_int_equal(admin_proof_check_fields(&p, &lenient), ADMIN_PROOF_ROLE);
+}
+
 static void without_a_system_key_it_is_refused(void **state)
 {
 	struct admin_proof p = golden();
 	struct peer_id admin = person_id(GOLDEN_ADMIN_SEED);
-	struct admin_proof_rules rules = {"prod", &admin, NULL, at("2026-06-01T00:00:00Z"), 0};
+	struct admin_proof_rules rules = {"prod", &admin, NULL, at("2026-06-01T00:00:00Z"), 0, false};
 	enum admin_proof_reason reason;
 
 	(void)state;
@@ -179,6 +197,7 @@ int main(void)
 		cmocka_unit_test(signing_gives_the_golden_signature),
 		cmocka_unit_test(the_period_includes_both_ends_and_the_slack),
 		cmocka_unit_test(each_broken_rule_has_its_own_reason),
+		cmocka_unit_test(a_limited_proof_is_refused_by_default_and_cannot_be_widened),
 		cmocka_unit_test(without_a_system_key_it_is_refused),
 		cmocka_unit_test(an_unset_one_of_a_config_file_is_empty),
 		cmocka_unit_test(fields_that_are_there_must_be_well_formed),

@@ -381,7 +381,7 @@ static void invitation(struct rng *rng, struct texts *t)
 	struct invite_request requests[3];
 	struct invite v = {.key = person_public((uint8_t)rng_below(rng, 256)), .from = any_time(rng),
 		.uses = 1 + (unsigned)rng_below(rng, INVITE_USES_MAX), .by = any_peer(rng), .revoked = coin(rng),
-		.request_count = rng_below(rng, 4), .requests = requests};
+		.request_count = rng_below(rng, 4), .requests = requests, .is_non_voting = coin(rng)};
 	const struct invite *at = &v, *read;
 	struct invite_list w;
 
@@ -399,13 +399,14 @@ static void invitation(struct rng *rng, struct texts *t)
 		assert_filled(requests[i], FIELD(peer), FIELD(at), FIELD(sig), FIELD(name), FIELD(admitted));
 	}
 	assert_filled(v, FIELD(cluster_id), FIELD(key), FIELD(from), FIELD(until), FIELD(uses), FIELD(tags),
-		FIELD(by), FIELD(sig), FIELD(revoked), FIELD(request_count), FIELD(requests));
+		FIELD(by), FIELD(sig), FIELD(revoked), FIELD(request_count), FIELD(requests), FIELD(is_non_voting));
 	assert_ok(invite_list_print(&t->meant, &at, 1));
 	assert_ok(invite_list_parse(buf_bytes(&t->meant), &w));
 	assert_int_equal(w.count, 1);
 	read = &w.at[0];
 	assert_string_equal(v.cluster_id, read->cluster_id);
 	assert_string_equal(v.tags, read->tags);
+	assert_int_equal(v.is_non_voting, read->is_non_voting);
 	assert_true(is_same_time(v.from, read->from) && is_same_time(v.until, read->until) && v.uses == read->uses &&
 		    peer_id_eq(&v.by, &read->by) && v.revoked == read->revoked &&
 		    v.request_count == read->request_count);
