@@ -213,11 +213,13 @@ void change_note_unconfirmed(struct cli *c, const json_t *result)
 		out_note(c, "Not confirmed: %s.", out_text(result, "unconfirmed_because"));
 }
 
+#define OFFLINE_SHOWN_MAX 8 /* on a terminal, further members without a connection are counted */
+
 static void print_published(struct cli *c, json_t *r)
 {
 	const json_t *failed = json_object_get(r, "failed"), *f;
 	char peer[OUT_WHO_SIZE];
-	size_t i;
+	size_t i, offline = 0;
 
 	change_note_unconfirmed(c, r);
 	if (json_is_false(json_object_get(r, "changed"))) {
@@ -228,10 +230,16 @@ static void print_published(struct cli *c, json_t *r)
 		out_text(json_object_get(r, "snapshot"), "issued_at"),
 		json_is_true(json_object_get(r, "applied")) ? "applied" : "not applied",
 		json_array_size(json_object_get(r, "pushed")), json_array_size(failed));
-	json_array_foreach(failed, i, f)
+	json_array_foreach(failed, i, f) {
+		bool is_offline = strcmp(out_text(f, "reason"), "not_connected") == 0;
+
+		if (c->tty && is_offline && ++offline > OFFLINE_SHOWN_MAX)
+			continue;
 		printf("  failed  %s  %s%s\n", out_who(c, f, "peer_id", peer), out_text(f, "reason"),
-			strcmp(out_text(f, "reason"), "not_connected") == 0
-			? " (it will fetch the snapshot when it reconnects)" : "");
+			is_offline ? " (it will fetch the snapshot when it reconnects)" : "");
+	}
+	if (offline > OFFLINE_SHOWN_MAX)
+		printf("  and %zu more that are not connected\n", offline - OFFLINE_SHOWN_MAX);
 }
 
 /* For who has not been shown the plan. */

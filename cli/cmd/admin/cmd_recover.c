@@ -78,7 +78,7 @@ static int check_others(struct cli *c)
 		const struct view_member *m = &members.at[i];
 		struct view_member_details details = {0};
 
-		if (m->is_self || !m->is_online || asked++ >= MEMBERS_CHECKED_MAX)
+		if (m->is_self || m->is_non_voting || !m->is_online || asked++ >= MEMBERS_CHECKED_MAX)
 			continue;
 		code = reply_fetch_member(c, m->peer_id, &details);
 		poll.same += details.has_snapshot;
