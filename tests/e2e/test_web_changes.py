@@ -7,6 +7,7 @@ import unittest
 
 from advice import Desk
 from p2pos import strangers, wait_until
+from test_invite_fleet import boot
 from test_web_remote import WithStaticPage, bundle
 
 
@@ -118,6 +119,56 @@ class Changes(WithStaticPage):
         self.assertNotIn(new_member, first.members())
         self.assertEqual([a["revoked"] for a in first.json("admin", "list")["admins"]], [False, True])
         self.assertEqual(json.dumps(b.js("return wrong")), "[]")
+
+
+class Roles(WithStaticPage):
+    size = 3
+
+    def publish(self, done: str) -> None:
+        self.browser.js("await page.click('button.go')")
+        self.browser.sees("h1", done)
+
+    def test_the_page_shows_keeps_and_changes_the_roles_of_200_members(self) -> None:
+        b, first, keys = self.browser, self.cluster[0], self.cluster.dir / "approver"
+        first.ctl("admin", "new", "--approver", "--cluster", first.config["cluster_id"], "--out", keys,
+                  "--system-key", f"@{first.dir}/admin/system.key")
+        first.ctl("member", "add", *strangers(196), "--non-voting", "--admin-key", f"@{keys}/admin.key", "--yes")
+        self.open(bundle(first, first.addr))
+        self.connect()
+        b.sees("h1", "Healthy.")
+        b.sees(".lead", "3 of 3 voters online; quorum is 2. Tolerates 1 more failure. 0 of 196 non-voting members online.")
+        b.misses(".missed")
+        self.assertEqual(b.js("return page.locator('.members tbody td:nth-child(2)').allInnerTexts()"),
+                         ["voting"] * 3 + ["non-voting"] * 17)
+        b.go("admins")
+        b.sees("table", "can only add and remove non-voting members")
+
+        def count() -> list[int]:
+            return [first.ask("node.health")[key] for key in ("members", "voters")]
+
+        b.go("invite")
+        b.js("await page.check('[type=checkbox]')")
+        self.assertIn("non-voting", Desk(first).type(b.js("return page.textContent('.command code')")).out)
+        b.js("await page.click('button.go')")
+        b.sees(".command", "p2pos-join://")
+        worker, = boot(self.cluster, b.text(".command code >> nth=0").split()[-1].strip("'"))
+        b.js("await page.click('.ask:has-text(\"non-voting\") a.go')")
+        b.sees("dt", "To add as non-voting")
+        self.publish("is a member.")
+        self.assertEqual(count(), [200, 3])
+        self.cluster.wait_full()
+        b.go(f"member/{worker.peer_id}")
+        b.js("await page.click('text=Promote…')")
+        b.sees(".lead", "4 of 4 voters will be online and quorum will be 3")
+        self.publish("is a voting member.")
+        self.assertEqual(count(), [200, 4])
+        b.go(f"demote/{worker.peer_id}")
+        b.sees("dt", "To demote")
+        Desk(first).type(b.js("return page.textContent('.command code')"))
+        b.sees("h1", "is a non-voting member.")
+        self.assertEqual(count(), [200, 3])
+        b.go("history")
+        b.sees("table", "→ non-voting")
 
 
 if __name__ == "__main__":

@@ -39,7 +39,7 @@ const COMMANDS: Record<string, string> = {
 /** The navigation entry to which each page belongs. */
 const PARENTS: Record<string, string> = {
 	members: 'members', member: 'members', approve: 'members', remove: 'members', change: 'members', history: 'history', back: 'history',
-	invite: 'members', reject: 'members', drain: 'members', undrain: 'members', bootstrap: 'members',
+	promote: 'members', demote: 'members', invite: 'members', reject: 'members', drain: 'members', undrain: 'members', bootstrap: 'members',
 	contacts: 'contacts', 'invite-contact': 'contacts', 'accept-contact': 'contacts',
 	messages: 'messages', talk: 'messages', group: 'messages', admins: 'admins', revoke: 'admins', 'new-admin': 'admins', renew: 'admins', why: 'why',
 };
@@ -76,6 +76,8 @@ function Page({ route, status }: { route: string[]; status: Status }): JSX.Eleme
 		case 'why': return <WhyPage status={status} />;
 		case 'approve':
 		case 'remove':
+		case 'promote':
+		case 'demote':
 		case 'change':
 		case 'back': return <ChangePage key={route.join()} route={route} status={status} />;
 		default: return <ClusterPage status={status} />;

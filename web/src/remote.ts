@@ -6,6 +6,7 @@ import { addressesOf, dialable, DNS_DEFAULT, isOutgoing, isPlain, isSecured, nam
 import type { Answers, Id, Method, Params, Status } from './answers';
 import { Fault, now } from './canon';
 import { type Admin, type Backend, Refused } from './backend';
+import { entryOf } from './roles';
 import { type Bundle, BUNDLE_ADDRESSES_MAX, bundleJson, bundleText, canonical, checkPushed, type Snapshot, prevails, type Sealed, sealedText, signSnapshot, verifySnapshot } from './signed';
 import type { Line, Peer, Stack } from './stack';
 
@@ -297,7 +298,7 @@ export class Remote implements Backend {
 			if (hash && hash !== this.#snapshot?.hash) this.#snapshot = await this.#export(session, hash);
 			if (hash && this.#snapshot && this.#isOld(this.#snapshot) && (await this.#pull(session.line))?.hash !== hash) return false;
 			const members = new Set((hash ? this.#snapshot?.document.members : [])?.map(spelled));
-			if (status.members.length !== members.size || !status.members.every((m) => members.has(spelled(m.peer_id))))
+			if (status.members.length !== members.size || !status.members.every((m) => members.has(entryOf(spelled(m.peer_id), m.voting))))
 				throw this.#markDishonest(session.line, 'It reports members that are not in the signed snapshot.');
 			this.#seen = status.members.filter((m) => m.state === 'online' && m.address && !isOutgoing(m.address)).slice(0, SEEN_MAX).map((m) => `${m.address ?? ''}/p2p/${m.peer_id}`);
 			return true;

@@ -8,12 +8,12 @@ const collator = new Intl.Collator('en', { numeric: true });
 /** Natural order: web2 comes before web10. */
 export const compareText = (a: string, b: string): number => collator.compare(a, b);
 
-/** Offline, and neither drained nor restarting. */
-export const isMissed = (m: Member): boolean => m.state === 'offline' && !m.drained_at && !m.restarting;
+/** A voter that is offline, and neither drained nor restarting. */
+export const isMissed = (m: Member): boolean => m.voting !== false && m.state === 'offline' && !m.drained_at && !m.restarting;
 
-const urgency = (m: Member): number => (isMissed(m) ? 2 : m.drained_at || m.restarting ? 1 : 0);
+const urgency = (m: Member): number => (m.voting === false ? 0 : 3) + (m.drained_at || m.restarting ? 1 : m.state === 'offline' ? 2 : 0);
 
-/** Offline servers first, then those in maintenance, then the others. */
+/** Voters first. Within each role, offline servers come first, then those in maintenance, then the others. */
 export const sortServers = (members: Member[]): Member[] => [...members].sort((a, b) => urgency(b) - urgency(a) || compareText(displayName(a), displayName(b)));
 
 export const tagsOf = (m: Member): string[] => Object.entries(m.tags).map(([key, value]) => `${key}=${value}`);

@@ -8,6 +8,7 @@ import {
 	base64, Fault, type Instant, idOf, instant, isSigned, keyOf, type KeyPair, keyPairText, publicKeyText, readKeyPair, readPublicKey, SECOND, sha256Hex, sign,
 	timeText, unbase64, utf8,
 } from './canon';
+import { type Entry, entryOf, isVoter, peerOf } from './roles';
 
 const MEMBERS_MAX = 16_384; // p2posd refuses a larger snapshot
 const CLOCK_SLACK = 300n * SECOND; // the allowed clock skew
@@ -46,7 +47,7 @@ export function periodOf(p: Proof, at: Instant, slack = 0n): 'valid' | 'early' |
 }
 
 /** Parses a proof and checks that it is for this cluster and admin. The caller verifies the signature. */
-function readProof(of: unknown, cluster: string, admin: Id): Proof {
+function readProof(of: unknown, cluster: string, admin: Id, roles = ['admin']): Proof {
 	const o = fieldsOf(of);
 	if (!o) throw new Fault('proof_missing', 'The admin proof is missing.');
 	const from = instant(textOf(o, 'valid_from')), to = instant(textOf(o, 'valid_to'));
@@ -54,7 +55,7 @@ function readProof(of: unknown, cluster: string, admin: Id): Proof {
 		cluster_id: textOf(o, 'cluster_id'), peer_id: textOf(o, 'peer_id'), role: textOf(o, 'role'),
 		valid_from: from === null ? '' : timeText(from), valid_to: to === null ? '' : timeText(to), sig: textOf(o, 'sig'),
 	};
-	if (p.role !== 'admin') throw new Fault('proof_role', 'The proof does not grant the admin role.');
+	if (!roles.includes(p.role)) throw new Fault('proof_role', 'The proof does not grant the admin role.');
 	if (p.cluster_id !== cluster) throw new Fault('proof_cluster', 'The proof is for another cluster.');
 	if (p.peer_id !== admin) throw new Fault('proof_peer', 'The proof is for another admin.');
 	if (!p.valid_from || !p.valid_to) throw new Fault('proof_window', 'The proof has no validity period.');
@@ -239,9 +240,11 @@ export interface Document {
 	cluster_id: string;
 	issued_at: Time;
 	issuer_peer_id: Id;
-	members: string[];
+	members: Entry[];
 	admin_proof: Proof;
 	sig: string;
+	/** Under an approver's proof: the last snapshot of a full admin, which has the same voters. */
+	basis?: Document;
 	reset?: Reset;
 	chain?: Chain;
 }
@@ -260,10 +263,15 @@ export function canonical(id: string): Id | null {
 	return key && idOf(key);
 }
 
-/** Returns the members that a successor can contain: the valid peer IDs, each once. */
-export const peersOf = (list: Pick<Snapshot, 'document'> | null): Id[] => [...new Set(list?.document.members.map(canonical))].filter((id) => id !== null);
+function canonicalEntry(entry: Entry): Entry | null {
+	const id = canonical(peerOf(entry));
+	return id && entryOf(id, isVoter(entry));
+}
 
-const snapshotText = (d: Document): string => [d.cluster_id, d.issued_at, d.issuer_peer_id, d.members.join(',')].join('|');
+/** Returns the members that a successor can contain: the valid peer IDs, each once, with their roles. */
+export const peersOf = (list: Pick<Snapshot, 'document'> | null): Entry[] => [...new Set(list?.document.members.map(canonicalEntry))].filter((e) => e !== null);
+
+const snapshotText = (d: Document): string => [d.cluster_id, d.issued_at, d.issuer_peer_id, d.members.join(','), ...d.basis ? [sha256Hex(snapshotText(d.basis))] : []].join('|');
 
 /** Whether the system key has declared this snapshot void. */
 function isVoid(d: Document, at: Instant, hash: string): boolean {
@@ -272,10 +280,24 @@ function isVoid(d: Document, at: Instant, hash: string): boolean {
 	return revoked.includes(d.issuer_peer_id) && !standing.includes(hash.slice(32));
 }
 
+/** An approver could otherwise bring back former voters. */
+const hasOlderBasis = ({ basis }: Document, other: Document): boolean => basis !== undefined && (instant(basis.issued_at) ?? 0n) < (instant((other.basis ?? other).issued_at) ?? 0n);
+
 /** The total order of snapshots that all nodes use: whether `a` wins when both are known. */
 export function prevails(a: Snapshot, b: Snapshot): boolean {
 	const resets = (a.document.reset?.number ?? 0) - (b.document.reset?.number ?? 0);
-	return resets ? resets > 0 : a.at !== b.at ? a.at > b.at : a.hash < b.hash;
+	if (resets) return resets > 0;
+	if (hasOlderBasis(a.document, b.document)) return false;
+	if (hasOlderBasis(b.document, a.document)) return true;
+	return a.at !== b.at ? a.at > b.at : a.hash < b.hash;
+}
+
+function readBasis(of: unknown, d: Document, at: Instant, system: Uint8Array, now: Instant): Document {
+	const o = fieldsOf(of), listVoters = (x: Document): string => x.members.filter(isVoter).join();
+	// Without a basis of its own, it verifies only under a full proof.
+	const basis = o && verifySnapshot({ ...o, basis: null, reset: null, chain: null }, d.cluster_id, system, now);
+	if (!basis || basis.at >= at || listVoters(basis.document) !== listVoters(d)) throw new Fault('proof_limited', 'An approver key cannot change the voting members.');
+	return basis.document;
 }
 
 /** Throws a Fault unless the snapshot verifies under the system key. Use periodOf() to check whether its proof is
@@ -296,8 +318,9 @@ export function verifySnapshot(of: unknown, cluster: string, system: Uint8Array,
 
 	const d: Document = {
 		cluster_id: cluster, issued_at: timeText(at), issuer_peer_id: issuer, members,
-		admin_proof: readProof(o.admin_proof, cluster, issuer), sig: textOf(o, 'sig'),
+		admin_proof: readProof(o.admin_proof, cluster, issuer, ['admin', 'approver']), sig: textOf(o, 'sig'),
 	};
+	if (d.admin_proof.role !== 'admin') d.basis = readBasis(o.basis, d, at, system, now);
 	if (periodOf(d.admin_proof, at) !== 'valid') throw new Fault('proof_window', 'The snapshot was signed outside the validity period of its admin proof.');
 	if (!isSigned(snapshotText(d), d.sig, issuerKey)) throw new Fault('signature', 'The signature of the snapshot is invalid.');
 	checkProof(d.admin_proof, system);
@@ -310,7 +333,7 @@ export function verifySnapshot(of: unknown, cluster: string, system: Uint8Array,
 
 /** Signs the successor of `base`, as `p2posctl member sign` does. `base` is null for the first snapshot of a
  * cluster. */
-export function signSnapshot(members: Id[], base: Snapshot | null, admin: { key: KeyPair; proof: Proof }, now: Instant): Snapshot {
+export function signSnapshot(members: Entry[], base: Snapshot | null, admin: { key: KeyPair; proof: Proof }, now: Instant): Snapshot {
 	const { key, proof } = admin, issuer = idOf(key.public), cluster = proof.cluster_id;
 	if (base && base.at > now + CLOCK_SLACK) throw new Fault('clock', 'The clock of this computer is behind: the current snapshot has a later issue time.');
 	const at = base && base.at >= now ? base.at + 1n : now;
@@ -320,7 +343,7 @@ export function signSnapshot(members: Id[], base: Snapshot | null, admin: { key:
 	if (readVoid(base?.document.reset).revoked.includes(issuer)) throw new Fault('issuer_revoked', 'This admin has been revoked, so every node would reject the snapshot.');
 	const sorted = [...new Set(members)].sort();
 	if (!sorted.length || sorted.length > MEMBERS_MAX) throw new Fault('members_empty', `A snapshot cannot have ${sorted.length} members.`);
-	if (sorted.some((m) => canonical(m) !== m)) throw new Fault('member_invalid', 'A member is not a valid peer ID.');
+	if (sorted.some((m) => canonicalEntry(m) !== m)) throw new Fault('member_invalid', 'A member is not a valid peer ID.');
 
 	const d: Document = { cluster_id: cluster, issued_at: timeText(at), issuer_peer_id: issuer, members: sorted, admin_proof: proof, sig: '' };
 	d.sig = sign(snapshotText(d), key);

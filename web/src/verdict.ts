@@ -2,6 +2,7 @@
 /** Puts the daemon's verdict into words. The level and the failure tolerance are always the daemon's. Pure. */
 import type { Level, Service, Status, Verdict } from './answers';
 import { named, sentence } from './daemon-text';
+import { countVoters } from './roles';
 import type { Words } from './words';
 
 export interface Assessment {
@@ -26,10 +27,11 @@ function describeQuorum(w: Words, { node }: Status): Assessment {
 	return { level: 'none', label: w.ops.hasQuorum, text: w.ops.noVerdict, tolerance: '' };
 }
 
-function describeTolerance(w: Words, { cluster }: Status, verdict: Verdict): string {
+function describeTolerance(w: Words, status: Status, verdict: Verdict): string {
 	if (verdict.tolerance_text === null) return '';
 	if (!w.diagnoses) return sentence(verdict.tolerance_text);
-	return cluster.online < cluster.quorum ? w.diagnoses.lacking(cluster.quorum - cluster.online) : w.diagnoses.tolerates(verdict.tolerates);
+	const lacking = status.cluster.quorum - countVoters(status).online;
+	return lacking > 0 ? w.diagnoses.lacking(lacking) : w.diagnoses.tolerates(verdict.tolerates);
 }
 
 /** A code that has no translation, because it comes from a later release, keeps the daemon's English text. */

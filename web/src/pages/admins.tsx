@@ -15,11 +15,12 @@ import { useDocuments, useCurrentSnapshot, useFullHistory } from '../snapshots';
 import { short } from '../names';
 import { Action, EquivalentCommand, Command } from '../parts';
 import { type PreparedRevocation, prepareRevocation, revoke } from '../publish';
+import { compareRoles } from '../roles';
 import { canonical, peersOf } from '../signed';
 import { isOutdated } from '../verdict';
 import { faultText, useWords } from '../words';
 import { Headline, Why } from './cluster';
-import { People } from './effect';
+import { NewRoles, People } from './effect';
 import { SaveBundle } from './renew';
 import { SystemKey } from './system-key';
 
@@ -95,7 +96,8 @@ export function AdminsPage({ status }: { status: Status }): JSX.Element {
 				<tbody>{admins.map((a) => (
 					<tr key={a.id}>
 						<th scope="row" class="wrap"><code title={a.id}>{short(a.id)}</code>{a.id === me?.id ? <small>{w.you}</small> : connected.includes(a.id) ? <small>{w.ops.connected}</small> : null}
-							{createdAdmins.has(a.id) ? <small>{w.ops.createdHere}</small> : null}{a.isCurrent ? <small>{w.signedThis}</small> : null}</th>
+							{createdAdmins.has(a.id) ? <small>{w.ops.createdHere}</small> : null}{a.isCurrent ? <small>{w.signedThis}</small> : null}
+							{record.get(a.id)?.role === 'approver' ? <small>{w.roles.approver}</small> : null}</th>
 						<td><ProofValidity of={a.validity} at={at} /></td>
 						<td class="n soft hide">{a.lists.length}</td>
 						<td class="soft hide">{a.lists[0] ? w.ago(w.span(at - Date.parse(a.lists[0].issued_at))) : ''}</td>
@@ -153,7 +155,7 @@ function RevokeHere({ id, since, backend, admin, status }: { id: Id; since: Inst
 	return (
 		<>
 			{found.plan.hasSuccessors ? <p class="alert">{w.heirs}</p> : null}
-			<dl><People of={added} label={w.joins} /><People of={removed} label={w.leaves} /></dl>
+			<dl><People of={added} label={w.joins} /><People of={removed} label={w.leaves} /><NewRoles of={compareRoles(peersOf(found.held), peersOf(found.stands))} /></dl>
 			<SystemKey admin={admin} button={w.revokeNow} use={(system) => revoke(backend, admin, id, found, system)} />
 		</>
 	);

@@ -8,16 +8,22 @@ import { BackendContext, usePolling } from '../polling';
 import { commandFor, type Draft, draftLink, isEmpty, NO_DRAFT, readDraft, toggled } from '../draft';
 import { learn, nameOf, short } from '../names';
 import { Action, Command } from '../parts';
+import type { Entry } from '../roles';
 import { endpoint } from '../servers';
 import { faultText, useWords, type Words } from '../words';
 import { Effect } from './effect';
 import { Signing } from './sign';
 
-const paramsOf = (d: Draft): Params => (d.back ? { rollback: d.back } : { ...(d.add.length ? { add: d.add } : {}), ...(d.remove.length ? { remove: d.remove } : {}) });
+function paramsOf(d: Draft): Params {
+	if (d.back) return { rollback: d.back };
+	if (d.role) return { [d.role.voting ? 'promote' : 'demote']: [d.role.id] };
+	return { ...(d.add.length ? { add: d.add } : {}), ...(d.remove.length ? { remove: d.remove } : {}) };
+}
 
 /** Returns the confirmation question for a draft, and the message that is shown after the change. */
 function ask(w: Words, d: Draft, isFirst: boolean): { question: ComponentChildren; done: ComponentChildren } {
-	const [id = ''] = [...d.add, ...d.remove], who = <b>{nameOf(id)}</b>;
+	const [id = ''] = [...d.add, ...d.remove], who = <b>{nameOf(d.role?.id ?? id)}</b>, role = w.roles.name(d.role?.voting);
+	if (d.role) return { question: w.roles.question(who, role), done: w.roles.done(who, role) };
 	if (isFirst) return { question: w.ops.firstQuestion(d.add.length), done: w.ops.firstDone };
 	if (d.back) return { question: w.goBack(d.back.slice(0, 8)), done: w.isBack };
 	if (d.add.length + d.remove.length > 1) return { question: w.changeAll(d.add.length + d.remove.length), done: w.isChanged };
@@ -28,8 +34,8 @@ export function ChangePage({ route, status }: { route: string[]; status: Status 
 	const w = useWords();
 	const backend = useContext(BackendContext), draft = readDraft(route);
 	const { data: plan, refused } = usePolling('member.plan', 2000, isEmpty(draft) ? null : paramsOf(draft));
-	const members = plan && [...status.members.map((m) => m.peer_id).filter((id) => !plan.removed.includes(id)), ...plan.added];
-	const check = usePolling('node.check', 2000, plan?.changed && members ? { operation: 'publish', members: [...new Set(members)] } : null);
+	const members = (plan?.draft as { members: Entry[] } | undefined)?.members;
+	const check = usePolling('node.check', 2000, plan?.changed && members ? { operation: 'publish', members } : null);
 	const asking = usePolling('member.pending', 3000).data?.pending ?? [];
 	const [isFirst] = useState(status.cluster.snapshot === null), { question, done } = ask(w, draft, isFirst);
 	learn(asking);
@@ -72,7 +78,7 @@ export function PendingRequests({ status, draft = NO_DRAFT }: { status: Status; 
 			{news?.map((p, i) => (
 				<div class="ask" key={p.peer_id}>
 					<span>{w.asks(nameOf(p.peer_id), w.span(now - Date.parse(p.first_seen_at)), p.invitation !== null)}
-						<small>{p.address ? `${w.ops.from(endpoint(p.address))} · ` : null}{p.tags ? `${p.tags} · ` : null}{nameOf(p.peer_id) === short(p.peer_id) ? null : <code>{short(p.peer_id)}</code>}</small></span>
+						<small>{p.address ? `${w.ops.from(endpoint(p.address))} · ` : null}{p.voting === false ? `${w.roles.name(false)} · ` : null}{p.tags ? `${p.tags} · ` : null}{nameOf(p.peer_id) === short(p.peer_id) ? null : <code>{short(p.peer_id)}</code>}</small></span>
 					<Action to={linkTo('add', p.peer_id)} of={nameOf(p.peer_id)} isPrimary={!i && isEmpty(draft)}>{w.approve}</Action>
 					<Action to={`reject/${p.peer_id}`} of={nameOf(p.peer_id)}>{w.ops.reject}</Action>
 				</div>

@@ -9,6 +9,7 @@ import { type History, MESH_MAX, useHistory } from '../histories';
 import { type Link, matrix } from '../links';
 import { displayName, short } from '../names';
 import { Axis, Band, Section, seen, PeerName } from '../parts';
+import { countVoters, hasRoles } from '../roles';
 import { compareText, isMissed, sortServers } from '../servers';
 import { ms } from '../time';
 import { describeVerdict, isOutdated } from '../verdict';
@@ -34,7 +35,7 @@ export function Headline({ status }: { status: Status }): JSX.Element {
 export function Why({ status, explain, link = true }: { status: Status; explain: Explanation | null; link?: boolean }): JSX.Element | null {
 	const w = useWords();
 	const missed = sortServers(status.members.filter(isMissed)), first = missed[0];
-	const { online, quorum, members } = status.cluster;
+	const { quorum, members } = status.cluster, { voters, online } = countVoters(status);
 	const { level, tolerance } = describeVerdict(w, status), isMember = status.node.state !== 'unconfigured';
 	let who: ComponentChildren = null;
 	if (missed.length === 1 && first) {
@@ -48,14 +49,16 @@ export function Why({ status, explain, link = true }: { status: Status; explain:
 	const isTroubled = missed.length > 0 || status.alerts.length > 0 || level === 'critical' || !isMember || (explain?.findings.length ?? 0) > 0;
 	return (
 		<p class="lead">
-			{isMember && !isOutdated(status) ? <>{w.up(online, members, quorum)} </> : null}{who}{tolerance}{link && isTroubled ? <> <a href="#/why">{w.whyLink}</a></> : null}
+			{isMember && !isOutdated(status) ? <>{(hasRoles(status) ? w.roles : w).up(online, voters, quorum)} </> : null}{who}{tolerance}
+			{isMember && hasRoles(status) ? ` ${w.roles.othersUp(status.cluster.online - online, members - voters)}` : null}
+			{link && isTroubled ? <> <a href="#/why">{w.whyLink}</a></> : null}
 		</p>
 	);
 }
 
 function Votes({ status }: { status: Status }): JSX.Element | null {
 	const w = useWords();
-	const { members, online, quorum } = status.cluster;
+	const { quorum } = status.cluster, { voters: members, online } = countVoters(status);
 	if (members < 2 || isOutdated(status)) return null;
 	const strokes = members <= VOTES_MAX ? Array.from({ length: members }, (_, i) => [1, i < online] as const)
 		: [[Math.min(online, quorum), true], [quorum - Math.min(online, quorum), false], [Math.max(0, online - quorum), true], [members - Math.max(online, quorum), false]] as const;
@@ -75,11 +78,12 @@ function Votes({ status }: { status: Status }): JSX.Element | null {
 export const listHeld = ({ services, leases }: Workloads, id: Id): string[] =>
 	[...services.filter((s) => s.holder === id).map((s) => s.service), ...leases.filter((l) => l.holder === id).map((l) => l.name)];
 
-function Row({ m, history, now }: { m: Member; history: History; now: number }): JSX.Element {
+function Row({ m, showsRole, history, now }: { m: Member; showsRole: boolean; history: History; now: number }): JSX.Element {
 	const w = useWords();
 	return (
 		<tr class={isMissed(m) ? 'missed' : ''}>
 			<th scope="row"><PeerName of={m} /></th>
+			{showsRole ? <td class="soft hide">{w.roles.name(m.voting)}</td> : null}
 			<td class="wide"><Band spans={history.spans.get(m.peer_id) ?? []} from={history.from} to={now} /></td>
 			<td class="soft seen">{seen(m, now, w)}</td>
 			<td class="n hide">{m.rtt_ms === null || m.state !== 'online' ? '' : <>{ms(m.rtt_ms)} ms</>}</td>
@@ -97,10 +101,11 @@ function Members({ status, history }: { status: Status; history: History }): JSX
 			<ServerFilter members={status.members} pageSize={ROWS_AT_FIRST} searchFrom={SEARCH_FROM}>{(rows) => (
 				<table class="members">
 					<thead><tr>
-						<th scope="col">{w.server}</th><th scope="col" class="wide"><Axis from={history.from} to={now} /></th><th scope="col" class="seen">{w.seen}</th>
+						<th scope="col">{w.server}</th>{hasRoles(status) ? <th scope="col" class="hide">{w.roles.role}</th> : null}
+						<th scope="col" class="wide"><Axis from={history.from} to={now} /></th><th scope="col" class="seen">{w.seen}</th>
 						<th scope="col" class="n hide">{w.roundTrip}</th><th scope="col" class="hide">{w.path}</th><th scope="col" class="hide">{w.holds}</th>
 					</tr></thead>
-					<tbody>{rows.map((m) => <Row key={m.peer_id} m={m} history={history} now={now} />)}</tbody>
+					<tbody>{rows.map((m) => <Row key={m.peer_id} m={m} showsRole={hasRoles(status)} history={history} now={now} />)}</tbody>
 				</table>
 			)}</ServerFilter>
 		</Section>
@@ -116,7 +121,8 @@ function Cell({ link }: { link: Link }): JSX.Element {
 
 function Reach({ status, nodes }: { status: Status; nodes: Node[] | undefined }): JSX.Element {
 	const w = useWords();
-	const members = [...status.members].sort((a, b) => compareText(displayName(a), displayName(b)));
+	// Non-voting members do not connect to each other, which would look like failures.
+	const members = status.members.filter((x) => x.voting !== false).sort((a, b) => compareText(displayName(a), displayName(b)));
 	const names = new Map(members.map((m) => [m.peer_id, m.name ?? `..${m.peer_id.slice(-6)}`]));
 	const m = matrix(nodes ?? [], members.map((x) => x.peer_id), MATRIX_MAX);
 	return (

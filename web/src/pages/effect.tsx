@@ -3,6 +3,7 @@ import type { JSX } from 'preact';
 import type { Id, Plan } from '../answers';
 import { named, sentence } from '../daemon-text';
 import { nameOf } from '../names';
+import type { RoleChanges } from '../roles';
 import { useWords } from '../words';
 
 export function People({ of, label, leaveOut }: { of: Id[]; label: string; leaveOut?: (id: Id) => string | null }): JSX.Element {
@@ -13,20 +14,33 @@ export function People({ of, label, leaveOut }: { of: Id[]; label: string; leave
 	})}</>;
 }
 
+export function NewRoles({ of }: { of: Partial<RoleChanges> }): JSX.Element {
+	const w = useWords();
+	return <><People of={of.promoted ?? []} label={w.roles.promoted} /><People of={of.demoted ?? []} label={w.roles.demoted} /></>;
+}
+
 /** Shows what a change does, and its effect on quorum. */
 export function Effect({ plan, leaveOut }: { plan: Plan; leaveOut?: (id: Id) => string | null }): JSX.Element {
 	const w = useWords();
-	const rows = [[w.membersRow, plan.members], [w.neededRow, plan.quorum], [w.upRow, { before: plan.online.now, after: plan.online.after }]] as const;
+	const { members, voters = members, voters_online: online = plan.online, added_non_voting: nonVoting = [] } = plan;
+	const hasRoles = voters.before < members.before || voters.after < members.after;
+	const rows = [
+		[w.membersRow, members], ...hasRoles ? [[w.roles.voters, voters] as const] : [], [w.neededRow, plan.quorum],
+		[hasRoles ? w.roles.votersOnline : w.upRow, { before: online.now, after: online.after }],
+	] as const;
 	const more = leaveOut ? { leaveOut } : {};
 	return (
 		<>
-			<p class="lead">{w.effect(plan.online.after, plan.members.after, plan.quorum.after)}</p>
+			<p class="lead">{(hasRoles ? w.roles : w).effect(online.after, voters.after, plan.quorum.after)}</p>
 			{plan.warnings.map((x) => <p key={x.type} class={x.type === 'no_spare' ? 'alert warning' : 'alert'}>{w.warnings[x.type] ?? sentence(named(x.text))}</p>)}
 			<table class="effect">
 				<thead><tr><td /><th scope="col" class="n">{w.nowCol}</th><th scope="col" class="n">{w.thenCol}</th></tr></thead>
 				<tbody>{rows.map(([label, n]) => <tr key={label}><th scope="row">{label}</th><td class="n soft">{n.before}</td><td class="n">{n.after}</td></tr>)}</tbody>
 			</table>
-			<dl><People of={plan.added} label={w.joins} {...more} /><People of={plan.removed} label={w.leaves} {...more} /></dl>
+			<dl>
+				<People of={plan.added.filter((id) => !nonVoting.includes(id))} label={w.joins} {...more} /><People of={nonVoting} label={w.roles.joins} {...more} />
+				<People of={plan.removed} label={w.leaves} {...more} /><NewRoles of={plan} />
+			</dl>
 		</>
 	);
 }

@@ -7,6 +7,7 @@ import { difference } from '../draft';
 import { useDocuments } from '../snapshots';
 import { nameOf, short } from '../names';
 import { Action, Section } from '../parts';
+import { compareRoles } from '../roles';
 import { generationOf } from '../signed';
 import { useWords } from '../words';
 
@@ -19,7 +20,9 @@ function Change({ list, before, lists }: { list: StoredSnapshot; before: StoredS
 	if (!now || !then) return <></>;
 	const { added, removed } = difference(then.members, now.members);
 	const say = (sign: string, ids: Id[]): string[] => ids.map((id) => `${sign}${nameOf(id)}`);
-	const all = [...say('+', added), ...say('−', removed)], shown = all.slice(0, 8);
+	const { promoted, demoted } = compareRoles(then.members, now.members);
+	const roles = [...promoted, ...demoted].map((id) => `${nameOf(id)} → ${w.roles.name(promoted.includes(id))}`);
+	const all = [...say('+', added), ...say('−', removed), ...roles], shown = all.slice(0, 8);
 	if (!all.length) return <>{generationOf(now) > generationOf(then) ? w.keyReplaced : w.same}</>;
 	return <>{shown.map((name, i) => <Fragment key={name}><span class="whole">{name}{i < shown.length - 1 ? ',' : ''}</span> </Fragment>)}{all.length > shown.length ? `… ${all.length}` : ''}</>;
 }

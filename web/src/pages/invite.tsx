@@ -28,13 +28,13 @@ function Invitation({ made, status }: { made: Answers['invite.make']; status: St
 export function InvitePage({ status }: { status: Status }): JSX.Element {
 	const w = useWords();
 	const backend = useContext(BackendContext), mayOperate = useMayOperate();
-	const [hours, setHours] = useState(24), [typed, setTyped] = useState('');
+	const [hours, setHours] = useState(24), [typed, setTyped] = useState(''), [isNonVoting, setNonVoting] = useState(false);
 	const [made, setMade] = useState<Answers['invite.make'] | null>(null), [failure, setFailure] = useState<unknown>(null), [isBusy, setBusy] = useState(false);
 	const tags = typed.split(/[\s,]+/).filter(Boolean);
 	const create = (e: Event): void => {
 		e.preventDefault();
 		setBusy(true);
-		backend?.ask('invite.make', { ttl_s: hours * 3600, tags: tags.join() }).then(setMade, setFailure).finally(() => { setBusy(false); });
+		backend?.ask('invite.make', { ttl_s: hours * 3600, tags: tags.join(), ...isNonVoting ? { non_voting: true } : {} }).then(setMade, setFailure).finally(() => { setBusy(false); });
 	};
 	if (made) return <Invitation made={made} status={status} />;
 	return (
@@ -46,10 +46,13 @@ export function InvitePage({ status }: { status: Status }): JSX.Element {
 					{VALID_HOURS.map((n) => <option key={n} value={n}>{w.span(n * 3600_000)}</option>)}
 				</select></label></p>
 				<p class="choose"><label>{w.ops.inviteTags} <input name="tags" autocomplete="off" spellcheck={false} placeholder="role=db, zone=fra1" value={typed} onInput={(e) => { setTyped(e.currentTarget.value); }} /></label></p>
+				{status.cluster.voters === undefined ? null : (
+					<p class="choose"><label><input type="checkbox" checked={isNonVoting} onChange={(e) => { setNonVoting(e.currentTarget.checked); }} /> {w.roles.invite}</label></p>
+				)}
 				{mayOperate ? <p class="buttons"><button class="go" disabled={isBusy}>{w.ops.inviteNow}</button></p> : mayOperate === null ? null : <p class="lead">{w.ops.notPermitted}</p>}
 			</form>
 			{failure ? <p class="alert" role="alert">{faultText(w, failure)}</p> : null}
-			<EquivalentCommand about={w.ops.runAnywhere}><Command>{`p2posctl invite --ttl ${hours}h${tags.map((tag) => ` --tag ${quote(tag)}`).join('')}`}</Command></EquivalentCommand>
+			<EquivalentCommand about={w.ops.runAnywhere}><Command>{`p2posctl invite --ttl ${hours}h${isNonVoting ? ' --non-voting' : ''}${tags.map((tag) => ` --tag ${quote(tag)}`).join('')}`}</Command></EquivalentCommand>
 		</>
 	);
 }

@@ -8,6 +8,7 @@ import { type Draft, draftLink, isEmpty, readDraft, toggled } from '../draft';
 import { useHistory } from '../histories';
 import { displayName, nameOf, short } from '../names';
 import { Action, Axis, Band, Section, seen, PeerName } from '../parts';
+import { hasRoles } from '../roles';
 import { endpoint, isMissed, tagsOf } from '../servers';
 import { canonical } from '../signed';
 import { ms } from '../time';
@@ -25,6 +26,11 @@ function DrainButton({ m, isSmall = false }: { m: Member; isSmall?: boolean }): 
 	const w = useWords();
 	if (m.state === 'offline') return null;
 	return <Action to={`${m.drained_at ? 'undrain' : 'drain'}/${m.peer_id}`} of={displayName(m)} isSmall={isSmall}>{m.drained_at ? w.ops.undrain : w.ops.drain}</Action>;
+}
+
+function RoleButton({ m }: { m: Member }): JSX.Element | null {
+	const w = useWords(), action = m.voting ? 'demote' : 'promote';
+	return m.voting === undefined ? null : <Action to={`${action}/${m.peer_id}`}>{w.roles[action]}</Action>;
 }
 
 function PathList({ paths }: { paths: NonNullable<Member['paths']> }): JSX.Element {
@@ -73,12 +79,14 @@ export function MembersPage({ status, route }: { status: Status; route: string[]
 			<ServerFilter members={status.members} pageSize={ROWS_AT_FIRST} searchFrom={2}>{(rows) => (
 				<table class="members">
 					<thead><tr>
-						<th scope="col">{w.server}</th><th scope="col">{w.seen}</th><th scope="col" class="hide">{w.version}</th>
+						<th scope="col">{w.server}</th>{hasRoles(status) ? <th scope="col">{w.roles.role}</th> : null}
+						<th scope="col">{w.seen}</th><th scope="col" class="hide">{w.version}</th>
 						<th scope="col" class="hide">{w.address}</th><th scope="col" class="hide">{w.tags}</th><td />
 					</tr></thead>
 					<tbody>{rows.map((m) => (
 						<tr key={m.peer_id} class={isMissed(m) ? 'missed' : ''}>
 							<th scope="row"><PeerName of={m} /></th>
+							{hasRoles(status) ? <td class="soft">{w.roles.name(m.voting)}</td> : null}
 							<td class="soft seen">{seen(m, now, w)}
 								{m.paths?.filter((p) => p.state === 'down').map((p) => <div key={p.address}><b>{w.networkDown(p.network)}</b></div>)}</td>
 							<td class="soft hide">{m.version}</td>
@@ -107,6 +115,7 @@ export function MemberPage({ status, id }: { status: Status; id: Id }): JSX.Elem
 	const name = displayName(m), say = m.drained_at ? w.isLetGo : m.state === 'self' ? w.isThis : m.state === 'online' ? w.isUp : w.isAway;
 	const facts = [
 		[w.id, <code>{m.peer_id}</code>],
+		[w.roles.role, hasRoles(status) ? w.roles.name(m.voting) : null],
 		[w.seen, seen(m, to, w)],
 		[w.address, m.relay_peer_id ? w.through(nameOf(m.relay_peer_id)) : m.address ? <code>{m.address}</code> : null],
 		[w.roundTrip, m.rtt_ms === null || m.state !== 'online' ? null : `${ms(m.rtt_ms)} ms`],
@@ -122,7 +131,7 @@ export function MemberPage({ status, id }: { status: Status; id: Id }): JSX.Elem
 				: isMissed(m) ? <p class="lead">{w.event.down(name, w.reasons[explain.cause] ?? '', null)}</p> : null}
 			<Section title={w.availability}><Axis from={from} to={to} /><Band spans={history.spans.get(id) ?? []} from={from} to={to} /></Section>
 			<dl>{facts.map(([label, value]) => (value ? <div key={label}><dt>{label}</dt><dd>{value}</dd></div> : null))}</dl>
-			<p class="buttons"><DrainButton m={m} /><Action to={linkTo('remove', id)}>{w.remove}</Action></p>
+			<p class="buttons"><DrainButton m={m} /><RoleButton m={m} /><Action to={linkTo('remove', id)}>{w.remove}</Action></p>
 			<Events events={events} sources={history.sources} isLoading={history.isLoading} status={status} limit={30} />
 		</>
 	);

@@ -5,6 +5,7 @@ import type { JSX } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import { short } from '../names';
 import type { Plain, Remote } from '../remote';
+import { peerOf } from '../roles';
 import { useWords } from '../words';
 
 const EVERY_MS = 15_000;
@@ -20,7 +21,7 @@ export function PlainPage({ remote }: { remote: Remote }): JSX.Element {
 		return () => { clearInterval(timer); };
 	}, [remote]);
 	if (!told) return <p class="lead">{w.loading}</p>;
-	const records = new Map(told.peers.map((p) => [p.peer_id, p])), members = told.list?.document.members ?? [];
+	const records = new Map(told.peers.map((p) => [p.peer_id, p])), members = told.list?.document.members.map(peerOf) ?? [];
 	const up = members.filter((id) => records.get(id)?.reachability === 'online').length;
 	return (
 		<>

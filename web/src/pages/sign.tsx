@@ -10,6 +10,7 @@ import { readPast } from '../key-history';
 import { displayName, nameOf, short } from '../names';
 import { EquivalentCommand } from '../parts';
 import { ConcurrentChange, isOverridable, publish, type Published, readCurrent } from '../publish';
+import { compareRoles, isVoter, peerOf } from '../roles';
 import { type Snapshot, peersOf } from '../signed';
 import { faultText, useWords } from '../words';
 import { Effect, People } from './effect';
@@ -48,13 +49,15 @@ export function Signing({ backend, admin, draft, plan, status, question, done, c
 	}, [backend, admin, when, draft.back]);
 
 	if (!lists) return failed ? <><h1>{question}</h1><p class="alert" role="alert">{faultText(w, failed)}</p></> : <p class="lead">{w.loading}</p>;
-	const { first, held, wanted } = lists, before = peersOf(held), after = applied(before, draft, wanted), own = difference(before, after);
+	const { first, held, wanted } = lists, before = peersOf(held), after = applied(before, draft, wanted, plan.added_non_voting);
+	const own = { ...difference(before, after), ...compareRoles(before, after) };
 	const size = held?.document.members.length ?? 0;
+	const voters = { before: held?.document.members.filter(isVoter).length ?? 0, after: after.filter(isVoter).length };
 	const shown: Plan = {
-		...plan, ...own, members: { before: size, after: after.length }, quorum: { before: majority(size), after: majority(after.length) },
+		...plan, ...own, members: { before: size, after: after.length }, voters, quorum: { before: majority(voters.before), after: majority(voters.after) },
 	};
 	const theirs = difference(peersOf(first), before);
-	if (!own.added.length && !own.removed.length) {
+	if (Object.values(own).every((ids) => !ids.length)) {
 		// The node shows a change before a quorum has confirmed it.
 		if (busy) return <><h1>{question}</h1><p class="lead">{w.publishing}</p></>;
 		return (
@@ -96,7 +99,7 @@ export function Signing({ backend, admin, draft, plan, status, question, done, c
 				{grave ? <p><label>{w.typeNumber} <input class="number" inputMode="numeric" autocomplete="off" value={typed} onInput={(e) => { setTyped(e.currentTarget.value); }} /></label></p> : null}
 				<p class="buttons">
 					<button class="go" disabled={busy || (grave && typed.trim() !== String(after.length))}>{busy ? w.publishing : w.publish}</button>
-					{draft.back || !held ? null : <a class="button" href={draftLink(draft, 'members')}>{w.changeMore}</a>}
+					{draft.back || draft.role || !held ? null : <a class="button" href={draftLink(draft, 'members')}>{w.changeMore}</a>}
 				</p>
 			</form>
 			{failed ? <p class="alert" role="alert">{faultText(w, failed)}</p> : null}
@@ -128,7 +131,7 @@ function Propagation({ list, status }: { list: Snapshot; status: Status }): JSX.
 	return (
 		<>
 			<p class="lead">{w.readAgain(displayName(status.node))}</p>
-			<table class="effect taken"><tbody>{peersOf(list).map((id) => <tr key={id}><th scope="row"><b>{nameOf(id)}</b></th><td class="soft">{say(id)}</td></tr>)}</tbody></table>
+			<table class="effect taken"><tbody>{peersOf(list).map(peerOf).map((id) => <tr key={id}><th scope="row"><b>{nameOf(id)}</b></th><td class="soft">{say(id)}</td></tr>)}</tbody></table>
 			<p><a class="button" href="#/members">{w.nav.members}</a></p>
 		</>
 	);

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import type { StoredSnapshot } from '../../src/answers';
-import { base64, Fault, idOf, instant, keyOf, type KeyPair, keyPairText, publicKeyText, readKeyPair, readPublicKey, timeText } from '../../src/canon';
+import { base64, Fault, idOf, instant, keyOf, type KeyPair, keyPairText, newKeyPair, publicKeyText, readKeyPair, readPublicKey, sha256Hex, sign, timeText } from '../../src/canon';
 import { planRevocation, signRevocation } from '../../src/revoke';
 import { type Bundle, bundleText, checkPushed, type Document, type Snapshot, makeProof, peersOf, prevails, readBundle, readSealed, readSystemKey, readVoid, sealedText, signSnapshot, verifySnapshot } from '../../src/signed';
 import { seal, unseal } from '../../src/sealed';
@@ -191,4 +191,23 @@ test('the system key makes the proof that p2posctl would make', () => {
 	assert.throws(() => readSystemKey(golden('ADMIN_PRIV'), systemKey), fault('system_other'));
 	assert.throws(() => readSystemKey(golden('SYSTEM_PUB'), systemKey), fault('no_key'));
 	assert.equal(JSON.stringify(makeProof('prod', golden('ADMIN'), at('2026-01-01T00:00:00Z'), at('2027-01-01T00:00:00Z'), system)), golden('PROOF'));
+});
+
+test('an approver signs only the voters that a full admin has signed', () => {
+	const key = newKeyPair(), id = idOf(key.public), worker = idOf(newKeyPair().public);
+	const proof = makeProof('prod', id, NOW, NOW + 9n, system), full = signSnapshot([id], null, { key, proof }, NOW);
+	const admin_proof = { ...proof, role: 'approver', sig: sign(['prod', id, 'approver', proof.valid_from, proof.valid_to].join('|'), system) };
+	const approve = (members: string[], basis: Snapshot | null, time = NOW + 5n): Snapshot => {
+		const text = ['prod', timeText(time), id, members.sort().join(), ...basis ? [basis.hash] : []].join('|');
+		const found = verifySnapshot({ ...full.document, issued_at: timeText(time), members, admin_proof, sig: sign(text, key), basis: basis?.document }, 'prod', systemKey, NOW);
+		assert.equal(found.hash, sha256Hex(text));
+		return found;
+	};
+	const limited = approve([id, `novote:${worker}`], full), later = signSnapshot([worker], full, { key, proof }, NOW);
+	assert.deepEqual(peersOf(limited), [id, `novote:${worker}`]);
+	assert.throws(() => approve([id, worker], full), fault('proof_limited'));
+	assert.throws(() => approve([id], null), fault('proof_limited'));
+	assert.throws(() => approve([id], limited, NOW + 6n), fault('proof_limited'));
+	assert.deepEqual([prevails(limited, full), prevails(limited, later), prevails(later, limited)], [true, false, true]);
+	assert.throws(() => readBundle(bundleText({ cluster: 'prod', bootstrap: '', admin: id, key, proof: admin_proof, system: systemKey })), fault('proof_role'));
 });
