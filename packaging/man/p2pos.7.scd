@@ -12,7 +12,8 @@ p2pos and the commands that start each. Most commands need root, or membership i
 # MEMBERSHIP AND HEALTH
 
 The members are the nodes in a list that an admin has signed. They watch each other with heartbeats and probes. A node is
-_healthy_ while it reaches a quorum, which is more than half of the members, and _degraded_ otherwise.
+_healthy_ while it reaches a quorum, which is more than half of the voting members, and _degraded_ otherwise.
+All members vote, unless an admin makes them _non-voting_.
 
 *p2posctl init --cluster* _ID_
 	Creates a cluster, and prints a join string. Back up the keys that it writes. Then start p2posd.service.

@@ -15,7 +15,7 @@ and grants leases by quorum, so that a service can run on one server at a time. 
 with libp2p over QUIC and TCP, and authenticate each other by their keys.
 
 A node is in one of three states. It is *unconfigured* if it has no membership snapshot that includes it. It is
-*healthy* if more than half of the members are online, including itself; this is called quorum. Otherwise it is
+*healthy* if more than half of the voting members are online; this is called quorum. Otherwise it is
 *degraded*. *p2posctl explain* gives the reason for the current state.
 
 The daemon runs in the foreground. It logs to standard error, or to the journal when systemd starts it. SIGTERM and

@@ -311,6 +311,7 @@ STAGES: dict[tuple[str, str], Callable[[Site], None]] = {
     ("SECURITY.md", "A stolen admin key"): a_stolen_key_signed,
     ("admin-keys.md", "Keep the keys on your own machine"): keys_are_on_a_laptop,
     ("admin-keys.md", "Add an admin"): keys_are_on_a_laptop,
+    ("admin-keys.md", "Add an approver key"): keys_are_on_a_laptop,
     ("admin-keys.md", "Sign with ssh-agent"): an_agent_has_a_key,
     ("admin-keys.md", "Renew an admin proof"): keys_are_on_a_laptop,
     ("admin-keys.md", "Rotate an admin key"): keys_are_on_a_laptop,
