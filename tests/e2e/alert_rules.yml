@@ -192,3 +192,29 @@ tests:
         exp_samples:
           - labels: '{alertname="P2posMetricsMissing"}'
             value: 1
+  - name: only offline voters raise an alert
+    interval: 1m
+    input_series:
+      - {series: 'p2pos_members{instance="workers"}', values: 9x20}
+      - {series: 'p2pos_members_online{instance="workers"}', values: 3x20}
+      - {series: 'p2pos_members_drained{instance="workers"}', values: 0x20}
+      - {series: 'p2pos_voting_members{instance="workers"}', values: 3x20}
+      - {series: 'p2pos_voting_members_online{instance="workers"}', values: 3x20}
+      - {series: 'p2pos_voting_members_drained{instance="workers"}', values: 0x20}
+      - {series: 'p2pos_members{instance="voter"}', values: 9x20}
+      - {series: 'p2pos_members_online{instance="voter"}', values: 8x20}
+      - {series: 'p2pos_members_drained{instance="voter"}', values: 0x20}
+      - {series: 'p2pos_voting_members{instance="voter"}', values: 3x20}
+      - {series: 'p2pos_voting_members_online{instance="voter"}', values: 2x20}
+      - {series: 'p2pos_voting_members_drained{instance="voter"}', values: 0x20}
+      - {series: 'p2pos_members{instance="older"}', values: 3x20}
+      - {series: 'p2pos_members_online{instance="older"}', values: 2x20}
+      - {series: 'p2pos_members_drained{instance="older"}', values: 0x20}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{alertname="P2posMemberDown",instance="voter"}', value: 1}
+          - {labels: '{alertname="P2posMemberDown",instance="older"}', value: 1}
+          - {labels: '{alertname="P2posNoSpareMember",instance="voter"}', value: 1}
+          - {labels: '{alertname="P2posNoSpareMember",instance="older"}', value: 1}
