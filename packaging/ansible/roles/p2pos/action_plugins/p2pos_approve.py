@@ -19,11 +19,13 @@ class Joiner(NamedTuple):
     name: str
     peer_id: str  # empty until the node runs
     may_replace: bool
+    role: str  # may be empty
 
 
 def find_replaced(joiners: list[Joiner], members: list[Member]) -> list[Member]:
     """Returns the former identities of reinstalled servers. The role removes no other member."""
-    online = sum(member["state"] != "offline" for member in members)
+    voters = [member for member in members if member.get("voting", True)]
+    online = sum(member["state"] != "offline" for member in voters)
     replaced = []
     for joiner in joiners:
         for member in members:
@@ -34,13 +36,19 @@ def find_replaced(joiners: list[Joiner], members: list[Member]) -> list[Member]:
             conflict = f"{joiner.host} has the name of the member {member['peer_id']}"
             if member["state"] != "offline":
                 raise AnsibleActionFail(f"{conflict}, which is online: give the new server another host name")
-            if online <= len(members) // 2:
+            if online <= len(voters) // 2:
                 raise AnsibleActionFail(f"{conflict}, which cannot be replaced without quorum: "
                                         "start the other members, or recover the cluster as the backup guide describes")
             if not joiner.may_replace:
                 raise AnsibleActionFail(f"{conflict}: if the server was reinstalled, add -e p2pos_replace=true")
             replaced.append(member)
     return replaced
+
+
+def is_non_voting(joiner: Joiner, replaced: list[Member]) -> bool:
+    if joiner.role:
+        return joiner.role == "non-voting"
+    return any(member["name"].lower() == joiner.name.lower() and not member.get("voting", True) for member in replaced)
 
 
 def make_diff(members: list[Member], joiners: list[Joiner], replaced: list[Member]) -> dict[str, str]:
@@ -52,10 +60,6 @@ def make_diff(members: list[Member], joiners: list[Joiner], replaced: list[Membe
 
 
 class ActionModule(Signing):
-    def sign_draft(self, draft: str) -> str:
-        return self.run_locally(f"cannot sign with {self.keys}/admin.key", "member", "sign", "-", stdin=draft,
-                                **self.read_admin(self.keys))
-
     def wait_for_requests(self, joiners: list[Joiner]) -> tuple[list[Member], list[Joiner]]:
         """Returns the members, and the joiners that are not among them. The first server sends no request to itself."""
         deadline = time.monotonic() + self.timeout_s
@@ -81,9 +85,9 @@ class ActionModule(Signing):
             if new:
                 replaced = find_replaced(new, members)
                 outcome = {"changed": True, "diff": make_diff(members, new, replaced)}
-                draft = self.run_on_server("member", "plan", *(f"--add={joiner.peer_id}" for joiner in new),
-                                           *(f"--remove={member['peer_id']}" for member in replaced))
-                result = self.try_on_server("member", "publish", "-", stdin=self.sign_draft(draft))
+                result = self.try_publishing(*(f"--add={joiner.peer_id}" for joiner in new),
+                                             *(f"--demote={j.peer_id}" for j in new if is_non_voting(j, replaced)),
+                                             *(f"--remove={member['peer_id']}" for member in replaced))
             elif outcome["changed"]:
                 # The failed attempt may have reached only this server. Adding members again confirms it, without a key.
                 result = self.try_on_server("member", "add", *(joiner.peer_id for joiner in joiners))
@@ -108,7 +112,8 @@ class ActionModule(Signing):
         own = self.variables["hostvars"][host]
         server = own["p2pos__server"]
         peer_id = server["peer_id"] if self._task.args.get("check_only") else own["p2pos__id"]["stdout"]
-        return Joiner(host, server["name"], peer_id, own["p2pos__settings"]["may_replace"])
+        return Joiner(host, server["name"], peer_id, own["p2pos__settings"]["may_replace"],
+                      own["p2pos__settings"]["member_role"])
 
     def perform_task(self) -> dict[str, Any]:
         self.purpose = f"approving {', '.join(self._task.args['hosts'])}"

@@ -6,6 +6,7 @@ The result has:
     seed      the server that publishes membership changes
     outside   the servers that are known not to be members
     joiners   the other servers that are not known to be members
+    roles     p2pos_member_role of the servers that set it
     upgrades  the servers to upgrade, in order
     steps     for each server, the above in words
 
@@ -161,13 +162,18 @@ def make_plan(task_vars: dict[str, Any]) -> dict[str, Any]:
     if any(key in trusted for key in removed):
         check_rekey(servers, reference)
     keys = pathlib.Path(own["keys_dir"])
-    seed, is_new = choose_seed(servers, keys, bool(task_vars.get("ansible_limit")))
+    roles = {host: values["member_role"] for host, values in settings.items() if values["member_role"]}
+    voters_first = dict(sorted(servers.items(), key=lambda item: roles.get(item[0]) == "non-voting"))
+    seed, is_new = choose_seed(voters_first, keys, bool(task_vars.get("ansible_limit")))
+    if is_new and roles.get(seed) == "non-voting":
+        raise AnsibleActionFail(f"a new cluster needs a voter, but p2pos_member_role of {seed} is non-voting")
     new = [host for host, server in servers.items() if is_outside(server)]
     return {
         "is_new": is_new,
         "seed": seed,
         "outside": new,
         "joiners": [host for host, s in servers.items() if host != seed and (host in new or s["node_state"] == "stopped")],
+        "roles": roles,
         "upgrades": order_upgrades(servers),
         "steps": {host: describe_steps(server, host == seed, removed) for host, server in servers.items()},
         "reference": reference,

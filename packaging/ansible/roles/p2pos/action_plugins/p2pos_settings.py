@@ -141,6 +141,7 @@ def check_settings(args: dict[str, Any], specification: dict[str, Any]) -> dict[
         "cluster": args["cluster"],
         "keys_dir": str(resolve(args["keys_dir"])),
         "has_services": bool(args["services"]),
+        "member_role": args["member_role"],
         "may_replace": args["replace"],
         "removed_system_keys": sorted(str(key) for key in args["removed_system_keys"]),
         "hook_files": find_hook_files(args),

@@ -90,6 +90,12 @@ class ActionModule(ActionBase):
         if peer_id not in verdict:
             raise AnsibleActionFail(f"{proof} is for another key than {key}")
 
+    def try_publishing(self, *plan_options: str) -> dict[str, Any]:
+        draft = self.run_on_server("member", "plan", *plan_options)
+        signed = self.run_locally(f"cannot sign with {self.keys}/admin.key", "member", "sign", "-", stdin=draft,
+                                  **self.read_admin(self.keys))
+        return self.try_on_server("member", "publish", "-", stdin=signed)
+
     def check_conflict(self, result: dict[str, Any]) -> None:
         """Fails unless a new plan may succeed. Earlier releases report a changed base with the status 1."""
         if result["rc"] != os.EX_TEMPFAIL and "base changed" not in result["stderr"]:

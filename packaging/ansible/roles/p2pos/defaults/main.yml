@@ -8,6 +8,7 @@ p2pos_repository_key: ""
 p2pos_channel: stable
 p2pos_upgrade: false
 p2pos_listen: []
+p2pos_member_role: ""
 p2pos_services: {}
 p2pos_removed_services: []
 p2pos_wait_for_services: true

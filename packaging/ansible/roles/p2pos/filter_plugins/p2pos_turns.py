@@ -19,6 +19,13 @@ def list_service_turns(hosts: list[str], hostvars: Any) -> list[dict[str, Any]]:
     return turns
 
 
+def can_spare_self(members: list[dict[str, Any]]) -> bool:
+    """Returns whether the other members could have quorum without the one that lists them."""
+    voters = [member["state"] for member in members if member.get("voting", True)]
+    return len(voters) > 2 or any(member["state"] == "self" and not member.get("voting", True) for member in members)
+
+
 class FilterModule:
     def filters(self) -> dict[str, Any]:
-        return {"p2pos_metrics_turns": list_metrics_turns, "p2pos_service_turns": list_service_turns}
+        return {"p2pos_metrics_turns": list_metrics_turns, "p2pos_service_turns": list_service_turns,
+                "p2pos_can_spare_self": can_spare_self}

@@ -53,7 +53,8 @@ def read_node(module: AnsibleModule) -> dict[str, Any]:
         "peer_id": node.get("peer_id", ""),
         "node_state": node.get("state", "stopped"),
         "is_drained": bool(node.get("drained_at")),
-        "members": [{key: member[key] for key in ("peer_id", "name", "state")} for member in status.get("members", [])],
+        "members": [{key: member[key] for key in ("peer_id", "name", "state")} | {"voting": member.get("voting", True)}
+                    for member in status.get("members", [])],
         "held": [s["service"] for s in services if s["holder"] == node.get("peer_id")],
     }
 

@@ -27,13 +27,17 @@ def wait_for_spare_member(module: AnsibleModule) -> None:
     deadline = time.monotonic() + module.params["timeout"]
     while True:
         cluster = run_ctl(module, SUBJECT, "member", "list")
-        if len(cluster["members"]) <= 2:  # such a cluster never has one
+        voters = [member["state"] for member in cluster["members"] if member.get("voting", True)]
+        online = len(voters) - voters.count("offline")
+        if "self" not in voters:
             return
-        if cluster["online"] > cluster["quorum"]:
+        if len(voters) <= 2:  # such a cluster never has one
+            return
+        if online > cluster["quorum"]:
             return
         if time.monotonic() >= deadline:
             module.fail_json(msg=f"{SUBJECT} needs a restart of p2posd, which would lose quorum: "
-                                 f"only {cluster['online']} of {len(cluster['members'])} members are online")
+                                 f"only {online} of {len(voters)} voters are online")
         time.sleep(POLL_S)
 
 

@@ -13,6 +13,7 @@ argument_specs:
       p2pos_channel: {type: str, choices: [stable, develop], description: The suite of the repository.}
       p2pos_upgrade: {type: bool, description: Upgrade servers that have an older version.}
       p2pos_listen: {type: list, elements: str, description: The addresses on which a new node listens.}
+      p2pos_member_role: {type: str, choices: ["", voting, non-voting], description: Whether the server counts for the quorum.}
       p2pos_services: {type: dict, description: The service definitions by name.}
       p2pos_removed_services: {type: list, elements: str, description: The services to remove.}
       p2pos_wait_for_services: {type: bool, description: Fail unless the services work.}

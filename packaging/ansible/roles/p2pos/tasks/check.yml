@@ -10,6 +10,7 @@
     repository: "{{ p2pos_repository }}"
     repository_key: "{{ p2pos_repository_key }}"
     listen: "{{ p2pos_listen }}"
+    member_role: "{{ p2pos_member_role }}"
     services: "{{ p2pos_services }}"
     removed_services: "{{ p2pos_removed_services }}"
     metrics: "{{ p2pos_metrics }}"

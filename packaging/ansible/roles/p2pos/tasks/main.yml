@@ -32,6 +32,10 @@
       ansible.builtin.command: "{{ p2pos__ctl }} health --wait-for healthy"
       changed_when: false
 
+    - name: Apply the roles of the members
+      ansible.builtin.include_tasks: roles.yml
+      when: p2pos__plan.roles | length > 0
+
     # In check mode, a server cannot try these changes before the steps above have been done.
     - name: Configure the running node
       when: not ansible_check_mode or p2pos__plan.steps[inventory_hostname] | length == 0

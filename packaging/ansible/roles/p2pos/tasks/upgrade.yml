@@ -4,19 +4,21 @@
 - name: Take the turn of {{ p2pos__turn }}
   when: inventory_hostname == p2pos__turn
   any_errors_fatal: true
+  vars:
+    p2pos__members: "{{ (p2pos__list.stdout | default('{}') | from_json).members | default([]) }}"
   block:
-    - name: Read the size of the cluster
-      ansible.builtin.command: "{{ p2pos__ctl }} status --field cluster.members"
-      register: p2pos__size
+    - name: Read the members
+      ansible.builtin.command: "{{ p2pos__ctl }} --json member list"
+      register: p2pos__list
       changed_when: false
       when: p2pos__server.cluster | length > 0
 
-    # One or two members have no quorum without this one, so the drain would never end.
+    # One or two voters have no quorum without this one, so the drain would never end.
     - name: Drain the node
       ansible.builtin.command: p2posctl node drain --wait --timeout {{ p2pos_timeout }}s
       register: p2pos__drain
       changed_when: not p2pos__server.is_drained
-      when: p2pos__size.stdout | default(0) | int > 2
+      when: p2pos__members | p2pos_can_spare_self
 
     - name: Record the drain for a run that resumes this one
       ansible.builtin.file:
@@ -32,7 +34,7 @@
     - name: Wait until the upgraded node is healthy
       ansible.builtin.command: "{{ p2pos__ctl }} health --wait-for healthy"
       changed_when: false
-      when: p2pos__size.stdout | default(0) | int > 0
+      when: p2pos__members | length > 0
 
     - name: Undrain the node
       ansible.builtin.shell:
