@@ -214,8 +214,11 @@ void history_put_diff(json_t *o, const struct member_diff *d, const json_t *name
 			(void)member_list_add(&non_voting, &d->added.peers[i]); /* it comes from a list */
 	put_ids(o, "added", &d->added, names);
 	put_ids(o, "removed", &d->removed, names);
-	put_ids(o, "added_non_voting", &non_voting, NULL);
-	put_ids(o, "promoted", &d->promoted, names);
-	put_ids(o, "demoted", &d->demoted, names);
+	if (non_voting.count > 0)
+		put_ids(o, "added_non_voting", &non_voting, NULL);
+	if (d->promoted.count > 0)
+		put_ids(o, "promoted", &d->promoted, names);
+	if (d->demoted.count > 0)
+		put_ids(o, "demoted", &d->demoted, names);
 	member_list_deinit(&non_voting);
 }

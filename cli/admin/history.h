@@ -37,7 +37,8 @@ int history_each(struct cli *c, int (*on_list)(void *arg, const json_t *list), v
 
 /* {id: name} of the members that have one; without a word empty when nobody answers. */
 json_t *history_names(struct cli *c);
-/* Adds the lists of peer IDs that member.plan has, and their names as the daemon would. `names` may be NULL. */
+/* Adds the lists of peer IDs that member.plan has, and their names as the daemon would. Empty lists of roles are
+ * omitted. `names` may be NULL. */
 void history_put_diff(json_t *o, const struct member_diff *d, const json_t *names);
 
 #endif

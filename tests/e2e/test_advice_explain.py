@@ -171,7 +171,7 @@ TWO_LISTS = "find out who has that admin key; to replace the key: p2posctl admin
 CLOCK = "enable time synchronisation: timedatectl set-ntp true; check the offset: chronyc tracking"
 OFFSET = "timedatectl set-ntp true; to correct the clock immediately: chronyc makestep"
 GUESTS = "raise limits.guests, or review the join requests: p2posctl member pending"
-STAYS, BECOMES = "the cluster tolerates %zu more failure%s\n", "the node becomes healthy when %zu more member%s online\n"
+STAYS, BECOMES = "the cluster tolerates %zu more failure%s\n", "the node becomes healthy when %zu more %s%s online\n"
 
 
 class Nodes(unittest.TestCase):
