@@ -102,10 +102,10 @@ static void lease_question(struct rng *rng, struct texts *t)
 		.longest_ms = any_term(rng), .waited_ms = (int64_t)rng_below(rng, 1000000), .prefer = coin(rng),
 		.list = any_list(rng), .next = any_peer(rng), .version = LEASE_WIRE_VERSION, .epoch = any_number(rng),
 		.client = any_number(rng), .holding = coin(rng), .resumed = coin(rng), .shorten = coin(rng), .pinned = coin(rng),
-		.adaptive = coin(rng),
 		.priority = (unsigned)rng_below(rng, LEASE_PRIORITY_MAX + 1),
 		.why = (enum leases_why)rng_below(rng, LEASES_WHY_LEGACY + 1), .to = any_peer(rng), .origin = any_peer(rng)}, w;
 
+	v.adaptive = !v.holding && coin(rng); /* never both, which keeps a request within the limit of earlier releases */
 	any_word(rng, v.name, LEASE_NAME_SIZE - 1);
 	rng_fill(rng, v.promise.at, sizeof(v.promise.at));
 	assert_ok(lease_ask_print(&t->meant, &v));
