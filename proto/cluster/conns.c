@@ -143,6 +143,8 @@ static void part(struct core *c, struct link *l, enum alive_loss loss, wall_t wa
 		promote(c, p->rival, now);
 		detector_request_probe(&c->detector, &p->liveness, now, now); /* it has not been probed so far */
 	}
+	if (p->link && is_relayed(p->link))
+		mesh_plan(c, p, now); /* a direct connection */
 	if (p->link)
 		return;
 	if (!core_is_mesh(c) && !p->target.is_wanted) /* it is not dialled again, so it could never show that it has caught up */
@@ -208,6 +210,8 @@ static void came_up(
 		detector_note_proof(&c->detector, &p->liveness, ALIVE_HANDSHAKE, mono_min(since, now), now);
 	if (p->link != l)
 		second_conn_begin(c, l, wall, now);
+	else if (is_relayed(l))
+		mesh_plan(c, p, now); /* a direct connection */
 }
 
 enum core_class core_conn_up(struct core *c, uint64_t conn, const struct peer_id *peer,

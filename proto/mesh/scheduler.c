@@ -195,8 +195,7 @@ static struct core_dial *begin_second(struct scheduler *s, struct scheduler_dial
 	if (is_backup) {
 		order->count = backup_take(as, &remote, slot_number(s, d), order->addrs, CORE_DIAL_ADDRS_MAX, now);
 	} else {
-		upgrade_take(&p->upgrade, as, &remote, slot_number(s, d), &order->addrs[0], now);
-		order->count = 1;
+		order->count = upgrade_take(&p->upgrade, as, &remote, slot_number(s, d), order->addrs, now);
 	}
 	assert(order->count > 0); /* it was due */
 	order = begin_dial(s, d, p, order);

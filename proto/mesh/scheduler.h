@@ -5,7 +5,7 @@
  *     Dial      Condition                                    Addresses
  *     primary   a wanted peer has no working connection      the best ones that are not in backoff
  *     backup    a target's connection does not respond       other paths (second_path.h)
- *     upgrade   a target is connected without QUIC           QUIC to the same host (second_path.h)
+ *     upgrade   a target is connected without QUIC           QUIC to the same host, or direct ones (second_path.h)
  *     seed      this node is still searching for peers       one bootstrap address without a peer ID
  *
  * A member wants its targets (targets.h). Any other node wants every peer for which it has an address. If two nodes

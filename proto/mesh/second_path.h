@@ -3,6 +3,8 @@
  *
  * - An upgrade replaces a TCP connection by QUIC to the same host. Members meet over TCP if the configuration names a
  *   TCP address, or if UDP was blocked at the time. Attempts back off until one succeeds.
+ *   An upgrade also replaces a relayed connection by any direct one. Hole punching does not suffice for that: it is off
+ *   behind a proxy, and only one end starts it.
  * - A backup takes another transport or another host address, because the connection has stopped responding.
  *
  * The caller decides whether it wants a second connection at all, and which of the two it keeps. `remote` and `up` are
@@ -17,14 +19,16 @@
 struct upgrade {
 	mono_t tried_at;
 	uint8_t tries; /* since the last QUIC connection that this node dialled */
+	uint8_t next;  /* the index of the next direct address to try */
 };
 
 /* The time of the next attempt; MONO_NEVER if there is no need or no address. One dial is enough, so the side that
  * does not go first waits longer. */
 mono_t upgrade_due_at(
 	const struct upgrade *u, const struct addrs *as, const struct maddr *remote, mono_t up, bool goes_first);
-/* Counts an attempt that is due, and takes its address. No other dial to the peer may be in progress. */
-void upgrade_take(
+/* Counts an attempt that is due, takes its addresses and returns their number: one, or up to CORE_DIAL_ADDRS_MAX if
+ * `remote` is relayed. No other dial to the peer may be in progress. */
+size_t upgrade_take(
 	struct upgrade *u, struct addrs *as, const struct maddr *remote, uint8_t dial, struct maddr *ret, mono_t now);
 void upgrade_note_success(struct upgrade *u);
 
