@@ -68,3 +68,62 @@ bool core_find_own_relay_outage(const struct core *c, struct relay_outage *ret)
 	*ret = o;
 	return true;
 }
+
+/* ---- a quorum that depends on one relay ---- */
+
+static bool is_online_voter(const struct peer *p)
+{
+	return p && p->is_member && !p->is_non_voting && p->online;
+}
+
+static bool find_relay_in_use(const struct peer *p, struct peer_id *ret)
+{
+	const struct maddr remote = p->link ? place_get(p->link->remote) : MADDR_NONE;
+
+	return maddr_split_circuit(&remote, NULL, ret);
+}
+
+/* A second relay counts only if this node is connected to it directly. */
+static bool has_other_relay(const struct core *c, const struct peer *p, const struct peer_id *in_use)
+{
+	for (size_t i = 0; i < p->book.addrs.count; i++) {
+		const struct peer *relay;
+		struct peer_id id;
+		struct maddr addr;
+
+		addr_copy(p->book.addrs.list[i], &addr);
+		if (!maddr_split_circuit(&addr, NULL, &id) || peer_id_eq(&id, in_use))
+			continue;
+		relay = peer_find(c, &id);
+		if (is_usable(relay) && !relay->is_self && !find_relay_in_use(relay, &id))
+			return true;
+	}
+	return false;
+}
+
+static bool find_only_relay(const struct core *c, const struct peer *p, struct peer_id *ret)
+{
+	return is_online_voter(p) && find_relay_in_use(p, ret) && !has_other_relay(c, p, ret);
+}
+
+bool core_find_relay_dependency(const struct core *c, struct relay_dependency *ret)
+{
+	size_t quorum = snapshot_quorum(&c->members.held);
+
+	for (const struct peer *p = c->peers; p; p = p->hh.next) {
+		struct relay_dependency d = {.voter = p->id};
+		struct peer_id relay;
+		size_t left;
+
+		if (!find_only_relay(c, p, &d.relay))
+			continue;
+		for (const struct peer *other = p; other; other = other->hh.next)
+			d.voter_count += find_only_relay(c, other, &relay) && peer_id_eq(&relay, &d.relay);
+		left = c->voters_online - is_online_voter(peer_find(c, &d.relay));
+		if (left >= quorum && left < quorum + d.voter_count) {
+			*ret = d;
+			return true;
+		}
+	}
+	return false;
+}

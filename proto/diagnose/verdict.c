@@ -293,6 +293,8 @@ static json_t *decide(const struct view_status *status, const struct view_servic
 	f.count[FAILED_JOB] = status->failed_job_count;
 	f.subject[NETWORK_DOWN] = status->first_failed_network;
 	f.count[NETWORK_DOWN] = status->failed_network_count;
+	if (status->quorum_needs_relay)
+		limit_tolerance(&f, 0);
 	if (f.tolerates == 0)
 		note_code(&f, NO_TOLERANCE, NULL);
 	while (code < ALL_WELL && f.count[code] == 0)

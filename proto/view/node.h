@@ -89,6 +89,7 @@ struct view_status {
 	const char *first_failed_job; /* NULL if none has failed */
 	size_t failed_network_count;
 	const char *first_failed_network; /* NULL if no path is down */
+	bool quorum_needs_relay;
 	struct view_verdict verdict;
 };
 

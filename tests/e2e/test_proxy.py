@@ -138,6 +138,29 @@ class Work(ClosedNetwork):
                 "--admin-key", self.cluster.admin_key, stdin=held)
         self.assertEqual(self.count_bypasses(one), 0)
 
+    def test_a_relayed_member_is_reported_and_returns_to_a_direct_connection(self):
+        self.start_tinyproxy()
+        public = self.cluster.add(host=SECOND, port=443, netns=self.net.names[3])
+        public.join(join_string("demo", self.member.config["system_pubkey"], self.member.addr))
+        public.configure(net={"transports": ["tcp"]})  # a change to QUIC would end the circuit, and cause a new dial
+        self.net.rules(public.netns, f"ip saddr {GATEWAY} meta l4proto tcp reject with tcp reset")
+        client = self.add_client(HTTP)
+        self.admit(public.start(), client.start())
+
+        def is_reported(node: Node) -> bool:
+            return "quorum_needs_relay" in [a["type"] for a in node.ask("node.status")["alerts"]]
+        wait_until("both ends report the relay", lambda: is_reported(public) and is_reported(client))
+        self.assertEqual(public.ask("node.status")["verdict"]["code"], "no_tolerance")
+        self.assertRegex(public.ctl("status").out, "! quorum_needs_relay: this server loses quorum if .* fails")
+        self.assertIn("allow direct connections between the voters", public.ctl("explain").out)
+
+        self.net.heal([public.netns])
+        wait_until("the connection is direct", lambda: all(
+            [p["transport"] for p in n.ask("peer.list")["peers"]].count("relay") == 0 for n in (public, client)))
+        self.assertEqual(self.find_connection(client, public)["transport"], "tcp")
+        self.assertEqual((is_reported(public), public.ask("node.status")["verdict"]["tolerates"]), (False, 1))
+        self.assertEqual(self.count_bypasses(client), 0)
+
     def test_secure_websocket_on_port_443_through_a_proxy_with_a_name(self):
         authority, cert, key = Authority(self.dir), self.dir / "wss.pem", self.dir / "wss.key"
         authority.sign(cert, key, "DNS:member.test")

@@ -2,6 +2,7 @@
 #include "daemon/api/cluster/network_status.h"
 
 #include "daemon/control/shape.h"
+#include "proto/cluster/relays.h"
 
 static void add_alert(json_t *alerts, const char *type, json_t *take_text, json_t *take_since)
 {
@@ -9,15 +10,36 @@ static void add_alert(json_t *alerts, const char *type, json_t *take_text, json_
 		alerts, json_pack("{s:s, s:o, s:o}", "type", type, "text", take_text, "since", take_since));
 }
 
+static const char *name_peer(const struct control_node *n, const struct peer_id *peer, char id[PEER_ID_TEXT_SIZE])
+{
+	const char *name = core_name(n->core, peer);
+
+	return name ? name : peer_id_text(peer, id);
+}
+
+static json_t *describe_dependency(const struct control_node *n, const struct relay_dependency *d)
+{
+	char relay[PEER_ID_TEXT_SIZE], voter[PEER_ID_TEXT_SIZE];
+	struct buf out = BUF_INIT;
+	json_t *text;
+
+	(void)buf_printf(&out, "this server loses quorum if %s fails, which is its only relay to %s",
+		name_peer(n, &d->relay, relay), name_peer(n, &d->voter, voter));
+	if (d->voter_count > 1)
+		(void)buf_printf(&out, " and %zu more", d->voter_count - 1);
+	text = shape_text(buf_cstr(&out));
+	buf_deinit(&out);
+	return text;
+}
+
 static json_t *describe_failure(const struct control_node *n, const struct network_summary *s)
 {
-	const char *name = core_name(n->core, &s->first_down);
 	char id[PEER_ID_TEXT_SIZE];
 	struct buf out = BUF_INIT;
 	json_t *text;
 
 	(void)buf_printf(&out, "network %s (%s) does not reach %s", s->name, s->interface,
-		name ? name : peer_id_text(&s->first_down, id));
+		name_peer(n, &s->first_down, id));
 	if (s->down > 1)
 		(void)buf_printf(&out, " and %u more", s->down - 1);
 	if (s->was_last_spare)
@@ -31,18 +53,32 @@ void network_status_add_alerts(const struct control_node *n, json_t *alerts)
 {
 	struct network_summary all[PATH_ADDRESSES_MAX];
 	size_t count = n->networks ? path_drive_summarize(n->networks, all) : 0;
+	struct relay_dependency dependency;
 
+	if (core_find_relay_dependency(n->core, &dependency))
+		add_alert(alerts, "quorum_needs_relay", describe_dependency(n, &dependency), json_null());
 	for (size_t i = 0; i < count; i++)
 		if (all[i].down > 0)
 			add_alert(alerts, "network_down", describe_failure(n, &all[i]),
 				shape_mono(n, all[i].down_since));
 }
 
+static void add_explanation(json_t *result, json_t *take_note, json_t *take_remedy)
+{
+	json_array_append_new(json_object_get(result, "notes"), take_note);
+	json_array_append(json_object_get(result, "remedies"), take_remedy);
+	json_array_append_new(json_object_get(result, "lines"), take_remedy);
+}
+
 void network_status_explain(const struct control_node *n, json_t *result)
 {
 	struct network_summary all[PATH_ADDRESSES_MAX];
 	size_t count = n->networks ? path_drive_summarize(n->networks, all) : 0;
+	struct relay_dependency dependency;
 
+	if (core_find_relay_dependency(n->core, &dependency))
+		add_explanation(result, describe_dependency(n, &dependency),
+			json_string("allow direct connections between the voters, or provide a second relay"));
 	for (size_t i = 0; i < count; i++) {
 		json_t *remedy;
 
@@ -51,8 +87,6 @@ void network_status_explain(const struct control_node *n, json_t *result)
 		remedy = json_sprintf(
 			"repair network %s; if it is retired, add it to net.ignore_networks on every server",
 			all[i].name);
-		json_array_append_new(json_object_get(result, "notes"), describe_failure(n, &all[i]));
-		json_array_append(json_object_get(result, "remedies"), remedy);
-		json_array_append_new(json_object_get(result, "lines"), remedy);
+		add_explanation(result, describe_failure(n, &all[i]), remedy);
 	}
 }

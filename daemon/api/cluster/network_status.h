@@ -7,7 +7,7 @@
 
 #include "daemon/control/face.h"
 
-/* Appends one alert for each network that has a path down. */
+/* Appends one alert for each network that has a path down, and one if quorum depends on a single relay. */
 void network_status_add_alerts(const struct control_node *n, json_t *alerts);
 /* Adds the same to the notes of node.explain, and a remedy. */
 void network_status_explain(const struct control_node *n, json_t *result);
