@@ -20,6 +20,7 @@
 #define OFFER_RETRY_MS  1000 /* doubles */
 #define OFFER_TRIES_MAX 6    /* then the peer gets none until something changes */
 #define READ_AGAIN_MS   1000 /* the interfaces are read at most this often for new connections */
+#define HOST_IPS_MAX    1024 /* further addresses of the host are not considered */
 
 static const struct json_limits offer_limits = PATH_OFFER_LIMITS;
 
@@ -377,25 +378,40 @@ static void plan_all_paths(struct path_drive *d)
 		plan_paths(s);
 }
 
+static void mark_addresses_in_use(const struct path_drive *d, struct network_address *host, size_t count)
+{
+	struct swarm_route route;
+
+	for (uint64_t conn = 0; (conn = swarm_next(d->swarm, conn)) != 0;) {
+		if (core_conn_class(d->o.core, conn) != CORE_MEMBER || !swarm_get_route(d->swarm, conn, &route))
+			continue;
+		for (size_t i = 0; i < count; i++)
+			host[i].is_in_use |= subnet_is_same_ip(&host[i].address.ip, &route.origin.local);
+	}
+}
+
 /* Returns whether the networks have changed. */
 static bool read_interfaces(struct path_drive *d)
 {
-	struct interface_address found[INTERFACE_IPS_MAX];
-	struct network_address host[INTERFACE_IPS_MAX] = {0};
-	const struct network_facts facts = {.host = host,
-		.host_count = interface_list_addresses(found, INTERFACE_IPS_MAX),
-		.listeners = d->listeners,
-		.listener_count = d->listener_count};
-	bool was_redundant = networks_are_redundant(&d->networks);
+	struct interface_address *found = xmalloc(HOST_IPS_MAX * sizeof(*found));
+	size_t count = interface_list_addresses(found, HOST_IPS_MAX);
+	struct network_address *host = xcalloc(count + 1, sizeof(*host));
+	const struct network_facts facts = {
+		.host = host, .host_count = count, .listeners = d->listeners, .listener_count = d->listener_count};
+	bool was_redundant = networks_are_redundant(&d->networks), has_changed;
 
 	d->read_at = loop_now(d->loop);
-	if (facts.host_count == 0) /* not even loopback: the kernel did not answer */
-		return false;
-	for (size_t i = 0; i < facts.host_count; i++) {
+	for (size_t i = 0; i < count; i++) {
 		(void)text_copy(host[i].interface, sizeof(host[i].interface), bytes_str(found[i].name));
 		host[i].address = found[i].address;
 	}
-	if (!networks_update(&d->networks, &facts, &d->policy))
+	if (count > PATH_ADDRESSES_MAX)
+		mark_addresses_in_use(d, host, count);
+	/* A list without even loopback means that the kernel did not answer. */
+	has_changed = count > 0 && networks_update(&d->networks, &facts, &d->policy);
+	free(found);
+	free(host);
+	if (!has_changed)
 		return false;
 	if (was_redundant)
 		save_networks(d);

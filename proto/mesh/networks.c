@@ -44,13 +44,59 @@ static uint16_t find_port(const struct network_facts *facts, const struct maddr_
 	return 0;
 }
 
+enum address_rank { RANK_ALIAS, RANK_UNTRIED, RANK_WORKING, RANK_PREFERRED };
+
+/* Ranks `a` as if it were at `index`. An alias adds nothing to an earlier address of its interface. */
+static enum address_rank rank_address(
+	const struct networks *n, const struct network_policy *policy, const struct network_address *a, size_t index)
+{
+	bool is_first = true, is_first_preferred = subnet_contains(&policy->preferred, &a->address.ip);
+
+	for (size_t i = 0; i < index; i++) {
+		if (strcmp(n->at[i].interface, a->interface) != 0)
+			continue;
+		is_first = false;
+		if (subnet_contains(&policy->preferred, &n->at[i].address.ip))
+			is_first_preferred = false;
+	}
+	if (is_first_preferred)
+		return RANK_PREFERRED;
+	if (a->has_worked || a->is_in_use)
+		return RANK_WORKING;
+	return is_first ? RANK_UNTRIED : RANK_ALIAS;
+}
+
+/* Removes the last address of the lowest rank, if `a` ranks higher. */
+static void make_room(struct networks *n, const struct network_policy *policy, const struct network_address *a)
+{
+	enum address_rank lowest = rank_address(n, policy, a, n->count);
+	size_t victim = n->count;
+
+	for (size_t i = n->count; i-- > 0;) {
+		enum address_rank rank = rank_address(n, policy, &n->at[i], i);
+
+		if (rank < lowest) {
+			lowest = rank;
+			victim = i;
+		}
+	}
+	if (victim == n->count)
+		return;
+	n->count--;
+	memmove(&n->at[victim], &n->at[victim + 1], (n->count - victim) * sizeof(n->at[0]));
+}
+
 static void add_address(struct networks *n, const struct network_facts *facts, const struct network_policy *policy,
 	struct network_address a)
 {
 	a.address.ip.port = find_port(facts, &a.address.ip);
-	if (!a.address.ip.port || !is_usable(policy, &a.address.ip) || netif_is_host_local(a.interface))
+	if (!a.address.ip.port || !is_usable(policy, &a.address.ip) || find_address(n->at, n->count, &a.address.ip))
 		return;
-	if (n->count < PATH_ADDRESSES_MAX && !find_address(n->at, n->count, &a.address.ip))
+	if (netif_is_host_local(a.interface) && !subnet_contains(&policy->preferred, &a.address.ip))
+		return;
+	if (n->count == PATH_ADDRESSES_MAX)
+		make_room(n, policy, &a);
+	if (n->count < PATH_ADDRESSES_MAX)
 		n->at[n->count++] = a;
 }
 
@@ -245,6 +291,19 @@ static const struct network_address *find_on_link(const struct networks *n, cons
 	return NULL;
 }
 
+static void add_on_link_path(struct planner *p, size_t offered)
+{
+	const struct networks *n = p->networks;
+	const struct path_address *remote = &p->peer->offer->addresses[offered];
+	const struct network_address *local = find_on_link(n, &remote->ip);
+	const struct network_address *routed = find_address(n->at, n->count, &p->peer->sources[offered]);
+
+	/* With two ports in one subnet, packets leave by the port that the routing table chooses. */
+	if (local && routed && subnet_contains(&routed->address, &remote->ip))
+		local = routed;
+	add_offered_path(p, local, remote);
+}
+
 size_t networks_plan_paths(const struct networks *n, const struct network_policy *policy,
 	const struct network_peer *peer, struct path_plan ret[PATHS_MAX])
 {
@@ -254,15 +313,12 @@ size_t networks_plan_paths(const struct networks *n, const struct network_policy
 	for (size_t i = 0; i < offer->count; i++)
 		if (subnet_is_same_ip(&offer->addresses[i].ip, &peer->origin.remote))
 			add_path(&p, &peer->origin, &offer->addresses[i]);
-	for (size_t i = 0; i < offer->count; i++) {
-		const struct network_address *local = find_on_link(n, &offer->addresses[i].ip);
-		const struct network_address *routed = find_address(n->at, n->count, &peer->sources[i]);
-
-		/* With two ports in one subnet, packets leave by the port that the routing table chooses. */
-		if (local && routed && subnet_contains(&routed->address, &offer->addresses[i].ip))
-			local = routed;
-		add_offered_path(&p, local, &offer->addresses[i]);
-	}
+	/* An interface has one path, which another subnet on it must not take from the preferred one. */
+	for (size_t i = 0; i < offer->count; i++)
+		if (offer->addresses[i].is_preferred || subnet_contains(&policy->preferred, &offer->addresses[i].ip))
+			add_on_link_path(&p, i);
+	for (size_t i = 0; i < offer->count; i++)
+		add_on_link_path(&p, i);
 	/* An origin in one of our subnets that the peer does not offer is a network that it has given up. */
 	if (!find_on_link(n, &peer->origin.remote))
 		add_path(&p, &peer->origin, NULL);

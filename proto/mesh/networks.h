@@ -2,7 +2,7 @@
 /* networks.h: the networks of this node, and the independent paths that they offer to a member.
  *
  * A network is an interface. Its addresses, of either family, count as one. Loopback, link-local addresses and bridges
- * to local containers do not count.
+ * to local containers do not count, unless such a bridge is the preferred network.
  *
  * An address that has been part of a redundant connection is remembered, also across restarts. It stays listed when its
  * interface disappears or loses it, so that the loss is reported. It is forgotten when the interface gets another
@@ -15,15 +15,17 @@
 #include "proto/quic/datagram.h"
 
 #define NETWORK_NAME_SIZE 16 /* IFNAMSIZ */
-#define PATHS_MAX         4  /* to one member; further networks are not used */
+#define PATHS_MAX         PATH_ADDRESSES_MAX /* to one member; only a probe shows which of them work */
 
 struct network_address {
 	char interface[NETWORK_NAME_SIZE];
 	struct subnet address; /* with the QUIC port */
 	bool has_worked;
+	bool is_in_use; /* a connection to a member was made on it */
 };
 
-/* Zero is empty. Addresses beyond PATH_ADDRESSES_MAX are left out. */
+/* Zero is empty. Of more than PATH_ADDRESSES_MAX addresses it keeps the preferred network, then those that are in use
+ * or have worked, and then one for each interface. */
 struct networks {
 	size_t count;
 	struct network_address at[PATH_ADDRESSES_MAX];

@@ -117,6 +117,26 @@ class Networks(unittest.TestCase):
         self.wait_states({})
         self.assertEqual(list_alerts(a) + list_alerts(b), [])
 
+    def add_dead_networks(self, count: int) -> None:
+        for i, name in enumerate(self.net.names):
+            for k in range(count):
+                self.add_bridge(name, f"tenant{k}", f"10.100.{k}.{i + 1}/24")
+
+    def test_the_sixteenth_network_is_a_spare(self):
+        self.add_dead_networks(14)
+        self.net.second()
+        a, _ = self.form()
+        wait_until("both networks are up", lambda: all(
+            {network for network, state in get_states(n).items() if state == "up"} == {FIRST, SECOND} for n in self.c))
+        self.assertEqual((len(list_paths(a)), list_alerts(a)), (16, []))
+
+    def test_the_preferred_network_is_used_among_any_number_of_others(self):
+        self.add_dead_networks(70)
+        self.net.second()
+        for node in self.form():
+            configure(node, prefer_network=SECOND)
+        self.wait_active(SECOND)
+
     def add_bridge(self, netns: str, name: str, address: str) -> None:
         run(["ip", "-b", "-"], netns=netns,
             stdin=f"link add {name} type bridge\naddr add {address} dev {name}\nlink set {name} up\n")

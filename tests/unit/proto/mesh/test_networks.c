@@ -1,7 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "proto/mesh/networks.h"
 
+#include <stdio.h>
+
+#include "proto/base/rng.h"
 #include "tests/lib/p2ptest.h"
+#include "tests/lib/seeds.h"
 
 #define PORT    4100
 #define TWO     "eth0 10.0.0.1/24\neth1 10.1.0.1/24"
@@ -216,6 +220,72 @@ static void a_changed_probe_is_not_authentic(void **state)
 	}
 }
 
+#define HOST_ADDRESSES 60
+
+/* Address i is 10.i.0.`host`. The list has settled before the policy and the connection appear. */
+static void update_large_host(struct networks *n, const unsigned *interfaces, uint8_t host, size_t in_use,
+	const struct network_policy *policy)
+{
+	const struct maddr_ip any = {.family = 4, .port = PORT};
+	struct network_address all[HOST_ADDRESSES] = {0};
+	const struct network_facts facts = {all, HOST_ADDRESSES, &any, 1};
+
+	for (uint8_t i = 0; i < HOST_ADDRESSES; i++) {
+		(void)snprintf(all[i].interface, sizeof(all[i].interface), "eth%u", interfaces[i]);
+		all[i].address = (struct subnet){{4, {10, i, 0, host}, 0}, 24};
+	}
+	(void)networks_update(n, &facts, &no_policy);
+	all[in_use].is_in_use = true;
+	(void)networks_update(n, &facts, policy);
+	assert_false(networks_update(n, &facts, policy));
+}
+
+static void no_number_of_addresses_displaces_the_preferred_or_the_used_network(void **state)
+{
+	(void)state;
+	for (uint64_t seed = seeds_first(); seed < seeds_end(300); seed++) {
+		const struct maddr_ip sources[PATH_ADDRESSES_MAX] = {0};
+		unsigned interfaces[HOST_ADDRESSES], distinct;
+		struct networks ours = {0}, theirs = {0};
+		struct path_offer offer;
+		struct network_peer peer = {.offer = &offer, .sources = sources};
+		struct network_policy policy = {0};
+		struct path_plan p[PATHS_MAX];
+		struct rng_seeded random;
+		uint8_t used, preferred;
+		uint32_t seen = 0;
+
+		rng_seed(&random, seed);
+		for (size_t i = 0; i < HOST_ADDRESSES; i++)
+			interfaces[i] = (unsigned)rng_below(&random.rng, 1 + seed % 30);
+		used = (uint8_t)rng_below(&random.rng, HOST_ADDRESSES);
+		preferred = (uint8_t)((used + 1 + rng_below(&random.rng, HOST_ADDRESSES - 1)) % HOST_ADDRESSES);
+		interfaces[used] = 31;
+		for (size_t i = 0; i < HOST_ADDRESSES; i++)
+			seen |= 1U << interfaces[i];
+		distinct = (unsigned)__builtin_popcount(seen);
+		policy.preferred = (struct subnet){{4, {10, preferred}, 0}, 16};
+		update_large_host(&ours, interfaces, 1, used, &policy);
+		update_large_host(&theirs, interfaces, 2, used, &policy);
+		networks_describe(&theirs, &policy, &offer);
+		peer.origin = (struct datagram_path){{4, {10, used, 0, 1}, PORT}, {4, {10, used, 0, 2}, PORT}};
+		/* The preferred interface may take two places in the list. */
+		assert_in_range(networks_plan_paths(&ours, &policy, &peer, p), distinct < 15 ? distinct : 15, distinct);
+		if (p[0].ends.remote.ip[1] != used || p[1].ends.remote.ip[1] != preferred || !p[1].is_preferred)
+			fail_msg("a network was displaced; " SEEDS_AGAIN, SEEDS_AGAIN_OF(seed));
+	}
+}
+
+static void a_bridge_counts_if_it_is_preferred(void **state)
+{
+	struct networks n = {0};
+
+	(void)state;
+	(void)update(&n, "eth0 10.0.0.1/24\nbr-ha 10.1.0.1/24",
+		&(struct network_policy){.preferred = parse_subnet("10.1.0.0/24")});
+	assert_true(networks_are_redundant(&n));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -228,6 +298,8 @@ int main(void)
 		cmocka_unit_test(a_network_that_has_worked_is_remembered),
 		cmocka_unit_test(an_offer_with_an_invalid_interface_is_refused),
 		cmocka_unit_test(a_changed_probe_is_not_authentic),
+		cmocka_unit_test(no_number_of_addresses_displaces_the_preferred_or_the_used_network),
+		cmocka_unit_test(a_bridge_counts_if_it_is_preferred),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -266,6 +266,27 @@ static void a_working_path_is_always_found(void **state)
 	}
 }
 
+static void a_jump_of_the_round_trip_to_500_ms_fails_no_path(void **state)
+{
+	(void)state;
+	for (int is_spare_slow = 0; is_spare_slow < 2; is_spare_slow++) {
+		struct rig r;
+
+		start(&r, 2, NONE);
+		run(&r, 5000);
+		r.rtt_ms[0] = 500;
+		r.rtt_ms[1] = is_spare_slow ? 500 : 1;
+		for (int ms = 1; ms < 10000; ms++) {
+			/* Lateness is reported with a backoff until an acknowledgement arrives. */
+			if ((ms == 40 || ms == 120 || ms == 280) && find_active(&r) == 0)
+				paths_note_lateness(&r.paths, PATHS_LATE);
+			run(&r, 1);
+			assert_int_equal(paths_count(&r.paths, PATH_UP), 2);
+		}
+		assert_int_equal(r.switches, !is_spare_slow);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -279,6 +300,7 @@ int main(void)
 		cmocka_unit_test(replayed_and_future_answers_are_ignored),
 		cmocka_unit_test(the_rounds_of_a_node_are_limited),
 		cmocka_unit_test(a_working_path_is_always_found),
+		cmocka_unit_test(a_jump_of_the_round_trip_to_500_ms_fails_no_path),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
