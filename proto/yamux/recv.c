@@ -178,6 +178,7 @@ static void on_stream_frame(struct yamux *y, const struct yamux_frame *f)
 static void on_pong(struct yamux *y, unsigned i)
 {
 	int64_t rtt = mono_since_ns(y->now, y->pings[i].sent);
+	uint64_t covers = y->pings[i].covers;
 	bool tell = false;
 
 	assert(i < y->pings_sent && y->pings_sent <= y->pings_open);
@@ -190,6 +191,9 @@ static void on_pong(struct yamux *y, unsigned i)
 	y->pings_open = (uint8_t)(y->pings_open - (i + 1));
 	y->pings_sent = (uint8_t)(y->pings_sent - (i + 1));
 	memmove(y->pings, y->pings + i + 1, y->pings_open * sizeof(y->pings[0]));
+	yamux_pacing_note_pong(y, covers, rtt);
+	if (y->pings_open == 0)
+		yamux_free_pings(y);
 	if (tell) {
 		y->noted |= YAMUX_NOTE_PONG;
 		y->noted_rtt_ns = rtt;
@@ -199,7 +203,7 @@ static void on_pong(struct yamux *y, unsigned i)
 static void on_ping(struct yamux *y, const struct yamux_frame *f)
 {
 	if (f->flags & YAMUX_FLAG_SYN) {
-		if (!yamux_churn_ping(&y->churn, y->now)) {
+		if (!yamux_pacing_note_ping(y, f->length) && !yamux_churn_ping(&y->churn, y->now)) {
 			churn_error(y, "too many pings");
 			return;
 		}
@@ -298,6 +302,7 @@ static bool step_body(struct yamux *y, struct yamux_event *ret)
 	struct yamux_stream *s = y->body_of;
 
 	y->body_left -= (uint32_t)piece.len;
+	y->pacing.received += piece.len;
 	if (!s)
 		return false;
 	assert(s->held >= piece.len + y->body_left);

@@ -62,6 +62,7 @@ static bool send_pings(struct yamux *y, struct gather *g, mono_t now)
 		if (!put_ping(g, YAMUX_FLAG_SYN, p->value))
 			return false;
 		p->sent = now;
+		p->covers = y->pacing.sent;
 		y->pings_sent++;
 	}
 	return true;
@@ -138,7 +139,7 @@ static size_t body_size(const struct yamux *y, const struct gather *g, size_t wa
 	return fits < CUT_BYTES_MIN && g->out->len > g->start ? 0 : fits;
 }
 
-static bool send_turn(struct yamux *y, struct gather *g, struct yamux_stream *s)
+static bool send_turn(struct yamux *y, struct gather *g, struct yamux_stream *s, size_t room)
 {
 	size_t waiting = s->tx.len;
 	struct yamux_frame f = {.type = YAMUX_FRAME_DATA, .stream = s->id};
@@ -146,13 +147,14 @@ static bool send_turn(struct yamux *y, struct gather *g, struct yamux_stream *s)
 
 	if (!waiting)
 		return send_fin(y, g, s);
-	f.length = (uint32_t)body_size(y, g, waiting);
+	f.length = (uint32_t)body_size(y, g, waiting < room ? waiting : room);
 	at = f.length ? room_for(g, YAMUX_HEADER_BYTES + f.length) : NULL;
 	if (!at)
 		return false;
 	yamux_frame_write(&f, at);
 	yamux_queue_take(&s->tx, at + YAMUX_HEADER_BYTES, f.length);
 	y->queued_bytes -= f.length;
+	yamux_pacing_note_sent(y, s, f.length);
 	/* js-libp2p answers every frame with a window update, so a short message earns one too. A frame that is short
 	 * only because the peer gives little credit does not. */
 	if (f.length == waiting && f.length < YAMUX_BYTES_PER_UPDATE && s->send_credit > 0)
@@ -162,7 +164,7 @@ static bool send_turn(struct yamux *y, struct gather *g, struct yamux_stream *s)
 	/* To the end of the line. */
 	list_remove(&s->sending);
 	if (f.length < waiting || s->fin_wanted)
-		list_append(&y->sending, &s->sending);
+		yamux_schedule(y, s);
 	return true;
 }
 
@@ -170,9 +172,15 @@ static bool send_data(struct yamux *y, struct gather *g)
 {
 	struct list *node;
 
-	while ((node = list_first(&y->sending)))
-		if (!send_turn(y, g, list_entry(node, struct yamux_stream, sending)))
+	while ((node = list_first(&y->sending))) {
+		struct yamux_stream *s = list_entry(node, struct yamux_stream, sending);
+		size_t room = yamux_pacing_room(y, s);
+
+		if (room == 0)
+			break;
+		if (!send_turn(y, g, s, room) || !send_pings(y, g, y->now))
 			return false;
+	}
 	return true;
 }
 

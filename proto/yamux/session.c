@@ -9,6 +9,7 @@
 #include "proto/base/mem.h"
 
 #define REPLIES_FIRST 16
+#define PING_SLOTS    (YAMUX_PINGS_MAX + YAMUX_MARKS_MAX)
 
 static const struct sm_state states[] = {
 	[YAMUX_LIVE] = {"live", SM_TO(YAMUX_ENDING) | SM_TO(YAMUX_FAILED)},
@@ -50,8 +51,17 @@ static void free_replies(struct yamux *y)
 	y->reply_cap = 0;
 }
 
+void yamux_free_pings(struct yamux *y)
+{
+	free(y->pings);
+	y->pings = NULL;
+	y->pings_open = 0;
+	y->pings_sent = 0;
+}
+
 void yamux_deinit(struct yamux *y)
 {
+	yamux_free_pings(y);
 	yamux_stream_drop_all(y);
 	free_replies(y);
 	y->in = BYTES_NONE;
@@ -73,8 +83,7 @@ static void forget_all(struct yamux *y)
 	y->in = BYTES_NONE;
 	y->body_left = 0;
 	y->pong_owed = false;
-	y->pings_open = 0;
-	y->pings_sent = 0;
+	yamux_free_pings(y);
 	y->noted &= YAMUX_NOTE_GOAWAY;
 	y->noted |= YAMUX_NOTE_CLOSED;
 }
@@ -151,19 +160,31 @@ static bool is_asked(const struct yamux *y, uint32_t value)
 	return false;
 }
 
-static int ask(struct yamux *y, bool own)
+/* Not to be guessed, so that the answer cannot be sent ahead. */
+uint32_t yamux_choose_ping_value(struct yamux *y)
 {
-	uint32_t value;
+	uint32_t value = (uint32_t)rng_u64(y->rng);
 
-	if (!yamux_is_running(y))
-		return P2P_ERR_CLOSED;
-	if (y->pings_open == YAMUX_PINGS_MAX)
-		return P2P_ERR_AGAIN;
-	/* Not to be guessed, so that the answer cannot be sent ahead; and unlike the others. */
-	value = (uint32_t)rng_u64(y->rng);
 	while (is_asked(y, value))
 		value++;
-	y->pings[y->pings_open++] = (struct yamux_ping){.value = value, .own = own};
+	return value;
+}
+
+void yamux_add_ping(struct yamux *y, struct yamux_ping ping)
+{
+	assert(y->pings_open < PING_SLOTS);
+	if (!y->pings)
+		y->pings = xmalloc(PING_SLOTS * sizeof(ping));
+	y->pings[y->pings_open++] = ping;
+}
+
+static int ask(struct yamux *y, bool own)
+{
+	if (!yamux_is_running(y))
+		return P2P_ERR_CLOSED;
+	if (y->pings_open - yamux_count_marks(y) == YAMUX_PINGS_MAX)
+		return P2P_ERR_AGAIN;
+	yamux_add_ping(y, (struct yamux_ping){.value = yamux_choose_ping_value(y), .own = own});
 	return 0;
 }
 
@@ -178,11 +199,18 @@ void yamux_measure(struct yamux *y)
 		(void)ask(y, true); /* there is room, and without an answer windows just stay */
 }
 
+static bool may_send_data(const struct yamux *y)
+{
+	const struct list *node = list_first(&y->sending);
+
+	return node && yamux_pacing_room(y, list_entry(node, const struct yamux_stream, sending)) > 0;
+}
+
 bool yamux_has_output(const struct yamux *y)
 {
 	return y->goaway_owed || y->pong_owed || y->pings_open > y->pings_sent || y->reply_count ||
 		(yamux_is_running(y) &&
-			(!list_is_empty(&y->control) || !list_is_empty(&y->sending)));
+			(!list_is_empty(&y->control) || may_send_data(y)));
 }
 
 bool yamux_is_stalled(const struct yamux *y)
@@ -226,6 +254,8 @@ static size_t memory(const struct yamux *y)
 		if (y->slots[i])
 			sum += sizeof(*y->slots[i]) + y->slots[i]->rx.buf.cap +
 				y->slots[i]->tx.memory;
+	if (y->pings)
+		sum += PING_SLOTS * sizeof(y->pings[0]);
 	return sum;
 }
 

@@ -27,6 +27,25 @@ void yamux_reply_reset(struct yamux *y, uint32_t stream, uint32_t code);
 /* Sends a ping of the session's own when the round trip is not known and none is under way. */
 void yamux_measure(struct yamux *y);
 
+/* Queues a stream for sending. Those with priority are always in front of the others. */
+void yamux_schedule(struct yamux *y, struct yamux_stream *s);
+
+/* A random value that no unanswered ping has. */
+uint32_t yamux_choose_ping_value(struct yamux *y);
+void yamux_add_ping(struct yamux *y, struct yamux_ping ping);
+void yamux_free_pings(struct yamux *y);
+
+/* ---- pacing.c ---- */
+
+unsigned yamux_count_marks(const struct yamux *y);
+/* How many bytes the next frame of the stream may carry; SIZE_MAX if it is not paced. */
+size_t yamux_pacing_room(const struct yamux *y, const struct yamux_stream *s);
+void yamux_pacing_note_sent(struct yamux *y, const struct yamux_stream *s, size_t bytes);
+/* Call it after the answered pings have been removed. */
+void yamux_pacing_note_pong(struct yamux *y, uint64_t covers, int64_t rtt_ns);
+/* Returns whether this ping of the peer is exempt from the rate limit. */
+bool yamux_pacing_note_ping(struct yamux *y, uint32_t value);
+
 /* Live or ending: frames are taken in. */
 static inline bool yamux_is_running(const struct yamux *y)
 {

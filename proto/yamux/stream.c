@@ -222,6 +222,29 @@ int yamux_consumed(struct yamux *y, uint32_t stream, size_t n)
 	return 0;
 }
 
+void yamux_schedule(struct yamux *y, struct yamux_stream *s)
+{
+	if (list_is_linked(&s->sending))
+		return;
+	if (s->has_priority)
+		list_prepend(&y->sending, &s->sending);
+	else
+		list_append(&y->sending, &s->sending);
+}
+
+void yamux_prioritize(struct yamux *y, uint32_t stream)
+{
+	struct yamux_stream *s = yamux_stream_find(y, stream);
+
+	if (!s)
+		return;
+	s->has_priority = true;
+	if (!list_is_linked(&s->sending))
+		return;
+	list_remove(&s->sending);
+	yamux_schedule(y, s);
+}
+
 size_t yamux_stream_room(const struct yamux *y, const struct yamux_stream *s)
 {
 	uint32_t max = y->limits.queue_bytes_max;
@@ -235,6 +258,8 @@ size_t yamux_stream_room(const struct yamux *y, const struct yamux_stream *s)
 		room = left - max / 4;
 	if (own < YAMUX_SMALL_BYTES && room < YAMUX_SMALL_BYTES - own)
 		room = YAMUX_SMALL_BYTES - own < left ? YAMUX_SMALL_BYTES - own : left;
+	if (s->has_priority)
+		room = left;
 	return room < s->send_credit ? room : s->send_credit;
 }
 
@@ -267,8 +292,7 @@ int yamux_write(struct yamux *y, uint32_t stream, struct bytes what)
 	yamux_queue_put(&s->tx, what);
 	s->send_credit -= (uint32_t)what.len;
 	y->queued_bytes += (uint32_t)what.len;
-	if (!list_is_linked(&s->sending))
-		list_append(&y->sending, &s->sending);
+	yamux_schedule(y, s);
 	return (int)what.len;
 }
 
@@ -282,8 +306,7 @@ int yamux_finish(struct yamux *y, uint32_t stream)
 		return 0;
 	s->fin_wanted = true;
 	list_remove(&s->blocked);
-	if (!list_is_linked(&s->sending))
-		list_append(&y->sending, &s->sending);
+	yamux_schedule(y, s);
 	return 0;
 }
 

@@ -25,6 +25,7 @@ struct yamux_stream {
 	uint8_t owes; /* enum yamux_owes; in y->control while not 0 */
 	bool acked;   /* ours, and the peer took it */
 	bool fin_wanted, fin_sent, fin_received;
+	bool has_priority;
 	mono_t credit_at; /* when credit was last given, to see how fast it is used */
 	struct list control, sending, blocked;
 	struct yamux_fifo rx;  /* unread */

@@ -19,6 +19,7 @@
 
 #include "proto/base/buf.h"
 #include "proto/base/clock.h"
+#include "proto/base/delay_window.h"
 #include "proto/base/list.h"
 #include "proto/base/rng.h"
 #include "proto/base/sm.h"
@@ -31,6 +32,7 @@
 #define YAMUX_TURN_BYTES       16384 /* of one Data frame sent while other streams wait */
 #define YAMUX_SMALL_BYTES      2048  /* a stream may queue so much while others fill the queue */
 #define YAMUX_PINGS_MAX        4     /* unanswered ones of ours; the next yamux_ping() says AGAIN */
+#define YAMUX_MARKS_MAX        10    /* further unanswered pings for pacing (pacing.c); the next one waits */
 #define YAMUX_REPLIES_SOFT_MAX 64    /* resets waiting to leave: yamux_is_stalled() from here on */
 #define YAMUX_REPLIES_MAX      256   /* the same; the peer reads nothing and is closed */
 #define YAMUX_NO_PROGRESS_MS   10000 /* output that waits so long ends the session */
@@ -56,6 +58,7 @@ struct yamux_limits {
 	uint32_t window_max;       /* a receive window grows no further; at least the initial one */
 	uint32_t grown_bytes_max;  /* growth of all windows together; beyond it they stay */
 	bool may_churn;            /* the peer may open and reset streams at any rate */
+	bool is_paced;             /* streams without priority keep to a delay window, if the peer supports it */
 };
 
 struct yamux_opts {
@@ -141,8 +144,16 @@ struct yamux {
 	struct yamux_ping {
 		uint32_t value;
 		bool own;    /* measures for the windows; its PONG is not told */
+		bool is_mark; /* sent for pacing */
 		mono_t sent;
-	} pings[YAMUX_PINGS_MAX]; /* oldest first */
+		uint64_t covers; /* pacing.sent when it left */
+	} *pings; /* oldest first; allocated while one is unanswered */
+	struct yamux_pacing {
+		enum { YAMUX_PACING_UNTRIED, YAMUX_PACING_OFFERED, YAMUX_PACING_AGREED, YAMUX_PACING_IGNORED } state;
+		uint64_t sent, marked, acked; /* bytes of the streams without priority */
+		uint64_t received;            /* data bytes of the peer since its last free ping */
+		struct delay_window window;
+	} pacing;
 	uint8_t pings_open, pings_sent; /* sent <= open */
 	struct yamux_reply {
 		uint32_t stream, code;
@@ -208,6 +219,9 @@ int yamux_write(struct yamux *y, uint32_t stream, struct bytes what);
 
 /* How many bytes yamux_write() would take now. */
 size_t yamux_room(const struct yamux *y, uint32_t stream);
+
+/* The stream is sent before the others, and is not paced. An unknown stream is ignored. */
+void yamux_prioritize(struct yamux *y, uint32_t stream);
 
 /* Ends our direction behind what is queued. P2P_ERR_NOT_FOUND; doing it twice does nothing. */
 int yamux_finish(struct yamux *y, uint32_t stream);

@@ -8,9 +8,9 @@
 
 /* */
 #define YAMUX_LIMITS_GUEST                                                                         \
-	((struct yamux_limits){4, 8, 256 * 1024, 1024 * 1024, YAMUX_INITIAL_WINDOW, 0, false})
+	((struct yamux_limits){4, 8, 256 * 1024, 1024 * 1024, YAMUX_INITIAL_WINDOW, 0, false, false})
 #define YAMUX_LIMITS_MEMBER                                                                        \
-	((struct yamux_limits){64, 64, 1024 * 1024, 1024 * 1024, 1024 * 1024, 4 * 1024 * 1024, false})
+	((struct yamux_limits){64, 64, 1024 * 1024, 1024 * 1024, 1024 * 1024, 4 * 1024 * 1024, false, false})
 
 struct yamux_wire {
 	struct yamux y;
