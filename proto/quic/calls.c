@@ -30,8 +30,8 @@ int quic_open(struct quic_conn *q, uint32_t *ret_stream)
 /* Has it sent in its turn. */
 static void queue(struct quic_conn *q, struct quic_stream *s)
 {
-	if (quic_stream_wants_send(s) && !list_is_linked(&s->sending))
-		list_append(&q->sending, &s->sending);
+	if (quic_stream_wants_send(s))
+		quic_stream_schedule(q, s);
 	q->may_send = true;
 }
 
@@ -71,6 +71,17 @@ size_t quic_room(const struct quic_conn *q, uint32_t stream)
 	if (!s || s->fin_wanted || s->is_deaf || q->state.state != QUIC_LIVE)
 		return 0;
 	return quic_stream_room(q, s);
+}
+
+void quic_prioritize(struct quic_conn *q, uint32_t stream)
+{
+	struct quic_stream *s = quic_stream_find(q, stream);
+
+	if (!s)
+		return;
+	s->has_priority = q->has_priority = true;
+	list_remove(&s->sending);
+	queue(q, s);
 }
 
 int quic_finish(struct quic_conn *q, uint32_t stream)

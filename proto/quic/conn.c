@@ -164,6 +164,7 @@ void quic_free(struct quic_conn *q)
 	quic_shake_deinit(q);
 	buf_deinit(&q->farewell);
 	buf_deinit(&q->held.data);
+	buf_deinit(&q->repeated.data);
 	q->ep->stats.conns--;
 	free(q);
 }
@@ -197,7 +198,7 @@ mono_t quic_deadline(const struct quic_conn *q)
 		return q->now;
 	expiry = ngtcp2_conn_get_expiry(q->wire);
 	at = expiry >= INT64_MAX ? MONO_NEVER : (mono_t){(int64_t)expiry};
-	return mono_min(at, stalled_at(q));
+	return mono_min(at, mono_min(stalled_at(q), quic_repeat_deadline(q)));
 }
 
 void quic_tick(struct quic_conn *q, mono_t now)
@@ -221,6 +222,8 @@ void quic_tick(struct quic_conn *q, mono_t now)
 		/* The peer stopped a stream after our FIN. ngtcp2 discards its data without telling us. */
 		q->progress_at = now;
 	}
+	if (mono_reached(quic_repeat_deadline(q), now))
+		quic_repeat(q);
 	liberr = ngtcp2_conn_handle_expiry(q->wire, quic_stamp(q->now));
 	if (liberr)
 		quic_failed(q, liberr);
@@ -314,7 +317,7 @@ int quic_ping(struct quic_conn *q)
 /* What is owned beside ngtcp2's memory, which is counted. */
 static size_t own_memory(const struct quic_conn *q)
 {
-	size_t sum = sizeof(*q) + quic_stream_memory(q) + q->farewell.cap + q->held.data.cap;
+	size_t sum = sizeof(*q) + quic_stream_memory(q) + q->farewell.cap + q->held.data.cap + q->repeated.data.cap;
 
 	list_each (node, &q->routes)
 		sum += sizeof(struct quic_route);

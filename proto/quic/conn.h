@@ -6,6 +6,7 @@
 #include <ngtcp2/ngtcp2.h>
 #include <ngtcp2/ngtcp2_crypto.h>
 
+#include "proto/base/delay_window.h"
 #include "proto/base/sm.h"
 #include "proto/quic/endpoint.h"
 #include "proto/quic/mtu.h"
@@ -96,6 +97,11 @@ struct quic_conn {
 	bool may_send;
 	bool is_bulky; /* much waited to be sent at once: large datagrams are tried */
 	struct quic_held held;
+	bool has_priority; /* a stream has, or has had */
+	struct delay_window window;
+	struct quic_held repeated; /* the last datagram of a silence (send.c); empty otherwise */
+	mono_t repeat_at;
+	enum { QUIC_RTT_TRUE, QUIC_RTT_REPEATED, QUIC_RTT_INFLATED } rtt_state;
 
 	/* The end. */
 	bool close_owed; /* quic_send() has to hand it out */
@@ -164,6 +170,14 @@ const char *quic_alert_name(uint8_t alert);
 /* ngtcp2's callback. */
 int quic_on_crypto(ngtcp2_conn *wire, ngtcp2_encryption_level level, uint64_t offset,
 	const uint8_t *data, size_t len, void *arg);
+
+/* ---- send.c ---- */
+
+/* Queues the last datagram of a silence again, when the deadline has come. */
+void quic_repeat(struct quic_conn *q);
+mono_t quic_repeat_deadline(const struct quic_conn *q);
+/* An acknowledgement has arrived. */
+void quic_end_silence(struct quic_conn *q, const ngtcp2_conn_info *info);
 
 /* ---- recv.c ---- */
 

@@ -39,6 +39,7 @@ struct datagram {
 struct datagram_train {
 	struct datagram_path path;
 	uint8_t ecn;
+	uint8_t dscp;   /* the other six bits of that byte (RFC 2474) */
 	size_t segment; /* bytes of each but the last; 1 .. DATAGRAM_BYTES_MAX */
 };
 

@@ -158,6 +158,7 @@ struct quic_limits {
 	uint32_t unread_bytes_max; /* kept for slow consumers; a stream that would pass it is reset */
 	uint32_t window_max;       /* a stream's receive window grows no further */
 	bool may_churn;            /* the peer may open and reset streams at any rate */
+	bool is_paced;             /* streams without priority keep to a delay window */
 };
 
 enum quic_event_kind {
@@ -229,6 +230,7 @@ void quic_set_limits(struct quic_conn *q, const struct quic_limits *limits);
 int quic_open(struct quic_conn *q, uint32_t *ret_stream);
 int quic_write(struct quic_conn *q, uint32_t stream, struct bytes what);
 size_t quic_room(const struct quic_conn *q, uint32_t stream);
+void quic_prioritize(struct quic_conn *q, uint32_t stream);
 int quic_finish(struct quic_conn *q, uint32_t stream);
 int quic_reset(struct quic_conn *q, uint32_t stream, uint32_t code);
 struct bytes quic_unread(const struct quic_conn *q, uint32_t stream);

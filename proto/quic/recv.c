@@ -88,8 +88,11 @@ static int evaluate(struct quic_conn *q, size_t len, uint64_t was_in_flight, mon
 
 	if (was_in_flight)
 		ngtcp2_conn_get_conn_info(q->wire, &info);
-	if (info.bytes_in_flight < was_in_flight)
+	if (info.bytes_in_flight < was_in_flight) {
+		delay_window_note_ack(&q->window, was_in_flight - info.bytes_in_flight, (int64_t)info.latest_rtt, q->now);
+		quic_end_silence(q, &info);
 		liberr = note_ack(q, &info);
+	}
 	/* Anyone can send other datagrams, so they must neither keep the peer alive nor count against it. */
 	if (!q->is_authentic)
 		return liberr;

@@ -10,6 +10,8 @@
 #define LARGE_BYTES   8900  /* of the largest datagram that is ever tried (wire.c) … */
 #define USUAL_BYTES   1452  /* … and of those before there is much to send */
 #define CLOSE_ROOM    QUIC_PAYLOAD_BYTES_MIN /* kept in a train for the close */
+#define REPEAT_MS     100   /* a silence begins after this time; also the interval of repetitions */
+#define REPEAT_FOR_MS 10000 /* a longer silence is left to the probe timeout */
 
 /* One datagram that was written. */
 struct written {
@@ -21,11 +23,28 @@ struct written {
 
 /* ---- One datagram ---- */
 
-static struct quic_stream *first_to_send(const struct quic_conn *q)
+static uint64_t count_in_flight(const struct quic_conn *q)
+{
+	ngtcp2_conn_info info;
+
+	ngtcp2_conn_get_conn_info(q->wire, &info);
+	return info.bytes_in_flight;
+}
+
+/* A connection that is closing cannot wait for acknowledgements. */
+static bool is_window_full(const struct quic_conn *q)
+{
+	if (!q->limits.is_paced || q->close_owed || list_is_empty(&q->sending))
+		return false;
+	return count_in_flight(q) >= delay_window_bytes(&q->window);
+}
+
+static struct quic_stream *first_to_send(const struct quic_conn *q, bool needs_priority)
 {
 	struct list *node = list_first(&q->sending);
+	struct quic_stream *s = node ? list_entry(node, struct quic_stream, sending) : NULL;
 
-	return node ? list_entry(node, struct quic_stream, sending) : NULL;
+	return s && (s->has_priority || !needs_priority) ? s : NULL;
 }
 
 /* `n` bytes of it, and perhaps its end, are in a packet: the next stream's turn. */
@@ -38,7 +57,7 @@ static void sent(struct quic_conn *q, struct quic_stream *s, size_t n, bool with
 		s->fin_sent = true;
 	list_remove(&s->sending);
 	if (quic_stream_wants_send(s))
-		list_append(&q->sending, &s->sending);
+		quic_stream_schedule(q, s);
 }
 
 /* Fills a packet from one stream, or completes it without: what ngtcp2 says. */
@@ -67,8 +86,10 @@ static ngtcp2_ssize fill(struct quic_conn *q, struct written *w, struct quic_str
 /* Its length; 0 when nothing can be sent now; ngtcp2's error. */
 static ngtcp2_ssize write_datagram(struct quic_conn *q, struct written *w)
 {
+	bool needs_priority = is_window_full(q);
+
 	for (;;) {
-		struct quic_stream *s = first_to_send(q);
+		struct quic_stream *s = first_to_send(q, needs_priority);
 		bool is_probe = s && !quic_stream_wants_send(s); /* of quic_stream_probe_stopped() */
 		ngtcp2_ssize n = fill(q, w, s);
 
@@ -116,6 +137,67 @@ static ngtcp2_ssize write_pinging(struct quic_conn *q, struct written *w)
 	return n;
 }
 
+/* ---- Silence ---- */
+
+static void hold(struct quic_held *held, const struct written *w, size_t len)
+{
+	buf_reset(&held->data);
+	(void)buf_put(&held->data, bytes_of(w->at, len)); /* it has no maximum */
+	quic_path_get(&w->along.path, &held->path);
+	held->ecn = w->info.ecn;
+}
+
+/* With a full congestion window only probes leave, and their interval doubles. A blackout would therefore last up to
+ * twice as long for a lease, and ngtcp2 has no setting against that. So the last datagram that needs an acknowledgement
+ * is repeated unchanged. If it was lost, its acknowledgement restarts the connection; otherwise the peer drops it. */
+static ngtcp2_ssize write_repeatable(struct quic_conn *q, struct written *w)
+{
+	uint64_t in_flight;
+	ngtcp2_ssize n;
+
+	if (!q->has_priority || q->queued_bytes == 0 || mono_since_ms(q->now, q->progress_at) < REPEAT_MS)
+		return write_pinging(q, w);
+	in_flight = count_in_flight(q);
+	n = write_pinging(q, w);
+	if (n <= 0 || (size_t)n > ngtcp2_conn_get_path_max_tx_udp_payload_size(q->wire)) /* an MTU probe may never arrive */
+		return n;
+	if (count_in_flight(q) > in_flight) {
+		hold(&q->repeated, w, (size_t)n);
+		q->repeat_at = mono_add_ns(q->now, REPEAT_MS * NS_PER_MS + (int64_t)ngtcp2_conn_get_pto(q->wire));
+	}
+	return n;
+}
+
+mono_t quic_repeat_deadline(const struct quic_conn *q)
+{
+	if (q->repeated.data.len == 0 || mono_since_ms(q->repeat_at, q->progress_at) > REPEAT_FOR_MS)
+		return MONO_NEVER;
+	return q->repeat_at;
+}
+
+void quic_repeat(struct quic_conn *q)
+{
+	q->repeat_at = mono_add_ms(q->now, REPEAT_MS);
+	q->rtt_state = QUIC_RTT_REPEATED;
+	if (q->held.data.len)
+		return;
+	(void)buf_put(&q->held.data, buf_bytes(&q->repeated.data)); /* it has no maximum */
+	q->held.path = q->repeated.path;
+	q->held.ecn = q->repeated.ecn;
+}
+
+/* ngtcp2 measures a repeated datagram from its first transmission, and would pace the backlog by that round trip.
+ * So fill_train() postpones the pacing until the average has recovered. The congestion window still applies. */
+void quic_end_silence(struct quic_conn *q, const ngtcp2_conn_info *info)
+{
+	if (q->repeated.data.len)
+		buf_deinit(&q->repeated.data);
+	if (q->rtt_state == QUIC_RTT_REPEATED)
+		q->rtt_state = QUIC_RTT_INFLATED;
+	else if (info->smoothed_rtt <= 2 * info->latest_rtt + NGTCP2_MILLISECONDS)
+		q->rtt_state = QUIC_RTT_TRUE;
+}
+
 /* ---- Trains ---- */
 
 /* Whoever gets one large datagram keeps a buffer of 16 KiB for it, which is a third of an idle
@@ -125,24 +207,16 @@ static size_t size_max(struct quic_conn *q)
 {
 	if (quic_mtu_is_held(&q->mtu, (int64_t)ngtcp2_conn_get_pto(q->wire), q->now))
 		return QUIC_PAYLOAD_BYTES_MIN;
+	if (q->rtt_state != QUIC_RTT_TRUE) /* after a blackout, one large probe could take the whole congestion window */
+		return USUAL_BYTES;
 	return q->is_bulky ? LARGE_BYTES : USUAL_BYTES;
-}
-
-static void hold(struct quic_conn *q, const struct written *w, size_t len)
-{
-	int err = buf_put(&q->held.data, bytes_of(w->at, len));
-
-	assert(!err); /* it has no maximum */
-	(void)err;
-	quic_path_get(&w->along.path, &q->held.path);
-	q->held.ecn = w->info.ecn;
 }
 
 static bool send_held(struct quic_conn *q, struct buf *out, struct datagram_train *ret)
 {
 	if (buf_put(out, buf_bytes(&q->held.data)))
 		return false;
-	*ret = (struct datagram_train){q->held.path, q->held.ecn, q->held.data.len};
+	*ret = (struct datagram_train){.path = q->held.path, .ecn = q->held.ecn, .segment = q->held.data.len};
 	buf_deinit(&q->held.data);
 	return true;
 }
@@ -165,10 +239,10 @@ static bool couple(struct quic_conn *q, struct train *t, const struct written *w
 	assert(len <= w->room);
 	quic_path_get(&w->along.path, &path);
 	if (t->count == 0) {
-		t->head = (struct datagram_train){path, w->info.ecn, len};
+		t->head = (struct datagram_train){.path = path, .ecn = w->info.ecn, .segment = len};
 	} else if (!datagram_path_eq(&path, &t->head.path) || w->info.ecn != t->head.ecn ||
 		len > t->head.segment) {
-		hold(q, w, len);
+		hold(&q->held, w, len);
 		return false;
 	}
 	t->out->len += len;
@@ -201,7 +275,7 @@ static int fill_train(struct quic_conn *q, struct train *t)
 		ngtcp2_ssize n;
 
 		ngtcp2_path_storage_zero(&w.along);
-		n = write_pinging(q, &w);
+		n = write_repeatable(q, &w);
 		if (n < 0)
 			return (int)n;
 		/* A datagram above the known path MTU is a probe. */
@@ -210,7 +284,8 @@ static int fill_train(struct quic_conn *q, struct train *t)
 		if (n == 0 || !couple(q, t, &w, (size_t)n))
 			break;
 	}
-	ngtcp2_conn_update_pkt_tx_time(q->wire, quic_stamp(q->now));
+	if (q->rtt_state != QUIC_RTT_INFLATED)
+		ngtcp2_conn_update_pkt_tx_time(q->wire, quic_stamp(q->now));
 	return 0;
 }
 

@@ -250,15 +250,24 @@ void quic_stream_stop(struct quic_conn *q, struct quic_stream *s)
 	cut(q, s);
 }
 
+void quic_stream_schedule(struct quic_conn *q, struct quic_stream *s)
+{
+	if (list_is_linked(&s->sending))
+		return;
+	if (s->has_priority)
+		list_prepend(&q->sending, &s->sending);
+	else
+		list_append(&q->sending, &s->sending);
+}
+
 void quic_stream_probe_stopped(struct quic_conn *q)
 {
 	if (!q->queued_bytes && list_is_empty(&q->blocked))
 		return;
 	for (size_t i = 0; i < QUIC_STREAM_BUCKETS; i++)
 		for (struct quic_stream *s = q->buckets[i]; s; s = s->next)
-			if ((s->tx.queued || list_is_linked(&s->blocked)) && !s->fin_wanted && !s->is_deaf &&
-				!list_is_linked(&s->sending))
-				list_append(&q->sending, &s->sending);
+			if ((s->tx.queued || list_is_linked(&s->blocked)) && !s->fin_wanted && !s->is_deaf)
+				quic_stream_schedule(q, s);
 }
 
 /* ---- What the owner does ---- */
@@ -281,6 +290,8 @@ static uint64_t credit(const struct quic_conn *q, const struct quic_stream *s)
 		ngtcp2_conn_get_max_stream_data_left(q->wire, s->id), s->tx.unsent_bytes);
 	uint64_t all = less(ngtcp2_conn_get_max_data_left(q->wire), q->unsent_bytes);
 
+	if (q->has_priority && !s->has_priority)
+		all = less(all, QUIC_RESERVED_BYTES);
 	return own < all ? own : all;
 }
 
@@ -297,6 +308,8 @@ size_t quic_stream_room(const struct quic_conn *q, const struct quic_stream *s)
 		room = left - max / 4;
 	if (own < QUIC_SMALL_BYTES && room < QUIC_SMALL_BYTES - own)
 		room = QUIC_SMALL_BYTES - own < left ? QUIC_SMALL_BYTES - own : left;
+	if (s->has_priority)
+		room = left;
 	return room < allowed ? room : (size_t)allowed;
 }
 

@@ -17,6 +17,7 @@
 #define QUIC_STREAM_BUCKETS 32 /* a power of two; up to 512 streams of both sides */
 #define QUIC_CHUNK_BYTES    16384 /* at most; written bytes stand in pieces that never move … */
 #define QUIC_CHUNK_SMALL    1024  /* … at least so large: many small writes share one */
+#define QUIC_RESERVED_BYTES 32768 /* of the connection's flow control credit, for streams with priority */
 
 /* What the owner has to be told of a stream, in this order. */
 enum quic_note {
@@ -49,6 +50,7 @@ struct quic_stream {
 	uint32_t open_number; /* of yamux_churn_open(), when the peer opened it */
 	uint8_t noted;        /* enum quic_note */
 	bool is_inbound;
+	bool has_priority;
 	bool is_told;      /* the owner knows of it */
 	bool is_gone;      /* the owner knows it no more; kept until ngtcp2 has done with it */
 	bool is_ended;     /* ngtcp2 has done with it */
@@ -121,6 +123,9 @@ void quic_stream_probe_stopped(struct quic_conn *q);
 /* It has something to send now, or has room again. */
 bool quic_stream_wants_send(const struct quic_stream *s);
 size_t quic_stream_room(const struct quic_conn *q, const struct quic_stream *s);
+
+/* Queues it for sending. Streams with priority are always in front of the others. */
+void quic_stream_schedule(struct quic_conn *q, struct quic_stream *s);
 
 /* The next event about a stream. */
 bool quic_stream_next(struct quic_conn *q, struct quic_event *ret);

@@ -218,8 +218,8 @@ static int on_stream_credit(
 	(void)id;
 	(void)max;
 	q->blocked_check = true;
-	if (s && quic_stream_wants_send(s) && !list_is_linked(&s->sending))
-		list_append(&q->sending, &s->sending);
+	if (s && quic_stream_wants_send(s))
+		quic_stream_schedule(q, s);
 	return 0;
 }
 
