@@ -125,6 +125,7 @@ struct config {
 		uint32_t dead_after_ms; /* silence after a probe that closes a connection */
 		struct config_order transports; /* enum net_transport: which are spoken, dialled in this order */
 		struct config_order security;   /* enum net_security, likewise: of TCP connections */
+		uint32_t dscp;
 		struct subnet prefer_network;   /* zero: none */
 		uint16_t ignored_count;
 		struct subnet ignored[CONFIG_IGNORED_MAX];

@@ -37,6 +37,7 @@ void node_announce(struct node *n)
 	if (n->is_stopping) /* the listener may have been freed */
 		return;
 	count = listener_doors(n->listener, sockets, LISTEN_DOORS_MAX);
+	swarm_set_dscp(n->swarm, (uint8_t)n->config->net.dscp);
 	path_drive_configure(n->networks, sockets, count,
 		&(struct network_policy){
 			n->config->net.prefer_network, n->config->net.ignored, n->config->net.ignored_count});

@@ -31,7 +31,7 @@ static const char *const client_granted[] = {
 static struct swarm_grant make_grant(const char *const *told, const char *const *protocols)
 {
 	struct swarm_grant grant = {.is_expendable = true, .told = told,
-		.conn = {protocols, 0, CLIENT_STREAMS, CLIENT_STREAMS, 8, DRIVE_MEMBER_BYTES, 256 * 1024, false}};
+		.conn = {protocols, 0, CLIENT_STREAMS, CLIENT_STREAMS, 8, DRIVE_MEMBER_BYTES, 256 * 1024, false, false}};
 
 	while (protocols[grant.conn.protocol_count])
 		grant.conn.protocol_count++;

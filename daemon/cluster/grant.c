@@ -66,14 +66,14 @@ static const char *const member_protocols[] = {
 #define COUNT(a) (sizeof(a) / sizeof((a)[0]))
 
 static const struct swarm_grant grants[] = {
-	[CORE_GUEST] = {.conn = {guest_protocols, COUNT(guest_protocols), DRIVE_GUEST_STREAMS, 4, 4, DRIVE_GUEST_BYTES, 256 * 1024, false}, .is_expendable = true},
-	[CORE_ADMIN] = {.conn = {admin_protocols, COUNT(admin_protocols), DRIVE_GUEST_STREAMS, 4, 4, DRIVE_MEMBER_BYTES, 256 * 1024, false}, .is_expendable = true},
-	[CORE_OPEN] = {.conn = {admin_protocols, COUNT(admin_protocols), 16, 8, 8, 1024 * 1024, 256 * 1024, false}, .is_expendable = true},
-	[CORE_CONTACT] = {.conn = {contact_protocols, COUNT(contact_protocols), DRIVE_CONTACT_STREAMS, 4, 8, DRIVE_MEMBER_BYTES, 256 * 1024, false},
+	[CORE_GUEST] = {.conn = {guest_protocols, COUNT(guest_protocols), DRIVE_GUEST_STREAMS, 4, 4, DRIVE_GUEST_BYTES, 256 * 1024, false, false}, .is_expendable = true},
+	[CORE_ADMIN] = {.conn = {admin_protocols, COUNT(admin_protocols), DRIVE_GUEST_STREAMS, 4, 4, DRIVE_MEMBER_BYTES, 256 * 1024, false, false}, .is_expendable = true},
+	[CORE_OPEN] = {.conn = {admin_protocols, COUNT(admin_protocols), 16, 8, 8, 1024 * 1024, 256 * 1024, false, false}, .is_expendable = true},
+	[CORE_CONTACT] = {.conn = {contact_protocols, COUNT(contact_protocols), DRIVE_CONTACT_STREAMS, 4, 8, DRIVE_MEMBER_BYTES, 256 * 1024, false, true},
 		.is_expendable = true, .told = told_contacts},
 	/* A member may open streams at any rate, because closing its connection would cost it its leases. */
 	[CORE_MEMBER] = {.conn = {member_protocols, COUNT(member_protocols), DRIVE_MEMBER_STREAMS, DRIVE_PROTOCOL_STREAMS, 32,
-		DRIVE_MEMBER_BYTES, 1024 * 1024, true}},
+		DRIVE_MEMBER_BYTES, 1024 * 1024, true, true}, .is_marked = true},
 };
 
 void grant_init(struct drive *d)

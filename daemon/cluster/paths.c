@@ -90,7 +90,7 @@ static void send_probe(const struct session *s, struct path_probe probe, const s
 
 	probe.session = s->theirs.session;
 	path_probe_seal(&probe, s->theirs.key, datagram);
-	quic_ports_send(s->d->o.ports, path, bytes_of(datagram, sizeof(datagram)));
+	quic_ports_send(s->d->o.ports, path, swarm_get_dscp(s->d->swarm), bytes_of(datagram, sizeof(datagram)));
 }
 
 static const char *name_network(const struct path *p, char to[SUBNET_TEXT_SIZE])

@@ -6,7 +6,9 @@
 #include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <netinet/in.h>
 #include <stdlib.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -336,6 +338,28 @@ int flow_give_file(struct flow *f, int fd)
 void flow_limit_unread(struct flow *f, int bytes)
 {
 	(void)uv_send_buffer_size(&f->uv.handle, &bytes); /* without it, it takes more */
+}
+
+void flow_set_dscp(struct flow *f, uint8_t dscp)
+{
+	int traffic_class = dscp << 2;
+	uv_os_fd_t fd;
+
+	if (uv_fileno(&f->uv.handle, &fd) != 0)
+		return;
+	/* The first call fails on an IPv4 socket. An unmarked connection still works. */
+	if (setsockopt(fd, IPPROTO_IPV6, IPV6_TCLASS, &traffic_class, sizeof(traffic_class)) != 0)
+		(void)setsockopt(fd, IPPROTO_IP, IP_TOS, &traffic_class, sizeof(traffic_class));
+}
+
+size_t flow_count_unacked(const struct flow *f)
+{
+	uv_os_fd_t fd;
+	int bytes = 0;
+
+	if (uv_fileno(&f->uv.handle, &fd) != 0 || ioctl(fd, TIOCOUTQ, &bytes) != 0)
+		return 0;
+	return (size_t)bytes;
 }
 
 size_t flow_queued(const struct flow *f)

@@ -47,6 +47,11 @@ int flow_take_file(struct flow *f);
 /* The kernel takes about so many bytes that the other side has not, and no more: for one that may stop reading and stay. */
 void flow_limit_unread(struct flow *f, int bytes);
 
+/* TCP only: marks the packets that leave from now on. */
+void flow_set_dscp(struct flow *f, uint8_t dscp);
+/* TCP only: the bytes that the kernel has taken and the other side has not acknowledged. */
+size_t flow_count_unacked(const struct flow *f);
+
 /* Bytes kept because the kernel did not take them yet. */
 size_t flow_queued(const struct flow *f);
 

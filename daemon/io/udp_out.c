@@ -43,7 +43,7 @@ static void put_source(struct msghdr *m, const struct maddr_ip *local)
 static void address(const struct udp_socket *u, const struct datagram_train *train,
 	struct envelope *e)
 {
-	int ecn = train->ecn;
+	int traffic_class = train->dscp << 2 | train->ecn;
 	bool is_four = u->addr.family == 4;
 
 	memset(&e->control, 0, sizeof(e->control));
@@ -51,9 +51,9 @@ static void address(const struct udp_socket *u, const struct datagram_train *tra
 	e->msg.msg_namelen = ip_to_sockaddr(&train->path.remote, &e->to);
 	if (u->is_bound_to_any)
 		put_source(&e->msg, &train->path.local);
-	if (ecn != ECN_NONE)
+	if (traffic_class != 0)
 		put_control(&e->msg, is_four ? IPPROTO_IP : IPPROTO_IPV6, is_four ? IP_TOS : IPV6_TCLASS,
-			&ecn, sizeof(ecn));
+			&traffic_class, sizeof(traffic_class));
 }
 
 static void count_sent(struct udp_socket *u, uint64_t datagrams, uint64_t bytes)

@@ -202,7 +202,7 @@ bool reach_admit_dial_back(struct reach *r, const struct swarm_conn *c, struct s
 		loop_timer_in_ms(r->loop, &r->dial_back_timer, REACH_NONCE_MS);
 	r->dial_backs[r->dial_back_count++] = c->id;
 	*ret_grant = (struct swarm_grant){
-		.conn = {protocols, 2, 4, 2, 4, 64 * 1024, 256 * 1024, false}, .is_expendable = true, .is_visit = true};
+		.conn = {protocols, 2, 4, 2, 4, 64 * 1024, 256 * 1024, false, false}, .is_expendable = true, .is_visit = true};
 	return true;
 }
 

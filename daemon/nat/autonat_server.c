@@ -59,7 +59,7 @@ static const char *admit_conn(void *arg, const struct swarm_conn *c, struct swar
 	(void)arg;
 	(void)c;
 	/* The peer may open no streams, because the connection only delivers the nonce. */
-	*ret_grant = (struct swarm_grant){.conn = {NULL, 0, 4, 4, 4, 64 * 1024, 256 * 1024, false}, .is_expendable = true};
+	*ret_grant = (struct swarm_grant){.conn = {NULL, 0, 4, 4, 4, 64 * 1024, 256 * 1024, false, false}, .is_expendable = true};
 	return NULL;
 }
 

@@ -332,12 +332,12 @@ struct quic_port *quic_port_find_sibling(const struct quic_port *port, const str
 	return find_port(port->ports, local);
 }
 
-void quic_ports_send(struct quic_ports *p, const struct datagram_path *path, struct bytes data)
+void quic_ports_send(struct quic_ports *p, const struct datagram_path *path, uint8_t dscp, struct bytes data)
 {
 	struct quic_port *port = find_port(p, &path->local);
 
 	if (port)
-		udp_send(port->udp, &(struct datagram_train){.path = *path, .ecn = ECN_NONE, .segment = data.len}, data);
+		udp_send(port->udp, &(struct datagram_train){.path = *path, .dscp = dscp, .segment = data.len}, data);
 }
 
 /* One that listens, else one that dials already, else a new one. */

@@ -67,7 +67,7 @@ int quic_ports_dial(struct quic_ports *p, const struct maddr_ip *to, const struc
 void quic_ports_punch(struct quic_ports *p, const struct maddr_ip *to);
 
 /* Sends one datagram that is not QUIC's from the port at `path->local`. Does nothing if there is no such port. */
-void quic_ports_send(struct quic_ports *p, const struct datagram_path *path, struct bytes data);
+void quic_ports_send(struct quic_ports *p, const struct datagram_path *path, uint8_t dscp, struct bytes data);
 
 /* All endpoints and sockets together. */
 struct quic_ports_stats {

@@ -51,7 +51,7 @@ struct streams {
 		const char *protocol;
 		bool (*on_open)(void *arg, struct stream *s);
 		void *arg;
-		bool is_hidden;
+		bool is_hidden, has_priority;
 	} served[STREAMS_PROTOCOLS_MAX];
 	size_t served_count;
 	struct kept *kept;
@@ -183,6 +183,9 @@ static struct stream *add(struct streams *st, uint64_t conn, uint32_t number, co
 	s->deadline = TIMER(on_deadline, s);
 	HASH_ADD(hh, st->table, key, sizeof(s->key), s);
 	list_append(&st->live, &s->link);
+	for (size_t i = 0; i < st->served_count; i++)
+		if (st->served[i].has_priority && strcmp(st->served[i].protocol, protocol) == 0)
+			swarm_prioritize(st->swarm, conn, number);
 	return s;
 }
 
@@ -209,6 +212,13 @@ void *streams_keep(struct streams *st, const void *what, size_t len)
 	st->kept = k;
 	memcpy(k->data, what, len);
 	return k->data;
+}
+
+void streams_prioritize(struct streams *st, const char *protocol)
+{
+	for (size_t i = 0; i < st->served_count; i++)
+		if (strcmp(st->served[i].protocol, protocol) == 0)
+			st->served[i].has_priority = true;
 }
 
 bool streams_tell(struct streams *st, const char *protocol, bool is_told)

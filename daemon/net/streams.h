@@ -45,6 +45,9 @@ int streams_serve(struct streams *st, const char *protocol,
 /* A copy of `what` that lives as long as `st`: for the `arg` of streams_serve(). */
 void *streams_keep(struct streams *st, const void *what, size_t len);
 
+/* The streams of this served protocol have priority (conn_prioritize()), whichever side opens them. */
+void streams_prioritize(struct streams *st, const char *protocol);
+
 /* Others are told that it is served, or not; at first they are. True when that is news. */
 bool streams_tell(struct streams *st, const char *protocol, bool is_told);
 

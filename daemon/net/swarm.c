@@ -392,6 +392,7 @@ void swarm_regrant(struct swarm *s, uint64_t conn, const struct swarm_grant *gra
 		return;
 	e->is_expendable = grant->is_expendable;
 	e->told = grant->told;
+	e->is_marked = grant->is_marked;
 	conn_admit(e->conn, &grant->conn, loop_now(s->opts.loop));
 	swarm_touch(e);
 }
@@ -501,6 +502,14 @@ void swarm_took(struct swarm *s, uint64_t conn, uint32_t stream, size_t n)
 		return;
 	conn_took(e->conn, stream, n);
 	swarm_touch(e); /* credit may be due */
+}
+
+void swarm_prioritize(struct swarm *s, uint64_t conn, uint32_t stream)
+{
+	struct swarm_entry *e = live(s, conn);
+
+	if (e)
+		conn_prioritize(e->conn, stream);
 }
 
 void swarm_stream_lasts(struct swarm *s, uint64_t conn, uint32_t stream)

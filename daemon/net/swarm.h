@@ -99,6 +99,7 @@ struct swarm_grant {
 	/* identify names these alone, up to a NULL, static; NULL: all that is served. */
 	const char *const *told;
 	bool is_visit; /* it comes to prove something and goes: no watch hears of it */
+	bool is_marked; /* see swarm_set_dscp() */
 };
 
 /* May this peer stay? NULL: yes, with *ret_grant (zeroed before). Else a static reason word, and the
@@ -177,6 +178,11 @@ void swarm_leave(struct swarm *s, uint64_t conn, const char *why, int64_t ms);
 bool swarm_close_peer(struct swarm *s, const struct peer_id *peer, const char *why);
 /* Says goodbye to all; for shutting down. */
 void swarm_close_all(struct swarm *s, const char *why);
+
+/* The DSCP of connections whose grant has `is_marked`, except while they send bulk data; 0 at first. All packets of a
+ * connection have the same value, because TCP and QUIC take reordering for loss (RFC 7657, section 5.1). */
+void swarm_set_dscp(struct swarm *s, uint8_t dscp);
+uint8_t swarm_get_dscp(const struct swarm *s);
 
 /* Asks for a sign of life (muxer ping). */
 void swarm_ping(struct swarm *s, uint64_t conn);
@@ -299,6 +305,7 @@ int swarm_open_stream(struct swarm *s, uint64_t conn, const char *protocol, uint
 size_t swarm_write(struct swarm *s, uint64_t conn, uint32_t stream, struct bytes data);
 void swarm_took(struct swarm *s, uint64_t conn, uint32_t stream, size_t n);
 struct bytes swarm_unread(struct swarm *s, uint64_t conn, uint32_t stream);
+void swarm_prioritize(struct swarm *s, uint64_t conn, uint32_t stream);
 void swarm_stream_lasts(struct swarm *s, uint64_t conn, uint32_t stream);
 void swarm_end_stream(struct swarm *s, uint64_t conn, uint32_t stream);
 void swarm_reset_stream(struct swarm *s, uint64_t conn, uint32_t stream);

@@ -10,6 +10,34 @@
 #define SENDS_PER_TURN  16   /* of SWARM_SEND_BYTES for one connection; the others wait meanwhile */
 #define LAST_BYTES_MS   1000 /* a goodbye that the kernel does not take at once may take so long */
 
+void swarm_set_dscp(struct swarm *s, uint8_t dscp)
+{
+	s->dscp = dscp;
+}
+
+uint8_t swarm_get_dscp(const struct swarm *s)
+{
+	return s->dscp;
+}
+
+static uint8_t choose_dscp(const struct swarm_entry *e, mono_t now)
+{
+	return e->is_marked && !conn_is_bulk(e->conn, now) ? e->swarm->dscp : 0;
+}
+
+static void mark_flow(struct swarm_entry *e, mono_t now)
+{
+	uint8_t dscp = choose_dscp(e, now);
+
+	if (dscp == e->flow_dscp)
+		return;
+	/* The mark would also apply to the end of a transfer that the kernel still holds. */
+	if (dscp != 0 && flow_count_unacked(e->flow) > CONN_BULK_BYTES)
+		return;
+	flow_set_dscp(e->flow, dscp);
+	e->flow_dscp = dscp;
+}
+
 /* Room for what did not fit before. */
 static void sent(struct swarm_entry *e)
 {
@@ -30,6 +58,7 @@ static bool flow_send(struct swarm_entry *e)
 		if (!s->out.len)
 			return false;
 		s->stats.bytes_out += s->out.len;
+		mark_flow(e, now);
 		if (flow_write(e->flow, buf_bytes(&s->out)))
 			return false; /* its on_end follows */
 		sent(e);
@@ -57,6 +86,7 @@ static bool port_send(struct swarm_entry *e)
 		e->bytes_out += s->out.len;
 		if (path)
 			train.path = *path;
+		train.dscp = choose_dscp(e, now);
 		quic_port_send(port, &train, buf_bytes(&s->out));
 		sent(e);
 	}

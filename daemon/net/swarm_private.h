@@ -39,6 +39,8 @@ struct swarm_entry {
 	bool is_paused;     /* not read for want of memory */
 	bool is_expendable;
 	bool is_visit;
+	bool is_marked;
+	uint8_t flow_dscp; /* as set on the TCP socket */
 	const char *const *told;
 	int err;
 	const char *why;
@@ -95,6 +97,7 @@ struct swarm {
 	unsigned routed;           /* entries with a route */
 	unsigned paused;           /* entries with is_paused */
 	size_t memory_soft, memory_hard;
+	uint8_t dscp;
 	struct swarm_stats stats;
 };
 

@@ -104,6 +104,7 @@ static void on_proven(struct swarm_entry *e, const struct peer_id *peer)
 	e->is_expendable = grant.is_expendable;
 	e->is_visit = grant.is_visit;
 	e->told = grant.told;
+	e->is_marked = grant.is_marked;
 	s->stats.up++;
 	conn_admit(e->conn, &grant.conn, e->proven_at);
 	settle(e, 0, "");

@@ -77,6 +77,8 @@ struct quic_conn;    /* proto/quic/quic.h */
 #define CONN_PROTOCOL_MAX     64    /* bytes of a protocol name that we speak, NUL included */
 #define CONN_STALL_MS_MAX     10000 /* bytes wait and none can leave: the conn is closed */
 #define CONN_STREAMS_OUT_MAX  64    /* live streams of ours; conn_open_stream() says FULL */
+#define CONN_BULK_BYTES       (16 * 1024) /* more than this within CONN_BULK_MS is a bulk transfer */
+#define CONN_BULK_MS          1000
 /* What a proven peer may send before it is admitted; more closes the conn. It covers what one read
  * of the transport can bring in behind the peer's last handshake message. */
 #define CONN_UNJUDGED_BYTES_MAX (1024 * 1024)
@@ -109,6 +111,7 @@ struct conn_grant {
 	size_t send_bytes_max;       /* queued outgoing bytes; beyond: conn_write() takes less */
 	uint32_t window_bytes_max;   /* a stream's receive window may grow up to this */
 	bool may_churn;              /* it may open and reset streams at any rate */
+	bool is_paced;               /* our bulk data keeps the queues short (proto/base/delay_window.h) */
 };
 
 /* Room for decrypted bytes between conn_recv() and the end of conn_next(), lent to one conn at a
@@ -247,6 +250,12 @@ struct bytes conn_unread(const struct conn *c, uint32_t stream);
 
 /* A stream of the peer's that goes on for long, and that its owner counts: it takes no part of per_protocol_max any more. */
 void conn_stream_lasts(struct conn *c, uint32_t stream);
+
+/* What we write to this stream is sent before the data of other streams, and is not paced. */
+void conn_prioritize(struct conn *c, uint32_t stream);
+
+/* Whether the streams without priority carry a bulk transfer. Ask before each send. */
+bool conn_is_bulk(struct conn *c, mono_t now);
 
 /* We are done writing to the stream; what is queued leaves first. When both sides have ended the
  * stream is gone and its number is not told again. */

@@ -68,6 +68,11 @@ struct conn {
 	bool farewell;    /* closed, and the muxer's go-away may still leave */
 	bool alert_owed;  /* closed, and `wire` may still leave: it ends with TLS's alert */
 	bool wrote_short; /* a conn_write() took less than offered */
+	struct {
+		size_t fresh, counted; /* bytes written without priority: since conn_is_bulk(); in this interval */
+		mono_t interval_end;
+		bool is_active;
+	} bulk;
 	bool ask_again;   /* conn_send() made news */
 	int err;
 	const char *why, *detail;

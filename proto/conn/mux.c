@@ -131,6 +131,7 @@ static void set_yamux_grant(struct yamux *y, const struct conn_grant *g)
 		.grown_bytes_max =
 			(uint32_t)(GROWN_WINDOWS_MAX * (window - YAMUX_INITIAL_WINDOW)),
 		.may_churn = g->may_churn,
+		.is_paced = g->is_paced,
 	};
 	yamux_set_limits(y, &limits);
 }
@@ -237,6 +238,14 @@ size_t mux_write(struct mux *m, uint32_t stream, struct bytes what)
 size_t mux_room(const struct mux *m, uint32_t stream)
 {
 	return m->kind == MUX_QUIC ? quic_room(m->quic, stream) : yamux_room(&m->yamux, stream);
+}
+
+void mux_prioritize(struct mux *m, uint32_t stream)
+{
+	if (m->kind == MUX_QUIC)
+		quic_prioritize(m->quic, stream);
+	else
+		yamux_prioritize(&m->yamux, stream);
 }
 
 void mux_finish(struct mux *m, uint32_t stream)

@@ -75,6 +75,7 @@ int mux_open(struct mux *m, uint32_t *ret_stream);
 size_t mux_write(struct mux *m, uint32_t stream, struct bytes what);
 size_t mux_room(const struct mux *m, uint32_t stream);
 /* The following do nothing when the stream is gone. */
+void mux_prioritize(struct mux *m, uint32_t stream);
 void mux_finish(struct mux *m, uint32_t stream);
 void mux_reset(struct mux *m, uint32_t stream, enum mux_reset code);
 struct bytes mux_unread(const struct mux *m, uint32_t stream);

@@ -117,6 +117,7 @@ void over_quic_set_grant(struct quic_conn *q, const struct conn_grant *g)
 		.unread_bytes_max = UINT32_MAX,
 		.window_max = g->window_bytes_max,
 		.may_churn = g->may_churn,
+		.is_paced = g->is_paced,
 	};
 
 	if (limits.window_max < QUIC_WINDOW_BYTES)

@@ -13,6 +13,7 @@ struct conn_stream {
 	bool is_inbound;
 	bool end_sent, end_seen;
 	bool lasts;              /* conn_stream_lasts() */
+	bool has_priority;
 	const char *protocol;    /* agreed or proposed; inbound: the grant's, NULL when it left it */
 	struct select select;
 	char own_protocol[CONN_PROTOCOL_MAX]; /* outbound: what `protocol` points to */

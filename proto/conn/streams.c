@@ -277,14 +277,50 @@ int conn_open_stream(struct conn *c, const char *protocol, mono_t now, uint32_t 
 
 size_t conn_write(struct conn *c, uint32_t stream, struct bytes data)
 {
+	const struct conn_stream *s = conn_at(c) == AT_OPEN ? stream_find(c, stream) : NULL;
 	size_t taken;
 
-	if (conn_at(c) != AT_OPEN || !stream_find(c, stream))
+	if (!s)
 		return 0;
 	taken = mux_write(&c->mux, stream, data);
+	if (!s->has_priority)
+		c->bulk.fresh += taken;
 	if (taken < data.len)
 		c->wrote_short = true;
 	return taken;
+}
+
+void conn_prioritize(struct conn *c, uint32_t stream)
+{
+	struct conn_stream *s = conn_at(c) == AT_OPEN ? stream_find(c, stream) : NULL;
+
+	if (!s)
+		return;
+	s->has_priority = true;
+	mux_prioritize(&c->mux, stream);
+}
+
+/* On a slow path, the data of one write can take many intervals to leave. */
+static bool does_bulk_continue(const struct conn *c)
+{
+	struct mux_info mux;
+
+	mux_info(&c->mux, &mux);
+	return c->bulk.counted > CONN_BULK_BYTES || mux.queued_bytes > CONN_BULK_BYTES;
+}
+
+bool conn_is_bulk(struct conn *c, mono_t now)
+{
+	if (mono_reached(c->bulk.interval_end, now)) {
+		c->bulk.is_active = c->bulk.is_active && does_bulk_continue(c);
+		c->bulk.counted = 0;
+		c->bulk.interval_end = mono_add_ms(now, CONN_BULK_MS);
+	}
+	c->bulk.counted += c->bulk.fresh;
+	c->bulk.fresh = 0;
+	if (c->bulk.counted > CONN_BULK_BYTES)
+		c->bulk.is_active = true;
+	return c->bulk.is_active;
 }
 
 void conn_stream_lasts(struct conn *c, uint32_t stream)
