@@ -10,7 +10,8 @@
 #include "proto/p2pos/evidence.h"
 #include "proto/p2pos/protocols.h"
 
-#define RELAYED_GRACE_MS 2000 /* for what is under way on a relayed connection when there is a direct one */
+#define REPLACED_GRACE_MS 2000 /* for what is under way on a connection when there is a better one */
+#define SLOW_RTT_MS       50   /* below it, repeating a request costs less than keeping a second connection */
 
 struct drive_dial {
 	struct list node;
@@ -295,15 +296,21 @@ static void regrant(struct drive *d, uint64_t conn, const struct peer_id *peer, 
 		(void)identify_ask(d->o.identify, conn); /* being asked already is as good */
 }
 
-/* One that needed a relay, and has been replaced by one that does not, goes a little later. */
+/* A replaced connection may still owe answers, and on a slow path a lease has no time to request them again. */
+static bool needs_grace(const struct swarm_conn *c, enum close_reason reason)
+{
+	if (maddr_kind(&c->remote) == MADDR_CIRCUIT)
+		return reason == CLOSE_REPLACED || reason == CLOSE_DUPLICATE;
+	return reason == CLOSE_REPLACED && c->rtt_ns >= SLOW_RTT_MS * NS_PER_MS;
+}
+
 static void close_conn(struct drive *d, uint64_t conn, enum close_reason reason)
 {
 	const char *why = close_reason_name(reason);
 	struct swarm_conn c;
 
-	if (swarm_get(d->o.swarm, conn, &c) && maddr_kind(&c.remote) == MADDR_CIRCUIT &&
-		(reason == CLOSE_REPLACED || reason == CLOSE_DUPLICATE))
-		swarm_leave(d->o.swarm, conn, why, RELAYED_GRACE_MS);
+	if (swarm_get(d->o.swarm, conn, &c) && needs_grace(&c, reason))
+		swarm_leave(d->o.swarm, conn, why, REPLACED_GRACE_MS);
 	else
 		swarm_close(d->o.swarm, conn, why);
 }

@@ -29,6 +29,7 @@ struct lease_stream {
 	/* A peer without the protocol would read early requests as another proposal, and reset the stream instead of
 	 * refusing the protocol. */
 	bool awaits_agreement;
+	bool is_spoken; /* the peer has accepted the protocol on this connection */
 
 	/* Inbound only. */
 	struct channel_reader reader;
@@ -100,6 +101,7 @@ static void on_agreed(struct stream *stream)
 
 	channels_agreed(s->t->channels, s->id);
 	s->awaits_agreement = false;
+	s->is_spoken = true;
 	write_unsent(stream);
 }
 
@@ -134,17 +136,36 @@ static const struct stream_handler outbound_handler = {.on_agreed = on_agreed,
 	.on_room = write_unsent,
 	.on_gone = on_outbound_gone};
 
+/* A channel that replaces another one sends at once. Waiting would double the round trip of a renewal. */
+static int open_channel(struct lease_transport *t, const struct channel_decision *d)
+{
+	struct lease_stream *s = add_stream(t, &t->outbound, d->channel);
+	int err = stream_open(
+		t->o.streams, d->conn, PROTOCOL_LEASE_CHANNEL, &outbound_handler, s, MONO_NEVER, &s->stream);
+
+	s->awaits_agreement = true;
+	if (err)
+		return err;
+	list_each (node, &t->outbound) {
+		const struct lease_stream *other = list_entry(node, struct lease_stream, node);
+
+		if (!other->is_spoken || !other->stream)
+			continue;
+		if (peer_id_eq(stream_peer(other->stream), stream_peer(s->stream)))
+			s->awaits_agreement = false;
+		if (stream_conn(other->stream) == d->conn)
+			s->is_spoken = true;
+	}
+	return 0;
+}
+
 /* Returns the error that ends the channel, or 0. */
 static int execute_decision(struct lease_transport *t, const struct channel_decision *d)
 {
 	struct lease_stream *s = d->channel ? find_stream(&t->outbound, d->channel) : NULL;
 
 	switch (d->action) {
-	case CHANNEL_OPEN:
-		s = add_stream(t, &t->outbound, d->channel);
-		s->awaits_agreement = true;
-		return stream_open(
-			t->o.streams, d->conn, PROTOCOL_LEASE_CHANNEL, &outbound_handler, s, MONO_NEVER, &s->stream);
+	case CHANNEL_OPEN: return open_channel(t, d);
 	case CHANNEL_WRITE:
 		if (!s || buf_put(&s->unsent, d->text))
 			return P2P_ERR_FULL;
@@ -373,9 +394,12 @@ struct lease_transport *lease_transport_new(const struct lease_transport_opts *o
 	list_init(&t->outbound);
 	list_init(&t->inbound);
 	list_init(&t->lone_calls);
-	for (size_t i = 0; i < sizeof(services) / sizeof(services[0]); i++)
+	for (size_t i = 0; i < sizeof(services) / sizeof(services[0]); i++) {
 		(void)ask_serve(o->streams, &services[i]);
+		streams_prioritize(o->streams, services[i].protocol);
+	}
 	(void)streams_serve(o->streams, PROTOCOL_LEASE_CHANNEL, on_open, t);
+	streams_prioritize(o->streams, PROTOCOL_LEASE_CHANNEL);
 	return t;
 }
 

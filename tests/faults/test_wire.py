@@ -5,8 +5,9 @@ import time
 import unittest
 
 from abilities import needs
-from p2pos import Cluster, run, strangers, timed, wait_until
-from test_transports import QUIC, links, set_net_all
+from p2pos import Cluster, long_test, run, strangers, timed, wait_until
+from test_lease import Run
+from test_transports import QUIC, links, set_net_all, wait_for_quic
 from tools import offline_reports
 from wire import Impairment, Link, Wire
 
@@ -69,6 +70,28 @@ class ImpairedLinks(unittest.TestCase):
             c.wait_mesh()
             self.assert_tolerates(c, wire, wire.impairment)
             self.assert_tolerates(c, wire, Impairment(delay_ms=20, kbit_s=64))
+
+    def assert_lease_survives_a_jump(self, is_udp_blocked: bool) -> None:
+        with Wire(2) as wire, Cluster(2, hosts=wire.hosts, netns=wire.names) as c:
+            for name in wire.names if is_udp_blocked else ():
+                wire.rules(name, "udp dport 4100 drop")
+            c.form()
+            holder = Run(c[0], "job", "--term", "1500ms", "--stop-margin", "250ms")  # no time for two round trips
+            self.addCleanup(holder.end)
+            holder.wait_held()
+            wire.impairment = Impairment(delay_ms=250)
+            wire.heal()
+            wait_for_quic(c)
+            time.sleep(5)  # the duration is part of the fault
+            self.assertEqual((holder.runs, len(holder.began)), (True, 1))
+            self.assertEqual(offline_reports(c), [])
+
+    def test_a_lease_survives_a_jump_of_the_round_trip_to_500_ms(self) -> None:
+        self.assert_lease_survives_a_jump(is_udp_blocked=False)
+
+    @long_test
+    def test_a_lease_survives_the_change_to_quic_at_a_round_trip_of_500_ms(self) -> None:
+        self.assert_lease_survives_a_jump(is_udp_blocked=True)
 
     def test_a_cluster_tolerates_an_mtu_black_hole(self) -> None:
         with Wire(2) as wire, Cluster(2, hosts=wire.hosts, netns=wire.names) as c:
