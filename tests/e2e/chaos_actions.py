@@ -256,6 +256,31 @@ class Operations:
         self.site.change_members(at, "add", strangers(1)[0])
         self.site.change_members(at, "rollback", 1)
 
+    def set_role(self, at: Machine, role: str, machines: list[Machine]) -> None:
+        self.site.change_members(at, "role", role, *(m.id for m in machines))
+
+    def demote_and_promote(self, healthy: list[Machine]) -> None:
+        """Exposes nothing: a holder renews as a non-voting member, and the other voters remain a quorum."""
+        holder = self.site.find_holder(self.rng.choice(list(TERMS)))
+        demoted = list(dict.fromkeys([self.rng.choice(healthy), holder if holder in healthy else healthy[0]]))
+        self.set_role(self.rng.choice(healthy), "non-voting", demoted)
+        self.site.pass_time(max(TERMS.values()))
+        self.set_role(self.rng.choice(healthy), "voting", demoted)
+
+    def lose_non_voting_majority(self, healthy: list[Machine]) -> None:
+        """Three of five members are demoted and then cut off. The two voters must have every lease."""
+        site = self.site
+        a, b, *demoted = self.rng.sample(healthy, len(healthy))
+        self.set_role(a, "non-voting", demoted)
+        with expose(site, demoted, stops_voting=False):
+            site.set_deaf(separate([a, b], demoted))
+            site.judge.restart_clock(time.monotonic())
+            with mark_cut_off(site, demoted):
+                site.pass_time(max(TERMS.values()) + 1)
+                site.wait_held()
+            site.set_deaf({})
+        self.set_role(b, "voting", demoted)
+
     def rotate_and_revoke(self, healthy: list[Machine]) -> None:
         at, site, old = self.rng.choice(healthy), self.site, self.site.admin_dir
         self.rotations += 1

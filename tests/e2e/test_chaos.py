@@ -27,10 +27,10 @@ SMALL_FAULTS = ["partition", "drop_incoming", "drop_outgoing", "cut_power", "kil
                 "kill_client", "freeze_client", "kill_helper", "freeze_helper", "kill_client_and_helper", "step_clock",
                 "fill_disk", "fail_disk", "wipe_database", "restore_database"]
 OPERATIONS = ["approve_and_remove", "invite_and_leave", "replace_dead_member", "add_and_roll_back", "rotate_and_revoke",
-              "recover", "restart_daemons", "release", "transfer"]
+              "recover", "restart_daemons", "release", "transfer", "demote_and_promote"]
 # These take two members or more, and get an episode of their own.
 LARGE_FAULTS = ["partition_two", "lose_quorum", "lose_packets"]
-LARGE_OPERATIONS = ["change_on_both_sides", "drain_and_restart"]
+LARGE_OPERATIONS = ["change_on_both_sides", "drain_and_restart", "lose_non_voting_majority"]
 # What release 96d1df0 survives. It takes a few network outages for a clone, so there is only one.
 LEGACY_EPISODES = [("partition", None), ("kill_daemon", "release"), ("freeze_daemon", None),
                    ("kill_client", "transfer"), ("cut_power", None)]

@@ -1,0 +1,161 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Leases on non-voting members, and nodes of an earlier release in a cluster that has such members."""
+import shutil
+import subprocess
+import unittest
+
+from p2pos import OLDER, P2POSCTL, Cluster, Node, ctl, needs_older, run, skip_unless_older_has, strangers, timed, wait_until
+from test_lease_voters import holding, record, wait_voters
+from test_previous_release import OLDER_RUNNER, restart_as_older
+
+
+def change(c: Cluster, at: Node, *words, **kw):
+    return at.ctl("member", *words, "--admin-key", c.admin_key, "--yes", **kw)
+
+
+def demote(c: Cluster, *nodes: Node) -> None:
+    """The members announce their support shortly after they have joined."""
+    wait_until("they are demoted", lambda: change(c, c[0], "role", "non-voting", *(n.peer_id for n in nodes)))
+    c.wait_voters()
+
+
+def wait_same_snapshot(*nodes: Node) -> None:
+    wait_until("they have one snapshot", lambda: len({n.ask("member.export")["hash"] for n in nodes}) == 1)
+
+
+@timed
+class ThousandMembers(unittest.TestCase):
+    def test_non_voting_members_use_every_feature_of_leases(self):
+        c = self.enterContext(Cluster(4)).form()
+        voter, first, second, idle = c.nodes
+        demote(c, first, second, idle)
+        epoch = record(voter)["epoch"]
+        self.assertTrue(change(c, idle, "add", "--non-voting", *strangers(996), "--json").json["confirmed"])
+        wait_same_snapshot(*c.nodes)
+
+        with holding(first):
+            first.ctl("lease", "value", "db", "--set", "4711")
+            self.assertIn("4711", idle.ctl("lease", "value", "db").out)
+        for node in (first, second):
+            node.ctl("once", "report", "--within", "1h", "--", "sh", "-c", f"echo ran >>{c.dir}/runs")
+        self.assertEqual((c.dir / "runs").read_text(), "ran\n")
+        wait_until("the job is listed", lambda: "report" in idle.ctl("once", "--list").out)
+
+        def wait_service(holder, standbys):
+            wait_until(f"{holder.name} runs it", lambda: all(
+                [(s["state"], s["holder"], s["standbys"]) for s in n.ask("service.list")["services"]] ==
+                [("running", holder.peer_id, standbys)] for n in (voter, idle)))
+        for standbys, node in enumerate((first, second)):
+            argv = [P2POSCTL, "--socket", node.socket, "service", "run", "app", "--term", "1s", "--", "sleep", "1000"]
+            self.addCleanup(self.enterContext(subprocess.Popen(argv, stderr=subprocess.DEVNULL)).terminate)
+            wait_service(first, standbys)
+        idle.ctl("service", "move", "app", second.peer_id)
+        wait_service(second, 1)
+        second.kill()
+        wait_service(first, 0)
+        self.assertEqual(record(voter)["epoch"], epoch)
+
+
+class Signatures(unittest.TestCase):
+    def test_a_recovery_and_a_new_system_key_keep_the_roles(self):
+        c = self.enterContext(Cluster(2)).form()
+        demote(c, c[1])
+        change(c, c[0], "recover", "--system-key", f"@{c[0].dir}/admin/system.key", "--force")
+        new = Node(c.dir / "new")
+        new.init()
+        for node in c:
+            node.ctl("admin", "trust", "add", new.config["system_pubkey"])
+        wait_until("the key is replaced", lambda: c[0].ctl(
+            "admin", "rekey", "--system-key", f"@{new.dir}/admin/system.key", "--admin-key", f"@{new.admin_key}", "--yes"))
+        wait_same_snapshot(*c.nodes)
+        self.assertEqual(c[1].ask("member.export")["snapshot"]["members"], [c[0].peer_id, f"novote:{c[1].peer_id}"])
+
+
+@needs_older
+class EarlierRelease(unittest.TestCase):
+    def setUp(self):
+        if "--non-voting" in run([f"{OLDER}/p2posctl", "help", "--reference"]).out:
+            self.skipTest("needs a release without non-voting members")
+
+    def assert_cannot_hold(self, node: Node):
+        self.assertNotEqual(node.ctl("lease", "run", "db", "--timeout", "1s", "--", "true", check=False).code, 0)
+
+    def test_the_first_non_voting_member_needs_every_member_upgraded(self):
+        c = self.enterContext(Cluster(2))
+        c[1].runner = OLDER_RUNNER
+        c.form()
+        words = ("add", "--non-voting", *strangers(1), "--force")
+        self.assertIn("need protocol version 4", change(c, c[0], *words, check=False).err)
+        c[1].stop()
+        c[1].runner = []
+        c[1].start()
+        wait_until("it is accepted", lambda: change(c, c[0], *words))
+
+    def test_a_majority_that_is_downgraded_or_restored_gets_no_lease(self):
+        c = self.enterContext(Cluster(3)).form()
+        voter, *others = c.nodes
+        for node in others:
+            node.stop()
+            shutil.copytree(node.dir, c.dir / f"{node.name}.copy")
+            node.start()
+        demote(c, *others)
+        with holding(voter, term="30s") as holder:
+            for is_restored in (False, True):
+                for node in others:
+                    node.stop()
+                for node in others:
+                    if is_restored:
+                        shutil.rmtree(node.dir)
+                        shutil.copytree(c.dir / f"{node.name}.copy", node.dir)
+                    node.runner = OLDER_RUNNER
+                    node.start()
+                c.wait_all("unconfigured", others)
+                self.assert_cannot_hold(others[0])
+            self.assertTrue(holder.runs)
+        wait_voters(voter)
+
+    def test_a_downgraded_voter_keeps_the_voters(self):
+        skip_unless_older_has("service run")  # release 96d1df0 has no voter sets
+        c = self.enterContext(Cluster(4)).form()
+        demote(c, c[3])
+        epoch = record(c[0])["epoch"]
+        with holding(c[3], term="30s") as holder:
+            restart_as_older(c[1])
+            c[1].wait_state("healthy")
+            self.assert_cannot_hold(c[1])
+            self.assertTrue(holder.runs)
+        self.assertEqual(record(c[0])["epoch"], epoch)
+
+    def test_a_founder_that_is_restored_learns_the_voters_despite_an_approver_key(self):
+        c = self.enterContext(Cluster(1)).form()
+        founder, voter = c[0], c.add()
+        founder.stop()
+        shutil.copytree(founder.dir, c.dir / "copy")  # here it is a quorum by itself
+        founder.start()
+        voter.join(c.join_string)
+        c.approve(voter.start().peer_id)
+        demote(c, founder)
+        ctl("admin", "new", "--approver", "--cluster", "demo", "--system-key", f"@{founder.dir}/admin/system.key",
+            "--out", c.dir / "approver")
+        voter.ctl("member", "add", "--non-voting", *strangers(1), "--admin-key", f"@{c.dir}/approver/admin.key", "--yes")
+        founder.stop()
+        shutil.rmtree(founder.dir)
+        shutil.copytree(c.dir / "copy", founder.dir)
+        founder.runner = OLDER_RUNNER
+        founder.start().wait_state("unconfigured")
+        self.assert_cannot_hold(founder)
+
+    def test_its_p2posctl_cannot_sign_the_roles_away(self):
+        c = self.enterContext(Cluster(2)).form()
+        demote(c, c[1])
+        before = c[0].ask("member.export")["hash"]
+        for words in (("add", *strangers(1)), ("rollback", "0"),
+                      ("recover", "--system-key", f"@{c[0].dir}/admin/system.key")):
+            answer = run([f"{OLDER}/p2posctl", "--socket", c[0].socket, "member", *words, "--admin-key", c.admin_key,
+                          "--yes", "--force"], check=False)
+            self.assertNotEqual(answer.code, 0, words)
+            self.assertEqual(c[0].ask("member.export")["hash"], before)
+
+
+if __name__ == "__main__":
+    unittest.main()
