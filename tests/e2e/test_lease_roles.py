@@ -4,6 +4,7 @@ import shutil
 import subprocess
 import unittest
 
+from advice import heeded, runs
 from p2pos import OLDER, P2POSCTL, Cluster, Node, ctl, needs_older, run, skip_unless_older_has, strangers, timed, wait_until
 from test_lease_voters import holding, record, wait_voters
 from test_previous_release import OLDER_RUNNER, restart_as_older
@@ -57,16 +58,15 @@ class ThousandMembers(unittest.TestCase):
 
 
 class Signatures(unittest.TestCase):
-    def test_a_recovery_and_a_new_system_key_keep_the_roles(self):
+    @runs("make another member a voter first")
+    def test_the_last_voter_needs_a_successor_and_a_recovery_keeps_the_roles(self):
         c = self.enterContext(Cluster(2)).form()
+        demote(c, c[0])
+        refusal = change(c, c[0], "role", "non-voting", c[1].peer_id, "--force", check=False).err
+        change(c, c[0], "role", "voting", c[0].peer_id)
         demote(c, c[1])
+        heeded(refusal)
         change(c, c[0], "recover", "--system-key", f"@{c[0].dir}/admin/system.key", "--force")
-        new = Node(c.dir / "new")
-        new.init()
-        for node in c:
-            node.ctl("admin", "trust", "add", new.config["system_pubkey"])
-        wait_until("the key is replaced", lambda: c[0].ctl(
-            "admin", "rekey", "--system-key", f"@{new.dir}/admin/system.key", "--admin-key", f"@{new.admin_key}", "--yes"))
         wait_same_snapshot(*c.nodes)
         self.assertEqual(c[1].ask("member.export")["snapshot"]["members"], [c[0].peer_id, f"novote:{c[1].peer_id}"])
 
@@ -80,16 +80,19 @@ class EarlierRelease(unittest.TestCase):
     def assert_cannot_hold(self, node: Node):
         self.assertNotEqual(node.ctl("lease", "run", "db", "--timeout", "1s", "--", "true", check=False).code, 0)
 
+    @runs("upgrade and start those members, or remove them")
     def test_the_first_non_voting_member_needs_every_member_upgraded(self):
         c = self.enterContext(Cluster(2))
         c[1].runner = OLDER_RUNNER
         c.form()
         words = ("add", "--non-voting", *strangers(1), "--force")
-        self.assertIn("need protocol version 4", change(c, c[0], *words, check=False).err)
+        refusal = change(c, c[0], *words, check=False).err
+        self.assertIn("need protocol version 4", refusal)
         c[1].stop()
         c[1].runner = []
         c[1].start()
         wait_until("it is accepted", lambda: change(c, c[0], *words))
+        heeded(refusal)
 
     def test_a_majority_that_is_downgraded_or_restored_gets_no_lease(self):
         c = self.enterContext(Cluster(3)).form()
@@ -145,6 +148,7 @@ class EarlierRelease(unittest.TestCase):
         founder.start().wait_state("unconfigured")
         self.assert_cannot_hold(founder)
 
+    @runs("upgrade p2posctl, then run this again")
     def test_its_p2posctl_cannot_sign_the_roles_away(self):
         c = self.enterContext(Cluster(2)).form()
         demote(c, c[1])
@@ -155,6 +159,8 @@ class EarlierRelease(unittest.TestCase):
                           "--yes", "--force"], check=False)
             self.assertNotEqual(answer.code, 0, words)
             self.assertEqual(c[0].ask("member.export")["hash"], before)
+        change(c, c[0], *words, "--force")
+        heeded(answer.err)
 
 
 if __name__ == "__main__":

@@ -235,6 +235,28 @@ static bool can_split(unsigned before, unsigned after)
 	return false;
 }
 
+/* With `has_roles`, the voters that leave become non-voting members, and further ones are added. */
+static struct member_diff change_voters(unsigned before, unsigned after, unsigned both, bool has_roles)
+{
+	struct snapshot base = snapshot_of("2026-06-01T12:00:00Z", before);
+	struct member_list members = {0};
+	struct member_diff d;
+
+	for (unsigned i = 0; i < 12; i++) {
+		struct peer_id id = i < before ? base.members[i].peer : person_id((uint8_t)(0x70 + i));
+		bool votes = i >= before - both && i < before - both + after;
+
+		if (!votes && !has_roles)
+			continue;
+		assert_ok(member_list_add(&members, &id));
+		assert_ok(member_list_set_voting(&members, &id, votes));
+	}
+	member_diff_make(&base, &members, &d);
+	member_list_deinit(&members);
+	snapshot_deinit(&base);
+	return d;
+}
+
 static void majorities_that_need_not_meet_are_seen(void **state)
 {
 	(void)state;
@@ -242,15 +264,15 @@ static void majorities_that_need_not_meet_are_seen(void **state)
 	for (unsigned n = 1; n <= 5; n++)
 		for (unsigned m = 1; m <= 5; m++)
 			for (unsigned both = n + m > 8 ? n + m - 8 : 0; both <= n && both <= m; both++) {
-				struct member_diff d = {.before = n, .after = m, .quorum_before = members_quorum(n),
-					.quorum_after = members_quorum(m)};
+				struct member_diff d = change_voters(n, m, both, false), roles = change_voters(n, m, both, true);
 
-				d.removed.count = n - both;
-				d.added.count = m - both;
+				assert_int_equal(member_diff_may_split(&roles), member_diff_may_split(&d));
 				assert_int_equal(member_diff_may_split(&d),
 					can_split((1u << n) - 1, ((1u << m) - 1) << (n - both)));
 				if (both + 1 >= n && both + 1 >= m && n != m)
 					assert_false(member_diff_may_split(&d)); /* one more or one less */
+				member_diff_deinit(&d);
+				member_diff_deinit(&roles);
 			}
 }
 

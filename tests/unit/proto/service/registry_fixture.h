@@ -16,7 +16,7 @@
 static struct node {
 	struct registry *r;
 	struct peer_id id;
-	bool is_member, is_online, is_drained;
+	bool is_member, is_online, is_drained, is_non_voting;
 	bool lacks[NODES]; /* its membership is behind, and does not have these nodes yet */
 	int64_t skew_ms;
 	mono_t heard_at;
@@ -60,6 +60,7 @@ static inline void announce_members(void)
 			if (nodes[k].is_member && !nodes[i].lacks[k])
 				members[count++] = (struct registry_member){.peer = nodes[k].id,
 					.is_online = nodes[k].is_online, .heard_at = nodes[k].heard_at,
+					.is_non_voting = nodes[k].is_non_voting,
 					.is_drained = nodes[k].is_drained, .conn = conns[i][k]};
 		registry_set_members(nodes[i].r, members, count, now);
 	}

@@ -234,6 +234,29 @@ static void a_stop_needs_every_running_candidate_and_survives_a_restart(void **s
 	assert_false(registry_is_catching_up(nodes[2].r));
 }
 
+static void only_voters_confirm_an_announcement_and_end_a_catch_up(void **state)
+{
+	struct registry_decision d;
+
+	(void)state;
+	nodes[0].is_non_voting = nodes[1].is_non_voting = nodes[2].is_non_voting = true;
+	nodes[4].is_online = false;
+	REPORT(0, .state = REPORT_STANDBY, .exclusion.announcement = 7);
+	run_for(100);
+	restart(0, true);
+	for (size_t i = 1; i < NODES; i++) {
+		assert_int_equal(registry_find_announced(nodes[0].r, "web", now), 0);
+		assert_true(registry_is_catching_up(nodes[0].r));
+		link_nodes(0, i);
+		while (registry_next(nodes[0].r, now, &d))
+			if (d.kind == REGISTRY_SEND)
+				registry_read_answer(nodes[0].r, d.conn, BYTES_LIT("{}"));
+		assert_ok(registry_receive(nodes[0].r, &nodes[i].id, conns[0][i], BYTES_LIT("{}"), wall_of(0), now));
+	}
+	assert_int_equal(registry_find_announced(nodes[0].r, "web", now), 7);
+	assert_false(registry_is_catching_up(nodes[0].r));
+}
+
 static void a_start_elsewhere_after_a_stop_is_no_failover(void **state)
 {
 	(void)state;
@@ -542,6 +565,7 @@ int main(void)
 		TEST(a_node_that_was_down_learns_each_failover_once),
 		TEST(a_report_that_overtakes_the_membership_is_asked_for_again),
 		TEST(a_stop_needs_every_running_candidate_and_survives_a_restart),
+		TEST(only_voters_confirm_an_announcement_and_end_a_catch_up),
 		TEST(a_start_elsewhere_after_a_stop_is_no_failover),
 		TEST(a_service_ends_with_its_last_candidate),
 		TEST(the_limit_of_services_is_enforced_and_all_of_them_spread),
