@@ -291,6 +291,28 @@ static enum claim_state find_claim(
 
 enum turn { TURN_OURS, TURN_THEIRS, TURN_OVER };
 
+static bool is_non_voting(const json_t *nodes, const char *id)
+{
+	const json_t *node;
+	size_t i;
+
+	json_array_foreach (nodes, i, node) {
+		const char *its_id = json_string_value(json_object_get(node, "peer_id"));
+
+		if (its_id && strcmp(its_id, id) == 0)
+			return json_is_false(json_object_get(node, "voting"));
+	}
+	return false;
+}
+
+/* Voters come first, because non-voting members do not see each other's claims. */
+static bool comes_first(const struct election *e, const json_t *nodes, const json_t *node, const char *id)
+{
+	bool is_voter = !json_is_false(json_object_get(node, "voting")), is_self_voter = !is_non_voting(nodes, e->self);
+
+	return is_voter == is_self_voter ? strcmp(id, e->self) < 0 : is_voter;
+}
+
 static enum turn find_turn(const struct election *e, const struct entry *x, const json_t *nodes)
 {
 	enum turn turn = nodes ? TURN_OURS : TURN_THEIRS;
@@ -307,7 +329,7 @@ static enum turn find_turn(const struct election *e, const struct entry *x, cons
 		switch (find_claim(e, x, node, "claims")) {
 		case CLAIM_NONE: break;
 		case CLAIM_WAITING:
-			if (strcmp(id, e->self) < 0)
+			if (comes_first(e, nodes, node, id))
 				turn = TURN_THEIRS;
 			break;
 		case CLAIM_SENDING: turn = TURN_THEIRS; break;

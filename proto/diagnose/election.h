@@ -3,8 +3,8 @@
  *
  * The election needs no lease, because a lost quorum must be reported too. Each notifier publishes a claim for every
  * incident in its timeline (proto/p2pos/claims.h), waits for the others to do the same, and collects their claims. The
- * lowest peer id sends, and the others wait until its claim says "sent". The new holder of a service and the node that
- * ran a job send at once, before the others have finished waiting.
+ * lowest peer id sends, voters first, and the others wait until its claim says "sent". The new holder of a service and
+ * the node that ran a job send at once, before the others have finished waiting.
  *
  * Invariant: a notifier gives up an incident only when some node has sent it. A node without the hook, or of an older
  * release, has no claims. A hook that fails withdraws its claim, and the claims of a dead notifier expire. A node that

@@ -1599,6 +1599,8 @@ export interface NodeClaims {
 	clock_ahead_ms: number;
 	/** `{KEY: {TIME: STATE}}`; the states are `waiting`, `sending` and `sent` */
 	claims: Record<string, unknown>;
+	/** false for a non-voting member, which lets a voter send first */
+	voting: boolean;
 	/** only for this node: what other members have reported as sent, in the same form */
 	receipts: Record<string, unknown> | null;
 	name?: string;

@@ -22,19 +22,21 @@ struct answer *do_NOTIFY_CLAIM(struct call *c)
 static void on_reports(void *arg, int err, const struct history_report *reports, size_t count)
 {
 	struct ticket *t = arg;
+	const struct snapshot *held;
 	json_t *nodes;
 
 	if (err) {
 		ticket_fail(t, RPC_ERR_BUSY, NULL);
 		return;
 	}
+	held = core_snapshot(ticket_node(t)->core);
 	nodes = json_array();
 	for (const struct history_report *r = reports; r < reports + count; r++)
 		if (r->claims)
 			json_array_append_new(nodes,
-				json_pack("{s:o, s:I, s:O, s:O?}", "peer_id", shape_peer(&r->peer), "clock_ahead_ms",
+				json_pack("{s:o, s:I, s:O, s:O?, s:b}", "peer_id", shape_peer(&r->peer), "clock_ahead_ms",
 					(json_int_t)(r->ahead_ns / NS_PER_MS), "claims", r->claims, "receipts",
-					r->receipts));
+					r->receipts, "voting", !held || !held->non_voting_count || snapshot_is_voter(held, &r->peer)));
 	ticket_ok(t, json_pack("{s:o}", "nodes", nodes));
 }
 

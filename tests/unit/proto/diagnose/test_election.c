@@ -18,7 +18,7 @@ enum hook { HOOK_NONE, HOOK_WORKS, HOOK_FAILS, HOOK_DIES_WAITING, HOOK_DIES_SEND
 static struct node {
 	char id[2];
 	enum hook hook;
-	bool is_dead;
+	bool is_dead, is_non_voting;
 	int side;            /* of a partition */
 	int64_t ahead_ms;    /* of its clock */
 	int64_t start_ms;    /* of its notifier */
@@ -75,14 +75,19 @@ static void record(struct node *n, int number, const char *what, const char *sub
 			subject, "peer_id", peer, "number", number));
 }
 
+static bool are_connected(const struct node *a, const struct node *b)
+{
+	return a == b || (a->side == b->side && !(a->is_non_voting && b->is_non_voting));
+}
+
 static json_t *collect(const struct node *self)
 {
 	json_t *list = json_array();
 
 	for (const struct node *n = nodes; n < nodes + NODES; n++)
-		if (n->side == self->side)
+		if (are_connected(n, self))
 			json_array_append_new(list,
-				json_pack("{s:s, s:I, s:o, s:o?}", "peer_id", n->id, "clock_ahead_ms",
+				json_pack("{s:s, s:b, s:I, s:o, s:o?}", "peer_id", n->id, "voting", !n->is_non_voting, "clock_ahead_ms",
 					(json_int_t)(n->ahead_ms - self->ahead_ms), "claims",
 					claims_table_get(&n->table, "hook", now()), "receipts",
 					n == self ? claims_table_get_receipts(&n->table, "hook") : NULL));
@@ -97,7 +102,7 @@ static void publish(struct node *self, const json_t *claims)
 	(void)claims_table_set(&self->table, "hook", claims, now());
 	if (claims_encode_receipt(&receipt, "hook", before, claims, get_wall(self)))
 		for (struct node *n = nodes; n < nodes + NODES; n++)
-			if (n != self && n->side == self->side)
+			if (n != self && are_connected(n, self))
 				assert_true(claims_table_take_receipt(&n->table, buf_bytes(&receipt), get_wall(n)));
 	buf_deinit(&receipt);
 	json_decref(before);
@@ -325,6 +330,18 @@ static void an_upgrade_does_not_repeat_what_other_nodes_had_to_send(void **state
 	assert_int_equal(nodes[0].sent[2], 1);
 }
 
+static void non_voting_members_with_lower_ids_let_a_voter_send(void **state)
+{
+	(void)state;
+	for (int i = 0; i < NODES; i++) {
+		nodes[i].hook = HOOK_WORKS;
+		nodes[i].is_non_voting = i < 3;
+		record(&nodes[i], 0, "service_down", "web", "z");
+	}
+	run_for(200000);
+	assert_int_equal(count_sent(0, 0), 1);
+}
+
 static void claims_are_limited_and_printable(void **state)
 {
 	json_t *claims = json_pack("{s:{s:s}, s:{s:s, s:s}, s:i}", "\033[2J", "2027-01-04T03:00:00Z", "sent", "key",
@@ -353,6 +370,7 @@ int main(void)
 		TEST(many_incidents_of_one_kind_make_one_notification),
 		TEST(the_end_of_an_outage_does_not_overtake_its_retried_beginning),
 		TEST(an_upgrade_does_not_repeat_what_other_nodes_had_to_send),
+		TEST(non_voting_members_with_lower_ids_let_a_voter_send),
 		cmocka_unit_test(claims_are_limited_and_printable),
 	};
 
