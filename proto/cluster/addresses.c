@@ -4,6 +4,8 @@
 
 #include "proto/p2pos/peers.h"
 
+#define RECORDS_BATCH_MS 1000 /* records within this time share one message */
+
 /* Anybody on the segment may say anything: strangers are not looked for on such a word, and it costs
  * few dials. */
 static bool is_worth_a_try(struct core *c, const struct peer *p, const struct maddr *a, mono_t now)
@@ -113,6 +115,10 @@ static int learn(struct core *c, const struct peer_record *r, struct bytes seale
 	take_record(c, p, r, sealed, teller, now);
 	if (!store)
 		return 0;
+	if (core_is_hub(c) && p->is_non_voting) {
+		p->is_record_unsent = true;
+		core_arm_by(c, TIMER_RECORDS, mono_add_ms(now, RECORDS_BATCH_MS));
+	}
 	n = news_add(c, CORE_STORE_RECORD);
 	n->d.peer = p->id;
 	n->d.u.seq = r->seq;
@@ -129,6 +135,55 @@ int record_learn(
 	return err ? err : learn(c, &r, sealed, store, teller, now);
 }
 
+/* ---- in a star, the non-voting members learn each other's addresses only from the voters ---- */
+
+static void forward_records(struct core *c, mono_t now)
+{
+	struct buf json = BUF_INIT;
+
+	(void)peers_begin(&json); /* no maximum */
+	for (struct peer *p = c->peers; p; p = p->hh.next) {
+		if (p->is_record_unsent && peers_add(&json, buf_bytes(&p->record)) == P2P_ERR_FULL) {
+			core_arm(c, TIMER_RECORDS, mono_add_ms(now, RECORDS_BATCH_MS));
+			break;
+		}
+		p->is_record_unsent = false;
+	}
+	(void)peers_end_unsolicited(&json, gossip_checksum(&c->gossip));
+	metadata_forward_addresses(c, &json);
+	buf_deinit(&json);
+}
+
+/* This node may have missed records while it was not connected. */
+void records_note_conn(struct core *c, const struct link *l, mono_t now)
+{
+	if (core_is_spoke(c) && !l->peer->is_non_voting)
+		core_arm_by(c, TIMER_RECORDS, mono_add_ms(now, rng_jitter(c->rng, 2 * RECORDS_BATCH_MS, 50)));
+}
+
+void records_timer(struct core *c, mono_t now)
+{
+	struct link *voter;
+
+	if (core_is_hub(c))
+		forward_records(c, now);
+	else if (core_is_spoke(c) && links_pick_voters(c, &voter, 1, CORE_SPEAKS_PEERS, NULL))
+		link_want(c, voter, WANT_PEERS);
+}
+
+/* ---- queries and messages ---- */
+
+/* A record that was signed for a peer on the member's own host may have been forwarded. The address book takes its
+ * loopback addresses only from this host. */
+static bool is_foreign_loopback(const struct peer *p, const struct core_member *m, const struct maddr *a)
+{
+	if (maddr_reach(a) != MADDR_REACH_LOOPBACK)
+		return false;
+	if (m->addr.len == 0)
+		return !addrs_find(&p->book.addrs, a);
+	return maddr_reach(&m->addr) != MADDR_REACH_LOOPBACK;
+}
+
 bool core_find_ip(const struct core *c, const struct core_member *m, struct maddr_ip *ret)
 {
 	const struct peer *p = peer_find(c, &m->peer);
@@ -140,8 +195,7 @@ bool core_find_ip(const struct core *c, const struct core_member *m, struct madd
 		if (maddr_is_same_host(&r.addrs[i], &m->addr) && maddr_to_ip(&r.addrs[i], ret) == 0)
 			return true;
 	for (size_t i = 0; i < r.addr_count; i++) {
-		/* A record that was signed for a peer on the member's own host may have been forwarded. */
-		if (maddr_reach(&r.addrs[i]) == MADDR_REACH_LOOPBACK && maddr_reach(&m->addr) != MADDR_REACH_LOOPBACK)
+		if (is_foreign_loopback(p, m, &r.addrs[i]))
 			continue;
 		if (maddr_to_ip(&r.addrs[i], ret) == 0)
 			return true;

@@ -132,6 +132,7 @@ static void meet_members(struct core *c, mono_t now, wall_t wall)
 			continue;
 		beat_to(c, l, wall, now);
 		lookup_note_conn(c, l, now);
+		records_note_conn(c, l, now);
 		metadata_compare(c, l);
 	}
 }

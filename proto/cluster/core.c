@@ -231,6 +231,7 @@ void core_protocols(struct core *c, uint64_t conn, unsigned speaks, wall_t wall,
 		if (l->speaks & CORE_SPEAKS_INDIRECT)
 			indirect_probe_missing(c, now);
 		lookup_note_conn(c, l, now);
+		records_note_conn(c, l, now);
 	}
 	if (met && l->side == CONN_DIALER)
 		metadata_compare(c, l);
@@ -306,6 +307,7 @@ static void ring(struct core *c, struct timer *t, wall_t wall, mono_t now)
 	case TIMER_FLOOD: flood_timer(c, now); break;
 	case TIMER_CUT_OFF: neighbours_review(c, now); break;
 	case TIMER_METADATA: metadata_flush(c, now); break;
+	case TIMER_RECORDS: records_timer(c, now); break;
 	case TIMER_SPREAD: snapshots_offer_to_members(c); break;
 	case TIMER_REVIEW: review(c, wall, now); break;
 	case TIMER_DUPLICATES: identity_expire_marks(c, now); break;

@@ -210,6 +210,9 @@ bool peer_is_peripheral(const struct core *c, const struct peer *p);
 /* Whether a cluster beyond a full mesh is still forming, which takes many handshakes and signatures, or this node is
  * overloaded. Work that can wait is postponed meanwhile. */
 bool core_is_forming(const struct core *c, mono_t now);
+/* Whether this node has just started, and more of its many voters keep connecting. Missing members and late responses
+ * are then usually due to the handshakes, which further messages would only delay. */
+bool core_is_meeting_voters(const struct core *c, mono_t now);
 
 /* ---- rumour.c: suspicions in a full mesh --------------------------------------------------- */
 
@@ -292,12 +295,15 @@ void lookup_timer(struct core *c, mono_t now);               /* TIMER_PEERS */
 /* `teller`: where the one is who passed it on; NONE = the peer itself. */
 int record_learn(
 	struct core *c, struct bytes sealed, bool store, enum maddr_reach teller, mono_t now);
+void records_note_conn(struct core *c, const struct link *l, mono_t now); /* a member's protocols are known */
+void records_timer(struct core *c, mono_t now);                           /* TIMER_RECORDS */
 
 /* ---- metadata.c --------------------------------------------------------------------------- */
 
 void metadata_load(struct core *c, const struct core_note *notes, size_t count, wall_t wall, mono_t now);
 void metadata_compare(struct core *c, struct link *l);              /* sends the checksum of all records */
 void metadata_flush(struct core *c, mono_t now);                    /* TIMER_METADATA */
+void metadata_forward_addresses(struct core *c, const struct buf *json); /* to the non-voting members */
 wall_t peer_drained_at(const struct core *c, const struct peer *p); /* WALL_ZERO: it is not drained */
 
 /* ---- snapshots.c -------------------------------------------------------------------------- */

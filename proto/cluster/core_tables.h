@@ -63,6 +63,7 @@ struct peer {
 	bool told_online;         /* the state that was last reported to the driver */
 	bool is_relay;            /* it is known to have relayed for members (relays.h) */
 	bool was_member;          /* it was a member during this run, so it is told of its removal when it connects */
+	bool is_record_unsent;    /* see records_timer() */
 	bool beat_suspected;      /* its newest heartbeat was flooded as suspected (flood.c) */
 	uint64_t serial;          /* never used twice */
 	uint64_t list_generation; /* of the last snapshot that listed it */
@@ -190,6 +191,7 @@ enum core_timer {
 	TIMER_FLOOD,        /* flood suspicions and refutations */
 	TIMER_CUT_OFF,      /* check whether this node is isolated */
 	TIMER_METADATA,     /* send changed metadata */
+	TIMER_RECORDS,      /* in a star: forward new peer records, or fetch missed ones */
 	TIMER_SPREAD,       /* push the new snapshot to members that lack it */
 	TIMER_REVIEW,       /* check expiry dates and clocks */
 	TIMER_DUPLICATES,   /* the mark of a duplicate identity may have expired */
@@ -232,6 +234,7 @@ struct clock_state {
 struct neighbour_state {
 	bool is_isolated; /* nearly all neighbours are lost */
 	mono_t lost_at;   /* when one was last lost, beyond a full mesh; MONO_ZERO = never */
+	mono_t met_at;    /* when a voter last connected for the first time; MONO_ZERO = never */
 	mono_t stranded_since; /* see neighbours_request_fallback(); MONO_ZERO = it is not */
 };
 

@@ -48,6 +48,16 @@ void metadata_flush(struct core *c, mono_t now)
 	buf_deinit(&json);
 }
 
+void metadata_forward_addresses(struct core *c, const struct buf *json)
+{
+	list_each (node, &c->member_links) {
+		struct link *l = list_entry(node, struct link, order);
+
+		if (l->peer->is_non_voting)
+			send_metadata(c, l, json, false);
+	}
+}
+
 void metadata_compare(struct core *c, struct link *l)
 {
 	struct buf json = BUF_WITH_MAX(PEERS_BYTES_MAX);
@@ -84,14 +94,14 @@ int core_accept_name(struct core *c, struct bytes name, const struct peer_id *pe
 
 bool core_metadata_reply(struct core *c, uint64_t conn, struct buf *out, mono_t now)
 {
-	struct link *l = link_find(c, conn);
+	const struct link *l = link_find(c, conn);
 	bool is_brief = core_is_forming(c, now);
 
 	if (!l)
 		return false;
 	if (core_is_spoke(c) && !l->peer->is_non_voting) /* a voter gets each record from its author */
 		is_brief = true;
-	gossip_set_dependent(&l->gossip, core_is_hub(c));
+	gossip_set_dependents(&c->gossip, core_is_hub(c) ? (unsigned)c->members.held.non_voting_count : 0);
 	return gossip_encode_response(&c->gossip, &l->gossip, is_brief, out, now);
 }
 

@@ -17,7 +17,6 @@
 #define BROADCAST_EACH_MS 4000
 #define ALL_BURST         4     /* rate limit for responses with all records, which all nodes need at start */
 #define ALL_EACH_MS       1000
-#define DEPENDENT_EACH_MS 1000  /* the same for each dependent peer */
 #define CHANGE_BURST      32    /* rate limit for new records of one member; a comparison catches up later */
 #define CHANGE_EACH_MS    5000
 
@@ -500,25 +499,30 @@ static void add_all(const struct gossip *g, struct buf *out)
 			return;
 }
 
-void gossip_set_dependent(struct gossip_conn *conn, bool is_dependent)
+void gossip_set_dependents(struct gossip *g, unsigned count)
 {
-	conn->is_dependent = is_dependent;
+	g->dependents = count;
 }
 
-static bool may_send_all(struct gossip *g, struct gossip_conn *conn, mono_t now)
+uint64_t gossip_checksum(const struct gossip *g)
 {
-	if (conn->is_dependent)
-		return bucket_take(&conn->all_rate, 1, DEPENDENT_EACH_MS, now);
-	return bucket_take(&g->all_rate, ALL_BURST, ALL_EACH_MS, now);
+	return g->checksum;
 }
 
-bool gossip_encode_response(struct gossip *g, struct gossip_conn *conn, bool is_forming, struct buf *out,
+static bool may_send_all(struct gossip *g, mono_t now)
+{
+	int64_t each_ms = (ALL_EACH_MS + g->dependents) / (1 + g->dependents);
+
+	return bucket_take(&g->all_rate, ALL_BURST + g->dependents, each_ms, now);
+}
+
+bool gossip_encode_response(struct gossip *g, const struct gossip_conn *conn, bool is_forming, struct buf *out,
 	mono_t now)
 {
 	if (!conn->is_request)
 		return false;
 	(void)peers_begin_metadata(out); /* `out` is empty, and has room for one */
-	if (conn->differs && !is_forming && may_send_all(g, conn, now))
+	if (conn->differs && !is_forming && may_send_all(g, now))
 		add_all(g, out);
 	else if (conn->differs && g->self->metadata)
 		(void)peers_add(out, held_metadata_sealed(g->self->metadata));

@@ -34,6 +34,7 @@ struct gossip {
 	struct gossip_peer *peers; /* in the order in which they were added */
 	struct gossip_peer *self;
 	struct names names;
+	unsigned dependents;
 	uint64_t checksum; /* the sum of the checksums of all records */
 	struct bucket all_rate, broadcast_rate;
 };
@@ -44,8 +45,6 @@ struct gossip_conn {
 	bool is_unsupported;  /* the peer's release does not support metadata */
 	bool is_request;      /* its last message was about metadata */
 	bool differs;         /* the checksum in that message differs from ours */
-	bool is_dependent;    /* see gossip_set_dependent() */
-	struct bucket all_rate;
 };
 
 /* The arguments are borrowed and outlive `g`. */
@@ -99,12 +98,13 @@ void gossip_note_sent(const struct gossip *g, struct gossip_conn *conn);
 /* Processes a request or a response from a member. Invalid and outdated records are skipped. */
 void gossip_receive(struct gossip *g, struct gossip_conn *conn, const struct peers *m, wall_t wall, mono_t now);
 /* Encodes the response to the message just received. Returns false if that message was not about metadata. */
-bool gossip_encode_response(struct gossip *g, struct gossip_conn *conn, bool is_forming, struct buf *out,
+bool gossip_encode_response(struct gossip *g, const struct gossip_conn *conn, bool is_forming, struct buf *out,
 	mono_t now);
 /* The message just received was the response to one of ours. */
 void gossip_note_response(struct gossip_conn *conn);
-/* A dependent peer has few other sources. Responses with all records then have a rate limit per connection. */
-void gossip_set_dependent(struct gossip_conn *conn, bool is_dependent);
+/* So many members have hardly another source. Each raises the rate limit for responses with all records. */
+void gossip_set_dependents(struct gossip *g, unsigned count);
+uint64_t gossip_checksum(const struct gossip *g);
 
 /* ---- queries ---- */
 

@@ -12,7 +12,7 @@
 #define BEGINNING "{\"records\":["
 #define ENDING    "]}\n"
 #define CARDS     "{\"records\":[],\"cards\":["
-#define ENDING_BYTES_MAX 40 /* of either kind */
+#define ENDING_BYTES_MAX 40 /* of any kind */
 
 int peers_begin(struct buf *out)
 {
@@ -52,6 +52,11 @@ int peers_begin_metadata(struct buf *out)
 int peers_end_metadata(struct buf *out, uint64_t held)
 {
 	return buf_printf(out, "],\"held\":\"%016llx\"}\n", (unsigned long long)held);
+}
+
+int peers_end_unsolicited(struct buf *out, uint64_t held)
+{
+	return buf_printf(out, "],\"cards\":[],\"held\":\"%016llx\"}\n", (unsigned long long)held);
 }
 
 void peers_deinit(struct peers *p)

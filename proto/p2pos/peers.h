@@ -30,6 +30,8 @@ int peers_end(struct buf *out);
 /* The same for a metadata exchange. Call peers_add() between the two. */
 int peers_begin_metadata(struct buf *out);
 int peers_end_metadata(struct buf *out, uint64_t held);
+/* Replaces peers_end(), and makes the message a metadata exchange too. The response then has no peer records. */
+int peers_end_unsolicited(struct buf *out, uint64_t held);
 
 /* The envelopes of a message, decoded but not opened. */
 struct peers {
