@@ -197,6 +197,8 @@ static void came_up(
 	mtu_fallback_note_connect(&p->mtu, maddr_kind(remote));
 	if (p->is_member) {
 		sources_note(&c->sources, remote, false, wall);
+		if (!p->is_non_voting && p->liveness.evidence == ALIVE_NEVER)
+			c->neighbours.met_at = now;
 		l->is_unproven = mono_since_ms(now, since) >= SLOW_MS;
 		if (l->is_unproven) {
 			link_want(c, l, WANT_PING);

@@ -59,6 +59,12 @@ static void send_message(struct core *c, const struct link *to, const struct ind
 	(void)indirect_probe_encode(&news_link(c, CORE_SEND_INDIRECT, to, NULL)->bytes, what);
 }
 
+/* The jitter keeps the same members from being last every time. */
+static void retry_later(struct core *c, struct peer *p, mono_t now)
+{
+	detector_request_probe(&c->detector, &p->liveness, mono_add_ms(now, rng_jitter(c->rng, RETRY_MS, 50)), now);
+}
+
 void indirect_probe_member(struct core *c, struct peer *p, mono_t now)
 {
 	struct indirect_probe probe = {.asker = c->self, .peer = p->id};
@@ -66,6 +72,10 @@ void indirect_probe_member(struct core *c, struct peer *p, mono_t now)
 	struct link *by[FORWARDERS];
 	size_t n;
 
+	if ((p->link || !p->online) && core_is_meeting_voters(c, now)) {
+		retry_later(c, p, now);
+		return;
+	}
 	if (!p->indirect)
 		p->indirect = xcalloc(1, sizeof(*p->indirect));
 	n = pick_forwarders(c, p, by);
@@ -73,8 +83,7 @@ void indirect_probe_member(struct core *c, struct peer *p, mono_t now)
 	if (n == 0)
 		return;
 	if (!bucket_take_many(&c->indirect.probe_rate, cost, PROBES_BURST, PROBES_EACH_MS, now)) {
-		/* The jitter keeps the same members from being last every time. */
-		detector_request_probe(&c->detector, &p->liveness, mono_add_ms(now, rng_jitter(c->rng, RETRY_MS, 50)), now);
+		retry_later(c, p, now);
 		return;
 	}
 	challenges_add(&p->indirect->challenges, c->rng, now, probe.nonce);

@@ -80,6 +80,15 @@ bool core_is_forming(const struct core *c, mono_t now)
 		mono_since_ms(now, mono_max(c->born, c->grown)) < FORMING_MS));
 }
 
+bool core_is_meeting_voters(const struct core *c, mono_t now)
+{
+	if (snapshot_voter_count(&c->members.held) <= DETECTOR_SAMPLE)
+		return false;
+	if (mono_since_ms(now, c->born) >= FORMING_MS)
+		return false;
+	return c->neighbours.met_at.ns != MONO_ZERO.ns && mono_since_ms(now, c->neighbours.met_at) < c->dead_ms / 2;
+}
+
 void core_request_conn(struct core *c, const struct peer_id *member, mono_t now)
 {
 	struct peer *p = core_is_mesh(c) || !c->configured ? NULL : peer_find(c, member);
@@ -173,7 +182,7 @@ void neighbours_request_fallback(struct core *c, mono_t now)
 
 void neighbours_note_loss(struct core *c, struct peer *p, mono_t now)
 {
-	if (core_is_mesh(c) || !p->is_member)
+	if (!has_neighbours(c) || !p->is_member)
 		return;
 	p->path_lost_at = c->neighbours.lost_at = now;
 	core_arm_by(c, TIMER_CUT_OFF, now);
@@ -191,9 +200,7 @@ void neighbours_review(struct core *c, mono_t now)
 	size_t left = 0, lost = 0;
 	bool is_isolated;
 
-	for (const struct peer *p = core_is_mesh(c) ? NULL : c->peers; p; p = p->hh.next) {
-		if (core_is_star(c) && p->is_non_voting)
-			continue;
+	for (const struct peer *p = has_neighbours(c) ? c->peers : NULL; p; p = p->hh.next) {
 		if (link_is_member(p->link) && !link_is_broken(p->link))
 			left++;
 		else
@@ -202,8 +209,6 @@ void neighbours_review(struct core *c, mono_t now)
 	/* New connections to other isolated nodes do not end the isolation. */
 	is_isolated = lost > 0 &&
 		      (c->neighbours.is_isolated ? CUT_OFF_LOST * lost > left : lost >= CUT_OFF_LOST * left);
-	if (core_is_star(c) && left > 0) /* one voter forwards every suspicion */
-		is_isolated = false;
 	if (is_isolated)
 		core_arm(c, TIMER_CUT_OFF, mono_add_ms(now, REVIEW_MS));
 	if (is_isolated == c->neighbours.is_isolated)

@@ -55,6 +55,8 @@ void suspicion_report(struct core *c, struct peer *about, bool to_all, wall_t wa
 {
 	if (!c->configured || !peer_is_meshed(c, about))
 		return;
+	if (about->link && core_is_meeting_voters(c, now))
+		return;
 	if (takes_reports(about))
 		link_want(c, about->link, WANT_URGE);
 	if (!to_all || !bucket_take(&c->announce_rate, ANNOUNCE_BURST, ANNOUNCE_EACH_MS, now)) {
