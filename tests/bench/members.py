@@ -4,6 +4,7 @@
     members.py       measures the time to form the cluster, the idle cost, and the time to detect a failure
     members.py 50    measures only this size
     members.py loss  counts the live members of 5 that each declares dead at 30 % packet loss, in the same ten minutes
+    members.py non-voting  measures the non-voting members of 50, of which 3 vote, at the same time as Serf
 
 All nodes start at once and join through the first. Traffic is measured at the interface, including the Ethernet, IP
 and UDP headers. Each round kills, freezes or disconnects a different member. A detection time is the median over the
@@ -23,17 +24,29 @@ import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "e2e"))
 from measure import cpu_ms, memory_mb  # noqa: E402
-from p2pos import Cluster, Failed, Net, Node, wait_until  # noqa: E402
+from p2pos import Cluster, Failed, Net, Node, ctl, wait_until  # noqa: E402
 
 SIZES = [5, 50, 200]
 ROUNDS = int(os.environ.get("ROUNDS", "5"))
+VOTERS = 3
 IDLE_S = 30
 LOSS_S = 600
+START = "all have a majority after, s"
 SERF_EACH_CORE = 50  # with 100 agents per core, each declares all others dead once a minute, and they never settle
+
+
+def generate_cluster(cluster: Cluster, voters: int) -> None:
+    """Gives every server its keys and the first membership, in which the first `voters` vote."""
+    hosts = "".join(f"{node.name} {node.host}{'' if i < voters else ' non-voting'}\n" for i, node in enumerate(cluster))
+    ctl("init", "--cluster", "demo", "--hosts", "-", "--out", cluster.dir / "out", stdin=hosts)
+    for node in cluster:
+        archive = cluster.dir / f"out/servers/{node.name}.tar.gz"
+        node.peer_id = ctl("--json", "node", "restore", archive, "--data-dir", node.dir).json["peer_id"]
 
 
 class Ours:
     name = "p2posd"
+    unmeasured = 0  # the first so many nodes
     settle_s = 120  # a node sends extra requests just after it has joined
     rest_s = 10  # between two failures, because a series of them extends the timeouts
     gone = re.compile(r"action=member_offline .*?peer_id=(\w+)")
@@ -56,6 +69,15 @@ class Ours:
 
     def has_majority(self, node: Node) -> bool:
         return " next=healthy " in node.log()
+
+
+class NonVoting(Ours):
+    unmeasured = VOTERS
+    settle_s = 30
+
+    def prepare(self) -> None:
+        generate_cluster(self.cluster, VOTERS)
+        self.cluster[0].start()
 
 
 class Serf(Ours):
@@ -158,8 +180,8 @@ def start_all(program: Ours) -> float:
 
 def measure(kind: type[Ours], net: Net) -> dict[str, float]:
     with Cluster(len(net.hosts), hosts=net.hosts, netns=net.names) as cluster:
-        program, nodes = kind(cluster), list(cluster)
-        figures = {"all have a majority after, s": start_all(program)}
+        program, nodes = kind(cluster), cluster[kind.unmeasured:]
+        figures = {START: start_all(program)}
         time.sleep(program.settle_s)
         figures |= idle(nodes)
         deaths = 0
@@ -169,7 +191,7 @@ def measure(kind: type[Ours], net: Net) -> dict[str, float]:
                 took.append(measure_detection(program, net, nodes[1 + deaths % (len(nodes) - 1)], how))
                 deaths += 1
             figures[f"{how}: known to all after, s"] = statistics.median(took)
-        for node in nodes:
+        for node in cluster:
             node.kill()
         net.heal()
     return figures
@@ -196,6 +218,25 @@ def compare_loss() -> None:
             print(f"{kind.name}: {count} of {SIZES[0]} live members declared dead in {LOSS_S} s")
 
 
+def print_table(title: str, kinds: list[type[Ours]], found: list[dict[str, float]]) -> None:
+    print(f"{title:<40}" + "".join(f"{kind.name:>10}" for kind in kinds))
+    for what in found[0]:
+        print(f"{what:<40}" + "".join(f"{figures[what]:10.2f}" for figures in found), flush=True)
+
+
+def measure_fifty(kind: type[Ours]) -> dict[str, float]:
+    with Net(50) as net:
+        figures = measure(kind, net)
+    del figures[START]  # the other cluster has started on the same CPUs
+    return figures
+
+
+def compare_non_voting() -> None:
+    kinds: list[type[Ours]] = [NonVoting, Serf] if shutil.which("serf") else [NonVoting]
+    with concurrent.futures.ProcessPoolExecutor(len(kinds)) as pool:
+        print_table("A NON-VOTING MEMBER OF 50", kinds, list(pool.map(measure_fifty, kinds)))
+
+
 def main() -> None:
     if os.geteuid() != 0:
         print("members.py is left out: its machines need root")
@@ -203,13 +244,14 @@ def main() -> None:
     if sys.argv[1:] == ["loss"]:
         compare_loss()
         return
+    if sys.argv[1:] == ["non-voting"]:
+        compare_non_voting()
+        return
     for size in [int(a) for a in sys.argv[1:]] or SIZES:
         kinds = [Ours, Serf] if shutil.which("serf") and size <= SERF_EACH_CORE * (os.cpu_count() or 1) else [Ours]
         with Net(size) as net:
             found = [measure(kind, net) for kind in kinds]
-        print(f"{f'{size} MEMBERS':<40}" + "".join(f"{kind.name:>10}" for kind in kinds))
-        for what in found[0]:
-            print(f"{what:<40}" + "".join(f"{figures[what]:10.2f}" for figures in found), flush=True)
+        print_table(f"{size} MEMBERS", kinds, found)
 
 
 if __name__ == "__main__":

@@ -5,6 +5,11 @@
     start    the servers of a generated cluster start at once, until each has a quorum; against Serf
     changes  admin commands run in parallel on three members, until all three have applied every change
     scale    three servers with a virtual IP grow and shrink repeatedly, while a client sends a request every 5 ms
+    vanish   the same three servers lose all their non-voting members at once
+    large    a lease holds and fails over among 200 servers, of which three vote; the load on a voter
+
+With --non-voting, the servers that `join` and `scale` add do not vote, and three of those in `start` do.
+With --nice, the servers that `scale` and `vanish` add yield the CPUs to the first three, as if those had their own.
 
 P2POS_BUILD selects the build directory. Serf (`apt install serf`) is skipped if it is missing. All servers share the
 CPUs of this machine, so compare the CPU time too. The exit code is 1 if a command fails or a change is lost.
@@ -17,6 +22,7 @@ import itertools
 import os
 import pathlib
 import shutil
+import signal
 import statistics
 import subprocess
 import sys
@@ -26,11 +32,12 @@ from typing import NamedTuple
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
 from failover import OBSERVE_S, VIP, Application, Client  # noqa: E402
-from measure import cpu_ms  # noqa: E402
-from members import Ours, Serf  # noqa: E402
-from p2pos import P2POSCTL, PATIENCE, Cluster, Failed, Net, Node, ctl, wait_until  # noqa: E402
+from measure import cpu_ms, memory_mb  # noqa: E402
+from members import VOTERS, Ours, Serf, generate_cluster, sent  # noqa: E402
+from p2pos import P2POSCTL, PATIENCE, Cluster, Failed, Net, Node, wait_until  # noqa: E402
 
-PERMANENT = 3  # servers of the cases `changes` and `scale`
+PERMANENT = 3  # servers of the cases `changes`, `scale` and `vanish`
+SETTLE_S, HOLD_S = 15, 15  # of the case `large`
 
 
 class Cost(NamedTuple):
@@ -45,6 +52,12 @@ def read_cost(cluster: Cluster, began: float) -> Cost:
 def run_on_all(nodes: list[Node], action: Callable[[Node], object]) -> None:
     with concurrent.futures.ThreadPoolExecutor(len(nodes)) as pool:
         list(pool.map(action, nodes))
+
+
+def lower_priority(niceness: int) -> None:
+    """On Linux, this affects only the calling thread and the processes that it starts."""
+    if niceness:
+        os.setpriority(os.PRIO_PROCESS, 0, niceness)
 
 
 def wait_for_all(what: str, nodes: list[Node], is_done: Callable[[Node], bool]) -> None:
@@ -65,16 +78,17 @@ def run_in_background(node: Node, *args: str) -> Iterator[None]:
 
 
 @contextlib.contextmanager
-def approve_unattended(cluster: Cluster, uses: int) -> Iterator[str]:
+def approve_unattended(cluster: Cluster, uses: int, is_non_voting: bool) -> Iterator[str]:
     """Yields the join string of an invitation whose servers are approved and removed automatically."""
-    invitation = cluster[0].json("invite", "--ttl", "1h", "--uses", uses)
+    invitation = cluster[0].json("invite", "--ttl", "1h", "--uses", uses, *(["--non-voting"] if is_non_voting else []))
     with run_in_background(cluster[0], "member", "approve", "--invite", invitation["invite"]["id"], "--watch",
                            "--admin-key", cluster.admin_key, "--yes"):
         yield invitation["join"]
 
 
-def boot_servers(nodes: list[Node], join_string: str) -> None:
+def boot_servers(nodes: list[Node], join_string: str, niceness: int = 0) -> None:
     def boot(node: Node) -> None:
+        lower_priority(niceness)
         node.join(join_string)
         node.start(wait=False)
     run_on_all(nodes, boot)
@@ -82,23 +96,19 @@ def boot_servers(nodes: list[Node], join_string: str) -> None:
 
 # ---- join and start
 
-def join_p2pos(cluster: Cluster) -> Cost:
+def join_p2pos(cluster: Cluster, is_non_voting: bool) -> Cost:
     first, *others = cluster
     first.init()
     first.start().wait_state("healthy")
-    with approve_unattended(cluster, len(others)) as join_string:
+    with approve_unattended(cluster, len(others), is_non_voting) as join_string:
         began = time.monotonic()
         boot_servers(others, join_string)
         cluster.wait_full()
         return read_cost(cluster, began)
 
 
-def start_p2pos(cluster: Cluster) -> Cost:
-    hosts = "".join(f"{node.name} {node.host}\n" for node in cluster)
-    ctl("init", "--cluster", "demo", "--hosts", "-", "--out", cluster.dir / "out", stdin=hosts)
-    for node in cluster:
-        archive = cluster.dir / f"out/servers/{node.name}.tar.gz"
-        node.peer_id = ctl("--json", "node", "restore", archive, "--data-dir", node.dir).json["peer_id"]
+def start_p2pos(cluster: Cluster, voters: int) -> Cost:
+    generate_cluster(cluster, voters)
     cluster[0].start()  # as for Serf, whose agents need one to join
     program = Ours(cluster)
     return start_others(program, program.has_majority)
@@ -142,12 +152,14 @@ def compare(size: int, rounds: int, contenders: dict[str, Callable[[Cluster], Co
 
 def measure_join(options: argparse.Namespace) -> None:
     print(f"{options.joiners} servers join, until all see all", flush=True)
-    compare(1 + options.joiners, options.rounds, {"p2pos": join_p2pos, "Serf": join_serf})
+    compare(1 + options.joiners, options.rounds,
+            {"p2pos": lambda cluster: join_p2pos(cluster, options.non_voting), "Serf": join_serf})
 
 
 def measure_start(options: argparse.Namespace) -> None:
     print(f"{options.servers} servers start, until quorum", flush=True)
-    compare(options.servers, options.rounds, {"p2pos": start_p2pos, "Serf": start_serf})
+    voters = VOTERS if options.non_voting else options.servers
+    compare(options.servers, options.rounds, {"p2pos": lambda cluster: start_p2pos(cluster, voters), "Serf": start_serf})
 
 
 # ---- changes
@@ -177,20 +189,21 @@ def measure_changes(options: argparse.Namespace) -> None:
 
 # ---- scale
 
-def leave_and_power_off(node: Node) -> None:
+def leave_and_power_off(node: Node, niceness: int) -> None:
+    lower_priority(niceness)
     node.ctl("member", "leave", "--wait", "--yes", "--timeout", f"{PATIENCE:.0f}s")
     node.kill()
 
 
-def grow_and_shrink(cluster: Cluster, net: Net, peak: int, join_string: str) -> str:
+def grow_and_shrink(cluster: Cluster, net: Net, peak: int, join_string: str, niceness: int) -> str:
     """Every temporary server has a new data directory, and thus a new key."""
     permanent = cluster[:PERMANENT]
     temporary = [cluster.add(host=net.hosts[i], netns=net.names[i]) for i in range(PERMANENT, peak)]
     began = time.monotonic()
-    boot_servers(temporary, join_string)
+    boot_servers(temporary, join_string, niceness)
     cluster.wait_full(permanent + temporary)
     grown = time.monotonic()
-    run_on_all(temporary, leave_and_power_off)
+    run_on_all(temporary, lambda node: leave_and_power_off(node, niceness))
     wait_for_all("has only the permanent members", permanent, lambda node: len(node.members()) == PERMANENT)
     return f"grew in {grown - began:.1f} s, shrank in {time.monotonic() - grown:.1f} s"
 
@@ -200,9 +213,13 @@ def describe_gaps(client: Client, began: float) -> str:
     return f"longest pause between replies {1000 * max(b - a for a, b in itertools.pairwise(times)):.0f} ms"
 
 
-def measure_scale(options: argparse.Namespace) -> None:
-    print(f"{PERMANENT} -> {options.peak} -> {PERMANENT} servers, {options.cycles} times, with a virtual IP",
-          flush=True)
+def count_voter_changes(cluster: Cluster) -> int:
+    return int(cluster[0].log().count("action=lease_voters_changed"))
+
+
+@contextlib.contextmanager
+def watch_virtual_ip(options: argparse.Namespace) -> Iterator[tuple[Net, Cluster, Client]]:
+    """Runs a virtual IP on the permanent servers, and finally prints what a client has seen of it."""
     with contextlib.ExitStack() as stack:
         net = stack.enter_context(Net(options.peak + 2))
         if VIP in net.hosts:
@@ -212,35 +229,117 @@ def measure_scale(options: argparse.Namespace) -> None:
             stack.callback(Application(node.netns, number).stop)
             stack.enter_context(run_in_background(node, "service", "run", "web", "--address", f"{VIP}/16",
                                                   "--term", f"{options.term}s"))
-        join_string = stack.enter_context(approve_unattended(cluster, options.cycles * (options.peak - PERMANENT)))
         client = Client(*net.names[-2:])
         stack.callback(client.stop)
         wait_until("the virtual IP responds", lambda: client.replies)
-        token = cluster[0].rpc("lease.get", lease="web")["token"]
+        token, changes = cluster[0].rpc("lease.get", lease="web")["token"], count_voter_changes(cluster)
         began = time.monotonic()
-        for cycle in range(1, options.cycles + 1):
-            cycle_began = time.monotonic()
-            durations = grow_and_shrink(cluster, net, options.peak, join_string)
-            print(f"  cycle {cycle}: {durations}, {describe_gaps(client, cycle_began)}", flush=True)
+        yield net, cluster, client
         time.sleep(OBSERVE_S)  # a lease that can no longer be renewed expires only later
         # The client shares the CPUs, so it also sees pauses that are no outage. The fencing token tells them apart.
         is_same_lease = cluster[0].rpc("lease.get", lease="web")["token"] == token
         print(f"  in all: {describe_gaps(client, began)}, two owners for {client.two_owners_s:.2f} s, "
-              f"the lease was {'never' if is_same_lease else 'at least once'} lost", flush=True)
+              f"the lease was {'never' if is_same_lease else 'at least once'} lost, "
+              f"{count_voter_changes(cluster) - changes} voter changes", flush=True)
 
 
-CASES = {"join": measure_join, "start": measure_start, "changes": measure_changes, "scale": measure_scale}
+def scale_serf(peak: int) -> None:
+    with Net(peak) as net, Cluster(peak, hosts=net.hosts, netns=net.names) as cluster:
+        program, permanent, temporary = Serf(cluster), cluster[:PERMANENT], cluster[PERMANENT:]
+        program.prepare()
+        run_on_all(permanent[1:], program.start)
+        wait_for_all("sees all", permanent, lambda node: len(Serf.back.findall(node.log())) == PERMANENT)
+        began = time.monotonic()
+        run_on_all(temporary, program.start)
+        wait_for_all("sees all", cluster.nodes, lambda node: len(set(Serf.back.findall(node.log()))) == peak)
+        grown = time.monotonic()
+        run_on_all(temporary, lambda node: node.proc.send_signal(signal.SIGINT))
+        wait_for_all("has only the permanent members", permanent,
+                     lambda node: node.log().count("EventMemberLeave") >= len(temporary))
+        print(f"  Serf: grew in {grown - began:.1f} s, shrank in {time.monotonic() - grown:.1f} s", flush=True)
+        run_on_all(cluster.nodes, Node.kill)
+
+
+def measure_scale(options: argparse.Namespace) -> None:
+    print(f"{PERMANENT} -> {options.peak} -> {PERMANENT} servers, {options.cycles} times, with a virtual IP",
+          flush=True)
+    uses = options.cycles * (options.peak - PERMANENT)
+    with watch_virtual_ip(options) as (net, cluster, client), \
+            approve_unattended(cluster, uses, options.non_voting) as join_string:
+        for cycle in range(1, options.cycles + 1):
+            cycle_began = time.monotonic()
+            durations = grow_and_shrink(cluster, net, options.peak, join_string, options.nice)
+            print(f"  cycle {cycle}: {durations}, {describe_gaps(client, cycle_began)}", flush=True)
+    if shutil.which("serf"):
+        scale_serf(options.peak)
+
+
+# ---- vanish and large: Serf has neither a quorum nor leases
+
+def measure_vanish(options: argparse.Namespace) -> None:
+    print(f"{options.peak - PERMANENT} of {options.peak} servers vanish at once, with a virtual IP", flush=True)
+    with watch_virtual_ip(options) as (net, cluster, client):
+        voters = cluster[:PERMANENT]
+        others = [cluster.add(host=net.hosts[i], netns=net.names[i]) for i in range(PERMANENT, options.peak)]
+        with approve_unattended(cluster, len(others), True) as join_string:
+            boot_servers(others, join_string, options.nice)
+            cluster.wait_full()
+        time.sleep(OBSERVE_S)
+        states = [node.log().count("action=runtime_state") for node in voters]
+        began = time.monotonic()
+        run_on_all(others, Node.freeze)  # the kernel would report a killed process
+        wait_for_all("sees them offline", voters, lambda node: len(set(Ours.gone.findall(node.log()))) >= len(others))
+        print(f"  all are offline after {time.monotonic() - began:.1f} s, {describe_gaps(client, began)}", flush=True)
+        run_on_all(others, Node.kill)
+        if states != [node.log().count("action=runtime_state") for node in voters]:
+            raise Failed("a voter has changed its state")
+
+
+def measure_large(options: argparse.Namespace) -> None:
+    print(f"{options.members} servers, of which {VOTERS} vote, and a term of {options.term} s", flush=True)
+    with Net(options.members) as net, Cluster(options.members, hosts=net.hosts, netns=net.names) as cluster:
+        voter, (standby, holder) = cluster[0], cluster[-2:]
+        print(f"  all are healthy after {start_p2pos(cluster, VOTERS).seconds:.1f} s", flush=True)
+        time.sleep(SETTLE_S)
+        command = ("lease", "run", "work", "--term", f"{options.term}s", "--", "sleep", "600")
+
+        def read_token(node: Node) -> object:
+            lease = voter.rpc("lease.get", lease="work")
+            return lease["holder"] == node.peer_id and lease["token"]
+        with run_in_background(holder, *command):
+            token = wait_until("the lease is held", lambda: read_token(holder))
+            with run_in_background(standby, *command):
+                cpu_before, sent_before = cpu_ms(voter.proc.pid), sent(voter)
+                time.sleep(HOLD_S)
+                print(f"  a voter: {max(memory_mb(node.proc.pid)[0] for node in cluster[:VOTERS]):.1f} MB, "
+                      f"{(cpu_ms(voter.proc.pid) - cpu_before) / HOLD_S:.1f} ms of CPU time per second, "
+                      f"{(sent(voter) - sent_before) / HOLD_S / 1000:.1f} kB/s sent", flush=True)
+                if read_token(holder) != token:
+                    raise Failed("the lease was lost")
+                began = time.monotonic()
+                holder.freeze()
+                wait_until("the standby holds the lease", lambda: read_token(standby))
+                print(f"  held for {HOLD_S} s, failed over in {time.monotonic() - began:.2f} s", flush=True)
+                run_on_all(cluster.nodes, Node.freeze)  # otherwise the last ones are busy with the others' failures
+                run_on_all(cluster.nodes, Node.kill)
+
+
+CASES = {"join": measure_join, "start": measure_start, "changes": measure_changes, "scale": measure_scale,
+         "vanish": measure_vanish, "large": measure_large}
 
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("cases", nargs="*", metavar="CASE", help="default: all")
+    parser.add_argument("--non-voting", action="store_true", help="join, start and scale: use non-voting members")
     for name, default, meaning in (("joiners", 20, "join: servers besides the first"),
                                    ("servers", 50, "start: servers"),
                                    ("rounds", 3, "join and start: repetitions"),
                                    ("commands", 20, "changes: admin commands"),
-                                   ("peak", 30, "scale: servers at the peak"),
-                                   ("term", 1, "scale: the lease term in seconds"),
+                                   ("peak", 30, "scale and vanish: servers at the peak"),
+                                   ("nice", 0, "scale and vanish: niceness of the added servers"),
+                                   ("members", 200, "large: servers"),
+                                   ("term", 1, "scale, vanish and large: the lease term in seconds"),
                                    ("cycles", 10, "scale: repetitions")):
         parser.add_argument(f"--{name}", type=int, default=default, metavar="N", help=f"{meaning} (default {default})")
     options = parser.parse_args()
