@@ -183,7 +183,7 @@ check-unit: $(TEST_BIN)
 check-sim: $(SIM_BIN)
 	@tests/lib/run-programs "$(BUILD)/sim" $(SIM_ORDER)
 # The simulations of large clusters take most of the time.
-SIM_LARGE := %/crowd %/liveness %/neighbours %/scale
+SIM_LARGE := %/crowd %/liveness %/neighbours %/scale %/topology
 check-sim-small: $(filter-out $(SIM_LARGE),$(SIM_BIN))
 check-sim-large: $(filter $(SIM_LARGE),$(SIM_BIN))
 check-sim-small check-sim-large:

@@ -8,6 +8,8 @@ import unittest
 from collections.abc import Callable
 
 from p2pos import BUILD, LONG, PATIENCE, PLAIN_CTL, Cluster, Line, Node, run, strangers, wait_until
+from test_generate import generate, restore
+from test_inventory import configure
 from test_lease_voters import wait_voters
 
 SMALL, LARGE = 2048, 16384
@@ -65,6 +67,31 @@ class Neighbours(unittest.TestCase):
         self.assertEqual((second.dir / "inbox" / "far").read_text(), "a file")
         node.ctl("lease", "run", "far", "--", "true")
         wait_until("it has asked all for their votes", lambda: not far_from(node))
+
+
+class Star(unittest.TestCase):
+    def test_non_voting_members_lack_nothing_without_a_connection_to_each_other(self) -> None:
+        with Cluster(5) as c:
+            voters, (a, b, gone) = c[:2], c[2:]
+            hosts = "".join(f"{n.name} {n.listen} {'voting' if n in voters else 'non-voting'}\n" for n in c)
+            made = generate(c.dir / "out", hosts).json
+            for node, server in zip(c, made["servers"], strict=True):
+                node.peer_id = restore(server["archive"], node.dir).json["peer_id"]
+                node.configure(net={"dead_after": "30s"})  # a stalled voter must not make the others connect
+                node.start()
+            c.wait_full()
+            configure(b, a, b.name, role="web")
+            wait_until("the inventory has its address",
+                       lambda: a.ctl("member", "list", "--ips", "--tag", "role=web").out.split() == [b.host])
+            added = a.json("member", "add", *strangers(1), "--non-voting", "--yes",
+                           "--admin-key", f"@{made['files']['admin_key']}")
+            self.assertFalse({f["peer_id"] for f in added["failed"]} & {n.peer_id for n in c})
+            wait_until("the change has spread", lambda: len(b.members()) == 6)
+            self.assertEqual({p["peer_id"] for p in a.ask("peer.list")["peers"]}, {n.peer_id for n in voters})
+            gone.kill()
+            a.ctl("msg", "send", b.name, "from afar", "--wait", "delivered")
+            a.ctl("lease", "run", "far", "--", "true")
+            wait_until("it learns of the failure", lambda: a.members()[gone.peer_id] == "offline")
 
 
 class Size(unittest.TestCase):

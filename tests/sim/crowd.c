@@ -40,6 +40,7 @@ struct crowd {
 	unsigned count;
 	struct sim_member *all; /* entry 0 is the real node */
 	bool uses_beat_sync;
+	unsigned voters; /* the first so many; 0 = all */
 	struct sim_member **listed; /* the same in snapshot order */
 	struct core *c;
 	struct key_pair system, admin;
@@ -312,6 +313,8 @@ static struct snapshot build_snapshot(struct crowd *w, unsigned count)
 	for (unsigned i = 0; i < count; i++)
 		ids[i] = w->all[i].id;
 	assert_ok(member_list_add_all(&l, ids, count));
+	for (unsigned i = w->voters; w->voters && i < count; i++)
+		(void)member_list_set_voting(&l, &w->all[i].id, false);
 	assert_ok(snapshot_build(&s, "crowd", wall_add_ns(w->epoch, w->now.ns - NS_PER_SEC), &l, &w->proof, &w->admin,
 		&reason));
 	member_list_deinit(&l);
@@ -345,7 +348,7 @@ static void make_members(struct crowd *w)
 	qsort(w->listed, w->count, sizeof(struct sim_member *), compare_ids);
 }
 
-static void start_cluster(struct crowd *w, unsigned count, bool uses_beat_sync)
+static void start_cluster(struct crowd *w, unsigned count, unsigned voters, bool uses_beat_sync)
 {
 	struct key_public system;
 	struct core_memory m = {0};
@@ -353,7 +356,8 @@ static void start_cluster(struct crowd *w, unsigned count, bool uses_beat_sync)
 	struct snapshot s;
 
 	cheap_keys_begin();
-	*w = (struct crowd){.count = count, .uses_beat_sync = uses_beat_sync, .epoch = {INT64_C(1780272000), 0}};
+	*w = (struct crowd){
+		.count = count, .voters = voters, .uses_beat_sync = uses_beat_sync, .epoch = {INT64_C(1780272000), 0}};
 	rng_seed(&w->rng, 1);
 	make_members(w);
 	key_public_of(&w->system, &system);
@@ -401,7 +405,7 @@ static void lose_more_than_half(struct crowd *w)
 	unsigned kept = 0;
 
 	for (unsigned i = 1; i < w->count; i++)
-		if (i % 9 < 5 && is_alive(&w->all[i]))
+		if (i >= w->voters && i % 9 < 5 && is_alive(&w->all[i]))
 			w->all[i].dead_at = current_second(w);
 	for (unsigned i = 0; i < w->neighbour_count; i++)
 		if (is_alive(&w->all[w->neighbours[i].who]))
@@ -416,7 +420,7 @@ static void lose_more_than_half(struct crowd *w)
 		}
 }
 
-static void run_scenario(bool uses_beat_sync)
+static void run_scenario(unsigned voters, bool uses_beat_sync)
 {
 	unsigned count = (unsigned)strtoul(getenv("MEMBERS") ? getenv("MEMBERS") : "0", NULL, 10), victim;
 	size_t before = mallinfo2().uordblks;
@@ -424,7 +428,7 @@ static void run_scenario(bool uses_beat_sync)
 	struct crowd w, start;
 	struct snapshot s;
 
-	start_cluster(&w, count ? count : sample_count(MEMBERS), uses_beat_sync);
+	start_cluster(&w, count ? count : sample_count(MEMBERS), voters, uses_beat_sync);
 	run(&w, WARMUP_S);
 	print_message("%u members: %zu online after %d s, %.1f MB, %u neighbours\n", w.count - 1, view(&w).online,
 		WARMUP_S, (double)(mallinfo2().uordblks - before) / 1e6, w.neighbour_count);
@@ -466,7 +470,7 @@ static void run_scenario(bool uses_beat_sync)
 
 	lose_more_than_half(&w);
 	run(&w, 2);
-	assert_int_equal(view(&w).state, CORE_DEGRADED);
+	assert_int_equal(view(&w).state, voters ? CORE_HEALTHY : CORE_DEGRADED);
 	core_free(w.c);
 	free(w.all);
 	free(w.listed);
@@ -475,21 +479,30 @@ static void run_scenario(bool uses_beat_sync)
 static void one_node_among_ten_thousand_members(void **state)
 {
 	(void)state;
-	run_scenario(true);
+	run_scenario(0, true);
+}
+
+static void one_of_three_voters_among_them(void **state)
+{
+	(void)state;
+	run_scenario(3, true);
 }
 
 static void among_releases_without_anti_entropy(void **state)
 {
 	(void)state;
-	run_scenario(false);
+	run_scenario(0, false);
 }
 
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(one_node_among_ten_thousand_members),
+		cmocka_unit_test(one_of_three_voters_among_them),
 		cmocka_unit_test(among_releases_without_anti_entropy),
 	};
 
+	if (getenv("SIM_TEST"))
+		cmocka_set_test_filter(getenv("SIM_TEST"));
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

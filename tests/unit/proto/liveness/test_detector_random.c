@@ -174,12 +174,56 @@ static void after_any_inputs_quorum_is_lost_within_the_hard_limit_when_half_stop
 	}
 }
 
+static void draw_roles(struct drig *r, bool are_voters_meshed)
+{
+	r->config.are_voters_meshed = are_voters_meshed;
+	r->config.quiet_ms = pick(2) ? 0 : 3500;
+	r->config.non_voting = r->config.is_non_voting = pick(2);
+	for (unsigned i = 0; i < r->count; i++) {
+		bool is_non_voting = i > 0 && pick(2);
+
+		detector_set_non_voting(&r->m[i], is_non_voting);
+		r->config.non_voting += is_non_voting;
+	}
+	drig_configure(r);
+}
+
+static void after_any_changes_of_roles_the_hard_limit_counts_only_voters(void **state)
+{
+	struct drig r;
+
+	(void)state;
+	for (uint64_t seed = seeds_first(); seed < seeds_end(SEEDS); seed++) {
+		size_t voters, silent = 0, online;
+
+		begin(&r, seed, false);
+		draw_roles(&r, pick(2));
+		give_inputs(&r);
+		draw_roles(&r, true);
+		drig_starve(&r, 5); /* the suspicion timeouts are then longer than the limit */
+		voters = r.config.members - r.config.non_voting;
+		for (unsigned i = 0; i < r.count && 2 * silent < voters; i++)
+			if (!r.m[i].is_non_voting) {
+				r.peer[i].answers_indirectly = false;
+				drig_silence(&r, i);
+				silent++;
+			}
+		drig_run(&r, drig_ms(r.now) + timeout_proof_ms(DRIG_DEAD_MS));
+		online = !r.config.is_non_voting;
+		for (unsigned i = 0; i < r.count; i++)
+			online += !r.m[i].is_non_voting && detector_is_online(&r.m[i]);
+		assert_that(2 * online <= voters, name_seed(seed));
+		drig_end(&r);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(after_any_inputs_all_members_that_reconnect_are_alive),
 		cmocka_unit_test(reports_never_make_a_member_dead_that_answers_its_probes),
 		cmocka_unit_test(after_any_inputs_quorum_is_lost_within_the_hard_limit_when_half_stop_answering),
+		cmocka_unit_test(after_any_changes_of_roles_the_hard_limit_counts_only_voters),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
