@@ -93,8 +93,9 @@ class Application(threading.Thread):
 class Client(threading.Thread):
     """Records every reply, and for how long two servers answer ARP."""
 
-    def __init__(self, client_netns: str, observer_netns: str) -> None:
+    def __init__(self, client_netns: str, observer_netns: str, interval_s: float = INTERVAL_S) -> None:
         super().__init__(daemon=True)
+        self.interval_s = interval_s
         self.udp = open_socket(client_netns, socket.AF_INET, socket.SOCK_DGRAM)
         self.prober = Prober(observer_netns, VIP)
         self.replies: list[tuple[float, int]] = []  # time and server
@@ -109,7 +110,8 @@ class Client(threading.Thread):
                 self.prober.ask()
                 with contextlib.suppress(OSError):
                     self.udp.sendto(b"?", socket.MSG_DONTWAIT, (VIP, PORT))
-                while (left := began + INTERVAL_S - time.monotonic()) > 0 and select.select([self.udp], [], [], left)[0]:
+                end = began + self.interval_s
+                while (left := end - time.monotonic()) > 0 and select.select([self.udp], [], [], left)[0]:
                     self.replies.append((time.monotonic(), self.udp.recv(16)[0]))
                 if len(self.prober.read_answerers()) > 1:
                     self.two_owners_s += time.monotonic() - began
@@ -164,13 +166,16 @@ class FailoverSite(Site):
             }}\n""")
         self.start_program(server, "keepalived", "-nlP", "-f", config, "-p", f"{config}.pid", "-r", f"{config}.vrrp")
 
+    def start_candidate(self, server: int, *options: str) -> None:
+        if self.contender.advert_s:
+            self.start_keepalived(server)
+        else:
+            self.start_program(server, P2POSCTL, "--socket", self.cluster[server].socket, "service", "run", "web",
+                               "--address", f"{VIP}/16", *self.contender.options, *options)
+
     def start_failover(self, *options: str) -> None:
         for i in range(SERVERS):
-            if self.contender.advert_s:
-                self.start_keepalived(i)
-            else:
-                self.start_program(i, P2POSCTL, "--socket", self.cluster[i].socket, "service", "run", "web",
-                                   "--address", f"{VIP}/16", *self.contender.options, *options)
+            self.start_candidate(i, *options)
         if not self.contender.advert_s:
             wait_until("the service runs with two standbys", self.is_settled, pause=0.1)
         wait_until("one server has the address", lambda: len(self.owners()) == 1, pause=0.1)
@@ -212,7 +217,7 @@ def measure_fault(contender: Contender, fault: str) -> tuple[float, float]:
     with contextlib.ExitStack() as stack:
         site = FailoverSite(stack, contender)
         site.start_failover(*CHECK, *AS_KEEPALIVED)
-        client = Client(*site.net.names[SERVERS:])
+        client = Client(site.net.names[SERVERS], site.net.names[SERVERS + 1])
         stack.callback(client.stop)
         wait_until("the client gets replies", lambda: client.replies)
         time.sleep(2 + random.random())  # the fault comes at any point between two renewals or advertisements
