@@ -162,7 +162,6 @@ struct link {
 
 	mono_t lookup_at; /* when it was last asked for addresses */
 	mono_t synced_at; /* when it was last asked for newer heartbeats */
-	mono_t dismissed_at; /* when its peer was removed */
 
 	uint8_t wants;     /* enum link_want */
 	uint32_t instance; /* of the process at the other end; 0: its release has none */

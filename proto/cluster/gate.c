@@ -67,7 +67,7 @@ static bool must_keep_removed_voter(const struct core *c, const struct link *l, 
 		return false;
 	if (!c->needs_removed_voters)
 		return false;
-	return mono_since_ms(now, l->dismissed_at) < CORE_REMOVED_VOTER_MS;
+	return admission_age_ms(&l->admission, now) < CORE_REMOVED_VOTER_MS;
 }
 
 void gate_timer(struct core *c, struct link *l, wall_t wall, mono_t now)
@@ -231,7 +231,7 @@ static void review_link(struct core *c, struct link *l, wall_t wall, mono_t now)
 	switch (admission_review(&c->admission, &l->admission, &facts)) {
 	case REVIEW_KEEP: break;
 	case REVIEW_DISMISS:
-		l->dismissed_at = now;
+		(void)admission_restart_age(&l->admission, CORE_GUEST, now);
 		grant(c, l, CORE_GUEST);
 		timer_arm(&c->timers, &l->timer, mono_add_ms(now, ADMISSION_LEAVE_MS));
 		break;

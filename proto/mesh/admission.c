@@ -311,6 +311,11 @@ enum admission_review admission_review(
 	return wanted == CORE_MEMBER && conn->klass == CORE_CONTACT ? REVIEW_RECONNECT : REVIEW_RECLASSIFY;
 }
 
+int64_t admission_age_ms(const struct admission_conn *conn, mono_t now)
+{
+	return mono_since_ms(now, conn->since);
+}
+
 bool admission_restart_age(struct admission_conn *conn, enum core_class klass, mono_t now)
 {
 	if (klass == CORE_MEMBER || klass == CORE_OPEN)

@@ -166,5 +166,6 @@ enum admission_review admission_review(
 	const struct admission *a, struct admission_conn *conn, const struct admission_facts *f);
 /* After REVIEW_RECLASSIFY: restarts the connection's age if `klass` has a time limit, and returns whether it has. */
 bool admission_restart_age(struct admission_conn *conn, enum core_class klass, mono_t now);
+int64_t admission_age_ms(const struct admission_conn *conn, mono_t now);
 
 #endif

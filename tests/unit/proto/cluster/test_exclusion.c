@@ -258,6 +258,7 @@ static void remove_needed_voter(void)
 	struct snapshot next = snapshot_with(SELF, NEWER);
 
 	connect_friend(SPEAKS_ALL);
+	rig_pass(&r, 500); /* the limit counts from the removal */
 	assert_int_equal(rig_push(&r, 0, &next), SNAPSHOT_OK);
 	snapshot_deinit(&next);
 	core_keep_removed_voters(r.c, true);
