@@ -31,6 +31,7 @@ enum sim_bug {
 	SIM_BUG_NONE,
 	SIM_BUG_DOUBLE_PROMISE, /* a voter says yes although another node has its promise */
 	SIM_BUG_FORGETFUL_DISK, /* a restarted voter has no records and does not wait */
+	SIM_BUG_WRONG_TOKENS,   /* messages about values and imported promises have wrong tokens and rounds */
 	SIM_BUG_NO_IMPORT,      /* new voters receive no promises */
 	SIM_BUG_NO_COPY,        /* voters receive no stored values */
 };

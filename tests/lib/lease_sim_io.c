@@ -25,6 +25,23 @@ static void trace_message(const struct lease_sim *s, unsigned from, unsigned to,
 			text.at[text.len - 1] == '\n' ? "" : "\n");
 }
 
+/* Replaces the last digit of some numbers, so that they often equal or just miss the right ones. */
+static void falsify_tokens(struct lease_sim *s, struct buf *text)
+{
+	static const char *const keys[] = {"token\":", "round\":", "granted\":", "released\":"};
+
+	for (size_t k = 0; s->bug == SIM_BUG_WRONG_TOKENS && text->len && k < sizeof(keys) / sizeof(keys[0]); k++) {
+		uint8_t *at = text->data, *end = at + text->len;
+
+		while ((at = memmem(at, (size_t)(end - at), keys[k], strlen(keys[k]))) != NULL) {
+			while (*at != ',' && *at != '}')
+				at++;
+			if (sim_random(s, 4) == 0)
+				at[-1] = (uint8_t)('0' + sim_random(s, 10));
+		}
+	}
+}
+
 void sim_deliver_answer(struct lease_sim *s, unsigned node, const struct town_request *r, int err)
 {
 	struct sim_node *n = &s->nodes[node];
@@ -99,9 +116,13 @@ static void send_request(struct lease_sim *s, unsigned node, const struct leases
 		return;
 	if (s->nodes[node].is_old || s->nodes[r.peer].is_old)
 		memset(&ask.version, 0, sizeof(ask) - offsetof(struct lease_ask, version));
-	if (d->kind == LEASES_ASK)
+	if (d->kind == LEASES_ASK) {
 		assert_ok(lease_ask_print(&text, &ask));
-	r.text = d->kind == LEASES_ASK ? buf_bytes(&text) : d->text;
+	} else {
+		assert_ok(buf_put(&text, d->text));
+		falsify_tokens(s, &text);
+	}
+	r.text = buf_bytes(&text);
 	if (s->nodes[node].is_old && r.protocol != TOWN_LEASE)
 		r.peer = NET_NOWHERE;
 	else
@@ -174,6 +195,7 @@ static void send_answer(struct lease_sim *s, unsigned node, const struct leases_
 		voters_message_free(m);
 	} else {
 		assert_ok(buf_put(&text, d->text));
+		falsify_tokens(s, &text);
 	}
 	count_message(s, is_voters);
 	if (d->id / SIM_NODES & SIM_CHANNEL_REF)

@@ -285,7 +285,7 @@ static bool run_cluster(uint64_t seed, enum sim_bug bug, bool has_roles, uint64_
 			if (sim_random(s, 2))
 				sim_take(s, i, name, r.wants[name], true);
 	}
-	for (int i = 0; i < FAULTS && !s->violation[0]; i++)
+	for (int i = 0; i < FAULTS && (!s->violation[0] || bug == SIM_BUG_WRONG_TOKENS); i++)
 		inject_fault(&r);
 	problem = s->violation[0] || bug ? NULL : check_calm_cluster(&r);
 	if (problem)
@@ -358,6 +358,17 @@ static void a_change_without_a_copy_of_the_values_is_found(void **state)
 {
 	(void)state;
 	expect_to_find(SIM_BUG_NO_COPY);
+}
+
+/* Such peers void the guarantees, but must not make another node abort. */
+static void wrong_tokens_from_peers_trigger_no_assertion(void **state)
+{
+	uint64_t grants = 0, violated = 0;
+
+	(void)state;
+	for (uint64_t seed = seeds_first(); seed < seeds_end(12); seed++)
+		violated += !run_cluster(seed, SIM_BUG_WRONG_TOKENS, false, &grants);
+	assert_true(violated > 0);
 }
 
 /* ---- the cost of renewals ---- */
@@ -448,6 +459,7 @@ int main(void)
 		cmocka_unit_test(a_voter_that_forgets_its_promises_is_found),
 		cmocka_unit_test(a_change_without_import_is_found),
 		cmocka_unit_test(a_change_without_a_copy_of_the_values_is_found),
+		cmocka_unit_test(wrong_tokens_from_peers_trigger_no_assertion),
 		cmocka_unit_test(all_leases_of_a_term_share_one_wakeup_and_one_write_per_voter),
 		cmocka_unit_test(longer_terms_join_the_renewals_of_the_shortest),
 		cmocka_unit_test(a_term_is_not_renewed_much_more_often_to_join_another),
