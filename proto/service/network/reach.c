@@ -56,6 +56,7 @@ static void replace_hosts(struct reach *r, struct host_list list)
 static void forget_rounds(struct reach_host *h)
 {
 	h->is_probed = h->has_answer = h->is_reached = false;
+	h->is_overdue = h->is_excused = false;
 	h->misses = 0;
 }
 
@@ -70,13 +71,38 @@ static void forget_evidence(struct reach *r)
 	r->is_in_round = false;
 }
 
-static void count_round(struct reach_host *h)
+static void count_answer(const struct reach *r, struct reach_host *h)
+{
+	if (h->is_overdue)
+		h->is_excused = true;
+	else if (!r->is_repeated)
+		h->is_excused = false;
+	h->is_overdue = false;
+	h->misses = 0;
+	h->is_reached = h->was_reached = true;
+}
+
+static void count_silence(struct reach_host *h)
+{
+	h->is_overdue = true;
+	if (h->is_excused) {
+		h->is_excused = false;
+		return;
+	}
+	if (h->misses < REACH_CONFIRM)
+		h->misses++;
+	if (h->misses >= REACH_LOST)
+		h->is_reached = false;
+}
+
+static void count_round(const struct reach *r, struct reach_host *h)
 {
 	if (!h->is_probed)
 		return;
-	h->misses = h->has_answer ? 0 : h->misses + (h->misses < REACH_CONFIRM);
-	h->is_reached = h->has_answer || (h->is_reached && h->misses < REACH_LOST);
-	h->was_reached |= h->has_answer;
+	if (h->has_answer)
+		count_answer(r, h);
+	else
+		count_silence(h);
 }
 
 static bool is_settled(const struct reach_host *h)
@@ -319,12 +345,19 @@ void reach_set_neighbors(struct reach *r, const struct reach_host *hosts, size_t
 
 void reach_note_answer(struct reach *r, const char *address)
 {
-	size_t i = address ? find_host(r->hosts, r->count, address) : 0;
+	struct reach_host *h = &r->vip;
 
-	if (r->is_in_round && !address)
-		r->vip.has_answer = true;
-	else if (r->is_in_round && i < r->count)
-		r->hosts[i].has_answer = true;
+	if (address) {
+		size_t i = find_host(r->hosts, r->count, address);
+
+		if (i == r->count)
+			return;
+		h = &r->hosts[i];
+	}
+	if (r->is_in_round && h->is_probed)
+		h->has_answer = true;
+	else if (h->is_overdue)
+		count_answer(r, h);
 }
 
 /* ---- rounds ---- */
@@ -333,9 +366,9 @@ static void finish_round(struct reach *r)
 {
 	r->is_in_round = false;
 	for (size_t i = 0; i < r->asked_count; i++)
-		count_round(&r->hosts[i]);
+		count_round(r, &r->hosts[i]);
 	if (r->role == REACH_STANDBY) {
-		count_round(&r->vip);
+		count_round(r, &r->vip);
 		r->knows_holder |= r->vip.is_reached;
 		decide_as_standby(r);
 	} else {
@@ -362,6 +395,8 @@ bool reach_step(struct reach *r, mono_t now)
 		r->hosts[i].is_probed = false;
 	r->vip.is_probed = false;
 	r->is_in_round = true;
+	r->is_repeated = mono_since_ms(now, r->began_at) < REACH_PERIOD_MS / 2;
+	r->began_at = now;
 	r->round_at = mono_add_ms(now, REACH_ANSWER_MS);
 	return true;
 }

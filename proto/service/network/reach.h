@@ -17,7 +17,10 @@
  * again, or when the service has had no holder for REACH_VACANT_MS.
  *
  * The module is pure. Probes are sent in rounds, and rounds are counted rather than time, so a stall is no evidence.
- * Neither is a probe for which the packet budget had no room. */
+ * Neither is a probe for which the packet budget had no room.
+ *
+ * A full port delays answers beyond their round. Such an answer still counts, and excuses the next probe, whose answer
+ * will probably be late too. */
 #ifndef P2POS_SERVICE_NETWORK_REACH_H
 #define P2POS_SERVICE_NETWORK_REACH_H
 
@@ -49,6 +52,8 @@ struct reach_host {
 
 	/* Private. */
 	bool is_probed, has_answer; /* in the current round */
+	bool is_overdue;  /* the round of its last probe has ended, and no answer has been counted since */
+	bool is_excused;  /* its next probe does not count as a miss */
 	bool is_reached;  /* it answered one of the last REACH_LOST probes */
 	bool was_reached; /* ever */
 	bool is_claimed;  /* a standby on another node reaches it */
@@ -81,9 +86,10 @@ struct reach {
 	enum reach_kind holder_says, list_kind; /* now, and when it last named hosts */
 	bool is_asked, is_heard;                /* another standby says `silent`, or `hears` */
 	bool is_in_round;
+	bool is_repeated; /* this round began so soon after the last that an answer may belong to an earlier probe */
 	size_t first_probe; /* of the next round: where the packet budget ended the last one */
 	unsigned confirmations;
-	mono_t round_at, refresh_at;
+	mono_t began_at, round_at, refresh_at;
 	mono_t vacant_since; /* MONO_NEVER while the service is held */
 };
 
@@ -94,7 +100,7 @@ bool reach_needs_neighbors(const struct reach *r, mono_t now);
 /* The gateway of the interface, if any, and then the neighbors that were seen last. */
 void reach_set_neighbors(struct reach *r, const struct reach_host *hosts, size_t count, mono_t now);
 
-/* `address` is that of a host, or NULL for the virtual IP. */
+/* `address` is that of a host, or NULL for the virtual IP. An answer may be noted again until the next probe. */
 void reach_note_answer(struct reach *r, const char *address);
 /* Call it at reach_deadline(), after noting the answers. Returns true if a round begins. */
 bool reach_step(struct reach *r, mono_t now);

@@ -11,6 +11,7 @@
 
 #define NODES   3
 #define TICK_MS 20 /* also the delay of a report */
+#define TICKS   64 /* more than any answer takes */
 
 enum { GATEWAY, CLIENT, GUEST, HOSTS };
 
@@ -25,6 +26,8 @@ struct site {
 	unsigned knows[NODES];                  /* a bit for each host in the node's tables */
 	bool has_port_isolation, has_failback, is_changed;
 	unsigned loss_percent, moves, probes;
+	int64_t queue_ms[NODES];              /* of each node's port */
+	bool answers[NODES][TICKS][HOSTS + 1]; /* by their time of arrival; the last is that of the virtual IP */
 	size_t holder;
 	uint64_t token, random;
 	mono_t now;
@@ -46,26 +49,37 @@ static bool is_answered(struct site *s, size_t node, int side)
 	return passes(s) && has_arrived && s->node_side[node] == side;
 }
 
+static bool *find_answers(struct site *s, size_t node, int64_t in_ms)
+{
+	return s->answers[node][(s->now.ns / NS_PER_MS + in_ms) / TICK_MS % TICKS];
+}
+
 static bool send_probe(void *arg, const char *address)
 {
 	struct site *s = arg;
-	struct reach *r = &s->nodes[s->sender];
+	int64_t delay_ms = TICK_MS + s->queue_ms[s->sender];
 
 	s->budgets[s->sender].addresses = 1;
 	if (!budget_take(&s->budgets[s->sender], BUDGET_PROBE, s->now))
 		return false;
 	if (!address && is_answered(s, s->sender, s->node_side[s->holder]) && !s->has_port_isolation)
-		reach_note_answer(r, NULL);
+		find_answers(s, s->sender, delay_ms + s->queue_ms[s->holder])[HOSTS] = true;
 	for (size_t h = 0; address && h < HOSTS; h++)
 		if (strcmp(address, addresses[h]) == 0 && is_answered(s, s->sender, s->host_side[h]))
-			reach_note_answer(r, address);
+			find_answers(s, s->sender, delay_ms)[h] = true;
 	return true;
 }
 
 static void step_node(struct site *s, size_t i)
 {
 	struct reach *r = &s->nodes[i];
+	bool *answers = find_answers(s, i, 0);
 
+	for (size_t h = 0; h <= HOSTS; h++) {
+		if (answers[h])
+			reach_note_answer(r, h < HOSTS ? addresses[h] : NULL);
+		answers[h] = false;
+	}
 	if (reach_needs_neighbors(r, s->now)) {
 		struct reach_host hosts[HOSTS] = {0};
 		size_t count = 0;
@@ -228,6 +242,41 @@ static void packet_loss_moves_nothing_in_a_day(void **state)
 	}
 }
 
+static void a_full_port_is_not_cut_off(void **state)
+{
+	(void)state;
+	for (unsigned knows = 1; knows < 1 << HOSTS; knows++)
+		for (size_t node = 0; node < 2; node++) {
+			struct site s = make_site(3, knows);
+
+			s.loss_percent = 2;
+			for (int second = 0; second < 1800; second++) {
+				if (second % 10 == 2)
+					s.queue_ms[node] = (int64_t)(s.random >> 40) % 6 * 100;
+				run(&s, 1000);
+				assert_holder(&s, 0, 0);
+				assert_false(s.nodes[1].is_cut_off);
+			}
+		}
+}
+
+static void a_full_port_costs_no_probes_and_hides_a_dead_link_for_one_second(void **state)
+{
+	(void)state;
+	for (int64_t queue_ms = 100; queue_ms <= 500; queue_ms += TICK_MS) {
+		struct site s = make_site(2, 1 << GATEWAY);
+
+		s.queue_ms[0] = queue_ms;
+		run(&s, 5000);
+		s.probes = 0;
+		run(&s, 60000);
+		assert_int_equal(s.probes, 60);
+		s.node_side[0] = 1;
+		run(&s, 3800);
+		assert_holder(&s, 1, 1);
+	}
+}
+
 static void an_earlier_release_on_either_side_moves_nothing(void **state)
 {
 	(void)state;
@@ -301,6 +350,8 @@ int main(void)
 		cmocka_unit_test(the_service_goes_to_the_side_of_the_gateway),
 		cmocka_unit_test(nothing_moves_when_the_whole_network_or_the_gateway_fails_and_returns),
 		cmocka_unit_test(packet_loss_moves_nothing_in_a_day),
+		cmocka_unit_test(a_full_port_is_not_cut_off),
+		cmocka_unit_test(a_full_port_costs_no_probes_and_hides_a_dead_link_for_one_second),
 		cmocka_unit_test(an_earlier_release_on_either_side_moves_nothing),
 		cmocka_unit_test(a_standby_on_another_segment_stays_ready),
 		cmocka_unit_test(a_node_that_is_cut_off_is_the_last_resort),
