@@ -82,7 +82,9 @@ class SteadySite(FailoverSite):
 
     def has_usual_term(self) -> bool:
         """A late renewal during the setup lengthens the term for a while, which would hide short disturbances."""
-        return bool(self.contender.advert_s or self.cluster[HOLDER].ask("lease.get", lease="web")["term_ms"] == 1000)
+        if self.contender.advert_s or "--term" in self.contender.options:
+            return True
+        return bool(self.cluster[HOLDER].rpc("lease.get", lease="web")["term_ms"] == 1000)
 
     def configure_switch(self, *commands: str) -> None:
         run(["ip", "-n", self.net.hub, "-batch", "-"], stdin="\n".join(commands) + "\n")
