@@ -47,11 +47,22 @@ static void start_clients(struct leases_want want)
 	sim_run(s, draw_ms(1000, 3000));
 }
 
-static void start_cluster(uint64_t seed, struct leases_want want)
+static void start_with_roles(uint64_t seed, struct leases_want want, unsigned non_voting)
 {
 	(void)end_cluster(NULL);
-	s = sim_new_with_cores(seed, 7, true);
+	s = sim_new_with_cores(seed, 7 | SIM_NON_VOTING(non_voting), true);
 	start_clients(want);
+}
+
+static void start_cluster(uint64_t seed, struct leases_want want)
+{
+	start_with_roles(seed, want, 0);
+}
+
+/* With either kind of term. The holder, the standby or both may have no vote. */
+static void start_any_cluster(uint64_t seed)
+{
+	start_with_roles(seed, seed % 2 ? adaptive : fixed, seed / 2 % 4);
 }
 
 static unsigned count_losses(void)
@@ -123,7 +134,7 @@ static void no_round_trip_up_to_500_ms_costs_the_lease(void **state)
 {
 	(void)state;
 	for_each_seed {
-		start_cluster(seed, seed % 2 ? adaptive : fixed);
+		start_any_cluster(seed);
 		/* The longer term needs a write, and the renewals must not wait for that. */
 		for (unsigned i = HOLDER; i <= WITNESS; i++) {
 			s->nodes[i].disk_fails = sim_random(s, 3) == 0;
@@ -246,7 +257,7 @@ static void the_holder_comes_first_after_a_time_without_quorum(void **state)
 	(void)state;
 	for_each_seed {
 		for (size_t i = 0; i < 3; i++) {
-			start_cluster(seed, seed % 2 ? adaptive : fixed);
+			start_any_cluster(seed);
 			faults[i](draw_ms(i == 0 ? 1000 : 1200, sim_random(s, 2) ? 1500 : 8000));
 			assert_int_equal(count_losses(), 1);
 			(void)sim_await_holder(s, 0, 20000);
