@@ -171,6 +171,8 @@ void candidate_handle_release(struct leases *l, const struct lease_ask *give, wa
 			return;
 		if (peer_id_is_none(&give->next)) /* the lease may have lapsed, and then its holder asks again */
 			w->defers_until = mono_max(w->defers_until, mono_add_ms(now, want_retry_ms(w)));
+		if (w->state == WANT_LOOKING) /* the answers so far are outdated */
+			want_enter(w, WANT_READY);
 		if (w->state == WANT_READY)
 			w->at = mono_min(w->at, mono_add_ms(now, want_retry_ms(w)));
 		return;
