@@ -97,14 +97,14 @@ class Problems(unittest.TestCase):
                 self.assertRegex(witness.log(), r"action=lease_voters_changed epoch=\d+ voters=2")
 
     def test_repeated_losses_raise_one_alert_whose_term_ends_it(self) -> None:
-        def alerts():
+        def alerts() -> list[str]:
             return [a["text"] for a in holder.status()["alerts"] if a["type"] == "lease_lost_repeatedly"]
 
-        def take(**params):
+        def take(**params: int) -> None:
             client.ask("lease.leave", lease="db")
             client.ask("lease.take", lease="db", margin_ms=10, **params)
 
-        def wait_here(*states):
+        def wait_here(*states: str) -> None:
             wait_until(f"the lease is {states[0]}", lambda: holder.rpc("lease.get", lease="db")["here"] in states)
 
         with Cluster(2) as c:
