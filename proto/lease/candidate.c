@@ -156,6 +156,21 @@ static void start_taking(struct leases *l, struct want *w, wall_t wall, mono_t i
 	want_ask_all(l, w, LEASE_TAKE, now);
 }
 
+static void look_after_release(struct want *w, const struct lease_ask *give, mono_t now)
+{
+	mono_t at = mono_add_ms(now, want_retry_ms(w));
+
+	/* The lease may have lapsed. Its holder is evidently connected, so it needs no longer than this to ask again. */
+	if (peer_id_is_none(&give->next)) {
+		w->defers_until = at;
+		w->lacks_quorum = false;
+	}
+	if (w->state == WANT_LOOKING) /* the answers so far are outdated */
+		want_enter(w, WANT_READY);
+	if (w->state == WANT_READY)
+		w->at = mono_min(w->at, at);
+}
+
 void candidate_handle_release(struct leases *l, const struct lease_ask *give, wall_t wall, mono_t now)
 {
 	struct want *w = want_find(l, give->name);
@@ -167,14 +182,8 @@ void candidate_handle_release(struct leases *l, const struct lease_ask *give, wa
 	if (want_is_resuming(w))
 		return;
 	if (!peer_id_eq(&give->next, &l->self)) {
-		if (!give->holding)
-			return;
-		if (peer_id_is_none(&give->next)) /* the lease may have lapsed, and then its holder asks again */
-			w->defers_until = mono_max(w->defers_until, mono_add_ms(now, want_retry_ms(w)));
-		if (w->state == WANT_LOOKING) /* the answers so far are outdated */
-			want_enter(w, WANT_READY);
-		if (w->state == WANT_READY)
-			w->at = mono_min(w->at, mono_add_ms(now, want_retry_ms(w)));
+		if (give->holding)
+			look_after_release(w, give, now);
 		return;
 	}
 	w->is_pinned = give->pinned;
