@@ -87,6 +87,8 @@ struct net_pipe *net_connect(struct net *n, unsigned from, unsigned to, uint64_t
 void net_send(struct net_pipe *p, unsigned end, struct bytes m);
 /* A packet that asks for nothing and is not sent again. */
 void net_poke(struct net_pipe *p, unsigned end);
+/* QUIC pipes then repeat a lost packet every 100 ms for 10 s, as the daemon does on connections that carry leases. */
+void net_repeat_quic(struct net *n);
 void net_is_quic(struct net_pipe *p); /* from now on */
 /* Closes; nothing more is told to this end. */
 void net_close(struct net_pipe *p, unsigned end);

@@ -10,6 +10,8 @@
 #define PTO_US        26000
 #define DOUBT_US  10000 /* SWARM_UNREACHABLE_MS: a report that nobody is there may be forged */
 #define RTO_SHIFT_MAX 9  /* about a hundred seconds, as Linux has it */
+#define REPEAT_SHIFT  2  /* about 100 ms */
+#define REPETITIONS   100
 #define RTO_TRIES     12 /* then the kernel gives the pipe up */
 
 /* ---- the queue of events ---- */
@@ -281,7 +283,7 @@ void net_ack_arrives(struct net_pipe *p, unsigned end, uint64_t upto)
 	}
 	if (!moved)
 		return;
-	f->backoff = 0;
+	f->backoff = f->repetitions = 0;
 	f->probed = false;
 	f->timer_turn++;
 	f->timing = false;
@@ -293,6 +295,11 @@ void net_ack_arrives(struct net_pipe *p, unsigned end, uint64_t upto)
 	start_rto(p, end);
 }
 
+void net_repeat_quic(struct net *n)
+{
+	n->repeats_quic = true;
+}
+
 void net_rto_rings(struct net_pipe *p, unsigned end, uint64_t turn)
 {
 	struct flow *f = &p->flow[end];
@@ -301,6 +308,8 @@ void net_rto_rings(struct net_pipe *p, unsigned end, uint64_t turn)
 		return;
 	if (!f->probed)
 		f->probed = true;
+	else if (p->is_quic && p->net->repeats_quic && f->backoff == REPEAT_SHIFT && f->repetitions < REPETITIONS)
+		f->repetitions++;
 	else if (++f->backoff > RTO_TRIES) {
 		net_end_reset(p, end);
 		return;

@@ -16,6 +16,7 @@ struct seg {
 
 /* One direction: what end `i` sent and has not seen acknowledged. */
 struct flow {
+	unsigned repetitions; /* since the last acknowledgement; see net_repeat_quic() */
 	struct list unacked;
 	uint64_t next_number, next_wanted; /* of the sender, of the receiver */
 	unsigned backoff;
@@ -94,6 +95,7 @@ struct turn { /* in the queue: compared without a look at the event */
 };
 
 struct net {
+	bool repeats_quic;
 	struct net_opts o;
 	struct rng_seeded rng;
 	mono_t now;
