@@ -254,6 +254,18 @@ uint64_t table_store(struct leases *l, struct lease_name *n)
 	return table_is_on_disk(n) ? 0 : n->store_id;
 }
 
+/* The disk has one of the earlier writes, and we do not know which. If they differ only in the term of the promise,
+ * renewals with the shortest one still need no write. */
+static void keep_common_part(struct lease_name *n)
+{
+	if (n->durable_ms == 0)
+		n->kept.promised_token = 0;
+	else if (n->kept.term_ms > 0) /* one of them may have dropped this long term */
+		n->kept.promised_token = 0;
+	else
+		n->kept.promised_ms = n->durable_ms;
+}
+
 void table_handle_stored(struct leases *l, uint64_t id, bool ok)
 {
 	for (size_t i = 0; i < l->voter.name_count; i++) {
@@ -264,8 +276,8 @@ void table_handle_stored(struct leases *l, uint64_t id, bool ok)
 		n->store_id = 0;
 		if (ok)
 			n->kept = n->storing;
-		else if (n->writes_overlap) /* the disk has one of the earlier writes, and we do not know which */
-			n->kept.promised_token = 0;
+		else if (n->writes_overlap)
+			keep_common_part(n);
 	}
 }
 
