@@ -130,10 +130,11 @@ static mono_t find_next_request(const struct leases *l, const struct want *w, co
 static void note_sign_of_life(struct want_voter *v, const struct want_request *r)
 {
 	v->answered_id = r->id;
-	v->is_unreachable = r->was_forwarded;
+	if (!r->was_forwarded)
+		v->is_unreachable = false;
 	v->silent_since = MONO_NEVER;
 	for (size_t i = 0; i < v->request_count; i++) {
-		if (v->requests[i].is_extension)
+		if (v->requests[i].purpose != REQUEST_ORDINARY)
 			continue;
 		if (v->requests[i].id > r->id)
 			v->silent_since = mono_min(v->silent_since, v->requests[i].asked_at);
@@ -159,7 +160,7 @@ static void record_answer(struct leases *l, struct want *w, struct want_voter *v
 		v->round_trip_ms = mono_since_ms(now, r->asked_at);
 		warnings_note_round_trip(l, w, v, now);
 	}
-	if (r->id == v->id) {
+	if (v->id && r->id >= v->id) { /* the last request, or its copy */
 		v->id = 0;
 		v->next = find_next_request(l, w, v, r, now);
 	}
@@ -245,7 +246,7 @@ struct want *wants_handle_answer(struct leases *l, uint64_t id, int err, const s
 				continue;
 			if (err || a->vote == LEASE_UNREACHABLE)
 				handle_failure(w, v, &r, now);
-			else if (r.is_extension)
+			else if (r.purpose == REQUEST_EXTENSION)
 				handle_extension(l, w, v, &r, a, now);
 			else
 				handle_vote(l, w, v, &r, a, now);

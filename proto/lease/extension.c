@@ -45,7 +45,7 @@ static bool must_ask(const struct leases *l, const struct want *w, const struct 
 	if (v->answer.version < LEASE_WIRE_VERSION) /* it may shorten its promise at the next renewal */
 		return false;
 	for (size_t i = 0; i < v->request_count; i++)
-		if (v->requests[i].is_extension)
+		if (v->requests[i].purpose == REQUEST_EXTENSION)
 			return false;
 	return is_needed_for_restart(l, w, v) || is_needed_for_network(w, v);
 }

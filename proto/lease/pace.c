@@ -57,7 +57,7 @@ void pace_note_renewal(const struct leases *l, struct want *w, const struct want
 {
 	if (!r->was_holding) /* it has waited for a disk */
 		return;
-	if (r->is_extension) /* so has this one */
+	if (r->purpose == REQUEST_EXTENSION) /* so has this one */
 		return;
 	if (mono_since_ms(now, r->asked_at) < want_retry_ms(w))
 		return;

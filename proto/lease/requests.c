@@ -137,8 +137,19 @@ void want_ask_to_extend(struct leases *l, struct want *w, struct want_voter *v, 
 
 	d->ask.term_ms = term_ms;
 	d->ask.token = w->token;
-	remember_request(v, d, now)->is_extension = true;
+	remember_request(v, d, now)->purpose = REQUEST_EXTENSION;
 	v->extension_asked_at = now;
+}
+
+/* The direct path may only have become slow, and a forwarded request then takes twice as long. */
+static void send_directly_too(struct leases *l, struct want_voter *v, struct lease_ask forwarded, mono_t now)
+{
+	struct leases_decision *d = queue_request(l, LEASES_ASK, &v->peer);
+
+	d->ask = forwarded;
+	d->ask.to = PEER_ID_NONE;
+	memcpy(d->name, forwarded.name, sizeof(d->name));
+	remember_request(v, d, now)->purpose = REQUEST_COPY;
 }
 
 void want_ask(struct leases *l, struct want *w, struct want_voter *v, enum lease_do what, mono_t now)
@@ -171,6 +182,8 @@ void want_ask(struct leases *l, struct want *w, struct want_voter *v, enum lease
 	v->silent_since = mono_min(v->silent_since, now);
 	/* Unless it answers before. A request that waits for a slow disk must be repeated before it times out. */
 	v->next = mono_add_ms(now, min_ms(want_term_ms(w), want_is_held(w) ? LEASE_TERM_MS_MAX : LEASE_TERM_MS) / 6);
+	if (w->state == WANT_HELD && !peer_id_is_none(&a->to))
+		send_directly_too(l, v, *a, now);
 }
 
 void want_ask_all(struct leases *l, struct want *w, enum lease_do what, mono_t now)

@@ -18,7 +18,12 @@ struct want_request {
 	mono_t asked_at;
 	int32_t term_ms, longest_ms;
 	enum lease_do what;
-	bool was_holding, was_forwarded, is_extension;
+	enum {
+		REQUEST_ORDINARY,
+		REQUEST_EXTENSION,
+		REQUEST_COPY, /* of a forwarded renewal, on the direct path */
+	} purpose;
+	bool was_holding, was_forwarded;
 };
 
 /* One voter, as a want sees it. */
@@ -30,7 +35,7 @@ struct want_voter {
 	struct want_request requests[WANT_REQUESTS_MAX];
 	mono_t extension_asked_at;
 
-	/* These leave out the requests for an extension. */
+	/* These concern only the ordinary requests. */
 	uint64_t id;          /* the last request; 0 once it has an outcome */
 	uint64_t answered_id; /* the newest request that it has answered */
 	mono_t asked_at;
