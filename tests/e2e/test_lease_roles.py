@@ -5,13 +5,14 @@ import subprocess
 import unittest
 
 from advice import heeded, runs
-from p2pos import OLDER, P2POSCTL, Cluster, Node, ctl, needs_older, run, skip_unless_older_has, strangers, timed, wait_until
+from p2pos import (OLDER, P2POSCTL, Answer, Cluster, Node, ctl, needs_older, run, skip_unless_older_has, strangers, timed,
+                   wait_until)
 from test_lease_voters import holding, record, wait_voters
 from test_previous_release import OLDER_RUNNER, restart_as_older
 
 
-def change(c: Cluster, at: Node, *words, **kw):
-    return at.ctl("member", *words, "--admin-key", c.admin_key, "--yes", **kw)
+def change(c: Cluster, at: Node, *words: object, check: bool = True) -> Answer:
+    return at.ctl("member", *words, "--admin-key", c.admin_key, "--yes", check=check)
 
 
 def demote(c: Cluster, *nodes: Node) -> None:
@@ -42,7 +43,7 @@ class ThousandMembers(unittest.TestCase):
         self.assertEqual((c.dir / "runs").read_text(), "ran\n")
         wait_until("the job is listed", lambda: "report" in idle.ctl("once", "--list").out)
 
-        def wait_service(holder, standbys):
+        def wait_service(holder: Node, standbys: int) -> None:
             wait_until(f"{holder.name} runs it", lambda: all(
                 [(s["state"], s["holder"], s["standbys"]) for s in n.ask("service.list")["services"]] ==
                 [("running", holder.peer_id, standbys)] for n in (voter, idle)))

@@ -169,8 +169,10 @@ static void an_old_basis_needs_a_quorum_of_the_voters(void **state)
 	assert_int_equal(rig_push(&r, 0, old), SNAPSHOT_BASIS);
 	ask(&r, 5);
 	for (uint64_t conn = 1; conn <= 5; conn++) {
+		(void)rig_push(&r, conn, old); /* which starts a pull */
 		give(&r, conn, old);
-		assert_int_equal(taken(&r), conn < 5 ? 0 : 8);
+		(void)taken(&r);
+		assert_int_equal(core_snapshot(r.c)->member_count, conn < 5 ? 7 : 8);
 	}
 }
 
