@@ -46,6 +46,11 @@ static void change_members(struct run *r, unsigned node)
 		if (SIM_VOTERS_OF(mask | 1u << node) == 0)
 			return;
 	}
+	/* A connected holder renews with the new voters at once, so only one that is cut off depends on the import. */
+	if (sim_holder(s, 0) >= 0 && sim_random(s, 4) == 0) {
+		sim_partition(s, 1u << sim_holder(s, 0));
+		mask = ~SIM_VOTERS_OF(mask) & ((1u << SIM_NODES) - 1);
+	}
 	r->reset += sim_random(s, 4) == 0; /* a revocation */
 	sim_publish(s, node, mask | 1u << node, r->reset, false);
 }
