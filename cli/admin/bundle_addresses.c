@@ -12,6 +12,7 @@
 #include "cli/local/secret.h"
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
+#include "cli/ui/roles.h"
 #include "config/file.h"
 #include "proto/base/mem.h"
 #include "proto/multi/maddr.h"
@@ -86,7 +87,7 @@ bool bundle_fetch_addresses(struct cli *c, struct admin_bundle *b)
 	b->address_count = 0;
 	for (size_t k = 0; k < sizeof(states) / sizeof(states[0]); k++)
 		json_array_foreach(json_object_get(r, "members"), i, member)
-			if (b->address_count < BUNDLE_ADDRESSES_MAX &&
+			if (b->address_count < BUNDLE_ADDRESSES_MAX && roles_is_voting(member) &&
 				strcmp(out_text(member, "state"), states[k]) == 0 && lookups++ < LOOKUPS_MAX)
 				add_member(c, member, b);
 	json_decref(r);

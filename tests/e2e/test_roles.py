@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Non-voting members as an operator uses them: invitations, changes of role, approver keys and the views."""
+import base64
 import json
 import random
 import subprocess
@@ -20,6 +21,10 @@ from test_service_address import CIDR, V4
 
 def read_roles(node: Node) -> dict[str, bool]:
     return {m["peer_id"]: m["voting"] for m in node.ask("member.list")["members"]}
+
+
+def decode_token(text: str) -> Any:
+    return json.loads(base64.urlsafe_b64decode(text.split("://")[1] + "=="))
 
 
 def wait_offline(observer: Node, nodes: list[Node]) -> None:
@@ -84,6 +89,19 @@ class Joining(Case):
         self.change("approve", uninvited.peer_id, "--non-voting")
         self.cluster.wait_all("healthy")
         self.assertEqual(read_roles(uninvited), {n.peer_id: n is first for n in self.cluster})
+
+    def test_join_strings_and_bundles_prefer_the_addresses_of_voters(self):
+        first = self.form(1)
+        worker, = self.add_workers(1)
+        voter, = self.add_workers(1)  # it has joined later, so only its role can put it first
+        self.change("role", "voting", voter.peer_id)
+
+        def list_peers(addresses: list[str]) -> list[str]:
+            return list(dict.fromkeys(address.split("/")[-1] for address in addresses))
+
+        self.assertEqual(list_peers(decode_token(invite(first)[0])["bootstrap"]), [n.peer_id for n in (first, voter, worker)])
+        bundle = first.json("admin", "bundle", "--show-bundle", "--admin-key", self.cluster.admin_key)["bundle"]
+        self.assertEqual(list_peers(decode_token(bundle)["addresses"]), [first.peer_id, voter.peer_id])
 
     def test_a_generated_cluster_needs_only_its_voters(self):
         c = self.enterContext(Cluster(3))

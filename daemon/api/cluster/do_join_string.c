@@ -17,7 +17,7 @@
 
 /* Another member that a joining node can contact. */
 struct entry_point {
-	bool is_online;
+	bool is_voting, is_online;
 	wall_t invited_at; /* WALL_ZERO if it has joined without an invitation */
 	wall_t since;
 	size_t addr_count;
@@ -178,9 +178,11 @@ static void add_best_addr(
 	}
 }
 
-/* The string may be used for years, and the members that have stayed longest are the likeliest to remain. */
+/* The string may be used for years, and the voters that have stayed longest are the likeliest to remain. */
 static bool is_preferred(const struct entry_point *a, const struct entry_point *b)
 {
+	if (a->is_voting != b->is_voting)
+		return a->is_voting;
 	if (a->is_online != b->is_online)
 		return a->is_online;
 	if (wall_cmp(a->invited_at, b->invited_at) != 0)
@@ -196,7 +198,8 @@ static size_t list_other_addrs(const struct control_node *n, struct maddr ret[OT
 	struct core_member m;
 
 	for (size_t i = 0; core_member_at(n->core, i, loop_wall(n->loop), loop_now(n->loop), &m); i++) {
-		struct entry_point e = {.is_online = m.online, .invited_at = WALL_ZERO, .since = m.since};
+		struct entry_point e = {
+			.is_voting = !m.is_non_voting, .is_online = m.online, .invited_at = WALL_ZERO, .since = m.since};
 		struct metadata meta;
 		size_t at = count;
 
