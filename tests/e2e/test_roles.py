@@ -11,7 +11,8 @@ import test_service_address
 from advice import Desk, heeded, runs
 from candidate import read_service
 from namespaces import mac_of
-from p2pos import LONG, OLDER, P2POSCTL, Answer, Cluster, Line, Net, Node, ctl, needs_older, run, strangers, timed, wait_until
+from p2pos import (LONG, OLDER, P2POSCTL, Answer, Cluster, Line, Net, Node, ctl, long_test, needs_older, run, strangers,
+                   timed, wait_until)
 from terminal import Terminal
 from test_generate import generate, read_config, restore
 from test_invite_fleet import boot, ids, invite, wait_pending, wait_voters
@@ -90,6 +91,7 @@ class Joining(Case):
         self.cluster.wait_all("healthy")
         self.assertEqual(read_roles(uninvited), {n.peer_id: n is first for n in self.cluster})
 
+    @long_test
     def test_join_strings_and_bundles_prefer_the_addresses_of_voters(self):
         first = self.form(1)
         worker, = self.add_workers(1)
@@ -278,6 +280,7 @@ class Approver(Case):
         self.proof.write_text(json.dumps(renewed | {"role": "admin"}))
         self.assert_refused("signature", "role", "voting", worker, "--force", key=key)
 
+    @long_test
     def test_a_new_system_key_keeps_the_roles_and_needs_a_full_admin(self):
         first = self.form(1)
         worker, = strangers(1)
@@ -290,7 +293,7 @@ class Approver(Case):
             ctl("admin", "new", "--cluster", "demo", "--system-key", f"@{path}", "--out", out, *options)
             answer = first.ctl("admin", "rekey", "--system-key", f"@{path}", "--admin-key", f"@{out}/admin.key", "--yes",
                                "--force", check=False)
-            self.assertEqual(answer.code, code, answer.err)
+            self.assertEqual((answer.code, "this is an approver key" in answer.err), (code, bool(options)), answer.err)
         self.assertEqual(read_roles(first), {first.peer_id: True, worker: False})
 
     @needs_older
