@@ -75,6 +75,7 @@ class Browser:
             members.push(...ids.map((peer_id, i) => ({ ...members[1], peer_id, name: `web${i + 1}`, state: (i + 1) % 50 ? 'online' : 'offline',
                 tags: { role: (i + 1) % 10 ? 'web' : 'db', zone: `fra${i % 3 + 1}` } })));
             Object.assign(cluster, { members: members.length, online: members.filter((m) => m.state !== 'offline').length, quorum: (members.length >> 1) + 1 });
+            Object.assign(cluster, { voters: cluster.members, voters_online: cluster.online });
             const tolerates = cluster.online - cluster.quorum;
             Object.assign(json.result.verdict, { tolerates, tolerance_text: `tolerates ${tolerates} more failures` });
             await route.fulfill({ json }).catch(() => null);
