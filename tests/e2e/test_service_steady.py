@@ -69,7 +69,7 @@ class Lapses(SteadyCase):
         self.assert_uninterrupted(ROWS["The holder stalls for 2 s"], "--term", "4s")
 
     def test_the_address_returns_to_the_holder_when_the_switch_forwards_again(self):
-        self.assertEqual(self.assert_stays(ROWS["The switch stops forwarding for 5 s"]).removals, 1)
+        self.assertEqual(self.assert_stays(ROWS["The switch stops forwarding for 2 s"]).removals, 1)
 
 
 if __name__ == "__main__":
