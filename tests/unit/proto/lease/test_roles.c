@@ -248,6 +248,49 @@ static void a_reset_ends_when_a_later_snapshot_takes_the_vote_away(void **state)
 	hold(6, brief, MOMENT);
 }
 
+static bool watch(const struct peer_id *from)
+{
+	struct voters_message *request = voters_message_new(VOTERS_WATCH), *reply = voters_message_new(VOTERS_STATE);
+	bool is_served = watchers_add(s->nodes[0].leases, from, request, reply, sim_mono(s, &s->nodes[0]));
+
+	voters_message_free(request);
+	voters_message_free(reply);
+	return is_served;
+}
+
+static void a_voter_serves_4096_mirrors_and_a_further_member_asks_the_next_voter(void **state)
+{
+	struct leases *voter = s->nodes[0].leases, *member = s->nodes[6].leases;
+	struct peer_id last = PEER_ID_NONE;
+	size_t served = 0;
+
+	(void)state;
+	s->absent_members = 4100;
+	sim_publish(s, 0, VOTING(7u), 0, false);
+	sim_run(s, 1000);
+	voter->watchers.count = 0;
+	for (size_t i = 0; i < voter->non_voting_count; i++) {
+		if (peer_id_eq(&voter->non_voting[i], &member->self))
+			continue;
+		if (!watch(&voter->non_voting[i]))
+			continue;
+		last = voter->non_voting[i];
+		served++;
+	}
+	assert_int_equal(served, 4096);
+	assert_true(watch(&last)); /* a repetition needs no further place */
+
+	member->mirror.source = voter->self;
+	mirror_refresh(member, sim_mono(s, &s->nodes[6]));
+	sim_pump(s, 6);
+	sim_run(s, 1000);
+	assert_in_range(sim_find_node(s, &member->mirror.source), 1, 2);
+	assert_int_equal(member->mirror.failures, 0);
+
+	sim_run(s, 2 * (int64_t)WATCH_REFRESH_MS);
+	assert_true(watch(&member->self));
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -263,6 +306,7 @@ int main(void)
 		TEST(neither_a_non_voting_member_nor_an_old_basis_changes_the_voters),
 		TEST(a_change_can_be_forced_on_a_non_voting_member),
 		TEST(a_reset_ends_when_a_later_snapshot_takes_the_vote_away),
+		TEST(a_voter_serves_4096_mirrors_and_a_further_member_asks_the_next_voter),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
