@@ -84,6 +84,10 @@ bool lease_read_snapshot(struct leases *l, const struct snapshot *held)
 	l->list = lease_list_of(s);
 	l->is_first_list = s->chain.is_given && s->chain.is_first;
 	l->is_later_list = s->chain.is_given && !s->chain.is_first;
+	if (s->basis) { /* it follows its basis, whatever chain the limited key has signed */
+		l->is_first_list = false;
+		l->is_later_list = true;
+	}
 	l->basis_ms = wall_to_unsigned_ms(snapshot_basis(s)->issued_at);
 	l->is_limited = s->basis != NULL;
 	l->listed_count = snapshot_voter_count(s);

@@ -167,21 +167,51 @@ static void the_first_voter_set_and_a_recovery_need_only_the_voters(void **state
 	assert_int_equal(s->nodes[0].clients[DB].losses, 0);
 }
 
-static void a_promoted_member_that_knows_no_voter_set_does_not_found_one(void **state)
+static void promote_isolated_member(void)
 {
-	(void)state;
 	sim_free(s);
 	s = sim_new(1, VOTING(7u));
 	sim_partition(s, NODE(6));
 	sim_run(s, 2000);
 	hold(0, plain, MOMENT);
 	sim_publish(s, 6, VOTING(NODE(6)), 0, false);
+}
+
+static void assert_founds_no_voter_set(void)
+{
 	sim_take(s, 6, DB, plain, true);
 	sim_run(s, 30000);
+	assert_int_equal(s->nodes[6].clients[DB].starts, 0);
 	sim_heal(s);
 	sim_run(s, 30000);
 	assert_int_equal(sim_view(s, 0, DB).members, 1);
 	assert_int_equal(s->nodes[0].clients[DB].losses, 0);
+}
+
+static void a_promoted_member_that_knows_no_voter_set_does_not_found_one(void **state)
+{
+	(void)state;
+	promote_isolated_member();
+	assert_founds_no_voter_set();
+}
+
+static void a_limited_key_cannot_pass_its_snapshot_off_as_the_first(void **state)
+{
+	static const struct chain chains[] = {{.is_given = true, .is_first = true}, {.is_given = false}};
+
+	(void)state;
+	for (size_t i = 0; i < sizeof(chains) / sizeof(chains[0]); i++) {
+		struct snapshot limited; /* borrows its members and its basis */
+		struct sim_node *n;
+
+		promote_isolated_member();
+		n = &s->nodes[6];
+		limited = s->lists[n->list];
+		limited.basis = &s->lists[n->list];
+		limited.chain = chains[i];
+		leases_list(n->leases, &limited, sim_wall(s, n), sim_mono(s, n));
+		assert_founds_no_voter_set();
+	}
 }
 
 static void send_message(unsigned from, unsigned to, struct voters_message *take_m)
@@ -303,6 +333,7 @@ int main(void)
 		TEST(no_change_of_roles_interrupts_the_holder),
 		TEST(the_first_voter_set_and_a_recovery_need_only_the_voters),
 		TEST(a_promoted_member_that_knows_no_voter_set_does_not_found_one),
+		TEST(a_limited_key_cannot_pass_its_snapshot_off_as_the_first),
 		TEST(neither_a_non_voting_member_nor_an_old_basis_changes_the_voters),
 		TEST(a_change_can_be_forced_on_a_non_voting_member),
 		TEST(a_reset_ends_when_a_later_snapshot_takes_the_vote_away),
