@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Leases on non-voting members, and nodes of an earlier release in a cluster that has such members."""
+import json
 import shutil
 import subprocess
 import unittest
@@ -7,6 +8,7 @@ import unittest
 from advice import heeded, runs
 from p2pos import (OLDER, P2POSCTL, Answer, Cluster, Node, ctl, needs_older, run, skip_unless_older_has, strangers, timed,
                    wait_until)
+from test_lease import Run
 from test_lease_voters import holding, record, wait_voters
 from test_previous_release import OLDER_RUNNER, restart_as_older
 
@@ -117,6 +119,44 @@ class EarlierRelease(unittest.TestCase):
                 self.assert_cannot_hold(others[0])
             self.assertTrue(holder.runs)
         wait_voters(voter)
+
+    def join_as_older(self, c: Cluster, *flags: str) -> list[Node]:
+        """Adds two new nodes, which outnumber the one voter."""
+        nodes = [c.add(), c.add()]
+        for node in nodes:
+            node.peer_id = json.loads(run([f"{OLDER}/p2posctl", "--json", "join", c.join_string, "--data-dir", node.dir,
+                                           "--listen", node.listen]).out)["node"]["peer_id"]
+            node.runner = OLDER_RUNNER
+            node.start()
+        ids = {n.peer_id for n in nodes}
+        wait_until("they ask to join", lambda: ids <= {p["peer_id"] for p in c[0].ask("member.pending")["pending"]})
+        change(c, c[0], "add", *flags, *ids)
+        wait_same_snapshot(*c.nodes)
+        return nodes
+
+    def test_nodes_that_join_as_non_voting_members_get_no_lease(self):
+        c = self.enterContext(Cluster(2)).form()
+        demote(c, c[1])
+        with holding(c[1], term="30s") as holder:
+            nodes = self.join_as_older(c, "--non-voting")
+            c.wait_all("unconfigured", nodes)
+            self.assert_cannot_hold(nodes[0])
+            self.assertTrue(holder.runs)
+        self.assert_cannot_hold(nodes[1])
+        wait_voters(c[0])
+
+    def test_nodes_that_join_as_voters_wait_for_a_non_voting_holder(self):
+        skip_unless_older_has("service run")  # release 96d1df0 has no voter sets
+        c = self.enterContext(Cluster(2)).form()
+        demote(c, c[1])
+        with holding(c[1], term="10s") as holder:
+            nodes = self.join_as_older(c)
+            wait_voters(c[0], *nodes)
+            # They are a majority and do not vote for the holder, so the lease passes on when its promises end.
+            successor = Run(nodes[0], "db")
+            self.addCleanup(successor.end)
+            successor.wait_held()
+            self.assertFalse(holder.runs)
 
     def test_a_downgraded_voter_keeps_the_voters(self):
         skip_unless_older_has("service run")  # release 96d1df0 has no voter sets
