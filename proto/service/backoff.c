@@ -31,9 +31,15 @@ static bool is_service_down(const struct policy_view *v)
 	       !peers_find_by_state(v, REPORT_RUNNING);
 }
 
+/* A standby that has got the lease has not had its turn until it has won the election. */
+static bool has_other_turn(const struct policy_view *v)
+{
+	return peers_find_best_standby(v) || peers_find_by_state(v, REPORT_ELECTING);
+}
+
 mono_t backoff_find_end(const struct backoff *b, const struct policy_view *v, bool is_repaired, mono_t standbys_until)
 {
-	mono_t turn_at = peers_find_best_standby(v) ? standbys_until : MONO_ZERO;
+	mono_t turn_at = has_other_turn(v) ? standbys_until : MONO_ZERO;
 	mono_t end = b->has_had_turn ? mono_max(b->until, turn_at) : b->until;
 
 	if (is_service_down(v) && (!b->has_had_turn || is_repaired))
