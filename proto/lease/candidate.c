@@ -212,6 +212,14 @@ static bool has_refused(const struct want_voter *v)
 	return v->has_answered && v->answer.vote != LEASE_YES;
 }
 
+static bool has_any_refused(const struct want *w)
+{
+	for (size_t i = 0; i < w->voter_count; i++)
+		if (has_refused(&w->voters[i]))
+			return true;
+	return false;
+}
+
 static bool may_agree(const struct want_voter *v, bool is_contested, mono_t now)
 {
 	if (mono_before(now, v->until))
@@ -229,10 +237,8 @@ static bool may_agree(const struct want_voter *v, bool is_contested, mono_t now)
 static bool can_still_win(const struct leases *l, const struct want *w, mono_t now)
 {
 	size_t possible = 0;
-	bool is_contested = false;
+	bool is_contested = has_any_refused(w);
 
-	for (size_t i = 0; i < w->voter_count; i++)
-		is_contested |= has_refused(&w->voters[i]);
 	for (size_t i = 0; i < w->voter_count; i++)
 		if (!lease_is_duplicate(l, &w->voters[i].peer))
 			possible += may_agree(&w->voters[i], is_contested, now);
@@ -251,6 +257,9 @@ static void give_up(struct leases *l, struct want *w, mono_t now)
 	for (size_t i = 0; i < w->voter_count; i++)
 		if (w->voters[i].has_answered)
 			failed_disks += w->voters[i].answer.disk_failed;
+	/* A former holder must not lose its place to a connection that was being replaced. */
+	if (w->lapsed_token && !has_any_refused(w))
+		pause_ms = want_soon_ms(w);
 	if (failed_disks > 0)
 		find_reason(l, w, now);
 	want_give_back(l, w, NULL, now);
