@@ -262,7 +262,7 @@ void core_settle(struct core *c, wall_t wall, mono_t now)
 {
 	revocations_apply(c, wall, now);
 	liveness_run(c, wall, now);
-	state_update(c, wall);
+	state_update(c, wall, now);
 }
 
 /* ---- time ---- */

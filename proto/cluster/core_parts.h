@@ -377,7 +377,7 @@ void state_note_snapshot(struct core *c, bool removes_self);
 /* Raises alerts before and when the admin proof of the current snapshot expires. */
 void state_review_proof(struct core *c, wall_t wall);
 /* Emits CORE_STATE if the state or its reason has changed. core_settle() calls it. */
-void state_update(struct core *c, wall_t wall);
+void state_update(struct core *c, wall_t wall, mono_t now);
 
 /* ---- core.c ------------------------------------------------------------------------------- */
 

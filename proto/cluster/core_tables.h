@@ -255,6 +255,7 @@ struct catch_up_state {
 struct node_status {
 	enum core_state state;
 	wall_t since;
+	mono_t entered_at; /* the same, on the monotonic clock */
 	char reason[CORE_REASON_SIZE];
 	char trigger[CORE_REASON_SIZE];             /* what may have caused the next change */
 	bool reason_is_removal, trigger_is_removal; /* the text describes the removal of this node */

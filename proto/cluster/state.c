@@ -173,7 +173,7 @@ static void tell_state(struct core *c, enum core_state next, const char *reason)
 	s->reason = buf_cstr(&n->bytes);
 }
 
-static void evaluate(struct core *c, wall_t wall)
+static void evaluate(struct core *c, wall_t wall, mono_t now)
 {
 	struct state_facts f = {.has_list = c->members.has_held,
 		.is_member = c->configured,
@@ -188,15 +188,17 @@ static void evaluate(struct core *c, wall_t wall)
 	/* Only a member with quorum may be healthy. */
 	assert(next != CORE_HEALTHY || (c->configured && c->voters_online >= snapshot_quorum(&c->members.held)));
 	tell_state(c, next, reason);
-	if (next != c->status.state || !c->status.has_started)
+	if (next != c->status.state || !c->status.has_started) {
 		c->status.since = wall;
+		c->status.entered_at = now;
+	}
 	c->status.has_started = true;
 	c->status.state = next;
 	memcpy(c->status.reason, reason, sizeof(c->status.reason));
 	c->status.reason_is_removal = is_removal;
 }
 
-void state_update(struct core *c, wall_t wall)
+void state_update(struct core *c, wall_t wall, mono_t now)
 {
 	size_t ahead = trust_count_ahead(c, &c->status.outdated);
 
@@ -205,7 +207,7 @@ void state_update(struct core *c, wall_t wall)
 		return;
 	c->status.ahead = ahead;
 	c->status.is_dirty = false;
-	evaluate(c, wall);
+	evaluate(c, wall, now);
 	c->status.trigger[0] = '\0';
 	c->status.trigger_is_removal = false;
 }

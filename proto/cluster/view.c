@@ -180,11 +180,11 @@ static void put_skew(const struct peer *p, wall_t wall, mono_t now, struct core_
 }
 
 /* While this node was down or cut off, the member may have been online. */
-static int64_t measure_offline_ms(const struct core *c, const struct peer *p, wall_t wall, mono_t now)
+static int64_t measure_offline_ms(const struct core *c, const struct peer *p, mono_t now)
 {
-	int64_t offline_ms = mono_since_ms(now, p->unchanged_since), healthy_ms = wall_diff_ms(wall, c->status.since);
+	int64_t offline_ms = mono_since_ms(now, p->unchanged_since), healthy_ms = mono_since_ms(now, c->status.entered_at);
 
-	if (p->online || c->status.state != CORE_HEALTHY || healthy_ms < 0)
+	if (p->online || c->status.state != CORE_HEALTHY)
 		return 0;
 	return offline_ms < healthy_ms ? offline_ms : healthy_ms;
 }
@@ -195,7 +195,7 @@ static void fill(const struct core *c, const struct peer *p, wall_t wall, mono_t
 	ret->peer = p->id;
 	ret->self = p->is_self;
 	ret->online = p->online;
-	ret->offline_ms = measure_offline_ms(c, p, wall, now);
+	ret->offline_ms = measure_offline_ms(c, p, now);
 	ret->is_non_voting = p->is_non_voting;
 	ret->drained_at = peer_drained_at(c, p);
 	put_evidence(c, p, wall, now, ret);

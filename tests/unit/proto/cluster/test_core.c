@@ -692,6 +692,7 @@ static void a_member_is_offline_only_since_its_addition_and_while_this_node_has_
 	rig_pass_responding(&own, 1000, 2);
 	own.wall = wall_add_sec(own.wall, 3600);
 	assert_int_equal(rig_member(&own, THIRD + 2).offline_ms, 1000);
+	assert_in_range(rig_member(&own, THIRD + 1).offline_ms, 3000, 10000);
 	snapshot_deinit(&larger);
 	rig_end(&own);
 }
