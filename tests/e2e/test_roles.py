@@ -207,6 +207,17 @@ class Changes(Case):
             step()
             self.assertEqual(read_roles(first), dict.fromkeys(workers, False) | {first.peer_id: True}, steps.index(step))
 
+    def test_a_plan_for_a_new_system_key_cannot_change_a_role(self):
+        first = self.form(1)
+        worker, = strangers(1)
+        self.change("add", worker, "--non-voting")
+        plan, path = first.json("admin", "rekey", "plan"), self.cluster.dir / "plan"
+        plan["draft"]["members"] = [worker, f"novote:{first.peer_id}"]
+        path.write_text(json.dumps(plan))
+        answer = ctl("admin", "rekey", "sign", f"@{path}", *self.system_key, "--admin-key", self.cluster.admin_key,
+                     check=False)
+        self.assertIn("it was edited", answer.err)
+
     def test_a_removal_takes_only_the_members_that_meet_every_condition(self):
         first = self.form(3)
         voter = self.cluster[2]

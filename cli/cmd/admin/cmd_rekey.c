@@ -90,7 +90,7 @@ static bool keeps_membership(const struct signing *s)
 	if (!s->draft.has_snapshot || snapshot_check(&s->draft.snapshot, &rules, NULL))
 		return false;
 	member_diff_make(&s->draft.snapshot, &s->draft.members, &diff);
-	is_same = diff.added.count + diff.removed.count == 0;
+	is_same = diff.added.count + diff.removed.count + diff.promoted.count + diff.demoted.count == 0;
 	member_diff_deinit(&diff);
 	return is_same;
 }
