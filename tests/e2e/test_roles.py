@@ -320,6 +320,24 @@ class Approver(Case):
         self.assertEqual(run([f"{OLDER}/p2posctl", *words], check=False).json["detail"], "role")
 
 
+class BetweenWorkers(Case):
+    """Two non-voting members have no connection to each other."""
+
+    def setUp(self):
+        self.voter = self.form(1)
+        self.one, self.other = self.add_workers(2)
+        self.cluster.wait_full()
+
+    def assert_unconnected(self) -> None:
+        self.assertEqual([p["peer_id"] for p in self.other.ask("peer.list")["peers"]], [self.voter.peer_id])
+
+    def test_the_address_of_a_candidate_is_known(self):
+        self.background(self.one, "service", "run", "db", "--", "sleep", "1000")
+        wait_until("it has the address", lambda: ["127.0.0.1"] == [
+            c["address"] for s in self.other.ask("service.list")["services"] for c in s["candidates"]])
+        self.assert_unconnected()
+
+
 class Views(Case):
     def show(self, *words: str) -> str:
         terminal = Terminal([P2POSCTL, "--socket", self.cluster[0].socket, *words], 80, 40)

@@ -27,15 +27,22 @@ static json_t *shape_unix_ms(uint64_t ms)
 	return ms ? shape_time(wall_from_ms(ms)) : json_null();
 }
 
-/* The address of the last direct connection. A relayed one has none. */
+/* The address of the last direct connection. A relayed one has none. Two non-voting members may never connect, but a
+ * standby must still find its primary. */
+static bool find_ip(const struct control_node *n, const struct core_member *m, struct maddr_ip *ret)
+{
+	if (m->is_non_voting && !m->conn)
+		return core_find_ip(n->core, m, ret);
+	return maddr_to_ip(&m->addr, ret) == 0;
+}
+
 static json_t *shape_ip(const struct control_node *n, const struct peer_id *peer)
 {
 	char text[INET6_ADDRSTRLEN];
 	struct core_member m;
 	struct maddr_ip ip;
 
-	if (!core_member_get(n->core, peer, loop_wall(n->loop), loop_now(n->loop), &m) || m.self ||
-		maddr_to_ip(&m.addr, &ip))
+	if (!core_member_get(n->core, peer, loop_wall(n->loop), loop_now(n->loop), &m) || m.self || !find_ip(n, &m, &ip))
 		return json_null();
 	return shape_text(inet_ntop(ip.family == 4 ? AF_INET : AF_INET6, ip.ip, text, sizeof(text)));
 }
