@@ -386,6 +386,7 @@ void files_on_message_event(struct files *f, const struct messenger_event *event
 
 void files_on_connect(struct files *f, const struct peer_id *peer)
 {
+	codes_note_conn(f, peer);
 	download_resume_from(f, peer);
 	if (msgdb_exists(messenger_db(f->o.messenger)))
 		files_process_offers(f);

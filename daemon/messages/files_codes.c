@@ -11,6 +11,7 @@
 #include "proto/p2pos/protocols.h"
 
 #define REQUEST_MS   10000
+#define CONNECT_MS   5000 /* for a member that is connected only on demand */
 #define GUESSES_MAX  10 /* wrong codes from one member within GUESS_MS; then it is throttled */
 #define GUESS_MS     60000
 #define GUESSERS_MAX 64 /* members with recent wrong codes; while the table is full, all others are throttled */
@@ -260,7 +261,8 @@ struct claim {
 	size_t next;            /* the index of the next member to try */
 	bool is_holder_offline; /* a member that may have issued the code is unreachable */
 	struct peer_id peer;    /* the member that is being asked */
-	struct stream *s;
+	struct timer timer;     /* runs while that member is dialled */
+	struct stream *s;       /* NULL meanwhile */
 	struct frames in;
 	struct unsent out;
 	files_claimed_fn *fn;
@@ -269,6 +271,7 @@ struct claim {
 
 static void end_claim(struct claim *c, int err, const struct message_id *id, const struct file_offer *offer)
 {
+	loop_timer_stop(c->f->o.loop, &c->timer);
 	if (c->s)
 		stream_reset(c->s);
 	frames_deinit(&c->in);
@@ -374,9 +377,36 @@ static void try_next_member(struct claim *c)
 		}
 		if (files_find_member_conn(c->f, peer) && send_claim(c, files_find_member_conn(c->f, peer)))
 			return;
+		if (core_is_dialable(c->f->o.core, peer)) {
+			loop_timer_in_ms(c->f->o.loop, &c->timer, CONNECT_MS);
+			c->f->o.on_wanted(c->f->o.arg, peer);
+			return;
+		}
 		c->is_holder_offline = true;
 	}
 	finish_claim(c, c->is_holder_offline ? P2P_ERR_UNREACHABLE : P2P_ERR_NOT_FOUND, NULL, NULL);
+}
+
+static void on_dial_ended(void *arg, mono_t now)
+{
+	struct claim *c = arg;
+	uint64_t conn = files_find_member_conn(c->f, &c->peer);
+
+	(void)now;
+	if (conn && send_claim(c, conn))
+		return;
+	c->is_holder_offline = true;
+	try_next_member(c);
+}
+
+void codes_note_conn(struct files *f, const struct peer_id *peer)
+{
+	list_each (node, &f->codes->claims) {
+		struct claim *c = list_entry(node, struct claim, node);
+
+		if (!c->s && peer_id_eq(&c->peer, peer))
+			loop_timer_in_ms(f->o.loop, &c->timer, 0);
+	}
 }
 
 void files_claim(struct files *f, const struct file_code *code, files_claimed_fn *fn, void *arg)
@@ -387,6 +417,7 @@ void files_claim(struct files *f, const struct file_code *code, files_claimed_fn
 	c->code = *code;
 	c->fn = fn;
 	c->arg = arg;
+	c->timer = TIMER(on_dial_ended, c);
 	list_append(&f->codes->claims, &c->node);
 	try_next_member(c);
 }

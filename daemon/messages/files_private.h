@@ -97,6 +97,7 @@ void codes_open(struct files *f);
 void codes_free(struct files *f);
 void codes_load(struct files *f, struct bytes value); /* `value` is a MSGDB_RECORD_FILE record */
 bool codes_refer_to(const struct files *f, const struct file_hash *root);
+void codes_note_conn(struct files *f, const struct peer_id *peer);
 /* Returns true while this node is sending a code to `peer`. */
 bool codes_is_claiming(const struct files *f, const struct peer_id *peer);
 /* Offers the file to `requester` if `proof` matches a code. `fn` gets the response, possibly before this returns. */

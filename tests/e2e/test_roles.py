@@ -337,6 +337,15 @@ class BetweenWorkers(Case):
             c["address"] for s in self.other.ask("service.list")["services"] for c in s["candidates"]])
         self.assert_unconnected()
 
+    def test_a_download_code_connects_them(self):
+        path, place = self.cluster.dir / "report", self.cluster.dir / "downloads"
+        path.write_text("4711")
+        place.mkdir()
+        code = self.one.json("file", "send", path, "--code")["code"]
+        self.assert_unconnected()
+        self.other.ctl("file", "get", code, place)
+        self.assertEqual((place / "report").read_text(), "4711")
+
 
 class Views(Case):
     def show(self, *words: str) -> str:
