@@ -169,12 +169,14 @@ size_t forwarder_rank_mailboxes(
 	const struct forwarder *b, const struct peer_id *to, struct peer_id ret[MAILBOX_NODES_MAX])
 {
 	const struct snapshot *list = core_snapshot(b->m->o.core);
-	size_t count = list ? list->member_count : 0, found;
+	size_t count = list ? list->member_count : 0, voters = 0, found;
 	struct peer_id *members = xcalloc(count + 1, sizeof(*members));
 
+	/* A non-voting member is not connected to others of its kind, and may be gone when the recipient returns. */
 	for (size_t i = 0; i < count; i++)
-		members[i] = list->members[i].peer;
-	found = core_is_member(b->m->o.core, to) ? mailbox_rank_nodes(to, members, count, ret) : 0;
+		if (!list->members[i].is_non_voting)
+			members[voters++] = list->members[i].peer;
+	found = core_is_member(b->m->o.core, to) ? mailbox_rank_nodes(to, members, voters, ret) : 0;
 	free(members);
 	return found;
 }

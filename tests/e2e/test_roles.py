@@ -346,6 +346,18 @@ class BetweenWorkers(Case):
         self.other.ctl("file", "get", code, place)
         self.assertEqual((place / "report").read_text(), "4711")
 
+    def test_a_voter_keeps_a_message_for_one_that_is_offline(self):
+        def list_states(node: Node) -> list[str]:
+            return [m["state"] for m in node.json("msg", "list", "--topic", "late")["messages"]]
+
+        self.change("add", *strangers(200), "--non-voting")
+        self.other.stop()
+        self.one.ctl("msg", "send", self.other.peer_id, "hello", "--topic", "late")
+        wait_until("the voter keeps it", lambda: list_states(self.one) == ["held"], pause=0.2)
+        self.one.stop()
+        self.other.start()
+        wait_until("it has arrived", lambda: list_states(self.other) == ["delivered"], pause=0.2)
+
 
 class Views(Case):
     def show(self, *words: str) -> str:
