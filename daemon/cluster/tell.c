@@ -67,6 +67,7 @@ static void tell_state(struct drive *d, const struct core_state_change *s)
 	buf_deinit(&missing);
 	log_info("NODE", "runtime_state", kv_text("prev", row.prev), kv_text("next", row.next),
 		kv_text("reason", s->reason), kv_uint("online", s->online), kv_uint("members", s->members),
+		kv_uint("voters_online", s->voters_online), kv_uint("voters", s->voters),
 		kv_uint("needed", s->needed), kv_peer("peer_id", swarm_self(d->o.swarm)),
 		kv_text("cluster_id", d->o.cluster_id));
 	if (s->prev != s->next)

@@ -395,6 +395,7 @@ class Views(Case):
         self.cluster[1].stop()
         self.cluster.wait_all("degraded", [first, worker])
         self.assertEqual(worker.status()["verdict"]["tolerance_text"], "1 more voter must come online")
+        self.assertRegex(first.log(), r"action=runtime_state .* needed=2 next=degraded .* voters=3 voters_online=1")
         self.assertIn("becomes healthy when 1 more voter is online", first.ctl("explain", check=False).out)
 
 
