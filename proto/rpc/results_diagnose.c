@@ -131,7 +131,7 @@ TYPE(NodeClaims, "")
 	FIELD(peer_id, Id, "")
 	FIELD(clock_ahead_ms, int, "")
 	FIELD(claims, object, "`{KEY: {TIME: STATE}}`; the states are `waiting`, `sending` and `sent`")
-	FIELD(voting, bool, "false for a non-voting member, which lets a voter send first")
+	ADDED(voting, bool, "false for a non-voting member, which lets a voter send first")
 	FIELD(receipts, object|null, "only for this node: what other members have reported as sent, in the same form")
 
 RESULT(notify.claims, "")

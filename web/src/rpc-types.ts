@@ -1043,7 +1043,10 @@ export interface Candidate {
 	peer_id: Id;
 	name: string | null;
 	self: boolean;
-	/** the IP address of this node's last direct connection to it */
+	/**
+	 * the IP address of this node's last direct connection to it; for an unconnected non-voting member, one that it
+	 * advertises
+	 */
 	address: string | null;
 	online: boolean;
 	state: CandidateState;
@@ -1600,7 +1603,7 @@ export interface NodeClaims {
 	/** `{KEY: {TIME: STATE}}`; the states are `waiting`, `sending` and `sent` */
 	claims: Record<string, unknown>;
 	/** false for a non-voting member, which lets a voter send first */
-	voting: boolean;
+	voting?: boolean;
 	/** only for this node: what other members have reported as sent, in the same form */
 	receipts: Record<string, unknown> | null;
 	name?: string;
