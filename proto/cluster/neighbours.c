@@ -154,12 +154,13 @@ static bool is_fallback(const struct core *c, const struct peer *p)
 }
 
 /* In a star without voters, the other members connect to each other, so that heartbeats and a repaired membership still
- * spread. In a large cluster, all neighbours of a node can be switched off while the voters run, so it dials those. */
+ * spread. In a large cluster, all neighbours of a node can be switched off while the voters run, so it dials those.
+ * An overloaded node in a star waits, because the voters are probably only late. */
 void neighbours_request_fallback(struct core *c, mono_t now)
 {
 	struct rendezvous choice;
 
-	if (!is_stranded(c)) {
+	if (!is_stranded(c) || (core_is_star(c) && detector_is_overloaded(&c->detector, now))) {
 		c->neighbours.stranded_since = MONO_ZERO;
 		return;
 	}
