@@ -192,7 +192,8 @@ def measure(kind: type[Ours], net: Net) -> dict[str, float]:
                 deaths += 1
             figures[f"{how}: known to all after, s"] = statistics.median(took)
         for node in cluster:
-            node.kill()
+            if node.running:
+                node.kill()
         net.heal()
     return figures
 

@@ -10,6 +10,7 @@
 
 With --non-voting, the servers that `join` and `scale` add do not vote, and three of those in `start` do.
 With --nice, the servers that `scale` and `vanish` add yield the CPUs to the first three, as if those had their own.
+In `large`, all servers but the voters and the two candidates do that.
 
 P2POS_BUILD selects the build directory. Serf (`apt install serf`) is skipped if it is missing. All servers share the
 CPUs of this machine, so compare the CPU time too. The exit code is 1 if a command fails or a change is lost.
@@ -107,10 +108,10 @@ def join_p2pos(cluster: Cluster, is_non_voting: bool) -> Cost:
         return read_cost(cluster, began)
 
 
-def start_p2pos(cluster: Cluster, voters: int) -> Cost:
+def start_p2pos(cluster: Cluster, voters: int, kind: type[Ours] = Ours) -> Cost:
     generate_cluster(cluster, voters)
     cluster[0].start()  # as for Serf, whose agents need one to join
-    program = Ours(cluster)
+    program = kind(cluster)
     return start_others(program, program.has_majority)
 
 
@@ -295,11 +296,20 @@ def measure_vanish(options: argparse.Namespace) -> None:
             raise Failed("a voter has changed its state")
 
 
+class Prioritized(Ours):
+    """At equal priority, each voter would have to serve all others with a hundredth of a core."""
+
+    def start(self, node: Node) -> None:
+        super().start(node)
+        if node in self.cluster[VOTERS:-2]:
+            os.setpriority(os.PRIO_PROCESS, node.proc.pid, 19)
+
+
 def measure_large(options: argparse.Namespace) -> None:
     print(f"{options.members} servers, of which {VOTERS} vote, and a term of {options.term} s", flush=True)
     with Net(options.members) as net, Cluster(options.members, hosts=net.hosts, netns=net.names) as cluster:
         voter, (standby, holder) = cluster[0], cluster[-2:]
-        print(f"  all are healthy after {start_p2pos(cluster, VOTERS).seconds:.1f} s", flush=True)
+        print(f"  all are healthy after {start_p2pos(cluster, VOTERS, Prioritized).seconds:.1f} s", flush=True)
         time.sleep(SETTLE_S)
         command = ("lease", "run", "work", "--term", f"{options.term}s", "--", "sleep", "600")
 
