@@ -29,7 +29,7 @@ void liveness_configure(struct core *c, mono_t now)
 		.heartbeat_ms = core_is_mesh(c) ? 0 : 2 * c->beat_ms}; /* so that one heartbeat may be late */
 
 	for (struct peer *p = c->peers; p; p = p->hh.next)
-		detector_set_non_voting(&p->liveness, p->is_non_voting);
+		detector_set_non_voting(&c->detector, &p->liveness, p->is_non_voting);
 	detector_configure(&c->detector, &config, now);
 }
 

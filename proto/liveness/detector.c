@@ -43,7 +43,7 @@ static void settle_all(struct detector *d, mono_t now)
 
 void detector_init(struct detector *d)
 {
-	*d = (struct detector){0};
+	*d = (struct detector){.quorum_lost_at = LONG_AGO};
 	list_init(&d->all);
 	list_init(&d->connected);
 	list_init(&d->overdue);
@@ -83,12 +83,23 @@ void detector_remove(struct detector *d, struct detector_member *m)
 	*m = (struct detector_member){0};
 }
 
-void detector_set_non_voting(struct detector_member *m, bool is_non_voting)
+/* A member without a connection stays online while it is probed for the first time. But a node that has lost quorum
+ * since its heartbeat may have missed a suspicion, and must not count it. */
+static void promote(const struct detector *d, struct detector_member *m)
+{
+	bool is_current = machine_has_quorum(d) && mono_before(d->quorum_lost_at, m->proven_at);
+
+	m->has_only_heartbeat = !is_current && m->path == PATH_NONE;
+	if (m->has_only_heartbeat)
+		m->proven_at = LONG_AGO;
+}
+
+void detector_set_non_voting(const struct detector *d, struct detector_member *m, bool is_non_voting)
 {
 	if (!is_added(m))
 		return;
-	if (m->is_non_voting && !is_non_voting) /* a promoted member stays online while it is probed for the first time */
-		m->has_only_heartbeat = false;
+	if (m->is_non_voting && !is_non_voting)
+		promote(d, m);
 	m->is_non_voting = is_non_voting;
 }
 

@@ -126,6 +126,7 @@ struct detector {
 	struct list pending; /* members with events */
 	size_t online_count, overdue_count;                                 /* of the voters */
 	size_t connected_count, silent_path_count, overdue_connected_count; /* of `connected` */
+	mono_t quorum_lost_at;
 	mono_t resumed_at;  /* the end of the last long stall; MONO_ZERO = never */
 	mono_t isolated_at; /* MONO_ZERO = it is not isolated */
 };
@@ -145,7 +146,7 @@ void detector_add(struct detector *d, struct detector_member *m);
 /* Drops its pending events and zeroes it. detector_configure() must follow, with the new number of members. */
 void detector_remove(struct detector *d, struct detector_member *m);
 /* A member votes by default. detector_configure() must be the next call after those to this function. */
-void detector_set_non_voting(struct detector_member *m, bool is_non_voting);
+void detector_set_non_voting(const struct detector *d, struct detector_member *m, bool is_non_voting);
 
 bool detector_next(struct detector *d, struct detector_event *ret);
 mono_t detector_deadline(const struct detector *d);

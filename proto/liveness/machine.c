@@ -240,6 +240,8 @@ void machine_declare_dead(
 {
 	set_state(d, m, MEMBER_DEAD);
 	set_overdue(d, m, false);
+	if (!machine_has_quorum(d))
+		d->quorum_lost_at = now;
 	m->loss = loss;
 	m->lost_at = mono_max(m->lost_at, lost_at);
 	m->waiting_since = MONO_ZERO;

@@ -39,6 +39,11 @@ static inline size_t machine_count_online_voters(const struct detector *d)
 	return (d->config.is_active && !d->config.is_non_voting) + d->online_count;
 }
 
+static inline bool machine_has_quorum(const struct detector *d)
+{
+	return 2 * machine_count_online_voters(d) > machine_count_voters(d);
+}
+
 /* Has the member given a proof on another route since its path fell silent, or does it have no path? */
 bool machine_is_path_bypassed(const struct detector_member *m);
 

@@ -213,6 +213,18 @@ static void without_voters_the_others_find_each_other_and_can_be_promoted(void *
 	town_free(t);
 }
 
+static void promoting_unreachable_members_makes_no_node_healthy(void **state)
+{
+	struct town *t = form_cluster(*state, seeds_first(), NULL);
+
+	town_split(t, 1u << VOTERS);
+	town_run(t, 10000);
+	publish_roles(t, VOTERS, VOTERS, VOTERS);
+	AWAIT(t, 500, !view(t, VOTERS).is_non_voting);
+	assert_int_equal(town_state(t, VOTERS), CORE_DEGRADED);
+	town_free(t);
+}
+
 /* ---- both ---- */
 
 static void all_learn_of_a_failure_and_of_the_return(void **state)
@@ -407,6 +419,7 @@ int main(void)
 		IN(star, a_new_address_and_name_reach_all_members),
 		IN(star, a_member_that_reaches_one_voter_stays_online_and_healthy),
 		IN(star, without_voters_the_others_find_each_other_and_can_be_promoted),
+		IN(star, promoting_unreachable_members_makes_no_node_healthy),
 		IN_BOTH(all_learn_of_a_failure_and_of_the_return),
 		IN_BOTH(most_members_are_degraded_without_a_quorum_of_voters),
 		IN_BOTH(nearly_all_members_vanish_without_disturbing_voters_or_holder),

@@ -182,7 +182,7 @@ static void draw_roles(struct drig *r, bool are_voters_meshed)
 	for (unsigned i = 0; i < r->count; i++) {
 		bool is_non_voting = i > 0 && pick(2);
 
-		detector_set_non_voting(&r->m[i], is_non_voting);
+		detector_set_non_voting(&r->d, &r->m[i], is_non_voting);
 		r->config.non_voting += is_non_voting;
 	}
 	drig_configure(r);
