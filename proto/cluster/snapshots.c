@@ -38,7 +38,7 @@ static struct membership_conn describe_link(struct link *l)
 		.is_identified = l->identified,
 		.speaks_pull = l->speaks & CORE_SPEAKS_PULL,
 		.speaks_push = l->speaks & CORE_SPEAKS_PUSH,
-		.is_non_voting = l->peer && l->peer->is_non_voting,
+		.is_non_voting = l->peer->is_non_voting,
 		.is_leaving = l->admission.is_leaving,
 		.was_member = l->peer->was_member,
 		.spread = &l->spread,
