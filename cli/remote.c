@@ -25,7 +25,7 @@ static const char *const remote_commands[] = {
 	"group create", "group list", "group add", "group remove", "group leave", "file list", "file cancel",
 	"member list", "member show", "member pending", "member leave", "member approve", "member reject", "member add",
 	"member remove", "member replace", "member accept-name", "member set", "member rollback", "member merge",
-	"member recover", "member plan", "member diff", "member verify", "member publish", "member history",
+	"member role", "member recover", "member plan", "member diff", "member verify", "member publish", "member history",
 	"member evidence", "member export", "member log",
 	"peer list", "peer show", "peer ping", "peer perf", "peer connect", "peer disconnect", "peer identify",
 	"peer trace", "bootstrap list", "bootstrap add", "bootstrap disable", "bootstrap resolve", "bootstrap run",
