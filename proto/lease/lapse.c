@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* lapse.c: a holder that lost its lease for lack of a quorum comes first when it asks again.
  *
- * It only claims the first place in the voters' queues, which is worth a short head start and blocks nobody. Its claim
- * needs time to arrive, so a candidate that has itself been without a quorum defers for a moment. In an ordinary
- * failover the candidates never lack a quorum, and do not wait. None of this affects safety. */
+ * It only claims the first place in the voters' queues, which is worth a short head start and blocks no other node.
+ * Its claim needs time to arrive, so a candidate that has itself been without a quorum defers for a moment. In an
+ * ordinary failover the candidates never lack a quorum, and do not wait. None of this affects safety. */
 #include "proto/lease/internal.h"
 
 #define ASKS_AGAIN_MS     15000 /* covers the longest stop margin and the restart of a unit */
