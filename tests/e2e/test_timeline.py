@@ -74,7 +74,7 @@ class Timeline(unittest.TestCase):
         self.assertEqual([(n["protocol"], n["data_format"]) for n in self.nodes(node).values()], [(4, 3)] * 3)
         heading, *rows = (line.split() for line in node.ctl("status", "--cluster").out.splitlines())
         self.assertEqual(heading, ["MEMBER", "STATE", "UPTIME", "VERSION", "LIST", "NAME", "PROTOCOL", "FORMAT"])
-        self.assertEqual([row[-2:] for row in rows[:3]], [["3", "3"]] * 3)
+        self.assertEqual([row[-2:] for row in rows[:3]], [["4", "3"]] * 3)
         self.assertRegex(node.ctl("version").out, r"\Ap2posctl \S+\np2posd   \S+\nprotocol 4\nformat   3\ncommit   \w+\n\Z")
 
     def test_a_long_history_arrives_complete(self) -> None:
