@@ -15,6 +15,7 @@
 #include "proto/trust/admin_record.h"
 
 #define POLL_MS      250 /* the requests that arrive meanwhile form one batch */
+#define FAST_POLL_MS 50  /* while a script waits for non-voting members, whose batches change no voters */
 #define PAUSE_MS_MAX 8000 /* after a failure, the pause doubles up to this */
 #define SETTLE_MS    1000 /* between two batches, if leases are in use */
 #define WARN_SEC     86400 /* between two warnings that the proof expires */
@@ -366,7 +367,7 @@ static bool may_continue(const struct watch *w, int code)
 	       code == CLI_IOERR;
 }
 
-static int run_rounds(struct watch *w)
+static int run_rounds(struct watch *w, int poll_ms)
 {
 	int64_t ends_at = w->c->has_timeout ? cli_clock_ms() + w->c->timeout_ms : INT64_MAX;
 	int pause_ms = POLL_MS;
@@ -387,7 +388,7 @@ static int run_rounds(struct watch *w)
 		if (left_ms <= 0)
 			return out_fail_error(w->c, RPC_ERR_TIMEOUT, "list the join requests: p2posctl member pending", NULL,
 				"timed out waiting for %ld servers of the invitation to be members", w->count);
-		pause_ms = code == CLI_OK ? POLL_MS : pause_ms < PAUSE_MS_MAX ? 2 * pause_ms : PAUSE_MS_MAX;
+		pause_ms = code == CLI_OK ? poll_ms : 2 * pause_ms < PAUSE_MS_MAX ? 2 * pause_ms : PAUSE_MS_MAX;
 		(void)fflush(stdout);
 		cli_pause_ms(left_ms < pause_ms ? (int)left_ms : pause_ms);
 	}
@@ -408,7 +409,7 @@ int invite_watch(struct cli *c)
 		code = admin_require_full(c, &w.change.admin);
 	if (!code) {
 		out_note(c, "Watching invitation %s.", cli_value(c, "invite"));
-		code = run_rounds(&w);
+		code = run_rounds(&w, w.count > 0 && !adds_voters ? FAST_POLL_MS : POLL_MS);
 	}
 	change_deinit(&w.change);
 	return code;
