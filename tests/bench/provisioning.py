@@ -79,11 +79,11 @@ def run_in_background(node: Node, *args: str) -> Iterator[None]:
 
 
 @contextlib.contextmanager
-def approve_unattended(cluster: Cluster, uses: int, is_non_voting: bool) -> Iterator[str]:
+def approve_unattended(cluster: Cluster, uses: int, is_non_voting: bool, *more: str) -> Iterator[str]:
     """Yields the join string of an invitation whose servers are approved and removed automatically."""
     invitation = cluster[0].json("invite", "--ttl", "1h", "--uses", uses, *(["--non-voting"] if is_non_voting else []))
     with run_in_background(cluster[0], "member", "approve", "--invite", invitation["invite"]["id"], "--watch",
-                           "--admin-key", cluster.admin_key, "--yes"):
+                           "--admin-key", cluster.admin_key, "--yes", *more):
         yield invitation["join"]
 
 
@@ -101,7 +101,7 @@ def join_p2pos(cluster: Cluster, is_non_voting: bool) -> Cost:
     first, *others = cluster
     first.init()
     first.start().wait_state("healthy")
-    with approve_unattended(cluster, len(others), is_non_voting) as join_string:
+    with approve_unattended(cluster, len(others), is_non_voting, "--count", str(len(others))) as join_string:
         began = time.monotonic()
         boot_servers(others, join_string)
         cluster.wait_full()
