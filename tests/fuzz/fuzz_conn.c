@@ -23,8 +23,8 @@
 
 static const char *const protocols[] = {"/test/echo/1.0.0", "/b"};
 static const struct conn_grant grants[2] = {
-	{protocols, 1, 4, 2, 2, 8192, 262144, false},
-	{protocols, 2, 16, 8, 8, 65536, 1048576, true},
+	{protocols, 1, 4, 2, 2, 8192, 262144, false, false},
+	{protocols, 2, 16, 8, 8, 65536, 1048576, true, true},
 };
 
 enum mode {
