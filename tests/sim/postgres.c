@@ -113,6 +113,36 @@ static void restore_writable(struct pgs_node *n)
 	pgs_log(n, "operator: start as a primary");
 }
 
+/* The snapshot of a machine has a valid identity, so only the recorded position shows what the copy lacks. */
+static void roll_back(struct pgs_node *n)
+{
+	struct pgs_cluster *s = n->cluster;
+	uint64_t age = (1 + (uint64_t)pgs_below(s, 2 * MAX_LAG / PGS_RECORD_BYTES)) * PGS_RECORD_BYTES;
+
+	pgs_cut_power(n, pgs_below(s, PGS_TERM_MS));
+	while (age > 0 && n->dir.wal->previous != n->dir.wal->fork) {
+		n->dir.wal = n->dir.wal->previous;
+		age -= PGS_RECORD_BYTES;
+	}
+	n->dir.checkpoint = n->dir.wal->end;
+	n->dir.oldest = 0;
+	n->was_restored = true;
+	pgs_log(n, "operator: roll back to a snapshot");
+}
+
+/* The clients pause first, because the record cannot vouch for the commits of its last second. */
+static void roll_back_in_outage(struct pgs_cluster *s)
+{
+	s->is_quiet = true;
+	run_for(s, 3 * (int64_t)PG_TICK_MS);
+	pgs_cut_power(s->recorded, 2 * (int64_t)FAILOVER_MS);
+	PGS_EACH (n, s)
+		if (n != s->recorded && !pgs_one_in(s, 4))
+			roll_back(n);
+	s->is_quiet = false;
+	run_for(s, FAILOVER_MS);
+}
+
 static void add_service_again(struct pgs_cluster *s)
 {
 	struct pgs_node *n = s->recorded;
@@ -427,6 +457,8 @@ static void run_round(struct pgs_cluster *s)
 		add_service_again(s);
 	else if (s->recorded && pgs_one_in(s, 4))
 		restore_in_pause(s, trouble);
+	else if (s->recorded && pgs_one_in(s, 6))
+		roll_back_in_outage(s);
 	s->trouble = trouble;
 	for (unsigned faults = pgs_below(s, 16); faults > 0; faults--) {
 		run_for(s, pgs_below(s, pgs_one_in(s, 2) ? 1000 : 10000));

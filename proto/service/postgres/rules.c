@@ -254,6 +254,27 @@ static bool is_eligible_after_answers(const struct pg_record *r, const struct pg
 	return pg_is_eligible(r, c, max_lag, ret_why);
 }
 
+/* Rule 8. Copies on the parent timeline are compared with `base` instead. */
+static uint64_t measure_missing_commits(const struct pg_record *r, const struct pg_copy *c)
+{
+	if (r->quorum == 0 || pg_is_alone(r))
+		return 0;
+	if (c->timeline != r->timeline)
+		return 0;
+	return measure_lag(r, c->position);
+}
+
+/* For a copy that has the most WAL of enough standbys. What the last primary then lacks is an incomplete record. */
+static enum pg_verdict judge_best_copy(const struct pg_record *r, const struct pg_copy *c, struct pg_reason *ret_why)
+{
+	uint64_t missing = measure_missing_commits(r, c);
+
+	if (missing == 0 || pg_is_recorded_primary(r, c))
+		return PG_PROMOTE;
+	(void)pg_refuse(ret_why, "this copy lacks %" PRIu64 " bytes that the standbys had acknowledged", missing);
+	return PG_REFUSE;
+}
+
 enum pg_verdict pg_judge_election(const struct pg_record *r, const struct pg_copy *c, uint64_t max_lag,
 	const struct pg_answer *answers, size_t count, struct pg_reason *ret_why)
 {
@@ -262,8 +283,10 @@ enum pg_verdict pg_judge_election(const struct pg_record *r, const struct pg_cop
 
 	if (!is_eligible_after_answers(r, c, max_lag, answers, count, ret_why))
 		return PG_REFUSE;
-	/* No standby has a commit that the recorded primary lacks. */
-	if (!r || c->is_forced || pg_is_recorded_primary(r, c))
+	if (!r || c->is_forced)
+		return PG_PROMOTE;
+	/* No standby has a commit that the recorded primary lacks, unless that was rolled back. */
+	if (pg_is_recorded_primary(r, c) && measure_missing_commits(r, c) == 0)
 		return PG_PROMOTE;
 	has_everything = r->is_stopped;
 	answered = pg_set_has(&r->standbys, c->name.text);
@@ -280,11 +303,12 @@ enum pg_verdict pg_judge_election(const struct pg_record *r, const struct pg_cop
 			is_outranked = true;
 			continue;
 		}
-		has_everything |= pg_name_eq(&answers[i].name, &r->primary);
+		if (pg_name_eq(&answers[i].name, &r->primary) && (uint64_t)answers[i].rank >= r->position)
+			has_everything = true;
 		answered += is_recorded;
 	}
 	if (r->quorum == 0 || has_everything || answered + r->quorum > r->standbys.count)
-		return PG_PROMOTE;
+		return judge_best_copy(r, c, ret_why);
 	if (is_outranked)
 		return PG_REFUSE;
 	(void)pg_refuse(ret_why,

@@ -21,6 +21,8 @@
  * 7. A restored directory can continue a timeline with other WAL than the standbys have, which neither PostgreSQL nor
  *    pg_rewind detects. It therefore begins a new origin. A copy of another origin is not a prefix of the primary: it
  *    does not follow, acknowledge or answer, and only a rebuild repairs it.
+ * 8. With a quorum, W of the recorded standbys have flushed the recorded position. If the best of N - W + 1 answers is
+ *    lower, a disk was rolled back, so no standby wins, whatever --max-lag allows.
  *
  * Rules 3 and 4 are the read and write quorums of Patroni's quorum commit mode. Positions are WAL locations (LSNs). */
 #ifndef P2POS_SERVICE_POSTGRES_RULES_H

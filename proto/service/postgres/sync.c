@@ -122,9 +122,20 @@ static enum standbys choose_active(
 	return hung > 0 && hung >= s->active.count ? STANDBYS_HUNG : STANDBYS_NONE;
 }
 
+/* Rule 8. What only the primary or an inactive standby has must not count beyond the barrier, because they are
+ * forgotten as soon as the others have reached that. */
+static uint64_t find_position(const struct pg_sync *s, const struct pg_record *r, const struct pg_observation *o)
+{
+	if (r->quorum == 0)
+		return o->flushed;
+	if (pg_is_alone(r) && s->barrier == 0)
+		return o->flushed;
+	return quorum_position(&s->active, r, o);
+}
+
 void pg_sync_step(struct pg_sync *s, struct pg_record *r, const struct pg_observation *o, uint64_t max_lag)
 {
-	uint64_t position = r->quorum && !pg_is_alone(r) ? quorum_position(&r->standbys, r, o) : o->flushed;
+	uint64_t position = find_position(s, r, o);
 
 	if (position > r->position)
 		r->position = position;

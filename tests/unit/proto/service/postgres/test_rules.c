@@ -602,10 +602,34 @@ static void no_acknowledged_commit_is_lost(void **state)
 	assert_true(lone_commits > SEEDS);
 }
 
+static void max_lag_does_not_excuse_a_missing_synchronous_commit(void **state)
+{
+	struct pg_record r = synchronous;
+	struct pg_copy standby = copy_of("a", 3, 9215), primary = copy_of("p", 3, 9000);
+	struct pg_answer answers[] = {{{"b"}, 9000, false}, {{"a"}, 9216, false}};
+	struct pg_reason why;
+
+	(void)state;
+	r.position = 9216; /* the end of a page, so it may lie inside a record */
+	assert_int_equal(pg_judge_election(&r, &standby, MAX_LAG, answers, 1, &why), PG_REFUSE);
+	assert_string_equal(why.text, "this copy lacks 1 bytes that the standbys had acknowledged");
+	standby.position++;
+	assert_int_equal(pg_judge_election(&r, &standby, MAX_LAG, answers, 1, &why), PG_PROMOTE);
+
+	assert_int_equal(pg_judge_election(&r, &primary, MAX_LAG, answers, 1, &why), PG_NEED_ANSWERS);
+	assert_int_equal(pg_judge_election(&r, &primary, MAX_LAG, answers, 2, &why), PG_REFUSE);
+	answers[1].rank = 9000;
+	assert_int_equal(pg_judge_election(&r, &primary, MAX_LAG, answers, 2, &why), PG_PROMOTE);
+
+	answers[0].name = primary.name;
+	assert_int_equal(pg_judge_election(&r, &standby, MAX_LAG, answers, 1, &why), PG_NEED_ANSWERS);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(the_largest_record_fits_and_reads_back),
+		cmocka_unit_test(max_lag_does_not_excuse_a_missing_synchronous_commit),
 		cmocka_unit_test(a_record_is_validated_and_may_have_new_fields),
 		cmocka_unit_test(only_the_existing_primary_starts_a_new_service),
 		cmocka_unit_test(a_stale_copy_is_refused_unless_forced),
