@@ -57,6 +57,8 @@ struct pgs_server {
 	struct pgs_node *source;              /* of its WAL receiver; or NULL */
 	uint64_t sent, received, replayed;
 	int64_t connect_ms;
+	bool skips_waiting;    /* the checkpointer has last seen synchronous_standby_names empty */
+	bool wants_checkpoint; /* it has been requested, and has not completed */
 };
 
 struct pgs_driver {

@@ -244,9 +244,21 @@ static void acknowledge_commits(struct pgs_node *n)
 		PGS_EACH (other, s)
 			if (other->server.source == n && other->server.received >= w->end)
 				count += pg_set_has(&n->server.settings.standbys, other->name.text);
-		if (count >= n->server.settings.quorum)
+		if (count >= n->server.settings.quorum || n->server.skips_waiting)
 			s->acknowledged = w;
 	}
+}
+
+/* A checkpointer that is busy with the disk reloads its settings seconds after the other processes. */
+static void tick_checkpointer(struct pgs_node *n)
+{
+	struct pgs_server *v = &n->server;
+
+	v->skips_waiting |= v->settings.quorum == 0;
+	if (!pgs_one_in(n->cluster, v->skips_waiting ? 80 : 5))
+		return;
+	v->skips_waiting = v->settings.quorum == 0;
+	v->wants_checkpoint = false;
 }
 
 static void tick_primary(struct pgs_node *n)
@@ -254,6 +266,7 @@ static void tick_primary(struct pgs_node *n)
 	struct pgs_cluster *s = n->cluster;
 	const struct pgs_wal **archived = &s->archive[n->dir.wal->timeline];
 
+	tick_checkpointer(n);
 	if (n->server.is_in_custody && n->options.quorum > 0) {
 		pgs_require(s, pgs_contains(n->dir.wal, s->acknowledged), "the primary lacks an acknowledged commit");
 		acknowledge_commits(n);

@@ -554,11 +554,31 @@ static void commits_on_a_restored_database_survive_a_failover(void **state)
 	}
 }
 
+static void commits_are_synchronous_as_soon_as_the_record_says_so(void **state)
+{
+	(void)state;
+	for (uint64_t seed = seeds_first(); seed < seeds_end(SEEDS / 10); seed++) {
+		struct pgs_cluster *s = make_cluster(seed, 2, 1, true);
+
+		settle(s);
+		pgs_cut_power(pick_standby(s), PGS_TERM_MS);
+		run_for(s, PGS_TERM_MS);
+		assert_true(pg_is_alone(&s->record));
+		for (int64_t until = s->now_ms + SETTLE_MS; pg_is_alone(&s->record); pgs_tick(s))
+			pgs_require(s, s->now_ms < until, "the primary stays alone");
+		s->holder->faults[PGS_NO_NETWORK] = FOREVER_MS;
+		run_for(s, FAILOVER_MS);
+		assert_true(has_primary(s));
+		pgs_free(s);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(one_more_fault_does_not_delay_a_failover),
 		cmocka_unit_test(commits_on_a_restored_database_survive_a_failover),
+		cmocka_unit_test(commits_are_synchronous_as_soon_as_the_record_says_so),
 		cmocka_unit_test(the_invariants_hold_under_faults_and_restores),
 	};
 

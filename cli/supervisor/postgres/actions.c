@@ -309,6 +309,11 @@ enum pg_outcome pg_carry_out(struct pg_actor *a, const struct pg_step *step, con
 	case PG_FINISH_PROMOTION: return conclude(finish_promotion(n));
 	case PG_START_PRIMARY: return conclude(postmaster_start_primary(a->postmaster, a->machine->record.timeline));
 	case PG_SET_STANDBYS: return conclude(set_standbys(a, f));
+	case PG_BEGIN_CHECKPOINT:
+		pg_forget_checkpoint(s);
+		(void)pg_poll_checkpoint(s);
+		break;
+	case PG_POLL_CHECKPOINT: return pg_poll_checkpoint(s) ? PG_DONE : PG_NO;
 	case PG_STOP_PRIMARY: postmaster_stop(a->postmaster); break;
 	case PG_KEEP_STANDBY: return conclude(pg_make_standby(s));
 	case PG_RELEASE:

@@ -151,7 +151,6 @@ static int observe(struct driver *d, struct pg_facts *f)
 		pg_disconnect(&d->node.server);
 	}
 	f->server.has_slots = d->actor.has_slots;
-	f->server.senders.has_setting &= !d->monitor.is_unenforced;
 	f->now_ms = cli_clock_ms();
 	return lock;
 }

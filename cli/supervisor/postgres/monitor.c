@@ -75,8 +75,6 @@ void pg_monitor_note_step(
 		describe_standby(&m->status, f);
 	if (!is_primary && machine->state != PG_FOLLOWING)
 		m->status.unreachable_count = 0;
-	m->is_unenforced = is_primary && (m->is_unenforced || machine->sync.is_waived);
-	m->needs_checkpoint |= step->action == PG_FINISH_PROMOTION;
 	if (step->action == PG_SET_STANDBYS)
 		m->provoke_until_ms = f->now_ms + PROVOKE_MS;
 }
@@ -134,18 +132,6 @@ static void describe_primary(struct pg_monitor *m, struct pg_node *n)
 	m->status.has_problem[PG_PROBLEM_COMMITS_BLOCKED] = m->blocked_ticks >= BLOCKED_TICKS;
 }
 
-/* pg_rewind needs a checkpoint after a promotion, which PostgreSQL would spread over minutes. And after a waiver,
- * commits wait again only once the checkpointer has reloaded, which a checkpoint that is requested later proves. */
-static void request_checkpoints(struct pg_monitor *m, struct pg_server *s, bool is_set)
-{
-	if (m->needs_checkpoint)
-		m->needs_checkpoint = !pg_poll_checkpoint(s);
-	else if (m->is_unenforced && is_set)
-		m->is_unenforced = !pg_poll_checkpoint(s);
-	else
-		pg_forget_checkpoint(s);
-}
-
 /* After a reload, PostgreSQL releases waiting commits only on a standby's next reply, which may be ten seconds away.
  * A WAL record provokes one. It is repeated for a while, in case it overtakes the reload. */
 static void provoke_replies(const struct pg_monitor *m, struct pg_server *s, const struct pg_facts *f)
@@ -161,10 +147,8 @@ void pg_monitor_tick(struct pg_monitor *m, struct pg_node *n, struct postmaster 
 	bool is_following = machine->state == PG_FOLLOWING && f->server.runs == PG_RUNS_STANDBY;
 	struct pg_server *s = &n->server;
 
-	if (is_primary) {
+	if (is_primary)
 		provoke_replies(m, s, f);
-		request_checkpoints(m, s, f->server.has_standbys && !machine->sync.is_waived);
-	}
 	if (f->now_ms < m->due_ms || (f->server.runs != PG_RUNS_STANDBY && f->server.runs != PG_RUNS_PRIMARY))
 		return;
 	m->due_ms = f->now_ms + PG_TICK_MS - PG_POLL_MS;

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* monitor.h: the routine work of the driver, between two steps: the status of the copy, its replication slots and
- * the checkpoints of a primary. */
+/* monitor.h: the routine work of the driver, between two steps: the status of the copy, and its replication slots. */
 #ifndef P2POS_SUPERVISOR_POSTGRES_MONITOR_H
 #define P2POS_SUPERVISOR_POSTGRES_MONITOR_H
 
@@ -9,14 +8,13 @@
 
 struct pg_monitor {
 	struct pg_status status;
-	bool is_unenforced; /* commits may still go without a standby, whatever the setting says */
 
 	/* Private. */
 	struct pg_access access;
 	int64_t due_ms, provoke_until_ms;
 	uint64_t acknowledged; /* by the standbys, at the last tick */
 	unsigned blocked_ticks;
-	bool needs_checkpoint, has_slot_error;
+	bool has_slot_error;
 };
 
 void pg_monitor_init(struct pg_monitor *m);

@@ -192,6 +192,8 @@ enum pg_action {
 	PG_FINISH_PROMOTION,   /* put standby.signal back, and clear `is_forced` and `is_adopting` */
 	PG_START_PRIMARY,      /* stop whatever runs, and start a primary in custody, on the timeline of `record` */
 	PG_SET_STANDBYS,       /* synchronous_standby_names, from `sync` */
+	PG_BEGIN_CHECKPOINT,   /* request one without waiting, and forget an earlier request */
+	PG_POLL_CHECKPOINT,    /* has it completed? A request that has failed is repeated. */
 	PG_STOP_PRIMARY,       /* the server in custody */
 	PG_KEEP_STANDBY,       /* create standby.signal */
 	PG_RELEASE,            /* the custody; the fact `token` becomes 0 */
@@ -228,6 +230,12 @@ struct pg_follower {
 	struct pg_reason defect_text;
 };
 
+/* After synchronous_standby_names was empty, commits wait again only once the checkpointer has reloaded it. A
+ * checkpoint that is requested after the reload proves that. */
+enum pg_enforcement { PG_ENFORCED, PG_UNENFORCED, PG_AWAITS_CHECKPOINTER };
+
+enum pg_checkpoint { PG_CHECKPOINT_NONE, PG_CHECKPOINT_DUE, PG_CHECKPOINT_RUNNING };
+
 /* Private: what it remembers from PREPARING to STOPPING. */
 struct pg_tenure {
 	int64_t began_ms, sync_ms;
@@ -241,6 +249,9 @@ struct pg_tenure {
 	bool must_restart, has_timeline, has_won, may_be_writable, has_served, must_set_standbys;
 	bool is_stored;     /* `record` is */
 	int64_t restart_ms; /* the primary is to be started then; 0: it is not */
+	enum pg_enforcement enforcement;
+	enum pg_checkpoint checkpoint;
+	int64_t checkpoint_ms; /* PG_POLL_CHECKPOINT is due then */
 };
 
 /* Begin with `options`, which may change at any time, and zero the rest. */

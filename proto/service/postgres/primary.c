@@ -21,6 +21,36 @@ static bool is_same_set(const struct pg_set *a, const struct pg_set *b)
 	return a->count == b->count;
 }
 
+static void track_enforcement(struct pg_machine *m, const struct pg_facts *f)
+{
+	struct pg_tenure *t = &m->tenure;
+
+	if (m->sync.is_waived) {
+		t->enforcement = PG_UNENFORCED;
+		return;
+	}
+	if (t->enforcement == PG_UNENFORCED && f->server.has_standbys) {
+		t->enforcement = PG_AWAITS_CHECKPOINTER;
+		t->checkpoint = PG_CHECKPOINT_DUE;
+	}
+}
+
+static void finish_checkpoint(struct pg_machine *m, enum pg_outcome outcome)
+{
+	struct pg_tenure *t = &m->tenure;
+
+	t->checkpoint_ms = m->now_ms + PG_REPEAT_MS;
+	if (outcome != PG_DONE)
+		return;
+	if (m->action == PG_BEGIN_CHECKPOINT) {
+		t->checkpoint = PG_CHECKPOINT_RUNNING;
+		return;
+	}
+	t->checkpoint = PG_CHECKPOINT_NONE;
+	if (t->enforcement == PG_AWAITS_CHECKPOINTER)
+		t->enforcement = PG_ENFORCED;
+}
+
 /* Returns the reason for the log. */
 static const char *update_record(struct pg_machine *m, const struct pg_facts *f)
 {
@@ -30,6 +60,10 @@ static const char *update_record(struct pg_machine *m, const struct pg_facts *f)
 	struct pg_tenure *t = &m->tenure;
 	bool is_urgent;
 
+	track_enforcement(m, f);
+	/* Rule 5: the primary stays in the record for as long as it may commit alone. */
+	if (t->enforcement != PG_ENFORCED)
+		o.has_setting = false;
 	o.now_ms = m->now_ms;
 	o.may_be_alone = m->options.async_fallback;
 	pg_sync_step(&m->sync, &m->record, &o, m->options.max_lag);
@@ -69,6 +103,10 @@ static struct pg_step maintain_standbys(struct pg_machine *m, const struct pg_fa
 		return pg_act(PG_STORE, "%s", reason);
 	if (t->must_set_standbys)
 		return pg_act(PG_SET_STANDBYS, "standbys that may acknowledge commits: %zu", m->sync.active.count);
+	if (t->checkpoint == PG_CHECKPOINT_DUE)
+		return pg_act_silently(PG_BEGIN_CHECKPOINT);
+	if (t->checkpoint == PG_CHECKPOINT_RUNNING && m->now_ms >= t->checkpoint_ms)
+		return pg_act_silently(PG_POLL_CHECKPOINT);
 	return pg_wait(t->sync_ms - m->now_ms, "");
 }
 
@@ -134,6 +172,8 @@ void pg_finish_primary(struct pg_machine *m, enum pg_outcome outcome, const char
 {
 	if (m->action == PG_SET_STANDBYS)
 		m->tenure.must_set_standbys = false; /* the next observation shows whether it has worked */
+	if (m->action == PG_BEGIN_CHECKPOINT || m->action == PG_POLL_CHECKPOINT)
+		finish_checkpoint(m, outcome);
 	if (outcome != PG_ERROR)
 		return;
 	if (m->action == PG_START_PRIMARY)

@@ -363,6 +363,9 @@ static void finish_timeline_search(struct pg_machine *m, enum pg_outcome outcome
 
 void pg_finish_takeover(struct pg_machine *m, enum pg_outcome outcome, const char *error)
 {
+	/* pg_rewind needs a checkpoint after a promotion, which PostgreSQL would spread over minutes. */
+	if (m->action == PG_FINISH_PROMOTION)
+		m->tenure.checkpoint = PG_CHECKPOINT_DUE;
 	if (m->action == PG_FIND_TIMELINE)
 		finish_timeline_search(m, outcome);
 	else if (m->action == PG_TAKE_CUSTODY && outcome == PG_NO)
