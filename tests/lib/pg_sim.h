@@ -107,10 +107,12 @@ struct pgs_node {
 	struct pgs_driver driver;
 	struct pgs_view view;
 	bool was_restored; /* the directory may lack what the record expects of this node */
+	bool may_lose_commits; /* an operator has forced it, and no other copy has been the primary since */
 
 	/* DATADIR.p2pos */
 	bool is_managed, is_forced, is_chosen;
 	uint64_t answered;
+	int64_t forced_ms;
 
 	/* The supervisor. */
 	struct policy *policy;

@@ -40,6 +40,7 @@ static void observe_cluster(struct pgs_node *n, struct pg_cluster_facts *c, stru
 		.is_record_current = is_current,
 		.record = d->has_record ? &d->record : NULL,
 		.record_token = d->record_token,
+		.stored_ms = d->record.time_ms,
 		.lease_token = n->view.token,
 		.is_paused = n->view.policy.is_paused,
 		.holds_lease = n->view.holder == n,
@@ -64,6 +65,7 @@ static void observe_disk(const struct pgs_node *n, struct pg_facts *f)
 	f->disk = (struct pg_disk_facts){.directory = PG_DIRECTORY_USABLE,
 		.is_managed = n->is_managed,
 		.answered = n->answered,
+		.forced_ms = n->forced_ms,
 		.is_backup = dir->is_backup,
 		.is_full = pgs_has(n, PGS_DISK_FULL),
 		.needs_attach = dir->marks.is_replaced,
@@ -258,7 +260,7 @@ static enum pg_outcome store_record(struct pgs_node *n)
 {
 	struct pgs_cluster *s = n->cluster;
 	const struct pg_machine *m = &n->driver.machine;
-	bool was_named = n->is_forced || !s->recorded;
+	bool was_named = n->is_chosen || (n->is_forced && n->may_lose_commits) || !s->recorded;
 	struct buf text = BUF_INIT;
 
 	if (!pgs_is_online(n) || s->holder != n || s->token != m->token)
@@ -270,6 +272,9 @@ static enum pg_outcome store_record(struct pgs_node *n)
 		pgs_log(n, "%s", buf_cstr(&text));
 	pgs_require(s, pg_record_decode(buf_bytes(&text), &s->record) == 0, "the record cannot be read back");
 	buf_deinit(&text);
+	s->record.time_ms = s->now_ms;
+	PGS_EACH (other, s)
+		other->may_lose_commits &= other == n;
 	s->record_token = n->driver.record_token = s->token;
 	n->driver.record = s->record;
 	n->driver.has_record = true;
@@ -319,6 +324,7 @@ static enum pg_outcome run_action(struct pgs_node *n, const struct pg_step *step
 	case PG_WAIT: break;
 	case PG_ANSWER: answer_election(n, NULL); break;
 	case PG_ABSTAIN: answer_election(n, "abstained"); break;
+	case PG_END_FORCE: n->is_forced = n->is_chosen; break;
 	case PG_QUARANTINE:
 		dir->marked_timeline = dir->wal->timeline;
 		n->was_restored |= n->is_forced; /* the service cannot tell */

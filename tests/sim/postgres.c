@@ -167,6 +167,24 @@ static void add_service_again(struct pgs_cluster *s)
 	run_for(s, away_ms - PGS_TERM_MS);
 }
 
+static void give_force(struct pgs_node *n)
+{
+	pgs_log(n, "operator: force");
+	n->is_forced = n->may_lose_commits = true;
+	n->forced_ms = n->cluster->now_ms;
+}
+
+/* The operator sees an outage from a server that is cut off, while the primary goes on. The next outage is real. */
+static void leave_force_unused(struct pgs_cluster *s)
+{
+	struct pgs_node *n = pick_standby(s);
+
+	n->faults[PGS_NO_NETWORK] = s->now_ms + PGS_TERM_MS + pgs_below(s, FAULT_MS_MAX);
+	give_force(n);
+	run_for(s, 2 * (int64_t)PGS_TERM_MS);
+	pgs_cut_power(s->recorded, pgs_below(s, FAULT_MS_MAX));
+}
+
 /* `service postgres adopt`. Returns whether it has succeeded. */
 static bool adopt_copy(struct pgs_node *n)
 {
@@ -350,10 +368,8 @@ static void force_copy(struct pgs_cluster *s)
 		pgs_require(s, adopt_copy(n), "adopt has failed without a fault");
 		return;
 	}
-	pgs_log(n, "operator: force");
-	n->is_forced = true;
+	give_force(n);
 	(void)await_primary(s);
-	n->is_forced = false;
 }
 
 static bool may_need_rebuild(const struct pgs_node *n)
@@ -459,6 +475,8 @@ static void run_round(struct pgs_cluster *s)
 		restore_in_pause(s, trouble);
 	else if (s->recorded && pgs_one_in(s, 6))
 		roll_back_in_outage(s);
+	else if (s->recorded && pgs_one_in(s, 6))
+		leave_force_unused(s);
 	s->trouble = trouble;
 	for (unsigned faults = pgs_below(s, 16); faults > 0; faults--) {
 		run_for(s, pgs_below(s, pgs_one_in(s, 2) ? 1000 : 10000));

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "cli/supervisor/postgres/archive.h"
+#include "cli/supervisor/postgres/force.h"
 #include "cli/supervisor/postgres/identity.h"
 #include "cli/supervisor/postgres/rewind.h"
 #include "cli/supervisor/postgres/slots.h"
@@ -208,6 +209,7 @@ static bool store_record(struct pg_node *n, const struct pg_machine *m)
 	struct pg_record previous = n->last ? *n->last : (struct pg_record){0}, next = m->record;
 	struct pg_server *s = &n->server;
 
+	next.time_ms = wall_to_ms(cli_now());
 	if (next.is_stopped)
 		pg_archive_find_backlog(s, next.unarchived);
 	if (!pg_store_record(n, &next, m->token))
@@ -282,6 +284,7 @@ enum pg_outcome pg_carry_out(struct pg_actor *a, const struct pg_step *step, con
 	case PG_WAIT:
 	case PG_ANSWER:
 	case PG_ABSTAIN: break;
+	case PG_END_FORCE: pg_end_force(n); break;
 	case PG_DEMOTE: return conclude(stop_writable(s) && pg_make_standby(s));
 	case PG_QUARANTINE: return conclude(stop_writable(s) && pg_mark_own_writes(s) && pg_make_standby(s));
 	case PG_CLEAR_TARGETS: return conclude(pg_clear_targets(s));

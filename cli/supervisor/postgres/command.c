@@ -8,29 +8,10 @@
 #include <unistd.h>
 
 #include "cli/supervisor/postgres/adopt.h"
-#include "cli/supervisor/postgres/node.h"
+#include "cli/supervisor/postgres/force.h"
 #include "cli/supervisor/postgres/postgres.h"
 #include "cli/supervisor/postgres/rebuild.h"
 #include "cli/ui/out.h"
-
-static int force_copy(struct cli *c, const char *datadir)
-{
-	struct pg_server s;
-	bool asked, ok;
-
-	if (!c->yes && !out_confirm(c, "Commits that this copy lacks will be lost on every server. Continue?", &asked))
-		return out_fail(c, asked ? CLI_FAILED : CLI_USAGE, NULL,
-			asked ? "cancelled"
-			      : "commits that this copy lacks would be lost on every server; confirm with --yes");
-	ok = pg_server_open(&s, datadir) && pg_create_statedir(&s) &&
-	     pg_write_file(&s, s.statedir, "force", bytes_str(""));
-	pg_server_close(&s);
-	if (!ok)
-		return out_fail(c, CLI_FAILED, NULL, "%s", s.error);
-	out_note(c, "for the next %d minutes, %s is promoted if the service has no primary, even if it lacks data",
-		PG_FORCE_SEC / 60, s.datadir);
-	return CLI_OK;
-}
 
 static int verify_copy(struct cli *c, const char *datadir)
 {
@@ -73,7 +54,7 @@ int cmd_service_postgres(struct cli *c)
 		{"verify", verify_copy},
 		{"rebuild", postgres_rebuild},
 		{"adopt", postgres_adopt},
-		{"force", force_copy},
+		{"force", postgres_force},
 		{"ready", run_earlier_release},
 		{"rank", run_earlier_release},
 		{"follow", run_earlier_release},

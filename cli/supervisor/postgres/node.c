@@ -12,6 +12,7 @@
 
 #include "cli/reply.h"
 #include "cli/rpc.h"
+#include "cli/supervisor/postgres/force.h"
 #include "cli/supervisor/postgres/identity.h"
 #include "cli/supervisor/postgres/rebuild.h"
 #include "proto/view/lease.h"
@@ -62,8 +63,17 @@ struct pg_name pg_name_self(const struct pg_node *n)
 	return pg_name_of_peer(n->view.self ? n->view.self->peer_id : "");
 }
 
+/* If the clock of the primary was ahead, its last record would otherwise end a `force` that is given later. */
+static void date_record(struct pg_node *n)
+{
+	int64_t now_ms = wall_to_ms(cli_now());
+
+	n->stored_ms = n->record.time_ms < now_ms ? n->record.time_ms : now_ms;
+}
+
 bool pg_load_record(struct pg_node *n)
 {
+	int64_t known_ms = n->record.time_ms;
 	struct view_lease_value stored;
 	struct view_error error;
 	json_t *reply;
@@ -79,6 +89,8 @@ bool pg_load_record(struct pg_node *n)
 	ok = !stored.value || pg_record_decode(bytes_str(stored.value), &n->record) == 0;
 	n->last = stored.value && ok ? &n->record : NULL;
 	n->record_token = stored.token;
+	if (n->record.time_ms != known_ms)
+		date_record(n);
 	json_decref(reply);
 	return ok ||
 	       pg_fail(&n->server, "the stored value of the lease '%s' was not written by --postgres", n->service);
@@ -168,12 +180,8 @@ bool pg_load_copy(struct pg_node *n)
 		return pg_fail(s, "%s is being restored from a backup: it has recovery.signal", s->datadir);
 	n->copy = (struct pg_copy){.name = pg_name_self(n),
 		.is_writable = !pg_has_file(s->datadir, "standby.signal"),
-		.is_forced = pg_is_recent(s->statedir, "force", PG_FORCE_SEC),
 		.has_own_writes = pg_has_own_writes(s)};
-	n->copy.is_chosen = n->copy.is_forced && pg_read_file(s, s->statedir, "force", &s->output) && s->output.len > 0;
-	/* The choice ends with the command that has made it, even if that is killed. */
-	if (n->copy.is_chosen && !pg_is_locked(n, "adopt"))
-		n->copy.is_chosen = n->copy.is_forced = false;
+	pg_load_force(n);
 	load_timeline(n);
 	pg_load_identity(n);
 	return pg_read_system(s, &n->copy.system);

@@ -28,7 +28,6 @@
 #include "proto/service/postgres/machine.h"
 #include "proto/view/service.h"
 
-#define PG_FORCE_SEC     600 /* a forgotten `force` must not take effect weeks later */
 #define PG_DETACHED_HOST "/p2pos-detached"
 #define PG_SERVICE_FILE  "service"
 
@@ -42,6 +41,7 @@ struct pg_node {
 	struct pg_record *last;   /* NULL, or `record` once one was read or stored */
 	struct pg_record record;
 	uint64_t record_token; /* of its writer */
+	int64_t stored_ms, forced_ms; /* the facts of these names */
 	struct pg_copy copy;
 	bool runs_as_primary;
 };

@@ -116,13 +116,6 @@ void pg_remove_file(const char *dir, const char *name)
 		(void)sync_directory(dir);
 }
 
-bool pg_is_recent(const char *dir, const char *name, int seconds)
-{
-	struct stat st;
-
-	return stat(pg_path_in(dir, name).text, &st) == 0 && llabs(cli_now().sec - st.st_mtime) < seconds;
-}
-
 /* The owner may replace any directory on the path with a symbolic link, at any time. So root resolves the path once,
  * and writes only to a directory that only root can change and that contains the data directory. */
 static bool create_statedir_as_root(struct pg_server *s)

@@ -70,8 +70,6 @@ bool pg_read_file(struct pg_server *s, const char *dir, const char *name, struct
 /* Atomic, and on disk when it returns. */
 bool pg_write_file(struct pg_server *s, const char *dir, const char *name, struct bytes content);
 void pg_remove_file(const char *dir, const char *name);
-/* Was it written in the last `seconds`? */
-bool pg_is_recent(const char *dir, const char *name, int seconds);
 bool pg_create_statedir(struct pg_server *s);
 
 bool pg_read_system(struct pg_server *s, uint64_t *ret);

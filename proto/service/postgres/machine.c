@@ -199,10 +199,19 @@ static struct pg_step begin_tenure(struct pg_machine *m, const struct pg_facts *
 	return pg_step_preparing(m, f);
 }
 
+static struct pg_step step_without_lease(struct pg_machine *m, const struct pg_facts *f)
+{
+	struct pg_step step;
+
+	if (pg_must_change_marks(m, f, &step))
+		return step;
+	return f->token ? begin_tenure(m, f) : states[m->state].step(m, f);
+}
+
 static struct pg_step choose_step(struct pg_machine *m, const struct pg_facts *f)
 {
 	if (!pg_machine_has_lease(m))
-		return f->token ? begin_tenure(m, f) : states[m->state].step(m, f);
+		return step_without_lease(m, f);
 	if (f->token != m->token)
 		pg_enter(m, PG_STOPPING);
 	if (is_taking_over(m) && f->now_ms - m->tenure.began_ms > m->options.start_timeout_ms)

@@ -74,6 +74,7 @@ struct pg_cluster_facts {
 	bool is_record_current; /* it was read after `token` and `election` arrived; not needed after PREPARING */
 	const struct pg_record *record; /* NULL: none is stored */
 	uint64_t record_token, lease_token;
+	int64_t stored_ms; /* the time in the record, or the local Unix time of its first read if that is earlier */
 	bool is_paused;
 	bool holds_lease;                /* this node does */
 	bool is_holder_running;          /* another node does, is online and reports no failure */
@@ -97,6 +98,7 @@ struct pg_disk_facts {
 	bool is_backup;    /* it is not consistent yet, and may need WAL from the archive */
 	bool is_full;      /* there is too little space for a promotion */
 	bool needs_attach; /* PG_ATTACH has work to do, after ALTER SYSTEM for example */
+	int64_t forced_ms; /* with `copy.is_forced`: the Unix time of the operator's command */
 	/* These two only with the lease, and while no server runs in custody. */
 	bool has_shut_down; /* cleanly, as a primary */
 	uint64_t checkpoint;
@@ -163,6 +165,8 @@ enum pg_action {
 	PG_WAIT,    /* for `wait_ms`, or until a fact changes */
 	PG_ANSWER,  /* the election, with `rank` */
 	PG_ABSTAIN, /* from the election */
+
+	PG_END_FORCE, /* clear `copy.is_forced`, unless the copy is chosen */
 
 	PG_DEMOTE,        /* stop the server, and create standby.signal */
 	PG_QUARANTINE,    /* the same, but first set `copy.has_own_writes` */

@@ -77,6 +77,8 @@ static bool is_ready(const struct pg_machine *m, const struct pg_facts *f, struc
 		return pg_refuse(ret_why, "%s", f->error.text);
 	if (f->disk.is_full)
 		return pg_refuse(ret_why, PG_IS_FULL);
+	if (pg_is_force_outdated(f))
+		return pg_refuse(ret_why, "`force` no longer applies");
 	/* The takeover starts these itself. */
 	if (f->copy.is_forced)
 		return true;

@@ -98,6 +98,8 @@ void pg_record_encode(struct buf *out, const struct pg_record *r)
 		(void)buf_printf(out, ",\"adopted\":%" PRIu32, r->adopted);
 	if (r->chosen)
 		(void)buf_printf(out, ",\"chosen\":%" PRIu32, r->chosen);
+	if (r->time_ms)
+		(void)buf_printf(out, ",\"time\":%" PRId64, r->time_ms);
 	(void)buf_put_u8(out, '}');
 }
 
@@ -158,6 +160,7 @@ int pg_record_decode(struct bytes text, struct pg_record *ret)
 	if (unarchived)
 		memcpy(r.unarchived, unarchived, PG_SEGMENT_SIZE);
 	r.has_slots = json_is_true(json_object_get(json, "slots"));
+	r.time_ms = json_integer_value(json_object_get(json, "time"));
 	r.system = strtoull(system, NULL, 10);
 	r.port = (uint32_t)port;
 	r.timeline = (uint32_t)timeline;

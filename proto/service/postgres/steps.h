@@ -19,6 +19,12 @@ struct pg_step pg_repeat(const struct pg_machine *m, enum pg_action action, cons
 struct pg_step pg_give_up(struct pg_machine *m, const char *reason, ...) __attribute__((format(printf, 2, 3)));
 bool pg_has_done(const struct pg_machine *m, enum pg_action action);
 
+/* consent.c */
+/* Was `force` given for an outage that has ended, or without one? */
+bool pg_is_force_outdated(const struct pg_facts *f);
+/* Without the lease: must a mark of the copy change before anything else? `ret` is then the next step. */
+bool pg_must_change_marks(const struct pg_machine *m, const struct pg_facts *f, struct pg_step *ret);
+
 /* standby.c */
 struct pg_step pg_step_standby(struct pg_machine *m, const struct pg_facts *f);
 void pg_finish_standby(struct pg_machine *m, enum pg_outcome outcome, const char *error);

@@ -49,7 +49,7 @@ static void the_largest_record_fits_and_reads_back(void **state)
 {
 	struct pg_record r = {pg_name_of_peer("12D3KooWEyopABCDEFGH"), UINT64_MAX, 65535, 2000000000, 1999999999,
 				 UINT64_MAX, UINT64_MAX, true, 8, {.count = PG_STANDBYS_MAX}, true,
-				 "0000000100000000000000AF", UINT64_MAX, UINT32_MAX, 1999999998, 1999999999},
+				 "0000000100000000000000AF", UINT64_MAX, UINT32_MAX, 1999999998, 1999999999, INT64_MAX},
 			 back;
 	struct buf text = BUF_INIT;
 
@@ -61,7 +61,7 @@ static void the_largest_record_fits_and_reads_back(void **state)
 	assert_in_range(text.len, 500, 1024);
 	assert_int_equal(pg_record_decode(buf_bytes(&text), &back), 0);
 	assert_true(back.system == r.system && back.position == r.position && back.is_stopped && back.quorum == 8);
-	assert_true(back.has_slots);
+	assert_true(back.has_slots && back.time_ms == r.time_ms);
 	assert_true(
 		back.base == r.base && back.origin == r.origin && back.adopted == r.adopted && back.chosen == r.chosen);
 	assert_string_equal(back.unarchived, r.unarchived);
