@@ -208,6 +208,11 @@ class Copy(sites.Server):
         run(["cp", "-a", old, self.dir])
         shutil.rmtree(old)
 
+    def roll_back(self, snapshot: pathlib.Path) -> None:
+        """As in a real snapshot, pg_control keeps its inode."""
+        run(["find", f"{self.dir}/", f"{self.dir}/pg_wal/", "-type", "f", "!", "-name", "pg_control", "-delete"])
+        run(["sh", "-c", 'tar -cC "$1" . | tar -xC "$2" --overwrite --keep-directory-symlink', "-", snapshot, self.dir])
+
     def write_files(self, files: dict[str, str]) -> None:
         for name, text in files.items():
             run([*AS_POSTGRES, "install", "-D", "-m", "600", "/dev/null", self.dir / name])

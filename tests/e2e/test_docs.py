@@ -28,7 +28,8 @@ from servers import ManualSite as Site
 GENERATED = "p2posctl.md"
 TUTORIAL = "first-failover.md"  # needs a real systemd: test_tutorial.py
 POSTGRES = ("postgresql.md", "postgresql-restore.md")  # also need systemd: fleet-postgres
-PROVISIONING = "provisioning.md"  # likewise: fleet-provision
+NO_QUORUM = "postgresql-no-quorum.md"  # test_postgres_consent.py
+PROVISIONING = "provisioning.md"  # needs systemd: fleet-provision
 SYSTEM_KEY = "system-key.md"  # with a virtual IP: test_system_key.py
 # Commands that other tests cover, and the file that runs each.
 ELSEWHERE = {
@@ -442,7 +443,8 @@ class InlineCommands(WithServers):
 
 def define_page_classes() -> None:
     """Defines a class for each page, so that pages run in parallel, and a test for each section."""
-    for section in (s for path in pages() if path.name not in (TUTORIAL, *POSTGRES, PROVISIONING, SYSTEM_KEY) for s in sections(path)):
+    elsewhere = (TUTORIAL, *POSTGRES, NO_QUORUM, PROVISIONING, SYSTEM_KEY)
+    for section in (s for path in pages() if path.name not in elsewhere for s in sections(path)):
         if any(map(is_run_here, section.commands)):
             name = re.sub(r"\W", "", section.page.removesuffix(".md").title()) + "Page"
             page = globals().setdefault(name, type(name, (WithServers,), {}))

@@ -36,9 +36,8 @@ def shut_down(copy: Copy) -> None:
 
 
 def roll_back(copy: Copy, snapshot: pathlib.Path) -> None:
-    """As in a real snapshot, pg_control keeps its inode. The last step is that of the guide."""
-    run(["find", copy.dir, "-type", "f", "!", "-name", "pg_control", "-delete"])
-    run(["cp", "-a", f"{snapshot}/.", copy.dir])
+    """The last step is that of the guide."""
+    copy.roll_back(snapshot)
     os.truncate(copy.dir / "global/pgsql_tmp.p2pos-identity", 0)
 
 

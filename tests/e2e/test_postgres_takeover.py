@@ -86,9 +86,12 @@ class Archives(TakeoverCase):
         wait_until("the WAL is archived", (self.archive / name).exists)
 
     def diverge(self, former_primary: Copy) -> None:
-        (former_primary.dir / "standby.signal").unlink()
+        """Leaves WAL that no standby has, as after a crash. The seal stays whole, so the copy may be rewound."""
+        hidden = (former_primary.dir / "standby.signal").rename(former_primary.base / "hidden")
         former_primary.start_postgres()
         former_primary.query("insert into log values (-1)")
+        former_primary.stop_postgres()
+        hidden.rename(former_primary.dir / "standby.signal")
 
     def remove_wal(self, primary: Copy) -> None:
         """Inserts six rows, of which the first are then only in the archive."""

@@ -176,8 +176,8 @@ static void update_view(struct pgs_node *n)
 			.token = status->token,
 			.rank_token = status->rank_token,
 			.rank = status->rank};
-		*report = (struct pgs_report){true, other->driver.machine.state == PG_BROKEN, status->state,
-			other->dir.wal->timeline, status->rank_token, status->rank};
+		*report = (struct pgs_report){true, other->driver.machine.state == PG_BROKEN, other->driver.readiness.is_opened,
+			status->state, other->dir.wal->timeline, status->rank_token, status->rank};
 		v->policy.count++;
 	}
 	if (pgs_is_online(n)) {

@@ -44,6 +44,8 @@ struct pgs_directory {
 	struct pgs_settings settings;
 	bool has_signal, has_target, is_backup, has_shut_down;
 	bool is_rewinding, is_torn, is_rebuilding; /* torn: a rewind has ended halfway */
+	bool is_marked;                            /* by PG_MARK_OPENED */
+	const struct pgs_wal *outside;             /* the last commit by hand, until the service promotes it; or NULL */
 	uint32_t marked_timeline;                  /* it has writes from outside the service */
 	struct pg_copy marks;                      /* only the fields that the driver keeps in files */
 };
@@ -79,6 +81,7 @@ struct pgs_view {
 	const struct pgs_node *holder;
 	struct pgs_report {
 		bool is_online, is_broken; /* an offline node keeps its timeline and its rank */
+		bool is_opened;
 		enum report_state state;
 		uint32_t timeline;
 		uint64_t rank_token;

@@ -50,6 +50,7 @@ static void observe_cluster(struct pgs_node *n, struct pg_cluster_facts *c, stru
 
 		c->is_holder_running |= r->is_online && other == n->view.holder && r->state == REPORT_RUNNING;
 		c->reaches_primary |= r->is_online && other == find_primary(n);
+		c->is_primary_opened |= r->is_online && other == find_primary(n) && r->is_opened;
 		if (r->timeline > c->used_timeline)
 			c->used_timeline = r->timeline;
 		if (d->token && r->rank_token == d->token)
@@ -65,6 +66,7 @@ static void observe_disk(const struct pgs_node *n, struct pg_facts *f)
 	f->disk = (struct pg_disk_facts){.directory = PG_DIRECTORY_USABLE,
 		.is_managed = n->is_managed,
 		.answered = n->answered,
+		.is_marked = dir->is_marked,
 		.forced_ms = n->forced_ms,
 		.is_backup = dir->is_backup,
 		.is_full = pgs_has(n, PGS_DISK_FULL),
@@ -80,6 +82,7 @@ static void observe_disk(const struct pgs_node *n, struct pg_facts *f)
 	f->copy.system = SYSTEM;
 	f->copy.timeline = dir->wal->timeline;
 	f->copy.is_writable = !dir->has_signal || n->server.runs == PG_RUNS_PRIMARY;
+	f->copy.was_opened |= dir->is_marked;
 	f->copy.is_forced = n->is_forced;
 	f->copy.is_chosen = n->is_chosen;
 	f->copy.has_own_writes = dir->marked_timeline == dir->wal->timeline;
@@ -267,6 +270,10 @@ static enum pg_outcome store_record(struct pgs_node *n)
 		return PG_ERROR;
 	while (was_named && !pgs_contains(n->dir.wal, s->acknowledged))
 		s->acknowledged = s->acknowledged->previous;
+	if (n->dir.outside && !m->record.is_stopped) { /* from now on they count as commits of the service */
+		s->acknowledged = pgs_contains(n->dir.outside, s->acknowledged) ? n->dir.outside : s->acknowledged;
+		n->dir.outside = NULL;
+	}
 	pg_record_encode(&text, &m->record);
 	if (m->state != PG_PRIMARY || m->record.standbys.count != s->record.standbys.count)
 		pgs_log(n, "%s", buf_cstr(&text));
@@ -320,11 +327,14 @@ static enum pg_outcome run_action(struct pgs_node *n, const struct pg_step *step
 
 	if (needs_custodian(step->action) && !n->driver.token)
 		return PG_ERROR;
+	if (step->action == PG_ATTACH || step->action == PG_REWIND || step->action == PG_REBUILD)
+		pgs_require(s, !dir->outside, "commits from outside the lease are destroyed");
 	switch (step->action) {
 	case PG_WAIT: break;
 	case PG_ANSWER: answer_election(n, NULL); break;
 	case PG_ABSTAIN: answer_election(n, "abstained"); break;
 	case PG_END_FORCE: n->is_forced = n->is_chosen; break;
+	case PG_MARK_OPENED: dir->is_marked = true; break;
 	case PG_QUARANTINE:
 		dir->marked_timeline = dir->wal->timeline;
 		n->was_restored |= n->is_forced; /* the service cannot tell */
@@ -364,8 +374,11 @@ static enum pg_outcome run_action(struct pgs_node *n, const struct pg_step *step
 	case PG_STORE: return store_record(n);
 	case PG_PROMOTE_SERVER: v->promote_to = m->record.timeline; break;
 	case PG_FINISH_PROMOTION:
-		dir->has_signal = true;
 		n->is_forced = n->is_chosen = dir->marks.is_adopting = false;
+		__attribute__((fallthrough));
+	case PG_SEAL:
+		dir->has_signal = true;
+		dir->is_marked = dir->marks.was_opened = false;
 		break;
 	case PG_START_PRIMARY:
 		start_server(n, 0, true);

@@ -273,6 +273,8 @@ static void tick_primary(struct pgs_node *n)
 	}
 	if (!s->is_quiet && pgs_one_in(s, 4))
 		n->dir.wal = pgs_append(s, n->dir.wal, n->dir.wal->timeline);
+	if (n->server.is_manual && n->dir.outside)
+		n->dir.outside = n->dir.wal;
 	if (!pgs_one_in(s, 20))
 		return;
 	n->dir.checkpoint = n->dir.wal->end - PGS_RECORD_BYTES;

@@ -99,6 +99,39 @@ static void restore_standby(struct pgs_node *n)
 	pgs_log(n, "operator: restore");
 }
 
+static void start_by_hand(struct pgs_node *n)
+{
+	n->dir.has_signal = false;
+	n->dir.marks.was_opened = true;
+	pgs_start_server(n);
+	n->server.is_manual = true;
+	pgs_log(n, "operator: start as a primary");
+}
+
+/* Without a quorum, an operator opens a copy, on its timeline or a new one, and may turn it into a standby again. */
+static void open_in_outage(struct pgs_cluster *s)
+{
+	struct pgs_node *n = pgs_one_in(s, 3) ? pick_standby(s) : s->recorded;
+
+	PGS_EACH (other, s)
+		other->faults[pgs_one_in(s, 2) ? PGS_NO_QUORUM : PGS_NO_NETWORK] =
+			s->now_ms + 3 * (int64_t)PGS_TERM_MS + (pgs_one_in(s, 2) ? pgs_below(s, FAULT_MS_MAX) : 0);
+	run_for(s, 2 * (int64_t)PGS_TERM_MS);
+	pgs_kill_supervisor(n);
+	pgs_stop_server(n);
+	if (pgs_one_in(s, 2))
+		n->dir.wal = pgs_append(s, n->dir.wal, pgs_next_timeline(s, n->dir.wal->timeline));
+	n->dir.outside = n->dir.wal;
+	n->was_restored = n != s->recorded;
+	start_by_hand(n);
+	run_for(s, PGS_TERM_MS - PG_TICK_MS);
+	if (pgs_one_in(s, 3)) {
+		pgs_stop_server(n);
+		n->dir.has_signal = true;
+	}
+	run_for(s, pgs_below(s, FAULT_MS_MAX));
+}
+
 /* A point-in-time recovery begins a timeline. A backup that is simply started continues its own. */
 static void restore_writable(struct pgs_node *n)
 {
@@ -107,10 +140,7 @@ static void restore_writable(struct pgs_node *n)
 	restore_standby(n);
 	if (pgs_one_in(s, 2))
 		n->dir.wal = pgs_append(s, n->dir.wal, pgs_next_timeline(s, n->dir.wal->timeline));
-	n->dir.has_signal = false;
-	pgs_start_server(n);
-	n->server.is_manual = true;
-	pgs_log(n, "operator: start as a primary");
+	start_by_hand(n);
 }
 
 /* The snapshot of a machine has a valid identity, so only the recorded position shows what the copy lacks. */
@@ -157,13 +187,10 @@ static void add_service_again(struct pgs_cluster *s)
 	s->recorded = NULL;
 	s->record = (struct pg_record){0};
 	run_for(s, PGS_TERM_MS);
-	if (pgs_one_in(s, 4)) {
-		n->dir.has_signal = false;
-		pgs_start_server(n);
-		n->server.is_manual = true;
-	} else {
+	if (pgs_one_in(s, 4))
+		start_by_hand(n);
+	else
 		restore_writable(pgs_one_in(s, 2) ? n : pick_node(s));
-	}
 	run_for(s, away_ms - PGS_TERM_MS);
 }
 
@@ -239,6 +266,7 @@ enum event {
 	RUN_DRILL,
 	RESTORE,
 	BLACKOUT,
+	REMOVE_SIGNAL,
 	EVENTS,
 };
 
@@ -272,6 +300,12 @@ static void inject_fault(struct pgs_cluster *s)
 		PGS_EACH (other, s)
 			pgs_cut_power(other, pgs_below(s, FAULT_MS_MAX));
 		break;
+	case REMOVE_SIGNAL:
+		if (has_primary(s)) {
+			s->holder->dir.has_signal = false;
+			s->holder->dir.marks.was_opened = true;
+		}
+		break;
 	default: n->faults[kind] = s->now_ms + ms;
 	}
 }
@@ -291,6 +325,8 @@ static void end_faults(struct pgs_cluster *s)
 
 static bool is_available(const struct pgs_node *n)
 {
+	if (n->dir.marks.was_opened && n != n->cluster->recorded)
+		return false;
 	return pgs_is_online(n) && !n->was_restored && !n->dir.is_torn;
 }
 
@@ -380,6 +416,8 @@ static bool may_need_rebuild(const struct pgs_node *n)
 	if (own->is_torn || own->wal->end < primary->oldest)
 		return true;
 	if (own->marks.has_origin && own->marks.origin != s->record.origin)
+		return true;
+	if (own->marks.was_opened || own->is_marked)
 		return true;
 	if (n->was_restored && own->marked_timeline)
 		return true;
@@ -477,6 +515,8 @@ static void run_round(struct pgs_cluster *s)
 		roll_back_in_outage(s);
 	else if (s->recorded && pgs_one_in(s, 6))
 		leave_force_unused(s);
+	else if (s->recorded && pgs_one_in(s, 3))
+		open_in_outage(s);
 	s->trouble = trouble;
 	for (unsigned faults = pgs_below(s, 16); faults > 0; faults--) {
 		run_for(s, pgs_below(s, pgs_one_in(s, 2) ? 1000 : 10000));

@@ -11,6 +11,7 @@
 #include "cli/supervisor/postgres/force.h"
 #include "cli/supervisor/postgres/identity.h"
 #include "cli/supervisor/postgres/rewind.h"
+#include "cli/supervisor/postgres/seal.h"
 #include "cli/supervisor/postgres/slots.h"
 #include "cli/supervisor/process/child.h"
 
@@ -257,7 +258,7 @@ static bool finish_promotion(struct pg_node *n)
 {
 	struct pg_server *s = &n->server;
 
-	if (!pg_make_standby(s) || !pg_enable_archive(s) || !postmaster_forget_options(s))
+	if (!pg_seal_primary(s) || !pg_enable_archive(s) || !postmaster_forget_options(s))
 		return false;
 	pg_remove_file(s->datadir, "promote");
 	pg_remove_file(s->statedir, "force");
@@ -285,6 +286,7 @@ enum pg_outcome pg_carry_out(struct pg_actor *a, const struct pg_step *step, con
 	case PG_ANSWER:
 	case PG_ABSTAIN: break;
 	case PG_END_FORCE: pg_end_force(n); break;
+	case PG_MARK_OPENED: return conclude(pg_mark_opened(s));
 	case PG_DEMOTE: return conclude(stop_writable(s) && pg_make_standby(s));
 	case PG_QUARANTINE: return conclude(stop_writable(s) && pg_mark_own_writes(s) && pg_make_standby(s));
 	case PG_CLEAR_TARGETS: return conclude(pg_clear_targets(s));
@@ -312,6 +314,7 @@ enum pg_outcome pg_carry_out(struct pg_actor *a, const struct pg_step *step, con
 	case PG_FINISH_PROMOTION: return conclude(finish_promotion(n));
 	case PG_START_PRIMARY: return conclude(postmaster_start_primary(a->postmaster, a->machine->record.timeline));
 	case PG_SET_STANDBYS: return conclude(set_standbys(a, f));
+	case PG_SEAL: return conclude(pg_seal_primary(s));
 	case PG_BEGIN_CHECKPOINT:
 		pg_forget_checkpoint(s);
 		(void)pg_poll_checkpoint(s);

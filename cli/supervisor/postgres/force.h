@@ -1,5 +1,4 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* SPDX-License-Identifier: Apache-2.0 */
 /* force.h: `service postgres force`, and the file with which it and `adopt` permit a promotion that loses data. */
 #ifndef P2POS_SUPERVISOR_POSTGRES_FORCE_H
 #define P2POS_SUPERVISOR_POSTGRES_FORCE_H

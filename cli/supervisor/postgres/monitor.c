@@ -44,7 +44,7 @@ static void describe_standby(struct pg_status *status, const struct pg_facts *f)
 		return;
 	if (r->system != f->copy.system || r->timeline != f->copy.timeline)
 		return;
-	if (f->copy.has_own_writes || pg_is_foreign(r, &f->copy))
+	if (pg_has_stray_writes(r, &f->copy) || pg_is_foreign(r, &f->copy))
 		return;
 	status->has_lag = true;
 	status->lag = r->position > recovery->replayed ? r->position - recovery->replayed : 0;
@@ -70,6 +70,7 @@ void pg_monitor_note_step(
 	has_problem[PG_PROBLEM_NEEDS_REBUILD] = r.defect == PG_DEFECT_HISTORY;
 	has_problem[PG_PROBLEM_WAL_MISSING] = r.defect == PG_DEFECT_WAL_MISSING;
 	has_problem[PG_PROBLEM_NOT_STREAMING] = r.is_stalled && r.defect == PG_DEFECT_NONE;
+	has_problem[PG_PROBLEM_OPENED] = r.is_opened;
 	has_problem[PG_PROBLEM_ALONE] = is_primary && pg_is_alone(&machine->record);
 	if (role == PG_STATUS_STANDBY)
 		describe_standby(&m->status, f);

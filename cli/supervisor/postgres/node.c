@@ -15,6 +15,7 @@
 #include "cli/supervisor/postgres/force.h"
 #include "cli/supervisor/postgres/identity.h"
 #include "cli/supervisor/postgres/rebuild.h"
+#include "cli/supervisor/postgres/seal.h"
 #include "proto/view/lease.h"
 
 #define TIMELINE_READS_MAX 3
@@ -184,6 +185,7 @@ bool pg_load_copy(struct pg_node *n)
 	pg_load_force(n);
 	load_timeline(n);
 	pg_load_identity(n);
+	n->copy.was_opened = pg_was_opened(s, n->copy.is_replaced);
 	return pg_read_system(s, &n->copy.system);
 }
 
@@ -331,7 +333,7 @@ static bool write_election(struct pg_server *s, uint64_t token)
 {
 	int fd = open(pg_path_in(s->statedir, "election").text, O_WRONLY | O_DSYNC | O_CLOEXEC);
 	char text[24];
-	int len = snprintf(text, sizeof(text), "%-20" PRIu64, token);
+	int len = snprintf(text, sizeof(text), "%-*" PRIu64, PG_ELECTION_DIGITS, token);
 	bool ok = fd >= 0 && write(fd, text, (size_t)len) == len;
 
 	if (fd >= 0)
@@ -344,6 +346,7 @@ bool pg_redirect(struct pg_node *n, const char *host, uint32_t port)
 {
 	if (!pg_has_file(n->server.statedir, "election") && !write_election(&n->server, 0))
 		return false;
+	pg_seal_standby(&n->server);
 	return pg_admit_standby(n, host, port) &&
 	       write_upstream(n, host, port, n->last->has_slots ? n->copy.name.text : "") &&
 	       (n->options.quorum == 0 || pg_write_standbys(n, &(struct pg_sync){0}));

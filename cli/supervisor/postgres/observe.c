@@ -8,6 +8,7 @@
 
 #include "cli/supervisor/postgres/access.h"
 #include "cli/supervisor/postgres/postmaster.h"
+#include "cli/supervisor/postgres/seal.h"
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
 
@@ -32,6 +33,15 @@ static bool is_running(const struct view_candidate *candidate)
 	return candidate->is_online && candidate->state == REPORT_RUNNING;
 }
 
+static bool is_opened_primary(const struct pg_record *r, const struct view_candidate *candidate)
+{
+	if (!r || strcmp(pg_name_of_peer(candidate->peer_id).text, r->primary.text) != 0)
+		return false;
+	if (!candidate->is_online || candidate->state == REPORT_STOPPED)
+		return false;
+	return read_status(candidate).has_problem[PG_PROBLEM_OPENED];
+}
+
 static void read_candidate(struct pg_observer *o, const struct view_candidate *candidate, struct pg_facts *f)
 {
 	uint32_t timeline = read_status(candidate).timeline;
@@ -43,6 +53,7 @@ static void read_candidate(struct pg_observer *o, const struct view_candidate *c
 	}
 	if (candidate->is_holder)
 		c->is_holder_running = is_running(candidate);
+	c->is_primary_opened |= is_opened_primary(c->record, candidate);
 	if (timeline > c->used_timeline)
 		c->used_timeline = timeline;
 	if (candidate->has_rank && candidate->rank_token == f->token)
@@ -103,6 +114,7 @@ static void observe_disk(struct pg_node *n, const struct pg_machine *m, struct p
 	d->directory = PG_DIRECTORY_USABLE;
 	d->is_managed = pg_has_file(s->statedir, "election");
 	d->answered = pg_read_election(s);
+	d->is_marked = n->copy.was_opened && pg_is_marked_opened(s);
 	d->forced_ms = n->forced_ms;
 	d->is_backup = pg_is_incomplete_backup(s);
 	d->is_full = pg_is_disk_full(s);
@@ -334,4 +346,9 @@ void pg_observe_copy(struct pg_observer *o, struct pg_node *n, const struct pg_m
 	if (f->server.runs != PG_RUNS_STANDBY && f->server.runs != PG_RUNS_PRIMARY)
 		(void)note_error(n, f);
 	f->copy = n->copy;
+	/* A server outlives its custodian by a moment. */
+	if (f->server.is_in_custody)
+		o->custody_pid = o->postmaster.pid;
+	if (f->server.runs == PG_RUNS_PRIMARY && o->postmaster.pid != o->custody_pid)
+		f->copy.was_opened = true;
 }

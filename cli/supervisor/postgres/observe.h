@@ -18,6 +18,7 @@ struct pg_observer {
 	struct pg_sender senders[PG_SENDERS_MAX];
 	struct pg_reason access_error, reload_error;
 	bool lacks_override; /* of restore_command, in the configuration files */
+	pid_t custody_pid;   /* of the last server in custody */
 	int64_t settings_at, probe_at;
 	int disks[PG_DISKS]; /* of a primary: unnamed files beside the WAL and the data; -1: none */
 };

@@ -11,6 +11,7 @@
 
 #include "cli/cli.h"
 #include "cli/supervisor/postgres/custodian.h"
+#include "cli/supervisor/postgres/seal.h"
 
 #define POLL_MS         10
 #define CONTROL_POLL_MS 200

@@ -301,6 +301,8 @@ static bool may_have_unique_data(struct rebuild *b)
 		return true;
 	if (!pg_load_copy(&b->node))
 		return true;
+	if (b->node.copy.was_opened)
+		return true;
 	return has_abandoned_history(b->node.last, &b->node.copy);
 }
 

@@ -174,8 +174,7 @@ bool pg_clear_targets(struct pg_server *s);
 /* Call it before standby.signal is removed. A server then starts only with hba_file on its command line. */
 bool pg_block_start(struct pg_server *s);
 bool pg_unblock_start(struct pg_server *s);
-/* Creates standby.signal, and undoes pg_block_start(). */
-bool pg_make_standby(struct pg_server *s);
+bool pg_is_start_blocked(struct pg_server *s);
 
 /* A standby does not start with a lower max_connections, for example, than its last primary had. */
 #define PG_MINIMUMS 5

@@ -251,11 +251,10 @@ bool pg_unblock_start(struct pg_server *s)
 		s, pg_path_in(s->datadir, AUTO_CONF), (const char *[]){BLOCK_LINE, NULL}, "", &(bool){false});
 }
 
-bool pg_make_standby(struct pg_server *s)
+bool pg_is_start_blocked(struct pg_server *s)
 {
-	return (pg_has_file(s->datadir, "standby.signal") ||
-		       pg_write_file(s, s->datadir, "standby.signal", bytes_str(""))) &&
-	       pg_unblock_start(s);
+	/* It is never the first line, and an operator may have turned it into a comment. */
+	return has_text(s, AUTO_CONF, "\n" BLOCK_LINE);
 }
 
 struct pg_minimums pg_find_minimums(struct pg_server *s)

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "cli/supervisor/postgres/seal.h"
 #include "cli/supervisor/postgres/server.h"
 #include "cli/supervisor/process/cgroup.h"
 

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* SPDX-License-Identifier: Apache-2.0 */
 /* consent.c: which commits an operator has given up, and which must be kept. */
 #include "proto/service/postgres/steps.h"
+
+#define WAS_OPENED "this copy was opened by hand, so it will not be rewound"
 
 bool pg_is_force_outdated(const struct pg_facts *f)
 {
@@ -22,12 +23,45 @@ bool pg_is_force_outdated(const struct pg_facts *f)
 	return c->is_holder_running && !c->record->is_stopped;
 }
 
+/* The operator could put the old standby.signal back before the quorum returns. A server that does not run is left
+ * alone, because a restore may be under way. */
+static bool is_open_unmarked(const struct pg_facts *f)
+{
+	if (!f->disk.is_managed || f->server.runs != PG_RUNS_PRIMARY)
+		return false;
+	return f->copy.was_opened && !f->disk.is_marked;
+}
+
 bool pg_must_change_marks(const struct pg_machine *m, const struct pg_facts *f, struct pg_step *ret)
 {
 	if (f->disk.directory != PG_DIRECTORY_USABLE)
 		return false;
-	if (!pg_is_force_outdated(f))
+	if (pg_is_force_outdated(f))
+		*ret = pg_repeat(m, PG_END_FORCE, "`force` no longer applies: the service has had a primary since");
+	else if (is_open_unmarked(f) && m->action != PG_MARK_OPENED) /* a failure must not keep the server running */
+		*ret = pg_act(PG_MARK_OPENED, WAS_OPENED);
+	else
 		return false;
-	*ret = pg_repeat(m, PG_END_FORCE, "`force` no longer applies, because the service has had a primary since");
 	return true;
+}
+
+/* A former primary lacks standby.signal if it has failed during its start. pg_rewind can undo that history. */
+static bool has_left_history(const struct pg_record *r, const struct pg_copy *c)
+{
+	if (!r || pg_is_recorded_primary(r, c))
+		return false;
+	if (c->was_opened)
+		return true;
+	if (c->is_replaced || c->is_forced)
+		return true;
+	return !c->was_primary || c->timeline >= r->timeline;
+}
+
+struct pg_step pg_demote_copy(const struct pg_record *r, const struct pg_facts *f)
+{
+	if (has_left_history(r, &f->copy))
+		return pg_act(PG_QUARANTINE, "stopping a server that was restored or opened outside the service");
+	if (r && f->copy.was_opened && !f->disk.is_marked)
+		return pg_act(PG_MARK_OPENED, WAS_OPENED);
+	return pg_act(PG_DEMOTE, "turning the server into a standby, because only a promotion may make it writable");
 }

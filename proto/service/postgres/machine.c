@@ -150,6 +150,7 @@ static void assert_no_lost_commit(const struct pg_machine *m, const struct pg_fa
 		assert(!pg_machine_has_lease(m));
 		assert(pg_has_upstream(f));
 		assert(!f->copy.has_own_writes);
+		assert(!f->copy.was_opened);
 	}
 	if (action == PG_ATTACH || action == PG_REWIND)
 		assert(!pg_is_foreign(f->cluster.record, &f->copy));

@@ -17,7 +17,8 @@
  * 1. At most one copy accepts writes. A server is made writable only in custody, which kills it when the lease ends. A
  *    standby starts only without a recovery target, at which it could promote itself.
  * 2. With --synchronous, an acknowledged commit is on every later primary, unless an operator has forced a copy
- *    (rules.h). A copy's WAL is discarded only while it follows a primary that has won an election.
+ *    (rules.h). A copy's WAL is discarded only while it follows a primary that has won an election, and never if
+ *    the copy was opened by hand.
  * 3. If a quorum is online, and a copy that can be promoted is known to have all those commits, there is a primary
  *    within --term plus --start-timeout. That time counts from the last fault, or from the end of the backoff that
  *    follows a failed takeover (../backoff.h). If a copy cannot fetch the WAL that it lacks, each copy may use up
@@ -79,6 +80,7 @@ struct pg_cluster_facts {
 	bool holds_lease;                /* this node does */
 	bool is_holder_running;          /* another node does, is online and reports no failure */
 	bool reaches_primary;            /* the recorded primary is another node, and online */
+	bool is_primary_opened;          /* it also reports PG_PROBLEM_OPENED */
 	uint32_t used_timeline;          /* the highest that another copy reports */
 	const char *access_error;        /* another copy cannot replicate from this one; or NULL */
 	const struct pg_answer *answers; /* to `token` */
@@ -98,6 +100,7 @@ struct pg_disk_facts {
 	bool is_backup;    /* it is not consistent yet, and may need WAL from the archive */
 	bool is_full;      /* there is too little space for a promotion */
 	bool needs_attach; /* PG_ATTACH has work to do, after ALTER SYSTEM for example */
+	bool is_marked;    /* PG_MARK_OPENED has taken effect */
 	int64_t forced_ms; /* with `copy.is_forced`: the Unix time of the operator's command */
 	/* These two only with the lease, and while no server runs in custody. */
 	bool has_shut_down; /* cleanly, as a primary */
@@ -166,7 +169,8 @@ enum pg_action {
 	PG_ANSWER,  /* the election, with `rank` */
 	PG_ABSTAIN, /* from the election */
 
-	PG_END_FORCE, /* clear `copy.is_forced`, unless the copy is chosen */
+	PG_END_FORCE,   /* clear `copy.is_forced`, unless the copy is chosen */
+	PG_MARK_OPENED, /* keep `copy.was_opened` set, whatever happens to standby.signal */
 
 	PG_DEMOTE,        /* stop the server, and create standby.signal */
 	PG_QUARANTINE,    /* the same, but first set `copy.has_own_writes` */
@@ -193,9 +197,10 @@ enum pg_action {
 	PG_MARK_PRIMARY,       /* set `copy.was_primary`, and give the copy an identity with the origin of `record` */
 	PG_STORE,              /* `record`, under `token`; after a failure it may have been stored */
 	PG_PROMOTE_SERVER,     /* to the timeline of `record`, without waiting */
-	PG_FINISH_PROMOTION,   /* put standby.signal back, and clear `is_forced` and `is_adopting` */
+	PG_FINISH_PROMOTION,   /* put standby.signal back, and clear `is_forced`, `is_adopting` and `was_opened` */
 	PG_START_PRIMARY,      /* stop whatever runs, and start a primary in custody, on the timeline of `record` */
 	PG_SET_STANDBYS,       /* synchronous_standby_names, from `sync` */
+	PG_SEAL,               /* put standby.signal back, and clear `copy.was_opened` */
 	PG_BEGIN_CHECKPOINT,   /* request one without waiting, and forget an earlier request */
 	PG_POLL_CHECKPOINT,    /* has it completed? A request that has failed is repeated. */
 	PG_STOP_PRIMARY,       /* the server in custody */
@@ -256,6 +261,7 @@ struct pg_tenure {
 	enum pg_enforcement enforcement;
 	enum pg_checkpoint checkpoint;
 	int64_t checkpoint_ms; /* PG_POLL_CHECKPOINT is due then */
+	int64_t seal_ms;       /* PG_SEAL may be repeated then */
 };
 
 /* Begin with `options`, which may change at any time, and zero the rest. */
@@ -298,6 +304,7 @@ bool pg_has_upstream(const struct pg_facts *f);
 struct pg_readiness {
 	bool is_ready;         /* the copy can take over */
 	bool is_stalled;       /* it receives nothing from its primary */
+	bool is_opened;        /* by hand, and it is not quarantined */
 	enum pg_defect defect; /* a rebuild would repair it */
 	struct pg_reason reason;
 };

@@ -6,6 +6,8 @@
 
 #define SETTLE_MS 300 /* before a restart: for pg_ctl to return, and for the backends of a crashed server to exit */
 
+#define SEAL_RETRY_MS 10000
+
 static bool has_own_directory(const struct pg_machine *m, const struct pg_facts *f)
 {
 	return f->disk.directory == PG_DIRECTORY_USABLE && pg_is_recorded_primary(&m->record, &f->copy);
@@ -137,6 +139,8 @@ static struct pg_step restart_server(struct pg_machine *m, const struct pg_facts
 		return pg_give_up(m, "the data directory was replaced while it was the primary");
 	if (f->copy.timeline != m->record.timeline || f->disk.is_backup)
 		return pg_give_up(m, "this copy was promoted or restored outside the service");
+	if (f->copy.was_opened)
+		return pg_give_up(m, "this copy was opened by hand, and needs a new promotion");
 	return pg_act(PG_START_PRIMARY, "PostgreSQL has stopped; restarting it as the primary, on timeline %" PRIu32,
 		m->record.timeline);
 }
@@ -162,6 +166,11 @@ struct pg_step pg_step_primary(struct pg_machine *m, const struct pg_facts *f)
 	if (!m->tenure.has_served) {
 		m->tenure.has_served = true;
 		return pg_act(PG_WAIT, "this copy is the primary, on timeline %" PRIu32, m->record.timeline);
+	}
+	/* While the server is in custody, no other can have run. */
+	if (f->copy.was_opened && m->now_ms >= m->tenure.seal_ms) {
+		m->tenure.seal_ms = m->now_ms + SEAL_RETRY_MS;
+		return pg_act(PG_SEAL, "restoring standby.signal, which keeps this copy from starting as a primary");
 	}
 	if (f->server.runs == PG_RUNS_FULL)
 		return pg_wait(PG_REPEAT_MS, f->error.text);

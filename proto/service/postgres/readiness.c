@@ -16,7 +16,7 @@ static enum pg_defect find_defect(const struct pg_machine *m, const struct pg_fa
 		text = "pg_rewind has not finished";
 	} else if (f->copy.is_forced || f->copy.is_writable) {
 		return PG_DEFECT_NONE;
-	} else if (f->copy.has_own_writes && (f->cluster.record || !f->copy.is_adopting)) {
+	} else if (pg_has_stray_writes(f->cluster.record, &f->copy) && (f->cluster.record || !f->copy.is_adopting)) {
 		text = PG_HAS_OWN_WRITES;
 	} else if (pg_is_foreign(f->cluster.record, &f->copy)) {
 		text = PG_IS_FOREIGN;
@@ -58,6 +58,8 @@ static bool is_standby_ready(const struct pg_machine *m, const struct pg_facts *
 	/* An election detaches the standby by a reload. */
 	if (r->reload_error)
 		return pg_refuse(ret_why, "the configuration cannot be reloaded: %s", r->reload_error);
+	if (f->cluster.is_primary_opened)
+		return pg_refuse(ret_why, PG_WAS_OPENED);
 	if (r->follows_outsider)
 		return pg_refuse(ret_why, PG_RUNS_OUTSIDE);
 	if (!pg_is_ready(f->cluster.record, &f->copy, m->options.max_lag, ret_why))
@@ -97,6 +99,8 @@ struct pg_readiness pg_machine_assess(const struct pg_machine *m, const struct p
 		r.defect = PG_DEFECT_NONE;
 	if (r.defect == PG_DEFECT_NONE)
 		r.is_ready = is_ready(m, f, &r.reason);
+	if (r.defect == PG_DEFECT_NONE && f->disk.is_managed)
+		r.is_opened = f->copy.was_opened;
 	if (r.is_ready)
 		r.reason.text[0] = '\0';
 	return r;

@@ -32,9 +32,18 @@ bool pg_is_recorded_primary(const struct pg_record *r, const struct pg_copy *c)
 	if (!c->is_replaced)
 		return true;
 	/* An older file copy can pass the recorded position with writes of its own. */
-	if (c->is_writable || c->has_own_writes)
+	if (c->is_writable || c->was_opened || c->has_own_writes)
 		return false;
 	return r->is_stopped;
+}
+
+bool pg_has_stray_writes(const struct pg_record *r, const struct pg_copy *c)
+{
+	if (c->has_own_writes)
+		return true;
+	if (!r || c->system != r->system)
+		return false;
+	return c->was_opened && !pg_is_recorded_primary(r, c);
 }
 
 /* Two timelines can have the same number. The recorded fork is corrected after the promotion, at most up to `base`. */
@@ -184,7 +193,7 @@ static bool check_history(const struct pg_record *r, const struct pg_copy *c, st
 		return pg_refuse(ret_why, "this is another database than the primary's: the system identifiers differ");
 	if (c->is_writable)
 		return pg_refuse(ret_why, "this copy is not a standby, and the service already has a recorded primary");
-	if (c->has_own_writes)
+	if (pg_has_stray_writes(r, c))
 		return pg_refuse(ret_why, PG_HAS_OWN_WRITES);
 	if (pg_is_foreign(r, c))
 		return pg_refuse(ret_why, PG_IS_FOREIGN);
@@ -339,7 +348,7 @@ static bool keeps_origin(const struct pg_record *r, const struct pg_copy *c)
 {
 	if (r && !c->is_forced)
 		return true;
-	if (c->is_replaced || c->has_own_writes)
+	if (c->is_replaced || pg_has_stray_writes(r, c))
 		return false;
 	if (!r)
 		return c->was_primary;

@@ -23,6 +23,8 @@
  *    does not follow, acknowledge or answer, and only a rebuild repairs it.
  * 8. With a quorum, W of the recorded standbys have flushed the recorded position. If the best of N - W + 1 answers is
  *    lower, a disk was rolled back, so no standby wins, whatever --max-lag allows.
+ * 9. A copy that was opened by hand may have commits that no other has. The last primary can still win, and so keeps
+ *    them. Any other such copy is quarantined: it is stopped, and neither follows nor is rewound.
  *
  * Rules 3 and 4 are the read and write quorums of Patroni's quorum commit mode. Positions are WAL locations (LSNs). */
 #ifndef P2POS_SERVICE_POSTGRES_RULES_H
@@ -112,7 +114,8 @@ struct pg_copy {
 	struct pg_point fork; /* where `timeline` left its parent, according to its history file */
 	bool has_origin;      /* it has followed a recorded primary, or has been one */
 	uint32_t origin;
-	bool has_own_writes; /* it has accepted writes outside the service */
+	bool was_opened;     /* an operator has made it writable, and the service has not promoted it since */
+	bool has_own_writes; /* it is quarantined, because it has accepted writes outside the service */
 	bool is_adopting;    /* it was the primary when the service found it, and is a standby only to be promoted */
 	bool is_chosen;      /* it is forced by `service postgres adopt` */
 };
@@ -135,6 +138,8 @@ bool pg_refuse(struct pg_reason *ret, const char *fmt, ...) __attribute__((forma
 bool pg_is_recorded_primary(const struct pg_record *r, const struct pg_copy *c);
 /* Is it the recorded database, but with a history that the recorded timeline does not continue (rule 7)? */
 bool pg_is_foreign(const struct pg_record *r, const struct pg_copy *c);
+/* Has it writes from outside the service that no election can bring into the service's history (rule 9)? */
+bool pg_has_stray_writes(const struct pg_record *r, const struct pg_copy *c);
 /* May it become the primary, provided that it wins the election? */
 bool pg_is_eligible(const struct pg_record *r, const struct pg_copy *c, uint64_t max_lag, struct pg_reason *ret_why);
 /* Does it take part in elections? A recorded standby does even if it lags, because its answer may be needed. */

@@ -75,23 +75,6 @@ static struct pg_step wait_urgently(const struct pg_machine *m, int64_t since_ms
 
 /* ---- copies that cannot follow as they are ---- */
 
-/* The recorded primary, and a former one that has missed a timeline, continue a history that pg_rewind can undo. */
-static bool has_left_history(const struct pg_record *r, const struct pg_copy *c)
-{
-	if (!r || pg_is_recorded_primary(r, c))
-		return false;
-	if (c->is_replaced || c->is_forced)
-		return true;
-	return !c->was_primary || c->timeline >= r->timeline;
-}
-
-struct pg_step pg_demote_copy(const struct pg_record *r, const struct pg_copy *c)
-{
-	if (has_left_history(r, c))
-		return pg_act(PG_QUARANTINE, "stopping a server that was restored or promoted outside the service");
-	return pg_act(PG_DEMOTE, "turning the server into a standby, because only a promotion may make it writable");
-}
-
 static struct pg_step step_writable(struct pg_machine *m, const struct pg_facts *f)
 {
 	const struct pg_record *r = f->cluster.record;
@@ -109,7 +92,7 @@ static struct pg_step step_writable(struct pg_machine *m, const struct pg_facts 
 			"this copy has never been a standby of this service; if it may lose the data that the primary "
 			"lacks, stop it and create standby.signal in it");
 	pg_enter(m, PG_STARTING);
-	return pg_demote_copy(r, &f->copy);
+	return pg_demote_copy(r, f);
 }
 
 /* Has an operator given up the data of this copy, by adopting another one? */
@@ -122,7 +105,7 @@ static bool is_given_up(const struct pg_facts *f)
 	/* The record is stored before the promotion, and a rebuild needs a primary. */
 	if (!f->cluster.is_holder_running)
 		return false;
-	if (f->copy.has_own_writes || f->copy.is_forced)
+	if (pg_has_stray_writes(r, &f->copy) || f->copy.is_forced)
 		return false;
 	if (f->copy.has_origin && f->copy.origin != r->origin)
 		return true;
@@ -138,6 +121,8 @@ static struct pg_step rebuild_copy(struct pg_machine *m)
 static struct pg_step step_foreign(struct pg_machine *m, const struct pg_facts *f)
 {
 	pg_enter(m, PG_BROKEN);
+	if (!f->copy.has_own_writes && pg_has_stray_writes(f->cluster.record, &f->copy))
+		return pg_demote_copy(f->cluster.record, f);
 	/* The primary's WAL would overwrite its own. */
 	if (f->server.runs == PG_RUNS_STANDBY && f->server.recovery.link != PG_LINK_NOWHERE)
 		return pg_repeat(m, PG_DETACH, "detaching a copy that has another history than the primary");
@@ -433,7 +418,7 @@ static struct pg_step step_running(struct pg_machine *m, const struct pg_facts *
 
 static bool has_other_history(const struct pg_facts *f)
 {
-	return f->copy.has_own_writes || pg_is_foreign(f->cluster.record, &f->copy);
+	return pg_has_stray_writes(f->cluster.record, &f->copy) || pg_is_foreign(f->cluster.record, &f->copy);
 }
 
 /* A pause does not prevent a failover, which detaches the standbys. So a running one is still pointed at the new
@@ -480,6 +465,9 @@ struct pg_step pg_step_standby(struct pg_machine *m, const struct pg_facts *f)
 		return step_writable(m, f);
 	if (f->copy.is_chosen)
 		return wait_in(m, PG_UNMANAGED, "an operator has chosen this copy as the next primary");
+	/* Only the record says whether it may start, or would then receive WAL that overwrites its own. */
+	if (f->copy.was_opened && !f->cluster.is_record_current)
+		return wait_in(m, PG_UNMANAGED, f->error.text);
 	if (has_other_history(f))
 		return step_foreign(m, f);
 	if (awaits_restart(f))

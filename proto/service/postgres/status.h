@@ -39,7 +39,8 @@ enum pg_status_role {
 	X(NEEDS_REBUILD, "needs_rebuild", "has a copy that cannot follow the primary")                                 \
 	X(ALONE, "alone", "commits without a synchronous standby, so no failover is possible")                         \
 	X(NOT_STREAMING, "not_streaming", "does not stream from the primary")                                          \
-	X(SETTINGS_DIFFER, "settings_differ", "has settings that differ from the primary's")
+	X(SETTINGS_DIFFER, "settings_differ", "has settings that differ from the primary's")                           \
+	X(OPENED, "opened_by_hand", "was made writable outside the service")
 enum pg_problem {
 #define X(id, code, text) PG_PROBLEM_##id,
 	PG_PROBLEMS(X)

@@ -7,6 +7,7 @@
 
 #define PG_REPEAT_MS 200 /* before a signal or a request that has had no effect is repeated */
 #define PG_IS_FULL   "the disk of the WAL or of the data has too little free space for a promotion"
+#define PG_WAS_OPENED "the last primary was opened by hand, and may have commits that this copy lacks"
 
 /* machine.c */
 void pg_enter(struct pg_machine *m, enum pg_state state);
@@ -24,12 +25,12 @@ bool pg_has_done(const struct pg_machine *m, enum pg_action action);
 bool pg_is_force_outdated(const struct pg_facts *f);
 /* Without the lease: must a mark of the copy change before anything else? `ret` is then the next step. */
 bool pg_must_change_marks(const struct pg_machine *m, const struct pg_facts *f, struct pg_step *ret);
+/* The next step for a copy that is writable or must be quarantined. */
+struct pg_step pg_demote_copy(const struct pg_record *r, const struct pg_facts *f);
 
 /* standby.c */
 struct pg_step pg_step_standby(struct pg_machine *m, const struct pg_facts *f);
 void pg_finish_standby(struct pg_machine *m, enum pg_outcome outcome, const char *error);
-/* PG_DEMOTE or PG_QUARANTINE. */
-struct pg_step pg_demote_copy(const struct pg_record *r, const struct pg_copy *c);
 /* Is the replay paused or blocked? `ret` then ends that. */
 bool pg_is_replay_held(const struct pg_machine *m, const struct pg_facts *f, struct pg_step *ret);
 /* Could a restore_command be the reason why it makes no progress? */

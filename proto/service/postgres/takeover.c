@@ -59,6 +59,9 @@ static bool can_resume(const struct pg_machine *m, const struct pg_facts *f)
 		return false;
 	if (r->timeline != f->copy.timeline || r->quorum != m->options.quorum)
 		return false;
+	/* The recorded standbys may lack the commits that it has accepted since. */
+	if (f->copy.was_opened)
+		return false;
 	/* A promotion that has failed halfway has not written the end of its recovery. */
 	if (r->parent != 0 && f->disk.checkpoint < r->fork)
 		return false;
@@ -97,7 +100,7 @@ static struct pg_step prepare_writable(struct pg_machine *m, const struct pg_fac
 		return pg_give_up(m, "refusing to promote: %s", why.text);
 	if (!r && !f->copy.is_adopting)
 		return pg_act(PG_MARK_ADOPTING, "adopting the database, which starts a new timeline");
-	return pg_demote_copy(r, &f->copy);
+	return pg_demote_copy(r, f);
 }
 
 struct pg_step pg_step_preparing(struct pg_machine *m, const struct pg_facts *f)
@@ -115,7 +118,7 @@ struct pg_step pg_step_preparing(struct pg_machine *m, const struct pg_facts *f)
 		return pg_give_up(m, PG_IS_FULL);
 	if (f->copy.is_writable)
 		return prepare_writable(m, f);
-	if (f->copy.has_own_writes && !f->copy.is_forced && !f->copy.is_adopting)
+	if (pg_has_stray_writes(get_previous(m), &f->copy) && !f->copy.is_forced && !f->copy.is_adopting)
 		return pg_give_up(m, "refusing to promote: " PG_HAS_OWN_WRITES);
 	pg_enter(m, PG_REPLAYING);
 	return detach_copy(m);
@@ -257,6 +260,8 @@ struct pg_step pg_step_electing(struct pg_machine *m, const struct pg_facts *f)
 		return step;
 	if (!c->has_view)
 		return pg_wait(PG_REPEAT_MS, f->error.text);
+	if (c->is_primary_opened && !copy.is_forced)
+		return pg_give_up(m, "refusing to promote: " PG_WAS_OPENED);
 	if (copy.timeline != received->timeline || copy.position > received->position)
 		*received = (struct pg_point){copy.timeline, copy.position};
 	copy.position = received->position;
