@@ -2,7 +2,7 @@
 """`postgres.py random`: draws one step after another, and checks the database after each.
 
 - All copies come back. The only repair is a rebuild that the service asks for.
-- Every copy has every acknowledged commit, except those that a restore has given up.
+- Every copy has every acknowledged commit, except those that the operator has given up after a warning or in a restore.
 - No copy has a row that a restore has undone.
 - No server accepts a write after its successor.
 - No promotion that can reach the archive uses the timeline of a restore drill.
@@ -19,7 +19,7 @@ import postgres_faults as faults
 from p2pos import Failed, Net, run, wait_until
 from postgres_archive import END_OF_BACKUP, Archive, wait_archived
 from postgres_setup import SERVERS, start_site, start_writers, wait_for_commit
-from postgres_site import Copy, count_overlaps, make_directory, wait_unused
+from postgres_site import Copy, count_overlaps, list_processes_in, make_directory, wait_unused
 
 DISK_SIZE = "512M"
 # Few segments are recycled, so a server notices a full WAL disk soon.
@@ -85,7 +85,8 @@ class RandomRun:
         return {**{x.__name__: functools.partial(self.apply_action, x) for x in actions},
                 **{x.__name__: functools.partial(self.apply_outage, x) for x in outages},
                 **{x.__name__: functools.partial(self.apply_condition, x) for x in conditions},
-                **{x.__name__: x for x in (self.restore_drill, self.restore_backup, self.restore_point_in_time)}}
+                **{x.__name__: x for x in (self.restore_drill, self.restore_backup, self.restore_point_in_time)},
+                **{x.__name__: x for x in (self.open_by_hand, self.roll_back_standbys, self.leave_force_unused)}}
 
     # ---- Faults ----
 
@@ -136,6 +137,75 @@ class RandomRun:
         since = time.monotonic()
         wait_until("a new primary", lambda: any(w.writable and w.writable[-1][1] > since for w in self.writers))
         repair()
+
+    # ---- Mistakes ----
+
+    def list_standbys(self) -> list[Copy]:
+        return [copy for copy in self.site.copies if copy is not self.primary]
+
+    def open_by_hand(self, copy: Copy) -> None:
+        """Without a quorum, and without holding the others back. Its commits must be kept, if only in quarantine."""
+        copies, writer = self.site.copies, self.writers[copy.slot]
+        self.site.set_deaf({x: [other for other in copies if other is not x] for x in copies})
+        wait_until("no copy is writable", lambda: all(x.query("select pg_is_in_recovery()") == ["t"] for x in copies))
+        began, postmaster = time.monotonic(), copy.find_postmaster()
+        for sql in ("alter system set synchronous_standby_names = ''", "select pg_reload_conf()", "select pg_promote()"):
+            copy.query(sql)
+        wait_for_commit([writer], began)
+        timeline = writer.writable[-1][0]
+        if self.rng.random() < 0.5:
+            note("the others return first")
+            self.site.cut_off(copy)
+            time.sleep(2 * self.term_s)
+        self.site.heal()
+        wait_until("the service stops it", lambda: postmaster not in list_processes_in(copy.dir), RECOVERY_S)
+        writer.writable[:] = [x for x in writer.writable if x[0] != timeline]  # no lease has covered these
+        self.drill_timelines.clear()
+
+        def read_outcome() -> str:
+            own = self.site.read_candidate(copy)
+            return "kept" if own["state"] == "running" else "quarantined" if "rebuild" in (own["reason"] or "") else ""
+        note(outcome := wait_until("it wins or is quarantined", read_outcome, RECOVERY_S, 0.2))
+        if outcome == "quarantined":
+            self.give_up_quarantined(copy, {row for row, _, done in writer.commits if done > began})
+
+    def give_up_quarantined(self, copy: Copy, rows: set[int]) -> None:
+        wait_for_commit(self.writers, time.monotonic(), RECOVERY_S)
+        wait_until("the level warns", lambda: self.site.read_view(copy)["level"] == "warning")
+        wait_until("it is stopped", lambda: not any(list_processes_in(copy.dir)))
+        copy.start_postgres()
+        wait_until("the quarantined copy has its commits", lambda: rows <= read_rows(copy), pause=0.2)
+        self.given_up |= rows
+        faults.rebuild(copy)
+        delete_replaced_data(copy)
+
+    def roll_back_standbys(self, _: Copy) -> None:
+        """The snapshots are older than the stored position, and the primary returns last."""
+        for copy in self.list_standbys():
+            repair = self.faults.cut_power(copy.slot)
+            run(["cp", "-aL", copy.dir, f"{copy.dir}.snapshot"])
+            repair()
+            self.check()
+        wait_for_commit(self.writers, time.monotonic() + self.term_s)
+        repair_primary = self.faults.cut_power(self.primary.slot)
+        for copy, repair in [(copy, self.faults.cut_power(copy.slot)) for copy in self.list_standbys()]:
+            copy.roll_back(pathlib.Path(f"{copy.dir}.snapshot"))
+            shutil.rmtree(f"{copy.dir}.snapshot")
+            repair()
+        time.sleep(2 * self.term_s)
+        self.wait_randomly()
+        repair_primary()
+
+    def leave_force_unused(self, _: Copy) -> None:
+        """It is given on a server that is cut off, while the primary goes on. The next outage is real."""
+        copy = self.rng.choice(self.list_standbys())
+        repair = self.faults.cut_off(copy.slot)
+        wait_until("force is accepted", lambda: copy.node.ctl("service", "postgres", "force", copy.dir, "--yes"), pause=0.5)
+        wait_for_commit(self.writers, time.monotonic() + self.term_s)
+        repair_primary = self.faults.cut_power(self.primary.slot)
+        repair()
+        self.wait_randomly()
+        repair_primary()
 
     # ---- Restores ----
 
@@ -248,6 +318,6 @@ def run_random(count: int, term: str, seed: int, names: list[str] | None, logs: 
             writer.stop()
         overlaps = count_overlaps(r.writers)
         print(f"\n{count} steps with --term {term}: none of {len(r.list_required())} commits lost, {len(r.given_up)} "
-              f"given up in {len(r.undone)} restores, {overlaps} writes accepted by a second primary, {r.rebuilds} "
+              f"given up, {len(r.undone)} restores, {overlaps} writes accepted by a second primary, {r.rebuilds} "
               "rebuilds needed.")
         return not overlaps
