@@ -24,7 +24,7 @@ def commit_alone(copy: Copy, row: int) -> None:
     copy.query(f"set synchronous_commit = local; insert into log values ({row})")
 
 
-class Consent(Case):
+class OpenedByHand(Case):
     def open_without_quorum(self, copy: Copy, other: Copy) -> None:
         other.node.kill()
         other.stop_service()
@@ -111,6 +111,8 @@ class Consent(Case):
             primary.start_service(*LONG_TERM)
             self.site.wait_settled(standby, [primary])
 
+
+class RolledBack(Case):
     @with_stack
     def test_neither_max_lag_nor_an_old_force_promotes_a_standby_that_was_rolled_back(self):
         a, b = self.start_site(2, "--synchronous")

@@ -142,6 +142,7 @@ struct pgs_cluster {
 	const struct pgs_wal *archive[PGS_TIMELINES_MAX];
 	bool has_archive, is_archive_down, is_quiet; /* the last: no client writes */
 	const struct pgs_wal *acknowledged;
+	const struct pgs_wal *by_hand; /* the first record of the last timeline that was begun by hand; or NULL */
 
 	/* The lease, and what an operator has ordered. */
 	struct pgs_node *holder, *successor, *move_to;

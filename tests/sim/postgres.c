@@ -120,7 +120,7 @@ static void open_in_outage(struct pgs_cluster *s)
 	pgs_kill_supervisor(n);
 	pgs_stop_server(n);
 	if (pgs_one_in(s, 2))
-		n->dir.wal = pgs_append(s, n->dir.wal, pgs_next_timeline(s, n->dir.wal->timeline));
+		s->by_hand = n->dir.wal = pgs_append(s, n->dir.wal, pgs_next_timeline(s, n->dir.wal->timeline));
 	n->dir.outside = n->dir.wal;
 	n->was_restored = n != s->recorded;
 	start_by_hand(n);
@@ -293,6 +293,8 @@ static void inject_fault(struct pgs_cluster *s)
 	case RUN_DRILL: run_drill(n); break;
 	case RESTORE:
 		pgs_kill_supervisor(n);
+		if (n->dir.outside) /* the backups are of the service's database */
+			break;
 		if (s->recorded && pgs_contains(s->recorded_wal, pgs_truncate(n->dir.wal, s->recorded_wal->end)))
 			restore_standby(n);
 		break;
@@ -426,6 +428,9 @@ static bool may_need_rebuild(const struct pgs_node *n)
 		return true;
 	if (pgs_contains(primary->wal, own->wal))
 		return false;
+	/* It has followed an opened copy, whose timeline the winner could not know. */
+	if (s->by_hand && pgs_contains(own->wal, s->by_hand) && own->wal->timeline >= s->record.parent)
+		return true;
 	/* It needed the archive, where a drill has taken the number of the recorded timeline. */
 	if (own->wal == s->archive[s->record.timeline])
 		return true;

@@ -98,6 +98,8 @@ void pg_record_encode(struct buf *out, const struct pg_record *r)
 		(void)buf_printf(out, ",\"adopted\":%" PRIu32, r->adopted);
 	if (r->chosen)
 		(void)buf_printf(out, ",\"chosen\":%" PRIu32, r->chosen);
+	if (r->parent_fork)
+		(void)buf_printf(out, ",\"parent_fork\":\"%s\"", pg_lsn_print(r->parent_fork, position));
 	if (r->time_ms)
 		(void)buf_printf(out, ",\"time\":%" PRId64, r->time_ms);
 	(void)buf_put_u8(out, '}');
@@ -117,10 +119,12 @@ static bool decode_name(const char *text, struct pg_name *ret)
 static bool decode_history(json_t *json, struct pg_record *r)
 {
 	json_int_t origin = 0, adopted = 0, chosen = 0;
-	const char *base = "0/0";
+	const char *base = "0/0", *parent_fork = "0/0";
 
 	if (json_unpack(json, "{s?s,s?I,s?I,s?I}", "base", &base, "origin", &origin, "adopted", &adopted, "chosen",
 		    &chosen))
+		return false;
+	if (json_unpack(json, "{s?s}", "parent_fork", &parent_fork) || !pg_lsn_parse(parent_fork, &r->parent_fork))
 		return false;
 	r->origin = (uint32_t)origin;
 	r->adopted = (uint32_t)adopted;

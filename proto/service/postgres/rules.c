@@ -60,6 +60,16 @@ static bool is_on_recorded_timeline(const struct pg_record *r, const struct pg_c
 	return c->fork.position <= r->base;
 }
 
+/* A promotion by hand takes the same number as the service's next one, and a standby may follow it. */
+static bool is_on_other_parent(const struct pg_record *r, const struct pg_copy *c)
+{
+	if (c->timeline != r->parent)
+		return false;
+	if (r->parent_fork == 0 || c->fork.timeline == 0)
+		return false;
+	return c->fork.position != r->parent_fork;
+}
+
 static bool has_other_origin(const struct pg_record *r, const struct pg_copy *c)
 {
 	if (!c->has_origin || r->origin == 0)
@@ -77,7 +87,7 @@ bool pg_is_foreign(const struct pg_record *r, const struct pg_copy *c)
 	if (has_other_origin(r, c))
 		return true;
 	if (c->timeline < r->timeline)
-		return false;
+		return is_on_other_parent(r, c);
 	/* Its own promotion may have ended on another timeline or fork than recorded. A restore forks earlier. */
 	if (pg_is_recorded_primary(r, c) && c->fork.position >= r->position)
 		return false;
@@ -362,6 +372,7 @@ struct pg_record pg_record_promotion(const struct pg_record *r, const struct pg_
 		.system = c->system,
 		.port = p->port,
 		.parent = c->timeline,
+		.parent_fork = c->fork.position,
 		.fork = c->position,
 		.position = c->position,
 		.quorum = p->quorum};

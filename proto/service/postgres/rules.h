@@ -83,6 +83,7 @@ struct pg_record {
 	uint32_t adopted; /* the first timeline under the service; the history before it is not trusted for a rewind */
 	uint32_t chosen;  /* the timeline that `service postgres adopt` began; the operator gave up older copies */
 	int64_t time_ms;  /* when it was stored, in Unix time on the primary's clock; it can only end a `force` */
+	uint64_t parent_fork; /* where `parent` itself begins; 0: it is not known */
 };
 
 /* May the primary have acknowledged commits that no standby has (rule 5)? */

@@ -49,7 +49,8 @@ static void the_largest_record_fits_and_reads_back(void **state)
 {
 	struct pg_record r = {pg_name_of_peer("12D3KooWEyopABCDEFGH"), UINT64_MAX, 65535, 2000000000, 1999999999,
 				 UINT64_MAX, UINT64_MAX, true, 8, {.count = PG_STANDBYS_MAX}, true,
-				 "0000000100000000000000AF", UINT64_MAX, UINT32_MAX, 1999999998, 1999999999, INT64_MAX},
+				 "0000000100000000000000AF", UINT64_MAX, UINT32_MAX, 1999999998, 1999999999, INT64_MAX,
+				 UINT64_MAX},
 			 back;
 	struct buf text = BUF_INIT;
 
@@ -61,7 +62,7 @@ static void the_largest_record_fits_and_reads_back(void **state)
 	assert_in_range(text.len, 500, 1024);
 	assert_int_equal(pg_record_decode(buf_bytes(&text), &back), 0);
 	assert_true(back.system == r.system && back.position == r.position && back.is_stopped && back.quorum == 8);
-	assert_true(back.has_slots && back.time_ms == r.time_ms);
+	assert_true(back.has_slots && back.time_ms == r.time_ms && back.parent_fork == r.parent_fork);
 	assert_true(
 		back.base == r.base && back.origin == r.origin && back.adopted == r.adopted && back.chosen == r.chosen);
 	assert_string_equal(back.unarchived, r.unarchived);
@@ -625,10 +626,24 @@ static void max_lag_does_not_excuse_a_missing_synchronous_commit(void **state)
 	assert_int_equal(pg_judge_election(&r, &standby, MAX_LAG, answers, 1, &why), PG_NEED_ANSWERS);
 }
 
+static void a_timeline_with_the_number_of_the_parent_is_not_taken_for_it(void **state)
+{
+	struct pg_copy winner = copy_of("a", 3, 9000), other = copy_of("b", 3, 9000);
+	struct pg_record next;
+
+	(void)state;
+	winner.fork = other.fork = (struct pg_point){2, 5000};
+	next = pg_record_promotion(&synchronous, &winner, &(struct pg_promotion){.quorum = 1});
+	assert_true(is_eligible(&next, other));
+	other.fork.position = 5200;
+	expect_refusal(&next, other, PG_IS_FOREIGN);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(the_largest_record_fits_and_reads_back),
+		cmocka_unit_test(a_timeline_with_the_number_of_the_parent_is_not_taken_for_it),
 		cmocka_unit_test(max_lag_does_not_excuse_a_missing_synchronous_commit),
 		cmocka_unit_test(a_record_is_validated_and_may_have_new_fields),
 		cmocka_unit_test(only_the_existing_primary_starts_a_new_service),
