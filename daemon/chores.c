@@ -18,6 +18,7 @@
 #include "daemon/sys/notify.h"
 #include "proto/cluster/trust.h"
 #include "proto/diagnose/timeline_merge.h"
+#include "proto/tls/web_cert.h"
 
 #define MINUTE_MS             60000
 #define RETAIN_MINUTES        60
@@ -398,10 +399,12 @@ static void measure_cluster(struct node *n)
 	}
 }
 
-static void measure_autotls(const struct node *n)
+static void measure_certificate(const struct node *n)
 {
+	const struct web_cert *served = n->wss ? wss_cert(n->wss) : NULL;
 	struct autotls_status a;
 
+	metric_set(M_CERTIFICATE_EXPIRING, served && web_cert_is_expiring(served, loop_wall(n->loop)));
 	autotls_get_status(n->autotls, n->config, &a);
 	metric_set(M_AUTOTLS_EXPIRY, wall_is_zero(a.not_after) ? 0 : (double)a.not_after.sec);
 }
@@ -454,7 +457,7 @@ void chores_measure(struct node *n)
 	path_drive_measure(n->networks);
 	measure_udp(n);
 	measure_relay(n);
-	measure_autotls(n);
+	measure_certificate(n);
 	measure_update();
 	store_figures(n->store, &f);
 	metric_set(M_DB_SIZE, (double)f.bytes);

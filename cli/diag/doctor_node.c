@@ -72,20 +72,34 @@ static void ask_proof(struct doctor *d, const json_t *status)
 			days < PROOF_DAYS_WARN ? fix : NULL, "valid for %lld more days", days);
 }
 
-/* That of secure WebSocket. */
-static void judge_certificate(struct doctor *d, const json_t *wss)
+/* The daemon decides when to warn, because only it knows the lifetime of the certificate. */
+static bool has_certificate_alert(const json_t *status)
 {
+	const json_t *alert;
+	size_t i;
+
+	json_array_foreach (json_object_get(status, "alerts"), i, alert)
+		if (strcmp(out_text(alert, "type"), "certificate") == 0)
+			return true;
+	return false;
+}
+
+/* That of secure WebSocket. */
+static void judge_certificate(struct doctor *d, const json_t *status)
+{
+	const json_t *wss = json_object_get(status, "wss");
 	long long days = number(wss, "days_left");
 
 	if (!json_is_object(wss))
 		return;
 	if (json_is_string(json_object_get(wss, "fault")))
 		doctor_say(d, DOCTOR_FAIL, "certificate", NULL, "%s", out_text(wss, "fault"));
-	else if (days < PROOF_DAYS_WARN)
-		doctor_say(d, days < 0 ? DOCTOR_FAIL : DOCTOR_WARN, "certificate", NULL,
-			days < 0 ? "expired: browsers will reject it" : "expires within %lld days", days + 1);
-	else
+	else if (!has_certificate_alert(status))
 		doctor_say(d, DOCTOR_OK, "certificate", NULL, "valid for %lld more days", days);
+	else if (strcmp(out_text(wss, "valid_to"), out_text(status, "generated_at")) <= 0) /* both are in UTC */
+		doctor_say(d, DOCTOR_FAIL, "certificate", NULL, "expired: browsers will reject it");
+	else
+		doctor_say(d, DOCTOR_WARN, "certificate", NULL, "expires within %lld days", days + 1);
 }
 
 /* That which the node gets by itself. */
@@ -487,7 +501,7 @@ void doctor_ask_node(struct doctor *d)
 		ask_state(d);
 	check_leases(d, &view.leases, json_object_get(status, "lease_status"));
 	ask_proof(d, status);
-	judge_certificate(d, json_object_get(status, "wss"));
+	judge_certificate(d, status);
 	judge_autotls(d, json_object_get(status, "autotls"));
 	ask_clocks(d, &view.members);
 	ask_descriptors(d);

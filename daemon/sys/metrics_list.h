@@ -77,6 +77,8 @@
 		"DNS lookup duration")                                                             \
 	X(AUTOTLS_EXPIRY, "p2pos_autotls_certificate_expiry_timestamp_seconds", GAUGE, NONE, NONE, \
 		NONE, "Expiry time of the certificate")                                            \
+	X(CERTIFICATE_EXPIRING, "p2pos_certificate_expiring", GAUGE, NONE, NONE, NONE,             \
+		"1 if the secure WebSocket certificate expires soon or has expired")               \
 	X(AUTOTLS_ATTEMPTS, "p2pos_autotls_attempts", COUNTER, STEP, TRIED, NONE,                  \
 		"AutoTLS attempts, by step and result")                                            \
 	X(RPC_REQUESTS, "p2pos_rpc_requests", COUNTER, METHOD, TRIED, NONE, "RPC requests on the control socket") \

@@ -178,12 +178,13 @@ groups:
         annotations:
           summary: "the proof of an admin or an approver expires soon"
           description: "To see which one: p2posctl admin list"
+      # The second half is for earlier releases.
       - alert: P2posCertificateEnds
-        expr: p2pos_autotls_certificate_expiry_timestamp_seconds > 0 and p2pos_autotls_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+        expr: p2pos_certificate_expiring == 1 or (p2pos_autotls_certificate_expiry_timestamp_seconds > 0 and p2pos_autotls_certificate_expiry_timestamp_seconds - time() < 14 * 86400 unless p2pos_certificate_expiring)
         labels:
           severity: warning
         annotations:
-          summary: "the certificate of {{ $labels.instance }} expires in less than 14 days"
+          summary: "the certificate of {{ $labels.instance }} expires soon, or has expired"
       - alert: P2posListsDiffer
         expr: max(p2pos_membership_issued_timestamp_seconds) - min(p2pos_membership_issued_timestamp_seconds > 0) > 0
         for: 5m

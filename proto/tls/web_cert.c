@@ -125,6 +125,14 @@ int web_cert_server(struct bytes cert, struct bytes key, struct web_cert **ret, 
 	return 0;
 }
 
+bool web_cert_is_expiring(const struct web_cert *c, wall_t now)
+{
+	const int64_t longest_notice_sec = INT64_C(14) * 86400;
+	int64_t left_sec = c->until.sec - now.sec;
+
+	return left_sec < longest_notice_sec && left_sec <= (c->until.sec - c->from.sec) / 4;
+}
+
 struct web_cert *web_cert_unverified_client(void)
 {
 	struct web_cert *c = new_credentials();

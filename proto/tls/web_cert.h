@@ -38,6 +38,10 @@ int web_cert_client(struct bytes authorities, struct web_cert **ret);
 /* For health checks: a client that accepts any certificate. NULL if GnuTLS fails. */
 struct web_cert *web_cert_unverified_client(void);
 
+/* Returns whether a server's certificate should have been replaced by now: in the last quarter of its lifetime, but at
+ * most 14 days before it expires. Automatic renewals are due earlier, when a third is left. */
+bool web_cert_is_expiring(const struct web_cert *c, wall_t now);
+
 struct web_cert *web_cert_hold(struct web_cert *c);
 /* Drops a reference. Accepts NULL. */
 void web_cert_release(struct web_cert *c);

@@ -218,3 +218,22 @@ tests:
           - {labels: '{alertname="P2posMemberDown",instance="older"}', value: 1}
           - {labels: '{alertname="P2posNoSpareMember",instance="voter"}', value: 1}
           - {labels: '{alertname="P2posNoSpareMember",instance="older"}', value: 1}
+  - name: a short-lived certificate is reported only when its node says so
+    interval: 1m
+    input_series:
+      - series: 'p2pos_autotls_certificate_expiry_timestamp_seconds{instance="fresh"}'
+        values: 500000x5
+      - series: 'p2pos_certificate_expiring{instance="fresh"}'
+        values: 0x5
+      - series: 'p2pos_certificate_expiring{instance="expiring"}'
+        values: 1x5
+      - series: 'p2pos_autotls_certificate_expiry_timestamp_seconds{instance="earlier-release"}'
+        values: 500000x5
+    promql_expr_test:
+      - expr: count by (instance) (ALERTS{alertname="P2posCertificateEnds"})
+        eval_time: 2m
+        exp_samples:
+          - labels: '{instance="expiring"}'
+            value: 1
+          - labels: '{instance="earlier-release"}'
+            value: 1

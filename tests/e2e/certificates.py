@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """A temporary certificate authority for tests, created with openssl."""
 import pathlib
+import time
 
 from p2pos import run
 
@@ -23,3 +24,14 @@ class Authority:
         run(["openssl", "req", "-new", *CURVE, "-keyout", str(key), "-out", str(request), "-subj", "/CN=node"])
         run(["openssl", "x509", "-req", "-in", str(request), "-CA", str(self.path), "-CAkey", str(self.dir / "authority.key"),
              "-CAcreateserial", "-extfile", str(extensions), "-days", str(days), "-out", str(cert)])
+
+    def sign_again(self, cert: pathlib.Path, age_h: int, left_h: int) -> None:
+        """Gives the last certificate other dates. Before OpenSSL 3.4, only `openssl ca` can set them."""
+        start, end = (time.strftime("%y%m%d%H%M%SZ", time.gmtime(time.time() + h * 3600)) for h in (-age_h, left_h))
+        (self.dir / "index").write_text("")
+        (self.dir / "ca.cnf").write_text(f"[test]\ndatabase={self.dir}/index\nserial={self.dir}/serial\n"
+                                         "policy=names\n[names]\ncommonName=supplied\n")
+        run(["openssl", "ca", "-batch", "-notext", "-config", self.dir / "ca.cnf", "-name", "test", "-md", "sha256",
+             "-create_serial", "-cert", self.path, "-keyfile", self.dir / "authority.key", "-outdir", self.dir,
+             "-in", self.dir / "request.pem", "-extfile", self.dir / "extensions", "-startdate", start, "-enddate", end,
+             "-out", cert])

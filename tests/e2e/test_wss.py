@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Secure WebSocket: loading and replacing the certificate, and connections over this transport."""
 import json
+import re
 import signal
 import socket
 import ssl
@@ -82,10 +83,17 @@ class Secure(unittest.TestCase):
             n = c[0]
             n.init("demo")
             self.prepare(c, n)
-            n.authority.sign(n.cert, n.key, days=5)
+            n.authority.sign(n.cert, n.key, days=6)
             n.start()
-            self.assertRegex(n.ctl("status").out, r"secure WebSocket certificate expires in [45] days")
-            self.assertEqual(self.certificate(n)["result"], "warn")
+            self.assertNotIn("certificate expires", n.ctl("status").out)
+            self.assertEqual(self.certificate(n)["result"], "ok")
+            self.assertIn("\np2pos_certificate_expiring 0\n", n.ctl("metrics").out)
+            for age_h, left_h, text, result in ((2040, 120, "expires in [45] days", "warn"),
+                                                (130, 30, "expires in (29|30) h", "warn"), (161, -1, "has expired", "fail")):
+                n.authority.sign_again(n.cert, age_h, left_h)
+                wait_until(text, lambda text=text: re.search(f"secure WebSocket certificate {text}", n.ctl("status").out))
+                self.assertEqual(self.certificate(n)["result"], result)
+                self.assertIn("\np2pos_certificate_expiring 1\n", n.ctl("metrics").out)
 
     def test_there_is_no_listener_without_the_tcp_transport(self):
         with Cluster(1) as c:

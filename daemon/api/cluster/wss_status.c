@@ -19,10 +19,13 @@ static void check_expiry(const struct web_cert *c, wall_t now, json_t *alerts)
 	long long days = (c->until.sec - now.sec) / DAY_SEC;
 	char text[96];
 
-	if (days >= CERTIFICATE_ALERT_DAYS)
+	if (!web_cert_is_expiring(c, now))
 		return;
 	if (c->until.sec <= now.sec)
 		(void)snprintf(text, sizeof(text), "the secure WebSocket certificate has expired: browsers reject it");
+	else if (days < 2)
+		(void)snprintf(text, sizeof(text), "the secure WebSocket certificate expires in %lld h",
+			(long long)(c->until.sec - now.sec) / 3600);
 	else
 		(void)snprintf(text, sizeof(text), "the secure WebSocket certificate expires in %lld days", days);
 	add_alert(alerts, text);

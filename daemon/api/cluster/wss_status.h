@@ -7,8 +7,6 @@
 
 #include "daemon/control/face.h"
 
-#define CERTIFICATE_ALERT_DAYS 14 /* a certificate that expires sooner raises an alert */
-
 /* Returns {"port","names","valid_to","days_left","fault"}, or null if secure WebSocket is not enabled. Problems are
  * appended to `alerts` as {"type","text","since"}. */
 json_t *wss_status_json(const struct control_node *n, json_t *alerts);

@@ -4,6 +4,7 @@
 #include <time.h>
 
 #include "proto/tls/tls.h"
+#include "proto/autotls/schedule.h"
 #include "tests/lib/authority.h"
 #include "tests/lib/p2ptest.h"
 
@@ -186,6 +187,24 @@ static void an_invalid_certificate_or_key_is_explained(void **state)
 	buf_deinit(&other);
 }
 
+static void the_notice_of_expiry_depends_on_the_lifetime(void **state)
+{
+	static const struct {
+		int64_t lifetime_h, notice_h;
+	} cases[] = {{160, 40}, {1080, 270}, {2160, 336}, {8760, 336}};
+
+	(void)state;
+	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+		struct web_cert c = {.from = {.sec = 1800000000}};
+
+		c.until = wall_add_sec(c.from, cases[i].lifetime_h * 3600);
+		assert_false(web_cert_is_expiring(&c, autotls_renewal_time(c.from, c.until)));
+		assert_false(web_cert_is_expiring(&c, wall_add_sec(c.until, -cases[i].notice_h * 3600 - 1)));
+		assert_true(web_cert_is_expiring(&c, wall_add_sec(c.until, -cases[i].notice_h * 3600 + 1)));
+		assert_true(web_cert_is_expiring(&c, wall_add_sec(c.until, 1)));
+	}
+}
+
 #define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
 int main(void)
@@ -199,6 +218,7 @@ int main(void)
 		TEST(non_tls_input_ends_the_session),
 		TEST(names_and_expiry_are_read_from_the_certificate),
 		TEST(an_invalid_certificate_or_key_is_explained),
+		cmocka_unit_test(the_notice_of_expiry_depends_on_the_lifetime),
 	};
 
 	return tls_global_init() ? 1 : cmocka_run_group_tests(tests, NULL, NULL);
