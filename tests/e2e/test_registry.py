@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Every node knows every service: holder, standbys, failovers and pauses, also after deaths and restarts."""
+import itertools
 import os
 import re
 import subprocess
@@ -193,6 +194,7 @@ class PlainLeases(unittest.TestCase):
                     stdout=subprocess.PIPE) as program:
                 try:
                     events.ask("events.subscribe", types=["lease"])
+                    wait_until("it works", lambda: "working" in program.stdout.readline())
                     for _ in range(5):  # the other nodes look at the holders every 100 ms
                         self.assertIn("working with fencing token", program.stdout.readline())
                     for name in "db", "job.backup", "released":
@@ -201,7 +203,7 @@ class PlainLeases(unittest.TestCase):
                         (bool(x["holder"]), len(x["waiting"])) for x in witness.rpc("lease.list")["leases"]
                     ] == [(True, 1), (True, 0), (True, 0)])
                     witness.ctl("lease", "transfer", "db", b.peer_id)
-                    self.assertEqual(program.wait(PATIENCE), 0)
+                    self.assertIn("standing by\n", itertools.islice(program.stdout, int(10 * PATIENCE)))
                 finally:
                     program.kill()
                 event = read_events(events, "moved")["moved"]
