@@ -379,6 +379,7 @@ install-reading: $(CTL)
 	$(if $(NOTICES),cat $(NOTICES) >$(SHAREDIR)/p2pos/bundled-libraries)
 	install -m 0644 packaging/grafana/grafana-dashboard.json packaging/grafana/alerts.yml \
 		$(SHAREDIR)/doc/p2pos/grafana
+	sed -i 's|file:///usr/share/doc/p2pos|file://$(DOCDIR)|' $(SHAREDIR)/doc/p2pos/grafana/alerts.yml
 	@if command -v scdoc >/dev/null; then $(MAKE) --no-print-directory install-man; \
 		else echo "no scdoc: the manual pages are left out"; fi
 install-man: man
