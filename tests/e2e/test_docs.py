@@ -333,6 +333,7 @@ STAGES: dict[tuple[str, str], Callable[[Site], None]] = {
     ("migrate.md", "All at once"): three_go_nodes,
     ("migrate.md", "One server at a time"): one_go_node,
     ("monitoring.md", "Prometheus"): collects_metrics,
+    ("production.md", "Failover drill"): a_service_runs,
     ("proxy.md", "Configure the proxy"): one_has_founded,
     ("proxy.md", "Let a member listen on port 443"): may_bind_low_ports,
     ("services.md", "Add a service"): on_the_example_subnet,
