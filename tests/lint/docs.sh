@@ -32,7 +32,7 @@ done < <(tests/lint/sources.sh '*.md' | xargs -d '\n' grep -HoE '\]\([^)#:]+\)')
 
 # Every command that a page shows, as code or in a transcript, is in the table.
 while read -r noun verb; do
-  grep -qE "^## ($noun( [^a-z]|\$)|$noun $verb([ |]|\$))" docs/reference/p2posctl.md ||
+  grep -qE "^## ($noun( [^a-z]|\$)|$noun ([a-z]+[|])*$verb([ |]|\$))" docs/reference/p2posctl.md ||
     offence "README.md, SECURITY.md or docs/: p2posctl $noun $verb is no command"
 done < <(find README.md SECURITY.md docs -name '*.md' -not -name p2posctl.md -exec \
   grep -ohE '(`|\$ (sudo )?|build/)p2posctl( --(socket|host|field|timeout) [^ ]+| --?[a-z-]+(=[^ ]+)?)* [a-z]+( [a-z-]+)?' {} + |
@@ -40,7 +40,7 @@ done < <(find README.md SECURITY.md docs -name '*.md' -not -name p2posctl.md -ex
 
 # The same of the manual pages; and where scdoc is, each of them is made without a complaint.
 while read -r page noun verb; do
-  grep -qE "^## ($noun( [^a-z]|\$)|$noun $verb([ |]|\$))" docs/reference/p2posctl.md ||
+  grep -qE "^## ($noun( [^a-z]|\$)|$noun ([a-z]+[|])*$verb([ |]|\$))" docs/reference/p2posctl.md ||
     offence "$page: p2posctl $noun $verb is no command"
 done < <(grep -oHE '\*p2posctl [a-z]+( [a-z-]+)?' packaging/man/*.scd | sed -E 's/:\*p2posctl / /' | sort -u)
 if command -v scdoc >/dev/null; then
