@@ -34,6 +34,9 @@ struct pg_path {
 	char text[PATH_MAX];
 };
 
+/* Why a running server has refused a connection. */
+enum pg_refusal { PG_REFUSAL_OTHER, PG_REFUSAL_FULL, PG_REFUSAL_LOGIN };
+
 struct pg_server {
 	char datadir[PG_PATH_SIZE], statedir[PG_PATH_SIZE + 8], bindir[PG_PATH_SIZE];
 	struct pg_path config, log;
@@ -44,6 +47,7 @@ struct pg_server {
 	gid_t gid;
 	bool is_root;
 	struct pg_conn *session, *checkpoint; /* libpq's connections; NULL: none */
+	enum pg_refusal refusal;              /* after a query or a connection has failed */
 	pid_t only_pid;                       /* queries go to this postmaster or fail; 0: to any */
 	struct buf output; /* standard output of the last program, without the final line break */
 	struct buf errors; /* its standard error */
@@ -134,6 +138,11 @@ struct bytes pg_read_environment(struct pg_server *s);        /* for `variables`
 
 /* ---- session.c ---- */
 
+/* SQL for a hash of 32 bits that is the same on every server; 0 for NULL. */
+#define PG_HASH(text) "coalesce(('x' || encode(sha256(convert_to(" text ", 'UTF8')), 'hex'))::bit(32)::bigint, 0)"
+
+/* Replaces the session by a new one that has the synchronous_commit of other clients. It must not write. */
+bool pg_connect_as_client(struct pg_server *s);
 /* The connection stays open. The result is in `output`, with a line for each row and '|' between the columns. */
 bool pg_query(struct pg_server *s, const char *sql, int timeout_ms);
 /* Connects to `host` with the credentials of primary_conninfo and the further `options`. */

@@ -16,14 +16,14 @@
 
 #define LIBRARY "libpq.so.5"
 /* These keep the operator's settings from changing or cancelling a query. A standby rejects serializable ones. */
-#define OPTIONS                                                                                                        \
-	"-csearch_path=pg_catalog -cstatement_timeout=0 -csynchronous_commit=local "                                   \
-	"-cdefault_transaction_isolation=read\\ committed"
+#define READ_OPTIONS "-csearch_path=pg_catalog -cstatement_timeout=0 -cdefault_transaction_isolation=read\\ committed"
+#define OPTIONS      READ_OPTIONS " -csynchronous_commit=local"
 /* clang-format off */
 #define FUNCTIONS(X) \
-	X(PQclear) X(PQconnectdb) X(PQconnectdbParams) X(PQconsumeInput) X(PQerrorMessage) X(PQexec) X(PQfinish) \
+	X(PQclear) X(PQconnectdb) X(PQconsumeInput) X(PQerrorMessage) X(PQexec) X(PQfinish) \
 	X(PQgetResult) X(PQgetvalue) X(PQisBusy) X(PQnfields) X(PQntuples) X(PQpingParams) X(PQresultStatus) \
-	X(PQsendQuery) X(PQsetNoticeProcessor) X(PQsocket) X(PQstatus)
+	X(PQsendQuery) X(PQsetNoticeProcessor) X(PQsocket) X(PQstatus) \
+	X(PQconnectionNeedsPassword) X(PQconnectPoll) X(PQconnectStartParams) X(PQsetErrorVerbosity)
 /* clang-format on */
 #define DECLARE(name) __typeof__(name) *(name);
 #define RESOLVE(name) missing += (pq.name = (__typeof__(pq.name))dlsym(library, #name)) == NULL;
@@ -98,9 +98,8 @@ struct target {
 	const char *values[sizeof(keywords) / sizeof(keywords[0])];
 };
 
-static bool find_target(struct pg_server *s, struct target *t)
+static bool find_target(struct pg_server *s, const char *options, struct target *t)
 {
-	static const char options[] = OPTIONS;
 	struct pg_postmaster m = pg_find_postmaster(s);
 
 	*t = (struct target){m, pg_path_in(s->home, ".pgpass"), "",
@@ -118,17 +117,55 @@ static void ignore_notice(void *arg, const char *message)
 	(void)message;
 }
 
-static PGconn *open_connection(struct pg_server *s)
+/* PostgreSQL translates its messages. libpq gives the SQLSTATE of a refused connection only in a verbose one. */
+static enum pg_refusal classify_refusal(const PGconn *conn)
+{
+	const char *message = pq.PQerrorMessage(conn);
+
+	if (strstr(message, " 53300: "))
+		return PG_REFUSAL_FULL;
+	if (pq.PQconnectionNeedsPassword(conn))
+		return PG_REFUSAL_LOGIN;
+	if (strstr(message, " 28000: ") || strstr(message, " 28P01: "))
+		return PG_REFUSAL_LOGIN;
+	if (strstr(message, " 55000: ")) /* ALLOW_CONNECTIONS false */
+		return PG_REFUSAL_LOGIN;
+	return PG_REFUSAL_OTHER;
+}
+
+static bool finish_connection(struct pg_server *s, PGconn *conn)
+{
+	PostgresPollingStatusType state = PGRES_POLLING_WRITING;
+	int64_t until = cli_clock_ms() + PG_QUERY_MS;
+
+	(void)pq.PQsetErrorVerbosity(conn, PQERRORS_VERBOSE);
+	while (state != PGRES_POLLING_OK) {
+		struct pollfd fd = {pq.PQsocket(conn), state == PGRES_POLLING_READING ? POLLIN : POLLOUT, 0};
+		int64_t left = until - cli_clock_ms();
+
+		if (state == PGRES_POLLING_FAILED || pq.PQstatus(conn) == CONNECTION_BAD)
+			return fail_with_message(s, conn);
+		if (left <= 0)
+			return pg_fail(s, "PostgreSQL did not accept a connection in time");
+		if (poll(&fd, 1, (int)left) > 0)
+			state = pq.PQconnectPoll(conn);
+	}
+	(void)pq.PQsetErrorVerbosity(conn, PQERRORS_DEFAULT);
+	return true;
+}
+
+static PGconn *open_connection(struct pg_server *s, const char *options)
 {
 	struct target t;
 	PGconn *conn;
 
-	if (!find_target(s, &t))
+	s->refusal = PG_REFUSAL_OTHER;
+	if (!find_target(s, options, &t))
 		return NULL;
-	conn = pq.PQconnectdbParams(keywords, t.values, 0);
+	conn = pq.PQconnectStartParams(keywords, t.values, 0);
 	(void)pq.PQsetNoticeProcessor(conn, ignore_notice, NULL);
-	if (pq.PQstatus(conn) != CONNECTION_OK)
-		(void)fail_with_message(s, conn);
+	if (!finish_connection(s, conn))
+		s->refusal = classify_refusal(conn);
 	else if (s->only_pid && pg_find_postmaster(s).pid != s->only_pid)
 		(void)pg_fail(s, "PostgreSQL was restarted outside the service");
 	else
@@ -137,12 +174,21 @@ static PGconn *open_connection(struct pg_server *s)
 	return NULL;
 }
 
+bool pg_connect_as_client(struct pg_server *s)
+{
+	close_connection(&s->session);
+	s->session = open_connection(s, READ_OPTIONS);
+	return s->session != NULL;
+}
+
 bool pg_ping(struct pg_server *s)
 {
 	struct target t;
 
-	return find_target(s, &t) && (pq.PQpingParams(keywords, t.values, 0) == PQPING_OK ||
-					     pg_fail(s, "PostgreSQL does not accept connections"));
+	if (!find_target(s, OPTIONS, &t))
+		return false;
+	return pq.PQpingParams(keywords, t.values, 0) == PQPING_OK ||
+	       pg_fail(s, "PostgreSQL does not accept connections");
 }
 
 static bool await_input(const PGconn *conn, int timeout_ms)
@@ -189,11 +235,12 @@ bool pg_query(struct pg_server *s, const char *sql, int timeout_ms)
 	int64_t until = timeout_ms == PG_NO_TIMEOUT ? INT64_MAX : cli_clock_ms() + timeout_ms;
 	bool is_sent, ok = true;
 
+	s->refusal = PG_REFUSAL_OTHER;
 	/* An idle session gets input only when the server ends it. */
 	if (await_input(s->session, 0))
 		close_connection(&s->session);
 	if (!s->session)
-		s->session = open_connection(s);
+		s->session = open_connection(s, OPTIONS);
 	if (!s->session)
 		return false;
 	is_sent = pq.PQsendQuery(s->session, sql) || fail_with_message(s, s->session);
@@ -230,7 +277,7 @@ bool pg_poll_checkpoint(struct pg_server *s)
 	bool ok;
 
 	if (!s->checkpoint) {
-		s->checkpoint = open_connection(s);
+		s->checkpoint = open_connection(s, OPTIONS);
 		if (s->checkpoint && !pq.PQsendQuery(s->checkpoint, "checkpoint"))
 			close_connection(&s->checkpoint);
 		return false;
