@@ -226,13 +226,16 @@ static bool observe_senders(struct pg_observer *o, struct pg_node *n, const stru
 		"[a-z0-9_]+$' order by sync_priority desc) union all select pg_current_wal_flush_lsn()::text";
 	struct pg_observation *seen = &f->server.senders;
 	struct buf wanted = BUF_INIT;
+	const char *loaded;
 	char *rest;
 
 	if (!pg_query(&n->server, sql, PG_QUERY_MS))
 		return false;
 	rest = (char *)buf_cstr(&n->server.output);
 	pg_sync_print(&wanted, &m->sync, m->record.quorum);
-	f->server.has_standbys = strcmp(strsep(&rest, "\n"), buf_cstr(&wanted)) == 0;
+	loaded = strsep(&rest, "\n");
+	f->server.is_uncovered = m->record.quorum > 0 && !pg_sync_is_covered(&m->record, loaded);
+	f->server.has_standbys = strcmp(loaded, buf_cstr(&wanted)) == 0;
 	buf_deinit(&wanted);
 	*seen = (struct pg_observation){.has_setting = f->server.has_standbys, .senders = o->senders};
 	while (rest && strchr(rest, '\n')) {
@@ -287,11 +290,22 @@ static bool probe_server(struct pg_observer *o, struct pg_server *s, const struc
 	return true;
 }
 
+/* A primary that refuses only the service's login still serves its clients, and the other copies may refuse it too. */
+static enum pg_run_state classify_failure(const struct pg_server *s, const struct pg_machine *m)
+{
+	if (s->refusal == PG_REFUSAL_FULL)
+		return PG_RUNS_FULL;
+	if (s->refusal != PG_REFUSAL_LOGIN || m->state != PG_PRIMARY)
+		return PG_RUNS_SILENT;
+	/* Without a session, commits that still wait for the first standbys would wait for ever. */
+	return m->sync.is_waived || m->sync.active.count >= m->record.quorum ? PG_RUNS_FULL : PG_RUNS_SILENT;
+}
+
 static enum pg_run_state query_server(
 	struct pg_observer *o, struct pg_node *n, const struct pg_machine *m, struct pg_facts *f)
 {
-	if (!pg_load_recovery(n, &f->server.recovery)) /* libpq gives no error code for a refused connection */
-		return strstr(n->server.error, "too many clients") ? PG_RUNS_FULL : PG_RUNS_SILENT;
+	if (!pg_load_recovery(n, &f->server.recovery))
+		return classify_failure(&n->server, m);
 	if (!n->runs_as_primary)
 		return observe_standby(o, n, f) ? PG_RUNS_STANDBY : PG_RUNS_SILENT;
 	if (m->state == PG_PRIMARY && !observe_senders(o, n, m, f))

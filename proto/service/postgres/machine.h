@@ -40,6 +40,7 @@
 #define PG_STALLED_MS    7000  /* a standby tries to connect every 5 s */
 #define PG_ANSWERS_MS    30000 /* an election waits this long for synchronous standbys */
 #define PG_ARCHIVE_MS    3000  /* a takeover waits this long for the WAL archive, and then goes on without it */
+#define PG_RIVAL_MS      3000  /* an unfit copy leaves a vacant lease to a fit one for this long */
 #define PG_BACKLOG_BYTES (UINT64_C(256) << 20) /* a standby with more WAL to replay is no target for a move */
 
 enum pg_state {
@@ -85,6 +86,8 @@ struct pg_cluster_facts {
 	const char *access_error;        /* another copy cannot replicate from this one; or NULL */
 	const struct pg_answer *answers; /* to `token` */
 	size_t answer_count;
+	uint64_t unfit;     /* the prerequisites that make this copy no target for a move (prerequisites.h) */
+	bool has_fit_rival; /* another copy meets them, and is about to take over */
 };
 
 enum pg_directory {
@@ -112,7 +115,7 @@ enum pg_run_state {
 	PG_RUNS_STARTUP, /* also for a server in custody that has no pid file */
 	PG_RUNS_SHUTDOWN,
 	PG_RUNS_SILENT, /* it is open, but it or its disk does not answer */
-	PG_RUNS_FULL,   /* it refuses connections, because all are in use */
+	PG_RUNS_FULL,   /* it refuses connections, because all are in use; or a primary refuses our login */
 	PG_RUNS_STANDBY,
 	PG_RUNS_PRIMARY,
 };
@@ -126,6 +129,7 @@ struct pg_recovery {
 	bool is_idle; /* it waits for WAL */
 	bool has_receiver, is_streaming;
 	bool is_paused;    /* by an operator, or because a setting is lower than on the primary */
+	bool is_delayed;   /* or by recovery_min_apply_delay; `is_paused` is then set too */
 	bool is_blocked;   /* by a query */
 	bool has_target;   /* it was started with a recovery target */
 	uint32_t pinned;   /* it was started for this timeline, and follows no newer one; 0: it follows the latest */
@@ -146,6 +150,7 @@ struct pg_server_facts {
 	/* These two in the state PRIMARY, with PG_RUNS_PRIMARY. */
 	bool has_standbys; /* it has loaded the setting of the last PG_SET_STANDBYS */
 	struct pg_observation senders;
+	bool is_uncovered; /* likewise: pg_sync_is_covered() is false for the loaded setting */
 };
 
 /* Pointers are borrowed for the call. The cluster is observed first, then the disk, then the server. */
@@ -262,6 +267,8 @@ struct pg_tenure {
 	enum pg_checkpoint checkpoint;
 	int64_t checkpoint_ms; /* PG_POLL_CHECKPOINT is due then */
 	int64_t seal_ms;       /* PG_SEAL may be repeated then */
+	bool has_waiver;    /* the service itself has cleared the loaded synchronous_standby_names */
+	int64_t block_ms;   /* if an operator has, commits are not blocked again before then */
 };
 
 /* Begin with `options`, which may change at any time, and zero the rest. */

@@ -94,7 +94,10 @@ static struct pg_step maintain_standbys(struct pg_machine *m, const struct pg_fa
 {
 	struct pg_tenure *t = &m->tenure;
 	const char *reason = "";
+	struct pg_step step;
 
+	if (pg_is_sync_overridden(m, f, &step))
+		return step;
 	if (m->now_ms < m->retry_ms)
 		return pg_wait(m->retry_ms - m->now_ms, "");
 	if (!f->cluster.has_view)

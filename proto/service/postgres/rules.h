@@ -223,6 +223,11 @@ void pg_sync_step(struct pg_sync *s, struct pg_record *r, const struct pg_observ
  */
 void pg_sync_print(struct buf *out, const struct pg_sync *s, uint32_t quorum);
 
+/* ---- guard.c ---- */
+
+/* Does this value of synchronous_standby_names make commits wait for the recorded standbys, as rule 3 requires? */
+bool pg_sync_is_covered(const struct pg_record *r, const char *setting);
+
 /* ---- conninfo.c ---- */
 
 /* Appends `conninfo` with these values in place of host, hostaddr, port and application_name. Returns 0, or

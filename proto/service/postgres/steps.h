@@ -52,6 +52,10 @@ struct pg_step pg_step_promoting(struct pg_machine *m, const struct pg_facts *f)
 struct pg_step pg_step_resuming(struct pg_machine *m, const struct pg_facts *f);
 void pg_finish_takeover(struct pg_machine *m, enum pg_outcome outcome, const char *error);
 
+/* guard.c */
+/* Has an operator changed synchronous_standby_names? It may change the record. After true, `ret` blocks commits. */
+bool pg_is_sync_overridden(struct pg_machine *m, const struct pg_facts *f, struct pg_step *ret);
+
 /* primary.c */
 struct pg_step pg_step_primary(struct pg_machine *m, const struct pg_facts *f);
 struct pg_step pg_step_stopping(struct pg_machine *m, const struct pg_facts *f);
