@@ -85,6 +85,14 @@ static bool stop_receiver(struct pg_server *s)
 	return true;
 }
 
+static bool resume_replay(struct pg_server *s, const struct pg_recovery *r)
+{
+	if (!r->is_delayed)
+		return pg_query(s, "select pg_wal_replay_resume()", PG_QUERY_MS);
+	pg_reload(s); /* the file may be right already */
+	return pg_write_setting(s, "recovery_min_apply_delay", "0");
+}
+
 /* A cancel would not end a transaction that is idle. Sessions without a transaction stay open. */
 static bool cancel_queries(struct pg_server *s)
 {
@@ -295,7 +303,7 @@ enum pg_outcome pg_carry_out(struct pg_actor *a, const struct pg_step *step, con
 	case PG_ATTACH: return conclude(attach_copy(n, upstream, &f->server.recovery));
 	case PG_DETACH: return conclude(detach_copy(n, step->token, &f->server.recovery));
 	case PG_STOP_RECEIVER: return conclude(stop_receiver(s));
-	case PG_RESUME_REPLAY: return conclude(pg_query(s, "select pg_wal_replay_resume()", PG_QUERY_MS));
+	case PG_RESUME_REPLAY: return conclude(resume_replay(s, &f->server.recovery));
 	case PG_CANCEL_QUERIES: return conclude(cancel_queries(s));
 	case PG_WAKE: pg_reload(s); break;
 	case PG_FIND_WAL: return find_wal(n, upstream);

@@ -218,13 +218,15 @@ static enum pg_link classify_link(const struct pg_node *n, const char *conninfo)
 
 static bool query_recovery(struct pg_node *n, struct pg_recovery *ret)
 {
-	/* pg_stat_get_wal_receiver() does not show a receiver that is still connecting. */
+	/* pg_stat_get_wal_receiver() does not show a receiver that is still connecting. Version 19 has renamed the
+	 * wait class BufferPin to Buffer. */
 	static const char sql[] =
 		"select pg_is_in_recovery(), "
 		"bool_or(wait_event in ('RecoveryRetrieveRetryInterval', 'RecoveryWalStream')), "
-		"bool_or(wait_event like 'RecoveryConflict%' or wait_event_type in ('Lock', 'BufferPin')), "
+		"bool_or(wait_event like 'RecoveryConflict%' or wait_event_type in ('Lock', 'BufferPin', 'Buffer')), "
 		"bool_or(backend_type = 'walreceiver'), (select status = 'streaming' from pg_stat_get_wal_receiver()), "
-		"case when pg_is_in_recovery() then pg_is_wal_replay_paused() end, "
+		"case when bool_or(wait_event = 'RecoveryApplyDelay') then 'delayed' "
+		"when pg_is_in_recovery() then pg_is_wal_replay_paused()::text end, "
 		"(select bool_or(current_setting('recovery_target' || t) <> '') "
 		"from unnest(array['', '_lsn', '_name', '_time', '_xid']) t), "
 		"current_setting('restore_command') not in ('', '" PG_NO_ARCHIVE "'), "
@@ -246,7 +248,8 @@ static bool query_recovery(struct pg_node *n, struct pg_recovery *ret)
 		.is_blocked = columns[BLOCKED][0] == 't',
 		.has_receiver = columns[RECEIVER][0] == 't',
 		.is_streaming = columns[STREAMING][0] == 't',
-		.is_paused = columns[PAUSED][0] == 't',
+		.is_paused = columns[PAUSED][0] == 't' || columns[PAUSED][0] == 'd',
+		.is_delayed = columns[PAUSED][0] == 'd',
 		.has_target = columns[TARGET][0] == 't',
 		.uses_archive = columns[ARCHIVE][0] == 't',
 		.pinned = (uint32_t)strtoul(columns[PIN], NULL, 0)};
