@@ -48,6 +48,8 @@
 		"1 if this node's copy can never catch up")                                        \
 	X(PG_SETTINGS_DIFFER, "p2pos_postgres_settings_differ", GAUGE, "service",                  \
 		"1 if a setting that must agree differs from the primary's")                       \
+	X(PG_UNMET, "p2pos_postgres_unmet_prerequisites", GAUGE, "service",                        \
+		"Prerequisites that this node's copy does not meet")                               \
 	X(PATHS_UP, "p2pos_network_paths_up", GAUGE, "network", "Members that the network reaches") \
 	X(PATHS_DOWN, "p2pos_network_paths_down", GAUGE, "network",                                \
 		"Connected members that the network no longer reaches")                            \

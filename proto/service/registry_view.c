@@ -409,6 +409,7 @@ static void describe_copies(
 				v->level = REGISTRY_LEVEL_WARNING;
 				v->copy = c.peer;
 				v->problem = pg_problem_text(p);
+				v->detail = p == PG_PROBLEM_PREREQUISITE ? pg_describe_unmet(copy.checks.unmet) : NULL;
 			}
 	}
 }

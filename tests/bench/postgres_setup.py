@@ -38,6 +38,9 @@ def start_site(stack: contextlib.ExitStack, net: Net, options: tuple[str, ...], 
     """The first copies keep their data on `disks`, and their WAL on `wal_disks`."""
     cluster = stack.enter_context(Cluster(SERVERS, hosts=net.hosts, netns=net.names)).form()
     site = PostgresSite(stack, cluster, settings, net)
+    if "--address" in options:
+        for copy in site.copies[1:]:
+            copy.use_port(site.copies[0].port)
     for copy, disk in zip(site.copies, disks):
         copy.stop_postgres()
         run(["mv", copy.dir, disk])

@@ -202,6 +202,14 @@ class Copy(sites.Server):
         """The driver still writes to a primary that was stopped in a pause. The guide's known problems give this wait."""
         run(["flock", f"{self.dir}.p2pos/primary", "true"])
 
+    def use_port(self, port: int) -> None:
+        """Servers behind a virtual IP have the same port, so each needs its own directory for the socket."""
+        self.stop_postgres()
+        self.base, self.port = self.base / f"{self.node.name}-socket", port
+        run([*AS_POSTGRES, "mkdir", self.base])
+        self.settings += f"port = {port}\nunix_socket_directories = '{self.base}'\n"
+        self.start_postgres()
+
     def copy_files(self) -> None:
         """Replaces the stopped data directory with a file copy of itself."""
         old = self.dir.rename(self.base / "copied")
@@ -258,6 +266,11 @@ class Copy(sites.Server):
     def query(self, sql: str) -> list[str]:
         with self.connect() as session:
             return session.query(sql)
+
+    def change_settings(self, *assignments: str) -> bool:
+        for assignment in assignments:
+            self.query(f"alter system set {assignment}")
+        return self.query("select pg_reload_conf()") == ["t"]
 
     def log(self) -> str:
         return self.log_path.read_text(errors="replace") if self.log_path.exists() else ""

@@ -770,7 +770,8 @@ class Setup(Case):
         ctl(*force)
         self.assertEqual((base / "data.p2pos").stat().st_uid, owner)
 
-    @runs("echo manual > %s/start.conf && systemctl daemon-reload", "the setup is described in docs/guides/postgresql.md")
+    @runs("echo manual > /etc/postgresql/VERSION/CLUSTER/start.conf && systemctl daemon-reload",
+          "the setup is described in docs/guides/postgresql.md")
     @with_stack
     def test_each_missing_prerequisite_is_named_with_its_fix(self):
         a, = self.make_site(1)
@@ -793,7 +794,7 @@ class Setup(Case):
         self.assertIn("PostgreSQL starts at boot", answer.err)
         run([*debian, "sh", "-c", answer.err.split("fix: ")[1].split(" && ")[0]])
         run([*debian, P2POSCTL, *verify])
-        heeded(answer.err)
+        heeded(answer.err.replace(f"{cluster.parent.name}/shop", "VERSION/CLUSTER"))
 
         (a.dir / "pg_hba.conf").write_text("local all all trust\n")
         a.run_program("pg_ctl", "restart", "-s", "-D", a.dir, "-l", a.base / "restart.log")

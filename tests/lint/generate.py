@@ -115,6 +115,14 @@ def format_metrics(metrics: list[Json]) -> str:
     return format_table(["Metric", "Type", "Meaning"], sorted(rows))
 
 
+def format_prerequisites(prerequisites: list[Json]) -> str:
+    effects = ["Log", "Warning", "No move", "Last resort"]
+    names = re.compile(r"\w+[_.][\w.]+|--\w+|^(?:fsync|port|ssl)\b")
+    return format_table(["Problem", "Effect"], [
+        [names.sub(r"`\g<0>`", p["problem"]), effects[p["effect"]] + ("; tolerated" if p["intended"] else "")]
+        for p in prerequisites])
+
+
 def replace_generated_part(path: pathlib.Path, text: str) -> str:
     page, count = GENERATED_PART.subn(lambda marks: f"{marks[1]}\n{text}\n\n{marks[2]}", path.read_text())
     if count != 1:
@@ -206,9 +214,11 @@ def main() -> int:
     document = tables["openrpc"]
     check_references(document)
     methods, metrics = ROOT / "docs/reference/rpc-methods.md", ROOT / "docs/reference/metrics-and-logs.md"
+    prerequisites = ROOT / "docs/guides/postgresql-prerequisites.md"
     files = {
         methods: replace_generated_part(methods, format_reference(document)),
         metrics: replace_generated_part(metrics, format_metrics(tables["metrics"])),
+        prerequisites: replace_generated_part(prerequisites, format_prerequisites(tables["prerequisites"])),
         ROOT / "docs/reference/openrpc.json": format_json(document) + "\n",
         ROOT / "web/src/rpc-types.ts": format_declarations(document),
     }

@@ -43,6 +43,7 @@ export const operationsEn = {
 			not_streaming: 'It does not stream from the primary.',
 			opened_by_hand: 'It was made writable outside the service.',
 			settings_differ: 'Settings differ from those of the primary:',
+			prerequisite: 'A prerequisite is not met:',
 		} as Record<string, string>,
 	},
 
@@ -256,6 +257,7 @@ export const operationsZh: typeof operationsEn = {
 			not_streaming: '未从主库进行流复制。',
 			opened_by_hand: '此副本在服务之外被设为可写。',
 			settings_differ: '以下设置与主库不一致：',
+			prerequisite: '未满足前提条件：',
 		},
 	},
 

@@ -1021,6 +1021,8 @@ export interface PostgresProblem {
 	code: string;
 	/** in English; it follows the node's name */
 	text: string;
+	/** in English; for the code `prerequisite` */
+	fix?: string;
 }
 
 /** A candidate's PostgreSQL data directory. */

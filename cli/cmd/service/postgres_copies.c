@@ -10,6 +10,8 @@
 #include "cli/ui/progress.h"
 #include "cli/ui/wrap.h"
 
+#define SLOTS_MS 2000 /* for the primary to report a new slot, and for the standbys to report that they lack it */
+
 static const char *name_candidate(const struct cli *c, const json_t *candidate, char to[OUT_WHO_SIZE])
 {
 	const char *name = out_name(candidate, "peer_id");
@@ -34,12 +36,15 @@ static void print_problems(struct cli *c, const json_t *candidate, const char *r
 	size_t i;
 
 	json_array_foreach (json_object_get(json_object_get(candidate, "postgres"), "problems"), i, problem) {
+		const char *fix = out_text(problem, "fix");
 		struct buf text = BUF_INIT;
 		char node[OUT_WHO_SIZE];
 
 		(void)buf_printf(&text, "%s %s", name_candidate(c, candidate, node), out_text(problem, "text"));
-		if (strcmp(buf_cstr(&text), reason) != 0)
+		if (fix[0] || strcmp(buf_cstr(&text), reason) != 0)
 			wrap_print("! ", buf_cstr(&text));
+		if (fix[0])
+			wrap_print("  fix: ", fix);
 		buf_deinit(&text);
 	}
 }
@@ -71,6 +76,14 @@ void postgres_print_copies(struct cli *c, const json_t *service)
 		print_problems(c, candidate, out_text(service, "reason"));
 }
 
+static void await_slot_reports(const struct view_candidate *holder)
+{
+	struct pg_status status;
+
+	if (holder && pg_status_decode(view_find_detail(holder, PG_STATUS_KEY), &status) && status.syncs_slots)
+		cli_pause_ms(SLOTS_MS);
+}
+
 void postgres_warn_of_move(struct cli *c, const char *name)
 {
 	struct view_service service = {0};
@@ -88,6 +101,7 @@ void postgres_warn_of_move(struct cli *c, const char *name)
 				"warning: the logical replication slots on %s do not move, so their subscribers will "
 				"stop",
 				name_candidate(c, candidate->json, node));
+	await_slot_reports(service.holder);
 	view_service_deinit(&service);
 	json_decref(reply);
 }

@@ -9,7 +9,8 @@
 
 /* Prints a table and the problems. Prints nothing if no candidate of `service` reports a copy. */
 void postgres_print_copies(struct cli *c, const json_t *service);
-/* Warns if a move of this service would stop a logical subscriber. */
+/* Warns if a move of this service would stop a logical subscriber. With failover slots, it also waits until a slot
+ * that was just created has had time to make the standbys unready. */
 void postgres_warn_of_move(struct cli *c, const char *name);
 
 #endif

@@ -5,21 +5,24 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "cli/supervisor/postgres/inspect.h"
+
+#define REWIND_MS    30000 /* between two attempts that also connect as pg_rewind does */
 #define INTERVAL_MS  5000 /* after a failure, the next step tries again */
-#define TIMEOUT_MS   (3 * PG_QUERY_MS) /* for the three programs of try_connection() */
+#define TIMEOUT_MS   (4 * PG_QUERY_MS) /* for the four programs of try_connection() */
 #define FAILURES_MIN 2  /* a single failure may be a restart that the standby has not reported yet */
 #define NAME_LEN_MAX 44 /* of a node in the reason; a longer name is cut */
 
-enum outcome { REACHABLE, UNREACHABLE, NOT_TRIED };
+enum outcome { REACHABLE, UNREACHABLE, NO_REWIND_LOGIN, NO_REWIND_GRANT, NOT_TRIED };
 
 struct target {
 	struct pg_server *server;
 	const char *host;
 	uint32_t port;
+	bool tries_rewind;
 };
 
-/* Returns false for this node, and if the status is missing or out of date. */
-static bool read_status(const struct view_candidate *candidate, struct pg_status *ret)
+bool pg_read_other_status(const struct view_candidate *candidate, struct pg_status *ret)
 {
 	if (candidate->is_self)
 		return false;
@@ -30,13 +33,21 @@ static bool read_status(const struct view_candidate *candidate, struct pg_status
 	return pg_status_decode(view_find_detail(candidate, PG_STATUS_KEY), ret);
 }
 
+static enum outcome try_rewind(const struct target *t)
+{
+	if (pg_query_remote(t->server, t->host, t->port, "", PG_REWIND_QUERY))
+		return strcmp(buf_cstr(&t->server->output), "t") == 0 ? REACHABLE : NO_REWIND_GRANT;
+	(void)dprintf(STDOUT_FILENO, "%s", t->server->error);
+	return NO_REWIND_LOGIN;
+}
+
 /* Runs in the child, which has none of the caller's descriptors and so must not use the server's session. */
 static int try_connection(const void *arg)
 {
 	const struct target *t = arg;
 
 	if (pg_query_remote(t->server, t->host, t->port, "replication=true", "IDENTIFY_SYSTEM"))
-		return REACHABLE;
+		return t->tries_rewind ? (int)try_rewind(t) : REACHABLE;
 	(void)dprintf(STDOUT_FILENO, "%s", t->server->error);
 	/* An error in the local configuration files says nothing about the standby. */
 	return pg_read_setting(t->server, "primary_conninfo") ? UNREACHABLE : NOT_TRIED;
@@ -58,20 +69,34 @@ static struct pg_access_probe *find_probe(struct pg_access *a, const struct pg_n
 	return unused;
 }
 
-static void step_probe(struct pg_access_probe *p, const struct target *t, const char *node)
+static void note_outcome(struct pg_access_probe *p, const char *node)
 {
-	if (child_step(&p->child)) {
-		if (p->child.result.code != UNREACHABLE) {
-			p->failures = 0;
-			p->due_ms = cli_clock_ms() + INTERVAL_MS;
-		} else if (++p->failures == FAILURES_MIN) {
-			(void)dprintf(STDERR_FILENO, "cannot open a replication connection to the standby %s: %s\n",
-				node, p->child.result.output);
-		}
-	}
-	if (!p->child.is_running && cli_clock_ms() >= p->due_ms)
-		child_start(&p->child,
-			&(struct child_opts){.function = try_connection, .arg = t, .timeout_ms = TIMEOUT_MS});
+	int outcome = p->child.result.code;
+
+	if (outcome != p->outcome)
+		p->failures = 0;
+	p->outcome = outcome;
+	if (outcome == REACHABLE && p->tries_rewind)
+		p->rewind_due_ms = cli_clock_ms() + REWIND_MS;
+	if (outcome != UNREACHABLE)
+		p->due_ms = cli_clock_ms() + INTERVAL_MS;
+	if (outcome == REACHABLE || ++p->failures != FAILURES_MIN)
+		return;
+	if (outcome == UNREACHABLE)
+		(void)dprintf(STDERR_FILENO, "cannot open a replication connection to the %s %s: %s\n",
+			p->role == PG_STATUS_PRIMARY ? "primary" : "standby", node, p->child.result.output);
+	if (outcome == NO_REWIND_LOGIN)
+		(void)dprintf(STDERR_FILENO, "pg_rewind could not connect to %s: %s\n", node, p->child.result.output);
+}
+
+static void step_probe(struct pg_access_probe *p, struct target *t, const char *node)
+{
+	if (child_step(&p->child))
+		note_outcome(p, node);
+	if (p->child.is_running || cli_clock_ms() < p->due_ms)
+		return;
+	t->tries_rewind = p->tries_rewind = cli_clock_ms() >= p->rewind_due_ms;
+	child_start(&p->child, &(struct child_opts){.function = try_connection, .arg = t, .timeout_ms = TIMEOUT_MS});
 }
 
 void pg_access_init(struct pg_access *a)
@@ -83,6 +108,7 @@ void pg_access_init(struct pg_access *a)
 void pg_access_step(struct pg_access *a, struct pg_node *n, struct pg_status *status)
 {
 	status->unreachable_count = 0;
+	a->unmet = 0;
 	view_each_candidate (&n->view, candidate) {
 		const char *peer_id = candidate->peer_id;
 		struct pg_name name = pg_name_of_peer(peer_id);
@@ -90,19 +116,30 @@ void pg_access_step(struct pg_access *a, struct pg_node *n, struct pg_status *st
 		struct pg_access_probe *p;
 		struct pg_status other;
 
-		if (!host || !read_status(candidate, &other))
+		if (!host || !pg_read_other_status(candidate, &other))
 			continue;
-		if (other.role != PG_STATUS_STANDBY || other.port == 0)
+		if (other.role != PG_STATUS_STANDBY && other.role != PG_STATUS_PRIMARY)
+			continue;
+		if (other.port == 0)
 			continue;
 		p = find_probe(a, &name);
 		if (!p)
 			continue;
 		p->is_wanted = true;
-		step_probe(p, &(struct target){&n->server, host, other.port}, view_name_candidate(candidate));
-		if (p->failures >= FAILURES_MIN)
+		if (p->role != other.role)
+			p->failures = 0;
+		p->role = other.role;
+		step_probe(p, &(struct target){&n->server, host, other.port, false}, view_name_candidate(candidate));
+		if (p->failures < FAILURES_MIN)
+			continue;
+		if (p->outcome == UNREACHABLE)
 			pg_status_add_unreachable(status, peer_id);
+		if (p->outcome == NO_REWIND_LOGIN)
+			a->unmet |= PG_BIT(PG_NEED_REWIND_LOGIN);
+		if (p->outcome == NO_REWIND_GRANT)
+			a->unmet |= PG_BIT(PG_NEED_REWIND_GRANT);
 	}
-	/* A standby that has stopped or was promoted starts without failures when it returns. */
+	/* A copy that has stopped starts without failures when it returns. */
 	for (struct pg_access_probe *p = a->probes; p < a->probes + PG_ACCESS_PROBES_MAX; p++) {
 		if (!p->is_wanted) {
 			child_cancel(&p->child);
@@ -117,7 +154,7 @@ bool pg_access_find_failure(const struct pg_node *n, struct pg_reason *ret)
 	view_each_candidate (&n->view, candidate) {
 		struct pg_status other;
 
-		if (!read_status(candidate, &other))
+		if (!pg_read_other_status(candidate, &other))
 			continue;
 		if (!pg_status_is_unreachable(&other, n->view.self->peer_id))
 			continue;

@@ -20,7 +20,7 @@ static int verify_copy(struct cli *c, const char *datadir)
 
 	if (quorum && quorum[0] && (quorum[0] < '0' || quorum[0] > '8' || quorum[1]))
 		return out_fail(c, CLI_USAGE, NULL, "--synchronous must be between 0 and 8");
-	code = postgres_verify(c, datadir, quorum && quorum[0] != '0');
+	code = postgres_verify(c, datadir, &(struct definition){.synchronous = quorum && quorum[0] != '0'}, false);
 	if (code == 0)
 		out_note(c, "%s meets the prerequisites of --postgres", datadir);
 	return code;

@@ -152,6 +152,7 @@ static int observe(struct driver *d, struct pg_facts *f)
 	}
 	f->server.has_slots = d->actor.has_slots;
 	f->now_ms = cli_clock_ms();
+	pg_checker_observe(&d->monitor.checker, &d->node, f);
 	return lock;
 }
 
@@ -315,7 +316,7 @@ void driver_run(void *opts, int fd)
 	d.node = (struct pg_node){.c = &d.c, .service = d.opts->service};
 	d.postmaster = (struct postmaster){.server = &d.node.server, .fd = -1};
 	d.actor = (struct pg_actor){&d.node, &d.postmaster, &d.observer, .machine = &d.machine};
-	pg_monitor_init(&d.monitor);
+	pg_monitor_init(&d.monitor, d.opts->definition);
 	(void)poll(&(struct pollfd){fd, POLLIN, 0}, 1, -1); /* the first order has the options */
 	while (read_orders(&d))
 		take_turn(&d);

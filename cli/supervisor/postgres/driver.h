@@ -11,6 +11,7 @@
 #define P2POS_SUPERVISOR_POSTGRES_DRIVER_H
 
 #include "cli/cli.h"
+#include "proto/service/definition.h"
 #include "proto/service/postgres/machine.h"
 #include "proto/service/postgres/status.h"
 
@@ -46,6 +47,7 @@ struct driver_report {
 struct driver_opts {
 	const struct cli *c;
 	const char *service, *datadir;
+	const struct definition *definition;
 };
 
 /* For child_start_worker(), with a struct driver_opts. Returns when the socket is closed. */

@@ -9,11 +9,13 @@
 
 #define BLOCKED_TICKS 3 /* every failover blocks commits for a moment */
 #define PROVOKE_MS    2000
+#define QUIET_MS      1000 /* after a failover, the checks leave the CPU to the first commits */
 
-void pg_monitor_init(struct pg_monitor *m)
+void pg_monitor_init(struct pg_monitor *m, const struct definition *d)
 {
 	*m = (struct pg_monitor){0};
 	pg_access_init(&m->access);
+	pg_checker_init(&m->checker, d);
 }
 
 /* ---- from the facts ---- */
@@ -38,7 +40,7 @@ static void describe_standby(struct pg_status *status, const struct pg_facts *f)
 	const struct pg_recovery *recovery = &f->server.recovery;
 	const struct pg_record *r = f->cluster.record;
 
-	status->has_problem[PG_PROBLEM_REPLAY_STOPPED] = recovery->is_paused;
+	status->has_problem[PG_PROBLEM_REPLAY_STOPPED] = recovery->is_paused && !recovery->is_delayed;
 	status->has_lag = status->is_synchronous = false;
 	if (!r || f->disk.directory != PG_DIRECTORY_USABLE)
 		return;
@@ -74,8 +76,14 @@ void pg_monitor_note_step(
 	has_problem[PG_PROBLEM_ALONE] = is_primary && pg_is_alone(&machine->record);
 	if (role == PG_STATUS_STANDBY)
 		describe_standby(&m->status, f);
-	if (!is_primary && machine->state != PG_FOLLOWING)
+	if (!is_primary && machine->state != PG_FOLLOWING) {
 		m->status.unreachable_count = 0;
+		m->access.unmet = 0;
+	}
+	m->status.syncs_slots = is_primary && machine->record.has_slots;
+	pg_checker_publish(&m->checker, &m->access, f, &m->status);
+	if (!is_primary && !f->cluster.is_holder_running && m->status.checks.is_known)
+		m->quiet_until_ms = f->now_ms + QUIET_MS;
 	if (step->action == PG_SET_STANDBYS)
 		m->provoke_until_ms = f->now_ms + PROVOKE_MS;
 }
@@ -96,6 +104,29 @@ static bool read_settings(struct pg_server *s, struct pg_status *status)
 		status->settings[i] = (uint32_t)row[i];
 	buf_deinit(&sql);
 	return ok;
+}
+
+/* A standby's copy of a slot counts only while it is kept up to date. Most of these columns are new in version 17. */
+static void watch_changes(struct pg_monitor *m, struct pg_node *n, bool is_primary)
+{
+	static const char sql[] =
+		"select (extract(epoch from pg_conf_load_time()) * 1000)::bigint, "
+		"current_setting('" PG_CRASH_SETTING "')::bool::int, "
+		PG_HASH("string_agg(slot_name, ',' order by slot_name)") " from pg_get_replication_slots() s "
+		"where not temporary and to_jsonb(s) @> '{\"failover\": true, \"invalidation_reason\": null}' and "
+		"(not pg_is_in_recovery() or to_jsonb(s) ->> 'synced' = 'true' and "
+		"current_setting('sync_replication_slots', true) = 'on' and "
+		"current_setting('hot_standby_feedback') = 'on' and current_setting('primary_conninfo') ~ 'dbname')";
+	enum { RELOADED, RESTARTS, SLOTS, COLUMNS };
+	struct pg_server *s = &n->server;
+	uint64_t row[COLUMNS];
+
+	if (!pg_query(s, sql, PG_QUERY_MS) || !pg_parse_numbers(s, buf_cstr(&s->output), row, COLUMNS))
+		return;
+	m->checker.reloaded = row[RELOADED];
+	m->checker.slots = n->last && n->last->has_slots ? (uint32_t)row[SLOTS] : 0;
+	if (is_primary && row[RESTARTS])
+		(void)pg_write_setting(s, PG_CRASH_SETTING, "off"); /* the next tick repeats it */
 }
 
 static void note_slots(struct pg_monitor *m, const struct pg_server *s, bool ok)
@@ -141,7 +172,7 @@ static void provoke_replies(const struct pg_monitor *m, struct pg_server *s, con
 		(void)pg_query(s, "select pg_logical_emit_message(true, 'p2pos', '')", PG_QUERY_MS);
 }
 
-void pg_monitor_tick(struct pg_monitor *m, struct pg_node *n, struct postmaster *p, const struct pg_machine *machine,
+static void tend_server(struct pg_monitor *m, struct pg_node *n, struct postmaster *p, const struct pg_machine *machine,
 	const struct pg_facts *f)
 {
 	bool is_primary = machine->state == PG_PRIMARY && f->server.runs == PG_RUNS_PRIMARY && f->server.is_in_custody;
@@ -155,11 +186,12 @@ void pg_monitor_tick(struct pg_monitor *m, struct pg_node *n, struct postmaster 
 	m->due_ms = f->now_ms + PG_TICK_MS - PG_POLL_MS;
 	if (!read_settings(s, &m->status))
 		return;
+	watch_changes(m, n, is_primary);
 	if (f->server.runs == PG_RUNS_PRIMARY)
 		describe_primary(m, n);
 	if (!f->cluster.has_view)
 		return;
-	if (is_primary || is_following)
+	if ((is_primary || is_following) && f->now_ms >= m->quiet_until_ms)
 		pg_access_step(&m->access, n, &m->status);
 	if (is_following && !f->cluster.is_paused) {
 		note_slots(m, s, pg_drop_old_slots(n));
@@ -172,4 +204,13 @@ void pg_monitor_tick(struct pg_monitor *m, struct pg_node *n, struct postmaster 
 	note_slots(m, s, pg_keep_slots(n));
 	if (machine->record.has_slots)
 		(void)pg_hold_back_subscribers(s); /* the next tick repeats it */
+}
+
+void pg_monitor_tick(struct pg_monitor *m, struct pg_node *n, struct postmaster *p, const struct pg_machine *machine,
+	const struct pg_facts *f)
+{
+	tend_server(m, n, p, machine, f);
+	if (f->now_ms >= m->quiet_until_ms)
+		pg_checker_step(&m->checker, n, machine, f);
+	pg_checker_publish(&m->checker, &m->access, f, &m->status);
 }

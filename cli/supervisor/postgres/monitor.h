@@ -3,21 +3,22 @@
 #ifndef P2POS_SUPERVISOR_POSTGRES_MONITOR_H
 #define P2POS_SUPERVISOR_POSTGRES_MONITOR_H
 
-#include "cli/supervisor/postgres/access.h"
+#include "cli/supervisor/postgres/checker.h"
 #include "cli/supervisor/postgres/postmaster.h"
 
 struct pg_monitor {
 	struct pg_status status;
+	struct pg_checker checker;
 
 	/* Private. */
 	struct pg_access access;
-	int64_t due_ms, provoke_until_ms;
+	int64_t due_ms, quiet_until_ms, provoke_until_ms;
 	uint64_t acknowledged; /* by the standbys, at the last tick */
 	unsigned blocked_ticks;
 	bool has_slot_error;
 };
 
-void pg_monitor_init(struct pg_monitor *m);
+void pg_monitor_init(struct pg_monitor *m, const struct definition *d);
 /* After each step of the machine. Updates the status from the facts, and does not block. */
 void pg_monitor_note_step(
 	struct pg_monitor *m, const struct pg_machine *machine, const struct pg_facts *f, const struct pg_step *step);

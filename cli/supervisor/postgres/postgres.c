@@ -364,7 +364,7 @@ struct resource *postgres_new(const struct resource_context *context, const stru
 	*p = (struct postgres){.r = {.ops = &ops, .fd = -1, .wakeup = INT64_MAX},
 		.context = context,
 		.definition = d,
-		.driver = {c, context->service, datadir},
+		.driver = {c, context->service, datadir, d},
 		.driver_fd = -1,
 		.custodian = {context->service, datadir, -1},
 		.unsent_fd = -1};

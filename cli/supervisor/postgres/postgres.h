@@ -15,9 +15,10 @@ struct resource *postgres_new(const struct resource_context *context, const stru
 /* As command_cgroup(). */
 const struct cgroup *postgres_cgroup(const struct resource *r);
 
-/* For `service add`: prints each prerequisite that is not met, with its fix. Blocks for a few seconds at most.
+/* Prints each prerequisite that is not met, with its fix. Blocks for a few seconds at most.
+ * With `is_adding`, one that an operator may have left unmet on purpose is only a warning.
  * Returns 0, or the exit code of an error that has been printed. */
-int postgres_verify(struct cli *c, const char *datadir, int64_t synchronous);
+int postgres_verify(struct cli *c, const char *datadir, const struct definition *d, bool is_adding);
 
 /* `service postgres`. Returns the exit code. */
 int cmd_service_postgres(struct cli *c);

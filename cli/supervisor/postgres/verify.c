@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* verify.c: the prerequisites of --postgres, each with its fix. */
+/* verify.c: checks the prerequisites once, also for a stopped server, and prints each fix. */
 #include <fnmatch.h>
 #include <ifaddrs.h>
 #include <net/if.h>
@@ -10,8 +10,7 @@
 #include <string.h>
 
 #include "cli/supervisor/postgres/in_place.h"
-#include "cli/supervisor/postgres/obstacles.h"
-#include "cli/supervisor/postgres/own_files.h"
+#include "cli/supervisor/postgres/inspect.h"
 #include "cli/supervisor/postgres/postgres.h"
 #include "cli/supervisor/postgres/server.h"
 #include "cli/supervisor/postgres/tree.h"
@@ -19,15 +18,15 @@
 
 #define ADDRESSES_MAX 8 /* of this machine that are tried */
 #define OBSTACLES_MAX 20 /* further files are named by the next run */
-#define REWIND_FUNCTIONS                                                                                               \
-	"pg_ls_dir(text, boolean, boolean), pg_stat_file(text, boolean), pg_read_binary_file(text), "                  \
-	"pg_read_binary_file(text, bigint, bigint, boolean)"
+#define TRIGGER_VERSION_MAX 15 /* the last with promote_trigger_file */
 
 struct verifier {
 	struct cli *c;
 	struct pg_server server;
 	struct buf problems;
 	unsigned count, obstacles;
+	struct pg_site site;
+	struct pg_checks checks;
 	bool is_unreadable;
 };
 
@@ -52,65 +51,65 @@ static const char *get_setting(struct verifier *v, const char *name)
 	return v->is_unreadable ? "" : buf_cstr(&v->server.output);
 }
 
-static bool has_value(struct verifier *v, const char *name, const char *value)
+/* Fills in the placeholders whose value is known on this server. */
+static void print_fix(struct buf *out, const struct pg_server *s, const char *fix)
 {
-	return strcmp(get_setting(v, name), value) == 0;
+	while (*fix) {
+		if (strncmp(fix, "OWNER", strlen("OWNER")) == 0) {
+			(void)buf_put_str(out, s->user);
+			fix += strlen("OWNER");
+		} else if (strncmp(fix, "VERSION/CLUSTER", strlen("VERSION/CLUSTER")) == 0) {
+			(void)buf_printf(out, "%s/%s", s->version, s->cluster);
+			fix += strlen("VERSION/CLUSTER");
+		} else {
+			(void)buf_put_u8(out, (uint8_t)*fix++);
+		}
+	}
 }
 
-static void verify_settings(struct verifier *v, bool is_synchronous)
+/* `error` may be NULL. */
+static void report_need(struct verifier *v, enum pg_need need, const char *error)
 {
-	static const struct {
-		const char *name, *value, *problem;
-	} required[] = {
-		{"hot_standby", "on", "hot_standby is off, so a standby cannot report its position"},
-		{"full_page_writes", "on", "full_page_writes is off, and pg_rewind needs it"},
-		{"recovery_min_apply_delay", "0", "a delayed standby cannot take over"},
-	};
-	struct pg_server *s = &v->server;
-	const char *names;
+	const struct pg_prerequisite *p = pg_prerequisite(need);
+	struct buf fix = BUF_INIT;
 
-	if (!has_value(v, "wal_log_hints", "on") &&
-		(!pg_read_control(s, "Data page checksum version") || strcmp(buf_cstr(&s->output), "0") == 0))
-		add_problem(v, "pg_rewind needs wal_log_hints or data checksums",
-			"ALTER SYSTEM SET wal_log_hints = on; then restart PostgreSQL");
-	if (has_value(v, "wal_keep_size", "0"))
-		add_problem(v, "wal_keep_size is 0, so the WAL that a standby or pg_rewind needs may be removed",
-			"ALTER SYSTEM SET wal_keep_size = '1GB'; SELECT pg_reload_conf();");
-	for (size_t i = 0; i < sizeof(required) / sizeof(required[0]); i++)
-		if (!has_value(v, required[i].name, required[i].value))
-			add_problem(v, required[i].problem, "ALTER SYSTEM SET %s = '%s'; then restart PostgreSQL",
-				required[i].name, required[i].value);
-	if (is_synchronous && !has_value(v, "synchronous_commit", "on") &&
-		!has_value(v, "synchronous_commit", "remote_apply"))
-		add_problem(v, "synchronous_commit does not wait for a standby's disk, as --synchronous requires",
-			"ALTER SYSTEM SET synchronous_commit = on; SELECT pg_reload_conf();");
-	names = get_setting(v, "primary_slot_name");
-	if (names[0] && strncmp(names, PG_NAME_PREFIX, strlen(PG_NAME_PREFIX)) != 0)
-		add_problem(v, "primary_slot_name is set, but that slot does not move to a new primary",
-			"ALTER SYSTEM SET primary_slot_name = ''; then restart PostgreSQL");
-	names = get_setting(v, "synchronous_standby_names");
-	if (!is_synchronous && names[0] && !strstr(names, PG_NAME_PREFIX))
-		add_problem(v, "synchronous_standby_names is set, but the service renames the standbys",
-			"add --synchronous, or ALTER SYSTEM SET synchronous_standby_names = ''; SELECT "
-			"pg_reload_conf();");
+	print_fix(&fix, &v->server, p->fix);
+	if (p->effect == PG_EFFECT_LOG || (p->may_be_intended && v->site.is_new))
+		out_note(v->c, "warning: %s", p->problem);
+	else
+		add_problem(v, error ? error : p->problem, "%s", buf_cstr(&fix));
+	buf_deinit(&fix);
 }
 
-static void verify_start(struct verifier *v)
+static void check_stopped_server(struct verifier *v)
 {
 	struct pg_server *s = &v->server;
-	char dir[PATH_MAX], mode[16] = "auto", *rest, *line;
 
-	if (!s->cluster[0])
-		return;
-	(void)snprintf(dir, sizeof(dir), "/etc/postgresql/%s/%s", s->version, s->cluster);
-	rest = pg_read_file(s, dir, "start.conf", &s->output) && s->output.len ? (char *)buf_cstr(&s->output) : NULL;
-	while ((line = strsep(&rest, "\n")) && sscanf(line, " %15[a-z]", mode) != 1)
-		;
-	if (strcmp(mode, "manual") != 0)
-		add_problem(v,
-			strcmp(mode, "disabled") == 0 ? "start.conf keeps the service from starting a standby"
-						      : "PostgreSQL starts at boot, without the lease",
-			"echo manual > %s/start.conf && systemctl daemon-reload", dir);
+	v->site.has_checksums =
+		pg_read_control(s, "Data page checksum version") && strcmp(buf_cstr(&s->output), "0") != 0;
+	for (enum pg_need need = 0; need < PG_NEEDS; need++) {
+		const struct pg_prerequisite *p = pg_prerequisite(need);
+
+		if (need == PG_NEED_NO_TRIGGER && strtol(s->version, NULL, 10) > TRIGGER_VERSION_MAX)
+			continue;
+		if (p->setting && !p->is_relative)
+			pg_check_setting(&v->checks, &v->site, p->setting, get_setting(v, p->setting));
+	}
+}
+
+static void verify_settings(struct verifier *v)
+{
+	struct pg_server *s = &v->server;
+
+	if (pg_find_postmaster(s).accepts_connections && !pg_inspect_server(s, &v->site, &v->checks))
+		report_need(v, PG_NEED_LOGIN, s->error);
+	if (!v->checks.is_known)
+		check_stopped_server(v);
+	if (!pg_starts_manually(s))
+		v->checks.unmet |= PG_BIT(PG_NEED_MANUAL_START);
+	for (enum pg_need need = 0; need < PG_NEEDS; need++)
+		if (need != PG_NEED_LOGIN && (v->checks.unmet & PG_BIT(need)))
+			report_need(v, need, NULL);
 }
 
 /* ---- files ---- */
@@ -122,7 +121,7 @@ static bool report_obstacle(void *arg, const FTSENT *e, enum pg_obstacle kind)
 	const char *user = v->server.user;
 	char problem[PATH_MAX + 64];
 
-	if (kind == PG_OBSTACLE_READ_ONLY && e->fts_info == FTS_F && pg_is_own_file(e->fts_name)) {
+	if (pg_is_harmless(e, kind)) {
 		out_note(v->c, "%s is read-only for %s; the service makes it writable for pg_rewind", path.text, user);
 		return true;
 	}
@@ -225,54 +224,38 @@ static bool try_access(struct verifier *v, const struct addresses *a, const char
 static void verify_access(struct cli *c, struct verifier *v)
 {
 	struct pg_server *s = &v->server;
-	struct buf conninfo = BUF_SECRET(0);
 	struct addresses addresses = {0};
-	const char *text = get_setting(v, "primary_conninfo");
-	bool is_usable = text[0] && pg_conninfo_redirect(&conninfo, NULL, text, "localhost", 1, "p2pos") == 0;
 
-	buf_deinit(&conninfo);
-	if (!is_usable)
-		add_problem(v,
-			"primary_conninfo must name the replication user as keyword=value pairs, on the primary too",
-			"ALTER SYSTEM SET primary_conninfo = 'user=USER'; and put the password into ~/.pgpass of %s",
-			s->user);
+	if (v->checks.unmet & (PG_BIT(PG_NEED_CONNINFO) | PG_BIT(PG_NEED_LISTEN)))
+		return;
 	list_addresses(v, &addresses);
-	if (addresses.count == 0)
-		add_problem(v, "PostgreSQL does not listen on an address that the other servers can reach",
-			"ALTER SYSTEM SET listen_addresses = '*'; then restart PostgreSQL");
+	if (addresses.count == 0) {
+		report_need(v, PG_NEED_LISTEN, NULL);
+		return;
+	}
 	if (!pg_find_postmaster(s).accepts_connections) {
 		out_note(c, "PostgreSQL is not running, so its access rules were not checked");
 		return;
 	}
-	if (!pg_query(s, "select current_setting('is_superuser')", PG_QUERY_MS) ||
-		(strcmp(buf_cstr(&s->output), "on") != 0 && !pg_fail(s, "the role %s is not a superuser", s->user)))
-		add_problem(v, s->error, "make %s a superuser, and add to pg_hba.conf: local postgres %s peer", s->user,
-			s->user);
-	if (!is_usable || addresses.count == 0)
-		return;
 	if (!try_access(v, &addresses, "replication=true", "IDENTIFY_SYSTEM"))
-		add_problem(
-			v, s->error, "add to pg_hba.conf on every server: host replication USER SUBNET scram-sha-256");
-	if (!try_access(v, &addresses, "",
-		    "select bool_and(has_function_privilege(f, 'execute')) from "
-		    "regexp_split_to_table('" REWIND_FUNCTIONS "', '(?<=\\)), ') f"))
-		add_problem(v, s->error, "add to pg_hba.conf on every server: host postgres USER SUBNET scram-sha-256");
+		report_need(v, PG_NEED_REPLICATION, s->error);
+	if (!try_access(v, &addresses, "", PG_REWIND_QUERY))
+		report_need(v, PG_NEED_REWIND_LOGIN, s->error);
 	else if (strcmp(buf_cstr(&s->output), "t") != 0)
-		add_problem(v, "the user of primary_conninfo may not call the functions that pg_rewind needs",
-			"on the primary, in the database postgres: GRANT EXECUTE ON FUNCTION " REWIND_FUNCTIONS
-			" TO USER;");
+		report_need(v, PG_NEED_REWIND_GRANT, NULL);
 }
 
-int postgres_verify(struct cli *c, const char *datadir, int64_t synchronous)
+int postgres_verify(struct cli *c, const char *datadir, const struct definition *d, bool is_adding)
 {
 	const char *hint = "the setup is described in docs/guides/postgresql.md";
-	struct verifier v = {.c = c};
+	struct pg_virtual_ip ips[DEFINITION_RESOURCES_MAX];
+	struct verifier v = {.c = c, .site = pg_describe_site(d, ips)};
 	bool is_open = pg_server_open(&v.server, datadir) && pg_read_setting(&v.server, "port");
 	int code = CLI_OK;
 
+	v.site.is_new = is_adding;
 	if (is_open) {
-		verify_settings(&v, synchronous > 0);
-		verify_start(&v);
+		verify_settings(&v);
 		verify_files(&v);
 		verify_access(c, &v);
 		warn_of_unlogged_tables(&v);

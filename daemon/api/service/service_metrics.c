@@ -38,6 +38,7 @@ static void measure_copy(const struct control_node *n, const struct registry *r,
 	metric_named(NAMED_PG_NEEDS_REBUILD, v->name,
 		s.has_problem[PG_PROBLEM_WAL_MISSING] || s.has_problem[PG_PROBLEM_NEEDS_REBUILD]);
 	metric_named(NAMED_PG_SETTINGS_DIFFER, v->name, s.has_problem[PG_PROBLEM_SETTINGS_DIFFER]);
+	metric_named(NAMED_PG_UNMET, v->name, __builtin_popcountll(s.checks.unmet));
 }
 
 static void measure_service(const struct control_node *n, const struct registry_view *v)

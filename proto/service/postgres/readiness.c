@@ -2,6 +2,7 @@
 /* readiness.c: whether a copy without the lease can take over. */
 #include <inttypes.h>
 
+#include "proto/service/postgres/prerequisites.h"
 #include "proto/service/postgres/steps.h"
 
 #define RECORD_VALID_MS 3000 /* a read of the record that fails once must not cost a copy its turn */
@@ -33,7 +34,7 @@ static bool is_fit_for_move(const struct pg_facts *f, struct pg_reason *ret_why)
 {
 	const struct pg_recovery *r = &f->server.recovery;
 
-	if (r->is_paused)
+	if (r->is_paused && !r->is_delayed)
 		return pg_refuse(ret_why, "replay is paused, by hand or by a setting that is lower than the primary's");
 	if (r->link != PG_LINK_PRIMARY || f->copy.timeline != f->cluster.record->timeline)
 		return pg_refuse(ret_why, "this copy does not follow the primary yet");
@@ -46,7 +47,21 @@ static bool is_fit_for_move(const struct pg_facts *f, struct pg_reason *ret_why)
 			ret_why, "this copy has more than %" PRIu64 " MiB of WAL to replay", PG_BACKLOG_BYTES >> 20);
 	if (f->cluster.access_error)
 		return pg_refuse(ret_why, "%s", f->cluster.access_error);
+	if (f->cluster.unfit)
+		return pg_refuse(ret_why, "%s", pg_describe_unmet(f->cluster.unfit));
 	return true;
+}
+
+/* A copy that could not serve the primary's clients still answers the election, and offers its WAL to the winner. */
+static bool is_fit_for_failover(const struct pg_facts *f, struct pg_reason *ret_why)
+{
+	uint64_t unfit = pg_select_unmet(f->cluster.unfit, PG_EFFECT_LAST_RESORT);
+
+	if (unfit == 0 || !f->cluster.has_fit_rival)
+		return true;
+	if (f->cluster.holds_lease)
+		return true;
+	return pg_refuse(ret_why, "%s", pg_describe_unmet(unfit));
 }
 
 static bool is_standby_ready(const struct pg_machine *m, const struct pg_facts *f, struct pg_reason *ret_why)
@@ -68,7 +83,7 @@ static bool is_standby_ready(const struct pg_machine *m, const struct pg_facts *
 		return pg_refuse(ret_why, "this server has --no-promote");
 	if (f->cluster.is_holder_running && f->cluster.record)
 		return is_fit_for_move(f, ret_why);
-	return true;
+	return is_fit_for_failover(f, ret_why);
 }
 
 static bool is_ready(const struct pg_machine *m, const struct pg_facts *f, struct pg_reason *ret_why)

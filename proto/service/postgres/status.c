@@ -10,6 +10,7 @@
 #define LAG_MAX ((UINT64_C(1) << 53) - 1) /* the largest number in JSON-RPC; a larger lag is reported as this */
 
 #define UNREACHABLE_KEY " unreachable="
+#define CHECKS_KEY      " chk="
 
 const char *const pg_status_settings[PG_STATUS_SETTINGS] = {"max_connections", "max_worker_processes",
 	"max_wal_senders", "max_prepared_transactions", "max_locks_per_transaction"};
@@ -86,6 +87,11 @@ void pg_status_encode(const struct pg_status *s, char to[PG_STATUS_SIZE])
 		(void)buf_printf(&line, "%s%" PRIu32, i ? "," : " set=", s->settings[i]);
 	if (s->port)
 		(void)buf_printf(&line, " port=%" PRIu32, s->port);
+	if (s->syncs_slots)
+		(void)buf_put_str(&line, " slots=1");
+	if (s->checks.is_known || s->checks.unmet)
+		(void)buf_printf(&line, CHECKS_KEY "%d,%" PRIu64 ",%" PRIu64 ",%" PRIu32 ",%" PRIu32,
+			s->checks.is_known, s->checks.unmet, s->checks.absent, s->checks.rules, s->checks.slots);
 	for (size_t i = 0; i < s->unreachable_count; i++)
 		(void)buf_printf(&line, "%s%s", i ? "," : UNREACHABLE_KEY, s->unreachable[i]);
 	(void)snprintf(to, PG_STATUS_SIZE, "%s", buf_cstr(&line));
@@ -139,6 +145,17 @@ static void read_unreachable(const char *line, struct pg_status *s)
 	} while (*at++ == ',');
 }
 
+static bool read_checks(const char *line, struct pg_checks *ret)
+{
+	enum { IS_KNOWN, UNMET, ABSENT, RULES, SLOTS, COUNT };
+	uint64_t n[COUNT] = {0};
+
+	if (!read_numbers(line, CHECKS_KEY, LAG_MAX, n, COUNT))
+		return false;
+	*ret = (struct pg_checks){n[IS_KNOWN] != 0, n[UNMET], n[ABSENT], (uint32_t)n[RULES], (uint32_t)n[SLOTS]};
+	return true;
+}
+
 bool pg_status_decode(const char *text, struct pg_status *ret)
 {
 	uint64_t timeline = 0, sync = 0, bits = 0, port = 0, settings[PG_STATUS_SETTINGS] = {0};
@@ -150,10 +167,13 @@ bool pg_status_decode(const char *text, struct pg_status *ret)
 		!read_numbers(text, " port=", UINT16_MAX, &port, 1) ||
 		!read_numbers(text, " set=", UINT32_MAX, settings, PG_STATUS_SETTINGS))
 		return false;
+	if (!read_checks(text, &s.checks))
+		return false;
 	s.timeline = (uint32_t)timeline;
 	s.has_lag = strstr(text, " lag=") != NULL;
 	s.is_synchronous = sync;
 	s.has_local_slots = strstr(text, " local=1") != NULL;
+	s.syncs_slots = strstr(text, " slots=1") != NULL;
 	for (unsigned i = 0; i < PG_PROBLEM_COUNT; i++)
 		s.has_problem[i] = bits >> i & 1;
 	for (size_t i = 0; i < PG_STATUS_SETTINGS; i++)
@@ -215,12 +235,26 @@ static json_t *describe_problem(const struct pg_status *s, const struct pg_statu
 	return object;
 }
 
+static void add_prerequisites(json_t *list, uint64_t unmet)
+{
+	for (enum pg_need need = 0; need < PG_NEEDS; need++) {
+		const struct pg_prerequisite *p = pg_prerequisite(need);
+
+		if (unmet & PG_BIT(need))
+			json_array_append_new(list,
+				json_pack("{s:s, s:s++, s:s}", "code", problems[PG_PROBLEM_PREREQUISITE].code, "text",
+					problems[PG_PROBLEM_PREREQUISITE].text, ": ", p->problem, "fix", p->fix));
+	}
+}
+
 json_t *pg_status_describe(const struct pg_status *s, const struct pg_status *primary)
 {
 	json_t *list = json_array(), *settings = json_object();
 
 	for (enum pg_problem p = 0; p < PG_PROBLEM_COUNT; p++)
-		if (s->has_problem[p])
+		if (p == PG_PROBLEM_PREREQUISITE && pg_describe_unmet(s->checks.unmet))
+			add_prerequisites(list, s->checks.unmet);
+		else if (s->has_problem[p])
 			json_array_append_new(list, describe_problem(s, primary, p));
 	for (size_t i = 0; s->settings[0] && i < PG_STATUS_SETTINGS; i++)
 		json_object_set_new(settings, pg_status_settings[i], json_integer(s->settings[i]));

@@ -3,7 +3,7 @@
  *
  * The status is one line in the `details` of a report, which daemons of every release store and pass on:
  *
- *     standby t=3 lag=4096 sync=1 p=2 set=100,8,10,0,64 port=5432 unreachable=x7Kq2M,9fTzAb
+ *     standby t=3 lag=4096 sync=1 p=2 set=100,8,10,0,64 port=5432 chk=1,0,0,1,0 unreachable=x7Kq2M,9fTzAb
  *
  * Readers skip words and problem bits that they do not know. Every report is flooded and written to every member's
  * disk, so a change of the lag alone is published at a limited rate. */
@@ -15,9 +15,10 @@
 #include <stdint.h>
 
 #include "proto/base/clock.h"
+#include "proto/service/postgres/prerequisites.h"
 
 #define PG_STATUS_KEY    "postgres"
-#define PG_STATUS_SIZE   216   /* of the longest line, with the NUL */
+#define PG_STATUS_SIZE   288   /* of the longest line, with the NUL */
 #define PG_STATUS_LAG_MS 10000 /* a new lag waits this long after the previous report */
 
 #define PG_STATUS_UNREACHABLE_MAX 8 /* further nodes are not reported, and count as reachable */
@@ -40,7 +41,8 @@ enum pg_status_role {
 	X(ALONE, "alone", "commits without a synchronous standby, so no failover is possible")                         \
 	X(NOT_STREAMING, "not_streaming", "does not stream from the primary")                                          \
 	X(SETTINGS_DIFFER, "settings_differ", "has settings that differ from the primary's")                           \
-	X(OPENED, "opened_by_hand", "was made writable outside the service")
+	X(OPENED, "opened_by_hand", "was made writable outside the service")                                           \
+	X(PREREQUISITE, "prerequisite", "does not meet a prerequisite")
 enum pg_problem {
 #define X(id, code, text) PG_PROBLEM_##id,
 	PG_PROBLEMS(X)
@@ -60,10 +62,12 @@ struct pg_status {
 	uint64_t lag;         /* bytes of the primary's WAL that a standby has not replayed */
 	bool is_synchronous;  /* a standby may acknowledge commits; a primary waits for that */
 	bool has_local_slots; /* the primary has logical slots that the next one will lack */
+	bool syncs_slots;     /* the standbys of this primary copy its failover slots */
+	struct pg_checks checks;
 	bool has_problem[PG_PROBLEM_COUNT];
 	uint32_t settings[PG_STATUS_SETTINGS]; /* of the running server; unknown if the first is 0 */
 	uint32_t port;                         /* 0: unknown */
-	/* The standbys from which this copy could not replicate if they became the primary. */
+	/* The copies to which this one cannot open a replication connection. */
 	char unreachable[PG_STATUS_UNREACHABLE_MAX][PG_STATUS_TAG_LEN + 1];
 	size_t unreachable_count;
 };

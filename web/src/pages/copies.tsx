@@ -17,7 +17,7 @@ function CopyRow({ name, copy, primary }: { name: string; copy: PostgresCopy; pr
 				{w.roles[copy.role] ?? copy.role}
 				{copy.role === 'primary' || copy.role === 'standby' ? <small>{copy.synchronous ? w.synchronous : w.asynchronous}</small> : null}
 				{copy.problems.map(({ code, text }) => (
-					<div key={code} class={code === 'commits_blocked' ? 'critical' : 'warning'}>{w.problems[code] ?? text} {code === 'settings_differ' ? differences.join(', ') : null}</div>
+					<div key={text} class={code === 'commits_blocked' ? 'critical' : 'warning'}>{w.problems[code] ?? text} {code === 'settings_differ' ? differences.join(', ') : null}{code === 'prerequisite' ? text.split(': ').slice(1).join(': ') : null}</div>
 				))}
 			</td>
 			<td class="n">{copy.timeline ?? '–'}</td>

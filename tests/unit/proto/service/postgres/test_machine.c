@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "proto/service/postgres/machine.h"
+#include "proto/service/postgres/prerequisites.h"
 #include "tests/lib/p2ptest.h"
 
 #define POSITION 9000
@@ -60,6 +61,41 @@ static void a_backlog_prevents_a_move_but_not_a_failover(void **state)
 	assert_false(pg_machine_assess(&m, &f).is_ready);
 	f.cluster.is_holder_running = false;
 	assert_true(pg_machine_assess(&m, &f).is_ready);
+}
+
+static void only_a_copy_that_would_fail_its_clients_leaves_a_failover_to_another(void **state)
+{
+	struct pg_machine m = fresh;
+	struct pg_facts f = detached;
+
+	(void)state;
+	expect_action(&m, &f, PG_WAIT, PG_DONE);
+	f.cluster.unfit = PG_BIT(PG_NEEDS) - 1;
+	assert_true(pg_machine_assess(&m, &f).is_ready);
+	f.cluster.has_fit_rival = true;
+	assert_false(pg_machine_assess(&m, &f).is_ready);
+	f.cluster.unfit = PG_BIT(PG_NEED_NO_DELAY);
+	assert_true(pg_machine_assess(&m, &f).is_ready);
+}
+
+static void changed_standbys_block_commits_without_a_quorum_and_with_a_full_record(void **state)
+{
+	struct pg_machine m = {fresh.options, PG_PRIMARY, 2, record, .tenure = {.has_served = true, .is_stored = true}};
+	struct pg_facts f = detached;
+
+	(void)state;
+	for (struct pg_name name = {"A"}; pg_set_add(&m.record.standbys, &name); name.text[0]++)
+		m.sync.active = m.record.standbys;
+	f.token = m.token;
+	f.server = (struct pg_server_facts){PG_RUNS_PRIMARY, .is_in_custody = true, .is_uncovered = true};
+	for (int i = 0; i < 2; i++, f.now_ms += PG_TICK_MS) {
+		expect_action(&m, &f, PG_BLOCK_COMMITS, PG_DONE);
+		expect_action(&m, &f, PG_STORE, PG_ERROR);
+		assert_true(pg_is_alone(&m.record));
+	}
+	f.server.is_uncovered = false;
+	expect_action(&m, &f, PG_STORE, PG_DONE);
+	expect_action(&m, &f, PG_SET_STANDBYS, PG_DONE);
 }
 
 static void an_election_waits_for_answers_until_its_limit(void **state)
@@ -148,6 +184,8 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_backlog_prevents_a_move_but_not_a_failover),
+		cmocka_unit_test(only_a_copy_that_would_fail_its_clients_leaves_a_failover_to_another),
+		cmocka_unit_test(changed_standbys_block_commits_without_a_quorum_and_with_a_full_record),
 		cmocka_unit_test(an_election_waits_for_answers_until_its_limit),
 		cmocka_unit_test(a_takeover_ends_at_the_start_timeout),
 		cmocka_unit_test(a_takeover_goes_on_without_an_archive_that_hangs),

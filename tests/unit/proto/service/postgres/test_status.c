@@ -34,6 +34,8 @@ static void the_longest_line_fits(void **state)
 {
 	struct pg_status s = {.role = PG_STATUS_UNAVAILABLE,
 		.has_local_slots = true,
+		.syncs_slots = true,
+		.checks = {true, PG_BIT(PG_NEEDS) - 1, PG_BIT(PG_NEEDS) - 1, UINT32_MAX, UINT32_MAX},
 		.timeline = UINT32_MAX,
 		.port = UINT16_MAX,
 		.has_lag = true,

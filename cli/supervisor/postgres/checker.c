@@ -1,0 +1,179 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/supervisor/postgres/checker.h"
+
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "cli/supervisor/postgres/in_place.h"
+#include "cli/supervisor/postgres/inspect.h"
+
+#define INTERVAL_MS       4500 /* so every fifth tick */
+#define TIMEOUT_MS        (4 * PG_QUERY_MS)
+#define FILES_INTERVAL_MS 300000 /* a database can have a million files */
+
+enum { FILES_GOOD, FILES_BAD };
+
+struct job {
+	const struct pg_checker *checker;
+	struct pg_node *node;
+};
+
+void pg_checker_init(struct pg_checker *c, const struct definition *d)
+{
+	*c = (struct pg_checker){.definition = d, .server_child = CHILD_INIT, .files_child = CHILD_INIT};
+}
+
+/* ---- in the children ---- */
+
+/* Prints a struct pg_checks, or nothing. */
+static int check_server(const void *arg)
+{
+	const struct job *j = arg;
+	struct pg_virtual_ip ips[DEFINITION_RESOURCES_MAX];
+	struct pg_site site = pg_describe_site(j->checker->definition, ips);
+	struct pg_server *s = &j->node->server;
+	struct pg_checks checks = {0};
+	bool ok;
+
+	s->session = s->checkpoint = NULL; /* their descriptors are closed here */
+	site.copy_count = j->node->view.candidate_count;
+	ok = pg_inspect_server(s, &site, &checks);
+	pg_disconnect(s);
+	if (checks.unmet & PG_BIT(PG_NEED_LOGIN)) {
+		checks = j->checker->found;
+		checks.unmet |= PG_BIT(PG_NEED_LOGIN);
+	} else if (!ok) {
+		return 1;
+	}
+	if (!pg_starts_manually(s))
+		checks.unmet |= PG_BIT(PG_NEED_MANUAL_START);
+	return write(STDOUT_FILENO, &checks, sizeof(checks)) != sizeof(checks);
+}
+
+static bool skip_harmless(void *arg, const FTSENT *e, enum pg_obstacle kind)
+{
+	(void)arg;
+	return pg_is_harmless(e, kind);
+}
+
+static int check_files(const void *arg)
+{
+	struct pg_server *s = &((const struct job *)arg)->node->server;
+
+	return !in_place_has_replaced(s) && pg_find_obstacles(s, skip_harmless, NULL) ? FILES_GOOD : FILES_BAD;
+}
+
+/* ---- running them ---- */
+
+static void collect_results(struct pg_checker *c, int64_t now_ms)
+{
+	if (child_step(&c->server_child) && c->server_child.result.output_len == sizeof(c->found))
+		memcpy(&c->found, c->server_child.result.output, sizeof(c->found));
+	if (child_step(&c->files_child)) {
+		c->has_obstacle = c->files_child.result.code == FILES_BAD;
+		c->files_due_ms = now_ms + (c->has_obstacle ? INTERVAL_MS : FILES_INTERVAL_MS);
+	}
+}
+
+void pg_checker_step(struct pg_checker *c, struct pg_node *n, const struct pg_machine *m, const struct pg_facts *f)
+{
+	const struct job job = {c, n};
+
+	if (f->disk.directory != PG_DIRECTORY_USABLE || f->server.runs == PG_RUNS_NOTHING) {
+		child_cancel(&c->files_child); /* an operator may want to unmount the disk */
+		return;
+	}
+	if (m->state != PG_PRIMARY && !f->cluster.is_holder_running)
+		return;
+	if (m->state != PG_PRIMARY && pg_machine_has_lease(m))
+		return;
+	if (c->reloaded != c->checked_reload)
+		c->server_due_ms = 0;
+	if (!c->server_child.is_running && f->now_ms >= c->server_due_ms) {
+		c->checked_reload = c->reloaded;
+		c->server_due_ms = f->now_ms + INTERVAL_MS;
+		child_start(&c->server_child,
+			&(struct child_opts){.function = check_server, .arg = &job, .timeout_ms = TIMEOUT_MS});
+	}
+	if (!c->files_child.is_running && f->now_ms >= c->files_due_ms)
+		child_start(&c->files_child,
+			&(struct child_opts){.function = check_files, .arg = &job, .timeout_ms = FILES_INTERVAL_MS});
+}
+
+/* ---- the result ---- */
+
+static bool has_other_port(const struct pg_checker *c, const struct pg_facts *f)
+{
+	if (definition_count(c->definition, DEFINITION_ADDRESS) == 0)
+		return false;
+	return c->primary.port != 0 && c->primary.port != f->server.port;
+}
+
+static struct pg_checks sum_up(const struct pg_checker *c, const struct pg_facts *f)
+{
+	struct pg_checks checks = c->found;
+
+	checks.slots = c->slots;
+	if (c->has_obstacle)
+		checks.unmet |= PG_BIT(PG_NEED_REWIND_FILES);
+	if (f->cluster.access_error)
+		checks.unmet |= PG_BIT(PG_NEED_REPLICATION);
+	if (f->server.runs != PG_RUNS_STANDBY)
+		return checks;
+	checks.unmet |= pg_compare_checks(&checks, &c->primary.checks);
+	if (f->server.recovery.is_delayed)
+		checks.unmet |= PG_BIT(PG_NEED_NO_DELAY);
+	if (has_other_port(c, f))
+		checks.unmet |= PG_BIT(PG_NEED_SAME_PORT);
+	return checks;
+}
+
+static bool is_fit_rival(const struct pg_checker *c, const struct view_candidate *other)
+{
+	struct pg_status status;
+
+	if (!pg_read_other_status(other, &status) || other->is_drained)
+		return false;
+	if (other->state != REPORT_STANDBY && other->state != REPORT_ELECTING && other->state != REPORT_STARTING)
+		return false;
+	return pg_select_unfit(status.checks.unmet, &c->primary.checks) == 0;
+}
+
+void pg_checker_observe(struct pg_checker *c, const struct pg_node *n, struct pg_facts *f)
+{
+	const struct view_candidate *holder = n->view.holder;
+	struct pg_status status;
+	uint64_t unmet;
+
+	collect_results(c, f->now_ms);
+	if (holder)
+		c->held_ms = f->now_ms;
+	if (f->server.runs == PG_RUNS_PRIMARY)
+		c->primary = (struct pg_status){0};
+	else if (holder && pg_read_other_status(holder, &status) && status.role == PG_STATUS_PRIMARY)
+		c->primary = status;
+	unmet = sum_up(c, f).unmet;
+	f->cluster.unfit = pg_select_unfit(unmet, &c->primary.checks);
+	if (f->cluster.unfit == 0 || f->now_ms - c->held_ms > PG_RIVAL_MS)
+		return;
+	view_each_candidate (&n->view, other)
+		f->cluster.has_fit_rival |= is_fit_rival(c, other);
+}
+
+void pg_checker_publish(
+	struct pg_checker *c, const struct pg_access *access, const struct pg_facts *f, struct pg_status *status)
+{
+	uint64_t unmet;
+
+	if (status->role == PG_STATUS_STOPPED)
+		return;
+	status->checks = sum_up(c, f);
+	unmet = status->checks.unmet | access->unmet;
+	for (enum pg_need need = 0; need < PG_NEEDS; need++)
+		if (unmet & ~c->logged & PG_BIT(need))
+			(void)dprintf(STDERR_FILENO, "warning: %s\n", pg_prerequisite(need)->problem);
+	c->logged = unmet;
+	status->checks.unmet = pg_select_unmet(unmet, PG_EFFECT_WARNING);
+	status->has_problem[PG_PROBLEM_PREREQUISITE] = status->checks.unmet != 0;
+}

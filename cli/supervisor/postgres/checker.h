@@ -1,0 +1,37 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* checker.h: checks the prerequisites of a copy for as long as its driver runs. Nothing here blocks.
+ *
+ * The driver's own session would outlive a change of the login, so child processes open new ones. None is started
+ * while the service has no primary. A check that cannot run leaves the last result. */
+#ifndef P2POS_SUPERVISOR_POSTGRES_CHECKER_H
+#define P2POS_SUPERVISOR_POSTGRES_CHECKER_H
+
+#include "cli/supervisor/postgres/access.h"
+#include "proto/service/definition.h"
+
+struct pg_checker {
+	/* The caller keeps these current. */
+	uint32_t slots;    /* as in struct pg_checks */
+	uint64_t reloaded; /* changes when the server reloads its configuration */
+
+	/* Private. */
+	const struct definition *definition;
+	struct child server_child, files_child;
+	int64_t server_due_ms, files_due_ms, held_ms;
+	uint64_t checked_reload, logged;
+	struct pg_checks found;
+	bool has_obstacle;
+	struct pg_status primary; /* as last reported by another node */
+};
+
+/* It needs no cleanup: the children end by themselves, and with the caller. */
+void pg_checker_init(struct pg_checker *c, const struct definition *d);
+/* Starts the checks that are due. */
+void pg_checker_step(struct pg_checker *c, struct pg_node *n, const struct pg_machine *m, const struct pg_facts *f);
+/* After an observation: collects the results, and adds `unfit` and `has_fit_rival` to the facts. */
+void pg_checker_observe(struct pg_checker *c, const struct pg_node *n, struct pg_facts *f);
+/* Writes the result to `status`, and logs each new problem on standard error. */
+void pg_checker_publish(
+	struct pg_checker *c, const struct pg_access *access, const struct pg_facts *f, struct pg_status *status);
+
+#endif

@@ -1,0 +1,142 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/supervisor/postgres/inspect.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "cli/supervisor/postgres/own_files.h"
+
+static bool allows_nonlocal_bind(const char *address)
+{
+	bool is_ipv6 = address[strcspn(address, ":/@")] == ':';
+	const char *path = is_ipv6 ? "/proc/sys/net/ipv6/ip_nonlocal_bind" : "/proc/sys/net/ipv4/ip_nonlocal_bind";
+	FILE *file = fopen(path, "re");
+	bool is_allowed = file && fgetc(file) == '1';
+
+	if (file)
+		(void)fclose(file);
+	return is_allowed;
+}
+
+struct pg_site pg_describe_site(const struct definition *d, struct pg_virtual_ip ips[DEFINITION_RESOURCES_MAX])
+{
+	struct pg_site site = {.is_synchronous = d->synchronous > 0, .copy_count = 1, .ips = ips};
+
+	for (const struct definition_resource *r = d->resources; r < d->resources + d->resource_count; r++)
+		if (r->kind == DEFINITION_ADDRESS)
+			ips[site.ip_count++] = (struct pg_virtual_ip){r->argument, allows_nonlocal_bind(r->argument)};
+	return site;
+}
+
+/* ---- the running server ---- */
+
+static bool log_in(struct pg_server *s, struct pg_checks *checks)
+{
+	if (!pg_connect_as_client(s)) {
+		if (s->refusal == PG_REFUSAL_LOGIN)
+			checks->unmet |= PG_BIT(PG_NEED_LOGIN);
+		return false;
+	}
+	if (!pg_query(s, "show is_superuser", PG_QUERY_MS))
+		return false;
+	if (strcmp(buf_cstr(&s->output), "on") == 0)
+		return true;
+	checks->unmet |= PG_BIT(PG_NEED_LOGIN);
+	return pg_fail(s, "the role %s is not a superuser", s->user);
+}
+
+/* The rules for loopback and for replication may differ between the servers. A setting that waits for a restart has
+ * the same error in pg_file_settings as an invalid one. A rule that can never match has an error and a type. */
+static bool inspect_files(struct pg_server *s, struct pg_site *site, struct pg_checks *checks)
+{
+	static const char sql[] =
+		"with h as (select * from pg_hba_file_rules) select current_setting('data_checksums')::bool::int, "
+		"(select count(*) from h where type is null) + "
+		"(select count(error) from pg_file_settings f where sourcefile is not null and not exists "
+		"(select from pg_settings s where s.name = lower(f.name) and context = 'postmaster')), "
+		"(select " PG_HASH("string_agg((type, database, user_name, address, netmask, auth_method)::text, '')")
+		" from h where type <> 'local' and address not in ('127.0.0.1', '::1', 'localhost') and "
+		"database <> '{replication}' and not user_name <@ array(select rolname::text from pg_roles "
+		"where current_setting('primary_conninfo') || ' ' like any (array['%user=' || rolname || ' %', "
+		"'%user=''' || rolname || '''%'])))";
+	enum { CHECKSUMS, ERRORS, RULES, COLUMNS };
+	uint64_t row[COLUMNS];
+
+	if (!pg_query(s, sql, PG_QUERY_MS) || !pg_parse_numbers(s, buf_cstr(&s->output), row, COLUMNS))
+		return false;
+	site->has_checksums = row[CHECKSUMS];
+	checks->rules = (uint32_t)row[RULES] | 1;
+	if (row[ERRORS])
+		checks->unmet |= PG_BIT(PG_NEED_VALID_FILES);
+	return true;
+}
+
+/* Two rows for each setting: its value now, and after a restart. A row without a name has a role's or a database's
+ * synchronous_commit. With a syntax error, the files are not known in full. The service itself reads primary_conninfo
+ * only from the files. */
+static bool list_settings(struct pg_server *s, bool is_new)
+{
+	struct buf sql = BUF_INIT;
+	bool ok;
+
+	(void)buf_printf(&sql,
+		"with f as (select * from pg_file_settings) "
+		"select name, translate(v, chr(10), ' ') from pg_settings s, lateral (values "
+		"(case when %s and name <> 'primary_conninfo' and source !~ 'user|database|global' then setting end), "
+		"(case when source <> 'command line' then coalesce("
+		"(select setting from f where lower(f.name) = s.name order by seqno desc limit 1), "
+		"(select boot_val from f having bool_or(applied))) end)) x(v) where v is not null and name in ('port'",
+		is_new ? "false" : "true");
+	for (enum pg_need need = 0; need < PG_NEEDS; need++)
+		if (pg_prerequisite(need)->setting)
+			(void)buf_printf(&sql, ", '%s'", pg_prerequisite(need)->setting);
+	(void)buf_put_str(&sql, ") union select '', split_part(c, '=', 2) from pg_db_role_setting, unnest(setconfig) c "
+				"where c ilike 'synchronous_commit=%'");
+	ok = pg_query(s, buf_cstr(&sql), PG_QUERY_MS);
+	buf_deinit(&sql);
+	return ok;
+}
+
+bool pg_inspect_server(struct pg_server *s, const struct pg_site *site, struct pg_checks *checks)
+{
+	uint32_t port = pg_find_postmaster(s).port;
+	struct pg_site here = *site;
+
+	if (!log_in(s, checks) || !inspect_files(s, &here, checks) || !list_settings(s, here.is_new))
+		return false;
+	for (char *rest = (char *)buf_cstr(&s->output); rest;) {
+		char *value = strsep(&rest, "\n");
+		const char *name = strsep(&value, "|");
+
+		if (!value)
+			return pg_fail(s, "cannot understand pg_settings");
+		if (!name[0] && !pg_prerequisite(PG_NEED_ROLE_COMMIT)->accepts(&here, value))
+			checks->unmet |= PG_BIT(PG_NEED_ROLE_COMMIT);
+		if (here.ip_count > 0 && strcmp(name, "port") == 0 && strtoul(value, NULL, 0) != port)
+			checks->unmet |= PG_BIT(PG_NEED_SAME_PORT);
+		pg_check_setting(checks, &here, name, value);
+	}
+	checks->is_known = true;
+	return true;
+}
+
+/* ---- files ---- */
+
+bool pg_starts_manually(struct pg_server *s)
+{
+	char dir[PATH_MAX], mode[16] = "auto", *rest, *line;
+
+	if (!s->cluster[0])
+		return true;
+	(void)snprintf(dir, sizeof(dir), "/etc/postgresql/%s/%s", s->version, s->cluster);
+	rest = pg_read_file(s, dir, "start.conf", &s->output) && s->output.len ? (char *)buf_cstr(&s->output) : NULL;
+	while ((line = strsep(&rest, "\n")) && sscanf(line, " %15[a-z]", mode) != 1)
+		;
+	return strcmp(mode, "manual") == 0;
+}
+
+bool pg_is_harmless(const FTSENT *e, enum pg_obstacle kind)
+{
+	return kind == PG_OBSTACLE_READ_ONLY && e->fts_info == FTS_F && pg_is_own_file(e->fts_name);
+}

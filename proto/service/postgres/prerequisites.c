@@ -1,0 +1,277 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "proto/service/postgres/prerequisites.h"
+
+#include <assert.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+
+#include "proto/service/postgres/rules.h"
+
+#define RELOAD(assignment)  "ALTER SYSTEM SET " assignment "; SELECT pg_reload_conf();"
+#define RESTART(assignment) "ALTER SYSTEM SET " assignment "; then restart PostgreSQL"
+#define SEPARATORS          ", \t\""
+
+/* ---- values ---- */
+
+/* PostgreSQL accepts any prefix of "true" and "yes". */
+static bool is_on(const struct pg_site *site, const char *value)
+{
+	(void)site;
+	return strcasecmp(value, "on") == 0 || strspn(value, "1tTyY") > 0;
+}
+
+static bool is_zero(const struct pg_site *site, const char *value)
+{
+	(void)site;
+	return strtod(value, NULL) <= 0;
+}
+
+static bool is_positive(const struct pg_site *site, const char *value)
+{
+	return !is_zero(site, value);
+}
+
+static bool is_empty(const struct pg_site *site, const char *value)
+{
+	(void)site;
+	return value[0] == '\0';
+}
+
+static bool is_ours(const struct pg_site *site, const char *value)
+{
+	return is_empty(site, value) || strstr(value, PG_NAME_PREFIX);
+}
+
+static bool waits_for_flush(const struct pg_site *site, const char *value)
+{
+	if (!site->is_synchronous)
+		return true;
+	return is_on(site, value) || strcasecmp(value, "remote_apply") == 0;
+}
+
+static bool names_no_standby(const struct pg_site *site, const char *value)
+{
+	return site->is_synchronous || is_ours(site, value);
+}
+
+static bool logs_hints(const struct pg_site *site, const char *value)
+{
+	return site->has_checksums || is_on(site, value);
+}
+
+static bool allows_standbys(const struct pg_site *site, const char *value)
+{
+	(void)site;
+	return strcasecmp(value, "minimal") != 0;
+}
+
+static bool is_logical(const struct pg_site *site, const char *value)
+{
+	(void)site;
+	return strcasecmp(value, "logical") == 0;
+}
+
+static bool is_archiving(const struct pg_site *site, const char *value)
+{
+	return is_on(site, value) || strcasecmp(value, "always") == 0;
+}
+
+/* One for each other copy, and one for the checks. */
+static bool has_senders(const struct pg_site *site, const char *value)
+{
+	return strtoul(value, NULL, 0) >= site->copy_count;
+}
+
+static bool is_conninfo(const struct pg_site *site, const char *value)
+{
+	struct buf conninfo = BUF_SECRET(0);
+	bool is_valid = pg_conninfo_redirect(&conninfo, NULL, value, "localhost", 1, "p2pos") == 0;
+
+	buf_deinit(&conninfo);
+	return is_valid && !is_empty(site, value);
+}
+
+/* Takes the next entry from a list. It is empty at the end. */
+static struct bytes take_entry(const char **list)
+{
+	const char *entry = *list + strspn(*list, SEPARATORS);
+	size_t len = strcspn(entry, SEPARATORS);
+
+	*list = entry + len;
+	return bytes_of(entry, len);
+}
+
+static bool listens_on_network(const struct pg_site *site, const char *list)
+{
+	(void)site;
+	for (struct bytes entry = take_entry(&list); entry.len; entry = take_entry(&list))
+		if (!bytes_eq(entry, bytes_str("localhost")))
+			return true;
+	return false;
+}
+
+/* PostgreSQL opens its sockets when it starts, which is before the address arrives. */
+static bool listens_on(const struct pg_virtual_ip *ip, const char *list)
+{
+	struct bytes address = bytes_of(ip->text, strcspn(ip->text, "/@"));
+	const char *wildcard = memchr(address.at, ':', address.len) ? "::" : "0.0.0.0";
+
+	for (struct bytes entry = take_entry(&list); entry.len; entry = take_entry(&list)) {
+		if (bytes_eq(entry, bytes_str("*")) || bytes_eq(entry, bytes_str(wildcard)))
+			return true;
+		if (ip->is_bindable && bytes_eq(entry, address))
+			return true;
+	}
+	return false;
+}
+
+static bool listens_on_virtual_ips(const struct pg_site *site, const char *list)
+{
+	for (size_t i = 0; i < site->ip_count; i++)
+		if (!listens_on(&site->ips[i], list))
+			return false;
+	return true;
+}
+
+/* ---- the table ---- */
+
+static const struct pg_prerequisite table[PG_NEEDS] = {
+	[PG_NEED_COMMIT] = {PG_EFFECT_WARNING,
+		"synchronous_commit does not wait for a standby's disk, as --synchronous requires",
+		RELOAD("synchronous_commit = on"), "synchronous_commit", waits_for_flush},
+	[PG_NEED_ROLE_COMMIT] = {PG_EFFECT_WARNING,
+		"a role or database lowers synchronous_commit, so --synchronous does not protect its commits",
+		"find it with \\drds in psql, reset it with ALTER ROLE or ALTER DATABASE, and reconnect its sessions",
+		.accepts = waits_for_flush, .may_be_intended = true},
+	[PG_NEED_REPLIES] = {PG_EFFECT_WARNING,
+		"wal_receiver_status_interval is 0, so a standby does not confirm the WAL that it receives",
+		RELOAD("wal_receiver_status_interval = '10s'"), "wal_receiver_status_interval", is_positive},
+	[PG_NEED_NO_NAMES] = {PG_EFFECT_NO_MOVE,
+		"synchronous_standby_names is set, but the service renames the standbys",
+		"add --synchronous, or " RELOAD("synchronous_standby_names = ''"), "synchronous_standby_names",
+		names_no_standby},
+	[PG_NEED_FSYNC] = {PG_EFFECT_LOG, "fsync is off, so a power cut can corrupt this copy and lose commits",
+		RELOAD("fsync = on"), "fsync", is_on, .may_be_intended = true},
+	[PG_NEED_HINTS] = {PG_EFFECT_WARNING, "pg_rewind needs wal_log_hints or data checksums",
+		RESTART("wal_log_hints = on"), "wal_log_hints", logs_hints},
+	[PG_NEED_FULL_PAGES] = {PG_EFFECT_WARNING, "full_page_writes is off, and pg_rewind needs it",
+		RELOAD("full_page_writes = on"), "full_page_writes", is_on},
+	[PG_NEED_KEPT_WAL] = {PG_EFFECT_WARNING,
+		"wal_keep_size is 0, so the WAL that a standby or pg_rewind needs may be removed",
+		RELOAD("wal_keep_size = '1GB'"), "wal_keep_size", is_positive},
+	[PG_NEED_WAL_LEVEL] = {PG_EFFECT_NO_MOVE, "wal_level is minimal, which allows no standby",
+		RESTART("wal_level = replica"), "wal_level", allows_standbys},
+	[PG_NEED_SENDERS] = {PG_EFFECT_WARNING, "max_wal_senders is lower than the number of copies",
+		RESTART("max_wal_senders = 20"), "max_wal_senders", has_senders},
+	[PG_NEED_HOT_STANDBY] = {PG_EFFECT_WARNING, "hot_standby is off, so a standby cannot report its position",
+		RESTART("hot_standby = on"), "hot_standby", is_on},
+	[PG_NEED_NO_DELAY] = {PG_EFFECT_NO_MOVE, "recovery_min_apply_delay makes this copy a delayed standby",
+		RELOAD("recovery_min_apply_delay = 0"), "recovery_min_apply_delay", is_zero},
+	[PG_NEED_NO_TRIGGER] = {PG_EFFECT_WARNING, "promote_trigger_file can promote a standby without the lease",
+		RELOAD("promote_trigger_file = ''"), "promote_trigger_file", is_empty, .may_be_intended = true},
+	[PG_NEED_NO_SLOT_NAME] = {PG_EFFECT_WARNING,
+		"primary_slot_name is set, but that slot does not move to a new primary",
+		RELOAD("primary_slot_name = ''"), "primary_slot_name", is_ours},
+	[PG_NEED_CONNINFO] = {PG_EFFECT_WARNING,
+		"primary_conninfo must name the replication user as keyword=value pairs, on the primary too",
+		RELOAD("primary_conninfo = 'user=USER'") " and put the password into ~/.pgpass of OWNER",
+		"primary_conninfo", is_conninfo},
+	[PG_NEED_LISTEN] = {PG_EFFECT_WARNING,
+		"PostgreSQL does not listen on an address that the other servers can reach",
+		RESTART("listen_addresses = '*'"), "listen_addresses", listens_on_network},
+	[PG_NEED_VIRTUAL_IP] = {PG_EFFECT_LAST_RESORT, "listen_addresses does not cover the virtual IP",
+		RESTART("listen_addresses = '*'"), "listen_addresses", listens_on_virtual_ips, .may_be_intended = true},
+	[PG_NEED_LOGIN] = {PG_EFFECT_NO_MOVE, "the service cannot log in to the local server as a superuser",
+		"make OWNER a superuser, and begin pg_hba.conf with: local postgres OWNER peer"},
+	[PG_NEED_VALID_FILES] = {PG_EFFECT_WARNING,
+		"a configuration file has an error, so PostgreSQL could not restart",
+		"correct the line that has an error in the view pg_file_settings or pg_hba_file_rules"},
+	[PG_NEED_MANUAL_START] = {PG_EFFECT_WARNING,
+		"PostgreSQL starts at boot or cannot be started, because start.conf is not 'manual'",
+		"echo manual > /etc/postgresql/VERSION/CLUSTER/start.conf && systemctl daemon-reload"},
+	[PG_NEED_REPLICATION] = {PG_EFFECT_NO_MOVE, "a new replication connection to this copy fails",
+		"check the firewall and the password, and add to pg_hba.conf on every server: "
+		"host replication USER SUBNET scram-sha-256"},
+	[PG_NEED_REWIND_LOGIN] = {PG_EFFECT_WARNING,
+		"pg_rewind cannot connect to the database postgres on every server",
+		"add to pg_hba.conf on every server: host postgres USER SUBNET scram-sha-256"},
+	[PG_NEED_REWIND_GRANT] = {PG_EFFECT_WARNING,
+		"the user of primary_conninfo may not call the functions that pg_rewind needs",
+		"on the primary, in the database postgres: GRANT EXECUTE ON FUNCTION " PG_REWIND_FUNCTIONS " TO USER;"},
+	[PG_NEED_REWIND_FILES] = {PG_EFFECT_WARNING, "a file in the data directory would make pg_rewind fail",
+		"find it: p2posctl service postgres verify DATADIR"},
+	[PG_NEED_SAME_PORT] = {PG_EFFECT_LAST_RESORT, "port is not the one that the clients of the virtual IP use",
+		"set the same port on every server; then restart PostgreSQL", .may_be_intended = true},
+	[PG_NEED_SAME_RULES] = {PG_EFFECT_WARNING, "pg_hba.conf has other rules for clients than on the primary",
+		"put the same host lines into pg_hba.conf on every server, and reload"},
+	[PG_NEED_SSL] = {PG_EFFECT_LAST_RESORT, "ssl is off, but on for the clients of the primary",
+		"install a certificate; " RELOAD("ssl = on"), "ssl", is_on, .is_relative = true},
+	[PG_NEED_LOGICAL] = {PG_EFFECT_WARNING, "wal_level is lower than on the primary, so subscribers would stop",
+		RESTART("wal_level = logical"), "wal_level", is_logical, .is_relative = true},
+	[PG_NEED_ARCHIVING] = {PG_EFFECT_WARNING, "archive_mode is off, so the primary's WAL archive would end",
+		RESTART("archive_mode = on"), "archive_mode", is_archiving, .is_relative = true},
+	[PG_NEED_SLOTS] = {PG_EFFECT_LAST_RESORT, "the logical failover slots of the primary are not synchronized",
+		"let the subscribers read some changes; set sync_replication_slots and hot_standby_feedback, "
+		"and dbname in primary_conninfo"},
+};
+
+const struct pg_prerequisite *pg_prerequisite(enum pg_need need)
+{
+	assert(need < PG_NEEDS);
+	return &table[need];
+}
+
+/* ---- results ---- */
+
+void pg_check_setting(struct pg_checks *c, const struct pg_site *site, const char *name, const char *value)
+{
+	for (enum pg_need need = 0; need < PG_NEEDS; need++) {
+		const struct pg_prerequisite *p = &table[need];
+
+		if (!p->setting || strcmp(p->setting, name) != 0)
+			continue;
+		if (p->accepts(site, value))
+			continue;
+		if (p->is_relative)
+			c->absent |= PG_BIT(need);
+		else
+			c->unmet |= PG_BIT(need);
+	}
+}
+
+uint64_t pg_compare_checks(const struct pg_checks *standby, const struct pg_checks *primary)
+{
+	uint64_t unmet = standby->absent & ~primary->absent;
+
+	if (!standby->is_known || !primary->is_known)
+		return 0;
+	if (standby->rules && primary->rules && standby->rules != primary->rules)
+		unmet |= PG_BIT(PG_NEED_SAME_RULES);
+	if (primary->slots && standby->slots != primary->slots)
+		unmet |= PG_BIT(PG_NEED_SLOTS);
+	return unmet;
+}
+
+uint64_t pg_select_unmet(uint64_t unmet, enum pg_effect effect)
+{
+	for (enum pg_need need = 0; need < PG_NEEDS; need++)
+		if (table[need].effect < effect)
+			unmet &= ~PG_BIT(need);
+	return unmet;
+}
+
+uint64_t pg_select_unfit(uint64_t unmet, const struct pg_checks *primary)
+{
+	uint64_t shared = primary->is_known ? primary->unmet : unmet;
+
+	return pg_select_unmet(unmet, PG_EFFECT_NO_MOVE) & ~pg_select_unmet(shared, PG_EFFECT_LAST_RESORT);
+}
+
+const char *pg_describe_unmet(uint64_t unmet)
+{
+	for (enum pg_need need = 0; need < PG_NEEDS; need++)
+		if (unmet & PG_BIT(need))
+			return table[need].problem;
+	return NULL;
+}
