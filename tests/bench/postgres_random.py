@@ -86,6 +86,7 @@ class RandomRun:
                 **{x.__name__: functools.partial(self.apply_outage, x) for x in outages},
                 **{x.__name__: functools.partial(self.apply_condition, x) for x in conditions},
                 **{x.__name__: x for x in (self.restore_drill, self.restore_backup, self.restore_point_in_time)},
+                **{x.__name__: x for x in (self.lower_synchronous_commit, self.clear_standby_names, self.delay_replay)},
                 **{x.__name__: x for x in (self.open_by_hand, self.roll_back_standbys, self.leave_force_unused)}}
 
     # ---- Faults ----
@@ -206,6 +207,45 @@ class RandomRun:
         repair()
         self.wait_randomly()
         repair_primary()
+
+    def change_setting(self, copy: Copy, assignment: str, problem: str) -> None:
+        copy.change_settings(assignment)
+        wait_until("the service warns", lambda: problem in str(self.site.read_candidate(copy)["postgres"]["problems"]),
+                   pause=0.1)
+
+    def stall_standbys(self) -> None:
+        senders = self.primary.query("select pid from pg_stat_replication where sync_state = 'quorum'")
+        run(["kill", "-STOP", *senders])
+
+    def lower_synchronous_commit(self, _: Copy) -> None:
+        """Only commits after the warning may be lost."""
+        old = self.primary
+        self.change_setting(old, "synchronous_commit = local", "synchronous_commit")
+        warned = time.monotonic()
+        self.wait_randomly()
+        self.stall_standbys()
+        wait_for_commit(self.writers, time.monotonic())
+        self.fail_over()
+        self.given_up |= {row for row, _, done in self.writers[old.slot].commits if done > warned}
+        self.check()
+        old.change_settings("synchronous_commit = on")
+
+    def clear_standby_names(self, _: Copy) -> None:
+        """This releases a commit that no standby has, so the failover must wait for the old primary."""
+        self.stall_standbys()
+        self.change_setting(self.primary, "synchronous_standby_names = ''", "alone")
+        wait_until("it is recorded", lambda: self.primary.name in self.site.read_record(self.primary)["standbys"])
+        repair = self.faults.cut_power(self.primary.slot)
+        time.sleep(self.term_s)
+        self.wait_randomly()
+        repair()
+
+    def delay_replay(self, _: Copy) -> None:
+        copy = self.rng.choice(self.list_standbys())
+        self.change_setting(copy, "recovery_min_apply_delay = '1h'", "delayed standby")
+        self.fail_over()
+        wait_for_commit(self.writers, time.monotonic(), RECOVERY_S)
+        wait_until("the delay is removed", lambda: copy.change_settings("recovery_min_apply_delay = 0"), pause=0.2)
 
     # ---- Restores ----
 

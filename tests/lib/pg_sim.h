@@ -10,6 +10,7 @@
 #include "proto/base/rng.h"
 #include "proto/service/policy.h"
 #include "proto/service/postgres/machine.h"
+#include "proto/service/postgres/prerequisites.h"
 
 #define PGS_NODES_MAX     5
 #define PGS_RECORDS_MAX   20000
@@ -72,6 +73,8 @@ struct pgs_driver {
 	uint64_t record_token;
 	bool has_record;
 	struct pg_readiness readiness;
+	struct pg_checks checks;
+	int64_t held_ms; /* when it last saw a holder */
 };
 
 /* What a node knows of the others, possibly from some time ago. */
@@ -111,6 +114,10 @@ struct pgs_node {
 	struct pgs_view view;
 	bool was_restored; /* the directory may lack what the record expects of this node */
 	bool may_lose_commits; /* an operator has forced it, and no other copy has been the primary since */
+
+	/* postgresql.conf, which a rewind and a rebuild keep. */
+	bool has_delay, commits_locally;
+	bool misses_address; /* it does not listen on the virtual IP */
 
 	/* DATADIR.p2pos */
 	bool is_managed, is_forced, is_chosen;

@@ -93,11 +93,13 @@ static void observe_disk(const struct pgs_node *n, struct pg_facts *f)
 static void observe_standby(const struct pgs_node *n, struct pg_facts *f)
 {
 	const struct pgs_server *v = &n->server;
+	bool is_delayed = n->has_delay && v->replayed < n->dir.wal->end;
 
 	f->server.recovery = (struct pg_recovery){.is_idle = v->is_idle,
 		.has_receiver = v->source != NULL,
 		.is_streaming = v->source != NULL,
-		.is_paused = v->is_paused,
+		.is_paused = v->is_paused || is_delayed,
+		.is_delayed = is_delayed,
 		.is_blocked = v->is_blocked,
 		.has_target = v->has_target,
 		.pinned = v->pinned,
@@ -118,10 +120,15 @@ static void observe_primary(const struct pgs_node *n, struct pg_facts *f, struct
 	const struct pgs_settings *loaded = &n->server.settings;
 	const struct pg_sync *sync = &n->driver.machine.sync;
 	bool is_loaded = (loaded->quorum == 0) == sync->is_waived && loaded->standbys.count == sync->active.count;
+	struct buf text = BUF_INIT;
 
 	for (size_t i = 0; i < sync->active.count; i++)
 		is_loaded &= pg_set_has(&loaded->standbys, sync->active.at[i].text);
 	f->server.has_standbys = is_loaded;
+	pg_sync_print(&text, &(struct pg_sync){.active = loaded->standbys, .is_waived = !loaded->quorum},
+		loaded->quorum);
+	f->server.is_uncovered = !pg_sync_is_covered(&n->driver.machine.record, buf_cstr(&text));
+	buf_deinit(&text);
 	f->server.senders = (struct pg_observation){is_loaded, senders, .flushed = n->dir.wal->end};
 	PGS_EACH (other, n->cluster) {
 		const struct pgs_report *r = &n->view.reports[other - n->cluster->nodes];
@@ -137,6 +144,29 @@ static void observe_primary(const struct pgs_node *n, struct pg_facts *f, struct
 			.is_unconfirmed =
 				r->state != REPORT_STANDBY && (r->is_broken || r->timeline != n->dir.wal->timeline)};
 	}
+}
+
+static void check_prerequisites(struct pgs_node *n, struct pg_facts *f)
+{
+	static const struct pg_virtual_ip ip = {"192.0.2.100", false};
+	const struct pg_site site = {.is_synchronous = n->options.quorum > 0, .ips = &ip, .ip_count = 1};
+	struct pgs_driver *d = &n->driver;
+
+	d->checks = (struct pg_checks){.is_known = true};
+	if (n->has_delay)
+		pg_check_setting(&d->checks, &site, "recovery_min_apply_delay", "1h");
+	if (n->commits_locally)
+		pg_check_setting(&d->checks, &site, "synchronous_commit", "local");
+	if (n->misses_address)
+		pg_check_setting(&d->checks, &site, "listen_addresses", "192.0.2.1");
+	if (n->view.holder)
+		d->held_ms = f->now_ms;
+	if (!d->checks.unmet)
+		return;
+	f->cluster.unfit = pg_select_unfit(d->checks.unmet, &(struct pg_checks){.is_known = true});
+	PGS_EACH (other, n->cluster)
+		if (!other->driver.checks.unmet && f->now_ms - d->held_ms <= PG_RIVAL_MS)
+			f->cluster.has_fit_rival |= n->view.reports[other - n->cluster->nodes].state == REPORT_STANDBY;
 }
 
 static void choose_step(struct pgs_node *n)
@@ -155,6 +185,7 @@ static void choose_step(struct pgs_node *n)
 
 	observe_cluster(n, &f.cluster, answers);
 	observe_disk(n, &f);
+	check_prerequisites(n, &f);
 	if (f.server.runs >= PG_RUNS_STANDBY && pgs_has(n, PGS_HUNG))
 		f.server.runs = PG_RUNS_SILENT;
 	if (f.server.runs == PG_RUNS_STANDBY)
@@ -348,7 +379,7 @@ static enum pg_outcome run_action(struct pgs_node *n, const struct pg_step *step
 	case PG_ATTACH: attach_copy(n); break;
 	case PG_DETACH: detach_copy(n, step->token); break;
 	case PG_STOP_RECEIVER: v->source = NULL; break;
-	case PG_RESUME_REPLAY: v->is_paused = false; break;
+	case PG_RESUME_REPLAY: v->is_paused = n->has_delay = false; break;
 	case PG_CANCEL_QUERIES: v->is_blocked = false; break;
 	case PG_WAKE: v->connect_ms = 0; break;
 	case PG_FIND_WAL:

@@ -221,6 +221,8 @@ static void tick_standby(struct pgs_node *n)
 	v->is_idle = false;
 	if (v->is_blocked || (v->is_paused && !v->promote_to))
 		return;
+	if (n->has_delay && v->replayed < n->dir.wal->end && !v->promote_to)
+		return;
 	v->replayed = pgs_truncate(n->dir.wal, choose_batch_end(n, v->replayed))->end;
 	if (pgs_one_in(n->cluster, 50))
 		n->dir.checkpoint = pgs_truncate(n->dir.wal, v->replayed - 1)->end;
@@ -235,6 +237,8 @@ static void tick_standby(struct pgs_node *n)
 static void acknowledge_commits(struct pgs_node *n)
 {
 	struct pgs_cluster *s = n->cluster;
+	/* A commit that does not wait may be lost, but only after a warning. */
+	bool is_unwarned = n->commits_locally && !pg_select_unmet(n->driver.checks.unmet, PG_EFFECT_WARNING);
 
 	/* The first record of a timeline is not a commit. */
 	for (const struct pgs_wal *w = n->dir.wal; w->end > s->acknowledged->end && w->previous != w->fork;
@@ -244,7 +248,7 @@ static void acknowledge_commits(struct pgs_node *n)
 		PGS_EACH (other, s)
 			if (other->server.source == n && other->server.received >= w->end)
 				count += pg_set_has(&n->server.settings.standbys, other->name.text);
-		if (count >= n->server.settings.quorum || n->server.skips_waiting)
+		if (count >= n->server.settings.quorum || n->server.skips_waiting || is_unwarned)
 			s->acknowledged = w;
 	}
 }

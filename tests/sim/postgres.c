@@ -212,6 +212,35 @@ static void leave_force_unused(struct pgs_cluster *s)
 	pgs_cut_power(s->recorded, pgs_below(s, FAULT_MS_MAX));
 }
 
+/* The standbys fall behind, so an operator lets the commits go on. The primary fails once it could have noticed. */
+static void weaken_commits(struct pgs_cluster *s)
+{
+	struct pgs_node *n = s->recorded;
+
+	if (pgs_one_in(s, 3)) {
+		pgs_log(n, "operator: lower synchronous_commit");
+		n->commits_locally = true;
+		run_for(s, 3 * (int64_t)PG_TICK_MS);
+	}
+	for (unsigned times = 1 + pgs_below(s, 3); times > 0; times--) {
+		PGS_EACH (other, s)
+			other->faults[PGS_SLOW] = s->now_ms + pgs_below(s, FAULT_MS_MAX);
+		/* The driver would overwrite a change between its observation and its action, and never see it. */
+		while (n->driver.step.action != PG_WAIT)
+			pgs_tick(s);
+		if (!n->commits_locally) {
+			pgs_log(n, "operator: clear synchronous_standby_names");
+			n->dir.settings.quorum = 0;
+			n->dir.settings.standbys.count = 0;
+			n->server.settings = n->dir.settings;
+		}
+		run_for(s, 2 * PG_TICK_MS + pgs_below(s, PGS_TERM_MS));
+	}
+	pgs_cut_power(n, 2 * (int64_t)FAILOVER_MS);
+	n->commits_locally = false;
+	run_for(s, FAILOVER_MS);
+}
+
 /* `service postgres adopt`. Returns whether it has succeeded. */
 static bool adopt_copy(struct pgs_node *n)
 {
@@ -267,6 +296,8 @@ enum event {
 	RESTORE,
 	BLACKOUT,
 	REMOVE_SIGNAL,
+	DELAY_REPLAY,
+	MISS_ADDRESS,
 	EVENTS,
 };
 
@@ -283,6 +314,8 @@ static void inject_fault(struct pgs_cluster *s)
 	case KILL_SERVER: pgs_kill_server(n); break;
 	case STOP_SERVER: pgs_stop_server(n); break;
 	case PAUSE_REPLAY: n->server.is_paused = true; break;
+	case DELAY_REPLAY: n->has_delay = true; break;
+	case MISS_ADDRESS: n->misses_address = true; break;
 	case BLOCK_REPLAY: n->server.is_blocked = true; break;
 	case REMOVE_WAL: n->dir.oldest = n->dir.checkpoint; break;
 	case TOGGLE_ARCHIVE: s->is_archive_down = !s->is_archive_down; break;
@@ -370,7 +403,7 @@ static bool can_have_primary(struct pgs_cluster *s)
 		return false;
 	if (r->is_stopped || r->quorum == 0)
 		return true;
-	return answers + r->quorum > r->standbys.count;
+	return !pg_is_alone(r) && answers + r->quorum > r->standbys.count;
 }
 
 /* Returns false if the service is right to have no primary. */
@@ -491,6 +524,7 @@ static void settle(struct pgs_cluster *s)
 		pgs_require(s, waited_ms < SETTLE_MS, "a copy neither follows nor asks for a rebuild");
 		PGS_EACH (n, s) {
 			n->server.is_paused = n->server.is_blocked = false;
+			n->has_delay = n->misses_address = false;
 			if (has_primary(s) && waited_ms % 45000 == 0) /* the copy has had time to repair itself */
 				rebuild_on_advice(n);
 		}
@@ -522,6 +556,8 @@ static void run_round(struct pgs_cluster *s)
 		leave_force_unused(s);
 	else if (s->recorded && pgs_one_in(s, 3))
 		open_in_outage(s);
+	else if (s->recorded && pgs_one_in(s, 3))
+		weaken_commits(s);
 	s->trouble = trouble;
 	for (unsigned faults = pgs_below(s, 16); faults > 0; faults--) {
 		run_for(s, pgs_below(s, pgs_one_in(s, 2) ? 1000 : 10000));
@@ -568,7 +604,7 @@ static void fail_promotion(struct pgs_cluster *s)
 
 static void one_more_fault_does_not_delay_a_failover(void **state)
 {
-	enum { ARCHIVE, DRILL, PAUSED, BLOCKED, FULL, PROMOTION, KINDS };
+	enum { ARCHIVE, DRILL, PAUSED, BLOCKED, DELAYED, UNFIT, FULL, PROMOTION, KINDS };
 
 	(void)state;
 	for (uint64_t seed = seeds_first(); seed < seeds_end(SEEDS); seed++) {
@@ -581,6 +617,8 @@ static void one_more_fault_does_not_delay_a_failover(void **state)
 		n = pick_standby(s);
 		s->is_archive_down = kind == ARCHIVE;
 		n->server.is_paused = kind == PAUSED;
+		n->has_delay = kind == DELAYED;
+		n->misses_address = kind == UNFIT;
 		n->faults[PGS_DISK_FULL] = kind == FULL ? FOREVER_MS : 0;
 		PGS_EACH (other, s)
 			other->server.is_blocked = kind == BLOCKED;
