@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# p2pos-shell-handler: runs the body of an admin-signed message as a shell script, for p2pos-shell.service
+# p2pos-shell-handler: runs the body of an admin-signed message as a script, for p2pos-shell.service
 # (docs/guides/messages.md, SECURITY.md).
 set -eu
 
@@ -21,10 +21,37 @@ script=$(mktemp)
 trap 'rm -f "$script"' EXIT
 cat >"$script"
 # The shell would take these bytes as part of a word, and go on as root after `cd` or an assignment has gone wrong.
-case $(head -n 1 "$script") in
-  *"$(printf '\r')") refuse "the script has Windows line endings (CRLF); save it with LF" ;;
-  "$(printf '\357\273\277')"*) refuse "the script starts with a byte-order mark; save it without one" ;;
+case $(head -c 4 "$script" | od -An -tx1) in
+  ' ef bb bf'*) refuse "the script starts with a byte-order mark; save it without one" ;;
+  ' ff fe'* | ' fe ff'* | *' 00'*) refuse "the script is UTF-16 or binary; save it as UTF-8" ;;
 esac
+
+# A script from a template often has indentation, empty lines or comments before its interpreter line.
+cr=$(printf '\r')
+shebang=
+is_first=true
+while read -r line || [ -n "$line" ]; do
+  case $line in
+    *"$cr" | '#'*"$cr"*) refuse "the script has Windows or Mac line endings (CRLF or CR); save it with LF" ;;
+    '#!/'* | '#! /'*) shebang=${shebang:-$line} ;;
+    '#!'*) ! "$is_first" || shebang=$line ;;
+    '#'*) ;;
+    '') continue ;;
+    *) break ;;
+  esac
+  is_first=false
+done <"$script"
+
+# The file is not executed, because /tmp may be mounted noexec. As in Linux, the rest of the line is one argument.
+shebang=${shebang:-'#!/bin/sh'}
+read -r interpreter argument <<END
+${shebang#??}
+END
+case $interpreter in
+  /*) ;;
+  *) refuse "the interpreter line needs an absolute path, such as #!/bin/bash" ;;
+esac
+[ -f "$interpreter" ] || refuse "the interpreter $interpreter is not installed"
 
 # The same environment and working directory as sshd gives a command. With an empty HOME, $HOME/bin would be /bin.
 account=$(getent passwd "$(id -u)") || refuse "user $(id -u) is not in the password database"
@@ -34,4 +61,4 @@ END
 export USER LOGNAME="$USER" HOME="${HOME:-/}" SHELL="${SHELL:-/bin/sh}" PATH
 unset STATE_DIRECTORY
 cd "$HOME" || cd /
-/bin/sh "$script" </dev/null
+"$interpreter" ${argument:+"$argument"} "$script" </dev/null
