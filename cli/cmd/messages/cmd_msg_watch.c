@@ -11,6 +11,7 @@
 
 #include "cli/cmd.h"
 #include "cli/cmd/messages/msg.h"
+#include "cli/diag/open_handler.h"
 #include "cli/messages/file_source.h"
 #include "cli/messages/handler.h"
 #include "cli/rpc.h"
@@ -442,6 +443,7 @@ int cmd_msg_watch(struct cli *c)
 	if (!code && timeout && (cli_duration_ms(timeout, &timeout_ms) || timeout_ms < 1 || timeout_ms > TIMEOUT_MS_MAX))
 		return out_fail(c, CLI_USAGE, NULL, "--exec-timeout must be between 1ms and 30d, not '%s'", timeout);
 	if (!code && executes) {
+		open_handler_warn(c);
 		export_user_env();
 		code = msg_recover_result(c);
 	}
