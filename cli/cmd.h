@@ -24,6 +24,7 @@ void explain_print_terminal(struct cli *c, json_t *explain);
 int status_show_cluster(struct cli *c);
 int cmd_health(struct cli *c);
 int cmd_can(struct cli *c);
+int cmd_node_reboot(struct cli *c);
 /* cmd_drain.c */
 int cmd_node_drain(struct cli *c);
 int cmd_node_undrain(struct cli *c);

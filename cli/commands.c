@@ -172,6 +172,13 @@ static const struct cli_command operation[] = {
 	{"node undrain", "", 0, 0, "node.undrain", "Return a drained node to service",
 		{"p2posctl node undrain", "p2posctl --json node undrain"},
 		"p2posctl status", {{0}}, cmd_node_undrain},
+	{"node reboot", "NODE...", 0, CLI_ARGS_MAX, "msg.submit",
+		"Drain and reboot servers one at a time, and wait until each is ready (default --timeout 15m each)",
+		{"p2posctl node reboot @all --admin-key @admin.key",
+			"p2posctl node reboot web2 web3 --dry-run --admin-key @admin.key"}, "p2posctl status",
+		{OPT_ADMIN_KEY, OPT_ADMIN_PROOF, {"dry-run", NULL, "only check the servers and show their order", 0, false},
+			{"handler", "CMD", "handle one request, and reboot with CMD (for p2pos-reboot.service)", 0, false}},
+		cmd_node_reboot},
 
 	{"can", "restart|upgrade|remove ID", 1, 2, "node.check",
 		"Check whether a restart, upgrade or removal is safe; exit 0 if so, 1 if not",

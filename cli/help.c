@@ -34,7 +34,7 @@ static const struct section {
 	{"Cluster", {{"init, join, migrate", "Set up a node"},
 			    {"status, health, web", "Show the state in a terminal, script or browser"},
 			    {"member, invite", "List, add and remove members"},
-			    {"node, can", "Drain or stop a node; check if that is safe"},
+			    {"node, can", "Drain, stop or reboot; check if that is safe"},
 			    {"peer, bootstrap", "Manage connections and DNS discovery"},
 			    {"config, db, update", "Configure, back up and update a node"},
 			    {"rpc, http, autotls", "Use the APIs; manage tokens and certificates"}}},

@@ -16,6 +16,7 @@ static const char *const remote_commands[] = {
 	"status", "top", "health", "explain", "events", "timeline", "metrics", "version", "http token",
 	"invite", "invite list", "invite revoke", "invite reissue",
 	"node id", "node addresses", "node join-string", "node stop", "node reload", "node drain", "node undrain",
+	"node reboot",
 	"service list", "service show", "service move", "service stop", "service start", "service restart",
 	"service pause", "service resume",
 	"lease list", "lease show", "lease value", "lease release", "lease transfer",
@@ -48,6 +49,7 @@ static const struct {
 } local_options[] = {
 	{"health", {"lease"}, "the result is valid only on the node's own machine"},
 	{"events", {"notify", "state"}, "the notifier depends on the node's clock"},
+	{"node reboot", {"handler"}, "it reboots this machine"},
 	{"service show", {"dir"}, "it reads a service file on this machine"},
 	{"lease value", {"set", "delete"}, "only the holder may change the value"},
 	{"msg send", {"file"}, "it writes into the node's data directory"},

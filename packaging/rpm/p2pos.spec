@@ -36,7 +36,7 @@ getent passwd p2pos-check >/dev/null || useradd --system --user-group --home-dir
 [ "$1" -gt 0 ] || systemctl stop 'p2pos-*' >/dev/null 2>&1 || :
 # These drop-ins would keep the units of a service from ever starting again.
 [ "$1" -gt 0 ] || rm -f /etc/systemd/system/*.d/p2pos-*@????????.conf /run/systemd/system/*.d/p2pos-*@????????.conf
-[ "$1" -gt 0 ] || systemctl disable --now p2posd.service p2pos-state.service p2pos-web.service p2pos-shell.service >/dev/null 2>&1 || :
+[ "$1" -gt 0 ] || systemctl disable --now p2posd.service p2pos-state.service p2pos-web.service p2pos-shell.service p2pos-reboot.service >/dev/null 2>&1 || :
 
 %postun
 [ "$1" -eq 0 ] || [ ! -d /run/systemd/system ] || systemctl try-restart p2posd.service || :

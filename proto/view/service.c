@@ -40,6 +40,7 @@ static struct view_copy read_copy(const struct view_reader *candidate)
 		return copy;
 	copy.is_known = true;
 	copy.role = parse_role(view_read_text(&r, "role", VIEW_REQUIRED));
+	copy.is_synchronous = view_read_flag(&r, "synchronous", VIEW_OPTIONAL);
 	copy.has_local_slots = view_read_flag(&r, "local_slots", VIEW_OPTIONAL);
 	copy.problem_count = view_read_count(&r, "problems", VIEW_REQUIRED);
 	for (size_t i = 0; i < copy.problem_count; i++) {
@@ -68,6 +69,8 @@ static void read_candidate(const struct view_reader *r, struct view_candidate *c
 		c->state = REPORT_NOT_READY;
 	/* Supervisors of every release say this only through the reason. */
 	c->is_ready_but_stopped = view_is_same(c->reason, POLICY_REASON_STOPPED);
+	c->is_ready_but_drained = view_is_same(c->reason, "this node is drained") || /* from its supervisor */
+				  view_is_same(c->reason, "the node is drained");    /* from the registry */
 	c->priority = view_read_number(r, "priority", VIEW_REQUIRED);
 	c->ready_ms = view_read_number(r, "ready_ms", VIEW_REQUIRED);
 	c->token = (uint64_t)view_read_number(r, "token", VIEW_NULLABLE);

@@ -14,6 +14,7 @@ struct view_copy {
 	enum pg_status_role role; /* an unknown one reads as PG_STATUS_UNAVAILABLE */
 	size_t problem_count;     /* includes unknown problems */
 	bool has_problem[PG_PROBLEM_COUNT];
+	bool is_synchronous;
 	bool has_local_slots; /* logical slots that the next primary will lack */
 };
 
@@ -26,6 +27,7 @@ struct view_candidate {
 	enum report_state state; /* an unknown one reads as REPORT_NOT_READY ... */
 	bool has_unknown_state;  /* ... and sets this */
 	bool is_ready_but_stopped; /* nothing but an operator's stop keeps it from starting */
+	bool is_ready_but_drained; /* the only reason that it reports is the drain of its node */
 	int64_t priority, ready_ms;
 	uint64_t token; /* 0: none */
 	bool has_rank;

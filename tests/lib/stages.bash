@@ -67,7 +67,7 @@ stage_shell() {
   shellcheck install.sh .ci/run packaging/{.,man,examples,examples/handlers,compat}/*.sh tests/{run,fresh-machine,packages,restricted} \
     tests/lint/*.sh tests/lib/{*.sh,*.bash,abilities,install-packages,promtool,restrict,run-programs} \
     tests/fuzz/smoke tests/platforms/{image,release} tests/shell/{*-packages,ngtcp2,run} \
-    tests/bats/{*.ba*,machine-init} tests/e2e/{fleet,fleet-site,fleet-postgres,fleet-provision,fleet-ansible} &&
+    tests/bats/{*.ba*,machine-init} tests/e2e/{fleet,fleet-site,fleet-postgres,fleet-provision,fleet-reboot,fleet-ansible} &&
     (cd packaging/ansible && LC_ALL=C.UTF-8 ansible-lint --offline --nocolor --profile production site.yml) &&
     tests/shell/apt-packages && tests/shell/install-packages && tests/shell/ngtcp2 &&
     record run tests/shell/run && tests/lint/selftest.sh &&
@@ -195,6 +195,7 @@ stage_debian() {
   LIBRARIES=system tests/packages --quick bookworm || return 1
   for suite in bookworm trixie; do
     tests/packages "$suite" && tests/e2e/fleet-postgres "$suite" && tests/e2e/fleet-provision "$suite" || return 1
+    tests/e2e/fleet-reboot "$suite" || return 1
   done
   cp build/machines/{trixie,bullseye}.deb && tests/packages --install bullseye &&
     tests/e2e/fleet-provision bullseye || return 1

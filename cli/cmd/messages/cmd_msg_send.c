@@ -216,7 +216,7 @@ static int sign_all(struct cli *c, const json_t *who, struct message *m, const s
 		   : code;
 }
 
-static int send_signed(struct cli *c, const json_t *params, const struct admin *a, json_t **ret)
+int msg_send_signed(struct cli *c, const json_t *params, const struct admin *a, json_t **ret)
 {
 	json_t *who = NULL, *list = json_array();
 	struct buf body = BUF_INIT;
@@ -485,7 +485,7 @@ static void print_queued(struct cli *c, json_t *r)
 /* Sends the message to the recipients in `params`, and waits as --wait says. `admin` may be NULL. */
 static int send_and_wait(struct delivery *s, json_t *params, const struct admin *admin)
 {
-	int code = admin ? send_signed(s->c, params, admin, &s->result)
+	int code = admin ? msg_send_signed(s->c, params, admin, &s->result)
 			 : rpc_call(s->c, "msg.send", json_incref(params), 0, &s->result);
 
 	if (code)

@@ -32,6 +32,10 @@ int msg_read_count(struct cli *c, const char *option, uint64_t max, uint64_t *re
 /* Adds `body` to the parameters of msg.send, as text or in base64. Returns 0 or the exit code. */
 int msg_put_body(struct cli *c, json_t *params, struct bytes body);
 
+/* Signs and submits the message that the parameters of msg.send describe. Returns 0 or the exit code. */
+struct admin;
+int msg_send_signed(struct cli *c, const json_t *params, const struct admin *a, json_t **ret);
+
 /* Says why messages for a peer wait. `queue` is the peer's entry in the result of msg.queue, or NULL. */
 const char *msg_explain_wait(const json_t *queue);
 

@@ -1,0 +1,481 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/cmd/cluster/reboot_handler.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "cli/cmd/messages/msg.h"
+#include "cli/local/service_file.h"
+#include "cli/rpc.h"
+#include "cli/supervisor/process/child.h"
+#include "cli/ui/out.h"
+#include "proto/diagnose/reboot.h"
+#include "proto/lease/wire.h"
+#include "proto/rpc/jsonrpc.h"
+#include "proto/service/postgres/rules.h"
+
+#define BOOT_ID_PATH  "/proc/sys/kernel/random/boot_id"
+#define POLL_MS       250
+#define LEASE_POLL_MS 50
+#define LEASE_WAIT_MS 3000  /* for the restart lease; then the turn is read again */
+#define UNDO_MS       15000 /* for each step that returns the server to service, also after the deadline */
+#define REASON_SIZE   512
+
+/* STEP_WAITING and STEP_FAILED come with a reason. */
+enum step_result { STEP_DONE, STEP_WAITING, STEP_FAILED };
+
+struct handler {
+	struct cli *c;
+	const char *command;
+	struct reboot_request request;
+	char boot_id[64], self_id[PEER_ID_TEXT_SIZE];
+	bool is_first_attempt;
+	bool is_drained, is_healthy; /* as of the last read_status() */
+	bool is_holder;              /* of any service */
+	bool may_have_drained, may_have_turn;
+	bool has_waited_for_turn;
+	json_t *result; /* of the last call; the next call frees it */
+	char reason[REASON_SIZE];
+};
+
+static int64_t read_wall_ms(void)
+{
+	return wall_to_ms(cli_now());
+}
+
+__attribute__((format(printf, 3, 4))) static enum step_result set_reason(
+	struct handler *h, enum step_result result, const char *fmt, ...)
+{
+	va_list ap;
+
+	va_start(ap, fmt);
+	(void)vsnprintf(h->reason, sizeof(h->reason), fmt, ap);
+	va_end(ap);
+	return result;
+}
+
+/* Sets `result`, or returns false and sets the reason. */
+static bool call_with_limit(struct handler *h, const char *method, json_t *take_params, int64_t limit_ms)
+{
+	struct rpc_reply reply;
+
+	json_decref(h->result);
+	h->result = NULL;
+	if (rpc_call_for_reply(h->c, method, take_params, limit_ms, &reply)) {
+		(void)set_reason(h, STEP_WAITING, "p2posd does not respond");
+		return false;
+	}
+	if (reply.kind == RPC_REPLY_RESULT)
+		h->result = json_incref(reply.result);
+	else
+		(void)set_reason(h, STEP_WAITING, "%s", reply.message);
+	rpc_reply_deinit(&reply);
+	return h->result != NULL;
+}
+
+static bool call_daemon(struct handler *h, const char *method, json_t *take_params)
+{
+	return call_with_limit(h, method, take_params, RPC_TIMEOUT_MS_DEFAULT);
+}
+
+static bool call_for_lease(struct handler *h, const char *method, const char *lease)
+{
+	return call_daemon(h, method, json_pack("{s:s}", "lease", lease));
+}
+
+/* Runs the step at least once. Returns true if it is done. */
+static bool repeat_step(struct handler *h, enum step_result (*step)(struct handler *h), int64_t until_ms)
+{
+	char logged[REASON_SIZE] = "";
+	enum step_result result;
+
+	while ((result = step(h)) == STEP_WAITING && read_wall_ms() < until_ms) {
+		if (strcmp(logged, h->reason) != 0)
+			out_note(h->c, "waiting: %s", h->reason);
+		memcpy(logged, h->reason, sizeof(logged));
+		cli_pause_ms(POLL_MS);
+	}
+	return result == STEP_DONE;
+}
+
+/* ---- the state of this server ---- */
+
+static bool read_boot_id(struct handler *h)
+{
+	FILE *file = fopen(BOOT_ID_PATH, "re");
+	const bool is_read = file && fscanf(file, "%63s", h->boot_id) == 1;
+
+	if (file)
+		(void)fclose(file);
+	if (!is_read)
+		(void)set_reason(h, STEP_FAILED, "cannot read " BOOT_ID_PATH);
+	return is_read;
+}
+
+static enum step_result read_status(struct handler *h)
+{
+	const json_t *node;
+
+	if (!call_daemon(h, "node.status", NULL))
+		return STEP_WAITING;
+	node = json_object_get(h->result, "node");
+	(void)snprintf(h->self_id, sizeof(h->self_id), "%s", out_text(node, "peer_id"));
+	h->is_drained = json_is_string(json_object_get(node, "drained_at"));
+	h->is_healthy = strcmp(out_text(node, "state"), "healthy") == 0;
+	return STEP_DONE;
+}
+
+/* Without a service file, the options keep their stricter defaults. */
+static bool read_postgres_options(struct handler *h, struct reboot_service *s)
+{
+	char path[sizeof(CLI_SERVICES_DEFAULT) + LEASE_NAME_SIZE + sizeof("/.json")], error[SERVICE_FILE_ERROR_SIZE];
+	struct definition definition;
+	struct pg_record record;
+	bool has_copies = false;
+
+	view_each_candidate (s->view, c)
+		has_copies |= c->copy.is_known;
+	if (!has_copies)
+		return true;
+	if (!call_for_lease(h, "lease.value", s->view->name))
+		return false;
+	if (pg_record_decode(bytes_str(out_text(h->result, "value")), &record) == 0)
+		s->synchronous = record.quorum;
+	(void)snprintf(path, sizeof(path), CLI_SERVICES_DEFAULT "/%s.json", s->view->name);
+	if (service_file_read(path, &definition, error) != CLI_OK)
+		return true;
+	s->async_fallback = definition.async_fallback;
+	s->no_promote = definition.no_promote;
+	definition_deinit(&definition);
+	return true;
+}
+
+static enum step_result check_own_services(
+	struct handler *h, enum step_result (*check)(struct handler *h, const struct reboot_service *s))
+{
+	enum step_result result = STEP_DONE;
+	struct view_services services;
+	struct view_error error;
+
+	if (!call_daemon(h, "service.list", NULL))
+		return STEP_WAITING;
+	if (view_decode_service_list(h->result, &services, &error))
+		return set_reason(h, STEP_FAILED, "invalid reply from p2posd to service.list");
+	for (size_t i = 0; i < services.count && result == STEP_DONE; i++) {
+		struct reboot_service s = {.view = &services.at[i]};
+
+		if (!s.view->self)
+			continue;
+		h->is_holder |= s.view->self->is_holder;
+		result = read_postgres_options(h, &s) ? check(h, &s) : STEP_WAITING;
+	}
+	view_services_deinit(&services);
+	return result;
+}
+
+static enum step_result check_commits(struct handler *h, const struct reboot_service *s)
+{
+	if (!reboot_blocks_commits(s))
+		return STEP_DONE;
+	return set_reason(h, STEP_WAITING, "service '%s' would block commits: too few synchronous standbys remain",
+		s->view->name);
+}
+
+/* After STEP_DONE, `result` is that of node.check. */
+static enum step_result check_safety(struct handler *h)
+{
+	const enum step_result result = check_own_services(h, check_commits);
+
+	if (result != STEP_DONE)
+		return result;
+	if (!call_daemon(h, "node.check", json_pack("{s:s}", "operation", "stop")))
+		return STEP_WAITING;
+	if (!json_is_true(json_object_get(h->result, "safe")))
+		return set_reason(h, STEP_WAITING, "%s", out_text(h->result, "reason"));
+	return STEP_DONE;
+}
+
+static enum step_result check_service_ready(struct handler *h, const struct reboot_service *s)
+{
+	const char *why = reboot_explain_unready(s, h->is_drained);
+
+	return why ? set_reason(h, STEP_WAITING, "service '%s' is not ready: %s", s->view->name, why) : STEP_DONE;
+}
+
+static enum step_result check_readiness(struct handler *h)
+{
+	const json_t *lease;
+	size_t i;
+
+	if (read_status(h) != STEP_DONE)
+		return STEP_WAITING;
+	if (!h->is_healthy)
+		return set_reason(h, STEP_WAITING, "the node has no quorum");
+	if (!call_daemon(h, "lease.list", NULL))
+		return STEP_WAITING;
+	/* The leases may depend on this vote while the next server is down. */
+	json_array_foreach (json_object_get(h->result, "leases"), i, lease)
+		if (out_number(lease, "fresh_ms") > 0)
+			return set_reason(h, STEP_WAITING, "the node cannot vote for a new lease holder yet");
+	return check_own_services(h, check_service_ready);
+}
+
+/* ---- the turn ---- */
+
+/* `ret_owner` borrows from `result`. */
+static bool read_turn(struct handler *h, enum reboot_turn *ret, const char **ret_owner)
+{
+	if (!call_for_lease(h, "lease.value", LEASE_RESTART))
+		return false;
+	*ret = reboot_assess_turn(out_text(h->result, "value"), h->self_id, read_wall_ms(), ret_owner);
+	return true;
+}
+
+static enum step_result check_turn(struct handler *h)
+{
+	enum reboot_turn turn;
+	const char *owner = "";
+
+	if (!read_turn(h, &turn, &owner))
+		return STEP_WAITING;
+	if (turn == REBOOT_TURN_TAKEN) {
+		h->has_waited_for_turn = true;
+		return set_reason(h, STEP_WAITING, "another run is rebooting %s", owner);
+	}
+	if (turn == REBOOT_TURN_EXPIRED && h->has_waited_for_turn)
+		return set_reason(h, STEP_FAILED, "another run has failed at %s", owner);
+	return STEP_DONE;
+}
+
+/* Runs `update` under the restart lease, so that no other server stores a turn between its read and its write. */
+static enum step_result update_turn(struct handler *h, enum step_result (*update)(struct handler *h, json_int_t token))
+{
+	const int64_t until = cli_clock_ms() + LEASE_WAIT_MS;
+	enum step_result result = STEP_WAITING;
+
+	if (!call_for_lease(h, "lease.take", LEASE_RESTART))
+		return STEP_WAITING;
+	while (cli_clock_ms() < until && call_for_lease(h, "lease.get", LEASE_RESTART)) {
+		if (strcmp(out_text(h->result, "here"), "held") == 0) {
+			result = update(h, out_number(h->result, "token"));
+			break;
+		}
+		(void)set_reason(h, STEP_WAITING, "cannot get the restart lease: %s", out_text(h->result, "reason"));
+		cli_pause_ms(LEASE_POLL_MS);
+	}
+	(void)call_for_lease(h, "lease.leave", LEASE_RESTART); /* otherwise it expires */
+	return result;
+}
+
+static enum step_result store_turn(struct handler *h, json_int_t token, json_t *take_value)
+{
+	json_t *params = json_pack("{s:s, s:I, s:o*}", "lease", LEASE_RESTART, "token", token, "value", take_value);
+
+	return call_daemon(h, "lease.store", params) ? STEP_DONE : STEP_WAITING;
+}
+
+static enum step_result write_own_turn(struct handler *h, json_int_t token)
+{
+	const enum step_result result = check_turn(h);
+
+	if (result != STEP_DONE)
+		return result;
+	h->may_have_turn = true;
+	return store_turn(h, token, reboot_encode_turn(h->self_id, h->request.ready_by_ms));
+}
+
+static enum step_result delete_own_turn(struct handler *h, json_int_t token)
+{
+	enum reboot_turn turn;
+	const char *owner;
+
+	if (!read_turn(h, &turn, &owner))
+		return STEP_WAITING;
+	return turn == REBOOT_TURN_OURS ? store_turn(h, token, NULL) : STEP_DONE;
+}
+
+/* The first check leaves the lease to the server whose turn it is. */
+static enum step_result take_turn(struct handler *h)
+{
+	const enum step_result result = check_turn(h);
+
+	return result == STEP_DONE ? update_turn(h, write_own_turn) : result;
+}
+
+static enum step_result release_turn(struct handler *h)
+{
+	return update_turn(h, delete_own_turn);
+}
+
+/* ---- the drain and the reboot ---- */
+
+static enum step_result check_start_time(struct handler *h)
+{
+	if (reboot_choose_action(&h->request, h->boot_id, h->is_first_attempt, read_wall_ms()) == REBOOT_BEGIN)
+		return STEP_DONE;
+	return set_reason(h, STEP_FAILED, "the time to begin the reboot has passed");
+}
+
+static enum step_result drain_node(struct handler *h)
+{
+	const int64_t left_ms = h->request.start_by_ms - read_wall_ms();
+	json_t *params;
+
+	if (left_ms <= 0)
+		return set_reason(h, STEP_FAILED, "no time was left for the drain");
+	if (read_status(h) != STEP_DONE)
+		return STEP_WAITING;
+	/* After the boot, only the request says whether to undrain. */
+	if (h->is_first_attempt && h->is_drained != h->request.was_drained)
+		return set_reason(h, STEP_FAILED, "it was %s during this run", h->is_drained ? "drained" : "undrained");
+	h->may_have_drained = true;
+	params = json_pack("{s:b, s:I}", "safe", 1, "timeout_ms", (json_int_t)left_ms);
+	return call_with_limit(h, "node.drain", params, left_ms + UNDO_MS) ? STEP_DONE : STEP_FAILED;
+}
+
+static enum step_result check_still_drained(struct handler *h)
+{
+	if (read_status(h) != STEP_DONE)
+		return STEP_WAITING;
+	return h->is_drained ? STEP_DONE : set_reason(h, STEP_FAILED, "it was undrained during this run");
+}
+
+static enum step_result undrain_node(struct handler *h)
+{
+	if (h->request.was_drained)
+		return STEP_DONE;
+	return call_daemon(h, "node.undrain", NULL) ? STEP_DONE : STEP_WAITING;
+}
+
+static enum step_result run_reboot_command(struct handler *h)
+{
+	const struct child_opts o = {
+		.shell = h->command, .timeout_ms = h->request.ready_by_ms - read_wall_ms(), .may_daemonize = true};
+	struct child child = CHILD_INIT;
+
+	out_note(h->c, "rebooting");
+	child_start(&child, &o);
+	child_wait(&child);
+	/* If it was killed or has timed out, the shutdown may be in progress. */
+	if (child.result.code <= 0)
+		return STEP_DONE;
+	return set_reason(h, STEP_FAILED, "the reboot command %s", child.result.reason);
+}
+
+/* ---- requests; each function returns the reply ---- */
+
+/* The reason may have been cut within a character. */
+static json_t *encode_failure(const char *lead, const char *reason)
+{
+	char text[2 * REASON_SIZE];
+
+	(void)snprintf(text, sizeof(text), "%s%s", lead, reason);
+	return json_pack("{s:b, s:o}", "ok", 0, "reason", msg_output_to_json(bytes_str(text)));
+}
+
+static json_t *abandon_reboot(struct handler *h)
+{
+	const char *lead = "not rebooted: ";
+	char reason[REASON_SIZE];
+
+	memcpy(reason, h->reason, sizeof(reason));
+	if (h->may_have_drained && !repeat_step(h, undrain_node, read_wall_ms() + UNDO_MS))
+		lead = "not rebooted, and it may still be drained: ";
+	if (h->may_have_turn)
+		(void)repeat_step(h, release_turn, read_wall_ms() + UNDO_MS); /* otherwise it expires */
+	return encode_failure(lead, reason);
+}
+
+/* The shutdown ends this process, so it returns only after a failure. */
+static json_t *begin_reboot(struct handler *h)
+{
+	/* The second check waits until the PostgreSQL standbys follow the new primary. */
+	static enum step_result (*const steps[])(struct handler *h) = {take_turn, check_safety, drain_node,
+		check_safety, check_still_drained, check_start_time, run_reboot_command};
+
+	for (size_t i = 0; i < sizeof(steps) / sizeof(steps[0]); i++)
+		if (!repeat_step(h, steps[i], h->request.start_by_ms))
+			return abandon_reboot(h);
+	while (read_wall_ms() < h->request.ready_by_ms)
+		cli_pause_ms(POLL_MS);
+	return encode_failure("not rebooted: ", "the reboot command has had no effect yet; the server stays drained");
+}
+
+static json_t *confirm_reboot(struct handler *h)
+{
+	if (!repeat_step(h, check_readiness, h->request.ready_by_ms))
+		return encode_failure("rebooted, but ", h->reason);
+	if (h->may_have_turn && !repeat_step(h, release_turn, h->request.ready_by_ms))
+		return encode_failure("rebooted, but leases do not work: ", h->reason);
+	return json_pack("{s:b}", "ok", 1);
+}
+
+static json_t *answer_reboot(struct handler *h)
+{
+	h->may_have_drained = h->may_have_turn = !h->is_first_attempt;
+	switch (reboot_choose_action(&h->request, h->boot_id, h->is_first_attempt, read_wall_ms())) {
+	case REBOOT_BEGIN: return begin_reboot(h);
+	case REBOOT_TOO_LATE:
+		(void)set_reason(h, STEP_FAILED, "the request arrived too late");
+		return abandon_reboot(h);
+	case REBOOT_RESUME:
+		if (!repeat_step(h, undrain_node, read_wall_ms() + UNDO_MS))
+			return encode_failure("rebooted, but it is still drained: ", h->reason);
+		break;
+	case REBOOT_CONFIRM: break;
+	}
+	return confirm_reboot(h);
+}
+
+static json_t *answer_check(struct handler *h)
+{
+	json_t *warnings, *x;
+	size_t i;
+
+	if (check_turn(h) != STEP_DONE || check_safety(h) != STEP_DONE)
+		return encode_failure("", h->reason);
+	warnings = json_array();
+	json_array_foreach (json_object_get(h->result, "consequences"), i, x)
+		if (strcmp(out_text(x, "severity"), "warning") == 0)
+			json_array_append(warnings, json_object_get(x, "text"));
+	/* This is no refusal, because the reboot may be the repair. */
+	if (check_own_services(h, check_service_ready) != STEP_DONE)
+		json_array_append_new(warnings, msg_output_to_json(bytes_str(h->reason)));
+	return json_pack("{s:b, s:s, s:b, s:b, s:o}", "ok", 1, "boot_id", h->boot_id, "drained", h->is_drained,
+		"holder", h->is_holder, "warnings", warnings);
+}
+
+static json_t *answer_request(struct handler *h, json_t *request)
+{
+	if (!read_boot_id(h) || !repeat_step(h, read_status, read_wall_ms() + UNDO_MS))
+		return encode_failure("", h->reason);
+	if (strcmp(out_text(request, "action"), "check") == 0)
+		return answer_check(h);
+	if (!reboot_decode_request(request, &h->request))
+		return encode_failure("", "the request is invalid, or needs a later release");
+	return answer_reboot(h);
+}
+
+int reboot_handler_run(struct cli *c, const char *command)
+{
+	const char *signer = getenv("P2POS_MSG_SIGNED_BY"), *attempt = getenv("P2POS_MSG_ATTEMPT");
+	struct handler h = {.c = c, .command = command};
+	json_t *request, *reply;
+
+	if (!signer || !signer[0] || !attempt)
+		return out_fail(c, CLI_NOPERM, NULL, "--handler runs only for a message that an admin has signed");
+	h.is_first_attempt = strcmp(attempt, "1") == 0;
+	request = json_loadf(stdin, 0, NULL);
+	reply = answer_request(&h, request);
+	if (json_object_get(reply, "reason"))
+		out_note(c, "%s", out_text(reply, "reason"));
+	else if (h.request.boot_id)
+		out_note(c, "rebooted and ready");
+	(void)json_dumpf(reply, stdout, 0); /* out_finish() reports an error */
+	json_decref(reply);
+	json_decref(request);
+	json_decref(h.result);
+	return CLI_OK;
+}

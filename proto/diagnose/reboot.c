@@ -1,0 +1,132 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "proto/diagnose/reboot.h"
+
+#include <assert.h>
+#include <string.h>
+
+#include "proto/messages/scan.h"
+
+#define TURN_PREFIX "reboot "
+
+json_t *reboot_encode_request(const struct reboot_request *r)
+{
+	return json_pack("{s:s, s:s, s:b, s:I, s:I}", "action", "reboot", "boot_id", r->boot_id, "drained",
+		r->was_drained, "start_by_ms", (json_int_t)r->start_by_ms, "ready_by_ms", (json_int_t)r->ready_by_ms);
+}
+
+bool reboot_decode_request(json_t *json, struct reboot_request *ret)
+{
+	json_int_t start_by_ms, ready_by_ms;
+	const char *action, *boot_id;
+	int was_drained;
+
+	if (json_unpack(json, "{s:s, s:s, s:b, s:I, s:I !}", "action", &action, "boot_id", &boot_id, "drained",
+		    &was_drained, "start_by_ms", &start_by_ms, "ready_by_ms", &ready_by_ms) != 0)
+		return false;
+	if (strcmp(action, "reboot") != 0)
+		return false;
+	if (start_by_ms < 0 || ready_by_ms < start_by_ms)
+		return false;
+	*ret = (struct reboot_request){boot_id, was_drained != 0, start_by_ms, ready_by_ms};
+	return true;
+}
+
+enum reboot_action reboot_choose_action(
+	const struct reboot_request *r, const char *boot_id, bool is_first_attempt, int64_t now_ms)
+{
+	assert(boot_id[0]);
+	if (strcmp(r->boot_id, boot_id) != 0)
+		return is_first_attempt ? REBOOT_CONFIRM : REBOOT_RESUME;
+	return now_ms < r->start_by_ms ? REBOOT_BEGIN : REBOOT_TOO_LATE;
+}
+
+/* ---- the turn ---- */
+
+json_t *reboot_encode_turn(const char *peer_id, int64_t until_ms)
+{
+	return json_sprintf(TURN_PREFIX "%lld %s", (long long)until_ms, peer_id);
+}
+
+enum reboot_turn reboot_assess_turn(const char *value, const char *self_id, int64_t now_ms, const char **ret_owner)
+{
+	struct bytes rest = bytes_str(value);
+	uint64_t until_ms;
+
+	if (!bytes_starts(rest, BYTES_LIT(TURN_PREFIX)))
+		return REBOOT_TURN_FREE;
+	rest = bytes_from(rest, strlen(TURN_PREFIX));
+	if (!scan_number(&rest, INT64_MAX, &until_ms))
+		return REBOOT_TURN_FREE;
+	if (!bytes_starts(rest, BYTES_LIT(" ")))
+		return REBOOT_TURN_FREE;
+	*ret_owner = (const char *)rest.at + 1;
+	if (strcmp(*ret_owner, self_id) == 0)
+		return REBOOT_TURN_OURS;
+	return now_ms < (int64_t)until_ms ? REBOOT_TURN_TAKEN : REBOOT_TURN_EXPIRED;
+}
+
+/* ---- services ---- */
+
+/* Returns NULL for a primary, or a standby that follows it as the service requires. */
+static const char *explain_copy(const struct reboot_service *s, const struct view_copy *copy)
+{
+	if (copy->role == PG_STATUS_PRIMARY)
+		return NULL;
+	if (copy->role != PG_STATUS_STANDBY)
+		return "PostgreSQL is not running";
+	if (copy->has_problem[PG_PROBLEM_NOT_STREAMING])
+		return "this copy does not stream from the primary";
+	if (s->synchronous > 0 && !copy->is_synchronous)
+		return "this copy is not a synchronous standby yet";
+	return NULL;
+}
+
+bool reboot_blocks_commits(const struct reboot_service *s)
+{
+	uint32_t remaining = 0;
+
+	if (s->synchronous == 0)
+		return false;
+	if (s->async_fallback)
+		return false;
+	if (s->view->is_stopped)
+		return false;
+	view_each_candidate (s->view, c)
+		if (!c->is_self && !explain_copy(s, &c->copy))
+			remaining++;
+	return remaining < s->synchronous + 1; /* one of them is the primary */
+}
+
+/* A drained node and a copy with --no-promote never become a ready standby. */
+static bool is_candidate_ready(const struct reboot_service *s, bool is_drained)
+{
+	const struct view_candidate *self = s->view->self;
+
+	if (self->state == REPORT_RUNNING || self->state == REPORT_STANDBY)
+		return true;
+	if (self->state != REPORT_NOT_READY)
+		return false;
+	if (s->no_promote)
+		return self->copy.is_known;
+	return is_drained && self->is_ready_but_drained;
+}
+
+const char *reboot_explain_unready(const struct reboot_service *s, bool is_drained)
+{
+	const struct view_candidate *self = s->view->self;
+
+	assert(self);
+	if (s->view->is_stopped)
+		return NULL;
+	if (self->state == REPORT_STOPPED)
+		return "its supervisor is not running";
+	if (!is_candidate_ready(s, is_drained))
+		return self->reason ? self->reason : "this server is not a ready standby";
+	if (is_drained && s->view->candidate_count == 1)
+		return NULL;
+	if (s->view->state != REGISTRY_STATE_RUNNING)
+		return "it is not running";
+	if (s->view->is_without_quorum)
+		return "it is running without quorum";
+	return self->copy.is_known ? explain_copy(s, &self->copy) : NULL;
+}

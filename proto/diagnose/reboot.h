@@ -1,0 +1,63 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* reboot.h: the rules of a rolling reboot, in addition to those of the safe drain (safe_drain.h).
+ *
+ * The sender asks every server for its boot ID, and then sends one request at a time. A request names the boot that it
+ * ends. Its handler is still running when the server goes down, so the message is delivered again after the boot:
+ *
+ *   same boot:     take the turn -> drain -> reboot
+ *   another boot:  undrain -> wait until the services are ready -> release the turn -> reply
+ *
+ * A server therefore reboots at most once for a request, and returns to service without the sender.
+ *
+ * The turn keeps concurrent runs to one server at a time. A lease would not outlast the reboot, so the turn is the
+ * stored value of LEASE_RESTART. It expires by the wall clock. The quorum does not depend on it. */
+#ifndef P2POS_DIAGNOSE_REBOOT_H
+#define P2POS_DIAGNOSE_REBOOT_H
+
+#include "proto/view/service.h"
+
+#define REBOOT_TOPIC          "p2pos-reboot"
+#define REBOOT_TIMEOUT_MS_MAX (INT64_C(24) * 3600 * 1000)
+
+/* Times are Unix milliseconds. */
+struct reboot_request {
+	const char *boot_id; /* borrowed */
+	bool was_drained;    /* by an operator, so the server stays drained */
+	int64_t start_by_ms; /* the server does not begin to reboot later */
+	int64_t ready_by_ms;
+};
+
+json_t *reboot_encode_request(const struct reboot_request *r);
+/* Refuses unknown fields, because they could be conditions. The result borrows from `json`. */
+bool reboot_decode_request(json_t *json, struct reboot_request *ret);
+
+enum reboot_action {
+	REBOOT_BEGIN,
+	REBOOT_TOO_LATE,
+	REBOOT_RESUME,  /* an earlier attempt has drained and rebooted the server */
+	REBOOT_CONFIRM, /* something else has rebooted it, so a drain is not ours to undo */
+};
+
+enum reboot_action reboot_choose_action(
+	const struct reboot_request *r, const char *boot_id, bool is_first_attempt, int64_t now_ms);
+
+enum reboot_turn { REBOOT_TURN_FREE, REBOOT_TURN_OURS, REBOOT_TURN_TAKEN, REBOOT_TURN_EXPIRED };
+
+/* A new JSON string: "reboot UNTIL_MS PEER_ID". */
+json_t *reboot_encode_turn(const char *peer_id, int64_t until_ms);
+/* Unless the turn is free, `ret_owner` points into `value`. */
+enum reboot_turn reboot_assess_turn(const char *value, const char *self_id, int64_t now_ms, const char **ret_owner);
+
+/* A service of which this node is a candidate. */
+struct reboot_service {
+	const struct view_service *view;
+	uint32_t synchronous; /* the number of PostgreSQL standbys that a commit waits for */
+	bool async_fallback, no_promote;
+};
+
+/* Would commits block while this node is down? */
+bool reboot_blocks_commits(const struct reboot_service *s);
+/* Returns why the next server must not go down yet, or NULL. The text may borrow from the view. */
+const char *reboot_explain_unready(const struct reboot_service *s, bool is_drained);
+
+#endif

@@ -1,0 +1,117 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "proto/diagnose/reboot.h"
+
+#include "tests/lib/p2ptest.h"
+
+static const struct view_copy primary = {.is_known = true, .role = PG_STATUS_PRIMARY};
+static const struct view_copy standby = {.is_known = true, .role = PG_STATUS_STANDBY, .is_synchronous = true};
+
+static void a_request_reboots_only_its_own_boot_and_only_in_time(void **state)
+{
+	const struct reboot_request r = {"old", false, 100, 200};
+
+	(void)state;
+	for (int is_first = 0; is_first < 2; is_first++) {
+		assert_int_equal(reboot_choose_action(&r, "old", is_first, 99), REBOOT_BEGIN);
+		assert_int_equal(reboot_choose_action(&r, "old", is_first, 100), REBOOT_TOO_LATE);
+		for (int64_t now = 0; now <= 300; now += 50)
+			assert_int_equal(reboot_choose_action(&r, "new", is_first, now),
+				is_first ? REBOOT_CONFIRM : REBOOT_RESUME);
+	}
+}
+
+static void a_request_with_an_unknown_field_is_refused(void **state)
+{
+	json_t *json = reboot_encode_request(&(struct reboot_request){"old", true, 100, 200});
+	struct reboot_request r;
+
+	(void)state;
+	assert_true(reboot_decode_request(json, &r));
+	assert_true(r.was_drained && r.start_by_ms == 100 && r.ready_by_ms == 200);
+	json_object_set_new(json, "only_if", json_true());
+	assert_false(reboot_decode_request(json, &r));
+	assert_false(reboot_decode_request(NULL, &r));
+	json_decref(json);
+}
+
+static void a_turn_excludes_the_others_until_it_expires(void **state)
+{
+	json_t *turn = reboot_encode_turn("a", 100);
+	const char *value = json_string_value(turn), *owner = NULL;
+
+	(void)state;
+	assert_int_equal(reboot_assess_turn(value, "b", 99, &owner), REBOOT_TURN_TAKEN);
+	assert_string_equal(owner, "a");
+	assert_int_equal(reboot_assess_turn(value, "b", 100, &owner), REBOOT_TURN_EXPIRED);
+	assert_int_equal(reboot_assess_turn(value, "a", 100, &owner), REBOOT_TURN_OURS);
+	assert_int_equal(reboot_assess_turn("reboot 100", "a", 0, &owner), REBOOT_TURN_FREE);
+	assert_int_equal(reboot_assess_turn("", "a", 0, &owner), REBOOT_TURN_FREE);
+	json_decref(turn);
+}
+
+static void commits_need_a_primary_and_enough_standbys_on_other_servers(void **state)
+{
+	struct view_candidate c[] = {{.copy = primary}, {.copy = standby}, {.copy = standby}};
+	const struct view_service view = {.candidates = c, .candidate_count = 3};
+
+	(void)state;
+	for (size_t self = 0; self < 3; self++) {
+		c[self].is_self = true;
+		for (uint32_t w = 0; w <= 2; w++)
+			assert_int_equal(
+				reboot_blocks_commits(&(struct reboot_service){.view = &view, .synchronous = w}), w == 2);
+		c[2].copy.is_synchronous = false;
+		assert_int_equal(
+			reboot_blocks_commits(&(struct reboot_service){.view = &view, .synchronous = 1}), self != 2);
+		assert_false(reboot_blocks_commits(
+			&(struct reboot_service){.view = &view, .synchronous = 1, .async_fallback = true}));
+		c[2].copy = standby;
+		c[self].is_self = false;
+	}
+}
+
+static void a_server_is_ready_only_if_its_service_is(void **state)
+{
+	struct view_candidate self = {.state = REPORT_STANDBY, .copy = standby};
+	struct view_service view = {.state = REGISTRY_STATE_RUNNING, .self = &self, .candidate_count = 2};
+	struct reboot_service s = {.view = &view, .synchronous = 1};
+
+	(void)state;
+	assert_null(reboot_explain_unready(&s, false));
+	view.is_without_quorum = true;
+	assert_non_null(reboot_explain_unready(&s, false));
+	view.is_without_quorum = false;
+	view.state = REGISTRY_STATE_STARTING;
+	assert_non_null(reboot_explain_unready(&s, false));
+	view.state = REGISTRY_STATE_RUNNING;
+
+	self.state = REPORT_NOT_READY;
+	assert_non_null(reboot_explain_unready(&s, true));
+	self.is_ready_but_drained = true;
+	assert_null(reboot_explain_unready(&s, true));
+	assert_non_null(reboot_explain_unready(&s, false));
+
+	s.no_promote = true;
+	assert_null(reboot_explain_unready(&s, false));
+	self.copy.is_synchronous = false;
+	assert_non_null(reboot_explain_unready(&s, false));
+	s.synchronous = 0;
+	assert_null(reboot_explain_unready(&s, false));
+	self.copy.has_problem[PG_PROBLEM_NOT_STREAMING] = true;
+	assert_non_null(reboot_explain_unready(&s, false));
+	view.is_stopped = true;
+	assert_null(reboot_explain_unready(&s, false));
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(a_request_reboots_only_its_own_boot_and_only_in_time),
+		cmocka_unit_test(a_request_with_an_unknown_field_is_refused),
+		cmocka_unit_test(a_turn_excludes_the_others_until_it_expires),
+		cmocka_unit_test(commits_need_a_primary_and_enough_standbys_on_other_servers),
+		cmocka_unit_test(a_server_is_ready_only_if_its_service_is),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
