@@ -436,7 +436,8 @@ class Copies(unittest.TestCase):
                 old.query(f"select pg_log_standby_snapshot(); {changes}")
                 return new.query("select slot_name from pg_replication_slots where synced and not temporary") == ["feed"]
             wait_until("the standby has the slot", is_copied, 3 * PATIENCE, 0.5)
+            self.site.wait_settled(old, [new])
             old.query(f"insert into log values ({row})")
             self.assertNotIn("subscribers", new.node.ctl("service", "move", "db").err)
-            self.site.wait_settled(new, [old])
+            self.site.wait_state(new, "running")  # the old primary is ready only once it has the slot again
             self.assertIn(f"table public.log: INSERT: x[bigint]:{row}", new.query(changes))
