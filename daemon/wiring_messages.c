@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* wiring_messages.c: connects messages, files, contacts and groups to the rest of the node. */
+#include "daemon/api/cluster/quota_status.h"
 #include "daemon/api/messages/message_clients.h"
 #include "daemon/control/known.h"
 #include "daemon/node_private.h"
@@ -14,6 +15,15 @@ static void on_mail(void *arg, const struct messenger_event *news)
 		contacts_on_activity(groups_find_table(n->groups, &news->peer), &news->peer);
 	if (n->control)
 		control_send_message_event(n->control, news);
+}
+
+static bool on_quota_full(void *arg)
+{
+	struct node *n = arg;
+
+	if (n->control)
+		quota_status_announce(n->control);
+	return n->control != NULL;
 }
 
 static void on_wanted(void *arg, const struct peer_id *peer)
@@ -131,6 +141,7 @@ void wiring_mail(struct node *n, struct messenger_opts *ret)
 		.arg = n,
 		.on_news = on_mail,
 		.on_waiting = on_waiting,
+		.on_quota_full = on_quota_full,
 		.is_participant = is_participant_of,
 		.is_being_introduced = is_being_introduced};
 }

@@ -6,6 +6,7 @@
 
 #include "daemon/messages/messenger_private.h"
 #include "daemon/sys/log.h"
+#include "daemon/sys/metrics.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "proto/messages/sealed_message.h"
@@ -13,6 +14,7 @@
 
 #define MAINTENANCE_MS       60000
 #define FIRST_MAINTENANCE_MS 3000
+#define QUOTA_QUIET_MS       60000  /* a busy queue can become full many times a second */
 #define SIGNED_AGE_MS_MAX    300000 /* the largest accepted age of a message that an admin has signed */
 
 int64_t messenger_unix_ms(const struct messenger *m)
@@ -160,7 +162,7 @@ static void on_written(void *arg, const struct msgdb_result *a)
 		s->m->o.on_waiting(s->m->o.arg, &s->to);
 	if (s->on_stored)
 		s->on_stored(s->arg, a->err, &s->id);
-	else if (a->err) /* a lazy send has already reported success */
+	else if (a->err) /* the node stops, and an accepted lazy message still cannot be written */
 		report_outcome(s->m, &s->id, &s->to, MESSAGE_NOT_KEPT);
 	messenger_schedule_delivery(s->m);
 	free(s);
@@ -170,20 +172,22 @@ static void store_outgoing(struct messenger *m, const struct message *msg, struc
 	messenger_stored_fn *on_stored, void *arg)
 {
 	struct sending *s = xcalloc(1, sizeof(*s));
+	bool is_accepted;
 
 	s->m = m;
 	s->id = msg->id;
 	s->to = msg->to;
 	s->is_sealed = sealed_is_wrapped_id(&msg->id);
 	s->must_fetch = msgdb_tracks_sending(msg) && !messenger_can_reach(m, &msg->to);
-	s->on_stored = is_lazy ? NULL : on_stored;
 	s->arg = arg;
-	if (is_lazy)
-		on_stored(arg, 0, &s->id);
 	if (msgdb_tracks_sending(msg) && !s->must_fetch)
-		msgdb_put_sent(m->msgdb, msg, take_raw, messenger_unix_ms(m), is_lazy, on_written, s);
+		is_accepted = msgdb_put_sent(m->msgdb, msg, take_raw, messenger_unix_ms(m), is_lazy, on_written, s);
 	else
-		msgdb_put(m->msgdb, true, msg, take_raw, messenger_unix_ms(m), is_lazy, on_written, s);
+		is_accepted = msgdb_put(m->msgdb, true, msg, take_raw, messenger_unix_ms(m), is_lazy, on_written, s);
+	if (is_accepted)
+		on_stored(arg, 0, &s->id);
+	else
+		s->on_stored = on_stored;
 	messenger_schedule_maintenance(m);
 }
 
@@ -411,11 +415,29 @@ static void wake_thread(void *arg)
 	wake_send(m->wake);
 }
 
+static void check_quotas(struct messenger *m)
+{
+	const size_t count = msgdb_list_full_quotas(m->msgdb, NULL, 0);
+
+	if (count != m->full_quotas)
+		metric_set(M_MESSAGE_QUEUES_FULL, (double)count);
+	if (count > m->full_quotas)
+		m->must_announce_quota = true;
+	if (count == 0)
+		m->must_announce_quota = false;
+	m->full_quotas = count;
+	if (m->must_announce_quota && mono_reached(m->quota_quiet_until, now(m)) && m->o.on_quota_full(m->o.arg)) {
+		m->must_announce_quota = false;
+		m->quota_quiet_until = mono_add_ms(now(m), QUOTA_QUIET_MS);
+	}
+}
+
 static void on_wake(void *arg)
 {
 	struct messenger *m = arg;
 
 	msgdb_dispatch(m->msgdb);
+	check_quotas(m);
 }
 
 struct messenger *messenger_new(const struct messenger_opts *o)

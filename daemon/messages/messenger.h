@@ -40,6 +40,8 @@ struct messenger_opts {
 	void (*on_news)(void *arg, const struct messenger_event *event);
 	/* Called when a message is queued for a peer that is not reachable. */
 	void (*on_waiting)(void *arg, const struct peer_id *to);
+	/* Called when a quota has become full, at most once a minute. Returns false to be called again later. */
+	bool (*on_quota_full)(void *arg);
 	/* Returns true if `peer` is a participant (groups.h) of `group`, or of any group if that is NULL. */
 	bool (*is_participant)(void *arg, const struct peer_id *peer, const struct message_id *group);
 	/* Returns true if `peer` may be about to learn of this node, so that its first refusals are not final. */
@@ -70,8 +72,8 @@ void messenger_new_id(const struct messenger *m, struct message_id *ret);
 
 /* Sends `what`. The sender and the times are filled in, and so is the ID if it is zero. `on_stored` is called once,
  * with 0 when the message is on disk, or with P2P_ERR_FULL or P2P_ERR_STORAGE. With `is_lazy`, it is called at once
- * with 0, and a later failure is reported as MESSENGER_DEAD. Returns 0, or P2P_ERR_INVALID or P2P_ERR_TOO_LARGE
- * without calling `on_stored`. */
+ * with 0 if the database accepts the message ahead of the write (msgdb_put()). Returns 0, or P2P_ERR_INVALID or
+ * P2P_ERR_TOO_LARGE without calling `on_stored`. */
 typedef void messenger_stored_fn(void *arg, int err, const struct message_id *id);
 int messenger_send(struct messenger *m, const struct message *what, int64_t life_ms, bool is_lazy,
 	messenger_stored_fn *on_stored, void *arg);

@@ -13,12 +13,15 @@
 
 #define STACK_BYTES  (2 * 1024 * 1024) /* untouched stack pages use no memory */
 #define DEFERRED_MAX 500               /* deferred marks; at this number they are all written */
+#define LAZY_BATCH   1000              /* lazy messages; at this number they are written without further delay */
 
 struct msgdb {
 	struct msgdb_opts o;
 	char path[PATH_MAX];
 
 	uint64_t submitted, dispatched; /* counts of jobs; event loop only */
+	struct msgdb_usage *usage;      /* likewise */
+	unsigned lazy_count;            /* likewise; accepted messages since the last urgent job */
 
 	struct job_queue jobs; /* its lock also protects the next five fields */
 	struct list deferred;  /* see can_defer() */
@@ -27,7 +30,8 @@ struct msgdb {
 	bool is_urgent;      /* a queued job must not be delayed */
 	bool needs_deferred; /* a queued job must see the effect of the deferred ones */
 
-	struct msgdb_conn db; /* database thread only */
+	struct msgdb_conn db;  /* database thread only */
+	struct list unwritten; /* likewise; accepted messages whose transaction has failed */
 };
 
 const char *msgdb_state_name(enum msgdb_state s)
@@ -68,7 +72,9 @@ static bool can_defer(const struct msgdb_job *j)
 /* These jobs have the same result before and after a deferred mark, because states only move forward. */
 static bool can_overtake_deferred(const struct msgdb_job *j)
 {
-	return j->kind == MSGDB_JOB_PUT || (j->kind == MSGDB_JOB_MARK && j->mark.state == MSGDB_READ);
+	if (j->kind == MSGDB_JOB_PUT)
+		return j->has_room || !j->mark.is_out; /* the deferred marks can make room */
+	return j->kind == MSGDB_JOB_MARK && j->mark.state == MSGDB_READ;
 }
 
 /* ---- the database thread ---- */
@@ -91,7 +97,7 @@ static bool wait_for_jobs(struct msgdb *s, struct list *work)
 
 		job_queue_unlock(&s->jobs);
 		is_woken = job_queue_sleep(&s->jobs, MSGDB_LAZY_MS);
-		if (!is_woken && is_idle) {
+		if (!is_woken && is_idle && list_is_empty(&s->unwritten)) {
 			msgdb_release_caches(&s->db);
 			is_woken = job_queue_sleep(&s->jobs, -1);
 		}
@@ -111,15 +117,62 @@ static bool wait_for_jobs(struct msgdb *s, struct list *work)
 	return !is_over;
 }
 
+/* Runs and completes the jobs. After a failure, it moves the accepted messages to `unwritten`, unless that is NULL. */
+static int run_transaction(struct msgdb *s, struct list *jobs, struct list *unwritten)
+{
+	struct msgdb_job *usage;
+	int err;
+
+	if (list_is_empty(jobs))
+		return 0;
+	err = msgdb_run_jobs(&s->db, s->path, jobs);
+	if (err && unwritten)
+		list_each (node, jobs)
+			if (list_entry(node, struct msgdb_job, node)->is_accepted) {
+				list_remove(node);
+				list_append(unwritten, node);
+			}
+	/* It comes first, so that no stored message is ever missing from the event loop's count. */
+	usage = msgdb_report_usage(&s->db, err);
+	if (usage)
+		list_prepend(jobs, &usage->node);
+	job_queue_complete_all(&s->jobs, jobs);
+	return err;
+}
+
+/* The unwritten messages get their own transaction, so that queries and deletions still work on a full disk. If it
+ * fails, no outgoing message in `work` may overtake them. */
+static void retry_unwritten(struct msgdb *s, struct list *work)
+{
+	LIST_HEAD(again);
+	int err;
+
+	job_list_move(&s->unwritten, &again);
+	err = run_transaction(s, &again, &s->unwritten);
+	if (!err)
+		return;
+	list_each (node, work) {
+		struct msgdb_job *j = list_entry(node, struct msgdb_job, node);
+
+		if (j->is_accepted) {
+			list_remove(node);
+			list_append(&s->unwritten, node);
+		} else if (j->kind == MSGDB_JOB_PUT && j->mark.is_out) {
+			j->blocked_by = err;
+		}
+	}
+}
+
 static void *run_thread(void *arg)
 {
 	struct msgdb *s = arg;
 	LIST_HEAD(work);
 
 	while (wait_for_jobs(s, &work)) {
-		msgdb_run_jobs(&s->db, s->path, &work);
-		job_queue_complete_all(&s->jobs, &work);
+		retry_unwritten(s, &work);
+		(void)run_transaction(s, &work, &s->unwritten);
 	}
+	(void)run_transaction(s, &s->unwritten, NULL);
 	msgdb_erase(&s->db, true);
 	msgdb_close_conn(&s->db);
 	return NULL;
@@ -127,17 +180,23 @@ static void *run_thread(void *arg)
 
 /* ---- the event loop's side ---- */
 
+static bool start_thread(struct msgdb *s)
+{
+	return !s->jobs.is_closing && job_queue_start(&s->jobs, STACK_BYTES, run_thread, s) == 0;
+}
+
 static void enqueue(struct msgdb *s, struct msgdb_job *take_j)
 {
 	bool must_wake;
 
 	s->submitted++;
 	/* Without the thread, and during shutdown, every job fails. */
-	if (s->jobs.is_closing || job_queue_start(&s->jobs, STACK_BYTES, run_thread, s) != 0) {
+	if (!start_thread(s)) {
 		take_j->result.err = P2P_ERR_STORAGE;
 		job_queue_complete(&s->jobs, &take_j->node);
 		return;
 	}
+	s->lazy_count = take_j->is_lazy ? s->lazy_count + take_j->is_accepted : 0;
 	job_queue_lock(&s->jobs);
 	must_wake = take_j->is_lazy ? list_is_empty(&s->jobs.pending) && list_is_empty(&s->deferred) : !s->is_urgent;
 	s->is_urgent |= !take_j->is_lazy;
@@ -164,32 +223,40 @@ static struct msgdb_job *job_new(enum msgdb_job_kind kind, msgdb_fn *fn, void *a
 	return j;
 }
 
-static void enqueue_message(struct msgdb *s, struct msgdb_job *j, bool is_out, const struct message *m,
+static bool enqueue_message(struct msgdb *s, struct msgdb_job *j, bool is_out, const struct message *m,
 	struct buf *take_raw, int64_t now_ms)
 {
+	bool is_accepted;
+
 	msgdb_describe_put(j, is_out, m, now_ms, &s->o.limits);
 	j->bytes = *take_raw;
 	*take_raw = (struct buf)BUF_INIT;
+	j->has_room = msgdb_usage_reserve(s->usage, j);
+	is_accepted = j->is_lazy && j->fn && j->has_room && start_thread(s);
+	j->is_accepted = is_accepted;
+	if (j->fn)
+		j->is_lazy = is_accepted && s->lazy_count < LAZY_BATCH;
 	enqueue(s, j);
+	return is_accepted;
 }
 
-void msgdb_put(struct msgdb *s, bool is_out, const struct message *m, struct buf *take_raw, int64_t now_ms,
+bool msgdb_put(struct msgdb *s, bool is_out, const struct message *m, struct buf *take_raw, int64_t now_ms,
 	bool is_lazy, msgdb_fn *fn, void *arg)
 {
 	struct msgdb_job *j = job_new(MSGDB_JOB_PUT, fn, arg);
 
 	j->is_lazy = is_lazy;
-	enqueue_message(s, j, is_out, m, take_raw, now_ms);
+	return enqueue_message(s, j, is_out, m, take_raw, now_ms);
 }
 
-void msgdb_put_sent(struct msgdb *s, const struct message *m, struct buf *take_raw, int64_t now_ms, bool is_lazy,
+bool msgdb_put_sent(struct msgdb *s, const struct message *m, struct buf *take_raw, int64_t now_ms, bool is_lazy,
 	msgdb_fn *fn, void *arg)
 {
 	struct msgdb_job *j = job_new(MSGDB_JOB_PUT, fn, arg);
 
 	j->is_lazy = is_lazy;
 	j->is_sent = true;
-	enqueue_message(s, j, true, m, take_raw, now_ms);
+	return enqueue_message(s, j, true, m, take_raw, now_ms);
 }
 
 void msgdb_put_after(struct msgdb *s, const struct message_id *previous, const struct message *m, struct buf *take_raw,
@@ -199,7 +266,7 @@ void msgdb_put_after(struct msgdb *s, const struct message_id *previous, const s
 
 	j->has_previous = true;
 	j->previous = *previous;
-	enqueue_message(s, j, false, m, take_raw, now_ms);
+	(void)enqueue_message(s, j, false, m, take_raw, now_ms);
 }
 
 static struct msgdb_job *new_peer_job(
@@ -348,7 +415,8 @@ void msgdb_dispatch(struct msgdb *s)
 	while ((node = job_queue_pop_completed(&s->jobs))) {
 		struct msgdb_job *j = list_entry(node, struct msgdb_job, node);
 
-		s->dispatched++;
+		s->dispatched += j->kind != MSGDB_JOB_USAGE;
+		msgdb_usage_on_completed(s->usage, j);
 		if (j->kind == MSGDB_JOB_PUT)
 			j->result.raw = buf_bytes(&j->bytes);
 		if (j->fn)
@@ -366,6 +434,11 @@ void msgdb_wait_idle(struct msgdb *s)
 		msgdb_dispatch(s);
 }
 
+size_t msgdb_list_full_quotas(const struct msgdb *s, struct msgdb_full_quota *ret, size_t max)
+{
+	return msgdb_usage_list_full(s->usage, ret, max);
+}
+
 bool msgdb_exists(const struct msgdb *s)
 {
 	return access(s->path, F_OK) == 0;
@@ -379,6 +452,8 @@ struct msgdb *msgdb_new(const struct msgdb_opts *o)
 	(void)snprintf(s->path, sizeof(s->path), "%s/" MSGDB_FILE_NAME, o->dir);
 	(void)job_queue_init(&s->jobs, o->wake, o->arg); /* after a failure, enqueue() fails every job */
 	list_init(&s->deferred);
+	list_init(&s->unwritten);
+	s->usage = msgdb_usage_new(&o->limits, !msgdb_exists(s));
 	return s;
 }
 
@@ -389,5 +464,6 @@ void msgdb_free(struct msgdb *s)
 	job_queue_stop(&s->jobs);
 	msgdb_dispatch(s);
 	job_queue_deinit(&s->jobs);
+	msgdb_usage_free(s->usage);
 	free(s);
 }

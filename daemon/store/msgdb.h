@@ -6,7 +6,8 @@
  * is busy share the next transaction. Callbacks run after the commit, so a write that reports success survives a
  * power failure.
  *
- * Call all functions on the event loop. Callbacks run inside msgdb_dispatch(), in the order of the requests. */
+ * Call all functions on the event loop. Callbacks run inside msgdb_dispatch(), in the order of the requests. Only an
+ * accepted lazy message (msgdb_put()) is overtaken, while it cannot be written. */
 #ifndef P2POS_STORE_MSGDB_H
 #define P2POS_STORE_MSGDB_H
 
@@ -18,11 +19,11 @@
 #define MSGDB_LAZY_MS     1000                     /* a write without a callback is delayed by at most this */
 #define MSGDB_WAIT_MS     2000                     /* a slow disk delays the start of the node by at most this */
 #define MSGDB_HISTORY_MS  (30 * INT64_C(86400000)) /* finished messages stay in the history for this long */
-/* If the database exceeds `total_bytes`, finished outgoing messages are deleted at once, and incoming ones after
+/* If the database exceeds `total_bytes`, delivered messages are deleted at once, and dead and incoming ones after
  * this time. An incoming message that has not expired leaves a tombstone with its ID, which still detects a
  * duplicate. A tombstone is deleted when the message expires, and after MESSAGE_LIFE_MS_MAX at the latest. */
 #define MSGDB_HISTORY_MS_MIN (7 * INT64_C(86400000))
-#define MSGDB_DEAD_MAX       10000 /* older dead letters are deleted */
+#define MSGDB_DEAD_MAX       10000 /* older dead letters are deleted, which MSGDB_QUOTA_DEAD reports */
 #define MSGDB_ROWS_MAX       500   /* in one result */
 #define MSGDB_SCAN_MAX       5000  /* rows scanned per query; `before` continues the search */
 #define MSGDB_TEXT_MAX       255   /* bytes of a search text */
@@ -60,6 +61,8 @@ struct msgdb_row {
 	size_t unread;                 /* for MSGDB_FIND_CONVERSATIONS: the unread messages in that conversation */
 	struct command_status command; /* of an outgoing message: as the recipient last reported it */
 	unsigned sent;                 /* enum msgdb_route */
+	bool has_result;
+	struct message_id result; /* of a command: the message with its last result */
 	struct bytes raw;
 };
 
@@ -87,12 +90,30 @@ struct msgdb_result {
 };
 typedef void msgdb_fn(void *arg, const struct msgdb_result *a);
 
-/* A new message that would exceed a limit fails with P2P_ERR_FULL. */
+/* A new message that would exceed a limit fails with P2P_ERR_FULL. The result of a handler is always stored, because
+ * there is often no reader for it. It stays unread only if it fits into half of each limit. */
 struct msgdb_limits {
 	size_t count;         /* of undelivered messages to one recipient, and of unread ones from one sender */
 	size_t bytes;         /* the same limit in bytes */
 	size_t total_bytes;   /* of all undelivered and unread messages */
 	size_t mailbox_bytes; /* of mailbox copies for one recipient; 0 disables the mailbox */
+};
+
+enum msgdb_quota {
+	/* These apply to each peer. */
+	MSGDB_QUOTA_OUTBOX,
+	MSGDB_QUOTA_UNREAD,
+	MSGDB_QUOTA_MAILBOX,
+	/* These apply to the node. */
+	MSGDB_QUOTA_TOTAL,
+	MSGDB_QUOTA_DISK, /* the last write has failed */
+	MSGDB_QUOTA_DEAD, /* dead letters beyond MSGDB_DEAD_MAX were deleted within the last day */
+};
+
+/* A quota is full while its count is reached, or while the last message that it refused still does not fit. */
+struct msgdb_full_quota {
+	enum msgdb_quota quota;
+	struct peer_id peer;
 };
 
 struct msgdb_opts {
@@ -113,12 +134,20 @@ void msgdb_wait_idle(struct msgdb *s);
 /* Returns true if the database file exists, and so may contain unfinished messages. */
 bool msgdb_exists(const struct msgdb *s);
 
-/* Stores an outgoing or incoming message. With `is_lazy`, the write may be delayed by MSGDB_LAZY_MS. */
-void msgdb_put(struct msgdb *s, bool is_out, const struct message *m, struct buf *take_raw, int64_t now_ms,
+/* Returns the number of full quotas, and gets up to `max` of them. It does not wait for the disk. */
+size_t msgdb_list_full_quotas(const struct msgdb *s, struct msgdb_full_quota *ret, size_t max);
+
+/* Stores an outgoing or incoming message.
+ *
+ * With `is_lazy`, an outgoing message that certainly fits is accepted at once, and the call returns true. Its write may
+ * be delayed by MSGDB_LAZY_MS, and is repeated until it succeeds, so `fn` gets an error only inside msgdb_free().
+ * In every other case, the call returns false, the write starts at once, and only `fn` has the result.
+ * Without `fn`, `is_lazy` only delays the write. */
+bool msgdb_put(struct msgdb *s, bool is_out, const struct message *m, struct buf *take_raw, int64_t now_ms,
 	bool is_lazy, msgdb_fn *fn, void *arg);
 
 /* Like msgdb_put(), for an outgoing message that the caller sends without fetching it: it is MSGDB_SENT_DIRECTLY. */
-void msgdb_put_sent(struct msgdb *s, const struct message *m, struct buf *take_raw, int64_t now_ms, bool is_lazy,
+bool msgdb_put_sent(struct msgdb *s, const struct message *m, struct buf *take_raw, int64_t now_ms, bool is_lazy,
 	msgdb_fn *fn, void *arg);
 
 /* Stores an incoming message only if the incoming message `previous` is stored already; P2P_ERR_NOT_FOUND otherwise. */

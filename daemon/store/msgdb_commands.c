@@ -156,15 +156,18 @@ static int put_report(struct msgdb_conn *db, struct msgdb_job *j, const struct m
 		report.created_ms = j->command.now_ms;
 		report.expires_ms = report.created_ms + MESSAGE_LIFE_MS_DEFAULT;
 		(void)message_encode(&put.bytes, &report); /* it appends nothing if it fails */
+		msgdb_describe_put(&put, true, &report, j->command.now_ms, j->limits);
 	}
 	buf_deinit(&body);
 	if (put.bytes.len == 0)
 		return SQLITE_OK;
-	msgdb_describe_put(&put, true, &report, j->command.now_ms, j->limits);
 	rc = msgdb_put_row(db, &put);
 	if (rc == SQLITE_OK)
 		rc = msgdb_flush_rows(db);
 	j->result.has_report = put.result.is_new;
+	j->peer = put.peer; /* these three name the quota that has refused the report */
+	j->mark.is_out = true;
+	j->refused_bytes = put.refused_bytes;
 	buf_deinit(&put.bytes);
 	return rc;
 }

@@ -120,6 +120,7 @@ void msgdb_update_backlog(struct msgdb_conn *db, struct msgdb_backlog *t, bool i
 {
 	if (!is_in_backlog(is_out, state))
 		return;
+	msgdb_note_changed(db, t);
 	*(is_out ? &t->out : &t->in) += (size_t)sign;
 	*(is_out ? &t->out_bytes : &t->in_bytes) += (size_t)(sign * size);
 	t->held += is_out && state == MSGDB_HELD ? (size_t)sign : 0;
@@ -247,6 +248,8 @@ static int try_open(struct msgdb_conn *db, const char *path)
 		rc = add_columns(db, "SELECT settled FROM messages", delivery_columns);
 	if (rc == SQLITE_OK)
 		rc = add_columns(db, "SELECT sent FROM messages", command_columns);
+	if (rc == SQLITE_OK)
+		rc = add_columns(db, "SELECT result FROM messages", "ALTER TABLE messages ADD COLUMN result BLOB");
 	for (size_t i = 0; i < MSGDB_STATEMENT_COUNT && rc == SQLITE_OK; i++)
 		rc = sqlite3_prepare_v3(db->handle, sql[i], -1, SQLITE_PREPARE_PERSISTENT, &db->statements[i], NULL);
 	if (rc == SQLITE_OK)
@@ -390,6 +393,9 @@ void msgdb_add_row(struct msgdb_job *j, sqlite3_stmt *row)
 		r->read_ms = r->changed_ms;
 	r->command = msgdb_read_command(r, row, 9);
 	r->sent = (unsigned)sqlite3_column_int(row, 11);
+	r->has_result = (size_t)sqlite3_column_bytes(row, 12) == sizeof(r->result.at);
+	if (r->has_result)
+		memcpy(r->result.at, sqlite3_column_blob(row, 12), sizeof(r->result.at));
 	(void)buf_put(&j->bytes, raw); /* no maximum; bounded by the callers */
 }
 
@@ -581,6 +587,7 @@ static int run_one(struct msgdb_conn *db, struct msgdb_job *j)
 	case MSGDB_JOB_EVENT: return msgdb_change_command(db, j);
 	case MSGDB_JOB_INTERRUPT: return msgdb_execute(msgdb_get_statement(db, MSGDB_SQL_INTERRUPT));
 	case MSGDB_JOB_NOTE_COMMAND: return msgdb_store_reported(db, j, &j->mark.id, j->reported);
+	case MSGDB_JOB_USAGE: break;
 	}
 	return SQLITE_MISUSE;
 }
@@ -631,16 +638,17 @@ static int run_all(struct msgdb_conn *db, const struct list *jobs)
 	return rc == SQLITE_OK ? msgdb_execute(msgdb_get_statement(db, MSGDB_SQL_COMMIT)) : rc;
 }
 
-void msgdb_run_jobs(struct msgdb_conn *db, const char *path, struct list *jobs)
+int msgdb_run_jobs(struct msgdb_conn *db, const char *path, struct list *jobs)
 {
-	int rc = open_db(db, path);
+	int err, rc = open_db(db, path);
 
 	if (rc == SQLITE_OK)
 		rc = run_all(db, jobs);
 	if (rc == SQLITE_OK) {
 		msgdb_erase(db, false);
-		return;
+		return 0;
 	}
+	err = (rc & 0xff) == SQLITE_FULL ? P2P_ERR_FULL : P2P_ERR_STORAGE;
 	/* All jobs fail. The backlogs in memory are now wrong, so the connection is closed; reopening recounts them. */
 	if (db->handle)
 		(void)exec(db, "ROLLBACK");
@@ -652,6 +660,7 @@ void msgdb_run_jobs(struct msgdb_conn *db, const char *path, struct list *jobs)
 		free(j->backlogs);
 		j->rows = NULL;
 		j->backlogs = NULL;
-		j->result = (struct msgdb_result){.err = (rc & 0xff) == SQLITE_FULL ? P2P_ERR_FULL : P2P_ERR_STORAGE};
+		j->result = (struct msgdb_result){.err = err};
 	}
+	return err;
 }

@@ -34,7 +34,8 @@ enum msgdb_job_kind {
 	MSGDB_JOB_APPLY_SUMMARY,
 	MSGDB_JOB_EVENT,
 	MSGDB_JOB_INTERRUPT,
-	MSGDB_JOB_NOTE_COMMAND
+	MSGDB_JOB_NOTE_COMMAND,
+	MSGDB_JOB_USAGE /* not a request: it brings the changed backlogs to the event loop */
 };
 
 struct msgdb_job {
@@ -44,7 +45,7 @@ struct msgdb_job {
 	msgdb_fn *fn; /* may be NULL */
 	void *arg;
 	int64_t now_ms;
-	struct msgdb_mark mark; /* for MSGDB_JOB_PUT, only its ID and direction */
+	struct msgdb_mark mark; /* for MSGDB_JOB_PUT, only its ID, direction and first state */
 	struct peer_id peer;    /* the sender or recipient */
 	char topic[MESSAGE_TOPIC_MAX + 1];
 	char text[MSGDB_TEXT_MAX + 1];
@@ -55,6 +56,14 @@ struct msgdb_job {
 	bool is_sent;                   /* of msgdb_put_sent() */
 	struct msgdb_event command;     /* for MSGDB_JOB_EVENT */
 	struct command_status reported; /* for MSGDB_JOB_NOTE_COMMAND */
+	bool has_room;                  /* the result of msgdb_usage_reserve() */
+	bool is_accepted;               /* the sender was told of success, so no limit applies any more */
+	int blocked_by;                 /* the error of an accepted message that this one must not overtake, or 0 */
+	size_t refused_bytes;           /* the size of a message of `peer` that exceeded a limit */
+	bool has_dropped_dead;          /* for MSGDB_JOB_RETENTION */
+	bool has_all_backlogs;          /* for MSGDB_JOB_USAGE: the database was opened again */
+	bool is_result;                 /* of a handler, for the command `result_of` */
+	struct message_id result_of;
 	bool has_previous;
 	struct message_id previous; /* of msgdb_put_after() */
 	struct summary *summary;    /* borrowed */
@@ -74,6 +83,8 @@ struct msgdb_peer {
 	/* An incoming message that did not fit. Later ones are refused as well, so that they do not overtake it. */
 	struct message_id refused;
 	int64_t refused_ms; /* 0: none */
+	bool is_changed;    /* it is in the list msgdb_conn.changed */
+	struct msgdb_peer *next_changed;
 	UT_hash_handle hh;
 };
 
@@ -83,12 +94,13 @@ struct msgdb_peer {
 #define MSGDB_RAW                                                                                                      \
 	"CASE length(raw) WHEN 0 THEN (SELECT b.raw FROM bodies b WHERE b.number=messages.number) ELSE raw END"
 #define MSGDB_ROW                                                                                                      \
-	"number,out,state,tries,why,changed," MSGDB_RAW ",delivered,read,command,attempts,sent"
-#define MSGDB_ROW_COLUMNS    12
+	"number,out,state,tries,why,changed," MSGDB_RAW ",delivered,read,command,attempts,sent,result"
+#define MSGDB_ROW_COLUMNS    13
 #define MSGDB_UNSETTLED_ROWS "out=1 AND (state=2 OR state=4) AND settled IS NULL"
-/* The finished messages among the ?3 oldest that last changed before ?1 (outgoing) or ?2 (incoming). */
+/* The finished messages among the ?3 oldest that last changed before ?1 (outgoing) or ?2 (dead or incoming). */
 #define MSGDB_OLD_ROWS                                                                                                 \
-	"number IN (SELECT number FROM (SELECT number,out,state,changed FROM messages ORDER BY number LIMIT ?3) "      \
+	"number IN (SELECT number FROM (SELECT number,out,state,changed FROM messages "                                \
+	"WHERE NOT (out=1 AND state=4 AND changed>=?2) ORDER BY number LIMIT ?3) "                                     \
 	"WHERE changed<CASE out WHEN 1 THEN ?1 ELSE ?2 END AND (state>2 OR (out=1 AND state=2)))"
 
 #define MSGDB_PUT_ROWS    8 /* of one statement */
@@ -110,6 +122,7 @@ struct msgdb_peer {
 		     "read=CASE WHEN ?7 THEN ?6 END,delivered=CASE WHEN ?3<2 THEN NULL ELSE coalesce(delivered,"       \
 		     "CASE WHEN state=2 THEN changed WHEN ?3=3 THEN ?6 END) END WHERE number BETWEEN ?1 AND ?2")       \
 	X(SET_COMMAND, "UPDATE messages SET command=?2,attempts=?3 WHERE number=?1")                                   \
+	X(SET_RESULT, "UPDATE messages SET result=?4 WHERE id=?1 AND out=?2 AND peer=?3")                              \
 	X(INTERRUPT, "UPDATE messages INDEXED BY messages_unread SET command=3 "                                       \
 	             "WHERE out=0 AND state=2 AND command=2")                                                          \
 	X(MARK_SENT, "UPDATE messages SET sent=coalesce(sent,0)|?2 WHERE number=?1")                                   \
@@ -137,7 +150,7 @@ struct msgdb_peer {
 	X(PUT_RECORD,                                                                                                  \
 		"INSERT INTO records(kind,key,value) VALUES(?1,?2,?3) ON CONFLICT(kind,key) DO UPDATE SET value=?3")   \
 	X(DELETE_RECORD, "DELETE FROM records WHERE kind=?1 AND key=?2")                                               \
-	X(LIST_RECORDS, "SELECT 0,0,0,0,0,0,value,0,0,0,0,0 FROM records WHERE kind=?1 ORDER BY key")                  \
+	X(LIST_RECORDS, "SELECT 0,0,0,0,0,0,value,0,0,0,0,0,0 FROM records WHERE kind=?1 ORDER BY key")                \
 	X(DELETE_OLD, "DELETE FROM messages WHERE " MSGDB_OLD_ROWS)                                                    \
 	/* Until an incoming message expires, only its row or its tombstone prevents a replay. */                      \
 	X(ADD_TOMBSTONES, "INSERT OR REPLACE INTO tombstones(id,expires) SELECT id,min(expires,?5) FROM messages "     \
@@ -168,6 +181,8 @@ struct msgdb_conn {
 	sqlite3_stmt *statements[MSGDB_STATEMENT_COUNT];
 	bool is_synced; /* the next commit waits for the disk */
 	struct msgdb_peer *peers;
+	struct msgdb_peer *changed;                /* the backlogs that the event loop does not have yet */
+	bool has_reported_usage;                   /* since the database was opened */
 	int64_t bytes;                             /* of all undelivered and unread messages */
 	struct msgdb_job *inserts[MSGDB_PUT_ROWS]; /* buffered until msgdb_flush_rows() */
 	size_t insert_count;
@@ -180,8 +195,9 @@ struct msgdb_conn {
 	mono_t erased_at;
 };
 
-/* Runs `jobs` (struct msgdb_job) in one transaction and fills in their results. */
-void msgdb_run_jobs(struct msgdb_conn *db, const char *path, struct list *jobs);
+/* Runs `jobs` (struct msgdb_job) in one transaction and fills in their results. Returns 0, or the error with which
+ * all of them have failed. */
+int msgdb_run_jobs(struct msgdb_conn *db, const char *path, struct list *jobs);
 /* These build a result from MSGDB_ROW columns. msgdb_finish_rows() sets the `raw` pointers after the last row is
  * added. */
 struct bytes msgdb_read_raw(sqlite3_stmt *row);
@@ -212,6 +228,20 @@ int msgdb_mark_row(struct msgdb_conn *db, struct msgdb_job *j);
 int msgdb_flush_rows(struct msgdb_conn *db);
 /* Frees the cache. It must be called whenever rows are deleted or changed by other statements. */
 void msgdb_clear_row_cache(struct msgdb_conn *db);
+
+/* msgdb_quota.c. The first three run on the database thread. */
+/* Returns true if the message of `j` fits beside the backlog `t` of its peer, and `total_bytes` of all peers. */
+bool msgdb_has_room(const struct msgdb_backlog *t, size_t total_bytes, const struct msgdb_job *j);
+void msgdb_note_changed(struct msgdb_conn *db, struct msgdb_backlog *t);
+/* Returns a new MSGDB_JOB_USAGE for the transaction that has ended with `err`, or NULL if nothing has changed. */
+struct msgdb_job *msgdb_report_usage(struct msgdb_conn *db, int err);
+
+struct msgdb_usage *msgdb_usage_new(const struct msgdb_limits *limits, bool is_empty);
+void msgdb_usage_free(struct msgdb_usage *u);
+/* Counts a MSGDB_JOB_PUT until it completes. Returns true if it is outgoing and certainly fits. */
+bool msgdb_usage_reserve(struct msgdb_usage *u, const struct msgdb_job *j);
+void msgdb_usage_on_completed(struct msgdb_usage *u, const struct msgdb_job *j);
+size_t msgdb_usage_list_full(const struct msgdb_usage *u, struct msgdb_full_quota *ret, size_t max);
 
 /* msgdb_commands.c */
 enum command_state msgdb_read_command_state(sqlite3_stmt *st, int column);

@@ -67,7 +67,8 @@ static int delete_old_rows(struct msgdb_conn *db, struct msgdb_job *j)
 	(void)sqlite3_bind_int(st, 1, MSGDB_DEAD_MAX);
 	(void)sqlite3_bind_int64(st, 2, j->now_ms);
 	rc = msgdb_execute(st);
-	j->result.more |= sqlite3_changes(db->handle) > 0;
+	j->has_dropped_dead = sqlite3_changes(db->handle) > 0;
+	j->result.more |= j->has_dropped_dead;
 	return rc;
 }
 

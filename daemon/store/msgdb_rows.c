@@ -59,6 +59,7 @@ void msgdb_describe_put(
 	j->has_group = m->has_group;
 	j->wants_receipt = m->wants_receipt;
 	j->group = m->group;
+	j->is_result = outcome_find_command(m, &j->result_of);
 }
 
 static bool is_for_others(const struct msgdb_job *j)
@@ -66,25 +67,9 @@ static bool is_for_others(const struct msgdb_job *j)
 	return strcmp(j->topic, SEALED_TOPIC) == 0;
 }
 
-static bool has_room(const struct msgdb_conn *db, const struct msgdb_backlog *t, const struct msgdb_job *j)
-{
-	size_t count = j->mark.is_out ? t->out : t->in, bytes = j->mark.is_out ? t->out_bytes : t->in_bytes;
-
-	if (j->mark.is_out && is_for_others(j) &&
-		(t->for_others >= MSGDB_MAILBOX_MAX || t->mailbox_bytes + j->bytes.len > j->limits->mailbox_bytes))
-		return false;
-	return count < j->limits->count && bytes + j->bytes.len <= j->limits->bytes &&
-	       (size_t)db->bytes + j->bytes.len <= j->limits->total_bytes;
-}
-
-static enum msgdb_state first_state(const struct msgdb_job *j)
-{
-	return j->mark.is_out ? MSGDB_PENDING : MSGDB_DELIVERED;
-}
-
 static void count_new_message(struct msgdb_conn *db, const struct msgdb_job *j, int sign)
 {
-	msgdb_update_backlog(db, msgdb_get_backlog(db, &j->peer), j->mark.is_out, is_for_others(j), (int)first_state(j),
+	msgdb_update_backlog(db, msgdb_get_backlog(db, &j->peer), j->mark.is_out, is_for_others(j), (int)j->mark.state,
 		(int64_t)j->bytes.len, sign);
 }
 
@@ -98,7 +83,7 @@ static void bind_new(sqlite3_stmt *st, int at, const struct msgdb_job *j)
 	msgdb_bind_bytes(st, ++at, bytes_of(j->mark.id.at, sizeof(j->mark.id.at)));
 	(void)sqlite3_bind_int(st, ++at, j->mark.is_out);
 	msgdb_bind_bytes(st, ++at, peer_id_bytes(&j->peer));
-	(void)sqlite3_bind_int(st, ++at, (int)first_state(j));
+	(void)sqlite3_bind_int(st, ++at, (int)j->mark.state);
 	(void)sqlite3_bind_int64(st, ++at, j->created_ms);
 	(void)sqlite3_bind_int64(st, ++at, j->expires_ms);
 	(void)sqlite3_bind_int64(st, ++at, j->now_ms);
@@ -123,7 +108,7 @@ static int finish_insert(struct msgdb_conn *db, struct msgdb_job *j, int64_t num
 		.number = number,
 		.of = msgdb_get_backlog(db, &j->peer),
 		.size = (uint32_t)j->bytes.len,
-		.state = (uint8_t)first_state(j),
+		.state = (uint8_t)j->mark.state,
 		.is_out = j->mark.is_out,
 		.is_for_others = is_for_others(j),
 		.wants_receipt = j->wants_receipt};
@@ -221,33 +206,73 @@ static int refuse_incoming(struct msgdb_conn *db, struct msgdb_peer *t, struct m
 	if (!would_overtake(t, j)) {
 		t->refused = j->mark.id;
 		t->refused_ms = j->now_ms;
+		j->refused_bytes = j->bytes.len;
 	}
 	return SQLITE_OK;
 }
 
-int msgdb_put_row(struct msgdb_conn *db, struct msgdb_job *j)
+static int link_result(struct msgdb_conn *db, const struct msgdb_job *j)
 {
-	struct msgdb_peer *t = (struct msgdb_peer *)msgdb_get_backlog(db, &j->peer); /* its first member */
+	sqlite3_stmt *st = db->statements[MSGDB_SQL_SET_RESULT];
+
+	msgdb_bind_bytes(st, 1, bytes_of(j->result_of.at, sizeof(j->result_of.at)));
+	(void)sqlite3_bind_int(st, 2, !j->mark.is_out);
+	msgdb_bind_bytes(st, 3, peer_id_bytes(&j->peer));
+	msgdb_bind_bytes(st, 4, bytes_of(j->mark.id.at, sizeof(j->mark.id.at)));
+	return msgdb_execute(st);
+}
+
+static int queue_insert(struct msgdb_conn *db, struct msgdb_job *j, enum msgdb_state state)
+{
+	const int rc = j->is_result ? link_result(db, j) : SQLITE_OK;
+
+	if (rc != SQLITE_OK)
+		return rc;
+	j->mark.state = state;
+	count_new_message(db, j, 1);
+	db->inserts[db->insert_count++] = j;
+	return db->insert_count == MSGDB_PUT_ROWS ? flush_inserts(db) : SQLITE_OK;
+}
+
+static int put_outgoing(struct msgdb_conn *db, const struct msgdb_peer *t, struct msgdb_job *j)
+{
+	j->result.err = j->blocked_by; /* this also clears the error of an earlier attempt */
+	if (j->blocked_by)
+		return SQLITE_OK;
+	if (j->is_accepted || msgdb_has_room(&t->t, (size_t)db->bytes, j))
+		return queue_insert(db, j, MSGDB_PENDING);
+	j->result.err = P2P_ERR_FULL;
+	j->refused_bytes = j->bytes.len;
+	return SQLITE_OK;
+}
+
+static int put_incoming(struct msgdb_conn *db, struct msgdb_peer *t, struct msgdb_job *j)
+{
 	bool has_previous = true, is_replay = false;
-	int rc = !j->mark.is_out && db->has_tombstones ? has_tombstone(db, &j->mark.id, &is_replay) : SQLITE_OK;
+	int rc = db->has_tombstones ? has_tombstone(db, &j->mark.id, &is_replay) : SQLITE_OK;
 
 	if (rc != SQLITE_OK || is_replay)
-		return rc;                            /* acknowledged like any other duplicate */
-	if (j->has_previous && !would_overtake(t, j)) /* otherwise its predecessor is about to come again */
+		return rc; /* acknowledged like any other duplicate */
+	if (j->has_previous && would_overtake(t, j))
+		return refuse_incoming(db, t, j); /* its predecessor is about to come again */
+	if (j->has_previous)
 		rc = has_incoming(db, j, &j->previous, &has_previous);
 	if (rc != SQLITE_OK || !has_previous) {
 		j->result.err = P2P_ERR_NOT_FOUND;
 		return rc;
 	}
-	if (!has_room(db, &t->t, j) || would_overtake(t, j)) {
-		j->result.err = j->mark.is_out ? P2P_ERR_FULL : 0;
-		return j->mark.is_out ? SQLITE_OK : refuse_incoming(db, t, j);
-	}
-	if (!j->mark.is_out)
+	if (!would_overtake(t, j) && msgdb_has_room(&t->t, (size_t)db->bytes, j)) {
 		t->refused_ms = 0;
-	count_new_message(db, j, 1);
-	db->inserts[db->insert_count++] = j;
-	return db->insert_count == MSGDB_PUT_ROWS ? flush_inserts(db) : SQLITE_OK;
+		return queue_insert(db, j, MSGDB_DELIVERED);
+	}
+	return j->is_result ? queue_insert(db, j, MSGDB_READ) : refuse_incoming(db, t, j);
+}
+
+int msgdb_put_row(struct msgdb_conn *db, struct msgdb_job *j)
+{
+	struct msgdb_peer *t = (struct msgdb_peer *)msgdb_get_backlog(db, &j->peer); /* its first member */
+
+	return j->mark.is_out ? put_outgoing(db, t, j) : put_incoming(db, t, j);
 }
 
 /* ---- state changes ---- */

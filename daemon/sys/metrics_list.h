@@ -105,6 +105,8 @@
 		"Leases acquired by this node")                                                    \
 	X(LEASES_LOST, "p2pos_leases_lost", COUNTER, NONE, NONE, NONE,                             \
 		"Leases that expired because no quorum renewed them")                              \
+	X(MESSAGE_QUEUES_FULL, "p2pos_message_queues_full", GAUGE, NONE, NONE, NONE,               \
+		"Message queues on this node that have reached a limit")                           \
 	X(HTTP_REQUESTS, "p2pos_http_requests", COUNTER, HTTP_RESULT, NONE, NONE,                  \
 		"HTTP API requests answered")                                                      \
 	X(HTTP_READERS, "p2pos_http_readers", GAUGE, NONE, NONE, NONE,                             \

@@ -94,6 +94,20 @@ bool outcome_make_message(const struct message *command, const struct outcome *o
 	return true;
 }
 
+bool outcome_find_command(const struct message *m, struct message_id *ret)
+{
+	struct outcome o;
+
+	if (m->is_reply && (m->attempt || bytes_eq(m->type, BYTES_LIT(OUTCOME_REPLY_TYPE)))) {
+		*ret = m->in_reply_to;
+		return true;
+	}
+	if (!bytes_eq(m->topic, BYTES_LIT(OUTCOME_TOPIC)) || outcome_parse(m->body, &o))
+		return false;
+	*ret = o.id;
+	return true;
+}
+
 bool outcome_read_status(const struct message *m, struct message_id *ret_id, struct command_status *ret)
 {
 	struct outcome o;

@@ -52,6 +52,8 @@ int outcome_parse(struct bytes body, struct outcome *ret);
 bool outcome_make_message(
 	const struct message *command, const struct outcome *o, struct buf *body, struct message *ret);
 
+/* Returns true if `m` is a handler's reply or report, and gets the ID of its command. */
+bool outcome_find_command(const struct message *m, struct message_id *ret);
 /* Returns true if `m` is the final result of a command, and gets the ID and the status of that command. */
 bool outcome_read_status(const struct message *m, struct message_id *ret_id, struct command_status *ret);
 

@@ -6,6 +6,7 @@
 #include "daemon/api/cluster/drain_run.h"
 #include "daemon/api/cluster/join_string.h"
 #include "daemon/api/cluster/network_status.h"
+#include "daemon/api/cluster/quota_status.h"
 #include "daemon/api/cluster/reachability_status.h"
 #include "daemon/api/cluster/relay_status.h"
 #include "daemon/api/cluster/trust_status.h"
@@ -134,6 +135,7 @@ struct answer *do_NODE_STATUS(struct call *c)
 	add_admin_alert(n, alerts);
 	lease_status_add_alerts(n, alerts);
 	network_status_add_alerts(n, alerts);
+	quota_status_add_alerts(n, alerts);
 	status =
 		json_pack("{s:o, s:b, s:o, s:o, s:o, s:o, s:o, s:o, s:n, s:o, s:I, s:o, s:o}", "generated_at",
 			shape_time(wall), "complete", 1, "node", node_part(n, &view), "cluster",
@@ -519,6 +521,7 @@ struct answer *do_NODE_EXPLAIN(struct call *c)
 	lease_status_explain(n, result);
 	explain_services(n, result);
 	network_status_explain(n, result);
+	quota_status_explain(n, result);
 	control_explain_leases(n, json_object_get(result, "notes"));
 	reach_explain(n, json_object_get(result, "notes"));
 	if (call_text(c, "peer"))

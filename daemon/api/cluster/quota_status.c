@@ -1,0 +1,87 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "daemon/api/cluster/quota_status.h"
+
+#include "daemon/control/events.h"
+#include "daemon/control/peer_names.h"
+#include "daemon/control/server.h"
+#include "daemon/messages/messenger.h"
+#include "daemon/sys/log.h"
+
+#define PEER_LIMITS "(msg.limits.messages, msg.limits.receiver)"
+
+static json_t *describe_quota(const struct control_node *n, const struct msgdb_full_quota *full)
+{
+	char id[PEER_ID_TEXT_SIZE];
+	const char *name = "";
+
+	if (!peer_id_is_none(&full->peer))
+		name = peer_names_get(n, &full->peer);
+	if (!name)
+		name = peer_id_text(&full->peer, id);
+	switch (full->quota) {
+	case MSGDB_QUOTA_OUTBOX:
+		return json_sprintf("the outbox for %s is full, so new messages to it are refused " PEER_LIMITS, name);
+	case MSGDB_QUOTA_UNREAD:
+		return json_sprintf("too many messages from %s are unread, so new ones wait there " PEER_LIMITS, name);
+	case MSGDB_QUOTA_MAILBOX:
+		return json_sprintf(
+			"the mailbox for %s is full, so messages wait on their senders (msg.mailbox)", name);
+	case MSGDB_QUOTA_TOTAL:
+		return json_string("the message queues are full, so new messages are refused (msg.limits.total)");
+	case MSGDB_QUOTA_DISK: return json_string("the last write to messages.db failed: the disk is full or faulty");
+	case MSGDB_QUOTA_DEAD: break;
+	}
+	return json_sprintf("more than %d messages have failed, so the oldest of them were deleted", MSGDB_DEAD_MAX);
+}
+
+static json_t *list_problems(const struct control_node *n)
+{
+	struct msgdb_full_quota full[QUOTA_STATUS_ALERTS_MAX];
+	json_t *texts = json_array();
+	size_t count = 0;
+
+	if (n->messenger)
+		count = msgdb_list_full_quotas(messenger_db(n->messenger), full, QUOTA_STATUS_ALERTS_MAX);
+	for (size_t i = 0; i < count && i < QUOTA_STATUS_ALERTS_MAX; i++)
+		json_array_append_new(texts, describe_quota(n, &full[i]));
+	if (count > QUOTA_STATUS_ALERTS_MAX)
+		json_array_append_new(texts, json_sprintf("%zu message queues are full in all", count));
+	return texts;
+}
+
+static void add_alert(json_t *alerts, const char *type, json_t *text)
+{
+	json_array_append_new(alerts, json_pack("{s:s, s:O, s:n}", "type", type, "text", text, "since"));
+}
+
+void quota_status_add_alerts(const struct control_node *n, json_t *alerts)
+{
+	json_t *texts = list_problems(n), *text;
+	size_t i;
+
+	json_array_foreach (texts, i, text)
+		add_alert(alerts, "message_queue_full", text);
+	json_decref(texts);
+}
+
+void quota_status_explain(const struct control_node *n, json_t *result)
+{
+	json_t *texts = list_problems(n);
+
+	json_array_extend(json_object_get(result, "notes"), texts);
+	json_decref(texts);
+}
+
+void quota_status_announce(struct control *c)
+{
+	json_t *texts = list_problems(c->node), *text;
+	size_t i;
+
+	json_array_foreach (texts, i, text) {
+		log_warn("NODE", "alert", kv_text("reason", "message_queue_full"),
+			kv_text("text", json_string_value(text)));
+		events_send(c, EVENT_ALERT,
+			json_pack("{s:s, s:O, s:n}", "alert", "message_queue_full", "text", text, "peer_id"));
+	}
+	json_decref(texts);
+}

@@ -1,0 +1,19 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* quota_status.h: the alert `message_queue_full`. */
+#ifndef P2POS_API_QUOTA_STATUS_H
+#define P2POS_API_QUOTA_STATUS_H
+
+#include <jansson.h>
+
+#include "daemon/control/control.h"
+
+#define QUOTA_STATUS_ALERTS_MAX 8 /* further full quotas are only counted */
+
+/* Appends one alert of node.status for each full quota. */
+void quota_status_add_alerts(const struct control_node *n, json_t *alerts);
+/* Adds them to the result of node.explain. */
+void quota_status_explain(const struct control_node *n, json_t *result);
+/* Logs them, and sends them as events. */
+void quota_status_announce(struct control *c);
+
+#endif

@@ -1,0 +1,282 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* No accepted message is lost at any limit, and every limit that refuses one is reported. */
+#include <errno.h>
+#include <stdatomic.h>
+
+#include "tests/lib/seeds.h"
+#include "tests/unit/daemon/store/msgdb_fixture.h"
+
+#define STEPS 150
+
+enum fate { UNANSWERED, REFUSED, ACCEPTED };
+enum way { DURABLE, LAZY, LAZY_SENT, COPY, INCOMING, RESULT, WAYS };
+
+static enum fate fates[MSGDB_DEAD_MAX + 2];
+static unsigned refusals;
+static atomic_bool is_disk_full;
+
+static ssize_t write_unless_full(int fd, const void *data, size_t len, off_t at)
+{
+	if (!is_disk_full)
+		return pwrite(fd, data, len, at);
+	errno = ENOSPC;
+	return -1;
+}
+
+static void on_put(void *arg, const struct msgdb_result *a)
+{
+	enum fate *fate = arg;
+
+	assert_false(*fate == ACCEPTED && a->err);
+	*fate = a->err ? REFUSED : ACCEPTED;
+	refusals += a->err != 0;
+}
+
+/* Does not wait for the write. */
+static void submit(unsigned n, enum way way, const struct peer_id *peer, size_t size)
+{
+	static const char body[1000];
+	const bool is_out = way < INCOMING;
+	const struct message m = {.id = id_of(n),
+		.from = is_out ? eve : *peer,
+		.to = is_out ? *peer : eve,
+		.topic = bytes_str(way == COPY ? SEALED_TOPIC : ""),
+		.body = bytes_of(body, size),
+		.is_reply = way == RESULT,
+		.in_reply_to = id_of(0),
+		.attempt = way == RESULT,
+		.created_ms = NOW_MS,
+		.expires_ms = NOW_MS + MESSAGE_LIFE_MS_MIN};
+	struct buf raw = BUF_INIT;
+	bool is_accepted;
+
+	assert_ok(message_encode(&raw, &m));
+	if (way == LAZY_SENT)
+		is_accepted = msgdb_put_sent(msgdb, &m, &raw, NOW_MS, true, on_put, &fates[n]);
+	else
+		is_accepted = msgdb_put(msgdb, is_out, &m, &raw, NOW_MS, way == LAZY, on_put, &fates[n]);
+	fates[n] = is_accepted ? ACCEPTED : UNANSWERED;
+}
+
+static void check_limits(void *arg, const struct msgdb_result *a)
+{
+	size_t total = 0;
+
+	for (size_t i = 0; i < a->backlog_count; i++) {
+		const struct msgdb_backlog *t = &a->backlogs[i];
+
+		assert_true(t->out <= limits.count && t->in <= limits.count);
+		assert_true(t->out_bytes <= limits.bytes && t->in_bytes <= limits.bytes);
+		assert_true(t->mailbox_bytes <= limits.mailbox_bytes);
+		total += t->out_bytes + t->in_bytes;
+	}
+	assert_true(total <= limits.total_bytes);
+	on_answer(arg, a);
+}
+
+static void settle(void)
+{
+	msgdb_get_backlogs(msgdb, check_limits, NULL);
+	await();
+}
+
+static void reopen(void)
+{
+	is_disk_full = false;
+	msgdb_free(msgdb);
+	open_db();
+}
+
+static void start_with(struct msgdb_limits wanted)
+{
+	tear_down(NULL);
+	set_up(NULL);
+	limits = wanted;
+	refusals = 0;
+	reopen();
+}
+
+static bool is_stored(unsigned n)
+{
+	const struct msgdb_query q = {.what = MSGDB_FIND_ONE, .id = id_of(n), .has_id = true, .limit = 1};
+
+	msgdb_find(msgdb, &q, on_answer, NULL);
+	await();
+	return answer.err == 0;
+}
+
+static void expire_all(int64_t later_ms)
+{
+	do {
+		msgdb_run_retention(msgdb, NOW_MS + MESSAGE_LIFE_MS_MIN + later_ms, on_answer, NULL);
+		await();
+	} while (answer.more);
+}
+
+static void assert_only_full(enum msgdb_quota quota)
+{
+	struct msgdb_full_quota full;
+
+	assert_int_equal(msgdb_list_full_quotas(msgdb, &full, 1), 1);
+	assert_int_equal(full.quota, quota);
+	assert_true(quota >= MSGDB_QUOTA_TOTAL || peer_id_eq(&full.peer, &bob));
+}
+
+#define AMPLE (1 << 30)
+static const struct msgdb_limits few = {6, AMPLE, AMPLE, AMPLE}, small = {AMPLE, 4000, AMPLE, AMPLE},
+				 small_total = {AMPLE, AMPLE, 8000, AMPLE}, small_mailbox = {AMPLE, AMPLE, AMPLE, 2000},
+				 ample = {AMPLE, AMPLE, AMPLE, AMPLE};
+
+static void disturb(struct rng *rng, const enum way *ways, unsigned n)
+{
+	const unsigned earlier = n - (unsigned)rng_below(rng, n + 1 < 20 ? n + 1 : 20);
+	const uint64_t pick = rng_below(rng, 40);
+	const bool is_out = ways[earlier] < INCOMING;
+	const struct msgdb_mark done = {.id = id_of(earlier),
+		.is_out = is_out,
+		.state = is_out ? MSGDB_DELIVERED : MSGDB_READ,
+		.now_ms = NOW_MS};
+
+	if (pick == 0)
+		reopen();
+	else if (pick < 6)
+		is_disk_full = pick == 1;
+	else if (pick < 12)
+		settle();
+	else if (ways[earlier] != COPY) /* a delivered copy is deleted */
+		msgdb_mark(msgdb, &done, NULL, NULL);
+}
+
+static void exactly_the_accepted_messages_are_stored_in_order(void **state)
+{
+	const struct msgdb_limits all[] = {few, small, small_total, small_mailbox};
+
+	(void)state;
+	for (uint64_t seed = seeds_first(); seed < seeds_end(16); seed++) {
+		enum way ways[STEPS];
+		struct rng_seeded rng;
+		int64_t last = 0;
+
+		rng_seed(&rng, seed);
+		start_with(all[seed % 4]);
+		for (unsigned n = 0; n < STEPS; n++) {
+			ways[n] = (enum way)rng_below(&rng.rng, WAYS);
+			submit(n, ways[n], rng_below(&rng.rng, 2) ? &bob : &eve, rng_below(&rng.rng, 1000));
+			disturb(&rng.rng, ways, n);
+		}
+		reopen();
+		settle();
+		assert_in_range(refusals, 1, STEPS - 1);
+		for (unsigned n = 0; n < STEPS; n++) {
+			assert_int_equal(fates[n], is_stored(n) ? ACCEPTED : REFUSED);
+			if (fates[n] == REFUSED || ways[n] >= INCOMING)
+				continue;
+			assert_true(answer.rows[0].number > last);
+			last = answer.rows[0].number;
+		}
+	}
+}
+
+static void each_quota_is_reported_until_it_has_room(void **state)
+{
+	const struct {
+		struct msgdb_limits limits;
+		enum way way;
+		enum msgdb_quota quota;
+	} rows[] = {{few, LAZY, MSGDB_QUOTA_OUTBOX}, {small, DURABLE, MSGDB_QUOTA_OUTBOX},
+		{few, INCOMING, MSGDB_QUOTA_UNREAD}, {small, INCOMING, MSGDB_QUOTA_UNREAD},
+		{small_total, LAZY, MSGDB_QUOTA_TOTAL}, {small_total, INCOMING, MSGDB_QUOTA_TOTAL},
+		{small_mailbox, COPY, MSGDB_QUOTA_MAILBOX}, {ample, COPY, MSGDB_QUOTA_MAILBOX}};
+
+	(void)state;
+	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+		start_with(rows[i].limits);
+		for (unsigned n = 0; n <= MSGDB_MAILBOX_MAX; n++)
+			submit(n, rows[i].way, &bob, 300);
+		settle();
+		assert_only_full(rows[i].quota);
+		assert_ok(mark(0, rows[i].way < INCOMING, MSGDB_READ));
+		assert_int_equal(msgdb_list_full_quotas(msgdb, NULL, 0), 0);
+	}
+}
+
+static void a_lazy_message_outlasts_a_full_disk(void **state)
+{
+	(void)state;
+	settle();
+	is_disk_full = true;
+	submit(1, LAZY, &bob, 1);
+	assert_int_equal(fates[1], ACCEPTED);
+	settle();
+	assert_only_full(MSGDB_QUOTA_DISK);
+	submit(2, LAZY, &bob, 1);
+	settle();
+	assert_int_equal(fates[2], REFUSED);
+	is_disk_full = false;
+	assert_true(is_stored(1));
+	assert_int_equal(msgdb_list_full_quotas(msgdb, NULL, 0), 0);
+}
+
+static void results_neither_fill_a_quota_nor_wait_for_one(void **state)
+{
+	const struct msgdb_limits all[] = {few, small, small_total};
+
+	(void)state;
+	for (size_t i = 0; i < 3; i++) {
+		start_with(all[i]);
+		for (unsigned n = 1; n < 50; n++)
+			submit(n, n < 47 ? RESULT : INCOMING, &bob, 300);
+		settle();
+		assert_int_equal(refusals, 0);
+		assert_true(is_stored(1) && answer.rows[0].state == MSGDB_DELIVERED);
+		assert_true(is_stored(46) && answer.rows[0].state == MSGDB_READ);
+		for (unsigned n = 50; n <= 100; n++)
+			submit(n, n < 100 ? INCOMING : RESULT, &bob, 300);
+		assert_true(is_stored(100));
+		assert_int_equal(fates[99], REFUSED);
+	}
+}
+
+static void dead_letters_outlast_the_size_limit(void **state)
+{
+	(void)state;
+	start_with(small_total);
+	submit(1, DURABLE, &bob, 1);
+	expire_all(0);
+	expire_all(MSGDB_HISTORY_MS_MIN);
+	assert_true(is_stored(1) && answer.rows[0].state == MSGDB_DEAD);
+	expire_all(MSGDB_HISTORY_MS_MIN + 1);
+	assert_false(is_stored(1));
+}
+
+static void deleted_dead_letters_are_reported_for_a_day(void **state)
+{
+	(void)state;
+	start_with(ample);
+	for (unsigned n = 1; n <= MSGDB_DEAD_MAX; n++)
+		submit(n, LAZY, &bob, 1);
+	expire_all(0);
+	assert_int_equal(msgdb_list_full_quotas(msgdb, NULL, 0), 0);
+	submit(MSGDB_DEAD_MAX + 1, LAZY, &bob, 1);
+	expire_all(0);
+	assert_only_full(MSGDB_QUOTA_DEAD);
+	expire_all(86400000);
+	assert_int_equal(msgdb_list_full_quotas(msgdb, NULL, 0), 0);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		TEST(exactly_the_accepted_messages_are_stored_in_order),
+		TEST(each_quota_is_reported_until_it_has_room),
+		TEST(a_lazy_message_outlasts_a_full_disk),
+		TEST(results_neither_fill_a_quota_nor_wait_for_one),
+		TEST(dead_letters_outlast_the_size_limit),
+		TEST(deleted_dead_letters_are_reported_for_a_day),
+	};
+	sqlite3_vfs *vfs = sqlite3_vfs_find(NULL);
+
+	(void)vfs->xSetSystemCall(vfs, "pwrite", (sqlite3_syscall_ptr)write_unless_full);
+	(void)vfs->xSetSystemCall(vfs, "pwrite64", (sqlite3_syscall_ptr)write_unless_full);
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
