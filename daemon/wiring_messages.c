@@ -26,6 +26,13 @@ static bool on_quota_full(void *arg)
 	return n->control != NULL;
 }
 
+static bool has_reader(void *arg, const char *topic)
+{
+	const struct node *n = arg;
+
+	return n->control && message_clients_has_reader(n->control, topic);
+}
+
 static void on_wanted(void *arg, const struct peer_id *peer)
 {
 	struct node *n = arg;
@@ -141,6 +148,7 @@ void wiring_mail(struct node *n, struct messenger_opts *ret)
 		.arg = n,
 		.on_news = on_mail,
 		.on_waiting = on_waiting,
+		.has_reader = has_reader,
 		.on_quota_full = on_quota_full,
 		.is_participant = is_participant_of,
 		.is_being_introduced = is_being_introduced};

@@ -13,6 +13,7 @@
 
 #include "cli/cli.h"
 #include "cli/supervisor/process/descriptors.h"
+#include "cli/supervisor/process/tree.h"
 
 #define TICK_MS     1000
 #define STOPPING_MS 50    /* between checks whether a process group is empty; no event reports that */
@@ -35,6 +36,9 @@ static _Noreturn void exec_command(const struct handler_opts *o, const int ends[
 		_exit(1); /* it ended before that */
 	if (o->timeout_ms)
 		(void)setpgid(0, 0);
+	/* The command adopts its own orphans. If we did, they would mix with those that earlier commands have left. */
+	if (o->must_stop)
+		(void)prctl(PR_SET_CHILD_SUBREAPER, 1);
 	(void)umask(o->umask);
 	for (int i = 0; i < EXIT; i++)
 		(void)dup2(ends[i], i);
@@ -143,6 +147,47 @@ static void stop_process_group(const struct handler_opts *o, pid_t pid, struct p
 		poll_command(o, p, TICK_MS, input, output);
 }
 
+/* Returns true if a child is left. Unlike a scan of /proc, this cannot miss a process that has just forked. */
+static bool reap_children(void)
+{
+	pid_t pid;
+
+	while ((pid = waitpid(-1, NULL, WNOHANG)) > 0)
+		;
+	return pid == 0;
+}
+
+static size_t signal_descendants(const struct tree *others, int signum)
+{
+	struct tree t = tree_scan(others);
+	const size_t count = t.count;
+
+	tree_signal(&t, 0, signum);
+	tree_deinit(&t);
+	return count;
+}
+
+/* A process that we may not signal keeps this waiting, because a return would confirm that the command has ended. */
+static void stop_process_tree(const struct handler_opts *o, pid_t pid, struct pollfd p[WATCHED], struct bytes *input,
+	struct handler_output *output)
+{
+	const int64_t kill_at = cli_clock_ms() + HANDLER_GRACE_MS;
+	/* A wrapper script can have passed its own children on to us. */
+	struct tree others = tree_scan(&(struct tree){.at = &(struct tree_entry){.pid = pid}, .count = 1});
+
+	(void)prctl(PR_SET_CHILD_SUBREAPER, 1);
+	if (signal_descendants(&others, SIGTERM) == 0)
+		(void)kill(pid, SIGTERM); /* there is no /proc */
+	(void)signal_descendants(&others, SIGCONT);
+	while (reap_children()) {
+		if (cli_clock_ms() >= kill_at && signal_descendants(&others, SIGKILL) == 0 && others.count > 0)
+			break;
+		poll_command(o, p, TICK_MS, input, output);
+	}
+	(void)prctl(PR_SET_CHILD_SUBREAPER, 0);
+	tree_deinit(&others);
+}
+
 /* The command's exit ends the wait. The end of its output does not, because a background process can delay that. */
 static int wait_for_exit(const struct handler_opts *o, pid_t pid, struct pollfd p[WATCHED],
 	struct handler_output *output)
@@ -155,6 +200,11 @@ static int wait_for_exit(const struct handler_opts *o, pid_t pid, struct pollfd 
 	while (waitpid(pid, &status, WNOHANG) == 0) {
 		const int64_t remaining_ms = deadline - cli_clock_ms();
 
+		if (o->must_stop && *o->must_stop) {
+			output->was_stopped = true;
+			stop_process_tree(o, pid, p, &left, output);
+			break;
+		}
 		if (remaining_ms <= 0) {
 			output->has_timed_out = true;
 			stop_process_group(o, pid, p, &left, output);
@@ -167,6 +217,8 @@ static int wait_for_exit(const struct handler_opts *o, pid_t pid, struct pollfd 
 	for (until = cli_clock_ms() + ms; ms > 0 && has_writers(p); ms = until - cli_clock_ms())
 		if (poll(p, WATCHED, (int)ms) > 0)
 			collect_output(p, output);
+	if (output->was_stopped)
+		return HANDLER_STOPPED;
 	if (output->has_timed_out)
 		return HANDLER_TIMED_OUT;
 	return WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status);

@@ -8,6 +8,7 @@
 #define HANDLER_ERRORS_MAX 65536 /* bytes at the end of standard error that are kept */
 #define HANDLER_GRACE_MS   5000  /* between SIGTERM and SIGKILL for a command that exceeds its time limit */
 #define HANDLER_TIMED_OUT  124   /* the exit status of such a command, as in timeout(1) */
+#define HANDLER_STOPPED    143   /* the exit status after `must_stop`, as after SIGTERM */
 
 struct handler_opts {
 	const char *command;   /* for the shell */
@@ -16,12 +17,13 @@ struct handler_opts {
 	int64_t timeout_ms;    /* 0: no time limit */
 	void (*on_tick)(void *arg); /* called at least once a second while it runs; may be NULL */
 	void *arg;
+	const bool *must_stop; /* NULL, or a flag that `on_tick` may set */
 };
 
 struct handler_output {
 	struct buf out;    /* standard output up to the buffer's maximum; the rest is dropped */
 	bool is_cut;
-	bool has_timed_out;
+	bool has_timed_out, was_stopped;
 	struct buf errors; /* the end of standard error, all of which is also copied to ours */
 	bool has_dropped_errors;
 };
@@ -31,7 +33,10 @@ struct handler_output {
  * status as a shell counts it (128 + N for signal N), or -1 if it could not be started.
  *
  * With a time limit, the command gets its own process group. If it still runs at the limit, the group gets SIGTERM,
- * and SIGKILL after HANDLER_GRACE_MS. The result is then HANDLER_TIMED_OUT, whatever the command exits with. */
+ * and SIGKILL after HANDLER_GRACE_MS. The result is then HANDLER_TIMED_OUT, whatever the command exits with.
+ *
+ * After `must_stop`, all its descendants get the same signals, including detached ones. The call then returns
+ * HANDLER_STOPPED, and only when all of them are gone. */
 int handler_run(const struct handler_opts *o, struct handler_output *output);
 
 #endif

@@ -205,7 +205,8 @@ int messenger_send(struct messenger *m, const struct message *what, int64_t life
 	int err;
 
 	msg.from = *swarm_self(m->o.swarm);
-	msg.created_ms = messenger_unix_ms(m);
+	if (!msg.created_ms)
+		msg.created_ms = messenger_unix_ms(m);
 	msg.expires_ms = msg.created_ms + life_ms;
 	if (message_id_eq(&msg.id, &none))
 		messenger_new_id(m, &msg.id);

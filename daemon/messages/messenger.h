@@ -42,6 +42,8 @@ struct messenger_opts {
 	void (*on_waiting)(void *arg, const struct peer_id *to);
 	/* Called when a quota has become full, at most once a minute. Returns false to be called again later. */
 	bool (*on_quota_full)(void *arg);
+	/* Returns true if a local client reads the messages with this topic. */
+	bool (*has_reader)(void *arg, const char *topic);
 	/* Returns true if `peer` is a participant (groups.h) of `group`, or of any group if that is NULL. */
 	bool (*is_participant)(void *arg, const struct peer_id *peer, const struct message_id *group);
 	/* Returns true if `peer` may be about to learn of this node, so that its first refusals are not final. */
@@ -70,10 +72,10 @@ int64_t messenger_unix_ms(const struct messenger *m);
 
 void messenger_new_id(const struct messenger *m, struct message_id *ret);
 
-/* Sends `what`. The sender and the times are filled in, and so is the ID if it is zero. `on_stored` is called once,
- * with 0 when the message is on disk, or with P2P_ERR_FULL or P2P_ERR_STORAGE. With `is_lazy`, it is called at once
- * with 0 if the database accepts the message ahead of the write (msgdb_put()). Returns 0, or P2P_ERR_INVALID or
- * P2P_ERR_TOO_LARGE without calling `on_stored`. */
+/* Sends `what`. The sender and the expiry are filled in, and so are the ID and the creation time if they are zero.
+ * `on_stored` is called once, with 0 when the message is on disk, or with P2P_ERR_FULL or P2P_ERR_STORAGE. With
+ * `is_lazy`, it is called at once with 0 if the database accepts the message ahead of the write (msgdb_put()).
+ * Returns 0, or P2P_ERR_INVALID or P2P_ERR_TOO_LARGE without calling `on_stored`. */
 typedef void messenger_stored_fn(void *arg, int err, const struct message_id *id);
 int messenger_send(struct messenger *m, const struct message *what, int64_t life_ms, bool is_lazy,
 	messenger_stored_fn *on_stored, void *arg);
@@ -98,6 +100,7 @@ void messenger_apply_event(struct messenger *m, int64_t number, enum command_eve
 
 #define MESSENGER_QUERY_MS  2000  /* a recipient must report states within this time */
 #define MESSENGER_RECALL_MS 10000 /* the same for a withdrawal, which it must write to disk */
+#define MESSENGER_STOP_MS   20000 /* a command that has not ended by then is reported as COMMAND_STOPPING */
 
 enum messenger_query_result {
 	MESSENGER_QUERY_NONE, /* no request was needed */
@@ -108,7 +111,7 @@ enum messenger_query_result {
 };
 typedef void messenger_queried_fn(void *arg, enum messenger_query_result result);
 /* Asks `peer` for the states of the commands in `summary`, and stores them. `summary` is borrowed until `fn` is called,
- * which can happen inside this call. */
+ * which can happen inside this call. An online member without a connection is dialled first. */
 void messenger_query_commands(struct messenger *m, const struct peer_id *peer, struct summary *summary,
 	messenger_queried_fn *fn, void *arg);
 
@@ -124,14 +127,17 @@ struct messenger_withdrawal {
 	bool may_have_arrived; /* it was sent without an acknowledgement, or a mailbox node has forwarded it */
 	struct peer_id unconfirmed[MAILBOX_NODES_MAX + 1]; /* mailbox nodes that may still have a copy */
 	size_t unconfirmed_count;
+	bool is_command;
 	bool was_withdrawn;                /* by an earlier call */
 	enum messenger_query_result query; /* of the request to the recipient of a command */
 	struct command_status command;     /* the last one that the recipient has reported */
 };
 typedef void messenger_withdrawn_fn(void *arg, const struct messenger_withdrawal *result);
 /* Marks the queued message that `q` finds as cancelled, and asks the mailbox nodes to delete their copies. If it is
- * a command that may have arrived, the recipient is asked to withdraw it. `fn` is called once. */
-void messenger_withdraw(struct messenger *m, const struct msgdb_query *q, messenger_withdrawn_fn *fn, void *arg);
+ * a command that may have arrived, the recipient is asked to withdraw it, and with `stops` also to end it. `fn` is
+ * called once. */
+void messenger_withdraw(
+	struct messenger *m, const struct msgdb_query *q, bool stops, messenger_withdrawn_fn *fn, void *arg);
 
 /* Returns the database, for queries and records. */
 struct msgdb *messenger_db(struct messenger *m);

@@ -294,6 +294,11 @@ bool messenger_can_reach(const struct messenger *m, const struct peer_id *peer)
 	return (l && l->is_reachable) || peer_id_eq(peer, swarm_self(m->o.swarm));
 }
 
+bool messenger_can_reach_soon(const struct messenger *m, const struct peer_id *peer)
+{
+	return messenger_can_reach(m, peer) || core_is_dialable(m->o.core, peer);
+}
+
 bool messenger_can_compare(const struct messenger *m, const struct peer_id *peer)
 {
 	const struct outbound *l = find_outbound(m, peer);

@@ -237,6 +237,7 @@ static void on_states(void *arg, const struct msgdb_result *a)
 	if (a->err) {
 		ask_refuse(r->call);
 	} else {
+		command_queries_find_unhandled(r->owner->m, &r->summary, a);
 		summary_encode_response(&response, &r->summary);
 		ask_answer(r->call, buf_bytes(&response));
 	}

@@ -17,7 +17,7 @@ struct withdrawal {
 	struct list node; /* in messenger.withdrawals */
 	struct messenger *m;
 	bool is_copy;   /* this node is the mailbox node */
-	bool is_command;
+	bool stops;
 	bool is_unqueued;        /* this call has taken it out of the queue */
 	struct summary *summary; /* of the request to the recipient; NULL before it */
 	bool was_held;  /* and no mailbox node has reported yet that it deleted the copy */
@@ -65,10 +65,19 @@ static void on_recipient_answered(void *arg, enum messenger_query_result query)
 	finish(w, 0);
 }
 
+/* Without this record, a repeated call could not confirm the withdrawal while the recipient is offline. */
+static void record_unsent(struct withdrawal *w)
+{
+	w->result.command.state = COMMAND_WITHDRAWN;
+	msgdb_note_command(w->m->msgdb, &w->result.to, &w->result.id, w->result.command, messenger_unix_ms(w->m));
+	finish(w, 0);
+}
+
 static void ask_recipient(struct withdrawal *w)
 {
 	w->summary = xcalloc(1, sizeof(*w->summary));
 	w->summary->withdraws = true;
+	w->summary->stops = w->stops;
 	w->summary->entries[w->summary->count++].id = w->result.id;
 	messenger_query_commands(w->m, &w->result.to, w->summary, on_recipient_answered, w);
 }
@@ -84,13 +93,22 @@ static void stop_waiting(struct withdrawal *w)
 	list_remove(&w->node);
 }
 
+static bool is_unsent_and_offline(const struct withdrawal *w)
+{
+	if (w->result.may_have_arrived || w->result.unconfirmed_count > 0)
+		return false;
+	return !messenger_can_reach_soon(w->m, &w->result.to);
+}
+
 static void finish_mailboxes(struct withdrawal *w)
 {
 	stop_waiting(w);
-	if (w->is_command)
-		ask_recipient(w);
-	else
+	if (!w->result.is_command)
 		finish(w, 0);
+	else if (w->stops && is_unsent_and_offline(w))
+		record_unsent(w);
+	else
+		ask_recipient(w);
 }
 
 static void on_timeout(void *arg, mono_t now)
@@ -112,7 +130,7 @@ static void send_request(struct withdrawal *w, const struct peer_id *mailbox)
 		.topic = BYTES_LIT(SEALED_HOLD_TOPIC),
 		.is_reply = true,
 		.in_reply_to = sealed_wrap_id(w->result.id),
-		.wants_receipt = messenger_can_reach(w->m, mailbox)};
+		.wants_receipt = messenger_can_reach_soon(w->m, mailbox)};
 
 	messenger_new_id(w->m, &request.id);
 	if (messenger_send(w->m, &request, PREKEY_MAILBOX_MS, false, on_request_stored, w->m) == 0 &&
@@ -183,7 +201,7 @@ static void on_marked(void *arg, const struct msgdb_result *a)
 	if (a->err || !a->is_new) {
 		delivery_on_backlog(m->delivery, &w->result.to, loop_now(m->o.loop)); /* it may still be pending */
 		messenger_schedule_delivery(m);
-		if (!a->err && w->is_command)
+		if (!a->err && w->result.is_command)
 			ask_recipient(w);
 		else
 			finish(w, a->err ? P2P_ERR_STORAGE : P2P_ERR_STALE);
@@ -221,7 +239,7 @@ static int check_row(const struct withdrawal *w, const struct msgdb_row *row, st
 
 static void withdraw_unqueued(struct withdrawal *w, const struct msgdb_row *row)
 {
-	if (!w->is_command) {
+	if (!w->result.is_command) {
 		finish(w, P2P_ERR_STALE);
 		return;
 	}
@@ -229,7 +247,7 @@ static void withdraw_unqueued(struct withdrawal *w, const struct msgdb_row *row)
 	w->result.was_withdrawn = row->command.state == COMMAND_WITHDRAWN;
 	if (w->result.was_withdrawn)
 		finish(w, 0);
-	else if (row->state == MSGDB_DEAD && !messenger_can_reach(w->m, &w->result.to))
+	else if (row->state == MSGDB_DEAD && !messenger_can_reach_soon(w->m, &w->result.to))
 		finish(w, P2P_ERR_STALE);
 	else
 		ask_recipient(w);
@@ -249,7 +267,7 @@ static void on_found(void *arg, const struct msgdb_result *a)
 	}
 	w->result.id = mark.id = msg.id;
 	w->result.to = msg.to;
-	w->is_command = command_is_topic(msg.topic);
+	w->result.is_command = command_is_topic(msg.topic);
 	if (a->rows[0].state >= MSGDB_DELIVERED) {
 		withdraw_unqueued(w, &a->rows[0]);
 		return;
@@ -258,21 +276,24 @@ static void on_found(void *arg, const struct msgdb_result *a)
 	msgdb_mark(w->m->msgdb, &mark, on_marked, w);
 }
 
-static void start(struct messenger *m, const struct msgdb_query *q, bool is_copy, messenger_withdrawn_fn *fn, void *arg)
+static struct withdrawal *new_withdrawal(struct messenger *m, messenger_withdrawn_fn *fn, void *arg)
 {
 	struct withdrawal *w = xcalloc(1, sizeof(*w));
 
 	w->m = m;
-	w->is_copy = is_copy;
 	w->timer = TIMER(on_timeout, w);
 	w->fn = fn;
 	w->arg = arg;
-	msgdb_find(m->msgdb, q, on_found, w);
+	return w;
 }
 
-void messenger_withdraw(struct messenger *m, const struct msgdb_query *q, messenger_withdrawn_fn *fn, void *arg)
+void messenger_withdraw(
+	struct messenger *m, const struct msgdb_query *q, bool stops, messenger_withdrawn_fn *fn, void *arg)
 {
-	start(m, q, false, fn, arg);
+	struct withdrawal *w = new_withdrawal(m, fn, arg);
+
+	w->stops = stops;
+	msgdb_find(m->msgdb, q, on_found, w);
 }
 
 void withdrawals_free(struct messenger *m)
@@ -312,8 +333,10 @@ enum message_refusal withdrawal_handle_request(
 {
 	const struct msgdb_query q = {.what = MSGDB_FIND_ONE, .id = request->in_reply_to, .has_id = true, .limit = 1};
 	struct deletion *d = xcalloc(1, sizeof(*d));
+	struct withdrawal *w = new_withdrawal(m, on_copy_deleted, d);
 
 	*d = (struct deletion){request->wants_receipt, on_stored, stored_arg};
-	start(m, &q, true, on_copy_deleted, d);
+	w->is_copy = true;
+	msgdb_find(m->msgdb, &q, on_found, w);
 	return MESSAGE_NONE;
 }

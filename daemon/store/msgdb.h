@@ -159,7 +159,8 @@ void msgdb_unhold(struct msgdb *s, const struct peer_id *peer);
 
 /* The three steps of a comparison (proto/messages/summary.h). `summary` must not be touched until `fn` is called.
  * The sender lists the unsettled messages with numbers above `after`; `last` and `more` of the result lead to the next
- * page. The recipient fills in their states. The sender applies the states, and each entry then names the action. */
+ * page. The recipient fills in their states. The sender applies the states, and each entry then names the action.
+ * With `has_handlers`, `raw` of the recipient's result has the topic of each entry, each followed by a zero byte. */
 void msgdb_list_unsettled(
 	struct msgdb *s, const struct peer_id *to, int64_t after, struct summary *summary, msgdb_fn *fn, void *arg);
 void msgdb_get_states(
@@ -183,7 +184,7 @@ struct msgdb_mark {
 };
 void msgdb_mark(struct msgdb *s, const struct msgdb_mark *m, msgdb_fn *fn, void *arg);
 
-/* Applies an event to an unread incoming message, and queues the report of `outcome` in the same transaction. The
+/* Applies an event to an unfinished incoming message, and queues the report of `outcome` in the same transaction. The
  * result has the row as before, but with its new `command`. `is_new` is false if the event was refused. */
 struct msgdb_event {
 	int64_t number;
@@ -211,6 +212,7 @@ enum msgdb_query_kind {
 	MSGDB_FIND_DEAD,          /* likewise */
 	MSGDB_FIND_CONVERSATIONS, /* the newest message of each conversation with a peer or a group */
 	MSGDB_FIND_ONE,           /* by `id`, or by `before` as its number */
+	MSGDB_FIND_COPIES,        /* likewise, and the same message to its other recipients; sets only `number` */
 };
 struct msgdb_query {
 	enum msgdb_query_kind what;

@@ -8,6 +8,8 @@
 #include "daemon/store/msgdb_private.h"
 #include "proto/base/err.h"
 
+#define COPIES_SPAN 20000 /* more than the recipients of one call: all members and contacts */
+
 _Static_assert(COMMAND_RUNNING == 2 && COMMAND_INTERRUPTED == 3 && COMMAND_FAILED == 6, "as in the SQL statements");
 
 static struct command_status derive_incoming(const struct msgdb_row *row, enum command_state stored)
@@ -105,7 +107,7 @@ static int write_mark(struct msgdb_conn *db, const struct msgdb_mark *mark)
 
 /* ---- the recipient ---- */
 
-/* A withdrawn command is not a dead letter, so that no release can run it again. */
+/* A withdrawn or stopped command is not a dead letter, so that no release can run it again. */
 static struct msgdb_mark make_mark(const struct message *m, struct command_status s, int64_t now_ms)
 {
 	struct msgdb_mark mark = {
@@ -129,7 +131,9 @@ static int apply_event(
 	struct msgdb_mark mark;
 	int rc;
 
-	if (row->is_out || row->state != MSGDB_DELIVERED)
+	if (row->is_out)
+		return SQLITE_OK;
+	if (row->state != MSGDB_DELIVERED && row->command.state != COMMAND_STOPPING)
 		return SQLITE_OK;
 	if (!command_apply(&row->command, event))
 		return SQLITE_OK;
@@ -149,6 +153,8 @@ static int put_report(struct msgdb_conn *db, struct msgdb_job *j, const struct m
 	int rc;
 
 	outcome.id = command->id;
+	if (j->rows[0].command.state == COMMAND_STOPPED)
+		outcome.state = OUTCOME_FAILED; /* the client may have planned another attempt */
 	outcome.attempt = j->command.event == COMMAND_ON_REJECT ? 0 : j->rows[0].command.attempts;
 	if (outcome_make_message(command, &outcome, &body, &report)) {
 		report.id = j->command.report_id;
@@ -202,7 +208,9 @@ int msgdb_fill_command(struct msgdb_conn *db, const struct msgdb_job *j, struct 
 	int rc = load_by_id(db, &one, &e->id, false, &m);
 
 	if (rc == SQLITE_OK && !one.result.err && peer_id_eq(&m.from, &j->peer) && command_is_topic(m.topic)) {
-		if (j->summary->withdraws)
+		if (j->summary->stops)
+			rc = apply_event(db, &one, &m, COMMAND_ON_STOP, j->now_ms);
+		else if (j->summary->withdraws)
 			rc = apply_event(db, &one, &m, COMMAND_ON_WITHDRAW, j->now_ms);
 		e->command = one.rows[0].command;
 	}
@@ -211,6 +219,41 @@ int msgdb_fill_command(struct msgdb_conn *db, const struct msgdb_job *j, struct 
 }
 
 /* ---- the sender ---- */
+
+static bool is_copy(struct bytes raw, const struct message *of)
+{
+	struct message m;
+
+	if (message_parse(raw, &m))
+		return false;
+	if (peer_id_eq(&m.to, &of->to))
+		return message_id_eq(&m.id, &of->id);
+	return bytes_eq(m.topic, of->topic) && bytes_eq(m.body, of->body);
+}
+
+/* The messages of one call have the same creation time, and are stored one after the other. */
+int msgdb_find_copies(struct msgdb_conn *db, struct msgdb_job *j)
+{
+	sqlite3_stmt *row = msgdb_get_statement(db, MSGDB_SQL_SAME_TIME);
+	struct message m;
+	int rc;
+
+	if (!j->rows[0].is_out || message_parse(j->rows[0].raw, &m))
+		return SQLITE_OK;
+	(void)sqlite3_bind_int64(row, 1, j->rows[0].number - COPIES_SPAN);
+	(void)sqlite3_bind_int64(row, 2, j->rows[0].number + COPIES_SPAN);
+	(void)sqlite3_bind_int64(row, 3, m.created_ms);
+	j->result.count = 0;
+	while ((rc = sqlite3_step(row)) == SQLITE_ROW) {
+		if (!is_copy(msgdb_read_raw(row), &m))
+			continue;
+		j->rows = xrealloc(j->rows, (j->result.count + 1) * sizeof(*j->rows));
+		j->rows[j->result.count++] = (struct msgdb_row){.number = sqlite3_column_int64(row, 0)};
+	}
+	(void)sqlite3_reset(row);
+	j->result.rows = j->rows;
+	return rc == SQLITE_DONE ? SQLITE_OK : rc;
+}
 
 int msgdb_mark_sent(struct msgdb_conn *db, struct msgdb_job *j, enum msgdb_route route)
 {

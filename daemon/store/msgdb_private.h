@@ -144,6 +144,7 @@ struct msgdb_peer {
 	/* Only the numbers, so that the bodies of skipped messages are not read. */                                   \
 	X(UNREAD, "SELECT number FROM messages WHERE out=0 AND state=2 AND topic=?1 ORDER BY number LIMIT ?2")         \
 	X(ROW, "SELECT " MSGDB_ROW " FROM messages WHERE number=?1")                                                   \
+	X(SAME_TIME, "SELECT " MSGDB_ROW " FROM messages WHERE number BETWEEN ?1 AND ?2 AND out=1 AND at=?3")          \
 	X(OVERDUE, "SELECT " MSGDB_ROW " FROM messages WHERE out=1 AND state=0 "                                       \
 		   "AND expires<=?1 UNION ALL SELECT " MSGDB_ROW " FROM messages WHERE out=1 "                         \
 		   "AND state=1 AND expires<=?1 LIMIT ?2")                                                             \
@@ -155,7 +156,10 @@ struct msgdb_peer {
 	/* Until an incoming message expires, only its row or its tombstone prevents a replay. */                      \
 	X(ADD_TOMBSTONES, "INSERT OR REPLACE INTO tombstones(id,expires) SELECT id,min(expires,?5) FROM messages "     \
 			  "WHERE " MSGDB_OLD_ROWS " AND out=0 AND expires>?4")                                         \
-	X(FIND_TOMBSTONE, "SELECT 1 FROM tombstones WHERE id=?1")                                                      \
+	/* This key includes the sender, so that no peer can bar the message of another. */                            \
+	X(BAR, "INSERT OR REPLACE INTO tombstones(id,expires) VALUES(hex(?1)||hex(?2),?3)")                            \
+	X(FIND_TOMBSTONE, "SELECT 1 FROM tombstones WHERE id=?1 UNION ALL "                                            \
+			  "SELECT 1 FROM tombstones WHERE id=hex(?1)||hex(?2)")                                        \
 	X(ANY_TOMBSTONE, "SELECT 1 FROM tombstones LIMIT 1")                                                           \
 	X(DELETE_TOMBSTONES,                                                                                           \
 		"DELETE FROM tombstones WHERE id IN (SELECT id FROM tombstones WHERE expires<=?1 LIMIT ?2)")           \
@@ -226,6 +230,8 @@ void msgdb_describe_put(
 int msgdb_put_row(struct msgdb_conn *db, struct msgdb_job *j);
 int msgdb_mark_row(struct msgdb_conn *db, struct msgdb_job *j);
 int msgdb_flush_rows(struct msgdb_conn *db);
+/* Discards the message `id` from the peer of `j`, if it ever arrives. */
+int msgdb_bar_message(struct msgdb_conn *db, const struct msgdb_job *j, const struct message_id *id);
 /* Frees the cache. It must be called whenever rows are deleted or changed by other statements. */
 void msgdb_clear_row_cache(struct msgdb_conn *db);
 
@@ -248,6 +254,8 @@ enum command_state msgdb_read_command_state(sqlite3_stmt *st, int column);
 /* Returns the status of `row`, whose columns `command` and `attempts` start at `column` of `st`. */
 struct command_status msgdb_read_command(const struct msgdb_row *row, sqlite3_stmt *st, int column);
 int msgdb_change_command(struct msgdb_conn *db, struct msgdb_job *j);
+/* Replaces the one row in the result of `j` with the result of MSGDB_FIND_COPIES. */
+int msgdb_find_copies(struct msgdb_conn *db, struct msgdb_job *j);
 /* These two change the rows in the result of `j`. */
 int msgdb_take_commands(struct msgdb_conn *db, struct msgdb_job *j);
 int msgdb_mark_sent(struct msgdb_conn *db, struct msgdb_job *j, enum msgdb_route route);

@@ -180,12 +180,24 @@ static int has_incoming(struct msgdb_conn *db, const struct msgdb_job *j, const 
 	return msgdb_has_row(row, ret);
 }
 
-static int has_tombstone(struct msgdb_conn *db, const struct message_id *id, bool *ret)
+static int has_tombstone(struct msgdb_conn *db, const struct msgdb_job *j, bool *ret)
 {
 	sqlite3_stmt *row = db->statements[MSGDB_SQL_FIND_TOMBSTONE];
 
-	msgdb_bind_bytes(row, 1, bytes_of(id->at, sizeof(id->at)));
+	msgdb_bind_bytes(row, 1, bytes_of(j->mark.id.at, sizeof(j->mark.id.at)));
+	msgdb_bind_bytes(row, 2, peer_id_bytes(&j->peer));
 	return msgdb_has_row(row, ret);
+}
+
+int msgdb_bar_message(struct msgdb_conn *db, const struct msgdb_job *j, const struct message_id *id)
+{
+	sqlite3_stmt *st = db->statements[MSGDB_SQL_BAR];
+
+	db->has_tombstones = true;
+	msgdb_bind_bytes(st, 1, bytes_of(id->at, sizeof(id->at)));
+	msgdb_bind_bytes(st, 2, peer_id_bytes(&j->peer));
+	(void)sqlite3_bind_int64(st, 3, j->now_ms + MESSAGE_LIFE_MS_MAX);
+	return msgdb_execute(st);
 }
 
 static bool would_overtake(const struct msgdb_peer *t, const struct msgdb_job *j)
@@ -249,7 +261,7 @@ static int put_outgoing(struct msgdb_conn *db, const struct msgdb_peer *t, struc
 static int put_incoming(struct msgdb_conn *db, struct msgdb_peer *t, struct msgdb_job *j)
 {
 	bool has_previous = true, is_replay = false;
-	int rc = db->has_tombstones ? has_tombstone(db, &j->mark.id, &is_replay) : SQLITE_OK;
+	int rc = db->has_tombstones ? has_tombstone(db, j, &is_replay) : SQLITE_OK;
 
 	if (rc != SQLITE_OK || is_replay)
 		return rc; /* acknowledged like any other duplicate */

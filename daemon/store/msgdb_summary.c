@@ -72,6 +72,10 @@ int msgdb_fill_states(struct msgdb_conn *db, struct msgdb_job *j)
 		const char *topic = rc == SQLITE_ROW ? (const char *)sqlite3_column_text(row, STATE_TOPIC) : NULL;
 		const bool is_command = topic && command_is_topic(bytes_str(topic));
 
+		if (j->summary->has_handlers) { /* the buffer has no maximum */
+			(void)buf_put(&j->bytes, topic ? bytes_of(topic, strlen(topic) + 1) : bytes_of("", 1));
+			j->result.raw = buf_bytes(&j->bytes);
+		}
 		if (rc != SQLITE_ROW)
 			e->state = SUMMARY_MISSING;
 		else if (sqlite3_column_int(row, STATE_STATE) == MSGDB_DELIVERED)
@@ -82,6 +86,11 @@ int msgdb_fill_states(struct msgdb_conn *db, struct msgdb_job *j)
 		if (rc != SQLITE_ROW && rc != SQLITE_DONE)
 			return rc;
 		rc = is_command && j->summary->has_commands ? msgdb_fill_command(db, j, e) : SQLITE_OK;
+		if (j->summary->stops && e->state == SUMMARY_MISSING) {
+			/* A copy may be on its way. It is not "withdrawn", because it may have run and been deleted. */
+			e->command.state = COMMAND_STOPPED;
+			rc = msgdb_bar_message(db, j, &e->id);
+		}
 		if (rc != SQLITE_OK)
 			return rc;
 		if (e->command.state == COMMAND_WITHDRAWN)
@@ -129,7 +138,7 @@ static int apply_entry(struct msgdb_conn *db, const struct msgdb_job *j, struct 
 		number = sqlite3_column_int64(row, STATE_NUMBER);
 		state = (enum msgdb_state)sqlite3_column_int(row, STATE_STATE);
 		sent.is_dead = state == MSGDB_DEAD;
-		sent.is_finished = sqlite3_column_int(row, STATE_SETTLED) != 0 ||
+		sent.is_finished = sqlite3_column_int(row, STATE_SETTLED) != 0 || command_is_final(e->command.state) ||
 				   command_is_final(msgdb_read_command_state(row, STATE_COMMAND));
 		sent.created_ms = sqlite3_column_int64(row, STATE_CREATED);
 		sent.expires_ms = sqlite3_column_int64(row, STATE_EXPIRES);

@@ -15,13 +15,17 @@
 	[COMMAND_ON_READ] = COMMAND_DONE
 
 /* An event without an entry is refused. No entry leads back to COMMAND_WAITING, so a command that can be withdrawn
- * has never run. */
+ * has never run. An interrupted command may still run, so only a result confirms that it has stopped. */
 static const enum command_state transitions[COMMAND_STATE_COUNT][COMMAND_EVENT_COUNT] = {
-	[COMMAND_WAITING] = {WHILE_UNFINISHED, [COMMAND_ON_WITHDRAW] = COMMAND_WITHDRAWN},
-	[COMMAND_RUNNING] = {WHILE_UNFINISHED, [COMMAND_ON_INTERRUPT] = COMMAND_INTERRUPTED},
-	[COMMAND_INTERRUPTED] = {WHILE_UNFINISHED},
-	[COMMAND_RETRYING] = {WHILE_UNFINISHED},
+	[COMMAND_WAITING] = {WHILE_UNFINISHED, [COMMAND_ON_WITHDRAW] = COMMAND_WITHDRAWN,
+		[COMMAND_ON_STOP] = COMMAND_WITHDRAWN},
+	[COMMAND_RUNNING] = {WHILE_UNFINISHED, [COMMAND_ON_INTERRUPT] = COMMAND_INTERRUPTED,
+		[COMMAND_ON_STOP] = COMMAND_STOPPING},
+	[COMMAND_INTERRUPTED] = {WHILE_UNFINISHED, [COMMAND_ON_STOP] = COMMAND_STOPPING},
+	[COMMAND_RETRYING] = {WHILE_UNFINISHED, [COMMAND_ON_STOP] = COMMAND_STOPPED},
 	[COMMAND_FAILED] = {[COMMAND_ON_REVIVE] = COMMAND_RETRYING},
+	[COMMAND_STOPPING] = {[COMMAND_ON_SUCCESS] = COMMAND_DONE, [COMMAND_ON_FAILURE] = COMMAND_STOPPED,
+		[COMMAND_ON_LAST_FAILURE] = COMMAND_STOPPED},
 };
 
 static const char *const names[COMMAND_STATE_COUNT] = {
@@ -34,6 +38,8 @@ static const char *const names[COMMAND_STATE_COUNT] = {
 	[COMMAND_FAILED] = "failed",
 	[COMMAND_REJECTED] = "rejected",
 	[COMMAND_WITHDRAWN] = "withdrawn",
+	[COMMAND_STOPPING] = "stopping",
+	[COMMAND_STOPPED] = "stopped",
 };
 
 bool command_is_topic(struct bytes topic)
@@ -67,6 +73,11 @@ bool command_is_final(enum command_state state)
 	return state != COMMAND_UNKNOWN && transitions[state][COMMAND_ON_START] == COMMAND_UNKNOWN;
 }
 
+bool command_is_settled(enum command_state state)
+{
+	return command_is_final(state) && state != COMMAND_FAILED && state != COMMAND_STOPPING;
+}
+
 enum command_verdict command_check_start(const struct command_facts *f)
 {
 	assert(f->state != COMMAND_UNKNOWN);
@@ -89,8 +100,10 @@ struct command_status command_merge(struct command_status known, struct command_
 {
 	if (reported.state == COMMAND_UNKNOWN)
 		return known;
-	if (known.state == COMMAND_FAILED)
-		return command_is_final(reported.state) ? reported : known; /* it can be revived */
+	if (command_is_settled(known.state))
+		return known;
+	if (command_is_final(reported.state))
+		return reported;
 	return command_is_final(known.state) ? known : reported;
 }
 

@@ -20,8 +20,10 @@ enum command_state {
 	COMMAND_FAILED, /* its last attempt has failed */
 	COMMAND_REJECTED,
 	COMMAND_WITHDRAWN,
+	COMMAND_STOPPING, /* it never starts again, but its last attempt has not reported an end */
+	COMMAND_STOPPED,
 };
-#define COMMAND_STATE_COUNT (COMMAND_WITHDRAWN + 1)
+#define COMMAND_STATE_COUNT (COMMAND_STOPPED + 1)
 
 enum command_event {
 	COMMAND_ON_TAKE,  /* a reader gets it and will not announce the start */
@@ -34,8 +36,9 @@ enum command_event {
 	COMMAND_ON_WITHDRAW,
 	COMMAND_ON_READ,   /* msg.read */
 	COMMAND_ON_REVIVE, /* msg.retry */
+	COMMAND_ON_STOP,   /* a withdrawal that also ends a started command */
 };
-#define COMMAND_EVENT_COUNT (COMMAND_ON_REVIVE + 1)
+#define COMMAND_EVENT_COUNT (COMMAND_ON_STOP + 1)
 
 struct command_status {
 	enum command_state state;
@@ -50,6 +53,8 @@ bool command_apply(struct command_status *s, enum command_event event);
 
 /* Returns true if the command is no longer offered to handlers. */
 bool command_is_final(enum command_state state);
+/* Returns true if it is final, and neither the end of an attempt nor an operator's retry can follow. */
+bool command_is_settled(enum command_state state);
 
 /* What is true immediately before an attempt. */
 struct command_facts {

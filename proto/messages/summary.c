@@ -8,7 +8,7 @@
 #define CONTROL_PREFIX "p2pos."
 
 const struct json_limits summary_limits = {
-	.bytes_max = 32768, .values_max = 4 * (size_t)SUMMARY_IDS_MAX, .string_max = 256};
+	.bytes_max = 32768, .values_max = 5 * (size_t)SUMMARY_IDS_MAX, .string_max = 256};
 
 static const char *const state_names[] = {[SUMMARY_MISSING] = "missing",
 	[SUMMARY_STORED] = "stored",
@@ -46,8 +46,9 @@ void summary_encode_request(struct buf *out, const struct summary *s)
 	(void)buf_put_str(out, "{\"ids\":["); /* the buffer has no maximum */
 	for (size_t i = 0; i < s->count; i++)
 		(void)buf_printf(out, "%s\"%s\"", i ? "," : "", message_id_text(&s->entries[i].id, id));
-	(void)buf_printf(out, "]%s%s}", s->has_commands ? ",\"commands\":true" : "",
-		s->withdraws ? ",\"withdraw\":true" : "");
+	(void)buf_printf(out, "]%s%s%s%s}", s->has_commands ? ",\"commands\":true" : "",
+		s->withdraws ? ",\"withdraw\":true" : "", s->stops ? ",\"stop\":true" : "",
+		s->has_handlers ? ",\"handlers\":true" : "");
 }
 
 /* Sent only on request, because these lists could exceed the limits of an earlier release. */
@@ -59,6 +60,11 @@ static void encode_commands(struct buf *out, const struct summary *s)
 	(void)buf_put_str(out, "],\"attempts\":[");
 	for (size_t i = 0; i < s->count; i++)
 		(void)buf_printf(out, "%s%u", i ? "," : "", s->entries[i].command.attempts);
+	if (!s->has_handlers)
+		return;
+	(void)buf_put_str(out, "],\"unhandled\":[");
+	for (size_t i = 0; i < s->count; i++)
+		(void)buf_printf(out, "%s%s", i ? "," : "", s->entries[i].is_unhandled ? "true" : "false");
 }
 
 void summary_encode_response(struct buf *out, const struct summary *s)
@@ -87,6 +93,8 @@ int summary_parse_request(struct bytes text, struct summary *ret)
 	ret->has_commands = json_is_true(json_object_get(doc, "commands"));
 	ret->withdraws = ret->has_commands && json_is_true(json_object_get(doc, "withdraw"));
 	ret->count = err ? 0 : json_array_size(ids);
+	ret->stops = ret->withdraws && ret->count == 1 && json_is_true(json_object_get(doc, "stop"));
+	ret->has_handlers = ret->has_commands && json_is_true(json_object_get(doc, "handlers"));
 	for (size_t i = 0; i < ret->count && !err; i++) {
 		ret->entries[i] = (struct summary_entry){0};
 		err = message_id_parse(get_string(ids, i), &ret->entries[i].id);
@@ -114,6 +122,7 @@ int summary_parse_response(struct bytes text, struct summary *s)
 		struct bytes name = get_string(states, i);
 
 		s->entries[i].command = parse_command(doc, i);
+		s->entries[i].is_unhandled = json_is_true(json_array_get(json_object_get(doc, "unhandled"), i));
 		if (name.len == 0)
 			err = P2P_ERR_INVALID;
 		s->entries[i].state = SUMMARY_STORED; /* a state of a later version must not cause a resend */

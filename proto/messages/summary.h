@@ -5,7 +5,7 @@
  * of its unsettled messages on /p2pos/message-summary/1.0.0, and the recipient reports the state of each. This repairs
  * lost acknowledgements, lost read receipts, and a database that was restored from a backup on either side.
  *
- * The same exchange reports the states of commands (command.h), and withdraws commands that have not started. */
+ * The same exchange reports the states of commands (command.h), and withdraws or stops commands. */
 #ifndef P2POS_MESSAGES_SUMMARY_H
 #define P2POS_MESSAGES_SUMMARY_H
 
@@ -40,11 +40,14 @@ enum summary_action {
 struct summary {
 	bool has_commands; /* the request asks for `command`; false after a response from an earlier release */
 	bool withdraws;    /* the recipient first withdraws those commands that have not started */
+	bool stops;        /* with `withdraws`, for one ID: it applies COMMAND_ON_STOP instead */
+	bool has_handlers; /* the request asks for `is_unhandled` */
 	size_t count;
 	struct summary_entry {
 		struct message_id id;
 		enum summary_state state;
 		struct command_status command;
+		bool is_unhandled;          /* the command needs a reader, and none is connected for its topic */
 		enum summary_action action; /* the action taken; local only */
 	} entries[SUMMARY_IDS_MAX];
 };

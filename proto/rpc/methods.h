@@ -348,6 +348,10 @@
 		(E(NOT_FOUND) E(UNSUPPORTED) E(STORAGE)))                                          \
 	X(MSG_CANCEL, "msg.cancel", ADMIN, "Withdraw a queued message, or a command that has not started", \
 		(P(id, TEXT, MUST, "the message ID, or its number on this node")), (E(NOT_FOUND) E(STORAGE))) \
+	X(MSG_WITHDRAW, "msg.withdraw", ADMIN, "Withdraw or stop a sent message, with a result for each recipient", \
+		(P(id, TEXT, MUST, "the message ID, or its number on this node")                   \
+		 P(all, BOOL, MAY, "include the other recipients to which the same call sent it")  \
+		 P(stop, BOOL, MAY, "also end a command that has started")), (E(NOT_FOUND) E(STORAGE))) \
 	X(MSG_DROP, "msg.drop", ADMIN, "Delete messages whose delivery failed",                    \
 		(P(ids, TEXTS, MUST,                                                               \
 			"the message IDs, or their numbers on this node")), (E(NOT_FOUND) E(STORAGE))) \

@@ -6,7 +6,7 @@
 const char rpc_results_messages[] =
 ENUM(MessageState, "pending held delivered read dead", "")
 
-ENUM(CommandState, "waiting running interrupted retrying done failed rejected withdrawn", "")
+ENUM(CommandState, "waiting running interrupted retrying done failed rejected withdrawn stopping stopped", "")
 
 TYPE(CommandStatus, "The [state of a command](../guides/messages.md#states-of-a-command) on its recipient.")
 	FIELD(state, CommandState, "")
@@ -31,6 +31,7 @@ TYPE(MessageHeader, "")
 	FIELD(delivered_at, Time|null, "when this node learned of the delivery")
 	FIELD(read_at, Time|null, "when this node learned that it was read")
 	OPTIONAL(delayed, text, "`receiver_full` while the recipient's queue is full")
+	OPTIONAL(result_id, text, "the ID of the message with its handler's last reply or report")
 	OPTIONAL(command, CommandStatus, "for a message with a topic; on the sender, as the recipient last reported it")
 
 TYPE(ListedMessage, "")
@@ -123,8 +124,9 @@ RESULT_IS(msg.finish, Changed,
 	"Sends the reply or the [report](../internals/messages.proto). The same transaction marks the "
 	"message as `read` if `exit_code` is 0, and otherwise as `dead` unless `retry` is set.")
 
-RESULT(msg.refresh, "Updates `command` of the delivered commands, and ignores other messages. Waits up to 2 s.")
+RESULT(msg.refresh, "Updates `command` of the delivered commands, and ignores other messages. Waits up to 4 s.")
 	FIELD(unconfirmed, [PeerRef], "recipients that did not report a state")
+	FIELD(unhandled, [text], "the IDs of the commands for whose topic the recipient has no handler")
 
 TYPE(PeerQueue, "")
 	FIELD(peer_id, Id, "")
@@ -154,6 +156,21 @@ RESULT(msg.cancel,
 	FIELD(may_have_arrived, bool, "")
 	FIELD(unconfirmed, [PeerRef], "mailbox nodes that may still have a copy")
 	OPTIONAL(command, CommandStatus, "if the command has reached its recipient")
+
+ENUM(WithdrawalOutcome,
+	"withdrawn stopped finished started stopping offline no_answer unsupported may_arrive storage", "")
+
+TYPE(Withdrawal, "")
+	FIELD(id, text, "")
+	FIELD(peer_id, Id, "")
+	FIELD(ok, bool, "the command is not running and will not run; without `stop`, it also has never run")
+	FIELD(outcome, WithdrawalOutcome, "")
+	FIELD(text, text, "")
+	FIELD(unconfirmed, [PeerRef], "mailbox nodes that may still deliver a copy")
+	OPTIONAL(command, CommandStatus, "")
+
+RESULT(msg.withdraw, "See [Stop a command](../guides/messages.md#stop-a-command). Waits up to 80 s.")
+	FIELD(recipients, [Withdrawal], "")
 
 RESULT_IS(msg.drop, Changed, "Applies to `dead` messages.")
 

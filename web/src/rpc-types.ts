@@ -1168,7 +1168,7 @@ export interface ServiceChange {
 
 export type MessageState = 'pending' | 'held' | 'delivered' | 'read' | 'dead';
 
-export type CommandState = 'waiting' | 'running' | 'interrupted' | 'retrying' | 'done' | 'failed' | 'rejected' | 'withdrawn';
+export type CommandState = 'waiting' | 'running' | 'interrupted' | 'retrying' | 'done' | 'failed' | 'rejected' | 'withdrawn' | 'stopping' | 'stopped';
 
 /** The state of a command on its recipient. */
 export interface CommandStatus {
@@ -1203,6 +1203,8 @@ export interface MessageHeader {
 	read_at: Time | null;
 	/** `receiver_full` while the recipient's queue is full */
 	delayed?: string;
+	/** the ID of the message with its handler's last reply or report */
+	result_id?: string;
 	/** for a message with a topic; on the sender, as the recipient last reported it */
 	command?: CommandStatus;
 	name?: string;
@@ -1234,6 +1236,8 @@ export interface ListedMessage {
 	read_at: Time | null;
 	/** `receiver_full` while the recipient's queue is full */
 	delayed?: string;
+	/** the ID of the message with its handler's last reply or report */
+	result_id?: string;
 	/** for a message with a topic; on the sender, as the recipient last reported it */
 	command?: CommandStatus;
 	/** the beginning of the body; null if that is not text */
@@ -1267,6 +1271,8 @@ export interface WholeMessage {
 	read_at: Time | null;
 	/** `receiver_full` while the recipient's queue is full */
 	delayed?: string;
+	/** the ID of the message with its handler's last reply or report */
+	result_id?: string;
 	/** for a message with a topic; on the sender, as the recipient last reported it */
 	command?: CommandStatus;
 	body?: string;
@@ -1356,6 +1362,21 @@ export interface PeerQueue {
 	waiting_bytes: number;
 	unread: number;
 	unread_bytes: number;
+	name?: string;
+}
+
+export type WithdrawalOutcome = 'withdrawn' | 'stopped' | 'finished' | 'started' | 'stopping' | 'offline' | 'no_answer' | 'unsupported' | 'may_arrive' | 'storage';
+
+export interface Withdrawal {
+	id: string;
+	peer_id: Id;
+	/** the command is not running and will not run; without `stop`, it also has never run */
+	ok: boolean;
+	outcome: WithdrawalOutcome;
+	text: string;
+	/** mailbox nodes that may still deliver a copy */
+	unconfirmed: PeerRef[];
+	command?: CommandStatus;
 	name?: string;
 }
 
@@ -1490,6 +1511,8 @@ export interface FileOffer {
 	read_at: Time | null;
 	/** `receiver_full` while the recipient's queue is full */
 	delayed?: string;
+	/** the ID of the message with its handler's last reply or report */
+	result_id?: string;
 	/** for a message with a topic; on the sender, as the recipient last reported it */
 	command?: CommandStatus;
 	/** the beginning of the body; null if that is not text */
@@ -2118,6 +2141,8 @@ export interface Results {
 	'msg.refresh': {
 		/** recipients that did not report a state */
 		unconfirmed: PeerRef[];
+		/** the IDs of the commands for whose topic the recipient has no handler */
+		unhandled: string[];
 	};
 	'msg.queue': {
 		peers: PeerQueue[];
@@ -2134,6 +2159,9 @@ export interface Results {
 		/** if the command has reached its recipient */
 		command?: CommandStatus;
 		name?: string;
+	};
+	'msg.withdraw': {
+		recipients: Withdrawal[];
 	};
 	'msg.drop': Changed;
 	'contact.add': {

@@ -12,7 +12,7 @@
 #include "proto/base/rfc3339.h"
 #include "proto/base/text.h"
 
-#define CANCEL_MS      60000 /* the daemon waits for the mailbox nodes and the recipient */
+#define CANCEL_MS      90000 /* the daemon waits for the mailbox nodes and the recipient */
 #define EXPORT_ROWS    100 /* per request */
 #define LINE_BYTES_MAX 60  /* of a message in a table; `msg show` prints all of it */
 
@@ -158,9 +158,18 @@ int cmd_msg_list(struct cli *c)
 	return code ? code : out_result(c, r, CLI_OK, print_list);
 }
 
+static void print_section(const char *heading, struct bytes content)
+{
+	struct buf text = BUF_INIT;
+
+	escape_text(&text, content, true);
+	printf("\n%s%s%s", heading, buf_cstr(&text), text.len && text.data[text.len - 1] == '\n' ? "" : "\n");
+	buf_deinit(&text);
+}
+
 void msg_print(struct cli *c, const json_t *m)
 {
-	struct buf body = BUF_INIT, text = BUF_INIT;
+	struct buf body = BUF_INIT;
 	char who[OUT_WHO_SIZE], time[32], state[MSG_COMMAND_TEXT_SIZE];
 	const char *command = msg_describe_command(m, state);
 
@@ -187,22 +196,41 @@ void msg_print(struct cli *c, const json_t *m)
 		printf("Reply to  %s\n", out_text(m, "in_reply_to"));
 	if (msg_body(m, &body))
 		buf_reset(&body); /* not expected: the daemon sends valid base64 */
-	escape_text(&text, buf_bytes(&body), true);
-	printf("\n%s%s", buf_cstr(&text), text.len && text.data[text.len - 1] == '\n' ? "" : "\n");
-	buf_reset(&text);
+	print_section("", buf_bytes(&body));
 	buf_reset(&body);
 	/* The body of a failure report already ends with it. */
-	if (json_is_string(json_object_get(m, "in_reply_to")) && msg_decode(m, "stderr_base64", &body)) {
-		escape_text(&text, buf_bytes(&body), true);
-		printf("\nStandard error:\n%s%s", buf_cstr(&text), text.data[text.len - 1] == '\n' ? "" : "\n");
-	}
-	buf_deinit(&text);
+	if (json_is_string(json_object_get(m, "in_reply_to")) && msg_decode(m, "stderr_base64", &body))
+		print_section("Standard error:\n", buf_bytes(&body));
 	buf_deinit(&body);
+}
+
+static void print_output(const char *heading, const json_t *text)
+{
+	if (json_string_length(text))
+		print_section(heading, bytes_of(json_string_value(text), json_string_length(text)));
 }
 
 static void print_message(struct cli *c, json_t *r)
 {
+	const json_t *result = json_object_get(r, "result");
+
 	msg_print(c, json_object_get(r, "message"));
+	if (!result)
+		return;
+	printf("\nExit code %lld\n", out_number(result, "exit_code"));
+	print_output("Output:\n", json_object_get(result, json_object_get(result, "stdout") ? "stdout" : "answer"));
+	print_output("Standard error:\n", json_object_get(result, "stderr"));
+}
+
+/* A success without output is not always reported, so the last report can be that of an earlier attempt. */
+static void add_result(struct cli *c, json_t *r)
+{
+	const json_t *m = json_object_get(r, "message");
+	json_t *result = msg_fetch_result(c, m);
+
+	if (result && (msg_has_outcome(result, "ok") || msg_get_command_state(m) != COMMAND_DONE))
+		json_object_set(r, "result", result);
+	json_decref(result);
 }
 
 int cmd_msg_show(struct cli *c)
@@ -210,7 +238,10 @@ int cmd_msg_show(struct cli *c)
 	json_t *r;
 	int code = fetch_with_states(c, "msg.get", json_pack("{s:s}", "id", c->argv[0]), &r);
 
-	return code ? code : out_result(c, r, CLI_OK, print_message);
+	if (code)
+		return code;
+	add_result(c, r);
+	return out_result(c, r, CLI_OK, print_message);
 }
 
 static json_t *list_arguments(const struct cli *c, int from)
@@ -247,11 +278,20 @@ int cmd_msg_read(struct cli *c)
 	return change_messages(c, "msg.read", 0, print_changed);
 }
 
-static void print_cancelled(struct cli *c, json_t *r)
+static void print_mailboxes(struct cli *c, const json_t *r)
 {
 	const json_t *mailbox;
 	char who[OUT_WHO_SIZE];
 	size_t i;
+
+	json_array_foreach(json_object_get(r, "unconfirmed"), i, mailbox)
+		printf("%s may still deliver a copy: it is unreachable, or runs an earlier version\n",
+			out_who(c, mailbox, "peer_id", who));
+}
+
+static void print_cancelled(struct cli *c, json_t *r)
+{
+	char who[OUT_WHO_SIZE];
 
 	if (strcmp(out_text(json_object_get(r, "command"), "state"), "withdrawn") == 0) {
 		printf("%s: withdrawn; the command has not run and will not run\n", out_who(c, r, "peer_id", who));
@@ -260,16 +300,44 @@ static void print_cancelled(struct cli *c, json_t *r)
 	printf("%s: removed from the queue%s\n", out_who(c, r, "peer_id", who),
 		json_is_true(json_object_get(r, "may_have_arrived")) ? ", but it may still arrive or have arrived"
 								     : "");
-	json_array_foreach(json_object_get(r, "unconfirmed"), i, mailbox)
-		printf("%s may still deliver a copy: it is unreachable, or runs an earlier version\n",
-			out_who(c, mailbox, "peer_id", who));
+	print_mailboxes(c, r);
+}
+
+static void print_recipients(struct cli *c, json_t *r)
+{
+	char who[OUT_WHO_SIZE];
+	const json_t *m;
+	size_t i;
+
+	json_array_foreach (json_object_get(r, "recipients"), i, m) {
+		printf("%s: %s\n", out_who(c, m, "peer_id", who), out_text(m, "text"));
+		print_mailboxes(c, m);
+	}
+}
+
+static int withdraw_from_recipients(struct cli *c)
+{
+	json_t *r, *m, *params = json_pack("{s:s, s:b, s:b}", "id", c->argv[0], "all", cli_given(c, "all"), "stop",
+		cli_given(c, "stop"));
+	int code = rpc_call(c, "msg.withdraw", params, CANCEL_MS, &r);
+	size_t i;
+
+	if (code)
+		return code;
+	json_array_foreach (json_object_get(r, "recipients"), i, m)
+		if (!json_is_true(json_object_get(m, "ok")))
+			code = CLI_FAILED;
+	return out_result(c, r, code, print_recipients);
 }
 
 int cmd_msg_cancel(struct cli *c)
 {
 	json_t *r;
-	int code = rpc_call(c, "msg.cancel", json_pack("{s:s}", "id", c->argv[0]), CANCEL_MS, &r);
+	int code;
 
+	if (cli_given(c, "stop") || cli_given(c, "all"))
+		return withdraw_from_recipients(c);
+	code = rpc_call(c, "msg.cancel", json_pack("{s:s}", "id", c->argv[0]), CANCEL_MS, &r);
 	if (code)
 		return code;
 	if (json_is_true(json_object_get(r, "may_have_arrived")) || json_array_size(json_object_get(r, "unconfirmed")))

@@ -17,6 +17,8 @@
 #include "proto/messages/scan.h"
 
 #define WAIT_MS_DEFAULT 60000
+#define CHECK_MS_FIRST  2000 /* until the recipients of a command are first asked for its state */
+#define CHECK_MS        10000
 /* a longer text is sent in base64, because JSON escapes could exceed the line limit of the socket */
 #define PLAIN_MAX (200 * 1024)
 
@@ -248,10 +250,14 @@ static json_t *find_message(struct delivery *s, const char *id)
 	return NULL;
 }
 
+static bool is_finished(const struct delivery *s, const json_t *m);
+
 /* Prints one recipient's result at once, while others may still be outstanding. */
 static void finish_recipient(struct delivery *s, json_t *m)
 {
 	s->outstanding--;
+	if (is_finished(s, m))
+		(void)json_object_del(m, "unhandled");
 	if (s->c->json || s->c->quiet || s->c->field)
 		return;
 	msg_print_answer(s->c, m);
@@ -368,7 +374,38 @@ static void refresh_remaining(struct delivery *s)
 				json_pack("{s:s, s:s, s:s, s:s*}", "id", out_text(m, "id"), "direction", "out",
 					"state", "delivered", "topic", cli_value(s->c, "topic")));
 	(void)msg_refresh_commands(s->c, open, false);
+	json_array_foreach (open, i, m) {
+		json_t *sent = find_message(s, out_text(m, "id"));
+
+		if (!json_object_get(m, "unhandled")) {
+			(void)json_object_del(sent, "unhandled");
+		} else if (!json_object_get(sent, "unhandled")) {
+			json_object_set_new(sent, "unhandled", json_true());
+			msg_note_unhandled(s->c, sent, cli_value(s->c, "topic"));
+		}
+	}
 	json_decref(open);
+}
+
+/* No event reports a missing handler, or a command that was stopped between two attempts. */
+static void check_remaining(struct delivery *s)
+{
+	const int64_t wait_ms = s->c->wait_ms;
+	json_t *m;
+	size_t i;
+
+	s->c->wait_ms = 0; /* only resume_waiting() may reconnect, because it subscribes again */
+	refresh_remaining(s);
+	json_array_foreach (json_object_get(s->result, "messages"), i, m) {
+		if (rpc_fd(s->c) < 0 || is_finished(s, m) || !msg_has_outcome(m, "retrying"))
+			continue;
+		msg_copy_command(s->c, m);
+		if (msg_get_command_state(m) != COMMAND_STOPPED)
+			continue;
+		json_object_update_new(m, json_pack("{s:s, s:s}", "outcome", "failed", "reason", "cancelled"));
+		finish_recipient(s, m);
+	}
+	s->c->wait_ms = wait_ms;
 }
 
 static json_t *explain_timeout(const struct delivery *s, const json_t *m)
@@ -443,14 +480,21 @@ static int resume_waiting(struct delivery *s, int64_t until)
 static int wait_for_recipients(struct delivery *s)
 {
 	int64_t until = cli_clock_ms() + (s->c->timeout_ms ? s->c->timeout_ms : WAIT_MS_DEFAULT);
+	int64_t check_at = s->goal >= GOAL_READ ? cli_clock_ms() + CHECK_MS_FIRST : until;
 	size_t i, succeeded = 0;
 	json_t *e, *m;
 	int code = 0;
 
 	s->outstanding = json_array_size(json_object_get(s->result, "messages"));
 	while (!code && s->outstanding > 0 && cli_clock_ms() < until) {
-		code = rpc_fd(s->c) < 0 ? CLI_UNAVAILABLE : rpc_poll_event(s->c, until - cli_clock_ms(), &e);
-		if (code == CLI_UNAVAILABLE) {
+		const int64_t wait_ms = (check_at < until ? check_at : until) - cli_clock_ms();
+
+		code = rpc_fd(s->c) < 0 ? CLI_UNAVAILABLE : rpc_poll_event(s->c, wait_ms > 0 ? wait_ms : 1, &e);
+		if (code == CLI_TEMPFAIL && check_at < until) {
+			check_remaining(s);
+			check_at = cli_clock_ms() + CHECK_MS;
+			code = 0;
+		} else if (code == CLI_UNAVAILABLE) {
 			code = resume_waiting(s, until);
 		} else if (!code) {
 			handle_event(s, e);

@@ -2,6 +2,7 @@
 /* msg watch: prints messages as they arrive, or runs a command for each. */
 #include <fcntl.h>
 #include <limits.h>
+#include <poll.h>
 #include <pwd.h>
 #include <signal.h>
 #include <stdio.h>
@@ -18,21 +19,26 @@
 #include "cli/ui/out.h"
 #include "proto/base/text.h"
 #include "proto/messages/outcome.h"
+#include "proto/rpc/jsonrpc.h"
 
 #define WAIT_MS          45000 /* duration of one long poll */
 #define TAKE_MS          (WAIT_MS + RPC_TIMEOUT_MS_DEFAULT)
-#define KEEPALIVE_MS     60000 /* the daemon closes a connection that is idle for some minutes */
+#define STATE_POLL_MS    500   /* at least, between requests for the state of the current command */
+#define STATE_REPLY_MS   20    /* a later reply is read at the next poll */
 #define FILE_POLL_MS_MIN 50    /* between checks for a file that is still arriving; it doubles */
 #define FILE_POLL_MS_MAX 2000
 #define RESTART_MS       3600000 /* a result waits this long for the daemon; then the attempt counts as interrupted */
 #define STOP_GRACE_MS    10000   /* after SIGTERM, a running handler has this long to exit by itself */
 #define TIMEOUT_MS_MAX   MESSAGE_LIFE_MS_MAX
+#define STOPPED_TEXT     "the sender has stopped the command\n"
 
 /* One message and its handler. */
 struct job {
 	struct cli *c;
 	const json_t *message;
-	int64_t alive_at;
+	int64_t polled_at;
+	long long poll_id; /* of the unanswered request of poll_state(), or 0; any other call discards its reply */
+	bool is_cancelled; /* by its sender */
 	int64_t stop_at; /* the end of the grace period; 0: there was no SIGTERM */
 	int64_t timeout_ms; /* of one attempt; 0: no limit */
 	unsigned attempt; /* the last one that was started, by any process */
@@ -58,20 +64,41 @@ static bool is_stopping(void)
 	return sigpending(&pending) == 0 && sigismember(&pending, SIGTERM) == 1;
 }
 
-/* Keeps the connection to the daemon open while a command runs. */
-static void send_keepalive(struct job *j)
+static void read_state(struct job *j, const struct rpc_reply *reply)
 {
-	const int64_t wait_ms = j->c->wait_ms;
-	char reason[32];
-	json_t *r;
+	const json_t *m = json_array_get(json_object_get(reply->result, "messages"), 0);
+	const enum command_state state = msg_get_command_state(m);
 
-	if (cli_clock_ms() < j->alive_at + KEEPALIVE_MS)
+	j->poll_id = 0;
+	if (strcmp(out_text(m, "id"), out_text(j->message, "id")) == 0)
+		j->is_cancelled |= state == COMMAND_STOPPING || state == COMMAND_STOPPED;
+}
+
+/* Asks whether the sender has stopped the command, which also keeps the connection open. It does not wait for a daemon
+ * that stalls or that the command has stopped, because the command's output must still be read. */
+static void poll_state(struct job *j)
+{
+	struct rpc_reply reply;
+	int code = 0;
+
+	if (cli_clock_ms() < j->polled_at + STATE_POLL_MS)
 		return;
-	j->alive_at = cli_clock_ms();
-	j->c->wait_ms = 0; /* the command may have stopped the daemon, and its output must still be read */
-	if (rpc_try(j->c, "rpc.hello", NULL, 0, &r, reason) == 0)
-		json_decref(r);
-	j->c->wait_ms = wait_ms;
+	j->polled_at = cli_clock_ms();
+	if (!j->poll_id) /* unlike msg.get, this leaves out the body */
+		code = rpc_ask(j->c, "msg.list",
+			json_pack("{s:I, s:i}", "before", (json_int_t)out_number(j->message, "number") + 1, "limit", 1),
+			&j->poll_id);
+	if (!code)
+		(void)poll(&(struct pollfd){.fd = rpc_fd(j->c), .events = POLLIN}, 1, STATE_REPLY_MS);
+	while (!code && j->poll_id && (code = rpc_next_reply(j->c, &reply)) == 0) {
+		if (reply.id == j->poll_id)
+			read_state(j, &reply);
+		rpc_reply_deinit(&reply);
+	}
+	if (code && code != CLI_TEMPFAIL) {
+		rpc_close(j->c);
+		j->poll_id = 0;
+	}
 }
 
 static void on_tick(void *arg)
@@ -79,7 +106,7 @@ static void on_tick(void *arg)
 	struct job *j = arg;
 
 	if (!is_stopping()) {
-		send_keepalive(j);
+		poll_state(j);
 	} else if (!j->stop_at) {
 		j->stop_at = cli_clock_ms() + STOP_GRACE_MS;
 		out_note(j->c, "stopping; the handler has %d s to finish", STOP_GRACE_MS / 1000);
@@ -184,6 +211,7 @@ static int start_attempt(struct job *j)
 
 		json_decref(j->start);
 		j->start = NULL;
+		j->poll_id = 0;
 		code = rpc_try(j->c, "msg.start", params, 0, &j->start, reason);
 		if (code)
 			return strcmp(reason, "not_found") == 0 ? 0 : fail_call(j, code, "msg.start", reason);
@@ -240,13 +268,19 @@ static void limit_output(const struct job *j, int status, struct handler_output 
 		truncate_errors(&output->errors, room);
 }
 
+static void end_line(struct buf *text)
+{
+	if (text->len && text->data[text->len - 1] != '\n')
+		(void)buf_put_str(text, "\n");
+}
+
 /* Returns the handler's exit status, or -1 if it could not be started. */
 static int run_attempt(struct job *j, struct handler_output *output)
 {
 	const json_t *file = json_object_get(j->start, "file");
 	const bool needs_file = strcmp(out_text(j->message, "type"), OUTCOME_FILE_TYPE) == 0;
 	struct handler_opts o = {.command = cli_value(j->c, "exec"), .umask = j->c->caller_umask, .on_tick = on_tick,
-		.arg = j, .timeout_ms = j->timeout_ms};
+		.arg = j, .timeout_ms = j->timeout_ms, .must_stop = &j->is_cancelled};
 	const char *problem = needs_file ? "the command does not name a valid file" : NULL;
 	struct buf body = BUF_INIT;
 	char attempt[24];
@@ -255,6 +289,10 @@ static int run_attempt(struct job *j, struct handler_output *output)
 	j->file_path[0] = '\0';
 	if (json_is_object(file))
 		problem = find_file(j, file);
+	if (j->is_cancelled) {
+		(void)buf_put_str(&output->errors, STOPPED_TEXT);
+		return HANDLER_STOPPED;
+	}
 	if (needs_file && problem) {
 		(void)buf_put_str(&output->errors, problem);
 		return OUTCOME_NOT_RUN;
@@ -272,10 +310,13 @@ static int run_attempt(struct job *j, struct handler_output *output)
 	(void)setenv("P2POS_MSG_FILE_ERROR", problem ? problem : "", 1);
 	status = handler_run(&o, output);
 	if (output->has_timed_out) {
-		const bool ends_line = !output->errors.len || output->errors.data[output->errors.len - 1] == '\n';
-
-		(void)buf_printf(&output->errors, "%sthe handler timed out after %s (--exec-timeout)\n",
-			ends_line ? "" : "\n", cli_value(j->c, "exec-timeout"));
+		end_line(&output->errors);
+		(void)buf_printf(&output->errors, "the handler timed out after %s (--exec-timeout)\n",
+			cli_value(j->c, "exec-timeout"));
+	}
+	if (output->was_stopped) {
+		end_line(&output->errors);
+		(void)buf_put_str(&output->errors, STOPPED_TEXT);
 	}
 	buf_deinit(&body);
 	return status;
@@ -310,11 +351,24 @@ static int finish_attempt(struct job *j, int status, bool will_retry, struct han
 		o.state = will_retry ? OUTCOME_RETRYING : OUTCOME_FAILED;
 		out_note(j->c, "the command %s with status %d; message %s %s",
 			output->has_timed_out ? "timed out" : "exited", status, out_text(j->message, "id"),
-			will_retry ? "will be retried" : "is now a dead letter");
+			j->is_cancelled ? "was stopped by its sender"
+			: will_retry    ? "will be retried"
+					: "is now a dead letter");
 	} else if (output->is_cut) {
 		out_note(j->c, "the command's output exceeds the message size limit; the reply was truncated");
 	}
 	return store_result(j, &o);
+}
+
+static void wait_for_backoff(struct job *j)
+{
+	const int64_t until = cli_clock_ms() + outcome_backoff_ms(j->attempt);
+
+	j->poll_id = 0;
+	while (!j->is_cancelled && cli_clock_ms() < until) {
+		cli_pause_ms(STATE_POLL_MS);
+		poll_state(j);
+	}
 }
 
 /* Makes one attempt, and waits for the backoff if another one follows. Returns 0 or our own exit code. */
@@ -337,23 +391,23 @@ static int attempt_message(struct job *j, unsigned attempts_max, int *ret_status
 		mask_sigterm(SIG_BLOCK);
 		status = run_attempt(j, &output);
 	}
-	if (status == 128 + SIGTERM && is_stopping())
+	if (status == 128 + SIGTERM && !output.was_stopped && is_stopping())
 		mask_sigterm(SIG_UNBLOCK); /* the same signal has interrupted the handler, so this is not its result */
 	*ret_status = status;
-	*ret_will_retry = status > 0 && j->attempt < attempts_max;
+	*ret_will_retry = status > 0 && j->attempt < attempts_max && !j->is_cancelled;
 	code = status < 0 ? out_fail(j->c, CLI_SOFTWARE, "raise the limit on open files: ulimit -n 1024",
 		"cannot start the command") : finish_attempt(j, status, *ret_will_retry, &output);
 	buf_deinit(&output.out);
 	buf_deinit(&output.errors);
 	if (!code && *ret_will_retry && !cli_given(j->c, "once"))
-		cli_pause_ms((int)outcome_backoff_ms(j->attempt));
+		wait_for_backoff(j);
 	return code;
 }
 
 /* With --once, a failed attempt is our exit code, and the next run makes the next attempt. */
 static int run_handler(struct cli *c, const json_t *m, unsigned attempts_max, int64_t timeout_ms)
 {
-	struct job j = {.c = c, .message = m, .alive_at = cli_clock_ms(), .timeout_ms = timeout_ms};
+	struct job j = {.c = c, .message = m, .polled_at = cli_clock_ms(), .timeout_ms = timeout_ms};
 	const bool once = cli_given(c, "once");
 	bool will_retry = false;
 	int code, status = 0;

@@ -7,6 +7,7 @@
 
 #include "cli/cli.h"
 #include "proto/base/buf.h"
+#include "proto/messages/command.h"
 
 /* Appends the decoded body of a message. */
 int msg_body(const json_t *m, struct buf *out);
@@ -54,8 +55,11 @@ int msg_call_across_restart(
 json_t *msg_list_missed_events(struct cli *c, const json_t *m);
 
 /* Asks the recipients for the current states of the sent commands among `messages`. Returns true if it did, so that
- * the caller should fetch them again. With `warns`, it names each recipient that did not respond. */
+ * the caller should fetch them again. It sets `unhandled` in each command for whose topic no handler runs. With
+ * `warns`, it names those recipients, and those that did not respond. */
 bool msg_refresh_commands(struct cli *c, const json_t *messages, bool warns);
+void msg_note_unhandled(struct cli *c, const json_t *m, const char *topic);
+enum command_state msg_get_command_state(const json_t *m);
 /* Returns the state of a command for people, as in "running (2 attempts)", or NULL if `m` has none. */
 #define MSG_COMMAND_TEXT_SIZE 64
 const char *msg_describe_command(const json_t *m, char to[MSG_COMMAND_TEXT_SIZE]);
@@ -67,6 +71,8 @@ json_t *msg_output_to_json(struct bytes output);
 void msg_copy_outputs(json_t *m, const json_t *result);
 /* Sets `command`, and `attempts` after a success. */
 void msg_copy_command(struct cli *c, json_t *m);
+/* Returns the outcome and the output of the stored message `command`, in the fields of such an entry, or NULL. */
+json_t *msg_fetch_result(struct cli *c, const json_t *command);
 void msg_print_answer(struct cli *c, const json_t *m);
 
 /* msg_result.c. A result is the ID of a message, the number of the attempt, and the parameters of msg.finish. */

@@ -8,6 +8,7 @@
 #include "cli/ui/escape.h"
 #include "cli/ui/out.h"
 #include "proto/base/text.h"
+#include "proto/messages/outcome.h"
 
 bool msg_has_outcome(const json_t *m, const char *outcome)
 {
@@ -87,6 +88,29 @@ void msg_copy_outputs(json_t *m, const json_t *result)
 	buf_deinit(&data);
 	if (json_object_get(m, "stderr") && !json_object_get(m, "stdout") && msg_has_outcome(m, "failed"))
 		json_object_set_new(m, "stdout", json_string(""));
+}
+
+json_t *msg_fetch_result(struct cli *c, const json_t *command)
+{
+	json_t *id = json_object_get(command, "result_id"), *r, *result = NULL;
+	struct buf body = BUF_INIT;
+	const json_t *message;
+	struct outcome o;
+	char reason[32];
+
+	if (!id || rpc_try(c, "msg.get", json_pack("{s:O}", "id", id), 0, &r, reason))
+		return NULL;
+	message = json_object_get(r, "message");
+	(void)msg_body(message, &body); /* the daemon sends valid base64 */
+	o = (struct outcome){.state = OUTCOME_OK, .output = buf_bytes(&body)};
+	if (json_is_string(json_object_get(message, "in_reply_to")) || outcome_parse(buf_bytes(&body), &o) == 0) {
+		result = json_pack("{s:s, s:I, s:o}", "outcome", outcome_state_name(o.state), "exit_code",
+			(json_int_t)o.exit_code, "answer", msg_output_to_json(o.output));
+		msg_copy_outputs(result, message);
+	}
+	buf_deinit(&body);
+	json_decref(r);
+	return result;
 }
 
 /* The daemon has stored the state of the command before its result. */

@@ -58,16 +58,47 @@ bool msg_update_state(struct cli *c, json_t *m, const json_t *queues)
 	return is_queued;
 }
 
+enum command_state msg_get_command_state(const json_t *m)
+{
+	return command_parse_state(bytes_str(out_text(json_object_get(m, "command"), "state")));
+}
+
+void msg_note_unhandled(struct cli *c, const json_t *m, const char *topic)
+{
+	char who[OUT_WHO_SIZE];
+
+	out_note(c, "%s has no handler running for topic '%s'; the command waits until one starts",
+		out_who(c, m, "peer_id", who), topic);
+}
+
+static void mark_unhandled(struct cli *c, const json_t *messages, const json_t *ids, bool warns)
+{
+	json_t *noted = json_object(), *m, *id;
+	char key[PEER_ID_TEXT_SIZE + MESSAGE_TOPIC_MAX + 1];
+	size_t i, k;
+
+	json_array_foreach (ids, i, id)
+		json_array_foreach (messages, k, m) {
+			if (!json_equal(id, json_object_get(m, "id")))
+				continue;
+			json_object_set_new(m, "unhandled", json_true());
+			(void)snprintf(key, sizeof(key), "%s %s", out_text(m, "peer_id"), out_text(m, "topic"));
+			if (warns && !json_object_get(noted, key))
+				msg_note_unhandled(c, m, out_text(m, "topic"));
+			json_object_set_new(noted, key, json_true());
+		}
+	json_decref(noted);
+}
+
 static bool is_open_command(const json_t *m)
 {
-	const json_t *topic = json_object_get(m, "topic"), *command = json_object_get(m, "command");
-	const enum command_state state = command_parse_state(bytes_str(out_text(command, "state")));
+	const json_t *topic = json_object_get(m, "topic");
 
 	if (strcmp(out_text(m, "direction"), "out") != 0 || strcmp(out_text(m, "state"), "delivered") != 0)
 		return false;
 	if (!json_is_string(topic) || !command_is_topic(bytes_str(json_string_value(topic))))
 		return false;
-	return !command_is_final(state) || state == COMMAND_FAILED; /* its recipient may have retried it */
+	return !command_is_settled(msg_get_command_state(m));
 }
 
 bool msg_refresh_commands(struct cli *c, const json_t *messages, bool warns)
@@ -89,6 +120,7 @@ bool msg_refresh_commands(struct cli *c, const json_t *messages, bool warns)
 				"%s did not report the state of its commands: it is unreachable, or runs an "
 				"earlier version",
 				out_who(c, m, "peer_id", who));
+	mark_unhandled(c, messages, json_object_get(r, "unhandled"), warns);
 	json_decref(ids);
 	json_decref(r);
 	return has_asked;
@@ -97,7 +129,7 @@ bool msg_refresh_commands(struct cli *c, const json_t *messages, bool warns)
 const char *msg_describe_command(const json_t *m, char to[MSG_COMMAND_TEXT_SIZE])
 {
 	const json_t *command = json_object_get(m, "command");
-	const enum command_state state = command_parse_state(bytes_str(out_text(command, "state")));
+	const enum command_state state = msg_get_command_state(m);
 	const long long attempts = out_number(command, "attempts");
 
 	if (state == COMMAND_UNKNOWN)

@@ -85,6 +85,8 @@ static bool is_awaiting(const json_t *message, const json_t *result)
 {
 	if (strcmp(out_text(message, "id"), out_text(result, "id")) != 0)
 		return false; /* the database was replaced, and the number was used again */
+	if (msg_get_command_state(message) == COMMAND_STOPPING)
+		return out_number(json_object_get(message, "command"), "attempts") == out_number(result, "attempt");
 	if (strcmp(out_text(message, "state"), "delivered") != 0)
 		return false;
 	if (strcmp(out_text(json_object_get(message, "command"), "state"), "retrying") == 0)

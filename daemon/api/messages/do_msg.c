@@ -145,6 +145,7 @@ void ticket_send_message(struct ticket *take_ticket, struct message *m, const st
 
 	json_array_extend(s->failed, left_out);
 	s->open = count + 1; /* keeps the call open until the loop has ended */
+	m->created_ms = messenger_unix_ms(messenger); /* the same for all, which MSGDB_FIND_COPIES relies on */
 	/* The copies of a group message have the same ID, except for its last byte. */
 	if (m->has_group)
 		messenger_new_id(messenger, &m->id);

@@ -73,9 +73,9 @@ static int read_command(const struct msgdb_result *a, struct message *ret)
 /* For the result of an event. A command that refuses it is finished or withdrawn. */
 static int read_changed_command(const struct msgdb_result *a, struct message *ret)
 {
-	const int err = read_command(a, ret);
-
-	return !err && !a->is_new ? P2P_ERR_NOT_FOUND : err;
+	if (a->err)
+		return a->err;
+	return !a->is_new || message_parse(a->rows[0].raw, ret) ? P2P_ERR_NOT_FOUND : 0;
 }
 
 /* ---- msg.start ---- */

@@ -12,7 +12,7 @@ struct refresh {
 	struct messenger *messenger;
 	struct list recipients; /* struct recipient */
 	size_t open;            /* first the database queries, then the requests */
-	json_t *unconfirmed;
+	json_t *unconfirmed, *unhandled;
 };
 
 struct recipient {
@@ -26,7 +26,7 @@ static void finish_request(struct refresh *r)
 {
 	if (--r->open)
 		return;
-	ticket_ok(r->ticket, json_pack("{s:o}", "unconfirmed", r->unconfirmed));
+	ticket_ok(r->ticket, json_pack("{s:o, s:o}", "unconfirmed", r->unconfirmed, "unhandled", r->unhandled));
 	free(r);
 }
 
@@ -34,7 +34,12 @@ static void on_queried(void *arg, enum messenger_query_result result)
 {
 	struct recipient *to = arg;
 	struct refresh *r = to->call;
+	char id[MESSAGE_ID_TEXT_SIZE];
 
+	for (size_t i = 0; i < to->summary.count; i++)
+		if (to->summary.entries[i].is_unhandled)
+			json_array_append_new(
+				r->unhandled, json_string(message_id_text(&to->summary.entries[i].id, id)));
 	if (result != MESSENGER_QUERY_ANSWERED)
 		json_array_append_new(r->unconfirmed, json_pack("{s:o}", "peer_id", shape_peer(&to->peer)));
 	free(to);
@@ -64,6 +69,7 @@ static struct recipient *get_recipient(struct refresh *r, const struct peer_id *
 	to = xcalloc(1, sizeof(*to));
 	to->call = r;
 	to->peer = *peer;
+	to->summary.has_handlers = true;
 	list_append(&r->recipients, &to->node);
 	return to;
 }
@@ -108,6 +114,7 @@ struct answer *do_MSG_REFRESH(struct call *c)
 	r->messenger = call_node(c)->messenger;
 	r->open = json_array_size(ids);
 	r->unconfirmed = json_array();
+	r->unhandled = json_array();
 	list_init(&r->recipients);
 	answer = call_later(c, &r->ticket);
 	json_array_foreach (ids, i, id) {

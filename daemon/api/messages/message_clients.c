@@ -56,13 +56,57 @@ struct take_call {
 	struct timer timer;
 };
 
+/* A connected client that has called msg.take. Between two calls, it is busy with a message. */
+struct reader {
+	struct list node;
+	const struct client *client;
+	char topic[MESSAGE_TOPIC_MAX + 1]; /* of its last call */
+};
+
 struct message_clients {
 	struct control *control;
 	struct list claims; /* struct claim */
 	struct claim *by_id;
 	size_t claim_count;
 	struct list take_calls;
+	struct list readers;
 };
+
+/* ---- readers ---- */
+
+/* With NULL, it forgets all clients. */
+static void forget_reader(struct message_clients *b, const struct client *client)
+{
+	list_each (node, &b->readers) {
+		struct reader *r = list_entry(node, struct reader, node);
+
+		if (client && r->client != client)
+			continue;
+		list_remove(node);
+		free(r);
+	}
+}
+
+static void note_reader(const struct take_call *k)
+{
+	struct reader *r = xcalloc(1, sizeof(*r));
+
+	forget_reader(k->owner, k->client);
+	r->client = k->client;
+	memcpy(r->topic, k->topic, sizeof(r->topic));
+	list_append(&k->owner->readers, &r->node);
+}
+
+bool message_clients_has_reader(const struct control *c, const char *topic)
+{
+	list_each (node, &c->message_clients->readers)
+		if (strcmp(list_entry(node, struct reader, node)->topic, topic) == 0)
+			return true;
+	list_each (node, &c->message_clients->take_calls)
+		if (strcmp(list_entry(node, struct take_call, node)->topic, topic) == 0)
+			return true;
+	return false;
+}
 
 /* ---- msg.take ---- */
 
@@ -362,6 +406,7 @@ struct answer *do_MSG_TAKE(struct call *c)
 	if (topic)
 		(void)text_copy(k->topic, sizeof(k->topic), bytes_str(topic));
 	list_append(&b->take_calls, &k->node);
+	note_reader(k);
 	query_unread(k);
 	return answer;
 }
@@ -412,6 +457,7 @@ void message_clients_disconnect(struct control *c, const struct client *client)
 
 	if (!c->message_clients)
 		return;
+	forget_reader(c->message_clients, client);
 	list_each (node, &c->message_clients->claims) {
 		struct claim *t = list_entry(node, struct claim, node);
 
@@ -441,6 +487,7 @@ struct message_clients *message_clients_new(struct control *c)
 	b->control = c;
 	list_init(&b->claims);
 	list_init(&b->take_calls);
+	list_init(&b->readers);
 	return b;
 }
 
@@ -461,5 +508,6 @@ void message_clients_free(struct message_clients *b)
 	}
 	list_each (node, &b->claims)
 		release_claim(b, list_entry(node, struct claim, node));
+	forget_reader(b, NULL);
 	free(b);
 }

@@ -29,6 +29,9 @@ void message_clients_release(struct message_clients *b, const struct message_id 
  * must be valid. */
 struct command_needs message_clients_get_needs(const struct message_clients *b, const struct message *m);
 
+/* Returns true if a client waits for this topic, or has named it in its last call of msg.take. */
+bool message_clients_has_reader(const struct control *c, const char *topic);
+
 /* Passes a message event to subscribers and to waiting calls. */
 void control_send_message_event(struct control *c, const struct messenger_event *event);
 

@@ -125,6 +125,8 @@ static void put_message(struct buf *out, const struct message *m, const struct m
 	put_id(out, ",\"group\":", m->has_group ? &m->group : NULL);
 	put_time(out, ",\"delivered_at\":", row->delivered_ms);
 	put_time(out, ",\"read_at\":", row->read_ms);
+	if (row->has_result)
+		put_id(out, ",\"result_id\":", &row->result);
 	if (row->command.state == COMMAND_UNKNOWN || !command_is_topic(m->topic))
 		return;
 	put_text(out, ",\"command\":{\"state\":", command_state_name(row->command.state));

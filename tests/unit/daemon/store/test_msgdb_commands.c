@@ -209,6 +209,44 @@ static void only_the_sender_withdraws_and_only_a_command(void **state)
 	assert_int_equal(get_row(1).state, MSGDB_READ);
 }
 
+static enum command_state stop(unsigned n, const struct peer_id *sender)
+{
+	summary.stops = true;
+	(void)withdraw(n, sender);
+	summary.stops = false;
+	return summary.entries[0].command.state;
+}
+
+static void only_the_sender_stops_a_command_and_only_a_result_confirms_it(void **state)
+{
+	const struct told t = receive(1);
+
+	(void)state;
+	assert_true(apply(1, t.number, COMMAND_ON_START));
+	(void)stop(1, &eve);
+	assert_int_equal(get_row(1).command.state, COMMAND_RUNNING);
+	assert_int_equal(stop(1, &bob), COMMAND_STOPPING);
+	restart();
+	assert_false(apply(1, t.number, COMMAND_ON_START));
+	assert_int_equal(stop(1, &bob), COMMAND_STOPPING);
+	assert_true(apply(1, t.number, COMMAND_ON_LAST_FAILURE));
+	assert_int_equal(stop(1, &bob), COMMAND_STOPPED);
+	assert_true(has_report(1));
+	assert_int_equal(get_row(1).state, MSGDB_READ);
+}
+
+static void a_copy_that_arrives_after_its_senders_stop_is_discarded(void **state)
+{
+	(void)state;
+	assert_int_equal(stop(1, &bob), COMMAND_STOPPED);
+	(void)stop(2, &eve);
+	restart();
+	assert_ok(put(1, false, &bob, "job"));
+	assert_false(answer.is_new);
+	assert_ok(put(2, false, &bob, "job"));
+	assert_true(answer.is_new);
+}
+
 static void a_full_queue_drops_the_report_but_not_the_result(void **state)
 {
 	struct told t;
@@ -310,6 +348,8 @@ int main(void)
 		TEST(a_kill_at_any_write_keeps_the_result_and_its_report_together),
 		TEST(random_events_and_kills_keep_every_promise),
 		TEST(only_the_sender_withdraws_and_only_a_command),
+		TEST(only_the_sender_stops_a_command_and_only_a_result_confirms_it),
+		TEST(a_copy_that_arrives_after_its_senders_stop_is_discarded),
 		TEST(a_full_queue_drops_the_report_but_not_the_result),
 		TEST(the_sender_notes_that_a_second_mailbox_node_may_have_a_copy),
 		TEST(the_sender_stores_the_route_before_sending_and_the_reported_state),

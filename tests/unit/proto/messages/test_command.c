@@ -16,7 +16,7 @@ static void a_finished_command_never_starts_and_a_withdrawn_one_never_ran(void *
 
 		rng_seed(&rng, seed);
 		for (int step = 0; step < 20; step++) {
-			const enum command_event event = (enum command_event)rng_below(&rng.rng, COMMAND_EVENT_COUNT);
+			const enum command_event event = (enum command_event)rng_below(&rng.rng, COMMAND_ON_STOP);
 			const struct command_status before = s;
 
 			if (!command_apply(&s, event)) {
@@ -35,6 +35,37 @@ static void a_finished_command_never_starts_and_a_withdrawn_one_never_ran(void *
 			starts += event == COMMAND_ON_START;
 			assert_in_range(s.attempts, starts, starts + 1);
 			assert_int_equal(command_is_final(s.state), is_over || has_failed);
+		}
+	}
+}
+
+static void a_stopped_command_is_not_running_and_never_starts(void **state)
+{
+	(void)state;
+	for (uint64_t seed = seeds_first(); seed < seeds_end(2000); seed++) {
+		struct command_status s = {COMMAND_WAITING, 0};
+		bool has_run = false, is_running = false, was_stopped = false;
+		struct rng_seeded rng;
+
+		rng_seed(&rng, seed);
+		for (int step = 0; step < 20; step++) {
+			const enum command_event event = (enum command_event)rng_below(&rng.rng, COMMAND_EVENT_COUNT);
+
+			if (!command_apply(&s, event)) {
+				assert_true(event != COMMAND_ON_STOP || command_is_final(s.state));
+				continue;
+			}
+			if (event == COMMAND_ON_TAKE || event == COMMAND_ON_START)
+				has_run = is_running = true;
+			if (event == COMMAND_ON_SUCCESS || event == COMMAND_ON_FAILURE ||
+				event == COMMAND_ON_LAST_FAILURE)
+				is_running = false;
+			was_stopped |= event == COMMAND_ON_STOP;
+			if (!was_stopped)
+				continue;
+			assert_true(command_is_final(s.state));
+			assert_int_equal(command_is_settled(s.state), !is_running);
+			assert_false(s.state == COMMAND_WITHDRAWN && has_run);
 		}
 	}
 }
@@ -88,6 +119,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_finished_command_never_starts_and_a_withdrawn_one_never_ran),
+		cmocka_unit_test(a_stopped_command_is_not_running_and_never_starts),
 		cmocka_unit_test(a_late_report_does_not_replace_a_final_state),
 		cmocka_unit_test(names_and_topics_are_recognized),
 		cmocka_unit_test(a_command_starts_only_if_every_condition_holds),

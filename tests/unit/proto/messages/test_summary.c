@@ -58,7 +58,7 @@ static void a_full_page_survives_encoding(void **state)
 
 	(void)state;
 	sent.count = SUMMARY_IDS_MAX;
-	sent.has_commands = sent.withdraws = true;
+	sent.has_commands = sent.withdraws = sent.has_handlers = true;
 	for (size_t i = 0; i < sent.count; i++)
 		sent.entries[i].id.at[15] = (uint8_t)i;
 	summary_encode_request(&text, &sent);
@@ -67,6 +67,7 @@ static void a_full_page_survives_encoding(void **state)
 	for (size_t i = 0; i < received.count; i++) {
 		received.entries[i].state = (enum summary_state)(i % (SUMMARY_CLOSED + 1));
 		received.entries[i].command = (struct command_status){i % COMMAND_STATE_COUNT, INT32_MAX};
+		received.entries[i].is_unhandled = i % 7 == 0;
 	}
 	buf_reset(&text);
 	summary_encode_response(&text, &received);
