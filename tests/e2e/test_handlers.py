@@ -159,6 +159,13 @@ class Commands(Base):
         result = self.command("signed", b.peer_id, "x", code=1)[0]
         self.assertEqual((result["attempts"], result["answer"]), (0, "the command is not signed by an admin"))
 
+    def test_admins_can_be_combined_with_named_senders(self) -> None:
+        _, b, c = self.cluster
+        self.watch(b, "either", "true", "--from", "admins", "--from", c.peer_id)
+        self.command("either", b.peer_id, "x", "--admin-key", self.cluster.admin_key)
+        self.command("either", b.peer_id, "x", code=1)
+        c.ctl("msg", "send", b.peer_id, "x", "--topic", "either", "--wait", "reply")
+
     def test_batches_stop_at_the_first_failure(self) -> None:
         a, b, c = self.cluster
         log = a.dir / "order"

@@ -74,6 +74,8 @@ struct answer *call_receivers(struct call *c, const char *param, struct peer_id 
 	*ret = NULL;
 	*ret_count = 0;
 	json_array_foreach (words, i, word) {
+		if (strcmp(param, "from") == 0 && strcmp(json_string_value(word), MESSAGE_FROM_ADMINS) == 0)
+			continue; /* it is not the name of a node */
 		/* Programs usually pass full IDs, which need no search. */
 		if (known_parse(json_string_value(word), &peer) == 0 && is_recipient(call_node(c), &peer)) {
 			add_peer(ret, ret_count, &peer);

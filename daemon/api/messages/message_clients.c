@@ -21,7 +21,6 @@
 
 #define WAIT_MS_MAX   50000
 #define NO_MESSAGES       BYTES_LIT("{\"messages\":[]}")
-#define ADMINS        "admins" /* in `from`: accepts any message that an admin has signed */
 
 /* A message that a client is processing. */
 struct claim {
@@ -369,7 +368,7 @@ static struct answer *read_from(struct call *c, struct take_call *k)
 
 	k->has_filter = words != NULL;
 	json_array_foreach(words, i, word)
-		k->admins |= strcmp(json_string_value(word), ADMINS) == 0;
+		k->admins |= strcmp(json_string_value(word), MESSAGE_FROM_ADMINS) == 0;
 	return words && !(k->admins && i == 1) ? call_receivers(c, "from", &k->from, &k->from_count) : NULL;
 }
 

@@ -14,6 +14,7 @@
 
 #define MESSAGE_CLAIMS_MAX 400   /* taken but unconfirmed messages; beyond it, msg.take returns none */
 #define MESSAGE_CLAIM_MS  30000 /* an unconfirmed message is delivered again after this time */
+#define MESSAGE_FROM_ADMINS "admins" /* in `from`: accepts any message that an admin has signed */
 
 struct client;
 struct message_clients;
