@@ -358,8 +358,18 @@ static void end_faults(struct pgs_cluster *s)
 
 /* ---- the third invariant ---- */
 
+/* Is it on a timeline that was begun by hand, and that the service has not continued? */
+static bool has_followed_outsider(const struct pgs_node *n)
+{
+	const struct pgs_cluster *s = n->cluster;
+
+	return s->by_hand && pgs_contains(n->dir.wal, s->by_hand) && !pgs_contains(s->recorded->dir.wal, s->by_hand);
+}
+
 static bool is_available(const struct pgs_node *n)
 {
+	if (has_followed_outsider(n))
+		return false;
 	if (n->dir.marks.was_opened && n != n->cluster->recorded)
 		return false;
 	return pgs_is_online(n) && !n->was_restored && !n->dir.is_torn;
@@ -461,8 +471,7 @@ static bool may_need_rebuild(const struct pgs_node *n)
 		return true;
 	if (pgs_contains(primary->wal, own->wal))
 		return false;
-	/* It has followed an opened copy, whose timeline the winner could not know. */
-	if (s->by_hand && pgs_contains(own->wal, s->by_hand) && own->wal->timeline >= s->record.parent)
+	if (has_followed_outsider(n) && own->wal->timeline >= s->record.parent)
 		return true;
 	/* It needed the archive, where a drill has taken the number of the recorded timeline. */
 	if (own->wal == s->archive[s->record.timeline])
