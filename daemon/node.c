@@ -226,6 +226,7 @@ static void on_stall(void *arg, int64_t ms)
 	struct node *n = arg;
 
 	drive_stalled(n->drive, ms);
+	service_drive_notify_stall(n->services, ms);
 }
 
 static int build(struct node *n)

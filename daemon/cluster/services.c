@@ -122,6 +122,12 @@ void service_drive_notify_members(struct service_drive *d)
 	service_drive_notify_leases(d);
 }
 
+void service_drive_notify_stall(struct service_drive *d, int64_t ms)
+{
+	if (d)
+		registry_note_own_stall(d->registry, ms, now(d));
+}
+
 void service_drive_notify_leases(struct service_drive *d)
 {
 	if (d && !registry_is_empty(d->registry))

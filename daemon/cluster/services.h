@@ -29,6 +29,8 @@ void service_drive_free(struct service_drive *d);
 
 /* The membership, a member's liveness or a connection may have changed. Accepts NULL. */
 void service_drive_notify_members(struct service_drive *d);
+/* The event loop has not run for the last `ms`. Accepts NULL. */
+void service_drive_notify_stall(struct service_drive *d, int64_t ms);
 /* A lease may have changed. Accepts NULL. */
 void service_drive_notify_leases(struct service_drive *d);
 

@@ -22,6 +22,15 @@ mono_t outage_ends_at(const struct outage_watch *w)
 	return MONO_NEVER;
 }
 
+void outage_skip_stall(struct outage_watch *w, int64_t ms, mono_t now)
+{
+	if (w->evidence != OUTAGE_UNSERVED)
+		return;
+	if (mono_reached(outage_begins_at(w), mono_add_ms(now, -ms)))
+		return;
+	w->evidence_at = mono_min(mono_add_ms(w->evidence_at, ms), now);
+}
+
 /* Does the gap continue past the evidence that ends now? */
 static bool keeps_gap(const struct outage_watch *w, mono_t now)
 {

@@ -26,7 +26,7 @@ enum outage_evidence {
 /* A zeroed one has observed nothing. */
 struct outage_watch {
 	enum outage_evidence evidence;
-	mono_t evidence_at;  /* when it last changed */
+	mono_t evidence_at;  /* when it last changed, plus the stalls that were skipped since */
 	bool has_gap;        /* the service has been unserved, and has not recovered */
 	mono_t gap_at;       /* when that began */
 	int64_t unserved_ms; /* between `gap_at` and `evidence_at` */
@@ -34,6 +34,9 @@ struct outage_watch {
 
 /* Call it whenever the evidence may have changed. Returns whether a new gap begins. */
 bool outage_observe(struct outage_watch *w, enum outage_evidence evidence, mono_t now);
+
+/* This node has observed nothing for the last `ms`, so that time does not turn a gap into an outage. */
+void outage_skip_stall(struct outage_watch *w, int64_t ms, mono_t now);
 
 /* When the gap becomes an outage, or became one; MONO_NEVER unless the service is unserved. */
 mono_t outage_begins_at(const struct outage_watch *w);

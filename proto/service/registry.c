@@ -557,11 +557,12 @@ void registry_tick(struct registry *r, wall_t wall, mono_t now)
 			registry_track(r, s, now);
 		registry_tick_outage(r, s, wall, now);
 	}
+	registry_tick_probes(r, now);
 }
 
 mono_t registry_deadline(const struct registry *r)
 {
-	mono_t deadline = registry_send_deadline(r);
+	mono_t deadline = mono_min(registry_send_deadline(r), registry_probe_deadline(r));
 
 	for (size_t i = 0; i < r->service_count; i++) {
 		const struct registry_service *s = r->services[i];

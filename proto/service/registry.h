@@ -48,6 +48,8 @@ int registry_load(struct registry *r, struct bytes text, wall_t wall, mono_t now
 void registry_note_crash(struct registry *r, wall_t alive_at);
 /* The lease of this node's supervisor is no longer renewed, because the supervisor shows no progress. */
 void registry_note_stall(struct registry *r, const char *name, mono_t now);
+/* This daemon has not run for the last `ms`. Call it before any other fact. */
+void registry_note_own_stall(struct registry *r, int64_t ms, mono_t now);
 
 struct registry_member {
 	struct peer_id peer;

@@ -19,14 +19,12 @@ static bool has_quorum(const struct registry *r)
 
 /* The report counts and not the lease, because a member may hear no renewals. A holder that loses the lease reports
  * that, or goes offline. */
-static bool reports_serving(const struct registry *r, const struct registry_entry *e)
+bool registry_reports_serving(const struct registry_entry *e)
 {
 	const struct report *report = &e->record.report;
 	struct pg_status copy;
 
 	if (!registry_is_candidate(e) || report->state != REPORT_RUNNING)
-		return false;
-	if (!registry_is_online(r, &e->record.peer))
 		return false;
 	if (report->token < e->service->lease.token)
 		return false;
@@ -42,7 +40,8 @@ static bool is_served(const struct registry *r, const struct registry_service *s
 	if (v->is_without_quorum)
 		return v->state == REGISTRY_STATE_RUNNING;
 	for (size_t i = 0; i < s->entry_count; i++)
-		if (reports_serving(r, s->entries[i]))
+		if (registry_reports_serving(s->entries[i]) &&
+			registry_is_online_anywhere(r, &s->entries[i]->record.peer))
 			return true;
 	return false;
 }
@@ -273,6 +272,12 @@ void registry_track_outage(struct registry *r, struct registry_service *s, const
 		note_problem(s, v);
 	}
 	track_standbys(s, v);
+}
+
+void registry_note_own_stall(struct registry *r, int64_t ms, mono_t now)
+{
+	for (size_t i = 0; i < r->service_count; i++)
+		outage_skip_stall(&r->services[i]->outage.watch, ms, now);
 }
 
 static bool is_down(

@@ -61,6 +61,14 @@ struct registry_service {
 	struct registry_outage outage;
 };
 
+/* What other members say about one that this node sees as offline. */
+struct registry_probe {
+	mono_t at;         /* none is asked before */
+	size_t next_link;  /* the one to ask next, modulo registry.link_count */
+	bool is_confirmed; /* one of them sees it online */
+	mono_t confirmed_until;
+};
+
 struct registry_link {
 	struct registry_member member;
 	uint64_t acknowledged; /* the member has all changes up to this one */
@@ -76,6 +84,11 @@ struct registry_link {
 	uint64_t confirmed;  /* when it had all changes up to this one, it owed this node no overlapping report */
 	uint64_t confirming; /* the message in flight asks it to confirm this change; 0 if it does not */
 	mono_t confirm_at;   /* it is not asked again before */
+
+	struct registry_probe probe;
+	struct peer_id probe_queued; /* the next message asks it about this member, if any */
+	struct peer_id probe_sent;   /* the message in flight does */
+	bool sees_probed;            /* its answer to that message */
 };
 
 struct registry_pending {
@@ -94,6 +107,7 @@ struct registry {
 	uint64_t last_change;
 	bool was_loaded; /* it has records from the disk */
 	bool is_sender_behind; /* for the answer to the last message */
+	bool sees_probed;      /* likewise */
 	uint64_t announcing;   /* the latest of all entries */
 	mono_t reached_at;     /* when a member last came online or connected */
 	size_t link_count, voter_count, voters_online;
@@ -127,6 +141,7 @@ struct registry_decision *registry_queue(struct registry *r, enum registry_decis
 /* ---- registry_sync.c ---- */
 
 struct registry_link *registry_find_link(const struct registry *r, const struct peer_id *peer);
+void registry_mark_changed(struct registry *r, const struct peer_id *peer);
 bool registry_next_send(struct registry *r, mono_t now, struct registry_decision *ret);
 mono_t registry_send_deadline(const struct registry *r);
 
@@ -145,8 +160,19 @@ bool registry_is_online(const struct registry *r, const struct peer_id *peer);
 /* Follows a change of the records, the lease or the members. */
 void registry_track(struct registry *r, struct registry_service *s, mono_t now);
 
+/* ---- registry_probe.c ---- */
+
+/* Does this node see the member online, or has another member just confirmed that it does? */
+bool registry_is_online_anywhere(const struct registry *r, const struct peer_id *peer);
+/* `via` has answered that it sees the member `probe_sent` online. */
+void registry_confirm_probe(struct registry *r, const struct registry_link *via, mono_t now);
+void registry_tick_probes(struct registry *r, mono_t now);
+mono_t registry_probe_deadline(const struct registry *r);
+
 /* ---- registry_outage.c ---- */
 
+/* Does this record say that clients are served, provided that its author is online? */
+bool registry_reports_serving(const struct registry_entry *e);
 void registry_track_availability(struct registry_entry *e, const struct registry_candidate *c, mono_t now);
 /* `v` is the view without the outage. */
 void registry_track_outage(struct registry *r, struct registry_service *s, const struct registry_view *v, mono_t now);

@@ -13,7 +13,7 @@
 
 #define FIRST_RETRY_MS   100 /* doubles with each failure, for as long as the connection lasts */
 #define LONGEST_RETRY_MS 10000
-#define BEHIND_ANSWER    "{\"behind\":true}"
+#define PROBE_AFTER_MS   3000 /* the other members have noticed a failure by then, so they do not deny it */
 #define SOURCES_MAX      2 /* members to catch up with; a large cluster has no connections between most of them */
 
 /* ---- members ---- */
@@ -29,7 +29,7 @@ struct registry_link *registry_find_link(const struct registry *r, const struct 
 	return r->link_count ? bsearch(peer, r->links, r->link_count, sizeof(*r->links), compare_links) : NULL;
 }
 
-static void mark_changed(struct registry *r, const struct peer_id *peer)
+void registry_mark_changed(struct registry *r, const struct peer_id *peer)
 {
 	for (size_t i = 0; i < r->service_count; i++)
 		r->services[i]->has_changed |= registry_find_record(r->services[i], RECORD_CANDIDATE, peer) != NULL;
@@ -77,11 +77,15 @@ void registry_set_members(struct registry *r, const struct registry_member *memb
 			links[i].has_skipped = old->has_skipped;
 		if (!old || old->member.is_online != m->is_online || old->member.is_drained != m->is_drained ||
 			old->member.conn != m->conn)
-			mark_changed(r, &m->peer);
+			registry_mark_changed(r, &m->peer);
 		links[i].is_behind =
 			old ? old->is_behind || (old->member.conn && !m->conn && r->service_count > 0) : r->was_loaded;
 		if (!old || (m->is_online && !old->member.is_online) || (m->conn && !old->member.conn))
 			r->reached_at = now;
+		if (old && old->member.is_online)
+			links[i].probe = (struct registry_probe){.at = mono_add_ms(now, PROBE_AFTER_MS)};
+		else if (old)
+			links[i].probe = old->probe;
 		links[i].member = *m;
 		has_grown |= !old;
 		r->voter_count += !m->is_non_voting;
@@ -96,7 +100,7 @@ void registry_set_members(struct registry *r, const struct registry_member *memb
 		links[i].has_skipped = false;
 	}
 	if (was_catching_up != registry_is_catching_up(r))
-		mark_changed(r, &r->self);
+		registry_mark_changed(r, &r->self);
 	registry_drop_former_members(r);
 	if (r->announcing)
 		registry_count_confirmations(r);
@@ -138,7 +142,9 @@ static bool owes_overlap(const struct registry *r, const struct registry_link *l
 
 struct bytes registry_answer(const struct registry *r)
 {
-	return bytes_str(r->is_sender_behind ? BEHIND_ANSWER : "{}");
+	if (r->is_sender_behind)
+		return bytes_str(r->sees_probed ? "{\"behind\":true,\"online\":true}" : "{\"behind\":true}");
+	return bytes_str(r->sees_probed ? "{\"online\":true}" : "{}");
 }
 
 int registry_receive(
@@ -147,6 +153,7 @@ int registry_receive(
 	static const struct json_limits limits = REGISTRY_LIMITS;
 	struct registry_link *link = registry_find_link(r, from);
 	json_t *message, *object;
+	struct peer_id probed;
 	size_t i;
 	int err = link ? message_load(text, &limits, &message) : P2P_ERR_REFUSED;
 
@@ -168,10 +175,11 @@ int registry_receive(
 	}
 	if (link->is_behind && !json_is_true(json_object_get(message, "more"))) {
 		if (registry_is_catching_up(r))
-			mark_changed(r, &r->self);
+			registry_mark_changed(r, &r->self);
 		link->is_behind = false;
 	}
 	r->is_sender_behind = json_is_true(json_object_get(message, "confirm")) && owes_overlap(r, link, conn);
+	r->sees_probed = message_peer(message, "probe", &probed) == 0 && registry_is_online(r, &probed);
 	json_decref(message);
 	return 0;
 }
@@ -180,7 +188,7 @@ int registry_receive(
 
 static mono_t find_send_time(const struct registry *r, const struct registry_link *link)
 {
-	mono_t at = link->wants_resend ? MONO_ZERO : MONO_NEVER;
+	mono_t at = link->wants_resend || !peer_id_is_none(&link->probe_queued) ? MONO_ZERO : MONO_NEVER;
 
 	if (link->member.conn == 0 || link->is_busy)
 		return MONO_NEVER;
@@ -196,8 +204,12 @@ static mono_t find_send_time(const struct registry *r, const struct registry_lin
 static void write_message(struct registry *r, struct registry_link *link)
 {
 	const char *separator = "", *end = "]}";
+	char peer[PEER_ID_TEXT_SIZE];
 
-	(void)buf_put_str(&r->text, link->wants_resend ? "{\"resend\":true,\"records\":[" : "{\"records\":[");
+	(void)buf_put_str(&r->text, link->wants_resend ? "{\"resend\":true," : "{");
+	if (!peer_id_is_none(&link->probe_queued))
+		(void)buf_printf(&r->text, "\"probe\":\"%s\",", peer_id_text(&link->probe_queued, peer));
+	(void)buf_put_str(&r->text, "\"records\":[");
 	link->sending = link->acknowledged;
 	link->confirming = link->confirmed < r->announcing ? r->last_change : 0;
 	for (const struct list *node = find_unacknowledged(r, link); node != &r->changes; node = node->next) {
@@ -229,6 +241,9 @@ bool registry_next_send(struct registry *r, mono_t now, struct registry_decision
 		link->confirm_at = mono_add_ms(now, REGISTRY_FORWARD_MS);
 		link->is_asking = link->wants_resend;
 		link->wants_resend = false;
+		link->probe_sent = link->probe_queued;
+		link->probe_queued = PEER_ID_NONE;
+		link->sees_probed = false;
 		*ret = (struct registry_decision){.kind = REGISTRY_SEND, .conn = link->member.conn, .text = buf_bytes(&r->text)};
 		return true;
 	}
@@ -244,14 +259,18 @@ void registry_read_answer(struct registry *r, uint64_t conn, struct bytes answer
 		struct registry_link *link = &r->links[i];
 		json_t *object;
 
-		if (link->member.conn != conn || !link->confirming)
+		if (link->member.conn != conn)
+			continue;
+		if (!link->confirming && peer_id_is_none(&link->probe_sent))
 			continue;
 		if (message_load(answer, &limits, &object))
 			return;
-		if (!json_is_true(json_object_get(object, "behind")))
+		link->sees_probed = json_is_true(json_object_get(object, "online"));
+		if (link->confirming && !json_is_true(json_object_get(object, "behind")))
 			link->confirmed = link->confirming;
 		json_decref(object);
-		registry_count_confirmations(r);
+		if (link->confirming)
+			registry_count_confirmations(r);
 	}
 }
 
@@ -266,6 +285,8 @@ void registry_sent(struct registry *r, uint64_t conn, bool ok, mono_t now)
 		if (ok) {
 			link->acknowledged = link->sending;
 			link->backoff_ms = 0;
+			if (link->sees_probed)
+				registry_confirm_probe(r, link, now);
 			continue;
 		}
 		link->wants_resend |= link->is_asking;

@@ -50,6 +50,21 @@ static bool is_awake(const struct sim_node *n)
 
 /* ---- time and faults ---- */
 
+static void apply_freeze(struct lease_sim *s, unsigned node)
+{
+	struct sim_node *n = &s->nodes[node];
+	mono_t now = sim_mono(s, n);
+
+	if (n->is_frozen) {
+		n->frozen_at = now;
+		town_freeze(s->town, node);
+		return;
+	}
+	if (n->registry)
+		registry_note_own_stall(n->registry, mono_since_ms(now, n->frozen_at), now);
+	town_thaw(s->town, node);
+}
+
 void sim_apply_faults(struct lease_sim *s)
 {
 	struct net *net = town_net(s->town);
@@ -73,7 +88,7 @@ void sim_apply_faults(struct lease_sim *s)
 	s->is_running = true; /* a node that resumes handles what has piled up */
 	for (unsigned i = 0; i < SIM_NODES; i++)
 		if (s->nodes[i].leases && s->nodes[i].is_frozen != net_is_frozen(net, i))
-			(s->nodes[i].is_frozen ? town_freeze : town_thaw)(s->town, i);
+			apply_freeze(s, i);
 	s->is_running = false;
 }
 

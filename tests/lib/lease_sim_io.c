@@ -68,6 +68,8 @@ void sim_deliver_answer(struct lease_sim *s, unsigned node, const struct town_re
 		leases_value_answered(n->leases, r->id, err, r->text, CLOCKS(s, n));
 		break;
 	case TOWN_SERVICES:
+		if (!err)
+			registry_read_answer(n->registry, r->id, r->text);
 		registry_sent(n->registry, r->id, err == 0, sim_mono(s, n));
 		n->is_registry_due = true;
 		break;

@@ -85,7 +85,7 @@ void sim_receive_records(struct lease_sim *s, unsigned node, const struct town_r
 
 	update_members(s, node);
 	assert_ok(registry_receive(n->registry, &s->nodes[r->peer].id, r->conn, r->text, CLOCKS(s, n)));
-	town_respond(s->town, node, r->id, 0, BYTES_LIT("{}"));
+	town_respond(s->town, node, r->id, 0, registry_answer(n->registry));
 	n->is_registry_due = true;
 }
 

@@ -430,31 +430,37 @@ static void inject_fault(void)
 	}
 }
 
+/* Returns the number of membership changes. */
+static unsigned run_short_faults(uint64_t seed)
+{
+	int newest = 0;
+
+	without_channels = seed % 4 == 3 ? NODE(1) | NODE(3) : 0;
+	start_cluster(seed, 2);
+	for (int k = 0; k < FAULTS; k++) {
+		run_for((int64_t)sim_random(c->s, sim_random(c->s, 2) ? 6000 : 300));
+		inject_fault();
+	}
+	sim_heal(c->s);
+	c->s->loss_percent = 0;
+	c->s->delay_ms = 2;
+	for (unsigned i = 0; i < MACHINES; i++)
+		repair_machine(i);
+	run_for(15000);
+	for (unsigned i = 0; i < MACHINES; i++) /* a full disk may have refused the last snapshot */
+		newest = c->s->nodes[i].list > newest ? c->s->nodes[i].list : newest;
+	await_services(c->s->masks[newest], RECOVERY_MS);
+	return (unsigned)newest;
+}
+
 static void never_two_running_and_all_agree_after_the_faults(void **state)
 {
 	unsigned clusters = 0, starts = 0, changes = 0;
 	uint64_t downs = 0;
 
 	for (uint64_t seed = seeds_first(); seed < seeds_end(SEEDS); seed++, clusters++) {
-		int newest = 0;
-
-		without_channels = seed % 4 == 3 ? NODE(1) | NODE(3) : 0;
-		start_cluster(seed, 2);
-		for (int k = 0; k < FAULTS; k++) {
-			run_for((int64_t)sim_random(c->s, sim_random(c->s, 2) ? 6000 : 300));
-			inject_fault();
-		}
-		sim_heal(c->s);
-		c->s->loss_percent = 0;
-		c->s->delay_ms = 2;
-		for (unsigned i = 0; i < MACHINES; i++)
-			repair_machine(i);
-		run_for(15000);
-		for (unsigned i = 0; i < MACHINES; i++) /* a full disk may have refused the last snapshot */
-			newest = c->s->nodes[i].list > newest ? c->s->nodes[i].list : newest;
-		await_services(c->s->masks[newest], RECOVERY_MS);
+		changes += run_short_faults(seed);
 		starts += c->starts;
-		changes += (unsigned)newest;
 		downs += town_count(c->s->town).downs;
 		(void)end_cluster(state);
 	}
@@ -464,25 +470,42 @@ static void never_two_running_and_all_agree_after_the_faults(void **state)
 }
 
 /* Here the faults last long enough to become outages. run_for() checks the invariant. */
+static void run_long_faults(uint64_t seed)
+{
+	start_cluster(seed, 2);
+	for (int k = 0; k < FAULTS / 2; k++) {
+		bool is_bad_release = sim_random(c->s, 5) == 0;
+
+		for (unsigned i = 0; is_bad_release && i < MACHINES; i++)
+			c->fails_check[i] = true;
+		inject_fault();
+		run_for((int64_t)sim_random(c->s, sim_random(c->s, 2) ? 2 * STATED_MS : 3000));
+	}
+}
+
 static void every_member_with_quorum_reports_an_outage_and_only_that(void **state)
 {
 	unsigned clusters = 0, checks = 0;
 
 	for (uint64_t seed = seeds_first(); seed < seeds_end(SEEDS); seed++, clusters++) {
-		start_cluster(seed, 2);
-		for (int k = 0; k < FAULTS / 2; k++) {
-			bool is_bad_release = sim_random(c->s, 5) == 0;
-
-			for (unsigned i = 0; is_bad_release && i < MACHINES; i++)
-				c->fails_check[i] = true;
-			inject_fault();
-			run_for((int64_t)sim_random(c->s, sim_random(c->s, 2) ? 2 * STATED_MS : 3000));
-		}
+		run_long_faults(seed);
 		checks += c->outage_checks;
 		(void)end_cluster(state);
 	}
 	printf("%u clusters, %u checks during an outage\n", clusters, checks);
 	assert_true(clusters == 1 || checks > 0);
+}
+
+/* In 70168, a member stalls during a failover. In the others, a holder with a full disk misses a membership change. */
+static void rare_faults_cause_no_false_outage(void **state)
+{
+	static const uint64_t seeds[] = {70082, 70168, 70217, 70218, 70385, 70476, 70497, 70945, 70959};
+
+	for (size_t i = 0; i < sizeof(seeds) / sizeof(seeds[0]); i++) {
+		(void)run_short_faults(seeds[i]);
+		(void)end_cluster(state);
+	}
+	run_long_faults(70202);
 }
 
 /* ---- scenarios ---- */
@@ -680,6 +703,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_teardown(never_two_running_and_all_agree_after_the_faults, end_cluster),
 		cmocka_unit_test_teardown(every_member_with_quorum_reports_an_outage_and_only_that, end_cluster),
+		cmocka_unit_test_teardown(rare_faults_cause_no_false_outage, end_cluster),
 		cmocka_unit_test_teardown(a_dead_holder_is_replaced_and_its_replacement_takes_over, end_cluster),
 		cmocka_unit_test_teardown(the_holder_continues_while_the_cluster_shrinks_to_one_member, end_cluster),
 		cmocka_unit_test_teardown(the_holder_continues_when_any_other_members_are_removed, end_cluster),

@@ -16,8 +16,9 @@
 static struct node {
 	struct registry *r;
 	struct peer_id id;
-	bool is_member, is_online, is_drained, is_non_voting;
+	bool is_member, is_online, is_drained, is_non_voting, reads_answers;
 	bool lacks[NODES]; /* its membership is behind, and does not have these nodes yet */
+	bool sees_offline[NODES];
 	int64_t skew_ms;
 	mono_t heard_at;
 	unsigned events[REGISTRY_DISMISSED + 1];
@@ -59,7 +60,8 @@ static inline void announce_members(void)
 		for (size_t k = 0; k < NODES; k++)
 			if (nodes[k].is_member && !nodes[i].lacks[k])
 				members[count++] = (struct registry_member){.peer = nodes[k].id,
-					.is_online = nodes[k].is_online, .heard_at = nodes[k].heard_at,
+					.is_online = nodes[k].is_online && !nodes[i].sees_offline[k],
+					.heard_at = nodes[k].heard_at,
 					.is_non_voting = nodes[k].is_non_voting,
 					.is_drained = nodes[k].is_drained, .conn = conns[i][k]};
 		registry_set_members(nodes[i].r, members, count, now);
@@ -97,8 +99,11 @@ static inline void deliver(size_t from, const struct registry_decision *d)
 
 	messages++;
 	for (size_t to = 0; ok && to < NODES; to++)
-		if (conns[from][to] == d->conn)
+		if (conns[from][to] == d->conn) {
 			ok = registry_receive(nodes[to].r, &nodes[from].id, d->conn, d->text, wall_of(to), now) == 0;
+			if (ok && nodes[from].reads_answers)
+				registry_read_answer(nodes[from].r, d->conn, registry_answer(nodes[to].r));
+		}
 	registry_sent(nodes[from].r, d->conn, ok && pick(100) >= loss_percent, now);
 }
 

@@ -218,6 +218,74 @@ static void members_that_disagree_do_not_repeat_their_events(void **state)
 	assert_in_range(nodes[3].events[REGISTRY_DOWN], 1, NODES - 1);
 }
 
+/* Only node 1 sees the holder. The others are no candidates, and know nothing of the lease. */
+static void hide_holder(void)
+{
+	start_service();
+	for (size_t i = 2; i < NODES; i++) {
+		nodes[i].sees_offline[0] = nodes[i].reads_answers = true;
+		conns[i][0] = conns[0][i] = 0;
+		registry_set_lease(nodes[i].r, "web", &(struct registry_lease){0}, now);
+	}
+	announce_members();
+}
+
+static void a_holder_that_one_member_sees_is_no_outage(void **state)
+{
+	(void)state;
+	hide_holder();
+	run_for(30000);
+	restart(4, true);
+	run_for(30000);
+	messages = 0;
+	run_for(100000);
+	assert_in_range(messages, 1, 3 * 100);
+	expect_down(false);
+	expect_events(REGISTRY_DOWN, 0);
+}
+
+static void members_do_not_keep_a_dead_holder_alive_for_each_other(void **state)
+{
+	(void)state;
+	hide_holder();
+	run_for(30000);
+	nodes[0].is_online = false;
+	nodes[1].reads_answers = true;
+	conns[1][0] = conns[0][1] = 0;
+	announce_members();
+	run_for(OUTAGE_AFTER_MS + SPREAD_MS);
+	for (size_t i = 1; i < NODES; i++)
+		assert_true(view_at(i).outage.is_down);
+	run_on(1, 11);
+	run_for(30000);
+	messages = 0;
+	run_for(30000);
+	assert_int_equal(messages, 0);
+}
+
+static void stall_all(int64_t ms)
+{
+	now = mono_add_ms(now, ms);
+	for (size_t i = 0; i < NODES; i++)
+		registry_note_own_stall(nodes[i].r, ms, now);
+}
+
+static void a_stall_neither_begins_nor_ends_an_outage(void **state)
+{
+	(void)state;
+	start_service();
+	run_for(OUTAGE_RECOVERY_MS);
+	fail_on(0, 10);
+	run_for(1000);
+	stall_all(60000);
+	run_for(OUTAGE_AFTER_MS - 1001);
+	expect_down(false);
+	run_for(1);
+	expect_down(true);
+	stall_all(60000);
+	expect_down(true);
+}
+
 static void a_node_without_quorum_declares_nothing(void **state)
 {
 	(void)state;
@@ -307,6 +375,9 @@ int main(void)
 		TEST(a_member_that_was_cut_off_learns_of_the_whole_outage),
 		TEST(the_old_report_of_a_returning_holder_hides_nothing),
 		TEST(members_that_disagree_do_not_repeat_their_events),
+		TEST(a_holder_that_one_member_sees_is_no_outage),
+		TEST(members_do_not_keep_a_dead_holder_alive_for_each_other),
+		TEST(a_stall_neither_begins_nor_ends_an_outage),
 		TEST(a_node_without_quorum_declares_nothing),
 		TEST(a_wrong_clock_changes_no_duration_that_a_member_has_seen),
 		TEST(the_last_standby_is_reported_once_when_it_stays_away),
