@@ -15,6 +15,9 @@
 # BUILD=dir keeps the output of differently configured builds apart. ONLY="proto/base proto/yamux"
 # restricts library and unit tests to those folders, to work on one of them.
 
+# Searching the built-in rules for every source and header takes a second per call.
+MAKEFLAGS += --no-builtin-rules
+
 BUILD   ?= build
 ifeq ($(origin CC),default)
 CC      := gcc
