@@ -24,18 +24,18 @@ make_deb() { # name, version, line of control, file it brings, with its content 
 depend_on() { # packages
   shell 'cd /mnt && mkdir /tmp/t && tar -xzf p2pos-*.tar.gz -C /tmp/t && rm /tmp/t/share/doc/p2pos/depends
     for package in "$@"; do echo $package; done >/tmp/t/share/doc/p2pos/depends
-    tar -C /tmp/t -czf p2pos-*.tar.gz . && rm -r /tmp/t' "$@"
+    tar -C /tmp/t -I "gzip -1" -cf p2pos-*.tar.gz . && rm -r /tmp/t' "$@"
 }
 # p2pos as a package: the same files below /usr.
 make_p2pos_deb() { # version
   shell 'mkdir -p /tmp/d/usr /tmp/d/DEBIAN && tar -xzf /mnt/p2pos-*.tar.gz -C /tmp/d/usr && sed -i s,/usr/local,/usr,g /tmp/d/usr/lib/systemd/system/*
     printf "Package: p2pos\nVersion: %s\nArchitecture: %s\nMaintainer: none <none@example.org>\nDescription: none\n" "$1" "$(dpkg --print-architecture)" >/tmp/d/DEBIAN/control
-    dpkg-deb --root-owner-group -b /tmp/d "/mnt/p2pos_$1_$(dpkg --print-architecture).deb" >/dev/null; rm -r /tmp/d' "$1"
+    dpkg-deb --root-owner-group -Znone -b /tmp/d "/mnt/p2pos_$1_$(dpkg --print-architecture).deb" >/dev/null; rm -r /tmp/d' "$1"
 }
 replace_programs_by_sources() {
   shell 'mkdir -p /tmp/s/p2pos/programs && tar -xzf /mnt/p2pos-*.tar.gz -C /tmp/s/p2pos/programs && rm /mnt/p2pos-*.tar.gz
     printf "%s\n" "all:" "install:" "	mkdir -p \$(DESTDIR)\$(PREFIX) && cp -a programs/. \$(DESTDIR)\$(PREFIX)" >/tmp/s/p2pos/Makefile
-    tar -C /tmp/s -cJf /mnt/p2pos-20261121-0000.tar.xz p2pos'
+    XZ_OPT=-0 tar -C /tmp/s -cJf /mnt/p2pos-20261121-0000.tar.xz p2pos'
 }
 apt_state() { traces | awk '/ \/(var\/lib\/apt\/lists|etc\/apt)/'; }
 has_package() { [ "$(inside dpkg-query -W -f '${db:Status-Status} ${Version}' "$1" 2>/dev/null)" = "installed $2" ]; }

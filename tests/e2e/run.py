@@ -17,6 +17,7 @@ import unittest
 
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path += [str(HERE.parent / "lib"), str(HERE.parent / "faults")]
+sys.dont_write_bytecode = False  # otherwise hundreds of processes may compile the same modules
 
 import junit
 import schedule

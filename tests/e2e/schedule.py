@@ -68,8 +68,9 @@ class Job:
     def start(self, limits: Limits) -> None:
         self.output = tempfile.TemporaryFile("a+", errors="replace")
         self.began = time.monotonic()
+        # The tests need no site packages, whose start-up hooks can take longer than Python itself.
         self.process = subprocess.Popen(
-            isolate([sys.executable, str(pathlib.Path(__file__).with_name("run.py")), *self.tests]),
+            isolate([sys.executable, "-S", str(pathlib.Path(__file__).with_name("run.py")), *self.tests]),
             stdin=subprocess.DEVNULL, stdout=self.output, stderr=subprocess.STDOUT,
             env={**self.env, "P2POS_POLL_MAX": str(limits.poll_max_s)})
 
