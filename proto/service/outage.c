@@ -3,6 +3,9 @@
 
 #include <assert.h>
 
+/* An overloaded node reports a stall of one second in every second, and must still notice an outage. */
+#define STALL_MS_MIN 2000
+
 mono_t outage_begins_at(const struct outage_watch *w)
 {
 	if (w->evidence != OUTAGE_UNSERVED)
@@ -25,6 +28,8 @@ mono_t outage_ends_at(const struct outage_watch *w)
 void outage_skip_stall(struct outage_watch *w, int64_t ms, mono_t now)
 {
 	if (w->evidence != OUTAGE_UNSERVED)
+		return;
+	if (ms < STALL_MS_MIN)
 		return;
 	if (mono_reached(outage_begins_at(w), mono_add_ms(now, -ms)))
 		return;

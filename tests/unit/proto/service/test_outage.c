@@ -278,7 +278,8 @@ static void a_stall_neither_begins_nor_ends_an_outage(void **state)
 	fail_on(0, 10);
 	run_for(1000);
 	stall_all(60000);
-	run_for(OUTAGE_AFTER_MS - 1001);
+	stall_all(1000); /* this is too short to be skipped */
+	run_for(OUTAGE_AFTER_MS - 2001);
 	expect_down(false);
 	run_for(1);
 	expect_down(true);
