@@ -172,6 +172,10 @@ void core_snapshot_in(struct core *c, uint64_t token, enum snapshot_source sourc
 	enum accept_result result;
 	struct maddr remote;
 
+	/* A member that has refused pulls since it removed this node may have added it again. It pushes only once, so a
+	 * pull must follow if the snapshot cannot be stored. */
+	if (l && !c->configured && c->members.has_held)
+		l->speaks |= CORE_SPEAKS_PULL;
 	if (l) {
 		remote = place_get(l->remote);
 		from = describe_link(l);

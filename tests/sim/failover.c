@@ -508,6 +508,12 @@ static void rare_faults_cause_no_false_outage(void **state)
 	run_long_faults(70202);
 }
 
+static void a_member_that_is_added_again_while_its_disk_is_full_catches_up(void **state)
+{
+	(void)state;
+	(void)run_short_faults(70279);
+}
+
 /* ---- scenarios ---- */
 
 static void expect_starts(unsigned count)
@@ -568,7 +574,7 @@ static void start_all_on_one_machine(uint64_t seed, unsigned count)
 
 static void the_holder_continues_while_the_cluster_shrinks_to_one_member(void **state)
 {
-	for (uint64_t seed = seeds_first(); seed < seeds_end(32); seed++) {
+	for (uint64_t seed = seeds_first(); seed < seeds_end(100); seed++) {
 		start_all_on_one_machine(seed, 2);
 		for (unsigned last = 2; last > 0; last--) {
 			sim_publish(c->s, 0, NODE(last) - 1, 0, false);
@@ -592,7 +598,7 @@ static void check_disconnection(unsigned i, const struct core_decision *d)
 /* Any member publishes, at any point between two renewals. */
 static void the_holder_continues_when_any_other_members_are_removed(void **state)
 {
-	for (uint64_t seed = seeds_first(); seed < seeds_end(SEEDS); seed++) {
+	for (uint64_t seed = seeds_first(); seed < seeds_end(100); seed++) {
 		start_all_on_one_machine(seed, 2);
 		c->s->on_core_decision = check_disconnection;
 		c->s->delay_ms = 1 + (int64_t)sim_random(c->s, 40);
@@ -704,6 +710,7 @@ int main(void)
 		cmocka_unit_test_teardown(never_two_running_and_all_agree_after_the_faults, end_cluster),
 		cmocka_unit_test_teardown(every_member_with_quorum_reports_an_outage_and_only_that, end_cluster),
 		cmocka_unit_test_teardown(rare_faults_cause_no_false_outage, end_cluster),
+		cmocka_unit_test_teardown(a_member_that_is_added_again_while_its_disk_is_full_catches_up, end_cluster),
 		cmocka_unit_test_teardown(a_dead_holder_is_replaced_and_its_replacement_takes_over, end_cluster),
 		cmocka_unit_test_teardown(the_holder_continues_while_the_cluster_shrinks_to_one_member, end_cluster),
 		cmocka_unit_test_teardown(the_holder_continues_when_any_other_members_are_removed, end_cluster),
