@@ -12,6 +12,7 @@ static struct scene {
 	struct yamux sender, receiver;
 	struct buf queue, replies[DELAY_MS_MAX]; /* the whole delay is on the way back */
 	size_t bytes_per_ms, rtt_ms, ms, received;
+	size_t delivered; /* the first bytes of `queue` */
 	uint32_t bulk, urgent;
 	size_t request_ms; /* 0: none is under way */
 } s;
@@ -41,9 +42,8 @@ static void end(void)
 		buf_deinit(&s.replies[i]);
 }
 
-static void deliver(struct yamux *to, struct buf *from, size_t most, mono_t now)
+static void deliver(struct yamux *to, struct bytes in, mono_t now)
 {
-	struct bytes in = bytes_head(buf_bytes(from), most);
 	struct yamux_event ev;
 
 	if (in.len == 0)
@@ -58,7 +58,19 @@ static void deliver(struct yamux *to, struct buf *from, size_t most, mono_t now)
 			s.request_ms = 0;
 		assert_ok(yamux_consumed(to, ev.stream, ev.data.len));
 	}
-	buf_drop(from, in.len);
+}
+
+/* The queue is rarely compacted, because ASan moves memory byte by byte. */
+static void deliver_queue(size_t most, mono_t now)
+{
+	struct bytes in = bytes_head(bytes_of(s.queue.data + s.delivered, s.queue.len - s.delivered), most);
+
+	deliver(&s.receiver, in, now);
+	s.delivered += in.len;
+	if (s.delivered >= 1 << 20) {
+		buf_drop(&s.queue, s.delivered);
+		s.delivered = 0;
+	}
 }
 
 /* Returns the longest time for which a request was under way. */
@@ -69,7 +81,8 @@ static size_t run(size_t ms)
 	for (s.received = 0; ms > 0; ms--) {
 		mono_t now = mono_add_ms(t0, (int64_t)++s.ms);
 
-		deliver(&s.sender, &s.replies[s.ms % DELAY_MS_MAX], SIZE_MAX, now);
+		deliver(&s.sender, buf_bytes(&s.replies[s.ms % DELAY_MS_MAX]), now);
+		buf_truncate(&s.replies[s.ms % DELAY_MS_MAX], 0);
 		assert_true(yamux_write(&s.sender, s.bulk, bytes_of(zeros, sizeof(zeros))) >= 0);
 		if (s.request_ms == 0) {
 			assert_int_equal(yamux_write(&s.sender, s.urgent, bytes_of(zeros, 1)), 1);
@@ -81,7 +94,7 @@ static size_t run(size_t ms)
 			assert_ok(yamux_ping(s.ms % 300 ? &s.sender : &s.receiver));
 		while (yamux_has_output(&s.sender))
 			assert_ok(yamux_send(&s.sender, &s.queue, 4096 + rng_below(&s.random.rng, 60000), now));
-		deliver(&s.receiver, &s.queue, s.bytes_per_ms, now);
+		deliver_queue(s.bytes_per_ms, now);
 		assert_ok(yamux_send(&s.receiver, &s.replies[(s.ms + s.rtt_ms) % DELAY_MS_MAX], 4096, now));
 	}
 	return longest_ms;
@@ -136,7 +149,7 @@ static void data_pays_for_one_ping_only(void **state)
 	(void)state;
 	begin(1);
 	(void)run(100);
-	deliver(&s.receiver, &s.queue, SIZE_MAX, mono_add_ms(t0, 100));
+	deliver_queue(SIZE_MAX, mono_add_ms(t0, 100));
 	yamux_frame_write(&(struct yamux_frame){.type = YAMUX_FRAME_PING, .flags = YAMUX_FLAG_SYN}, ping);
 	do {
 		assert_in_range(++count, 1, YAMUX_PINGS_BURST + 2);
