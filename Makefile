@@ -284,9 +284,7 @@ lint-quick: $(BUILD)/p2posctl $(BUILD)/tables
 	python3 tests/lint/generate.py --check $(BUILD)/tables
 	python3 tests/lint/cites.py
 	python3 tests/lint/bounds.py
-# Clang's warnings, without the time for a second build.
-lint-clang: $(BUILD)/gen/config/revision.h $(NGTCP2_BUILT)
-	$(Q)find proto config daemon cli -name '*.c' | xargs -n 20 -P "$$(nproc)" clang $(CFLAGS_) -fsyntax-only
+	COMPILE= LINK= python3 tests/mutants.py --planted-apply
 # The files that tests/lint/exempt.txt does not list.
 lint-new: lint-python lint-c
 lint-python:
@@ -299,7 +297,7 @@ else
 	@files=$$(tests/lint/newer.sh '*.c') && echo "$$files" | xargs -n 12 -P "$$(nproc)" tests/lint/tidy.sh && \
 		echo "clang-tidy: new files are clean ($$(echo "$$files" | wc -l))"
 endif
-.PHONY: lint-quick lint-clang lint-new lint-c lint-python
+.PHONY: lint-quick lint-new lint-c lint-python
 
 # Costs of the pure code as ratios of one run, and p2posd beside go- and rust-libp2p, some four minutes; what
 # whole nodes take, of real processes.

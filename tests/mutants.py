@@ -186,6 +186,16 @@ def run_simulator(file: str, text: str, seeds: str, nodes: str | None = None) ->
     return f"{'seed ' + seed[1] + ', ' if seed else ''}{what}" if done.returncode else None
 
 
+def list_seeded_bugs() -> list[tuple[str, str]]:
+    """Returns the description and the entry of each. Exits if one no longer applies."""
+    bugs = re.findall(r"# (.*)\n(proto/.*\n- .*\n\+ .*)\n", SEEDED_BUGS.read_text())
+    for _, text in bugs:
+        file, line = text.split()[0], text.splitlines()[1][2:]
+        if (ROOT / file).read_text().count(line) != 1:
+            sys.exit(f"tests/sim/planted: this line must occur exactly once in {file}: {line}")
+    return bugs
+
+
 def check_seeded_bugs() -> int:
     """Applies each bug of tests/sim/planted in turn, and checks that the simulator finds it."""
     missed = 0
@@ -193,13 +203,10 @@ def check_seeded_bugs() -> int:
         if failure := run_simulator(whole, (ROOT / whole).read_text(), count):
             print(f"the simulator fails without a seeded bug: {failure}")
             return 1
-    for name, text in re.findall(r"# (.*)\n(proto/.*\n- .*\n\+ .*)\n", SEEDED_BUGS.read_text()):
+    for name, text in list_seeded_bugs():
         head, before, after = text.splitlines()
         file, seeds, *nodes = head.split()
         source = (ROOT / file).read_text()
-        if source.count(before[2:]) != 1:
-            print(f"{file}: this line must occur exactly once: {before[2:]}")
-            return 1
         failure = run_simulator(file, source.replace(before[2:], after[2:]), seeds, *nodes)
         expected = re.search(r'Found as "(.*)"', name)
         if failure and (failure.endswith("does not compile") or (expected and expected[1] not in failure)):
@@ -216,6 +223,7 @@ def main() -> int:
     parser.add_argument("what", nargs="*", default=list(MODULES),
                         help=f"source files, or modules: {', '.join(MODULES)}")
     parser.add_argument("--planted", action="store_true", help="check the seeded bugs of tests/sim/planted")
+    parser.add_argument("--planted-apply", action="store_true", help="only check that their lines still exist")
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--count", type=int, default=8, help="the number of mutants per module or file")
     parser.add_argument("--all", action="store_true", help="mutate every operator")
@@ -223,6 +231,9 @@ def main() -> int:
     parser.add_argument("--own", action="store_true", help="run only the unit test that is named after the file")
     parser.add_argument("--minutes", type=int, default=60, help="stop after this time, even if mutants remain")
     args = parser.parse_args()
+    if args.planted_apply:
+        print(f"planted: {len(list_seeded_bugs())} seeded bugs apply")
+        return 0
     if args.planted:
         return check_seeded_bugs()
     equivalent = {line for line in EQUIVALENT.read_text().splitlines() if line and not line.startswith("#")}
