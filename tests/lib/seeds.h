@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* seeds.h: which seeds a simulation runs: in the environment SEED=n means that one alone, SEEDS=n so many
- * of them, SEEDS=5000-5999 those. SAMPLE=1 shortens the default run, for slow builds. */
+ * of them, SEEDS=5000-5999 those, SEEDS=5000- the default number from there on.
+ * SAMPLE=1 shortens the default run, for slow builds. */
 #ifndef P2POS_TESTS_LIB_SEEDS_H
 #define P2POS_TESTS_LIB_SEEDS_H
 
@@ -52,9 +53,9 @@ static inline uint64_t seeds_end(unsigned count)
 
 	if (getenv("SEED"))
 		return seeds_first() + 1;
-	if (last)
+	if (last && last[1])
 		return strtoull(last + 1, NULL, 10) + 1;
-	return seeds_first() + (many ? strtoull(many, NULL, 10) : sample_count(count));
+	return seeds_first() + (many && !last ? strtoull(many, NULL, 10) : sample_count(count));
 }
 
 #endif

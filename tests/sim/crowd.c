@@ -358,7 +358,7 @@ static void start_cluster(struct crowd *w, unsigned count, unsigned voters, bool
 	cheap_keys_begin();
 	*w = (struct crowd){
 		.count = count, .voters = voters, .uses_beat_sync = uses_beat_sync, .epoch = {INT64_C(1780272000), 0}};
-	rng_seed(&w->rng, 1);
+	rng_seed(&w->rng, seeds_first());
 	make_members(w);
 	key_public_of(&w->system, &system);
 	o = (struct core_opts){.identity = &w->all[0].key, .cluster_id = "crowd", .system = system_keys_of(&system), .heartbeat_interval_ms = BEAT_S * 1000,

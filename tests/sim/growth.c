@@ -4,6 +4,7 @@
  * `growth 16 32 64` prints a line of JSON for each size, which tests/bench/growth.py plots and checks. Without
  * arguments it tests the growth rates on small clusters. */
 #include "tests/lib/p2ptest.h"
+#include "tests/lib/seeds.h"
 #include "tests/lib/town.h"
 
 #include <math.h>
@@ -96,8 +97,8 @@ static void measure_change(struct town *t, struct cost *c)
 
 static struct cost measure_cost(unsigned nodes)
 {
-	struct town *t = town_new(&(struct town_opts){
-		.nodes = nodes, .members = nodes, .seed = nodes, .quic = true, .bootstraps = 3, .unchecked = true});
+	struct town *t = town_new(&(struct town_opts){.nodes = nodes, .members = nodes,
+		.seed = seeds_first() - 1 + nodes, .quic = true, .bootstraps = 3, .unchecked = true});
 	struct cost c = {.nodes = nodes};
 
 	town_run(t, WARMUP_MS);

@@ -471,7 +471,7 @@ int main(void)
 		cmocka_unit_test(lost_packets_do_not_scatter_the_renewals),
 	};
 
-	if (getenv("SEED") || getenv("LEASE_SEEDS") || sample_only())
+	if (getenv("SEED") || getenv("SEEDS") || getenv("LEASE_SEEDS") || sample_only())
 		cmocka_set_test_filter("one_holder*");
 	return sim_run_tests(tests, NULL);
 }

@@ -471,11 +471,11 @@ static void healthy_is_reported_exactly_with_quorum(void **state)
 
 static void healthy_is_accurate_beyond_a_full_mesh(void **state)
 {
-	if (getenv("NODES") || getenv("SEED") || getenv("SEEDS"))
+	if (getenv("NODES") || seeds_end(0) > seeds_first()) /* only some seeds are wanted */
 		return;
 	(void)state;
 	assert_int_equal(setenv("NODES", "30", 1), 0); /* so that the printed replay command includes it */
-	for (uint64_t seed = 1; seed <= sample_count(3); seed++)
+	for (uint64_t seed = seeds_first(); seed < seeds_end(3); seed++)
 		run_cluster(seed);
 }
 

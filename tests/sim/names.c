@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "tests/lib/p2ptest.h"
+#include "tests/lib/seeds.h"
 #include "tests/lib/town.h"
 
 /* The name by which all nodes, except those in the bitmap `except`, know `who`; NULL = none. */
@@ -46,10 +47,10 @@ static void name_all(struct town *t, unsigned nodes)
 
 static void a_new_name_reaches_all_nodes_in_two_seconds(void **state)
 {
-	static const struct town_opts sizes[] = {{.nodes = 3, .members = 3, .seed = 1},
-		{.nodes = 30, .members = 30, .seed = 2, .loss_percent = 5},
+	const struct town_opts sizes[] = {{.nodes = 3, .members = 3, .seed = seeds_first()},
+		{.nodes = 30, .members = 30, .seed = seeds_first() + 1, .loss_percent = 5},
 		/* This cluster is beyond a full mesh. */
-		{.nodes = 90, .members = 90, .seed = 3, .full_limit = 50, .degree = 10}};
+		{.nodes = 90, .members = 90, .seed = seeds_first() + 2, .full_limit = 50, .degree = 10}};
 
 	(void)state;
 	for (size_t i = 0; i < sizeof(sizes) / sizeof(sizes[0]); i++) {
@@ -74,7 +75,7 @@ static void a_new_name_reaches_all_nodes_in_two_seconds(void **state)
 
 static void metadata_reaches_a_member_indirectly(void **state)
 {
-	struct town *t = town_new(&(struct town_opts){.nodes = 5, .members = 5, .seed = 4});
+	struct town *t = town_new(&(struct town_opts){.nodes = 5, .members = 5, .seed = seeds_first() + 3});
 	struct expected_name b = {.nodes = 5, .who = 1, .name = "fra1-b"};
 
 	(void)state;
@@ -88,7 +89,7 @@ static void metadata_reaches_a_member_indirectly(void **state)
 
 static void a_partitioned_node_learns_the_name_of_an_offline_member(void **state)
 {
-	struct town *t = town_new(&(struct town_opts){.nodes = 5, .members = 5, .seed = 5});
+	struct town *t = town_new(&(struct town_opts){.nodes = 5, .members = 5, .seed = seeds_first() + 4});
 	struct expected_name b = {.nodes = 5, .who = 1, .name = "fra1-b", .except = 1};
 
 	(void)state;
@@ -108,7 +109,7 @@ static void a_partitioned_node_learns_the_name_of_an_offline_member(void **state
 
 static void the_first_owner_keeps_a_name_on_every_node(void **state)
 {
-	struct town *t = town_new(&(struct town_opts){.nodes = 5, .members = 5, .seed = 6});
+	struct town *t = town_new(&(struct town_opts){.nodes = 5, .members = 5, .seed = seeds_first() + 5});
 	struct expected_name claimant = {.nodes = 5, .who = 4, .name = "n1?"};
 	struct peer_id id = town_id(t, 4);
 
@@ -130,7 +131,7 @@ static void the_first_owner_keeps_a_name_on_every_node(void **state)
 
 static void the_name_of_a_removed_member_is_free(void **state)
 {
-	struct town *t = town_new(&(struct town_opts){.nodes = 4, .members = 4, .seed = 7});
+	struct town *t = town_new(&(struct town_opts){.nodes = 4, .members = 4, .seed = seeds_first() + 6});
 	struct expected_name successor = {.nodes = 3, .who = 2, .name = "n3"};
 	struct snapshot s;
 

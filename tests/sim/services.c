@@ -14,7 +14,7 @@
 #include "tests/lib/p2ptest.h"
 #include "tests/lib/seeds.h"
 
-#define SEEDS       16
+#define SEEDS       100
 #define FAULTS      40 /* in each cluster */
 #define MEMBERS     4
 #define CANDIDATES  3

@@ -8,7 +8,7 @@
 #include "tests/lib/p2ptest.h"
 #include "tests/lib/seeds.h"
 
-#define SEEDS       8
+#define SEEDS       50
 #define TERM_MS     1000
 #define MARGIN_MS   135 /* with the time by which a supervisor and its fence stop early */
 #define FAILOVER_MS (TERM_MS + 60)
