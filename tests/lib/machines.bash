@@ -76,13 +76,13 @@ tree_download_packages() { # base tree
   local top=$1.load wanted
   wanted="$(sed -n '/^BUILD_PACKAGES=/,/"$/p' install.sh)
     ./apt-packages.sh \$BUILD_PACKAGES libngtcp2-dev libngtcp2-crypto-gnutls-dev curl cloud-init build-essential \
-      debhelper xz-utils libcmocka-dev lintian autopkgtest apt-utils procps postgresql pgbackrest"
+      debhelper xz-utils libcmocka-dev lintian autopkgtest apt-utils procps postgresql pgbackrest ccache"
   [ "$(cat "$1.loaded" 2>/dev/null)" != "$wanted" ] || return 0
   machines_say "downloading packages"
   rm -rf "$top"
   overlay "$top/root" "$top/up" "$1"
   cp packaging/apt-packages.sh "$top/root/root/"
-  echo 'APT::Get::Download-Only "true";' >"$top/root/etc/apt/apt.conf.d/99only"
+  echo 'APT::Get::Download-Only "true"; Acquire::Languages "none";' >"$top/root/etc/apt/apt.conf.d/99only"
   tree_inside "$top/root" "cd /root && $wanted" >"$1.log" 2>&1 ||
     { tail -n 20 "$1.log"; machines_die "cannot download the packages"; }
   umount "$top/root"
@@ -112,7 +112,7 @@ machine_make() { # name, trees…
 # Keeps APT from waiting for the disk, and for a network that the machine does not have.
 machine_speed_up_apt() { # name
   echo force-unsafe-io >"$(machine_root "$1")/etc/dpkg/dpkg.cfg.d/packages"
-  echo 'Acquire::Retries "0";' >"$(machine_root "$1")/etc/apt/apt.conf.d/99retries"
+  echo 'Acquire::Retries "0"; Acquire::Languages "none";' >"$(machine_root "$1")/etc/apt/apt.conf.d/99retries"
 }
 # Prepares a machine that is not booted for installing packages: without a terminal, without waiting for the disk, and
 # without starting daemons. Remove its /usr/sbin/policy-rc.d before it boots.

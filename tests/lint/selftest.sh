@@ -27,7 +27,7 @@ expect() { # exit code, pattern of the whole output, command
 echo '*' >"$outer/.gitignore"
 mkdir -p "$outer"/tree/{tests/lint,config,daemon,cli}
 cd "$outer/tree"
-cp "$root"/tests/lint/{{sources,newer,words,headers,arrows,python}.sh,ruff.toml} tests/lint
+cp "$root"/tests/lint/{{sources,newer,words,headers,arrows,python,tidy}.sh,ruff.toml,clang-tidy.yml} tests/lint
 # The examples in its text cite pages that this tree lacks, so it goes where no lint reads it.
 install -D "$root/tests/lint/cites.py" build/lint/cites.py
 write_file tests/lint/exempt.txt proto/base/old.c
@@ -64,6 +64,20 @@ for tool in ruff mypy; do
   chmod +x "$outer/bin/$tool"
   expect 1 "*$tool rejects * new.py*" "${lint_python[@]}"
   rm "$outer/bin/$tool"
+done
+
+# This clang-tidy has a finding whenever the file `finding` exists, so a pass then comes from the cache.
+# shellcheck disable=SC2016 # for the stub
+write_file "$outer/bin/clang-tidy" '#!/bin/sh' '[ "$1" = --version ] || ! cat finding'
+chmod +x "$outer/bin/clang-tidy"
+lint_c=(env "PATH=$outer/bin:$PATH" "P2POS_CACHE=$outer/cache" TIDY_FLAGS=-I. tests/lint/tidy.sh proto/base/new.c)
+for input in proto/base/new.{c,h} tests/lint/clang-tidy.yml; do
+  expect 0 '' "${lint_c[@]}"
+  write_file finding wrong
+  expect 0 '' "${lint_c[@]}"
+  echo >>"$input"
+  for _ in 1 2; do expect 1 wrong "${lint_c[@]}"; done
+  rm finding
 done
 
 [ "$bad" -eq 0 ] && echo "selftest: the lints find the seeded mistakes"
