@@ -6,7 +6,9 @@
 . tests/lib/node.sh
 
 NEED_ROOT="web peers interop long-e2e long-interop watchdog kernels arm64" # their tools are downloaded only by root
-NEED_GIT="fleet debian-tree deb packages debian release image" # they install a clone of HEAD
+BOOT_MACHINES="packages fleet debian-11 debian-12 debian-13 guides postgres-versions release-files fresh-booted
+  fresh-container long-debian image"
+NEED_GIT="debian-tree deb full-deb $BOOT_MACHINES" # they install a clone of HEAD
 
 BUILD_PACKAGES="gcc make pkg-config libc6-dev libuv1-dev libsodium-dev libsqlite3-dev libc-ares-dev libminiupnpc-dev
   libjansson-dev libgnutls28-dev libngtcp2-dev libngtcp2-crypto-gnutls-dev libsmartcols-dev libpq-dev uthash-dev zlib1g-dev
@@ -29,23 +31,23 @@ wants() { # stage...
 # Prints the Debian packages that a stage needs in addition to BUILD_PACKAGES.
 list_packages() { # stage
   case $1 in
-    download | build | quick-lint | web-lint | unit | sim | corpus | planted | sanitizers | *asan-* | seeds | mutants) ;;
+    download | build | quick-lint | web-lint | unit | sim | corpus | planted | simulators | *asan-* | seeds | mutants) ;;
     previous-build) echo git ;;
     smoke) ;;
     text | restricted) ! tests/lib/abilities netns >/dev/null || echo "$MANUAL_PACKAGES" ;;
     named) ! is_root || echo "$E2E_PACKAGES" ;;
     lint) list_packages text && list_packages shell && list_packages tidy ;;
     tidy | deep-tidy) echo clang-tidy python3-pip ;;
-    clang*) echo clang ;;
+    clang-build) echo clang ;;
     fuzz | long-fuzz) echo clang libclang-rt-dev ;;
     model | large-model) echo spin ;;
     count) echo valgrind ;;
     watchdog | kernels) echo qemu-system-x86 busybox-static kmod xz-utils iproute2 nftables netbase ipvsadm ;;
     arm64) echo gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-user ;;
-    release) echo debootstrap systemd-container e2fsprogs openssh-client qemu-system-arm qemu-user-static ;;
+    release-files) echo debootstrap systemd-container e2fsprogs openssh-client qemu-system-arm qemu-user-static ;;
     image) echo debootstrap systemd-container podman runc netavark aardvark-dns iptables docker-compose ;;
-    shell) echo shellcheck ansible-lint ;;
-    debian) echo "$E2E_PACKAGES" openssh-client podman runc ;;
+    shell) echo shellcheck ansible-lint git ;;
+    fresh-container | long-debian) echo "$E2E_PACKAGES" podman runc ;;
     installer) echo "$E2E_PACKAGES" bats ;;
     long-e2e) echo "$E2E_PACKAGES" chromium podman runc busybox-static ;;
     web | timed | *interop) echo "$E2E_PACKAGES" chromium ;;
@@ -56,10 +58,10 @@ list_packages() { # stage
 # Prints the reason and fails if the machine permits no part of the stage. In other stages, single tests are skipped.
 check_abilities() { # stage
   case $1 in
-    installer | deb | debian-tree) tests/lib/abilities mounts netns users containers ;;
-    packages | fleet | debian | release | image) tests/lib/abilities mounts netns users containers cgroups ;;
-    restricted) tests/lib/abilities mounts netns users sysctl userns cgroups containers loop priority ptrace ipv6 ;;
-    postgres | chaos) tests/lib/abilities mounts netns users ;;
+    installer | deb | full-deb | debian-tree) tests/lib/abilities mounts netns users containers ;;
+    restricted | fresh-booted) tests/lib/abilities mounts netns users sysctl userns cgroups containers loop priority ptrace ipv6 ;;
+    postgres | *chaos) tests/lib/abilities mounts netns users ;;
+    *) ! contains "$BOOT_MACHINES" "$1" || tests/lib/abilities mounts netns users containers cgroups ;;
   esac
 }
 

@@ -3,8 +3,9 @@
 
     report.py stage NAME EXIT_CODE SECONDS LOG   adds what only the stage's exit code and log show
     report.py summary                            lists the skipped and failed tests, and prints the totals
+    report.py passed                             prints nothing, and exits with 1 unless a test has passed
 
-Both exit with 1 if a test has failed.
+All exit with 1 if a test has failed.
 """
 import collections
 import os
@@ -66,6 +67,9 @@ def main(args: list[str]) -> int:
     results = pathlib.Path(os.environ["P2POS_RESULTS"])
     if args == ["summary"]:
         return print_summary(results)
+    if args == ["passed"]:
+        cases = junit.read(results)
+        return 0 if junit.count(cases, "passed") and not junit.count(cases, "failed") else 1
     _, stage, code, seconds, log = args
     text = pathlib.Path(log).read_text(errors="replace")
     return complete_stage(junit.read(results), stage, int(code), float(seconds), text)

@@ -7,11 +7,13 @@
 . tests/lib/prerequisites.bash
 
 QUICK="build quick-lint text unit corpus smoke"
-SYSTEM="build quick-lint text shell tidy web-lint asan-unit count sim asan-sim peers previous-build debian-tree deb
-  installer packages e2e web faults interop timed restricted"
-LONG="build seeds long-asan-sim deep-tidy clang-build large-model long-e2e asan-timed long-interop postgres chaos watchdog
-  kernels arm64 release image fleet debian older-releases planted mutants long-fuzz"
-BY_NAME="lint sanitizers clang model fuzz" # groups of stages, and short forms of long stages
+SYSTEM="build quick-lint text shell tidy web-lint asan-unit count sim asan-sim model peers previous-build debian-tree
+  deb installer packages e2e web faults interop timed restricted"
+RELEASE="build simulators large-model planted seeds fuzz full-deb debian-11 debian-12 debian-13 release-files
+  guides fresh-booted fresh-container older-releases postgres-versions chaos"
+LONG="build long-asan-sim deep-tidy clang-build long-e2e asan-timed long-interop postgres long-chaos watchdog kernels arm64
+  image fleet long-debian mutants long-fuzz"
+BY_NAME="lint" # a group of stages
 
 # The schedule. The phases run one after the other, the lanes of a phase in parallel, and the comma-separated stages of
 # a lane in order. Text checks come first, then the other deterministic stages, then real processes. Tests that depend
@@ -19,16 +21,20 @@ BY_NAME="lint sanitizers clang model fuzz" # groups of stages, and short forms o
 PHASES=(
   "build download"
   "quick-lint,shell,tidy text,web-lint debian-tree"
-  "unit,corpus,asan-unit,asan-sim count,sim,peers,previous-build deb"
+  "unit,corpus,asan-unit,asan-sim count,sim,peers,previous-build deb,model"
   "smoke,e2e web,faults packages installer,interop"
   "timed"
   "restricted"
+  # The release gate. Its other stages follow one at a time.
+  "simulators"
+  "seeds,planted large-model,fuzz full-deb"
+  "debian-11 debian-12 debian-13"
 )
 
 PREVIOUS_RELEASE=98cdce4c
 OLDER_RELEASES="115e4a88 391946e4 96d1df0" # a cluster can also be upgraded from these, one node at a time
 
-build() { echo "make $*" && make -s -j "$(nproc)" ${P2POS_CC:+"CC=$P2POS_CC"} "$@"; }
+build() { echo "make $*" && make -rs -j "$(nproc)" ${P2POS_CC:+"CC=$P2POS_CC"} "$@"; }
 record() { python3 tests/lib/record.py "$@"; }
 run_e2e() { python3 tests/e2e/run.py --parallel "$@"; }
 
@@ -55,18 +61,15 @@ stage_named() { build all build/libnomem.so && run_e2e "${named_tests[@]}"; }
 
 stage_lint() { stage_quick_lint && stage_text && stage_shell && stage_tidy && stage_web_lint; }
 stage_tidy() { make -s lint-new; }
-stage_clang() { make -s lint-clang; }
 stage_model() { record model python3 tests/model/run.py; }
 stage_count() { build build/bench && python3 tests/bench/fixed.py; }
-stage_sanitizers() { build check-asan; }
 stage_asan_unit() { build asan-programs && build check-asan-unit && build check-asan-corpus; }
 stage_sim() { build check-sim-small && SAMPLE=1 build check-sim-large; }
 stage_asan_sim() { SAMPLE=1 build check-asan-sim-small; }
-stage_fuzz() { build fuzz-build && FUZZ_SECONDS=${FUZZ_SECONDS:-1} make -s fuzz-smoke; }
 stage_shell() {
   shellcheck install.sh .ci/run packaging/{.,man,examples,examples/handlers,compat}/*.sh tests/{run,fresh-machine,packages,restricted} \
     tests/lint/*.sh tests/lib/{*.sh,*.bash,abilities,install-packages,promtool,restrict,run-programs} \
-    tests/fuzz/smoke tests/platforms/{image,release} tests/shell/{*-packages,ngtcp2,run} \
+    tests/fuzz/smoke tests/sim/fresh-seeds tests/platforms/{image,release} tests/shell/{*-packages,ngtcp2,run} \
     tests/bats/{*.ba*,machine-init} tests/e2e/{fleet,fleet-site,fleet-postgres,fleet-provision,fleet-reboot,fleet-ansible} &&
     (cd packaging/ansible && LC_ALL=C.UTF-8 ansible-lint --offline --nocolor --profile production site.yml) &&
     tests/shell/apt-packages && tests/shell/install-packages && tests/shell/ngtcp2 &&
@@ -75,11 +78,12 @@ stage_shell() {
 }
 
 # The unit tests of proto/ and the simulator make no system calls that a restriction could affect.
-stage_restricted() {
+run_restricted() { # kinds
   local programs
   mapfile -t programs < <(find tests/unit/{cli,config,daemon} -name 'test_*.c' | sed 's|^tests/unit|build/tests|; s|\.c$||')
-  build all build/libfault.so "${programs[@]}" && record restricted tests/restricted "${programs[@]}"
+  build all build/libfault.so "${programs[@]}" && record restricted tests/restricted "$1" "${programs[@]}"
 }
+stage_restricted() { run_restricted "docker user"; }
 
 stage_deb() { tests/packages --build trixie; }
 stage_packages() {
@@ -145,32 +149,49 @@ stage_peers() { P2POS_NO_RUST=1 tests/interop/run --build; }
 # 16 MiB are more than the 10,000 packets after which go-libp2p rotates its QUIC connection ids.
 stage_interop() { use_sanitizers && P2POS_NO_RUST=1 P2POS_PERF_BYTES=$((16 << 20)) tests/interop/run; }
 
-# ---- the long tier
+# ---- the release gate
 
+choose_seed() { echo "${P2POS_SEED:-$((RANDOM * 32768 + RANDOM))}"; }
+list_simulators() { printf '%s\n' tests/sim/*.c | sed 's/^tests/build/; s/\.c$//'; }
+# The slow simulations get fewer rounds, so that all of them take about 15 minutes of CPU time.
+count_rounds() { # program
+  case ${1##*/} in
+    crowd | liveness | neighbours | scale | topology) echo 1 ;;
+    changes | failover | leases | mixed) echo 5 ;;
+    *) echo 8 ;;
+  esac
+}
+# shellcheck disable=SC2046 # a list of words
+stage_simulators() { build $(list_simulators); }
 stage_seeds() {
-  local first=$((RANDOM * 32768 + RANDOM))
-  echo "SEEDS=$first-$((first + 3999))"
-  build build/sim/{mixed,leases,failover,postgres,steady,years} && SEEDS=$first-$((first + 3999)) build/sim/mixed &&
-    SEEDS=$first-$((first + 999)) build/sim/postgres && SEEDS=$first-$((first + 999)) build/sim/years &&
-    SEEDS=$first-$((first + 999)) build/sim/steady &&
-    SEEDS=$first-$first LEASE_SEEDS=1000 build/sim/leases && SEEDS=$first-$((first + 999)) build/sim/failover
+  local program
+  stage_simulators || return 1
+  for program in $(list_simulators); do echo "$(count_rounds "$program") $program"; done |
+    record seeds xargs -L 1 -P "$(nproc)" tests/sim/fresh-seeds "$(choose_seed)"
 }
-stage_long_asan_sim() { build check-asan-sim; }
-stage_deep_tidy() { TIDY_DEEP=1 make -s lint-c; }
-stage_clang_build() { build CC=clang BUILD=build/clang all; }
+stage_planted() { build planted; }
 stage_large_model() { record model python3 tests/model/run.py --large; }
-stage_postgres() { build all && python3 tests/bench/postgres.py failovers --term 3s; }
-# The long variants measure time and need the CPU, so one class runs at a time.
-stage_long_e2e() {
-  build all build/libnomem.so && use_previous_release && use_checker && use_page &&
-    P2POS_LONG=1 P2POS_JOBS=1 run_e2e @e2e @faults @web
+stage_fuzz() { build fuzz-build && FUZZ_SEED=$(choose_seed) FUZZ_RUNS=-1 FUZZ_SECONDS=5 make -s fuzz-smoke; }
+
+# One package serves every Debian release. Other stages overwrite SUITE.deb, so the copy is named after its commit.
+name_full_deb() { echo "build/machines/$(git rev-parse HEAD).deb"; }
+stage_full_deb() { tests/packages --full-build bookworm && mv build/machines/bookworm.deb "$(name_full_deb)"; }
+use_full_deb() { # suite
+  [ -f "$(name_full_deb)" ] || stage_full_deb || return 1
+  tests/packages --download "$1" && cp "$(name_full_deb)" "build/machines/$1.deb"
 }
-stage_asan_timed() { use_sanitizers && use_previous_release && P2POS_JOBS=1 run_e2e --only timed @e2e; }
-stage_long_interop() { build all && P2POS_LONG=1 tests/interop/run; }
-stage_chaos() {
-  build all && use_previous_release && CHAOS_S=3600 DRILL_S=3600 python3 tests/e2e/run.py chaos drill &&
-    CHAOS_S=600 python3 tests/e2e/run.py chaos_service
+stage_debian_11() { use_full_deb bullseye && tests/packages --install bullseye; }
+stage_debian_12() { use_full_deb bookworm && tests/packages --install bookworm; }
+stage_debian_13() { use_full_deb trixie && tests/packages --install trixie; }
+stage_guides() {
+  use_full_deb trixie && tests/e2e/fleet-postgres trixie && tests/e2e/fleet-provision trixie &&
+    tests/e2e/fleet-reboot trixie
 }
+stage_postgres_versions() { use_full_deb bookworm && tests/e2e/fleet-postgres --upgrades bookworm; }
+stage_release_files() { make -s release && tests/platforms/release; }
+stage_fresh_booted() { run_restricted booted && tests/fresh-machine --suite bookworm --source shallow --tests; }
+stage_fresh_container() { tests/fresh-machine --suite trixie --container; }
+
 # Some tests reach the code for older peers only with these releases.
 stage_older_releases() {
   local release
@@ -180,6 +201,28 @@ stage_older_releases() {
     P2POS_OLDER=$PWD/build/release-$release/build run_e2e --only mixed @e2e || return 1
   done
 }
+run_chaos() { # seconds for leases and for health, seconds for services
+  local -x CHAOS_SEED DRILL_SEED
+  CHAOS_SEED=$(choose_seed) DRILL_SEED=$(choose_seed)
+  build all && use_previous_release && CHAOS_S=$1 DRILL_S=$1 python3 tests/e2e/run.py chaos drill &&
+    CHAOS_S=$2 python3 tests/e2e/run.py chaos_service
+}
+stage_chaos() { run_chaos 180 120; }
+
+# ---- the long tier
+
+stage_long_asan_sim() { build check-asan-sim; }
+stage_deep_tidy() { TIDY_DEEP=1 make -s lint-c; }
+stage_clang_build() { build CC=clang BUILD=build/clang all; }
+stage_postgres() { build all && python3 tests/bench/postgres.py failovers --term 3s; }
+# The long variants measure time and need the CPU, so one class runs at a time.
+stage_long_e2e() {
+  build all build/libnomem.so && use_previous_release && use_checker && use_page &&
+    P2POS_LONG=1 P2POS_JOBS=1 run_e2e @e2e @faults @web
+}
+stage_asan_timed() { use_sanitizers && use_previous_release && P2POS_JOBS=1 run_e2e --only timed @e2e; }
+stage_long_interop() { build all && P2POS_LONG=1 tests/interop/run; }
+stage_long_chaos() { run_chaos 3600 600; }
 run_on_amd64() { # Python script
   [ "$(dpkg --print-architecture)" = amd64 ] || { echo "skipped stage: needs amd64" && return "$EXIT_SKIPPED"; }
   build all build/libfault.so && python3 "$1"
@@ -187,23 +230,16 @@ run_on_amd64() { # Python script
 stage_watchdog() { run_on_amd64 tests/e2e/watchdog_vm.py; }
 stage_kernels() { run_on_amd64 tests/platforms/kernels.py; }
 stage_arm64() { run_on_amd64 tests/platforms/arm64.py; }
-stage_release() { make -s release && tests/platforms/release; }
 stage_image() { tests/platforms/image; }
 stage_fleet() { tests/e2e/fleet --machines 3 --suite trixie; }
-stage_debian() {
-  local suite
-  LIBRARIES=system tests/packages --quick bookworm || return 1
-  for suite in bookworm trixie; do
-    tests/packages "$suite" && tests/e2e/fleet-postgres "$suite" && tests/e2e/fleet-provision "$suite" || return 1
-    tests/e2e/fleet-reboot "$suite" || return 1
-  done
-  cp build/machines/{trixie,bullseye}.deb && tests/packages --install bullseye &&
-    tests/e2e/fleet-provision bullseye || return 1
-  tests/fresh-machine --suite bookworm --source shallow --tests &&
-    tests/fresh-machine --suite trixie --source archive --tests || return 1
-  tests/fresh-machine --suite bookworm --container-user && tests/fresh-machine --suite trixie --container || return 1
-  tests/e2e/fleet --suite bookworm && tests/e2e/fleet-ansible
+# The combinations that the release gate leaves out.
+stage_long_debian() {
+  LIBRARIES=system tests/packages --quick bookworm && tests/packages trixie || return 1
+  use_full_deb bookworm && tests/e2e/fleet-postgres bookworm && tests/e2e/fleet-provision bookworm &&
+    tests/e2e/fleet-ansible || return 1
+  use_full_deb bullseye && tests/e2e/fleet-provision bullseye || return 1
+  tests/fresh-machine --suite trixie --source archive --tests && tests/fresh-machine --suite bookworm --container-user &&
+    tests/e2e/fleet --suite bookworm
 }
-stage_planted() { build planted; }
 stage_mutants() { build mutants; }
 stage_long_fuzz() { build fuzz; }

@@ -1,0 +1,53 @@
+# SPDX-License-Identifier: Apache-2.0
+# gate.bash: remembers which stages of `tests/run --release` a commit has passed.
+# shellcheck shell=bash disable=SC2154 # tests/run sets the selection
+
+gate_commit="" # empty in other runs
+
+is_gate() { [ -n "$gate_commit" ]; }
+# Some stages test the working tree and others a clone, so both must be the same.
+is_at_gate_commit() {
+  local changes
+  changes=$(git status --porcelain --untracked-files=normal) || return 1
+  [ -z "$changes" ] && [ "$(git rev-parse HEAD)" = "$gate_commit" ]
+}
+
+begin_gate() {
+  if [ ! -e .git ] || ! gate_commit=$(git rev-parse HEAD) || ! is_at_gate_commit; then
+    echo "tests/run: --release needs a git checkout without uncommitted changes" >&2
+    return 1
+  fi
+  gate_dir=build/gate/$gate_commit
+  # These would select fewer tests, or other programs.
+  unset SEED SEEDS LEASE_SEEDS SAMPLE SIM_TEST NODES MEMBERS TARGETS ONLY BUILD LIBRARIES \
+    P2POS_BUILD P2POS_OLDER P2POS_CACHE P2POS_MISMATCHES
+  # Each commit gets new seeds, but a second attempt cannot avoid one that has failed.
+  export P2POS_SEED=$((16#${gate_commit:0:7}))
+  mkdir -p "$gate_dir"
+}
+
+# Fails unless the stage has passed before. The first two stages prepare the machine, so they always run.
+restore_pass() { # stage
+  ! contains "download build" "$1" || rm -rf "${gate_dir:?}/$1"
+  [ -d "$gate_dir/$1" ] && mkdir -p "$P2POS_RESULTS" && cp -R "$gate_dir/$1/results/." "$P2POS_RESULTS" &&
+    echo "passed earlier in $(cat "$gate_dir/$1/time")" >"$log_dir/$1.time"
+}
+
+save_pass() { # stage
+  local new=$gate_dir/$1.new
+  is_at_gate_commit && python3 tests/lib/report.py passed && rm -rf "$new" && mkdir "$new" &&
+    cp -R "$P2POS_RESULTS" "$new/results" && cp "$log_dir/$1.time" "$new/time" && mv -T "$new" "$gate_dir/$1"
+}
+
+print_gate_verdict() {
+  local stage missing=""
+  for stage in $selected; do [ -d "$gate_dir/$stage" ] || missing+=" $stage"; done
+  if ! is_at_gate_commit; then
+    echo "release gate: FAILED, because the checkout has changed during the run"
+    return 1
+  elif [ -n "$missing" ]; then
+    echo "release gate: FAILED; these stages have not passed:$missing"
+    return 1
+  fi
+  echo "release gate: $gate_commit has passed"
+}
