@@ -48,6 +48,7 @@ list_packages() { # stage
     image) echo debootstrap systemd-container podman runc netavark aardvark-dns iptables docker-compose ;;
     shell) echo shellcheck ansible-lint git ;;
     fresh-container | long-debian) echo "$E2E_PACKAGES" podman runc ;;
+    managers) echo "$E2E_PACKAGES" iptables ;;
     installer) echo "$E2E_PACKAGES" bats ;;
     long-e2e) echo "$E2E_PACKAGES" chromium podman runc busybox-static ;;
     web | timed | *interop) echo "$E2E_PACKAGES" chromium ;;
@@ -70,6 +71,8 @@ find_obstacle() { # stage
   check_abilities "$1" || return 0
   if contains "$NEED_GIT" "$1" && ! has_commit HEAD; then
     echo "needs a git checkout"
+  elif [ "$1" = postgres-versions ] && ! has micromamba; then
+    echo "needs micromamba"
   elif is_root; then
     return 0
   elif contains "$NEED_ROOT" "$1"; then

@@ -10,7 +10,7 @@ QUICK="build quick-lint text unit corpus smoke"
 SYSTEM="build quick-lint text shell tidy web-lint asan-unit count sim asan-sim model peers previous-build debian-tree
   deb installer packages e2e web faults interop timed restricted"
 RELEASE="build simulators large-model planted seeds fuzz full-deb debian-11 debian-12 debian-13 release-files
-  guides fresh-booted fresh-container older-releases postgres-versions chaos"
+  guides managers fresh-booted fresh-container older-releases postgres-versions chaos"
 LONG="build long-asan-sim deep-tidy clang-build long-e2e asan-timed long-interop postgres long-chaos watchdog kernels arm64
   image fleet long-debian mutants long-fuzz"
 BY_NAME="lint" # a group of stages
@@ -187,7 +187,17 @@ stage_guides() {
   use_full_deb trixie && tests/e2e/fleet-postgres trixie && tests/e2e/fleet-provision trixie &&
     tests/e2e/fleet-reboot trixie
 }
-stage_postgres_versions() { use_full_deb bookworm && tests/e2e/fleet-postgres --upgrades bookworm; }
+stage_managers() { build all && P2POS_LONG=1 python3 tests/e2e/run.py service_managers leader_election; }
+stage_postgres_versions() {
+  local prefix code=0
+  use_full_deb bookworm && tests/e2e/fleet-postgres --upgrades bookworm && build all || return 1
+  # The user postgres may be unable to read the checkout.
+  prefix=$(mktemp -d /var/tmp/p2pos-postgres.XXXXXX) && chmod 755 "$prefix" || return 1
+  micromamba create -qy -p "$prefix/18" --override-channels -c conda-forge postgresql=18 &&
+    tests/with-postgres "$prefix/18" python3 tests/e2e/run.py --parallel service_postgres postgres_takeover || code=1
+  rm -rf "$prefix"
+  return "$code"
+}
 stage_release_files() { make -s release && tests/platforms/release; }
 stage_fresh_booted() { run_restricted booted && tests/fresh-machine --suite bookworm --source shallow --tests; }
 stage_fresh_container() { tests/fresh-machine --suite trixie --container; }
@@ -236,7 +246,7 @@ stage_fleet() { tests/e2e/fleet --machines 3 --suite trixie; }
 stage_long_debian() {
   LIBRARIES=system tests/packages --quick bookworm && tests/packages trixie || return 1
   use_full_deb bookworm && tests/e2e/fleet-postgres bookworm && tests/e2e/fleet-provision bookworm &&
-    tests/e2e/fleet-ansible || return 1
+    tests/e2e/fleet-reboot bookworm && tests/e2e/fleet-ansible || return 1
   use_full_deb bullseye && tests/e2e/fleet-provision bullseye || return 1
   tests/fresh-machine --suite trixie --source archive --tests && tests/fresh-machine --suite bookworm --container-user &&
     tests/e2e/fleet --suite bookworm
