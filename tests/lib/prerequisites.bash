@@ -48,7 +48,7 @@ list_packages() { # stage
     image) echo debootstrap systemd-container podman runc netavark aardvark-dns iptables docker-compose ;;
     shell) echo shellcheck ansible-lint git ;;
     fresh-container | long-debian) echo "$E2E_PACKAGES" podman runc ;;
-    managers) echo "$E2E_PACKAGES" iptables ;;
+    slow-e2e) echo "$E2E_PACKAGES" iptables ;;
     installer) echo "$E2E_PACKAGES" bats ;;
     long-e2e) echo "$E2E_PACKAGES" chromium podman runc busybox-static ;;
     web | timed | *interop) echo "$E2E_PACKAGES" chromium ;;

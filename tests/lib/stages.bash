@@ -10,7 +10,7 @@ QUICK="build quick-lint text unit corpus smoke"
 SYSTEM="build quick-lint text shell tidy web-lint asan-unit count sim asan-sim model peers previous-build debian-tree
   deb installer packages e2e web faults interop timed restricted"
 RELEASE="build simulators large-model planted seeds fuzz full-deb debian-11 debian-12 debian-13 release-files
-  guides managers fresh-booted fresh-container older-releases postgres-versions chaos"
+  guides slow-e2e fresh-booted fresh-container older-releases postgres-versions chaos"
 LONG="build long-asan-sim deep-tidy clang-build long-e2e asan-timed long-interop postgres long-chaos watchdog kernels arm64
   image fleet long-debian mutants long-fuzz"
 BY_NAME="lint" # a group of stages
@@ -187,7 +187,7 @@ stage_guides() {
   use_full_deb trixie && tests/e2e/fleet-postgres trixie && tests/e2e/fleet-provision trixie &&
     tests/e2e/fleet-reboot trixie
 }
-stage_managers() { build all && P2POS_LONG=1 python3 tests/e2e/run.py service_managers leader_election; }
+stage_slow_e2e() { build all && P2POS_LONG=1 run_e2e service_managers leader_election msg_limits command_stop; }
 stage_postgres_versions() {
   local prefix code=0
   use_full_deb bookworm && tests/e2e/fleet-postgres --upgrades bookworm && build all || return 1
