@@ -58,14 +58,32 @@ static bool find_config(struct pg_server *s)
 		       s->version);
 }
 
-static bool find_programs(struct pg_server *s)
+static bool use_programs(struct pg_server *s, const char *dir)
 {
-	char places[2 * PATH_MAX], *rest = places, *dir;
+	return dir[0] == '/' && pg_has_file(dir, "postgres") && text_copy(s->bindir, PG_PATH_SIZE, bytes_str(dir));
+}
 
-	(void)snprintf(places, sizeof(places), "/usr/lib/postgresql/%s/bin:/usr/pgsql-%s/bin:%s", s->version,
-		s->version, getenv("PATH") ? getenv("PATH") : "/usr/bin");
+static bool has_right_version(struct pg_server *s)
+{
+	char version[sizeof(s->version)];
+
+	if (!pg_run(s, &(struct pg_program){(const char *[]){"postgres", "-V", NULL}, .timeout_ms = PG_QUERY_MS}))
+		return false;
+	return sscanf(buf_cstr(&s->output), "%*[^0-9]%8[0-9]", version) == 1 && strcmp(version, s->version) == 0;
+}
+
+/* Programs of another version could stop the server, but not start it again. */
+static bool find_programs(struct pg_server *s, bool is_version_known)
+{
+	char debian[64], redhat[64], places[2 * PATH_MAX], *rest = places, *dir;
+
+	(void)snprintf(debian, sizeof(debian), "/usr/lib/postgresql/%s/bin", s->version);
+	(void)snprintf(redhat, sizeof(redhat), "/usr/pgsql-%s/bin", s->version);
+	if (use_programs(s, debian) || use_programs(s, redhat))
+		return true;
+	(void)snprintf(places, sizeof(places), "%s", getenv("PATH") ? getenv("PATH") : "/usr/bin");
 	while ((dir = strsep(&rest, ":")))
-		if (dir[0] == '/' && pg_has_file(dir, "postgres") && text_copy(s->bindir, PG_PATH_SIZE, bytes_str(dir)))
+		if (use_programs(s, dir) && (!is_version_known || has_right_version(s)))
 			return true;
 	return pg_fail(s, "the programs of PostgreSQL %s are not installed, or not in PATH", s->version);
 }
@@ -130,7 +148,7 @@ static bool read_layout(struct pg_server *s)
 		return pg_fail(s, "%s is not a PostgreSQL data directory: %s", s->datadir, s->error);
 	if (sscanf(buf_cstr(&s->output), "%8[0-9]", s->version) != 1 || strtol(s->version, NULL, 10) < PG_VERSION_MIN)
 		return pg_fail(s, "%s needs an upgrade to PostgreSQL %d or later", s->datadir, PG_VERSION_MIN);
-	return find_config(s) && find_programs(s);
+	return find_config(s) && find_programs(s, true);
 }
 
 bool pg_server_open(struct pg_server *s, const char *datadir)
@@ -150,7 +168,7 @@ bool pg_server_find_layout(struct pg_server *s, unsigned assumed)
 			"postgresql.conf into it from a backup or from the primary, set primary_conninfo = 'user=USER' "
 			"in that file, and run this command again",
 			s->datadir);
-	return find_programs(s);
+	return find_programs(s, assumed || s->cluster[0]);
 }
 
 void pg_server_close(struct pg_server *s)
