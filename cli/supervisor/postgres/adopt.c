@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cli/supervisor/postgres/adopt.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -22,6 +23,7 @@
 #define POLL_MS     100
 #define LOCK_MS     300    /* the service holds the lock for a moment when it tests it */
 #define STEP_MS     120000 /* without --timeout, a step that makes no progress for so long has failed */
+#define RECORD_MS   10000  /* a read of the record is repeated for this long */
 #define MARKER_FILE "force"
 #define LOCK_FILE   "adopt"
 
@@ -48,13 +50,22 @@ static const char *name_holder(const struct pg_node *n)
 	return n->view.holder_name ? n->view.holder_name : n->view.holder_id;
 }
 
+/* A read can fail although there is a quorum, for example while the lease changes hands. */
+static bool load_record(struct pg_node *n)
+{
+	for (int64_t until_ms = cli_clock_ms() + RECORD_MS; !pg_load_record(n); cli_pause_ms(POLL_MS))
+		if (is_interrupted || cli_clock_ms() >= until_ms)
+			return false;
+	return true;
+}
+
 static bool load_service(struct pg_node *n)
 {
 	if (!pg_load_view(n))
 		return false;
 	if (n->view.self->state == REPORT_STOPPED)
 		return pg_fail(&n->server, "the supervisor of '%s' is not running on this server", n->service);
-	return pg_load_record(n) ||
+	return load_record(n) ||
 	       pg_fail(&n->server, "cannot read the recorded primary, which needs a quorum: %s", n->server.error);
 }
 
@@ -181,9 +192,30 @@ static const char *name_recorded_primary(const struct pg_node *n)
 	return n->last->primary.text;
 }
 
+/* The other copies cannot be rebuilt from such a primary. */
+static bool has_tablespaces(const struct pg_node *n)
+{
+	DIR *dir = opendir(pg_path_in(n->server.datadir, "pg_tblspc").text);
+	bool is_found = false;
+
+	for (const struct dirent *e; dir && !is_found && (e = readdir(dir));)
+		is_found = e->d_name[0] >= '0' && e->d_name[0] <= '9';
+	if (dir)
+		(void)closedir(dir);
+	return is_found;
+}
+
+static const char *predict_repair(const struct pg_node *n)
+{
+	if (has_tablespaces(n))
+		return "must be replaced by hand unless it can follow, because rebuild does not support tablespaces";
+	if (n->last && n->last->system != n->copy.system)
+		return "must then be rebuilt by hand, because the system identifier changes";
+	return "is rewound or rebuilt";
+}
+
 static void print_consequences(const struct pg_node *n)
 {
-	bool is_foreign = n->last && n->last->system != n->copy.system;
 	char position[PG_LSN_SIZE];
 
 	out_note(n->c, "%s (timeline %" PRIu32 ") becomes the database of '%s'.", n->server.datadir,
@@ -196,9 +228,9 @@ static void print_consequences(const struct pg_node *n)
 		out_note(n->c, "The primary on %s is stopped, which ends its sessions.", name_holder(n));
 	view_each_candidate (&n->view, candidate)
 		if (!candidate->is_self)
-			out_note(n->c, "The copy on %s %s.", view_name_candidate(candidate),
-				is_foreign ? "must then be rebuilt by hand, because the system identifier changes"
-					   : "is rewound or rebuilt");
+			out_note(n->c, "The copy on %s %s.", view_name_candidate(candidate), predict_repair(n));
+	if (has_tablespaces(n) && n->last && n->last->quorum > 0)
+		out_note(n->c, "Commits block until enough of them follow.");
 }
 
 static int confirm_adoption(struct pg_node *n)
@@ -341,7 +373,7 @@ static bool await_commits(struct adoption *a)
 			return false;
 		if (!row[IS_SYNCHRONOUS] || row[ACKNOWLEDGING] >= n->record.quorum)
 			return true;
-		if (row[COPYING] || is_any_rebuilding(n))
+		if (row[COPYING] || (is_any_rebuilding(n) && !has_tablespaces(n)))
 			note_progress(a);
 		if (!is_announced)
 			out_note(n->c, "this copy is the primary; commits block until enough standbys follow it");
@@ -379,22 +411,27 @@ static json_t *list_pending(struct pg_node *n)
 
 /* ---- the command ---- */
 
-static void print_pending(const struct cli *c, const json_t *pending)
+static void print_pending(const struct pg_node *n, const json_t *pending)
 {
+	const struct cli *c = n->c;
 	const json_t *copy;
 	size_t i;
 
 	json_array_foreach (pending, i, copy)
 		out_note(c, "%s does not follow yet: %s",
 			out_text(copy, out_name(copy, "peer_id") ? "name" : "peer_id"), out_text(copy, "reason"));
-	if (json_array_size(pending) > 0)
+	if (json_array_size(pending) == 0)
+		return;
+	if (has_tablespaces(n))
+		out_note(c, "The database has tablespaces. If a copy needs a rebuild, " PG_REPLACE_BY_HAND ".");
+	else
 		out_note(c, "The service rewinds or rebuilds each copy whose supervisor runs. Rebuild one yourself "
 			    "if it holds another database or has accepted writes outside the service.");
 }
 
 static void print_result(struct cli *c, json_t *r)
 {
-	print_pending(c, json_object_get(r, "pending"));
+	(void)c;
 	printf("%s is %s the primary of %s, on timeline %lld\n", out_text(r, "datadir"),
 		json_is_true(json_object_get(r, "changed")) ? "now" : "already", out_text(r, "service"),
 		out_number(r, "timeline"));
@@ -431,7 +468,7 @@ static int report_failure(struct adoption *a)
 	if (is_running_primary(n)) {
 		json_t *pending = list_pending(n);
 
-		print_pending(n->c, pending);
+		print_pending(n, pending);
 		json_decref(pending);
 	}
 	code = out_fail(n->c, a->has_timed_out ? CLI_TEMPFAIL : CLI_FAILED, NULL, "%s", buf_cstr(&text));
@@ -445,6 +482,7 @@ static int adopt_copy(struct adoption *a)
 	struct pg_node *n = &a->node;
 	bool is_change = !is_running_primary(n);
 	int code = is_change ? confirm_adoption(n) : 0;
+	json_t *pending;
 
 	if (code)
 		return code;
@@ -458,10 +496,12 @@ static int adopt_copy(struct adoption *a)
 		return report_failure(a);
 	if (!await_commits(a))
 		return report_failure(a);
+	pending = list_pending(n);
+	if (!n->c->json && !n->c->field)
+		print_pending(n, pending);
 	return out_result(n->c,
 		json_pack("{s:b, s:s, s:o?, s:I, s:o}", "changed", is_change, "service", a->service, "datadir",
-			json_string(n->server.datadir), "timeline", (json_int_t)n->record.timeline, "pending",
-			list_pending(n)),
+			json_string(n->server.datadir), "timeline", (json_int_t)n->record.timeline, "pending", pending),
 		CLI_OK, print_result);
 }
 

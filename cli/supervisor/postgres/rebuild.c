@@ -139,7 +139,8 @@ static bool read_source(struct rebuild *b)
 	if (b->source[VERSION] != strtoull(s->version, NULL, 10))
 		return pg_fail(s, "the primary has PostgreSQL %" PRIu64 ", and %s is for version %s",
 			b->source[VERSION], s->datadir, s->version);
-	return !b->source[TABLESPACES] || pg_fail(s, "the primary has tablespaces, which rebuild does not support");
+	return !b->source[TABLESPACES] ||
+	       pg_fail(s, "the primary has tablespaces, so this copy cannot be rebuilt; " PG_REPLACE_BY_HAND);
 }
 
 /* pg_database_size() would need access to every database. */

@@ -14,6 +14,8 @@
 
 #define PG_REBUILDING_FILE "rebuilding" /* in DATADIR.p2pos; it identifies the old copy by an inode number */
 
+#define PG_REPLACE_BY_HAND "replace it with pg_basebackup as in docs/guides/postgresql-copies.md"
+
 /* Returns the exit code. */
 int postgres_rebuild(struct cli *c, const char *datadir);
 /* Like pg_fail(), and adds the command that repairs the copy. */
