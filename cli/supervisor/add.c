@@ -115,6 +115,9 @@ static int verify_resources(struct cli *c, const struct plan *p)
 	struct resource_error error = {0};
 	int code = 0;
 
+	for (size_t i = 0; i < d->resource_count && !code; i++)
+		if (d->resources[i].kind == DEFINITION_POSTGRES)
+			code = postgres_check_unused(c, d->resources[i].argument, p->name, p->path);
 	for (size_t i = 0; i < d->resource_count && !code; i++) {
 		const struct definition_resource *r = &d->resources[i];
 
@@ -479,6 +482,19 @@ static void warn_of_handover(struct cli *c, const char *service)
 	view_service_deinit(&view);
 }
 
+static void release_database(struct cli *c, const char *service, struct bytes old)
+{
+	struct definition_error error;
+	struct definition d = {0};
+
+	if (old.len == 0 || definition_parse(old, &d, &error))
+		return;
+	for (size_t i = 0; i < d.resource_count; i++)
+		if (d.resources[i].kind == DEFINITION_POSTGRES)
+			postgres_remove_leftovers(c, d.resources[i].argument, service);
+	definition_deinit(&d);
+}
+
 int cmd_service_remove(struct cli *c)
 {
 	const char *service = c->argv[0];
@@ -496,8 +512,10 @@ int cmd_service_remove(struct cli *c)
 		code = run_systemctl(c, "disable", unit, "--now");
 	if (!code)
 		code = forget_candidate(c, service, &is_changed);
-	if (!code && file_read(path, &old, NULL) == 0)
+	if (!code && file_read(path, &old, NULL) == 0) {
 		remove_old_addresses(buf_bytes(&old), NULL);
+		release_database(c, service, buf_bytes(&old));
+	}
 	if (!code && unlink(path) == 0)
 		is_changed = true;
 	else if (!code && errno != ENOENT)

@@ -57,6 +57,8 @@ static bool attach_copy(struct pg_node *n, const char *upstream, const struct pg
 	if (r->link != PG_LINK_PRIMARY)
 		pg_reload(s);
 	pg_archive_drop_backlog(s);
+	/* A primary that has failed leaves it behind, and so does a base backup. A full disk must not fail the action. */
+	(void)pg_write_setting(s, PG_CRASH_SETTING, NULL);
 	return !r->has_archive || r->pinned || pg_disable_archive(s);
 }
 

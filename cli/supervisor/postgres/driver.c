@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "cli/supervisor/postgres/actions.h"
+#include "cli/supervisor/postgres/binding.h"
 #include "cli/supervisor/postgres/monitor.h"
 #include "cli/supervisor/postgres/rebuild.h"
 #include "proto/base/rng.h"
@@ -109,12 +110,7 @@ static bool open_server(struct driver *d)
 	if (d->is_open && (d->observer.postmaster.pid || pg_machine_has_lease(&d->machine)))
 		return true;
 	pg_server_close(s);
-	d->is_open = pg_server_open(s, d->opts->datadir) && pg_create_statedir(s);
-	if (!d->is_open)
-		return false;
-	if (!pg_read_file(s, s->statedir, PG_SERVICE_FILE, &s->output) ||
-		strcmp(buf_cstr(&s->output), d->node.service) != 0)
-		d->is_open = pg_write_file(s, s->statedir, PG_SERVICE_FILE, bytes_str(d->node.service));
+	d->is_open = pg_server_open(s, d->opts->datadir) && pg_create_statedir(s) && pg_bind_directory(&d->node);
 	return d->is_open;
 }
 

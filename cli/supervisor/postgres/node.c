@@ -59,6 +59,19 @@ bool pg_load_view(struct pg_node *n)
 	return view.self || pg_fail(&n->server, "this node is not a candidate of the service '%s'", n->service);
 }
 
+bool pg_list_services(struct pg_node *n, struct view_services *ret)
+{
+	struct view_error error;
+	json_t *reply;
+	int err;
+
+	if (!call_daemon(n, "service.list", NULL, &reply))
+		return false;
+	err = view_decode_service_list(reply, ret, &error);
+	json_decref(reply);
+	return !err || pg_fail(&n->server, REPLY_INVALID_FORMAT, "service.list", error.text);
+}
+
 struct pg_name pg_name_self(const struct pg_node *n)
 {
 	return pg_name_of_peer(n->view.self ? n->view.self->peer_id : "");

@@ -48,6 +48,8 @@ struct pg_node {
 
 /* After true, `view.self` is set. An invalid reply is a failure, and leaves the last view. */
 bool pg_load_view(struct pg_node *n);
+/* All services of the cluster. The caller frees them. */
+bool pg_list_services(struct pg_node *n, struct view_services *ret);
 /* The name of this node's copy. Without a view, it matches no copy. */
 struct pg_name pg_name_self(const struct pg_node *n);
 bool pg_load_record(struct pg_node *n);

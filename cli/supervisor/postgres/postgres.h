@@ -20,6 +20,11 @@ const struct cgroup *postgres_cgroup(const struct resource *r);
  * Returns 0, or the exit code of an error that has been printed. */
 int postgres_verify(struct cli *c, const char *datadir, const struct definition *d, bool is_adding);
 
+/* For `service add`: refuses a directory of another service. `file` is the service file. Returns as above. */
+int postgres_check_unused(struct cli *c, const char *datadir, const char *service, const char *file);
+/* For `service remove`: resets restart_after_crash, which a primary that has failed leaves off. */
+void postgres_remove_leftovers(struct cli *c, const char *datadir, const char *service);
+
 /* `service postgres`. Returns the exit code. */
 int cmd_service_postgres(struct cli *c);
 
