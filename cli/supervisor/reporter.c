@@ -8,6 +8,7 @@
 #include "cli/reply.h"
 #include "proto/base/text.h"
 #include "proto/rpc/jsonrpc.h"
+#include "proto/service/postgres/host.h"
 
 #define RETRY_NS (500 * NS_PER_MS) /* after the daemon refused a request, as it does while it starts */
 
@@ -82,6 +83,8 @@ static json_t *make_report(const struct reporter *r, const struct policy_status 
 		json_object_set_new(p, "details", json_copy(r->details));
 	if (s->state == REPORT_NOT_READY && plan_is_stuck(plan))
 		(void)report_add_optional_detail(p, REPORT_STUCK_KEY, json_string("true"));
+	if (plan->definition.replication_address)
+		(void)report_add_optional_detail(p, PG_HOST_KEY, json_string(plan->definition.replication_address));
 	report_add_detection(p, s->detection_ms);
 	if (r->has_postgres)
 		add_postgres(p, &r->postgres);

@@ -8,6 +8,7 @@
 #include "cli/rpc.h"
 #include "cli/supervisor/hooks.h"
 #include "cli/ui/out.h"
+#include "proto/service/postgres/host.h"
 
 #define DAEMON_MS 5000
 #define RELOAD_MS 30000 /* then the command fails, and the file applies from the next start */
@@ -37,7 +38,12 @@ bool update_is_holder(const struct view_service *view)
 
 static bool has_settings(const struct view_candidate *self, const struct plan *p)
 {
-	return self && view_is_same(self->definition, p->hash) && self->priority == p->definition.priority;
+	const char *wanted = p->definition.replication_address, *reported;
+
+	if (!self || !view_is_same(self->definition, p->hash) || self->priority != p->definition.priority)
+		return false;
+	reported = view_find_detail(self, PG_HOST_KEY);
+	return wanted ? view_is_same(reported, wanted) : !reported;
 }
 
 /* The report counts more than the file, which may have been changed by other means. */

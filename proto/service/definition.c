@@ -17,6 +17,8 @@
 #include "proto/base/text.h"
 #include "proto/lease/wire.h"
 #include "proto/service/definition_private.h"
+#include "proto/service/postgres/host.h"
+#include "proto/service/resource_list.h"
 
 #define SECOND_MS          INT64_C(1000)
 #define HOUR_MS            (3600 * SECOND_MS)
@@ -44,10 +46,10 @@ const struct field definition_fields[] = {
 };
 const size_t definition_field_count = sizeof(definition_fields) / sizeof(definition_fields[0]);
 
-/* A supervisor reports the hashes and its priority. No other change of this kind would be noticed. */
+/* A supervisor reports the hashes and these two options. No other change of this kind would be noticed. */
 #define X(flag, key, member, type, min, max, argument, fallback, scope, effect, needs, help)                           \
 	_Static_assert(SCOPE_##scope != SCOPE_LOCAL || SETTINGS_##effect != SETTINGS_AT_ONCE ||                        \
-			       AT(member) == AT(priority),                                                             \
+			       AT(member) == AT(priority) || AT(member) == AT(replication_address),                    \
 		"--" flag " is in neither hash");
 DEFINITION_OPTIONS(X)
 #undef X
@@ -309,6 +311,32 @@ size_t definition_count(const struct definition *d, enum definition_kind kind)
 	return count;
 }
 
+bool definition_has_virtual_ip(const struct definition *d, const char *ip)
+{
+	uint64_t key = resource_list_hash_address(ip);
+
+	for (const struct definition_resource *r = d->resources; r < d->resources + d->resource_count; r++)
+		if (r->kind == DEFINITION_ADDRESS && resource_list_hash_address(r->argument) == key)
+			return true;
+	return false;
+}
+
+static int check_replication_address(const struct reader *r)
+{
+	const struct definition *d = &r->d;
+	const char *host = d->replication_address;
+
+	if (!host)
+		return 0;
+	if (!pg_is_host(host))
+		return refuse(r, "%s must be one host name or IP address, without a port and of at most %d characters",
+			name_of(r, "replication_address").text, PG_HOST_SIZE - 1);
+	if (definition_has_virtual_ip(d, host))
+		return refuse(r, "%s must be this server's own address, not the virtual IP",
+			name_of(r, "replication_address").text);
+	return 0;
+}
+
 static int check_combinations(const struct reader *r)
 {
 	const struct definition *d = &r->d;
@@ -351,7 +379,7 @@ static int check_combinations(const struct reader *r)
 	if (d->async_fallback && d->synchronous != 1)
 		return refuse(r, "%s needs %s with one standby", name_of(r, "async_fallback").text,
 			name_of(r, "synchronous").text);
-	return 0;
+	return check_replication_address(r);
 }
 
 static int complete_times(struct reader *r)

@@ -98,6 +98,7 @@ void definition_deinit(struct definition *d);
 int definition_print(struct buf *out, const struct definition *d);
 
 size_t definition_count(const struct definition *d, enum definition_kind kind);
+bool definition_has_virtual_ip(const struct definition *d, const char *ip);
 /* Routes count as a part of the addresses that they follow. */
 static inline bool definition_has_only_addresses(const struct definition *d)
 {

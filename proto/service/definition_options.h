@@ -84,6 +84,8 @@
 	X("no-promote", "no_promote", no_promote, BOOL, 0, 0, NULL,                                                    \
 		NO_DEFAULT, LOCAL, RESTART, POSTGRES, "never promote this server")                                     \
 	X("no-sync", "no_sync", no_sync, BOOL, 0, 0, NULL,                                                             \
-		NO_DEFAULT, LOCAL, RESTART, POSTGRES, "commits never wait for this server")
+		NO_DEFAULT, LOCAL, RESTART, POSTGRES, "commits never wait for this server")                        \
+	X("replication-address", "replication_address", replication_address, TEXT, 0, 0, "HOST",                       \
+		NO_DEFAULT, LOCAL, AT_ONCE, POSTGRES, "name or IP address at which the other copies reach this one")
 
 #endif

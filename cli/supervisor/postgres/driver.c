@@ -111,6 +111,8 @@ static bool open_server(struct driver *d)
 		return true;
 	pg_server_close(s);
 	d->is_open = pg_server_open(s, d->opts->datadir) && pg_create_statedir(s) && pg_bind_directory(&d->node);
+	if (d->is_open)
+		pg_load_addresses(&d->node);
 	return d->is_open;
 }
 
@@ -290,6 +292,8 @@ static void take_turn(struct driver *d)
 	} else if (step.wait_ms > 0) {
 		pg_monitor_tick(&d->monitor, &d->node, &d->postmaster, &d->machine, &f);
 		send_report(d, &step);
+		if (d->is_open && f.cluster.has_view)
+			pg_maintain_addresses(&d->node, d->machine.state, &d->monitor.status);
 	}
 	close_file(&lock);
 	pg_await_close(&d->node.server, d->fd, (int)step.wait_ms);

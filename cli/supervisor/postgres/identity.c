@@ -117,6 +117,16 @@ bool pg_mark_complete(struct pg_node *n)
 	return write_identity(n, (struct pg_point){0}, n->last->origin);
 }
 
+bool pg_has_remote_identity(struct pg_server *s, const char *host, uint32_t port, const struct pg_name *name)
+{
+	static const char sql[] =
+		"select split_part(encode(pg_read_binary_file('global/" IDENTITY_FILE "', 0, 64, true), 'escape'), ' ', 1)";
+
+	if (!pg_query_remote(s, host, port, "", sql))
+		return false;
+	return strcmp(buf_cstr(&s->output), name->text) == 0 || pg_fail(s, "the server at %s is another copy", host);
+}
+
 bool pg_mark_adopting(struct pg_node *n)
 {
 	return pg_write_file(&n->server, pg_path_in(n->server.datadir, "global").text, ADOPTING_FILE, bytes_str(""));

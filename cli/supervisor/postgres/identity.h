@@ -29,4 +29,7 @@ bool pg_mark_primary(struct pg_node *n, uint32_t origin);
 bool pg_mark_adopting(struct pg_node *n);
 void pg_end_adoption(struct pg_node *n);
 
+/* Is the server at `host` the copy of that node? Needs no lock. */
+bool pg_has_remote_identity(struct pg_server *s, const char *host, uint32_t port, const struct pg_name *name);
+
 #endif

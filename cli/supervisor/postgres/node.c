@@ -21,7 +21,6 @@
 #define TIMELINE_READS_MAX 3
 
 #define CALL_MS         5000
-#define ADDRESS_LETTERS "0123456789abcdefghijklmnopqrstuvwxyzABCDEF.:%-_"
 #define BACKUP_NAME     "p2pos-backup" /* the application_name of a restored backup of a standby */
 
 /* ---- the cluster ---- */
@@ -70,6 +69,19 @@ bool pg_list_services(struct pg_node *n, struct view_services *ret)
 	err = view_decode_service_list(reply, ret, &error);
 	json_decref(reply);
 	return !err || pg_fail(&n->server, REPLY_INVALID_FORMAT, "service.list", error.text);
+}
+
+bool pg_load_member(struct pg_node *n, const char *peer_id, struct view_member_details *ret)
+{
+	struct view_error error;
+	json_t *reply;
+	int err;
+
+	if (!call_daemon(n, "member.get", json_pack("{s:s}", "peer", peer_id), &reply))
+		return false;
+	err = view_decode_member_details(reply, ret, &error);
+	json_decref(reply);
+	return !err || pg_fail(&n->server, REPLY_INVALID_FORMAT, "member.get", error.text);
 }
 
 struct pg_name pg_name_self(const struct pg_node *n)
@@ -128,21 +140,6 @@ bool pg_store_record(struct pg_node *n, const struct pg_record *r, uint64_t toke
 	}
 	buf_deinit(&value);
 	return ok;
-}
-
-const char *pg_find_address(const struct pg_node *n, const struct pg_name *name)
-{
-	view_each_candidate (&n->view, candidate) {
-		const char *address = candidate->address;
-
-		if (candidate->is_self || !candidate->is_online)
-			continue;
-		if (!address || !address[0] || address[strspn(address, ADDRESS_LETTERS)])
-			continue;
-		if (strcmp(pg_name_of_peer(candidate->peer_id).text, name->text) == 0)
-			return address;
-	}
-	return NULL;
 }
 
 uint64_t pg_read_election(struct pg_server *s)

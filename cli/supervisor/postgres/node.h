@@ -6,6 +6,7 @@
  *   lock           held while a process starts, stops, rewinds or reconfigures the server
  *   primary        locked for as long as the driver has the lease
  *   service        the name of the service
+ *   addresses      where the other copies were reached (addresses.h)
  *   election       the token of the last election that this copy answered. It exists once the copy is managed.
  *   identified     a data directory at this path has had an identity (identity.h)
  *   rebuild        locked for as long as `rebuild` runs; rebuild.h has a further file
@@ -24,8 +25,10 @@
 #include <jansson.h>
 
 #include "cli/cli.h"
+#include "cli/supervisor/postgres/addresses.h"
 #include "cli/supervisor/postgres/server.h"
 #include "proto/service/postgres/machine.h"
+#include "proto/view/node.h"
 #include "proto/view/service.h"
 
 #define PG_DETACHED_HOST "/p2pos-detached"
@@ -36,6 +39,7 @@ struct pg_node {
 	const char *service;
 	struct pg_options options;
 	struct pg_server server;
+	struct pg_addresses addresses;
 
 	struct view_service view; /* owned; zero until it was loaded */
 	struct pg_record *last;   /* NULL, or `record` once one was read or stored */
@@ -48,8 +52,9 @@ struct pg_node {
 
 /* After true, `view.self` is set. An invalid reply is a failure, and leaves the last view. */
 bool pg_load_view(struct pg_node *n);
-/* All services of the cluster. The caller frees them. */
+/* The caller frees these results. */
 bool pg_list_services(struct pg_node *n, struct view_services *ret);
+bool pg_load_member(struct pg_node *n, const char *peer_id, struct view_member_details *ret);
 /* The name of this node's copy. Without a view, it matches no copy. */
 struct pg_name pg_name_self(const struct pg_node *n);
 bool pg_load_record(struct pg_node *n);
@@ -61,8 +66,6 @@ bool pg_load_copy(struct pg_node *n);
 /* Asks the running server. Also updates `copy`, and sets `runs_as_primary`. */
 bool pg_load_recovery(struct pg_node *n, struct pg_recovery *ret);
 
-/* The address of another candidate that is online, valid as long as the view; or NULL. */
-const char *pg_find_address(const struct pg_node *n, const struct pg_name *name);
 /* The address of the primary that this copy should follow now; NULL if there is none. */
 const char *pg_find_upstream(struct pg_node *n);
 /* The token of the last election that the copy has answered, or 0. */

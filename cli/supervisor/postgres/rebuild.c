@@ -93,6 +93,7 @@ static bool find_source(struct rebuild *b)
 	}
 	n->copy.name = pg_name_self(n);
 	n->copy.system = n->last->system; /* whatever the directory holds now */
+	pg_load_addresses(n);
 	upstream = pg_find_upstream(n);
 	if (!upstream)
 		return pg_fail(
