@@ -8,6 +8,7 @@
 
 #include "cli/supervisor/postgres/access.h"
 #include "cli/supervisor/postgres/postmaster.h"
+#include "cli/supervisor/postgres/program.h"
 #include "cli/supervisor/postgres/seal.h"
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
@@ -340,6 +341,8 @@ static enum pg_run_state observe_server(
 	}
 	o->postmaster = p;
 	f->server.port = p.port;
+	if (p.port)
+		f->server.program = pg_inspect_program(s, p.pid);
 	if (p.accepts_connections && f->server.is_in_custody && !f->token)
 		return PG_RUNS_SILENT; /* a query could only delay the stop */
 	if (p.accepts_connections)

@@ -63,7 +63,7 @@ static bool use_programs(struct pg_server *s, const char *dir)
 	return dir[0] == '/' && pg_has_file(dir, "postgres") && text_copy(s->bindir, PG_PATH_SIZE, bytes_str(dir));
 }
 
-static bool has_right_version(struct pg_server *s)
+bool pg_has_right_version(struct pg_server *s)
 {
 	char version[sizeof(s->version)];
 
@@ -83,7 +83,7 @@ static bool find_programs(struct pg_server *s, bool is_version_known)
 		return true;
 	(void)snprintf(places, sizeof(places), "%s", getenv("PATH") ? getenv("PATH") : "/usr/bin");
 	while ((dir = strsep(&rest, ":")))
-		if (use_programs(s, dir) && (!is_version_known || has_right_version(s)))
+		if (use_programs(s, dir) && (!is_version_known || pg_has_right_version(s)))
 			return true;
 	return pg_fail(s, "the programs of PostgreSQL %s are not installed, or not in PATH", s->version);
 }

@@ -60,6 +60,8 @@ bool pg_server_open(struct pg_server *s, const char *datadir);
 bool pg_server_enter(struct pg_server *s, const char *datadir);
 /* Without PG_VERSION, the version is that of Debian's cluster, else `assumed`, or for 0 the newest one installed. */
 bool pg_server_find_layout(struct pg_server *s, unsigned assumed);
+/* Does the installed server run, and has it the major version of the directory? */
+bool pg_has_right_version(struct pg_server *s);
 void pg_server_close(struct pg_server *s);
 /* Switches between the owner and the user who started this process. */
 void pg_act_as_owner(const struct pg_server *s, bool as_owner);

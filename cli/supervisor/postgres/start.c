@@ -4,9 +4,12 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "cli/cli.h"
 #include "cli/supervisor/postgres/seal.h"
 #include "cli/supervisor/postgres/server.h"
 #include "cli/supervisor/process/cgroup.h"
+
+#define UNIT_POLL_MS 100
 
 enum { DEBIAN_WORDS = 4, PLAIN_WORDS = 7, WORDS_MAX = PLAIN_WORDS + 2 * PG_MINIMUMS + 1 };
 
@@ -38,6 +41,22 @@ static bool try_start(struct pg_server *s, const struct pg_program *start)
 	return (!s->cluster[0] && run_in_scope(s, start->argv)) || pg_run(s, start) || pg_find_postmaster(s).pid;
 }
 
+/* A start would cancel the job that is still stopping the unit, and so fail the package script that waits for it. */
+static void await_unit(struct pg_server *s)
+{
+	char unit[NAME_MAX + 48];
+	const char *argv[] = {"systemctl", "is-active", unit, NULL};
+
+	if (!s->cluster[0] || !pg_has_file("/run/systemd", "system"))
+		return;
+	(void)snprintf(unit, sizeof(unit), "postgresql@%s-%s.service", s->version, s->cluster);
+	for (int64_t until = cli_clock_ms() + PG_QUERY_MS; cli_clock_ms() < until; cli_pause_ms(UNIT_POLL_MS)) {
+		(void)pg_run(s, &(struct pg_program){argv, .is_system = true, .timeout_ms = PG_QUERY_MS});
+		if (strcmp(buf_cstr(&s->output), "deactivating") != 0)
+			return;
+	}
+}
+
 static bool start_standby(struct pg_server *s)
 {
 	const char *debian[WORDS_MAX] = {"pg_ctlcluster", s->version, s->cluster, "start"};
@@ -46,6 +65,7 @@ static bool start_standby(struct pg_server *s)
 	struct pg_program start = {s->cluster[0] ? debian : plain, .is_system = s->cluster[0] != '\0'};
 	struct pg_minimums minimums;
 
+	await_unit(s);
 	/* Everything else relies on this: only a server in custody accepts writes. */
 	if (!pg_has_file(s->datadir, "standby.signal"))
 		return pg_fail(s, "%s has no standby.signal", s->datadir);

@@ -9,6 +9,8 @@
  *        v
  *      FAILED                                      the service fails over
  *
+ * A package upgrade leads from SERVING directly to DISPLACED.
+ *
  * The table in holder.c has every transition. The holder has all commits, so it recovers in place for as long
  * as that is likely to work. A hang needs no transition: `healthy_until_ms` passes, and the service's check fails. */
 #ifndef P2POS_SERVICE_POSTGRES_HOLDER_H
@@ -35,6 +37,7 @@ enum pg_sighting {
 	PG_SEES_CRASHED,  /* no server, otherwise */
 	PG_SEES_STARTUP,  /* another server, which is not open yet */
 	PG_SEES_STANDBY,  /* an open server that is not the holder's, or is in recovery */
+	PG_SEES_OUTDATED, /* the holder's server, which the caller now stops for a package upgrade */
 	PG_SIGHTINGS,
 };
 

@@ -141,8 +141,16 @@ struct pg_recovery {
 	uint64_t replayed;
 };
 
+/* A server loads libraries at any time, such as that of the WAL receiver. Those of a newer package may not fit it. */
+enum pg_program_state {
+	PG_PROGRAM_CURRENT,
+	PG_PROGRAM_REPLACED,  /* on disk, but the installation is still changing, or a new server would not start */
+	PG_PROGRAM_RENEWABLE, /* a restart would run the new one */
+};
+
 struct pg_server_facts {
 	enum pg_run_state runs;
+	enum pg_program_state program;
 	bool is_in_custody;
 	uint32_t port;
 	struct pg_recovery recovery; /* with PG_RUNS_STANDBY */

@@ -148,9 +148,20 @@ static struct pg_step restart_server(struct pg_machine *m, const struct pg_facts
 		m->record.timeline);
 }
 
+/* It restarts in place, as with the package's own scripts. A move would need a standby, and all servers may be upgraded
+ * at the same time. */
+static bool must_renew_program(const struct pg_machine *m, const struct pg_facts *f)
+{
+	if (f->server.program != PG_PROGRAM_RENEWABLE || m->holder.phase != PG_SERVING)
+		return false;
+	if (!f->cluster.has_view || f->cluster.is_paused)
+		return false;
+	return classify_server(f) == PG_SEES_PRIMARY;
+}
+
 struct pg_step pg_step_primary(struct pg_machine *m, const struct pg_facts *f)
 {
-	enum pg_sighting sighting = classify_server(f);
+	enum pg_sighting sighting = must_renew_program(m, f) ? PG_SEES_OUTDATED : classify_server(f);
 	bool has_crashed = m->holder.phase == PG_SERVING && sighting == PG_SEES_CRASHED;
 
 	if (m->tenure.restart_ms)
@@ -164,6 +175,8 @@ struct pg_step pg_step_primary(struct pg_machine *m, const struct pg_facts *f)
 		m->tenure.restart_ms = m->now_ms + SETTLE_MS;
 	if (m->holder.phase == PG_FAILED)
 		return pg_give_up(m, "PostgreSQL exited again after %d restarts", PG_RESTARTS_MAX);
+	if (sighting == PG_SEES_OUTDATED)
+		return pg_act(PG_STOP_PRIMARY, "restarting the primary, because its program was upgraded");
 	if (sighting != PG_SEES_PRIMARY)
 		return pg_wait(PG_POLL_MS, "");
 	if (!m->tenure.has_served) {

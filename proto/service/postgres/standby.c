@@ -474,6 +474,8 @@ struct pg_step pg_step_standby(struct pg_machine *m, const struct pg_facts *f)
 		return wait_in(m, PG_UNMANAGED, "this copy is not started as a standby while its node has the lease");
 	if (f->server.runs == PG_RUNS_NOTHING)
 		return start_standby(m, f);
+	if (f->server.program == PG_PROGRAM_RENEWABLE)
+		return pg_act(PG_STOP_STANDBY, "restarting the standby, because its program was upgraded");
 	return step_running(m, f);
 }
 

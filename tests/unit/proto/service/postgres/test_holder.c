@@ -66,6 +66,19 @@ static void a_restart_by_hand_may_finish_and_is_not_counted(void **state)
 	assert_true(pg_holder_step(&h, PG_SEES_STOPPED, PG_VACANT_MS));
 }
 
+static void an_upgrade_has_the_start_timeout_and_is_not_counted(void **state)
+{
+	struct pg_holder h = start_serving();
+
+	(void)state;
+	for (int i = 0; i <= PG_RESTARTS_MAX; i++) {
+		assert_false(pg_holder_step(&h, PG_SEES_OUTDATED, 0));
+		assert_int_equal(h.healthy_until_ms, h.start_timeout_ms);
+		assert_true(pg_holder_step(&h, PG_SEES_STOPPED, 0));
+		assert_false(pg_holder_step(&h, PG_SEES_PRIMARY, 0));
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -73,6 +86,7 @@ int main(void)
 		cmocka_unit_test(all_restarts_of_one_outage_share_the_start_timeout),
 		cmocka_unit_test(rare_crashes_never_cause_a_failover),
 		cmocka_unit_test(a_restart_by_hand_may_finish_and_is_not_counted),
+		cmocka_unit_test(an_upgrade_has_the_start_timeout_and_is_not_counted),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
