@@ -198,10 +198,6 @@ class Copy(sites.Server):
             self.run_program("pg_ctl", "stop", "-s", "-D", self.dir)
         wait_until(f"{self.node.name} has no server", lambda: not any(list_processes_in(self.dir)))
 
-    def wait_released(self) -> None:
-        """The driver still writes to a primary that was stopped in a pause. The guide's known problems give this wait."""
-        run(["flock", f"{self.dir}.p2pos/primary", "true"])
-
     def use_port(self, port: int) -> None:
         """Servers behind a virtual IP have the same port, so each needs its own directory for the socket."""
         self.stop_postgres()

@@ -88,7 +88,6 @@ class Restore(unittest.TestCase):
         primary.query(f"insert into log values (-{row})")
         primary.node.ctl("service", "pause", "db")
         primary.stop_postgres()
-        primary.wait_released()
         run_pgbackrest(primary, "--delta", "--type=name", f"--target=after{row}", "restore")
         primary.start_postgres()
         wait_rows(primary, "select pg_is_wal_replay_paused()", "t")

@@ -637,7 +637,6 @@ class ReplacedCopies(Case):
             a.node.ctl("service", "pause", "db")
             a.stop_postgres()
             wait_until("the final position is stored", lambda: self.site.read_record(a)["stopped"], pause=0.1)
-            a.wait_released()
 
         stop_in_pause()
         run(["cp", "-a", a.dir, a.base / "backup"])

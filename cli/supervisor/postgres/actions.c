@@ -333,6 +333,8 @@ enum pg_outcome pg_carry_out(struct pg_actor *a, const struct pg_step *step, con
 	case PG_STOP_PRIMARY: postmaster_stop(a->postmaster); break;
 	case PG_KEEP_STANDBY: return conclude(pg_make_standby(s));
 	case PG_RELEASE:
+		if (f->cluster.is_paused) /* a restore may have begun */
+			break;
 		if (f->disk.directory == PG_DIRECTORY_USABLE && !f->copy.is_replaced)
 			return conclude(pg_write_setting(s, PG_CRASH_SETTING, NULL));
 		break;

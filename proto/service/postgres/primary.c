@@ -221,6 +221,13 @@ static bool has_final_position(const struct pg_machine *m, const struct pg_facts
 	return f->disk.has_shut_down;
 }
 
+/* An operator who has stopped a paused primary may already be deleting or restoring its files. Such a copy has
+ * standby.signal, and gets the other settings of a standby with PG_ATTACH. */
+static bool may_be_under_restore(const struct pg_machine *m, const struct pg_facts *f)
+{
+	return f->cluster.is_paused && m->tenure.has_served;
+}
+
 struct pg_step pg_step_stopping(struct pg_machine *m, const struct pg_facts *f)
 {
 	char position[PG_LSN_SIZE];
@@ -232,6 +239,8 @@ struct pg_step pg_step_stopping(struct pg_machine *m, const struct pg_facts *f)
 		m->record.is_stopped = true;
 		return pg_act(PG_STORE, "storing the final position %s", pg_lsn_print(m->record.position, position));
 	}
+	if (may_be_under_restore(m, f))
+		return pg_act_silently(PG_RELEASE);
 	/* A promotion or an operator may have removed standby.signal. A restored directory is left alone. */
 	if (m->tenure.may_be_writable && has_own_directory(m, f) && !pg_has_done(m, PG_KEEP_STANDBY))
 		return pg_act_silently(PG_KEEP_STANDBY);
