@@ -178,11 +178,13 @@ class Copy(sites.Server):
         self.port = free_port()
         self.log_path = base / f"{node.name}-service.log"
         self.supervisor: sites.Process | None = None
+        self.wrapper: tuple[object, ...] = ()  # a command that runs its supervisor and the programs of PostgreSQL
         self.settings = (f"listen_addresses = '{node.host}'\nport = {self.port}\nunix_socket_directories = '{base}'\n"
                          f"wal_log_hints = on\nwal_keep_size = 128MB\ndynamic_shared_memory_type = mmap\n{settings}")
 
     def run_program(self, program: str, *args: object) -> None:
-        run([*AS_POSTGRES, f"{BIN}/{program}", *args], netns=self.node.netns, env={"PGPASSWORD": PASSWORD})
+        run([*self.wrapper, *AS_POSTGRES, f"{BIN}/{program}", *args], netns=self.node.netns,
+            env={"PGPASSWORD": PASSWORD})
 
     def remove_runtime_files(self) -> None:
         """As a reboot does."""
@@ -235,8 +237,8 @@ class Copy(sites.Server):
 
     def start_service(self, *options: str, program: Sequence[object] = (P2POSCTL,)) -> None:
         self.supervisor = self.start_program(
-            [*program, "--socket", self.node.socket, "service", "run", "db", "--postgres", self.dir, *options],
-            self.log_path, start_new_session=True)
+            [*self.wrapper, *program, "--socket", self.node.socket, "service", "run", "db", "--postgres", self.dir,
+             *options], self.log_path, start_new_session=True)
 
     def stop_service(self, signum: int = signal.SIGKILL) -> None:
         if self.supervisor:
