@@ -16,6 +16,7 @@ import time
 from collections.abc import Callable
 
 import postgres_faults as faults
+import postgres_servers as servers
 from p2pos import Failed, Net, run, wait_until
 from postgres_archive import END_OF_BACKUP, Archive, wait_archived
 from postgres_setup import SERVERS, start_site, start_writers, wait_for_commit
@@ -38,6 +39,12 @@ def make_small_disk(stack: contextlib.ExitStack) -> pathlib.Path:
     stack.callback(wait_unused, disk)
     shutil.chown(disk, "postgres")
     return disk
+
+
+def prepare_server(copy: Copy) -> None:
+    servers.install_own_programs(copy)
+    servers.add_second_address(copy)
+    servers.restart_daemon(copy)
 
 
 def delete_replaced_data(copy: Copy) -> None:
@@ -63,7 +70,7 @@ class RandomRun:
         self.archive = Archive(stack)
         disks = [make_small_disk(stack) for _ in range(2 * SERVERS)]
         self.site = start_site(stack, stack.enter_context(Net(SERVERS)), options, SETTINGS + self.archive.settings,
-                               disks[:SERVERS], disks[SERVERS:])
+                               disks[:SERVERS], disks[SERVERS:], prepare_server)
         self.writers = start_writers(stack, [(copy.base, copy.port) for copy in self.site.copies])
         self.faults = faults.Faults(self.site, options)
         self.primary = self.site.copies[0]
@@ -85,6 +92,7 @@ class RandomRun:
         return {**{x.__name__: functools.partial(self.apply_action, x) for x in actions},
                 **{x.__name__: functools.partial(self.apply_outage, x) for x in outages},
                 **{x.__name__: functools.partial(self.apply_condition, x) for x in conditions},
+                **{x.__name__: x for x in (self.upgrade_packages, self.use_second_address)},
                 **{x.__name__: x for x in (self.restore_drill, self.restore_backup, self.restore_point_in_time)},
                 **{x.__name__: x for x in (self.lower_synchronous_commit, self.clear_standby_names, self.delay_replay)},
                 **{x.__name__: x for x in (self.open_by_hand, self.roll_back_standbys, self.leave_force_unused)}}
@@ -246,6 +254,20 @@ class RandomRun:
         self.fail_over()
         wait_for_commit(self.writers, time.monotonic(), RECOVERY_S)
         wait_until("the delay is removed", lambda: copy.change_settings("recovery_min_apply_delay = 0"), pause=0.2)
+
+    # ---- The server ----
+
+    def upgrade_packages(self, copy: Copy) -> None:
+        copies = self.rng.choice(([copy], self.site.copies))
+        for other in copies:
+            self.rng.choice((servers.upgrade_like_dpkg, servers.upgrade_like_rpm))(other)
+        for other in copies:
+            servers.wait_upgraded(other)
+
+    def use_second_address(self, copy: Copy) -> None:
+        with servers.daemon_on_second_address(copy):
+            self.wait_randomly()
+            self.check()
 
     # ---- Restores ----
 

@@ -2,7 +2,7 @@
 """The servers and clients that all modes of postgres.py use."""
 import contextlib
 import pathlib
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 
 from p2pos import Cluster, Net, run, wait_until
 from postgres_site import AS_POSTGRES, Copy, PostgresSite, Writer
@@ -34,8 +34,9 @@ def move_wal(copy: Copy, disk: pathlib.Path) -> None:
 
 
 def start_site(stack: contextlib.ExitStack, net: Net, options: tuple[str, ...], settings: str = "",
-               disks: Sequence[pathlib.Path] = (), wal_disks: Sequence[pathlib.Path] = ()) -> PostgresSite:
-    """The first copies keep their data on `disks`, and their WAL on `wal_disks`."""
+               disks: Sequence[pathlib.Path] = (), wal_disks: Sequence[pathlib.Path] = (),
+               prepare: Callable[[Copy], None] | None = None) -> PostgresSite:
+    """The first copies keep their data on `disks`, and their WAL on `wal_disks`. `prepare` gets each of them."""
     cluster = stack.enter_context(Cluster(SERVERS, hosts=net.hosts, netns=net.names)).form()
     site = PostgresSite(stack, cluster, settings, net)
     if "--address" in options:
@@ -48,6 +49,8 @@ def start_site(stack: contextlib.ExitStack, net: Net, options: tuple[str, ...], 
         site.logs.add(pathlib.Path(f"{copy.dir}.p2pos/postgresql.log"))
         if wal_disks:
             move_wal(copy, wal_disks[copy.slot])
+        if prepare:
+            prepare(copy)
         copy.start_postgres()
     for copy in site.copies:
         copy.start_service(*options)

@@ -53,6 +53,7 @@ struct pgs_directory {
 
 struct pgs_server {
 	enum pg_run_state runs;
+	int64_t upgraded_ms; /* its program is replaced, so it cannot start a WAL receiver; the upgrade ends then */
 	struct pgs_settings settings;
 	bool is_in_custody, is_manual; /* the latter: an operator has made it writable */
 	bool starts_writable, has_target, is_paused, is_blocked, is_idle, awaits_archive;

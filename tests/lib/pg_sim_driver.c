@@ -183,6 +183,8 @@ static void choose_step(struct pgs_node *n)
 		.server = {.runs = n->server.runs, .is_in_custody = n->server.is_in_custody, .port = PORT},
 		.error = {"not observed"}};
 
+	if (n->server.upgraded_ms)
+		f.server.program = s->now_ms < n->server.upgraded_ms ? PG_PROGRAM_REPLACED : PG_PROGRAM_RENEWABLE;
 	observe_cluster(n, &f.cluster, answers);
 	observe_disk(n, &f);
 	check_prerequisites(n, &f);

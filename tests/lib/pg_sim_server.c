@@ -84,6 +84,8 @@ static const struct pgs_wal *find_stream(const struct pgs_node *n, const struct 
 {
 	const struct pgs_wal *own = n->dir.wal, *wal;
 
+	if (n->server.upgraded_ms && !n->server.source)
+		return NULL;
 	if (!pgs_can_connect(n, from) || own->end < from->dir.oldest || pgs_has(n, PGS_DISK_FULL))
 		return NULL;
 	wal = n->server.pinned ? find_timeline(from->dir.wal, n->server.pinned) : from->dir.wal;

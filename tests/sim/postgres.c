@@ -298,8 +298,16 @@ enum event {
 	REMOVE_SIGNAL,
 	DELAY_REPLAY,
 	MISS_ADDRESS,
+	UPGRADE,
 	EVENTS,
 };
+
+static void upgrade_packages(struct pgs_cluster *s)
+{
+	PGS_EACH (n, s)
+		if (n->server.runs != PG_RUNS_NOTHING && !pgs_one_in(s, 3))
+			n->server.upgraded_ms = s->now_ms + 1 + pgs_below(s, 3000);
+}
 
 static void inject_fault(struct pgs_cluster *s)
 {
@@ -341,6 +349,7 @@ static void inject_fault(struct pgs_cluster *s)
 			s->holder->dir.marks.was_opened = true;
 		}
 		break;
+	case UPGRADE: upgrade_packages(s); break;
 	default: n->faults[kind] = s->now_ms + ms;
 	}
 }
