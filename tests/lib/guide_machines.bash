@@ -31,6 +31,9 @@ wait_for() { # what, command…
   done
 }
 
+# A script can replace this. It runs with the network of this machine.
+extend_image() { :; } # root
+
 # Installs the packages once, into a layer that all machines share.
 make_image() {
   local root
@@ -40,6 +43,7 @@ make_image() {
   cp "$trees/$SUITE.deb" "$root/root/p2pos.deb"
   tree_inside "$root" "apt-get install -y -qq --no-install-recommends $PACKAGES /root/p2pos.deb" \
     >"$machines_dir/output" 2>&1 </dev/null || machines_die "cannot install the packages: $(tail -n 20 "$machines_dir/output")"
+  extend_image "$root"
   rm "$root/usr/sbin/policy-rc.d"
   umount "$root"
 }
