@@ -41,6 +41,7 @@
 	{"from", "HOST", "rebuild: copy this primary (default: that of the service)", 0, false},                       \
 	{"port", "PORT", "rebuild: connect to this port of the primary", 0, false},                                    \
 	{"synchronous", "=W", "verify: also check what --synchronous needs", 0, false},                                \
+	{"replication-address", "HOST", "verify: connect to this server at this name or address", 0, false},           \
 	{"max-lag", "SIZE", "ignored; supervisors of earlier releases pass it", 0, false}
 
 #endif

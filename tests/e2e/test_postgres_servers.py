@@ -100,7 +100,7 @@ class Upgrades(Case):
         (a.dir / "standby.signal").unlink()
         before = list_files(a)
         os.kill(driver, signal.SIGCONT)
-        wait_until("the driver has let go", lambda: "unmanaged: the service is paused" in a.log())
+        wait_until("the driver has ended its run", lambda: "unmanaged: the service is paused" in a.log())
         self.assertEqual(list_files(a), before)
 
     @long_test
@@ -286,6 +286,22 @@ class Addresses(Case):
         wait_until("the move", lambda: ctl(a, "service", "move", "db", b.node.peer_id), pause=1)
         self.site.wait_settled(b, [a, c], is_synchronous=True)
 
+    @long_test
+    @with_stack
+    def test_a_name_must_lead_to_this_server(self):
+        a, b, _ = self.make_dual_stack_site()
+        hosts = a.base / "hosts"
+        hosts.write_text(f"127.0.1.1 own.test\n{b.host} other.test\n10.77.0.100 vip.test\n")
+        servers.bind(a, hosts, "/etc/hosts")
+        b.use_port(a.port)
+        options = ("--postgres", a.dir, "--replication-address")
+        self.assertIn("another server answers", define(a, "add", "db", *options, "other.test", check=False).err)
+        define(a, "add", "db", *options, "own.test")
+        a.query("alter system set listen_addresses = '*'")
+        a.stop_postgres()
+        answer = define(a, "add", "db", *options, "vip.test", "--address", "10.77.0.100/16", check=False)
+        self.assertIn("is a name of the virtual IP", answer.err)
+
     def require_certificate(self, copy: Copy) -> None:
         """Each server has a self-signed certificate for its host name."""
         name, base = f"{copy.node.name}.test", copy.base
@@ -294,9 +310,10 @@ class Addresses(Case):
         with (base / "root.crt").open("a") as roots, (base / "hosts").open("a") as hosts:
             roots.write((copy.dir / "server.crt").read_text())
             hosts.write(f"127.0.0.1 localhost {name}\n")
-        conninfo, = copy.query("show primary_conninfo")
+        conninfo, = copy.query("select setting from pg_file_settings where name = 'primary_conninfo' and applied")
         copy.query(f"alter system set primary_conninfo = $${conninfo} sslmode=verify-full sslrootcert={base}/root.crt$$")
         servers.bind(copy, base / "hosts", "/etc/hosts")
+        copy.wrapper += ("env", f"HOME={base}")  # libpq looks for a client certificate there
         copy.settings += "ssl = on\n"
         copy.stop_postgres()
         copy.start_postgres()

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "cli/supervisor/postgres/access.h"
 #include "cli/supervisor/postgres/identity.h"
 #include "proto/base/text.h"
 #include "proto/multi/maddr.h"
@@ -241,11 +242,10 @@ static bool needs_search(const struct pg_node *n, const struct view_candidate *c
 /* Returns 0 unless the copy's server runs. */
 static uint32_t find_port(const struct pg_node *n, const struct view_candidate *candidate)
 {
-	struct pg_status status = {0};
+	struct pg_status status;
 
-	if (candidate->is_self || !candidate->is_online || candidate->state == REPORT_STOPPED)
+	if (!pg_read_other_status(candidate, &status))
 		return 0;
-	(void)pg_status_decode(view_find_detail(candidate, PG_STATUS_KEY), &status);
 	if (status.role != PG_STATUS_PRIMARY && status.role != PG_STATUS_STANDBY)
 		return 0;
 	return n->last ? status.port : 0; /* no copy has an identity before the first record */

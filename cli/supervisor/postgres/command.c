@@ -12,15 +12,20 @@
 #include "cli/supervisor/postgres/postgres.h"
 #include "cli/supervisor/postgres/rebuild.h"
 #include "cli/ui/out.h"
+#include "proto/service/postgres/host.h"
 
 static int verify_copy(struct cli *c, const char *datadir)
 {
 	const char *quorum = cli_value(c, "synchronous");
+	const struct definition d = {
+		.synchronous = quorum && quorum[0] != '0', .replication_address = cli_value(c, "replication-address")};
 	int code;
 
 	if (quorum && quorum[0] && (quorum[0] < '0' || quorum[0] > '8' || quorum[1]))
 		return out_fail(c, CLI_USAGE, NULL, "--synchronous must be between 0 and 8");
-	code = postgres_verify(c, datadir, &(struct definition){.synchronous = quorum && quorum[0] != '0'}, false);
+	if (d.replication_address && !pg_is_host(d.replication_address))
+		return out_fail(c, CLI_USAGE, NULL, "--replication-address must be one host name or IP address");
+	code = postgres_verify(c, datadir, &d, false);
 	if (code == 0)
 		out_note(c, "%s meets the prerequisites of --postgres", datadir);
 	return code;

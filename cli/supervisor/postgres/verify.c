@@ -178,6 +178,7 @@ static void warn_of_unlogged_tables(struct verifier *v)
 struct addresses {
 	char at[ADDRESSES_MAX][NI_MAXHOST];
 	size_t count;
+	const char *name; /* that the server's certificate must have; NULL: the address */
 };
 
 static void add_interfaces(struct addresses *a)
@@ -213,7 +214,10 @@ static bool try_access(struct verifier *v, const struct addresses *a, const char
 	char first[sizeof(v->server.error)] = "";
 
 	for (size_t i = 0; i < a->count; i++) {
-		if (pg_query_remote(&v->server, a->at[i], port, options, sql))
+		char named[NI_MAXHOST + 64];
+
+		(void)snprintf(named, sizeof(named), "hostaddr=%s %s", a->at[i], options);
+		if (pg_query_remote(&v->server, a->name ? a->name : a->at[i], port, a->name ? named : options, sql))
 			return true;
 		if (i == 0)
 			memcpy(first, v->server.error, sizeof(first));
@@ -221,7 +225,58 @@ static bool try_access(struct verifier *v, const struct addresses *a, const char
 	return pg_fail(&v->server, "%s", first);
 }
 
-static void verify_access(struct cli *c, struct verifier *v)
+/* Replaces the addresses by those of --replication-address. Returns false with an error. */
+static bool resolve_name(struct pg_server *s, const struct definition *d, struct addresses *a)
+{
+	struct addresses found = {.name = d->replication_address};
+	struct addrinfo *all;
+	int err = getaddrinfo(found.name, NULL, &(struct addrinfo){.ai_socktype = SOCK_STREAM}, &all);
+
+	if (err)
+		return pg_fail(s, "cannot resolve %s: %s", found.name, gai_strerror(err));
+	for (const struct addrinfo *i = all; i && found.count < ADDRESSES_MAX; i = i->ai_next)
+		if (getnameinfo(i->ai_addr, i->ai_addrlen, found.at[found.count], NI_MAXHOST, NULL, 0, NI_NUMERICHOST) == 0)
+			found.count++;
+	freeaddrinfo(all);
+	for (size_t i = 0; i < found.count; i++)
+		if (definition_has_virtual_ip(d, found.at[i]))
+			return pg_fail(s, "%s is a name of the virtual IP", found.name);
+	/* Debian's /etc/hosts gives a server's own name this address, at which PostgreSQL need not listen. */
+	if (strcmp(found.at[0], "127.0.1.1") == 0)
+		for (size_t i = 0; i < a->count && found.count < ADDRESSES_MAX; i++)
+			memcpy(found.at[found.count++], a->at[i], NI_MAXHOST);
+	*a = found;
+	return true;
+}
+
+/* Would another --replication-address help? A server that refuses the login says FATAL. */
+static bool is_address_error(const char *error, const struct addresses *a)
+{
+	if (strstr(error, "server certificate for"))
+		return true;
+	return a->name && !strstr(error, "FATAL") && !strstr(error, "password") && !strstr(error, "certificate");
+}
+
+static bool reaches_other_server(struct verifier *v, const struct addresses *a)
+{
+	static const char sql[] = "select extract(epoch from pg_postmaster_start_time())";
+	struct pg_server *s = &v->server;
+	char started[64];
+
+	if (!pg_query(s, sql, PG_QUERY_MS))
+		return false;
+	(void)snprintf(started, sizeof(started), "%s", buf_cstr(&s->output));
+	return try_access(v, a, "", sql) && strcmp(buf_cstr(&s->output), started) != 0;
+}
+
+static void report_address(struct verifier *v, const char *problem)
+{
+	add_problem(v, problem,
+		"set --replication-address to a name or address of this server at which PostgreSQL listens; "
+		"with sslmode=verify-full, it must be in the server's certificate");
+}
+
+static void verify_access(struct cli *c, struct verifier *v, const struct definition *d)
 {
 	struct pg_server *s = &v->server;
 	struct addresses addresses = {0};
@@ -233,12 +288,23 @@ static void verify_access(struct cli *c, struct verifier *v)
 		report_need(v, PG_NEED_LISTEN, NULL);
 		return;
 	}
+	if (d->replication_address && !resolve_name(s, d, &addresses)) {
+		report_address(v, s->error);
+		return;
+	}
 	if (!pg_find_postmaster(s).accepts_connections) {
 		out_note(c, "PostgreSQL is not running, so its access rules were not checked");
 		return;
 	}
-	if (!try_access(v, &addresses, "replication=true", "IDENTIFY_SYSTEM"))
+	if (!try_access(v, &addresses, "replication=true", "IDENTIFY_SYSTEM")) {
+		if (is_address_error(s->error, &addresses)) {
+			report_address(v, s->error);
+			return;
+		}
 		report_need(v, PG_NEED_REPLICATION, s->error);
+	}
+	if (addresses.name && reaches_other_server(v, &addresses))
+		report_address(v, "another server answers at the replication address");
 	if (!try_access(v, &addresses, "", PG_REWIND_QUERY))
 		report_need(v, PG_NEED_REWIND_LOGIN, s->error);
 	else if (strcmp(buf_cstr(&s->output), "t") != 0)
@@ -257,7 +323,7 @@ int postgres_verify(struct cli *c, const char *datadir, const struct definition 
 	if (is_open) {
 		verify_settings(&v);
 		verify_files(&v);
-		verify_access(c, &v);
+		verify_access(c, &v, d);
 		warn_of_unlogged_tables(&v);
 	}
 	pg_server_close(&v.server);
