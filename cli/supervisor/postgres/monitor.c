@@ -73,6 +73,7 @@ void pg_monitor_note_step(
 	has_problem[PG_PROBLEM_WAL_MISSING] = r.defect == PG_DEFECT_WAL_MISSING;
 	has_problem[PG_PROBLEM_NOT_STREAMING] = r.is_stalled && r.defect == PG_DEFECT_NONE;
 	has_problem[PG_PROBLEM_OPENED] = r.is_opened;
+	has_problem[PG_PROBLEM_OUTDATED] = f->server.program != PG_PROGRAM_CURRENT;
 	has_problem[PG_PROBLEM_ALONE] = is_primary && pg_is_alone(&machine->record);
 	if (role == PG_STATUS_STANDBY)
 		describe_standby(&m->status, f);

@@ -42,7 +42,8 @@ enum pg_status_role {
 	X(NOT_STREAMING, "not_streaming", "does not stream from the primary")                                          \
 	X(SETTINGS_DIFFER, "settings_differ", "has settings that differ from the primary's")                           \
 	X(OPENED, "opened_by_hand", "was made writable outside the service")                                           \
-	X(PREREQUISITE, "prerequisite", "does not meet a prerequisite")
+	X(PREREQUISITE, "prerequisite", "does not meet a prerequisite")                                                \
+	X(OUTDATED, "outdated_program", "runs a program that an upgrade has replaced, and needs a restart")
 enum pg_problem {
 #define X(id, code, text) PG_PROBLEM_##id,
 	PG_PROBLEMS(X)
