@@ -350,6 +350,9 @@ static struct pg_step step_joining(struct pg_machine *m, const struct pg_facts *
 		return step;
 	if (f->cluster.is_paused)
 		return wait_urgently(m, m->entered_ms, "");
+	/* The node of the recorded primary may be online without being able to serve. */
+	if (needs_replay_to_compete(m, f) && pg_is_replay_held(m, f, &step))
+		return step;
 	if (needs_rewind(m, f))
 		return rewind_copy(m, f);
 	if (recovery->pinned && recovery->pinned != r->timeline)
