@@ -29,8 +29,10 @@ class Changes(Case):
         found = []
 
         def is_shown() -> bool:
-            found[:] = [p for p in self.site.read_candidate(copy)["postgres"]["problems"]
-                        if p["code"] == "prerequisite"]
+            status = self.site.read_candidate(copy).get("postgres")
+            if not status:
+                return False
+            found[:] = [p for p in status["problems"] if p["code"] == "prerequisite"]
             if len(found) != len(texts) or any(text not in p["text"] for text, p in zip(texts, found)):
                 raise Failed(str(found))
             return True
@@ -201,13 +203,13 @@ class Changes(Case):
         cluster = self.stack.enter_context(Cluster(3, hosts=net.hosts, netns=net.names)).form()
         self.site = PostgresSite(self.stack, cluster, SMALL, net)
         a, b, c = self.site.copies
+        address = f"{net.hosts[0].rpartition('.')[0]}.200/24"
         for copy in a, c:
             copy.settings += "listen_addresses = '0.0.0.0'\n"
             copy.use_port(a.port)
         run([*AS_POSTGRES, "ln", "-s", "PG_VERSION", b.dir / "link"])
         for copy in a, b, c:
-            copy.start_service(*LONG_TERM, "--address", f"{net.hosts[0].rpartition('.')[0]}.200/24",
-                               "--priority", "100" if copy is b else "1")
+            copy.start_service(*LONG_TERM, "--address", address, "--priority", "100" if copy is b else "1")
         self.site.wait_state(c, "standby")
         self.site.wait_state(a, "running")
         _, fix, _ = self.wait_unmet(b, "does not cover the virtual IP", "a file in the data directory", "port is not")
@@ -219,6 +221,10 @@ class Changes(Case):
         wait_until("it follows", lambda: self.site.read_candidate(b)["postgres"]["timeline"] == 3, pause=0.2)
         c.stop_service(signal.SIGTERM)
         self.site.wait_state(b, "running")
+        c.start_service(*LONG_TERM, "--address", address)
+        self.wait_unmet(c, "port is not")
+        self.site.wait_settled(b, [c])
+        self.move(b, c)
 
     @timed
     @long_test

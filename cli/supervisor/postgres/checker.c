@@ -105,7 +105,7 @@ void pg_checker_step(struct pg_checker *c, struct pg_node *n, const struct pg_ma
 
 static bool has_other_port(const struct pg_checker *c, const struct pg_facts *f)
 {
-	if (definition_count(c->definition, DEFINITION_ADDRESS) == 0)
+	if (definition_count(c->definition, DEFINITION_ADDRESS) == 0 || f->server.port == 0)
 		return false;
 	return c->primary.port != 0 && c->primary.port != f->server.port;
 }
@@ -119,13 +119,13 @@ static struct pg_checks sum_up(const struct pg_checker *c, const struct pg_facts
 		checks.unmet |= PG_BIT(PG_NEED_REWIND_FILES);
 	if (f->cluster.access_error)
 		checks.unmet |= PG_BIT(PG_NEED_REPLICATION);
+	if (has_other_port(c, f))
+		checks.unmet |= PG_BIT(PG_NEED_SAME_PORT);
 	if (f->server.runs != PG_RUNS_STANDBY)
 		return checks;
 	checks.unmet |= pg_compare_checks(&checks, &c->primary.checks);
 	if (f->server.recovery.is_delayed)
 		checks.unmet |= PG_BIT(PG_NEED_NO_DELAY);
-	if (has_other_port(c, f))
-		checks.unmet |= PG_BIT(PG_NEED_SAME_PORT);
 	return checks;
 }
 
@@ -140,6 +140,18 @@ static bool is_fit_rival(const struct pg_checker *c, const struct view_candidate
 	return pg_select_unfit(status.checks.unmet, &c->primary.checks) == 0;
 }
 
+/* A copy that has taken over on another port keeps that problem, so that the service can be moved back. Once a second
+ * copy has the new port, the change is intended. */
+static void forget_primary(struct pg_checker *c, const struct pg_node *n, uint32_t port)
+{
+	struct pg_status status;
+
+	c->primary = (struct pg_status){.port = c->primary.port};
+	view_each_candidate (&n->view, other)
+		if (pg_read_other_status(other, &status) && status.port == port)
+			c->primary.port = 0;
+}
+
 void pg_checker_observe(struct pg_checker *c, const struct pg_node *n, struct pg_facts *f)
 {
 	const struct view_candidate *holder = n->view.holder;
@@ -150,7 +162,7 @@ void pg_checker_observe(struct pg_checker *c, const struct pg_node *n, struct pg
 	if (holder)
 		c->held_ms = f->now_ms;
 	if (f->server.runs == PG_RUNS_PRIMARY)
-		c->primary = (struct pg_status){0};
+		forget_primary(c, n, f->server.port);
 	else if (holder && pg_read_other_status(holder, &status) && status.role == PG_STATUS_PRIMARY)
 		c->primary = status;
 	unmet = sum_up(c, f).unmet;
