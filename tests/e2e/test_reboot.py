@@ -199,6 +199,20 @@ class Faults(WithServers):
         b.boot()
         wait_until("it undrains", lambda: not b.is_drained())
 
+    def test_a_stopped_request_ends_the_run_and_can_be_repeated(self):
+        a, b, _ = self.servers
+        run = self.start(a.id, b.id)
+        self.wait_next().asked.unlink()
+        request = next(m for m in a.node.json("msg", "list", "--with", b.id, "--topic", "p2pos-reboot")["messages"] if m["direction"] == "out")
+        a.node.ctl("msg", "cancel", request["id"], "--stop")
+        self.finish(run, "failed", "skipped", reason="has ended as")
+        self.assertTrue(b.node.json("node", "undrain")["changed"])
+        self.finish(self.start(a.id), "failed", reason="another run")
+        run = self.start(b.id)
+        b.shut_down()
+        b.boot()
+        self.finish(run, "rebooted")
+
     def test_a_restart_of_the_daemon_is_no_reboot(self):
         b = self.servers[1]
         run = self.start(b.id, "--timeout", "15s")
