@@ -111,7 +111,8 @@ static void dial_server(struct node *n, struct uplink *u, const struct maddr *ad
 {
 	struct maddr addrs[UPLINK_ADDRS_MAX];
 	struct dial_request req = {.expected = u->peer, .addrs = addrs, .addr_count = uplink_list_addrs(addr, addrs),
-		.id = DIAL_ID_UPLINK, .may_reuse = true, .on_done = on_dialled, .arg = u};
+		.id = DIAL_ID_UPLINK, .may_reuse = true, .accepts_rsa = !uplinks_is_named_relay(n, &u->peer),
+		.on_done = on_dialled, .arg = u};
 
 	u->again = mono_add_ms(loop_now(n->loop), rng_jitter(swarm_rng(n->swarm), uplink_retry_ms(u->failures++), 20));
 	if (dialer_dial(n->dialer, &req, &u->dial))

@@ -75,6 +75,8 @@ static bool may_ask_named(void *arg, const struct swarm_conn *c)
 {
 	const struct node *n = arg;
 
+	if (peer_id_ed25519(&c->peer, &(struct bytes){0})) /* an RSA peer serves only as a DHT server */
+		return false;
 	return uplinks_is_named_relay(n, &c->peer) && swarm_find(n->swarm, &c->peer) == c->id;
 }
 

@@ -62,6 +62,9 @@ static const char *judge(void *arg, const struct swarm_conn *c, struct swarm_gra
 		return "shutdown";
 	if (d->watch.expects && !core_is_member(d->o.core, &c->peer) && d->watch.expects(d->watch.arg, c, ret_grant))
 		return NULL;
+	/* An RSA peer is an uplink or nothing, even if a contact or admin_peers has its ID. */
+	if (peer_id_ed25519(&c->peer, &(struct bytes){0}))
+		return "key_type_rsa";
 	if (who == DRIVE_STRANGER && !core_is_member(d->o.core, &c->peer) && d->watch.refuses_stranger &&
 		d->watch.refuses_stranger(d->watch.arg, c)) {
 		why = "not_a_member";

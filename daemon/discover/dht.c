@@ -152,6 +152,7 @@ static void start_query(struct search *s, struct query *q, const struct kad_peer
 		.addr_count = p->addr_count,
 		.may_reuse = true,
 		.id = s->is_member ? 0 : DIAL_ID_UPLINK,
+		.accepts_rsa = !s->is_member,
 		.on_done = on_dialled,
 		.arg = q};
 

@@ -193,7 +193,7 @@ static void on_settled(void *arg, uint64_t conn, int err, const char *why,
 static struct swarm_birth birth_of(struct attempt *a)
 {
 	return (struct swarm_birth){.dial = a->dial->id, .security_from = a->security_from, .arg = a,
-		.on_state = on_state, .on_settled = on_settled};
+		.accepts_rsa = a->dial->accepts_rsa, .on_state = on_state, .on_settled = on_settled};
 }
 
 #define HOST_SIZE (DNS_NAME_MAX + 8) /* with a port, and with the brackets of IPv6 */
@@ -298,7 +298,7 @@ static void start_quic(struct attempt *a)
 	struct datagram_path path;
 	struct quic_port *port;
 	struct quic_conn *quic;
-	int err = quic_ports_dial(d->opts.ports, &a->ip, &dial->expected, &port, &quic, &path);
+	int err = quic_ports_dial(d->opts.ports, &a->ip, &dial->expected, dial->accepts_rsa, &port, &quic, &path);
 
 	if (err) {
 		attempt_end(a, err, "");
@@ -344,6 +344,8 @@ static int ask_relay(struct attempt *a, uint64_t conn)
 	/* A way through two relays would end with either. */
 	if (!swarm_get(d->swarm, conn, &relay) || maddr_kind(&relay.remote) == MADDR_CIRCUIT)
 		return P2P_ERR_UNREACHABLE;
+	if (peer_id_ed25519(&relay.peer, &(struct bytes){0})) /* an RSA peer serves only as a DHT server */
+		return P2P_ERR_UNSUPPORTED;
 	return circuit_dial(d->opts.streams, conn, &a->dial->expected, on_circuit, a, &a->circuit);
 }
 

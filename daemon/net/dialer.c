@@ -285,6 +285,7 @@ int dialer_dial(struct dialer *d, const struct dial_request *req, struct dial **
 		.expected = expected,
 		.id = req->id,
 		.relay_id = req->relay_id,
+		.accepts_rsa = req->accepts_rsa,
 		.wants_identify = req->wants_identify,
 		.small_segments = req->small_segments && d->speaks[DIAL_QUIC],
 		.on_done = req->on_done,

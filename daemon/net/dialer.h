@@ -85,6 +85,7 @@ struct dial_request {
 	uint64_t id;                /* the asker's number, shown as swarm_conn.dial to the judge; 0: none */
 	uint64_t relay_id;          /* the same for a dial to a relay that one of the addresses needs */
 	bool may_reuse;             /* an existing connection of `expected` is an answer, too */
+	bool accepts_rsa;           /* only for a server of the public DHT, and not through a relay */
 	bool wants_identify;        /* not done before identify is, for `peer trace` */
 	bool small_segments;        /* for TCP; ignored without QUIC, which alone detects that the path has recovered */
 	dial_done_fn *on_done;

@@ -43,6 +43,7 @@ struct dial {
 	struct dialer *dialer;
 	struct peer_id expected;
 	uint64_t id;
+	bool accepts_rsa;
 	bool wants_identify;
 	bool small_segments;
 	bool is_hungry;           /* would start another attempt, but DIAL_PARALLEL_MAX are running */

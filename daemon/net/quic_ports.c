@@ -358,11 +358,11 @@ static int port_for(struct quic_ports *p, const struct maddr_ip *source, struct 
 	return 0;
 }
 
-int quic_ports_dial(struct quic_ports *p, const struct maddr_ip *to, const struct peer_id *expected,
+int quic_ports_dial(struct quic_ports *p, const struct maddr_ip *to, const struct peer_id *expected, bool accepts_rsa,
 	struct quic_port **ret_port, struct quic_conn **ret_conn, struct datagram_path *ret_path)
 {
 	struct loop *l = swarm_loop(p->opts.swarm);
-	struct quic_opts opts = {.expected = *expected, .wall = loop_wall(l)};
+	struct quic_opts opts = {.expected = *expected, .accepts_rsa = accepts_rsa, .wall = loop_wall(l)};
 	struct datagram_path path = {.remote = *to};
 	struct quic_port *port;
 	struct maddr_ip bound;

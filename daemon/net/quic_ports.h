@@ -59,7 +59,7 @@ void quic_port_addr(const struct quic_port *port, struct maddr_ip *ret);
 
 /* Begins to dial; `*ret_path` is the way that it takes. P2P_ERR_UNREACHABLE (no route),
  * P2P_ERR_FULL, P2P_ERR_UNSUPPORTED, or what udp_open() says. */
-int quic_ports_dial(struct quic_ports *p, const struct maddr_ip *to, const struct peer_id *expected,
+int quic_ports_dial(struct quic_ports *p, const struct maddr_ip *to, const struct peer_id *expected, bool accepts_rsa,
 	struct quic_port **ret_port, struct quic_conn **ret_conn, struct datagram_path *ret_path);
 
 /* Sends noise there from the port that a dial would leave by, so that our router lets in who dials us from there

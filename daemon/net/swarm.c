@@ -317,6 +317,7 @@ uint64_t swarm_take(struct swarm *s, struct flow *take_flow, enum conn_side side
 	if (birth) {
 		opts.speaks_ws |= birth->ws_host.len || birth->web;
 		opts.ws_host = birth->ws_host;
+		opts.accepts_rsa = birth->accepts_rsa;
 		opts.web = birth->web;
 		opts.web_host = birth->web_host;
 	}

@@ -237,6 +237,7 @@ struct swarm_birth {
 	struct web_cert *web;
 	const char *web_host;
 	const struct maddr *proxied; /* the address that a proxy connected to, or NULL; borrowed by the call */
+	bool accepts_rsa;      /* as in dial_request */
 	uint8_t security_from; /* a dialer's: swarm_opts.securities before that were refused there */
 	void *arg;
 	/* Each time conn_info's state word changes, the first time included. */

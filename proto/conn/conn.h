@@ -144,6 +144,7 @@ struct conn_opts {
 	wall_t wall;                         /* now; for the dates of certificates */
 	struct rng *rng;                     /* borrowed, outlives the conn */
 	struct peer_id expected;             /* whom a dialer must find; none = anybody */
+	bool accepts_rsa;                    /* the peer may have an RSA key */
 	struct conn_scratch *scratch;        /* borrowed, outlives the conn; NULL: it has its own */
 	mono_t now;
 };

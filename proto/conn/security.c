@@ -39,12 +39,14 @@ void security_init(struct security *s, enum conn_security kind, const struct con
 		.initiator = opts->side == CONN_DIALER,
 		.own = opts->tls,
 		.expected = opts->expected,
+		.accepts_rsa = opts->accepts_rsa,
 		.now = opts->wall,
 	};
 	struct noise_opts noise = {
 		.initiator = opts->side == CONN_DIALER,
 		.own = opts->noise,
 		.rng = opts->rng,
+		.verify_rsa = opts->accepts_rsa ? tls_verify_rsa_identity : NULL,
 		.expected = opts->expected,
 	};
 

@@ -126,6 +126,16 @@ int key_public_parse(struct bytes pb, struct key_public *ret, enum key_type *ret
 	return 0;
 }
 
+struct bytes key_rsa_data(struct bytes pb)
+{
+	struct bytes data;
+	uint64_t type;
+
+	if (pb.len > KEY_PUBLIC_PB_MAX || split(pb, &type, &data))
+		return BYTES_NONE;
+	return type == KEY_RSA ? data : BYTES_NONE;
+}
+
 int key_private_parse(struct bytes pb, struct key_pair *ret)
 {
 	struct key_pair k;

@@ -3,7 +3,8 @@
  * (spec multiformats.md section 4; rules R-34, R-63).
  *
  * The project signs and verifies with Ed25519 alone. A public key of another type is recognised
- * by name, so that its refusal can say what it is. */
+ * by name, so that its refusal can say what it is. The one exception is a server of the public DHT,
+ * whose RSA signature proto/tls/cert.h verifies. */
 #ifndef P2POS_KEYS_KEY_H
 #define P2POS_KEYS_KEY_H
 
@@ -47,6 +48,9 @@ void key_private_pb(const struct key_pair *k, uint8_t *to);
  * A well-formed key of another type gives P2P_ERR_UNSUPPORTED and its type in `ret_type`
  * (may be NULL). */
 int key_public_parse(struct bytes pb, struct key_public *ret, enum key_type *ret_type);
+
+/* The SubjectPublicKeyInfo in the PublicKey message of an RSA key, or BYTES_NONE for any other message. */
+struct bytes key_rsa_data(struct bytes pb);
 
 /* Parses a PrivateKey message; the old 96-byte data form is accepted when its copies agree, and
  * the public half must belong to the seed. P2P_ERR_INVALID, P2P_ERR_UNSUPPORTED. */

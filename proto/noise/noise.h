@@ -123,6 +123,11 @@ struct noise_proof {
 int noise_payload_verify(struct bytes payload, const uint8_t peer_static[32],
 	struct noise_proof *ret, const char **ret_why);
 
+/* The same, but an RSA key is accepted if `verify_rsa` is set and returns 0. The proof's `key` is then zero. */
+typedef int noise_verify_rsa_fn(struct bytes key_pb, struct bytes message, struct bytes signature);
+int noise_payload_verify_with(struct bytes payload, const uint8_t peer_static[32], noise_verify_rsa_fn *verify_rsa,
+	struct noise_proof *ret, const char **ret_why);
+
 /* ---- A session (session.c) ---- */
 
 struct noise_opts {
@@ -130,6 +135,7 @@ struct noise_opts {
 	const struct noise_static *own; /* borrowed, outlives the session */
 	struct rng *rng;                /* borrowed, outlives the session */
 	struct peer_id expected;        /* none = anybody */
+	noise_verify_rsa_fn *verify_rsa; /* NULL: a peer with an RSA key is refused */
 };
 
 struct noise {

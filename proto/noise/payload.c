@@ -166,26 +166,38 @@ static int read_key(struct bytes pb, struct key_public *ret, const char **ret_wh
 int noise_payload_verify(struct bytes payload, const uint8_t peer_static[32],
 	struct noise_proof *ret, const char **ret_why)
 {
+	return noise_payload_verify_with(payload, peer_static, NULL, ret, ret_why);
+}
+
+int noise_payload_verify_with(struct bytes payload, const uint8_t peer_static[32], noise_verify_rsa_fn *verify_rsa,
+	struct noise_proof *ret, const char **ret_why)
+{
 	struct claims c = {0};
 	struct noise_proof proof = {0};
 	uint8_t text[NOISE_SIGNED_BYTES];
 	const char *why = "noise_handshake";
+	bool is_rsa;
 	int err;
 
 	if (read_claims(payload, &c) || c.key.len == 0 || c.signature.len == 0) {
 		*ret_why = why;
 		return P2P_ERR_PROTOCOL;
 	}
-	err = read_key(c.key, &proof.key, &why);
+	is_rsa = verify_rsa && key_rsa_data(c.key).len > 0;
+	err = is_rsa ? 0 : read_key(c.key, &proof.key, &why);
 	if (err) {
 		*ret_why = why;
 		return err;
 	}
-	if (key_verify(&proof.key, signed_text(peer_static, text), c.signature)) {
+	if (is_rsa)
+		err = verify_rsa(c.key, signed_text(peer_static, text), c.signature);
+	else
+		err = key_verify(&proof.key, signed_text(peer_static, text), c.signature);
+	if (err) {
 		*ret_why = "noise_signature";
 		return P2P_ERR_SIGNATURE;
 	}
-	key_peer_id(&proof.key, &proof.peer);
+	(void)peer_id_from_key(c.key, &proof.peer); /* the key was parsed, so its size is valid */
 	proof.speaks_yamux = c.yamux && c.muxers <= NOISE_MUXERS_MAX;
 	*ret = proof;
 	return 0;

@@ -98,7 +98,7 @@ int noise_message_len(struct noise *n, struct bytes in, size_t *ret_len)
 static int judge(struct noise *n, struct bytes payload)
 {
 	const char *why;
-	int err = noise_payload_verify(payload, n->xx.peer_static, &n->proof, &why);
+	int err = noise_payload_verify_with(payload, n->xx.peer_static, n->opts.verify_rsa, &n->proof, &why);
 
 	if (err)
 		return die(n, err, why);

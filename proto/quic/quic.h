@@ -135,6 +135,7 @@ int quic_retry(struct quic_endpoint *ep, const struct datagram *in, mono_t now, 
 
 struct quic_opts {
 	struct peer_id expected; /* whom a dialer must find; none = anybody */
+	bool accepts_rsa;        /* as in tls_judge */
 	wall_t wall;             /* for the dates of the peer's certificate */
 };
 

@@ -46,7 +46,8 @@ int quic_shake_init(struct quic_conn *q, const struct quic_opts *opts)
 	gnutls_session_t s;
 
 	q->peer.own = q->ep->opts.tls;
-	q->peer.judge = (struct tls_judge){opts->wall, opts->expected, q->is_dialer, q->ep->opts.tls->known};
+	q->peer.judge = (struct tls_judge){
+		opts->wall, opts->expected, q->is_dialer, q->ep->opts.tls->known, opts->accepts_rsa};
 	q->ref = (ngtcp2_crypto_conn_ref){wire_of, q};
 	if (gnutls_init(&s, tls_peer_flags(q->is_dialer)) < 0)
 		return P2P_ERR_CRYPTO;

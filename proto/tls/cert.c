@@ -166,33 +166,49 @@ static enum tls_refusal refuse_key_type(enum key_type type)
 	return TLS_REFUSED_HOST_KEY;
 }
 
-static enum tls_refusal verify_host(
-	const struct key_public *key, struct bytes spki, struct bytes signature)
+/* The identity key in libp2p's extension, and its signature; borrowed from the certificate. */
+struct host {
+	struct bytes pb, signature;
+	bool is_rsa;
+	struct key_public key; /* unless `is_rsa` */
+};
+
+static int verify_text(const struct host *host, struct bytes text)
+{
+	if (host->is_rsa)
+		return tls_verify_rsa_identity(host->pb, text, host->signature);
+	return key_verify(&host->key, text, host->signature);
+}
+
+static enum tls_refusal verify_host(const struct host *host, struct bytes spki)
 {
 	struct buf text = BUF_WITH_MAX(PREFIX_BYTES + TLS_CERT_BYTES_MAX);
 	enum tls_refusal refusal = TLS_REFUSED_HOST_SIGNATURE;
 
 	assert(TLS_SIGNED_PREFIX.len == PREFIX_BYTES);
 	if (!buf_put(&text, TLS_SIGNED_PREFIX) && !buf_put(&text, spki) &&
-		!key_verify(key, buf_bytes(&text), signature))
+		!verify_text(host, buf_bytes(&text)))
 		refusal = TLS_ACCEPTED;
 	buf_deinit(&text);
 	return refusal;
 }
 
 /* SignedKey: two octet strings, the identity key and its signature. */
-static enum tls_refusal read_signed_key(
-	struct bytes value, struct key_public *ret, struct bytes *ret_signature)
+static enum tls_refusal read_signed_key(struct bytes value, bool accepts_rsa, struct host *ret)
 {
 	struct der whole = der_of(value), d = der_enter(&whole, DER_SEQUENCE);
 	struct bytes pb = der_take(&d, DER_OCTET_STRING);
 	enum key_type type = KEY_ED25519;
 	int err;
 
-	*ret_signature = der_take(&d, DER_OCTET_STRING);
+	ret->pb = pb;
+	ret->signature = der_take(&d, DER_OCTET_STRING);
 	if (!der_is_done(&whole) || !der_is_done(&d))
 		return TLS_REFUSED_SIGNED_KEY;
-	err = key_public_parse(pb, ret, &type);
+	ret->is_rsa = accepts_rsa && key_rsa_data(pb).len > 0;
+	if (ret->is_rsa)
+		return TLS_ACCEPTED;
+	err = key_public_parse(pb, &ret->key, &type);
 	if (err)
 		return err == P2P_ERR_UNSUPPORTED ? refuse_key_type(type) : TLS_REFUSED_HOST_KEY;
 	return TLS_ACCEPTED;
@@ -200,10 +216,10 @@ static enum tls_refusal read_signed_key(
 
 /* All that is said of a certificate but its size; signatures are verified unless that was done. */
 static enum tls_refusal judge_inside(
-	const struct tls_judge *j, struct bytes der, bool is_known, struct key_public *ret)
+	const struct tls_judge *j, struct bytes der, bool is_known, struct host *ret)
 {
 	struct parts p = {0};
-	struct bytes signed_key, signature;
+	struct bytes signed_key;
 	enum tls_refusal refusal = read_parts(der, &p);
 
 	if (!refusal)
@@ -213,25 +229,28 @@ static enum tls_refusal judge_inside(
 	if (!refusal)
 		refusal = find_signed_key(p.extensions, &signed_key);
 	if (!refusal)
-		refusal = read_signed_key(signed_key, ret, &signature);
+		refusal = read_signed_key(signed_key, j->accepts_rsa, ret);
 	if (!refusal && !is_known)
-		refusal = verify_host(ret, p.spki, signature);
+		refusal = verify_host(ret, p.spki);
 	return refusal;
 }
 
 static enum tls_refusal judge(const struct tls_judge *j, struct bytes der, struct tls_verdict *v)
 {
 	uint8_t digest[TLS_KNOWN_BYTES];
+	struct host host = {0};
 	enum tls_refusal refusal;
 
 	if (der.len > TLS_CERT_BYTES_MAX)
 		return TLS_REFUSED_LARGE;
 	if (j->known)
 		tls_known_digest(der, digest);
-	refusal = judge_inside(j, der, j->known && tls_known_has(j->known, digest), &v->key);
+	refusal = judge_inside(j, der, j->known && tls_known_has(j->known, digest), &host);
 	if (refusal)
 		return refusal;
-	key_peer_id(&v->key, &v->peer);
+	v->key = host.key;
+	if (peer_id_from_key(host.pb, &v->peer))
+		return TLS_REFUSED_HOST_KEY;
 	if (!peer_id_is_none(&j->expected) && !peer_id_eq(&j->expected, &v->peer))
 		return TLS_REFUSED_PEER;
 	if (j->known)

@@ -62,11 +62,12 @@ struct tls_judge {
 	struct peer_id expected; /* none = anybody */
 	bool of_server;          /* the certificate is a server's */
 	struct tls_known *known; /* borrowed: whose signatures are right (known.h); NULL: verifies all */
+	bool accepts_rsa;        /* the identity key may be an RSA key */
 };
 
 /* Who the peer is, or why it is refused. Unlike other results it is written in both cases. */
 struct tls_verdict {
-	struct key_public key; /* valid when it is accepted */
+	struct key_public key; /* valid when it is accepted; zero for an RSA key */
 	struct peer_id peer;
 	const char *why; /* reason word of the refusal; NULL when accepted */
 	uint8_t alert;   /* what to tell the peer; 0 when accepted */
@@ -78,6 +79,10 @@ int tls_judge_message(const struct tls_judge *j, struct bytes message, struct tl
 
 /* The same for one certificate. */
 int tls_judge_cert(const struct tls_judge *j, struct bytes der, struct tls_verdict *ret);
+
+/* Verifies the signature of an RSA identity key, given as a PublicKey message: PKCS #1 v1.5 with SHA-256. The key has
+ * the same size limits as a certificate key. Returns 0 or P2P_ERR_SIGNATURE. */
+int tls_verify_rsa_identity(struct bytes key_pb, struct bytes message, struct bytes signature);
 
 struct gnutls_x509_crt_int;
 

@@ -7,6 +7,7 @@
 #include <gnutls/abstract.h>
 #include <gnutls/gnutls.h>
 
+#include "proto/base/err.h"
 #include "proto/tls/cert_inside.h"
 #include "proto/tls/der.h"
 
@@ -161,4 +162,14 @@ enum tls_refusal tls_self_signature(
 	refusal = verify(key, spki, sign, content, signature);
 	gnutls_pubkey_deinit(key);
 	return refusal;
+}
+
+int tls_verify_rsa_identity(struct bytes key_pb, struct bytes message, struct bytes signature)
+{
+	static const struct bytes rsa_sha256 = RSA("\x0b");
+	struct bytes spki = key_rsa_data(key_pb);
+
+	if (!der_is_strict(spki))
+		return P2P_ERR_SIGNATURE;
+	return tls_self_signature(spki, rsa_sha256, message, signature) ? P2P_ERR_SIGNATURE : 0;
 }

@@ -167,7 +167,8 @@ void tls_init(struct tls *t, const struct tls_opts *opts)
 {
 	*t = (struct tls){.opts = *opts};
 	t->peer.own = opts->own;
-	t->peer.judge = (struct tls_judge){opts->now, opts->expected, opts->initiator, opts->own->known};
+	t->peer.judge = (struct tls_judge){
+		opts->now, opts->expected, opts->initiator, opts->own->known, opts->accepts_rsa};
 	t->state = opts->initiator ? STATE_START : STATE_SHAKING;
 	if (set_up(t))
 		(void)die(t, P2P_ERR_CRYPTO, "tls_internal", NULL); /* each verb will say so */

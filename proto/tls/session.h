@@ -61,6 +61,7 @@ struct tls_opts {
 	bool initiator;
 	const struct tls_identity *own; /* borrowed, outlives the session */
 	struct peer_id expected;        /* none = anybody */
+	bool accepts_rsa;               /* as in tls_judge */
 	wall_t now;                     /* for the dates of the peer's certificate */
 	bool offers_no_muxer;           /* the muxer is agreed inside TLS by name, as rust does */
 };
