@@ -76,6 +76,7 @@ struct relays {
 struct uplink {
 	struct node *node;
 	struct peer_id peer;
+	struct resolution *resolution; /* of a /dnsaddr entry, before each dial; NULL: none is running */
 	struct dial *dial; /* NULL: none is running */
 	unsigned failures;
 	mono_t again; /* not dialled before */

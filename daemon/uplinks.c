@@ -5,8 +5,10 @@
  * cluster core knows neither kind, and neither is granted a cluster protocol, so this file supervises them: it pings
  * them, which also keeps NAT mappings open, and closes those that are silent or unused. Uplinks to the servers in
  * relay.via and discover.dht are permanent. A node without such connections arms no timer here. */
+#include "daemon/discover/dns.h"
 #include "daemon/node_private.h"
 #include "daemon/sys/log.h"
+#include "proto/base/err.h"
 #include "proto/libp2p/identify.h"
 #include "proto/libp2p/ping.h"
 #include "proto/libp2p/relay.h"
@@ -97,26 +99,77 @@ bool uplinks_is_named_relay(const struct node *n, const struct peer_id *peer)
 	return find_server(n, peer) < CONFIG_VIA_MAX;
 }
 
+static bool is_connecting(const struct uplink *u)
+{
+	return u->resolution || u->dial;
+}
+
+static void cancel_attempt(struct uplink *u)
+{
+	if (u->resolution)
+		resolve_cancel(u->resolution);
+	if (u->dial)
+		dial_cancel(u->dial);
+}
+
+static void end_attempt(struct uplink *u, int err, const char *why)
+{
+	if (err && u->failures == 1)
+		log_warn("NETWORK", "uplink_failed", kv_peer("peer_id", &u->peer), kv_err("error", err),
+			kv_text("reason", why));
+	loop_timer_in_ms(u->node->loop, &u->node->uplinks.dial, 0);
+}
+
 static void on_dialled(void *arg, const struct dial_result *r)
 {
 	struct uplink *u = arg;
 
 	u->dial = NULL;
-	if (r->err && u->failures == 1)
-		log_warn("NETWORK", "uplink_failed", kv_peer("peer_id", &u->peer), kv_err("error", r->err));
-	loop_timer_in_ms(u->node->loop, &u->node->uplinks.dial, 0);
+	end_attempt(u, r->err, r->why);
+}
+
+static void dial_addrs(struct uplink *u, const struct maddr *addrs, size_t count)
+{
+	const struct dial_request req = {.expected = u->peer, .addrs = addrs, .addr_count = count, .id = DIAL_ID_UPLINK,
+		.may_reuse = true, .accepts_rsa = !uplinks_is_named_relay(u->node, &u->peer), .on_done = on_dialled,
+		.arg = u};
+	int err = dialer_dial(u->node->dialer, &req, &u->dial);
+
+	if (err)
+		end_attempt(u, err, "too_many_dials");
+}
+
+static void on_resolved(void *arg, const struct resolved *r)
+{
+	struct uplink *u = arg;
+
+	u->resolution = NULL;
+	if (r->err)
+		end_attempt(u, r->err, r->err == P2P_ERR_UNSUPPORTED ? "proxy_needs_doh" : "name_not_resolved");
+	else
+		dial_addrs(u, r->addrs, r->addr_count);
+}
+
+/* One name can list many servers. The peer ID selects the records of this one at each level. */
+static void resolve_server(struct uplink *u, struct maddr name)
+{
+	int err = maddr_append_peer(&name, &u->peer);
+
+	if (!err)
+		err = resolve_maddr(u->node->loop, u->node->dns, &name, on_resolved, u, &u->resolution);
+	if (err)
+		end_attempt(u, err, "name_not_resolved");
 }
 
 static void dial_server(struct node *n, struct uplink *u, const struct maddr *addr)
 {
 	struct maddr addrs[UPLINK_ADDRS_MAX];
-	struct dial_request req = {.expected = u->peer, .addrs = addrs, .addr_count = uplink_list_addrs(addr, addrs),
-		.id = DIAL_ID_UPLINK, .may_reuse = true, .accepts_rsa = !uplinks_is_named_relay(n, &u->peer),
-		.on_done = on_dialled, .arg = u};
 
 	u->again = mono_add_ms(loop_now(n->loop), rng_jitter(swarm_rng(n->swarm), uplink_retry_ms(u->failures++), 20));
-	if (dialer_dial(n->dialer, &req, &u->dial))
-		u->dial = NULL; /* too many dials are running; the backoff applies */
+	if (maddr_kind(addr) == MADDR_DNSADDR)
+		resolve_server(u, *addr);
+	else
+		dial_addrs(u, addrs, uplink_list_addrs(addr, addrs));
 }
 
 static void dial_servers(void *arg, mono_t now)
@@ -129,12 +182,12 @@ static void dial_servers(void *arg, mono_t now)
 		struct peer_id peer;
 		struct maddr addr;
 
-		if (u->dial || !get_server(n, i, &addr, &peer) || find_server(n, &peer) != i ||
+		if (is_connecting(u) || !get_server(n, i, &addr, &peer) || find_server(n, &peer) != i ||
 			swarm_find(n->swarm, &peer))
 			continue;
 		if (mono_reached(u->again, now))
 			dial_server(n, u, &addr);
-		if (!u->dial)
+		if (!is_connecting(u))
 			next = mono_min(next, u->again);
 	}
 	loop_timer_set(n->loop, &n->uplinks.dial, next);
@@ -296,8 +349,7 @@ void uplinks_review(struct node *n)
 		has_any |= !peer_id_is_none(&peer);
 		if (peer_id_eq(&peer, &u->peer))
 			continue;
-		if (u->dial)
-			dial_cancel(u->dial);
+		cancel_attempt(u);
 		*u = (struct uplink){.node = n, .peer = peer, .again = MONO_ZERO};
 		uplinks_announce(n);
 	}
@@ -319,8 +371,7 @@ void uplinks_stop(struct node *n)
 	if (!n->swarm)
 		return; /* uplinks_init() has not run */
 	for (size_t i = 0; i < COUNT(n->uplinks.servers); i++) {
-		if (n->uplinks.servers[i].dial)
-			dial_cancel(n->uplinks.servers[i].dial);
+		cancel_attempt(&n->uplinks.servers[i]);
 		n->uplinks.servers[i] = (struct uplink){0};
 	}
 	loop_timer_stop(n->loop, &n->uplinks.dial);

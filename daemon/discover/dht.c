@@ -273,6 +273,7 @@ static void add_members(struct search *s)
 	}
 }
 
+/* A server with a /dnsaddr entry is queried over its permanent connection, for which daemon/uplinks.c resolves it. */
 static void add_servers(struct search *s)
 {
 	const struct config *config = s->d->o.config;

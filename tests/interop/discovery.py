@@ -1,13 +1,16 @@
 # SPDX-License-Identifier: Apache-2.0
 """Peer discovery by mDNS and by the DHT, in both directions, and contacts behind NAT that use a go-libp2p relay."""
+import contextlib
 import os
 
 from abilities import explain_missing, has_ability
 from homes import start_home, transport
 from nat import PORT, SYMMETRIC, World
-from p2pos import Cluster, Net, Node, run, wait_until
-from peer import KINDS, QUIC, TCP_NOISE, Peer, missing
+from p2pos import Cluster, Net, Node, run, strangers, wait_until
+from peer import KINDS, QUIC, TCP_NOISE, TCP_TLS, Peer, Refused, dial_addr, missing
 from rows import chapter, check, leave_out, row, skip
+from test_dns import Server
+
 
 def is_linked(node: Node, peer_id: str) -> bool:
     return any(p["peer_id"] == peer_id for p in node.json("peer", "list")["peers"])
@@ -50,6 +53,37 @@ def lookup() -> None:
             told = a.json("msg", "send", "bob", "where are you?", "--wait", "delivered")
             check(told["messages"][0]["state"] == "delivered", told)
             check("dht_found" in a.log(), a.log())
+
+
+def published_entry(stack: str) -> None:
+    """As at bootstrap.libp2p.io, one name lists a name for each server, whose records have host names."""
+    with Cluster() as c, Peer("go", key="rsa", stacks=[stack]) as go:
+        go.do("dht", prefix="/ipfs")
+        looping, unused = strangers(2)
+        records = [("_dnsaddr.boot.test", f"dnsaddr=/dnsaddr/{name}.test/p2p/{peer}")
+                   for name, peer in (("one", go.peer_id), ("boot", looping), ("unused", unused))]
+        records.append(("_dnsaddr.one.test", "dnsaddr=" + go.addr.replace("/ip4/127.0.0.1", "/dns/one.test")))
+        entries = [f"/dnsaddr/boot.test/p2p/{peer}" for peer in (looping, go.peer_id)]
+        with Server(records, [("one.test", "127.0.0.1")]) as dns:
+            a, b = (start_home(c, dns={"servers": [dns.address]}, discover={"dht": entries}, admin_peers=[go.peer_id])
+                    for _ in range(2))
+            with row("go <- p2posd", f"DHT: an RSA server behind nested /dnsaddr finds a contact, {stack}"):
+                a.ctl("contact", "add", b.peer_id, "--name", "bob")
+                b.ctl("contact", "add", a.peer_id, "--name", "alice")
+                a.ctl("msg", "send", "bob", "hello", "--wait", "delivered")
+                wait_until("the loop is reported", lambda: "reason=name_not_resolved" in a.log())
+                check("unused.test" not in dns.asked(), dns.asked())
+            with row("go <- p2posd", f"DHT: an RSA server is neither an admin nor a contact, {stack}"):
+                offered = go.wait("identified", peer=a.peer_id)["protocols"]
+                check(not any(p.startswith("/p2pos") for p in offered), offered)
+                a.ctl("contact", "add", go.addr, "--name", "server")
+                a.stop()
+                a.start()
+                wait_until("the server is refused", lambda: any(
+                    "uplink_failed" in line and "key_type_rsa" in line for line in a.log().splitlines()))
+                with contextlib.suppress(Refused):
+                    go.do("dial", addr=dial_addr(a, stack))
+                check(not is_linked(a, go.peer_id))
 
 
 def homes() -> None:
@@ -122,6 +156,8 @@ def discovery() -> None:
         skip("go <-> p2posd", "DHT", why)
         return
     lookup()
+    for stack in TCP_NOISE, TCP_TLS, QUIC:
+        published_entry(stack)
     if has_ability("netns"):
         homes()
     else:
