@@ -8,12 +8,14 @@
 #include "daemon/io/uv_tcp.h"
 #include "daemon/sys/log.h"
 #include "proto/base/mem.h"
+#include "proto/proxy/backoff.h"
 
 struct proxy {
 	struct loop *loop;
 	struct proxy_settings settings;
 	struct proxy_credentials credentials;
 	struct proxy_health health;
+	struct proxy_backoff backoff;
 	unsigned generation; /* changes with the settings, so that an older dial is not blamed on the new proxy */
 };
 
@@ -25,6 +27,7 @@ struct proxy_dial {
 	struct maddr_ip addrs[PROXY_ADDRS_MAX];
 	size_t addr_count, tried;
 	uint16_t port;
+	bool is_held_back;       /* by the backoff; it fails without contacting the proxy */
 	struct dns_query *query; /* at most one of these three is set */
 	struct tcp_dial *tcp;
 	struct flow *flow;
@@ -73,8 +76,10 @@ void proxy_dial_cancel(struct proxy_dial *d)
 
 static void end_dial(struct proxy_dial *d, const struct proxy_result *result)
 {
-	if (d->generation == d->proxy->generation)
+	if (d->generation == d->proxy->generation && !d->is_held_back) {
+		proxy_backoff_note(&d->proxy->backoff, &d->target, result, loop_now(d->proxy->loop));
 		record_result(d->proxy, &d->target, result);
+	}
 	proxy_dial_cancel(d);
 }
 
@@ -95,6 +100,8 @@ static void finish_dial(struct proxy_dial *d, struct proxy_result result)
 
 static struct proxy_result classify_timeout(struct proxy_dial *d)
 {
+	if (d->is_held_back)
+		return d->proxy->backoff.rejection;
 	if (!d->flow)
 		return (struct proxy_result){.outcome = d->addr_count ? PROXY_DOWN : PROXY_UNRESOLVED};
 	proxy_handshake_expire(&d->handshake);
@@ -203,7 +210,10 @@ struct proxy_dial *proxy_dial(
 	d->arg = arg;
 	proxy_handshake_init(&d->handshake, p->settings.kind, target, &p->credentials);
 	loop_timer_in_ms(p->loop, &d->deadline, PROXY_DIAL_MS);
-	if (!server->name[0]) {
+	d->is_held_back = !proxy_backoff_admit(&p->backoff, target, loop_now(p->loop));
+	if (d->is_held_back) {
+		loop_timer_in_ms(p->loop, &d->deadline, 0);
+	} else if (!server->name[0]) {
 		d->addrs[d->addr_count++] = server->ip;
 		connect_next_address(d);
 	} else if (dns_ask_servers(dns, DNS_ADDR, server->name, on_resolved, d, &d->query)) {
@@ -243,8 +253,10 @@ static bool is_unchanged(const struct proxy *p, const struct proxy_settings *s, 
 
 bool proxy_configure(struct proxy *p, const struct proxy_settings *settings, const struct proxy_credentials *c)
 {
+	bool was_backing_off = proxy_backoff_reset(&p->backoff); /* the account may have been repaired at the proxy */
+
 	if (is_unchanged(p, settings, c))
-		return false;
+		return was_backing_off;
 	p->settings = *settings;
 	p->credentials = *c;
 	p->health = (struct proxy_health){0};

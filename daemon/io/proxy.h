@@ -22,7 +22,7 @@ struct proxy *proxy_new(struct loop *l);
 void proxy_free(struct proxy *p);
 
 /* Copies both arguments, and applies them to later dials. If they differ from the previous ones, it forgets the
- * recorded failures and returns true. */
+ * recorded failures. It always ends the backoff of rejected logins. Returns true if failed dials are worth a retry. */
 bool proxy_configure(struct proxy *p, const struct proxy_settings *settings, const struct proxy_credentials *c);
 
 bool proxy_is_enabled(const struct proxy *p);

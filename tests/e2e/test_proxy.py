@@ -13,6 +13,7 @@ import socket
 import subprocess
 import tarfile
 import tempfile
+import time
 import unittest
 
 import test_doh
@@ -264,6 +265,17 @@ class Failures(ClosedNetwork):
             texts = [bundle.extractfile(m).read().decode(errors="replace") for m in bundle if m.isfile()]
         for text in (node.log(), *texts):
             self.assertNotRegex(text, f"{PASSWORD}|YWxpY2U6")  # "alice:" in base64
+
+    def test_a_rejected_login_is_not_repeated_for_each_dial(self):
+        self.write("credentials", "alice:wrong\n")
+        self.start_tinyproxy()
+        began = time.monotonic()
+        node = self.add_client(HTTP, entry=self.member.addr).start()
+        self.wait_for(node, CORRECT, "rejects the credentials")
+        for _ in range(10):
+            self.assertIn("rejects the credentials", node.ctl("peer", "trace", self.member.addr, check=False).out)
+        logins = (self.dir / "gateway.log").read_text().count(f"CONNECT {MEMBER}:443")
+        self.assertTrue(1 <= logins <= 2 + (time.monotonic() - began) / 5, logins)
 
     def test_explain_names_a_proxy_that_hangs(self):
         self.start_tinyproxy().send_signal(signal.SIGSTOP)
