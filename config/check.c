@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "config/config.h"
+#include "config/proxy.h"
 #include "proto/http/url.h"
 
 static void check_times(const struct config *cfg, struct config_report *r)
@@ -103,6 +104,7 @@ void config_check(const struct config *cfg, struct config_report *report)
 	check_servers(cfg, report);
 	check_http(cfg, report);
 	check_secrets(cfg, report);
+	(void)config_check_hiding(cfg, report);
 }
 
 enum network_mode config_network_mode(enum network_mode wanted, const struct maddr_ip *ips,

@@ -154,6 +154,9 @@ const struct config_key config_keys[] = {
 		KEY_LIVE, "Absolute path of a file with USER:PASSWORD for the proxy; read at startup and on reload"},
 	{"proxy.except", &kind_proxy_exceptions, FIELD(proxy.settings), 0, PROXY_EXCEPTIONS_MAX, NULL, "[]", KEY_LIVE,
 		"Domains (with their subdomains), IP addresses and CIDR ranges that are reached without the proxy"},
+	{"proxy.hide_addresses", &kind_bool, FIELD(proxy.settings.hides_addresses), 0, 0, NULL, "false", 0,
+		"Hide this node's IP addresses and host name from all peers; the node then ignores listen, and is "
+		"reached only through a relay"},
 	{"wss.cert", &kind_text, FIELD(wss.cert), 0, 0, NULL, "\"\"", KEY_LIVE,
 		"PEM file with your own certificate for secure WebSocket"},
 	{"wss.key", &kind_text, FIELD(wss.key), 0, 0, NULL, "\"\"", KEY_LIVE,

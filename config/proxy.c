@@ -136,6 +136,40 @@ const char *config_read_proxy_credentials(const struct config *cfg, struct proxy
 	return problem;
 }
 
+/* ---- proxy.hide_addresses ---- */
+
+bool config_check_hiding(const struct config *cfg, struct config_report *r)
+{
+	const struct proxy_settings *s = &cfg->proxy.settings;
+	const struct {
+		bool is_violated;
+		const char *pointer, *wanted;
+	} rules[] = {
+		{s->kind == PROXY_NONE || s->server.name[0], "/proxy/url", "a proxy with an IP address"},
+		{s->exception_count > 0, "/proxy/except", "empty"},
+		{cfg->announce_count > 0, "/announce", "empty"},
+		{cfg->discover.mdns, "/discover/mdns", "off"},
+		{cfg->port_mapping == PORT_MAPPING_ON, "/port_mapping", "off or auto"},
+		{cfg->auto_tls.mode != AUTOTLS_OFF, "/auto_tls/mode", "off"},
+		{cfg->http.expose, "/http/expose", "false"},
+		{cfg->metrics.expose, "/metrics/expose", "false"},
+	};
+	bool is_valid = true;
+
+	for (size_t i = 0; s->hides_addresses && i < sizeof(rules) / sizeof(rules[0]); i++) {
+		if (!rules[i].is_violated)
+			continue;
+		config_error(r, rules[i].pointer, "must be %s while proxy.hide_addresses is in effect", rules[i].wanted);
+		is_valid = false;
+	}
+	return is_valid;
+}
+
+size_t config_count_listeners(const struct config *cfg)
+{
+	return cfg->proxy.settings.hides_addresses ? 0 : cfg->listen_count;
+}
+
 /* ---- redaction ---- */
 
 static bool is_valid_member(const char *name, const json_t *v)
@@ -146,6 +180,8 @@ static bool is_valid_member(const char *name, const json_t *v)
 
 	if (strcmp(name, "url") == 0)
 		return json_is_string(v) && !proxy_parse_url(key_text(v), &settings);
+	if (strcmp(name, "hide_addresses") == 0)
+		return json_is_boolean(v);
 	if (strcmp(name, "except") == 0)
 		return set_exceptions(&list, v, &settings, &ignored);
 	return strcmp(name, "credentials_file") == 0 && is_path_or_empty(v);

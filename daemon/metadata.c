@@ -79,7 +79,7 @@ void node_publish_metadata(struct node *n)
 	meta.system_keys = system_keys_encode(&n->config->system_keys);
 	if (*n->config->node.name)
 		(void)text_copy(name, sizeof(name), bytes_str(n->config->node.name)); /* both have the same size */
-	else
+	else if (!n->config->proxy.settings.hides_addresses) /* a host name such as ip-10-0-0-7 is an address */
 		make_default_name(n, name);
 	is_renamed = n->name[0] && strcmp(n->name, name) != 0;
 	memcpy(n->name, name, sizeof(n->name));

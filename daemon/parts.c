@@ -371,7 +371,7 @@ int node_open_listener(struct node *n)
 
 	n->listener = listener_new(&opts);
 	hole_puncher_set_listener(n->relays.punches, n->listener);
-	for (size_t i = 0; i < n->config->listen_count; i++) {
+	for (size_t i = 0; i < config_count_listeners(n->config); i++) {
 		const struct maddr_ip *ip = &n->config->listen[i];
 		int err = listener_open(n->listener, ip);
 		char text[CONFIG_ENDPOINT_SIZE];

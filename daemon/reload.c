@@ -36,13 +36,16 @@ static int apply(struct node *n, struct config *fresh, const struct proxy_creden
 	struct core_opts opts;
 	char text[CONFIG_ENDPOINT_SIZE];
 	bool asks_anew, is_new_proxy;
-	int err = listener_set(n->listener, fresh->listen, fresh->listen_count, &failed);
+	int err;
 
+	config_keep_running(fresh, n->config);
+	if (!config_check_hiding(fresh, report)) /* it stays in effect until a restart, whatever the file says */
+		return P2P_ERR_CONFIG;
+	err = listener_set(n->listener, fresh->listen, config_count_listeners(fresh), &failed);
 	if (err) {
 		config_error(report, "/listen", "%s: %s", config_endpoint_text(&failed, text), listener_error_text(err));
 		return P2P_ERR_CONFIG;
 	}
-	config_keep_running(fresh, n->config);
 	asks_anew = memcmp(&fresh->auto_tls, &n->config->auto_tls, sizeof(fresh->auto_tls)) != 0 ||
 		    !*fresh->wss.cert != !*n->config->wss.cert;
 	*n->config = *fresh;

@@ -181,6 +181,8 @@ static bool is_public(struct node *n)
 {
 	const struct config *c = n->config;
 
+	if (c->proxy.settings.hides_addresses)
+		return false;
 	if (c->network_mode != NETWORK_AUTO)
 		return c->network_mode == NETWORK_PUBLIC;
 	switch (reach_get_state(n->reach)) {

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "config/file.h"
+#include "config/proxy.h"
 #include "daemon/io/file_watch.h"
 #include "daemon/sys/log.h"
 #include "proto/base/err.h"
@@ -122,7 +123,7 @@ static void update_listener(struct wss *w, char error[WSS_ERROR_SIZE])
 
 	if (w->is_stopping) /* a certificate can still arrive after the listener was freed */
 		return;
-	for (size_t i = 0; i < c->listen_count; i++) {
+	for (size_t i = 0; i < config_count_listeners(c); i++) {
 		size_t k = 0;
 
 		while (k < count && (at[k].family != c->listen[i].family || memcmp(at[k].ip, c->listen[i].ip, 16) != 0))

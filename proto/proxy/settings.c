@@ -273,6 +273,8 @@ const char *proxy_add_exception(struct proxy_settings *s, struct bytes text)
 
 bool proxy_covers_name(const struct proxy_settings *s, struct bytes name)
 {
+	if (s->hides_addresses) /* a peer could otherwise cause a DNS query with a name under localhost */
+		return true;
 	if (s->kind == PROXY_NONE || is_in_domain(name, BYTES_LIT("localhost")))
 		return false;
 	for (size_t i = 0; i < s->exception_count; i++) {
@@ -288,6 +290,8 @@ bool proxy_covers(const struct proxy_settings *s, const struct proxy_target *t)
 {
 	struct range range;
 
+	if (s->hides_addresses)
+		return true;
 	if (t->name[0])
 		return proxy_covers_name(s, bytes_str(t->name));
 	if (s->kind == PROXY_NONE || maddr_ip_reach(&t->ip) == MADDR_REACH_LOOPBACK)

@@ -26,6 +26,7 @@ struct proxy_target {
 struct proxy_settings {
 	enum proxy_kind kind;
 	struct proxy_target server;
+	bool hides_addresses; /* the node does not listen, and reaches nothing directly */
 	uint16_t exception_count;
 	char exceptions[PROXY_EXCEPTIONS_MAX][PROXY_EXCEPTION_SIZE];
 };
@@ -49,8 +50,8 @@ const char *proxy_add_exception(struct proxy_settings *s, struct bytes text);
 /* Parses one line, USER:PASSWORD. Returns 0 or P2P_ERR_INVALID. */
 int proxy_parse_credentials(struct bytes text, struct proxy_credentials *ret);
 
-/* Whether the destination must be reached through the proxy. Loopback never is. A name is compared only with names,
- * because comparing it with a range would need a local DNS query. */
+/* Whether the destination must be reached through the proxy. Loopback is not, unless `hides_addresses` is set. A name
+ * is compared only with names, because comparing it with a range would need a local DNS query. */
 bool proxy_covers_name(const struct proxy_settings *s, struct bytes name);
 bool proxy_covers(const struct proxy_settings *s, const struct proxy_target *t);
 

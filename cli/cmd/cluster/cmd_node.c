@@ -34,7 +34,9 @@ static void print_share(struct cli *c, json_t *r)
 	(void)c;
 	printf("Address      %s\nor           %s\n", out_text(r, "address"), out_text(r, "address_at"));
 	msg_print_key(r);
-	if (only_here)
+	if (only_here && !json_is_string(json_object_get(r, "address")))
+		printf("\n%s\n", msg_explain_only_here(only_here));
+	else if (only_here)
 		printf("\nThis address does not work from outside this network.\n%s\n", msg_explain_only_here(only_here));
 }
 

@@ -37,6 +37,8 @@ const char *msg_explain_only_here(const char *code)
 		return "No relay in relay.via has granted a reservation. A p2pos relay needs room in relay.clients.";
 	if (strcmp(code, "relay_private") == 0)
 		return "The relay in relay.via has a private address. Name a relay with a public one.";
+	if (strcmp(code, "hidden") == 0)
+		return "This node hides its addresses. Name a relay in relay.via.";
 	if (strcmp(code, "port_blocked") == 0)
 		return "A firewall blocks this node's port. Open the port, or name a relay in relay.via.";
 	return "This node has no public address. Name a relay in relay.via, or set port_mapping to on.";

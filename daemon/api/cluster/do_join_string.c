@@ -144,9 +144,12 @@ bool join_string_contact_address(struct call *c, struct maddr *ret, const char *
 	}
 	if (is_public && tested == REACH_UNKNOWN)
 		return true;
-	*ret_only_here = n->config->relay.via_count ? find_relay_problem(n)
-			 : is_public                ? "port_blocked"
-						    : "no_public_address";
+	if (n->config->relay.via_count)
+		*ret_only_here = find_relay_problem(n);
+	else if (n->config->proxy.settings.hides_addresses)
+		*ret_only_here = "hidden";
+	else
+		*ret_only_here = is_public ? "port_blocked" : "no_public_address";
 	return has_one;
 }
 

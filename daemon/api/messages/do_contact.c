@@ -506,7 +506,8 @@ struct answer *do_CONTACT_INVITE(struct call *c)
 		return call_refuse_param(c, "own_name", "is required (--as), because this node has no name");
 	if (!join_string_contact_address(c, &invite.address, &only_here) ||
 		maddr_append_peer(&invite.address, swarm_self(n->swarm)))
-		return call_fail(c, RPC_ERR_NOT_FOUND, "this node has no address and no relay to put into an invitation");
+		return call_fail_with(c, RPC_ERR_NOT_FOUND, NULL, "name a relay with --relay, or in relay.via",
+			"this node has no address and no relay to put into an invitation");
 	contact_invite_name_relay(&invite, n->config->relay.via, n->config->relay.via_count);
 	(void)text_copy(invite.name, sizeof(invite.name), name);
 	invite.expires_ms = unix_ms(n) + (int64_t)valid_ms;
