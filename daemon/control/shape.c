@@ -210,7 +210,7 @@ json_t *shape_member(const struct control_node *n, const struct core_member *m)
 	bool connected = m->conn != 0 && n->swarm && swarm_get(n->swarm, m->conn, &conn);
 
 	(void)core_metadata(n->core, &m->peer, &card); /* it may have none */
-	return json_pack("{s:o, s:o, s:s, s:o, s:b, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:b}",
+	return json_pack("{s:o, s:o, s:s, s:o, s:b, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:b, s:b}",
 		"peer_id", member_id(m), "name",
 		m->self ? shape_text(n->name) : json_null(), "state", member_state(m), "drained_at",
 		shape_time(m->drained_at), "restarting",
@@ -220,7 +220,7 @@ json_t *shape_member(const struct control_node *n, const struct core_member *m)
 		connected ? shape_text(conn.transport) : json_null(), "address",
 		shape_addr(connected ? &conn.remote : &m->addr), "relay_peer_id", shape_relay(&conn.remote), "error", dial_error(m), "version",
 		shape_bytes(card.version), "tags", shape_tags(&card), "paths", shape_network_paths(n, m->conn),
-		"voting", !m->is_non_voting);
+		"voting", !m->is_non_voting, "proxied", conn.is_proxied);
 }
 
 /* A member with its place in the snapshot, for sorting without copying whole structs about. */
@@ -277,7 +277,7 @@ static json_t *recent_rtts(const struct control_node *n, const struct recent *r)
 
 json_t *shape_conn(const struct control_node *n, const struct swarm_conn *c)
 {
-	return json_pack("{s:o, s:o, s:o, s:o, s:s, s:o, s:o, s:o, s:o, s:o, s:I, s:I, s:I, s:b}", "peer_id",
+	return json_pack("{s:o, s:o, s:o, s:o, s:s, s:o, s:o, s:o, s:o, s:o, s:I, s:I, s:I, s:b, s:b}", "peer_id",
 		shape_peer(&c->peer), "transport", shape_text(c->transport), "security",
 		shape_text(c->security), "muxer", shape_text(c->muxer), "direction",
 		c->side == CONN_DIALER ? "out" : "in", "address", shape_addr(&c->remote),
@@ -285,7 +285,7 @@ json_t *shape_conn(const struct control_node *n, const struct swarm_conn *c)
 		shape_mono(n, c->up_at), "rtt_ms", shape_ms(c->rtt_ns), "rtt_recent_ms", recent_rtts(n, c->rtts), "streams",
 		(json_int_t)c->streams_in + c->streams_out, "bytes_in", (json_int_t)c->bytes_in,
 		"bytes_out", (json_int_t)c->bytes_out, "member",
-		core_is_member(n->core, &c->peer) ? 1 : 0);
+		core_is_member(n->core, &c->peer) ? 1 : 0, "proxied", c->is_proxied);
 }
 
 json_t *shape_join_request(const struct control_node *n, const struct join_request *k)

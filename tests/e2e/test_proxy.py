@@ -117,6 +117,8 @@ class ClosedNetwork(unittest.TestCase):
         (node.dir / "report").write_bytes(data)
         node.ctl("file", "send", node.dir / "report", recipient.peer_id)
         wait_until("the file has arrived", lambda: inbox(recipient).get("report") == data)
+        self.assertTrue(self.find_connection(node, self.member)["proxied"])
+        self.assertRegex(node.ctl("status").out, r"(?s)Proxy +\S+ \(connections: [12] proxied, 0 direct.*visible to peers.* proxy +/")
         self.assertNotIn(GATEWAY, json.dumps([node.ask("node.addresses"), node.ask("peer.list")]))
         self.assertEqual([f for f in node.json("explain", check=False)["findings"] if f.startswith("proxy")], [])
         self.assertEqual(self.count_bypasses(node), 0)

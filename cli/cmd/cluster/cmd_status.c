@@ -72,6 +72,16 @@ static void print_relay(struct cli *c, const json_t *relay)
 			out_number(relay, "circuits"));
 }
 
+static void print_proxy(const json_t *proxy)
+{
+	if (!json_is_object(proxy))
+		return;
+	printf("Proxy     %s (connections: %lld proxied, %lld direct)\n", out_text(proxy, "url"),
+		out_number(proxy, "proxied"), out_number(proxy, "direct"));
+	printf("          this node's addresses are %s peers\n",
+		json_is_true(json_object_get(proxy, "hides_addresses")) ? "hidden from" : "visible to");
+}
+
 static void print_address(struct cli *c, const json_t *a, const char *label, const char *what)
 {
 	char who[OUT_WHO_SIZE], age[32];
@@ -190,15 +200,20 @@ void status_print_node(struct cli *c, const json_t *r)
 	printf("Listen    ");
 	json_array_foreach(json_object_get(node, "listen"), i, a)
 		printf("%s%s", !i ? "" : c->tty ? "\n          " : "  ", json_string_value(a));
-	printf("  (%s)\n", out_text(node, "network_mode"));
+	printf("%s  (%s)\n", i ? "" : "none", out_text(node, "network_mode"));
+	print_proxy(json_object_get(r, "proxy"));
 	status_print_networks(c, json_object_get(r, "members"));
 	print_reach(c, json_object_get(r, "reachability"));
 	print_mapping(json_object_get(json_object_get(r, "reachability"), "mapping"));
 	print_relay(c, json_object_get(r, "relay"));
 }
 
-static const char *via(const char *transport)
+static const char *via(const json_t *member)
 {
+	const char *transport = out_text(member, "transport");
+
+	if (json_is_true(json_object_get(member, "proxied")))
+		return "proxy";
 	return strcmp(transport, "quic-v1") == 0 ? "quic" : transport;
 }
 
@@ -221,7 +236,7 @@ void status_print_members(struct cli *c, const json_t *members)
 		out_table_row(t, (const char *const[]){out_first(c, m, "peer_id", first),
 			out_member_state(m),
 			self ? "-" : out_age(json_string_value(json_object_get(m, "last_seen_at")), age),
-			out_ms(json_object_get(m, "rtt_ms"), rtt), via(out_text(m, "transport")),
+			out_ms(json_object_get(m, "rtt_ms"), rtt), via(m),
 			out_place(c, m, place), out_last(c, m, "peer_id", last), roles_name(m)});
 	}
 	putchar('\n');

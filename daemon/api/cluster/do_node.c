@@ -103,6 +103,27 @@ static json_t *cluster_part(const struct control_node *n, const struct core_view
 		proof_part(view, loop_wall(n->loop)));
 }
 
+static json_t *serialize_proxy(const struct control_node *n)
+{
+	const struct proxy_settings *s = &n->config->proxy.settings;
+	char url[PROXY_URL_SIZE];
+	int proxied = 0, direct = 0;
+	struct swarm_conn c;
+
+	if (s->kind == PROXY_NONE)
+		return json_null();
+	for (uint64_t id = 0; (id = swarm_next(n->swarm, id)) != 0;) {
+		if (!swarm_get(n->swarm, id, &c) || !c.is_up)
+			continue;
+		if (c.is_proxied)
+			proxied++;
+		else if (maddr_kind(&c.remote) != MADDR_CIRCUIT)
+			direct++;
+	}
+	return json_pack("{s:s, s:b, s:i, s:i}", "url", proxy_format_url(s, url), "hides_addresses", s->hides_addresses,
+		"proxied", proxied, "direct", direct);
+}
+
 /* One alert names the proof that expires first. */
 static void add_admin_alert(const struct control_node *n, json_t *alerts)
 {
@@ -143,6 +164,7 @@ struct answer *do_NODE_STATUS(struct call *c)
 			"relay", relay_json(n), "reachability", reach_json(n), "update", "members",
 			shape_members(n, &view), "pending", (json_int_t)view.pending, "alerts",
 			alerts, "lease_status", lease_status_json(n));
+	json_object_set_new(status, "proxy", serialize_proxy(n));
 	job_status_add(n, status);
 	trust_status_add(n, &view, status);
 	json_object_set_new(status, "verdict", verdict_decide(status, services));
