@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* addresses.c: addresses and signed peer records come in, and are passed on to members. */
-#include "proto/cluster/core_parts.h"
+#include "proto/cluster/addresses.h"
 
+#include "proto/cluster/core_parts.h"
 #include "proto/p2pos/peers.h"
 
 #define RECORDS_BATCH_MS 1000 /* records within this time share one message */
@@ -184,13 +185,20 @@ static bool is_foreign_loopback(const struct peer *p, const struct core_member *
 	return maddr_reach(&m->addr) != MADDR_REACH_LOOPBACK;
 }
 
+void core_get_record(const struct core *c, const struct peer_id *peer, struct peer_record *ret)
+{
+	const struct peer *p = peer_find(c, peer);
+
+	if (!p || !p->record.len || peer_record_read(buf_bytes(&p->record), ret))
+		ret->addr_count = 0;
+}
+
 bool core_find_ip(const struct core *c, const struct core_member *m, struct maddr_ip *ret)
 {
 	const struct peer *p = peer_find(c, &m->peer);
 	struct peer_record r;
 
-	if (!p || !p->record.len || peer_record_read(buf_bytes(&p->record), &r))
-		r.addr_count = 0;
+	core_get_record(c, &m->peer, &r);
 	for (size_t i = 0; i < r.addr_count; i++)
 		if (maddr_is_same_host(&r.addrs[i], &m->addr) && maddr_to_ip(&r.addrs[i], ret) == 0)
 			return true;

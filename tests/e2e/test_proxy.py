@@ -178,6 +178,23 @@ class Work(ClosedNetwork):
         found = wait_until("a connection", lambda: self.find_connection(node, self.member))
         self.assertEqual((found["address"], self.count_bypasses(node)), ("/dns4/member.test/tcp/443/tls/ws", 0))
 
+    def test_a_join_string_has_port_443_of_each_member(self):
+        other = self.cluster.add(host=SECOND, port=4100, netns=self.net.names[3])
+        other.join(join_string("demo", self.member.config["system_pubkey"], self.member.addr))
+        cert, key = self.dir / "wss.pem", self.dir / "wss.key"
+        Authority(self.dir).sign(cert, key, "DNS:other.test")
+        other.configure(auto_tls={"port": 443}, wss={"cert": str(cert), "key": str(key)})
+        self.member.ctl("config", "set", "listen", json.dumps([f"{MEMBER}:{port}" for port in (*range(4100, 4107), 443)]))
+        self.admit(other.start())
+
+        def has_both(node: Node) -> bool:
+            joining = Node(pathlib.Path(tempfile.mkdtemp(dir=self.dir)))
+            joining.join(node.ask("node.join_string")["join"])
+            entries = json.dumps(joining.config["init_connections"])
+            return entries.count(f"{MEMBER}/tcp/443/") == entries.count("other.test/tcp/443/tls/ws/") == 1
+        wait_until("one member lists both", lambda: has_both(other), pause=0.5)
+        wait_until("the other lists both", lambda: has_both(self.member), pause=0.5)
+
     def test_ssh(self):
         for key in ("host_key", "id"):
             run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", self.dir / key])

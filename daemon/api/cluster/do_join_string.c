@@ -10,10 +10,14 @@
 #include "daemon/control/server.h"
 #include "daemon/control/shape.h"
 #include "daemon/net/self.h"
+#include "proto/cluster/addresses.h"
 #include "proto/cluster/trust.h"
 
 #define OTHER_MEMBERS_MAX 4 /* members besides this node; further ones are omitted */
 #define ADDRS_PER_MEMBER  2 /* one for QUIC and one for TCP */
+#define HTTPS_PORT        443 /* the only port that many proxies allow */
+#define HTTPS_ADDRS_MAX   8   /* members whose port 443 is listed; further ones are omitted */
+#define RESERVED_MAX      (HTTPS_ADDRS_MAX + OTHER_MEMBERS_MAX * ADDRS_PER_MEMBER)
 
 /* Another member that a joining node can contact. */
 struct entry_point {
@@ -225,12 +229,80 @@ static size_t list_other_addrs(const struct control_node *n, struct maddr ret[OT
 	return addr_count;
 }
 
+/* Replaces `best` if `addr` has TCP port 443 and a wider reach. That includes secure WebSocket. */
+static void consider_https_addr(const struct maddr *addr, struct maddr *best)
+{
+	const struct maddr masked = proxy_mask_name(addr);
+	const enum maddr_kind kind = maddr_kind(&masked);
+	struct proxy_target target;
+
+	if (kind != MADDR_TCP && kind != MADDR_WS && kind != MADDR_WSS)
+		return;
+	if (proxy_target_from_maddr(addr, &target) || target.ip.port != HTTPS_PORT)
+		return;
+	if (!best->len || maddr_reach(addr) > maddr_reach(best))
+		*best = *addr;
+}
+
+/* Finds the member's best address with port 443, and appends its peer ID. */
+static bool find_https_addr(const struct control_node *n, const struct core_member *m, struct maddr *ret)
+{
+	struct maddr own[SELF_ADDRS_MAX];
+	size_t count = m->self && n->self ? self_addrs(n->self, NULL, own, SELF_ADDRS_MAX) : 0;
+	struct peer_record record;
+	struct core_addr a;
+
+	*ret = MADDR_NONE;
+	for (size_t i = 0; i < count; i++)
+		consider_https_addr(&own[i], ret);
+	core_get_record(n->core, &m->peer, &record);
+	for (size_t i = 0; i < record.addr_count; i++)
+		consider_https_addr(&record.addrs[i], ret);
+	for (size_t i = 0; core_addr_at(n->core, &m->peer, i, &a); i++)
+		if (a.from < CORE_ADDR_HINT)
+			consider_https_addr(&a.addr, ret);
+	return ret->len && maddr_append_peer(ret, &m->peer) == 0;
+}
+
+/* Lists the voters first. */
+static size_t list_https_addrs(const struct control_node *n, struct maddr ret[HTTPS_ADDRS_MAX])
+{
+	struct core_member m;
+	size_t count = 0;
+
+	for (int pass = 0; pass < 2; pass++)
+		for (size_t i = 0; core_member_at(n->core, i, loop_wall(n->loop), loop_now(n->loop), &m); i++)
+			if (count < HTTPS_ADDRS_MAX && m.is_non_voting == (pass == 1))
+				count += find_https_addr(n, &m, &ret[count]);
+	return count;
+}
+
+static bool has_addr(const struct maddr *list, size_t count, const struct maddr *addr)
+{
+	for (size_t i = 0; i < count; i++)
+		if (maddr_eq(&list[i], addr))
+			return true;
+	return false;
+}
+
+/* Lists the addresses for which room is reserved in the string, the most important first. */
+static size_t list_reserved_addrs(const struct control_node *n, struct maddr ret[RESERVED_MAX])
+{
+	struct maddr others[OTHER_MEMBERS_MAX * ADDRS_PER_MEMBER];
+	size_t count = list_https_addrs(n, ret), other_count = list_other_addrs(n, others);
+
+	for (size_t i = 0; i < other_count; i++)
+		if (!has_addr(ret, count, &others[i]))
+			ret[count++] = others[i];
+	return count;
+}
+
 struct answer *join_string_fill(struct call *c, struct join_token *ret, json_t **ret_left_out)
 {
 	const struct control_node *n = call_node(c);
 	const struct config *config = n->config;
 	struct join_token t = {0};
-	struct maddr addrs[SELF_ADDRS_MAX], others[OTHER_MEMBERS_MAX * ADDRS_PER_MEMBER];
+	struct maddr addrs[SELF_ADDRS_MAX], others[RESERVED_MAX];
 	char full[MADDR_TEXT_MAX + 1];
 	json_t *left_out;
 	struct peer_id self;
@@ -246,11 +318,11 @@ struct answer *join_string_fill(struct call *c, struct join_token *ret, json_t *
 			(void)join_token_add_bootstrap(&t, bytes_str(config->bootstrap[i].name)); /* 16 are enough */
 	left_out = json_array();
 	count = rank_addrs(n, &call_client(c)->control->observed, addrs);
-	other_count = list_other_addrs(n, others);
+	other_count = list_reserved_addrs(n, others);
 	for (size_t i = 0; i < count; i++) {
 		bool is_reserved = i >= ADDRS_PER_MEMBER && t.bootstrap_count + other_count >= JOIN_BOOTSTRAP_MAX;
 
-		if (maddr_append_peer(&addrs[i], &self))
+		if (maddr_append_peer(&addrs[i], &self) || has_addr(others, other_count, &addrs[i]))
 			continue;
 		maddr_text(&addrs[i], full);
 		if (is_reserved || join_token_add_bootstrap(&t, bytes_str(full)))

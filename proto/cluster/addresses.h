@@ -1,0 +1,12 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* addresses.h: the addresses that a member advertises. Unlike the address book, they include DNS names. */
+#ifndef P2POS_CLUSTER_ADDRESSES_H
+#define P2POS_CLUSTER_ADDRESSES_H
+
+#include "proto/cluster/core.h"
+#include "proto/keys/peer_record.h"
+
+/* Reads the latest signed record of another member. If none is known, `ret` has no addresses. */
+void core_get_record(const struct core *c, const struct peer_id *peer, struct peer_record *ret);
+
+#endif
