@@ -31,7 +31,7 @@ import { usePolledWorkloads, WorkloadsContext } from './workloads';
 
 /** The equivalent command for each view. A page that makes a change shows its own command. */
 const COMMANDS: Record<string, string> = {
-	'': 'p2posctl status', members: 'p2posctl member list', history: 'p2posctl member history', admins: 'p2posctl admin list', why: 'p2posctl explain', member: 'p2posctl explain ID',
+	'': 'p2posctl status', cluster: 'p2posctl status', members: 'p2posctl member list', history: 'p2posctl member history', admins: 'p2posctl admin list', why: 'p2posctl explain', member: 'p2posctl explain ID',
 	service: 'p2posctl service show ID', messages: 'p2posctl msg list', group: 'p2posctl group list', talk: 'p2posctl msg list --with ID', 'group-talk': 'p2posctl msg list --group ID',
 	contacts: 'p2posctl contact list', bootstrap: 'p2posctl bootstrap list',
 };
@@ -101,11 +101,14 @@ function Unread(): JSX.Element | null {
 export function App({ switchLanguage, tools }: { switchLanguage: () => void; tools?: ComponentChildren }): JSX.Element {
 	const w = useWords();
 	const backend = useContext(BackendContext), seenFrom = backend?.admin ? w.remote.seenOver : w.seenFrom;
-	const route = useRoute();
+	const typed = useRoute();
 	const { data: status, refused } = usePolling('node.status', 2000);
+	// A node that was set up without a cluster is used for its contacts. One that waits for approval has a system key.
+	const home = backend?.messaging && status?.node.state_reason === 'no_system_pubkey' ? 'contacts' : 'cluster';
+	const route = !typed[0] && home === 'contacts' ? [home] : typed;
 	const workloads = usePolledWorkloads(status);
 	learn(status ? [status.node, ...status.members] : []);
-	const title = status ? `${status.cluster.id || displayName(status.node)} · p2pos` : 'p2pos';
+	const title = status ? `${(home === 'cluster' && status.cluster.id) || displayName(status.node)} · p2pos` : 'p2pos';
 	const [at = '', id = ''] = route, inGroup = at === 'talk' && isGroup(id);
 	const command = COMMANDS[inGroup ? 'group-talk' : at]?.replace('ID', () => quote(inGroup ? nameOf(id).slice(1) : at === 'service' ? id : id.slice(0, 20)));
 
@@ -113,7 +116,7 @@ export function App({ switchLanguage, tools }: { switchLanguage: () => void; too
 		<>
 			<Title text={title} />
 			<header>
-				<b>{status?.cluster.id ?? 'p2pos'}</b>
+				<b>{status && home === 'cluster' ? status.cluster.id : 'p2pos'}</b>
 				{status ? <span class="hide">{seenFrom(displayName(status.node))}</span> : null}
 				{backend?.isReadOnly ? <span class="badge">{w.ops.readOnly}</span> : null}
 				{tools}
@@ -121,7 +124,7 @@ export function App({ switchLanguage, tools }: { switchLanguage: () => void; too
 			</header>
 			<nav>
 				{(Object.keys(w.nav) as (keyof typeof w.nav)[]).filter((page) => !['messages', 'contacts'].includes(page) || backend?.messaging).map((page) => (
-					<a key={page} href={page === 'cluster' ? '#/' : `#/${page}`} aria-current={(PARENTS[at] ?? 'cluster') === page ? 'page' : undefined}>{w.nav[page]}{page === 'messages' ? <Unread /> : null}</a>
+					<a key={page} href={page === home ? '#/' : `#/${page}`} aria-current={(PARENTS[at] ?? 'cluster') === page ? 'page' : undefined}>{w.nav[page]}{page === 'messages' ? <Unread /> : null}</a>
 				))}
 			</nav>
 			<main class={refused ? 'stale' : ''}>
