@@ -52,7 +52,7 @@ function oneFile(): Plugin {
 			}
 			const page = bundle['index.html'];
 			if (page?.type !== 'asset') throw new Error('no index.html');
-			const policy = `default-src 'none'; script-src ${hash(script)} ${hash(remote)}; style-src ${hash(style)}; img-src data:; ` +
+			const policy = `default-src 'none'; script-src ${hash(script)} ${hash(remote)}; style-src ${hash(style)}; img-src 'self' data:; ` +
 				`connect-src 'self' https: ws: wss:; base-uri 'none'; form-action 'none'`;
 			page.source = String(page.source)
 				.replace(/\s*<(script type="module"|link rel="stylesheet")[^>]*>(<\/script>)?/g, '')

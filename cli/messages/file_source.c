@@ -169,7 +169,7 @@ static int flush_piece(struct pass *p)
 	if (s->on_progress)
 		s->on_progress(s->arg, p->done);
 	if (p->copy < 0)
-		return 0;
+		return s->on_piece ? s->on_piece(s->arg, piece) : 0;
 	if (s->is_stream && is_disk_full(p->copy, piece.len, s->reserve_max))
 		return ENOSPC;
 	return file_write_all(p->copy, piece);

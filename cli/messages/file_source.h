@@ -45,6 +45,7 @@ struct file_source {
 	struct tree_walk walk;
 	uint64_t reserve_max;                           /* for file_fits_disk(), while a stream is copied */
 	void (*on_progress)(void *arg, uint64_t bytes); /* may be NULL */
+	int (*on_piece)(void *arg, struct bytes piece); /* may be NULL; an error ends the hashing */
 	void *arg;
 };
 

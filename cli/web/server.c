@@ -3,16 +3,23 @@
 
 #include <errno.h>
 #include <poll.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/prctl.h>
 #include <sys/socket.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
+#include "cli/messages/file_source.h"
 #include "cli/rpc.h"
+#include "cli/supervisor/process/descriptors.h"
 #include "cli/ui/out.h"
+#include "cli/web/download.h"
 #include "cli/web/upload.h"
 #include "proto/base/err.h"
+#include "proto/base/text.h"
 #include "proto/http/response.h"
 #include "proto/rpc/jsonrpc.h"
 #include "proto/rpc/methods.h"
@@ -24,6 +31,9 @@
 #define EVENTS_MAX           256          /* older events are dropped */
 #define UPLOAD_IDLE_MS       60000        /* an upload is abandoned after this long without a piece */
 #define FILE_SEND_TIMEOUT_MS (10 * 60000) /* the daemon syncs the whole file to disk */
+#define DOWNLOADS_MAX        8            /* child processes; a further request is refused */
+#define DOWNLOAD_IDLE_S      300          /* a download fails if the browser reads nothing for this long */
+#define LINK_MS              60000        /* a download must start this soon after its link was made */
 
 struct client {
 	int fd; /* -1 if the slot is free */
@@ -52,6 +62,7 @@ struct web {
 	int64_t upload_until;
 	long long upload_rpc_id; /* of the outstanding file.new; 0 if none */
 	uint64_t upload_size;
+	unsigned downloads; /* child processes that have not been reaped */
 	struct client clients[CLIENTS_MAX];
 };
 
@@ -214,6 +225,93 @@ static void begin_upload(struct web *w, const struct rpc_reply *r)
 	w->upload_until = cli_clock_ms() + UPLOAD_IDLE_MS;
 }
 
+/* ---- downloads ---- */
+
+static void refuse_download(struct client *v, const struct ui_request *q, int err)
+{
+	const char *text = "p2posd is not responding, or is older than p2posctl";
+	int code = RPC_ERR_SHUTTING_DOWN;
+
+	if (err == ENOENT) {
+		code = RPC_ERR_NOT_FOUND;
+		text = "the file is no longer in the inbox, or was changed there";
+	} else if (err == EACCES) {
+		code = RPC_ERR_PERMISSION_DENIED;
+		text = "the user who started the web UI cannot read the inbox";
+	} else if (err == EBUSY) {
+		code = RPC_ERR_BUSY;
+		text = "too many downloads are running";
+	}
+	if (q->kind == UI_REQUEST_LINK)
+		respond_error(v, code, text);
+	else
+		respond(v, err == ENOENT ? 404 : 503, "text/plain", bytes_str(text));
+}
+
+static int respond_link(struct web *w, struct client *v, struct bytes number)
+{
+	char text[24], path[UI_LINK_SIZE];
+	struct ui_link link = {0};
+	bool is_image = false;
+	int err;
+
+	(void)text_copy(text, sizeof(text), number); /* a longer number is not found */
+	link.number = strtoll(text, NULL, 10);
+	err = download_find(w->c, &link, &is_image);
+	if (err)
+		return err;
+	link.expires_ms = cli_clock_ms() + LINK_MS;
+	(void)ui_access_sign_link(w->ui, &link, path);
+	respond_json(v, rpc_answer_result(NULL, json_pack("{s:s, s:b}", "path", path, "image", is_image)));
+	return 0;
+}
+
+/* The child keeps only its own connection. Others would stay open after the parent has closed them. */
+static _Noreturn void run_download(struct web *w, struct client *v, const struct ui_request *q, pid_t parent)
+{
+	const struct timeval idle = {.tv_sec = DOWNLOAD_IDLE_S};
+	const int to = STDERR_FILENO + 1;
+	int err;
+
+	(void)prctl(PR_SET_PDEATHSIG, SIGKILL);
+	rpc_close(w->c);
+	if (getppid() != parent || dup2(v->fd, to) < 0)
+		_exit(1);
+	descriptors_close_from(to + 1);
+	(void)setsockopt(to, SOL_SOCKET, SO_SNDTIMEO, &idle, sizeof(idle));
+	err = q->kind == UI_REQUEST_LINK ? respond_link(w, v, q->body) : download_send(w->c, &q->link, to);
+	if (err)
+		refuse_download(v, q, err);
+	_exit(file_write_all(to, buf_bytes(&v->out)) != 0);
+}
+
+static void reap_downloads(struct web *w)
+{
+	while (w->downloads > 0 && waitpid(-1, NULL, WNOHANG) != 0)
+		w->downloads--;
+}
+
+/* Reading gigabytes takes long, so a child process takes over the connection. */
+static void start_download(struct web *w, struct client *v, const struct ui_request *q)
+{
+	const pid_t parent = getpid();
+	pid_t child;
+
+	if (q->kind == UI_REQUEST_FILE && cli_clock_ms() > q->link.expires_ms) {
+		respond(v, 403, "text/plain", BYTES_LIT("This link has expired."));
+		return;
+	}
+	child = w->downloads < DOWNLOADS_MAX ? fork() : -1;
+	if (child < 0) {
+		refuse_download(v, q, EBUSY);
+		return;
+	}
+	if (child == 0)
+		run_download(w, v, q, parent);
+	w->downloads++;
+	close_client(v);
+}
+
 /* ---- forwarding to the daemon ---- */
 
 static bool is_allowed(const struct web *w, const struct rpc_method *m)
@@ -313,6 +411,8 @@ static void handle_request(struct web *w, struct client *v)
 	case UI_REQUEST_CALL: handle_call(w, v, q.body); return;
 	case UI_REQUEST_EVENTS: poll_events(w, v, q.body); return;
 	case UI_REQUEST_PIECE: handle_piece(w, v, &q); return;
+	case UI_REQUEST_LINK:
+	case UI_REQUEST_FILE: start_download(w, v, &q); return;
 	case UI_REQUEST_REFUSED: respond(v, q.status, "text/plain", bytes_str(q.text)); return;
 	}
 }
@@ -392,6 +492,7 @@ static bool poll_once(struct web *w, int listener)
 	p[DAEMON] = (struct pollfd){.fd = rpc_fd(w->c), .events = POLLIN};
 	p[OUTPUT] = (struct pollfd){.fd = w->ui->is_read_only ? -1 : STDOUT_FILENO};
 	(void)poll(p, ALL, 1000);
+	reap_downloads(w);
 	if (p[DAEMON].revents)
 		on_daemon(w);
 	for (size_t i = 0; i < CLIENTS_MAX; i++) {

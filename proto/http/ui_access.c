@@ -82,6 +82,38 @@ static struct ui_request open_session(struct ui_access *d, struct bytes presente
 	return (struct ui_request){.kind = UI_REQUEST_OPEN, .status = 200, .text = "OK"};
 }
 
+static const struct bytes file = BYTES_LIT("/file/");
+
+/* Only the program that wrote a link reads it, so the byte order does not matter. */
+struct signed_link {
+	struct ui_link link;
+	uint8_t mac[crypto_auth_BYTES];
+};
+_Static_assert(UI_LINK_SIZE == sizeof("/file/") + 2 * sizeof(struct signed_link), "room for a link");
+_Static_assert(UI_TOKEN_SIZE - 1 == crypto_auth_KEYBYTES, "the session key is the key of the MAC");
+
+char *ui_access_sign_link(const struct ui_access *d, const struct ui_link *link, char to[UI_LINK_SIZE])
+{
+	struct signed_link s = {.link = *link};
+
+	(void)crypto_auth(s.mac, (const uint8_t *)link, sizeof(*link), (const uint8_t *)d->key); /* always 0 */
+	memcpy(to, file.at, file.len);
+	(void)sodium_bin2hex(to + file.len, UI_LINK_SIZE - file.len, (const uint8_t *)&s, sizeof(s));
+	return to;
+}
+
+static struct ui_request read_link(const struct ui_access *d, struct bytes hex)
+{
+	struct signed_link s;
+	size_t len = 0;
+
+	if (sodium_hex2bin((uint8_t *)&s, sizeof(s), (const char *)hex.at, hex.len, NULL, &len, NULL) || len != sizeof(s))
+		return refuse(404, "Page not found.");
+	if (crypto_auth_verify(s.mac, (const uint8_t *)&s.link, sizeof(s.link), (const uint8_t *)d->key))
+		return refuse(403, "This link does not belong to this session.");
+	return (struct ui_request){.kind = UI_REQUEST_FILE, .status = 200, .text = "OK", .link = s.link};
+}
+
 static const struct bytes piece = BYTES_LIT("/piece/");
 
 /* Returns UI_REQUEST_REFUSED for an unknown path. */
@@ -90,6 +122,7 @@ static enum ui_request_kind kind_of(struct bytes target)
 	return bytes_eq(target, BYTES_LIT("/open"))   ? UI_REQUEST_OPEN
 	       : bytes_eq(target, BYTES_LIT("/call")) ? UI_REQUEST_CALL
 	       : bytes_eq(target, BYTES_LIT("/news")) ? UI_REQUEST_EVENTS
+	       : bytes_eq(target, BYTES_LIT("/link")) ? UI_REQUEST_LINK
 	       : bytes_starts(target, piece)	      ? UI_REQUEST_PIECE
 						      : UI_REQUEST_REFUSED;
 }
@@ -116,7 +149,7 @@ static bool is_known_target(const struct ui_access *d, struct bytes target, bool
 {
 	if (is_post)
 		return d->is_read_only ? kind_of(target) == UI_REQUEST_CALL : kind_of(target) != UI_REQUEST_REFUSED;
-	return bytes_eq(target, BYTES_LIT("/")) || (d->is_read_only && bytes_starts(target, BYTES_LIT("/?")));
+	return bytes_eq(target, BYTES_LIT("/")) || bytes_starts(target, d->is_read_only ? BYTES_LIT("/?") : file);
 }
 
 /* Validates a request whose head is complete. Returns false if its body is still incomplete. */
@@ -139,6 +172,8 @@ static bool validate_request(struct ui_access *d, const struct http1_head *h, st
 		*ret = refuse(404, "Page not found.");
 	else if (!is_post && (!bytes_eq(h->method, BYTES_LIT("GET")) || length))
 		*ret = refuse(405, "This method is not allowed for this page.");
+	else if (bytes_starts(h->target, file))
+		*ret = read_link(d, bytes_from(h->target, file.len));
 	else if (!is_post)
 		*ret = (struct ui_request){.kind = UI_REQUEST_PAGE, .status = 200, .text = "OK"};
 	else if (kind_of(h->target) != UI_REQUEST_OPEN && !has_session_key(d, h))

@@ -7,9 +7,11 @@
  *
  *   GET /              returns the page, which contains no secret
  *   POST /open         exchanges the secret for the session key; any later attempt is refused
- *   POST /call         an RPC call; this and the next two need "Authorization: Bearer KEY"
+ *   POST /call         an RPC call; this and the next three need "Authorization: Bearer KEY"
  *   POST /news         a long poll for events; the body is the number of the last event seen, or empty
  *   POST /piece/WHICH  a part of a file
+ *   POST /link         asks for a link to a received file; the body is the number of its offer
+ *   GET /file/LINK     that file; the link is signed, because a browser's download cannot carry the session key
  *
  * A Host other than localhost (DNS rebinding) or an Origin other than the page's is refused before anything else is
  * checked.
@@ -40,8 +42,18 @@ enum ui_request_kind {
 	UI_REQUEST_CALL,
 	UI_REQUEST_EVENTS,
 	UI_REQUEST_PIECE,
+	UI_REQUEST_LINK,
+	UI_REQUEST_FILE,
 	UI_REQUEST_REFUSED
 };
+
+/* What a link permits. */
+struct ui_link {
+	int64_t number;     /* of the offer */
+	int64_t copy;       /* for file_copy_name() */
+	int64_t expires_ms; /* on the caller's clock; the caller checks it */
+};
+#define UI_LINK_SIZE 119 /* "/file/", the struct and its MAC in hex, and a NUL */
 
 struct ui_request {
 	enum ui_request_kind kind;
@@ -49,12 +61,16 @@ struct ui_request {
 	const char *text;  /* the status text, or a sentence that explains a refusal */
 	struct bytes body; /* borrowed from the input, as is `which` */
 	struct bytes which; /* the path after /piece/ */
+	struct ui_link link; /* of UI_REQUEST_FILE */
 };
 
 void ui_access_init(struct ui_access *d, struct rng *rng);
 /* Returns P2P_ERR_INVALID unless `token` consists of 32 lower-case hex digits. */
 int ui_access_init_read_only(struct ui_access *d, struct bytes token);
 void ui_access_deinit(struct ui_access *d); /* wipes the secret and the key */
+
+/* Writes the path of a link that is valid only in this session. Returns `to`. */
+char *ui_access_sign_link(const struct ui_access *d, const struct ui_link *link, char to[UI_LINK_SIZE]);
 
 /* Validates the input of one request. Returns false if more input is needed, which happens only up to
  * UI_REQUEST_BYTES_MAX bytes. */

@@ -306,6 +306,7 @@ TYPE(Transfer, "")
 	FIELD(reason, text|null, "")
 	FIELD(kind, text, "`file`, `executable` or `directory`")
 	FIELD(stored_as, text|null, "the name in the recipient's inbox, if known")
+	ADDED(root, text, "the hash of the content")
 
 TYPE(FileOffer, "")
 	INCLUDE(ListedMessage)
@@ -313,6 +314,7 @@ TYPE(FileOffer, "")
 
 RESULT(file.list, "")
 	FIELD(messages, [FileOffer], "")
+	ADDED(inbox, text, "the directory for received files")
 	FIELD(next, uint|null, "the `before` of the next page")
 
 RESULT_IS(file.accept, Download, "")

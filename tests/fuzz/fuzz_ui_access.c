@@ -25,7 +25,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	CHECK(q.text && q.text[0] && (q.status == 200) == (q.kind != UI_REQUEST_REFUSED));
 	CHECK(q.kind != UI_REQUEST_OPEN || memmem(data, size, fresh.secret, UI_TOKEN_SIZE - 1));
 	CHECK((q.kind == UI_REQUEST_OPEN) == (d.secret[0] == '\0'));
-	if (q.kind != UI_REQUEST_CALL && q.kind != UI_REQUEST_EVENTS && q.kind != UI_REQUEST_PIECE)
+	if (q.kind == UI_REQUEST_PAGE || q.kind == UI_REQUEST_OPEN || q.kind == UI_REQUEST_REFUSED)
 		return 0;
 	CHECK(memmem(data, size, fresh.key, UI_TOKEN_SIZE - 1));
 	CHECK(q.body.len <= UI_BODY_BYTES_MAX);

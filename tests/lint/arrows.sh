@@ -43,9 +43,9 @@ set_rank() { # a variable, because a subshell for each include is slow
     cli/cli.h | cli/supervisor/process* | cli/supervisor/netlink*) rank=40 ;;
     cli/ui*) rank=41 ;;
     cli/local*) rank=42 ;;
-    cli/admin* | cli/diag* | cli/messages* | cli/web* | cli/supervisor/lease* | cli/supervisor/resource.h) rank=44 ;;
+    cli/admin* | cli/diag* | cli/messages* | cli/supervisor/lease* | cli/supervisor/resource.h) rank=44 ;;
     cli/supervisor/postgres) rank=46 ;;
-    cli/supervisor/* | cli/state*) rank=45 ;;
+    cli/supervisor/* | cli/state* | cli/web*) rank=45 ;;
     cli/supervisor) rank=47 ;;
     cli/cmd/messages) rank=47 ;;
     cli/cmd*) rank=48 ;;

@@ -46,6 +46,7 @@ export async function openLocal(): Promise<Backend> {
 		ask: <M extends Method>(method: M, params?: Params) => bring<Answers[M]>('call', JSON.stringify({ jsonrpc: '2.0', id: 1, method, params })),
 		news: (last) => bring('/news', last === null ? '' : String(last)),
 		piece: (which, bytes) => bring(`/piece/${which}`, bytes),
+		link: (offer) => bring('/link', String(offer)),
 	};
 	return isReadOnly ? { ask: wire.ask, isReadOnly } : { ask: wire.ask, messaging: new Messaging(wire) };
 }

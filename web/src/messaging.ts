@@ -19,6 +19,8 @@ export interface Wire extends Pick<Backend, 'ask'> {
 	/** Waits for events after number `last`. The first call, with null, returns immediately. */
 	news(last: number | null): Promise<{ last: number; events: MessagingEvent[] }>;
 	piece(which: string, bytes: Blob): Promise<void>;
+	/** Returns a link to the file of that offer, valid for a minute, and whether its content is a raster image. */
+	link(offer: number): Promise<{ path: string; image: boolean }>;
 }
 
 /** A file that the browser is uploading to the node. */

@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* do_file.c: file.new, file.send, file.list, file.accept and file.cancel, and file events. */
+#include <limits.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -178,6 +180,7 @@ static void add_file(json_t *list, const struct control_node *n, const struct ms
 	struct bytes why)
 {
 	struct file_offer o;
+	char root[FILE_HASH_TEXT_SIZE];
 	uint64_t received = 0;
 	const char *state;
 	json_t *message;
@@ -199,7 +202,20 @@ static void add_file(json_t *list, const struct control_node *n, const struct ms
 							   : json_null()));
 	json_object_set_new(json_object_get(message, "file"), "kind", json_string(file_kind_name(o.attributes.kind)));
 	json_object_set_new(json_object_get(message, "file"), "stored_as", json_null());
+	json_object_set_new(json_object_get(message, "file"), "root", json_string(file_hash_text(&o.root, root)));
 	json_array_append_new(list, message);
+}
+
+/* --data-dir can be relative, and the client has another working directory. */
+static json_t *serialize_inbox(const struct control_node *n)
+{
+	const char *inbox = files_inbox(n->files);
+	char dir[PATH_MAX], path[2 * PATH_MAX];
+
+	if (inbox[0] == '/' || !getcwd(dir, sizeof(dir)))
+		return shape_file_name(inbox);
+	(void)snprintf(path, sizeof(path), "%s/%s", dir, inbox);
+	return shape_file_name(path);
 }
 
 struct listing {
@@ -256,7 +272,8 @@ static void on_list(void *arg, const struct msgdb_result *a)
 		free(l);
 		return;
 	}
-	l->result = json_pack("{s:o, s:o}", "messages", list,
+	l->result = json_pack("{s:o, s:o, s:o}", "messages", list,
+		"inbox", serialize_inbox(ticket_node(t)),
 		"next", a->more ? json_integer((json_int_t)a->last) : json_null());
 	l->query.topic = FILE_STORED_TOPIC;
 	l->query.limit = MSGDB_ROWS_MAX;
@@ -279,7 +296,8 @@ struct answer *do_FILE_LIST(struct call *c)
 	if (answer)
 		return answer;
 	if (!msgdb_exists(messenger_db(call_node(c)->messenger)))
-		return call_ok(c, json_pack("{s:[], s:n}", "messages", "next"));
+		return call_ok(c, json_pack("{s:[], s:o, s:n}", "messages",
+			"inbox", serialize_inbox(call_node(c)), "next"));
 	q.limit = (size_t)limit;
 	q.before = (int64_t)before;
 	l = xcalloc(1, sizeof(*l));

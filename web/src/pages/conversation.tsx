@@ -9,6 +9,7 @@ import { nameOf } from '../names';
 import { focus } from '../parts';
 import { amount, deliveryStateOf, deliveryStatesOf, FILE_BYTES_MAX, type Held, isSafeName, isTooLong, isWhole, type Line, linesOf, offerOf, plain, withEarlier, withNewest, withEvent } from '../conversation';
 import { faultText, useWords, type Words } from '../words';
+import { Download, Picture } from './received';
 
 const PAGE = { talk: true, limit: 50, preview: 2000 };
 const END_PX = 40; // a scroll position this close to the end counts as the end
@@ -111,7 +112,7 @@ function Lines({ letters, fresh, status }: { letters: Message[]; fresh: number; 
 					{line.day ? <h2>{dayName(m.created_at, w)}</h2> : null}
 					{line.turn ? <b>{m.direction === 'out' ? w.talk.you_ : nameOf(m.peer_id)}</b> : null}
 					<time dateTime={m.created_at} title={m.created_at}>{new Date(m.created_at).toLocaleTimeString(w.code, { hour: '2-digit', minute: '2-digit', hour12: false })}</time>
-					<bdi>{offer ? <><b>{offer.name}</b> <span class="soft">{amount(offer.size)}</span><FileActions line={line} /></> : <Body letter={m} />}</bdi>
+					<bdi>{offer ? <><b>{offer.name}</b> <span class="soft">{amount(offer.size)}</span><FileActions line={line} /><Download line={line} /><Picture line={line} /></> : <Body letter={m} />}</bdi>
 					<small><DeliveryStatus line={line} status={status} /></small>
 				</li>
 			);
@@ -201,17 +202,23 @@ function useVisible(): boolean {
 /** A scrolling pane. It follows new messages while it is scrolled to the end, keeps its position when earlier ones
  * are loaded, and tracks which messages have been visible. */
 function Pane({ letters, onTop, children }: { letters: Message[]; onTop: () => void; children: (seen: string[], toEnd: () => void) => ComponentChildren }): JSX.Element {
-	const pane = useRef<HTMLDivElement>(null), was = useRef({ first: 0, end: 0 });
+	const pane = useRef<HTMLDivElement>(null), was = useRef({ first: 0, top: 0, end: 0 });
 	const [seen, setSeen] = useState<string[]>([]);
 	const scheduleRefresh = (): void => {
 		const p = pane.current;
 		if (!p) return;
+		was.current.top = p.scrollTop;
 		was.current.end = p.scrollHeight - p.scrollTop - p.clientHeight;
 		const isSeen = (line: HTMLElement): boolean => was.current.end < END_PX || (line.offsetTop < p.scrollTop + p.clientHeight && line.offsetTop + line.offsetHeight > p.scrollTop);
 		const ids = [...p.querySelectorAll<HTMLElement>('[data-unread]')].filter(isSeen).map((line) => line.dataset.unread ?? '');
 		setSeen((before) => (before.join() === ids.join() ? before : ids));
 	};
-	const toEnd = (): void => { pane.current?.scrollTo(0, pane.current.scrollHeight); };
+	const toEnd = (): void => {
+		pane.current?.scrollTo(0, pane.current.scrollHeight);
+		was.current.top = pane.current?.scrollTop ?? 0;
+	};
+	/** A picture makes its line taller after the line was placed. Only scrolling up leaves the end. */
+	const stayAtEnd = (): void => { if (was.current.end < END_PX && (pane.current?.scrollTop ?? 0) >= was.current.top) toEnd(); };
 	useLayoutEffect(() => {
 		const p = pane.current, first = letters[0]?.number ?? 0, fresh = p?.querySelector('.fresh');
 		if (!p || !first) return;
@@ -221,7 +228,12 @@ function Pane({ letters, onTop, children }: { letters: Message[]; onTop: () => v
 		was.current.first = first;
 		scheduleRefresh();
 	}, [letters]);
-	return <div class="pane" ref={pane} tabIndex={0} role="log" onScroll={() => { scheduleRefresh(); if ((pane.current?.scrollTop ?? 1) < 1) onTop(); }}>{children(seen, toEnd)}</div>;
+	useLayoutEffect(() => {
+		const list = pane.current?.querySelector('ol'), observer = new ResizeObserver(stayAtEnd);
+		if (list) observer.observe(list);
+		return () => { observer.disconnect(); };
+	}, [letters.length > 0]);
+	return <div class="pane" ref={pane} tabIndex={0} role="log" onScroll={() => { stayAtEnd(); scheduleRefresh(); if ((pane.current?.scrollTop ?? 1) < 1) onTop(); }}>{children(seen, toEnd)}</div>;
 }
 
 /** The header: the other side, and what happens to a message that is sent now. */

@@ -12,6 +12,7 @@ import { useRequests } from '../requests';
 import { compareText } from '../servers';
 import { faultText, useWords, type Words } from '../words';
 import { Preview, DeliveryStatus } from './conversation';
+import { Download } from './received';
 
 const ROWS_AT_FIRST = 20;
 const SEARCHES_MAX = 10; // consecutive search requests before the user must ask for more
@@ -126,7 +127,7 @@ function Files({ messaging, status }: { messaging: Messaging; status: Status }):
 					return (
 						<tr key={m.number}>
 							<th scope="row" class="wrap"><bdi>{line.offer?.name}</bdi> <small>{m.direction === 'out' ? w.talk.to(who) : w.talk.from(who)}</small></th>
-							<td class="wrap"><DeliveryStatus line={line} status={status} /></td>
+							<td class="wrap"><DeliveryStatus line={line} status={status} /><Download line={line} /></td>
 							<td class="n hide">{amount(line.offer?.size ?? 0)}</td>
 							<td class="n soft">{age(status, m, w)}</td>
 						</tr>
