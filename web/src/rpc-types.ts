@@ -221,6 +221,17 @@ export interface Trust {
 	old_revocations: boolean;
 }
 
+/** The outbound proxy. */
+export interface Proxy {
+	url: string;
+	/** `proxy.hide_addresses` is in effect */
+	hides_addresses: boolean;
+	/** connections through the proxy */
+	proxied: number;
+	/** other connections, except relayed ones */
+	direct: number;
+}
+
 export interface Status {
 	generated_at: Time;
 	/** always true */
@@ -243,6 +254,7 @@ export interface Status {
 	/** jobs whose last run failed or has no result; the first 8 have an alert */
 	failed_jobs?: string[];
 	trust?: Trust;
+	proxy?: Proxy | null;
 	verdict?: Verdict;
 }
 
@@ -517,6 +529,8 @@ export interface Member {
 	rtt_ms: number | null;
 	/** null without a connection */
 	transport: Transport | null;
+	/** as in `Connection` */
+	proxied?: boolean;
 	/** that of the connection, or the last known one */
 	address: Address | null;
 	/** the relay; null for a direct connection */
@@ -551,6 +565,8 @@ export interface MemberDetails {
 	rtt_ms: number | null;
 	/** null without a connection */
 	transport: Transport | null;
+	/** as in `Connection` */
+	proxied?: boolean;
 	/** that of the connection, or the last known one */
 	address: Address | null;
 	/** the relay; null for a direct connection */
@@ -783,6 +799,8 @@ export interface Connection {
 	security: Security;
 	muxer: string;
 	direction: Direction;
+	/** this node dialled it through its proxy; false for a relayed connection */
+	proxied?: boolean;
 	address: Address;
 	relay_peer_id: Id | null;
 	since: Time;
@@ -803,6 +821,8 @@ export interface PeerDetails {
 	security: Security;
 	muxer: string;
 	direction: Direction;
+	/** this node dialled it through its proxy; false for a relayed connection */
+	proxied?: boolean;
 	address: Address;
 	relay_peer_id: Id | null;
 	since: Time;
@@ -1483,6 +1503,8 @@ export interface Transfer {
 	kind: string;
 	/** the name in the recipient's inbox, if known */
 	stored_as: string | null;
+	/** the hash of the content */
+	root?: string;
 }
 
 export interface FileOffer {
@@ -2220,6 +2242,8 @@ export interface Results {
 	'file.get': Download;
 	'file.list': {
 		messages: FileOffer[];
+		/** the directory for received files */
+		inbox?: string;
 		/** the `before` of the next page */
 		next: number | null;
 	};
