@@ -84,8 +84,6 @@ static const struct pgs_wal *find_stream(const struct pgs_node *n, const struct 
 {
 	const struct pgs_wal *own = n->dir.wal, *wal;
 
-	if (n->server.upgraded_ms && !n->server.source)
-		return NULL;
 	if (!pgs_can_connect(n, from) || own->end < from->dir.oldest || pgs_has(n, PGS_DISK_FULL))
 		return NULL;
 	wal = n->server.pinned ? find_timeline(from->dir.wal, n->server.pinned) : from->dir.wal;
@@ -207,7 +205,7 @@ static void request_wal(struct pgs_node *n)
 		v->received = v->replayed;
 	if (v->promote_to) {
 		pgs_promote(n, v->promote_to);
-	} else if (!v->source && n->cluster->now_ms >= v->connect_ms) {
+	} else if (!v->source && !v->upgraded_ms && n->cluster->now_ms >= v->connect_ms) {
 		v->connect_ms = n->cluster->now_ms + RECONNECT_MS;
 		v->source = v->settings.upstream;
 		receive_wal(n, v->replayed);
