@@ -148,6 +148,24 @@ groups:
           summary: "the copy of {{ $labels.service }} on {{ $labels.instance }} does not catch up"
           description: "To find the cause: p2posctl service show NAME"
           runbook_url: "file:///usr/share/doc/p2pos/docs/guides/runbook.md#p2pospostgrescopystuck"
+      - alert: P2posPostgresPrerequisiteUnmet
+        expr: p2pos_postgres_unmet_prerequisites > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "the copy of {{ $labels.service }} on {{ $labels.instance }} does not meet a prerequisite"
+          description: "To see the fix: p2posctl service show NAME"
+          runbook_url: "file:///usr/share/doc/p2pos/docs/guides/runbook.md#p2pospostgresprerequisiteunmet"
+      - alert: P2posMessageQueueFull
+        expr: p2pos_message_queues_full > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "a message queue on {{ $labels.instance }} has been full for 5 minutes"
+          description: "To find the queue, run there: p2posctl status"
+          runbook_url: "file:///usr/share/doc/p2pos/docs/guides/runbook.md#p2posmessagequeuefull"
       - alert: P2posJobFailed
         expr: max without (instance) (p2pos_job_last_failure_timestamp_seconds) > max without (instance) (p2pos_job_last_success_timestamp_seconds)
         for: 2m

@@ -237,3 +237,24 @@ tests:
             value: 1
           - labels: '{instance="earlier-release"}'
             value: 1
+  - name: an unmet prerequisite and a full queue are reported only if they last
+    interval: 1m
+    input_series:
+      - series: 'p2pos_members{instance="a"}'
+        values: 1x10
+      - series: 'p2pos_postgres_unmet_prerequisites{instance="a",service="db"}'
+        values: 2x10
+      - series: 'p2pos_postgres_unmet_prerequisites{instance="b",service="db"}'
+        values: 0x7 1x2
+      - series: 'p2pos_message_queues_full{instance="a"}'
+        values: 0x7 1x2
+      - series: 'p2pos_message_queues_full{instance="b"}'
+        values: 1x10
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples:
+          - labels: '{alertname="P2posPostgresPrerequisiteUnmet",instance="a"}'
+            value: 1
+          - labels: '{alertname="P2posMessageQueueFull",instance="b"}'
+            value: 1
