@@ -76,6 +76,7 @@ class OpenedByHand(Case):
         a, b = self.start_site(2, "--synchronous")
         self.open_without_quorum(b, a)
         self.site.wait_state(b, "not_ready", QUARANTINED)
+        wait_until("it is detached", lambda: "/p2pos-detached" in (b.dir / "postgresql.auto.conf").read_text())
         self.wait_down(b)
         self.return_to_service(b, a)
 

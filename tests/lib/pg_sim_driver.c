@@ -370,6 +370,7 @@ static enum pg_outcome run_action(struct pgs_node *n, const struct pg_step *step
 	case PG_MARK_OPENED: dir->is_marked = true; break;
 	case PG_QUARANTINE:
 		dir->marked_timeline = dir->wal->timeline;
+		dir->settings.upstream = NULL;
 		n->was_restored |= n->is_forced; /* the service cannot tell */
 		__attribute__((fallthrough));
 	case PG_DEMOTE: pgs_stop_server(n); __attribute__((fallthrough));

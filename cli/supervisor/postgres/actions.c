@@ -33,6 +33,26 @@ static bool stop_writable(struct pg_server *s)
 	return pg_stop(s);
 }
 
+static bool demote_copy(struct pg_server *s, const struct pg_facts *f)
+{
+	if (!stop_writable(s))
+		return false;
+	if (f->cluster.record && f->copy.was_opened && !pg_mark_opened(s))
+		return false;
+	return pg_make_standby(s);
+}
+
+/* An operator may start it to export rows, and the primary's WAL must not overwrite its own then. */
+static bool quarantine_copy(struct pg_node *n)
+{
+	struct pg_server *s = &n->server;
+
+	if (!stop_writable(s))
+		return false;
+	(void)pg_detach(n, 0); /* after a failure, it is detached as soon as it runs */
+	return pg_mark_own_writes(s) && pg_make_standby(s);
+}
+
 static bool run_start(struct pg_server *s, const void *timeline)
 {
 	return pg_start_standby(s, *(const uint32_t *)timeline);
@@ -297,8 +317,8 @@ enum pg_outcome pg_carry_out(struct pg_actor *a, const struct pg_step *step, con
 	case PG_ABSTAIN: break;
 	case PG_END_FORCE: pg_end_force(n); break;
 	case PG_MARK_OPENED: return conclude(pg_mark_opened(s));
-	case PG_DEMOTE: return conclude(stop_writable(s) && pg_make_standby(s));
-	case PG_QUARANTINE: return conclude(stop_writable(s) && pg_mark_own_writes(s) && pg_make_standby(s));
+	case PG_DEMOTE: return conclude(demote_copy(s, f));
+	case PG_QUARANTINE: return conclude(quarantine_copy(n));
 	case PG_CLEAR_TARGETS: return conclude(pg_clear_targets(s));
 	case PG_START_STANDBY: return conclude(start_standby(n, step->timeline));
 	case PG_STOP_STANDBY: return conclude(pg_stop(s) && (!step->torn.timeline || pg_erase_wal(s, step->torn)));

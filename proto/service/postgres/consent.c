@@ -2,8 +2,6 @@
 /* consent.c: which commits an operator has given up, and which must be kept. */
 #include "proto/service/postgres/steps.h"
 
-#define WAS_OPENED "this copy was opened by hand, so it will not be rewound"
-
 bool pg_is_force_outdated(const struct pg_facts *f)
 {
 	const struct pg_cluster_facts *c = &f->cluster;
@@ -39,7 +37,7 @@ bool pg_must_change_marks(const struct pg_machine *m, const struct pg_facts *f, 
 	if (pg_is_force_outdated(f))
 		*ret = pg_repeat(m, PG_END_FORCE, "`force` no longer applies: the service has had a primary since");
 	else if (is_open_unmarked(f) && m->action != PG_MARK_OPENED) /* a failure must not keep the server running */
-		*ret = pg_act(PG_MARK_OPENED, WAS_OPENED);
+		*ret = pg_act(PG_MARK_OPENED, "this copy was opened by hand, so it will not be rewound");
 	else
 		return false;
 	return true;
@@ -61,7 +59,5 @@ struct pg_step pg_demote_copy(const struct pg_record *r, const struct pg_facts *
 {
 	if (has_left_history(r, &f->copy))
 		return pg_act(PG_QUARANTINE, "stopping a server that was restored or opened outside the service");
-	if (r && f->copy.was_opened && !f->disk.is_marked)
-		return pg_act(PG_MARK_OPENED, WAS_OPENED);
 	return pg_act(PG_DEMOTE, "turning the server into a standby, because only a promotion may make it writable");
 }

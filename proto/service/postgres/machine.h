@@ -185,8 +185,8 @@ enum pg_action {
 	PG_END_FORCE,   /* clear `copy.is_forced`, unless the copy is chosen */
 	PG_MARK_OPENED, /* keep `copy.was_opened` set, whatever happens to standby.signal */
 
-	PG_DEMOTE,        /* stop the server, and create standby.signal */
-	PG_QUARANTINE,    /* the same, but first set `copy.has_own_writes` */
+	PG_DEMOTE,        /* stop the server, and create standby.signal; with a record, `copy.was_opened` stays */
+	PG_QUARANTINE,    /* the same, but first set `copy.has_own_writes` and detach the copy */
 	PG_CLEAR_TARGETS, /* remove the recovery_target settings from the configuration */
 	PG_START_STANDBY, /* with a `timeline`, it reads the archive if there is one, and is then pinned to that */
 	PG_STOP_STANDBY,  /* and erase the WAL segment from `torn` on, unless that is zero */
