@@ -109,12 +109,16 @@ class Changes(Case):
         path = a.dir / "postgresql.conf"
         path.write_text(a.settings.replace("wal_keep_size", "# wal_keep_size"))
         self.repair(a, "wal_keep_size is 0")
-        for line in "no syntax at all", "no_such_name = 1", "work_mem = much":
+        for line in "no syntax at all", "no_such_name = 1", "work_mem = much", "shared_buffers = '4G'":
             path.write_text(f"{a.settings}{line}\n")
             self.wait_unmet(a, "has an error")
             path.write_text(a.settings)
             self.wait_unmet(a)
 
+        (a.dir / "pg_hba.conf").chmod(0)
+        self.wait_unmet(a, "has an error")
+        (a.dir / "pg_hba.conf").chmod(0o600)
+        self.wait_unmet(a)
         prepend_rule(a, "no rule")
         self.wait_unmet(a, "has an error")
         prepend_rule(a, "")

@@ -129,10 +129,16 @@ class Upgrades(Case):
             (copy.dir / "postgresql.conf").write_text(copy.settings + "shared_buffers = many\n")
             servers.upgrade_like_rpm(copy)
         expect_no_restart()
+        rules = (a.dir / "pg_hba.conf").read_text()
+        for copy in a, b:
+            wait_until("the error is known", lambda copy=copy: "has an error" in str(self.site.read_candidate(copy)))
+            (copy.dir / "pg_hba.conf").write_text(rules + "no rule\n")
+            (copy.dir / "postgresql.conf").write_text(copy.settings)
+        expect_no_restart()
         a.node.ctl("service", "pause", "db")
         wait_until("b knows of the pause", lambda: self.site.read_view(b)["paused"])
         for copy in a, b:
-            (copy.dir / "postgresql.conf").write_text(copy.settings)
+            (copy.dir / "pg_hba.conf").write_text(rules)
         expect_no_restart()
         a.node.ctl("service", "resume", "db")
         for copy in a, b:

@@ -46,6 +46,9 @@ static int check_server(const void *arg)
 	} else if (!ok) {
 		return 1;
 	}
+	/* This finds an invalid value that only a start would apply. During an upgrade, it fails in other ways. */
+	if (!pg_read_setting(s, "port") && strstr(buf_cstr(&s->errors), "FATAL"))
+		checks.unmet |= PG_BIT(PG_NEED_VALID_FILES);
 	if (!pg_starts_manually(s))
 		checks.unmet |= PG_BIT(PG_NEED_MANUAL_START);
 	return write(STDOUT_FILENO, &checks, sizeof(checks)) != sizeof(checks);
@@ -166,6 +169,8 @@ void pg_checker_observe(struct pg_checker *c, const struct pg_node *n, struct pg
 	else if (holder && pg_read_other_status(holder, &status) && status.role == PG_STATUS_PRIMARY)
 		c->primary = status;
 	unmet = sum_up(c, f).unmet;
+	if (f->server.program == PG_PROGRAM_RENEWABLE && (unmet & PG_BIT(PG_NEED_VALID_FILES)))
+		f->server.program = PG_PROGRAM_REPLACED;
 	f->cluster.unfit = pg_select_unfit(unmet, &c->primary.checks);
 	if (f->cluster.unfit == 0 || f->now_ms - c->held_ms > PG_RIVAL_MS)
 		return;

@@ -28,7 +28,8 @@ struct pg_checker {
 void pg_checker_init(struct pg_checker *c, const struct definition *d);
 /* Starts the checks that are due. */
 void pg_checker_step(struct pg_checker *c, struct pg_node *n, const struct pg_machine *m, const struct pg_facts *f);
-/* After an observation: collects the results, and adds `unfit` and `has_fit_rival` to the facts. */
+/* After an observation: collects the results, and adds `unfit` and `has_fit_rival` to the facts. It also holds back
+ * the restart for a new program while a file has an error. */
 void pg_checker_observe(struct pg_checker *c, const struct pg_node *n, struct pg_facts *f);
 /* Writes the result to `status`, and logs each new problem on standard error. */
 void pg_checker_publish(

@@ -51,7 +51,7 @@ static bool log_in(struct pg_server *s, struct pg_checks *checks)
 static bool inspect_files(struct pg_server *s, struct pg_site *site, struct pg_checks *checks)
 {
 	static const char sql[] =
-		"with h as (select * from pg_hba_file_rules) select current_setting('data_checksums')::bool::int, "
+		"with h as (select * from pg_hba_file_rules) select "
 		"(select count(*) from h where type is null) + "
 		"(select count(error) from pg_file_settings f where sourcefile is not null and not exists "
 		"(select from pg_settings s where s.name = lower(f.name) and context = 'postmaster')), "
@@ -60,12 +60,19 @@ static bool inspect_files(struct pg_server *s, struct pg_site *site, struct pg_c
 		"database <> '{replication}' and not user_name <@ array(select rolname::text from pg_roles "
 		"where current_setting('primary_conninfo') || ' ' like any (array['%user=' || rolname || ' %', "
 		"'%user=''' || rolname || '''%'])))";
-	enum { CHECKSUMS, ERRORS, RULES, COLUMNS };
+	enum { ERRORS, RULES, COLUMNS };
 	uint64_t row[COLUMNS];
 
-	if (!pg_query(s, sql, PG_QUERY_MS) || !pg_parse_numbers(s, buf_cstr(&s->output), row, COLUMNS))
+	if (!pg_query(s, "show data_checksums", PG_QUERY_MS))
 		return false;
-	site->has_checksums = row[CHECKSUMS];
+	site->has_checksums = strcmp(buf_cstr(&s->output), "on") == 0;
+	/* If the session has survived, the server could not read pg_hba.conf. The other checks must go on. */
+	if (!pg_query(s, sql, PG_QUERY_MS)) {
+		checks->unmet |= PG_BIT(PG_NEED_VALID_FILES);
+		return s->session != NULL;
+	}
+	if (!pg_parse_numbers(s, buf_cstr(&s->output), row, COLUMNS))
+		return false;
 	checks->rules = (uint32_t)row[RULES] | 1;
 	if (row[ERRORS])
 		checks->unmet |= PG_BIT(PG_NEED_VALID_FILES);

@@ -327,6 +327,13 @@ static enum pg_run_state observe_open_server(
 	return runs != PG_RUNS_SILENT && probe_server(o, &n->server, m) ? runs : PG_RUNS_SILENT;
 }
 
+static bool has_time_for_restart(const struct pg_machine *m, const struct pg_facts *f)
+{
+	if (f->election || f->cluster.is_paused)
+		return false;
+	return f->token ? m->state == PG_PRIMARY : !pg_machine_has_lease(m);
+}
+
 static enum pg_run_state observe_server(
 	struct pg_observer *o, struct pg_node *n, const struct pg_machine *m, struct pg_facts *f)
 {
@@ -342,7 +349,7 @@ static enum pg_run_state observe_server(
 	o->postmaster = p;
 	f->server.port = p.port;
 	if (p.port)
-		f->server.program = pg_inspect_program(s, p.pid);
+		f->server.program = pg_inspect_program(s, p.pid, has_time_for_restart(m, f));
 	if (p.accepts_connections && f->server.is_in_custody && !f->token)
 		return PG_RUNS_SILENT; /* a query could only delay the stop */
 	if (p.accepts_connections)

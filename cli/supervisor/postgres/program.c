@@ -27,10 +27,12 @@ static bool is_changing(const char *dir)
 	return stat(dir, &st) == 0 && llabs(cli_now().sec - st.st_mtime) < QUIET_SEC;
 }
 
-enum pg_program_state pg_inspect_program(struct pg_server *s, pid_t postmaster)
+enum pg_program_state pg_inspect_program(struct pg_server *s, pid_t postmaster, bool may_restart)
 {
 	if (!is_replaced(postmaster))
 		return PG_PROGRAM_CURRENT;
+	if (!may_restart)
+		return PG_PROGRAM_REPLACED;
 	if (is_changing(s->bindir) || is_changing(pg_path_in(s->bindir, "../lib").text))
 		return PG_PROGRAM_REPLACED;
 	if (!pg_has_right_version(s))

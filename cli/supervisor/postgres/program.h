@@ -10,6 +10,7 @@
 #include "cli/supervisor/postgres/server.h"
 #include "proto/service/postgres/machine.h"
 
-enum pg_program_state pg_inspect_program(struct pg_server *s, pid_t postmaster);
+/* Only with `may_restart` does it run the new program, and can return PG_PROGRAM_RENEWABLE. */
+enum pg_program_state pg_inspect_program(struct pg_server *s, pid_t postmaster, bool may_restart);
 
 #endif

@@ -447,6 +447,14 @@ static bool awaits_restart(const struct pg_facts *f)
 	return pg_is_recorded_primary(f->cluster.record, &f->copy);
 }
 
+/* Without a primary, an election may need the standby, and a restart would forget how much WAL it has received. */
+static bool must_renew_program(const struct pg_facts *f)
+{
+	if (f->server.program != PG_PROGRAM_RENEWABLE)
+		return false;
+	return f->cluster.is_holder_running || f->server.runs != PG_RUNS_STANDBY;
+}
+
 struct pg_step pg_step_standby(struct pg_machine *m, const struct pg_facts *f)
 {
 	forget_outdated(m, f);
@@ -477,7 +485,7 @@ struct pg_step pg_step_standby(struct pg_machine *m, const struct pg_facts *f)
 		return wait_in(m, PG_UNMANAGED, "this copy is not started as a standby while its node has the lease");
 	if (f->server.runs == PG_RUNS_NOTHING)
 		return start_standby(m, f);
-	if (f->server.program == PG_PROGRAM_RENEWABLE)
+	if (must_renew_program(f))
 		return pg_act(PG_STOP_STANDBY, "restarting the standby, because its program was upgraded");
 	return step_running(m, f);
 }
