@@ -308,6 +308,21 @@ class Addresses(Case):
         answer = define(a, "add", "db", *options, "vip.test", "--address", "10.77.0.100/16", check=False)
         self.assertIn("is a name of the virtual IP", answer.err)
 
+    @long_test
+    @with_stack
+    def test_a_named_address_that_fails_or_leads_to_another_copy_is_reported_and_not_used(self):
+        a, b, c = self.make_dual_stack_site()
+        for copy in b, c:
+            copy.use_port(a.port)
+        for copy, host in (a, "127.0.0.3"), (b, c.host), (c, c.host):
+            copy.start_service(*OPTIONS, "--replication-address", host)
+        self.site.wait_state(a, "running")
+        a.query("insert into log values (1)")
+        wait_until("the warning", lambda: "replication connection" in str(self.site.read_candidate(a)), pause=0.2)
+        wait_until("b is not ready", lambda: "cannot replicate" in str(self.site.read_candidate(b)["reason"]), pause=0.2)
+        self.assertIn("is another copy", a.log() + c.log())
+        wait_until("c could follow b", lambda: f"{b.node.name} is {b.host}" in c.log())
+
     def require_certificate(self, copy: Copy) -> None:
         """Each server has a self-signed certificate for its host name."""
         name, base = f"{copy.node.name}.test", copy.base
@@ -365,11 +380,10 @@ class Addresses(Case):
             answer = define(a, "set", "db", "--replication-address", *options, check=False)
             self.assertIn(text, answer.err)
             self.assertNotEqual(answer.code, 0)
-        for copy, option, host in ((a, "--replication-address=127.0.0.2", "127.0.0.2"),
-                                   (b, "--replication-address=127.0.0.2", "127.0.0.1"),
-                                   (b, "--unset=replication-address", "127.0.0.2")):
-            define(copy, "set", "db", option)
+        for host in "127.0.0.2", "127.0.0.1":
+            define(a, "set", "db", "--replication-address", host)
             wait_rows(b, "select sender_host from pg_stat_wal_receiver where status = 'streaming'", host)
+        define(a, "set", "db", "--unset=replication-address")
         self.assertEqual(a.find_postmaster(), postmaster)
 
     @long_test

@@ -5,11 +5,12 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "cli/supervisor/postgres/identity.h"
 #include "cli/supervisor/postgres/inspect.h"
 
 #define REWIND_MS    30000 /* between two attempts that also connect as pg_rewind does */
 #define INTERVAL_MS  5000 /* after a failure, the next step tries again */
-#define TIMEOUT_MS   (4 * PG_QUERY_MS) /* for the four programs of try_connection() */
+#define TIMEOUT_MS   (6 * PG_QUERY_MS) /* for the six programs of try_connection() */
 #define FAILURES_MIN 2  /* a single failure may be a restart that the standby has not reported yet */
 #define NAME_LEN_MAX 44 /* of a node in the reason; a longer name is cut */
 
@@ -20,6 +21,7 @@ struct target {
 	const char *host;
 	uint32_t port;
 	bool tries_rewind;
+	const struct pg_name *name; /* the copy that must answer, if an operator has named the host; or NULL */
 };
 
 bool pg_read_other_status(const struct view_candidate *candidate, struct pg_status *ret)
@@ -35,10 +37,16 @@ bool pg_read_other_status(const struct view_candidate *candidate, struct pg_stat
 
 static enum outcome try_rewind(const struct target *t)
 {
-	if (pg_query_remote(t->server, t->host, t->port, "", PG_REWIND_QUERY))
-		return strcmp(buf_cstr(&t->server->output), "t") == 0 ? REACHABLE : NO_REWIND_GRANT;
+	if (!pg_query_remote(t->server, t->host, t->port, "", PG_REWIND_QUERY)) {
+		(void)dprintf(STDOUT_FILENO, "%s", t->server->error);
+		return NO_REWIND_LOGIN;
+	}
+	if (strcmp(buf_cstr(&t->server->output), "t") != 0)
+		return NO_REWIND_GRANT;
+	if (!t->name || pg_has_remote_identity(t->server, t->host, t->port, t->name))
+		return REACHABLE;
 	(void)dprintf(STDOUT_FILENO, "%s", t->server->error);
-	return NO_REWIND_LOGIN;
+	return UNREACHABLE;
 }
 
 /* Runs in the child, which has none of the caller's descriptors and so must not use the server's session. */
@@ -112,7 +120,8 @@ void pg_access_step(struct pg_access *a, struct pg_node *n, struct pg_status *st
 	view_each_candidate (&n->view, candidate) {
 		const char *peer_id = candidate->peer_id;
 		struct pg_name name = pg_name_of_peer(peer_id);
-		const char *host = pg_find_address(n, &name);
+		const char *named = pg_find_named_address(candidate);
+		const char *host = named ? named : pg_find_address(n, &name);
 		struct pg_access_probe *p;
 		struct pg_status other;
 
@@ -129,7 +138,8 @@ void pg_access_step(struct pg_access *a, struct pg_node *n, struct pg_status *st
 		if (p->role != other.role)
 			p->failures = 0;
 		p->role = other.role;
-		step_probe(p, &(struct target){&n->server, host, other.port, false}, view_name_candidate(candidate));
+		step_probe(p, &(struct target){&n->server, host, other.port, false, named ? &name : NULL},
+			view_name_candidate(candidate));
 		if (p->failures < FAILURES_MIN)
 			continue;
 		if (p->outcome == UNREACHABLE)

@@ -10,7 +10,6 @@
 #include "cli/supervisor/postgres/identity.h"
 #include "proto/base/text.h"
 #include "proto/multi/maddr.h"
-#include "proto/service/postgres/host.h"
 
 #define FILE_NAME   "addresses"
 #define CHOICES_MAX 16   /* further addresses of a node are not tried */
@@ -30,17 +29,11 @@ static const struct view_candidate *find_candidate(const struct pg_node *n, cons
 	return NULL;
 }
 
-/* A name that two copies report comes from a service file that was copied unchanged. */
-static const char *find_named(const struct pg_node *n, const struct view_candidate *candidate)
+const char *pg_find_named_address(const struct view_candidate *candidate)
 {
 	const char *host = view_find_detail(candidate, PG_HOST_KEY);
 
-	if (!pg_is_host(host))
-		return NULL;
-	view_each_candidate (&n->view, other)
-		if (other != candidate && other->is_online && view_is_same(view_find_detail(other, PG_HOST_KEY), host))
-			return NULL;
-	return host;
+	return pg_is_host(host) ? host : NULL;
 }
 
 /* p2posd does not advertise a virtual IP, but an operator may have told it to dial one. */
@@ -64,12 +57,12 @@ const char *pg_find_address(const struct pg_node *n, const struct pg_name *name)
 
 	if (!candidate || candidate->is_self || !candidate->is_online)
 		return NULL;
-	named = find_named(n, candidate);
+	each_entry (&n->addresses, e)
+		if (e->host[0] && pg_name_eq(&e->name, name))
+			return e->host;
+	named = pg_find_named_address(candidate);
 	if (named)
 		return named;
-	each_entry (&n->addresses, e)
-		if (e->ip[0] && pg_name_eq(&e->name, name))
-			return e->ip;
 	if (!pg_is_host(candidate->address) || is_virtual(&n->view, candidate->address))
 		return NULL;
 	return candidate->address;
@@ -94,7 +87,7 @@ void pg_load_addresses(struct pg_node *n)
 		if (!pg_is_host(ip))
 			return;
 		(void)text_copy(e->name.text, sizeof(e->name.text), bytes_str(name));
-		(void)text_copy(e->ip, sizeof(e->ip), bytes_str(ip));
+		(void)text_copy(e->host, sizeof(e->host), bytes_str(ip));
 	}
 }
 
@@ -104,8 +97,8 @@ static void save_addresses(struct pg_node *n)
 	struct buf text = BUF_INIT;
 
 	each_entry (&n->addresses, e)
-		if (e->ip[0])
-			(void)buf_printf(&text, "%s %s\n", e->name.text, e->ip);
+		if (e->host[0])
+			(void)buf_printf(&text, "%s %s\n", e->name.text, e->host);
 	(void)pg_write_file(&n->server, n->server.statedir, FILE_NAME, buf_bytes(&text));
 	buf_deinit(&text);
 }
@@ -116,7 +109,7 @@ struct search {
 	struct pg_server *server;
 	struct pg_name name;
 	uint32_t port;
-	char choices[CHOICES_MAX][INET6_ADDRSTRLEN];
+	char choices[CHOICES_MAX][PG_HOST_SIZE];
 	size_t count;
 };
 
@@ -130,7 +123,7 @@ static void add_choice(struct search *x, const struct view_services *services, c
 	for (size_t i = 0; i < services->count; i++)
 		if (is_virtual(&services->at[i], ip))
 			return;
-	x->count += text_copy(x->choices[x->count], INET6_ADDRSTRLEN, bytes_str(ip));
+	x->count += text_copy(x->choices[x->count], PG_HOST_SIZE, bytes_str(ip));
 }
 
 /* Returns NULL for the address of a relay, and for a name. */
@@ -152,6 +145,7 @@ static void list_choices(struct pg_node *n, const struct view_candidate *candida
 	const char *address;
 
 	if (pg_list_services(n, &services) && pg_load_member(n, candidate->peer_id, &member)) {
+		add_choice(x, &services, pg_find_named_address(candidate));
 		add_choice(x, &services, kept);
 		add_choice(x, &services, candidate->address);
 		for (size_t i = 0; (address = view_find_member_address(&member, i)); i++)
@@ -188,7 +182,7 @@ static void begin_search(struct pg_node *n, const struct view_candidate *candida
 	struct search x = {&n->server, e->name, .port = port};
 	struct pg_addresses *a = &n->addresses;
 
-	list_choices(n, candidate, e->ip, &x);
+	list_choices(n, candidate, e->host, &x);
 	(void)text_copy(e->seen, sizeof(e->seen), bytes_str(candidate->address ? candidate->address : ""));
 	a->searched = e;
 	a->child = CHILD_INIT;
@@ -203,10 +197,11 @@ static void finish_search(struct pg_node *n)
 
 	e->is_confirmed = a->child.result.code == 0;
 	e->due_ms = cli_clock_ms() + RETRY_MS;
-	if (candidate && e->is_confirmed && strcmp(e->ip, a->child.result.output) != 0) {
-		(void)text_copy(e->ip, sizeof(e->ip), bytes_str(a->child.result.output));
+	if (candidate && e->is_confirmed && strcmp(e->host, a->child.result.output) != 0) {
+		(void)text_copy(e->host, sizeof(e->host), bytes_str(a->child.result.output));
 		save_addresses(n);
-		(void)dprintf(STDERR_FILENO, "the replication address of %s is %s\n", view_name_candidate(candidate), e->ip);
+		(void)dprintf(STDERR_FILENO, "the replication address of %s is %s\n", view_name_candidate(candidate),
+			e->host);
 	}
 	child_cancel(&a->child);
 	a->searched = NULL;
@@ -229,7 +224,11 @@ static struct pg_address *claim_entry(struct pg_node *n, struct pg_name name)
 static bool needs_search(const struct pg_node *n, const struct view_candidate *candidate, const struct pg_address *e,
 	enum pg_state state, const struct pg_status *status)
 {
+	const char *named = pg_find_named_address(candidate);
+
 	if (!e->is_confirmed)
+		return true;
+	if (named && strcmp(named, e->host) != 0)
 		return true;
 	/* The server may have been renumbered, and another copy may have its old address. */
 	if (candidate->address && strcmp(candidate->address, e->seen) != 0)
@@ -265,7 +264,7 @@ void pg_maintain_addresses(struct pg_node *n, enum pg_state state, const struct 
 	if (n->addresses.searched)
 		return;
 	view_each_candidate (&n->view, candidate) {
-		bool is_wanted = find_port(n, candidate) && !find_named(n, candidate);
+		bool is_wanted = find_port(n, candidate) != 0;
 		struct pg_address *e = is_wanted ? claim_entry(n, pg_name_of_peer(candidate->peer_id)) : NULL;
 
 		if (!e)
