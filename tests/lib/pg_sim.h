@@ -204,4 +204,9 @@ void pgs_tick_driver(struct pgs_node *n);
 /* `service postgres rebuild` */
 bool pgs_rebuild(struct pgs_node *n);
 
+/* ---- pg_sim_oracle.c ---- */
+
+bool pgs_can_have_primary(struct pgs_cluster *s);
+bool pgs_may_need_rebuild(const struct pgs_node *n);
+
 #endif

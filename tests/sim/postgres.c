@@ -367,64 +367,6 @@ static void end_faults(struct pgs_cluster *s)
 
 /* ---- the third invariant ---- */
 
-/* Is it on a timeline that was begun by hand, and that the service has not continued? */
-static bool has_followed_outsider(const struct pgs_node *n)
-{
-	const struct pgs_cluster *s = n->cluster;
-
-	return s->by_hand && pgs_contains(n->dir.wal, s->by_hand) && !pgs_contains(s->recorded->dir.wal, s->by_hand);
-}
-
-static bool is_available(const struct pgs_node *n)
-{
-	if (has_followed_outsider(n))
-		return false;
-	if (n->dir.marks.was_opened && n != n->cluster->recorded)
-		return false;
-	return pgs_is_online(n) && !n->was_restored && !n->dir.is_torn;
-}
-
-/* A copy with --no-promote may have further commits, which the winner must fetch. */
-static bool can_be_promoted(const struct pgs_node *n)
-{
-	PGS_EACH (other, n->cluster)
-		if (other->options.no_promote && (other == n || other->dir.oldest > n->dir.wal->end))
-			return false;
-	return true;
-}
-
-/* Does the record show that an available copy has every commit? This compares the contents of the WAL, and uses none of
- * the rules under test. */
-static bool can_have_primary(struct pgs_cluster *s)
-{
-	const struct pg_record *r = &s->record;
-	size_t answers = 0, candidates = 0;
-
-	PGS_EACH (n, s)
-		if (pgs_is_online(n) &&
-			(n->is_forced || (!s->recorded && (n->dir.marks.is_adopting || !n->dir.has_signal))))
-			return true;
-	if (!s->recorded)
-		return false;
-	if (is_available(s->recorded))
-		return true;
-	PGS_EACH (n, s) {
-		bool may_be_on_parent = r->base == r->fork && r->standbys.count == 0 && !r->is_stopped;
-
-		if (!is_available(n) || n->dir.marks.origin != r->origin)
-			continue;
-		if (n->dir.wal->timeline != r->timeline && !(may_be_on_parent && n->dir.wal->timeline == r->parent))
-			continue;
-		answers += pg_set_has(&r->standbys, n->name.text);
-		candidates += can_be_promoted(n) && pgs_contains(n->dir.wal, s->recorded_wal);
-	}
-	if (candidates == 0)
-		return false;
-	if (r->is_stopped || r->quorum == 0)
-		return true;
-	return !pg_is_alone(r) && answers + r->quorum > r->standbys.count;
-}
-
 /* Returns false if the service is right to have no primary. */
 static bool await_primary(struct pgs_cluster *s)
 {
@@ -435,7 +377,7 @@ static bool await_primary(struct pgs_cluster *s)
 		run_for(s, PG_TICK_MS); /* the supervisor may not have seen the last failure yet */
 	PGS_EACH (n, s)
 		from = mono_max(from, policy_status(n->policy)->backoff_until);
-	for (; !has_primary(s) && can_have_primary(s); pgs_tick(s)) {
+	for (; !has_primary(s) && pgs_can_have_primary(s); pgs_tick(s)) {
 		const struct pgs_node *donor = s->holder ? s->holder->dir.settings.upstream : NULL;
 
 		if (donor && donor->dir.oldest > s->holder->dir.wal->end)
@@ -462,34 +404,6 @@ static void force_copy(struct pgs_cluster *s)
 	(void)await_primary(s);
 }
 
-static bool may_need_rebuild(const struct pgs_node *n)
-{
-	const struct pgs_cluster *s = n->cluster;
-	const struct pgs_directory *own = &n->dir, *primary = &s->recorded->dir;
-
-	if (own->is_torn || own->wal->end < primary->oldest)
-		return true;
-	if (own->marks.has_origin && own->marks.origin != s->record.origin)
-		return true;
-	if (own->marks.was_opened || own->is_marked)
-		return true;
-	if (n->was_restored && own->marked_timeline)
-		return true;
-	/* It heads for an abandoned timeline, and the service does not restart a copy whose history it has not seen. */
-	if (own->wal->timeline < s->record.adopted && n->server.heading > own->wal->timeline)
-		return true;
-	if (pgs_contains(primary->wal, own->wal))
-		return false;
-	if (has_followed_outsider(n) && own->wal->timeline >= s->record.parent)
-		return true;
-	/* It needed the archive, where a drill has taken the number of the recorded timeline. */
-	if (own->wal == s->archive[s->record.timeline])
-		return true;
-	if (n->was_restored || own->wal->timeline < s->record.adopted)
-		return true;
-	return pgs_find_divergence(own->wal, primary->wal) < own->oldest;
-}
-
 static void rebuild_on_advice(struct pgs_node *n)
 {
 	/* A backup can recover into a drill's timeline, if a promotion without the archive has reused its number. */
@@ -498,7 +412,7 @@ static void rebuild_on_advice(struct pgs_node *n)
 	if (n->driver.readiness.defect == PG_DEFECT_NONE && !(is_misled && n->driver.readiness.is_stalled))
 		return;
 	pgs_log(n, "operator: rebuild, because %s", n->driver.readiness.reason.text);
-	pgs_require(n->cluster, may_need_rebuild(n), "a copy asks for a rebuild that it does not need");
+	pgs_require(n->cluster, pgs_may_need_rebuild(n), "a copy asks for a rebuild that it does not need");
 	n->dir.is_rebuilding = true;
 	run_for(n->cluster, 2000);
 	(void)pgs_rebuild(n);
