@@ -135,6 +135,8 @@ static void observe_primary(const struct pgs_node *n, struct pg_facts *f, struct
 
 		if (other->server.source != n)
 			continue;
+		if (!other->is_managed) /* it gets its application_name when the service first attaches it */
+			continue;
 		senders[f->server.senders.count++] = (struct pg_sender){.name = other->name,
 			.sent = other->server.sent,
 			.flushed = other->server.received,
