@@ -13,8 +13,22 @@ static size_t find_rejected(const struct proxy_backoff *b, const struct proxy_ta
 	return i;
 }
 
+/* Returns the entry of `target`, or NULL. */
+static char *find_opened(struct proxy_backoff *b, const struct proxy_target *target)
+{
+	char text[PROXY_TARGET_SIZE];
+
+	(void)proxy_format_target(target, text);
+	for (size_t i = 0; i < PROXY_OPENED_MAX; i++)
+		if (strcmp(b->opened[i], text) == 0)
+			return b->opened[i];
+	return NULL;
+}
+
 bool proxy_backoff_admit(struct proxy_backoff *b, const struct proxy_target *target, mono_t now)
 {
+	if (find_opened(b, target))
+		return true;
 	if (b->count < PROXY_REJECTED_MAX && find_rejected(b, target) == b->count)
 		return true;
 	if (!mono_reached(b->retry_at, now))
@@ -49,12 +63,18 @@ static void note_other_failure(struct proxy_backoff *b, const struct proxy_targe
 void proxy_backoff_note(
 	struct proxy_backoff *b, const struct proxy_target *target, const struct proxy_result *result, mono_t now)
 {
+	char *opened = find_opened(b, target);
+
 	if (result->outcome == PROXY_OPEN) {
 		b->count = 0;
+		if (!opened)
+			(void)proxy_format_target(target, b->opened[b->next_opened++ % PROXY_OPENED_MAX]);
 	} else if (result->outcome == PROXY_WRONG_CREDENTIALS || result->outcome == PROXY_NEEDS_CREDENTIALS) {
+		if (opened)
+			opened[0] = '\0';
 		b->rejection = *result;
 		note_rejection(b, target, now);
-	} else {
+	} else if (!opened) {
 		note_other_failure(b, target, now);
 	}
 }

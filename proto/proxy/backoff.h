@@ -12,11 +12,14 @@
 
 #define PROXY_BACKOFF_MS_MIN 5000
 #define PROXY_BACKOFF_MS_MAX 300000
-#define PROXY_REJECTED_MAX   16 /* destinations; with that many, the backoff applies to all others too */
+#define PROXY_REJECTED_MAX   16 /* destinations; with that many, the backoff applies to unknown ones too */
+#define PROXY_OPENED_MAX     16 /* destinations that are known to work; a further one replaces the oldest */
 
 struct proxy_backoff {
 	char rejected[PROXY_REJECTED_MAX][PROXY_TARGET_SIZE];
 	size_t count;
+	char opened[PROXY_OPENED_MAX][PROXY_TARGET_SIZE]; /* a ring; "" after a rejection */
+	size_t next_opened;
 	struct proxy_result rejection; /* the latest one */
 	int64_t delay_ms;
 	mono_t retry_at;

@@ -53,11 +53,26 @@ static void a_rejection_for_one_destination_does_not_block_another(void **state)
 	assert_true(dial(&b, 443, PROXY_OPEN, PROXY_BACKOFF_MS_MIN - 1));
 }
 
+static void a_destination_that_has_opened_is_admitted_until_it_is_rejected(void **state)
+{
+	struct proxy_backoff b = {0};
+
+	(void)state;
+	assert_true(dial(&b, 443, PROXY_OPEN, 0));
+	for (unsigned i = 1; i <= PROXY_REJECTED_MAX; i++)
+		assert_true(dial(&b, i, PROXY_WRONG_CREDENTIALS, 0));
+	assert_true(dial(&b, 443, PROXY_TARGET_FAILED, 1));
+	assert_false(dial(&b, 1, PROXY_WRONG_CREDENTIALS, 1));
+	assert_true(dial(&b, 443, PROXY_WRONG_CREDENTIALS, 2));
+	assert_false(dial(&b, 443, PROXY_WRONG_CREDENTIALS, 3));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(rejected_logins_are_rare_and_a_repair_is_noticed),
 		cmocka_unit_test(a_rejection_for_one_destination_does_not_block_another),
+		cmocka_unit_test(a_destination_that_has_opened_is_admitted_until_it_is_rejected),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
