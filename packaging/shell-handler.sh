@@ -33,7 +33,8 @@ is_first=true
 while read -r line || [ -n "$line" ]; do
   case $line in
     *"$cr" | '#'*"$cr"*) refuse "the script has Windows or Mac line endings (CRLF or CR); save it with LF" ;;
-    '#!/'* | '#! /'*) shebang=${shebang:-$line} ;;
+    '#!!'*) ! "$is_first" || shebang=$line ;; # a banner, even if it mentions a path
+    '#!'*/* | '#!'[[:lower:]]*) shebang=${shebang:-$line} ;;
     '#!'*) ! "$is_first" || shebang=$line ;;
     '#'*) ;;
     '') continue ;;

@@ -24,6 +24,10 @@ class Interpreter(unittest.TestCase):
                                             ("#!/bin/bash", "#! /bin/bash\t-eu ", "#!/usr/bin/env bash", "#!/usr/bin/env -S bash -e -u")):
             self.expect(f"{lead}{line}\n{GUARDED}", 3)
 
+    def test_an_unusual_line_after_a_comment_is_honoured_or_refused(self):
+        for line, code in (("#!\t/bin/bash", 3), ("#!  /bin/bash", 3), ("#!bin/bash", 126), ("#!bash", 126)):
+            self.expect(f"# licence\n#!!! see /etc/motd\n#! a note\n{line}\n{GUARDED}", code)
+
     def test_the_argument_is_passed_as_it_is(self):
         self.expect("#!/bin/sh -e\nfalse\necho ran", 1)
         self.expect("#!/usr/bin/printf * $HOME  `id`%.0s", 0, "* $HOME  `id`")
