@@ -23,8 +23,14 @@
 /* Indexes of the descriptors that are polled. The first three are also the command's descriptor numbers. */
 enum { INPUT, OUTPUT, ERRORS, EXIT, WATCHED };
 
-static _Noreturn void exec_command(const struct handler_opts *o, const int ends[EXIT], pid_t parent)
+struct pids {
+	pid_t child; /* the one that we wait for: the reaper, or else the command */
+	pid_t command;
+};
+
+static _Noreturn void exec_command(const struct handler_opts *o, const int ends[EXIT], pid_t parent, int pid_fd)
 {
+	const pid_t self = getpid();
 	sigset_t none;
 
 	for (int signum = 1; signum < NSIG; signum++)
@@ -36,14 +42,87 @@ static _Noreturn void exec_command(const struct handler_opts *o, const int ends[
 		_exit(1); /* it ended before that */
 	if (o->timeout_ms)
 		(void)setpgid(0, 0);
-	/* The command adopts its own orphans. If we did, they would mix with those that earlier commands have left. */
-	if (o->must_stop)
-		(void)prctl(PR_SET_CHILD_SUBREAPER, 1);
+	if (pid_fd >= 0 && write(pid_fd, &self, sizeof(self)) < 0)
+		_exit(1);
 	(void)umask(o->umask);
 	for (int i = 0; i < EXIT; i++)
 		(void)dup2(ends[i], i);
 	(void)execl("/bin/sh", "sh", "-c", o->command, (char *)NULL);
 	_exit(127);
+}
+
+/* The new process writes its ID to `pid_fd`, unless that is -1. */
+static pid_t fork_command(const struct handler_opts *o, const int ends[EXIT], int pid_fd)
+{
+	const pid_t parent = getpid(), pid = fork();
+
+	if (pid == 0)
+		exec_command(o, ends, parent, pid_fd);
+	if (pid > 0 && o->timeout_ms)
+		(void)setpgid(pid, pid); /* the child does the same, but may not have run yet at the time limit */
+	return pid;
+}
+
+static int get_exit_code(int status)
+{
+	return WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status);
+}
+
+/* The reaper is the command's parent, adopts its orphans, and exits with it. The command itself might not reap them,
+ * and in the caller they would mix with those of earlier commands. A signal to $PPID is meant for the caller. */
+static _Noreturn void run_reaper(const struct handler_opts *o, const int ends[EXIT], pid_t caller, int pid_fd)
+{
+	pid_t command, ended;
+	siginfo_t info;
+	sigset_t all;
+	int status;
+
+	(void)sigfillset(&all);
+	(void)sigprocmask(SIG_SETMASK, &all, NULL);
+	(void)prctl(PR_SET_PDEATHSIG, SIGKILL);
+	if (getppid() != caller)
+		_exit(1);
+	(void)prctl(PR_SET_CHILD_SUBREAPER, 1);
+	command = fork_command(o, ends, pid_fd);
+	if (command < 0)
+		_exit(1);
+	descriptors_close_from(STDERR_FILENO + 1);
+	for (;;) {
+		if (sigwaitinfo(&all, &info) < 0)
+			continue;
+		if (info.si_signo == SIGCHLD) {
+			while ((ended = waitpid(-1, &status, WNOHANG)) > 0)
+				if (ended == command)
+					_exit(get_exit_code(status));
+		} else if (info.si_code == SI_USER && info.si_pid != caller) {
+			(void)kill(caller, info.si_signo);
+		}
+	}
+}
+
+/* After a failure, `command` is -1. */
+static struct pids start_command(const struct handler_opts *o, const int ends[EXIT])
+{
+	const pid_t caller = getpid();
+	struct pids pids = {-1, -1};
+	int fds[2];
+
+	if (!o->must_stop) {
+		pids.child = pids.command = fork_command(o, ends, -1);
+		return pids;
+	}
+	if (pipe2(fds, O_CLOEXEC) != 0)
+		return pids;
+	pids.child = fork();
+	if (pids.child == 0)
+		run_reaper(o, ends, caller, fds[1]);
+	close(fds[1]);
+	while (read(fds[0], &pids.command, sizeof(pids.command)) < 0 && errno == EINTR)
+		;
+	close(fds[0]);
+	if (pids.child > 0 && pids.command < 0)
+		(void)waitpid(pids.child, NULL, 0);
+	return pids;
 }
 
 static void close_fd(int *fd)
@@ -126,24 +205,24 @@ static void poll_command(const struct handler_opts *o, struct pollfd p[WATCHED],
 }
 
 /* The grace period covers the whole group, because the shell often exits before its children have cleaned up. */
-static void stop_process_group(const struct handler_opts *o, pid_t pid, struct pollfd p[WATCHED], struct bytes *input,
-	struct handler_output *output)
+static void stop_process_group(const struct handler_opts *o, struct pids pids, struct pollfd p[WATCHED],
+	struct bytes *input, struct handler_output *output)
 {
 	const int64_t kill_at = cli_clock_ms() + HANDLER_GRACE_MS;
 	bool has_exited = false;
 
-	(void)kill(-pid, SIGTERM);
-	(void)kill(-pid, SIGCONT); /* a stopped process cannot handle SIGTERM */
+	(void)kill(-pids.command, SIGTERM);
+	(void)kill(-pids.command, SIGCONT); /* a stopped process cannot handle SIGTERM */
 	while (cli_clock_ms() < kill_at) {
 		poll_command(o, p, STOPPING_MS, input, output);
-		has_exited = has_exited || waitpid(pid, NULL, WNOHANG) != 0;
-		if (has_exited && kill(-pid, 0) != 0)
+		has_exited = has_exited || waitpid(pids.child, NULL, WNOHANG) != 0;
+		if (has_exited && kill(-pids.command, 0) != 0)
 			return;
 	}
-	(void)kill(-pid, SIGKILL);
+	(void)kill(-pids.command, SIGKILL);
 	if (!has_exited)
-		(void)kill(pid, SIGKILL); /* it may have left its group */
-	while (!has_exited && waitpid(pid, NULL, WNOHANG) == 0)
+		(void)kill(pids.command, SIGKILL); /* it may have left its group */
+	while (!has_exited && waitpid(pids.child, NULL, WNOHANG) == 0)
 		poll_command(o, p, TICK_MS, input, output);
 }
 
@@ -168,16 +247,16 @@ static size_t signal_descendants(const struct tree *others, int signum)
 }
 
 /* A process that we may not signal keeps this waiting, because a return would confirm that the command has ended. */
-static void stop_process_tree(const struct handler_opts *o, pid_t pid, struct pollfd p[WATCHED], struct bytes *input,
-	struct handler_output *output)
+static void stop_process_tree(const struct handler_opts *o, struct pids pids, struct pollfd p[WATCHED],
+	struct bytes *input, struct handler_output *output)
 {
 	const int64_t kill_at = cli_clock_ms() + HANDLER_GRACE_MS;
 	/* A wrapper script can have passed its own children on to us. */
-	struct tree others = tree_scan(&(struct tree){.at = &(struct tree_entry){.pid = pid}, .count = 1});
+	struct tree others = tree_scan(&(struct tree){.at = &(struct tree_entry){.pid = pids.child}, .count = 1});
 
 	(void)prctl(PR_SET_CHILD_SUBREAPER, 1);
 	if (signal_descendants(&others, SIGTERM) == 0)
-		(void)kill(pid, SIGTERM); /* there is no /proc */
+		(void)kill(pids.command, SIGTERM); /* there is no /proc */
 	(void)signal_descendants(&others, SIGCONT);
 	while (reap_children()) {
 		if (cli_clock_ms() >= kill_at && signal_descendants(&others, SIGKILL) == 0 && others.count > 0)
@@ -189,7 +268,7 @@ static void stop_process_tree(const struct handler_opts *o, pid_t pid, struct po
 }
 
 /* The command's exit ends the wait. The end of its output does not, because a background process can delay that. */
-static int wait_for_exit(const struct handler_opts *o, pid_t pid, struct pollfd p[WATCHED],
+static int wait_for_exit(const struct handler_opts *o, struct pids pids, struct pollfd p[WATCHED],
 	struct handler_output *output)
 {
 	const int64_t deadline = o->timeout_ms ? cli_clock_ms() + o->timeout_ms : INT64_MAX;
@@ -197,21 +276,24 @@ static int wait_for_exit(const struct handler_opts *o, pid_t pid, struct pollfd 
 	int64_t until, ms = LINGER_MS;
 	int status = 0;
 
-	while (waitpid(pid, &status, WNOHANG) == 0) {
+	while (waitpid(pids.child, &status, WNOHANG) == 0) {
 		const int64_t remaining_ms = deadline - cli_clock_ms();
 
 		if (o->must_stop && *o->must_stop) {
 			output->was_stopped = true;
-			stop_process_tree(o, pid, p, &left, output);
+			stop_process_tree(o, pids, p, &left, output);
 			break;
 		}
 		if (remaining_ms <= 0) {
 			output->has_timed_out = true;
-			stop_process_group(o, pid, p, &left, output);
+			stop_process_group(o, pids, p, &left, output);
 			break;
 		}
 		poll_command(o, p, remaining_ms, &left, output);
 	}
+	/* Without the reaper, the result is unknown and the command may still run, as if we had been killed. */
+	if (pids.child != pids.command && WIFSIGNALED(status))
+		(void)raise(WTERMSIG(status));
 	close_fd(&p[INPUT].fd);
 	close_fd(&p[EXIT].fd);
 	for (until = cli_clock_ms() + ms; ms > 0 && has_writers(p); ms = until - cli_clock_ms())
@@ -221,7 +303,7 @@ static int wait_for_exit(const struct handler_opts *o, pid_t pid, struct pollfd 
 		return HANDLER_STOPPED;
 	if (output->has_timed_out)
 		return HANDLER_TIMED_OUT;
-	return WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status);
+	return get_exit_code(status);
 }
 
 /* If we closed the pipes, a background process would die of SIGPIPE at its next write. So a detached process reads
@@ -273,7 +355,7 @@ int handler_run(const struct handler_opts *o, struct handler_output *output)
 {
 	struct pollfd p[WATCHED] = {{-1, POLLOUT, 0}, {-1, POLLIN, 0}, {-1, POLLIN, 0}, {-1, POLLIN, 0}};
 	int ends[EXIT] = {-1, -1, -1}, status = -1;
-	pid_t parent = getpid(), pid = -1;
+	struct pids pids = {-1, -1};
 	sigset_t child, before;
 
 	(void)signal(SIGCHLD, SIG_DFL); /* ignoring it would discard the exit status */
@@ -282,16 +364,12 @@ int handler_run(const struct handler_opts *o, struct handler_output *output)
 	(void)sigprocmask(SIG_BLOCK, &child, &before);
 	p[EXIT].fd = signalfd(-1, &child, SFD_CLOEXEC | SFD_NONBLOCK);
 	if (p[EXIT].fd >= 0 && open_pipes(p, ends))
-		pid = fork();
-	if (pid == 0)
-		exec_command(o, ends, parent);
-	if (pid > 0 && o->timeout_ms)
-		(void)setpgid(pid, pid); /* the child does the same, but may not have run yet at the time limit */
+		pids = start_command(o, ends);
 	for (int i = 0; i < EXIT; i++)
 		close_fd(&ends[i]);
-	if (pid > 0)
-		status = wait_for_exit(o, pid, p, output);
-	if (pid > 0 && has_writers(p))
+	if (pids.command > 0)
+		status = wait_for_exit(o, pids, p, output);
+	if (pids.command > 0 && has_writers(p))
 		forward_later_output(p);
 	for (int i = 0; i < WATCHED; i++)
 		close_fd(&p[i].fd);

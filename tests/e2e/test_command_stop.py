@@ -79,6 +79,12 @@ class Stop(Base):
                              r"\nStandard error:\n.*the sender has stopped the command\n$")
         self.assertEqual(b.ctl("msg", "dead", "retry", ids[1], check=False).code, 1)
 
+    def test_a_daemon_that_a_handler_starts_and_ends_leaves_no_zombie(self) -> None:
+        b = self.cluster[1]
+        script = "pid=$(sleep 60 >/dev/null 2>&1 & echo $!); kill $pid; while kill -0 $pid; do sleep 0.05; done; echo gone"
+        self.watch(b, "daemon", "exec timeout 20 sh", "--attempts", "1")  # unlike a shell, timeout reaps only its own child
+        self.assertEqual(self.command("daemon", b.peer_id, script)[0]["answer"], "gone\n")
+
     def test_a_waiting_sender_learns_of_a_missing_handler_and_of_a_stop_between_attempts(self) -> None:
         a, b, _ = self.cluster
         waiting = self.wait_for_reply("typo", b)
