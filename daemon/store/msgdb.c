@@ -32,6 +32,8 @@ struct msgdb {
 
 	struct msgdb_conn db;  /* database thread only */
 	struct list unwritten; /* likewise; accepted messages whose transaction has failed */
+	int retry_err;         /* likewise; the result of the last attempt to write them, and its time */
+	mono_t retried_at;
 };
 
 const char *msgdb_state_name(enum msgdb_state s)
@@ -141,15 +143,19 @@ static int run_transaction(struct msgdb *s, struct list *jobs, struct list *unwr
 }
 
 /* The unwritten messages get their own transaction, so that queries and deletions still work on a full disk. If it
- * fails, no outgoing message in `work` may overtake them. */
+ * fails, no outgoing message in `work` may overtake them. They can be many, so not every query may cause an attempt. */
 static void retry_unwritten(struct msgdb *s, struct list *work)
 {
 	LIST_HEAD(again);
-	int err;
 
-	job_list_move(&s->unwritten, &again);
-	err = run_transaction(s, &again, &s->unwritten);
-	if (!err)
+	if (list_is_empty(&s->unwritten))
+		return;
+	if (!s->retry_err || mono_since_ms(clock_mono(), s->retried_at) >= MSGDB_LAZY_MS) {
+		job_list_move(&s->unwritten, &again);
+		s->retry_err = run_transaction(s, &again, &s->unwritten);
+		s->retried_at = clock_mono();
+	}
+	if (!s->retry_err)
 		return;
 	list_each (node, work) {
 		struct msgdb_job *j = list_entry(node, struct msgdb_job, node);
@@ -158,7 +164,7 @@ static void retry_unwritten(struct msgdb *s, struct list *work)
 			list_remove(node);
 			list_append(&s->unwritten, node);
 		} else if (j->kind == MSGDB_JOB_PUT && j->mark.is_out) {
-			j->blocked_by = err;
+			j->blocked_by = s->retry_err;
 		}
 	}
 }

@@ -90,8 +90,9 @@ struct msgdb_result {
 };
 typedef void msgdb_fn(void *arg, const struct msgdb_result *a);
 
-/* A new message that would exceed a limit fails with P2P_ERR_FULL. The result of a handler is always stored, because
- * there is often no reader for it. It stays unread only if it fits into half of each limit. */
+/* A new message that would exceed a limit fails with P2P_ERR_FULL. The result of a handler does not, because
+ * there is often no reader for it. It stays unread only if it fits into half of each limit. Beyond that, a
+ * few for each of our commands are stored as read, and the others are discarded. */
 struct msgdb_limits {
 	size_t count;         /* of undelivered messages to one recipient, and of unread ones from one sender */
 	size_t bytes;         /* the same limit in bytes */

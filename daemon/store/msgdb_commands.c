@@ -11,6 +11,7 @@
 #define COPIES_SPAN 20000 /* more than the recipients of one call: all members and contacts */
 
 _Static_assert(COMMAND_RUNNING == 2 && COMMAND_INTERRUPTED == 3 && COMMAND_FAILED == 6, "as in the SQL statements");
+_Static_assert(COMMAND_WAITING == 1 && COMMAND_RETRYING == 4 && COMMAND_STOPPING == 9, "likewise");
 
 static struct command_status derive_incoming(const struct msgdb_row *row, enum command_state stored)
 {

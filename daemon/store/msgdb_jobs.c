@@ -250,6 +250,9 @@ static int try_open(struct msgdb_conn *db, const char *path)
 		rc = add_columns(db, "SELECT sent FROM messages", command_columns);
 	if (rc == SQLITE_OK)
 		rc = add_columns(db, "SELECT result FROM messages", "ALTER TABLE messages ADD COLUMN result BLOB");
+	if (rc == SQLITE_OK)
+		rc = add_columns(db, "SELECT extra_results FROM messages",
+			"ALTER TABLE messages ADD COLUMN extra_results INTEGER");
 	for (size_t i = 0; i < MSGDB_STATEMENT_COUNT && rc == SQLITE_OK; i++)
 		rc = sqlite3_prepare_v3(db->handle, sql[i], -1, SQLITE_PREPARE_PERSISTENT, &db->statements[i], NULL);
 	if (rc == SQLITE_OK)

@@ -16,6 +16,10 @@
 
 #define MSGDB_FILE_NAME "messages.db"
 #define MSGDB_BUSY_MS   5000
+/* Results of one command that are stored beyond the quota. Further ones are discarded. */
+#define MSGDB_EXTRA_RESULTS_MAX 16
+/* Unknown commands that one peer has stopped. Further requests fail until one of these tombstones expires. */
+#define MSGDB_BARRED_MAX 1000
 /* Read receipts are stored under this topic. They are queued like messages, but hidden from the history. */
 #define MSGDB_RECEIPT_TOPIC "p2pos.read"
 
@@ -63,6 +67,7 @@ struct msgdb_job {
 	bool has_dropped_dead;          /* for MSGDB_JOB_RETENTION */
 	bool has_all_backlogs;          /* for MSGDB_JOB_USAGE: the database was opened again */
 	bool is_result;                 /* of a handler, for the command `result_of` */
+	bool is_last_result;            /* no further attempt is due */
 	struct message_id result_of;
 	bool has_previous;
 	struct message_id previous; /* of msgdb_put_after() */
@@ -97,10 +102,16 @@ struct msgdb_peer {
 	"number,out,state,tries,why,changed," MSGDB_RAW ",delivered,read,command,attempts,sent,result"
 #define MSGDB_ROW_COLUMNS    13
 #define MSGDB_UNSETTLED_ROWS "out=1 AND (state=2 OR state=4) AND settled IS NULL"
+#define MSGDB_UNRESERVED     "topic NOT GLOB 'p2pos.*'"
+/* Our commands that may wait or run at the time ?4. One that has started can outlast its expiry. A finished one stays
+ * for a minute, for the client that waits for it. */
+#define MSGDB_OPEN_COMMANDS                                                                                            \
+	"out=1 AND topic<>'' AND " MSGDB_UNRESERVED " AND (changed>?4-60000 OR (state=2 AND "                          \
+	"(expires>?4 OR changed>=?2) AND (settled IS NULL OR coalesce(command,0) IN (1,2,3,4,9))))"
 /* The finished messages among the ?3 oldest that last changed before ?1 (outgoing) or ?2 (dead or incoming). */
 #define MSGDB_OLD_ROWS                                                                                                 \
 	"number IN (SELECT number FROM (SELECT number,out,state,changed FROM messages "                                \
-	"WHERE NOT (out=1 AND state=4 AND changed>=?2) ORDER BY number LIMIT ?3) "                                     \
+	"WHERE NOT (out=1 AND state=4 AND changed>=?2) AND NOT (" MSGDB_OPEN_COMMANDS ") ORDER BY number LIMIT ?3) "   \
 	"WHERE changed<CASE out WHEN 1 THEN ?1 ELSE ?2 END AND (state>2 OR (out=1 AND state=2)))"
 
 #define MSGDB_PUT_ROWS    8 /* of one statement */
@@ -123,6 +134,8 @@ struct msgdb_peer {
 		     "CASE WHEN state=2 THEN changed WHEN ?3=3 THEN ?6 END) END WHERE number BETWEEN ?1 AND ?2")       \
 	X(SET_COMMAND, "UPDATE messages SET command=?2,attempts=?3 WHERE number=?1")                                   \
 	X(SET_RESULT, "UPDATE messages SET result=?4 WHERE id=?1 AND out=?2 AND peer=?3")                              \
+	X(COUNT_RESULT, "UPDATE messages SET extra_results=coalesce(extra_results,0)+1 WHERE id=?1 AND out=1 "         \
+			"AND peer=?2 AND coalesce(extra_results,0)<?3 AND " MSGDB_UNRESERVED)                          \
 	X(INTERRUPT, "UPDATE messages INDEXED BY messages_unread SET command=3 "                                       \
 	             "WHERE out=0 AND state=2 AND command=2")                                                          \
 	X(MARK_SENT, "UPDATE messages SET sent=coalesce(sent,0)|?2 WHERE number=?1")                                   \
@@ -157,9 +170,10 @@ struct msgdb_peer {
 	X(ADD_TOMBSTONES, "INSERT OR REPLACE INTO tombstones(id,expires) SELECT id,min(expires,?5) FROM messages "     \
 			  "WHERE " MSGDB_OLD_ROWS " AND out=0 AND expires>?4")                                         \
 	/* This key includes the sender, so that no peer can bar the message of another. */                            \
-	X(BAR, "INSERT OR REPLACE INTO tombstones(id,expires) VALUES(hex(?1)||hex(?2),?3)")                            \
+	X(BAR, "INSERT OR REPLACE INTO tombstones(id,expires) SELECT hex(?2)||hex(?1),?3 WHERE ?4>(SELECT count(*) "   \
+	       "FROM tombstones WHERE id BETWEEN hex(?2) AND hex(?2)||'G' AND id<>hex(?2)||hex(?1))")                  \
 	X(FIND_TOMBSTONE, "SELECT 1 FROM tombstones WHERE id=?1 UNION ALL "                                            \
-			  "SELECT 1 FROM tombstones WHERE id=hex(?1)||hex(?2)")                                        \
+			  "SELECT 1 FROM tombstones WHERE id=hex(?2)||hex(?1)")                                        \
 	X(ANY_TOMBSTONE, "SELECT 1 FROM tombstones LIMIT 1")                                                           \
 	X(DELETE_TOMBSTONES,                                                                                           \
 		"DELETE FROM tombstones WHERE id IN (SELECT id FROM tombstones WHERE expires<=?1 LIMIT ?2)")           \
@@ -230,8 +244,8 @@ void msgdb_describe_put(
 int msgdb_put_row(struct msgdb_conn *db, struct msgdb_job *j);
 int msgdb_mark_row(struct msgdb_conn *db, struct msgdb_job *j);
 int msgdb_flush_rows(struct msgdb_conn *db);
-/* Discards the message `id` from the peer of `j`, if it ever arrives. */
-int msgdb_bar_message(struct msgdb_conn *db, const struct msgdb_job *j, const struct message_id *id);
+/* Discards the message `id` from the peer of `j`, if it ever arrives. Beyond MSGDB_BARRED_MAX, `j` fails. */
+int msgdb_bar_message(struct msgdb_conn *db, struct msgdb_job *j, const struct message_id *id);
 /* Frees the cache. It must be called whenever rows are deleted or changed by other statements. */
 void msgdb_clear_row_cache(struct msgdb_conn *db);
 

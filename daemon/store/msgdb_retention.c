@@ -25,6 +25,7 @@ static void bind_old_rows(sqlite3_stmt *st, int64_t now_ms, bool large)
 	(void)sqlite3_bind_int64(st, 1, now_ms - (large ? 0 : MSGDB_HISTORY_MS));
 	(void)sqlite3_bind_int64(st, 2, now_ms - (large ? MSGDB_HISTORY_MS_MIN : MSGDB_HISTORY_MS));
 	(void)sqlite3_bind_int(st, 3, large ? RETENTION_ROWS_MAX : RETENTION_ROWS);
+	(void)sqlite3_bind_int64(st, 4, now_ms);
 }
 
 /* Adds tombstones for the incoming messages that are about to be deleted, and deletes expired tombstones. The sender's
@@ -35,7 +36,6 @@ static int update_tombstones(struct msgdb_conn *db, struct msgdb_job *j, bool la
 	int rc;
 
 	bind_old_rows(st, j->now_ms, large);
-	(void)sqlite3_bind_int64(st, 4, j->now_ms);
 	(void)sqlite3_bind_int64(st, 5, j->now_ms + MESSAGE_LIFE_MS_MAX);
 	rc = msgdb_execute(st);
 	if (rc != SQLITE_OK)

@@ -49,6 +49,8 @@ void msgdb_clear_row_cache(struct msgdb_conn *db)
 void msgdb_describe_put(
 	struct msgdb_job *j, bool is_out, const struct message *m, int64_t now_ms, const struct msgdb_limits *limits)
 {
+	struct command_status status;
+
 	j->now_ms = now_ms;
 	j->mark = (struct msgdb_mark){.id = m->id, .is_out = is_out};
 	j->peer = is_out ? m->to : m->from;
@@ -60,6 +62,7 @@ void msgdb_describe_put(
 	j->wants_receipt = m->wants_receipt;
 	j->group = m->group;
 	j->is_result = outcome_find_command(m, &j->result_of);
+	j->is_last_result = j->is_result && (m->is_reply || outcome_read_status(m, &j->result_of, &status));
 }
 
 static bool is_for_others(const struct msgdb_job *j)
@@ -189,15 +192,20 @@ static int has_tombstone(struct msgdb_conn *db, const struct msgdb_job *j, bool 
 	return msgdb_has_row(row, ret);
 }
 
-int msgdb_bar_message(struct msgdb_conn *db, const struct msgdb_job *j, const struct message_id *id)
+int msgdb_bar_message(struct msgdb_conn *db, struct msgdb_job *j, const struct message_id *id)
 {
 	sqlite3_stmt *st = db->statements[MSGDB_SQL_BAR];
+	int rc;
 
 	db->has_tombstones = true;
 	msgdb_bind_bytes(st, 1, bytes_of(id->at, sizeof(id->at)));
 	msgdb_bind_bytes(st, 2, peer_id_bytes(&j->peer));
 	(void)sqlite3_bind_int64(st, 3, j->now_ms + MESSAGE_LIFE_MS_MAX);
-	return msgdb_execute(st);
+	(void)sqlite3_bind_int(st, 4, MSGDB_BARRED_MAX);
+	rc = msgdb_execute(st);
+	if (rc == SQLITE_OK && sqlite3_changes(db->handle) == 0)
+		j->result.err = P2P_ERR_FULL;
+	return rc;
 }
 
 static bool would_overtake(const struct msgdb_peer *t, const struct msgdb_job *j)
@@ -258,6 +266,28 @@ static int put_outgoing(struct msgdb_conn *db, const struct msgdb_peer *t, struc
 	return SQLITE_OK;
 }
 
+/* Stores a result that has no room as read, if it answers a message of ours. Any other is acknowledged and discarded,
+ * because a refusal would hold up all later messages of the peer. */
+static int put_extra_result(struct msgdb_conn *db, struct msgdb_peer *t, struct msgdb_job *j)
+{
+	sqlite3_stmt *st = db->statements[MSGDB_SQL_COUNT_RESULT];
+	bool is_duplicate = false;
+	int rc = has_incoming(db, j, &j->mark.id, &is_duplicate);
+
+	if (rc != SQLITE_OK || is_duplicate)
+		return rc;
+	msgdb_bind_bytes(st, 1, bytes_of(j->result_of.at, sizeof(j->result_of.at)));
+	msgdb_bind_bytes(st, 2, peer_id_bytes(&j->peer));
+	/* Reports of failed attempts must leave room for the last result. */
+	(void)sqlite3_bind_int(st, 3, j->is_last_result ? MSGDB_EXTRA_RESULTS_MAX : MSGDB_EXTRA_RESULTS_MAX / 2);
+	rc = msgdb_execute(st);
+	if (rc != SQLITE_OK)
+		return rc;
+	if (sqlite3_changes(db->handle) > 0)
+		return queue_insert(db, j, MSGDB_READ);
+	return would_overtake(t, j) ? refuse_incoming(db, t, j) : SQLITE_OK;
+}
+
 static int put_incoming(struct msgdb_conn *db, struct msgdb_peer *t, struct msgdb_job *j)
 {
 	bool has_previous = true, is_replay = false;
@@ -277,7 +307,7 @@ static int put_incoming(struct msgdb_conn *db, struct msgdb_peer *t, struct msgd
 		t->refused_ms = 0;
 		return queue_insert(db, j, MSGDB_DELIVERED);
 	}
-	return j->is_result ? queue_insert(db, j, MSGDB_READ) : refuse_incoming(db, t, j);
+	return j->is_result ? put_extra_result(db, t, j) : refuse_incoming(db, t, j);
 }
 
 int msgdb_put_row(struct msgdb_conn *db, struct msgdb_job *j)

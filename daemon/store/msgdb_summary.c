@@ -91,7 +91,7 @@ int msgdb_fill_states(struct msgdb_conn *db, struct msgdb_job *j)
 			e->command.state = COMMAND_STOPPED;
 			rc = msgdb_bar_message(db, j, &e->id);
 		}
-		if (rc != SQLITE_OK)
+		if (rc != SQLITE_OK || j->result.err)
 			return rc;
 		if (e->command.state == COMMAND_WITHDRAWN)
 			e->state = SUMMARY_CLOSED;

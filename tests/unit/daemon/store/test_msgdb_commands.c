@@ -342,6 +342,28 @@ static void commands_of_an_earlier_release_get_a_state(void **state)
 	assert_false(withdraw(4, &bob));
 }
 
+static void each_peer_can_stop_a_limited_number_of_unknown_commands(void **state)
+{
+	(void)state;
+	summary = (struct summary){.has_commands = true, .withdraws = true, .stops = true, .count = SUMMARY_IDS_MAX};
+	for (unsigned n = 0; n < MSGDB_BARRED_MAX;) {
+		for (size_t i = 0; i < summary.count; i++)
+			summary.entries[i].id = id_of(n++);
+		msgdb_get_states(msgdb, &bob, &summary, NOW_MS, on_answer, NULL);
+		await();
+		assert_ok(answer.err);
+	}
+	restart();
+	(void)stop(MSGDB_BARRED_MAX, &bob);
+	assert_int_equal(answer.err, P2P_ERR_FULL);
+	(void)stop(0, &bob);
+	assert_ok(answer.err);
+	(void)stop(MSGDB_BARRED_MAX, &eve);
+	assert_ok(answer.err);
+	receive(MSGDB_BARRED_MAX);
+	assert_int_equal(stop(MSGDB_BARRED_MAX, &bob), COMMAND_WITHDRAWN);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -355,6 +377,7 @@ int main(void)
 		TEST(the_sender_stores_the_route_before_sending_and_the_reported_state),
 		TEST(a_finished_command_is_not_sent_again_to_a_recipient_that_lost_it),
 		TEST(commands_of_an_earlier_release_get_a_state),
+		TEST(each_peer_can_stop_a_limited_number_of_unknown_commands),
 	};
 	sqlite3_vfs *vfs = sqlite3_vfs_find(NULL);
 

@@ -3,22 +3,26 @@
 #include <errno.h>
 #include <stdatomic.h>
 
+#include "daemon/io/clocks.h"
 #include "tests/lib/seeds.h"
 #include "tests/unit/daemon/store/msgdb_fixture.h"
 
-#define STEPS 150
+#define STEPS   150
+#define COMMAND 20000 /* the first of the messages that results answer */
 
 enum fate { UNANSWERED, REFUSED, ACCEPTED };
 enum way { DURABLE, LAZY, LAZY_SENT, COPY, INCOMING, RESULT, WAYS };
 
 static enum fate fates[MSGDB_DEAD_MAX + 2];
-static unsigned refusals;
+static unsigned refusals, answered;
+static atomic_uint failed_writes;
 static atomic_bool is_disk_full;
 
 static ssize_t write_unless_full(int fd, const void *data, size_t len, off_t at)
 {
 	if (!is_disk_full)
 		return pwrite(fd, data, len, at);
+	failed_writes++;
 	errno = ENOSPC;
 	return -1;
 }
@@ -43,7 +47,7 @@ static void submit(unsigned n, enum way way, const struct peer_id *peer, size_t 
 		.topic = bytes_str(way == COPY ? SEALED_TOPIC : ""),
 		.body = bytes_of(body, size),
 		.is_reply = way == RESULT,
-		.in_reply_to = id_of(0),
+		.in_reply_to = id_of(COMMAND + 2 * answered + (peer == &eve)),
 		.attempt = way == RESULT,
 		.created_ms = NOW_MS,
 		.expires_ms = NOW_MS + MESSAGE_LIFE_MS_MIN};
@@ -87,12 +91,21 @@ static void reopen(void)
 	open_db();
 }
 
+/* Delivers the commands for `count` values of `answered` to both peers. */
+static void send_commands(unsigned count)
+{
+	for (unsigned n = COMMAND; n < COMMAND + 2 * count; n++) {
+		assert_ok(put(n, true, n % 2 ? &eve : &bob, "job"));
+		assert_ok(mark(n, true, MSGDB_DELIVERED));
+	}
+}
+
 static void start_with(struct msgdb_limits wanted)
 {
 	tear_down(NULL);
 	set_up(NULL);
 	limits = wanted;
-	refusals = 0;
+	refusals = answered = 0;
 	reopen();
 }
 
@@ -159,7 +172,9 @@ static void exactly_the_accepted_messages_are_stored_in_order(void **state)
 
 		rng_seed(&rng, seed);
 		start_with(all[seed % 4]);
+		send_commands(4);
 		for (unsigned n = 0; n < STEPS; n++) {
+			answered = n % 4;
 			ways[n] = (enum way)rng_below(&rng.rng, WAYS);
 			submit(n, ways[n], rng_below(&rng.rng, 2) ? &bob : &eve, rng_below(&rng.rng, 1000));
 			disturb(&rng.rng, ways, n);
@@ -213,6 +228,12 @@ static void a_lazy_message_outlasts_a_full_disk(void **state)
 	settle();
 	assert_int_equal(fates[2], REFUSED);
 	is_disk_full = false;
+	while (msgdb_list_full_quotas(msgdb, NULL, 0) > 0) {
+		eventfd_t wakeups;
+
+		assert_ok(eventfd_read(wake_fd, &wakeups));
+		msgdb_dispatch(msgdb);
+	}
 	assert_true(is_stored(1));
 	assert_int_equal(msgdb_list_full_quotas(msgdb, NULL, 0), 0);
 }
@@ -224,8 +245,11 @@ static void results_neither_fill_a_quota_nor_wait_for_one(void **state)
 	(void)state;
 	for (size_t i = 0; i < 3; i++) {
 		start_with(all[i]);
-		for (unsigned n = 1; n < 50; n++)
+		send_commands(4);
+		for (unsigned n = 1; n < 50; n++) {
+			answered = n % 4;
 			submit(n, n < 47 ? RESULT : INCOMING, &bob, 300);
+		}
 		settle();
 		assert_int_equal(refusals, 0);
 		assert_true(is_stored(1) && answer.rows[0].state == MSGDB_DELIVERED);
@@ -264,6 +288,50 @@ static void deleted_dead_letters_are_reported_for_a_day(void **state)
 	assert_int_equal(msgdb_list_full_quotas(msgdb, NULL, 0), 0);
 }
 
+static void queries_do_not_repeat_a_failed_write(void **state)
+{
+	const mono_t began = clock_mono();
+	int64_t attempts = 0;
+	sqlite3 *other; /* keeps the log's index, so that opening the database needs no write */
+
+	(void)state;
+	settle();
+	assert_ok(sqlite3_open(tempdir_path(&dir, MSGDB_FILE_NAME), &other));
+	assert_ok(sqlite3_exec(other, "SELECT 1 FROM messages", NULL, NULL, NULL));
+	is_disk_full = true;
+	submit(1, LAZY, &bob, 1);
+	for (int i = 0; i < 50; i++) {
+		failed_writes = 0;
+		settle();
+		attempts += failed_writes > 0;
+	}
+	is_disk_full = false;
+	assert_ok(sqlite3_close(other));
+	assert_in_range(attempts, 1, 3 + 2 * mono_since_ms(clock_mono(), began) / MSGDB_LAZY_MS);
+}
+
+static void only_a_few_results_of_our_own_commands_exceed_the_quota(void **state)
+{
+	const struct peer_id *recipients[] = {&bob, &eve, NULL};
+
+	(void)state;
+	for (size_t i = 0; i < 3; i++) {
+		size_t stored = 0;
+
+		start_with(few);
+		if (recipients[i])
+			assert_ok(put(COMMAND, true, recipients[i], "job"));
+		for (unsigned n = 0; n < 50; n++) {
+			submit(n, RESULT, &bob, 300);
+			submit(n, RESULT, &bob, 300); /* a duplicate does not count */
+			stored += is_stored(n);
+		}
+		assert_int_equal(stored, few.count / 2 + (i == 0 ? MSGDB_EXTRA_RESULTS_MAX : 0));
+		assert_int_equal(refusals, 0);
+		assert_ok(put(50, false, &bob, ""));
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -273,6 +341,8 @@ int main(void)
 		TEST(results_neither_fill_a_quota_nor_wait_for_one),
 		TEST(dead_letters_outlast_the_size_limit),
 		TEST(deleted_dead_letters_are_reported_for_a_day),
+		TEST(queries_do_not_repeat_a_failed_write),
+		TEST(only_a_few_results_of_our_own_commands_exceed_the_quota),
 	};
 	sqlite3_vfs *vfs = sqlite3_vfs_find(NULL);
 

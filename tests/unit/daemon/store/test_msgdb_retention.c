@@ -198,6 +198,27 @@ static void a_deleted_command_is_a_duplicate_until_it_expires(void **state)
 	assert_true(receive_command(2, future_ms));
 }
 
+static void an_open_command_outlasts_the_size_limit(void **state)
+{
+	const int64_t after_ms[] = {1, MSGDB_HISTORY_MS_MIN, MSGDB_HISTORY_MS_MIN + 1};
+
+	(void)state;
+	for (unsigned n = 1; n <= 3; n++) {
+		assert_ok(put(n, true, &bob, n == 3 ? OUTCOME_TOPIC : "job"));
+		assert_ok(mark(n, true, n == 2 ? MSGDB_READ : MSGDB_DELIVERED));
+	}
+	msgdb_free(msgdb);
+	limits.total_bytes = 1;
+	open_db();
+	for (size_t i = 0; i < 3; i++) {
+		run_retention(NOW_MS + after_ms[i]);
+		ask((struct msgdb_query){.what = MSGDB_FIND_HISTORY});
+		assert_int_equal(answer.count, 2 - i);
+		if (answer.count)
+			assert_string_equal(answer.bodies[answer.count - 1], "body 1");
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -207,6 +228,7 @@ int main(void)
 		TEST(the_mailbox_size_is_limited),
 		TEST(a_large_database_shortens_the_history),
 		TEST(a_deleted_command_is_a_duplicate_until_it_expires),
+		TEST(an_open_command_outlasts_the_size_limit),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
