@@ -46,7 +46,7 @@ bool pg_was_opened(struct pg_server *s, bool is_replaced)
 		return true;
 	if (has_text(s))
 		return false;
-	/* The service has removed the file itself, and nobody else can have started the server since. */
+	/* The service has removed the file itself, and no operator can have started the server since. */
 	if (pg_is_start_blocked(s))
 		return false;
 	if (!pg_has_file(s->datadir, SIGNAL_FILE))

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* seal.h: shows whether an operator has opened a copy, even if no driver ran at that time.
  *
- * Nobody can make a server writable while standby.signal stays in place. The service writes a text into that file, so
+ * A server cannot become writable while standby.signal stays in place. The service writes a text into that file, so
  * one that was deleted and created again is recognized. Two empty files in DATADIR/global go with it:
  *
  *   pgsql_tmp.p2pos-sealed   standby.signal must have that text
