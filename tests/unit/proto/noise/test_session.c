@@ -24,7 +24,7 @@ static void side_init(struct side *s, uint64_t seed, bool initiator)
 	key_generate(&s->seeded.rng, &s->identity);
 	key_pair_peer_id(&s->identity, &s->id);
 	noise_static_init(&s->own, &s->identity, &s->seeded.rng);
-	opts = (struct noise_opts){initiator, &s->own, &s->seeded.rng, PEER_ID_NONE};
+	opts = (struct noise_opts){initiator, &s->own, &s->seeded.rng, PEER_ID_NONE, NULL};
 	noise_init(&s->n, &opts);
 }
 
@@ -101,7 +101,7 @@ static void each_handshake_has_a_fresh_ephemeral_and_one_static_key(void **state
 	side_init(&d, 1, true);
 	memcpy(static_before, d.own.public, 32);
 	assert_ok(noise_begin(&d.n, &first));
-	noise_init(&d.n, &(struct noise_opts){true, &d.own, &d.seeded.rng, PEER_ID_NONE});
+	noise_init(&d.n, &(struct noise_opts){true, &d.own, &d.seeded.rng, PEER_ID_NONE, NULL});
 	assert_ok(noise_begin(&d.n, &second));
 	assert_int_equal(first.len, 34);
 	assert_false(bytes_eq(buf_bytes(&first), buf_bytes(&second)));
@@ -169,7 +169,7 @@ static void the_published_second_messages_are_judged_as_they_say(void **state)
 
 		vector_static(&own, "A", session, "initiator_static");
 		fixed_rng_init(&fixed, vectors_hex(group, "initiator_ephemeral", &raw));
-		noise_init(&n, &(struct noise_opts){true, &own, &fixed.rng, expected});
+		noise_init(&n, &(struct noise_opts){true, &own, &fixed.rng, expected, NULL});
 		buf_reset(&out);
 		assert_ok(noise_begin(&n, &out));
 		assert_bytes(buf_bytes(&out), vectors_hex(group, "msg1", &raw));
