@@ -127,7 +127,7 @@ def compile_source(text: str) -> bool:
 def find_failing_test(tests: list[str]) -> str | None:
     """Returns the first test that fails with the mutated object, or None if all pass."""
     for test in tests:
-        if not run([COMPILE[0], "-o", str(PROGRAM), str(BUILD / "obj" / test) + ".o", str(OBJECT), *LINK]):
+        if not run([*COMPILE, "-o", str(PROGRAM), str(BUILD / "obj" / test) + ".o", str(OBJECT), *LINK]):
             return COMPILER
         if not run([str(PROGRAM)], kind=test.split("/")[1]):
             return test
@@ -175,7 +175,7 @@ def select_own_tests(file: str) -> list[str]:
 def run_simulator(file: str, text: str, seeds: str, nodes: str | None = None) -> str | None:
     """Runs a simulation with `text` in place of `file`. Returns the failure that it reports, or None if it passes."""
     test = BUILD / "obj" / "tests" / "sim" / ("postgres.o" if "/postgres/" in file else "mixed.o")
-    if not compile_source(text) or not run([COMPILE[0], "-o", str(PROGRAM), str(test), str(OBJECT), *LINK]):
+    if not compile_source(text) or not run([*COMPILE, "-o", str(PROGRAM), str(test), str(OBJECT), *LINK]):
         return f"{file} does not compile"
     env = os.environ | {"SEEDS": seeds} | ({"NODES": nodes} if nodes else {})
     done = subprocess.run([str(PROGRAM)], check=False, capture_output=True, text=True,
