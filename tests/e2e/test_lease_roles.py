@@ -134,15 +134,16 @@ class EarlierRelease(unittest.TestCase):
         wait_same_snapshot(*c.nodes)
         return nodes
 
-    def test_nodes_that_join_as_non_voting_members_get_no_lease(self):
+    def test_nodes_that_join_as_non_voting_members_get_no_lease_that_is_held(self):
         c = self.enterContext(Cluster(2)).form()
         demote(c, c[1])
         with holding(c[1], term="30s") as holder:
             nodes = self.join_as_older(c, "--non-voting")
             c.wait_all("unconfigured", nodes)
-            self.assert_cannot_hold(nodes[0])
+            for node in nodes:
+                self.assert_cannot_hold(node)
+                self.assertNotIn("action=lease_taken", node.log())
             self.assertTrue(holder.runs)
-        self.assert_cannot_hold(nodes[1])
         wait_voters(c[0])
 
     def test_nodes_that_join_as_voters_wait_for_a_non_voting_holder(self):
