@@ -90,7 +90,7 @@ class Stop(Base):
         waiting = self.wait_for_reply("typo", b)
         self.assertIn("has no handler running for topic 'typo'", waiting.stderr.readline())
         later, = self.send("typo", "later", b)
-        self.assertEqual(a.ctl("msg", "list", "--topic", "typo").err.count("has no handler running"), 1)
+        self.assertIn("has no handler running", a.ctl("msg", "show", later).err)
         with Line(b) as watcher:
             taken, = watcher.ask("msg.take", topic="typo", hold=True)["result"]["messages"]
             self.assertEqual(a.rpc("msg.refresh", ids=[later])["unhandled"], [])  # a busy handler is not a missing one

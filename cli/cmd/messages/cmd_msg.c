@@ -95,6 +95,10 @@ static int fetch_with_states(struct cli *c, const char *method, json_t *take_par
 	else if (!code)
 		messages = json_incref(json_object_get(*ret, "messages"));
 	if (msg_refresh_commands(c, messages, true)) {
+		const json_t *shown = json_object_get(*ret, "message");
+
+		if (json_object_get(shown, "unhandled"))
+			msg_note_unhandled(c, shown, out_text(shown, "topic"));
 		json_decref(*ret);
 		code = rpc_call(c, method, json_incref(take_params), 0, ret);
 	}

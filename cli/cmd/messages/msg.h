@@ -56,7 +56,7 @@ json_t *msg_list_missed_events(struct cli *c, const json_t *m);
 
 /* Asks the recipients for the current states of the sent commands among `messages`. Returns true if it did, so that
  * the caller should fetch them again. It sets `unhandled` in each command for whose topic no handler runs. With
- * `warns`, it names those recipients, and those that did not respond. */
+ * `warns`, it names the recipients that did not respond. */
 bool msg_refresh_commands(struct cli *c, const json_t *messages, bool warns);
 void msg_note_unhandled(struct cli *c, const json_t *m, const char *topic);
 enum command_state msg_get_command_state(const json_t *m);

@@ -71,23 +71,15 @@ void msg_note_unhandled(struct cli *c, const json_t *m, const char *topic)
 		out_who(c, m, "peer_id", who), topic);
 }
 
-static void mark_unhandled(struct cli *c, const json_t *messages, const json_t *ids, bool warns)
+static void mark_unhandled(const json_t *messages, const json_t *ids)
 {
-	json_t *noted = json_object(), *m, *id;
-	char key[PEER_ID_TEXT_SIZE + MESSAGE_TOPIC_MAX + 1];
+	json_t *m, *id;
 	size_t i, k;
 
 	json_array_foreach (ids, i, id)
-		json_array_foreach (messages, k, m) {
-			if (!json_equal(id, json_object_get(m, "id")))
-				continue;
-			json_object_set_new(m, "unhandled", json_true());
-			(void)snprintf(key, sizeof(key), "%s %s", out_text(m, "peer_id"), out_text(m, "topic"));
-			if (warns && !json_object_get(noted, key))
-				msg_note_unhandled(c, m, out_text(m, "topic"));
-			json_object_set_new(noted, key, json_true());
-		}
-	json_decref(noted);
+		json_array_foreach (messages, k, m)
+			if (json_equal(id, json_object_get(m, "id")))
+				json_object_set_new(m, "unhandled", json_true());
 }
 
 static bool is_open_command(const json_t *m)
@@ -120,7 +112,7 @@ bool msg_refresh_commands(struct cli *c, const json_t *messages, bool warns)
 				"%s did not report the state of its commands: it is unreachable, or runs an "
 				"earlier version",
 				out_who(c, m, "peer_id", who));
-	mark_unhandled(c, messages, json_object_get(r, "unhandled"), warns);
+	mark_unhandled(messages, json_object_get(r, "unhandled"));
 	json_decref(ids);
 	json_decref(r);
 	return has_asked;
