@@ -246,7 +246,8 @@ class Failures(TakeoverCase):
         c.query("select pg_wal_replay_pause()")
         a.query("insert into log values (1)")
         run(["cp", "/dev/zero", disk / "dump"], check=False)
-        wait_until("it drops the duplicate of a segment", lambda: shutil.disk_usage(disk).free >= 1 << 20, pause=0.1)
+        # The driver takes a block of that space for the addresses that it has found.
+        wait_until("it drops the duplicate of a segment", lambda: shutil.disk_usage(disk).free >= 1_000_000, pause=0.1)
         run(["cp", "/dev/zero", disk / "dump"], check=False)
         self.site.wait_state(c, "not_ready", "too little free space")
         self.assertIn("too little free space", c.node.ctl("service", "move", "db", c.node.peer_id, check=False).err)
