@@ -89,9 +89,8 @@ static bool names_relay(const struct maddr *named, const struct maddr *circuit)
 
 void contact_invite_name_relay(struct contact_invite *invite, const struct maddr *via, size_t via_count)
 {
-	/* A circuit cannot be dialled through a /dnsaddr name, so such a relay is given by its IP address. */
 	for (size_t i = 0; i < via_count && !invite->relay.len; i++)
-		if (maddr_kind(&via[i]) != MADDR_DNSADDR && names_relay(&via[i], &invite->address))
+		if (names_relay(&via[i], &invite->address))
 			invite->relay = via[i];
 }
 
