@@ -67,7 +67,7 @@ def read_upstream(copy: Copy) -> str:
 
 def add_second_address(copy: Copy) -> None:
     """p2posd uses it from its next start. PostgreSQL does not listen on it."""
-    ip = f"{SECOND_NETWORK}{copy.slot + 1}"
+    ip = copy.second_host = f"{SECOND_NETWORK}{copy.slot + 1}"
     run(["ip", "address", "replace", f"{ip}/64", "dev", "eth0", "nodad"], netns=copy.netns)
     listen = [a for a in copy.node.config["listen"] if ip not in a]
     copy.node.configure(listen=[*listen, f"[{ip}]:{copy.node.port}"])

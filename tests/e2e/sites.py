@@ -39,6 +39,8 @@ def send_signal(pids: Iterable[int], sig: int) -> None:
 class Server:
     """`slot` is its port on the switch. `node` is its p2posd, unless a program of the server starts that."""
 
+    second_host = ""  # an IPv6 address, if a test has added one
+
     def __init__(self, site: "Site", slot: int, node: Node | None = None, name: str = "") -> None:
         self.site, self.slot, self.node = site, slot, node
         self.name = name or (node.name if node else f"s{slot + 1}")
@@ -127,6 +129,8 @@ class Site:
         self.deaf, self.loss_percent = deaf, loss_percent
         for slot, netns in enumerate(self.net.names):
             rules = [f"ip saddr {x.host} drop" for server, sources in deaf.items() if server.slot == slot for x in sources]
+            rules += [f"ip6 saddr {x.second_host} drop" for server, sources in deaf.items() if server.slot == slot
+                      for x in sources if x.second_host]
             if loss_percent:
                 rules.append(f'iifname "eth0" numgen random mod 100 < {loss_percent} drop')
             self.net.rules(netns, *rules, replace=True)
