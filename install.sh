@@ -876,7 +876,7 @@ purge() {
   STEP="removing data"
   id=$(cluster_here)
   for path in "$(dirname "$CONFIG")" "$STATE" "$STATE-update" "$STATE-notify" /var/lib/private/p2pos-web "$STATE-web" \
-    "$CACHE" "$RUN" "$RUN-readers" "$LOG" /etc/apt/preferences.d/p2pos-backports \
+    "$CACHE" "$RUN" "$RUN-readers" "$RUN"-postgres-[0-9]* "$LOG" /etc/apt/preferences.d/p2pos-backports \
     /etc/apt/sources.list.d/p2pos-backports.list /etc/apt/sources.list.d/p2pos-backports.sources; do
     [ -e "$path" ] || [ -L "$path" ] || continue
     run rm -rf "$path"

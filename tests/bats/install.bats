@@ -337,11 +337,13 @@ TEXT
   says "use --yes to confirm without a terminal"
   holds "nothing lost" inside p2posctl health
   shell "echo 'deb http://x y z' >/etc/apt/sources.list.d/p2pos-backports.list"
+  shell "mkdir /run/p2pos-postgres-105 && touch /run/p2pos-postgres-105/db.upstream"
   run install_sh --uninstall --purge --yes
   exits 0
   says "the cluster's secrets were kept: /root/p2pos-demo"
   holds "they do" inside test -f /root/p2pos-demo/system.key
   shell "rm -r /root/p2pos-demo"
+  holds "a standby's settings are gone" inside test ! -e /run/p2pos-postgres-105
   holds "nothing is left" diff <(echo "$clean") <(names)
 }
 
