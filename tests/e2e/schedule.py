@@ -44,7 +44,10 @@ class CpuTimes(typing.NamedTuple):
         names = {f"cpu{number}" for number in CPUS}
         rows = [line.split() for line in pathlib.Path("/proc/stat").read_text().splitlines()]
         ticks = [[int(field) for field in row[1:9]] for row in rows if row[0] in names]
-        return cls(sum(row[3] + row[4] for row in ticks), sum(map(sum, ticks)))
+        idle = sum(row[3] + row[4] for row in ticks)
+        if os.nice(0) <= 0:  # processes of a lower priority yield to the tests
+            idle += sum(row[1] for row in ticks)
+        return cls(idle, sum(map(sum, ticks)))
 
     def measure_busy_share(self) -> float:
         """Returns the share of CPU time that has been used since this reading."""
