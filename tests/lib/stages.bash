@@ -9,7 +9,7 @@
 QUICK="build quick-lint text unit corpus smoke"
 SYSTEM="build quick-lint text shell tidy web-lint asan-unit count sim asan-sim model peers previous-build debian-tree
   deb installer packages e2e web faults interop timed restricted"
-RELEASE="build simulators large-model planted seeds fuzz full-deb debian-11 debian-12 debian-13 release-files
+RELEASE="build large-model planted seeds fuzz full-deb debian-11 debian-12 debian-13 release-files
   guides slow-e2e fresh-booted fresh-container older-releases postgres-versions chaos"
 LONG="build long-asan-sim deep-tidy clang-build long-e2e asan-timed long-interop postgres long-chaos watchdog kernels arm64
   image fleet long-debian mutants long-fuzz"
@@ -26,9 +26,8 @@ PHASES=(
   "timed"
   "restricted"
   # The release gate. Its other stages follow one at a time.
-  "simulators"
-  "seeds,planted large-model,fuzz full-deb"
-  "debian-11 debian-12 debian-13"
+  "full-deb,debian-11,debian-12,debian-13 release-files"
+  "older-releases,slow-e2e,chaos,postgres-versions,guides fuzz,seeds,planted,large-model"
 )
 
 PREVIOUS_RELEASE=98cdce4c
@@ -152,6 +151,23 @@ stage_interop() { use_sanitizers && P2POS_NO_RUST=1 P2POS_PERF_BYTES=$((16 << 20
 
 # ---- the release gate
 
+# Prints the git pathspecs of files that cannot change the result of a stage. Packages contain the manual, and several
+# stages run the commands of its guides.
+list_unrelated_files() { # stage
+  local texts='docs/internals/*.md CHANGELOG.md' end_to_end='tests/e2e tests/faults tests/platforms'
+  local in_process='tests/sim tests/unit tests/fuzz tests/model tests/lib/*.[ch]'
+  case $1 in
+    seeds | planted) echo "*.md $end_to_end tests/bench tests/fuzz tests/model cli daemon install.sh" ;;
+    large-model) echo "*.md *.[ch] $end_to_end tests/bench tests/sim tests/fuzz install.sh packaging" ;;
+    fuzz) echo "*.md $end_to_end tests/bench tests/sim tests/model install.sh" ;;
+    full-deb) echo "$texts $end_to_end tests/bench tests/sim" ;;
+    debian-1? | release-files | guides) echo "$texts $in_process tests/bench tests/e2e/test_*.py" ;;
+    older-releases | slow-e2e | postgres-versions | chaos) echo "$texts $in_process tests/platforms" ;;
+  esac
+}
+# For stages that only compute: they take the CPU time that the real processes beside them leave.
+lower_priority() { renice -n 19 -p "$BASHPID" >/dev/null; }
+
 choose_seed() { echo "${P2POS_SEED:-$((RANDOM * 32768 + RANDOM))}"; }
 list_simulators() { printf '%s\n' tests/sim/*.c | sed 's/^tests/build/; s/\.c$//'; }
 # The slow simulations get fewer rounds, so that all of them take about 15 minutes of CPU time.
@@ -162,20 +178,21 @@ count_rounds() { # program
     *) echo 8 ;;
   esac
 }
-# shellcheck disable=SC2046 # a list of words
-stage_simulators() { build $(list_simulators); }
 stage_seeds() {
   local program
-  stage_simulators || return 1
+  # shellcheck disable=SC2046 # a list of words
+  lower_priority && build $(list_simulators) || return 1
   for program in $(list_simulators); do echo "$(count_rounds "$program") $program"; done |
     record seeds xargs -L 1 -P "$(nproc)" tests/sim/fresh-seeds "$(choose_seed)"
 }
-stage_planted() { build planted; }
-stage_large_model() { record model python3 tests/model/run.py --large; }
-stage_fuzz() { build fuzz-build && FUZZ_SEED=$(choose_seed) FUZZ_RUNS=-1 FUZZ_SECONDS=5 make -s fuzz-smoke; }
+stage_planted() { lower_priority && build planted; }
+stage_large_model() { lower_priority && record model python3 tests/model/run.py --large; }
+stage_fuzz() {
+  lower_priority && build fuzz-build && FUZZ_SEED=$(choose_seed) FUZZ_RUNS=-1 FUZZ_SECONDS=5 make -s fuzz-smoke
+}
 
 # One package serves every Debian release. Other stages overwrite SUITE.deb, so the copy is named after its commit.
-name_full_deb() { echo "build/machines/$(git rev-parse HEAD).deb"; }
+name_full_deb() { echo "build/machines/$(find_tested_commit full-deb).deb"; }
 stage_full_deb() { tests/packages --full-build bookworm && mv build/machines/bookworm.deb "$(name_full_deb)"; }
 use_full_deb() { # suite
   [ -f "$(name_full_deb)" ] || stage_full_deb || return 1
