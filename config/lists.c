@@ -5,6 +5,7 @@
 
 #include "proto/base/err.h"
 #include "proto/base/text.h"
+#include "proto/multi/ip.h"
 
 #include <arpa/inet.h>
 #include <assert.h>
@@ -82,33 +83,24 @@ static bool parse_port(struct bytes text, uint16_t *ret)
 	return n <= UINT16_MAX;
 }
 
-static bool parse_ip(struct bytes text, struct maddr_ip *ret)
-{
-	char host[INET6_ADDRSTRLEN];
-
-	memset(ret->ip, 0, sizeof(ret->ip));
-	if (!text_copy(host, sizeof(host), text))
-		return false;
-	ret->family = inet_pton(AF_INET, host, ret->ip) == 1    ? 4
-		      : inet_pton(AF_INET6, host, ret->ip) == 1 ? 6
-								: 0;
-	return ret->family != 0;
-}
-
 /* "1.2.3.4:80" or "[::1]:80". */
 static bool parse_endpoint(struct bytes text, struct maddr_ip *ret)
 {
 	size_t colon = text.len;
 	struct bytes host;
+	bool is_bracketed;
+	uint16_t port;
 
 	while (colon > 0 && text.at[colon - 1] != ':')
 		colon--;
-	if (colon < 2 || !parse_port(bytes_from(text, colon), &ret->port))
+	if (colon < 2 || !parse_port(bytes_from(text, colon), &port))
 		return false;
 	host = bytes_head(text, colon - 1);
-	if (host.len > 2 && host.at[0] == '[' && host.at[host.len - 1] == ']')
-		return parse_ip(bytes_of(host.at + 1, host.len - 2), ret) && ret->family == 6;
-	return parse_ip(host, ret) && ret->family == 4;
+	is_bracketed = host.len > 2 && host.at[0] == '[' && host.at[host.len - 1] == ']';
+	if (!ip_parse(is_bracketed ? bytes_of(host.at + 1, host.len - 2) : host, ret))
+		return false;
+	ret->port = port;
+	return ret->family == (is_bracketed ? 6 : 4);
 }
 
 char *config_endpoint_text(const struct maddr_ip *at, char *to)
@@ -216,11 +208,13 @@ const struct key_kind kind_listen = {set_listen, get_listen, schema_listen};
 static bool add_server(const struct config_key *k, int i, struct bytes text, struct config *cfg,
 	struct config_report *r)
 {
-	struct maddr_ip ip = {.port = DNS_PORT};
+	struct maddr_ip ip;
 
 	if (is_full(k, i, cfg->dns.server_count, r))
 		return false;
-	if (!parse_ip(text, &ip) && (!parse_endpoint(text, &ip) || ip.port == 0))
+	if (ip_parse(text, &ip))
+		ip.port = DNS_PORT;
+	else if (!parse_endpoint(text, &ip) || ip.port == 0)
 		return item_fault(k, i, r, "must be an IP address, optionally with :port", text);
 	cfg->dns.servers[cfg->dns.server_count++] = ip;
 	return true;

@@ -235,7 +235,7 @@ static const char *own_record(const json_t *addresses, const char *peer_id, char
 	return fix;
 }
 
-static bool parse_ip(const json_t *text, struct maddr_ip *ret)
+static bool read_maddr_ip(const json_t *text, struct maddr_ip *ret)
 {
 	struct maddr addr;
 
@@ -253,7 +253,7 @@ static bool has_address(const json_t *addresses, const struct maddr_ip *ip)
 
 	for (size_t k = 0; k < sizeof(lists) / sizeof(lists[0]); k++)
 		json_array_foreach (json_object_get(addresses, lists[k]), i, v)
-			if (parse_ip(json_is_object(v) ? json_object_get(v, "address") : v, &own) &&
+			if (read_maddr_ip(json_is_object(v) ? json_object_get(v, "address") : v, &own) &&
 				own.family == ip->family && memcmp(own.ip, ip->ip, sizeof(own.ip)) == 0 &&
 				(own.port == ip->port || json_is_true(json_object_get(v, "translated"))))
 				return true;
@@ -273,7 +273,7 @@ static bool warn_of_stale_records(
 		const char *address = out_text(r, "address"), *end = strstr(address, "/p2p/");
 
 		if (!addresses || !strstr(out_text(r, "text"), peer_id) ||
-			!parse_ip(json_object_get(r, "address"), &ip) || has_address(addresses, &ip))
+			!read_maddr_ip(json_object_get(r, "address"), &ip) || has_address(addresses, &ip))
 			continue;
 		doctor_say(d, DOCTOR_WARN, "dns", *add ? add : NULL,
 			"_dnsaddr.%s lists this node at %.*s, which it neither listens on nor announces; delete that "

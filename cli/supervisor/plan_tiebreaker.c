@@ -15,12 +15,6 @@
 #define DAEMON_MS    2000
 #define COMPARED_MAX 256 /* each costs a request; the addresses of further ones are not compared */
 
-static bool parse_ip(const char *text, struct maddr_ip *ret)
-{
-	*ret = (struct maddr_ip){.family = strchr(text, ':') ? 6 : 4};
-	return ret->family == 6 ? ip6_parse(bytes_str(text), ret->ip) : ip4_parse(bytes_str(text), ret->ip);
-}
-
 static bool is_link_local(const struct maddr_ip *ip)
 {
 	struct maddr_ip with_port = *ip;
@@ -115,7 +109,7 @@ static bool find_owner(struct cli *c, const char *tiebreaker, char ret[RESOURCE_
 	struct maddr_ip ip;
 	bool is_found;
 
-	if (!parse_ip(tiebreaker, &ip))
+	if (!ip_parse(bytes_str(tiebreaker), &ip))
 		return false;
 	if (is_link_local(&ip)) /* the same address may belong to another host on each link */
 		return false;

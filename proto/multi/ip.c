@@ -4,6 +4,8 @@
 #include <arpa/inet.h>
 #include <assert.h>
 
+#include "proto/multi/maddr.h"
+
 #define GROUPS 8 /* of 16 bits in an IPv6 address */
 
 static bool parse(int family, struct bytes text, void *ret, size_t size)
@@ -29,6 +31,20 @@ bool ip4_parse(struct bytes text, uint8_t ret[4])
 bool ip6_parse(struct bytes text, uint8_t ret[16])
 {
 	return parse(AF_INET6, text, ret, 16);
+}
+
+bool ip_parse(struct bytes text, struct maddr_ip *ret)
+{
+	struct maddr_ip ip = {0};
+
+	if (ip4_parse(text, ip.ip))
+		ip.family = 4;
+	else if (ip6_parse(text, ip.ip))
+		ip.family = 6;
+	else
+		return false;
+	*ret = ip;
+	return true;
 }
 
 bool ip6_is_mapped(const uint8_t ip[16])

@@ -8,9 +8,15 @@
 
 #include "proto/base/buf.h"
 
+struct maddr_ip;
+
 /* Each reads all of `text`; false when it is no such address. */
 bool ip4_parse(struct bytes text, uint8_t ret[4]);
 bool ip6_parse(struct bytes text, uint8_t ret[16]);
+
+/* Reads an address of either family, and sets the port to 0. An IPv4-mapped address stays IPv6.
+ * Returns false, and leaves `ret` unchanged, if `text` is not an address. */
+bool ip_parse(struct bytes text, struct maddr_ip *ret);
 
 /* Each appends the text. P2P_ERR_TOO_LARGE. */
 int ip4_put(struct buf *out, const uint8_t ip[4]);

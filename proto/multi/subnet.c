@@ -28,8 +28,7 @@ bool subnet_parse(struct bytes text, struct subnet *ret)
 	if (!slash)
 		return false;
 	address = bytes_head(text, (size_t)(slash - text.at));
-	net.ip.family = memchr(address.at, ':', address.len) ? 6 : 4;
-	if (!(net.ip.family == 4 ? ip4_parse(address, net.ip.ip) : ip6_parse(address, net.ip.ip)))
+	if (!ip_parse(address, &net.ip))
 		return false;
 	if (!parse_length(bytes_from(text, address.len + 1), net.ip.family == 4 ? 32 : 128, &net.bits))
 		return false;

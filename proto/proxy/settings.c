@@ -42,19 +42,6 @@ static bool parse_number(struct bytes text, unsigned max, unsigned *ret)
 	return text.len > 0;
 }
 
-static bool parse_ip(struct bytes text, struct maddr_ip *ret)
-{
-	struct maddr_ip v4 = {.family = 4}, v6 = {.family = 6};
-
-	if (ip4_parse(text, v4.ip))
-		*ret = v4;
-	else if (ip6_parse(text, v6.ip))
-		*ret = v6;
-	else
-		return false;
-	return true;
-}
-
 static bool is_name(struct bytes text)
 {
 	static const char allowed[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_.";
@@ -71,7 +58,7 @@ int proxy_target_from_name(struct bytes name, uint16_t port, struct proxy_target
 {
 	struct proxy_target t = {0};
 
-	if (!parse_ip(name, &t.ip)) {
+	if (!ip_parse(name, &t.ip)) {
 		if (!is_name(name))
 			return P2P_ERR_INVALID;
 		(void)text_copy(t.name, sizeof(t.name), name); /* is_name() checked the length */
@@ -210,7 +197,7 @@ static bool parse_range(struct bytes text, struct range *ret)
 	struct bytes address = text, digits;
 	bool has_length = split_last(text, '/', &address, &digits);
 
-	if (!parse_ip(address, &ret->ip))
+	if (!ip_parse(address, &ret->ip))
 		return false;
 	ret->bits = ret->ip.family == 4 ? 32 : 128;
 	return !has_length || parse_number(digits, ret->bits, &ret->bits);

@@ -4,6 +4,7 @@
 #include <arpa/inet.h>
 
 #include "proto/base/rng.h"
+#include "proto/multi/maddr.h"
 #include "tests/lib/p2ptest.h"
 
 static void ip4_is_four_plain_decimals(void **state)
@@ -106,6 +107,44 @@ static void random_addresses_agree_with_the_c_library(void **state)
 	}
 }
 
+static void either_family_is_read_and_the_rest_is_zero(void **state)
+{
+	static const struct {
+		const char *text;
+		struct maddr_ip want;
+	} cases[] = {
+		{"192.0.2.1", {.family = 4, .ip = {192, 0, 2, 1}}},
+		{"::", {.family = 6}},
+		{"FD00::1", {.family = 6, .ip = {0xfd, [15] = 1}}},
+		{"::ffff:192.0.2.1", {.family = 6, .ip = {[10] = 0xff, 0xff, 192, 0, 2, 1}}},
+	};
+	struct maddr_ip ip;
+
+	(void)state;
+	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+		memset(&ip, 0xaa, sizeof(ip));
+		assert_that(ip_parse(bytes_str(cases[i].text), &ip), cases[i].text);
+		assert_int_equal(ip.family, cases[i].want.family);
+		assert_memory_equal(ip.ip, cases[i].want.ip, sizeof(ip.ip));
+		assert_int_equal(ip.port, 0);
+	}
+}
+
+static void a_refused_address_leaves_the_result_unchanged(void **state)
+{
+	static const char *const broken[] = {
+		"", "example.org", "192.0.2.01", "192.0.2.1:80", "192.0.2.1/32", "[::1]", "fe80::1%eth0"};
+	struct maddr_ip ip, before;
+
+	(void)state;
+	memset(&ip, 0xaa, sizeof(ip));
+	memset(&before, 0xaa, sizeof(before));
+	for (size_t i = 0; i < sizeof(broken) / sizeof(broken[0]); i++)
+		assert_that(!ip_parse(bytes_str(broken[i]), &ip), broken[i]);
+	assert_false(ip_parse(BYTES_LIT("192.0.2.1\0"), &ip));
+	assert_memory_equal(&ip, &before, sizeof(ip));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -113,6 +152,8 @@ int main(void)
 		cmocka_unit_test(ip6_takes_every_form_of_rfc_4291_and_prints_that_of_rfc_5952),
 		cmocka_unit_test(ip6_refuses_what_is_no_address),
 		cmocka_unit_test(random_addresses_agree_with_the_c_library),
+		cmocka_unit_test(either_family_is_read_and_the_rest_is_zero),
+		cmocka_unit_test(a_refused_address_leaves_the_result_unchanged),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
