@@ -130,12 +130,6 @@ int config_parse_listen(struct bytes text, struct maddr_ip ret[2])
 	return 1;
 }
 
-static bool same_ip(const struct maddr_ip *a, const struct maddr_ip *b)
-{
-	return a->family == b->family && a->port == b->port &&
-	       memcmp(a->ip, b->ip, sizeof(a->ip)) == 0;
-}
-
 /* ---- listen ---- */
 
 static bool add_listen(const struct config_key *k, int i, struct bytes text, struct config *cfg,
@@ -150,7 +144,7 @@ static bool add_listen(const struct config_key *k, int i, struct bytes text, str
 		bool known = false;
 
 		for (size_t j = 0; j < cfg->listen_count; j++)
-			known |= same_ip(&cfg->listen[j], &found[f]);
+			known |= subnet_is_same_ip(&cfg->listen[j], &found[f]) && cfg->listen[j].port == found[f].port;
 		if (known)
 			continue;
 		if (cfg->listen_count >= k->max)

@@ -15,6 +15,7 @@
 #include "cli/ui/roles.h"
 #include "proto/base/mem.h"
 #include "proto/multi/maddr.h"
+#include "proto/multi/subnet.h"
 
 #define SKEW_MS_MAX      2000 /* P-138 */
 #define SKEW_MEMBERS_MAX 32   /* clocks asked for; the median of so many is good enough */
@@ -254,7 +255,7 @@ static bool has_address(const json_t *addresses, const struct maddr_ip *ip)
 	for (size_t k = 0; k < sizeof(lists) / sizeof(lists[0]); k++)
 		json_array_foreach (json_object_get(addresses, lists[k]), i, v)
 			if (read_maddr_ip(json_is_object(v) ? json_object_get(v, "address") : v, &own) &&
-				own.family == ip->family && memcmp(own.ip, ip->ip, sizeof(own.ip)) == 0 &&
+				subnet_is_same_ip(&own, ip) &&
 				(own.port == ip->port || json_is_true(json_object_get(v, "translated"))))
 				return true;
 	return false;

@@ -10,6 +10,7 @@
 #include "cli/ui/out.h"
 #include "proto/multi/ip.h"
 #include "proto/multi/maddr.h"
+#include "proto/multi/subnet.h"
 #include "proto/view/node.h"
 
 #define DAEMON_MS    2000
@@ -56,7 +57,7 @@ static bool is_same_host(const char *multiaddress, const struct maddr_ip *ip)
 		return false;
 	if (maddr_to_ip(&a, &host) != 0)
 		return false;
-	return host.family == ip->family && memcmp(host.ip, ip->ip, sizeof(ip->ip)) == 0;
+	return subnet_is_same_ip(&host, ip);
 }
 
 /* The address of the connection does not count, because it may be that of a gateway with NAT. */

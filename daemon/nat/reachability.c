@@ -7,6 +7,7 @@
 
 #include "daemon/nat/reachability_private.h"
 #include "proto/base/mem.h"
+#include "proto/multi/subnet.h"
 
 #define NETWORKS_CACHE_MS   5000 /* how long the list of local networks is reused */
 #define SETTLE_MS 1000 /* connections arrive in bursts, so new servers are considered together */
@@ -185,11 +186,6 @@ void reach_record_result(struct reach *r, const struct maddr *addr, const struct
 	update_state(r);
 }
 
-static bool is_same_ip(const struct maddr_ip *a, const struct maddr_ip *b)
-{
-	return a->family == b->family && memcmp(a->ip, b->ip, sizeof(a->ip)) == 0;
-}
-
 /* If a remote member observes an address that no local interface has, it belongs to a NAT router. */
 static void note_router(struct reach *r, const struct maddr *observed)
 {
@@ -199,11 +195,11 @@ static void note_router(struct reach *r, const struct maddr *observed)
 		return;
 	ip.port = 0;
 	for (unsigned i = 0; i < r->observed_count; i++)
-		if (is_same_ip(&r->observed_ips[i], &ip))
+		if (subnet_is_same_ip(&r->observed_ips[i], &ip))
 			return;
 	reach_refresh_networks(r);
 	for (size_t i = 0; i < r->net_count; i++)
-		if (is_same_ip(&r->nets[i].ip, &ip))
+		if (subnet_is_same_ip(&r->nets[i].ip, &ip))
 			return;
 	for (unsigned i = REACH_OBSERVED_MAX - 1; i > 0; i--)
 		r->observed_ips[i] = r->observed_ips[i - 1];

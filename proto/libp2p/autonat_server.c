@@ -2,11 +2,7 @@
 #include "proto/libp2p/autonat_server.h"
 
 #include "proto/base/err.h"
-
-static bool is_same_ip(const struct maddr_ip *a, const struct maddr_ip *b)
-{
-	return a->family == b->family && memcmp(a->ip, b->ip, sizeof(a->ip)) == 0;
-}
+#include "proto/multi/subnet.h"
 
 static bool may_dial(const struct maddr *addr, const struct autonat_capabilities *caps)
 {
@@ -18,7 +14,7 @@ static bool may_dial(const struct maddr *addr, const struct autonat_capabilities
 		!(kind == MADDR_QUIC ? caps->quic : kind == MADDR_TCP && caps->tcp))
 		return false;
 	for (size_t i = 0; i < caps->own_count; i++)
-		if (is_same_ip(&ip, &caps->own[i]))
+		if (subnet_is_same_ip(&ip, &caps->own[i]))
 			return false;
 	return true;
 }
@@ -35,7 +31,7 @@ bool autonat_is_client_ip(const struct maddr *addr, const struct maddr_ip *clien
 {
 	struct maddr_ip ip;
 
-	return maddr_to_ip(addr, &ip) == 0 && is_same_ip(&ip, client);
+	return maddr_to_ip(addr, &ip) == 0 && subnet_is_same_ip(&ip, client);
 }
 
 bool autonat_limiter_admit(struct autonat_limiter *p, const struct peer_id *by, mono_t now)

@@ -3,6 +3,8 @@
 
 #include <sodium.h>
 
+#include "proto/multi/subnet.h"
+
 void portmap_init(struct portmap *p, const uint8_t secret[PORTMAP_SECRET_BYTES])
 {
 	*p = (struct portmap){0};
@@ -20,11 +22,6 @@ static void derive_nonce(const struct portmap *p, const struct portmap_port *por
 	memcpy(ret, hash, PORTMAP_NONCE_BYTES);
 }
 
-static bool is_same_ip(const struct maddr_ip *a, const struct maddr_ip *b)
-{
-	return a->family == b->family && memcmp(a->ip, b->ip, sizeof(a->ip)) == 0;
-}
-
 static void reschedule_all(struct portmap *p, mono_t now)
 {
 	for (size_t i = 0; i < p->count; i++) {
@@ -35,7 +32,7 @@ static void reschedule_all(struct portmap *p, mono_t now)
 
 void portmap_set_router(struct portmap *p, const struct maddr_ip *router, const struct maddr_ip *client, mono_t now)
 {
-	if (is_same_ip(&p->router, router) && is_same_ip(&p->client, client))
+	if (subnet_is_same_ip(&p->router, router) && subnet_is_same_ip(&p->client, client))
 		return;
 	p->router = *router;
 	p->client = *client;
@@ -221,7 +218,7 @@ bool portmap_recv(struct portmap *p, struct bytes in, mono_t now)
 		for (size_t i = 0; i < p->count; i++)
 			if (&p->ports[i] != port)
 				p->ports[i].next = now;
-	return !is_same_ip(&before.outside, &port->outside) || before.outside.port != port->outside.port ||
+	return !subnet_is_same_ip(&before.outside, &port->outside) || before.outside.port != port->outside.port ||
 	       before.refusal != port->refusal;
 }
 
@@ -276,7 +273,7 @@ bool portmap_finish_upnp(
 			port->outside = (struct maddr_ip){0};
 			port->next = mono_add_ms(now, PORTMAP_BACKOFF_MS_MAX);
 		} else {
-			has_changed |= !is_same_ip(&port->outside, ip) || port->outside.port != a.outside;
+			has_changed |= !subnet_is_same_ip(&port->outside, ip) || port->outside.port != a.outside;
 			store_mapping(port, &a, ip, now);
 		}
 	}
