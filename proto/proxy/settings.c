@@ -7,13 +7,9 @@
 #include "proto/base/err.h"
 #include "proto/base/text.h"
 #include "proto/multi/ip.h"
+#include "proto/multi/subnet.h"
 
 #define URL_FORM "must have the form http://HOST:PORT or socks5://HOST:PORT"
-
-struct range {
-	struct maddr_ip ip;
-	unsigned bits;
-};
 
 /* Splits at the last `separator`. Returns false, and changes nothing, if there is none. */
 static bool split_last(struct bytes text, char separator, struct bytes *ret_head, struct bytes *ret_tail)
@@ -192,24 +188,19 @@ int proxy_parse_credentials(struct bytes text, struct proxy_credentials *ret)
 
 /* ---- exceptions ---- */
 
-static bool parse_range(struct bytes text, struct range *ret)
+/* Unlike in subnet_parse(), the length is optional and may have any number of leading zeros. */
+static bool parse_range(struct bytes text, struct subnet *ret)
 {
 	struct bytes address = text, digits;
 	bool has_length = split_last(text, '/', &address, &digits);
+	unsigned bits;
 
 	if (!ip_parse(address, &ret->ip))
 		return false;
-	ret->bits = ret->ip.family == 4 ? 32 : 128;
-	return !has_length || parse_number(digits, ret->bits, &ret->bits);
-}
-
-static bool is_in_range(const struct maddr_ip *ip, const struct range *r)
-{
-	if (ip->family != r->ip.family)
+	bits = ret->ip.family == 4 ? 32 : 128;
+	if (has_length && !parse_number(digits, bits, &bits))
 		return false;
-	for (unsigned i = 0; i < r->bits; i++)
-		if ((ip->ip[i / 8] ^ r->ip.ip[i / 8]) & (0x80 >> (i % 8)))
-			return false;
+	ret->bits = (uint8_t)bits;
 	return true;
 }
 
@@ -246,7 +237,7 @@ static bool is_domain(struct bytes text)
 
 const char *proxy_add_exception(struct proxy_settings *s, struct bytes text)
 {
-	struct range range;
+	struct subnet range;
 
 	if (s->exception_count == PROXY_EXCEPTIONS_MAX)
 		return "exceeds the limit of 32 exceptions";
@@ -275,7 +266,7 @@ bool proxy_covers_name(const struct proxy_settings *s, struct bytes name)
 
 bool proxy_covers(const struct proxy_settings *s, const struct proxy_target *t)
 {
-	struct range range;
+	struct subnet range;
 
 	if (s->hides_addresses)
 		return true;
@@ -284,7 +275,7 @@ bool proxy_covers(const struct proxy_settings *s, const struct proxy_target *t)
 	if (s->kind == PROXY_NONE || maddr_ip_reach(&t->ip) == MADDR_REACH_LOOPBACK)
 		return false;
 	for (size_t i = 0; i < s->exception_count; i++)
-		if (parse_range(bytes_str(s->exceptions[i]), &range) && is_in_range(&t->ip, &range))
+		if (parse_range(bytes_str(s->exceptions[i]), &range) && subnet_contains(&range, &t->ip))
 			return false;
 	return true;
 }
