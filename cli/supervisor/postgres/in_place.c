@@ -143,7 +143,8 @@ bool in_place_commit(struct pg_server *s, const char *name)
 
 void in_place_clean_up(const struct pg_server *s)
 {
-	static const char *const dirs[] = {IN_PLACE_DIR, IN_PLACE_TOP, "pg_wal/" IN_PLACE_DIR, "pg_wal/" IN_PLACE_TOP};
+	static const char *const dirs[] = {
+		IN_PLACE_DIR, IN_PLACE_TOP, ("pg_wal/" IN_PLACE_DIR), ("pg_wal/" IN_PLACE_TOP)};
 
 	for (size_t i = 0; i < sizeof(dirs) / sizeof(dirs[0]); i++)
 		(void)rmdir(pg_path_in(s->datadir, dirs[i]).text);
