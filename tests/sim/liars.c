@@ -2,7 +2,7 @@
 /* liars.c: a lying member cannot change the state of other nodes (reliability.md TA-4, G-34).
  *
  * In an otherwise quiet cluster, one member, or two of nine, sends every kind of lie (town_liar.c) for an hour. The
- * honest nodes stay healthy, keep the snapshot and see all members online. A member that dies goes offline and stays
+ * honest nodes stay healthy, keep the snapshot and see each other online. A member that dies goes offline and stays
  * offline. LIES=1000000 continues until that many lies were sent. */
 #include "tests/lib/p2ptest.h"
 #include "tests/lib/seeds.h"
@@ -15,6 +15,16 @@
 #define CLUSTERS 6
 #define HOUR  3600000
 
+/* A member that sends an invalid snapshot without the recipient is offline there until its next heartbeat. */
+static bool has_excluded(struct town *t, unsigned liar, unsigned node)
+{
+	struct peer_id id = town_id(t, liar);
+	struct core_member m;
+
+	assert_true(core_member_get(town_core(t, node), &id, town_wall(t, node), town_now(t), &m));
+	return m.loss == LOSS_OUTSIDE;
+}
+
 /* Checks the honest nodes among the first `n`, except `dead`. */
 static void assert_unaffected(struct town *t, unsigned n, uint64_t liars, unsigned dead, const struct snapshot *s)
 {
@@ -25,9 +35,12 @@ static void assert_unaffected(struct town *t, unsigned n, uint64_t liars, unsign
 			town_fail(t, i, "holds another snapshot");
 		if (town_state(t, i) != CORE_HEALTHY)
 			town_fail(t, i, "is not healthy any more");
-		for (unsigned k = 0; k < n; k++)
+		for (unsigned k = 0; k < n; k++) {
+			if (liars >> k & 1 && has_excluded(t, k, i))
+				continue;
 			if (town_sees(t, i, k) != (k != dead))
 				town_fail(t, i, k == dead ? "counts a dead member" : "does not count a live member");
+		}
 	}
 	if (town_false_downs(t))
 		town_fail(t, 0, "a live member was declared dead");
@@ -73,10 +86,18 @@ static void lies_change_nothing(void **state)
 	assert_true(lie_count > 0);
 }
 
+/* With this seed, a check finds a liar offline. */
+static void a_liar_can_make_only_itself_offline(void **state)
+{
+	(void)state;
+	assert_true(run_cluster(52508334) > 0);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(lies_change_nothing),
+		cmocka_unit_test(a_liar_can_make_only_itself_offline),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
