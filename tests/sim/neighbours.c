@@ -53,9 +53,19 @@ static struct town *new_converged_cluster(uint64_t seed, uint64_t no_beat_sync)
 	return t;
 }
 
+/* After the start, each node fetches the peer records that it lacks. One response is as large as all its other traffic
+ * in 30 s, and the number of nodes that need one depends on the order in which they have joined. */
+static struct town *new_idle_cluster(uint64_t seed)
+{
+	struct town *t = new_converged_cluster(seed, 0);
+
+	town_run(t, 120000);
+	return t;
+}
+
 static void each_member_costs_a_few_hundred_bytes_per_heartbeat_interval(void **state)
 {
-	struct town *t = new_converged_cluster(seeds_first(), 0);
+	struct town *t = new_idle_cluster(seeds_first());
 	uint64_t bytes = net_bytes_sent(town_net(t)), digests = town_count(t).digests;
 
 	(void)state;
@@ -118,12 +128,11 @@ static void a_connection_to_a_non_neighbour_lasts_while_it_is_needed(void **stat
 
 static void a_dead_member_is_looked_up_only_on_request(void **state)
 {
-	struct town *t = new_converged_cluster(seeds_first(), 0);
+	struct town *t = new_idle_cluster(seeds_first());
 	unsigned near = 3;
 	uint64_t lookups;
 
 	(void)state;
-	town_run(t, 120000);
 	while (!town_is_linked(t, near, 2))
 		near++;
 	lookups = town_count(t).lookups;
