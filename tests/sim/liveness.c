@@ -184,27 +184,63 @@ static void nor_does_one_of_fifty(void **state)
 	}
 }
 
+/* Runs ten minutes with a round trip of 500 ms and 1 % loss (FM-22). The round trip then jumps to 2 s. */
+static struct town *start_bufferbloat(uint64_t seed)
+{
+	struct town *t = town_new(&(struct town_opts){.nodes = 5,
+		.members = 5,
+		.seed = seed,
+		.latency_us_min = 125000,
+		.latency_us_max = 375000,
+		.loss_percent = 1});
+
+	town_run(t, 60000);
+	assert_true(town_all(t, CORE_HEALTHY));
+	town_run(t, 600000);
+	assert_int_equal(town_false_downs(t), 0);
+	net_latency(town_net(t), 900000, 1100000);
+	return t;
+}
+
+/* A proof lasts 4.4 s from its probe. The next probe follows within 1 s, and its response within 2.2 s. */
 static void slow_links_kill_nobody(void **state)
 {
 	(void)state;
 	for (uint64_t seed = seeds_first(); seed < seeds_end(1); seed++) {
-		struct town *t = town_new(&(struct town_opts){.nodes = 5,
-			.members = 5,
-			.seed = seed,
-			.latency_us_min = 125000,
-			.latency_us_max = 375000,
-			.loss_percent = 1});
+		struct town *t = start_bufferbloat(seed);
 
-		town_run(t, 60000);
-		assert_true(town_all(t, CORE_HEALTHY));
-		town_run(t, 600000);
-		assert_int_equal(town_false_downs(t), 0);
-		/* A second each way, all of a sudden: bufferbloat. */
-		net_latency(town_net(t), 900000, 1100000);
+		net_loss(town_net(t), 0);
 		town_run(t, 300000);
 		assert_int_equal(town_false_downs(t), 0);
 		town_free(t);
 	}
+}
+
+static void run_lossy_bufferbloat(uint64_t seed)
+{
+	struct town *t = start_bufferbloat(seed);
+
+	for (unsigned ms = 0; ms < 300000; ms += 100) {
+		struct town_count before = town_count(t);
+
+		town_run(t, 100);
+		if (town_count(t).states == before.states && town_all(t, CORE_HEALTHY))
+			assert_int_equal(town_count(t).downs, before.downs);
+	}
+	net_loss(town_net(t), 0);
+	for (unsigned i = 0; i < 5; i++)
+		assert_true(town_run_until(t, seen_everywhere, &(struct victim){5, i}, 10000));
+	town_free(t);
+}
+
+/* A retransmission adds a round trip, so the proof can expire. If that happens on three of a node's four connections at
+ * once, the hard limit on `healthy` requires it to give up those members. No other timeout may do so. */
+static void with_loss_they_kill_only_when_quorum_is_in_doubt(void **state)
+{
+	(void)state;
+	run_lossy_bufferbloat(52508332); /* reaches the hard limit */
+	for (uint64_t seed = seeds_first(); seed < seeds_end(1); seed++)
+		run_lossy_bufferbloat(seed);
 }
 
 static void a_node_that_slept_accuses_nobody(void **state)
@@ -338,6 +374,7 @@ int main(void)
 		cmocka_unit_test(nobody_dies_of_lost_packets),
 		cmocka_unit_test(nor_does_one_of_fifty),
 		cmocka_unit_test(slow_links_kill_nobody),
+		cmocka_unit_test(with_loss_they_kill_only_when_quorum_is_in_doubt),
 		cmocka_unit_test(a_node_that_slept_accuses_nobody),
 		cmocka_unit_test(a_paused_node_causes_no_false_deaths_among_the_others),
 		cmocka_unit_test(idle_members_ask_little),
