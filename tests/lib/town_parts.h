@@ -232,6 +232,8 @@ void town_reach_end(struct town *t);
 void town_reach_changed(struct town *t);
 /* `node` has got a conn with `other`. */
 void town_reach_met(struct town *t, unsigned node, unsigned other);
+/* `node` has received the response to a ping that it sent at `sent_at`. */
+void town_reach_answered(struct town *t, unsigned node, unsigned other, mono_t sent_at);
 void town_reach_moved(struct town *t, unsigned node);
 void town_reach_anew(struct town *t, unsigned node); /* it starts, and remembers nobody */
 /* Nothing happens before `next`: is nobody healthy until then who must not be? */

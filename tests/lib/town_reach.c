@@ -117,6 +117,19 @@ static bool is_known_to(const struct town *t, unsigned who, unsigned to)
 	return !core_snapshot(t->nodes[to].core) || core_is_member(t->nodes[to].core, &t->nodes[who].id);
 }
 
+/* A ping and its response can pass at different times, without a moment at which the path works in both directions. */
+void town_reach_answered(struct town *t, unsigned node, unsigned other, mono_t sent_at)
+{
+	struct pair *p = &t->reach->pairs[node * t->o.nodes + other];
+
+	if (t->o.unchecked || p->reach || !mono_before(p->until, sent_at))
+		return;
+	if (t->nodes[other].up && !is_known_to(t, node, other)) /* it also responds to a node that it has removed */
+		return;
+	p->until = sent_at;
+	t->reach->dirty = true;
+}
+
 /* A node that resumes responds to the requests that arrived while it was frozen, even if later ones are cut off. */
 static void note_queued_requests(struct town *t, struct pair *p, unsigned a, unsigned b)
 {

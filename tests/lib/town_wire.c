@@ -271,6 +271,7 @@ static void got_pong(struct town *t, struct node *n, struct wire *w, struct byte
 
 	assert(m.len == sizeof(sent));
 	memcpy(&sent, m.at, sizeof(sent));
+	town_reach_answered(t, n->index, w->other, sent);
 	core_pong(n->core, w->id, mono_since_ns(town_now(t), sent), NOW(t, n));
 }
 

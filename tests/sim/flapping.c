@@ -16,47 +16,58 @@ static bool all_linked(struct town *t, void *of)
 	return true;
 }
 
+static void run_storm(uint64_t seed)
+{
+	unsigned n = 4 + (unsigned)(seed % 5);
+	struct town *t = town_new(&(struct town_opts){
+		.nodes = n, .members = n, .seed = seed, .loss_percent = seed % 3 * 10});
+	struct rng *rng = net_rng(town_net(t));
+
+	town_run(t, 10000);
+	for (unsigned i = 0; i < 60; i++) {
+		unsigned who = (unsigned)rng_below(rng, n),
+			 other = (unsigned)rng_below(rng, n);
+
+		town_run(t, (int64_t)rng_below(rng, 4000));
+		if (net_is_frozen(town_net(t), who)) {
+			town_thaw(t, who);
+		} else if (!town_is_up(t, who)) {
+			town_start(t, who);
+		} else {
+			switch (rng_below(rng, 6)) {
+			case 0: town_kill(t, who); break;
+			case 1: town_vanish(t, who); break;
+			case 2: town_freeze(t, who); break;
+			case 3: town_cut(t, who, other, true); break;
+			case 4: town_cut_one_way(t, who, other, true); break;
+			case 5: town_heal(t); break;
+			}
+		}
+	}
+	town_heal(t);
+	for (unsigned i = 0; i < n; i++) {
+		if (net_is_frozen(town_net(t), i))
+			town_thaw(t, i);
+		if (!town_is_up(t, i))
+			town_start(t, i);
+	}
+	assert_true(town_run_until(t, all_linked, &n, 90000));
+	assert_true(town_all(t, CORE_HEALTHY));
+	town_free(t);
+}
+
 static void after_any_storm_the_mesh_is_whole_again(void **state)
 {
 	(void)state;
-	for (uint64_t seed = seeds_first(); seed < seeds_end(12); seed++) {
-		unsigned n = 4 + (unsigned)(seed % 5);
-		struct town *t = town_new(&(struct town_opts){
-			.nodes = n, .members = n, .seed = seed, .loss_percent = seed % 3 * 10});
-		struct rng *rng = net_rng(town_net(t));
+	for (uint64_t seed = seeds_first(); seed < seeds_end(12); seed++)
+		run_storm(seed);
+}
 
-		town_run(t, 10000);
-		for (unsigned i = 0; i < 60; i++) {
-			unsigned who = (unsigned)rng_below(rng, n),
-				 other = (unsigned)rng_below(rng, n);
-
-			town_run(t, (int64_t)rng_below(rng, 4000));
-			if (net_is_frozen(town_net(t), who)) {
-				town_thaw(t, who);
-			} else if (!town_is_up(t, who)) {
-				town_start(t, who);
-			} else {
-				switch (rng_below(rng, 6)) {
-				case 0: town_kill(t, who); break;
-				case 1: town_vanish(t, who); break;
-				case 2: town_freeze(t, who); break;
-				case 3: town_cut(t, who, other, true); break;
-				case 4: town_cut_one_way(t, who, other, true); break;
-				case 5: town_heal(t); break;
-				}
-			}
-		}
-		town_heal(t);
-		for (unsigned i = 0; i < n; i++) {
-			if (net_is_frozen(town_net(t), i))
-				town_thaw(t, i);
-			if (!town_is_up(t, i))
-				town_start(t, i);
-		}
-		assert_true(town_run_until(t, all_linked, &n, 90000));
-		assert_true(town_all(t, CORE_HEALTHY));
-		town_free(t);
-	}
+/* With this seed, a member responds behind a one-way cut and freezes. Its kernel delivers the response after the cut. */
+static void a_delayed_response_counts_from_its_ping(void **state)
+{
+	(void)state;
+	run_storm(7110010);
 }
 
 static void all_restart_at_once_and_mesh_in_fifteen_seconds(void **state)
@@ -145,6 +156,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(after_any_storm_the_mesh_is_whole_again),
+		cmocka_unit_test(a_delayed_response_counts_from_its_ping),
 		cmocka_unit_test(all_restart_at_once_and_mesh_in_fifteen_seconds),
 		cmocka_unit_test(repeated_short_partitions_mark_no_duplicate),
 		cmocka_unit_test(strangers_never_crowd_members_out),
