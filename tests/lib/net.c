@@ -92,6 +92,8 @@ static void carry_out(struct net *n, struct event *e)
 	case TELL_OPEN:
 		if (e->pipe->end[e->end].open)
 			f->on_open(f->of, e->host, e->pipe, e->end);
+		else if (e->end == 0) /* it was closed while the dialer was frozen */
+			f->on_failed(f->of, e->host, e->pipe->ref, P2P_ERR_CLOSED);
 		break;
 	case TELL_FAILED: f->on_failed(f->of, e->host, e->what, e->err); break;
 	case TELL_MESSAGE:

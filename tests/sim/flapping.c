@@ -70,6 +70,13 @@ static void a_delayed_response_counts_from_its_ping(void **state)
 	run_storm(7110010);
 }
 
+/* With this seed, two nodes freeze while they dial each other, and find the connections closed. */
+static void a_dial_ends_although_its_node_was_frozen(void **state)
+{
+	(void)state;
+	run_storm(9452);
+}
+
 static void all_restart_at_once_and_mesh_in_fifteen_seconds(void **state)
 {
 	(void)state;
@@ -157,6 +164,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(after_any_storm_the_mesh_is_whole_again),
 		cmocka_unit_test(a_delayed_response_counts_from_its_ping),
+		cmocka_unit_test(a_dial_ends_although_its_node_was_frozen),
 		cmocka_unit_test(all_restart_at_once_and_mesh_in_fifteen_seconds),
 		cmocka_unit_test(repeated_short_partitions_mark_no_duplicate),
 		cmocka_unit_test(strangers_never_crowd_members_out),
