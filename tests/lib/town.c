@@ -407,6 +407,7 @@ void town_start(struct town *t, unsigned node)
 	trouble(t, node);
 	town_reach_anew(t, node);
 	t->nodes[node].killed = false;
+	t->nodes[node].powered_on = mono_min(t->nodes[node].powered_on, town_now(t));
 	net_start(t->net, node);
 	if (!t->o.coreless)
 		town_boot(t, &t->nodes[node]);
@@ -443,6 +444,7 @@ void town_restart(struct town *t, unsigned node)
 void town_vanish(struct town *t, unsigned node)
 {
 	trouble(t, node);
+	t->nodes[node].powered_on = MONO_NEVER;
 	net_vanish(t->net, node);
 	town_halt(t, &t->nodes[node]);
 }

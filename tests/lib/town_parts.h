@@ -115,6 +115,7 @@ struct node {
 	unsigned fail_in, fail_how; /* fail_in 0 = not planned */
 	mono_t trouble;             /* last kill, freeze, start, … */
 	mono_t thawed;
+	mono_t powered_on;          /* the last start after a power loss; MONO_NEVER until that start */
 	bool killed; /* its process was, the machine runs on */
 
 	/* what the invariants remember */

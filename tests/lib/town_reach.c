@@ -203,6 +203,9 @@ static bool is_kill_reported(struct town *t, unsigned a, unsigned b)
 	/* A non-voting member sends no port probes. */
 	if (town_lists(t, a, a) && !snapshot_is_voter(core_snapshot(t->nodes[a].core), &t->nodes[a].id))
 		return false;
+	/* The kernel knows nothing of a connection from before a power loss. */
+	if (!mono_before(t->nodes[b].powered_on, settled_at))
+		return false;
 	/* A liar may have announced a restart. */
 	return is_running(t, a) && t->nodes[b].killed && !town_is_liar(t, b) && net_is_good(t->net) &&
 		town_is_linked(t, a, b) &&
