@@ -471,13 +471,10 @@ static int finish_test(void **state)
 int sim_run_test_array(const struct CMUnitTest *tests, size_t count, int (*teardown)(void **state))
 {
 	struct CMUnitTest *wrapped = xcalloc(count, sizeof(*wrapped));
-	const char *pattern = getenv("SIM_TEST");
 	int failed;
 
 	for (size_t i = 0; i < count; i++)
 		wrapped[i] = (struct CMUnitTest){tests[i].name, call_test, NULL, finish_test, (void *)&tests[i]};
-	if (pattern)
-		cmocka_set_test_filter(pattern);
 	failed = _cmocka_run_group_tests("tests", wrapped, count, NULL, teardown);
 	free(wrapped);
 	return failed;

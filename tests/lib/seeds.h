@@ -12,6 +12,14 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "tests/lib/p2ptest.h"
+
+/* SIM_TEST=PATTERN runs only the matching tests. */
+__attribute__((constructor)) static void seeds_select_tests(void)
+{
+	cmocka_set_test_filter(getenv("SIM_TEST"));
+}
+
 /* The command that runs one of them again, for printf. */
 #define SEEDS_AGAIN "%sSEED=%llu %s"
 #define SEEDS_AGAIN_OF(seed)                                                                       \

@@ -502,7 +502,5 @@ int main(void)
 		cmocka_unit_test(among_releases_without_anti_entropy),
 	};
 
-	if (getenv("SIM_TEST"))
-		cmocka_set_test_filter(getenv("SIM_TEST"));
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

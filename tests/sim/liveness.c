@@ -382,7 +382,5 @@ int main(void)
 		cmocka_unit_test(the_same_seed_gives_the_same_trace),
 	};
 
-	if (getenv("SIM_TEST"))
-		cmocka_set_test_filter(getenv("SIM_TEST"));
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -227,7 +227,5 @@ int main(void)
 		nodes = (unsigned)strtoul(nodes_env, NULL, 10);
 		degree = 24;
 	}
-	if (getenv("SIM_TEST"))
-		cmocka_set_test_filter(getenv("SIM_TEST"));
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -261,7 +261,5 @@ int main(void)
 		cmocka_unit_test(beyond_a_full_mesh_who_restarts_soon_knows_all),
 	};
 
-	if (getenv("SIM_TEST"))
-		cmocka_set_test_filter(getenv("SIM_TEST"));
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

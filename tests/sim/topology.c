@@ -430,7 +430,5 @@ int main(void)
 		cmocka_unit_test(the_cluster_recovers_from_random_faults_and_changes_of_roles),
 	};
 
-	if (getenv("SIM_TEST"))
-		cmocka_set_test_filter(getenv("SIM_TEST"));
 	return nodes ? cmocka_run_group_tests(failover, NULL, NULL) : cmocka_run_group_tests(tests, NULL, NULL);
 }
