@@ -142,11 +142,28 @@ void detector_request_probe(struct detector *d, struct detector_member *m, mono_
 	settle(d, m, now);
 }
 
+static bool has_thin_margin(const struct detector *d)
+{
+	return 2 * machine_count_online_voters(d) <= machine_count_voters(d) + 2 * (THIN_MARGIN + d->silent_path_count);
+}
+
+/* A new connection shifts the rotation, and has the longest probe timeout until its first response. The regular probes
+ * can then find a partition too late. In a larger cluster, more of them hit it, and probing all voters costs too much. */
+static bool has_unreliable_rotation(const struct detector *d)
+{
+	if (machine_count_voters(d) > DETECTOR_SAMPLE)
+		return false;
+	list_each (node, &d->connected)
+		if (list_entry(node, struct detector_member, in_connected)->rto_ms == INT64_MAX)
+			return true;
+	return false;
+}
+
 void detector_protect_quorum(struct detector *d, mono_t now)
 {
 	if (!machine_are_voters_meshed(d))
 		return;
-	if (2 * machine_count_online_voters(d) > machine_count_voters(d) + 2 * (THIN_MARGIN + d->silent_path_count))
+	if (!has_thin_margin(d) && !has_unreliable_rotation(d))
 		return;
 	each_member (node, d) {
 		struct detector_member *m = member_at(node);

@@ -158,7 +158,8 @@ void detector_tick(struct detector *d, mono_t now);
 void detector_request_probe(struct detector *d, struct detector_member *m, mono_t at, mono_t now);
 
 /* Call it in each turn of the regular probes. If the loss of two more voters would end quorum, it schedules a probe of
- * each voter early enough for the hard limit to hold exactly. */
+ * each voter early enough for the hard limit to hold exactly. In a small cluster, it also does so until each
+ * connection has answered a ping. */
 void detector_protect_quorum(struct detector *d, mono_t now);
 
 /* The member has a new primary connection. One that is not `is_trusted` is BROKEN until it answers a ping. */

@@ -77,6 +77,27 @@ static void a_dial_ends_although_its_node_was_frozen(void **state)
 	run_storm(9452);
 }
 
+/* Two of five restart and are cut off while they connect. The simulator checks the limit on `healthy`. */
+static void a_partition_just_after_a_start_is_noticed_in_time(void **state)
+{
+	(void)state;
+	for (uint64_t seed = seeds_first(); seed < seeds_end(200); seed++) {
+		struct town *t = town_new(&(struct town_opts){.nodes = 5, .members = 5, .seed = seed});
+		struct rng *rng = net_rng(town_net(t));
+
+		town_run(t, 1000 + (int64_t)rng_below(rng, 4000));
+		town_kill(t, 4);
+		town_start(t, 4);
+		town_run(t, (int64_t)rng_below(rng, 500));
+		town_split(t, 1u << 4 | 1u << 0);
+		town_kill(t, 0);
+		town_start(t, 0);
+		town_run(t, 6000);
+		assert_int_equal(town_state(t, 4), CORE_DEGRADED);
+		town_free(t);
+	}
+}
+
 static void all_restart_at_once_and_mesh_in_fifteen_seconds(void **state)
 {
 	(void)state;
@@ -164,6 +185,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(after_any_storm_the_mesh_is_whole_again),
 		cmocka_unit_test(a_delayed_response_counts_from_its_ping),
+		cmocka_unit_test(a_partition_just_after_a_start_is_noticed_in_time),
 		cmocka_unit_test(a_dial_ends_although_its_node_was_frozen),
 		cmocka_unit_test(all_restart_at_once_and_mesh_in_fifteen_seconds),
 		cmocka_unit_test(repeated_short_partitions_mark_no_duplicate),

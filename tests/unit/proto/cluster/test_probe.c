@@ -218,12 +218,12 @@ static unsigned count_pings(unsigned members, unsigned neighbours)
 	rig_begin(&r, members);
 	for (unsigned i = 1; i <= neighbours; i++)
 		(void)rig_up_from(&r, i, (uint8_t)(SELF + i), "/ip4/10.0.0.2/udp/4100/quic-v1");
-	for (unsigned ms = 0; ms < 12000; ms += 10) {
+	for (unsigned ms = 0; ms < 18000; ms += 10) {
 		rig_pass(&r, 10);
 		while (core_next(r.c, &d))
 			if (d.kind == CORE_PING) {
 				core_pong(r.c, d.conn, NS_PER_MS, r.wall, r.now);
-				pings += ms >= 2000;
+				pings += ms >= 8000; /* new connections cause extra ones */
 			}
 	}
 	rig_end(&r);
