@@ -97,17 +97,29 @@ static void members_find_each_other_through_a_hub_without_peer_records(void **st
 
 #define DUAL_HOMED 5 /* nodes with a second address each */
 
-/* Whether all other nodes reach this one at its second address. */
-static bool is_reached_at_second_address(struct town *t, void *of)
+struct network_loss {
+	unsigned who;
+	uint64_t old_conns[DUAL_HOMED];
+};
+
+static uint64_t find_conn(struct town *t, unsigned node, unsigned other)
 {
-	unsigned who = *(unsigned *)of;
-	struct peer_id id = town_id(t, who);
+	struct peer_id id = town_id(t, other);
+	struct core_member m;
+
+	assert_true(core_member_get(town_core(t, node), &id, town_wall(t, node), town_now(t), &m));
+	return m.conn;
+}
+
+/* A connection may have begun in either network, so the address of its replacement proves nothing. */
+static bool has_replaced_all_conns(struct town *t, void *of)
+{
+	const struct network_loss *loss = of;
 
 	for (unsigned i = 0; i < DUAL_HOMED; i++) {
-		struct core_member m;
+		uint64_t conn = find_conn(t, i, loss->who);
 
-		if (i != who && (!core_member_get(town_core(t, i), &id, town_wall(t, i), town_now(t), &m) ||
-					!m.conn || !town_is_spare(&m.addr)))
+		if (i != loss->who && (!conn || conn == loss->old_conns[i]))
 			return false;
 	}
 	return true;
@@ -122,6 +134,7 @@ static void check_network_loss(bool quic, int64_t mean_max, int64_t worst_max)
 		struct town *t = town_new(&(struct town_opts){
 			.nodes = DUAL_HOMED, .members = DUAL_HOMED, .seed = seed, .quic = quic, .spare = true});
 		unsigned who = (unsigned)(seed % DUAL_HOMED);
+		struct network_loss loss = {.who = who};
 		struct town_count before;
 		mono_t from;
 		int64_t ms;
@@ -129,8 +142,10 @@ static void check_network_loss(bool quic, int64_t mean_max, int64_t worst_max)
 		town_run(t, 30000 + (int64_t)rng_below(net_rng(town_net(t)), 5000));
 		before = town_count(t);
 		from = town_now(t);
+		for (unsigned i = 0; i < DUAL_HOMED; i++)
+			loss.old_conns[i] = find_conn(t, i, who);
 		town_renumber(t, who);
-		assert_true(town_run_until(t, is_reached_at_second_address, &who, 20000));
+		assert_true(town_run_until(t, has_replaced_all_conns, &loss, 20000));
 		ms = mono_since_ms(town_now(t), from);
 		sum += ms;
 		worst = ms > worst ? ms : worst;
