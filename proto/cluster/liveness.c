@@ -9,7 +9,7 @@
 /* ---- inputs ---- */
 
 /* In a star, a non-voting member probes one voter in each turn. The voters notice when these probes stop, which costs no
- * traffic, and the first of them does so within a turn. */
+ * traffic, and the first of them usually does so within a turn. */
 static int64_t choose_quiet_ms(const struct core *c)
 {
 	return core_is_star(c) ? (int64_t)snapshot_voter_count(&c->members.held) * TURN_MS + SLACK_MS : 0;

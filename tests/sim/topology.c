@@ -12,6 +12,9 @@
 #define STEP_MS 50
 #define TERM_MS 1000
 #define VOTERS  3
+/* A non-voting member of a star can fail just after it has sent a heartbeat to all voters. They probe it after a second
+ * per voter and 500 ms, and suspect it 300 ms later. It has 1,100 ms to refute that, and the flood takes up to 100 ms. */
+#define DETECT_MS (VOTERS * 1000 + 500 + 300 + 1100 + 100)
 
 struct shape {
 	unsigned nodes, voters, full_limit, degree;
@@ -233,7 +236,7 @@ static void all_learn_of_a_failure_and_of_the_return(void **state)
 
 	for (unsigned victim = 1; victim < 9; victim++) {
 		(victim % 2 ? town_vanish : town_crash)(t, victim);
-		AWAIT(t, 4000, all_count(t, t->o.nodes - 1));
+		AWAIT(t, victim < VOTERS ? 4000 : DETECT_MS, all_count(t, t->o.nodes - 1));
 		assert_true(town_all(t, CORE_HEALTHY));
 		town_run(t, 5000);
 		town_start(t, victim);
@@ -307,7 +310,7 @@ static void a_short_lease_holds_and_fails_over(void **state)
 		AWAIT(t, TERM_MS + 200, leases.grants > grants);
 		print_message("failover after %d ms\n", waited_ms);
 	}
-	AWAIT(t, 4000, all_count(t, t->o.nodes - 3));
+	AWAIT(t, DETECT_MS, all_count(t, t->o.nodes - 3));
 	assert_int_equal(leases.losses + town_false_downs(t), 0);
 	town_vanish(t, 2);
 	AWAIT(t, 4500, town_all(t, CORE_DEGRADED));
