@@ -207,6 +207,8 @@ bool pgs_rebuild(struct pgs_node *n);
 /* ---- pg_sim_oracle.c ---- */
 
 bool pgs_can_have_primary(struct pgs_cluster *s);
+/* Can it get all WAL that `donor` has, while there is no primary? */
+bool pgs_can_fetch(const struct pgs_node *n, const struct pgs_node *donor);
 bool pgs_may_need_rebuild(const struct pgs_node *n);
 
 #endif

@@ -19,11 +19,21 @@ static bool is_available(const struct pgs_node *n)
 	return pgs_is_online(n) && !n->was_restored && !n->dir.is_torn;
 }
 
+bool pgs_can_fetch(const struct pgs_node *n, const struct pgs_node *donor)
+{
+	bool has_more = donor->dir.wal->end > n->dir.wal->end || donor->server.received > n->server.received;
+
+	if (donor->dir.oldest > n->dir.wal->end)
+		return false;
+	/* A known problem: an upgraded standby cannot start a WAL receiver, and its restart waits for a primary. */
+	return !(has_more && n->server.upgraded_ms);
+}
+
 /* A copy with --no-promote may have further commits, which the winner must fetch. */
 static bool can_be_promoted(const struct pgs_node *n)
 {
 	PGS_EACH (other, n->cluster)
-		if (other->options.no_promote && (other == n || other->dir.oldest > n->dir.wal->end))
+		if (other->options.no_promote && (other == n || !pgs_can_fetch(n, other)))
 			return false;
 	return true;
 }

@@ -380,7 +380,7 @@ static bool await_primary(struct pgs_cluster *s)
 	for (; !has_primary(s) && pgs_can_have_primary(s); pgs_tick(s)) {
 		const struct pgs_node *donor = s->holder ? s->holder->dir.settings.upstream : NULL;
 
-		if (donor && donor->dir.oldest > s->holder->dir.wal->end)
+		if (donor && !pgs_can_fetch(s->holder, donor))
 			takeovers = (int64_t)s->count;
 		pgs_require(s, s->now_ms < from.ns / NS_PER_MS + PGS_TERM_MS + takeovers * PGS_START_MS,
 			"there is no primary, although a copy is known to have all commits");
