@@ -3,7 +3,7 @@
  * (features.md N-04). The default is 60 members with 12 neighbours each; NODES=200 runs more, with 24. */
 #include "tests/lib/p2ptest.h"
 #include "tests/lib/seeds.h"
-#include "tests/lib/town.h"
+#include "tests/lib/town_parts.h"
 
 #define STEP_MS 50
 
@@ -53,13 +53,17 @@ static struct town *new_converged_cluster(uint64_t seed, uint64_t no_beat_sync)
 	return t;
 }
 
-/* After the start, each node fetches the peer records that it lacks. One response is as large as all its other traffic
- * in 30 s, and the number of nodes that need one depends on the order in which they have joined. */
+/* After the start, each node fetches the peer records that it lacks, with retries at random times. One response is as
+ * large as all its other traffic in 30 s. In this cluster, all nodes have all records. */
 static struct town *new_idle_cluster(uint64_t seed)
 {
 	struct town *t = new_converged_cluster(seed, 0);
 
-	town_run(t, 120000);
+	for (struct node *n = t->nodes; n < t->nodes + nodes; n++) {
+		for (unsigned i = 0; i < nodes; i++)
+			(void)core_record(n->core, buf_bytes(&t->nodes[i].own_record), NOW(t, n)); /* it may be known */
+		town_drain(t, n);
+	}
 	return t;
 }
 
@@ -138,8 +142,7 @@ static void a_dead_member_is_looked_up_only_on_request(void **state)
 	lookups = town_count(t).lookups;
 	town_vanish(t, 2);
 	town_run(t, 120000);
-	assert_in_range(town_count(t).lookups - lookups, 0, degree / 2); /* a few nodes still prefetch records */
-	lookups = town_count(t).lookups;
+	assert_int_equal(town_count(t).lookups, lookups);
 	town_need(t, near, 2);
 	town_run(t, 5000);
 	assert_true(town_count(t).lookups >= lookups + 2);
