@@ -70,11 +70,20 @@ static void a_delayed_response_counts_from_its_ping(void **state)
 	run_storm(7110010);
 }
 
-/* With this seed, two nodes freeze while they dial each other, and find the connections closed. */
+/* Its kernel completes the connection, and the other node closes it for lack of a handshake. */
 static void a_dial_ends_although_its_node_was_frozen(void **state)
 {
+	unsigned n = 2;
+	struct town *t = town_new(&(struct town_opts){
+		.nodes = n, .members = n, .seed = seeds_first(), .latency_us_min = 50000, .latency_us_max = 50000});
+
 	(void)state;
-	run_storm(9452);
+	town_run(t, 10);
+	town_freeze(t, 1);
+	town_run(t, 20000);
+	town_thaw(t, 1);
+	assert_true(town_run_until(t, all_linked, &n, 10000));
+	town_free(t);
 }
 
 /* Two of five restart and are cut off while they connect. The simulator checks the limit on `healthy`. */

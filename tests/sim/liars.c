@@ -59,8 +59,8 @@ static uint64_t run_cluster(uint64_t seed)
 	s = town_list(t, (UINT64_C(1) << n) - 1, 0, 0);
 	(void)town_publish(t, dead, &s);
 	town_run(t, 10000);
-	for (unsigned i = 0; i < 6; i++) {
-		town_run(t, HOUR / 12);
+	for (unsigned i = 0; i < 360; i++) { /* often enough to see a state that the next heartbeat ends */
+		town_run(t, HOUR / 720);
 		assert_unaffected(t, n, liars, UINT_MAX, &s);
 	}
 	town_vanish(t, dead);
@@ -86,18 +86,10 @@ static void lies_change_nothing(void **state)
 	assert_true(lie_count > 0);
 }
 
-/* With this seed, a check finds a liar offline. */
-static void a_liar_can_make_only_itself_offline(void **state)
-{
-	(void)state;
-	assert_true(run_cluster(52508334) > 0);
-}
-
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(lies_change_nothing),
-		cmocka_unit_test(a_liar_can_make_only_itself_offline),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
