@@ -4,7 +4,7 @@ import unittest
 
 import test_service_address
 from candidate import wait_service
-from p2pos import OLDER, P2POSCTL, long_test, needs_older, run, timed, wait_until
+from p2pos import OLDER, P2POSCTL, long_test, needs_older, skip_unless_older_has, run, timed, wait_until
 from sites import Process
 from test_lease_voters import wait_voters
 from test_previous_release import OLDER_RUNNER
@@ -77,6 +77,7 @@ class Disagreement(Case):
 
     @needs_older
     def test_a_holder_gives_way_to_a_supervisor_of_an_earlier_release(self):
+        skip_unless_older_has("service run")
         holder = self.serve(0, self.web, *ONLY[V4], state="running")
         self.serve(2, self.web, *BOTH, state="standby", program=f"{OLDER}/p2posctl")
         self.serve(1, self.api, *ONLY[V6], state="running")
@@ -111,6 +112,7 @@ class Disagreement(Case):
 class OlderMajority(Case):
     @needs_older
     def test_an_older_holder_is_respected_and_older_members_confirm(self):
+        skip_unless_older_has("service run")
         for node in self.cluster[0], self.cluster[2]:
             node.stop()
             node.runner = OLDER_RUNNER
