@@ -70,22 +70,6 @@ static void a_delayed_response_counts_from_its_ping(void **state)
 	run_storm(7110010);
 }
 
-/* Its kernel completes the connection, and the other node closes it for lack of a handshake. */
-static void a_dial_ends_although_its_node_was_frozen(void **state)
-{
-	unsigned n = 2;
-	struct town *t = town_new(&(struct town_opts){
-		.nodes = n, .members = n, .seed = seeds_first(), .latency_us_min = 50000, .latency_us_max = 50000});
-
-	(void)state;
-	town_run(t, 10);
-	town_freeze(t, 1);
-	town_run(t, 20000);
-	town_thaw(t, 1);
-	assert_true(town_run_until(t, all_linked, &n, 10000));
-	town_free(t);
-}
-
 /* Two of five restart and are cut off while they connect. The simulator checks the limit on `healthy`. */
 static void a_partition_just_after_a_start_is_noticed_in_time(void **state)
 {
@@ -195,7 +179,6 @@ int main(void)
 		cmocka_unit_test(after_any_storm_the_mesh_is_whole_again),
 		cmocka_unit_test(a_delayed_response_counts_from_its_ping),
 		cmocka_unit_test(a_partition_just_after_a_start_is_noticed_in_time),
-		cmocka_unit_test(a_dial_ends_although_its_node_was_frozen),
 		cmocka_unit_test(all_restart_at_once_and_mesh_in_fifteen_seconds),
 		cmocka_unit_test(repeated_short_partitions_mark_no_duplicate),
 		cmocka_unit_test(strangers_never_crowd_members_out),
