@@ -446,19 +446,27 @@ static void a_split_segment_has_two_owners_until_it_heals(void **state)
 	}
 }
 
-static void a_lease_wins_against_a_higher_priority(void **state)
+/* The holder's idle rounds may carry no note. It then hears the rival within one round, and answers within the next.
+ * Each round ends up to a step late, and each frame takes a step. */
+static void expect_lease_to_win(uint64_t seed)
 {
-	unsigned owner = site_start(seeds_first(), 3, 1), cut_off = owner == 2 ? 1 : 2;
+	unsigned owner = site_start(seed, 3, 1), cut_off = owner == 2 ? 1 : 2;
 
-	(void)state;
 	site_partition(NODE(cut_off));
 	site->machines[cut_off].ports[PORT_ADDRESS].side = 1;
 	site->sides_with_tiebreaker = NODE(0) | NODE(1);
 	site_run(3000);
 	assert_true(site_answers(owner) && site_answers(cut_off));
 	site->machines[cut_off].ports[PORT_ADDRESS].side = 0;
-	site_run(TERM_MS / 4 + 3 * STEP_MS);
+	site_run(site->shares_idle_rounds ? TERM_MS / 2 + 4 * STEP_MS : TERM_MS / 4 + 3 * STEP_MS);
 	assert_int_equal(site_find_owner(), owner);
+}
+
+static void a_lease_wins_against_a_higher_priority(void **state)
+{
+	(void)state;
+	expect_lease_to_win(seeds_first());
+	expect_lease_to_win(134632841); /* an idle round without a note falls between the repair and the rival's note */
 }
 
 static void a_lease_wins_through_the_cluster_even_if_its_holder_sends_no_claims(void **state)
