@@ -25,11 +25,19 @@ mono_t outage_ends_at(const struct outage_watch *w)
 	return MONO_NEVER;
 }
 
+mono_t outage_end_confirmed_at(const struct outage_watch *w)
+{
+	if (w->evidence != OUTAGE_SERVED)
+		return outage_ends_at(w);
+	return mono_add_ms(mono_max(w->evidence_at, w->awake_at), OUTAGE_RECOVERY_MS);
+}
+
 void outage_skip_stall(struct outage_watch *w, int64_t ms, mono_t now)
 {
-	if (w->evidence != OUTAGE_UNSERVED)
-		return;
 	if (ms < STALL_MS_MIN)
+		return;
+	w->awake_at = now;
+	if (w->evidence != OUTAGE_UNSERVED)
 		return;
 	if (mono_reached(outage_begins_at(w), mono_add_ms(now, -ms)))
 		return;

@@ -30,6 +30,7 @@ struct outage_watch {
 	bool has_gap;        /* the service has been unserved, and has not recovered */
 	mono_t gap_at;       /* when that began */
 	int64_t unserved_ms; /* between `gap_at` and `evidence_at` */
+	mono_t awake_at;     /* the end of this node's last stall */
 };
 
 /* Call it whenever the evidence may have changed. Returns whether a new gap begins. */
@@ -42,5 +43,7 @@ void outage_skip_stall(struct outage_watch *w, int64_t ms, mono_t now);
 mono_t outage_begins_at(const struct outage_watch *w);
 /* When an outage ends, or would have ended; MONO_NEVER unless the service is served or stopped. */
 mono_t outage_ends_at(const struct outage_watch *w);
+/* When this node may tell the others so. An outage may have begun during a stall, so only service after it counts. */
+mono_t outage_end_confirmed_at(const struct outage_watch *w);
 
 #endif

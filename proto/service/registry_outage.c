@@ -342,7 +342,7 @@ static mono_t find_ending_time(const struct registry *r, const struct registry_s
 		return MONO_NEVER;
 	if (registry_is_catching_up(r)) /* another member may know when it has ended */
 		return MONO_NEVER;
-	return outage_ends_at(&s->outage.watch);
+	return outage_end_confirmed_at(&s->outage.watch);
 }
 
 /* The number grows by one, so the end of an outage wins over every record of its beginning, whatever the clocks say. */

@@ -508,6 +508,12 @@ static void rare_faults_cause_no_false_outage(void **state)
 	run_long_faults(70202);
 }
 
+static void a_holder_that_wakes_does_not_end_the_outage_that_it_caused(void **state)
+{
+	(void)state;
+	run_long_faults(134672847);
+}
+
 static void a_member_that_is_added_again_while_its_disk_is_full_catches_up(void **state)
 {
 	(void)state;
@@ -710,6 +716,7 @@ int main(void)
 		cmocka_unit_test_teardown(never_two_running_and_all_agree_after_the_faults, end_cluster),
 		cmocka_unit_test_teardown(every_member_with_quorum_reports_an_outage_and_only_that, end_cluster),
 		cmocka_unit_test_teardown(rare_faults_cause_no_false_outage, end_cluster),
+		cmocka_unit_test_teardown(a_holder_that_wakes_does_not_end_the_outage_that_it_caused, end_cluster),
 		cmocka_unit_test_teardown(a_member_that_is_added_again_while_its_disk_is_full_catches_up, end_cluster),
 		cmocka_unit_test_teardown(a_dead_holder_is_replaced_and_its_replacement_takes_over, end_cluster),
 		cmocka_unit_test_teardown(the_holder_continues_while_the_cluster_shrinks_to_one_member, end_cluster),

@@ -270,6 +270,19 @@ static void stall_all(int64_t ms)
 		registry_note_own_stall(nodes[i].r, ms, now);
 }
 
+static void only_service_after_a_stall_ends_an_outage(void **state)
+{
+	(void)state;
+	begin_outage();
+	run_on(1, 11);
+	run_for(SPREAD_MS);
+	stall_all(60000);
+	run_for(OUTAGE_RECOVERY_MS - 1);
+	expect_events(REGISTRY_UP, 0);
+	run_for(1 + SPREAD_MS);
+	expect_events(REGISTRY_UP, 1);
+}
+
 static void a_stall_neither_begins_nor_ends_an_outage(void **state)
 {
 	(void)state;
@@ -378,6 +391,7 @@ int main(void)
 		TEST(members_that_disagree_do_not_repeat_their_events),
 		TEST(a_holder_that_one_member_sees_is_no_outage),
 		TEST(members_do_not_keep_a_dead_holder_alive_for_each_other),
+		TEST(only_service_after_a_stall_ends_an_outage),
 		TEST(a_stall_neither_begins_nor_ends_an_outage),
 		TEST(a_node_without_quorum_declares_nothing),
 		TEST(a_wrong_clock_changes_no_duration_that_a_member_has_seen),
