@@ -129,6 +129,9 @@ stage_download() {
   if wants e2e long-e2e; then
     install_node && (cd tests/e2e/openrpc && npm ci --ignore-scripts --no-audit --no-fund --loglevel=error) || return 1
   fi
+  if wants slow-e2e long-e2e; then
+    PYTHONPATH=tests/e2e:tests/lib python3 -c 'import test_service_managers as t; t.download_managers()' || return 1
+  fi
   if wants e2e timed long-e2e; then
     tests/lib/promtool build/promtool || return 1
     has go || tests/lib/install-packages golang-go || return 1
