@@ -27,7 +27,7 @@ PHASES=(
   "restricted"
   # The release gate. Its other stages follow one at a time.
   "full-deb,debian-11,debian-12,debian-13 release-files"
-  "older-releases,slow-e2e,chaos,postgres-versions,guides fuzz,seeds,planted,large-model"
+  "older-releases,slow-e2e,chaos,postgres-versions guides fuzz,seeds,planted,large-model"
 )
 
 PREVIOUS_RELEASE=98cdce4c
@@ -195,6 +195,7 @@ stage_fuzz() {
 name_full_deb() { echo "build/machines/$(find_tested_commit full-deb).deb"; }
 stage_full_deb() { tests/packages --full-build bookworm && mv build/machines/bookworm.deb "$(name_full_deb)"; }
 use_full_deb() { # suite
+  ! has_failed full-deb || { echo "the stage full-deb has failed" && return 1; }
   [ -f "$(name_full_deb)" ] || stage_full_deb || return 1
   tests/packages --download "$1" && cp "$(name_full_deb)" "build/machines/$1.deb"
 }
