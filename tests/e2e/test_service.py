@@ -80,6 +80,13 @@ class Units(unittest.TestCase):
             a = self.analyze("verify", self.units / name)
             self.assertEqual((a.code, a.out + a.err), (0, ""), name)
 
+    def test_no_command_follows_a_main_process_of_type_exec(self):
+        """If that process exits at once, the next command can put systemd before 249 into an endless loop."""
+        for unit in self.units.iterdir():
+            lines = unit.read_text().splitlines()
+            if "Type=exec" in lines:
+                self.assertEqual([line for line in lines if line.startswith(("ExecStop", "ExecStartPost"))], [], unit.name)
+
     def test_exposure_is_small(self):
         for name in ("p2posd.service", "p2pos-state.service", "p2pos-hold@.service"):
             a = self.analyze("security", "--offline=true", "--no-pager", self.units / name)
