@@ -746,8 +746,10 @@ class Setup(Case):
 
     @with_stack
     def test_root_loads_the_libpq_beside_the_server_only_if_no_other_user_can_replace_it(self):
-        a, = self.make_site(1)
         library = BIN.parent / "lib/libpq.so.5"  # any other library shows whether it was loaded
+        if library.exists():
+            self.skipTest("this PostgreSQL has its own libraries, which the test would hide")
+        a, = self.make_site(1)
         for owner, mode, is_loaded in ("root", "755", True), ("postgres", "755", False), ("root", "777", False):
             script = (f"mount -t tmpfs -o mode={mode} none {library.parent} && "
                       f'install -o {owner} {build_fault_library()} {library} && exec "$@"')
