@@ -18,6 +18,8 @@ import junit
 from abilities import isolate
 
 CPUS = os.sched_getaffinity(0)
+# The release gate computes at a low priority beside the tests. Elsewhere that time is the tests' own, such as Chromium's.
+NICE_IS_IDLE = "P2POS_NICE_IS_IDLE" in os.environ and os.nice(0) <= 0
 SAMPLE_S = 0.25
 TIMES_SHOWN = 10
 NOISE = re.compile(r"^(-+|Ran .*|OK.*|\d+ passed.*|)\n", re.M)
@@ -45,7 +47,7 @@ class CpuTimes(typing.NamedTuple):
         rows = [line.split() for line in pathlib.Path("/proc/stat").read_text().splitlines()]
         ticks = [[int(field) for field in row[1:9]] for row in rows if row[0] in names]
         idle = sum(row[3] + row[4] for row in ticks)
-        if os.nice(0) <= 0:  # processes of a lower priority yield to the tests
+        if NICE_IS_IDLE:
             idle += sum(row[1] for row in ticks)
         return cls(idle, sum(map(sum, ticks)))
 

@@ -24,6 +24,7 @@ begin_gate() {
     P2POS_BUILD P2POS_OLDER P2POS_CACHE P2POS_MISMATCHES
   # Each version gets new seeds, but a further commit cannot avoid one that has failed.
   export P2POS_SEED=$((16#$(sha256sum VERSION | cut -c 1-7)))
+  export P2POS_NICE_IS_IDLE=1 # see tests/e2e/schedule.py
   for stage in $selected; do
     is_pass_valid "$stage" || rm -rf "${gate_dir:?}/$stage"
   done
