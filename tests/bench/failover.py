@@ -33,9 +33,9 @@ from typing import NamedTuple
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
 from measure import cpu_ms  # noqa: E402
-from namespaces import Prober, open_socket  # noqa: E402
+from lib.namespaces import Prober, open_socket  # noqa: E402
 from p2pos import P2POSCTL, Cluster, Net, run, wait_until  # noqa: E402
-from sites import Server, Site  # noqa: E402
+from lib.sites import Server, Site  # noqa: E402
 
 SERVERS = 3
 VIP = "10.77.0.100"

@@ -19,8 +19,8 @@ import sys
 import time
 
 from failover import KEEPALIVED, P2POS, SERVERS, Contender, FailoverSite, print_header, print_row  # extends sys.path
+from lib.namespaces import open_socket
 from measure import cpu_ms
-from namespaces import open_socket
 from p2pos import P2POSCTL, PATIENCE, run, wait_until
 
 INTERVAL_S = 0.01

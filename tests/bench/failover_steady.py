@@ -40,9 +40,9 @@ from failover import (  # extends sys.path
     print_row,
     watch_address,
 )
-from namespaces import open_socket
+from lib.namespaces import open_socket
+from lib.sites import send_signal
 from p2pos import run, wait_until
-from sites import send_signal
 
 HOLDER, OTHERS = 0, (1, 2)
 CLIENT, GATEWAY = SERVERS, SERVERS + 1  # the gateway is also the observer

@@ -17,7 +17,7 @@ import sys
 import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
-from http_api import enable_api
+from lib.http_api import enable_api
 from p2pos import Cluster, Line, Node
 
 EVENTS, STEP = 3000, 100

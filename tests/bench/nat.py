@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Measures how quickly two servers behind NAT connect: p2posd through a p2posd relay, and go-libp2p through its own.
 
-    sudo python3 tests/bench/nat.py [KIND…]    the NAT types (tests/e2e/nat.py) of both ends; the default is all
+    sudo python3 tests/bench/nat.py [KIND…]    the NAT types (tests/e2e/lib/nat.py) of both ends; the default is all
 
 Each round uses new processes and two unused routers, in one network for both programs. The callee has a reservation,
 the caller is connected to the relay, and the clock starts when the caller is told to dial. go-libp2p punches holes
@@ -23,7 +23,7 @@ HERE = pathlib.Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE.parent / "interop"))
 sys.path.insert(0, str(HERE.parent / "e2e"))
 
-from nat import KINDS, World  # noqa: E402
+from lib.nat import KINDS, World  # noqa: E402
 from p2pos import Cluster, Failed, Line, Node, wait_until  # noqa: E402
 from peer import QUIC, TCP_NOISE, Peer, missing  # noqa: E402
 

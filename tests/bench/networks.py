@@ -24,7 +24,7 @@ import time
 from typing import NamedTuple
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
-from namespaces import open_socket  # noqa: E402
+from lib.namespaces import open_socket  # noqa: E402
 from p2pos import P2POSCTL, Cluster, Net, run, wait_until  # noqa: E402
 
 SERVERS = 3

@@ -16,7 +16,7 @@ import tempfile
 
 from failover import KEEPALIVED, P2POS, SERVERS, Contender, FailoverSite, print_header, print_row  # extends sys.path
 from failover_scale import count_addresses, start_keepalived
-from namespaces import open_socket
+from lib.namespaces import open_socket
 from p2pos import P2POSCTL, wait_until
 
 PORT = 8082

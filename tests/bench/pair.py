@@ -27,7 +27,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
 from failover import VIP, Application, Client, describe_rounds, print_header, print_row  # noqa: E402
 from p2pos import P2POSCTL, Cluster, Net, run, wait_until  # noqa: E402
 from pair_faults import SETTLE_S, Result, run_faults  # noqa: E402
-from sites import Server, Site  # noqa: E402
+from lib.sites import Server, Site  # noqa: E402
 
 SERVERS, GATEWAY, CLIENT, OBSERVER = 2, 2, 3, 4
 OBSERVE_S = 6

@@ -19,9 +19,9 @@ import time
 from collections.abc import Callable
 
 from failover import VIP
-from namespaces import open_socket
+from lib.namespaces import open_socket
+from lib.sites import Server, Site, send_signal
 from p2pos import P2POSCTL, Cluster, Net, run, wait_until
-from sites import Server, Site, send_signal
 
 SERVERS, GATEWAY = 2, 2
 ETH_P_ALL, ETH_P_ARP = 0x0003, 0x0806

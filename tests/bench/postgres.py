@@ -31,7 +31,7 @@ from p2pos import Failed, Net, run, wait_until  # noqa: E402
 from postgres_faults import Faults  # noqa: E402
 from postgres_random import run_random  # noqa: E402
 from postgres_setup import PATIENCE_S, SERVERS, start_site, start_writers, wait_for_commit  # noqa: E402
-from postgres_site import (  # noqa: E402
+from lib.postgres_site import (  # noqa: E402
     AS_POSTGRES,
     BIN,
     PASSWORD,
@@ -42,7 +42,7 @@ from postgres_site import (  # noqa: E402
     make_directory,
     make_template,
 )
-from sites import Server, Site, send_signal  # noqa: E402
+from lib.sites import Server, Site, send_signal  # noqa: E402
 
 PATRONI_PORT = 5432
 CONTENDERS = ("p2pos", "Patroni")

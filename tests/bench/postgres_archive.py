@@ -5,9 +5,9 @@ import pathlib
 import shutil
 from collections.abc import Iterator
 
+from lib.postgres_site import AS_POSTGRES, Copy, Session, make_directory
 from p2pos import free_port, run, wait_until
 from postgres_setup import move_wal
-from postgres_site import AS_POSTGRES, Copy, Session, make_directory
 
 UNREACHABLE_S = 6  # until a command gives up on an unreachable archive
 END_OF_BACKUP = "recovery_target = immediate"

@@ -9,8 +9,8 @@ import random
 import signal
 from collections.abc import Callable, Iterator
 
+from lib.postgres_site import Copy, PostgresSite
 from p2pos import P2POSCTL, Failed, run, wait_until
-from postgres_site import Copy, PostgresSite
 
 
 class Faults:

@@ -16,11 +16,11 @@ import time
 from collections.abc import Callable
 
 import postgres_faults as faults
-import postgres_servers as servers
+from lib import postgres_servers as servers
+from lib.postgres_site import Copy, count_overlaps, list_processes_in, make_directory, wait_unused
 from p2pos import Failed, Net, run, wait_until
 from postgres_archive import END_OF_BACKUP, Archive, wait_archived
 from postgres_setup import SERVERS, start_site, start_writers, wait_for_commit
-from postgres_site import Copy, count_overlaps, list_processes_in, make_directory, wait_unused
 
 DISK_SIZE = "512M"
 # Few segments are recycled, so a server notices a full WAL disk soon.

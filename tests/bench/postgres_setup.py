@@ -4,8 +4,8 @@ import contextlib
 import pathlib
 from collections.abc import Callable, Sequence
 
+from lib.postgres_site import AS_POSTGRES, Copy, PostgresSite, Writer
 from p2pos import Cluster, Net, run, wait_until
-from postgres_site import AS_POSTGRES, Copy, PostgresSite, Writer
 
 SERVERS = 3
 PAUSE_S = 0.01

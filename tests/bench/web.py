@@ -5,8 +5,8 @@ import statistics
 import sys
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
-from browser import Browser, Served  # noqa: E402
-from candidate import Candidate, wait_service  # noqa: E402
+from lib.browser import Browser, Served  # noqa: E402
+from lib.candidate import Candidate, wait_service  # noqa: E402
 from p2pos import Cluster, Node, strangers  # noqa: E402
 
 RUNS = 7

@@ -14,8 +14,8 @@ import sys
 import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
-from browser import Browser, Served  # noqa: E402
-from candidate import wait_service  # noqa: E402
+from lib.browser import Browser, Served  # noqa: E402
+from lib.candidate import wait_service  # noqa: E402
 from p2pos import BUILD, P2POSCTL, ROOT, Cluster, Node, wait_until  # noqa: E402
 
 NAMES = ("db1", "db2", "db3")

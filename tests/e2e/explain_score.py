@@ -24,10 +24,10 @@ import tempfile
 import time
 from datetime import datetime, timedelta, timezone
 
-from abilities import explain_missing
+from lib.abilities import explain_missing
 from p2pos import (PATIENCE, Cluster, Failed, Line, Net, Node, ctl, fault_library, free_port, join_string, run,
                    strangers, wait_until, without_dns)
-from side_by_side import run_all
+from lib.side_by_side import run_all
 from signing import Admin
 from test_clock import shorten_heartbeats
 from test_dns import Server

@@ -17,21 +17,10 @@ from collections.abc import Callable
 from types import TracebackType
 from typing import Any
 
-from abilities import explain_missing
 from explain_score import hosts
-from p2pos import (
-    Cluster,
-    Failed,
-    Line,
-    Net,
-    Node,
-    free_port,
-    join_string,
-    run,
-    strangers,
-    wait_until,
-)
-from side_by_side import run_all
+from lib.abilities import explain_missing
+from lib.side_by_side import run_all
+from p2pos import Cluster, Failed, Line, Net, Node, free_port, join_string, run, strangers, wait_until
 from test_dns import Server
 
 SITUATIONS: dict[str, Callable[["Observer"], None]] = {}

@@ -28,8 +28,8 @@ import threading
 import time
 import unittest
 
-import replies
-from abilities import require
+from lib import replies
+from lib.abilities import require
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 BUILD = pathlib.Path(os.environ.get("P2POS_BUILD", ROOT / "build"))

@@ -21,7 +21,7 @@ sys.dont_write_bytecode = False  # otherwise hundreds of processes may compile t
 
 import junit
 import schedule
-from abilities import probe_once
+from lib.abilities import probe_once
 from p2pos import build_fault_library
 
 

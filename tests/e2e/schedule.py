@@ -15,7 +15,7 @@ import time
 import typing
 
 import junit
-from abilities import isolate
+from lib.abilities import isolate
 
 CPUS = os.sched_getaffinity(0)
 # The release gate computes at a low priority beside the tests. Elsewhere that time is the tests' own, such as Chromium's.

@@ -2,7 +2,7 @@
 """Members find each other after address changes, through a TCP bootstrap address, and by host name."""
 import unittest
 
-from abilities import needs
+from lib.abilities import needs
 from p2pos import Cluster, Failed, Net, Node, long_test, run, timed, wait_until
 from test_dns import Server
 

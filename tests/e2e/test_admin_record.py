@@ -6,7 +6,7 @@ import struct
 import subprocess
 import unittest
 
-from advice import Desk
+from lib.advice import Desk
 from p2pos import P2POSCTL, PATIENCE, Cluster, Node, fault_library, long_test, needs_older, wait_until
 from signing import Admin
 from test_membership import held, stamp

@@ -10,9 +10,9 @@ import subprocess
 import tempfile
 import unittest
 
-import advice
-from abilities import needs
-from advice import Desk, Row, heeded, runs, said
+from lib import advice
+from lib.abilities import needs
+from lib.advice import Desk, Row, heeded, runs, said
 from p2pos import BUILD, Answer, Cluster, Formed, Line, Net, Node, fault_library, run, strangers, timed, wait_until
 from signing import Admin
 from test_clock import shorten_heartbeats
@@ -46,7 +46,7 @@ class HintCoverage(unittest.TestCase):
     def test_every_hint_is_followed_by_a_test(self):
         known, done = advice.texts(), followed()
         self.assertFalse([f"{known[t][0]}: {t!r}" for t in known if t not in done],
-                         "no test follows these; tests/e2e/advice.py says how to write one")
+                         "no test follows these; tests/e2e/lib/advice.py says how to write one")
         self.assertFalse(done - set(known), "tests follow what no source says any more")
 
     def test_the_scanner_finds_hints_in_every_position(self):

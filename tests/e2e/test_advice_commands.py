@@ -7,8 +7,8 @@ import sys
 import tempfile
 import unittest
 
-from abilities import needs
-from advice import Desk, Row, runs
+from lib.abilities import needs
+from lib.advice import Desk, Row, runs
 from p2pos import Formed, fault_library, join_string, strangers
 from signing import Admin
 

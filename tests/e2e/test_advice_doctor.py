@@ -7,9 +7,9 @@ import shutil
 import tempfile
 import unittest
 
-from abilities import needs
-from advice import Desk, Row, heeded, runs, said
 from explain_score import small_disk
+from lib.abilities import needs
+from lib.advice import Desk, Row, heeded, runs, said
 from p2pos import BUILD, Cluster, Formed, Node, fault_library, free_port, strangers, timed, wait_until
 from signing import Admin
 from test_dns import Server

@@ -14,11 +14,11 @@ import time
 import typing
 import unittest
 
-from abilities import needs
-from advice import Desk, heeded, runs, said
 from explain_score import FAULTS, hosts, newcomer, publish, small_disk, stamp
+from lib.abilities import needs
+from lib.advice import Desk, heeded, runs, said
+from lib.side_by_side import run_all
 from p2pos import PATIENCE, Cluster, Net, Node, fault_library, run, wait_until
-from side_by_side import run_all
 from signing import Admin
 from test_dns import Server
 

@@ -6,7 +6,7 @@ The broker and the CA are closed local ports here. tests/interop/autotls.py uses
 import unittest
 from typing import Any
 
-from advice import Desk, runs
+from lib.advice import Desk, runs
 from p2pos import Cluster, Net, Node, free_port, run, wait_until
 
 ORDER_BEGINS = "action=autotls_begins"

@@ -10,10 +10,10 @@ import tarfile
 import unittest
 from typing import Any
 
-from abilities import needs
-from advice import heeded, pattern, runs, said
+from lib.abilities import needs
+from lib.advice import heeded, pattern, runs, said
+from lib.servers import ManualSite
 from p2pos import Cluster, Formed, Net, ctl, strangers, wait_until
-from servers import ManualSite
 
 START = "  systemctl enable --now p2posd%s\n"
 MOVE_AWAY = "restore on a new machine, or stop p2posd and move the existing files away"

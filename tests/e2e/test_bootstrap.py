@@ -3,7 +3,7 @@
 import contextlib
 import sqlite3
 
-from advice import Desk, Row, runs
+from lib.advice import Desk, Row, runs
 from p2pos import Formed, Node, wait_until, without_dns
 
 

@@ -6,7 +6,7 @@ import sqlite3
 import subprocess
 import typing
 
-from advice import Desk, heeded, runs, said
+from lib.advice import Desk, heeded, runs, said
 from p2pos import BUILD, Answer, Formed, Node, ctl, needs_older, strangers, timed, wait_until
 from test_membership import held, publish
 from test_previous_release import restart_as_older

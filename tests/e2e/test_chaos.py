@@ -13,9 +13,10 @@ import time
 import unittest
 from collections.abc import Iterator
 
-from chaos_actions import Faults, Operations, expose
-from chaos_judge import Judge
-from chaos_site import MEMBERS, TERMS, ChaosSite as Site
+from lib.chaos_actions import Faults, Operations, expose
+from lib.chaos_judge import Judge
+from lib.chaos_site import MEMBERS, TERMS
+from lib.chaos_site import ChaosSite as Site
 from p2pos import BUILD, OLDER, Cluster, Net, find_sanitizer_report, needs_older, timed
 from test_lease_voters import record, wait_voters
 

@@ -14,8 +14,8 @@ import time
 import unittest
 from collections.abc import Iterator
 
+from lib.sites import send_signal
 from p2pos import Cluster, Node, timed, wait_until
-from sites import send_signal
 from test_lease_run import is_alive
 from test_service_run import APPLICATION, Service, read_lines
 

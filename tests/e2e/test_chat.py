@@ -5,9 +5,9 @@ from __future__ import annotations
 import re
 import unittest
 
-from advice import Desk, runs
+from lib.advice import Desk, runs
+from lib.terminal import Terminal
 from p2pos import P2POSCTL, Cluster, Node, wait_until
-from terminal import Terminal
 
 
 class Chat(unittest.TestCase):

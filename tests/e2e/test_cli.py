@@ -10,7 +10,7 @@ import tempfile
 import threading
 import unittest
 
-from abilities import needs
+from lib.abilities import needs
 from p2pos import P2POSCTL, P2POSD, PATIENCE, Cluster, Formed, Node, ctl, run, strangers, wait_until, without_dns
 
 # Reasons that `p2posctl` documents, from the table that the daemon itself uses.

@@ -7,7 +7,7 @@ import os
 import random
 import unittest
 
-from advice import Desk, runs, said
+from lib.advice import Desk, runs, said
 from p2pos import (LONG, OLDER, Answer, Cluster, Formed, Line, Node, ctl, is_older_before, long_test, needs_older,
                    strangers, timed, wait_until)
 

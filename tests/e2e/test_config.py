@@ -12,7 +12,7 @@ import tempfile
 import time
 import unittest
 
-from abilities import needs
+from lib.abilities import needs
 from p2pos import P2POSD, PATIENCE, Cluster, Node, ctl, free_port, run, wait_until
 
 

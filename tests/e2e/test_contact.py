@@ -6,9 +6,9 @@ import json
 import random
 import unittest
 
-from advice import Desk, commands, heeded, runs, said
+from lib.advice import Desk, commands, heeded, runs, said
+from lib.terminal import Terminal
 from p2pos import P2POSCTL, Cluster, Line, Node, free_port, strangers, timed, wait_until
-from terminal import Terminal
 
 THERE = "Run this on the contact's node so that it accepts messages from this one:\n  p2posctl contact add %s\n"
 LISTED = "list the contacts: p2posctl contact list"

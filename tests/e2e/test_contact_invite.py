@@ -6,8 +6,8 @@ import threading
 import unittest
 from collections.abc import Iterator
 
-from advice import Desk, heeded, runs, said
-from homes import start_home, transport
+from lib.advice import Desk, heeded, runs, said
+from lib.homes import start_home, transport
 from p2pos import Cluster, Node, long_test, timed, wait_until
 from test_dns import Server
 

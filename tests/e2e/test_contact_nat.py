@@ -6,8 +6,8 @@ import os
 import time
 import unittest
 
-from homes import start_home, transport
-from nat import ADDRESS, DOUBLE, KINDS, NO_UDP, PORT, SYMMETRIC, World
+from lib.homes import start_home, transport
+from lib.nat import ADDRESS, DOUBLE, KINDS, NO_UDP, PORT, SYMMETRIC, World
 from p2pos import PATIENCE, Cluster, Net, Node, ctl, long_test, timed, wait_until
 
 GOAL_S = 10

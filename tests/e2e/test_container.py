@@ -8,7 +8,7 @@ import struct
 import typing
 import unittest
 
-from abilities import needs, require
+from lib.abilities import needs, require
 from p2pos import LONG, P2POSCTL, P2POSD, ROOT, Answer, Cluster, ctl, run, wait_until
 
 USER, OTHER, FS_GROUP = 61234, 61235, 61236

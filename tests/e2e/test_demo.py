@@ -11,7 +11,7 @@ import tempfile
 import unittest
 import xml.etree.ElementTree as ET
 
-from abilities import has_ability
+from lib.abilities import has_ability
 from p2pos import BUILD, PATIENCE, PROGRAMS, ROOT, run, timed, wait_until
 
 DEMO = ROOT / "packaging/demo.sh"

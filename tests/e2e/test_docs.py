@@ -20,10 +20,10 @@ import unittest
 from collections.abc import Callable, Iterator
 from typing import NamedTuple
 
-import go_node_files
-from abilities import needs
+from lib import go_node_files
+from lib.abilities import needs
+from lib.servers import ManualSite as Site
 from p2pos import ROOT, Net, ctl, strangers
-from servers import ManualSite as Site
 
 GENERATED = "p2posctl.md"
 TUTORIAL = "first-failover.md"  # needs a real systemd: test_tutorial.py

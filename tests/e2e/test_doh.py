@@ -10,7 +10,7 @@ import threading
 import typing
 import unittest
 
-from certificates import Authority
+from lib.certificates import Authority
 from p2pos import Cluster, free_port, timed, without_dns
 from test_dns import ID, Server, maddr
 

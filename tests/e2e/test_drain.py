@@ -5,9 +5,9 @@ import threading
 import time
 import unittest
 
-from abilities import needs
-from advice import Desk, runs
-from nat import SYMMETRIC, World
+from lib.abilities import needs
+from lib.advice import Desk, runs
+from lib.nat import SYMMETRIC, World
 from p2pos import Cluster, Line, Node, timed, wait_until
 from test_lease import LONG_TERM, Run, leases, wait_settled, wait_shown
 

@@ -23,7 +23,7 @@ import time
 import unittest
 from collections.abc import Callable
 
-from abilities import needs
+from lib.abilities import needs
 from p2pos import BUILD, LONG, OLDER, Cluster, Line, Net, Node, run, strangers, timed, wait_until
 from test_hostile import descriptors, rss
 from test_previous_release import restart_as_older

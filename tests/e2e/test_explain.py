@@ -6,8 +6,8 @@ import unittest
 
 import explain_score
 import ordinary_score
-from abilities import needs
-from advice import Desk, pattern, runs, said
+from lib.abilities import needs
+from lib.advice import Desk, pattern, runs, said
 from p2pos import LONG, P2POSCTL, Cluster, Line, ctl, run, timed, wait_until
 
 

@@ -11,7 +11,7 @@ import statistics
 import time
 import unittest
 
-from abilities import needs
+from lib.abilities import needs
 from p2pos import LONG, PATIENCE, Cluster, Line, Net, timed, wait_until
 
 LOSS_SECONDS = 600 if LONG else 20  # the simulator covers hours of loss

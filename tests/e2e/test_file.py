@@ -11,8 +11,8 @@ import time
 import typing
 import unittest
 
+from lib.terminal import Terminal
 from p2pos import BUILD, LONG, P2POSCTL, Cluster, Formed, Line, Net, Node, fault_library, run, timed, wait_until
-from terminal import Terminal
 
 PIECE = 256 * 1024
 

@@ -14,7 +14,7 @@ import unittest
 from collections.abc import Iterator
 from typing import Any
 
-from p2pos import Cluster, Line, Node, long_test, timed, wait_until
+from p2pos import ROOT, Cluster, Line, Node, long_test, timed, wait_until
 
 PACE = 0.25  # a loopback source may connect five times per second (R-23)
 GUESTS = 3
@@ -41,7 +41,7 @@ def count_heartbeats(node: Node) -> int:
 @contextlib.contextmanager
 def crowd(node: Node) -> Iterator[dict[str, int]]:
     """Floods the node for the duration of the block. Afterwards, the yielded dictionary has the flood's statistics."""
-    argv = [sys.executable, os.path.join(os.path.dirname(__file__), "flood.py"), node.host, str(node.port), str(DATAGRAMS)]
+    argv = [sys.executable, str(ROOT / "tests/e2e/lib/flood.py"), node.host, str(node.port), str(DATAGRAMS)]
     stats: dict[str, int] = {}
     with subprocess.Popen(argv, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as p:
         wait_until("the flood holds its connections", lambda: read_limits(node)["unproven"]["used"] >= 40)

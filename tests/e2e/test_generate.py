@@ -11,10 +11,10 @@ import unittest
 from collections.abc import Callable
 from typing import Any
 
-from abilities import needs
-from advice import heeded, runs
+from lib.abilities import needs
+from lib.advice import heeded, runs
+from lib.servers import ManualSite
 from p2pos import Answer, Cluster, Net, ctl, long_test, wait_until
-from servers import ManualSite
 from test_backup import describe_tree
 
 HOSTS = "web1 10.0.0.1\nweb2 [fd00::2]:4200\nweb3 web3.example.org\n"

@@ -5,8 +5,8 @@ import subprocess
 import tempfile
 import unittest
 
-from abilities import needs
-from advice import Desk, heeded, runs
+from lib.abilities import needs
+from lib.advice import Desk, heeded, runs
 from p2pos import P2POSCTL, ROOT, Formed, run
 
 HANDLER = ROOT / "packaging/shell-handler.sh"

@@ -15,8 +15,8 @@ import tempfile
 import threading
 import unittest
 
-from abilities import needs
-from advice import Desk, runs, said
+from lib.abilities import needs
+from lib.advice import Desk, runs, said
 from p2pos import P2POSCTL, PROGRAMS, ROOT, Cluster, Line, Net, Node, ctl, run, timed, wait_until
 from test_file import root, wait_identified
 from test_tutorial import Container

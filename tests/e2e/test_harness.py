@@ -10,10 +10,10 @@ import sys
 import tempfile
 import unittest
 
-from namespaces import open_socket
+from lib.namespaces import open_socket
+from lib.servers import ManualSite
+from lib.sites import Server, Site
 from p2pos import PATIENCE, Failed, Net, free_port, run, wait_until
-from servers import ManualSite
-from sites import Server, Site
 
 
 class Harness(unittest.TestCase):

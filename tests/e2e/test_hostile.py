@@ -9,7 +9,7 @@ import socket
 import time
 import unittest
 
-from abilities import needs
+from lib.abilities import needs
 from p2pos import PATIENCE, Cluster, timed, wait_until
 
 SELECT = b"\x13/multistream/1.0.0\n"

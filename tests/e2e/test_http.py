@@ -13,10 +13,10 @@ import time
 import unittest
 from typing import Any
 
-from abilities import needs
-from advice import heeded, runs
-from certificates import Authority
-from http_api import NGINX, ApiClient, Nginx, Reply, Socket, enable_api
+from lib.abilities import needs
+from lib.advice import heeded, runs
+from lib.certificates import Authority
+from lib.http_api import NGINX, ApiClient, Nginx, Reply, Socket, enable_api
 from p2pos import PATIENCE, Answer, Cluster, Line, Net, Node, ctl, run, strangers, wait_until
 from signing import Key
 

@@ -9,8 +9,8 @@ import tempfile
 import unittest
 from typing import Any
 
-from advice import Desk, runs
-from candidate import get_service, wait_service
+from lib.advice import Desk, runs
+from lib.candidate import get_service, wait_service
 from p2pos import P2POSCTL, PATIENCE, PROGRAMS, ROOT, Cluster, Net, Node, run, timed, wait_until
 from test_lease_voters import wait_voters
 from test_tutorial import Container

@@ -9,7 +9,7 @@ import subprocess
 import sys
 import unittest
 
-from advice import Desk, runs
+from lib.advice import Desk, runs
 from p2pos import P2POSCTL, PATIENCE, PROGRAMS, ROOT, Cluster, Line, Net, Node, run, wait_until
 from test_joining import approve, ask_to_join
 from test_tutorial import Container

@@ -3,7 +3,7 @@
 import unittest
 from typing import Any
 
-from advice import Desk, commands, heeded, runs, said
+from lib.advice import Desk, commands, heeded, runs, said
 from p2pos import Answer, Cluster, Line, Node, ctl, fault_library, timed, wait_until
 
 MADE = ("\nRun this on the new server (the string contains a one-time secret):\n  p2posctl join '%s'\n\nThen approve "

@@ -3,8 +3,8 @@
 import shutil
 import unittest
 
-from abilities import needs
-from advice import Desk, heeded, runs, said
+from lib.abilities import needs
+from lib.advice import Desk, heeded, runs, said
 from p2pos import Answer, Cluster, Line, Net, Node, join_string, strangers, wait_until
 from test_lease_voters import wait_voters
 

@@ -14,7 +14,7 @@ import time
 import unittest
 from typing import Any
 
-from advice import Desk, Row, runs
+from lib.advice import Desk, Row, runs
 from p2pos import P2POSCTL, PATIENCE, Cluster, Line, Node, timed, wait_until
 
 TERM_S = 10.0

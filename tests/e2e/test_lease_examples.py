@@ -12,7 +12,7 @@ import tempfile
 import time
 import unittest
 
-from abilities import needs
+from lib.abilities import needs
 from p2pos import P2POSCTL, PATIENCE, ROOT, Cluster, Net, Node, run, timed, wait_until
 from test_lease import wait_settled
 

@@ -5,7 +5,7 @@ import unittest
 from collections.abc import Iterator
 from typing import Any
 
-from advice import Desk, runs, said
+from lib.advice import Desk, runs, said
 from p2pos import Cluster, Line, Node, wait_until
 from test_lease_voters import wait_voters
 

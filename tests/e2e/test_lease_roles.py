@@ -5,9 +5,9 @@ import shutil
 import subprocess
 import unittest
 
-from advice import heeded, runs
-from p2pos import (OLDER, P2POSCTL, Answer, Cluster, Node, ctl, needs_older, run, skip_unless_older_has, strangers, timed,
-                   wait_until)
+from lib.advice import heeded, runs
+from p2pos import (OLDER, P2POSCTL, Answer, Cluster, Node, ctl, needs_older, run, skip_unless_older_has, strangers,
+                   timed, wait_until)
 from test_lease import Run
 from test_lease_voters import holding, record, wait_voters
 from test_previous_release import OLDER_RUNNER, restart_as_older

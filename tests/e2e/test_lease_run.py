@@ -13,7 +13,7 @@ import threading
 import unittest
 from typing import Any
 
-from abilities import require
+from lib.abilities import require
 from p2pos import P2POSCTL, PATIENCE, Cluster, Line, Node, timed, wait_until
 from test_lease import LONG_TERM, Run, leases, wait_shown
 

@@ -10,7 +10,7 @@ import time
 import unittest
 from typing import Any
 
-from abilities import needs
+from lib.abilities import needs
 from p2pos import P2POSCTL, ROOT, Cluster, Failed, Line, Net, Node, timed, wait_until
 from test_lease import Run
 from test_lease_voters import holding, record, wait_voters

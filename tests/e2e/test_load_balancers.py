@@ -12,7 +12,7 @@ import unittest
 from collections.abc import Iterator
 
 import openmetrics
-from candidate import Candidate, get_service, wait_service
+from lib.candidate import Candidate, get_service, wait_service
 from p2pos import PATIENCE, ROOT, Cluster, free_port, wait_until
 from test_lease_voters import wait_voters
 from test_operator import promtool

@@ -8,8 +8,8 @@ import time
 import typing
 import unittest
 
-from abilities import needs
-from advice import Desk, commands, heeded, runs, said
+from lib.abilities import needs
+from lib.advice import Desk, commands, heeded, runs, said
 from p2pos import BUILD, Answer, Cluster, Net, Node, ctl, run, timed, wait_until
 
 DISCOVERY_S = 5  # two nodes that start on one segment connect within this time

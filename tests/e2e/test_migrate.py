@@ -9,11 +9,11 @@ import sqlite3
 import subprocess
 import unittest
 
-import go_node_files
-from abilities import needs
-from advice import Desk, Row, heeded, runs, said
+from lib import go_node_files
+from lib.abilities import needs
+from lib.advice import Desk, Row, heeded, runs, said
+from lib.servers import UID, ManualSite
 from p2pos import P2POSCTL, Cluster, Net, Node, ctl, run, strangers
-from servers import UID, ManualSite
 from test_docs import one_go_node
 
 ENABLED = "[Service]\nWorkingDirectory={}\nExecStart={}/p2pos-linux\n"

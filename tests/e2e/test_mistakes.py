@@ -8,7 +8,7 @@ import pathlib
 import tempfile
 import unittest
 
-from abilities import needs
+from lib.abilities import needs
 from p2pos import P2POSCTL, P2POSD, Cluster, ctl, join_string, run, strangers
 
 PUBLIC = "CAESIGgxFFNJdREkI2WO7IMfEDb+/FQr1IpnuaV1Nf9T/mZi"  # any Ed25519 key

@@ -13,10 +13,10 @@ import subprocess
 import threading
 import unittest
 
-from abilities import needs
-from advice import Desk, runs, said
+from lib.abilities import needs
+from lib.advice import Desk, runs, said
+from lib.terminal import Terminal
 from p2pos import P2POSCTL, Cluster, Failed, Line, Net, Node, long_test, wait_until
-from terminal import Terminal
 
 QUEUE = "show the queues: p2posctl msg queue"
 SWITCH = "enable messaging: p2posctl config set msg.mode on, then restart the node"

@@ -7,7 +7,7 @@ import unittest
 from collections.abc import Collection, Iterator
 from typing import Any
 
-from advice import heeded, runs, said
+from lib.advice import heeded, runs, said
 from p2pos import PATIENCE, Cluster, Line, Node, fault_library, needs_older, timed, wait_until
 from test_previous_release import OLDER_RUNNER
 

@@ -2,7 +2,7 @@
 """Node names and tags: they are propagated and stored, replace peer IDs in commands, and cannot be taken over."""
 import unittest
 
-from advice import Desk, heeded, runs, said
+from lib.advice import Desk, heeded, runs, said
 from p2pos import Cluster, Formed, Line, Node, wait_until
 from test_service import Supervisor
 

@@ -7,8 +7,8 @@ import itertools
 import time
 import unittest
 
-from advice import heeded, runs, said
-from nat import DOUBLE, KINDS, NO_UDP, PORT, SYMMETRIC, World
+from lib.advice import heeded, runs, said
+from lib.nat import DOUBLE, KINDS, NO_UDP, PORT, SYMMETRIC, World
 from p2pos import PATIENCE, Cluster, Node, long_test, timed, wait_until
 from test_lease import Run
 from test_lease_voters import wait_voters

@@ -6,8 +6,9 @@ import subprocess
 import unittest
 from collections.abc import Callable
 
-from abilities import needs
-from p2pos import OLDER, P2POSCTL, Cluster, Net, Node, is_older_before, needs_older, run, skip_unless_older_has, timed, wait_until
+from lib.abilities import needs
+from p2pos import (OLDER, P2POSCTL, Cluster, Net, Node, is_older_before, needs_older, run, skip_unless_older_has, timed,
+                   wait_until)
 
 FIRST, SECOND = "10.77.0.0/16", "10.78.0.0/16"
 COUNT_PROBES = "udp dport 4100 @th,64,56 0x00703270617468 counter"

@@ -9,8 +9,8 @@ import shutil
 import subprocess
 import unittest
 
-from abilities import needs
-from advice import Desk, runs, said
+from lib.abilities import needs
+from lib.advice import Desk, runs, said
 from p2pos import P2POSCTL, ROOT, Cluster
 
 RESTART_UNIT = "restart it, which hands over or interrupts its work: systemctl restart %s"

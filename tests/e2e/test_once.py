@@ -11,8 +11,8 @@ import unittest
 from datetime import datetime
 from typing import Any
 
-from abilities import needs
-from advice import Desk, runs
+from lib.abilities import needs
+from lib.advice import Desk, runs
 from p2pos import P2POSCTL, PATIENCE, ROOT, Cluster, Line, Node, timed, wait_until
 from test_lease import LONG_TERM
 from test_lease_voters import wait_voters

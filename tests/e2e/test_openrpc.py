@@ -8,8 +8,8 @@ import tempfile
 import unittest
 from unittest import mock
 
-import replies
-from abilities import needs
+from lib import replies
+from lib.abilities import needs
 from p2pos import OLDER, ROOT, Cluster, Formed, Line, find_tool, needs_older, run
 
 TOOLS = pathlib.Path(__file__).resolve().parent / "openrpc"

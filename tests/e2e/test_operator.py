@@ -17,9 +17,9 @@ import time
 import unittest
 
 import openmetrics
-from abilities import needs
+from lib.abilities import needs
 from p2pos import P2POSCTL, PATIENCE, Cluster, Formed, ctl, find_tool, free_port, run, strangers, timed, wait_until
-from terminal import Terminal
+from lib.terminal import Terminal
 from test_cli import commands
 
 

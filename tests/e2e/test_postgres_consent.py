@@ -3,8 +3,8 @@
 import re
 import signal
 
+from lib.postgres_site import BIN, Copy
 from p2pos import OLDER, P2POSCTL, ROOT, Failed, ctl, long_test, needs_older, run, wait_until
-from postgres_site import BIN, Copy
 from test_postgres_restore import has_marker, shut_down
 from test_service_postgres import LONG_TERM, Case, with_stack
 

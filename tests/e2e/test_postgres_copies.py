@@ -8,10 +8,10 @@ import signal
 import unittest
 from typing import Any
 
-from abilities import needs
-from advice import Desk, heeded, runs
+from lib.abilities import needs
+from lib.advice import Desk, heeded, runs
+from lib.postgres_site import AS_POSTGRES, BIN, PASSWORD, Copy, PostgresSite, wait_unused
 from p2pos import P2POSCTL, PATIENCE, Answer, Cluster, Failed, long_test, run, timed, wait_until
-from postgres_site import AS_POSTGRES, BIN, PASSWORD, Copy, PostgresSite, wait_unused
 from test_service_postgres import LONG_TERM, SHORT_TERM, SMALL, make_debian_layout, with_stack
 
 # A slot keeps 16 MB.

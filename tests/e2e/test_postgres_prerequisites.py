@@ -7,9 +7,9 @@ import pathlib
 import re
 import signal
 
-from advice import heeded, runs
+from lib.advice import heeded, runs
+from lib.postgres_site import AS_POSTGRES, BIN, REWIND_GRANT, Copy, PostgresSite
 from p2pos import P2POSCTL, PATIENCE, Cluster, Failed, Net, long_test, run, timed, wait_until
-from postgres_site import AS_POSTGRES, BIN, REWIND_GRANT, Copy, PostgresSite
 from test_service_postgres import LONG_TERM, SHORT_TERM, SMALL, Case, with_stack
 
 GUIDE = pathlib.Path(__file__).resolve().parents[2] / "docs/guides/postgresql-prerequisites.md"

@@ -8,9 +8,9 @@ import shutil
 import signal
 import unittest
 
-from abilities import needs
+from lib.abilities import needs
+from lib.postgres_site import AS_POSTGRES, BIN, Copy, PostgresSite, list_processes_in
 from p2pos import P2POSCTL, PATIENCE, Answer, Cluster, long_test, run, wait_until
-from postgres_site import AS_POSTGRES, BIN, Copy, PostgresSite, list_processes_in
 from test_postgres_copies import rebuild, wait_rows
 from test_service_postgres import LONG_TERM, SMALL, with_stack
 

@@ -11,9 +11,9 @@ import threading
 import unittest
 from collections.abc import Iterator
 
-import postgres_servers as servers
+from lib import postgres_servers as servers
+from lib.postgres_site import AS_POSTGRES, BIN, Copy, PostgresSite, Writer
 from p2pos import OLDER, P2POSCTL, Answer, Cluster, Net, long_test, needs_older, run, skip_unless_older_has, wait_until
-from postgres_site import AS_POSTGRES, BIN, Copy, PostgresSite, Writer
 from test_postgres_copies import rebuild, wait_rows
 from test_service_postgres import LONG_TERM, SMALL, Case, with_stack
 

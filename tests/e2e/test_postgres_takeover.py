@@ -6,8 +6,8 @@ import pathlib
 import shutil
 import signal
 
+from lib.postgres_site import Copy, make_directory, wait_unused
 from p2pos import P2POSCTL, Failed, long_test, run, timed, wait_until
-from postgres_site import Copy, make_directory, wait_unused
 from test_service_postgres import SHORT_TERM, Case, with_stack
 
 

@@ -6,7 +6,7 @@ P2POS_OLDER names the build directory of the previous release.
 import subprocess
 import unittest
 
-from certificates import Authority
+from lib.certificates import Authority
 from p2pos import OLDER, P2POSCTL, Cluster, Node, free_port, needs_older, wait_until
 from test_transports import NOISE, QUIC, TLS, links
 

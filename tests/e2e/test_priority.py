@@ -6,8 +6,8 @@ import os
 import re
 import unittest
 
-from abilities import needs
-from nat import SYMMETRIC
+from lib.abilities import needs
+from lib.nat import SYMMETRIC
 from p2pos import OLDER, Cluster, Net, Node, long_test, needs_older, run, skip_unless_older_has, timed, wait_until
 from test_file import inbox, wait_identified
 from test_lease import Run

@@ -11,8 +11,8 @@ import re
 import unittest
 import unittest.mock
 
-import sites
-from abilities import needs
+from lib import sites
+from lib.abilities import needs
 from p2pos import P2POSCTL, P2POSD, PATIENCE, Cluster, timed, wait_until
 
 NICE, OOM_SCORE = -7, -900

@@ -17,10 +17,10 @@ import time
 import unittest
 
 import test_doh
-from abilities import needs
-from advice import Desk, heeded, runs, said
-from certificates import Authority
-from namespaces import open_socket
+from lib.abilities import needs
+from lib.advice import Desk, heeded, runs, said
+from lib.certificates import Authority
+from lib.namespaces import open_socket
 from p2pos import PROGRAMS, ROOT, Cluster, Formed, Net, Node, ctl, join_string, run, wait_until
 from test_file import inbox
 from test_tutorial import Container

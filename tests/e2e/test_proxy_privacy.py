@@ -10,8 +10,8 @@ import unittest
 from collections.abc import Callable
 
 import test_proxy
-from advice import heeded, runs, said
-from homes import start_home
+from lib.advice import heeded, runs, said
+from lib.homes import start_home
 from p2pos import Cluster, Node, long_test, run, strangers, wait_until
 from test_proxy import CLIENT, FIREWALL, GATEWAY, HTTP, SECOND
 

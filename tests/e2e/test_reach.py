@@ -8,9 +8,9 @@ import sys
 import unittest
 from collections.abc import Iterator
 
-from advice import Desk, runs, said
-from nat import INSIDE, PORT, World
-from p2pos import Answer, Cluster, Line, Net, Node, run, wait_until
+from lib.advice import Desk, runs, said
+from lib.nat import INSIDE, PORT, World
+from p2pos import ROOT, Answer, Cluster, Line, Net, Node, run, wait_until
 
 HOSTS = ["20.0.0.1", "21.0.0.1", "22.0.0.1", "23.0.0.1"]  # each in a different network
 FORWARDS = f"""
@@ -141,7 +141,7 @@ class Router(unittest.TestCase):
             for i, mode in enumerate(modes):
                 c.add(host="0.0.0.0", netns=world.private[i])
                 run(["nft", "-f", "-"], netns=world.routers[i][0], stdin=REFUSES)  # reject instead of drop, to avoid waiting for timeouts
-                box = subprocess.Popen(["ip", "netns", "exec", world.routers[i][0], sys.executable, pathlib.Path(__file__).with_name("router.py"),
+                box = subprocess.Popen(["ip", "netns", "exec", world.routers[i][0], sys.executable, ROOT / "tests/e2e/lib/router.py",
                     f"{INSIDE}.2", f"45.9.{i + 1}.1", mode], stdout=subprocess.PIPE, text=True)
                 stack.callback(box.communicate)
                 stack.callback(box.kill)

@@ -10,9 +10,10 @@ import unittest
 import uuid
 from typing import Any
 
-from abilities import needs
-from candidate import read_service
-from p2pos import OLDER, P2POSCTL, PATIENCE, Cluster, Line, Node, find_sanitizer_report, long_test, needs_older, wait_until
+from lib.abilities import needs
+from lib.candidate import read_service
+from p2pos import (OLDER, P2POSCTL, PATIENCE, Cluster, Line, Node, find_sanitizer_report, long_test, needs_older,
+                   wait_until)
 from test_service_run import Supervisor
 
 Run = subprocess.Popen[str]

@@ -8,8 +8,8 @@ import sys
 import unittest
 from typing import Any
 
-from advice import Desk, Row, runs
-from candidate import Candidate, get_service, wait_service
+from lib.advice import Desk, Row, runs
+from lib.candidate import Candidate, get_service, wait_service
 from p2pos import BUILD, OLDER, PATIENCE, ROOT, Cluster, Line, Node, needs_older, timed, wait_until
 from test_lease_problems import read_events
 from test_lease_voters import wait_voters

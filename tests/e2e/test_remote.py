@@ -12,13 +12,13 @@ import subprocess
 import unittest
 from collections.abc import Iterator
 
-import advice
-from abilities import needs
-from advice import heeded, runs
+from lib import advice
+from lib.abilities import needs
+from lib.advice import heeded, runs
+from lib.ssh_server import SshServer, finish
+from lib.terminal import Terminal
 from p2pos import (BUILD, OLDER, P2POSCTL, PATIENCE, Answer, Cluster, Formed, Net, ctl, fault_library, long_test,
                    needs_older, run, wait_until)
-from ssh_server import SshServer, finish
-from terminal import Terminal
 
 CTL = "p2posctl --host web1"
 SIGN = "--admin-key @admin.key --yes"

@@ -9,7 +9,7 @@ import threading
 import typing
 import unittest
 
-from namespaces import open_socket
+from lib.namespaces import open_socket
 from p2pos import LONG, Cluster, long_test, run, wait_until
 
 A, TXT = 1, 16

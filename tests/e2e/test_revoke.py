@@ -6,7 +6,7 @@ import re
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 
-from advice import Desk, runs, said
+from lib.advice import Desk, runs, said
 from p2pos import Answer, Cluster, Formed, Node, ctl, needs_older, strangers, wait_until
 from signing import Admin, hash_of
 from test_membership import held, publish, stamp

@@ -8,12 +8,12 @@ import unittest
 from typing import Any
 
 import test_service_address
-from advice import Desk, heeded, runs
-from candidate import read_service
-from namespaces import mac_of
+from lib.advice import Desk, heeded, runs
+from lib.candidate import read_service
+from lib.namespaces import mac_of
+from lib.terminal import Terminal
 from p2pos import (LONG, OLDER, P2POSCTL, Answer, Cluster, Line, Net, Node, ctl, long_test, needs_older, run, strangers,
                    timed, wait_until)
-from terminal import Terminal
 from test_generate import generate, read_config, restore
 from test_invite_fleet import boot, ids, invite, wait_pending, wait_voters
 from test_previous_release import restart_as_older

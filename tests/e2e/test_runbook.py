@@ -4,9 +4,9 @@ import re
 import subprocess
 import unittest
 
-from candidate import read_service
+from lib.candidate import read_service
+from lib.servers import link_or_copy
 from p2pos import P2POSCTL, ROOT, Answer, Cluster, Failed, Node, install_programs, run, wait_until
-from servers import link_or_copy
 from test_lease_voters import wait_voters
 
 PAGE = "docs/guides/runbook.md"

@@ -4,7 +4,7 @@ import subprocess
 import unittest
 from typing import Any
 
-from candidate import Candidate, wait_service
+from lib.candidate import Candidate, wait_service
 from p2pos import BUILD, OLDER, PATIENCE, Cluster, Line, Node, ctl, needs_older, wait_until
 from test_lease_voters import wait_voters
 

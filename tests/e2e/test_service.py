@@ -14,7 +14,7 @@ import tempfile
 import threading
 import unittest
 
-from abilities import needs, require
+from lib.abilities import needs, require
 from p2pos import BUILD, P2POSCTL, P2POSD, PATIENCE, ROOT, Cluster, free_port, install_programs, run, timed, wait_until
 
 ANALYZE = shutil.which("systemd-analyze")

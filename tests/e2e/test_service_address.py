@@ -17,14 +17,14 @@ import time
 import unittest
 from collections.abc import Iterable
 
-import sites
-from abilities import needs
-from advice import heeded, runs
-from candidate import read_service
-from namespaces import Prober, mac_of, open_socket
-from deny import deny_calls
+from lib import sites
+from lib.abilities import needs
+from lib.advice import heeded, runs
+from lib.candidate import read_service
+from lib.deny import deny_calls
+from lib.namespaces import Prober, mac_of, open_socket
+from lib.sites import Process, Server
 from p2pos import P2POSCTL, PATIENCE, Cluster, Net, run, timed, wait_until
-from sites import Process, Server
 from test_lease_voters import wait_voters
 
 V4, V6 = "10.77.0.100", "fd00:77::100"

@@ -5,7 +5,7 @@ import socket
 import unittest
 
 import test_service_address
-from namespaces import open_socket
+from lib.namespaces import open_socket
 from p2pos import OLDER, PATIENCE, needs_older, run, skip_unless_older_has, wait_until
 from test_lease_voters import wait_voters
 from test_service_address import CIDR, LONG_TERM, V4, V6

@@ -3,9 +3,9 @@
 import unittest
 
 import test_service_address
-from candidate import wait_service
-from p2pos import OLDER, P2POSCTL, long_test, needs_older, skip_unless_older_has, run, timed, wait_until
-from sites import Process
+from lib.candidate import wait_service
+from lib.sites import Process
+from p2pos import OLDER, P2POSCTL, long_test, needs_older, run, skip_unless_older_has, timed, wait_until
 from test_lease_voters import wait_voters
 from test_previous_release import OLDER_RUNNER
 from test_service_address import BOTH, CIDR, LONG_TERM, MANY, V4, V6, name_addresses

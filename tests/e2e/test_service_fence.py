@@ -9,10 +9,10 @@ import unittest
 from collections.abc import Iterator
 
 import test_service_address
-from abilities import needs
-from namespaces import open_socket
+from lib.abilities import needs
+from lib.namespaces import open_socket
+from lib.sites import Process
 from p2pos import OLDER, P2POSCTL, needs_older, run, skip_unless_older_has, timed, wait_until
-from sites import Process
 from test_service_address import BOTH, FENCE_BLOCK, LONG_TERM, SHORT_TERM, V4, V6, V6_IN_SET
 
 OTHERS = ("10.77.0.101", "10.77.0.102")

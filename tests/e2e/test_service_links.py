@@ -7,9 +7,9 @@ import json
 import unittest
 
 import test_service_address as address
-from namespaces import mac_of
+from lib.namespaces import mac_of
+from lib.sites import Process
 from p2pos import Failed, Net, run, timed, wait_until
-from sites import Process
 from test_service_address import BOTH, LONG_TERM, SHORT_TERM, V4, V6
 
 CANDIDATES = (0, 1)

@@ -6,7 +6,7 @@ import signal
 import subprocess
 import unittest
 
-from advice import Desk, runs, said
+from lib.advice import Desk, runs, said
 from p2pos import OLDER, P2POSCTL, PATIENCE, Answer, Cluster, Node, needs_older, run, timed, wait_until
 from test_lease_run import is_alive
 from test_lease_voters import wait_voters

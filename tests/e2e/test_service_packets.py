@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 import test_service_address
 import test_tiebreaker
-from namespaces import open_socket
+from lib.namespaces import open_socket
 from p2pos import Net, run, timed, wait_until
 from test_lease_voters import wait_voters
 from test_service_address import CIDR, LONG_TERM, V4, V6

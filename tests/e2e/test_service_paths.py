@@ -18,11 +18,11 @@ import unittest
 from collections.abc import Iterable
 
 import test_service_address as address
-from abilities import needs
-from candidate import read_service
-from namespaces import open_socket
+from lib.abilities import needs
+from lib.candidate import read_service
+from lib.namespaces import open_socket
+from lib.sites import Process
 from p2pos import PATIENCE, Net, long_test, run, timed, wait_until
-from sites import Process
 from test_lease_voters import wait_voters
 from test_service_address import BOTH, SHORT_TERM, V4, V6
 from test_service_links import require_driver, run_ip

@@ -11,14 +11,14 @@ import signal
 import unittest
 from collections.abc import Iterator
 
-from abilities import needs
-from advice import Test, heeded, runs
+from lib.abilities import needs
+from lib.advice import Test, heeded, runs
+from lib.postgres_site import (AS_POSTGRES, BIN, REWIND_GRANT, Copy, Writer, count_overlaps, list_processes_in,
+                               make_directory, make_template)
+from lib.postgres_site import PostgresSite as Site
+from lib.sites import list_tree, send_signal
 from p2pos import (OLDER, P2POSCTL, PATIENCE, Cluster, Failed, build_fault_library, ctl, is_older_before, long_test,
                    needs_older, run, timed, wait_until)
-from postgres_site import AS_POSTGRES, BIN, REWIND_GRANT, Copy, Writer, count_overlaps, list_processes_in
-from postgres_site import make_directory, make_template
-from postgres_site import PostgresSite as Site
-from sites import list_tree, send_signal
 
 SMALL = "shared_buffers = 4MB\nmax_connections = 20\nfsync = off\nautovacuum = off\nwal_sender_timeout = 0\n"
 SMALL += "wal_receiver_timeout = 0\n"  # a stalled standby must not connect again

@@ -6,7 +6,7 @@ import threading
 import unittest
 
 import test_service_address as address
-from namespaces import open_socket
+from lib.namespaces import open_socket
 from p2pos import run, wait_until
 from test_lease_voters import wait_voters
 from test_service_route import read_example

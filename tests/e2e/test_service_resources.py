@@ -18,8 +18,8 @@ import threading
 import unittest
 from collections.abc import Callable, Iterator
 
-import advice
-from certificates import Authority
+from lib import advice
+from lib.certificates import Authority
 from p2pos import (P2POSCTL, PATIENCE, ROOT, Cluster, Failed, Net, fault_library, find_sanitizer_report,
                    install_programs, run, timed, wait_until)
 from test_tutorial import Container

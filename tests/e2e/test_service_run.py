@@ -11,9 +11,9 @@ import threading
 import unittest
 from typing import Any
 
-from abilities import needs
-from advice import Desk, Row, runs
-from candidate import read_service
+from lib.abilities import needs
+from lib.advice import Desk, Row, runs
+from lib.candidate import read_service
 from p2pos import P2POSCTL, PATIENCE, Cluster, Failed, Formed, Line, Node, ctl, find_sanitizer_report, timed, wait_until
 from test_lease_run import is_alive
 

@@ -3,7 +3,7 @@
 import sys
 import unittest
 
-from abilities import needs
+from lib.abilities import needs
 from p2pos import ROOT, long_test, timed, wait_until
 
 sys.path.append(str(ROOT / "tests" / "bench"))

@@ -9,7 +9,7 @@ import sys
 import typing
 import unittest
 
-from advice import heeded, runs, said
+from lib.advice import heeded, runs, said
 from p2pos import ROOT, Answer, Cluster, Formed, ctl, run, strangers, wait_until
 from test_migrate import convert_to_go_node
 

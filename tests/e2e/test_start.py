@@ -4,7 +4,7 @@ import contextlib
 import pathlib
 import unittest
 
-from abilities import needs
+from lib.abilities import needs
 from p2pos import Cluster, Net, run, wait_until
 
 BLOCK = 4096

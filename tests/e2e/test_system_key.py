@@ -8,9 +8,10 @@ import unittest
 from concurrent.futures import ThreadPoolExecutor
 
 import test_docs
-from advice import Desk, runs, said
-from p2pos import ROOT, Cluster, Formed, Node, ctl, fault_library, is_older_before, long_test, needs_older, strangers, wait_until
-from servers import ManualSite
+from lib.advice import Desk, runs, said
+from lib.servers import ManualSite
+from p2pos import (ROOT, Cluster, Formed, Node, ctl, fault_library, is_older_before, long_test, needs_older, strangers,
+                   wait_until)
 from test_membership import held
 from test_previous_release import restart_as_older
 

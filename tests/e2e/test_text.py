@@ -13,7 +13,7 @@ import tempfile
 import termios
 import unittest
 
-from abilities import needs
+from lib.abilities import needs
 from p2pos import P2POSCTL, P2POSD, PATIENCE, Cluster, Formed, Node, ctl, strangers, wait_until
 
 BOM = b"\xef\xbb\xbf"

@@ -14,25 +14,13 @@ import tempfile
 import time
 import unittest
 
-import sites
-from abilities import needs
-from advice import heeded, runs
-from namespaces import Prober, mac_of, open_socket
-from p2pos import (
-    OLDER,
-    P2POSCTL,
-    PATIENCE,
-    Answer,
-    Cluster,
-    Line,
-    Net,
-    needs_older,
-    run,
-    skip_unless_older_has,
-    timed,
-    wait_until,
-)
-from sites import Server
+from lib import sites
+from lib.abilities import needs
+from lib.advice import heeded, runs
+from lib.namespaces import Prober, mac_of, open_socket
+from lib.sites import Server
+from p2pos import (OLDER, P2POSCTL, PATIENCE, Answer, Cluster, Line, Net, needs_older, run, skip_unless_older_has,
+                   timed, wait_until)
 from test_lease_voters import wait_voters
 from test_previous_release import OLDER_RUNNER
 

@@ -13,8 +13,8 @@ import time
 import unittest
 from typing import Any
 
+from lib.terminal import Terminal
 from p2pos import P2POSCTL, Cluster, Line, Net, Node, ctl, fault_library, timed, wait_until
-from terminal import Terminal
 
 AHEAD_S = 90
 

@@ -5,9 +5,9 @@ import signal
 import time
 import unittest
 
-from advice import Desk, Row, runs
+from lib.advice import Desk, Row, runs
+from lib.terminal import Terminal
 from p2pos import P2POSCTL, PATIENCE, Cluster, Node, wait_until
-from terminal import Terminal
 from test_lease import Run
 
 

@@ -6,7 +6,7 @@ import random
 import socket
 import unittest
 
-from abilities import needs
+from lib.abilities import needs
 from p2pos import PATIENCE, Cluster, Net, ctl, free_port, run, strangers, wait_until
 
 

@@ -17,9 +17,9 @@ import tempfile
 import unittest
 import uuid
 
-from abilities import require
+from lib.abilities import require
+from lib.servers import SUDO
 from p2pos import PATIENCE, PROGRAMS, ROOT, Answer, Failed, Net, run, timed, wait_until
-from servers import SUDO
 from test_docs import TUTORIAL, missing, sections
 
 PAGE = ROOT / "docs" / "start" / TUTORIAL

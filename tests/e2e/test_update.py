@@ -18,9 +18,9 @@ import subprocess
 import tempfile
 import unittest
 
-import advice
-from abilities import needs
-from certificates import Authority
+from lib import advice
+from lib.abilities import needs
+from lib.certificates import Authority
 from p2pos import LONG, P2POSCTL, P2POSD, PATIENCE, PLAIN_CTL, ROOT, Answer, Failed, run, wait_until
 
 SYSTEM = "linux-" + {"x86_64": "amd64", "aarch64": "arm64"}.get(platform.machine(), platform.machine())
@@ -210,7 +210,7 @@ class WithMachine(unittest.TestCase):
         cls.material.mkdir()
         authority = Authority(cls.dir)
         authority.sign(cls.material / "site.pem", cls.material / "site.key", "DNS:localhost,IP:127.0.0.1,DNS:releases.test")
-        for file in (authority.path, ROOT / "install.sh", ROOT / "tests/e2e/release_site.py"):
+        for file in (authority.path, ROOT / "install.sh", ROOT / "tests/e2e/lib/release_site.py"):
             shutil.copy(file, cls.material)
         release(CURRENT, cls.material, cls.publisher.trust)
         cls.new = release(NEW, cls.material, cls.publisher.trust)

@@ -4,11 +4,11 @@ import re
 import unicodedata
 import unittest
 
-from abilities import needs
-from advice import Desk, runs, said
-from candidate import Candidate, wait_service
+from lib.abilities import needs
+from lib.advice import Desk, runs, said
+from lib.candidate import Candidate, wait_service
+from lib.terminal import Terminal
 from p2pos import P2POSCTL, Cluster, Formed, Node, needs_older, strangers, timed, wait_until
-from terminal import Terminal
 from test_previous_release import OLDER_RUNNER
 from test_text import on_terminal
 

@@ -11,10 +11,11 @@ import subprocess
 import tempfile
 import unittest
 
-from advice import Desk, heeded, runs, said
-from browser import Browser, Served
-from candidate import Candidate, get_service, wait_service
-from p2pos import P2POSCTL, PROGRAMS, ROOT, TOOLS_ENV, Cluster, Line, Net, Node, free_port, run, strangers, timed, wait_until
+from lib.advice import Desk, heeded, runs, said
+from lib.browser import Browser, Served
+from lib.candidate import Candidate, get_service, wait_service
+from p2pos import (P2POSCTL, PROGRAMS, ROOT, TOOLS_ENV, Cluster, Line, Net, Node, free_port, run, strangers, timed,
+                   wait_until)
 from test_service_run import Service
 from test_tutorial import Container
 

@@ -5,7 +5,7 @@ import pathlib
 import tempfile
 import unittest
 
-from advice import Desk
+from lib.advice import Desk
 from p2pos import strangers, wait_until
 from test_invite_fleet import boot
 from test_web_remote import WithStaticPage, bundle

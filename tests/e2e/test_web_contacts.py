@@ -4,9 +4,9 @@ import os
 import typing
 import unittest
 
-from advice import Desk
-from browser import Browser, Served
-from homes import start_home
+from lib.advice import Desk
+from lib.browser import Browser, Served
+from lib.homes import start_home
 from p2pos import Cluster, Node, free_port, strangers, wait_until
 
 MARKUP = "<img src=x onerror=alert(1)><b>bold</b>"

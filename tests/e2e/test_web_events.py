@@ -5,8 +5,8 @@ import os
 import re
 import unittest
 
-from browser import Browser
-from http_api import NGINX, Nginx
+from lib.browser import Browser
+from lib.http_api import NGINX, Nginx
 from p2pos import wait_until
 from test_http import HELLO, WithApi
 

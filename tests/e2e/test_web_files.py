@@ -12,8 +12,8 @@ import tarfile
 import typing
 import unittest
 
-from browser import Browser, Served
-from homes import start_home
+from lib.browser import Browser, Served
+from lib.homes import start_home
 from p2pos import Cluster, Node, free_port, long_test, wait_until
 
 SCRIPT = b"<script>localStorage.ran = 1</script>"

@@ -2,8 +2,8 @@
 """The web UI after a replacement of the system key, and with a long history of admins."""
 import unittest
 
-from advice import Desk
-from browser import Browser, Served
+from lib.advice import Desk
+from lib.browser import Browser, Served
 from p2pos import Cluster, long_test, needs_older, strangers, wait_until
 from signing import Admin
 from test_admin_record import create_admin

@@ -5,9 +5,9 @@ import re
 import sqlite3
 import unittest
 
-from browser import Browser, Served
+from lib.browser import Browser, Served
+from lib.terminal import Terminal
 from p2pos import P2POSCTL, Cluster, Node, strangers, wait_until
-from terminal import Terminal
 from test_web import form
 
 MARKUP = "<img src=x onerror=alert(1)><b>bold</b> \u202ereversed"

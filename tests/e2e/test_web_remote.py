@@ -15,9 +15,9 @@ import unittest
 import urllib.parse
 
 import signing
-from advice import Desk
-from browser import Browser, Served
-from certificates import Authority
+from lib.advice import Desk
+from lib.browser import Browser, Served
+from lib.certificates import Authority
 from p2pos import BUILD, ROOT, Cluster, Node, find_tool, free_port, join_string, strangers, wait_until
 from test_web import form
 

@@ -2,7 +2,7 @@
 """The advice to add a witness to a cluster of two."""
 import unittest
 
-from advice import Desk, runs, said
+from lib.advice import Desk, runs, said
 from p2pos import Cluster, wait_until
 from test_service_run import Supervisor
 

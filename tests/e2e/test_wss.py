@@ -8,7 +8,7 @@ import ssl
 import unittest
 from typing import Any
 
-from certificates import Authority
+from lib.certificates import Authority
 from p2pos import Cluster, Node, free_port, wait_until
 
 UPGRADE = (b"GET / HTTP/1.1\r\nHost: localhost\r\nUpgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Version: 13\r\n"

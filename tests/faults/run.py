@@ -20,7 +20,7 @@ from typing import NamedTuple
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
 
-from abilities import isolate
+from lib.abilities import isolate
 from rows import ROWS, Row
 
 HERE = pathlib.Path(__file__).resolve().parent

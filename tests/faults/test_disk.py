@@ -7,7 +7,7 @@ import sqlite3
 import time
 import unittest
 
-from abilities import needs
+from lib.abilities import needs
 from p2pos import Cluster, Node, strangers, timed, wait_until
 from signing import Admin
 from test_durability import SYNC, Faults, died

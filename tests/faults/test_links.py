@@ -7,7 +7,7 @@ import os
 import time
 import unittest
 
-from abilities import needs
+from lib.abilities import needs
 from p2pos import Cluster, Net, Node, run, timed, wait_until
 from test_transports import set_net_all
 from tools import offline_reports

@@ -15,9 +15,10 @@ import subprocess
 import time
 import unittest
 
-from abilities import needs
-from deny import deny_calls
-from p2pos import BUILD, P2POSCTL, P2POSD, PATIENCE, ROOT, Cluster, Node, fault_library, run, strangers, timed, wait_until, without_dns
+from lib.abilities import needs
+from lib.deny import deny_calls
+from p2pos import (BUILD, P2POSCTL, P2POSD, PATIENCE, ROOT, Cluster, Node, fault_library, run, strangers, timed,
+                   wait_until, without_dns)
 from signing import Admin
 from test_hostile import NOISE, SELECT, knock, rss
 from test_membership import held, publish, stamp

@@ -4,7 +4,7 @@ import os
 import time
 import unittest
 
-from abilities import needs
+from lib.abilities import needs
 from p2pos import Cluster, long_test, run, strangers, timed, wait_until
 from test_lease import Run
 from test_transports import QUIC, links, set_net_all, wait_for_quic

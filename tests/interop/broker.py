@@ -13,7 +13,7 @@ import threading
 import urllib.request
 from typing import Any
 
-from certificates import Authority
+from lib.certificates import Authority
 from p2pos import Node, free_port, wait_until
 from peer import PEERS
 

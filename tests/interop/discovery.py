@@ -3,9 +3,9 @@
 import contextlib
 import os
 
-from abilities import explain_missing, has_ability
-from homes import start_home, transport
-from nat import PORT, SYMMETRIC, World
+from lib.abilities import explain_missing, has_ability
+from lib.homes import start_home, transport
+from lib.nat import PORT, SYMMETRIC, World
 from p2pos import Cluster, Net, Node, run, strangers, wait_until
 from peer import KINDS, QUIC, TCP_NOISE, TCP_TLS, Peer, Refused, dial_addr, missing
 from rows import chapter, check, leave_out, row, skip

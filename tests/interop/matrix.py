@@ -12,7 +12,7 @@ import contextlib
 import os
 import time
 
-from certificates import Authority
+from lib.certificates import Authority
 from p2pos import PATIENCE, Cluster, free_port, wait_until
 from peer import KINDS, NET, QUIC, STACKS, TCP_NOISE, TCP_TLS, WS, WSS, Peer, dial_addr, kinds_of, missing
 from rows import Admin, chapter, check, fail, held, record, same, skip

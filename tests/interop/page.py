@@ -4,8 +4,8 @@ and without identify, pulls the snapshot, requests the status, and pushes a snap
 """
 import json
 
-from certificates import Authority
 from js_rows import JS
+from lib.certificates import Authority
 from p2pos import Cluster, ctl, free_port, strangers, wait_until
 from peer import WSS, Peer, dial_addr
 from rows import Admin, chapter, check, held, row, same

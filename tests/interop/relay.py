@@ -3,8 +3,8 @@
 and the upgrade to a direct connection. Needs root to create the NAT routers.
 """
 
-from abilities import explain_missing
-from nat import PORT, SYMMETRIC, World
+from lib.abilities import explain_missing
+from lib.nat import PORT, SYMMETRIC, World
 from p2pos import Cluster, Node, wait_until
 from peer import KINDS, QUIC, TCP_NOISE, Peer, missing
 from rows import chapter, check, row, skip

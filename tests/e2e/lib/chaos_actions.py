@@ -13,9 +13,10 @@ import signal
 import time
 from collections.abc import Iterator
 
-from chaos_site import EIO, ENOSPC, TERMS, ChaosSite as Site, Machine
+from lib.chaos_site import EIO, ENOSPC, TERMS, Machine
+from lib.chaos_site import ChaosSite as Site
+from lib.sites import list_children, send_signal
 from p2pos import BUILD, PATIENCE, ctl, strangers
-from sites import list_children, send_signal
 
 STATELESS_WAIT_S = 10  # of a voter whose database was wiped or restored
 EXTENSION_S = 10  # of a lease, for a planned restart

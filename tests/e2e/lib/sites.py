@@ -12,7 +12,7 @@ import subprocess
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from abilities import require
+from lib.abilities import require
 from p2pos import Failed, Net, Node, find_sanitizer_report, run
 
 Process = subprocess.Popen[bytes]

@@ -17,7 +17,7 @@ import time
 from fcntl import ioctl
 from typing import Any
 
-import sites
+from lib import sites
 from p2pos import PATIENCE, Failed, Net, ctl, install_programs, read_status, run, wait_until
 
 # The directories that are private to each server.

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """A connection flood against one test node. It is a separate process, so that it does not slow the measuring one.
 
-    python3 tests/e2e/flood.py HOST PORT DATAGRAMS_A_SECOND
+    python3 tests/e2e/lib/flood.py HOST PORT DATAGRAMS_A_SECOND
 
 It holds as many connections from different loopback addresses as the node allows. Each sends one byte of a valid
 handshake per second. It also sends random datagrams to the same UDP port. At the end of its standard input, it

@@ -7,8 +7,8 @@ import re
 import shutil
 from collections.abc import Iterator
 
+from lib.postgres_site import BIN, Copy
 from p2pos import run, wait_until
-from postgres_site import BIN, Copy
 
 SECOND_NETWORK = "fd00:77::"
 

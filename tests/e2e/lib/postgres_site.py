@@ -15,8 +15,8 @@ import time
 from collections.abc import Iterator, Sequence
 from typing import Any
 
-import sites
-from candidate import read_service
+from lib import sites
+from lib.candidate import read_service
 from p2pos import P2POSCTL, PATIENCE, Cluster, Failed, Net, free_port, run, wait_until
 
 BIN = max(pathlib.Path("/usr/lib/postgresql").glob("*/bin"), key=lambda p: int(p.parent.name), default=None)

@@ -13,7 +13,7 @@ import re
 from collections.abc import Iterator
 from typing import Any
 
-DOCUMENT_PATH = pathlib.Path(__file__).resolve().parents[2] / "docs/reference/openrpc.json"
+DOCUMENT_PATH = pathlib.Path(__file__).resolve().parents[3] / "docs/reference/openrpc.json"
 JSON_TYPES = {"object": (dict,), "array": (list,), "string": (str,), "boolean": (bool,), "integer": (int,),
               "number": (int, float), "null": (type(None),)}
 ENDS_IN_PEER_ID = re.compile(r"(^|:)(12D3KooW|Qm)[1-9A-HJ-NP-Za-km-z]{44}$")

@@ -11,15 +11,15 @@ import pathlib
 import subprocess
 import sys
 
-from abilities import isolate, require
+from lib.abilities import isolate, require
 from p2pos import build_fault_library
 
-HERE = pathlib.Path(__file__).resolve().parent
+E2E = pathlib.Path(__file__).resolve().parents[1]
 AT_ONCE = int(os.environ.get("P2POS_AT_ONCE", "0")) or 4 * (os.cpu_count() or 1)
 
 
 def run_one(module: str, name: str) -> tuple[bool, str, float]:
-    code = f"import json, sys; sys.path.insert(0, {str(HERE)!r}); import {module}; print(json.dumps({module}.judge({name!r})))"
+    code = f"import json, sys; sys.path.insert(0, {str(E2E)!r}); import {module}; print(json.dumps({module}.judge({name!r})))"
     done = subprocess.run(isolate([sys.executable, "-c", code]), capture_output=True, text=True, check=False)
     try:
         ok, seen, took = json.loads(done.stdout.splitlines()[-1])

@@ -8,7 +8,7 @@ import unittest
 from collections.abc import Callable
 from typing import TypeVar
 
-PROBE = pathlib.Path(__file__).resolve().parents[1] / "lib" / "abilities"
+PROBE = pathlib.Path(__file__).resolve().parents[2] / "lib" / "abilities"
 Test = TypeVar("Test", bound=Callable[..., object])
 
 

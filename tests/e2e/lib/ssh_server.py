@@ -12,8 +12,8 @@ import signal
 import subprocess
 import tempfile
 
+from lib.servers import link_or_copy
 from p2pos import BUILD, PATIENCE, Answer, Node, run, wait_until
-from servers import link_or_copy
 
 ADMIN_UID = 61301
 USERS = {"root": (0, 0), "sshd": (61300, 61300), "admin": (ADMIN_UID, ADMIN_UID), "reader": (61302, 65534),

@@ -18,10 +18,10 @@ import time
 from collections.abc import Callable
 from typing import Any
 
-import sites
-from chaos_judge import Judge
+from lib import sites
+from lib.chaos_judge import Judge
+from lib.sites import list_tree, send_signal
 from p2pos import BUILD, PATIENCE, Answer, Cluster, Failed, Net, fault_library, run, wait_until
-from sites import list_tree, send_signal
 
 MEMBERS = 5
 TERMS = {"short": 5, "long": 7}
