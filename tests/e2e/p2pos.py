@@ -576,10 +576,10 @@ class Cluster:
             self.wait_mesh()
         return self
 
-    def wait_voters(self):
+    def wait_voters(self, nodes=None):
         """Waits until the lease voters have followed the membership. A node that stops earlier can block the change."""
         def phases():
-            return {(n.ask("node.status").get("lease_status") or {}).get("phase") for n in self.nodes}
+            return {(n.ask("node.status").get("lease_status") or {}).get("phase") for n in nodes or self.nodes}
         if None not in phases():  # a cluster that contains release 96d1df0 has no agreed voter set
             wait_until("the voters are agreed", lambda: phases() == {"agreed"})
 

@@ -18,7 +18,7 @@ from lib.chaos_judge import Judge
 from lib.chaos_site import MEMBERS, TERMS
 from lib.chaos_site import ChaosSite as Site
 from p2pos import BUILD, OLDER, Cluster, Net, find_sanitizer_report, needs_older, timed
-from test_lease_voters import record, wait_voters
+from test_lease_voters import record, wait_voter_set
 
 SECONDS = float(os.environ.get("CHAOS_S", "0"))
 SHORT_RUN_SLACK_S = 1  # on the failover bound, because a few other tests run at the same time
@@ -161,7 +161,7 @@ def open_site(build: pathlib.Path) -> Iterator[Driver]:
             site.form(build)
             site.wait_held()
             if not site.is_legacy:
-                wait_voters(*(m.node for m in site.members))
+                wait_voter_set(*(m.node for m in site.members))
             yield driver
             driver.check_calm_cluster()
         except AssertionError as e:

@@ -12,7 +12,7 @@ from typing import Any
 from lib.advice import Desk, runs
 from lib.candidate import get_service, wait_service
 from p2pos import P2POSCTL, PATIENCE, PROGRAMS, ROOT, Cluster, Net, Node, run, timed, wait_until
-from test_lease_voters import wait_voters
+from test_lease_voters import wait_voter_set
 from test_tutorial import Container
 
 # Refuses the first request, and appends the others to /root/posted.
@@ -36,7 +36,7 @@ class Incidents(unittest.TestCase):
     def setUp(self):
         self.cluster = self.enterContext(Cluster(3))
         self.cluster.form()
-        wait_voters(*self.cluster)
+        wait_voter_set(*self.cluster)
         self.cluster.wait_mesh()
         for node in self.cluster:
             wait_until("all names are known", lambda node=node: all(m.get("name") for m in node.status()["members"]))

@@ -40,11 +40,6 @@ def wait_pending(members: Iterable[Node], nodes: list[Node], invitation: str) ->
             peer for peer, used in listed(m, "pending").items() if used == invitation})
 
 
-def wait_voters(*nodes: Node) -> None:
-    for n in nodes:
-        wait_until("the voters are agreed", lambda n=n: n.ask("node.status")["lease_status"]["phase"] == "agreed")
-
-
 def change(c: Cluster, *words: str) -> None:
     c[0].ctl("member", *words, "--admin-key", c.admin_key, "--yes")
 
@@ -94,10 +89,10 @@ class ManyServers(unittest.TestCase):
                 admit(c, new, invitation)
                 for n in permanent + new:
                     wait_until("all uses are known", lambda n=n, d=done: show(n, invitation).get("used") == 6 * d)
-                wait_voters(*permanent, *new)
+                c.wait_voters(permanent + new)
                 change(c, "remove", *ids(new))
                 c.wait_all("unconfigured", new)
-                wait_voters(*permanent)
+                c.wait_voters(permanent)
                 for n in new:
                     n.stop()
                 self.assertEqual([listed(m, "pending") for m in permanent], [{}] * 3)
@@ -106,7 +101,7 @@ class ManyServers(unittest.TestCase):
     def test_an_older_member_exchanges_basic_invitations_beside_an_extended_one(self) -> None:
         with Cluster(3) as c:
             first, older, third = c.form()
-            wait_voters(*c)
+            c.wait_voters()
             third.stop()
             restart_as_older(older)
             older.stop()

@@ -6,7 +6,7 @@ import unittest
 from lib.abilities import needs
 from lib.advice import Desk, heeded, runs, said
 from p2pos import Answer, Cluster, Line, Net, Node, join_string, strangers, wait_until
-from test_lease_voters import wait_voters
+from test_lease_voters import wait_voter_set
 
 KEY_PATH = "give its full path, on a server that has it; init wrote it to /root/p2pos-CLUSTER on the first one"
 REPLACE = "to replace the offline member: p2posctl member replace %s --admin-key @admin.key"
@@ -154,7 +154,7 @@ class Replacement(unittest.TestCase):
             self.assertIn(advice, first.ctl("member", "pending").out)
             self.assertIn("Members 3 -> 3, quorum 2 -> 2", desk.follow(advice)[0].err)
             wait_name(new, first, holder, new)
-            wait_voters(first, holder, new)
+            wait_voter_set(first, holder, new)
             c.wait_full([first, holder, new])
             for again in (["web3"], ["web3", new.peer_id], [old.peer_id, new.peer_id]):
                 self.assertFalse(first.json("member", "replace", *again, "--admin-key", c.admin_key)["changed"], again)

@@ -10,7 +10,7 @@ from collections.abc import Callable
 from p2pos import BUILD, LONG, PATIENCE, PLAIN_CTL, Cluster, Line, Node, run, strangers, wait_until
 from test_generate import generate, restore
 from test_inventory import configure
-from test_lease_voters import wait_voters
+from test_lease_voters import wait_voter_set
 
 SMALL, LARGE = 2048, 16384
 # Eight times the members means eight times the work, or 64 times if it is quadratic. The margin allows for CPU caches.
@@ -35,7 +35,7 @@ class Neighbours(unittest.TestCase):
     def test_members_without_a_direct_connection_exchange_data_and_detect_failures(self) -> None:
         with Cluster(12) as c:
             c.form()
-            wait_voters(*c)  # a voter change that continues after the restart would connect all members
+            wait_voter_set(*c)  # a voter change that continues after the restart would connect all members
             for n in c:  # use the partial mesh of a large cluster
                 n.stop()
                 n.configure(mesh={"full_limit": 6, "degree": 4}, net={"dead_after": "30s"})

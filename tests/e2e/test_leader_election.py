@@ -7,7 +7,7 @@ import sys
 import unittest
 
 from p2pos import ROOT, Cluster, Node, long_test, timed, wait_until
-from test_lease_voters import wait_voters
+from test_lease_voters import wait_voter_set
 
 EXAMPLE = re.findall(r"```python\n(.*?)```", (ROOT / "docs/reference/json-rpc.md").read_text(), re.DOTALL)[0]
 
@@ -16,7 +16,7 @@ class Election(unittest.TestCase):
     def start(self, example: str) -> tuple[Node, Node]:
         """Returns the leader and the standby. Both append to one file, which thus has the order of their steps."""
         self.cluster = self.enterContext(Cluster(3)).form()
-        wait_voters(*self.cluster)
+        wait_voter_set(*self.cluster)
         self.steps = self.cluster.dir / "steps"
         output = self.enterContext(self.steps.open("a"))
         for node, state in zip(self.cluster, ("held", "waiting")):

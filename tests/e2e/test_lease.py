@@ -100,8 +100,7 @@ def wait_shown(node: Node, lease: str, holder: Node, *waiting: Node) -> Any:
 def wait_settled(cluster: Cluster) -> None:
     """Waits until all nodes are connected directly and are voters. Before that, a fault can block the voter change."""
     cluster.wait_mesh()
-    for node in cluster:
-        wait_until(f"{node.name} is a voter", lambda n=node: n.ask("lease.list")["lease_status"]["phase"] == "agreed")
+    cluster.wait_voters()
 
 
 class Leases(unittest.TestCase):

@@ -5,7 +5,7 @@ import unittest
 
 from p2pos import Cluster, Line, Node, timed, wait_until
 from test_durability import SYNC, Faults
-from test_lease_voters import wait_voters
+from test_lease_voters import wait_voter_set
 
 LAG = 7  # ACT_LAG in fault.c: 1.5 s
 NAMES = [f"vip{i}" for i in range(3)]
@@ -27,7 +27,7 @@ class SlowDisk(unittest.TestCase):
         with Cluster(3) as c:
             c.form()
             lost, standby, witness = c.nodes
-            wait_voters(*c.nodes)
+            wait_voter_set(*c.nodes)
             faults = Faults(witness)
             witness.stop()
             witness.start()

@@ -7,7 +7,7 @@ from typing import Any
 
 from lib.advice import Desk, runs, said
 from p2pos import Cluster, Line, Node, wait_until
-from test_lease_voters import wait_voters
+from test_lease_voters import wait_voter_set
 
 REMOVE = ("bring the offline voters back; only if they are shut down for good, remove them all at once: "
           "p2posctl member remove ID --force --admin-key @admin.key")
@@ -58,7 +58,7 @@ class Problems(unittest.TestCase):
         with Cluster(4) as c:
             c.form()
             candidate, witness, *lost = c.nodes
-            wait_voters(*c.nodes)
+            wait_voter_set(*c.nodes)
             self.assertEqual((lease_status(witness)["used"], doctor(witness), gauges(witness)), (False, [], ["1", "0"]))
             line = self.enterContext(Line(witness))
             line.ask("events.subscribe", types=["lease"])
@@ -110,7 +110,7 @@ class Problems(unittest.TestCase):
         with Cluster(2) as c:
             c.form()
             holder, other = c
-            wait_voters(*c)
+            wait_voter_set(*c)
             client, events = self.enterContext(Line(holder)), self.enterContext(Line(holder))
             events.ask("events.subscribe", types=["alert"])
             for _ in range(4):
@@ -138,7 +138,7 @@ class Problems(unittest.TestCase):
         with Cluster(3) as c:
             c.form()
             intact, wiped, lost = c.nodes
-            wait_voters(*c.nodes)
+            wait_voter_set(*c.nodes)
             lost.kill()
             wiped.stop()
             for file in wiped.dir.glob("p2pos.db*"):

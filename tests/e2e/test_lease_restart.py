@@ -7,7 +7,7 @@ import unittest
 from p2pos import Cluster, Node, timed, wait_until
 from test_durability import ENOSPC, Faults
 from test_lease import Run
-from test_lease_voters import wait_voters
+from test_lease_voters import wait_voter_set
 
 TERM_MS = 3000
 
@@ -22,7 +22,7 @@ class PlannedRestart(unittest.TestCase):
     def test_the_lease_is_extended_or_else_handed_over(self) -> None:
         with Cluster(3) as c:
             a, b, witness = c.form()
-            wait_voters(a, b, witness)
+            wait_voter_set(a, b, witness)
             faults = [Faults(b), Faults(witness)]
             for node in (b, witness):
                 node.stop()

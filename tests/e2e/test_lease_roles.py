@@ -9,7 +9,7 @@ from lib.advice import heeded, runs
 from p2pos import (OLDER, P2POSCTL, Answer, Cluster, Node, ctl, needs_older, run, skip_unless_older_has, strangers,
                    timed, wait_until)
 from test_lease import Run
-from test_lease_voters import holding, record, wait_voters
+from test_lease_voters import holding, record, wait_voter_set
 from test_previous_release import OLDER_RUNNER, restart_as_older
 
 
@@ -118,7 +118,7 @@ class EarlierRelease(unittest.TestCase):
                 c.wait_all("unconfigured", others)
                 self.assert_cannot_hold(others[0])
             self.assertTrue(holder.runs)
-        wait_voters(voter)
+        wait_voter_set(voter)
 
     def join_as_older(self, c: Cluster, *flags: str) -> list[Node]:
         """Adds two new nodes, which outnumber the one voter."""
@@ -144,7 +144,7 @@ class EarlierRelease(unittest.TestCase):
                 self.assert_cannot_hold(node)
                 self.assertNotIn("action=lease_taken", node.log())
             self.assertTrue(holder.runs)
-        wait_voters(c[0])
+        wait_voter_set(c[0])
 
     def test_nodes_that_join_as_voters_wait_for_a_non_voting_holder(self):
         skip_unless_older_has("service run")  # release 96d1df0 has no voter sets
@@ -152,7 +152,7 @@ class EarlierRelease(unittest.TestCase):
         demote(c, c[1])
         with holding(c[1], term="10s") as holder:
             nodes = self.join_as_older(c)
-            wait_voters(c[0], *nodes)
+            wait_voter_set(c[0], *nodes)
             # They are a majority and do not vote for the holder, so the lease passes on when its promises end.
             successor = Run(nodes[0], "db")
             self.addCleanup(successor.end)

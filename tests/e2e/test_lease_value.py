@@ -13,7 +13,7 @@ from typing import Any
 from lib.abilities import needs
 from p2pos import P2POSCTL, ROOT, Cluster, Failed, Line, Net, Node, timed, wait_until
 from test_lease import Run
-from test_lease_voters import holding, record, wait_voters
+from test_lease_voters import holding, record, wait_voter_set
 
 CHECKER = ROOT / "build" / "linearizable"
 ROUNDS = int(os.environ.get("VALUE_ROUNDS", "1"))
@@ -36,7 +36,7 @@ class Commands(unittest.TestCase):
     def setUpClass(cls):
         cls.cluster = cls.enterClassContext(Cluster(3))
         cls.cluster.form()
-        wait_voters(*cls.cluster)
+        wait_voter_set(*cls.cluster)
 
     def test_the_holder_writes_and_every_member_reads(self):
         holder, other, _ = self.cluster
@@ -61,7 +61,7 @@ class Commands(unittest.TestCase):
         names = [f"many{i}" for i in range(64)]
         with Cluster(3) as c:
             c.form()
-            wait_voters(*c)
+            wait_voter_set(*c)
             with Line(c[0]) as first, Line(c[1]) as second:
                 for node, line in ((c[0], first), (c[1], second)):
                     for name in names:
@@ -129,7 +129,7 @@ class ThroughAThird(unittest.TestCase):
     def test_a_node_without_a_link_to_the_holder_reads_the_value_and_takes_over(self):
         with Net(3) as net, Cluster(3, netns=net.names, hosts=net.hosts) as c:
             c.form()
-            wait_voters(*c)
+            wait_voter_set(*c)
             holder, _, far = c
             with holding(holder):
                 waiting = Run(far, "db", "--term", "5s")
@@ -202,7 +202,7 @@ class History(unittest.TestCase):
         third.thaw()
         first.json("member", "add", spare.peer_id, "--admin-key", c.admin_key, "--yes")
         first.json("member", "remove", third.peer_id, "--admin-key", c.admin_key, "--yes")
-        wait_voters(first, second, spare)
+        wait_voter_set(first, second, spare)
         self.progress("writes after a replacement")
         second.kill()
         for file in second.dir.glob("p2pos.db*"):
@@ -220,7 +220,7 @@ class History(unittest.TestCase):
         with Cluster(3) as c:
             c.form()
             members, spare = list(c), c.add()
-            wait_voters(*members)
+            wait_voter_set(*members)
             spare.join(c.join_string)
             spare.start()
             clients = [Client(node, self.history, stop) for node in c]

@@ -20,8 +20,8 @@ def record(node: Node) -> dict[str, Any]:
     return json.loads(row[0]) if row else {}
 
 
-def wait_voters(*nodes: Node) -> None:
-    """Until exactly these nodes are the voters, and each can vote."""
+def wait_voter_set(*nodes: Node) -> None:
+    """Waits until each of these nodes has stored exactly them as the voter set, and can vote."""
     def votes(node: Node) -> bool:
         r = record(node)
         return (set(r.get("config", {}).get("voters", [])) == {n.peer_id for n in nodes}
@@ -57,7 +57,7 @@ class Voters(unittest.TestCase):
         with Cluster(3) as c:
             c.form()
             first, holder, dead = c.nodes
-            wait_voters(*c.nodes)
+            wait_voter_set(*c.nodes)
             with holding(holder) as run:
                 dead.kill()
                 new = c.add()
@@ -65,7 +65,7 @@ class Voters(unittest.TestCase):
                 new.start()
                 c.approve(new.peer_id)
                 first.json("member", "remove", dead.peer_id, "--admin-key", c.admin_key, "--yes")
-                wait_voters(first, holder, new)
+                wait_voter_set(first, holder, new)
 
                 admin = first.dir / "admin"
                 ctl("admin", "rotate", f"@{admin}/admin.proof", "--system-key", f"@{admin}/system.key",
@@ -83,19 +83,19 @@ class Voters(unittest.TestCase):
         with Cluster(2) as c:
             c.form()
             stays, goes = c.nodes
-            wait_voters(stays, goes)
+            wait_voter_set(stays, goes)
             # It misses the change, and the connection that it had as a member.
             goes.kill()
             stays.json("member", "remove", goes.peer_id, "--admin-key", c.admin_key, "--yes", "--force")
             goes.start()
-            wait_voters(stays)
+            wait_voter_set(stays)
             self.assertEqual(len(record(stays)["config"]["previous"]), 2, "agreed by both, not reset")
 
     def test_a_forced_change_recovers_from_a_lost_quorum(self) -> None:
         with Cluster(3) as c:
             c.form()
             last, *lost = c.nodes
-            wait_voters(*c.nodes)
+            wait_voter_set(*c.nodes)
             with holding(last):
                 for n in lost:
                     n.kill()
@@ -109,7 +109,7 @@ class Voters(unittest.TestCase):
     def test_a_restored_backup_and_a_missing_database_count_as_lost_state(self) -> None:
         with Cluster(3) as c:
             c.form()
-            wait_voters(*c.nodes)
+            wait_voter_set(*c.nodes)
             c[1].ctl("db", "backup", c.dir / "backup.db")
             for node in c[1], c[2]:
                 node.stop()
@@ -123,7 +123,7 @@ class Voters(unittest.TestCase):
             for node in c[1], c[2]:
                 node.start()
                 wait_until("the loss is on record", lambda node=node: record(node).get("standing") == "lost")
-            wait_voters(*c.nodes)
+            wait_voter_set(*c.nodes)
             c[0].stop()
             with holding(c[1], term="10s"):
                 pass

@@ -14,7 +14,7 @@ from collections.abc import Iterator
 import openmetrics
 from lib.candidate import Candidate, get_service, wait_service
 from p2pos import PATIENCE, ROOT, Cluster, free_port, wait_until
-from test_lease_voters import wait_voters
+from test_lease_voters import wait_voter_set
 from test_operator import promtool
 
 HAPROXY = shutil.which("haproxy", path=os.environ["PATH"] + ":/usr/sbin")
@@ -68,7 +68,7 @@ class LoadBalancers(unittest.TestCase):
             node.configure(metrics=listen, **({"http": listen} if node is c[1] else {}))
             node.start()
         c.wait_full()
-        wait_voters(*c.nodes)
+        wait_voter_set(*c.nodes)
         return ports
 
     @unittest.skipUnless(HAPROXY or os.environ.get("CI"), "needs haproxy")

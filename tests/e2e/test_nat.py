@@ -11,7 +11,7 @@ from lib.advice import heeded, runs, said
 from lib.nat import DOUBLE, KINDS, NO_UDP, PORT, SYMMETRIC, World
 from p2pos import PATIENCE, Cluster, Node, long_test, timed, wait_until
 from test_lease import Run
-from test_lease_voters import wait_voters
+from test_lease_voters import wait_voter_set
 
 # Hole punching cannot connect these: one side uses a new port for each destination, and the other drops packets from
 # it.
@@ -166,7 +166,7 @@ class OnlyRelay(unittest.TestCase):
         relay, a, b, _ = site.cluster.nodes
         for pair in site.pairs():
             site.settle(pair, direct=False)
-        wait_voters(*site.cluster.nodes)
+        wait_voter_set(*site.cluster.nodes)
         first = self.hold(a)
         first.end()
         second = self.hold(b)

@@ -15,7 +15,7 @@ from lib.abilities import needs
 from lib.advice import Desk, runs
 from p2pos import P2POSCTL, PATIENCE, ROOT, Cluster, Line, Node, timed, wait_until
 from test_lease import LONG_TERM
-from test_lease_voters import wait_voters
+from test_lease_voters import wait_voter_set
 
 
 class Once(unittest.TestCase):
@@ -23,7 +23,7 @@ class Once(unittest.TestCase):
     def setUpClass(cls):
         cls.cluster = cls.enterClassContext(Cluster(3))
         cls.cluster.form()
-        wait_voters(*cls.cluster)
+        wait_voter_set(*cls.cluster)
 
     def setUp(self):
         self.job = self._testMethodName[5:45]

@@ -12,7 +12,7 @@ from lib.advice import Desk, Row, runs
 from lib.candidate import Candidate, get_service, wait_service
 from p2pos import BUILD, OLDER, PATIENCE, ROOT, Cluster, Line, Node, needs_older, timed, wait_until
 from test_lease_problems import read_events
-from test_lease_voters import wait_voters
+from test_lease_voters import wait_voter_set
 
 
 def timeline(node: Node, what: str) -> list[dict[str, Any]]:
@@ -36,7 +36,7 @@ class Registry(unittest.TestCase):
         with Cluster(3) as c:
             c.form()
             a, b, witness = c.nodes
-            wait_voters(*c.nodes)
+            wait_voter_set(*c.nodes)
             c.wait_mesh()  # a candidate's address is that of a direct connection
             with Line(witness) as events, Candidate(a, definition="x", details={"port": "5432"}):
                 wait_service(c, state="running", holder=a.peer_id, level="warning", standbys=0)
@@ -92,7 +92,7 @@ class Registry(unittest.TestCase):
         with Cluster(3) as c:
             c.form()
             a, b, witness = c.nodes
-            wait_voters(*c.nodes)
+            wait_voter_set(*c.nodes)
             name_a, name_b = (node.rpc("node.id")["name"] for node in (a, b))
             for node in c:
                 wait_until("all names are known", lambda node=node: all(
@@ -188,7 +188,7 @@ class PlainLeases(unittest.TestCase):
         with Cluster(3) as c:
             c.form()
             a, b, witness = c.nodes
-            wait_voters(*c.nodes)
+            wait_voter_set(*c.nodes)
             with Line(witness) as events, Line(b) as client, subprocess.Popen(
                     [sys.executable, "-c", example], env=os.environ | {"P2POS_SOCKET": str(a.socket)}, text=True,
                     stdout=subprocess.PIPE) as program:

@@ -15,7 +15,7 @@ from lib.terminal import Terminal
 from p2pos import (LONG, OLDER, P2POSCTL, Answer, Cluster, Line, Net, Node, ctl, long_test, needs_older, run, strangers,
                    timed, wait_until)
 from test_generate import generate, read_config, restore
-from test_invite_fleet import boot, ids, invite, wait_pending, wait_voters
+from test_invite_fleet import boot, ids, invite, wait_pending
 from test_previous_release import restart_as_older
 from test_service_address import CIDR, V4
 
@@ -144,7 +144,7 @@ class Changes(Case):
             self.change("role", role, holder.peer_id)
             self.assertIn("nothing to change", self.change("role", role, holder.peer_id).out)
             wait_until("the voters have followed", lambda n=voters: len(first.status()["lease_status"]["voters"]) == n)
-            wait_voters(*self.cluster[:voters])
+            self.cluster.wait_voters(self.cluster[:voters])
             for command in "log", "diff":
                 self.assertIn(f"  {verb} ", first.ctl("member", command).out)
             holder.ctl("lease", "value", "db", "--set", role)  # the new voters recognize the holder

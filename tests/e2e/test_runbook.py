@@ -7,7 +7,7 @@ import unittest
 from lib.candidate import read_service
 from lib.servers import link_or_copy
 from p2pos import P2POSCTL, ROOT, Answer, Cluster, Failed, Node, install_programs, run, wait_until
-from test_lease_voters import wait_voters
+from test_lease_voters import wait_voter_set
 
 PAGE = "docs/guides/runbook.md"
 ENTRIES = dict(re.findall(r"^### (\w+)\n(.*?)(?=^#|\Z)", (ROOT / PAGE).read_text(), re.M | re.S))
@@ -67,7 +67,7 @@ class Incidents(unittest.TestCase):
 
     def test_an_operator_follows_the_entries(self):
         a, b, c = self.enterContext(Cluster(3)).form()
-        wait_voters(a, b, c)
+        wait_voter_set(a, b, c)
         self.supervise(a, "running")
         self.supervise(b, "standby")
         a.ctl("once", "web", "--within", "1h", "--", "sh", "-c", "exit 42", check=False)

@@ -6,7 +6,7 @@ from typing import Any
 
 from lib.candidate import Candidate, wait_service
 from p2pos import BUILD, OLDER, PATIENCE, Cluster, Line, Node, ctl, needs_older, wait_until
-from test_lease_voters import wait_voters
+from test_lease_voters import wait_voter_set
 
 TERM_MS = 30000  # longer than the stalls of a busy test host
 
@@ -37,7 +37,7 @@ class Trio(unittest.TestCase):
                 self.skipTest("that release has no services")
         self.holder = self.enterContext(Candidate(self.a, term_ms=TERM_MS))
         self.wait(state="running", holder=self.a.peer_id)
-        wait_voters(*self.cluster)
+        wait_voter_set(*self.cluster)
         self.standby = self.enterContext(Candidate(self.b, term_ms=TERM_MS))
         self.wait(standbys=1)
 

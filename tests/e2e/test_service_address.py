@@ -25,7 +25,7 @@ from lib.deny import deny_calls
 from lib.namespaces import Prober, mac_of, open_socket
 from lib.sites import Process, Server
 from p2pos import P2POSCTL, PATIENCE, Cluster, Net, run, timed, wait_until
-from test_lease_voters import wait_voters
+from test_lease_voters import wait_voter_set
 
 V4, V6 = "10.77.0.100", "fd00:77::100"
 V6_IN_SET = "0xfd000077000000000000000000000100"  # as nft prints it in the fence
@@ -427,7 +427,7 @@ class ThreeServers(Case):
     @classmethod
     def setUpClass(cls):
         super().setUpClass()
-        wait_voters(*cls.cluster)  # until then, the quorum may depend on the first server
+        wait_voter_set(*cls.cluster)  # until then, the quorum may depend on the first server
 
     def start_pair(self, *options: str) -> Process:
         """Returns the supervisor of the holder, server 0."""

@@ -7,7 +7,7 @@ import unittest
 import test_service_address
 from lib.namespaces import open_socket
 from p2pos import OLDER, PATIENCE, needs_older, run, skip_unless_older_has, wait_until
-from test_lease_voters import wait_voters
+from test_lease_voters import wait_voter_set
 from test_service_address import CIDR, LONG_TERM, V4, V6
 
 CUT_OFF = "eth0 is cut off from its network"
@@ -20,7 +20,7 @@ class CutOff(test_service_address.Case):
     @classmethod
     def setUpClass(cls):
         super().setUpClass()
-        wait_voters(*cls.cluster)
+        wait_voter_set(*cls.cluster)
 
     def start_pair(self, address: str):
         self.supervise(0, "--address", CIDR[address], *LONG_TERM, "--priority", "1", "--failback", "1s")

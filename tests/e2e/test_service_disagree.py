@@ -6,7 +6,7 @@ import test_service_address
 from lib.candidate import wait_service
 from lib.sites import Process
 from p2pos import OLDER, P2POSCTL, long_test, needs_older, run, skip_unless_older_has, timed, wait_until
-from test_lease_voters import wait_voters
+from test_lease_voters import wait_voter_set
 from test_previous_release import OLDER_RUNNER
 from test_service_address import BOTH, CIDR, LONG_TERM, MANY, V4, V6, name_addresses
 
@@ -19,7 +19,7 @@ class Case(test_service_address.Case):
     def setUp(self):
         super().setUp()
         self.web, self.api = f"web-{self.service}", f"api-{self.service}"
-        wait_voters(*self.cluster)
+        wait_voter_set(*self.cluster)
         wait_until("all names are known", lambda: all(m.get("name") for n in self.cluster for m in n.status()["members"]))
         self.names = [node.rpc("node.id")["name"] for node in self.cluster]
 

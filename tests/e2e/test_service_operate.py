@@ -9,7 +9,7 @@ import unittest
 from lib.advice import Desk, runs, said
 from p2pos import OLDER, P2POSCTL, PATIENCE, Answer, Cluster, Node, needs_older, run, timed, wait_until
 from test_lease_run import is_alive
-from test_lease_voters import wait_voters
+from test_lease_voters import wait_voter_set
 from test_service_run import APPLICATION, Service, Supervisor, read_lines
 
 START_HINT = "start the service again: p2posctl service start %s"
@@ -21,7 +21,7 @@ class Running(unittest.TestCase):
     def setUpClass(cls):
         cls.cluster = cls.enterClassContext(Cluster(3))
         cls.a, cls.b, cls.c = cls.cluster.form()
-        wait_voters(*cls.cluster)
+        wait_voter_set(*cls.cluster)
 
     def local(self, node: Node, verb: str, name: str, *args: str, check: bool = True) -> Answer:
         return node.ctl("service", verb, name, "--dir", str(node.dir / "services"), *args, check=check)
@@ -141,7 +141,7 @@ class Running(unittest.TestCase):
 class Restarts(unittest.TestCase):
     def setUp(self):
         self.cluster = self.enterContext(Cluster(3))
-        wait_voters(*self.cluster.form())
+        wait_voter_set(*self.cluster.form())
 
     @timed
     def test_a_stop_survives_reboots_and_reaches_a_candidate_that_was_offline(self):
@@ -176,7 +176,7 @@ class MixedVersions(unittest.TestCase):
             self.skipTest(f"needs a release with services and {'with' if can_stop else 'without'} `service stop`")
         self.cluster = self.enterContext(Cluster(3))
         self.cluster[2].runner = ["sh", "-c", f'shift; exec {OLDER}/p2posd "$@"', "-"]
-        wait_voters(*self.cluster.form())
+        wait_voter_set(*self.cluster.form())
         return self.cluster
 
     def test_each_release_obeys_the_other_and_takes_over_from_it(self):

@@ -12,7 +12,7 @@ import test_service_address
 import test_tiebreaker
 from lib.namespaces import open_socket
 from p2pos import Net, run, timed, wait_until
-from test_lease_voters import wait_voters
+from test_lease_voters import wait_voter_set
 from test_service_address import CIDR, LONG_TERM, V4, V6
 
 ETH_P_ALL, ETH_P_ARP, ETH_P_IPV6, SO_TIMESTAMP, SO_RCVBUFFORCE = 3, b"\x08\x06", b"\x86\xdd", 29, 33
@@ -87,7 +87,7 @@ class Servers(test_service_address.Case):
     @classmethod
     def setUpClass(cls):
         super().setUpClass()
-        wait_voters(*cls.cluster)
+        wait_voter_set(*cls.cluster)
 
     def wait_services(self, count: int, **fields: object):
         def count_matches() -> int:

@@ -23,7 +23,7 @@ from lib.candidate import read_service
 from lib.namespaces import open_socket
 from lib.sites import Process
 from p2pos import PATIENCE, Net, long_test, run, timed, wait_until
-from test_lease_voters import wait_voters
+from test_lease_voters import wait_voter_set
 from test_service_address import BOTH, SHORT_TERM, V4, V6
 from test_service_links import require_driver, run_ip
 
@@ -77,7 +77,7 @@ class Case(address.Case):
     @classmethod
     def setUpClass(cls):
         super().setUpClass()
-        wait_voters(*cls.cluster)
+        wait_voter_set(*cls.cluster)
         cls.first, cls.container = cls.net.names[0], f"{cls.net.tag}box"
         run(["ip", "netns", "add", cls.container])
         cls.addClassCleanup(run, ["ip", "netns", "del", cls.container])

@@ -8,7 +8,7 @@ import unittest
 import test_service_address as address
 from lib.namespaces import open_socket
 from p2pos import run, wait_until
-from test_lease_voters import wait_voters
+from test_lease_voters import wait_voter_set
 from test_service_route import read_example
 from test_views import show, unwrap
 
@@ -47,7 +47,7 @@ class Patroni(address.Case):
 
     def test_the_address_is_only_ever_on_the_primary(self):
         witness = self.cluster[2]
-        wait_voters(*self.cluster)
+        wait_voter_set(*self.cluster)
         for server in range(2):
             self.ip(server, f"address add 192.0.2.{server + 1}/24 dev eth0")
             self.start_api(server)

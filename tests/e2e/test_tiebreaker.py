@@ -21,7 +21,7 @@ from lib.namespaces import Prober, mac_of, open_socket
 from lib.sites import Server
 from p2pos import (OLDER, P2POSCTL, PATIENCE, Answer, Cluster, Line, Net, needs_older, run, skip_unless_older_has,
                    timed, wait_until)
-from test_lease_voters import wait_voters
+from test_lease_voters import wait_voter_set
 from test_previous_release import OLDER_RUNNER
 
 SHORT_TERM = ("--term", "3s")
@@ -53,7 +53,7 @@ class Pair(unittest.TestCase):
         """`a` gets the lease and the `options`. `b` has the priority 10."""
         self.supervise(self.a, *options)
         self.wait_view(self.a, state="running", without_quorum=False)
-        wait_voters(*self.cluster)
+        wait_voter_set(*self.cluster)
         self.supervise(self.b, "--priority", "10")
         self.wait_view(self.a, state="running", without_quorum=False, standbys=1, holder=self.a.node.peer_id)
         self.changes = [self.enterContext(open_socket(s.netns, socket.AF_NETLINK, socket.SOCK_RAW)) for s in (self.a, self.b)]
