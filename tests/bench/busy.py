@@ -32,7 +32,7 @@ import time
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
 from failover import PORT, SERVERS, VIP, Application, Client, end_program, print_header, print_row  # noqa: E402
 from p2pos import PROGRAMS, ROOT, Net, run, wait_until  # noqa: E402
-from test_tutorial import Container  # noqa: E402
+from lib.containers import Container  # noqa: E402
 
 LOSS_PERCENT = 5
 RELOAD_S = 60

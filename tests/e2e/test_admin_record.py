@@ -7,17 +7,13 @@ import subprocess
 import unittest
 
 from lib.advice import Desk
+from lib.keys import create_admin
+from lib.older import restart_as_older
 from p2pos import P2POSCTL, PATIENCE, Cluster, Node, fault_library, long_test, needs_older, wait_until
 from signing import Admin
 from test_membership import held, stamp
-from test_previous_release import restart_as_older
 
 RENEW = "p2posctl admin proof renew @admin.proof --system-key @system.key --out admin.proof"
-
-
-def create_admin(desk: Desk, name: str) -> Admin:
-    desk.type(f"p2posctl admin new --cluster demo --system-key @system.key --out {name} --valid 90d")
-    return Admin(desk.dir / name)
 
 
 def read_record(node: Node) -> dict[str, tuple[str, str]]:

@@ -5,13 +5,13 @@ import hashlib
 import io
 import json
 import os
-import pathlib
 import tarfile
 import unittest
 from typing import Any
 
 from lib.abilities import needs
 from lib.advice import heeded, pattern, runs, said
+from lib.archives import describe_tree
 from lib.servers import ManualSite
 from p2pos import Cluster, Formed, Net, ctl, strangers, wait_until
 
@@ -29,11 +29,6 @@ def pack(files: dict[str, bytes]) -> bytes:
             info.size = len(content)
             tar.addfile(info, io.BytesIO(content))
     return out.getvalue()
-
-
-def describe_tree(top: pathlib.Path) -> dict[str, tuple[Any, ...]]:
-    return {str(p.relative_to(top)): (p.stat().st_mode, p.stat().st_uid, p.stat().st_gid, p.is_file() and p.read_bytes())
-            for p in top.rglob("*")}
 
 
 class Archives(Formed):

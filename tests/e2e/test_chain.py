@@ -7,9 +7,9 @@ import subprocess
 import typing
 
 from lib.advice import Desk, heeded, runs, said
+from lib.older import restart_as_older
 from p2pos import BUILD, Answer, Formed, Node, ctl, needs_older, strangers, timed, wait_until
 from test_membership import held, publish
-from test_previous_release import restart_as_older
 
 AGAIN = "apply the lost change again: p2posctl member merge --admin-key @admin.key"
 MERGE = "to keep both changes: p2posctl member merge @FILE --admin-key @admin.key"

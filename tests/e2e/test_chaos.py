@@ -17,8 +17,8 @@ from lib.chaos_actions import Faults, Operations, expose
 from lib.chaos_judge import Judge
 from lib.chaos_site import MEMBERS, TERMS
 from lib.chaos_site import ChaosSite as Site
+from lib.leases import read_voter_record, wait_voter_set
 from p2pos import BUILD, OLDER, Cluster, Net, find_sanitizer_report, needs_older, timed
-from test_lease_voters import record, wait_voter_set
 
 SECONDS = float(os.environ.get("CHAOS_S", "0"))
 SHORT_RUN_SLACK_S = 1  # on the failover bound, because a few other tests run at the same time
@@ -132,7 +132,7 @@ class Driver:
                 site.pass_time(max(TERMS.values()))  # the holder must outlast its term
             self.settle()
         # The older rules apply until all members have agreed on the first voter set.
-        site.wait("the voters are agreed", lambda: all("imported" in record(m.node) for m in site.members))
+        site.wait("the voters are agreed", lambda: all("imported" in read_voter_record(m.node) for m in site.members))
 
     def check_calm_cluster(self) -> None:
         site = self.site

@@ -14,10 +14,9 @@ import time
 import unittest
 from collections.abc import Iterator
 
-from lib.sites import send_signal
+from lib.services import APPLICATION, Service, read_lines
+from lib.sites import is_alive, send_signal
 from p2pos import Cluster, Node, timed, wait_until
-from test_lease_run import is_alive
-from test_service_run import APPLICATION, Service, read_lines
 
 SECONDS = float(os.environ.get("CHAOS_S", "0"))
 NODES, SERVICES = 4, 3

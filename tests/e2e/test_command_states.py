@@ -9,14 +9,15 @@ import signal
 import subprocess
 import unittest
 
-import test_handlers
-from p2pos import OLDER, ROOT, Cluster, Line, Node, fault_library, is_older_before, needs_older, run, skip_unless_older_has, timed, wait_until
+from lib.files import wait_identified
+from lib.handlers import HandlerCase
+from lib.older import restart_as_older
+from p2pos import (OLDER, ROOT, Cluster, Line, Node, fault_library, is_older_before, needs_older, run,
+                   skip_unless_older_has, timed, wait_until)
 from signing import Admin
-from test_file import wait_identified
-from test_previous_release import restart_as_older
 
 
-class Base(test_handlers.Base):
+class Base(HandlerCase):
     @classmethod
     def setUpClass(cls) -> None:
         cls.cluster = cls.enterClassContext(Cluster(2))

@@ -7,11 +7,11 @@ import shlex
 import subprocess
 import unittest
 
-import test_handlers
+from lib.files import wait_identified
+from lib.handlers import HandlerCase
+from lib.members import demote, wait_same_snapshot
+from lib.older import restart_as_older
 from p2pos import OLDER, P2POSCTL, Cluster, Line, Node, long_test, needs_older, run, skip_unless_older_has, wait_until
-from test_file import wait_identified
-from test_lease_roles import demote, wait_same_snapshot
-from test_previous_release import restart_as_older
 
 SHELL = 'eval "$(cat)"'
 
@@ -20,7 +20,7 @@ def is_locked(path: pathlib.Path) -> bool:
     return run(["flock", "-n", path, "true"], check=False).code != 0
 
 
-class Base(test_handlers.Base):
+class Base(HandlerCase):
     @property
     def sender(self) -> Node:
         return self.cluster[0]

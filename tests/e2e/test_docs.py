@@ -12,132 +12,34 @@ Each page is a test class, such as test_docs.BackupPage. Only the class Names ru
 """
 import functools
 import itertools
-import json
 import pathlib
 import re
 import shlex
 import unittest
 from collections.abc import Callable, Iterator
-from typing import NamedTuple
 
 from lib import go_node_files
-from lib.abilities import needs
+from lib.manual import (ADMIN, AS_USER, SYSTEM_KEY, TUTORIAL, ManualCase, Section, convert_to_go_node, form_members,
+                        is_run_here, keys_are_on_a_laptop, one_go_node, read_sections)
 from lib.servers import ManualSite as Site
-from p2pos import ROOT, Net, ctl, strangers
+from p2pos import ROOT, ctl, strangers
 
 GENERATED = "p2posctl.md"
-TUTORIAL = "first-failover.md"  # needs a real systemd: test_tutorial.py
 POSTGRES = ("postgresql.md", "postgresql-restore.md")  # also need systemd: fleet-postgres
 NO_QUORUM = "postgresql-no-quorum.md"  # test_postgres_consent.py
 PROVISIONING = "provisioning.md"  # needs systemd: fleet-provision
-SYSTEM_KEY = "system-key.md"  # with a virtual IP: test_system_key.py
-# Commands that other tests cover, and the file that runs each.
-ELSEWHERE = {
-    "./install.sh --init": "tests/fresh-machine",
-    "./install.sh --demo": "tests/e2e/test_demo.py",
-    "./install.sh --join": "tests/bats/install.bats",
-    "./tests/run": "tests/fresh-machine",
-    "packaging/offline.sh": "tests/e2e/fleet",
-    "docker compose": "tests/platforms/image",
-    "/srv/p2pos/install.sh --offline": "tests/bats/install.bats",
-    "tests/run": "tests/README.md",
-    "p2posctl web": "tests/e2e/test_web.py",
-    "systemctl enable --now p2pos-web": "tests/e2e/test_web.py",
-    "make": "tests/run",
-    "p2posctl update": "tests/e2e/test_update.py",
-    "systemctl enable --now p2pos-update.timer": "tests/e2e/test_update.py",
-}
 INLINE = re.compile(r"`(?:sudo )?(p2posctl [^`]+)`")
 PLACEHOLDER = re.compile(r"[A-Z]{2,}|\b[A-Z]\b|…")
 NAME = re.compile(r"p2posctl [a-z-]+( [a-z-]+)?")
 EXAMPLE = re.compile(r"^    (p2posctl .+)", re.MULTILINE)
 EXAMPLE_ID = re.compile(r"12D3KooW(\w|\.\.\.)*")
-PROMPT = re.compile(r"(web\d|all|client|laptop)?\$ (.+)")
-FENCE = re.compile(r"```(\w*)")
-WITHOUT_SUDO = re.compile(r"(^|\$\()(p2posctl |mkdir )")
 # These commands run until they are interrupted, or wait for input.
 ENDLESS = re.compile(r"p2posctl (events|msg watch)|--watch|--follow|--passphrase -")
 OPTION = re.compile(r"--[a-z][a-z0-9-]*")
-AS_USER = "setpriv --reuid=65534 --regid=65534 --clear-groups"
-SERVERS = 5
-ADMIN = "--admin-key @/root/p2pos-demo/admin.key"
-
-
-class Command(NamedTuple):
-    server: str
-    line: str
-    answer: list[str]  # the output shown on the page
-
-
-class Section(NamedTuple):
-    page: str
-    title: str
-    commands: list[Command]
-
-
-def commands(block: list[str], is_script: bool) -> Iterator[Command]:
-    """Yields the commands after a prompt with their output, or every line of a script."""
-    command = None
-    for line in block:
-        if is_script:
-            yield Command("web1", line, [])
-        elif prompt := PROMPT.match(line):
-            if command:
-                yield command
-            command = Command(prompt[1] or "web1", prompt[2], [])
-        elif command:
-            command.answer.append(line)
-    if command:
-        yield command
 
 
 def pages() -> list[pathlib.Path]:
     return [ROOT / "README.md", ROOT / "SECURITY.md", *sorted(p for p in (ROOT / "docs").rglob("*.md") if p.name != GENERATED)]
-
-
-def sections(path: pathlib.Path) -> Iterator[Section]:
-    section, language = Section(path.name, "", []), ""
-    block: list[str] | None = None
-    for line in path.read_text().splitlines():
-        if fence := FENCE.match(line):
-            if block is None:
-                block, language = [], fence[1]
-            else:
-                section.commands.extend(commands(block, language == "sh"))
-                block = None
-        elif block is not None:
-            block.append(line)
-        elif line.startswith("#"):
-            yield section
-            section = Section(path.name, line.lstrip("# "), [])
-    yield section
-
-
-def plain(text: str) -> str:
-    """Replaces the parts that differ between runs with placeholders."""
-    for pattern, word in ((r"^~", ""), (r"CAESI[\w+/]+", "KEY"),
-                          (r"p2pos-join://[\w-]+", "JOIN"), (r"12D3KooW\w*(\.\.\w+)?", "ID"), (r"\b[0-9a-f]{64}\b", "HASH"), (r"\b[0-9a-f]{12}\b", "INVITATION"),
-                          (r"\d{4}-\d\d-\d\dT[\d:.]+Z", "TIME"), (r"\d[\d.]*", "N"), (r"\s+", " ")):
-        text = re.sub(pattern, word, text)
-    return text.strip()
-
-
-def missing(shown: list[str], answer: str) -> str | None:
-    """Returns the first line shown on the page that the output does not contain in order, or None."""
-    said, at = [plain(line) for line in answer.splitlines()], 0
-    for line in shown:
-        pattern = re.escape(plain(line)).replace("…", ".*")
-        while at < len(said) and not re.fullmatch(pattern, said[at]):
-            at += 1
-        if at == len(said) and line.strip("… "):
-            return line
-        at = min(at, len(said) - 1)
-    return None
-
-
-def as_reader_types(command: Command) -> str:
-    """The shell on a test server is root's, so a command that lacks sudo must drop its privileges."""
-    return WITHOUT_SUDO.sub(rf"\1{AS_USER} \2", command.line)
 
 
 # ---- the initial state of the servers for each section ----
@@ -227,16 +129,6 @@ def one_relays_for_others(site: Site) -> None:
     site["web5"].do("p2posctl config set relay.clients 32")
 
 
-def keys_are_on_a_laptop(site: Site, size: int = 1) -> None:
-    """A stub replaces ssh here. test_remote.py uses the real one."""
-    site.form("demo", size)
-    control = site["web1"].path("/run/p2pos/p2posd.sock")
-    site.dir.chmod(0o755)
-    control.chmod(0o666)
-    site["web5"].script("/usr/local/bin/ssh", f'#!/bin/sh\nshift $(($# - 1))\nP2POS_SOCKET={control} exec sh -c "$1"\n')
-    site["web5"].do(f"cp {site['web1'].path('/root/p2pos-demo')}/* /root && chown -R 65534 /root")
-
-
 def an_agent_has_a_key(site: Site) -> None:
     keys_are_on_a_laptop(site)
     site["web5"].do("cd /root && ssh-keygen -q -t ed25519 -N '' -f bob_key && "
@@ -260,28 +152,6 @@ def three_go_nodes(site: Site) -> None:
     for name in members:
         convert_to_go_node(site, name, members)
     site["web1"].path("/root/admin.bundle").write_text(go_node_files.bundle(site["web1"].path("/root/p2pos-demo")))
-
-
-def one_go_node(site: Site) -> None:
-    """One node of the Go implementation. The other nodes are running and have the signed snapshot."""
-    members = form_members(site)
-    site["web1"].do("systemctl stop p2posd")
-    convert_to_go_node(site, "web1", members)
-
-
-def form_members(site: Site) -> dict[str, str]:
-    site.form("demo", 3)
-    return {name: site[name].id_of("/var/lib/p2pos/node.key") for name in ("web1", "web2", "web3")}
-
-
-def convert_to_go_node(site: Site, name: str, members: dict[str, str]) -> None:
-    """Replaces the server's p2posd files with those of the Go implementation."""
-    server = site[name]
-    config = json.loads(server.path("/etc/p2pos/config.json").read_text())
-    seen = {member: f"/ip4/{site.net.hosts[int(other[3:]) - 1]}/tcp/{40000 + int(other[3:])}" for other, member in members.items()}
-    go_node_files.write_directory(server.path("/root/p2pos"), {**config, "init_connections": []}, server.path("/var/lib/p2pos/node.key").read_text(),
-                   seen)
-    server.do("rm -rf /etc/p2pos/config.json /var/lib/p2pos/*")
 
 
 def http_api_is_enabled(site: Site) -> None:
@@ -343,17 +213,6 @@ STAGES: dict[tuple[str, str], Callable[[Site], None]] = {
     ("troubleshooting.md", "Reconstruct an incident"): one_was_restarted,
     ("witness.md", "Add the witness"): two_members,
 }
-# The events that happen while a reader types the next command, beyond those of Site.settle(). Maps a page and a command
-# to a server and a condition.
-PRECONDITIONS = {
-    ("membership.md", f"sudo p2posctl member replace web3 {ADMIN}"): ("web1", "p2posctl member pending | grep -q 'replace web3'"),
-    ("operations.md", "sudo p2posctl peer ping fra1-b --count 1"): ("web1", "p2posctl --json member show fra1-b | grep -q '\"role\":\"db\"'"),
-    ("membership.md", "sudo p2posctl invite reissue 48075a597e72"): ("web2", "p2posctl invite list | grep -q 48075a597e72"),
-}
-
-
-def is_run_here(command: Command) -> bool:
-    return not command.line.removeprefix("sudo ").startswith(tuple(ELSEWHERE))
 
 
 def list_examples() -> list[str]:
@@ -382,7 +241,7 @@ class Names(unittest.TestCase):
         lines = dict.fromkeys(list_examples(), GENERATED)
         for path in pages():
             lines |= dict.fromkeys(INLINE.findall(path.read_text()), path.name)
-            lines |= {command.line: path.name for section in sections(path) for command in section.commands}
+            lines |= {command.line: path.name for section in read_sections(path) for command in section.commands}
         invocations = [(page, args) for line, page in lines.items() if "p2posctl " in line
                        for args in find_invocations(line) if args and not PLACEHOLDER.fullmatch(args[0])]
         self.assertGreater(len(invocations), 100)
@@ -393,27 +252,11 @@ class Names(unittest.TestCase):
                 self.assertEqual(used - read_options("help", "options") - read_options("--help", *command), set())
 
 
-@needs("netns", "mounts", "users")
-class WithServers(unittest.TestCase):
-    net: Net
-
-    @classmethod
-    def setUpClass(cls) -> None:
-        cls.net = cls.enterClassContext(Net(SERVERS))
-
+class PageCase(ManualCase):
     def run_section(self, section: Section) -> None:
         with Site(self.net) as site:
             STAGES.get((section.page, section.title), lambda s: s.form("demo", 3))(site)
             self.run_commands(site, section)
-
-    def run_commands(self, site: Site, section: Section) -> None:
-        site["web1"].path("/root").chmod(0o1777)  # also the working directory of the unprivileged user
-        for command in filter(is_run_here, section.commands):
-            if precondition := PRECONDITIONS.get((section.page, command.line)):
-                site.wait(precondition[0], site.fill_in(precondition[1]))
-            fails = any(line.startswith("p2posctl: ") for line in command.answer)
-            answer = site.type(command.server.replace("laptop", "web5"), as_reader_types(command), fails)
-            self.assertIsNone(missing(command.answer, answer), f"{command.server}$ {command.line}\n{answer}")
 
     def assert_no_usage_error(self, lines: list[str]) -> None:
         self.assertTrue(lines)
@@ -431,12 +274,12 @@ class WithServers(unittest.TestCase):
                     self.assertTrue(code not in (64, 70) or code == 64 and NAME.fullmatch(line), said)
 
 
-class Examples(WithServers):
+class Examples(PageCase):
     def test_the_examples_of_the_reference_have_valid_syntax(self) -> None:
         self.assert_no_usage_error(list_examples())
 
 
-class InlineCommands(WithServers):
+class InlineCommands(PageCase):
     def test_inline_commands_have_valid_syntax(self) -> None:
         found = {line for path in pages() for line in INLINE.findall(path.read_text()) if not PLACEHOLDER.search(line)}
         self.assert_no_usage_error(sorted(found))
@@ -445,10 +288,10 @@ class InlineCommands(WithServers):
 def define_page_classes() -> None:
     """Defines a class for each page, so that pages run in parallel, and a test for each section."""
     elsewhere = (TUTORIAL, *POSTGRES, NO_QUORUM, PROVISIONING, SYSTEM_KEY)
-    for section in (s for path in pages() if path.name not in elsewhere for s in sections(path)):
+    for section in (s for path in pages() if path.name not in elsewhere for s in read_sections(path)):
         if any(map(is_run_here, section.commands)):
             name = re.sub(r"\W", "", section.page.removesuffix(".md").title()) + "Page"
-            page = globals().setdefault(name, type(name, (WithServers,), {}))
+            page = globals().setdefault(name, type(name, (PageCase,), {}))
             test = "_".join(["test", *re.findall(r"\w+", section.title.lower())])
             assert not hasattr(page, test), f"{section.page} has two sections named {section.title}"
             setattr(page, test, lambda self, section=section: self.run_section(section))

@@ -7,9 +7,9 @@ import unittest
 
 from lib.abilities import needs
 from lib.advice import Desk, runs
+from lib.leases import LONG_TERM, LeaseRunner, read_leases, wait_settled, wait_shown
 from lib.nat import SYMMETRIC, World
 from p2pos import Cluster, Line, Node, timed, wait_until
-from test_lease import LONG_TERM, Run, leases, wait_settled, wait_shown
 
 SIZE = 5
 REBOOT_S = 0.5
@@ -36,8 +36,8 @@ class Drain(unittest.TestCase):
     def setUp(self) -> None:
         wait_settled(self.cluster)  # an earlier test may have restarted nodes
 
-    def run_lease(self, node: Node, lease: str, *options: str) -> Run:
-        run = Run(node, lease, *options)
+    def run_lease(self, node: Node, lease: str, *options: str) -> LeaseRunner:
+        run = LeaseRunner(node, lease, *options)
         self.addCleanup(lambda: run.proc.poll() is None and run.end())
         return run
 
@@ -80,7 +80,7 @@ class Drain(unittest.TestCase):
         first = self.run_lease(a, "db")
         first.wait_held()
         second = self.run_lease(b, "db")
-        wait_until("b waits", lambda: leases(a)["db"]["waiting"] == [b.peer_id])
+        wait_until("b waits", lambda: read_leases(a)["db"]["waiting"] == [b.peer_id])
         answer = a.json("node", "drain")
         self.assertEqual((answer["changed"], answer["told"]), (True, SIZE - 1))
         second.wait_held()
@@ -102,7 +102,7 @@ class Drain(unittest.TestCase):
         self.cluster.wait_full()
         self.assertIn("Drained   by an operator since", a.ctl("status").out)
         waits = self.run_lease(a, "db")
-        wait_until("it takes nothing", lambda: leases(a).get("db", {}).get("reason") == "this node is drained")
+        wait_until("it takes nothing", lambda: read_leases(a).get("db", {}).get("reason") == "this node is drained")
         second.end()
         self.assertTrue(a.json("node", "undrain")["changed"])
         waits.wait_held()
@@ -135,7 +135,7 @@ class Drain(unittest.TestCase):
         self.assertIn("holds lease 'planned'", text)
         self.addCleanup(a.ctl, "node", "undrain")
         Desk(a).follow(text)
-        self.assertEqual(leases(b)["planned"]["here"], "held")
+        self.assertEqual(read_leases(b)["planned"]["here"], "held")
         self.assertEqual(warnings(a), [])
 
     @timed
@@ -143,12 +143,12 @@ class Drain(unittest.TestCase):
         a, b = self.cluster[:2]
         self.run_lease(a, "stuck").wait_held()
         second = self.run_lease(b, "stuck")
-        wait_until("b waits", lambda: leases(a)["stuck"]["waiting"] == [b.peer_id])
+        wait_until("b waits", lambda: read_leases(a)["stuck"]["waiting"] == [b.peer_id])
         # The drain accepts a restart lease that its node already holds, so its timeout covers only the handover.
         client = self.enterContext(Line(a))
         client.ask("lease.take", lease="restart")
         self.addCleanup(client.ask, "lease.leave", lease="restart")
-        wait_until("a holds the restart lease", lambda: leases(a)["restart"]["here"] == "held")
+        wait_until("a holds the restart lease", lambda: read_leases(a)["restart"]["here"] == "held")
         self.addCleanup(self.cluster.wait_full)
         self.addCleanup(b.proc.send_signal, signal.SIGCONT)
         b.proc.send_signal(signal.SIGSTOP)

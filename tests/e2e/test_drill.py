@@ -24,9 +24,9 @@ import unittest
 from collections.abc import Callable
 
 from lib.abilities import needs
+from lib.older import restart_as_older
 from p2pos import BUILD, LONG, OLDER, Cluster, Line, Net, Node, run, strangers, timed, wait_until
 from test_hostile import descriptors, rss
-from test_previous_release import restart_as_older
 
 SIZE = 7
 WARM_S = 150  # in a shorter run, caches are still filling, so memory use cannot be judged

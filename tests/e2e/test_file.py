@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import hashlib
-import itertools
 import os
 import pathlib
 import subprocess
@@ -11,32 +10,9 @@ import time
 import typing
 import unittest
 
+from lib.files import PIECE, compute_root_hash, read_inbox, wait_identified
 from lib.terminal import Terminal
 from p2pos import BUILD, LONG, P2POSCTL, Cluster, Formed, Line, Net, Node, fault_library, run, timed, wait_until
-
-PIECE = 256 * 1024
-
-
-def inbox(node: Node) -> dict[str, bytes]:
-    """Returns the contents of the received files by name."""
-    there = node.dir / "inbox"
-    return {p.name: p.read_bytes() for p in there.iterdir() if p.name[0] != "."} if there.exists() else {}
-
-
-def root(data: bytes) -> str:
-    """Computes the root hash of a file as docs/internals/files.proto specifies."""
-    pieces = b"".join(hashlib.blake2b(data[i:i + PIECE], digest_size=32).digest() for i in range(0, len(data), PIECE))
-    return hashlib.blake2b(len(data).to_bytes(8, "little") + pieces, digest_size=32).hexdigest()
-
-
-def wait_identified(nodes: typing.Iterable[Node]) -> None:
-    """Waits until the nodes have identified each other. Without a connection, `file send` and `file accept` report the
-    other node as offline and do not wait for the transfer.
-    """
-    for node, peer in itertools.permutations(nodes, 2):
-        with Line(node) as line:
-            wait_until(f"{node.name} has identified {peer.name}", lambda line=line, peer=peer: line.ask(
-                "peer.get", peer=peer.peer_id).get("result", {}).get("peer", {}).get("protocols"))
 
 
 class Files(unittest.TestCase):
@@ -60,15 +36,15 @@ class Files(unittest.TestCase):
             told = a.json("file", "send", path, b.peer_id, c.peer_id)
             self.assertEqual([(m["state"], m.get("bytes")) for m in told["messages"]], [("read", size)] * 2)
             for node in (b, c):
-                self.assertEqual(inbox(node)[name], path.read_bytes())
+                self.assertEqual(read_inbox(node)[name], path.read_bytes())
         self.assertEqual(a.ctl("file", "list").out.count(" there "), 6)
         # The sender keeps one copy, and only while a recipient still needs it.
         wait_until("nothing is kept any more", lambda: not list((a.dir / "files").iterdir()))
         # An existing file is never overwritten.
         again = self.make("more", 5)
         a.ctl("file", "send", again, b.peer_id)
-        self.assertEqual(inbox(b)["more.2"], again.read_bytes())
-        self.assertEqual(len(inbox(b)["more"]), 9 * PIECE + 1)
+        self.assertEqual(read_inbox(b)["more.2"], again.read_bytes())
+        self.assertEqual(len(read_inbox(b)["more"]), 9 * PIECE + 1)
 
     def test_an_offline_recipient_gets_the_file_later(self) -> None:
         a, b, c = self.cluster
@@ -81,7 +57,7 @@ class Files(unittest.TestCase):
         a.stop()
         a.start()
         c.start()
-        wait_until("it is there", lambda: inbox(c).get("later") == data)
+        wait_until("it is there", lambda: read_inbox(c).get("later") == data)
 
     def test_a_resumed_transfer_fetches_only_the_missing_pieces(self) -> None:
         a, b, _ = self.cluster
@@ -98,13 +74,13 @@ class Files(unittest.TestCase):
             while (e := line.read()["params"])["type"] != "msg.read":
                 given = e["bytes"]
         self.assertEqual(given, 10 * PIECE)
-        self.assertEqual(inbox(b), {"half": path.read_bytes()})
+        self.assertEqual(read_inbox(b), {"half": path.read_bytes()})
 
     def test_invalid_offers_and_corrupt_data_are_refused(self) -> None:
         a, b, c = self.cluster
         data = b"never sent"
-        for offer, why in ((f"{root(data)} 10 ../../escaped", "its name or size is not allowed"), ("nonsense", "its name or size is not allowed"),
-                           (f"{root(data)} 10 ghost", "the sender no longer has it")):
+        for offer, why in ((f"{compute_root_hash(data)} 10 ../../escaped", "its name or size is not allowed"), ("nonsense", "its name or size is not allowed"),
+                           (f"{compute_root_hash(data)} 10 ghost", "the sender no longer has it")):
             told = a.json("msg", "send", b.peer_id, offer, "--topic", "p2pos.file", "--wait", "reply")
             self.assertEqual(told["messages"][0]["answer"], why)
         # This offer has a real root hash but the wrong size. The sender still has the file, because one recipient is
@@ -112,17 +88,17 @@ class Files(unittest.TestCase):
         c.stop()
         path = self.make("true", 3 * PIECE)
         a.ctl("file", "send", path, b.peer_id, c.peer_id)
-        told = a.json("msg", "send", b.peer_id, f"{root(path.read_bytes())} {2 * PIECE} false", "--topic", "p2pos.file", "--wait", "reply")
+        told = a.json("msg", "send", b.peer_id, f"{compute_root_hash(path.read_bytes())} {2 * PIECE} false", "--topic", "p2pos.file", "--wait", "reply")
         self.assertEqual(told["messages"][0]["answer"], "the received data does not match the offer")
         # The sender's copy is corrupted on disk.
-        kept = a.dir / "files" / root(path.read_bytes())
+        kept = a.dir / "files" / compute_root_hash(path.read_bytes())
         with kept.open("r+b") as f:
             f.seek(PIECE + 5)
             f.write(b"damage")
         c.start()
         wait_until("it is refused", lambda: "does not match the offer" in a.ctl("file", "list", "--with", c.peer_id).out)
-        self.assertEqual(inbox(c), {})
-        self.assertEqual(list(inbox(b)), ["true"])
+        self.assertEqual(read_inbox(c), {})
+        self.assertEqual(list(read_inbox(b)), ["true"])
         self.assertFalse(list(b.dir.parent.glob("escaped")))
 
     def test_a_source_of_corrupt_pieces_is_not_asked_again(self) -> None:
@@ -137,13 +113,13 @@ class Files(unittest.TestCase):
             a.ctl("file", "send", path, b.peer_id)
             b.ctl("file", "send", path, offline.peer_id)
             b.stop()
-            with (b.dir / "files" / root(data)).open("r+b") as f:
+            with (b.dir / "files" / compute_root_hash(data)).open("r+b") as f:
                 f.write(b"bad" * (len(data) // 3))
             b.start()
             # A recipient is redirected to that node only if both the sender and the recipient are connected to it.
             wait_identified([a, b, c])
             a.ctl("file", "send", path, c.peer_id)
-            self.assertEqual(inbox(c), {"passed on": data})
+            self.assertEqual(read_inbox(c), {"passed on": data})
             self.assertEqual(c.log().count("action=file_piece_wrong"), 1, c.log())
 
     def test_sending_to_all_includes_the_sender(self) -> None:
@@ -152,7 +128,7 @@ class Files(unittest.TestCase):
         told = a.json("file", "send", path, "@all")
         self.assertEqual([m["state"] for m in told["messages"]], ["read"] * 3)
         for node in (a, b, c):
-            self.assertEqual(inbox(node), {"for all": path.read_bytes()})
+            self.assertEqual(read_inbox(node), {"for all": path.read_bytes()})
 
     def test_invalid_arguments_are_refused(self) -> None:
         a, b, _ = self.cluster
@@ -164,7 +140,7 @@ class Files(unittest.TestCase):
             self.assertEqual(a.ctl("file", "send", *argv, check=False).code, code, argv)
         refused = a.ctl("--json", "rpc", "call", "file.send", f'{{"upload":"../config.json","name":"x","to":["{b.peer_id}"]}}', check=False)
         self.assertEqual(refused.json["error"]["reason"], "not_found")
-        self.assertEqual(inbox(b), {})
+        self.assertEqual(read_inbox(b), {})
 
 
 class RunningTransfers(unittest.TestCase):
@@ -198,7 +174,7 @@ class RunningTransfers(unittest.TestCase):
             node.start()
         self.remove_limit()
         wait_until("it is there", (b.dir / "inbox/large").exists)
-        self.assertEqual(inbox(b), {"large": self.path.read_bytes()})
+        self.assertEqual(read_inbox(b), {"large": self.path.read_bytes()})
         wait_until("the sender knows", lambda: a.json("msg", "list")["messages"][0]["state"] == "read")
         wait_until("no partial file is left", lambda: len(list((b.dir / "inbox").iterdir())) == 1)
 
@@ -269,7 +245,7 @@ class Accepting(Formed):
         self.other.start()
         wait_identified(self.cluster)
         wait_until("it is offered still", lambda: self.state(self.other, "asked") == "offered")
-        self.assertNotIn("asked", inbox(self.other))
+        self.assertNotIn("asked", read_inbox(self.other))
         place = self.cluster.dir / "place"
         place.mkdir()
         (place / "asked").write_text("mine")
@@ -278,7 +254,7 @@ class Accepting(Formed):
         self.assertEqual((place / "asked.2").read_bytes(), data)
         self.assertEqual((place / "asked").read_text(), "mine")
         self.assertEqual(len(list(place.iterdir())), 2)
-        self.assertNotIn("asked", inbox(self.other))
+        self.assertNotIn("asked", read_inbox(self.other))
         self.assertEqual(self.state(self.other, "asked"), "there")
         wait_until("the sender knows", lambda: self.state(self.node, "asked") == "there")
 
@@ -293,7 +269,7 @@ class Accepting(Formed):
         self.other.stop()
         self.other.start()
         self.node.start()
-        wait_until("it is there", lambda: inbox(self.other).get("accepted") == data)
+        wait_until("it is there", lambda: read_inbox(self.other).get("accepted") == data)
 
     def test_the_sender_learns_that_a_file_was_declined(self) -> None:
         self.ask("ask")
@@ -322,7 +298,7 @@ class Accepting(Formed):
         wait_until("it is told", lambda: self.state(self.other, "mistake") == "ended")
         self.assertEqual(self.listed(self.other, "mistake")["file"]["reason"], "the sender cancelled it")
         self.assertEqual(self.node.ctl("file", "list").out.count("the sender cancelled it"), 2)
-        wait_until("nothing is kept for it", lambda: root(path.read_bytes()) not in [p.name for p in (self.node.dir / "files").iterdir()])
+        wait_until("nothing is kept for it", lambda: compute_root_hash(path.read_bytes()) not in [p.name for p in (self.node.dir / "files").iterdir()])
         offline.start()
         self.cluster.wait_full()
         wait_until("the other is told", lambda: self.state(offline, "mistake") == "ended")
@@ -342,7 +318,7 @@ class Accepting(Formed):
         from_one = self.cluster[1]
 
         def send(name: str, size: int) -> str:
-            return from_one.json("msg", "send", self.other.peer_id, f"{root(name.encode())} {size} {name}", "--topic", "p2pos.file",
+            return from_one.json("msg", "send", self.other.peer_id, f"{compute_root_hash(name.encode())} {size} {name}", "--topic", "p2pos.file",
                                  "--wait", "delivered")["messages"][0]["id"]
         for i in range(8):
             send(f"large{i}", 8 << 30)
@@ -353,7 +329,7 @@ class Accepting(Formed):
         data = self.offer("of another")
         m = wait_until("others are not touched", lambda: self.listed(self.other, "of another"))
         self.other.ctl("file", "accept", m["id"])
-        self.assertEqual(inbox(self.other)["of another"], data)
+        self.assertEqual(read_inbox(self.other)["of another"], data)
         for i in range(8):
             self.other.ctl("file", "cancel", self.listed(self.other, f"large{i}")["id"])
 
@@ -397,7 +373,7 @@ class Codes(Formed):
         self.assertEqual(pathlib.Path(landed).read_bytes(), data)
         self.assertEqual(self.node.ctl("file", "cancel", code).out, "the code is no longer valid\n")
         self.refused(self.other, code)
-        wait_until("it is kept no longer", lambda: not (self.node.dir / "files" / root(data)).exists())
+        wait_until("it is kept no longer", lambda: not (self.node.dir / "files" / compute_root_hash(data)).exists())
 
     def refused(self, node: Node, code: str, reason: str = "not_found") -> None:
         a = node.ctl("--json", "file", "get", code, check=False)
@@ -468,7 +444,7 @@ class ManyRecipients(unittest.TestCase):
         copies = (self.given() - before) / self.path.stat().st_size
         self.assertEqual([m["state"] for m in told["messages"]], ["read"] * 10)
         for node in others:
-            self.assertEqual(inbox(node), {"release": self.path.read_bytes()})
+            self.assertEqual(read_inbox(node), {"release": self.path.read_bytes()})
         self.assertGreater(copies, 1)
         self.assertLess(copies, 3)
 
@@ -485,14 +461,14 @@ class ManyRecipients(unittest.TestCase):
         data = self.path.read_bytes()
         for node in others:
             if node is not dying:
-                wait_until(f"{node.name} has it", lambda node=node: inbox(node).get("release") == data)
+                wait_until(f"{node.name} has it", lambda node=node: read_inbox(node).get("release") == data)
         # Recipients do not serve a copy that was modified, so the sender provides the remaining pieces.
         for node in others:
             if node is not dying:
                 with (node.dir / "inbox" / "release").open("r+b") as f:
                     f.write(b"changed by its owner")
         dying.start()
-        wait_until("the one that was killed has it", lambda: inbox(dying).get("release") == data)
+        wait_until("the one that was killed has it", lambda: read_inbox(dying).get("release") == data)
 
 
 @timed

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """`init --hosts` generates a whole cluster, and `node restore` installs each server's archive."""
 import concurrent.futures
-import json
 import os
 import pathlib
 import shutil
@@ -13,26 +12,13 @@ from typing import Any
 
 from lib.abilities import needs
 from lib.advice import heeded, runs
+from lib.archives import describe_tree, generate, read_config, restore
 from lib.servers import ManualSite
 from p2pos import Answer, Cluster, Net, ctl, long_test, wait_until
-from test_backup import describe_tree
 
 HOSTS = "web1 10.0.0.1\nweb2 [fd00::2]:4200\nweb3 web3.example.org\n"
 INSTALL = ("\nEach archive contains a private key. Copy it to its server only, and run there as root:\n"
            "  p2posctl node restore FILE && systemctl enable --now p2posd\n")
-
-
-def generate(out: object, hosts: str, *more: str, cluster: str = "demo", check: bool = True) -> Answer:
-    return ctl("--json", "init", "--cluster", cluster, "--hosts", "-", "--out", out, *more, stdin=hosts, check=check)
-
-
-def restore(archive: str, directory: pathlib.Path, check: bool = True) -> Answer:
-    return ctl("--json", "node", "restore", archive, "--data-dir", directory, check=check)
-
-
-def read_config(server: dict[str, str]) -> Any:
-    with tarfile.open(server["archive"]) as tar:
-        return json.load(tar.extractfile("etc/config.json"))
 
 
 class Files(unittest.TestCase):

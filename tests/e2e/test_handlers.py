@@ -17,12 +17,12 @@ import unittest
 
 from lib.abilities import needs
 from lib.advice import Desk, runs, said
-from p2pos import P2POSCTL, PROGRAMS, ROOT, Cluster, Line, Net, Node, ctl, run, timed, wait_until
-from test_file import root, wait_identified
-from test_tutorial import Container
+from lib.containers import Container
+from lib.files import compute_root_hash, wait_identified
+from lib.handlers import PAST_NS, HandlerCase
+from p2pos import P2POSCTL, PROGRAMS, ROOT, Line, Net, Node, ctl, run, timed, wait_until
 
 WITHDRAW = "to withdraw it: p2posctl msg cancel %s"
-PAST_NS = 1_577_836_800_123_456_789
 
 
 def describe(top: pathlib.Path) -> dict[str, tuple[object, bool, int]]:
@@ -31,40 +31,7 @@ def describe(top: pathlib.Path) -> dict[str, tuple[object, bool, int]]:
             for p in (top, *top.rglob("*"))}
 
 
-class Base(unittest.TestCase):
-    cluster: Cluster
-
-    @classmethod
-    def setUpClass(cls) -> None:
-        cls.cluster = cls.enterClassContext(Cluster(3))
-        cls.cluster.form()
-        wait_identified(cls.cluster)
-
-    def watch(self, node: Node, topic: str, command: str, *more: str, prefix: str = "") -> subprocess.Popen[bytes]:
-        p = subprocess.Popen(["sh", "-c", f'{prefix} exec "$@"', "sh", P2POSCTL, "--socket", node.socket, "msg", "watch",  # noqa: S603
-                              "--topic", topic, "--exec", command, *more], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-        self.addCleanup(p.wait)
-        self.addCleanup(p.kill)
-        return p
-
-    def command(self, topic: str, *argv: object, code: int = 0) -> list[dict]:
-        answer = self.cluster[0].ctl("--json", "msg", "send", *argv, "--topic", topic, "--wait", "reply", check=False)
-        self.assertEqual(answer.code, code, answer.out)
-        return answer.json["messages"]
-
-    def write(self, name: str, data: bytes, mode: int = 0o644) -> pathlib.Path:
-        path = self.cluster.dir / name
-        path.parent.mkdir(parents=True, exist_ok=True)
-        path.write_bytes(data)
-        path.chmod(mode)
-        os.utime(path, ns=(PAST_NS, PAST_NS))
-        return path
-
-    def dead(self, node: Node, topic: str) -> list[dict]:
-        return [m for m in node.json("msg", "dead")["messages"] if m["topic"] == topic]
-
-
-class Commands(Base):
+class Commands(HandlerCase):
     def test_each_node_reports_its_exit_code_and_output(self) -> None:
         a, b, c = self.cluster
         self.watch(b, "mixed", "true")
@@ -191,7 +158,7 @@ class Commands(Base):
 
 
 @timed  # the message must be queued before --timeout expires
-class Withdrawing(Base):
+class Withdrawing(HandlerCase):
     @runs(WITHDRAW)
     def test_a_withdrawn_command_arrives_neither_from_the_sender_nor_from_a_mailbox(self) -> None:
         a, b, c = self.cluster
@@ -296,7 +263,7 @@ class Moving(unittest.TestCase):
         self.assertEqual((self.accept(tree, "name", to), tree.exists(), (to / "name/file").read_text()), (0, False, "x"))
 
 
-class Files(Base):
+class Files(HandlerCase):
     def release(self, content: bytes) -> pathlib.Path:
         path = self.cluster.dir / "app.tar.gz"
         with tarfile.open(path, "w:gz") as tar:
@@ -376,7 +343,8 @@ class Files(Base):
         for data, stored in ((b"first", "pkg"), (b"second", "pkg.2")):
             a.ctl("file", "send", self.write("pkg", data), "--code")  # so that the node serves these bytes
             # An offer of an earlier release has no type.
-            a.ctl("msg", "send", b.peer_id, f"{root(data)} {len(data)} pkg", "--topic", "p2pos.file", "--wait", "read")
+            a.ctl("msg", "send", b.peer_id, f"{compute_root_hash(data)} {len(data)} pkg", "--topic", "p2pos.file",
+                  "--wait", "read")
             self.assertEqual([n.json("file", "list")["messages"][0]["file"]["stored_as"] for n in (a, b)], [None, stored])
 
     def test_standard_input_is_sent_as_a_file(self) -> None:
@@ -454,7 +422,7 @@ class Files(Base):
         raw = data.getvalue()[:1536]
         a.ctl("file", "send", self.write("bad.tar", raw), "--code")  # so that the node serves these bytes
         with Line(a) as line:
-            line.ask("msg.send", to=[b.peer_id], topic="p2pos.file", type="text/plain; file=directory", body=f"{root(raw)} {len(raw)} bad.tar")
+            line.ask("msg.send", to=[b.peer_id], topic="p2pos.file", type="text/plain; file=directory", body=f"{compute_root_hash(raw)} {len(raw)} bad.tar")
         wait_until("it is refused", lambda: "an entry that is not allowed" in a.ctl("file", "list").out)
         self.assertEqual([*self.cluster.dir.rglob("escaped"), *(b.dir / "inbox").glob("bad*")], [])
 

@@ -16,12 +16,11 @@ from typing import Any
 from lib.abilities import needs
 from lib.advice import heeded, runs
 from lib.certificates import Authority
-from lib.http_api import NGINX, ApiClient, Nginx, Reply, Socket, enable_api
-from p2pos import PATIENCE, Answer, Cluster, Line, Net, Node, ctl, run, strangers, wait_until
+from lib.http_api import HELLO, NGINX, ApiClient, Nginx, Reply, Socket, WithApi, enable_api
+from p2pos import PATIENCE, Answer, Cluster, Net, Node, ctl, run, strangers, wait_until
 from signing import Key
 
 MODES = ("binary", "stream", "sse", "long-poll", "websocket")
-HELLO = "type=log&module=CONTROL"
 
 
 def auth_param(text: str, name: str) -> str:
@@ -38,31 +37,6 @@ def request_as_peer(api: ApiClient, key: Key, path: str, method: str = "GET", bo
            "challenge-server": "s" * 32, "sig": base64.urlsafe_b64encode(key.sign_bytes(signed)).decode()}
     return ApiClient(api.port).ask(path, method, body, Host=f"127.0.0.1:{api.port}", Authorization="libp2p-PeerID " + ", ".join(
         f'{k}="{v}"' for k, v in say.items()))
-
-
-class WithApi(unittest.TestCase):
-    """Base class for tests that share one node with the HTTP API enabled."""
-
-    @classmethod
-    def setUpClass(cls):
-        cls.cluster = Cluster(1)
-        cls.node = cls.cluster[0]
-        cls.node.init()
-        cls.api = enable_api(cls.node, ping="5s", origins=["https://status.example.org"])
-        cls.node.ctl("log", "level", "CONTROL", "debug")  # each rpc.hello call then produces a log event
-
-    @classmethod
-    def tearDownClass(cls):
-        cls.cluster.__exit__(None, None, None)
-
-    def emit_events(self, first: int, count: int, text: str = "") -> None:
-        """Produces `count` log events, numbered from `first`."""
-        with Line(self.node) as c:
-            for i in range(first, first + count):
-                c.send({"jsonrpc": "2.0", "id": i, "method": "rpc.hello", "params": {"version": f"n{i}:{text}"}})
-                if i % 8 == 7:
-                    for _ in range(8):
-                        c.read()
 
 
 class EventReader(threading.Thread):

@@ -11,9 +11,9 @@ from typing import Any
 
 from lib.advice import Desk, runs
 from lib.candidate import get_service, wait_service
+from lib.containers import Container
+from lib.leases import wait_voter_set
 from p2pos import P2POSCTL, PATIENCE, PROGRAMS, ROOT, Cluster, Net, Node, run, timed, wait_until
-from test_lease_voters import wait_voter_set
-from test_tutorial import Container
 
 # Refuses the first request, and appends the others to /root/posted.
 WEBHOOK = """

@@ -10,8 +10,8 @@ import threading
 import types
 import unittest
 
+from lib.services import Service
 from p2pos import P2POSCTL, PATIENCE, Cluster, Node, wait_until
-from test_service_run import Service
 
 
 class Proxy:

@@ -10,22 +10,14 @@ import sys
 import unittest
 
 from lib.advice import Desk, runs
+from lib.containers import Container
+from lib.members import approve, ask_to_join, set_name_and_tags
 from p2pos import P2POSCTL, PATIENCE, PROGRAMS, ROOT, Cluster, Line, Net, Node, run, wait_until
-from test_joining import approve, ask_to_join
-from test_tutorial import Container
 
 # Records its input. The files "hold" and "fail" make it wait and fail.
 HOOK = """cd {}; cat >input; while [ -e hold ]; do touch held; sleep 0.1; done
 if [ -e fail ]; then touch failed; exit 1; fi; mv input applied"""
 HAPROXY_CFG = "global\n maxconn 50\ndefaults\n mode http\n timeout connect 5s\n timeout client 1m\n timeout server 1m\n"
-
-
-def configure(node: Node, observer: Node, name: str, **tags: str) -> None:
-    node.configure(node={"name": name, "tags": tags})
-    node.ctl("node", "reload")
-    wait_until(f"{observer.name} knows {name}", lambda: any(
-        (m["peer_id"], (m["name"] or "").rstrip("?"), m["tags"]) == (node.peer_id, name, tags)
-        for m in observer.ask("member.list")["members"]))
 
 
 def select(node: Node, word: str) -> str:
@@ -52,12 +44,12 @@ class Inventory(unittest.TestCase):
 
         def ips(options: str) -> list[str]:
             return sorted(a.ctl("member", "list", "--ips", *options.split()).out.splitlines())
-        configure(a, a, "a", role="web", zone="x")
-        configure(b, a, "b")
-        configure(c, a, "c", role="db", zone="x")
+        set_name_and_tags(a, a, "a", role="web", zone="x")
+        set_name_and_tags(b, a, "b")
+        set_name_and_tags(c, a, "c", role="db", zone="x")
         with Line(a) as line:
             line.ask("events.subscribe", types=["metadata"])
-            configure(b, a, "b", role="web")
+            set_name_and_tags(b, a, "b", role="web")
             event = line.read()["params"]
         self.assertEqual((event["peer_id"], event["name"], event["tags"]), (b.peer_id, "b", {"role": "web"}))
         self.assertEqual(ips("--tag role=web --state online"), [a.host, b.host])
@@ -81,8 +73,8 @@ class Inventory(unittest.TestCase):
 
     def test_an_unambiguous_short_host_name_selects_its_member(self) -> None:
         a, b, c = self.c
-        configure(b, a, "web2.shop.test")
-        configure(c, a, "web3")
+        set_name_and_tags(b, a, "web2.shop.test")
+        set_name_and_tags(c, a, "web3")
         self.assertEqual(select(a, "WEB2"), b.peer_id)
         self.assertEqual(a.json("member", "remove", "web2", "--dry-run")["removed"], [b.peer_id])
         for command in "peer ping web2 --count 1", "explain web2", "timeline --peer web2", "msg send web2 hello":
@@ -92,19 +84,19 @@ class Inventory(unittest.TestCase):
         counter = iter(range(1000))
 
         def matches_next_event() -> bool:
-            configure(b, a, "web2.shop.test", n=str(next(counter)))
+            set_name_and_tags(b, a, "web2.shop.test", n=str(next(counter)))
             return events.poll() == 0
         wait_until("an event matches", matches_next_event)
 
         new = ask_to_join(self.c, "web4.shop.test")
-        configure(c, a, "web4.blog.test")
+        set_name_and_tags(c, a, "web4.blog.test")
         self.assertEqual(approve(self.c, "web4").code, 64)
-        configure(c, a, "web2.blog.test")
+        set_name_and_tags(c, a, "web2.blog.test")
         self.assertEqual(approve(self.c, "web4").code, 0)
         self.assertIn(new.peer_id, a.members())
         for command in "member show web2", "member remove web2 --dry-run", "timeline --peer web2":
             self.assertIn("several", a.ctl(*command.split(), check=False).err)
-        configure(c, a, "web2")
+        set_name_and_tags(c, a, "web2")
         self.assertEqual(select(a, "web2"), c.peer_id)
         self.c.wait_full()
         self.c.wait_voters()
@@ -119,14 +111,14 @@ class Inventory(unittest.TestCase):
         c.approve(extra.peer_id)
         c.wait_full()
         c.wait_voters()
-        configure(old, absent, "web")
+        set_name_and_tags(old, absent, "web")
         wait_until("the name is known", lambda: select(a, "web") == old.peer_id)
         absent.stop()
         for order in "approve first", "remove first", "set":
             new = ask_to_join(c, "web")
             if order == "approve first":
                 c.approve(new.peer_id)
-                configure(new, a, "web")
+                set_name_and_tags(new, a, "web")
                 self.assertEqual(a.rpc("member.get", peer=new.peer_id)["member"]["name"], "web?")
                 remove(c, old.peer_id)
             elif order == "remove first":
@@ -161,7 +153,7 @@ class Inventory(unittest.TestCase):
             if fault == "restart":
                 a.stop()
                 self.assertEqual(hook.wait(PATIENCE), 69)
-                configure(b, c, "b", step=str(step))
+                set_name_and_tags(b, c, "b", step=str(step))
                 a.start()
                 hook = start(self, *notify, HOOK.format(folder), "--on", "members")
             else:
@@ -169,9 +161,9 @@ class Inventory(unittest.TestCase):
                 proof.unlink(missing_ok=True)
                 (folder / fault).touch()
                 self.addCleanup((folder / fault).unlink, missing_ok=True)
-                configure(b, a, "b", step="outdated" if fault == "hold" else str(step))
+                set_name_and_tags(b, a, "b", step="outdated" if fault == "hold" else str(step))
                 wait_until("the hook runs", proof.exists)
-                configure(b, a, "b", step=str(step))
+                set_name_and_tags(b, a, "b", step=str(step))
                 (folder / fault).unlink()
             wait_applied(b, state="online", tags={"step": str(step)})
         wait_applied(c, state="online")
@@ -210,14 +202,14 @@ class Recipe(unittest.TestCase):
             (n.dir / "www/name").write_text(f"{n.name}\n")
             start(self, "ip", "netns", "exec", n.netns,
                   sys.executable, "-m", "http.server", "-d", n.dir / "www", "8080")
-        configure(a, a, "a", role="web")
+        set_name_and_tags(a, a, "a", role="web")
         balancer = self.boot_balancer(net.names[2], c.dir)
         balancer.do(f"p2posctl join {c.join_string} && systemctl start p2posd")
         wait_until("the balancer is approved", lambda: approve(c, "lb").code == 0, pause=0.3)
         guide = (ROOT / "docs/guides/load-balancers.md").read_text()
         balancer.do("set -e\n" + re.search(r"```bash\n(.*?)```", guide, re.DOTALL)[1])
         wait_backends(a)
-        configure(b, a, "b", role="web")
+        set_name_and_tags(b, a, "b", role="web")
         wait_backends(a, b)
 
         balancer.do("systemctl stop p2posd")

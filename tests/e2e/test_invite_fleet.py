@@ -2,42 +2,15 @@
 """Invitations in scripts: many servers at once, servers that come and go, and commands that run again."""
 import concurrent.futures
 import unittest
-from collections.abc import Iterable
 from typing import Any
 
+from lib.members import ids, invite, read_pending, start_joining, wait_pending
+from lib.older import restart_as_older
 from p2pos import Cluster, Node, ctl, fault_library, long_test, needs_older, wait_until
-from test_previous_release import restart_as_older
-
-
-def invite(member: Node, *options: str) -> tuple[str, str]:
-    made = member.json("invite", *options)
-    return made["join"], made["invite"]["id"]
-
-
-def boot(c: Cluster, join: str, count: int = 1) -> list[Node]:
-    """Starts new servers together."""
-    nodes = [c.add() for _ in range(count)]
-    for n in nodes:
-        n.join(join)
-    return [n.start(wait=False) for n in nodes]
-
-
-def ids(nodes: Iterable[Node]) -> set[str]:
-    return {n.peer_id for n in nodes}
-
-
-def listed(member: Node, part: str, field: str = "invitation") -> dict[str, str | None]:
-    return {p["peer_id"]: p.get(field) for p in member.ask("member.pending")[part]}
 
 
 def show(member: Node, invitation: str) -> dict[str, Any]:
     return next((i for i in member.ask("invite.list")["invites"] if i["id"] == invitation), {})
-
-
-def wait_pending(members: Iterable[Node], nodes: list[Node], invitation: str) -> None:
-    for m in members:
-        wait_until(f"{m.name} lists them", lambda m=m: ids(nodes) == {
-            peer for peer, used in listed(m, "pending").items() if used == invitation})
 
 
 def change(c: Cluster, *words: str) -> None:
@@ -55,13 +28,13 @@ class ManyServers(unittest.TestCase):
         with Cluster(2) as c:
             first, second = c.form()
             first.ctl("config", "set", "limits.guests", "1")
-            boot(c, c.join_string)
-            wait_until("the only place is taken", lambda: listed(first, "pending"))
+            start_joining(c, c.join_string)
+            wait_until("the only place is taken", lambda: read_pending(first, "pending"))
             self.assertIn("not a whole number", second.ctl("invite", "--uses", "1,000", check=False).err)
             join, invitation = invite(second, "--uses", "1000", "--ttl", "730d")
             wait_until("the invitation has spread", lambda: show(first, invitation))
             second.stop()
-            new = boot(c, join, 3)
+            new = start_joining(c, join, 3)
             wait_until("all are connected at once",
                        lambda: ids(new) <= {p["peer_id"] for p in first.ask("peer.list")["peers"]})
             wait_pending([first, second.start()], new, invitation)
@@ -73,7 +46,7 @@ class ManyServers(unittest.TestCase):
             join, invitation = invite(c[0], "--uses", "256")
             new = []
             for _ in range(16):  # the limits on handshakes from one IP address apply to all of them together
-                new += boot(c, join, 16)
+                new += start_joining(c, join, 16)
                 wait_pending(members, new, invitation)
                 for n in new:
                     n.stop()
@@ -84,7 +57,7 @@ class ManyServers(unittest.TestCase):
             permanent = list(c.form())
             join, invitation = invite(c[0], "--uses", "270", "--ttl", "365d")
             for done in range(1, 46):
-                new = boot(c, join, 6)
+                new = start_joining(c, join, 6)
                 wait_pending(permanent, new, invitation)
                 admit(c, new, invitation)
                 for n in permanent + new:
@@ -95,7 +68,7 @@ class ManyServers(unittest.TestCase):
                 c.wait_voters(permanent)
                 for n in new:
                     n.stop()
-                self.assertEqual([listed(m, "pending") for m in permanent], [{}] * 3)
+                self.assertEqual([read_pending(m, "pending") for m in permanent], [{}] * 3)
 
     @needs_older
     def test_an_older_member_exchanges_basic_invitations_beside_an_extended_one(self) -> None:
@@ -113,22 +86,22 @@ class ManyServers(unittest.TestCase):
             wait_until("both have learned", lambda: show(older, basic) and show(first, from_older))
             third.start()  # a voter that is downgraded to protocol version 1 cannot confirm a change
             c.wait_full()
-            admit(c, boot(c, join), extended)
+            admit(c, start_joining(c, join), extended)
 
 
 class RemovedServers(unittest.TestCase):
     def wait_removed(self, member: Node, server: Node, invitation: str) -> None:
         def is_known() -> bool:
             self.assertEqual(show(member, invitation).get("pending", []), [])
-            return server.peer_id in listed(member, "removed")
+            return server.peer_id in read_pending(member, "removed")
         wait_until(f"{member.name} knows of the removal", is_known)
-        self.assertEqual((listed(member, "pending"), member.ask("node.status")["pending"]), ({}, 0))
+        self.assertEqual((read_pending(member, "pending"), member.ask("node.status")["pending"]), ({}, 0))
 
     def test_an_invitation_admits_a_server_once(self) -> None:
         with Cluster(3) as c:
             first, second, third = c.form()
             join, invitation = invite(first, "--uses", "9")
-            [server] = boot(c, join)
+            [server] = start_joining(c, join)
             wait_pending([third], [server], invitation)
             third.stop()  # it misses the admission and the removal
             admit(c, [server], invitation)
@@ -156,7 +129,7 @@ class RemovedServers(unittest.TestCase):
             server.ctl("member", "leave")
             for m in (first, second.start(), third, server):
                 wait_until("the request names the last invitation",
-                           lambda m=m: listed(m, "leaving", "invite_id") == {server.peer_id: other})
+                           lambda m=m: read_pending(m, "leaving", "invite_id") == {server.peer_id: other})
                 self.assertEqual(show(m, other)["members"], [server.peer_id])
 
     def test_a_removal_is_remembered_and_an_admin_can_revert_it(self) -> None:

@@ -5,33 +5,17 @@ import unittest
 
 from lib.abilities import needs
 from lib.advice import Desk, heeded, runs, said
-from p2pos import Answer, Cluster, Line, Net, Node, join_string, strangers, wait_until
-from test_lease_voters import wait_voter_set
+from lib.leases import wait_voter_set
+from lib.members import approve, ask_to_join, list_join_requests
+from p2pos import Cluster, Line, Net, Node, join_string, strangers, wait_until
 
 KEY_PATH = "give its full path, on a server that has it; init wrote it to /root/p2pos-CLUSTER on the first one"
 REPLACE = "to replace the offline member: p2posctl member replace %s --admin-key @admin.key"
 
 
-def requests(member: Node) -> dict[str, str | None]:
-    return {p["peer_id"]: p["name"] for p in member.json("member", "pending")["pending"]}
-
-
-def ask_to_join(c: Cluster, name: str, **where: str) -> Node:
-    node = c.add(**where)
-    node.join(c.join_string)
-    node.configure(node={"name": name})
-    node.start()
-    wait_until(f"the request of {name} is listed", lambda: requests(c[0]).get(node.peer_id) == name)
-    return node
-
-
 def rename(c: Cluster, node: Node, name: str) -> None:
     node.ctl("config", "set", "node.name", name)
-    wait_until(f"the request has the new name {name}", lambda: requests(c[0]).get(node.peer_id) == name)
-
-
-def approve(c: Cluster, *words: str) -> Answer:
-    return c[0].ctl("member", "approve", *words, "--admin-key", c.admin_key, "--yes", check=False)
+    wait_until(f"the request has the new name {name}", lambda: list_join_requests(c[0]).get(node.peer_id) == name)
 
 
 class Requests(unittest.TestCase):
@@ -81,7 +65,7 @@ class Requests(unittest.TestCase):
         node.stop()
         node.start()
         wait_until("it has connected again", lambda: c[0].ctl("peer", "identify", node.peer_id, check=False).code == 0)
-        self.assertEqual(requests(c[0]), {})
+        self.assertEqual(list_join_requests(c[0]), {})
         self.assertEqual(c[0].status()["pending"], 0)
         unknown = c[0].ctl("--json", "member", "reject", strangers(1)[0], check=False)
         self.assertEqual(unknown.json["error"]["reason"], "not_found")
@@ -114,10 +98,10 @@ class OtherMembers(unittest.TestCase):
             wait_until("only the running one counts", lambda: (count_online(gone), count_online(node)) == (2, 3))
             first.stop()
             first.start().wait_state("healthy")
-            wait_until("a restarted member is told", lambda: node.peer_id in requests(first))
+            wait_until("a restarted member is told", lambda: node.peer_id in list_join_requests(first))
             self.assertEqual(approve(c, "web4").code, 0)
             c.wait_full([first, second, node])
-            self.assertEqual([node.peer_id in requests(n) for n in (first, second)], [False, False])
+            self.assertEqual([node.peer_id in list_join_requests(n) for n in (first, second)], [False, False])
 
 
 class Replacement(unittest.TestCase):

@@ -7,10 +7,10 @@ import time
 import unittest
 from collections.abc import Callable
 
+from lib.archives import generate, restore
+from lib.leases import wait_voter_set
+from lib.members import set_name_and_tags
 from p2pos import BUILD, LONG, PATIENCE, PLAIN_CTL, Cluster, Line, Node, run, strangers, wait_until
-from test_generate import generate, restore
-from test_inventory import configure
-from test_lease_voters import wait_voter_set
 
 SMALL, LARGE = 2048, 16384
 # Eight times the members means eight times the work, or 64 times if it is quadratic. The margin allows for CPU caches.
@@ -80,7 +80,7 @@ class Star(unittest.TestCase):
                 node.configure(net={"dead_after": "30s"})  # a stalled voter must not make the others connect
                 node.start()
             c.wait_full()
-            configure(b, a, b.name, role="web")
+            set_name_and_tags(b, a, b.name, role="web")
             wait_until("the inventory has its address",
                        lambda: a.ctl("member", "list", "--ips", "--tag", "role=web").out.split() == [b.host])
             added = a.json("member", "add", *strangers(1), "--non-voting", "--yes",

@@ -6,8 +6,8 @@ import subprocess
 import sys
 import unittest
 
+from lib.leases import wait_voter_set
 from p2pos import ROOT, Cluster, Node, long_test, timed, wait_until
-from test_lease_voters import wait_voter_set
 
 EXAMPLE = re.findall(r"```python\n(.*?)```", (ROOT / "docs/reference/json-rpc.md").read_text(), re.DOTALL)[0]
 

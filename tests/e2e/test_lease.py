@@ -8,58 +8,16 @@ import re
 import select
 import signal
 import socket
-import subprocess
 import threading
 import time
 import unittest
-from typing import Any
 
 from lib.advice import Desk, Row, runs
-from p2pos import P2POSCTL, PATIENCE, Cluster, Line, Node, timed, wait_until
+from lib.leases import LONG_TERM, LeaseRunner, read_leases, wait_settled, wait_shown
+from p2pos import Cluster, Line, Node, timed, wait_until
 
 TERM_S = 10.0
-LONG_TERM = ("--term", "30s")  # no stall of the test host ends the lease
 SHORT_TERM = ("--term", "5s", "--stop-margin", "1s")  # for timed tests that wait for it to expire
-
-
-class Run:
-    """A `lease run` whose command records the lease name, the fencing token and its pid when it starts."""
-
-    def __init__(self, node: Node, lease: str, *more: str, command: str = "exec sleep 1000",
-                 by: pathlib.Path | None = None, prefix: list[str] | None = None) -> None:
-        self.node = node
-        self.out: pathlib.Path = node.dir / f"run-{lease}"
-        self.out.unlink(missing_ok=True)
-        script = f"echo $P2POS_LEASE_NAME $P2POS_LEASE_TOKEN $$ >>{self.out}; {command}"
-        argv = [str(P2POSCTL), "--socket", str(by or node.socket), "lease", "run", lease, *more, "--", "sh", "-c",
-                script]
-        self.proc = subprocess.Popen([*(prefix or []), *argv], stdin=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True)
-
-    @property
-    def began(self) -> list[list[str]]:
-        return [line.split() for line in self.out.read_text().splitlines()] if self.out.exists() else []
-
-    @property
-    def runs(self) -> bool:
-        return bool(self.began) and pathlib.Path(f"/proc/{self.began[-1][2]}").exists()
-
-    def said(self) -> str:
-        """Returns the standard error output. Blocks until the process has exited."""
-        assert self.proc.stderr
-        return self.proc.stderr.read()
-
-    def wait_held(self) -> float:
-        since = time.monotonic()
-        wait_until(f"{self.node.name} holds the lease", lambda: self.runs)
-        return time.monotonic() - since
-
-    def end(self, sig: int = signal.SIGTERM) -> int:
-        if self.proc.poll() is None:
-            self.proc.send_signal(sig)
-        code = self.proc.wait(timeout=PATIENCE)
-        assert self.proc.stderr
-        self.proc.stderr.close()
-        return code
 
 
 def coalesce_event_with_response(listener: socket.socket, node: Node, order: str) -> None:
@@ -85,24 +43,6 @@ def coalesce_event_with_response(listener: socket.socket, node: Node, order: str
                 client.sendall(line)
 
 
-def leases(node: Node) -> dict[str, Any]:
-    return {lease["lease"]: lease for lease in node.ask("lease.list")["leases"]}
-
-
-def wait_shown(node: Node, lease: str, holder: Node, *waiting: Node) -> Any:
-    """Waits until `node` shows this holder and these waiting nodes. A voter learns of a grant after the holder does."""
-    def find() -> Any:
-        view = leases(node).get(lease)
-        return view and (view["holder"], view["waiting"]) == (holder.peer_id, [n.peer_id for n in waiting]) and view
-    return wait_until(f"{node.name} shows that {holder.name} holds '{lease}'", find)
-
-
-def wait_settled(cluster: Cluster) -> None:
-    """Waits until all nodes are connected directly and are voters. Before that, a fault can block the voter change."""
-    cluster.wait_mesh()
-    cluster.wait_voters()
-
-
 class Leases(unittest.TestCase):
     cluster: Cluster
 
@@ -117,9 +57,9 @@ class Leases(unittest.TestCase):
 
     def test_a_command_runs_on_one_node_and_then_on_the_next(self) -> None:
         a, b, c = self.cluster
-        first = Run(a, "hop", *LONG_TERM)
+        first = LeaseRunner(a, "hop", *LONG_TERM)
         first.wait_held()
-        second = Run(b, "hop", *LONG_TERM)
+        second = LeaseRunner(b, "hop", *LONG_TERM)
         wait_shown(c, "hop", a, b)
         self.assertEqual([n.ctl("health", "--lease", "hop", check=False).code for n in (a, b, c)], [0, 1, 1])
         self.assertEqual(first.end(), 128 + signal.SIGTERM)
@@ -131,12 +71,12 @@ class Leases(unittest.TestCase):
 
     def test_explain_and_timeline_name_the_holder_and_the_reason(self) -> None:
         a, b, _ = self.cluster
-        first = Run(a, "tell", *LONG_TERM)
+        first = LeaseRunner(a, "tell", *LONG_TERM)
         first.wait_held()
         wait_shown(b, "tell", a)
         line = Line(b)
         line.ask("events.subscribe", types=["lease"])
-        second = Run(b, "tell", *LONG_TERM)
+        second = LeaseRunner(b, "tell", *LONG_TERM)
         event = line.read()["params"]
         line.s.close()
         self.assertEqual((event["action"], event["lease"], event["peer_id"], event["reason"]), ("refused", "tell", a.peer_id, "another node holds it"))
@@ -154,11 +94,11 @@ class Leases(unittest.TestCase):
 
     def test_a_lease_is_transferred_only_to_a_waiting_node(self) -> None:
         a, b, c = self.cluster
-        first = Run(a, "move", *LONG_TERM)
+        first = LeaseRunner(a, "move", *LONG_TERM)
         first.wait_held()
         refused = c.ctl("--json", "lease", "transfer", "move", b.peer_id, check=False)
         self.assertEqual((refused.code, refused.json["error"]["reason"]), (1, "not_found"))
-        second = Run(b, "move", *LONG_TERM)
+        second = LeaseRunner(b, "move", *LONG_TERM)
         wait_shown(c, "move", a, b)
         c.ctl("lease", "transfer", "move", b.peer_id)
         second.wait_held()
@@ -173,7 +113,7 @@ class Leases(unittest.TestCase):
                 listener.bind(str(a.dir / order))
                 listener.listen()
                 threading.Thread(target=coalesce_event_with_response, args=(listener, a, order), daemon=True).start()
-                holds = Run(a, order, "--term", "5s", "--stop-margin", "1s", by=a.dir / order)
+                holds = LeaseRunner(a, order, "--term", "5s", "--stop-margin", "1s", by=a.dir / order)
                 self.addCleanup(holds.end)
                 holds.wait_held()
                 a.ctl("lease", "release", order)
@@ -185,7 +125,7 @@ class Leases(unittest.TestCase):
         self.assertEqual(a.ctl("lease", "run", "code", "--", "sh", "-c", "exit 7", check=False).code, 7)
         self.assertEqual(a.ctl("lease", "run", "code", "--", "/no/such/program", check=False).code, 127)
         self.assertEqual(a.ctl("lease", "run", "code", "--", "/etc/passwd", check=False).code, 126)
-        holds = Run(a, "code")
+        holds = LeaseRunner(a, "code")
         holds.wait_held()
         late = self.cluster[1].ctl("--json", "--timeout", "3s", "lease", "run", "code", "--", "true", check=False)
         self.assertEqual((late.code, late.json["error"]["reason"]), (75, "timeout"))
@@ -202,10 +142,10 @@ class Leases(unittest.TestCase):
         a, b, _ = self.cluster
         # The command starts a child that leaves the process group, as daemons do.
         record = a.dir / "orphan.pid"
-        first = Run(a, "orphan", "--stop-margin", "500ms",
-                    command=f"setsid sh -c 'echo $$ >{record}; exec sleep 1000' & exec sleep 1000")
+        first = LeaseRunner(a, "orphan", "--stop-margin", "500ms",
+                            command=f"setsid sh -c 'echo $$ >{record}; exec sleep 1000' & exec sleep 1000")
         daemon = int(wait_until("the daemon runs", lambda: record.exists() and record.read_text()))
-        second = Run(b, "orphan", *LONG_TERM)
+        second = LeaseRunner(b, "orphan", *LONG_TERM)
         first.end(signal.SIGKILL)
         wait_until("the command is gone", lambda: not first.runs)
         wait_until("so is its daemon", lambda: not os.path.exists(f"/proc/{daemon}"))
@@ -215,7 +155,7 @@ class Leases(unittest.TestCase):
     @timed
     def test_a_lease_survives_daemon_restarts(self) -> None:
         a, b, c = self.cluster
-        holder = Run(a, "keep")
+        holder = LeaseRunner(a, "keep")
         holder.wait_held()
         token = wait_shown(b, "keep", a)["token"]
         for node in (b, c, a, b, c):  # restart the holder both after and before its voters
@@ -227,17 +167,17 @@ class Leases(unittest.TestCase):
             self.assertTrue(holder.runs)
         time.sleep(TERM_S)  # every promise made before the restarts has then expired
         # A voter that restarted without a record of its promise waits one term, and then votes at the next request.
-        wait_until("b votes for it", lambda: leases(b).get("keep", {}).get("token") == token)
+        wait_until("b votes for it", lambda: read_leases(b).get("keep", {}).get("token") == token)
         self.assertEqual((holder.runs, len(holder.began)), (True, 1))
         holder.end()
 
     @timed
     def test_a_stopping_holder_hands_the_lease_over_immediately(self) -> None:
         a, b, _ = self.cluster
-        first = Run(a, "stop")
+        first = LeaseRunner(a, "stop")
         first.wait_held()
-        second = Run(b, "stop")
-        wait_until("b waits", lambda: leases(a)["stop"]["waiting"] == [b.peer_id])
+        second = LeaseRunner(b, "stop")
+        wait_until("b waits", lambda: read_leases(a)["stop"]["waiting"] == [b.peer_id])
         a.stop()
         self.assertIn("action=lease_given lease=stop", a.log())
         self.assertEqual(first.end(0), 128 + signal.SIGTERM)
@@ -291,9 +231,9 @@ class Faults(unittest.TestCase):
         with Cluster(3) as cluster:
             wait_settled(cluster.form())
             a, b, c = cluster
-            first, second = Run(a, "db", *SHORT_TERM), None
+            first, second = LeaseRunner(a, "db", *SHORT_TERM), None
             first.wait_held()
-            second = Run(b, "db", *SHORT_TERM)
+            second = LeaseRunner(b, "db", *SHORT_TERM)
             wait_shown(c, "db", a, b)
             a.kill()
             second.wait_held()
@@ -311,9 +251,9 @@ class Faults(unittest.TestCase):
         with Cluster(3) as cluster:
             wait_settled(cluster.form())
             a, b, _ = cluster
-            first = Run(a, "db", *SHORT_TERM)
+            first = LeaseRunner(a, "db", *SHORT_TERM)
             first.wait_held()
-            second = Run(b, "db", *SHORT_TERM)
+            second = LeaseRunner(b, "db", *SHORT_TERM)
             command = int(first.began[0][2])
             helper = int(re.findall(r"PPid:\t(\d+)", pathlib.Path(f"/proc/{command}/status").read_text())[0])
             machine = [helper, first.proc.pid, a.proc.pid]  # not the command, which may be killed before its SIGCONT

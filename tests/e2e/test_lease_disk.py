@@ -3,9 +3,9 @@
 import itertools
 import unittest
 
+from lib.leases import wait_voter_set
 from p2pos import Cluster, Line, Node, timed, wait_until
 from test_durability import SYNC, Faults
-from test_lease_voters import wait_voter_set
 
 LAG = 7  # ACT_LAG in fault.c: 1.5 s
 NAMES = [f"vip{i}" for i in range(3)]

@@ -13,8 +13,8 @@ import time
 import unittest
 
 from lib.abilities import needs
+from lib.leases import wait_settled
 from p2pos import P2POSCTL, PATIENCE, ROOT, Cluster, Net, Node, run, timed, wait_until
-from test_lease import wait_settled
 
 EXAMPLES = pathlib.Path(ROOT) / "packaging" / "compat"
 ADDRESS = "10.98.7.7"

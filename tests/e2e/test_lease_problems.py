@@ -6,8 +6,9 @@ from collections.abc import Iterator
 from typing import Any
 
 from lib.advice import Desk, runs, said
+from lib.events import read_events
+from lib.leases import wait_voter_set
 from p2pos import Cluster, Line, Node, wait_until
-from test_lease_voters import wait_voter_set
 
 REMOVE = ("bring the offline voters back; only if they are shut down for good, remove them all at once: "
           "p2posctl member remove ID --force --admin-key @admin.key")
@@ -30,15 +31,6 @@ def gauges(node: Node) -> list[str]:
 
 def doctor(node: Node) -> list[dict[str, Any]]:
     return [x for x in node.ctl("--json", "doctor", check=False).json["checks"] if x["name"] == "leases"]
-
-
-def read_events(line: Line, *actions: str) -> dict[str, Any]:
-    """Reads until each of the actions has occurred, and returns the last event of each."""
-    events: dict[str, Any] = {}
-    while not set(actions) <= set(events):
-        event = line.read()["params"]
-        events[event["action"]] = event
-    return events
 
 
 @contextlib.contextmanager

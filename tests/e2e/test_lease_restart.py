@@ -4,10 +4,9 @@ import contextlib
 import sqlite3
 import unittest
 
+from lib.leases import LeaseRunner, wait_voter_set
 from p2pos import Cluster, Node, timed, wait_until
 from test_durability import ENOSPC, Faults
-from test_lease import Run
-from test_lease_voters import wait_voter_set
 
 TERM_MS = 3000
 
@@ -28,7 +27,7 @@ class PlannedRestart(unittest.TestCase):
                 node.stop()
                 node.start()
             c.wait_full()
-            holder = Run(a, "web", "--term", f"{TERM_MS}ms", "--stop-margin", "100ms")
+            holder = LeaseRunner(a, "web", "--term", f"{TERM_MS}ms", "--stop-margin", "100ms")
             self.addCleanup(holder.end)
             holder.wait_held()
 

@@ -6,25 +6,11 @@ import subprocess
 import unittest
 
 from lib.advice import heeded, runs
-from p2pos import (OLDER, P2POSCTL, Answer, Cluster, Node, ctl, needs_older, run, skip_unless_older_has, strangers,
-                   timed, wait_until)
-from test_lease import Run
-from test_lease_voters import holding, record, wait_voter_set
-from test_previous_release import OLDER_RUNNER, restart_as_older
-
-
-def change(c: Cluster, at: Node, *words: object, check: bool = True) -> Answer:
-    return at.ctl("member", *words, "--admin-key", c.admin_key, "--yes", check=check)
-
-
-def demote(c: Cluster, *nodes: Node) -> None:
-    """The members announce their support shortly after they have joined."""
-    wait_until("they are demoted", lambda: change(c, c[0], "role", "non-voting", *(n.peer_id for n in nodes)))
-    c.wait_voters()
-
-
-def wait_same_snapshot(*nodes: Node) -> None:
-    wait_until("they have one snapshot", lambda: len({n.ask("member.export")["hash"] for n in nodes}) == 1)
+from lib.leases import LeaseRunner, holding, read_voter_record, wait_voter_set
+from lib.members import change_members, demote, wait_same_snapshot
+from lib.older import OLDER_RUNNER, restart_as_older
+from p2pos import (OLDER, P2POSCTL, Cluster, Node, ctl, needs_older, run, skip_unless_older_has, strangers, timed,
+                   wait_until)
 
 
 @timed
@@ -33,8 +19,8 @@ class ThousandMembers(unittest.TestCase):
         c = self.enterContext(Cluster(4)).form()
         voter, first, second, idle = c.nodes
         demote(c, first, second, idle)
-        epoch = record(voter)["epoch"]
-        self.assertTrue(change(c, idle, "add", "--non-voting", *strangers(996), "--json").json["confirmed"])
+        epoch = read_voter_record(voter)["epoch"]
+        self.assertTrue(change_members(c, idle, "add", "--non-voting", *strangers(996), "--json").json["confirmed"])
         wait_same_snapshot(*c.nodes)
 
         with holding(first):
@@ -57,7 +43,7 @@ class ThousandMembers(unittest.TestCase):
         wait_service(second, 1)
         second.kill()
         wait_service(first, 0)
-        self.assertEqual(record(voter)["epoch"], epoch)
+        self.assertEqual(read_voter_record(voter)["epoch"], epoch)
 
 
 class Signatures(unittest.TestCase):
@@ -65,11 +51,11 @@ class Signatures(unittest.TestCase):
     def test_the_last_voter_needs_a_successor_and_a_recovery_keeps_the_roles(self):
         c = self.enterContext(Cluster(2)).form()
         demote(c, c[0])
-        refusal = change(c, c[0], "role", "non-voting", c[1].peer_id, "--force", check=False).err
-        change(c, c[0], "role", "voting", c[0].peer_id)
+        refusal = change_members(c, c[0], "role", "non-voting", c[1].peer_id, "--force", check=False).err
+        change_members(c, c[0], "role", "voting", c[0].peer_id)
         demote(c, c[1])
         heeded(refusal)
-        change(c, c[0], "recover", "--system-key", f"@{c[0].dir}/admin/system.key", "--force")
+        change_members(c, c[0], "recover", "--system-key", f"@{c[0].dir}/admin/system.key", "--force")
         wait_same_snapshot(*c.nodes)
         self.assertEqual(c[1].ask("member.export")["snapshot"]["members"], [c[0].peer_id, f"novote:{c[1].peer_id}"])
 
@@ -89,12 +75,12 @@ class EarlierRelease(unittest.TestCase):
         c[1].runner = OLDER_RUNNER
         c.form()
         words = ("add", "--non-voting", *strangers(1), "--force")
-        refusal = change(c, c[0], *words, check=False).err
+        refusal = change_members(c, c[0], *words, check=False).err
         self.assertIn("need protocol version 4", refusal)
         c[1].stop()
         c[1].runner = []
         c[1].start()
-        wait_until("it is accepted", lambda: change(c, c[0], *words))
+        wait_until("it is accepted", lambda: change_members(c, c[0], *words))
         heeded(refusal)
 
     def test_a_majority_that_is_downgraded_or_restored_gets_no_lease(self):
@@ -130,7 +116,7 @@ class EarlierRelease(unittest.TestCase):
             node.start()
         ids = {n.peer_id for n in nodes}
         wait_until("they ask to join", lambda: ids <= {p["peer_id"] for p in c[0].ask("member.pending")["pending"]})
-        change(c, c[0], "add", *flags, *ids)
+        change_members(c, c[0], "add", *flags, *ids)
         wait_same_snapshot(*c.nodes)
         return nodes
 
@@ -154,7 +140,7 @@ class EarlierRelease(unittest.TestCase):
             nodes = self.join_as_older(c)
             wait_voter_set(c[0], *nodes)
             # They are a majority and do not vote for the holder, so the lease passes on when its promises end.
-            successor = Run(nodes[0], "db")
+            successor = LeaseRunner(nodes[0], "db")
             self.addCleanup(successor.end)
             successor.wait_held()
             self.assertFalse(holder.runs)
@@ -163,13 +149,13 @@ class EarlierRelease(unittest.TestCase):
         skip_unless_older_has("service run")  # release 96d1df0 has no voter sets
         c = self.enterContext(Cluster(4)).form()
         demote(c, c[3])
-        epoch = record(c[0])["epoch"]
+        epoch = read_voter_record(c[0])["epoch"]
         with holding(c[3], term="30s") as holder:
             restart_as_older(c[1])
             c[1].wait_state("healthy")
             self.assert_cannot_hold(c[1])
             self.assertTrue(holder.runs)
-        self.assertEqual(record(c[0])["epoch"], epoch)
+        self.assertEqual(read_voter_record(c[0])["epoch"], epoch)
 
     def test_a_founder_that_is_restored_learns_the_voters_despite_an_approver_key(self):
         c = self.enterContext(Cluster(1)).form()
@@ -201,7 +187,7 @@ class EarlierRelease(unittest.TestCase):
                           "--yes", "--force"], check=False)
             self.assertNotEqual(answer.code, 0, words)
             self.assertEqual(c[0].ask("member.export")["hash"], before)
-        change(c, c[0], *words, "--force")
+        change_members(c, c[0], *words, "--force")
         heeded(answer.err)
 
 

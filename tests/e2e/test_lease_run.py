@@ -14,8 +14,9 @@ import unittest
 from typing import Any
 
 from lib.abilities import require
+from lib.leases import LONG_TERM, LeaseRunner, read_leases, wait_shown
+from lib.sites import is_alive
 from p2pos import P2POSCTL, PATIENCE, Cluster, Line, Node, timed, wait_until
-from test_lease import LONG_TERM, Run, leases, wait_shown
 
 DEAF = "trap '' TERM; echo >{ready}; sleep 1000"
 # A server that a script starts in its own session. Neither a group signal nor the script's death reaches it.
@@ -23,14 +24,7 @@ DETACHED = "setsid sh -c 'echo $$ >{ready}; exec sleep 1000' & wait"
 WITHOUT_CGROUPS = ["unshare", "-m", "sh", "-c", 'mount -t tmpfs none /sys/fs/cgroup && exec "$@"', "-"]
 
 
-def is_alive(pid: int | str) -> bool:
-    try:
-        return pathlib.Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0] != "Z"
-    except (FileNotFoundError, ProcessLookupError):
-        return False
-
-
-def helper_of(run: Run) -> int:
+def helper_of(run: LeaseRunner) -> int:
     return int(pathlib.Path(f"/proc/{run.began[0][2]}/stat").read_text().rpartition(")")[2].split()[1])
 
 
@@ -64,25 +58,25 @@ class Case(unittest.TestCase):
     def argv(self, lease: str, *command: str) -> list[str]:
         return [str(P2POSCTL), "--socket", str(self.a.socket), "lease", "run", lease, *LONG_TERM, "--", *command]
 
-    def start(self, node: Node, lease: str, *more: str, **kw: Any) -> Run:
-        run = Run(node, lease, *(() if "--term" in more else LONG_TERM), *more, **kw)
+    def start(self, node: Node, lease: str, *more: str, **kw: Any) -> LeaseRunner:
+        run = LeaseRunner(node, lease, *(() if "--term" in more else LONG_TERM), *more, **kw)
         self.addCleanup(run.end, signal.SIGKILL)
         return run
 
-    def hold(self, lease: str, command: str, *more: str, **kw: Any) -> tuple[Run, str]:
+    def hold(self, lease: str, command: str, *more: str, **kw: Any) -> tuple[LeaseRunner, str]:
         """Runs a script that writes to {ready}; returns the run and what it wrote."""
         ready = self.a.dir / f"ready-{lease}"
         run = self.start(self.a, lease, *more, command=command.format(ready=ready), **kw)
         return run, wait_until("the command is ready", lambda: ready.exists() and ready.read_text()).strip()
 
-    def wait_behind(self, lease: str, *more: str) -> Run:
+    def wait_behind(self, lease: str, *more: str) -> LeaseRunner:
         run = self.start(self.b, lease, *more)
-        wait_until("b waits", lambda: leases(self.a)[lease]["waiting"] == [self.b.peer_id])
+        wait_until("b waits", lambda: read_leases(self.a)[lease]["waiting"] == [self.b.peer_id])
         return run
 
     def need_cgroup(self, lease: str) -> None:
         require("cgroups")
-        self.assertEqual(leases(self.a)[lease]["supervision"], "cgroup")
+        self.assertEqual(read_leases(self.a)[lease]["supervision"], "cgroup")
 
 
 class LeaseRun(Case):
@@ -240,14 +234,14 @@ class LeaseRun(Case):
             wait_until("it is held", lambda: client.ask("lease.get", lease="stuck")["result"]["here"] == "held")
             self.assertFalse(client.ask("lease.leave", lease="stuck", stuck=True)["result"]["changed"])
             self.assertIn("lease_stuck", [alert["type"] for alert in self.a.status()["alerts"]])
-            self.assertEqual(leases(self.a)["stuck"]["here"], "held")
+            self.assertEqual(read_leases(self.a)["stuck"]["here"], "held")
 
     def test_only_cgroup_files_are_accepted_as_descriptors(self) -> None:
         with Line(self.a) as client, open(self.a.dir / "plain", "w") as plain:
             socket.send_fds(client.s, [b" "], [plain.fileno()] * 5)
             error = client.ask("lease.take", lease="files", supervision="cgroup")["error"]
             self.assertEqual(error["data"]["param"], "supervision")
-            self.assertNotIn("files", leases(self.a))
+            self.assertNotIn("files", read_leases(self.a))
 
     def test_the_lease_limit_leaves_room_for_other_clients(self) -> None:
         with Cluster(1) as cluster, contextlib.ExitStack() as stack:
@@ -273,7 +267,7 @@ class LeaseRun(Case):
             listener.listen()
             threading.Thread(target=serve_as_released_daemon, args=(listener, self.a), daemon=True).start()
             run, _ = self.hold("released", "echo >{ready}; exec sleep 1000", by=self.a.dir / "released")
-            self.assertIsNone(leases(self.a)["released"]["supervision"])
+            self.assertIsNone(read_leases(self.a)["released"]["supervision"])
             self.a.ctl("lease", "release", "released")
             self.assertEqual(run.end(0), 128 + signal.SIGTERM)
 
@@ -283,7 +277,7 @@ class DaemonRestart(Case):
 
     def test_a_holder_resumes_past_a_second_client_after_a_daemon_restart(self) -> None:
         first, _ = self.hold("twice", "echo >{ready}; exec sleep 1000")
-        token = leases(self.a)["twice"]["token"]
+        token = read_leases(self.a)["twice"]["token"]
         began = self.a.dir / "second-began"
         second = self.enterContext(subprocess.Popen(self.argv("twice", "touch", str(began))))
         self.addCleanup(second.kill)
@@ -293,10 +287,11 @@ class DaemonRestart(Case):
         self.a.rpc("node.restarting")
         self.a.stop()
         self.a.start()
-        wait_until("the second client is back first", lambda: leases(self.a).get("twice", {}).get("here") == "waiting")
+        wait_until("the second client is back first",
+                   lambda: read_leases(self.a).get("twice", {}).get("here") == "waiting")
         first.proc.send_signal(signal.SIGCONT)
-        wait_until("the first one has resumed", lambda: leases(self.a)["twice"]["here"] == "held")
-        self.assertEqual((leases(self.a)["twice"]["token"], first.runs, began.exists()), (token, True, False))
+        wait_until("the first one has resumed", lambda: read_leases(self.a)["twice"]["here"] == "held")
+        self.assertEqual((read_leases(self.a)["twice"]["token"], first.runs, began.exists()), (token, True, False))
         first.end()
         self.assertEqual((second.wait(PATIENCE), began.exists()), (0, True))
 

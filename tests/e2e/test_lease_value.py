@@ -11,9 +11,8 @@ import unittest
 from typing import Any
 
 from lib.abilities import needs
+from lib.leases import LeaseRunner, holding, read_voter_record, wait_voter_set
 from p2pos import P2POSCTL, ROOT, Cluster, Failed, Line, Net, Node, timed, wait_until
-from test_lease import Run
-from test_lease_voters import holding, record, wait_voter_set
 
 CHECKER = ROOT / "build" / "linearizable"
 ROUNDS = int(os.environ.get("VALUE_ROUNDS", "1"))
@@ -100,7 +99,7 @@ class Commands(unittest.TestCase):
     @timed
     def test_a_command_under_a_short_term_outlives_many_terms_and_is_stopped_without_a_quorum(self):
         node, *others = self.cluster
-        run = Run(node, "short", "--term", "4s", "--stop-margin", "300ms")
+        run = LeaseRunner(node, "short", "--term", "4s", "--stop-margin", "300ms")
         try:
             run.wait_held()
             last, renewals = [0], []
@@ -132,7 +131,7 @@ class ThroughAThird(unittest.TestCase):
             wait_voter_set(*c)
             holder, _, far = c
             with holding(holder):
-                waiting = Run(far, "db", "--term", "5s")
+                waiting = LeaseRunner(far, "db", "--term", "5s")
                 try:
                     wait_until("it is queued", lambda: holder.rpc("lease.get", lease="db")["waiting"])
                     net.cut(net.names[0], [net.hosts[2]])
@@ -209,7 +208,8 @@ class History(unittest.TestCase):
             file.unlink()
         second.start()
         wait_until("the wiped node has copied the value",
-                   lambda: record(second).get("standing") == "known" and record(second).get("values_epoch"), pause=0.1)
+                   lambda: read_voter_record(second).get("standing") == "known"
+                   and read_voter_record(second).get("values_epoch"), pause=0.1)
         spare.kill()
         self.progress("writes that need the wiped node")
         spare.start()

@@ -1,46 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
 """Lease voters follow the membership: admin operations, lost databases and forced recovery, on real nodes."""
-import contextlib
-import json
 import shutil
 import socket
-import sqlite3
 import unittest
-from collections.abc import Iterator
-from typing import Any
 
-from p2pos import Cluster, Node, ctl, timed, wait_until
-from test_lease import Run
-
-
-def record(node: Node) -> dict[str, Any]:
-    """The node's stored voter record."""
-    with contextlib.closing(sqlite3.connect(f"file:{node.dir}/p2pos.db?mode=ro", uri=True)) as db:
-        row = db.execute("SELECT value FROM meta WHERE key='lease_voters'").fetchone()
-    return json.loads(row[0]) if row else {}
-
-
-def wait_voter_set(*nodes: Node) -> None:
-    """Waits until each of these nodes has stored exactly them as the voter set, and can vote."""
-    def votes(node: Node) -> bool:
-        r = record(node)
-        return (set(r.get("config", {}).get("voters", [])) == {n.peer_id for n in nodes}
-                and r.get("imported") == r["epoch"] and r["standing"] == "known")
-    wait_until("the voters are the members", lambda: all(votes(n) for n in nodes))
-
-
-@contextlib.contextmanager
-def holding(node: Node, lease: str = "db", term: str = "5s") -> Iterator[Run]:
-    run = Run(node, lease, "--term", term, "--stop-margin", "500ms")
-    try:
-        run.wait_held()
-        yield run
-    finally:
-        run.end()
+from lib.leases import LeaseRunner, holding, read_voter_record, wait_voter_set
+from p2pos import Cluster, ctl, timed, wait_until
 
 
 class Voters(unittest.TestCase):
-    def assert_renewed(self, run: Run) -> None:
+    def assert_renewed(self, run: LeaseRunner) -> None:
         """The holder outlives every promise that it has now, with the command that it started first."""
         for _ in range(4):
             last = [run.node.rpc("lease.get", lease="db")["hard_ms"]]
@@ -89,7 +58,7 @@ class Voters(unittest.TestCase):
             stays.json("member", "remove", goes.peer_id, "--admin-key", c.admin_key, "--yes", "--force")
             goes.start()
             wait_voter_set(stays)
-            self.assertEqual(len(record(stays)["config"]["previous"]), 2, "agreed by both, not reset")
+            self.assertEqual(len(read_voter_record(stays)["config"]["previous"]), 2, "agreed by both, not reset")
 
     def test_a_forced_change_recovers_from_a_lost_quorum(self) -> None:
         with Cluster(3) as c:
@@ -104,7 +73,7 @@ class Voters(unittest.TestCase):
                 self.assertIn("leases_reset", [w["type"] for w in last.json(*remove, "--dry-run")["warnings"]])
                 self.assertIn("two nodes could hold one lease", last.ctl(*remove, "--yes", "--force").out)
             with holding(last):
-                self.assertNotIn("previous", record(last)["config"])
+                self.assertNotIn("previous", read_voter_record(last)["config"])
 
     def test_a_restored_backup_and_a_missing_database_count_as_lost_state(self) -> None:
         with Cluster(3) as c:
@@ -122,7 +91,7 @@ class Voters(unittest.TestCase):
             self.assertTrue((c[2].dir / "p2pos.db").exists())
             for node in c[1], c[2]:
                 node.start()
-                wait_until("the loss is on record", lambda node=node: record(node).get("standing") == "lost")
+                wait_until("the loss is on record", lambda node=node: read_voter_record(node).get("standing") == "lost")
             wait_voter_set(*c.nodes)
             c[0].stop()
             with holding(c[1], term="10s"):

@@ -13,8 +13,8 @@ from collections.abc import Iterator
 
 import openmetrics
 from lib.candidate import Candidate, get_service, wait_service
+from lib.leases import wait_voter_set
 from p2pos import PATIENCE, ROOT, Cluster, free_port, wait_until
-from test_lease_voters import wait_voter_set
 from test_operator import promtool
 
 HAPROXY = shutil.which("haproxy", path=os.environ["PATH"] + ":/usr/sbin")

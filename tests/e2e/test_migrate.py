@@ -12,9 +12,10 @@ import unittest
 from lib import go_node_files
 from lib.abilities import needs
 from lib.advice import Desk, Row, heeded, runs, said
+from lib.go_node_files import convert_to_go_node
+from lib.manual import one_go_node
 from lib.servers import UID, ManualSite
 from p2pos import P2POSCTL, Cluster, Net, Node, ctl, run, strangers
-from test_docs import one_go_node
 
 ENABLED = "[Service]\nWorkingDirectory={}\nExecStart={}/p2pos-linux\n"
 NEXT = "p2posctl migrate %s%s%s --admin-key @admin.bundle"
@@ -36,16 +37,6 @@ REFUSALS = [
     Row("nothing was changed; to start over, move that file away", "p2posctl migrate OLD --data-dir other",
         "mv other away && p2posctl migrate OLD --data-dir other"),
 ]
-
-
-def convert_to_go_node(node: Node, members: dict[str, str], **config: object) -> pathlib.Path:
-    """Replaces the node's files with a directory of the Go implementation, and returns that directory."""
-    there = node.dir.parent / f"old-{node.name}"
-    go_node_files.write_directory(there, {**node.config, **config}, (node.dir / "node.key").read_text(), members)
-    for path in node.dir.iterdir():
-        if path.is_file():
-            path.unlink()
-    return there
 
 
 def contents(directory: pathlib.Path) -> dict[str, tuple[bytes, int]]:

@@ -8,8 +8,8 @@ from collections.abc import Collection, Iterator
 from typing import Any
 
 from lib.advice import heeded, runs, said
+from lib.older import OLDER_RUNNER
 from p2pos import PATIENCE, Cluster, Line, Node, fault_library, needs_older, timed, wait_until
-from test_previous_release import OLDER_RUNNER
 
 ONE_TIME, STOCK, FALLBACK = 3, 5, 16  # enum msgdb_record_kind
 DAY_S = 86400

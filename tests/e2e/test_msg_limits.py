@@ -5,8 +5,8 @@ from __future__ import annotations
 import random
 import unittest
 
+from lib.members import demote
 from p2pos import Cluster, Line, Node, long_test, wait_until
-from test_lease_roles import demote
 
 WAYS = {"durable": 6, "lazy": 12, "group": 4, "signed": 1, "file": 1}  # with their weights
 

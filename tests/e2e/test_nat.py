@@ -8,72 +8,15 @@ import time
 import unittest
 
 from lib.advice import heeded, runs, said
-from lib.nat import DOUBLE, KINDS, NO_UDP, PORT, SYMMETRIC, World
-from p2pos import PATIENCE, Cluster, Node, long_test, timed, wait_until
-from test_lease import Run
-from test_lease_voters import wait_voter_set
+from lib.leases import LeaseRunner, wait_voter_set
+from lib.nat import DOUBLE, KINDS, NO_UDP, PORT, RELAYS, SYMMETRIC, NatCluster, connections, read_traffic
+from p2pos import PATIENCE, Node, long_test, timed, wait_until
 
 # Hole punching cannot connect these: one side uses a new port for each destination, and the other drops packets from
 # it.
 ALWAYS_RELAYED = [{SYMMETRIC, kind} for kind in (PORT, SYMMETRIC, DOUBLE, NO_UDP)]
 GOAL_S = 10  # from the time that a server or its router is up
-RELAYS = 2
 RESTORE_RELAY = "bring %q back, or forward the p2posd port to another member so that it becomes a relay"
-Pair = tuple[int, int]
-
-
-def connections(node: Node) -> dict[str, str]:
-    """Returns the transport of each connection by peer ID."""
-    return {p["peer_id"]: p["transport"] for p in node.json("peer", "list")["peers"]}
-
-
-def read_traffic(node: Node) -> dict[str, tuple[str, int]]:
-    """Returns the start time and the received bytes of each connection by peer ID."""
-    return {p["peer_id"]: (p["since"], p["bytes_in"]) for p in node.json("peer", "list")["peers"]}
-
-
-class NatCluster:
-    """A cluster of public relays and of members behind routers of the given kinds."""
-
-    def __init__(self, test: unittest.TestCase, kinds: list[str], relays: int = RELAYS) -> None:
-        self.world = test.enterContext(World(relays, kinds))
-        self.cluster = test.enterContext(Cluster())
-        for host, name in zip(self.world.hosts, self.world.public, strict=True):
-            self.cluster.add(host=host, netns=name)
-        for name in self.world.private:
-            self.cluster.add(host="0.0.0.0", netns=name)
-        self.cluster.form()
-        self.inside = self.cluster.nodes[relays:]
-
-    def pairs(self) -> list[Pair]:
-        return list(itertools.combinations(range(len(self.inside)), 2))
-
-    def measure_connections(self, since: float, patience: float, pairs: list[Pair] | None = None,
-             before: dict[int, dict[str, tuple[str, int]]] | None = None) -> dict[Pair, float]:
-        """Returns when each pair was connected, in seconds after `since`. With `before`, the connection must also
-        have received new data.
-        """
-        found = {}
-        missing = set(pairs or self.pairs())
-        while missing and time.monotonic() - since < patience:
-            for i in {i for i, _ in missing}:
-                peers = read_traffic(self.inside[i])
-                for pair in [p for p in missing if p[0] == i]:
-                    there = self.inside[pair[1]].peer_id
-                    if there in peers and (before is None or peers[there] != before[i].get(there)):
-                        found[pair] = time.monotonic() - since
-                        missing.discard(pair)
-        return found
-
-    def by(self, pair: Pair) -> str | None:
-        return connections(self.inside[pair[0]]).get(self.inside[pair[1]].peer_id)
-
-    def settle(self, pair: Pair, direct: bool, patience: float | None = None) -> None:
-        """Waits until the pair has a direct connection, or a relayed one."""
-        if direct:
-            wait_until(f"{pair} are connected directly", lambda: self.by(pair) not in (None, "relay"), patience)
-        else:
-            wait_until(f"{pair} are connected through a relay", lambda: self.by(pair) == "relay", patience)
 
 
 class BehindNat(unittest.TestCase):
@@ -153,8 +96,8 @@ class BehindNat(unittest.TestCase):
 
 
 class OnlyRelay(unittest.TestCase):
-    def hold(self, node: Node) -> Run:
-        run = Run(node, "db", "--term", "5s", "--stop-margin", "500ms")
+    def hold(self, node: Node) -> LeaseRunner:
+        run = LeaseRunner(node, "db", "--term", "5s", "--stop-margin", "500ms")
         self.addCleanup(run.end)
         run.wait_held()
         return run

@@ -8,8 +8,8 @@ import subprocess
 import threading
 import unittest
 
+from lib.files import read_inbox
 from p2pos import P2POSCTL, PATIENCE, Cluster, Line, Node, free_port, wait_until
-from test_file import inbox
 
 
 class Gate(threading.Thread):
@@ -81,7 +81,7 @@ class Unidentified(unittest.TestCase):
 
         gate.is_open.set()
         sent, accepted, message, timeline = (json.loads(p.communicate(timeout=PATIENCE)[0]) for p in commands)
-        self.assertEqual((sent["messages"][0]["state"], inbox(b).get("file")), ("read", b"content"))
+        self.assertEqual((sent["messages"][0]["state"], read_inbox(b).get("file")), ("read", b"content"))
         self.assertEqual(accepted["path"], str(a.dir / "inbox" / "file"))
         self.assertEqual(message["messages"][0]["state"], "delivered")
         self.assertEqual([node["error"] for node in timeline["nodes"]], [None, None])

@@ -13,9 +13,8 @@ from typing import Any
 
 from lib.abilities import needs
 from lib.advice import Desk, runs
+from lib.leases import LONG_TERM, wait_voter_set
 from p2pos import P2POSCTL, PATIENCE, ROOT, Cluster, Line, Node, timed, wait_until
-from test_lease import LONG_TERM
-from test_lease_voters import wait_voter_set
 
 
 class Once(unittest.TestCase):

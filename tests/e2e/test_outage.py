@@ -4,8 +4,8 @@ import re
 import unittest
 from typing import Any
 
+from lib.services import Service
 from p2pos import OLDER, Cluster, Node, needs_older, wait_until
-from test_service_run import Service
 
 
 def list_events(node: Node, what: str) -> list[Any]:

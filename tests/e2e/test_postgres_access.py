@@ -4,9 +4,9 @@ import signal
 import unittest
 
 from lib.abilities import needs
+from lib.postgres_case import LONG_TERM, SMALL, with_stack
 from lib.postgres_site import BIN, Copy, PostgresSite
 from p2pos import Cluster, long_test, wait_until
-from test_service_postgres import LONG_TERM, SMALL, with_stack
 
 ADVICE = "cannot replicate from this copy; check listen_addresses, pg_hba.conf and the firewall"
 

@@ -3,10 +3,9 @@
 import re
 import signal
 
+from lib.postgres_case import LONG_TERM, PostgresCase, has_marker, shut_down, with_stack
 from lib.postgres_site import BIN, Copy
 from p2pos import OLDER, P2POSCTL, ROOT, Failed, ctl, long_test, needs_older, run, wait_until
-from test_postgres_restore import has_marker, shut_down
-from test_service_postgres import LONG_TERM, Case, with_stack
 
 OPTIONS = (*LONG_TERM, "--synchronous")
 QUARANTINED = "accepted writes outside the service"
@@ -24,7 +23,7 @@ def commit_alone(copy: Copy, row: int) -> None:
     copy.query(f"set synchronous_commit = local; insert into log values ({row})")
 
 
-class OpenedByHand(Case):
+class OpenedByHand(PostgresCase):
     def open_without_quorum(self, copy: Copy, other: Copy) -> None:
         other.node.kill()
         other.stop_service()
@@ -113,7 +112,7 @@ class OpenedByHand(Case):
             self.site.wait_settled(standby, [primary])
 
 
-class RolledBack(Case):
+class RolledBack(PostgresCase):
     @with_stack
     def test_neither_max_lag_nor_an_old_force_promotes_a_standby_that_was_rolled_back(self):
         a, b = self.start_site(2, "--synchronous")

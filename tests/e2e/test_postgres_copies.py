@@ -10,17 +10,13 @@ from typing import Any
 
 from lib.abilities import needs
 from lib.advice import Desk, heeded, runs
+from lib.postgres_case import LONG_TERM, SHORT_TERM, SMALL, make_debian_layout, rebuild, wait_rows, with_stack
 from lib.postgres_site import AS_POSTGRES, BIN, PASSWORD, Copy, PostgresSite, wait_unused
 from p2pos import P2POSCTL, PATIENCE, Answer, Cluster, Failed, long_test, run, timed, wait_until
-from test_service_postgres import LONG_TERM, SHORT_TERM, SMALL, make_debian_layout, with_stack
 
 # A slot keeps 16 MB.
 LITTLE_WAL = "wal_keep_size = 2MB\nmin_wal_size = 2MB\nmax_wal_size = 4MB\n"
 CONNINFO = "primary_conninfo = 'user=repl password=''it\\\\''s secret'''\n"
-
-
-def rebuild(copy: Copy, *options: object) -> Answer:
-    return copy.node.ctl("service", "postgres", "rebuild", copy.dir, *options, check=False)
 
 
 def verify(copy: Copy) -> Answer:
@@ -40,10 +36,6 @@ def name_source(primary: Copy) -> tuple[object, ...]:
 def write_wal(primary: Copy, megabytes: int) -> None:
     primary.query("set synchronous_commit = local; select pg_logical_emit_message(true, 'x', repeat('x', 1000000)) "
                   f"from generate_series(1, {megabytes})")
-
-
-def wait_rows(copy: Copy, sql: str, *rows: str) -> None:
-    wait_until(f"{sql} gives {rows}", lambda: sorted(copy.query(sql)) == sorted(rows), pause=0.2)
 
 
 def list_leftovers(copy: Copy) -> list[str]:

@@ -8,9 +8,9 @@ import re
 import signal
 
 from lib.advice import heeded, runs
+from lib.postgres_case import LONG_TERM, SHORT_TERM, SMALL, PostgresCase, with_stack
 from lib.postgres_site import AS_POSTGRES, BIN, REWIND_GRANT, Copy, PostgresSite
 from p2pos import P2POSCTL, PATIENCE, Cluster, Failed, Net, long_test, run, timed, wait_until
-from test_service_postgres import LONG_TERM, SHORT_TERM, SMALL, Case, with_stack
 
 GUIDE = pathlib.Path(__file__).resolve().parents[2] / "docs/guides/postgresql-prerequisites.md"
 END_SESSION = "select pg_terminate_backend(pid) from pg_stat_activity where application_name = 'p2pos'"
@@ -23,7 +23,7 @@ def prepend_rule(copy: Copy, rule: str) -> None:
     os.kill(copy.find_postmaster(), signal.SIGHUP)
 
 
-class Changes(Case):
+class Changes(PostgresCase):
     def wait_unmet(self, copy: Copy, *texts: str) -> list[str]:
         """Until the copy has exactly these. Returns their fixes."""
         found = []

@@ -9,10 +9,9 @@ import signal
 import unittest
 
 from lib.abilities import needs
+from lib.postgres_case import LONG_TERM, SMALL, has_marker, rebuild, shut_down, wait_rows, with_stack
 from lib.postgres_site import AS_POSTGRES, BIN, Copy, PostgresSite, list_processes_in
 from p2pos import P2POSCTL, PATIENCE, Answer, Cluster, long_test, run, wait_until
-from test_postgres_copies import rebuild, wait_rows
-from test_service_postgres import LONG_TERM, SMALL, with_stack
 
 OPTIONS = (*LONG_TERM, "--synchronous")
 needs_pgbackrest = unittest.skipUnless(shutil.which("pgbackrest"), "needs pgBackRest")
@@ -22,17 +21,8 @@ def adopt(copy: Copy, *options: object) -> Answer:
     return copy.node.ctl("service", "postgres", "adopt", copy.dir, *options, check=False)
 
 
-def has_marker(copy: Copy) -> bool:
-    return pathlib.Path(f"{copy.dir}.p2pos/force").exists()
-
-
 def run_pgbackrest(copy: Copy, *args: str) -> None:
     run([*AS_POSTGRES, "pgbackrest", f"--config={copy.dir}.conf", "--stanza=db", *args])
-
-
-def shut_down(copy: Copy) -> None:
-    copy.stop_service(signal.SIGTERM)
-    copy.stop_postgres()
 
 
 def roll_back(copy: Copy, snapshot: pathlib.Path) -> None:

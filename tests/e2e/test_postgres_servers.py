@@ -12,10 +12,9 @@ import unittest
 from collections.abc import Iterator
 
 from lib import postgres_servers as servers
+from lib.postgres_case import LONG_TERM, SMALL, PostgresCase, rebuild, wait_rows, with_stack
 from lib.postgres_site import AS_POSTGRES, BIN, Copy, PostgresSite, Writer
 from p2pos import OLDER, P2POSCTL, Answer, Cluster, Net, long_test, needs_older, run, skip_unless_older_has, wait_until
-from test_postgres_copies import rebuild, wait_rows
-from test_service_postgres import LONG_TERM, SMALL, Case, with_stack
 
 OPTIONS = (*LONG_TERM, "--synchronous")
 
@@ -62,7 +61,7 @@ def refuse_once(copy: Copy, method: str) -> Iterator[pathlib.Path]:
     assert not pending
 
 
-class Upgrades(Case):
+class Upgrades(PostgresCase):
     def start_with_own_programs(self, size: int) -> list[Copy]:
         first, *others = self.make_site(size)
         for copy in self.site.copies:
@@ -147,7 +146,7 @@ class Upgrades(Case):
         wait_until("the warning ends", lambda: "outdated_program" not in str(self.site.read_view(a)))
 
 
-class Directories(Case):
+class Directories(PostgresCase):
     @with_stack
     def test_a_directory_has_one_service_and_the_programs_of_its_version(self):
         a, = self.make_site(1)
@@ -228,7 +227,7 @@ class Directories(Case):
         self.site.wait_settled(b, [a])
 
 
-class Addresses(Case):
+class Addresses(PostgresCase):
     def make_dual_stack_site(self) -> list[Copy]:
         net = self.stack.enter_context(Net(3))
         cluster = self.stack.enter_context(Cluster(3, hosts=net.hosts, netns=net.names)).form()

@@ -6,9 +6,9 @@ import pathlib
 import shutil
 import signal
 
+from lib.postgres_case import SHORT_TERM, PostgresCase, with_stack
 from lib.postgres_site import Copy, make_directory, wait_unused
 from p2pos import P2POSCTL, Failed, long_test, run, timed, wait_until
-from test_service_postgres import SHORT_TERM, Case, with_stack
 
 
 def append_settings(path: pathlib.Path, *lines: str) -> None:
@@ -23,7 +23,7 @@ def take_backup(copy: Copy, *options: str) -> pathlib.Path:
     return path
 
 
-class TakeoverCase(Case):
+class TakeoverCase(PostgresCase):
     def start_with_archive(self, settings: str = "", *options: str) -> list[Copy]:
         self.archive = archive = make_directory(self.stack)
         return self.start_site(2, *options, settings=(

@@ -7,18 +7,11 @@ import subprocess
 import unittest
 
 from lib.certificates import Authority
+from lib.older import OLDER_RUNNER
 from p2pos import OLDER, P2POSCTL, Cluster, Node, free_port, needs_older, wait_until
 from test_transports import NOISE, QUIC, TLS, links
 
 BYTES = 2**20  # many records and packets in each direction
-OLDER_RUNNER = ["sh", "-c", f'shift; exec {OLDER}/p2posd "$@"', "-"]  # for Node.runner
-
-
-def restart_as_older(node: Node) -> None:
-    assert OLDER, "the test lacks the mark @needs_older"
-    node.stop()
-    node.runner = OLDER_RUNNER
-    node.start()
 
 
 @needs_older

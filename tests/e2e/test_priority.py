@@ -7,11 +7,10 @@ import re
 import unittest
 
 from lib.abilities import needs
-from lib.nat import SYMMETRIC
+from lib.files import read_inbox, wait_identified
+from lib.leases import LeaseRunner
+from lib.nat import SYMMETRIC, NatCluster
 from p2pos import OLDER, Cluster, Net, Node, long_test, needs_older, run, skip_unless_older_has, timed, wait_until
-from test_file import inbox, wait_identified
-from test_lease import Run
-from test_nat import NatCluster
 from test_transports import links
 
 BYTES_PER_S = 500_000
@@ -53,12 +52,12 @@ class SlowLink(unittest.TestCase):
                 queue = json.loads(run(["tc", "-n", netns, "-s", "-j", "qdisc", "show", "dev", device]).out)
                 backlogs.append(queue[0]["backlog"])
             sending.result()
-        self.assertEqual(inbox(recipient)["large"], data)
+        self.assertEqual(read_inbox(recipient)["large"], data)
         return max(backlogs) / BYTES_PER_S
 
     def check(self, transport: str, family: str) -> None:
         a, b = self.form(transport, family)
-        holder = Run(a, "job", "--term", "1s")
+        holder = LeaseRunner(a, "job", "--term", "1s")
         self.addCleanup(holder.end)
         holder.wait_held()
         self.wait_marked(a, 46)

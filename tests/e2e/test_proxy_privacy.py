@@ -9,11 +9,10 @@ import socket
 import unittest
 from collections.abc import Callable
 
-import test_proxy
 from lib.advice import heeded, runs, said
 from lib.homes import start_home
+from lib.proxy import CLIENT, FIREWALL, GATEWAY, HTTP, SECOND, ClosedNetwork
 from p2pos import Cluster, Node, long_test, run, strangers, wait_until
-from test_proxy import CLIENT, FIREWALL, GATEWAY, HTTP, SECOND
 
 NAME_RELAY = "name a relay with --relay, or in relay.via"
 HOST_NAME = "ip-" + CLIENT.replace(".", "-")
@@ -23,7 +22,7 @@ def reveals(data: bytes) -> bool:
     return any(form in data for form in (CLIENT.encode(), b"\4" + socket.inet_aton(CLIENT), HOST_NAME.encode()))
 
 
-class Hidden(test_proxy.ClosedNetwork):
+class Hidden(ClosedNetwork):
     def has_learned(self, peer: Node, node: Node) -> bool:
         """Searches the node's answer to identify, and all that the peer has logged or stored."""
         answer = wait_until("identify", lambda: peer.ctl("peer", "identify", node.peer_id, check=False).out)

@@ -10,9 +10,9 @@ from collections.abc import Iterator
 
 from lib.advice import Desk, runs, said
 from lib.nat import INSIDE, PORT, World
-from p2pos import ROOT, Answer, Cluster, Line, Net, Node, run, wait_until
+from lib.reachability import HOSTS, TCP, UDP, internet, read_reachability
+from p2pos import ROOT, Answer, Cluster, Line, Node, run, wait_until
 
-HOSTS = ["20.0.0.1", "21.0.0.1", "22.0.0.1", "23.0.0.1"]  # each in a different network
 FORWARDS = f"""
 table ip forwards {{
   chain in {{ type nat hook prerouting priority dstnat - 1; iifname "wan" meta l4proto {{ tcp, udp }} th dport 4100 dnat to {INSIDE}.2; }}
@@ -38,20 +38,7 @@ enable_upnp=yes
 uuid=2a0e50cd-fc0c-42de-99c2-6f2a6da30327
 allow 1024-65535 0.0.0.0/0 1024-65535
 """
-UDP, TCP = "/udp/4100/quic-v1", "/tcp/4100"
 PCP_PORT, SSDP_PORT = 5351, 1900
-
-
-@contextlib.contextmanager
-def internet() -> Iterator[Net]:
-    with Net(len(HOSTS), hosts=HOSTS) as net:
-        for name, host in zip(net.names, HOSTS, strict=True):
-            run(["ip", "addr", "add", f"{host}/32", "dev", "eth0"], netns=name)
-            run(["ip", "addr", "del", f"{host}/16", "dev", "eth0"], netns=name)
-        for name, host in zip(net.names, HOSTS, strict=True):
-            for other in set(HOSTS) - {host}:
-                run(["ip", "route", "add", other, "dev", "eth0", "src", host], netns=name)
-        yield net
 
 
 @contextlib.contextmanager
@@ -70,11 +57,6 @@ def real_router(world: World, i: int, directory: pathlib.Path, also_pcp: bool = 
             yield
         finally:
             box.kill()
-
-
-def read_reachability(node: Node) -> dict[str, str]:
-    """Returns the reachability of the node's UDP and TCP addresses."""
-    return {UDP if UDP in a["address"] else TCP: a["state"] for a in node.status()["reachability"]["addresses"]}
 
 
 def settle(node: Node, **want: str) -> None:

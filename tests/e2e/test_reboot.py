@@ -12,9 +12,9 @@ from typing import Any
 
 from lib.abilities import needs
 from lib.candidate import read_service
+from lib.services import Supervisor
 from p2pos import (OLDER, P2POSCTL, PATIENCE, Cluster, Line, Node, find_sanitizer_report, long_test, needs_older,
                    wait_until)
-from test_service_run import Supervisor
 
 Run = subprocess.Popen[str]
 WITH_BOOT_ID = 'mount --bind "$0" /proc/sys/kernel/random/boot_id && exec "$@"'

@@ -10,9 +10,9 @@ from typing import Any
 
 from lib.advice import Desk, Row, runs
 from lib.candidate import Candidate, get_service, wait_service
+from lib.events import read_events
+from lib.leases import wait_voter_set
 from p2pos import BUILD, OLDER, PATIENCE, ROOT, Cluster, Line, Node, needs_older, timed, wait_until
-from test_lease_problems import read_events
-from test_lease_voters import wait_voter_set
 
 
 def timeline(node: Node, what: str) -> list[dict[str, Any]]:

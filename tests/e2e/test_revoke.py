@@ -7,10 +7,10 @@ import unittest
 from concurrent.futures import ThreadPoolExecutor
 
 from lib.advice import Desk, runs, said
+from lib.older import restart_as_older
 from p2pos import Answer, Cluster, Formed, Node, ctl, needs_older, strangers, wait_until
 from signing import Admin, hash_of
 from test_membership import held, publish, stamp
-from test_previous_release import restart_as_older
 
 OTHER_ADMIN = ("sign with another admin key; to create one: p2posctl admin new --cluster NAME --system-key @system.key "
                "--out DIR")

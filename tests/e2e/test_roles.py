@@ -7,17 +7,16 @@ import subprocess
 import unittest
 from typing import Any
 
-import test_service_address
+from lib.addresses import CIDR, V4, AddressCase
 from lib.advice import Desk, heeded, runs
+from lib.archives import generate, read_config, restore
 from lib.candidate import read_service
+from lib.members import ids, invite, start_joining, wait_pending
 from lib.namespaces import mac_of
+from lib.older import restart_as_older
 from lib.terminal import Terminal
 from p2pos import (LONG, OLDER, P2POSCTL, Answer, Cluster, Line, Net, Node, ctl, long_test, needs_older, run, strangers,
                    timed, wait_until)
-from test_generate import generate, read_config, restore
-from test_invite_fleet import boot, ids, invite, wait_pending
-from test_previous_release import restart_as_older
-from test_service_address import CIDR, V4
 
 
 def read_roles(node: Node) -> dict[str, bool]:
@@ -51,7 +50,7 @@ class Case(unittest.TestCase):
 
     def add_workers(self, count: int, *options: str) -> list[Node]:
         join, invitation = invite(self.cluster[0], "--non-voting", "--uses", str(count), *options)
-        workers = boot(self.cluster, join, count)
+        workers = start_joining(self.cluster, join, count)
         self.change("approve", "--invite", invitation, "--watch", "--count", str(count))
         self.cluster.wait_all("healthy", workers)
         return workers
@@ -74,7 +73,7 @@ class Joining(Case):
         first = self.form(1)
         _, old = invite(first, "--non-voting", "--uses", "2")
         join, invitation = invite(first, "reissue", old)
-        by_id, by_invitation = boot(self.cluster, join, 2)
+        by_id, by_invitation = start_joining(self.cluster, join, 2)
         wait_pending([first], [by_id, by_invitation], invitation)
         first.stop()
         first.start().wait_state("healthy")
@@ -85,7 +84,7 @@ class Joining(Case):
                          r"\(non-voting\)\nMembers 1 -> 2, voters 1 -> 1, quorum 1 -> 1")
         self.change("approve", by_id.peer_id)
         self.change("approve", "--invite", invitation)
-        uninvited, = boot(self.cluster, self.cluster.join_string)
+        uninvited, = start_joining(self.cluster, self.cluster.join_string)
         wait_pending([first], [uninvited], None)
         self.change("approve", uninvited.peer_id, "--non-voting")
         self.cluster.wait_all("healthy")
@@ -255,7 +254,7 @@ class Approver(Case):
         key = self.create_approver()
         join, invitation = invite(first, "--non-voting", "--uses", "9")
         self.background(first, "member", "approve", "--invite", invitation, "--watch", "--admin-key", key)
-        leaver, promoted = boot(self.cluster, join, 2)
+        leaver, promoted = start_joining(self.cluster, join, 2)
         self.cluster.wait_full()
         self.change("role", "voting", promoted.peer_id)
         promoted.ctl("member", "leave")  # this must not block the other request
@@ -399,7 +398,7 @@ class Views(Case):
         self.assertIn("becomes healthy when 1 more voter is online", first.ctl("explain", check=False).out)
 
 
-class VirtualIp(test_service_address.Case):
+class VirtualIp(AddressCase):
     """Three voters and five invited workers. The four workers that are lost would take the quorum if they voted."""
 
     @classmethod

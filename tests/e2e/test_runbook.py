@@ -5,9 +5,9 @@ import subprocess
 import unittest
 
 from lib.candidate import read_service
+from lib.leases import wait_voter_set
 from lib.servers import link_or_copy
 from p2pos import P2POSCTL, ROOT, Answer, Cluster, Failed, Node, install_programs, run, wait_until
-from test_lease_voters import wait_voter_set
 
 PAGE = "docs/guides/runbook.md"
 ENTRIES = dict(re.findall(r"^### (\w+)\n(.*?)(?=^#|\Z)", (ROOT / PAGE).read_text(), re.M | re.S))

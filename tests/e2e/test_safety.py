@@ -5,8 +5,8 @@ import unittest
 from typing import Any
 
 from lib.candidate import Candidate, wait_service
+from lib.leases import wait_voter_set
 from p2pos import BUILD, OLDER, PATIENCE, Cluster, Line, Node, ctl, needs_older, wait_until
-from test_lease_voters import wait_voter_set
 
 TERM_MS = 30000  # longer than the stalls of a busy test host
 

@@ -11,9 +11,9 @@ import shutil
 import sys
 import unittest
 
+from lib.containers import Container
+from lib.resources import SystemdCase
 from p2pos import ROOT, long_test, run, timed
-from test_service_resources import Booted
-from test_tutorial import Container
 
 sys.path.append(str(ROOT / "packaging/portable"))
 import debian_tree  # noqa: E402
@@ -26,7 +26,7 @@ while :; do wait; done
 """
 
 
-class Recognition(Booted):
+class Recognition(SystemdCase):
     """Only the command lines matter here, so a script stands in for the engines."""
 
     @classmethod
@@ -80,7 +80,7 @@ class Recognition(Booted):
 
 @timed
 @long_test
-class Engines(Booted):
+class Engines(SystemdCase):
     @classmethod
     def prepare(cls, machine: Container) -> None:
         tree = ROOT / "build/platforms/docker"

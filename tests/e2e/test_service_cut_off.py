@@ -4,17 +4,16 @@ import re
 import socket
 import unittest
 
-import test_service_address
+from lib.addresses import CIDR, LONG_TERM, V4, V6, AddressCase
+from lib.leases import wait_voter_set
 from lib.namespaces import open_socket
 from p2pos import OLDER, PATIENCE, needs_older, run, skip_unless_older_has, wait_until
-from test_lease_voters import wait_voter_set
-from test_service_address import CIDR, LONG_TERM, V4, V6
 
 CUT_OFF = "eth0 is cut off from its network"
 ETH_P_ARP, ARP_REPLY = 0x0806, 2
 
 
-class CutOff(test_service_address.Case):
+class CutOff(AddressCase):
     SERVERS = 2  # the client is the only other host on the segment
 
     @classmethod

@@ -2,18 +2,17 @@
 """Servers whose definitions disagree. tests/unit/proto/service/network/test_exclusion.c has the races and partitions."""
 import unittest
 
-import test_service_address
+from lib.addresses import BOTH, CIDR, LONG_TERM, MANY, V4, V6, AddressCase, name_addresses
 from lib.candidate import wait_service
+from lib.leases import wait_voter_set
+from lib.older import OLDER_RUNNER
 from lib.sites import Process
 from p2pos import OLDER, P2POSCTL, long_test, needs_older, run, skip_unless_older_has, timed, wait_until
-from test_lease_voters import wait_voter_set
-from test_previous_release import OLDER_RUNNER
-from test_service_address import BOTH, CIDR, LONG_TERM, MANY, V4, V6, name_addresses
 
 ONLY = {address: ("--address", CIDR[address]) for address in (V4, V6)}
 
 
-class Case(test_service_address.Case):
+class Case(AddressCase):
     SERVERS = 3
 
     def setUp(self):

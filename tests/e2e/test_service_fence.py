@@ -8,19 +8,18 @@ import struct
 import unittest
 from collections.abc import Iterator
 
-import test_service_address
 from lib.abilities import needs
+from lib.addresses import BOTH, FENCE_BLOCK, LONG_TERM, SHORT_TERM, V4, V6, V6_IN_SET, AddressCase
 from lib.namespaces import open_socket
 from lib.sites import Process
 from p2pos import OLDER, P2POSCTL, needs_older, run, skip_unless_older_has, timed, wait_until
-from test_service_address import BOTH, FENCE_BLOCK, LONG_TERM, SHORT_TERM, V4, V6, V6_IN_SET
 
 OTHERS = ("10.77.0.101", "10.77.0.102")
 TICKET, RELEASE, LONG_RENEWAL = FENCE_BLOCK - 2, FENCE_BLOCK - 1, FENCE_BLOCK + 22
 ETH_P_ARP, IP_FREEBIND = 0x0806, 15
 
 
-class Case(test_service_address.Case):
+class Case(AddressCase):
     def setUp(self):
         super().setUp()
         self.addCleanup(self.remove_leftovers, 0)

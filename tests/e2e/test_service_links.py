@@ -6,32 +6,17 @@ A class is skipped if the kernel lacks its driver. tests/platforms/kernels.py ru
 import json
 import unittest
 
-import test_service_address as address
-from lib.namespaces import mac_of
+from lib.addresses import BOTH, LONG_TERM, SHORT_TERM, V4, V6, AddressCase
+from lib.namespaces import mac_of, require_driver, run_ip
 from lib.sites import Process
-from p2pos import Failed, Net, run, timed, wait_until
-from test_service_address import BOTH, LONG_TERM, SHORT_TERM, V4, V6
+from p2pos import timed, wait_until
 
 CANDIDATES = (0, 1)
 ROUTES = {"10.1.0.0/16": "10.77.0.9", "fd00:1::/32": "fd00:77::9"}  # destination and gateway
 OPTIONS = (*BOTH, *(f"--route={destination} via {gateway}" for destination, gateway in ROUTES.items()))
 
 
-def run_ip(netns: str, *lines: str) -> None:
-    run(["ip", "-n", netns, "-batch", "-"], stdin="\n".join(lines) + "\n")
-
-
-def require_driver(kind: str, *options: str) -> None:
-    with Net(0) as net:
-        added = run(["ip", "-n", net.hub, "link", "add", "link", "br0", "name", "probe", "type", kind, *options],
-                    check=False)
-    if "Unknown device type" in added.err:
-        raise unittest.SkipTest(f"this kernel has no {kind} driver")
-    if added.code:
-        raise Failed(f"cannot create a {kind} interface: {added.err}")
-
-
-class Case(address.Case):
+class Case(AddressCase):
     """Two candidates, whose subnet is on LINK, and a witness."""
 
     SERVERS = 3

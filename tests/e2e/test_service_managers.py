@@ -12,10 +12,9 @@ import sys
 import tempfile
 import unittest
 
-import test_service_address as address
+from lib.addresses import BOTH, V4, V6, AddressCase
+from lib.containers import Container
 from p2pos import ROOT, long_test, run, timed, wait_until
-from test_service_address import BOTH, V4, V6
-from test_tutorial import Container
 
 sys.path.append(str(ROOT / "packaging/portable"))
 import debian_tree  # noqa: E402
@@ -43,7 +42,7 @@ def read_cell(row: str) -> list[str]:
 
 @timed
 @long_test
-class Managers(address.Case):
+class Managers(AddressCase):
     SERVERS = 2  # the holder thus needs the cluster traffic for each renewal
 
     def boot(self, files: dict[str, str]) -> None:

@@ -7,10 +7,10 @@ import subprocess
 import unittest
 
 from lib.advice import Desk, runs, said
+from lib.leases import wait_voter_set
+from lib.services import APPLICATION, Service, Supervisor, read_lines
+from lib.sites import is_alive
 from p2pos import OLDER, P2POSCTL, PATIENCE, Answer, Cluster, Node, needs_older, run, timed, wait_until
-from test_lease_run import is_alive
-from test_lease_voters import wait_voter_set
-from test_service_run import APPLICATION, Service, Supervisor, read_lines
 
 START_HINT = "start the service again: p2posctl service start %s"
 STOP_HINT = "to remove it everywhere, stop it first: p2posctl service stop %s"

@@ -8,12 +8,11 @@ import struct
 import unittest
 from typing import NamedTuple
 
-import test_service_address
-import test_tiebreaker
+from lib.addresses import CIDR, LONG_TERM, V4, V6, AddressCase
+from lib.leases import wait_voter_set
 from lib.namespaces import open_socket
+from lib.tiebreaker import RTM_DELADDR, PairCase
 from p2pos import Net, run, timed, wait_until
-from test_lease_voters import wait_voter_set
-from test_service_address import CIDR, LONG_TERM, V4, V6
 
 ETH_P_ALL, ETH_P_ARP, ETH_P_IPV6, SO_TIMESTAMP, SO_RCVBUFFORCE = 3, b"\x08\x06", b"\x86\xdd", 29, 33
 SOLICITATION, ADVERTISEMENT, OPTION_NOTE = 135, 136, 253
@@ -81,7 +80,7 @@ def find_peak(requests: list[Request]) -> int:
     return max(sum(r.at <= other.at < r.at + 1 for other in requests) for r in requests)
 
 
-class Servers(test_service_address.Case):
+class Servers(AddressCase):
     SERVERS = 2
 
     @classmethod
@@ -187,7 +186,7 @@ class Servers(test_service_address.Case):
 
 
 @timed
-class Takeover(test_tiebreaker.Pair):
+class Takeover(PairCase):
     term = ("--term", "1s")
 
     def test_the_survivor_stays_within_the_budget_and_ignores_its_second_port(self):
@@ -201,7 +200,7 @@ class Takeover(test_tiebreaker.Pair):
         self.a.cut_power()
         wait_until("the series has ended", lambda: sum(r.source == self.VIP for r in port.requests()) >= 5, pause=0.1)
         self.assertLessEqual(find_peak(port.requests()), BUDGET)
-        self.assertEqual(self.count_changes(self.b, test_tiebreaker.RTM_DELADDR), 0)
+        self.assertEqual(self.count_changes(self.b, RTM_DELADDR), 0)
 
 
 if __name__ == "__main__":

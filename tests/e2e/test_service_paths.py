@@ -17,15 +17,13 @@ import socket
 import unittest
 from collections.abc import Iterable
 
-import test_service_address as address
 from lib.abilities import needs
+from lib.addresses import ANSWER_S, BOTH, LONG_TERM, SHORT_TERM, V4, V6, AddressCase, name_addresses
 from lib.candidate import read_service
-from lib.namespaces import open_socket
+from lib.leases import wait_voter_set
+from lib.namespaces import open_socket, require_driver, run_ip
 from lib.sites import Process
 from p2pos import PATIENCE, Net, long_test, run, timed, wait_until
-from test_lease_voters import wait_voter_set
-from test_service_address import BOTH, SHORT_TERM, V4, V6
-from test_service_links import require_driver, run_ip
 
 Ends = tuple[socket.socket, socket.socket]
 Connections = dict[tuple[str, str, int], Ends]  # by path, virtual IP and protocol
@@ -64,7 +62,7 @@ FLOWTABLE = f"""table inet fast {{
 
 
 @needs("sysctl")
-class Case(address.Case):
+class Case(AddressCase):
     """Server 0 has a container and is the first holder. Server 1 succeeds it, and server 2 is a witness."""
 
     SERVERS = 3
@@ -206,7 +204,7 @@ class Case(address.Case):
         while select.select([server], [], [], 0)[0]:
             server.recv(1)
         client.send(b"x")
-        return bool(select.select([server], [], [], address.ANSWER_S)[0])
+        return bool(select.select([server], [], [], ANSWER_S)[0])
 
     def add_dummy_copies(self):
         run_ip(self.first, f"address replace {V4}/32 dev {self.DUMMY}", f"address replace {V6}/128 dev {self.DUMMY} nodad")
@@ -307,7 +305,7 @@ class Nat(Losses, FurtherLosses, Case):
     def test_an_address_beyond_1024_retired_ones_stays_in_the_fence(self):
         for group, count in enumerate((256, 256, 256, 256, 1), 1):
             self.assertNotIn("fence", self.nft(0, "list tables"))
-            holder = self.supervise(0, *address.name_addresses([f"fd00:77::{group}:{i}" for i in range(count)]))
+            holder = self.supervise(0, *name_addresses([f"fd00:77::{group}:{i}" for i in range(count)]))
             wait_until("the fence exists", lambda: "fence" in self.nft(0, "list tables"))
             self.end(holder)
         self.assertIn("fence", self.nft(0, "list tables"))
@@ -374,7 +372,7 @@ class IpvsAndFlowtable(Losses, FurtherLosses, Case):
         run_ip(self.first, *(f"link add {name} group 7 type dummy" for name in names))
         self.addCleanup(self.ip, 0, "link delete group 7")
         add_flowtable("g", fitting)
-        holder = self.supervise(0, *BOTH, *address.LONG_TERM)
+        holder = self.supervise(0, *BOTH, *LONG_TERM)
         self.wait_candidate(0, "running")
         self.assertNotIn("unfenced", str(read_service(self.cluster[0], self.service)))
         add_flowtable("h", [extra])
@@ -385,7 +383,7 @@ class IpvsAndFlowtable(Losses, FurtherLosses, Case):
         refused = run(self.command(0, *BOTH, service="new"), netns=self.first, check=False)
         self.assertEqual(refused.code, 78, refused.err)
         self.assertIn("--no-fencing", refused.err)
-        self.supervise(0, *BOTH, *address.LONG_TERM, "--no-fencing")
+        self.supervise(0, *BOTH, *LONG_TERM, "--no-fencing")
         self.wait_candidate(0, "running")
 
 

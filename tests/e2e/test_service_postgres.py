@@ -2,140 +2,24 @@
 """`service run --postgres` with real PostgreSQL servers. tests/e2e/fleet-postgres has Debian's layout and systemd."""
 import contextlib
 import fcntl
-import functools
 import os
 import pathlib
 import select
 import shutil
 import signal
-import unittest
-from collections.abc import Iterator
 
-from lib.abilities import needs
-from lib.advice import Test, heeded, runs
-from lib.postgres_site import (AS_POSTGRES, BIN, REWIND_GRANT, Copy, Writer, count_overlaps, list_processes_in,
-                               make_directory, make_template)
-from lib.postgres_site import PostgresSite as Site
+from lib.advice import heeded, runs
+from lib.postgres_case import SHORT_TERM, PostgresCase, make_debian_layout, with_stack
+from lib.postgres_site import AS_POSTGRES, BIN, REWIND_GRANT, Writer, count_overlaps, make_directory, make_template
 from lib.sites import list_tree, send_signal
-from p2pos import (OLDER, P2POSCTL, PATIENCE, Cluster, Failed, build_fault_library, ctl, is_older_before, long_test,
-                   needs_older, run, timed, wait_until)
+from p2pos import (OLDER, P2POSCTL, PATIENCE, Failed, build_fault_library, ctl, is_older_before, long_test, needs_older,
+                   run, timed, wait_until)
 
-SMALL = "shared_buffers = 4MB\nmax_connections = 20\nfsync = off\nautovacuum = off\nwal_sender_timeout = 0\n"
-SMALL += "wal_receiver_timeout = 0\n"  # a stalled standby must not connect again
-# A slow machine must not fail a check.
-CHECKS = ("--check-timeout", "60s", "--rise", "1", "--fall", "1")
-# The holder survives a stall of 10 s.
-LONG_TERM = (*CHECKS, "--check-interval", "2s", "--term", "20s")
-# For timed tests, which wait until the lease of a killed supervisor expires. The holder survives a stall of 2 s.
-SHORT_TERM = (*CHECKS, "--check-interval", "1s", "--term", "4s", "--stop-margin", "600ms")
 WITHOUT_CGROUPS = ("unshare", "-m", "sh", "-c", 'mount -t tmpfs none /sys/fs/cgroup && exec "$@"', "-", P2POSCTL)
 
 
-def with_stack(test: Test) -> Test:
-    """Unlike a cleanup function, the stack sees the failure, and prints the logs."""
-    @functools.wraps(test)
-    def wrapped(self: "Case") -> None:
-        with contextlib.ExitStack() as self.stack:
-            test(self)
-    return wrapped
-
-
-def make_debian_layout(copy: Copy) -> tuple[pathlib.Path, tuple[str, ...]]:
-    """Returns the directory of the configuration, and a command prefix that mounts it in a namespace."""
-    cluster = copy.base / "etc" / (copy.dir / "PG_VERSION").read_text().strip() / "shop"
-    cluster.mkdir(parents=True)
-    (cluster / "postgresql.conf").write_text(f"data_directory = '{copy.dir}'\nhba_file = '{copy.dir}/pg_hba.conf'\n"
-                                             + copy.settings)
-    script = f'mount --bind {copy.base}/etc /etc/postgresql && mount -t tmpfs none /var/log/postgresql && exec "$@"'
-    return cluster, ("unshare", "-m", "sh", "-c", script, "-")
-
-
-@needs("netns", "mounts", "users")
-@unittest.skipUnless(BIN, "needs PostgreSQL")
-class Case(unittest.TestCase):
-    OPTIONS: tuple[str, ...] = LONG_TERM
-
-    def make_site(self, size: int = 3, settings: str = "") -> list[Copy]:
-        self.site = Site(self.stack, self.stack.enter_context(Cluster(size)).form(), SMALL + settings)
-        return self.site.copies
-
-    def start_site(self, size: int, *options: str, settings: str = "") -> list[Copy]:
-        first, *others = self.make_site(size, settings)
-        for copy in (first, *others):
-            copy.start_service(*self.OPTIONS, *options)
-        self.site.wait_settled(first, others, "--synchronous" in options)
-        return self.site.copies
-
-    def wait_down(self, copy: Copy) -> None:
-        wait_until(f"{copy.node.name} has no server", lambda: not list(list_processes_in(copy.dir)), pause=0.1)
-
-    def wait_promoted(self, copy: Copy, timeline: int) -> None:
-        """The service runs as soon as PostgreSQL accepts writes, which is before the promotion has returned."""
-        self.site.wait_state(copy, "running")
-        wait_until(f"{copy.node.name} is promoted", lambda: f"is the primary, on timeline {timeline}" in copy.log())
-
-    def stall(self, primary: Copy, *standbys: Copy) -> None:
-        """The standbys stay connected and receive nothing more."""
-        for standby in standbys:
-            pid, = primary.query(f"select pid from pg_stat_replication where application_name = '{standby.name}'")
-            os.kill(int(pid), signal.SIGSTOP)
-
-    def fail_after_commit(self, a: Copy, b: Copy, c: Copy, row: int = 1) -> None:
-        """Only a and c have the row, the record does not show it, and b waits for the answer of c."""
-        os.kill(a.find_driver(), signal.SIGSTOP)  # it would update the record
-        self.stall(a, b)
-        a.query(f"insert into log values ({row})")
-        c.stop_service()
-        a.stop_service()
-        self.wait_down(a)
-        # Until b has detached for its election, it would stream the row from any server at the address of a.
-        wait_until("the promotion is refused", lambda: "1 of the 2 synchronous standbys answered" in b.log(), pause=0.1)
-        self.assertEqual(b.query(f"select pg_is_in_recovery(); select x from log where x = {row}"), ["t"])
-
-    def wait_rows(self, copy: Copy, count: int) -> None:
-        wait_until(f"{copy.node.name} has {count} rows", lambda: copy.query("select count(*) from log") == [str(count)],
-                   pause=0.1)
-
-    def move(self, primary: Copy, target: Copy) -> None:
-        primary.node.ctl("service", "move", "db", target.node.peer_id, "--timeout", "100s")
-        self.site.wait_state(target, "running")
-
-    @contextlib.contextmanager
-    def assert_no_lost_commits(self, primary: Copy, successor: Copy) -> Iterator[None]:
-        """Clients write to both copies while the block hands the service over."""
-        writers = [Writer(copy.base, copy.port, i + 1, 0.02) for i, copy in enumerate((primary, successor))]
-        for writer in writers:
-            self.stack.callback(writer.stop)
-        wait_until("the primary commits", lambda: writers[0].commits)
-        yield
-        self.site.wait_state(successor, "running")
-        wait_until("the new primary commits", lambda: writers[1].commits)
-        for writer in writers:
-            writer.stop()
-        self.assertLessEqual({str(row) for w in writers for row, *_ in w.commits},
-                             set(successor.query("select x from log where x > 100100")))  # above the tests' own rows
-        self.assertEqual(count_overlaps(writers), 0)
-
-    def wait_restarted(self, copy: Copy, postmaster: int) -> None:
-        wait_until("another server accepts writes", lambda: postmaster not in list_processes_in(copy.dir)
-                   and copy.query("select pg_is_in_recovery()") == ["f"], pause=0.1)
-        wait_until("it would start as a standby", lambda: (copy.dir / "standby.signal").exists()
-                   and "hba_file" not in (copy.dir / "postmaster.opts").read_text())
-
-    def promote_in_place(self, *options: str, program: tuple[object, ...] = (P2POSCTL,)) -> tuple[Copy, Copy]:
-        """Returns the new primary and its standby."""
-        a, b = self.make_site(2)
-        for copy in (a, b):
-            copy.start_service(*self.OPTIONS, *options, program=program)
-        self.site.wait_settled(a, [b])
-        with b.connect() as reader:
-            self.move(a, b)
-            self.assertEqual(reader.query("select pg_is_in_recovery()"), ["f"])
-        return b, a
-
-
 @timed
-class Fencing(Case):
+class Fencing(PostgresCase):
     """A server without the lease accepts no writes."""
 
     OPTIONS = SHORT_TERM
@@ -234,7 +118,7 @@ class Fencing(Case):
         self.site.wait_settled(b, [a])
 
 
-class Restarts(Case):
+class Restarts(PostgresCase):
     @timed  # the former holder takes the lease again if the target of a move stalls
     @with_stack
     def test_the_primary_recovers_and_restarts_on_its_timeline(self):
@@ -317,7 +201,7 @@ class Restarts(Case):
         self.assertEqual(self.site.read_record(a)["standbys"], [b.name])
 
 
-class CatchUp(Case):
+class CatchUp(PostgresCase):
     """These wait for the long term, so that the sanitizers cover an election, a fetch of WAL and a rewind."""
 
     @with_stack
@@ -385,7 +269,7 @@ class CatchUp(Case):
 
 
 @timed
-class AsynchronousFailover(Case):
+class AsynchronousFailover(PostgresCase):
     OPTIONS = SHORT_TERM
 
     @with_stack
@@ -467,7 +351,7 @@ class AsynchronousFailover(Case):
 
 
 @timed
-class SynchronousFailover(Case):
+class SynchronousFailover(PostgresCase):
     OPTIONS = SHORT_TERM
 
     @with_stack
@@ -573,7 +457,7 @@ class SynchronousFailover(Case):
 
 
 @timed
-class ReplacedCopies(Case):
+class ReplacedCopies(PostgresCase):
     OPTIONS = SHORT_TERM
 
     @with_stack
@@ -673,7 +557,7 @@ class ReplacedCopies(Case):
 
 @timed
 @needs_older
-class Upgrades(Case):
+class Upgrades(PostgresCase):
     OPTIONS = SHORT_TERM
 
     def setUp(self):
@@ -728,7 +612,7 @@ class Upgrades(Case):
         self.assertEqual(b.query("table log"), ["1"])
 
 
-class Setup(Case):
+class Setup(PostgresCase):
     @with_stack
     def test_the_primary_gets_the_variables_of_debians_environment_file(self):
         a, = self.make_site(1)

@@ -5,17 +5,17 @@ import socket
 import threading
 import unittest
 
-import test_service_address as address
+from lib.addresses import BOTH, LONG_TERM, V4, AddressCase
+from lib.leases import wait_voter_set
+from lib.manual import read_example
 from lib.namespaces import open_socket
+from lib.terminal import show, unwrap
 from p2pos import run, wait_until
-from test_lease_voters import wait_voter_set
-from test_service_route import read_example
-from test_views import show, unwrap
 
 REASON = "required check http://127.0.0.1:8008/primary failed: HTTP status 503"
 
 
-class Patroni(address.Case):
+class Patroni(AddressCase):
     """The third server is a witness."""
 
     SERVERS = 3
@@ -51,7 +51,7 @@ class Patroni(address.Case):
         for server in range(2):
             self.ip(server, f"address add 192.0.2.{server + 1}/24 dev eth0")
             self.start_api(server)
-            self.supervise(server, *read_example("virtual-ip.md", "primary"), *address.LONG_TERM, "--check-timeout", "1m")
+            self.supervise(server, *read_example("virtual-ip.md", "primary"), *LONG_TERM, "--check-timeout", "1m")
         self.wait_for_no_holder()
         self.assertNotIn("starting", self.log(0) + self.log(1))
         for view in (("service", "list"), ("service", "show", self.service), ("doctor",), ("explain",)):
@@ -74,10 +74,10 @@ class Patroni(address.Case):
         wait_until("the new primary has the address", lambda: self.list_owners() == [1])
 
     def test_a_requirement_of_the_virtual_ip_is_refused(self):
-        refused = run(self.command(0, *address.BOTH, "--require", f"tcp://{address.V4}:80"), netns=self.net.names[0],
+        refused = run(self.command(0, *BOTH, "--require", f"tcp://{V4}:80"), netns=self.net.names[0],
                       check=False)
         self.assertEqual(refused.code, 64, refused.err)
-        self.assertIn(f"--require tcp://{address.V4}:80 names the virtual IP", refused.err)
+        self.assertIn(f"--require tcp://{V4}:80 names the virtual IP", refused.err)
 
 
 if __name__ == "__main__":

@@ -1,14 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """What follows a virtual IP: its routes and its hook. Needs root."""
-import re
-import shlex
 import signal
 import unittest
 from collections.abc import Iterable
 
-import test_service_address as address
-from p2pos import ROOT, Answer, run, wait_until
-from test_service_address import BOTH, CIDR, V4, V6
+from lib.addresses import BOTH, CIDR, V4, V6, AddressCase
+from lib.manual import read_example
+from p2pos import Answer, run, wait_until
 
 TERM = ("--term", "5m")  # only an event can restore anything in time
 WAN = ("--address", "10.66.0.100/24@wan", "--address", "fd00:66::100/64@wan")  # the server has no address there
@@ -29,13 +27,7 @@ def as_options(routes: Iterable[str]) -> list[str]:
     return [f"--route={route}" for route in routes]
 
 
-def read_example(page: str, service: str) -> list[str]:
-    """The options with which a page of the manual adds the service."""
-    text = (ROOT / "docs" / "guides" / page).read_text().replace("\\\n", "")
-    return shlex.split(re.search(rf"^sudo p2posctl service add {service} (.+)", text, re.MULTILINE)[1])
-
-
-class Routes(address.Case):
+class Routes(AddressCase):
     def setUp(self):
         super().setUp()
         self.ip(0, "link add wan up type veth peer name modem")

@@ -10,8 +10,8 @@ import typing
 import unittest
 
 from lib.advice import heeded, runs, said
+from lib.go_node_files import convert_to_go_node
 from p2pos import ROOT, Answer, Cluster, Formed, ctl, run, strangers, wait_until
-from test_migrate import convert_to_go_node
 
 START = "start ssh-agent and load the key; sudo, by default, removes SSH_AUTH_SOCK"
 LOAD = "load the private key with ssh-add"

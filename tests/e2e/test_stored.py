@@ -8,9 +8,9 @@ import time
 import unittest
 from typing import Any
 
+from lib.leases import read_voter_record
+from lib.services import Supervisor
 from p2pos import PATIENCE, Cluster, Node, ctl, fault_library, wait_until
-from test_lease_voters import record
-from test_service_run import Supervisor
 
 STORED = pathlib.Path(__file__).resolve().parent / "stored"
 INVITATION_SCHEME = "p2pos-contact://"
@@ -102,7 +102,8 @@ class Stored(unittest.TestCase):
         token = node.ctl("lease", "run", "db", "--", "sh", "-c", "echo $P2POS_LEASE_TOKEN").out
         self.assertGreater(int(token), expected["voters"]["highest_token"])
         # A daemon that could not read the voter set would have started a new epoch.
-        self.assert_contains(record(node), {k: v for k, v in expected["voters"].items() if k != "highest_token"})
+        self.assert_contains(read_voter_record(node),
+                             {k: v for k, v in expected["voters"].items() if k != "highest_token"})
 
     def check_jobs(self, node: Node, expected: dict[str, Any]) -> None:
         listed = {job["job"]: job for job in node.json("once", "--list")["jobs"]}

@@ -7,15 +7,15 @@ import sys
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 
-import test_docs
 from lib.advice import Desk, runs, said
+from lib.keys import REKEY, add_key, count_trusting, make_key, remove_key
+from lib.manual import SYSTEM_KEY, ManualCase, keys_are_on_a_laptop, read_sections
+from lib.older import restart_as_older
 from lib.servers import ManualSite
 from p2pos import (ROOT, Cluster, Formed, Node, ctl, fault_library, is_older_before, long_test, needs_older, strangers,
                    wait_until)
 from test_membership import held
-from test_previous_release import restart_as_older
 
-REKEY = "p2posctl admin rekey --system-key @next/system.key --admin-key @next/admin.key"
 RENEW = "p2posctl admin proof renew @admin.proof --system-key @next/system.key --out admin.proof"
 HINT_RENEW = "if this is the cluster's new system key: --force"
 HINT_REKEY = f"sign with the new key first: {REKEY}"
@@ -34,30 +34,8 @@ HINT_GAP = ("The node fetches missing snapshots from the members; if none has th
             "p2posctl member log --verify FILES --system-pubkey KEY\n")
 
 
-def make_key(desk: Desk, with_admin: bool = True) -> str:
-    desk.type("rm -rf next && mkdir next && p2posctl key generate --out next/system.key")
-    if with_admin:
-        desk.type("p2posctl admin new --cluster demo --system-key @next/system.key --out next")
-    return desk.type("p2posctl key show-id @next/system.key --field public_key").out.strip()
-
-
 def find_alert(node: Node, kind: str) -> str | None:
     return next((a["text"] for a in node.status()["alerts"] if a["type"] == kind), None)
-
-
-def count_trusting(node: Node) -> dict[str, int]:
-    return {key["public_key"]: key["count"] for key in node.status()["trust"]["system_keys"]}
-
-
-def add_key(nodes: list[Node], key: str) -> None:
-    for n in nodes:
-        n.ctl("admin", "trust", "add", key)
-    wait_until("the key is announced", lambda: count_trusting(nodes[0])[key] == len(nodes))
-
-
-def remove_key(nodes: list[Node], key: str) -> None:
-    for n in nodes:
-        wait_until(f"{n.name} removes it", lambda n=n: n.ctl("admin", "trust", "remove", key, check=False).code == 0)
 
 
 def list_history(node: Node) -> list[str]:
@@ -322,12 +300,12 @@ print("retransmitted", struct.unpack_from("I", s.getsockopt(socket.IPPROTO_TCP, 
 """
 
 
-class Guide(test_docs.WithServers):
+class Guide(ManualCase):
     def test_a_virtual_ip_has_no_gap_while_the_key_is_replaced_as_printed(self):
-        [section] = [s for s in test_docs.sections(ROOT / "docs/guides" / test_docs.SYSTEM_KEY) if s.commands]
+        [section] = [s for s in read_sections(ROOT / "docs/guides" / SYSTEM_KEY) if s.commands]
         python = shutil.which("python3", path="/usr/bin") or sys.executable
         with ManualSite(self.net) as site:
-            test_docs.keys_are_on_a_laptop(site, 3)
+            keys_are_on_a_laptop(site, 3)
             site["web1"].do(f"p2posctl admin revoke {strangers(1)[0]} --system-key @/root/p2pos-demo/system.key --yes")
             site["web1"].script("/root/server.py", ECHO_SERVER)
             site["web4"].script("/root/client.py", CLIENT)

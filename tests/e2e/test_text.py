@@ -1,19 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
 """Real-world input: files as editors save them, IDs as tables show them, and paths as the caller sees them."""
-import contextlib
-import fcntl
 import json
 import os
 import pathlib
-import pty
 import sqlite3
-import struct
 import subprocess
 import tempfile
-import termios
 import unittest
 
 from lib.abilities import needs
+from lib.terminal import on_terminal
 from p2pos import P2POSCTL, P2POSD, PATIENCE, Cluster, Formed, Node, ctl, strangers, wait_until
 
 BOM = b"\xef\xbb\xbf"
@@ -185,21 +181,6 @@ class Paths(unittest.TestCase):
             self.assertEqual([(x["before"], x["after"]) for x in a["changes"]], [("info", "debug")])
             self.assertEqual((config.read_text(), node.ctl("config", "get", "log.level").out), ("{}", "debug\n"))
             self.assertEqual(json.loads((hidden / "config.json").read_text())["log"]["level"], "debug")
-
-
-def on_terminal(columns: int, *argv: str | os.PathLike[str]) -> list[str]:
-    """Returns the lines that a program prints on a terminal of this width."""
-    pid, fd = pty.fork()
-    if pid == 0:
-        fcntl.ioctl(0, termios.TIOCSWINSZ, struct.pack("HHHH", 24, columns, 0, 0))
-        os.execve(argv[0], [os.fspath(a) for a in argv], {**os.environ, "TERM": "xterm", "NO_COLOR": "1"})
-    out = b""
-    with contextlib.suppress(OSError):  # Linux returns EIO when the program has exited
-        while data := os.read(fd, 65536):
-            out += data
-    os.waitpid(pid, 0)
-    os.close(fd)
-    return out.decode().replace("\r\n", "\n").splitlines()
 
 
 class Terminal(Formed):

@@ -6,9 +6,9 @@ import time
 import unittest
 
 from lib.advice import Desk, Row, runs
+from lib.leases import LeaseRunner
 from lib.terminal import Terminal
 from p2pos import P2POSCTL, PATIENCE, Cluster, Node, wait_until
-from test_lease import Run
 
 
 def top(node: Node, *words: str, width: int = 80, height: int = 24, env: dict[str, str] | None = None) -> Terminal:
@@ -53,7 +53,7 @@ class Top(unittest.TestCase):
         screen = top(self.cluster[0])
         screen.wait("RECENT EVENTS")
         self.assertNotIn("LEASE", screen.text)
-        waits = Run(self.cluster[1], "db-primary")
+        waits = LeaseRunner(self.cluster[1], "db-primary")
         # No lease is granted during the first term after a start, so it may have no holder yet.
         screen.wait(r"LEASE +STATE +HOLDER +STANDBYS +SINCE\ndb-primary +(NO HOLDER +- +\S+|held +\S+ +none)")
         screen.press("q")

@@ -6,8 +6,8 @@ import subprocess
 import unittest
 from typing import Any
 
+from lib.services import Service
 from p2pos import LONG, P2POSCTL, Answer, Cluster, Node, ctl, wait_until
-from test_service_run import Service
 
 
 class Fleet(unittest.TestCase):

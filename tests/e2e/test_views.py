@@ -1,16 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 """The layouts of status, explain, timeline, doctor and the tables on an 80-column terminal, and that pipes keep theirs."""
 import re
-import unicodedata
 import unittest
 
 from lib.abilities import needs
 from lib.advice import Desk, runs, said
 from lib.candidate import Candidate, wait_service
-from lib.terminal import Terminal
-from p2pos import P2POSCTL, Cluster, Formed, Node, needs_older, strangers, timed, wait_until
-from test_previous_release import OLDER_RUNNER
-from test_text import on_terminal
+from lib.older import OLDER_RUNNER
+from lib.terminal import Terminal, show, unwrap
+from p2pos import P2POSCTL, Cluster, Formed, needs_older, strangers, timed, wait_until
 
 MORE = "and %zu more; to list all: p2posctl member list\n"
 START = "on %s, start the supervisor of %s: systemctl start p2pos-service@%s"
@@ -20,21 +18,6 @@ ENABLE = "start it now and at every boot: systemctl enable --now %s"
 UNIT_LOG = "find out why it does not run: journalctl -u %s -n 30"
 # Answers `systemctl show` with what the test has written down for the unit.
 SHOW = '[ "$1" != show ] || exec cat "$DESK/$3"\n'
-
-
-def measure(line: str) -> int:
-    return sum(2 if unicodedata.east_asian_width(c) in "WF" else 1 for c in line)
-
-
-def show(node: Node, *words: str, locale: str = "C.UTF-8") -> str:
-    """What an 80-column terminal gets. No line may be wider."""
-    lines = on_terminal(80, "/usr/bin/env", f"LC_ALL={locale}", P2POSCTL, "--socket", node.socket, *words)
-    assert all(measure(line) <= 80 for line in lines), "\n".join(lines)
-    return "".join(f"{line.rstrip()}\n" for line in lines)
-
-
-def unwrap(text: str) -> str:
-    return " ".join(text.split())
 
 
 def name_nodes(cluster: Cluster) -> None:

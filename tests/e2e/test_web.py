@@ -14,22 +14,11 @@ import unittest
 from lib.advice import Desk, heeded, runs, said
 from lib.browser import Browser, Served
 from lib.candidate import Candidate, get_service, wait_service
+from lib.containers import Container
+from lib.members import form_named
+from lib.services import Service
 from p2pos import (P2POSCTL, PROGRAMS, ROOT, TOOLS_ENV, Cluster, Line, Net, Node, free_port, run, strangers, timed,
                    wait_until)
-from test_service_run import Service
-from test_tutorial import Container
-
-NAMES = ("fra1-a", "fra1-b", "ams1-a", "sgp1-a")
-
-
-def form(c: Cluster, size: int) -> None:
-    """Forms a cluster of named nodes."""
-    for _ in range(size):
-        c.add()
-    c.form()
-    for node, name in zip(c, NAMES):
-        node.ctl("config", "set", "node.name", name)
-    wait_until("all names are known", lambda: {m["name"] for m in c[0].status()["members"]} == set(NAMES[:size]))
 
 
 def ask(port: int, method: str, path: str, body: str = "", **headers: str) -> tuple[int, str]:
@@ -158,7 +147,7 @@ class Page(unittest.TestCase):
     @classmethod
     def setUpClass(cls) -> None:
         cls.cluster = cls.enterClassContext(Cluster())
-        form(cls.cluster, 3)
+        form_named(cls.cluster, 3)
 
     def setUp(self) -> None:
         self.cluster.wait_full()
@@ -404,7 +393,7 @@ class Services(unittest.TestCase):
 
     def setUp(self) -> None:
         self.cluster = self.enterContext(Cluster())  # a lease that an earlier test left would change the verdict
-        form(self.cluster, 3)
+        form_named(self.cluster, 3)
         self.browser = self.enterContext(Browser())
         self.browser.js("globalThis.wrong = []; page.on('console', (m) => wrong.push(m.text())); page.on('pageerror', (e) => wrong.push(e.message))")
 

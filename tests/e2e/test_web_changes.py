@@ -6,9 +6,9 @@ import tempfile
 import unittest
 
 from lib.advice import Desk
+from lib.members import start_joining
+from lib.static_page import WithStaticPage, make_bundle
 from p2pos import strangers, wait_until
-from test_invite_fleet import boot
-from test_web_remote import WithStaticPage, bundle
 
 
 class Changes(WithStaticPage):
@@ -18,7 +18,7 @@ class Changes(WithStaticPage):
     def setUp(self) -> None:
         super().setUp()
         first = self.cluster[0]
-        self.open(bundle(first, first.addr))
+        self.open(make_bundle(first, first.addr))
         self.connect()
         self.browser.sees("h1", "Healthy.")
 
@@ -133,7 +133,7 @@ class Roles(WithStaticPage):
         first.ctl("admin", "new", "--approver", "--cluster", first.config["cluster_id"], "--out", keys,
                   "--system-key", f"@{first.dir}/admin/system.key")
         first.ctl("member", "add", *strangers(196), "--non-voting", "--admin-key", f"@{keys}/admin.key", "--yes")
-        self.open(bundle(first, first.addr))
+        self.open(make_bundle(first, first.addr))
         self.connect()
         b.sees("h1", "Healthy.")
         b.sees(".lead", "3 of 3 voters online; quorum is 2. Tolerates 1 more failure. 0 of 196 non-voting members online.")
@@ -151,7 +151,7 @@ class Roles(WithStaticPage):
         self.assertIn("non-voting", Desk(first).type(b.js("return page.textContent('.command code')")).out)
         b.js("await page.click('button.go')")
         b.sees(".command", "p2pos-join://")
-        worker, = boot(self.cluster, b.text(".command code >> nth=0").split()[-1].strip("'"))
+        worker, = start_joining(self.cluster, b.text(".command code >> nth=0").split()[-1].strip("'"))
         b.js("await page.click('.ask:has-text(\"non-voting\") a.go')")
         b.sees("dt", "To add as non-voting")
         self.publish("is a member.")

@@ -6,9 +6,8 @@ import re
 import unittest
 
 from lib.browser import Browser
-from lib.http_api import NGINX, Nginx
+from lib.http_api import HELLO, NGINX, Nginx, WithApi
 from p2pos import wait_until
-from test_http import HELLO, WithApi
 
 LISTEN = f"""
 await page.evaluate((token) => {{

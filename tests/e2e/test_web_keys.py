@@ -4,19 +4,18 @@ import unittest
 
 from lib.advice import Desk
 from lib.browser import Browser, Served
+from lib.keys import REKEY, add_key, create_admin, make_key, remove_key
+from lib.members import form_named
+from lib.older import restart_as_older
+from lib.static_page import PAGE, make_bundle
 from p2pos import Cluster, long_test, needs_older, strangers, wait_until
 from signing import Admin
-from test_admin_record import create_admin
-from test_previous_release import restart_as_older
-from test_system_key import REKEY, add_key, make_key, remove_key
-from test_web import form
-from test_web_remote import PAGE, bundle
 
 
 class Keys(unittest.TestCase):
     def setUp(self):
         self.cluster = self.enterContext(Cluster())
-        form(self.cluster, 3)
+        form_named(self.cluster, 3)
         self.node, self.desk = self.cluster[0], Desk(self.cluster[0])
         self.browser = self.enterContext(Browser())
 
@@ -38,7 +37,7 @@ class Keys(unittest.TestCase):
         b, node, desk, extra = self.browser, self.node, self.desk, strangers(1)[0]
         desk.type(f"p2posctl member add {extra} --admin-key @admin.key --force")
         desk.type(f"p2posctl member remove {extra} --admin-key @admin.key --force")
-        self.connect(bundle(node, node.addr))
+        self.connect(make_bundle(node, node.addr))
         for _ in range(2):
             old = node.config["system_pubkey"]
             add_key(list(self.cluster), make_key(desk))
@@ -97,7 +96,7 @@ class Keys(unittest.TestCase):
         other, extra = create_admin(desk, "other").peer_id, strangers(1)[0]
         for i in range(changes):
             self.node.ctl("member", ("add", "remove")[i % 2], extra, "--admin-key", f"@{desk.dir}/other/admin.key", "--yes", "--force")
-        self.connect(bundle(self.node, self.node.addr))
+        self.connect(make_bundle(self.node, self.node.addr))
         b.go("admins")
         b.sees("h1", "2 admins can change")
         self.choose_revocation(other, changes)

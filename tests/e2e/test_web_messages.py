@@ -6,9 +6,9 @@ import sqlite3
 import unittest
 
 from lib.browser import Browser, Served
+from lib.members import form_named
 from lib.terminal import Terminal
 from p2pos import P2POSCTL, Cluster, Node, strangers, wait_until
-from test_web import form
 
 MARKUP = "<img src=x onerror=alert(1)><b>bold</b> \u202ereversed"
 
@@ -19,7 +19,7 @@ class Messages(unittest.TestCase):
     @classmethod
     def setUpClass(cls) -> None:
         cls.cluster = cls.enterClassContext(Cluster())
-        form(cls.cluster, 3)
+        form_named(cls.cluster, 3)
 
     def setUp(self) -> None:
         self.cluster.wait_full()

@@ -1,70 +1,23 @@
 # SPDX-License-Identifier: Apache-2.0
 """The web UI as a static file, which connects to real nodes over libp2p with an admin bundle."""
 import base64
-import functools
-import http.server
 import json
-import pathlib
-import re
 import socket
 import ssl
 import subprocess
-import threading
 import typing
 import unittest
-import urllib.parse
 
 import signing
 from lib.advice import Desk
-from lib.browser import Browser, Served
+from lib.browser import Served
 from lib.certificates import Authority
-from p2pos import BUILD, ROOT, Cluster, Node, find_tool, free_port, join_string, strangers, wait_until
-from test_web import form
+from lib.members import form_named
+from lib.static_page import PAGE, StaticHost, WithStaticPage, make_bundle
+from p2pos import ROOT, Cluster, find_tool, free_port, join_string, strangers, wait_until
 
-PAGE = pathlib.Path(BUILD) / "web" / "index.html"
 ADMIN, ASK, STATUS = "/p2pos/admin/1.0.0", "/p2pos/ask/1.0.0", "/p2pos/status/1.0.0"
 PULL, PUSH = "/p2pos/membership/1.0.0", "/p2pos/membership-push/1.0.0"
-
-
-class Host:
-    """A static web host that serves the page and records the requests. It also answers DNS over HTTPS."""
-
-    def __init__(self, tls: ssl.SSLContext | None = None, **names: list[str]) -> None:
-        self.asked: list[str] = []
-        asked = self.asked
-
-        class Files(http.server.SimpleHTTPRequestHandler):
-            def log_message(self, *_: object) -> None:
-                asked.append(self.path)
-
-            def do_GET(self) -> None:
-                url = urllib.parse.urlsplit(self.path)
-                if url.path != "/dns-query":
-                    super().do_GET()
-                    return
-                question = base64.urlsafe_b64decode(urllib.parse.parse_qs(url.query)["dns"][0] + "==")
-                name = ".".join(x.decode() for x in re.findall(rb"[\x01-\x3f]([ -~]+?)(?=[\x00-\x1f])", question[12:-4]))
-                asked.append(name)
-                records = b"".join(b"\xc0\x0c\0\x10\0\1\0\0\0\1" + len(data).to_bytes(2, "big") + data for data in (
-                    b"".join(bytes([len(part)]) + part for part in (text[:40].encode(), text[40:].encode())) for text in names.get(name.split(".")[1], [])))
-                answer = question[:2] + b"\x81\x80\0\1" + len(names.get(name.split(".")[1], [])).to_bytes(2, "big") + b"\0\0\0\0" + question[12:] + records
-                self.send_response(200)
-                self.send_header("Content-Length", str(len(answer)))
-                self.end_headers()
-                self.wfile.write(answer)
-
-        self.server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), functools.partial(Files, directory=str(PAGE.parent)))
-        if tls:
-            self.server.socket = tls.wrap_socket(self.server.socket, server_side=True)
-        self.address = f"http{'s' if tls else ''}://127.0.0.1:{self.server.server_port}/"
-        threading.Thread(target=self.server.serve_forever, daemon=True).start()
-
-    def __enter__(self) -> "Host":
-        return self
-
-    def __exit__(self, *exc: object) -> None:
-        self.server.shutdown()
-        self.server.server_close()
 
 
 class Peer:
@@ -82,50 +35,12 @@ class Peer:
         self.proc.communicate()
 
 
-def bundle(node: Node, bootstrap: str, key: pathlib.Path | None = None) -> str:
-    """Returns a bundle from `p2posctl admin bundle`, with `bootstrap` as its only address."""
-    text = node.ctl("admin", "bundle", "--admin-key", f"@{key or node.admin_key}", "--bootstrap", bootstrap, "--show-bundle").out
-    fields = json.loads(base64.b64decode(text.partition("//")[2]))
-    fields.pop("addresses", None)
-    return "p2pos-admin://" + base64.b64encode(json.dumps(fields).encode()).decode()
-
-
-class WithStaticPage(unittest.TestCase):
-    """Base class: a cluster, and a browser that has only the static page."""
-    size: int
-
-    @classmethod
-    def setUpClass(cls) -> None:
-        cls.cluster = cls.enterClassContext(Cluster())
-        form(cls.cluster, cls.size)
-
-    def setUp(self) -> None:
-        self.cluster.wait_full()
-        self.cluster.wait_mesh()  # the page learns only the addresses that its server is connected to
-        self.host = self.enterContext(Host(demo=[f"dnsaddr={self.cluster[-1].addr}"]))
-        self.browser = self.enterContext(Browser())
-        self.browser.js("globalThis.asked = []; globalThis.wrong = [];"
-                        "page.on('request', (r) => asked.push(r.url())); page.on('websocket', (s) => asked.push(s.url()));"
-                        "page.on('console', (m) => wrong.push(m.text())); page.on('pageerror', (e) => wrong.push(e.message))")
-
-    def open(self, text: str, address: str | None = None) -> None:
-        self.browser.js("await page.goto(address); await page.fill('textarea', text)", address=address or self.host.address, text=text)
-
-    def fill(self, **fields: str) -> None:
-        """Opens the collapsed sections and fills in these fields."""
-        self.browser.js("await page.evaluate(() => document.querySelectorAll('details').forEach((d) => { d.open = true }));"
-                        "for (const [name, text] of Object.entries(fields)) await page.fill(`[name=${name}]`, text)", fields=fields)
-
-    def connect(self) -> None:
-        self.browser.js("await page.click('.go')")
-
-
 class Connection(WithStaticPage):
     size = 3
 
     def test_a_static_host_is_enough_and_nothing_is_stored(self) -> None:
         b, first = self.browser, self.cluster[0]
-        text = bundle(first, first.addr)
+        text = make_bundle(first, first.addr)
         self.open(text)
         b.sees("h1", "Open demo?")
         b.sees("dd", "valid for 364 more days")
@@ -151,7 +66,7 @@ class Connection(WithStaticPage):
 
     def test_a_local_copy_of_the_page_fails_over_to_another_server(self) -> None:
         b, first = self.browser, self.cluster[0]
-        self.open(bundle(first, first.addr), PAGE.resolve().as_uri())
+        self.open(make_bundle(first, first.addr), PAGE.resolve().as_uri())
         self.connect()
         b.sees("header", "connected to fra1-a")
         b.sees("h1", "Healthy.")
@@ -174,7 +89,7 @@ class Connection(WithStaticPage):
         b, first = self.browser, self.cluster[0]
         desk = Desk(first)
         desk.type("p2posctl admin new --cluster demo --system-key @system.key --out bob")
-        self.open(bundle(first, first.addr, desk.dir / "bob" / "admin.key"))
+        self.open(make_bundle(first, first.addr, desk.dir / "bob" / "admin.key"))
         self.connect()
         b.js("await page.click('nav >> text=Admins')")
         b.js("const [file] = await Promise.all([page.waitForEvent('download'), page.click('button:text(\"Save the bundle\")')]); await file.saveAs(to)", to=str(desk.dir / "new"))
@@ -187,7 +102,7 @@ class Connection(WithStaticPage):
 
     def test_another_server_is_drained_with_a_bundle(self) -> None:
         b, (first, second, _) = self.browser, list(self.cluster)
-        self.open(bundle(first, first.addr))
+        self.open(make_bundle(first, first.addr))
         self.connect()
         b.js("await page.click('nav >> text=Members'); await page.click('[aria-label=\"Drain… fra1-b\"]'); await page.click('.go')")
         b.sees("h1", "fra1-b is drained. It is safe to stop.")
@@ -214,7 +129,7 @@ class Connection(WithStaticPage):
 
     def test_a_name_is_resolved_by_the_chosen_doh_server(self) -> None:
         b, first = self.browser, self.cluster[0]
-        self.open(bundle(first, "demo.example"))
+        self.open(make_bundle(first, "demo.example"))
         self.fill(dns=f"{self.host.address}dns-query")
         self.connect()
         b.sees("header", "connected to ams1-a")
@@ -222,7 +137,7 @@ class Connection(WithStaticPage):
 
     def test_the_page_explains_why_no_server_accepts_it(self) -> None:
         b, first = self.browser, self.cluster[0]
-        made = json.loads(base64.b64decode(bundle(first, first.addr).partition("//")[2]))
+        made = json.loads(base64.b64decode(make_bundle(first, first.addr).partition("//")[2]))
         made["admin_proof"] = signing.Admin(first.dir / "admin").prove("2020-01-01T00:00:00Z", "2021-01-01T00:00:00Z")
         self.open(json.dumps(made))
         b.sees(".bad", "expired on 2021-01-01")
@@ -240,7 +155,7 @@ class Connection(WithStaticPage):
         b.js("await page.click('text=Sign the membership again')")
         b.sees(".lead", "The current snapshot contains the new proof.")
         b.js("await page.click('text=Lock')")
-        self.open(bundle(first, "/ip4/127.0.0.1/tcp/9"))
+        self.open(make_bundle(first, "/ip4/127.0.0.1/tcp/9"))
         self.connect()
         b.sees("h1", "Cannot connect to any server of demo.")
         self.fill(place=first.addr)
@@ -256,7 +171,7 @@ class Connection(WithStaticPage):
         answers = {"rpc.hello": {"role": "reader"}, "node.status": status, "member.export": {"snapshot": held}}
         with Peer(**{ADMIN: {"ok": True}, PULL: {"snapshot": invented}, ASK: answers}) as bold, \
                 Peer(**{ADMIN: {"ok": True}, PULL: {"snapshot": held}, ASK: answers}) as sly:
-            self.open(bundle(first, bold.addr))
+            self.open(make_bundle(first, bold.addr))
             self.connect()
             b.sees("h1", "Cannot connect to any server of demo.")
             b.sees(".missed", "members that no admin has signed")
@@ -274,7 +189,7 @@ class Connection(WithStaticPage):
     def test_a_blocked_resolver_and_a_silent_server_are_reported(self) -> None:
         b, first = self.browser, self.cluster[0]
         with socket.create_server(("127.0.0.1", 0)) as mute:  # accepts connections and never responds
-            self.open(bundle(first, "demo.invalid"))
+            self.open(make_bundle(first, "demo.invalid"))
             self.fill(dns="https://127.0.0.1:9/dns-query", place=f"/ip4/127.0.0.1/tcp/{mute.getsockname()[1]}")
             self.connect()
             b.sees(".missed", "the DNS over HTTPS lookup failed: choose another DNS server below, or enter an address")
@@ -298,7 +213,7 @@ class Connection(WithStaticPage):
         self.add_offline_member()
         with Peer(**{ADMIN: {"ok": True}, PULL: {"snapshot": old}, PUSH: {"applied": True}, ASK: answers}) as liar:
             # The bundle has no other address, so the page must check with the members that this peer names.
-            self.open(bundle(first, liar.addr))
+            self.open(make_bundle(first, liar.addr))
             self.connect()
             b.sees(".lead", "3 of 4 members are online")
             b.js("await page.click('text=Connection')")
@@ -307,13 +222,13 @@ class Connection(WithStaticPage):
             b.sees(".lead", "checked, and")
             self.assertNotIn("mallory", b.js("return page.content()"))
             b.js("await page.click('text=Lock')")
-            self.open(bundle(first, liar.addr))
+            self.open(make_bundle(first, liar.addr))
             self.connect()
             b.sees(".lead", "3 of 4 members are online")
 
     def test_a_server_that_was_offline_gets_the_later_snapshot(self) -> None:
         b, (first, second, third) = self.browser, list(self.cluster)
-        self.open(bundle(first, first.addr))
+        self.open(make_bundle(first, first.addr))
         self.connect()
         b.sees("h1", "Healthy.")
         third.kill()
@@ -336,7 +251,7 @@ class Connection(WithStaticPage):
         records = [{"peer_id": m, "reachability": "offline" if m == self.cluster[2].peer_id else "online", "last_seen_at": "2026-01-01T00:00:00Z",
                     "observed_by": first.peer_id} for m in held["members"]]
         with Peer(**{PULL: {"snapshot": held}, STATUS: {"peers": records}}) as other:
-            self.open(bundle(first, other.addr))
+            self.open(make_bundle(first, other.addr))
             self.connect()
             b.sees("h1", "2 of 3 members are online.")
             b.sees(".lead", "does not report quorum")
@@ -345,7 +260,7 @@ class Connection(WithStaticPage):
     def test_it_locks_after_inactivity(self) -> None:
         b, first = self.browser, self.cluster[0]
         b.js("await page.clock.install()")
-        self.open(bundle(first, first.addr))
+        self.open(make_bundle(first, first.addr))
         self.connect()
         b.sees("h1", "Healthy.")
         b.js("await page.clock.fastForward('14:00'); await page.keyboard.press('Tab'); await page.clock.fastForward('14:00')")
@@ -373,7 +288,7 @@ class Change(WithStaticPage):
         new = self.cluster.add()
         new.join(first.json("invite")["join"])
         new.start()
-        self.open(bundle(first, first.addr))
+        self.open(make_bundle(first, first.addr))
         self.connect()
         b.js("await page.click('.ask a')")
         b.sees("dd", new.peer_id)
@@ -385,11 +300,11 @@ class Change(WithStaticPage):
 
     def test_a_change_without_quorum_is_refused_and_can_be_forced(self) -> None:
         b, cluster = self.browser, self.enterContext(Cluster())
-        form(cluster, 2)
+        form_named(cluster, 2)
         first, second = cluster
         second.stop()
         first.wait_state("degraded")
-        self.open(bundle(first, first.addr))
+        self.open(make_bundle(first, first.addr))
         self.connect()
         b.sees("header", "connected to")
         b.go(f"remove/{second.peer_id}")
@@ -412,7 +327,7 @@ class Change(WithStaticPage):
                 one.start()
                 two.join(join_string("demo", system, one.addr))
                 two.start()
-                self.open(bundle(one, one.addr, founder.admin_key))
+                self.open(make_bundle(one, one.addr, founder.admin_key))
                 self.connect()
                 b.sees(".ask", "Publish the first snapshot")
                 b.js("await page.click('text=Publish the first snapshot')")
@@ -436,12 +351,12 @@ class Change(WithStaticPage):
         wait_until("it has its certificate", lambda: first.status()["wss"]["fault"] is None)
         tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         tls.load_cert_chain(cert, key)
-        with Host(tls) as host:
+        with StaticHost(tls) as host:
             # Certificate trust is not under test here. The first address is never dialled.
             said = b.js("const other = await (await browser.newContext({ ignoreHTTPSErrors: true })).newPage(); other.setDefaultTimeout(1000 * process.env.P2POS_PATIENCE);"
                         "await other.goto(address); await other.fill('textarea', text); await other.click('summary'); await other.fill('[name=place]', place); await other.click('.go');"
                         "await other.locator('h1', { hasText: 'At risk.' }).waitFor(); await other.click('text=Connection'); const said = await other.innerText('main');"
-                        "await other.context().close(); return said", address=host.address, text=bundle(first, "/ip4/203.0.113.11/tcp/4100"), place=f"/dns4/localhost/tcp/{port}")
+                        "await other.context().close(); return said", address=host.address, text=make_bundle(first, "/ip4/203.0.113.11/tcp/4100"), place=f"/dns4/localhost/tcp/{port}")
         self.assertIn("can connect only to secure addresses", said)
         self.assertIn(f"/dns4/localhost/tcp/{port}/tls/ws", said)
 

@@ -3,8 +3,8 @@
 import unittest
 
 from lib.advice import Desk, runs, said
+from lib.services import Supervisor
 from p2pos import Cluster, wait_until
-from test_service_run import Supervisor
 
 PROBLEM = "the cluster has only two voters"
 ADVICE = "add a witness, a third member that runs no service, and join it with the string from: p2posctl node join-string"

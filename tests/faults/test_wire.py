@@ -5,8 +5,8 @@ import time
 import unittest
 
 from lib.abilities import needs
+from lib.leases import LeaseRunner
 from p2pos import Cluster, long_test, run, strangers, timed, wait_until
-from test_lease import Run
 from test_transports import QUIC, links, set_net_all, wait_for_quic
 from tools import offline_reports
 from wire import Impairment, Link, Wire
@@ -76,7 +76,8 @@ class ImpairedLinks(unittest.TestCase):
             for name in wire.names if is_udp_blocked else ():
                 wire.rules(name, "udp dport 4100 drop")
             c.form()
-            holder = Run(c[0], "job", "--term", "1500ms", "--stop-margin", "250ms")  # no time for two round trips
+            holder = LeaseRunner(c[0], "job", "--term", "1500ms", "--stop-margin",
+                                 "250ms")  # no time for two round trips
             self.addCleanup(holder.end)
             holder.wait_held()
             wire.impairment = Impairment(delay_ms=250)

@@ -6,10 +6,10 @@ Needs root, because each runs in its own network with a public address.
 from typing import Any
 
 from lib.abilities import explain_missing
+from lib.reachability import HOSTS, TCP, UDP, internet, read_reachability
 from p2pos import Cluster, Node, run, wait_until
 from peer import QUIC, TCP_NOISE, Peer, missing
 from rows import chapter, check, row, skip
-from test_reach import HOSTS, TCP, UDP, internet, read_reachability
 
 WHAT = "reachability probes"
 OTHER = "22.0.0.9"  # a second address of the go-libp2p host

@@ -10,6 +10,8 @@ import shutil
 import sqlite3
 import tempfile
 
+from p2pos import Node
+
 PEERS = ("CREATE TABLE `peers` (`peer_id` text NOT NULL,`last_remote_addr` text,`last_seen_at` datetime,"
          "`last_ping_rtt_ms` real,`last_ping_ok` numeric,`last_ping_at` datetime,`reachability` text,"
          "`observed_by` text,PRIMARY KEY (`peer_id`))")
@@ -52,3 +54,13 @@ def bundle(admin: pathlib.Path) -> str:
                        "admin_priv": (admin / "admin.key").read_text().strip()})
     text = text[:-1] + f', "admin_proof":{json.dumps(proof, indent=2)}}}'
     return "p2pos-admin://" + base64.b64encode(text.encode()).decode() + "\n"
+
+
+def convert_to_go_node(node: Node, members: dict[str, str], **config: object) -> pathlib.Path:
+    """Replaces the node's files with a directory of the Go implementation, and returns that directory."""
+    there = node.dir.parent / f"old-{node.name}"
+    write_directory(there, {**node.config, **config}, (node.dir / "node.key").read_text(), members)
+    for path in node.dir.iterdir():
+        if path.is_file():
+            path.unlink()
+    return there

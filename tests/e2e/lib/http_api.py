@@ -10,12 +10,14 @@ import shutil
 import socket
 import struct
 import subprocess
+import unittest
 from collections.abc import Iterator
 from typing import Any, NamedTuple
 
-from p2pos import PATIENCE, Node, free_port, wait_until
+from p2pos import PATIENCE, Cluster, Line, Node, free_port, wait_until
 
 NGINX = shutil.which("nginx") or "/usr/sbin/nginx"
+HELLO = "type=log&module=CONTROL"
 
 
 class Reply(NamedTuple):
@@ -181,3 +183,28 @@ class Nginx:
 
     def __exit__(self, *exc: object) -> None:
         self.stop()
+
+
+class WithApi(unittest.TestCase):
+    """Base class for tests that share one node with the HTTP API enabled."""
+
+    @classmethod
+    def setUpClass(cls):
+        cls.cluster = Cluster(1)
+        cls.node = cls.cluster[0]
+        cls.node.init()
+        cls.api = enable_api(cls.node, ping="5s", origins=["https://status.example.org"])
+        cls.node.ctl("log", "level", "CONTROL", "debug")  # each rpc.hello call then produces a log event
+
+    @classmethod
+    def tearDownClass(cls):
+        cls.cluster.__exit__(None, None, None)
+
+    def emit_events(self, first: int, count: int, text: str = "") -> None:
+        """Produces `count` log events, numbered from `first`."""
+        with Line(self.node) as c:
+            for i in range(first, first + count):
+                c.send({"jsonrpc": "2.0", "id": i, "method": "rpc.hello", "params": {"version": f"n{i}:{text}"}})
+                if i % 8 == 7:
+                    for _ in range(8):
+                        c.read()

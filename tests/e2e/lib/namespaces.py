@@ -6,8 +6,9 @@ import ctypes
 import json
 import socket
 import struct
+import unittest
 
-from p2pos import run
+from p2pos import Failed, Net, run
 
 CLONE_NEWNET = 0x40000000
 ETH_P_ARP = 0x0806
@@ -74,3 +75,17 @@ class Prober:
 
     def close(self) -> None:
         self.socket.close()
+
+
+def run_ip(netns: str, *lines: str) -> None:
+    run(["ip", "-n", netns, "-batch", "-"], stdin="\n".join(lines) + "\n")
+
+
+def require_driver(kind: str, *options: str) -> None:
+    with Net(0) as net:
+        added = run(["ip", "-n", net.hub, "link", "add", "link", "br0", "name", "probe", "type", kind, *options],
+                    check=False)
+    if "Unknown device type" in added.err:
+        raise unittest.SkipTest(f"this kernel has no {kind} driver")
+    if added.code:
+        raise Failed(f"cannot create a {kind} interface: {added.err}")

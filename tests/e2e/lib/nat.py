@@ -4,9 +4,12 @@
 One network with public addresses simulates the internet. It exists only in network namespaces and has no route out.
 Needs root.
 """
+import itertools
 import os
+import time
+import unittest
 
-from p2pos import Failed, run
+from p2pos import Cluster, Failed, Node, run, wait_until
 
 # The NAT types: how external ports are assigned, and which inbound packets are accepted.
 CONE = "cone"              # one external port; accepts any sender
@@ -30,6 +33,8 @@ table ip nat {{
   chain self {{ type filter hook input priority filter; iifname "wan" ct state new drop; }}
 }}
 """
+RELAYS = 2
+Pair = tuple[int, int]
 
 
 def rules(kind: str) -> str:
@@ -113,3 +118,57 @@ class World:
         run(["conntrack", "-F"], netns=router, check=False)
         run(["ip", "link", "set", "wan", "up"], netns=router)
         self.open(i)
+
+
+def connections(node: Node) -> dict[str, str]:
+    """Returns the transport of each connection by peer ID."""
+    return {p["peer_id"]: p["transport"] for p in node.json("peer", "list")["peers"]}
+
+
+def read_traffic(node: Node) -> dict[str, tuple[str, int]]:
+    """Returns the start time and the received bytes of each connection by peer ID."""
+    return {p["peer_id"]: (p["since"], p["bytes_in"]) for p in node.json("peer", "list")["peers"]}
+
+
+class NatCluster:
+    """A cluster of public relays and of members behind routers of the given kinds."""
+
+    def __init__(self, test: unittest.TestCase, kinds: list[str], relays: int = RELAYS) -> None:
+        self.world = test.enterContext(World(relays, kinds))
+        self.cluster = test.enterContext(Cluster())
+        for host, name in zip(self.world.hosts, self.world.public, strict=True):
+            self.cluster.add(host=host, netns=name)
+        for name in self.world.private:
+            self.cluster.add(host="0.0.0.0", netns=name)
+        self.cluster.form()
+        self.inside = self.cluster.nodes[relays:]
+
+    def pairs(self) -> list[Pair]:
+        return list(itertools.combinations(range(len(self.inside)), 2))
+
+    def measure_connections(self, since: float, patience: float, pairs: list[Pair] | None = None,
+             before: dict[int, dict[str, tuple[str, int]]] | None = None) -> dict[Pair, float]:
+        """Returns when each pair was connected, in seconds after `since`. With `before`, the connection must also
+        have received new data.
+        """
+        found = {}
+        missing = set(pairs or self.pairs())
+        while missing and time.monotonic() - since < patience:
+            for i in {i for i, _ in missing}:
+                peers = read_traffic(self.inside[i])
+                for pair in [p for p in missing if p[0] == i]:
+                    there = self.inside[pair[1]].peer_id
+                    if there in peers and (before is None or peers[there] != before[i].get(there)):
+                        found[pair] = time.monotonic() - since
+                        missing.discard(pair)
+        return found
+
+    def by(self, pair: Pair) -> str | None:
+        return connections(self.inside[pair[0]]).get(self.inside[pair[1]].peer_id)
+
+    def settle(self, pair: Pair, direct: bool, patience: float | None = None) -> None:
+        """Waits until the pair has a direct connection, or a relayed one."""
+        if direct:
+            wait_until(f"{pair} are connected directly", lambda: self.by(pair) not in (None, "relay"), patience)
+        else:
+            wait_until(f"{pair} are connected through a relay", lambda: self.by(pair) == "relay", patience)

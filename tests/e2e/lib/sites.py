@@ -142,3 +142,10 @@ class Site:
 
     def heal(self) -> None:
         self.set_deaf({})
+
+
+def is_alive(pid: int | str) -> bool:
+    try:
+        return pathlib.Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0] != "Z"
+    except (FileNotFoundError, ProcessLookupError):
+        return False

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """A pseudo-terminal whose screen can be read, for testing full-screen programs."""
+import contextlib
 import fcntl
 import os
 import pty
@@ -11,8 +12,9 @@ import subprocess
 import termios
 import time
 import typing
+import unicodedata
 
-from p2pos import PATIENCE, Failed
+from p2pos import P2POSCTL, PATIENCE, Failed, Node
 
 SEQUENCE = re.compile(rb"\x1b\[([?0-9;]*)([A-Za-z])")
 
@@ -142,3 +144,33 @@ class Terminal:
         os.close(self.main)
         os.close(self.side)
         return self.proc.returncode
+
+
+def on_terminal(columns: int, *argv: str | os.PathLike[str]) -> list[str]:
+    """Returns the lines that a program prints on a terminal of this width."""
+    pid, fd = pty.fork()
+    if pid == 0:
+        fcntl.ioctl(0, termios.TIOCSWINSZ, struct.pack("HHHH", 24, columns, 0, 0))
+        os.execve(argv[0], [os.fspath(a) for a in argv], {**os.environ, "TERM": "xterm", "NO_COLOR": "1"})
+    out = b""
+    with contextlib.suppress(OSError):  # Linux returns EIO when the program has exited
+        while data := os.read(fd, 65536):
+            out += data
+    os.waitpid(pid, 0)
+    os.close(fd)
+    return out.decode().replace("\r\n", "\n").splitlines()
+
+
+def measure_width(line: str) -> int:
+    return sum(2 if unicodedata.east_asian_width(c) in "WF" else 1 for c in line)
+
+
+def show(node: Node, *words: str, locale: str = "C.UTF-8") -> str:
+    """What an 80-column terminal gets. No line may be wider."""
+    lines = on_terminal(80, "/usr/bin/env", f"LC_ALL={locale}", P2POSCTL, "--socket", node.socket, *words)
+    assert all(measure_width(line) <= 80 for line in lines), "\n".join(lines)
+    return "".join(f"{line.rstrip()}\n" for line in lines)
+
+
+def unwrap(text: str) -> str:
+    return " ".join(text.split())
