@@ -225,7 +225,7 @@ def crash_loop(w: Observer) -> None:
         c[2].start()
         w.is_over.wait(4)
     c[2].kill()
-    wait_until("it is said why", lambda: "keeps_ending" in read_findings(c[0]))
+    wait_until("the cause is reported", lambda: "keeps_ending" in read_findings(c[0]))
 
 
 @situation
@@ -236,7 +236,7 @@ def one_member_stopped(w: Observer) -> None:
     w.of(*c)
     w.allow("peer_down")
     c[2].stop()
-    wait_until("it is said", lambda: "peer_down" in read_findings(c[0]))
+    wait_until("it is reported", lambda: "peer_down" in read_findings(c[0]))
     w.is_over.wait(QUIET_S)
     c[2].start()
     c.wait_full()
@@ -367,7 +367,7 @@ def bridge_for_containers(w: Observer) -> None:
     c.form()
     w.allow("peer_down")
     c[2].stop()
-    wait_until("it is said", lambda: "peer_down" in read_findings(c[0]))
+    wait_until("it is reported", lambda: "peer_down" in read_findings(c[0]))
     w.is_over.wait(QUIET_S)
     c[2].start()
     c.wait_full()

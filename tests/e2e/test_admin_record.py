@@ -6,7 +6,7 @@ import struct
 import subprocess
 import unittest
 
-from lib.advice import Desk
+from lib.advice import Console
 from lib.keys import create_admin
 from lib.older import restart_as_older
 from p2pos import P2POSCTL, PATIENCE, Cluster, Node, fault_library, long_test, needs_older, wait_until
@@ -29,13 +29,13 @@ class Record(unittest.TestCase):
         with Cluster(3) as c:
             c.form()
             c[2].stop()
-            desk = Desk(c[0])
-            admins = [Admin(desk.dir), *(create_admin(desk, name) for name in ("signer", "sender", "session"))]
-            desk.type("p2posctl member plan | p2posctl member sign - --admin-key @session/admin.key >stale.json")
-            desk.type("p2posctl member rollback 0 --admin-key @signer/admin.key")
-            desk.type(f"p2posctl msg send {c[1].peer_id} hello --wait delivered --admin-key @sender/admin.key")
+            console = Console(c[0])
+            admins = [Admin(console.dir), *(create_admin(console, name) for name in ("signer", "sender", "session"))]
+            console.type("p2posctl member plan | p2posctl member sign - --admin-key @session/admin.key >stale.json")
+            console.type("p2posctl member rollback 0 --admin-key @signer/admin.key")
+            console.type(f"p2posctl msg send {c[1].peer_id} hello --wait delivered --admin-key @sender/admin.key")
             c[1].rpc("msg.get", id=c[1].json("msg", "list")["messages"][0]["id"])
-            desk.type(f"p2posctl member publish @stale.json --to {c[1].addr} --admin-key @session/admin.key", check=False)
+            console.type(f"p2posctl member publish @stale.json --to {c[1].addr} --admin-key @session/admin.key", check=False)
             c[2].start()
             late = c.add()
             late.join(c.join_string)
@@ -61,10 +61,10 @@ class Record(unittest.TestCase):
             for n in c:
                 n.extra_env = env
             c.form()
-            desk = Desk(c[0])
-            robot = create_admin(desk, "robot")
-            invitation = desk.type("p2posctl invite --ttl 365d >/dev/null; p2posctl invite list").out.splitlines()[1].split()[0]
-            watch = ["member", "approve", "--invite", invitation, "--watch", "--admin-key", f"@{desk.dir}/robot/admin.key"]
+            console = Console(c[0])
+            robot = create_admin(console, "robot")
+            invitation = console.type("p2posctl invite --ttl 365d >/dev/null; p2posctl invite list").out.splitlines()[1].split()[0]
+            watch = ["member", "approve", "--invite", invitation, "--watch", "--admin-key", f"@{console.dir}/robot/admin.key"]
             with (c.dir / "log").open("w") as log:
                 approver = subprocess.Popen([P2POSCTL, "--socket", c[0].socket, *watch], env={**os.environ, **env}, stderr=log)
             self.addCleanup(approver.wait)
@@ -85,7 +85,7 @@ class Record(unittest.TestCase):
             self.assertRegex(c[1].ctl("admin", "list").out, rf"{robot.peer_id} .* expired\n")
             set_day(85)
             self.assertIn(expiry, read_warnings(c[0]))
-            desk.type(RENEW.replace("admin.proof", "robot/admin.proof"))
+            console.type(RENEW.replace("admin.proof", "robot/admin.proof"))
             with subprocess.Popen([P2POSCTL, "-q", "--socket", c[0].socket, *watch], env={**os.environ, **env}) as renewed:
                 try:
                     wait_until("the warning ends", lambda: not read_warnings(c[0]))
@@ -96,10 +96,10 @@ class Record(unittest.TestCase):
     def test_an_upgraded_node_takes_the_admins_from_its_snapshots(self):
         with Cluster(1) as c:
             c.form()
-            node, desk = c[0], Desk(c[0])
+            node, console = c[0], Console(c[0])
             restart_as_older(node)
-            bob = create_admin(desk, "bob")
-            desk.type("for key in bob/admin.key admin.key; do p2posctl member rollback 0 --yes --admin-key @$key; done")
+            bob = create_admin(console, "bob")
+            console.type("for key in bob/admin.key admin.key; do p2posctl member rollback 0 --yes --admin-key @$key; done")
             self.assertEqual(read_record(node)[bob.peer_id], ("unknown", None))
             node.stop()
             node.runner = []
@@ -117,10 +117,10 @@ class ManyChanges(unittest.TestCase):
     def test_a_revocation_voids_more_than_64_snapshots(self):
         with Cluster(1) as c:
             c.form()
-            desk, good = Desk(c[0]), held(c[0])
-            thief = create_admin(desk, "thief")
+            console, good = Console(c[0]), held(c[0])
+            thief = create_admin(console, "thief")
             self.change(c[0], thief, 70)
-            desk.type(f"p2posctl admin revoke {thief.peer_id} --system-key @system.key --since 1h")
+            console.type(f"p2posctl admin revoke {thief.peer_id} --system-key @system.key --since 1h")
             self.assertEqual(held(c[0]), good)
             self.assertEqual(sum(s["lost"] for s in c[0].json("member", "log")["lists"]), 70)
             self.assertTrue(c[0].json("member", "log", "--verify")["complete"])
@@ -129,17 +129,17 @@ class ManyChanges(unittest.TestCase):
     def test_the_record_outlasts_the_stored_snapshots(self):
         with Cluster(1) as c:
             c.form()
-            desk = Desk(c[0])
-            thief = create_admin(desk, "thief")
+            console = Console(c[0])
+            thief = create_admin(console, "thief")
             revoke = f"p2posctl admin revoke {thief.peer_id} --system-key @system.key --since 1h"
             self.change(c[0], thief, 799)
-            self.assertEqual(desk.type(f"{revoke} --dry-run").out.count("  void "), 799)
+            self.assertEqual(console.type(f"{revoke} --dry-run").out.count("  void "), 799)
             self.assertEqual(len(c[0].json("member", "log")["lists"]), 800)
             self.change(c[0], thief, 1)
             c[0].kill()
-            self.assertEqual(read_record(c[0].start())[Admin(desk.dir).peer_id][0], "valid")
-            self.assertIn("no valid snapshot would remain", desk.type(revoke, check=False).err)
-            desk.type(f"p2posctl member rollback 0 --admin-key @admin.key && {revoke}")
+            self.assertEqual(read_record(c[0].start())[Admin(console.dir).peer_id][0], "valid")
+            self.assertIn("no valid snapshot would remain", console.type(revoke, check=False).err)
+            console.type(f"p2posctl member rollback 0 --admin-key @admin.key && {revoke}")
             self.assertEqual(read_record(c[0])[thief.peer_id][0], "revoked")
 
 
@@ -147,26 +147,26 @@ class Bundles(unittest.TestCase):
     def test_renewing_a_proof_renews_its_bundle(self):
         with Cluster(1) as c:
             c[0].init()
-            desk = Desk(c[0])
+            console = Console(c[0])
 
             def is_current(bundle: str) -> bool:
-                answer = desk.type(f"p2posctl --json admin import @{bundle} --passphrase @words --out x").json
-                return answer["valid_to"] == json.loads((desk.dir / "admin.proof").read_text())["valid_to"]
+                answer = console.type(f"p2posctl --json admin import @{bundle} --passphrase @words --out x").json
+                return answer["valid_to"] == json.loads((console.dir / "admin.proof").read_text())["valid_to"]
 
-            create_admin(desk, "bob")
-            desk.type("echo correct horse >words; echo wrong horse >wrong;"
-                      "p2posctl admin bundle --admin-key @bob/admin.key --out bob.bundle &&"
-                      "p2posctl admin bundle --admin-key @admin.key --passphrase @words --out sealed")
-            desk.type(f"{RENEW} --valid 400d")
+            create_admin(console, "bob")
+            console.type("echo correct horse >words; echo wrong horse >wrong;"
+                         "p2posctl admin bundle --admin-key @bob/admin.key --out bob.bundle &&"
+                         "p2posctl admin bundle --admin-key @admin.key --passphrase @words --out sealed")
+            console.type(f"{RENEW} --valid 400d")
             self.assertTrue(is_current("admin.bundle"))
-            before = desk.type("cat admin.* sealed bob.bundle").out
+            before = console.type("cat admin.* sealed bob.bundle").out
             for options, cause in (("sealed", "it is encrypted"), ("sealed --passphrase @wrong", "passphrase is wrong"),
                                    ("bob.bundle", "another admin"), ("admin.key", "not an admin bundle"), ("no", "not exist")):
-                self.assertIn(cause, desk.type(f"! {RENEW} --bundle {options}").err)
-            self.assertEqual(desk.type("cat admin.* sealed bob.bundle").out, before)
-            desk.type(f"{RENEW} --valid 500d --bundle sealed --passphrase @words")
+                self.assertIn(cause, console.type(f"! {RENEW} --bundle {options}").err)
+            self.assertEqual(console.type("cat admin.* sealed bob.bundle").out, before)
+            console.type(f"{RENEW} --valid 500d --bundle sealed --passphrase @words")
             self.assertTrue(is_current("sealed"))
-            self.assertIn("was not renewed: it is encrypted", desk.type(f"mv sealed admin.bundle; {RENEW}").err)
+            self.assertIn("was not renewed: it is encrypted", console.type(f"mv sealed admin.bundle; {RENEW}").err)
 
 
 if __name__ == "__main__":

@@ -12,7 +12,7 @@ import unittest
 
 from lib import advice
 from lib.abilities import needs
-from lib.advice import Desk, Row, heeded, runs, said
+from lib.advice import Console, Row, find_hint, mark_followed, runs
 from p2pos import BUILD, Answer, Cluster, Formed, Line, Net, Node, fault_library, run, strangers, timed, wait_until
 from signing import Admin
 from test_clock import shorten_heartbeats
@@ -83,8 +83,8 @@ class Joining(unittest.TestCase):
     def enter(self, c: Cluster, first: Node, join: str) -> tuple[Node, Answer]:
         """Runs the printed join command for a new node. Returns the node and the result of the command."""
         n = c.add()
-        a = Desk(n, place=n.dir).follow(join)[0]
-        n.peer_id = json.loads(Desk(n).type("p2posctl key show-id @$NODE/node.key --json").out)["peer_id"]
+        a = Console(n, place=n.dir).follow(join)[0]
+        n.peer_id = json.loads(Console(n).type("p2posctl key show-id @$NODE/node.key --json").out)["peer_id"]
         n.start()
         wait_until("it has requested to join", lambda: n.peer_id in [p["peer_id"] for p in first.json("member", "pending")["pending"]])
         return n, a
@@ -96,42 +96,42 @@ class Joining(unittest.TestCase):
     def test_four_nodes_join_by_following_the_hints(self):
         with Cluster() as c:
             first = c.add()
-            made = Desk(first, place=first.dir).type("p2posctl init --cluster demo --out $NODE/admin")
+            made = Console(first, place=first.dir).type("p2posctl init --cluster demo --out $NODE/admin")
             first.start().wait_state("healthy")
             first.peer_id = first.json("node", "id")["peer_id"]
-            desk, join = Desk(first), said(ADD_SERVER, made)
+            console, join = Console(first), find_hint(ADD_SERVER, made)
 
             second, a = self.enter(c, first, join)
-            self.assertIn(second.peer_id, desk.follow(said(PENDING, desk.type("p2posctl status")))[0].out)
-            waits = Desk(second, place=second.dir).type(f"{advice.commands(join)[0]} --wait 1s", check=False)
-            self.assertIn("--admin-key", said("approve it on a member: p2posctl member approve ID --admin-key @admin.key", waits))
-            desk.follow(said(START_AND_APPROVE, a))
-            heeded("approve it on a member: p2posctl member approve ID --admin-key @admin.key")
+            self.assertIn(second.peer_id, console.follow(find_hint(PENDING, console.type("p2posctl status")))[0].out)
+            waits = Console(second, place=second.dir).type(f"{advice.commands(join)[0]} --wait 1s", check=False)
+            self.assertIn("--admin-key", find_hint("approve it on a member: p2posctl member approve ID --admin-key @admin.key", waits))
+            console.follow(find_hint(START_AND_APPROVE, a))
+            mark_followed("approve it on a member: p2posctl member approve ID --admin-key @admin.key")
             second.wait_state("healthy")
 
             third, _ = self.enter(c, first, join)
-            desk.follow(said(APPROVE, desk.type("p2posctl member pending")))
+            console.follow(find_hint(APPROVE, console.type("p2posctl member pending")))
             third.wait_state("healthy")
 
             fourth, _ = self.enter(c, first, join)
-            there = Desk(fourth)
+            there = Console(fourth)
             text = "list its protocols: p2posctl peer identify ID"
             refused = there.type(f"p2posctl peer perf {first.peer_id}", check=False)
-            self.assertIn("/ipfs/id", there.follow(said(text, refused), words={"ID": first.peer_id})[0].out)
-            explained = there.follow(said("find out why: p2posctl explain", there.type("p2posctl member export", check=False)))
-            desk.follow(said("to approve this node, run on a member: p2posctl member approve %s --admin-key @admin.key\n",
-                             explained[0]))
+            self.assertIn("/ipfs/id", there.follow(find_hint(text, refused), words={"ID": first.peer_id})[0].out)
+            explained = there.follow(find_hint("find out why: p2posctl explain", there.type("p2posctl member export", check=False)))
+            console.follow(find_hint("to approve this node, run on a member: p2posctl member approve %s --admin-key @admin.key\n",
+                                     explained[0]))
             fourth.wait_state("healthy")
 
             # Any member can replace a truncated or expired join string.
-            member = Desk(second)
-            old = desk.type("p2posctl init --cluster demo --data-dir $NODE --join-valid 1s --json").out
+            member = Console(second)
+            old = console.type("p2posctl init --cluster demo --data-dir $NODE --join-valid 1s --json").out
             old = json.loads(old)["join"]
             for text, bad in (("copy the whole string, or print it again on any member: p2posctl node join-string", old[:-9]),
                               ("get a new join string on any member: p2posctl node join-string", old)):
                 refused = wait_until("it is refused", lambda b=bad: [a for a in [member.type(
                     f"rm -rf over; p2posctl join {b} --data-dir over", check=False)] if a.code])[0]
-                fresh = member.follow(said(text, refused))[0].out.strip()
+                fresh = member.follow(find_hint(text, refused))[0].out.strip()
                 member.type(f"rm -rf over; p2posctl join {fresh} --data-dir over")
 
     @runs(APPROVE_ELSEWHERE, "          %s; for details: p2posctl explain\n")
@@ -142,13 +142,13 @@ class Joining(unittest.TestCase):
             n.join(c.join_string)
             n.start()
             wait_until("it has requested to join", lambda: c[0].json("member", "pending")["pending"])
-            there = Desk(n, admin=c[0].dir / "admin")
-            why = there.follow(said("          %s; for details: p2posctl explain\n", there.type("p2posctl status")))[0].out
+            there = Console(n, admin=c[0].dir / "admin")
+            why = there.follow(find_hint("          %s; for details: p2posctl explain\n", there.type("p2posctl status")))[0].out
             self.assertIn(f"on a member: p2posctl member approve {n.peer_id}", why)  # the hint must not suggest creating a cluster
             refused = there.type(f"p2posctl member approve {n.peer_id} --admin-key @admin.key --yes </dev/null", check=False)
             self.assertEqual((refused.code, n.state), (1, "unconfigured"))
             self.assertEqual(len(c[0].members()), 3)
-            Desk(c[1], admin=c[0].dir / "admin").follow(said(APPROVE_ELSEWHERE, refused))
+            Console(c[1], admin=c[0].dir / "admin").follow(find_hint(APPROVE_ELSEWHERE, refused))
             n.wait_state("healthy")
             self.assertEqual(len(n.members()), 4)
 
@@ -164,12 +164,12 @@ class Joining(unittest.TestCase):
                     path.unlink()
             for n in c:
                 n.start()
-            desk = Desk(c[0])
-            (desk.dir / "all").write_text("\n".join(n.peer_id for n in c))
+            console = Console(c[0])
+            (console.dir / "all").write_text("\n".join(n.peer_id for n in c))
             wait_until("they meet", lambda: len(c[0].json("peer", "list")["peers"]) == 2)
-            (desk.dir / "some").write_text(c[0].peer_id)
-            self.assertEqual(desk.type("p2posctl member set @some --admin-key @admin.key --yes </dev/null", check=False).code, 1)
-            desk.type("p2posctl member set @all --admin-key @admin.key")
+            (console.dir / "some").write_text(c[0].peer_id)
+            self.assertEqual(console.type("p2posctl member set @some --admin-key @admin.key --yes </dev/null", check=False).code, 1)
+            console.type("p2posctl member set @all --admin-key @admin.key")
             c.wait_all("healthy")
 
     def test_a_dry_run_counts_the_members_that_are_online_now(self):
@@ -179,19 +179,19 @@ class Joining(unittest.TestCase):
             n.join(c.join_string)
             n.start()
             wait_until("it has requested to join", lambda: c[0].json("member", "pending")["pending"])
-            plan = Desk(c[0]).type(f"p2posctl member approve {n.peer_id} --dry-run").out
+            plan = Console(c[0]).type(f"p2posctl member approve {n.peer_id} --dry-run").out
             self.assertIn("online now 2 of 2: healthy after the change", plan)
             n.kill()
             wait_until("it is gone", lambda: not c[0].json("peer", "list")["peers"])
-            plan = Desk(c[0]).type(f"p2posctl member approve {n.peer_id} --dry-run").out
+            plan = Console(c[0]).type(f"p2posctl member approve {n.peer_id} --dry-run").out
             self.assertIn("online now 1 of 2: degraded after the change", plan)
 
     def test_publishing_to_a_node_creates_no_join_request(self):
         with Cluster(1) as c:
             c.form()
-            desk = Desk(c[0])
-            desk.type("p2posctl member plan > d.json && p2posctl member sign d.json --admin-key @admin.key > s.json")
-            desk.type(f"p2posctl member publish @s.json --to {c[0].addr}")
+            console = Console(c[0])
+            console.type("p2posctl member plan > d.json && p2posctl member sign d.json --admin-key @admin.key > s.json")
+            console.type(f"p2posctl member publish @s.json --to {c[0].addr}")
             self.assertEqual((c[0].status()["pending"], c[0].json("member", "pending")["pending"]), (0, []))
 
     def test_a_join_string_contains_the_addresses_of_its_node_and_then_of_others(self):
@@ -204,7 +204,7 @@ class Joining(unittest.TestCase):
                 new.join(string["join"])
                 self.assertEqual([e["address"].split("/p2p/")[1] for e in new.config["init_connections"]],
                                  [n.peer_id] * 2 + [other.peer_id] * 2)
-            again = Desk(c[0]).type("p2posctl init --cluster demo --data-dir $NODE --json")  # without the original options
+            again = Console(c[0]).type("p2posctl init --cluster demo --data-dir $NODE --json")  # without the original options
             self.assertEqual(json.loads(again.out)["join"], c.join_string)
 
     @needs("netns")
@@ -249,18 +249,19 @@ class Admins(unittest.TestCase):
             n = c[0]
             n.init("demo", "--admin-valid", "5d")
             n.start().wait_state("healthy")
-            desk = Desk(n)
-            who = Admin(desk.dir).peer_id
+            console = Console(n)
+            who = Admin(console.dir).peer_id
             self.assertEqual(self.read_signer(n), (who, True, ["admin_proof_ends"]))
-            a = desk.type("p2posctl admin proof renew @admin.proof --system-key @system.key --out admin.proof")
-            desk.follow(said(RENEWED, a))
+            a = console.type("p2posctl admin proof renew @admin.proof --system-key @system.key --out admin.proof")
+            console.follow(find_hint(RENEWED, a))
             self.assertEqual(self.read_signer(n), (who, False, []))
-            a = desk.type("p2posctl admin rotate @admin.proof --system-key @system.key --out new")
-            desk.follow(said(ROTATED, a))
-            self.assertEqual(self.read_signer(n)[:2], (Admin(desk.dir / "new").peer_id, False))
-            self.assertIn("has been revoked", desk.type("p2posctl member rollback 0 --admin-key @admin.key", check=False).err)
+            a = console.type("p2posctl admin rotate @admin.proof --system-key @system.key --out new")
+            console.follow(find_hint(ROTATED, a))
+            self.assertEqual(self.read_signer(n)[:2], (Admin(console.dir / "new").peer_id, False))
+            self.assertIn("has been revoked", console.type("p2posctl member rollback 0 --admin-key @admin.key", check=False).err)
             # Repeating the command changes nothing.
-            self.assertIn("nothing to change", desk.type("p2posctl member rollback 0 --admin-key @new/admin.key").out)
+            self.assertIn("nothing to change",
+                          console.type("p2posctl member rollback 0 --admin-key @new/admin.key").out)
 
     @runs(AHEAD)
     def test_signing_with_a_skewed_clock_needs_force(self):
@@ -273,10 +274,10 @@ class Admins(unittest.TestCase):
             odd.start()
             c.wait_full()
             wait_until("it knows", lambda: [a for a in odd.status()["alerts"] if a["type"] == "clock_skew"])
-            desk = Desk(odd, admin=c[0].dir / "admin")
+            console = Console(odd, admin=c[0].dir / "admin")
             add = f"p2posctl member add {strangers(1)[0]} --admin-key @admin.key --yes"
-            refused = desk.type(add, check=False)
-            desk.follow(said(AHEAD, refused), after=add)
+            refused = console.type(add, check=False)
+            console.follow(find_hint(AHEAD, refused), after=add)
             wait_until("it is in", lambda: len(c[0].members()) == 4)
 
 
@@ -293,17 +294,17 @@ class ControlSocket(Formed):
 
             printed = hint(b"{\n")
             self.assertIn("result", c.ask("node.id"))  # one object per line
-            heeded(printed)
+            mark_followed(printed)
             printed = hint(b"[]\n")
             c.send(re.search(r"\{.*\}", printed)[0].encode() + b"\n")
             self.assertIn("result", c.read())
-            heeded(printed)
+            mark_followed(printed)
 
             c.send(b"".join(json.dumps({"jsonrpc": "2.0", "id": i, "method": "db.check"}).encode() + b"\n" for i in range(60)))
             answers = [c.read() for _ in range(60)]
             busy = [a["error"]["data"]["hint"] for a in answers if "error" in a]
             self.assertIn("result", c.ask("db.check"))
-            heeded(busy[0])
+            mark_followed(busy[0])
 
             members = [self.node.peer_id, *strangers(5000)]
             admin = Admin(self.node.dir / "admin")
@@ -311,10 +312,10 @@ class ControlSocket(Formed):
             one = {"jsonrpc": "2.0", "method": "member.export"}
             printed = hint([{**one, "id": i} for i in range(32)])
             self.assertIn("result", c.ask("member.export"))
-            heeded(printed)
+            mark_followed(printed)
         with Line(self.node) as c:
             c.send(b'{"x":"' + b"x" * (1601 * 1024) + b'"}\n')
-            heeded(c.read()["error"]["data"]["hint"])  # the shorter lines above were accepted
+            mark_followed(c.read()["error"]["data"]["hint"])  # the shorter lines above were accepted
 
 
 START = "start it: systemctl start p2posd; see why it stopped: journalctl -u p2posd -n 30"
@@ -331,15 +332,15 @@ class Service(unittest.TestCase):
     def test_the_hints_for_a_stopped_node_work(self):
         with Cluster(1) as c:
             n = c.form()[0]
-            desk = Desk(n)
+            console = Console(n)
             n.stop()
-            started, why = desk.follow(said(START, desk.type("p2posctl status", check=False)))
+            started, why = console.follow(find_hint(START, console.type("p2posctl status", check=False)))
             self.assertEqual((started.code, n.state), (0, "healthy"))
             self.assertIn("action=stop", why.out)
             n.stop()
             (n.dir / "node.key").chmod(0o644)
             for text in (KEY_OPEN, KEY_OWNER):
-                desk.follow(said(text, desk.type("p2posd --data-dir $NODE", check=False)))
+                console.follow(find_hint(text, console.type("p2posd --data-dir $NODE", check=False)))
                 if text == KEY_OPEN:
                     os.chown(n.dir / "node.key", 65534, 65534)
             n.start().wait_state("healthy")
@@ -351,17 +352,17 @@ class Service(unittest.TestCase):
             n.stop()
             faults = Faults(n)
             n.start()
-            desk = Desk(n)
+            console = Console(n)
             change = """p2posctl rpc call config.set '{"key":"log.level","value":"\\"debug\\""}'"""
             faults.order(ENOSPC)
-            printed = said("check whether its file system is full or read-only", desk.type(change, check=False))
+            printed = find_hint("check whether its file system is full or read-only", console.type(change, check=False))
             faults.off()
-            desk.type(change)
-            heeded(printed)
+            console.type(change)
+            mark_followed(printed)
             backup = """p2posctl rpc call db.backup '{"path":"%s"}'"""
-            printed = said(BACKUP, desk.type(backup % f"{n.dir}/config.json", check=False))
-            desk.type(backup % f"{n.dir}/fresh.db")
-            heeded(printed)
+            printed = find_hint(BACKUP, console.type(backup % f"{n.dir}/config.json", check=False))
+            console.type(backup % f"{n.dir}/fresh.db")
+            mark_followed(printed)
 
     @needs("mounts", "users")
     @runs(ELSEWHERE, "run the command where the node runs")
@@ -371,15 +372,15 @@ class Service(unittest.TestCase):
             n.stop()
             n.runner = ["unshare", "--mount", "sh", "-c", 'mount --bind "$0" /mnt && exec "$@"', str(n.dir)]
             n.start(args=("--config", "/mnt/config.json"))
-            desk = Desk(n, KEY="log.level", VALUE="debug")
+            console = Console(n, KEY="log.level", VALUE="debug")
             there = f"nsenter --target {n.proc.pid} --mount --wd=/ env P2POS_SOCKET={n.socket} {BUILD}/"
             for text, typed in ((ELSEWHERE, "p2posctl config check"),
                                 ("run the command where the node runs", "p2posctl config set log.level info --dry-run")):
-                printed = said(text, desk.type(typed, check=False))
+                printed = find_hint(text, console.type(typed, check=False))
                 if advice.commands(printed):
-                    desk.follow(printed)
-                desk.type(there + typed)
-                heeded(printed)
+                    console.follow(printed)
+                console.type(there + typed)
+                mark_followed(printed)
             self.assertEqual(n.ctl("config", "get", "log.level").out, "debug\n")
 
     @needs("users")
@@ -396,14 +397,15 @@ class Service(unittest.TestCase):
                 os.chown(path, 65534, 65534)
             n.runner = ["setpriv", "--reuid=65534", "--clear-groups"]
             n.start(args=("--config", f"{etc}/config.json"))
-            desk = Desk(n, KEY="log.level", VALUE="debug")
-            a = desk.type("""p2posctl rpc call config.set '{"key":"log.level","value":"\\"debug\\""}'""", check=False)
-            desk.follow(said("the service has read-only access to the file, so run: sudo p2posctl config set KEY VALUE", a))
+            console = Console(n, KEY="log.level", VALUE="debug")
+            a = console.type("""p2posctl rpc call config.set '{"key":"log.level","value":"\\"debug\\""}'""",
+                             check=False)
+            console.follow(find_hint("the service has read-only access to the file, so run: sudo p2posctl config set KEY VALUE", a))
             self.assertEqual(n.ctl("config", "get", "log.level").out, "debug\n")
             if int(pathlib.Path("/proc/sys/net/core/rmem_max").read_text()) < 7340032:
-                desk.heed(Row(BUFFER, "cat $NODE/p2posd.log"))
+                console.follow_row(Row(BUFFER, "cat $NODE/p2posd.log"))
             else:
-                heeded(BUFFER)  # the limit is already high enough
+                mark_followed(BUFFER)  # the limit is already high enough
 
     @needs("mounts")
     @runs("install p2pos and run this as root; or set up a standalone node: --data-dir DIR", "run the installer to create it: ./install.sh",
@@ -411,14 +413,14 @@ class Service(unittest.TestCase):
     def test_the_hints_about_the_service_directories_work(self):
         with Cluster(1) as c:
             c[0].dir.joinpath("admin").mkdir()
-            desk = Desk(c[0], machine=True)
+            console = Console(c[0], machine=True)
             init = f"{BUILD}/p2posctl init --cluster demo"
-            desk.heed(Row("install p2pos and run this as root; or set up a standalone node: --data-dir DIR", init, words={"DIR": "own"}))
-            (desk.dir / "machine/var/lib/p2pos").mkdir()
-            desk.heed(Row("run the installer to create it: ./install.sh", init, init))
-            key = desk.dir / "machine/var/lib/p2pos/node.key"
+            console.follow_row(Row("install p2pos and run this as root; or set up a standalone node: --data-dir DIR", init, words={"DIR": "own"}))
+            (console.dir / "machine/var/lib/p2pos").mkdir()
+            console.follow_row(Row("run the installer to create it: ./install.sh", init, init))
+            key = console.dir / "machine/var/lib/p2pos/node.key"
             os.chown(key, 65534, 65534)
-            desk.heed(Row("if this is the right file, change its owner: chown p2pos:p2pos %s", init, init))
+            console.follow_row(Row("if this is the right file, change its owner: chown p2pos:p2pos %s", init, init))
             self.assertEqual(key.stat().st_uid, 990)
 
     @needs("mounts")
@@ -427,25 +429,25 @@ class Service(unittest.TestCase):
         with Cluster(1) as c:
             n = c[0]
             n.dir.joinpath("admin").mkdir()
-            desk = Desk(n, machine=True)
-            (desk.dir / "machine/var/lib/p2pos").mkdir()
-            desk.type(f"./install.sh; {BUILD}/p2posctl init --cluster demo --listen {n.listen}")
+            console = Console(n, machine=True)
+            (console.dir / "machine/var/lib/p2pos").mkdir()
+            console.type(f"./install.sh; {BUILD}/p2posctl init --cluster demo --listen {n.listen}")
             for place in ("run/p2pos", "var/lib/p2pos"):
-                os.chown(desk.dir / "machine" / place, 990, 990)
-            n.socket = desk.dir / "machine/run/p2pos/p2posd.sock"
+                os.chown(console.dir / "machine" / place, 990, 990)
+            n.socket = console.dir / "machine/run/p2pos/p2posd.sock"
 
             def start() -> None:
                 n.proc = subprocess.Popen(["unshare", "--mount", "sh", "-c", advice.MACHINE, f"exec setpriv --reuid=990 --regid=990 --clear-groups {BUILD}/p2posd"],
-                                          env={**os.environ, "DESK": str(desk.dir), "INVOCATION_ID": "1"}, stderr=subprocess.DEVNULL)
+                                          env={**os.environ, "CONSOLE_DIR": str(console.dir), "INVOCATION_ID": "1"}, stderr=subprocess.DEVNULL)
                 n.wait_ready()
             start()
-            printed = said(STOP, desk.type("p2posctl node stop", check=False))
+            printed = find_hint(STOP, console.type("p2posctl node stop", check=False))
             for command in advice.commands(printed):
                 if not n.running:
                     start()
-                desk.type(command, after="p2posctl node stop")
+                console.type(command, after="p2posctl node stop")
                 wait_until("it has stopped", lambda: not n.running)
-            heeded(printed)
+            mark_followed(printed)
 
 
 if __name__ == "__main__":

@@ -8,7 +8,7 @@ import tempfile
 import unittest
 
 from lib.abilities import needs
-from lib.advice import Desk, Row, runs
+from lib.advice import Console, Row, runs
 from p2pos import Formed, fault_library, join_string, strangers
 from signing import Admin
 
@@ -44,7 +44,7 @@ sys.exit(subprocess.run(sys.argv[2:], check=False).returncode)
 """
 
 # These run against a two-node cluster. The working directory has the admin files and those of
-# WithDesk.setUpClass().
+# WithConsole.setUpClass().
 WORDS = [
     Row("use a duration such as 500ms, 30s or 5m", "p2posctl --timeout soon status", "p2posctl --timeout 30s status"),
     Row("use auto, always or never", "p2posctl --color red status", "p2posctl --color never status"),
@@ -289,60 +289,60 @@ UNPRIVILEGED = [
 ]
 
 
-class WithDesk(Formed):
+class WithConsole(Formed):
     SIZE = 2
 
     @classmethod
     def setUpClass(cls):
         super().setUpClass()
         here = pathlib.Path(__file__).parent
-        cls.desk = desk = Desk(cls.node, ID=cls.other.peer_id, ADDR=cls.other.addr)
-        signer = f"{sys.executable} {desk.dir}/signer.py"
-        (desk.dir / "signer.py").write_text(
+        cls.console = console = Console(cls.node, ID=cls.other.peer_id, ADDR=cls.other.addr)
+        signer = f"{sys.executable} {console.dir}/signer.py"
+        (console.dir / "signer.py").write_text(
             f"import sys\nsys.path.insert(0, {str(here)!r})\nfrom signing import Key\n"
             "print(Key.load(sys.argv[1]).sign(sys.stdin.read()))\n")
-        (desk.dir / "odd.py").write_text(ODD)
+        (console.dir / "odd.py").write_text(ODD)
         clock = fault_library()
-        desk.words["YESTERDAY"] = f"env LD_PRELOAD={clock['LD_PRELOAD']} P2POS_CLOCK_OFFSET_S=-86400"
-        desk.type("p2posctl admin new --cluster demo --system-key @system.key --out bob && cp bob/admin.key bob.key")
-        admin = Admin(desk.dir)
-        (desk.dir / "old.proof").write_text(json.dumps(admin.prove("2020-01-01T00:00:00Z", "2021-01-01T00:00:00Z")))
+        console.words["YESTERDAY"] = f"env LD_PRELOAD={clock['LD_PRELOAD']} P2POS_CLOCK_OFFSET_S=-86400"
+        console.type("p2posctl admin new --cluster demo --system-key @system.key --out bob && cp bob/admin.key bob.key")
+        admin = Admin(console.dir)
+        (console.dir / "old.proof").write_text(json.dumps(admin.prove("2020-01-01T00:00:00Z", "2021-01-01T00:00:00Z")))
         admin.proof = admin.prove("2020-01-01T00:00:00Z", "2021-01-01T00:00:00Z")
-        (desk.dir / "old.json").write_text(json.dumps(admin.snapshot([cls.node.peer_id], "2020-06-01T00:00:00Z")))
+        (console.dir / "old.json").write_text(json.dumps(admin.snapshot([cls.node.peer_id], "2020-06-01T00:00:00Z")))
         for name, key in (("forge", {"auto_tls": {"forge_auth": "hush"}}),
                           ("key", {"node_private_key": (cls.node.dir / "node.key").read_text().strip()})):
-            (desk.dir / f"{name}.json").write_text(json.dumps({**cls.node.config, **key}))
-            (desk.dir / f"{name}.json").chmod(0o644)
+            (console.dir / f"{name}.json").write_text(json.dumps({**cls.node.config, **key}))
+            (console.dir / f"{name}.json").chmod(0o644)
         members = [cls.node.peer_id, cls.other.peer_id]
-        (desk.dir / "two.txt").write_text("\n".join(members))
-        (desk.dir / "five.txt").write_text("\n".join([*members, *UNKNOWN_IDS[1:]]))
-        draft = json.loads(desk.type("p2posctl member plan").out)
-        for name, change in (("draft", {}), ("bare", {"base": None}), ("named", {"issuer_peer_id": Admin(desk.dir / "bob").peer_id})):
-            (desk.dir / f"{name}.json").write_text(json.dumps({k: v for k, v in {**draft, **change}.items() if v is not None}))
-        desk.words["SIGNER"] = signer
+        (console.dir / "two.txt").write_text("\n".join(members))
+        (console.dir / "five.txt").write_text("\n".join([*members, *UNKNOWN_IDS[1:]]))
+        draft = json.loads(console.type("p2posctl member plan").out)
+        for name, change in (("draft", {}), ("bare", {"base": None}), ("named", {"issuer_peer_id": Admin(console.dir / "bob").peer_id})):
+            (console.dir / f"{name}.json").write_text(json.dumps({k: v for k, v in {**draft, **change}.items() if v is not None}))
+        console.words["SIGNER"] = signer
 
-    def heed(self, rows: list[Row]) -> None:
+    def follow_rows(self, rows: list[Row]) -> None:
         for row in rows:
             with self.subTest(row.text):
-                self.desk.heed(row)
+                self.console.follow_row(row)
 
 
-class Arguments(WithDesk):
+class Arguments(WithConsole):
     @runs(*[r.text for r in WORDS])
     def test_the_hints_for_wrong_arguments_work(self):
-        self.heed(WORDS)
+        self.follow_rows(WORDS)
 
 
-class Setup(WithDesk):
+class Setup(WithConsole):
     @runs(*[r.text for r in KEYS])
     def test_the_hints_for_keys_and_files_work(self):
-        self.heed(KEYS)
+        self.follow_rows(KEYS)
 
     @needs("netns")  # join --local sends a multicast query
     @runs(*[r.text for r in SETTING_UP])
     def test_the_hints_for_setup_commands_work(self):
-        self.desk.words.update(JOIN=self.cluster.join_string, MEMBER=self.other.dir)
-        self.heed(SETTING_UP)
+        self.console.words.update(JOIN=self.cluster.join_string, MEMBER=self.other.dir)
+        self.follow_rows(SETTING_UP)
 
     @needs("users")
     @runs(*[r.text for r in UNPRIVILEGED])
@@ -351,19 +351,19 @@ class Setup(WithDesk):
             pathlib.Path(tmp).chmod(0o755)
             shutil.copy(self.node.dir / "config.json", tmp)
             (pathlib.Path(tmp) / "config.json").chmod(0o644)
-            self.desk.words["OPEN"] = tmp
-            self.heed(UNPRIVILEGED)
+            self.console.words["OPEN"] = tmp
+            self.follow_rows(UNPRIVILEGED)
 
 
-class Signing(WithDesk):
+class Signing(WithConsole):
     @runs(*[r.text for r in SIGNING])
     def test_the_hints_for_signing_and_publishing_work(self):
         hashes = []
         while not hashes or sum(h[0] == hashes[0][0] for h in hashes) < 2 or hashes[0][0].isdigit():
-            self.desk.type(f"{SIGN_NEW} > x.json && p2posctl member publish @x.json")
+            self.console.type(f"{SIGN_NEW} > x.json && p2posctl member publish @x.json")
             hashes = [s["hash"] for s in self.node.json("member", "history")["snapshots"]]
-        self.desk.words.update(SHORT=hashes[0][0], HASH=hashes[0][:12])
-        self.heed(SIGNING)
+        self.console.words.update(SHORT=hashes[0][0], HASH=hashes[0][:12])
+        self.follow_rows(SIGNING)
 
 
 if __name__ == "__main__":

@@ -9,7 +9,7 @@ import unittest
 
 from explain_score import small_disk
 from lib.abilities import needs
-from lib.advice import Desk, Row, heeded, runs, said
+from lib.advice import Console, Row, find_hint, mark_followed, runs
 from p2pos import BUILD, Cluster, Formed, Node, fault_library, free_port, strangers, timed, wait_until
 from signing import Admin
 from test_dns import Server
@@ -41,9 +41,9 @@ s.listen()
 def talk(c):
     for line in c.makefile():
         ask = json.loads(line)
-        said = {'result': {'version': '1', 'pid': 1}} if ask['method'] == 'rpc.hello' else \\
+        outcome = {'result': {'version': '1', 'pid': 1}} if ask['method'] == 'rpc.hello' else \\
             {'error': {'code': 1002, 'message': 'busy', 'data': {'reason': 'busy'}}}
-        c.sendall(json.dumps({'jsonrpc': '2.0', 'id': ask['id'], **said}).encode() + b'\\n')
+        c.sendall(json.dumps({'jsonrpc': '2.0', 'id': ask['id'], **outcome}).encode() + b'\\n')
 def take():
     while True: threading.Thread(target=talk, args=(s.accept()[0],), daemon=True).start()
 threading.Thread(target=take, daemon=True).start()
@@ -52,7 +52,7 @@ sys.exit(subprocess.run(sys.argv[1:], check=False).returncode)
 
 
 def checks(node: Node, text: str, *of: str) -> str:
-    return said(text, node.ctl("doctor", *of, check=False))
+    return find_hint(text, node.ctl("doctor", *of, check=False))
 
 
 class Doctor(Formed):
@@ -61,45 +61,46 @@ class Doctor(Formed):
     @timed  # one row has a timeout of 3 s, and a heartbeat that is 2 s late looks like clock skew
     @runs(*[r.text for r in CHECKS], FIREWALL)
     def test_hints_of_the_general_checks_work(self):
-        desk = Desk(self.node, ADDR=self.other.addr, PRELOAD=" ".join(f"{k}={v}" for k, v in fault_library().items()))
-        (desk.dir / "starting.py").write_text(STARTING)
+        console = Console(self.node, ADDR=self.other.addr,
+                          PRELOAD=" ".join(f"{k}={v}" for k, v in fault_library().items()))
+        (console.dir / "starting.py").write_text(STARTING)
         for row in CHECKS:
             with self.subTest(row.text):
-                desk.heed(row)
+                console.follow_row(row)
         # A node that dialled all its connections itself has no evidence that its port is open.
-        printed = wait_until("a node has had no inbound connection", lambda: [said(FIREWALL, a) for a in [
+        printed = wait_until("a node has had no inbound connection", lambda: [find_hint(FIREWALL, a) for a in [
             n.ctl("doctor", "--first-node", check=False) for n in self.cluster] if "firewall in front of" in a.out])[0]
         for n, other in ((self.node, self.other), (self.other, self.node)):
             n.ctl("peer", "trace", other.addr)
-        heeded(printed)
+        mark_followed(printed)
 
     @needs("mounts")
     @runs(BUFFERS, INSTALLED, OWNER, "use sudo")
     def test_the_hints_about_file_owners_and_udp_buffers_work(self):
-        desk = Desk(self.node)
-        desk.heed(Row(BUFFERS, SMALL % ""))
-        desk.heed(Row(INSTALLED, SMALL % "touch /usr/lib/sysctl.d/00-p2pos.conf; "))
+        console = Console(self.node)
+        console.follow_row(Row(BUFFERS, SMALL % ""))
+        console.follow_row(Row(INSTALLED, SMALL % "touch /usr/lib/sysctl.d/00-p2pos.conf; "))
         with tempfile.TemporaryDirectory() as tmp:
             pathlib.Path(tmp).chmod(0o755)
             shutil.copy(self.node.dir / "config.json", tmp)
-            desk.heed(Row("use sudo", f"nobody p2posctl --socket {tmp}/p2posd.sock doctor", codes=(0, 1)))
-        there = Desk(self.node, machine=True)
+            console.follow_row(Row("use sudo", f"nobody p2posctl --socket {tmp}/p2posd.sock doctor", codes=(0, 1)))
+        there = Console(self.node, machine=True)
         (there.dir / "machine/var/lib/p2pos").mkdir()
         there.type(f"./install.sh; {BUILD}/p2posctl init --cluster demo")
         key = there.dir / "machine/var/lib/p2pos/node.key"
         os.chown(key, 65534, 65534)
-        there.heed(Row(OWNER, f"{BUILD}/p2posctl --socket /run/p2pos/p2posd.sock doctor"))
+        there.follow_row(Row(OWNER, f"{BUILD}/p2posctl --socket /run/p2pos/p2posd.sock doctor"))
         self.assertEqual(key.stat().st_uid, 990)
 
     @runs("p2posctl explain")
     def test_without_a_direct_fix_doctor_points_to_explain(self):
-        desk = Desk(self.node)
-        admin = Admin(desk.dir)
+        console = Console(self.node)
+        admin = Admin(console.dir)
         admin.proof = admin.prove("2020-01-01T00:00:00Z", "2021-01-01T00:00:00Z")
         self.node.rpc("member.verify", snapshot={})
         with contextlib.suppress(AssertionError):
             self.node.rpc("member.publish", snapshot=admin.snapshot([self.node.peer_id], "2022-06-01T00:00:00Z"))
-        desk.heed(Row("p2posctl explain", "p2posctl doctor | grep -A 1 ' state '"))
+        console.follow_row(Row("p2posctl explain", "p2posctl doctor | grep -A 1 ' state '"))
 
 
 class WithoutCluster(unittest.TestCase):
@@ -124,8 +125,8 @@ class Dns(unittest.TestCase):
             n.start()
             printed = checks(n, RESOLVER)
             with Server([good, bad], port=port):
-                heeded(printed)
-                self.assertIn("nonsense", Desk(n).follow(checks(n, NAMES))[0].out)
+                mark_followed(printed)
+                self.assertIn("nonsense", Console(n).follow(checks(n, NAMES))[0].out)
             with Server([("_dnsaddr.init.test", f"dnsaddr={n.addr.replace(n.peer_id, strangers(1)[0])}")], port=port):
                 printed = checks(n, RECORD, "--first-node")
             for stale in (n.addr.replace("127.0.0.1", "127.0.0.77"), n.addr.replace(f"/{n.port}/", "/1/")):
@@ -135,7 +136,7 @@ class Dns(unittest.TestCase):
                 self.assertNotRegex(report, "ok +dns")
             with Server([("_dnsaddr.init.test", printed.split()[-1])], port=port):
                 self.assertIn("lists this node, 1 records", n.ctl("doctor", "--first-node", check=False).out)
-            heeded(printed)
+            mark_followed(printed)
 
 
 class Disk(unittest.TestCase):
@@ -152,14 +153,14 @@ class Disk(unittest.TestCase):
             ballast.unlink()
             self.assertIn("MiB free", n.ctl("doctor", check=False).out)
             self.assertNotIn("free up disk space", n.ctl("doctor", check=False).out)
-            heeded(printed)
+            mark_followed(printed)
             n.stop()
-            desk = Desk(n)
-            desk.type(f"mount -o remount,ro {at}")
+            console = Console(n)
+            console.type(f"mount -o remount,ro {at}")
             printed = checks(n, "remount it read-write")
-            desk.type(f"mount -o remount,rw {at}")
+            console.type(f"mount -o remount,rw {at}")
             self.assertNotIn("read-only", n.ctl("doctor", check=False).out)
-            heeded(printed)
+            mark_followed(printed)
 
 
 if __name__ == "__main__":

@@ -16,7 +16,7 @@ import unittest
 
 from explain_score import FAULTS, hosts, newcomer, publish, small_disk, stamp
 from lib.abilities import needs
-from lib.advice import Desk, heeded, runs, said
+from lib.advice import Console, find_hint, mark_followed, runs
 from lib.side_by_side import run_all
 from p2pos import PATIENCE, Cluster, Net, Node, fault_library, run, wait_until
 from signing import Admin
@@ -39,7 +39,8 @@ def choose_pause(node: Node) -> float:
 
 def wait_for_hint(node: Node, text: str, *of: str) -> str:
     """Waits until `explain` prints the hint, and returns it as printed."""
-    return wait_until(f"{text!r} in explain", lambda: said(text, node.ctl("explain", *of, check=False)), 4 * PATIENCE,
+    return wait_until(f"{text!r} in explain", lambda: find_hint(text, node.ctl("explain", *of, check=False)),
+                      4 * PATIENCE,
                       choose_pause(node))
 
 
@@ -47,7 +48,7 @@ def wait_until_fixed(node: Node, printed: str) -> None:
     """Waits until `explain` no longer prints the hint."""
     wait_until("the hint is gone", lambda: printed not in node.ctl("explain", check=False).out,
                pause=choose_pause(node))
-    heeded(printed)
+    mark_followed(printed)
 
 
 def restart(node: Node, **config: object) -> None:
@@ -79,9 +80,9 @@ class Network(unittest.TestCase):
     @runs(OPEN_THERE, IF_UP)
     def a_firewall_there(self):
         with inject("tcp_firewalled") as (n, of):
-            Desk(n).follow(wait_for_hint(n, IF_UP), codes=ANY)
+            Console(n).follow(wait_for_hint(n, IF_UP), codes=ANY)
             printed = wait_for_hint(n, OPEN_THERE)
-            Desk(n).follow(printed, codes=ANY)
+            Console(n).follow(printed, codes=ANY)
             of["net"].heal()
             wait_until_fixed(n, printed)
 
@@ -90,7 +91,7 @@ class Network(unittest.TestCase):
         with hosts(3, transports=["tcp"]) as (net, c):
             net.rules(net.names[0], "meta l4proto tcp drop")
             printed = wait_for_hint(c[0], OPEN_HERE)
-            Desk(c[0]).follow(printed, codes=ANY)
+            Console(c[0]).follow(printed, codes=ANY)
             net.heal()
             wait_until_fixed(c[0], printed)
 
@@ -98,7 +99,7 @@ class Network(unittest.TestCase):
     def a_path_that_is_cut_one_way(self):
         with inject("one_way_partition") as (n, of):
             printed = wait_for_hint(n, COMPARE)
-            Desk(n).follow(printed, codes=ANY)
+            Console(n).follow(printed, codes=ANY)
             of["net"].heal()
             wait_until_fixed(n, printed)
 
@@ -107,7 +108,7 @@ class Network(unittest.TestCase):
         with hosts(3) as (net, c):
             run(["ip", "link", "set", "eth0", "down"], netns=net.names[0])
             printed = wait_for_hint(c[0], CABLE)
-            Desk(c[0]).follow(printed, codes=(1,))
+            Console(c[0]).follow(printed, codes=(1,))
             run(["ip", "link", "set", "eth0", "up"], netns=net.names[0])
             wait_until_fixed(c[0], printed)
 
@@ -122,7 +123,7 @@ class Network(unittest.TestCase):
     def packets_that_are_lost(self):
         with inject("thirty_percent_loss") as (n, of):
             printed = wait_for_hint(n, LOSS)
-            self.assertIn("eth0", Desk(n).follow(printed)[0].out)
+            self.assertIn("eth0", Console(n).follow(printed)[0].out)
             of["net"].heal()
             wait_until_fixed(n, printed)
 
@@ -131,7 +132,7 @@ class Network(unittest.TestCase):
         with inject("mtu_hole") as (n, of):
             printed = wait_for_hint(n, MTU)
             for each in of["c"]:
-                Desk(each, IF="eth0").follow(printed)
+                Console(each, IF="eth0").follow(printed)
             wait_until_fixed(n, printed)
 
     @runs(ENTRY)
@@ -143,7 +144,7 @@ class Network(unittest.TestCase):
             c[1].join(first["join"])
             c[1].start()
             printed = wait_for_hint(c[1], ENTRY)
-            Desk(c[1]).follow(printed, codes=ANY)
+            Console(c[1]).follow(printed, codes=ANY)
             net.heal()
             wait_for_join_request(c[0], c[1])
 
@@ -180,20 +181,20 @@ class Nodes(unittest.TestCase):
         with inject("node_killed") as (n, of):
             printed = wait_for_hint(n, START)
             self.assertIn("0 more", wait_for_hint(n, STAYS))
-            heeded("the cluster tolerates 0 more failures")
+            mark_followed("the cluster tolerates 0 more failures")
             of["c"][1].kill()
             self.assertIn("1 more", wait_for_hint(n, BECOMES))
-            Desk(of["c"][1]).type("systemctl start p2posd")
+            Console(of["c"][1]).type("systemctl start p2posd")
             n.wait_state("healthy")
-            heeded("the node becomes healthy when 1 more member is online")
-            Desk(of["c"][2]).follow(printed)
+            mark_followed("the node becomes healthy when 1 more member is online")
+            Console(of["c"][2]).follow(printed)
             wait_until_fixed(n, printed)
 
     @runs(FROZEN)
     def test_the_fix_for_a_stalled_node_works(self):
         with inject("node_frozen") as (n, of):
             printed = wait_for_hint(n, FROZEN)
-            Desk(of["c"][2]).follow(printed)
+            Console(of["c"][2]).follow(printed)
             of["c"][2].thaw()
             wait_until_fixed(n, printed)
 
@@ -209,9 +210,9 @@ class Nodes(unittest.TestCase):
                 wait_until("it is offline", lambda: c[0].members()[c[2].peer_id] == "offline")
                 c[2].start()
                 c.wait_mesh()
-                return said(ENDS, c[0].ctl("explain", check=False))
+                return find_hint(ENDS, c[0].ctl("explain", check=False))
             printed = wait_until("it is noticed", end)
-            self.assertIn("action=start", Desk(c[2]).follow(printed)[0].out)
+            self.assertIn("action=start", Console(c[2]).follow(printed)[0].out)
 
     @needs("netns")
     @runs(ONE_KEY)
@@ -222,25 +223,25 @@ class Nodes(unittest.TestCase):
             self.assertNotEqual(c[2].ctl("lease", "run", "job", "--timeout", "1s", "--", "true", check=False).code, 0)
             clone.stop()
             (clone.dir / "node.key").rename(clone.dir / "away")
-            Desk(clone, place=clone.dir).type(f"p2posctl join {n.json('node', 'join-string')['join']}")
+            Console(clone, place=clone.dir).type(f"p2posctl join {n.json('node', 'join-string')['join']}")
             clone.start()
             clone.peer_id = clone.json("node", "id")["peer_id"]
             c.approve(clone.peer_id)
             c.wait_full()
             self.assertEqual(len(n.members()), 4)
-            heeded(printed)
+            mark_followed(printed)
 
     @runs(TWO_LISTS)
     def test_the_hint_for_equivocation_works(self):
         with inject("equivocation") as (n, _):
-            Desk(n, DIR="fresh").follow(wait_for_hint(n, TWO_LISTS))
+            Console(n, DIR="fresh").follow(wait_for_hint(n, TWO_LISTS))
 
     @runs(CLOCK, OFFSET)
     def test_the_fix_for_clock_skew_works(self):
         with inject("clock_off") as (n, _):
             printed = wait_for_hint(n, CLOCK)
-            Desk(n).follow(printed)
-            Desk(n).follow(said(OFFSET, n.ctl("doctor", check=False)))
+            Console(n).follow(printed)
+            Console(n).follow(find_hint(OFFSET, n.ctl("doctor", check=False)))
             restart(n)
             wait_until_fixed(n, printed)
 
@@ -248,7 +249,7 @@ class Nodes(unittest.TestCase):
     def test_the_hint_for_the_guest_limit_works(self):
         with inject("guest_limit_reached") as (n, of):
             printed = wait_for_hint(n, GUESTS)
-            who = Desk(n).follow(printed)[0].out
+            who = Console(n).follow(printed)[0].out
             self.assertTrue([x for x in of["c"] if x.peer_id in who])
 
 
@@ -274,7 +275,7 @@ class Membership(unittest.TestCase):
     def test_the_fix_for_a_removed_node_works(self):
         with inject("removed_by_an_admin") as (n, of):
             for text in (REMOVED, ADD):
-                Desk(of["c"][0]).follow(wait_for_hint(n, text))
+                Console(of["c"][0]).follow(wait_for_hint(n, text))
                 n.wait_state("healthy")
                 if text == REMOVED:
                     of["c"][0].json("member", "remove", n.peer_id, "--admin-key", of["c"].admin_key, "--yes")
@@ -289,7 +290,7 @@ class Membership(unittest.TestCase):
                 n.join(c.join_string)
                 n.start()
                 wait_for_join_request(c[0], n)
-                Desk(c[0]).follow(wait_for_hint(n, APPROVE) if text == APPROVE else wait_for_hint(c[0], REQUESTED, n.peer_id))
+                Console(c[0]).follow(wait_for_hint(n, APPROVE) if text == APPROVE else wait_for_hint(c[0], REQUESTED, n.peer_id))
                 n.wait_state("healthy")
 
     @runs(UNREACHED)
@@ -315,9 +316,9 @@ class Membership(unittest.TestCase):
             n = c.form()[0]
             publish(n, Admin(n.dir / "admin").snapshot([n.peer_id, "node-two"], stamp(seconds=2)), "--force")
             printed = wait_for_hint(n, ODD)
-            desk = Desk(n)
-            (desk.dir / "all").write_text(n.peer_id)
-            desk.type("p2posctl member set @all --admin-key @admin.key --force")
+            console = Console(n)
+            (console.dir / "all").write_text(n.peer_id)
+            console.type("p2posctl member set @all --admin-key @admin.key --force")
             wait_until_fixed(n, printed)
 
     @runs(CLUSTER_ID, SYSTEM_KEY, NO_KEY)
@@ -329,32 +330,32 @@ class Membership(unittest.TestCase):
             wait_until_fixed(n, printed)
         with inject("wrong_system_key") as (n, _):
             printed = wait_for_hint(n, SYSTEM_KEY)
-            right = Desk(n.cluster[0]).follow(printed)[0].out.strip()
+            right = Console(n.cluster[0]).follow(printed)[0].out.strip()
             restart(n, system_pubkey=right)
             n.wait_state("healthy")
             restart(n, system_pubkey="")
-            Desk(n, place=n.dir, STRING=n.cluster.join_string).follow(wait_for_hint(n, NO_KEY))
+            Console(n, place=n.dir, STRING=n.cluster.join_string).follow(wait_for_hint(n, NO_KEY))
             restart(n)
             n.wait_state("healthy")
 
     @runs(RENEW)
     def test_the_fix_for_an_expired_proof_works(self):
         with inject("proof_expired") as (n, _):
-            printed, desk = wait_for_hint(n, RENEW), Desk(n)
-            desk.env = n.extra_env  # p2posctl needs the same shifted clock as the node
-            desk.follow(printed)
+            printed, console = wait_for_hint(n, RENEW), Console(n)
+            console.env = n.extra_env  # p2posctl needs the same shifted clock as the node
+            console.follow(printed)
             wait_until_fixed(n, printed)
 
     @runs(SIGN_AGAIN, CHECK_CLOCK)
     def test_the_fixes_for_a_proof_that_is_not_yet_valid_work(self):
         with Cluster(1) as c:
-            n, desk = c.form()[0], Desk(c[0])
+            n, console = c.form()[0], Console(c[0])
             for days in (1, 0):
-                admin = Admin(desk.dir)
+                admin = Admin(console.dir)
                 if days:
                     admin.proof = admin.prove(stamp(days=1), stamp(days=100))
-                (desk.dir / "s").write_text(json.dumps(admin.snapshot([n.peer_id], stamp(seconds=2))))
-                desk.type(f"p2posctl member publish @s --to {n.addr}", check=not days)
+                (console.dir / "s").write_text(json.dumps(admin.snapshot([n.peer_id], stamp(seconds=2))))
+                console.type(f"p2posctl member publish @s --to {n.addr}", check=not days)
                 if days:
                     printed = wait_for_hint(n, SIGN_AGAIN)
             wait_until_fixed(n, printed)
@@ -370,7 +371,7 @@ class Membership(unittest.TestCase):
         with inject("snapshot_from_the_future") as (n, of):
             printed = wait_for_hint(n, SET_CLOCK)
             restart(of["ahead"])
-            Desk(n).follow(printed)
+            Console(n).follow(printed)
             wait_until_fixed(n, printed)
 
 
@@ -389,7 +390,7 @@ class Bootstrap(unittest.TestCase):
     def test_the_fixes_for_unresolvable_names_work(self):
         with inject("dns_gone") as (n, _):
             first = n.cluster[0]
-            Desk(n).follow(wait_for_hint(n, DNS), codes=ANY)
+            Console(n).follow(wait_for_hint(n, DNS), codes=ANY)
             with Server([("_dnsaddr.init.test", f"dnsaddr={first.addr}")]) as server:
                 restart(n, dns={"servers": [server.address]})
                 wait_for_join_request(first, n)
@@ -399,7 +400,7 @@ class Bootstrap(unittest.TestCase):
             server.proc.kill()
             server.proc.wait()
             with Server([("_dnsaddr.init.test", f"dnsaddr={c[0].addr}")], port=server.port):
-                Desk(n).follow(printed)
+                Console(n).follow(printed)
                 wait_for_join_request(c[0], n)
 
     @runs(HOST)
@@ -410,7 +411,7 @@ class Bootstrap(unittest.TestCase):
             entry = json.loads(re.search(r"{.*}", printed)[0].replace("PORT", str(c[0].port)))
             restart(n, init_connections=[entry])
             wait_for_join_request(c[0], n)
-            heeded(printed)
+            mark_followed(printed)
 
     @runs(RECORD)
     def test_the_fix_for_a_stale_txt_record_works(self):
@@ -421,7 +422,7 @@ class Bootstrap(unittest.TestCase):
             first.configure(listen=[first.listen])
             first.start()
             wait_for_join_request(first, n)
-            heeded(printed)
+            mark_followed(printed)
 
     @runs(OTHER_ID)
     def test_the_fix_for_a_wrong_peer_id_in_an_address_works(self):
@@ -429,13 +430,13 @@ class Bootstrap(unittest.TestCase):
             printed = wait_for_hint(n, OTHER_ID)
             restart(n, init_connections=[{"type": "multiaddr", "address": of["c"][0].addr}])
             wait_for_join_request(of["c"][0], n)
-            heeded(printed)
+            mark_followed(printed)
 
     @runs(NOWHERE)
     def test_the_fix_for_missing_bootstrap_addresses_works(self):
         with inject("no_bootstrap_configured") as (n, _):
             printed = wait_for_hint(n, NOWHERE)
-            Desk(n, place=n.dir, STRING=n.cluster.join_string).follow(printed)
+            Console(n, place=n.dir, STRING=n.cluster.join_string).follow(printed)
             wait_for_join_request(n.cluster[0], n)
 
     @runs(DOWN)
@@ -449,7 +450,7 @@ class Bootstrap(unittest.TestCase):
             printed = wait_for_hint(n, DOWN)
             c[0].start()
             wait_for_join_request(c[0], n)
-            heeded(printed)
+            mark_followed(printed)
 
 
 LOW_SPACE, FILES = "free up space on that file system; the node recovers automatically", "raise LimitNOFILE= in the systemd unit, or lower limits.connections"
@@ -483,7 +484,7 @@ class Machine(unittest.TestCase):
             printed = wait_for_hint(n, FULL)
             os.truncate(ballast, 0)
             n.start().wait_state("healthy")
-            heeded(printed)
+            mark_followed(printed)
 
     @needs("mounts")
     @runs(READ_ONLY)
@@ -493,14 +494,14 @@ class Machine(unittest.TestCase):
             run(["mount", "-o", "remount,rw", of["at"]])
             n.proc = None
             n.start().wait_state("healthy")
-            heeded(printed)
+            mark_followed(printed)
 
     @runs(START_FAILED)
     def test_the_fix_for_a_port_in_use_works(self):
         with inject("port_taken_at_start") as (n, of):
             printed = wait_for_hint(n, START_FAILED)
             of["s"].close()
-            Desk(n).follow(printed)
+            Console(n).follow(printed)
             n.wait_state("healthy")
 
     @needs("users")
@@ -508,27 +509,27 @@ class Machine(unittest.TestCase):
     def test_the_fix_for_descriptor_exhaustion_works(self):
         with inject("descriptors_exhausted") as (n, _):
             printed = wait_for_hint(n, FILES)
-            Desk(n).type("systemctl restart p2posd")  # the restart restores the unit's descriptor limit
+            Console(n).type("systemctl restart p2posd")  # the restart restores the unit's descriptor limit
             wait_until_fixed(n, printed)
 
     @runs(STOPPED, SOCKET, STALLED)
     def test_the_hints_for_an_unresponsive_daemon_work(self):
         with Cluster(1) as c:
             n = c.form()[0]
-            desk = Desk(n)
+            console = Console(n)
             n.stop()
-            desk.follow(wait_for_hint(n, STOPPED))
+            console.follow(wait_for_hint(n, STOPPED))
             n.wait_state("healthy")
             n.freeze()
-            printed = said(STALLED, desk.type("p2posctl explain --timeout 500ms", check=False))
-            desk.follow(printed)
+            printed = find_hint(STALLED, console.type("p2posctl explain --timeout 500ms", check=False))
+            console.follow(printed)
             n.thaw()
             n.wait_state("healthy")
             n.stop()
             there, n.socket = n.socket, n.dir / "other.sock"
             n.start(args=("--socket", str(n.socket)))
-            desk.env = {"P2POS_SOCKET": str(there)}
-            desk.follow(said(SOCKET, desk.type("p2posctl explain", check=False)), "p2posctl explain", {"PATH": n.socket})
+            console.env = {"P2POS_SOCKET": str(there)}
+            console.follow(find_hint(SOCKET, console.type("p2posctl explain", check=False)), "p2posctl explain", {"PATH": n.socket})
 
 
 if __name__ == "__main__":

@@ -6,7 +6,7 @@ The broker and the CA are closed local ports here. tests/interop/autotls.py uses
 import unittest
 from typing import Any
 
-from lib.advice import Desk, runs
+from lib.advice import Console, runs
 from p2pos import Cluster, Net, Node, free_port, run, wait_until
 
 ORDER_BEGINS = "action=autotls_begins"
@@ -64,24 +64,24 @@ class Activation(unittest.TestCase):
             n.init("demo")
             n.configure(**unreachable_ca())
             n.start()
-            desk = Desk(n)
-            refused = desk.type("p2posctl autotls renew", check=False)
+            console = Console(n)
+            refused = console.type("p2posctl autotls renew", check=False)
             self.assertEqual(refused.code, 1)
-            desk.follow(refused.err)
+            console.follow(refused.err)
             n.wait_log("action=autotls_failed")
             self.switch_off(n)
-            desk.follow(desk.type("p2posctl autotls status").out)
+            console.follow(console.type("p2posctl autotls status").out)
             n.wait_log("action=autotls_failed")
             n.ctl("config", "set", "auto_tls.mode", "auto")
-            alone = desk.type("p2posctl autotls status").out
+            alone = console.type("p2posctl autotls status").out
             self.assertIn("reachability waiting", alone)
-            desk.follow(alone)
+            console.follow(alone)
             wait_until("it is tried", lambda: n.json("autotls", "status")["state"] == "failed")
-            desk.follow(desk.type("p2posctl autotls renew", check=False).err)
-            status = desk.type("p2posctl autotls status").out
+            console.follow(console.type("p2posctl autotls renew", check=False).err)
+            status = console.type("p2posctl autotls status").out
             self.assertRegex(status, r"order FAIL -> registration - (?s:.*)\n +order: fetching the ACME directory.*refused\n")
-            desk.follow(status, codes=(1,))  # the CA is unreachable
-            self.assertRegex(desk.type("p2posctl doctor", check=False).out, r"WARN +autotls +order: fetching the ACME directory")
+            console.follow(status, codes=(1,))  # the CA is unreachable
+            self.assertRegex(console.type("p2posctl doctor", check=False).out, r"WARN +autotls +order: fetching the ACME directory")
 
     def switch_off(self, n: Node) -> None:
         n.ctl("config", "set", "auto_tls.mode", "off")

@@ -10,7 +10,7 @@ import unittest
 from typing import Any
 
 from lib.abilities import needs
-from lib.advice import heeded, pattern, runs, said
+from lib.advice import find_hint, mark_followed, pattern, runs
 from lib.archives import describe_tree
 from lib.servers import ManualSite
 from p2pos import Cluster, Formed, Net, ctl, strangers, wait_until
@@ -86,7 +86,7 @@ class Archives(Formed):
         self.target.mkdir()
         (self.target / "config.json").write_text("{}")
         before = describe_tree(self.target)
-        heeded(said(MOVE_AWAY, ctl(*restore, self.target, check=False)))
+        mark_followed(find_hint(MOVE_AWAY, ctl(*restore, self.target, check=False)))
         self.assertEqual(describe_tree(self.target), before)
         (self.target / "config.json").unlink()
         self.assertEqual([ctl("--json", *restore, self.target).json["changed"] for _ in range(2)], [True, False])
@@ -164,14 +164,14 @@ class System(unittest.TestCase):
             start = printed.splitlines()[-1]
             self.assertEqual(start, "  systemctl enable --now p2posd p2pos-service@web.service")
             new.do(start)
-            heeded(start)
+            mark_followed(start)
             site.wait("web3", "p2posctl health")
 
             def find_advice() -> list[str]:
                 return pattern(LOST).findall(new.type("p2posctl doctor | cat")[1])
             advice, = wait_until("doctor reports the lost definition", find_advice)
             self.assertIn("Removed service later", new.do(advice.rpartition(": ")[2]))
-            heeded(advice)
+            mark_followed(advice)
             self.assertEqual(find_advice(), [])
 
 

@@ -3,7 +3,7 @@
 import contextlib
 import sqlite3
 
-from lib.advice import Desk, Row, runs
+from lib.advice import Console, Row, runs
 from p2pos import Formed, Node, wait_until, without_dns
 
 
@@ -64,7 +64,7 @@ class Bootstrap(Formed):
         n = self.node
         for i in range(32):
             n.ctl("bootstrap", "add", f"n{i}.invalid")
-        Desk(n).heed(Row("disable an address that is no longer needed; list them: p2posctl bootstrap list", "p2posctl bootstrap add more.invalid"))
+        Console(n).follow_row(Row("disable an address that is no longer needed; list them: p2posctl bootstrap list", "p2posctl bootstrap add more.invalid"))
         n.ctl("bootstrap", "disable", "n7.invalid")
         n.ctl("bootstrap", "add", "more.invalid")
         self.assertEqual(entry(n, "n7.invalid"), {})
@@ -78,9 +78,10 @@ class Bootstrap(Formed):
         mine = n.config["init_connections"] or [{"type": "dns", "address": "mine.invalid"}]
         n.configure(init_connections=mine)
         n.ctl("node", "reload")
-        desk = Desk(n)
-        desk.heed(Row("show the configured addresses: p2posctl config get init_connections",
-                      f"p2posctl bootstrap disable {mine[0]['address']}"))
-        desk.heed(Row("list the added addresses: p2posctl bootstrap list", "p2posctl bootstrap disable nobody.invalid"))
+        console = Console(n)
+        console.follow_row(Row("show the configured addresses: p2posctl config get init_connections",
+                               f"p2posctl bootstrap disable {mine[0]['address']}"))
+        console.follow_row(Row("list the added addresses: p2posctl bootstrap list",
+                               "p2posctl bootstrap disable nobody.invalid"))
         self.assertEqual(n.config["init_connections"], mine)
         self.fails(64, "bootstrap", "add", "/ip4/nonsense", reason="invalid_params")

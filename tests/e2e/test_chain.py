@@ -6,7 +6,7 @@ import sqlite3
 import subprocess
 import typing
 
-from lib.advice import Desk, heeded, runs, said
+from lib.advice import Console, find_hint, mark_followed, runs
 from lib.older import restart_as_older
 from p2pos import BUILD, Answer, Formed, Node, ctl, needs_older, strangers, timed, wait_until
 from test_membership import held, publish
@@ -49,16 +49,16 @@ class WithTwoAdmins(Formed):
         self.published(self.cluster[3], two, "--force")
         self.assertNotIn(x, self.node.members())
         for n in self.cluster.nodes[:3]:
-            printed = wait_until(f"{n.name} says it", lambda n=n: said(AGAIN, n.ctl("explain", check=False)))
+            printed = wait_until(f"{n.name} says it", lambda n=n: find_hint(AGAIN, n.ctl("explain", check=False)))
             self.assertIn(f"it added {x}", n.ctl("explain").out)
             lost = n.json("member", "history")["lost"]
             self.assertEqual([s["issuer_peer_id"] for s in lost], [one["issuer_peer_id"]])
-        Desk(self.node).follow(printed)
+        Console(self.node).follow(printed)
         for n in self.cluster:
             wait_until("both are in", lambda n=n: {x, y} <= set(n.members()))
         self.assertNotIn("change was lost", self.node.ctl("explain", check=False).out)
         # The merge also works by hash, and on another node.
-        Desk(self.cluster[2]).follow(said(AGAIN_HASH, self.cluster[2].ctl("member", "history")))
+        Console(self.cluster[2]).follow(find_hint(AGAIN_HASH, self.cluster[2].ctl("member", "history")))
 
 
 @needs_older
@@ -95,7 +95,7 @@ class TwoAdmins(WithTwoAdmins):
         file.write_text(json.dumps(two))
         told = self.node.ctl("member", "publish", f"@{file}", check=False)
         self.assertIn(f"  + {x}\n", told.err)
-        Desk(self.node, FILE=file).follow(said(MERGE, told))
+        Console(self.node, FILE=file).follow(find_hint(MERGE, told))
         self.assertLessEqual({x, y}, set(self.node.members()))
         over = publish(self.node, one)
         self.assertEqual((over.code, over.json["error"]["data"].get("detail")), (75, None), over.out)
@@ -117,19 +117,19 @@ class TwoAdmins(WithTwoAdmins):
     @runs(RUN_AGAIN)
     def test_stale_plans_must_be_repeated(self) -> None:
         x, y = strangers(6)[-2:]
-        desk = Desk(self.node)
+        console = Console(self.node)
         command = f"p2posctl member add {y} --admin-key @admin.key"
         # The script supplies the key only after the change has been planned and another change has been published.
-        (desk.dir / "late.sh").write_text(f"""
+        (console.dir / "late.sh").write_text(f"""
             plans() {{ p2posctl metrics | grep 'rpc_requests_total.*"member.plan"'; }}
             before=$(plans) base=$(p2posctl rpc call member.export --field hash)
             (while [ "$(plans)" = "$before" ]; do :; done
              p2posctl member add {x} --admin-key @admin.key --yes >&2; cat admin.key) |
             p2posctl member add {y} --admin-key - --admin-proof @admin.proof --expect-hash "$base" --yes""")
-        printed = said(RUN_AGAIN, desk.type("sh late.sh", check=False))
-        desk.type(command)
+        printed = find_hint(RUN_AGAIN, console.type("sh late.sh", check=False))
+        console.type(command)
         self.assertLessEqual({x, y}, set(self.node.members()))
-        heeded(printed)
+        mark_followed(printed)
 
     @runs("export the signed snapshots: p2posctl member export --all", "give fewer files",
           "create a bundle that includes them: p2posctl debug bundle --lists")
@@ -173,18 +173,18 @@ class TwoAdmins(WithTwoAdmins):
 
         bundle = self.cluster.dir / "bundle.tar.gz"
         n.json("debug", "bundle", "--out", bundle)
-        printed = said("create a bundle that includes them: p2posctl debug bundle --lists", ctl(
+        printed = find_hint("create a bundle that includes them: p2posctl debug bundle --lists", ctl(
             *nowhere, "member", "log", "--verify", bundle, *key, check=False))
-        Desk(n).follow(printed)
+        Console(n).follow(printed)
         n.json("debug", "bundle", "--out", bundle, "--lists")
         self.assertEqual(ctl("--json", *nowhere, "member", "log", "--verify", bundle, *key).json, whole)
 
-        bad, desk = ctl(*nowhere, "member", "log", "-", stdin="{}[", check=False), Desk(n)
-        desk.follow(said("export the signed snapshots: p2posctl member export --all", bad))
-        (desk.dir / "many").write_text("\n".join(json.dumps({**line[0], "issued_at": f"2026-01-01T00:00:00.{i + 1:04}Z"}) for i in range(1025)))
-        printed = said("give fewer files", desk.type("p2posctl member log many", check=False))
-        desk.type("p2posctl member export --all > all; p2posctl member log all")
-        heeded(printed)
+        bad, console = ctl(*nowhere, "member", "log", "-", stdin="{}[", check=False), Console(n)
+        console.follow(find_hint("export the signed snapshots: p2posctl member export --all", bad))
+        (console.dir / "many").write_text("\n".join(json.dumps({**line[0], "issued_at": f"2026-01-01T00:00:00.{i + 1:04}Z"}) for i in range(1025)))
+        printed = find_hint("give fewer files", console.type("p2posctl member log many", check=False))
+        console.type("p2posctl member export --all > all; p2posctl member log all")
+        mark_followed(printed)
 
     def changed(self, line: list[dict[str, typing.Any]], at: int, **fields: object) -> list[str]:
         """Returns the snapshots as JSON, with these fields changed in the one at `at`. None removes a field."""
@@ -202,7 +202,7 @@ class Leases(Formed):
     def setUpClass(cls) -> None:
         super().setUpClass()
         # As after an upgrade from the previous release, with one member that has been offline since.
-        Desk(cls.node).type(f"p2posctl member add {strangers(4)[3]} --admin-key @admin.key --yes")
+        Console(cls.node).type(f"p2posctl member add {strangers(4)[3]} --admin-key @admin.key --yes")
         wait_until("all have the snapshot", lambda: all(held(n) == held(cls.node) for n in cls.cluster))
         for n in cls.cluster:
             n.configure(net={"dead_after": "60s"})  # a short freeze is not a failure
@@ -217,20 +217,20 @@ class Leases(Formed):
     @runs("change fewer members at a time; to proceed anyway: --force",
           "wait until most members have it, then run this again; to proceed anyway: --force")
     def test_a_change_that_could_make_two_holders_is_refused(self) -> None:
-        n, desk = self.node, Desk(self.node)
+        n, console = self.node, Console(self.node)
         x, y, z = strangers(3)
         many = f"p2posctl member add {x} {y} --admin-key @admin.key --yes"
         # While no lease is in use, this is only a warning.
-        self.assertIn("two nodes could hold one lease", desk.type(many).out)
-        desk.type(f"p2posctl member remove {x} --admin-key @admin.key --yes; p2posctl member remove {y} --admin-key @admin.key --yes")
+        self.assertIn("two nodes could hold one lease", console.type(many).out)
+        console.type(f"p2posctl member remove {x} --admin-key @admin.key --yes; p2posctl member remove {y} --admin-key @admin.key --yes")
         holder = subprocess.Popen([BUILD / "p2posctl", "--socket", n.socket, "lease", "run", "db", "--", "sleep", "1000"])
         try:
             wait_until("the lease is held", lambda: n.ctl("health", "--lease", "db", check=False).code == 0)
-            refused = desk.type(many, check=False)
+            refused = console.type(many, check=False)
             self.assertEqual(refused.code, 1, refused.err)
-            printed = said("change fewer members at a time; to proceed anyway: --force", refused)
-            desk.type(f"p2posctl member add {x} --admin-key @admin.key --yes")
-            heeded(printed)
+            printed = find_hint("change fewer members at a time; to proceed anyway: --force", refused)
+            console.type(f"p2posctl member add {x} --admin-key @admin.key --yes")
+            mark_followed(printed)
 
             for other in self.cluster.nodes[1:]:
                 other.freeze()
@@ -239,14 +239,14 @@ class Leases(Formed):
                                       "--admin-key", self.cluster.admin_key])
             wait_until("this node has applied it", lambda: held(n) != before)
             again = f"p2posctl member add {z} --admin-key @admin.key --yes"
-            printed = said("wait until most members have it, then run this again; to proceed anyway: --force",
-                           desk.type(again, check=False))
+            printed = find_hint("wait until most members have it, then run this again; to proceed anyway: --force",
+                                console.type(again, check=False))
             for other in self.cluster.nodes[1:]:
                 other.thaw()
             self.assertEqual(first.wait(), 0)
-            desk.type(again)
-            heeded(printed)
-            desk.type(f"p2posctl member add {y} --admin-key @admin.key --yes --force")
+            console.type(again)
+            mark_followed(printed)
+            console.type(f"p2posctl member add {y} --admin-key @admin.key --yes --force")
         finally:
             holder.terminate()
             holder.wait()

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 import unittest
 
-from lib.advice import Desk, runs
+from lib.advice import Console, runs
 from lib.terminal import Terminal
 from p2pos import P2POSCTL, Cluster, Node, wait_until
 
@@ -47,7 +47,7 @@ class Chat(unittest.TestCase):
         self.offer(b, "море.jpg", "alice")
         text = screen.wait(r"Борис  \[file\] море.jpg \(7 B\)\n-- to accept it.*\n\(online")
         self.assertEqual(a.json("file", "list")["messages"][0]["file"]["state"], "offered")  # showing is not accepting
-        Desk(a).follow(re.findall(r"to accept it.*", text)[0])
+        Console(a).follow(re.findall(r"to accept it.*", text)[0])
         screen.wait("-- море.jpg is in the inbox\n")
 
         self.offer(b, "unwanted", "alice")

@@ -5,7 +5,7 @@ import os
 import unittest
 import unittest.mock
 
-from lib.advice import Desk, runs, said
+from lib.advice import Console as Desk, runs, find_hint as said
 from p2pos import Cluster, Line, fault_library, strangers, wait_until
 from signing import Admin
 

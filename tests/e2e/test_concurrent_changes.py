@@ -7,7 +7,7 @@ import os
 import random
 import unittest
 
-from lib.advice import Desk, runs, said
+from lib.advice import Console, find_hint, runs
 from p2pos import (LONG, OLDER, Answer, Cluster, Formed, Line, Node, ctl, is_older_before, long_test, needs_older,
                    strangers, timed, wait_until)
 
@@ -158,8 +158,8 @@ class Failures(unittest.TestCase):
             first.wait_state("degraded")
             answer = change(first, "remove", server)
             self.assertEqual((answer.code, answer.json["error"]["reason"]), (RETRY, "unconfirmed"))
-            desk = Desk(first)
-            desk.follow(said(UNCONFIRMED, desk.type(f"p2posctl member remove {server}", check=False)))
+            console = Console(first)
+            console.follow(find_hint(UNCONFIRMED, console.type(f"p2posctl member remove {server}", check=False)))
             for _ in range(2):
                 forced = first.ctl("member", "add", server, "--admin-key", cluster.admin_key, "--yes", "--force")
                 self.assertIn("Not confirmed: no quorum", forced.err)

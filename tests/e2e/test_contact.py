@@ -6,7 +6,7 @@ import json
 import random
 import unittest
 
-from lib.advice import Desk, commands, heeded, runs, said
+from lib.advice import Console, commands, find_hint, mark_followed, runs
 from lib.terminal import Terminal
 from p2pos import P2POSCTL, Cluster, Line, Node, free_port, strangers, timed, wait_until
 
@@ -42,7 +42,7 @@ class Contacts(unittest.TestCase):
         self.assertEqual((shown["address"], shown["address_at"]), (b.addr, f"{b.peer_id}@{b.addr.rsplit('/p2p/', 1)[0]}"))
         self.assertNotIn("words", b.json("node", "id"))
         printed = a.ctl("contact", "add", shown["address_at"], "--name", "bob", "--notes", "calls on Mondays")
-        Desk(b).follow(said(THERE, printed))
+        Console(b).follow(find_hint(THERE, printed))
         self.assertEqual(b.json("contact", "list")["contacts"][0]["peer_id"], a.peer_id)
         known = a.json("contact", "show", "bob")["contact"]
         self.assertEqual((known["words"], known["fingerprint"]), (shown["words"], shown["fingerprint"]))
@@ -230,7 +230,7 @@ class Contacts(unittest.TestCase):
         self.assertEqual(len(a.json("msg", "list")["messages"]), 1)
         refused = a.ctl("msg", "send", "bob", "anything", check=False)
         self.assertEqual(refused.code, 1)
-        Desk(a, NAME="bob").follow(said(UNBLOCK, refused))
+        Console(a, NAME="bob").follow(find_hint(UNBLOCK, refused))
         wait_until("it arrives", lambda: a.json("msg", "list")["messages"][0]["preview"] == "second")
 
     def test_messages_from_an_unknown_peer_are_denied(self) -> None:
@@ -267,11 +267,11 @@ class Contacts(unittest.TestCase):
             self.assertEqual(a.json("contact", "show", "bob")["contact"]["peer_id"], b.peer_id)
             a.ctl("contact", "remove", "bob", check=False)  # the name stays bound to the key
             a.ctl("contact", "add", b.addr)
-        printed = said(COMPARE, refused)
+        printed = find_hint(COMPARE, refused)
         there, here = commands(printed)
-        Desk(other).type(there)
-        Desk(a).type(here)
-        heeded(printed)
+        Console(other).type(there)
+        Console(a).type(here)
+        mark_followed(printed)
         bob = a.json("contact", "show", "bob")["contact"]
         self.assertEqual((bob["peer_id"], bob["verified"]), (other.peer_id, True))
         a.stop()
@@ -305,10 +305,10 @@ class Contacts(unittest.TestCase):
         sender.wait("waiting for alice.* to accept the file")
         wait_until("both are offered", lambda: len(self.offers(a)) == 2)
         self.assertEqual(list(a.dir.glob("inbox/*")), [])
-        printed = said(DECIDE, a.ctl("file", "list"))
+        printed = find_hint(DECIDE, a.ctl("file", "list"))
         for command, name in zip(commands(printed), ("wanted", "unwanted"), strict=True):
-            Desk(a, NO=self.offers(a)[name]["number"]).type(command)
-        heeded(printed)
+            Console(a, NO=self.offers(a)[name]["number"]).type(command)
+        mark_followed(printed)
         self.assertEqual(sender.end(), 0)
         self.assertEqual([p.name for p in a.dir.glob("inbox/*")], ["wanted"])
         wait_until("the sender knows", lambda: list(self.offers(b, "ended")) == ["unwanted"])
@@ -347,9 +347,9 @@ class Contacts(unittest.TestCase):
     @runs(LISTED, PRINTED, ROOM)
     def test_invalid_contacts_and_too_many_contacts_are_refused(self) -> None:
         a, b = self.a, self.b
-        desk = Desk(a, NAME="n00000")
-        desk.follow(said(LISTED, a.ctl("contact", "show", "nobody", check=False)))
-        desk.follow(said(PRINTED, a.ctl("contact", "add", "bob", check=False)))
+        console = Console(a, NAME="n00000")
+        console.follow(find_hint(LISTED, a.ctl("contact", "show", "nobody", check=False)))
+        console.follow(find_hint(PRINTED, a.ctl("contact", "add", "bob", check=False)))
         for argv in ((a.addr,), (b.addr, "--name", "@all"), (b.addr, "--notes", "x" * 1001), (f"/ip4/192.0.2.7/p2p/{b.peer_id}",)):
             refused = a.ctl("--json", "contact", "add", *argv, check=False)
             self.assertEqual((refused.code, refused.json["error"]["reason"]), (64, "invalid_params"), argv)
@@ -366,6 +366,6 @@ class Contacts(unittest.TestCase):
         self.assertEqual(self.state(a, "n00001"), "unknown")  # the node stays connected only to the most recent contacts
         refused = a.ctl("contact", "add", b.addr, check=False)
         self.assertEqual(refused.code, 75)
-        desk.follow(said(ROOM, refused))
+        console.follow(find_hint(ROOM, refused))
         a.ctl("contact", "add", b.addr)
         self.assertEqual(json.loads(a.ctl("--json", "contact", "find", b.peer_id).out)["contacts"][0]["name"], None)

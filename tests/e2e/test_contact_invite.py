@@ -6,7 +6,7 @@ import threading
 import unittest
 from collections.abc import Iterator
 
-from lib.advice import Desk, heeded, runs, said
+from lib.advice import Console, find_hint, mark_followed, runs
 from lib.homes import start_home, transport
 from p2pos import Cluster, Node, long_test, timed, wait_until
 from test_dns import Server
@@ -60,8 +60,8 @@ class Invitations(unittest.TestCase):
         printed = a.ctl("contact", "invite", "--as", "Алиса", "--relay", relay.addr)
         mistake = a.ctl("contact", "accept", printed.out.partition("NAME ")[2].split()[0], check=False)
         self.assertEqual(mistake.code, 64)
-        Desk(b).follow(said(SEND, printed), words={"NAME": "小明"})
-        heeded(said(OTHER_NODE, mistake))
+        Console(b).follow(find_hint(SEND, printed), words={"NAME": "小明"})
+        mark_followed(find_hint(OTHER_NODE, mistake))
         self.assertEqual((names(a), names(b)), ({b.peer_id: "小明"}, {a.peer_id: "Алиса"}))
         self.assertEqual(b.config["relay"]["via"], [relay.addr])
         b.ctl("msg", "send", "Алиса", "hello", "--wait", "delivered")
@@ -119,10 +119,10 @@ class Invitations(unittest.TestCase):
         listed = a.ctl("contact", "requests")
         a.ctl("contact", "accept", carol.peer_id)
         a.ctl("contact", "block", other.peer_id)
-        heeded(said(DECIDE, listed))
+        mark_followed(find_hint(DECIDE, listed))
         self.assertEqual(requests(a), {})
         carol.ctl("msg", "send", "alice", "thanks", "--wait", "delivered")
-        Desk(a).follow(said(LIST, a.ctl("contact", "accept", other.peer_id, check=False)))
+        Console(a).follow(find_hint(LIST, a.ctl("contact", "accept", other.peer_id, check=False)))
 
         a.ctl("contact", "remove", "carol", "--purge")
         carol.ctl("contact", "accept", second, "--as", "BOB")
@@ -176,7 +176,7 @@ class Invitations(unittest.TestCase):
 
         revoked = [a.rpc("contact.invite", own_name="alice")["invitation"] for _ in range(16)]
         self.assertEqual(a.ctl("contact", "accept", revoked[0], check=False).code, 64)
-        Desk(a).follow(said(REVOKE, a.ctl("contact", "invite", "--as", "alice", check=False)))
+        Console(a).follow(find_hint(REVOKE, a.ctl("contact", "invite", "--as", "alice", check=False)))
         refused = b.ctl("--json", "contact", "accept", revoked[0], check=False)
         self.assertEqual((refused.code, refused.json["contact"]["answer"], names(a)), (1, "closed", {}))
 

@@ -269,9 +269,9 @@ class PageCase(ManualCase):
                     site["web1"].do("systemctl start p2posd")
                     who = strangers(1)[0] if "contact" in line else site.fill_in("12D3KooWweb2")
                     line = EXAMPLE_ID.sub(who, line).replace("192.0.2.7", self.net.hosts[1])
-                    code, said = site["web1"].type(f"timeout {1 if ENDLESS.search(line) else 5} {line}")
+                    code, output = site["web1"].type(f"timeout {1 if ENDLESS.search(line) else 5} {line}")
                     # A bare command name may lack its arguments.
-                    self.assertTrue(code not in (64, 70) or code == 64 and NAME.fullmatch(line), said)
+                    self.assertTrue(code not in (64, 70) or code == 64 and NAME.fullmatch(line), output)
 
 
 class Examples(PageCase):

@@ -6,7 +6,7 @@ import time
 import unittest
 
 from lib.abilities import needs
-from lib.advice import Desk, runs
+from lib.advice import Console, runs
 from lib.leases import LONG_TERM, LeaseRunner, read_leases, wait_settled, wait_shown
 from lib.nat import SYMMETRIC, World
 from p2pos import Cluster, Line, Node, timed, wait_until
@@ -116,7 +116,7 @@ class Drain(unittest.TestCase):
         for print_it in (lambda: node.ctl("node", "drain"), lambda: node.ctl("status")):
             node.ctl("node", "drain")
             line = next(text for text in print_it().out.splitlines(True) if "node undrain" in text)
-            Desk(node).follow(line)
+            Console(node).follow(line)
             self.assertIsNone(node.json("status")["node"]["drained_at"])
 
     @runs("To hand over first, run on the holder: p2posctl node drain --wait")
@@ -134,7 +134,7 @@ class Drain(unittest.TestCase):
         [text] = warnings(a)
         self.assertIn("holds lease 'planned'", text)
         self.addCleanup(a.ctl, "node", "undrain")
-        Desk(a).follow(text)
+        Console(a).follow(text)
         self.assertEqual(read_leases(b)["planned"]["here"], "held")
         self.assertEqual(warnings(a), [])
 

@@ -7,7 +7,7 @@ import unittest
 import explain_score
 import ordinary_score
 from lib.abilities import needs
-from lib.advice import Desk, pattern, runs, said
+from lib.advice import Console as Desk, pattern, runs, find_hint as said
 from p2pos import LONG, P2POSCTL, Cluster, Line, ctl, run, timed, wait_until
 
 

@@ -11,7 +11,7 @@ from collections.abc import Callable
 from typing import Any
 
 from lib.abilities import needs
-from lib.advice import heeded, runs
+from lib.advice import mark_followed, runs
 from lib.archives import describe_tree, generate, read_config, restore
 from lib.servers import ManualSite
 from p2pos import Answer, Cluster, Net, ctl, long_test, wait_until
@@ -33,7 +33,7 @@ class Files(unittest.TestCase):
         self.assertEqual(answer.code, code, answer.out)
         self.assertIn(cause, answer.json["error"]["message"])
         self.assertEqual(describe_tree(self.dir), before)
-        heeded(answer.json["error"].get("hint") or "")
+        mark_followed(answer.json["error"].get("hint") or "")
 
     def test_a_server_gets_its_own_key_and_the_addresses_of_the_others(self):
         web1, web2, web3 = generate(self.out, HOSTS).json["servers"]
@@ -180,7 +180,7 @@ class System(unittest.TestCase):
                                       "p2posctl init --cluster demo --hosts @hosts --out demo")
             for name in ("web1", "web2", "web1"):
                 site[name].do(f"scp web3:/root/demo/servers/{name}.tar.gz FILE && {printed.splitlines()[-1]}")
-            heeded(printed)
+            mark_followed(printed)
             site.wait("web1", "p2posctl health")
             files = "/etc/p2pos/config.json /var/lib/p2pos/node.key /var/lib/p2pos/first-snapshot.json"
             self.assertEqual(site["web2"].do(f"stat -c '%U:%G %a' {files}").splitlines(),

@@ -6,7 +6,7 @@ import tempfile
 import unittest
 
 from lib.abilities import needs
-from lib.advice import Desk, heeded, runs
+from lib.advice import Console, mark_followed, runs
 from p2pos import P2POSCTL, ROOT, Formed, run
 
 HANDLER = ROOT / "packaging/shell-handler.sh"
@@ -66,21 +66,21 @@ class Warnings(Formed):
                     watcher.kill()
                 self.assertEqual("warning: this handler accepts unsigned" in watcher.communicate()[1], is_open, options)
             self.assertEqual("topic deploy accepts unsigned commands from every member" in report, is_open, options)
-            heeded(report)
+            mark_followed(report)
 
     @needs("mounts")
     @runs("replace it with a link to the installed p2pos-shell-handler")
     def test_a_copy_of_the_earlier_shell_handler_is_reported(self):
-        desk = Desk(self.cluster[0], machine=True)
-        copy = desk.dir / "machine/etc/p2pos/handlers.d/run"
+        console = Console(self.cluster[0], machine=True)
+        copy = console.dir / "machine/etc/p2pos/handlers.d/run"
         copy.parent.mkdir()
         copy.write_text('#!/bin/sh\n/bin/sh "$script" </dev/null\n')
-        report = desk.type("P2POS_SOCKET= p2posctl doctor", check=False).out
+        report = console.type("P2POS_SOCKET= p2posctl doctor", check=False).out
         self.assertIn("handlers.d/run is a copy", report)
         copy.unlink()
         copy.symlink_to(HANDLER)
-        heeded(report)
-        self.assertNotIn("is a copy", desk.type("P2POS_SOCKET= p2posctl doctor", check=False).out)
+        mark_followed(report)
+        self.assertNotIn("is a copy", console.type("P2POS_SOCKET= p2posctl doctor", check=False).out)
 
 
 if __name__ == "__main__":

@@ -16,7 +16,7 @@ import threading
 import unittest
 
 from lib.abilities import needs
-from lib.advice import Desk, runs, said
+from lib.advice import Console, find_hint, runs
 from lib.containers import Container
 from lib.files import compute_root_hash, wait_identified
 from lib.handlers import PAST_NS, HandlerCase
@@ -172,7 +172,7 @@ class Withdrawing(HandlerCase):
         wrong = wait_until("a mailbox node has it", lambda: (m := find(a)["wrong"])["state"] == "held" and m)
         self.assertRegex(waited.out, f"offline; the message is still queued.* until {wrong['expires_at']}")
         # A mailbox node that was slow to respond looks like a recipient that did not acknowledge.
-        Desk(a).follow(said(WITHDRAW, waited), codes=[1 if wrong["tries"] else 0])
+        Console(a).follow(find_hint(WITHDRAW, waited), codes=[1 if wrong["tries"] else 0])
         self.assertEqual([(m["id"], m["reason"]) for m in a.json("msg", "dead")["messages"]], [(wrong["id"], "cancelled")])
         self.assertIn("no longer queued", a.ctl("msg", "cancel", wrong["id"], check=False).err)
 

@@ -14,7 +14,7 @@ import unittest
 from typing import Any
 
 from lib.abilities import needs
-from lib.advice import heeded, runs
+from lib.advice import mark_followed, runs
 from lib.certificates import Authority
 from lib.http_api import HELLO, NGINX, ApiClient, Nginx, Reply, Socket, WithApi, enable_api
 from p2pos import PATIENCE, Answer, Cluster, Net, Node, ctl, run, strangers, wait_until
@@ -134,8 +134,8 @@ class Events(WithApi):
         self.assertEqual(sources["stream"].readline(), b"\n")
         self.assertGreaterEqual(time.monotonic() - began, 4.5)
         self.assertEqual(sources["binary"].read(4), bytes(4))
-        said = b"".join(sources["sse"].readline() for _ in range(4))
-        self.assertRegex(said, rb"^:ready\nid: \d+\n\n:ping\n")
+        received = b"".join(sources["sse"].readline() for _ in range(4))
+        self.assertRegex(received, rb"^:ready\nid: \d+\n\n:ping\n")
 
     def test_h05_a_long_poll_returns_at_the_first_event_or_after_25_s(self):
         began = time.monotonic()
@@ -168,13 +168,13 @@ class Events(WithApi):
             wait_until("the other one is on time", lambda n=first + 199: on_time.numbers[-1:] == [n])
         self.assertEqual(on_time.numbers, list(range(count)))
         for mode, s in stopped.items():
-            said = b""
-            while b'"type":"gap"' not in said:
-                said = said[-100:] + s.recv(65536)
+            received = b""
+            while b'"type":"gap"' not in received:
+                received = received[-100:] + s.recv(65536)
             with self.subTest(mode=mode):
                 self.emit_events(count, 8)
-                while b"version=n%d:" % count not in said:
-                    said = said[-2000:] + s.recv(65536)
+                while b"version=n%d:" % count not in received:
+                    received = received[-2000:] + s.recv(65536)
             s.close()
 
     def test_h07_an_oversized_frame_closes_the_websocket(self):
@@ -370,7 +370,7 @@ class Access(WithApi):
         command = a.json["error"]["hint"].partition(": ")[2]
         self.assertTrue(command.startswith("p2posctl "), command)
         token = self.node.json(*command.split()[1:])
-        heeded(a.json["error"]["hint"])
+        mark_followed(a.json["error"]["hint"])
         self.assertNotIn(token["secret"], self.node.ctl("--json", "http", "token").out)
         with ApiClient(self.api.port, token["secret"]).send("/events?mode=binary&type=lease") as r:
             self.assertEqual(r.status, 200)

@@ -9,7 +9,7 @@ import tempfile
 import unittest
 from typing import Any
 
-from lib.advice import Desk, runs
+from lib.advice import Console, runs
 from lib.candidate import get_service, wait_service
 from lib.containers import Container
 from lib.leases import wait_voter_set
@@ -194,7 +194,7 @@ class Hooks(unittest.TestCase):
                 self.assertEqual(answer.code, code, answer.err)
                 self.assertIn(text, answer.err)
             self.assertEqual(other.read_text(), "{}")
-            self.assertIn("--notify", Desk(node).follow(answer.err.splitlines()[-1])[0].out)
+            self.assertIn("--notify", Console(node).follow(answer.err.splitlines()[-1])[0].out)
 
     def test_the_documented_recipes_work_under_the_shipped_unit(self):
         def wait_sent(job: str) -> None:

@@ -9,7 +9,7 @@ import subprocess
 import sys
 import unittest
 
-from lib.advice import Desk, runs
+from lib.advice import Console, runs
 from lib.containers import Container
 from lib.members import approve, ask_to_join, set_name_and_tags
 from p2pos import P2POSCTL, PATIENCE, PROGRAMS, ROOT, Cluster, Line, Net, Node, run, wait_until
@@ -69,7 +69,7 @@ class Inventory(unittest.TestCase):
             answer = a.ctl("member", "list", option, value, check=False)
             self.assertEqual((answer.code, answer.out), (64, ""))
             self.assertIn(f"{option}: '{value}'", answer.err)
-        self.assertIn("--tag", Desk(a).follow(answer.err.splitlines()[-1])[0].out)
+        self.assertIn("--tag", Console(a).follow(answer.err.splitlines()[-1])[0].out)
 
     def test_an_unambiguous_short_host_name_selects_its_member(self) -> None:
         a, b, c = self.c

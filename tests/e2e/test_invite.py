@@ -3,7 +3,7 @@
 import unittest
 from typing import Any
 
-from lib.advice import Desk, commands, heeded, runs, said
+from lib.advice import Console, commands, find_hint, mark_followed, runs
 from p2pos import Answer, Cluster, Line, Node, ctl, fault_library, timed, wait_until
 
 MADE = ("\nRun this on the new server (the string contains a one-time secret):\n  p2posctl join '%s'\n\nThen approve "
@@ -75,25 +75,26 @@ class Invitations(unittest.TestCase):
     @runs(MADE, JOINED, PENDING)
     def test_a_fresh_server_joins_with_one_command_and_one_signature(self) -> None:
         members = self.cluster.nodes[:3]
-        made = said(MADE, Desk(members[0]).type("p2posctl invite --ttl 1h --uses 1 --tag role=db --tag zone=fra1"))
+        made = find_hint(MADE,
+                         Console(members[0]).type("p2posctl invite --ttl 1h --uses 1 --tag role=db --tag zone=fra1"))
         join, approve = commands(made)
 
         n = self.fresh()
-        joined = said(JOINED, Desk(n, place=n.dir).type(join))
+        joined = find_hint(JOINED, Console(n, place=n.dir).type(join))
         n.peer_id = ctl("--json", "key", "show-id", f"@{n.dir}/node.key").json["peer_id"]
         n.start()
         for member in members:
             line = wait_until(f"{member.name} sees it", lambda m=member: find_request(m, n))
             self.assertEqual((line["tags"], line["name"]), ("role=db,zone=fra1", n.json("node", "id")["name"]))
             self.assertIn(f" --invite {line['invitation']} ", approve)
-        pending = said(PENDING, Desk(members[2]).type("p2posctl member pending"))
+        pending = find_hint(PENDING, Console(members[2]).type("p2posctl member pending"))
         self.assertEqual((n.state, len(members[0].members())), ("unconfigured", 3))
 
-        Desk(members[2]).type(approve)
+        Console(members[2]).type(approve)
         n.wait_state("healthy")
         for printed in (made, joined, pending):  # all three print the same command
             self.assertIn(approve, printed)
-            heeded(printed)
+            mark_followed(printed)
         self.assertFalse((n.dir / "invitation.json").exists())
         wait_until("it knows who was invited, too", lambda: n.json("invite", "list")["invites"])
 
@@ -119,14 +120,14 @@ class Invitations(unittest.TestCase):
     @runs(FRESH, LIST, AGAIN)
     def test_expired_and_revoked_invitations_are_refused_with_their_reason(self) -> None:
         first, second, _ = self.cluster.nodes[:3]
-        desk = Desk(second)
+        console = Console(second)
         join, over = self.invite("--ttl", "1s")
         n = self.fresh()
         wait_until("it has expired",
                    lambda: (over, "expired") in [(i["id"], i["state"]) for i in first.ask("invite.list")["invites"]])
         late = ctl("--json", "join", join, "--data-dir", n.dir, check=False)
         self.assert_refused(late, 65, "expired")
-        desk.follow(said(FRESH, late))
+        console.follow(find_hint(FRESH, late))
         self.assertEqual(ctl("join", join[:-7], "--data-dir", n.dir, check=False).code, 65)
 
         join, revoked = self.invite()
@@ -138,26 +139,26 @@ class Invitations(unittest.TestCase):
 
         for which, code, reason in ((revoked, 1, "revoked"), (over, 1, "expired"), ("0123456789ab", 1, "not_found")):
             self.assert_refused(self.approve(second, which, check=False), code, reason)
-        unknown = desk.type("p2posctl invite revoke 0123456789ab", check=False)
-        self.assertIn(over, desk.follow(said(LIST, unknown))[0].out)
-        ended = desk.type(f"p2posctl member approve --invite {over} --admin-key @admin.key", check=False)
-        self.assertIn("for 1 node", desk.follow(said(AGAIN, ended), words={"ID": over})[0].out)
+        unknown = console.type("p2posctl invite revoke 0123456789ab", check=False)
+        self.assertIn(over, console.follow(find_hint(LIST, unknown))[0].out)
+        ended = console.type(f"p2posctl member approve --invite {over} --admin-key @admin.key", check=False)
+        self.assertIn("for 1 node", console.follow(find_hint(AGAIN, ended), words={"ID": over})[0].out)
         self.assertEqual(len(first.members()), 3)
 
     @runs(COMPARE, LIST_REQUESTS)
     def test_a_stolen_join_string_only_creates_a_join_request(self) -> None:
         first, second, _ = self.cluster.nodes[:3]
         join, invitation = self.invite()
-        desk = Desk(first)
-        early = desk.type(f"p2posctl member approve --invite {invitation} --admin-key @admin.key", check=False)
+        console = Console(first)
+        early = console.type(f"p2posctl member approve --invite {invitation} --admin-key @admin.key", check=False)
         self.assertEqual(early.code, 75)
-        desk.follow(said(LIST_REQUESTS, early))
+        console.follow(find_hint(LIST_REQUESTS, early))
         friend, thief = self.newcomer(join), self.newcomer(join)
         for n in (friend, thief):
             wait_until("both are seen", lambda n=n: find_request(second, n).get("invitation") == invitation)
         self.assert_refused(self.approve(second, invitation, check=False), 1, "too_many")
-        several = Desk(second).type(f"p2posctl member approve --invite {invitation} --admin-key @admin.key", check=False)
-        self.assertIn(friend.peer_id, Desk(second).follow(said(COMPARE, several))[0].out)
+        several = Console(second).type(f"p2posctl member approve --invite {invitation} --admin-key @admin.key", check=False)
+        self.assertIn(friend.peer_id, Console(second).follow(find_hint(COMPARE, several))[0].out)
         self.assertEqual([n.state for n in (friend, thief)], ["unconfigured"] * 2)
 
         second.ctl("invite", "revoke", invitation)
@@ -188,7 +189,7 @@ class Invitations(unittest.TestCase):
         self.approve(second, invitation)
         n.wait_state("healthy")
 
-        left = said(LEFT, Desk(n).type("p2posctl member leave"))
+        left = find_hint(LEFT, Console(n).type("p2posctl member leave"))
         self.assertIs(n.json("member", "leave")["changed"], False)
         for member in (first, second):
             wait_until("it is known", lambda m=member: [
@@ -201,9 +202,9 @@ class Invitations(unittest.TestCase):
         wait_until("it is known again", lambda: second.json("member", "pending")["leaving"])
         self.assertEqual(len(second.members()), 4)
 
-        desk = Desk(second)
-        desk.follow(said(LEAVES, desk.type("p2posctl member pending")))
-        heeded(left)
+        console = Console(second)
+        console.follow(find_hint(LEAVES, console.type("p2posctl member pending")))
+        mark_followed(left)
         n.wait_state("unconfigured")
         self.assertNotIn(n.peer_id, second.members())
         self.assertEqual(second.json("member", "pending")["leaving"], [])
@@ -215,11 +216,11 @@ class Invitations(unittest.TestCase):
             with Line(c[0]) as line:
                 for _ in range(64):
                     last = line.ask("invite.make")["result"]["invite"]["id"]
-            desk = Desk(c[0])
-            full = desk.type("p2posctl invite", check=False)
+            console = Console(c[0])
+            full = console.type("p2posctl invite", check=False)
             self.assertEqual(full.code, 75)
-            desk.follow(said(REVOKE_FIRST, full), words={"ID": last})
-            desk.type("p2posctl invite")
+            console.follow(find_hint(REVOKE_FIRST, full), words={"ID": last})
+            console.type("p2posctl invite")
 
     @timed  # the daemon must respond before --wait expires
     @runs(CLOCK, UNREACHABLE)
@@ -233,11 +234,11 @@ class Invitations(unittest.TestCase):
             self.assert_refused(a, 65, "clock")
             c[0].stop()
             self.assertEqual(ctl("join", join, "--data-dir", n.dir, "--listen", n.listen).code, 0)
-            heeded(said(CLOCK, a))  # the join succeeded with a correct clock
+            mark_followed(find_hint(CLOCK, a))  # the join succeeded with a correct clock
             n.start()
             a = self.join_and_wait(n, join, "1s")
             self.assertEqual(a.code, 69, a.out)
-            self.assertIn("invitation", Desk(n).follow(said(UNREACHABLE, a))[0].out)
+            self.assertIn("invitation", Console(n).follow(find_hint(UNREACHABLE, a))[0].out)
 
 
 if __name__ == "__main__":

@@ -4,7 +4,7 @@ import shutil
 import unittest
 
 from lib.abilities import needs
-from lib.advice import Desk, heeded, runs, said
+from lib.advice import Console, find_hint, mark_followed, runs
 from lib.leases import wait_voter_set
 from lib.members import approve, ask_to_join, list_join_requests
 from p2pos import Cluster, Line, Net, Node, join_string, strangers, wait_until
@@ -45,10 +45,10 @@ class Requests(unittest.TestCase):
     def test_the_printed_approval_works_in_a_directory_without_the_key(self) -> None:
         first, node = self.c[0], ask_to_join(self.c, "web2")
         printed = first.ctl("member", "pending").out.splitlines()[-1]
-        here, there = (Desk(n, admin=self.c.dir / "none") for n in (first, node))
+        here, there = (Console(n, admin=self.c.dir / "none") for n in (first, node))
         self.assertIn(f"Using the admin key {first.admin_key}", here.follow(printed)[0].err)
         node.wait_state("healthy")
-        heeded(said(KEY_PATH, there.type("p2posctl member rollback 0 --admin-key @admin.key", check=False)))
+        mark_followed(find_hint(KEY_PATH, there.type("p2posctl member rollback 0 --admin-key @admin.key", check=False)))
         there.type(f"p2posctl member rollback 0 --admin-key {self.c.admin_key}")
 
     def test_a_name_that_looks_like_a_peer_id_is_not_taken_for_that_peer(self) -> None:
@@ -109,14 +109,14 @@ class Replacement(unittest.TestCase):
     def test_one_command_replaces_a_dead_server_and_passes_its_name_on(self) -> None:
         with Cluster(3) as c:
             first, holder, old = c.form()
-            desk = Desk(first)
+            console = Console(first)
 
             def wait_name(owner: Node, *nodes: Node) -> None:
                 for n in nodes:
                     wait_until("the name is known", lambda n=n: n.json("member", "show", "web3")["member"]["peer_id"] == owner.peer_id)
 
             def refuse(words: str) -> str:
-                answer = desk.type(f"p2posctl member {words} --admin-key @admin.key --yes", check=False)
+                answer = console.type(f"p2posctl member {words} --admin-key @admin.key --yes", check=False)
                 self.assertEqual(answer.code, 1, answer.err)
                 return answer.err
             old.ctl("config", "set", "node.name", "web3")
@@ -134,9 +134,9 @@ class Replacement(unittest.TestCase):
             c.join_string = holder.json("node", "join-string")["join"]
             new = ask_to_join(c, "spare")
             rename(c, new, "web3")
-            advice = said(REPLACE, approve(c, "web3"))
+            advice = find_hint(REPLACE, approve(c, "web3"))
             self.assertIn(advice, first.ctl("member", "pending").out)
-            self.assertIn("Members 3 -> 3, quorum 2 -> 2", desk.follow(advice)[0].err)
+            self.assertIn("Members 3 -> 3, quorum 2 -> 2", console.follow(advice)[0].err)
             wait_name(new, first, holder, new)
             wait_voter_set(first, holder, new)
             c.wait_full([first, holder, new])

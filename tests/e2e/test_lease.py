@@ -12,7 +12,7 @@ import threading
 import time
 import unittest
 
-from lib.advice import Desk, Row, runs
+from lib.advice import Console, Row, runs
 from lib.leases import LONG_TERM, LeaseRunner, read_leases, wait_settled, wait_shown
 from p2pos import Cluster, Line, Node, timed, wait_until
 
@@ -32,11 +32,11 @@ def coalesce_event_with_response(listener: socket.socket, node: Node, order: str
                     return
                 daemon.send(asked)
                 continue
-            said = daemon.read()
-            line = json.dumps(said).encode() + b"\n"
-            if said.get("params", {}).get("action") == "wanted":
+            document = daemon.read()
+            line = json.dumps(document).encode() + b"\n"
+            if document.get("params", {}).get("action") == "wanted":
                 event = line
-            elif "id" in said:
+            elif "id" in document:
                 client.sendall(event + line if order == "before" else line + event)
                 event = b""
             else:
@@ -189,7 +189,7 @@ class Leases(unittest.TestCase):
     @runs("list the leases: p2posctl lease list", "see the options: p2posctl lease run --help",
           "see the options: p2posctl %s --help", "see the options: p2posctl lease value --help", "raise the limit on open files: ulimit -n 1024")
     def test_hints_of_the_lease_commands_work(self) -> None:
-        desk = Desk(self.cluster[0])
+        console = Console(self.cluster[0])
         for row in (Row("list the leases: p2posctl lease list", "p2posctl lease release nobody-has-it"),
                     Row("see the options: p2posctl lease value --help", "p2posctl lease value a --set x --delete",
                         "p2posctl lease value a"),
@@ -197,7 +197,7 @@ class Leases(unittest.TestCase):
                         "p2posctl lease run a --term 10s -- true"),
                     Row("raise the limit on open files: ulimit -n 1024", "prlimit --nofile=6 $BUILD/p2posctl lease run a -- true",
                         "ulimit -n 1024; p2posctl lease run a -- true")):
-            desk.heed(row)
+            console.follow_row(row)
 
 
     @runs("restart, upgrade or remove ID", "write it like 2m, from 5s to 5m")
@@ -219,10 +219,10 @@ class Leases(unittest.TestCase):
         c.start()
         cluster.wait_full()
         wait_settled(cluster)
-        desk = Desk(a, ID=c.peer_id)
+        console = Console(a, ID=c.peer_id)
         for row in (Row("restart, upgrade or remove ID", "p2posctl can fly", "p2posctl can remove ID"),
                     Row("write it like 2m, from 5s to 5m", "p2posctl can restart --hold 1s", "p2posctl can restart")):
-            desk.heed(row)
+            console.follow_row(row)
 
 
 @timed
@@ -241,7 +241,7 @@ class Faults(unittest.TestCase):
             c.kill()
             wait_until("b stops without a majority", lambda: not second.runs)
             self.assertEqual(first.end(), 128 + signal.SIGTERM)
-            self.assertIn("the lease 'db' was lost", second.said())
+            self.assertIn("the lease 'db' was lost", second.read_stderr())
             self.assertEqual(second.end(), 128 + signal.SIGTERM)
             alone = b.ctl("--json", "--timeout", "3s", "lease", "run", "other", "--", "true", check=False)
             self.assertEqual(alone.code, 75)
@@ -262,7 +262,7 @@ class Faults(unittest.TestCase):
             second.wait_held()
             for pid in machine:
                 os.kill(pid, signal.SIGCONT)
-            self.assertIn("the lease 'db' was lost", first.said())
+            self.assertIn("the lease 'db' was lost", first.read_stderr())
             self.assertFalse(first.runs)
             self.assertTrue(second.runs)
             self.assertIn(first.end(), (128 + signal.SIGTERM, 128 + signal.SIGKILL))

@@ -5,7 +5,7 @@ import unittest
 from collections.abc import Iterator
 from typing import Any
 
-from lib.advice import Desk, runs, said
+from lib.advice import Console, find_hint, runs
 from lib.events import read_events
 from lib.leases import wait_voter_set
 from p2pos import Cluster, Line, Node, wait_until
@@ -75,9 +75,9 @@ class Problems(unittest.TestCase):
                                  {candidate.peer_id, witness.peer_id})
                 self.assertEqual(doctor(witness)[0]["fix"], REMOVE)
 
-                desk = Desk(witness)
-                printed = said(REMOVE, desk.type("p2posctl explain"))
-                desk.follow(printed, words={"ID": " ".join(n.peer_id for n in lost)})
+                console = Console(witness)
+                printed = find_hint(REMOVE, console.type("p2posctl explain"))
+                console.follow(printed, words={"ID": " ".join(n.peer_id for n in lost)})
                 read_events(line, "available", "vacancy_ended")
                 wait_held(candidate)
                 self.assertEqual(gauges(witness), ["1", "0"])
@@ -140,10 +140,10 @@ class Problems(unittest.TestCase):
                 wait_until("both nodes report it",
                            lambda: (outage(intact), outage(wiped)) == ("voters_recovering", "recovering"))
                 self.assertEqual([n.ctl("health", check=False).code for n in (intact, wiped)], [0, 0])
-                desk = Desk(wiped)
-                self.assertRegex(desk.type("p2posctl status").out,
+                console = Console(wiped)
+                self.assertRegex(console.type("p2posctl status").out,
                                  r"Leases +2 of 3 voters online, need 2; this node has no voter state")
-                desk.follow(said(RESET, desk.type("p2posctl lease list")))
+                console.follow(find_hint(RESET, console.type("p2posctl lease list")))
                 wait_held(intact)
                 wait_until("the outage has ended", lambda: not outage(intact) and not outage(wiped))
 

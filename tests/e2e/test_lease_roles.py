@@ -5,7 +5,7 @@ import shutil
 import subprocess
 import unittest
 
-from lib.advice import heeded, runs
+from lib.advice import mark_followed, runs
 from lib.leases import LeaseRunner, holding, read_voter_record, wait_voter_set
 from lib.members import change_members, demote, wait_same_snapshot
 from lib.older import OLDER_RUNNER, restart_as_older
@@ -54,7 +54,7 @@ class Signatures(unittest.TestCase):
         refusal = change_members(c, c[0], "role", "non-voting", c[1].peer_id, "--force", check=False).err
         change_members(c, c[0], "role", "voting", c[0].peer_id)
         demote(c, c[1])
-        heeded(refusal)
+        mark_followed(refusal)
         change_members(c, c[0], "recover", "--system-key", f"@{c[0].dir}/admin/system.key", "--force")
         wait_same_snapshot(*c.nodes)
         self.assertEqual(c[1].ask("member.export")["snapshot"]["members"], [c[0].peer_id, f"novote:{c[1].peer_id}"])
@@ -81,7 +81,7 @@ class EarlierRelease(unittest.TestCase):
         c[1].runner = []
         c[1].start()
         wait_until("it is accepted", lambda: change_members(c, c[0], *words))
-        heeded(refusal)
+        mark_followed(refusal)
 
     def test_a_majority_that_is_downgraded_or_restored_gets_no_lease(self):
         c = self.enterContext(Cluster(3)).form()
@@ -188,7 +188,7 @@ class EarlierRelease(unittest.TestCase):
             self.assertNotEqual(answer.code, 0, words)
             self.assertEqual(c[0].ask("member.export")["hash"], before)
         change_members(c, c[0], *words, "--force")
-        heeded(answer.err)
+        mark_followed(answer.err)
 
 
 if __name__ == "__main__":

@@ -164,7 +164,7 @@ class LeaseRun(Case):
         run, server = self.hold("helper", DETACHED, prefix=WITHOUT_CGROUPS)
         self.assertIn("supervision on this node: subreaper", self.a.ctl("lease", "show", "helper").out)
         os.kill(helper_of(run), signal.SIGKILL)
-        self.assertIn("the helper process died", run.said())
+        self.assertIn("the helper process died", run.read_stderr())
         self.assertFalse(is_alive(server))
         self.assertNotIn("action=lease_given lease=helper", self.a.log())
 
@@ -191,7 +191,7 @@ class LeaseRun(Case):
         self.assertIn("action=lease_client_stalled lease=frozen", self.a.log())
         self.assertFalse(is_alive(server))
         run.proc.send_signal(signal.SIGCONT)
-        self.assertIn("the lease 'frozen' was lost", run.said())
+        self.assertIn("the lease 'frozen' was lost", run.read_stderr())
         self.assertEqual(run.end(0), 128 + signal.SIGKILL)
 
     def test_a_stopped_waiter_does_not_keep_the_lease_and_waits_again_later(self) -> None:
@@ -218,7 +218,7 @@ class LeaseRun(Case):
         require("mounts", "users")
         no_kill = ["setpriv", "--bounding-set", "-kill"]
         refused = self.start(self.a, "other-user", prefix=WITHOUT_CGROUPS + no_kill)
-        self.assertIn("could not be killed", refused.said())
+        self.assertIn("could not be killed", refused.read_stderr())
         self.assertEqual((refused.end(0), refused.began), (77, []))
         require("cgroups")
         run = self.start(self.a, "other-user", "--stop-margin", "100ms", prefix=no_kill,

@@ -113,7 +113,7 @@ class Commands(unittest.TestCase):
             self.assertTrue(run.runs)
             for other in others:
                 other.freeze()
-            self.assertIn("the lease 'short' was lost", run.said())
+            self.assertIn("the lease 'short' was lost", run.read_stderr())
             self.assertFalse(run.runs)
         finally:
             for other in others:

@@ -133,8 +133,8 @@ class LoadBalancers(unittest.TestCase):
         self.assertEqual(promtool("check", "metrics", text=metrics), (0, ""))  # last, because it may skip the test
 
     def test_the_alert_rules_fire_for_each_problem_and_for_nothing_else(self):
-        code, said = promtool("test", "rules", ROOT / "tests/e2e/alert_rules.yml", text="")
-        self.assertEqual(code, 0, said)
+        code, report = promtool("test", "rules", ROOT / "tests/e2e/alert_rules.yml", text="")
+        self.assertEqual(code, 0, report)
 
 
 if __name__ == "__main__":

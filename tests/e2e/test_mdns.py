@@ -9,7 +9,7 @@ import typing
 import unittest
 
 from lib.abilities import needs
-from lib.advice import Desk, commands, heeded, runs, said
+from lib.advice import Console, commands, find_hint, mark_followed, runs
 from p2pos import BUILD, Answer, Cluster, Net, Node, ctl, run, timed, wait_until
 
 DISCOVERY_S = 5  # two nodes that start on one segment connect within this time
@@ -228,11 +228,11 @@ class JoinLocal(unittest.TestCase):
 
     @runs("Join this cluster? Confirm only if a member shows the same fingerprint (p2posctl node id). [y/N]")
     def test_a_terminal_asks_for_confirmation(self) -> None:
-        desk = Desk(self.member)
-        a = desk.type(f"p2posctl join --local --data-dir {self.cluster.dir / 'new'}", check=False)
+        console = Console(self.member)
+        a = console.type(f"p2posctl join --local --data-dir {self.cluster.dir / 'new'}", check=False)
         self.assertEqual(a.code, 0, a.err)
         self.assertIn(self.shown, a.out)
-        self.assertIn(self.shown, desk.follow(said("Join this cluster? Confirm only if a member shows the same fingerprint (p2posctl node id). [y/N]", a))[0].out)
+        self.assertIn(self.shown, console.follow(find_hint("Join this cluster? Confirm only if a member shows the same fingerprint (p2posctl node id). [y/N]", a))[0].out)
 
     @runs("compare the fingerprint with the output of \"p2posctl node id\" on a member, then run: p2posctl join --local --yes --key FINGERPRINT")
     def test_no_cluster_is_trusted_without_its_fingerprint(self) -> None:
@@ -251,7 +251,7 @@ class JoinLocal(unittest.TestCase):
             # Follow the hint.
             a = self.join("--yes", "--key", self.shown)
             self.assertEqual(a.code, 0, a.err)
-            heeded(error["hint"])
+            mark_followed(error["hint"])
 
     def test_only_responses_from_the_local_segment_count(self) -> None:
         """Packets from another subnet on the same link are ignored, and so are those from a port other than 5353."""
@@ -277,7 +277,7 @@ class JoinLocal(unittest.TestCase):
         a = self.join()
         self.assertEqual(a.code, 69, a.err)
         self.member.ctl(*commands(a.err)[-1].split()[1:])
-        heeded(a.err)
+        mark_followed(a.err)
         self.assertEqual(self.join("--yes", "--key", self.shown).code, 0)
 
     @runs("use a join string instead; print it on any member: p2posctl node join-string")
@@ -285,7 +285,7 @@ class JoinLocal(unittest.TestCase):
         a = run(["unshare", "-n", BUILD / "p2posctl", "join", "--local"], check=False)
         self.assertEqual(a.code, 69, a.err)
         self.assertIn("p2pos-join://", self.member.ctl(*commands(a.err)[-1].split()[1:]).out)
-        heeded(a.err)
+        mark_followed(a.err)
 
     def tearDown(self) -> None:
         shutil.rmtree(self.cluster.dir / "new", ignore_errors=True)

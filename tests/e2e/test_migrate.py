@@ -11,7 +11,7 @@ import unittest
 
 from lib import go_node_files
 from lib.abilities import needs
-from lib.advice import Desk, Row, heeded, runs, said
+from lib.advice import Console, Row, find_hint, mark_followed, runs
 from lib.go_node_files import convert_to_go_node
 from lib.manual import one_go_node
 from lib.servers import UID, ManualSite
@@ -62,10 +62,10 @@ class Migrate(unittest.TestCase):
             before = contents(old[0])
 
             a = ctl("migrate", old[0], "--data-dir", c[0].dir)
-            printed = said(NEXT, a)
-            desk = Desk(c[0], admin=c.dir / "nobody")
-            (desk.dir / "admin.bundle").write_bytes((c.dir / "admin.bundle").read_bytes())
-            again = desk.follow(printed)[0].out
+            printed = find_hint(NEXT, a)
+            console = Console(c[0], admin=c.dir / "nobody")
+            (console.dir / "admin.bundle").write_bytes((c.dir / "admin.bundle").read_bytes())
+            again = console.follow(printed)[0].out
             self.assertIn("from this admin", again)
             self.assertEqual(contents(old[0]), before)  # the old directory is unchanged
             self.assertEqual((c[0].dir / "node.key").stat().st_mode & 0o777, 0o600)
@@ -106,7 +106,7 @@ class Migrate(unittest.TestCase):
             a = ctl("migrate", old, "--data-dir", c[0].dir, check=False)
             self.assertIn("is in use", a.err)
             self.assertFalse((c[0].dir / "config.json").exists())
-            Desk(c[0], admin=c.dir / "nobody").follow(said(IN_USE, a))
+            Console(c[0], admin=c.dir / "nobody").follow(find_hint(IN_USE, a))
             running.close()
             self.assertEqual(ctl("--json", "migrate", old, "--data-dir", c[0].dir).json["changed"], True)
 
@@ -133,18 +133,18 @@ class Migrate(unittest.TestCase):
             key, config = (node.dir / "node.key").read_text(), node.config
             go_node_files.write_directory(c.dir / "old", {**config, "init_connections": []}, key, {node.peer_id: ""})
             go_node_files.write_directory(c.dir / "bad", config, key, {node.peer_id: ""})
-            desk = Desk(there, OLD=c.dir / "old", BAD=c.dir / "bad", JOIN=c.join_string)
-            (desk.dir / "admin.bundle").write_text(go_node_files.bundle(there.dir / "admin"))
-            subprocess.run(["cp", "-r", c.dir / "old", desk.dir / "old"], check=True)
-            desk.type("p2posctl init --cluster other --data-dir other --out other --listen 127.0.0.1:4999")
+            console = Console(there, OLD=c.dir / "old", BAD=c.dir / "bad", JOIN=c.join_string)
+            (console.dir / "admin.bundle").write_text(go_node_files.bundle(there.dir / "admin"))
+            subprocess.run(["cp", "-r", c.dir / "old", console.dir / "old"], check=True)
+            console.type("p2posctl init --cluster other --data-dir other --out other --listen 127.0.0.1:4999")
             for row in REFUSALS:
                 with self.subTest(row.text):
-                    desk.heed(row)
+                    console.follow_row(row)
             text = "if p2posd is already running, stop it first: systemctl stop p2posd"
-            a = desk.type(f"p2posctl migrate OLD --data-dir {there.dir}", check=False)
-            desk.follow(said(text, a))
+            a = console.type(f"p2posctl migrate OLD --data-dir {there.dir}", check=False)
+            console.follow(find_hint(text, a))
             self.assertFalse(there.running)
-            heeded(a.err)
+            mark_followed(a.err)
 
 
 class Service(unittest.TestCase):
@@ -158,7 +158,7 @@ class Service(unittest.TestCase):
                 there = server.path(path).stat()
                 self.assertEqual((there.st_mode & 0o777, UID in (there.st_uid, there.st_gid)), (mode, True), path)
             server.do(last)
-            heeded(last)
+            mark_followed(last)
             server.do("p2posctl health --wait-for healthy")
 
 

@@ -14,7 +14,7 @@ import threading
 import unittest
 
 from lib.abilities import needs
-from lib.advice import Desk, runs, said
+from lib.advice import Console, find_hint, runs
 from lib.terminal import Terminal
 from p2pos import P2POSCTL, Cluster, Failed, Line, Net, Node, long_test, wait_until
 
@@ -121,8 +121,8 @@ class Messages(unittest.TestCase):
         send = [{"jsonrpc": "2.0", "id": i, "method": "msg.send", "params": {"to": [b.peer_id], "body": str(i), "topic": "batch"}} for i in (1, 2)]
         with Line(a) as line:
             line.send(send)
-            said = {one["id"]: one["result"] for one in line.read()}
-        self.assertEqual([(said[i]["messages"][0]["peer_id"], said[i]["failed"]) for i in (1, 2)], [(b.peer_id, [])] * 2)
+            by_id = {one["id"]: one["result"] for one in line.read()}
+        self.assertEqual([(by_id[i]["messages"][0]["peer_id"], by_id[i]["failed"]) for i in (1, 2)], [(b.peer_id, [])] * 2)
 
     def test_waiting_readers_resume_when_the_limit_of_taken_messages_has_room(self) -> None:
         a, b, _ = self.cluster
@@ -318,7 +318,7 @@ class Settings(unittest.TestCase):
                     line.ask("msg.send", to=[b.peer_id], body="x", lazy=True)
             refused = a.ctl("msg", "send", b.peer_id, "one too many", check=False)
             self.assertEqual(refused.code, 75)
-            self.assertIn("10000", Desk(a).follow(said(QUEUE, refused))[0].out)
+            self.assertIn("10000", Console(a).follow(find_hint(QUEUE, refused))[0].out)
             b.start()
             wait_until("all are delivered", lambda: a.json("msg", "queue")["peers"] == [])
             self.assertEqual(b.json("msg", "queue")["peers"][0]["unread"], 10000)
@@ -336,7 +336,7 @@ class Settings(unittest.TestCase):
                 a.ctl("msg", "send", b.peer_id, "x")
             refused = a.ctl("msg", "send", b.peer_id, "one too many", check=False)
             self.assertEqual(refused.code, 75)
-            self.assertRegex(Desk(a).follow(said(QUEUE, refused))[0].out, r" 12 ")
+            self.assertRegex(Console(a).follow(find_hint(QUEUE, refused))[0].out, r" 12 ")
             b.start()
             wait_until("all are delivered", lambda: a.json("msg", "queue")["peers"] == [])
             self.assertEqual(len(listed(b)), 12)
@@ -349,7 +349,7 @@ class Settings(unittest.TestCase):
             a.stop()
             a.configure(msg={"mode": "off"})
             a.start()
-            Desk(a).follow(said(SWITCH, a.ctl("msg", "queue", check=False)))
+            Console(a).follow(find_hint(SWITCH, a.ctl("msg", "queue", check=False)))
             a.stop()
             a.start()
             self.assertEqual(a.json("msg", "queue")["peers"], [])

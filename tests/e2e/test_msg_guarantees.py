@@ -7,7 +7,7 @@ import unittest
 from collections.abc import Collection, Iterator
 from typing import Any
 
-from lib.advice import heeded, runs, said
+from lib.advice import find_hint, mark_followed, runs
 from lib.older import OLDER_RUNNER
 from p2pos import PATIENCE, Cluster, Line, Node, fault_library, needs_older, timed, wait_until
 
@@ -245,7 +245,7 @@ class Pair(unittest.TestCase):
         self.assertIn("has expired", refused.err)
         self.assertEqual(sender.rpc("msg.get", id=needle)["message"]["state"], "dead")
         sender.ctl("msg", "send", recipient.peer_id, "the Needle")
-        heeded(said(SEND_AGAIN, refused))
+        mark_followed(find_hint(SEND_AGAIN, refused))
 
 
 if __name__ == "__main__":

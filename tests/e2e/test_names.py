@@ -2,7 +2,7 @@
 """Node names and tags: they are propagated and stored, replace peer IDs in commands, and cannot be taken over."""
 import unittest
 
-from lib.advice import Desk, heeded, runs, said
+from lib.advice import Console, find_hint, mark_followed, runs
 from p2pos import Cluster, Formed, Line, Node, wait_until
 from test_service import Supervisor
 
@@ -96,7 +96,7 @@ class Names(Formed):
     @runs(SEVERAL, REFUSED, CONTESTED, OTHERWISE)
     def test_e_a_name_cannot_be_taken_over_silently(self) -> None:
         a, b, c, d = self.cluster
-        desk = Desk(a)
+        console = Console(a)
         with Line(a) as line:
             line.ask("events.subscribe", types=["name_conflict"])
             self.set_name(d, "fra1-b", [a])
@@ -104,27 +104,27 @@ class Names(Formed):
         self.assertEqual((event["name"], event["old"], event["new"]), ("fra1-b", b.peer_id, d.peer_id))
         self.assertEqual(self.names(a)[d.peer_id], "fra1-b?")
         # Two members have the name, so it is ambiguous and the error lists both.
-        both = desk.type("p2posctl peer ping fra1-b --count 1", check=False)
+        both = console.type("p2posctl peer ping fra1-b --count 1", check=False)
         self.assertEqual(both.code, 64)
         self.assertTrue(b.peer_id in both.err and d.peer_id in both.err)
-        desk.type(f"p2posctl peer ping {b.peer_id} --count 1")
-        heeded(said(SEVERAL, both))
+        console.type(f"p2posctl peer ping {b.peer_id} --count 1")
+        mark_followed(find_hint(SEVERAL, both))
         # Only the later member has the name now. The node remembers the earlier owner across a restart.
         self.set_name(b, "fra1-old", [a])
         a.stop()
         a.start()
         wait_until("it is connected", lambda: len(a.json("peer", "list")["peers"]) == 3)
-        refused = desk.type("p2posctl peer ping fra1-b --count 1", check=False)
+        refused = console.type("p2posctl peer ping fra1-b --count 1", check=False)
         self.assertEqual(refused.code, 64)
         self.assertIn(b.peer_id, refused.err)
-        listed = said(CONTESTED, desk.type("p2posctl member list"))
-        self.assertTrue(desk.follow(said(REFUSED, refused))[0].out.startswith("fra1-b is 12D3"))
-        self.assertIn("already", desk.follow(listed)[0].out)
+        listed = find_hint(CONTESTED, console.type("p2posctl member list"))
+        self.assertTrue(console.follow(find_hint(REFUSED, refused))[0].out.startswith("fra1-b is 12D3"))
+        self.assertIn("already", console.follow(listed)[0].out)
         self.assertEqual(self.names(a)[d.peer_id], "fra1-b")
         self.assertEqual(a.json("member", "show", "fra1-b")["member"]["peer_id"], d.peer_id)
-        other = desk.type(f"p2posctl member accept-name fra1-b {c.peer_id}", check=False)
+        other = console.type(f"p2posctl member accept-name fra1-b {c.peer_id}", check=False)
         self.assertEqual(other.code, 1)
-        self.assertIn("fra1-c", desk.follow(said(OTHERWISE, other))[0].out)
+        self.assertIn("fra1-c", console.follow(find_hint(OTHERWISE, other))[0].out)
 
 
 class LostDatabase(unittest.TestCase):

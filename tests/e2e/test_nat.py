@@ -7,7 +7,7 @@ import itertools
 import time
 import unittest
 
-from lib.advice import heeded, runs, said
+from lib.advice import find_hint, mark_followed, runs
 from lib.leases import LeaseRunner, wait_voter_set
 from lib.nat import DOUBLE, KINDS, NO_UDP, PORT, RELAYS, SYMMETRIC, NatCluster, connections, read_traffic
 from p2pos import PATIENCE, Node, long_test, timed, wait_until
@@ -119,14 +119,14 @@ class OnlyRelay(unittest.TestCase):
         wait_until("the holder stops without a quorum", lambda: not second.runs)
         second.end()
         wait_until("explain names the relay", lambda: "the only relay" in a.ctl("explain", check=False).out.split("\n")[0])
-        printed = said(RESTORE_RELAY, a.ctl("explain", check=False))
+        printed = find_hint(RESTORE_RELAY, a.ctl("explain", check=False))
 
         relay.start()
         wait_until("all have a reservation again", lambda: relay.status()["relay"]["reservations"] == 3)
         for pair in site.pairs():
             site.settle(pair, direct=False)
         wait_until("the finding is gone", lambda: "relay_down" not in a.json("explain")["findings"])
-        heeded(printed)
+        mark_followed(printed)
         self.assertGreater(int(self.hold(a).began[0][1]), int(second.began[-1][1]))
 
         # The relay has usually dialled through a mapping that the router still had, which does not show that the port

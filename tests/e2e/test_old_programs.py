@@ -10,16 +10,16 @@ import subprocess
 import unittest
 
 from lib.abilities import needs
-from lib.advice import Desk, runs, said
+from lib.advice import Console, find_hint, runs
 from p2pos import P2POSCTL, ROOT, Cluster
 
 RESTART_UNIT = "restart it, which hands over or interrupts its work: systemctl restart %s"
 RESTART_DAEMON = "run the installed version: systemctl restart p2posd"
 SYSTEMCTL = """
 case "$1 $2" in
-"list-units "*) exec ls "$DESK/units" ;;
-"show "*) exec cat "$DESK/units/$5/$4" ;;
-*"restart p2pos-service@"*) exec touch "$DESK/units/${2%.service}.service/restarted" ;;
+"list-units "*) exec ls "$CONSOLE_DIR/units" ;;
+"show "*) exec cat "$CONSOLE_DIR/units/$5/$4" ;;
+*"restart p2pos-service@"*) exec touch "$CONSOLE_DIR/units/${2%.service}.service/restarted" ;;
 esac
 """
 
@@ -27,9 +27,9 @@ esac
 @needs("mounts")
 class Upgrade(unittest.TestCase):
     def setUp(self) -> None:
-        self.desk = Desk(self.enterContext(Cluster(1)).form()[0], machine=True)
+        self.console = Console(self.enterContext(Cluster(1)).form()[0], machine=True)
         self.mounts = ""
-        top = self.desk.dir
+        top = self.console.dir
         for directory in ("usr/bin", "usr/libexec/p2pos", "units", "machine/run/systemd/system"):
             (top / directory).mkdir(parents=True)
         self.ctl, self.supervisor = top / "usr/bin/p2posctl", top / "usr/libexec/p2pos/p2pos-supervisor"
@@ -46,38 +46,38 @@ class Upgrade(unittest.TestCase):
     def start_process(self, program: os.PathLike[str] | str, unit: str) -> int:
         process = self.enterContext(subprocess.Popen(["sleep", "3600"], executable=program))
         self.addCleanup(process.kill)
-        (self.desk.dir / f"{process.pid}.cgroup").write_text(f"0::/system.slice/{unit}\n")
+        (self.console.dir / f"{process.pid}.cgroup").write_text(f"0::/system.slice/{unit}\n")
         self.mounts += f"mount --bind {process.pid}.cgroup /proc/{process.pid}/cgroup && "
         return process.pid
 
     def start_supervisor(self, name: str, status: str) -> None:
-        unit = self.desk.dir / f"units/p2pos-service@{name}.service"
+        unit = self.console.dir / f"units/p2pos-service@{name}.service"
         unit.mkdir()
         (unit / "MainPID").write_text(str(self.start_process(self.supervisor, unit.name)))
         (unit / "StatusText").write_text(status)
 
     def restart_standbys(self) -> str:
-        return self.desk.type(f"{self.mounts}usr/libexec/p2pos/restart-standbys.sh").out
+        return self.console.type(f"{self.mounts}usr/libexec/p2pos/restart-standbys.sh").out
 
     def list_restarted(self) -> set[str]:
-        return {path.parent.stem.split("@")[1] for path in self.desk.dir.glob("units/*/restarted")}
+        return {path.parent.stem.split("@")[1] for path in self.console.dir.glob("units/*/restarted")}
 
     @runs(RESTART_UNIT)
     def test_only_idle_supervisors_are_restarted_and_doctor_lists_old_processes(self) -> None:
         old = {"web": "running (fencing token 7)", "ip": "standby", "drained": "not ready: drained", "db": "standby"}
         for name, status in old.items():
             self.start_supervisor(name, status)
-        self.start_process(shutil.copy("/bin/sleep", self.desk.dir / "postgres"), "p2pos-service@db.service")
+        self.start_process(shutil.copy("/bin/sleep", self.console.dir / "postgres"), "p2pos-service@db.service")
         job = self.start_process(self.supervisor, "cron.service")
         self.install_supervisor()
         self.start_supervisor("new", "standby")
 
         self.assertIn("systemctl restart p2pos-service@web.service\n", self.restart_standbys())
         self.assertEqual(self.list_restarted(), {"ip", "drained"})
-        report = json.loads(self.desk.type(f"{self.mounts}{self.ctl} --json doctor", check=False).out)
+        report = json.loads(self.console.type(f"{self.mounts}{self.ctl} --json doctor", check=False).out)
         fixes = {c["text"].split(" runs ")[0]: c["fix"] for c in report["checks"] if c["name"] == "old program"}
         self.assertEqual(set(fixes), {f"process {job}", *(f"p2pos-service@{name}" for name in old)})
-        self.desk.follow(fixes["p2pos-service@web"])
+        self.console.follow(fixes["p2pos-service@web"])
         self.assertIn("web", self.list_restarted())
 
     @runs(RESTART_DAEMON)
@@ -88,7 +88,7 @@ class Upgrade(unittest.TestCase):
         self.ctl.write_bytes(self.ctl.read_bytes().replace(version, b"2099" + version[4:]))
         self.assertIn("restart p2posd, and then run", self.restart_standbys())
         self.assertEqual(self.list_restarted(), set())
-        self.desk.follow(said(RESTART_DAEMON, self.desk.type(f"{self.ctl} doctor", check=False)))
+        self.console.follow(find_hint(RESTART_DAEMON, self.console.type(f"{self.ctl} doctor", check=False)))
         shutil.copy(P2POSCTL, self.ctl)
         self.restart_standbys()
         self.assertEqual(self.list_restarted(), {"ip"})

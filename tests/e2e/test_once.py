@@ -12,7 +12,7 @@ from datetime import datetime
 from typing import Any
 
 from lib.abilities import needs
-from lib.advice import Desk, runs
+from lib.advice import Console, runs
 from lib.leases import LONG_TERM, wait_voter_set
 from p2pos import P2POSCTL, PATIENCE, ROOT, Cluster, Line, Node, timed, wait_until
 
@@ -78,7 +78,7 @@ class Once(unittest.TestCase):
         codes, texts = self.finish(*[self.start(n, "--key", "a", then="exit 7") for n in self.cluster])
         self.assertEqual((codes, len(self.runners())), ([7] * 3, 1))
         self.assertRegex(max(texts), r"failed on \S+ \(\S+\) with exit code 7")
-        self.assertRegex(Desk(self.cluster[0]).follow(max(texts).splitlines()[-1])[0].out, r"\s7\s+failed")
+        self.assertRegex(Console(self.cluster[0]).follow(max(texts).splitlines()[-1])[0].out, r"\s7\s+failed")
 
         codes, _ = self.finish(*[self.start(n, "--key", "b", "--retries", "4", then="exit 7") for n in self.cluster])
         self.assertEqual((codes, len(self.runners())), ([7] * 3, 6))
@@ -183,7 +183,7 @@ class Once(unittest.TestCase):
             answer = node.ctl("once", *args, check=False)
             self.assertEqual(answer.code, code, answer.err)
             self.assertIn(text, answer.err)
-        self.assertIn("--within", Desk(node).follow(answer.err.splitlines()[-1])[0].out)
+        self.assertIn("--within", Console(node).follow(answer.err.splitlines()[-1])[0].out)
         self.assertFalse(self.log.exists())
 
     @needs("mounts", "users")

@@ -9,7 +9,7 @@ import unittest
 from typing import Any
 
 from lib.abilities import needs
-from lib.advice import Desk, heeded, runs
+from lib.advice import Console, mark_followed, runs
 from lib.postgres_case import LONG_TERM, SHORT_TERM, SMALL, make_debian_layout, rebuild, wait_rows, with_stack
 from lib.postgres_site import AS_POSTGRES, BIN, PASSWORD, Copy, PostgresSite, wait_unused
 from p2pos import P2POSCTL, PATIENCE, Answer, Cluster, Failed, long_test, run, timed, wait_until
@@ -26,7 +26,7 @@ def verify(copy: Copy) -> Answer:
 def apply_fixes(answer: Answer) -> None:
     for command in re.findall(r"(?:fix|run): (?:.*: )?(.*)", answer.err):
         run(["sh", "-c", command])
-    heeded(answer.err)
+    mark_followed(answer.err)
 
 
 def name_source(primary: Copy) -> tuple[object, ...]:
@@ -117,7 +117,7 @@ class Copies(unittest.TestCase):
         self.site.wait_state(b, "not_ready", "rebuild")
         a.write_files({"conf.d/only-a.conf": "a"})
         b.write_files({"conf.d/memory.conf": "b"})
-        Desk(b.node).follow(self.site.read_candidate(b)["reason"])
+        Console(b.node).follow(self.site.read_candidate(b)["reason"])
         self.site.wait_settled(a, [b], is_synchronous=True)
         self.wait_status(a)
         self.assertEqual((b.query("table log"), list_leftovers(b)), (["1"], []))

@@ -7,7 +7,7 @@ import pathlib
 import re
 import signal
 
-from lib.advice import heeded, runs
+from lib.advice import mark_followed, runs
 from lib.postgres_case import LONG_TERM, SHORT_TERM, SMALL, PostgresCase, with_stack
 from lib.postgres_site import AS_POSTGRES, BIN, REWIND_GRANT, Copy, PostgresSite
 from p2pos import P2POSCTL, PATIENCE, Cluster, Failed, Net, long_test, run, timed, wait_until
@@ -218,7 +218,7 @@ class Changes(PostgresCase):
         self.site.wait_state(a, "running")
         _, fix, _ = self.wait_unmet(b, "does not cover the virtual IP", "a file in the data directory", "port is not")
         self.assertIn(f"{b.dir}/link", b.node.ctl(*fix.replace("DATADIR", str(b.dir)).split()[3:], check=False).err)
-        heeded(fix)
+        mark_followed(fix)
         self.assert_no_move(a, b, "does not cover the virtual IP")
         a.stop_service(signal.SIGTERM)
         self.site.wait_state(c, "running")

@@ -16,7 +16,7 @@ import time
 import unittest
 
 from lib.abilities import needs
-from lib.advice import Desk, heeded, runs, said
+from lib.advice import Console, find_hint, mark_followed, runs
 from lib.certificates import Authority
 from lib.containers import Container
 from lib.doh import RECORDS, TXT, DohServer
@@ -121,10 +121,10 @@ class Work(ClosedNetwork):
     def test_shadowsocks(self):
         self.start_shadowsocks_client()  # it reports success although its server is down
         node = self.add_client(SOCKS).start()
-        printed = wait_until("the hint", lambda: said(CHECK, node.ctl("explain", check=False)), pause=0.2)
+        printed = wait_until("the hint", lambda: find_hint(CHECK, node.ctl("explain", check=False)), pause=0.2)
         self.assertEqual(node.json("explain", check=False)["findings"], ["proxy_no_tunnel"])
         self.start_shadowsocks_server()
-        heeded(printed)
+        mark_followed(printed)
         self.admit(node)
         self.check_cluster_work(node, self.member)
 
@@ -155,7 +155,8 @@ class Work(ClosedNetwork):
         node.configure(dns={"servers": [GATEWAY], "doh_url": "https://doh.test:8443/dns-query"})
         node.extra_env = {"SSL_CERT_FILE": str(authority.path)}
         node.start()
-        Desk(node).follow(wait_until("the hint", lambda: said(ENABLE, node.ctl("explain", check=False)), pause=0.2))
+        Console(node).follow(wait_until("the hint", lambda: find_hint(ENABLE, node.ctl("explain", check=False)),
+                                        pause=0.2))
         wait_until("a connection", lambda: self.find_connection(node, self.member))
         self.assertEqual({kind for _, kind in https.asked}, {TXT})
         self.assertEqual(self.count_bypasses(node), 0)
@@ -165,7 +166,7 @@ class Failures(ClosedNetwork):
     def wait_for(self, node: Node, hint: str, symptom: str) -> str:
         def explained() -> str | bool:
             answer = node.ctl("explain", check=False)
-            return symptom in answer.out.splitlines()[0] and said(hint, answer)
+            return symptom in answer.out.splitlines()[0] and find_hint(hint, answer)
         return wait_until(f"explain names {symptom!r}", explained, pause=0.2)
 
     @runs(RESTART, CORRECT, ALLOW)
@@ -173,17 +174,17 @@ class Failures(ClosedNetwork):
         self.write("credentials", f"alice:wrong{PASSWORD}\n")
         proxy = self.start_tinyproxy(allowed_port=563)
         node = self.add_client(SOCKS).start()
-        Desk(node, URL=HTTP).follow(self.wait_for(node, RESTART, "is down"))
+        Console(node, URL=HTTP).follow(self.wait_for(node, RESTART, "is down"))
 
         printed = self.wait_for(node, CORRECT, "rejects the credentials")
         self.write("credentials", f"alice:{PASSWORD}\n")
-        Desk(node).follow(printed)
+        Console(node).follow(printed)
 
         printed = self.wait_for(node, ALLOW, "member.test:443 through " + HTTP + ": the proxy forbids")
         proxy.kill()
         proxy.wait()
         self.start_tinyproxy()
-        heeded(printed)
+        mark_followed(printed)
         wait_until("a connection", lambda: self.find_connection(node, self.member))
         self.assertEqual(node.json("explain", check=False)["findings"], [])
         self.assertEqual(self.count_bypasses(node), 0)

@@ -9,7 +9,7 @@ import socket
 import unittest
 from collections.abc import Callable
 
-from lib.advice import heeded, runs, said
+from lib.advice import find_hint, mark_followed, runs
 from lib.homes import start_home
 from lib.proxy import CLIENT, FIREWALL, GATEWAY, HTTP, SECOND, ClosedNetwork
 from p2pos import Cluster, Node, long_test, run, strangers, wait_until
@@ -47,9 +47,9 @@ class Hidden(ClosedNetwork):
         friend = start_home(self.cluster, self.net.names[3], file={"accept": "contacts"}, log={"level": "debug"},
                             announce=[f"/ip4/{SECOND}/udp/4100/quic-v1", "/dns4/a.test/tcp/443", "/dns4/a.localhost/tcp/443"])
         self.assertIn("has no name", node.ctl("contact", "invite", check=False).err)
-        printed = said(NAME_RELAY, node.ctl("contact", "invite", "--as", "alice", check=False))
+        printed = find_hint(NAME_RELAY, node.ctl("contact", "invite", "--as", "alice", check=False))
         invitation = node.json("contact", "invite", "--as", "alice", "--relay", relay.addr)["invitation"]
-        heeded(printed)
+        mark_followed(printed)
         self.assertFalse(reveals(base64.urlsafe_b64decode(invitation.split("//")[1] + "==")))
         friend.ctl("contact", "accept", "--as", "bob", invitation)
 

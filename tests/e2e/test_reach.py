@@ -8,7 +8,7 @@ import sys
 import unittest
 from collections.abc import Iterator
 
-from lib.advice import Desk, runs, said
+from lib.advice import Console, find_hint, runs
 from lib.nat import INSIDE, PORT, World
 from lib.reachability import HOSTS, TCP, UDP, internet, read_reachability
 from p2pos import ROOT, Answer, Cluster, Line, Node, run, wait_until
@@ -173,7 +173,7 @@ class FirstNode(unittest.TestCase):
     def create_cluster(self, c: Cluster, netns: str) -> tuple[Node, Answer]:
         first = c.add(host="0.0.0.0", netns=netns)
         first.admin_key = first.dir / "admin" / "admin.key"
-        made = Desk(first, place=first.dir).type("p2posctl init --cluster demo --out $NODE/admin")
+        made = Console(first, place=first.dir).type("p2posctl init --cluster demo --out $NODE/admin")
         first.peer_id = json.loads(first.start().ctl("--json", "node", "id").out)["peer_id"]
         first.wait_state("healthy")
         return first, made
@@ -190,10 +190,10 @@ class FirstNode(unittest.TestCase):
     def test_the_join_string_contains_the_mapped_port(self):
         with World(1, [PORT]) as world, Cluster() as c:
             home, made = self.create_cluster(c, world.private[0])
-            desk = Desk(home)
+            console = Console(home)
             self.assertIsNone(home.status()["reachability"]["mapping"], "the default must not ask the router")
-            desk.follow(said(INIT, made))
-            desk.follow(said(MAPPING_PENDING, desk.type("p2posctl node join-string")))
+            console.follow(find_hint(INIT, made))
+            console.follow(find_hint(MAPPING_PENDING, console.type("p2posctl node join-string")))
             self.assertEqual(home.stop(), 0)  # while it is searching for a router
             with real_router(world, 0, c.dir, also_pcp=True):
                 home.start()
@@ -226,8 +226,8 @@ class FirstNode(unittest.TestCase):
             home.ctl("config", "set", "port_mapping", "on")
             wait_until("the router is given up", lambda: home.json("node", "join-string")["only_here"] == "no_public_address")
             run(["nft", "-f", "-"], netns=world.routers[0][0], stdin=FORWARDS)
-            desk = Desk(home, ADDRESS="45.9.1.1", PORT=4100)
-            desk.follow(said(NO_PUBLIC_ADDRESS, desk.type("p2posctl node join-string")))
+            console = Console(home, ADDRESS="45.9.1.1", PORT=4100)
+            console.follow(find_hint(NO_PUBLIC_ADDRESS, console.type("p2posctl node join-string")))
             self.join_from_outside(c, world, home.ctl("node", "join-string").out)
 
 

@@ -8,7 +8,7 @@ import sys
 import unittest
 from typing import Any
 
-from lib.advice import Desk, Row, runs
+from lib.advice import Console, Row, runs
 from lib.candidate import Candidate, get_service, wait_service
 from lib.events import read_events
 from lib.leases import wait_voter_set
@@ -98,7 +98,7 @@ class Registry(unittest.TestCase):
                 wait_until("all names are known", lambda node=node: all(
                     m.get("name") for m in node.rpc("member.list")["members"]))
             self.assertIn("no services", witness.ctl("service", "list").err)
-            Desk(witness).heed(Row("list the services: p2posctl service list", "p2posctl service show web"))
+            Console(witness).follow_row(Row("list the services: p2posctl service list", "p2posctl service show web"))
             with Candidate(a, term_ms=30000, definition="1", summary="old \x1b[2J") as first:
                 wait_service(c, state="running")
                 self.assertEqual(witness.ctl("service", "list").out.splitlines()[1].split()[:5],

@@ -56,9 +56,9 @@ class Releases(unittest.TestCase):
         run(["sh", "-c", f"cd {out} && sha256sum --quiet -c SHA256SUMS"])
         for channel in ("stable", "develop"):
             for system in ("linux-amd64", "linux-arm64"):
-                said = run([P2POSCTL, "release", "verify", out / f"p2pos-{channel}.manifest", "--trust", self.dir / "releases",
-                            "--channel", channel, "--system", system]).out
-                self.assertIn(first[f"p2pos-{VERSION}-{system}.tar.gz"], said)
+                output = run([P2POSCTL, "release", "verify", out / f"p2pos-{channel}.manifest", "--trust", self.dir / "releases",
+                              "--channel", channel, "--system", system]).out
+                self.assertIn(first[f"p2pos-{VERSION}-{system}.tar.gz"], output)
         files = run(["tar", "-tzf", out / f"p2pos-{VERSION}-linux-amd64.tar.gz"]).out
         for file in ("bin/p2posd", "libexec/p2pos/install.sh", "lib/systemd/system/p2pos-update.timer", "share/p2pos/releases"):
             self.assertIn(f"./{file}\n", files)

@@ -14,7 +14,7 @@ from collections.abc import Iterator
 
 from lib import advice
 from lib.abilities import needs
-from lib.advice import heeded, runs
+from lib.advice import mark_followed, runs
 from lib.ssh_server import SshServer, finish
 from lib.terminal import Terminal
 from p2pos import (BUILD, OLDER, P2POSCTL, PATIENCE, Answer, Cluster, Formed, Net, ctl, fault_library, long_test,
@@ -134,7 +134,7 @@ class Roles(WithSsh):
         n = self.node
         denied = self.type("p2posctl --host reader@web1 status", 77, "control socket on reader@web1")
         self.type("p2posctl --host root@web1 rpc call rpc.hello --field role", text="admin")
-        heeded(denied.err)
+        mark_followed(denied.err)
         n.stop()
         self.cluster.dir.chmod(0o755)
         n.socket = self.cluster.dir / "it's a $ocket"
@@ -210,8 +210,8 @@ class Failures(WithSsh):
           "run it directly on the machine where it should take effect")
     def test_a_refused_command_line_starts_no_ssh(self):
         before = self.ssh.list_logins()
-        heeded(self.type("p2posctl --host -v status", 64, "not a valid SSH destination").err)
-        heeded(self.type(f"{CTL} key generate --out new.key", 64, "does not accept --host").err)
+        mark_followed(self.type("p2posctl --host -v status", 64, "not a valid SSH destination").err)
+        mark_followed(self.type(f"{CTL} key generate --out new.key", 64, "does not accept --host").err)
         self.assertFalse((self.ssh.home / "new.key").exists())
         self.assertEqual(self.ssh.list_logins(), before)
         self.type("p2posctl key generate --out new.key")
@@ -234,7 +234,7 @@ class Failures(WithSsh):
             with self.subTest(text), self.replaced(name, content):
                 # `version` tolerates a missing daemon, and --wait must not repeat any of these.
                 before = len(self.ssh.list_logins())
-                heeded(self.type(f"{CTL} --json --wait version", code, text).json["error"]["hint"])
+                mark_followed(self.type(f"{CTL} --json --wait version", code, text).json["error"]["hint"])
                 self.assertLessEqual(len(self.ssh.list_logins()), before + 1)
         with self.replaced("login", "read answer"):
             self.type(f"{CTL} --timeout 300ms status", 75, "timed out logging in")
@@ -264,7 +264,7 @@ class Failures(WithSsh):
         wait_until("it has logged in", lambda: self.ssh.read_received() != received)
         self.node.start()
         self.expect(waiting, text="healthy")
-        heeded(down.err)
+        mark_followed(down.err)
 
     @runs("a change may have taken effect; check the node: p2posctl status")
     def test_after_a_lost_connection_only_a_query_is_repeated(self):
@@ -276,7 +276,7 @@ class Failures(WithSsh):
             self.node.thaw()
             lost = self.expect(process, code)
         self.type(advice.commands(lost.err)[-1], text=self.node.peer_id)
-        heeded(lost.err.replace(CTL, "p2posctl"))
+        mark_followed(lost.err.replace(CTL, "p2posctl"))
 
     def test_events_fails_when_the_daemon_stops(self):
         events = self.start_events()
@@ -304,7 +304,7 @@ class Failures(WithSsh):
         preload = shlex.join(f"{name}={value}" for name, value in fault_library().items())
         for offset, text in ((3600, "behind"), (-3600, "ahead of")):
             with self.replaced("login", f"export {preload} P2POS_CLOCK_OFFSET_S={offset}"):
-                heeded(self.type(f"{CTL} member rollback 0 {SIGN}", 1, f"{text} the clock of web1").err)
+                mark_followed(self.type(f"{CTL} member rollback 0 {SIGN}", 1, f"{text} the clock of web1").err)
                 self.type(f"{CTL} health")
         self.type(f"{CTL} member rollback 0 {SIGN} --dry-run")
 

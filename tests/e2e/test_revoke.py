@@ -6,7 +6,7 @@ import re
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 
-from lib.advice import Desk, runs, said
+from lib.advice import Console, find_hint, runs
 from lib.older import restart_as_older
 from p2pos import Answer, Cluster, Formed, Node, ctl, needs_older, strangers, wait_until
 from signing import Admin, hash_of
@@ -29,7 +29,7 @@ class StolenKey(unittest.TestCase):
         self.assertEqual(publish(c[1], self.evil, "--force").code, 0)
 
     def revoke(self, node: Node, *more: str, check: bool = True) -> Answer:
-        return Desk(node).type(" ".join((
+        return Console(node).type(" ".join((
             f"p2posctl admin revoke {self.thief.peer_id} --system-key @system.key --since {self.before}", *more)), check=check)
 
     def refused(self, node: Node) -> None:
@@ -74,10 +74,10 @@ class StolenKey(unittest.TestCase):
                                  [(self.thief.peer_id, True)])
             self.assertIn("admin_revoked", str(c[2].status()["alerts"]) + c[2].log())
             # Signing with the revoked key prints a hint.
-            desk = Desk(c[2], NAME="demo", DIR="next")
+            console = Console(c[2], NAME="demo", DIR="next")
             add = f"p2posctl member add {strangers(1)[0]} --yes --force --admin-key"
-            desk.follow(said(OTHER_ADMIN, desk.type(f"{add} @admin.key", check=False)))
-            desk.type(f"{add} @next/admin.key")
+            console.follow(find_hint(OTHER_ADMIN, console.type(f"{add} @admin.key", check=False)))
+            console.type(f"{add} @next/admin.key")
             wait_until("all have it", lambda: all(len(n.members()) == 5 for n in c))
             self.refused(c[3])
             log = c[3].ctl("member", "log", "--verify")
@@ -106,8 +106,8 @@ class StolenKey(unittest.TestCase):
             # The attacker continues on the older node, which may not know revocations.
             publish(c[2], self.thief.snapshot([c[2].peer_id, *strangers(3)], stamp()), "--force")
             self.assertEqual({held(n) for n in c.nodes[:2]}, {good})
-            Desk(c[0]).type("p2posctl admin new --cluster demo --system-key @system.key --out next && "
-                            "p2posctl member rollback 0 --admin-key @next/admin.key")
+            Console(c[0]).type("p2posctl admin new --cluster demo --system-key @system.key --out next && "
+                               "p2posctl member rollback 0 --admin-key @next/admin.key")
             wait_until("all have the new one", lambda: len({held(n) for n in c} - {good}) == 1 and len({held(n) for n in c}) == 1)
             c.wait_full()
 
@@ -116,18 +116,18 @@ class StolenKey(unittest.TestCase):
         with Cluster(2) as c:
             c.form()
             thief = Admin(c[0].dir / "admin").peer_id
-            desk = Desk(c[0])
+            console = Console(c[0])
             revoke = f"p2posctl admin revoke {thief[:16]} --system-key @system.key --since 1h"
-            printed = said(SIGN_FIRST, desk.type(revoke, check=False))
-            desk.type("p2posctl admin new --cluster demo --system-key @system.key --out next && mv next/admin.* .")
-            desk.follow(printed)
-            answer = desk.type(revoke)
+            printed = find_hint(SIGN_FIRST, console.type(revoke, check=False))
+            console.type("p2posctl admin new --cluster demo --system-key @system.key --out next && mv next/admin.* .")
+            console.follow(printed)
+            answer = console.type(revoke)
             self.assertRegex(answer.err, r"stays +\S+ +by 12D3")
-            self.assertIn(thief, desk.follow(said(SIGNED_OVER, answer))[0].out)
+            self.assertIn(thief, console.follow(find_hint(SIGNED_OVER, answer))[0].out)
             c.wait_full()
-            desk.follow(said(WHO_SIGNED, desk.type("p2posctl admin revoke nobody --system-key @system.key", check=False)))
+            console.follow(find_hint(WHO_SIGNED, console.type("p2posctl admin revoke nobody --system-key @system.key", check=False)))
             states = dict(re.findall(r"^(\S+) .*(revoked|can sign)", c[1].ctl("admin", "list").out, re.MULTILINE))
-            self.assertEqual(states, {thief: "revoked", Admin(desk.dir).peer_id: "can sign"})
+            self.assertEqual(states, {thief: "revoked", Admin(console.dir).peer_id: "can sign"})
 
 
 def list_revoked(node: Node) -> set[str]:

@@ -8,7 +8,7 @@ import unittest
 from typing import Any
 
 from lib.addresses import CIDR, V4, AddressCase
-from lib.advice import Desk, heeded, runs
+from lib.advice import Console, mark_followed, runs
 from lib.archives import generate, read_config, restore
 from lib.candidate import read_service
 from lib.members import ids, invite, start_joining, wait_pending
@@ -155,7 +155,7 @@ class Changes(Case):
         first = self.form(2)
         absent, unknown = strangers(2)
         printed = self.assert_refused("already a voting member", "add", self.cluster[1].peer_id, "--non-voting").err
-        Desk(first, ID=self.cluster[1].peer_id).follow(printed)
+        Console(first, ID=self.cluster[1].peer_id).follow(printed)
         self.change("add", absent, "--non-voting")
         self.assert_refused("only 1 of 2 voters would be online", "role", "voting", absent)
         self.assert_refused("at least one voting member", "role", "non-voting", "@voting", "--force")
@@ -281,7 +281,7 @@ class Approver(Case):
             self.assertEqual(answer.code, 65, words)
             self.assertIn("this is an approver key", answer.err)
         first.ctl(*words, "--admin-key", self.cluster.admin_key)
-        heeded(answer.err)
+        mark_followed(answer.err)
 
         renewed = ctl("admin", "proof", "renew", f"@{self.proof}", *self.system_key).json
         ctl("admin", "rotate", f"@{self.proof}", *self.system_key, "--out", self.cluster.dir / "next")

@@ -16,7 +16,7 @@ from collections.abc import Iterable
 from lib.abilities import needs
 from lib.addresses import (BOTH, CIDR, ETH_P_IP, FENCE_BLOCK, FENCE_PROTOCOL, LONG_TERM, MANY, NETLINK_NETFILTER,
                            SHORT_TERM, V4, V6, V6_IN_SET, AddressCase, name_addresses)
-from lib.advice import heeded, runs
+from lib.advice import mark_followed, runs
 from lib.deny import deny_calls
 from lib.leases import wait_voter_set
 from lib.namespaces import open_socket
@@ -229,7 +229,7 @@ class OneServer(AddressCase):
         self.ip(-1, "address add 10.66.0.2/24 dev eth0")
         self.ip(-1, "address add fd00:66::2/64 dev eth0 nodad")
         supervisor = self.supervise(0, *(f"--address={cidr}@eth0" for cidr in cidrs.values()), *LONG_TERM)
-        heeded(error)
+        mark_followed(error)
         self.wait_served(0, cidrs)
         self.end(supervisor)
         self.assertNotRegex(self.ip(0, "-4 route") + self.ip(0, "-6 route"), "[.:]66[.:]")
@@ -249,7 +249,7 @@ class OneServer(AddressCase):
             self.assertEqual(self.configured(0), [])
             self.assertIn(reason, self.log(0))
             self.ip(-1, f"address flush to {address}")
-            heeded(refused.err)
+            mark_followed(refused.err)
             self.wait_served(0, [address])
             self.cluster[0].ctl(*add)
             self.end(supervisor)
@@ -271,12 +271,12 @@ class OneServer(AddressCase):
             code, error = self.refusal("--address", argument)
             self.assertEqual(code, wanted, error)
             self.assertRegex(error, f"--address .*{text}")
-            heeded(error)
+            mark_followed(error)
         for capability in ("net_admin", "net_raw"):
             code, error = self.refusal("--address", CIDR[V6], through=("setpriv", f"--bounding-set=-{capability}"))
             self.assertEqual(code, 77, error)
             self.assertIn("CAP_NET_ADMIN and CAP_NET_RAW", error)
-            heeded(error)
+            mark_followed(error)
         self.assert_nothing_is_left(0)
         self.supervise(0, "--address", f"{V4}/16@eth0", *LONG_TERM)
         self.wait_served(0, [V4])

@@ -6,7 +6,7 @@ import signal
 import subprocess
 import unittest
 
-from lib.advice import Desk, runs, said
+from lib.advice import Console, find_hint, runs
 from lib.leases import wait_voter_set
 from lib.services import APPLICATION, Service, Supervisor, read_lines
 from lib.sites import is_alive
@@ -32,8 +32,8 @@ class Running(unittest.TestCase):
         self.local(self.a, "add", name, "--term", "30s", "--check-timeout", "1m", "--",
                    "sh", "-c", APPLICATION.format(dir=s.dir, node="$NODE"))
         for node in self.a, *standbys:
-            Desk(node).type(f"p2posctl service export {name} --dir {self.a.dir}/services | "
-                            f"p2posctl service add {name} - --dir $NODE/services --priority 1")
+            Console(node).type(f"p2posctl service export {name} --dir {self.a.dir}/services | "
+                               f"p2posctl service add {name} - --dir $NODE/services --priority 1")
             s.supervisors.append(Supervisor(node, name, ["--dir", node.dir / "services"], {"NODE": node.name}))
             s.wait(node, "running" if node is self.a else "standby")
         self.addCleanup(self.remove, s, self.a, *standbys)
@@ -54,7 +54,7 @@ class Running(unittest.TestCase):
         pid = s.wait_starts(a, a)
         self.assertEqual(len({token for _, token, _ in read_lines(s.dir / "starts")}), 1)
 
-        Desk(witness).follow(said(STOP_HINT, self.local(a, "remove", "web", check=False)))
+        Console(witness).follow(find_hint(STOP_HINT, self.local(a, "remove", "web", check=False)))
         self.assertFalse(is_alive(pid))
         self.assertFalse(witness.json("service", "stop", "web")["changed"])
         verdict = witness.rpc("node.status")["verdict"]
@@ -65,7 +65,7 @@ class Running(unittest.TestCase):
 
         s.supervisors[0].end()
         s.wait_starts(a, a)
-        Desk(witness).follow(said(START_HINT, witness.ctl("explain", check=False)))
+        Console(witness).follow(find_hint(START_HINT, witness.ctl("explain", check=False)))
         s.wait_starts(a, a, b)
         self.assertIn("already running", witness.ctl("service", "start", "web").out)
 

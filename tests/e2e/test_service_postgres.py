@@ -8,7 +8,7 @@ import select
 import shutil
 import signal
 
-from lib.advice import heeded, runs
+from lib.advice import mark_followed, runs
 from lib.postgres_case import SHORT_TERM, PostgresCase, make_debian_layout, with_stack
 from lib.postgres_site import AS_POSTGRES, BIN, REWIND_GRANT, Writer, count_overlaps, make_directory, make_template
 from lib.sites import list_tree, send_signal
@@ -679,7 +679,7 @@ class Setup(PostgresCase):
         self.assertIn("PostgreSQL starts at boot", answer.err)
         run([*debian, "sh", "-c", answer.err.split("fix: ")[1].split(" && ")[0]])
         run([*debian, P2POSCTL, *verify])
-        heeded(answer.err.replace(f"{cluster.parent.name}/shop", "VERSION/CLUSTER"))
+        mark_followed(answer.err.replace(f"{cluster.parent.name}/shop", "VERSION/CLUSTER"))
 
         (a.dir / "pg_hba.conf").write_text("local all all trust\n")
         a.run_program("pg_ctl", "restart", "-s", "-D", a.dir, "-l", a.base / "restart.log")

@@ -80,7 +80,7 @@ class Agents(ResourceCase):
     def test_a_missing_agent_points_to_the_manual(self):
         error = self.assert_refused(66, "no such agent", "--ocf", "heartbeat:Missing", "--no-fencing")
         self.assertIn("resource-agents", (ROOT / error.split()[-1]).read_text())
-        advice.heeded(error)
+        advice.mark_followed(error)
 
     def test_bad_arguments_name_the_cause(self):
         agent = self.install_agent()
@@ -367,7 +367,7 @@ class Units(SystemdCase):
         answer = self.machine.shell(f"p2posctl service add {self.name} --unit part")
         self.assertIn("app.service starts at boot", answer.err)
         self.machine.do(answer.err[answer.err.index("sudo systemctl"):].splitlines()[0])
-        advice.heeded(answer.err)
+        advice.mark_followed(answer.err)
         self.add("--unit part")
         self.wait_running()
 
@@ -470,7 +470,7 @@ class UnitStops(SystemdCase):
         self.wait_log(f"a stop command failed; clean up by hand, then run {command}")
         self.assertEqual(self.cluster[0].json("lease", "show", self.name)["here"], "held")
         self.machine.do(command)
-        advice.heeded(self.log())
+        advice.mark_followed(self.log())
         self.wait("the supervisor has ended", lambda: self.state(self.unit) == "inactive")
 
     def assert_stop_needs_confirmation(self, unit: str, cause: str) -> None:

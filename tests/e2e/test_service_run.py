@@ -12,7 +12,7 @@ import unittest
 from typing import Any
 
 from lib.abilities import needs
-from lib.advice import Desk, Row, runs
+from lib.advice import Console, Row, runs
 from lib.services import Service, Supervisor, read_lines
 from lib.sites import is_alive
 from p2pos import PATIENCE, Cluster, Formed, Line, ctl, timed, wait_until
@@ -270,9 +270,9 @@ class Files(Formed):
 
     @runs("see the options: p2posctl service add --help")
     def test_the_hint_leads_to_the_options(self):
-        Desk(self.node).heed(Row("see the options: p2posctl service add --help",
-                                 "p2posctl service add web --dir services --term soon -- true",
-                                 "p2posctl service add web --dir services --term 10s -- true"))
+        Console(self.node).follow_row(Row("see the options: p2posctl service add --help",
+                                          "p2posctl service add web --dir services --term soon -- true",
+                                          "p2posctl service add web --dir services --term 10s -- true"))
 
     def test_a_daemon_that_is_too_old_is_named(self):
         def serve(listener: socket.socket):

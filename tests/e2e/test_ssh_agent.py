@@ -9,7 +9,7 @@ import sys
 import typing
 import unittest
 
-from lib.advice import heeded, runs, said
+from lib.advice import find_hint, mark_followed, runs
 from lib.go_node_files import convert_to_go_node
 from p2pos import ROOT, Answer, Cluster, Formed, ctl, run, strangers, wait_until
 
@@ -105,11 +105,11 @@ class Agent(Formed):
 
     @runs(START, LOAD)
     def test_an_agent_that_cannot_sign_changes_nothing(self):
-        heeded(said(START, self.refused(77, "SSH_AUTH_SOCK is not set", env={"SSH_AUTH_SOCK": ""})))
+        mark_followed(find_hint(START, self.refused(77, "SSH_AUTH_SOCK is not set", env={"SSH_AUTH_SOCK": ""})))
         self.refused(77, "cannot connect to ssh-agent", env={"SSH_AUTH_SOCK": f"{self.dir}/none"})
         self.refused(65, "does not match", "--admin-proof", self.node.dir / "admin/admin.proof")
         fingerprint = self.shell("ssh-add -d id; ssh-keygen -lf id.pub").split()[1]
-        heeded(said(LOAD, self.refused(77, f"does not have the admin key {fingerprint},")))
+        mark_followed(find_hint(LOAD, self.refused(77, f"does not have the admin key {fingerprint},")))
         self.shell("ssh-add -c id")
         self.refused(77, "ssh-agent refused to sign")
         self.shell("ssh-add id")
@@ -131,7 +131,7 @@ class Agent(Formed):
                             "id": "an OpenSSH private key", "two": "further keys", "cut": "damaged", "zero": "damaged"}.items():
             with self.subTest(name):
                 self.assertIn(cause, self.issue(name, "none", check=False).json["error"]["message"])
-                heeded(self.refused(65, cause, key=f"@{self.dir / name}").err)
+                mark_followed(self.refused(65, cause, key=f"@{self.dir / name}").err)
         self.assertIn("is a private key", self.issue(self.system[1:], "none", check=False).out)
         self.assertFalse((self.dir / "none").exists())
         (self.dir / "saved").write_text("\ufeff# Bob\r\n\r\n" + (self.dir / "id.pub").read_text().replace(" ", "\t") + "\r\n")

@@ -7,7 +7,7 @@ import sys
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 
-from lib.advice import Desk, runs, said
+from lib.advice import Console, find_hint, runs
 from lib.keys import REKEY, add_key, count_trusting, make_key, remove_key
 from lib.manual import SYSTEM_KEY, ManualCase, keys_are_on_a_laptop, read_sections
 from lib.older import restart_as_older
@@ -68,80 +68,80 @@ class Replacement(unittest.TestCase):
     def test_each_step_is_refused_until_its_turn_and_names_the_one_before(self):
         with Cluster(3) as c:
             c.form()
-            desk, old, before = Desk(c[0], ID="demo"), c[0].config["system_pubkey"], held(c[0])
-            new = make_key(desk, with_admin=False)
-            self.assertIn(old, desk.follow(said(HINT_LIST, desk.type(REKEY, check=False)))[0].out)
+            console, old, before = Console(c[0], ID="demo"), c[0].config["system_pubkey"], held(c[0])
+            new = make_key(console, with_admin=False)
+            self.assertIn(old, console.follow(find_hint(HINT_LIST, console.type(REKEY, check=False)))[0].out)
             add_key([c[0]], new)
-            desk.follow(said(HINT_ADMIN, desk.type(REKEY.replace("next/admin", "admin"), check=False)))
-            Desk(c[1]).follow(said(ALERT_MISSING, c[0].ctl("status")))
+            console.follow(find_hint(HINT_ADMIN, console.type(REKEY.replace("next/admin", "admin"), check=False)))
+            Console(c[1]).follow(find_hint(ALERT_MISSING, c[0].ctl("status")))
             wait_until("it is announced", lambda: count_trusting(c[0])[new] == 2)
-            refused = desk.type(REKEY, check=False)
+            refused = console.type(REKEY, check=False)
             self.assertRegex(refused.err, r"not trusted by \S*n3\n")
             # A key that only other members name is never recommended.
             self.assertNotIn(new, wait_until("n3 is told", lambda: find_alert(c[2], "system_key_new")))
-            Desk(c[2]).follow(said(HINT_ADD, refused))
+            Console(c[2]).follow(find_hint(HINT_ADD, refused))
             wait_until("it is announced", lambda: count_trusting(c[0])[new] == 3)
             for line, cause in {"p2posctl member rollback 0 --admin-key @next/admin.key": "current system key",
                                 REKEY.replace("next/", ""): "not the new one",
                                 f"p2posctl config set system_pubkey {new}": "must keep the current key"}.items():
-                self.assertIn(cause, desk.type(f"! {line}").err)
+                self.assertIn(cause, console.type(f"! {line}").err)
             self.assertEqual((held(c[0]), c[0].config["system_pubkey"]), (before, f"{old},{new}"))
 
-            desk.follow(said(HINT_REKEY, desk.type(f"p2posctl admin trust remove {old}", check=False)))
-            self.assertIn("nothing to change", desk.type(REKEY).out)
-            self.assertIn("current system key", desk.type("! p2posctl member rollback 0 --admin-key @admin.key").err)
+            console.follow(find_hint(HINT_REKEY, console.type(f"p2posctl admin trust remove {old}", check=False)))
+            self.assertIn("nothing to change", console.type(REKEY).out)
+            self.assertIn("current system key", console.type("! p2posctl member rollback 0 --admin-key @admin.key").err)
             self.assertIn("system key not trusted", c[0].ctl("admin", "list").out)
-            self.assertIn("has been replaced", desk.type("! " + REKEY.replace("next/", "")).err)
+            self.assertIn("has been replaced", console.type("! " + REKEY.replace("next/", "")).err)
             self.assertIn("proven: unbroken", c[1].ctl("member", "log", "--verify").out)
             remove_key(c[:2], old)
             wait_until("it is announced", lambda: count_trusting(c[0])[old] == 1)
             self.assertRegex(find_alert(c[0], "system_key_old"), r"trusted by \S*n3;")
-            Desk(c[2]).follow(said(ALERT_OLD, c[0].ctl("status")))
+            Console(c[2]).follow(find_hint(ALERT_OLD, c[0].ctl("status")))
             wait_until("the alert ends", lambda: not find_alert(c[0], "system_key_old"))
             self.assertFalse(c[2].json("admin", "trust", "remove", old)["changed"])
-            self.assertIn("has been replaced", desk.type(f"! p2posctl admin trust add {old}").err)
-            desk.follow(said(HINT_RENEW, desk.type(RENEW, check=False)), RENEW)
-            desk.type("p2posctl member rollback 0 --admin-key @admin.bundle")
+            self.assertIn("has been replaced", console.type(f"! p2posctl admin trust add {old}").err)
+            console.follow(find_hint(HINT_RENEW, console.type(RENEW, check=False)), RENEW)
+            console.type("p2posctl member rollback 0 --admin-key @admin.bundle")
 
     @runs(ALERT_OUTDATED, FIX_KEY)
     def test_everything_survives_two_replacements_with_a_member_away(self):
         with Cluster(3) as c:
             c.form()
-            desk, keys = Desk(c[0]), [c[0].config["system_pubkey"]]
+            console, keys = Console(c[0]), [c[0].config["system_pubkey"]]
             revoked = [c[0].status()["cluster"]["admin_proof"]["peer_id"], *strangers(9)]
             c[0].ctl("once", "job", "--key", "k", "--", "true")
             c[2].stop()
             c[0].ctl("msg", "send", c[2].peer_id, "still here")
             for admin in revoked:
-                desk.type(f"p2posctl admin revoke {admin} --system-key @system.key")
+                console.type(f"p2posctl admin revoke {admin} --system-key @system.key")
             for line in (f"{REKEY} --force",
                          f"p2posctl admin rekey plan >plan && P2POS_SOCKET=none {REKEY} sign @plan >signed && "
                          "p2posctl admin rekey publish @signed --force && p2posctl admin rekey publish @signed"):
-                keys.append(make_key(desk))
+                keys.append(make_key(console))
                 add_key(c[:2], keys[-1])
-                desk.type(line)
+                console.type(line)
                 remove_key(c[:2], keys[-2])
                 revoked.append(strangers(len(revoked))[-1])  # this replaces the reset that names the former key
-                desk.type(f"p2posctl admin revoke {revoked[-1]} --system-key @next/system.key")
+                console.type(f"p2posctl admin revoke {revoked[-1]} --system-key @next/system.key")
             c[1].stop()
             c[1].start()
             c[2].start()
             wait_until("it knows", lambda: c[2].status()["node"]["state_reason"] == "membership_outdated")
             self.assertEqual(c[2].ctl("health", check=False).code, 1)
             self.assertIn("n3", find_alert(c[0], "system_key_missing"))
-            away = Desk(c[2], KEY=keys[-1])
-            away.follow(said(FIX_KEY, away.follow(said(ALERT_OUTDATED, c[2].ctl("status")))[0]))
+            away = Console(c[2], KEY=keys[-1])
+            away.follow(find_hint(FIX_KEY, away.follow(find_hint(ALERT_OUTDATED, c[2].ctl("status")))[0]))
             remove_key([c[2]], keys[0])
             c.wait_full()
-            desk.type(f"p2posctl member add {join_new(c).peer_id} --admin-key @next/admin.key")
+            console.type(f"p2posctl member add {join_new(c).peer_id} --admin-key @next/admin.key")
             for n in c:
                 n.wait_state("healthy")
                 wait_history(n, c[0])
                 wait_until("it has the revocations", lambda n=n: n.rpc("member.history")["revoked_admins"] == revoked)
             wait_until("the message arrives", lambda: "still here" in c[2].ctl("msg", "list").out)
             self.assertNotIn("again", c[3].ctl("once", "job", "--key", "k", "--", "echo", "again").out)
-            desk.type(f"{RENEW} --force")
-            self.assertIn("revoked", desk.type(f"! p2posctl --socket {c[3].socket} member rollback 0 --admin-key @admin.key").err)
+            console.type(f"{RENEW} --force")
+            self.assertIn("revoked", console.type(f"! p2posctl --socket {c[3].socket} member rollback 0 --admin-key @admin.key").err)
 
     def test_a_field_of_a_new_key_is_not_its_secret(self):
         self.assertRegex(ctl("key", "generate", "--field", "peer_id").out, r"\A12D3KooW\w+\n\Z")
@@ -149,20 +149,20 @@ class Replacement(unittest.TestCase):
     def test_what_the_old_key_has_authorized_ends_with_it(self):
         with Cluster(1) as c, ThreadPoolExecutor() as pool:
             c.form()
-            desk, invitation = Desk(c[0]), c[0].json("invite", "--uses", "2")
+            console, invitation = Console(c[0]), c[0].json("invite", "--uses", "2")
             approver = pool.submit(c[0].ctl, "member", "approve", "--invite", invitation["invite"]["id"], "--watch",
                                    "--admin-key", c.admin_key, "--yes", check=False)
             c.add().join(invitation["join"])
             c[1].start()
             c.wait_full()
             c.wait_voters()
-            add_key(c.nodes, make_key(desk))
-            desk.type(REKEY)
+            add_key(c.nodes, make_key(console))
+            console.type(REKEY)
             self.assertEqual(approver.result().code, 65)
             self.assertIn("does not accept the admin key", approver.result().err)
             signer = c[0].status()["cluster"]["admin_proof"]["peer_id"]
             self.assertIn("since the system key was replaced",
-                          desk.type(f"! p2posctl admin revoke {signer} --system-key @next/system.key --since 1h").err)
+                          console.type(f"! p2posctl admin revoke {signer} --system-key @next/system.key --since 1h").err)
             # Only a reload checks the order, but a start with the wrong key loses nothing.
             keys = c[0].config["system_pubkey"]
             c[1].stop()
@@ -180,17 +180,17 @@ class Replacement(unittest.TestCase):
             c.form()
             restart_as_older(c[2])
             c.wait_full()
-            desk = Desk(c[0])
-            new = make_key(desk)
+            console = Console(c[0])
+            new = make_key(console)
             add_key(c[:2], new)
-            self.assertIn("upgrade", Desk(c[2]).type(f"! p2posctl admin trust add {new}").err)
-            self.assertRegex(desk.type(f"! {REKEY}").err, r"not trusted by \S*n3\n")
+            self.assertIn("upgrade", Console(c[2]).type(f"! p2posctl admin trust add {new}").err)
+            self.assertRegex(console.type(f"! {REKEY}").err, r"not trusted by \S*n3\n")
 
 
 class Mistakes(Formed):
     def test_a_wrong_key_or_document_names_the_cause_and_changes_nothing(self):
-        desk, config = Desk(self.node), self.node.config
-        keys = [make_key(desk) for _ in range(4)]
+        console, config = Console(self.node), self.node.config
+        keys = [make_key(console) for _ in range(4)]
         for line, cause in {f"admin trust add {keys[0][:-4]}": "public key", "admin trust add $(cat next/system.key)": "private key",
                             "admin trust add": "KEY", RENEW.removeprefix("p2posctl "): "different system key",
                             "admin rotate @admin.proof --system-key @admin.key --out x": "different system key",
@@ -198,20 +198,20 @@ class Mistakes(Formed):
                             "admin rekey --system-key @admin.proof": "key", "admin rekey": "requires the system key",
                             "admin rekey sign @admin.proof": "not the output", "admin rekey publish @admin.proof": "not the output",
                             "admin rekey publish @admin.key": "not valid JSON"}.items():
-            self.assertIn(cause, desk.type(f"! p2posctl {line}").err, line)
+            self.assertIn(cause, console.type(f"! p2posctl {line}").err, line)
         self.assertEqual(self.node.config, config)
         for key in keys[1:]:
             self.node.ctl("admin", "trust", "add", key)
         self.assertIn("at most 4", self.fails(78, "admin", "trust", "add", keys[0])["message"])
-        self.assertIn("none of", desk.type(f"! p2posctl admin trust remove {keys[0]}").err)
+        self.assertIn("none of", console.type(f"! p2posctl admin trust remove {keys[0]}").err)
         plan = self.node.json("admin", "rekey", "plan")
         plan["draft"]["members"] += strangers(1)
-        (desk.dir / "plan").write_text(json.dumps(plan))
-        self.assertIn("edited", desk.type(f"! {REKEY} sign @plan").err)
-        desk.type("p2posctl admin proof verify @admin.proof --system-pubkey $(p2posctl config get system_pubkey)")
+        (console.dir / "plan").write_text(json.dumps(plan))
+        self.assertIn("edited", console.type(f"! {REKEY} sign @plan").err)
+        console.type("p2posctl admin proof verify @admin.proof --system-pubkey $(p2posctl config get system_pubkey)")
         self.node.join(self.cluster.join_string)
         remove_key([self.node], keys[3])
-        self.assertIn("has not been added", desk.type(f"! {REKEY}").err)
+        self.assertIn("has not been added", console.type(f"! {REKEY}").err)
 
 
 class CatchUp(unittest.TestCase):
@@ -220,14 +220,14 @@ class CatchUp(unittest.TestCase):
         with Cluster(3) as c:
             c.form()
             c[2].ctl("node", "backup", c.dir / "backup")
-            new, desk = join_new(c), Desk(c[0])
-            desk.type(f"p2posctl member add {new.peer_id} --admin-key @admin.key")
+            new, console = join_new(c), Console(c[0])
+            console.type(f"p2posctl member add {new.peer_id} --admin-key @admin.key")
             c.wait_full()
-            desk.type(f"p2posctl member remove {c[1].peer_id} --admin-key @admin.key")
-            desk.env = {**fault_library(), "P2POS_CLOCK_OFFSET_S": str(400 * 86400)}
+            console.type(f"p2posctl member remove {c[1].peer_id} --admin-key @admin.key")
+            console.env = {**fault_library(), "P2POS_CLOCK_OFFSET_S": str(400 * 86400)}
             for n in c:
                 n.stop()
-                n.extra_env = desk.env
+                n.extra_env = console.env
             for n in c[0], new:
                 n.start()
             restore(c[2], c.dir / "backup")
@@ -236,11 +236,12 @@ class CatchUp(unittest.TestCase):
             self.assertIn("its membership is outdated", c[2].status()["verdict"].values())
             self.assertEqual(c[2].rpc("node.explain")["cause"], "membership_outdated")
             signer = c[0].status()["cluster"]["admin_proof"]["peer_id"]
-            self.assertIn("outdated", Desk(c[2]).type(f"! p2posctl admin revoke {signer} --system-key @system.key").err)
+            self.assertIn("outdated",
+                          Console(c[2]).type(f"! p2posctl admin revoke {signer} --system-key @system.key").err)
             wait_until("n1 knows", lambda: find_alert(c[0], "member_outdated"))
-            said(FIX_PROOF, desk.follow(said(ALERT_BEHIND, c[0].ctl("status")))[0])
+            find_hint(FIX_PROOF, console.follow(find_hint(ALERT_BEHIND, c[0].ctl("status")))[0])
             c.wait_full([c[0], new])
-            desk.follow(said(FIX_PROOF, Desk(c[2]).follow(said(ALERT_OUTDATED, c[2].ctl("status")))[0]))
+            console.follow(find_hint(FIX_PROOF, Console(c[2]).follow(find_hint(ALERT_OUTDATED, c[2].ctl("status")))[0]))
             c.wait_full([c[0], c[2], new])
             c[2].wait_state("healthy")
             wait_history(c[2], c[0])
@@ -251,15 +252,15 @@ class CatchUp(unittest.TestCase):
             c.form()
             wait_history(c[2], c[0])
             c[2].stop()
-            desk = Desk(c[0], FILES="@all", KEY=c[0].config["system_pubkey"])
+            console = Console(c[0], FILES="@all", KEY=c[0].config["system_pubkey"])
             for _ in range(20):  # more than a snapshot names as its ancestors
                 c[0].ctl("member", "rollback", "0", "--admin-key", c.admin_key, "--force", "--yes")
-            desk.type("p2posctl member export >newest && p2posctl member export --all >all")
+            console.type("p2posctl member export >newest && p2posctl member export --all >all")
             for n in c:
                 n.stop()
             c[2].start()
-            c[2].ctl("member", "publish", f"@{desk.dir}/newest", "--force")
-            desk.follow(said(HINT_GAP, c[2].ctl("member", "log", "--verify", check=False)))
+            c[2].ctl("member", "publish", f"@{console.dir}/newest", "--force")
+            console.follow(find_hint(HINT_GAP, c[2].ctl("member", "log", "--verify", check=False)))
             c[2].stop()
             c[2].start()
             c[0].start()

@@ -11,7 +11,7 @@ import tempfile
 import time
 
 from lib.abilities import needs
-from lib.advice import heeded, runs
+from lib.advice import mark_followed, runs
 from lib.older import OLDER_RUNNER
 from lib.sites import Server
 from lib.tiebreaker import RTM_DELADDR, RTM_NEWADDR, PairCase
@@ -201,7 +201,7 @@ class IPv4(PairCase):
         self.assertEqual((added.code, added.err), (0, ""))
         added = self.ctl(self.a, "service", "add", "web", "--dir", directory, "--address", self.CIDR)
         self.assertIn("--tiebreaker prevents that", added.err)
-        heeded(answer.err)
+        mark_followed(answer.err)
 
     def test_a_file_that_names_a_member_as_the_tiebreaker_starts_with_a_warning(self):
         self.term = LONG_TERM

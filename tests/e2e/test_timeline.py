@@ -128,8 +128,8 @@ class Timeline(unittest.TestCase):
         # Without the reports of other members, the offset is unknown, and the output says so.
         alone = self.strip(files[1])
         for bundles, is_known in ([files[0], alone], True), ([alone, files[0]], True), ([self.strip(files[0]), alone], False):
-            said = ctl("timeline", *bundles, socket_path=self.cluster.dir / "none").out
-            self.assertEqual("its clock offset was not measured" not in said, is_known, said)
+            output = ctl("timeline", *bundles, socket_path=self.cluster.dir / "none").out
+            self.assertEqual("its clock offset was not measured" not in output, is_known, output)
         self.settle()
 
     @timed  # a delayed response distorts the measured clock offset

@@ -5,7 +5,7 @@ import signal
 import time
 import unittest
 
-from lib.advice import Desk, Row, runs
+from lib.advice import Console, Row, runs
 from lib.leases import LeaseRunner
 from lib.terminal import Terminal
 from p2pos import P2POSCTL, PATIENCE, Cluster, Node, wait_until
@@ -164,7 +164,7 @@ class Top(unittest.TestCase):
 
     @runs("in scripts, use: p2posctl --json status")
     def test_without_a_terminal_it_suggests_json_status(self) -> None:
-        Desk(self.cluster[0]).heed(Row("in scripts, use: p2posctl --json status", "p2posctl top"))
+        Console(self.cluster[0]).follow_row(Row("in scripts, use: p2posctl --json status", "p2posctl top"))
         self.assertEqual(self.cluster[0].ctl("top", check=False).code, 64)
         refused = self.cluster[0].ctl("--json", "top", check=False)
         self.assertEqual((refused.code, "terminal" in refused.json["error"]["message"]), (64, True))

@@ -272,7 +272,7 @@ class Updates(WithMachine):
         self.assertEqual((error["code"], error["message"][:7]), (75, "not now"))
         for command in advice.commands(error["hint"]):
             m.do(command)
-        advice.heeded(error["hint"])
+        advice.mark_followed(error["hint"])
         answer = m.update("apply --force")
         self.assertEqual(answer.code, 0, answer.err)
         self.assert_version(NEW)

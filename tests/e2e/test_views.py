@@ -4,7 +4,7 @@ import re
 import unittest
 
 from lib.abilities import needs
-from lib.advice import Desk, runs, said
+from lib.advice import Console, find_hint, runs
 from lib.candidate import Candidate, wait_service
 from lib.older import OLDER_RUNNER
 from lib.terminal import Terminal, show, unwrap
@@ -17,7 +17,7 @@ UNDRAIN = "on %s, when its maintenance is over: p2posctl node undrain"
 ENABLE = "start it now and at every boot: systemctl enable --now %s"
 UNIT_LOG = "find out why it does not run: journalctl -u %s -n 30"
 # Answers `systemctl show` with what the test has written down for the unit.
-SHOW = '[ "$1" != show ] || exec cat "$DESK/$3"\n'
+SHOW = '[ "$1" != show ] || exec cat "$CONSOLE_DIR/$3"\n'
 
 
 def name_nodes(cluster: Cluster) -> None:
@@ -112,7 +112,7 @@ class Servers(unittest.TestCase):
             self.assertRegex(status, r"\ACritical: this server has no quorum.\n1 of 200 .*: 100 more servers must come online.\n")
             self.assertLess(len(status.splitlines()), 40, status)
             self.assertLess(len(show(node, "explain").splitlines()), 40)
-            listed = Desk(node).follow(re.search(r"and 188 more; .*\n", status)[0])[0]
+            listed = Console(node).follow(re.search(r"and 188 more; .*\n", status)[0])[0]
             self.assertEqual(listed.out.count("OFFLINE"), 199)
 
     @needs_older
@@ -161,7 +161,7 @@ class Services(unittest.TestCase):
             wait_service(c, "db", level="warning")
             remedies = witness.json("explain")["remedies"]
             self.assertNotIn("what is wrong with", str(remedies))
-            Desk(second).follow(remedies[-1])
+            Console(second).follow(remedies[-1])
             wait_service(c, "db", level="ok")
             self.assertRegex(show(witness, "status"), r"\AHealthy: service db is running.\n.* tolerates 1 more failure.\n(.+\n)*\n"
                              r"SERVICE +STATE +HOLDER +STANDBYS +SINCE\ndb +running +web1 +web2 .*\n\nNODE ")
@@ -184,7 +184,7 @@ class Services(unittest.TestCase):
             wait_service([witness], "db", state="failing")
             self.assertRegex(unwrap(show(witness, "explain")),
                              r"\ACritical: service db is failing.* Services: - db: web2 .*disk is full")
-            Desk(second).follow(said(READ_LOG, witness.ctl("doctor", check=False)).rpartition("fix: ")[2])
+            Console(second).follow(find_hint(READ_LOG, witness.ctl("doctor", check=False)).rpartition("fix: ")[2])
 
             standby.close()
             wait_service([witness], "db", state="no_holder")
@@ -197,31 +197,31 @@ class Services(unittest.TestCase):
             self.assertEqual(screen.end(), 0)
             advice = witness.json("explain")["remedies"][-1]
             self.assertEqual(advice, "on web2, start the supervisor of db: systemctl start p2pos-service@db")
-            Desk(second).follow(advice)
+            Console(second).follow(advice)
 
     @needs("mounts", "users")
     @runs(ENABLE, UNIT_LOG)
     def test_doctor_checks_service_files_and_units(self) -> None:
         with Cluster(1) as c:
             node = c.form()[0]
-            desk = Desk(node, machine=True)
-            root = desk.dir / "machine"
+            console = Console(node, machine=True)
+            root = console.dir / "machine"
             wants = root / "etc/systemd/system/multi-user.target.wants"
             for directory in (wants, root / "etc/p2pos/services", root / "run/systemd/system"):
                 directory.mkdir(parents=True)
             (root / "run/p2pos/p2posd.sock").symlink_to(node.socket)
-            desk.env["P2POS_SOCKET"] = "/run/p2pos/p2posd.sock"
-            systemctl = desk.dir / "bin/systemctl"
+            console.env["P2POS_SOCKET"] = "/run/p2pos/p2posd.sock"
+            systemctl = console.dir / "bin/systemctl"
             systemctl.write_text(systemctl.read_text().replace("\n", f"\n{SHOW}", 1))
             for name, text in (("good", '{"resources": [{"command": ["true"]}]}'), ("typo", '{"comand": ["true"]}')):
                 (root / f"etc/p2pos/services/{name}.json").write_text(text)
             for unit, active, enabled in (("service@good", "active", "enabled"), ("service@typo", "inactive", "disabled"),
                                           ("lease@ip", "failed", "enabled")):
-                (desk.dir / f"p2pos-{unit}").write_text(f"LoadState=loaded\nActiveState={active}\nUnitFileState={enabled}\n")
+                (console.dir / f"p2pos-{unit}").write_text(f"LoadState=loaded\nActiveState={active}\nUnitFileState={enabled}\n")
                 if enabled == "enabled":
                     (wants / f"p2pos-{unit}.service").touch()
 
-            answer = desk.type("p2posctl doctor", check=False)
+            answer = console.type("p2posctl doctor", check=False)
             lines = [unwrap(line) for line in answer.out.splitlines()]
             for line in ("ok unit p2pos-service@good is active and enabled",
                          "FAIL service good is defined on this server, but its supervisor has never run",
@@ -231,8 +231,8 @@ class Services(unittest.TestCase):
             self.assertEqual([line.split(": ")[0] for line in lines if "service file" in line],
                              ["FAIL service file /etc/p2pos/services/typo.json"])
             self.assertEqual(len(lines), len(set(lines)), answer.out)
-            desk.follow(said(ENABLE, answer))
-            desk.follow(said(UNIT_LOG, answer))
+            console.follow(find_hint(ENABLE, answer))
+            console.follow(find_hint(UNIT_LOG, answer))
 
 
 if __name__ == "__main__":

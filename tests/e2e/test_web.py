@@ -11,7 +11,7 @@ import subprocess
 import tempfile
 import unittest
 
-from lib.advice import Desk, heeded, runs, said
+from lib.advice import Console, find_hint, mark_followed, runs
 from lib.browser import Browser, Served
 from lib.candidate import Candidate, get_service, wait_service
 from lib.containers import Container
@@ -116,10 +116,10 @@ class LocalServer(unittest.TestCase):
     def test_an_unavailable_or_invalid_port_has_a_hint(self):
         with Served(self.node) as web:
             taken = self.node.ctl("web", "--port", str(web.port), check=False)
-            heeded(said("leave out the option to use any free port", taken))
+            mark_followed(find_hint("leave out the option to use any free port", taken))
             with Served(self.node) as other:
                 self.assertNotEqual(other.port, web.port)
-        heeded(said("use a port from 1 to 65535, such as --port 4180", self.node.ctl("web", "--port", "soon", check=False)))
+        mark_followed(find_hint("use a port from 1 to 65535, such as --port 4180", self.node.ctl("web", "--port", "soon", check=False)))
         with Served(self.node, "--port", str(web.port)) as again:
             self.assertEqual(again.port, web.port)
 
@@ -132,7 +132,7 @@ class LocalServer(unittest.TestCase):
             self.assertIn("make web", alone.stderr)
             subprocess.run(["make", "-s", "-C", ROOT, f"BUILD={tmp}", "web"], check=True, capture_output=True,
                            env={**os.environ, **TOOLS_ENV})
-            heeded(alone.stderr)
+            mark_followed(alone.stderr)
             served = subprocess.Popen([program, "--socket", self.node.socket, "web"], stdout=subprocess.PIPE, text=True)
             assert served.stdout
             self.assertIn("http://127.0.0.1:", served.stdout.readline())
@@ -187,7 +187,7 @@ class Page(unittest.TestCase):
         prose = b.js("return page.evaluate(() => [...document.querySelectorAll('h1, h2, .lead, .advice > span, section > p')].map((e) => e.innerText).join(' '))")
         self.assertEqual(set(re.findall(r"[A-Za-z][\w-]+", prose)), {"p2posd", "ams1-a"})
         b.js("await page.click('.language')")
-        Desk(offline).type(self.shown_command())
+        Console(offline).type(self.shown_command())
         b.sees("h1", "Healthy.")
         b.js("await page.click('nav a')")
         b.js("await page.click('text=ams1-a')")
@@ -197,14 +197,14 @@ class Page(unittest.TestCase):
     def test_the_membership_is_changed_by_the_shown_commands(self):
         b, first = self.browser, self.cluster[0]
         new = self.cluster.add()
-        desk = Desk(first)
+        console = Console(first)
         b.js("await page.click('nav >> text=Members'); await page.click('text=Add a server'); await page.fill('[name=tags]', 'role=db')")
         b.sees(".command", "--tag role=db")
-        self.assertIn("role=db", desk.type(self.shown_command()).out)
+        self.assertIn("role=db", console.type(self.shown_command()).out)
         b.js("await page.click('.go')")
         b.sees("h1", "Run these commands on the new server.")
         for command in b.js("return page.locator('.command code').allInnerTexts()"):
-            Desk(new, place=new.dir).type(command)
+            Console(new, place=new.dir).type(command)
         new.peer_id = new.rpc("node.id")["peer_id"]
 
         b.sees(".ask", f"{new.rpc('node.id')['name']} requested to join")
@@ -212,7 +212,7 @@ class Page(unittest.TestCase):
         b.js("await page.click('.ask a')")
         b.sees(".lead", "After the change, 4 of 4 members will be online and quorum will be 3: the cluster keeps quorum.")
         b.sees("dd", new.peer_id)
-        desk.type(self.shown_command())
+        console.type(self.shown_command())
         b.sees("h1", "is a member.")
         new.wait_state("healthy")
 
@@ -220,14 +220,14 @@ class Page(unittest.TestCase):
         b.sees("h1", "Remove fra1-b?")
         b.sees(".effect", "Quorum")
         self.assertEqual(b.text(".effect tbody tr:nth-child(2)"), "Quorum 3 2")
-        desk.type(self.shown_command())
+        console.type(self.shown_command())
         b.sees("h1", "fra1-b is not a member.")
 
         b.js("await page.click('nav >> text=History')")
         b.sees("tbody tr", "−fra1-b")
         b.js("await page.click('tbody tr:nth-child(2) a')")
         b.sees("dt", "To add")
-        desk.type(self.shown_command())
+        console.type(self.shown_command())
         b.sees("h1", "The membership was rolled back.")
         self.assertIn(self.cluster[1].peer_id, first.members())
 
@@ -252,32 +252,32 @@ class Page(unittest.TestCase):
         for draft in f"+{other}/-{self.cluster[1].peer_id}", f"-{other}/+{self.cluster[1].peer_id}":
             b.js("await page.evaluate((to) => { location.hash = to }, to)", to=f"#/change/{draft}")
             b.sees("h1", "Apply these 2 changes?")
-            Desk(first).type(self.shown_command())
+            Console(first).type(self.shown_command())
             b.sees("h1", "The membership was changed.")
             self.assertEqual(other in first.members(), draft.startswith("+"))
 
     def test_an_admin_is_created_and_revoked(self):
-        b, desk = self.browser, Desk(self.cluster[0])
+        b, console = self.browser, Console(self.cluster[0])
         b.sees("h1", "Healthy.")
         b.js("await page.click('nav >> text=Admins')")
         b.sees("h1", "1 admin can change the membership.")
         b.sees("td", "364 more days")
         b.js("await page.click('text=Create an admin')")
-        desk.type(self.shown_command())
-        desk.type("p2posctl member rollback 0 --admin-key @alice/admin.key --yes")
+        console.type(self.shown_command())
+        console.type("p2posctl member rollback 0 --admin-key @alice/admin.key --yes")
         b.js("await page.click('nav >> text=Admins')")
         b.sees("h1", "2 admins can change the membership.")
         b.js("await page.click('tr:has-text(\"signed the current snapshot\") a')")
         b.sees("h1", "Revoke 12D3KooW")
         b.js("await page.selectOption('select', { index: 1 })")
-        desk.type(self.shown_command())
+        console.type(self.shown_command())
         b.sees("h1", "is revoked.")
         b.js("await page.click('main a')")
         b.sees("td", "revoked")
         b.sees("h1", "1 admin can change")
-        unlisted = desk.type("p2posctl admin new --cluster demo --system-key @system.key --out bob >/dev/null; cat bob/admin.proof").json["peer_id"]
+        unlisted = console.type("p2posctl admin new --cluster demo --system-key @system.key --out bob >/dev/null; cat bob/admin.proof").json["peer_id"]
         b.js("await page.fill('#admin', id); await page.click('.add button')", id=unlisted)
-        desk.type(self.shown_command())
+        console.type(self.shown_command())
         b.sees("h1", "is revoked.")
 
     def test_a_join_request_is_rejected_by_button_and_by_command(self):
@@ -292,7 +292,7 @@ class Page(unittest.TestCase):
                 if is_by_button:
                     b.js("await page.click('.go')")
                 else:
-                    Desk(first).type(self.shown_command())
+                    Console(first).type(self.shown_command())
                 b.sees("h1", "was rejected." if is_by_button else "has no pending join request.")
                 self.assertEqual(first.json("member", "pending")["pending"], [])
 
@@ -303,17 +303,17 @@ class Page(unittest.TestCase):
         b.js("await page.click('nav >> text=History'); await page.click('tbody tr:nth-child(2) a')")
         b.js("await context.grantPermissions(['clipboard-read', 'clipboard-write']); await page.click('text=Copy')")
         b.sees("button", "Copied")
-        Desk(first).type(b.js("return page.evaluate(() => navigator.clipboard.readText())"))
+        Console(first).type(b.js("return page.evaluate(() => navigator.clipboard.readText())"))
         b.sees("h1", "The membership was rolled back.")
 
     def test_the_command_in_each_footer_works(self):
-        b, desk, other = self.browser, Desk(self.cluster[0]), self.cluster[1].peer_id
+        b, console, other = self.browser, Console(self.cluster[0]), self.cluster[1].peer_id
         b.sees("h1", "Healthy.")
         for route, command in (("members", "member list"), ("", "status"), ("history", "member history"), ("admins", "admin list"), ("why", "explain"),
                                ("messages", "msg list"), (f"member/{other}", "explain 12D3"), ("group", "group list"), (f"talk/{other}", "--with")):
             b.go(route)
             b.sees("footer", command)
-            desk.type(b.text("footer code"))
+            console.type(b.text("footer code"))
 
     def test_200_servers_can_be_searched_and_filtered(self):
         b = self.browser
@@ -411,7 +411,7 @@ class Services(unittest.TestCase):
         return candidates
 
     def run_command(self, node: Node) -> None:
-        Desk(node).type(self.browser.text(".command code"))
+        Console(node).type(self.browser.text(".command code"))
 
     def test_a_failover_and_a_missing_holder_are_shown(self):
         b, (witness, first, second) = self.browser, list(self.cluster)
@@ -524,7 +524,7 @@ class Services(unittest.TestCase):
         b.sees("h1", "web runs on ams1-a.")
         b.go("service/web")
         b.sees(".failovers", "an operator moved it")
-        Desk(witness).type(b.text("footer code"))
+        Console(witness).type(b.text("footer code"))
         b.js("await page.click('text=Move here')")
         self.run_command(witness)
         b.sees("h1", "web runs on fra1-b.")

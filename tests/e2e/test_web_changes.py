@@ -5,7 +5,7 @@ import pathlib
 import tempfile
 import unittest
 
-from lib.advice import Desk
+from lib.advice import Console
 from lib.members import start_joining
 from lib.static_page import WithStaticPage, make_bundle
 from p2pos import strangers, wait_until
@@ -80,9 +80,9 @@ class Changes(WithStaticPage):
         b, first = self.browser, self.cluster[0]
         self.go("renew")
         b.sees("h1", "The admin proof is valid for 36")
-        desk = Desk(first)
+        console = Console(first)
         for command in b.js("return page.locator('.command code').allInnerTexts()"):
-            desk.type(command)
+            console.type(command)
         b.js("await page.fill('.number', '730')")
         self.system_key("The admin proof is valid for 729 more days")
         b.js("await page.click('text=Sign the membership again')")
@@ -98,10 +98,10 @@ class Changes(WithStaticPage):
         b, first, new_member = self.browser, self.cluster[0], strangers(1)[0]
         self.go("new-admin")
         b.sees("section", "p2posctl admin bundle")
-        desk = Desk(first)
+        console = Console(first)
         for command in b.js("return page.locator('.command code').allInnerTexts()"):
-            desk.type(command)
-        self.assertIn(first.addr, desk.type("p2posctl admin import @alice.bundle --out again").out)
+            console.type(command)
+        self.assertIn(first.addr, console.type("p2posctl admin import @alice.bundle --out again").out)
         b.js("await page.fill('[name=passphrase]', 'four words of it')")
         self.system_key("The bundle was created.")
         with tempfile.TemporaryDirectory() as tmp:
@@ -148,7 +148,7 @@ class Roles(WithStaticPage):
 
         b.go("invite")
         b.js("await page.check('[type=checkbox]')")
-        self.assertIn("non-voting", Desk(first).type(b.js("return page.textContent('.command code')")).out)
+        self.assertIn("non-voting", Console(first).type(b.js("return page.textContent('.command code')")).out)
         b.js("await page.click('button.go')")
         b.sees(".command", "p2pos-join://")
         worker, = start_joining(self.cluster, b.text(".command code >> nth=0").split()[-1].strip("'"))
@@ -164,7 +164,7 @@ class Roles(WithStaticPage):
         self.assertEqual(count(), [200, 4])
         b.go(f"demote/{worker.peer_id}")
         b.sees("dt", "To demote")
-        Desk(first).type(b.js("return page.textContent('.command code')"))
+        Console(first).type(b.js("return page.textContent('.command code')"))
         b.sees("h1", "is a non-voting member.")
         self.assertEqual(count(), [200, 3])
         b.go("history")

@@ -4,7 +4,7 @@ import os
 import typing
 import unittest
 
-from lib.advice import Desk
+from lib.advice import Console
 from lib.browser import Browser, Served
 from lib.homes import start_home
 from p2pos import Cluster, Node, free_port, strangers, wait_until
@@ -63,7 +63,7 @@ class Contacts(unittest.TestCase):
         wait_until("it has a reservation", lambda: "/p2p-circuit/" in a.json("node", "id", "--share")["address"])
         alice.click("text=Invite a contact…")
         alice.fill("[name=own]", "alice")
-        Desk(a).type(alice.text(".command code"))
+        Console(a).type(alice.text(".command code"))
         alice.click("text=Create invitation")
         alice.sees("[role=alert]", "The relay in relay.via has a private address.")
         alice.check_width("invitation")
@@ -80,7 +80,7 @@ class Contacts(unittest.TestCase):
         bob.click("button.go")
         bob.sees("h1", "alice is now a contact.")
         bob.check_width("accepted")
-        Desk(b).type(bob.text(".command code"))
+        Console(b).type(bob.text(".command code"))
         self.assertEqual(b.config["relay"]["via"], [relay.addr])
         alice.click("text=Back to contacts")
         alice.sees("h1", "1 of 1 contact is online.")
@@ -100,7 +100,7 @@ class Contacts(unittest.TestCase):
         self.assertEqual((a.dir / "inbox" / "<b>photo.jpg").read_text(), "x")
 
         # The used invitation makes a request, under a name that is taken.
-        self.assertIn("Your request waits", Desk(c).type(accept, check=False).out)
+        self.assertIn("Your request waits", Console(c).type(accept, check=False).out)
         alice.click("nav a:has-text('Contacts')")
         alice.sees(".request", c.json("node", "id", "--share")["words"])
         alice.click(".request button:text-is('Accept')")
@@ -127,7 +127,7 @@ class Contacts(unittest.TestCase):
         alice.click("text=Block now")
         alice.sees("tr:has-text('小明')", "blocked")
         bob.sees("h1", "0 of 1 contact is online.")
-        self.assertEqual(Desk(a).type(block).out, "nothing to change\n")
+        self.assertEqual(Console(a).type(block).out, "nothing to change\n")
         alice.click("[aria-label='Unblock… 小明']")
         alice.click("text=Unblock now")
         bob.sees("h1", "1 of 1 contact is online.")
@@ -162,4 +162,4 @@ class Contacts(unittest.TestCase):
             entries = node.json("bootstrap", "list")["entries"]
             self.assertEqual([e["disabled"] for e in entries if e["address"] == address], [is_disabled])
         admin.check_width("bootstrap")
-        self.assertIn(address, Desk(node).type(admin.text("footer code")).out)
+        self.assertIn(address, Console(node).type(admin.text("footer code")).out)

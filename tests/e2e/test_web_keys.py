@@ -2,7 +2,7 @@
 """The web UI after a replacement of the system key, and with a long history of admins."""
 import unittest
 
-from lib.advice import Desk
+from lib.advice import Console
 from lib.browser import Browser, Served
 from lib.keys import REKEY, add_key, create_admin, make_key, remove_key
 from lib.members import form_named
@@ -16,7 +16,7 @@ class Keys(unittest.TestCase):
     def setUp(self):
         self.cluster = self.enterContext(Cluster())
         form_named(self.cluster, 3)
-        self.node, self.desk = self.cluster[0], Desk(self.cluster[0])
+        self.node, self.console = self.cluster[0], Console(self.cluster[0])
         self.browser = self.enterContext(Browser())
 
     def connect(self, text: str) -> None:
@@ -30,28 +30,28 @@ class Keys(unittest.TestCase):
         self.browser.js("await page.selectOption('select', { index })", index=voided)
 
     def sign_revocation(self, key: str) -> None:
-        self.browser.js("await page.fill('[name=system-key]', key); await page.click('.go')", key=(self.desk.dir / key).read_text())
+        self.browser.js("await page.fill('[name=system-key]', key); await page.click('.go')", key=(self.console.dir / key).read_text())
         self.browser.sees("h1", "is revoked.")
 
     def test_history_revocation_and_audit_work_after_two_replacements(self):
-        b, node, desk, extra = self.browser, self.node, self.desk, strangers(1)[0]
-        desk.type(f"p2posctl member add {extra} --admin-key @admin.key --force")
-        desk.type(f"p2posctl member remove {extra} --admin-key @admin.key --force")
+        b, node, console, extra = self.browser, self.node, self.console, strangers(1)[0]
+        console.type(f"p2posctl member add {extra} --admin-key @admin.key --force")
+        console.type(f"p2posctl member remove {extra} --admin-key @admin.key --force")
         self.connect(make_bundle(node, node.addr))
         for _ in range(2):
             old = node.config["system_pubkey"]
-            add_key(list(self.cluster), make_key(desk))
-            desk.type(REKEY)
+            add_key(list(self.cluster), make_key(console))
+            console.type(REKEY)
             remove_key(list(self.cluster), old)
         b.sees(".missed", "The key was probably replaced")
         self.assertNotIn("no admin has signed", b.text("main"))
 
-        desk.type("p2posctl admin proof renew @admin.proof --system-key @next/system.key --out admin.proof --force")
-        self.connect((desk.dir / "admin.bundle").read_text())
+        console.type("p2posctl admin proof renew @admin.proof --system-key @next/system.key --out admin.proof --force")
+        self.connect((console.dir / "admin.bundle").read_text())
         b.go("admins")
         b.sees("td", "system key not trusted")
         b.sees("h1", "2 admins can change")
-        signer = Admin(desk.dir / "next").peer_id
+        signer = Admin(console.dir / "next").peer_id
         self.choose_revocation(signer, 1)
         b.sees("[role=alert]", "every snapshot since the system key was replaced")
         b.misses(".go")
@@ -72,9 +72,9 @@ class Keys(unittest.TestCase):
     def test_a_server_that_missed_the_replacement_does_not_blame_offline_members(self):
         b, away = self.browser, self.cluster[2]
         away.stop()
-        key = make_key(self.desk)
+        key = make_key(self.console)
         add_key(self.cluster[:2], key)
-        self.desk.type(f"{REKEY} --force")
+        self.console.type(f"{REKEY} --force")
         away.start()
         wait_until("it knows", lambda: away.status()["node"]["state_reason"] == "membership_outdated")
         with Served(away) as web:
@@ -87,15 +87,15 @@ class Keys(unittest.TestCase):
             b.js("await page.click('.language')")
             b.sees(".advice", "添加系统公钥")
             self.assertNotRegex(b.text("main"), "还需|请恢复离线的成员")
-            Desk(away).type(b.text(".command code").replace("KEY", key))
+            Console(away).type(b.text(".command code").replace("KEY", key))
             b.sees(".lead", "还可容忍 1 个故障")
             b.sees("section", "p2posctl admin trust list")
 
     def revoke_after(self, changes: int) -> None:
-        b, desk, before = self.browser, self.desk, self.node.status()["cluster"]["snapshot"]["hash"]
-        other, extra = create_admin(desk, "other").peer_id, strangers(1)[0]
+        b, console, before = self.browser, self.console, self.node.status()["cluster"]["snapshot"]["hash"]
+        other, extra = create_admin(console, "other").peer_id, strangers(1)[0]
         for i in range(changes):
-            self.node.ctl("member", ("add", "remove")[i % 2], extra, "--admin-key", f"@{desk.dir}/other/admin.key", "--yes", "--force")
+            self.node.ctl("member", ("add", "remove")[i % 2], extra, "--admin-key", f"@{console.dir}/other/admin.key", "--yes", "--force")
         self.connect(make_bundle(self.node, self.node.addr))
         b.go("admins")
         b.sees("h1", "2 admins can change")

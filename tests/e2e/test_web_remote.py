@@ -9,7 +9,7 @@ import typing
 import unittest
 
 import signing
-from lib.advice import Desk
+from lib.advice import Console
 from lib.browser import Served
 from lib.certificates import Authority
 from lib.members import form_named
@@ -87,13 +87,13 @@ class Connection(WithStaticPage):
 
     def test_a_bundle_with_one_address_is_saved_with_all_and_other_admins_are_listed(self) -> None:
         b, first = self.browser, self.cluster[0]
-        desk = Desk(first)
-        desk.type("p2posctl admin new --cluster demo --system-key @system.key --out bob")
-        self.open(make_bundle(first, first.addr, desk.dir / "bob" / "admin.key"))
+        console = Console(first)
+        console.type("p2posctl admin new --cluster demo --system-key @system.key --out bob")
+        self.open(make_bundle(first, first.addr, console.dir / "bob" / "admin.key"))
         self.connect()
         b.js("await page.click('nav >> text=Admins')")
-        b.js("const [file] = await Promise.all([page.waitForEvent('download'), page.click('button:text(\"Save the bundle\")')]); await file.saveAs(to)", to=str(desk.dir / "new"))
-        saved = json.loads(base64.b64decode((desk.dir / "new").read_text().partition("//")[2]))
+        b.js("const [file] = await Promise.all([page.waitForEvent('download'), page.click('button:text(\"Save the bundle\")')]); await file.saveAs(to)", to=str(console.dir / "new"))
+        saved = json.loads(base64.b64decode((console.dir / "new").read_text().partition("//")[2]))
         self.assertEqual({a.rpartition("/")[2] for a in saved["addresses"]}, {n.peer_id for n in self.cluster})
         with Served(first) as web:  # this admin has signed nothing, but is connected
             listed = b.js("const other = await context.newPage(); await other.goto(address); await other.click('nav >> text=Admins');"
@@ -270,10 +270,10 @@ class Connection(WithStaticPage):
 
     def test_the_command_for_a_bundle_creates_one(self) -> None:
         b, first = self.browser, self.cluster[0]
-        desk = Desk(first)
+        console = Console(first)
         b.js("await page.goto(address)", address=self.host.address)
-        desk.type(b.text(".command code"))
-        b.js("await page.setInputFiles('[type=file]', file)", file=str(desk.dir / "admin.bundle"))
+        console.type(b.text(".command code"))
+        b.js("await page.setInputFiles('[type=file]', file)", file=str(console.dir / "admin.bundle"))
         b.sees("h1", "Open demo?")
         b.sees("dd", f"127.0.0.1:{self.cluster[2].port}")
         b.js("await page.click('text=Discard bundle'); await page.fill('textarea', 'p2pos-admin://e30')")
@@ -335,7 +335,7 @@ class Change(WithStaticPage):
                 if is_by_button:
                     b.js("await page.fill('.number', '1'); await page.click('.go')")
                 else:
-                    Desk(one).type(b.text(".command code"))
+                    Console(one).type(b.text(".command code"))
                 b.sees("h1", "The first snapshot was published.")
                 one.wait_state("healthy")
                 self.assertEqual(one.status()["cluster"]["members"], 1, "a node that is merely connected is not taken in")
@@ -353,12 +353,12 @@ class Change(WithStaticPage):
         tls.load_cert_chain(cert, key)
         with StaticHost(tls) as host:
             # Certificate trust is not under test here. The first address is never dialled.
-            said = b.js("const other = await (await browser.newContext({ ignoreHTTPSErrors: true })).newPage(); other.setDefaultTimeout(1000 * process.env.P2POS_PATIENCE);"
-                        "await other.goto(address); await other.fill('textarea', text); await other.click('summary'); await other.fill('[name=place]', place); await other.click('.go');"
-                        "await other.locator('h1', { hasText: 'At risk.' }).waitFor(); await other.click('text=Connection'); const said = await other.innerText('main');"
-                        "await other.context().close(); return said", address=host.address, text=make_bundle(first, "/ip4/203.0.113.11/tcp/4100"), place=f"/dns4/localhost/tcp/{port}")
-        self.assertIn("can connect only to secure addresses", said)
-        self.assertIn(f"/dns4/localhost/tcp/{port}/tls/ws", said)
+            page_text = b.js("const other = await (await browser.newContext({ ignoreHTTPSErrors: true })).newPage(); other.setDefaultTimeout(1000 * process.env.P2POS_PATIENCE);"
+                             "await other.goto(address); await other.fill('textarea', text); await other.click('summary'); await other.fill('[name=place]', place); await other.click('.go');"
+                             "await other.locator('h1', { hasText: 'At risk.' }).waitFor(); await other.click('text=Connection'); const page_text = await other.innerText('main');"
+                             "await other.context().close(); return page_text", address=host.address, text=make_bundle(first, "/ip4/203.0.113.11/tcp/4100"), place=f"/dns4/localhost/tcp/{port}")
+        self.assertIn("can connect only to secure addresses", page_text)
+        self.assertIn(f"/dns4/localhost/tcp/{port}/tls/ws", page_text)
 
 
 if __name__ == "__main__":

@@ -2,7 +2,7 @@
 """The advice to add a witness to a cluster of two."""
 import unittest
 
-from lib.advice import Desk, runs, said
+from lib.advice import Console, find_hint, runs
 from lib.services import Supervisor
 from p2pos import Cluster, wait_until
 
@@ -15,27 +15,27 @@ class TwoVoters(unittest.TestCase):
     def test_the_commands_advise_a_witness_until_it_votes(self):
         cluster = self.enterContext(Cluster(2))
         cluster.form()
-        node, desk = cluster[0], Desk(cluster[0])
+        node, console = cluster[0], Console(cluster[0])
         add, status = "p2posctl service add web --dir $NODE/services --term 30s -- sleep 1000", "p2posctl status"
         doctor, on_terminal = "p2posctl doctor", "script -qec 'p2posctl status' /dev/null"
 
         def find_warnings(*lines: str) -> list[str]:
-            return [line for line in lines if PROBLEM in (a := desk.type(line, check=False)).out + a.err]
+            return [line for line in lines if PROBLEM in (a := console.type(line, check=False)).out + a.err]
 
         self.assertEqual(find_warnings(status, on_terminal, doctor), [], "nothing is at stake without a service")
-        doctor_code = desk.type(doctor, check=False).code
-        printed = said(ADVICE, desk.type(add))
+        doctor_code = console.type(doctor, check=False).code
+        printed = find_hint(ADVICE, console.type(add))
         supervisor = Supervisor(node, "web", ["--dir", node.dir / "services"])
         self.addCleanup(supervisor.end)
         wait_until("it runs", lambda: [s["state"] for s in node.rpc("service.list")["services"]] == ["running"])
         self.assertEqual(find_warnings(add, on_terminal), [add, on_terminal])
-        said(ADVICE, desk.type(status))
-        said(ADVICE, checked := desk.type(doctor, check=False))
+        find_hint(ADVICE, console.type(status))
+        find_hint(ADVICE, checked := console.type(doctor, check=False))
         self.assertEqual(checked.code, doctor_code)
-        desk.type("p2posctl health")
+        console.type("p2posctl health")
 
         witness = cluster.add()
-        witness.join(desk.follow(printed)[0].out.strip())
+        witness.join(console.follow(printed)[0].out.strip())
         witness.start()
         cluster.approve(witness.peer_id)
         wait_until("it votes", lambda: len(node.status()["lease_status"]["voters"]) == 3)

@@ -14,15 +14,15 @@ in any test_*.py:
 
     @runs("%lld server%s to join:  p2posctl member pending")
     def test_status_points_to_the_join_requests(self):
-        answers = Desk(node).follow(printed)                 # runs the commands in the hint
+        answers = Console(node).follow(printed)              # runs the commands in the hint
         self.assertIn(newcomer, answers[0].out)              # checks that they had the promised effect
 
 The decorator fails the test if it ends without having followed the hint. If a hint has no command ("free up disk
-space"), the test performs the action itself and then calls `heeded(printed)`.
+space"), the test performs the action itself and then calls `mark_followed(printed)`.
 
 Write a hint as "purpose: COMMAND; other purpose: COMMAND". A command ends at the end of the text, or at `;`, `, `, `
 (`, `)`, two spaces or a newline. Nothing else may follow it. A word in capitals is a placeholder (`FILE`, set with
-`Desk(..., FILE=...)`). The files `@admin.key`, `@admin.proof` and `@system.key` are in the working directory. A bare
+`Console(..., FILE=...)`). The files `@admin.key`, `@admin.proof` and `@system.key` are in the working directory. A bare
 "--option VALUE" means to repeat the command with that option, and "use sudo" means to repeat it as root. Commands
 run on a terminal, and every question is answered with y.
 
@@ -133,12 +133,12 @@ def pattern(text: str) -> re.Pattern[str]:
 # ---- recording which test follows which hint
 
 followers = {}  # maps a hint to the name of its test
-heard = []      # the hints that the current test has followed
+followed = []   # the hints that the current test has followed
 
 
-def heeded(printed: str) -> None:
+def mark_followed(printed: str) -> None:
     """Records that the test itself did what the hint in `printed` says."""
-    heard.append(printed)
+    followed.append(printed)
 
 
 def runs(*wanted: str) -> typing.Callable[[Test], Test]:
@@ -149,9 +149,9 @@ def runs(*wanted: str) -> typing.Callable[[Test], Test]:
 
         @functools.wraps(test)
         def checked(*args: typing.Any, **kw: typing.Any) -> None:
-            heard.clear()
+            followed.clear()
             test(*args, **kw)
-            forgotten = [t for t in wanted if not any(pattern(t).search(p) for p in heard)]
+            forgotten = [t for t in wanted if not any(pattern(t).search(p) for p in followed)]
             if forgotten:
                 raise Failed(f"never printed, or never followed: {forgotten}")
         return checked
@@ -165,7 +165,7 @@ COMMAND = re.compile(rf"(?:^|(?<=[\s:;,(]))({PROGRAMS}(?: (?:\$\([^)]*\)|.)*?)?|
 STAND_IN = r"""#!/bin/sh
 # Knows what the real one would take; the test starts and stops its node by what is noted here.
 me=$(basename "$0")
-[ "$me" = p2posctl ] || echo "$me $*" >>"$DESK/typed"
+[ "$me" = p2posctl ] || echo "$me $*" >>"$CONSOLE_DIR/typed"
 case "$me $*" in
 "p2posctl "*--data-dir*) exec "$BUILD/p2posctl" "$@" ;;
 "p2posctl init"*|"p2posctl join"*) exec "$BUILD/p2posctl" "$@" --data-dir "$PLACE" --listen "$LISTEN" ;;
@@ -187,7 +187,8 @@ esac
 """
 STAND_INS = ("p2posctl", "systemctl", "journalctl", "timedatectl", "chronyc", "sysctl", "usermod", "sudo", "nobody")
 # With `machine`, private directories are mounted over those of the system service, so the real ones are never written.
-MACHINE = """for at in etc run var/lib; do mount --bind "$DESK/machine/$at" "/$at" || exit; done; exec sh -c "$0" """
+MACHINE = """for at in etc run var/lib; do mount --bind "$CONSOLE_DIR/machine/$at" "/$at" || exit; done
+exec sh -c "$0" """
 
 
 def commands(text: str) -> list[str]:
@@ -203,22 +204,22 @@ class Row(typing.NamedTuple):
     codes: typing.Sequence[int] = (0,)  # allowed exit codes of the commands in the hint
 
 
-def said(text: str, answer: Answer) -> str:
+def find_hint(text: str, answer: Answer) -> str:
     """Returns the hint as the program printed it. Fails if it was not printed."""
     found = pattern(text).search(answer.err + answer.out)
     if not found:
-        raise Failed(f"it never said: {text}\n{answer.out}{answer.err}")
+        raise Failed(f"the hint was not printed: {text}\n{answer.out}{answer.err}")
     return found[0]
 
 
-class Desk:
+class Console:
     """An operator's shell: its directory contains the admin files, and p2posctl connects to the given node."""
 
     def __init__(self, node: Node, admin: Path = None, place: Path = None, machine: bool = False, **words: object) -> None:
         self.node, self.words, self.machine = node, words, machine
         self.env: dict[str, str] = {}
         first = node.cluster[0] if node.cluster else node
-        self.dir = pathlib.Path(tempfile.mkdtemp(prefix="desk-", dir=node.dir.parent))
+        self.dir = pathlib.Path(tempfile.mkdtemp(prefix="sh-", dir=node.dir.parent))
         self.place = place or self.dir / "place"
         (self.dir / "bin").mkdir()
         (self.dir / "typed").touch()
@@ -254,7 +255,7 @@ class Desk:
         try:
             a = Answer(subprocess.run(argv, stdin=terminal, capture_output=True, text=True, check=False, timeout=PATIENCE * 2,
                                       env={**os.environ, "PATH": f"{self.dir}/bin:{BUILD}:{os.environ['PATH']}",
-                                           "P2POS_SOCKET": str(self.node.socket), "DESK": str(self.dir), "BUILD": str(BUILD),
+                                           "P2POS_SOCKET": str(self.node.socket), "CONSOLE_DIR": str(self.dir), "BUILD": str(BUILD),
                                            "NODE": str(self.node.dir), "PLACE": str(self.place), "LISTEN": self.node.listen,
                                            "HOME": str(self.dir), **self.env}))
         finally:
@@ -285,16 +286,16 @@ class Desk:
             if a.code not in codes:
                 raise Failed(f"advised, and it fails with {a.code}: {x}\n{a.out}{a.err}")
             answers.append(a)
-        heeded(printed)
+        mark_followed(printed)
         return answers
 
-    def heed(self, row: Row) -> None:
+    def follow_row(self, row: Row) -> None:
         """Triggers the hint of a table row, follows it, and checks the outcome."""
-        printed = said(row.text, self.type(row.typed, check=False, words=row.words))
+        printed = find_hint(row.text, self.type(row.typed, check=False, words=row.words))
         if commands(printed):
             self.follow(printed, row.typed, row.words, row.codes)
         elif not row.then:
             raise Failed(f"what is done then? {row.text}")
         if row.then:
             self.type(row.then, words=row.words)
-        heeded(printed)
+        mark_followed(printed)

@@ -16,10 +16,10 @@ class Served:
     def __init__(self, node: Node, *args: str) -> None:
         self.proc = subprocess.Popen([P2POSCTL, "--socket", node.socket, "--json", "web", *args], stdout=subprocess.PIPE, text=True)
         assert self.proc.stdout
-        said = json.loads(self.proc.stdout.readline())
-        if "error" in said:
-            raise Failed(said["error"]["message"])
-        self.address, self.port = said["address"], said["port"]
+        reply = json.loads(self.proc.stdout.readline())
+        if "error" in reply:
+            raise Failed(reply["error"]["message"])
+        self.address, self.port = reply["address"], reply["port"]
 
     def __enter__(self) -> "Served":
         return self

@@ -51,17 +51,17 @@ class Crowd:
         gone, ready, _ = select.select(self.connections, self.connections, [], 0)
         for s in ready:
             with contextlib.suppress(OSError):
-                said = self.connections[s]
-                if said < min(due, len(HELLO)):
-                    s.send(HELLO[said:said + 1])
-                    self.connections[s] = said + 1
+                sent_bytes = self.connections[s]
+                if sent_bytes < min(due, len(HELLO)):
+                    s.send(HELLO[sent_bytes:sent_bytes + 1])
+                    self.connections[s] = sent_bytes + 1
         for s in gone:
             with contextlib.suppress(OSError):
                 if s.recv(4096):
                     continue
             del self.connections[s]
             s.close()
-        self.held = max(self.held, sum(said > 0 for said in self.connections.values()))
+        self.held = max(self.held, sum(sent_bytes > 0 for sent_bytes in self.connections.values()))
 
     def send_datagrams(self, until: int) -> None:
         for _ in range(min(until - self.datagrams, DATAGRAM_BATCH)):

@@ -1,22 +1,22 @@
 # SPDX-License-Identifier: Apache-2.0
 """Creates admin keys, and adds and removes trusted system keys."""
-from lib.advice import Desk
+from lib.advice import Console
 from p2pos import Node, wait_until
 from signing import Admin
 
 REKEY = "p2posctl admin rekey --system-key @next/system.key --admin-key @next/admin.key"
 
 
-def create_admin(desk: Desk, name: str) -> Admin:
-    desk.type(f"p2posctl admin new --cluster demo --system-key @system.key --out {name} --valid 90d")
-    return Admin(desk.dir / name)
+def create_admin(console: Console, name: str) -> Admin:
+    console.type(f"p2posctl admin new --cluster demo --system-key @system.key --out {name} --valid 90d")
+    return Admin(console.dir / name)
 
 
-def make_key(desk: Desk, with_admin: bool = True) -> str:
-    desk.type("rm -rf next && mkdir next && p2posctl key generate --out next/system.key")
+def make_key(console: Console, with_admin: bool = True) -> str:
+    console.type("rm -rf next && mkdir next && p2posctl key generate --out next/system.key")
     if with_admin:
-        desk.type("p2posctl admin new --cluster demo --system-key @next/system.key --out next")
-    return desk.type("p2posctl key show-id @next/system.key --field public_key").out.strip()
+        console.type("p2posctl admin new --cluster demo --system-key @next/system.key --out next")
+    return console.type("p2posctl key show-id @next/system.key --field public_key").out.strip()
 
 
 def count_trusting(node: Node) -> dict[str, int]:

@@ -36,7 +36,7 @@ class LeaseRunner:
     def runs(self) -> bool:
         return bool(self.began) and pathlib.Path(f"/proc/{self.began[-1][2]}").exists()
 
-    def said(self) -> str:
+    def read_stderr(self) -> str:
         """Returns the standard error output. Blocks until the process has exited."""
         assert self.proc.stderr
         return self.proc.stderr.read()

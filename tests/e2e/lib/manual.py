@@ -103,14 +103,14 @@ def mask_variable_parts(text: str) -> str:
 
 def find_missing_line(shown: list[str], answer: str) -> str | None:
     """Returns the first line shown on the page that the output does not contain in order, or None."""
-    said, at = [mask_variable_parts(line) for line in answer.splitlines()], 0
+    printed, at = [mask_variable_parts(line) for line in answer.splitlines()], 0
     for line in shown:
         pattern = re.escape(mask_variable_parts(line)).replace("…", ".*")
-        while at < len(said) and not re.fullmatch(pattern, said[at]):
+        while at < len(printed) and not re.fullmatch(pattern, printed[at]):
             at += 1
-        if at == len(said) and line.strip("… "):
+        if at == len(printed) and line.strip("… "):
             return line
-        at = min(at, len(said) - 1)
+        at = min(at, len(printed) - 1)
     return None
 
 
